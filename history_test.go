@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// conversations writes two minutes of a log. From startS on, a conversation of five turns begins every two seconds.
-func conversations(t *testing.T, startS int) string {
+// writeConversationLog writes two minutes of a log. From startS on, a conversation of five turns begins every two seconds.
+func writeConversationLog(t *testing.T, startS int) string {
 	var text strings.Builder
 	text.WriteString("ts_s,session_id,isl,osl,cached_tokens\n")
 	for ; startS < 120; startS += 2 {
@@ -52,7 +52,7 @@ func TestSessionsUnderWayHitAsOftenAsLaterTurns(t *testing.T) {
 		{0, "", 0},
 		{0, "trace.sharing=sessions", 0},
 	} {
-		set := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "trace.path=" + conversations(t, c.startS)}
+		set := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "trace.path=" + writeConversationLog(t, c.startS)}
 		settings, err := reprise.Load("", append(set, strings.Fields(c.set)...)...)
 		if err != nil {
 			t.Fatal(err)

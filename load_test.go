@@ -37,11 +37,11 @@ func drawTasks(t *rapid.T) trace.Trace {
 	return trace.Of(trace.Header{}, all...)
 }
 
-// life is the time from a task's first call to the end of its last.
-type life struct{ fromMs, toMs float64 }
+// taskSpan is the time from a task's first call to the end of its last.
+type taskSpan struct{ fromMs, toMs float64 }
 
 // livesOf reads per_request.csv. The tasks come in the order of their starts.
-func livesOf(t *rapid.T, dir string) (lives []life) {
+func livesOf(t *rapid.T, dir string) (lives []taskSpan) {
 	f, err := os.Open(filepath.Join(dir, "per_request.csv"))
 	if err != nil {
 		t.Fatal(err)
@@ -60,14 +60,14 @@ func livesOf(t *rapid.T, dir string) (lives []life) {
 		if !known {
 			i = len(lives)
 			index[cell("task_id")] = i
-			lives = append(lives, life{fromMs, toMs})
+			lives = append(lives, taskSpan{fromMs, toMs})
 		}
 		lives[i].toMs = max(lives[i].toMs, toMs)
 	}
 	return lives
 }
 
-func openAt(lives []life, ms float64) (n int) {
+func openAt(lives []taskSpan, ms float64) (n int) {
 	for _, l := range lives {
 		if l.fromMs <= ms && ms < l.toMs {
 			n++
@@ -116,7 +116,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		switch slots := int(math.Ceil(float64(n) * scale)); {
 		case strings.HasPrefix(load, "users"):
 			// The requests show every user only away from the ends of the run, which may cut a pause.
-			midway := openAt(lives, slices.MaxFunc(lives, func(a, b life) int { return cmp.Compare(a.toMs, b.toMs) }).toMs-4000)
+			midway := openAt(lives, slices.MaxFunc(lives, func(a, b taskSpan) int { return cmp.Compare(a.toMs, b.toMs) }).toMs-4000)
 			if l.Users == nil || *l.Users != slots || peak != slots || midway != slots {
 				t.Fatalf("the summary has %q; the requests have %d tasks midway and %d at most, want %d", l, midway, peak, slots)
 			}

@@ -76,8 +76,8 @@ func casesOf(t testing.TB, source string) []*Case {
 	return cases
 }
 
-// total returns the group of a metric in a report.
-func total(t testing.TB, r *Report, metric string, experts bool) *Group {
+// metricTotals returns the group of a metric in a report.
+func metricTotals(t testing.TB, r *Report, metric string, experts bool) *Group {
 	t.Helper()
 	for i := range r.Totals {
 		if g := &r.Totals[i]; g.Metric == metric && g.Experts == experts {
@@ -94,7 +94,7 @@ func TestBlocksOfDenseModelsAreWithinTwoPercent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e := total(t, Summarize(outcomes), "kv_blocks value", false).Errors; e.Count != 8 || e.P90 > 2 {
+	if e := metricTotals(t, Summarize(outcomes), "kv_blocks value", false).Errors; e.Count != 8 || e.P90 > 2 {
 		t.Errorf("%+v", e)
 	}
 }

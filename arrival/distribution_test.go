@@ -59,7 +59,7 @@ func TestZeroWeightIsNeverDrawn(t *testing.T) {
 			t.Fatalf("%v is reached", sum)
 		}
 	})
-	e := must(NewEmpirical([]float64{1, 2, 3, 4}, []float64{0, 1, 0, 0}))
+	e := mustSucceed(NewEmpirical([]float64{1, 2, 3, 4}, []float64{0, 1, 0, 0}))
 	for r, i := NewRand(42, "zero"), 0; i < 1000; i++ {
 		if got := e.Draw(r); got != 2 {
 			t.Fatalf("drew %v, whose weight is 0", got)
@@ -73,7 +73,7 @@ func TestExpectedIsTheMean(t *testing.T) {
 		want float64
 	}{
 		{Fixed{7}, 7}, {Uniform{3, 6}, 4.5}, {Normal{10, 5}, 10}, {Exponential{9}, 9}, {NewLogNormal(1024, 512), 1024},
-		{must(NewEmpirical([]float64{0, 10}, []float64{3, 1})), 2.5}, {must(NewEmpirical([]float64{0, 10}, nil)), 5},
+		{mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1})), 2.5}, {mustSucceed(NewEmpirical([]float64{0, 10}, nil)), 5},
 		{Clipped{Of: Fixed{7}, Max: 5}, math.NaN()}, {DistributionFunc(func(*Rand) float64 { return 1 }), math.NaN()},
 	} {
 		if got := c.d.Expected(); math.Abs(got-c.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(c.want) {
@@ -128,7 +128,7 @@ func TestDistributionErrorsNameTheSetting(t *testing.T) {
 				"the sum of weights must be a finite number above 0, but is NaN."},
 	} {
 		d, err := NewDistribution(c.s)
-		if got := text(err); got != c.want || (d == nil) != (err != nil) {
+		if got := errorText(err); got != c.want || (d == nil) != (err != nil) {
 			t.Errorf("got  %s, %v\nwant %s", got, d, c.want)
 		}
 	}

@@ -130,7 +130,7 @@ func TestProcessErrorsNameTheSetting(t *testing.T) {
 				"smoothness must be from 0.000001 to 1,000,000, but is -1."},
 	} {
 		p, err := NewProcess(c.s)
-		if got := text(err); got != c.want || (p == nil) != (err != nil) {
+		if got := errorText(err); got != c.want || (p == nil) != (err != nil) {
 			t.Errorf("got  %s, %v\nwant %s", got, p, c.want)
 		}
 	}
@@ -139,7 +139,7 @@ func TestProcessErrorsNameTheSetting(t *testing.T) {
 	}
 }
 
-func text(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}

@@ -84,8 +84,8 @@ func TestDrawsHaveTheirMomentsToFourStandardErrors(t *testing.T) {
 		{"Normal 1024/100", Normal{1024, 100}.Draw, 1024, 1e4, 3},
 		{"LogNormal 1024/256", NewLogNormal(1024, 256).Draw, 1024, 256 * 256, 4.04},
 		{"Exponential 5000", Exponential{5000}.Draw, 5000, 25e6, 9},
-		{"Empirical", must(NewEmpirical([]float64{0, 10}, []float64{3, 1})).Draw, 2.5, 18.75, 2.3333},
-		{"Empirical, equal", must(NewEmpirical([]float64{0, 10, 20}, nil)).Draw, 10, 200. / 3, 1.5},
+		{"Empirical", mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1})).Draw, 2.5, 18.75, 2.3333},
+		{"Empirical, equal", mustSucceed(NewEmpirical([]float64{0, 10, 20}, nil)).Draw, 10, 200. / 3, 1.5},
 	} {
 		r := NewRand(42, c.name)
 		var sum, squares float64
@@ -103,7 +103,7 @@ func TestDrawsHaveTheirMomentsToFourStandardErrors(t *testing.T) {
 	}
 }
 
-func must[T any](v T, err error) T {
+func mustSucceed[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}

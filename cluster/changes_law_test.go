@@ -36,14 +36,14 @@ func TestAPassIsChargedToThePromptsAndDecodesInIt(t *testing.T) {
 	r := newRig(1)
 	r.model = byTokens{}
 	// After the first prompt, one pass has its decode (4 + 64/64 ms) and prompts of 20 and 30 tokens.
-	p := r.play(t, "0:63/2 1:20/1 2:30/1")
+	p := r.playCalls(t, "0:63/2 1:20/1 2:30/1")
 	for i, want := range []string{"63 50 5 0", "25 30 0 0", "35 20 0 0"} {
 		expect.Same(t, i, fmt.Sprint(p.rows[i].Parts.Ms()), want)
 	}
 	r.equip = func(e *cluster.Equipment) { e.StoreMs = 0.5 }
 	r.engine.DPSize = 2
-	p = r.play(t, "0:40/1 0:10/1")
-	expect.Same(t, "ranks store side by side", p.tokens(), "0 [60]; 0 [60]")
+	p = r.playCalls(t, "0:40/1 0:10/1")
+	expect.Same(t, "ranks store side by side", p.formatTokenTimes(), "0 [60]; 0 [60]")
 	expect.Same(t, "the shorter prompt", fmt.Sprint(p.rows[1].Parts.Ms()), "15 45 0 0")
 	expect.Near(t, "its rank's wait", p.uses[0].RankWaitMs, 30)
 }
@@ -53,12 +53,12 @@ func TestShortcutsChangeNoTimeInAChangingFleet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r, calls := drawRig(t)
 		r.withoutTokens = true
-		quick := r.play(t, calls)
+		quick := r.playCalls(t, calls)
 		r.withoutTokens = false
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
-		plain := r.play(t, calls)
-		if got, want := quick.times(), plain.times(); got != want {
+		plain := r.playCalls(t, calls)
+		if got, want := quick.formatTimings(), plain.formatTimings(); got != want {
 			t.Fatalf("%s\n%s\nwant\n%s", calls, got, want)
 		}
 		for _, row := range plain.rows {
@@ -80,16 +80,16 @@ func TestRanksThatAwaitAHandoffChangeNoStretch(t *testing.T) {
 		r.engine.DPSize = oneOf(t, "decode ranks", 2, 4)
 		r.engine.NumGPUBlocks = oneOf(t, "pages", 100, 12)
 		r.engine.SGLang.DisableOverlap = rapid.Bool().Draw(t, "serial")
-		quick := r.play(t, calls)
+		quick := r.playCalls(t, calls)
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
-		if got, want := quick.times(), r.play(t, calls).times(); got != want {
+		if got, want := quick.formatTimings(), r.playCalls(t, calls).formatTimings(); got != want {
 			t.Fatalf("%s\n%s\nwant\n%s", calls, got, want)
 		}
 	})
 }
 
-func (p *played) times() (text string) {
+func (p *rigRun) formatTimings() (text string) {
 	for _, r := range p.rows {
 		text += fmt.Sprintln(r.Instance, r.Status, r.OutputTokens, r.AdmitMs, r.FirstMs, r.LastMs, r.CachedTokens, r.Tiers, r.Preemptions, fmt.Sprint(r.Parts.Ms()))
 	}
@@ -103,7 +103,7 @@ func oneOf[T any](t *rapid.T, label string, values ...T) T {
 	return rapid.SampledFrom(values).Draw(t, label)
 }
 
-func drawRig(t *rapid.T) (r rig, calls string) {
+func drawRig(t *rapid.T) (r bucketRig, calls string) {
 	r = newRig(oneOf(t, "instances", 2, 1))
 	r.model = byTokens{}
 	r.router = oneOf(t, "router", "round_robin", "least_loaded", "precise")
@@ -126,7 +126,7 @@ func drawRig(t *rapid.T) (r rig, calls string) {
 	r.tiers = oneOf(t, "tiers", tiersOf(0, nil), tiersOf(6, nil), storeRig(1, 0).tiers, storeRig(1, 6).tiers)
 	for range oneOf(t, "faults", 0, 1, 3) {
 		kind := oneOf(t, "kind", fleet.Crash, fleet.Hang, fleet.Slow, fleet.Restart)
-		r.faults = append(r.faults, fault(kind, oneOf(t, "instance", 0, 1), float64(rapid.IntRange(0, 400).Draw(t, "at")), 40, inPool(oneOf(t, "pool", pools...))))
+		r.faults = append(r.faults, instanceFault(kind, oneOf(t, "instance", 0, 1), float64(rapid.IntRange(0, 400).Draw(t, "at")), 40, inPool(oneOf(t, "pool", pools...))))
 	}
 	atMs := 0
 	for range rapid.IntRange(2, 8).Draw(t, "calls") {

@@ -13,13 +13,13 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// stubborn gives the same answer to every request.
-type stubborn struct {
+// fixedChoicePlacement gives the same answer to every request.
+type fixedChoicePlacement struct {
 	routing.Placement
 	choice routing.Choice
 }
 
-func (s stubborn) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
+func (s fixedChoicePlacement) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
 	return s.choice, false, nil
 }
 
@@ -40,9 +40,9 @@ func TestAPlacementMustChooseAReadyTargetForItsRequest(t *testing.T) {
 		r.engine.DPSize = 2
 		r.startupMs = 100
 		r.schedule = []fleet.Step{{AtMs: 1, Target: 3}}
-		r.setUp = func(s *cluster.Setup) { s.Placement = stubborn{s.Placement, c.choice} }
-		m := r.manual(t)
-		m.at(10, func() {
+		r.setUp = func(s *cluster.Setup) { s.Placement = fixedChoicePlacement{s.Placement, c.choice} }
+		m := r.withManualClock(t)
+		m.doAt(10, func() {
 			m.ledger.Open(metrics.Label{}, 10, 8, 1)
 			expect.Says(t, c, m.service.Place(&routing.Request{InputTokens: 8, Rank: c.rank}, &engine.Request{InputTokens: 8, MaxTokens: 1}, 10), c.want)
 		})
@@ -81,8 +81,8 @@ func TestASchedulersOrderBreaksTheTiesOfAnEngine(t *testing.T) {
 	r.engine.MaxNumSeqs = 1
 	r.engine.VLLM.Policy = "priority"
 	r.setUp = func(s *cluster.Setup) { s.Placement = &lastFirst{Placement: s.Placement} }
-	p := r.play(t, "0:8/1 10:8/1 20:8/1")
-	expect.Same(t, "tokens", p.tokens(), "0 [350]; 0 [250]; 0 [150]")
+	p := r.playCalls(t, "0:8/1 10:8/1 20:8/1")
+	expect.Same(t, "tokens", p.formatTokenTimes(), "0 [350]; 0 [250]; 0 [150]")
 	expect.Near(t, "the wait at the router", p.rows[1].RouterQueueMs, 40)
 }
 
@@ -91,12 +91,12 @@ func TestARequestKeepsItsRankOnTheInstanceThatASchedulerChooses(t *testing.T) {
 		r := newRig(2)
 		r.engine.DPSize = 3
 		r.setUp = func(s *cluster.Setup) { s.Placement = &lastFirst{Placement: s.Placement, target: 3 + 1} }
-		m := r.manual(t)
-		m.at(0, func() {
+		m := r.withManualClock(t)
+		m.doAt(0, func() {
 			m.ledger.Open(metrics.Label{}, 0, 8, 1)
 			expect.NoError(t, m.service.Place(&routing.Request{InputTokens: 8, Rank: rank}, &engine.Request{InputTokens: 8, MaxTokens: 1}, 0))
 		})
-		row := m.finish().rows[0]
+		row := m.runToEnd().rows[0]
 		expect.Same(t, rank, fmt.Sprint(row.Instance, row.Rank), want)
 	}
 }
@@ -107,7 +107,7 @@ func TestCallsArePlacedAheadOnlyWhereNothingReadsOrChangesTheFleet(t *testing.T)
 	faulty.faults = []fleet.Fault{}
 	tiered.tiers = tiersOf(1, nil)
 	for name, c := range map[string]struct {
-		rig  rig
+		rig  bucketRig
 		want string // whether it is blind, and whether calls may be placed ahead
 	}{
 		"round robin":             {newRig(2), "true true"},
@@ -117,26 +117,26 @@ func TestCallsArePlacedAheadOnlyWhereNothingReadsOrChangesTheFleet(t *testing.T)
 		"a pair":                  {pairRig(1), "false false"},
 		"a fleet with front ends": {withFront(faulty, 1), "false false"},
 	} {
-		s := c.rig.build(t).service
+		s := c.rig.buildService(t).service
 		expect.Same(t, name, fmt.Sprint(s.Blind(), cluster.PlaceAhead(s) != nil), c.want)
 	}
 }
 
-// ticking is a policy that changes nothing, and asks for its next tick after a time.
-type ticking struct{ firstMs, everyMs float64 }
+// tickOnlyPolicy is a policy that changes nothing, and asks for its next tick after a time.
+type tickOnlyPolicy struct{ firstMs, everyMs float64 }
 
-func (p ticking) FirstMs() float64                        { return p.firstMs }
-func (p ticking) Tick(s *fleet.Snapshot, _ []int) float64 { return s.AtMs + p.everyMs }
+func (p tickOnlyPolicy) FirstMs() float64                        { return p.firstMs }
+func (p tickOnlyPolicy) Tick(s *fleet.Snapshot, _ []int) float64 { return s.AtMs + p.everyMs }
 
 func TestAPolicyTicksUntilItAsksForNoLaterTime(t *testing.T) {
 	for _, c := range []struct {
-		policy ticking
+		policy tickOnlyPolicy
 		want   string // the first tick, the error at it, and the next
 	}{
-		{ticking{0, 5}, "0 <nil> 5"}, {ticking{3, 0}, "3 <nil> +Inf"}, {ticking{-1, 5}, "+Inf <nil> +Inf"},
-		{ticking{3, math.Inf(1)}, "next tick must be a finite time, but is +Inf"}, {ticking{3, math.NaN()}, "next tick must be a finite time, but is NaN"},
+		{tickOnlyPolicy{0, 5}, "0 <nil> 5"}, {tickOnlyPolicy{3, 0}, "3 <nil> +Inf"}, {tickOnlyPolicy{-1, 5}, "+Inf <nil> +Inf"},
+		{tickOnlyPolicy{3, math.Inf(1)}, "next tick must be a finite time, but is +Inf"}, {tickOnlyPolicy{3, math.NaN()}, "next tick must be a finite time, but is NaN"},
 	} {
-		f, err := cluster.NewFleet(newRig(1).build(t).service, cluster.FleetSetup{
+		f, err := cluster.NewFleet(newRig(1).buildService(t).service, cluster.FleetSetup{
 			Pools: make([]cluster.FleetPool, 1), Scalers: []cluster.Scaler{{Policy: c.policy, Pools: []int{0}}},
 		})
 		expect.NoError(t, err)
@@ -148,14 +148,14 @@ func TestAPolicyTicksUntilItAsksForNoLaterTime(t *testing.T) {
 
 func TestAFaultOfAStartingInstanceMovesItsStart(t *testing.T) {
 	for want, f := range map[string]fleet.Fault{
-		"[10 start 1 20 hang 1 50 recover 1 140 ready 1]":   fault(fleet.Hang, 1, 20, 30),
-		"[10 start 1 20 crash 1 50 recover 1 110 ready 1]":  fault(fleet.Crash, 1, 20, 30),
-		"[10 start 1 20 crash 1 220 recover 1 220 ready 1]": fault(fleet.Crash, 1, 20, 200),
+		"[10 start 1 20 hang 1 50 recover 1 140 ready 1]":   instanceFault(fleet.Hang, 1, 20, 30),
+		"[10 start 1 20 crash 1 50 recover 1 110 ready 1]":  instanceFault(fleet.Crash, 1, 20, 30),
+		"[10 start 1 20 crash 1 220 recover 1 220 ready 1]": instanceFault(fleet.Crash, 1, 20, 200),
 	} {
 		r := newRig(1)
 		r.startupMs = 100
 		r.schedule = []fleet.Step{{AtMs: 10, Target: 2}}
 		r.faults = []fleet.Fault{f}
-		expect.Same(t, f.Kind, r.play(t, "0:8/1 500:8/1").orders, want)
+		expect.Same(t, f.Kind, r.playCalls(t, "0:8/1 500:8/1").orders, want)
 	}
 }

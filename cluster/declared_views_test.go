@@ -10,23 +10,23 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// reader is a local and a global router that makes one read and then takes the first choice.
-type reader struct {
+// viewReadingRouter is a local and a global router that makes one read and then takes the first choice.
+type viewReadingRouter struct {
 	needs  routing.Needs
 	local  func(routing.View)
 	global func(routing.BucketView)
 }
 
-func (p reader) Needs() routing.Needs { return p.needs }
+func (p viewReadingRouter) Needs() routing.Needs { return p.needs }
 
-func (p reader) RouteInstance(r *routing.Request, v routing.View, _ float64) (routing.Choice, error) {
+func (p viewReadingRouter) RouteInstance(r *routing.Request, v routing.View, _ float64) (routing.Choice, error) {
 	if p.local != nil {
 		p.local(v)
 	}
 	return routing.Choice{Row: r.Row}, nil
 }
 
-func (p reader) RouteBucket(_ *routing.Request, buckets []routing.BucketView) (routing.BucketChoice, error) {
+func (p viewReadingRouter) RouteBucket(_ *routing.Request, buckets []routing.BucketView) (routing.BucketChoice, error) {
 	if p.global != nil {
 		p.global(buckets[0])
 	}
@@ -34,7 +34,7 @@ func (p reader) RouteBucket(_ *routing.Request, buckets []routing.BucketView) (r
 }
 
 // placeWith routes one request through a service of one instance. A log also turns on the meta store.
-func placeWith(t *testing.T, p reader, logs bool) error {
+func placeWith(t *testing.T, p viewReadingRouter, logs bool) error {
 	settings, ledger := engine.Defaults(), &metrics.Ledger{}
 	if err := engine.Resolve(&settings); err != nil {
 		t.Fatal(err)
@@ -59,16 +59,16 @@ func placeWith(t *testing.T, p reader, logs bool) error {
 func TestUndeclaredReadsFailWithAndWithoutALog(t *testing.T) {
 	for _, c := range []struct {
 		read, need string
-		router     reader // with too few needs
+		router     viewReadingRouter // with too few needs
 		enough     routing.Needs
 	}{
-		{"View.Prefix", "Prefixes", reader{needs: routing.Views, local: func(v routing.View) { _ = v.Prefix()[0] }}, routing.Prefixes},
-		{"View.Predicted", "Prefixes", reader{local: func(v routing.View) { v.Predicted() }}, routing.Prefixes},
-		{"View.Load", "Views", reader{local: func(v routing.View) { v.Load(0) }}, routing.Views},
-		{"View.Resident", "Probes", reader{local: func(v routing.View) { v.Resident(0, nil) }}, routing.Probes},
-		{"BucketView.Predicted", "Prefixes", reader{needs: routing.Views, global: func(v routing.BucketView) { v.Predicted() }}, routing.Prefixes},
-		{"BucketView.Counts", "Views", reader{global: func(v routing.BucketView) { v.Counts() }}, routing.Views},
-		{"BucketView.DrainMs", "Prices", reader{global: func(v routing.BucketView) { v.DrainMs() }}, routing.Prices},
+		{"View.Prefix", "Prefixes", viewReadingRouter{needs: routing.Views, local: func(v routing.View) { _ = v.Prefix()[0] }}, routing.Prefixes},
+		{"View.Predicted", "Prefixes", viewReadingRouter{local: func(v routing.View) { v.Predicted() }}, routing.Prefixes},
+		{"View.Load", "Views", viewReadingRouter{local: func(v routing.View) { v.Load(0) }}, routing.Views},
+		{"View.Resident", "Probes", viewReadingRouter{local: func(v routing.View) { v.Resident(0, nil) }}, routing.Probes},
+		{"BucketView.Predicted", "Prefixes", viewReadingRouter{needs: routing.Views, global: func(v routing.BucketView) { v.Predicted() }}, routing.Prefixes},
+		{"BucketView.Counts", "Views", viewReadingRouter{global: func(v routing.BucketView) { v.Counts() }}, routing.Views},
+		{"BucketView.DrainMs", "Prices", viewReadingRouter{global: func(v routing.BucketView) { v.DrainMs() }}, routing.Prices},
 	} {
 		for _, logs := range []bool{false, true} {
 			p, want := c.router, "calls "+c.read+" but does not declare routing."+c.need

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// fault returns a fault of an instance. A length below 0 stands for none.
-func fault(kind fleet.OrderKind, instance int, atMs, forMs float64, changes ...func(*fleet.Fault)) fleet.Fault {
+// instanceFault returns a fault of an instance. A length below 0 stands for none.
+func instanceFault(kind fleet.OrderKind, instance int, atMs, forMs float64, changes ...func(*fleet.Fault)) fleet.Fault {
 	f := fleet.Fault{Kind: kind, Instance: &instance, AtMs: &atMs}
 	if forMs >= 0 {
 		f.ForMs = &forMs
@@ -26,7 +26,7 @@ func fault(kind fleet.OrderKind, instance int, atMs, forMs float64, changes ...f
 
 func detectedAfter(ms float64) func(*fleet.Fault) { return func(f *fleet.Fault) { f.DetectMs = &ms } }
 func inPool(name string) func(*fleet.Fault)       { return func(f *fleet.Fault) { f.Pool = name } }
-func failing(f *fleet.Fault)                      { f.OnCrash = "fail" }
+func failOnCrash(f *fleet.Fault)                  { f.OnCrash = "fail" }
 
 // Undisturbed, the first call has its tokens at 100, 110, 120 and 130 on instance 0.
 func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
@@ -37,26 +37,26 @@ func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
 		calls          string
 		tokens, orders string
 	}{
-		"a crash moves the request":            {2, fault(fleet.Crash, 0, 115, -1), one, "1 [100 110 215 225]", "[115 crash 0 115 gone 0]"},
-		"once it is detected":                  {2, fault(fleet.Crash, 0, 115, -1, detectedAfter(50)), one, "1 [100 110 265 275]", "[115 crash 0 115 gone 0 165 detect 0]"},
-		"or fails it":                          {2, fault(fleet.Crash, 0, 115, -1, failing), one, "0 [100 110] instance_lost at 115", "[115 crash 0 115 gone 0]"},
-		"a call to the dead waits":             {1, fault(fleet.Crash, 0, 5, 200, detectedAfter(500)), "0:32/1 50:32/1", "0 [305]; 0 [305]", "[5 crash 0 205 detect 0 205 recover 0 205 ready 0]"},
-		"the instance returns":                 {1, fault(fleet.Crash, 0, 115, 200), one, "0 [100 110 415 425]", "[115 crash 0 315 recover 0 315 ready 0]"},
-		"or never does":                        {1, fault(fleet.Crash, 0, 115, -1), one, "-1 [100 110] no_instance at 115", "[115 crash 0 115 gone 0]"},
-		"a hang delays the pass":               {1, fault(fleet.Hang, 0, 115, 200), one, "0 [100 110 320 330]", "[115 hang 0 315 recover 0]"},
-		"and an idle instance":                 {1, fault(fleet.Hang, 0, 150, 200), "0:32/1 200:32/1", "0 [100]; 0 [450]", "[150 hang 0 350 recover 0]"},
-		"a noticed hang gets no calls":         {2, fault(fleet.Hang, 0, 50, 500, detectedAfter(20)), "0:32/1 80:32/1 200:32/1", "0 [600]; 1 [180]; 1 [300]", "[50 hang 0 70 detect 0 550 recover 0]"},
-		"an endless hang is a crash":           {2, fault(fleet.Hang, 0, 115, -1, detectedAfter(50)), one, "1 [100 110 265 275]", "[115 hang 0 165 detect 0 165 gone 0]"},
-		"a slowdown spares the pass in flight": {1, fault(fleet.Slow, 0, 105, 20), one, "0 [100 110 140 150]", "[105 slow 0 125 recover 0]"},
-		"a restart drains first":               {1, fault(fleet.Restart, 0, 105, 50), "0:32/4 120:32/1", "0 [100 110 120 130]; 1 [280]", "[105 restart 0 105 drain 0 130 gone 0 130 start 1 180 ready 1]"},
-		"there is no such instance":            {1, fault(fleet.Crash, 1, 105, -1), one, "0 [100 110 120 130]", "[105 missed 1]"},
-		"a fault without length":               {1, fault(fleet.Crash, 0, 105, 0), one, "0 [100 110 120 130]", "[]"},
+		"a crash moves the request":            {2, instanceFault(fleet.Crash, 0, 115, -1), one, "1 [100 110 215 225]", "[115 crash 0 115 gone 0]"},
+		"once it is detected":                  {2, instanceFault(fleet.Crash, 0, 115, -1, detectedAfter(50)), one, "1 [100 110 265 275]", "[115 crash 0 115 gone 0 165 detect 0]"},
+		"or fails it":                          {2, instanceFault(fleet.Crash, 0, 115, -1, failOnCrash), one, "0 [100 110] instance_lost at 115", "[115 crash 0 115 gone 0]"},
+		"a call to the dead waits":             {1, instanceFault(fleet.Crash, 0, 5, 200, detectedAfter(500)), "0:32/1 50:32/1", "0 [305]; 0 [305]", "[5 crash 0 205 detect 0 205 recover 0 205 ready 0]"},
+		"the instance returns":                 {1, instanceFault(fleet.Crash, 0, 115, 200), one, "0 [100 110 415 425]", "[115 crash 0 315 recover 0 315 ready 0]"},
+		"or never does":                        {1, instanceFault(fleet.Crash, 0, 115, -1), one, "-1 [100 110] no_instance at 115", "[115 crash 0 115 gone 0]"},
+		"a hang delays the pass":               {1, instanceFault(fleet.Hang, 0, 115, 200), one, "0 [100 110 320 330]", "[115 hang 0 315 recover 0]"},
+		"and an idle instance":                 {1, instanceFault(fleet.Hang, 0, 150, 200), "0:32/1 200:32/1", "0 [100]; 0 [450]", "[150 hang 0 350 recover 0]"},
+		"a noticed hang gets no calls":         {2, instanceFault(fleet.Hang, 0, 50, 500, detectedAfter(20)), "0:32/1 80:32/1 200:32/1", "0 [600]; 1 [180]; 1 [300]", "[50 hang 0 70 detect 0 550 recover 0]"},
+		"an endless hang is a crash":           {2, instanceFault(fleet.Hang, 0, 115, -1, detectedAfter(50)), one, "1 [100 110 265 275]", "[115 hang 0 165 detect 0 165 gone 0]"},
+		"a slowdown spares the pass in flight": {1, instanceFault(fleet.Slow, 0, 105, 20), one, "0 [100 110 140 150]", "[105 slow 0 125 recover 0]"},
+		"a restart drains first":               {1, instanceFault(fleet.Restart, 0, 105, 50), "0:32/4 120:32/1", "0 [100 110 120 130]; 1 [280]", "[105 restart 0 105 drain 0 130 gone 0 130 start 1 180 ready 1]"},
+		"there is no such instance":            {1, instanceFault(fleet.Crash, 1, 105, -1), one, "0 [100 110 120 130]", "[105 missed 1]"},
+		"a fault without length":               {1, instanceFault(fleet.Crash, 0, 105, 0), one, "0 [100 110 120 130]", "[]"},
 	} {
 		r := newRig(c.instances)
 		r.faults = []fleet.Fault{c.fault}
 		for _, r.stepwise = range []bool{false, true} {
-			p := r.play(t, c.calls)
-			expect.Same(t, name, p.tokens(), c.tokens)
+			p := r.playCalls(t, c.calls)
+			expect.Same(t, name, p.formatTokenTimes(), c.tokens)
 			expect.Same(t, name, p.orders, c.orders)
 		}
 	}
@@ -64,8 +64,8 @@ func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
 
 func TestAnInstanceHasOneFaultAtATime(t *testing.T) {
 	r := newRig(1)
-	r.faults = []fleet.Fault{fault(fleet.Slow, 0, 10, 20), fault(fleet.Hang, 0, 20, 5), fault(fleet.Hang, 0, 30, 5), fault(fleet.Crash, 0, 9999, -1)}
-	p := r.play(t, "0:32/1")
+	r.faults = []fleet.Fault{instanceFault(fleet.Slow, 0, 10, 20), instanceFault(fleet.Hang, 0, 20, 5), instanceFault(fleet.Hang, 0, 30, 5), instanceFault(fleet.Crash, 0, 9999, -1)}
+	p := r.playCalls(t, "0:32/1")
 	expect.Same(t, "orders", p.orders, "[10 slow 0 20 missed 0 30 recover 0 30 hang 0 35 recover 0]")
 	expect.Same(t, "late faults", cluster.FleetOf(p.service).LateFaults(), 1)
 }
@@ -74,7 +74,7 @@ func TestARollingRestartTakesOneInstanceAfterTheOther(t *testing.T) {
 	r := newRig(2)
 	r.startupMs = 7
 	r.faults = []fleet.Fault{{Kind: fleet.Restart, AtMs: new(200.0), EveryMs: new(30.0)}}
-	p := r.play(t, "0:32/1 500:32/1")
+	p := r.playCalls(t, "0:32/1 500:32/1")
 	expect.Same(t, "orders", p.orders, "[200 restart 0 200 drain 0 200 gone 0 200 start 2 207 ready 2 230 restart 1 230 drain 1 230 gone 1 230 start 3 237 ready 3]")
 	var lives []string
 	for _, u := range p.uses {
@@ -87,13 +87,13 @@ func TestARollingRestartTakesOneInstanceAfterTheOther(t *testing.T) {
 func TestACrashLosesTheCacheButNotTheCounts(t *testing.T) {
 	r := newRig(1)
 	r.tiers = tiersOf(10, nil)
-	r.faults = []fleet.Fault{fault(fleet.Crash, 0, 500, 10)}
-	p := r.play(t, "0:33/2@1 200:33/1@1 600:33/1@1")
+	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 500, 10)}
+	p := r.playCalls(t, "0:33/2@1 200:33/1@1 600:33/1@1")
 	expect.Same(t, "hits", []int32{p.rows[1].CachedTokens, p.rows[2].CachedTokens}, []int32{32, 0})
 	expect.Same(t, "passes and busy time", fmt.Sprint(p.uses[0].Passes, p.uses[0].BusyMs), "4 310")
 
-	r.faults = []fleet.Fault{fault(fleet.Crash, 0, 115, 200)}
-	row := r.play(t, "0:32/4").rows[0]
+	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 115, 200)}
+	row := r.playCalls(t, "0:32/4").rows[0]
 	expect.Same(t, "loss and wait", fmt.Sprint(row.Loss.Tokens, row.Loss.Ms, row.RouterQueueMs), "34 300 200")
 	expect.Same(t, "own, others, decode, recompute", fmt.Sprint(row.Parts.Ms()), "100 0 25 300")
 }
@@ -102,16 +102,16 @@ func TestAPoolShrinksFromItsNewestInstance(t *testing.T) {
 	r := newRig(2)
 	r.startupMs = 50
 	r.schedule = []fleet.Step{{AtMs: 10, Target: 4}, {AtMs: 20, Target: 3}, {AtMs: 70, Target: 1}}
-	p := r.play(t, "0:32/1 0:32/4 200:32/1")
+	p := r.playCalls(t, "0:32/1 0:32/4 200:32/1")
 	expect.Same(t, "orders", p.orders, "[10 start 2 10 start 3 20 gone 3 60 ready 2 70 drain 2 70 drain 1 70 gone 2 130 gone 1]")
-	expect.Same(t, "tokens", p.tokens(), "0 [100]; 1 [100 110 120 130]; 0 [300]")
+	expect.Same(t, "tokens", p.formatTokenTimes(), "0 [100]; 1 [100 110 120 130]; 0 [300]")
 
 	r = newRig(1)
-	r.faults = []fleet.Fault{fault(fleet.Restart, 0, 10, 5)}
+	r.faults = []fleet.Fault{instanceFault(fleet.Restart, 0, 10, 5)}
 	r.schedule = []fleet.Step{{AtMs: 20, Target: 1}, {AtMs: 30, Target: 0}, {AtMs: 300, Target: 1}}
-	p = r.play(t, "0:32/1 200:32/1")
+	p = r.playCalls(t, "0:32/1 200:32/1")
 	expect.Same(t, "a planned replacement counts, and goes first", p.orders, "[10 restart 0 10 drain 0 100 gone 0 300 start 1 300 ready 1]")
-	expect.Same(t, "a request waits for an instance", fmt.Sprint(p.tokens(), " ", p.rows[1].RouterQueueMs, p.snapshots[2].Pools[0].Queued), "0 [100]; 1 [400] 100 1")
+	expect.Same(t, "a request waits for an instance", fmt.Sprint(p.formatTokenTimes(), " ", p.rows[1].RouterQueueMs, p.snapshots[2].Pools[0].Queued), "0 [100]; 1 [400] 100 1")
 }
 
 func TestAPolicySeesTheLoadAndTheDelaysOfItsWindow(t *testing.T) {
@@ -120,7 +120,7 @@ func TestAPolicySeesTheLoadAndTheDelaysOfItsWindow(t *testing.T) {
 	r.engine.NumGPUBlocks = 11
 	r.schedule = []fleet.Step{{AtMs: 150, Target: 1}, {AtMs: 550, Target: 1}}
 	// The second prompt joins the first one's decode from 100 to 210, and the third has its turn at 230.
-	p := r.play(t, "0:20/3 50:20/3 60:20/1 70:999/1 600:20/1")
+	p := r.playCalls(t, "0:20/3 50:20/3 60:20/1 70:999/1 600:20/1")
 	first, second := p.snapshots[0], p.snapshots[1]
 	in := first.Pools[0].Instances[0]
 	expect.Same(t, "load", fmt.Sprint(first.Traffic.Offered, in.Running, in.Waiting, in.KVUsage, in.Busy), "4 2 1 0.4 1")

@@ -16,29 +16,29 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// world holds an instance's settings and workload.
-type world struct {
+// instanceScenario holds an instance's settings and workload.
+type instanceScenario struct {
 	settings engine.Settings
 	model    latency.Model
 	hostMs   float64
-	calls    []call   // in order of time
-	cancels  []cancel // in order of time
+	calls    []timedRequest     // in order of time
+	cancels  []clientDisconnect // in order of time
 }
 
-type call struct {
+type timedRequest struct {
 	request engine.Request
 	atMs    float64
 }
 
-// cancel is a client disconnect.
-type cancel struct {
+// clientDisconnect is a client disconnect.
+type clientDisconnect struct {
 	row  int32
 	atMs float64
 }
 
 // drawWorld draws tight limits and many simultaneous events.
-func drawWorld(t *rapid.T) *world {
-	w := &world{settings: drawSettings(t)}
+func drawWorld(t *rapid.T) *instanceScenario {
+	w := &instanceScenario{settings: drawSettings(t)}
 	price := rapid.SampledFrom([]float64{0, 0, 1, 2, 0.1, 1.7})
 	if rapid.IntRange(0, 3).Draw(t, "model") == 0 {
 		w.model = latency.Polynomial{}
@@ -60,19 +60,19 @@ func drawWorld(t *rapid.T) *world {
 				r.Output = token.IDs(drawIDs(t, r.MaxTokens))
 			}
 		}
-		w.calls = append(w.calls, call{r, at})
+		w.calls = append(w.calls, timedRequest{r, at})
 	}
 	return w
 }
 
-func (w *world) drawCancels(t *rapid.T) {
+func (w *instanceScenario) drawCancels(t *rapid.T) {
 	maxIdleTicks := rapid.SampledFrom([]float64{0, 1, 2, 5, 10.5, 40})
 	for _, c := range w.calls {
 		if rapid.IntRange(0, 3).Draw(t, "impatient") == 0 {
-			w.cancels = append(w.cancels, cancel{c.request.Row, c.atMs + maxIdleTicks.Draw(t, "patience")})
+			w.cancels = append(w.cancels, clientDisconnect{c.request.Row, c.atMs + maxIdleTicks.Draw(t, "patience")})
 		}
 	}
-	slices.SortStableFunc(w.cancels, func(a, b cancel) int { return cmp.Compare(a.atMs, b.atMs) })
+	slices.SortStableFunc(w.cancels, func(a, b clientDisconnect) int { return cmp.Compare(a.atMs, b.atMs) })
 }
 
 // drawIDs draws tokens from a tiny alphabet, so that prefixes are often shared.
@@ -104,36 +104,36 @@ func drawSettings(t *rapid.T) engine.Settings {
 	return s
 }
 
-// trial is one run of an instance in a world, with its rows.
-type trial struct {
+// instanceRun is one run of an instance in a world, with its rows.
+type instanceRun struct {
 	t      *rapid.T
 	in     *Instance
 	ledger *metrics.Ledger
-	left   []call // not yet submitted
-	leave  []cancel
+	left   []timedRequest // not yet submitted
+	leave  []clientDisconnect
 }
 
-func (w *world) live(t *rapid.T) *trial {
+func (w *instanceScenario) newRun(t *rapid.T) *instanceRun {
 	ledger := &metrics.Ledger{KeepTokens: true}
 	for _, c := range w.calls {
 		ledger.Open(metrics.Label{Request: c.request.ID}, c.atMs, c.request.InputTokens, c.request.MaxTokens)
 	}
-	return &trial{t: t, in: w.instance(0, ledger), ledger: ledger, left: w.calls, leave: w.cancels}
+	return &instanceRun{t: t, in: w.idleInstance(0, ledger), ledger: ledger, left: w.calls, leave: w.cancels}
 }
 
-// instance returns an idle instance.
-func (w *world) instance(id int32, ledger *metrics.Ledger) *Instance {
+// idleInstance returns an idle instance.
+func (w *instanceScenario) idleInstance(id int32, ledger *metrics.Ledger) *Instance {
 	return NewInstance(0, id, Equipment{Rank: paged.New(&w.settings), Model: w.model, HostMs: w.hostMs, Ledger: ledger})
 }
 
-func (l *trial) must(err error) {
+func (l *instanceRun) expectNoError(err error) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
 }
 
 // nextMs returns when the next call arrives or is cancelled.
-func (l *trial) nextMs() float64 {
+func (l *instanceRun) nextMs() float64 {
 	next := math.Inf(1)
 	if len(l.left) > 0 {
 		next = l.left[0].atMs
@@ -144,8 +144,8 @@ func (l *trial) nextMs() float64 {
 	return next
 }
 
-// submit submits the calls that arrive by untilMs.
-func (l *trial) submit(untilMs float64) {
+// submitUntil submits the calls that arrive by untilMs.
+func (l *instanceRun) submitUntil(untilMs float64) {
 	for len(l.left) > 0 && l.left[0].atMs <= untilMs {
 		c := l.left[0]
 		l.in.Submit(&c.request, c.atMs)
@@ -153,8 +153,8 @@ func (l *trial) submit(untilMs float64) {
 	}
 }
 
-// cancel applies the cancellations that are due by nowMs.
-func (l *trial) cancel(nowMs float64) {
+// cancelUntil applies the cancellations that are due by nowMs.
+func (l *instanceRun) cancelUntil(nowMs float64) {
 	for len(l.leave) > 0 && l.leave[0].atMs <= nowMs {
 		l.in.Cancel(l.leave[0].row, metrics.Cancelled, metrics.ClientCancelled, nowMs)
 		l.leave = l.leave[1:]
@@ -162,38 +162,38 @@ func (l *trial) cancel(nowMs float64) {
 }
 
 // runAtEvents advances the instance only at its own events and at arrivals.
-func (l *trial) runAtEvents() {
+func (l *instanceRun) runAtEvents() {
 	for rounds := 0; rounds < 1<<16; rounds++ {
 		t := min(l.nextMs(), l.in.NextMs())
 		if math.IsInf(t, 1) {
 			return
 		}
-		l.must(l.in.AdvanceTo(t))
-		l.submit(t)
-		l.cancel(t)
-		l.must(l.in.Start(t))
+		l.expectNoError(l.in.AdvanceTo(t))
+		l.submitUntil(t)
+		l.cancelUntil(t)
+		l.expectNoError(l.in.Start(t))
 	}
 	l.t.Fatal("it does not come to an end")
 }
 
 // runAtRandomTimes advances the instance at random times, and submits some calls ahead of their arrival.
-func (l *trial) runAtRandomTimes() {
+func (l *instanceRun) runAtRandomTimes() {
 	step := rapid.SampledFrom([]float64{0, 0.1, 0.5, 1, 2, 3.3, 10, 50})
 	now, sampled, busy := 0.0, 0.0, 0.0
 	for i := 0; i < 400 && !math.IsInf(min(l.nextMs(), l.in.NextMs()), 1); i++ {
 		now = min(now+step.Draw(l.t, "step"), l.nextMs())
-		l.must(l.in.AdvanceTo(now))
-		l.submit(now)
-		l.cancel(now)
+		l.expectNoError(l.in.AdvanceTo(now))
+		l.submitUntil(now)
+		l.cancelUntil(now)
 		if n := rapid.IntRange(-6, 2).Draw(l.t, "ahead"); n > 0 && len(l.left) > 0 {
-			l.submit(l.left[min(n, len(l.left))-1].atMs)
+			l.submitUntil(l.left[min(n, len(l.left))-1].atMs)
 		}
 		switch rapid.IntRange(0, 4).Draw(l.t, "look") {
 		case 0:
-			l.must(l.in.Start(now))
+			l.expectNoError(l.in.Start(now))
 		case 1:
 			s, err := l.in.Sample(now)
-			l.must(err)
+			l.expectNoError(err)
 			if s.BusyFraction < 0 || s.BusyFraction > 1 {
 				l.t.Fatalf("busy %v of the time from %v to %v ms", s.BusyFraction, sampled, now)
 			}
@@ -210,14 +210,14 @@ func (l *trial) runAtRandomTimes() {
 	l.runAtEvents()
 	end := max(now, l.in.NowMs()) + 1
 	s, err := l.in.Sample(end)
-	l.must(err)
+	l.expectNoError(err)
 	if busy += s.BusyFraction * (end - sampled); math.Abs(busy-l.in.Use().BusyMs) > 1e-6 {
 		l.t.Fatalf("samples say that %v ms were busy, the instance %v", busy, l.in.Use().BusyMs)
 	}
 }
 
-// render renders the final state as text, with floats as bits.
-func (l *trial) render() (rows, passes []string) {
+// formatFinalState renders the final state as text, with floats as bits.
+func (l *instanceRun) formatFinalState() (rows, passes []string) {
 	for n := range l.ledger.Len() {
 		r := l.ledger.Row(int32(n))
 		var times []uint64
@@ -234,9 +234,9 @@ func (l *trial) render() (rows, passes []string) {
 }
 
 // compareTrials compares two runs of one world.
-func compareTrials(t *rapid.T, what string, a, b *trial) {
-	rowsA, passesA := a.render()
-	rowsB, passesB := b.render()
+func compareTrials(t *rapid.T, what string, a, b *instanceRun) {
+	rowsA, passesA := a.formatFinalState()
+	rowsB, passesB := b.formatFinalState()
 	for i := range rowsA {
 		if rowsA[i] != rowsB[i] {
 			t.Fatalf("%s:\n%s\n%s", what, rowsA[i], rowsB[i])
@@ -256,7 +256,7 @@ func TestAdvancingMoreOftenChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
 		w.drawCancels(t)
-		a, b := w.live(t), w.live(t)
+		a, b := w.newRun(t), w.newRun(t)
 		a.runAtEvents()
 		b.runAtRandomTimes()
 		compareTrials(t, "looked at when due, and all the time", a, b)
@@ -271,7 +271,7 @@ func TestAdvancingMoreOftenChangesNothing(t *testing.T) {
 func TestPlansAreTheSameAsPassesOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
-		a, p := w.live(t), w.plain(t)
+		a, p := w.newRun(t), w.newReference(t)
 		a.runAtEvents()
 		p.run()
 		for n := range p.rows {

@@ -16,51 +16,53 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// manual drives a rig by an external clock, as a server does.
-type manual struct {
-	*played
+// manualRig drives a rig by an external clock, as a server does.
+type manualRig struct {
+	*rigRun
 	t     *testing.T
 	fleet *cluster.Fleet // may be nil
 }
 
-func (r rig) manual(t *testing.T) *manual {
-	p := r.build(t)
-	return &manual{p, t, cluster.FleetOf(p.service)}
+func (r bucketRig) withManualClock(t *testing.T) *manualRig {
+	p := r.buildService(t)
+	return &manualRig{p, t, cluster.FleetOf(p.service)}
 }
 
-func (m *manual) nextMs() float64 {
+func (m *manualRig) nextMs() float64 {
 	if m.fleet == nil {
 		return m.service.NextMs()
 	}
 	return min(m.service.NextMs(), m.fleet.NextMs(), m.fleet.TickMs())
 }
 
-func (m *manual) round(nowMs float64, do func()) {
-	check(m.t, m.service.Settle(nowMs, func(cluster.Ended) {}))
+func (m *manualRig) runInstant(nowMs float64, do func()) {
+	expectNoError(m.t, m.service.Settle(nowMs, func(cluster.Ended) {}))
 	if m.fleet != nil {
-		check(m.t, m.fleet.Act(nowMs))
+		expectNoError(m.t, m.fleet.Act(nowMs))
 	}
 	do()
-	check(m.t, m.service.Start(nowMs))
+	expectNoError(m.t, m.service.Start(nowMs))
 	if m.fleet != nil && m.service.NextMs() > nowMs {
-		check(m.t, m.fleet.Reap(nowMs))
-		check(m.t, m.fleet.Tick(nowMs))
+		expectNoError(m.t, m.fleet.Reap(nowMs))
+		expectNoError(m.t, m.fleet.Tick(nowMs))
 	}
 }
 
-// at plays the earlier events, and then does something between the ends and the starts of an instant.
-func (m *manual) at(nowMs float64, do func()) {
+// doAt plays the earlier events, and then does something between the ends and the starts of an instant.
+func (m *manualRig) doAt(nowMs float64, do func()) {
 	for m.nextMs() < nowMs {
-		m.round(m.nextMs(), func() {})
+		m.runInstant(m.nextMs(), func() {})
 	}
-	m.round(nowMs, do)
+	m.runInstant(nowMs, do)
 }
 
-func (m *manual) until(nowMs float64) { m.at(nowMs, func() { check(m.t, m.service.Gather(nowMs)) }) }
+func (m *manualRig) advanceTo(nowMs float64) {
+	m.doAt(nowMs, func() { expectNoError(m.t, m.service.Gather(nowMs)) })
+}
 
-// send places calls of the form INPUT/OUTPUT, with @N as in callsOf.
-func (m *manual) send(nowMs float64, calls string, changes ...func(*engine.Request)) {
-	m.at(nowMs, func() {
+// sendCalls places calls of the form INPUT/OUTPUT, with @N as in callsOf.
+func (m *manualRig) sendCalls(nowMs float64, calls string, changes ...func(*engine.Request)) {
+	m.doAt(nowMs, func() {
 		for word := range strings.FieldsSeq(calls) {
 			var e engine.Request
 			content := uint64(1000 + m.ledger.Len())
@@ -70,19 +72,19 @@ func (m *manual) send(nowMs float64, calls string, changes ...func(*engine.Reque
 			for _, change := range changes {
 				change(&e)
 			}
-			check(m.t, m.service.Place(&routing.Request{Row: e.Row, InputTokens: e.InputTokens, Prompt: e.Prompt, Rank: -1}, &e, nowMs))
+			expectNoError(m.t, m.service.Place(&routing.Request{Row: e.Row, InputTokens: e.InputTokens, Prompt: e.Prompt, Rank: -1}, &e, nowMs))
 		}
 	})
 }
 
-func (m *manual) cancel(nowMs float64, row int32) {
-	m.at(nowMs, func() { check(m.t, m.service.Cancel(row, metrics.Cancelled, "left", nowMs)) })
+func (m *manualRig) cancelRequest(nowMs float64, row int32) {
+	m.doAt(nowMs, func() { expectNoError(m.t, m.service.Cancel(row, metrics.Cancelled, "left", nowMs)) })
 }
 
-// finish plays all that is left, and wants no instance to keep a request or a block.
-func (m *manual) finish() *played {
+// runToEnd plays all that is left, and wants no instance to keep a request or a block.
+func (m *manualRig) runToEnd() *rigRun {
 	const lateMs = 1e6
-	m.until(lateMs)
+	m.advanceTo(lateMs)
 	for _, in := range m.service.Instances() {
 		l := in.Load(lateMs)
 		expect.Same(m.t, "waiting, running, prompt tokens, blocks", fmt.Sprint(l.Waiting, l.Running, l.PrefillTokens, l.BlocksUsed), "0 0 0 0")
@@ -91,10 +93,10 @@ func (m *manual) finish() *played {
 	for n := range int32(m.ledger.Len()) {
 		m.Row(n, m.ledger.Row(n))
 	}
-	return m.played
+	return m.rigRun
 }
 
-func withFront(r rig, ms float64) rig {
+func withFront(r bucketRig, ms float64) bucketRig {
 	r.setUp = func(s *cluster.Setup) { s.FrontMs = ms }
 	return r
 }
@@ -103,9 +105,9 @@ func TestACancelledRequestEndsWhereverItIs(t *testing.T) {
 	single := newRig(1)
 	single.engine.MaxNumSeqs = 1
 	down := newRig(1)
-	down.faults = []fleet.Fault{fault(fleet.Crash, 0, 0, 50)}
+	down.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 0, 50)}
 	for name, c := range map[string]struct {
-		rig  rig
+		rig  bucketRig
 		row  int32
 		atMs float64
 		want string
@@ -115,17 +117,17 @@ func TestACancelledRequestEndsWhereverItIs(t *testing.T) {
 		"while it decodes":    {single, 0, 105, "0 [100] left at 105; 0 [210 220 230]"},
 		"without an instance": {down, 0, 10, "-1 [] left at 10; 0 [150 160 170]"},
 	} {
-		m := c.rig.manual(t)
-		m.send(0, "32/3 32/3")
-		m.cancel(c.atMs, c.row)
-		expect.Same(t, name, m.finish().tokens(), c.want)
+		m := c.rig.withManualClock(t)
+		m.sendCalls(0, "32/3 32/3")
+		m.cancelRequest(c.atMs, c.row)
+		expect.Same(t, name, m.runToEnd().formatTokenTimes(), c.want)
 	}
 
-	m := storeRig(2, 10).manual(t)
-	m.send(0, "65/1@1")
-	m.send(1000, "65/1@1")
-	m.cancel(1005, 1)
-	expect.Same(t, "during its prefetch", m.finish().tokens(), "0 [100]; 1 [] left at 1005")
+	m := storeRig(2, 10).withManualClock(t)
+	m.sendCalls(0, "65/1@1")
+	m.sendCalls(1000, "65/1@1")
+	m.cancelRequest(1005, 1)
+	expect.Same(t, "during its prefetch", m.runToEnd().formatTokenTimes(), "0 [100]; 1 [] left at 1005")
 }
 
 func TestACancelledHandOffFreesBothPools(t *testing.T) {
@@ -134,11 +136,11 @@ func TestACancelledHandOffFreesBothPools(t *testing.T) {
 		for _, atMs := range []float64{0, 50, 100, 110, 125, 140} {
 			r := pairRig(1)
 			r.engine.Backend = backend
-			m := r.manual(t)
-			m.send(0, "32/9")
-			m.cancel(atMs, 0)
-			m.send(1000, "32/2")
-			p := m.finish()
+			m := r.withManualClock(t)
+			m.sendCalls(0, "32/9")
+			m.cancelRequest(atMs, 0)
+			m.sendCalls(1000, "32/2")
+			p := m.runToEnd()
 			expect.Same(t, backend, fmt.Sprint(p.rows[0].Status, p.rows[0].EndMs), fmt.Sprint(metrics.Cancelled, atMs))
 			expect.Same(t, "the next request", fmt.Sprint(p.rows[1].Status, p.rows[1].Handoff.ActivatedMs), "completed 1125")
 		}
@@ -146,11 +148,11 @@ func TestACancelledHandOffFreesBothPools(t *testing.T) {
 }
 
 func TestAListenerGetsTheTokensOfCompletedPasses(t *testing.T) {
-	m := newRig(1).manual(t)
+	m := newRig(1).withManualClock(t)
 	in := m.service.Instances()[0]
 	in.Listen()
-	m.send(0, "32/9")
-	m.until(135)
+	m.sendCalls(0, "32/9")
+	m.advanceTo(135)
 	runs := map[int32]cluster.Run{}
 	in.OpenRuns(runs)
 	expect.Same(t, "passes", in.Complete(), 4)
@@ -162,19 +164,19 @@ func TestAListenerGetsTheTokensOfCompletedPasses(t *testing.T) {
 func TestAListenerGetsTheTokensFromBeforeACrash(t *testing.T) {
 	r := newRig(1)
 	r.faults = []fleet.Fault{}
-	m := r.manual(t)
-	crash := fault(fleet.Crash, 0, 0, 85)
+	m := r.withManualClock(t)
+	crash := instanceFault(fleet.Crash, 0, 0, 85)
 	expect.Says(t, "without listening", m.fleet.Fail(crash, 0), "Fleet.Listen")
 	m.fleet.Listen()
 	in := m.service.Instances()[0]
 	in.Listen()
-	m.send(0, "32/9")
-	m.at(115, func() {
+	m.sendCalls(0, "32/9")
+	m.doAt(115, func() {
 		expect.NoError(t, m.fleet.Fail(crash, 115))
 		expect.Says(t, "a second fault", m.fleet.Fail(crash, 115), "its crash fault is not over")
-		expect.Says(t, "an unknown pool", m.fleet.Fail(fault(fleet.Crash, 0, 0, 1, inPool("x")), 115), "pool")
+		expect.Says(t, "an unknown pool", m.fleet.Fail(instanceFault(fleet.Crash, 0, 0, 1, inPool("x")), 115), "pool")
 	})
-	m.until(315)
+	m.advanceTo(315)
 	runs := map[int32]cluster.Run{}
 	in.OpenRuns(runs)
 	for skip, want := range map[int]string{0: "[100 110 300 310]", 1: "[110 300 310]", 3: "[310]"} {
@@ -186,15 +188,15 @@ func TestAPoolIsScaledByCallWithinItsLimits(t *testing.T) {
 	r := newRig(1)
 	r.faults = []fleet.Fault{}
 	r.startupMs = 5
-	m := r.manual(t)
-	m.at(10, func() {
+	m := r.withManualClock(t)
+	m.doAt(10, func() {
 		expect.Says(t, "below 0", m.fleet.Scale("", "", -1, 10), "instances, but is -1")
 		expect.Says(t, "too many", m.fleet.Scale("", "", fleet.MaxTarget+1, 10), "must be from 0 to 10,000 instances")
 		expect.Says(t, "no such bucket", m.fleet.Scale("x", "", 1, 10), "bucket")
 		expect.NoError(t, m.fleet.Scale("", "", 2, 10))
 	})
-	m.at(20, func() { expect.NoError(t, m.fleet.Scale("", "", 0, 20)) })
-	expect.Same(t, "orders", m.finish().orders, "[10 start 1 15 ready 1 20 drain 1 20 drain 0 20 gone 1 20 gone 0]")
+	m.doAt(20, func() { expect.NoError(t, m.fleet.Scale("", "", 0, 20)) })
+	expect.Same(t, "orders", m.runToEnd().orders, "[10 start 1 15 ready 1 20 drain 1 20 drain 0 20 gone 1 20 gone 0]")
 }
 
 func TestAPromptWaitsForTheTokenizingOfLongerOnesOfItsInstant(t *testing.T) {
@@ -202,7 +204,7 @@ func TestAPromptWaitsForTheTokenizingOfLongerOnesOfItsInstant(t *testing.T) {
 	r.setUp = func(s *cluster.Setup) { s.Front = &latency.Front{Ms: 1, TokenMs: 0.5} }
 	for _, r.stepwise = range []bool{false, true} {
 		var submitted []float64
-		for _, row := range r.play(t, "0:10/1 0:40/1 0:20/1 2:4/1").rows {
+		for _, row := range r.playCalls(t, "0:10/1 0:40/1 0:20/1 2:4/1").rows {
 			submitted = append(submitted, row.SubmitMs)
 		}
 		expect.Same(t, r.stepwise, submitted, []float64{1 + 5, 1 + 20, 1 + 20, 2 + 1 + 2})
@@ -215,7 +217,7 @@ func TestRequestsInAFrontEndCountAsQueuedInSamples(t *testing.T) {
 	for _, r.stepwise = range []bool{false, true} {
 		// They are in transit from 0 to 20, from 10 to 30 and from 50 to 70, and then wait for the pass until 120.
 		queues := map[float64]int32{}
-		for _, s := range r.play(t, "0:32/1 10:32/1 50:32/1").samples {
+		for _, s := range r.playCalls(t, "0:32/1 10:32/1 50:32/1").samples {
 			queues[s.TimeMs] = s.Queue
 		}
 		for atMs, want := range map[float64]int32{10: 2, 20: 1, 30: 1, 40: 1, 50: 2, 70: 2, 110: 2, 120: 0} {
@@ -230,11 +232,11 @@ func TestImagesQueueForTheirHostTimeAndLengthenThePrefill(t *testing.T) {
 	r := newRig(1)
 	r.setUp = func(s *cluster.Setup) { s.Images = images }
 	r.equip = func(e *cluster.Equipment) { e.Images = images }
-	m := r.manual(t)
-	m.send(10, "32/1", func(e *engine.Request) { e.Images = 2 })
-	m.send(12, "32/1", func(e *engine.Request) { e.ImageTokens = 10 })
-	m.send(21, "32/1")
-	p := m.finish()
+	m := r.withManualClock(t)
+	m.sendCalls(10, "32/1", func(e *engine.Request) { e.Images = 2 })
+	m.sendCalls(12, "32/1", func(e *engine.Request) { e.ImageTokens = 10 })
+	m.sendCalls(21, "32/1")
+	p := m.runToEnd()
 	expect.Same(t, "first", *p.rows[0].Images, metrics.Images{Count: 2, Tokens: 20, QueueMs: 10, HostMs: 10})
 	expect.Same(t, "second", *p.rows[1].Images, metrics.Images{Count: 1, Tokens: 10, QueueMs: 8 + 5, HostMs: 5})
 	expect.Same(t, "text passes by", fmt.Sprint(p.rows[2].Images, p.rows[2].SubmitMs), "<nil> 21")
@@ -256,14 +258,14 @@ func TestAnObserverSeesTheBusiestRankOfEachPass(t *testing.T) {
 	r := newRig(1)
 	r.engine.DPSize = 2
 	r.equip = func(e *cluster.Equipment) { e.Passes, e.Singly = &passes, true }
-	r.play(t, "0:10/2 0:30/2")
+	r.playCalls(t, "0:10/2 0:30/2")
 	expect.Same(t, "the lower rank wins a tie", passes, passList{"0..100 rank 1: 30+0, 0 preempted", "100..110 rank 0: 0+1, 0 preempted"})
 
 	// Two blocks hold both prompts, but not the first request's next token.
 	passes = nil
 	r.engine.DPSize = 1
 	r.engine.NumGPUBlocks = 3
-	r.play(t, "0:16/2 0:16/2")
+	r.playCalls(t, "0:16/2 0:16/2")
 	expect.Same(t, "a preemption", passes, passList{"0..100 rank 0: 32+0, 0 preempted", "100..110 rank 0: 0+1, 1 preempted", "110..210 rank 0: 17+0, 0 preempted"})
 }
 
@@ -273,13 +275,13 @@ func TestARequestThatNoDecodeInstanceCanHoldFails(t *testing.T) {
 		if e.Pool == metrics.DecodePool {
 			small := r.engine
 			small.NumGPUBlocks = 3
-			check(t, engine.Resolve(&small))
+			expectNoError(t, engine.Resolve(&small))
 			e.Rank = engine.NewInstance(&small, 0)
 		}
 	}
-	m := r.manual(t)
-	m.send(0, "64/2")
-	row := m.finish().rows[0]
+	m := r.withManualClock(t)
+	m.sendCalls(0, "64/2")
+	row := m.runToEnd().rows[0]
 	expect.Says(t, "reason", row.Reason, "in the decode pool")
 	expect.Same(t, "after its prefill", fmt.Sprint(row.Status, row.EndMs, math.IsNaN(row.FirstMs)), "failed 100 true")
 }

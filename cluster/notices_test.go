@@ -13,12 +13,12 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// serve lets a cluster serve the calls of a world.
-func (w *world) serve(t *rapid.T, n int, p routing.Placement) *metrics.Ledger {
+// serveOnCluster lets a cluster serve the calls of a world.
+func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement) *metrics.Ledger {
 	ledger := &metrics.Ledger{}
 	var instances []*Instance
 	for i := range n {
-		instances = append(instances, w.instance(int32(i), ledger))
+		instances = append(instances, w.idleInstance(int32(i), ledger))
 	}
 	c, left := New(instances, p), w.calls
 	must := func(err error) {
@@ -51,8 +51,8 @@ func (w *world) serve(t *rapid.T, n int, p routing.Placement) *metrics.Ledger {
 // other.
 func TestNoticesArriveOnTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w, p := drawWorld(t), &recording{}
-		ledger := w.serve(t, rapid.IntRange(1, 3).Draw(t, "instances"), p)
+		w, p := drawWorld(t), &recordingPlacement{}
+		ledger := w.serveOnCluster(t, rapid.IntRange(1, 3).Draw(t, "instances"), p)
 		count := map[engine.Kind][]int32{}
 		for _, kind := range []engine.Kind{engine.Admitted, engine.First, engine.Finished} {
 			count[kind] = make([]int32, ledger.Len())
@@ -92,7 +92,7 @@ func TestKeptRequestsAreServedInTheEnd(t *testing.T) {
 		w := drawWorld(t)
 		w.keepServable()
 		instances := rapid.IntRange(1, 3).Draw(t, "instances")
-		ledger := w.serve(t, instances, doubles["one_each"]())
+		ledger := w.serveOnCluster(t, instances, fakePlacements["one_each"]())
 		busyUntil := make([]float64, instances)
 		for n := range int32(ledger.Len()) {
 			r := ledger.Row(n)
@@ -108,9 +108,9 @@ func TestKeptRequestsAreServedInTheEnd(t *testing.T) {
 }
 
 // keepServable leaves out calls that the front end refuses.
-func (w *world) keepServable() {
+func (w *instanceScenario) keepServable() {
 	rank := paged.New(&w.settings)
-	w.calls = slices.DeleteFunc(w.calls, func(c call) bool { return rank.Refuse(&c.request) != "" })
+	w.calls = slices.DeleteFunc(w.calls, func(c timedRequest) bool { return rank.Refuse(&c.request) != "" })
 	for i := range w.calls {
 		w.calls[i].request.Row = int32(i)
 	}

@@ -12,14 +12,14 @@ import (
 )
 
 // pairRig moves a prompt of two blocks in 20 ms, and 5 of latency.
-func pairRig(instances int, links ...cluster.Link) rig {
+func pairRig(instances int, links ...cluster.Link) bucketRig {
 	r := newRig(instances)
 	r.pair = &cluster.PairSetup{Transfer: cluster.TransferSettings{GBps: new(0.1), LatencyMs: 5}}
 	copy(r.pair.Links[:], links)
 	return r
 }
 
-func activations(p *played) (ms []float64) {
+func activationTimesMs(p *rigRun) (ms []float64) {
 	for _, r := range p.rows {
 		ms = append(ms, r.Handoff.ActivatedMs)
 	}
@@ -30,7 +30,7 @@ func TestTransfersQueueOnTheSlowerOfTheirLinks(t *testing.T) {
 	fast, slow := cluster.Link{GBps: 0.1}, cluster.Link{GBps: 0.05}
 	const two = "0:32/1 0:32/1"
 	for name, c := range map[string]struct {
-		rig  rig
+		rig  bucketRig
 		want []float64
 	}{
 		"no links":        {pairRig(1), []float64{125, 125}},
@@ -38,16 +38,16 @@ func TestTransfersQueueOnTheSlowerOfTheirLinks(t *testing.T) {
 		"slower receiver": {pairRig(1, fast, slow), []float64{145, 185}},
 		"a link for each": {pairRig(2, fast, fast), []float64{125, 125}},
 	} {
-		expect.Same(t, name, activations(c.rig.play(t, two)), c.want)
+		expect.Same(t, name, activationTimesMs(c.rig.playCalls(t, two)), c.want)
 	}
 	for perRank, want := range map[bool][]float64{true: {125, 125}, false: {125, 145}} {
 		r := pairRig(1, cluster.Link{GBps: 0.1, PerRank: perRank})
 		r.engine.DPSize = 2
-		expect.Same(t, perRank, activations(r.play(t, two)), want)
+		expect.Same(t, perRank, activationTimesMs(r.playCalls(t, two)), want)
 	}
 	r := pairRig(1)
 	r.pair.Transfer.Mode = "missing"
-	expect.Same(t, "only the last block is missing", activations(r.play(t, "0:33/1@1 1000:33/1@1")), []float64{135, 1115})
+	expect.Same(t, "only the last block is missing", activationTimesMs(r.playCalls(t, "0:33/1@1 1000:33/1@1")), []float64{135, 1115})
 }
 
 // Undisturbed, the prompt is computed at 100 and arrives at 125, and each decode takes 10 ms.
@@ -57,32 +57,32 @@ func TestAFaultInAPairRepeatsOnlyWhatWasLost(t *testing.T) {
 		fault fleet.Fault
 		want  string // the prefill instance, the time of arrival, and the retries
 	}{
-		"the source dies in the prefill":    {fault(fleet.Crash, 0, 50, -1, prefill), "1 175 1"},
-		"the source dies in the transfer":   {fault(fleet.Crash, 0, 110, -1, prefill), "1 235 1"},
-		"the source dies after it":          {fault(fleet.Crash, 0, 126, -1, prefill), "0 125 0"},
-		"the receiver dies in the transfer": {fault(fleet.Crash, 0, 110, -1, decode), "1 235 1"},
-		"another instance dies":             {fault(fleet.Crash, 1, 110, -1, decode), "0 125 0"},
-		"the source hangs":                  {fault(fleet.Hang, 0, 110, 30, prefill), "0 155 0"},
-		"another instance hangs":            {fault(fleet.Hang, 1, 110, 30, prefill), "0 125 0"},
-		"a restart waits for the transfer":  {fault(fleet.Restart, 0, 110, 30, prefill), "0 125 0"},
+		"the source dies in the prefill":    {instanceFault(fleet.Crash, 0, 50, -1, prefill), "1 175 1"},
+		"the source dies in the transfer":   {instanceFault(fleet.Crash, 0, 110, -1, prefill), "1 235 1"},
+		"the source dies after it":          {instanceFault(fleet.Crash, 0, 126, -1, prefill), "0 125 0"},
+		"the receiver dies in the transfer": {instanceFault(fleet.Crash, 0, 110, -1, decode), "1 235 1"},
+		"another instance dies":             {instanceFault(fleet.Crash, 1, 110, -1, decode), "0 125 0"},
+		"the source hangs":                  {instanceFault(fleet.Hang, 0, 110, 30, prefill), "0 155 0"},
+		"another instance hangs":            {instanceFault(fleet.Hang, 1, 110, 30, prefill), "0 125 0"},
+		"a restart waits for the transfer":  {instanceFault(fleet.Restart, 0, 110, 30, prefill), "0 125 0"},
 	} {
 		r := pairRig(2, cluster.Link{GBps: 0.1})
 		r.faults = []fleet.Fault{c.fault}
-		row := r.play(t, "0:32/3").rows[0]
+		row := r.playCalls(t, "0:32/3").rows[0]
 		expect.Same(t, name, fmt.Sprint(row.Handoff.PrefillInstance, row.Handoff.ActivatedMs, cmp.Or(row.Loss, &metrics.Loss{}).Retries), c.want)
 		expect.Same(t, name, fmt.Sprint(row.Status, row.OutputTokens), "completed 3")
 	}
 	r := pairRig(1, cluster.Link{GBps: 0.001})
-	r.faults = []fleet.Fault{fault(fleet.Hang, 0, 110, 30, prefill)}
-	expect.Same(t, "a hang delays the link's queue", activations(r.play(t, "0:32/1 500:32/1")), []float64{2135, 4135})
-	r.faults = []fleet.Fault{fault(fleet.Crash, 0, 110, 30, prefill)}
-	expect.Same(t, "a crash empties it", activations(r.play(t, "0:32/1")), []float64{2245})
+	r.faults = []fleet.Fault{instanceFault(fleet.Hang, 0, 110, 30, prefill)}
+	expect.Same(t, "a hang delays the link's queue", activationTimesMs(r.playCalls(t, "0:32/1 500:32/1")), []float64{2135, 4135})
+	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 110, 30, prefill)}
+	expect.Same(t, "a crash empties it", activationTimesMs(r.playCalls(t, "0:32/1")), []float64{2245})
 }
 
 func TestAPolicySeesThePromptsOnTheirWayToADecodePool(t *testing.T) {
 	r := pairRig(1)
 	r.schedule = []fleet.Step{{AtMs: 110, Target: 1}, {AtMs: 500, Target: 1}}
-	p := r.play(t, "0:32/3 600:32/1")
+	p := r.playCalls(t, "0:32/3 600:32/1")
 	source, receiver := p.snapshots[0].Pools[0].Instances[0], p.snapshots[1].Pools[0].Instances[0]
 	expect.Same(t, "incoming and reserved", fmt.Sprint(source.Incoming, receiver.Incoming, receiver.Reserved), "0 1 1")
 	c := p.snapshots[3].Traffic.Completed[0]
@@ -92,7 +92,7 @@ func TestAPolicySeesThePromptsOnTheirWayToADecodePool(t *testing.T) {
 	r.engine.MaxNumSeqs = 1
 	r.schedule = []fleet.Step{{AtMs: 5000, Target: 1}}
 	for _, r.engine.Backend = range []string{"vllm", "sglang"} {
-		p = r.play(t, "0:32/30 0:32/1 6000:32/1")
+		p = r.playCalls(t, "0:32/30 0:32/1 6000:32/1")
 		c = p.snapshots[0].Traffic.Completed[1]
 		row := p.rows[1]
 		expect.Near(t, r.engine.Backend, c.PrefillDelayMs+c.HandoffDelayMs, row.Handoff.DecodeAdmitMs-125)

@@ -6,17 +6,17 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// doubles are the fake placements, by name.
-var doubles = map[string]func() routing.Placement{
+// fakePlacements are the fake placements, by name.
+var fakePlacements = map[string]func() routing.Placement{
 	"one_each":    func() routing.Placement { return &oneEach{busy: map[int32]bool{}} },
-	"stalled":     func() routing.Placement { return &stalled{} },
-	"astray":      func() routing.Placement { return &wrong{target: 4242} },
-	"below_zero":  func() routing.Placement { return &wrong{target: -1} },
-	"impostor":    func() routing.Placement { return &wrong{otherRow: true} },
-	"releases_it": func() routing.Placement { return &wrong{releases: true} },
-	"shortest":    func() routing.Placement { return routing.Immediate(shortest{}, routing.Views) },
+	"stalled":     func() routing.Placement { return &stalledPlacement{} },
+	"astray":      func() routing.Placement { return &invalidPlacement{target: 4242} },
+	"below_zero":  func() routing.Placement { return &invalidPlacement{target: -1} },
+	"impostor":    func() routing.Placement { return &invalidPlacement{otherRow: true} },
+	"releases_it": func() routing.Placement { return &invalidPlacement{releases: true} },
+	"shortest":    func() routing.Placement { return routing.Immediate(fewestRequestsRouter{}, routing.Views) },
 	"far_away":    func() routing.Placement { return routing.Immediate(farAway{}, 0) },
-	"recording":   func() routing.Placement { return &recording{} },
+	"recording":   func() routing.Placement { return &recordingPlacement{} },
 }
 
 // noopPlacement implements the placement methods that the doubles ignore.
@@ -70,28 +70,28 @@ func (p *oneEach) Tell(n routing.Notice, _ float64, released []routing.Choice) [
 	return append(released, routing.Choice{Row: row, Target: n.Target})
 }
 
-// stalled queues every request forever.
-type stalled struct {
+// stalledPlacement queues every request forever.
+type stalledPlacement struct {
 	noopPlacement
 	pending int
 }
 
-func (p *stalled) Pending() int { return p.pending }
-func (p *stalled) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
+func (p *stalledPlacement) Pending() int { return p.pending }
+func (p *stalledPlacement) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
 	p.pending++
 	return routing.Choice{}, true, nil
 }
 
-// wrong breaks the contract: it picks a nonexistent target, answers for another request, or
+// invalidPlacement breaks the contract: it picks a nonexistent target, answers for another request, or
 // releases a request that is not queued.
-type wrong struct {
+type invalidPlacement struct {
 	noopPlacement
 	target             int32
 	otherRow, releases bool
 }
 
-func (p *wrong) Needs() routing.Needs { return routing.Ends }
-func (p *wrong) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
+func (p *invalidPlacement) Needs() routing.Needs { return routing.Ends }
+func (p *invalidPlacement) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
 	c := routing.Choice{Row: r.Row, Target: p.target}
 	if p.otherRow {
 		c.Row++
@@ -99,17 +99,17 @@ func (p *wrong) Place(r *routing.Request, _ routing.View, _ float64) (routing.Ch
 	return c, false, nil
 }
 
-func (p *wrong) Tell(n routing.Notice, _ float64, released []routing.Choice) []routing.Choice {
+func (p *invalidPlacement) Tell(n routing.Notice, _ float64, released []routing.Choice) []routing.Choice {
 	if p.releases {
 		released = append(released, routing.Choice{Row: n.Row})
 	}
 	return released
 }
 
-// shortest picks the target with the fewest requests.
-type shortest struct{}
+// fewestRequestsRouter picks the target with the fewest requests.
+type fewestRequestsRouter struct{}
 
-func (shortest) RouteInstance(r *routing.Request, v routing.View, _ float64) (routing.Choice, error) {
+func (fewestRequestsRouter) RouteInstance(r *routing.Request, v routing.View, _ float64) (routing.Choice, error) {
 	best, fewest := 0, math.MaxInt
 	for i := range v.Len() {
 		if l := v.Load(i); l.Waiting+l.Running < fewest {
@@ -126,8 +126,8 @@ func (farAway) RouteInstance(r *routing.Request, _ routing.View, _ float64) (rou
 	return routing.Choice{Row: r.Row, DelayMs: 3}, nil
 }
 
-// recording routes round robin and records every notice.
-type recording struct {
+// recordingPlacement routes round robin and records every notice.
+type recordingPlacement struct {
 	noopPlacement
 	placed int32
 	heard  []timedNotice
@@ -139,16 +139,16 @@ type timedNotice struct {
 	atMs float64
 }
 
-func (p *recording) Needs() routing.Needs {
+func (p *recordingPlacement) Needs() routing.Needs {
 	return routing.Ends | routing.FirstToken | routing.Admission
 }
 
-func (p *recording) Place(r *routing.Request, v routing.View, _ float64) (routing.Choice, bool, error) {
+func (p *recordingPlacement) Place(r *routing.Request, v routing.View, _ float64) (routing.Choice, bool, error) {
 	p.placed++
 	return routing.Choice{Row: r.Row, Target: p.placed % int32(v.Len())}, false, nil
 }
 
-func (p *recording) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
+func (p *recordingPlacement) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
 	p.heard = append(p.heard, timedNotice{n, nowMs})
 	return released
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// plain is a naive reference for Instance. It schedules and completes one pass at a time, in the
+// referenceInstance is a naive reference for Instance. It schedules and completes one pass at a time, in the
 // order of docs/design/schedulers.md 5.
-type plain struct {
+type referenceInstance struct {
 	t     *rapid.T
-	world *world
+	world *instanceScenario
 	rank  *paged.Rank
 	rows  []plainRow
-	left  []call
+	left  []timedRequest
 	ends  []float64 // of passes
 	done  int       // passes complete
 
@@ -36,8 +36,8 @@ type plainRow struct {
 	cached      int32
 }
 
-func (w *world) plain(t *rapid.T) *plain {
-	p := &plain{t: t, world: w, rank: paged.New(&w.settings), rows: make([]plainRow, len(w.calls)), left: w.calls}
+func (w *instanceScenario) newReference(t *rapid.T) *referenceInstance {
+	p := &referenceInstance{t: t, world: w, rank: paged.New(&w.settings), rows: make([]plainRow, len(w.calls)), left: w.calls}
 	for i := range p.rows {
 		p.rows[i].admitMs = math.NaN()
 	}
@@ -45,15 +45,15 @@ func (w *world) plain(t *rapid.T) *plain {
 }
 
 // run simulates until no event is left.
-func (p *plain) run() {
+func (p *referenceInstance) run() {
 	for range 1 << 16 {
-		p.arrive()
-		for !p.emptyStepQueued && len(p.ends)-p.done < p.rank.Depth() && p.decide() {
+		p.submitArrivals()
+		for !p.emptyStepQueued && len(p.ends)-p.done < p.rank.Depth() && p.schedulePass() {
 		}
 		switch {
 		case p.done < len(p.ends):
-			p.complete()
-		case p.unstick():
+			p.completeOldestPass()
+		case p.failStuckRequest():
 		case len(p.left) > 0:
 			p.nowMs = p.left[0].atMs
 		default:
@@ -63,24 +63,24 @@ func (p *plain) run() {
 	p.t.Fatal("it does not come to an end")
 }
 
-func (p *plain) arrive() {
+func (p *referenceInstance) submitArrivals() {
 	for len(p.left) > 0 && p.left[0].atMs <= p.nowMs {
 		c := p.left[0]
 		p.left = p.left[1:]
 		if p.rank.Refuse(&c.request) != "" {
-			p.end(c.request.Row, metrics.Rejected, c.atMs)
+			p.markRowEnded(c.request.Row, metrics.Rejected, c.atMs)
 			continue
 		}
 		p.rank.Submit(&c.request)
 	}
 }
 
-func (p *plain) end(row int32, s metrics.Status, atMs float64) {
+func (p *referenceInstance) markRowEnded(row int32, s metrics.Status, atMs float64) {
 	p.rows[row].status, p.rows[row].endMs = s, atMs
 }
 
-// decide schedules one pass and reports whether there was work.
-func (p *plain) decide() bool {
+// schedulePass schedules one pass and reports whether there was work.
+func (p *referenceInstance) schedulePass() bool {
 	var pass engine.Pass
 	p.fx.Events = p.fx.Events[:0]
 	d := p.rank.Schedule(&pass, &p.fx)
@@ -119,8 +119,8 @@ func (p *plain) decide() bool {
 	return true
 }
 
-// complete waits for the end of the oldest pass.
-func (p *plain) complete() {
+// completeOldestPass waits for the end of the oldest pass.
+func (p *referenceInstance) completeOldestPass() {
 	p.nowMs, p.emptyStepQueued = p.ends[p.done], false
 	p.done++
 	p.fx.Events = p.fx.Events[:0]
@@ -128,21 +128,21 @@ func (p *plain) complete() {
 	for _, e := range p.fx.Events {
 		switch e.Kind {
 		case engine.Finished:
-			p.end(e.Row, metrics.Completed, p.nowMs)
+			p.markRowEnded(e.Row, metrics.Completed, p.nowMs)
 		case engine.Rejected:
-			p.end(e.Row, metrics.Rejected, p.nowMs)
+			p.markRowEnded(e.Row, metrics.Rejected, p.nowMs)
 		}
 	}
 }
 
-// unstick ends requests that can never be admitted.
-func (p *plain) unstick() bool {
+// failStuckRequest ends requests that can never be admitted.
+func (p *referenceInstance) failStuckRequest() bool {
 	row, _, ok := p.rank.Stuck()
 	if !ok {
 		return false
 	}
 	p.fx.Events = p.fx.Events[:0]
 	p.rank.Cancel(row, &p.fx)
-	p.end(row, metrics.Failed, p.nowMs)
+	p.markRowEnded(row, metrics.Failed, p.nowMs)
 	return true
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// rig is one bucket whose prefills take 100 ms and whose decodes take 10. A block has 16 tokens and 1 MB, so
+// bucketRig is one bucket whose prefills take 100 ms and whose decodes take 10. A block has 16 tokens and 1 MB, so
 // that 1 GB/s moves a block in 1 ms.
-type rig struct {
+type bucketRig struct {
 	engine    engine.Settings
 	model     latency.Model
 	instances int // in each pool
@@ -41,16 +41,16 @@ type rig struct {
 	sampleMs                float64
 }
 
-func newRig(instances int) rig {
-	r := rig{engine: engine.Defaults(), model: latency.Fixed{PrefillMs: 100, DecodeMs: 10}, instances: instances, router: "round_robin"}
+func newRig(instances int) bucketRig {
+	r := bucketRig{engine: engine.Defaults(), model: latency.Fixed{PrefillMs: 100, DecodeMs: 10}, instances: instances, router: "round_robin"}
 	r.engine.BlockSize = 16
 	r.engine.NumGPUBlocks = 100
 	r.engine.VLLM.AsyncScheduling = false
 	return r
 }
 
-// played is what a rig has done.
-type played struct {
+// rigRun is what a rig has done.
+type rigRun struct {
 	rows      []metrics.Row
 	orders    []string
 	snapshots []fleet.Snapshot
@@ -60,24 +60,24 @@ type played struct {
 	uses      []metrics.Use
 }
 
-func (p *played) Row(_ int32, r *metrics.Row) error {
+func (p *rigRun) Row(_ int32, r *metrics.Row) error {
 	p.rows = append(p.rows, *r)
 	p.rows[len(p.rows)-1].TokenMs = slices.Clone(r.TokenMs)
 	return nil
 }
 
-func (p *played) Sample(s metrics.Sample) error {
+func (p *rigRun) Sample(s metrics.Sample) error {
 	p.samples = append(p.samples, s)
 	return nil
 }
 
-func (p *played) Gaps(_ *cluster.Instance, g *metrics.Gaps) error {
+func (p *rigRun) Gaps(_ *cluster.Instance, g *metrics.Gaps) error {
 	g.Discard()
 	return nil
 }
 
-// tokens lists each request's instance and the times of its tokens, and how it ended unless it completed.
-func (p *played) tokens() string {
+// formatTokenTimes lists each request's instance and the times of its tokens, and how it ended unless it completed.
+func (p *rigRun) formatTokenTimes() string {
 	var parts []string
 	for _, r := range p.rows {
 		text := fmt.Sprint(r.Instance, r.TokenMs)
@@ -89,13 +89,13 @@ func (p *played) tokens() string {
 	return strings.Join(parts, "; ")
 }
 
-// seen is a schedule that keeps its snapshots.
-type seen struct {
+// snapshotRecorder is a schedule that keeps its snapshots.
+type snapshotRecorder struct {
 	fleet.Policy
-	by *played
+	by *rigRun
 }
 
-func (s seen) Tick(snapshot *fleet.Snapshot, targets []int) float64 {
+func (s snapshotRecorder) Tick(snapshot *fleet.Snapshot, targets []int) float64 {
 	kept := *snapshot
 	kept.Traffic.Completed = slices.Clone(kept.Traffic.Completed)
 	kept.Pools = slices.Clone(kept.Pools)
@@ -106,7 +106,7 @@ func (s seen) Tick(snapshot *fleet.Snapshot, targets []int) float64 {
 
 type fataler interface{ Fatal(...any) }
 
-func check(t fataler, err error) {
+func expectNoError(t fataler, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,49 +128,49 @@ func callsOf(text string) trace.Trace {
 	return trace.Of(trace.Header{Depth: trace.Tokens}, tasks...)
 }
 
-// build returns the idle service.
-func (r rig) build(t fataler) *played {
+// buildService returns the idle service.
+func (r bucketRig) buildService(t fataler) *rigRun {
 	r.engine.VLLM.AsyncScheduling = r.engine.VLLM.AsyncScheduling || r.engine.Backend == "sglang" // its default
-	check(t, engine.Resolve(&r.engine))
+	expectNoError(t, engine.Resolve(&r.engine))
 	ledger := &metrics.Ledger{KeepTokens: !r.withoutTokens}
-	p := &played{ledger: ledger}
+	p := &rigRun{ledger: ledger}
 	setup := cluster.FleetSetup{Faults: r.faults, Orders: func(o *fleet.Order) error {
 		p.orders = append(p.orders, fmt.Sprint(o.AtMs, " ", o.Kind, " ", o.Instance))
 		return nil
 	}}
 	var first *cluster.Cluster
 	if r.pair == nil {
-		first = r.pool(t, metrics.Aggregated, ledger, &setup, p)
+		first = r.buildPool(t, metrics.Aggregated, ledger, &setup, p)
 	} else {
-		first = r.pool(t, metrics.PrefillPool, ledger, &setup, p)
+		first = r.buildPool(t, metrics.PrefillPool, ledger, &setup, p)
 		pair := *r.pair
 		pair.TokenBytes = 1e6 / 16
 		pair.DestinationFirst = r.engine.Backend == "sglang"
-		_, err := cluster.NewPair(first, r.pool(t, metrics.DecodePool, ledger, &setup, p), pair)
-		check(t, err)
+		_, err := cluster.NewPair(first, r.buildPool(t, metrics.DecodePool, ledger, &setup, p), pair)
+		expectNoError(t, err)
 	}
 	all := []routing.Bucket{{Max: routing.Unlimited, BlockSize: 16}}
 	p.service = cluster.NewBuckets(all, []*cluster.Cluster{first}, cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger})
 	if r.faults != nil || r.schedule != nil {
 		_, err := cluster.NewFleet(p.service, setup)
-		check(t, err)
+		expectNoError(t, err)
 	}
 	return p
 }
 
-func (r rig) play(t fataler, calls string) *played {
-	p := r.build(t)
+func (r bucketRig) playCalls(t fataler, calls string) *rigRun {
+	p := r.buildService(t)
 	driver, err := workload.New(callsOf(calls), workload.Defaults(), workload.Limits{})
-	check(t, err)
+	expectNoError(t, err)
 	defer driver.Close()
 	loop := &simulate.Loop{Driver: driver, Service: p.service, Ledger: p.ledger, Observer: p, CapMs: math.Inf(1), SampleMs: r.sampleMs, Workers: 1, Stepwise: r.stepwise}
 	_, err = loop.Run(context.Background())
-	check(t, err)
+	expectNoError(t, err)
 	p.uses = cluster.Uses(p.service)
 	return p
 }
 
-func (r rig) pool(t fataler, role metrics.Pool, ledger *metrics.Ledger, setup *cluster.FleetSetup, p *played) *cluster.Cluster {
+func (r bucketRig) buildPool(t fataler, role metrics.Pool, ledger *metrics.Ledger, setup *cluster.FleetSetup, p *rigRun) *cluster.Cluster {
 	newInstance := func(id int32) *cluster.Instance {
 		e := cluster.Equipment{Rank: engine.NewInstance(&r.engine, int(id)), BlockSize: 16, Model: r.model, Ledger: ledger, Pool: role, Stages: r.engine.Stages}
 		if r.equip != nil {
@@ -181,7 +181,7 @@ func (r rig) pool(t fataler, role metrics.Pool, ledger *metrics.Ledger, setup *c
 		return in
 	}
 	if r.schedule != nil {
-		policy := seen{new(fleet.Schedule(slices.Clone(r.schedule))), p}
+		policy := snapshotRecorder{new(fleet.Schedule(slices.Clone(r.schedule))), p}
 		setup.Scalers = append(setup.Scalers, cluster.Scaler{Name: "schedule", Policy: policy, Pools: []int{len(setup.Pools)}})
 	}
 	info := fleet.PoolInfo{Job: fleet.Job(role.String()), Initial: r.instances, MaxSeqs: r.engine.MaxNumSeqs, GPUs: 1}
@@ -200,7 +200,7 @@ func (r rig) pool(t fataler, role metrics.Pool, ledger *metrics.Ledger, setup *c
 		r.setUp(&pool)
 	}
 	c, err := cluster.NewBucket(instances, pool)
-	check(t, err)
+	expectNoError(t, err)
 	return c
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// delays lists the prefill and decode delays of the requests in a policy's first window.
-func (p *played) delays() (list []string) {
+// firstWindowDelays lists the prefill and decode delays of the requests in a policy's first window.
+func (p *rigRun) firstWindowDelays() (list []string) {
 	for _, c := range p.snapshots[0].Traffic.Completed {
 		list = append(list, fmt.Sprint(c.PrefillDelayMs, "+", c.DecodeDelayMs))
 	}
@@ -27,12 +27,12 @@ func TestRequestsThatEndInOnePassWereNotAlone(t *testing.T) {
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
 	const calls = "0:63/2 0:63/2 2000:1/1"
 	for _, r.engine.Backend = range []string{"vllm", "sglang"} {
-		expect.Same(t, r.engine.Backend, r.play(t, calls).delays(), "[63+5 63+5]")
+		expect.Same(t, r.engine.Backend, r.playCalls(t, calls).firstWindowDelays(), "[63+5 63+5]")
 	}
 
 	r.engine.Backend = "vllm"
 	r.pair = pairRig(1).pair
-	for _, c := range r.play(t, calls).snapshots[0].Traffic.Completed {
+	for _, c := range r.playCalls(t, calls).snapshots[0].Traffic.Completed {
 		expect.Near(t, "in a prefill pool", c.PrefillDelayMs, 63)
 	}
 }
@@ -40,28 +40,28 @@ func TestRequestsThatEndInOnePassWereNotAlone(t *testing.T) {
 func TestARequestThatWasAloneHasNoDelayWhateverItsPrice(t *testing.T) {
 	r := newRig(1)
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
-	r.faults = []fleet.Fault{fault(fleet.Slow, 0, 0, 900)} // three times the price
+	r.faults = []fleet.Fault{instanceFault(fleet.Slow, 0, 0, 900)} // three times the price
 	r.engine.MaxNumSeqs = 1
 	// The second request is admitted just as the first one leaves, at 1 + 300 + 30.
-	expect.Same(t, "only the queue counts", r.play(t, "1:32/2 1:32/2 2000:1/1").delays(), "[0+0 330+0]")
+	expect.Same(t, "only the queue counts", r.playCalls(t, "1:32/2 1:32/2 2000:1/1").firstWindowDelays(), "[0+0 330+0]")
 }
 
 func TestARequestThatSharedPassesWithACancelledOneWasNotAlone(t *testing.T) {
 	r := newRig(1)
 	r.model = byTokens{}
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
-	m := r.manual(t)
-	m.send(0, "63/2 63/2")
-	m.cancel(127, 1)
-	m.until(1000)
-	expect.Same(t, "delays", m.delays(), "[63+5]")
+	m := r.withManualClock(t)
+	m.sendCalls(0, "63/2 63/2")
+	m.cancelRequest(127, 1)
+	m.advanceTo(1000)
+	expect.Same(t, "delays", m.firstWindowDelays(), "[63+5]")
 }
 
 func TestAPolicyCountsThePassesAndTokensOfSpeculation(t *testing.T) {
 	r := newRig(1)
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
 	r.engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 2}
-	p := r.play(t, "0:32/13 2000:1/1")
+	p := r.playCalls(t, "0:32/13 2000:1/1")
 	c, b := p.snapshots[0].Traffic.Completed[0], p.rows[0].Bursts
 	expect.Same(t, "a pass yields one token and the accepted drafts", c.DecodeTokens-c.DecodePasses, b.Accepted)
 	expect.Same(t, "passes of 10 ms", c.DecodePasses*10, p.rows[0].LastMs-100)
@@ -75,7 +75,7 @@ func TestAPolicySeesTheLastPassAndTheWholePromptsThatWait(t *testing.T) {
 	for _, singly := range []bool{false, true} {
 		r.equip = func(e *cluster.Equipment) { e.Singly = singly }
 		var got []string
-		for _, s := range r.play(t, "0:32/20@1 0:48/2@1 152:7/2 9000:1/1").snapshots {
+		for _, s := range r.playCalls(t, "0:32/20@1 0:48/2@1 152:7/2 9000:1/1").snapshots {
 			in := s.Pools[0].Instances[0]
 			got = append(got, fmt.Sprint(in.Pass.PrefillNew, "/", in.Pass.DecodeContext, "/", in.WaitingTokens))
 		}
@@ -91,7 +91,7 @@ func TestADecodeInstanceShowsWhichPromptsHaveTheirBlocks(t *testing.T) {
 	r.pair = pairRig(1).pair
 	r.schedule = []fleet.Step{{AtMs: 50, Target: 1}, {AtMs: 5000, Target: 1}}
 	var got []string
-	for _, s := range r.play(t, "0:900/2 0:800/2 9000:1/1").snapshots {
+	for _, s := range r.playCalls(t, "0:900/2 0:800/2 9000:1/1").snapshots {
 		if p := s.Pools[0]; p.Job == fleet.Decode {
 			got = append(got, fmt.Sprint(p.Instances[0].ReservedTokens, "/", p.Instances[0].WaitingTokens))
 		}
@@ -107,7 +107,7 @@ func TestWaitingTokensFollowTheWaitingRequests(t *testing.T) {
 		if rapid.Bool().Draw(t, "pair") {
 			r.pair = pairRig(1).pair
 		} else if rapid.Bool().Draw(t, "crash") {
-			r.faults = []fleet.Fault{fault(fleet.Crash, 0, 300, 200)}
+			r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 300, 200)}
 		}
 		for ms := 33.0; ms < 3000; ms += 70 {
 			r.schedule = append(r.schedule, fleet.Step{AtMs: ms, Target: 2})
@@ -116,7 +116,7 @@ func TestWaitingTokensFollowTheWaitingRequests(t *testing.T) {
 		for i := range 12 {
 			calls += fmt.Sprintf("%d:40/%d ", 20*i, rapid.IntRange(1, 70).Draw(t, "output"))
 		}
-		for _, s := range r.play(t, calls).snapshots {
+		for _, s := range r.playCalls(t, calls).snapshots {
 			for _, in := range s.Pools[0].Instances {
 				least, resumes := 40*int64(in.Waiting-in.Reserved), r.faults != nil // a resumed prompt is longer
 				if in.ReservedTokens != 40*int64(in.Reserved) || in.WaitingTokens < least || in.WaitingTokens > least && (!resumes || least == 0) {

@@ -138,8 +138,8 @@ func (f *drawnFleet) drawBuckets(t *rapid.T) {
 	}
 }
 
-// drawn is a random call.
-type drawn struct {
+// randomCall is a random call.
+type randomCall struct {
 	gapMs          float64
 	session        int
 	prompt, output []uint64 // ids; each prompt id covers a fixed number of tokens
@@ -152,8 +152,8 @@ type drawn struct {
 func (f *drawnFleet) drawCalls(t *rapid.T) {
 	each := rapid.IntRange(1, 7).Draw(t, "tokens of an id")
 	hash := rapid.SampledFrom([]uint64{1, 1, 1, 1, 1, 1, 2})
-	call := rapid.Custom(func(t *rapid.T) drawn {
-		return drawn{
+	call := rapid.Custom(func(t *rapid.T) randomCall {
+		return randomCall{
 			gapMs:    rapid.SampledFrom([]float64{0, 0, 0.5, 1, 2, 4, 7, 30.3}).Draw(t, "gap ms"),
 			session:  rapid.IntRange(0, 3).Draw(t, "session"),
 			prompt:   rapid.SliceOfN(hash, 0, 40/each).Draw(t, "prompt"),
@@ -167,19 +167,19 @@ func (f *drawnFleet) drawCalls(t *rapid.T) {
 	ties := rapid.IntRange(1, 2).Draw(t, "ties")
 	for row, d := range rapid.SliceOfN(call, 1, 24).Draw(t, "calls") {
 		at += d.gapMs
-		f.offer(row, d, each, at)
+		f.addCall(row, d, each, at)
 		f.calls[row].Arrival = float64(row / ties)
 	}
 }
 
-// offer adds a call that has been drawn.
-func (f *drawnFleet) offer(row int, d drawn, each int, atMs float64) {
+// addCall adds a call that has been drawn.
+func (f *drawnFleet) addCall(row int, d randomCall, each int, atMs float64) {
 	n := max(0, len(d.prompt)*each-d.cut)
 	c := refsim.Call{Row: row, ID: fmt.Sprint("r", row), AtMs: atMs, Session: fmt.Sprint("s", d.session), Priority: d.priority, Prompt: n, Output: len(d.output)}
 	var output *token.Seq
 	if d.known > 0 {
 		c.Content = token.Blocks(d.prompt, each, n, 0)
-		c.Tokens = spread(d.prompt, each, n)
+		c.Tokens = expandToTokens(d.prompt, each, n)
 	}
 	if d.known > 1 {
 		output = token.Blocks(d.output, 1, c.Output, 0)
@@ -188,8 +188,8 @@ func (f *drawnFleet) offer(row int, d drawn, each int, atMs float64) {
 	f.calls, f.outputs = append(f.calls, c), append(f.outputs, output)
 }
 
-// spread expands ids into tokens.
-func spread(ids []uint64, each, n int) []uint64 {
+// expandToTokens expands ids into tokens.
+func expandToTokens(ids []uint64, each, n int) []uint64 {
 	tokens := make([]uint64, n)
 	for i := range tokens {
 		tokens[i] = ids[i/each]
@@ -215,8 +215,8 @@ func (f *drawnFleet) String() string {
 	return b.String()
 }
 
-// service is the real service of a fleet.
-func (f *drawnFleet) service(t *rapid.T, ledger *metrics.Ledger, log func(*routing.Decision) error, transfers func(bucket int, x *Transfer)) *Buckets {
+// buildService is the real service of a fleet.
+func (f *drawnFleet) buildService(t *rapid.T, ledger *metrics.Ledger, log func(*routing.Decision) error, transfers func(bucket int, x *Transfer)) *Buckets {
 	budget := f.Engine.MaxNumBatchedTokens
 	var pools []*Cluster
 	for id, n := range f.Sizes {
@@ -246,19 +246,19 @@ func (f *drawnFleet) service(t *rapid.T, ledger *metrics.Ledger, log func(*routi
 	})
 }
 
-// account holds a service's results as text, with floats as bits.
-type account struct {
+// serviceResults holds a service's results as text, with floats as bits.
+type serviceResults struct {
 	rows      []string
 	decisions []string
 	transfers [][]string // by bucket
 	passes    []string   // by instance
 }
 
-// play plays the calls on the real service.
-func (f *drawnFleet) play(t *rapid.T, relaxed bool) *account {
-	a := &account{transfers: make([][]string, len(f.Sizes))}
+// runRealService plays the calls on the real service.
+func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
+	a := &serviceResults{transfers: make([][]string, len(f.Sizes))}
 	ledger := &metrics.Ledger{KeepTokens: true}
-	s := f.service(t, ledger,
+	s := f.buildService(t, ledger,
 		func(d *routing.Decision) error {
 			a.decisions = append(a.decisions, string(d.AppendJSON(nil)))
 			return nil
@@ -337,12 +337,12 @@ func tellRow(r *metrics.Row) string {
 }
 
 // playPlainly runs the calls on the reference implementation.
-func (f *drawnFleet) playPlainly(t *rapid.T) *account {
+func (f *drawnFleet) playPlainly(t *rapid.T) *serviceResults {
 	v := refsim.New(&f.Settings)
 	if err := v.Run(f.calls); err != nil {
 		t.Fatal(err)
 	}
-	a := &account{decisions: v.Decisions}
+	a := &serviceResults{decisions: v.Decisions}
 	for i := range v.Rows {
 		r := &v.Rows[i]
 		if r.Status == "" {
@@ -370,8 +370,8 @@ func (f *drawnFleet) playPlainly(t *rapid.T) *account {
 	return a
 }
 
-// compare reports the first difference.
-func (a *account) compare(t *rapid.T, want *account) {
+// expectEqual reports the first difference.
+func (a *serviceResults) expectEqual(t *rapid.T, want *serviceResults) {
 	same := func(what string, got, want []string) {
 		for i := range max(len(got), len(want)) {
 			switch {
@@ -397,8 +397,8 @@ func TestTheServiceMatchesTheReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawFleet(t)
 		want := f.playPlainly(t)
-		f.play(t, false).compare(t, want)
-		f.play(t, true).compare(t, want)
+		f.runRealService(t, false).expectEqual(t, want)
+		f.runRealService(t, true).expectEqual(t, want)
 	})
 }
 
@@ -416,6 +416,6 @@ func TestLazyAdvancingChangesNothing(t *testing.T) {
 		for i := range f.Buckets {
 			f.Buckets[i].BlockSize = int32(e.BlockSize)
 		}
-		f.play(t, true).compare(t, f.play(t, false))
+		f.runRealService(t, true).expectEqual(t, f.runRealService(t, false))
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // storeRig has a store that one rank reads at a block in 2 ms, after a latency of 3.
-func storeRig(instances, hostBlocks int) rig {
+func storeRig(instances, hostBlocks int) bucketRig {
 	r := newRig(instances)
 	r.tiers = tiersOf(hostBlocks, &cluster.StoreSetup{Blocks: 100, GBps: 0.5, TotalGBps: 1, LatencyMs: 3})
 	return r
@@ -23,14 +23,14 @@ const sharedBlocks = "0:65/1@1 1000:65/1@1"
 
 func TestAReadFromTheStoreTakesTheSlowerOfItsRates(t *testing.T) {
 	r := storeRig(2, 0)
-	p := r.play(t, sharedBlocks)
+	p := r.playCalls(t, sharedBlocks)
 	row := p.rows[1]
 	expect.Same(t, "blocks, wait, first token", fmt.Sprint(row.Tiers.Storage, row.Tiers.LoadWaitMs, row.FirstMs), "4 11 1111")
 	expect.Same(t, "use", p.service.StoreUses(0), []cluster.StoreUse{{Size: 100, Used: 4, Written: 4e6, Read: 4e6, LinkBusyMs: 4, ReaderBusyMs: 8}})
 
 	r = storeRig(3, 0)
 	r.tiers.Store.TotalGBps = 0.25
-	p = r.play(t, sharedBlocks+" 1000:65/1@1")
+	p = r.playCalls(t, sharedBlocks+" 1000:65/1@1")
 	expect.Same(t, "two readers share the link", []float64{p.rows[1].Tiers.LoadWaitMs, p.rows[2].Tiers.LoadWaitMs}, []float64{19, 35})
 }
 
@@ -47,14 +47,14 @@ func TestWithAHostMemoryARequestWaitsForItsPrefetch(t *testing.T) {
 	} {
 		r := storeRig(2, 10)
 		c.change(r.tiers)
-		row := r.play(t, sharedBlocks).rows[1]
+		row := r.playCalls(t, sharedBlocks).rows[1]
 		expect.Same(t, name, fmt.Sprint(row.Tiers.Storage, row.Tiers.L1, row.Tiers.PrefetchMs, row.FirstMs), c.want)
 	}
 	// SGLang's timeout for 64 tokens is 1,015.625 ms, and the blocks take 8.
 	for latencyMs, slow := range map[float64]int{1007.625: 0, 1007.75: 1} {
 		r := storeRig(2, 10)
 		r.tiers.Store.LatencyMs = latencyMs
-		expect.Same(t, latencyMs, r.play(t, sharedBlocks).service.StoreUses(0)[0].SlowPrefetches, slow)
+		expect.Same(t, latencyMs, r.playCalls(t, sharedBlocks).service.StoreUses(0)[0].SlowPrefetches, slow)
 	}
 }
 
@@ -62,8 +62,8 @@ func TestAStoreGrowsWithItsInstancesAndOutlivesThem(t *testing.T) {
 	r := storeRig(3, 0)
 	r.tiers.Store.SharedBy = 2
 	r.tiers.Store.BlocksPerInstance = 10
-	r.faults = []fleet.Fault{fault(fleet.Restart, 0, 500, 5), fault(fleet.Restart, 1, 500, 5), fault(fleet.Restart, 2, 600, 5)}
-	p := r.play(t, sharedBlocks)
+	r.faults = []fleet.Fault{instanceFault(fleet.Restart, 0, 500, 5), instanceFault(fleet.Restart, 1, 500, 5), instanceFault(fleet.Restart, 2, 600, 5)}
+	p := r.playCalls(t, sharedBlocks)
 	uses := p.service.StoreUses(0)
 	expect.Same(t, "stores and sizes", fmt.Sprint(len(uses), uses[0].Size, uses[1].Size), "2 120 110")
 	expect.Same(t, "a successor reads", fmt.Sprint(p.rows[1].Instance >= 3, p.rows[1].Tiers.Storage), "true 4")
@@ -73,16 +73,16 @@ func TestAFaultDelaysOrEndsAFetchFromItsInstance(t *testing.T) {
 	// Four blocks take 40 ms from the first instance.
 	for want, faults := range map[string][]fleet.Fault{
 		"4 1140": nil,
-		"4 1170": {fault(fleet.Hang, 0, 1010, 30)},
-		"0 1110": {fault(fleet.Crash, 0, 1010, -1)},
-		"0 1100": {fault(fleet.Crash, 0, 900, 10)},
+		"4 1170": {instanceFault(fleet.Hang, 0, 1010, 30)},
+		"0 1110": {instanceFault(fleet.Crash, 0, 1010, -1)},
+		"0 1100": {instanceFault(fleet.Crash, 0, 900, 10)},
 	} {
 		r := newRig(2)
 		r.tiers = tiersOf(0, nil)
 		r.tiers.Remote = true
 		r.tiers.Wires.RemoteGBps = 0.1
 		r.faults = faults
-		row := r.play(t, sharedBlocks).rows[1]
+		row := r.playCalls(t, sharedBlocks).rows[1]
 		expect.Same(t, "remote blocks and first token", fmt.Sprint(row.Tiers.Remote, row.FirstMs), want)
 	}
 }
@@ -105,7 +105,7 @@ func TestACheaperLoadMustBeatComputing(t *testing.T) {
 			r.setUp = func(s *cluster.Setup) {
 				s.Price = func(tokens int64) (float64, bool) { return priceMs * float64(tokens) / 64, true }
 			}
-			expect.Same(t, fmt.Sprint(name, " ", priceMs), r.play(t, sharedBlocks).rows[1].Tiers.Storage, want)
+			expect.Same(t, fmt.Sprint(name, " ", priceMs), r.playCalls(t, sharedBlocks).rows[1].Tiers.Storage, want)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func TestAStoreCountsTheBlocksThatItGetsAgain(t *testing.T) {
 	r.tiers.Store.Blocks = 4
 	r.engine.NumGPUBlocks = 1 + 5
 	// The second prompt displaces the first one from the GPU and from the store.
-	use := r.play(t, "0:65/1@1 1000:65/1@2 2000:65/1@1").service.StoreUses(0)[0]
+	use := r.playCalls(t, "0:65/1@1 1000:65/1@2 2000:65/1@1").service.StoreUses(0)[0]
 	expect.Same(t, "written, again and read", fmt.Sprint(use.Written, use.Rewritten, use.Read), fmt.Sprint(12e6, 4, 0))
 }
 
@@ -137,11 +137,11 @@ func TestAnOutputReachesTheLowerTiersAsPartOfAPromptOrIfTheyKeepOutputs(t *testi
 		r := storeRig(1, c.hostBlocks)
 		r.tiers.KeepsOutputs = c.keepsOutputs
 		r.tiers.KeepsHits = c.hits
-		m := r.manual(t)
-		m.send(0, "32/33@1", func(e *engine.Request) { e.Output = output })
-		m.until(900)
+		m := r.withManualClock(t)
+		m.sendCalls(0, "32/33@1", func(e *engine.Request) { e.Output = output })
+		m.advanceTo(900)
 		expect.Same(t, name, m.service.StoreUses(0)[0].Used, c.afterOne)
-		m.send(1000, "65/1", func(e *engine.Request) { e.Prompt = nextTurn })
-		expect.Same(t, name, m.finish().service.StoreUses(0)[0].Used, c.afterBoth)
+		m.sendCalls(1000, "65/1", func(e *engine.Request) { e.Prompt = nextTurn })
+		expect.Same(t, name, m.runToEnd().service.StoreUses(0)[0].Used, c.afterBoth)
 	}
 }

@@ -12,27 +12,27 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// picture formats the state of the instance.
-func (s *story) picture(ms float64, err error) string {
+// formatInstance formats the state of the instance.
+func (s *clusterStory) formatInstance(ms float64, err error) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
 	in := s.instances[0]
 	l := in.Load(ms)
 	return fmt.Sprintf("at %v: %d running, %d waiting; passes: %d decided, %d complete\n%s%s",
-		ms, l.Running, l.Waiting, in.timeline.numScheduled, in.timeline.numCompleted, s.ended(), s.next())
+		ms, l.Running, l.Waiting, in.timeline.numScheduled, in.timeline.numCompleted, s.formatEndedRequests(), s.formatNextEvent())
 }
 
-// ended formats the ended requests.
-func (s *story) ended() string {
+// formatEndedRequests formats the ended requests.
+func (s *clusterStory) formatEndedRequests() string {
 	var b strings.Builder
 	for _, in := range s.instances {
-		in.Ended(func(e Ended) { b.WriteString(s.end(e)) })
+		in.Ended(func(e Ended) { b.WriteString(s.formatEnd(e)) })
 	}
 	return b.String()
 }
 
-func (s *story) end(e Ended) string {
+func (s *clusterStory) formatEnd(e Ended) string {
 	reason := ""
 	if why := s.ledger.Row(e.Row).Reason; why != "" {
 		reason = ", " + why
@@ -40,8 +40,8 @@ func (s *story) end(e Ended) string {
 	return fmt.Sprintf("%s: %s at %v, tokens: %d%s\n", s.names[e.Row], e.Status, e.AtMs, e.OutputTokens, reason)
 }
 
-// next formats the time of the next event.
-func (s *story) next() string {
+// formatNextEvent formats the time of the next event.
+func (s *clusterStory) formatNextEvent() string {
 	what, next := "looked at", s.instances[0].NextMs()
 	if s.cluster != nil {
 		what, next = "to be settled", s.cluster.NextMs()
@@ -52,16 +52,16 @@ func (s *story) next() string {
 	return fmt.Sprintf("%s next: %v", what, next)
 }
 
-func (s *story) told(*testing.T, *datadriven.TestData) string {
+func (s *clusterStory) formatNotices(*testing.T, *datadriven.TestData) string {
 	kinds := map[engine.Kind]string{engine.Admitted: "admitted", engine.First: "first token", engine.Finished: "end"}
 	var heard []string
-	for _, n := range s.placement.(*recording).heard {
+	for _, n := range s.placement.(*recordingPlacement).heard {
 		heard = append(heard, fmt.Sprintf("at %v: %s %s", n.atMs, s.names[n.Row], kinds[n.Kind]))
 	}
 	return strings.Join(heard, "\n")
 }
 
-func (s *story) rows(*testing.T, *datadriven.TestData) string {
+func (s *clusterStory) formatRows(*testing.T, *datadriven.TestData) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "request\tstatus\tinstance\tsubmit\tadmit\tfirst\tsecond\tlast\tend\ttokens\treason")

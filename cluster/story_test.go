@@ -19,11 +19,11 @@ import (
 
 // TestStories runs the scenarios in testdata. Each drives one instance or a cluster.
 func TestStories(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", language, func() *story { return &story{} })
+	scenario.Play(t, "testdata/*.txt", language, func() *clusterStory { return &clusterStory{} })
 }
 
-// story holds a scenario's instances and named requests.
-type story struct {
+// clusterStory holds a scenario's instances and named requests.
+type clusterStory struct {
 	ledger    metrics.Ledger
 	instances []*Instance
 	cluster   *Cluster
@@ -32,7 +32,7 @@ type story struct {
 }
 
 // language defines the scenario commands.
-var language = scenario.Language[*story]{
+var language = scenario.Language[*clusterStory]{
 	// An idle instance: 64 blocks of 4 tokens, 64 tokens and 4 requests a pass, 10 ms
 	// for a prefill and 2 for a decode, the rules of AISimulate,
 	// changed by blocks=, budget=, seqs=, chunking=off,
@@ -42,14 +42,14 @@ var language = scenario.Language[*story]{
 	//	instance decode=1
 	//	----
 	//	looked at next: never
-	"instance": (*story).instance,
+	"instance": (*clusterStory).setUpInstance,
 
 	// Several instances behind a placement: round_robin, or a double from placement_test.go.
 	//
 	//	cluster instances=2 placement=round_robin
 	//	----
 	//	to be settled next: never
-	"cluster": (*story).begin,
+	"cluster": (*clusterStory).setUpCluster,
 
 	// Submit requests, one per line: name, prompt length, output length, arrival time (may be in
 	// the future) and optionally priority=N.
@@ -58,7 +58,7 @@ var language = scenario.Language[*story]{
 	//	A 8/2 at=0
 	//	----
 	//	looked at next: 0
-	"submit": (*story).submit,
+	"submit": (*clusterStory).submitRequests,
 
 	// Advance the instance to a time.
 	//
@@ -66,36 +66,36 @@ var language = scenario.Language[*story]{
 	//	----
 	//	at 5: 1 running, 0 waiting; passes: 1 decided, 0 complete
 	//	looked at next: 10
-	"look": (*story).look,
+	"look": (*clusterStory).advanceAndFormat,
 
 	// Run the scheduler at that time.
 	//
 	//	start at=5
-	"start": (*story).start,
+	"start": (*clusterStory).startPasses,
 
 	// Advance to the end of that instant, including zero-length passes.
 	//
 	//	sample at=5
 	//	----
 	//	at 5: queue 0, running 1, 2 of 64 blocks, busy 1
-	"sample": (*story).sample,
+	"sample": (*clusterStory).sampleInstance,
 
 	// Cancel a request.
 	//
 	//	cancel A at=5
-	"cancel": (*story).cancel,
+	"cancel": (*clusterStory).cancelRequest,
 
 	// End the run and all open requests.
 	//
 	//	abandon at=5
-	"abandon": (*story).abandon,
+	"abandon": (*clusterStory).abandonRequests,
 
 	// Print the end times of the scheduled passes.
 	//
 	//	passes
 	//	----
 	//	10 12 14
-	"passes": (*story).passes,
+	"passes": (*clusterStory).formatPassEnds,
 
 	// Place requests on the cluster, one per line as above.
 	//
@@ -103,7 +103,7 @@ var language = scenario.Language[*story]{
 	//	A 8/2 at=0
 	//	----
 	//	A: instance 0
-	"place": (*story).place,
+	"place": (*clusterStory).placeRequests,
 
 	// One instant of a cluster: it completes passes and schedules new ones until the cluster has
 	// nothing more to do then.
@@ -112,7 +112,7 @@ var language = scenario.Language[*story]{
 	//	----
 	//	A: completed at 12, tokens: 2
 	//	to be settled next: 14
-	"instant": (*story).instant,
+	"instant": (*clusterStory).runInstant,
 
 	// Run the instance or cluster to the end.
 	//
@@ -120,14 +120,14 @@ var language = scenario.Language[*story]{
 	//	----
 	//	A: completed at 14, tokens: 3
 	//	at 14 nothing is left to do
-	"run": (*story).run,
+	"run": (*clusterStory).runToEnd,
 
 	// Print the notices that the placement recording received.
 	//
 	//	told
 	//	----
 	//	at 0: A admitted
-	"told": (*story).told,
+	"told": (*clusterStory).formatNotices,
 
 	// Print the outcome of each request.
 	//
@@ -135,44 +135,44 @@ var language = scenario.Language[*story]{
 	//	----
 	//	request  status     instance  submit  admit  first  second  last  end  tokens  reason
 	//	A        completed  0         0       0      10     12      12    12   2 of 2  -
-	"rows": (*story).rows,
+	"rows": (*clusterStory).formatRows,
 }
 
-func (s *story) instance(t *testing.T, td *datadriven.TestData) string {
-	*s = story{}
+func (s *clusterStory) setUpInstance(t *testing.T, td *datadriven.TestData) string {
+	*s = clusterStory{}
 	s.ledger.KeepTokens = true
-	s.instances = []*Instance{NewInstance(0, 0, s.equipment(t, td))}
-	return s.next()
+	s.instances = []*Instance{NewInstance(0, 0, s.parseEquipment(t, td))}
+	return s.formatNextEvent()
 }
 
-func (s *story) begin(t *testing.T, td *datadriven.TestData) string {
-	*s = story{}
+func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) string {
+	*s = clusterStory{}
 	n, name := 1, "round_robin"
 	td.MaybeScanArgs(t, "instances", &n)
 	td.MaybeScanArgs(t, "placement", &name)
 	for i := range n {
-		s.instances = append(s.instances, NewInstance(0, int32(i), s.equipment(t, td)))
+		s.instances = append(s.instances, NewInstance(0, int32(i), s.parseEquipment(t, td)))
 	}
 	if name == "round_robin" {
 		s.placement = routing.New(routing.Defaults(), 42)
-	} else if double, known := doubles[name]; known {
+	} else if double, known := fakePlacements[name]; known {
 		s.placement = double()
 	} else {
 		td.Fatalf(t, "unknown placement %q", name)
 	}
 	s.cluster = New(s.instances, s.placement)
-	return s.next()
+	return s.formatNextEvent()
 }
 
-func (s *story) equipment(t *testing.T, td *datadriven.TestData) Equipment {
+func (s *clusterStory) parseEquipment(t *testing.T, td *datadriven.TestData) Equipment {
 	settings := engine.Defaults()
 	settings.Rules, settings.NumGPUBlocks, settings.BlockSize, settings.MaxNumSeqs, settings.MaxNumBatchedTokens = "aisimulate", 64, 4, 4, 64
 	td.MaybeScanArgs(t, "rules", &settings.Rules)
 	td.MaybeScanArgs(t, "blocks", &settings.NumGPUBlocks)
 	td.MaybeScanArgs(t, "budget", &settings.MaxNumBatchedTokens)
 	td.MaybeScanArgs(t, "seqs", &settings.MaxNumSeqs)
-	settings.EnableChunkedPrefill, settings.EnablePrefixCaching = !is(td, "chunking", "off"), !is(td, "caching", "off")
-	settings.VLLM.AsyncScheduling = settings.Rules == "aisimulate" || is(td, "async", "on")
+	settings.EnableChunkedPrefill, settings.EnablePrefixCaching = !argEquals(td, "chunking", "off"), !argEquals(td, "caching", "off")
+	settings.VLLM.AsyncScheduling = settings.Rules == "aisimulate" || argEquals(td, "async", "on")
 	td.MaybeScanArgs(t, "policy", &settings.VLLM.Policy)
 	if err := paged.Resolve(&settings); err != nil {
 		td.Fatalf(t, "%v", err)
@@ -185,22 +185,22 @@ func (s *story) equipment(t *testing.T, td *datadriven.TestData) Equipment {
 	return Equipment{Rank: paged.New(&settings), Model: model, HostMs: hostUs / 1000, Ledger: &s.ledger}
 }
 
-func is(td *datadriven.TestData, key, value string) bool {
+func argEquals(td *datadriven.TestData, key, value string) bool {
 	arg, ok := td.Arg(key)
 	return ok && arg.Vals[0] == value
 }
 
-// arrival is one line of submit or place.
-type arrival struct {
+// arrivalLine is one line of submit or place.
+type arrivalLine struct {
 	request engine.Request
 	atMs    float64
 }
 
-// arrivals opens the rows of the requests in the lines of a command.
-func (s *story) arrivals(t *testing.T, td *datadriven.TestData) []arrival {
-	var list []arrival
+// openArrivalRows opens the rows of the requests in the lines of a command.
+func (s *clusterStory) openArrivalRows(t *testing.T, td *datadriven.TestData) []arrivalLine {
+	var list []arrivalLine
 	for _, text := range strings.Split(td.Input, "\n") {
-		var a arrival
+		var a arrivalLine
 		r := &a.request
 		n, _ := fmt.Sscanf(text, "%s %d/%d at=%g priority=%d", &r.ID, &r.InputTokens, &r.MaxTokens, &a.atMs, &r.Priority)
 		if n < 4 {
@@ -214,33 +214,33 @@ func (s *story) arrivals(t *testing.T, td *datadriven.TestData) []arrival {
 	return list
 }
 
-func (s *story) submit(t *testing.T, td *datadriven.TestData) string {
-	for _, a := range s.arrivals(t, td) {
+func (s *clusterStory) submitRequests(t *testing.T, td *datadriven.TestData) string {
+	for _, a := range s.openArrivalRows(t, td) {
 		s.instances[0].Submit(&a.request, a.atMs)
 	}
-	return s.ended() + s.next()
+	return s.formatEndedRequests() + s.formatNextEvent()
 }
 
-// at returns the time argument of a command.
-func at(t *testing.T, td *datadriven.TestData) (ms float64) {
+// timeArgMs returns the time argument of a command.
+func timeArgMs(t *testing.T, td *datadriven.TestData) (ms float64) {
 	td.ScanArgs(t, "at", &ms)
 	return ms
 }
 
-func (s *story) look(t *testing.T, td *datadriven.TestData) string {
-	ms := at(t, td)
+func (s *clusterStory) advanceAndFormat(t *testing.T, td *datadriven.TestData) string {
+	ms := timeArgMs(t, td)
 	err := s.instances[0].AdvanceTo(ms)
-	return s.picture(ms, err)
+	return s.formatInstance(ms, err)
 }
 
-func (s *story) start(t *testing.T, td *datadriven.TestData) string {
-	ms := at(t, td)
+func (s *clusterStory) startPasses(t *testing.T, td *datadriven.TestData) string {
+	ms := timeArgMs(t, td)
 	err := s.instances[0].Start(ms)
-	return s.picture(ms, err)
+	return s.formatInstance(ms, err)
 }
 
-func (s *story) sample(t *testing.T, td *datadriven.TestData) string {
-	got, err := s.instances[0].Sample(at(t, td))
+func (s *clusterStory) sampleInstance(t *testing.T, td *datadriven.TestData) string {
+	got, err := s.instances[0].Sample(timeArgMs(t, td))
 	if err != nil {
 		return "error: " + err.Error()
 	}
@@ -248,25 +248,25 @@ func (s *story) sample(t *testing.T, td *datadriven.TestData) string {
 		got.TimeMs, got.Queue, got.Running, got.KVUsed, got.KVTotal, got.BusyFraction)
 }
 
-func (s *story) cancel(t *testing.T, td *datadriven.TestData) string {
-	ms, row := at(t, td), slices.Index(s.names, td.CmdArgs[0].Key)
+func (s *clusterStory) cancelRequest(t *testing.T, td *datadriven.TestData) string {
+	ms, row := timeArgMs(t, td), slices.Index(s.names, td.CmdArgs[0].Key)
 	if err := s.instances[0].AdvanceTo(ms); err != nil {
 		return "error: " + err.Error()
 	}
 	if !s.instances[0].Cancel(int32(row), metrics.Cancelled, metrics.ClientCancelled, ms) {
 		return "the instance does not have it"
 	}
-	return s.picture(ms, nil)
+	return s.formatInstance(ms, nil)
 }
 
-func (s *story) abandon(t *testing.T, td *datadriven.TestData) string {
+func (s *clusterStory) abandonRequests(t *testing.T, td *datadriven.TestData) string {
 	for _, in := range s.instances {
-		in.Abandon(metrics.Unfinished, metrics.TimeCap, at(t, td))
+		in.Abandon(metrics.Unfinished, metrics.TimeCap, timeArgMs(t, td))
 	}
-	return s.ended()
+	return s.formatEndedRequests()
 }
 
-func (s *story) passes(*testing.T, *datadriven.TestData) string {
+func (s *clusterStory) formatPassEnds(*testing.T, *datadriven.TestData) string {
 	var ends []string
 	for i := range s.instances[0].timeline.passLog.Len() {
 		ends = append(ends, fmt.Sprint(s.instances[0].timeline.passLog.End(i)))
@@ -274,9 +274,9 @@ func (s *story) passes(*testing.T, *datadriven.TestData) string {
 	return strings.Join(ends, " ")
 }
 
-func (s *story) place(t *testing.T, td *datadriven.TestData) string {
+func (s *clusterStory) placeRequests(t *testing.T, td *datadriven.TestData) string {
 	var answers []string
-	for _, a := range s.arrivals(t, td) {
+	for _, a := range s.openArrivalRows(t, td) {
 		r := routing.Request{Row: a.request.Row, InputTokens: a.request.InputTokens, Rank: -1}
 		err := s.cluster.Place(&r, &a.request, a.atMs)
 		row := s.ledger.Row(a.request.Row)
@@ -292,19 +292,19 @@ func (s *story) place(t *testing.T, td *datadriven.TestData) string {
 	return strings.Join(answers, "\n")
 }
 
-func (s *story) instant(t *testing.T, td *datadriven.TestData) string {
-	ended, err := s.settle(at(t, td))
+func (s *clusterStory) runInstant(t *testing.T, td *datadriven.TestData) string {
+	ended, err := s.settleAt(timeArgMs(t, td))
 	if err != nil {
 		return "error: " + err.Error()
 	}
-	return ended + s.next()
+	return ended + s.formatNextEvent()
 }
 
-// settle repeats an instant of the cluster until nothing changes.
-func (s *story) settle(ms float64) (string, error) {
+// settleAt repeats an instant of the cluster until nothing changes.
+func (s *clusterStory) settleAt(ms float64) (string, error) {
 	var ended strings.Builder
 	for {
-		if err := s.cluster.Settle(ms, func(e Ended) { ended.WriteString(s.end(e)) }); err != nil {
+		if err := s.cluster.Settle(ms, func(e Ended) { ended.WriteString(s.formatEnd(e)) }); err != nil {
 			return "", err
 		}
 		if err := s.cluster.Start(ms); err != nil {
@@ -316,7 +316,7 @@ func (s *story) settle(ms float64) (string, error) {
 	}
 }
 
-func (s *story) run(t *testing.T, td *datadriven.TestData) string {
+func (s *clusterStory) runToEnd(t *testing.T, td *datadriven.TestData) string {
 	now := math.Inf(-1)
 	var ended strings.Builder
 	for {
@@ -332,10 +332,10 @@ func (s *story) run(t *testing.T, td *datadriven.TestData) string {
 			if err := s.instances[0].Finish(now); err != nil {
 				return "error: " + err.Error()
 			}
-			ended.WriteString(s.ended())
+			ended.WriteString(s.formatEndedRequests())
 			continue
 		}
-		more, err := s.settle(now)
+		more, err := s.settleAt(now)
 		if err != nil {
 			return "error: " + err.Error()
 		}

@@ -11,37 +11,37 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// spy is a placement that looks at its view before another one decides.
-type spy struct {
+// spyPlacement is a placement that looks at its view before another one decides.
+type spyPlacement struct {
 	routing.Placement
 	needs routing.Needs
 	look  func(routing.View)
 }
 
-func (s spy) Needs() routing.Needs { return s.Placement.Needs() | s.needs }
+func (s spyPlacement) Needs() routing.Needs { return s.Placement.Needs() | s.needs }
 
-func (s spy) Place(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, bool, error) {
+func (s spyPlacement) Place(r *routing.Request, v routing.View, nowMs float64) (routing.Choice, bool, error) {
 	s.look(v)
 	return s.Placement.Place(r, v, nowMs)
 }
 
-// subscriber gets KV events after a lag.
-type subscriber struct {
-	spy
+// laggingSubscriber gets KV events after a lag.
+type laggingSubscriber struct {
+	spyPlacement
 	lagMs float64
 }
 
-func (s subscriber) KVEvents() (float64, bool) { return s.lagMs, true }
+func (s laggingSubscriber) KVEvents() (float64, bool) { return s.lagMs, true }
 
-// overlaps returns what a subscriber sees of the GPUs and host memories at each call.
-func (r rig) overlaps(t fataler, lagMs float64, calls string) (onGPU, withHost []string) {
+// observeOverlaps returns what a subscriber sees of the GPUs and host memories at each call.
+func (r bucketRig) observeOverlaps(t fataler, lagMs float64, calls string) (onGPU, withHost []string) {
 	r.setUp = func(s *cluster.Setup) {
-		s.Placement = subscriber{spy{s.Placement, routing.Overlap, func(v routing.View) {
+		s.Placement = laggingSubscriber{spyPlacement{s.Placement, routing.Overlap, func(v routing.View) {
 			onGPU = append(onGPU, fmt.Sprint(v.(routing.Overlapping).Overlap()))
 			withHost = append(withHost, fmt.Sprint(v.(routing.Offloading).OverlapWithHost()))
 		}}, lagMs}
 	}
-	r.play(t, calls)
+	r.playCalls(t, calls)
 	return onGPU, withHost
 }
 
@@ -67,12 +67,12 @@ func TestKVEventsArriveALagAfterTheEndOfTheirPass(t *testing.T) {
 		"several are delivered": {30, "0:64/1@1 0:1/1 200:16/30 500:64/1@1", "[1 0]"},
 		"without a lag":         {0, "0:64/1@1 0:1/1 200:16/30 470:64/1@1", "[1 0]"},
 	} {
-		onGPU, withHost := r.overlaps(t, c.lagMs, c.calls)
+		onGPU, withHost := r.observeOverlaps(t, c.lagMs, c.calls)
 		expect.Same(t, name, onGPU[len(onGPU)-1], c.want)
 		expect.Same(t, "no host memory", withHost[len(withHost)-1], "[]")
 	}
 	r.tiers = tiersOf(10, nil)
-	onGPU, withHost := r.overlaps(t, 0, "0:64/1@1 0:1/1 200:32/1 400:64/1@1")
+	onGPU, withHost := r.observeOverlaps(t, 0, "0:64/1@1 0:1/1 200:32/1 400:64/1@1")
 	expect.Same(t, "the host keeps what the GPU evicts", onGPU[3]+withHost[3], "[2 0][4 0]")
 }
 
@@ -80,11 +80,11 @@ func TestTheIndexHasEachChunkOfAPromptOnceItsEventArrives(t *testing.T) {
 	r := newRig(1)
 	r.engine.MaxNumBatchedTokens = 32 // two blocks in each pass of 100 ms
 	for atMs, want := range map[int]string{129: "[0]", 130: "[2]", 329: "[4]", 330: "[6]", 900: "[8]"} {
-		onGPU, _ := r.overlaps(t, 30, fmt.Sprintf("0:128/1@1 %d:128/1@1", atMs))
+		onGPU, _ := r.observeOverlaps(t, 30, fmt.Sprintf("0:128/1@1 %d:128/1@1", atMs))
 		expect.Same(t, atMs, onGPU[1], want)
 	}
 	// The third call stores blocks 2 and 3 of its text, right after blocks 0 and 1 of another.
-	onGPU, _ := r.overlaps(t, 0, "0:32/1@1 200:32/1@2 200:64/1@1 900:64/1@1 900:64/1@2")
+	onGPU, _ := r.observeOverlaps(t, 0, "0:32/1@1 200:32/1@2 200:64/1@1 900:64/1@1 900:64/1@2")
 	expect.Same(t, "two prompts", onGPU[3:], []string{"[4]", "[2]"})
 }
 
@@ -92,10 +92,10 @@ func TestShortcutsChangeNoKVEvent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r, calls := drawRig(t)
 		lagMs := oneOf(t, "lag", 0.0, 7, 90)
-		quick, _ := r.overlaps(t, lagMs, calls)
+		quick, _ := r.observeOverlaps(t, lagMs, calls)
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
-		plain, _ := r.overlaps(t, lagMs, calls)
+		plain, _ := r.observeOverlaps(t, lagMs, calls)
 		if fmt.Sprint(quick) != fmt.Sprint(plain) {
 			t.Fatalf("%s\n%v\nwant\n%v", calls, quick, plain)
 		}
@@ -108,7 +108,7 @@ func TestARouterCountsTheRequestsInTransitButAServersGaugeDoesNot(t *testing.T) 
 	r.engine.DPSize = 2
 	r.setUp = func(s *cluster.Setup) {
 		s.FrontMs = 20
-		s.Placement = spy{s.Placement, routing.Gauges, func(v routing.View) {
+		s.Placement = spyPlacement{s.Placement, routing.Gauges, func(v routing.View) {
 			seen = nil
 			for target := range v.Len() {
 				l := v.Load(target)
@@ -117,6 +117,6 @@ func TestARouterCountsTheRequestsInTransitButAServersGaugeDoesNot(t *testing.T) 
 		}}
 	}
 	// The ranks take turns. At 60 the first call runs, the next two wait for its pass, and the fourth is in transit.
-	r.play(t, "0:1/1 10:2/1 20:4/1 50:8/1 60:16/1")
+	r.playCalls(t, "0:1/1 10:2/1 20:4/1 50:8/1 60:16/1")
 	expect.Same(t, "ranks", seen, []string{"1+1 of 5 tokens, gauge 0", "0+2 of 10 tokens, gauge 0"})
 }

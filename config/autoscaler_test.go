@@ -26,12 +26,12 @@ spec:
         resources: {limits: {nvidia.com/gpu: 1}}
 `
 
-func scaler(kind, spec string) string {
+func autoscalerManifest(kind, spec string) string {
 	return "---\nkind: " + kind + "\nmetadata: {name: chat}\nspec: {scaleTargetRef: {name: chat}, " + spec + "}\n"
 }
 
-func keda(query, more string) string {
-	return scaler("ScaledObject", `minReplicaCount: 2, maxReplicaCount: 4, triggers: [{type: prometheus, metadata: {query: '`+query+`', threshold: "0.5"}`+more+`}]`)
+func kedaManifest(query, more string) string {
+	return autoscalerManifest("ScaledObject", `minReplicaCount: 2, maxReplicaCount: 4, triggers: [{type: prometheus, metadata: {query: '`+query+`', threshold: "0.5"}`+more+`}]`)
 }
 
 // deployedBase reads the text of a deployment, with some arguments.
@@ -69,7 +69,7 @@ func readingOf(t *testing.T, b *Base, err error, weight metrics.Weight) (Point, 
 func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 	const running = "sum(vllm:num_requests_running)"
 	annotated := func(entry string) string {
-		return strings.Replace(keda(running, ""), "name: chat", "name: chat, annotations: {autoscaling.keda.sh/"+entry+"}", 1)
+		return strings.Replace(kedaManifest(running, ""), "name: chat", "name: chat, annotations: {autoscaling.keda.sh/"+entry+"}", 1)
 	}
 	for _, c := range []struct {
 		name, file string
@@ -77,36 +77,36 @@ func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 		want       string // in the scaling as JSON; "" if the size is fixed
 		caution    string
 	}{
-		{"sum", keda(running, ""), nil, `"min":2,"max":4`, ""},
-		{"labels", keda(`sum by (model) (sglang:num_queue_reqs{model="a b"}) or on() vector(0)`, ""), nil, `"metric":"waiting","threshold":0.5`, ""},
-		{"mean", keda("avg(vllm:kv_cache_usage_perc)", ", metricType: Value"), nil, `"metric":"kv_usage","threshold":0.5,"metric_type":"Value"`, ""},
-		{"HPA", scaler("HorizontalPodAutoscaler", `maxReplicas: 8, behavior: {scaleDown: {stabilizationWindowSeconds: 0, policies: [{type: Pods, value: 1, periodSeconds: 60}]}}, `+
+		{"sum", kedaManifest(running, ""), nil, `"min":2,"max":4`, ""},
+		{"labels", kedaManifest(`sum by (model) (sglang:num_queue_reqs{model="a b"}) or on() vector(0)`, ""), nil, `"metric":"waiting","threshold":0.5`, ""},
+		{"mean", kedaManifest("avg(vllm:kv_cache_usage_perc)", ", metricType: Value"), nil, `"metric":"kv_usage","threshold":0.5,"metric_type":"Value"`, ""},
+		{"HPA", autoscalerManifest("HorizontalPodAutoscaler", `maxReplicas: 8, behavior: {scaleDown: {stabilizationWindowSeconds: 0, policies: [{type: Pods, value: 1, periodSeconds: 60}]}}, `+
 			`metrics: [{type: Pods, pods: {metric: {name: "prometheus.googleapis.com|vllm:gpu_cache_usage_perc|gauge"}, target: {averageValue: 700m}}}]`),
 			nil, `"stabilization_window_seconds":0,"policies":[{"type":"Pods","value":1,"period_seconds":60}]`, ""},
-		{"own key", keda(running, ""), []string{"cluster.scaling.max=9"}, `"min":2,"max":9`, ""},
-		{"own policy", keda(running, ""), []string{"cluster.scaling.policy=queue"}, `"policy":"queue","min":1,"max":null`, ""},
-		{"fixed size", keda(running, ""), []string{"cluster.num_instances=3"}, "", "without --instances"},
-		{"mean divided again", keda("avg(vllm:num_requests_running)", ""), nil, "", "its trigger"},
-		{"fallback", keda(running+" or vector(0)", ""), nil, `"metric":"running"`, ""},
-		{"bare gauge", keda(`vllm:num_requests_waiting{job="chat"}`, ""), nil, "", "one sum over all pods"},
-		{"sum for each pod", keda(running+" by (model, pod)", ""), nil, "", "one sum over all pods"},
-		{"fallback beside a group", keda(running+" by (model) or vector(0)", ""), nil, "", "several series"},
-		{"empty pool", strings.Replace(keda("sum(vllm:num_requests_waiting)", ""), "minReplicaCount: 2", "minReplicaCount: 0", 1), nil, "", "the last server"},
+		{"own key", kedaManifest(running, ""), []string{"cluster.scaling.max=9"}, `"min":2,"max":9`, ""},
+		{"own policy", kedaManifest(running, ""), []string{"cluster.scaling.policy=queue"}, `"policy":"queue","min":1,"max":null`, ""},
+		{"fixed size", kedaManifest(running, ""), []string{"cluster.num_instances=3"}, "", "without --instances"},
+		{"mean divided again", kedaManifest("avg(vllm:num_requests_running)", ""), nil, "", "its trigger"},
+		{"fallback", kedaManifest(running+" or vector(0)", ""), nil, `"metric":"running"`, ""},
+		{"bare gauge", kedaManifest(`vllm:num_requests_waiting{job="chat"}`, ""), nil, "", "one sum over all pods"},
+		{"sum for each pod", kedaManifest(running+" by (model, pod)", ""), nil, "", "one sum over all pods"},
+		{"fallback beside a group", kedaManifest(running+" by (model) or vector(0)", ""), nil, "", "several series"},
+		{"empty pool", strings.Replace(kedaManifest("sum(vllm:num_requests_waiting)", ""), "minReplicaCount: 2", "minReplicaCount: 0", 1), nil, "", "the last server"},
 		{"paused", annotated(`paused: "true"`), nil, "", "pauses it"},
 		{"paused at zero", annotated(`paused-replicas: "0"`), nil, "", "pauses it"},
 		{"resumed", annotated(`paused: "false"`), nil, `"min":2,"max":4`, ""},
-		{"picker's requests", keda(`sum(llm_d_epp_request_running{model_name="${MODEL}"})`, ""), nil, `"metric":"running"`, ""},
-		{"picker's queue", keda("sum(llm_d_epp_flow_control_queue_size)", ""), nil, `"metric":"waiting"`, "flow control"},
-		{"picker wakes a pool", strings.Replace(keda("sum(llm_d_epp_flow_control_queue_size)", ""), "minReplicaCount: 2", "minReplicaCount: 0", 1), nil, `"min":0`, "flow control"},
-		{"saturation", keda("max(llm_d_epp_flow_control_pool_saturation)", ", metricType: Value"), nil, `"metric":"saturation"`, "flow control"},
-		{"sum of saturations", keda("sum(llm_d_epp_flow_control_pool_saturation)", ""), nil, "", "its trigger"},
-		{"mean of pickers", keda("avg(llm_d_epp_request_running)", ", metricType: Value"), nil, "", "its trigger"},
-		{"fullest pod", keda("max(vllm:num_requests_running)", ""), nil, "", "its trigger"},
-		{"formula", keda(running+" / 2", ""), nil, "", "its trigger"},
-		{"rate", keda("sum(rate(vllm:request_success_total[1m]))", ""), nil, "", "its trigger"},
-		{"CPUs", scaler("HorizontalPodAutoscaler", "maxReplicas: 8"), nil, "", "CPUs"},
-		{"other kind", scaler("PodAutoscaler", "maxReplicas: 8"), nil, "", "only a HorizontalPodAutoscaler"},
-		{"one size", scaler("HorizontalPodAutoscaler", "minReplicas: 2, maxReplicas: 2"), nil, "", ""},
+		{"picker's requests", kedaManifest(`sum(llm_d_epp_request_running{model_name="${MODEL}"})`, ""), nil, `"metric":"running"`, ""},
+		{"picker's queue", kedaManifest("sum(llm_d_epp_flow_control_queue_size)", ""), nil, `"metric":"waiting"`, "flow control"},
+		{"picker wakes a pool", strings.Replace(kedaManifest("sum(llm_d_epp_flow_control_queue_size)", ""), "minReplicaCount: 2", "minReplicaCount: 0", 1), nil, `"min":0`, "flow control"},
+		{"saturation", kedaManifest("max(llm_d_epp_flow_control_pool_saturation)", ", metricType: Value"), nil, `"metric":"saturation"`, "flow control"},
+		{"sum of saturations", kedaManifest("sum(llm_d_epp_flow_control_pool_saturation)", ""), nil, "", "its trigger"},
+		{"mean of pickers", kedaManifest("avg(llm_d_epp_request_running)", ", metricType: Value"), nil, "", "its trigger"},
+		{"fullest pod", kedaManifest("max(vllm:num_requests_running)", ""), nil, "", "its trigger"},
+		{"formula", kedaManifest(running+" / 2", ""), nil, "", "its trigger"},
+		{"rate", kedaManifest("sum(rate(vllm:request_success_total[1m]))", ""), nil, "", "its trigger"},
+		{"CPUs", autoscalerManifest("HorizontalPodAutoscaler", "maxReplicas: 8"), nil, "", "CPUs"},
+		{"other kind", autoscalerManifest("PodAutoscaler", "maxReplicas: 8"), nil, "", "only a HorizontalPodAutoscaler"},
+		{"one size", autoscalerManifest("HorizontalPodAutoscaler", "minReplicas: 2, maxReplicas: 2"), nil, "", ""},
 	} {
 		b, err := deployedBase(t, chatServer+c.file, c.set...)
 		p, cautions := readingOf(t, b, err, metrics.Caution)
@@ -121,7 +121,7 @@ func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 }
 
 func TestAnAxisOfSizesTakesThePlaceOfTheAutoscaler(t *testing.T) {
-	b, err := deployedBase(t, chatServer+keda("sum(vllm:num_requests_running)", ""))
+	b, err := deployedBase(t, chatServer+kedaManifest("sum(vllm:num_requests_running)", ""))
 	if p, _ := readingOf(t, b, err, metrics.Caution); *p.Cluster.NumInstances != 2 {
 		t.Errorf("it starts with %d instances: want the autoscaler's minimum", *p.Cluster.NumInstances)
 	}
@@ -164,7 +164,7 @@ func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
 		{"services:\n" + service("a", "MIG-0a1b"), refusal, "MIG"},
 		{"services:\n" + strings.Replace(service("a", "'0'"), "deploy: {", "deploy: {replicas: 2, ", 1), refusal, "one device for several"},
 		{with(args, args+"\n        envFrom: [{configMapRef: {name: settings}}]") + configMap + configMap, refusal, "same kind and name"},
-		{chatServer + keda("a", "") + keda("b", ""), refusal, "same kind and name"},
+		{chatServer + kedaManifest("a", "") + kedaManifest("b", ""), refusal, "same kind and name"},
 		{with("containers:", "containerConcurrency: 1\n      containers:"), metrics.Caution, "containerConcurrency"},
 		{chatServer + "---\nkind: HTTPRoute\nspec: {rules: [{timeouts: {request: 10s}}]}\n", metrics.Caution, "timeout: timeouts.request=10s."},
 		{chatServer + "---\nkind: HTTPRoute\nspec: {rules: [{timeouts: {request: 0s}}]}\n", metrics.Caution, ""},
@@ -230,7 +230,7 @@ spec: {leaderWorkerTemplate: {size: 2, workerTemplate: {spec: {containers: [{env
 }
 
 func TestAPoolWithoutASizeStartsAtItsMinimum(t *testing.T) {
-	deployed, err := deployedBase(t, chatServer+keda("sum(vllm:num_requests_running)", ""))
+	deployed, err := deployedBase(t, chatServer+kedaManifest("sum(vllm:num_requests_running)", ""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,12 +18,12 @@ func onH200(model string, more ...string) []string {
 
 // rowsOf simulates a trace and returns its rows in order of their end.
 func rowsOf(t *testing.T, trace string, set []string) (rows []metrics.Row) {
-	simulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { rows = append(rows, *r) }})
+	mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { rows = append(rows, *r) }})
 	return rows
 }
 
 func TestASharedDocumentMissesTwiceOnAHybridModel(t *testing.T) {
-	trace := calls(t, 3, 10_000, 18_000, 10, 32)
+	trace := writeUniformTrace(t, 3, 10_000, 18_000, 10, 32)
 	for _, c := range []struct {
 		set  []string
 		want string
@@ -47,8 +47,8 @@ func TestASharedDocumentMissesTwiceOnAHybridModel(t *testing.T) {
 
 func TestWindowsAreNotReservedForRequestsThatDoNotExist(t *testing.T) {
 	ttft := func(set ...string) float64 {
-		sources := config.Sources{Trace: []string{calls(t, 16, 1, 16_000, 500, 0)}, Set: onH200("gemma-3-27b", set...)}
-		return simulate(t, sources, config.Options{}).Summary.Latencies.TTFT.Mean
+		sources := config.Sources{Trace: []string{writeUniformTrace(t, 16, 1, 16_000, 500, 0)}, Set: onH200("gemma-3-27b", set...)}
+		return mustSimulate(t, sources, config.Options{}).Summary.Latencies.TTFT.Mean
 	}
 	if many, few := ttft(), ttft("engine.max_num_seqs=16"); many != few {
 		t.Errorf("a mean TTFT of %v ms, but of %v with a lower limit that never binds", many, few)
@@ -64,7 +64,7 @@ func TestTransfersCarryTheLastWindowAndTheStates(t *testing.T) {
 	} {
 		e2e := func(set ...string) float64 {
 			set = append(set, "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1", "engine.tensor_parallel_size=2")
-			return simulate(t, config.Sources{Trace: []string{calls(t, 1, 1, prompt, 2, 0)}, Set: onH200(model, set...)}, config.Options{}).Summary.Latencies.E2E.Mean
+			return mustSimulate(t, config.Sources{Trace: []string{writeUniformTrace(t, 1, 1, prompt, 2, 0)}, Set: onH200(model, set...)}, config.Options{}).Summary.Latencies.E2E.Mean
 		}
 		if got := (e2e("cluster.transfer.gbps=1") - e2e("cluster.transfer.gbps=1e15")) * 1e6; math.Abs(got-bytes) > 1 {
 			t.Errorf("%s: %.0f bytes, want %.0f", model, got, bytes)
@@ -73,17 +73,17 @@ func TestTransfersCarryTheLastWindowAndTheStates(t *testing.T) {
 }
 
 func TestOlderBlockCountsKeepTheirBytes(t *testing.T) {
-	trace := []string{rows(t, 3)}
+	trace := []string{writeSteadyTrace(t, 3)}
 	check := func(name string, s config.Sources, blocks int, code, text string) {
 		t.Helper()
 		s.Trace = trace
 		said := ""
-		for _, f := range simulate(t, s, config.Options{}).Findings {
+		for _, f := range mustSimulate(t, s, config.Options{}).Findings {
 			if strings.HasSuffix(f.Code, "_blocks") {
 				said += f.Code + " " + f.Text
 			}
 		}
-		if got := load(t, s).Engine.NumGPUBlocks; got != blocks || !strings.HasPrefix(said, code) || !strings.Contains(said, text) || code == "" && said != "" {
+		if got := mustLoad(t, s).Engine.NumGPUBlocks; got != blocks || !strings.HasPrefix(said, code) || !strings.Contains(said, text) || code == "" && said != "" {
 			t.Errorf("%s: %d blocks, %q; want %d, %s with %q", name, got, said, blocks, code, text)
 		}
 	}
@@ -92,7 +92,7 @@ func TestOlderBlockCountsKeepTheirBytes(t *testing.T) {
 			"engine":  map[string]any{"rules": "vllm-0.35", "num_gpu_blocks": 1259, "max_num_seqs": 1024, "gpu_memory_utilization": 1},
 			"latency": map[string]any{"model": "roofline", "gpu": "h200-sxm", "model_name": "gemma-4-31b"},
 		}})
-		return write(t, t.TempDir(), "run.json", string(text))
+		return writeFile(t, t.TempDir(), "run.json", string(text))
 	}
 	out := filepath.Join(t.TempDir(), "run")
 	check("opaque run", config.Sources{File: older(), Out: out}, 6924, "converted_blocks", "72.6 GB")

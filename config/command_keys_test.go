@@ -24,7 +24,7 @@ func TestAFactorOfOneKeepsEveryFlagOfTheServer(t *testing.T) {
 		`vllm serve qwen3-vl-8b --language-model-only --hf-overrides '{"max_position_embeddings":300000}'`,
 		"sglang serve --model-path qwen3-vl-8b --tp 2 --mm-enable-dp-encoder --mm-feature-transport cpu",
 	} {
-		plain, got := loadRecipe(t, recipe("h200-sxm", command)), loadRecipe(t, recipe("h200-sxm", command, fitted...))
+		plain, got := loadRecipe(t, recipeSources("h200-sxm", command)), loadRecipe(t, recipeSources("h200-sxm", command, fitted...))
 		got.Latency.Model = plain.Latency.Model
 		got.Latency.Path = ""
 		if !reflect.DeepEqual(got.Latency, plain.Latency) || !reflect.DeepEqual(got.Engine, plain.Engine) {
@@ -38,14 +38,14 @@ func TestAFactorOfOneKeepsEveryFlagOfTheServer(t *testing.T) {
 
 func TestALimitOfNoImagesTurnsOffAnEncoderWithoutVideos(t *testing.T) {
 	for model, want := range map[string]bool{"gemma-3-27b": true, "qwen3-vl-8b": false} {
-		if c := loadRecipe(t, recipe("h200-sxm", "vllm serve "+model+" --limit-mm-per-prompt.image 0")); c.Latency.TextOnly != want {
+		if c := loadRecipe(t, recipeSources("h200-sxm", "vllm serve "+model+" --limit-mm-per-prompt.image 0")); c.Latency.TextOnly != want {
 			t.Errorf("%s: want language_model_only %v", model, want)
 		}
 	}
 }
 
 func TestOnlyTheUsersCountOfReplicasIsQuestioned(t *testing.T) {
-	base, err := LoadBase(recipe("h200-sxm", "vllm serve qwen3-8b -dp 4"))
+	base, err := LoadBase(recipeSources("h200-sxm", "vllm serve qwen3-8b -dp 4"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 const fewRequests = "timestamp_s,input_tokens,output_tokens\n0,900,20\n0.1,300,9\n0.15,2000,30\n"
 
 func TestAServerCommandEqualsItsKeys(t *testing.T) {
-	trace := []string{write(t, t.TempDir(), "few.csv", fewRequests)}
+	trace := []string{writeFile(t, t.TempDir(), "few.csv", fewRequests)}
 	for _, c := range []struct{ command, set, keys string }{
 		{"vllm serve llama-3.1-70b -tp 4 --kv-cache-dtype fp8 --max-model-len 8K --port 1", "",
 			"latency.model_name=llama-3.1-70b engine.tensor_parallel_size=4 latency.kv_cache_dtype=fp8 engine.max_model_len=8192"},
@@ -35,14 +35,14 @@ func TestAServerCommandEqualsItsKeys(t *testing.T) {
 			"engine.backend=sglang latency.model_name=qwen3-30b-a3b engine.tensor_parallel_size=2 engine.dp_size=2 engine.max_num_seqs=2"},
 	} {
 		const gpu = "latency.gpu=h200-sxm "
-		got := load(t, config.Sources{Trace: trace, ServerCommand: c.command, Set: strings.Fields(gpu + c.set)})
-		want := load(t, config.Sources{Trace: trace, Set: strings.Fields(gpu + c.keys)})
-		sameOutcome(t, c.command, outcome(t, got, nil), outcome(t, want, nil))
+		got := mustLoad(t, config.Sources{Trace: trace, ServerCommand: c.command, Set: strings.Fields(gpu + c.set)})
+		want := mustLoad(t, config.Sources{Trace: trace, Set: strings.Fields(gpu + c.keys)})
+		sameOutcome(t, c.command, simulateToText(t, got, nil), simulateToText(t, want, nil))
 	}
 }
 
 func TestTheImageOfADockerLineChoosesTheRules(t *testing.T) {
-	trace := []string{write(t, t.TempDir(), "few.csv", fewRequests)}
+	trace := []string{writeFile(t, t.TempDir(), "few.csv", fewRequests)}
 	for _, c := range []struct{ tag, set, rules, note string }{
 		{"v0.11.0", "", "vllm-0.32", "The image has vllm 0.11.0"},
 		{"v0.32.1", "", "vllm-0.32", ""},
@@ -52,7 +52,7 @@ func TestTheImageOfADockerLineChoosesTheRules(t *testing.T) {
 		{"latest", "", "", "does not give the version"},
 	} {
 		s := config.Sources{Trace: trace, ServerCommand: "docker run vllm/vllm-openai:" + c.tag + " --model qwen3-8b", Set: strings.Fields("latency.gpu=h100 " + c.set)}
-		loaded := load(t, s)
+		loaded := mustLoad(t, s)
 		found := fmt.Sprint(loaded.Plan().Findings)
 		if c.rules != "" && loaded.Engine.Rules != c.rules {
 			t.Errorf("%s %s: rules %q: want %q", c.tag, c.set, loaded.Engine.Rules, c.rules)
@@ -64,7 +64,7 @@ func TestTheImageOfADockerLineChoosesTheRules(t *testing.T) {
 }
 
 func TestAnOldImageHasItsOwnMemoryShare(t *testing.T) {
-	trace := []string{write(t, t.TempDir(), "few.csv", fewRequests)}
+	trace := []string{writeFile(t, t.TempDir(), "few.csv", fewRequests)}
 	for _, c := range []struct {
 		line, set string
 		want      float64
@@ -78,7 +78,7 @@ func TestAnOldImageHasItsOwnMemoryShare(t *testing.T) {
 		{"v0.11.0 --num-gpu-blocks-override 9000", "", 0}, // no share counts
 	} {
 		command := "docker run vllm/vllm-openai:" + c.line + " --model qwen3-8b"
-		loaded := load(t, config.Sources{Trace: trace, ServerCommand: command, Set: strings.Fields("latency.gpu=h100 " + c.set)})
+		loaded := mustLoad(t, config.Sources{Trace: trace, ServerCommand: command, Set: strings.Fields("latency.gpu=h100 " + c.set)})
 		got, found := loaded.Engine.GPUMemoryUtilization, loaded.Plan().Findings
 		if c.want > 0 && got != c.want || found.Has("no_effect") {
 			t.Errorf("%v: a share of %v, and %v", c, got, found)
@@ -89,27 +89,27 @@ func TestAnOldImageHasItsOwnMemoryShare(t *testing.T) {
 func TestARunKeepsItsServerCommandUntilAnotherReplacesIt(t *testing.T) {
 	dir := t.TempDir()
 	first := config.Sources{
-		Trace: []string{write(t, dir, "few.csv", fewRequests)}, Set: []string{"latency.gpu=h200-sxm"}, Out: filepath.Join(dir, "first"),
+		Trace: []string{writeFile(t, dir, "few.csv", fewRequests)}, Set: []string{"latency.gpu=h200-sxm"}, Out: filepath.Join(dir, "first"),
 		ServerCommand: "vllm serve qwen3-30b-a3b -tp 2 -ep --kv-offloading-size 8 --no-async-scheduling --expert-placement-strategy round_robin " +
 			"-sc.method=ngram --api-key SECRET-KEY --lora-modules a=SECRET-KEY",
 	}
-	was := simulate(t, first, config.Options{})
+	was := mustSimulate(t, first, config.Options{})
 	file := filepath.Join(first.Out, "run.json")
 	if text, _ := os.ReadFile(file); strings.Contains(string(text), "SECRET") || !was.Summary.Findings.Has("unmodelled_flag") {
 		t.Errorf("findings %v, run.json %s", was.Summary.Findings, text)
 	}
-	again := simulate(t, config.Sources{File: file}, config.Options{})
+	again := mustSimulate(t, config.Sources{File: file}, config.Options{})
 	if !slices.Equal(again.Summary.Findings, was.Summary.Findings) || !slices.Equal(again.Info.ServerCommand.Keys, was.Info.ServerCommand.Keys) {
 		t.Errorf("repeated: %v, %v; want %v, %v", again.Summary.Findings, again.Info.ServerCommand, was.Summary.Findings, was.Info.ServerCommand)
 	}
-	wider := simulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}}, config.Options{})
+	wider := mustSimulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}}, config.Options{})
 	if !strings.Contains(wider.Summary.System, "EP4") {
 		t.Errorf("expert parallelism does not follow the GPUs: %s", wider.Summary.System)
 	}
 	const second = "sglang serve llama-3.1-8b"
-	replaced := load(t, config.Sources{File: file, ServerCommand: second})
-	direct := load(t, config.Sources{Trace: first.Trace, Set: first.Set, ServerCommand: second})
-	sameOutcome(t, "another command", outcome(t, replaced, nil), outcome(t, direct, nil))
+	replaced := mustLoad(t, config.Sources{File: file, ServerCommand: second})
+	direct := mustLoad(t, config.Sources{Trace: first.Trace, Set: first.Set, ServerCommand: second})
+	sameOutcome(t, "another command", simulateToText(t, replaced, nil), simulateToText(t, direct, nil))
 }
 
 func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
@@ -129,7 +129,7 @@ func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
 		{"sglang serve deepseek-v3 --tp 8 --attn-dp-size 8 --enable-hicache --hicache-size 500", "", 8 * 500_000_000_000 / latent},
 		{"sglang serve llama-3.1-8b --enable-hicache --max-total-tokens 100k", "", 200_000},
 	} {
-		made := load(t, config.Sources{Traceless: true, ServerCommand: c.command, Set: strings.Fields("latency.gpu=h200-sxm " + c.set)})
+		made := mustLoad(t, config.Sources{Traceless: true, ServerCommand: c.command, Set: strings.Fields("latency.gpu=h200-sxm " + c.set)})
 		tiers, _ := made.CacheTiers()
 		if got := tiers[len(tiers)-1].Tokens; got > c.tokens || got < c.tokens-64 {
 			t.Errorf("%s %s: %d tokens, want %d in whole blocks", c.command, c.set, got, c.tokens)
@@ -138,7 +138,7 @@ func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
 }
 
 func TestAKVCacheInBytesFollowsTheLayout(t *testing.T) {
-	c := load(t, config.Sources{Traceless: true, ServerCommand: "vllm serve llama-3.1-8b --kv-cache-memory-bytes 8G", Set: []string{"latency.gpu=h100-sxm"}})
+	c := mustLoad(t, config.Sources{Traceless: true, ServerCommand: "vllm serve llama-3.1-8b --kv-cache-memory-bytes 8G", Set: []string{"latency.gpu=h100-sxm"}})
 	wider, err := c.With("engine.tensor_parallel_size=2")
 	const tokenBytes = 128 << 10
 	if err != nil || c.Engine.NumGPUBlocks*c.Engine.BlockSize != 8<<30/tokenBytes || wider.Engine.NumGPUBlocks != 2*c.Engine.NumGPUBlocks {
@@ -175,7 +175,7 @@ func TestWithoutChunksTheDefaultBudgetHoldsTheContext(t *testing.T) {
 		{"", gpu, 131072},
 		{"--max-model-len 16384 --max-num-batched-tokens 20000", gpu, 20000},
 	} {
-		made := load(t, config.Sources{Traceless: true, ServerCommand: command + c.flags, Set: strings.Fields(c.set)})
+		made := mustLoad(t, config.Sources{Traceless: true, ServerCommand: command + c.flags, Set: strings.Fields(c.set)})
 		if got := made.Engine.MaxNumBatchedTokens; got != c.budget {
 			t.Errorf("%s %s: a budget of %d, want %d", c.flags, c.set, got, c.budget)
 		}
@@ -187,12 +187,12 @@ func TestWithoutChunksTheDefaultBudgetHoldsTheContext(t *testing.T) {
 
 func TestAServersFlagThatASearchSupersedesIsNoMistake(t *testing.T) {
 	const pools = "sglang serve qwen3-8b --tp 2 --disaggregation-mode prefill & sglang serve qwen3-8b --tp 2 --disaggregation-mode decode"
-	trace := write(t, t.TempDir(), "few.csv", fewRequests)
+	trace := writeFile(t, t.TempDir(), "few.csv", fewRequests)
 	for command, set := range map[string]string{
 		pools:                                "cluster.prefill.engine.tensor_parallel_size=1 cluster.decode.engine.tensor_parallel_size=4",
 		"vllm serve qwen3-30b-a3b -tp 4 -ep": "latency.expert_parallel_size=2",
 	} {
-		c := load(t, config.Sources{Trace: []string{trace}, ServerCommand: command, Set: strings.Fields("latency.gpu=h200-sxm " + set)})
+		c := mustLoad(t, config.Sources{Trace: []string{trace}, ServerCommand: command, Set: strings.Fields("latency.gpu=h200-sxm " + set)})
 		if found := config.FindingsOf(c); found.Has("no_effect") {
 			t.Errorf("%s: %v", command, found)
 		}
@@ -201,13 +201,13 @@ func TestAServersFlagThatASearchSupersedesIsNoMistake(t *testing.T) {
 
 func TestAStoredRunKeepsItsDistance(t *testing.T) {
 	dir := t.TempDir()
-	first := config.Sources{Trace: []string{write(t, dir, "few.csv", fewRequests)}, Out: filepath.Join(dir, "first"), Set: []string{
+	first := config.Sources{Trace: []string{writeFile(t, dir, "few.csv", fewRequests)}, Out: filepath.Join(dir, "first"), Set: []string{
 		"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router={mode: bucket_score, cache_weight: 0}",
 	}}
-	simulate(t, first, config.Options{})
+	mustSimulate(t, first, config.Options{})
 	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
 	for want, text := range map[string]string{"ratio": string(text), "width": strings.Replace(string(text), `"distance": "ratio",`, "", 1)} {
-		c := load(t, config.Sources{File: write(t, first.Out, "run.json", text)})
+		c := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", text)})
 		if got := c.Cluster.GlobalRouter.Distance; got != want {
 			t.Errorf("distance %s, want %s", got, want)
 		}
@@ -216,12 +216,12 @@ func TestAStoredRunKeepsItsDistance(t *testing.T) {
 
 func TestARunFromBeforeTheSaturationFilterRepeatsWithoutIt(t *testing.T) {
 	dir := t.TempDir()
-	requests := write(t, dir, "one.jsonl", `{"timestamp": 0, "input_length": 512, "output_length": 2, "hash_ids": [1]}`+"\n")
+	requests := writeFile(t, dir, "one.jsonl", `{"timestamp": 0, "input_length": 512, "output_length": 2, "hash_ids": [1]}`+"\n")
 	first := config.Sources{Trace: []string{requests}, Out: filepath.Join(dir, "first"), Set: []string{"cluster.router.mode=llm_d"}}
-	simulate(t, first, config.Options{})
+	mustSimulate(t, first, config.Options{})
 	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
 	for want, text := range map[int]string{5: string(text), 0: strings.Replace(string(text), `"queue_depth_threshold": 5,`, "", 1)} {
-		c := load(t, config.Sources{File: write(t, first.Out, "run.json", text)})
+		c := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", text)})
 		if got := c.Cluster.Router.QueueDepthThreshold; got != want {
 			t.Errorf("queue_depth_threshold %d, want %d", got, want)
 		}
@@ -229,7 +229,7 @@ func TestARunFromBeforeTheSaturationFilterRepeatsWithoutIt(t *testing.T) {
 }
 
 func TestAnUnknownCheckpointKeepsTheFormatInItsName(t *testing.T) {
-	trace := []string{write(t, t.TempDir(), "few.csv", fewRequests)}
+	trace := []string{writeFile(t, t.TempDir(), "few.csv", fewRequests)}
 	for _, c := range []struct{ checkpoint, model, want string }{
 		{"phi3-4k-awq", "phi-3-mini-4k", "int4"},
 		{"/m/ours_GPTQ-Int8/final", "qwen3-8b", "int8"},
@@ -237,7 +237,7 @@ func TestAnUnknownCheckpointKeepsTheFormatInItsName(t *testing.T) {
 		{"/m/fp8/ours-bf16-kv-fp8", "qwen3-8b", ""},
 		{"qwen3-8b-awq", "qwen3-8b", ""},
 	} {
-		got := load(t, config.Sources{Trace: trace, ServerCommand: "vllm serve " + c.checkpoint, Set: []string{"latency.gpu=a40", "latency.model_name=" + c.model}})
+		got := mustLoad(t, config.Sources{Trace: trace, ServerCommand: "vllm serve " + c.checkpoint, Set: []string{"latency.gpu=a40", "latency.model_name=" + c.model}})
 		if got.Latency.Weights != c.want {
 			t.Errorf("%s as %s: weights %q, want %q", c.checkpoint, c.model, got.Latency.Weights, c.want)
 		}

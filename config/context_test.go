@@ -40,7 +40,7 @@ func TestADividedContextKeepsTheBlocksAndWidensThem(t *testing.T) {
 		{"sglang", "kimi-linear-48b-a3b", 8, 8},
 		{"vllm", "kimi-k3", 8, 8},
 	} {
-		whole, divided := load(t, onEight(c.backend, c.model, "")), load(t, onEight(c.backend, c.model, fmt.Sprint("DCP=", c.dcp)))
+		whole, divided := mustLoad(t, onEight(c.backend, c.model, "")), mustLoad(t, onEight(c.backend, c.model, fmt.Sprint("DCP=", c.dcp)))
 		before, after := whole.Plan().Pools[0], divided.Plan().Pools[0]
 		if divided.Engine.BlockSize != whole.Engine.BlockSize || after.Engine.BlockSize != c.dcp*before.Engine.BlockSize || after.GPUs() != 8 {
 			t.Errorf("%+v: blocks of %d tokens, stated as %d, on %d GPUs", c, after.Engine.BlockSize, divided.Engine.BlockSize, after.GPUs())
@@ -86,7 +86,7 @@ func TestOnlySizesThatStartAreAccepted(t *testing.T) {
 	} {
 		_, err := config.Load(onEight(c.backend, c.model, c.set))
 		expect.Says(t, c, err, c.want)
-		plan := load(t, onEight(c.backend, c.model, c.set[:strings.LastIndex(c.set, " ")+1])).Plan()
+		plan := mustLoad(t, onEight(c.backend, c.model, c.set[:strings.LastIndex(c.set, " ")+1])).Plan()
 		if p := &plan.Pools[0]; p.LargestDCP(run.Use(p.Role, &plan.Cache)) != c.largest {
 			t.Errorf("%+v: the largest size is %d", c, p.LargestDCP(run.Use(p.Role, &plan.Cache)))
 		}
@@ -115,8 +115,8 @@ func TestWhatADividedContextDoesNotModelIsAFinding(t *testing.T) {
 		"unpriced_dcp":      {Set: []string{"engine.tensor_parallel_size=8", deploy.DCPKey + "=8"}},
 	} {
 		s.Traceless = false
-		s.Trace = []string{rows(t, 3)}
-		found := simulate(t, s, config.Options{}).Summary.Findings
+		s.Trace = []string{writeSteadyTrace(t, 3)}
+		found := mustSimulate(t, s, config.Options{}).Summary.Findings
 		if !slices.ContainsFunc(found, func(f metrics.Finding) bool {
 			return f.Code == code && strings.Contains(f.Text, "context parallelism")
 		}) {

@@ -49,7 +49,7 @@ func TestAnSGLangDecodePoolCachesPrefixesOnlyOnRequest(t *testing.T) {
 			wantCache: true, wantPolicy: "lpm", wantTransfer: "missing",
 		},
 	} {
-		plan := load(t, config.Sources{ServerCommand: c.command, Set: strings.Fields(c.set), Traceless: true}).Plan()
+		plan := mustLoad(t, config.Sources{ServerCommand: c.command, Set: strings.Fields(c.set), Traceless: true}).Plan()
 
 		prefill, decode := plan.Pools[0].Engine, plan.Pools[1].Engine
 		expect.Equal(t, c.name+": prefill cache", prefill.EnablePrefixCaching, true)
@@ -63,7 +63,7 @@ func TestAnSGLangDecodePoolCachesPrefixesOnlyOnRequest(t *testing.T) {
 
 func TestAnSGLangDecodePoolRunsNoMoreTokensThanItsCacheHolds(t *testing.T) {
 	const cacheTokens = 20_000
-	sharingPrefix := calls(t, 12, 10, 4200, 400, 8)
+	sharingPrefix := writeUniformTrace(t, 12, 10, 4200, 400, 8)
 	peakTokens := func(set string) (peak int32) {
 		set += fmt.Sprint(" cluster.decode.engine.num_gpu_blocks=", cacheTokens)
 		requests := rowsOf(t, sharingPrefix, strings.Fields(sglangPair+set))
@@ -94,21 +94,21 @@ func asEarlierVersion(t *testing.T, dir string) {
 	delete(info, "decode_caching")
 	cluster := info["config"].(map[string]any)["cluster"].(map[string]any)
 	cluster["decode"] = cluster["prefill"]
-	write(t, dir, rundir.InfoFile, asJSON(t, info))
+	writeFile(t, dir, rundir.InfoFile, asJSON(t, info))
 }
 
 func TestAnOlderRunKeepsTheDecodeCacheThatItHad(t *testing.T) {
 	for model, hadCache := range map[string]bool{"qwen3-8b": true, "qwen3.5-9b": false} {
 		older, repeated := filepath.Join(t.TempDir(), "older"), filepath.Join(t.TempDir(), "repeated")
 		set := strings.Fields(sglangPair + "latency.gpu=h100-sxm latency.model_name=" + model)
-		simulate(t, config.Sources{Trace: []string{rows(t, 3)}, Set: set, Out: older}, config.Options{})
+		mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: set, Out: older}, config.Options{})
 		hasCache := func(dir string, set ...string) bool {
-			return load(t, config.Sources{File: filepath.Join(dir, rundir.InfoFile), Set: set}).Plan().Pools[1].Engine.EnablePrefixCaching
+			return mustLoad(t, config.Sources{File: filepath.Join(dir, rundir.InfoFile), Set: set}).Plan().Pools[1].Engine.EnablePrefixCaching
 		}
 		expect.Equal(t, model+": a new run", hasCache(older), false)
 
 		asEarlierVersion(t, older)
-		simulate(t, config.Sources{File: filepath.Join(older, rundir.InfoFile), Out: repeated}, config.Options{})
+		mustSimulate(t, config.Sources{File: filepath.Join(older, rundir.InfoFile), Out: repeated}, config.Options{})
 
 		expect.Equal(t, model+": the older run", hasCache(older), hadCache)
 		expect.Equal(t, model+": its repetition", hasCache(repeated), hadCache)
@@ -126,7 +126,7 @@ func TestSGLangReservesMemoryOnlyForTheWorkOfItsRole(t *testing.T) {
 	)
 	set := sglangPair + "latency.gpu=h200-sxm latency.model_name=qwen3-30b-a3b engine.dp_size=8"
 
-	pools := load(t, config.Sources{Set: strings.Fields(set), Traceless: true}).Plan().Pools
+	pools := mustLoad(t, config.Sources{Set: strings.Fields(set), Traceless: true}).Plan().Pools
 
 	for i, reserveMiB := range []float64{prefillMiB, decodeMiB} {
 		want := math.Round(1000*(1-reserveMiB*(1<<20)/pools[i].GPU.Memory)) / 1000
@@ -138,7 +138,7 @@ func TestSGLangReservesMemoryOnlyForTheWorkOfItsRole(t *testing.T) {
 func TestAnUnevenChunkSizeGivesBothPoolsTheSamePages(t *testing.T) {
 	const settings = sglangPair + "latency.gpu=b200 latency.model_name=llama-3.1-8b engine.sglang.chunked_prefill_size=1000"
 
-	plan := load(t, config.Sources{Set: strings.Fields(settings), Traceless: true}).Plan()
+	plan := mustLoad(t, config.Sources{Set: strings.Fields(settings), Traceless: true}).Plan()
 
 	expect.Equal(t, "prefill page", plan.Pools[0].Engine.BlockSize, 1)
 	expect.Equal(t, "decode page", plan.Pools[1].Engine.BlockSize, 1)

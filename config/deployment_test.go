@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
-// piped returns a path from which the content of a file can be read once.
-func piped(t *testing.T, file string) string {
+// pipeFile returns a path from which the content of a file can be read once.
+func pipeFile(t *testing.T, file string) string {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestAllPointsOfASearchShareOneReadingOfTheModel(t *testing.T) {
 		return list
 	}
 	const file = "../examples/config.json"
-	if got, want := fmt.Sprint(systems(piped(t, file))), fmt.Sprint(systems(file)); got != want {
+	if got, want := fmt.Sprint(systems(pipeFile(t, file))), fmt.Sprint(systems(file)); got != want {
 		t.Errorf("from a pipe: %s, want %s", got, want)
 	}
 }
@@ -157,7 +157,7 @@ func TestALayoutThatCannotShardBlamesItsOwnFlag(t *testing.T) {
 }
 
 func TestAMethodWithoutAWidthKeepsThatOfTheCheckpoint(t *testing.T) {
-	c := load(t, config.Sources{Traceless: true, ServerCommand: "vllm serve Qwen/Qwen3-8B-GPTQ-Int8 -q gptq", Set: []string{"latency.gpu=a40"}})
+	c := mustLoad(t, config.Sources{Traceless: true, ServerCommand: "vllm serve Qwen/Qwen3-8B-GPTQ-Int8 -q gptq", Set: []string{"latency.gpu=a40"}})
 	if got := c.Plan().Pools[0].WeightFormats(); got != "int8" {
 		t.Errorf("weights in %s, want int8", got)
 	}
@@ -165,7 +165,7 @@ func TestAMethodWithoutAWidthKeepsThatOfTheCheckpoint(t *testing.T) {
 
 func TestACommandsAttentionBackendReachesTheMemoryPlan(t *testing.T) {
 	const command = "python -m sglang.launch_server --model-path qwen3-8b --mem-fraction-static 0.5 --attention-backend triton"
-	c := load(t, config.Sources{Traceless: true, ServerCommand: command, Set: []string{"latency.gpu=mi300x"}})
+	c := mustLoad(t, config.Sources{Traceless: true, ServerCommand: command, Set: []string{"latency.gpu=mi300x"}})
 	if m := c.Plan().Pools[0].Memory; m.Usable != m.Total/2 {
 		t.Errorf("may use %g of %g, want half", m.Usable, m.Total)
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// outcome runs a configuration and returns its run.json settings and its summary as text. It returns
+// simulateToText runs a configuration and returns its run.json settings and its summary as text. It returns
 // "refused" if the configuration or err says so.
-func outcome(t rapid.TB, c *config.Config, err error) string {
+func simulateToText(t rapid.TB, c *config.Config, err error) string {
 	t.Helper()
 	var s *config.Simulation
 	if err == nil {
@@ -69,33 +69,33 @@ func TestEveryWayToChangeASettingEqualsLoadingItDirectly(t *testing.T) {
 		if rapid.IntRange(0, 3).Draw(rt, "unnamed") == 3 {
 			hardware = drawUnnamedHardware
 		}
-		base := config.Sources{Set: drawSettingsOn(rt, hardware(rt)), Trace: []string{write(t, dir, "trace.jsonl", drawTrace(rt))}}
+		base := config.Sources{Set: drawSettingsOn(rt, hardware(rt)), Trace: []string{writeFile(t, dir, "trace.jsonl", drawTrace(rt))}}
 		change := rapid.SliceOfNDistinct(rapid.SampledFrom(changes), 0, 2, rapid.ID).Draw(rt, "change")
 		rt.Log(base.Set, change)
 		direct, err := config.Load(config.Sources{Set: slices.Concat(base.Set, change), Trace: base.Trace})
-		want := outcome(rt, direct, err)
+		want := simulateToText(rt, direct, err)
 
-		c := load(t, base)
-		before := outcome(rt, c, nil)
+		c := mustLoad(t, base)
+		before := simulateToText(rt, c, nil)
 		changed, err := c.With(change...)
-		sameOutcome(rt, "With", outcome(rt, changed, err), want)
+		sameOutcome(rt, "With", simulateToText(rt, changed, err), want)
 		if direct != nil && len(change) == 1 {
-			if assigned := assign(c, direct, change[0]); assigned != nil {
-				sameOutcome(rt, "field", outcome(rt, assigned, nil), want)
+			if assigned := copyWithField(c, direct, change[0]); assigned != nil {
+				sameOutcome(rt, "field", simulateToText(rt, assigned, nil), want)
 			}
 		}
-		sameOutcome(rt, "the original", outcome(rt, c, nil), before)
+		sameOutcome(rt, "the original", simulateToText(rt, c, nil), before)
 
 		base.Out = filepath.Join(dir, "run")
-		simulate(t, base, config.Options{Overwrite: true})
+		mustSimulate(t, base, config.Options{Overwrite: true})
 		changed, err = config.Load(config.Sources{File: filepath.Join(base.Out, "run.json"), Set: change})
-		sameOutcome(rt, "run.json", outcome(rt, changed, err), want)
+		sameOutcome(rt, "run.json", simulateToText(rt, changed, err), want)
 	})
 }
 
-// assign copies c and sets the field of a key to its value in from. It returns nil if no field holds
+// copyWithField copies c and sets the field of a key to its value in from. It returns nil if no field holds
 // the key, or if the assignment cannot be seen: the value is the default or the field's own.
-func assign(c, from *config.Config, setting string) *config.Config {
+func copyWithField(c, from *config.Config, setting string) *config.Config {
 	key, text, _ := strings.Cut(setting, "=")
 	copied := new(keys.Copy(*c))
 	field, ok := keys.Lookup(copied, key)
@@ -118,13 +118,13 @@ var qwen = []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-32b"}
 
 // blocksOf returns the KV blocks that are derived for qwen with further settings.
 func blocksOf(t *testing.T, set ...string) int {
-	return load(t, config.Sources{Traceless: true, Set: slices.Concat(qwen, set)}).Engine.NumGPUBlocks
+	return mustLoad(t, config.Sources{Traceless: true, Set: slices.Concat(qwen, set)}).Engine.NumGPUBlocks
 }
 
 func TestALoopOverAFieldDerivesAgain(t *testing.T) {
 	built := config.Defaults()
 	built.Trace.Path, built.Latency.GPU, built.Latency.ModelName = []string{"t.jsonl"}, "h100-sxm", "qwen3-32b"
-	for name, c := range map[string]*config.Config{"built": &built, "loaded": load(t, config.Sources{Traceless: true, Set: qwen})} {
+	for name, c := range map[string]*config.Config{"built": &built, "loaded": mustLoad(t, config.Sources{Traceless: true, Set: qwen})} {
 		for _, tp := range []string{"1", "4", "2", "1"} {
 			c.Engine.TensorParallelSize = int(tp[0] - '0')
 			if err := c.Resolve(); err != nil {
@@ -145,7 +145,7 @@ func TestALoopOverAFieldDerivesAgain(t *testing.T) {
 }
 
 func TestAPoolCopiedFromTheCommonEngineDerivesItsOwnBlocks(t *testing.T) {
-	c := load(t, config.Sources{Traceless: true, Set: append(qwen, "cluster={prefill: {}, decode: {}}")})
+	c := mustLoad(t, config.Sources{Traceless: true, Set: append(qwen, "cluster={prefill: {}, decode: {}}")})
 	c.Cluster.Decode.Engine = new(c.Engine)
 	c.Cluster.Decode.Engine.TensorParallelSize = 4
 	if err := c.Resolve(); err != nil {
@@ -157,17 +157,17 @@ func TestAPoolCopiedFromTheCommonEngineDerivesItsOwnBlocks(t *testing.T) {
 }
 
 func TestAPoolThatCodeBuiltInheritsNothing(t *testing.T) {
-	c := load(t, config.Sources{Traceless: true, Set: []string{"engine.max_num_seqs=8", "cluster={prefill: {}, decode: {}}"}})
+	c := mustLoad(t, config.Sources{Traceless: true, Set: []string{"engine.max_num_seqs=8", "cluster={prefill: {}, decode: {}}"}})
 	c.Cluster.Decode.Engine = new(engine.Defaults())
 	if err := c.Resolve(); err != nil || c.Cluster.Decode.Engine.MaxNumSeqs != 256 {
 		t.Errorf("%d sequences, %v: want 256", c.Cluster.Decode.Engine.MaxNumSeqs, err)
 	}
 }
 
-// edited runs qwen and returns the path of its run.json after an edit.
-func edited(t *testing.T, edit func(info map[string]any)) string {
+// writeEditedRunJSON runs qwen and returns the path of its run.json after an edit.
+func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 	dir := filepath.Join(t.TempDir(), "run")
-	simulate(t, config.Sources{Trace: []string{rows(t, 3)}, Set: append(qwen, "engine.max_model_len=4096"), Out: dir}, config.Options{})
+	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: append(qwen, "engine.max_model_len=4096"), Out: dir}, config.Options{})
 	var info map[string]any
 	text, err := os.ReadFile(filepath.Join(dir, "run.json"))
 	if err == nil {
@@ -180,18 +180,18 @@ func edited(t *testing.T, edit func(info map[string]any)) string {
 	if text, err = json.Marshal(info); err != nil {
 		t.Fatal(err)
 	}
-	return write(t, dir, "run.json", string(text))
+	return writeFile(t, dir, "run.json", string(text))
 }
 
 func TestStoredValuesStandUntilTheEngineChanges(t *testing.T) {
-	file := edited(t, func(info map[string]any) { // as if another version had derived them
+	file := writeEditedRunJSON(t, func(info map[string]any) { // as if another version had derived them
 		e := info["config"].(map[string]any)["engine"].(map[string]any)
 		e["num_gpu_blocks"], e["rules"] = 600, "vllm-0.32"
 	})
-	if c := load(t, config.Sources{File: file, Set: []string{"cluster.num_instances=3"}}); c.Engine.NumGPUBlocks != 600 || c.Rederived() != nil {
+	if c := mustLoad(t, config.Sources{File: file, Set: []string{"cluster.num_instances=3"}}); c.Engine.NumGPUBlocks != 600 || c.Rederived() != nil {
 		t.Errorf("%d blocks, %q: want the stored 600", c.Engine.NumGPUBlocks, c.Rederived())
 	}
-	c := load(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}})
+	c := mustLoad(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}})
 	if want := blocksOf(t, "engine.tensor_parallel_size=4", "engine.rules=vllm-0.32"); c.Engine.NumGPUBlocks != want || c.Engine.Rules != "vllm-0.32" {
 		t.Errorf("%d blocks under %s, want %d under the stored rules", c.Engine.NumGPUBlocks, c.Engine.Rules, want)
 	}
@@ -201,16 +201,16 @@ func TestStoredValuesStandUntilTheEngineChanges(t *testing.T) {
 }
 
 func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
-	file := edited(t, func(info map[string]any) { delete(info, "derived") })
-	if r := simulate(t, config.Sources{File: file}, config.Options{}); len(r.Findings) > 0 {
+	file := writeEditedRunJSON(t, func(info map[string]any) { delete(info, "derived") })
+	if r := mustSimulate(t, config.Sources{File: file}, config.Options{}); len(r.Findings) > 0 {
 		t.Errorf("unchanged: %v", r.Findings)
 	}
 	out := filepath.Join(t.TempDir(), "changed")
-	changed := simulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}, config.Options{})
+	changed := mustSimulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}, config.Options{})
 	if len(changed.Findings) != 1 || changed.Findings[0].Code != "kept_blocks" || !strings.Contains(changed.Findings[0].Text, "the 809 KV blocks") {
 		t.Errorf("changed: %v", changed.Findings)
 	}
-	if again := simulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{}); !slices.Equal(again.Findings, changed.Findings) {
+	if again := mustSimulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{}); !slices.Equal(again.Findings, changed.Findings) {
 		t.Errorf("repeated: %v", again.Findings)
 	}
 }
@@ -218,11 +218,11 @@ func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
 func TestARunOfSGLang05FromBeforeItsPoolsRepeatsWithoutThem(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "run")
 	set := []string{"latency.gpu=h200", "latency.model_name=gpt-oss-20b", "engine.backend=sglang", "engine.rules=sglang-0.5"}
-	simulate(t, config.Sources{Trace: []string{rows(t, 1)}, Set: set, Out: out}, config.Options{})
-	now := load(t, config.Sources{File: filepath.Join(out, "run.json")}).Plan().Pools[0].Engine
+	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set, Out: out}, config.Options{})
+	now := mustLoad(t, config.Sources{File: filepath.Join(out, "run.json")}).Plan().Pools[0].Engine
 	text, _ := os.ReadFile(filepath.Join(out, "run.json"))
-	earlier := write(t, out, "run.json", strings.Replace(string(text), `"cache_groups": true`, `"cache_groups": false`, 1))
-	then := load(t, config.Sources{File: earlier}).Plan().Pools[0].Engine
+	earlier := writeFile(t, out, "run.json", strings.Replace(string(text), `"cache_groups": true`, `"cache_groups": false`, 1))
+	then := mustLoad(t, config.Sources{File: earlier}).Plan().Pools[0].Engine
 	if now.Layout == nil || then.Layout != nil || then.NumGPUBlocks != now.NumGPUBlocks {
 		t.Errorf("%d blocks in %v, want %d without the pools %v", then.NumGPUBlocks, then.Layout, now.NumGPUBlocks, now.Layout)
 	}

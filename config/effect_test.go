@@ -18,13 +18,13 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// probe is a key, values for it, and the settings under which it is read.
-type probe struct {
+// keyProbe is a key, values for it, and the settings under which it is read.
+type keyProbe struct {
 	key            string
 	values, beside []string
 }
 
-func (p probe) hasOwnTrace() bool {
+func (p keyProbe) hasOwnTrace() bool {
 	return len(p.beside) > 0 && strings.HasPrefix(p.beside[0], "trace.path")
 }
 
@@ -174,8 +174,8 @@ var unseenKeys = map[string]string{
 	"cluster.topology": "it must agree with the pools, from which it is inferred",
 }
 
-// probes lists the keys that can change a result, other than those that name files or hold lists.
-func probes() (all []probe) {
+// allKeyProbes lists the keys that can change a result, other than those that name files or hold lists.
+func allKeyProbes() (all []keyProbe) {
 	var walk func(list []keys.Key)
 	walk = func(list []keys.Key) {
 		for _, k := range list {
@@ -184,7 +184,7 @@ func probes() (all []probe) {
 			}
 			walk(k.Keys)
 			values, beside, _ := strings.Cut(probeHints[k.Path], "|")
-			p := probe{k.Path, strings.Fields(values), strings.Fields(beside)}
+			p := keyProbe{k.Path, strings.Fields(values), strings.Fields(beside)}
 			if len(p.values) == 0 {
 				p.values = valuesOf(&k)
 			}
@@ -215,20 +215,20 @@ func valuesOf(k *keys.Key) []string {
 	return slices.DeleteFunc(values, func(v string) bool { return v == "" || v == fmt.Sprint(reflect.Indirect(k.Default)) })
 }
 
-// figures is a run as text. It is empty if the settings are refused.
-type figures struct {
+// runSnapshot is a run as text. It is empty if the settings are refused.
+type runSnapshot struct {
 	config, summary string // the latter without findings
 	findings        metrics.Findings
 }
 
-func figuresOf(t rapid.TB, trace string, set []string) figures {
+func figuresOf(t rapid.TB, trace string, set []string) runSnapshot {
 	c, err := config.Load(config.Sources{Trace: []string{trace}, Set: set})
 	var s *config.Simulation
 	if err == nil {
 		s, err = config.Prepare(context.Background(), c, config.Options{Workers: 1})
 	}
 	if err != nil {
-		return figures{}
+		return runSnapshot{}
 	}
 	r, err := s.Run(context.Background())
 	if err != nil {
@@ -239,10 +239,10 @@ func figuresOf(t rapid.TB, trace string, set []string) figures {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return figures{string(r.Info.Config), string(text), r.Findings}
+	return runSnapshot{string(r.Info.Config), string(text), r.Findings}
 }
 
-func (r figures) saysNoEffect(key string) bool {
+func (r runSnapshot) saysNoEffect(key string) bool {
 	return slices.ContainsFunc(r.findings, func(f metrics.Finding) bool { return f.Code == "no_effect" && strings.HasPrefix(f.Text, key+" ") })
 }
 
@@ -279,7 +279,7 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 	for i := range settings {
 		settings[i] = rapid.Custom(drawSettings).Example(i)
 	}
-	for _, p := range probes() {
+	for _, p := range allKeyProbes() {
 		silent, refused, part := 0, 0, partOf(p.key)
 		own := p.hasOwnTrace()
 		sawEffect := false
@@ -290,7 +290,7 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 			} else if !strings.Contains(strings.Join(set, " "), part) {
 				continue
 			}
-			trace := write(t, dir, "trace.jsonl", traces.Example(i))
+			trace := writeFile(t, dir, "trace.jsonl", traces.Example(i))
 			got := figuresOf(t, trace, append(slices.Clip(set), p.key+"="+p.values[(silent+refused)%len(p.values)]))
 			if got.summary == "" || got.saysNoEffect(p.key) {
 				refused++
@@ -319,9 +319,9 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 }
 
 func TestAKeyWithoutEffectChangesNothing(t *testing.T) {
-	dir, all := t.TempDir(), slices.DeleteFunc(probes(), probe.hasOwnTrace)
+	dir, all := t.TempDir(), slices.DeleteFunc(allKeyProbes(), keyProbe.hasOwnTrace)
 	rapid.Check(t, func(rt *rapid.T) {
-		set, trace := drawSettings(rt), write(t, dir, "trace.jsonl", drawTrace(rt))
+		set, trace := drawSettings(rt), writeFile(t, dir, "trace.jsonl", drawTrace(rt))
 		plain := figuresOf(rt, trace, set)
 		for _, p := range rapid.SliceOfN(rapid.SampledFrom(all), 8, 8).Draw(rt, "keys") {
 			setting := p.key + "=" + rapid.SampledFrom(p.values).Draw(rt, "value")

@@ -19,8 +19,8 @@ const mambaModel = "Qwen/Qwen3.6-35B-A3B-FP8"
 // startLog is the start of a vLLM.
 type startLog struct{ model, version, arguments, resolved, more string }
 
-// routes returns its server on an H100, with the log as a deployment and as a report.
-func (l startLog) routes(t *testing.T, set string) []*Base {
+// asDeploymentAndReport returns its server on an H100, with the log as a deployment and as a report.
+func (l startLog) asDeploymentAndReport(t *testing.T, set string) []*Base {
 	path := filepath.Join(t.TempDir(), "a.log")
 	text := fmt.Sprintf("non-default args: {%s'model': '%s'}\nInitializing a V1 LLM engine (v%s) with config: %s\n%s\n", l.arguments, l.model, l.version, l.resolved, l.more)
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
@@ -43,7 +43,7 @@ func TestAFlagBeatsALogsStatementWhichBeatsTheDefault(t *testing.T) {
 	} {
 		log := startLog{model: c.model, version: "0.25.1", resolved: c.resolved}
 		for set, want := range map[string]string{"": c.stated, c.key + "=" + c.flag: c.flag} {
-			for _, b := range log.routes(t, set) {
+			for _, b := range log.asDeploymentAndReport(t, set) {
 				point, err := b.Resolve()
 				expect.NoError(t, err)
 				expect.Same(t, c.resolved+set, point.pools()[0].effectiveValue(c.key), want)
@@ -55,7 +55,7 @@ func TestAFlagBeatsALogsStatementWhichBeatsTheDefault(t *testing.T) {
 func TestTheLoggedBytesOfACacheHoldForEveryModel(t *testing.T) {
 	for _, model := range []string{"Qwen/Qwen3-8B", "openai/gpt-oss-20b", mambaModel} {
 		for _, version := range []string{"0.25.1", "0.36.0"} {
-			for _, b := range (startLog{model: model, version: version, more: "Available KV cache memory: 30.00 GiB"}).routes(t, "") {
+			for _, b := range (startLog{model: model, version: version, more: "Available KV cache memory: 30.00 GiB"}).asDeploymentAndReport(t, "") {
 				p := lastPool(t, b)
 				if got := p.Memory.Bytes(p.Engine.NumGPUBlocks); math.Abs(got-30<<30) > p.Memory.BlockBytes || p.CacheOrigin() != "measured" {
 					t.Errorf("%s under %s: %.2f GiB, %q", model, version, got/(1<<30), p.CacheOrigin())
@@ -79,9 +79,9 @@ func TestLoggedAcceptanceRatesFollowTheDrafts(t *testing.T) {
 			more: "SpecDecoding metrics: Accepted: 120 tokens, Drafted: 200 tokens, Per-position acceptance rate: 0.800, 0.400, Avg Draft acceptance rate: 60.0%",
 		}
 		key, value, _ := strings.Cut("engine.speculative."+c.change, "=")
-		varied, err := log.routes(t, "")[0].With(keys.Assign("a sweep", key, value))
+		varied, err := log.asDeploymentAndReport(t, "")[0].With(keys.Assign("a sweep", key, value))
 		expect.NoError(t, err)
-		for _, b := range append(log.routes(t, key+"="+value), varied) {
+		for _, b := range append(log.asDeploymentAndReport(t, key+"="+value), varied) {
 			expect.Same(t, c.method+" "+c.change, fmt.Sprint(lastPool(t, b).Engine.Speculative.Acceptance.Rates), c.want)
 		}
 	}

@@ -129,7 +129,7 @@ func TestEveryFleetYieldsAllTokensWithoutLeaks(t *testing.T) {
 
 func TestSpeculationThatAcceptsNothingYieldsOneTokenAPass(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		for n, r := range stepThrough(t, drawCalls(t), false, append(drawEngine(t), speculation("mtp", "[0]"))...) {
+		for n, r := range stepThrough(t, drawCalls(t), false, append(drawEngine(t), speculativeSetting("mtp", "[0]"))...) {
 			if passes := len(slices.Compact(r.TokenMs)); passes != int(r.RequestedTokens) {
 				t.Fatalf("row %d: %d passes for %d tokens", n, passes, r.RequestedTokens)
 			}
@@ -181,7 +181,7 @@ func TestEveryFleetGivesTheSameBytesHoweverItRuns(t *testing.T) {
 			fmt.Fprintf(&text, `{"timestamp":%d,"input_length":%d,"output_length":%d,"hash_ids":[%d]}`+"\n", atMs, c.Input, c.Output, c.Family)
 		}
 		sources := config.Sources{
-			Trace: []string{write(t, dir, "trace.jsonl", text.String())}, Out: filepath.Join(dir, "run"),
+			Trace: []string{writeFile(t, dir, "trace.jsonl", text.String())}, Out: filepath.Join(dir, "run"),
 			Set: append(drawFleet(rt, onePool, onePair, twoPairs), "output.sample_interval_ms=50"),
 		}
 		ahead := filesOfRun(rt, sources, config.Options{Workers: 4})

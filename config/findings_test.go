@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/config"
 )
 
-// calls writes a trace of n equal calls, one every gapMs. They share their first shared blocks.
-func calls(t *testing.T, n, gapMs, input, output, shared int) string {
+// writeUniformTrace writes a trace of n equal calls, one every gapMs. They share their first shared blocks.
+func writeUniformTrace(t *testing.T, n, gapMs, input, output, shared int) string {
 	var b strings.Builder
 	for i := range n {
 		ids := ""
@@ -26,14 +26,14 @@ func calls(t *testing.T, n, gapMs, input, output, shared int) string {
 		}
 		fmt.Fprintf(&b, `{"timestamp":%d,"input_length":%d,"output_length":%d%s}`+"\n", gapMs*i, input, output, ids)
 	}
-	return write(t, t.TempDir(), "calls.jsonl", b.String())
+	return writeFile(t, t.TempDir(), "calls.jsonl", b.String())
 }
 
 func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 	on := func(gpu, model string) string { return "latency.gpu=" + gpu + " latency.model_name=" + model + " " }
 	llama, pair := on("h100-sxm", "llama-3.1-8b"), "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
-	chat, heavy, alike := calls(t, 200, 250, 1000, 100, 0), calls(t, 400, 100, 8000, 10, 0), calls(t, 200, 100, 2000, 100, 2)
-	long := calls(t, 2, 60_000, 100_000, 10, 0)
+	chat, heavy, alike := writeUniformTrace(t, 200, 250, 1000, 100, 0), writeUniformTrace(t, 400, 100, 8000, 10, 0), writeUniformTrace(t, 200, 100, 2000, 100, 2)
+	long := writeUniformTrace(t, 2, 60_000, 100_000, 10, 0)
 	for _, c := range []struct{ trace, set, codes, text string }{
 		{chat, llama, "", ""},
 		{chat, llama + "cluster.num_instances=4 cluster.router.mode=least_tokens sla.ttft_ms=500", "", ""},
@@ -65,7 +65,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "engine.num_gpu_blocks=513 engine.max_model_len=32768", "", ""},
 		{chat, llama + "engine.num_gpu_blocks=513", "would_not_start", "the model's context, 131072"},
 		{chat, llama + "engine.num_gpu_blocks=99999", "would_not_start", "engine.num_gpu_blocks is 99999"},
-		{calls(t, 1, 0, 10, 2, 0), on("l4", "llama-3.1-405b") + "engine.num_gpu_blocks=9999", "would_not_start", "811.7 for weights"},
+		{writeUniformTrace(t, 1, 0, 10, 2, 0), on("l4", "llama-3.1-405b") + "engine.num_gpu_blocks=9999", "would_not_start", "811.7 for weights"},
 		{chat, llama + "engine.backend=sglang engine.num_gpu_blocks=20000", "block_size", "20000 tokens"},
 
 		{chat, on("mi300x", "llama-3.1-8b") + pair, "unmeasured", "P/D disaggregation for dense models"},
@@ -75,7 +75,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "engine.backend=trtllm engine.dp_size=2", "unbalanced_ranks", "enable_balance"},
 		{chat, llama + "engine.backend=sglang engine.rules=aisimulate latency.pipeline_parallel_size=2", "lock_step unmeasured", "stages idle"},
 		{chat, llama + pair + "cluster.transfer.gbps=25", "unmeasured", "Few real deployments"},
-		{calls(t, 400, 100, 4000, 500, 0), llama + "cluster.scaling.policy=utilization cluster.scaling.metric=busy cluster.scaling.interval_ms=1000", "instant_startup", "startup_ms"},
+		{writeUniformTrace(t, 400, 100, 4000, 500, 0), llama + "cluster.scaling.policy=utilization cluster.scaling.metric=busy cluster.scaling.interval_ms=1000", "instant_startup", "startup_ms"},
 
 		{chat, llama + "engine.backend=sglang engine.max_num_batched_tokens=512", "no_effect", "engine.max_num_batched_tokens"},
 		{chat, llama + "latency.expert_parallel_size=2", "no_effect", "no experts"},
@@ -95,7 +95,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 				set = append(set, strings.ReplaceAll(s, "\t", " "))
 			}
 		}
-		found := simulate(t, config.Sources{Trace: []string{c.trace}, Set: set}, config.Options{}).Findings
+		found := mustSimulate(t, config.Sources{Trace: []string{c.trace}, Set: set}, config.Options{}).Findings
 		var codes []string
 		for _, f := range found {
 			codes = append(codes, f.Code)

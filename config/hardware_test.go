@@ -13,9 +13,9 @@ import (
 
 // Front-end time delays everything and changes nothing else.
 func TestTheFrontEndDelaysEveryRequest(t *testing.T) {
-	path := rows(t, 40)
+	path := writeSteadyTrace(t, 40)
 	at := func(us string) *config.Result {
-		return simulate(t, config.Sources{Trace: []string{path}, Set: []string{"latency.request_us=" + us, "engine.max_num_seqs=4"}}, config.Options{})
+		return mustSimulate(t, config.Sources{Trace: []string{path}, Set: []string{"latency.request_us=" + us, "engine.max_num_seqs=4"}}, config.Options{})
 	}
 	off, on := at("0").Summary, at("15600").Summary
 	if d := on.Latencies.TTFT.Mean - off.Latencies.TTFT.Mean; math.Abs(d-15.6) > 1e-6 {
@@ -29,7 +29,7 @@ func TestTheFrontEndDelaysEveryRequest(t *testing.T) {
 // Naming hardware selects the roofline, unless the user chose a latency model.
 func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 	named := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b"}
-	if m := load(t, config.Sources{Trace: []string{rows(t, 1)}, Set: named}).Latency.Model; m != "roofline" {
+	if m := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: named}).Latency.Model; m != "roofline" {
 		t.Errorf("model %s", m)
 	}
 	for _, c := range []struct {
@@ -40,7 +40,7 @@ func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 		{append(named, "latency.model=polynomial"), "latency.gpu does not apply to the latency model polynomial.\n" +
 			"    Remove the setting, or set latency.model to fitted, roofline or table."},
 	} {
-		if _, err := config.Load(config.Sources{Trace: []string{rows(t, 1)}, Set: c.set}); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := config.Load(config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: c.set}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: %v", c.set, err)
 		}
 	}
@@ -49,19 +49,19 @@ func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 // The block count is derived from the GPU and model unless the user sets it.
 func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 	hardware := []string{"latency.model=roofline", "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "engine.block_size=16", "engine.gpu_memory_utilization=0.9", "engine.max_num_seqs=256"}
-	c := load(t, config.Sources{Trace: []string{rows(t, 1)}, Set: hardware})
+	c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: hardware})
 	if n := c.Engine.NumGPUBlocks; n < 27000 || n > 29000 {
 		t.Errorf("%d blocks, want about 28152", n)
 	}
 	if b := c.Engine.KVCacheBytesPerToken; b == nil || *b != 131072 {
 		t.Errorf("bytes of a token: %v, want 128 KiB", b)
 	}
-	c = load(t, config.Sources{Trace: []string{rows(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks=16384")})
+	c = mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks=16384")})
 	if n := c.Engine.NumGPUBlocks; n != 16384 {
 		t.Errorf("%d blocks, 16384 were pinned", n)
 	}
 	for blocks, told := range map[string]bool{"28500": false, "100000": true} {
-		c := load(t, config.Sources{Trace: []string{rows(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks="+blocks)})
+		c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks="+blocks)})
 		s, err := config.Prepare(t.Context(), c, config.Options{})
 		if err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	_, err := config.Load(config.Sources{Trace: []string{rows(t, 1)}, Set: append(hardware, "latency.model_name=llama-3.1-405b")})
+	_, err := config.Load(config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "latency.model_name=llama-3.1-405b")})
 	if err == nil || !strings.Contains(err.Error(), "latency.gpu: llama-3.1-405b does not fit on one h100-sxm: it needs") {
 		t.Errorf("a model that does not fit: %v", err)
 	}
@@ -95,7 +95,7 @@ func TestUnsetEngineSettingsFollowTheServerOnTheGPU(t *testing.T) {
 		{"b200", "glm-5-fp8", "tensor_parallel_size=8", "64 1 16384 1024 55224"}, // with 132 bytes of indexer keys in each layer
 		{"h200", "deepseek-v3.2-nvfp4", "tensor_parallel_size=8", "64 1 8192 1024 48068"},
 	} {
-		e := load(t, config.Sources{Trace: []string{rows(t, 1)}, Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=" + c.model, "engine." + c.set}}).Engine
+		e := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=" + c.model, "engine." + c.set}}).Engine
 		if got := fmt.Sprint(e.BlockSize, e.GPUMemoryUtilization, e.MaxNumBatchedTokens, e.MaxNumSeqs, math.Round(*e.KVCacheBytesPerToken)); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
@@ -104,7 +104,7 @@ func TestUnsetEngineSettingsFollowTheServerOnTheGPU(t *testing.T) {
 
 func TestGPUHoursCountPipelineStages(t *testing.T) {
 	set := []string{"latency.gpu=h100", "latency.model_name=llama-3.1-8b", "engine.tensor_parallel_size=2", "latency.pipeline_parallel_size=2"}
-	s := simulate(t, config.Sources{Trace: []string{rows(t, 1)}, Set: set}, config.Options{}).Summary
+	s := mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set}, config.Options{}).Summary
 	if gpus := s.GPUHours() * 3.6e6 / s.DurationMs; math.Round(gpus) != 4 {
 		t.Errorf("%v GPUs, want 4", gpus)
 	}

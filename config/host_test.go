@@ -14,35 +14,35 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// prompts writes a trace of prompts of 1,025 tokens, each given as its time and the number of its content.
-func prompts(t *testing.T, calls ...[2]int) string {
+// writePromptTrace writes a trace of prompts of 1,025 tokens, each given as its time and the number of its content.
+func writePromptTrace(t *testing.T, calls ...[2]int) string {
 	var text strings.Builder
 	for i, c := range calls {
 		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":1025,"output_length":2,"hash_ids":[%d,%d,%d]}`+"\n", c[0], 100+c[1], 200+c[1], 1000+i)
 	}
-	return write(t, t.TempDir(), "trace.jsonl", text.String())
+	return writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 }
 
 // smallCache holds the 16 full blocks of one such prompt, and little more. These take 102.4 MB, and a
 // prefill takes 100 ms.
 const smallCache = tokenBytes + " engine.block_size=64 engine.num_gpu_blocks=20 latency.model=fixed latency.prefill_ms=100 latency.decode_ms=1 "
 
-// tiered returns the rows of a run, and the blocks that its transfers have moved.
-func tiered(t *testing.T, trace, set string) (rows []metrics.Row, moved int32, s *metrics.Summary) {
+// simulateWithTransfers returns the rows of a run, and the blocks that its transfers have moved.
+func simulateWithTransfers(t *testing.T, trace, set string) (rows []metrics.Row, moved int32, s *metrics.Summary) {
 	t.Helper()
-	s = simulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{
+	s = mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{
 		Row:       func(r *metrics.Row) { rows = append(rows, *r) },
 		Transfers: func(tr *cluster.Transfer) { moved += tr.Moved },
 	}).Summary
 	return rows, moved, s
 }
 
-func near(a, b float64) bool { return math.Abs(a-b) < 1e-6 }
+func nearlyEqual(a, b float64) bool { return math.Abs(a-b) < 1e-6 }
 
 func TestUnderWriteBackTheCapacitiesAddUp(t *testing.T) {
-	trace := prompts(t, [2]int{0, 1}, [2]int{1000, 2}, [2]int{2000, 1})
+	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 2}, [2]int{2000, 1})
 	for policy, want := range map[string]int32{"through": 0, "back": 1024} {
-		rows, _, _ := tiered(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=16 cluster.cache.l1_write="+policy)
+		rows, _, _ := simulateWithTransfers(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=16 cluster.cache.l1_write="+policy)
 		if got := rows[2].CachedTokens; got != want {
 			t.Errorf("%s: %d cached tokens; want %d", policy, got, want)
 		}
@@ -57,7 +57,7 @@ func TestEachGPULoadsOverItsOwnLink(t *testing.T) {
 		llamaOnH100 + "cluster.cache.l1_gbps=32":                                            32,
 		"latency.gpu=h200-sxm latency.model_name=deepseek-v3 engine.tensor_parallel_size=8": 48, // each needs the whole latent cache
 	} {
-		c := load(t, config.Sources{Traceless: true, Set: strings.Fields(set + " cluster.cache.l1_gib=8")})
+		c := mustLoad(t, config.Sources{Traceless: true, Set: strings.Fields(set + " cluster.cache.l1_gib=8")})
 		if got := float64(c.Cluster.Cache.L1GBps); got != want {
 			t.Errorf("%s: %v GB/s; want %v", set, got, want)
 		}
@@ -70,7 +70,7 @@ func TestALatentCacheIsOffloadedOnceOnlyWhereVLLMCan(t *testing.T) {
 		"latency.gpu=h200-sxm": 1, "latency.gpu=mi325x": 8, "latency.gpu=h200-sxm cluster.cache.l1_per_gpu=true": 8,
 		"latency.gpu=h200-sxm engine.backend=sglang": 8, "latency.gpu=h200-sxm engine.tensor_parallel_size=16": 2,
 	} {
-		tiers, tokenBytes := load(t, config.Sources{Traceless: true, Set: strings.Fields(deepSeek + set)}).CacheTiers()
+		tiers, tokenBytes := mustLoad(t, config.Sources{Traceless: true, Set: strings.Fields(deepSeek + set)}).CacheTiers()
 		if got := math.Round(1000 * (1 << 30) / tokenBytes / float64(tiers[2].Tokens)); got != want {
 			t.Errorf("%s: %v copies; want %v", set, got, want)
 		}
@@ -85,14 +85,14 @@ func TestABurstLoadsItsPrefixOnce(t *testing.T) {
 	for range 8 {
 		calls = append(calls, [2]int{20000, 1})
 	}
-	trace := prompts(t, calls...)
+	trace := writePromptTrace(t, calls...)
 	for backend, ttft := range map[string]float64{"vllm": 102.4 + 100, "sglang": 102.4} {
-		rows, moved, _ := tiered(t, trace, smallCache+"engine.num_gpu_blocks=150 cluster.cache.l1_blocks=999 cluster.cache.l1_gbps=1 engine.backend="+backend)
+		rows, moved, _ := simulateWithTransfers(t, trace, smallCache+"engine.num_gpu_blocks=150 cluster.cache.l1_blocks=999 cluster.cache.l1_gbps=1 engine.backend="+backend)
 		if moved != 16 {
 			t.Errorf("%s: %d blocks were loaded; want 16", backend, moved)
 		}
 		for i, r := range rows[11:] {
-			if fromGPU := int32(16 * min(i, 1)); r.Tiers.L0 != fromGPU || r.Tiers.L1 != 16-fromGPU || !near(r.TTFTMs(), ttft) {
+			if fromGPU := int32(16 * min(i, 1)); r.Tiers.L0 != fromGPU || r.Tiers.L1 != 16-fromGPU || !nearlyEqual(r.TTFTMs(), ttft) {
 				t.Errorf("%s: request %d: %+v, TTFT %v; want %v", backend, i, r.Tiers, r.TTFTMs(), ttft)
 			}
 		}
@@ -100,25 +100,25 @@ func TestABurstLoadsItsPrefixOnce(t *testing.T) {
 }
 
 func TestSGLangsLoadsHideBehindALongerPass(t *testing.T) {
-	trace := prompts(t, [2]int{0, 1}, [2]int{1000, 2}, [2]int{2000, 1})
-	rows, _, _ := tiered(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=99 cluster.cache.l1_gbps=2")
-	if r := rows[2]; r.Tiers.L1 != 16 || !near(r.TTFTMs(), 100) {
+	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 2}, [2]int{2000, 1})
+	rows, _, _ := simulateWithTransfers(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=99 cluster.cache.l1_gbps=2")
+	if r := rows[2]; r.Tiers.L1 != 16 || !nearlyEqual(r.TTFTMs(), 100) {
 		t.Errorf("%+v, TTFT %v; want 16 blocks from the host in 100 ms", r.Tiers, r.TTFTMs())
 	}
 }
 
 func TestAStoredRunKeepsTheRatesOfItsHostMemory(t *testing.T) {
-	trace, out := prompts(t, [2]int{0, 1}), filepath.Join(t.TempDir(), "run")
-	former := simulate(t, config.Sources{Trace: []string{trace}, Out: out,
+	trace, out := writePromptTrace(t, [2]int{0, 1}), filepath.Join(t.TempDir(), "run")
+	former := mustSimulate(t, config.Sources{Trace: []string{trace}, Out: out,
 		Set: strings.Fields(llamaOnH100 + "cluster.cache.l1_gib=8 cluster.cache.l1_gbps=32 cluster.cache.l1_store_gbps=0")}, config.Options{})
 	file := filepath.Join(out, "run.json")
 	text, err := os.ReadFile(file)
 	if err != nil || !json.Valid(text) || strings.Contains(string(text), "l1_store_gbps") {
 		t.Fatalf("want a run.json without l1_store_gbps: %v", err)
 	}
-	again := simulate(t, config.Sources{File: file}, config.Options{}).Summary.Latencies.TTFT.Mean
+	again := mustSimulate(t, config.Sources{File: file}, config.Options{}).Summary.Latencies.TTFT.Mean
 	today := summaryOf(t, trace, llamaOnH100+"cluster.cache.l1_gib=8").Latencies.TTFT.Mean
-	if want := former.Summary.Latencies.TTFT.Mean; again != want || !near(again-today, 1025*131072/32e6) {
+	if want := former.Summary.Latencies.TTFT.Mean; again != want || !nearlyEqual(again-today, 1025*131072/32e6) {
 		t.Errorf("TTFT %v; want %v, and %v with today's rates", again, want, today)
 	}
 }

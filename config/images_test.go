@@ -20,8 +20,8 @@ const visionOnH200 = "latency.gpu=h200-sxm latency.model_name=qwen3-vl-8b "
 // rowsOfLines simulates the rows of a Mooncake trace.
 func rowsOfLines(t *testing.T, set string, lines ...string) (rows []metrics.Row) {
 	t.Helper()
-	trace := write(t, t.TempDir(), "t.jsonl", strings.Join(lines, "\n")+"\n")
-	simulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{Row: func(r *metrics.Row) { rows = append(rows, *r) }})
+	trace := writeFile(t, t.TempDir(), "t.jsonl", strings.Join(lines, "\n")+"\n")
+	mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{Row: func(r *metrics.Row) { rows = append(rows, *r) }})
 	return rows
 }
 
@@ -106,7 +106,7 @@ func TestImagesCombineWithEverything(t *testing.T) {
 		}
 		window := drawWindow(rt)
 		rt.Logf("%q %q\n%s", set, window, calls)
-		s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", calls)}, Set: slices.Concat(set, window)}
+		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: slices.Concat(set, window)}
 		sameHoweverObserved(rt, dir, s, drawObservation(rt, window), drawObservation(rt, window))
 		s.Set, s.Out = slices.Concat(set, leastFiles), filepath.Join(dir, "parts")
 		for _, r := range checkParts(rt, t, s) {

@@ -12,21 +12,21 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// sized is a simulation of assumed traffic whose settings have a place for one size.
-type sized string
+// sizeTemplate is a simulation of assumed traffic whose settings have a place for one size.
+type sizeTemplate string
 
-func (s sized) at(t *testing.T, size int) *metrics.Summary {
+func (s sizeTemplate) simulateAt(t *testing.T, size int) *metrics.Summary {
 	t.Helper()
 	set := "latency.gpu=h100-sxm latency.model_name=qwen3-8b " + fmt.Sprintf(string(s), size)
-	return simulate(t, config.Sources{Set: strings.Fields(set)}, config.Options{}).Summary
+	return mustSimulate(t, config.Sources{Set: strings.Fields(set)}, config.Options{}).Summary
 }
 
 // checkStep fails if one more than a size changes the work or its speed by much. A run that a count ends may also take
 // one more request's time, because that request may be alone in a last round.
-func (s sized) checkStep(t *testing.T, size int) {
+func (s sizeTemplate) checkStep(t *testing.T, size int) {
 	t.Helper()
 	const little = 0.1
-	a, b := s.at(t, size), s.at(t, size+1)
+	a, b := s.simulateAt(t, size), s.simulateAt(t, size+1)
 	lastRound := 0.0
 	if a.Load.IsJob() {
 		lastRound = a.Latencies.E2E.Max / a.DurationMs
@@ -54,12 +54,12 @@ func (s sized) checkStep(t *testing.T, size int) {
 	}
 }
 
-// steepest bisects towards the size at which the tail of the latency changes most, and so finds a switch that nobody
+// findSteepestSize bisects towards the size at which the tail of the latency changes most, and so finds a switch that nobody
 // has listed.
-func (s sized) steepest(t *testing.T, low, high int) int {
+func (s sizeTemplate) findSteepestSize(t *testing.T, low, high int) int {
 	t.Helper()
 	tail := func(size int) float64 {
-		e2e := s.at(t, size).Latencies.E2E
+		e2e := s.simulateAt(t, size).Latencies.E2E
 		return math.Log(e2e.P99 / e2e.Mean)
 	}
 	atLow, atHigh := tail(low), tail(high)
@@ -81,7 +81,7 @@ func TestNoJumpsAtTheKnownSwitches(t *testing.T) {
 	const tight = "trace.input=%d trace.output=20 trace.cached=0.8 engine.max_model_len=1024 arrival.rate=2"
 	for _, c := range []struct {
 		name string
-		run  sized
+		run  sizeTemplate
 		size int
 	}{
 		{"the default of vllm bench serve", short + "arrival.concurrency=64 limits.requests=%d", 1000},
@@ -110,13 +110,13 @@ func TestNoJumpsWithOneMoreRequestClientTokenOrSecond(t *testing.T) {
 	clients := fmt.Sprintf("arrival.concurrency=%d ", between(20, 100))
 	rate := fmt.Sprintf("arrival.rate=%d ", between(2, 10))
 	for _, load := range []string{clients, "arrival.process=burst "} {
-		job := sized(lengths + load + "limits.requests=%d")
-		job.checkStep(t, job.steepest(t, between(300, 900), between(2000, 4000)))
+		job := sizeTemplate(lengths + load + "limits.requests=%d")
+		job.checkStep(t, job.findSteepestSize(t, between(300, 900), between(2000, 4000)))
 	}
-	sized(lengths+"limits.requests=2000 arrival.concurrency=%d").checkStep(t, between(30, 100))
-	sized(lengths+"metrics.window_s=30 arrival.concurrency=%d").checkStep(t, between(30, 100))
-	sized(lengths+"arrival.users=%d").checkStep(t, between(30, 300))
-	sized(lengths+rate+"trace.input=%d").checkStep(t, input)
-	sized(lengths+rate+"trace.output=%d").checkStep(t, output)
-	sized(lengths+rate+"metrics.window_s=%d").checkStep(t, between(300, 600))
+	sizeTemplate(lengths+"limits.requests=2000 arrival.concurrency=%d").checkStep(t, between(30, 100))
+	sizeTemplate(lengths+"metrics.window_s=30 arrival.concurrency=%d").checkStep(t, between(30, 100))
+	sizeTemplate(lengths+"arrival.users=%d").checkStep(t, between(30, 300))
+	sizeTemplate(lengths+rate+"trace.input=%d").checkStep(t, input)
+	sizeTemplate(lengths+rate+"trace.output=%d").checkStep(t, output)
+	sizeTemplate(lengths+rate+"metrics.window_s=%d").checkStep(t, between(300, 600))
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// write writes a file and returns its path.
-func write(t testing.TB, dir, name, text string) string {
+// writeFile writes a file and returns its path.
+func writeFile(t testing.TB, dir, name, text string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
@@ -31,7 +31,7 @@ func write(t testing.TB, dir, name, text string) string {
 
 func TestPathsAreRelativeToTheirSource(t *testing.T) {
 	dir := t.TempDir()
-	file := write(t, dir, "c.yaml", "trace: {path: [a.jsonl, ../b.jsonl]}\noutput: {dir: run}\n")
+	file := writeFile(t, dir, "c.yaml", "trace: {path: [a.jsonl, ../b.jsonl]}\noutput: {dir: run}\n")
 	join := func(name string) string { return filepath.Join(dir, name) }
 	for _, c := range []struct {
 		sources config.Sources
@@ -89,7 +89,7 @@ func TestResolvedConfigurationsReadBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		file := write(t, t.TempDir(), "c.json", asJSON(t, first))
+		file := writeFile(t, t.TempDir(), "c.json", asJSON(t, first))
 		again, err := config.Load(config.Sources{File: file, Trace: []string{"t.jsonl"}})
 		if err != nil {
 			t.Fatal(err)
@@ -115,7 +115,7 @@ var requirements = map[string]string{
 
 // Every enum key refuses values outside its enum.
 func TestInvalidEnumValuesAreRefused(t *testing.T) {
-	visit(keys.Walk(config.Defaults()), func(k keys.Key) {
+	walkKeys(keys.Walk(config.Defaults()), func(k keys.Key) {
 		if k.Enum == nil {
 			return
 		}
@@ -146,10 +146,10 @@ func TestInvalidEnumValuesAreRefused(t *testing.T) {
 	})
 }
 
-func visit(all []keys.Key, f func(keys.Key)) {
+func walkKeys(all []keys.Key, f func(keys.Key)) {
 	for _, k := range all {
 		f(k)
-		visit(k.Keys, f)
+		walkKeys(k.Keys, f)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestOnlyACommandWithTrafficFlagsOffersThem(t *testing.T) {
 
 func TestReservedKeysAreRefused(t *testing.T) {
 	known := map[string]bool{}
-	visit(keys.Walk(config.Defaults()), func(k keys.Key) { known[k.Path] = true })
+	walkKeys(keys.Walk(config.Defaults()), func(k keys.Key) { known[k.Path] = true })
 	for _, path := range config.Planned() {
 		if known[path] {
 			t.Errorf("%s is built and still among the planned keys", path)
@@ -179,7 +179,7 @@ func TestReservedKeysAreRefused(t *testing.T) {
 }
 
 func TestEveryKeyIsDocumented(t *testing.T) {
-	visit(keys.Walk(config.Defaults()), func(k keys.Key) {
+	walkKeys(keys.Walk(config.Defaults()), func(k keys.Key) {
 		if k.Doc == "" {
 			t.Errorf("%s has no doc tag", k.Path)
 		}
@@ -205,8 +205,8 @@ func TestTheReferenceTellsZeroFromNull(t *testing.T) {
 	}
 }
 
-// compiled returns the compiled configuration schema.
-func compiled(t *testing.T) *jsonschema.Schema {
+// compileSchema returns the compiled configuration schema.
+func compileSchema(t *testing.T) *jsonschema.Schema {
 	t.Helper()
 	text, err := config.Schema()
 	if err != nil {
@@ -230,7 +230,7 @@ func compiled(t *testing.T) *jsonschema.Schema {
 
 // The schema accepts valid configurations and rejects unknown keys and wrong types.
 func TestTheSchemaDescribesConfigurations(t *testing.T) {
-	s := compiled(t)
+	s := compileSchema(t)
 	examples, err := filepath.Glob("../examples/*.yaml")
 	nested, _ := filepath.Glob("../examples/*/*.yaml")
 	if examples = append(examples, nested...); err != nil || len(examples) == 0 {
@@ -281,7 +281,7 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 }
 
 func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
-	file := write(t, t.TempDir(), "s.yaml", "tasks: 5\ninput: {distribution: fixed, valu: 3}\nrate: 5\n")
+	file := writeFile(t, t.TempDir(), "s.yaml", "tasks: 5\ninput: {distribution: fixed, valu: 3}\nrate: 5\n")
 	_, err := config.LoadSpec(file, nil, []string{"turns.distribution=fixd"})
 	want := `4 problems in the configuration:
   F:2:30: unknown key "input.valu". Did you mean input.value?
@@ -301,7 +301,7 @@ func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
 }
 
 func TestOversizedConfigurationIsRefused(t *testing.T) {
-	file := write(t, t.TempDir(), "trace.jsonl", strings.Repeat(`{"timestamp": 0}`+"\n", 1<<17))
+	file := writeFile(t, t.TempDir(), "trace.jsonl", strings.Repeat(`{"timestamp": 0}`+"\n", 1<<17))
 	if _, err := config.Load(config.Sources{File: file}); err == nil || !strings.Contains(err.Error(), "--trace") {
 		t.Fatal(err)
 	}
@@ -325,7 +325,7 @@ func FuzzLoad(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		c, err := config.Load(config.Sources{File: write(t, t.TempDir(), "c.yaml", text)})
+		c, err := config.Load(config.Sources{File: writeFile(t, t.TempDir(), "c.yaml", text)})
 		if err != nil {
 			return
 		}

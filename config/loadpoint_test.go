@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// hardware is a one-GPU server at a multiple of the recorded load.
-func hardware(t *testing.T, dir, out string, set ...string) *Config {
+// rooflineConfig is a one-GPU server at a multiple of the recorded load.
+func rooflineConfig(t *testing.T, dir, out string, set ...string) *Config {
 	t.Helper()
 	c, err := Load(Sources{
 		Trace: []string{"../examples/mooncake.jsonl.gz"}, Out: filepath.Join(dir, out),
@@ -66,7 +66,7 @@ func TestLoadPointReproducesItsRun(t *testing.T) {
 		{"arrival.speedup=4"},
 		{"arrival.mode=concurrency", "arrival.concurrency=12", "cluster.router.mode=least_loaded"},
 	} {
-		c := hardware(t, t.TempDir(), "run", set...)
+		c := rooflineConfig(t, t.TempDir(), "run", set...)
 		p, err := OpenLoadPoint(runTo(t, c, nil), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +95,7 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 	var points []*LoadPoint
 	truth := []float64{2, 1, 1.2, 1.5} // step, sequences, decode attention, request (15 ms)
 	for i, speedup := range []float64{0.5, 1, 2, 3} {
-		c := hardware(t, dir, fmt.Sprint(i), fmt.Sprint("arrival.speedup=", speedup), "latency.request_us=15000", "latency.calibration=off")
+		c := rooflineConfig(t, dir, fmt.Sprint(i), fmt.Sprint("arrival.speedup=", speedup), "latency.request_us=15000", "latency.calibration=off")
 		m, err := predict.NewInLoop(c.Latency, c.Plan().Pools[0].Server())
 		if err != nil {
 			t.Fatal(err)
@@ -116,7 +116,7 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := solve(points, m)
+	found, err := fitLoadPoints(points, m)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 func TestRequestsOfOneRunPredictAnotherLoad(t *testing.T) {
 	var points []*LoadPoint
 	for _, speedup := range []string{"1", "0.5"} {
-		p, err := OpenLoadPoint(runTo(t, hardware(t, t.TempDir(), "run", "arrival.speedup="+speedup, "latency.calibration=off"), nil), nil)
+		p, err := OpenLoadPoint(runTo(t, rooflineConfig(t, t.TempDir(), "run", "arrival.speedup="+speedup, "latency.calibration=off"), nil), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +153,7 @@ func TestRequestsOfOneRunPredictAnotherLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := solve(points[:1], m)
+	found, err := fitLoadPoints(points[:1], m)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -166,8 +166,8 @@ func TestRequestsOfOneRunPredictAnotherLoad(t *testing.T) {
 	}
 }
 
-// solve fits load points.
-func solve(points []*LoadPoint, m *predict.InLoop) (*fit.Found, error) {
+// fitLoadPoints fits load points.
+func fitLoadPoints(points []*LoadPoint, m *predict.InLoop) (*fit.Found, error) {
 	loop := fit.Loop{Knobs: m.Knobs()}
 	for _, p := range points {
 		loop.Measured = append(loop.Measured, fit.MediansOf(p.Requests))
@@ -195,7 +195,7 @@ func TestLoadPointsThatCannotBeSimulatedAreRefused(t *testing.T) {
 	if _, err := OpenLoadPoint(dir, nil); err == nil {
 		t.Error("an empty folder is a load point")
 	}
-	run := runTo(t, hardware(t, dir, "run"), nil)
+	run := runTo(t, rooflineConfig(t, dir, "run"), nil)
 	other, err := Load(Sources{Trace: []string{"../examples/agents.jsonl"}})
 	if err != nil {
 		t.Fatal(err)

@@ -19,13 +19,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// served is a run as a gateway would log it.
-type served struct {
+// gatewayRun is a run as a gateway would log it.
+type gatewayRun struct {
 	log               string // time, session, prompt, cached and output tokens
 	reuse, medianTTFT float64
 }
 
-func serveOn(t *testing.T, router string, input trace.Trace, path ...string) (s served) {
+func serveOn(t *testing.T, router string, input trace.Trace, path ...string) (s gatewayRun) {
 	var log strings.Builder
 	var cached, prompts float64
 	var ttfts []float64
@@ -33,12 +33,12 @@ func serveOn(t *testing.T, router string, input trace.Trace, path ...string) (s 
 	if input != nil {
 		path = []string{"unused"}
 	}
-	simulate(t, config.Sources{Trace: path, Set: set}, config.Options{Trace: input, Row: func(r *metrics.Row) {
+	mustSimulate(t, config.Sources{Trace: path, Set: set}, config.Options{Trace: input, Row: func(r *metrics.Row) {
 		fmt.Fprintf(&log, "%v,%s,%d,%d,%d\n", r.ArrivalMs, r.Session, r.InputTokens, r.CachedTokens, r.OutputTokens)
 		cached, prompts, ttfts = cached+float64(r.CachedTokens), prompts+float64(r.InputTokens), append(ttfts, r.FirstMs-r.ArrivalMs)
 	}})
 	slices.Sort(ttfts)
-	return served{log.String(), cached / prompts, ttfts[len(ttfts)/2]}
+	return gatewayRun{log.String(), cached / prompts, ttfts[len(ttfts)/2]}
 }
 
 func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
@@ -52,14 +52,14 @@ func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
 		t.Fatal(err)
 	}
 	logged := serveOn(t, "session_affinity", agents)
-	both := write(t, t.TempDir(), "both.csv", "timestamp_ms,session_id,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
+	both := writeFile(t, t.TempDir(), "both.csv", "timestamp_ms,session_id,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
 	for _, router := range []string{"session_affinity", "kv_router", "round_robin"} {
 		want, got := serveOn(t, router, agents), serveOn(t, router, nil, both)
 		if math.Abs(got.reuse-want.reuse) > 0.02 || math.Abs(got.medianTTFT/want.medianTTFT-1) > 0.1 {
 			t.Errorf("%s: reuse %.3f and TTFT %.1f ms, want %.3f and %.1f", router, got.reuse, got.medianTTFT, want.reuse, want.medianTTFT)
 		}
 	}
-	alone := write(t, t.TempDir(), "alone.csv", "timestamp_ms,other,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
+	alone := writeFile(t, t.TempDir(), "alone.csv", "timestamp_ms,other,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
 	if got := serveOn(t, "session_affinity", nil, alone); math.Abs(got.reuse-logged.reuse) > 0.02 {
 		t.Errorf("cached tokens alone: reuse %.3f, want %.3f", got.reuse, logged.reuse)
 	}
@@ -67,10 +67,10 @@ func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
 
 func TestAnOlderRunKeepsItsReadingOfALog(t *testing.T) {
 	dir := t.TempDir()
-	log := write(t, dir, "log.csv", "id,timestamp_s,session_id,input_tokens,cache_read_input_tokens,output_tokens\na,0,s,900,0,5\nb,1,s,100,896,5\nb,1,s,100,896,5\n")
+	log := writeFile(t, dir, "log.csv", "id,timestamp_s,session_id,input_tokens,cache_read_input_tokens,output_tokens\na,0,s,900,0,5\nb,1,s,100,896,5\nb,1,s,100,896,5\n")
 	run := func(name string, s config.Sources) string {
 		s.Out = filepath.Join(dir, name)
-		simulate(t, s, config.Options{})
+		mustSimulate(t, s, config.Options{})
 		return s.Out
 	}
 	from := func(dir string) config.Sources { return config.Sources{File: filepath.Join(dir, rundir.InfoFile)} }
@@ -84,7 +84,7 @@ func TestAnOlderRunKeepsItsReadingOfALog(t *testing.T) {
 	}
 	delete(info, "derived")
 	text, _ = json.Marshal(info)
-	older := config.Sources{File: write(t, meant, rundir.InfoFile, string(text))}
+	older := config.Sources{File: writeFile(t, meant, rundir.InfoFile, string(text))}
 	repeated := run("repeated", older)
 	sameFiles(t, plain, repeated, "per_request.csv")
 	sameFiles(t, plain, run("twice", from(repeated)), "per_request.csv")

@@ -23,7 +23,7 @@ const llamaOnH100 = "latency.gpu=h100-sxm latency.model_name=llama-3.1-8b "
 // summaryOf simulates a trace under space-separated settings.
 func summaryOf(t *testing.T, trace, set string) *metrics.Summary {
 	t.Helper()
-	return simulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{}).Summary
+	return mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{}).Summary
 }
 
 // drawCatalogued draws a GPU, a model and a backend. The KV cache is given, so that the model need not fit.
@@ -35,7 +35,7 @@ func drawCatalogued(t *rapid.T) (hardware.GPU, []string) {
 
 // burstOf serves n prompts of unknown content that arrive at once. It skips settings that are refused.
 func burstOf(t *rapid.T, tt *testing.T, n, input int, set ...string) (rows []metrics.Row, c *config.Config) {
-	trace := calls(tt, n, 0, input, 2, 0)
+	trace := writeUniformTrace(tt, n, 0, input, 2, 0)
 	c, err := config.Load(config.Sources{Trace: []string{trace}, Set: set})
 	var s *config.Simulation
 	if err == nil {
@@ -76,7 +76,7 @@ func TestMoreStagesNeverSpeedUpALoneChunk(tt *testing.T) {
 
 func TestStagesOverlapDifferentBatches(t *testing.T) {
 	for _, backend := range []string{"vllm", "sglang", "trtllm"} {
-		for name, trace := range map[string]string{"prompts": calls(t, 64, 0, 8000, 1, 0), "decodes": calls(t, 32, 0, 8000, 300, 0)} {
+		for name, trace := range map[string]string{"prompts": writeUniformTrace(t, 64, 0, 8000, 1, 0), "decodes": writeUniformTrace(t, 32, 0, 8000, 300, 0)} {
 			set := llamaOnH100 + "engine.backend=" + backend
 			gain := summaryOf(t, trace, set+" latency.pipeline_parallel_size=4").RequestRate / summaryOf(t, trace, set).RequestRate
 			if gain < 2 || gain > 4 {
@@ -133,7 +133,7 @@ func TestTheSummaryNamesTheBandwidthOfTransfers(t *testing.T) {
 		"latency.gpu=h200 latency.model_name=deepseek-v3 engine.tensor_parallel_size=8": "50 GB/s per instance", // each GPU needs all of a latent cache
 		tokenBytes + " cluster.transfer.gbps=3 engine.rules=aisimulate":                 "3 GB/s per transfer",
 	} {
-		if got := summaryOf(t, calls(t, 1, 0, 100, 2, 0), pair+set).System; !strings.HasSuffix(got, want) {
+		if got := summaryOf(t, writeUniformTrace(t, 1, 0, 100, 2, 0), pair+set).System; !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %q; want it to end in %q", set, got, want)
 		}
 	}
@@ -160,10 +160,10 @@ func TestRanksOfADenseModelAreInstancesUnderVLLM(t *testing.T) {
 }
 
 func TestAStudyCountsIndependentRanksAsInstances(t *testing.T) {
-	trace := calls(t, 60, 40, 4000, 20, 0)
+	trace := writeUniformTrace(t, 60, 40, 4000, 20, 0)
 	var ideals [2]*fleet.Ideal
 	for i, set := range []string{"engine.dp_size=2", "cluster.num_instances=2"} {
-		c := load(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(llamaOnH100 + "sla.ttft_ms=400 " + set)})
+		c := mustLoad(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(llamaOnH100 + "sla.ttft_ms=400 " + set)})
 		study, err := config.PrepareStudy(context.Background(), c, config.Sizing{Instances: []int{2, 4, 8}, WindowMs: 1e4, Attain: 0.9}, config.Options{})
 		if err == nil {
 			ideals[i], err = study.Run(context.Background())
@@ -180,13 +180,13 @@ func TestAStudyCountsIndependentRanksAsInstances(t *testing.T) {
 func TestBalancedRanksShareTheStepsWithPrompts(t *testing.T) {
 	const set = "latency.model=fixed latency.prefill_ms=100 latency.decode_ms=10 engine.backend=trtllm engine.dp_size=4 "
 	const balance = "engine.trtllm.attention_dp_config.enable_balance=true "
-	trace := calls(t, 200, 150, 500, 400, 0)
+	trace := writeUniformTrace(t, 200, 150, 500, 400, 0)
 	plain, held := summaryOf(t, trace, set).Latencies, summaryOf(t, trace, set+balance).Latencies
 	if held.TPOT.Mean > 0.7*plain.TPOT.Mean || held.TTFT.Mean < plain.TTFT.Mean {
 		t.Errorf("TPOT %v and TTFT %v with balancing, %v and %v without", held.TPOT.Mean, held.TTFT.Mean, plain.TPOT.Mean, plain.TTFT.Mean)
 	}
 	// The fifth call finds all ranks decoding, and no other prompt joins it.
-	late := write(t, t.TempDir(), "late.jsonl", strings.Repeat(`{"timestamp":0,"input_length":9,"output_length":99}`+"\n", 4)+
+	late := writeFile(t, t.TempDir(), "late.jsonl", strings.Repeat(`{"timestamp":0,"input_length":9,"output_length":99}`+"\n", 4)+
 		`{"timestamp":100,"input_length":9,"output_length":1}`+"\n")
 	got := summaryOf(t, late, set+balance+"engine.trtllm.attention_dp_config.timeout_iters=20").Latencies.TTFT.Max
 	if want := summaryOf(t, late, set).Latencies.TTFT.Max + 19*10; got != want {
@@ -195,7 +195,7 @@ func TestBalancedRanksShareTheStepsWithPrompts(t *testing.T) {
 }
 
 func TestAPassWaitsForItsStoresToTheHost(t *testing.T) {
-	trace := calls(t, 1, 0, 2000, 2, 0)
+	trace := writeUniformTrace(t, 1, 0, 2000, 2, 0)
 	plain := summaryOf(t, trace, llamaOnH100).Latencies
 	for set, gbps := range map[string]float64{"": 1e99, "cluster.cache.l1_gbps=50 cluster.cache.l1_store_gbps=0": 50, "cluster.cache.l1_store_gbps=8": 8} {
 		got := summaryOf(t, trace, llamaOnH100+"cluster.cache.l1_gib=8 "+set).Latencies
@@ -211,11 +211,11 @@ func TestKVRouterCreditsBlocksInHostMemory(t *testing.T) {
 	for _, c := range [][2]int{{0, 1}, {0, 2}, {1000, 3}, {1000, 4}, {2000, 2}} {
 		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":1024,"output_length":2,"hash_ids":[%d,1%[2]d]}`+"\n", c[0], c[1])
 	}
-	trace := write(t, t.TempDir(), "trace.jsonl", text.String())
+	trace := writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 	const set = tokenBytes + " cluster.num_instances=2 engine.num_gpu_blocks=18 cluster.cache.l1_blocks=100 cluster.router.mode=kv_router cluster.router.ties=lowest_id "
 	for weight, want := range map[string]int32{"": 1, "cluster.router.host_cache_hit_weight=0": 0} {
 		var last int32
-		simulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set + weight)}, config.Options{Row: func(r *metrics.Row) { last = r.Instance }})
+		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set + weight)}, config.Options{Row: func(r *metrics.Row) { last = r.Instance }})
 		if last != want {
 			t.Errorf("%q: the prompt returns to instance %d; want %d", weight, last, want)
 		}
@@ -228,7 +228,7 @@ func TestShortRequestsDoNotFillTheirWindowsBesideALongOne(t *testing.T) {
 	const line = `{"timestamp":0,"input_length":%d,"output_length":200}` + "\n"
 	for _, backend := range []string{"vllm", "sglang"} {
 		gapMs := func(longest int) float64 {
-			trace := write(t, t.TempDir(), "t.jsonl", fmt.Sprintf(line, longest)+strings.Repeat(fmt.Sprintf(line, 100), 31))
+			trace := writeFile(t, t.TempDir(), "t.jsonl", fmt.Sprintf(line, longest)+strings.Repeat(fmt.Sprintf(line, 100), 31))
 			return summaryOf(t, trace, "latency.gpu=h200-sxm latency.model_name=gemma-3-27b engine.backend="+backend).Latencies.ITL.Median
 		}
 		if more := gapMs(33000) - gapMs(1024); more <= 0 || more > 1.5 {

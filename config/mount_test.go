@@ -30,11 +30,11 @@ var waysToMount = []string{
 	fmt.Sprintf(mountingPod, "persistentVolumeClaim: {claimName: c}", "subPath: SOURCE"),
 }
 
-// serving returns the sources for a command or the text of a deployment.
-func serving(t *testing.T, dir, text string) config.Sources {
+// serverSources returns the sources for a command or the text of a deployment.
+func serverSources(t *testing.T, dir, text string) config.Sources {
 	s := config.Sources{Traceless: true, Set: []string{"latency.gpu=h100"}}
 	if strings.HasSuffix(text, "}") {
-		s.Deployments = []string{write(t, dir, "server.yaml", text)}
+		s.Deployments = []string{writeFile(t, dir, "server.yaml", text)}
 	} else {
 		s.ServerCommand = text
 	}
@@ -42,7 +42,7 @@ func serving(t *testing.T, dir, text string) config.Sources {
 }
 
 func checkpointOf(t *testing.T, s config.Sources) string {
-	m := load(t, s).Plan().Pools[0].Checkpoint()
+	m := mustLoad(t, s).Plan().Pools[0].Checkpoint()
 	return fmt.Sprint(m.Hidden, m.Depth(), m.Weights)
 }
 
@@ -57,10 +57,10 @@ func TestEveryWayToMountGivesTheSameCheckpoint(t *testing.T) {
 		{source: "mnt/disk1", target: "/models/Qwen3-8B", want: "qwen3-8b"},
 		{source: "srv/Qwen3-14B", target: "/m/Qwen3-8B", below: "-FP8", want: "qwen3-8b-fp8"},
 	} {
-		want := checkpointOf(t, serving(t, "", "vllm serve "+c.want))
+		want := checkpointOf(t, serverSources(t, "", "vllm serve "+c.want))
 		for _, way := range waysToMount {
 			text := strings.NewReplacer("SOURCE", c.source, "TARGET", c.target, "MODEL", c.target+c.below).Replace(way)
-			s := serving(t, t.TempDir(), text)
+			s := serverSources(t, t.TempDir(), text)
 			expect.Same(t, text, checkpointOf(t, s), want)
 
 			b, err := config.LoadBase(s)
@@ -80,24 +80,24 @@ func TestACheckpointBesideAComposeFileIsRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := filepath.Dir(write(t, t.TempDir(), "config.json", string(text)))
+	dir := filepath.Dir(writeFile(t, t.TempDir(), "config.json", string(text)))
 	service := strings.ReplaceAll(fmt.Sprintf(mountingService, `".:MODEL"`), "MODEL", "/Qwen3-0.6B")
-	expect.Same(t, "model", load(t, serving(t, dir, service)).Latency.ModelName, dir)
+	expect.Same(t, "model", mustLoad(t, serverSources(t, dir, service)).Latency.ModelName, dir)
 }
 
 func TestAMountPointHidesNoDifference(t *testing.T) {
 	line := func(source string) string {
 		return "docker run -d -v " + source + ":/model vllm/vllm-openai --model /model --served-model-name qwen3-8b\n"
 	}
-	load(t, serving(t, "", line("/a/Qwen3-8B")+line("/b/Qwen3-8B")))
-	_, err := config.Load(serving(t, "", line("/a/Qwen3-8B")+line("/a/Qwen3-8B-FP8")))
+	mustLoad(t, serverSources(t, "", line("/a/Qwen3-8B")+line("/b/Qwen3-8B")))
+	_, err := config.Load(serverSources(t, "", line("/a/Qwen3-8B")+line("/a/Qwen3-8B-FP8")))
 	expect.Says(t, "another format", err, "two servers that differ")
-	expect.Same(t, "a format beside a served name", load(t, serving(t, "", line("/a/tuned-awq"))).Latency.Weights, "int4")
+	expect.Same(t, "a format beside a served name", mustLoad(t, serverSources(t, "", line("/a/tuned-awq"))).Latency.Weights, "int4")
 }
 
 func TestACautionNamesBothModelsOfAMountUnlessTheUserNamesOne(t *testing.T) {
-	s := serving(t, "", "docker run -v /srv/Qwen3-14B:/models/Qwen3-8B vllm/vllm-openai --model /models/Qwen3-8B")
-	cautions := func() string { return fmt.Sprint(load(t, s).Plan().Findings.Of(metrics.Caution)) }
+	s := serverSources(t, "", "docker run -v /srv/Qwen3-14B:/models/Qwen3-8B vllm/vllm-openai --model /models/Qwen3-8B")
+	cautions := func() string { return fmt.Sprint(mustLoad(t, s).Plan().Findings.Of(metrics.Caution)) }
 	expect.Says(t, "the caution", cautions(), "/srv/Qwen3-14B is not on this machine, and is mounted as /models/Qwen3-8B, so the run takes qwen3-8b")
 	s.Set = append(s.Set, "latency.model_name=qwen3-14b")
 	expect.Same(t, "with a model", strings.Contains(cautions(), "mounted"), false)

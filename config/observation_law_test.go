@@ -23,8 +23,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// observation is a way to run a configuration and to watch it.
-type observation struct {
+// observationMode is a way to run a configuration and to watch it.
+type observationMode struct {
 	Output   []string // settings of `output`; nil: no folder is written
 	Procs    int      // GOMAXPROCS
 	Stepwise bool
@@ -40,12 +40,12 @@ func drawWindow(t *rapid.T) []string {
 	return keysOf(t, "window", "", "", "", "metrics.warm_up.tasks=3", "metrics.warm_up.seconds=0.02 metrics.window_s=0.05")
 }
 
-func drawObservation(t *rapid.T, window []string) observation {
+func drawObservation(t *rapid.T, window []string) observationMode {
 	tasks := "output.tasks=false"
 	if len(window) > 0 { // it needs task figures
 		tasks = ""
 	}
-	return observation{
+	return observationMode{
 		Output: slices.Concat(leastFiles,
 			keysOf(t, "log", "", "output.routing_log=true"), keysOf(t, "passes", "", "", "output.passes=true"),
 			keysOf(t, "samples", "", "output.samples=true output.sample_interval_ms=2", "output.samples=true output.sample_interval_ms=25"),
@@ -60,8 +60,8 @@ func drawObservation(t *rapid.T, window []string) observation {
 // resultLines are the lines of a run's results, by file.
 type resultLines map[string][]string
 
-// observe runs a configuration and returns its results.
-func observe(t rapid.TB, dir string, s config.Sources, o observation) resultLines {
+// observeRun runs a configuration and returns its results.
+func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) resultLines {
 	must := func(err error) {
 		if err != nil {
 			t.Fatalf("%+v: %v", o, err)
@@ -162,15 +162,15 @@ func withoutColumn(lines []string, name string) []string {
 }
 
 // sameHoweverObserved fails if two observations of a configuration disagree in a result that both have.
-func sameHoweverObserved(t rapid.TB, dir string, s config.Sources, ways ...observation) {
-	sameInAllWays(t, dir, s, append([]observation{{Output: leastFiles, Procs: 1}, {Procs: 1}}, ways...)...)
+func sameHoweverObserved(t rapid.TB, dir string, s config.Sources, ways ...observationMode) {
+	sameInAllWays(t, dir, s, append([]observationMode{{Output: leastFiles, Procs: 1}, {Procs: 1}}, ways...)...)
 }
 
 // sameInAllWays is sameHoweverObserved without the two plainest observations.
-func sameInAllWays(t rapid.TB, dir string, s config.Sources, ways ...observation) {
+func sameInAllWays(t rapid.TB, dir string, s config.Sources, ways ...observationMode) {
 	var seen []resultLines
 	for _, o := range ways {
-		got := observe(t, dir, s, o)
+		got := observeRun(t, dir, s, o)
 		for k, want := range seen {
 			for _, name := range slices.Sorted(maps.Keys(want)) {
 				a, b := want[name], got[name]
@@ -198,8 +198,8 @@ func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", c.calls)}, Set: strings.Fields("latency.model=fixed " + c.set)}
-			sameHoweverObserved(t, dir, s, observation{Output: []string{"output.routing_log=true"}, Procs: 1}, observation{Output: leastFiles, Procs: 1, Hooks: true})
+			s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", c.calls)}, Set: strings.Fields("latency.model=fixed " + c.set)}
+			sameHoweverObserved(t, dir, s, observationMode{Output: []string{"output.routing_log=true"}, Procs: 1}, observationMode{Output: leastFiles, Procs: 1, Hooks: true})
 		})
 	}
 }
@@ -207,12 +207,12 @@ func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
 // The decode instance dies during the transfer, and the request goes back to the same prefill instance.
 func TestARetryFindsItsPromptOfUnknownContent(t *testing.T) {
 	dir := t.TempDir()
-	s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", `{"timestamp":0,"input_length":9,"output_length":5}`)}, Set: []string{
+	s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", `{"timestamp":0,"input_length":9,"output_length":5}`)}, Set: []string{
 		"engine.block_size=4", "latency={model: fixed, prefill_ms: 4, decode_ms: 2}", "cluster={prefill: {}, decode: {}, transfer: {latency_ms: 10}}",
 		"cluster.faults=[{at_ms: 8, pool: decode, instance: 0, kind: crash, for_ms: 2}]",
 	}}
-	sameHoweverObserved(t, dir, s, observation{Output: []string{"output.routing_log=true"}, Procs: 1})
-	if reused := simulate(t, s, config.Options{}).Summary.ReuseRatio; reused != 8.0/9 {
+	sameHoweverObserved(t, dir, s, observationMode{Output: []string{"output.routing_log=true"}, Procs: 1})
+	if reused := mustSimulate(t, s, config.Options{}).Summary.ReuseRatio; reused != 8.0/9 {
 		t.Errorf("%v of the prompt is reused, want its two full blocks", reused)
 	}
 }
@@ -228,7 +228,7 @@ func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 		}
 		window := drawWindow(rt)
 		rt.Logf("%q %q\n%s", set, window, calls)
-		s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", calls)}, Set: append(set, window...)}
+		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: append(set, window...)}
 		sameHoweverObserved(rt, dir, s, drawObservation(rt, window), drawObservation(rt, window))
 	})
 }
@@ -241,9 +241,9 @@ func TestInstancesThatOnlyDecodeNeedNotBeRead(t *testing.T) {
 		set := slices.Concat(drawUnnamedHardware(rt), drawScheduler(rt), drawTiers(rt), drawFaults(rt, []string{""}),
 			keysOf(rt, "size", "cluster.num_instances=3", "cluster.num_instances=2", "cluster.num_instances=5", "cluster.num_instances=66"),
 			keysOf(rt, "router", "cluster.router.mode=least_tokens", "cluster.router.mode=least_loaded", "cluster.router.mode=cache_score", ""))
-		s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", drawTraceOf(rt, 8, 24))}, Set: set}
+		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", drawTraceOf(rt, 8, 24))}, Set: set}
 		logged := []string{"output.samples=false", "output.routing_log=true"}
-		sameHoweverObserved(rt, dir, s, observation{Output: append(logged, "output.passes=true"), Procs: 1, Stepwise: true},
-			observation{Output: append(logged[:1:1], keysOf(rt, "log", "output.routing_log=true", "output.routing_log=false")...), Procs: 1})
+		sameHoweverObserved(rt, dir, s, observationMode{Output: append(logged, "output.passes=true"), Procs: 1, Stepwise: true},
+			observationMode{Output: append(logged[:1:1], keysOf(rt, "log", "output.routing_log=true", "output.routing_log=false")...), Procs: 1})
 	})
 }

@@ -15,7 +15,7 @@ import (
 // checkParts runs a configuration and fails if a part of a request's time exceeds its whole.
 func checkParts(t rapid.TB, tb testing.TB, s config.Sources) []rundir.Record {
 	const rounding = 1e-5
-	simulate(tb, s, config.Options{Overwrite: true})
+	mustSimulate(tb, s, config.Options{Overwrite: true})
 	folder, err := rundir.Open(s.Out)
 	if err != nil {
 		t.Fatalf("%v", err)
@@ -24,7 +24,7 @@ func checkParts(t rapid.TB, tb testing.TB, s config.Sources) []rundir.Record {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	all := records(tb, folder)
+	all := readRequestRecords(tb, folder)
 	for i, r := range all {
 		if loads := r.Tiers.LoadWaitMs - r.Tiers.ReloadWaitMs; loads < 0 || loads > r.QueueMs+rounding {
 			t.Fatalf("%s: %v ms of its wait of %v ms are loads", r.Request, loads, r.QueueMs)
@@ -47,14 +47,14 @@ func TestNoPartExceedsItsWhole(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		set, calls := append(drawSettings(rt), leastFiles...), drawTraceOf(rt, 10, 40)
 		rt.Logf("%q\n%s", set, calls)
-		checkParts(rt, t, config.Sources{Trace: []string{write(t, dir, "trace.jsonl", calls)}, Set: set, Out: filepath.Join(dir, "run")})
+		checkParts(rt, t, config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: set, Out: filepath.Join(dir, "run")})
 	})
 }
 
 // Both requests start at once. The second is preempted, loses its blocks to the first, and loads them again.
 func TestALoadAfterAPreemptionIsNotPartOfTheQueueTime(t *testing.T) {
 	dir := t.TempDir()
-	all := checkParts(t, t, config.Sources{Out: filepath.Join(dir, "run"), Trace: []string{write(t, dir, "trace.jsonl", `
+	all := checkParts(t, t, config.Sources{Out: filepath.Join(dir, "run"), Trace: []string{writeFile(t, dir, "trace.jsonl", `
 {"timestamp":0,"input_length":16,"output_length":40,"hash_ids":[1]}
 {"timestamp":0,"input_length":16,"output_length":40,"hash_ids":[2]}`)},
 		Set: []string{"engine.block_size=4", "engine.num_gpu_blocks=15", tokenBytes, "cluster.cache.l1_blocks=32", "cluster.cache.l1_gbps=0.4"}})
@@ -66,7 +66,7 @@ func TestALoadAfterAPreemptionIsNotPartOfTheQueueTime(t *testing.T) {
 // The second request is preempted while its last token is in flight, behind a further pass.
 func TestARequestThatEndsBeforeItsPreemptionCountsNoLaterPass(t *testing.T) {
 	dir := t.TempDir()
-	all := checkParts(t, t, config.Sources{Out: filepath.Join(dir, "run"), Trace: []string{write(t, dir, "trace.jsonl", `
+	all := checkParts(t, t, config.Sources{Out: filepath.Join(dir, "run"), Trace: []string{writeFile(t, dir, "trace.jsonl", `
 {"timestamp":0,"input_length":8,"output_length":16}
 {"timestamp":0,"input_length":7,"output_length":4}`)},
 		Set: []string{"engine.block_size=4", "engine.num_gpu_blocks=7", "engine.vllm.async_scheduling_depth=3", "latency={model: fixed, prefill_ms: 4, decode_ms: 2}"}})

@@ -16,8 +16,8 @@ import (
 var passFields = []string{"bucket", "decode_ctx_sum", "decode_reqs", "force_ns", "instance", "kv_usage", "preempted", "prefill",
 	"running", "step", "t_end_ns", "t_sched_end_ns", "t_sched_ns", "t_start_ns", "tokens", "waiting"}
 
-// logged is a line of passes.jsonl.
-type logged struct {
+// passLogLine is a line of passes.jsonl.
+type passLogLine struct {
 	Step       int64      `json:"step"`
 	Instance   int        `json:"instance"`
 	Sched      int64      `json:"t_sched_ns"`
@@ -32,18 +32,18 @@ type logged struct {
 	KVUsage    float64    `json:"kv_usage"`
 }
 
-// crowded simulates a part of the main example on two instances with too few blocks.
-func crowded(t *testing.T, set ...string) string {
+// simulateKVShortage simulates a part of the main example on two instances with too few blocks.
+func simulateKVShortage(t *testing.T, set ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "run")
 	set = append([]string{"limits.requests=120", "cluster.num_instances=2", "engine.num_gpu_blocks=2200", "arrival.speedup=20"}, set...)
-	simulate(t, config.Sources{File: "../examples/mooncake.yaml", Out: dir, Set: set}, config.Options{})
+	mustSimulate(t, config.Sources{File: "../examples/mooncake.yaml", Out: dir, Set: set}, config.Options{})
 	return dir
 }
 
 // The simulated pass log has a server's fields, ordered passes and consistent totals.
 func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(crowded(t, "output.passes=true"), "passes.jsonl"))
+	text, err := os.ReadFile(filepath.Join(simulateKVShortage(t, "output.passes=true"), "passes.jsonl"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 	preempted := int64(0)
 	for _, line := range lines {
 		var fields map[string]any
-		var p logged
+		var p passLogLine
 		if err := json.Unmarshal([]byte(line), &fields); err != nil {
 			t.Fatal(err)
 		}
@@ -85,5 +85,5 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 
 // Logging passes changes no result.
 func TestPassLogDoesNotChangeResults(t *testing.T) {
-	sameFiles(t, crowded(t), crowded(t, "output.passes=true"), "summary.json", "per_request.csv", "instances.csv")
+	sameFiles(t, simulateKVShortage(t), simulateKVShortage(t, "output.passes=true"), "summary.json", "per_request.csv", "instances.csv")
 }

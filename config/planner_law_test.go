@@ -133,7 +133,7 @@ func checkPlannerLaw(t *testing.T, law func(rt *rapid.T, sources config.Sources,
 
 		gpuBudget := rapid.IntRange(3, 7).Draw(rt, "budget")
 		settings := drawPlannerSettings(rt, gpuBudget)
-		tracePath := write(t, dir, "trace.jsonl", drawRequestWaves(rt))
+		tracePath := writeFile(t, dir, "trace.jsonl", drawRequestWaves(rt))
 		law(rt, config.Sources{Trace: []string{tracePath}, Set: settings}, gpuBudget)
 	})
 }
@@ -141,12 +141,12 @@ func checkPlannerLaw(t *testing.T, law func(rt *rapid.T, sources config.Sources,
 // A stretch simulates several forward passes at once. With a log of passes, there are no stretches.
 func TestThePlannerDecidesAlikeWithoutStretches(t *testing.T) {
 	dir := t.TempDir()
-	withStretches := observation{Output: leastFiles, Procs: 1}
-	passByPass := observation{Output: append(slices.Clip(leastFiles), "output.passes=true"), Procs: 1, Stepwise: true}
+	withStretches := observationMode{Output: leastFiles, Procs: 1}
+	passByPass := observationMode{Output: append(slices.Clip(leastFiles), "output.passes=true"), Procs: 1, Stepwise: true}
 
 	checkPlannerLaw(t, func(rt *rapid.T, sources config.Sources, _ int) {
-		got := observe(rt, dir, sources, withStretches)[rundir.FleetFile]
-		want := observe(rt, dir, sources, passByPass)[rundir.FleetFile]
+		got := observeRun(rt, dir, sources, withStretches)[rundir.FleetFile]
+		want := observeRun(rt, dir, sources, passByPass)[rundir.FleetFile]
 		if !slices.Equal(got, want) {
 			rt.Fatalf("%q: the decisions differ:\n%q\n%q", sources.Set, got, want)
 		}
@@ -158,7 +158,7 @@ func TestThePlannerKeepsItsBudget(t *testing.T) {
 	pairReachedBudget := false
 
 	checkPlannerLaw(t, func(rt *rapid.T, sources config.Sources, gpuBudget int) {
-		results := observe(rt, dir, sources, observation{Output: leastFiles, Procs: 1})
+		results := observeRun(rt, dir, sources, observationMode{Output: leastFiles, Procs: 1})
 		sizes := parsePoolSizes(rt, results[rundir.FleetFile])
 
 		gpusByPool := map[string]int{}

@@ -45,7 +45,7 @@ func playPools(t *testing.T, td *datadriven.TestData, set []string) string {
 		}
 	}
 	out := filepath.Join(dir, "run")
-	simulate(t, config.Sources{Trace: []string{write(t, dir, "trace.jsonl", requests)}, Out: out, Set: set}, config.Options{})
+	mustSimulate(t, config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", requests)}, Out: out, Set: set}, config.Options{})
 	var columns []string
 	for _, arg := range td.CmdArgs {
 		columns = append(columns, arg.Key)

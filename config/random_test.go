@@ -78,13 +78,13 @@ func drawScheduler(t *rapid.T) []string {
 		keysOf(t, "limits", "", "engine.max_num_seqs=3", "engine.max_num_batched_tokens=16"))
 }
 
-func speculation(method, acceptance string) string {
+func speculativeSetting(method, acceptance string) string {
 	return fmt.Sprintf("engine.speculative={method: %s, num_speculative_tokens: 2, acceptance: %s}", method, acceptance)
 }
 
 func drawDrafts(t *rapid.T) string {
 	const off = "engine.speculative=null"
-	return rapid.SampledFrom([]string{off, off, speculation("eagle", "[0.8, 0.5]"), speculation("ngram", "[0.6]")}).Draw(t, "drafts")
+	return rapid.SampledFrom([]string{off, off, speculativeSetting("eagle", "[0.8, 0.5]"), speculativeSetting("ngram", "[0.6]")}).Draw(t, "drafts")
 }
 
 // drawnLayout is a set of buckets and pools.
@@ -208,7 +208,7 @@ func drawTraceOf(t *rapid.T, least, most int) string {
 			ids = append(ids, fmt.Sprint(id))
 		}
 		fmt.Fprintf(&text, `{"id":"t%d/%s","task":"t%[1]d","kind":"llm",%[3]s,"input":{"hash_ids":[%s],"length":%d},"output":{"length":%d},"priority":%d%s}`+"\n",
-			task, id, when, strings.Join(ids, ","), c.Input, c.Output, c.Output%3*20, c.images())
+			task, id, when, strings.Join(ids, ","), c.Input, c.Output, c.Output%3*20, c.imageFields())
 	}
 	atMs, chains := 0, rapid.Bool().Draw(t, "chains")
 	for i, c := range rapid.SliceOfN(rapid.Custom(drawTracedCall), least, most).Draw(t, "calls") {
@@ -229,8 +229,8 @@ type tracedCall struct {
 	Added                int // if positive, the tokens by which a second call's prompt is longer
 }
 
-// images returns the fields of a call's images. The first family has none, and the last does not always state both.
-func (c tracedCall) images() string {
+// imageFields returns the fields of a call's images. The first family has none, and the last does not always state both.
+func (c tracedCall) imageFields() string {
 	switch {
 	case c.Family == 0:
 		return ""

@@ -13,7 +13,7 @@ import (
 
 const lmCacheServer = `LMCACHE_MAX_LOCAL_CPU_SIZE=40 vllm serve llama-3.1-8b --kv-transfer-config '{"kv_connector":"LMCacheConnectorV1","kv_role":"kv_both"}' `
 
-func recipe(gpu, command string, set ...string) Sources {
+func recipeSources(gpu, command string, set ...string) Sources {
 	return Sources{ServerCommand: command, Traceless: true, Set: append(set, "latency.gpu="+gpu)}
 }
 
@@ -75,7 +75,7 @@ func TestARefusalIsNoWiderThanTheEnginesRule(t *testing.T) {
 		{experts + "deepep_high_throughput", ""},
 		{lmCacheServer + "--no-enable-prefix-caching", ""},
 	} {
-		if got := refusalOf(recipe("gb200", c.command)); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := refusalOf(recipeSources("gb200", c.command)); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q: want %q", c.command, got, c.want)
 		}
 	}
@@ -92,21 +92,21 @@ func loadRecipe(t *testing.T, s Sources) *Config {
 
 func TestOnlyTheSimpleConnectorNeedsPrefixCaching(t *testing.T) {
 	const flag = "--no-enable-prefix-caching"
-	c := loadRecipe(t, recipe("l40s", lmCacheServer+flag))
+	c := loadRecipe(t, recipeSources("l40s", lmCacheServer+flag))
 	if named := c.userServers.commandRecord.Unmodelled; !c.Cluster.Cache.Host() || !slices.Contains(named, flag) {
 		t.Errorf("LMCache: %v GiB, unmodelled %v", c.Cluster.Cache.L1GiB, named)
 	}
 	if !slices.ContainsFunc(c.Plan().Findings, func(f metrics.Finding) bool { return strings.Contains(f.Text, "keeps prefixes in GPU memory") }) {
 		t.Error("no finding says what is assumed instead")
 	}
-	c = loadRecipe(t, recipe("l40s", strings.Replace(lmCacheServer, "LMCacheConnectorV1", "SimpleCPUOffloadConnector", 1)+flag))
+	c = loadRecipe(t, recipeSources("l40s", strings.Replace(lmCacheServer, "LMCacheConnectorV1", "SimpleCPUOffloadConnector", 1)+flag))
 	if c.Cluster.Cache.Host() || c.Engine.EnablePrefixCaching {
 		t.Error("the simple connector offloads without prefix caching")
 	}
 }
 
 func TestADecodeServerOfSGLangCachesNoStates(t *testing.T) {
-	pools := loadRecipe(t, recipe("h100", sglangPools("qwen3.5-9b", "", ""))).Plan().Pools
+	pools := loadRecipe(t, recipeSources("h100", sglangPools("qwen3.5-9b", "", ""))).Plan().Pools
 	if !pools[0].Engine.EnablePrefixCaching || pools[1].Engine.EnablePrefixCaching {
 		t.Error("want prefix caching in the prefill pool alone")
 	}
@@ -114,7 +114,7 @@ func TestADecodeServerOfSGLangCachesNoStates(t *testing.T) {
 
 func TestDeepEPIsAssumedOnlyForModelsThatItTakes(t *testing.T) {
 	for model, want := range map[string]bool{"deepseek-v3": true, "kimi-k3": false, "nemotron-3-ultra-550b-a55b": false} {
-		p := loadRecipe(t, recipe("b300", "", "latency.model_name="+model, "engine.dp_size=32", "latency.enable_expert_parallel=true")).Plan().Pools[0]
+		p := loadRecipe(t, recipeSources("b300", "", "latency.model_name="+model, "engine.dp_size=32", "latency.enable_expert_parallel=true")).Plan().Pools[0]
 		if p.AssumesDeepEP() != want {
 			t.Errorf("%s: %s", model, p.Describe())
 		}
@@ -134,14 +134,14 @@ func TestAHostCacheForEachGPUFollowsTheLayout(t *testing.T) {
 		{"sglang serve --model-path qwen3-8b --tp 2 --enable-hierarchical-cache --hicache-size 30", nil, 120e9 / (1 << 30)},
 		{"vllm serve qwen3-8b --kv-offloading-size 40", nil, 40},
 	} {
-		b, err := LoadBase(recipe("h100", c.command, c.set...))
+		b, err := LoadBase(recipeSources("h100", c.command, c.set...))
 		if err == nil {
 			b, err = b.With(keys.Assign("--vary", tp, "4"))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, route := range []*Config{b.Written(), loadRecipe(t, recipe("h100", c.command, append(c.set, tp+"=4")...))} {
+		for _, route := range []*Config{b.Written(), loadRecipe(t, recipeSources("h100", c.command, append(c.set, tp+"=4")...))} {
 			if got := route.Cluster.Cache.L1GiB; math.Abs(got-c.gib) > 1e-9 {
 				t.Errorf("%s %v: %v GiB at TP4: want %v", c.command, c.set, got, c.gib)
 			}
@@ -151,7 +151,7 @@ func TestAHostCacheForEachGPUFollowsTheLayout(t *testing.T) {
 
 func TestATokenHasOneSizeOnTheGPUAndInTheTiers(t *testing.T) {
 	for _, model := range []string{"zai-org/GLM-5-FP8", "deepseek-v3.2", "deepseek-v3"} {
-		p := loadRecipe(t, recipe("h200", "vllm serve -tp 8 --kv-cache-dtype fp8 "+model)).Plan().Pools[0]
+		p := loadRecipe(t, recipeSources("h200", "vllm serve -tp 8 --kv-cache-dtype fp8 "+model)).Plan().Pools[0]
 		if math.Abs(p.TokenBytes()-p.Memory.TokenBytes) > 1e-6 {
 			t.Errorf("%s: %v bytes in a tier, and %v on a GPU", model, p.TokenBytes(), p.Memory.TokenBytes)
 		}
@@ -160,7 +160,7 @@ func TestATokenHasOneSizeOnTheGPUAndInTheTiers(t *testing.T) {
 
 // vLLM's issue 33155 has the start-up log.
 func TestGPTOSSHasItsLoggedWeightsOnHopper(t *testing.T) {
-	p := loadRecipe(t, recipe("h100", "vllm serve gpt-oss-120b")).Plan().Pools[0]
+	p := loadRecipe(t, recipeSources("h100", "vllm serve gpt-oss-120b")).Plan().Pools[0]
 	if math.Abs(p.Memory.Weights-69.1e9) > 0.3e9 {
 		t.Errorf("%v bytes", p.Memory.Weights)
 	}
@@ -185,7 +185,7 @@ func TestAStoreInAFolderIsAsFastAsADiskUnlessItsSpeedIsStated(t *testing.T) {
 		{fmt.Sprintf(tiers, "fs"), "gib=99", 6.5},
 		{fmt.Sprintf(tiers, "obj"), "gib=99", 0},
 	} {
-		loaded, err := Load(recipe("h100-sxm", c.command, "cluster.cache.storage."+c.set))
+		loaded, err := Load(recipeSources("h100-sxm", c.command, "cluster.cache.storage."+c.set))
 		if err != nil {
 			t.Fatal(err)
 		}

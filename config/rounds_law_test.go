@@ -16,7 +16,7 @@ import (
 // drafts, stages or both.
 func drawSteadyHardware(t *rapid.T) []string {
 	drafts := rapid.SampledFrom([]string{
-		speculation("eagle", "[0.8, 0.5]"), speculation("mtp", "[1, 1]"), speculation("ngram", "[0.2]"), speculation("eagle", "recorded"), "",
+		speculativeSetting("eagle", "[0.8, 0.5]"), speculativeSetting("mtp", "[1, 1]"), speculativeSetting("ngram", "[0.2]"), speculativeSetting("eagle", "recorded"), "",
 	}).Draw(t, "drafts")
 	set := keysOf(t, "stages", "", "", "", "latency.pipeline_parallel_size=2")
 	if drafts == "" {
@@ -81,12 +81,12 @@ func TestSteadyRoundsEqualPassesRunSingly(t *testing.T) {
 		}
 		calls := drawLongOutputs(rt)
 		rt.Logf("%q\n%s", set, calls)
-		s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", calls)}, Set: set}
+		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: set}
 		if _, err := config.Load(s); err != nil {
 			rt.Skip(err)
 		}
 		files := append(keysOf(rt, "log", "output.routing_log=false", "output.routing_log=true"), "output.timeline=true", "output.sample_interval_ms=170")
-		sameInAllWays(rt, dir, s, observation{Output: slices.Concat(files, []string{"output.passes=true"}), Procs: 1, Stepwise: true},
-			observation{Output: files, Procs: 1}, observation{Procs: 1, Stepwise: rapid.Bool().Draw(rt, "stepwise")})
+		sameInAllWays(rt, dir, s, observationMode{Output: slices.Concat(files, []string{"output.passes=true"}), Procs: 1, Stepwise: true},
+			observationMode{Output: files, Procs: 1}, observationMode{Procs: 1, Stepwise: rapid.Bool().Draw(rt, "stepwise")})
 	})
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// row is a request of a Mooncake trace.
-type row struct {
+// mooncakeRow is a request of a Mooncake trace.
+type mooncakeRow struct {
 	id      string
 	session string // "": none
 	atMs    float64
@@ -26,8 +26,8 @@ type row struct {
 	content []int // prompt token ids
 }
 
-// with gives the row a prompt that starts with content and continues with unique tokens.
-func (r row) with(number int) row {
+// withUniqueSuffix gives the row a prompt that starts with content and continues with unique tokens.
+func (r mooncakeRow) withUniqueSuffix(number int) mooncakeRow {
 	for len(r.content) < r.in {
 		r.content = append(r.content, number*1_000_000+len(r.content))
 	}
@@ -36,7 +36,7 @@ func (r row) with(number int) row {
 }
 
 // writeRows writes a Mooncake file. Each block of size tokens takes its last token as its id.
-func writeRows(t testing.TB, dir, name string, rows []row, size int) (path string) {
+func writeRows(t testing.TB, dir, name string, rows []mooncakeRow, size int) (path string) {
 	t.Helper()
 	var b strings.Builder
 	for _, r := range rows {
@@ -54,11 +54,11 @@ func writeRows(t testing.TB, dir, name string, rows []row, size int) (path strin
 		}
 		b.Write(append(line, '\n'))
 	}
-	return write(t, dir, name, b.String())
+	return writeFile(t, dir, name, b.String())
 }
 
-// records reads a run's per_request.csv.
-func records(t testing.TB, run *rundir.Run) []rundir.Record {
+// readRequestRecords reads a run's per_request.csv.
+func readRequestRecords(t testing.TB, run *rundir.Run) []rundir.Record {
 	t.Helper()
 	in, err := run.Requests()
 	if err != nil {
@@ -79,8 +79,8 @@ func records(t testing.TB, run *rundir.Run) []rundir.Record {
 	}
 }
 
-// decisions reads a run's routing_log.jsonl.
-func decisions(t testing.TB, run *rundir.Run) []routing.Decision {
+// readRoutingLog reads a run's routing_log.jsonl.
+func readRoutingLog(t testing.TB, run *rundir.Run) []routing.Decision {
 	t.Helper()
 	f, err := os.Open(filepath.Join(run.Dir, rundir.RoutingFile))
 	if err != nil {
@@ -101,7 +101,7 @@ func decisions(t testing.TB, run *rundir.Run) []routing.Decision {
 // formatRequests prints each request's outcome.
 func formatRequests(t *testing.T, run *rundir.Run) string {
 	var b strings.Builder
-	for _, r := range records(t, run) {
+	for _, r := range readRequestRecords(t, run) {
 		fmt.Fprintf(&b, "%s: ", r.Request)
 		if r.BucketName != "" {
 			fmt.Fprintf(&b, "%s/%d, %s; ", r.BucketName, r.Instance, homes[r.Tiers.LengthMatch])
@@ -143,8 +143,8 @@ func formatTiers(tiers *metrics.Tiers) string {
 	return text
 }
 
-func (s *serviceStory) decision(t *testing.T, td *datadriven.TestData) string {
-	for _, d := range decisions(t, s.run) {
+func (s *serviceStory) showDecision(t *testing.T, td *datadriven.TestData) string {
+	for _, d := range readRoutingLog(t, s.run) {
 		if d.RequestID == td.CmdArgs[0].Key {
 			return formatDecision(&d)
 		}
@@ -191,7 +191,7 @@ func formatDecision(d *routing.Decision) string {
 	return b.String()
 }
 
-func (s *serviceStory) totals(*testing.T, *datadriven.TestData) string {
+func (s *serviceStory) formatTotals(*testing.T, *datadriven.TestData) string {
 	sum := &s.run.Summary
 	text := fmt.Sprintf("offered %d: completed %d, rejected %d", sum.Accounting.Offered, sum.Accounting.Completed, sum.Accounting.Rejected)
 	if n := sum.Accounting.Reasons["rejected"][metrics.NoBucket]; n > 0 {

@@ -31,44 +31,44 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// section is a part of a configuration.
-type section map[string]any
+// configSection is a part of a configuration.
+type configSection map[string]any
 
 // drawnService is a random bucketed service with scarce resources, and its requests.
 type drawnService struct {
-	Trace   section `json:"trace"`
-	Arrival section `json:"arrival"`
-	Engine  section `json:"engine"`
-	Latency section `json:"latency"`
-	Cluster section `json:"cluster"`
-	Output  section `json:"output"`
-	Seed    int     `json:"seed"`
+	Trace   configSection `json:"trace"`
+	Arrival configSection `json:"arrival"`
+	Engine  configSection `json:"engine"`
+	Latency configSection `json:"latency"`
+	Cluster configSection `json:"cluster"`
+	Output  configSection `json:"output"`
+	Seed    int           `json:"seed"`
 
 	buckets []cluster.BucketSettings // in order of their ranges
-	rows    []row
+	rows    []mooncakeRow
 }
 
 func drawService(t *rapid.T) *drawnService {
 	size := rapid.IntRange(2, 6).Draw(t, "block size")
 	s := &drawnService{
-		Trace:   section{"block_size": size, "ids": "global"},
-		Arrival: section{"origin": "recorded", "turns": "recorded"},
-		Engine: section{
+		Trace:   configSection{"block_size": size, "ids": "global"},
+		Arrival: configSection{"origin": "recorded", "turns": "recorded"},
+		Engine: configSection{
 			"block_size": size, "num_gpu_blocks": rapid.IntRange(4, 24).Draw(t, "blocks"),
 			"max_num_seqs": rapid.IntRange(1, 4).Draw(t, "seqs"), "max_num_batched_tokens": rapid.IntRange(4, 40).Draw(t, "budget"),
 			"kv_cache_bytes_per_token": 1e6 / float64(size), "rules": rapid.SampledFrom([]string{"vllm", "vllm", "aisimulate"}).Draw(t, "rules"),
 		},
-		Latency: section{"model": "fixed", "prefill_ms": rapid.SampledFrom([]float64{0, 1, 1.7}).Draw(t, "prefill"), "decode_ms": 1},
-		Output:  section{"routing_log": true, "sample_interval_ms": 5},
+		Latency: configSection{"model": "fixed", "prefill_ms": rapid.SampledFrom([]float64{0, 1, 1.7}).Draw(t, "prefill"), "decode_ms": 1},
+		Output:  configSection{"routing_log": true, "sample_interval_ms": 5},
 		Seed:    rapid.IntRange(0, 3).Draw(t, "seed"),
 	}
 	if s.Engine["rules"] == "vllm" {
-		s.Engine["vllm"] = section{"async_scheduling": rapid.Bool().Draw(t, "async")}
+		s.Engine["vllm"] = configSection{"async_scheduling": rapid.Bool().Draw(t, "async")}
 	}
-	s.Cluster = section{"router": drawRouter(t), "cache": drawCache(t), "on_unroutable": "reject", "meta_store": section{
+	s.Cluster = configSection{"router": drawRouter(t), "cache": drawCache(t), "on_unroutable": "reject", "meta_store": configSection{
 		"ttl_seconds": rapid.SampledFrom([]float64{0.01, 1000}).Draw(t, "ttl"), "withdraw_delay_ms": rapid.SampledFrom([]any{0, 3, nil}).Draw(t, "withdraw"),
 	}}
-	if c := s.Cluster["cache"].(section); c["l1_blocks"] == 0 && c["remote_gbps"] == 0.0 {
+	if c := s.Cluster["cache"].(configSection); c["l1_blocks"] == 0 && c["remote_gbps"] == 0.0 {
 		s.Engine["enable_prefix_caching"] = rapid.Bool().Draw(t, "caching")
 	}
 	s.drawBuckets(t)
@@ -76,17 +76,17 @@ func drawService(t *rapid.T) *drawnService {
 	return s
 }
 
-func drawRouter(t *rapid.T) section {
+func drawRouter(t *rapid.T) configSection {
 	all := routing.Policies()
-	r := section{"mode": all[rapid.IntRange(0, len(all)-1).Draw(t, "router")].Mode}
+	r := configSection{"mode": all[rapid.IntRange(0, len(all)-1).Draw(t, "router")].Mode}
 	if r["mode"] == "prefix_affinity" || r["mode"] == "cache_affinity" {
 		r["prefix_k"] = rapid.IntRange(1, 3).Draw(t, "prefix k")
 	}
 	return r
 }
 
-func drawCache(t *rapid.T) section {
-	c := section{"l1_blocks": rapid.SampledFrom([]int{0, 3, 12}).Draw(t, "l1 blocks"), "l1_gbps": rapid.SampledFrom([]any{0.5, "inf"}).Draw(t, "l1")}
+func drawCache(t *rapid.T) configSection {
+	c := configSection{"l1_blocks": rapid.SampledFrom([]int{0, 3, 12}).Draw(t, "l1 blocks"), "l1_gbps": rapid.SampledFrom([]any{0.5, "inf"}).Draw(t, "l1")}
 	if c["l1_gbps"] == "inf" {
 		c["l1_gbps"] = 1e9
 	}
@@ -113,8 +113,8 @@ func (s *drawnService) drawBuckets(t *rapid.T) {
 }
 
 func (s *drawnService) drawRows(t *rapid.T) {
-	drawn := rapid.Custom(func(t *rapid.T) row {
-		return row{
+	drawn := rapid.Custom(func(t *rapid.T) mooncakeRow {
+		return mooncakeRow{
 			atMs: rapid.SampledFrom([]float64{0, 0, 1, 3, 10}).Draw(t, "gap"), in: rapid.IntRange(0, 50).Draw(t, "in"), out: rapid.IntRange(1, 6).Draw(t, "out"),
 			session: rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "session"),
 			content: make([]int, rapid.IntRange(0, 50).Draw(t, "like others")),
@@ -130,12 +130,12 @@ func (s *drawnService) drawRows(t *rapid.T) {
 		for k := range r.content {
 			r.content[k] = k + 1
 		}
-		s.rows = append(s.rows, r.with(i+1))
+		s.rows = append(s.rows, r.withUniqueSuffix(i+1))
 	}
 }
 
-// covering closes the gaps between buckets.
-func (s *drawnService) covering() {
+// closeBucketGaps closes the gaps between buckets.
+func (s *drawnService) closeBucketGaps() {
 	s.buckets[0].InputLengthMin = 0
 	for i := 1; i < len(s.buckets); i++ {
 		s.buckets[i].InputLengthMin = *s.buckets[i-1].InputLengthMax + 1
@@ -144,8 +144,8 @@ func (s *drawnService) covering() {
 	s.Cluster["buckets"] = s.buckets
 }
 
-// with returns a copy with the given `cluster:` keys; nil deletes a key.
-func (s *drawnService) with(keys section) *drawnService {
+// withClusterKeys returns a copy with the given `cluster:` keys; nil deletes a key.
+func (s *drawnService) withClusterKeys(keys configSection) *drawnService {
 	c := *s
 	c.Cluster = maps.Clone(s.Cluster)
 	maps.Copy(c.Cluster, keys)
@@ -161,8 +161,8 @@ func (s *drawnService) simulate(t *rapid.T, tb testing.TB, o config.Options) *ru
 	}
 	t.Logf("%s", text)
 	dir := tb.TempDir()
-	result := simulate(tb, config.Sources{
-		File: write(tb, dir, "service.yaml", string(text)), Out: filepath.Join(dir, "run"),
+	result := mustSimulate(tb, config.Sources{
+		File: writeFile(tb, dir, "service.yaml", string(text)), Out: filepath.Join(dir, "run"),
 		Trace: []string{writeRows(tb, dir, "rows.jsonl", s.rows, s.Trace["block_size"].(int))},
 	}, o)
 	run, err := rundir.Open(result.Dir)
@@ -172,11 +172,11 @@ func (s *drawnService) simulate(t *rapid.T, tb testing.TB, o config.Options) *ru
 	return run
 }
 
-// lines returns the records as JSON by request id, omitting some columns.
-func lines(tb testing.TB, run *rundir.Run, without ...string) map[string]string {
+// recordJSONByID returns the records as JSON by request id, omitting some columns.
+func recordJSONByID(tb testing.TB, run *rundir.Run, without ...string) map[string]string {
 	tb.Helper()
 	all := map[string]string{}
-	for _, r := range records(tb, run) {
+	for _, r := range readRequestRecords(tb, run) {
 		var columns map[string]any
 		text, err := r.MarshalJSON()
 		if err == nil {
@@ -196,8 +196,8 @@ func lines(tb testing.TB, run *rundir.Run, without ...string) map[string]string 
 	return all
 }
 
-// same fails the test if two runs differ.
-func same(t *rapid.T, got, want map[string]string) {
+// expectSameRecords fails the test if two runs differ.
+func expectSameRecords(t *rapid.T, got, want map[string]string) {
 	for _, id := range slices.SortedFunc(maps.Keys(want), func(a, b string) int { return cmp.Compare(len(a), len(b)) }) {
 		if got[id] != want[id] {
 			t.Fatalf("%s\ngot  %s\nwant %s", id, got[id], want[id])
@@ -216,22 +216,22 @@ func TestBucketsAreIsolated(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
-		whole := lines(t, s.simulate(rt, t, config.Options{}), elsewhere...)
+		whole := recordJSONByID(t, s.simulate(rt, t, config.Options{}), elsewhere...)
 		parts := map[string]string{}
 		for _, b := range s.buckets {
-			one := s.with(section{"buckets": nil, "num_instances": b.NumInstances})
-			one.rows = slices.DeleteFunc(slices.Clone(s.rows), func(r row) bool {
+			one := s.withClusterKeys(configSection{"buckets": nil, "num_instances": b.NumInstances})
+			one.rows = slices.DeleteFunc(slices.Clone(s.rows), func(r mooncakeRow) bool {
 				return r.in < b.InputLengthMin || b.InputLengthMax != nil && r.in > *b.InputLengthMax
 			})
 			if len(one.rows) > 0 {
-				maps.Copy(parts, lines(t, one.simulate(rt, t, config.Options{}), elsewhere...))
+				maps.Copy(parts, recordJSONByID(t, one.simulate(rt, t, config.Options{}), elsewhere...))
 			}
 		}
 		maps.DeleteFunc(whole, func(id, line string) bool {
 			_, routed := parts[id]
 			return !routed && strings.Contains(line, `"no_bucket"`)
 		})
-		same(rt, whole, parts)
+		expectSameRecords(rt, whole, parts)
 	})
 }
 
@@ -241,8 +241,8 @@ func TestOneBucketOverEverythingIsAPool(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
 		n := s.buckets[0].NumInstances
-		bucket := s.with(section{"buckets": []section{{"name": "default", "input_length_min": 0, "input_length_max": nil, "num_instances": n}}})
-		a, b := bucket.simulate(rt, t, config.Options{}), s.with(section{"buckets": nil, "num_instances": n}).simulate(rt, t, config.Options{})
+		bucket := s.withClusterKeys(configSection{"buckets": []configSection{{"name": "default", "input_length_min": 0, "input_length_max": nil, "num_instances": n}}})
+		a, b := bucket.simulate(rt, t, config.Options{}), s.withClusterKeys(configSection{"buckets": nil, "num_instances": n}).simulate(rt, t, config.Options{})
 		sameResults(t, a, b)
 	})
 }
@@ -266,13 +266,13 @@ func TestRangeOnlyScoringEqualsStrictRouting(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
-		s.covering()
-		strict := lines(t, s.simulate(rt, t, config.Options{}), "bucket_policy")
-		for _, policy := range []section{
+		s.closeBucketGaps()
+		strict := recordJSONByID(t, s.simulate(rt, t, config.Options{}), "bucket_policy")
+		for _, policy := range []configSection{
 			{"mode": "bucket_score", "length_penalty_weight": 1, "load_weight": 0, "cache_weight": 0},
 			{"mode": "spill", "spill_load": 1e9},
 		} {
-			same(rt, lines(t, s.with(section{"global_router": policy}).simulate(rt, t, config.Options{}), "bucket_policy"), strict)
+			expectSameRecords(rt, recordJSONByID(t, s.withClusterKeys(configSection{"global_router": policy}).simulate(rt, t, config.Options{}), "bucket_policy"), strict)
 		}
 	})
 }
@@ -282,8 +282,8 @@ func TestDisabledTiersHaveNoEffect(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
-		off := s.with(section{"cache": section{"l1_blocks": 0, "remote_gbps": 0, "load_policy": "cheaper", "remote_latency_us": 3}})
-		a, b := off.simulate(rt, t, config.Options{}), s.with(section{"cache": nil}).simulate(rt, t, config.Options{})
+		off := s.withClusterKeys(configSection{"cache": configSection{"l1_blocks": 0, "remote_gbps": 0, "load_policy": "cheaper", "remote_latency_us": 3}})
+		a, b := off.simulate(rt, t, config.Options{}), s.withClusterKeys(configSection{"cache": nil}).simulate(rt, t, config.Options{})
 		sameResults(t, a, b)
 	})
 }
@@ -294,7 +294,7 @@ func TestAServiceDoesNotDependOnHowItIsRun(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
 		all := routing.GlobalPolicies()
-		s = s.with(section{"global_router": section{
+		s = s.withClusterKeys(configSection{"global_router": configSection{
 			"mode":          all[rapid.IntRange(0, len(all)-1).Draw(rt, "global router")].Mode,
 			"view_delay_ms": rapid.SampledFrom([]float64{0, 2.5}).Draw(rt, "view delay"),
 		}})
@@ -314,7 +314,7 @@ func TestAServiceAddsUp(t *testing.T) {
 		var transfers []cluster.Transfer
 		run := s.simulate(rt, t, config.Options{Transfers: func(tr *cluster.Transfer) { transfers = append(transfers, *tr) }})
 		checkSums(rt, &run.Summary, len(s.rows))
-		size, all := int32(s.Trace["block_size"].(int)), records(t, run)
+		size, all := int32(s.Trace["block_size"].(int)), readRequestRecords(t, run)
 		for _, r := range all {
 			tiers := &r.Tiers
 			if sum := tiers.L0 + tiers.L1 + tiers.Remote + tiers.Miss; tiers.L0 >= 0 && sum != r.InputTokens/size {
@@ -322,7 +322,7 @@ func TestAServiceAddsUp(t *testing.T) {
 			}
 		}
 		checkTransfers(rt, s, transfers, all)
-		checkHosts(rt, t, run, s.Cluster["cache"].(section)["l1_blocks"].(int))
+		checkHosts(rt, t, run, s.Cluster["cache"].(configSection)["l1_blocks"].(int))
 	})
 }
 

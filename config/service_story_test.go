@@ -28,7 +28,7 @@ type serviceStory struct {
 	dir  string
 	file string
 	set  []string // defaults for omitted keys
-	rows []row
+	rows []mooncakeRow
 	run  *rundir.Run
 }
 
@@ -49,12 +49,12 @@ var serviceLanguage = scenario.Language[*serviceStory]{
 	//	    - {name: all, num_instances: 2}
 	//	----
 	//	all 0.. × 2
-	"service": (*serviceStory).service,
+	"service": (*serviceStory).configureService,
 
 	// The same configuration with other values.
 	//
 	//	again cluster.num_instances=3
-	"again": (*serviceStory).again,
+	"again": (*serviceStory).overrideSettings,
 
 	// Requests, one per line: name, at=ms, in=tokens, out=tokens (default 1). as=A shares the prefix
 	// of request A.
@@ -62,7 +62,7 @@ var serviceLanguage = scenario.Language[*serviceStory]{
 	//	requests
 	//	A at=0 in=16
 	//	B at=200 in=12 as=A
-	"requests": (*serviceStory).requests,
+	"requests": (*serviceStory).parseRequests,
 
 	// Runs the requests, optionally with --on-unroutable reject. Prints each one's placement, tier
 	// hits, admission and token times.
@@ -70,28 +70,28 @@ var serviceLanguage = scenario.Language[*serviceStory]{
 	//	run
 	//	----
 	//	A: short/0, home; blocks: 4 computed; admitted 0, token at 100
-	"run": (*serviceStory).play,
+	"run": (*serviceStory).playRequests,
 
 	// How a request was routed: the global router's candidates, then the local one's.
 	//
 	//	decision B
-	"decision": (*serviceStory).decision,
+	"decision": (*serviceStory).showDecision,
 
 	// Prints the request totals.
 	//
 	//	totals
 	//	----
 	//	offered 7: completed 5, rejected 2 (1 of them without a bucket)
-	"totals": (*serviceStory).totals,
+	"totals": (*serviceStory).formatTotals,
 
 	// Runs the first rows of the sample trace.
 	//
 	//	conversation first=300
-	"conversation": (*serviceStory).conversation,
+	"conversation": (*serviceStory).playExampleTrace,
 }
 
-func (s *serviceStory) service(t *testing.T, td *datadriven.TestData) string {
-	s.file = write(t, s.dir, "story.yaml", td.Input)
+func (s *serviceStory) configureService(t *testing.T, td *datadriven.TestData) string {
+	s.file = writeFile(t, s.dir, "story.yaml", td.Input)
 	var said map[string]any
 	if err := yaml.Unmarshal([]byte(td.Input), &said); err != nil {
 		td.Fatalf(t, "%v", err)
@@ -104,7 +104,7 @@ func (s *serviceStory) service(t *testing.T, td *datadriven.TestData) string {
 		}
 		return hasKey(said, path)
 	})
-	return s.buckets()
+	return s.formatPools()
 }
 
 // hasKey reports whether a section has a key.
@@ -116,18 +116,18 @@ func hasKey(section map[string]any, path []string) bool {
 	return ok
 }
 
-func (s *serviceStory) again(t *testing.T, td *datadriven.TestData) string {
+func (s *serviceStory) overrideSettings(t *testing.T, td *datadriven.TestData) string {
 	for _, arg := range td.CmdArgs {
 		s.set = append(s.set, arg.String())
 	}
-	return s.buckets()
+	return s.formatPools()
 }
 
-// buckets formats the configured pools, or the configuration error.
-func (s *serviceStory) buckets() string {
-	c, err := config.Load(s.sources("rows.jsonl"))
+// formatPools formats the configured pools, or the configuration error.
+func (s *serviceStory) formatPools() string {
+	c, err := config.Load(s.configSources("rows.jsonl"))
 	if err != nil {
-		return s.refusal(err)
+		return s.formatError(err)
 	}
 	if len(c.Cluster.Buckets) == 0 {
 		return fmt.Sprintf("one pool × %d\n", *c.Cluster.NumInstances)
@@ -143,22 +143,22 @@ func (s *serviceStory) buckets() string {
 	return b.String()
 }
 
-// sources returns the scenario's configuration sources for a trace.
-func (s *serviceStory) sources(trace string) config.Sources {
+// configSources returns the scenario's configuration sources for a trace.
+func (s *serviceStory) configSources(trace string) config.Sources {
 	return config.Sources{File: s.file, Set: append(slices.Clone(s.set), "output.routing_log=true"),
 		Trace: []string{trace}, Out: filepath.Join(s.dir, "run")}
 }
 
-// refusal formats an error without the temporary folder.
-func (s *serviceStory) refusal(err error) string {
+// formatError formats an error without the temporary folder.
+func (s *serviceStory) formatError(err error) string {
 	return "refused: " + strings.ReplaceAll(err.Error(), s.dir+"/", "") + "\n"
 }
 
-func (s *serviceStory) requests(t *testing.T, td *datadriven.TestData) string {
+func (s *serviceStory) parseRequests(t *testing.T, td *datadriven.TestData) string {
 	s.rows = nil
 	for line := range strings.Lines(td.Input) {
 		words := strings.Fields(line)
-		r := row{id: words[0], out: 1}
+		r := mooncakeRow{id: words[0], out: 1}
 		for _, word := range words[1:] {
 			key, value, _ := strings.Cut(word, "=")
 			var err error
@@ -170,7 +170,7 @@ func (s *serviceStory) requests(t *testing.T, td *datadriven.TestData) string {
 			case "out":
 				r.out, err = strconv.Atoi(value)
 			case "as":
-				i := slices.IndexFunc(s.rows, func(r row) bool { return r.id == value })
+				i := slices.IndexFunc(s.rows, func(r mooncakeRow) bool { return r.id == value })
 				r.content = slices.Clone(s.rows[i].content)
 			default:
 				err = fmt.Errorf("unknown word %s", word)
@@ -179,17 +179,17 @@ func (s *serviceStory) requests(t *testing.T, td *datadriven.TestData) string {
 				td.Fatalf(t, "%v", err)
 			}
 		}
-		s.rows = append(s.rows, r.with(len(s.rows)+1))
+		s.rows = append(s.rows, r.withUniqueSuffix(len(s.rows)+1))
 	}
 	return ""
 }
 
-func (s *serviceStory) play(t *testing.T, td *datadriven.TestData) string {
-	c, err := config.Load(s.sources("rows.jsonl"))
+func (s *serviceStory) playRequests(t *testing.T, td *datadriven.TestData) string {
+	c, err := config.Load(s.configSources("rows.jsonl"))
 	if err != nil {
 		td.Fatalf(t, "%v", err)
 	}
-	sources := s.sources(writeRows(t, s.dir, "rows.jsonl", s.rows, *c.Trace.BlockSize))
+	sources := s.configSources(writeRows(t, s.dir, "rows.jsonl", s.rows, *c.Trace.BlockSize))
 	td.MaybeScanArgs(t, "on-unroutable", &sources.OnUnroutable)
 	if refused := s.simulate(t, sources); refused != "" {
 		return refused
@@ -199,9 +199,9 @@ func (s *serviceStory) play(t *testing.T, td *datadriven.TestData) string {
 
 // simulate runs a configuration and returns the refusal, if any.
 func (s *serviceStory) simulate(t *testing.T, sources config.Sources) (refused string) {
-	sim, err := config.Prepare(context.Background(), load(t, sources), config.Options{Overwrite: true})
+	sim, err := config.Prepare(context.Background(), mustLoad(t, sources), config.Options{Overwrite: true})
 	if err != nil {
-		return s.refusal(err)
+		return s.formatError(err)
 	}
 	result, err := sim.Run(context.Background())
 	if err == nil {
@@ -213,13 +213,13 @@ func (s *serviceStory) simulate(t *testing.T, sources config.Sources) (refused s
 	return ""
 }
 
-func (s *serviceStory) conversation(t *testing.T, td *datadriven.TestData) string {
+func (s *serviceStory) playExampleTrace(t *testing.T, td *datadriven.TestData) string {
 	var first string
 	td.ScanArgs(t, "first", &first)
-	sources := s.sources(filepath.Join("..", "examples", "mooncake.jsonl.gz"))
+	sources := s.configSources(filepath.Join("..", "examples", "mooncake.jsonl.gz"))
 	sources.Set = append(sources.Set, "limits.requests="+first)
 	if refused := s.simulate(t, sources); refused != "" {
 		return refused
 	}
-	return formatBuckets(s.run) + s.totals(t, td)
+	return formatBuckets(s.run) + s.formatTotals(t, td)
 }

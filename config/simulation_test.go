@@ -14,18 +14,18 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// rows writes a trace of n requests, 10 ms apart.
-func rows(t testing.TB, n int) string {
+// writeSteadyTrace writes a trace of n requests, 10 ms apart.
+func writeSteadyTrace(t testing.TB, n int) string {
 	t.Helper()
 	var b strings.Builder
 	for i := range n {
 		fmt.Fprintf(&b, `{"timestamp":%d,"input_length":%d,"output_length":%d}`+"\n", 10*i, 100+i%50, 20+i%30)
 	}
-	return write(t, t.TempDir(), "rows.jsonl", b.String())
+	return writeFile(t, t.TempDir(), "rows.jsonl", b.String())
 }
 
-// load loads a valid configuration.
-func load(t testing.TB, s config.Sources) *config.Config {
+// mustLoad loads a valid configuration.
+func mustLoad(t testing.TB, s config.Sources) *config.Config {
 	t.Helper()
 	c, err := config.Load(s)
 	if err != nil {
@@ -34,10 +34,10 @@ func load(t testing.TB, s config.Sources) *config.Config {
 	return c
 }
 
-// simulate runs a configuration.
-func simulate(t testing.TB, s config.Sources, o config.Options) *config.Result {
+// mustSimulate runs a configuration.
+func mustSimulate(t testing.TB, s config.Sources, o config.Options) *config.Result {
 	t.Helper()
-	sim, err := config.Prepare(context.Background(), load(t, s), o)
+	sim, err := config.Prepare(context.Background(), mustLoad(t, s), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,8 +66,8 @@ func sameFiles(t testing.TB, a, b string, names ...string) {
 	}
 }
 
-// entries lists a folder.
-func entries(t testing.TB, dir string) []string {
+// listFolder lists a folder.
+func listFolder(t testing.TB, dir string) []string {
 	t.Helper()
 	list, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -83,7 +83,7 @@ func entries(t testing.TB, dir string) []string {
 var results = []string{rundir.SummaryFile, rundir.RequestsFile, rundir.SamplesFile, rundir.TokensFile}
 
 func TestResultsDoNotDependOnTheNumberOfThreads(t *testing.T) {
-	dir, path := t.TempDir(), rows(t, 2000)
+	dir, path := t.TempDir(), writeSteadyTrace(t, 2000)
 	for _, set := range [][]string{
 		{"cluster.num_instances=5"},
 		{"cluster.num_instances=3", "arrival.mode=concurrency", "arrival.concurrency=17"},
@@ -91,7 +91,7 @@ func TestResultsDoNotDependOnTheNumberOfThreads(t *testing.T) {
 		var first string
 		for _, workers := range []int{1, 2, 8} {
 			out := filepath.Join(dir, fmt.Sprint(len(set), "-", workers))
-			simulate(t, config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.tokens=true", "output.sample_interval_ms=100")},
+			mustSimulate(t, config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.tokens=true", "output.sample_interval_ms=100")},
 				config.Options{Workers: workers})
 			if first == "" {
 				first = out
@@ -102,34 +102,34 @@ func TestResultsDoNotDependOnTheNumberOfThreads(t *testing.T) {
 }
 
 func TestARunIsRepeatedToTheByte(t *testing.T) {
-	dir, path := t.TempDir(), rows(t, 300)
+	dir, path := t.TempDir(), writeSteadyTrace(t, 300)
 	a, b := filepath.Join(dir, "a"), filepath.Join(dir, "b")
-	simulate(t, config.Sources{Trace: []string{path}, Out: a, Set: []string{
+	mustSimulate(t, config.Sources{Trace: []string{path}, Out: a, Set: []string{
 		"cluster.num_instances=3", "output.tokens=true", "arrival.speedup=3", "sla.e2e_ms=900", "engine.rules=aisimulate",
 	}}, config.Options{})
 	again := config.Sources{File: filepath.Join(a, rundir.InfoFile), Out: b}
-	simulate(t, again, config.Options{})
+	mustSimulate(t, again, config.Options{})
 	sameFiles(t, a, b, results...)
 
 	if err := os.WriteFile(path, []byte(`{"timestamp":0,"input_length":1,"output_length":1}`), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	again.Out = filepath.Join(dir, "c")
-	_, err := config.Prepare(context.Background(), load(t, again), config.Options{})
+	_, err := config.Prepare(context.Background(), mustLoad(t, again), config.Options{})
 	if err == nil || !strings.Contains(err.Error(), "is not what it was") {
 		t.Errorf("another trace is replayed in place of that of the run: %v", err)
 	}
-	if left := entries(t, again.Out); left != nil {
+	if left := listFolder(t, again.Out); left != nil {
 		t.Errorf("a run that was refused left %q", left)
 	}
 	again.Trace = []string{path}
-	simulate(t, again, config.Options{})
+	mustSimulate(t, again, config.Options{})
 }
 
 func TestAnInterruptedRunIsCompleteAndSaysSo(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	ctx, cancel := context.WithCancel(context.Background())
-	sim, err := config.Prepare(ctx, load(t, config.Sources{Trace: []string{rows(t, 3000)}, Out: dir, Set: []string{
+	sim, err := config.Prepare(ctx, mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3000)}, Out: dir, Set: []string{
 		"arrival.mode=concurrency", "arrival.concurrency=4",
 	}}), config.Options{Progress: func(int, int) { cancel() }})
 	if err != nil {
@@ -152,7 +152,7 @@ func TestAnInterruptedRunIsCompleteAndSaysSo(t *testing.T) {
 func TestAnAbortedRunLeavesNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	var sim *config.Simulation
-	sim, err := config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{rows(t, 3000)}, Out: dir}),
+	sim, err := config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3000)}, Out: dir}),
 		config.Options{Progress: func(int, int) {
 			if err := sim.Abort(); err != nil {
 				t.Error(err)
@@ -164,7 +164,7 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 	if r, err := sim.Run(context.Background()); err == nil {
 		t.Fatalf("a result: %+v", r)
 	}
-	if left := entries(t, dir); left != nil {
+	if left := listFolder(t, dir); left != nil {
 		t.Fatalf("left %q", left)
 	}
 }
@@ -173,9 +173,9 @@ func TestEarlyInterruptLeavesNoFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err := config.Prepare(ctx, load(t, config.Sources{Trace: []string{rows(t, 3)}, Out: dir}), config.Options{})
-	if !errors.Is(err, context.Canceled) || entries(t, dir) != nil {
-		t.Fatal(err, entries(t, dir))
+	_, err := config.Prepare(ctx, mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Out: dir}), config.Options{})
+	if !errors.Is(err, context.Canceled) || listFolder(t, dir) != nil {
+		t.Fatal(err, listFolder(t, dir))
 	}
 }
 
@@ -187,16 +187,16 @@ func TestARunThatIsWrittenAsATraceReplays(t *testing.T) {
 		set    []string
 		second []string // in place of set
 	}{
-		"flat":     {rows(t, 200), []string{"cluster.num_instances=2"}, nil},
-		"closed":   {rows(t, 200), []string{"arrival.mode=concurrency", "arrival.concurrency=3"}, nil},
+		"flat":     {writeSteadyTrace(t, 200), []string{"cluster.num_instances=2"}, nil},
+		"closed":   {writeSteadyTrace(t, 200), []string{"arrival.mode=concurrency", "arrival.concurrency=3"}, nil},
 		"sessions": {sessions, []string{"trace.block_size=16"}, []string{}},
 		"faster":   {sessions, []string{"trace.block_size=16", "arrival.speedup=2"}, []string{"arrival.speedup=1"}},
 		"slots":    {sessions, []string{"trace.block_size=16", "arrival.mode=concurrency", "arrival.concurrency=2"}, []string{"arrival.mode=concurrency", "arrival.concurrency=2"}},
 		// The first task has no calls, and the second task's calls follow the third's.
-		"tools":       {tools(t), []string{"arrival.speedup=3"}, []string{}},
-		"tools, slot": {tools(t), []string{"arrival.mode=concurrency", "arrival.concurrency=1"}, nil},
-		"tools, many": {tools(t), []string{"arrival.mode=concurrency", "arrival.concurrency=9"}, nil},
-		"limited":     {rows(t, 200), []string{"limits.requests=20", "engine.num_gpu_blocks=3"}, nil},
+		"tools":       {writeToolTrace(t), []string{"arrival.speedup=3"}, []string{}},
+		"tools, slot": {writeToolTrace(t), []string{"arrival.mode=concurrency", "arrival.concurrency=1"}, nil},
+		"tools, many": {writeToolTrace(t), []string{"arrival.mode=concurrency", "arrival.concurrency=9"}, nil},
+		"limited":     {writeSteadyTrace(t, 200), []string{"limits.requests=20", "engine.num_gpu_blocks=3"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -207,7 +207,7 @@ func TestARunThatIsWrittenAsATraceReplays(t *testing.T) {
 			var runs []string
 			for i := range 3 {
 				out := filepath.Join(dir, fmt.Sprint(i))
-				simulate(t, config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.trace=true")}, config.Options{})
+				mustSimulate(t, config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.trace=true")}, config.Options{})
 				path, set = filepath.Join(out, "trace.jsonl"), c.second
 				runs = append(runs, out)
 			}
@@ -221,10 +221,10 @@ func TestARunThatIsWrittenAsATraceReplays(t *testing.T) {
 	}
 }
 
-// tools writes a trace whose tasks start with tools or have only tools.
-func tools(t testing.TB) string {
+// writeToolTrace writes a trace whose tasks start with tools or have only tools.
+func writeToolTrace(t testing.TB) string {
 	t.Helper()
-	return write(t, t.TempDir(), "tools.jsonl", `{"schema":"reprise.trace","version":1}
+	return writeFile(t, t.TempDir(), "tools.jsonl", `{"schema":"reprise.trace","version":1}
 {"id":"a","kind":"tool","not_before_ms":20,"duration_ms":40.5}
 {"id":"b/0","task":"b","kind":"tool","not_before_ms":30,"duration_ms":500}
 {"id":"b/1","task":"b","kind":"llm","after":[{"id":"b/0"}],"input":{"length":90},"output":{"length":5}}
@@ -257,28 +257,28 @@ func withoutLines(t *testing.T, dir string) string {
 
 // Errors that only show once the trace is read still name the setting's location.
 func TestTraceErrorsLocateTheSetting(t *testing.T) {
-	path := write(t, t.TempDir(), "t.jsonl", strings.Repeat(`{"input_length":5,"output_length":5}`+"\n", 2))
-	_, err := config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{path}, Set: []string{"arrival.mode=trace"}}), config.Options{})
+	path := writeFile(t, t.TempDir(), "t.jsonl", strings.Repeat(`{"input_length":5,"output_length":5}`+"\n", 2))
+	_, err := config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{path}, Set: []string{"arrival.mode=trace"}}), config.Options{})
 	want := `arrival.mode: the trace has no arrival time for 2 of its 2 requests (the first is "request_1", line 1).
   Set the load with --set arrival.rate=2 or --set arrival.concurrency=8, or run a batch job with --set arrival.process=burst.
   If each row stands for many requests, leave out the file, and give trace.input, trace.output and arrival.rate.`
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
-	_, err = config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{"missing.jsonl"}}), config.Options{})
+	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{"missing.jsonl"}}), config.Options{})
 	if !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
-	far := write(t, t.TempDir(), "far.jsonl", `{"timestamp":0,"input_length":5,"output_length":5}`+"\n"+`{"timestamp":1e11,"input_length":5,"output_length":5}`+"\n")
+	far := writeFile(t, t.TempDir(), "far.jsonl", `{"timestamp":0,"input_length":5,"output_length":5}`+"\n"+`{"timestamp":1e11,"input_length":5,"output_length":5}`+"\n")
 	out := filepath.Join(t.TempDir(), "run")
-	_, err = config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{far}, Out: out, Set: []string{"cluster.num_instances=2"}}), config.Options{})
+	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{far}, Out: out, Set: []string{"cluster.num_instances=2"}}), config.Options{})
 	want = `output.sample_interval_ms is 1000, which gives 2e+08 lines of instances.csv over 1e+11 ms, but the limit is 10,000,000.
   Use --set output.sample_interval_ms=20001 or more, or write no samples with --set output.samples=false.`
-	if err == nil || err.Error() != want || len(entries(t, out)) > 0 {
+	if err == nil || err.Error() != want || len(listFolder(t, out)) > 0 {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
-	bad := write(t, t.TempDir(), "bad.jsonl", `{"timestamp":0,"input_length":-5,"output_length":5}`+"\n")
-	_, err = config.Prepare(context.Background(), load(t, config.Sources{Trace: []string{bad}}), config.Options{})
+	bad := writeFile(t, t.TempDir(), "bad.jsonl", `{"timestamp":0,"input_length":-5,"output_length":5}`+"\n")
+	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{bad}}), config.Options{})
 	if refusal := (*trace.Refusal)(nil); !errors.As(err, &refusal) {
 		t.Error(err)
 	}

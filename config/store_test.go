@@ -20,12 +20,12 @@ const withStore = smallCache + "cluster.num_instances=2 cluster.router.mode=roun
 // hostOf10 takes as long for them.
 const hostOf10 = " cluster.cache.l1_blocks=99 cluster.cache.l1_gbps=10 "
 
-func has(s *metrics.Summary, code string) bool {
+func hasFinding(s *metrics.Summary, code string) bool {
 	return slices.ContainsFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == code })
 }
 
 func TestAnInstanceReadsWhatAnotherHasStored(t *testing.T) {
-	trace := prompts(t, [2]int{0, 1}, [2]int{1000, 1})
+	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 1})
 	for _, c := range []struct {
 		set          string
 		blocks       int32
@@ -44,22 +44,22 @@ func TestAnInstanceReadsWhatAnotherHasStored(t *testing.T) {
 		{"cluster.cache.storage.gib=0", 0, 0, 100},
 		{"cluster.cache.storage.gib=null cluster.cache.storage.gib_per_gpu=25.6MB", 8, 0, 106.12},
 	} {
-		rows, _, _ := tiered(t, trace, withStore+c.set)
+		rows, _, _ := simulateWithTransfers(t, trace, withStore+c.set)
 		r := rows[1]
-		if r.Tiers.Storage != c.blocks || r.Tiers.Found() != c.blocks || !near(r.SubmitMs-r.ArrivalMs, c.submit) || !near(r.TTFTMs(), c.ttft) {
+		if r.Tiers.Storage != c.blocks || r.Tiers.Found() != c.blocks || !nearlyEqual(r.SubmitMs-r.ArrivalMs, c.submit) || !nearlyEqual(r.TTFTMs(), c.ttft) {
 			t.Errorf("%s: %+v, submitted at %v, TTFT %v; want %+v", c.set, r.Tiers, r.SubmitMs, r.TTFTMs(), c)
 		}
 	}
 }
 
 func TestABurstReadsOnceOnEachRankAndSharesTheStoresLink(t *testing.T) {
-	trace := prompts(t, [2]int{0, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1})
+	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1})
 	for _, host := range []string{"", hostOf10} {
-		rows, _, s := tiered(t, trace, withStore+"cluster.num_instances=3 engine.num_gpu_blocks=99 cluster.cache.storage.total_gbps=1"+host)
+		rows, _, s := simulateWithTransfers(t, trace, withStore+"cluster.num_instances=3 engine.num_gpu_blocks=99 cluster.cache.storage.total_gbps=1"+host)
 		if read := s.PerBucket[0].Storage.ReadGiB * (1 << 30); math.Round(read) != 2*102.4e6 {
 			t.Errorf("%q: %v bytes were read; want one prompt for each of two instances", host, read)
 		}
-		if !near(rows[2].TTFTMs()-rows[1].TTFTMs(), 102.4) || rows[4].TTFTMs() != rows[1].TTFTMs() {
+		if !nearlyEqual(rows[2].TTFTMs()-rows[1].TTFTMs(), 102.4) || rows[4].TTFTMs() != rows[1].TTFTMs() {
 			t.Errorf("%q: TTFTs %v, %v and %v", host, rows[1].TTFTMs(), rows[2].TTFTMs(), rows[4].TTFTMs())
 		}
 	}
@@ -75,10 +75,10 @@ func TestAStoreHasTheWindowsThatTheHostLacks(t *testing.T) {
 	}{{0, 1025, "1,2,3"}, {0, 2049, "1,2,4,5,6"}, {9000, 2049, "7,8,9,10,11"}, {9000, 1025, "1,2,12"}} {
 		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":%d,"output_length":2,"hash_ids":[%s]}`+"\n", c.ms, c.tokens, c.ids)
 	}
-	trace := write(t, t.TempDir(), "trace.jsonl", text.String())
+	trace := writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 	const set = "latency.gpu=h200-sxm latency.model_name=gpt-oss-20b cluster.num_instances=2 cluster.router.mode=round_robin cluster.cache.storage.gib=9 "
 	for _, host := range []string{"", "cluster.cache.l1_gib=9"} {
-		if rows, _, _ := tiered(t, trace, set+host); rows[3].CachedTokens != 1024 {
+		if rows, _, _ := simulateWithTransfers(t, trace, set+host); rows[3].CachedTokens != 1024 {
 			t.Errorf("%q: %d cached tokens, %+v; want 1024", host, rows[3].CachedTokens, rows[3].Tiers)
 		}
 	}
@@ -86,7 +86,7 @@ func TestAStoreHasTheWindowsThatTheHostLacks(t *testing.T) {
 
 // The second turn hits the first one's output on the GPU. After a crash, the third finds it in the store.
 func TestAStoreTakesAnOutputThatHasBecomeAPrompt(t *testing.T) {
-	trace := write(t, t.TempDir(), "trace.jsonl", `{"schema":"reprise.trace","version":1}
+	trace := writeFile(t, t.TempDir(), "trace.jsonl", `{"schema":"reprise.trace","version":1}
 {"id":"a","task":"t","kind":"llm","not_before_ms":0,"input":{"length":256},"output":{"length":257}}
 {"id":"b","task":"t","kind":"llm","after":[{"id":"a"}],"input":{"extends":"a","keep":513,"length":255},"output":{"length":1}}
 {"id":"c","task":"t","kind":"llm","after":[{"id":"b","delay_ms":2000}],"input":{"extends":"b","keep":768,"length":1},"output":{"length":1}}
@@ -94,7 +94,7 @@ func TestAStoreTakesAnOutputThatHasBecomeAPrompt(t *testing.T) {
 	for _, backend := range []string{"vllm", "sglang"} {
 		var last metrics.Row
 		set := append(strings.Fields(withStore+"cluster.num_instances=1 engine.backend="+backend), "cluster.faults=[{at_ms: 1500, kind: crash, instance: 0, for_ms: 100}]")
-		simulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { last = *r }})
+		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { last = *r }})
 		if last.Tiers.Storage != 12 {
 			t.Errorf("%s: %+v; want 12 blocks from the store", backend, last.Tiers)
 		}
@@ -102,14 +102,14 @@ func TestAStoreTakesAnOutputThatHasBecomeAPrompt(t *testing.T) {
 }
 
 func TestAStoreOutlivesItsInstances(t *testing.T) {
-	trace := prompts(t, [2]int{0, 1}, [2]int{2000, 1})
+	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{2000, 1})
 	for _, fault := range []string{
 		"{at_ms: 500, kind: crash, instance: 0, for_ms: 100}",
 		"{at_ms: 500, kind: restart, instance: 0, for_ms: 100}",
 	} {
 		var last metrics.Row
 		set := append(strings.Fields(withStore+hostOf10+"cluster.num_instances=1 cluster.cache.storage.shared_by=1"), "cluster.faults=["+fault+"]")
-		simulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { last = *r }})
+		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { last = *r }})
 		if last.Tiers.Storage != 16 {
 			t.Errorf("%s: %+v; want 16 blocks from the store", fault, last.Tiers)
 		}
@@ -117,7 +117,7 @@ func TestAStoreOutlivesItsInstances(t *testing.T) {
 }
 
 func TestFindingsNameTheLimitsOfAStore(t *testing.T) {
-	trace := prompts(t, [2]int{0, 1}, [2]int{200, 1}, [2]int{400, 2}, [2]int{600, 3}, [2]int{800, 1})
+	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{200, 1}, [2]int{400, 2}, [2]int{600, 3}, [2]int{800, 1})
 	const slow = "cluster.cache.storage.total_gbps=0.05"
 	for _, c := range [][2]string{
 		{"store_evicts", "cluster.cache.storage.gib=0.1"},
@@ -127,7 +127,7 @@ func TestFindingsNameTheLimitsOfAStore(t *testing.T) {
 		{"store_timeout", slow + hostOf10 + "engine.backend=sglang"},
 		{"approximate_store", hostOf10 + "cluster.cache.l1_write=back"},
 	} {
-		if !has(summaryOf(t, trace, withStore+c[1]), c[0]) || has(summaryOf(t, trace, withStore), c[0]) {
+		if !hasFinding(summaryOf(t, trace, withStore+c[1]), c[0]) || hasFinding(summaryOf(t, trace, withStore), c[0]) {
 			t.Errorf("want %s with %s, and not without", c[0], c[1])
 		}
 	}
@@ -143,13 +143,13 @@ func TestAStoreGoesWithEverything(t *testing.T) {
 		set = append(set, keysOf(rt, "store", "", "cluster.cache.storage.shared_by=1", "cluster.cache.storage.total_gbps=0.1", "cluster.cache.storage.gbps=0.4",
 			"cluster.cache.storage.latency_ms=0")...)
 		set = append(set, keysOf(rt, "host", "", "cluster.cache.l1_blocks=12")...)
-		trace := write(t, dir, "trace.jsonl", drawTrace(rt))
+		trace := writeFile(t, dir, "trace.jsonl", drawTrace(rt))
 		if figuresOf(rt, trace, set).summary == "" {
 			rt.Skip("refused")
 		}
 		outs := []string{filepath.Join(dir, "ahead"), filepath.Join(dir, "stepwise")}
 		for i, out := range outs {
-			simulate(t, config.Sources{Trace: []string{trace}, Set: set, Out: out}, config.Options{Overwrite: true, Stepwise: i == 1, Row: func(r *metrics.Row) {
+			mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set, Out: out}, config.Options{Overwrite: true, Stepwise: i == 1, Row: func(r *metrics.Row) {
 				n := &r.Tiers
 				if r.Admissions > 0 && min(n.L0, n.L1, n.Storage, n.Remote, n.Miss) < 0 || n.PrefetchMs+n.ReloadWaitMs > n.LoadWaitMs+1e-6 {
 					rt.Fatalf("%s: %+v", r.Request, *n)

@@ -17,7 +17,7 @@ func TestAStoredRunKeepsItsLoadBasisAndThinkTimes(t *testing.T) {
 	first := config.Sources{Trace: []string{"testdata/paused.jsonl"}, Out: filepath.Join(t.TempDir(), "first"), Set: []string{
 		"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router.mode=spill", "arrival.users=2", "metrics.window_s=10",
 	}}
-	simulate(t, first, config.Options{})
+	mustSimulate(t, first, config.Options{})
 	text, err := os.ReadFile(filepath.Join(first.Out, "run.json"))
 	expect.NoError(t, err)
 	newKeys := regexp.MustCompile(`"load_basis": "capacity",|,\s*"think_spread": 0.5|"arrival.think_spread",`)
@@ -28,7 +28,7 @@ func TestAStoredRunKeepsItsLoadBasisAndThinkTimes(t *testing.T) {
 		{text: string(text), basis: "capacity", spread: 0.5},
 		{text: newKeys.ReplaceAllString(string(text), ""), basis: "slots", spread: 0},
 	} {
-		stored := load(t, config.Sources{File: write(t, first.Out, "run.json", c.text)})
+		stored := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", c.text)})
 		expect.Same(t, "load_basis", stored.Cluster.GlobalRouter.LoadBasis, c.basis)
 		expect.Same(t, "think_spread", *stored.Arrival.ThinkSpread, c.spread)
 	}
@@ -49,7 +49,7 @@ func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 		{set: "trace.input=100 trace.output=4 arrival.concurrency=8 limits.requests=1001 trace.spread=1", spread: "1", isEarlier: true},
 	} {
 		dir := t.TempDir()
-		simulate(t, config.Sources{Set: strings.Fields(c.set), Out: dir}, config.Options{})
+		mustSimulate(t, config.Sources{Set: strings.Fields(c.set), Out: dir}, config.Options{})
 		for repetition := range 2 {
 			text, err := os.ReadFile(filepath.Join(dir, "run.json"))
 			expect.NoError(t, err)
@@ -58,7 +58,7 @@ func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 				text = stored.ReplaceAll(text, nil)
 			}
 			again := t.TempDir()
-			simulate(t, config.Sources{File: write(t, dir, "run.json", string(text)), Out: again}, config.Options{})
+			mustSimulate(t, config.Sources{File: writeFile(t, dir, "run.json", string(text)), Out: again}, config.Options{})
 			sameFiles(t, dir, again, "per_request.csv")
 			dir = again
 		}
@@ -67,7 +67,7 @@ func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 
 func TestAStoredSpreadThatNobodyChoseFollowsTheLoad(t *testing.T) {
 	dir := t.TempDir()
-	simulate(t, config.Sources{Set: strings.Fields("trace.input=100 trace.output=4 arrival.concurrency=8 limits.requests=10"), Out: dir}, config.Options{})
-	steady := load(t, config.Sources{File: filepath.Join(dir, "run.json"), Set: []string{"limits.requests=null"}})
+	mustSimulate(t, config.Sources{Set: strings.Fields("trace.input=100 trace.output=4 arrival.concurrency=8 limits.requests=10"), Out: dir}, config.Options{})
+	steady := mustLoad(t, config.Sources{File: filepath.Join(dir, "run.json"), Set: []string{"limits.requests=null"}})
 	expect.Same(t, "the spread of a steady load", steady.Plan().Assumed.Spread, 1)
 }

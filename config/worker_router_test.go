@@ -20,7 +20,7 @@ func TestAWorkersOwnRouterIsNamed(t *testing.T) {
 		script := "python -m dynamo.frontend " + c.frontendFlags + " &\n" +
 			c.workerVariable + " python -m dynamo.vllm --model qwen3-8b"
 
-		findings := loadRecipe(t, recipe("h100", script)).Plan().Findings
+		findings := loadRecipe(t, recipeSources("h100", script)).Plan().Findings
 
 		expect.Equal(t, script, findings.Has("unmodelled_flag"), c.wantWarning)
 	}

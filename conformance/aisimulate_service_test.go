@@ -51,23 +51,23 @@ type workerCase struct {
 	} `json:"rank"`
 }
 
-// stalls reports whether a worker reached the state in which the reference idles despite pending
+// referenceWouldStall reports whether a worker reached the state in which the reference idles despite pending
 // work (doc.go).
-func (r *replay) stalls() bool {
+func (r *replayResult) referenceWouldStall() bool {
 	return slices.ContainsFunc(r.ranks, func(r engine.Rank) bool {
 		rank, ok := r.(*paged.Rank)
 		return ok && rank.Unstalled()
 	})
 }
 
-func succeed(t *testing.T, err error) {
+func expectNoError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (w *workerCase) settings(t *testing.T) engine.Settings {
+func (w *workerCase) engineSettings(t *testing.T) engine.Settings {
 	r, s := &w.Rank, engine.Defaults()
 	s.Backend, s.Rules, s.DPSize = r.Backend, "aisimulate", max(1, w.DPSize)
 	s.TensorParallelSize = max(1, w.TPSize)
@@ -82,7 +82,7 @@ func (w *workerCase) settings(t *testing.T) engine.Settings {
 	case "vllm":
 		s.AISimulate.PreemptionMode = r.Preemption
 	case "sglang":
-		succeed(t, json.Unmarshal(r.SGLang, &s.SGLang))
+		expectNoError(t, json.Unmarshal(r.SGLang, &s.SGLang))
 		if s.SGLang.PrefillDecodeInterval = r.DecodeInterval; !r.PrefixCaching {
 			s.SGLang.SchedulePolicy = "fifo"
 		}
@@ -90,15 +90,15 @@ func (w *workerCase) settings(t *testing.T) engine.Settings {
 	if r.Drafts > 0 {
 		s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: r.Drafts, Seed: r.Seed}
 		var rates []float64
-		succeed(t, json.Unmarshal([]byte("["+cmp.Or(r.Rates, "0.85, 0.3")+"]"), &rates)) // with AISimulate's default
+		expectNoError(t, json.Unmarshal([]byte("["+cmp.Or(r.Rates, "0.85, 0.3")+"]"), &rates)) // with AISimulate's default
 		s.Speculative.Acceptance.Rates = rates[:min(len(rates), r.Drafts)]
 	}
-	succeed(t, engine.Resolve(&s))
+	expectNoError(t, engine.Resolve(&s))
 	return s
 }
 
-func (w *workerCase) pool(t *testing.T, role metrics.Pool, size int, router routing.Settings) run.Pool {
-	r, p := &w.Rank, run.FixedPool(size, w.settings(t), nil)
+func (w *workerCase) buildPool(t *testing.T, role metrics.Pool, size int, router routing.Settings) run.Pool {
+	r, p := &w.Rank, run.FixedPool(size, w.engineSettings(t), nil)
 	p.Role, p.Router = role, router
 	p.Latency = latency.Settings{
 		Model: r.Timing.Type, Speedup: r.Speedup, DecodeSpeedup: r.DecodeSpeedup, PrefillMs: r.Timing.PrefillMs, DecodeMs: r.Timing.DecodeMs,
@@ -109,15 +109,15 @@ func (w *workerCase) pool(t *testing.T, role metrics.Pool, size int, router rout
 	return p
 }
 
-func (c *replayCase) split() bool { return c.Topology.Kind != "aggregated" }
+func (c *replayCase) isDisaggregated() bool { return c.Topology.Kind != "aggregated" }
 
-// plan returns the service of a case: one pool, or a pair.
-func (c *replayCase) plan(t *testing.T) *run.Plan {
-	e, router := &c.Engine, c.Router.settings(t)
-	if !c.split() {
-		return run.SingleBucketPlan(e.pool(t, metrics.Aggregated, c.Topology.Workers, router))
+// buildPlan returns the service of a case: one pool, or a pair.
+func (c *replayCase) buildPlan(t *testing.T) *run.Plan {
+	e, router := &c.Engine, c.Router.routerSettings(t)
+	if !c.isDisaggregated() {
+		return run.SingleBucketPlan(e.buildPool(t, metrics.Aggregated, c.Topology.Workers, router))
 	}
-	p := run.SingleBucketPlan(e.Prefill.pool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.pool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
+	p := run.SingleBucketPlan(e.Prefill.buildPool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.buildPool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
 	source := &e.Prefill.Rank
 	if source.Bandwidth > 0 && source.TokenBytes > 0 {
 		p.Transfer.GBps = &source.Bandwidth
@@ -147,7 +147,7 @@ type replayPlacement struct {
 	ReleasedMs    *float64 `json:"source_released_ms"`
 }
 
-func (w *replayPlacement) equals(g *metrics.Row) bool {
+func (w *replayPlacement) matchesRow(g *metrics.Row) bool {
 	seated := func(p metrics.Pool, worker *int32, rank int32) bool {
 		i, r := g.Seat(p)
 		return worker == nil && *i < 0 || worker != nil && *i == *worker && *r == rank

@@ -70,13 +70,13 @@ type replayRow struct {
 	TokenMs     []float64 `json:"token_ms"`
 }
 
-// needs returns the features of a case that are not built, "" if all are.
-func (c *replayCase) needs() string {
+// unsupportedFeature returns the features of a case that are not built, "" if all are.
+func (c *replayCase) unsupportedFeature() string {
 	r := c.Engine.Rank
 	switch {
-	case given(r.Host) || given(c.Engine.Decode.Rank.Host) || given(r.G3):
+	case isSet(r.Host) || isSet(c.Engine.Decode.Rank.Host) || isSet(r.G3):
 		return "cache tiers below the device"
-	case given(r.State):
+	case isSet(r.State):
 		return "recurrent state cache"
 	case c.Engine.Eviction != "lru":
 		return "eviction policy " + c.Engine.Eviction
@@ -84,7 +84,7 @@ func (c *replayCase) needs() string {
 	return ""
 }
 
-func given(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "null" }
+func isSet(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "null" }
 
 // The aisimulate rules match the reference simulator in every request's times, tokens, reuse,
 // preemptions and worker, and in the summary, both stepwise and when running ahead.
@@ -97,7 +97,7 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
 		}
-		if missing := c.needs(); missing != "" {
+		if missing := c.unsupportedFeature(); missing != "" {
 			t.Skip("needs " + missing)
 		}
 		if c.ExpectedError != "" {
@@ -108,7 +108,7 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 		}
 		for _, stepwise := range []bool{false, true} {
 			got := c.run(t, dir, stepwise)
-			if c.split() && got.stalls() {
+			if c.isDisaggregated() && got.referenceWouldStall() {
 				t.Skip("a decode worker of the reference stalls")
 			}
 			got.compareRows(t, readLines[replayRow](t, dir, c.Expected))
@@ -120,25 +120,25 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 	}, func(engine string) bool { return engine == "aisimulate" })
 }
 
-// replay holds the results of a case for comparison.
-type replay struct {
+// replayResult holds the results of a case for comparison.
+type replayResult struct {
 	rows      map[int]metrics.Row // by line of the input, from 0
 	summary   *metrics.Summary
-	decisions decisions
+	decisions decisionLog
 	ranks     []engine.Rank
 	plays     int // tasks in the trace
 }
 
 // run replays a case.
-func (c *replayCase) run(t *testing.T, dir string, stepwise bool) *replay {
+func (c *replayCase) run(t *testing.T, dir string, stepwise bool) *replayResult {
 	t.Helper()
-	tr, arrival := c.workload(t, dir)
-	plan := c.plan(t)
+	tr, arrival := c.openWorkload(t, dir)
+	plan := c.buildPlan(t)
 	plan.Arrival, plan.Limits.MaxSimTimeMs, plan.Seed, plan.Tasks = arrival, c.CapMs, 42, setting.On
 	if c.SLA != nil {
 		plan.SLA = &metrics.SLA{TTFTMs: c.SLA.TTFT, ITLMs: c.SLA.ITL, E2EMs: c.SLA.E2E}
 	}
-	got := &replay{rows: map[int]metrics.Row{}, plays: tr.Report().Tasks}
+	got := &replayResult{rows: map[int]metrics.Row{}, plays: tr.Report().Tasks}
 	o := run.Options{
 		Stepwise: stepwise, TokenMs: true, Row: func(row *metrics.Row) { got.rows[int(row.Line)-1] = *row },
 		Engine: func(e engine.Rank) { got.ranks = append(got.ranks, engine.Ranks(e)...) },
@@ -147,15 +147,15 @@ func (c *replayCase) run(t *testing.T, dir string, stepwise bool) *replay {
 		o.Decision = got.decisions.add
 	}
 	s, err := run.New(plan, tr, o)
-	succeed(t, err)
+	expectNoError(t, err)
 	result, err := s.Run(t.Context())
-	succeed(t, err)
+	expectNoError(t, err)
 	got.summary = result.Summary
 	return got
 }
 
-// existing returns path if it exists, and otherwise its .gz variant.
-func existing(path string) string {
+// plainOrGzipPath returns path if it exists, and otherwise its .gz variant.
+func plainOrGzipPath(path string) string {
 	if _, err := os.Stat(path); err != nil {
 		return path + ".gz"
 	}
@@ -170,7 +170,7 @@ func sameMs(got float64, want *float64) bool {
 	return math.Abs(got-*want) <= 1e-6
 }
 
-func (r *replay) compareRows(t *testing.T, want []replayRow) {
+func (r *replayResult) compareRows(t *testing.T, want []replayRow) {
 	t.Helper()
 	ended := 0
 	for _, row := range r.rows {
@@ -190,7 +190,7 @@ func (r *replay) compareRows(t *testing.T, want []replayRow) {
 		}
 		same := g.Status.String() == w.Status && sameMs(g.ArrivalMs, &w.ArrivalMs) && sameMs(g.AdmitMs, w.AdmitMs) &&
 			sameMs(g.FirstMs, w.FirstMs) && sameMs(g.LastMs, w.LastMs) && sameMs(g.EndMs, &w.EndMs) &&
-			g.InputTokens == w.Input && g.OutputTokens == w.Output && w.equals(&g) && g.Preemptions == w.Preemptions &&
+			g.InputTokens == w.Input && g.OutputTokens == w.Output && w.matchesRow(&g) && g.Preemptions == w.Preemptions &&
 			(w.TokenMs == nil || slices.EqualFunc(g.TokenMs, w.TokenMs, func(a, b float64) bool { return sameMs(a, &b) }))
 		if !same {
 			t.Errorf("row %d:\n got %+v %+v\nwant %s", w.Row, g, g.Handoff, asJSON(w))
@@ -201,7 +201,7 @@ func (r *replay) compareRows(t *testing.T, want []replayRow) {
 // referenceOnlyKeys are keys of the reference's report that are not compared.
 var referenceOnlyKeys = []string{"kv_eviction_policy", "committed_prefill_tokens", "processed_tokens", "power_w", "power_coverage", "agentic_lifecycle_event_count"}
 
-func (r *replay) compareSummary(t *testing.T, c *replayCase, reference []byte) {
+func (r *replayResult) compareSummary(t *testing.T, c *replayCase, reference []byte) {
 	t.Helper()
 	var want, got map[string]any
 	if err := json.Unmarshal(reference, &want); err != nil {
@@ -227,15 +227,15 @@ func (r *replay) compareSummary(t *testing.T, c *replayCase, reference []byte) {
 		if g == nil && w == 0 { // undefined; the reference prints 0
 			continue
 		}
-		if v, isNumber := g.(float64); !isNumber || math.Abs(v-w) > tolerance(key)*max(1, math.Abs(w)) {
+		if v, isNumber := g.(float64); !isNumber || math.Abs(v-w) > relativeTolerance(key)*max(1, math.Abs(w)) {
 			t.Errorf("%s is %v, want %v", key, g, w)
 		}
 	}
 }
 
-// tolerance is relative. The reference's percentiles of gaps and rates come from a
+// relativeTolerance is relative. The reference's percentiles of gaps and rates come from a
 // sketch with 0.1 % error.
-func tolerance(key string) float64 {
+func relativeTolerance(key string) float64 {
 	sketched := strings.HasSuffix(key, "_itl_ms") || strings.HasSuffix(key, "_output_token_throughput_per_user")
 	for _, p := range []string{"median_", "p75_", "p90_", "p95_", "p99_"} {
 		if sketched && strings.HasPrefix(key, p) {

@@ -49,13 +49,13 @@ func TestBucketsEqualTheSecondImplementation(t *testing.T) {
 		if strings.Contains(c.Name, "kv-router") {
 			t.Skip("needs the router kv_router")
 		}
-		c.run(t, dir)
+		c.runAndCompare(t, dir)
 	}, func(set string) bool { return set == "buckets" })
 }
 
 // Invalid configurations are rejected with messages that give the relevant names and numbers.
 func TestBucketsAreRefusedAsSpecified(t *testing.T) {
-	for _, index := range indexes(t) {
+	for _, index := range oracleIndexFiles(t) {
 		dir := filepath.Dir(index)
 		if filepath.Base(dir) != "buckets" {
 			continue
@@ -74,7 +74,7 @@ func TestBucketsAreRefusedAsSpecified(t *testing.T) {
 					c.Input = "inputs/b11-remote.jsonl"
 				}
 				out := filepath.Join(t.TempDir(), "run")
-				_, err := prepare(t, c.Config, filepath.Join(dir, c.Input), out, config.Options{})
+				_, err := prepareSimulation(t, c.Config, filepath.Join(dir, c.Input), out, config.Options{})
 				if err == nil {
 					t.Fatal("the configuration was accepted")
 				}
@@ -91,8 +91,8 @@ func TestBucketsAreRefusedAsSpecified(t *testing.T) {
 	}
 }
 
-// load loads a configuration that is given as JSON.
-func load(t *testing.T, text json.RawMessage, input, out string) (*config.Config, error) {
+// loadJSONConfig loads a configuration that is given as JSON.
+func loadJSONConfig(t *testing.T, text json.RawMessage, input, out string) (*config.Config, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "case.yaml")
 	if err := os.WriteFile(file, text, 0o666); err != nil {
@@ -108,18 +108,18 @@ func load(t *testing.T, text json.RawMessage, input, out string) (*config.Config
 	return config.Load(config.Sources{File: file, Trace: []string{input}, Out: out, Set: set})
 }
 
-// prepare prepares a run of such a configuration.
-func prepare(t *testing.T, text json.RawMessage, input, out string, o config.Options) (*config.Simulation, error) {
+// prepareSimulation prepares a run of such a configuration.
+func prepareSimulation(t *testing.T, text json.RawMessage, input, out string, o config.Options) (*config.Simulation, error) {
 	t.Helper()
-	c, err := load(t, text, input, out)
+	c, err := loadJSONConfig(t, text, input, out)
 	if err != nil {
 		return nil, err
 	}
 	return config.Prepare(context.Background(), c, o)
 }
 
-// run simulates a case and compares all outputs. A stepwise run must write identical files.
-func (c *bucketCase) run(t *testing.T, dir string) {
+// runAndCompare simulates a case and compares all outputs. A stepwise run must write identical files.
+func (c *bucketCase) runAndCompare(t *testing.T, dir string) {
 	out, transfers := c.simulate(t, dir, false)
 	stepwise, _ := c.simulate(t, dir, true)
 	for _, file := range []string{"per_request.csv", "routing_log.jsonl", "instances.csv", "summary.json"} {
@@ -154,7 +154,7 @@ func (c *bucketCase) simulate(t *testing.T, dir string, stepwise bool) (out stri
 	}
 	out = filepath.Join(t.TempDir(), "run")
 	input := filepath.Join(dir, c.Input)
-	settings, err := load(t, c.Config, input, "")
+	settings, err := loadJSONConfig(t, c.Config, input, "")
 	must(err)
 	prepared, err := config.Prepare(context.Background(), settings, config.Options{})
 	must(err)
@@ -200,14 +200,14 @@ func compareRequest(t *testing.T, got map[string]string, want map[string]any) {
 		if !ok { // row, bucket_id, bucket_scores
 			continue
 		}
-		if !same(g, w) {
+		if !cellMatchesJSON(g, w) {
 			t.Errorf("request %v: %s %q, want %v", want["request_id"], name, g, w)
 		}
 	}
 }
 
-// same reports whether a CSV cell equals a JSON value.
-func same(cell string, want any) bool {
+// cellMatchesJSON reports whether a CSV cell equals a JSON value.
+func cellMatchesJSON(cell string, want any) bool {
 	switch w := want.(type) {
 	case nil:
 		return cell == ""
@@ -233,14 +233,14 @@ func (c *bucketCase) compareRouting(t *testing.T, dir, out string) {
 		if d, ok := got[i].(map[string]any); ok && d["request_id"] == fmt.Sprintf("request_%d", i+1) {
 			d["request_id"] = fmt.Sprintf("request_%d:0", i+1)
 		}
-		if where := differs("", got[i], want[i]); where != "" {
+		if where := jsonDifference("", got[i], want[i]); where != "" {
 			t.Fatalf("decision %d: %s", i, where)
 		}
 	}
 }
 
-// differs describes where two JSON values differ; got may have more keys.
-func differs(path string, got, want any) string {
+// jsonDifference describes where two JSON values differ; got may have more keys.
+func jsonDifference(path string, got, want any) string {
 	switch w := want.(type) {
 	case map[string]any:
 		g, ok := got.(map[string]any)
@@ -248,7 +248,7 @@ func differs(path string, got, want any) string {
 			return fmt.Sprintf("%s: %v, want %v", path, got, want)
 		}
 		for key := range w {
-			if where := differs(path+"."+key, g[key], w[key]); where != "" {
+			if where := jsonDifference(path+"."+key, g[key], w[key]); where != "" {
 				return where
 			}
 		}
@@ -259,7 +259,7 @@ func differs(path string, got, want any) string {
 			return fmt.Sprintf("%s: %v, want %v", path, got, want)
 		}
 		for i := range w {
-			if where := differs(fmt.Sprintf("%s[%d]", path, i), g[i], w[i]); where != "" {
+			if where := jsonDifference(fmt.Sprintf("%s[%d]", path, i), g[i], w[i]); where != "" {
 				return where
 			}
 		}

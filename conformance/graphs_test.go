@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// workload returns a case's trace and arrival settings.
-func (c *replayCase) workload(t *testing.T, dir string) (trace.Trace, workload.Settings) {
+// openWorkload returns a case's trace and arrival settings.
+func (c *replayCase) openWorkload(t *testing.T, dir string) (trace.Trace, workload.Settings) {
 	o, arrival := formats.Options{Format: "mooncake", BlockSize: c.BlockSize}, workload.Defaults()
 	if c.Delta {
 		o.Format = "mooncake-delta"
@@ -21,8 +21,8 @@ func (c *replayCase) workload(t *testing.T, dir string) (trace.Trace, workload.S
 	if c.Format != "" {
 		o.Format, arrival.GraphRules = strings.ReplaceAll(c.Format, "_", "-"), workload.GraphAISimulate
 	}
-	tr, err := formats.Open([]string{existing(filepath.Join(dir, c.Input))}, o)
-	succeed(t, err)
+	tr, err := formats.Open([]string{plainOrGzipPath(filepath.Join(dir, c.Input))}, o)
+	expectNoError(t, err)
 	switch {
 	case c.Load.Lanes != nil:
 		arrival.Mode, arrival.Concurrency = workload.ModeConcurrency, c.Load.Lanes

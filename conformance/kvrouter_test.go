@@ -18,11 +18,11 @@ type routerCase struct {
 	LagMs  float64         `json:"kv_event_lag_ms"`
 }
 
-// settings translates Dynamo's keys, which differ from ours by a prefix only.
-func (c *routerCase) settings(t *testing.T) routing.Settings {
+// routerSettings translates Dynamo's keys, which differ from ours by a prefix only.
+func (c *routerCase) routerSettings(t *testing.T) routing.Settings {
 	s := routing.Defaults()
 	s.Mode, s.KVEventLagMs = c.Policy, c.LagMs
-	if given(c.Config) {
+	if isSet(c.Config) {
 		if err := json.Unmarshal(bytes.ReplaceAll(c.Config, []byte(`"router_`), []byte(`"`)), &s); err != nil {
 			t.Fatal(err)
 		}
@@ -33,10 +33,10 @@ func (c *routerCase) settings(t *testing.T) routing.Settings {
 	return s
 }
 
-// decisions collects the routing log of a run.
-type decisions []routing.Decision
+// decisionLog collects the routing log of a run.
+type decisionLog []routing.Decision
 
-func (l *decisions) add(d *routing.Decision) error {
+func (l *decisionLog) add(d *routing.Decision) error {
 	*l = append(*l, d.Clone())
 	return nil
 }
@@ -60,7 +60,7 @@ type recordedRoute struct {
 
 // compareDecisions checks every candidate of every decision, in order, and each request's overlap
 // and queueing interval.
-func (r *replay) compareDecisions(t *testing.T, want []recordedDecision, routes []recordedRoute) {
+func (r *replayResult) compareDecisions(t *testing.T, want []recordedDecision, routes []recordedRoute) {
 	t.Helper()
 	if len(r.decisions) != len(want) {
 		t.Fatalf("%d routing decisions, want %d", len(r.decisions), len(want))
@@ -68,7 +68,7 @@ func (r *replay) compareDecisions(t *testing.T, want []recordedDecision, routes 
 	byRow := map[int]*routing.Decision{}
 	for i, w := range want {
 		d := &r.decisions[i]
-		if d.RequestID != r.rows[w.Row].Request || !w.equals(d) {
+		if d.RequestID != r.rows[w.Row].Request || !w.matchesDecision(d) {
 			t.Fatalf("decision %d:\n got %s\nwant %v", i, d.AppendJSON(nil), w)
 		}
 		if d.Pool != "decode" {
@@ -76,13 +76,13 @@ func (r *replay) compareDecisions(t *testing.T, want []recordedDecision, routes 
 		}
 	}
 	for _, w := range routes {
-		if d := byRow[w.Row]; d != nil && !w.equals(d) {
+		if d := byRow[w.Row]; d != nil && !w.matchesDecision(d) {
 			t.Errorf("row %d:\n got %s\nwant %+v", w.Row, d.AppendJSON(nil), w)
 		}
 	}
 }
 
-func (w *recordedDecision) equals(d *routing.Decision) bool {
+func (w *recordedDecision) matchesDecision(d *routing.Decision) bool {
 	ranks := int32(max(d.Ranks, 1))
 	return *d.ChosenInstance == w.Chosen[0]*ranks+w.Chosen[1] &&
 		slices.EqualFunc(d.Instances, w.Candidates, func(c routing.InstanceCandidate, want [7]float64) bool {
@@ -92,7 +92,7 @@ func (w *recordedDecision) equals(d *routing.Decision) bool {
 		})
 }
 
-func (w *recordedRoute) equals(d *routing.Decision) bool {
+func (w *recordedRoute) matchesDecision(d *routing.Decision) bool {
 	overlap, queue := slices.Concat(w.Overlap, w.PrefillOverlap), slices.Concat(w.Queue, w.PrefillQueue)
 	if len(overlap) > 0 && !slices.Equal(overlap, []int32{d.BestAvailable - *d.Regret, d.BestAvailable}) {
 		return false

@@ -29,7 +29,7 @@ type plannedLayout struct {
 // starts.
 func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 	var layouts []plannedLayout
-	for _, index := range indexes(t) {
+	for _, index := range oracleIndexFiles(t) {
 		_, err := os.Stat(filepath.Join(filepath.Dir(index), "layouts.jsonl"))
 		if err == nil {
 			layouts = append(layouts, readLines[plannedLayout](t, filepath.Dir(index), "layouts.jsonl")...)

@@ -19,8 +19,8 @@ import (
 // moduleRoot is the base of relative folders.
 const moduleRoot = ".."
 
-// indexes lists the index.json files of the bundled set and of REPRISE_ORACLE.
-func indexes(t testing.TB) []string {
+// oracleIndexFiles lists the index.json files of the bundled set and of REPRISE_ORACLE.
+func oracleIndexFiles(t testing.TB) []string {
 	t.Helper()
 	roots := []string{filepath.Join(moduleRoot, "testdata", "oracle")}
 	if dir := externaldata.Folder(externaldata.OracleVariable); dir != "" {
@@ -51,7 +51,7 @@ func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessa
 		})
 	}
 	seen := map[string]bool{}
-	for _, index := range indexes(t) {
+	for _, index := range oracleIndexFiles(t) {
 		data, err := os.ReadFile(index)
 		if err != nil {
 			t.Fatal(err)

@@ -74,9 +74,9 @@ type plannerTraffic struct {
 	AcceptLength float64 `json:"accept_length"`
 }
 
-// window returns completions with exactly the recorded means. The lengths have one decimal, the accept length has
+// trafficWindow returns completions with exactly the recorded means. The lengths have one decimal, the accept length has
 // three, and the hit rate counts 64ths.
-func (r plannerTraffic) window(t *testing.T) fleet.Traffic {
+func (r plannerTraffic) trafficWindow(t *testing.T) fleet.Traffic {
 	w := fleet.Traffic{Offered: r.Requests}
 	if r.Requests == 0 {
 		return w
@@ -101,11 +101,11 @@ func TestPlanner(t *testing.T) {
 		t.Fatal("no case found")
 	}
 	for _, c := range cases {
-		t.Run(c.Name, c.run)
+		t.Run(c.Name, c.runAndCompare)
 	}
 }
 
-func (c plannerCase) run(t *testing.T) {
+func (c plannerCase) runAndCompare(t *testing.T) {
 	setup := fleet.Setup{Settings: fleet.Defaults()}
 	expect.NoError(t, json.Unmarshal(c.Config, &setup.Planner))
 	names, jobs := []string{"prefill", "decode"}, []fleet.Job{fleet.Prefill, fleet.Decode}
@@ -125,7 +125,7 @@ func (c plannerCase) run(t *testing.T) {
 	nextMs := policy.FirstMs()
 	for _, tick := range c.Ticks {
 		expect.Equal(t, "time of the tick", nextMs, 1000*tick.AtS)
-		s.AtMs, s.Traffic = nextMs, tick.Traffic.window(t)
+		s.AtMs, s.Traffic = nextMs, tick.Traffic.trafficWindow(t)
 		var got, want []int
 		for i, name := range names {
 			pool := map[string]plannerPool{"prefill": tick.Prefill, "decode": tick.Decode}[name]

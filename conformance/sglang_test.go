@@ -80,7 +80,7 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 		requests, log := readLines[sglangRequest](t, dir, c.Input), readLines[sglangPass](t, dir, c.Expected)
 		for _, rules := range append(c.AlsoUnder, rules) {
 			for _, stretches := range []bool{false, true} {
-				newSGLangRun(t, c.settings(t, rules), requests).follow(log, stretches)
+				newSGLangRun(t, c.engineSettings(t, rules), requests).followLog(log, stretches)
 			}
 		}
 	}, func(engine string) bool {
@@ -91,7 +91,7 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 	})
 }
 
-func (c *sglangCase) settings(t *testing.T, rules string) *engine.Settings {
+func (c *sglangCase) engineSettings(t *testing.T, rules string) *engine.Settings {
 	k, s := &c.Config, engine.Defaults()
 	s.Backend, s.Rules, s.SGLang = "sglang", rules, k.SGLang
 	s.BlockSize, s.NumGPUBlocks, s.MaxNumSeqs, s.MaxModelLen = k.Page, k.Tokens/k.Page, k.MaxRunning, k.Context
@@ -132,26 +132,26 @@ func newSGLangRun(t *testing.T, s *engine.Settings, requests []sglangRequest) *s
 	return &sglangRun{T: t, settings: s, rank: radix.New(s), requests: requests, tokens: map[[2]int]uint32{}, cancelled: map[string]bool{}}
 }
 
-func (r *sglangRun) follow(log []sglangPass, stretches bool) {
+func (r *sglangRun) followLog(log []sglangPass, stretches bool) {
 	for i := 0; i < len(log); i++ {
-		r.intake(&log[i])
+		r.applyArrivalsAndAborts(&log[i])
 		early := r.settings.SGLang.SyncAfterPrefill && r.done < len(r.turns) && log[i-1].Batch != nil
 		if early {
-			r.same(&log[i], "decision before the prefill's result", r.rank.Schedule(new(engine.Pass), &r.fx), engine.Idle)
-			r.results(&log[i])
+			r.expectSame(&log[i], "decision before the prefill's result", r.rank.Schedule(new(engine.Pass), &r.fx), engine.Idle)
+			r.completeAndCompare(&log[i])
 		}
 		if stretches && !early {
-			if n := r.skip(log[i:]); n > 0 {
+			if n := r.skipStretch(log[i:]); n > 0 {
 				i += n - 1
-				r.results(&log[i])
+				r.completeAndCompare(&log[i])
 				continue
 			}
 		}
-		if r.plan(&log[i]); log[i].Mode == "" {
+		if r.scheduleAndCompare(&log[i]); log[i].Mode == "" {
 			return
 		}
 		if !early {
-			r.results(&log[i])
+			r.completeAndCompare(&log[i])
 		}
 	}
 	if r.done == len(r.turns) {
@@ -159,7 +159,7 @@ func (r *sglangRun) follow(log []sglangPass, stretches bool) {
 	}
 }
 
-func (r *sglangRun) same(w *sglangPass, what string, got, want any) {
+func (r *sglangRun) expectSame(w *sglangPass, what string, got, want any) {
 	if reflect.DeepEqual(got, want) {
 		return
 	}
@@ -168,10 +168,10 @@ func (r *sglangRun) same(w *sglangPass, what string, got, want any) {
 	}
 }
 
-// intake submits arrivals, then aborts every request whose id starts with an aborted one.
-func (r *sglangRun) intake(w *sglangPass) {
+// applyArrivalsAndAborts submits arrivals, then aborts every request whose id starts with an aborted one.
+func (r *sglangRun) applyArrivalsAndAborts(w *sglangPass) {
 	for _, id := range w.Arrived {
-		r.submit(slices.IndexFunc(r.requests, func(q sglangRequest) bool { return q.ID == id }))
+		r.submitRequest(slices.IndexFunc(r.requests, func(q sglangRequest) bool { return q.ID == id }))
 	}
 	for _, prefix := range w.Abort {
 		for row, q := range r.requests {
@@ -182,10 +182,10 @@ func (r *sglangRun) intake(w *sglangPass) {
 	}
 }
 
-func (r *sglangRun) submit(row int) {
+func (r *sglangRun) submitRequest(row int) {
 	const stopToken = 1
 	q := &r.requests[row]
-	prompt, output := r.ids(q.Prompt), r.ids(q.Output)
+	prompt, output := r.tokenIDs(q.Prompt), r.tokenIDs(q.Output)
 	e := engine.Request{
 		Row: int32(row), ID: q.ID, Prompt: token.IDs(prompt), Output: token.IDs(output),
 		InputTokens: int32(len(prompt)), MaxTokens: q.MaxNew, ClientLimit: q.MaxNew, IgnoreEOS: q.IgnoreEOS,
@@ -204,7 +204,7 @@ func (r *sglangRun) submit(row int) {
 	r.rank.Submit(&e)
 }
 
-func (r *sglangRun) ids(segments [][]int) (ids []uint32) {
+func (r *sglangRun) tokenIDs(segments [][]int) (ids []uint32) {
 	for _, s := range segments {
 		start := append(s, 0)[2]
 		for j := range s[1] {
@@ -218,8 +218,8 @@ func (r *sglangRun) ids(segments [][]int) (ids []uint32) {
 	return ids
 }
 
-// skip advances through a stretch, up to the next arrival or abort, and returns its length.
-func (r *sglangRun) skip(log []sglangPass) int {
+// skipStretch advances through a stretch, up to the next arrival or abort, and returns its length.
+func (r *sglangRun) skipStretch(log []sglangPass) int {
 	limit := 1
 	for limit < len(log) && len(log[limit].Arrived)+len(log[limit].Abort) == 0 {
 		limit++
@@ -233,28 +233,28 @@ func (r *sglangRun) skip(log []sglangPass) int {
 		r.turns = append(r.turns, w.T)
 		r.continued += s.Continued
 	}
-	r.complete(s.Passes - 1)
+	r.completePasses(s.Passes - 1)
 	r.compareState(&log[s.Passes-1])
 	return s.Passes
 }
 
-func (r *sglangRun) complete(n int) {
+func (r *sglangRun) completePasses(n int) {
 	r.rank.Complete(n, &r.fx)
 	r.done += n
 }
 
-func (r *sglangRun) plan(w *sglangPass) {
+func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 	var p engine.Pass
 	from := len(r.fx.Events)
 	d := r.rank.Schedule(&p, &r.fx)
-	if r.same(w, "crash", d == engine.Died, w.Mode == ""); d == engine.Died {
+	if r.expectSame(w, "crash", d == engine.Died, w.Mode == ""); d == engine.Died {
 		return
 	}
 	if d == engine.Decided {
 		r.turns = append(r.turns, w.T)
 		r.continued += p.Continued
 		if p.Tokens == 0 { // it only carries rejections
-			r.complete(1)
+			r.completePasses(1)
 		}
 	}
 	var batch [][]any
@@ -263,15 +263,15 @@ func (r *sglangRun) plan(w *sglangPass) {
 			batch = append(batch, []any{r.requests[s.Row].ID, float64(s.Before), float64(s.New)})
 		}
 	}
-	r.same(w, "batch", batch, w.Batch)
-	r.same(w, "decodes", p.Cost.DecodeSeqs > 0, w.Mode == "decode" || w.Mode == "mixed")
+	r.expectSame(w, "batch", batch, w.Batch)
+	r.expectSame(w, "decodes", p.Cost.DecodeSeqs > 0, w.Mode == "decode" || w.Mode == "mixed")
 	var victims []string
 	for _, e := range r.fx.Events[from:] {
 		if e.Kind == engine.Preempted {
 			victims = append(victims, r.requests[e.Row].ID)
 		}
 	}
-	r.same(w, "victims", victims, slices.DeleteFunc(slices.Concat(w.Preempted, w.Retracted), func(id string) bool { return r.cancelled[id] }))
+	r.expectSame(w, "victims", victims, slices.DeleteFunc(slices.Concat(w.Preempted, w.Retracted), func(id string) bool { return r.cancelled[id] }))
 	r.compareState(w)
 }
 
@@ -287,14 +287,14 @@ func (r *sglangRun) compareState(w *sglangPass) {
 	if w.Batch == nil { // only prefill passes log it
 		got.Chunked = ""
 	}
-	r.same(w, "state", got, want)
+	r.expectSame(w, "state", got, want)
 }
 
-func (r *sglangRun) results(w *sglangPass) {
+func (r *sglangRun) completeAndCompare(w *sglangPass) {
 	for _, result := range w.Result {
-		r.complete(1)
+		r.completePasses(1)
 		s := r.rank.State()
-		r.same(w, "pool after the result", sglangPool{s.Free, s.Evictable, s.Locked, s.SideFree, s.SideEvictable}, result.Pool)
+		r.expectSame(w, "pool after the result", sglangPool{s.Free, s.Evictable, s.Locked, s.SideFree, s.SideEvictable}, result.Pool)
 	}
 }
 
@@ -319,11 +319,11 @@ func (r *sglangRun) compareLives(log []sglangPass) {
 			life.end = e.Kind
 		}
 	}
-	r.same(last, "continued tokens that are in no run", r.continued, 0)
+	r.expectSame(last, "continued tokens that are in no run", r.continued, 0)
 	want := sglangLives(log)
 	for row, q := range r.requests {
 		if !r.cancelled[q.ID] {
-			r.same(last, "life of "+q.ID, got[row], want[q.ID])
+			r.expectSame(last, "life of "+q.ID, got[row], want[q.ID])
 		}
 	}
 }

@@ -121,18 +121,18 @@ func TestTaskVectors(t *testing.T) {
 
 func playVector(t *testing.T, rows string, set []string) (string, error) {
 	path, out := filepath.Join(t.TempDir(), "trace.jsonl"), filepath.Join(t.TempDir(), "run")
-	succeed(t, os.WriteFile(path, []byte(rows), 0o666))
+	expectNoError(t, os.WriteFile(path, []byte(rows), 0o666))
 	c, err := config.Load(config.Sources{Trace: []string{path}, Out: out, Set: append([]string{
 		"engine={rules: aisimulate, block_size: 2}", "latency={model: fixed, prefill_ms: 10, decode_ms: 1}"}, set...)})
-	succeed(t, err)
+	expectNoError(t, err)
 	run, err := config.Prepare(t.Context(), c, config.Options{})
 	if err != nil {
 		return "", err
 	}
 	_, err = run.Run(t.Context())
-	succeed(t, err)
+	expectNoError(t, err)
 	lines, err := csv.NewReader(bytes.NewReader(readFile(t, out, "per_request.csv"))).ReadAll()
-	succeed(t, err)
+	expectNoError(t, err)
 	var calls []string
 	for _, line := range lines[1:] {
 		cell := func(column string) string { return line[slices.Index(lines[0], column)] }
@@ -143,18 +143,18 @@ func playVector(t *testing.T, rows string, set []string) (string, error) {
 
 func openRows(t *testing.T, rows string, o formats.Options) trace.Trace {
 	path := filepath.Join(t.TempDir(), "trace.jsonl")
-	succeed(t, os.WriteFile(path, []byte(rows), 0o666))
+	expectNoError(t, os.WriteFile(path, []byte(rows), 0o666))
 	tr, err := formats.Open([]string{path}, o)
-	succeed(t, err)
+	expectNoError(t, err)
 	return tr
 }
 
 func TestDeeperPrefixes(t *testing.T) {
 	src, err := transform.Deepen(openRows(t, `{"input_length":6,"output_length":1,"hash_ids":[7,8]}`, formats.Options{BlockSize: 3}), 3)
-	succeed(t, err)
+	expectNoError(t, err)
 	defer src.Close()
 	task, err := src.Next()
-	succeed(t, err)
+	expectNoError(t, err)
 	if n := task.Nodes[0]; n.InputTokens != 18 || !slices.Equal(n.Input.Leaf().BlockIDs, []uint64{21, 22, 23, 24, 25, 26}) {
 		t.Errorf("%d tokens, %+v", n.InputTokens, n.Input.Leaf())
 	}
@@ -165,7 +165,7 @@ func TestRequestNames(t *testing.T) {
 	all, err := tasks.All(openRows(t, `{"request_id":"own","session_id":"s","timestamp":0,"input_length":4,"output_length":1}
 {"session_id":"s","delay":1,"input_length":4,"output_length":1}
 `+requestsAt(5), formats.Options{}))
-	succeed(t, err)
+	expectNoError(t, err)
 	if got := []string{all[0].Nodes[0].ID, all[0].Nodes[1].ID, all[1].Nodes[0].ID}; !slices.Equal(got, []string{"own", "s:1", "request_3"}) {
 		t.Error(got)
 	}
@@ -175,7 +175,7 @@ func TestRequestNames(t *testing.T) {
 func TestOnlyEmittedTokensAreAppended(t *testing.T) {
 	d, err := workload.New(openRows(t, `{"session_id":"a","timestamp":0,"input_length":1,"output_length":3,"hash_ids":[10],"output_token_ids":[20,21,22]}
 {"session_id":"a","delay":0,"input_length":1,"output_length":1,"hash_ids":[12]}`, formats.Options{Format: "mooncake-delta", BlockSize: 1}), workload.Defaults(), workload.Limits{})
-	succeed(t, err)
+	expectNoError(t, err)
 	defer d.Close()
 	d.Done(d.Release(0, nil)[0].Row, workload.Outcome{Status: metrics.Completed, OutputTokens: 2}, 1)
 	next := d.Release(1, nil)[0]

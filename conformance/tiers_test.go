@@ -59,14 +59,14 @@ func TestTiersHitAsThoseOfTheRealSchedulers(t *testing.T) {
 					t.Fatal(err)
 				}
 				requests := readLines[waveRequest](t, dir, c.Input)
-				c.compare(t, backend, requests, c.hits(t, backend, requests), readLines[tierHits](t, dir, c.Expected))
+				c.compareHits(t, backend, requests, c.simulateHits(t, backend, requests), readLines[tierHits](t, dir, c.Expected))
 			}, func(engine string) bool { return strings.HasPrefix(engine, "cache tiers of "+name) })
 		})
 	}
 }
 
-// hits simulates the requests.
-func (c *tierCase) hits(t *testing.T, backend string, requests []waveRequest) []tierHits {
+// simulateHits simulates the requests.
+func (c *tierCase) simulateHits(t *testing.T, backend string, requests []waveRequest) []tierHits {
 	set := []string{
 		"engine.backend=" + backend, fmt.Sprint("engine.block_size=", c.Config.BlockSize), fmt.Sprint("engine.num_gpu_blocks=", c.Config.Blocks),
 		"engine.max_num_seqs=16", "engine.kv_cache_bytes_per_token=1000",
@@ -87,7 +87,7 @@ func (c *tierCase) hits(t *testing.T, backend string, requests []waveRequest) []
 	const waveMs = 100_000
 	tasks, index := make([]*trace.Task, len(requests)), map[string]int{}
 	for i, q := range requests {
-		call := trace.Node{ID: q.ID, Kind: trace.LLM, Extends: -1, Input: streams(q.Prompt), Output: streams(q.Output)}
+		call := trace.Node{ID: q.ID, Kind: trace.LLM, Extends: -1, Input: joinSegments(q.Prompt), Output: joinSegments(q.Output)}
 		call.InputTokens = int32(call.Input.Len())
 		call.OutputTokens = int32(call.Output.Len())
 		tasks[i] = &trace.Task{ID: q.ID, ReleaseMs: float64(q.Wave * waveMs), Nodes: []trace.Node{call}}
@@ -103,8 +103,8 @@ func (c *tierCase) hits(t *testing.T, backend string, requests []waveRequest) []
 	return hits
 }
 
-// streams joins segments of a seed and a length.
-func streams(segments [][2]int) (seq *token.Seq) {
+// joinSegments joins segments of a seed and a length.
+func joinSegments(segments [][2]int) (seq *token.Seq) {
 	for _, s := range segments {
 		seq = seq.Extend(seq.Len(), token.Stream(uint64(s[0]), s[1]))
 	}
@@ -118,9 +118,9 @@ const (
 	mostOff       = 0.06 // the tokens from one tier, as a share of all cached tokens
 )
 
-// compare checks the hits of the requests that came alone, and that the burst of the last wave loads its
+// compareHits checks the hits of the requests that came alone, and that the burst of the last wave loads its
 // prefix once.
-func (c *tierCase) compare(t *testing.T, backend string, requests []waveRequest, got, want []tierHits) {
+func (c *tierCase) compareHits(t *testing.T, backend string, requests []waveRequest, got, want []tierHits) {
 	var gotAll, wantAll, gotBurst, wantBurst tierHits
 	differing := 0
 	for i, q := range requests {

@@ -37,7 +37,7 @@ func TestTracesHaveTheirKnownFigures(t *testing.T) {
 // checkFigures takes the figures by file name. A string in their place marks a file that is not a trace.
 func checkFigures(t *testing.T, dir string, figures []byte) {
 	var expected map[string]any
-	succeed(t, json.Unmarshal(figures, &expected))
+	expectNoError(t, json.Unmarshal(figures, &expected))
 	for name, entry := range expected {
 		t.Run(name, func(t *testing.T) {
 			input := config.Defaults().Trace
@@ -53,7 +53,7 @@ func checkFigures(t *testing.T, dir string, figures []byte) {
 				}
 				return
 			}
-			succeed(t, err)
+			expectNoError(t, err)
 			got := traceFigures(t, tr, runToTheEnd(t, input, tr))
 			for key := range want {
 				if !sameFigure(t, key, got[key], want[key]) {
@@ -67,9 +67,9 @@ func checkFigures(t *testing.T, dir string, figures []byte) {
 // sameFigure compares as JSON. Times are rounded to µs, and means to 0.1 ms.
 func sameFigure(t *testing.T, key string, got, want any) bool {
 	text, err := json.Marshal(got)
-	succeed(t, err)
+	expectNoError(t, err)
 	var plain any
-	succeed(t, json.Unmarshal(text, &plain))
+	expectNoError(t, json.Unmarshal(text, &plain))
 	if x, ok := plain.(float64); ok && strings.HasSuffix(key, "_ms") {
 		return math.Abs(x-want.(float64)) < 0.005
 	}
@@ -79,13 +79,13 @@ func sameFigure(t *testing.T, key string, got, want any) bool {
 // traceFigures describes a trace with the keys of expected.json.
 func traceFigures(t *testing.T, tr trace.Trace, cached int64) map[string]any {
 	s, err := stats.Of(tr, stats.Options{})
-	succeed(t, err)
+	expectNoError(t, err)
 	h, r, leftOut := tr.Header(), tr.Report(), map[string]int{}
 	for _, l := range r.LeftOut {
 		leftOut[l.Reason] = l.Rows
 	}
 	var n nodeFigures
-	succeed(t, trace.Each(tr, n.add))
+	expectNoError(t, trace.Each(tr, n.addTask))
 	subAgents := cmp.Or(s.Agents, &stats.Agents{}).SubAgents
 	return map[string]any{
 		"format": h.Format, "ids": h.IDs, "ids_cover": h.IDsCover, "unit": cmp.Or(h.Reading.Unit, "none"), "origin": h.Reading.Origin,
@@ -98,7 +98,7 @@ func traceFigures(t *testing.T, tr trace.Trace, cached int64) map[string]any {
 		"sub_agents": subAgents, "joins": n.joins, "not_waited_for": subAgents - n.joins,
 		"cached_tokens_of_a_server": cached + n.uncomputed,
 		"recorded_ttft_ms_mean":     math.Round(n.ttftMs/float64(s.Calls)*10) / 10,
-		"tools_without_time":        noted(r, "tools without"), "parents_missing": noted(r, "parent"),
+		"tools_without_time":        countInNote(r, "tools without"), "parents_missing": countInNote(r, "parent"),
 	}
 }
 
@@ -116,8 +116,8 @@ func sharingFigures(s *stats.Sharing) map[string]any {
 	return map[string]any{"block_size": s.BlockSize, "blocks": s.Blocks, "distinct": s.Distinct, "hits": s.Curve.At(s.Blocks).Hits, "lru_hits": hits}
 }
 
-// noted returns the number that ends the report note containing words, or 0.
-func noted(r *trace.Report, words string) (count int) {
+// countInNote returns the number that ends the report note containing words, or 0.
+func countInNote(r *trace.Report, words string) (count int) {
 	for _, note := range r.Notes {
 		if strings.Contains(note, words) {
 			count, _ = strconv.Atoi(note[strings.LastIndex(note, " ")+1:])
@@ -138,7 +138,7 @@ type nodeFigures struct {
 	uncomputed int64
 }
 
-func (f *nodeFigures) add(t *trace.Task) error {
+func (f *nodeFigures) addTask(t *trace.Task) error {
 	if f.tools == nil {
 		f.tools = map[string]int{}
 	}
@@ -170,12 +170,12 @@ func runToTheEnd(t *testing.T, files config.Trace, tr trace.Trace) (cached int64
 		files.Tokenizer = filepath.Join(moduleRoot, "examples/tokenizer")
 	}
 	c, err := config.Load(config.Sources{Trace: files.Path, Set: set})
-	succeed(t, err)
+	expectNoError(t, err)
 	c.Trace = files
 	run, err := config.Prepare(t.Context(), c, config.Options{})
-	succeed(t, err)
+	expectNoError(t, err)
 	result, err := run.Run(t.Context())
-	succeed(t, err)
+	expectNoError(t, err)
 	got, want, input := result.Summary.Tasks, tr.Report(), int64(0)
 	for _, turn := range got.Reuse {
 		input, cached = input+turn.InputTokens, cached+turn.CachedTokens

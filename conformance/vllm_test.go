@@ -176,7 +176,7 @@ func asJSON(v any) string {
 	return string(b)
 }
 
-func (c *stepCase) settings() engine.Settings {
+func (c *stepCase) engineSettings() engine.Settings {
 	s := engine.Defaults()
 	s.Rules, s.Speculative = c.rules, c.Config.Speculative
 	s.BlockSize, s.NumGPUBlocks, s.MaxModelLen = c.Config.BlockSize, c.Config.NumGPUBlocks, &c.Config.MaxModelLen
@@ -195,8 +195,8 @@ func (c *stepCase) settings() engine.Settings {
 	return s
 }
 
-// stepper drives a rank by step numbers, as the oracle's loop does.
-type stepper struct {
+// rankStepper drives a rank by step numbers, as the oracle's loop does.
+type rankStepper struct {
 	c        *stepCase
 	rank     *paged.Rank
 	requests []stepRequest
@@ -207,13 +207,13 @@ type stepper struct {
 	news     bool             // a finish or abort since the last schedule call
 	added    []string
 	aborted  []string
-	queue    []queued // results not yet processed, oldest first
+	queue    []queuedStep // results not yet processed, oldest first
 	events   []stepEvent
 	fx       engine.Effects
 }
 
-// queued is a scheduled step.
-type queued struct {
+// queuedStep is a scheduled step.
+type queuedStep struct {
 	step    int
 	decided bool
 	yields  []string
@@ -224,11 +224,11 @@ func runSteps(c *stepCase, requests []stepRequest) []stepEvent {
 		requests[line].ArrivalTime = cmp.Or(requests[line].ArrivalTime, new(float64(line)))
 	}
 	slices.SortStableFunc(requests, func(a, b stepRequest) int { return cmp.Compare(a.ArrivalStep, b.ArrivalStep) })
-	settings := c.settings()
-	s := &stepper{c: c, rank: paged.New(&settings), requests: requests, open: map[string]bool{}, outputs: map[string]int32{}}
+	settings := c.engineSettings()
+	s := &rankStepper{c: c, rank: paged.New(&settings), requests: requests, open: map[string]bool{}, outputs: map[string]int32{}}
 	s.rank.Speculate(s)
 	for t := 0; ; t++ {
-		if !s.work() && len(s.queue) == 0 {
+		if !s.hasWork() && len(s.queue) == 0 {
 			if s.arrived == len(requests) {
 				break
 			}
@@ -237,25 +237,25 @@ func runSteps(c *stepCase, requests []stepRequest) []stepEvent {
 		if c.MaxSteps > 0 && t >= c.MaxSteps {
 			break
 		}
-		s.arrivals(t)
+		s.submitArrivals(t)
 		if s.c.Config.Async {
 			s.asyncStep(t)
-		} else if s.work() {
-			s.schedule(t)
+		} else if s.hasWork() {
+			s.scheduleStep(t)
 			s.abortDuring(t)
-			s.update()
+			s.completeOldestStep()
 		}
 	}
 	return s.events
 }
 
 // Tokens implements [engine.Acceptance].
-func (s *stepper) Tokens(r *engine.Request, _, drafts int32) int32 {
+func (s *rankStepper) Tokens(r *engine.Request, _, drafts int32) int32 {
 	return 1 + nextOfCycle(&s.requests[r.Row].Accept, 0, drafts)
 }
 
 // Drafts implements [engine.Drafter].
-func (s *stepper) Drafts(r *engine.Request, most int32) int32 {
+func (s *rankStepper) Drafts(r *engine.Request, most int32) int32 {
 	return nextOfCycle(&s.requests[r.Row].Drafts, most, most)
 }
 
@@ -268,23 +268,23 @@ func nextOfCycle(list *[]int32, absent, most int32) int32 {
 	return min(n, most)
 }
 
-func (s *stepper) work() bool { return len(s.open) > 0 || s.news }
+func (s *rankStepper) hasWork() bool { return len(s.open) > 0 || s.news }
 
 // asyncStep queues a result and processes the oldest one once the queue is full.
-func (s *stepper) asyncStep(t int) {
-	if s.work() {
-		s.schedule(t)
+func (s *rankStepper) asyncStep(t int) {
+	if s.hasWork() {
+		s.scheduleStep(t)
 		last := s.queue[len(s.queue)-1]
-		if len(s.queue) < s.rank.Depth() && (last.decided || s.work()) {
+		if len(s.queue) < s.rank.Depth() && (last.decided || s.hasWork()) {
 			s.abortDuring(t)
 			return
 		}
 	}
 	s.abortDuring(t)
-	s.update()
+	s.completeOldestStep()
 }
 
-func (s *stepper) arrivals(t int) {
+func (s *rankStepper) submitArrivals(t int) {
 	for s.arrived < len(s.requests) && s.requests[s.arrived].ArrivalStep <= t {
 		q := &s.requests[s.arrived]
 		var prompt, output *token.Seq
@@ -304,20 +304,20 @@ func (s *stepper) arrivals(t int) {
 	}
 	for i := range s.arrived {
 		if q := &s.requests[i]; q.AbortStep != nil && *q.AbortStep <= t {
-			s.abort(i)
+			s.abortRequest(i)
 		}
 	}
 }
 
-func (s *stepper) abortDuring(t int) {
+func (s *rankStepper) abortDuring(t int) {
 	for i := range s.arrived {
 		if q := &s.requests[i]; q.AbortDuring != nil && *q.AbortDuring == t {
-			s.abort(i)
+			s.abortRequest(i)
 		}
 	}
 }
 
-func (s *stepper) abort(row int) {
+func (s *rankStepper) abortRequest(row int) {
 	id := s.requests[row].ID
 	if !s.open[id] {
 		return
@@ -331,7 +331,7 @@ func (s *stepper) abort(row int) {
 	s.news = true
 }
 
-func (s *stepper) schedule(t int) {
+func (s *rankStepper) scheduleStep(t int) {
 	// Cases of 0.32 count steps as a data-parallel group does. Later ranks count their own.
 	counter, grouped := s.passes, s.c.rules == "vllm-0.32"
 	if grouped {
@@ -343,7 +343,7 @@ func (s *stepper) schedule(t int) {
 	p := engine.Pass{Throttled: throttled && grouped}
 	s.fx.Events = s.fx.Events[:0]
 	decided := s.rank.Schedule(&p, &s.fx) == engine.Decided
-	q := queued{step: t, decided: decided}
+	q := queuedStep{step: t, decided: decided}
 	if decided {
 		s.passes++
 		for _, share := range s.rank.Shares(nil) {
@@ -375,11 +375,11 @@ func (s *stepper) schedule(t int) {
 			e.Preempted = append(e.Preempted, id)
 		}
 	}
-	s.counts(&e)
+	s.recordLoad(&e)
 	s.queue = append(s.queue, q)
 }
 
-func (s *stepper) update() {
+func (s *rankStepper) completeOldestStep() {
 	q := s.queue[0]
 	s.queue = s.queue[1:]
 	e := stepEvent{Ev: "update", Of: &q.step, Aborted: s.aborted}
@@ -408,11 +408,11 @@ func (s *stepper) update() {
 			s.news = true
 		}
 	}
-	s.counts(&e)
+	s.recordLoad(&e)
 	s.events = append(s.events, e)
 }
 
-func (s *stepper) counts(e *stepEvent) {
+func (s *rankStepper) recordLoad(e *stepEvent) {
 	l := s.rank.Load()
 	e.Running, e.Waiting, e.Free = l.Running, l.Waiting, l.BlocksTotal-l.BlocksUsed
 	if s.c.Config.Groups != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestEveryKeyOfTheRoutingLogIsExplained(t *testing.T) {
-	_, text, ok := strings.Cut(page(t, "design/outputs.md"), "\n## routing_log.jsonl\n")
+	_, text, ok := strings.Cut(readPage(t, "design/outputs.md"), "\n## routing_log.jsonl\n")
 	if !ok {
 		t.Fatal("design/outputs.md has no section on routing_log.jsonl")
 	}
@@ -29,7 +29,7 @@ func TestEveryKeyOfTheRoutingLogIsExplained(t *testing.T) {
 
 // Every per-bucket and per-instance key is on the page, except those of distributions.
 func TestEveryBucketAndInstanceKeyIsExplained(t *testing.T) {
-	_, text, ok := strings.Cut(page(t, "outputs.md"), "\nThe lists `per_bucket`")
+	_, text, ok := strings.Cut(readPage(t, "outputs.md"), "\nThe lists `per_bucket`")
 	if !ok {
 		t.Fatal("outputs.md has no list of per_bucket")
 	}
@@ -37,7 +37,7 @@ func TestEveryBucketAndInstanceKeyIsExplained(t *testing.T) {
 		PerBucket   []map[string]json.RawMessage `json:"per_bucket"`
 		PerInstance []map[string]json.RawMessage `json:"per_instance"`
 	}
-	if err := json.Unmarshal([]byte(page(t, filepath.Join(example(t, "mooncake.yaml"), rundir.SummaryFile))), &summary); err != nil {
+	if err := json.Unmarshal([]byte(readPage(t, filepath.Join(simulateExample(t, "mooncake.yaml"), rundir.SummaryFile))), &summary); err != nil {
 		t.Fatal(err)
 	}
 	distribution := regexp.MustCompile(`^(num|mean|min|max|median|p75|p90|p95|p99|std)_`)

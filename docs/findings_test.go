@@ -49,7 +49,7 @@ func isSentence(e ast.Expr) bool {
 	if sum, ok := e.(*ast.BinaryExpr); ok {
 		return isSentence(sum.X) || isSentence(sum.Y)
 	}
-	return strings.ContainsAny(literal(e), " %")
+	return strings.ContainsAny(stringLiteral(e), " %")
 }
 
 func lastName(e ast.Expr) string {
@@ -62,7 +62,7 @@ func lastName(e ast.Expr) string {
 	return ""
 }
 
-func literal(e ast.Expr) (text string) {
+func stringLiteral(e ast.Expr) (text string) {
 	if l, ok := e.(*ast.BasicLit); ok && l.Kind == token.STRING {
 		text, _ = strconv.Unquote(l.Value)
 	}
@@ -77,7 +77,7 @@ func codesInSource(t *testing.T) map[string]string {
 	}
 	var uses []use
 	named := map[string]string{} // texts by package and name
-	for _, name := range repository(t) {
+	for _, name := range repositoryFiles(t) {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
 			continue
 		}
@@ -88,7 +88,7 @@ func codesInSource(t *testing.T) map[string]string {
 		ast.Inspect(file, func(node ast.Node) bool {
 			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == len(spec.Names) {
 				for i, value := range spec.Values {
-					named[path.Base(path.Dir(name))+"."+spec.Names[i].Name] = literal(value)
+					named[path.Base(path.Dir(name))+"."+spec.Names[i].Name] = stringLiteral(value)
 				}
 			}
 			if code := codeArgument(node); code != nil {
@@ -103,7 +103,7 @@ func codesInSource(t *testing.T) map[string]string {
 		if other, ok := u.code.(*ast.SelectorExpr); ok {
 			home = lastName(other.X)
 		}
-		for _, code := range []string{literal(u.code), named[home+"."+lastName(u.code)]} {
+		for _, code := range []string{stringLiteral(u.code), named[home+"."+lastName(u.code)]} {
 			if findingCode.MatchString(code) {
 				codes[code] = u.file
 			}
@@ -114,7 +114,7 @@ func codesInSource(t *testing.T) map[string]string {
 
 func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 	codes, listed := codesInSource(t), map[string]bool{}
-	for _, row := range codeEntry.FindAllStringSubmatch(page(t, "findings.md"), -1) {
+	for _, row := range codeEntry.FindAllStringSubmatch(readPage(t, "findings.md"), -1) {
 		for code := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
 			listed[code] = true
 			if weight, known := metrics.WeightOf(code); !known || string(weight) != row[2] {
@@ -134,7 +134,7 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 
 func TestEveryWeightIsThatOfACodeInTheSource(t *testing.T) {
 	codes := codesInSource(t)
-	rows := regexp.MustCompile(`(?m)^\t"(\w+)": +\{(?:Void|Caution|Note),`).FindAllStringSubmatch(page(t, "../metrics/finding.go"), -1)
+	rows := regexp.MustCompile(`(?m)^\t"(\w+)": +\{(?:Void|Caution|Note),`).FindAllStringSubmatch(readPage(t, "../metrics/finding.go"), -1)
 	if len(rows) != len(codes) {
 		t.Errorf("%d weights for %d codes", len(rows), len(codes))
 	}

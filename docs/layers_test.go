@@ -31,8 +31,8 @@ var publicOrder = [][]string{
 // checksAndExamples may import anything, and nothing in the map imports them.
 var checksAndExamples = []string{"bench", "conformance", "docs", "e2e", "examples/policies"}
 
-// place is where a folder stands in the map.
-type place struct {
+// layerPosition is where a folder stands in the map.
+type layerPosition struct {
 	name       string
 	row        int
 	isInternal bool
@@ -40,7 +40,7 @@ type place struct {
 }
 
 // mayImport reports whether the packages at p may import those at another place.
-func (p place) mayImport(other place) bool {
+func (p layerPosition) mayImport(other layerPosition) bool {
 	if p == other || slices.Contains(checksAndExamples, p.name) {
 		return true
 	}
@@ -49,9 +49,9 @@ func (p place) mayImport(other place) bool {
 }
 
 // readMap returns the places of the first table in architecture.md, in its order.
-func readMap(t *testing.T) []place {
-	var places []place
-	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(page(t, "architecture.md"))
+func readMap(t *testing.T) []layerPosition {
+	var places []layerPosition
+	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(readPage(t, "architecture.md"))
 	names := func(cell string) []string { return strings.Fields(strings.NewReplacer("`", "", ",", "").Replace(cell)) }
 	for row, line := range slices.Collect(strings.Lines(table))[2:] {
 		cells := strings.Split(line, "|")
@@ -60,10 +60,10 @@ func readMap(t *testing.T) []place {
 			if rank < 0 {
 				t.Errorf("publicOrder lacks %s", name)
 			}
-			places = append(places, place{name: name, row: row, rank: rank})
+			places = append(places, layerPosition{name: name, row: row, rank: rank})
 		}
 		for _, name := range names(cells[3]) {
-			places = append(places, place{name: "internal/" + name, row: row, isInternal: true, rank: len(places)})
+			places = append(places, layerPosition{name: "internal/" + name, row: row, isInternal: true, rank: len(places)})
 		}
 	}
 	return places
@@ -71,7 +71,7 @@ func readMap(t *testing.T) []place {
 
 // Tests may import anything.
 func TestImportsFollowTheMap(t *testing.T) {
-	places := map[string]place{}
+	places := map[string]layerPosition{}
 	for _, p := range readMap(t) {
 		places[p.name] = p
 		if _, err := os.Stat("../" + p.name); err != nil {
@@ -79,9 +79,9 @@ func TestImportsFollowTheMap(t *testing.T) {
 		}
 	}
 	for _, name := range checksAndExamples {
-		places[name] = place{name: name, row: len(places)}
+		places[name] = layerPosition{name: name, row: len(places)}
 	}
-	find := func(name string) place {
+	find := func(name string) layerPosition {
 		for ; name != "."; name = path.Dir(name) {
 			if p, ok := places[name]; ok {
 				return p
@@ -89,7 +89,7 @@ func TestImportsFollowTheMap(t *testing.T) {
 		}
 		return places["reprise.go"]
 	}
-	for _, name := range repository(t) {
+	for _, name := range repositoryFiles(t) {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
 			continue
 		}

@@ -60,12 +60,12 @@ func Example_read() {
 
 func TestTheLibraryGuideShowsTestedCode(t *testing.T) {
 	words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t, "extend.md"), -1)
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(readPage(t, "extend.md"), -1)
 	if len(blocks) == 0 {
 		t.Fatal("extend.md shows no code")
 	}
 	for _, block := range blocks {
-		if !strings.Contains(words(page(t, "library_test.go")), words(block[1])) {
+		if !strings.Contains(words(readPage(t, "library_test.go")), words(block[1])) {
 			t.Errorf("library_test.go lacks:\n%s", block[1])
 		}
 	}

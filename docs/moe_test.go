@@ -12,7 +12,7 @@ import (
 
 func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 	const dir = "../examples/moe/"
-	rows := regexp.MustCompile("(?m)^\\| `(.+?)` \\|"+strings.Repeat(` (\S+) / (\S+) \|`, 3)).FindAllStringSubmatch(page(t, "../accuracy/errors.md"), -1)
+	rows := regexp.MustCompile("(?m)^\\| `(.+?)` \\|"+strings.Repeat(` (\S+) / (\S+) \|`, 3)).FindAllStringSubmatch(readPage(t, "../accuracy/errors.md"), -1)
 	if len(rows) == 0 {
 		t.Fatal("errors.md has no table of times")
 	}
@@ -20,7 +20,7 @@ func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 		var means []float64
 		for _, routing := range []string{"latency.experts.ids=true", "latency.experts.profile=" + dir + "text.profile.json", "latency.experts.ids=false", "trace.path=" + dir + "random.jsonl"} {
 			placement := "latency.experts={placement_profile: " + dir + "random.profile.json, " + row[1] + "}"
-			result, err := simulate(t.Context(), config.Sources{File: dir + "moe.yaml", Set: []string{placement, routing}})
+			result, err := loadAndSimulate(t.Context(), config.Sources{File: dir + "moe.yaml", Set: []string{placement, routing}})
 			if err != nil {
 				t.Fatal(err)
 			}

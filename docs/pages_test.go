@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-func page(t *testing.T, name string) string {
+func readPage(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -26,7 +26,7 @@ func page(t *testing.T, name string) string {
 }
 
 func TestEveryReasonIsExplained(t *testing.T) {
-	text := page(t, "outputs.md")
+	text := readPage(t, "outputs.md")
 	for _, reason := range metrics.Reasons() {
 		if !regexp.MustCompile("\\| `[^|]*\\b" + reason + "\\b[^|]*\\|").MatchString(text) {
 			t.Errorf("outputs.md does not explain %s", reason)
@@ -34,8 +34,8 @@ func TestEveryReasonIsExplained(t *testing.T) {
 	}
 }
 
-// example simulates the start of an example configuration and returns the run folder.
-func example(t *testing.T, file string, set ...string) string {
+// simulateExample simulates the start of an example configuration and returns the run folder.
+func simulateExample(t *testing.T, file string, set ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "run")
 	c, err := config.Load(config.Sources{File: "../examples/" + file, Out: dir, Set: append(set, "limits.requests=5")})
@@ -52,25 +52,25 @@ func example(t *testing.T, file string, set ...string) string {
 	return dir
 }
 
-// features returns runs that together have every optional column and key of a simulation.
-func features(t *testing.T) []string {
+// simulateOptionalFeatures returns runs that together have every optional column and key of a simulation.
+func simulateOptionalFeatures(t *testing.T) []string {
 	return []string{
-		example(t, "mooncake.yaml", "engine.dp_size=2", "sla.ttft_ms=500"),
-		example(t, "mooncake.yaml", "cluster.faults=[{at_ms: 1, kind: crash, instance: 0}]", "cluster.usd_per_gpu_hour=2"),
-		example(t, "split.yaml"),
-		example(t, "speculation.yaml"),
+		simulateExample(t, "mooncake.yaml", "engine.dp_size=2", "sla.ttft_ms=500"),
+		simulateExample(t, "mooncake.yaml", "cluster.faults=[{at_ms: 1, kind: crash, instance: 0}]", "cluster.usd_per_gpu_hour=2"),
+		simulateExample(t, "split.yaml"),
+		simulateExample(t, "speculation.yaml"),
 	}
 }
 
 func TestEveryColumnIsExplained(t *testing.T) {
-	text := page(t, "outputs.md")
-	for _, dir := range features(t) {
+	text := readPage(t, "outputs.md")
+	for _, dir := range simulateOptionalFeatures(t) {
 		files, err := filepath.Glob(filepath.Join(dir, "*.csv"))
 		if err != nil || len(files) < 2 {
 			t.Fatal(files, err)
 		}
 		for _, file := range files {
-			header, _, _ := strings.Cut(page(t, file), "\n")
+			header, _, _ := strings.Cut(readPage(t, file), "\n")
 			for column := range strings.SplitSeq(header, ",") {
 				if !strings.Contains(text, "`"+column+"`") {
 					t.Errorf("outputs.md does not explain the column %s of %s", column, filepath.Base(file))
@@ -81,31 +81,31 @@ func TestEveryColumnIsExplained(t *testing.T) {
 }
 
 func TestEveryRouteIsExplained(t *testing.T) {
-	routes := regexp.MustCompile(`Handle\w*\("[A-Z]+ (/[^"]*)"`).FindAllStringSubmatch(page(t, "../serve/server.go"), -1)
+	routes := regexp.MustCompile(`Handle\w*\("[A-Z]+ (/[^"]*)"`).FindAllStringSubmatch(readPage(t, "../serve/server.go"), -1)
 	if len(routes) < 10 {
 		t.Fatalf("found only %d routes", len(routes))
 	}
 	for _, route := range routes {
-		if !strings.Contains(page(t, "replay.md"), route[1]+"`") {
+		if !strings.Contains(readPage(t, "replay.md"), route[1]+"`") {
 			t.Errorf("replay.md does not explain %s", route[1])
 		}
 	}
 }
 
 func TestEveryRouteOfTheRecorderIsExplained(t *testing.T) {
-	routes := regexp.MustCompile(`case path == "(\w+)"`).FindAllStringSubmatch(page(t, "../record/marks.go"), -1)
+	routes := regexp.MustCompile(`case path == "(\w+)"`).FindAllStringSubmatch(readPage(t, "../record/marks.go"), -1)
 	if len(routes) == 0 {
 		t.Fatal("found no routes")
 	}
 	for _, route := range routes {
-		if !strings.Contains(page(t, "record.md"), "/reprise/v1/"+route[1]) {
+		if !strings.Contains(readPage(t, "record.md"), "/reprise/v1/"+route[1]) {
 			t.Errorf("record.md does not explain /reprise/v1/%s", route[1])
 		}
 	}
 }
 
 func TestEveryColumnOfALiveRunIsExplained(t *testing.T) {
-	text := page(t, "outputs.md")
+	text := readPage(t, "outputs.md")
 	for _, column := range rundir.LiveColumns() {
 		if !strings.Contains(text, "`"+column+"`") {
 			t.Errorf("outputs.md does not explain the column %s", column)
@@ -115,7 +115,7 @@ func TestEveryColumnOfALiveRunIsExplained(t *testing.T) {
 
 // Every key of the summary is on the page, by its name or by a pattern such as `…_ttft_ms`.
 func TestEveryFigureIsExplained(t *testing.T) {
-	text := page(t, "outputs.md")
+	text := readPage(t, "outputs.md")
 	known, families := map[string]bool{}, []string{}
 	for _, m := range regexp.MustCompile("`([a-z0-9_…]+)`").FindAllStringSubmatch(text, -1) {
 		known[m[1]] = true
@@ -124,9 +124,9 @@ func TestEveryFigureIsExplained(t *testing.T) {
 		}
 	}
 	var keys []string
-	for _, dir := range features(t) {
+	for _, dir := range simulateOptionalFeatures(t) {
 		var summary any
-		if err := json.Unmarshal([]byte(page(t, filepath.Join(dir, rundir.SummaryFile))), &summary); err != nil {
+		if err := json.Unmarshal([]byte(readPage(t, filepath.Join(dir, rundir.SummaryFile))), &summary); err != nil {
 			t.Fatal(err)
 		}
 		keys = append(keys, keysOf(summary)...)

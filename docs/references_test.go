@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// repository lists the files of the checkout, without hidden and generated folders.
-func repository(t *testing.T) (files []string) {
+// repositoryFiles lists the files of the checkout, without hidden and generated folders.
+func repositoryFiles(t *testing.T) (files []string) {
 	t.Helper()
 	generated := []string{"node_modules", "bin", "dist", "build", "out", "scratch", "venv", "__pycache__"}
 	err := fs.WalkDir(os.DirFS(".."), ".", func(name string, d fs.DirEntry, err error) error {
@@ -42,9 +42,9 @@ var (
 	number          = regexp.MustCompile(`[\d.]+`)
 )
 
-// prose returns the text to check: the whole line in pages, comments and strings in
+// proseOfLine returns the text to check: the whole line in pages, comments and strings in
 // code, and only comments in tests and data, which invent file names.
-func prose(file, line string) string {
+func proseOfLine(file, line string) string {
 	switch ext := path.Ext(file); {
 	case ext == ".md":
 	case strings.HasSuffix(file, "_test.go"):
@@ -59,8 +59,8 @@ func prose(file, line string) string {
 	return line
 }
 
-// locate resolves name against the citing file's folder, its top folder, the root and docs.
-func locate(file, name string) (string, bool) {
+// resolveReference resolves name against the citing file's folder, its top folder, the root and docs.
+func resolveReference(file, name string) (string, bool) {
 	top, _, _ := strings.Cut(file, "/")
 	for _, dir := range []string{path.Dir(file), top, ".", "docs"} {
 		at := path.Join(dir, name)
@@ -71,8 +71,8 @@ func locate(file, name string) (string, bool) {
 	return "", false
 }
 
-// anchors returns the GitHub anchors of a page's headings.
-func anchors(text string) (all []string) {
+// headingAnchors returns the GitHub anchors of a page's headings.
+func headingAnchors(text string) (all []string) {
 	dropped := regexp.MustCompile(`[^\p{L}\d_ -]`)
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {
 		all = append(all, strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
@@ -80,8 +80,8 @@ func anchors(text string) (all []string) {
 	return all
 }
 
-// paragraphs returns the numbers of a page's headings and items. Item 2 under heading 3 is 3.2.
-func paragraphs(text string) (all []string) {
+// paragraphNumbers returns the numbers of a page's headings and items. Item 2 under heading 3 is 3.2.
+func paragraphNumbers(text string) (all []string) {
 	section := ""
 	for _, m := range regexp.MustCompile(`(?m)^(#+ |\*\*|)(\d+(?:\.\d+)*)[. *]`).FindAllStringSubmatch(text, -1) {
 		switch {
@@ -98,20 +98,20 @@ func paragraphs(text string) (all []string) {
 // outsideFile marks a line whose paths are below REPRISE_DATA.
 var outsideFile = regexp.MustCompile(`externaldata\.Data\(|REPRISE_DATA`)
 
-// missing returns the broken references in a line.
-func missing(t *testing.T, file, line string) (names []string) {
+// brokenReferences returns the broken references in a line.
+func brokenReferences(t *testing.T, file, line string) (names []string) {
 	line = url.ReplaceAllString(line, "")
 	if path.Ext(file) == ".md" {
 		names = brokenLinks(t, file, line)
 	}
 	for _, m := range namedPage.FindAllStringSubmatch(line, -1) {
-		at, ok := locate(file, m[1])
+		at, ok := resolveReference(file, m[1])
 		if !ok {
 			names = append(names, m[1])
 			continue
 		}
 		for _, n := range number.FindAllString(m[2], -1) {
-			if !slices.Contains(paragraphs(page(t, at)), n) {
+			if !slices.Contains(paragraphNumbers(readPage(t, at)), n) {
 				names = append(names, m[1]+" "+n)
 			}
 		}
@@ -125,7 +125,7 @@ func missing(t *testing.T, file, line string) (names []string) {
 		if _, err := os.Stat("../" + m[2] + "/doc.go"); err == nil && slices.Contains([]string{".go", ".csv"}, path.Ext(m[1])) {
 			ours = true
 		}
-		if _, ok := locate(file, m[1]); ours && !ok {
+		if _, ok := resolveReference(file, m[1]); ours && !ok {
 			names = append(names, m[1])
 		}
 	}
@@ -138,7 +138,7 @@ func brokenLinks(t *testing.T, file, line string) (links []string) {
 		if m[1] == "" {
 			target = "../" + file
 		}
-		if _, err := os.Stat(target); err != nil || m[2] != "" && !slices.Contains(anchors(page(t, target)), m[2]) {
+		if _, err := os.Stat(target); err != nil || m[2] != "" && !slices.Contains(headingAnchors(readPage(t, target)), m[2]) {
 			links = append(links, m[0][1:])
 		}
 	}
@@ -148,18 +148,18 @@ func brokenLinks(t *testing.T, file, line string) (links []string) {
 func TestEveryNamedPageParagraphAndFileExists(t *testing.T) {
 	slow.Skip(t)
 	texts := []string{"", ".go", ".md", ".py", ".sh", ".yaml", ".toml", ".txt", ".txtar", ".csv"}
-	for _, file := range repository(t) {
+	for _, file := range repositoryFiles(t) {
 		if !slices.Contains(texts, path.Ext(file)) {
 			continue
 		}
-		text := page(t, "../"+file)
+		text := readPage(t, "../"+file)
 		if strings.ContainsRune(text, 0) { // a binary
 			continue
 		}
 		for i, line := range strings.Split(text, "\n") {
-			line = prose(file, line)
+			line = proseOfLine(file, line)
 			if strings.Contains(line, ".md") || strings.Contains(line, "](") || strings.Contains(strings.ReplaceAll(line, "//", ""), "/") {
-				for _, name := range missing(t, file, line) {
+				for _, name := range brokenReferences(t, file, line) {
 					t.Errorf("%s:%d: the repository has no %s", file, i+1, name)
 				}
 			}
@@ -175,15 +175,15 @@ func TestBrokenReferencesAreFound(t *testing.T) {
 		"[a](pools.md#none) [b](none.svg)":  2,
 		"examples/none.yaml, trace/none.go": 2,
 	} {
-		if got := missing(t, "docs/concepts.md", line); len(got) != want {
+		if got := brokenReferences(t, "docs/concepts.md", line); len(got) != want {
 			t.Errorf("%s: found %q, want %d", line, got, want)
 		}
 	}
 }
 
 func TestTheReadmeLinksEveryPage(t *testing.T) {
-	for _, file := range repository(t) {
-		if isPage, _ := path.Match("docs/*.md", file); isPage && !strings.Contains(page(t, "../README.md"), "("+file) {
+	for _, file := range repositoryFiles(t) {
+		if isPage, _ := path.Match("docs/*.md", file); isPage && !strings.Contains(readPage(t, "../README.md"), "("+file) {
 			t.Errorf("README.md does not link %s", file)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 )
 
 func TestTheRouterGuideShowsTestedCode(t *testing.T) {
-	code := page(t, "../routing/example_router_test.go")
-	shown := strings.Split(page(t, "routers.md"), "\n```go\n")[1:]
+	code := readPage(t, "../routing/example_router_test.go")
+	shown := strings.Split(readPage(t, "routers.md"), "\n```go\n")[1:]
 	if len(shown) == 0 {
 		t.Error("found no code")
 	}
@@ -19,10 +19,10 @@ func TestTheRouterGuideShowsTestedCode(t *testing.T) {
 }
 
 func TestThePolicyGuideShowsTestedCode(t *testing.T) {
-	_, section, _ := strings.Cut(page(t, "extend.md"), "\n## Write your own policy\n")
+	_, section, _ := strings.Cut(readPage(t, "extend.md"), "\n## Write your own policy\n")
 	_, shown, _ := strings.Cut(section, "\n```python\n")
 	shown, _, found := strings.Cut(shown, "\n```")
-	if !found || !strings.Contains(page(t, "../examples/policies/cache_score.py"), shown) {
+	if !found || !strings.Contains(readPage(t, "../examples/policies/cache_score.py"), shown) {
 		t.Errorf("the example does not have\n%s", shown)
 	}
 }

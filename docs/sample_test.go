@@ -24,8 +24,8 @@ var update = flag.Bool("update", false, "write the generated traces in examples"
 
 //go:generate go test -run ^TestThe.*FollowsItsSpec$ -update
 
-// draw generates the trace that a file in examples describes.
-func draw(t *testing.T, file string, set ...string) trace.Trace {
+// generateExampleTrace generates the trace that a file in examples describes.
+func generateExampleTrace(t *testing.T, file string, set ...string) trace.Trace {
 	t.Helper()
 	spec, err := config.LoadSpec("../examples/"+file, nil, set)
 	if err != nil {
@@ -67,8 +67,8 @@ func plainRows(t *testing.T, drawn trace.Trace) []byte {
 }
 
 func TestTheSampleTraceFollowsItsSpec(t *testing.T) {
-	path, want := filepath.Join("..", "examples", "mooncake.jsonl.gz"), plainRows(t, draw(t, "long-prompts.yaml", "tasks=1000"))
-	stored, err := gzip.NewReader(strings.NewReader(page(t, path)))
+	path, want := filepath.Join("..", "examples", "mooncake.jsonl.gz"), plainRows(t, generateExampleTrace(t, "long-prompts.yaml", "tasks=1000"))
+	stored, err := gzip.NewReader(strings.NewReader(readPage(t, path)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestTheSampleTraceFollowsItsSpec(t *testing.T) {
 func gatewayLog(t *testing.T) string {
 	t.Helper()
 	const systemPrompt, spanMs = 1024, 12 * 60_000
-	drawn := draw(t, "chat.yaml", "tasks=400", "arrival.rate=0.45", "arrival.cv=1.2", fmt.Sprint("system_prefix_tokens=", systemPrompt),
+	drawn := generateExampleTrace(t, "chat.yaml", "tasks=400", "arrival.rate=0.45", "arrival.cv=1.2", fmt.Sprint("system_prefix_tokens=", systemPrompt),
 		"input={mean: 6000, std: 4500, min: 1200, max: 24000}", "turn_input={mean: 900, std: 1200, max: 8000}", "turns.mean=3", "think.mean=15000")
 	start := time.Date(2026, 3, 2, 14, 0, 0, 0, time.UTC)
 	var rows []string
@@ -154,7 +154,7 @@ func TestTheGatewayLogFollowsItsSpec(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if page(t, path) != want {
+	if readPage(t, path) != want {
 		t.Errorf("%s is out of date: run make docs", path)
 	}
 }

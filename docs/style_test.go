@@ -46,7 +46,7 @@ func styleFault(node ast.Node) string {
 	var header ast.Stmt
 	switch n := node.(type) {
 	case *ast.BasicLit:
-		return wordingFault(literal(n))
+		return wordingFault(stringLiteral(n))
 	case *ast.IfStmt:
 		header = n.Init
 	case *ast.SwitchStmt:
@@ -109,11 +109,11 @@ func styleFaults(t *testing.T, name string, source any) (faults []string) {
 		fault := styleFault(node)
 		written = append(written, writtenCodes(node)...)
 		code, isLiteral := node.(*ast.BasicLit)
-		isLookedFor := isLiteral && slices.Contains(typedCodes, literal(code)) && !slices.Contains(written, ast.Expr(code))
+		isLookedFor := isLiteral && slices.Contains(typedCodes, stringLiteral(code)) && !slices.Contains(written, ast.Expr(code))
 		if isLookedFor && !typedCodeOwners.MatchString(name) {
 			fault = "the finding " + code.Value + " is looked for: want Summary.Strain or slo.Facts"
 		}
-		if isLiteral && testTemplate.MatchString(literal(code)) && !testTemplateUsers.MatchString(name) {
+		if isLiteral && testTemplate.MatchString(stringLiteral(code)) && !testTemplateUsers.MatchString(name) {
 			fault = `a message says "want": choose a kind of package usererr`
 		}
 		if fault != "" {
@@ -124,7 +124,7 @@ func styleFaults(t *testing.T, name string, source any) (faults []string) {
 }
 
 func TestStyleOfTheSource(t *testing.T) {
-	for _, name := range repository(t) {
+	for _, name := range repositoryFiles(t) {
 		isTest := strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/")
 		if path.Ext(name) != ".go" || isTest {
 			continue
@@ -136,12 +136,12 @@ func TestStyleOfTheSource(t *testing.T) {
 }
 
 func TestStyleOfThePages(t *testing.T) {
-	for _, name := range repository(t) {
+	for _, name := range repositoryFiles(t) {
 		isPage := slices.Contains([]string{".md", ".html", ".js"}, path.Ext(name))
 		if !isPage || strings.Contains(name, "testdata/") {
 			continue
 		}
-		if fault := wordingFault(page(t, "../"+name)); fault != "" {
+		if fault := wordingFault(readPage(t, "../"+name)); fault != "" {
 			t.Errorf("%s: %s", name, fault)
 		}
 	}

@@ -14,12 +14,12 @@ import (
 )
 
 func TestEveryTaskFigureIsExplained(t *testing.T) {
-	dir, text := filepath.Join(t.TempDir(), "run"), page(t, "outputs.md")
-	if _, err := simulate(t.Context(), config.Sources{Trace: []string{"../examples/agents.jsonl"}, Out: dir}); err != nil {
+	dir, text := filepath.Join(t.TempDir(), "run"), readPage(t, "outputs.md")
+	if _, err := loadAndSimulate(t.Context(), config.Sources{Trace: []string{"../examples/agents.jsonl"}, Out: dir}); err != nil {
 		t.Fatal(err)
 	}
-	header, _, _ := strings.Cut(page(t, filepath.Join(dir, rundir.TasksFile)), "\n")
-	keys := keysOf(gjson.Get(page(t, filepath.Join(dir, rundir.SummaryFile)), "tasks").Value())
+	header, _, _ := strings.Cut(readPage(t, filepath.Join(dir, rundir.TasksFile)), "\n")
+	keys := keysOf(gjson.Get(readPage(t, filepath.Join(dir, rundir.SummaryFile)), "tasks").Value())
 	statistic := regexp.MustCompile(`^(?:num|mean|min|max|median|p\d+|std)_(\w+)_(?:ms|samples)$`)
 	for _, name := range append(keys, strings.Split(header, ",")...) {
 		if !strings.Contains(text, "`"+statistic.ReplaceAllString(name, "$1")+"`") {
@@ -28,7 +28,7 @@ func TestEveryTaskFigureIsExplained(t *testing.T) {
 	}
 }
 
-func simulate(ctx context.Context, sources config.Sources) (*config.Result, error) {
+func loadAndSimulate(ctx context.Context, sources config.Sources) (*config.Result, error) {
 	c, err := config.Load(sources)
 	if err != nil {
 		return nil, err

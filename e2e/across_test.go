@@ -24,34 +24,34 @@ func recordCrowd(t *testing.T, s *Server, carrier string, calls []routedCall, fl
 	for i, c := range calls {
 		said[fmt.Sprint(i)] = c.output
 	}
-	each(t, len(calls), len(calls), func(i int) error {
+	runConcurrently(t, len(calls), len(calls), func(i int) error {
 		c, name := calls[i], fmt.Sprint("across", i)
-		if err := write(s, name, c.randomRoutes()); err != nil {
+		if err := writeRouteTable(s, name, c.randomRoutes()); err != nil {
 			return err
 		}
 		limit := len(c.output)
 		if s == SGLang {
 			limit = crowdLimit
 		}
-		_, err := r.must(fmt.Sprintf("/s/s%d%s", i, completions), fields{"prompt": c.prompt, "max_tokens": limit, "stream": i%2 == 0,
-			carrier: fields{"reprise_tokens": c.output, "reprise_routes": name}})
+		_, err := r.postChecked(fmt.Sprintf("/s/s%d%s", i, completionsPath), jsonObject{"prompt": c.prompt, "max_tokens": limit, "stream": i%2 == 0,
+			carrier: jsonObject{"reprise_tokens": c.output, "reprise_routes": name}})
 		return err
 	})
-	r.end(t, syscall.SIGINT)
+	r.signalAndWait(t, syscall.SIGINT)
 	return r.out, said
 }
 
 // replayCrowd replays a crowd with its experts, and checks that the server had to recompute some of it.
-func replayCrowd(t *testing.T, path string, said map[string][]int, s *Server, evictions string) replayed {
+func replayCrowd(t *testing.T, path string, said map[string][]int, s *Server, evictions string) replayResult {
 	t.Helper()
-	before := s.metric(t, evictions)
+	before := s.sumMetric(t, evictions)
 	run := replayOf(t, path, s, "--experts", "exact", "--routes-dir", s.Routes)
 	checkSaid(t, run, said)
 	f := run.Fidelity
 	if want := expertsOf(t, path, run); run.Force != "plugin" || f.VerifiedTokens != f.PlannedTokens || f.ForcedExperts != want {
 		t.Errorf("force %s, %+v, want %d experts", run.Force, f, want)
 	}
-	if s.metric(t, evictions) == before {
+	if s.sumMetric(t, evictions) == before {
 		t.Errorf("%s did not grow", evictions)
 	}
 	return run
@@ -62,7 +62,7 @@ func checkTables(t *testing.T, where string, calls []routedCall, tables []*exper
 	t.Helper()
 	for i, c := range calls {
 		want := c.randomRoutes()
-		if !slices.ContainsFunc(tables, func(got *experts.Table) bool { return equal(got, want) }) {
+		if !slices.ContainsFunc(tables, func(got *experts.Table) bool { return tablesEqual(got, want) }) {
 			t.Errorf("the experts of call %d are not among the %d tables %s", i, len(tables), where)
 		}
 	}
@@ -87,10 +87,10 @@ func tablesOf(t *testing.T, path string) (tables []*experts.Table) {
 }
 
 func TestRecordedOnVLLMForcedOnSGLang(t *testing.T) {
-	calls := crowd(200)
-	path, said := recordCrowd(t, start(t, MoEV1), "vllm_xargs", calls, "--routes-dir", MoEV1.Routes)
+	calls := callsOverflowingKV(200)
+	path, said := recordCrowd(t, startServer(t, MoEV1), "vllm_xargs", calls, "--routes-dir", MoEV1.Routes)
 	checkTables(t, "of the recording", calls, tablesOf(t, path))
-	f := replayCrowd(t, path, said, start(t, SGLang), retractions).Fidelity
+	f := replayCrowd(t, path, said, startServer(t, SGLang), retractionsMetric).Fidelity
 	if f.VerifiedExperts != f.PlannedExperts {
 		t.Errorf("SGLang returned %d of the %d recorded choices of experts", f.VerifiedExperts, f.PlannedExperts)
 	}
@@ -99,34 +99,34 @@ func TestRecordedOnVLLMForcedOnSGLang(t *testing.T) {
 // Under overlap scheduling, SGLang computes and caches the last token of a turn that ends before its limit. That
 // position is beyond the turn's table, so the next turn finds it cached with the model's own experts.
 func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
-	vllm := start(t, MoEV1)
-	prompt := seeded(41).ids(40)
-	free := vllm.call(t, completions, fields{"prompt": prompt, "max_tokens": 6, "temperature": 0, "cache_salt": "early-trial"})
+	vllm := startServer(t, MoEV1)
+	prompt := newSampler(41).tokenIDs(40)
+	free := vllm.mustPost(t, completionsPath, jsonObject{"prompt": prompt, "max_tokens": 6, "temperature": 0, "cache_salt": "early-trial"})
 	r := startRecorder(t, vllm, "--routes-dir", vllm.Routes)
-	first := r.call(t, "/s/a"+completions, fields{"prompt": prompt, "max_tokens": 30, "temperature": 0, "cache_salt": "early",
+	first := r.mustPost(t, "/s/a"+completionsPath, jsonObject{"prompt": prompt, "max_tokens": 30, "temperature": 0, "cache_salt": "early",
 		"stop_token_ids": free.ids[len(free.ids)-1:]})
-	next := routedCall{slices.Concat(prompt, first.ids, seeded(42).ids(10)), seeded(43).output(4)}
-	expect.NoError(t, write(vllm, "early", next.randomRoutes()))
-	r.call(t, "/s/a"+completions, fields{"prompt": next.prompt, "max_tokens": len(next.output), "cache_salt": "early",
-		"vllm_xargs": fields{"reprise_tokens": next.output, "reprise_routes": "early"}})
-	r.end(t, syscall.SIGINT)
+	next := routedCall{slices.Concat(prompt, first.ids, newSampler(42).tokenIDs(10)), newSampler(43).outputIDs(4)}
+	expect.NoError(t, writeRouteTable(vllm, "early", next.randomRoutes()))
+	r.mustPost(t, "/s/a"+completionsPath, jsonObject{"prompt": next.prompt, "max_tokens": len(next.output), "cache_salt": "early",
+		"vllm_xargs": jsonObject{"reprise_tokens": next.output, "reprise_routes": "early"}})
+	r.signalAndWait(t, syscall.SIGINT)
 
-	s := start(t, SGLang)
+	s := startServer(t, SGLang)
 	run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
 	expect.Equal(t, "cached tokens", run.calls["a/1"].Cached, len(prompt)+len(first.ids))
-	f, want := run.Fidelity, (next.positions()-1)*moeLayers
+	f, want := run.Fidelity, (next.numPositions()-1)*moeLayers
 	expect.Equal(t, "planned, forced, verified, and counted by the plug-in",
 		[]int{f.PlannedExperts, f.ForcedExperts, f.VerifiedExperts, run.Servers[0].Counters["experts_forced"]}, []int{want, want, want, want})
 }
 
 func TestRecordedOnSGLangForcedOnVLLM(t *testing.T) {
-	calls := crowd(300)
-	path, said := recordCrowd(t, start(t, SGLang), "custom_params", calls)
+	calls := callsOverflowingKV(300)
+	path, said := recordCrowd(t, startServer(t, SGLang), "custom_params", calls)
 	checkTables(t, "of the recording", calls, tablesOf(t, path))
-	s := start(t, MoEV1)
+	s := startServer(t, MoEV1)
 	replayCrowd(t, path, said, s, "vllm:num_preemptions_total")
 	// This server returns no experts, but keeps those of each call under its id, before it runs the next.
-	s.call(t, completions, fields{"prompt": []int{5}, "max_tokens": 1})
+	s.mustPost(t, completionsPath, jsonObject{"prompt": []int{5}, "max_tokens": 1})
 	kept, err := filepath.Glob(filepath.Join(s.Routes, "cmpl-*.npy"))
 	if err != nil {
 		t.Fatal(err)
@@ -147,12 +147,12 @@ func TestRecordedOnSGLangForcedOnVLLM(t *testing.T) {
 }
 
 func TestVLLMAgainstSGLangIsTheSameWork(t *testing.T) {
-	sglang, vllm := start(t, SGLang), start(t, MoEV1)
+	sglang, vllm := startServer(t, SGLang), startServer(t, MoEV1)
 	r := startRecorder(t, sglang)
 	said := agentTurns(t, r, 2, true)
-	r.end(t, syscall.SIGINT)
+	r.signalAndWait(t, syscall.SIGINT)
 	out := filepath.Join(t.TempDir(), "ab")
-	o := must(t, "replay", r.out, "--target", vllm.URL, "--against", sglang.URL, "-n", "2", "--out", out)
+	o := mustRunReprise(t, "replay", r.out, "--target", vllm.URL, "--against", sglang.URL, "-n", "2", "--out", out)
 	if !strings.Contains(o.stdout, "same work") {
 		t.Errorf("the comparison says\n%s\n%s", o.stdout, o.stderr)
 	}

@@ -19,18 +19,18 @@ import (
 
 // Endpoint paths.
 const (
-	completions = "/v1/completions"
-	chat        = "/v1/chat/completions"
-	messages    = "/v1/messages"
-	responses   = "/v1/responses"
-	generate    = "/inference/v1/generate"
+	completionsPath = "/v1/completions"
+	chatPath        = "/v1/chat/completions"
+	messagesPath    = "/v1/messages"
+	responsesPath   = "/v1/responses"
+	generatePath    = "/inference/v1/generate"
 )
 
-// fields are members of a JSON object.
-type fields map[string]any
+// jsonObject are members of a JSON object.
+type jsonObject map[string]any
 
-// result is the outcome of one request.
-type result struct {
+// callResult is the outcome of one request.
+type callResult struct {
 	status  int    // HTTP status
 	code    int    // error code, also from within a stream; 0: none
 	message string // of the error
@@ -48,8 +48,8 @@ type result struct {
 	routes   *experts.Table // returned by the server
 }
 
-// answer is a response body, or one chunk of a stream.
-type answer struct {
+// responseBody is a response body, or one chunk of a stream.
+type responseBody struct {
 	PromptIDs []int `json:"prompt_token_ids"`
 	Choices   []struct {
 		PromptIDs []int   `json:"prompt_token_ids"`
@@ -67,23 +67,23 @@ type answer struct {
 	SGLang struct {
 		Routes string `json:"routed_experts"`
 	} `json:"sglext"`
-	Error   *failure `json:"error"`
-	failure          // SGLang's errors are not nested
+	Error    *apiError `json:"error"`
+	apiError           // SGLang's errors are not nested
 }
 
-type failure struct {
+type apiError struct {
 	Message string `json:"message"`
 	Code    int    `json:"code"`
 }
 
 // post adds the model name to body, sends it, and reads the plain or streamed response.
-func (s *Server) post(path string, body fields) (*result, error) {
+func (s *Server) post(path string, body jsonObject) (*callResult, error) {
 	body["model"] = modelName
-	if path == completions || path == chat {
+	if path == completionsPath || path == chatPath {
 		body["return_token_ids"] = true
 	}
 	if body["stream"] == true {
-		body["stream_options"] = fields{"include_usage": true}
+		body["stream_options"] = jsonObject{"include_usage": true}
 	}
 	raw, err := json.Marshal(body)
 	if err != nil {
@@ -94,7 +94,7 @@ func (s *Server) post(path string, body fields) (*result, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	r := &result{status: resp.StatusCode}
+	r := &callResult{status: resp.StatusCode}
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
 		return r, r.readStream(resp.Body)
 	}
@@ -102,10 +102,10 @@ func (s *Server) post(path string, body fields) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r, r.add(raw)
+	return r, r.mergeChunk(raw)
 }
 
-func (r *result) readStream(body io.Reader) error {
+func (r *callResult) readStream(body io.Reader) error {
 	lines := bufio.NewScanner(body)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
@@ -113,20 +113,20 @@ func (r *result) readStream(body io.Reader) error {
 		if !ok || data == "[DONE]" {
 			continue
 		}
-		if err := r.add([]byte(data)); err != nil {
+		if err := r.mergeChunk([]byte(data)); err != nil {
 			return err
 		}
 	}
 	return lines.Err()
 }
 
-// add merges a body or chunk into the result. A chunk may hold any number of ids.
-func (r *result) add(raw []byte) error {
-	var a answer
+// mergeChunk merges a body or chunk into the result. A chunk may hold any number of ids.
+func (r *callResult) mergeChunk(raw []byte) error {
+	var a responseBody
 	if err := json.Unmarshal(raw, &a); err != nil {
 		return fmt.Errorf("answer %.200q: %w", raw, err)
 	}
-	if f := cmp.Or(a.Error, &a.failure); *f != (failure{}) {
+	if f := cmp.Or(a.Error, &a.apiError); *f != (apiError{}) {
 		r.code, r.message = f.Code, f.Message
 		return nil
 	}
@@ -167,8 +167,8 @@ func (r *result) add(raw []byte) error {
 	return nil
 }
 
-// must is post that treats an error response as an error.
-func (s *Server) must(path string, body fields) (*result, error) {
+// postChecked is post that treats an error response as an error.
+func (s *Server) postChecked(path string, body jsonObject) (*callResult, error) {
 	r, err := s.post(path, body)
 	if err == nil && (r.status != http.StatusOK || r.code != 0) {
 		err = fmt.Errorf("%s: status %d, code %d: %s", path, r.status, r.code, r.message)
@@ -176,39 +176,39 @@ func (s *Server) must(path string, body fields) (*result, error) {
 	return r, err
 }
 
-// call is must that fails the test. Use it only on the test's goroutine.
-func (s *Server) call(t *testing.T, path string, body fields) *result {
+// mustPost is must that fails the test. Use it only on the test's goroutine.
+func (s *Server) mustPost(t *testing.T, path string, body jsonObject) *callResult {
 	t.Helper()
-	r, err := s.must(path, body)
+	r, err := s.postChecked(path, body)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
-// status is the plug-in's status report.
-type status struct {
+// pluginStatus is the plug-in's status report.
+type pluginStatus struct {
 	Counters  map[string]int
 	Admission struct{ Admitted, Refused int }
 	Overlap   bool `json:"async_scheduling"`
 }
 
-func (s *Server) status(t *testing.T) status {
+func (s *Server) fetchStatus(t *testing.T) pluginStatus {
 	t.Helper()
 	resp, err := http.Get(s.URL + "/reprise/v1/status")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var st status
+	var st pluginStatus
 	if err := json.NewDecoder(resp.Body).Decode(&st); err != nil {
 		t.Fatalf("status %d: %v", resp.StatusCode, err)
 	}
 	return st
 }
 
-// metric sums the samples of one Prometheus metric.
-func (s *Server) metric(t *testing.T, name string) float64 {
+// sumMetric sums the samples of one Prometheus metric.
+func (s *Server) sumMetric(t *testing.T, name string) float64 {
 	t.Helper()
 	resp, err := http.Get(s.URL + "/metrics")
 	if err != nil {

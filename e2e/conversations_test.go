@@ -21,22 +21,22 @@ const conversationLog = "testdata/conversations.csv"
 func replayConversations(t *testing.T, serverURL string) map[string]int {
 	dir := filepath.Join(t.TempDir(), "measured")
 	target := gateway.Start(t, gateway.WithIDs, serverURL)
-	must(t, "replay", conversationLog, "--concurrency", "1", "--target", target, "--out", dir)
+	mustRunReprise(t, "replay", conversationLog, "--concurrency", "1", "--target", target, "--out", dir)
 	return cachedOf(readRun(t, dir))
 }
 
 func TestALogHasItsSimulatedCacheHitsOnVLLMWithoutForcing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "simulated")
-	must(t, "simulate", file(t, "server.yaml", denseConfig), conversationLog, "--concurrency", "1", "--out", dir)
+	mustRunReprise(t, "simulate", writeTempFile(t, "server.yaml", denseConfig), conversationLog, "--concurrency", "1", "--out", dir)
 
-	cached := replayConversations(t, start(t, DenseV1).URL)
+	cached := replayConversations(t, startServer(t, DenseV1).URL)
 
-	expect.Equal(t, "cached tokens", cached, simulated(t, filepath.Join(dir, "per_request.csv")))
+	expect.Equal(t, "cached tokens", cached, readCachedTokens(t, filepath.Join(dir, "per_request.csv")))
 	expect.Equal(t, "sorted hits", slices.Sorted(maps.Values(cached)), []int{0, 0, 64, 96, 128})
 }
 
 func TestALogReusesItsAnswersOnSGLang(t *testing.T) {
-	cached := replayConversations(t, start(t, SGLang).URL)
+	cached := replayConversations(t, startServer(t, SGLang).URL)
 
 	// SGLang caches single tokens, of which a few more may match by chance.
 	var cachedBlocks []int
@@ -47,9 +47,9 @@ func TestALogReusesItsAnswersOnSGLang(t *testing.T) {
 }
 
 func TestVLLMIsLoadedThroughChatCompletionsAlone(t *testing.T) {
-	target := gateway.Start(t, gateway.ChatOnly, start(t, DenseV1).URL)
+	target := gateway.Start(t, gateway.ChatOnly, startServer(t, DenseV1).URL)
 
-	replay := must(t, "replay", "--input", "150", "--output", "8", "--concurrency", "2", "--limit", "4",
+	replay := mustRunReprise(t, "replay", "--input", "150", "--output", "8", "--concurrency", "2", "--limit", "4",
 		"--target", target, "--model", "tiny", "--json")
 
 	run := gjson.Get(replay.stdout, "repetitions.0")

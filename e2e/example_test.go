@@ -14,8 +14,8 @@ import (
 )
 
 func TestTheExampleReplaysInThreeWays(t *testing.T) {
-	s := start(t, MoEV1)
-	at, err := program()
+	s := startServer(t, MoEV1)
+	at, err := buildReprise()
 	expect.NoError(t, err)
 	cmd := exec.Command("python3.11", "-B", "../examples/repeatability/experts.py", s.URL, s.Routes, "-n", "1", "--conversations", "2")
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(at)+":"+os.Getenv("PATH"))

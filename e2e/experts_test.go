@@ -24,48 +24,48 @@ type routedCall struct{ prompt, output []int }
 func routedCalls(n int) []routedCall {
 	calls := make([]routedCall, n)
 	for i := range calls {
-		d := seeded(uint64(500 + i))
-		calls[i] = routedCall{d.ids(10 + d.IntN(200)), d.output(1 + d.IntN(16))}
+		d := newSampler(uint64(500 + i))
+		calls[i] = routedCall{d.tokenIDs(10 + d.IntN(200)), d.outputIDs(1 + d.IntN(16))}
 	}
 	return calls
 }
 
-// positions counts the computed tokens, which exclude the last output token.
-func (c routedCall) positions() int { return len(c.prompt) + len(c.output) - 1 }
+// numPositions counts the computed tokens, which exclude the last output token.
+func (c routedCall) numPositions() int { return len(c.prompt) + len(c.output) - 1 }
 
-// way sends a call with forced tokens and the named routes ("" for native routing), and returns the
+// routedCallSender sends a call with forced tokens and the named routes ("" for native routing), and returns the
 // routes used.
-type way func(s *Server, c routedCall, routes, label string) (*result, *experts.Table, error)
+type routedCallSender func(s *Server, c routedCall, routes, label string) (*callResult, *experts.Table, error)
 
 // byPlugin has the V1 runner force tokens and keep the routes.
-func byPlugin(s *Server, c routedCall, routes, label string) (*result, *experts.Table, error) {
-	xargs := fields{"reprise_tokens": c.output, "reprise_record": label}
+func byPlugin(s *Server, c routedCall, routes, label string) (*callResult, *experts.Table, error) {
+	xargs := jsonObject{"reprise_tokens": c.output, "reprise_record": label}
 	if routes != "" {
 		xargs["reprise_routes"] = routes
 	}
-	r, err := s.must(completions, fields{"prompt": c.prompt, "max_tokens": len(c.output), "temperature": 0.8,
+	r, err := s.postChecked(completionsPath, jsonObject{"prompt": c.prompt, "max_tokens": len(c.output), "temperature": 0.8,
 		"logprobs": 0, "cache_salt": label, "vllm_xargs": xargs})
 	if err != nil {
 		return nil, nil, err
 	}
-	used, err := recorded(s, label)
+	used, err := awaitRouteTable(s, label)
 	return r, used, err
 }
 
 // byServer has the V2 runner replay the tokens natively and return the routes, which
 // the plug-in's own recording must agree with.
-func byServer(s *Server, c routedCall, routes, label string) (*result, *experts.Table, error) {
-	xargs := fields{"reprise_record": label}
+func byServer(s *Server, c routedCall, routes, label string) (*callResult, *experts.Table, error) {
+	xargs := jsonObject{"reprise_record": label}
 	if routes != "" {
 		xargs["reprise_routes"] = routes
 	}
-	r, err := s.must(generate, fields{"token_ids": c.prompt, "cache_salt": label, "sampling_params": fields{
+	r, err := s.postChecked(generatePath, jsonObject{"token_ids": c.prompt, "cache_salt": label, "sampling_params": jsonObject{
 		"max_tokens": len(c.output), "temperature": 0.8, "logprobs": 0, "trace_decode_token_ids": c.output, "extra_args": xargs}})
 	if err != nil {
 		return nil, nil, err
 	}
-	own, err := recorded(s, label)
-	if err == nil && (r.routes == nil || !equal(own, r.routes)) {
+	own, err := awaitRouteTable(s, label)
+	if err == nil && (r.routes == nil || !tablesEqual(own, r.routes)) {
 		err = fmt.Errorf("%s: the routes returned are not those recorded", label)
 	}
 	return r, own, err
@@ -76,17 +76,17 @@ func TestExpertsOnV2(t *testing.T) { testExperts(t, MoEV2, byServer) }
 
 // testExperts records routes, forces them, and forces random ones, with prompts in chunks. Calls whose logprobs
 // must be equal run alone, because the last bit depends on the batch.
-func testExperts(t *testing.T, s *Server, ask way) {
-	start(t, s)
+func testExperts(t *testing.T, s *Server, ask routedCallSender) {
+	startServer(t, s)
 	calls := routedCalls(6)
 	native := make([]*experts.Table, len(calls))
-	plain := make([]*result, len(calls))
-	each(t, len(calls), 1, func(i int) (err error) {
+	plain := make([]*callResult, len(calls))
+	runConcurrently(t, len(calls), 1, func(i int) (err error) {
 		if plain[i], native[i], err = ask(s, calls[i], "", fmt.Sprintf("native%d", i)); err != nil {
 			return err
 		}
-		if want := [3]int{calls[i].positions(), moeLayers, moeTopK}; shape(native[i]) != want {
-			return fmt.Errorf("call %d: routes of shape %v, want %v", i, shape(native[i]), want)
+		if want := [3]int{calls[i].numPositions(), moeLayers, moeTopK}; tableShape(native[i]) != want {
+			return fmt.Errorf("call %d: routes of shape %v, want %v", i, tableShape(native[i]), want)
 		}
 		return nil
 	})
@@ -95,24 +95,24 @@ func testExperts(t *testing.T, s *Server, ask way) {
 	}
 
 	t.Run("recorded routes forced are the same routes and change no logprob", func(t *testing.T) {
-		before := s.status(t)
+		before := s.fetchStatus(t)
 		forced := make([]*experts.Table, len(calls))
 		want := 0
 		for i := range calls {
 			// Every other call leaves some choices to the router, which must repeat them.
-			forced[i] = seeded(uint64(i)).punch(native[i], 0.3*float64(i%2))
-			want += choices(forced[i])
+			forced[i] = newSampler(uint64(i)).punchHoles(native[i], 0.3*float64(i%2))
+			want += countFilledCells(forced[i])
 		}
-		each(t, len(calls), 1, func(i int) error {
+		runConcurrently(t, len(calls), 1, func(i int) error {
 			name := fmt.Sprintf("recorded%d", i)
-			if err := write(s, name, forced[i]); err != nil {
+			if err := writeRouteTable(s, name, forced[i]); err != nil {
 				return err
 			}
 			r, used, err := ask(s, calls[i], name, fmt.Sprintf("same%d", i))
 			if err != nil {
 				return err
 			}
-			if !equal(used, native[i]) || !slices.Equal(r.ids, calls[i].output) {
+			if !tablesEqual(used, native[i]) || !slices.Equal(r.ids, calls[i].output) {
 				return fmt.Errorf("call %d: routes or ids differ from those recorded", i)
 			}
 			if !slices.Equal(r.logprobs, plain[i].logprobs) {
@@ -120,13 +120,13 @@ func testExperts(t *testing.T, s *Server, ask way) {
 			}
 			return nil
 		})
-		checkGrowth(t, before, s.status(t), map[string]int{
+		checkGrowth(t, before, s.fetchStatus(t), map[string]int{
 			"calls_routed": len(calls), "experts_forced": want, "experts_unrouted": 0, "calls_lost": 0,
 		})
 	})
 
 	t.Run("random routes are used in every position, native ones elsewhere", func(t *testing.T) {
-		each(t, len(calls), 4, func(i int) error {
+		runConcurrently(t, len(calls), 4, func(i int) error {
 			r, err := forceRandom(s, ask, calls[i], fmt.Sprintf("random%d", i))
 			near := func(a, b float64) bool { return math.Abs(a-b) < 1e-4 }
 			if err == nil && slices.EqualFunc(r.logprobs, plain[i].logprobs, near) {
@@ -139,9 +139,9 @@ func testExperts(t *testing.T, s *Server, ask way) {
 
 // forceRandom forces random experts and checks that they are used. One choice in five is left to
 // the model.
-func forceRandom(s *Server, ask way, c routedCall, name string) (*result, error) {
-	forced := seeded(uint64(len(c.prompt))).routes(c.positions(), moeLayers, moeTopK, moeCount, 0.2)
-	if err := write(s, name, forced); err != nil {
+func forceRandom(s *Server, ask routedCallSender, c routedCall, name string) (*callResult, error) {
+	forced := newSampler(uint64(len(c.prompt))).routeTable(c.numPositions(), moeLayers, moeTopK, moeCount, 0.2)
+	if err := writeRouteTable(s, name, forced); err != nil {
 		return nil, err
 	}
 	r, used, err := ask(s, c, name, "used-"+name)
@@ -156,12 +156,12 @@ func forceRandom(s *Server, ask way, c routedCall, name string) (*result, error)
 
 // compareForced checks that forced choices were used and that all other choices are filled.
 func compareForced(name string, forced, used *experts.Table) error {
-	if shape(used) != shape(forced) {
-		return fmt.Errorf("%s: routes of shape %v, want %v", name, shape(used), shape(forced))
+	if tableShape(used) != tableShape(forced) {
+		return fmt.Errorf("%s: routes of shape %v, want %v", name, tableShape(used), tableShape(forced))
 	}
 	for p := range forced.Rows {
 		for l := range forced.Layers {
-			want, got := choice(forced, p, l), choice(used, p, l)
+			want, got := expertsAt(forced, p, l), expertsAt(used, p, l)
 			if want[0] != experts.Hole && !slices.Equal(got, want) || slices.Contains(got, experts.Hole) {
 				return fmt.Errorf("%s, position %d, layer %d: experts %v, want %v", name, p, l, got, want)
 			}
@@ -172,35 +172,35 @@ func compareForced(name string, forced, used *experts.Table) error {
 
 // Recomputation after a preemption forces the same experts and keeps the recorded ones.
 func TestExpertsOfPreemptedCalls(t *testing.T) {
-	s := start(t, MoEV1)
-	preempted := s.metric(t, "vllm:num_preemptions_total")
-	each(t, 8, 8, func(i int) error {
-		d := seeded(uint64(700 + i))
-		_, err := forceRandom(s, byPlugin, routedCall{d.ids(60 + i), d.output(100)}, fmt.Sprintf("preempted%d", i))
+	s := startServer(t, MoEV1)
+	preempted := s.sumMetric(t, "vllm:num_preemptions_total")
+	runConcurrently(t, 8, 8, func(i int) error {
+		d := newSampler(uint64(700 + i))
+		_, err := forceRandom(s, byPlugin, routedCall{d.tokenIDs(60 + i), d.outputIDs(100)}, fmt.Sprintf("preempted%d", i))
 		return err
 	})
-	if s.metric(t, "vllm:num_preemptions_total") == preempted {
+	if s.sumMetric(t, "vllm:num_preemptions_total") == preempted {
 		t.Error("nothing was preempted")
 	}
 }
 
 // A cached prefix leaves holes in the plug-in's recording, but forcing still works.
 func TestCachedPositionsAreHolesInARecording(t *testing.T) {
-	s := start(t, MoEV1)
-	d := seeded(77)
-	prefix := d.ids(128)
-	ask := func(c routedCall, label string, xargs fields) (*result, *experts.Table) {
+	s := startServer(t, MoEV1)
+	d := newSampler(77)
+	prefix := d.tokenIDs(128)
+	ask := func(c routedCall, label string, xargs jsonObject) (*callResult, *experts.Table) {
 		xargs["reprise_tokens"], xargs["reprise_record"] = c.output, label
-		r := s.call(t, completions, fields{"prompt": c.prompt, "max_tokens": len(c.output), "cache_salt": "holes", "vllm_xargs": xargs})
-		used, err := recorded(s, label)
+		r := s.mustPost(t, completionsPath, jsonObject{"prompt": c.prompt, "max_tokens": len(c.output), "cache_salt": "holes", "vllm_xargs": xargs})
+		used, err := awaitRouteTable(s, label)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r, used
 	}
-	ask(routedCall{prefix, d.output(2)}, "holes-first", fields{})
-	next := routedCall{slices.Concat(prefix, d.ids(30)), d.output(6)}
-	r, holed := ask(next, "holes-second", fields{})
+	ask(routedCall{prefix, d.outputIDs(2)}, "holes-first", jsonObject{})
+	next := routedCall{slices.Concat(prefix, d.tokenIDs(30)), d.outputIDs(6)}
+	r, holed := ask(next, "holes-second", jsonObject{})
 	if r.usage.Details.Cached == 0 {
 		t.Fatal("nothing was cached: the call does not test holes")
 	}
@@ -209,24 +209,24 @@ func TestCachedPositionsAreHolesInARecording(t *testing.T) {
 			t.Fatalf("position %d of %d cached: experts %v", p, r.usage.Details.Cached, holed.Row(p))
 		}
 	}
-	_, again := ask(next, "holes-third", fields{"reprise_routes": "holes-second"})
-	if !equal(again, holed) {
+	_, again := ask(next, "holes-third", jsonObject{"reprise_routes": "holes-second"})
+	if !tablesEqual(again, holed) {
 		t.Error("the forced run used other experts")
 	}
 }
 
 func TestNativeAndPluginForceTheSameIDs(t *testing.T) {
-	v1, v2 := start(t, MoEV1), start(t, MoEV2)
-	each(t, 4, 4, func(i int) error {
+	v1, v2 := startServer(t, MoEV1), startServer(t, MoEV2)
+	runConcurrently(t, 4, 4, func(i int) error {
 		c := routedCalls(4)[i]
 		salt := fmt.Sprintf("both%d", i)
-		plugin, err := v1.must(completions, fields{"prompt": c.prompt, "max_tokens": len(c.output), "stream": i%2 == 0,
-			"cache_salt": salt, "vllm_xargs": fields{"reprise_tokens": c.output}})
+		plugin, err := v1.postChecked(completionsPath, jsonObject{"prompt": c.prompt, "max_tokens": len(c.output), "stream": i%2 == 0,
+			"cache_salt": salt, "vllm_xargs": jsonObject{"reprise_tokens": c.output}})
 		if err != nil {
 			return err
 		}
-		native, err := v2.must(generate, fields{"token_ids": c.prompt, "stream": i%2 == 0, "cache_salt": salt,
-			"sampling_params": fields{"max_tokens": len(c.output), "trace_decode_token_ids": c.output}})
+		native, err := v2.postChecked(generatePath, jsonObject{"token_ids": c.prompt, "stream": i%2 == 0, "cache_salt": salt,
+			"sampling_params": jsonObject{"max_tokens": len(c.output), "trace_decode_token_ids": c.output}})
 		if err != nil {
 			return err
 		}

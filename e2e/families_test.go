@@ -28,7 +28,7 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 		{name: "llama4_text", refusal: "a routing function of its own"},
 	}
 	s := &Server{Routes: t.TempDir()}
-	cmd := exec.Command(filepath.Join(folder, "venv/bin/python"), "testdata/families.py", filepath.Join(folder, "models/tiny-dense"))
+	cmd := exec.Command(filepath.Join(installDir, "venv/bin/python"), "testdata/families.py", filepath.Join(installDir, "models/tiny-dense"))
 	for _, f := range families {
 		cmd.Args = append(cmd.Args, f.name)
 	}
@@ -49,16 +49,16 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 				t.Fatalf("refused: %s", reason)
 			}
 			table := func(kind string) *experts.Table {
-				table, err := recorded(s, f.name+"-"+kind)
+				table, err := awaitRouteTable(s, f.name+"-"+kind)
 				expect.NoError(t, err)
 				return table
 			}
 			own, used := table("own"), table("used")
-			if equal(used, own) || !equal(used, table("forced")) {
+			if tablesEqual(used, own) || !tablesEqual(used, table("forced")) {
 				t.Error("the forced experts were not used")
 			}
 			for layer := range own.Layers {
-				expect.Equal(t, "a layer is dense", slices.Max(choice(own, 0, layer)) == 0, layer < f.dense)
+				expect.Equal(t, "a layer is dense", slices.Max(expertsAt(own, 0, layer)) == 0, layer < f.dense)
 			}
 			own.DropImpossible()
 			expect.Equal(t, "known positions, layers and top-k", [3]int{own.Known(), own.Layers, own.TopK}, [3]int{22, 4, f.topK})

@@ -19,8 +19,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// line is the command of a server, and what its engine must say to it.
-type line struct {
+// launchLine is the command of a server, and what its engine must say to it.
+type launchLine struct {
 	Environment map[string]string `json:"environment"`
 	Arguments   []string          `json:"arguments"`
 
@@ -28,8 +28,8 @@ type line struct {
 	refusal string // the function that must refuse it, or ""
 }
 
-// checkpoints returns a folder without weights for each model.
-func checkpoints(t *testing.T, names ...string) map[string]string {
+// writeWeightlessModels returns a folder without weights for each model.
+func writeWeightlessModels(t *testing.T, names ...string) map[string]string {
 	configs := externaldata.Data(t, "latency/arch/testdata/configs")
 	folders := map[string]string{}
 	for _, name := range names {
@@ -37,7 +37,7 @@ func checkpoints(t *testing.T, names ...string) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		folders[name] = filepath.Dir(file(t, "config.json", string(text)))
+		folders[name] = filepath.Dir(writeTempFile(t, "config.json", string(text)))
 	}
 	return folders
 }
@@ -81,8 +81,8 @@ func drawQuestion(r *rand.Rand, engine string, folders map[string]string) []stri
 // serverLine matches the variables and the arguments of a server in a script.
 var serverLine = regexp.MustCompile(`(?m)^(?:(.*) \\\n)?(?:vllm|sglang) serve (.*?)(?: &)?$`)
 
-// words returns a text of a script as a shell passes it on.
-func words(t *testing.T, text string) []string {
+// shellWords returns a text of a script as a shell passes it on.
+func shellWords(t *testing.T, text string) []string {
 	t.Helper()
 	const setting = `HOST=127.0.0.1 PORT=8000; host() { echo 127.0.0.1; }; port() { echo 8100; }; printf '%s\0' `
 	out, err := exec.Command("sh", "-c", setting+text).Output()
@@ -93,15 +93,15 @@ func words(t *testing.T, text string) []string {
 }
 
 // linesOf returns the lines of a script for the first and the last of its nodes, and for each of its pools.
-func linesOf(t *testing.T, script, origin string) (lines []line) {
+func linesOf(t *testing.T, script, origin string) (lines []launchLine) {
 	fleet, _, _ := strings.Cut(script, "\none)\n")
 	if model := regexp.MustCompile(`(?m)^MODEL=\$\{MODEL:-(.*)\}$`).FindStringSubmatch(script); model != nil {
 		fleet = strings.ReplaceAll(fleet, `"$MODEL"`, model[1])
 	}
 	all := serverLine.FindAllStringSubmatch(fleet, -1)
 	for _, m := range slices.CompactFunc([][]string{all[0], all[len(all)-1]}, slices.Equal) {
-		l := line{Environment: map[string]string{}, Arguments: words(t, m[2]), origin: origin}
-		for _, assignment := range words(t, strings.TrimSuffix(m[1], "exec")) {
+		l := launchLine{Environment: map[string]string{}, Arguments: shellWords(t, m[2]), origin: origin}
+		for _, assignment := range shellWords(t, strings.TrimSuffix(m[1], "exec")) {
 			name, value, _ := strings.Cut(assignment, "=")
 			l.Environment[name] = value
 		}
@@ -110,14 +110,14 @@ func linesOf(t *testing.T, script, origin string) (lines []line) {
 	return lines
 }
 
-// recommended returns the lines of so many drawn recommendations. Reprise refuses the other shapes.
-func recommended(t *testing.T, engine string, fleets int, trace string, folders map[string]string) (lines []line) {
+// recommendedLines returns the lines of so many drawn recommendations. Reprise refuses the other shapes.
+func recommendedLines(t *testing.T, engine string, fleets int, trace string, folders map[string]string) (lines []launchLine) {
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_LINES_SEED"), 10, 64)
 	r := rand.New(rand.NewPCG(seed, uint64(len(engine))))
 	for refusals := 0; fleets > 0; {
 		out := t.TempDir()
 		question := drawQuestion(r, engine, folders)
-		if o := reprise(t, append([]string{"recommend", trace, "--out", out, "--overwrite"}, question...)...); o.code != 0 {
+		if o := runReprise(t, append([]string{"recommend", trace, "--out", out, "--overwrite"}, question...)...); o.code != 0 {
 			refusals++
 			if refusals > 100 {
 				t.Fatalf("Reprise refuses nearly all shapes: %s", o.stderr)
@@ -154,8 +154,8 @@ var refusedLines = map[string][][2]string{
 	},
 }
 
-// refused returns [refusedLines], after it has checked that Reprise refuses each in the name of that function.
-func refused(t *testing.T, engine, trace string, folders map[string]string) (lines []line) {
+// checkRefusedLines returns [refusedLines], after it has checked that Reprise refuses each in the name of that function.
+func checkRefusedLines(t *testing.T, engine, trace string, folders map[string]string) (lines []launchLine) {
 	for _, c := range refusedLines[engine] {
 		model, flags, _ := strings.Cut(c[0], " ")
 		text := folders[model] + " " + flags
@@ -166,19 +166,19 @@ func refused(t *testing.T, engine, trace string, folders map[string]string) (lin
 		if strings.Contains(text, "kv_consumer") {
 			command += " --port 1 &\n" + strings.Replace(command, "kv_consumer", "kv_producer", 1) + " --port 2"
 		}
-		if o := reprise(t, "simulate", trace, "--gpu", "h200-sxm", "--json", "--server-command", command); !strings.Contains(o.stdout, c[1]) {
+		if o := runReprise(t, "simulate", trace, "--gpu", "h200-sxm", "--json", "--server-command", command); !strings.Contains(o.stdout, c[1]) {
 			t.Errorf("%s: Reprise does not name %s: %s", command, c[1], o.stderr)
 		}
-		lines = append(lines, line{Environment: map[string]string{}, Arguments: words(t, text), origin: c[0], refusal: c[1]})
+		lines = append(lines, launchLine{Environment: map[string]string{}, Arguments: shellWords(t, text), origin: c[0], refusal: c[1]})
 	}
 	return lines
 }
 
-// ask returns the errors of an engine for some lines. It starts one process for all.
-func ask(t *testing.T, engine string, lines []line) (answers []string) {
-	python, path := filepath.Join(folder, "sglang/bin/python"), "../conformance/reference"
+// validateWithEngine returns the errors of an engine for some lines. It starts one process for all.
+func validateWithEngine(t *testing.T, engine string, lines []launchLine) (answers []string) {
+	python, path := filepath.Join(installDir, "sglang/bin/python"), "../conformance/reference"
 	if engine == "vllm" {
-		python = filepath.Join(folder, "venv/bin/python")
+		python = filepath.Join(installDir, "venv/bin/python")
 		packages, err := newestPackage()
 		if err != nil {
 			t.Skip("e2e: skipped:", err)
@@ -188,7 +188,7 @@ func ask(t *testing.T, engine string, lines []line) (answers []string) {
 	question, _ := json.Marshal(lines) // they hold only texts
 	var log bytes.Buffer
 	cmd := exec.Command(python, "ask_engine.py", engine)
-	cmd.Env = append(os.Environ(), "PYTHONPATH="+path, "PYTHONDONTWRITEBYTECODE=", "VLLM_CACHE_ROOT="+filepath.Join(folder, "vllm-cache"))
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+path, "PYTHONDONTWRITEBYTECODE=", "VLLM_CACHE_ROOT="+filepath.Join(installDir, "vllm-cache"))
 	cmd.Stdin = bytes.NewReader(question)
 	cmd.Stderr = &log
 	out, err := cmd.Output()
@@ -201,13 +201,13 @@ func ask(t *testing.T, engine string, lines []line) (answers []string) {
 
 func TestTheEnginesAcceptTheLinesOfRecommendations(t *testing.T) {
 	const fleets = 20 // of each engine
-	folders := checkpoints(t, models...)
-	trace := file(t, "calls.csv", "timestamp_s,input_tokens,output_tokens,session_id\n0,1000,20,a\n600,1100,20,a\n")
+	folders := writeWeightlessModels(t, models...)
+	trace := writeTempFile(t, "calls.csv", "timestamp_s,input_tokens,output_tokens,session_id\n0,1000,20,a\n600,1100,20,a\n")
 	for _, engine := range []string{"vllm", "sglang"} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			lines := append(recommended(t, engine, fleets, trace, folders), refused(t, engine, trace, folders)...)
-			for i, answer := range ask(t, engine, lines) {
+			lines := append(recommendedLines(t, engine, fleets, trace, folders), checkRefusedLines(t, engine, trace, folders)...)
+			for i, answer := range validateWithEngine(t, engine, lines) {
 				// The answer begins with the functions that were running.
 				if l := lines[i]; !strings.Contains(answer, l.refusal) || l.refusal == "" && answer != "" {
 					t.Errorf("%s\n%q\ngives %q, want %q", l.origin, l.Arguments, answer, l.refusal)

@@ -20,21 +20,21 @@ var errNoPackages = errors.New("the package index does not serve what is needed,
 
 // Both are set before any test runs.
 var (
-	folder  string // holds the installed server and its models
-	scratch string // temporary files, removed after the suite
+	installDir string // holds the installed server and its models
+	scratchDir string // temporary files, removed after the suite
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(run(m))
+	os.Exit(runSuite(m))
 }
 
-func run(m *testing.M) int {
-	if missing := prerequisites(); missing != "" {
+func runSuite(m *testing.M) int {
+	if missing := missingPrerequisite(); missing != "" {
 		fmt.Printf("e2e: skipped: %s\n", missing)
 		return 0
 	}
 	var err error
-	folder, err = install()
+	installDir, err = installServer()
 	switch {
 	case errors.Is(err, errNoPackages):
 		fmt.Println("e2e: skipped:", err)
@@ -43,17 +43,17 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		return 1
 	}
-	if scratch, err = os.MkdirTemp("", "reprise-e2e-"); err != nil {
+	if scratchDir, err = os.MkdirTemp("", "reprise-e2e-"); err != nil {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		return 1
 	}
-	defer os.RemoveAll(scratch)
+	defer os.RemoveAll(scratchDir)
 	defer stopServers()
 	return m.Run()
 }
 
-// prerequisites describes a missing requirement, or returns "".
-func prerequisites() string {
+// missingPrerequisite describes a missing requirement, or returns "".
+func missingPrerequisite() string {
 	for _, program := range []string{"bash", "curl", "flock", "gcc", "nm", "readelf", "python3.11"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return program + " is not on the PATH"
@@ -70,8 +70,8 @@ func prerequisites() string {
 	return ""
 }
 
-// install brings server and models up to date and returns their folder.
-func install() (string, error) {
+// installServer brings server and models up to date and returns their folder.
+func installServer() (string, error) {
 	at := os.Getenv(envFolder)
 	if at == "" {
 		cache, err := os.UserCacheDir()

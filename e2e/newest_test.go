@@ -16,7 +16,7 @@ const newestVLLM = "0.36.0"
 
 // newestPackage installs that release with the one dependency that it lacks, and returns the folder.
 var newestPackage = sync.OnceValues(func() (string, error) {
-	packages := filepath.Join(folder, "vllm-"+newestVLLM)
+	packages := filepath.Join(installDir, "vllm-"+newestVLLM)
 	if _, err := os.Stat(packages); err == nil {
 		return packages, nil
 	}
@@ -24,7 +24,7 @@ var newestPackage = sync.OnceValues(func() (string, error) {
 	if err := os.RemoveAll(partial); err != nil {
 		return "", err
 	}
-	install := exec.Command("../internal/testkit/pip-install.sh", filepath.Join(folder, "venv"), "--no-deps",
+	install := exec.Command("../internal/testkit/pip-install.sh", filepath.Join(installDir, "venv"), "--no-deps",
 		"--only-binary", ":all:", "--target", partial, "vllm=="+newestVLLM, "meteorjson<4")
 	if out, err := install.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("vLLM %s cannot be installed: %w\n%s", newestVLLM, err, out)

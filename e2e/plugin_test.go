@@ -19,7 +19,7 @@ func TestServersSayWhatIsArmed(t *testing.T) {
 		MoEV2:   " on rank 0, v2 runner: tokens by vLLM itself (trace_decode_token_ids); " + moe,
 		SGLang:  ": tokens; experts of 3 layers, top 4 of 16 (sigmoid, weights checked to ",
 	} {
-		text, err := os.ReadFile(start(t, s).log)
+		text, err := os.ReadFile(startServer(t, s).log)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestServersSayWhatIsArmed(t *testing.T) {
 func TestThePluginsPassTheirOwnTests(t *testing.T) {
 	for _, name := range []string{"vllm", "sglang"} {
 		t.Run(name, func(t *testing.T) {
-			cmd := exec.Command(filepath.Join(folder, "venv", "bin", "python"), "-m", "pytest", "-q", "-p", "no:cacheprovider")
+			cmd := exec.Command(filepath.Join(installDir, "venv", "bin", "python"), "-m", "pytest", "-q", "-p", "no:cacheprovider")
 			cmd.Dir = filepath.Join("..", "integrations", name)
 			cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=", "TORCHDYNAMO_DISABLE=1")
 			if out, err := cmd.CombinedOutput(); err != nil {

@@ -44,9 +44,9 @@ func TestVLLMServesInTheOrderOfAPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	policy := fmt.Sprintf("PYTHONPATH='%s' '%s/venv/bin/python' -B '%s'", python, folder, file(t, "by_name.py", byName))
+	policy := fmt.Sprintf("PYTHONPATH='%s' '%s/venv/bin/python' -B '%s'", python, installDir, writeTempFile(t, "by_name.py", byName))
 	out := filepath.Join(t.TempDir(), "run")
-	must(t, "replay", file(t, "trace.jsonl", text), "--target", start(t, DenseV1).URL, "--policy", policy, "--priority", "--out", out, "-q")
+	mustRunReprise(t, "replay", writeTempFile(t, "trace.jsonl", text), "--target", startServer(t, DenseV1).URL, "--policy", policy, "--priority", "--out", out, "-q")
 
 	f, err := os.Open(filepath.Join(out, rundir.RequestsFile))
 	if err != nil {

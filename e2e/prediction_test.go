@@ -20,15 +20,15 @@ const denseConfig = `engine: {block_size: 32, num_gpu_blocks: 24, max_model_len:
 
 // With one task at a time, the server's speed cannot change the order of the calls, and so cannot change the cache hits.
 func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
-	s := start(t, DenseV1)
+	s := startServer(t, DenseV1)
 	recorder := startRecorder(t, s)
 	agentTurns(t, recorder, 4, true)
-	recorder.end(t, syscall.SIGINT)
+	recorder.signalAndWait(t, syscall.SIGINT)
 
 	// The fit needs passes of several sizes, even if no other test has used the server.
-	must(t, "replay", "--input", "100", "--output", "8", "--set", "trace.spread=1", "--concurrency", "3", "--limit", "12", "--target", s.URL)
+	mustRunReprise(t, "replay", "--input", "100", "--output", "8", "--set", "trace.spread=1", "--concurrency", "3", "--limit", "12", "--target", s.URL)
 	fitted := filepath.Join(t.TempDir(), "times.json")
-	must(t, "fit", "--pass-log", s.Passes, "--out", fitted)
+	mustRunReprise(t, "fit", "--pass-log", s.Passes, "--out", fitted)
 
 	for name, traffic := range map[string][]string{
 		"generated": strings.Fields("--input 150 --output 8 --cached 50% --limit 16"),
@@ -37,11 +37,11 @@ func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulationDir := filepath.Join(t.TempDir(), "simulated")
 			replayDir := filepath.Join(t.TempDir(), "measured")
-			simulate := []string{"simulate", file(t, "server.yaml", denseConfig), "--fitted", fitted, "--concurrency", "1", "--out", simulationDir}
-			must(t, append(simulate, traffic...)...)
-			replay := must(t, "replay", simulationDir, "--target", s.URL, "--out", replayDir, "--json")
+			simulate := []string{"simulate", writeTempFile(t, "server.yaml", denseConfig), "--fitted", fitted, "--concurrency", "1", "--out", simulationDir}
+			mustRunReprise(t, append(simulate, traffic...)...)
+			replay := mustRunReprise(t, "replay", simulationDir, "--target", s.URL, "--out", replayDir, "--json")
 
-			wantCached := simulated(t, filepath.Join(simulationDir, "per_request.csv"))
+			wantCached := readCachedTokens(t, filepath.Join(simulationDir, "per_request.csv"))
 			expect.Equal(t, "cached tokens", cachedOf(readRun(t, replayDir)), wantCached)
 			expect.Equal(t, "some call hits the cache", slices.Max(slices.Collect(maps.Values(wantCached))) > 0, true)
 
@@ -56,7 +56,7 @@ func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
 }
 
 func TestSGLangServesGeneratedTraffic(t *testing.T) {
-	replay := must(t, "replay", "--input", "100", "--output", "5", "--concurrency", "2", "--limit", "6", "--target", start(t, SGLang).URL, "--json")
+	replay := mustRunReprise(t, "replay", "--input", "100", "--output", "5", "--concurrency", "2", "--limit", "6", "--target", startServer(t, SGLang).URL, "--json")
 
 	run := gjson.Get(replay.stdout, "repetitions.0")
 	counts := run.Get("[fidelity.calls_faithful,summary.total_input_tokens,summary.total_output_tokens]")

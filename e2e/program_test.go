@@ -13,25 +13,25 @@ import (
 	"testing"
 )
 
-// program builds reprise on first use.
-var program = sync.OnceValues(func() (string, error) {
-	at := filepath.Join(scratch, "bin", "reprise")
+// buildReprise builds reprise on first use.
+var buildReprise = sync.OnceValues(func() (string, error) {
+	at := filepath.Join(scratchDir, "bin", "reprise")
 	if out, err := exec.Command("go", "build", "-o", at, "../cmd/reprise").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
 	return at, nil
 })
 
-// outcome is the output and exit status of a command.
-type outcome struct {
+// commandResult is the output and exit status of a command.
+type commandResult struct {
 	code           int
 	stdout, stderr string
 }
 
-// reprise runs the program.
-func reprise(t *testing.T, args ...string) outcome {
+// runReprise runs the program.
+func runReprise(t *testing.T, args ...string) commandResult {
 	t.Helper()
-	at, err := program()
+	at, err := buildReprise()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,21 +43,21 @@ func reprise(t *testing.T, args ...string) outcome {
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
-	return outcome{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
+	return commandResult{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String()}
 }
 
-// must runs the program and fails the test unless it succeeds.
-func must(t *testing.T, args ...string) outcome {
+// mustRunReprise runs the program and fails the test unless it succeeds.
+func mustRunReprise(t *testing.T, args ...string) commandResult {
 	t.Helper()
-	o := reprise(t, args...)
+	o := runReprise(t, args...)
 	if o.code != 0 {
 		t.Fatalf("reprise %q: exit code %d\n%s\n%s", args, o.code, o.stdout, o.stderr)
 	}
 	return o
 }
 
-// file writes a text and returns its path.
-func file(t *testing.T, name, text string) string {
+// writeTempFile writes a text and returns its path.
+func writeTempFile(t *testing.T, name, text string) string {
 	t.Helper()
 	at := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(at, []byte(text), 0o644); err != nil {

@@ -20,15 +20,15 @@ import (
 	"github.com/reprise-sim/reprise/record"
 )
 
-// recorder is a running `reprise record`; to a client it is a server.
-type recorder struct {
+// recorderProcess is a running `reprise record`; to a client it is a server.
+type recorderProcess struct {
 	Server
 	out string
 }
 
-func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorder {
+func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderProcess {
 	t.Helper()
-	at, err := program()
+	at, err := buildReprise()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorder {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &recorder{out: filepath.Join(t.TempDir(), "t.jsonl.zst")}
+	r := &recorderProcess{out: filepath.Join(t.TempDir(), "t.jsonl.zst")}
 	listen := "127.0.0.1:" + strconv.Itoa(port)
 	r.URL = "http://" + listen
 	r.cmd = exec.Command(at, append([]string{"record", "--upstream", upstream.URL, "--listen", listen, "--out", r.out}, flags...)...)
@@ -54,7 +54,7 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorder {
 }
 
 // awaitInFlight waits until exactly n calls are in flight.
-func (r *recorder) awaitInFlight(t *testing.T, n int) {
+func (r *recorderProcess) awaitInFlight(t *testing.T, n int) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		resp, err := http.Get(r.URL + "/reprise/v1/status")
@@ -74,8 +74,8 @@ func (r *recorder) awaitInFlight(t *testing.T, n int) {
 	t.Fatalf("never %d calls in flight", n)
 }
 
-// end signals the recorder and waits for it to exit.
-func (r *recorder) end(t *testing.T, how syscall.Signal) {
+// signalAndWait signals the recorder and waits for it to exit.
+func (r *recorderProcess) signalAndWait(t *testing.T, how syscall.Signal) {
 	t.Helper()
 	if err := r.cmd.Process.Signal(how); err != nil {
 		t.Fatal(err)
@@ -86,22 +86,22 @@ func (r *recorder) end(t *testing.T, how syscall.Signal) {
 }
 
 // agentTurns runs two multi-turn sessions with growing prompts and returns their outputs.
-func agentTurns(t *testing.T, r *recorder, turns int, stream bool) map[string][]int {
+func agentTurns(t *testing.T, r *recorderProcess, turns int, stream bool) map[string][]int {
 	t.Helper()
 	said := make([]map[string][]int, 2)
-	each(t, len(said), len(said), func(k int) error {
+	runConcurrently(t, len(said), len(said), func(k int) error {
 		said[k] = map[string][]int{}
-		d := seeded(uint64(9000 + k))
-		prompt := d.ids(40)
+		d := newSampler(uint64(9000 + k))
+		prompt := d.tokenIDs(40)
 		for turn := range turns {
-			path := fmt.Sprintf("/s/s%d%s", k, completions)
-			a, err := r.must(path, fields{"prompt": prompt, "max_tokens": 10, "temperature": 0.9, "ignore_eos": true, "stream": stream,
+			path := fmt.Sprintf("/s/s%d%s", k, completionsPath)
+			a, err := r.postChecked(path, jsonObject{"prompt": prompt, "max_tokens": 10, "temperature": 0.9, "ignore_eos": true, "stream": stream,
 				"cache_salt": filepath.Base(t.Name())}) // cache hits from another test would leave holes in the routes
 			if err != nil {
 				return err
 			}
 			said[k][fmt.Sprintf("s%d/%d", k, turn)] = a.ids
-			prompt = slices.Concat(prompt, a.ids, d.ids(12))
+			prompt = slices.Concat(prompt, a.ids, d.tokenIDs(12))
 		}
 		return nil
 	})
@@ -113,21 +113,21 @@ func agentTurns(t *testing.T, r *recorder, turns int, stream bool) map[string][]
 }
 
 func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
-	s := start(t, DenseV1)
+	s := startServer(t, DenseV1)
 	r := startRecorder(t, s)
 	said := agentTurns(t, r, 3, true)
 	r.awaitInFlight(t, 0)
 	open := make(chan error, 1)
 	go func() {
-		_, err := r.post("/s/s9"+completions, fields{"prompt": seeded(1).ids(20), "max_tokens": 400, "ignore_eos": true, "stream": true})
+		_, err := r.post("/s/s9"+completionsPath, jsonObject{"prompt": newSampler(1).tokenIDs(20), "max_tokens": 400, "ignore_eos": true, "stream": true})
 		open <- err
 	}()
 	r.awaitInFlight(t, 1)
-	r.end(t, syscall.SIGKILL)
+	r.signalAndWait(t, syscall.SIGKILL)
 	if err := <-open; err == nil {
 		t.Fatal("the last call had ended: nothing was interrupted")
 	}
-	made := must(t, "record", "finish", r.out+".journal", "--out", r.out)
+	made := mustRunReprise(t, "record", "finish", r.out+".journal", "--out", r.out)
 	if !strings.Contains(made.stderr, "6 calls (6 with token ids)") || !strings.Contains(made.stderr, "incomplete") {
 		t.Errorf("the trace is made of\n%s", made.stderr)
 	}
@@ -135,17 +135,17 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 }
 
 // replayOf replays a recording and checks that the replay is exact.
-func replayOf(t *testing.T, path string, s *Server, flags ...string) replayed {
+func replayOf(t *testing.T, path string, s *Server, flags ...string) replayResult {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "run")
-	must(t, append([]string{"replay", path, "--target", s.URL, "--tokens", "exact", "--out", out, "-q"}, flags...)...)
+	mustRunReprise(t, append([]string{"replay", path, "--target", s.URL, "--tokens", "exact", "--out", out, "-q"}, flags...)...)
 	return readRun(t, out)
 }
 
 // checkSaid compares the replayed outputs with those that the recorder's clients received.
-func checkSaid(t *testing.T, r replayed, said map[string][]int) {
+func checkSaid(t *testing.T, r replayResult, said map[string][]int) {
 	t.Helper()
-	got, want := outputs(r), make([]string, 0, len(said))
+	got, want := sortedOutputIDs(r), make([]string, 0, len(said))
 	for _, ids := range said {
 		want = append(want, fmt.Sprint(ids))
 	}
@@ -155,8 +155,8 @@ func checkSaid(t *testing.T, r replayed, said map[string][]int) {
 	}
 }
 
-// outputs returns the output ids of all calls, ignoring call names.
-func outputs(r replayed) []string {
+// sortedOutputIDs returns the output ids of all calls, ignoring call names.
+func sortedOutputIDs(r replayResult) []string {
 	var all []string
 	for _, call := range r.calls {
 		all = append(all, fmt.Sprint(call.IDs))
@@ -178,10 +178,10 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 		{"kept by V1", MoEV1, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := start(t, c.server)
+			s := startServer(t, c.server)
 			r := startRecorder(t, s, "--routes-dir", s.Routes)
 			said := agentTurns(t, r, 2, c.stream)
-			r.end(t, syscall.SIGINT)
+			r.signalAndWait(t, syscall.SIGINT)
 			run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
 			checkSaid(t, run, said)
 			f := run.Fidelity
@@ -201,20 +201,20 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 // checkSimulatedByIDs checks that a recording of tiny-moe has no holes, and that a simulation counts its ids.
 func checkSimulatedByIDs(t *testing.T, path string) {
 	t.Helper()
-	expect.Says(t, "trace experts", must(t, "trace", "experts", path).stdout, "positions with ids, 0 without")
-	o := must(t, "simulate", path, "--gpu", "l4", "--model", filepath.Join(folder, "models", "tiny-moe"), "--set", "latency.experts.ids=true", "-v")
+	expect.Says(t, "trace experts", mustRunReprise(t, "trace", "experts", path).stdout, "positions with ids, 0 without")
+	o := mustRunReprise(t, "simulate", path, "--gpu", "l4", "--model", filepath.Join(installDir, "models", "tiny-moe"), "--set", "latency.experts.ids=true", "-v")
 	expect.Says(t, "simulate", o.stdout+o.stderr, "recorded*ids")
 }
 
 // expertsOf counts the expert choices in a replay of a recording: computed positions × layers.
-func expertsOf(t *testing.T, path string, run replayed) int {
+func expertsOf(t *testing.T, path string, run replayResult) int {
 	t.Helper()
 	var about struct {
 		Calls  int `json:"calls"`
 		Input  int `json:"input_tokens"`
 		Output int `json:"output_tokens"`
 	}
-	if err := json.Unmarshal([]byte(must(t, "trace", "info", path, "--json").stdout), &about); err != nil {
+	if err := json.Unmarshal([]byte(mustRunReprise(t, "trace", "info", path, "--json").stdout), &about); err != nil {
 		t.Fatal(err)
 	}
 	for _, call := range run.calls {

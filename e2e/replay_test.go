@@ -16,8 +16,8 @@ import (
 // agents is a trace of three agent runs with token ids and tools.
 const agents = "../examples/agents.jsonl"
 
-// replayed holds the results of one repetition.
-type replayed struct {
+// replayResult holds the results of one repetition.
+type replayResult struct {
 	Faithful bool   `json:"faithful"`
 	Force    string `json:"force"`
 	Fidelity struct {
@@ -33,24 +33,24 @@ type replayed struct {
 	Servers []struct {
 		Counters map[string]int `json:"counters"`
 	} `json:"servers"`
-	calls map[string]turn
+	calls map[string]replayedCall
 }
 
-// turn is the result of one call.
-type turn struct {
+// replayedCall is the result of one call.
+type replayedCall struct {
 	IDs    []int
 	Finish string
 	Cached int
 }
 
 // readRun reads the folder of a repetition.
-func readRun(t *testing.T, dir string) replayed {
+func readRun(t *testing.T, dir string) replayResult {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(dir, "live.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var r replayed
+	var r replayResult
 	if err := json.Unmarshal(raw, &r); err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func readRun(t *testing.T, dir string) replayed {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	r.calls = map[string]turn{}
+	r.calls = map[string]replayedCall{}
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
@@ -76,7 +76,7 @@ func readRun(t *testing.T, dir string) replayed {
 		if err := json.Unmarshal(lines.Bytes(), &call); err != nil {
 			t.Fatal(err)
 		}
-		r.calls[call.Request] = turn{call.IDs, call.Finish, call.Usage.Details.Cached}
+		r.calls[call.Request] = replayedCall{call.IDs, call.Finish, call.Usage.Details.Cached}
 	}
 	if err := lines.Err(); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestReplayForcesEveryToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Triton's interpreter lacks top-p, which would crash MoEV2.
-	plain := file(t, "plain.jsonl", strings.ReplaceAll(string(text), `"top_p":0.95,`, ""))
+	plain := writeTempFile(t, "plain.jsonl", strings.ReplaceAll(string(text), `"top_p":0.95,`, ""))
 	for _, c := range []struct {
 		server *Server
 		mode   string
@@ -98,7 +98,7 @@ func TestReplayForcesEveryToken(t *testing.T) {
 	}{{DenseV1, "plugin", agents}, {MoEV2, "native", plain}} {
 		t.Run(c.mode, func(t *testing.T) {
 			out := filepath.Join(t.TempDir(), "run")
-			must(t, "replay", c.trace, "--target", start(t, c.server).URL, "--tokens", "exact", "--tools", "scaled:0.1", "--out", out, "-q")
+			mustRunReprise(t, "replay", c.trace, "--target", startServer(t, c.server).URL, "--tokens", "exact", "--tools", "scaled:0.1", "--out", out, "-q")
 			r := readRun(t, out)
 			f := r.Fidelity
 			if !r.Faithful || r.Force != c.mode || f.PlannedTokens == 0 || f.ForcedTokens != f.PlannedTokens || f.VerifiedTokens != f.PlannedTokens {
@@ -120,7 +120,7 @@ func TestReplayForcesEveryToken(t *testing.T) {
 func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 	const n = 5
 	out := filepath.Join(t.TempDir(), "run")
-	o := must(t, "replay", agents, "--target", start(t, DenseV1).URL, "--concurrency", "2", "--cache-salt", "task",
+	o := mustRunReprise(t, "replay", agents, "--target", startServer(t, DenseV1).URL, "--concurrency", "2", "--cache-salt", "task",
 		"--tools", "none", "-n", fmt.Sprint(n), "--out", out, "-q")
 	first := readRun(t, filepath.Join(out, "repetition-1"))
 	hits := 0
@@ -144,7 +144,7 @@ func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 // Control for the tests above: without forcing, repetitions differ.
 func TestUnforcedRepetitionsAreNot(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "run")
-	must(t, "replay", agents, "--target", start(t, DenseV1).URL, "--tokens", "length", "--force", "length", "--cache-salt", "task",
+	mustRunReprise(t, "replay", agents, "--target", startServer(t, DenseV1).URL, "--tokens", "length", "--force", "length", "--cache-salt", "task",
 		"--tools", "none", "-n", "2", "--out", out, "-q")
 	one, two := readRun(t, filepath.Join(out, "repetition-1")), readRun(t, filepath.Join(out, "repetition-2"))
 	if one.Fidelity.ForcedTokens != 0 || reflect.DeepEqual(one.calls, two.calls) {
@@ -154,14 +154,14 @@ func TestUnforcedRepetitionsAreNot(t *testing.T) {
 
 // Calls that the server would silently truncate are never sent.
 func TestSilentCutsAreCaughtBeforeSending(t *testing.T) {
-	s := start(t, DenseV1)
-	refused := s.status(t).Admission.Refused
+	s := startServer(t, DenseV1)
+	refused := s.fetchStatus(t).Admission.Refused
 	node := func(prompt, output int) string {
-		p, err := json.Marshal(seeded(1).ids(prompt))
+		p, err := json.Marshal(newSampler(1).tokenIDs(prompt))
 		if err != nil {
 			t.Fatal(err)
 		}
-		o, err := json.Marshal(seeded(2).ids(output))
+		o, err := json.Marshal(newSampler(2).tokenIDs(output))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,21 +169,21 @@ func TestSilentCutsAreCaughtBeforeSending(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ node, reason string }{
 		"context":    {node(500, 40), "max_model_len"},
-		"vocabulary": {strings.Replace(node(10, 3), "[", fmt.Sprintf("[%d,", vocabulary), 1), "vocabulary"},
+		"vocabulary": {strings.Replace(node(10, 3), "[", fmt.Sprintf("[%d,", vocabSize), 1), "vocabulary"},
 		"grammar": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"structured_outputs":{"regex":"a+"}},"input"`, 1),
 			"structured_outputs"},
 		"choices": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"n":2},"input"`, 1), "n"},
 		"nothing": {node(10, 0), "empty_output"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := file(t, "cut.jsonl", `{"schema":"reprise.trace","version":1,"ids":"global"}`+"\n"+c.node+"\n")
-			o := reprise(t, "replay", path, "--target", s.URL, "-q")
+			path := writeTempFile(t, "cut.jsonl", `{"schema":"reprise.trace","version":1,"ids":"global"}`+"\n"+c.node+"\n")
+			o := runReprise(t, "replay", path, "--target", s.URL, "-q")
 			if o.code != 2 || !strings.Contains(o.stderr, "invocation cut") || !strings.Contains(o.stderr, c.reason) {
 				t.Errorf("exit code %d, want 2 for %s:\n%s", o.code, c.reason, o.stderr)
 			}
 		})
 	}
-	if n := s.status(t).Admission.Refused - refused; n != 0 {
+	if n := s.fetchStatus(t).Admission.Refused - refused; n != 0 {
 		t.Errorf("%d of them were sent: the server refused them", n)
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// write stores a route table in the server's folder.
-func write(s *Server, name string, t *experts.Table) error {
+// writeRouteTable stores a route table in the server's folder.
+func writeRouteTable(s *Server, name string, t *experts.Table) error {
 	return os.WriteFile(filepath.Join(s.Routes, name+".npy"), t.AppendNPY(nil), 0o644)
 }
 
-// recorded waits for the route table that the plug-in writes after a call.
-func recorded(s *Server, name string) (*experts.Table, error) {
+// awaitRouteTable waits for the route table that the plug-in writes after a call.
+func awaitRouteTable(s *Server, name string) (*experts.Table, error) {
 	deadline := time.Now().Add(time.Minute)
 	for {
 		raw, err := os.ReadFile(filepath.Join(s.Routes, name+".npy"))
@@ -32,13 +32,13 @@ func recorded(s *Server, name string) (*experts.Table, error) {
 	}
 }
 
-// choice returns the experts of one layer at one position.
-func choice(t *experts.Table, position, layer int) []uint16 {
+// expertsAt returns the experts of one layer at one position.
+func expertsAt(t *experts.Table, position, layer int) []uint16 {
 	return t.Row(position)[layer*t.TopK : (layer+1)*t.TopK]
 }
 
-// choices counts the filled (position, layer) cells of a table.
-func choices(t *experts.Table) (n int) {
+// countFilledCells counts the filled (position, layer) cells of a table.
+func countFilledCells(t *experts.Table) (n int) {
 	for one := range t.Choices() {
 		if one[0] != experts.Hole {
 			n++
@@ -47,7 +47,9 @@ func choices(t *experts.Table) (n int) {
 	return n
 }
 
-func shape(t *experts.Table) [3]int { return [3]int{t.Rows, t.Layers, t.TopK} }
+func tableShape(t *experts.Table) [3]int { return [3]int{t.Rows, t.Layers, t.TopK} }
 
-// equal compares shape and ids.
-func equal(a, b *experts.Table) bool { return shape(a) == shape(b) && slices.Equal(a.IDs, b.IDs) }
+// tablesEqual compares shape and ids.
+func tablesEqual(a, b *experts.Table) bool {
+	return tableShape(a) == tableShape(b) && slices.Equal(a.IDs, b.IDs)
+}

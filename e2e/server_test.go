@@ -29,8 +29,8 @@ const modelName = "tiny"
 const (
 	maxModelLen = 512
 	maxBatched  = 128
-	vocabulary  = 1024
-	eos         = 2
+	vocabSize   = 1024
+	eosTokenID  = 2
 )
 
 // Server is one running vLLM or SGLang; it is started by the first test that asks for it and
@@ -57,8 +57,8 @@ var (
 	SGLang  = &Server{kind: "sglang"}
 )
 
-// start gives the test a running server.
-func start(t *testing.T, s *Server) *Server {
+// startServer gives the test a running server.
+func startServer(t *testing.T, s *Server) *Server {
 	t.Helper()
 	s.once.Do(func() { s.err = s.launch() })
 	if s.err != nil {
@@ -68,7 +68,7 @@ func start(t *testing.T, s *Server) *Server {
 }
 
 func (s *Server) launch() error {
-	state := filepath.Join(scratch, s.kind)
+	state := filepath.Join(scratchDir, s.kind)
 	s.Routes, s.Passes, s.log = filepath.Join(state, "routes"), filepath.Join(state, "passes.jsonl"), filepath.Join(state, "log")
 	if err := os.MkdirAll(s.Routes, 0o755); err != nil {
 		return err
@@ -78,20 +78,20 @@ func (s *Server) launch() error {
 		return err
 	}
 	s.URL = "http://127.0.0.1:" + strconv.Itoa(port)
-	if err := s.spawn(port); err != nil {
+	if err := s.spawnProcess(port); err != nil {
 		return err
 	}
 	return s.awaitReady()
 }
 
-// spawn starts the process.
-func (s *Server) spawn(port int) error {
+// spawnProcess starts the process.
+func (s *Server) spawnProcess(port int) error {
 	log, err := os.Create(s.log)
 	if err != nil {
 		return err
 	}
 	defer log.Close()
-	s.cmd = exec.Command("bash", filepath.Join("env", "serve.sh"), folder, s.kind, strconv.Itoa(port))
+	s.cmd = exec.Command("bash", filepath.Join("env", "serve.sh"), installDir, s.kind, strconv.Itoa(port))
 	s.cmd.Env = append(os.Environ(), "REPRISE_ROUTES_DIR="+s.Routes, "REPRISE_PASS_LOG="+s.Passes)
 	if s != SGLang {
 		s.cmd.Env = append(s.cmd.Env, "REPRISE_RECORD_ROUTES=all")
@@ -123,14 +123,14 @@ func (s *Server) awaitReady() error {
 	select {
 	case err := <-served:
 		if err != nil {
-			return fmt.Errorf("server %s does not serve: %w\n%s", s.kind, err, s.tail())
+			return fmt.Errorf("server %s does not serve: %w\n%s", s.kind, err, s.logTail())
 		}
 		return nil
 	case err := <-s.exit:
 		s.exit <- err
-		return fmt.Errorf("server %s ended at start: %w\n%s", s.kind, err, s.tail())
+		return fmt.Errorf("server %s ended at start: %w\n%s", s.kind, err, s.logTail())
 	case <-ctx.Done():
-		return fmt.Errorf("server %s is not ready after %s\n%s", s.kind, readyWithin, s.tail())
+		return fmt.Errorf("server %s is not ready after %s\n%s", s.kind, readyWithin, s.logTail())
 	}
 }
 
@@ -141,9 +141,9 @@ func (s *Server) warmUp(ctx context.Context) error {
 	if err := awaitURL(ctx, s.URL+"/openapi.json"); err != nil {
 		return err
 	}
-	for path, body := range map[string]fields{
-		completions: {"prompt": []int{5, 6, 7}},
-		chat:        {"messages": []fields{{"role": "user", "content": "ready?"}}},
+	for path, body := range map[string]jsonObject{
+		completionsPath: {"prompt": []int{5, 6, 7}},
+		chatPath:        {"messages": []jsonObject{{"role": "user", "content": "ready?"}}},
 	} {
 		body["max_tokens"], body["cache_salt"] = 2, "warm-up"
 		r, err := s.post(path, body)
@@ -175,7 +175,7 @@ func awaitURL(ctx context.Context, url string) error {
 	return fmt.Errorf("%s does not answer: %w", url, ctx.Err())
 }
 
-func (s *Server) tail() string {
+func (s *Server) logTail() string {
 	text, err := os.ReadFile(s.log)
 	if err != nil {
 		return err.Error()

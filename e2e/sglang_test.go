@@ -19,26 +19,26 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// retractions is SGLang's counter of requests that lost their KV cache.
-const retractions = "sglang:num_retracted_requests_total"
+// retractionsMetric is SGLang's counter of requests that lost their KV cache.
+const retractionsMetric = "sglang:num_retracted_requests_total"
 
 // crowdLimit is the max_tokens of a crowd's calls, which all end before it.
 const crowdLimit = 90
 
-// crowd is calls that start together in a KV pool of 1,024 tokens and outgrow it. Half of them have
+// callsOverflowingKV is calls that start together in a KV pool of 1,024 tokens and outgrow it. Half of them have
 // prompts longer than a chunk.
-func crowd(seed uint64) []routedCall {
+func callsOverflowingKV(seed uint64) []routedCall {
 	var calls []routedCall
 	for i, prompt := range []int{260, 170, 140, 100, 60, 20} {
-		d := seeded(seed + uint64(i))
-		calls = append(calls, routedCall{d.ids(prompt), d.output(80 + i)})
+		d := newSampler(seed + uint64(i))
+		calls = append(calls, routedCall{d.tokenIDs(prompt), d.outputIDs(80 + i)})
 	}
 	return calls
 }
 
 // randomRoutes are experts that the model's routers would not choose.
 func (c routedCall) randomRoutes() *experts.Table {
-	return seeded(uint64(c.prompt[0])).routes(c.positions(), moeLayers, moeTopK, moeCount, 0)
+	return newSampler(uint64(c.prompt[0])).routeTable(c.numPositions(), moeLayers, moeTopK, moeCount, 0)
 }
 
 // decodeFlat reads SGLang's returned experts: int32 of [positions, layers, top_k] without a header.
@@ -55,22 +55,22 @@ func decodeFlat(text string) (*experts.Table, error) {
 }
 
 // onSGLang sends a completion that returns its experts, with a cache of its own.
-func onSGLang(s *Server, prompt []int, limit int, salt string, with fields) (*result, error) {
-	body := fields{"prompt": prompt, "max_tokens": limit, "cache_salt": salt, "return_routed_experts": true}
+func onSGLang(s *Server, prompt []int, limit int, salt string, with jsonObject) (*callResult, error) {
+	body := jsonObject{"prompt": prompt, "max_tokens": limit, "cache_salt": salt, "return_routed_experts": true}
 	maps.Copy(body, with)
-	return s.must(completions, body)
+	return s.postChecked(completionsPath, body)
 }
 
 // forceOnSGLang forces a call's tokens and the given experts, if there are any.
-func forceOnSGLang(s *Server, c routedCall, routes *experts.Table, name string, with fields) (*result, error) {
-	params := fields{"reprise_tokens": c.output}
+func forceOnSGLang(s *Server, c routedCall, routes *experts.Table, name string, with jsonObject) (*callResult, error) {
+	params := jsonObject{"reprise_tokens": c.output}
 	if routes != nil {
 		params["reprise_routes"] = name
-		if err := write(s, name, routes); err != nil {
+		if err := writeRouteTable(s, name, routes); err != nil {
 			return nil, err
 		}
 	}
-	body := fields{"custom_params": params}
+	body := jsonObject{"custom_params": params}
 	maps.Copy(body, with)
 	r, err := onSGLang(s, c.prompt, crowdLimit, name, body)
 	switch {
@@ -87,44 +87,44 @@ func forceOnSGLang(s *Server, c routedCall, routes *experts.Table, name string, 
 }
 
 func TestSGLangForcesACrowdAndLeavesItsNeighbours(t *testing.T) {
-	s := start(t, SGLang)
-	free := func(salt string) (*result, error) {
-		return onSGLang(s, seeded(5).ids(30), 20, salt, fields{"temperature": 0, "ignore_eos": true})
+	s := startServer(t, SGLang)
+	free := func(salt string) (*callResult, error) {
+		return onSGLang(s, newSampler(5).tokenIDs(30), 20, salt, jsonObject{"temperature": 0, "ignore_eos": true})
 	}
 	alone, err := free("alone")
 	if err != nil {
 		t.Fatal(err)
 	}
-	calls, tokens := crowd(100), 0
+	calls, tokens := callsOverflowingKV(100), 0
 	for _, c := range calls {
 		tokens += len(c.output)
 	}
-	before, retracted, seen := s.status(t), s.metric(t, retractions), len(passes(t, s))
-	each(t, len(calls)+2, len(calls)+2, func(i int) error {
+	before, retracted, seen := s.fetchStatus(t), s.sumMetric(t, retractionsMetric), len(readPassLog(t, s))
+	runConcurrently(t, len(calls)+2, len(calls)+2, func(i int) error {
 		if i >= len(calls) {
 			r, err := free(fmt.Sprint("neighbour", i))
-			if err == nil && (!slices.Equal(r.ids, alone.ids) || !equal(r.routes, alone.routes)) {
+			if err == nil && (!slices.Equal(r.ids, alone.ids) || !tablesEqual(r.routes, alone.routes)) {
 				err = fmt.Errorf("a neighbour has the ids %v or other experts; alone it has %v", r.ids, alone.ids)
 			}
 			return err
 		}
-		with := fields{"stream": i%2 == 0}
-		maps.Copy(with, samplings[i%(len(samplings)-1)]) // the last one asks for logprobs
+		with := jsonObject{"stream": i%2 == 0}
+		maps.Copy(with, samplingVariants[i%(len(samplingVariants)-1)]) // the last one asks for logprobs
 		_, err := forceOnSGLang(s, calls[i], calls[i].randomRoutes(), fmt.Sprint("crowd", i), with)
 		return err
 	})
-	after := s.status(t)
+	after := s.fetchStatus(t)
 	checkGrowth(t, before, after, map[string]int{"calls_forced": len(calls), "calls_routed": len(calls),
 		"tokens_verified": tokens, "tokens_wrong": 0, "experts_unrouted": 0, "calls_lost": 0})
-	mixed := slices.ContainsFunc(passes(t, s)[seen:], func(p pass) bool { return p.Decodes > 0 && len(p.Prefill) > 0 })
-	if n := s.metric(t, retractions) - retracted; n == 0 || !mixed || !after.Overlap {
+	mixed := slices.ContainsFunc(readPassLog(t, s)[seen:], func(p passLogLine) bool { return p.Decodes > 0 && len(p.Prefill) > 0 })
+	if n := s.sumMetric(t, retractionsMetric) - retracted; n == 0 || !mixed || !after.Overlap {
 		t.Errorf("%v retractions, mixed chunks %v, overlap %v: want all three", n, mixed, after.Overlap)
 	}
 }
 
 func TestSGLangComputesWithWhatIsForced(t *testing.T) {
-	s := start(t, SGLang)
-	c := routedCall{seeded(31).ids(140), seeded(32).output(8)}
+	s := startServer(t, SGLang)
+	c := routedCall{newSampler(31).tokenIDs(140), newSampler(32).outputIDs(8)}
 	force := func(routes *experts.Table, name string) *experts.Table {
 		r, err := forceOnSGLang(s, c, routes, name, nil)
 		if err != nil {
@@ -134,19 +134,19 @@ func TestSGLangComputesWithWhatIsForced(t *testing.T) {
 	}
 	own := force(nil, "own")
 	next, err := onSGLang(s, slices.Concat(c.prompt, c.output, []int{5}), 1, "own", nil)
-	if err != nil || next.usage.Details.Cached < c.positions() {
-		t.Fatalf("the next turn: %+v, %v; want %d cached tokens", next, err, c.positions())
+	if err != nil || next.usage.Details.Cached < c.numPositions() {
+		t.Fatalf("the next turn: %+v, %v; want %d cached tokens", next, err, c.numPositions())
 	}
-	prefilled, err := onSGLang(s, slices.Concat(c.prompt, c.output)[:c.positions()], 1, "prefilled", nil)
-	if err != nil || !equal(own, prefilled.routes) {
+	prefilled, err := onSGLang(s, slices.Concat(c.prompt, c.output)[:c.numPositions()], 1, "prefilled", nil)
+	if err != nil || !tablesEqual(own, prefilled.routes) {
 		t.Errorf("the experts differ from those of the same tokens as a prompt: %v", err)
 	}
 	// Only layer 1 is forced: to its own experts, and then to others.
 	for shift := range uint16(2) {
 		first := experts.NewTable(own.Rows, moeLayers, moeTopK)
 		for p := range own.Rows {
-			for k, expert := range choice(own, p, 1) {
-				choice(first, p, 1)[k] = (expert + shift) % moeCount
+			for k, expert := range expertsAt(own, p, 1) {
+				expertsAt(first, p, 1)[k] = (expert + shift) % moeCount
 			}
 		}
 		used, changed := force(first, fmt.Sprint("shift", shift)), 0
@@ -162,38 +162,40 @@ func TestSGLangComputesWithWhatIsForced(t *testing.T) {
 }
 
 func TestSGLangRefusesAndKeepsServing(t *testing.T) {
-	s := start(t, SGLang)
+	s := startServer(t, SGLang)
 	three := []int{8, 9, 10}
-	body := func(params any, with fields) fields {
-		body := fields{"prompt": []int{5, 6, 7}, "max_tokens": 8, "custom_params": params}
+	body := func(params any, with jsonObject) jsonObject {
+		body := jsonObject{"prompt": []int{5, 6, 7}, "max_tokens": 8, "custom_params": params}
 		maps.Copy(body, with)
 		return body
 	}
-	tokens := func(ids any) fields { return fields{"reprise_tokens": ids} }
-	routes := func(name any) fields { return body(fields{"reprise_tokens": three, "reprise_routes": name}, nil) }
+	tokens := func(ids any) jsonObject { return jsonObject{"reprise_tokens": ids} }
+	routes := func(name any) jsonObject {
+		return body(jsonObject{"reprise_tokens": three, "reprise_routes": name}, nil)
+	}
 	for name, content := range map[string][]byte{
 		"empty":   nil,
-		"short":   seeded(1).routes(4, moeLayers, moeTopK, moeCount, 0).AppendNPY(nil),
-		"foreign": seeded(1).routes(5, moeLayers, moeTopK, 10*moeCount, 0).AppendNPY(nil),
+		"short":   newSampler(1).routeTable(4, moeLayers, moeTopK, moeCount, 0).AppendNPY(nil),
+		"foreign": newSampler(1).routeTable(5, moeLayers, moeTopK, 10*moeCount, 0).AppendNPY(nil),
 	} {
 		if err := os.WriteFile(filepath.Join(s.Routes, name+".npy"), content, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for reason, body := range map[string]fields{
-		"outside the vocabulary of 1024": body(tokens([]int{8, vocabulary}), nil),
+	for reason, body := range map[string]jsonObject{
+		"outside the vocabulary of 1024": body(tokens([]int{8, vocabSize}), nil),
 		"[-1] are outside":               body(tokens([]int{-1}), nil),
 		"non-empty list":                 body(tokens([]int{}), nil),
 		"list of integers":               body(tokens([]any{1.5, "a", nil}), nil),
 		"must be a non-empty":            body(tokens("8"), nil),
 		"custom_params must be":          body(tokens([][]int{three}), nil),
-		"unknown key reprise_token":      body(fields{"reprise_token": three}, nil),
-		"leave room for 2":               body(tokens(three), fields{"max_tokens": 2}),
-		"context length":                 body(tokens(three), fields{"max_tokens": maxModelLen}),
-		"n is 2":                         body(tokens(three), fields{"n": 2}),
-		"regex is set":                   body(tokens(three), fields{"regex": "a+"}),
-		"return_logprob":                 body(tokens(three), fields{"logprobs": 1}),
-		"with tokens only":               body(fields{"reprise_routes": "short"}, nil),
+		"unknown key reprise_token":      body(jsonObject{"reprise_token": three}, nil),
+		"leave room for 2":               body(tokens(three), jsonObject{"max_tokens": 2}),
+		"context length":                 body(tokens(three), jsonObject{"max_tokens": maxModelLen}),
+		"n is 2":                         body(tokens(three), jsonObject{"n": 2}),
+		"regex is set":                   body(tokens(three), jsonObject{"regex": "a+"}),
+		"return_logprob":                 body(tokens(three), jsonObject{"logprobs": 1}),
+		"with tokens only":               body(jsonObject{"reprise_routes": "short"}, nil),
 		"must be a name":                 routes(7),
 		"No such file":                   routes("missing"),
 		"not a name of letters":          routes("two words"),
@@ -201,16 +203,16 @@ func TestSGLangRefusesAndKeepsServing(t *testing.T) {
 		"covers 4 positions":             routes("short"),
 		"ids outside -1..15":             routes("foreign"),
 	} {
-		t.Run(reason, func(t *testing.T) { checkRefused(t, s, refusal{path: completions, body: body, reason: reason}) })
+		t.Run(reason, func(t *testing.T) { checkRefused(t, s, refusalCase{path: completionsPath, body: body, reason: reason}) })
 	}
-	checkGenerate(t, s, fields{"reprise_tokens": []int{vocabulary}}, http.StatusBadRequest, "outside the vocabulary")
+	checkGenerate(t, s, jsonObject{"reprise_tokens": []int{vocabSize}}, http.StatusBadRequest, "outside the vocabulary")
 	checkGenerate(t, s, tokens(three), http.StatusOK, `"output_ids":[8,9,10]`)
 }
 
 // checkGenerate sends custom_params to SGLang's own endpoint, which its gateways forward.
-func checkGenerate(t *testing.T, s *Server, params fields, status int, part string) {
+func checkGenerate(t *testing.T, s *Server, params jsonObject, status int, part string) {
 	t.Helper()
-	raw, err := json.Marshal(fields{"input_ids": []int{5, 6, 7}, "sampling_params": fields{"custom_params": params}})
+	raw, err := json.Marshal(jsonObject{"input_ids": []int{5, 6, 7}, "sampling_params": jsonObject{"custom_params": params}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +229,7 @@ func checkGenerate(t *testing.T, s *Server, params fields, status int, part stri
 }
 
 func TestSGLangsPassLogAccountsForEveryTokenAndFits(t *testing.T) {
-	s := start(t, SGLang)
+	s := startServer(t, SGLang)
 	checkPassLog(t, s, "custom_params")
-	must(t, "fit", "--pass-log", s.Passes, "--out", filepath.Join(t.TempDir(), "prices.json"))
+	mustRunReprise(t, "fit", "--pass-log", s.Passes, "--out", filepath.Join(t.TempDir(), "prices.json"))
 }

@@ -19,19 +19,19 @@ import (
 
 func TestARetokenizedTaskReplaysWithEveryTokenForced(t *testing.T) {
 	small, out := filepath.Join(t.TempDir(), "small.jsonl"), filepath.Join(t.TempDir(), "run")
-	report := must(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(folder, "models", "tiny-dense"), "--out", small, "--json")
-	must(t, "replay", small, "--target", start(t, DenseV1).URL, "--tokens", "exact", "--concurrency", "2", "--out", out, "-q")
+	report := mustRunReprise(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(installDir, "models", "tiny-dense"), "--out", small, "--json")
+	mustRunReprise(t, "replay", small, "--target", startServer(t, DenseV1).URL, "--tokens", "exact", "--concurrency", "2", "--out", out, "-q")
 	r, want := readRun(t, out), int(gjson.Get(report.stdout, "total.target_output_tokens").Int())
 	if f := r.Fidelity; !r.Faithful || want == 0 || f.ForcedTokens != want || f.VerifiedTokens != want {
 		t.Errorf("faithful %v, %+v, want %d tokens", r.Faithful, f, want)
 	}
 }
 
-// interleaved is a trace of conversations with one system prompt that take turns at random.
+// interleavedTrace is a trace of conversations with one system prompt that take turns at random.
 // Each call waits for the one before, so the speed of the server cannot change their order.
-func interleaved(t *testing.T, sessions, calls int) string {
-	draw, random := seeded(3), rand.New(rand.NewPCG(3, 4))
-	system, contexts := draw.ids(70), make([][]int, sessions)
+func interleavedTrace(t *testing.T, sessions, calls int) string {
+	draw, random := newSampler(3), rand.New(rand.NewPCG(3, 4))
+	system, contexts := draw.tokenIDs(70), make([][]int, sessions)
 	var text strings.Builder
 	text.WriteString(`{"schema":"reprise.trace","version":1}` + "\n")
 	for i := range calls {
@@ -39,7 +39,7 @@ func interleaved(t *testing.T, sessions, calls int) string {
 		if contexts[s] == nil || len(contexts[s]) > maxModelLen-100 {
 			contexts[s] = append([]int{}, system...)
 		}
-		prompt, output := append(contexts[s], draw.ids(20+random.IntN(60))...), draw.ids(1+random.IntN(8))
+		prompt, output := append(contexts[s], draw.tokenIDs(20+random.IntN(60))...), draw.tokenIDs(1+random.IntN(8))
 		contexts[s] = append(prompt, output...)
 		node := map[string]any{"id": fmt.Sprint(i), "task": "all", "session": fmt.Sprint(s), "kind": "llm", "not_before_ms": 0,
 			"input": map[string]any{"tokens": prompt}, "output": map[string]any{"tokens": output}}
@@ -50,14 +50,14 @@ func interleaved(t *testing.T, sessions, calls int) string {
 			t.Fatal(err)
 		}
 	}
-	return file(t, "interleaved.jsonl", text.String())
+	return writeTempFile(t, "interleaved.jsonl", text.String())
 }
 
 func TestSimulatedPrefixReuseIsThatOfTheServer(t *testing.T) {
-	path := interleaved(t, 5, 50)
+	path := interleavedTrace(t, 5, 50)
 	reuse := func(args ...string) float64 {
 		out := filepath.Join(t.TempDir(), "run")
-		must(t, append(args, "--out", out, "-q")...)
+		mustRunReprise(t, append(args, "--out", out, "-q")...)
 		summary, err := os.ReadFile(filepath.Join(out, "summary.json"))
 		if err != nil {
 			t.Fatal(err)
@@ -68,7 +68,7 @@ func TestSimulatedPrefixReuseIsThatOfTheServer(t *testing.T) {
 		return reuse("simulate", "--trace", path, "--set", "engine.block_size=32", "--set", fmt.Sprint("engine.num_gpu_blocks=", blocks),
 			"--set", "engine.max_num_seqs=8", "--set", fmt.Sprint("engine.max_num_batched_tokens=", maxBatched))
 	}
-	served := reuse("replay", path, "--target", start(t, DenseV1).URL, "--tokens", "exact")
+	served := reuse("replay", path, "--target", startServer(t, DenseV1).URL, "--tokens", "exact")
 	same, roomy := simulated(24), simulated(1000)
 	t.Logf("reuse: server %.3f %%, simulated %.3f %%, without eviction %.3f %%", served, same, roomy)
 	if math.Abs(served-same) > 0.3 || roomy < served+5 {
@@ -78,16 +78,16 @@ func TestSimulatedPrefixReuseIsThatOfTheServer(t *testing.T) {
 
 // One replay through the recorder saves the experts that the new model chose, and the next one forces them.
 func TestARetokenizedTaskGetsTheExpertsOfItsNewModel(t *testing.T) {
-	s, dir := start(t, MoEV1), t.TempDir()
+	s, dir := startServer(t, MoEV1), t.TempDir()
 	small, routed := filepath.Join(dir, "small.jsonl"), filepath.Join(dir, "routed.jsonl")
-	must(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(folder, "models", "tiny-moe"), "--out", small)
+	mustRunReprise(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(installDir, "models", "tiny-moe"), "--out", small)
 	r := startRecorder(t, s, "--routes-dir", s.Routes)
 	first := replayOf(t, small, &r.Server, "--concurrency", "2", "--cache-salt", "task") // so that each task computes its whole prompt
-	r.end(t, syscall.SIGINT)
-	must(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
+	r.signalAndWait(t, syscall.SIGINT)
+	mustRunReprise(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
 	second := replayOf(t, routed, s, "--concurrency", "2", "--experts", "exact", "--routes-dir", s.Routes)
 	f, want := second.Fidelity, expertsOf(t, small, second)
-	if !second.Faithful || want == 0 || f.ForcedExperts != want || !slices.Equal(outputs(first), outputs(second)) {
+	if !second.Faithful || want == 0 || f.ForcedExperts != want || !slices.Equal(sortedOutputIDs(first), sortedOutputIDs(second)) {
 		t.Errorf("faithful %v, %+v, want %d choices of experts", second.Faithful, f, want)
 	}
 }

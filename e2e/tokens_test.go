@@ -15,51 +15,51 @@ import (
 	"time"
 )
 
-// samplings are sampling parameters, none of which may affect forced ids.
-var samplings = []fields{
+// samplingVariants are sampling parameters, none of which may affect forced ids.
+var samplingVariants = []jsonObject{
 	{},
 	{"temperature": 0},
 	{"temperature": 1.0, "top_p": 0.8, "top_k": 20},
 	{"temperature": 0.7, "presence_penalty": 0.5, "frequency_penalty": 0.3, "repetition_penalty": 1.1},
 	{"temperature": 0.7, "stop": []string{"e"}, "min_tokens": 1},
-	{"temperature": 1.0, "logprobs": 2, "allowed_token_ids": []int{20, 21}, "logit_bias": fields{"20": 100}},
+	{"temperature": 1.0, "logprobs": 2, "allowed_token_ids": []int{20, 21}, "logit_bias": jsonObject{"20": 100}},
 }
 
-// mixed is one call of a load in which prompts share prefixes and are longer than a
+// mixedLoadCall is one call of a load in which prompts share prefixes and are longer than a
 // chunk, outputs hold EOS, and every seventh call is not forced.
-func mixed(i int) (body fields, want []int) {
-	base := seeded(uint64(1000 + i%4)).ids(160)
-	d := seeded(uint64(i))
-	prompt := slices.Concat(base[:40+d.IntN(120)], d.ids(1+d.IntN(60)))
-	want = d.output(1 + d.IntN(90))
-	body = fields{"prompt": prompt, "max_tokens": len(want), "stream": i%4 != 3}
+func mixedLoadCall(i int) (body jsonObject, want []int) {
+	base := newSampler(uint64(1000 + i%4)).tokenIDs(160)
+	d := newSampler(uint64(i))
+	prompt := slices.Concat(base[:40+d.IntN(120)], d.tokenIDs(1+d.IntN(60)))
+	want = d.outputIDs(1 + d.IntN(90))
+	body = jsonObject{"prompt": prompt, "max_tokens": len(want), "stream": i%4 != 3}
 	if i%7 == 6 {
 		body["ignore_eos"] = true
 		return body, nil
 	}
-	maps.Copy(body, samplings[i%len(samplings)])
-	if i%len(samplings) == 4 {
+	maps.Copy(body, samplingVariants[i%len(samplingVariants)])
+	if i%len(samplingVariants) == 4 {
 		body["stop_token_ids"] = []int{want[0]}
 	}
-	body["vllm_xargs"] = fields{"reprise_tokens": want}
+	body["vllm_xargs"] = jsonObject{"reprise_tokens": want}
 	return body, want
 }
 
 func TestForcedTokensAreExactUnderLoad(t *testing.T) {
-	s := start(t, DenseV1)
+	s := startServer(t, DenseV1)
 	const calls = 48
-	before := s.status(t)
-	preempted := s.metric(t, "vllm:num_preemptions_total")
-	cached := s.metric(t, "vllm:prefix_cache_hits_total")
+	before := s.fetchStatus(t)
+	preempted := s.sumMetric(t, "vllm:num_preemptions_total")
+	cached := s.sumMetric(t, "vllm:prefix_cache_hits_total")
 	tokens, forced := 0, 0
 	for i := range calls {
-		if _, want := mixed(i); want != nil {
+		if _, want := mixedLoadCall(i); want != nil {
 			tokens, forced = tokens+len(want), forced+1
 		}
 	}
-	each(t, calls, 12, func(i int) error {
-		body, want := mixed(i)
-		r, err := s.post(completions, body)
+	runConcurrently(t, calls, 12, func(i int) error {
+		body, want := mixedLoadCall(i)
+		r, err := s.post(completionsPath, body)
 		switch {
 		case err != nil:
 			return err
@@ -74,19 +74,19 @@ func TestForcedTokensAreExactUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
-	if n := s.metric(t, "vllm:num_preemptions_total") - preempted; n == 0 {
+	if n := s.sumMetric(t, "vllm:num_preemptions_total") - preempted; n == 0 {
 		t.Error("nothing was preempted: the load does not test preemption")
 	}
-	if n := s.metric(t, "vllm:prefix_cache_hits_total") - cached; n == 0 {
+	if n := s.sumMetric(t, "vllm:prefix_cache_hits_total") - cached; n == 0 {
 		t.Error("no prefix was cached: the load does not test prefix hits")
 	}
-	checkGrowth(t, before, s.status(t), map[string]int{
+	checkGrowth(t, before, s.fetchStatus(t), map[string]int{
 		"calls_forced": forced, "tokens_forced": tokens, "tokens_verified": tokens, "tokens_wrong": 0,
 	})
 }
 
 // checkGrowth compares how much the plug-in's counters grew.
-func checkGrowth(t *testing.T, before, after status, want map[string]int) {
+func checkGrowth(t *testing.T, before, after pluginStatus, want map[string]int) {
 	t.Helper()
 	for name, n := range want {
 		if got := after.Counters[name] - before.Counters[name]; got != n {
@@ -96,51 +96,51 @@ func checkGrowth(t *testing.T, before, after status, want map[string]int) {
 }
 
 func TestEveryEndpointForces(t *testing.T) {
-	s := start(t, DenseV1)
-	want := seeded(3).output(12)
-	xargs := fields{"reprise_tokens": want}
-	said := []fields{{"role": "user", "content": "fix the bug"}}
+	s := startServer(t, DenseV1)
+	want := newSampler(3).outputIDs(12)
+	xargs := jsonObject{"reprise_tokens": want}
+	said := []jsonObject{{"role": "user", "content": "fix the bug"}}
 	for name, c := range map[string]struct {
 		path   string
-		body   fields
+		body   jsonObject
 		silent bool // the response has no ids
 	}{
-		"completions": {path: completions, body: fields{"prompt": "run the test", "max_tokens": 12, "vllm_xargs": xargs}},
-		"chat":        {path: chat, body: fields{"messages": said, "max_tokens": 12, "vllm_xargs": xargs}},
-		"chat stream": {path: chat, body: fields{"messages": said, "max_tokens": 12, "vllm_xargs": xargs, "stream": true}},
-		"generate": {path: generate, body: fields{"token_ids": []int{5, 6, 7},
-			"sampling_params": fields{"max_tokens": 12, "extra_args": xargs}}},
-		"messages":  {path: messages, body: fields{"messages": said, "max_tokens": 12, "vllm_xargs": xargs}, silent: true},
-		"responses": {path: responses, body: fields{"input": "fix the bug", "max_output_tokens": 12, "vllm_xargs": xargs}, silent: true},
+		"completions": {path: completionsPath, body: jsonObject{"prompt": "run the test", "max_tokens": 12, "vllm_xargs": xargs}},
+		"chat":        {path: chatPath, body: jsonObject{"messages": said, "max_tokens": 12, "vllm_xargs": xargs}},
+		"chat stream": {path: chatPath, body: jsonObject{"messages": said, "max_tokens": 12, "vllm_xargs": xargs, "stream": true}},
+		"generate": {path: generatePath, body: jsonObject{"token_ids": []int{5, 6, 7},
+			"sampling_params": jsonObject{"max_tokens": 12, "extra_args": xargs}}},
+		"messages":  {path: messagesPath, body: jsonObject{"messages": said, "max_tokens": 12, "vllm_xargs": xargs}, silent: true},
+		"responses": {path: responsesPath, body: jsonObject{"input": "fix the bug", "max_output_tokens": 12, "vllm_xargs": xargs}, silent: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := s.status(t)
-			if r := s.call(t, c.path, c.body); !c.silent && !slices.Equal(r.ids, want) {
+			before := s.fetchStatus(t)
+			if r := s.mustPost(t, c.path, c.body); !c.silent && !slices.Equal(r.ids, want) {
 				t.Errorf("got %v, want %v", r.ids, want)
 			}
-			checkGrowth(t, before, s.status(t), map[string]int{"calls_forced": 1, "tokens_verified": len(want), "tokens_wrong": 0})
+			checkGrowth(t, before, s.fetchStatus(t), map[string]int{"calls_forced": 1, "tokens_verified": len(want), "tokens_wrong": 0})
 		})
 	}
 }
 
 // Forcing the model's own output must not change its logprobs.
 func TestLogprobsOfForcedTokensAreTheModelsOwn(t *testing.T) {
-	s := start(t, DenseV1)
-	body := func() fields {
-		return fields{"prompt": seeded(8).ids(50), "max_tokens": 20, "temperature": 0, "ignore_eos": true,
+	s := startServer(t, DenseV1)
+	body := func() jsonObject {
+		return jsonObject{"prompt": newSampler(8).tokenIDs(50), "max_tokens": 20, "temperature": 0, "ignore_eos": true,
 			"logprobs": 0, "cache_salt": "own"}
 	}
-	free := s.call(t, completions, body())
+	free := s.mustPost(t, completionsPath, body())
 	again := body()
-	again["vllm_xargs"] = fields{"reprise_tokens": free.ids}
-	forced := s.call(t, completions, again)
+	again["vllm_xargs"] = jsonObject{"reprise_tokens": free.ids}
+	forced := s.mustPost(t, completionsPath, again)
 	if len(free.logprobs) != 20 || !slices.Equal(free.logprobs, forced.logprobs) {
 		t.Errorf("free run %v\nforced   %v", free.logprobs, forced.logprobs)
 	}
 }
 
-// pass is a line of the pass log.
-type pass struct {
+// passLogLine is a line of the pass log.
+type passLogLine struct {
 	Step    int      `json:"step"`
 	Prefill [][2]int `json:"prefill"`
 	Decodes int      `json:"decode_reqs"`
@@ -156,20 +156,20 @@ var passFields = []string{"decode_ctx_sum", "decode_reqs", "force_ns", "kv_usage
 	"t_end_ns", "t_sched_end_ns", "t_sched_ns", "t_start_ns", "tokens", "waiting"}
 
 func TestThePassLogAccountsForEveryToken(t *testing.T) {
-	checkPassLog(t, start(t, DenseV1), "vllm_xargs")
+	checkPassLog(t, startServer(t, DenseV1), "vllm_xargs")
 }
 
 // checkPassLog follows one call through the pass log. The server reads forced ids from the field carrier.
 func checkPassLog(t *testing.T, s *Server, carrier string) {
-	seen := len(passes(t, s))
-	prompt, want := seeded(21).ids(300), seeded(22).output(30)
-	s.call(t, completions, fields{"prompt": prompt, "max_tokens": len(want), "cache_salt": "alone",
-		carrier: fields{"reprise_tokens": want}})
+	seen := len(readPassLog(t, s))
+	prompt, want := newSampler(21).tokenIDs(300), newSampler(22).outputIDs(30)
+	s.mustPost(t, completionsPath, jsonObject{"prompt": prompt, "max_tokens": len(want), "cache_salt": "alone",
+		carrier: jsonObject{"reprise_tokens": want}})
 	// The last output token is sampled and never computed.
 	computed := len(prompt) + len(want) - 1
 	log := awaitTokens(t, s, seen, computed)
 	// SGLang overlaps its passes, so it may log the last decode of an earlier call after answering that call.
-	if earlier := slices.IndexFunc(log, func(p pass) bool { return len(p.Prefill) > 0 }); earlier > 0 {
+	if earlier := slices.IndexFunc(log, func(p passLogLine) bool { return len(p.Prefill) > 0 }); earlier > 0 {
 		log = awaitTokens(t, s, seen+earlier, computed)
 	}
 	var sum, prefill, context int
@@ -213,16 +213,16 @@ func checkPassFields(t *testing.T, s *Server) {
 	}
 }
 
-func passes(t *testing.T, s *Server) []pass {
+func readPassLog(t *testing.T, s *Server) []passLogLine {
 	t.Helper()
 	file, err := os.Open(s.Passes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	var log []pass
+	var log []passLogLine
 	for lines := bufio.NewScanner(file); lines.Scan(); {
-		var p pass
+		var p passLogLine
 		// The last line may still be half written.
 		if err := json.NewDecoder(strings.NewReader(lines.Text())).Decode(&p); err == nil {
 			log = append(log, p)
@@ -233,11 +233,11 @@ func passes(t *testing.T, s *Server) []pass {
 
 // awaitTokens returns the passes from `from` on as soon as they hold that many tokens;
 // the log is flushed when the engine falls idle.
-func awaitTokens(t *testing.T, s *Server, from, tokens int) []pass {
+func awaitTokens(t *testing.T, s *Server, from, tokens int) []passLogLine {
 	t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for {
-		log := passes(t, s)[from:]
+		log := readPassLog(t, s)[from:]
 		sum := 0
 		for _, p := range log {
 			sum += p.Tokens

@@ -19,7 +19,7 @@ import (
 // The commands of docs/live.md run unchanged. A forced replay repeats the recorded work, a replay
 // of lengths does not, and the simulation finds the same cached tokens.
 func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
-	dir, said := walk(t, start(t, DenseV1))
+	dir, said := runLivePageCommands(t, startServer(t, DenseV1))
 	seen := readCalls(t, filepath.Join(dir, "agents.jsonl.zst.calls.jsonl"))
 	if len(seen) != 12 {
 		t.Fatalf("%d calls were recorded, want 12", len(seen))
@@ -37,7 +37,7 @@ func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
 	if reflect.DeepEqual(readRun(t, filepath.Join(dir, "lengths")).calls, first.calls) {
 		t.Error("by lengths the server wrote what was recorded: the test sees nothing")
 	}
-	if got := simulated(t, filepath.Join(dir, "simulated", "per_request.csv")); !reflect.DeepEqual(got, seen) {
+	if got := readCachedTokens(t, filepath.Join(dir, "simulated", "per_request.csv")); !reflect.DeepEqual(got, seen) {
 		t.Errorf("simulated cached tokens %v, recorded were %v", got, seen)
 	}
 	// The last command compares three runs. Only the two live ones have token ids.
@@ -49,11 +49,11 @@ func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
 	}
 }
 
-// walk runs the page's commands in a new folder, after "reprise init". It returns the folder and
+// runLivePageCommands runs the page's commands in a new folder, after "reprise init". It returns the folder and
 // their output.
-func walk(t *testing.T, s *Server) (dir, said string) {
+func runLivePageCommands(t *testing.T, s *Server) (dir, said string) {
 	t.Helper()
-	at, err := program()
+	at, err := buildReprise()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func readCalls(t *testing.T, path string) map[string]int {
 	return cached
 }
 
-func cachedOf(r replayed) map[string]int {
+func cachedOf(r replayResult) map[string]int {
 	cached := map[string]int{}
 	for name, call := range r.calls {
 		cached[name] = call.Cached
@@ -133,8 +133,8 @@ func cachedOf(r replayed) map[string]int {
 	return cached
 }
 
-// simulated reads the cached tokens of a table of requests.
-func simulated(t *testing.T, path string) map[string]int {
+// readCachedTokens reads the cached tokens of a table of requests.
+func readCachedTokens(t *testing.T, path string) map[string]int {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/engine/internal/chacha"
 )
 
-func acceptance(stream int, rates ...float64) engine.Acceptance {
+func acceptanceWithRates(stream int, rates ...float64) engine.Acceptance {
 	s := engine.Speculative{NumTokens: len(rates), Acceptance: engine.AcceptanceRates{Rates: rates}}
 	return s.NewAcceptance(stream)
 }
@@ -36,7 +36,7 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 		{"trailing zeros", 0, []float64{0.85, 0.3, 0, 0, 0}, "222232232232221113312321"},
 	} {
 		t.Run(c.id, func(t *testing.T) {
-			a, got := acceptance(c.stream, c.rates...), ""
+			a, got := acceptanceWithRates(c.stream, c.rates...), ""
 			for range c.want {
 				got += fmt.Sprint(a.Tokens(nil, 0, int32(len(c.rates))))
 			}
@@ -46,7 +46,7 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 		})
 	}
 	t.Run("mean", func(t *testing.T) {
-		a, sum := acceptance(0, 0.7, 0.5, 0.2), int32(0)
+		a, sum := acceptanceWithRates(0, 0.7, 0.5, 0.2), int32(0)
 		for range 200_000 {
 			sum += a.Tokens(nil, 0, 3)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-func resolved(t *testing.T, s engine.Settings) engine.Rank {
+func mustBuildRank(t *testing.T, s engine.Settings) engine.Rank {
 	if err := engine.Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +29,7 @@ func TestGroupStories(t *testing.T) {
 			td.ScanArgs(t, "rules", &s.Rules)
 			td.ScanArgs(t, "ranks", &s.DPSize)
 			td.MaybeScanArgs(t, "interval", &s.PrefillScheduleInterval)
-			group = resolved(t, s)
+			group = mustBuildRank(t, s)
 			return ""
 		}
 		for row, line := range strings.Split(td.Input, "\n") {
@@ -39,12 +39,12 @@ func TestGroupStories(t *testing.T) {
 			}
 			group.Submit(&r)
 		}
-		steps, _ := drain(group)
+		steps, _ := runUntilIdle(group)
 		return steps
 	})
 }
 
-func drain(r engine.Rank) (string, engine.Effects) {
+func runUntilIdle(r engine.Rank) (string, engine.Effects) {
 	var b strings.Builder
 	var fx engine.Effects
 	for p := (engine.Pass{}); r.Schedule(&p, &fx) != engine.Idle; r.Complete(1, &fx) {
@@ -61,29 +61,29 @@ func TestAGroupOfOneEqualsARank(t *testing.T) {
 	s := engine.Defaults()
 	s.BlockSize, s.NumGPUBlocks, s.MaxNumBatchedTokens = 4, 30, 32
 	var got [2]string
-	for i, r := range []engine.Rank{resolved(t, s), engine.NewGroup([]engine.Rank{resolved(t, s)}, 1, false)} {
+	for i, r := range []engine.Rank{mustBuildRank(t, s), engine.NewGroup([]engine.Rank{mustBuildRank(t, s)}, 1, false)} {
 		for row := range int32(40) {
 			r.Submit(&engine.Request{Row: row, InputTokens: 1 + row*7%50, MaxTokens: 1 + row*11%40})
 		}
-		got[i] = fmt.Sprint(drain(r))
+		got[i] = fmt.Sprint(runUntilIdle(r))
 	}
 	if got[0] != got[1] {
 		t.Errorf("a rank:\n%s\na group:\n%s", got[0], got[1])
 	}
 }
 
-// scripted is a fake rank that always returns the same decision.
-type scripted struct {
+// fakeRank is a fake rank that always returns the same decision.
+type fakeRank struct {
 	engine.Rank
 	engine.Rester
 	decision engine.Decision
 }
 
-func (s scripted) Schedule(*engine.Pass, *engine.Effects) engine.Decision { return s.decision }
+func (s fakeRank) Schedule(*engine.Pass, *engine.Effects) engine.Decision { return s.decision }
 
 func TestVectors(t *testing.T) {
 	t.Run("a group asks for another try if one rank does", func(t *testing.T) {
-		g := engine.NewGroup([]engine.Rank{scripted{}, scripted{decision: engine.Changed}, scripted{}}, 1, false)
+		g := engine.NewGroup([]engine.Rank{fakeRank{}, fakeRank{decision: engine.Changed}, fakeRank{}}, 1, false)
 		if got := g.Schedule(new(engine.Pass), new(engine.Effects)); got != engine.Changed {
 			t.Errorf("decision %d, want Changed", got)
 		}
@@ -91,7 +91,7 @@ func TestVectors(t *testing.T) {
 	t.Run("whole outputs limit the batch", func(t *testing.T) {
 		s := engine.Defaults()
 		s.Backend, s.BlockSize, s.NumGPUBlocks, s.EnablePrefixCaching = "trtllm", 32, 7319, false
-		r := resolved(t, s)
+		r := mustBuildRank(t, s)
 		for row := range int32(64) {
 			r.Submit(&engine.Request{Row: row, InputTokens: 1096, MaxTokens: 7000})
 		}

@@ -25,11 +25,11 @@ func TestStories(t *testing.T) {
 			switch d.Cmd {
 			case "settings":
 				now = runSettings{}
-				read(t, d, &now)
+				decodeInput(t, d, &now)
 				return ""
 			case "tell":
 				s := &Story{settings: now}
-				read(t, d, &s.Decision)
+				decodeInput(t, d, &s.Decision)
 				s.Decision.Outside = d.HasArg("outside")
 				var text strings.Builder
 				if err := s.WriteText(&text); err != nil {
@@ -43,7 +43,7 @@ func TestStories(t *testing.T) {
 	})
 }
 
-func read(t *testing.T, d *datadriven.TestData, v any) {
+func decodeInput(t *testing.T, d *datadriven.TestData, v any) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(d.Input), v); err != nil {
 		d.Fatalf(t, "%v", err)

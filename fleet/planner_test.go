@@ -13,8 +13,8 @@ import (
 // The package conformance compares the decisions with those of the real Planner. These tests cover what its
 // recordings lack.
 
-// decide runs one decision for a pair with 2 GPUs for each instance. queued is the prompt tokens at each prefill instance.
-func decide(t *testing.T, change func(*Planner), prefill, decode int, queued int64) (targets []int, found metrics.Findings) {
+// runPlannerTick runs one decision for a pair with 2 GPUs for each instance. queued is the prompt tokens at each prefill instance.
+func runPlannerTick(t *testing.T, change func(*Planner), prefill, decode int, queued int64) (targets []int, found metrics.Findings) {
 	setup := Setup{Settings: Defaults(), All: []PoolInfo{{Job: Prefill, GPUs: 2, ContextTokens: 100}, {Job: Decode, GPUs: 2}}}
 	change(&setup.Planner)
 	policy, err := New("planner", setup)
@@ -39,7 +39,7 @@ func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
 		{3, 1, 100, "[3 1]", "policy_bounded*wanted 10 GPUs*budget is 8*max_gpu_budget"},
 		{4, 4, 50, "[2 2]", "policy_bounded*initial fleet of 16 GPUs*max_gpu_budget"},
 	} {
-		targets, found := decide(t, func(*Planner) {}, c.prefill, c.decode, c.queued)
+		targets, found := runPlannerTick(t, func(*Planner) {}, c.prefill, c.decode, c.queued)
 		expect.Same(t, c, targets, c.want)
 		text := ""
 		for _, f := range found {
@@ -50,9 +50,9 @@ func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
 }
 
 func TestThePlannerRestoresAPoolThatFaultsHaveTakenBelowItsFloor(t *testing.T) {
-	targets, _ := decide(t, func(*Planner) {}, 1, 0, 50)
+	targets, _ := runPlannerTick(t, func(*Planner) {}, 1, 0, 50)
 	expect.Same(t, "an empty pool", targets, "[1 1]")
-	targets, _ = decide(t, func(p *Planner) { p.DecodeMinEndpoint = new(2) }, 3, 1, 50)
+	targets, _ = runPlannerTick(t, func(p *Planner) { p.DecodeMinEndpoint = new(2) }, 3, 1, 50)
 	expect.Same(t, "at the other pool's cost", targets, "[2 2]")
 }
 

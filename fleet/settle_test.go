@@ -21,17 +21,17 @@ import (
 
 var loads = flag.Int("loads", 1, "number of constant loads that each policy must settle on")
 
-// outcome is a run with the latencies of its requests, in order of arrival.
-type outcome struct {
+// runLatencies is a run with the latencies of its requests, in order of arrival.
+type runLatencies struct {
 	*config.Result
 	ttfts, tpots []float64
 }
 
-func (o outcome) attainment() float64 {
+func (o runLatencies) attainment() float64 {
 	return float64(o.Summary.Goodput.Completed) / float64(o.Summary.Accounting.Offered)
 }
 
-func simulate(t *testing.T, trace string, set ...string) (o outcome) {
+func mustSimulate(t *testing.T, trace string, set ...string) (o runLatencies) {
 	t.Helper()
 	c, err := config.Load(config.Sources{Trace: []string{trace}, Set: strings.Fields(strings.Join(set, " "))})
 	if err != nil {
@@ -49,8 +49,8 @@ func simulate(t *testing.T, trace string, set ...string) (o outcome) {
 	return o
 }
 
-// load is a constant load on one pool or two.
-type load struct {
+// constantLoad is a constant load on one pool or two.
+type constantLoad struct {
 	*rand.Rand
 	system        string
 	pools         []string // the keys of their sizes
@@ -62,7 +62,7 @@ type load struct {
 
 func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
-func (l *load) trace(t *testing.T, n int) string {
+func (l *constantLoad) writeTrace(t *testing.T, n int) string {
 	b := []byte("timestamp_ms,input_tokens,output_tokens\n")
 	for atMs := 0.0; n > 0; n-- {
 		gap, in, out := 1.0, 1.0, 1.0
@@ -79,7 +79,7 @@ func (l *load) trace(t *testing.T, n int) string {
 	return path
 }
 
-func (l *load) sized(sizes ...int) (set string) {
+func (l *constantLoad) settingsWithSizes(sizes ...int) (set string) {
 	for i, key := range l.pools {
 		set += fmt.Sprintf(" %s=%d", key, sizes[i])
 	}
@@ -87,9 +87,9 @@ func (l *load) sized(sizes ...int) (set string) {
 }
 
 // drawLoad draws a load for about 1 to 8 instances, with targets that an idle instance meets.
-func drawLoad(t *testing.T, seed int) *load {
+func drawLoad(t *testing.T, seed int) *constantLoad {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
-	l := &load{Rand: r, pools: []string{"cluster.num_instances"}, system: oneOf(r,
+	l := &constantLoad{Rand: r, pools: []string{"cluster.num_instances"}, system: oneOf(r,
 		"latency.gpu=l40s latency.model_name=llama-3.1-8b",
 		"latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8",
 		"latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
@@ -101,18 +101,18 @@ func drawLoad(t *testing.T, seed int) *load {
 	}
 	shape := oneOf(r, [2]float64{8000, 20}, [2]float64{16000, 100}, [2]float64{4000, 500}, [2]float64{1000, 1000}, [2]float64{300, 2000})
 	l.input, l.output = shape[0], shape[1]
-	alone := simulate(t, l.trace(t, 1), l.sized(1, 1))
+	alone := mustSimulate(t, l.writeTrace(t, 1), l.settingsWithSizes(1, 1))
 	l.system += fmt.Sprintf(" sla.ttft_ms=%.0f", max(1000, alone.ttfts[0]*oneOf(r, 4., 10)))
 	l.random = r.IntN(3) > 0
 	const burst = 400
-	l.gapMs = simulate(t, l.trace(t, burst), l.sized(1, 1)).Summary.DurationMs / burst / oneOf(r, 0.6, 1.5, 2.5, 4, 7)
+	l.gapMs = mustSimulate(t, l.writeTrace(t, burst), l.settingsWithSizes(1, 1)).Summary.DurationMs / burst / oneOf(r, 0.6, 1.5, 2.5, 4, 7)
 	if r.IntN(2) == 0 {
 		l.tpot = fmt.Sprintf(" sla.tpot_ms=%.1f", alone.tpots[0]*oneOf(r, 2., 5))
 	}
 	return l
 }
 
-func mean(values []float64) (sum float64) {
+func meanOf(values []float64) (sum float64) {
 	for _, v := range values {
 		sum += v
 	}
@@ -127,14 +127,14 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := drawLoad(t, seed)
 			n := int(runMs / l.gapMs)
-			trace := l.trace(t, n)
-			start := l.sized(oneOf(l.Rand, 1, 2, 4, 16), oneOf(l.Rand, 1, 2, 4, 16)) + fmt.Sprint(" cluster.scaling.startup_ms=", oneOf(l.Rand, 0, 30_000, 90_000, 180_000))
+			trace := l.writeTrace(t, n)
+			start := l.settingsWithSizes(oneOf(l.Rand, 1, 2, 4, 16), oneOf(l.Rand, 1, 2, 4, 16)) + fmt.Sprint(" cluster.scaling.startup_ms=", oneOf(l.Rand, 0, 30_000, 90_000, 180_000))
 			t.Logf("%.0f in, %.0f out, every %.0f ms, random %v: %s", l.input, l.output, l.gapMs, l.random, start+l.tpot)
 			suffices := map[string]bool{}
 			for _, policy := range []string{"utilization", "queue", "slo"} {
 				tpot := map[string]string{"slo": l.tpot}[policy]
-				o := simulate(t, trace, start, tpot, "cluster.scaling.policy="+policy)
-				before, last := mean(o.ttfts[n*6/10:n*8/10]), mean(o.ttfts[n*8/10:])
+				o := mustSimulate(t, trace, start, tpot, "cluster.scaling.policy="+policy)
+				before, last := meanOf(o.ttfts[n*6/10:n*8/10]), meanOf(o.ttfts[n*8/10:])
 				if !(last < 1.1*before || last < 10*slices.Min(o.ttfts)+2000) {
 					t.Errorf("%s: mean TTFT grows from %.0f to %.0f ms", policy, before, last)
 				}
@@ -143,9 +143,9 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 					t.Logf("%s, %s pool: %.1f instances in the end, %d at most, %d started; attainment %.2f, TTFT %.0f then %.0f ms", policy, pool.Pool, size, pool.Max, pool.Started, o.attainment(), before, last)
 					sizes := []int{24, 24}
 					sizes[i] = int(math.Ceil((size-1)/1.5-1e-9)) - 1 // the largest size that must not suffice
-					fixed := l.sized(sizes...) + tpot
+					fixed := l.settingsWithSizes(sizes...) + tpot
 					if _, tried := suffices[fixed]; !tried && sizes[i] > 0 {
-						suffices[fixed] = simulate(t, trace, fixed, fmt.Sprint("limits.requests=", n/2)).attainment() >= 0.99
+						suffices[fixed] = mustSimulate(t, trace, fixed, fmt.Sprint("limits.requests=", n/2)).attainment() >= 0.99
 					}
 					if suffices[fixed] {
 						t.Errorf("%s: the %s pool settles at %.1f instances, but %d suffice", policy, pool.Pool, size, sizes[i])
@@ -159,14 +159,14 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 const h100 = "latency.gpu=h100-sxm latency.model_name=llama-3.1-8b"
 
 func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
-	trace := (&load{input: 32_000, output: 20, gapMs: 5000}).trace(t, 60)
+	trace := (&constantLoad{input: 32_000, output: 20, gapMs: 5000}).writeTrace(t, 60)
 	for _, set := range []string{
 		h100, h100 + " latency.pipeline_parallel_size=2",
 		"latency.gpu=h100-sxm latency.model_name=qwen3-30b-a3b engine.dp_size=2 cluster.prefill.num_instances=1 cluster.decode.num_instances=1",
 	} {
-		alone := simulate(t, trace, set, "limits.requests=1")
+		alone := mustSimulate(t, trace, set, "limits.requests=1")
 		for share, reached := range map[float64]bool{1.01: true, 0.97: false} {
-			o := simulate(t, trace, set, fmt.Sprint("cluster.scaling.policy=slo sla.ttft_ms=", share*alone.ttfts[0], " sla.tpot_ms=", share*alone.tpots[0]))
+			o := mustSimulate(t, trace, set, fmt.Sprint("cluster.scaling.policy=slo sla.ttft_ms=", share*alone.ttfts[0], " sla.tpot_ms=", share*alone.tpots[0]))
 			if n := o.Summary.Scaling.Started; n > 0 || o.Findings.Has("target_out_of_reach") == reached {
 				t.Errorf("%s, targets of %v times the idle latencies: %d instances started, and %v", set, share, n, o.Findings)
 			}
@@ -176,12 +176,12 @@ func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
 
 // A full decode pool delays first tokens and fills the prefill pool with prompts, whichever pool reserves first.
 func TestTheFullPoolGrows(t *testing.T) {
-	trace := (&load{input: 4000, output: 500, gapMs: 250}).trace(t, 1200)
+	trace := (&constantLoad{input: 4000, output: 500, gapMs: 250}).writeTrace(t, 1200)
 	for _, set := range []string{"engine.backend=vllm cluster.scaling.policy=queue", "engine.backend=vllm cluster.scaling.policy=slo", "engine.backend=sglang cluster.scaling.policy=slo"} {
-		o := simulate(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
+		o := mustSimulate(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
 			"cluster.prefill.num_instances=3 cluster.decode.num_instances=1 cluster.scaling.startup_ms=60000")
 		prefill, decode := o.Summary.Scaling.Pools[0], o.Summary.Scaling.Pools[1]
-		if last := mean(o.ttfts[1100:]); prefill.Max > 3 || decode.Max < 2 || decode.Max > 5 || last > mean(o.ttfts[300:400]) {
+		if last := meanOf(o.ttfts[1100:]); prefill.Max > 3 || decode.Max < 2 || decode.Max > 5 || last > meanOf(o.ttfts[300:400]) {
 			t.Errorf("%s: up to %d prefill and %d decode instances, and a TTFT of %.0f ms in the end", set, prefill.Max, decode.Max, last)
 		}
 	}
@@ -203,12 +203,12 @@ func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 		{"latency.gpu=l4 latency.model_name=llama-3.1-8b sla.ttft_ms=5000", 5, 180_000},
 	} {
 		n := c.least
-		fixed := simulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
+		fixed := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
 		for fixed.attainment() < 0.99 {
 			n++
-			fixed = simulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
+			fixed = mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
 		}
-		o := simulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
+		o := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
 		if o.Summary.Scaling.GPUHours > 1.01*fixed.Summary.Scaling.GPUHours || o.attainment() < fixed.attainment()-0.03 {
 			t.Errorf("%s: %.3f on %.2f GPU-hours; %d fixed instances: %.3f on %.2f", c.system, o.attainment(), o.Summary.Scaling.GPUHours, n, fixed.attainment(), fixed.Summary.Scaling.GPUHours)
 		}

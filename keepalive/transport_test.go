@@ -44,7 +44,7 @@ func TestOnlyUnreadRequestsAreRetried(t *testing.T) {
 			defer client.CloseIdleConnections()
 			var got []string
 			for range 3 {
-				got = append(got, post(t, client, c.body))
+				got = append(got, postAndRead(t, client, c.body))
 				synctest.Wait() // until the connection is free
 			}
 			if !slices.Equal(got, c.want) {
@@ -54,8 +54,8 @@ func TestOnlyUnreadRequestsAreRetried(t *testing.T) {
 	}
 }
 
-// post returns the response body, or "gone" if the connection closed.
-func post(t *testing.T, client *http.Client, body io.Reader) string {
+// postAndRead returns the response body, or "gone" if the connection closed.
+func postAndRead(t *testing.T, client *http.Client, body io.Reader) string {
 	response, err := client.Post("http://server", "text/plain", body)
 	if errors.Is(err, io.EOF) {
 		return "gone"

@@ -4,8 +4,8 @@ import (
 	"fmt"
 )
 
-// audit recomputes a pool's counters and reports any inconsistency.
-func audit(p *Pool) error {
+// auditPool recomputes a pool's counters and reports any inconsistency.
+func auditPool(p *Pool) error {
 	p.evictDeferred()
 	active, evictable := map[int32]int32{}, int32(0)
 	for n := range p.nodes {

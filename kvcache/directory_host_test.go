@@ -15,8 +15,8 @@ func directoryOf(instances, hostBlocks int) *Directory {
 	return NewDirectory(instances, hostBlocks, Visibility{TTLMs: math.Inf(1)})
 }
 
-// lay gives an instance the blocks of sixBlocks by a letter for each: on the device, in the host memory, in both, or neither.
-func lay(d *Directory, instance int32, places string) {
+// placeBlocks gives an instance the blocks of sixBlocks by a letter for each: on the device, in the host memory, in both, or neither.
+func placeBlocks(d *Directory, instance int32, places string) {
 	for i, place := range places {
 		from, to := int32(i), int32(i+1)
 		if place == 'd' || place == 'b' {
@@ -28,15 +28,15 @@ func lay(d *Directory, instance int32, places string) {
 	}
 }
 
-// hosted has an h for each block of hashes that is in the host memory of instance 0.
-func hosted(d *Directory, hashes []uint64) (places string) {
+// hostPlaces has an h for each block of hashes that is in the host memory of instance 0.
+func hostPlaces(d *Directory, hashes []uint64) (places string) {
 	for i := range int32(len(hashes)) {
 		places += string(".h"[d.InHost(0, hashes, i, i+1)])
 	}
 	return places
 }
 
-func listed(d *Directory, atMs float64) []int32 {
+func listedPrefixLengths(d *Directory, atMs float64) []int32 {
 	each := make([]int32, len(d.hosts))
 	d.Prefix(each, sixBlocks, 6, atMs)
 	return each
@@ -51,7 +51,7 @@ func TestAHostMemoryExtendsAPrefixFromItsFirstBlockThatLeftTheDevice(t *testing.
 		{"ddbhh.", 2, 2}, // the prefix is out of date
 	} {
 		d := directoryOf(2, 9)
-		lay(d, 1, c.places)
+		placeBlocks(d, 1, c.places)
 		extended := make([]int32, 2)
 		d.ExtendInHost([]int32{1, c.prefix}, extended, sixBlocks)
 		expect.Same(t, c, extended, []int32{1, c.want})
@@ -83,18 +83,18 @@ func TestAnOfferCopiesWhatOnlyTheDeviceHas(t *testing.T) {
 		copied, want string
 	}{{9, "[3-4 0-1]", "hh.hh."}, {0, "[]", "......"}} {
 		d := directoryOf(2, c.size)
-		lay(d, 1, "dddddd")
-		lay(d, 0, "db.dbd")
+		placeBlocks(d, 1, "dddddd")
+		placeBlocks(d, 0, "db.dbd")
 		var copied []string
 		d.Offer(0, sixBlocks, 5, 0, func(from, to int32) { copied = append(copied, fmt.Sprint(from, "-", to)) })
 		expect.Same(t, c, copied, c.copied)
-		expect.Same(t, c, hosted(d, sixBlocks), c.want)
+		expect.Same(t, c, hostPlaces(d, sixBlocks), c.want)
 	}
 	d := directoryOf(1, 4)
-	lay(d, 0, "bbdd")
+	placeBlocks(d, 0, "bbdd")
 	d.Offer(0, sixBlocks, 4, 0, func(int32, int32) {})
 	d.Put(0, []uint64{7}, 0, 1, 0)
-	expect.Same(t, "the tail is evicted first", hosted(d, sixBlocks), "hhh...")
+	expect.Same(t, "the tail is evicted first", hostPlaces(d, sixBlocks), "hhh...")
 }
 
 func TestAPutPublishesOnlyTheBlocksThatFitAndAreNotOnTheDevice(t *testing.T) {
@@ -102,20 +102,20 @@ func TestAPutPublishesOnlyTheBlocksThatFitAndAreNotOnTheDevice(t *testing.T) {
 	follower := NewDirectory(1, 0, Visibility{TTLMs: 100})
 	d.Watch(follower.Apply)
 	expect.Same(t, "added and again", fmt.Sprint(d.Put(0, sixBlocks, 0, 6, 50)), "4 0")
-	expect.Same(t, "listed", fmt.Sprint(listed(d, 149), listed(follower, 149), listed(d, 150)), "[4] [4] [0]")
+	expect.Same(t, "listed", fmt.Sprint(listedPrefixLengths(d, 149), listedPrefixLengths(follower, 149), listedPrefixLengths(d, 150)), "[4] [4] [0]")
 	expect.Same(t, "entries", len(d.entries)-len(d.freeEntries), 1)
 
 	d = NewDirectory(1, 4, Visibility{TTLMs: 100})
 	d.Store(0, sixBlocks, 0, 6, 0)
 	d.Put(0, sixBlocks, 0, 6, 50)
-	expect.Same(t, "on the device", fmt.Sprint(listed(d, 99), listed(d, 100), d.Holds(0, sixBlocks, 0, 6)), "[6] [0] 6")
+	expect.Same(t, "on the device", fmt.Sprint(listedPrefixLengths(d, 99), listedPrefixLengths(d, 100), d.Holds(0, sixBlocks, 0, 6)), "[6] [0] 6")
 }
 
 func TestACrashedInstanceStaysListedUntilItIsWithdrawn(t *testing.T) {
 	d := directoryOf(2, 9)
 	d.Grow(2, 2)
 	for instance := range int32(4) {
-		lay(d, instance, "bbd")
+		placeBlocks(d, instance, "bbd")
 	}
 	d.Wipe(1, 3)
 	var held, used []int32
@@ -123,10 +123,10 @@ func TestACrashedInstanceStaysListedUntilItIsWithdrawn(t *testing.T) {
 		held = append(held, d.Holds(instance, sixBlocks, 0, 6))
 		used = append(used, d.HostUsed(instance))
 	}
-	expect.Same(t, "held, in the host, listed", fmt.Sprint(held, used, listed(d, 10)), "[3 0 0 3] [2 0 0 2] [3 3 3 3]")
+	expect.Same(t, "held, in the host, listed", fmt.Sprint(held, used, listedPrefixLengths(d, 10)), "[3 0 0 3] [2 0 0 2] [3 3 3 3]")
 	d.visibility.WithdrawMs = 50
 	d.Withdraw(1, 3, 10)
-	expect.Same(t, "at once", listed(d, 10), []int32{3, 0, 0, 3})
+	expect.Same(t, "at once", listedPrefixLengths(d, 10), []int32{3, 0, 0, 3})
 }
 
 func TestAStateNeedsRoomInTheHostButNotOnAnotherDevice(t *testing.T) {
@@ -134,7 +134,7 @@ func TestAStateNeedsRoomInTheHostButNotOnAnotherDevice(t *testing.T) {
 	own, remote := Source{Host: true, From: 1, Blocks: 3}, Source{From: 1, Blocks: 3}
 	for size, fits := range map[int32]bool{2: true, 3: false} {
 		d := directoryOf(1, 6)
-		lay(d, 0, "bbbb")
+		placeBlocks(d, 0, "bbbb")
 		d.Pin(0, sixBlocks, 0, 4)
 		d.Resume(0, sixBlocks, 3, size, 0)
 		expect.Same(t, size, fmt.Sprintf("%d %t", d.HostUsed(0), resumable(d, own) != "[]"), map[bool]string{true: "6 true", false: "4 false"}[fits])
@@ -146,11 +146,11 @@ func TestAStateNeedsRoomInTheHostButNotOnAnotherDevice(t *testing.T) {
 	d.Put(0, other, 0, 3, 0)
 	d.Put(0, sixBlocks, 0, 4, 0)
 	d.Resume(0, sixBlocks, 4, 3, 0)
-	expect.Same(t, "it evicts just enough", hosted(d, other), "h..")
+	expect.Same(t, "it evicts just enough", hostPlaces(d, other), "h..")
 	d.Resume(0, sixBlocks, 4, 3, 0)
-	expect.Same(t, "and only once", hosted(d, other), "h..")
+	expect.Same(t, "and only once", hostPlaces(d, other), "h..")
 	d.Put(0, []uint64{10, 11, 12, 13, 14}, 0, 5, 0)
-	expect.Same(t, "it leaves with its block", fmt.Sprint(hosted(d, sixBlocks), " ", d.HostUsed(0)), "hhh... 8")
+	expect.Same(t, "it leaves with its block", fmt.Sprint(hostPlaces(d, sixBlocks), " ", d.HostUsed(0)), "hhh... 8")
 }
 
 func TestASourceNamesItsTierAndHolder(t *testing.T) {

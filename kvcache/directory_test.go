@@ -24,7 +24,7 @@ type plainHolding struct {
 	published, gone float64
 }
 
-func (d *plainDirectory) of(instance int32, hashes []uint64, i int32) *plainHolding {
+func (d *plainDirectory) holdingOf(instance int32, hashes []uint64, i int32) *plainHolding {
 	for _, h := range d.blocks[chainKey(hashes[:i+1])] {
 		if h.instance == instance {
 			return h
@@ -39,7 +39,7 @@ func (d *plainDirectory) visible(h *plainHolding, t float64) bool {
 
 func (d *plainDirectory) store(instance int32, hashes []uint64, from, to int32, t float64) {
 	for i := from; i < to; i++ {
-		h := d.of(instance, hashes, i)
+		h := d.holdingOf(instance, hashes, i)
 		if h == nil {
 			h = &plainHolding{instance: instance}
 			k := chainKey(hashes[:i+1])
@@ -49,9 +49,9 @@ func (d *plainDirectory) store(instance int32, hashes []uint64, from, to int32, 
 	}
 }
 
-func (d *plainDirectory) keep(instance int32, hashes []uint64, from, to int32, t float64) {
+func (d *plainDirectory) keepInHost(instance int32, hashes []uint64, from, to int32, t float64) {
 	for i := to - 1; i >= from; i-- {
-		h := d.of(instance, hashes, i)
+		h := d.holdingOf(instance, hashes, i)
 		list := &d.recent[instance]
 		if h.host {
 			at := slices.Index(*list, h)
@@ -77,12 +77,12 @@ func (d *plainDirectory) keep(instance int32, hashes []uint64, from, to int32, t
 
 func (d *plainDirectory) use(instance int32, hashes []uint64, hits, found int32, t float64) {
 	for i := range hits {
-		if h := d.of(instance, hashes, i); h != nil && h.device {
+		if h := d.holdingOf(instance, hashes, i); h != nil && h.device {
 			h.published, h.gone = t, math.Inf(1)
 		}
 	}
 	for i := found - 1; i >= 0; i-- {
-		if h := d.of(instance, hashes, i); h != nil && h.host {
+		if h := d.holdingOf(instance, hashes, i); h != nil && h.host {
 			list := &d.recent[instance]
 			at := slices.Index(*list, h)
 			*list = append(slices.Delete(*list, at, at+1), h)
@@ -92,7 +92,7 @@ func (d *plainDirectory) use(instance int32, hashes []uint64, hits, found int32,
 
 func (d *plainDirectory) evict(instance int32, hashes []uint64, lo, hi int32, t float64) {
 	for i := lo; i < hi; i++ {
-		if h := d.of(instance, hashes, i); h != nil {
+		if h := d.holdingOf(instance, hashes, i); h != nil {
 			if h.device = false; !h.host {
 				h.gone = min(h.gone, t+d.rules.WithdrawMs)
 			}
@@ -104,7 +104,7 @@ func (d *plainDirectory) prefix(instances int, hashes []uint64, limit int32, t f
 	each = make([]int32, instances)
 	for i := range limit {
 		for o := range int32(instances) {
-			if d.visible(d.of(o, hashes, i), t) {
+			if d.visible(d.holdingOf(o, hashes, i), t) {
 				if all == i {
 					all = i + 1
 				}
@@ -118,7 +118,7 @@ func (d *plainDirectory) prefix(instances int, hashes []uint64, limit int32, t f
 }
 
 func (d *plainDirectory) find(f *Finder, hashes []uint64, from, limit int32, t float64) (out []Source) {
-	own := func(i int32) bool { h := d.of(f.Instance, hashes, i); return f.Host && h != nil && h.host }
+	own := func(i int32) bool { h := d.holdingOf(f.Instance, hashes, i); return f.Host && h != nil && h.host }
 	for b := from; b < limit; {
 		s := Source{From: b, Host: own(b)}
 		if s.Host {
@@ -132,7 +132,7 @@ func (d *plainDirectory) find(f *Finder, hashes []uint64, from, limit int32, t f
 					continue
 				}
 				n := int32(0)
-				for b+n < limit && !own(b+n) && d.visible(d.of(o, hashes, b+n), t) {
+				for b+n < limit && !own(b+n) && d.visible(d.holdingOf(o, hashes, b+n), t) {
 					n++
 				}
 				if n > best || n > 0 && n == best && f.Backlog(o) < backlog {
@@ -186,7 +186,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				p.store(i, w, lo, hi, now)
 				k := int32(rapid.IntRange(int(lo), int(hi)).Draw(t, "prompt"))
 				d.Keep(i, w, lo, k, now)
-				p.keep(i, w, lo, k, now)
+				p.keepInHost(i, w, lo, k, now)
 			},
 			"use": func(t *rapid.T) {
 				i, w := who.Draw(t, "instance"), hashes(t)
@@ -197,7 +197,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 			"evict": func(t *rapid.T) {
 				i, w := who.Draw(t, "instance"), hashes(t)
 				lo, hi := part(t, w)
-				for hi > lo && p.of(i, w, hi-1) == nil { // only stored blocks can be evicted
+				for hi > lo && p.holdingOf(i, w, hi-1) == nil { // only stored blocks can be evicted
 					hi--
 				}
 				d.Evict(i, w, lo, hi, now)
@@ -212,7 +212,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				}
 				d.Pin(i, w, lo, lo+n)
 				for b := lo; b < lo+n; b++ {
-					p.of(i, w, b).pins++
+					p.holdingOf(i, w, b).pins++
 				}
 				loads = append(loads, load{i, w, lo, lo + n})
 			},
@@ -224,7 +224,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				loads = loads[1:]
 				d.Unpin(l.instance, l.words, l.from, l.to)
 				for b := l.from; b < l.to; b++ {
-					p.of(l.instance, l.words, b).pins--
+					p.holdingOf(l.instance, l.words, b).pins--
 				}
 			},
 			"time": func(t *rapid.T) { now += float64(rapid.IntRange(1, 15).Draw(t, "ms")) },
@@ -247,7 +247,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				}
 				n := int32(0)
 				for lo+n < hi {
-					if h := p.of(f.Instance, w, lo+n); h == nil || !h.device && !h.host {
+					if h := p.holdingOf(f.Instance, w, lo+n); h == nil || !h.device && !h.host {
 						break
 					}
 					n++
@@ -310,7 +310,7 @@ func TestASessionLeavesFewNodes(t *testing.T) {
 	var hashes []uint64
 	for n := range int32(turns) {
 		hashes = append(hashes, uint64(n))
-		drop(p, hold(t, p, hashes...))
+		releaseLease(p, leaseBlocks(t, p, hashes...))
 		d.Use(0, hashes, n, n, float64(n))
 		d.Store(0, hashes, n, n+1, float64(n))
 		d.Keep(0, hashes, n, n+1, float64(n))

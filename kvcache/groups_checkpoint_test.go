@@ -6,33 +6,33 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func detaching() *Groups {
+func detachedCheckpointGroups() *Groups {
 	return groupsOf(99, GroupRules{Groups: withStates, DetachedCheckpoints: true})
 }
 
 func TestADetachedCheckpointIsEvictableOnceItsPassIsScheduled(t *testing.T) {
-	g := detaching()
+	g := detachedCheckpointGroups()
 	g.Watch(func([]uint64, int32, int32, int) {})
-	table, _ := admitted(g, branch(1, 0), 10)
-	compute(g, table, 0, 10, 99)
+	table, _ := admitRequest(g, branchHashes(1, 0), 10)
+	computeChunks(g, table, 0, 10, 99)
 	expect.Same(t, "news", g.News(), []News{{0, 2, false}, {1, 2, true}})
 	expect.Same(t, "three blocks, a running state and a checkpoint", g.pool.Active(), 3+2+2)
 	g.End()
 	expect.Same(t, "held and idle", []int{g.Held(table), int(g.pool.Idle())}, []int{3 + 2, 2})
-	expect.Same(t, "hit", g.Resident(branch(1, 0), 9), 8)
+	expect.Same(t, "hit", g.Resident(branchHashes(1, 0), 9), 8)
 }
 
 func TestAPreemptedChunkLeavesNoDetachedCheckpoint(t *testing.T) {
-	g := detaching()
-	table, _ := admitted(g, branch(1, 0), 10)
-	compute(g, table, 0, 10, 99)
+	g := detachedCheckpointGroups()
+	table, _ := admitRequest(g, branchHashes(1, 0), 10)
+	computeChunks(g, table, 0, 10, 99)
 	g.Release(table, 0, unbounded, false)
 	g.End()
-	expect.Same(t, "active blocks and hit", []int{int(g.pool.Active()), g.Resident(branch(1, 0), 9)}, []int{0, 0})
+	expect.Same(t, "active blocks and hit", []int{int(g.pool.Active()), g.Resident(branchHashes(1, 0), 9)}, []int{0, 0})
 }
 
 func TestAResumedRequestSavesTheStateOfItsPrompt(t *testing.T) {
-	g := detaching()
+	g := detachedCheckpointGroups()
 	for chunk, want := range map[Chunk]int{{0, 22, 21}: 8, {0, 12, 21}: 8, {0, 8, 21}: 0, {8, 22, 21}: 0} {
 		expect.Same(t, chunk, g.checkpointPosition(&g.specs[1], &Table{promptTokens: 10}, chunk), want)
 	}
@@ -40,8 +40,8 @@ func TestAResumedRequestSavesTheStateOfItsPrompt(t *testing.T) {
 }
 
 func TestADecodeStateStaysUntilALaterOneExists(t *testing.T) {
-	g := detaching()
-	table, _ := admitted(g, branch(1, 0), 3)
+	g := detachedCheckpointGroups()
+	table, _ := admitRequest(g, branchHashes(1, 0), 3)
 	var held []int
 	for _, c := range []Chunk{{0, 8, 18}, {8, 19, 18}, {19, 20, 19}} {
 		g.Grow(table, c)
@@ -54,10 +54,10 @@ func TestADecodeStateStaysUntilALaterOneExists(t *testing.T) {
 func TestAStateThatIsComputedAgainDelaysHitsOnlyBeforeVLLM036(t *testing.T) {
 	for _, detached := range []bool{false, true} {
 		g := groupsOf(99, GroupRules{Groups: withStates, DetachedCheckpoints: detached})
-		serve(g, branch(1, 0), 4, 0, 99)
-		serve(g, branch(1, 0), 4, 0, 99)
+		serveRequest(g, branchHashes(1, 0), 4, 0, 99)
+		serveRequest(g, branchHashes(1, 0), 4, 0, 99)
 		var longer Table
-		g.Open(&longer, branch(1, 0), 0, 6, false)
+		g.Open(&longer, branchHashes(1, 0), 0, 6, false)
 		expect.Same(t, detached, g.Find(&longer, 5).Fresh, !detached)
 	}
 }

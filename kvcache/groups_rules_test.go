@@ -53,8 +53,8 @@ func TestPeriodicResumePointsRetainTheWindowBeforeThem(t *testing.T) {
 func TestAWatcherLearnsOfPeriodicResumePoints(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: withWindows, Retention: 12})
 	g.Watch(func([]uint64, int32, int32, int) {})
-	table, _ := admitted(g, branch(1, 0), 30)
-	compute(g, table, 0, 30, 30)
+	table, _ := admitRequest(g, branchHashes(1, 0), 30)
+	computeChunks(g, table, 0, 30, 30)
 	expect.Same(t, "every 3 blocks, and the prompt's last", g.News(), []News{{0, 7, false}, {2, 3, true}, {5, 6, true}, {6, 7, true}})
 }
 
@@ -63,12 +63,12 @@ func TestBlocksOfSeveralHashesAreFoundAndReportedWhole(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: []Group{{BlockSize: 8}, {BlockSize: 4}}})
 	var evicted []string
 	g.Watch(func(_ []uint64, lo, hi int32, _ int) { evicted = append(evicted, fmt.Sprint(lo, "-", hi)) })
-	serve(g, branch(1, 5), 32, 0, 99)
+	serveRequest(g, branchHashes(1, 5), 32, 0, 99)
 	expect.Same(t, "idle", g.pool.Idle(), 4+8)
-	expect.Same(t, "hits", []int{g.Resident(branch(1, 5), 40), g.Resident(branch(1, 5), 31), g.Resident(branch(2, 5), 40)}, []int{32, 24, 16})
-	expect.Same(t, "a short list of hashes", g.Resident(branch(1, 5)[:3], 40), 8)
-	squeeze(g, 1)
-	expect.Same(t, "the last block of the first group", fmt.Sprint(evicted, g.Resident(branch(1, 5), 40)), "[6-8] 24")
+	expect.Same(t, "hits", []int{g.Resident(branchHashes(1, 5), 40), g.Resident(branchHashes(1, 5), 31), g.Resident(branchHashes(2, 5), 40)}, []int{32, 24, 16})
+	expect.Same(t, "a short list of hashes", g.Resident(branchHashes(1, 5)[:3], 40), 8)
+	forceEvictions(g, 1)
+	expect.Same(t, "the last block of the first group", fmt.Sprint(evicted, g.Resident(branchHashes(1, 5), 40)), "[6-8] 24")
 }
 
 func TestADecodeMayLengthenAHitWhileItsOutputIsKnown(t *testing.T) {
@@ -78,10 +78,10 @@ func TestADecodeMayLengthenAHitWhileItsOutputIsKnown(t *testing.T) {
 	}{{0, 10, true, true}, {0, 10, false, false}, {0, 1, true, false}, {8, 1, true, true}, {8, 1, false, false}} {
 		g := groupsOf(99, GroupRules{Groups: withWindows, Retention: c.retention})
 		decoding, probe := new(Table), new(Table)
-		g.Open(decoding, branch(1, c.shared), 0, 8, c.grows)
+		g.Open(decoding, branchHashes(1, c.shared), 0, 8, c.grows)
 		g.Take(decoding, g.Find(decoding, 7).Tokens)
-		compute(g, decoding, 0, 8, 8)
-		g.Open(probe, branch(2, c.shared), 0, 40, false)
+		computeChunks(g, decoding, 0, 8, 8)
+		g.Open(probe, branchHashes(2, c.shared), 0, 40, false)
 		expect.Same(t, c, g.Find(probe, 39).Growing, c.want)
 		g.Release(decoding, 8, 8, true)
 		expect.Same(t, "after its end", g.Find(probe, 39).Growing, false)
@@ -91,21 +91,21 @@ func TestADecodeMayLengthenAHitWhileItsOutputIsKnown(t *testing.T) {
 func TestOnlyAStateOfKnownContentIsCachedWhenItsRequestLeaves(t *testing.T) {
 	for hashable, want := range map[int]int{12: 12, 11: 4} {
 		g := groupsOf(99, GroupRules{Groups: withStates})
-		table, _ := admitted(g, branch(1, 0), 6)
-		compute(g, table, 0, 14, 99)
+		table, _ := admitRequest(g, branchHashes(1, 0), 6)
+		computeChunks(g, table, 0, 14, 99)
 		g.Release(table, 14, hashable, true)
-		expect.Same(t, hashable, g.Resident(branch(1, 0), 40), want)
+		expect.Same(t, hashable, g.Resident(branchHashes(1, 0), 40), want)
 	}
 }
 
 func TestADecodeStateIsCachedBesideALaterPeriodicOne(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: withStates, Retention: 16})
-	table, _ := admitted(g, branch(1, 0), 3)
-	compute(g, table, 0, 15, 99)
+	table, _ := admitRequest(g, branchHashes(1, 0), 3)
+	computeChunks(g, table, 0, 15, 99)
 	g.Grow(table, Chunk{15, 16, 3})
 	g.Register(table, 16, unbounded)
 	g.Release(table, 15, unbounded, false)
-	expect.Same(t, "both are cached", []int{g.Resident(branch(1, 0), 15), g.Resident(branch(1, 0), 16)}, []int{12, 16})
+	expect.Same(t, "both are cached", []int{g.Resident(branchHashes(1, 0), 15), g.Resident(branchHashes(1, 0), 16)}, []int{12, 16})
 	row := &table.rows[1]
 	expect.Same(t, "nothing is held", fmt.Sprint(row.cachedEntries, row.numBlocks(), g.pool.Active()), "[] 0 0")
 }
@@ -117,16 +117,16 @@ func TestAStateInUseIsNotSuperseded(t *testing.T) {
 		want    int
 	}{
 		"superseded": {func(*Groups) {}, 0},
-		"in use":     {func(g *Groups) { admitted(g, branch(1, 2), 5) }, 4},
+		"in use":     {func(g *Groups) { admitRequest(g, branchHashes(1, 2), 5) }, 4},
 	} {
 		g := groupsOf(99, GroupRules{Groups: withStates})
-		serve(g, branch(2, 0), 5, 0, 99)
-		serve(g, branch(1, 2), 5, 0, 99)
-		serve(g, branch(1, 2), 9, 0, 99)
+		serveRequest(g, branchHashes(2, 0), 5, 0, 99)
+		serveRequest(g, branchHashes(1, 2), 5, 0, 99)
+		serveRequest(g, branchHashes(1, 2), 9, 0, 99)
 		c.between(g)
-		serve(g, branch(1, 2), 13, 0, 99)
-		squeeze(g, 2)
-		expect.Same(t, name, g.Resident(branch(1, 2), 4), c.want)
+		serveRequest(g, branchHashes(1, 2), 13, 0, 99)
+		forceEvictions(g, 2)
+		expect.Same(t, name, g.Resident(branchHashes(1, 2), 4), c.want)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestPositionsBeyond32BitsAreDividedExactly(t *testing.T) {
 
 func TestWithoutFullAttentionTheFirstWindowGivesTheJunction(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: []Group{{BlockSize: 4, Window: 64}, {BlockSize: 4, Window: 4}}})
-	serve(g, branch(1, 2), 30, 0, 99)
-	table, hit := admitted(g, branch(2, 2), 30)
+	serveRequest(g, branchHashes(1, 2), 30, 0, 99)
+	table, hit := admitRequest(g, branchHashes(2, 2), 30)
 	expect.Same(t, "hit and junction", []int{hit.Tokens, table.junction}, []int{0, 8})
 }

@@ -22,16 +22,16 @@ func groupsOf(blocks int, r GroupRules) *Groups {
 	return NewGroups(NewPool(blocks, true), r)
 }
 
-// branch returns ten hashes, of which the first ones are the same in all branches.
-func branch(name uint64, shared int) (hashes []uint64) {
+// branchHashes returns ten hashes, of which the first ones are the same in all branches.
+func branchHashes(name uint64, shared int) (hashes []uint64) {
 	for i := range uint64(10) {
 		hashes = append(hashes, 1+i+100*name*uint64(min(1, max(0, int(i)+1-shared))))
 	}
 	return hashes
 }
 
-// admitted returns the table of a request that has taken its hit.
-func admitted(g *Groups, hashes []uint64, prompt int) (*Table, GroupHit) {
+// admitRequest returns the table of a request that has taken its hit.
+func admitRequest(g *Groups, hashes []uint64, prompt int) (*Table, GroupHit) {
 	t := new(Table)
 	g.Begin()
 	g.Open(t, hashes, len(hashes), prompt, false)
@@ -40,8 +40,8 @@ func admitted(g *Groups, hashes []uint64, prompt int) (*Table, GroupHit) {
 	return t, hit
 }
 
-// compute runs the tokens [from, to) of a request in chunks of at most so many.
-func compute(g *Groups, t *Table, from, to, budget int) {
+// computeChunks runs the tokens [from, to) of a request in chunks of at most so many.
+func computeChunks(g *Groups, t *Table, from, to, budget int) {
 	for from < to {
 		c := Chunk{from, min(from+budget, max(t.promptTokens, from+1)), t.promptTokens}
 		c.End = g.Cut(t, c, max(t.promptTokens, from+1), budget)
@@ -52,17 +52,17 @@ func compute(g *Groups, t *Table, from, to, budget int) {
 	}
 }
 
-// serve computes a prompt and some more tokens, and returns its hit.
-func serve(g *Groups, hashes []uint64, prompt, more, budget int) int {
-	t, hit := admitted(g, hashes, prompt)
-	compute(g, t, hit.Tokens, prompt+more, budget)
+// serveRequest computes a prompt and some more tokens, and returns its hit.
+func serveRequest(g *Groups, hashes []uint64, prompt, more, budget int) int {
+	t, hit := admitRequest(g, hashes, prompt)
+	computeChunks(g, t, hit.Tokens, prompt+more, budget)
 	g.Trim(t, prompt+more)
 	g.Release(t, prompt+more, unbounded, true)
 	return hit.Tokens
 }
 
-// squeeze evicts so many blocks.
-func squeeze(g *Groups, n int32) {
+// forceEvictions evicts so many blocks.
+func forceEvictions(g *Groups, n int32) {
 	n += g.pool.Available() - g.pool.Idle()
 	g.pool.Grow(n)
 	g.pool.Shrink(n)
@@ -81,9 +81,9 @@ func TestARequestHoldsAllOfFullAttentionButOnlyTheEndOfOtherGroups(t *testing.T)
 	expect.Same(t, "steady", fmt.Sprint(mixed.Steady()), "4 2")
 	expect.Same(t, "retains hashes", fmt.Sprint(mixed.Retains(), windows.Retains()), "false true")
 
-	table, _ := admitted(windows, branch(1, 0), 30)
+	table, _ := admitRequest(windows, branchHashes(1, 0), 30)
 	expect.Same(t, "admission", windows.WholeDemand(table, Chunk{0, 30, 30}), 8+2*5)
-	compute(windows, table, 0, 20, 20)
+	computeChunks(windows, table, 0, 20, 20)
 	expect.Same(t, "what is left", windows.WholeDemand(table, Chunk{20, 30, 30}), 3)
 	expect.Same(t, "held and spare", fmt.Sprint(windows.Held(table), windows.Spare(table, 0), windows.Spare(table, 1)), "15 6 4")
 	windows.Trim(table, 20)
@@ -91,14 +91,14 @@ func TestARequestHoldsAllOfFullAttentionButOnlyTheEndOfOtherGroups(t *testing.T)
 
 	for maxLen, want := range map[int]int{0: 3 * 3, 8: 3 * 2} {
 		g := groupsOf(99, GroupRules{Groups: withWindows, Lookahead: 2, MaxLen: maxLen})
-		table, _ = admitted(g, branch(1, 0), 7)
+		table, _ = admitRequest(g, branchHashes(1, 0), 7)
 		expect.Same(t, "with slots for drafts", g.Demand(table, Chunk{0, 7, 7}), want)
 	}
 }
 
 func TestStatesTakeACheckpointAndTheirDraftBlocks(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: withStates, Drafts: 2})
-	table, _ := admitted(g, branch(1, 0), 22)
+	table, _ := admitRequest(g, branchHashes(1, 0), 22)
 	for _, step := range []struct {
 		chunk        Chunk
 		demand, held int
@@ -160,20 +160,20 @@ func TestAHitEndsAtAResumePoint(t *testing.T) {
 		{withStates, 0, 24, 24}, {withStates, 0, 20, 20}, {withStates, 0, 16, 0}, {withStates, -1, 12, 12}, {withStates, 8, 12, 8},
 	} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, Retention: c.retention})
-		serve(g, branch(1, c.shared/4), 24, 0, 4)
-		expect.Same(t, c, serve(g, branch(2, c.shared/4), 40, 0, 40), c.want)
-		expect.Same(t, "a third request resumes at the junction", serve(g, branch(3, c.shared/4), 40, 0, 40), c.shared)
+		serveRequest(g, branchHashes(1, c.shared/4), 24, 0, 4)
+		expect.Same(t, c, serveRequest(g, branchHashes(2, c.shared/4), 40, 0, 40), c.want)
+		expect.Same(t, "a third request resumes at the junction", serveRequest(g, branchHashes(3, c.shared/4), 40, 0, 40), c.shared)
 	}
 	g := groupsOf(99, GroupRules{Groups: withStates})
-	serve(g, branch(1, 0), 6, 12, 99)
-	expect.Same(t, "after the prompt and after decoding", []int{g.Resident(branch(1, 0), 15), g.Resident(branch(1, 0), 40)}, []int{4, 16})
+	serveRequest(g, branchHashes(1, 0), 6, 12, 99)
+	expect.Same(t, "after the prompt and after decoding", []int{g.Resident(branchHashes(1, 0), 15), g.Resident(branchHashes(1, 0), 40)}, []int{4, 16})
 
-	table, _ := admitted(g, branch(2, 0), 22)
+	table, _ := admitRequest(g, branchHashes(2, 0), 22)
 	g.Branch(table, 11)
-	compute(g, table, 0, 22, 99)
-	expect.Same(t, "a junction in a lower tier", g.Resident(branch(2, 0), 19), 8)
+	computeChunks(g, table, 0, 22, 99)
+	expect.Same(t, "a junction in a lower tier", g.Resident(branchHashes(2, 0), 19), 8)
 	probe := new(Table)
-	g.Open(probe, branch(2, 0), 0, 40, false)
+	g.Open(probe, branchHashes(2, 0), 0, 40, false)
 	expect.Same(t, "in the same pass", g.Find(probe, 39), GroupHit{Tokens: 20, Blocks: 7, Fresh: true})
 	g.Begin()
 	expect.Same(t, "in the next", g.Find(probe, 39).Fresh, false)
@@ -183,26 +183,26 @@ func TestWindowsAreEvictedInTheOrderOfTheirRelease(t *testing.T) {
 	// Window block 2 is released first, as the window moves. Then come the full blocks, last first.
 	for evicted, want := range []string{"16 20", "0 20", "0 20", "0 0"} {
 		g := groupsOf(15, GroupRules{Groups: withWindows})
-		serve(g, branch(1, 0), 20, 0, 20)
+		serveRequest(g, branchHashes(1, 0), 20, 0, 20)
 		expect.Same(t, "idle", g.pool.Idle(), 5+2*3)
-		squeeze(g, int32(evicted))
-		expect.Same(t, evicted, fmt.Sprint(g.Resident(branch(1, 0), 19), g.Resident(branch(1, 0), 20)), want)
+		forceEvictions(g, int32(evicted))
+		expect.Same(t, evicted, fmt.Sprint(g.Resident(branchHashes(1, 0), 19), g.Resident(branchHashes(1, 0), 20)), want)
 	}
 	g := groupsOf(15, GroupRules{Groups: withWindows})
-	serve(g, branch(1, 0), 20, 0, 20)
-	_, hit := admitted(g, branch(1, 0), 20)
+	serveRequest(g, branchHashes(1, 0), 20, 0, 20)
+	_, hit := admitRequest(g, branchHashes(1, 0), 20)
 	expect.Same(t, "hit", hit, GroupHit{Tokens: 16, Blocks: 8, Idle: 8, Loose: 4})
 }
 
 func TestASupersededStateIsEvictedFirst(t *testing.T) {
 	for turns, want := range map[int]string{2: "0 4", 3: "4 0"} {
 		g := groupsOf(99, GroupRules{Groups: withStates})
-		serve(g, branch(2, 0), 5, 0, 99)
+		serveRequest(g, branchHashes(2, 0), 5, 0, 99)
 		for turn := range turns {
-			serve(g, branch(1, 0), 5+4*turn, 0, 99)
+			serveRequest(g, branchHashes(1, 0), 5+4*turn, 0, 99)
 		}
-		squeeze(g, 2)
-		expect.Same(t, turns, fmt.Sprint(g.Resident(branch(2, 0), 4), g.Resident(branch(1, 0), 4)), want)
+		forceEvictions(g, 2)
+		expect.Same(t, turns, fmt.Sprint(g.Resident(branchHashes(2, 0), 4), g.Resident(branchHashes(1, 0), 4)), want)
 	}
 }
 
@@ -212,9 +212,9 @@ func TestAReceiverTakesOnlyWhatItNeedsToGoOn(t *testing.T) {
 		at20, at12 int
 	}{{withWindows, 6 + 2*3, 6 + 2*5}, {withStates, 6 + 2*3, 6 + 2*5}} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, Drafts: 1})
-		serve(g, branch(1, 2), 9, 0, 99)
+		serveRequest(g, branchHashes(1, 2), 9, 0, 99)
 		table := new(Table)
-		g.Open(table, branch(2, 2), 0, 21, false)
+		g.Open(table, branchHashes(2, 2), 0, 21, false)
 		expect.Same(t, "the hit of full attention", g.FindFull(table, 20), GroupHit{Tokens: 8, Blocks: 2, Idle: 2})
 		g.Receive(table, 20, 21)
 		expect.Same(t, c, []int{g.Receiving(20, 21), g.Held(table), int(g.pool.Active())}, []int{c.at20, c.at20, c.at20})
@@ -236,7 +236,7 @@ func TestAWatcherLearnsOfPublicBlocksAndResumePoints(t *testing.T) {
 		{withWindows, 0, "[]", "[]"},
 	} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, WordSize: 2})
-		hashes := branch(1, 0)
+		hashes := branchHashes(1, 0)
 		var evicted []string
 		g.Watch(func(of []uint64, lo, hi int32, _ int) {
 			expect.Same(t, "hashes", of, hashes[:c.public])
@@ -245,7 +245,7 @@ func TestAWatcherLearnsOfPublicBlocksAndResumePoints(t *testing.T) {
 		table := new(Table)
 		g.Open(table, hashes, c.public, 12, false)
 		g.Take(table, g.Find(table, 11).Tokens)
-		compute(g, table, 0, 12, 12)
+		computeChunks(g, table, 0, 12, 12)
 		expect.Same(t, c, g.News(), c.news)
 		g.Release(table, 12, 12, true)
 		g.pool.Reset()
@@ -267,19 +267,19 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 		g := groupsOf(blocks, rules)
 		computed := map[string]bool{}
 		for range 12 {
-			hashes := branch(rapid.Uint64Range(1, 4).Draw(t, "branch"), rapid.IntRange(0, 6).Draw(t, "shared"))
+			hashes := branchHashes(rapid.Uint64Range(1, 4).Draw(t, "branch"), rapid.IntRange(0, 6).Draw(t, "shared"))
 			prompt := rapid.IntRange(1, 30).Draw(t, "prompt")
 			want := 0
 			for want+4 < prompt && computed[fmt.Sprint(hashes[:want/4+1])] {
 				want += 4
 			}
 			resident := g.Resident(hashes, prompt-1)
-			table, hit := admitted(g, hashes, prompt)
+			table, hit := admitRequest(g, hashes, prompt)
 			if hit.Tokens != resident || hit.Tokens > want || roomy && hit.Tokens != want || hit.Blocks != hit.Idle || hit.Idle != g.pool.Active() {
 				t.Fatalf("%+v with %d active blocks, want %d tokens", hit, g.pool.Active(), want)
 			}
 			end := prompt + rapid.IntRange(0, 9).Draw(t, "output")
-			compute(g, table, hit.Tokens, end, 4)
+			computeChunks(g, table, hit.Tokens, end, 4)
 			if held := g.Held(table); held != int(g.pool.Active()) || held > g.Most(end) {
 				t.Fatalf("it holds %d of %d active blocks, and may hold %d", held, g.pool.Active(), g.Most(end))
 			}
@@ -297,13 +297,13 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 
 func TestRepeatedHitsDoNotLengthenTheEvictionQueue(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: withStates})
-	serve(g, branch(2, 0), 5, 0, 99)
+	serveRequest(g, branchHashes(2, 0), 5, 0, 99)
 	for range 200 {
-		serve(g, branch(1, 0), 5, 0, 99)
+		serveRequest(g, branchHashes(1, 0), 5, 0, 99)
 	}
 	if n := len(g.evictableQueues[releasedQueue].copies); n > 200 {
 		t.Errorf("%d places for 4 copies", n)
 	}
-	squeeze(g, 3)
-	expect.Same(t, "the older request goes first", fmt.Sprint(g.Resident(branch(2, 0), 4), g.Resident(branch(1, 0), 4), g.pool.Idle()), "0 4 3")
+	forceEvictions(g, 3)
+	expect.Same(t, "the older request goes first", fmt.Sprint(g.Resident(branchHashes(2, 0), 4), g.Resident(branchHashes(1, 0), 4), g.pool.Idle()), "0 4 3")
 }

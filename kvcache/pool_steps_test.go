@@ -13,7 +13,7 @@ func TestAnEvictionIsReportedWithTheStepThatCausedIt(t *testing.T) {
 	p.Watch(func(_ []uint64, lo, _ int32, step int) {
 		evicted = append(evicted, fmt.Sprint("block ", lo, " in ", step))
 	})
-	drop(p, hold(t, p, 1, 2, 3))
+	releaseLease(p, leaseBlocks(t, p, 1, 2, 3))
 	for step := 1; step <= 3; step++ {
 		p.At(step)
 		p.Grow(1)
@@ -28,19 +28,19 @@ func TestAnEvictionIsReportedWithTheStepThatCausedIt(t *testing.T) {
 
 func TestARecycledPoolStartsEmpty(t *testing.T) {
 	old := NewPool(9, true)
-	drop(old, hold(t, old, 1, 2, 3))
+	releaseLease(old, leaseBlocks(t, old, 1, 2, 3))
 	p := NewPool(4, true)
 	p.Recycle(old)
 	expect.Same(t, "no hit", p.Match([]uint64{1, 2, 3}, 3).Blocks, 0)
-	drop(p, hold(t, p, 1, 2))
-	expect.Same(t, "its own blocks", fmt.Sprint(p.Match([]uint64{1, 2, 3}, 3).Blocks, p.Idle(), audit(p)), "2 2 <nil>")
+	releaseLease(p, leaseBlocks(t, p, 1, 2))
+	expect.Same(t, "its own blocks", fmt.Sprint(p.Match([]uint64{1, 2, 3}, 3).Blocks, p.Idle(), auditPool(p)), "2 2 <nil>")
 }
 
 func TestAPoolFindsEachOfManyPromptsUntilItIsEvicted(t *testing.T) {
 	const size = 300
 	p := NewPool(size, true)
 	for name := range uint64(4 * size) {
-		drop(p, hold(t, p, name))
+		releaseLease(p, leaseBlocks(t, p, name))
 	}
 	for name := range uint64(4 * size) {
 		expect.Same(t, name, p.Match([]uint64{name}, 1).Blocks == 1, name >= 3*size)

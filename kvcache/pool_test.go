@@ -49,21 +49,21 @@ func (p *plainPool) match(hashes []uint64, limit int) (hit []*plainBlock, evicta
 	return hit, evictable
 }
 
-func (p *plainPool) fresh(n int) (out []*plainBlock) {
+func (p *plainPool) allocateBlocks(n int) (out []*plainBlock) {
 	for range n {
 		if p.free > 0 {
 			p.free--
 		} else {
 			b := p.evictable[0]
 			p.evictable = p.evictable[1:]
-			p.forget(b)
+			p.forgetBlock(b)
 		}
 		out = append(out, &plainBlock{refs: 1})
 	}
 	return out
 }
 
-func (p *plainPool) forget(b *plainBlock) {
+func (p *plainPool) forgetBlock(b *plainBlock) {
 	if b.key == "" {
 		return
 	}
@@ -82,7 +82,7 @@ func (p *plainPool) take(l *plainLease, hit []*plainBlock, newBlocks int) {
 		}
 		b.refs++
 	}
-	l.blocks = append(slices.Clone(hit), p.fresh(newBlocks)...)
+	l.blocks = append(slices.Clone(hit), p.allocateBlocks(newBlocks)...)
 }
 
 func (p *plainPool) register(l *plainLease, upTo int) {
@@ -171,7 +171,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				n := live[rapid.IntRange(0, len(live)-1).Draw(t, "lease")]
 				if n.held < len(n.a.Words) || rapid.Bool().Draw(t, "beyond") {
 					p.Grow(1)
-					n.b.blocks = append(n.b.blocks, q.fresh(1)...)
+					n.b.blocks = append(n.b.blocks, q.allocateBlocks(1)...)
 					n.held++
 				}
 				upTo := rapid.IntRange(int(n.a.Registered()), max(int(n.a.Registered()), min(n.held, len(n.a.Words)))).Draw(t, "register")
@@ -195,7 +195,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				if rapid.Bool().Draw(t, "look late") {
 					return
 				}
-				if err := audit(p); err != nil {
+				if err := auditPool(p); err != nil {
 					t.Fatal(err)
 				}
 				if !slices.Equal(gone, q.gone) {
@@ -206,8 +206,8 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 	})
 }
 
-// hold leases and registers the blocks of hashes.
-func hold(t *testing.T, p *Pool, hashes ...uint64) *Lease {
+// leaseBlocks leases and registers the blocks of hashes.
+func leaseBlocks(t *testing.T, p *Pool, hashes ...uint64) *Lease {
 	t.Helper()
 	l := &Lease{Words: hashes}
 	h := p.Match(hashes, int32(len(hashes)))
@@ -216,12 +216,12 @@ func hold(t *testing.T, p *Pool, hashes ...uint64) *Lease {
 	return l
 }
 
-// drop releases all registered blocks.
-func drop(p *Pool, l *Lease) { n := l.Registered(); p.Release(l, n, n) }
+// releaseLease releases all registered blocks.
+func releaseLease(p *Pool, l *Lease) { n := l.Registered(); p.Release(l, n, n) }
 
 func TestVectorPOOL2HitsOnEvictableBlocksCostCapacity(t *testing.T) {
 	p := NewPool(1, true)
-	drop(p, hold(t, p, 9))
+	releaseLease(p, leaseBlocks(t, p, 9))
 	h := p.Match([]uint64{9, 10}, 2)
 	if h.Blocks != 1 || h.Idle != 1 {
 		t.Fatalf("hit %+v, want one idle block", h)
@@ -244,7 +244,7 @@ func TestVectorPOOL3CopiesAreEvictedOneByOne(t *testing.T) {
 		t.Fatalf("active %d, want 4", p.Active())
 	}
 	for _, l := range all {
-		drop(p, l)
+		releaseLease(p, l)
 	}
 	for i := range 4 {
 		p.Grow(1)
@@ -257,7 +257,7 @@ func TestVectorPOOL3CopiesAreEvictedOneByOne(t *testing.T) {
 func TestVectorPOOL5HitsLeaveTheEvictionQueue(t *testing.T) {
 	p := NewPool(3, true)
 	for w := range uint64(3) {
-		drop(p, hold(t, p, w+1))
+		releaseLease(p, leaseBlocks(t, p, w+1))
 	}
 	l := &Lease{Words: []uint64{2}}
 	p.Take(l, p.Match(l.Words, 1), 1)
@@ -326,8 +326,8 @@ func TestUnregisteredBlocksOccupyCapacity(t *testing.T) {
 	if p.Active() != 0 || p.Idle() != 3 {
 		t.Fatalf("active %d idle %d, want 0 and 3", p.Active(), p.Idle())
 	}
-	b := hold(t, p, 1, 2, 3)
-	drop(p, b)
+	b := leaseBlocks(t, p, 1, 2, 3)
+	releaseLease(p, b)
 	p.Grow(3)
 	if n := p.Match([]uint64{1, 2, 3}, 3).Blocks; n != 3 {
 		t.Errorf("want older unregistered blocks evicted first; %d of 3 registered blocks left", n)
@@ -336,7 +336,7 @@ func TestUnregisteredBlocksOccupyCapacity(t *testing.T) {
 
 func TestWithoutCachingNothingIsFound(t *testing.T) {
 	p := NewPool(4, false)
-	l := hold(t, p, 1, 2)
+	l := leaseBlocks(t, p, 1, 2)
 	p.Release(l, 2, 2)
 	if p.Active() != 0 || p.Idle() != 0 || p.Match([]uint64{1, 2}, 2).Blocks != 0 {
 		t.Errorf("active %d idle %d", p.Active(), p.Idle())

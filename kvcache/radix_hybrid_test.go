@@ -19,8 +19,8 @@ func contentOf(name uint32, shared, n int) *Content {
 	return c
 }
 
-// inserted returns a claim that has put a content into the tree.
-func inserted(r *Radix, content *Content, n int) *Claim {
+// insertContent returns a claim that has put a content into the tree.
+func insertContent(r *Radix, content *Content, n int) *Claim {
 	c := &Claim{Content: content}
 	r.Lock(c, r.Match(content, n))
 	r.Grow(c, n)
@@ -31,7 +31,7 @@ func inserted(r *Radix, content *Content, n int) *Claim {
 	return c
 }
 
-func resumables(r *Radix, c *Content, limits ...int) (ends []int) {
+func resumableEnds(r *Radix, c *Content, limits ...int) (ends []int) {
 	for _, limit := range limits {
 		ends = append(ends, r.Resumable(c, limit))
 	}
@@ -47,15 +47,15 @@ func windowedRadix() *Radix {
 func TestAClaimLocksOnlyItsLastWindow(t *testing.T) {
 	r := windowedRadix()
 	s := r.Side()
-	c := inserted(r, contentOf(1, 0, 24), 24)
+	c := insertContent(r, contentOf(1, 0, 24), 24)
 	expect.Same(t, "size, free, available, owned", fmt.Sprint(s.Size(), s.Free(), s.Available(), s.Owned(c)), "40 16 32 0")
-	expect.Same(t, "all windows", resumables(r, c.Content, 24, 20, 4), []int{24, 20, 4})
+	expect.Same(t, "all windows", resumableEnds(r, c.Content, 24, 20, 4), []int{24, 20, 4})
 	expect.Same(t, "locked", fmt.Sprint(r.ResumableLocked(c.Content, 20)), "20 20")
 
 	other := claimOf(r, 2, 0)
 	expect.Same(t, "more than is available", r.Allocate(other, 33), false)
 	expect.Same(t, "all that is", r.Allocate(other, 32), true)
-	expect.Same(t, "the last window stays", resumables(r, c.Content, 24, 20, 4), []int{24, 0, 0})
+	expect.Same(t, "the last window stays", resumableEnds(r, c.Content, 24, 20, 4), []int{24, 0, 0})
 	expect.Same(t, "and so do the pages", fmt.Sprint(r.Peek(c.Content, 20), r.Free(), s.Free()), "20 44 0")
 
 	r.Release(other)
@@ -71,7 +71,7 @@ func TestRetiredWindowsNeverEnterTheTree(t *testing.T) {
 	r.Retire(c, 5)
 	expect.Same(t, "retired, owned, free", fmt.Sprint(c.Retired(), r.Side().Owned(c), r.Side().Free()), "12 12 28")
 	r.Insert(c, 24)
-	expect.Same(t, "a window needs 8 tokens after those", resumables(r, c.Content, 24, 20, 16), []int{24, 20, 0})
+	expect.Same(t, "a window needs 8 tokens after those", resumableEnds(r, c.Content, 24, 20, 16), []int{24, 20, 0})
 
 	receiver := claimOf(r, 2, 0)
 	r.Retire(receiver, 40)
@@ -84,13 +84,13 @@ func TestAPathKeepsItsLastStatesAndThoseAtForks(t *testing.T) {
 		r := NewRadix(99, 4, RadixRules{})
 		r.AddStates(5)
 		turns := contentOf(1, 8, 24)
-		r.Release(inserted(r, turns, 8))
+		r.Release(insertContent(r, turns, 8))
 		if fork {
-			r.Release(inserted(r, contentOf(2, 8, 12), 12))
+			r.Release(insertContent(r, contentOf(2, 8, 12), 12))
 		}
-		r.Release(inserted(r, turns, 16))
-		r.Release(inserted(r, turns, 24))
-		expect.Same(t, fork, resumables(r, turns, 7, 15, 23, 24), want)
+		r.Release(insertContent(r, turns, 16))
+		r.Release(insertContent(r, turns, 24))
+		expect.Same(t, fork, resumableEnds(r, turns, 7, 15, 23, 24), want)
 		expect.Same(t, "all are unlocked", r.Side().Available(), 5)
 	}
 }
@@ -99,8 +99,8 @@ func TestTheLeastRecentlyUsedStateGoesFirst(t *testing.T) {
 	r := NewRadix(99, 4, RadixRules{})
 	r.AddStates(3)
 	a, b := contentOf(1, 0, 8), contentOf(2, 0, 8)
-	r.Release(inserted(r, a, 8))
-	r.Release(inserted(r, b, 8))
+	r.Release(insertContent(r, a, 8))
+	r.Release(insertContent(r, b, 8))
 	expect.Same(t, "the first half has no state", r.Match(a, 4).Len(), 0)
 	r.Refresh(a, 8, &Bookmark{})
 	c := claimOf(r, 3, 0)
@@ -115,7 +115,7 @@ func TestABookmarkFollowsTheTree(t *testing.T) {
 	waiting := contentOf(1, 16, 16)
 	var b Bookmark
 	for _, shared := range []int{4, 4, 12} {
-		r.Release(inserted(r, contentOf(2, shared, 16), 16))
+		r.Release(insertContent(r, contentOf(2, shared, 16), 16))
 		r.Refresh(waiting, 16, &b)
 		expect.Same(t, "after an insert", b.node.Len(), shared)
 	}
@@ -133,7 +133,7 @@ func TestEachOrderEvictsItsOwnVictim(t *testing.T) {
 			content := contentOf(uint32(name), 0, 4)
 			names[content] = name
 			for range 4 - name {
-				c := inserted(r, content, 4)
+				c := insertContent(r, content, 4)
 				c.Priority = 1 - name%2
 				r.Insert(c, 4)
 				r.Release(c)
@@ -148,10 +148,10 @@ func TestEachOrderEvictsItsOwnVictim(t *testing.T) {
 
 func TestAFavouredPrefixOutlivesItsRemainder(t *testing.T) {
 	r := NewRadix(10, 3, RadixRules{Eviction: ByPriority})
-	first := inserted(r, contentOf(1, 0, 12), 12)
+	first := insertContent(r, contentOf(1, 0, 12), 12)
 	r.Favor(first, 7)
 	r.Release(first)
-	r.Release(inserted(r, contentOf(2, 0, 12), 12))
+	r.Release(insertContent(r, contentOf(2, 0, 12), 12))
 	r.MakeRoom(24)
 	expect.Same(t, "left, in pages of 3", fmt.Sprint(r.Peek(first.Content, 12), r.Evictable(), r.Up(7)), "6 6 9")
 
@@ -163,7 +163,7 @@ func TestAFavouredPrefixOutlivesItsRemainder(t *testing.T) {
 
 func TestClaimsAreOrderedAndChargedByTheirSharedPaths(t *testing.T) {
 	r := NewRadix(99, 4, RadixRules{})
-	claims := []*Claim{inserted(r, contentOf(1, 0, 4), 4), inserted(r, contentOf(2, 8, 12), 12), inserted(r, contentOf(3, 8, 8), 8), inserted(r, contentOf(4, 8, 16), 16)}
+	claims := []*Claim{insertContent(r, contentOf(1, 0, 4), 4), insertContent(r, contentOf(2, 8, 12), 12), insertContent(r, contentOf(3, 8, 8), 8), insertContent(r, contentOf(4, 8, 16), 16)}
 	var tips []*Prefix
 	for _, c := range claims {
 		tips = append(tips, c.tip)

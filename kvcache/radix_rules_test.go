@@ -55,9 +55,9 @@ func TestAnInsertLengthensOnlyALeafOfItsOwn(t *testing.T) {
 	}{{true, false, 1}, {true, true, 2}, {false, false, 2}} {
 		r := NewRadix(9, 4, RadixRules{Extends: c.extends})
 		content := contentOf(1, 0, 12)
-		claim := inserted(r, content, 4)
+		claim := insertContent(r, content, 4)
 		if c.shared {
-			inserted(r, content, 4)
+			insertContent(r, content, 4)
 		}
 		r.Grow(claim, 12)
 		expect.Same(t, c, fmt.Sprint(r.Insert(claim, 12), len(r.children), r.Locked(), r.Evictable()), fmt.Sprint(4, c.nodes, 12, 0))
@@ -70,8 +70,8 @@ func TestASplitRenewsItsNodeUnlessItIsQuiet(t *testing.T) {
 	for quiet, want := range map[bool][]int{true: {1, 2, 3, 1}, false: {2, 1, 3, 1}} {
 		r := NewRadix(9, 4, RadixRules{QuietSplit: quiet})
 		old, young, branch := contentOf(1, 4, 8), contentOf(2, 0, 4), contentOf(3, 4, 8)
-		r.Release(inserted(r, old, 8))
-		r.Release(inserted(r, young, 4))
+		r.Release(insertContent(r, old, 8))
+		r.Release(insertContent(r, young, 4))
 		c := claimOf(r, 9, 0)
 		c.Content = branch
 		r.Grow(c, 8)
@@ -110,14 +110,14 @@ func TestAMatchRenewsItsWindowAndOnePageMore(t *testing.T) {
 	r.AddWindows(8, 24)
 	old, young := contentOf(1, 0, 16), contentOf(2, 0, 8)
 	for end := 4; end <= 16; end += 4 {
-		r.Release(inserted(r, old, end))
+		r.Release(insertContent(r, old, end))
 	}
-	r.Release(inserted(r, young, 8))
+	r.Release(insertContent(r, young, 8))
 	r.Match(old, 16)
 	r.makeSideRoom(4)
-	expect.Same(t, "the first page goes first", fmt.Sprint(resumables(r, old, 8, 12, 16), r.Resumable(young, 8)), "[0 12 16] 8")
+	expect.Same(t, "the first page goes first", fmt.Sprint(resumableEnds(r, old, 8, 12, 16), r.Resumable(young, 8)), "[0 12 16] 8")
 	r.makeSideRoom(12)
-	expect.Same(t, "then the other content", fmt.Sprint(resumables(r, old, 8, 12, 16), r.Resumable(young, 8)), "[0 12 16] 0")
+	expect.Same(t, "then the other content", fmt.Sprint(resumableEnds(r, old, 8, 12, 16), r.Resumable(young, 8)), "[0 12 16] 0")
 }
 
 func TestAnInsertGivesBackTheWindowsThatTheTreeHadLost(t *testing.T) {
@@ -133,21 +133,21 @@ func TestAnInsertGivesBackTheWindowsThatTheTreeHadLost(t *testing.T) {
 		r.Release(c)
 	}
 	insert(16)
-	expect.Same(t, "the last window", fmt.Sprint(resumables(r, content, 24, 20), r.Side().Free()), "[24 0] 88")
+	expect.Same(t, "the last window", fmt.Sprint(resumableEnds(r, content, 24, 20), r.Side().Free()), "[24 0] 88")
 	insert(8)
-	expect.Same(t, "from the third page on", fmt.Sprint(resumables(r, content, 20, 16, 12), r.Side().Free(), r.Side().Available()), "[20 16 0] 80 96")
+	expect.Same(t, "from the third page on", fmt.Sprint(resumableEnds(r, content, 20, 16, 12), r.Side().Free(), r.Side().Available()), "[20 16 0] 80 96")
 }
 
 func TestALockedStateIsNotSuperseded(t *testing.T) {
 	r := NewRadix(99, 4, RadixRules{})
 	r.AddStates(5)
 	turns := contentOf(1, 0, 16)
-	reader := inserted(r, turns, 8)
-	c := inserted(r, turns, 12)
+	reader := insertContent(r, turns, 8)
+	c := insertContent(r, turns, 12)
 	r.Grow(c, 16)
 	r.HoldStates(c, 1)
 	r.Insert(c, 16)
-	expect.Same(t, "states", resumables(r, turns, 8, 12, 16), []int{8, 12, 16})
+	expect.Same(t, "states", resumableEnds(r, turns, 8, 12, 16), []int{8, 12, 16})
 	r.Match(turns, 4) // it splits the reader's node
 	r.Release(reader)
 	r.Release(c)

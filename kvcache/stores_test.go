@@ -73,7 +73,7 @@ func TestAFillAddsOnlyTheGapsAndRenewsNothing(t *testing.T) {
 	expect.Same(t, "added", s.Fill(0, sixBlocks, 5), 3)
 	expect.Same(t, "again", s.Fill(0, sixBlocks, 5), 0)
 	s.Write(0, []uint64{9, 10}, 0, 2)
-	expect.Same(t, "the oldest have left", hosted(s.dir, sixBlocks)+" "+hosted(s.dir, other), "h.h.h. hh")
+	expect.Same(t, "the oldest have left", hostPlaces(s.dir, sixBlocks)+" "+hostPlaces(s.dir, other), "h.h.h. hh")
 }
 
 func TestAStoreKnowsTheBlocksThatItHadEvicted(t *testing.T) {

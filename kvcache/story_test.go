@@ -15,32 +15,32 @@ import (
 // hashes of its blocks, a.b.c; a block is named by its whole chain, because equal hashes after
 // different prefixes are different content.
 func TestStories(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", language, func() *story { return &story{} })
+	scenario.Play(t, "testdata/*.txt", language, func() *poolStory { return &poolStory{} })
 }
 
-// story is a pool and its leases.
-type story struct {
+// poolStory is a pool and its leases.
+type poolStory struct {
 	pool   *Pool
-	leases map[string]*held
+	leases map[string]*countedLease
 }
 
 // Check implements [scenario.Checked].
-func (s *story) Check() error { return audit(s.pool) }
+func (s *poolStory) Check() error { return auditPool(s.pool) }
 
-// held is a lease with its block count.
-type held struct {
+// countedLease is a lease with its block count.
+type countedLease struct {
 	Lease
 	blocks int32
 }
 
 // language defines the scenario commands.
-var language = scenario.Language[*story]{
+var language = scenario.Language[*poolStory]{
 	// Creates an empty pool. caching=off disables the prefix cache.
 	//
 	//	pool blocks=6
 	//	----
 	//	0 active, 0 idle, 6 free
-	"pool": (*story).begin,
+	"pool": (*poolStory).createPool,
 
 	// Leases the cached blocks of the content and allocates the rest. limit=N caps the lookup,
 	// fresh=N sets the number of new blocks, and grows marks a lazily registering lease.
@@ -49,42 +49,42 @@ var language = scenario.Language[*story]{
 	//	----
 	//	2 found (1 of them idle), 1 fresh
 	//	3 active, 0 idle, 3 free
-	"take": (*story).take,
+	"take": (*poolStory).take,
 
 	// Allocates more blocks for a lease.
 	//
 	//	grow A n=2
 	//	----
 	//	5 active, 0 idle, 1 free
-	"grow": (*story).grow,
+	"grow": (*poolStory).grow,
 
 	// Registers the first blocks of a lease; words=… extends its content.
 	//
 	//	register A to=3
 	//	----
 	//	3 active, 0 idle, 3 free
-	"register": (*story).register,
+	"register": (*poolStory).register,
 
 	// Releases a lease. Its first full=N blocks stay cached; the default is the registered ones.
 	//
 	//	release A
 	//	----
 	//	0 active, 3 idle, 3 free
-	"release": (*story).release,
+	"release": (*poolStory).release,
 
 	// Looks up a prefix.
 	//
 	//	match a.b.x
 	//	----
 	//	2 found (2 of them idle)
-	"match": (*story).match,
+	"match": (*poolStory).match,
 
 	// Prints the idle blocks in eviction order. ? is an unregistered block.
 	//
 	//	order
 	//	----
 	//	a.b.c a.b a
-	"order": (*story).order,
+	"order": (*poolStory).formatEvictionOrder,
 
 	// The tree: runs of blocks, with the references of each copy, oldest copy first.
 	//
@@ -93,32 +93,32 @@ var language = scenario.Language[*story]{
 	//	a.b refs 1
 	//	  c refs 0
 	//	  x refs 1, 0
-	"tree": (*story).tree,
+	"tree": (*poolStory).formatTree,
 
 	// Drops all unreferenced blocks.
 	//
 	//	reset
 	//	----
 	//	3 active, 0 idle, 3 free
-	"reset": (*story).reset,
+	"reset": (*poolStory).reset,
 }
 
-func (s *story) begin(t *testing.T, td *datadriven.TestData) string {
+func (s *poolStory) createPool(t *testing.T, td *datadriven.TestData) string {
 	var blocks int
 	td.ScanArgs(t, "blocks", &blocks)
 	caching := "on"
 	td.MaybeScanArgs(t, "caching", &caching)
-	*s = story{pool: NewPool(blocks, caching == "on"), leases: map[string]*held{}}
-	return s.counts()
+	*s = poolStory{pool: NewPool(blocks, caching == "on"), leases: map[string]*countedLease{}}
+	return s.formatCounts()
 }
 
-func (s *story) counts() string {
+func (s *poolStory) formatCounts() string {
 	p := s.pool
 	return fmt.Sprintf("%d active, %d idle, %d free", p.Active(), p.Idle(), p.Size()-p.Active()-p.Idle())
 }
 
-func (s *story) take(t *testing.T, td *datadriven.TestData) string {
-	l := &held{Lease: Lease{Grows: td.HasArg("grows")}}
+func (s *poolStory) take(t *testing.T, td *datadriven.TestData) string {
+	l := &countedLease{Lease: Lease{Grows: td.HasArg("grows")}}
 	if len(td.CmdArgs) > 1 && td.CmdArgs[1].Vals == nil && td.CmdArgs[1].Key != "grows" {
 		l.Words = hashesOf(td.CmdArgs[1].Key)
 	}
@@ -127,17 +127,17 @@ func (s *story) take(t *testing.T, td *datadriven.TestData) string {
 	h := s.pool.Match(l.Words, limit)
 	newBlocks := int32(len(l.Words)) - h.Blocks
 	td.MaybeScanArgs(t, "fresh", &newBlocks)
-	answer := fmt.Sprintf("%s, %d fresh", found(h), newBlocks)
+	answer := fmt.Sprintf("%s, %d fresh", formatHit(h), newBlocks)
 	if h.Idle+newBlocks > s.pool.Available() {
 		return fmt.Sprintf("%s: %d blocks are needed and %d are there", answer, h.Idle+newBlocks, s.pool.Available())
 	}
 	s.pool.Take(&l.Lease, h, newBlocks)
 	l.blocks = h.Blocks + newBlocks
 	s.leases[td.CmdArgs[0].Key] = l
-	return answer + "\n" + s.counts()
+	return answer + "\n" + s.formatCounts()
 }
 
-func found(h Hit) string {
+func formatHit(h Hit) string {
 	answer := fmt.Sprintf("%d found", h.Blocks)
 	if h.Idle > 0 {
 		answer += fmt.Sprintf(" (%d of them idle)", h.Idle)
@@ -148,8 +148,8 @@ func found(h Hit) string {
 	return answer
 }
 
-// lease returns the lease that the command names.
-func (s *story) lease(t *testing.T, td *datadriven.TestData) *held {
+// namedLease returns the lease that the command names.
+func (s *poolStory) namedLease(t *testing.T, td *datadriven.TestData) *countedLease {
 	l := s.leases[td.CmdArgs[0].Key]
 	if l == nil {
 		td.Fatalf(t, "there is no lease %s", td.CmdArgs[0].Key)
@@ -157,45 +157,45 @@ func (s *story) lease(t *testing.T, td *datadriven.TestData) *held {
 	return l
 }
 
-func (s *story) grow(t *testing.T, td *datadriven.TestData) string {
-	l, n := s.lease(t, td), int32(1)
+func (s *poolStory) grow(t *testing.T, td *datadriven.TestData) string {
+	l, n := s.namedLease(t, td), int32(1)
 	td.MaybeScanArgs(t, "n", &n)
 	s.pool.Grow(n)
 	l.blocks += n
-	return s.counts()
+	return s.formatCounts()
 }
 
-func (s *story) register(t *testing.T, td *datadriven.TestData) string {
-	l := s.lease(t, td)
+func (s *poolStory) register(t *testing.T, td *datadriven.TestData) string {
+	l := s.namedLease(t, td)
 	var to int32
 	td.ScanArgs(t, "to", &to)
 	if more, ok := td.Arg("words"); ok {
 		l.Words = append(l.Words, hashesOf(more.SingleVal(t))...)
 	}
 	s.pool.Register(&l.Lease, to)
-	return s.counts()
+	return s.formatCounts()
 }
 
-func (s *story) release(t *testing.T, td *datadriven.TestData) string {
-	l := s.lease(t, td)
+func (s *poolStory) release(t *testing.T, td *datadriven.TestData) string {
+	l := s.namedLease(t, td)
 	full := l.Registered()
 	td.MaybeScanArgs(t, "full", &full)
 	s.pool.Release(&l.Lease, l.blocks, full)
 	delete(s.leases, td.CmdArgs[0].Key)
-	return s.counts()
+	return s.formatCounts()
 }
 
-func (s *story) match(t *testing.T, td *datadriven.TestData) string {
+func (s *poolStory) match(t *testing.T, td *datadriven.TestData) string {
 	hashes := hashesOf(td.CmdArgs[0].Key)
-	return found(s.pool.Match(hashes, int32(len(hashes))))
+	return formatHit(s.pool.Match(hashes, int32(len(hashes))))
 }
 
-func (s *story) reset(*testing.T, *datadriven.TestData) string {
+func (s *poolStory) reset(*testing.T, *datadriven.TestData) string {
 	s.pool.Reset()
-	return s.counts()
+	return s.formatCounts()
 }
 
-func (s *story) order(*testing.T, *datadriven.TestData) string {
+func (s *poolStory) formatEvictionOrder(*testing.T, *datadriven.TestData) string {
 	p := s.pool
 	p.evictDeferred()
 	var blocks []string
@@ -215,18 +215,18 @@ func (s *story) order(*testing.T, *datadriven.TestData) string {
 	return strings.Join(blocks, " ")
 }
 
-func (s *story) tree(*testing.T, *datadriven.TestData) string {
+func (s *poolStory) formatTree(*testing.T, *datadriven.TestData) string {
 	var b strings.Builder
 	s.pool.evictDeferred()
-	s.branches(&b, rootNode, "")
+	s.writeSubtree(&b, rootNode, "")
 	if b.Len() == 0 {
 		return "nothing"
 	}
 	return b.String()
 }
 
-// branches prints a node's subtree, ordered by hash.
-func (s *story) branches(b *strings.Builder, parent int32, indent string) {
+// writeSubtree prints a node's subtree, ordered by hash.
+func (s *poolStory) writeSubtree(b *strings.Builder, parent int32, indent string) {
 	p := s.pool
 	for w := range uint64(256) {
 		k := p.findChild(parent, w)
@@ -239,7 +239,7 @@ func (s *story) branches(b *strings.Builder, parent int32, indent string) {
 			refs = append(refs, strconv.Itoa(int(p.entries[c].data.refs)))
 		}
 		fmt.Fprintf(b, "%s%s refs %s\n", indent, textOf(n.hashes[n.lo:n.hi]), strings.Join(refs, ", "))
-		s.branches(b, k, indent+"  ")
+		s.writeSubtree(b, k, indent+"  ")
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// price prints what a model charges for a pass.
-func price(m latency.Model, p *latency.Pass) {
+// printPassTime prints what a model charges for a pass.
+func printPassTime(m latency.Model, p *latency.Pass) {
 	d, err := m.Cost(p)
 	if err != nil {
 		fmt.Println(err)
@@ -27,7 +27,7 @@ func ExampleNew() {
 	}
 	p := latency.Pass{DecodeSeqs: 8, DecodeNew: 8, DecodeContext: 524288, PoolTokens: 1048576}
 	p.AddPrefill(512, 0)
-	price(m, &p)
+	printPassTime(m, &p)
 	if latency.Predicts(m) == "" {
 		fmt.Println("not a hardware prediction")
 	}
@@ -38,9 +38,9 @@ func ExampleNew() {
 
 func ExampleFixed() {
 	p := latency.Pass{DecodeSeqs: 5, DecodeNew: 5, DecodeContext: 4000}
-	price(latency.Fixed{PrefillMs: 7, DecodeMs: 3}, &p)
+	printPassTime(latency.Fixed{PrefillMs: 7, DecodeMs: 3}, &p)
 	p.AddPrefill(64, 0)
-	price(latency.Fixed{PrefillMs: 7, DecodeMs: 3}, &p)
+	printPassTime(latency.Fixed{PrefillMs: 7, DecodeMs: 3}, &p)
 	// Output:
 	// fixed prefill 7 ms, decode 3 ms: 0 ms + 3 ms
 	// fixed prefill 7 ms, decode 3 ms: 7 ms + 3 ms
@@ -50,9 +50,9 @@ func ExampleFixed() {
 func ExamplePolynomial() {
 	var p latency.Pass
 	p.AddPrefill(8, 0)
-	price(latency.Polynomial{}, &p)
+	printPassTime(latency.Polynomial{}, &p)
 	rounded, _ := latency.Scale(latency.Polynomial{}, 1, 1)
-	price(rounded, &p)
+	printPassTime(rounded, &p)
 	// Output:
 	// polynomial: 16.6229144639296 ms + 0 ms
 	// polynomial (speedup 1): 16.622913999999998 ms + 0 ms

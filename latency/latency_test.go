@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// prefill returns a pass of batch prompts of equal length without cached tokens.
-func prefill(batch, tokens int64) *Pass {
+// prefillPass returns a pass of batch prompts of equal length without cached tokens.
+func prefillPass(batch, tokens int64) *Pass {
 	var p Pass
 	for range batch {
 		p.AddPrefill(tokens, 0)
@@ -17,12 +17,12 @@ func prefill(batch, tokens int64) *Pass {
 	return &p
 }
 
-// decode returns a decode pass over context tokens of a pool.
-func decode(context, pool int64) *Pass {
+// decodePass returns a decode pass over context tokens of a pool.
+func decodePass(context, pool int64) *Pass {
 	return &Pass{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: context, PoolTokens: pool}
 }
 
-func polynomial(t testing.TB, speedup float64) Model {
+func mustPolynomialModel(t testing.TB, speedup float64) Model {
 	s := Defaults()
 	s.Speedup = speedup
 	return mustNew(t, s)
@@ -36,42 +36,42 @@ func TestPolynomialMatchesTheReference(t *testing.T) {
 		want    Duration
 	}{
 		{&Pass{PrefillSeqs: 1, PrefillBefore: 128}, 1, Duration{}},
-		{decode(2048, 1024), 1, Duration{DecodeMs: 34.01}},
-		{decode(1024, 1024), 1, Duration{DecodeMs: 34.01}},
-		{decode(1, 0), 1, Duration{DecodeMs: 34.01}},
-		{prefill(1, 1), 1, Duration{PrefillMs: 16.516604}},
-		{prefill(1, 4), 1, Duration{PrefillMs: 16.56216}},
-		{prefill(1, 4), 2, Duration{PrefillMs: 8.28108}},
-		{prefill(1, 4), 3, Duration{PrefillMs: 5.52072}},
-		{prefill(1, 8), 1, Duration{PrefillMs: 16.622913999999998}},
-		{prefill(1, 8), 2, Duration{PrefillMs: 8.311456999999999}},
-		{prefill(1, 8), 3, Duration{PrefillMs: 5.540971}},
-		{prefill(1, 100), 1, Duration{PrefillMs: 18.023974000000003}},
-		{prefill(1, 100), 2, Duration{PrefillMs: 9.011987000000001}},
-		{prefill(1, 512), 1, Duration{PrefillMs: 24.385704}},
-		{prefill(1, 1024), 1, Duration{PrefillMs: 32.490711999999995}},
-		{prefill(4, 256), 1, Duration{PrefillMs: 32.490711999999995}},
-		{prefill(1, 4096), 1, Duration{PrefillMs: 85.75598}},
-		{prefill(1, 8192), 1, Duration{PrefillMs: 169.136918}},
-		{prefill(1, 16384), 1, Duration{PrefillMs: 378.277933}},
-		{prefill(1, 32768), 1, Duration{PrefillMs: 966.076509}},
-		{prefill(2, 6), 1, Duration{PrefillMs: 16.683681999999997}},
-		{prefill(2, 6), 2, Duration{PrefillMs: 8.341840999999999}},
-		{decode(0, 1024), 1, Duration{DecodeMs: 5.74}},
-		{decode(512, 1024), 1, Duration{DecodeMs: 26.31}},
-		{decode(1024, 1024), 1, Duration{DecodeMs: 34.01}},
-		{decode(1, 1<<20), 1, Duration{DecodeMs: 5.7400519999999995}},
-		{decode(100, 1<<20), 1, Duration{DecodeMs: 5.745151000000001}},
-		{decode(4096, 1<<20), 1, Duration{DecodeMs: 5.950584}},
-		{decode(262144, 1<<20), 1, Duration{DecodeMs: 17.63375}},
-		{decode(524288, 1<<20), 1, Duration{DecodeMs: 26.31}},
-		{decode(18, 24), 1, Duration{DecodeMs: 31.768749999999997}},
-		{decode(13, 24), 1, Duration{DecodeMs: 27.443229}},
-		{decode(18, 24), 2, Duration{DecodeMs: 15.884374999999999}},
-		{decode(13, 24), 2, Duration{DecodeMs: 13.721614}},
+		{decodePass(2048, 1024), 1, Duration{DecodeMs: 34.01}},
+		{decodePass(1024, 1024), 1, Duration{DecodeMs: 34.01}},
+		{decodePass(1, 0), 1, Duration{DecodeMs: 34.01}},
+		{prefillPass(1, 1), 1, Duration{PrefillMs: 16.516604}},
+		{prefillPass(1, 4), 1, Duration{PrefillMs: 16.56216}},
+		{prefillPass(1, 4), 2, Duration{PrefillMs: 8.28108}},
+		{prefillPass(1, 4), 3, Duration{PrefillMs: 5.52072}},
+		{prefillPass(1, 8), 1, Duration{PrefillMs: 16.622913999999998}},
+		{prefillPass(1, 8), 2, Duration{PrefillMs: 8.311456999999999}},
+		{prefillPass(1, 8), 3, Duration{PrefillMs: 5.540971}},
+		{prefillPass(1, 100), 1, Duration{PrefillMs: 18.023974000000003}},
+		{prefillPass(1, 100), 2, Duration{PrefillMs: 9.011987000000001}},
+		{prefillPass(1, 512), 1, Duration{PrefillMs: 24.385704}},
+		{prefillPass(1, 1024), 1, Duration{PrefillMs: 32.490711999999995}},
+		{prefillPass(4, 256), 1, Duration{PrefillMs: 32.490711999999995}},
+		{prefillPass(1, 4096), 1, Duration{PrefillMs: 85.75598}},
+		{prefillPass(1, 8192), 1, Duration{PrefillMs: 169.136918}},
+		{prefillPass(1, 16384), 1, Duration{PrefillMs: 378.277933}},
+		{prefillPass(1, 32768), 1, Duration{PrefillMs: 966.076509}},
+		{prefillPass(2, 6), 1, Duration{PrefillMs: 16.683681999999997}},
+		{prefillPass(2, 6), 2, Duration{PrefillMs: 8.341840999999999}},
+		{decodePass(0, 1024), 1, Duration{DecodeMs: 5.74}},
+		{decodePass(512, 1024), 1, Duration{DecodeMs: 26.31}},
+		{decodePass(1024, 1024), 1, Duration{DecodeMs: 34.01}},
+		{decodePass(1, 1<<20), 1, Duration{DecodeMs: 5.7400519999999995}},
+		{decodePass(100, 1<<20), 1, Duration{DecodeMs: 5.745151000000001}},
+		{decodePass(4096, 1<<20), 1, Duration{DecodeMs: 5.950584}},
+		{decodePass(262144, 1<<20), 1, Duration{DecodeMs: 17.63375}},
+		{decodePass(524288, 1<<20), 1, Duration{DecodeMs: 26.31}},
+		{decodePass(18, 24), 1, Duration{DecodeMs: 31.768749999999997}},
+		{decodePass(13, 24), 1, Duration{DecodeMs: 27.443229}},
+		{decodePass(18, 24), 2, Duration{DecodeMs: 15.884374999999999}},
+		{decodePass(13, 24), 2, Duration{DecodeMs: 13.721614}},
 		{&Pass{PrefillSeqs: 2, PrefillNew: 12}, 1, Duration{PrefillMs: 16.683681999999997}},
 	} {
-		got, err := polynomial(t, c.speedup).Cost(c.pass)
+		got, err := mustPolynomialModel(t, c.speedup).Cost(c.pass)
 		if err != nil || got != c.want {
 			t.Errorf("%+v, speedup %v: %+v, %v, want %+v", c.pass, c.speedup, got, err, c.want)
 		}
@@ -84,12 +84,12 @@ func TestRawPolynomialIsEvaluatedInTheReferencesOrder(t *testing.T) {
 		pass *Pass
 		want Duration
 	}{
-		{prefill(1, 1), Duration{PrefillMs: 16.5166038609989}},
-		{prefill(1, 4), Duration{PrefillMs: 16.5621604959824}},
-		{prefill(1, 8), Duration{PrefillMs: 16.6229144639296}},
-		{prefill(1, 100), Duration{PrefillMs: 18.023973988999998}},
-		{prefill(1, 1024), Duration{PrefillMs: 32.4907119025664}},
-		{decode(1, 2), Duration{DecodeMs: 26.310000000000002}}, // 26.31 in decimals
+		{prefillPass(1, 1), Duration{PrefillMs: 16.5166038609989}},
+		{prefillPass(1, 4), Duration{PrefillMs: 16.5621604959824}},
+		{prefillPass(1, 8), Duration{PrefillMs: 16.6229144639296}},
+		{prefillPass(1, 100), Duration{PrefillMs: 18.023973988999998}},
+		{prefillPass(1, 1024), Duration{PrefillMs: 32.4907119025664}},
+		{decodePass(1, 2), Duration{DecodeMs: 26.310000000000002}}, // 26.31 in decimals
 	} {
 		if got, err := (Polynomial{}).Cost(c.pass); err != nil || got != c.want {
 			t.Errorf("%+v: %+v, %v, want %+v", c.pass, got, err, c.want)
@@ -99,7 +99,7 @@ func TestRawPolynomialIsEvaluatedInTheReferencesOrder(t *testing.T) {
 
 // Test vectors of AISimulate 0.13.
 func TestFixedChargesOnlyForActivePhases(t *testing.T) {
-	m := fixed(t, 7, 3)
+	m := mustFixedModel(t, 7, 3)
 	for _, c := range []struct {
 		pass Pass
 		want Duration
@@ -116,7 +116,7 @@ func TestFixedChargesOnlyForActivePhases(t *testing.T) {
 	}
 }
 
-func fixed(t testing.TB, prefillMs, decodeMs float64) Model {
+func mustFixedModel(t testing.TB, prefillMs, decodeMs float64) Model {
 	s := Defaults()
 	s.Model, s.PrefillMs, s.DecodeMs = "fixed", &prefillMs, &decodeMs
 	return mustNew(t, s)
@@ -128,8 +128,8 @@ func TestMeansAreRoundedDownOneByOne(t *testing.T) {
 	var p Pass
 	p.AddPrefill(6, 1)
 	p.AddPrefill(2, 0)
-	want, _ := polynomial(t, 1).Cost(prefill(2, 4))
-	if got, err := polynomial(t, 1).Cost(&p); err != nil || got != want {
+	want, _ := mustPolynomialModel(t, 1).Cost(prefillPass(2, 4))
+	if got, err := mustPolynomialModel(t, 1).Cost(&p); err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}
 }
@@ -137,7 +137,7 @@ func TestMeansAreRoundedDownOneByOne(t *testing.T) {
 func TestDecodeSpeedupCountsOnTopOfSpeedup(t *testing.T) {
 	s := Defaults()
 	s.Speedup, s.DecodeSpeedup = 2, 1.5
-	p := prefill(1, 8)
+	p := prefillPass(1, 8)
 	p.DecodeSeqs, p.DecodeContext, p.PoolTokens = 1, 18, 24
 	raw, _ := Polynomial{}.Cost(p)
 	want := Duration{referenceRound(raw.PrefillMs, 2), referenceRound(raw.DecodeMs, 3)}
@@ -180,7 +180,7 @@ func TestDecodesEqualCost(t *testing.T) {
 }
 
 func TestPricesDoNotAllocate(t *testing.T) {
-	m, dst, p := polynomial(t, 3), make([]float64, 16), prefill(2, 9)
+	m, dst, p := mustPolynomialModel(t, 3), make([]float64, 16), prefillPass(2, 9)
 	p.DecodeSeqs, p.DecodeNew, p.DecodeContext, p.PoolTokens = 4, 4, 100, 1000
 	if n := testing.AllocsPerRun(10, func() {
 		if m.Decodes(p, dst) != nil {
@@ -194,30 +194,30 @@ func TestPricesDoNotAllocate(t *testing.T) {
 	}
 }
 
-// raw is a model that returns preset prices.
-type raw struct{ prefillMs, decodeMs float64 }
+// fakeModel is a model that returns preset prices.
+type fakeModel struct{ prefillMs, decodeMs float64 }
 
-func (raw) Name() string                   { return "raw" }
-func (raw) Needs() Detail                  { return Rows }
-func (r raw) Cost(*Pass) (Duration, error) { return Duration{r.prefillMs, r.decodeMs}, nil }
-func (r raw) Decodes(_ *Pass, dst []float64) error {
+func (fakeModel) Name() string                   { return "raw" }
+func (fakeModel) Needs() Detail                  { return Rows }
+func (r fakeModel) Cost(*Pass) (Duration, error) { return Duration{r.prefillMs, r.decodeMs}, nil }
+func (r fakeModel) Decodes(_ *Pass, dst []float64) error {
 	for i := range dst {
 		dst[i] = r.decodeMs
 	}
 	return nil
 }
-func (raw) Predicts() string { return "a GPU" }
+func (fakeModel) Predicts() string { return "a GPU" }
 
 // Test vectors of AISimulate 0.13, and Scale's rules for invalid prices.
 func TestInvalidPricesAreRejected(t *testing.T) {
 	inf, nan := math.Inf(1), math.NaN()
 	for _, c := range []struct {
-		raw raw
+		raw fakeModel
 		ok  bool
 	}{
-		{raw{-1, 0}, true}, {raw{0, 0}, true}, {raw{1e21, 1e21}, true},
-		{raw{nan, 0}, false}, {raw{inf, 0}, false}, {raw{-inf, 0}, false}, {raw{1e23, 0}, false},
-		{raw{0, nan}, false}, {raw{0, inf}, false}, {raw{0, -1}, false}, {raw{0, 1e23}, false},
+		{fakeModel{-1, 0}, true}, {fakeModel{0, 0}, true}, {fakeModel{1e21, 1e21}, true},
+		{fakeModel{nan, 0}, false}, {fakeModel{inf, 0}, false}, {fakeModel{-inf, 0}, false}, {fakeModel{1e23, 0}, false},
+		{fakeModel{0, nan}, false}, {fakeModel{0, inf}, false}, {fakeModel{0, -1}, false}, {fakeModel{0, 1e23}, false},
 	} {
 		m, err := Scale(c.raw, 1, 1)
 		if err != nil {
@@ -235,10 +235,10 @@ func TestInvalidPricesAreRejected(t *testing.T) {
 		}
 	}
 	for _, ratio := range []float64{nan, inf, -1} {
-		if _, err := Scale(raw{}, ratio, 1); err == nil {
+		if _, err := Scale(fakeModel{}, ratio, 1); err == nil {
 			t.Errorf("speed-up %v was accepted", ratio)
 		}
-		if _, err := Scale(raw{}, 1, ratio); err == nil {
+		if _, err := Scale(fakeModel{}, 1, ratio); err == nil {
 			t.Errorf("decode speed-up %v was accepted", ratio)
 		}
 	}
@@ -247,7 +247,7 @@ func TestInvalidPricesAreRejected(t *testing.T) {
 func TestEveryModelDescribesItself(t *testing.T) {
 	s := Defaults()
 	s.Speedup, s.DecodeSpeedup = 2, 1.5
-	scaledRaw, err := Scale(raw{}, 1, 1)
+	scaledRaw, err := Scale(fakeModel{}, 1, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -256,9 +256,9 @@ func TestEveryModelDescribesItself(t *testing.T) {
 		name, predicts string
 		needs          Detail
 	}{
-		{polynomial(t, 1), "polynomial (speedup 1)", "", Sums},
+		{mustPolynomialModel(t, 1), "polynomial (speedup 1)", "", Sums},
 		{mustNew(t, s), "polynomial (speedup 2, decode speedup 1.5)", "", Sums},
-		{fixed(t, 7, 0.5), "fixed prefill 7 ms, decode 0.5 ms (speedup 1)", "", Sums},
+		{mustFixedModel(t, 7, 0.5), "fixed prefill 7 ms, decode 0.5 ms (speedup 1)", "", Sums},
 		{scaledRaw, "raw (speedup 1)", "a GPU", Rows},
 	} {
 		if c.m.Name() != c.name || Predicts(c.m) != c.predicts || c.m.Needs() != c.needs {
@@ -276,7 +276,7 @@ func TestEveryModelDescribesItself(t *testing.T) {
 func TestExtremeSettingsDoNotOverflow(t *testing.T) {
 	s, longest := Defaults(), maxTime
 	s.Model, s.PrefillMs, s.DecodeMs, s.Speedup = "fixed", &longest, &longest, minSpeedup
-	p := prefill(1, 4)
+	p := prefillPass(1, 4)
 	p.DecodeSeqs, p.DecodeNew, p.DecodeContext = 1, 1, 5
 	if d, err := mustNew(t, s).Cost(p); err != nil || d.PrefillMs != 1e21 || d.DecodeMs != 1e21 {
 		t.Errorf("%+v, %v", d, err)

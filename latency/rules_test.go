@@ -46,10 +46,10 @@ func (perToken) Decodes(first *Pass, dst []float64) error {
 func (perToken) FrontMs() float64 { return 7 }
 func (perToken) Window() int64    { return 9 }
 
-// summed takes as long as all its ranks together, and at least 8 ms.
-type summed struct{ perToken }
+// rankSumModel takes as long as all its ranks together, and at least 8 ms.
+type rankSumModel struct{ perToken }
 
-func (m summed) Step(ranks []Pass) (all Duration, err error) {
+func (m rankSumModel) Step(ranks []Pass) (all Duration, err error) {
 	for i := range ranks {
 		d, _ := m.Cost(&ranks[i])
 		all = Duration{all.PrefillMs + d.PrefillMs, all.DecodeMs + d.DecodeMs}
@@ -57,13 +57,13 @@ func (m summed) Step(ranks []Pass) (all Duration, err error) {
 	return all, nil
 }
 
-func (m summed) PricerFor(Model) Pricer { return atLeast8{&plainPricer{model: m}} }
+func (m rankSumModel) PricerFor(Model) Pricer { return atLeast8{&plainPricer{model: m}} }
 
 type atLeast8 struct{ Pricer }
 
 func (atLeast8) Least([]Pass) Duration { return Duration{DecodeMs: 8} }
 
-func sped(t *testing.T, m Model) Model {
+func atDoubleSpeed(t *testing.T, m Model) Model {
 	scaled, err := Scale(m, 2, 2)
 	expect.NoError(t, err)
 	return scaled
@@ -79,9 +79,9 @@ func TestAStepTakesAsLongAsItsSlowestRankUnlessTheModelKnowsBetter(t *testing.T)
 		want  string // the step, that of a pricer, its ranks alone, its lower bound, and three steps of decodes
 	}{
 		{perToken{}, "{0 20} {0 20} [{0 20} {0 0} {20 0}] {0 0} [20 21 24]"},
-		{sped(t, perToken{}), "{10 0} {10 0} [{0 5} {0 0} {10 0}] {0 0} [5 5.25 6]"},
-		{summed{}, "{20 20} {20 20} [{0 20} {0 0} {20 0}] {0 8} [36 41 46]"},
-		{sped(t, summed{}), "{10 5} {10 5} [{0 5} {0 0} {10 0}] {0 2} [9 10.25 11.5]"},
+		{atDoubleSpeed(t, perToken{}), "{10 0} {10 0} [{0 5} {0 0} {10 0}] {0 0} [5 5.25 6]"},
+		{rankSumModel{}, "{20 20} {20 20} [{0 20} {0 0} {20 0}] {0 8} [36 41 46]"},
+		{atDoubleSpeed(t, rankSumModel{}), "{10 5} {10 5} [{0 5} {0 0} {10 0}] {0 2} [9 10.25 11.5]"},
 	} {
 		step, err := Step(c.model, ranks)
 		expect.NoError(t, err)

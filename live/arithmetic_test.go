@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// call holds the fields of calls.jsonl from which statistics derive.
-type call struct {
+// loggedCall holds the fields of calls.jsonl from which statistics derive.
+type loggedCall struct {
 	Request  string       `json:"request_id"`
 	Status   string       `json:"status"`
 	Reason   string       `json:"reason"`
@@ -57,12 +57,12 @@ func TestRowsAndSummaryFollowFromTheCalls(t *testing.T) {
 			return f
 		}
 		dir := filepath.Join(t.TempDir(), "run")
-		result, err := run(t, o, p, m, live.Options{Out: dir})
+		result, err := replayOnFakeServer(t, o, p, m, live.Options{Out: dir})
 		if err != nil {
 			rt.Fatal(err)
 		}
-		calls := map[string]call{}
-		for _, c := range read[call](t, filepath.Join(dir, rundir.CallsFile)) {
+		calls := map[string]loggedCall{}
+		for _, c := range readJSONLines[loggedCall](t, filepath.Join(dir, rundir.CallsFile)) {
 			calls[c.Request] = c
 		}
 		compareRows(rt, dir, calls)
@@ -72,7 +72,7 @@ func TestRowsAndSummaryFollowFromTheCalls(t *testing.T) {
 }
 
 // compareRows compares per_request.csv with the calls.
-func compareRows(t *rapid.T, dir string, calls map[string]call) {
+func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 	r, err := rundir.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]call) {
 			"output": {float64(row.OutputTokens), float64(len(c.IDs))}, "chunks": {float64(row.Live.Chunks), float64(len(c.Chunks))},
 			"attempts": {float64(row.Live.Attempts), float64(c.Attempts)},
 		} {
-			if !near(pair[0], pair[1]) {
+			if !nearlyEqual(pair[0], pair[1]) {
 				t.Fatalf("%s of %s is %v, calls.jsonl has %v: %+v", what, row.Request, pair[0], pair[1], c)
 			}
 		}
@@ -133,7 +133,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]call) {
 }
 
 // compareSummary compares summary.json with the calls.
-func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]call) {
+func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall) {
 	var ttft, tpot, itl, e2e []float64
 	ends := map[string]int64{}
 	reasons := map[string]int64{}
@@ -187,17 +187,17 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]call) {
 		}
 		n := len(d.samples)
 		median := d.samples[int(math.Floor(float64(n-1)*0.5+0.5))]
-		if !near(d.got.Mean, sum/float64(n)) || !near(d.got.Median, median) || !near(d.got.Max, d.samples[n-1]) {
+		if !nearlyEqual(d.got.Mean, sum/float64(n)) || !nearlyEqual(d.got.Median, median) || !nearlyEqual(d.got.Max, d.samples[n-1]) {
 			t.Fatalf("%s is %+v, calls.jsonl has %v", d.what, d.got, d.samples)
 		}
 	}
-	if len(ttft) > 0 && (!near(s.DurationMs, duration) || !near(s.OutputRate, float64(output)/duration*1000) || !near(s.ReuseRatio, float64(cached)/float64(input))) {
+	if len(ttft) > 0 && (!nearlyEqual(s.DurationMs, duration) || !nearlyEqual(s.OutputRate, float64(output)/duration*1000) || !nearlyEqual(s.ReuseRatio, float64(cached)/float64(input))) {
 		t.Fatalf("duration %v, %v tokens/s, reuse %v, calls.jsonl has %v, %v, %v", s.DurationMs, s.OutputRate, s.ReuseRatio, duration, float64(output)/duration*1000, float64(cached)/float64(input))
 	}
 }
 
 // compareTasks compares tasks.csv with the calls.
-func compareTasks(t *rapid.T, tasks []*live.Task, calls map[string]call) {
+func compareTasks(t *rapid.T, tasks []*live.Task, calls map[string]loggedCall) {
 	for _, task := range tasks {
 		cached, known, received := int64(0), true, int64(0)
 		for _, c := range calls {
@@ -218,7 +218,7 @@ func compareTasks(t *rapid.T, tasks []*live.Task, calls map[string]call) {
 	}
 }
 
-// near reports whether a and b are equal up to rounding. NaN equals NaN.
-func near(a, b float64) bool {
+// nearlyEqual reports whether a and b are equal up to rounding. NaN equals NaN.
+func nearlyEqual(a, b float64) bool {
 	return a == b || math.IsNaN(a) && math.IsNaN(b) || math.Abs(a-b) <= 1e-9*max(math.Abs(a), math.Abs(b))+1e-9
 }

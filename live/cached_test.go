@@ -17,7 +17,7 @@ import (
 // tokens cached, and gets a wrong expert at the given position, from 1.
 func replayCached(t *testing.T, wrong int, oldAndNew ...string) *live.Repetition {
 	t.Helper()
-	_, ids := recorded(t)
+	_, ids := traceWithExpertIDs(t)
 	text, err := os.ReadFile("testdata/experts.jsonl")
 	expect.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "t.jsonl")
@@ -33,7 +33,7 @@ func replayCached(t *testing.T, wrong int, oldAndNew ...string) *live.Repetition
 		}
 		return f
 	}
-	result, err := run(t, o, p, tr, live.Options{Experts: []string{ids}})
+	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{ids}})
 	expect.NoError(t, err)
 	return result.Repetitions[0]
 }

@@ -33,7 +33,7 @@ func TestAServerWithoutCompletionsGetsChatMessages(t *testing.T) {
 				templateTokens: 30,
 			}
 
-			run := scriptedReplay{edit: func(s *live.Settings) { s.Model = "tiny" }}.run(t, server)
+			run := scriptedReplay{edit: func(s *live.Settings) { s.Model = "tiny" }}.mustRun(t, server)
 
 			summary, err := json.Marshal(run.Summary)
 			expect.NoError(t, err)
@@ -52,7 +52,7 @@ func TestAServerWithoutCompletionsGetsChatMessages(t *testing.T) {
 
 func TestFailingCompletionsAreNotReplacedByChat(t *testing.T) {
 	for _, status := range []int{http.StatusUnauthorized, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
-		_, err := scriptedReplay{}.try(t, &scriptedServer{statusByPath: map[string]int{"/v1/completions": status}})
+		_, err := scriptedReplay{}.tryRun(t, &scriptedServer{statusByPath: map[string]int{"/v1/completions": status}})
 
 		expect.Says(t, status, err, "fails even a trial call")
 		expect.Says(t, status, err, ": an HTML page)")
@@ -71,7 +71,7 @@ func TestErrorsWithoutAListOfModelsNameTheirCause(t *testing.T) {
 	} {
 		server := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(c.status) })
 
-		_, err := scriptedReplay{edit: func(s *live.Settings) { s.Model = c.model }}.try(t, server)
+		_, err := scriptedReplay{edit: func(s *live.Settings) { s.Model = c.model }}.tryRun(t, server)
 
 		expect.Says(t, c.status, err, c.want)
 	}
@@ -81,14 +81,14 @@ func TestErrorsWithoutAListOfModelsNameTheirCause(t *testing.T) {
 func TestATemplateDoesNotDecideBetweenWordsAndLetters(t *testing.T) {
 	server := &scriptedServer{refusesIDs: true, templateTokens: 30}
 
-	run := scriptedReplay{}.run(t, server)
+	run := scriptedReplay{}.mustRun(t, server)
 
 	expect.Equal(t, "prompt tokens", server.promptTokens(), []int{70, 150, 230})
 	expect.Says(t, "findings", run.Summary.Findings, "adds a template of 30 tokens")
 }
 
 func TestTheContextMayBeCalledContextWindow(t *testing.T) {
-	run := scriptedReplay{}.run(t, &scriptedServer{})
+	run := scriptedReplay{}.mustRun(t, &scriptedServer{})
 
 	expect.Equal(t, "context", run.Info.Live.Targets[0].MaxModelLen, 4000)
 }

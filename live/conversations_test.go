@@ -58,7 +58,7 @@ func TestConversationsGoOnWithTheServersAnswers(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			run := scriptedReplay{edit: c.edit}.run(t, c.server)
+			run := scriptedReplay{edit: c.edit}.mustRun(t, c.server)
 
 			expect.Equal(t, "mode", run.Info.Live.Force, c.wantMode)
 			expect.Equal(t, "prompt tokens", c.server.promptTokens(), conversationPrompts)
@@ -72,7 +72,7 @@ func TestConversationsGoOnWithTheServersAnswers(t *testing.T) {
 
 func TestOnlyMadeUpConversationsChangeToText(t *testing.T) {
 	for trace, repeatsOutputs := range map[string]bool{"agents.jsonl": true, "dropped-answers.csv": false} {
-		run := scriptedReplay{trace: trace}.run(t, &scriptedServer{})
+		run := scriptedReplay{trace: trace}.mustRun(t, &scriptedServer{})
 
 		expect.Equal(t, trace+": mode", run.Info.Live.Force, force.Length)
 		expect.Equal(t, trace+": warning", run.Summary.Findings.Has("reuse_differs"), repeatsOutputs)
@@ -82,7 +82,7 @@ func TestOnlyMadeUpConversationsChangeToText(t *testing.T) {
 func TestEachSideContinuesItsOwnAnswers(t *testing.T) {
 	base, other := &scriptedServer{returnsIDs: true}, &scriptedServer{}
 
-	scriptedReplay{}.run(t, base, other)
+	scriptedReplay{}.mustRun(t, base, other)
 
 	expect.Equal(t, "hits of the base", base.cachedTokens(), hitsWithAnswers)
 	expect.Equal(t, "hits of the other side", other.cachedTokens(), hitsWithAnswers)
@@ -99,7 +99,7 @@ func TestAnAnswerFollowsItsConversationToAnotherTarget(t *testing.T) {
 		s.Router.Mode = "round_robin"
 	}
 
-	scriptedReplay{edit: takeTurns}.run(t, twoTargets)
+	scriptedReplay{edit: takeTurns}.mustRun(t, twoTargets)
 
 	expect.Equal(t, "cached tokens", server.cachedTokens(), hitsWithAnswers)
 }
@@ -108,7 +108,7 @@ func TestAGatewayIsAskedForIDsOnlyIfItKeepsItsRouting(t *testing.T) {
 	for blindingField, wantMode := range map[string]string{"cache_salt": force.Length, "return_token_ids": force.Text} {
 		workers := []http.Handler{&scriptedServer{returnsIDs: true}, &scriptedServer{returnsIDs: true}}
 
-		run := scriptedReplay{}.run(t, &router{workers: workers, listed: true, blinding: []string{blindingField}})
+		run := scriptedReplay{}.mustRun(t, &fakeRouter{workers: workers, listed: true, blinding: []string{blindingField}})
 
 		expect.Equal(t, "mode", run.Info.Live.Force, wantMode)
 		expect.Near(t, "hit rate", run.Summary.ReuseRatio, (96+176)/360.0)

@@ -23,24 +23,24 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// systems returns servers and gateways by host name.
-func systems() map[string]http.Handler {
+// fakeServersByHost returns servers and gateways by host name.
+func fakeServersByHost() map[string]http.Handler {
 	vllm := func(native bool) http.Handler {
 		return livetest.New(livetest.Options{Plugin: !native, TraceReplay: native, ScaleOut: native, CachedCount: true, Preempts: 1, PerOutput: 10 * time.Millisecond})
 	}
 	all := map[string]http.Handler{
 		"vllm": vllm(false), "vllm2": vllm(false), "vllm-native": vllm(true),
-		"sglang": &engine{kind: "sglang", plugin: true}, "sglang-stock": &engine{kind: "sglang"},
-		"sglang-native": &engine{kind: "sglang", plugin: true, native: true},
-		"llamacpp":      &engine{kind: "llamacpp"}, "plain": &engine{kind: "plain"},
-		"strict": &engine{kind: "strict", known: strings.Fields("model prompt max_tokens min_tokens ignore_eos stream stream_options temperature add_special_tokens")},
+		"sglang": &fakeEngine{kind: "sglang", plugin: true}, "sglang-stock": &fakeEngine{kind: "sglang"},
+		"sglang-native": &fakeEngine{kind: "sglang", plugin: true, native: true},
+		"llamacpp":      &fakeEngine{kind: "llamacpp"}, "plain": &fakeEngine{kind: "plain"},
+		"strict": &fakeEngine{kind: "strict", known: strings.Fields("model prompt max_tokens min_tokens ignore_eos stream stream_options temperature add_special_tokens")},
 	}
 	two := []http.Handler{all["vllm"], all["vllm2"]}
-	all["smg"] = &router{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true}
-	all["sglang-router"] = &router{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true, drops: "custom_params"}
-	all["text-only"] = &router{workers: []http.Handler{all["plain"]}, textOnly: true}
-	all["vllm-router"] = &router{workers: two, listed: true, blinding: []string{"cache_salt", "return_token_ids"}}
-	all["balancer"] = &router{workers: two}
+	all["smg"] = &fakeRouter{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true}
+	all["sglang-router"] = &fakeRouter{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true, drops: "custom_params"}
+	all["text-only"] = &fakeRouter{workers: []http.Handler{all["plain"]}, textOnly: true}
+	all["vllm-router"] = &fakeRouter{workers: two, listed: true, blinding: []string{"cache_salt", "return_token_ids"}}
+	all["balancer"] = &fakeRouter{workers: two}
 	return all
 }
 
@@ -84,7 +84,7 @@ func sidesOf(td *datadriven.TestData, dir string, network *livetest.Network) (se
 func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 	var sent sync.Map // by side
 	network := livetest.NewNetwork()
-	for host, h := range systems() {
+	for host, h := range fakeServersByHost() {
 		defer network.Serve(host, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			if id := r.Header.Get("X-Request-Id"); strings.Contains(id, "-b-") {
@@ -97,7 +97,7 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 	name := "sampled.jsonl"
 	td.MaybeScanArgs(t, "trace", &name)
 	settings, options := sidesOf(td, dir, network)
-	sides, _, err := live.PrepareSides(t.Context(), settings, open(t, name), options)
+	sides, _, err := live.PrepareSides(t.Context(), settings, openTestTrace(t, name), options)
 	if err != nil {
 		return err.Error()
 	}
@@ -114,13 +114,13 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 			t.Fatal(err)
 		}
 		request, _ := sent.Load(settings[i].Run)
-		lines = slices.Concat(lines, r.Plan(), []string{fmt.Sprint(request)}, outline(t, result.Repetitions[len(result.Repetitions)-1]))
+		lines = slices.Concat(lines, r.Plan(), []string{fmt.Sprint(request)}, describeRepetition(t, result.Repetitions[len(result.Repetitions)-1]))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// outline describes a repetition, with the first sample of each instance.
-func outline(t *testing.T, r *live.Repetition) []string {
+// describeRepetition describes a repetition, with the first sample of each instance.
+func describeRepetition(t *testing.T, r *live.Repetition) []string {
 	samples, err := os.ReadFile(filepath.Join(r.Dir, rundir.SamplesFile))
 	if err != nil {
 		t.Fatal(err)
@@ -140,11 +140,11 @@ func outline(t *testing.T, r *live.Repetition) []string {
 
 // The engine returns the same experts whatever it is told, so only a comparison shows the difference.
 func TestExpertsWithoutAShapeAreVerified(t *testing.T) {
-	tr, path := recorded(t)
+	tr, path := traceWithExpertIDs(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
-		defer network.Serve("sglang", systems()["sglang"])()
+		defer network.Serve("sglang", fakeServersByHost()["sglang"])()
 		s := live.Defaults()
 		s.Targets, s.Run, s.Experts, s.RoutesDir = []string{"http://sglang"}, "r", live.ExpertsExact, dir
 		r, err := live.Prepare(t.Context(), s, tr, live.Options{Dial: network.Dial, Experts: []string{path}})

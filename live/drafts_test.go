@@ -22,8 +22,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// drafter is a vLLM that accepts a share of the drafts for a new prompt, and another for one that it has answered.
-type drafter struct {
+// fakeDraftingServer is a vLLM that accepts a share of the drafts for a new prompt, and another for one that it has answered.
+type fakeDraftingServer struct {
 	http.Handler
 	onNew, onSeen float64
 
@@ -32,11 +32,11 @@ type drafter struct {
 	accepted, outputs float64
 }
 
-func newDrafter(onNew, onSeen float64) *drafter {
-	return &drafter{Handler: livetest.New(livetest.Options{}), onNew: onNew, onSeen: onSeen, seen: map[string]bool{}}
+func newDrafter(onNew, onSeen float64) *fakeDraftingServer {
+	return &fakeDraftingServer{Handler: livetest.New(livetest.Options{}), onNew: onNew, onSeen: onSeen, seen: map[string]bool{}}
 }
 
-func (d *drafter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *fakeDraftingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	d.mu.Lock()
@@ -73,14 +73,14 @@ func replayDrafts(t *testing.T, server http.Handler, s live.Settings, tr trace.T
 }
 
 func TestAServerThatHasLearntTheOutputsIsNoticed(t *testing.T) {
-	agents := open(t, "agents.jsonl")
+	agents := openTestTrace(t, "agents.jsonl")
 	recordedOn := func(address string) trace.Trace {
 		h := agents.Header()
 		h.Drafts = &trace.Drafts{Server: serverinfo.Identity(address, func(string) []byte { return nil }), Outputs: agents.Report().OutputTokens}
 		return &tasks.Derived{Head: h, Counts: *agents.Report(), Open: agents.Tasks}
 	}
 	for name, c := range map[string]struct {
-		server *drafter
+		server *fakeDraftingServer
 		trace  trace.Trace
 		warmUp int
 		want   string
@@ -101,7 +101,7 @@ func TestAResumedReplayKnowsTheDraftsOfItsFirstRepetition(t *testing.T) {
 	server, s := newDrafter(0, 1), live.Defaults()
 	o := live.Options{Out: filepath.Join(t.TempDir(), "run"), Resume: true}
 	s.Repetitions = 2
-	agents := open(t, "agents.jsonl")
+	agents := openTestTrace(t, "agents.jsonl")
 	replayDrafts(t, server, s, agents, o)
 	s.Repetitions = 3
 	expect.Same(t, "findings", replayDrafts(t, server, s, agents, o), "[false true true]")

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// encoded lists the calls whose bodies are encoded and not yet taken.
-func (e *bodyEncoder) encoded() string {
+// encodedCallIDs lists the calls whose bodies are encoded and not yet taken.
+func (e *bodyEncoder) encodedCallIDs() string {
 	var ids []string
 	for p := range e.payloads {
 		ids = append(ids, p.task.Nodes[p.node].ID)
@@ -44,7 +44,7 @@ func TestBodiesAreEncodedBeforeTheyAreDue(t *testing.T) {
 		}
 		defer l.close()
 		l.encodeFirst()
-		if got := l.encoder.encoded(); got != "abc" {
+		if got := l.encoder.encodedCallIDs(); got != "abc" {
 			t.Errorf("encoded before the run: %s, want the calls of the first second", got)
 		}
 		r.clock.restart()
@@ -53,7 +53,7 @@ func TestBodiesAreEncodedBeforeTheyAreDue(t *testing.T) {
 		go func() {
 			<-ctx.Done()
 			l.events <- func() {
-				if got := l.encoder.encoded(); got != "de" {
+				if got := l.encoder.encodedCallIDs(); got != "de" {
 					t.Errorf("encoded 500 ms before d and e are due: %q, want both", got)
 				}
 			}

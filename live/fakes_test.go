@@ -18,9 +18,9 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// engine is a server other than vLLM, with a vocabulary of 1,000 ids. It answers as the real one does,
+// fakeEngine is a server other than vLLM, with a vocabulary of 1,000 ids. It answers as the real one does,
 // and shares no code with the dialects.
-type engine struct {
+type fakeEngine struct {
 	kind           string // sglang, llamacpp, or any other name for a server that reveals nothing
 	plugin, native bool
 	known          []string // if set, other fields are refused
@@ -32,7 +32,7 @@ type engine struct {
 	crashed     bool
 }
 
-func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (e *fakeEngine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -63,15 +63,15 @@ func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func numbers(list gjson.Result) (ids []int) {
+func intsFromJSON(list gjson.Result) (ids []int) {
 	for _, v := range list.Array() {
 		ids = append(ids, int(v.Int()))
 	}
 	return ids
 }
 
-// words tokenizes a text: a token for each word, after one that starts the text.
-func words(text string) []int {
+// tokenizeWords tokenizes a text: a token for each word, after one that starts the text.
+func tokenizeWords(text string) []int {
 	ids := []int{1}
 	for word := range strings.FieldsSeq(text) {
 		ids = append(ids, int(token.Identity(word)%1000))
@@ -79,8 +79,8 @@ func words(text string) []int {
 	return ids
 }
 
-// refusal returns why a request is refused, or "".
-func (e *engine) refusal(q, params gjson.Result) string {
+// rejectReason returns why a request is refused, or "".
+func (e *fakeEngine) rejectReason(q, params gjson.Result) string {
 	for name := range q.Map() {
 		if e.known != nil && !slices.Contains(e.known, name) {
 			return "extra inputs are not permitted"
@@ -97,23 +97,23 @@ func (e *engine) refusal(q, params gjson.Result) string {
 	return ""
 }
 
-func (e *engine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
-	prompt, params, limit := numbers(q.Get("prompt")), q, "max_tokens"
+func (e *fakeEngine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
+	prompt, params, limit := intsFromJSON(q.Get("prompt")), q, "max_tokens"
 	if own {
-		prompt, params, limit = numbers(q.Get("input_ids")), q.Get("sampling_params"), "max_new_tokens"
+		prompt, params, limit = intsFromJSON(q.Get("input_ids")), q.Get("sampling_params"), "max_new_tokens"
 	} else if text := q.Get("prompt"); text.Type == gjson.String {
-		prompt = words(text.Str)
+		prompt = tokenizeWords(text.Str)
 	}
-	if why := e.refusal(q, params); why != "" {
+	if why := e.rejectReason(q, params); why != "" {
 		http.Error(w, fmt.Sprintf(`{"error":{"message":%q}}`, why), http.StatusBadRequest)
 		return
 	}
 	e.crashed = e.kind == "sglang" && slices.Max(prompt) >= 1000
 	output := slices.Repeat([]int{7}, int(params.Get(limit).Int()))
 	if forced := params.Get("custom_params.reprise_tokens"); forced.Exists() && e.plugin {
-		output = numbers(forced)
+		output = intsFromJSON(forced)
 	} else if forced := params.Get("trace_decode_token_ids"); forced.Exists() {
-		output = numbers(forced)
+		output = intsFromJSON(forced)
 	}
 	salt := q.Get("cache_salt").Str
 	if e.kind == "llamacpp" {
@@ -130,10 +130,10 @@ func (e *engine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
 	if len(output) > 3 { // longer than a probe
 		e.retractions++
 	}
-	e.answer(w, own, q, len(prompt), cached, output)
+	e.streamResponse(w, own, q, len(prompt), cached, output)
 }
 
-func (e *engine) answer(w http.ResponseWriter, own bool, q gjson.Result, prompt, cached int, output []int) {
+func (e *fakeEngine) streamResponse(w http.ResponseWriter, own bool, q gjson.Result, prompt, cached int, output []int) {
 	type object = map[string]any
 	w.Header().Set("Content-Type", "text/event-stream")
 	send := func(event object) {
@@ -174,9 +174,9 @@ func (e *engine) answer(w http.ResponseWriter, own bool, q gjson.Result, prompt,
 	io.WriteString(w, "data: [DONE]\n\n")
 }
 
-// router is a gateway in front of workers. It prefers the worker that has seen a prompt's start, and
+// fakeRouter is a gateway in front of workers. It prefers the worker that has seen a prompt's start, and
 // else takes the least loaded.
-type router struct {
+type fakeRouter struct {
 	workers  []http.Handler
 	listed   bool     // it has /workers
 	textOnly bool     // its completions take no ids, and it forwards no pages
@@ -188,7 +188,7 @@ type router struct {
 	holders map[string]int
 }
 
-func (g *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g *fakeRouter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if g.drops != "" {
 		body = bytes.ReplaceAll(body, []byte(g.drops), []byte("dropped"))
@@ -207,17 +207,17 @@ func (g *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodGet:
 		g.workers[0].ServeHTTP(w, r)
 	default:
-		at := g.place(q)
-		defer g.count(at, -1)
+		at := g.pickWorker(q)
+		defer g.addLoad(at, -1)
 		time.Sleep(time.Millisecond)
 		g.workers[at].ServeHTTP(w, r)
 	}
 }
 
-func (g *router) place(q gjson.Result) int {
+func (g *fakeRouter) pickWorker(q gjson.Result) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	prompt := numbers(q.Get("prompt"))
+	prompt := intsFromJSON(q.Get("prompt"))
 	start := fmt.Sprint(prompt[:min(len(prompt), 16)])
 	at, held := g.holders[start]
 	if !held || slices.ContainsFunc(g.blinding, func(field string) bool { return q.Get(field).Exists() }) {
@@ -231,7 +231,7 @@ func (g *router) place(q gjson.Result) int {
 	return at
 }
 
-func (g *router) count(at, change int) {
+func (g *fakeRouter) addLoad(at, change int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.load[at] += change

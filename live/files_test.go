@@ -34,7 +34,7 @@ func onServers(t *testing.T, p live.Settings, servers ...livetest.Options) (resu
 			defer network.Serve(name, livetest.New(o))()
 			p.Targets = append(p.Targets, "http://"+name)
 		}
-		r, err := live.Prepare(context.Background(), p, open(t, "agents.jsonl"), live.Options{Dial: network.Dial, Out: dir})
+		r, err := live.Prepare(context.Background(), p, openTestTrace(t, "agents.jsonl"), live.Options{Dial: network.Dial, Out: dir})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,10 +45,10 @@ func onServers(t *testing.T, p live.Settings, servers ...livetest.Options) (resu
 	return result, dir
 }
 
-// read decodes a JSON Lines file.
-func read[T any](t *testing.T, path string) (all []T) {
+// readJSONLines decodes a JSON Lines file.
+func readJSONLines[T any](t *testing.T, path string) (all []T) {
 	t.Helper()
-	lines(t, path, func(text []byte) {
+	forEachLine(t, path, func(text []byte) {
 		var one T
 		if err := json.Unmarshal(text, &one); err != nil {
 			t.Fatal(err)
@@ -100,7 +100,7 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 		}},
 	} {
 		_, dir := onServers(t, c.p, c.o)
-		got := read[tokenLine](t, filepath.Join(dir, rundir.TokensFile))
+		got := readJSONLines[tokenLine](t, filepath.Join(dir, rundir.TokensFile))
 		if len(got) != len(c.want) {
 			t.Fatalf("%s: %+v, want %+v", c.what, got, c.want)
 		}
@@ -175,12 +175,12 @@ func TestDecisionsAmongServersAreLogged(t *testing.T) {
 	if string(text) != want {
 		t.Errorf("got\n%swant\n%s", text, want)
 	}
-	if _, dir := onServers(t, p, slow); exists(filepath.Join(dir, rundir.RoutingFile)) {
+	if _, dir := onServers(t, p, slow); fileExists(filepath.Join(dir, rundir.RoutingFile)) {
 		t.Error("a run on one server has a log of decisions")
 	}
 }
 
-func exists(path string) bool {
+func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
@@ -192,7 +192,7 @@ func TestInstancesAreSampledFromTheServers(t *testing.T) {
 	slow := livetest.Options{Plugin: true, PerOutput: 700 * time.Millisecond}
 	_, dir := onServers(t, p, slow, slow) // a/0 until 2800, a/1 from 2810 to 7010; b/0 until 2100
 	samples := map[string]bool{}
-	lines(t, filepath.Join(dir, rundir.SamplesFile), func(text []byte) {
+	forEachLine(t, filepath.Join(dir, rundir.SamplesFile), func(text []byte) {
 		first, rest, _ := strings.Cut(string(text), ",")
 		ms, err := strconv.ParseFloat(first, 64)
 		switch {
@@ -240,7 +240,7 @@ func TestARunStopsOnAWriteError(t *testing.T) {
 		defer network.Serve("server", server)()
 		p := live.Defaults()
 		p.Targets, p.Run, p.ScrapeMs = []string{"http://server"}, "r", 0
-		r, err := live.Prepare(context.Background(), p, memory{task}, live.Options{Dial: network.Dial, Out: filepath.Join(t.TempDir(), "run")})
+		r, err := live.Prepare(context.Background(), p, memoryTrace{task}, live.Options{Dial: network.Dial, Out: filepath.Join(t.TempDir(), "run")})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,16 +20,16 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// llama adds llama.cpp's own endpoints to an engine. Each id is the character with that code, and 2 is the
+// fakeLlamaCpp adds llama.cpp's own endpoints to an engine. Each id is the character with that code, and 2 is the
 // end token. A stream omits "_", and the model writes "y" where the grammar names "x".
-type llama struct {
-	engine
+type fakeLlamaCpp struct {
+	fakeEngine
 	vocabularyType int
 	unloaded       bool           // until its first call
 	grammars       []gjson.Result // the requests that had one
 }
 
-func (l *llama) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l *fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	q := gjson.ParseBytes(body)
 	if r.Method == http.MethodPost && l.unloaded {
@@ -58,12 +58,12 @@ func (l *llama) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"generation_settings":{"logit_bias":[{"token":2}]}}`)
 	default:
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		l.engine.ServeHTTP(w, r)
+		l.fakeEngine.ServeHTTP(w, r)
 	}
 }
 
-// replay sends two turns with one output, and returns the printed result or the error.
-func (l *llama) replay(t *testing.T, tokens string, output ...uint32) (said string) {
+// replayTwoTurns sends two turns with one output, and returns the printed result or the error.
+func (l *fakeLlamaCpp) replayTwoTurns(t *testing.T, tokens string, output ...uint32) (said string) {
 	first := trace.Node{ID: "a", Extends: -1, Input: token.IDs([]uint32{5, 6, 7, 8}), InputTokens: 4, Output: token.IDs(output), OutputTokens: int32(len(output)),
 		Details: &trace.Details{Sampling: []byte(`{"repeat_penalty":1.1,"logit_bias":{"97":-100}}`), Recorded: &trace.Recorded{CachedTokens: 3}}}
 	second := first
@@ -71,7 +71,7 @@ func (l *llama) replay(t *testing.T, tokens string, output ...uint32) (said stri
 	return l.replayCalls(t, tokens, live.Auto, first, second)
 }
 
-func (l *llama) replayCalls(t *testing.T, tokens, mode string, nodes ...trace.Node) (said string) {
+func (l *fakeLlamaCpp) replayCalls(t *testing.T, tokens, mode string, nodes ...trace.Node) (said string) {
 	l.kind = "llamacpp"
 	calls := trace.Of(trace.Header{Depth: trace.Tokens}, &trace.Task{ID: "t", Nodes: nodes})
 	synctest.Test(t, func(t *testing.T) {
@@ -106,16 +106,16 @@ func TestLlamaCppGetsAGrammarOnlyOnDemand(t *testing.T) {
 		{tokens: "exact", vocabularyType: 1, output: []uint32{'_', 'a', 2}, grammars: 4, want: "2 faithful, 0 unfaithful, 0 failed of 2\ntokens        6 forced and 4 verified of 6 planned"},
 		{tokens: "exact", vocabularyType: 2, output: []uint32{'_', 'x'}, grammars: 4, want: "output token 1: expected 120, got 121"},
 	} {
-		server := &llama{vocabularyType: c.vocabularyType}
-		if said := server.replay(t, c.tokens, c.output...); !strings.Contains(said, c.want) || len(server.grammars) != c.grammars {
+		server := &fakeLlamaCpp{vocabularyType: c.vocabularyType}
+		if said := server.replayTwoTurns(t, c.tokens, c.output...); !strings.Contains(said, c.want) || len(server.grammars) != c.grammars {
 			t.Errorf("%+v: %d grammars\n%s", c, len(server.grammars), said)
 		}
 	}
 }
 
 func TestOnlyTheFirstCallOfASaltBypassesTheCache(t *testing.T) {
-	server := &llama{vocabularyType: 2}
-	expect.Says(t, "reuse", server.replay(t, "exact", 'a'), "of input tokens; 75")
+	server := &fakeLlamaCpp{vocabularyType: 2}
+	expect.Says(t, "reuse", server.replayTwoTurns(t, "exact", 'a'), "of input tokens; 75")
 	for i, want := range []string{`[false,1.1,{"97":100}]`, `[1.1,{"97":100}]`} {
 		if got := server.grammars[2+i].Get("[cache_prompt,cache_salt,repeat_penalty,logit_bias]").Raw; got != want {
 			t.Errorf("turn %d: %s, want %s", i, got, want)
@@ -126,12 +126,12 @@ func TestOnlyTheFirstCallOfASaltBypassesTheCache(t *testing.T) {
 func TestACallWithoutIDsLeavesTheOthersTheirGrammar(t *testing.T) {
 	known := trace.Node{ID: "a", Extends: -1, Input: token.IDs([]uint32{5, 6}), InputTokens: 2, Output: token.IDs([]uint32{'a', 'b'}), OutputTokens: 2}
 	unknown := trace.Node{ID: "b", Extends: -1, Input: known.Input, InputTokens: 2, OutputTokens: 3, After: []trace.Edge{{From: 0}}}
-	server := &llama{vocabularyType: 2}
+	server := &fakeLlamaCpp{vocabularyType: 2}
 	expect.Says(t, "the refusal", server.replayCalls(t, "exact", live.Auto, known, unknown), "--tokens auto --force native")
 	expect.Says(t, "its remedy", server.replayCalls(t, "auto", "native", known, unknown), "2 matched in length*2 forced and 2 verified of 5 planned")
 }
 
 func TestAModelThatLoadsOnDemandGetsItsGrammar(t *testing.T) {
-	server := &llama{vocabularyType: 2, unloaded: true}
-	expect.Says(t, "result", server.replay(t, "exact", 'a'), "2 forced and 2 verified")
+	server := &fakeLlamaCpp{vocabularyType: 2, unloaded: true}
+	expect.Says(t, "result", server.replayTwoTurns(t, "exact", 'a'), "2 forced and 2 verified")
 }

@@ -16,11 +16,11 @@ func TestACallWhosePixelsWereNotSentIsUnfaithful(t *testing.T) {
 		return &trace.Task{ID: id, Nodes: []trace.Node{n}}
 	}
 	calls := trace.Of(trace.Header{Depth: trace.Tokens}, call("text", nil), call("image", &trace.Details{Images: 1, ImageTokens: 2}))
-	notes, err := prepared(t, livetest.Options{}, live.Defaults(), calls)
+	notes, err := replayForPrepareNotes(t, livetest.Options{}, live.Defaults(), calls)
 	if err != nil || !strings.Contains(strings.Join(notes, "\n"), "1 of 2 calls have images") {
 		t.Fatalf("notes %q, error %v", notes, err)
 	}
-	result, err := run(t, livetest.Options{}, live.Defaults(), calls, live.Options{})
+	result, err := replayOnFakeServer(t, livetest.Options{}, live.Defaults(), calls, live.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

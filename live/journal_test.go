@@ -31,9 +31,9 @@ func (journalKeeper) Call(*trace.Task, *metrics.Row, *rundir.LiveCall) {}
 func (journalKeeper) Tool(*trace.Task, string, float64, float64)       {}
 func (journalKeeper) End()                                             {}
 
-var timed = livetest.Options{Plugin: true, CachedCount: true, Times: true, PerInput: time.Millisecond, PerOutput: 10 * time.Millisecond}
+var timedServerOptions = livetest.Options{Plugin: true, CachedCount: true, Times: true, PerInput: time.Millisecond, PerOutput: 10 * time.Millisecond}
 
-func contents(t *testing.T, path ...string) []byte {
+func mustReadFile(t *testing.T, path ...string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(path...))
 	if err != nil {
@@ -47,7 +47,7 @@ func contents(t *testing.T, path ...string) []byte {
 func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 	w, p := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}, live.Defaults()
 	p.ScrapeMs = 0
-	if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}}); err != nil {
+	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}}); err != nil {
 		t.Fatal(err)
 	}
 	finish := func(journal []byte) *live.Repetition {
@@ -59,10 +59,10 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 		}
 		return r.Repetitions[0]
 	}
-	whole := contents(t, w.link)
+	whole := mustReadFile(t, w.link)
 	again := finish(whole)
 	for _, name := range []string{rundir.SummaryFile, rundir.RequestsFile, rundir.TasksFile, rundir.CallsFile, rundir.TokensFile} {
-		if got, want := contents(t, again.Dir, name), contents(t, w.dir, name); !bytes.Equal(got, want) {
+		if got, want := mustReadFile(t, again.Dir, name), mustReadFile(t, w.dir, name); !bytes.Equal(got, want) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 	}
@@ -86,12 +86,12 @@ func TestAKilledReplaySaysWhichLoadRan(t *testing.T) {
 	w, p := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}, live.Defaults()
 	p.Arrival.Mode = workload.ModeConcurrency
 	p.Arrival.Concurrency = new(2)
-	whole, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}})
+	whole, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	cut, _, _ := bytes.Cut(contents(t, w.link), []byte(`{"load"`))
+	cut, _, _ := bytes.Cut(mustReadFile(t, w.link), []byte(`{"load"`))
 	os.WriteFile(filepath.Join(dir, rundir.JournalFile), cut, 0o600)
 	r, err := live.Finish(dir)
 	if err != nil {
@@ -123,27 +123,27 @@ func FuzzFinish(f *testing.F) {
 }
 
 func TestResumeRunsOnlyWhatIsMissing(t *testing.T) {
-	dir, p, tr := t.TempDir(), live.Defaults(), open(t, "agents.jsonl")
+	dir, p, tr := t.TempDir(), live.Defaults(), openTestTrace(t, "agents.jsonl")
 	p.Repetitions = 3
-	first, err := run(t, timed, p, tr, live.Options{Out: dir})
+	first, err := replayOnFakeServer(t, timedServerOptions, p, tr, live.Options{Out: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
 	os.Remove(filepath.Join(dir, "repetition-2", rundir.InfoFile))
-	o := timed
+	o := timedServerOptions
 	o.Faults = func(r *livetest.Received) livetest.Faults {
 		if r.ID != "" && !strings.HasPrefix(r.ID, "r-2-") {
 			t.Error("sent again: ", r.ID)
 		}
 		return livetest.Faults{}
 	}
-	second, err := run(t, o, p, tr, live.Options{Out: dir, Resume: true})
+	second, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir, Resume: true})
 	if err != nil || *second.Variation() != *first.Variation() {
 		t.Fatal(err, second.Variation())
 	}
-	contents(t, dir, "repetition-2", rundir.InfoFile)
+	mustReadFile(t, dir, "repetition-2", rundir.InfoFile)
 	p.Seed = 7
-	if _, err := run(t, o, p, tr, live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "had seed = 42, but this one has 7") {
+	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "had seed = 42, but this one has 7") {
 		t.Error(err)
 	}
 }
@@ -154,15 +154,15 @@ func killedOverwrite(t *testing.T, into string, edit func(line []byte) []byte) (
 	dir, p = filepath.Join(t.TempDir(), "run"), live.Defaults()
 	p.Repetitions = 2
 	w := journalKeeper{filepath.Join(t.TempDir(), "repetition-1"), filepath.Join(t.TempDir(), "kept")}
-	if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
+	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
 	p.Seed = 7
-	if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: filepath.Dir(w.dir), Observers: []live.Observer{w}}); err != nil {
+	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: filepath.Dir(w.dir), Observers: []live.Observer{w}}); err != nil {
 		t.Fatal(err)
 	}
 	var journal []byte
-	for line := range bytes.Lines(contents(t, w.link)) {
+	for line := range bytes.Lines(mustReadFile(t, w.link)) {
 		journal = append(journal, linelog.Seal(edit(append(bytes.Clone(line[:len(line)-linelog.Overhead-1]), '}')))...)
 	}
 	os.MkdirAll(filepath.Join(dir, into), 0o777)
@@ -182,12 +182,12 @@ func TestAKilledOverwriteIsFinishedBesideTheOldRun(t *testing.T) {
 		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 2 || r.Repetitions[0].Info.Seed == 7 {
 			t.Errorf("%s: the old run: %+v, %v", into, r, err)
 		}
-		if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "run.unfinished holds a later run") {
+		if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "run.unfinished holds a later run") {
 			t.Errorf("%s: resume: %v", into, err)
 		}
 	}
 	dir, p := killedOverwrite(t, "repetition-1", asBefore)
-	if r, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
+	if r, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
 		t.Errorf("resume: %+v, %v", r, err)
 	}
 }

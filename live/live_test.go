@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// run replays a trace on one server, using synctest's fake clock.
-func run(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace, options live.Options) (result *live.Result, err error) {
+// replayOnFakeServer replays a trace on one server, using synctest's fake clock.
+func replayOnFakeServer(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace, options live.Options) (result *live.Result, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
@@ -38,8 +38,8 @@ func run(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace, opti
 	return result, err
 }
 
-// prepared runs a replay and returns the notes and error from Prepare.
-func prepared(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace) (notes []string, err error) {
+// replayForPrepareNotes runs a replay and returns the notes and error from Prepare.
+func replayForPrepareNotes(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace) (notes []string, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
@@ -57,8 +57,8 @@ func prepared(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace)
 	return notes, err
 }
 
-// recorded returns the agents' trace with expert ids: 2 layers, top 2 of 8 experts.
-func recorded(t *testing.T) (tr trace.Trace, path string) {
+// traceWithExpertIDs returns the agents' trace with expert ids: 2 layers, top 2 of 8 experts.
+func traceWithExpertIDs(t *testing.T) (tr trace.Trace, path string) {
 	t.Helper()
 	dir := t.TempDir()
 	path = experts.Path(filepath.Join(dir, "agents.jsonl"))
@@ -79,11 +79,11 @@ func recorded(t *testing.T) (tr trace.Trace, path string) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return open(t, "experts.jsonl"), path
+	return openTestTrace(t, "experts.jsonl"), path
 }
 
 func TestRecordedExpertsAreForcedAndVerified(t *testing.T) {
-	tr, path := recorded(t)
+	tr, path := traceWithExpertIDs(t)
 	for _, c := range []struct {
 		what                      string
 		returns                   bool
@@ -101,7 +101,7 @@ func TestRecordedExpertsAreForcedAndVerified(t *testing.T) {
 		o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{WrongExpert: c.wrong} }
 		p := live.Defaults()
 		p.Experts, p.RoutesDir = live.ExpertsExact, dir
-		result, err := run(t, o, p, tr, live.Options{Experts: []string{path}})
+		result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}})
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)
 		}
@@ -117,7 +117,7 @@ func TestRecordedExpertsAreForcedAndVerified(t *testing.T) {
 
 // Two recordings use the same names: both are replayed as one trace, experts included.
 func TestTwoRecordingsAreOneTrace(t *testing.T) {
-	_, path := recorded(t)
+	_, path := traceWithExpertIDs(t)
 	text, err := os.ReadFile("testdata/experts.jsonl")
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +138,7 @@ func TestTwoRecordingsAreOneTrace(t *testing.T) {
 	p := live.Defaults()
 	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
 	o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir}}
-	result, err := run(t, o, p, tr, live.Options{Experts: []string{path, path}})
+	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path, path}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,12 +149,12 @@ func TestTwoRecordingsAreOneTrace(t *testing.T) {
 
 // The plug-in's counters reveal forcing failures even if the server returns no experts.
 func TestUnforcedExpertsAreReported(t *testing.T) {
-	tr, path := recorded(t)
+	tr, path := traceWithExpertIDs(t)
 	p := live.Defaults()
 	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
 	o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: p.RoutesDir}}
 	o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{LostTable: true} }
-	result, err := run(t, o, p, tr, live.Options{Experts: []string{path}})
+	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,14 +165,14 @@ func TestUnforcedExpertsAreReported(t *testing.T) {
 
 // Route tables are written ahead of time, and must be removed even if their calls are never sent.
 func TestTablesOfUnsentCallsAreRemoved(t *testing.T) {
-	tr, path := recorded(t)
+	tr, path := traceWithExpertIDs(t)
 	dir := t.TempDir()
 	p := live.Defaults()
 	p.Experts, p.RoutesDir = live.ExpertsExact, dir
 	during := 100.0 // during the tool after a/0
 	p.Limits.MaxSimTimeMs = &during
 	o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: dir}}
-	if _, err := run(t, o, p, tr, live.Options{Experts: []string{path}}); err != nil {
+	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}}); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
@@ -181,7 +181,7 @@ func TestTablesOfUnsentCallsAreRemoved(t *testing.T) {
 }
 
 func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
-	tr, path := recorded(t)
+	tr, path := traceWithExpertIDs(t)
 	armed := func(layers int) livetest.Options {
 		return livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: layers, TopK: 2, Count: 8, RoutesDir: "x"}}
 	}
@@ -198,7 +198,7 @@ func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
 	} {
 		p := live.Defaults()
 		p.Experts, p.RoutesDir, p.Tokens = live.ExpertsExact, t.TempDir(), c.tokens
-		if _, err := run(t, c.server, p, tr, live.Options{Experts: []string{c.path}}); err == nil || err.Error() != c.want {
+		if _, err := replayOnFakeServer(t, c.server, p, tr, live.Options{Experts: []string{c.path}}); err == nil || err.Error() != c.want {
 			t.Errorf("%s: %v, want %s", c.what, err, c.want)
 		}
 	}
@@ -208,7 +208,7 @@ func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
 func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	o := livetest.Options{Plugin: true, CachedCount: true, Times: true, PerInput: 1e6, PerOutput: 1e7}
-	if _, err := run(t, o, live.Defaults(), open(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
+	if _, err := replayOnFakeServer(t, o, live.Defaults(), openTestTrace(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
 	r, err := rundir.Open(dir)
@@ -250,7 +250,7 @@ func TestKeysNeverReachTheFiles(t *testing.T) {
 		}
 		return livetest.Faults{Refuse: r.Header.Get("Authorization") + " and " + r.Header.Get("X-Gate") + " are unknown"}
 	}}
-	result, err := run(t, o, live.Defaults(), open(t, "agents.jsonl"), live.Options{Out: dir, Key: key, Header: http.Header{"X-Gate": {gate}}})
+	result, err := replayOnFakeServer(t, o, live.Defaults(), openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Key: key, Header: http.Header{"X-Gate": {gate}}})
 	if err != nil || result.Repetitions[0].Failures.Calls == 0 {
 		t.Fatalf("%+v, %v: want calls that failed", result, err)
 	}
@@ -282,7 +282,7 @@ func TestATraceOfBlocksIsReplayedByLengths(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := run(t, livetest.Options{CachedCount: true}, live.Defaults(), tr, live.Options{})
+	result, err := replayOnFakeServer(t, livetest.Options{CachedCount: true}, live.Defaults(), tr, live.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -296,7 +296,7 @@ func TestATraceOfBlocksIsReplayedByLengths(t *testing.T) {
 }
 
 func TestAnUnreportedVocabularySizeIsProbed(t *testing.T) {
-	_, err := prepared(t, livetest.Options{Vocabulary: 303}, live.Defaults(), open(t, "singles.jsonl"))
+	_, err := replayForPrepareNotes(t, livetest.Options{Vocabulary: 303}, live.Defaults(), openTestTrace(t, "singles.jsonl"))
 	if want := "line 3: invocation s1 (outside_vocabulary): token id 303 is outside the server's vocabulary of 303"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
@@ -318,7 +318,7 @@ func TestARunEndsThoughItsServerHangs(t *testing.T) {
 		}))()
 		p := live.Defaults()
 		p.Targets, p.Run, p.Tools.Kind = []string{"http://server"}, "r", live.PaceNone
-		r, err := live.Prepare(context.Background(), p, open(t, "agents.jsonl"), live.Options{Dial: network.Dial})
+		r, err := live.Prepare(context.Background(), p, openTestTrace(t, "agents.jsonl"), live.Options{Dial: network.Dial})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -341,7 +341,7 @@ func TestProgressReachesItsTotal(t *testing.T) {
 	for want, limit := range map[string]*int{"0: 2 of 2, 1: 3 of 3, 2: 3 of 3": nil, "0: 2 of 2, 1: 2 of 2, 2: 2 of 2": &two} {
 		p.Limits.Requests = limit
 		last := map[int]string{}
-		_, err := run(t, livetest.Options{Plugin: true, PerOutput: 300 * time.Millisecond}, p, open(t, "agents.jsonl"), live.Options{
+		_, err := replayOnFakeServer(t, livetest.Options{Plugin: true, PerOutput: 300 * time.Millisecond}, p, openTestTrace(t, "agents.jsonl"), live.Options{
 			Progress: func(now live.Progress) { last[now.Repetition] = fmt.Sprintf("%d of %d", now.Ended, now.Calls) }})
 		if err != nil {
 			t.Fatal(err)

@@ -20,14 +20,14 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// memory is an in-memory trace.
-type memory []*trace.Task
+// memoryTrace is an in-memory trace.
+type memoryTrace []*trace.Task
 
-func (m memory) Header() trace.Header         { return m.trace().Header() }
-func (m memory) Report() *trace.Report        { return m.trace().Report() }
-func (m memory) Tasks() (trace.Source, error) { return m.trace().Tasks() }
+func (m memoryTrace) Header() trace.Header         { return m.asTrace().Header() }
+func (m memoryTrace) Report() *trace.Report        { return m.asTrace().Report() }
+func (m memoryTrace) Tasks() (trace.Source, error) { return m.asTrace().Tasks() }
 
-func (m memory) trace() trace.Trace {
+func (m memoryTrace) asTrace() trace.Trace {
 	return trace.Of(trace.Header{Depth: trace.Tokens}, m...)
 }
 
@@ -37,9 +37,9 @@ const perToken = 10
 
 // drawGraphs generates random task graphs of calls, tools and waits, with completion, dispatch and
 // output edges.
-func drawGraphs(t *rapid.T) memory {
+func drawGraphs(t *rapid.T) memoryTrace {
 	ms := rapid.SampledFrom([]float64{0, 0, 1, 7, 25, 100})
-	var m memory
+	var m memoryTrace
 	at := 0.0
 	for i := range rapid.IntRange(1, 5).Draw(t, "tasks") {
 		at += ms.Draw(t, "gap")
@@ -68,8 +68,8 @@ func drawGraphs(t *rapid.T) memory {
 	return m
 }
 
-// virtual returns each call's start time when the driver runs alone on a virtual clock.
-func virtual(t *rapid.T, m memory, s workload.Settings) map[string]float64 {
+// virtualStartTimes returns each call's start time when the driver runs alone on a virtual clock.
+func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[string]float64 {
 	d, err := workload.New(m, s, workload.Limits{})
 	if err != nil {
 		t.Fatal(err)
@@ -117,17 +117,17 @@ func TestLiveAndVirtualSchedulesMatch(t *testing.T) {
 			n := rapid.IntRange(1, 3).Draw(rt, "concurrency")
 			p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, &n
 		}
-		want := virtual(rt, m, p.Arrival)
+		want := virtualStartTimes(rt, m, p.Arrival)
 		dir := filepath.Join(t.TempDir(), "run")
 		o := livetest.Options{Plugin: true, PerOutput: perToken * time.Millisecond}
-		result, err := run(t, o, p, m, live.Options{Out: dir})
+		result, err := replayOnFakeServer(t, o, p, m, live.Options{Out: dir})
 		if err != nil {
 			rt.Fatal(err)
 		}
 		if !result.Faithful() {
 			rt.Fatalf("%+v, %+v", result.Repetitions[0].Fidelity, result.Repetitions[0].Failures)
 		}
-		got := arrivals(rt, dir)
+		got := readDueAndSendTimes(rt, dir)
 		if len(got) != len(want) {
 			rt.Fatalf("calls %v, want %v", got, want)
 		}
@@ -139,8 +139,8 @@ func TestLiveAndVirtualSchedulesMatch(t *testing.T) {
 	})
 }
 
-// arrivals returns each call's due and send times.
-func arrivals(t *rapid.T, dir string) map[string][2]float64 {
+// readDueAndSendTimes returns each call's due and send times.
+func readDueAndSendTimes(t *rapid.T, dir string) map[string][2]float64 {
 	r, err := rundir.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func TestNoMoreTokensAreForcedThanPlanned(t *testing.T) {
 			n := extra[len(r.ID)*7%len(extra)]
 			return livetest.Faults{ExtraTokens: max(n, 0), CutTo: max(-n, 0), ExtraCached: 100 * n}
 		}
-		result, err := run(t, o, p, m, live.Options{})
+		result, err := replayOnFakeServer(t, o, p, m, live.Options{})
 		if err != nil {
 			rt.Fatal(err)
 		}

@@ -14,14 +14,14 @@ import (
 
 func TestMadeUpPromptsStartColdOnAServerThatIgnoresSalts(t *testing.T) {
 	server := &scriptedServer{returnsIDs: true}
-	scriptedReplay{}.run(t, server)
+	scriptedReplay{}.mustRun(t, server)
 	again := func(s *live.Settings) {
 		s.Run = "again"
 		s.WarmupTasks = 3
 		s.Repetitions = 2
 	}
 
-	run := scriptedReplay{edit: again}.run(t, server)
+	run := scriptedReplay{edit: again}.mustRun(t, server)
 
 	expect.Equal(t, "cached tokens of four passes", server.cachedTokens(), slices.Repeat(hitsWithAnswers, 4))
 	expect.Equal(t, "salt_unsupported", run.Summary.Findings.Has("salt_unsupported"), false)
@@ -32,7 +32,7 @@ func TestRecordedIDsAndUnsaltedPromptsAreTheSameInEachRepetition(t *testing.T) {
 		server := &scriptedServer{returnsIDs: true}
 		twice := func(s *live.Settings) { s.Repetitions, s.CacheSalt = 2, scope }
 
-		scriptedReplay{trace: trace, edit: twice}.run(t, server)
+		scriptedReplay{trace: trace, edit: twice}.mustRun(t, server)
 
 		repeated := server.calls[len(server.calls)/2]
 		expect.Equal(t, trace+": cached tokens", repeated.cachedTokens, len(repeated.prompt))
@@ -44,7 +44,7 @@ func TestSidesWithTheirOwnCachesGetTheSameIDs(t *testing.T) {
 		base := &scriptedServer{returnsIDs: true, hidesHits: hidesHits}
 		other := &scriptedServer{returnsIDs: true, hidesHits: hidesHits}
 
-		scriptedReplay{}.run(t, base, other)
+		scriptedReplay{}.mustRun(t, base, other)
 
 		expect.Equal(t, "first prompt", other.calls[0].prompt, base.calls[0].prompt)
 	}
@@ -67,7 +67,7 @@ func TestSidesThatShareACacheDoNotHitEachOther(t *testing.T) {
 			server: &scriptedServer{returnsIDs: true, hidesHits: true, refusedFields: []string{"cache_salt"}},
 		},
 	} {
-		scriptedReplay{edit: c.edit}.run(t, c.server, c.server)
+		scriptedReplay{edit: c.edit}.mustRun(t, c.server, c.server)
 
 		expect.Equal(t, c.name, c.server.cachedTokens(), slices.Repeat(hitsWithAnswers, 2))
 	}
@@ -80,7 +80,7 @@ func TestAFolderResumesWithThePromptsOfItsVersion(t *testing.T) {
 		scriptedReplay{
 			edit:    func(s *live.Settings) { s.Repetitions = repetitions },
 			options: live.Options{Out: dir, Resume: true},
-		}.run(t, server)
+		}.mustRun(t, server)
 		return server
 	}
 	resume(2)

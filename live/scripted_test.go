@@ -161,8 +161,8 @@ type scriptedReplay struct {
 	options live.Options
 }
 
-// try makes one side of each server, at http://side0 and so on, and returns the last repetition of the last side.
-func (r scriptedReplay) try(t *testing.T, servers ...http.Handler) (last *live.Repetition, err error) {
+// tryRun makes one side of each server, at http://side0 and so on, and returns the last repetition of the last side.
+func (r scriptedReplay) tryRun(t *testing.T, servers ...http.Handler) (last *live.Repetition, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		r.options.Dial = network.Dial
@@ -180,7 +180,7 @@ func (r scriptedReplay) try(t *testing.T, servers ...http.Handler) (last *live.R
 
 		var sides live.Sides
 		options := slices.Repeat([]live.Options{r.options}, len(servers))
-		sides, _, err = live.PrepareSides(t.Context(), settings, open(t, cmp.Or(r.trace, "conversation.csv")), options)
+		sides, _, err = live.PrepareSides(t.Context(), settings, openTestTrace(t, cmp.Or(r.trace, "conversation.csv")), options)
 		for _, side := range sides {
 			result, err := side.Run(t.Context())
 			expect.NoError(t, err)
@@ -190,9 +190,9 @@ func (r scriptedReplay) try(t *testing.T, servers ...http.Handler) (last *live.R
 	return last, err
 }
 
-func (r scriptedReplay) run(t *testing.T, servers ...http.Handler) *live.Repetition {
+func (r scriptedReplay) mustRun(t *testing.T, servers ...http.Handler) *live.Repetition {
 	t.Helper()
-	last, err := r.try(t, servers...)
+	last, err := r.tryRun(t, servers...)
 	expect.NoError(t, err)
 	return last
 }

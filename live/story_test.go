@@ -41,11 +41,11 @@ import (
 //	the requests of the last replay: path, id and salt
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/stories", func(t *testing.T, path string) {
-		s := &story{options: map[string]livetest.Options{}}
+		s := &replayScenario{options: map[string]livetest.Options{}}
 		datadriven.RunTest(t, path, func(t *testing.T, td *datadriven.TestData) string {
 			switch td.Cmd {
 			case "server":
-				return s.server(t, td)
+				return s.addServer(t, td)
 			case "replay":
 				return s.replay(t, td)
 			case "received":
@@ -57,19 +57,19 @@ func TestStories(t *testing.T) {
 	})
 }
 
-type story struct {
+type replayScenario struct {
 	names    []string
 	options  map[string]livetest.Options
 	received map[string]string
 }
 
-// fault applies Faults to the calls whose id contains Calls.
-type fault struct {
+// callFaults applies Faults to the calls whose id contains Calls.
+type callFaults struct {
 	livetest.Faults
 	Calls string
 }
 
-func (s *story) server(t *testing.T, td *datadriven.TestData) string {
+func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string {
 	o := livetest.Options{Plugin: td.HasArg("plugin"), CachedCount: td.HasArg("cached"), Times: td.HasArg("times")}
 	o.ScaleOut, o.TraceReplay = td.HasArg("native"), td.HasArg("native")
 	td.MaybeScanArgs(t, "context", &o.MaxModelLen)
@@ -82,7 +82,7 @@ func (s *story) server(t *testing.T, td *datadriven.TestData) string {
 		}
 	}
 	if td.Input != "" {
-		var f fault
+		var f callFaults
 		if err := json.Unmarshal([]byte(td.Input), &f); err != nil {
 			td.Fatalf(t, "%v", err)
 		}
@@ -101,8 +101,8 @@ func (s *story) server(t *testing.T, td *datadriven.TestData) string {
 	return ""
 }
 
-// settings returns the settings and trace for a replay on all servers.
-func (s *story) settings(t *testing.T, td *datadriven.TestData) (live.Settings, string) {
+// parseSettings returns the settings and trace for a replay on all servers.
+func (s *replayScenario) parseSettings(t *testing.T, td *datadriven.TestData) (live.Settings, string) {
 	p := live.Defaults()
 	p.Run, p.ScrapeMs = "r", 0
 	for _, name := range s.names {
@@ -166,8 +166,8 @@ func (s *story) settings(t *testing.T, td *datadriven.TestData) (live.Settings, 
 	return p, path
 }
 
-func (s *story) replay(t *testing.T, td *datadriven.TestData) (out string) {
-	p, path := s.settings(t, td)
+func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out string) {
+	p, path := s.parseSettings(t, td)
 	dir := filepath.Join(t.TempDir(), "run")
 	interrupt := time.Duration(0)
 	if arg, ok := td.Arg("interrupt"); ok {
@@ -177,7 +177,7 @@ func (s *story) replay(t *testing.T, td *datadriven.TestData) (out string) {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		tr := open(t, path)
+		tr := openTestTrace(t, path)
 		network := livetest.NewNetwork()
 		servers := map[string]*livetest.Server{}
 		for _, name := range s.names {
@@ -224,11 +224,11 @@ func (s *story) replay(t *testing.T, td *datadriven.TestData) (out string) {
 		}
 		out += strings.TrimSpace(rest) + "\n"
 		for _, one := range result.Repetitions {
-			out += fmt.Sprintf("faithful %v, interrupted %v\n", one.Faithful(), one.Info.Interrupted) + calls(t, one.Dir)
+			out += fmt.Sprintf("faithful %v, interrupted %v\n", one.Faithful(), one.Info.Interrupted) + describeLoggedCalls(t, one.Dir)
 		}
 		s.received = map[string]string{}
 		for name, server := range servers {
-			s.received[name] = requests(server)
+			s.received[name] = describeReceivedRequests(server)
 		}
 	})
 	return out
@@ -249,8 +249,8 @@ func checkOutcomeCounts(t *testing.T, text string) {
 	}
 }
 
-// open opens a trace in testdata.
-func open(t *testing.T, name string) trace.Trace {
+// openTestTrace opens a trace in testdata.
+func openTestTrace(t *testing.T, name string) trace.Trace {
 	t.Helper()
 	tr, err := formats.Open([]string{filepath.Join("testdata", name)}, formats.Options{})
 	if err != nil {
@@ -259,11 +259,11 @@ func open(t *testing.T, name string) trace.Trace {
 	return tr
 }
 
-// calls summarizes the lines of calls.jsonl and tools.jsonl.
-func calls(t *testing.T, dir string) string {
+// describeLoggedCalls summarizes the lines of calls.jsonl and tools.jsonl.
+func describeLoggedCalls(t *testing.T, dir string) string {
 	t.Helper()
 	var all []string
-	lines(t, filepath.Join(dir, rundir.CallsFile), func(text []byte) {
+	forEachLine(t, filepath.Join(dir, rundir.CallsFile), func(text []byte) {
 		var b strings.Builder
 		var c struct {
 			Request  string          `json:"request_id"`
@@ -289,7 +289,7 @@ func calls(t *testing.T, dir string) string {
 		fmt.Fprintf(&b, " %s\n", c.Chunks)
 		all = append(all, b.String())
 	})
-	lines(t, filepath.Join(dir, rundir.ToolsFile), func(text []byte) {
+	forEachLine(t, filepath.Join(dir, rundir.ToolsFile), func(text []byte) {
 		var c struct {
 			Node string  `json:"node_id"`
 			Due  float64 `json:"due_ms"`
@@ -304,7 +304,7 @@ func calls(t *testing.T, dir string) string {
 	return strings.Join(all, "")
 }
 
-func lines(t *testing.T, path string, visit func([]byte)) {
+func forEachLine(t *testing.T, path string, visit func([]byte)) {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
@@ -316,8 +316,8 @@ func lines(t *testing.T, path string, visit func([]byte)) {
 	}
 }
 
-// requests lists the requests that a server received.
-func requests(s *livetest.Server) string {
+// describeReceivedRequests lists the requests that a server received.
+func describeReceivedRequests(s *livetest.Server) string {
 	var all []string
 	for _, r := range s.Received() {
 		var b strings.Builder

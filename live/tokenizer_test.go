@@ -23,14 +23,14 @@ import (
 )
 
 // textTrace returns a trace of one call with the given messages and one token per prompt byte.
-func textTrace(prompt, messages string) memory {
+func textTrace(prompt, messages string) memoryTrace {
 	ids := make([]uint32, len(prompt))
 	for i := range prompt {
 		ids[i] = uint32(prompt[i])
 	}
 	n := trace.Node{ID: "a/0", Line: 2, Extends: -1, Kind: trace.LLM, Input: token.IDs(ids), InputTokens: int32(len(ids)), Output: token.IDs([]uint32{7}), OutputTokens: 1,
 		Details: &trace.Details{Messages: json.RawMessage(messages)}}
-	return memory{{ID: "a", Nodes: []trace.Node{n}}}
+	return memoryTrace{{ID: "a", Nodes: []trace.Node{n}}}
 }
 
 // A tokenizer mismatch is detected before the replay starts. It is an error with exact tokens and a
@@ -66,7 +66,7 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 		for _, tokens := range []string{live.TokensExact, live.Auto} {
 			p := live.Defaults()
 			p.Tokens = tokens
-			replay, err := prepared(t, livetest.Options{Plugin: true, Detokenize: c.server}, p, textTrace(prompt, c.messages))
+			replay, err := replayForPrepareNotes(t, livetest.Options{Plugin: true, Detokenize: c.server}, p, textTrace(prompt, c.messages))
 			refused := err != nil && strings.HasPrefix(err.Error(), refusal)
 			switch {
 			case tokens == live.TokensExact && refused != c.differs, err != nil && !refused:
@@ -78,9 +78,9 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 	}
 }
 
-// gateway is a server without /tokenize and /detokenize whose completions support one option. The
+// fakeGatewayWithoutTokenize is a server without /tokenize and /detokenize whose completions support one option. The
 // id of a byte is its value plus shift.
-func gateway(option string, shift byte) http.HandlerFunc {
+func fakeGatewayWithoutTokenize(option string, shift byte) http.HandlerFunc {
 	server := livetest.New(livetest.Options{Plugin: true})
 	return func(w http.ResponseWriter, req *http.Request) {
 		body, _ := io.ReadAll(req.Body)
@@ -108,7 +108,7 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 		for _, shift := range []byte{0, 128} {
 			synctest.Test(t, func(t *testing.T) {
 				network, p := livetest.NewNetwork(), live.Defaults()
-				defer network.Serve("server", gateway(option, shift))()
+				defer network.Serve("server", fakeGatewayWithoutTokenize(option, shift))()
 				p.Targets, p.Run = []string{"http://server"}, "r"
 				tr := textTrace("<|user|>You fix bugs.", `[{"content":"You fix bugs."}]`)
 				tr[0].Nodes[0].Details.Model = "another"
@@ -132,10 +132,10 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 // In a conversation with only lengths, each synthetic prompt extends the previous one, and a note
 // says that the ids are synthetic.
 func TestSyntheticPromptsExtendEachOther(t *testing.T) {
-	tr := open(t, "lengths.jsonl")
+	tr := openTestTrace(t, "lengths.jsonl")
 	p := live.Defaults()
 	p.Vocabulary, p.Tools.Kind = 1024, live.PaceNone
-	notes, err := prepared(t, livetest.Options{}, p, tr)
+	notes, err := replayForPrepareNotes(t, livetest.Options{}, p, tr)
 	want := "3 of 3 calls have prompts without token ids in the trace: the ids are made up, preserving shared prefixes"
 	if err != nil || !slices.Contains(notes, want) {
 		t.Errorf("%v, notes %q", err, notes)
@@ -154,7 +154,7 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 		received[r.ID] = body.Prompt
 		return livetest.Faults{}
 	}
-	if _, err := run(t, o, p, tr, live.Options{Out: dir}); err != nil {
+	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
 	first, second, other := received["r-1-c_0-1"], received["r-1-c_1-1"], received["r-1-d_0-1"]
@@ -164,7 +164,7 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 	if len(other) != 40 || slices.Equal(other, first) {
 		t.Errorf("two conversations begin with %v", other)
 	}
-	for _, line := range read[tokenLine](t, filepath.Join(dir, rundir.TokensFile)) {
+	for _, line := range readJSONLines[tokenLine](t, filepath.Join(dir, rundir.TokensFile)) {
 		if len(line.Forced) > 0 {
 			t.Errorf("%+v, want none forced", line)
 		}
@@ -183,7 +183,7 @@ func TestPrefixesHiddenBySaltsAreReported(t *testing.T) {
 	for _, salt := range []string{live.SaltTask, live.SaltRun} {
 		p := live.Defaults()
 		p.CacheSalt = salt
-		notes, err := prepared(t, livetest.Options{Plugin: true}, p, talk)
+		notes, err := replayForPrepareNotes(t, livetest.Options{Plugin: true}, p, talk)
 		said := slices.ContainsFunc(notes, func(n string) bool { return strings.HasPrefix(n, "1 of 3 tasks begin like an earlier one") })
 		if err != nil || said != (salt == live.SaltTask) {
 			t.Errorf("salt %s: %v, notes %q", salt, err, notes)

@@ -40,7 +40,7 @@ func replayAndResume(t *testing.T, first live.Settings, legacy bool) (third *liv
 	server := livetest.Options{Plugin: true, CachedCount: true}
 	dir := t.TempDir()
 	first.Repetitions = 2
-	result, err := run(t, server, first, tenantCalls(t), live.Options{Out: dir})
+	result, err := replayOnFakeServer(t, server, first, tenantCalls(t), live.Options{Out: dir})
 	expect.NoError(t, err)
 
 	for _, one := range result.Repetitions {
@@ -57,7 +57,7 @@ func replayAndResume(t *testing.T, first live.Settings, legacy bool) (third *liv
 	resumed.Repetitions = 3
 	resumed.CacheSalt = live.Auto
 	resumed.Arrival.ThinkSpread = nil
-	result, err = run(t, server, resumed, tenantCalls(t), live.Options{Out: dir, Resume: true})
+	result, err = replayOnFakeServer(t, server, resumed, tenantCalls(t), live.Options{Out: dir, Resume: true})
 	expect.NoError(t, err)
 	return result.Repetitions[2]
 }

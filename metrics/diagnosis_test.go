@@ -34,7 +34,7 @@ func TestRequestsThatWereNotServedAreNamedWithARemedy(t *testing.T) {
 		}
 		var found Findings
 		a.addFindings(c.timed, c.target, false, &found)
-		expect.Says(t, c, told(found), c.want)
+		expect.Says(t, c, formatFindings(found), c.want)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestAnInstanceIsIdleBelowATenthOfABusyOne(t *testing.T) {
 				s.PerInstance = append(s.PerInstance, InstanceSummary{Requests: n})
 			}
 			s.warnOfIdleInstances(s.PerInstance, []Use{{Pool: pool}, c.second, {}})
-			expect.Says(t, c, told(s.Findings), c.want)
+			expect.Says(t, c, formatFindings(s.Findings), c.want)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestABucketIsIdleBelowATenthOfABusyOne(t *testing.T) {
 		s := &Summary{PerBucket: []BucketSummary{{Name: "a", Utilisation: c.busy}, {Name: "b", Utilisation: c.other}}, PerInstance: make([]InstanceSummary, 2)}
 		s.Accounting.Offered = c.offered
 		s.warnOfIdleBuckets()
-		expect.Says(t, c, told(s.Findings), c.want)
+		expect.Says(t, c, formatFindings(s.Findings), c.want)
 		expect.Same(t, "place", s.locationPhrase("b", "decode"), " in the decode pool in bucket b")
 	}
 }
@@ -104,7 +104,7 @@ func TestAWaitIsLongAboveTwoSecondsOrTenForAClient(t *testing.T) {
 // toldOf returns the findings of a bucket with some periods among so many requests.
 func toldOf(o *overloadDetector, requests int64) string {
 	s := &Summary{PerBucket: []BucketSummary{{Requests: requests, WorstPeriod: o.worstPeriod(requests)}}}
-	return told(s.bucketOverloadFindings())
+	return formatFindings(s.bucketOverloadFindings())
 }
 
 func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
@@ -182,9 +182,9 @@ func TestTheCommonStartHoldsTheCallsBeforeItsLastFirstToken(t *testing.T) {
 		{5, 1, ""}, // half of the misses, but the later requests do no better
 		{3, 1, "no request came later"},
 	} {
-		expect.Says(t, c, told(describe(c.calls, c.good, false).Findings), c.want)
+		expect.Says(t, c, formatFindings(describe(c.calls, c.good, false).Findings), c.want)
 	}
-	expect.Says(t, "a good start", told(describe(13, 8, true).Findings), "")
+	expect.Says(t, "a good start", formatFindings(describe(13, 8, true).Findings), "")
 }
 
 func TestAPoolIsLopsidedIfAnInstanceIsBothUnderusedAndQuick(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
-// described prints a count, a mean and a standard deviation without their rounding errors.
-func described(m Moments) string { return fmt.Sprintf("%d %.6g %.6g", m.N, m.Mean, m.Std()) }
+// formatMoments prints a count, a mean and a standard deviation without their rounding errors.
+func formatMoments(m Moments) string { return fmt.Sprintf("%d %.6g %.6g", m.N, m.Mean, m.Std()) }
 
 func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 	// Gaps of 10, 0, 40, 10 and 40 ms, which are rates of 100, 25, 100 and 25 a second.
@@ -35,12 +35,12 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 		var g Gaps
 		add(&g)
 		const gaps, rates = "5 20 16.7332", "4 62.5 37.5" // √(1400/5)
-		expect.Same(t, name, described(g.Totals().Moments())+", "+described(g.Totals().Rates()), gaps+", "+rates)
+		expect.Same(t, name, formatMoments(g.Totals().Moments())+", "+formatMoments(g.Totals().Rates()), gaps+", "+rates)
 		c := column.New(column.NewSpill(t.TempDir()))
 		expect.NoError(t, g.moveTo(c, nil))
 		m, err := columnGapMoments([]*column.Column{c})
 		expect.NoError(t, err)
-		expect.Same(t, name+", collected", described(m.gap)+", "+described(m.rate), gaps+", "+rates)
+		expect.Same(t, name+", collected", formatMoments(m.gap)+", "+formatMoments(m.rate), gaps+", "+rates)
 		_, rate, _ := gapDistributions(m, []*column.Column{c})
 		expect.Same(t, name+", extreme rates", fmt.Sprint(rate.Min, rate.Max), "25 100")
 	}

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// world is one instance's history: when its passes end and which requests get a token in which of them.
-type world struct {
+// instanceHistory is one instance's history: when its passes end and which requests get a token in which of them.
+type instanceHistory struct {
 	ends     []float64
 	requests []worldRequest
 }
@@ -27,9 +27,9 @@ type worldRequest struct {
 
 // newWorld draws a world in which some requests run long, some are preempted and resume, and some
 // are cancelled, possibly with tokens in flight.
-func newWorld(seed uint64, passes, requests int) *world {
+func newWorld(seed uint64, passes, requests int) *instanceHistory {
 	random := rand.New(rand.NewPCG(seed, 0))
-	w := &world{}
+	w := &instanceHistory{}
 	now := 0.0
 	for range passes {
 		if random.IntN(20) > 0 { // else a pass without duration
@@ -57,8 +57,8 @@ func newWorld(seed uint64, passes, requests int) *world {
 	return w
 }
 
-// continued counts, for each pass, the requests that also got a token in the previous pass.
-func (w *world) continued() []int32 {
+// continuedPerPass counts, for each pass, the requests that also got a token in the previous pass.
+func (w *instanceHistory) continuedPerPass() []int32 {
 	n := make([]int32, len(w.ends))
 	for _, q := range w.requests {
 		for i, p := range q.passes {
@@ -70,9 +70,9 @@ func (w *world) continued() []int32 {
 	return n
 }
 
-// run plays the world through a pass log. After each pass, often decides whether to fold the log
+// playPasses plays the world through a pass log. After each pass, often decides whether to fold the log
 // and collect the ended rows.
-func (w *world) run(t interface{ Fatal(...any) }, often func() bool) (*Summary, []Row) {
+func (w *instanceHistory) playPasses(t interface{ Fatal(...any) }, often func() bool) (*Summary, []Row) {
 	l, g, log := Ledger{KeepTokens: true}, new(Gaps), new(PassLog)
 	tally := NewTally(Setup{Buckets: []string{"default"}})
 	defer tally.Close()
@@ -87,10 +87,10 @@ func (w *world) run(t interface{ Fatal(...any) }, often func() bool) (*Summary, 
 	for range w.requests {
 		l.Row(l.Open(Label{}, 0, 100, 100)).Bucket = 0
 	}
-	for p, n := range w.continued() {
+	for p, n := range w.continuedPerPass() {
 		log.Append(w.ends[p], n)
 		for i, q := range w.requests {
-			w.record(l.Row, int32(i), q, p, log, g)
+			w.recordPass(l.Row, int32(i), q, p, log, g)
 		}
 		if often() {
 			log.Fold(g, false)
@@ -100,12 +100,12 @@ func (w *world) run(t interface{ Fatal(...any) }, often func() bool) (*Summary, 
 	log.Fold(g, true)
 	handOut()
 	s, err := tally.Summary(Run{InTrace: int64(len(w.requests)), Uses: []Use{{Gaps: g}}})
-	must(t, err)
+	mustSucceed(t, err)
 	return s, rows
 }
 
-// record applies the events of pass p to a request's row.
-func (w *world) record(row func(int32) *Row, i int32, q worldRequest, p int, log *PassLog, g *Gaps) {
+// recordPass applies the events of pass p to a request's row.
+func (w *instanceHistory) recordPass(row func(int32) *Row, i int32, q worldRequest, p int, log *PassLog, g *Gaps) {
 	if p == q.passes[0] {
 		row(i).Instance = 0
 		row(i).First(p, log)
@@ -130,7 +130,7 @@ func reasonOf(s Status) Reason {
 }
 
 // runAt plays the world with explicit token times.
-func (w *world) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) {
+func (w *instanceHistory) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) {
 	l, g := Ledger{KeepTokens: true}, new(Gaps)
 	tally := NewTally(Setup{Buckets: []string{"default"}})
 	defer tally.Close()
@@ -149,7 +149,7 @@ func (w *world) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) {
 		rows = append(rows, *r)
 	})
 	s, err := tally.Summary(Run{InTrace: int64(len(w.requests)), Uses: []Use{{Gaps: g}}})
-	must(t, err)
+	mustSucceed(t, err)
 	return s, rows
 }
 
@@ -159,8 +159,8 @@ func TestResultsDoNotDependOnWhenRowsAndGapsAreTaken(t *testing.T) {
 		w := newWorld(seed, 5000, 30)
 		random := rand.New(rand.NewPCG(seed, 1))
 		one := 1 + rapid.IntRange(0, 300).Draw(rt, "every")
-		never, _ := w.run(rt, func() bool { return false })
-		sometimes, _ := w.run(rt, func() bool { return random.IntN(one) == 0 })
+		never, _ := w.playPasses(rt, func() bool { return false })
+		sometimes, _ := w.playPasses(rt, func() bool { return random.IntN(one) == 0 })
 		if a, b := firstDifference(asJSON(rt, never), asJSON(rt, sometimes)); a != b {
 			rt.Fatalf("at the end %s, in portions %s", a, b)
 		}
@@ -170,19 +170,19 @@ func TestResultsDoNotDependOnWhenRowsAndGapsAreTaken(t *testing.T) {
 func TestPassLogMatchesExplicitTokenTimes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		w := newWorld(rapid.Uint64().Draw(rt, "seed"), 3500, 20)
-		got, gotRows := w.run(rt, func() bool { return true })
+		got, gotRows := w.playPasses(rt, func() bool { return true })
 		want, wantRows := w.runAt(rt)
 		for i := range wantRows {
 			a, b := &gotRows[i], &wantRows[i]
-			if a.OutputTokens != b.OutputTokens || !same(a.FirstMs, b.FirstMs) || !same(a.SecondMs, b.SecondMs) ||
-				!same(a.LastMs, b.LastMs) || !slices.Equal(a.TokenMs, b.TokenMs) {
+			if a.OutputTokens != b.OutputTokens || !equalOrBothNaN(a.FirstMs, b.FirstMs) || !equalOrBothNaN(a.SecondMs, b.SecondMs) ||
+				!equalOrBothNaN(a.LastMs, b.LastMs) || !slices.Equal(a.TokenMs, b.TokenMs) {
 				rt.Fatalf("request %d:\n%+v\nwant\n%+v", i, *a, *b)
 			}
 		}
 		for _, d := range []struct{ got, want *Distribution }{
 			{&got.Latencies.ITL, &want.Latencies.ITL}, {&got.Latencies.Rate, &want.Latencies.Rate},
 		} {
-			if !near(d.got.Mean, d.want.Mean) || !near(d.got.Std, d.want.Std) {
+			if !nearlyEqual(d.got.Mean, d.want.Mean) || !nearlyEqual(d.got.Std, d.want.Std) {
 				rt.Fatalf("%+v\nwant\n%+v", *d.got, *d.want)
 			}
 			d.got.Mean, d.got.Std = d.want.Mean, d.want.Std
@@ -197,7 +197,7 @@ func TestPassLogMatchesExplicitTokenTimes(t *testing.T) {
 // The rate distribution derived from the gaps equals one computed sample by sample.
 func TestRatesAreReciprocalsOfGaps(t *testing.T) {
 	w := newWorld(7, 3500, 40)
-	s, rows := w.run(t, func() bool { return true })
+	s, rows := w.playPasses(t, func() bool { return true })
 	var rates []float64
 	for _, r := range rows {
 		for i := 1; r.Status == Completed && i < len(r.TokenMs); i++ {
@@ -215,15 +215,15 @@ func TestRatesAreReciprocalsOfGaps(t *testing.T) {
 	}
 }
 
-func same(a, b float64) bool { return a == b || math.IsNaN(a) && math.IsNaN(b) }
+func equalOrBothNaN(a, b float64) bool { return a == b || math.IsNaN(a) && math.IsNaN(b) }
 
-func near(a, b float64) bool {
-	return same(a, b) || math.Abs(a-b) <= 1e-11*max(math.Abs(a), math.Abs(b))
+func nearlyEqual(a, b float64) bool {
+	return equalOrBothNaN(a, b) || math.Abs(a-b) <= 1e-11*max(math.Abs(a), math.Abs(b))
 }
 
 func asJSON(t interface{ Fatal(...any) }, s *Summary) string {
 	text, err := json.MarshalIndent(s, "", " ")
-	must(t, err)
+	mustSucceed(t, err)
 	return string(text)
 }
 

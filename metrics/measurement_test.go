@@ -9,8 +9,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// windowed summarises requests that are a task each.
-func windowed(t *testing.T, w Window, sla *SLA, notReleased map[Reason]int64, requests ...request) *Summary {
+// summarizeInWindow summarises requests that are a task each.
+func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]int64, requests ...requestSpec) *Summary {
 	t.Helper()
 	tasks := NewTasks(w, nil)
 	tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla, Tasks: tasks})
@@ -31,21 +31,21 @@ func windowed(t *testing.T, w Window, sla *SLA, notReleased map[Reason]int64, re
 		task := tasks.Release("t", 1, q.arrival)
 		tasks.Send(task, 0)
 		tasks.End(task, q.arrival)
-		must(t, tally.Take(0, gaps))
-		must(t, tally.Add(&r))
-		must(t, tasks.Add(&r, 0))
+		mustSucceed(t, tally.Take(0, gaps))
+		mustSucceed(t, tally.Add(&r))
+		mustSucceed(t, tasks.Add(&r, 0))
 	}
 	run.Uses = []Use{{Gaps: gaps}}
 	s, err := tally.Summary(run)
-	must(t, err)
+	mustSucceed(t, err)
 	of, err := tasks.Summary(1)
-	must(t, err)
+	mustSucceed(t, err)
 	s.SetTasks(of)
 	return s
 }
 
 func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
-	requests := []request{
+	requests := []requestSpec{
 		{arrival: 0, tokens: []float64{900, 1000}},                       // in the warm-up
 		{arrival: 0, end: 500, status: Rejected, reason: QueueFull},      // lost in the warm-up
 		{arrival: 100, tokens: []float64{800, 1100, 1200}},               // its first token is in the warm-up
@@ -72,7 +72,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 		"never released":  {Window{}, map[Reason]int64{PredecessorFailed: 4, TimeCap: 2, Interrupted: 2}, `measured.lost=11 attainment=0.125`},
 		"cut in a window": {Window{Seconds: new(9.0)}, map[Reason]int64{TimeCap: 8}, `attainment=0.125`},
 	} {
-		text := asJSON(t, windowed(t, c.window, bounds(100, 0, 0), c.notReleased, requests...))
+		text := asJSON(t, summarizeInWindow(t, c.window, slaWithBounds(100, 0, 0), c.notReleased, requests...))
 		for want := range strings.FieldsSeq(c.want) {
 			i := strings.LastIndex(want, "=")
 			if got := gjson.Get(text, want[:i]).Raw; got != want[i+1:] {
@@ -83,8 +83,8 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 }
 
 func TestAWarmUpDoesNotHideTheLossesOfABurst(t *testing.T) {
-	s := windowed(t, Window{WarmUp: &WarmUp{Seconds: new(1.0)}}, nil, nil,
-		request{status: Rejected, reason: MaxModelLen}, request{tokens: []float64{2000}}, request{status: Rejected, reason: MaxModelLen})
+	s := summarizeInWindow(t, Window{WarmUp: &WarmUp{Seconds: new(1.0)}}, nil, nil,
+		requestSpec{status: Rejected, reason: MaxModelLen}, requestSpec{tokens: []float64{2000}}, requestSpec{status: Rejected, reason: MaxModelLen})
 	if m := s.Measured; m.Calls != 3 || m.Lost != 2 {
 		t.Errorf("%+v", m)
 	}
@@ -94,18 +94,18 @@ func TestThePlannedEndOfARunLosesOnlyOverdueCalls(t *testing.T) {
 	tasks := NewTasks(Window{}, nil)
 	defer tasks.Close()
 	tasks.SetProfile(&Profile{CutOffMs: 1000})
-	s := tallied(t, Setup{Tasks: tasks}, Run{InTrace: 9, NotReleased: map[Reason]int64{TimeCap: 6}},
-		request{end: 1000, status: Unfinished, reason: TimeCap},
-		request{tokens: []float64{100}},
-		request{arrival: 950, end: 1000, status: Unfinished, reason: TimeCap})
+	s := mustTally(t, Setup{Tasks: tasks}, Run{InTrace: 9, NotReleased: map[Reason]int64{TimeCap: 6}},
+		requestSpec{end: 1000, status: Unfinished, reason: TimeCap},
+		requestSpec{tokens: []float64{100}},
+		requestSpec{arrival: 950, end: 1000, status: Unfinished, reason: TimeCap})
 	if m := s.Measured; m.Calls != 2 || m.Lost != 1 {
 		t.Errorf("%+v", m)
 	}
 }
 
 func TestAWindowOverTheWholeRunChangesNoGap(t *testing.T) {
-	requests := []request{{tokens: []float64{1, 2.3, 7.1, 7.1}}, {arrival: 3, tokens: []float64{4, 9.7, 30.01}}}
-	whole, long := windowed(t, Window{}, nil, nil, requests...).Latencies, windowed(t, Window{Seconds: new(1.0)}, nil, nil, requests...).Latencies
+	requests := []requestSpec{{tokens: []float64{1, 2.3, 7.1, 7.1}}, {arrival: 3, tokens: []float64{4, 9.7, 30.01}}}
+	whole, long := summarizeInWindow(t, Window{}, nil, nil, requests...).Latencies, summarizeInWindow(t, Window{Seconds: new(1.0)}, nil, nil, requests...).Latencies
 	for _, pair := range [][2]Distribution{{whole.ITL, long.ITL}, {whole.Rate, long.Rate}} {
 		if a, b := pair[0], pair[1]; a.N != b.N || a.P90 != b.P90 || !(math.Abs(a.Mean-b.Mean)+math.Abs(a.Std-b.Std) < 1e-6) {
 			t.Errorf("%+v became %+v", a, b)
@@ -114,10 +114,10 @@ func TestAWindowOverTheWholeRunChangesNoGap(t *testing.T) {
 }
 
 func TestOlderSummariesMeasureTheWholeRun(t *testing.T) {
-	s := windowed(t, Window{}, bounds(100, 0, 0), map[Reason]int64{PredecessorFailed: 2},
-		request{tokens: []float64{5}}, request{end: 1, status: Failed, reason: Stalled})
+	s := summarizeInWindow(t, Window{}, slaWithBounds(100, 0, 0), map[Reason]int64{PredecessorFailed: 2},
+		requestSpec{tokens: []float64{5}}, requestSpec{end: 1, status: Failed, reason: Stalled})
 	var older Summary
-	must(t, json.Unmarshal([]byte(strings.Replace(asJSON(t, s), `"measured"`, `"other"`, 1)), &older))
+	mustSucceed(t, json.Unmarshal([]byte(strings.Replace(asJSON(t, s), `"measured"`, `"other"`, 1)), &older))
 	if older.Measured != s.Measured || older.Attainment() != 0.25 {
 		t.Errorf("%+v, want %+v", older.Measured, s.Measured)
 	}

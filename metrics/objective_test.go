@@ -15,19 +15,19 @@ import (
 
 func slaWith(objectives ...Objective) *SLA { return &SLA{Objectives: &objectives} }
 
-// answer is a request whose tokens follow each other after the given waits. It fails if it has none.
-type answer struct {
+// timedResponse is a request whose tokens follow each other after the given waits. It fails if it has none.
+type timedResponse struct {
 	class     string
 	arrivalMs float64
 	waitsMs   []float64
 }
 
-func repeated(n int, waitsMs ...float64) []answer {
-	return slices.Repeat([]answer{{waitsMs: waitsMs}}, n)
+func repeatedResponses(n int, waitsMs ...float64) []timedResponse {
+	return slices.Repeat([]timedResponse{{waitsMs: waitsMs}}, n)
 }
 
 // countAnswers returns the summary of a closed loop, and the results of an [objective.Tally] that saw the same run.
-func countAnswers(t *testing.T, sla *SLA, answers []answer) (*Summary, ObjectiveResults) {
+func countAnswers(t *testing.T, sla *SLA, answers []timedResponse) (*Summary, ObjectiveResults) {
 	counter := objective.NewTallyWithPercentiles(sla)
 	setup := Setup{Buckets: []string{"default"}, SLA: sla, ClosedLoop: true, Classes: map[string]int{}}
 	setup.OnGaps = func(gapsMs, _ []float64, weight int64) { counter.AddGaps(gapsMs, weight) }
@@ -66,9 +66,9 @@ func countAnswers(t *testing.T, sla *SLA, answers []answer) (*Summary, Objective
 
 func TestAVerdictTurnsExactlyAtTheSummarysFigure(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		var answers []answer
+		var answers []timedResponse
 		for _, waitsMs := range rapid.SliceOfN(rapid.SliceOfN(rapid.Float64Range(1, 900), 2, 5), 1, 150).Draw(rt, "waits") {
-			answers = append(answers, answer{waitsMs: waitsMs})
+			answers = append(answers, timedResponse{waitsMs: waitsMs})
 		}
 		o := Objective{
 			Metric:    rapid.SampledFrom([]string{"ttft", "tpot", "e2e", "itl"}).Draw(rt, "metric"),
@@ -100,28 +100,28 @@ func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		limit   Objective
-		answers []answer
+		answers []timedResponse
 		text    string
 		used    float64
 	}{
 		{name: "lost requests exceed a percentile", limit: Objective{Metric: "ttft", Statistic: "p90", LimitMs: 20},
-			answers: slices.Concat(repeated(8, 10), repeated(2)), text: "is over 20 ms (20 % of the requests", used: 2 / 1.5},
+			answers: slices.Concat(repeatedResponses(8, 10), repeatedResponses(2)), text: "is over 20 ms (20 % of the requests", used: 2 / 1.5},
 		{name: "they move its rank", limit: Objective{Metric: "ttft", Statistic: "median", LimitMs: 20},
-			answers: slices.Concat(repeated(2, 10), repeated(1, 15), repeated(2)), text: "is 15.0 ms", used: 2 / 2.5},
+			answers: slices.Concat(repeatedResponses(2, 10), repeatedResponses(1, 15), repeatedResponses(2)), text: "is 15.0 ms", used: 2 / 2.5},
 		{name: "a mean leaves them out", limit: Objective{Metric: "ttft", Statistic: "mean", LimitMs: 20},
-			answers: slices.Concat(repeated(8, 10), repeated(2)), text: "is 10.0 ms", used: 0.5},
+			answers: slices.Concat(repeatedResponses(8, 10), repeatedResponses(2)), text: "is 10.0 ms", used: 0.5},
 		{name: "a median skips gaps of zero", limit: Objective{Metric: "itl", Statistic: "median", LimitMs: 20},
-			answers: repeated(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 3 / 1.5},
+			answers: repeatedResponses(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 3 / 1.5},
 		{name: "so does a mean", limit: Objective{Metric: "itl", Statistic: "mean", LimitMs: 20},
-			answers: repeated(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 1.5},
+			answers: repeatedResponses(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 1.5},
 		{name: "one token meets TPOT", limit: Objective{Metric: "tpot", Statistic: "p90", LimitMs: 20},
-			answers: slices.Concat(repeated(99, 50), repeated(1)), text: "is within 20 ms"},
-		{name: "one token meets ITL", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeated(9, 50), text: "is within 20 ms"},
+			answers: slices.Concat(repeatedResponses(99, 50), repeatedResponses(1)), text: "is within 20 ms"},
+		{name: "one token meets ITL", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeatedResponses(9, 50), text: "is within 20 ms"},
 		{name: "an answer in one chunk has no gap", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20},
-			answers: repeated(9, 50, 0), text: "is not measured", used: -1},
-		{name: "nor has a failed one", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeated(9), text: "is not measured", used: -1},
+			answers: repeatedResponses(9, 50, 0), text: "is not measured", used: -1},
+		{name: "nor has a failed one", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeatedResponses(9), text: "is not measured", used: -1},
 		{name: "a narrow miss is not rounded away", limit: Objective{Metric: "e2e", Statistic: "max", LimitMs: 20},
-			answers: repeated(1, 20.001), text: "is just over 20 ms", used: 2},
+			answers: repeatedResponses(1, 20.001), text: "is just over 20 ms", used: 2},
 	} {
 		s, counted := countAnswers(t, slaWith(c.limit), c.answers)
 
@@ -134,9 +134,9 @@ func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 
 func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
 	sla := slaWith(Objective{Metric: "ttft", Statistic: "median", LimitMs: 20})
-	answers := append(repeated(9, 10),
-		answer{class: "chat", waitsMs: []float64{30}},
-		answer{class: "batch", waitsMs: []float64{90}})
+	answers := append(repeatedResponses(9, 10),
+		timedResponse{class: "chat", waitsMs: []float64{30}},
+		timedResponse{class: "batch", waitsMs: []float64{90}})
 	pooled, _ := countAnswers(t, sla, answers)
 
 	sla.Classes = &[]ClassSLA{{Name: "batch", Objectives: &[]Objective{{Metric: "e2e", Statistic: "mean", LimitMs: 100}}}}
@@ -167,7 +167,7 @@ func TestAPassOnTooFewSamplesIsMetSoFar(t *testing.T) {
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 10, want: "The SLO is met: "},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(1.0)}, requests: 1, want: "The SLO is met: "},
 	} {
-		s, _ := countAnswers(t, c.sla, repeated(c.requests, 10))
+		s, _ := countAnswers(t, c.sla, repeatedResponses(c.requests, 10))
 		s.Meets = new(true)
 
 		expect.Says(t, c.sla, s.Headline(), c.want)
@@ -176,9 +176,9 @@ func TestAPassOnTooFewSamplesIsMetSoFar(t *testing.T) {
 
 func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 	// An hour has a request every 5 s, and two at its start. Those in a range of indexes are slow.
-	hour := func(slowFrom, slowTo int) (answers []answer) {
+	hour := func(slowFrom, slowTo int) (answers []timedResponse) {
 		for i := range 721 {
-			a := answer{arrivalMs: float64(5000 * max(0, i-1)), waitsMs: []float64{10, 10}}
+			a := timedResponse{arrivalMs: float64(5000 * max(0, i-1)), waitsMs: []float64{10, 10}}
 			if i >= slowFrom && i < slowTo {
 				a.waitsMs = []float64{60, 60}
 			}
@@ -208,7 +208,7 @@ func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 }
 
 func TestAStartIsNotBlamedWithoutGapsAfterIt(t *testing.T) {
-	answers := append(repeated(2, 10, 30), answer{arrivalMs: 40, waitsMs: []float64{10, 30}})
+	answers := append(repeatedResponses(2, 10, 30), timedResponse{arrivalMs: 40, waitsMs: []float64{10, 30}})
 
 	s, _ := countAnswers(t, slaWith(Objective{Metric: "itl", Statistic: "max", LimitMs: 20}), answers)
 

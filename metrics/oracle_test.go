@@ -25,8 +25,8 @@ type oracleRow struct {
 	Preempted int32     `json:"preemptions"`
 }
 
-// end returns the row's status and reason.
-func (o *oracleRow) end() (Status, Reason) {
+// statusAndReason returns the row's status and reason.
+func (o *oracleRow) statusAndReason() (Status, Reason) {
 	status, _ := ParseStatus(o.Status)
 	if status == Rejected {
 		return status, NeedsBlocks
@@ -34,25 +34,25 @@ func (o *oracleRow) end() (Status, Reason) {
 	return status, ""
 }
 
-// reference is a case of AISimulate.
-type reference struct {
+// referenceCase is a case of AISimulate.
+type referenceCase struct {
 	rows    []oracleRow
 	summary map[string]*float64
 }
 
-func readReference(t *testing.T, name string) (c reference) {
+func readReference(t *testing.T, name string) (c referenceCase) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", "oracle", name+".jsonl"))
-	must(t, err)
+	mustSucceed(t, err)
 	for lines := bufio.NewScanner(strings.NewReader(string(text))); lines.Scan(); {
 		var row oracleRow
-		must(t, json.Unmarshal(lines.Bytes(), &row))
+		mustSucceed(t, json.Unmarshal(lines.Bytes(), &row))
 		c.rows = append(c.rows, row)
 	}
 	text, err = os.ReadFile(filepath.Join("testdata", "oracle", name+".summary.json"))
-	must(t, err)
+	mustSucceed(t, err)
 	var all map[string]any
-	must(t, json.Unmarshal(text, &all))
+	mustSucceed(t, json.Unmarshal(text, &all))
 	c.summary = map[string]*float64{}
 	for key, v := range all {
 		if v, ok := v.(float64); ok {
@@ -62,8 +62,8 @@ func readReference(t *testing.T, name string) (c reference) {
 	return c
 }
 
-// open opens a row for every request and notes its admissions.
-func (c *reference) open(l *Ledger) {
+// openRows opens a row for every request and notes its admissions.
+func (c *referenceCase) openRows(l *Ledger) {
 	for _, o := range c.rows {
 		r := l.Row(l.Open(Label{Request: "r"}, o.ArrivalMs, o.Input, int32(len(o.TokenMs))))
 		r.Bucket, r.Instance, r.Rank, r.SubmitMs, r.Preemptions = 0, 0, 0, o.ArrivalMs, o.Preempted
@@ -79,16 +79,16 @@ func (c *reference) open(l *Ledger) {
 }
 
 // endAt ends the rows with the times of their tokens.
-func (c *reference) endAt(l *Ledger, g *Gaps) {
+func (c *referenceCase) endAt(l *Ledger, g *Gaps) {
 	for i, o := range c.rows {
-		status, reason := o.end()
+		status, reason := o.statusAndReason()
 		l.Row(int32(i)).EndAt(status, reason, o.EndMs, o.TokenMs, g, l.KeepTokens)
 	}
 }
 
-// passes ends the rows through a pass log with a pass for each time at which
+// endRowsThroughPassLog ends the rows through a pass log with a pass for each time at which
 // there are tokens.
-func (c *reference) passes(l *Ledger, g *Gaps) {
+func (c *referenceCase) endRowsThroughPassLog(l *Ledger, g *Gaps) {
 	var ends []float64
 	for _, o := range c.rows {
 		ends = append(ends, o.TokenMs...)
@@ -120,7 +120,7 @@ func (c *reference) passes(l *Ledger, g *Gaps) {
 		for _, n := range runs[i] {
 			r.Tokens(n.firstPass, n.numTokens)
 		}
-		status, reason := o.end()
+		status, reason := o.statusAndReason()
 		r.End(status, reason, o.EndMs, &log, g, l.KeepTokens)
 	}
 	log.Fold(g, true)
@@ -129,14 +129,14 @@ func (c *reference) passes(l *Ledger, g *Gaps) {
 // Every number in the reference's report matches, whether rows end with explicit token times or
 // through a pass log.
 func TestSummaryMatchesAISimulate(t *testing.T) {
-	sla := map[string]*SLA{"b-sla-vllm": bounds(25, 6, 0)}
+	sla := map[string]*SLA{"b-sla-vllm": slaWithBounds(25, 6, 0)}
 	for _, name := range []string{"a-mixed-poly-vllm", "a-tight-vllm", "a-edge-vllm", "a-reject-vllm", "b-sla-vllm", "b-sess-vllm"} {
 		c := readReference(t, name)
-		for how, end := range map[string]func(*Ledger, *Gaps){"token times": c.endAt, "pass log": c.passes} {
+		for how, end := range map[string]func(*Ledger, *Gaps){"token times": c.endAt, "pass log": c.endRowsThroughPassLog} {
 			t.Run(name+"/"+how, func(t *testing.T) {
 				var l Ledger
 				var g Gaps
-				c.open(&l)
+				c.openRows(&l)
 				end(&l, &g)
 				tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla[name]})
 				defer tally.Close()
@@ -146,19 +146,19 @@ func TestSummaryMatchesAISimulate(t *testing.T) {
 					Uses:        []Use{{Gaps: &g}},
 					DecodeFleet: Fleet{*c.summary["decode_worker_seconds"], 1},
 				})
-				must(t, err)
-				c.compare(t, s)
+				mustSucceed(t, err)
+				c.expectSummary(t, s)
 			})
 		}
 	}
 }
 
-// compare compares a summary with the reference's.
-func (c *reference) compare(t *testing.T, s *Summary) {
+// expectSummary compares a summary with the reference's.
+func (c *referenceCase) expectSummary(t *testing.T, s *Summary) {
 	text, err := json.Marshal(s)
-	must(t, err)
+	mustSucceed(t, err)
 	var got map[string]any
-	must(t, json.Unmarshal(text, &got))
+	mustSucceed(t, json.Unmarshal(text, &got))
 	for key, want := range c.summary {
 		if key == "committed_prefill_tokens" { // not in summary.json
 			continue
@@ -169,15 +169,15 @@ func (c *reference) compare(t *testing.T, s *Summary) {
 			t.Errorf("%s is missing", key)
 		case !defined && *want != 0:
 			t.Errorf("%s is %v, want %v", key, v, *want)
-		case defined && math.Abs(f-*want) > tolerance(key)**want:
+		case defined && math.Abs(f-*want) > relativeTolerance(key)**want:
 			t.Errorf("%s is %v, want %v", key, f, *want)
 		}
 	}
 }
 
-// tolerance is relative. The reference's percentiles of gaps and rates come from a
+// relativeTolerance is relative. The reference's percentiles of gaps and rates come from a
 // sketch, ours are exact.
-func tolerance(key string) float64 {
+func relativeTolerance(key string) float64 {
 	name, figure, _ := strings.Cut(key, "_")
 	if slices.Contains([]string{"median", "p75", "p90", "p95", "p99"}, name) &&
 		(figure == "itl_ms" || figure == "output_token_throughput_per_user") {
@@ -186,8 +186,8 @@ func tolerance(key string) float64 {
 	return 1e-9
 }
 
-// bounds returns an SLA; 0 means no bound.
-func bounds(ttft, itl, e2e float64) *SLA {
+// slaWithBounds returns an SLA; 0 means no bound.
+func slaWithBounds(ttft, itl, e2e float64) *SLA {
 	bound := func(ms float64) *float64 {
 		if ms == 0 {
 			return nil
@@ -197,7 +197,7 @@ func bounds(ttft, itl, e2e float64) *SLA {
 	return &SLA{TTFTMs: bound(ttft), ITLMs: bound(itl), E2EMs: bound(e2e)}
 }
 
-func must(t interface{ Fatal(...any) }, err error) {
+func mustSucceed(t interface{ Fatal(...any) }, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}

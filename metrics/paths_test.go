@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// finished returns a row of the first instance that completed with one token at endMs.
-func finished(arrivalMs, endMs float64) *Row {
+// completedRow returns a row of the first instance that completed with one token at endMs.
+func completedRow(arrivalMs, endMs float64) *Row {
 	r := &Row{}
 	r.reset(Label{}, arrivalMs, 8, 1)
 	r.Bucket, r.Instance = 0, 0
@@ -34,14 +34,14 @@ func summaryOf(t *testing.T, setup Setup, uses []Use, rows ...*Row) *Summary {
 }
 
 func TestAnUnknownTTFTMissesItsBound(t *testing.T) {
-	r := finished(0, 10)
+	r := completedRow(0, 10)
 	r.FirstMs = math.NaN()
 	expect.Same(t, "TTFT", (&SLA{TTFTMs: new(100.0)}).Good(r), false)
 	expect.Same(t, "E2E", (&SLA{E2EMs: new(10.0)}).Good(r), true)
 }
 
 func TestTheGoodputOfAClassIsPerSecond(t *testing.T) {
-	rows := []*Row{finished(0, 10), finished(0, 10), finished(0, 10), finished(0, 4000)}
+	rows := []*Row{completedRow(0, 10), completedRow(0, 10), completedRow(0, 10), completedRow(0, 4000)}
 	for _, r := range rows {
 		r.Class = "chat"
 	}
@@ -50,12 +50,12 @@ func TestTheGoodputOfAClassIsPerSecond(t *testing.T) {
 	chat := s.PerClass[1]
 	expect.Same(t, "classes, requests, completed", fmt.Sprint(len(s.PerClass), chat.Requests, chat.Completed), "2 4 4")
 	expect.Near(t, "three in 4 s", chat.GoodRate, 0.75)
-	expect.Says(t, "findings", told(s.Findings), `The SLO of the class "batch" has no effect`)
+	expect.Says(t, "findings", formatFindings(s.Findings), `The SLO of the class "batch" has no effect`)
 }
 
 func TestThePartsOfTTFTFollowAHandOff(t *testing.T) {
 	handedOff := func(reservedMs float64, preemptions int32) *Row {
-		r := finished(1, 128)
+		r := completedRow(1, 128)
 		r.SubmitMs, r.AdmitMs, r.EndMs = 2, 4, 1000
 		r.Preemptions = 3 * preemptions
 		r.Handoff = NewHandoff()
@@ -72,7 +72,7 @@ func TestThePartsOfTTFTFollowAHandOff(t *testing.T) {
 	late, early := handedOff(16, 1), handedOff(3, 0)
 	expect.Same(t, "reserved late", late.TTFTParts(), TTFTParts{1, 2, 4, 8, 16, 32, 64})
 	expect.Same(t, "reserved early", early.TTFTParts(), TTFTParts{1, 2, 4, 0, 24, 32, 64})
-	expect.Same(t, "hits and pools", fmt.Sprint(late.Handoff.PrefillCachedMax, late.Handoff.DecodeCachedMax, late.Pool(), finished(0, 1).Pool()), "7 5 decode aggregated")
+	expect.Same(t, "hits and pools", fmt.Sprint(late.Handoff.PrefillCachedMax, late.Handoff.DecodeCachedMax, late.Pool(), completedRow(0, 1).Pool()), "7 5 decode aggregated")
 
 	s := summaryOf(t, Setup{}, []Use{
 		{Pool: PrefillPool, Passes: 1, BusyMs: 100, GPUSeconds: 900}, {Pool: PrefillPool, Instance: 1, Passes: 2, BusyMs: 200, GPUSeconds: 900, FromMs: 500},
@@ -90,10 +90,10 @@ func TestThePartsOfTTFTFollowAHandOff(t *testing.T) {
 }
 
 func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
-	r := finished(0, 1000)
+	r := completedRow(0, 1000)
 	r.Bursts = &Bursts{Verifications: 4, Drafted: 12, Accepted: 6}
 	s := summaryOf(t, Setup{}, []Use{{Ranks: 4, BusyMs: 2000, RankWaitMs: 2000}, {Instance: 1, Ranks: 1, BusyMs: 999}}, r, r)
-	expect.Same(t, "facts", listed(engineRows(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
+	expect.Same(t, "facts", formatFacts(engineRows(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
 		"DP ranks: waited 2.000 s for the slowest one, 25.0 % of their time in steps|")
 	for code, want := range map[string]string{"assumed_acceptance": "is assumed", "acceptance_missing": "is assumed where none was recorded"} {
 		s.Findings = Findings{{Code: code}}
@@ -102,7 +102,7 @@ func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
 }
 
 func TestAClientSeesOnlyWhatServersReport(t *testing.T) {
-	s := summaryOf(t, Setup{}, []Use{{}, {Instance: 1}}, finished(0, 1))
+	s := summaryOf(t, Setup{}, []Use{{}, {Instance: 1}}, completedRow(0, 1))
 	s.Outside([]int64{2, 3})
 	expect.Same(t, "known", fmt.Sprint(s.Preemptions, s.PerBucket[0].Preemptions, s.PerBucket[0].Passes, s.PerInstance[1].Passes, s.DecodeFleet.GPUs), "5 5 -1 -1 -1")
 	s.Outside([]int64{2, -1})
@@ -205,7 +205,7 @@ func TestACrashKeepsTheDeliveredTokensAndCountsTheLoss(t *testing.T) {
 	r.End(Completed, "", 75, log, &gaps, true)
 	l := r.Loss
 	expect.Same(t, "at the end", fmt.Sprint(r.TokenMs, l.Retries, l.Tokens, l.Ms, l.AtMs, l.Instance), "[10 20 60 75] 2 102 40 20 3")
-	expect.Same(t, "never lost", finished(0, 1).Resumed(), false)
+	expect.Same(t, "never lost", completedRow(0, 1).Resumed(), false)
 }
 
 func TestTheTimeAfterACrashCountsAsRecomputation(t *testing.T) {

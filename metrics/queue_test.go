@@ -75,7 +75,7 @@ func TestAStandingQueueFailsALoadUnlessAllArrivesAtOnce(t *testing.T) {
 		s := &Summary{Queue: &Queue{WaitMs: 3000, ServiceMs: 2000}, Goodput: c.goodput}
 		s.SetLoad(c.load)
 		expect.Same(t, i, s.Queue != nil, c.stands)
-		expect.Says(t, i, told(s.Findings), c.finding)
+		expect.Says(t, i, formatFindings(s.Findings), c.finding)
 	}
 }
 

@@ -10,16 +10,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// listed joins labelled lines, each closed by a bar.
-func listed(facts [][2]string) (text string) {
+// formatFacts joins labelled lines, each closed by a bar.
+func formatFacts(facts [][2]string) (text string) {
 	for _, f := range facts {
 		text += f[0] + ": " + f[1] + "|"
 	}
 	return text
 }
 
-// told joins findings, each after its code and weight.
-func told(found Findings) (text string) {
+// formatFindings joins findings, each after its code and weight.
+func formatFindings(found Findings) (text string) {
 	for _, f := range found {
 		text += fmt.Sprintln(f.Code, f.Weight, f.Text)
 	}
@@ -73,13 +73,13 @@ func TestALogDiffersFromItsSimulationBeyondATenth(t *testing.T) {
 	}
 	s := &Summary{Measured: Measurement{Calls: 10, Good: 9}}
 	l := &Logged{TTFT: &MedianPair{200, 300}, E2E: &MedianPair{400, 500}}
-	expect.Same(t, "plain", listed(l.tableRows(s, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
+	expect.Same(t, "plain", formatFacts(l.tableRows(s, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
 	l.TPOT = &MedianPair{600, 700}
 	l.Advice = "Fit it."
 	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.9}
-	expect.Says(t, "as the headline", listed(l.tableRows(s, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
+	expect.Says(t, "as the headline", formatFacts(l.tableRows(s, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
 	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.8, Partial: true, Class: "chat"}
-	expect.Says(t, "verbose", listed(l.tableRows(s, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
+	expect.Says(t, "verbose", formatFacts(l.tableRows(s, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
 }
 
 func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
@@ -91,12 +91,12 @@ func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
 		"2 crashes: 3 requests computed again (40 tokens), 1 request failed, p99 TTFT 9.000 ms in the minute after, 2.000 ms before": {
 			Crashes: 2, Resumed: 3, RecomputedTokens: 40, Failed: 1, P99TTFTAfterMs: new(9.0), P99TTFTBeforeMs: new(2.0)},
 	} {
-		expect.Same(t, "faults", listed(fleetRows(&Summary{Faults: &f})), "faults: "+want+"|")
+		expect.Same(t, "faults", formatFacts(fleetRows(&Summary{Faults: &f})), "faults: "+want+"|")
 	}
 	s := &Scaling{FleetUse: FleetUse{Min: 2, Max: 2, Mean: 2.5, Cost: Cost{GPUHours: 3}}}
-	expect.Same(t, "fixed", listed(fleetRows(&Summary{Scaling: s})), "")
+	expect.Same(t, "fixed", formatFacts(fleetRows(&Summary{Scaling: s})), "")
 	s.Max = 3
-	expect.Same(t, "scaled", listed(fleetRows(&Summary{Scaling: s})), "scaling: 2 to 3 instances, 2.5 on average|")
+	expect.Same(t, "scaled", formatFacts(fleetRows(&Summary{Scaling: s})), "scaling: 2 to 3 instances, 2.5 on average|")
 	expect.Same(t, "no tokens", s.formatCost(), "3.000 GPU-hours")
 	s.PerMillionOutputTokens = &Cost{GPUHours: 4}
 	expect.Same(t, "no price", s.formatCost(), "3.000 GPU-hours; 4.000 GPU-hours per million output tokens")
@@ -176,8 +176,8 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		}
 	}
 	s := &Summary{FirstReuse: 0.25, ReuseRatio: 0.5, Measured: Measurement{Windowed: true, StartMs: 2000, EndMs: 5000}}
-	expect.Says(t, "reuse", listed(summaryView{Summary: s}.resultRows()), "25.0 % of input tokens, 50.0 % with admissions")
-	expect.Says(t, "window", listed(summaryView{Summary: s}.setupRows()), "from 2.000 to 5.000 s")
+	expect.Says(t, "reuse", formatFacts(summaryView{Summary: s}.resultRows()), "25.0 % of input tokens, 50.0 % with admissions")
+	expect.Says(t, "window", formatFacts(summaryView{Summary: s}.setupRows()), "from 2.000 to 5.000 s")
 }
 
 func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
@@ -188,7 +188,7 @@ func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
 		t.Helper()
 		got, others := headline(s)
 		expect.Says(t, "headline", got, sentence)
-		expect.Says(t, "rows", listed(others), rows)
+		expect.Says(t, "rows", formatFacts(others), rows)
 		expect.Near(t, "lowest", s.LowestAttainment(), lowest)
 	}
 	check("80.0 % of 10 requests are within TTFT ≤ 100 ms.", "60.0 % of 5 requests of the lowest class, b, within", 0.8)

@@ -14,13 +14,13 @@ func TestInvalidSLABoundsAreRejected(t *testing.T) {
 		sla  SLA
 		want []string // invalid fields
 	}{
-		{*bounds(100, 0, 0), nil},
-		{*bounds(100, 20, 0), nil},
-		{*bounds(0, 0, 1), nil},
+		{*slaWithBounds(100, 0, 0), nil},
+		{*slaWithBounds(100, 20, 0), nil},
+		{*slaWithBounds(0, 0, 1), nil},
 		{SLA{}, []string{"sla"}},
-		{*bounds(100, 20, 50), nil},
-		{*bounds(-1, math.NaN(), 0), []string{"ttft_ms", "itl_ms"}},
-		{*bounds(math.Inf(1), 0, 0), []string{"ttft_ms"}},
+		{*slaWithBounds(100, 20, 50), nil},
+		{*slaWithBounds(-1, math.NaN(), 0), []string{"ttft_ms", "itl_ms"}},
+		{*slaWithBounds(math.Inf(1), 0, 0), []string{"ttft_ms"}},
 	} {
 		var got []string
 		for _, e := range setting.All(c.sla.Validate()) {
@@ -33,7 +33,7 @@ func TestInvalidSLABoundsAreRejected(t *testing.T) {
 }
 
 func TestARequestMustMeetAllThreeTargets(t *testing.T) {
-	sla := bounds(100, 20, 130)
+	sla := slaWithBounds(100, 20, 130)
 	for _, c := range []struct {
 		tokens []float64
 		want   bool
@@ -50,7 +50,7 @@ func TestARequestMustMeetAllThreeTargets(t *testing.T) {
 			t.Errorf("tokens at %v: good: %v", c.tokens, got)
 		}
 	}
-	if silent := (&Row{EndMs: 1}); sla.Good(silent) || !bounds(0, 0, 130).Good(silent) {
+	if silent := (&Row{EndMs: 1}); sla.Good(silent) || !slaWithBounds(0, 0, 130).Good(silent) {
 		t.Error("a request without tokens must meet an E2E target, and no other")
 	}
 }
@@ -106,8 +106,8 @@ func TestARequestAtItsBoundIsGood(t *testing.T) {
 		row  *Row
 		want bool
 	}{
-		{bounds(0, 15, 0), row(1100, 1115, 1130), true}, {bounds(0, 14.9, 0), row(1100, 1115, 1130), false}, {bounds(0, 29, 0), row(1100, 1130), false},
-		{bounds(0, 0, 130), row(), true}, {bounds(0, 0, 129), row(), false}, {bounds(999, 0, 999), row(), false}, {bounds(0, 999, 999), row(), false},
+		{slaWithBounds(0, 15, 0), row(1100, 1115, 1130), true}, {slaWithBounds(0, 14.9, 0), row(1100, 1115, 1130), false}, {slaWithBounds(0, 29, 0), row(1100, 1130), false},
+		{slaWithBounds(0, 0, 130), row(), true}, {slaWithBounds(0, 0, 129), row(), false}, {slaWithBounds(999, 0, 999), row(), false}, {slaWithBounds(0, 999, 999), row(), false},
 		{&SLA{MakespanMs: new(1.0)}, row(), true}, {&SLA{MakespanMs: new(1.0), E2EMs: new(1.0)}, row(), false},
 	} {
 		expect.Same(t, i, c.sla.Good(c.row), c.want)

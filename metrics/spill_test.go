@@ -34,9 +34,9 @@ func TestPercentilesOfManyRequestsAreExact(t *testing.T) {
 	tally := NewTally(Setup{Buckets: []string{"default"}, TempDir: t.TempDir()})
 	defer tally.Close()
 	ttft, err := manyRows(tally)
-	must(t, err)
+	mustSucceed(t, err)
 	s, err := tally.Summary(Run{InTrace: int64(len(ttft)), Uses: []Use{{}}})
-	must(t, err)
+	mustSucceed(t, err)
 	sum, squares := 0.0, 0.0
 	for _, v := range ttft {
 		sum += v

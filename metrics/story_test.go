@@ -11,20 +11,20 @@ import (
 // TestStories plays request events on one instance from testdata/story and checks the rows.
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata/story", func(t *testing.T, path string) {
-		s := &story{rows: map[string]int32{}}
+		s := &ledgerScenario{rows: map[string]int32{}}
 		s.ledger.KeepTokens = true
-		datadriven.RunTest(t, path, s.command)
+		datadriven.RunTest(t, path, s.runCommand)
 	})
 }
 
-type story struct {
+type ledgerScenario struct {
 	ledger Ledger
 	log    PassLog
 	gaps   Gaps
 	rows   map[string]int32
 }
 
-func (s *story) command(t *testing.T, d *datadriven.TestData) string {
+func (s *ledgerScenario) runCommand(t *testing.T, d *datadriven.TestData) string {
 	row := func() *Row {
 		var id string
 		d.ScanArgs(t, "id", &id)
@@ -34,7 +34,7 @@ func (s *story) command(t *testing.T, d *datadriven.TestData) string {
 	// arrive id=a at=0 input=10 output=3
 	// A request is offered. Prints its row number.
 	case "arrive":
-		return s.arrive(t, d)
+		return s.offerRequest(t, d)
 
 	// admit id=a at=1.5 cached=4
 	case "admit":
@@ -47,12 +47,12 @@ func (s *story) command(t *testing.T, d *datadriven.TestData) string {
 	// passes ends=(10,12,14) continued=(0,1,1)
 	// Logs passes with these end times and continued counts. Prints the length of the log.
 	case "passes":
-		return s.passes(t, d)
+		return s.appendPasses(t, d)
 
 	// extend from=14 by=2 n=2000 continued=1
 	// n passes, each by ms long, that continue the same number of tokens.
 	case "extend":
-		return s.extend(t, d)
+		return s.extendPassLog(t, d)
 
 	// first id=a pass=0
 	// The first token came in this pass.
@@ -74,7 +74,7 @@ func (s *story) command(t *testing.T, d *datadriven.TestData) string {
 	// Prints the row.
 	case "end":
 		r := row()
-		s.end(t, d, r)
+		s.endRow(t, d, r)
 		return describeRow(r)
 
 	// fold [all]
@@ -95,14 +95,14 @@ func (s *story) command(t *testing.T, d *datadriven.TestData) string {
 	return ""
 }
 
-func (s *story) handOut() string {
+func (s *ledgerScenario) handOut() string {
 	var b strings.Builder
 	s.ledger.HandOut(func(n int32, r *Row) { fmt.Fprintf(&b, "%d %s %s\n", n, r.Request, r.Status) })
 	s.ledger.OpenRows(func(n int32, r *Row) { fmt.Fprintf(&b, "%d %s still open\n", n, r.Request) })
 	return b.String()
 }
 
-func (s *story) arrive(t *testing.T, d *datadriven.TestData) string {
+func (s *ledgerScenario) offerRequest(t *testing.T, d *datadriven.TestData) string {
 	var id string
 	var at float64
 	var input, output int32
@@ -116,18 +116,18 @@ func (s *story) arrive(t *testing.T, d *datadriven.TestData) string {
 	return fmt.Sprintln("row", n)
 }
 
-func (s *story) passes(t *testing.T, d *datadriven.TestData) string {
+func (s *ledgerScenario) appendPasses(t *testing.T, d *datadriven.TestData) string {
 	args := map[string][]string{}
 	for _, arg := range d.CmdArgs {
 		args[arg.Key] = arg.Vals
 	}
 	for i, end := range args["ends"] {
-		s.log.Append(number64(t, end), int32(number64(t, args["continued"][i])))
+		s.log.Append(mustParseFloat(t, end), int32(mustParseFloat(t, args["continued"][i])))
 	}
 	return fmt.Sprintln(s.log.Len())
 }
 
-func (s *story) extend(t *testing.T, d *datadriven.TestData) string {
+func (s *ledgerScenario) extendPassLog(t *testing.T, d *datadriven.TestData) string {
 	var from, by float64
 	var n, continued int
 	d.ScanArgs(t, "from", &from)
@@ -142,7 +142,7 @@ func (s *story) extend(t *testing.T, d *datadriven.TestData) string {
 	return fmt.Sprintln(s.log.Len())
 }
 
-func (s *story) end(t *testing.T, d *datadriven.TestData, r *Row) {
+func (s *ledgerScenario) endRow(t *testing.T, d *datadriven.TestData, r *Row) {
 	var at float64
 	var name, reason string
 	d.ScanArgs(t, "at", &at)
@@ -167,7 +167,7 @@ func describeRow(r *Row) string {
 		fmt.Sprintf("cached %d at first, %d at most, %d admissions\n", r.CachedTokens, r.CachedMax, r.Admissions)
 }
 
-func number64(t *testing.T, text string) (v float64) {
+func mustParseFloat(t *testing.T, text string) (v float64) {
 	if _, err := fmt.Sscan(text, &v); err != nil {
 		t.Fatal(err)
 	}

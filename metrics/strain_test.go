@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// strained has a summary of each kind, by the sentence of its finding.
-func strained() map[string]struct {
+// strainCases has a summary of each kind, by the sentence of its finding.
+func strainCases() map[string]struct {
 	change func(*Summary)
 	want   Strain
 } {
@@ -45,8 +45,8 @@ func calmSummary() *Summary {
 	return &Summary{PerBucket: []BucketSummary{{Requests: 100}}}
 }
 
-// stored writes a summary and reads it again. An older version did not write the worst periods.
-func stored(t *testing.T, s *Summary, older bool) *Summary {
+// roundTripSummary writes a summary and reads it again. An older version did not write the worst periods.
+func roundTripSummary(t *testing.T, s *Summary, older bool) *Summary {
 	t.Helper()
 	text, err := json.Marshal(s)
 	expect.NoError(t, err)
@@ -59,27 +59,27 @@ func stored(t *testing.T, s *Summary, older bool) *Summary {
 }
 
 func TestEachStrainHasOneFindingAndSurvivesStorage(t *testing.T) {
-	for sentence, c := range strained() {
+	for sentence, c := range strainCases() {
 		s := calmSummary()
 		s.Findings.Add("rejected", "Before.")
 		c.change(s)
 		s.Findings.Add("clipped", "After.")
-		written := told(s.Findings)
+		written := formatFindings(s.Findings)
 		s.SetLoad(s.Load)
-		expect.Equal(t, "written again", told(s.Findings), written)
+		expect.Equal(t, "written again", formatFindings(s.Findings), written)
 		found := lists.Filter(s.Findings, isOverload)
-		expect.Says(t, "finding", told(found), sentence)
+		expect.Says(t, "finding", formatFindings(found), sentence)
 		expect.Equal(t, sentence, len(found), min(1, int(c.want)))
 		expect.Equal(t, sentence, s.Overloaded(), c.want == FellBehind)
 
-		read := stored(t, s, false)
+		read := roundTripSummary(t, s, false)
 		expect.Equal(t, sentence, []Strain{s.Strain(), read.Strain()}, []Strain{c.want, c.want})
 		expect.Equal(t, sentence, read.Findings, s.Findings)
 	}
 }
 
 func TestAnOlderSummaryIsInterpretedWhenItIsRead(t *testing.T) {
-	for sentence, c := range strained() {
+	for sentence, c := range strainCases() {
 		for _, goodput := range []*Goodput{nil, {}} {
 			s := calmSummary()
 			s.Goodput = goodput
@@ -88,7 +88,7 @@ func TestAnOlderSummaryIsInterpretedWhenItIsRead(t *testing.T) {
 			if goodput == nil && s.Queue != nil && !s.queuesForSlots { // such a run had no finding
 				s.Findings = nil
 			}
-			read := stored(t, s, true)
+			read := roundTripSummary(t, s, true)
 			expect.Equal(t, sentence, read.Strain(), c.want)
 			expect.Equal(t, sentence, read.Findings, want)
 		}
@@ -106,13 +106,13 @@ func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
 		s.Goodput = &Goodput{SLA: SLA{ITLMs: new(50.0)}}
 		s.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
 		s.PerBucket[0].isImbalanced = true
-		strained()["from 0 to 9 s"].change(s)
-		s = stored(t, s, older)
-		expect.Says(t, older, told(s.Findings), "from 0 to 9 s*another router*requests wait")
+		strainCases()["from 0 to 9 s"].change(s)
+		s = roundTripSummary(t, s, older)
+		expect.Says(t, older, formatFindings(s.Findings), "from 0 to 9 s*another router*requests wait")
 		under(&SLA{TTFTMs: new(9000.0)}, s)
 		expect.Equal(t, older, s.Strain(), Peaked)
 		expect.Equal(t, older, len(s.Findings), 1)
-		expect.Says(t, older, told(s.Findings), "from 0 to 9 s*another router")
+		expect.Says(t, older, formatFindings(s.Findings), "from 0 to 9 s*another router")
 	}
 
 	job := calmSummary()

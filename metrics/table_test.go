@@ -22,7 +22,7 @@ func TestTables(t *testing.T) {
 					"not_released": {Interrupted: 3}, "rejected": {EmptyPrompt: 1, NeedsBlocks: 2}, "failed": {PredecessorFailed: 1},
 					"cancelled": {ClientCancelled: 1}, "unfinished": {Interrupted: 1}}},
 			DurationMs: 3542944.09, RequestRate: 3.3958, InputRate: 40874.2, OutputRate: 1162.16,
-			Goodput:    &Goodput{SLA: *bounds(500, 50, 0), Completed: 11000, RequestRate: 3.105, OutputRate: 1070.7},
+			Goodput:    &Goodput{SLA: *slaWithBounds(500, 50, 0), Completed: 11000, RequestRate: 3.105, OutputRate: 1070.7},
 			ReuseRatio: 0.08174359758, FirstReuse: 0.0817,
 			Latencies: Latencies{
 				TTFT: Distribution{12031, 321.136, 12.5, 1e300, 260, 400, 600.25, 800, 12345.6, 250},
@@ -33,7 +33,7 @@ func TestTables(t *testing.T) {
 			Preemptions: 17,
 			Saturation:  Saturation{State: &no, Reason: "the queue was 1.0, 1.2 and 1.1 requests long in the last three quarters"},
 		},
-		"nothing": tallied(t, Setup{}, Run{LatencyModel: "fixed: prefill 10 ms, decode 2 ms (not a hardware prediction)"}),
+		"nothing": mustTally(t, Setup{}, Run{LatencyModel: "fixed: prefill 10 ms, decode 2 ms (not a hardware prediction)"}),
 		"buckets": {
 			LatencyModel: "polynomial (speedup 1)",
 			Accounting: Accounting{InTrace: 12031, Offered: 12031, Completed: 11967, Rejected: 64,
@@ -66,7 +66,7 @@ func TestTables(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var b strings.Builder
-			must(t, WriteTableWith(&b, s, nil, name == "overload"))
+			mustSucceed(t, WriteTableWith(&b, s, nil, name == "overload"))
 			for _, line := range strings.Split(b.String(), "\n") {
 				if n := utf8.RuneCountInString(line); n > TableWidth {
 					t.Errorf("%d columns: %s", n, line)
@@ -74,10 +74,10 @@ func TestTables(t *testing.T) {
 			}
 			path := filepath.Join("testdata", "table", name+".txt")
 			if *rewrite {
-				must(t, os.WriteFile(path, []byte(b.String()), 0o644))
+				mustSucceed(t, os.WriteFile(path, []byte(b.String()), 0o644))
 			}
 			want, err := os.ReadFile(path)
-			must(t, err)
+			mustSucceed(t, err)
 			if b.String() != string(want) {
 				t.Errorf("got\n%s\nwant\n%s", b.String(), want)
 			}

@@ -17,7 +17,7 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 	defer tasks.Close()
 	task := tasks.Release("a", 3, 1000)
 	task.Tools = []Span{{3500, 1500}, {8000, 500}}
-	rows := []*Row{finished(1000, 3000), finished(2000, 4000), finished(6000, 7000)}
+	rows := []*Row{completedRow(1000, 3000), completedRow(2000, 4000), completedRow(6000, 7000)}
 	for i, r := range rows {
 		r.Turn = []int32{0, 19, 50}[i]
 		r.CachedTokens = int32(2 * i)
@@ -29,7 +29,7 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "task", written, []Task{{ID: "a", Calls: 3, Status: Completed, StartMs: 1000, EndMs: 9000, ModelMs: 300, ToolMs: 2000,
 		InModelMs: 4000, InToolsMs: 1500, WaitingMs: 2500, InputTokens: 24, OutputTokens: 3, CachedTokens: 6, Measured: true}})
-	expect.Same(t, "lines", listed(s.tableRows(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
+	expect.Same(t, "lines", formatFacts(s.tableRows(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
 		"task time: mean 8.000 s (model 4.000, tools 1.500, waiting 2.500), p90 8.000 s|"+
 		"tasks/hour: 400.0; 450.0 per user, 100.0 per GPU; E2E interactivity 0.500 tokens/s|"+
 		"calls moved: against the recording: min 7.000, p50 7.000, p95 7.000, p99 7.000, max 7.000 ms|"+
@@ -129,7 +129,7 @@ func TestAWindowThatIsShortOrThinIsNamed(t *testing.T) {
 		{1000, 1000, 20, false, 1, "drain_timeout"},
 	} {
 		s := TaskSummary{Windowed: true, StartMs: 500, EndMs: 500 + c.ms, Measured: c.tasks, Profile: &Profile{Unsettled: &c.unsettled}}
-		expect.Says(t, c, told(s.windowFindings(c.wantedMs, c.derived)), c.want)
+		expect.Says(t, c, formatFindings(s.windowFindings(c.wantedMs, c.derived)), c.want)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestAFewMissedTasksWithMostOfTheCallsAreNamed(t *testing.T) {
 		want   string
 	}{{18, 60, "only 2 tasks*60 % of the calls"}, {18, 50, ""}, {17, 60, ""}} {
 		s := TaskSummary{Targets: &TaskTargets{Tasks: 20, Good: c.good}, sloTaskCalls: 100, missedTaskCalls: c.missed}
-		expect.Says(t, c, told(s.longTaskFindings()), c.want)
+		expect.Says(t, c, formatFindings(s.longTaskFindings()), c.want)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
 
 func TestCallsBeyondATimeCapWereDueUnlessTheWindowHadEnded(t *testing.T) {
 	for lastMs, want := range map[float64]int64{999: 4, 1000: 0} {
-		s := windowed(t, Window{Seconds: new(1.0)}, nil, map[Reason]int64{TimeCap: 4}, request{tokens: []float64{lastMs}})
+		s := summarizeInWindow(t, Window{Seconds: new(1.0)}, nil, map[Reason]int64{TimeCap: 4}, requestSpec{tokens: []float64{lastMs}})
 		expect.Same(t, lastMs, s.Measured.Lost, want)
 	}
 	a := Accounting{Offered: 10, Completed: 7, NotReleased: 15, Reasons: map[string]map[Reason]int64{notReleased: {Limit: 1, BeforeSnapshot: 2, TimeCap: 4}}}
@@ -82,7 +82,7 @@ func TestTheLinesOnTasksGiveSecondsAndOnlyWhatWasMeasured(t *testing.T) {
 		labels = append(labels, f[0])
 	}
 	expect.Same(t, "labels", labels, "[tasks profile window]")
-	expect.Says(t, "window", listed(s.tableRows(nil, false)), "2.000 to 5.000 s")
+	expect.Says(t, "window", formatFacts(s.tableRows(nil, false)), "2.000 to 5.000 s")
 	expect.Same(t, "nothing moved", len(new(TaskSummary).tableRows(nil, false)), 1)
 }
 
@@ -117,21 +117,21 @@ func TestRatesCoverTheElapsedTimeIfRequestsHung(t *testing.T) {
 		"2.000 requests/s*over 4.000 s|goodput: 1.000 requests/s, 10.00 output tok/s|": {Failed: 1, Unfinished: 1},
 	} {
 		facts := summaryView{Summary: summary(a)}.rateRows()
-		expect.Says(t, "lines", listed(facts), want)
+		expect.Says(t, "lines", formatFacts(facts), want)
 		expect.Same(t, "none is lost", len(facts), 2)
 	}
 }
 
 func TestLostRequestsRankAfterAllOthers(t *testing.T) {
 	// Of 10 requests, the percentiles are those of the ranks 5, 7, 8, 9 and 9.
-	requests := []request{{end: 9, status: Failed, reason: Stalled}, {end: 9, status: Failed, reason: Stalled}}
+	requests := []requestSpec{{end: 9, status: Failed, reason: Stalled}, {end: 9, status: Failed, reason: Stalled}}
 	for ms := range 8 {
-		requests = append(requests, request{tokens: []float64{float64(ms + 1)}})
+		requests = append(requests, requestSpec{tokens: []float64{float64(ms + 1)}})
 	}
-	e := tallied(t, Setup{}, Run{}, requests...).Elapsed
+	e := mustTally(t, Setup{}, Run{}, requests...).Elapsed
 	expect.Same(t, "TTFT", e.TTFT, "[6 8 +Inf +Inf +Inf]")
 	expect.Same(t, "no request had two tokens", e.TPOT, "[NaN NaN NaN NaN NaN]")
-	expect.Same(t, "all are lost", tallied(t, Setup{}, Run{}, requests[:2]...).Elapsed.TPOT, "[+Inf +Inf +Inf +Inf +Inf]")
+	expect.Same(t, "all are lost", mustTally(t, Setup{}, Run{}, requests[:2]...).Elapsed.TPOT, "[+Inf +Inf +Inf +Inf +Inf]")
 }
 
 func TestOnlyAServerShowsAllRowsWithoutVerbose(t *testing.T) {

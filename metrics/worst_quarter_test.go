@@ -22,22 +22,22 @@ func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 		"a single window":      {[]quarter{{1000, 100}}, -1, false},
 	} {
 		const firstMs = 400_000 // the windows begin with the first arrival
-		var requests []request
+		var requests []requestSpec
 		for number, q := range c.quarters {
 			for i := range q.requests {
 				at, ttft := float64(firstMs+number*quarterMs+i*quarterMs/q.requests), 10.0
 				if i < q.missed {
 					ttft = 1000
 				}
-				requests = append(requests, request{arrival: at, tokens: []float64{at + ttft}})
+				requests = append(requests, requestSpec{arrival: at, tokens: []float64{at + ttft}})
 			}
 		}
-		s := tallied(t, Setup{SLA: bounds(100, 0, 0)}, Run{InTrace: int64(len(requests))}, requests...)
+		s := mustTally(t, Setup{SLA: slaWithBounds(100, 0, 0)}, Run{InTrace: int64(len(requests))}, requests...)
 		worst := -1
 		if q := s.WorstQuarter; q != nil {
 			worst = int((q.StartMs - firstMs) / quarterMs)
 		}
-		closed := tallied(t, Setup{SLA: bounds(100, 0, 0), ClosedLoop: true}, Run{InTrace: int64(len(requests))}, requests...)
+		closed := mustTally(t, Setup{SLA: slaWithBounds(100, 0, 0), ClosedLoop: true}, Run{InTrace: int64(len(requests))}, requests...)
 		if falls := c.finding && c.worst == len(c.quarters)-1; strings.Contains(fmt.Sprint(closed.Findings), "may not be sustainable") != falls {
 			t.Errorf("%s, in a closed loop: %v", name, closed.Findings)
 		}

@@ -13,7 +13,7 @@ func TestThePythonHelperMarksWhatAnAgentDoes(t *testing.T) {
 	if err != nil {
 		t.Skip("python3 is missing")
 	}
-	s := start(t, &upstream{answer: "hi", describes: true})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	const agent = `
 import json, sys, urllib.request
 from reprise_agent import Agent

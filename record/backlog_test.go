@@ -20,10 +20,10 @@ import (
 
 const burst = 100 // more calls than wait in memory
 
-// behind records a burst of streams without usage while /tokenize hangs. open lets it answer.
-func behind(t *testing.T, change ...func(*record.Options)) (s *session, open func()) {
-	u, gate := &upstream{answer: "hi", tokenizes: true}, make(chan struct{})
-	s = start(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+// startBackloggedRecorder records a burst of streams without usage while /tokenize hangs. open lets it answer.
+func startBackloggedRecorder(t *testing.T, change ...func(*record.Options)) (s *recordingSession, open func()) {
+	u, gate := &fakeUpstream{answer: "hi", tokenizes: true}, make(chan struct{})
+	s = startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path == "/tokenize" {
 			<-gate
 		}
@@ -37,7 +37,7 @@ func behind(t *testing.T, change ...func(*record.Options)) (s *session, open fun
 
 func TestABurstWaitsInTheJournal(t *testing.T) {
 	for _, redact := range []bool{false, true} {
-		s, open := behind(t, func(o *record.Options) { o.Redact = redact })
+		s, open := startBackloggedRecorder(t, func(o *record.Options) { o.Redact = redact })
 		if blobs, _ := os.ReadFile(s.journal + ".blobs"); len(blobs) == 0 || bytes.Contains(blobs, []byte("private")) == redact {
 			t.Errorf("redact %t: %d bytes wait", redact, len(blobs))
 		}
@@ -47,14 +47,14 @@ func TestABurstWaitsInTheJournal(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		for i, task := range tasks {
-			wantIDs(t, &task.Nodes[0], ids(fmt.Sprintf("<user>private %d<assistant>", i)), withEnd("hi"), "tokenize")
+			wantIDs(t, &task.Nodes[0], tokenizeRendered(fmt.Sprintf("<user>private %d<assistant>", i)), withEnd("hi"), "tokenize")
 		}
 	}
 }
 
 func TestCallsThatAreGivenUpCountAsLostUntilTheyAreLookedUp(t *testing.T) {
 	slow.Skip(t)
-	s, open := behind(t)
+	s, open := startBackloggedRecorder(t)
 	defer open()
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -67,7 +67,7 @@ func TestCallsThatAreGivenUpCountAsLostUntilTheyAreLookedUp(t *testing.T) {
 	if r.Missing != burst || r.Waiting != burst || !r.Loss() || !bytes.Contains(header, []byte(`"incomplete":"100 answered calls lost`)) {
 		t.Fatalf("%+v\n%s", r, header)
 	}
-	server := httptest.NewServer(&upstream{tokenizes: true})
+	server := httptest.NewServer(&fakeUpstream{tokenizes: true})
 	defer server.Close()
 	root, _ := url.Parse(server.URL)
 	if err := record.LookUp(t.Context(), record.Options{Journal: s.journal, Upstream: root}, nil); err != nil {
@@ -77,13 +77,13 @@ func TestCallsThatAreGivenUpCountAsLostUntilTheyAreLookedUp(t *testing.T) {
 	if r.WithIDs != burst || r.Loss() || r.Incomplete != nil {
 		t.Fatalf("%+v", r)
 	}
-	wantIDs(t, &tasks[burst-1].Nodes[0], ids("<user>private 99<assistant>"), withEnd("hi"), "tokenize")
+	wantIDs(t, &tasks[burst-1].Nodes[0], tokenizeRendered("<user>private 99<assistant>"), withEnd("hi"), "tokenize")
 }
 
 func TestEveryAnsweredCallIsKeptOrLost(t *testing.T) {
-	s := start(t, &upstream{answer: "hi"}, func(o *record.Options) { o.MaxCallBytes = 2000 })
-	s.post(chatPath, fmt.Sprintf(hello, ""))
-	s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+	s := startRecorder(t, &fakeUpstream{answer: "hi"}, func(o *record.Options) { o.MaxCallBytes = 2000 })
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	s.post(chatPath, chatOf(strings.Repeat("x", 3000)))
 	_, r, _ := s.finish()
 	want := "[1 answered call lost: too_large 1 call without token counts can be played (reprise record play), but not simulated or replayed]"
@@ -94,8 +94,8 @@ func TestEveryAnsweredCallIsKeptOrLost(t *testing.T) {
 
 func TestACallWithoutLengthsIsLostOnlyIfItCannotBePlayed(t *testing.T) {
 	for _, redact := range []bool{false, true} {
-		s := start(t, &upstream{answer: "hi"}, func(o *record.Options) { o.Redact = redact })
-		s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+		s := startRecorder(t, &fakeUpstream{answer: "hi"}, func(o *record.Options) { o.Redact = redact })
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 		_, r, path := s.finish()
 		_, err := record.NewPlayer(path)
 		if r.Loss() != redact || (err != nil) != redact || r.Incomplete == nil {
@@ -106,7 +106,7 @@ func TestACallWithoutLengthsIsLostOnlyIfItCannotBePlayed(t *testing.T) {
 
 // No cut and no flipped bit of an uncompressed recording goes unnoticed. Other line ends do no harm.
 func TestADamagedRecordingSaysSo(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	for i := range 5 {
 		s.post(chatPath, chatOf(fmt.Sprint("call ", i)))
 	}

@@ -14,7 +14,7 @@ import (
 func TestCallsBeforeTheDescriptionAskForExperts(t *testing.T) {
 	slow.Skip(t)
 	seen, called := make(chan []byte, 1), make(chan struct{})
-	s := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/openapi.json":
 			<-called

@@ -105,38 +105,40 @@ func (a *codingAgent) run(t *testing.T, program, url, task string) (output, logs
 }
 
 const (
-	review       = "Review the project."
-	checkParser  = "Check the parser, please."
-	checkPrinter = "Check the printer, please."
-	verdict      = "The review is complete."
+	reviewPrompt  = "Review the project."
+	checkParser   = "Check the parser, please."
+	checkPrinter  = "Check the printer, please."
+	reviewVerdict = "The review is complete."
 )
 
 // reviewScripts has parallel tools and two sub-agents. One ends while the other runs a tool.
-func reviewScripts(read func(file string) use, slow use, delegate ...step) map[string][]step {
+func reviewScripts(read func(file string) toolUse, slow toolUse, delegate ...scriptStep) map[string][]scriptStep {
 	const pause = 300 * time.Millisecond
-	return map[string][]step{
-		review:       slices.Concat([]step{{uses: []use{read("parser.txt"), read("printer.txt")}, takes: pause}}, delegate, []step{{says: verdict, takes: pause}}),
-		checkParser:  {{uses: []use{read("parser.txt")}, takes: pause}, {says: "The parser has no faults that I can find.", takes: 5 * pause}},
-		checkPrinter: {{uses: []use{slow}, takes: pause}, {says: "The printer passes both of its tests.", takes: pause}},
+	return map[string][]scriptStep{
+		reviewPrompt: slices.Concat([]scriptStep{{uses: []toolUse{read("parser.txt"), read("printer.txt")}, takes: pause}}, delegate, []scriptStep{{says: reviewVerdict, takes: pause}}),
+		checkParser:  {{uses: []toolUse{read("parser.txt")}, takes: pause}, {says: "The parser has no faults that I can find.", takes: 5 * pause}},
+		checkPrinter: {{uses: []toolUse{slow}, takes: pause}, {says: "The printer passes both of its tests.", takes: pause}},
 	}
 }
 
-func claudeScripts(background bool, waiting ...step) map[string][]step {
-	agent := func(prompt string) use {
-		return use{"Agent", object{"description": "Check", "prompt": prompt, "subagent_type": "general-purpose", "run_in_background": background}}
+func claudeScripts(background bool, waiting ...scriptStep) map[string][]scriptStep {
+	agent := func(prompt string) toolUse {
+		return toolUse{"Agent", jsonObject{"description": "Check", "prompt": prompt, "subagent_type": "general-purpose", "run_in_background": background}}
 	}
-	return reviewScripts(func(file string) use { return use{"Read", object{"file_path": file}} }, use{"Bash", object{"command": "sleep 1.9; sleep 1.9"}},
-		append([]step{{uses: []use{agent(checkParser), agent(checkPrinter)}}}, waiting...)...)
+	return reviewScripts(func(file string) toolUse { return toolUse{"Read", jsonObject{"file_path": file}} }, toolUse{"Bash", jsonObject{"command": "sleep 1.9; sleep 1.9"}},
+		append([]scriptStep{{uses: []toolUse{agent(checkParser), agent(checkPrinter)}}}, waiting...)...)
 }
 
-func codexScripts() map[string][]step {
-	command := func(text string) use { return use{"exec_command", object{"cmd": text}} }
-	spawn := func(prompt string) use { return use{"multi_agent_v1.spawn_agent", object{"message": prompt}} }
-	wait := func(agent string) step {
-		return step{uses: []use{{"multi_agent_v1.wait_agent", object{"targets": []string{agent}}}}, takes: 300 * time.Millisecond}
+func codexScripts() map[string][]scriptStep {
+	command := func(text string) toolUse { return toolUse{"exec_command", jsonObject{"cmd": text}} }
+	spawn := func(prompt string) toolUse {
+		return toolUse{"multi_agent_v1.spawn_agent", jsonObject{"message": prompt}}
 	}
-	return reviewScripts(func(file string) use { return command("cat " + file) }, command("sleep 4"),
-		step{uses: []use{spawn(checkParser), spawn(checkPrinter)}}, wait("$AGENT1"), wait("$AGENT2"))
+	wait := func(agent string) scriptStep {
+		return scriptStep{uses: []toolUse{{"multi_agent_v1.wait_agent", jsonObject{"targets": []string{agent}}}}, takes: 300 * time.Millisecond}
+	}
+	return reviewScripts(func(file string) toolUse { return command("cat " + file) }, command("sleep 4"),
+		scriptStep{uses: []toolUse{spawn(checkParser), spawn(checkPrinter)}}, wait("$AGENT1"), wait("$AGENT2"))
 }
 
 // A real agent's recording has the graph of its own log, and the agent runs to its end against the player.
@@ -144,40 +146,40 @@ func TestCodingAgentsRunUnchanged(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		agent   codingAgent
-		scripts map[string][]step
+		scripts map[string][]scriptStep
 	}{
 		{"claude-code", claudeCode, claudeScripts(false)},
 		{"claude-code-background", claudeCode, claudeScripts(true,
-			step{says: "Both helpers are at work now.", takes: 300 * time.Millisecond}, step{says: "One of the helpers has reported.", takes: 300 * time.Millisecond})},
+			scriptStep{says: "Both helpers are at work now.", takes: 300 * time.Millisecond}, scriptStep{says: "One of the helpers has reported.", takes: 300 * time.Millisecond})},
 		{"codex", codex, codexScripts()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			program := c.agent.install(t)
-			s := start(t, &model{scripts: c.scripts})
-			output, logs := c.agent.run(t, program, s.url, review)
+			s := startRecorder(t, &scriptedModel{scripts: c.scripts})
+			output, logs := c.agent.run(t, program, s.url, reviewPrompt)
 			recorded, _, path := s.finish()
-			if !strings.Contains(output, verdict) {
+			if !strings.Contains(output, reviewVerdict) {
 				t.Fatalf("recorded: %s", output)
 			}
-			if got, want := shape(recorded), shape(tasksOf(t, logs)); got != want {
+			if got, want := describeTaskGraphs(recorded), describeTaskGraphs(tasksOf(t, logs)); got != want {
 				t.Errorf("recorded:\n%s\nlogged:\n%s", got, want)
 			}
-			p := player(t, path)
+			p := mustNewPlayer(t, path)
 			p.Tolerant = true
 			p.Log = func(line string) { t.Log(line) }
 			server := httptest.NewServer(p)
 			defer server.Close()
-			output, _ = c.agent.run(t, program, server.URL, review)
-			if answers, played, missed := p.Counts(); !strings.Contains(output, verdict) || played != answers || missed > 0 {
+			output, _ = c.agent.run(t, program, server.URL, reviewPrompt)
+			if answers, played, missed := p.Counts(); !strings.Contains(output, reviewVerdict) || played != answers || missed > 0 {
 				t.Errorf("%d of %d answers played, %d requests missed: %s", played, answers, missed, output)
 			}
 		})
 	}
 }
 
-// shape describes tasks without times and ids. A call is named by the length of its agent's first prompt
+// describeTaskGraphs describes tasks without times and ids. A call is named by the length of its agent's first prompt
 // and its own, and each node lists the dependencies that no other one implies.
-func shape(tasks []*trace.Task) string {
+func describeTaskGraphs(tasks []*trace.Task) string {
 	var lines []string
 	for _, task := range tasks {
 		names := make([]string, len(task.Nodes))
@@ -187,14 +189,14 @@ func shape(tasks []*trace.Task) string {
 				names[i] = fmt.Sprintf("%s:%s", n.Kind, n.Name)
 			}
 		}
-		lines = append(lines, dependencies(task, names)...)
+		lines = append(lines, describeDependencies(task, names)...)
 	}
 	slices.Sort(lines)
 	return fmt.Sprintf("%d tasks\n%s", len(tasks), strings.Join(lines, "\n"))
 }
 
-// dependencies returns a line for each node, with the dependencies that no other one implies.
-func dependencies(task *trace.Task, names []string) (lines []string) {
+// describeDependencies returns a line for each node, with the dependencies that no other one implies.
+func describeDependencies(task *trace.Task, names []string) (lines []string) {
 	above := make([]map[int32]bool, len(task.Nodes))
 	for i, n := range task.Nodes {
 		above[i] = map[int32]bool{}

@@ -15,8 +15,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// coder compresses a response chunk by chunk.
-type coder struct {
+// compressingWriter compresses a response chunk by chunk.
+type compressingWriter struct {
 	http.ResponseWriter
 	into interface {
 		io.WriteCloser
@@ -24,16 +24,16 @@ type coder struct {
 	}
 }
 
-func (c *coder) Write(p []byte) (int, error) { return c.into.Write(p) }
+func (c *compressingWriter) Write(p []byte) (int, error) { return c.into.Write(p) }
 
-func (c *coder) Flush() {
+func (c *compressingWriter) Flush() {
 	_ = c.into.Flush()
 	c.ResponseWriter.(http.Flusher).Flush()
 }
 
-// encoded wraps w in a compressor; end completes the response.
-func encoded(w http.ResponseWriter, coding string) (out http.ResponseWriter, end func()) {
-	c := &coder{ResponseWriter: w}
+// compressResponse wraps w in a compressor; end completes the response.
+func compressResponse(w http.ResponseWriter, coding string) (out http.ResponseWriter, end func()) {
+	c := &compressingWriter{ResponseWriter: w}
 	switch coding {
 	case "":
 		return w, func() {}
@@ -58,8 +58,8 @@ func encoded(w http.ResponseWriter, coding string) (out http.ResponseWriter, end
 func TestEncodedAnswersAreRecorded(t *testing.T) {
 	for _, coding := range []string{"gzip", "deflate", "br", "zstd"} {
 		for _, stream := range []string{"", `,"stream":true`} {
-			s := start(t, &upstream{answer: "hi", describes: true, coding: coding})
-			if got := s.post(chatPath, fmt.Sprintf(hello, stream), "Accept-Encoding", coding); utf8.ValidString(got) {
+			s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, coding: coding})
+			if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream), "Accept-Encoding", coding); utf8.ValidString(got) {
 				t.Errorf("%s: the client got %q, want it encoded", coding, got)
 			}
 			tasks, result, _ := s.finish()
@@ -67,7 +67,7 @@ func TestEncodedAnswersAreRecorded(t *testing.T) {
 				t.Errorf("%s, %q: %+v", coding, stream, result)
 				continue
 			}
-			wantIDs(t, one(t, tasks), ids("<user>hello<assistant>"), withEnd("hi"), "server")
+			wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
 		}
 	}
 }
@@ -79,11 +79,11 @@ func TestEncodedRequestsAreRecorded(t *testing.T) {
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s := start(t, &upstream{answer: "hi", describes: true})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	s.post("/v1/completions", body.String(), "Content-Encoding", "gzip")
 	tasks, _, _ := s.finish()
-	if n := one(t, tasks); !slices.Equal(flat(n.Input), []int{7, 8, 9}) {
-		t.Errorf("%v", flat(n.Input))
+	if n := onlyNode(t, tasks); !slices.Equal(flattenIDs(n.Input), []int{7, 8, 9}) {
+		t.Errorf("%v", flattenIDs(n.Input))
 	}
 }
 
@@ -107,10 +107,10 @@ func TestSessionsAreNamedByHeadersAndPaths(t *testing.T) {
 		{chatPath, []string{"X-Reprise-Session", "caf\xe9"}, "caf\u00e9"},
 		{"/s/caf%E9" + chatPath, nil, "caf\u00e9"},
 	} {
-		u := &upstream{answer: "hi", describes: true}
-		s := start(t, u)
-		s.post(c.path, fmt.Sprintf(hello, ""), c.headers...)
-		s.post(c.path, fmt.Sprintf(hello, ""), c.headers...)
+		u := &fakeUpstream{answer: "hi", describes: true}
+		s := startRecorder(t, u)
+		s.post(c.path, fmt.Sprintf(helloRequestFormat, ""), c.headers...)
+		s.post(c.path, fmt.Sprintf(helloRequestFormat, ""), c.headers...)
 		tasks, _, _ := s.finish()
 		if len(tasks) != 1 || len(tasks[0].Nodes) < 2 || tasks[0].ID != c.want || tasks[0].Nodes[1].Session != c.want {
 			t.Errorf("%s %q: %d tasks, want one of session %s", c.path, c.headers, len(tasks), c.want)

@@ -17,15 +17,15 @@ import (
 
 // Damage anywhere loses at most that line's call, and is reported.
 func TestDamageCostsOneLine(t *testing.T) {
-	for _, u := range []*upstream{{answer: "hi", describes: true}, {answer: "hi", tokenizes: true}} {
-		s, texts := start(t, u), []string{"first"}
+	for _, u := range []*fakeUpstream{{answer: "hi", describes: true}, {answer: "hi", tokenizes: true}} {
+		s, texts := startRecorder(t, u), []string{"first"}
 		const calls = 5
 		for range calls {
 			s.post(chatPath, chatOf(texts...))
 			texts = append(texts, "hi", "more")
 		}
 		tasks, _, path := s.finish()
-		longest := flat(tasks[0].Nodes[len(tasks[0].Nodes)-1].Input)
+		longest := flattenIDs(tasks[0].Nodes[len(tasks[0].Nodes)-1].Input)
 		whole, _ := os.ReadFile(s.journal)
 		random := rand.New(rand.NewPCG(1, 2))
 		for range 60 {
@@ -40,7 +40,7 @@ func TestDamageCostsOneLine(t *testing.T) {
 				t.Fatalf("byte %d%s: %+v, %v", at, named, r, err)
 			}
 			for _, n := range tasksOf(t, path)[0].Nodes {
-				if n.Details.Recorded.IDs != "" && !slices.Equal(flat(n.Input), longest[:n.InputTokens]) {
+				if n.Details.Recorded.IDs != "" && !slices.Equal(flattenIDs(n.Input), longest[:n.InputTokens]) {
 					t.Fatalf("byte %d: %s has other ids", at, n.ID)
 				}
 			}
@@ -49,10 +49,10 @@ func TestDamageCostsOneLine(t *testing.T) {
 }
 
 func TestCallsThatHangAtTheEndAreCancelled(t *testing.T) {
-	u := &upstream{answer: "hi", describes: true, stall: make(chan struct{})}
+	u := &fakeUpstream{answer: "hi", describes: true, stall: make(chan struct{})}
 	defer close(u.stall)
-	s := start(t, u)
-	resp, err := http.Post(s.url+chatPath, "application/json", strings.NewReader(fmt.Sprintf(hello, `,"stream":true`)))
+	s := startRecorder(t, u)
+	resp, err := http.Post(s.url+chatPath, "application/json", strings.NewReader(fmt.Sprintf(helloRequestFormat, `,"stream":true`)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestCallsThatHangAtTheEndAreCancelled(t *testing.T) {
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	s.stop = func() { err = s.recorder.Close(over) }
-	if tasks, r, _ := s.finish(); err != nil || one(t, tasks).Details.Finish != "cancelled" || r.Incomplete != nil {
+	if tasks, r, _ := s.finish(); err != nil || onlyNode(t, tasks).Details.Finish != "cancelled" || r.Incomplete != nil {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

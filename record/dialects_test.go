@@ -18,14 +18,14 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// sglang answers chats as SGLang 1.0.1 does, with a prompt of 8 ids and an output of 3. Its 2 layers
+// fakeSGLang answers chats as SGLang 1.0.1 does, with a prompt of 8 ids and an output of 3. Its 2 layers
 // have 2 experts each, and it names one twice at the last position.
-type sglang struct{ described bool }
+type fakeSGLang struct{ described bool }
 
 const sglangStream = `data: {"choices":[{"index":0,"delta":{"content":"h"}}]}` + "\n\n" +
 	`data: {"choices":[{"index":0,"delta":{"content":"i"},"finish_reason":"stop"}]}` + "\n\n"
 
-func (s sglang) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s fakeSGLang) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	asked := func(field string) bool { return gjson.GetBytes(body, field).Bool() }
 	var extension []string
@@ -60,15 +60,15 @@ func (s sglang) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Behind a gateway there is no description, and the refusal of the first stream reveals the server.
 func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
-	for ask, server := range map[string]sglang{record.AskAuto: {described: true}, record.AskAlways: {}} {
+	for ask, server := range map[string]fakeSGLang{record.AskAuto: {described: true}, record.AskAlways: {}} {
 		for _, stream := range []string{`,"stream":true`, ""} {
-			s := start(t, server, func(o *record.Options) { o.Ask = ask })
-			got := s.post(chatPath, fmt.Sprintf(hello, stream))
+			s := startRecorder(t, server, func(o *record.Options) { o.Ask = ask })
+			got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream))
 			if stream != "" && got != sglangStream+"data: [DONE]\n\n" {
 				t.Errorf("%s: the client got an event that it did not ask for:\n%.400s", ask, got)
 			}
 			tasks, result, path := s.finish()
-			wantIDs(t, one(t, tasks), []int{1, 2, 3, 4, 5, 6, 7, 8}, []int{20, 21, 2}, "server")
+			wantIDs(t, onlyNode(t, tasks), []int{1, 2, 3, 4, 5, 6, 7, 8}, []int{20, 21, 2}, "server")
 			f, err := experts.Open(experts.Path(path))
 			if err != nil {
 				t.Fatal(err)
@@ -83,16 +83,16 @@ func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
 }
 
 func TestAnEventThatTheClientAsksForReachesIt(t *testing.T) {
-	s := start(t, sglang{described: true})
-	if got := s.post(chatPath, fmt.Sprintf(hello, `,"stream":true,"return_routed_experts":true`)); !strings.Contains(got, `"routed_experts"`) {
+	s := startRecorder(t, fakeSGLang{described: true})
+	if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true,"return_routed_experts":true`)); !strings.Contains(got, `"routed_experts"`) {
 		t.Error(got)
 	}
 }
 
-// fixed answers each path with a text, as a stream if it is one.
-type fixed map[string]string
+// fixedResponseServer answers each path with a text, as a stream if it is one.
+type fixedResponseServer map[string]string
 
-func (f fixed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f fixedResponseServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(f[r.URL.Path], "data:") {
 		w.Header().Set("Content-Type", "text/event-stream")
 	}
@@ -101,22 +101,22 @@ func (f fixed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func TestIDsThatLiteLLMHasMovedAreFound(t *testing.T) {
 	for _, name := range []string{"token_ids", "response_token_ids"} {
-		s := start(t, fixed{chatPath: `{"choices":[{"index":0,"message":{"content":"hi"},"finish_reason":"stop",
+		s := startRecorder(t, fixedResponseServer{chatPath: `{"choices":[{"index":0,"message":{"content":"hi"},"finish_reason":"stop",
 			"provider_specific_fields":{"prompt_token_ids":[1,2],"` + name + `":[3]}}]}`})
-		s.post(chatPath, fmt.Sprintf(hello, ""))
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 		tasks, _, _ := s.finish()
-		wantIDs(t, one(t, tasks), []int{1, 2}, []int{3}, "server")
+		wantIDs(t, onlyNode(t, tasks), []int{1, 2}, []int{3}, "server")
 	}
 }
 
 func TestAStreamThatLiteLLMMayHaveCutIsMarked(t *testing.T) {
 	const event = `data: {"choices":[{"index":0,"delta":{"content":"hi"},"token_ids":[3],"finish_reason":"stop"}],"prompt_token_ids":[1,2]%s}` + "\n\n"
 	for usage, marked := range map[string]bool{"": true, `,"usage":{"prompt_tokens":2,"completion_tokens":1}`: false} {
-		s := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Litellm-Version", "1.108.22")
-			fixed{chatPath: fmt.Sprintf(event, usage)}.ServeHTTP(w, r)
+			fixedResponseServer{chatPath: fmt.Sprintf(event, usage)}.ServeHTTP(w, r)
 		}))
-		s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 		if _, result, _ := s.finish(); result.WithIDs != 1 || (result.Incomplete != nil) != marked {
 			t.Errorf("usage %q: %+v", usage, result)
 		}
@@ -126,18 +126,18 @@ func TestAStreamThatLiteLLMMayHaveCutIsMarked(t *testing.T) {
 func TestTheEventThatLiteLLMHasEmptiedIsHiddenAndReported(t *testing.T) {
 	const rest = `data: {"choices":[],"usage":{"prompt_tokens":8,"completion_tokens":3}}` + "\n\ndata: [DONE]\n\n"
 	var told []string
-	s := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != chatPath {
-			sglang{described: true}.ServeHTTP(w, r)
+			fakeSGLang{described: true}.ServeHTTP(w, r)
 			return
 		}
 		w.Header().Set("X-Litellm-Version", "1.108.22")
-		fixed{chatPath: sglangStream + `data: {"id":"x","choices":[]}` + "\n\n" + rest}.ServeHTTP(w, r)
+		fixedResponseServer{chatPath: sglangStream + `data: {"id":"x","choices":[]}` + "\n\n" + rest}.ServeHTTP(w, r)
 		w.(http.Flusher).Flush()
 	}), func(o *record.Options) {
 		o.IDs, o.Log = record.IDsAnswer, func(line string) { told = append(told, line) }
 	})
-	got := s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+	got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	s.finish()
 	if got != sglangStream+rest || len(told) != 1 || !strings.Contains(told[0], "between LiteLLM and the server") {
 		t.Errorf("the client got:\n%s\nand the user %q", got, told)
@@ -145,11 +145,11 @@ func TestTheEventThatLiteLLMHasEmptiedIsHiddenAndReported(t *testing.T) {
 }
 
 func TestLlamaCppStreamsHaveCountsWithoutUsage(t *testing.T) {
-	s := start(t, fixed{chatPath: `data: {"choices":[{"index":0,"delta":{"content":"hi"}}]}` + "\n\n" +
+	s := startRecorder(t, fixedResponseServer{chatPath: `data: {"choices":[{"index":0,"delta":{"content":"hi"}}]}` + "\n\n" +
 		`data: {"choices":[{"index":0,"delta":{},"finish_reason":"stop"}],"timings":{"cache_n":25,"prompt_n":6,"predicted_n":3}}` + "\n\n"})
-	s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	tasks, _, _ := s.finish()
-	if n := one(t, tasks); n.InputTokens != 31 || n.OutputTokens != 3 {
+	if n := onlyNode(t, tasks); n.InputTokens != 31 || n.OutputTokens != 3 {
 		t.Errorf("%d + %d tokens", n.InputTokens, n.OutputTokens)
 	}
 }
@@ -160,20 +160,20 @@ func TestAnEmptyListFromTokenizeFallsBackToTheLocalTokenizer(t *testing.T) {
 		t.Fatal(err)
 	}
 	var told []string
-	s := start(t, fixed{"/tokenize": `{"tokens":[]}`, "/v1/completions": `{"choices":[{"text":"hello","finish_reason":"length"}]}`}, func(o *record.Options) {
+	s := startRecorder(t, fixedResponseServer{"/tokenize": `{"tokens":[]}`, "/v1/completions": `{"choices":[{"text":"hello","finish_reason":"length"}]}`}, func(o *record.Options) {
 		o.Ask, o.Tokenizer, o.Log = record.AskNever, m, func(line string) { told = append(told, line) }
 	})
 	s.post("/v1/completions", `{"model":"m","prompt":"x y"}`)
 	tasks, _, _ := s.finish()
 	want := []string{"the server's /tokenize returns no ids: missing token ids come from the local tokenizer"}
-	if from := one(t, tasks).Details.Recorded.IDs; from != "local" || !slices.Equal(told, want) {
+	if from := onlyNode(t, tasks).Details.Recorded.IDs; from != "local" || !slices.Equal(told, want) {
 		t.Errorf("ids from %q; told %q", from, told)
 	}
 }
 
 // The third request follows a rejected response, from which no command was run.
 func TestPausesCanBeToolRuns(t *testing.T) {
-	s := start(t, &upstream{answer: "hi"}, func(o *record.Options) { o.PauseTool = "bash" })
+	s := startRecorder(t, &fakeUpstream{answer: "hi"}, func(o *record.Options) { o.PauseTool = "bash" })
 	messages := `{"role":"user","content":"fix it"}`
 	for _, more := range []string{"", `,{"role":"assistant","content":"hi"},{"role":"user","content":"exit 0"}`, `,{"role":"user","content":"format error"}`} {
 		messages += more

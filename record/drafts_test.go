@@ -21,11 +21,11 @@ func TestARecordingHasTheDraftsThatItsServerAccepted(t *testing.T) {
 	} {
 		var calls atomic.Int64
 		surveyed := make(chan struct{})
-		s := start(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			switch req.URL.Path {
 			case chatPath:
 				calls.Add(1)
-				io.WriteString(w, "{"+c.timings+says("hi")[1:])
+				io.WriteString(w, "{"+c.timings+chatResponse("hi")[1:])
 			case "/metrics":
 				fmt.Fprintf(w, "vllm:generation_tokens_total %d\n%s %d\n", 700+5*calls.Load(), c.counter, 300+2*calls.Load())
 			case "/get_server_info": // it follows the first reading of the metrics

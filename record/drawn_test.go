@@ -21,68 +21,68 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// program is what an agent does for a prompt: some turns, then an answer.
-type program struct {
+// agentProgram is what an agent does for a prompt: some turns, then an answer.
+type agentProgram struct {
 	prompt, answer string
-	turns          [][]action // the tool calls of each turn; none ends the turn until a notice comes
+	turns          [][]toolAction // the tool calls of each turn; none ends the turn until a notice comes
 	takes          []time.Duration
 }
 
-// action is a tool call.
-type action struct {
+// toolAction is a tool call.
+type toolAction struct {
 	name  string // of the tool; see the constants
 	takes time.Duration
-	sub   *program // the sub-agent that it runs, starts or waits for
+	sub   *agentProgram // the sub-agent that it runs, starts or waits for
 }
 
 // Tools that concern sub-agents.
 const (
-	runs   = "agent"
-	starts = "spawn_agent"
-	awaits = "wait_agent"
-	idles  = "" // no tool: the agent ends its turn, and a notice wakes it
+	runAgentTool    = "agent"
+	spawnAgentTool  = "spawn_agent"
+	waitAgentTool   = "wait_agent"
+	idleUntilNotice = "" // no tool: the agent ends its turn, and a notice wakes it
 )
 
-// scripts adds the model's part of a program and of its sub-agents.
-func (p *program) scripts(all map[string][]step) map[string][]step {
-	var script []step
+// addScripts adds the model's part of a program and of its sub-agents.
+func (p *agentProgram) addScripts(all map[string][]scriptStep) map[string][]scriptStep {
+	var script []scriptStep
 	for i, turn := range p.turns {
-		s := step{takes: p.takes[i]}
+		s := scriptStep{takes: p.takes[i]}
 		for _, a := range turn {
 			switch a.name {
-			case idles:
+			case idleUntilNotice:
 				s.says = "I wait."
-			case runs, starts:
-				s.uses = append(s.uses, use{a.name, object{"prompt": a.sub.prompt}})
-				a.sub.scripts(all)
+			case runAgentTool, spawnAgentTool:
+				s.uses = append(s.uses, toolUse{a.name, jsonObject{"prompt": a.sub.prompt}})
+				a.sub.addScripts(all)
 			default:
-				s.uses = append(s.uses, use{a.name, object{}})
+				s.uses = append(s.uses, toolUse{a.name, jsonObject{}})
 			}
 		}
 		script = append(script, s)
 	}
-	all[p.prompt] = append(script, step{says: p.answer, takes: p.takes[len(p.turns)]})
+	all[p.prompt] = append(script, scriptStep{says: p.answer, takes: p.takes[len(p.turns)]})
 	return all
 }
 
-// style is the way in which a harness talks.
-type style struct {
+// harnessStyle is the way in which a harness talks.
+type harnessStyle struct {
 	path    string
 	headers bool                       // it names sessions and their parents
 	wrap    func(answer string) string // passes on a sub-agent's answer
 }
 
 var (
-	verbatim = func(answer string) string { return answer }
-	indented = func(answer string) string { // as Claude Code does, with a new id in every run
+	wrapVerbatim = func(answer string) string { return answer }
+	wrapIndented = func(answer string) string { // as Claude Code does, with a new id in every run
 		return "The report follows:\n  " + strings.ReplaceAll(answer, "\n", "\n  ") + "\nagentId: 1" + rand.Text()
 	}
-	inJSON = func(answer string) string { return jsonOf(object{"completed": answer}) } // as Codex does
+	inJSON = func(answer string) string { return jsonOf(jsonObject{"completed": answer}) } // as Codex does
 )
 
-// harness runs programs against a handler, and notes the graph that they make.
-type harness struct {
-	style
+// agentHarness runs programs against a handler, and notes the graph that they make.
+type agentHarness struct {
+	harnessStyle
 	handler   http.Handler
 	mu        sync.Mutex
 	task      trace.Task // of all jobs
@@ -99,7 +99,7 @@ type subAgentRun struct {
 
 // acceptQueues adds to the harness's graph those recorded edges that no recorder could tell from a queue: a sub-agent's
 // start delay ended just after the answer of another sub-agent of the same call.
-func (h *harness) acceptQueues(isRecorded map[[2]string]bool) {
+func (h *agentHarness) acceptQueues(isRecorded map[[2]string]bool) {
 	for _, late := range h.subAgents {
 		for _, early := range h.subAgents {
 			pause := late.start.Sub(early.end)
@@ -112,7 +112,7 @@ func (h *harness) acceptQueues(isRecorded map[[2]string]bool) {
 	}
 }
 
-func (h *harness) node(name string, after ...int32) int32 {
+func (h *agentHarness) addNode(name string, after ...int32) int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var n trace.Node
@@ -124,27 +124,27 @@ func (h *harness) node(name string, after ...int32) int32 {
 	return int32(len(h.names) - 1)
 }
 
-// run is a program that is running.
-type run struct {
-	*harness
+// programRun is a program that is running.
+type programRun struct {
+	*agentHarness
 	session, parent string
 	messages        []any
-	started         map[*program]func() (answer string, last int32)
+	started         map[*agentProgram]func() (answer string, last int32)
 }
 
-// run runs a program after some nodes. It returns its answer and its last call.
-func (h *harness) run(p *program, parent string, after ...int32) (answer string, last int32) {
-	r := &run{harness: h, session: rand.Text(), parent: parent, started: map[*program]func() (string, int32){}}
-	r.user(p.prompt)
+// runProgram runs a program after some nodes. It returns its answer and its last call.
+func (h *agentHarness) runProgram(p *agentProgram, parent string, after ...int32) (answer string, last int32) {
+	r := &programRun{agentHarness: h, session: rand.Text(), parent: parent, started: map[*agentProgram]func() (string, int32){}}
+	r.addUserMessage(p.prompt)
 	start := time.Now()
-	text, ids, response := r.call()
-	first := h.node(response, after...)
+	text, ids, response := r.callModel()
+	first := h.addNode(response, after...)
 
 	last = first
 	for _, turn := range p.turns {
-		awaited := r.turn(turn, ids, last)
-		text, ids, response = r.call()
-		last = h.node(response, awaited...)
+		awaited := r.runTurn(turn, ids, last)
+		text, ids, response = r.callModel()
+		last = h.addNode(response, awaited...)
 	}
 
 	if len(after) > 0 {
@@ -155,50 +155,50 @@ func (h *harness) run(p *program, parent string, after ...int32) (answer string,
 	return text, last
 }
 
-// turn runs the actions of a call side by side, and returns the nodes for which the next call waits.
-func (r *run) turn(actions []action, ids []string, call int32) (after []int32) {
+// runTurn runs the actions of a call side by side, and returns the nodes for which the next call waits.
+func (r *programRun) runTurn(actions []toolAction, ids []string, call int32) (after []int32) {
 	results, ends := make([]string, len(actions)), make([]int32, len(actions))
 	var all sync.WaitGroup
 	for k, a := range actions {
-		if a.name == starts {
-			r.start(a, call)
+		if a.name == spawnAgentTool {
+			r.startSubAgent(a, call)
 		}
 		result := r.started[a.sub]
 		all.Go(func() {
 			switch a.name {
-			case runs:
+			case runAgentTool:
 				time.Sleep(a.takes)
-				results[k], ends[k] = r.harness.run(a.sub, r.session, call)
+				results[k], ends[k] = r.agentHarness.runProgram(a.sub, r.session, call)
 				results[k] = r.wrap(results[k])
-			case awaits, idles:
+			case waitAgentTool, idleUntilNotice:
 				results[k], ends[k] = result()
 				results[k] = r.wrap(results[k])
 			default:
 				time.Sleep(a.takes)
-				results[k], ends[k] = "ok", r.node(a.name, call)
+				results[k], ends[k] = "ok", r.addNode(a.name, call)
 			}
 		})
 	}
 	all.Wait()
 	time.Sleep(time.Millisecond)
-	r.results(ids, results)
+	r.addToolResults(ids, results)
 	for k, a := range actions {
-		if a.name == idles || a.name == awaits && r.path == "/v1/responses" {
-			r.user("<notice>" + results[k] + "</notice>")
+		if a.name == idleUntilNotice || a.name == waitAgentTool && r.path == "/v1/responses" {
+			r.addUserMessage("<notice>" + results[k] + "</notice>")
 		}
 	}
 	return append(ends, call)
 }
 
-// start runs a sub-agent in the background.
-func (r *run) start(a action, call int32) {
+// startSubAgent runs a sub-agent in the background.
+func (r *programRun) startSubAgent(a toolAction, call int32) {
 	var answer string
 	var last int32
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		time.Sleep(a.takes)
-		answer, last = r.harness.run(a.sub, r.session, call)
+		answer, last = r.agentHarness.runProgram(a.sub, r.session, call)
 	}()
 	r.started[a.sub] = func() (string, int32) {
 		<-done
@@ -206,19 +206,19 @@ func (r *run) start(a action, call int32) {
 	}
 }
 
-func (r *run) user(text string) {
-	m := object{"role": "user", "content": text}
+func (r *programRun) addUserMessage(text string) {
+	m := jsonObject{"role": "user", "content": text}
 	if r.path == "/v1/responses" {
 		m["id"] = rand.Text()
 	}
 	r.messages = append(r.messages, m)
 }
 
-// results adds tool results, in a new order in every run.
-func (r *run) results(ids, texts []string) {
+// addToolResults adds tool results, in a new order in every run.
+func (r *programRun) addToolResults(ids, texts []string) {
 	var all []any
 	for k, id := range ids {
-		m := map[string]object{
+		m := map[string]jsonObject{
 			chatPath:        {"role": "tool", "tool_call_id": id, "content": texts[k]},
 			"/v1/messages":  {"type": "tool_result", "tool_use_id": id, "content": texts[k]},
 			"/v1/responses": {"type": "function_call_output", "id": rand.Text(), "call_id": id, "output": texts[k]},
@@ -229,16 +229,16 @@ func (r *run) results(ids, texts []string) {
 		slices.Reverse(all)
 	}
 	if r.path == "/v1/messages" && all != nil {
-		all = []any{object{"role": "user", "content": all}}
+		all = []any{jsonObject{"role": "user", "content": all}}
 	}
 	r.messages = append(r.messages, all...)
 }
 
-// call sends the conversation and adds the answer to it. It returns its text, its tool call ids and its own id.
-func (r *run) call() (text string, ids []string, response string) {
-	body := object{"model": "m", "messages": r.messages}
+// callModel sends the conversation and adds the answer to it. It returns its text, its tool call ids and its own id.
+func (r *programRun) callModel() (text string, ids []string, response string) {
+	body := jsonObject{"model": "m", "messages": r.messages}
 	if r.path == "/v1/responses" {
-		body = object{"model": "m", "input": r.messages}
+		body = jsonObject{"model": "m", "input": r.messages}
 	}
 	req, w := httptest.NewRequest(http.MethodPost, r.path, strings.NewReader(jsonOf(body))), httptest.NewRecorder()
 	if r.headers {
@@ -256,14 +256,14 @@ func (r *run) call() (text string, ids []string, response string) {
 }
 
 // addResponse adds a whole response to the conversation, and returns what [run.call] does.
-func (r *run) addResponse(a gjson.Result) (text string, ids []string, response string) {
+func (r *programRun) addResponse(a gjson.Result) (text string, ids []string, response string) {
 	var calls gjson.Result
 	switch r.path {
 	case chatPath:
 		r.messages = append(r.messages, a.Get("choices.0.message").Value())
 		text, calls = a.Get("choices.0.message.content").Str, a.Get("choices.0.message.tool_calls.#.id")
 	case "/v1/messages":
-		r.messages = append(r.messages, object{"role": "assistant", "content": a.Get("content").Value()})
+		r.messages = append(r.messages, jsonObject{"role": "assistant", "content": a.Get("content").Value()})
 		text, calls = a.Get("content.0.text").Str, a.Get("content.#.id")
 	default:
 		for _, item := range a.Get("output").Array() {
@@ -277,13 +277,13 @@ func (r *run) addResponse(a gjson.Result) (text string, ids []string, response s
 	return text, ids, a.Get("id").Str
 }
 
-// jobs runs programs side by side, in virtual time.
-func (h *harness) jobs(all []*program) {
+// runJobs runs programs side by side, in virtual time.
+func (h *agentHarness) runJobs(all []*agentProgram) {
 	var running sync.WaitGroup
 	for i, p := range all {
 		running.Go(func() {
 			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
-			h.run(p, "")
+			h.runProgram(p, "")
 		})
 	}
 	running.Wait()
@@ -301,14 +301,14 @@ func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // recordJobs runs programs through the recorder. It returns the graph that they made, and the path of the trace.
-func recordJobs(t *testing.T, s style, jobs []*program) (h *harness, path string) {
-	m := &model{scripts: map[string][]step{}}
+func recordJobs(t *testing.T, s harnessStyle, jobs []*agentProgram) (h *agentHarness, path string) {
+	m := &scriptedModel{scripts: map[string][]scriptStep{}}
 	for _, p := range jobs {
-		p.scripts(m.scripts)
+		p.addScripts(m.scripts)
 	}
 	path = recordInVirtualTime(t, inMemory{m}, func(recorder http.Handler) {
-		h = &harness{style: s, handler: recorder}
-		h.jobs(jobs)
+		h = &agentHarness{harnessStyle: s, handler: recorder}
+		h.runJobs(jobs)
 	})
 	return h, path
 }
@@ -335,13 +335,13 @@ func recordInVirtualTime(t *testing.T, server http.RoundTripper, agent func(reco
 	return path
 }
 
-// mismatch says how the recording of programs differs from what they did, or how playing it fails.
-func mismatch(t *testing.T, s style, jobs []*program) string {
+// recordingMismatch says how the recording of programs differs from what they did, or how playing it fails.
+func recordingMismatch(t *testing.T, s harnessStyle, jobs []*agentProgram) string {
 	return compareGraphs(t, s, jobs, false)
 }
 
 // compareGraphs is like mismatch. If mayLookQueued is set, it accepts the coincidence of [harness.acceptQueues].
-func compareGraphs(t *testing.T, s style, jobs []*program, mayLookQueued bool) string {
+func compareGraphs(t *testing.T, s harnessStyle, jobs []*agentProgram, mayLookQueued bool) string {
 	h, path := recordJobs(t, s, jobs)
 	responses := map[string]string{}
 	for _, row := range callRows(t, path) {
@@ -359,23 +359,23 @@ func compareGraphs(t *testing.T, s style, jobs []*program, mayLookQueued bool) s
 				isRecorded[[2]string{names[e.From], responses[n.ID]}] = true
 			}
 		}
-		got = append(got, dependencies(task, names)...)
+		got = append(got, describeDependencies(task, names)...)
 	}
 
 	if mayLookQueued {
 		h.acceptQueues(isRecorded)
 	}
-	want := dependencies(&h.task, h.names)
+	want := describeDependencies(&h.task, h.names)
 	slices.Sort(got)
 	slices.Sort(want)
 	if len(tasks) != len(jobs) || !slices.Equal(got, want) {
 		return fmt.Sprintf("%d tasks:\n%s\nwant %d:\n%s", len(tasks), strings.Join(got, "\n"), len(jobs), strings.Join(want, "\n"))
 	}
 	synctest.Test(t, func(t *testing.T) {
-		p := player(t, path)
+		p := mustNewPlayer(t, path)
 		p.Tolerant = true
-		h = &harness{style: s, handler: p}
-		h.jobs(jobs)
+		h = &agentHarness{harnessStyle: s, handler: p}
+		h.runJobs(jobs)
 		if answers, played, _ := p.Counts(); played != answers {
 			h.failure += fmt.Sprintf(" %d of %d answers played", played, answers)
 		}
@@ -383,33 +383,33 @@ func compareGraphs(t *testing.T, s style, jobs []*program, mayLookQueued bool) s
 	return h.failure
 }
 
-// drawer draws programs with distinct prompts and answers.
-type drawer struct {
+// programGenerator draws programs with distinct prompts and answers.
+type programGenerator struct {
 	*rapid.T
 	count int
 }
 
-func (d *drawer) duration() time.Duration {
+func (d *programGenerator) randomDuration() time.Duration {
 	return time.Duration(rapid.IntRange(1, 2000).Draw(d.T, "ms")) * time.Millisecond
 }
 
-func (d *drawer) program(depth int) *program {
+func (d *programGenerator) randomProgram(depth int) *agentProgram {
 	d.count++
 	name := strings.Repeat("x", d.count)
-	p := &program{prompt: "Look into the part " + name + ".", answer: "The part " + name + " is \"sound\":\nit has no <faults> — none."}
-	var started []*program
+	p := &agentProgram{prompt: "Look into the part " + name + ".", answer: "The part " + name + " is \"sound\":\nit has no <faults> — none."}
+	var started []*agentProgram
 	collect := func() {
-		p.turns = append(p.turns, []action{{name: rapid.SampledFrom([]string{awaits, idles}).Draw(d.T, "collects"), sub: started[0]}})
+		p.turns = append(p.turns, []toolAction{{name: rapid.SampledFrom([]string{waitAgentTool, idleUntilNotice}).Draw(d.T, "collects"), sub: started[0]}})
 		started = started[1:]
 	}
 	for range rapid.IntRange(0, 3-depth).Draw(d.T, "turns") {
-		var turn []action
+		var turn []toolAction
 		for range rapid.IntRange(1, 3-depth/2).Draw(d.T, "calls") {
-			a := action{name: rapid.SampledFrom([]string{"read", "test", runs, starts}[:4-depth/2*2]).Draw(d.T, "tool"), takes: d.duration()}
-			if a.name == runs || a.name == starts {
-				a.sub = d.program(depth + 1)
+			a := toolAction{name: rapid.SampledFrom([]string{"read", "test", runAgentTool, spawnAgentTool}[:4-depth/2*2]).Draw(d.T, "tool"), takes: d.randomDuration()}
+			if a.name == runAgentTool || a.name == spawnAgentTool {
+				a.sub = d.randomProgram(depth + 1)
 			}
-			if a.name == starts {
+			if a.name == spawnAgentTool {
 				started = append(started, a.sub)
 			}
 			turn = append(turn, a)
@@ -423,7 +423,7 @@ func (d *drawer) program(depth int) *program {
 		collect()
 	}
 	for range len(p.turns) + 1 {
-		p.takes = append(p.takes, d.duration())
+		p.takes = append(p.takes, d.randomDuration())
 	}
 	return p
 }
@@ -435,15 +435,15 @@ func TestDrawnAgentsKeepTheirGraph(t *testing.T) {
 		t.Skip("it runs thousands of calls")
 	}
 	rapid.Check(t, func(rt *rapid.T) {
-		s := style{
+		s := harnessStyle{
 			path:    rapid.SampledFrom([]string{chatPath, "/v1/messages", "/v1/responses"}).Draw(rt, "api"),
 			headers: rapid.Bool().Draw(rt, "headers"),
-			wrap:    []func(string) string{verbatim, indented, inJSON}[rapid.IntRange(0, 2).Draw(rt, "wrap")],
+			wrap:    []func(string) string{wrapVerbatim, wrapIndented, inJSON}[rapid.IntRange(0, 2).Draw(rt, "wrap")],
 		}
-		d := &drawer{T: rt}
-		jobs := []*program{d.program(0)}
+		d := &programGenerator{T: rt}
+		jobs := []*agentProgram{d.randomProgram(0)}
 		if rapid.Bool().Draw(rt, "two jobs") {
-			jobs = append(jobs, d.program(1))
+			jobs = append(jobs, d.randomProgram(1))
 		}
 		if problem := compareGraphs(t, s, jobs, true); problem != "" {
 			rt.Fatal(problem)

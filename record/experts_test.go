@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// positions returns a table in which each token's expert is its position, in all layers. The first
+// positionExpertTable returns a table in which each token's expert is its position, in all layers. The first
 // unknown rows are holes.
-func positions(rows, unknown int) *experts.Table {
+func positionExpertTable(rows, unknown int) *experts.Table {
 	t := experts.NewTable(rows, 2, 1)
 	for i := unknown; i < rows; i++ {
 		t.Row(i)[0], t.Row(i)[1] = uint16(i), uint16(i)
@@ -27,9 +27,9 @@ func positions(rows, unknown int) *experts.Table {
 	return t
 }
 
-// returned encodes such a table as a server does.
-func returned(rows int) string {
-	return base64.StdEncoding.EncodeToString(positions(rows, 0).AppendNPY(nil))
+// encodedExpertTable encodes such a table as a server does.
+func encodedExpertTable(rows int) string {
+	return base64.StdEncoding.EncodeToString(positionExpertTable(rows, 0).AppendNPY(nil))
 }
 
 // wantExperts checks the experts of every position of every call.
@@ -50,15 +50,15 @@ func wantExperts(t *testing.T, tasks []*trace.Task, path string) {
 			if err != nil || whole == nil {
 				t.Fatalf("call %s: %v, %v", n.ID, whole, err)
 			}
-			if want := positions(experts.Positions(n), 0); !slices.Equal(whole.IDs, want.IDs) {
+			if want := positionExpertTable(experts.Positions(n), 0); !slices.Equal(whole.IDs, want.IDs) {
 				t.Errorf("call %s: experts\n%v\nwant\n%v", n.ID, whole.IDs, want.IDs)
 			}
 		}
 	}
 }
 
-// talk sends a two-turn conversation.
-func (s *session) talk(name, said string, stream [2]bool) {
+// postTwoTurns sends a two-turn conversation.
+func (s *recordingSession) postTwoTurns(name, said string, stream [2]bool) {
 	first := fmt.Sprintf(`{"role":"system","content":"a prompt that all sessions share"},{"role":"user","content":%q}`, said)
 	for i, messages := range []string{first, first + `,{"role":"assistant","content":"hi"},{"role":"user","content":"more"}`} {
 		s.post(chatPath, fmt.Sprintf(`{"model":"m","stream":%v,"messages":[%s]}`, stream[i], messages), "X-Reprise-Session", name)
@@ -67,8 +67,8 @@ func (s *session) talk(name, said string, stream [2]bool) {
 
 // A conversation's expert rows are stored once, and together cover all positions.
 func TestExpertsAreStoredOnceInTheSidecar(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true, routes: returned})
-	s.talk("a", "hello", [2]bool{false, false})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, routes: encodedExpertTable})
+	s.postTwoTurns("a", "hello", [2]bool{false, false})
 	tasks, result, path := s.finish()
 	if result.Experts != 2 {
 		t.Errorf("%+v", result)
@@ -82,9 +82,9 @@ func TestExpertsAreStoredOnceInTheSidecar(t *testing.T) {
 
 // Streams return no experts, but the next response covers their positions.
 func TestExpertsOfAStreamComeWithTheNextAnswer(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true, routes: returned})
-	s.talk("a", "hello", [2]bool{true, false})
-	s.talk("b", "good day", [2]bool{true, false})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, routes: encodedExpertTable})
+	s.postTwoTurns("a", "hello", [2]bool{true, false})
+	s.postTwoTurns("b", "good day", [2]bool{true, false})
 	tasks, result, path := s.finish()
 	if result.Experts != 2 {
 		t.Errorf("%+v", result)
@@ -107,7 +107,7 @@ func TestExpertsOfAStreamComeWithTheNextAnswer(t *testing.T) {
 func TestCachedPositionsGetExpertsFromEarlierCalls(t *testing.T) {
 	dir := t.TempDir()
 	var served [][]int
-	u := &upstream{answer: "hi", describes: true}
+	u := &fakeUpstream{answer: "hi", describes: true}
 	u.kept = func(id string, in, out []int) {
 		cached := 0
 		for _, before := range served {
@@ -119,15 +119,15 @@ func TestCachedPositionsGetExpertsFromEarlierCalls(t *testing.T) {
 		}
 		served = append(served, slices.Concat(in, out))
 		// Async scheduling also computes the last output token.
-		file := positions(len(in)+len(out), cached).AppendNPY(nil)
+		file := positionExpertTable(len(in)+len(out), cached).AppendNPY(nil)
 		if err := os.WriteFile(filepath.Join(dir, id+".npy"), file, 0o600); err != nil {
 			t.Error(err)
 		}
 	}
-	s := start(t, u)
+	s := startRecorder(t, u)
 	s.routes = dir
-	s.talk("a", "hello", [2]bool{true, true})
-	s.talk("b", "good day", [2]bool{true, false})
+	s.postTwoTurns("a", "hello", [2]bool{true, true})
+	s.postTwoTurns("b", "good day", [2]bool{true, false})
 	tasks, result, path := s.finish()
 	if result.Experts != 4 {
 		t.Errorf("%+v", result)
@@ -142,9 +142,9 @@ func TestCachedPositionsGetExpertsFromEarlierCalls(t *testing.T) {
 }
 
 func TestNoExpertFileIsWrittenWithoutExperts(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	s.routes = t.TempDir()
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.stop()
 	synctest.Test(t, func(t *testing.T) { // the wait for the server's file takes no real time
 		s.t = t
@@ -158,7 +158,7 @@ func TestNoExpertFileIsWrittenWithoutExperts(t *testing.T) {
 // recordTables records one call whose route table has the same ids at every position but the first, which was cached.
 func recordTables(t *testing.T, topK int, row []uint16) (*trace.Task, *record.Result, string) {
 	dir := t.TempDir()
-	s := start(t, &upstream{answer: "hi", describes: true, kept: func(id string, in, out []int) {
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, kept: func(id string, in, out []int) {
 		table := experts.NewTable(len(in)+len(out)-1, len(row)/topK, topK)
 		for i := 1; i < table.Rows; i++ {
 			copy(table.Row(i), row)
@@ -166,7 +166,7 @@ func recordTables(t *testing.T, topK int, row []uint16) (*trace.Task, *record.Re
 		expect.NoError(t, os.WriteFile(filepath.Join(dir, id+".npy"), table.AppendNPY(nil), 0o600))
 	}})
 	s.routes = dir
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, result, path := s.finish()
 	return tasks[0], result, path
 }

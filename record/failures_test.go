@@ -17,10 +17,10 @@ import (
 )
 
 // cancelTraffic starts a stream and disconnects after its first tokens.
-func hangUp(t *testing.T, s *session) {
+func hangUp(t *testing.T, s *recordingSession) {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url+chatPath, strings.NewReader(fmt.Sprintf(hello, `,"stream":true`)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url+chatPath, strings.NewReader(fmt.Sprintf(helloRequestFormat, `,"stream":true`)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,17 +37,17 @@ func hangUp(t *testing.T, s *session) {
 	}
 	leave()
 	_ = resp.Body.Close()
-	eventually(t, "the call has ended", func() bool { return s.recorder.Counts().Cancelled == 1 })
+	waitUntil(t, "the call has ended", func() bool { return s.recorder.Counts().Cancelled == 1 })
 }
 
 func TestAClientThatHangsUpIsRecorded(t *testing.T) {
-	u := &upstream{answer: "hi", describes: true, stall: make(chan struct{})}
-	s := start(t, u)
+	u := &fakeUpstream{answer: "hi", describes: true, stall: make(chan struct{})}
+	s := startRecorder(t, u)
 	hangUp(t, s)
 	close(u.stall)
 	tasks, result, _ := s.finish()
-	n := one(t, tasks)
-	wantIDs(t, n, ids("<user>hello<assistant>"), bytesOf("hi"), "server")
+	n := onlyNode(t, tasks)
+	wantIDs(t, n, tokenizeRendered("<user>hello<assistant>"), bytesOf("hi"), "server")
 	if n.Details.Finish != "cancelled" || result.Incomplete != nil {
 		t.Errorf("%+v, %+v", n.Details, result)
 	}
@@ -57,15 +57,15 @@ func TestAClientThatHangsUpIsRecorded(t *testing.T) {
 func TestFailuresOfTheServerPassAndAreRecorded(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		server *upstream
+		server *fakeUpstream
 		reason string
 	}{
-		{"breaks off", &upstream{answer: "hi", breakAfter: 2}, "broken_off"},
-		{"error in the stream", &upstream{answer: "hi", errorAfter: 1}, "error_in_answer"},
-		{"refuses", &upstream{status: 401}, "status"},
+		{"breaks off", &fakeUpstream{answer: "hi", breakAfter: 2}, "broken_off"},
+		{"error in the stream", &fakeUpstream{answer: "hi", errorAfter: 1}, "error_in_answer"},
+		{"refuses", &fakeUpstream{status: 401}, "status"},
 	} {
-		s := start(t, c.server)
-		s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+		s := startRecorder(t, c.server)
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 		tasks, result, path := s.finish()
 		calls, err := os.ReadFile(path + record.CallsSuffix)
 		if err != nil {
@@ -79,8 +79,8 @@ func TestFailuresOfTheServerPassAndAreRecorded(t *testing.T) {
 
 // Without its call log, a trace would wrongly look complete.
 func TestNoTraceIsWrittenWithoutItsCallLog(t *testing.T) {
-	s := start(t, &upstream{answer: "hi"})
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{answer: "hi"})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.stop()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "t.jsonl")
@@ -97,7 +97,7 @@ func TestNoTraceIsWrittenWithoutItsCallLog(t *testing.T) {
 }
 
 func TestAClosedIdleConnectionLosesNoCall(t *testing.T) {
-	s := start(t, &upstream{answer: "ok", closes: 2})
+	s := startRecorder(t, &fakeUpstream{answer: "ok", closes: 2})
 	for range 2 {
 		if got := s.post("/v1/completions", `{"prompt":"x"}`); !strings.Contains(got, "ok") {
 			t.Errorf("the client got %s", got)
@@ -109,7 +109,7 @@ func TestAClosedIdleConnectionLosesNoCall(t *testing.T) {
 }
 
 func TestARecordingWithoutCallsSaysWhatToDo(t *testing.T) {
-	s := start(t, &upstream{})
+	s := startRecorder(t, &fakeUpstream{})
 	s.post("/v1/embeddings", "{}")
 	if _, result, _ := s.finish(); !strings.Contains(fmt.Sprint(result.Notes), "no calls came (other requests: 1)") {
 		t.Errorf("%q", result.Notes)
@@ -117,8 +117,8 @@ func TestARecordingWithoutCallsSaysWhatToDo(t *testing.T) {
 }
 
 func TestAClientIsToldThatThereIsNoServer(t *testing.T) {
-	s := start(t, &upstream{}, func(o *record.Options) { o.Transport = &http.Transport{DialContext: livetest.NewNetwork().Dial} })
-	if got := s.post(chatPath, fmt.Sprintf(hello, "")); !strings.Contains(got, "no response from the server") {
+	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) { o.Transport = &http.Transport{DialContext: livetest.NewNetwork().Dial} })
+	if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, "")); !strings.Contains(got, "no response from the server") {
 		t.Errorf("the client got %q", got)
 	}
 	if _, result, _ := s.finish(); result.LeftOut["failed"] != 1 {
@@ -136,21 +136,21 @@ func afterWait(t *testing.T, tasks []*trace.Task) *trace.Node {
 }
 
 func TestAFallbackWaitsForTheCallThatFailed(t *testing.T) {
-	u := &upstream{answer: "hi", describes: true, status: 429}
-	s := start(t, u)
+	u := &fakeUpstream{answer: "hi", describes: true, status: 429}
+	s := startRecorder(t, u)
 	s.post(chatPath, `{"model":"busy","messages":[{"role":"user","content":"hello"}]}`)
 	u.status = 0
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
 	afterWait(t, tasks)
 }
 
 func TestARetriedCallIsOneNode(t *testing.T) {
-	u := &upstream{answer: "hi", describes: true, status: 503}
-	s := start(t, u)
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	u := &fakeUpstream{answer: "hi", describes: true, status: 503}
+	s := startRecorder(t, u)
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	u.status = 0
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, result, _ := s.finish()
 	if n := afterWait(t, tasks); n.Details.Attempt != 1 || result.LeftOut["retried"] != 1 {
 		t.Errorf("%+v %+v", n.Details, result)
@@ -160,8 +160,8 @@ func TestARetriedCallIsOneNode(t *testing.T) {
 // A killed recorder's journal yields the finished calls and reports what is missing. A truncated
 // line is ignored.
 func TestAKilledRecordingKeepsFinishedCalls(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true})
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	whole, err := os.ReadFile(s.journal)
 	if err != nil {
 		t.Fatal(err)
@@ -176,7 +176,7 @@ func TestAKilledRecordingKeepsFinishedCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantIDs(t, one(t, tasksOf(t, path)), ids("<user>hello<assistant>"), withEnd("hi"), "server")
+	wantIDs(t, onlyNode(t, tasksOf(t, path)), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
 	if got := fmt.Sprint(result.Incomplete); !strings.Contains(got, "stopped before it could end") || !strings.Contains(got, "1 call was in flight") {
 		t.Error(got)
 	}

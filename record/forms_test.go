@@ -53,15 +53,15 @@ func TestAResponseThatIsSentBackOtherwiseIsAnotherPrompt(t *testing.T) {
 			return `{"model":"m","input":` + list + `,"messages":` + list + "}"
 		}
 		requests := []string{request("one", "first"), request("one", "second"), request("two", "third")}
-		s := start(t, script(`{"usage":{"input_tokens":1000,"output_tokens":5}}`))
+		s := startRecorder(t, scriptedUpstream(`{"usage":{"input_tokens":1000,"output_tokens":5}}`))
 		for _, body := range requests {
 			s.post(path, body, "X-Reprise-Task", "t")
 		}
 		tasks, _, recording := s.finish()
-		if shared := reused(callsOf(tasks)); shared[1] < 900 || shared[2] > 100 {
+		if shared := reusedTokensPerCall(callsOf(tasks)); shared[1] < 900 || shared[2] > 100 {
 			t.Errorf("%s: %v tokens are shared, want nearly all in the same form, and nearly none in another", form, shared)
 		}
-		p := player(t, recording)
+		p := mustNewPlayer(t, recording)
 		expect.Same(t, "a form that the call did not have: "+form, statusOfPlay(p, path, request("one", "third")), http.StatusBadRequest)
 		for _, body := range requests {
 			expect.Same(t, form, statusOfPlay(p, path, body), http.StatusOK)
@@ -126,12 +126,12 @@ func TestReferencesAndWholeItemsHaveTheReuseOfTheirPrompts(t *testing.T) {
 	for seed := range uint64(6) {
 		for _, byReference := range []bool{false, true} {
 			server := &itemServer{}
-			s := start(t, server)
+			s := startRecorder(t, server)
 			for _, body := range drawItems(seed, float64(seed%3)/2, byReference) {
 				s.post(responsesPath, body)
 			}
 			tasks, _, _ := s.finish()
-			estimated := float64(lists.Sum(reused(callsOf(tasks)))) / float64(server.total)
+			estimated := float64(lists.Sum(reusedTokensPerCall(callsOf(tasks)))) / float64(server.total)
 			if want := float64(server.cached) / float64(server.total); math.Abs(estimated-want) > 0.03 || len(tasks) != 1 {
 				t.Errorf("seed %d, references %v: %d tasks reuse %.3f, want one and %.3f", seed, byReference, len(tasks), estimated, want)
 			}
@@ -141,7 +141,7 @@ func TestReferencesAndWholeItemsHaveTheReuseOfTheirPrompts(t *testing.T) {
 
 // A trace alone, and the call log of an earlier version, cannot tell one list of references from another.
 func TestRecordingsWithoutTheFormsStillPlay(t *testing.T) {
-	s := start(t, &itemServer{})
+	s := startRecorder(t, &itemServer{})
 	requests := drawItems(1, 1, true)[:3]
 	for _, body := range requests {
 		s.post(responsesPath, body)
@@ -152,9 +152,9 @@ func TestRecordingsWithoutTheFormsStillPlay(t *testing.T) {
 	log = bytes.ReplaceAll(log, []byte(`"sampling_version":2`), []byte(`"sampling_version":1`))
 	log = bytes.ReplaceAll(log, []byte(`,{"type":"item_reference","id":"fc_1"}`), nil)
 	expect.NoError(t, os.WriteFile(path+record.CallsSuffix, log, 0o600))
-	older := player(t, path)
+	older := mustNewPlayer(t, path)
 	expect.NoError(t, os.Remove(path+record.CallsSuffix))
-	for _, p := range []*record.Player{older, player(t, path)} {
+	for _, p := range []*record.Player{older, mustNewPlayer(t, path)} {
 		for _, body := range requests {
 			expect.Same(t, "status", statusOfPlay(p, responsesPath, strings.ReplaceAll(body, "fc_0", "other")), http.StatusOK)
 		}
@@ -171,7 +171,7 @@ func TestAReferenceToThePreviousAnswerRepeatsItsText(t *testing.T) {
 	}
 
 	for _, sentBack := range []string{answer, `{"type":"item_reference","id":"msg_1"}`} {
-		s := start(t, script(response(600), response(720), response(840)))
+		s := startRecorder(t, scriptedUpstream(response(600), response(720), response(840)))
 		var requests []string
 		for turn := range 3 {
 			body := `{"model":"m","input":[` + strings.Repeat(question+","+sentBack+",", turn) + question + "]}"
@@ -183,9 +183,9 @@ func TestAReferenceToThePreviousAnswerRepeatsItsText(t *testing.T) {
 		calls := callsOf(tasks)
 		expect.Equal(t, "kept tokens", []int32{calls[1].Keep, calls[2].Keep}, []int32{701, 821})
 
-		withCallLog := player(t, path)
+		withCallLog := mustNewPlayer(t, path)
 		expect.NoError(t, os.Remove(path+record.CallsSuffix))
-		for _, p := range []*record.Player{withCallLog, player(t, path)} {
+		for _, p := range []*record.Player{withCallLog, mustNewPlayer(t, path)} {
 			for _, body := range requests {
 				expect.Same(t, body, statusOfPlay(p, responsesPath, body), http.StatusOK)
 			}

@@ -29,24 +29,26 @@ var frameworkPackages = []string{
 	"anthropic==2.25.0", "openai==3.75.0", "openai-agents==0.28.0",
 }
 
-func code(text string) string { return "Thought: I write code.\n<code>\n" + text + "\n</code>" }
+func codeBlockAnswer(text string) string {
+	return "Thought: I write code.\n<code>\n" + text + "\n</code>"
+}
 
 // roles holds the model's part for each system prompt of testdata/frameworks.py.
-var roles = map[string][]step{
+var roles = map[string][]scriptStep{
 	"router":   {{says: "web", tokens: 30}},
 	"quick":    {{says: "yes", tokens: 10}},
 	"brief":    {{says: "no", tokens: 50}},
 	"thorough": {{says: "fine", tokens: 90}},
 	"writer":   {{says: "Rivers flow.", tokens: 80}},
 	"planner": {
-		{uses: []use{{"ask_expert", object{"city": "Paris"}}, {"ask_expert", object{"city": "Rome"}}, {"weather", object{"city": "Rome"}}}, tokens: 30},
-		{uses: []use{{"book", object{}}}, tokens: 20},
+		{uses: []toolUse{{"ask_expert", jsonObject{"city": "Paris"}}, {"ask_expert", jsonObject{"city": "Rome"}}, {"weather", jsonObject{"city": "Rome"}}}, tokens: 30},
+		{uses: []toolUse{{"book", jsonObject{}}}, tokens: 20},
 		{says: "The trip is booked.", tokens: 40},
 	},
-	"expert":  {{uses: []use{{"final_result", object{"sights": "The old town, the river and the market."}}}, tokens: 100}},
-	"manager": {{says: code(`print(helper(task="Find sights."))`), tokens: 40}, {says: code(`final_answer("Booked.")`), tokens: 40}},
-	"coder":   {{says: code(`print(6 * 7)`), tokens: 60}, {says: code(`final_answer("The old town.")`), tokens: 60}},
-	"lead":    {{uses: []use{{"helper", object{"input": "Find the sights of Rome."}}}, tokens: 20}, {says: "The trip is planned.", tokens: 90}},
+	"expert":  {{uses: []toolUse{{"final_result", jsonObject{"sights": "The old town, the river and the market."}}}, tokens: 100}},
+	"manager": {{says: codeBlockAnswer(`print(helper(task="Find sights."))`), tokens: 40}, {says: codeBlockAnswer(`final_answer("Booked.")`), tokens: 40}},
+	"coder":   {{says: codeBlockAnswer(`print(6 * 7)`), tokens: 60}, {says: codeBlockAnswer(`final_answer("The old town.")`), tokens: 60}},
+	"lead":    {{uses: []toolUse{{"helper", jsonObject{"input": "Find the sights of Rome."}}}, tokens: 20}, {says: "The trip is planned.", tokens: 90}},
 }
 
 var roleName = regexp.MustCompile(`ROLE (\w+)`)
@@ -63,7 +65,7 @@ type pacedModel struct {
 
 // heldTurn is the state of a conversation after a response.
 type heldTurn struct {
-	script     []step
+	script     []scriptStep
 	at, tokens int
 }
 
@@ -93,7 +95,7 @@ func (m *pacedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, "the script has no answer to "+string(body), http.StatusBadRequest)
 		return
 	}
-	a := &answer{step: turn.script[turn.at], number: int64(len(m.held)), prompt: turn.tokens + len(body)/4}
+	a := &scriptedAnswer{scriptStep: turn.script[turn.at], number: int64(len(m.held)), prompt: turn.tokens + len(body)/4}
 	whole, _ := api(a)
 	m.held[whole["id"].(string)] = heldTurn{turn.script, turn.at + 1, a.prompt + a.tokens}
 	m.mu.Unlock()
@@ -163,12 +165,12 @@ func testFramework(t *testing.T, python, name string, mayDoubt bool) {
 	instant, server := httptest.NewServer(newPacedModel(0)), httptest.NewServer(model)
 	defer instant.Close()
 	defer server.Close()
-	plain, named := start(t, newPacedModel(slow)), start(t, newPacedModel(slow))
+	plain, named := startRecorder(t, newPacedModel(slow)), startRecorder(t, newPacedModel(slow))
 	runFramework(t, python, name, instant.URL, plain.url, named.url+"#job", server.URL) // the first run loads all modules
 	model.mu.Lock()
 	want := model.last.Sub(model.first)
 	model.mu.Unlock()
-	for _, s := range []*session{plain, named} {
+	for _, s := range []*recordingSession{plain, named} {
 		_, result, path := s.finish()
 		if slices.ContainsFunc(result.Notes, func(note string) bool { return strings.Contains(note, "/s/JOB/v1") }) {
 			t.Logf("%d tasks, in doubt", result.Tasks)
@@ -180,7 +182,7 @@ func testFramework(t *testing.T, python, name string, mayDoubt bool) {
 		got := replayTime(t, path, server.URL)
 		t.Logf("header %t: the agent took %.2f s, its replay %.2f s", s == named, want.Seconds(), got.Seconds())
 		if math.Abs(got.Seconds()/want.Seconds()-1) > 0.1 || result.Tasks != 1 {
-			t.Errorf("want one task and the same time within 10 %%:\n%s", shape(tasksOf(t, path)))
+			t.Errorf("want one task and the same time within 10 %%:\n%s", describeTaskGraphs(tasksOf(t, path)))
 		}
 	}
 }

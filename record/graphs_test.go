@@ -12,8 +12,8 @@ import (
 // Agents truncate text in the middle of a character, and servers accept it.
 func TestInvalidUTF8StillGivesAReadableTrace(t *testing.T) {
 	broken := func(text string) string { return strings.ReplaceAll(text, "?", "\xe4") }
-	s := start(t, &upstream{answer: "hi", describes: true})
-	s.post(chatPath, broken(fmt.Sprintf(hello, `,"stop":["?"]`)), "X-Reprise-Session", "main\xff")
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+	s.post(chatPath, broken(fmt.Sprintf(helloRequestFormat, `,"stop":["?"]`)), "X-Reprise-Session", "main\xff")
 	s.post("/reprise/v1/marks", broken(`{"mark":"tool_start","tool":"grep","session":"other","name":"gr?ep","args":{"q":"?"}}`))
 	s.post("/reprise/v1/marks", broken(`{"mark":"tool_end","tool":"grep","result":"?"}`))
 	s.post(chatPath, broken(`{"model":"m","messages":[{"role":"user","content":"hell?"}]}`), "X-Reprise-Session", "other")
@@ -27,9 +27,9 @@ func TestInvalidUTF8StillGivesAReadableTrace(t *testing.T) {
 // between them.
 func TestALoopWithToolsIsInferred(t *testing.T) {
 	const tools = `[{"id":"call_1","type":"function","function":{"name":"bash","arguments":"{}"}}]`
-	u := &upstream{answer: "", describes: true, tools: tools}
-	s := start(t, u)
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	u := &fakeUpstream{answer: "", describes: true, tools: tools}
+	s := startRecorder(t, u)
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	u.tools = ""
 	s.post(chatPath, `{"model":"m","messages":[{"role":"user","content":"hello"},{"role":"assistant","content":"","tool_calls":`+tools+`},
 		{"role":"tool","tool_call_id":"call_1","content":"done"}]}`)
@@ -51,8 +51,8 @@ func TestALoopWithToolsIsInferred(t *testing.T) {
 func TestASubAgentIsInferredFromQuotes(t *testing.T) {
 	const task, found = "Find out where the queue is made.", "It is made in the file server.go."
 	tools := fmt.Sprintf(`[{"id":"call_1","type":"function","function":{"name":"task","arguments":"{\"prompt\":\"%s\"}"}}]`, task)
-	u := &upstream{describes: true, tools: tools}
-	s := start(t, u)
+	u := &fakeUpstream{describes: true, tools: tools}
+	s := startRecorder(t, u)
 	turn := 0
 	ask := func(messages string) {
 		turn++
@@ -77,9 +77,9 @@ func TestASubAgentIsInferredFromQuotes(t *testing.T) {
 
 // Claude Code sends a sub-agent id in addition to the session id.
 func TestSubAgentsAreNamedByTheirHarness(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true})
-	s.post(chatPath, fmt.Sprintf(hello, ""), "X-Claude-Code-Session-Id", "main")
-	s.post(chatPath, fmt.Sprintf(hello, `,"seed":1`), "X-Claude-Code-Session-Id", "main", "X-Claude-Code-Agent-Id", "helper")
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""), "X-Claude-Code-Session-Id", "main")
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"seed":1`), "X-Claude-Code-Session-Id", "main", "X-Claude-Code-Agent-Id", "helper")
 	tasks, _, _ := s.finish()
 	if len(tasks) != 1 || tasks[0].ID != "main" || len(tasks[0].Nodes) != 2 || tasks[0].Nodes[1].Session != "helper" {
 		t.Errorf("%d tasks: %+v", len(tasks), tasks[0])
@@ -88,9 +88,9 @@ func TestSubAgentsAreNamedByTheirHarness(t *testing.T) {
 
 // Names, sessions and dependencies that an agent states are kept, and none is marked as inferred.
 func TestStatedGraphsAreKept(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	call := func(name, session string, after string) {
-		s.post(chatPath, fmt.Sprintf(hello, `,"seed":`+fmt.Sprint(len(name+session))), "X-Reprise-Task", "job", "X-Reprise-Session", session, "X-Reprise-Call", name, "X-Reprise-After", after)
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"seed":`+fmt.Sprint(len(name+session))), "X-Reprise-Task", "job", "X-Reprise-Session", session, "X-Reprise-Call", name, "X-Reprise-After", after)
 	}
 	mark := func(text string) {
 		if answer := s.post("/reprise/v1/marks", text); answer != "" {
@@ -127,7 +127,7 @@ func TestStatedGraphsAreKept(t *testing.T) {
 }
 
 func TestWrongMarksAreRefused(t *testing.T) {
-	s := start(t, &upstream{})
+	s := startRecorder(t, &fakeUpstream{})
 	for _, c := range []struct{ mark, says string }{
 		{`{"mark":"tool_start"}`, "tool_start needs the field 'tool'"},
 		{`{"mark":"toolstart","tool":"x"}`, "Use invocation, tool_start"},

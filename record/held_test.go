@@ -39,8 +39,8 @@ var heldStyles = []heldStyle{
 		`{"model":"m","conversation":"conv_$USER","input":"I am $USER."}`, `{"model":"m","conversation":{"id":"conv_$USER"},"input":"Yes."}`, responseAnswer},
 }
 
-// converse holds a conversation of three turns, and returns the answers.
-func (h heldStyle) converse(user string, post func(path, body string) string) (answers []string) {
+// postThreeTurns holds a conversation of three turns, and returns the answers.
+func (h heldStyle) postThreeTurns(user string, post func(path, body string) string) (answers []string) {
 	id := ""
 	for _, body := range []string{h.first, h.next, h.next} {
 		answer := gjson.Parse(post(h.path, strings.NewReplacer("$USER", user, "$ID", id).Replace(body)))
@@ -50,16 +50,16 @@ func (h heldStyle) converse(user string, post func(path, body string) string) (a
 	return answers
 }
 
-// record records the conversations of two users.
-func (h heldStyle) record(t *testing.T) (path string, said map[string][]string) {
+// recordTwoUsers records the conversations of two users.
+func (h heldStyle) recordTwoUsers(t *testing.T) (path string, said map[string][]string) {
 	var answers []string
 	for i := range 6 {
 		answers = append(answers, fmt.Sprintf(h.answer, fmt.Sprint("r", i), 100+10*(i%3)))
 	}
-	s := start(t, script(answers...))
+	s := startRecorder(t, scriptedUpstream(answers...))
 	said = map[string][]string{}
 	for _, user := range []string{"Ann", "Bob"} {
-		said[user] = h.converse(user, func(path, body string) string { return s.post(path, body) })
+		said[user] = h.postThreeTurns(user, func(path, body string) string { return s.post(path, body) })
 	}
 	_, _, path = s.finish()
 	return path, said
@@ -71,9 +71,9 @@ func TestAConversationOnTheServerIsFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, h := range heldStyles {
-		path, _ := h.record(t)
+		path, _ := h.recordTwoUsers(t)
 		tasks := tasksOf(t, path)
-		if got, one := outline(tasks), "call:0 wait call:105 wait call:115"; got != one+" | "+one {
+		if got, one := outlineNodes(tasks), "call:0 wait call:105 wait call:115"; got != one+" | "+one {
 			t.Fatalf("%s: %s", h.name, got)
 		}
 		task, account := target.Task(tasks[1])
@@ -90,17 +90,17 @@ func TestAConversationOnTheServerIsFollowed(t *testing.T) {
 
 func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
 	for _, h := range heldStyles {
-		path, said := h.record(t)
+		path, said := h.recordTwoUsers(t)
 		for _, from := range []string{"the call log", "the call log, tolerantly", "the trace"} {
 			if from == "the trace" {
 				if err := os.Remove(path + record.CallsSuffix); err != nil {
 					t.Fatal(err)
 				}
 			}
-			p := player(t, path)
+			p := mustNewPlayer(t, path)
 			p.Tolerant = strings.HasSuffix(from, "tolerantly")
 			for _, user := range []string{"Bob", "Ann"} {
-				got := h.converse(user, poster(p))
+				got := h.postThreeTurns(user, playerClient(p))
 				if !slices.Equal(got, said[user]) {
 					t.Errorf("%s from %s: %s gets %q, want %q", h.name, from, user, got, said[user])
 				}
@@ -110,16 +110,16 @@ func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
 }
 
 func TestALossIsToldAtItsFirstCall(t *testing.T) {
-	stream := events(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`, "[DONE]")
+	stream := sseStream(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`, "[DONE]")
 	for _, c := range []struct{ answer, path, body, ids, want string }{
-		{stream, chatPath, fmt.Sprintf(hello, `,"stream":true`), record.IDsAuto, "stream_options.include_usage"},
-		{stream, chatPath, fmt.Sprintf(hello, `,"stream":true`), record.IDsAnswer, "stream_options.include_usage"},
-		{says("b"), "/v1/completions", `{"model":"m","prompt":["a","b"]}`, record.IDsAuto, "several prompts"},
-		{says("b"), chatPath, chatOf(strings.Repeat("a", 1<<17)), record.IDsAuto, "--max-call-mib"},
+		{stream, chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`), record.IDsAuto, "stream_options.include_usage"},
+		{stream, chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`), record.IDsAnswer, "stream_options.include_usage"},
+		{chatResponse("b"), "/v1/completions", `{"model":"m","prompt":["a","b"]}`, record.IDsAuto, "several prompts"},
+		{chatResponse("b"), chatPath, chatOf(strings.Repeat("a", 1<<17)), record.IDsAuto, "--max-call-mib"},
 	} {
 		var mu sync.Mutex
 		told := 0
-		s := start(t, script(c.answer), func(o *record.Options) {
+		s := startRecorder(t, scriptedUpstream(c.answer), func(o *record.Options) {
 			o.IDs = c.ids
 			o.MaxCallBytes = 1 << 16
 			o.Log = func(line string) {
@@ -129,7 +129,7 @@ func TestALossIsToldAtItsFirstCall(t *testing.T) {
 			}
 		})
 		s.post(c.path, c.body)
-		eventually(t, "the loss is told", func() bool {
+		waitUntil(t, "the loss is told", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return told > 0
@@ -144,7 +144,7 @@ func TestALossIsToldAtItsFirstCall(t *testing.T) {
 // Older call logs do not say which thread a request continues.
 func TestAPlayerDoesNotGuessAThread(t *testing.T) {
 	h := heldStyles[0]
-	path, said := h.record(t)
+	path, said := h.recordTwoUsers(t)
 	text, err := os.ReadFile(path + record.CallsSuffix)
 	if err == nil {
 		err = os.WriteFile(path+record.CallsSuffix, regexp.MustCompile(`"thread":"\w+"`).ReplaceAll(text, nil), 0o600)
@@ -152,12 +152,12 @@ func TestAPlayerDoesNotGuessAThread(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := h.converse("Bob", poster(player(t, path))); got[0] != said["Bob"][0] || got[1] != "" {
+	if got := h.postThreeTurns("Bob", playerClient(mustNewPlayer(t, path))); got[0] != said["Bob"][0] || got[1] != "" {
 		t.Errorf("%q, want only the first of %q", got, said["Bob"])
 	}
 }
 
-func poster(p *record.Player) func(path, body string) string {
+func playerClient(p *record.Player) func(path, body string) string {
 	return func(path, body string) string {
 		w := httptest.NewRecorder()
 		p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))

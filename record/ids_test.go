@@ -15,13 +15,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// flat returns the ids of a sequence.
-func flat(s *token.Seq) (all []int) {
+// flattenIDs returns the ids of a sequence.
+func flattenIDs(s *token.Seq) (all []int) {
 	if s == nil {
 		return nil
 	}
 	parent, keep := s.Parent()
-	all = flat(parent)
+	all = flattenIDs(parent)
 	for _, id := range s.Leaf().Tokens {
 		all = append(all[:min(keep, len(all))], int(id))
 		keep = len(all)
@@ -31,10 +31,10 @@ func flat(s *token.Seq) (all []int) {
 
 func wantIDs(t *testing.T, n *trace.Node, input, output []int, from string) {
 	t.Helper()
-	if got := flat(n.Input); !slices.Equal(got, input) {
+	if got := flattenIDs(n.Input); !slices.Equal(got, input) {
 		t.Errorf("input %v, want %v", got, input)
 	}
-	if got := flat(n.Output); !slices.Equal(got, output) {
+	if got := flattenIDs(n.Output); !slices.Equal(got, output) {
 		t.Errorf("output %v, want %v", got, output)
 	}
 	if got := n.Details.Recorded.IDs; got != from {
@@ -42,19 +42,19 @@ func wantIDs(t *testing.T, n *trace.Node, input, output []int, from string) {
 	}
 }
 
-func withEnd(text string) []int { return append(bytesOf(text), eos) }
+func withEnd(text string) []int { return append(bytesOf(text), eosToken) }
 
 func TestIDsComeWithTheAnswerWhereTheServerCanReturnThem(t *testing.T) {
 	for _, stream := range []string{"", `,"stream":true`} {
-		s := start(t, &upstream{answer: "hi", describes: true})
-		s.post(chatPath, fmt.Sprintf(hello, stream))
+		s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream))
 		tasks, result, _ := s.finish()
-		wantIDs(t, one(t, tasks), ids("<user>hello<assistant>"), withEnd("hi"), "server")
+		wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
 		if result.WithIDs != 1 || result.Incomplete != nil {
 			t.Errorf("%+v", result)
 		}
 	}
-	s := start(t, &upstream{answer: "hi", describes: true})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	s.post("/v1/completions", `{"model":"m","prompt":"one two"}`)
 	s.post("/v1/completions", `{"model":"m","prompt":[7,8,9],"stream":true}`)
 	tasks, _, _ := s.finish()
@@ -65,45 +65,45 @@ func TestIDsComeWithTheAnswerWhereTheServerCanReturnThem(t *testing.T) {
 // With /tokenize, the output ids are the conversation's tokens after the prompt, including EOS.
 func TestIDsComeFromTokenizeWhereAnswersHaveNone(t *testing.T) {
 	for _, c := range []struct{ path, body, prompt string }{
-		{chatPath, fmt.Sprintf(hello, ""), "<user>hello<assistant>"},
-		{chatPath, fmt.Sprintf(hello, `,"stream":true`), "<user>hello<assistant>"},
+		{chatPath, fmt.Sprintf(helloRequestFormat, ""), "<user>hello<assistant>"},
+		{chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`), "<user>hello<assistant>"},
 		{"/v1/messages", `{"model":"m","max_tokens":9,"messages":[{"role":"user","content":[{"type":"text","text":"hello"}]}]}`, ""},
 	} {
-		s := start(t, &upstream{answer: "hi", tokenizes: true, usage: true})
+		s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true, usage: true})
 		s.post(c.path, c.body)
 		tasks, _, _ := s.finish()
 		if c.prompt == "" { // the fake server ignores content parts, so the counts differ
-			if n := one(t, tasks); n.Input != nil || n.InputTokens == 0 {
-				t.Errorf("kept ids that contradict the server's count: %v", flat(n.Input))
+			if n := onlyNode(t, tasks); n.Input != nil || n.InputTokens == 0 {
+				t.Errorf("kept ids that contradict the server's count: %v", flattenIDs(n.Input))
 			}
 			continue
 		}
-		wantIDs(t, one(t, tasks), ids(c.prompt), withEnd("hi"), "tokenize")
+		wantIDs(t, onlyNode(t, tasks), tokenizeRendered(c.prompt), withEnd("hi"), "tokenize")
 	}
-	s := start(t, &upstream{answer: "hi", tokenizes: true}, func(o *record.Options) { o.IDs = record.IDsAnswer })
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true}, func(o *record.Options) { o.IDs = record.IDsAnswer })
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
-	if n := one(t, tasks); n.Input != nil || n.InputTokens == 0 || n.OutputTokens != 3 {
+	if n := onlyNode(t, tasks); n.Input != nil || n.InputTokens == 0 || n.OutputTokens != 3 {
 		t.Errorf("want lengths only: %+v", n)
 	}
 }
 
 // The render endpoint is preferred to /tokenize.
 func TestPromptsAreRenderedByTheServer(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", renders: true, tokenizes: true})
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{answer: "hi", renders: true, tokenizes: true})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
-	wantIDs(t, one(t, tasks), ids("<user>hello<assistant>"), withEnd("hi"), "render+tokenize")
+	wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "render+tokenize")
 }
 
 // A cancelled response keeps the tokens received so far, even without usage.
 func TestACancelledResponseGetsIDs(t *testing.T) {
-	u := &upstream{answer: "hi", tokenizes: true, stall: make(chan struct{})}
-	s := start(t, u)
+	u := &fakeUpstream{answer: "hi", tokenizes: true, stall: make(chan struct{})}
+	s := startRecorder(t, u)
 	hangUp(t, s)
 	close(u.stall)
 	tasks, _, _ := s.finish()
-	wantIDs(t, one(t, tasks), ids("<user>hello<assistant>"), bytesOf("hi"), "tokenize")
+	wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), bytesOf("hi"), "tokenize")
 }
 
 // A failing /tokenize is not retried for every call, and is logged once. Calls keep their lengths.
@@ -118,14 +118,14 @@ func TestAFailingTokenizeEndpointIsSkipped(t *testing.T) {
 		{http.StatusBadGateway, 3, "the server's /tokenize fails (status 502) and is retried once a minute: calls whose responses have no token ids keep their lengths only, if they have counts (--tokenizer gives them ids)"},
 	} {
 		var told []string
-		u := &upstream{answer: "hi", refuses: c.status}
-		s := start(t, u, func(o *record.Options) {
+		u := &fakeUpstream{answer: "hi", refuses: c.status}
+		s := startRecorder(t, u, func(o *record.Options) {
 			o.Ask, o.Log = record.AskNever, func(line string) { told = append(told, line) }
 		})
 		const calls = 6
 		for range calls {
-			s.post(chatPath, fmt.Sprintf(hello, ""))
-			eventually(t, "the ids were looked for", func() bool { return s.recorder.Counts().Unresolved == 0 })
+			s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
+			waitUntil(t, "the ids were looked for", func() bool { return s.recorder.Counts().Unresolved == 0 })
 		}
 		_, result, _ := s.finish()
 		if u.refused != c.asked || !slices.Equal(told, []string{c.told}) || result.Calls != calls {
@@ -144,18 +144,18 @@ func TestTheServerMayStartAfterTheRecorder(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s := start(t, &upstream{}, func(o *record.Options) { o.Upstream = &url.URL{Scheme: "http", Host: address} })
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) { o.Upstream = &url.URL{Scheme: "http", Host: address} })
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	if l, err = net.Listen("tcp", address); err != nil {
 		t.Skip("somebody else has taken the port: ", err)
 	}
-	late := httptest.NewUnstartedServer(&upstream{answer: "hi", describes: true})
+	late := httptest.NewUnstartedServer(&fakeUpstream{answer: "hi", describes: true})
 	late.Listener = l
 	late.Start()
 	defer late.Close()
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
-	wantIDs(t, afterWait(t, tasks), ids("<user>hello<assistant>"), withEnd("hi"), "server")
+	wantIDs(t, afterWait(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
 }
 
 func TestIDsComeFromTheLocalTokenizerWhereTheServerHasNone(t *testing.T) {
@@ -163,15 +163,15 @@ func TestIDsComeFromTheLocalTokenizerWhereTheServerHasNone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := start(t, &upstream{answer: "hello world"}, func(o *record.Options) { o.Tokenizer = m })
+	s := startRecorder(t, &fakeUpstream{answer: "hello world"}, func(o *record.Options) { o.Tokenizer = m })
 	s.post("/v1/completions", `{"model":"m","prompt":"x y","stream":true}`)
 	tasks, _, _ := s.finish()
 	output, err := m.Encode("hello world", false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := one(t, tasks)
-	if got := flat(n.Output); len(got) != len(output) || n.Details.Recorded.IDs != "local" || n.InputTokens == 0 {
+	n := onlyNode(t, tasks)
+	if got := flattenIDs(n.Output); len(got) != len(output) || n.Details.Recorded.IDs != "local" || n.InputTokens == 0 {
 		t.Errorf("%v from %q, want %v", got, n.Details.Recorded.IDs, output)
 	}
 }
@@ -186,10 +186,10 @@ func TestAnAnswerKeepsItsLeadingSpaceInItsIDs(t *testing.T) {
 		t.Fatalf("%v and %v: want one token each, so that the count cannot tell them apart", spaced, bare)
 	}
 	answer := `{"choices":[{"message":{"content":" the"},"finish_reason":"length"}],"usage":{"completion_tokens":1}}`
-	s := start(t, script(answer), func(o *record.Options) { o.Tokenizer = model })
+	s := startRecorder(t, scriptedUpstream(answer), func(o *record.Options) { o.Tokenizer = model })
 	s.post(chatPath, chatOf("b"))
 	tasks, _, _ := s.finish()
-	if got := flat(one(t, tasks).Output); !slices.Equal(got, []int{int(spaced[0])}) {
+	if got := flattenIDs(onlyNode(t, tasks).Output); !slices.Equal(got, []int{int(spaced[0])}) {
 		t.Errorf("output %v, want %v", got, spaced)
 	}
 }
@@ -206,11 +206,11 @@ func TestTheOnlyChangeIsToAskForIDs(t *testing.T) {
 		{record.AskAlways, ``, ``},
 		{record.AskNever, `{"prompt":"x"}`, `{"prompt":"x"}`},
 	} {
-		u := &upstream{answer: "hi", describes: true}
-		s := start(t, u, func(o *record.Options) { o.Ask = c.ask })
+		u := &fakeUpstream{answer: "hi", describes: true}
+		s := startRecorder(t, u, func(o *record.Options) { o.Ask = c.ask })
 		s.post("/v1/completions", c.body)
 		s.stop()
-		if got := u.bodies(""); !slices.Contains(got, c.want) {
+		if got := u.bodiesContaining(""); !slices.Contains(got, c.want) {
 			t.Errorf("%s %q: the server has seen %q", c.ask, c.body, got)
 		}
 	}

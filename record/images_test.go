@@ -47,44 +47,46 @@ func (s *visionServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	s.held = ids
-	usage := object{"prompt_tokens": len(ids), "completion_tokens": 1}
+	usage := jsonObject{"prompt_tokens": len(ids), "completion_tokens": 1}
 	if s.counts {
 		images := len(slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return id != placeholder }))
-		usage["prompt_tokens_details"] = object{"multimodal_tokens": object{"image": images}}
+		usage["prompt_tokens_details"] = jsonObject{"multimodal_tokens": jsonObject{"image": images}}
 	}
-	answer := object{"id": "r1", "usage": usage, "choices": []object{{"message": object{"content": "A cat."}, "finish_reason": "stop"}}}
+	answer := jsonObject{"id": "r1", "usage": usage, "choices": []jsonObject{{"message": jsonObject{"content": "A cat."}, "finish_reason": "stop"}}}
 	if s.ids {
 		answer["prompt_token_ids"] = ids
-		answer["input_messages"] = []object{{"tokens": ids}}
-		answer["output_messages"] = []object{{"tokens": []int{5}}}
+		answer["input_messages"] = []jsonObject{{"tokens": ids}}
+		answer["output_messages"] = []jsonObject{{"tokens": []int{5}}}
 	}
 	io.WriteString(w, jsonOf(answer))
 }
 
-// words returns a text of so many tokens.
-func words(digit, tokens int) string { return strings.Repeat(fmt.Sprint("§§§§", digit), tokens) }
+// textOfTokens returns a text of so many tokens.
+func textOfTokens(digit, tokens int) string {
+	return strings.Repeat(fmt.Sprint("§§§§", digit), tokens)
+}
 
-// pixels returns the data of an image, which has far more bytes than tokens, and begins like all others.
-func pixels(name string) string {
+// fakeImageData returns the data of an image, which has far more bytes than tokens, and begins like all others.
+func fakeImageData(name string) string {
 	return "PIXELS" + strings.Repeat("A", 20_000) + strings.Repeat(name, 20_000)
 }
 
 // visionAPIs return the path and the body of a request with a system prompt, an image and a question.
 var visionAPIs = map[string]func(image, question string) (path, body string){
 	"chat": func(image, question string) (string, string) {
-		return chatPath, fmt.Sprintf(`{"messages":[{"role":"system","content":%q},{"role":"user","content":[{"type":"image_url","image_url":{"url":%q}},{"type":"text","text":%q}]}]}`, words(1, systemText), image, question)
+		return chatPath, fmt.Sprintf(`{"messages":[{"role":"system","content":%q},{"role":"user","content":[{"type":"image_url","image_url":{"url":%q}},{"type":"text","text":%q}]}]}`, textOfTokens(1, systemText), image, question)
 	},
 	"a tool's result in messages": func(image, question string) (string, string) {
-		return "/v1/messages", fmt.Sprintf(`{"system":%q,"messages":[{"role":"user","content":[{"type":"tool_result","tool_use_id":"t","content":[{"type":"image","source":{"data":%q}}]},{"type":"text","text":%q}]}]}`, words(1, systemText), image, question)
+		return "/v1/messages", fmt.Sprintf(`{"system":%q,"messages":[{"role":"user","content":[{"type":"tool_result","tool_use_id":"t","content":[{"type":"image","source":{"data":%q}}]},{"type":"text","text":%q}]}]}`, textOfTokens(1, systemText), image, question)
 	},
 	"responses": func(image, question string) (string, string) {
-		return "/v1/responses", fmt.Sprintf(`{"instructions":%q,"input":[{"role":"user","content":[{"type":"input_image","image_url":%q},{"type":"input_text","text":%q}]}]}`, words(1, systemText), image, question)
+		return "/v1/responses", fmt.Sprintf(`{"instructions":%q,"input":[{"role":"user","content":[{"type":"input_image","image_url":%q},{"type":"input_text","text":%q}]}]}`, textOfTokens(1, systemText), image, question)
 	},
 	"a screenshot in responses": func(image, question string) (string, string) {
-		return "/v1/responses", fmt.Sprintf(`{"instructions":%q,"input":[{"type":"computer_call_output","call_id":"c","output":{"type":"computer_screenshot","file_id":%q}},{"role":"user","content":%q}]}`, words(1, systemText), image, question)
+		return "/v1/responses", fmt.Sprintf(`{"instructions":%q,"input":[{"type":"computer_call_output","call_id":"c","output":{"type":"computer_screenshot","file_id":%q}},{"role":"user","content":%q}]}`, textOfTokens(1, systemText), image, question)
 	},
 	"generate": func(image, question string) (string, string) {
-		return "/inference/v1/generate", fmt.Sprintf(`{"a":%q,"features":{"mm_hashes":{"image":[%q]}},"b":%q}`, words(1, systemText), image, question)
+		return "/inference/v1/generate", fmt.Sprintf(`{"a":%q,"features":{"mm_hashes":{"image":[%q]}},"b":%q}`, textOfTokens(1, systemText), image, question)
 	},
 }
 
@@ -94,14 +96,14 @@ func TestOnlyEqualImagesShareAPrefix(t *testing.T) {
 			if hasIDs := !strings.Contains(api, "messages"); server.ids && !hasIDs || !server.ids && api == "generate" {
 				continue
 			}
-			s := start(t, &server)
+			s := startRecorder(t, &server)
 			for i, image := range []string{"a", "b", "c", "c"} {
-				s.post(request(pixels(image), words(2+i, 100)))
+				s.post(request(fakeImageData(image), textOfTokens(2+i, 100)))
 			}
 			all, _, _ := s.finish()
 			calls := callsOf(all)
 			want := []int{0, systemText, systemText, systemText + imageTokens}
-			if got := reused(calls); !slices.EqualFunc(got, want, func(x, y int) bool { return max(x-y, y-x) <= 24 }) {
+			if got := reusedTokensPerCall(calls); !slices.EqualFunc(got, want, func(x, y int) bool { return max(x-y, y-x) <= 24 }) {
 				t.Errorf("%s, ids %v: the prompts share %v tokens, want %v", api, server.ids, got, want)
 			}
 			for _, n := range calls {
@@ -115,24 +117,24 @@ func TestOnlyEqualImagesShareAPrefix(t *testing.T) {
 
 func TestAConversationKeepsItsEarlierImages(t *testing.T) {
 	turn := func(image string) string {
-		return fmt.Sprintf(`{"role":"user","content":[{"type":"input_text","text":%q},{"type":"input_image","image_url":%q}]}`, words(1, 50), pixels(image))
+		return fmt.Sprintf(`{"role":"user","content":[{"type":"input_text","text":%q},{"type":"input_image","image_url":%q}]}`, textOfTokens(1, 50), fakeImageData(image))
 	}
 	for _, second := range []string{`{"input":[` + turn("a") + "," + turn("b") + `]}`, `{"previous_response_id":"r1","input":[` + turn("b") + `]}`} {
-		s := start(t, &visionServer{ids: true, tiles: 1}, func(o *record.Options) { o.Redact = true })
+		s := startRecorder(t, &visionServer{ids: true, tiles: 1}, func(o *record.Options) { o.Redact = true })
 		s.post("/v1/responses", `{"input":[`+turn("a")+`]}`)
 		s.post("/v1/responses", second)
 		all, _, _ := s.finish()
 		calls := callsOf(all)
 		images, tokens := calls[1].Images()
-		if got := reused(calls)[1]; got != int(calls[0].InputTokens) || images != 2 || tokens != 2*imageTokens {
+		if got := reusedTokensPerCall(calls)[1]; got != int(calls[0].InputTokens) || images != 2 || tokens != 2*imageTokens {
 			t.Errorf("the second prompt shares %d of %d tokens, and has %d images of %d", got, calls[0].InputTokens, images, tokens)
 		}
 	}
 }
 
 func TestImagesWithoutIDsOrACountHaveNoMadeUpTokens(t *testing.T) {
-	s := start(t, &visionServer{tiles: 1})
-	s.post(visionAPIs["chat"](pixels("a"), "Who?"))
+	s := startRecorder(t, &visionServer{tiles: 1})
+	s.post(visionAPIs["chat"](fakeImageData("a"), "Who?"))
 	all, _, _ := s.finish()
 	if images, tokens := all[0].Nodes[0].Images(); images != 1 || tokens != 0 {
 		t.Errorf("%d images of %d tokens", images, tokens)

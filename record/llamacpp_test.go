@@ -14,13 +14,13 @@ import (
 	"github.com/reprise-sim/reprise/live/force"
 )
 
-// llama answers every call with "hi". Each character is a token, and the special one, "$", ends a turn.
-type llama struct {
+// fakeLlamaCpp answers every call with "hi". Each character is a token, and the special one, "$", ends a turn.
+type fakeLlamaCpp struct {
 	finish  string
 	outputs int
 }
 
-func (l llama) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (l fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	q := gjson.ParseBytes(body)
 	w.Header().Set("Server", "llama.cpp")
@@ -43,26 +43,26 @@ func (l llama) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func TestLlamaCppGivesIDsThatMatchItsCounts(t *testing.T) {
 	for name, c := range map[string]struct {
-		server       llama
+		server       fakeLlamaCpp
 		fields, want string
 		completion   bool
 	}{
-		"end token":        {server: llama{"stop", 3}, fields: `"repeat_penalty":1.1`, want: "hi$"},
-		"completion":       {server: llama{"stop", 3}, completion: true, fields: `"seed":1`, want: "hi$"},
-		"its stop word":    {server: llama{"stop", 3}, completion: true, fields: `"stop":"xy"`},
-		"limit":            {server: llama{"length", 2}, fields: `"grammar":"g"`, want: "hi"},
-		"other count":      {server: llama{"length", 3}, fields: `"json_schema":{}`},
-		"long stop word":   {server: llama{"stop", 3}, fields: `"stop":["xy"]`, want: "hi$"},
-		"stop word or end": {server: llama{"stop", 3}, fields: `"stop":["xy","z"]`},
+		"end token":        {server: fakeLlamaCpp{"stop", 3}, fields: `"repeat_penalty":1.1`, want: "hi$"},
+		"completion":       {server: fakeLlamaCpp{"stop", 3}, completion: true, fields: `"seed":1`, want: "hi$"},
+		"its stop word":    {server: fakeLlamaCpp{"stop", 3}, completion: true, fields: `"stop":"xy"`},
+		"limit":            {server: fakeLlamaCpp{"length", 2}, fields: `"grammar":"g"`, want: "hi"},
+		"other count":      {server: fakeLlamaCpp{"length", 3}, fields: `"json_schema":{}`},
+		"long stop word":   {server: fakeLlamaCpp{"stop", 3}, fields: `"stop":["xy"]`, want: "hi$"},
+		"stop word or end": {server: fakeLlamaCpp{"stop", 3}, fields: `"stop":["xy","z"]`},
 	} {
-		s := start(t, c.server)
+		s := startRecorder(t, c.server)
 		if c.completion {
 			s.post("/v1/completions", `{"prompt":"ab",`+c.fields+`}`)
 		} else {
 			s.post(chatPath, `{"messages":[{"role":"user","content":"a"}],`+c.fields+`}`)
 		}
 		tasks, _, _ := s.finish()
-		n, got := one(t, tasks), ""
+		n, got := onlyNode(t, tasks), ""
 		if force.Known(n.Output) {
 			for _, id := range force.IDs(n.Output) {
 				got += string(rune(id))
@@ -77,11 +77,11 @@ func TestLlamaCppGivesIDsThatMatchItsCounts(t *testing.T) {
 func TestLlamaCppIsNotAskedForItsEOSTokenAtEachCompletion(t *testing.T) {
 	const completions = 30 // more than are looked up at once
 	var asked atomic.Int32
-	s := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/props" {
 			asked.Add(1)
 		}
-		llama{finish: "stop", outputs: 3}.ServeHTTP(w, r)
+		fakeLlamaCpp{finish: "stop", outputs: 3}.ServeHTTP(w, r)
 	}))
 	for range completions {
 		s.post("/v1/completions", `{"prompt":"ab"}`)
@@ -97,7 +97,7 @@ func TestLlamaCppIsNotAskedForItsEOSTokenAtEachCompletion(t *testing.T) {
 
 func TestCallsOfAServersOwnAPIPassUnchangedAndCountAsLost(t *testing.T) {
 	const request = `{"prompt":"a","stream":true}`
-	s := start(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		body, _ := io.ReadAll(req.Body)
 		_, _ = w.Write(body)
 	}))

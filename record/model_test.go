@@ -14,43 +14,43 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-type object = map[string]any
+type jsonObject = map[string]any
 
-// step is one answer of a scripted model.
-type step struct {
+// scriptStep is one answer of a scripted model.
+type scriptStep struct {
 	says   string
-	uses   []use
+	uses   []toolUse
 	takes  time.Duration
 	tokens int // of its output; 0: answerTokens
 }
 
-// use is a tool call. In its arguments, $AGENT1 stands for the first agent id among the tool results.
-type use struct {
+// toolUse is a tool call. In its arguments, $AGENT1 stands for the first agent id among the tool results.
+type toolUse struct {
 	name string // NAMESPACE.NAME in the Responses API
-	args object
+	args jsonObject
 }
 
-// model answers in the chat, Messages and Responses APIs. The last user text that names a script
+// scriptedModel answers in the chat, Messages and Responses APIs. The last user text that names a script
 // selects it, and the number of answers since then selects the step.
-type model struct {
-	scripts map[string][]step
+type scriptedModel struct {
+	scripts map[string][]scriptStep
 	answers atomic.Int64
 }
 
 var agentID = regexp.MustCompile(`agent_id\\":\s*\\"([^\\]+)`)
 
-var scriptedAPIs = map[string]func(*answer) (object, []object){
-	chatPath: (*answer).chat, "/v1/messages": (*answer).messages, "/v1/responses": (*answer).responses,
+var scriptedAPIs = map[string]func(*scriptedAnswer) (jsonObject, []jsonObject){
+	chatPath: (*scriptedAnswer).inChatAPI, "/v1/messages": (*scriptedAnswer).inMessagesAPI, "/v1/responses": (*scriptedAnswer).inResponsesAPI,
 }
 
-func (m *model) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	api, known := scriptedAPIs[req.URL.Path]
 	if !known || req.Method != http.MethodPost {
 		http.NotFound(w, req)
 		return
 	}
 	body, _ := io.ReadAll(req.Body)
-	a := &answer{step: m.step(body), number: m.answers.Add(1), prompt: len(body) / 4}
+	a := &scriptedAnswer{scriptStep: m.selectStep(body), number: m.answers.Add(1), prompt: len(body) / 4}
 	for i, id := range agentID.FindAllSubmatch(body, -1) {
 		a.agents = append(a.agents, fmt.Sprint("$AGENT", i+1), string(id[1]))
 	}
@@ -66,7 +66,7 @@ func (m *model) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 // streamOf returns the server-sent events of a response. Only those of chat completions have no type.
-func streamOf(events []object) (stream []string) {
+func streamOf(events []jsonObject) (stream []string) {
 	for _, e := range events {
 		text := "data: " + jsonOf(e) + "\n\n"
 		if e["type"] != nil {
@@ -80,8 +80,8 @@ func streamOf(events []object) (stream []string) {
 	return stream
 }
 
-func (m *model) step(body []byte) step {
-	var script []step
+func (m *scriptedModel) selectStep(body []byte) scriptStep {
+	var script []scriptStep
 	at, answering := 0, false
 	for _, item := range gjson.GetBytes(body, "[messages,input].0").Array() {
 		kind := item.Get("type").Str
@@ -97,7 +97,7 @@ func (m *model) step(body []byte) step {
 		}
 	}
 	if at >= len(script) {
-		return step{says: "Nothing is left to do."}
+		return scriptStep{says: "Nothing is left to do."}
 	}
 	return script[at]
 }
@@ -107,9 +107,9 @@ func jsonOf(v any) string {
 	return string(text)
 }
 
-// answer is a step with its place in a run.
-type answer struct {
-	step
+// scriptedAnswer is a step with its place in a run.
+type scriptedAnswer struct {
+	scriptStep
 	number int64
 	prompt int      // tokens
 	agents []string // pairs of a placeholder and an id
@@ -117,86 +117,86 @@ type answer struct {
 
 const answerTokens = 20
 
-func (a *answer) output() int { return cmp.Or(a.tokens, answerTokens) }
+func (a *scriptedAnswer) numOutputTokens() int { return cmp.Or(a.tokens, answerTokens) }
 
-func (a *answer) id(i int) string { return fmt.Sprintf("call_%d_%d", a.number, i) }
+func (a *scriptedAnswer) toolCallID(i int) string { return fmt.Sprintf("call_%d_%d", a.number, i) }
 
-func (a *answer) arguments(u use) string {
+func (a *scriptedAnswer) toolArguments(u toolUse) string {
 	return strings.NewReplacer(a.agents...).Replace(jsonOf(u.args))
 }
 
-func (a *answer) chat() (whole object, events []object) {
-	var calls []object
-	deltas := []object{{"role": "assistant", "content": a.says}}
+func (a *scriptedAnswer) inChatAPI() (whole jsonObject, events []jsonObject) {
+	var calls []jsonObject
+	deltas := []jsonObject{{"role": "assistant", "content": a.says}}
 	for i, u := range a.uses {
-		function := object{"name": u.name, "arguments": a.arguments(u)}
-		calls = append(calls, object{"id": a.id(i), "type": "function", "function": function})
-		deltas = append(deltas, object{"tool_calls": []object{{"index": i, "id": a.id(i), "type": "function", "function": function}}})
+		function := jsonObject{"name": u.name, "arguments": a.toolArguments(u)}
+		calls = append(calls, jsonObject{"id": a.toolCallID(i), "type": "function", "function": function})
+		deltas = append(deltas, jsonObject{"tool_calls": []jsonObject{{"index": i, "id": a.toolCallID(i), "type": "function", "function": function}}})
 	}
 
 	id := fmt.Sprint("chat_", a.number)
-	usage := object{"prompt_tokens": a.prompt, "completion_tokens": a.output(), "total_tokens": a.prompt + a.output()}
+	usage := jsonObject{"prompt_tokens": a.prompt, "completion_tokens": a.numOutputTokens(), "total_tokens": a.prompt + a.numOutputTokens()}
 	for _, delta := range deltas {
-		events = append(events, object{"id": id, "choices": []object{{"index": 0, "delta": delta}}})
+		events = append(events, jsonObject{"id": id, "choices": []jsonObject{{"index": 0, "delta": delta}}})
 	}
-	events = append(events, object{"id": id, "choices": []object{{"index": 0, "delta": object{}, "finish_reason": "stop"}}, "usage": usage})
+	events = append(events, jsonObject{"id": id, "choices": []jsonObject{{"index": 0, "delta": jsonObject{}, "finish_reason": "stop"}}, "usage": usage})
 
-	return object{
+	return jsonObject{
 		"id": id, "object": "chat.completion", "created": 1, "model": "scripted", "usage": usage,
-		"choices": []object{{"index": 0, "message": object{"role": "assistant", "content": a.says, "tool_calls": calls}, "finish_reason": "stop"}},
+		"choices": []jsonObject{{"index": 0, "message": jsonObject{"role": "assistant", "content": a.says, "tool_calls": calls}, "finish_reason": "stop"}},
 	}, events
 }
 
-// messages streams each tool call's arguments in pieces of 7 bytes, which cut ids apart.
-func (a *answer) messages() (whole object, events []object) {
-	usage, blocks, stop := object{"input_tokens": a.prompt, "output_tokens": a.output()}, []object{}, "end_turn"
-	message := func() object {
-		return object{"id": fmt.Sprint("msg_", a.number), "type": "message", "role": "assistant", "model": "scripted", "content": blocks, "usage": usage}
+// inMessagesAPI streams each tool call's arguments in pieces of 7 bytes, which cut ids apart.
+func (a *scriptedAnswer) inMessagesAPI() (whole jsonObject, events []jsonObject) {
+	usage, blocks, stop := jsonObject{"input_tokens": a.prompt, "output_tokens": a.numOutputTokens()}, []jsonObject{}, "end_turn"
+	message := func() jsonObject {
+		return jsonObject{"id": fmt.Sprint("msg_", a.number), "type": "message", "role": "assistant", "model": "scripted", "content": blocks, "usage": usage}
 	}
-	events = []object{{"type": "message_start", "message": message()}}
-	add := func(start, block object, kind, field, text string) {
-		events = append(events, object{"type": "content_block_start", "index": len(blocks), "content_block": start})
+	events = []jsonObject{{"type": "message_start", "message": message()}}
+	add := func(start, block jsonObject, kind, field, text string) {
+		events = append(events, jsonObject{"type": "content_block_start", "index": len(blocks), "content_block": start})
 		for ; text != ""; text = text[min(7, len(text)):] {
-			events = append(events, object{"type": "content_block_delta", "index": len(blocks), "delta": object{"type": kind, field: text[:min(7, len(text))]}})
+			events = append(events, jsonObject{"type": "content_block_delta", "index": len(blocks), "delta": jsonObject{"type": kind, field: text[:min(7, len(text))]}})
 		}
-		events = append(events, object{"type": "content_block_stop", "index": len(blocks)})
+		events = append(events, jsonObject{"type": "content_block_stop", "index": len(blocks)})
 		blocks = append(blocks, block)
 	}
 	if a.says != "" {
-		add(object{"type": "text", "text": ""}, object{"type": "text", "text": a.says}, "text_delta", "text", a.says)
+		add(jsonObject{"type": "text", "text": ""}, jsonObject{"type": "text", "text": a.says}, "text_delta", "text", a.says)
 	}
 	for i, u := range a.uses {
-		block := func(input string) object {
-			return object{"type": "tool_use", "id": a.id(i), "name": u.name, "input": json.RawMessage(input)}
+		block := func(input string) jsonObject {
+			return jsonObject{"type": "tool_use", "id": a.toolCallID(i), "name": u.name, "input": json.RawMessage(input)}
 		}
-		add(block("{}"), block(a.arguments(u)), "input_json_delta", "partial_json", a.arguments(u))
+		add(block("{}"), block(a.toolArguments(u)), "input_json_delta", "partial_json", a.toolArguments(u))
 		stop = "tool_use"
 	}
 	whole = message()
 	whole["stop_reason"] = stop
-	return whole, append(events, object{"type": "message_delta", "delta": object{"stop_reason": stop}, "usage": usage}, object{"type": "message_stop"})
+	return whole, append(events, jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": stop}, "usage": usage}, jsonObject{"type": "message_stop"})
 }
 
-func (a *answer) responses() (whole object, events []object) {
+func (a *scriptedAnswer) inResponsesAPI() (whole jsonObject, events []jsonObject) {
 	id := fmt.Sprint("resp_", a.number)
-	var items []object
+	var items []jsonObject
 	if a.says != "" {
-		items = append(items, object{"type": "message", "id": "msg_" + id, "role": "assistant", "content": []object{{"type": "output_text", "text": a.says}}})
+		items = append(items, jsonObject{"type": "message", "id": "msg_" + id, "role": "assistant", "content": []jsonObject{{"type": "output_text", "text": a.says}}})
 	}
 	for i, u := range a.uses {
-		item := object{"type": "function_call", "id": "fc_" + a.id(i), "call_id": a.id(i), "name": u.name, "arguments": a.arguments(u)}
+		item := jsonObject{"type": "function_call", "id": "fc_" + a.toolCallID(i), "call_id": a.toolCallID(i), "name": u.name, "arguments": a.toolArguments(u)}
 		if namespace, name, found := strings.Cut(u.name, "."); found {
 			item["namespace"], item["name"] = namespace, name
 		}
 		items = append(items, item)
 	}
-	events = []object{{"type": "response.created", "response": object{"id": id}}}
+	events = []jsonObject{{"type": "response.created", "response": jsonObject{"id": id}}}
 	for i, item := range items {
-		events = append(events, object{"type": "response.output_item.done", "output_index": i, "item": item})
+		events = append(events, jsonObject{"type": "response.output_item.done", "output_index": i, "item": item})
 	}
-	whole = object{
+	whole = jsonObject{
 		"id": id, "status": "completed", "output": items,
-		"usage": object{"input_tokens": a.prompt, "output_tokens": a.output(), "total_tokens": a.prompt + a.output()},
+		"usage": jsonObject{"input_tokens": a.prompt, "output_tokens": a.numOutputTokens(), "total_tokens": a.prompt + a.numOutputTokens()},
 	}
-	return whole, append(events, object{"type": "response.completed", "response": whole})
+	return whole, append(events, jsonObject{"type": "response.completed", "response": whole})
 }

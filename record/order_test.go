@@ -26,11 +26,11 @@ func TestAnAnswerIsFoundWhereverAnAgentPutsIt(t *testing.T) {
 		{"a label of every prompt", chatOf("1? Say: " + summary), summary, chatOf("2? Say: " + summary), 2},
 		{"a label of every system prompt", system("9:00. Say: " + summary), summary, system("9:01. Say: " + summary), 2},
 	} {
-		s := start(t, script(says(c.answer)))
+		s := startRecorder(t, scriptedUpstream(chatResponse(c.answer)))
 		s.post(chatPath, c.first, "X-Reprise-Task", "job") // so that only text can join the calls, and not their timing
 		s.post(chatPath, c.second)
 		if tasks, _, _ := s.finish(); len(tasks) != c.tasks {
-			t.Errorf("%s: %s", c.name, outline(tasks))
+			t.Errorf("%s: %s", c.name, outlineNodes(tasks))
 		}
 	}
 }
@@ -39,26 +39,26 @@ func TestArgumentsTellEqualToolCallIDsApart(t *testing.T) {
 	const message = `{"role":"assistant","tool_calls":[{"id":"call_0","function":{"name":"f","arguments":"[%s%d]"}}]}`
 	var answers []string
 	for i := range 6 {
-		answers = append(answers, fmt.Sprintf(`{"choices":[{"message":`+message+`}],`+counted+`}`, "", i))
+		answers = append(answers, fmt.Sprintf(`{"choices":[{"message":`+message+`}],`+usageJSON+`}`, "", i))
 	}
-	s := start(t, script(answers...))
+	s := startRecorder(t, scriptedUpstream(answers...))
 	s.post(chatPath, chatOf("a"))
 	s.post(chatPath, chatOf("b"))
 	for i := range 4 { // two agents in turn, with sliding windows and their own JSON style
 		s.post(chatPath, fmt.Sprintf(`{"model":"m","messages":[{"role":"user","content":"step %d"},`+message+`,{"role":"tool","tool_call_id":"call_0"}]}`, i, " ", i))
 	}
-	if tasks, _, _ := s.finish(); outline(tasks) != "call:0 f[0] call:0 f[2] call:0 | call:0 f[1] call:0 f[3] call:0" {
-		t.Error(outline(tasks))
+	if tasks, _, _ := s.finish(); outlineNodes(tasks) != "call:0 f[0] call:0 f[2] call:0 | call:0 f[1] call:0 f[3] call:0" {
+		t.Error(outlineNodes(tasks))
 	}
 }
 
 func TestAClientMayContinueBeforeTheStreamEnds(t *testing.T) {
-	wentOn, answer := make(chan struct{}), script(events(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`), says("d"))
-	s := start(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	wentOn, answer := make(chan struct{}), scriptedUpstream(sseStream(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`), chatResponse("d"))
+	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if answer(w, req); req.URL.RawQuery == "late" {
 			w.(http.Flusher).Flush()
 			<-wentOn
-			io.WriteString(w, events("{"+counted+"}", "[DONE]"))
+			io.WriteString(w, sseStream("{"+usageJSON+"}", "[DONE]"))
 		}
 	}))
 	first, err := http.Post(s.url+chatPath+"?late", "application/json", strings.NewReader(chatOf("a")))
@@ -70,7 +70,7 @@ func TestAClientMayContinueBeforeTheStreamEnds(t *testing.T) {
 	s.post(chatPath, chatOf("a", "b", "c"))
 	close(wentOn)
 	io.Copy(io.Discard, first.Body)
-	if tasks, _, _ := s.finish(); outline(tasks) != "call:0 wait call:30" {
-		t.Error(outline(tasks))
+	if tasks, _, _ := s.finish(); outlineNodes(tasks) != "call:0 wait call:30" {
+		t.Error(outlineNodes(tasks))
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/record"
 )
 
-func player(t *testing.T, path string) *record.Player {
+func mustNewPlayer(t *testing.T, path string) *record.Player {
 	t.Helper()
 	p, err := record.NewPlayer(path)
 	if err != nil {
@@ -26,7 +26,7 @@ func player(t *testing.T, path string) *record.Player {
 	return p
 }
 
-func play(p *record.Player, body string) string {
+func playChat(p *record.Player, body string) string {
 	w := httptest.NewRecorder()
 	p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, chatPath, strings.NewReader(body)))
 	return w.Body.String()
@@ -34,17 +34,17 @@ func play(p *record.Player, body string) string {
 
 func TestAPlayerServesRecordedResponses(t *testing.T) {
 	// Without usage this call is not in the trace, but it is still played.
-	stream := events(`{"choices":[{"delta":{"content":"ä"}}]}`, `{"choices":[{"delta":{"content":"ö"}}]}`, "[DONE]")
-	answers, requests := []string{says("first"), says("second"), stream}, []string{chatOf("a"), chatOf("a"), chatOf("a", "second", "go on")}
-	s := start(t, script(answers...))
+	stream := sseStream(`{"choices":[{"delta":{"content":"ä"}}]}`, `{"choices":[{"delta":{"content":"ö"}}]}`, "[DONE]")
+	answers, requests := []string{chatResponse("first"), chatResponse("second"), stream}, []string{chatOf("a"), chatOf("a"), chatOf("a", "second", "go on")}
+	s := startRecorder(t, scriptedUpstream(answers...))
 	for _, request := range requests {
 		s.post(chatPath, request)
 	}
 	_, _, path := s.finish()
-	p := player(t, path)
+	p := mustNewPlayer(t, path)
 	requests[1] = `{"messages": [{"content": "a", "role": "user"}], "stream": false, "model": "m"}`
 	for i, request := range requests {
-		if got := play(p, request); got != answers[i] {
+		if got := playChat(p, request); got != answers[i] {
 			t.Errorf("call %d: %s", i, got)
 		}
 	}
@@ -53,14 +53,14 @@ func TestAPlayerServesRecordedResponses(t *testing.T) {
 		chatOf("a", "second", "stop"):  `message 3: got {"content":"stop","role":"user"}, recorded {"content":"go on"`,
 		`{"seed":1,` + chatOf("a")[1:]: "seed: got 1, recorded nothing",
 	} {
-		if got := gjson.Get(play(p, request), "error.message").Str; !strings.Contains(got, want) {
+		if got := gjson.Get(playChat(p, request), "error.message").Str; !strings.Contains(got, want) {
 			t.Errorf("%s: want %s", got, want)
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		p, began := player(t, path), time.Now()
+		p, began := mustNewPlayer(t, path), time.Now()
 		p.Pauses = true
-		play(p, chatOf("a"))
+		playChat(p, chatOf("a"))
 		if r := tasksOf(t, path)[0].Nodes[0].Details.Recorded; math.Abs(time.Since(began).Seconds()*1000-(r.EndMs-r.StartMs)) > 0.01 {
 			t.Errorf("took %v, recorded %+v", time.Since(began), r)
 		}
@@ -75,19 +75,19 @@ func TestATraceAloneIsPlayed(t *testing.T) {
 		"/v1/messages":    `"content":[{"type":"text","text":"b"},{"type":"tool_use","id":"c","name":"f","input":{}}]`,
 		"/v1/responses":   `"output":[{"type":"message","content":[{"text":"b"}]},{"type":"function_call","call_id":"c","name":"f","arguments":"{}"}]`,
 	} {
-		var server http.Handler = script("{" + answer + "," + counted + "}")
+		var server http.Handler = scriptedUpstream("{" + answer + "," + usageJSON + "}")
 		var texts [2]string
 		for i := range texts {
-			s := start(t, server)
+			s := startRecorder(t, server)
 			for _, stream := range []bool{false, true} {
-				s.post(api, fmt.Sprintf(hello, fmt.Sprint(`,"system":"s","input":"a","prompt":"a","tools":[{}],"stream":`, stream)))
+				s.post(api, fmt.Sprintf(helloRequestFormat, fmt.Sprint(`,"system":"s","input":"a","prompt":"a","tools":[{}],"stream":`, stream)))
 			}
 			tasks, _, path := s.finish()
 			for _, task := range tasks {
 				texts[i] += string(task.Nodes[0].Details.Messages)
 			}
 			os.Remove(path + record.CallsSuffix)
-			server = player(t, path)
+			server = mustNewPlayer(t, path)
 		}
 		if texts[0] != texts[1] {
 			t.Errorf("%s:\n%s\n%s", api, texts[0], texts[1])
@@ -96,11 +96,11 @@ func TestATraceAloneIsPlayed(t *testing.T) {
 }
 
 func TestAKeySplitAcrossChunksIsMasked(t *testing.T) {
-	s := start(t, &upstream{answer: "sk-123456789"})
-	request := fmt.Sprintf(hello, `,"stream":true`)
+	s := startRecorder(t, &fakeUpstream{answer: "sk-123456789"})
+	request := fmt.Sprintf(helloRequestFormat, `,"stream":true`)
 	s.post(chatPath, request, "Authorization", "Bearer sk-123456789")
 	_, _, path := s.finish()
-	if got := play(player(t, path), request); !strings.Contains(got, "************") {
+	if got := playChat(mustNewPlayer(t, path), request); !strings.Contains(got, "************") {
 		t.Error(got)
 	}
 }
@@ -108,9 +108,9 @@ func TestAKeySplitAcrossChunksIsMasked(t *testing.T) {
 func TestAnErrorIsPlayedWithItsAdviceOnRetries(t *testing.T) {
 	for _, body := range []string{`{"error":{"message":"slow down"}}`, ""} {
 		var asked atomic.Bool
-		s := start(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != chatPath || asked.Swap(true) {
-				script(says("now")).ServeHTTP(w, r)
+				scriptedUpstream(chatResponse("now")).ServeHTTP(w, r)
 				return
 			}
 			w.Header().Set("Retry-After", "5")
@@ -121,7 +121,7 @@ func TestAnErrorIsPlayedWithItsAdviceOnRetries(t *testing.T) {
 		s.post(chatPath, chatOf("a"))
 		s.post(chatPath, chatOf("a"))
 		_, _, path := s.finish()
-		p := player(t, path)
+		p := mustNewPlayer(t, path)
 		for _, want := range []string{"429 5 true", "200  "} {
 			w := httptest.NewRecorder()
 			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, chatPath, strings.NewReader(chatOf("a"))))
@@ -135,7 +135,7 @@ func TestAnErrorIsPlayedWithItsAdviceOnRetries(t *testing.T) {
 func TestStrictPlaybackComparesAnEnginesOwnParameters(t *testing.T) {
 	for _, name := range []string{"grammar", "json_schema", "repeat_penalty", "dry_base", "n_predict", "ebnf"} {
 		with := func(value int, text string) string { return fmt.Sprintf(`{%q:%d,%s`, name, value, chatOf(text)[1:]) }
-		s := start(t, script(says("first"), says("second")))
+		s := startRecorder(t, scriptedUpstream(chatResponse("first"), chatResponse("second")))
 		s.post(chatPath, with(1, "a"))
 		s.post(chatPath, chatOf("b"))
 		_, _, path := s.finish()
@@ -147,7 +147,7 @@ func TestStrictPlaybackComparesAnEnginesOwnParameters(t *testing.T) {
 				chatOf("a"):  name + ": got nothing, recorded 1",
 				with(1, "b"): name + ": got 1, recorded nothing",
 			} {
-				if got := play(player(t, path), request); !strings.Contains(got, want) {
+				if got := playChat(mustNewPlayer(t, path), request); !strings.Contains(got, want) {
 					t.Errorf("%s: %s: want %s", source, got, want)
 				}
 			}
@@ -178,12 +178,12 @@ func TestARecordingPlaysOnAnotherDayUnlessAToolReturnsTheDate(t *testing.T) {
 		request := func(id string) string {
 			return strings.NewReplacer("DATE", time.Now().Format("Monday, January 2, 2006"), "ID", id).Replace(`{"model":"m",` + c.members + "}")
 		}
-		s := start(t, script(`{"choices":[{"text":"b","message":{"content":"b"}}],"content":[{"type":"text","text":"b"}],
-			"output":[{"type":"message","content":[{"text":"b"}]}],`+counted+"}"))
+		s := startRecorder(t, scriptedUpstream(`{"choices":[{"text":"b","message":{"content":"b"}}],"content":[{"type":"text","text":"b"}],
+			"output":[{"type":"message","content":[{"text":"b"}]}],`+usageJSON+"}"))
 		s.post(c.path, request("old"))
 		_, _, path := s.finish()
 		for _, source := range []string{"call log", "trace"} {
-			p, w := player(t, path), httptest.NewRecorder()
+			p, w := mustNewPlayer(t, path), httptest.NewRecorder()
 			synctest.Test(t, func(*testing.T) { // its clock starts in 2000
 				p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.path, strings.NewReader(request("new"))))
 			})

@@ -180,7 +180,7 @@ func TestARecordingEndsWithItsCostliestBreak(t *testing.T) {
 }
 
 func checkPrefixBreaks(t *testing.T, path, habit string, place prefixbreak.Place, givesIDs bool) {
-	s := start(t, &wordModel{givesIDs: givesIDs})
+	s := startRecorder(t, &wordModel{givesIDs: givesIDs})
 	var prompts [][]uint32
 	for step := range 6 {
 		request := toolDialectByPath[path].requestAt(habit, step)

@@ -18,9 +18,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// script is a server that cycles through answers. Those that start with "data:" or "event:" are
+// scriptedUpstream is a server that cycles through answers. Those that start with "data:" or "event:" are
 // streams.
-func script(answers ...string) http.HandlerFunc {
+func scriptedUpstream(answers ...string) http.HandlerFunc {
 	var calls atomic.Int64
 	return func(w http.ResponseWriter, req *http.Request) {
 		io.Copy(io.Discard, req.Body)
@@ -36,12 +36,12 @@ func script(answers ...string) http.HandlerFunc {
 	}
 }
 
-func events(data ...string) string { return "data: " + strings.Join(data, "\n\ndata: ") + "\n\n" }
+func sseStream(data ...string) string { return "data: " + strings.Join(data, "\n\ndata: ") + "\n\n" }
 
-const counted = `"usage":{"input_tokens":30,"output_tokens":5}`
+const usageJSON = `"usage":{"input_tokens":30,"output_tokens":5}`
 
-func says(text string) string {
-	return fmt.Sprintf(`{"choices":[{"message":{"content":%q},"finish_reason":"stop"}],%s}`, text, counted)
+func chatResponse(text string) string {
+	return fmt.Sprintf(`{"choices":[{"message":{"content":%q},"finish_reason":"stop"}],%s}`, text, usageJSON)
 }
 
 // chatOf returns a request with alternating user and assistant messages.
@@ -53,8 +53,8 @@ func chatOf(texts ...string) string {
 	return `{"model":"m","messages":[` + strings.Join(list, ",") + "]}"
 }
 
-// outline formats all nodes: calls with their inherited token count, tools with their arguments.
-func outline(tasks []*trace.Task) string {
+// outlineNodes formats all nodes: calls with their inherited token count, tools with their arguments.
+func outlineNodes(tasks []*trace.Task) string {
 	var words []string
 	for _, task := range tasks {
 		for _, n := range task.Nodes {
@@ -89,19 +89,19 @@ func TestNoResponseItemSplitsATask(t *testing.T) {
 	}
 	for _, r := range rounds {
 		output := r.output + `,{"type":"message","role":"assistant","content":[{"type":"output_text","text":"b"}]}`
-		s := start(t, script(`{"output":[`+output+`],`+counted+`}`))
+		s := startRecorder(t, scriptedUpstream(`{"output":[`+output+`],`+usageJSON+`}`))
 		s.post("/v1/responses", `{"input":"a"}`)
 		s.post("/v1/responses", `{"input":[{"role":"user","content":"a"},`+output+","+r.result+"]}")
 		tasks, _, path := s.finish()
 		calls, _ := os.ReadFile(path + record.CallsSuffix)
-		if got := outline(tasks); got != "call:0 "+r.want+" call:30" || !regexp.MustCompile(`"evidence":"(messages|tool_ids)"`).Match(calls) {
+		if got := outlineNodes(tasks); got != "call:0 "+r.want+" call:30" || !regexp.MustCompile(`"evidence":"(messages|tool_ids)"`).Match(calls) {
 			t.Errorf("%s: %s\n%s", r.output, got, calls)
 		}
 	}
 }
 
 func TestAnswersAreRecordedWhole(t *testing.T) {
-	finished := events(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`, "{"+counted+"}")
+	finished := sseStream(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`, "{"+usageJSON+"}")
 	const plain = `{"role":"assistant","content":"b"},{"role":"user","content":"c"}`
 	const custom = `{"role":"assistant","tool_calls":[{"id":"c","type":"custom","custom":{"name":"sh","input":"ls"}}]}`
 	const legacy = `{"role":"assistant","function_call":{"name":"f","arguments":"{}"}}`
@@ -111,18 +111,18 @@ func TestAnswersAreRecordedWhole(t *testing.T) {
 		{"no last empty line", chatPath, strings.TrimSpace(finished), plain, "wait", `"b"`},
 		{"[DONE] without its empty line", chatPath, finished + "data: [DONE]\n", plain, "wait", `"b"`},
 		{"refusal", chatPath, strings.Replace(finished, "content", "refusal", 1), strings.Replace(plain, "content", "refusal", 1), "wait", `"b"`},
-		{"custom tool", chatPath, `{"choices":[{"message":` + custom + `}],` + counted + "}", custom + `,{"role":"tool","tool_call_id":"c"}`, `sh"ls"`, `"sh"`},
-		{"function_call", chatPath, `{"choices":[{"message":` + legacy + `}],` + counted + "}", legacy + `,{"role":"function","name":"f","content":"x"}`, "f{}", `"f"`},
-		{"server tool, no message_stop", "/v1/messages", events(`{"type":"content_block_start","index":0,"content_block":{"type":"text","text":"b"}}`,
+		{"custom tool", chatPath, `{"choices":[{"message":` + custom + `}],` + usageJSON + "}", custom + `,{"role":"tool","tool_call_id":"c"}`, `sh"ls"`, `"sh"`},
+		{"function_call", chatPath, `{"choices":[{"message":` + legacy + `}],` + usageJSON + "}", legacy + `,{"role":"function","name":"f","content":"x"}`, "f{}", `"f"`},
+		{"server tool, no message_stop", "/v1/messages", sseStream(`{"type":"content_block_start","index":0,"content_block":{"type":"text","text":"b"}}`,
 			`{"type":"content_block_start","index":1,"content_block":`+search+"}", `{"type":"content_block_delta","index":1,"delta":{"partial_json":"{\"q\":1}"}}`,
-			`{"type":"message_delta","delta":{"stop_reason":"end_turn"},`+counted+"}"),
+			`{"type":"message_delta","delta":{"stop_reason":"end_turn"},`+usageJSON+"}"),
 			strings.Replace(plain, `"b"`, `[{"type":"text","text":"b"},`+search+"]", 1), "wait", `"web_search","arguments":"{\"q\":1}"}}]`},
 	} {
-		s := start(t, script(c.answer, `{"usage":{"input_tokens":50,"output_tokens":1}}`))
+		s := startRecorder(t, scriptedUpstream(c.answer, `{"usage":{"input_tokens":50,"output_tokens":1}}`))
 		s.post(c.path, chatOf("a"))
 		s.post(c.path, strings.TrimSuffix(chatOf("a"), "]}")+","+c.next+"]}")
 		tasks, _, _ := s.finish()
-		if got := outline(tasks); got != "call:0 "+c.between+" call:35" {
+		if got := outlineNodes(tasks); got != "call:0 "+c.between+" call:35" {
 			t.Errorf("%s: %s", c.name, got)
 		} else if d := tasks[0].Nodes[0].Details; !strings.Contains(string(d.Messages), c.reply) || math.IsNaN(d.Recorded.FirstTokenMs) {
 			t.Errorf("%s: %s, %+v", c.name, d.Messages, d.Recorded)
@@ -132,7 +132,7 @@ func TestAnswersAreRecordedWhole(t *testing.T) {
 
 func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 	const short = "the parser drops commas!!"
-	s := start(t, script(says("one"), says("two"), says("three"), says(short), says("five"), says("six"), says("x"), says("y")))
+	s := startRecorder(t, scriptedUpstream(chatResponse("one"), chatResponse("two"), chatResponse("three"), chatResponse(short), chatResponse("five"), chatResponse("six"), chatResponse("x"), chatResponse("y")))
 	for _, texts := range [][]string{
 		{"task"}, {"task, step 2", "one", "b"}, // progress in the first message
 		{"b", "two", "c"}, {"c", "three", "d"}, // a sliding window
@@ -142,7 +142,7 @@ func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 		s.post(chatPath, chatOf(texts...))
 	}
 	tasks, result, _ := s.finish()
-	if got := outline(tasks); got != "call:0 wait call:0 wait call:0 wait call:0 call:0 wait call:0 | call:0 | call:0" {
+	if got := outlineNodes(tasks); got != "call:0 wait call:0 wait call:0 wait call:0 call:0 wait call:0 | call:0 | call:0" {
 		t.Error(got)
 	}
 	if notes := fmt.Sprint(result.Notes); !strings.Contains(notes, "1 call with assistant messages but no known predecessor") || !strings.Contains(notes, "X-Reprise-Session") {
@@ -151,30 +151,30 @@ func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 }
 
 func TestDynamoNamesTheParentOfASubAgent(t *testing.T) {
-	s := start(t, script(says("a")))
+	s := startRecorder(t, scriptedUpstream(chatResponse("a")))
 	s.post(chatPath, chatOf("a"), "X-Dynamo-Session-Id", "main")
 	s.post(chatPath, chatOf("b"), "X-Dynamo-Session-Id", "sub", "X-Dynamo-Parent-Session-Id", "main")
 	if tasks, _, _ := s.finish(); len(tasks) != 1 {
-		t.Error(outline(tasks))
+		t.Error(outlineNodes(tasks))
 	}
 }
 
 func TestReasoningEffortReachesTheTemplate(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", tokenizes: true})
-	s.post(chatPath, fmt.Sprintf(hello, `,"reasoning_effort":"high","documents":[{}]`))
+	s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"reasoning_effort":"high","documents":[{}]`))
 	s.finish()
-	if len(s.upstream.bodies(`"chat_template_kwargs":{"documents":[{}],"enable_thinking":true,"reasoning_effort":"high"}`)) == 0 {
+	if len(s.upstream.bodiesContaining(`"chat_template_kwargs":{"documents":[{}],"enable_thinking":true,"reasoning_effort":"high"}`)) == 0 {
 		t.Error(s.upstream.seen)
 	}
 }
 
 func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 	const named = `{"error":{"message":"return_token_ids is not supported with streaming"}}`
-	for refusal, status := range map[string]int{named + " ": 400, "extra inputs are not permitted": 422, "wrong signature": 401, named: 200, events(named): 200,
-		": ping\n\n" + events(`{"object":"error","message":"no return_token_ids"}`): 200} {
-		u := &upstream{answer: "hi", describes: true, usage: true}
+	for refusal, status := range map[string]int{named + " ": 400, "extra inputs are not permitted": 422, "wrong signature": 401, named: 200, sseStream(named): 200,
+		": ping\n\n" + sseStream(`{"object":"error","message":"no return_token_ids"}`): 200} {
+		u := &fakeUpstream{answer: "hi", describes: true, usage: true}
 		var refused atomic.Int64
-		s := start(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			body, _ := io.ReadAll(req.Body)
 			if req.Body = io.NopCloser(bytes.NewReader(body)); !bytes.Contains(body, []byte("return_token_ids")) || !bytes.Contains(body, []byte("stream")) {
 				u.ServeHTTP(w, req)
@@ -190,7 +190,7 @@ func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 			w.(http.Flusher).Flush()
 		}))
 		for _, more := range []string{`,"stream":true`, `,"stream":true`, ""} {
-			if got := s.post(chatPath, fmt.Sprintf(hello, more)); strings.Contains(got, refusal) {
+			if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, more)); strings.Contains(got, refusal) {
 				t.Errorf("%d: the client got %s", status, got)
 			}
 		}
@@ -203,8 +203,8 @@ func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 func TestLargeCallsPassUnrecorded(t *testing.T) {
 	large := strings.Repeat("x", 200<<10)
 	deep := `{"messages":[{"content":` + strings.Repeat("[", 30_000) + strings.Repeat("]", 30_000) + "}]}"
-	answers := []string{says(large), "data: " + large, says("a"), says("b")}
-	s := start(t, script(answers...), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
+	answers := []string{chatResponse(large), "data: " + large, chatResponse("a"), chatResponse("b")}
+	s := startRecorder(t, scriptedUpstream(answers...), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
 	const rounds = 10 // enough to exhaust the budget if calls leaked memory
 	for range rounds {
 		for i, request := range []string{chatOf("a"), chatOf("a"), chatOf(large), deep} {
@@ -224,7 +224,7 @@ func TestExpertsComeChunkByChunk(t *testing.T) {
 		return fmt.Sprintf(`{"choices":[{"token_ids":[7],"routed_experts":%q}]}`, base64.StdEncoding.EncodeToString(table.AppendNPY(nil)))
 	}
 	for second, holes := range map[string]string{chunk(3, 4): "[[0 1]]", chunk(3, 3): "[[0 1] [2 3]]", `{"choices":[{"token_ids":[7]}]}`: "[[0 1] [2 3]]"} {
-		s := start(t, script(events(chunk(0, 0, 1, 2), second, chunk(5, 6), "[DONE]")))
+		s := startRecorder(t, scriptedUpstream(sseStream(chunk(0, 0, 1, 2), second, chunk(5, 6), "[DONE]")))
 		s.post("/v1/completions", `{"prompt":[1,2]}`)
 		tasks, _, path := s.finish()
 		f, err := experts.Open(experts.Path(path))
@@ -244,9 +244,9 @@ func TestALongStreamIsRecordedWithoutItsTape(t *testing.T) {
 	for i := range 1000 {
 		chunks = append(chunks, fmt.Sprintf(`{"created":%d,"choices":[{"delta":{"content":"b"}}],"obfuscation":"%[1]d"}`, i))
 	}
-	s := start(t, script(events(append(chunks, "{"+counted+"}", "[DONE]")...)), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
+	s := startRecorder(t, scriptedUpstream(sseStream(append(chunks, "{"+usageJSON+"}", "[DONE]")...)), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
 	s.post(chatPath, chatOf("a"))
-	if tasks, _, _ := s.finish(); !bytes.Contains(one(t, tasks).Details.Messages, bytes.Repeat([]byte("b"), 1000)) {
+	if tasks, _, _ := s.finish(); !bytes.Contains(onlyNode(t, tasks).Details.Messages, bytes.Repeat([]byte("b"), 1000)) {
 		t.Error("the text is incomplete")
 	}
 }

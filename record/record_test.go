@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	chatPath = "/v1/chat/completions"
-	hello    = `{"model":"m","messages":[{"role":"user","content":"hello"}]%s}`
+	chatPath           = "/v1/chat/completions"
+	helloRequestFormat = `{"model":"m","messages":[{"role":"user","content":"hello"}]%s}`
 )
 
 func TestTheStatusCountsTheTraffic(t *testing.T) {
-	s := start(t, &upstream{answer: "hi", describes: true})
-	s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.post("/v1/embeddings", "{}")
 	resp, err := http.Get(s.url + "/reprise/v1/status")
 	if err != nil {
@@ -37,7 +37,7 @@ func TestTheStatusCountsTheTraffic(t *testing.T) {
 // Concurrent conversations each keep their own tokens, experts and order.
 func TestConcurrentAgentsStaySeparate(t *testing.T) {
 	const agents, turns = 30, 4
-	s := start(t, &upstream{answer: "hi", describes: true, routes: returned})
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, routes: encodedExpertTable})
 	var all sync.WaitGroup
 	for agent := range agents {
 		all.Go(func() {
@@ -56,7 +56,7 @@ func TestConcurrentAgentsStaySeparate(t *testing.T) {
 	}
 	seen := map[string]bool{}
 	for _, task := range tasks {
-		first, last := flat(task.Nodes[0].Input), flat(task.Nodes[len(task.Nodes)-1].Input)
+		first, last := flattenIDs(task.Nodes[0].Input), flattenIDs(task.Nodes[len(task.Nodes)-1].Input)
 		who := fmt.Sprint(first)
 		if seen[who] || task.Calls() != turns || !slices.Equal(last[:len(first)], first) {
 			t.Errorf("%s: %d calls, %v should extend %v", task.ID, task.Calls(), last, first)
@@ -67,9 +67,9 @@ func TestConcurrentAgentsStaySeparate(t *testing.T) {
 
 // Simulations and replays need the priorities that the original server saw.
 func TestCallsKeepTheirPriorities(t *testing.T) {
-	s := start(t, &upstream{answer: "hi"})
+	s := startRecorder(t, &fakeUpstream{answer: "hi"})
 	for _, priority := range []string{"", `,"priority":7`, `,"priority":-2`, `,"priority":0`} {
-		s.post(chatPath, fmt.Sprintf(hello, priority))
+		s.post(chatPath, fmt.Sprintf(helloRequestFormat, priority))
 	}
 	var got []int32
 	tasks, _, _ := s.finish()

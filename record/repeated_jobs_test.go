@@ -17,37 +17,37 @@ import (
 const callsPerJob = 4
 
 // parallelJob starts three agents in the given order, and then has a fourth combine their answers.
-func parallelJob(jobIndex int, startOrder string, startGap time.Duration) workflow {
-	agent := func(role rune, delay time.Duration) workflow {
+func parallelJob(jobIndex int, startOrder string, startGap time.Duration) agentWorkflow {
+	agent := func(role rune, delay time.Duration) agentWorkflow {
 		roleIndex := int(role - 'a')
 		number := jobIndex*callsPerJob + roleIndex + 1
-		call := step{
+		call := scriptStep{
 			says:   fmt.Sprintf("This is the whole answer of call %d to its question.", number),
 			takes:  time.Duration(2+roleIndex) * time.Second,
 			tokens: number,
 		}
-		return func(w *world, prompt string) string {
+		return func(w *jobRun, prompt string) string {
 			time.Sleep(delay)
-			w.newDialogue(fmt.Sprintf("You are agent %c.", role), prompt).ask(call)
+			w.newDialogue(fmt.Sprintf("You are agent %c.", role), prompt).callWithStep(call)
 			return call.says
 		}
 	}
 
-	var branches []workflow
+	var branches []agentWorkflow
 	var prompts []string
 	for i, role := range startOrder {
 		branches = append(branches, agent(role, time.Duration(i)*startGap))
 		prompts = append(prompts, fmt.Sprintf("Report on topic %d.", jobIndex))
 	}
 
-	return func(w *world, _ string) string {
+	return func(w *jobRun, _ string) string {
 		answers := runAll(w, branches, prompts, false)
 		return agent('d', 0)(w, "Combine these: "+strings.Join(answers, "\n"))
 	}
 }
 
 // recordBackToBack records unnamed jobs, and checks that each becomes one task. It returns the path of the trace.
-func recordBackToBack(t *testing.T, jobs []workflow) string {
+func recordBackToBack(t *testing.T, jobs []agentWorkflow) string {
 	recorded := newWorld(clientStyle{path: chatPath}, serverSpeeds["the same"])
 	path := recordInVirtualTime(t, recorded, func(recorder http.Handler) {
 		for _, job := range jobs {
@@ -69,7 +69,7 @@ func TestAReplayRunsEachRepeatedJobAsTheAgentWould(t *testing.T) {
 	for _, firstOrder := range orders {
 		for _, laterOrder := range orders {
 			t.Run(firstOrder+" "+laterOrder, func(t *testing.T) {
-				var jobs []workflow
+				var jobs []agentWorkflow
 				for i, order := range []string{firstOrder, laterOrder, laterOrder} {
 					jobs = append(jobs, parallelJob(i, order, agentOverhead))
 				}
@@ -105,42 +105,42 @@ func expectStartsWithinJobs(t *testing.T, server string, actual map[int]servedCa
 
 func TestRepeatedJobsStayApartIfAnAgentStartsAfterAnotherHasAnswered(t *testing.T) {
 	const startGap = 5 * time.Second
-	recordBackToBack(t, []workflow{parallelJob(0, "abc", startGap), parallelJob(1, "cba", startGap)})
+	recordBackToBack(t, []agentWorkflow{parallelJob(0, "abc", startGap), parallelJob(1, "cba", startGap)})
 }
 
 func TestAJobMayEndWithAnAgentThatItHasUsedBefore(t *testing.T) {
-	recordBackToBack(t, []workflow{func(w *world, prompt string) string {
+	recordBackToBack(t, []agentWorkflow{func(w *jobRun, prompt string) string {
 		parallelJob(0, "abc", agentOverhead)(w, prompt)
-		lastCall := step{says: "Done.", takes: time.Second, tokens: callsPerJob + 1}
-		w.newDialogue("You are agent d.", "Write a title.").ask(lastCall)
+		lastCall := scriptStep{says: "Done.", takes: time.Second, tokens: callsPerJob + 1}
+		w.newDialogue("You are agent d.", "Write a title.").callWithStep(lastCall)
 		return lastCall.says
 	}})
 }
 
 func TestRepeatedJobsStayApartIfTheyShareOnlySomeParallelAgents(t *testing.T) {
-	recordBackToBack(t, []workflow{parallelJob(0, "ab", agentOverhead), parallelJob(1, "cb", agentOverhead)})
+	recordBackToBack(t, []agentWorkflow{parallelJob(0, "ab", agentOverhead), parallelJob(1, "cb", agentOverhead)})
 }
 
 func TestAToolMayRunAParallelAgentOfItsJobAgain(t *testing.T) {
-	recordBackToBack(t, []workflow{func(w *world, prompt string) string {
+	recordBackToBack(t, []agentWorkflow{func(w *jobRun, prompt string) string {
 		lead := w.newDialogue("You lead.", parallelJob(0, "abc", agentOverhead)(w, prompt))
-		ids := lead.ask(step{uses: []use{{"check", object{}}}, takes: time.Second, tokens: callsPerJob + 1})
+		ids := lead.callWithStep(scriptStep{uses: []toolUse{{"check", jsonObject{}}}, takes: time.Second, tokens: callsPerJob + 1})
 
 		checker := w.newDialogue("You are agent b.", "Check the report.")
-		checker.ask(step{says: "Sound.", takes: time.Second, tokens: callsPerJob + 2})
+		checker.callWithStep(scriptStep{says: "Sound.", takes: time.Second, tokens: callsPerJob + 2})
 
-		lead.results(ids, []string{"ok"})
-		lead.ask(step{says: "Done.", takes: time.Second, tokens: callsPerJob + 3})
+		lead.addToolResults(ids, []string{"ok"})
+		lead.callWithStep(scriptStep{says: "Done.", takes: time.Second, tokens: callsPerJob + 3})
 		return "Done."
 	}})
 }
 
 // passageQuestions returns single calls, each with a retrieved passage in its system prompt.
-func passageQuestions(count int) (questions []workflow) {
+func passageQuestions(count int) (questions []agentWorkflow) {
 	for i := range count {
-		questions = append(questions, func(w *world, _ string) string {
+		questions = append(questions, func(w *jobRun, _ string) string {
 			dialogue := w.newDialogue(fmt.Sprintf("Depot %d has %d crates.", i, 37*i), "How full is it?")
-			dialogue.ask(step{says: "Half.", takes: time.Second, tokens: i + 1})
+			dialogue.callWithStep(scriptStep{says: "Half.", takes: time.Second, tokens: i + 1})
 			return "Half."
 		})
 	}
@@ -152,7 +152,7 @@ func TestOverEightUniqueSystemPromptsAreABatchOfJobs(t *testing.T) {
 }
 
 func TestEightUniqueSystemPromptsAreTheStepsOfOneJob(t *testing.T) {
-	recordBackToBack(t, []workflow{func(w *world, prompt string) string {
+	recordBackToBack(t, []agentWorkflow{func(w *jobRun, prompt string) string {
 		for _, question := range passageQuestions(8) {
 			question(w, prompt)
 		}
@@ -161,34 +161,34 @@ func TestEightUniqueSystemPromptsAreTheStepsOfOneJob(t *testing.T) {
 }
 
 func TestAToolMayRunTheFirstAgentOfItsJobAgain(t *testing.T) {
-	research := func(jobIndex int) workflow {
-		return func(w *world, _ string) string {
+	research := func(jobIndex int) agentWorkflow {
+		return func(w *jobRun, _ string) string {
 			firstNumber := jobIndex*callsPerJob + 1
 			rewritten := fmt.Sprintf("Which of the %d depots in the north holds the most crates today?", jobIndex+2)
 			rewriter := w.newDialogue("You help.", fmt.Sprintf("Rewrite question %d.", jobIndex))
-			rewriter.ask(step{says: rewritten, takes: time.Second, tokens: firstNumber})
+			rewriter.callWithStep(scriptStep{says: rewritten, takes: time.Second, tokens: firstNumber})
 
 			researcher := w.newDialogue("You research.", rewritten)
-			ids := researcher.ask(step{uses: []use{{"search", object{}}}, takes: time.Second, tokens: firstNumber + 1})
+			ids := researcher.callWithStep(scriptStep{uses: []toolUse{{"search", jsonObject{}}}, takes: time.Second, tokens: firstNumber + 1})
 
 			judge := w.newDialogue("You help.", fmt.Sprintf("Is page %d relevant?", jobIndex))
-			judge.ask(step{says: "Yes.", takes: time.Second, tokens: firstNumber + 2})
+			judge.callWithStep(scriptStep{says: "Yes.", takes: time.Second, tokens: firstNumber + 2})
 
-			researcher.results(ids, []string{"A page."})
-			researcher.ask(step{says: "Done.", takes: time.Second, tokens: firstNumber + 3})
+			researcher.addToolResults(ids, []string{"A page."})
+			researcher.callWithStep(scriptStep{says: "Done.", takes: time.Second, tokens: firstNumber + 3})
 			return "Done."
 		}
 	}
 
-	recordBackToBack(t, []workflow{research(0)})
-	recordBackToBack(t, []workflow{research(0), research(1), research(2)})
+	recordBackToBack(t, []agentWorkflow{research(0)})
+	recordBackToBack(t, []agentWorkflow{research(0), research(1), research(2)})
 }
 
 func TestAStepThatFansOutToManyAgentsIsNoBatch(t *testing.T) {
 	steps := passageQuestions(12)
 	branches := steps[1:]
 
-	recordBackToBack(t, []workflow{func(w *world, prompt string) string {
+	recordBackToBack(t, []agentWorkflow{func(w *jobRun, prompt string) string {
 		steps[0](w, prompt)
 		runAll(w, branches, make([]string, len(branches)), false)
 		return ""

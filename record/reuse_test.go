@@ -118,7 +118,7 @@ func drawCalls(seed uint64, tasks []string, answerWords int) (calls []drawnCall)
 // recordedReuse returns the percentage of the prompt tokens that an unlimited cache of blocks holds.
 func recordedReuse(t *testing.T, server wordServer, calls []drawnCall) float64 {
 	const block = 16
-	s := start(t, server)
+	s := startRecorder(t, server)
 	for _, c := range calls {
 		s.post(chatPath, strings.Replace(chatOf(c.messages...), `[`, `[{"role":"system","content":"`+c.system+`"},`, 1), "X-Reprise-Task", c.task)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/record"
 )
 
-// everything concatenates all files of a recording.
-func everything(t *testing.T, dir string) (all []byte) {
+// readAllFiles concatenates all files of a recording.
+func readAllFiles(t *testing.T, dir string) (all []byte) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil {
@@ -34,11 +34,11 @@ func everything(t *testing.T, dir string) (all []byte) {
 // request that has no auth header.
 func TestKeysNeverReachTheDisk(t *testing.T) {
 	const key = `sk-"very"-secret-0815`
-	s := start(t, &upstream{status: 401})
-	s.post(chatPath, fmt.Sprintf(hello, `,"user":"sk-another-secret"`), "Authorization", "Bearer "+key, "X-Api-Key", "sk-another-secret")
+	s := startRecorder(t, &fakeUpstream{status: 401})
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"user":"sk-another-secret"`), "Authorization", "Bearer "+key, "X-Api-Key", "sk-another-secret")
 	s.post("/reprise/v1/marks", `{"mark":"tool_start","tool":"t1","args":{"key":"sk-another-secret"}}`)
 	_, _, path := s.finish()
-	all := everything(t, filepath.Dir(path))
+	all := readAllFiles(t, filepath.Dir(path))
 	for _, secret := range []string{"very", "sk-another-secret"} {
 		if bytes.Contains(all, []byte(secret)) {
 			t.Errorf("%q is on the disk", secret)
@@ -51,23 +51,23 @@ func TestKeysNeverReachTheDisk(t *testing.T) {
 
 // Credentials in the upstream URL are secrets too.
 func TestThePasswordOfTheServerStaysOffTheDisk(t *testing.T) {
-	s := start(t, &upstream{status: 401}, func(o *record.Options) { o.Upstream.User = url.UserPassword("me", "not-to-be-seen") })
-	answer := s.post(chatPath, fmt.Sprintf(hello, ""))
+	s := startRecorder(t, &fakeUpstream{status: 401}, func(o *record.Options) { o.Upstream.User = url.UserPassword("me", "not-to-be-seen") })
+	answer := s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	_, _, path := s.finish()
 	key := base64.StdEncoding.EncodeToString([]byte("me:not-to-be-seen"))
-	if all := everything(t, filepath.Dir(path)); !strings.Contains(answer, key) || bytes.Contains(all, []byte(key)) {
+	if all := readAllFiles(t, filepath.Dir(path)); !strings.Contains(answer, key) || bytes.Contains(all, []byte(key)) {
 		t.Errorf("the server said %s, on the disk is\n%s", answer, all)
 	}
 }
 
 func TestRedactedRecordingsHoldNoText(t *testing.T) {
-	u := &upstream{answer: "an answer in words", describes: true, tools: `[{"id":"c1","type":"function","function":{"name":"bash","arguments":"{\"cmd\":\"words\"}"}}]`}
-	s := start(t, u, func(o *record.Options) { o.Redact = true })
-	s.post(chatPath, fmt.Sprintf(hello, `,"stop":["words"],"temperature":0.5,"tools":[{"type":"function","function":{"name":"bash","description":"words"}}]`))
+	u := &fakeUpstream{answer: "an answer in words", describes: true, tools: `[{"id":"c1","type":"function","function":{"name":"bash","arguments":"{\"cmd\":\"words\"}"}}]`}
+	s := startRecorder(t, u, func(o *record.Options) { o.Redact = true })
+	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stop":["words"],"temperature":0.5,"tools":[{"type":"function","function":{"name":"bash","description":"words"}}]`))
 	s.post("/reprise/v1/marks", `[{"mark":"tool_start","tool":"t1","args":"words"},{"mark":"tool_end","tool":"t1","result":"words"}]`)
 	s.post("/v1/completions", `{"prompt":"words"}`)
 	_, result, path := s.finish()
-	all := everything(t, filepath.Dir(path))
+	all := readAllFiles(t, filepath.Dir(path))
 	for _, text := range []string{"words", "hello"} {
 		if bytes.Contains(all, []byte(text)) {
 			t.Errorf("%q is on the disk", text)

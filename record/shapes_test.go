@@ -30,8 +30,8 @@ func callRows(t *testing.T, path string) (rows []gjson.Result) {
 }
 
 // programOf returns a program whose calls take 100 ms, except the last.
-func programOf(prompt, answer string, last time.Duration, turns ...[]action) *program {
-	return &program{prompt, answer, turns, append(slices.Repeat([]time.Duration{100 * time.Millisecond}, len(turns)), last)}
+func programOf(prompt, answer string, last time.Duration, turns ...[]toolAction) *agentProgram {
+	return &agentProgram{prompt, answer, turns, append(slices.Repeat([]time.Duration{100 * time.Millisecond}, len(turns)), last)}
 }
 
 // These are the shapes of Claude Code and Codex, which TestCodingAgentsRunUnchanged gets from the real programs.
@@ -40,24 +40,24 @@ func TestTheShapesOfCodingAgents(t *testing.T) {
 		t.Skip("it makes 36 recordings")
 	}
 	const ms = time.Millisecond
-	reads := []action{{name: "read", takes: 20 * ms}, {name: "read", takes: 30 * ms}}
+	reads := []toolAction{{name: "read", takes: 20 * ms}, {name: "read", takes: 30 * ms}}
 	for _, answers := range [][2]string{{"The parser has no faults that I can find.", "The printer passes both\nof its tests."}, {"Fine.", "Done."}} {
 		parser := programOf(checkParser, answers[0], 1500*ms, reads[:1])
-		printer := programOf(checkPrinter, answers[1], 100*ms, []action{{name: "test", takes: 4000 * ms}})
-		both := func(name string) []action { return []action{{name, 5 * ms, parser}, {name, 9 * ms, printer}} }
-		job := func(number int, turns ...[]action) *program {
-			return programOf(fmt.Sprint("Do job ", strings.Repeat("I", number)), verdict, 100*ms, turns...)
+		printer := programOf(checkPrinter, answers[1], 100*ms, []toolAction{{name: "test", takes: 4000 * ms}})
+		both := func(name string) []toolAction { return []toolAction{{name, 5 * ms, parser}, {name, 9 * ms, printer}} }
+		job := func(number int, turns ...[]toolAction) *agentProgram {
+			return programOf(fmt.Sprint("Do job ", strings.Repeat("I", number)), reviewVerdict, 100*ms, turns...)
 		}
-		for name, jobs := range map[string][]*program{
-			"siblings":       {job(1, reads, both(runs))},
-			"notices":        {job(1, reads, both(starts), both(idles)[:1], both(idles)[1:])},
-			"waits":          {job(1, reads, both(starts), both(awaits)[:1], both(awaits)[1:])},
-			"twin jobs":      {job(1, both(runs)[:1]), job(2, both(runs)[:1])},
-			"twin siblings":  {job(1, []action{{runs, 5 * ms, parser}, {runs, 50 * ms, parser}})},
-			"a twin is late": {job(1, []action{{runs, 500 * ms, parser}}), job(2, both(runs)[:1])},
+		for name, jobs := range map[string][]*agentProgram{
+			"siblings":       {job(1, reads, both(runAgentTool))},
+			"notices":        {job(1, reads, both(spawnAgentTool), both(idleUntilNotice)[:1], both(idleUntilNotice)[1:])},
+			"waits":          {job(1, reads, both(spawnAgentTool), both(waitAgentTool)[:1], both(waitAgentTool)[1:])},
+			"twin jobs":      {job(1, both(runAgentTool)[:1]), job(2, both(runAgentTool)[:1])},
+			"twin siblings":  {job(1, []toolAction{{runAgentTool, 5 * ms, parser}, {runAgentTool, 50 * ms, parser}})},
+			"a twin is late": {job(1, []toolAction{{runAgentTool, 500 * ms, parser}}), job(2, both(runAgentTool)[:1])},
 		} {
-			for _, s := range []style{{chatPath, false, verbatim}, {"/v1/messages", true, indented}, {"/v1/responses", true, inJSON}} {
-				if problem := mismatch(t, s, jobs); problem != "" {
+			for _, s := range []harnessStyle{{chatPath, false, wrapVerbatim}, {"/v1/messages", true, wrapIndented}, {"/v1/responses", true, inJSON}} {
+				if problem := recordingMismatch(t, s, jobs); problem != "" {
 					t.Errorf("%s, %s, %q: %s", name, s.path, answers[0], problem)
 				}
 			}
@@ -67,17 +67,17 @@ func TestTheShapesOfCodingAgents(t *testing.T) {
 
 func TestAJobWithTheSamePromptAsASubAgentIsItsOwnTask(t *testing.T) {
 	parser := programOf(checkParser, "The parser has no faults that I can find.", time.Second)
-	job := programOf(review, verdict, time.Second, []action{{name: runs, sub: parser}})
+	job := programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{{name: runAgentTool, sub: parser}})
 	job.takes[0] = time.Millisecond // so the second job starts while the sub-agent runs
-	if problem := mismatch(t, style{chatPath, false, verbatim}, []*program{job, parser}); problem != "" {
+	if problem := recordingMismatch(t, harnessStyle{chatPath, false, wrapVerbatim}, []*agentProgram{job, parser}); problem != "" {
 		t.Error(problem)
 	}
 }
 
 func TestAToolBesideASubAgentDoesNotTakeItsTime(t *testing.T) {
-	read := action{name: "read", takes: 20 * time.Millisecond}
-	helper := action{name: runs, sub: programOf(checkParser, "Fine.", 5*time.Second)}
-	_, path := recordJobs(t, style{chatPath, false, verbatim}, []*program{programOf(review, verdict, time.Second, []action{read}, []action{read, helper})})
+	read := toolAction{name: "read", takes: 20 * time.Millisecond}
+	helper := toolAction{name: runAgentTool, sub: programOf(checkParser, "Fine.", 5*time.Second)}
+	_, path := recordJobs(t, harnessStyle{chatPath, false, wrapVerbatim}, []*agentProgram{programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{read}, []toolAction{read, helper})})
 	for _, n := range tasksOf(t, path)[0].Nodes {
 		if n.Kind == trace.Tool && n.DurationMs != 21 {
 			t.Errorf("%s takes %v ms", n.ID, n.DurationMs)
@@ -88,12 +88,12 @@ func TestAToolBesideASubAgentDoesNotTakeItsTime(t *testing.T) {
 func TestAnAnswerInAResultRevealsASubAgentWithAnotherPrompt(t *testing.T) {
 	const found = "It is made in the file server.go."
 	const call = `{"role":"assistant","tool_calls":[{"id":"c","function":{"name":"research","arguments":"{}"}}]}`
-	s := start(t, script(`{"choices":[{"message":`+call+`}],`+counted+`}`, says(found), says("done")))
+	s := startRecorder(t, scriptedUpstream(`{"choices":[{"message":`+call+`}],`+usageJSON+`}`, chatResponse(found), chatResponse("done")))
 	s.post(chatPath, chatOf("a"))
 	s.post(chatPath, chatOf("Find the queue."))
 	s.post(chatPath, `{"model":"m","messages":[{"role":"user","content":"a"},`+call+`,{"role":"tool","tool_call_id":"c","content":"Result: `+found+`"}]}`)
 	if tasks, result, _ := s.finish(); len(tasks) != 1 || result.Tools != 0 || len(tasks[0].Nodes[1].After) != 1 {
-		t.Error(outline(tasks))
+		t.Error(outlineNodes(tasks))
 	}
 }
 
@@ -111,8 +111,8 @@ func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 		{"the agent quotes itself", found, "You said: " + found, 1, 2},
 	} {
 		for _, redact := range []bool{false, true} {
-			answers := slices.Concat([]string{says(c.answer)}, slices.Repeat([]string{says(found)}, c.others), []string{says("done")})
-			s := start(t, script(answers...), func(o *record.Options) { o.Redact = redact })
+			answers := slices.Concat([]string{chatResponse(c.answer)}, slices.Repeat([]string{chatResponse(found)}, c.others), []string{chatResponse("done")})
+			s := startRecorder(t, scriptedUpstream(answers...), func(o *record.Options) { o.Redact = redact })
 			post := func(messages ...string) {
 				s.post(chatPath, strings.Replace(chatOf(messages...), `"messages":[`, `"messages":[{"role":"system","content":"You write code."},`, 1))
 			}
@@ -124,7 +124,7 @@ func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 			tasks, _, _ := s.finish()
 			startsAlone := func(n trace.Node) bool { return len(n.After) == 0 }
 			if len(tasks) != c.tasks || slices.ContainsFunc(tasks[0].Nodes[1:], startsAlone) {
-				t.Errorf("%s: want %d tasks: %s", c.name, c.tasks, outline(tasks))
+				t.Errorf("%s: want %d tasks: %s", c.name, c.tasks, outlineNodes(tasks))
 			}
 		}
 	}
@@ -132,17 +132,17 @@ func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 
 func TestJobsWithEqualAnswersStayApart(t *testing.T) {
 	const draft = "This draft is the same for both jobs."
-	s := start(t, script(says(draft), says(draft), says("a"), says("b")))
+	s := startRecorder(t, scriptedUpstream(chatResponse(draft), chatResponse(draft), chatResponse("a"), chatResponse("b")))
 	for _, prompt := range []string{"Write.", "Write.", "Improve: " + draft, "Improve: " + draft} {
 		s.post(chatPath, chatOf(prompt))
 	}
 	if tasks, _, _ := s.finish(); len(tasks) != 2 || tasks[0].Calls() != 2 {
-		t.Error(outline(tasks))
+		t.Error(outlineNodes(tasks))
 	}
 }
 
-// hosted answers like a hosted API: without token ids, and with these numbers of cached tokens.
-func hosted(cached ...int) http.Handler {
+// fakeHostedAPI answers like a hosted API: without token ids, and with these numbers of cached tokens.
+func fakeHostedAPI(cached ...int) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path != chatPath {
 			http.NotFound(w, req)
@@ -180,7 +180,7 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 		{"a handoff with a partial hit", with("s", "g", "a", "b", "c"), 500, 496, 500},
 	} {
 		for _, redact := range []bool{false, true} {
-			s := start(t, hosted(0, c.cached), func(o *record.Options) { o.Redact = redact })
+			s := startRecorder(t, fakeHostedAPI(0, c.cached), func(o *record.Options) { o.Redact = redact })
 			s.post(chatPath, with("s", "f", "a"))
 			s.post(chatPath, c.second)
 			all, _, _ := s.finish()
@@ -210,7 +210,7 @@ func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
 		{"another middle", text + "y" + text, 490, 530},
 		{"another start", "y" + text + text, 0, 0},
 	} {
-		s := start(t, hosted(0, 0))
+		s := startRecorder(t, fakeHostedAPI(0, 0))
 		s.post(chatPath, with(text+text+"x"))
 		s.post(chatPath, with(c.second))
 		all, _, _ := s.finish()
@@ -255,7 +255,7 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 		}
 		second := fmt.Sprintf(`{"usage":{"prompt_tokens":2000,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":%d}},`+
 			`"choices":[{"message":{"content":"d"}}],"content":[{"type":"text","text":"d"}],"output":[]}`, c.cached)
-		s := start(t, script(c.answer, second))
+		s := startRecorder(t, scriptedUpstream(c.answer, second))
 		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"}]}`, field))
 		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"},%s,{"role":"user","content":"c"}]}`, field, c.repeated))
 		all, _, _ := s.finish()
@@ -266,7 +266,7 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 }
 
 func TestEachAPIKeepsItsFormOfAnEqualSystemPrompt(t *testing.T) {
-	s := start(t, script(`{"content":[{"type":"text","text":"b"}],`+counted+`}`, says("d")))
+	s := startRecorder(t, scriptedUpstream(`{"content":[{"type":"text","text":"b"}],`+usageJSON+`}`, chatResponse("d")))
 	s.post("/v1/messages", `{"model":"m","system":"Be brief.","messages":[{"role":"user","content":"a"}]}`)
 	s.post(chatPath, `{"model":"m","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"c"}]}`, "X-Reprise-Task", "b")
 	all, _, _ := s.finish()
@@ -286,8 +286,8 @@ func TestHiddenReasoningIsCounted(t *testing.T) {
 		{"/v1/messages", `{"content":[{"type":"thinking","thinking":"In short."},{"type":"text","text":"All done"}],"usage":{"input_tokens":9,"output_tokens":1002}}`, 1000},
 		{"/v1/messages", `{"content":[{"type":"thinking","thinking":"All of the reasoning."},{"type":"text","text":"All done"}],"usage":{"input_tokens":9,"output_tokens":8}}`, 0},
 	} {
-		s := start(t, script(c.answer))
-		s.post(c.path, fmt.Sprintf(hello, `,"input":"a"`))
+		s := startRecorder(t, scriptedUpstream(c.answer))
+		s.post(c.path, fmt.Sprintf(helloRequestFormat, `,"input":"a"`))
 		tasks, _, _ := s.finish()
 		if text := tasks[0].Nodes[0].Details.Messages; gjson.GetBytes(text, "hidden_reasoning").Int() != c.want {
 			t.Errorf("%s, want %d", text, c.want)
@@ -303,7 +303,7 @@ func TestAPlayerIgnoresIDsAndOrderButNotContent(t *testing.T) {
 	result := func(id, text string) string {
 		return fmt.Sprintf(`{"type":"function_call_output","call_id":%q,"output":%q}`, id, text)
 	}
-	s := start(t, &model{})
+	s := startRecorder(t, &scriptedModel{})
 	s.post("/v1/responses", request("Go.", "a", "b", result("a", "one")+","+result("b", "two")))
 	_, _, path := s.finish()
 	for body, want := range map[string][2]bool{ // whether a strict and a tolerant player answer
@@ -315,7 +315,7 @@ func TestAPlayerIgnoresIDsAndOrderButNotContent(t *testing.T) {
 		request("Stop.", "a", "b", result("a", "one")+","+result("b", "two")): {false, false},
 	} {
 		for i, answered := range want {
-			p, w, told := player(t, path), httptest.NewRecorder(), 0
+			p, w, told := mustNewPlayer(t, path), httptest.NewRecorder(), 0
 			p.Tolerant = i == 1
 			p.Log = func(string) { told++ }
 			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/responses", strings.NewReader(body)))
@@ -332,10 +332,10 @@ func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
 		return `{"model":"m","stream":true,"messages":[{"role":"user","content":"Go."},{"role":"assistant","content":[{"type":"tool_use","id":"c","name":"spawn","input":{}}]},
 			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"{\"agent_id\":\"` + id + `\"}"}]}]}`
 	}
-	s := start(t, &model{scripts: map[string][]step{"Go.": {{}, {uses: []use{{"wait", object{"for": "$AGENT1"}}}}}}})
+	s := startRecorder(t, &scriptedModel{scripts: map[string][]scriptStep{"Go.": {{}, {uses: []toolUse{{"wait", jsonObject{"for": "$AGENT1"}}}}}}})
 	s.post("/v1/messages", request("01a2b112-d5a4-7a93"))
 	_, _, path := s.finish()
-	p, w := player(t, path), httptest.NewRecorder()
+	p, w := mustNewPlayer(t, path), httptest.NewRecorder()
 	p.Tolerant = true
 	p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/messages", strings.NewReader(request("7f3e-9c1d-longer-than-before"))))
 	var args string
@@ -348,7 +348,7 @@ func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
 }
 
 func TestAHitOfABranchComesFromItsOwnJob(t *testing.T) {
-	s := start(t, hosted(0, 992, 0, 992))
+	s := startRecorder(t, fakeHostedAPI(0, 992, 0, 992))
 	for _, job := range []string{"a", "b"} {
 		for _, question := range []string{"Who?", "When?"} {
 			s.post(chatPath, chatOf(strings.Repeat(job, 4000)+question), "X-Reprise-Task", job)

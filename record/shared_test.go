@@ -58,8 +58,8 @@ func callsOf(all []*trace.Task) (calls []trace.Node) {
 	return calls
 }
 
-// reused returns for each call the tokens with which an earlier prompt starts too.
-func reused(calls []trace.Node) (tokens []int) {
+// reusedTokensPerCall returns for each call the tokens with which an earlier prompt starts too.
+func reusedTokensPerCall(calls []trace.Node) (tokens []int) {
 	seen := map[token.Key]bool{}
 	for i, n := range calls {
 		tokens = append(tokens, 0)
@@ -99,12 +99,12 @@ func TestAPromptWithoutIDsSharesWhatItsTextShares(t *testing.T) {
 				continue // nothing shows how far the texts agree
 			}
 			server := &cachingServer{reports: mode.reports}
-			s := start(t, server, func(o *record.Options) { o.Redact = mode.redact })
+			s := startRecorder(t, server, func(o *record.Options) { o.Redact = mode.redact })
 			for _, one := range shape.calls {
 				s.post(chatPath, strings.Replace(chatOf(one.messages...), `[`, `[{"role":"system","content":"`+page("s")+`"},`, 1), "X-Reprise-Task", one.task)
 			}
 			all, _, _ := s.finish()
-			got := reused(callsOf(all))
+			got := reusedTokensPerCall(callsOf(all))
 			if !slices.EqualFunc(got, server.cached, func(x, y int) bool { return max(x-y, y-x) <= 32 }) {
 				t.Errorf("%s, %+v: the prompts share %v tokens, but the server had %v", shape.name, mode, got, server.cached)
 			}
@@ -118,7 +118,7 @@ func TestDrawnPromptsShareNoMoreThanTheirText(t *testing.T) {
 	for seed := range uint64(10) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		server := &cachingServer{}
-		s := start(t, server)
+		s := startRecorder(t, server)
 		past := [][]string{nil}
 		for range 25 {
 			messages := past[random.IntN(len(past))]
@@ -129,7 +129,7 @@ func TestDrawnPromptsShareNoMoreThanTheirText(t *testing.T) {
 		}
 		all, _, _ := s.finish()
 		var shared, cached int
-		for i, tokens := range reused(callsOf(all)) {
+		for i, tokens := range reusedTokensPerCall(callsOf(all)) {
 			if tokens > server.cached[i]+32 {
 				t.Errorf("seed %d: call %d shares %d tokens, but the server had %d", seed, i, tokens, server.cached[i])
 			}
@@ -146,28 +146,28 @@ func TestDrawnPromptsShareNoMoreThanTheirText(t *testing.T) {
 func TestASubAgentIsFoundByTheResultInItsAnswer(t *testing.T) {
 	const task, found = "Find where the queue is made.", "It's made in the file server.go."
 	const asks = `helper(task="` + task + `")`
-	finalTool := `{"choices":[{"message":{"tool_calls":[{"id":"f","function":{"name":"final_answer","arguments":"{\"answer\":\"` + found + `\"}"}}]}}],` + counted + `}`
+	finalTool := `{"choices":[{"message":{"tool_calls":[{"id":"f","function":{"name":"final_answer","arguments":"{\"answer\":\"` + found + `\"}"}}]}}],` + usageJSON + `}`
 	for _, c := range []struct {
 		answer, next string
 		tasks        int
 	}{
-		{says("Thought: I'll end here.\n<code>\nfinal_answer('It\\'s made in the file server.go.')\n</code>"), found, 1},
-		{says("I know it.\nfinal_answer(\"\"\"\n" + found + "\n\"\"\")"), found, 1},
-		{says("Thought: I know it.\nFinal Answer: " + found), found, 1},
-		{says("I have looked. <answer>" + found + "</answer>"), found, 1},
-		{says(`{"thought": "I have looked at all of the files.", "text": "` + found + `"}`), found, 1},
+		{chatResponse("Thought: I'll end here.\n<code>\nfinal_answer('It\\'s made in the file server.go.')\n</code>"), found, 1},
+		{chatResponse("I know it.\nfinal_answer(\"\"\"\n" + found + "\n\"\"\")"), found, 1},
+		{chatResponse("Thought: I know it.\nFinal Answer: " + found), found, 1},
+		{chatResponse("I have looked. <answer>" + found + "</answer>"), found, 1},
+		{chatResponse(`{"thought": "I have looked at all of the files.", "text": "` + found + `"}`), found, 1},
 		{finalTool, found, 1},
-		{says("I know it.\nfinal_answer(\"" + found + "\")"), "It's made in the file", 2},
-		{says("I know it.\nfinal_answer(\"" + task + "\")"), task, 2}, // it only repeats its instructions
+		{chatResponse("I know it.\nfinal_answer(\"" + found + "\")"), "It's made in the file", 2},
+		{chatResponse("I know it.\nfinal_answer(\"" + task + "\")"), task, 2}, // it only repeats its instructions
 	} {
-		s := start(t, script(says(asks), c.answer, says("done")))
+		s := startRecorder(t, scriptedUpstream(chatResponse(asks), c.answer, chatResponse("done")))
 		s.post(chatPath, chatOf("a"))
 		s.post(chatPath, chatOf("You are a helper. "+task))
 		s.post(chatPath, chatOf("a", asks, "Observation:\n"+c.next+"\nGo on."))
 		all, _, _ := s.finish()
 		waitsForIt := len(all) == 1 && len(all[0].Nodes) == 3 && all[0].Nodes[2].After[0].From == 1
 		if len(all) != c.tasks || c.tasks == 1 && !waitsForIt {
-			t.Errorf("%s: want %d tasks: %s", c.answer, c.tasks, outline(all))
+			t.Errorf("%s: want %d tasks: %s", c.answer, c.tasks, outlineNodes(all))
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestAReplayStartsEachCallWhenTheAgentWould(t *testing.T) {
 			namesJob:   rapid.Bool().Draw(rt, "named"),
 		}
 		d := &workflowDrawer{T: rt, namesJob: client.namesJob}
-		job := d.job()
+		job := d.randomJob()
 
 		recorded := newWorld(client, serverSpeeds["the same"])
 		path := recordInVirtualTime(t, recorded, func(recorder http.Handler) { recorded.runJob(job, recorder) })
@@ -113,8 +113,8 @@ type clientStyle struct {
 	isStreamed, namesJob bool
 }
 
-// world is one run of a job against a scripted server.
-type world struct {
+// jobRun is one run of a job against a scripted server.
+type jobRun struct {
 	clientStyle
 	speed    serverSpeed
 	recorder http.Handler // nil if the run is not recorded
@@ -133,18 +133,18 @@ type servedCall struct {
 // agentOverhead is the time that the agent's own code takes before each call.
 const agentOverhead = time.Millisecond
 
-func newWorld(client clientStyle, speed serverSpeed) *world {
-	return &world{clientStyle: client, speed: speed, calls: map[int]servedCall{}}
+func newWorld(client clientStyle, speed serverSpeed) *jobRun {
+	return &jobRun{clientStyle: client, speed: speed, calls: map[int]servedCall{}}
 }
 
-func (w *world) runJob(job workflow, recorder http.Handler) {
+func (w *jobRun) runJob(job agentWorkflow, recorder http.Handler) {
 	w.recorder = recorder
 	w.origin = time.Now().Add(agentOverhead)
 	job(w, "Do the job.")
 }
 
 // RoundTrip is the server. It spreads the chunks of a response over the call's latency.
-func (w *world) RoundTrip(req *http.Request) (*http.Response, error) {
+func (w *jobRun) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.Method != http.MethodPost {
 		return inMemory{http.NotFoundHandler()}.RoundTrip(req)
 	}
@@ -171,25 +171,25 @@ func (w *world) RoundTrip(req *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: body, ContentLength: -1, Request: req}, nil
 }
 
-// dialogue is one conversation of an agent in a world.
-type dialogue struct {
-	run
-	world  *world
+// agentDialogue is one conversation of an agent in a world.
+type agentDialogue struct {
+	programRun
+	world  *jobRun
 	system string
 }
 
-func (w *world) newDialogue(system, prompt string) *dialogue {
-	d := &dialogue{run: run{harness: &harness{style: style{path: w.path}}}, world: w, system: system}
-	d.user(prompt)
+func (w *jobRun) newDialogue(system, prompt string) *agentDialogue {
+	d := &agentDialogue{programRun: programRun{agentHarness: &agentHarness{harnessStyle: harnessStyle{path: w.path}}}, world: w, system: system}
+	d.addUserMessage(prompt)
 	return d
 }
 
-// ask makes a call that the server answers with a step. It returns the ids of the step's tool calls.
-func (d *dialogue) ask(s step) []string {
+// callWithStep makes a call that the server answers with a step. It returns the ids of the step's tool calls.
+func (d *agentDialogue) callWithStep(s scriptStep) []string {
 	time.Sleep(agentOverhead)
 	w := d.world
 	call := servedCall{startMs: time.Since(w.origin).Seconds() * 1000, latency: w.speed(s.takes)}
-	response, events := scriptedAPIs[w.path](&answer{step: s, number: int64(s.tokens), prompt: 10})
+	response, events := scriptedAPIs[w.path](&scriptedAnswer{scriptStep: s, number: int64(s.tokens), prompt: 10})
 	call.chunks = []string{jsonOf(response)}
 	if w.isStreamed && w.recorder != nil {
 		call.chunks = streamOf(events)
@@ -201,17 +201,17 @@ func (d *dialogue) ask(s step) []string {
 	if w.recorder == nil {
 		time.Sleep(call.latency)
 	} else {
-		w.recorder.ServeHTTP(httptest.NewRecorder(), d.request(s.tokens))
+		w.recorder.ServeHTTP(httptest.NewRecorder(), d.requestForCall(s.tokens))
 	}
 	_, ids, _ := d.addResponse(gjson.Parse(jsonOf(response)))
 	return ids
 }
 
-func (d *dialogue) request(number int) *http.Request {
-	body := object{"model": "m", "stream": d.world.isStreamed, "max_tokens": number}
+func (d *agentDialogue) requestForCall(number int) *http.Request {
+	body := jsonObject{"model": "m", "stream": d.world.isStreamed, "max_tokens": number}
 	switch d.path {
 	case chatPath:
-		body["messages"] = append([]any{object{"role": "system", "content": d.system}}, d.messages...)
+		body["messages"] = append([]any{jsonObject{"role": "system", "content": d.system}}, d.messages...)
 	case "/v1/messages":
 		body["system"] = d.system
 		body["messages"] = d.messages

@@ -20,8 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/record"
 )
 
-// exchange is a server that stores a request and sends a preset response.
-type exchange struct {
+// capturingServer is a server that stores a request and sends a preset response.
+type capturingServer struct {
 	got    []byte
 	header http.Header
 	uri    string
@@ -31,7 +31,7 @@ type exchange struct {
 	pieces [][]byte
 }
 
-func (e *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (e *capturingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	e.got, _ = io.ReadAll(req.Body)
 	e.header, e.uri = req.Header.Clone(), req.RequestURI
 	w.Header()["Date"], w.Header()["Content-Type"] = e.date, e.typ
@@ -45,7 +45,7 @@ func (e *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 // Bodies, URLs, headers and status pass unchanged in both directions, however they are chunked.
 func TestNoByteIsChanged(t *testing.T) {
-	e := &exchange{}
+	e := &capturingServer{}
 	server := httptest.NewServer(e)
 	defer server.Close()
 	root, err := url.Parse(server.URL)
@@ -130,7 +130,7 @@ func TestEarlyAnswersPass(t *testing.T) {
 		early.CloseClientConnections()
 		early.Close()
 	}()
-	s := start(t, &upstream{}, func(o *record.Options) { o.Upstream.Host = early.Listener.Addr().String() })
+	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) { o.Upstream.Host = early.Listener.Addr().String() })
 	body, send := io.Pipe()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

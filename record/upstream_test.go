@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// upstream is a fake vLLM server with one token per byte and injectable failures.
-type upstream struct {
+// fakeUpstream is a fake vLLM server with one token per byte and injectable failures.
+type fakeUpstream struct {
 	answer     string // response text for every request
 	tools      string // tool calls to add to a chat response, as JSON
 	describes  bool   // serve /openapi.json with return_token_ids
@@ -45,7 +45,7 @@ type upstream struct {
 	refused int
 }
 
-const eos = 256 // end-of-sequence token
+const eosToken = 256 // end-of-sequence token
 
 func bytesOf(text string) []int {
 	ids := []int{}
@@ -55,8 +55,8 @@ func bytesOf(text string) []int {
 	return ids
 }
 
-// prompt is the chat template: each message follows its role.
-func prompt(messages []map[string]any, generate bool) string {
+// renderChatTemplate is the chat template: each message follows its role.
+func renderChatTemplate(messages []map[string]any, generate bool) string {
 	var s strings.Builder
 	for _, m := range messages {
 		content, _ := m["content"].(string)
@@ -75,18 +75,18 @@ func prompt(messages []map[string]any, generate bool) string {
 	return s.String()
 }
 
-// ids tokenizes a rendered conversation. A zero byte becomes eos.
-func ids(text string) []int {
+// tokenizeRendered tokenizes a rendered conversation. A zero byte becomes eos.
+func tokenizeRendered(text string) []int {
 	all := bytesOf(text)
 	for i, id := range all {
 		if id == 0 {
-			all[i] = eos
+			all[i] = eosToken
 		}
 	}
 	return all
 }
 
-type request struct {
+type upstreamRequest struct {
 	id       string
 	Prompt   any              `json:"prompt"`
 	Messages []map[string]any `json:"messages"`
@@ -95,7 +95,7 @@ type request struct {
 	Generate *bool            `json:"add_generation_prompt"`
 }
 
-func (u *upstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (u *fakeUpstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
 	if req.Header.Get("Content-Encoding") == "gzip" {
 		if z, err := gzip.NewReader(bytes.NewReader(body)); err == nil {
@@ -105,7 +105,7 @@ func (u *upstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	u.mu.Lock()
 	u.seen = append(u.seen, string(body))
 	closes := len(u.seen) == u.closes
-	q := request{id: fmt.Sprintf("cmpl-%d", len(u.seen))}
+	q := upstreamRequest{id: fmt.Sprintf("cmpl-%d", len(u.seen))}
 	u.mu.Unlock()
 	if closes {
 		panic(http.ErrAbortHandler)
@@ -121,9 +121,9 @@ func (u *upstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case path == "/tokenize" && u.tokenizes:
 		text, ok := q.Prompt.(string)
 		if !ok {
-			text = prompt(q.Messages, q.Generate == nil || *q.Generate)
+			text = renderChatTemplate(q.Messages, q.Generate == nil || *q.Generate)
 		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"tokens": ids(text)})
+		_ = json.NewEncoder(w).Encode(map[string]any{"tokens": tokenizeRendered(text)})
 	case path == "/tokenize" && u.refuses != 0:
 		u.mu.Lock()
 		u.refused++
@@ -134,23 +134,23 @@ func (u *upstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			http.Error(w, "Scale-out endpoints are disabled", http.StatusForbidden)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"token_ids": ids(prompt(q.Messages, true))})
+		_ = json.NewEncoder(w).Encode(map[string]any{"token_ids": tokenizeRendered(renderChatTemplate(q.Messages, true))})
 	case u.status != 0:
 		w.WriteHeader(u.status)
 		_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]string{"message": "bad key " + req.Header.Get("Authorization")}})
 	case path == "/v1/chat/completions" || path == "/v1/completions":
-		out, end := encoded(w, u.coding)
-		u.complete(out, &q, strings.Contains(path, "chat"))
+		out, end := compressResponse(w, u.coding)
+		u.serveCompletion(out, &q, strings.Contains(path, "chat"))
 		end()
 	case path == "/v1/messages":
-		u.message(w, &q)
+		u.serveAnthropicMessage(w, &q)
 	default:
 		http.NotFound(w, req)
 	}
 }
 
-// complete serves a completion or chat request.
-func (u *upstream) complete(w http.ResponseWriter, q *request, chat bool) {
+// serveCompletion serves a completion or chat request.
+func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest, chat bool) {
 	var in []int
 	switch p := q.Prompt.(type) {
 	case string:
@@ -161,15 +161,15 @@ func (u *upstream) complete(w http.ResponseWriter, q *request, chat bool) {
 		}
 	}
 	if chat {
-		in = ids(prompt(q.Messages, true))
+		in = tokenizeRendered(renderChatTemplate(q.Messages, true))
 	}
-	out := append(ids(u.answer), eos)
+	out := append(tokenizeRendered(u.answer), eosToken)
 	if u.kept != nil {
 		u.kept(q.id, in, out)
 	}
 	usage := map[string]any{"prompt_tokens": len(in), "completion_tokens": len(out), "prompt_tokens_details": map[string]int{"cached_tokens": len(in) / 16 * 16}}
 	if q.Stream {
-		u.stream(w, q, chat, in, out, usage)
+		u.streamTokens(w, q, chat, in, out, usage)
 		return
 	}
 	choice := map[string]any{"index": 0, "finish_reason": "stop"}
@@ -198,8 +198,8 @@ func (u *upstream) complete(w http.ResponseWriter, q *request, chat bool) {
 	_ = json.NewEncoder(w).Encode(body)
 }
 
-// stream sends one event per token.
-func (u *upstream) stream(w http.ResponseWriter, q *request, chat bool, in, out []int, usage any) {
+// streamTokens sends one event per token.
+func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, chat bool, in, out []int, usage any) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	events := 0
 	send := func(v any) {
@@ -229,7 +229,7 @@ func (u *upstream) stream(w http.ResponseWriter, q *request, chat bool, in, out 
 	for i, id := range out {
 		choice := map[string]any{"index": 0}
 		text := ""
-		if id != eos {
+		if id != eosToken {
 			text = string(rune(id))
 		}
 		choice[member] = any(text)
@@ -250,19 +250,19 @@ func (u *upstream) stream(w http.ResponseWriter, q *request, chat bool, in, out 
 	fmt.Fprint(w, "data: [DONE]\n\n")
 }
 
-// message responds in Anthropic's format.
-func (u *upstream) message(w http.ResponseWriter, q *request) {
-	in := ids(prompt(q.Messages, true))
+// serveAnthropicMessage responds in Anthropic's format.
+func (u *fakeUpstream) serveAnthropicMessage(w http.ResponseWriter, q *upstreamRequest) {
+	in := tokenizeRendered(renderChatTemplate(q.Messages, true))
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"id": "msg-1", "type": "message", "role": "assistant", "content": []any{map[string]any{"type": "text", "text": u.answer}}, "stop_reason": "end_turn",
 		"usage": map[string]any{"input_tokens": len(in), "output_tokens": len(u.answer) + 1},
 	})
 }
 
-// session is a recording in progress.
-type session struct {
+// recordingSession is a recording in progress.
+type recordingSession struct {
 	t        *testing.T
-	upstream *upstream
+	upstream *fakeUpstream
 	recorder *record.Recorder
 	journal  string
 	routes   string // folder in which the server keeps expert ids
@@ -270,17 +270,17 @@ type session struct {
 	stop     func()
 }
 
-// start puts a recorder in front of a server.
-func start(t *testing.T, h http.Handler, change ...func(o *record.Options)) *session {
+// startRecorder puts a recorder in front of a server.
+func startRecorder(t *testing.T, h http.Handler, change ...func(o *record.Options)) *recordingSession {
 	t.Helper()
-	u, _ := h.(*upstream)
+	u, _ := h.(*fakeUpstream)
 	server := httptest.NewServer(h)
 	server.Config.ErrorLog = nil
 	root, err := url.Parse(server.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &session{t: t, upstream: u, journal: filepath.Join(t.TempDir(), "t.journal")}
+	s := &recordingSession{t: t, upstream: u, journal: filepath.Join(t.TempDir(), "t.journal")}
 	o := record.Options{Upstream: root, Journal: s.journal}
 	for _, c := range change {
 		c(&o)
@@ -307,7 +307,7 @@ func start(t *testing.T, h http.Handler, change ...func(o *record.Options)) *ses
 }
 
 // post sends a request and returns the response body.
-func (s *session) post(path, body string, headers ...string) string {
+func (s *recordingSession) post(path, body string, headers ...string) string {
 	s.t.Helper()
 	req, err := http.NewRequest(http.MethodPost, s.url+path, strings.NewReader(body))
 	if err != nil {
@@ -326,7 +326,7 @@ func (s *session) post(path, body string, headers ...string) string {
 }
 
 // finish ends the recording and returns its tasks, result and path.
-func (s *session) finish() (tasks []*trace.Task, result *record.Result, path string) {
+func (s *recordingSession) finish() (tasks []*trace.Task, result *record.Result, path string) {
 	s.t.Helper()
 	s.stop()
 	path = filepath.Join(filepath.Dir(s.journal), "t.jsonl")
@@ -363,8 +363,8 @@ func tasksOf(t *testing.T, path string) (tasks []*trace.Task) {
 	}
 }
 
-// one returns the only node of a trace.
-func one(t *testing.T, tasks []*trace.Task) *trace.Node {
+// onlyNode returns the only node of a trace.
+func onlyNode(t *testing.T, tasks []*trace.Task) *trace.Node {
 	t.Helper()
 	if len(tasks) != 1 || len(tasks[0].Nodes) != 1 {
 		t.Fatalf("%d tasks, want one of one node", len(tasks))
@@ -372,8 +372,8 @@ func one(t *testing.T, tasks []*trace.Task) *trace.Node {
 	return &tasks[0].Nodes[0]
 }
 
-// bodies returns the received request bodies that contain a substring.
-func (u *upstream) bodies(with string) (found []string) {
+// bodiesContaining returns the received request bodies that contain a substring.
+func (u *fakeUpstream) bodiesContaining(with string) (found []string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, b := range u.seen {
@@ -384,8 +384,8 @@ func (u *upstream) bodies(with string) (found []string) {
 	return slices.Clone(found)
 }
 
-// eventually polls a condition that the recorder exposes only through its counts.
-func eventually(t *testing.T, what string, is func() bool) {
+// waitUntil polls a condition that the recorder exposes only through its counts.
+func waitUntil(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
 		if is() {

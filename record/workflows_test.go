@@ -10,11 +10,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// workflow is a part of a job: it runs for a prompt, and returns its answer.
-type workflow func(w *world, prompt string) string
+// agentWorkflow is a part of a job: it runs for a prompt, and returns its answer.
+type agentWorkflow func(w *jobRun, prompt string) string
 
 // agentTurn is something that an agent does before it answers.
-type agentTurn func(*dialogue)
+type agentTurn func(*agentDialogue)
 
 // workflowDrawer draws jobs whose dependencies one recording can show. So it draws no pool of workers, and no side call
 // that ends early. Branches that run side by side pass on their answers, and sub-agents start without a delay that
@@ -25,38 +25,38 @@ type workflowDrawer struct {
 	count    int // of the calls and roles so far
 }
 
-func (d *workflowDrawer) milliseconds(low, high int) time.Duration {
+func (d *workflowDrawer) randomDuration(low, high int) time.Duration {
 	return time.Duration(rapid.IntRange(low, high).Draw(d.T, "ms")) * time.Millisecond
 }
 
-func (d *workflowDrawer) chooses(what string) bool { return rapid.Bool().Draw(d.T, what) }
+func (d *workflowDrawer) randomBool(what string) bool { return rapid.Bool().Draw(d.T, what) }
 
-func (d *workflowDrawer) role() string {
+func (d *workflowDrawer) nextRolePrompt() string {
 	d.count++
 	return fmt.Sprintf("You are agent %d.", d.count)
 }
 
-// call draws a call that uses tools, or else gives an answer that no other call does.
-func (d *workflowDrawer) call(uses ...use) step {
+// randomCall draws a call that uses tools, or else gives an answer that no other call does.
+func (d *workflowDrawer) randomCall(uses ...toolUse) scriptStep {
 	d.count++
-	s := step{uses: uses, takes: d.milliseconds(2000, 6000), tokens: d.count}
+	s := scriptStep{uses: uses, takes: d.randomDuration(2000, 6000), tokens: d.count}
 	if len(uses) == 0 {
 		s.says = fmt.Sprintf("This is the whole answer of call %d to its question.", d.count)
 	}
 	return s
 }
 
-// job draws a chain of agents, between which there may be fan-outs.
-func (d *workflowDrawer) job() workflow {
-	stages := []workflow{d.agent(0, true)}
+// randomJob draws a chain of agents, between which there may be fan-outs.
+func (d *workflowDrawer) randomJob() agentWorkflow {
+	stages := []agentWorkflow{d.randomAgent(0, true)}
 	for range rapid.IntRange(0, 2).Draw(d.T, "stages") {
-		if d.chooses("fan-out") {
+		if d.randomBool("fan-out") {
 			stages = append(stages, d.fanOut())
 		}
-		stages = append(stages, d.agent(1, true))
+		stages = append(stages, d.randomAgent(1, true))
 	}
 
-	return func(w *world, text string) string {
+	return func(w *jobRun, text string) string {
 		for i, stage := range stages {
 			text = stage(w, fmt.Sprintf("Do stage %d with this: %s", i, text))
 		}
@@ -65,30 +65,30 @@ func (d *workflowDrawer) job() workflow {
 }
 
 // fanOut draws parallel agents, or parallel calls whose answers nobody quotes.
-func (d *workflowDrawer) fanOut() workflow {
-	areVotes := d.chooses("votes")
-	branches := make([]workflow, rapid.IntRange(2, 3).Draw(d.T, "branches"))
+func (d *workflowDrawer) fanOut() agentWorkflow {
+	areVotes := d.randomBool("votes")
+	branches := make([]agentWorkflow, rapid.IntRange(2, 3).Draw(d.T, "branches"))
 	for i := range branches {
 		if areVotes {
 			branches[i] = withoutAnswer(d.singleCall())
 		} else {
-			branches[i] = d.agent(1, false)
+			branches[i] = d.randomAgent(1, false)
 		}
 	}
 
 	var merging time.Duration
 	if d.namesJob || !areVotes { // otherwise only its timing connects the next stage to the job
-		merging = 100 * d.milliseconds(0, 20)
+		merging = 100 * d.randomDuration(0, 20)
 	}
 
-	return func(w *world, prompt string) string {
+	return func(w *jobRun, prompt string) string {
 		answers := runAll(w, branches, slices.Repeat([]string{prompt}, len(branches)), false)
 		time.Sleep(merging)
 		return strings.Join(answers, "\n")
 	}
 }
 
-func runAll(w *world, workflows []workflow, prompts []string, inTurn bool) []string {
+func runAll(w *jobRun, workflows []agentWorkflow, prompts []string, inTurn bool) []string {
 	answers := make([]string, len(workflows))
 	var running sync.WaitGroup
 	for i, each := range workflows {
@@ -101,29 +101,29 @@ func runAll(w *world, workflows []workflow, prompts []string, inTurn bool) []str
 	return answers
 }
 
-func withoutAnswer(inner workflow) workflow {
-	return func(w *world, prompt string) string {
+func withoutAnswer(inner agentWorkflow) agentWorkflow {
+	return func(w *jobRun, prompt string) string {
 		inner(w, prompt)
 		return "ok"
 	}
 }
 
-func (d *workflowDrawer) singleCall() workflow { return d.agentWith(nil) }
+func (d *workflowDrawer) singleCall() agentWorkflow { return d.agentWith(nil) }
 
-func (d *workflowDrawer) agentWith(turns []agentTurn) workflow {
-	role, last := d.role(), d.call()
-	return func(w *world, prompt string) string {
+func (d *workflowDrawer) agentWith(turns []agentTurn) agentWorkflow {
+	role, last := d.nextRolePrompt(), d.randomCall()
+	return func(w *jobRun, prompt string) string {
 		agent := w.newDialogue(role, prompt)
 		for _, turn := range turns {
 			turn(agent)
 		}
-		agent.ask(last)
+		agent.callWithStep(last)
 		return last.says
 	}
 }
 
-// agent draws an agent with some turns. runsAlone says that nothing else runs at the same time.
-func (d *workflowDrawer) agent(depth int, runsAlone bool) workflow {
+// randomAgent draws an agent with some turns. runsAlone says that nothing else runs at the same time.
+func (d *workflowDrawer) randomAgent(depth int, runsAlone bool) agentWorkflow {
 	kinds := []func() agentTurn{d.toolTurn, d.summaryTurn, func() agentTurn { return d.nestedCallTurn(runsAlone) }}
 	if depth < 2 {
 		kinds = append(kinds, func() agentTurn { return d.subAgentTurn(depth, runsAlone) })
@@ -138,100 +138,100 @@ func (d *workflowDrawer) agent(depth int, runsAlone bool) workflow {
 	}
 
 	agent := d.agentWith(turns)
-	if runsAlone && d.chooses("unquoted") {
+	if runsAlone && d.randomBool("unquoted") {
 		return withoutAnswer(agent)
 	}
 	return agent
 }
 
 func (d *workflowDrawer) toolTurn() agentTurn {
-	call, takes := d.call(use{"read", object{}}, use{"search", object{}}), d.milliseconds(0, 3000)
-	return func(agent *dialogue) {
-		ids := agent.ask(call)
+	call, takes := d.randomCall(toolUse{"read", jsonObject{}}, toolUse{"search", jsonObject{}}), d.randomDuration(0, 3000)
+	return func(agent *agentDialogue) {
+		ids := agent.callWithStep(call)
 		time.Sleep(takes)
-		agent.results(ids, []string{"a page", "a list"})
+		agent.addToolResults(ids, []string{"a page", "a list"})
 	}
 }
 
 // summaryTurn runs tools, and then replaces the messages before them by a summary.
 func (d *workflowDrawer) summaryTurn() agentTurn {
-	tools, summarize, prompt := d.toolTurn(), d.singleCall(), "Summarize. "+d.role()
-	return func(agent *dialogue) {
+	tools, summarize, prompt := d.toolTurn(), d.singleCall(), "Summarize. "+d.nextRolePrompt()
+	return func(agent *agentDialogue) {
 		oldMessages := len(agent.messages)
 		tools(agent)
 
 		recentMessages := agent.messages[oldMessages:]
 		agent.messages = nil
-		agent.user("So far: " + summarize(agent.world, prompt))
+		agent.addUserMessage("So far: " + summarize(agent.world, prompt))
 		agent.messages = append(agent.messages, recentMessages...)
 	}
 }
 
 // nestedCallTurn runs a tool that works before and after a call of its own.
 func (d *workflowDrawer) nestedCallTurn(runsAlone bool) agentTurn {
-	call, nested, prompt := d.call(use{"research", object{}}), d.singleCall(), "Condense. "+d.role()
-	before, after := d.milliseconds(0, 3000), d.milliseconds(0, 3000)
-	if runsAlone && d.chooses("unquoted") {
+	call, nested, prompt := d.randomCall(toolUse{"research", jsonObject{}}), d.singleCall(), "Condense. "+d.nextRolePrompt()
+	before, after := d.randomDuration(0, 3000), d.randomDuration(0, 3000)
+	if runsAlone && d.randomBool("unquoted") {
 		nested = withoutAnswer(nested)
 		if !d.namesJob { // only its timing connects it to the job
 			after = 0
 		}
 	}
 
-	return func(agent *dialogue) {
-		ids := agent.ask(call)
+	return func(agent *agentDialogue) {
+		ids := agent.callWithStep(call)
 		time.Sleep(before)
 		result := nested(agent.world, prompt)
 		time.Sleep(after)
-		agent.results(ids, []string{result})
+		agent.addToolResults(ids, []string{result})
 	}
 }
 
 // subAgentTurn asks for sub-agents, which run side by side or one at a time.
 func (d *workflowDrawer) subAgentTurn(depth int, runsAlone bool) agentTurn {
-	inTurn, wrapsPrompts := d.chooses("in turn"), d.chooses("wrapped")
-	var subAgents []workflow
+	inTurn, wrapsPrompts := d.randomBool("in turn"), d.randomBool("wrapped")
+	var subAgents []agentWorkflow
 	var prompts []string
-	var uses []use
+	var uses []toolUse
 	for range rapid.IntRange(2, 3).Draw(d.T, "sub-agents") {
-		prompt := "Look into your part. " + d.role()
-		uses = append(uses, use{"agent", object{"prompt": prompt}})
+		prompt := "Look into your part. " + d.nextRolePrompt()
+		uses = append(uses, toolUse{"agent", jsonObject{"prompt": prompt}})
 		if wrapsPrompts {
 			prompt = "Your task: " + prompt
 		}
 		prompts = append(prompts, prompt)
-		subAgents = append(subAgents, d.agent(depth+1, runsAlone && inTurn))
+		subAgents = append(subAgents, d.randomAgent(depth+1, runsAlone && inTurn))
 	}
 
-	call := d.call(uses...)
-	return func(agent *dialogue) {
-		ids := agent.ask(call)
-		agent.results(ids, runAll(agent.world, subAgents, prompts, inTurn))
+	call := d.randomCall(uses...)
+	return func(agent *agentDialogue) {
+		ids := agent.callWithStep(call)
+		agent.addToolResults(ids, runAll(agent.world, subAgents, prompts, inTurn))
 	}
 }
 
 func (d *workflowDrawer) userTurn() agentTurn {
-	call, thinks := d.call(), d.milliseconds(1000, 9000)
-	return func(agent *dialogue) {
-		agent.ask(call)
+	call, thinks := d.randomCall(), d.randomDuration(1000, 9000)
+	return func(agent *agentDialogue) {
+		agent.callWithStep(call)
 		time.Sleep(thinks)
-		agent.user("Tell me more.")
+		agent.addUserMessage("Tell me more.")
 	}
 }
 
 // guardedTurn has a side call check a user's message while the agent works on it, and waits for both.
 func (d *workflowDrawer) guardedTurn() agentTurn {
-	userTurn, guard := d.userTurn(), d.role()
-	call, check := d.call(use{"note", object{}}), d.call()
-	call.takes = d.milliseconds(2000, 3900)
-	check.takes = d.milliseconds(4000, 6000)
+	userTurn, guard := d.userTurn(), d.nextRolePrompt()
+	call, check := d.randomCall(toolUse{"note", jsonObject{}}), d.randomCall()
+	call.takes = d.randomDuration(2000, 3900)
+	check.takes = d.randomDuration(4000, 6000)
 
-	return func(agent *dialogue) {
+	return func(agent *agentDialogue) {
 		userTurn(agent)
 		var checking sync.WaitGroup
-		checking.Go(func() { agent.world.newDialogue(guard, "Check this. "+guard).ask(check) })
-		ids := agent.ask(call)
+		checking.Go(func() { agent.world.newDialogue(guard, "Check this. "+guard).callWithStep(check) })
+		ids := agent.callWithStep(call)
 		checking.Wait()
-		agent.results(ids, []string{"noted"})
+		agent.addToolResults(ids, []string{"noted"})
 	}
 }

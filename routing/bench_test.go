@@ -12,11 +12,11 @@ func BenchmarkDecision(b *testing.B) {
 	for _, n := range []int{4, 16, 64} {
 		for _, p := range routing.Policies() {
 			b.Run(fmt.Sprintf("%s/%d", p.Mode, n), func(b *testing.B) {
-				v, r := crowd(n)
+				v, r := viewWithFallingLoads(n)
 				s := routing.Defaults()
 				s.Mode = p.Mode
 				router := routing.New(s, 42)
-				announce(router, v)
+				announceTopology(router, v)
 				for b.Loop() {
 					v.Asked = v.Asked[:0]
 					if _, _, err := router.Place(&r, v, 0); err != nil {
@@ -30,7 +30,7 @@ func BenchmarkDecision(b *testing.B) {
 
 // BenchmarkLine measures recording and encoding a decision among 16 instances.
 func BenchmarkLine(b *testing.B) {
-	v, r := crowd(16)
+	v, r := viewWithFallingLoads(16)
 	router := routing.CacheScore{LoadAlpha: 0.1, Alpha: 1, Beta: 0.1}
 	var d routing.Decision
 	var text []byte

@@ -13,17 +13,17 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// weighed finds its lightest targets by sorting them all.
-type weighed struct{ *routingtest.View }
+// sortingView finds its lightest targets by sorting them all.
+type sortingView struct{ *routingtest.View }
 
-func (v weighed) Ready() (ready []int32, ok bool) {
+func (v sortingView) Ready() (ready []int32, ok bool) {
 	for i := range routing.Candidates(v.View) {
 		ready = append(ready, int32(i))
 	}
 	return ready, true
 }
 
-func (v weighed) Lightest(n int) []int32 {
+func (v sortingView) Lightest(n int) []int32 {
 	ready, _ := v.Ready()
 	alpha := routing.Defaults().LoadAlpha
 	slices.SortStableFunc(ready, func(a, b int32) int {
@@ -46,12 +46,12 @@ func TestALogOfManyCandidatesNeedNotReadThemAll(t *testing.T) {
 		var lines [2]string
 		for later := range lines {
 			d, p := new(routing.Decision), routing.New(s, 1)
-			ready, _ := weighed{v}.Ready()
+			ready, _ := sortingView{v}.Ready()
 			for _, i := range ready {
 				p.Topology(routing.Change{Worker: i, Targets: []int32{i}}, 0, nil)
 			}
 			if later == 1 {
-				d.SeeLater(weighed{v}, s.LoadAlpha)
+				d.SeeLater(sortingView{v}, s.LoadAlpha)
 			} else {
 				d.SeeInstances(v, s.LoadAlpha)
 			}
@@ -77,6 +77,6 @@ func TestANilDecisionIgnoresALargePool(t *testing.T) {
 	}()
 
 	var d *routing.Decision
-	d.SeeLater(weighed{&routingtest.View{Loads: make([]engine.Load, 65)}}, 1)
+	d.SeeLater(sortingView{&routingtest.View{Loads: make([]engine.Load, 65)}}, 1)
 	d.Seen(routing.Choice{}, false)
 }

@@ -82,8 +82,8 @@ func FuzzDecision(f *testing.F) {
 	})
 }
 
-// crowd returns n targets with decreasing loads, and a request.
-func crowd(n int) (*routingtest.View, routing.Request) {
+// viewWithFallingLoads returns n targets with decreasing loads, and a request.
+func viewWithFallingLoads(n int) (*routingtest.View, routing.Request) {
 	r := routing.Request{Rank: -1, InputTokens: 64, Session: "s", Prompt: token.Stream(1, 64)}
 	v := &routingtest.View{
 		Block: 4, BlockKeys: r.Prompt.Keys(nil, 4), Prefixes: make([]int32, n), Held: make([]int, n), Asked: make([]int, 0, 1000),
@@ -108,7 +108,7 @@ func TestLongListsOfCandidatesAreCut(t *testing.T) {
 		{"ttl_aware", 100, 3, []int32{3, 84, 85, 86, 87, 88, 89, 90, 91, 92, 93, 94, 95, 96, 97, 98, 99}},
 		{"cache_affinity", 100, 56, []int32{52, 56, 86, 87, 88, 89, 90, 91, 92, 93, 94, 95, 96, 97, 98, 99}},
 	} {
-		v, r := crowd(c.n)
+		v, r := viewWithFallingLoads(c.n)
 		v.Prefixes[3] = 1
 		s := routing.Defaults()
 		s.Mode = c.mode
@@ -139,7 +139,7 @@ func TestLongListsOfCandidatesAreCut(t *testing.T) {
 
 // Long rankings and bucket lists are truncated like candidate lists.
 func TestLongRankingsAndManyBucketsAreCut(t *testing.T) {
-	v, r := crowd(100)
+	v, r := viewWithFallingLoads(100)
 	var d routing.Decision
 	r.Decision = &d
 	d.SeeInstances(v, 0.1)
@@ -194,12 +194,12 @@ func TestResetClearsADecision(t *testing.T) {
 
 // Without a record, a decision allocates nothing.
 func TestUnloggedDecisionsDoNotAllocate(t *testing.T) {
-	v, r := crowd(16)
+	v, r := viewWithFallingLoads(16)
 	for _, p := range routing.Policies() {
 		s := routing.Defaults()
 		s.Mode = p.Mode
 		router := routing.New(s, 42)
-		announce(router, v)
+		announceTopology(router, v)
 		allocated := testing.AllocsPerRun(20, func() {
 			v.Asked = v.Asked[:0]
 			if _, _, err := router.Place(&r, v, 0); err != nil {
@@ -210,7 +210,7 @@ func TestUnloggedDecisionsDoNotAllocate(t *testing.T) {
 			t.Errorf("%s: %v allocations", p.Mode, allocated)
 		}
 	}
-	views := ranked([]routingtest.Bucket{{Is: routing.Bucket{Max: routing.Unlimited, BlockSize: 4}, Has: routing.Counts{Instances: 1}}})
+	views := sortedBucketViews([]routingtest.Bucket{{Is: routing.Bucket{Max: routing.Unlimited, BlockSize: 4}, Has: routing.Counts{Instances: 1}}})
 	for _, p := range routing.GlobalPolicies() {
 		router := p.New(routing.GlobalDefaults())
 		if n := testing.AllocsPerRun(20, func() { router.RouteBucket(&r, views) }); n != 0 {
@@ -222,11 +222,11 @@ func TestUnloggedDecisionsDoNotAllocate(t *testing.T) {
 func TestOnlyScoringPoliciesLogScores(t *testing.T) {
 	var with []string
 	for _, p := range routing.Policies() {
-		v, r := crowd(4)
+		v, r := viewWithFallingLoads(4)
 		s := routing.Defaults()
 		s.Mode = p.Mode
 		router := routing.New(s, 42)
-		announce(router, v)
+		announceTopology(router, v)
 		var d routing.Decision
 		r.Decision = &d
 		d.SeeInstances(v, s.LoadAlpha)

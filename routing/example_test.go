@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// three returns three instances: the first is idle, the second holds three blocks of the prompt and
+// threeInstances returns three instances: the first is idle, the second holds three blocks of the prompt and
 // runs two requests, the third has a queue.
-func three() (*routingtest.View, *routing.Request) {
+func threeInstances() (*routingtest.View, *routing.Request) {
 	prompt := token.Blocks([]uint64{0, 1, 2, 3}, 64, 256, 0)
 	return &routingtest.View{
 		Loads: []engine.Load{
@@ -29,7 +29,7 @@ func three() (*routingtest.View, *routing.Request) {
 
 // printChoice prints where a router sends the request.
 func printChoice(router routing.LocalRouter) {
-	v, r := three()
+	v, r := threeInstances()
 	c, err := router.RouteInstance(r, v, 0)
 	if err != nil {
 		fmt.Println(err)

@@ -62,8 +62,8 @@ func drawSettings(t *rapid.T) routing.Settings {
 	return s
 }
 
-// announce sends the view's topology to a placement.
-func announce(p routing.Placement, v *routingtest.View) {
+// announceTopology sends the view's topology to a placement.
+func announceTopology(p routing.Placement, v *routingtest.View) {
 	for i := range v.Loads {
 		c := routing.Change{Worker: int32(i), Targets: []int32{int32(i)}}
 		if v.Draining(i) {
@@ -77,7 +77,7 @@ func TestDrainingTargetsAreNeverChosenOrProbed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v, r := drawView(t)
 		p := routing.New(drawSettings(t), rapid.Uint64().Draw(t, "seed"))
-		announce(p, v)
+		announceTopology(p, v)
 		for range 3 {
 			c, queued, err := p.Place(&r, v, 0)
 			switch {
@@ -107,8 +107,8 @@ func TestLoggingDoesNotChangeTheChoice(t *testing.T) {
 		v, r := drawView(t)
 		s, seed := drawSettings(t), rapid.Uint64().Draw(t, "seed")
 		quiet, noted := routing.New(s, seed), routing.New(s, seed)
-		announce(quiet, v)
-		announce(noted, v)
+		announceTopology(quiet, v)
+		announceTopology(noted, v)
 		want, _, errQuiet := quiet.Place(&r, v, 0)
 		var d routing.Decision
 		d.SeeInstances(v, s.LoadAlpha)
@@ -136,8 +136,8 @@ func TestLoggingDoesNotChangeTheChoice(t *testing.T) {
 	})
 }
 
-// layout draws buckets and their state.
-func layout(t *rapid.T) []routingtest.Bucket {
+// randomBuckets draws buckets and their state.
+func randomBuckets(t *rapid.T) []routingtest.Bucket {
 	var list []routingtest.Bucket
 	from := int32(0)
 	for i := range rapid.IntRange(1, 5).Draw(t, "buckets") {
@@ -157,8 +157,8 @@ func layout(t *rapid.T) []routingtest.Bucket {
 	return list
 }
 
-// ranked sorts buckets by Min, assigns their ids and returns their views.
-func ranked(list []routingtest.Bucket) []routing.BucketView {
+// sortedBucketViews sorts buckets by Min, assigns their ids and returns their views.
+func sortedBucketViews(list []routingtest.Bucket) []routing.BucketView {
 	list = slices.Clone(list)
 	slices.SortFunc(list, func(a, b routingtest.Bucket) int { return int(a.Is.Min - b.Is.Min) })
 	var views []routing.BucketView
@@ -169,8 +169,8 @@ func ranked(list []routingtest.Bucket) []routing.BucketView {
 	return views
 }
 
-// decide routes a request and returns the choice and its log line.
-func decide(t *rapid.T, g routing.GlobalRouter, tokens int32, views []routing.BucketView) (routing.BucketChoice, string) {
+// routeToBucket routes a request and returns the choice and its log line.
+func routeToBucket(t *rapid.T, g routing.GlobalRouter, tokens int32, views []routing.BucketView) (routing.BucketChoice, string) {
 	var d routing.Decision
 	r := routing.Request{InputTokens: tokens, Decision: &d}
 	d.SeeBuckets(&r, views)
@@ -184,14 +184,14 @@ func decide(t *rapid.T, g routing.GlobalRouter, tokens int32, views []routing.Bu
 
 func TestBucketOrderDoesNotChangeTheChoice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		list := layout(t)
+		list := randomBuckets(t)
 		shuffled := rapid.Permutation(list).Draw(t, "order")
 		tokens := rapid.Int32Range(0, 250).Draw(t, "tokens")
 		for _, p := range routing.GlobalPolicies() {
 			s := routing.GlobalDefaults()
 			s.Mode = p.Mode
-			c, one := decide(t, routing.NewGlobal(s), tokens, ranked(list))
-			_, two := decide(t, routing.NewGlobal(s), tokens, ranked(shuffled))
+			c, one := routeToBucket(t, routing.NewGlobal(s), tokens, sortedBucketViews(list))
+			_, two := routeToBucket(t, routing.NewGlobal(s), tokens, sortedBucketViews(shuffled))
 			if one != two {
 				t.Fatalf("%s: %v\n%s\n%s", p.Mode, c, one, two)
 			}
@@ -203,7 +203,7 @@ func TestBucketOrderDoesNotChangeTheChoice(t *testing.T) {
 // strict_input_length, and so is a spill that never spills.
 func TestPenaltyAloneIsStrict(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		list := layout(t)
+		list := randomBuckets(t)
 		for i := range list { // close the gaps
 			list[i].Is.Min = 0
 			if i > 0 {
@@ -212,10 +212,10 @@ func TestPenaltyAloneIsStrict(t *testing.T) {
 		}
 		list[len(list)-1].Is.Max = routing.Unlimited
 		tokens := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, routing.Unlimited)).Draw(t, "tokens")
-		views := ranked(list)
-		strict, _ := decide(t, routing.StrictInputLength{}, tokens, views)
-		score, _ := decide(t, routing.BucketScore{Length: 1}, tokens, views)
-		spill, _ := decide(t, routing.Spill{Load: math.Inf(1)}, tokens, views)
+		views := sortedBucketViews(list)
+		strict, _ := routeToBucket(t, routing.StrictInputLength{}, tokens, views)
+		score, _ := routeToBucket(t, routing.BucketScore{Length: 1}, tokens, views)
+		spill, _ := routeToBucket(t, routing.Spill{Load: math.Inf(1)}, tokens, views)
 		if strict.Bucket < 0 || score.Bucket != strict.Bucket || spill.Bucket != strict.Bucket {
 			t.Fatalf("%d tokens: strict %v, score %v, spill %v", tokens, strict, score, spill)
 		}
@@ -226,7 +226,7 @@ func TestPenaltyAloneIsStrict(t *testing.T) {
 func TestTermsAreFractions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tokens := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, math.MaxInt32)).Draw(t, "tokens")
-		for _, v := range ranked(layout(t)) {
+		for _, v := range sortedBucketViews(randomBuckets(t)) {
 			penalty, load, miss := routing.LengthPenalty(tokens, v.Bucket()), routing.BucketLoad(v), routing.BucketMiss(tokens, v)
 			if penalty < 0 || load < 0 || miss < 0 || miss > 1 || math.IsInf(penalty+load, 0) {
 				t.Fatalf("%d tokens, %+v: penalty %v, load %v, miss %v", tokens, v, penalty, load, miss)

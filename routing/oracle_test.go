@@ -106,8 +106,8 @@ func readFile(t *testing.T, path string) []byte {
 	return data
 }
 
-// lines decodes a file of JSON lines.
-func lines[T any](t *testing.T, path string) (out []T) {
+// readJSONLines decodes a file of JSON lines.
+func readJSONLines[T any](t *testing.T, path string) (out []T) {
 	t.Helper()
 	for s := bufio.NewReader(bytes.NewReader(readFile(t, path))); ; {
 		line, err := s.ReadBytes('\n')
@@ -132,37 +132,37 @@ func TestRoutersAgreeWithTheOracle(t *testing.T) {
 		t.Fatalf("%d cases", len(cases))
 	}
 	for _, c := range cases {
-		t.Run(c.Name, func(t *testing.T) { c.replay(t) })
+		t.Run(c.Name, func(t *testing.T) { c.replayDecisions(t) })
 	}
 }
 
-// replay repeats the decisions of a case.
-func (c *oracleCase) replay(t *testing.T) {
-	prompts := c.prompts(t)
-	outstanding := c.outstanding(t)
+// replayDecisions repeats the decisions of a case.
+func (c *oracleCase) replayDecisions(t *testing.T) {
+	prompts := c.promptsByRequestID(t)
+	outstanding := c.outstandingTokens(t)
 	global := routing.NewGlobal(c.Config.Cluster.GlobalRouter)
 	locals := map[int32]routing.Placement{}
-	for n, line := range lines[json.RawMessage](t, filepath.Join(c.dir, c.Routing)) {
+	for n, line := range readJSONLines[json.RawMessage](t, filepath.Join(c.dir, c.Routing)) {
 		var want routing.Decision
 		if err := json.Unmarshal(line, &want); err != nil {
 			t.Fatal(err)
 		}
 		r := routing.Request{Row: int32(n), InputTokens: want.InputLength, Session: want.SessionID, Prompt: prompts[want.RequestID], Rank: -1}
-		got := c.begin(&r, &want)
+		got := c.beginDecision(&r, &want)
 		if bucket := c.routeBucket(t, &r, global, &want); bucket >= 0 {
 			if locals[bucket] == nil {
 				locals[bucket] = routing.New(c.Config.Cluster.Router, c.Config.Seed)
 			}
 			c.routeInstance(t, &r, locals[bucket], &want, outstanding)
 		}
-		if diff := difference("", decode(t, got.AppendJSON(nil)), decode(t, line)); diff != "" {
+		if diff := jsonDifference("", mustDecodeJSON(t, got.AppendJSON(nil)), mustDecodeJSON(t, line)); diff != "" {
 			t.Fatalf("request %s: %s\n%s\nwant\n%s", want.RequestID, diff, got.AppendJSON(nil), line)
 		}
 	}
 }
 
-// begin starts a decision record with the fields that do not depend on a router.
-func (c *oracleCase) begin(r *routing.Request, want *routing.Decision) *routing.Decision {
+// beginDecision starts a decision record with the fields that do not depend on a router.
+func (c *oracleCase) beginDecision(r *routing.Request, want *routing.Decision) *routing.Decision {
 	r.Decision = &routing.Decision{
 		TimeMs: want.TimeMs, RequestID: want.RequestID, SessionID: want.SessionID, InputLength: want.InputLength,
 		GlobalMode: c.Config.Cluster.GlobalRouter.Mode, LocalMode: c.Config.Cluster.Router.Mode,
@@ -203,7 +203,7 @@ func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routi
 		t.Fatalf("request %s goes to a bucket, want %s", want.RequestID, want.GlobalReason)
 	}
 	chosen := want.Buckets[*want.ChosenBucket]
-	v := c.view(r, &chosen)
+	v := c.emptyBucketView(r, &chosen)
 	for _, i := range want.Instances {
 		v.Loads = append(v.Loads, engine.Load{
 			Waiting: int(i.Queue), Running: int(i.Running), BlocksUsed: int(i.BlocksUsed), BlocksTotal: int(chosen.BlocksTotal) / len(want.Instances),
@@ -216,7 +216,7 @@ func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routi
 		}
 		v.Held = append(v.Held, held)
 	}
-	announce(local, v)
+	announceTopology(local, v)
 	r.Decision.SeeInstances(v, c.Config.Cluster.Router.LoadAlpha)
 	choice, _, err := local.Place(r, v, want.TimeMs)
 	if err != nil {
@@ -225,8 +225,8 @@ func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routi
 	r.Decision.ChooseInstance(choice, want.BestAvailable)
 }
 
-// view returns a bucket without instances.
-func (c *oracleCase) view(r *routing.Request, b *routing.BucketCandidate) *routingtest.View {
+// emptyBucketView returns a bucket without instances.
+func (c *oracleCase) emptyBucketView(r *routing.Request, b *routing.BucketCandidate) *routingtest.View {
 	e, cache := &c.Config.Engine, &c.Config.Cluster.Cache
 	v := &routingtest.View{
 		Block: e.BlockSize, BlockKeys: r.Prompt.Keys(nil, e.BlockSize), Known: b.PredictedPrefix,
@@ -243,8 +243,8 @@ func (c *oracleCase) view(r *routing.Request, b *routing.BucketCandidate) *routi
 	return v
 }
 
-// prompts returns the prompts of a case by request id.
-func (c *oracleCase) prompts(t *testing.T) map[string]*token.Seq {
+// promptsByRequestID returns the prompts of a case by request id.
+func (c *oracleCase) promptsByRequestID(t *testing.T) map[string]*token.Seq {
 	type row struct {
 		Length  int      `json:"input_length"`
 		IDs     []uint64 `json:"hash_ids"`
@@ -252,7 +252,7 @@ func (c *oracleCase) prompts(t *testing.T) map[string]*token.Seq {
 		Session string   `json:"session_id"`
 	}
 	prompts := map[string]*token.Seq{}
-	for n, r := range lines[row](t, filepath.Join(c.dir, c.Input)) {
+	for n, r := range readJSONLines[row](t, filepath.Join(c.dir, c.Input)) {
 		name := cmp.Or(r.Request, fmt.Sprintf("request_%d:0", n+1))
 		started := (r.Length + c.Config.Trace.BlockSize - 1) / c.Config.Trace.BlockSize
 		prompts[name] = token.Blocks(r.IDs[:started], c.Config.Trace.BlockSize, r.Length, 0)
@@ -260,9 +260,9 @@ func (c *oracleCase) prompts(t *testing.T) map[string]*token.Seq {
 	return prompts
 }
 
-// outstanding reconstructs an instance's uncomputed prompt tokens, which are not logged, from the
+// outstandingTokens reconstructs an instance's uncomputed prompt tokens, which are not logged, from the
 // admission and first-token times of earlier requests. It assumes no preemption or chunking.
-func (c *oracleCase) outstanding(t *testing.T) func(r *routing.Request, atMs float64, instance int32) int {
+func (c *oracleCase) outstandingTokens(t *testing.T) func(r *routing.Request, atMs float64, instance int32) int {
 	if mode := c.Config.Cluster.Router.Mode; mode != "least_tokens" && mode != "estimated_ttft" {
 		return func(*routing.Request, float64, int32) int { return 0 }
 	}
@@ -273,7 +273,7 @@ func (c *oracleCase) outstanding(t *testing.T) func(r *routing.Request, atMs flo
 		Input    int     `json:"input_tokens"`
 		Cached   int     `json:"cached_tokens"`
 	}
-	lives := lines[life](t, filepath.Join(c.dir, c.Expected))
+	lives := readJSONLines[life](t, filepath.Join(c.dir, c.Expected))
 	return func(r *routing.Request, atMs float64, instance int32) (tokens int) {
 		for _, l := range lives[:r.Row] {
 			switch {
@@ -288,7 +288,7 @@ func (c *oracleCase) outstanding(t *testing.T) func(r *routing.Request, atMs flo
 	}
 }
 
-func decode(t *testing.T, line []byte) (v any) {
+func mustDecodeJSON(t *testing.T, line []byte) (v any) {
 	t.Helper()
 	if err := json.Unmarshal(line, &v); err != nil {
 		t.Fatal(err)
@@ -296,9 +296,9 @@ func decode(t *testing.T, line []byte) (v any) {
 	return v
 }
 
-// difference returns where two JSON values differ, "" if nowhere. Numbers may differ by
+// jsonDifference returns where two JSON values differ, "" if nowhere. Numbers may differ by
 // 1e-12.
-func difference(at string, got, want any) string {
+func jsonDifference(at string, got, want any) string {
 	switch want := want.(type) {
 	case map[string]any:
 		got, ok := got.(map[string]any)
@@ -306,7 +306,7 @@ func difference(at string, got, want any) string {
 			return fmt.Sprintf("%s: %v, want %v", at, got, want)
 		}
 		for key := range want {
-			if diff := difference(at+"."+key, got[key], want[key]); diff != "" {
+			if diff := jsonDifference(at+"."+key, got[key], want[key]); diff != "" {
 				return diff
 			}
 		}
@@ -317,7 +317,7 @@ func difference(at string, got, want any) string {
 			return fmt.Sprintf("%s: %v, want %v", at, got, want)
 		}
 		for i := range want {
-			if diff := difference(fmt.Sprintf("%s[%d]", at, i), got[i], want[i]); diff != "" {
+			if diff := jsonDifference(fmt.Sprintf("%s[%d]", at, i), got[i], want[i]); diff != "" {
 				return diff
 			}
 		}

@@ -32,7 +32,7 @@ func TestKeysAndWeightsOfAffinity(t *testing.T) {
 		t.Errorf("key of the session: %d", got)
 	}
 	var order rendezvousRanking
-	four := open(4)
+	four := newIdleView(4)
 	if got := order.rankTargets(four, prefix); !slices.Equal(got, []int32{1, 2, 3, 0}) {
 		t.Errorf("ranking for the prefix: %v", got)
 	}
@@ -59,7 +59,7 @@ func TestSeedDeterminesDraws(t *testing.T) {
 	var got []int32
 	random := &Random{arrival.NewRand(42, "local_router")}
 	for range 8 {
-		c, err := random.RouteInstance(&Request{}, open(8), 0)
+		c, err := random.RouteInstance(&Request{}, newIdleView(8), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +72,7 @@ func TestSeedDeterminesDraws(t *testing.T) {
 	two := &PowerOfTwo{0.1, arrival.NewRand(42, "local_router")}
 	for range 4 {
 		d := &Decision{}
-		if _, err := two.RouteInstance(&Request{Decision: d}, open(5), 0); err != nil {
+		if _, err := two.RouteInstance(&Request{Decision: d}, newIdleView(5), 0); err != nil {
 			t.Fatal(err)
 		}
 		pairs += fmt.Sprint(d.Considered)
@@ -88,22 +88,22 @@ func TestBucketsHaveIdenticalRandomStreams(t *testing.T) {
 	s.Mode = "random"
 	one, two := New(s, 7), New(s, 7)
 	for row := range int32(50) {
-		a, _, _ := one.Place(&Request{Row: row}, open(8), 0)
-		b, _, _ := two.Place(&Request{Row: row}, open(8), 0)
+		a, _, _ := one.Place(&Request{Row: row}, newIdleView(8), 0)
+		b, _, _ := two.Place(&Request{Row: row}, newIdleView(8), 0)
 		if a != b {
 			t.Fatalf("request %d: %v and %v", row, a, b)
 		}
 	}
 }
 
-// idle is a view of n idle targets that supports only load queries.
-type idle struct {
+// idleView is a view of n idle targets that supports only load queries.
+type idleView struct {
 	View
 	n int
 }
 
-func open(n int) View { return idle{n: n} }
+func newIdleView(n int) View { return idleView{n: n} }
 
-func (v idle) Len() int           { return v.n }
-func (v idle) Draining(int) bool  { return false }
-func (idle) Load(int) engine.Load { return engine.Load{BlocksTotal: 1} }
+func (v idleView) Len() int           { return v.n }
+func (v idleView) Draining(int) bool  { return false }
+func (idleView) Load(int) engine.Load { return engine.Load{BlocksTotal: 1} }

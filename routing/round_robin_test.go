@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// targets routes n requests and lists where they went.
-func targets(t *testing.T, rr *RoundRobin, n int) (out []int32) {
+// routeRequests routes n requests and lists where they went.
+func routeRequests(t *testing.T, rr *RoundRobin, n int) (out []int32) {
 	t.Helper()
 	for range n {
 		c, err := rr.RouteInstance(&Request{Rank: -1}, nil, 0)
@@ -18,11 +18,11 @@ func targets(t *testing.T, rr *RoundRobin, n int) (out []int32) {
 	return out
 }
 
-func ready(rr *RoundRobin, id int32, targets ...int32) {
+func markWorkerReady(rr *RoundRobin, id int32, targets ...int32) {
 	rr.Worker(Change{State: Ready, Worker: id, Targets: targets})
 }
 
-func expect(t *testing.T, id string, got, want []int32) {
+func expectTargets(t *testing.T, id string, got, want []int32) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%s: %v, want %v", id, got, want)
@@ -33,36 +33,36 @@ func expect(t *testing.T, id string, got, want []int32) {
 func TestVectorsOfRoundRobin(t *testing.T) {
 	rr := NewRoundRobin()
 	for i := range int32(3) {
-		ready(rr, i, 10+i)
+		markWorkerReady(rr, i, 10+i)
 	}
-	expect(t, "in turn", targets(t, rr, 4), []int32{10, 11, 12, 10})
+	expectTargets(t, "in turn", routeRequests(t, rr, 4), []int32{10, 11, 12, 10})
 	rr.Worker(Change{State: Draining, Worker: 2})
-	expect(t, "after a drain", targets(t, rr, 1), []int32{11})
+	expectTargets(t, "after a drain", routeRequests(t, rr, 1), []int32{11})
 
 	rr = NewRoundRobin()
 	for i := range int32(3) {
-		ready(rr, i+1, 10*(i+1), 10*(i+1)+1)
+		markWorkerReady(rr, i+1, 10*(i+1), 10*(i+1)+1)
 	}
-	expect(t, "ranks", targets(t, rr, 4), []int32{10, 20, 30, 11})
+	expectTargets(t, "ranks", routeRequests(t, rr, 4), []int32{10, 20, 30, 11})
 	rr.Worker(Change{State: Draining, Worker: 3})
-	expect(t, "drained", targets(t, rr, 1), []int32{21})
+	expectTargets(t, "drained", routeRequests(t, rr, 1), []int32{21})
 	rr.Worker(Change{State: Removed, Worker: 3})
-	ready(rr, 3, 30, 31)
-	expect(t, "back", targets(t, rr, 2), []int32{30, 10})
-	ready(rr, 4, 40, 41)
-	expect(t, "grown", targets(t, rr, 3), []int32{20, 31, 40})
+	markWorkerReady(rr, 3, 30, 31)
+	expectTargets(t, "back", routeRequests(t, rr, 2), []int32{30, 10})
+	markWorkerReady(rr, 4, 40, 41)
+	expectTargets(t, "grown", routeRequests(t, rr, 3), []int32{20, 31, 40})
 
 	rr = NewRoundRobin()
-	ready(rr, 1, 10, 11)
-	ready(rr, 2, 20, 21)
+	markWorkerReady(rr, 1, 10, 11)
+	markWorkerReady(rr, 2, 20, 21)
 	if _, err := rr.RouteInstance(&Request{Rank: 5}, nil, 0); err == nil {
 		t.Error("a rank that does not exist must be refused")
 	}
-	expect(t, "after a refusal", targets(t, rr, 3), []int32{10, 20, 11})
+	expectTargets(t, "after a refusal", routeRequests(t, rr, 3), []int32{10, 20, 11})
 
 	rr = NewRoundRobin()
-	ready(rr, 1, 10, 11)
-	ready(rr, 2, 20, 21)
+	markWorkerReady(rr, 1, 10, 11)
+	markWorkerReady(rr, 2, 20, 21)
 	for i, want := range []int32{11, 21} {
 		if c, err := rr.RouteInstance(&Request{Rank: 1}, nil, 0); err != nil || c.Target != want {
 			t.Errorf("choice %d is %v (%v), want %d", i, c.Target, err, want)

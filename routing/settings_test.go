@@ -146,15 +146,15 @@ func TestSettingsMatchRegisteredPolicies(t *testing.T) {
 	for _, p := range routing.Policies() {
 		modes, keys = append(modes, p.Mode), append(keys, p.Keys...)
 	}
-	agree(t, reflect.TypeFor[routing.Settings](), modes, keys)
+	expectTagsMatchModes(t, reflect.TypeFor[routing.Settings](), modes, keys)
 	modes, keys = nil, nil
 	for _, p := range routing.GlobalPolicies() {
 		modes, keys = append(modes, p.Mode), append(keys, p.Keys...)
 	}
-	agree(t, reflect.TypeFor[routing.GlobalSettings](), modes, append(keys, "view_delay_ms"))
+	expectTagsMatchModes(t, reflect.TypeFor[routing.GlobalSettings](), modes, append(keys, "view_delay_ms"))
 }
 
-func agree(t *testing.T, settings reflect.Type, modes, used []string) {
+func expectTagsMatchModes(t *testing.T, settings reflect.Type, modes, used []string) {
 	t.Helper()
 	var known []string
 	for _, field := range reflect.VisibleFields(settings) {

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// story is a bucket with a local router, or a row of buckets with a global one.
-type story struct {
+// routerScenario is a bucket with a local router, or a row of buckets with a global one.
+type routerScenario struct {
 	settings routing.Settings
 	local    routing.Placement
 	view     routingtest.View
@@ -29,11 +29,11 @@ type story struct {
 }
 
 // commands defines the scenario commands.
-var commands = scenario.Language[*story]{
+var commands = scenario.Language[*routerScenario]{
 	// Creates a local router from a mode and its non-default settings.
 	//
 	//	router cache_score score_beta=1
-	"router": (*story).newLocal,
+	"router": (*routerScenario).newLocal,
 
 	// Sets the view, one target per line: waiting, running and used/total KV blocks. Optional:
 	// prefill= uncomputed prompt tokens, prefix= blocks in the meta store, held= resident tokens, and
@@ -43,18 +43,18 @@ var commands = scenario.Language[*story]{
 	//	view known=3 price=100 fetch=5
 	//	1 2 10/40 prefill=128 prefix=2 held=8
 	//	0 0 0/40 drains
-	"view": (*story).see,
+	"view": (*routerScenario).setView,
 
 	// Routes a prefix of a document (without of=, the content is unknown) and prints the target, the
 	// reason and the candidates.
 	//
 	//	route tokens=16 of=paper session=s1
-	"route": (*story).route,
+	"route": (*routerScenario).routeRequest,
 
 	// Creates a global router, as above.
 	//
 	//	global bucket_score cache_weight=0
-	"global": (*story).newGlobal,
+	"global": (*routerScenario).newGlobal,
 
 	// The buckets, one per line in order of their ids: name, range, active requests,
 	// instances, predicted prefix. seqs= (10) is max_num_seqs, block= as above.
@@ -62,22 +62,22 @@ var commands = scenario.Language[*story]{
 	//	buckets
 	//	short 0..99 9 of 1 predicted=2
 	//	long 100.. 0 of 2
-	"buckets": (*story).seeBuckets,
+	"buckets": (*routerScenario).seeBuckets,
 
 	// Routes a request of the given length to a bucket.
 	//
 	//	route-bucket tokens=50
-	"route-bucket": (*story).routeBucket,
+	"route-bucket": (*routerScenario).routeBucket,
 }
 
 func TestStories(t *testing.T) {
 	for _, files := range []string{"testdata/local/*", "testdata/global/*"} {
-		scenario.Play(t, files, commands, func() *story { return &story{} })
+		scenario.Play(t, files, commands, func() *routerScenario { return &routerScenario{} })
 	}
 }
 
-// mode applies a command's key=value arguments and returns its first argument.
-func mode(t *testing.T, td *datadriven.TestData, set func(key, value string) error) string {
+// applyModeArgs applies a command's key=value arguments and returns its first argument.
+func applyModeArgs(t *testing.T, td *datadriven.TestData, set func(key, value string) error) string {
 	for _, a := range td.CmdArgs[1:] {
 		if err := set(a.Key, a.Vals[0]); err != nil {
 			td.Fatalf(t, "%v", err)
@@ -86,9 +86,9 @@ func mode(t *testing.T, td *datadriven.TestData, set func(key, value string) err
 	return td.CmdArgs[0].Key
 }
 
-func (s *story) newLocal(t *testing.T, td *datadriven.TestData) string {
+func (s *routerScenario) newLocal(t *testing.T, td *datadriven.TestData) string {
 	s.settings = routing.Defaults()
-	s.settings.Mode = mode(t, td, func(key, value string) (err error) { return setKey(&s.settings, key, value) })
+	s.settings.Mode = applyModeArgs(t, td, func(key, value string) (err error) { return setKey(&s.settings, key, value) })
 	if err := s.settings.Validate(); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
@@ -96,9 +96,9 @@ func (s *story) newLocal(t *testing.T, td *datadriven.TestData) string {
 	return ""
 }
 
-func (s *story) newGlobal(t *testing.T, td *datadriven.TestData) string {
+func (s *routerScenario) newGlobal(t *testing.T, td *datadriven.TestData) string {
 	settings := routing.GlobalDefaults()
-	settings.Mode = mode(t, td, func(key, value string) (err error) { return setKey(&settings, key, value) })
+	settings.Mode = applyModeArgs(t, td, func(key, value string) (err error) { return setKey(&settings, key, value) })
 	if err := settings.Validate(); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
@@ -106,7 +106,7 @@ func (s *story) newGlobal(t *testing.T, td *datadriven.TestData) string {
 	return ""
 }
 
-func (s *story) see(t *testing.T, td *datadriven.TestData) string {
+func (s *routerScenario) setView(t *testing.T, td *datadriven.TestData) string {
 	s.view = routingtest.View{Block: 4}
 	for _, a := range td.CmdArgs {
 		n, err := strconv.ParseFloat(a.Vals[0], 64)
@@ -132,7 +132,7 @@ func (s *story) see(t *testing.T, td *datadriven.TestData) string {
 		}
 	}
 	for line := range strings.Lines(td.Input) {
-		s.target(t, line)
+		s.addTarget(t, line)
 	}
 	for i := range s.view.Loads {
 		change := routing.Change{Worker: int32(i), Targets: []int32{int32(i)}}
@@ -144,8 +144,8 @@ func (s *story) see(t *testing.T, td *datadriven.TestData) string {
 	return ""
 }
 
-// target adds a target to the view.
-func (s *story) target(t *testing.T, line string) {
+// addTarget adds a target to the view.
+func (s *routerScenario) addTarget(t *testing.T, line string) {
 	var l engine.Load
 	words := strings.Fields(line)
 	if _, err := fmt.Sscanf(strings.Join(words[:3], " "), "%d %d %d/%d", &l.Waiting, &l.Running, &l.BlocksUsed, &l.BlocksTotal); err != nil {
@@ -173,7 +173,7 @@ func (s *story) target(t *testing.T, line string) {
 	s.view.Held = append(s.view.Held, held)
 }
 
-func (s *story) route(t *testing.T, td *datadriven.TestData) string {
+func (s *routerScenario) routeRequest(t *testing.T, td *datadriven.TestData) string {
 	var d routing.Decision
 	r := routing.Request{Row: s.row, Rank: -1, Decision: &d}
 	s.row++
@@ -222,7 +222,7 @@ func formatChoice(c routing.Choice, d *routing.Decision) string {
 	return b.String()
 }
 
-func (s *story) seeBuckets(t *testing.T, td *datadriven.TestData) string {
+func (s *routerScenario) seeBuckets(t *testing.T, td *datadriven.TestData) string {
 	s.buckets = nil
 	seqs, block := 10, 4
 	td.MaybeScanArgs(t, "seqs", &seqs)
@@ -231,20 +231,20 @@ func (s *story) seeBuckets(t *testing.T, td *datadriven.TestData) string {
 		b := &routingtest.Bucket{Is: routing.Bucket{ID: int32(len(s.buckets)), Max: routing.Unlimited, MaxSeqs: int32(seqs), BlockSize: int32(block)}}
 		words := strings.Fields(line)
 		from, to, _ := strings.Cut(words[1], "..")
-		b.Is.Name, b.Is.Min = words[0], number(t, from)
+		b.Is.Name, b.Is.Min = words[0], mustParseInt32(t, from)
 		if to != "" {
-			b.Is.Max = number(t, to)
+			b.Is.Max = mustParseInt32(t, to)
 		}
-		b.Has = routing.Counts{Active: number(t, words[2]), Instances: number(t, words[4])}
+		b.Has = routing.Counts{Active: mustParseInt32(t, words[2]), Instances: mustParseInt32(t, words[4])}
 		if len(words) > 5 {
-			b.Prefix = number(t, strings.TrimPrefix(words[5], "predicted="))
+			b.Prefix = mustParseInt32(t, strings.TrimPrefix(words[5], "predicted="))
 		}
 		s.buckets = append(s.buckets, b)
 	}
 	return ""
 }
 
-func number(t *testing.T, text string) int32 {
+func mustParseInt32(t *testing.T, text string) int32 {
 	t.Helper()
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil {
@@ -253,7 +253,7 @@ func number(t *testing.T, text string) int32 {
 	return int32(n)
 }
 
-func (s *story) routeBucket(t *testing.T, td *datadriven.TestData) string {
+func (s *routerScenario) routeBucket(t *testing.T, td *datadriven.TestData) string {
 	var d routing.Decision
 	var tokens int
 	td.ScanArgs(t, "tokens", &tokens)

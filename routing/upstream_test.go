@@ -28,9 +28,9 @@ func TestRoutersDecideAsTheRealOnes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := rerun{reasons: map[string]int{}, view: newGaugedView(4)}
+			r := upstreamReplay{reasons: map[string]int{}, view: newGaugedView(4)}
 			for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-				if err := r.do(line); err != nil {
+				if err := r.applyLine(line); err != nil {
 					t.Fatalf("line %d: %s: %v", i+1, line, err)
 				}
 			}
@@ -51,8 +51,8 @@ func newGaugedView(targets int) gaugedView {
 
 func (v *gaugedView) Gauges(target int) engine.Load { return v.gauges[target] }
 
-// rerun gives a router what a real one was given.
-type rerun struct {
+// upstreamReplay gives a router what a real one was given.
+type upstreamReplay struct {
 	router  routing.Placement
 	view    gaugedView
 	prompts []*token.Seq
@@ -61,7 +61,7 @@ type rerun struct {
 	reasons map[string]int
 }
 
-func (r *rerun) do(line string) error {
+func (r *upstreamReplay) applyLine(line string) error {
 	verb, rest, _ := strings.Cut(line, " ")
 	var n [5]int
 	_, _ = fmt.Sscan(rest, &n[0], &n[1], &n[2], &n[3], &n[4]) // verbs have up to five numbers
@@ -69,13 +69,13 @@ func (r *rerun) do(line string) error {
 	case "settings":
 		s := routing.Defaults()
 		err := json.Unmarshal([]byte(rest), &s)
-		r.router = routing.NewBreakingTies(s, r.draw)
+		r.router = routing.NewBreakingTies(s, r.breakTieAsUpstream)
 		return err
 	case "gauges":
 		r.view.gauges[n[0]] = engine.Load{Waiting: n[1], BlocksUsed: n[2], BlocksTotal: n[3], Running: n[4]}
 		r.view.Loads[n[0]].BlocksTotal = n[3]
 	case "send":
-		return r.send(n[0], n[1], n[2], int32(n[3]))
+		return r.placeRequest(n[0], n[1], n[2], int32(n[3]))
 	case "first":
 		r.router.Tell(routing.Notice{Kind: engine.First, Row: int32(n[0]), Target: r.targets[n[0]]}, 0, nil)
 	case "end":
@@ -87,7 +87,7 @@ func (r *rerun) do(line string) error {
 	return nil
 }
 
-func (r *rerun) send(earlier, shared, fresh int, want int32) error {
+func (r *upstreamReplay) placeRequest(earlier, shared, fresh int, want int32) error {
 	row := len(r.prompts)
 	prompt := token.Stream(uint64(row+1), fresh)
 	if shared > 0 {
@@ -103,8 +103,8 @@ func (r *rerun) send(earlier, shared, fresh int, want int32) error {
 	return err
 }
 
-// draw picks the real router's choice if it is among the tied targets.
-func (r *rerun) draw(targets []int32) int32 {
+// breakTieAsUpstream picks the real router's choice if it is among the tied targets.
+func (r *upstreamReplay) breakTieAsUpstream(targets []int32) int32 {
 	if len(targets) > 1 {
 		r.drawn++
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/routing/routingtest"
 )
 
-// balancer returns vllm_dp with one API server before instances of one rank, and a function that places a request.
-func balancer(t *testing.T, perServer int, v *routingtest.View) (routing.Placement, func(row int32, nowMs float64) int32) {
+// newVLLMBalancer returns vllm_dp with one API server before instances of one rank, and a function that places a request.
+func newVLLMBalancer(t *testing.T, perServer int, v *routingtest.View) (routing.Placement, func(row int32, nowMs float64) int32) {
 	s := routing.Defaults()
 	s.Mode, s.InstancesPerServer, s.APIServerCount = routing.VLLMDP, perServer, 1
 	p := routing.New(s, 1)
@@ -29,7 +29,7 @@ func balancer(t *testing.T, perServer int, v *routingtest.View) (routing.Placeme
 
 func TestVLLMWeighsQueuesByKVUsage(t *testing.T) {
 	for used, want := range map[int]int32{50: 0, 70: 0, 80: 1} { // 4 + 2 × 6 × (usage − 0.5) against 7
-		_, place := balancer(t, 0, &routingtest.View{Loads: []engine.Load{{Waiting: 2, Running: 2, BlocksUsed: used, BlocksTotal: 100}, {Running: 7}}})
+		_, place := newVLLMBalancer(t, 0, &routingtest.View{Loads: []engine.Load{{Waiting: 2, Running: 2, BlocksUsed: used, BlocksTotal: 100}, {Running: 7}}})
 		if got := place(0, 0); got != want {
 			t.Errorf("at %d %%: rank %d, want %d", used, got, want)
 		}
@@ -37,7 +37,7 @@ func TestVLLMWeighsQueuesByKVUsage(t *testing.T) {
 }
 
 func TestVLLMRotatesTiesAndCountsItsOwnRequests(t *testing.T) {
-	p, place := balancer(t, 0, &routingtest.View{Loads: make([]engine.Load, 3)})
+	p, place := newVLLMBalancer(t, 0, &routingtest.View{Loads: make([]engine.Load, 3)})
 	got := []int32{place(0, 0), place(1, 1), place(2, 2), place(3, 3)}
 	p.Tell(routing.Notice{Kind: engine.Finished, Row: 2, Target: 2}, 50, nil)
 	got = append(got, place(4, 100)) // the report shows no load, but only rank 2 has no open request
@@ -47,7 +47,7 @@ func TestVLLMRotatesTiesAndCountsItsOwnRequests(t *testing.T) {
 }
 
 func TestVLLMBalancesOnlyWithinAServer(t *testing.T) {
-	_, place := balancer(t, 2, &routingtest.View{Loads: []engine.Load{{Running: 900}, {Running: 500}, {}, {Running: 400}}})
+	_, place := newVLLMBalancer(t, 2, &routingtest.View{Loads: []engine.Load{{Running: 900}, {Running: 500}, {}, {Running: 400}}})
 	var counts [4]int
 	for row := range int32(100) {
 		counts[place(row, 0)]++

@@ -17,31 +17,31 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// files writes a run and returns the content of one file.
-func files(t interface{ Fatal(...any) }, dir, name string, write func(*Draft)) string {
+// writeRunAndReadFile writes a run and returns the content of one file.
+func writeRunAndReadFile(t interface{ Fatal(...any) }, dir, name string, write func(*Draft)) string {
 	d, err := Create(dir, true)
-	must(t, err)
+	mustSucceed(t, err)
 	write(d)
-	must(t, d.Close(&Info{}, &metrics.Summary{}))
+	mustSucceed(t, d.Close(&Info{}, &metrics.Summary{}))
 	text, err := os.ReadFile(filepath.Join(dir, name))
-	must(t, err)
+	mustSucceed(t, err)
 	return string(text)
 }
 
-var routing = Routing{Buckets: []string{"short", "long"}, BucketPolicy: "strict_input_length", LocalPolicy: "round_robin"}
+var twoBucketRouting = Routing{Buckets: []string{"short", "long"}, BucketPolicy: "strict_input_length", LocalPolicy: "round_robin"}
 
 func writeRequests(t interface{ Fatal(...any) }, dir string, rows []metrics.Row) string {
-	return files(t, dir, RequestsFile, func(d *Draft) {
-		w, err := d.Requests(routing)
-		must(t, err)
+	return writeRunAndReadFile(t, dir, RequestsFile, func(d *Draft) {
+		w, err := d.Requests(twoBucketRouting)
+		mustSucceed(t, err)
 		for i := range rows {
 			w.Add(&rows[i])
 		}
 	})
 }
 
-// examples returns a completed and an unroutable request.
-func examples() []metrics.Row {
+// exampleRows returns a completed and an unroutable request.
+func exampleRows() []metrics.Row {
 	var l metrics.Ledger
 	var g metrics.Gaps
 	r := l.Row(l.Open(metrics.Label{Request: "r1", Task: "t,1", Session: `s"1"`, Turn: 2, Line: 7}, 1.5, 100, 4))
@@ -57,7 +57,7 @@ func examples() []metrics.Row {
 }
 
 func TestPerRequestColumns(t *testing.T) {
-	got := writeRequests(t, t.TempDir(), examples())
+	got := writeRequests(t, t.TempDir(), exampleRows())
 	want := `request_id,task_id,session_id,turn,source_line,status,reason,bucket,instance,rank,arrival_ms,submit_ms,first_admit_ms,first_token_ms,second_token_ms,` +
 		`last_token_ms,end_ms,input_tokens,output_tokens,requested_output_tokens,cached_tokens,cached_tokens_max,preemptions,queue_ms,prefill_ms,ttft_ms,tpot_ms,e2e_ms,` +
 		`bucket_policy,local_policy,length_bucket_match,bucket_predicted_prefix,l0_blocks,l1_blocks,remote_blocks,miss_blocks,remote_stale_blocks,load_wait_ms
@@ -71,9 +71,9 @@ r2,r2,r2,0,8,rejected,no_bucket: 200000 tokens,,,,3,,,,,,3,200000,0,1,,,0,,,,,,s
 }
 
 func TestSamplesAndTokenTimes(t *testing.T) {
-	got := files(t, t.TempDir(), SamplesFile, func(d *Draft) {
-		w, err := d.Samples(routing.Buckets)
-		must(t, err)
+	got := writeRunAndReadFile(t, t.TempDir(), SamplesFile, func(d *Draft) {
+		w, err := d.Samples(twoBucketRouting.Buckets)
+		mustSucceed(t, err)
 		w.Add(metrics.Sample{TimeMs: 1000, Bucket: 1, Instance: 4, Queue: 2, Running: 256, KVUsed: 10, KVTotal: 16384, BusyFraction: 0.75})
 		w.Add(metrics.Sample{TimeMs: 2000.5, Instance: 0, L1Used: 3, BusyFraction: 1})
 		w.Add(metrics.Sample{TimeMs: 3000, Instance: 1, Queue: -1, Running: -1, KVUsed: -1, KVTotal: -1, L1Used: -1, BusyFraction: math.NaN()})
@@ -83,10 +83,10 @@ func TestSamplesAndTokenTimes(t *testing.T) {
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	got = files(t, t.TempDir(), TokensFile, func(d *Draft) {
+	got = writeRunAndReadFile(t, t.TempDir(), TokensFile, func(d *Draft) {
 		w, err := d.Tokens()
-		must(t, err)
-		for _, r := range examples() {
+		mustSucceed(t, err)
+		for _, r := range exampleRows() {
 			r.Request += "\n\""
 			w.Add(&r)
 		}
@@ -99,11 +99,11 @@ func TestSamplesAndTokenTimes(t *testing.T) {
 
 // A live run's tokens.jsonl adds token ids after the times.
 func TestTokensOfLiveRuns(t *testing.T) {
-	got := files(t, t.TempDir(), TokensFile, func(d *Draft) {
+	got := writeRunAndReadFile(t, t.TempDir(), TokensFile, func(d *Draft) {
 		w, err := d.LiveTokens()
-		must(t, err)
-		must(t, w.Add(CallTokens{Request: "a\n", AtMs: []float64{1.5, 1.5}, Forced: []uint32{7, 4294967295}, Received: []int32{7, 8}}))
-		must(t, w.Add(CallTokens{Request: "b"}))
+		mustSucceed(t, err)
+		mustSucceed(t, w.Add(CallTokens{Request: "a\n", AtMs: []float64{1.5, 1.5}, Forced: []uint32{7, 4294967295}, Received: []int32{7, 8}}))
+		mustSucceed(t, w.Add(CallTokens{Request: "b"}))
 	})
 	want := `{"request_id":"a\n","token_ms":[1.5,1.5],"forced_ids":[7,4294967295],"received_ids":[7,8]}` + "\n" +
 		`{"request_id":"b","token_ms":[],"forced_ids":[],"received_ids":[]}` + "\n"
@@ -146,11 +146,11 @@ func TestRowsReadBackToTheSameNumbers(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		rows := rapid.SliceOfN(rowGen(), 0, 5).Draw(rt, "rows")
 		text := writeRequests(rt, dir, rows)
-		in, err := NewRequestReader(strings.NewReader(text), "f", routing.Buckets)
-		must(rt, err)
+		in, err := NewRequestReader(strings.NewReader(text), "f", twoBucketRouting.Buckets)
+		mustSucceed(rt, err)
 		var r Record
 		for i := range rows {
-			must(rt, in.Next(&r))
+			mustSucceed(rt, in.Next(&r))
 			// %+v distinguishes NaN from 0 and prints floats exactly.
 			if got, want := fmt.Sprintf("%+v", r.Row), fmt.Sprintf("%+v", rows[i]); got != want {
 				rt.Fatalf("row %d\n%s\nwant\n%s\nin\n%s", i, got, want, text)
@@ -165,7 +165,7 @@ func TestRowsReadBackToTheSameNumbers(t *testing.T) {
 func TestLinesKeepTheirOrderOnAnyNumberOfProcessors(t *testing.T) {
 	rows := make([]metrics.Row, 10*chunkLen+17)
 	for i := range rows {
-		rows[i] = examples()[i%2]
+		rows[i] = exampleRows()[i%2]
 		rows[i].Line = int32(i)
 		rows[i].ArrivalMs = 1.5 / float64(i+1)
 	}
@@ -181,18 +181,18 @@ func TestLinesKeepTheirOrderOnAnyNumberOfProcessors(t *testing.T) {
 			t.Errorf("another file with %d processors", n)
 		}
 	}
-	in, err := NewRequestReader(strings.NewReader(first), "f", routing.Buckets)
-	must(t, err)
+	in, err := NewRequestReader(strings.NewReader(first), "f", twoBucketRouting.Buckets)
+	mustSucceed(t, err)
 	var r Record
 	for i := range rows {
-		if must(t, in.Next(&r)); r.Line != int32(i) {
+		if mustSucceed(t, in.Next(&r)); r.Line != int32(i) {
 			t.Fatalf("line %d is that of row %d", i, r.Line)
 		}
 	}
 }
 
 func TestInvalidCellIsLocated(t *testing.T) {
-	good := writeRequests(t, t.TempDir(), examples())
+	good := writeRequests(t, t.TempDir(), exampleRows())
 	for _, c := range []struct{ old, new, want string }{
 		{"arrival_ms", "arrival", "f:1: the column arrival_ms is missing."},
 		{",1.54,", ",1.5.4,", `f:2: submit_ms must be a finite number or empty, but is "1.5.4".`},
@@ -207,7 +207,7 @@ func TestInvalidCellIsLocated(t *testing.T) {
 		{good, "", "f: the file is empty, but must begin with a line of column names."},
 	} {
 		text := strings.Replace(good, c.old, c.new, 1)
-		in, err := NewRequestReader(strings.NewReader(text), "f", routing.Buckets)
+		in, err := NewRequestReader(strings.NewReader(text), "f", twoBucketRouting.Buckets)
 		for r := new(Record); err == nil; {
 			err = in.Next(r)
 		}
@@ -218,45 +218,45 @@ func TestInvalidCellIsLocated(t *testing.T) {
 }
 
 func TestUnknownColumnsAreIgnored(t *testing.T) {
-	text := strings.ReplaceAll(writeRequests(t, t.TempDir(), examples()), "\nr", "\n5,r")
-	in, err := NewRequestReader(strings.NewReader("mood,"+text), "f", routing.Buckets)
-	must(t, err)
+	text := strings.ReplaceAll(writeRequests(t, t.TempDir(), exampleRows()), "\nr", "\n5,r")
+	in, err := NewRequestReader(strings.NewReader("mood,"+text), "f", twoBucketRouting.Buckets)
+	mustSucceed(t, err)
 	var r Record
-	if must(t, in.Next(&r)); r.Request != "r1" || r.Tiers.LoadWaitMs != 0.13582912 || r.BucketPolicy != "strict_input_length" {
+	if mustSucceed(t, in.Next(&r)); r.Request != "r1" || r.Tiers.LoadWaitMs != 0.13582912 || r.BucketPolicy != "strict_input_length" {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestARunReadsItsRequests(t *testing.T) {
 	dir := t.TempDir()
-	tally := metrics.NewTally(metrics.Setup{Buckets: routing.Buckets})
+	tally := metrics.NewTally(metrics.Setup{Buckets: twoBucketRouting.Buckets})
 	defer tally.Close()
 	summary, err := tally.Summary(metrics.Run{})
-	must(t, err)
+	mustSucceed(t, err)
 	d, err := Create(dir, false)
-	must(t, err)
-	w, err := d.Requests(routing)
-	must(t, err)
-	for _, r := range examples() {
+	mustSucceed(t, err)
+	w, err := d.Requests(twoBucketRouting)
+	mustSucceed(t, err)
+	for _, r := range exampleRows() {
 		w.Add(&r)
 	}
-	must(t, d.Close(&Info{}, summary))
+	mustSucceed(t, d.Close(&Info{}, summary))
 	run, err := Open(dir)
-	must(t, err)
+	mustSucceed(t, err)
 	in, err := run.Requests()
-	must(t, err)
+	mustSucceed(t, err)
 	var r Record
-	if must(t, in.Next(&r)); r.Bucket != 1 || r.TTFTMs != r.FirstMs-r.ArrivalMs {
+	if mustSucceed(t, in.Next(&r)); r.Bucket != 1 || r.TTFTMs != r.FirstMs-r.ArrivalMs {
 		t.Errorf("%+v", r)
 	}
-	must(t, in.Close())
+	mustSucceed(t, in.Close())
 }
 
 func FuzzReadRequests(f *testing.F) {
-	f.Add([]byte(writeRequests(f, f.TempDir(), examples())))
+	f.Add([]byte(writeRequests(f, f.TempDir(), exampleRows())))
 	f.Add([]byte("request_id\nx\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		in, err := NewRequestReader(bytes.NewReader(text), "f", routing.Buckets)
+		in, err := NewRequestReader(bytes.NewReader(text), "f", twoBucketRouting.Buckets)
 		if err != nil {
 			return
 		}
@@ -272,11 +272,11 @@ func FuzzReadRequests(f *testing.F) {
 			first = appendRecord(first, r)
 		}
 		// A second round trip changes nothing.
-		in, err = NewRequestReader(io.MultiReader(strings.NewReader(headerLine(commonColumns)), bytes.NewReader(first)), "again", routing.Buckets)
-		must(t, err)
+		in, err = NewRequestReader(io.MultiReader(strings.NewReader(headerLine(commonColumns)), bytes.NewReader(first)), "again", twoBucketRouting.Buckets)
+		mustSucceed(t, err)
 		for i := range records {
 			var r Record
-			must(t, in.Next(&r))
+			mustSucceed(t, in.Next(&r))
 			if got, want := appendRecord(nil, r), appendRecord(nil, records[i]); string(got) != string(want) {
 				t.Fatalf("%s\nwant\n%s", got, want)
 			}
@@ -293,16 +293,16 @@ func appendRecord(text []byte, r Record) []byte {
 func FuzzOpen(f *testing.F) {
 	info, summary := "", ""
 	dir := f.TempDir()
-	info = files(f, dir, InfoFile, func(*Draft) {})
+	info = writeRunAndReadFile(f, dir, InfoFile, func(*Draft) {})
 	text, err := os.ReadFile(filepath.Join(dir, SummaryFile))
-	must(f, err)
+	mustSucceed(f, err)
 	summary = string(text)
 	f.Add(info, summary)
 	f.Add(`{"schema":"reprise.run","version":1,"traces":[{}],"config":[]}`, "{}")
 	f.Fuzz(func(t *testing.T, info, summary string) {
 		dir := t.TempDir()
-		must(t, os.WriteFile(filepath.Join(dir, InfoFile), []byte(info), 0o666))
-		must(t, os.WriteFile(filepath.Join(dir, SummaryFile), []byte(summary), 0o666))
+		mustSucceed(t, os.WriteFile(filepath.Join(dir, InfoFile), []byte(info), 0o666))
+		mustSucceed(t, os.WriteFile(filepath.Join(dir, SummaryFile), []byte(summary), 0o666))
 		run, err := Open(dir)
 		if err != nil {
 			return

@@ -13,19 +13,19 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// written creates files in a new folder.
-func written(t *testing.T, names ...string) string {
+// dirWithOldFiles creates files in a new folder.
+func dirWithOldFiles(t *testing.T, names ...string) string {
 	dir := t.TempDir()
 	for _, name := range names {
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o666))
+		mustSucceed(t, os.WriteFile(filepath.Join(dir, name), []byte("old"), 0o666))
 	}
 	return dir
 }
 
-// content lists a folder's files, with the content of those unchanged since written.
-func content(t *testing.T, dir string) string {
+// describeDir lists a folder's files, with the content of those unchanged since written.
+func describeDir(t *testing.T, dir string) string {
 	entries, err := os.ReadDir(dir)
-	must(t, err)
+	mustSucceed(t, err)
 	var names []string
 	for _, e := range entries {
 		name := e.Name()
@@ -54,8 +54,8 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 		{"something hidden", []string{".notes.0.tmp"}, true, "not part of a run (.notes.0.tmp)"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			dir := written(t, c.holds...)
-			before := content(t, dir)
+			dir := dirWithOldFiles(t, c.holds...)
+			before := describeDir(t, dir)
 			d, err := Create(dir, c.overwrite)
 			switch {
 			case c.want == "" && err != nil:
@@ -64,43 +64,43 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 				t.Errorf("%v, want %s", err, c.want)
 			}
 			if err == nil {
-				must(t, d.Abort())
+				mustSucceed(t, d.Abort())
 			}
-			if after := content(t, dir); after != before {
+			if after := describeDir(t, dir); after != before {
 				t.Errorf("%s became %s", before, after)
 			}
 		})
 	}
 	dir := t.TempDir()
-	must(t, os.Mkdir(filepath.Join(dir, InfoFile), 0o777))
+	mustSucceed(t, os.Mkdir(filepath.Join(dir, InfoFile), 0o777))
 	if _, err := Create(dir, true); err == nil {
 		t.Error("a folder was taken for a file of a run")
 	}
-	file := filepath.Join(written(t, "f"), "f")
+	file := filepath.Join(dirWithOldFiles(t, "f"), "f")
 	if _, err := Create(file, true); err == nil {
 		t.Error("a file was taken for a folder")
 	}
 }
 
 func TestFilesArePublishedTogether(t *testing.T) {
-	dir := written(t, InfoFile, SummaryFile, RequestsFile, "passes.jsonl", ".run.json.0.tmp")
+	dir := dirWithOldFiles(t, InfoFile, SummaryFile, RequestsFile, "passes.jsonl", ".run.json.0.tmp")
 	d, err := Create(dir, true)
-	must(t, err)
+	mustSucceed(t, err)
 	requests, err := d.Requests(Routing{Buckets: []string{"default"}})
-	must(t, err)
+	mustSucceed(t, err)
 	requests.Add(&metrics.Row{Status: metrics.Completed})
 	_, err = d.Samples([]string{"default"})
-	must(t, err)
+	mustSucceed(t, err)
 	const old = ".instances.csv.0.tmp, .per_request.csv.0.tmp, .run.json.0.tmp (old), passes.jsonl (old), per_request.csv (old), run.json (old), summary.json (old)"
-	if got := content(t, dir); got != old {
+	if got := describeDir(t, dir); got != old {
 		t.Errorf("while the run goes on: %s", got)
 	}
-	must(t, d.Close(&Info{}, &metrics.Summary{}))
-	if got := content(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
+	mustSucceed(t, d.Close(&Info{}, &metrics.Summary{}))
+	if got := describeDir(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
 		t.Errorf("after it: %s", got)
 	}
-	must(t, d.Abort())
-	if got := content(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
+	mustSucceed(t, d.Abort())
+	if got := describeDir(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
 		t.Errorf("after a late abort: %s", got)
 	}
 }
@@ -110,17 +110,17 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 		dir := t.TempDir()
 		run := filepath.Join(dir, "run")
 		if !made {
-			must(t, os.Mkdir(run, 0o777))
+			mustSucceed(t, os.Mkdir(run, 0o777))
 		}
 		d, err := Create(run, false)
-		must(t, err)
+		mustSucceed(t, err)
 		requests, err := d.Requests(Routing{Buckets: []string{"default"}})
-		must(t, err)
+		mustSucceed(t, err)
 		for range 3000 {
 			requests.Add(&metrics.Row{Status: metrics.Completed})
 		}
-		must(t, d.Abort())
-		must(t, d.Abort())
+		mustSucceed(t, d.Abort())
+		mustSucceed(t, d.Abort())
 		requests.Add(&metrics.Row{Status: metrics.Completed})
 		if _, err := d.Tokens(); !errors.Is(err, ErrAborted) {
 			t.Errorf("a new file: %v", err)
@@ -132,7 +132,7 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 		if !made {
 			want = "run"
 		}
-		if got := content(t, dir); got != want {
+		if got := describeDir(t, dir); got != want {
 			t.Errorf("%q is left, want %q", got, want)
 		}
 	}
@@ -146,30 +146,30 @@ func TestAnAbortedRunLeavesNoFolderThatItMade(t *testing.T) {
 		{"", "sweep/other", "sweep"}, // another run created a sibling folder
 	} {
 		top := t.TempDir()
-		must(t, os.MkdirAll(filepath.Join(top, c.there), 0o777))
+		mustSucceed(t, os.MkdirAll(filepath.Join(top, c.there), 0o777))
 		d, err := Create(filepath.Join(top, "sweep", "first", "run"), false)
-		must(t, err)
-		must(t, os.MkdirAll(filepath.Join(top, c.put), 0o777))
-		must(t, d.Abort())
-		if got := content(t, top); got != c.want {
+		mustSucceed(t, err)
+		mustSucceed(t, os.MkdirAll(filepath.Join(top, c.put), 0o777))
+		mustSucceed(t, d.Abort())
+		if got := describeDir(t, top); got != c.want {
 			t.Errorf("%q there, %q put: %q is left, want %q", c.there, c.put, got, c.want)
 		}
-		if got := content(t, filepath.Join(top, c.want)); c.put != "" && got != "other" {
+		if got := describeDir(t, filepath.Join(top, c.want)); c.put != "" && got != "other" {
 			t.Errorf("%q is left beside the other run", got)
 		}
 	}
 }
 
 func TestOnlyRunsAreRemoved(t *testing.T) {
-	dir := written(t, InfoFile, RequestsFile)
-	must(t, Remove(dir))
+	dir := dirWithOldFiles(t, InfoFile, RequestsFile)
+	mustSucceed(t, Remove(dir))
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the folder is still there: %v", err)
 	}
-	dir = written(t, InfoFile, "notes.txt")
-	before := content(t, dir)
-	if err := Remove(dir); err == nil || content(t, dir) != before {
-		t.Errorf("%v, the folder holds %s, had %s", err, content(t, dir), before)
+	dir = dirWithOldFiles(t, InfoFile, "notes.txt")
+	before := describeDir(t, dir)
+	if err := Remove(dir); err == nil || describeDir(t, dir) != before {
+		t.Errorf("%v, the folder holds %s, had %s", err, describeDir(t, dir), before)
 	}
 }
 
@@ -177,21 +177,21 @@ func TestAbortRacingCloseLeavesAllOrNothing(t *testing.T) {
 	for range 50 {
 		dir := t.TempDir()
 		d, err := Create(dir, false)
-		must(t, err)
+		mustSucceed(t, err)
 		requests, err := d.Requests(Routing{Buckets: []string{"default"}})
-		must(t, err)
+		mustSucceed(t, err)
 		aborted := make(chan error)
 		go func() { aborted <- d.Abort() }()
 		for range 600 {
 			requests.Add(&metrics.Row{Status: metrics.Completed})
 		}
 		err = d.Close(&Info{}, &metrics.Summary{})
-		must(t, <-aborted)
+		mustSucceed(t, <-aborted)
 		want := "per_request.csv, run.json, summary.json"
 		if err != nil {
 			want = ""
 		}
-		if got := content(t, dir); got != want {
+		if got := describeDir(t, dir); got != want {
 			t.Fatalf("%q is left, want %q (%v)", got, want, err)
 		}
 	}
@@ -199,12 +199,12 @@ func TestAbortRacingCloseLeavesAllOrNothing(t *testing.T) {
 
 // A write fails in the middle of a run.
 func TestWriteErrorNamesTheFile(t *testing.T) {
-	dir := written(t, InfoFile)
+	dir := dirWithOldFiles(t, InfoFile)
 	d, err := Create(dir, true)
-	must(t, err)
+	mustSucceed(t, err)
 	requests, err := d.Requests(Routing{Buckets: []string{"default"}})
-	must(t, err)
-	must(t, d.files[0].file.Close())
+	mustSucceed(t, err)
+	mustSucceed(t, d.files[0].file.Close())
 	for range 3000 {
 		err = requests.Add(&metrics.Row{Status: metrics.Completed})
 	}
@@ -215,7 +215,7 @@ func TestWriteErrorNamesTheFile(t *testing.T) {
 	if err := d.Close(&Info{}, &metrics.Summary{}); err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("at the end: %v, want %s", err, want)
 	}
-	if got := content(t, dir); got != "run.json (old)" {
+	if got := describeDir(t, dir); got != "run.json (old)" {
 		t.Errorf("left: %s", got)
 	}
 }
@@ -226,10 +226,10 @@ func TestAFullDiskIsAnError(t *testing.T) {
 		t.Skip("no /dev/full on this system")
 	}
 	d, err := Create(t.TempDir(), false)
-	must(t, err)
+	mustSucceed(t, err)
 	f, err := d.File("passes.jsonl")
-	must(t, err)
-	must(t, f.file.Close())
+	mustSucceed(t, err)
+	mustSucceed(t, f.file.Close())
 	f.file = full
 	f.buffer.Reset(full)
 	f.Write([]byte("a line\n"))
@@ -240,17 +240,17 @@ func TestAFullDiskIsAnError(t *testing.T) {
 
 func TestUnknownFileNamesAreRefused(t *testing.T) {
 	d, err := Create(t.TempDir(), false)
-	must(t, err)
+	mustSucceed(t, err)
 	if _, err := d.File("notes.txt"); err == nil {
 		t.Error("notes.txt was made")
 	}
-	must(t, d.Abort())
+	mustSucceed(t, d.Abort())
 }
 
 func TestRunRoundTrips(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "run")
 	d, err := Create(dir, false)
-	must(t, err)
+	mustSucceed(t, err)
 	info := &Info{
 		Tool: Tool{"0.1.0", "abc"}, Seed: 42, Rules: "vllm-0.32", LatencyModel: "polynomial",
 		Traces: []Trace{{Path: "t.jsonl", Format: "mooncake", Digest: "sha256:00", Rows: 5, Used: 3, LeftOut: map[string]int64{"no output": 2}}},
@@ -259,14 +259,14 @@ func TestRunRoundTrips(t *testing.T) {
 	tally := metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	defer tally.Close()
 	summary, err := tally.Summary(metrics.Run{LatencyModel: "polynomial"})
-	must(t, err)
-	must(t, d.Close(info, summary))
+	mustSucceed(t, err)
+	mustSucceed(t, d.Close(info, summary))
 	r, err := Open(dir)
-	must(t, err)
+	mustSucceed(t, err)
 	again, err := json.Marshal(r.Info)
-	must(t, err)
+	mustSucceed(t, err)
 	want, err := json.Marshal(info)
-	must(t, err)
+	mustSucceed(t, err)
 	if string(again) != string(want) {
 		t.Errorf("%s\nwant\n%s", again, want)
 	}
@@ -289,7 +289,7 @@ func TestInvalidRunFolderIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			if c.info != "" {
-				must(t, os.WriteFile(filepath.Join(dir, InfoFile), []byte(c.info), 0o666))
+				mustSucceed(t, os.WriteFile(filepath.Join(dir, InfoFile), []byte(c.info), 0o666))
 			}
 			_, err := Open(dir)
 			if err == nil || slices.ContainsFunc(c.want, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
@@ -299,7 +299,7 @@ func TestInvalidRunFolderIsRefused(t *testing.T) {
 	}
 }
 
-func must(t interface{ Fatal(...any) }, err error) {
+func mustSucceed(t interface{ Fatal(...any) }, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -307,26 +307,26 @@ func must(t interface{ Fatal(...any) }, err error) {
 
 func TestTheFirstOfTwoRunsInOneFolderStays(t *testing.T) {
 	for _, holds := range [][]string{nil, {InfoFile, SummaryFile, RequestsFile}} {
-		dir := written(t, holds...)
+		dir := dirWithOldFiles(t, holds...)
 		start := func() *Draft {
 			d, err := Create(dir, true)
-			must(t, err)
+			mustSucceed(t, err)
 			_, err = d.File(RequestsFile)
-			must(t, err)
+			mustSucceed(t, err)
 			return d
 		}
 		first, second := start(), start()
-		must(t, first.Close(&Info{Seed: 1}, &metrics.Summary{}))
+		mustSucceed(t, first.Close(&Info{Seed: 1}, &metrics.Summary{}))
 		before, err := os.ReadFile(filepath.Join(dir, InfoFile))
-		must(t, err)
+		mustSucceed(t, err)
 		err = second.Close(&Info{Seed: 2}, &metrics.Summary{})
 		if err == nil || !strings.Contains(err.Error(), "another run has written") {
 			t.Errorf("the second run ends with %v", err)
 		}
 		after, err := os.ReadFile(filepath.Join(dir, InfoFile))
-		must(t, err)
-		if string(before) != string(after) || content(t, dir) != "per_request.csv, run.json, summary.json" {
-			t.Errorf("the folder holds %s, run.json %s", content(t, dir), after)
+		mustSucceed(t, err)
+		if string(before) != string(after) || describeDir(t, dir) != "per_request.csv, run.json, summary.json" {
+			t.Errorf("the folder holds %s, run.json %s", describeDir(t, dir), after)
 		}
 	}
 }

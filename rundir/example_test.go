@@ -10,31 +10,31 @@ import (
 
 func Example() {
 	dir, err := os.MkdirTemp("", "run")
-	check(err)
+	panicOnError(err)
 	defer os.RemoveAll(dir)
 
 	draft, err := rundir.Create(dir, false)
-	check(err)
+	panicOnError(err)
 	requests, err := draft.Requests(rundir.Routing{Buckets: []string{"default"}})
-	check(err)
+	panicOnError(err)
 	var ledger metrics.Ledger
 	ledger.Open(metrics.Label{Request: "r0", Line: 1}, 0.1, 100, 1)
 	ledger.Row(0).EndAt(metrics.Cancelled, metrics.ClientCancelled, 0.30000000000000004, nil, nil, false)
-	ledger.HandOut(func(_ int32, r *metrics.Row) { check(requests.Add(r)) })
-	check(draft.Close(&rundir.Info{Seed: 42}, &metrics.Summary{}))
+	ledger.HandOut(func(_ int32, r *metrics.Row) { panicOnError(requests.Add(r)) })
+	panicOnError(draft.Close(&rundir.Info{Seed: 42}, &metrics.Summary{}))
 
 	run, err := rundir.Open(dir)
-	check(err)
+	panicOnError(err)
 	in, err := run.Requests()
-	check(err)
+	panicOnError(err)
 	defer in.Close()
 	var r rundir.Record
-	check(in.Next(&r))
+	panicOnError(in.Next(&r))
 	fmt.Println(r.Request, r.Status, r.Reason, r.EndMs, r.FirstMs)
 	// Output: r0 cancelled client_cancelled 0.30000000000000004 NaN
 }
 
-func check(err error) {
+func panicOnError(err error) {
 	if err != nil {
 		panic(err)
 	}

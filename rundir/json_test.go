@@ -20,12 +20,12 @@ func TestARecordInJSONHasTheColumnsOfItsLine(t *testing.T) {
 			`"bucket_policy":null,"local_policy":null,"length_bucket_match":null,"bucket_predicted_prefix":null,"l0_blocks":null,"l1_blocks":null,"remote_blocks":null,` +
 			`"miss_blocks":null,"remote_stale_blocks":0,"load_wait_ms":0}`,
 	} {
-		r := Record{Row: examples()[i]}
+		r := Record{Row: exampleRows()[i]}
 		if r.Bucket >= 0 {
-			r.BucketName = routing.Buckets[r.Bucket]
+			r.BucketName = twoBucketRouting.Buckets[r.Bucket]
 		}
 		got, err := json.Marshal(&r)
-		must(t, err)
+		mustSucceed(t, err)
 		if string(got) != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}

@@ -8,12 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// closed writes a run that its seed identifies, and returns its folder.
-func closed(t *testing.T, dir string, info Info, offered int64) string {
+// writeClosedRun writes a run that its seed identifies, and returns its folder.
+func writeClosedRun(t *testing.T, dir string, info Info, offered int64) string {
 	t.Helper()
 	d, err := Create(dir, true)
-	must(t, err)
-	must(t, d.Close(&info, &metrics.Summary{Accounting: metrics.Accounting{Offered: offered}}))
+	mustSucceed(t, err)
+	mustSucceed(t, d.Close(&info, &metrics.Summary{Accounting: metrics.Accounting{Offered: offered}}))
 	return d.Dir()
 }
 
@@ -32,28 +32,28 @@ func TestOnlyAFinishedRunReplacesAResult(t *testing.T) {
 		{false, 5, "run", 3},
 		{false, 0, "run.unfinished-2", 3},
 	} {
-		got := closed(t, dir, Info{Seed: int64(seed), Interrupted: c.interrupted, Traces: []Trace{{}}}, c.offered)
+		got := writeClosedRun(t, dir, Info{Seed: int64(seed), Interrupted: c.interrupted, Traces: []Trace{{}}}, c.offered)
 		for dir, want := range map[string]int64{dir: c.runHolds, filepath.Join(top, c.goesTo): int64(seed)} {
 			if r, err := Open(dir); err != nil || r.Info.Seed != want || filepath.Base(got) != c.goesTo {
 				t.Errorf("run %d went to %s; %s: %v, want run %d", seed, got, dir, err, want)
 			}
 		}
 	}
-	if got := content(t, top) + "; " + content(t, dir); got != "run, run.unfinished, run.unfinished-2; run.json, summary.json" {
+	if got := describeDir(t, top) + "; " + describeDir(t, dir); got != "run, run.unfinished, run.unfinished-2; run.json, summary.json" {
 		t.Error(got)
 	}
 }
 
 func TestTheWorkingFolderIsReplacedInPlace(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	closed(t, dir, Info{}, 1)
+	writeClosedRun(t, dir, Info{}, 1)
 	t.Chdir(dir)
-	must(t, os.Mkdir("unfinished", 0o777)) // as below a read-only parent
-	if got := closed(t, ".", Info{}, 0); filepath.Base(got) != "run.unfinished-2" {
+	mustSucceed(t, os.Mkdir("unfinished", 0o777)) // as below a read-only parent
+	if got := writeClosedRun(t, ".", Info{}, 0); filepath.Base(got) != "run.unfinished-2" {
 		t.Error(got)
 	}
-	closed(t, ".", Info{Seed: 7, Interrupted: true}, 1) // as a server ends
-	if r, err := Open("."); err != nil || r.Info.Seed != 7 || content(t, ".") != "run.json, summary.json, unfinished" {
-		t.Error(err, content(t, "."))
+	writeClosedRun(t, ".", Info{Seed: 7, Interrupted: true}, 1) // as a server ends
+	if r, err := Open("."); err != nil || r.Info.Seed != 7 || describeDir(t, ".") != "run.json, summary.json, unfinished" {
+		t.Error(err, describeDir(t, "."))
 	}
 }

@@ -23,26 +23,26 @@ import (
 	"github.com/reprise-sim/reprise/serve"
 )
 
-// clients is the folder that keeps the load tools between runs; "" skips their tests.
-var clients = os.Getenv("REPRISE_CLIENTS")
+// clientsDir is the folder that keeps the load tools between runs; "" skips their tests.
+var clientsDir = os.Getenv("REPRISE_CLIENTS")
 
 var agentClients = []string{"anthropic==2.25.0", "openai==3.75.0", "openai-agents==0.28.0"}
 
-// tools returns the virtualenv of a load tool, installing it on first use.
-func tools(t *testing.T, name string, packages ...string) string {
+// installVirtualenv returns the virtualenv of a load tool, installing it on first use.
+func installVirtualenv(t *testing.T, name string, packages ...string) string {
 	t.Helper()
 	return externaldata.Virtualenv(t, name, packages...)
 }
 
-func command(t *testing.T, name string, args ...string) {
+func mustRunCommand(t *testing.T, name string, args ...string) {
 	t.Helper()
 	if text, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, text)
 	}
 }
 
-// hub returns an HF_HOME with the tokenizer reprise/bytes, which matches [serve.Bytes].
-func hub(t *testing.T, venv string) string {
+// writeTokenizerHub returns an HF_HOME with the tokenizer reprise/bytes, which matches [serve.Bytes].
+func writeTokenizerHub(t *testing.T, venv string) string {
 	t.Helper()
 	home := t.TempDir()
 	model := filepath.Join(home, "hub", "models--reprise--bytes")
@@ -52,14 +52,14 @@ func hub(t *testing.T, venv string) string {
 	if err := os.WriteFile(filepath.Join(model, "refs", "main"), []byte("0"), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	command(t, filepath.Join(venv, "bin", "python"), "clients/tokenizer.py", filepath.Join(model, "snapshots", "0"))
+	mustRunCommand(t, filepath.Join(venv, "bin", "python"), "clients/tokenizer.py", filepath.Join(model, "snapshots", "0"))
 	return home
 }
 
-// listening starts a server on a free port. end stops it.
-func listening(t *testing.T) (url string, end func()) {
+// startListeningServer starts a server on a free port. end stops it.
+func startListeningServer(t *testing.T) (url string, end func()) {
 	t.Helper()
-	v := prepare(t, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"))
+	v := mustPrepareServing(t, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"))
 	backend := serve.NewBackend(1, v.Stepper)
 	server := serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: v.ContextTokens(), OutputTokens: 64, BlockSize: 4, Caching: true})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -83,8 +83,8 @@ func listening(t *testing.T) (url string, end func()) {
 	}
 }
 
-// load runs a load tool, which must succeed and print a match for want.
-func load(t *testing.T, home, want, name string, args ...string) {
+// runLoadTool runs a load tool, which must succeed and print a match for want.
+func runLoadTool(t *testing.T, home, want, name string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -98,13 +98,13 @@ func load(t *testing.T, home, want, name string, args ...string) {
 }
 
 func TestAIPerfRunsUnchanged(t *testing.T) {
-	venv := tools(t, "aiperf", "aiperf==0.13.0")
-	home := hub(t, venv)
+	venv := installVirtualenv(t, "aiperf", "aiperf==0.13.0")
+	home := writeTokenizerHub(t, venv)
 	for _, kind := range []string{"chat", "completions"} {
 		t.Run(kind, func(t *testing.T) {
-			url, end := listening(t)
+			url, end := startListeningServer(t)
 			defer end()
-			load(t, home, "12 valid requests and 0 errors", filepath.Join(venv, "bin", "aiperf"), "profile", "--model", "m",
+			runLoadTool(t, home, "12 valid requests and 0 errors", filepath.Join(venv, "bin", "aiperf"), "profile", "--model", "m",
 				"--url", url, "--endpoint-type", kind, "--streaming", "--tokenizer", "reprise/bytes",
 				"--concurrency", "4", "--request-count", "12", "--isl", "60", "--osl", "20",
 				"--extra-inputs", "ignore_eos:true", "--use-server-token-count", "--ui", "none")
@@ -118,7 +118,7 @@ const vllmBench = "import argparse, vllm.benchmarks.serve as s; p = argparse.Arg
 
 // This test uses the vLLM installation of the end-to-end tests.
 func TestVLLMBenchRunsUnchanged(t *testing.T) {
-	venv := tools(t, "aiperf", "aiperf==0.13.0") // for its tokenizers
+	venv := installVirtualenv(t, "aiperf", "aiperf==0.13.0") // for its tokenizers
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Skip(err)
@@ -127,12 +127,12 @@ func TestVLLMBenchRunsUnchanged(t *testing.T) {
 	if exec.Command(python, "-c", "import importlib.util as u, sys; sys.exit(u.find_spec('vllm') is None)").Run() != nil {
 		t.Skip("there is no vLLM: make e2e installs one")
 	}
-	home := hub(t, venv)
+	home := writeTokenizerHub(t, venv)
 	for backend, path := range map[string]string{"openai": "/v1/completions", "openai-chat": "/v1/chat/completions"} {
 		t.Run(backend, func(t *testing.T) {
-			url, end := listening(t)
+			url, end := startListeningServer(t)
 			defer end()
-			load(t, home, `Successful requests: +8\b`, python, "-c", vllmBench, "--backend", backend, "--base-url", url, "--endpoint", path,
+			runLoadTool(t, home, `Successful requests: +8\b`, python, "-c", vllmBench, "--backend", backend, "--base-url", url, "--endpoint", path,
 				"--model", "m", "--tokenizer", "reprise/bytes", "--dataset-name", "random",
 				"--random-input-len", "60", "--random-output-len", "20", "--num-prompts", "8", "--ignore-eos")
 		})
@@ -141,15 +141,15 @@ func TestVLLMBenchRunsUnchanged(t *testing.T) {
 
 // The official Anthropic and OpenAI SDKs work against the server.
 func TestAgentsClientsRunUnchanged(t *testing.T) {
-	venv := tools(t, "agents-sdk", agentClients...)
-	url, end := listening(t)
+	venv := installVirtualenv(t, "agents-sdk", agentClients...)
+	url, end := startListeningServer(t)
 	defer end()
-	command(t, filepath.Join(venv, "bin", "python"), "clients/official.py", url, "m")
+	mustRunCommand(t, filepath.Join(venv, "bin", "python"), "clients/official.py", url, "m")
 }
 
 // withToolCall starts a server whose first response is a tool call, which simulation never produces.
 func withToolCall(t *testing.T) *neturl.URL {
-	address, end := listening(t)
+	address, end := startListeningServer(t)
 	t.Cleanup(end)
 	behind, _ := neturl.Parse(address)
 	var called atomic.Bool
@@ -171,7 +171,7 @@ func withToolCall(t *testing.T) *neturl.URL {
 // The official SDKs and an agent framework get identical results directly, through the recorder,
 // and from playback.
 func TestRecordedClientsRunUnchanged(t *testing.T) {
-	venv := tools(t, "agents-sdk", agentClients...)
+	venv := installVirtualenv(t, "agents-sdk", agentClients...)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -25,25 +25,25 @@ func TestResponseShapesMatchVLLM(t *testing.T) {
 			Request json.RawMessage
 			Status  int
 			Answer  any
-			Events  []event
+			Events  []streamEvent
 		}
 	}
 	if err := json.Unmarshal(text, &contract); err != nil || len(contract.Calls) == 0 {
 		t.Fatal(err, len(contract.Calls))
 	}
-	r := begin(t, 0, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"), serve.Options{Model: "tiny", OutputTokens: 6, BlockSize: 4, Caching: true})
+	r := startServer(t, 0, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"), serve.Options{Model: "tiny", OutputTokens: 6, BlockSize: 4, Caching: true})
 	defer r.stop(t)
 	for _, c := range contract.Calls {
-		w := r.request(t.Context(), http.MethodPost, c.Path, string(c.Request), nil)
+		w := r.sendRequest(t.Context(), http.MethodPost, c.Path, string(c.Request), nil)
 		var wrong string
 		if c.Events == nil {
 			var got any
 			if json.Unmarshal(w.Body.Bytes(), &got) != nil {
 				t.Fatalf("%s", w.Body)
 			}
-			wrong = mismatch(c.Answer, got, "")
+			wrong = jsonShapeMismatch(c.Answer, got, "")
 		} else {
-			wrong = eventMismatch(collapse(c.Events), collapse(eventsOf(t, w.Body.String())))
+			wrong = eventMismatch(collapseRepeatedEvents(c.Events), collapseRepeatedEvents(eventsOf(t, w.Body.String())))
 		}
 		if w.Code != c.Status || wrong != "" {
 			t.Errorf("%s %s: %d, want %d: %s\n%s", c.Path, c.Request, w.Code, c.Status, wrong, w.Body)
@@ -51,16 +51,16 @@ func TestResponseShapesMatchVLLM(t *testing.T) {
 	}
 }
 
-type event struct {
+type streamEvent struct {
 	Event string
 	Data  any
 }
 
-func eventsOf(t *testing.T, stream string) (list []event) {
+func eventsOf(t *testing.T, stream string) (list []streamEvent) {
 	t.Helper()
 	for part := range strings.SplitSeq(strings.TrimSpace(stream), "\n\n") {
 		name, data, _ := strings.Cut(strings.TrimPrefix(part, "event: "), "\ndata: ")
-		e := event{Event: name}
+		e := streamEvent{Event: name}
 		if err := json.Unmarshal([]byte(data), &e.Data); err != nil {
 			t.Fatalf("%s: %v", part, err)
 		}
@@ -69,17 +69,17 @@ func eventsOf(t *testing.T, stream string) (list []event) {
 	return list
 }
 
-// collapse merges runs of the same event, since the number of deltas does not matter.
-func collapse(list []event) []event {
-	return slices.CompactFunc(list, func(a, b event) bool { return a.Event == b.Event })
+// collapseRepeatedEvents merges runs of the same event, since the number of deltas does not matter.
+func collapseRepeatedEvents(list []streamEvent) []streamEvent {
+	return slices.CompactFunc(list, func(a, b streamEvent) bool { return a.Event == b.Event })
 }
 
-func eventMismatch(want, got []event) string {
+func eventMismatch(want, got []streamEvent) string {
 	for i, e := range want {
 		if i >= len(got) || got[i].Event != e.Event {
 			return fmt.Sprintf("event %d is not %s", i, e.Event)
 		}
-		if wrong := mismatch(e.Data, got[i].Data, e.Event); wrong != "" {
+		if wrong := jsonShapeMismatch(e.Data, got[i].Data, e.Event); wrong != "" {
 			return wrong
 		}
 	}
@@ -89,15 +89,15 @@ func eventMismatch(want, got []event) string {
 	return ""
 }
 
-// mismatch returns the path of a value in want that got lacks or has with another type, or "".
-func mismatch(want, got any, place string) string {
+// jsonShapeMismatch returns the path of a value in want that got lacks or has with another type, or "".
+func jsonShapeMismatch(want, got any, place string) string {
 	switch want := want.(type) {
 	case nil:
 		return ""
 	case map[string]any:
 		members, _ := got.(map[string]any)
 		for name, value := range want {
-			if wrong := mismatch(value, members[name], place+"."+name); wrong != "" {
+			if wrong := jsonShapeMismatch(value, members[name], place+"."+name); wrong != "" {
 				return wrong
 			}
 		}
@@ -107,7 +107,7 @@ func mismatch(want, got any, place string) string {
 			return place
 		}
 		if len(want) > 0 {
-			return mismatch(want[0], list[0], place+"[0]")
+			return jsonShapeMismatch(want[0], list[0], place+"[0]")
 		}
 		return ""
 	}

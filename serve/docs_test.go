@@ -28,14 +28,14 @@ func TestThePageShowsWhatTheServerAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := begin(t, 1, c, serve.Options{Model: "simulated", Seed: uint64(c.Seed), OutputTokens: 256})
+		r := startServer(t, 1, c, serve.Options{Model: "simulated", Seed: uint64(c.Seed), OutputTokens: 256})
 		defer r.stop(t)
 		seen := 0
 		for _, part := range strings.Split(page, "\n```http\n")[1:] {
 			request, rest, _ := strings.Cut(part, "\n```\n")
 			line, body, _ := strings.Cut(request, "\n")
 			method, path, _ := strings.Cut(line, " ")
-			w := r.request(t.Context(), method, path, body, nil)
+			w := r.sendRequest(t.Context(), method, path, body, nil)
 			shown, _, _ := strings.Cut(strings.TrimPrefix(rest, "\n```json\n"), "\n```\n")
 			seen++
 			if got := strings.TrimSpace(w.Body.String()); got != shown {

@@ -43,9 +43,9 @@ func TestEveryEngineIsServed(t *testing.T) {
 		{"cluster.prefill.num_instances=1 cluster.decode.num_instances=1", 9, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := begin(t, 1, engineWith(t, c.keys), serve.Options{Model: "m"})
+			r := startServer(t, 1, engineWith(t, c.keys), serve.Options{Model: "m"})
 			defer r.stop(t)
-			if got := r.request(t.Context(), "POST", "/v1/completions", nine, nil).Body.String(); strings.Count(got, `"text":`) != c.chunks {
+			if got := r.sendRequest(t.Context(), "POST", "/v1/completions", nine, nil).Body.String(); strings.Count(got, `"text":`) != c.chunks {
 				t.Errorf("%s: want %d chunks:\n%s", c.keys, c.chunks, got)
 			}
 			wantMetrics(t, r, `prompt_tokens_total{engine="0",model_name="m"} 13`, fmt.Sprintf(`generation_tokens_total{engine="%d",model_name="m"} 9`, c.engine))
@@ -53,9 +53,9 @@ func TestEveryEngineIsServed(t *testing.T) {
 	}
 }
 
-func wantMetrics(t *testing.T, r *running, lines ...string) {
+func wantMetrics(t *testing.T, r *runningServer, lines ...string) {
 	t.Helper()
-	page := r.request(t.Context(), "GET", "/metrics", "", nil).Body.String()
+	page := r.sendRequest(t.Context(), "GET", "/metrics", "", nil).Body.String()
 	for _, line := range lines {
 		if !strings.Contains(page, "vllm:"+line+"\n") {
 			t.Errorf("/metrics lacks %s", line)
@@ -65,10 +65,10 @@ func wantMetrics(t *testing.T, r *running, lines ...string) {
 
 func TestMetricsShowRequestsThatStillRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := start(t, 1)
+		r := startSmallServer(t, 1)
 		defer r.stop(t)
 		for _, prompt := range []string{"aaaa", "bbbb"} { // together they outgrow the pool after 28 tokens
-			go r.request(t.Context(), "POST", "/v1/completions", `{"prompt":"`+prompt+`","max_tokens":44}`, nil)
+			go r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":"`+prompt+`","max_tokens":44}`, nil)
 		}
 		time.Sleep(90 * time.Millisecond)
 		wantMetrics(t, r, `time_to_first_token_seconds_count{engine="0",model_name="m"} 2`, `num_preemptions_total{engine="0",model_name="m"} 1`)
@@ -91,16 +91,16 @@ func TestEachRankPublishesItsBlocksWithTheirTokens(t *testing.T) {
 			t.Fatal(keys, err)
 		}
 		backend := serve.NewBackend(0, v.Stepper)
-		r := &running{Server: serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: 64, Events: events})}
+		r := &runningServer{Server: serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: 64, Events: events})}
 		go backend.Run(t.Context())
-		r.request(t.Context(), "POST", "/v1/completions", `{"prompt":["0123456789","0123456789"],"max_tokens":2}`, nil)
+		r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":["0123456789","0123456789"],"max_tokens":2}`, nil)
 		for rank := range 2 {
 			asker := zmq4.NewDealer(t.Context())
 			if err := errors.Join(asker.Dial("tcp://"+events.ReplayAddresses()[rank].String()), asker.Send(zmq4.NewMsgFrom(nil, make([]byte, 8)))); err != nil {
 				t.Fatal(err)
 			}
 			m, _ := asker.Recv()
-			_, told := batch(t, zmq4.NewMsgFrom(m.Frames[1:]...))
+			_, told := decodeEventBatch(t, zmq4.NewMsgFrom(m.Frames[1:]...))
 			var parts []any
 			msgpack.Unmarshal(m.Frames[3], &parts)
 			if e := told[0]; fmt.Sprint(parts[2]) != fmt.Sprint(rank) || len(e.IDs) != 4*len(e.Hashes) || e.IDs[0] != '0' {

@@ -12,7 +12,7 @@ import (
 // Every request gets a JSON response, a stream of JSON events or a client error, and the server
 // keeps running.
 func FuzzRequests(f *testing.F) {
-	r := start(f, 0)
+	r := startSmallServer(f, 0)
 	f.Cleanup(func() { r.stop(f) })
 	paths := []string{"/v1/completions", "/v1/chat/completions", "/inference/v1/generate", "/tokenize", "/detokenize", "/v1/messages", "/v1/responses", "/v1/messages/count_tokens"}
 	for i, body := range []string{
@@ -32,7 +32,7 @@ func FuzzRequests(f *testing.F) {
 	f.Fuzz(func(t *testing.T, path uint8, body []byte) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		w := r.request(ctx, http.MethodPost, paths[int(path)%len(paths)], string(body), nil)
+		w := r.sendRequest(ctx, http.MethodPost, paths[int(path)%len(paths)], string(body), nil)
 		text := w.Body.String()
 		if ctx.Err() != nil {
 			t.Fatalf("%q: no answer", body)

@@ -29,24 +29,24 @@ import (
 	"github.com/reprise-sim/reprise/record"
 )
 
-// stage runs real servers on loopback, and the program against them.
-type stage struct {
+// loopbackRig runs real servers on loopback, and the program against them.
+type loopbackRig struct {
 	*testing.T
 	dir, key string
 }
 
-func newStage(t *testing.T) *stage {
-	if clients == "" {
+func newStage(t *testing.T) *loopbackRig {
+	if clientsDir == "" {
 		t.Skip("set REPRISE_CLIENTS to a folder for the gateways, or run make clients")
 	}
-	return &stage{t, t.TempDir(), "sk-" + rand.Text() + rand.Text()}
+	return &loopbackRig{t, t.TempDir(), "sk-" + rand.Text() + rand.Text()}
 }
 
-// program returns the program, which is built once for a test.
-func (s *stage) program() string {
+// buildReprise returns the program, which is built once for a test.
+func (s *loopbackRig) buildReprise() string {
 	path := filepath.Join(s.dir, "reprise")
 	if _, err := os.Stat(path); err != nil {
-		command(s.T, "go", "build", "-o", path, "../cmd/reprise")
+		mustRunCommand(s.T, "go", "build", "-o", path, "../cmd/reprise")
 	}
 	return path
 }
@@ -54,7 +54,7 @@ func (s *stage) program() string {
 // givenPorts holds the ports that were handed out. The kernel may offer one again until its server listens.
 var givenPorts sync.Map
 
-func (s *stage) port() string {
+func (s *loopbackRig) freePort() string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		s.Fatal(err)
@@ -62,23 +62,23 @@ func (s *stage) port() string {
 	defer l.Close()
 	port := fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 	if _, taken := givenPorts.LoadOrStore(port, true); taken {
-		return s.port()
+		return s.freePort()
 	}
 	return port
 }
 
-// start runs a server, whose arguments have PORT for its port, until a page is there.
-func (s *stage) start(page, name string, args ...string) (url string) {
-	port := s.port()
+// startProcess runs a server, whose arguments have PORT for its port, until a page is there.
+func (s *loopbackRig) startProcess(page, name string, args ...string) (url string) {
+	port := s.freePort()
 	server := exec.Command(name)
 	for _, arg := range args {
 		server.Args = append(server.Args, strings.ReplaceAll(arg, "PORT", port))
 	}
-	return s.await(server, port, page)
+	return s.startAndAwaitPage(server, port, page)
 }
 
-// await runs a server until a page is there on its port.
-func (s *stage) await(server *exec.Cmd, port, page string) (url string) {
+// startAndAwaitPage runs a server until a page is there on its port.
+func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (url string) {
 	var log bytes.Buffer
 	server.Stdout, server.Stderr, server.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
 	server.Env = append(server.Environ(), "HF_HUB_OFFLINE=1", "DO_NOT_TRACK=1", "LITELLM_LOCAL_MODEL_COST_MAP=True", "LITELLM_MASTER_KEY="+s.key)
@@ -107,28 +107,28 @@ func (s *stage) await(server *exec.Cmd, port, page string) (url string) {
 	}
 }
 
-// worker starts a simulated vLLM.
-func (s *stage) worker(more ...string) string {
-	return s.start("/health", s.program(), append(strings.Fields(`serve --model tiny --vocabulary 50000 --listen 127.0.0.1:PORT
+// startWorker starts a simulated vLLM.
+func (s *loopbackRig) startWorker(more ...string) string {
+	return s.startProcess("/health", s.buildReprise(), append(strings.Fields(`serve --model tiny --vocabulary 50000 --listen 127.0.0.1:PORT
 		--set latency.model=fixed --set latency.prefill_ms=20 --set latency.decode_ms=10
 		--set engine.block_size=16 --set engine.num_gpu_blocks=4096 --set engine.max_model_len=4096`), more...)...)
 }
 
-// gateway starts vllm_router, sglang_router or smg.
-func (s *stage) gateway(kind string, workers []string, more ...string) string {
-	venv := tools(s.T, "gateways", "sglang-router==0.3.2", "vllm-router==0.1.17", "smg==1.13.0")
+// startGateway starts vllm_router, sglang_router or smg.
+func (s *loopbackRig) startGateway(kind string, workers []string, more ...string) string {
+	venv := installVirtualenv(s.T, "gateways", "sglang-router==0.3.2", "vllm-router==0.1.17", "smg==1.13.0")
 	ready := "/readiness"
 	if kind == "smg" { // its readiness waits for SGLang's tokenizer
 		ready, more = "/v1/models", append(more, "--disable-tokenizer-autoload")
 	}
-	return s.start(ready, filepath.Join(venv, "bin", "python"), slices.Concat([]string{"-m", kind + ".launch_router", "--host", "127.0.0.1", "--port", "PORT",
-		"--prometheus-host", "127.0.0.1", "--prometheus-port", s.port()}, more, []string{"--worker-urls"}, workers)...)
+	return s.startProcess(ready, filepath.Join(venv, "bin", "python"), slices.Concat([]string{"-m", kind + ".launch_router", "--host", "127.0.0.1", "--port", "PORT",
+		"--prometheus-host", "127.0.0.1", "--prometheus-port", s.freePort()}, more, []string{"--worker-urls"}, workers)...)
 }
 
-// replay replays the example on a target. Its output must match each pattern, or not match one after a "!".
-func (s *stage) replay(target, flags string, patterns ...string) {
+// expectReplayOutput replays the example on a target. Its output must match each pattern, or not match one after a "!".
+func (s *loopbackRig) expectReplayOutput(target, flags string, patterns ...string) {
 	s.Helper()
-	run := exec.Command(s.program(), append([]string{"replay", "../examples/agents.jsonl", "--tools", "none", "--think", "none", "--target", target}, strings.Fields(flags)...)...)
+	run := exec.Command(s.buildReprise(), append([]string{"replay", "../examples/agents.jsonl", "--tools", "none", "--think", "none", "--target", target}, strings.Fields(flags)...)...)
 	run.Env = append(os.Environ(), "REPRISE_API_KEY="+s.key)
 	text, err := run.CombinedOutput()
 	for _, pattern := range append(patterns, "10 (faithful|matched in length)") {
@@ -140,8 +140,8 @@ func (s *stage) replay(target, flags string, patterns ...string) {
 	}
 }
 
-// record records a chat, streamed or not, and returns the result.
-func (s *stage) record(server, model string, stream bool) *record.Result {
+// recordChat records a chat, streamed or not, and returns the result.
+func (s *loopbackRig) recordChat(server, model string, stream bool) *record.Result {
 	upstream, _ := neturl.Parse(server)
 	path := filepath.Join(s.TempDir(), "t.jsonl")
 	recorder, err := record.New(record.Options{Upstream: upstream, Journal: path + ".journal", Ask: record.AskAlways})
@@ -177,27 +177,27 @@ func TestReplayThroughVLLMsGateway(t *testing.T) {
 	var workers, named []string
 	flags := strings.Fields("--policy kv_aware --kv-event-model tiny")
 	for range 2 {
-		events, missed := "tcp://127.0.0.1:"+s.port(), "tcp://127.0.0.1:"+s.port()
-		url := s.worker("--kv-events", events, "--kv-events-replay", missed)
+		events, missed := "tcp://127.0.0.1:"+s.freePort(), "tcp://127.0.0.1:"+s.freePort()
+		url := s.startWorker("--kv-events", events, "--kv-events-replay", missed)
 		workers, named = append(workers, url), append(named, "--worker", url)
 		flags = append(flags, "--kv-event-source", url+"="+events, "--kv-event-replay-source", url+"="+missed)
 	}
-	router := s.gateway("vllm_router", workers, flags...)
-	s.replay(router, "", allVerified, "salt_changes_routing", "metrics_partial", "!forcing_changes_routing")
-	s.replay(router, "--cache-salt none "+strings.Join(named, " "), allVerified, "!changes_routing", "!metrics_partial")
-	s.replay(router, "--cache-salt none --force plugin", allVerified, "forcing_changes_routing")
-	s.replay(router, "--cache-salt none --force length", "!changes_routing")
+	router := s.startGateway("vllm_router", workers, flags...)
+	s.expectReplayOutput(router, "", allVerified, "salt_changes_routing", "metrics_partial", "!forcing_changes_routing")
+	s.expectReplayOutput(router, "--cache-salt none "+strings.Join(named, " "), allVerified, "!changes_routing", "!metrics_partial")
+	s.expectReplayOutput(router, "--cache-salt none --force plugin", allVerified, "forcing_changes_routing")
+	s.expectReplayOutput(router, "--cache-salt none --force length", "!changes_routing")
 }
 
 func TestSGLangsGatewaysPassTextToVLLM(t *testing.T) {
 	s := newStage(t)
 	for _, kind := range []string{"sglang_router", "smg"} {
-		s.replay(s.gateway(kind, []string{s.worker()}), "--tokens length", sameText)
+		s.expectReplayOutput(s.startGateway(kind, []string{s.startWorker()}), "--tokens length", sameText)
 	}
 }
 
-// sglang returns the server that REPRISE_SGLANG_URL names, or starts that of the end-to-end tests.
-func (s *stage) sglang() string {
+// findOrStartSGLang returns the server that REPRISE_SGLANG_URL names, or starts that of the end-to-end tests.
+func (s *loopbackRig) findOrStartSGLang() string {
 	if url := os.Getenv("REPRISE_SGLANG_URL"); url != "" {
 		return url
 	}
@@ -206,16 +206,16 @@ func (s *stage) sglang() string {
 	if _, err := os.Stat(filepath.Join(folder, "sglang")); err != nil {
 		s.Skip("there is no SGLang: make e2e installs one")
 	}
-	return s.start("/v1/models", "../e2e/env/serve.sh", folder, "sglang", "PORT")
+	return s.startProcess("/v1/models", "../e2e/env/serve.sh", folder, "sglang", "PORT")
 }
 
 func TestGatewaysInFrontOfSGLang(t *testing.T) {
 	s := newStage(t)
-	worker := s.sglang()
-	smg := s.gateway("smg", []string{worker})
-	s.replay(smg, "--worker "+worker, allVerified, "!length_disclosed")
-	s.replay(s.gateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
-	for _, r := range []*record.Result{s.record(smg, "tiny", false), s.record(smg, "tiny", true), s.record(s.liteLLM(worker), "openai", false)} {
+	worker := s.findOrStartSGLang()
+	smg := s.startGateway("smg", []string{worker})
+	s.expectReplayOutput(smg, "--worker "+worker, allVerified, "!length_disclosed")
+	s.expectReplayOutput(s.startGateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
+	for _, r := range []*record.Result{s.recordChat(smg, "tiny", false), s.recordChat(smg, "tiny", true), s.recordChat(s.liteLLM(worker), "openai", false)} {
 		if r.WithIDs != 1 || r.Experts != 1 {
 			t.Errorf("%+v", r)
 		}
@@ -223,7 +223,7 @@ func TestGatewaysInFrontOfSGLang(t *testing.T) {
 }
 
 // liteLLM starts a proxy that has the worker's model under the names of two providers.
-func (s *stage) liteLLM(worker string) string {
+func (s *loopbackRig) liteLLM(worker string) string {
 	config := "litellm_settings: {telemetry: false}\nmodel_list:\n"
 	for _, provider := range []string{"openai", "hosted_vllm"} {
 		config += fmt.Sprintf("- {model_name: %s, litellm_params: {model: %[1]s/tiny, api_base: '%s/v1', api_key: none}}\n", provider, worker)
@@ -232,25 +232,25 @@ func (s *stage) liteLLM(worker string) string {
 	if err := os.WriteFile(path, []byte(config), 0o666); err != nil {
 		s.Fatal(err)
 	}
-	return s.start("/health/liveliness", filepath.Join(tools(s.T, "litellm", "litellm[proxy]==1.108.22"), "bin", "litellm"),
+	return s.startProcess("/health/liveliness", filepath.Join(installVirtualenv(s.T, "litellm", "litellm[proxy]==1.108.22"), "bin", "litellm"),
 		"--config", path, "--host", "127.0.0.1", "--port", "PORT", "--telemetry", "False")
 }
 
 func TestLiteLLMAsAGateway(t *testing.T) {
 	s := newStage(t)
-	proxy := s.liteLLM(s.worker())
-	s.replay(proxy, "--model openai", "10 matched in length")
-	s.replay(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
+	proxy := s.liteLLM(s.startWorker())
+	s.expectReplayOutput(proxy, "--model openai", "10 matched in length")
+	s.expectReplayOutput(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
 	for model, stream := range map[string]bool{"hosted_vllm": false, "openai": true} {
-		if r := s.record(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {
+		if r := s.recordChat(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {
 			t.Errorf("%+v", r)
 		}
 	}
 }
 
 // standIns returns a PATH with the real routers, and before them a shell script for each of some programs.
-func (s *stage) standIns(scripts map[string]string) string {
-	venv := tools(s.T, "routers", "sglang-router==0.3.2", "vllm-router==0.1.17")
+func (s *loopbackRig) standIns(scripts map[string]string) string {
+	venv := installVirtualenv(s.T, "routers", "sglang-router==0.3.2", "vllm-router==0.1.17")
 	dir := s.TempDir()
 	for name, text := range scripts {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o777); err != nil {
@@ -260,8 +260,8 @@ func (s *stage) standIns(scripts map[string]string) string {
 	return "PATH=" + dir + ":" + filepath.Join(venv, "bin") + ":" + os.Getenv("PATH")
 }
 
-// figures runs the program, and returns the numbers of the summary that it prints.
-func (s *stage) figures(program string, args ...string) gjson.Result {
+// runForSummary runs the program, and returns the numbers of the summary that it prints.
+func (s *loopbackRig) runForSummary(program string, args ...string) gjson.Result {
 	s.Helper()
 	var remarks bytes.Buffer
 	run := exec.Command(program, append(args, "--json")...)
@@ -285,16 +285,16 @@ exec "$REPRISE" serve --listen "127.0.0.1:$port" --vocabulary 50000 --server-com
 
 func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 	whole := newStage(t)
-	program, path := whole.program(), whole.standIns(map[string]string{"vllm": simulatedVLLM})
+	program, path := whole.buildReprise(), whole.standIns(map[string]string{"vllm": simulatedVLLM})
 	const times = "--set latency.model=fixed --set latency.prefill_ms=20 --set latency.decode_ms=10"
 	trace := filepath.Join(whole.dir, "turns.jsonl")
-	command(t, program, append(strings.Fields(`trace generate --tasks 12 --turns 3 --rate 6 --input 256 --output 30 --set think.distribution=fixed
+	mustRunCommand(t, program, append(strings.Fields(`trace generate --tasks 12 --turns 3 --rate 6 --input 256 --output 30 --set think.distribution=fixed
 		--set think.value=100 --set turn_input.distribution=fixed --set turn_input.value=16 --out`), trace)...)
 	for name, flags := range map[string]string{"one pool": "", "two pools": "--set cluster.prefill={} --set cluster.decode.router.mode=round_robin"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newStage(t)
-			answer := s.figures(program, append(strings.Fields("recommend --router cache_aware --slo ttft<=150ms --attain 90% --vary seed=1 --max-gpus 8 "+times+" "+flags),
+			answer := s.runForSummary(program, append(strings.Fields("recommend --router cache_aware --slo ttft<=150ms --attain 90% --vary seed=1 --max-gpus 8 "+times+" "+flags),
 				trace, "--out", s.dir, "--server-command", "vllm serve tiny --api-key PLANTED --max-num-seqs 4 --block-size 16 --max-model-len 4096")...)
 			instances := int(answer.Get("best.instances").Int())
 			if instances < 2 {
@@ -302,22 +302,22 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 			}
 			var ports []string
 			for range instances {
-				ports = append(ports, s.port())
+				ports = append(ports, s.freePort())
 			}
-			port := s.port()
+			port := s.freePort()
 			script := exec.Command(filepath.Join(s.dir, "launch.sh"))
 			script.Env = append(os.Environ(), path, "REPRISE="+program, "TIMES="+times, "API_KEY="+s.key,
-				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+s.port())
-			replay := []string{"replay", trace, "--target", s.await(script, port, "/readiness"), "--cache-salt", "none"}
-			real := s.figures(program, replay...).Get("repetitions.0.summary")
-			simulated := s.figures(program, "simulate", s.dir)
+				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+s.freePort())
+			replay := []string{"replay", trace, "--target", s.startAndAwaitPage(script, port, "/readiness"), "--cache-salt", "none"}
+			real := s.runForSummary(program, replay...).Get("repetitions.0.summary")
+			simulated := s.runForSummary(program, "simulate", s.dir)
 			const completed, reuse = "completed_requests", "prefix_cache_reused_ratio"
 			t.Logf("%d instances reuse %v, and %v when simulated", instances, real.Get(reuse), simulated.Get(reuse))
 			if real.Get(completed).Int() != 36 || flags == "" && math.Abs(real.Get(reuse).Float()-simulated.Get(reuse).Float()) > 0.02 {
 				t.Errorf("%s of 36 calls completed; findings: %s", real.Get(completed), real.Get("findings"))
 			}
 			for _, port := range ports {
-				if page := s.get("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
+				if page := s.getBody("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
 					t.Errorf("the instance on port %s got no request", port)
 				}
 			}
@@ -325,7 +325,7 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 	}
 }
 
-func (s *stage) get(url string) string {
+func (s *loopbackRig) getBody(url string) string {
 	answer, err := http.Get(url)
 	if err != nil {
 		s.Fatal(err)

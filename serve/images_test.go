@@ -25,7 +25,7 @@ func TestAnImageTakesItsTokensInEachAPI(t *testing.T) {
 		template  = int64(len("<|user|>\n\n<|assistant|>\n"))
 		details   = "usage.prompt_tokens_details."
 	)
-	post := func(r *running, path, fields string, width int) gjson.Result {
+	post := func(r *runningServer, path, fields string, width int) gjson.Result {
 		var file bytes.Buffer
 		expect.NoError(t, png.Encode(&file, image.NewGray(image.Rect(0, 0, width, 12/width))))
 		q := httptest.NewRequest("POST", path, strings.NewReader(fmt.Sprintf(" {"+fields+"}", base64.StdEncoding.EncodeToString(file.Bytes()))))
@@ -35,7 +35,7 @@ func TestAnImageTakesItsTokensInEachAPI(t *testing.T) {
 		return gjson.Parse(w.Body.String())
 	}
 	synctest.Test(t, func(t *testing.T) {
-		r := begin(t, 1, smallWith(t), serve.Options{OutputTokens: 2, ImageTokens: func(width, height int) int { return width * height }})
+		r := startServer(t, 1, smallWith(t), serve.Options{OutputTokens: 2, ImageTokens: func(width, height int) int { return width * height }})
 		for _, c := range []struct {
 			path, fields, figure string
 			width                int

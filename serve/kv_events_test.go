@@ -20,8 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// publishing starts a small server with KV events and connects a subscriber.
-func publishing(t *testing.T, set ...string) (*running, zmq4.Socket) {
+// startKVPublisher starts a small server with KV events and connects a subscriber.
+func startKVPublisher(t *testing.T, set ...string) (*runningServer, zmq4.Socket) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
@@ -35,7 +35,7 @@ func publishing(t *testing.T, set ...string) (*running, zmq4.Socket) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &running{serving: v, ended: make(chan simulate.End, 1), halt: cancel}
+	r := &runningServer{serving: v, ended: make(chan simulate.End, 1), halt: cancel}
 	r.backend = serve.NewBackend(0, v.Stepper)
 	r.Server = serve.NewServer(r.backend, serve.Options{Model: "m", ContextTokens: v.ContextTokens(), Events: events})
 	go func() {
@@ -52,8 +52,8 @@ func publishing(t *testing.T, set ...string) (*running, zmq4.Socket) {
 	return r, sub
 }
 
-// stored is an event as a subscriber decodes it.
-type stored struct {
+// decodedKVEvent is an event as a subscriber decodes it.
+type decodedKVEvent struct {
 	Type   string   `msgpack:"type"`
 	Hashes []uint64 `msgpack:"block_hashes"`
 	Parent *uint64  `msgpack:"parent_block_hash"`
@@ -62,8 +62,8 @@ type stored struct {
 	Medium string   `msgpack:"medium"`
 }
 
-// batch decodes a message.
-func batch(t *testing.T, m zmq4.Msg) (number uint64, events []stored) {
+// decodeEventBatch decodes a message.
+func decodeEventBatch(t *testing.T, m zmq4.Msg) (number uint64, events []decodedKVEvent) {
 	t.Helper()
 	if len(m.Frames) != 3 || string(m.Frames[0]) != "kv@0@m" {
 		t.Fatalf("%d frames, want topic, number and payload; the first one is %q", len(m.Frames), m.Frames[0])
@@ -80,7 +80,7 @@ func batch(t *testing.T, m zmq4.Msg) (number uint64, events []stored) {
 
 // Subscribers receive stored blocks with their tokens, and evictions, with consecutive sequence numbers.
 func TestSubscribersReceiveStoresAndEvictions(t *testing.T) {
-	r, sub := publishing(t)
+	r, sub := startKVPublisher(t)
 	defer r.stop(t)
 	received := make(chan zmq4.Msg, 1)
 	go func() {
@@ -96,17 +96,17 @@ func TestSubscribersReceiveStoresAndEvictions(t *testing.T) {
 	removed := 0
 	for n := 1; removed < 5; n++ {
 		prompt := []uint32{uint32(n), 2, 3, 4, 5, 6, 7, 8, 9}
-		r.request(t.Context(), "POST", "/v1/completions", fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":4,"cache_salt":"s%d"}`, n, n%2), nil)
+		r.sendRequest(t.Context(), "POST", "/v1/completions", fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":4,"cache_salt":"s%d"}`, n, n%2), nil)
 		for waiting := true; waiting; {
 			select {
 			case m := <-received:
-				number, events := batch(t, m)
+				number, events := decodeEventBatch(t, m)
 				if last != 0 && number != last+1 {
 					t.Fatalf("number %d after %d", number, last)
 				}
 				last = number
 				for _, e := range events {
-					removed += count(t, e, prompt, holds)
+					removed += applyKVEvent(t, e, prompt, holds)
 				}
 			default:
 				waiting = false
@@ -118,9 +118,9 @@ func TestSubscribersReceiveStoresAndEvictions(t *testing.T) {
 	}
 }
 
-// count checks and applies an event and returns the number of removed blocks. A late event may
+// applyKVEvent checks and applies an event and returns the number of removed blocks. A late event may
 // belong to an earlier prompt, which differs in its first token.
-func count(t *testing.T, e stored, prompt []uint32, holds map[uint64]bool) (removed int) {
+func applyKVEvent(t *testing.T, e decodedKVEvent, prompt []uint32, holds map[uint64]bool) (removed int) {
 	t.Helper()
 	switch e.Type {
 	case "BlockStored":
@@ -146,7 +146,7 @@ func count(t *testing.T, e stored, prompt []uint32, holds map[uint64]bool) (remo
 
 // For unsalted prompts, event hashes equal the block keys that routers use.
 func TestHashesOfEventsAreKeys(t *testing.T) {
-	r, sub := publishing(t)
+	r, sub := startKVPublisher(t)
 	defer r.stop(t)
 	got := make(chan []uint64, 1)
 	go func() {
@@ -154,12 +154,12 @@ func TestHashesOfEventsAreKeys(t *testing.T) {
 		if err != nil {
 			return
 		}
-		_, events := batch(t, m)
+		_, events := decodeEventBatch(t, m)
 		got <- events[0].Hashes
 	}()
 	for n := uint32(1); ; n++ { // until the subscription has reached the publisher
 		body := fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":1}`, n)
-		r.request(t.Context(), "POST", "/v1/completions", body, nil)
+		r.sendRequest(t.Context(), "POST", "/v1/completions", body, nil)
 		select {
 		case hashes := <-got:
 			for m := n; m > 0; m-- {
@@ -212,7 +212,7 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 				}
 				break
 			}
-			number, told := batch(t, m)
+			number, told := decodeEventBatch(t, m)
 			if number != want || len(told) != 1 || told[0].Hashes[0] != want {
 				t.Fatalf("from %d: number %d, %+v, want %d", from, number, told, want)
 			}

@@ -68,9 +68,9 @@ func TestReplayedAgentsGetTheSameCacheHits(t *testing.T) {
 }
 
 func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body func(turn int, say string) string) {
-	roomy := func() *running {
+	roomy := func() *runningServer {
 		c := smallWith(t, "engine.max_model_len=2048", "engine.num_gpu_blocks=1024")
-		return begin(t, 0, c, serve.Options{Model: "m", Tokenizer: tokenizer, OutputTokens: 20, BlockSize: 4, Caching: true})
+		return startServer(t, 0, c, serve.Options{Model: "m", Tokenizer: tokenizer, OutputTokens: 20, BlockSize: 4, Caching: true})
 	}
 	first := roomy()
 	defer first.stop(t)
@@ -125,8 +125,8 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 	cached := recordedCache(t, file)
 	for i, n := range task.Nodes {
 		output := n.Output.Leaf().Tokens
-		request, _ := json.Marshal(map[string]any{"token_ids": all(n.Input), "sampling_params": map[string]any{"max_tokens": len(output), "trace_decode_token_ids": output}})
-		w := second.request(t.Context(), http.MethodPost, "/inference/v1/generate", string(request), nil)
+		request, _ := json.Marshal(map[string]any{"token_ids": flattenIDs(n.Input), "sampling_params": map[string]any{"max_tokens": len(output), "trace_decode_token_ids": output}})
+		w := second.sendRequest(t.Context(), http.MethodPost, "/inference/v1/generate", string(request), nil)
 		var got struct {
 			Usage struct {
 				Details struct {
@@ -140,10 +140,10 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 	}
 }
 
-// all returns the ids of a sequence.
-func all(s *token.Seq) (ids []uint32) {
+// flattenIDs returns the ids of a sequence.
+func flattenIDs(s *token.Seq) (ids []uint32) {
 	if parent, keep := s.Parent(); parent != nil {
-		ids = all(parent)[:keep]
+		ids = flattenIDs(parent)[:keep]
 	}
 	return append(ids[:len(ids):len(ids)], s.Leaf().Tokens...)
 }

@@ -9,7 +9,7 @@ import (
 
 // Errors match vLLM 0.32 in status, type and param. The context length is 48 tokens.
 func TestErrorsMatchVLLM(t *testing.T) {
-	r := start(t, 0)
+	r := startSmallServer(t, 0)
 	defer r.stop(t)
 	const (
 		completions, chat, generate = "/v1/completions", "/v1/chat/completions", "/inference/v1/generate"
@@ -66,7 +66,7 @@ func TestErrorsMatchVLLM(t *testing.T) {
 		{responses, `{"input":"x","tool_choice":"required"}`, content, "tool_choice"},
 		{responses, `{"input":"x","tools":[{"type":"custom","name":"p","format":{"type":"grammar"}}]}`, content, "tools"},
 	} {
-		w := r.request(t.Context(), http.MethodPost, c.path, c.body, nil)
+		w := r.sendRequest(t.Context(), http.MethodPost, c.path, c.body, nil)
 		var got struct {
 			Error struct{ Type, Param string }
 		}
@@ -75,21 +75,21 @@ func TestErrorsMatchVLLM(t *testing.T) {
 		}
 	}
 	asForm := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
-	if w := r.request(t.Context(), http.MethodPost, completions, `{"prompt":"x"}`, asForm); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "Unsupported Media Type") {
+	if w := r.sendRequest(t.Context(), http.MethodPost, completions, `{"prompt":"x"}`, asForm); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "Unsupported Media Type") {
 		t.Errorf("a form: %d %s", w.Code, w.Body)
 	}
 }
 
 // vLLM 0.32 accepts all of these.
 func TestLenientParsingMatchesVLLM(t *testing.T) {
-	r := start(t, 0)
+	r := startSmallServer(t, 0)
 	defer r.stop(t)
 	for _, body := range []string{
 		`{"prompt":"x","max_tokens":"5","n":2.0,"stream":"false","stop_token_ids":[],"top_k":-1}`,
 		`{"prompt":"x","max_tokens":null,"stop":null,"stream_options":null,"cache_salt":null,"temperature":null,"n":1}`,
 		`{"prompt":"x","priority":7,"best_of":3,"unknown":{}}`,
 	} {
-		if w := r.request(t.Context(), http.MethodPost, "/v1/completions", body, nil); w.Code != http.StatusOK {
+		if w := r.sendRequest(t.Context(), http.MethodPost, "/v1/completions", body, nil); w.Code != http.StatusOK {
 			t.Errorf("%s: %d %s", body, w.Code, w.Body)
 		}
 	}

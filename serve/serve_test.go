@@ -30,8 +30,8 @@ var small = []string{
 	"engine.vllm.async_scheduling=false", "latency.model=fixed", "latency.prefill_ms=10", "latency.decode_ms=2",
 }
 
-// running is a started test server.
-type running struct {
+// runningServer is a started test server.
+type runningServer struct {
 	*serve.Server
 	backend *serve.Backend
 	serving *config.Serving
@@ -39,8 +39,8 @@ type running struct {
 	ended   chan simulate.End
 }
 
-// prepare makes the cluster of a server.
-func prepare(t testing.TB, c *config.Config) *config.Serving {
+// mustPrepareServing makes the cluster of a server.
+func mustPrepareServing(t testing.TB, c *config.Config) *config.Serving {
 	t.Helper()
 	v, err := config.PrepareServing(c, config.Options{})
 	if err != nil {
@@ -59,19 +59,19 @@ func smallWith(t testing.TB, set ...string) *config.Config {
 	return c
 }
 
-// start starts a server on the small cluster.
-func start(t testing.TB, speed float64, set ...string) *running {
+// startSmallServer starts a server on the small cluster.
+func startSmallServer(t testing.TB, speed float64, set ...string) *runningServer {
 	t.Helper()
-	return begin(t, speed, smallWith(t, set...), serve.Options{
+	return startServer(t, speed, smallWith(t, set...), serve.Options{
 		Model: "m", OutputTokens: 6, Seed: 42, Version: "reprise test", BlockSize: 4, Blocks: 17, Caching: true,
 	})
 }
 
-// begin starts a server.
-func begin(t testing.TB, speed float64, c *config.Config, o serve.Options) *running {
+// startServer starts a server.
+func startServer(t testing.TB, speed float64, c *config.Config, o serve.Options) *runningServer {
 	t.Helper()
-	v := prepare(t, c)
-	r := &running{serving: v, ended: make(chan simulate.End, 1)}
+	v := mustPrepareServing(t, c)
+	r := &runningServer{serving: v, ended: make(chan simulate.End, 1)}
 	r.backend = serve.NewBackend(speed, v.Stepper)
 	o.ContextTokens = v.ContextTokens()
 	r.Server = serve.NewServer(r.backend, o)
@@ -88,7 +88,7 @@ func begin(t testing.TB, speed float64, c *config.Config, o serve.Options) *runn
 }
 
 // stop stops the server and returns its summary.
-func (r *running) stop(t testing.TB) *metrics.Summary {
+func (r *runningServer) stop(t testing.TB) *metrics.Summary {
 	t.Helper()
 	r.halt()
 	result, err := r.serving.Finish(<-r.ended)
@@ -98,8 +98,8 @@ func (r *running) stop(t testing.TB) *metrics.Summary {
 	return result.Summary
 }
 
-// request sends a request and waits for the complete response.
-func (r *running) request(ctx context.Context, method, path, body string, header http.Header) *httptest.ResponseRecorder {
+// sendRequest sends a request and waits for the complete response.
+func (r *runningServer) sendRequest(ctx context.Context, method, path, body string, header http.Header) *httptest.ResponseRecorder {
 	q := httptest.NewRequestWithContext(ctx, method, path, strings.NewReader(body))
 	q.Header.Set("Content-Type", "application/json")
 	for name, values := range header {
@@ -129,7 +129,7 @@ func TestResponsesMatchScenarios(t *testing.T) {
 				}
 				o.Tokenizer = m
 			}
-			r := begin(t, 1, smallWith(t), o)
+			r := startServer(t, 1, smallWith(t), o)
 			defer r.stop(t)
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				header := http.Header{}
@@ -141,16 +141,16 @@ func TestResponsesMatchScenarios(t *testing.T) {
 				}
 				synctest.Wait() // let the metrics of the previous request settle
 				began := time.Now()
-				w := r.request(t.Context(), strings.ToUpper(d.Cmd), d.CmdArgs[0].Key, d.Input, header)
+				w := r.sendRequest(t.Context(), strings.ToUpper(d.Cmd), d.CmdArgs[0].Key, d.Input, header)
 				took := time.Since(began).Microseconds() / 1000
-				return strings.TrimSpace(fmt.Sprintf("%d %s after %v ms\n%s", w.Code, w.Header().Get("Content-Type"), took, page(w))) + "\n"
+				return strings.TrimSpace(fmt.Sprintf("%d %s after %v ms\n%s", w.Code, w.Header().Get("Content-Type"), took, condensedBody(w))) + "\n"
 			})
 		})
 	})
 }
 
-// page returns a response body without blank lines and histogram buckets.
-func page(w *httptest.ResponseRecorder) string {
+// condensedBody returns a response body without blank lines and histogram buckets.
+func condensedBody(w *httptest.ResponseRecorder) string {
 	text := strings.ReplaceAll(strings.TrimSpace(w.Body.String()), "\n\n", "\n")
 	return regexp.MustCompile("(?m)^vllm:[a-z_]*_bucket.*\n").ReplaceAllString(text, "")
 }
@@ -164,16 +164,16 @@ func TestAHangUpCancelsTheRequest(t *testing.T) {
 		`{"prompt":[[1,2,3,4,5],[6]],"n":2,"max_tokens":40,"stream":false}`: 4,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := start(t, 1, "engine.max_num_seqs=1")
+			r := startSmallServer(t, 1, "engine.max_num_seqs=1")
 			ctx, hangUp := context.WithCancel(context.Background())
-			go r.request(ctx, "POST", "/v1/completions", body, nil)
+			go r.sendRequest(ctx, "POST", "/v1/completions", body, nil)
 			time.Sleep(15 * time.Millisecond)
 			began := time.Now()
 			go func() {
 				time.Sleep(2 * time.Millisecond)
 				hangUp()
 			}()
-			w := r.request(t.Context(), "POST", "/v1/completions", `{"prompt":[6,7],"max_tokens":1}`, nil)
+			w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[6,7],"max_tokens":1}`, nil)
 			// The hang-up at 2 ms, at most the rest of a decode, and a prefill.
 			if took := time.Since(began); w.Code != 200 || took > 14*time.Millisecond {
 				t.Errorf("%d after %v: %s", w.Code, took, w.Body)
@@ -188,11 +188,11 @@ func TestAHangUpCancelsTheRequest(t *testing.T) {
 // Stopping the server sends an error to open calls and counts them as unfinished.
 func TestShutdownFailsOpenRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := start(t, 1)
+		r := startSmallServer(t, 1)
 		answers := make(chan *httptest.ResponseRecorder)
 		for _, stream := range []bool{false, true} {
 			body := fmt.Sprintf(`{"prompt":[1,2,3],"max_tokens":40,"n":2,"stream":%v}`, stream)
-			go func() { answers <- r.request(context.Background(), "POST", "/v1/completions", body, nil) }()
+			go func() { answers <- r.sendRequest(context.Background(), "POST", "/v1/completions", body, nil) }()
 		}
 		time.Sleep(20 * time.Millisecond)
 		s := r.stop(t).Accounting
@@ -205,10 +205,10 @@ func TestShutdownFailsOpenRequests(t *testing.T) {
 		if s.Unfinished != 4 {
 			t.Errorf("%d unfinished", s.Unfinished)
 		}
-		if w := r.request(t.Context(), "POST", "/v1/completions", `{"prompt":[1]}`, nil); w.Code != 503 {
+		if w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1]}`, nil); w.Code != 503 {
 			t.Errorf("%d: %s", w.Code, w.Body)
 		}
-		if w := r.request(t.Context(), "GET", "/health", "", nil); w.Code != 503 {
+		if w := r.sendRequest(t.Context(), "GET", "/health", "", nil); w.Code != 503 {
 			t.Errorf("health: %d", w.Code)
 		}
 	})
@@ -217,11 +217,11 @@ func TestShutdownFailsOpenRequests(t *testing.T) {
 // A slow client gets several tokens per chunk and loses none.
 func TestSlowClientsGetLargerChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := start(t, 1)
+		r := startSmallServer(t, 1)
 		defer r.stop(t)
 		q := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":20,"stream":true,"return_token_ids":true}`))
 		q.Header.Set("Content-Type", "application/json")
-		w := &slow{ResponseRecorder: httptest.NewRecorder()}
+		w := &slowWriter{ResponseRecorder: httptest.NewRecorder()}
 		r.ServeHTTP(w, q)
 		chunks, ids := bytes.Count(w.Body.Bytes(), []byte(`"token_ids":`)), 0
 		for _, part := range strings.Split(w.Body.String(), `"token_ids":[`)[1:] {
@@ -237,11 +237,11 @@ func TestSlowClientsGetLargerChunks(t *testing.T) {
 // Headers are flushed immediately, one prefill before the first token.
 func TestAStreamBeginsBeforeItsFirstToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := start(t, 1)
+		r := startSmallServer(t, 1)
 		defer r.stop(t)
 		q := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":2,"stream":true}`))
 		q.Header.Set("Content-Type", "application/json")
-		w := &timed{ResponseRecorder: httptest.NewRecorder()}
+		w := &flushTimeRecorder{ResponseRecorder: httptest.NewRecorder()}
 		began := time.Now()
 		r.ServeHTTP(w, q)
 		if len(w.flushes) < 2 || w.flushes[0].Sub(began) != 0 || w.flushes[1].Sub(began) != 10*time.Millisecond {
@@ -250,18 +250,18 @@ func TestAStreamBeginsBeforeItsFirstToken(t *testing.T) {
 	})
 }
 
-// timed records the time of each flush.
-type timed struct {
+// flushTimeRecorder records the time of each flush.
+type flushTimeRecorder struct {
 	*httptest.ResponseRecorder
 	flushes []time.Time
 }
 
-func (w *timed) Flush() { w.flushes = append(w.flushes, time.Now()) }
+func (w *flushTimeRecorder) Flush() { w.flushes = append(w.flushes, time.Now()) }
 
-// slow takes 7 ms for each write.
-type slow struct{ *httptest.ResponseRecorder }
+// slowWriter takes 7 ms for each write.
+type slowWriter struct{ *httptest.ResponseRecorder }
 
-func (s *slow) Write(p []byte) (int, error) {
+func (s *slowWriter) Write(p []byte) (int, error) {
 	time.Sleep(7 * time.Millisecond)
 	return s.ResponseRecorder.Write(p)
 }
@@ -270,9 +270,9 @@ func (s *slow) Write(p []byte) (int, error) {
 func TestSpeedScalesTime(t *testing.T) {
 	for speed, want := range map[float64]time.Duration{1: 28 * time.Millisecond, 0.5: 56 * time.Millisecond, 10: 2800 * time.Microsecond, 0: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			r := start(t, speed)
+			r := startSmallServer(t, speed)
 			began := time.Now()
-			w := r.request(t.Context(), "POST", "/v1/completions", `{"prompt":[1,2,3],"max_tokens":10}`, nil)
+			w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1,2,3],"max_tokens":10}`, nil)
 			if took := time.Since(began); w.Code != 200 || took.Round(time.Microsecond) != want {
 				t.Errorf("speed %v: %d after %v, want %v", speed, w.Code, took, want)
 			}
@@ -286,7 +286,7 @@ func TestSpeedScalesTime(t *testing.T) {
 // The first Ctrl-C drains open requests, and the second aborts them.
 func TestAServerClosesInTwoSteps(t *testing.T) {
 	for hurry, decodeMs := range map[bool]string{false: "5", true: "3600000"} { // the aborted request must not finish first
-		v := prepare(t, smallWith(t, "latency.decode_ms="+decodeMs))
+		v := mustPrepareServing(t, smallWith(t, "latency.decode_ms="+decodeMs))
 		backend := serve.NewBackend(1, v.Stepper)
 		server := serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: 48})
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -333,7 +333,7 @@ func TestTheContextIsThatOfTheModelUnlessItIsSet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := prepare(t, c).ContextTokens(); got != want {
+		if got := mustPrepareServing(t, c).ContextTokens(); got != want {
 			t.Errorf("max_model_len %s: %d tokens, want %d", length, got, want)
 		}
 	}

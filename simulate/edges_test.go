@@ -9,31 +9,34 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-func capped(s scene, ms float64) scene { s.limits.MaxSimTimeMs = &ms; return s }
+func withTimeCap(s simulationScene, ms float64) simulationScene {
+	s.limits.MaxSimTimeMs = &ms
+	return s
+}
 
-func twoWays(t *testing.T, s scene, check func(t *testing.T, o *outcome)) {
-	for _, w := range []way{{stepwise: true}, {workers: 1}} {
-		t.Run(w.String(), func(t *testing.T) { check(t, s.play(t, w)) })
+func twoWays(t *testing.T, s simulationScene, check func(t *testing.T, o *runOutcome)) {
+	for _, w := range []executionMode{{stepwise: true}, {workers: 1}} {
+		t.Run(w.String(), func(t *testing.T) { check(t, s.mustSimulate(t, w)) })
 	}
 }
 
 // Running ahead must notice requests that the placement still queues at the end.
 func TestRunningAheadReportsStuckRequests(t *testing.T) {
-	s := setUpF(flat(t, "A@5:8/2"))
-	s.placement = func() routing.Placement { return answers{keeps: true} }
+	s := setUpF(parseRequests(t, "A@5:8/2"))
+	s.placement = func() routing.Placement { return fixedPlacement{keeps: true} }
 	defer func() {
 		if recover() != nil {
 			t.Error("no error")
 		}
 	}()
-	if _, err := s.run(context.Background(), t, way{workers: 1}, nil); err == nil {
+	if _, err := s.trySimulate(context.Background(), t, executionMode{workers: 1}, nil); err == nil {
 		t.Error("no error")
 	}
 }
 
 // A capped run has the same clock and worker-seconds in every execution mode.
 func TestClockUnderACap(t *testing.T) {
-	twoWays(t, capped(setUpF(flat(t, "A@0:8/50")), 44), func(t *testing.T, o *outcome) {
+	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/50")), 44), func(t *testing.T, o *runOutcome) {
 		if o.end.ClockMs != 44 {
 			t.Errorf("clock %v, the last pass by the cap ends at 44", o.end.ClockMs)
 		}
@@ -42,7 +45,7 @@ func TestClockUnderACap(t *testing.T) {
 
 // Decisions exactly at the cap do not depend on the execution mode.
 func TestDecisionsAtTheCap(t *testing.T) {
-	twoWays(t, capped(setUpF(flat(t, "A@0:8/50")), 44), func(t *testing.T, o *outcome) {
+	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/50")), 44), func(t *testing.T, o *runOutcome) {
 		if o.uses[0].Passes != 19 {
 			t.Errorf("%d passes", o.uses[0].Passes)
 		}
@@ -51,9 +54,9 @@ func TestDecisionsAtTheCap(t *testing.T) {
 
 // Busy time stops at the cap, even in the middle of a pass.
 func TestBusyBeyondTheCap(t *testing.T) {
-	s := setUpF(flat(t, "A@0:8/1 B@0:8/1"))
+	s := setUpF(parseRequests(t, "A@0:8/1 B@0:8/1"))
 	s.engine.MaxNumSeqs, s.model = 1, latency.Fixed{PrefillMs: 1000}
-	twoWays(t, capped(s, 1100), func(t *testing.T, o *outcome) {
+	twoWays(t, withTimeCap(s, 1100), func(t *testing.T, o *runOutcome) {
 		if in := o.summary.PerInstance[0]; in.BusyMs > 1100 {
 			t.Errorf("busy %v ms of 1100", in.BusyMs)
 		}
@@ -62,7 +65,7 @@ func TestBusyBeyondTheCap(t *testing.T) {
 
 // A run whose last request ends exactly at the cap is complete, not capped.
 func TestReasonAtTheCap(t *testing.T) {
-	twoWays(t, capped(setUpF(flat(t, "A@0:8/2")), 12), func(t *testing.T, o *outcome) {
+	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/2")), 12), func(t *testing.T, o *runOutcome) {
 		if o.end.Reason != "" {
 			t.Errorf("reason %q", o.end.Reason)
 		}
@@ -71,11 +74,11 @@ func TestReasonAtTheCap(t *testing.T) {
 
 // Busy time must not depend on the sample interval.
 func TestBusyTimeIgnoresSampling(t *testing.T) {
-	s := setUpF(flat(t, "A@0.7:8/3 B@50.3:8/3"))
+	s := setUpF(parseRequests(t, "A@0.7:8/3 B@50.3:8/3"))
 	s.model = latency.Fixed{PrefillMs: 1, DecodeMs: 1.7}
-	without := s.play(t, way{stepwise: true})
+	without := s.mustSimulate(t, executionMode{stepwise: true})
 	s.sampleMs = 0.5
-	with := s.play(t, way{stepwise: true})
+	with := s.mustSimulate(t, executionMode{stepwise: true})
 	if a, b := without.uses[0].BusyMs, with.uses[0].BusyMs; a != b {
 		t.Errorf("busy %v, with samples %v", a, b)
 	}
@@ -91,7 +94,7 @@ func TestBusyTimeIgnoresSampling(t *testing.T) {
 func TestInterruptedBeforeArrival(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	stop()
-	o, err := setUpF(flat(t, "A@0:8/1 B@5000:8/1")).run(ctx, t, way{workers: 1}, nil)
+	o, err := setUpF(parseRequests(t, "A@0:8/1 B@5000:8/1")).trySimulate(ctx, t, executionMode{workers: 1}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,21 +107,21 @@ func TestInterruptedBeforeArrival(t *testing.T) {
 
 // Requests that ended before an error still reach the observer.
 func TestRowsBeforeAnError(t *testing.T) {
-	s := setUpF(flat(t, "A@0:8/2 B@100:8/2"))
+	s := setUpF(parseRequests(t, "A@0:8/2 B@100:8/2"))
 	n := 0
-	s.placement = func() routing.Placement { return &second{n: &n} }
-	o, err := s.run(context.Background(), t, way{stepwise: true}, nil)
+	s.placement = func() routing.Placement { return &badSecondPlacement{n: &n} }
+	o, err := s.trySimulate(context.Background(), t, executionMode{stepwise: true}, nil)
 	if err == nil || len(o.rows) != 1 {
 		t.Errorf("%d rows, error %v", len(o.rows), err)
 	}
 }
 
-type second struct {
-	answers
+type badSecondPlacement struct {
+	fixedPlacement
 	n *int
 }
 
-func (p *second) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
+func (p *badSecondPlacement) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
 	*p.n++
 	return routing.Choice{Row: r.Row, Target: int32(99 * (*p.n - 1))}, false, nil
 }
@@ -126,11 +129,11 @@ func (p *second) Place(r *routing.Request, _ routing.View, _ float64) (routing.C
 // C is rejected at 12 ms, just after A's next pass has begun. D replaces C and waits for that pass
 // to end.
 func TestARunningPassAdmitsNoRequest(t *testing.T) {
-	s := setUpF(flat(t, "A@0:8/50 B@0:8/2 C@0:120/2 D@0:8/2"))
+	s := setUpF(parseRequests(t, "A@0:8/50 B@0:8/2 C@0:120/2 D@0:8/2"))
 	inFlight, most := 2, 100
 	s.arrival = workload.Defaults()
 	s.arrival.Mode, s.arrival.Concurrency, s.engine.MaxModelLen, s.instances = workload.ModeConcurrency, &inFlight, &most, 3
-	twoWays(t, s, func(t *testing.T, o *outcome) {
+	twoWays(t, s, func(t *testing.T, o *runOutcome) {
 		if d := o.rows[3]; d.ArrivalMs != 12 || d.Instance != 0 || d.AdmitMs != 14 {
 			t.Errorf("D arrives at %v ms and is admitted by instance %d at %v; want 12, 0, 14", d.ArrivalMs, d.Instance, d.AdmitMs)
 		}

@@ -29,7 +29,7 @@ func anyOf[T any](t *rapid.T, label string, values ...T) T {
 // drawFleet draws a small service of any engine and layout. Times are whole numbers, so
 // that many things happen at one instant.
 func drawFleet(t *rapid.T) fleetScene {
-	s := fleetScene{scene: setUpF(drawSharedPrompts(t)), router: routing.Defaults()}
+	s := fleetScene{simulationScene: setUpF(drawSharedPrompts(t)), router: routing.Defaults()}
 	b := engine.Builders()[rapid.IntRange(0, len(engine.Builders())-1).Draw(t, "backend")]
 	s.engine.Backend, s.engine.Rules, s.engine.DPSize = b.Backend, anyOf(t, "rules", b.Rules...), anyOf(t, "ranks", 1, 1, 2)
 	s.engine.NumGPUBlocks, s.engine.MaxNumBatchedTokens = anyOf(t, "blocks", 64, 18), anyOf(t, "budget", 64, 12)
@@ -52,7 +52,7 @@ func drawFleet(t *rapid.T) fleetScene {
 	return s
 }
 
-func drawSharedPrompts(t *rapid.T) (all tasks) {
+func drawSharedPrompts(t *rapid.T) (all memoryTrace) {
 	type request struct{ Gap, In, Out, Group int }
 	atMs := 0.0
 	for i, r := range rapid.SliceOfN(rapid.Custom(func(t *rapid.T) request {
@@ -87,7 +87,7 @@ func drawFault(t *rapid.T, pools []fleet.PoolInfo) fleet.Fault {
 
 // drawChanges adds faults, and a schedule or a policy.
 func drawChanges(t *rapid.T, s fleetScene) fleetScene {
-	s.faults = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) fleet.Fault { return drawFault(t, s.pools()) }), 0, 6).Draw(t, "faults")
+	s.faults = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) fleet.Fault { return drawFault(t, s.poolInfos()) }), 0, 6).Draw(t, "faults")
 	text, _ := json.Marshal(s.faults)
 	t.Logf("%s", text)
 	switch name := anyOf(t, "policy", "none", "schedule", "schedule", "queue", "utilization"); name {
@@ -97,7 +97,7 @@ func drawChanges(t *rapid.T, s fleetScene) fleetScene {
 		for i, n := range rapid.SliceOfN(rapid.IntRange(0, 3), 1, 6).Draw(t, "targets") {
 			steps = append(steps, fleet.Step{AtMs: float64(7 * i), Target: n})
 		}
-		s.policy = schedules(steps...)
+		s.policy = schedulePerPool(steps...)
 	default:
 		setup := fleet.Setup{Settings: fleet.Defaults()}
 		setup.Min, setup.Max, setup.IntervalMs, setup.CooldownMs, setup.WaitingPerInstance = 0, new(4), 5, 0, 1
@@ -117,7 +117,7 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 			s.arrival = workload.Defaults()
 			s.arrival.Mode, s.arrival.Concurrency = workload.ModeConcurrency, new(3)
 		}
-		r, gaps := s.play(t, way{}), int64(0) // the summary checks that each request ends once
+		r, gaps := s.mustSimulate(t, executionMode{}), int64(0) // the summary checks that each request ends once
 		for i := range r.rows {
 			r.checkRow(t, &r.rows[i], s)
 			gaps += int64(r.rows[i].OutputTokens - 1)
@@ -130,7 +130,7 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 				t.Errorf("%v instance %d is left with %+v", in.Pool(), in.ID(), l)
 			}
 		}
-		bill := fleet.NewBill(s.pools())
+		bill := fleet.NewBill(s.poolInfos())
 		for _, o := range r.orders {
 			bill.Order(&o)
 		}
@@ -158,7 +158,7 @@ func (r *fleetRun) checkRow(t *rapid.T, row *metrics.Row, s fleetScene) {
 		t.Errorf("%s: parts %v, %v, %v, %v exceed its time", row.Request, a, b, c, d)
 	}
 	for _, o := range r.orders {
-		p := s.pools()[o.Pool]
+		p := s.poolInfos()[o.Pool]
 		mine := p.Bucket == fmt.Sprint("b", row.Bucket) && p.Job != fleet.Prefill && o.Instance == row.Instance
 		if mine && (o.Kind == fleet.Drain && o.AtMs < row.ArrivalMs+row.RouterQueueMs && row.Handoff == nil || o.Kind == fleet.Leave && o.AtMs < row.LastMs) {
 			t.Errorf("%s ran on its instance after %+v", row.Request, o)
@@ -174,8 +174,8 @@ func TestAChangingFleetDoesNotDependOnHowItIsRun(t *testing.T) {
 		}
 		s = drawChanges(t, s)
 		s.limits.MaxSimTimeMs = anyOf(t, "cap", nil, nil, new(21.))
-		a, b := s.play(t, way{stepwise: true}), s.play(t, way{workers: 2, batch: anyOf(t, "batch", 0, 2)})
-		if diff := compare(&a.outcome, &b.outcome, true); diff != "" || !slices.Equal(a.orders, b.orders) {
+		a, b := s.mustSimulate(t, executionMode{stepwise: true}), s.mustSimulate(t, executionMode{workers: 2, batch: anyOf(t, "batch", 0, 2)})
+		if diff := firstDifference(&a.runOutcome, &b.runOutcome, true); diff != "" || !slices.Equal(a.orders, b.orders) {
 			t.Fatalf("%s\n%v\n%v", diff, a.orders, b.orders)
 		}
 	})
@@ -191,9 +191,9 @@ func TestConstantTargetsAndEmptyFaultsChangeNothing(t *testing.T) {
 		for i := range 60 {
 			steps = append(steps, fleet.Step{AtMs: 1.5 * float64(i), Target: s.instances})
 		}
-		s.policy, s.faults = schedules(steps...), []fleet.Fault{drawFault(t, s.pools())}
+		s.policy, s.faults = schedulePerPool(steps...), []fleet.Fault{drawFault(t, s.poolInfos())}
 		s.faults[0].ForMs = new(0.)
-		if diff := compare(&s.play(t, way{}).outcome, &fixed.play(t, way{}).outcome, true); diff != "" {
+		if diff := firstDifference(&s.mustSimulate(t, executionMode{}).runOutcome, &fixed.mustSimulate(t, executionMode{}).runOutcome, true); diff != "" {
 			t.Fatal(diff)
 		}
 	})
@@ -204,9 +204,9 @@ func TestFaultsStayInTheirBucket(t *testing.T) {
 		s := drawFleet(t)
 		s.pairs = append(s.pairs, s.pairs[0])[:2]
 		s = drawChanges(t, s)
-		a := s.play(t, way{})
+		a := s.mustSimulate(t, executionMode{})
 		s.faults = slices.DeleteFunc(s.faults, func(f fleet.Fault) bool { return f.Bucket == "b1" })
-		for i, want := range s.play(t, way{}).rows {
+		for i, want := range s.mustSimulate(t, executionMode{}).rows {
 			if got := a.rows[i]; got.Bucket == 0 && (got.Status != want.Status || !slices.Equal(got.TokenMs, want.TokenMs)) {
 				t.Fatalf("%s: %v, tokens at %v; without the other's faults %v, %v", got.Request, got.Status, got.TokenMs, want.Status, want.TokenMs)
 			}
@@ -219,12 +219,12 @@ func TestAStepperFollowsAChangingFleet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawChanges(t, drawFleet(t))
 		cancelMs := rapid.SliceOfN(rapid.IntRange(0, 50), 0, anyOf(t, "cancels", 0, 8)).Draw(t, "cancel at")
-		r, heard := s.build(t), map[int32][]float64{}
+		r, heard := s.buildRun(t), map[int32][]float64{}
 		defer r.tally.Close()
 		stepper := simulate.NewStepper(r.service, r.ledger, r, 0, func(n simulate.News) { heard[n.Row] = append(heard[n.Row], n.TokenMs...) })
 		for ms := range 130 {
 			noError(t, stepper.Advance(float64(ms)))
-			for row, task := range s.trace.(tasks) {
+			for row, task := range s.trace.(memoryTrace) {
 				if n := &task.Nodes[0]; task.ReleaseMs == float64(ms) {
 					_, err := stepper.Submit(&simulate.Offer{Label: metrics.Label{Request: n.ID}, Prompt: n.Input, Output: n.Output, MaxTokens: n.OutputTokens})
 					noError(t, err)
@@ -242,7 +242,7 @@ func TestAStepperFollowsAChangingFleet(t *testing.T) {
 		_, err := stepper.Close(simulate.NoInstance)
 		noError(t, err)
 		if len(cancelMs) == 0 {
-			r = s.play(t, way{})
+			r = s.mustSimulate(t, executionMode{})
 		}
 		for i, row := range r.rows {
 			if row.Status == metrics.Completed && !slices.Equal(heard[int32(i)], row.TokenMs) {

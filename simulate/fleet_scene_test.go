@@ -19,7 +19,7 @@ import (
 
 // fleetScene is a scene whose instances change. Every pool begins with scene.instances.
 type fleetScene struct {
-	scene
+	simulationScene
 	pairs      []bool // of each bucket; bucket i takes prompts from 16 × i tokens on
 	router     routing.Settings
 	tiers      *cluster.TierSettings
@@ -33,21 +33,21 @@ type fleetScene struct {
 
 // fleetRun holds the service of a fleetScene and its results.
 type fleetRun struct {
-	outcome
+	runOutcome
 	ledger  *metrics.Ledger
 	service *cluster.Buckets
 	setup   cluster.FleetSetup
 	orders  []fleet.Order
 }
 
-func noError(t must, err error) {
+func noError(t fatalReporter, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (s fleetScene) pools() (pools []fleet.PoolInfo) {
+func (s fleetScene) poolInfos() (pools []fleet.PoolInfo) {
 	for i, pair := range s.pairs {
 		jobs := []fleet.Job{fleet.Aggregated}
 		if pair {
@@ -60,7 +60,7 @@ func (s fleetScene) pools() (pools []fleet.PoolInfo) {
 	return pools
 }
 
-func (s fleetScene) build(t must) *fleetRun {
+func (s fleetScene) buildRun(t fatalReporter) *fleetRun {
 	noError(t, engine.Resolve(&s.engine))
 	r := &fleetRun{ledger: &metrics.Ledger{KeepTokens: true}}
 	r.setup = cluster.FleetSetup{Faults: s.faults, Orders: func(o *fleet.Order) error {
@@ -72,11 +72,11 @@ func (s fleetScene) build(t must) *fleetRun {
 	for i := range int32(len(s.pairs)) {
 		ranges = append(ranges, routing.Bucket{ID: i, Min: 16 * i, Max: 16*i + 15, BlockSize: int32(s.engine.BlockSize)})
 		if !s.pairs[i] {
-			pools = append(pools, s.pool(t, r, i, metrics.Aggregated, s.router))
+			pools = append(pools, s.addPool(t, r, i, metrics.Aggregated, s.router))
 			continue
 		}
-		pools = append(pools, s.pool(t, r, i, metrics.PrefillPool, s.router.ForPrefill()))
-		_, err := cluster.NewPair(pools[i], s.pool(t, r, i, metrics.DecodePool, s.router.ForDecode()), cluster.PairSetup{
+		pools = append(pools, s.addPool(t, r, i, metrics.PrefillPool, s.router.ForPrefill()))
+		_, err := cluster.NewPair(pools[i], s.addPool(t, r, i, metrics.DecodePool, s.router.ForDecode()), cluster.PairSetup{
 			Transfer: cluster.TransferSettings{LatencyMs: s.transferMs}, DestinationFirst: s.engine.Backend == "sglang",
 		})
 		noError(t, err)
@@ -91,9 +91,9 @@ func (s fleetScene) build(t must) *fleetRun {
 	return r
 }
 
-func (s fleetScene) pool(t must, r *fleetRun, bucket int32, job metrics.Pool, router routing.Settings) *cluster.Cluster {
+func (s fleetScene) addPool(t fatalReporter, r *fleetRun, bucket int32, job metrics.Pool, router routing.Settings) *cluster.Cluster {
 	index := len(r.setup.Pools)
-	p := cluster.FleetPool{PoolInfo: s.pools()[index], StartupMs: s.startupMs, New: func(id int32) *cluster.Instance {
+	p := cluster.FleetPool{PoolInfo: s.poolInfos()[index], StartupMs: s.startupMs, New: func(id int32) *cluster.Instance {
 		in := cluster.NewInstance(bucket, id, cluster.Equipment{
 			Rank: engine.NewInstance(&s.engine, int(id)), BlockSize: s.engine.BlockSize, Model: s.model, Ledger: r.ledger, Pool: job,
 		})
@@ -121,14 +121,14 @@ func (s fleetScene) pool(t must, r *fleetRun, bucket int32, job metrics.Pool, ro
 	return c
 }
 
-func (s fleetScene) play(t must, w way) *fleetRun {
-	r, err := s.try(t, w)
+func (s fleetScene) mustSimulate(t fatalReporter, w executionMode) *fleetRun {
+	r, err := s.trySimulate(t, w)
 	noError(t, err)
 	return r
 }
 
-func (s fleetScene) try(t must, w way) (*fleetRun, error) {
-	r := s.build(t)
+func (s fleetScene) trySimulate(t fatalReporter, w executionMode) (*fleetRun, error) {
+	r := s.buildRun(t)
 	defer r.tally.Close()
 	driver, err := workload.New(s.trace, s.arrival, s.limits)
 	noError(t, err)
@@ -156,7 +156,7 @@ func (r *fleetRun) lifeMs() (ms float64) {
 	return ms
 }
 
-// schedules gives every pool the same steps.
-func schedules(steps ...fleet.Step) func(int) fleet.Policy {
+// schedulePerPool gives every pool the same steps.
+func schedulePerPool(steps ...fleet.Step) func(int) fleet.Policy {
 	return func(int) fleet.Policy { return new(fleet.Schedule(slices.Clone(steps))) }
 }

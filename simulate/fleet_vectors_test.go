@@ -13,27 +13,27 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// watched wraps a policy so that a test can observe and reschedule its ticks.
-type watched struct {
+// watchedPolicy wraps a policy so that a test can observe and reschedule its ticks.
+type watchedPolicy struct {
 	fleet.Policy
 	see func(s *fleet.Snapshot, nextMs *float64)
 }
 
-func (w watched) Tick(s *fleet.Snapshot, targets []int) float64 {
+func (w watchedPolicy) Tick(s *fleet.Snapshot, targets []int) float64 {
 	nextMs := w.Policy.Tick(s, targets)
 	w.see(s, &nextMs)
 	return nextMs
 }
 
-// scaled is set-up F with a schedule of times and targets. seen collects the snapshots as text.
-func scaled(t *testing.T, requests string, pair bool, schedule ...float64) (s fleetScene, seen *[]string) {
+// scheduledScalingScene is set-up F with a schedule of times and targets. seen collects the snapshots as text.
+func scheduledScalingScene(t *testing.T, requests string, pair bool, schedule ...float64) (s fleetScene, seen *[]string) {
 	var steps []fleet.Step
 	for i := 0; i < len(schedule); i += 2 {
 		steps = append(steps, fleet.Step{AtMs: schedule[i], Target: int(schedule[i+1])})
 	}
-	s, seen = fleetScene{scene: setUpF(flat(t, requests)), pairs: []bool{pair}, router: routing.Defaults()}, new([]string)
+	s, seen = fleetScene{simulationScene: setUpF(parseRequests(t, requests)), pairs: []bool{pair}, router: routing.Defaults()}, new([]string)
 	s.policy = func(pool int) fleet.Policy {
-		return watched{schedules(steps...)(pool), func(s *fleet.Snapshot, _ *float64) {
+		return watchedPolicy{schedulePerPool(steps...)(pool), func(s *fleet.Snapshot, _ *float64) {
 			line := fmt.Sprintf("%d in %d out %d queued:", s.Traffic.Offered, len(s.Traffic.Completed), s.Pools[0].Queued)
 			for _, in := range s.Pools[0].Instances {
 				line += fmt.Sprintf(" %d %v with %d;", in.ID, in.State, in.Running+in.Waiting)
@@ -44,32 +44,32 @@ func scaled(t *testing.T, requests string, pair bool, schedule ...float64) (s fl
 	return s, seen
 }
 
-func prints(t *testing.T, want string, got ...any) {
+func expectPrinted(t *testing.T, want string, got ...any) {
 	t.Helper()
 	if text := fmt.Sprintln(got...); text != want+"\n" {
 		t.Errorf("\n got %swant %s", text, want)
 	}
 }
 
-// gate queues all requests and releases some to target 0 whenever the topology settles.
-type gate struct {
+// gatedPlacement queues all requests and releases some to target 0 whenever the topology settles.
+type gatedPlacement struct {
 	routing.Placement
 	rows    []int32
 	batches []int
 }
 
-func gates(batches ...int) func() routing.Placement {
+func gatedPlacementFactory(batches ...int) func() routing.Placement {
 	return func() routing.Placement {
-		return &gate{Placement: routing.Immediate(routing.NewRoundRobin(), routing.Ends), batches: batches}
+		return &gatedPlacement{Placement: routing.Immediate(routing.NewRoundRobin(), routing.Ends), batches: batches}
 	}
 }
 
-func (g *gate) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
+func (g *gatedPlacement) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
 	g.rows = append(g.rows, r.Row)
 	return routing.Choice{}, true, nil
 }
 
-func (g *gate) Settled(_ float64, released []routing.Choice) []routing.Choice {
+func (g *gatedPlacement) Settled(_ float64, released []routing.Choice) []routing.Choice {
 	if len(g.rows) > 0 {
 		for _, row := range g.rows[:g.batches[0]] {
 			released = append(released, routing.Choice{Row: row})
@@ -82,60 +82,60 @@ func (g *gate) Settled(_ float64, released []routing.Choice) []routing.Choice {
 // The expected values are those of the tests of AISimulate 0.13.
 func TestScalingVectors(t *testing.T) {
 	t.Run("growth is withdrawn during start-up", func(t *testing.T) {
-		s, seen := scaled(t, "A@0:4/2", false, 100, 2, 200, 2, 300, 1, 400, 1)
+		s, seen := scheduledScalingScene(t, "A@0:4/2", false, 100, 2, 200, 2, 300, 1, 400, 1)
 		s.model, s.startupMs = latency.Fixed{PrefillMs: 1000, DecodeMs: 1000}, 200
-		r := s.play(t, way{})
-		prints(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 0 out 0 queued: 0 ready with 1; 1 starting with 0; "+
+		r := s.mustSimulate(t, executionMode{})
+		expectPrinted(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 0 out 0 queued: 0 ready with 1; 1 starting with 0; "+
 			"0 in 0 out 0 queued: 0 ready with 1; 1 ready with 0; 0 in 0 out 0 queued: 0 ready with 1;] 2000 2200", *seen, r.summary.DurationMs, r.lifeMs())
 	})
 	t.Run("the topology settles after growth, a drain and a removal", func(t *testing.T) {
-		s, _ := scaled(t, "A@0:4/2 B@0:4/2 C@0:4/2 D@0:4/2", false, 0, 2, 1, 1)
-		s.placement = gates(2, 1, 1)
-		rows := s.play(t, way{}).rows
-		prints(t, "0 0 1 1", rows[0].SubmitMs, rows[1].SubmitMs, rows[2].SubmitMs, rows[3].RouterQueueMs)
+		s, _ := scheduledScalingScene(t, "A@0:4/2 B@0:4/2 C@0:4/2 D@0:4/2", false, 0, 2, 1, 1)
+		s.placement = gatedPlacementFactory(2, 1, 1)
+		rows := s.mustSimulate(t, executionMode{}).rows
+		expectPrinted(t, "0 0 1 1", rows[0].SubmitMs, rows[1].SubmitMs, rows[2].SubmitMs, rows[3].RouterQueueMs)
 	})
 	t.Run("the next tick must be finite", func(t *testing.T) {
 		for _, ms := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
-			s, _ := scaled(t, "A@0:4/2", false, 5, 1)
-			policy := watched{s.policy(0), func(_ *fleet.Snapshot, nextMs *float64) { *nextMs = ms }}
+			s, _ := scheduledScalingScene(t, "A@0:4/2", false, 5, 1)
+			policy := watchedPolicy{s.policy(0), func(_ *fleet.Snapshot, nextMs *float64) { *nextMs = ms }}
 			s.policy = func(int) fleet.Policy { return policy }
-			_, err := s.try(t, way{})
-			prints(t, fmt.Sprintf("at 5 ms: scaling policy test: the next tick must be a finite time, but is %v.", ms), err)
+			_, err := s.trySimulate(t, executionMode{})
+			expectPrinted(t, fmt.Sprintf("at 5 ms: scaling policy test: the next tick must be a finite time, but is %v.", ms), err)
 		}
 	})
 	t.Run("a window has the output that the context allowed", func(t *testing.T) {
-		s, _ := scaled(t, "A@0:7/4 B@99:4/1", true, 50, 1)
+		s, _ := scheduledScalingScene(t, "A@0:7/4 B@99:4/1", true, 50, 1)
 		inner, outputs := s.policy, []int32{}
 		s.engine.MaxModelLen, s.policy = new(8), func(pool int) fleet.Policy {
-			return watched{inner(pool), func(s *fleet.Snapshot, _ *float64) { outputs = append(outputs, s.Traffic.Completed[0].OutputTokens) }}
+			return watchedPolicy{inner(pool), func(s *fleet.Snapshot, _ *float64) { outputs = append(outputs, s.Traffic.Completed[0].OutputTokens) }}
 		}
-		s.play(t, way{})
-		prints(t, "[1 1]", outputs)
+		s.mustSimulate(t, executionMode{})
+		expectPrinted(t, "[1 1]", outputs)
 	})
 	t.Run("each window has its own traffic", func(t *testing.T) {
-		s, seen := scaled(t, "A@0:4/2 B@3000:4/2", true, 2000, 1)
-		s.play(t, way{})
-		prints(t, "[1 in 1 out 0 queued: 0 ready with 0; 1 in 1 out 0 queued: 0 ready with 0;]", *seen)
+		s, seen := scheduledScalingScene(t, "A@0:4/2 B@3000:4/2", true, 2000, 1)
+		s.mustSimulate(t, executionMode{})
+		expectPrinted(t, "[1 in 1 out 0 queued: 0 ready with 0; 1 in 1 out 0 queued: 0 ready with 0;]", *seen)
 	})
 	t.Run("the sample comes before the tick of its instant", func(t *testing.T) {
-		s, seen := scaled(t, "A@0:4/2", true, 0.1, 2, 20, 3)
-		s.placement, s.sampleMs = gates(1), 0.1
-		r := s.play(t, way{})
-		prints(t, "[1 in 0 out 1 queued: 0 ready with 0; 1 in 0 out 0 queued: 0 ready with 0;] 0.1 0.2", (*seen)[:2], r.samples[3].TimeMs, r.samples[4].TimeMs)
+		s, seen := scheduledScalingScene(t, "A@0:4/2", true, 0.1, 2, 20, 3)
+		s.placement, s.sampleMs = gatedPlacementFactory(1), 0.1
+		r := s.mustSimulate(t, executionMode{})
+		expectPrinted(t, "[1 in 0 out 1 queued: 0 ready with 0; 1 in 0 out 0 queued: 0 ready with 0;] 0.1 0.2", (*seen)[:2], r.samples[3].TimeMs, r.samples[4].TimeMs)
 	})
 	t.Run("arrivals and ends count in their own windows", func(t *testing.T) {
-		s, seen := scaled(t, "A@0:4/2 B@99:4/2", false, 5, 1, 20, 1)
-		s.play(t, way{})
-		prints(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 1 out 0 queued: 0 ready with 0;]", *seen)
+		s, seen := scheduledScalingScene(t, "A@0:4/2 B@99:4/2", false, 5, 1, 20, 1)
+		s.mustSimulate(t, executionMode{})
+		expectPrinted(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 1 out 0 queued: 0 ready with 0;]", *seen)
 	})
 }
 
 func TestVectorsOfScalingByCall(t *testing.T) {
 	// A pair with one request, whose prefill ends at 10 and whose transfer takes 50 ms.
 	begin := func(t *testing.T) (*fleetRun, *simulate.Stepper, func(ms float64, pool string, n int)) {
-		s, _ := scaled(t, "", true)
+		s, _ := scheduledScalingScene(t, "", true)
 		s.transferMs = 50
-		r := s.build(t)
+		r := s.buildRun(t)
 		stepper := simulate.NewStepper(r.service, r.ledger, r, 0, func(simulate.News) {})
 		_, err := stepper.Submit(&simulate.Offer{Label: metrics.Label{Request: "A"}, Prompt: token.Stream(1, 8), MaxTokens: 2})
 		noError(t, err)
@@ -151,15 +151,15 @@ func TestVectorsOfScalingByCall(t *testing.T) {
 		scale(20, "prefill", 0)
 		scale(20, "decode", 0)
 		noError(t, stepper.Advance(30))
-		prints(t, "2 <nil> <nil>", len(stepper.Instances()), stepper.Cancel(0), stepper.Decide())
-		prints(t, "cancelled NaN 0 +Inf", r.rows[0].Status, r.rows[0].Handoff.ActivatedMs, len(stepper.Instances()), stepper.NextMs())
+		expectPrinted(t, "2 <nil> <nil>", len(stepper.Instances()), stepper.Cancel(0), stepper.Decide())
+		expectPrinted(t, "cancelled NaN 0 +Inf", r.rows[0].Status, r.rows[0].Handoff.ActivatedMs, len(stepper.Instances()), stepper.NextMs())
 	})
 	t.Run("a hand-off waits for a new decode instance", func(t *testing.T) {
 		r, stepper, scale := begin(t)
 		scale(5, "decode", 0)
-		prints(t, "<nil> 1", stepper.Advance(100), r.service.Kept())
+		expectPrinted(t, "<nil> 1", stepper.Advance(100), r.service.Kept())
 		scale(110, "decode", 1)
 		noError(t, stepper.Advance(999))
-		prints(t, "completed 1 110", r.rows[0].Status, r.rows[0].Instance, r.rows[0].Handoff.ReservedMs)
+		expectPrinted(t, "completed 1 110", r.rows[0].Status, r.rows[0].Instance, r.rows[0].Handoff.ReservedMs)
 	})
 }

@@ -8,13 +8,13 @@ import (
 )
 
 func TestSimultaneousArrivalsKeepTheirOrder(t *testing.T) {
-	s := setUpF(flat(t, "A@0:16/1 B@0:40/1 C@0:8/1 D@100:8/1"))
+	s := setUpF(parseRequests(t, "A@0:16/1 B@0:40/1 C@0:8/1 D@100:8/1"))
 	s.front = &latency.Front{TokenMs: 0.5}
 	s.model = latency.Fixed{PrefillMs: 10}
 	s.engine.MaxNumSeqs = 1
-	for _, w := range []way{{}, {stepwise: true}} {
+	for _, w := range []executionMode{{}, {stepwise: true}} {
 		got := make([]float64, 4)
-		for _, r := range s.play(t, w).rows {
+		for _, r := range s.mustSimulate(t, w).rows {
 			got[r.Line-1] = r.EndMs
 		}
 		if want := []float64{18, 30, 40, 114}; !slices.Equal(got, want) {

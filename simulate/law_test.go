@@ -23,8 +23,8 @@ import (
 
 // drawScene draws a scene of flat requests in recorded time, on instances that are
 // too small for them.
-func drawScene(t *rapid.T) scene {
-	s := scene{arrival: workload.Defaults(), engine: engine.Defaults(), instances: rapid.IntRange(1, 4).Draw(t, "instances")}
+func drawScene(t *rapid.T) simulationScene {
+	s := simulationScene{arrival: workload.Defaults(), engine: engine.Defaults(), instances: rapid.IntRange(1, 4).Draw(t, "instances")}
 	drawEngine(t, &s.engine)
 	s.model = latency.Polynomial{}
 	if rapid.IntRange(0, 2).Draw(t, "model") > 0 {
@@ -53,10 +53,10 @@ func drawEngine(t *rapid.T, s *engine.Settings) {
 	}
 }
 
-func drawTasks(t *rapid.T, blockSize int) tasks {
+func drawTasks(t *rapid.T, blockSize int) memoryTrace {
 	gap := rapid.SampledFrom([]float64{0, 0, 0.5, 1, 3, 10.7, 200})
 	at, n := rapid.SampledFrom([]float64{0, 5}).Draw(t, "first"), rapid.IntRange(1, 25).Draw(t, "requests")
-	var out tasks
+	var out memoryTrace
 	for i := range n {
 		in, wants := rapid.IntRange(1, 30).Draw(t, "in"), rapid.IntRange(0, 25).Draw(t, "out")
 		ids := rapid.SliceOfN(rapid.Uint64Range(0, 2), (in+blockSize-1)/blockSize, (in+blockSize-1)/blockSize).Draw(t, "ids")
@@ -71,7 +71,7 @@ func drawTasks(t *rapid.T, blockSize int) tasks {
 }
 
 // drawLimits may end a run early.
-func (s *scene) drawLimits(t *rapid.T) {
+func (s *simulationScene) drawLimits(t *rapid.T) {
 	if rapid.Bool().Draw(t, "capped") {
 		ms := rapid.SampledFrom([]float64{0, 1, 5, 10, 37.4, 400}).Draw(t, "cap")
 		s.limits.MaxSimTimeMs = &ms
@@ -89,9 +89,9 @@ func TestRunningAheadChangesNothing(t *testing.T) {
 		s := drawScene(t)
 		s.drawLimits(t)
 		s.front = rapid.SampledFrom([]*latency.Front{nil, {Ms: 2.5}, {TokenMs: 0.5}, {Ms: 1, Spread: []float64{-1, 0, 30}}}).Draw(t, "front end")
-		plain := s.play(t, way{stepwise: true})
-		for _, w := range []way{{workers: 1}, {workers: 2, batch: 1}, {workers: 8, batch: 3}} {
-			if diff := compare(plain, s.play(t, w), true); diff != "" {
+		plain := s.mustSimulate(t, executionMode{stepwise: true})
+		for _, w := range []executionMode{{workers: 1}, {workers: 2, batch: 1}, {workers: 8, batch: 3}} {
+			if diff := firstDifference(plain, s.mustSimulate(t, w), true); diff != "" {
 				t.Fatalf("%+v:\n%s", w, diff)
 			}
 		}
@@ -102,7 +102,7 @@ func TestRunningAheadChangesNothing(t *testing.T) {
 func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 	for _, rules := range []string{"vllm", "aisimulate"} {
 		t.Run(rules, func(t *testing.T) {
-			var m tasks
+			var m memoryTrace
 			for i := range 9_000 {
 				n := trace.Node{ID: fmt.Sprint(i), Extends: -1, InputTokens: int32(1 + i*7%40), OutputTokens: int32(1 + i*i%9)}
 				m = append(m, &trace.Task{ID: n.ID, ReleaseMs: float64(i/3) * 7.25, Nodes: []trace.Node{n}})
@@ -110,9 +110,9 @@ func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 			s := setUpF(m)
 			s.model = latency.Fixed{PrefillMs: 9.7, DecodeMs: 1.3}
 			s.engine.Rules, s.instances, s.sampleMs = rules, 5, 1000
-			plain := s.play(t, way{stepwise: true})
+			plain := s.mustSimulate(t, executionMode{stepwise: true})
 			for _, workers := range []int{1, 8} {
-				if diff := compare(plain, s.play(t, way{workers: workers}), true); diff != "" {
+				if diff := firstDifference(plain, s.mustSimulate(t, executionMode{workers: workers}), true); diff != "" {
 					t.Fatalf("%d workers:\n%s", workers, diff)
 				}
 			}
@@ -121,14 +121,14 @@ func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 }
 
 // drawWay draws an execution mode.
-func drawWay(t *rapid.T) way {
-	return way{stepwise: rapid.Bool().Draw(t, "stepwise"), workers: rapid.IntRange(1, 3).Draw(t, "workers"), batch: rapid.IntRange(0, 4).Draw(t, "batch")}
+func drawWay(t *rapid.T) executionMode {
+	return executionMode{stepwise: rapid.Bool().Draw(t, "stepwise"), workers: rapid.IntRange(1, 3).Draw(t, "workers"), batch: rapid.IntRange(0, 4).Draw(t, "batch")}
 }
 
 // An unclipped request of n tokens completes with n token times and n − 1 gaps.
 func TestTokensAreConserved(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		o := drawScene(t).play(t, drawWay(t))
+		o := drawScene(t).mustSimulate(t, drawWay(t))
 		gaps, out := int64(0), int64(0)
 		for i := range o.rows {
 			r := &o.rows[i]
@@ -155,7 +155,7 @@ func TestTimesAreInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		s.drawLimits(t)
-		o := s.play(t, drawWay(t))
+		o := s.mustSimulate(t, drawWay(t))
 		arrival, end := 0.0, 0.0
 		for i := range o.rows {
 			r := &o.rows[i]
@@ -199,7 +199,7 @@ func TestAccountingAddsUp(t *testing.T) {
 		if rapid.Bool().Draw(t, "interrupted") {
 			stop()
 		}
-		o, err := s.run(ctx, t, drawWay(t), func() {
+		o, err := s.trySimulate(ctx, t, drawWay(t), func() {
 			if rapid.IntRange(0, 5).Draw(t, "interrupt") == 0 {
 				stop()
 			}
@@ -212,7 +212,7 @@ func TestAccountingAddsUp(t *testing.T) {
 }
 
 // addsUp checks that every request is counted once.
-func (o *outcome) addsUp(t must, inTrace int) {
+func (o *runOutcome) addsUp(t fatalReporter, inTrace int) {
 	a := o.summary.Accounting
 	byStatus := map[metrics.Status]int64{}
 	for i := range o.rows {
@@ -240,8 +240,8 @@ func TestAnInterruptedRunSaysSo(t *testing.T) {
 	for i := range 2000 {
 		fmt.Fprintf(&text, "r%d@%d:8/20 ", i, i)
 	}
-	s := setUpF(flat(t, text.String()))
-	o, err := s.run(ctx, t, way{stepwise: true}, stop)
+	s := setUpF(parseRequests(t, text.String()))
+	o, err := s.trySimulate(ctx, t, executionMode{stepwise: true}, stop)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +260,7 @@ func TestAnInterruptedRunSaysSo(t *testing.T) {
 // If all timestamps differ, the order of a file's rows does not matter.
 func TestOrderOfRowsChangesNothing(t *testing.T) {
 	dir := t.TempDir()
-	open := func(t must, name string, lines []string) trace.Trace {
+	open := func(t fatalReporter, name string, lines []string) trace.Trace {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o666); err != nil {
 			t.Fatal(err)
@@ -287,9 +287,9 @@ func TestOrderOfRowsChangesNothing(t *testing.T) {
 			at += rapid.IntRange(1, 9).Draw(t, "gap")
 		}
 		s.trace = open(t, "in-order.jsonl", lines)
-		ordered := s.play(t, drawWay(t))
+		ordered := s.mustSimulate(t, drawWay(t))
 		s.trace = open(t, "mixed.jsonl", rapid.Permutation(lines).Draw(t, "order"))
-		if diff := compare(ordered, s.play(t, drawWay(t)), false); diff != "" {
+		if diff := firstDifference(ordered, s.mustSimulate(t, drawWay(t)), false); diff != "" {
 			t.Fatal(diff)
 		}
 	})
@@ -301,7 +301,7 @@ func TestClosedLoopKeepsItsNumberInFlight(t *testing.T) {
 		s := drawScene(t)
 		n := rapid.IntRange(1, 6).Draw(t, "in flight")
 		s.arrival.Mode, s.arrival.Concurrency = workload.ModeConcurrency, &n
-		o := s.play(t, drawWay(t))
+		o := s.mustSimulate(t, drawWay(t))
 		o.addsUp(t, s.trace.Report().Calls)
 		for i := range o.rows {
 			r, before := &o.rows[i], 0

@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// scene is a workload and a service configuration.
-type scene struct {
+// simulationScene is a workload and a service configuration.
+type simulationScene struct {
 	trace     trace.Trace
 	arrival   workload.Settings
 	limits    workload.Limits
@@ -36,8 +36,8 @@ type scene struct {
 
 // setUpF is the common set-up: one instance, 64 blocks of 4 tokens, 4
 // requests and 64 tokens a pass, 10 ms for a prefill and 2 for a decode.
-func setUpF(tr trace.Trace) scene {
-	s := scene{trace: tr, arrival: workload.Defaults(), engine: engine.Defaults(), instances: 1}
+func setUpF(tr trace.Trace) simulationScene {
+	s := simulationScene{trace: tr, arrival: workload.Defaults(), engine: engine.Defaults(), instances: 1}
 	s.model = latency.Fixed{PrefillMs: 10, DecodeMs: 2}
 	s.arrival.Origin = workload.OriginRecorded
 	s.engine.Rules = "aisimulate"
@@ -45,15 +45,15 @@ func setUpF(tr trace.Trace) scene {
 	return s
 }
 
-// way is an execution mode. It must not affect results.
-type way struct {
+// executionMode is an execution mode. It must not affect results.
+type executionMode struct {
 	stepwise bool
 	workers  int
 	batch    int // calls placed ahead at once; 0: as usual
 }
 
-// outcome holds the results of a run.
-type outcome struct {
+// runOutcome holds the results of a run.
+type runOutcome struct {
 	rows    []metrics.Row
 	samples []metrics.Sample
 	gaps    int64
@@ -67,7 +67,7 @@ type outcome struct {
 	tally *metrics.Tally
 }
 
-func (o *outcome) Row(_ int32, r *metrics.Row) error {
+func (o *runOutcome) Row(_ int32, r *metrics.Row) error {
 	row := *r
 	row.TokenMs = slices.Clone(r.TokenMs)
 	o.rows = append(o.rows, row)
@@ -77,33 +77,33 @@ func (o *outcome) Row(_ int32, r *metrics.Row) error {
 	return o.tally.Add(r)
 }
 
-func (o *outcome) Gaps(in *cluster.Instance, g *metrics.Gaps) error {
+func (o *runOutcome) Gaps(in *cluster.Instance, g *metrics.Gaps) error {
 	return o.tally.Take(in.Bucket(), g)
 }
 
-func (o *outcome) Sample(s metrics.Sample) error {
+func (o *runOutcome) Sample(s metrics.Sample) error {
 	o.samples = append(o.samples, s)
 	return nil
 }
 
-// must is the common part of testing.T and rapid.T.
-type must interface {
+// fatalReporter is the common part of testing.T and rapid.T.
+type fatalReporter interface {
 	Helper()
 	Fatal(args ...any)
 }
 
-// play runs a scene and fails the test on an error.
-func (s scene) play(t must, w way) *outcome {
+// mustSimulate runs a scene and fails the test on an error.
+func (s simulationScene) mustSimulate(t fatalReporter, w executionMode) *runOutcome {
 	t.Helper()
-	o, err := s.run(context.Background(), t, w, nil)
+	o, err := s.trySimulate(context.Background(), t, w, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return o
 }
 
-// run runs a scene. onRow is called when a row is handed out, if it is not nil.
-func (s scene) run(ctx context.Context, t must, w way, onRow func()) (*outcome, error) {
+// trySimulate runs a scene. onRow is called when a row is handed out, if it is not nil.
+func (s simulationScene) trySimulate(ctx context.Context, t fatalReporter, w executionMode, onRow func()) (*runOutcome, error) {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -126,7 +126,7 @@ func (s scene) run(ctx context.Context, t must, w way, onRow func()) (*outcome, 
 		placement = s.placement()
 	}
 	setup := metrics.Setup{Buckets: []string{"default"}, ClosedLoop: s.arrival.Mode != workload.ModeTrace}
-	o := &outcome{tally: metrics.NewTally(setup), onRow: onRow}
+	o := &runOutcome{tally: metrics.NewTally(setup), onRow: onRow}
 	defer o.tally.Close()
 	service, err := cluster.NewBucket(instances, cluster.Setup{Placement: placement, Front: s.front})
 	check(err)
@@ -155,8 +155,8 @@ func (s scene) run(ctx context.Context, t must, w way, onRow func()) (*outcome, 
 	return o, nil
 }
 
-// render renders all results as text, with floats as bits and optionally with labels.
-func (o *outcome) render(labels bool) []string {
+// renderLines renders all results as text, with floats as bits and optionally with labels.
+func (o *runOutcome) renderLines(labels bool) []string {
 	var lines []string
 	for i := range o.rows {
 		r := &o.rows[i]
@@ -167,7 +167,7 @@ func (o *outcome) render(labels bool) []string {
 		lines = append(lines,
 			fmt.Sprintf("%v %s on %d: %d in, %d of %d out", r.Status, r.Reason, r.Instance, r.InputTokens, r.OutputTokens, r.RequestedTokens),
 			fmt.Sprintf("%d/%d cached, %d admissions, %d preemptions", r.CachedTokens, r.CachedMax, r.Admissions, r.Preemptions),
-			fmt.Sprintf("times %x", bits(append(times, r.TokenMs...))))
+			fmt.Sprintf("times %x", floatBits(append(times, r.TokenMs...))))
 	}
 	for _, s := range o.samples {
 		lines = append(lines, fmt.Sprintf("%+v", s))
@@ -177,7 +177,7 @@ func (o *outcome) render(labels bool) []string {
 	return append(lines, strings.Split(o.summaryText(), ",")...)
 }
 
-func bits(values []float64) []uint64 {
+func floatBits(values []float64) []uint64 {
 	out := make([]uint64, len(values))
 	for i, v := range values {
 		out[i] = math.Float64bits(v)
@@ -185,7 +185,7 @@ func bits(values []float64) []uint64 {
 	return out
 }
 
-func (o *outcome) summaryText() string {
+func (o *runOutcome) summaryText() string {
 	text, err := json.Marshal(o.summary)
 	if err != nil {
 		panic(err)
@@ -193,9 +193,9 @@ func (o *outcome) summaryText() string {
 	return string(text)
 }
 
-// compare names the first difference of two runs, "" if there is none.
-func compare(a, b *outcome, labels bool) string {
-	x, y := a.render(labels), b.render(labels)
+// firstDifference names the first difference of two runs, "" if there is none.
+func firstDifference(a, b *runOutcome, labels bool) string {
+	x, y := a.renderLines(labels), b.renderLines(labels)
 	for i := range min(len(x), len(y)) {
 		if x[i] != y[i] {
 			return x[i] + "\n" + y[i]
@@ -207,22 +207,22 @@ func compare(a, b *outcome, labels bool) string {
 	return ""
 }
 
-// tasks is an in-memory trace.
-type tasks []*trace.Task
+// memoryTrace is an in-memory trace.
+type memoryTrace []*trace.Task
 
-func (m tasks) Header() trace.Header         { return m.trace().Header() }
-func (m tasks) Report() *trace.Report        { return m.trace().Report() }
-func (m tasks) Tasks() (trace.Source, error) { return m.trace().Tasks() }
+func (m memoryTrace) Header() trace.Header         { return m.asTrace().Header() }
+func (m memoryTrace) Report() *trace.Report        { return m.asTrace().Report() }
+func (m memoryTrace) Tasks() (trace.Source, error) { return m.asTrace().Tasks() }
 
-func (m tasks) trace() trace.Trace {
+func (m memoryTrace) asTrace() trace.Trace {
 	sorted := slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
 	return trace.Of(trace.Header{Format: "memory"}, sorted...)
 }
 
-// flat parses one request per word: "A@10:8/2" arrives at 10 ms with 8 input and 2 output tokens.
-func flat(t testing.TB, text string) tasks {
+// parseRequests parses one request per word: "A@10:8/2" arrives at 10 ms with 8 input and 2 output tokens.
+func parseRequests(t testing.TB, text string) memoryTrace {
 	t.Helper()
-	var out tasks
+	var out memoryTrace
 	for word := range strings.FieldsSeq(text) {
 		name, rest, _ := strings.Cut(word, "@")
 		task := &trace.Task{ID: name, Nodes: []trace.Node{{ID: name, Line: int32(len(out) + 1), Extends: -1}}}

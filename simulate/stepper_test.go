@@ -17,16 +17,16 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// stepped runs a scene through a Stepper.
-type stepped struct {
+// steppedRun runs a scene through a Stepper.
+type steppedRun struct {
 	*simulate.Stepper
-	ended outcome
+	ended runOutcome
 	heard map[int32][]float64
 	ends  map[int32]metrics.Status
 	late  string // describes a token that was reported too early
 }
 
-func (s scene) stepper(t must) *stepped {
+func (s simulationScene) newSteppedRun(t fatalReporter) *steppedRun {
 	t.Helper()
 	if err := paged.Resolve(&s.engine); err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func (s scene) stepper(t must) *stepped {
 	if s.placement != nil {
 		placement = s.placement()
 	}
-	o := &stepped{heard: map[int32][]float64{}, ends: map[int32]metrics.Status{}}
+	o := &steppedRun{heard: map[int32][]float64{}, ends: map[int32]metrics.Status{}}
 	o.ended.tally = metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	ranges := []routing.Bucket{{Name: "default", Max: routing.Unlimited}}
 	service := cluster.NewBuckets(ranges, []*cluster.Cluster{cluster.New(instances, placement)},
@@ -59,8 +59,8 @@ func (s scene) stepper(t must) *stepped {
 	return o
 }
 
-// offer plays the calls of a scene, each at its time.
-func (o *stepped) offer(t must, calls tasks, look func() float64) {
+// offerCalls plays the calls of a scene, each at its time.
+func (o *steppedRun) offerCalls(t fatalReporter, calls memoryTrace, look func() float64) {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
@@ -89,7 +89,7 @@ func (o *stepped) offer(t must, calls tasks, look func() float64) {
 }
 
 // drain runs until all requests have ended.
-func (o *stepped) drain(t must) {
+func (o *steppedRun) drain(t fatalReporter) {
 	t.Helper()
 	for next := o.NextMs(); !math.IsInf(next, 1); next = o.NextMs() {
 		if err := cmp.Or(o.Advance(next), o.Decide()); err != nil {
@@ -107,18 +107,18 @@ func TestAStepperMatchesALoop(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		s.arrival.Origin = workload.OriginRecorded
-		inside := s.play(t, way{stepwise: true})
-		o := s.stepper(t)
+		inside := s.mustSimulate(t, executionMode{stepwise: true})
+		o := s.newSteppedRun(t)
 		looks := rapid.SampledFrom([]float64{1e9, 0.3, 2, 11, 0})
-		o.offer(t, s.trace.(tasks), func() float64 { return looks.Draw(t, "look after") + 0.1 })
+		o.offerCalls(t, s.trace.(memoryTrace), func() float64 { return looks.Draw(t, "look after") + 0.1 })
 		o.drain(t)
 		if len(o.ended.rows) != len(inside.rows) || o.late != "" {
 			t.Fatalf("%d rows, %d rows; %s", len(o.ended.rows), len(inside.rows), o.late)
 		}
 		for i := range inside.rows {
 			a, b := &inside.rows[i], &o.ended.rows[i]
-			if told(a) != told(b) {
-				t.Fatalf("inside  %s\noutside %s", told(a), told(b))
+			if formatRow(a) != formatRow(b) {
+				t.Fatalf("inside  %s\noutside %s", formatRow(a), formatRow(b))
 			}
 			if !slices.Equal(a.TokenMs, o.heard[int32(i)]) || o.ends[int32(i)] != a.Status {
 				t.Fatalf("row %d: told %v %v\nwant %v %v", i, o.heard[int32(i)], o.ends[int32(i)], a.TokenMs, a.Status)
@@ -127,7 +127,7 @@ func TestAStepperMatchesALoop(t *testing.T) {
 	})
 }
 
-func told(r *metrics.Row) string {
+func formatRow(r *metrics.Row) string {
 	return fmt.Sprint(r.Request, r.Status, r.Reason, r.Instance, r.ArrivalMs, r.AdmitMs, r.EndMs, r.CachedTokens, r.Preemptions, r.TokenMs)
 }
 
@@ -135,9 +135,9 @@ func told(r *metrics.Row) string {
 func TestACancelledOfferIsForgotten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
-		o := s.stepper(t)
-		calls := s.trace.(tasks)
-		o.offer(t, calls, func() float64 { return 1e9 })
+		o := s.newSteppedRun(t)
+		calls := s.trace.(memoryTrace)
+		o.offerCalls(t, calls, func() float64 { return 1e9 })
 		gone := map[int32]float64{} // cancellation times
 		for range rapid.IntRange(0, 5).Draw(t, "cancelled") {
 			if err := o.Advance(o.NowMs() + rapid.SampledFrom([]float64{0, 1, 7.5}).Draw(t, "wait")); err != nil {

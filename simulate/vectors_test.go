@@ -13,25 +13,25 @@ import (
 )
 
 // ways lists the execution modes.
-var ways = []way{{stepwise: true}, {workers: 1}, {workers: 2}, {workers: 8}}
+var ways = []executionMode{{stepwise: true}, {workers: 1}, {workers: 2}, {workers: 8}}
 
-func (w way) String() string {
+func (w executionMode) String() string {
 	if w.stepwise {
 		return "from instant to instant"
 	}
 	return fmt.Sprintf("ahead with %d workers", w.workers)
 }
 
-// each runs a scene in every execution mode.
-func (s scene) each(t *testing.T, check func(t *testing.T, o *outcome)) {
+// simulateInEachMode runs a scene in every execution mode.
+func (s simulationScene) simulateInEachMode(t *testing.T, check func(t *testing.T, o *runOutcome)) {
 	for _, w := range ways {
-		t.Run(w.String(), func(t *testing.T) { check(t, s.play(t, w)) })
+		t.Run(w.String(), func(t *testing.T) { check(t, s.mustSimulate(t, w)) })
 	}
 }
 
 // The pass that completes a prompt costs its prefill only, so the tokens are there at 10 and 12.
 func TestOneRequest(t *testing.T) {
-	setUpF(flat(t, "A@0:8/2")).each(t, func(t *testing.T, o *outcome) {
+	setUpF(parseRequests(t, "A@0:8/2")).simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		r := &o.rows[0]
 		if fmt.Sprint(r.TokenMs) != "[10 12]" || r.CachedTokens != 0 || r.TTFTMs() != 10 || r.E2EMs() != 12 || r.TPOTMs() != 2 {
 			t.Errorf("got %+v", *r)
@@ -42,10 +42,10 @@ func TestOneRequest(t *testing.T) {
 // Five short requests, one a second, and a cap of 2500 ms. The cap is inclusive and stops before
 // the first later event.
 func TestCapStopsTheRun(t *testing.T) {
-	s := setUpF(flat(t, "A@0:8/2 B@1000:8/2 C@2000:8/2 D@3000:8/2 E@4000:8/2"))
+	s := setUpF(parseRequests(t, "A@0:8/2 B@1000:8/2 C@2000:8/2 D@3000:8/2 E@4000:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
 	*s.limits.MaxSimTimeMs = 2500
-	s.each(t, func(t *testing.T, o *outcome) {
+	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		a := o.summary.Accounting
 		if a.Offered != 3 || a.Completed != 3 || a.NotReleased != 2 || o.left[workload.TimeCap] != 2 {
 			t.Errorf("accounting %+v, not released %v", a, o.left)
@@ -63,9 +63,9 @@ func TestCapIsInclusive(t *testing.T) {
 		completed int64
 		tokens    int32
 	}{{12, 1, 2}, {11.9, 0, 1}, {10, 0, 1}, {9, 0, 0}} {
-		s := setUpF(flat(t, "A@0:8/2 B@12.5:8/2"))
+		s := setUpF(parseRequests(t, "A@0:8/2 B@12.5:8/2"))
 		s.limits.MaxSimTimeMs = &c.capMs
-		s.each(t, func(t *testing.T, o *outcome) {
+		s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 			r := &o.rows[0]
 			if o.summary.Accounting.Completed != c.completed || r.OutputTokens != c.tokens {
 				t.Errorf("cap %v: %+v", c.capMs, *r)
@@ -80,9 +80,9 @@ func TestCapIsInclusive(t *testing.T) {
 // A request at 0 and a cap of 0. It is offered, and nothing takes any time. AISimulate reports a
 // duration of 0; here none is defined, as nothing has completed.
 func TestNothingWithinTheCap(t *testing.T) {
-	s := setUpF(flat(t, "A@0:8/2"))
+	s := setUpF(parseRequests(t, "A@0:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
-	s.each(t, func(t *testing.T, o *outcome) {
+	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		if o.end.ClockMs != 0 || o.end.Reason != workload.TimeCap || !math.IsNaN(o.summary.DurationMs) {
 			t.Errorf("end %+v, duration %v", o.end, o.summary.DurationMs)
 		}
@@ -95,12 +95,12 @@ func TestNothingWithinTheCap(t *testing.T) {
 // A request at 10 and a cap of 5: nothing is offered, the clock stays at 0, and samples change
 // nothing.
 func TestNothingBeforeTheCap(t *testing.T) {
-	s := setUpF(flat(t, "A@10:8/2"))
+	s := setUpF(parseRequests(t, "A@10:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
 	*s.limits.MaxSimTimeMs = 5
-	quiet := s.play(t, way{stepwise: true})
+	quiet := s.mustSimulate(t, executionMode{stepwise: true})
 	s.sampleMs = 1
-	s.each(t, func(t *testing.T, o *outcome) {
+	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		if o.end.ClockMs != 0 || len(o.rows) != 0 || o.left[workload.TimeCap] != 1 {
 			t.Errorf("end %+v, %d rows, not released %v", o.end, len(o.rows), o.left)
 		}
@@ -114,10 +114,10 @@ func TestNothingBeforeTheCap(t *testing.T) {
 func TestIdleSystemAdmitsAtArrival(t *testing.T) {
 	for _, rules := range []string{"aisimulate", "vllm", "vllm asynchronous"} {
 		t.Run(rules, func(t *testing.T) {
-			s := setUpF(flat(t, "A@0:8/1 B@10:8/1 C@20:8/1"))
+			s := setUpF(parseRequests(t, "A@0:8/1 B@10:8/1 C@20:8/1"))
 			s.engine.Rules, _, s.engine.VLLM.AsyncScheduling = strings.Cut(rules, " ")
 			s.engine.VLLM.AsyncScheduling = s.engine.VLLM.AsyncScheduling || rules == "aisimulate"
-			s.each(t, func(t *testing.T, o *outcome) {
+			s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 				for i := range o.rows {
 					if r := &o.rows[i]; r.AdmitMs != r.ArrivalMs {
 						t.Errorf("%s arrives at %v and is admitted at %v", r.Request, r.ArrivalMs, r.AdmitMs)
@@ -128,43 +128,43 @@ func TestIdleSystemAdmitsAtArrival(t *testing.T) {
 	}
 }
 
-// answers is a placement that always returns the same choice.
-type answers struct {
+// fixedPlacement is a placement that always returns the same choice.
+type fixedPlacement struct {
 	needs  routing.Needs
 	choice routing.Choice
 	keeps  bool
 }
 
-func (p answers) Needs() routing.Needs { return p.needs }
-func (p answers) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
+func (p fixedPlacement) Needs() routing.Needs { return p.needs }
+func (p fixedPlacement) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
 	return p.choice, p.keeps, nil
 }
-func (answers) Tell(_ routing.Notice, _ float64, released []routing.Choice) []routing.Choice {
+func (fixedPlacement) Tell(_ routing.Notice, _ float64, released []routing.Choice) []routing.Choice {
 	return released
 }
-func (answers) Topology(_ routing.Change, _ float64, released []routing.Choice) []routing.Choice {
+func (fixedPlacement) Topology(_ routing.Change, _ float64, released []routing.Choice) []routing.Choice {
 	return released
 }
-func (answers) Settled(_ float64, released []routing.Choice) []routing.Choice { return released }
-func (answers) Cancel(int32) bool                                             { return false }
-func (answers) Pending() int                                                  { return 0 }
+func (fixedPlacement) Settled(_ float64, released []routing.Choice) []routing.Choice { return released }
+func (fixedPlacement) Cancel(int32) bool                                             { return false }
+func (fixedPlacement) Pending() int                                                  { return 0 }
 
 // A placement that breaks its contract fails the run. The error names the time, request and cause.
 func TestVectorsOfBrokenPlacements(t *testing.T) {
 	for _, c := range []struct {
 		id     string
-		breaks answers
+		breaks fixedPlacement
 		want   []string
 	}{
-		{"unknown target", answers{choice: routing.Choice{Target: 4242}}, []string{"at 5 ms", "A", "target 4242 of 1"}},
-		{"wrong row", answers{choice: routing.Choice{Row: 7}}, []string{"at 5 ms", "A", "answered for row 7"}},
-		{"never released", answers{needs: routing.Ends, keeps: true}, []string{"dead end", "the router holds 2 requests", "A", "B", "arrived at 5 ms"}},
+		{"unknown target", fixedPlacement{choice: routing.Choice{Target: 4242}}, []string{"at 5 ms", "A", "target 4242 of 1"}},
+		{"wrong row", fixedPlacement{choice: routing.Choice{Row: 7}}, []string{"at 5 ms", "A", "answered for row 7"}},
+		{"never released", fixedPlacement{needs: routing.Ends, keeps: true}, []string{"dead end", "the router holds 2 requests", "A", "B", "arrived at 5 ms"}},
 	} {
 		for _, w := range ways {
 			t.Run(c.id+" "+w.String(), func(t *testing.T) {
-				s := setUpF(flat(t, "A@5:8/2 B@5:8/2"))
+				s := setUpF(parseRequests(t, "A@5:8/2 B@5:8/2"))
 				s.placement = func() routing.Placement { return c.breaks }
-				o, err := s.run(context.Background(), t, w, nil)
+				o, err := s.trySimulate(context.Background(), t, w, nil)
 				if err == nil {
 					t.Fatal("no error")
 				}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// parsed returns the events of a stream that arrives in the given pieces.
-func parsed(pieces ...string) (all []string, pending bool) {
+// parsePieces returns the events of a stream that arrives in the given pieces.
+func parsePieces(pieces ...string) (all []string, pending bool) {
 	var p sse.Parser
 	for _, piece := range pieces {
 		p.Write([]byte(piece), func(name, data []byte) { all = append(all, fmt.Sprintf("%s|%s", name, data)) })
@@ -35,7 +35,7 @@ func TestParserSplitsEvents(t *testing.T) {
 		{"data: cut", nil, true},
 		{"data: no empty line\n", nil, true},
 	} {
-		got, pending := parsed(c.stream)
+		got, pending := parsePieces(c.stream)
 		if !reflect.DeepEqual(got, c.want) || pending != c.pending {
 			t.Errorf("%q: %q, pending %v, want %q", c.stream, got, pending, c.want)
 		}
@@ -46,13 +46,13 @@ func TestParserIgnoresChunkBoundaries(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		words := rapid.SliceOf(rapid.SampledFrom([]string{"data: ", "data:{}", "event: e", "x", "\n", "\r\n", "\r", "\n\n", ":", "\xef\xbb\xbf", " "}))
 		stream := strings.Join(words.Draw(t, "stream"), "")
-		whole, wholePending := parsed(stream)
+		whole, wholePending := parsePieces(stream)
 		var pieces []string
 		for rest := stream; rest != ""; {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
-		cut, cutPending := parsed(pieces...)
+		cut, cutPending := parsePieces(pieces...)
 		if !reflect.DeepEqual(whole, cut) || wholePending != cutPending {
 			t.Fatalf("%q gives %q, in pieces %q gives %q", stream, whole, pieces, cut)
 		}

@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// events reads all events of a stream and returns the final error.
-func events(in io.Reader, limit int) (list []string, err error) {
+// readAllEvents reads all events of a stream and returns the final error.
+func readAllEvents(in io.Reader, limit int) (list []string, err error) {
 	r := sse.NewReader(in, limit)
 	for {
 		data, err := r.Next()
@@ -44,7 +44,7 @@ func TestAStreamIsSplitIntoEvents(t *testing.T) {
 		{"no last empty line", "data: a\n\ndata: b\n", []string{"a", "b"}},
 		{"no last line end", "data: a\n\ndata: b", []string{"a", "b"}},
 	} {
-		got, err := events(strings.NewReader(c.stream), sse.MaxEvent)
+		got, err := readAllEvents(strings.NewReader(c.stream), sse.MaxEvent)
 		if !slices.Equal(got, c.want) || err != io.EOF {
 			t.Errorf("%s: %q and %v, want %q", c.what, got, err, c.want)
 		}
@@ -57,7 +57,7 @@ func TestAnEventThatIsTooLongEndsTheStream(t *testing.T) {
 		strings.Repeat("data: "+strings.Repeat("x", 100)+"\n", 100) + "\n",
 		strings.Repeat("x", 20_000),
 	} {
-		if got, err := events(strings.NewReader(stream), 8000); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
+		if got, err := readAllEvents(strings.NewReader(stream), 8000); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
 			t.Errorf("%d events and %v, want none and %v", len(got), err, sse.ErrTooLong)
 		}
 	}
@@ -65,7 +65,7 @@ func TestAnEventThatIsTooLongEndsTheStream(t *testing.T) {
 
 func TestReadErrorsFollowBufferedEvents(t *testing.T) {
 	broken := errors.New("connection reset")
-	got, err := events(io.MultiReader(strings.NewReader("data: a\n\n"), iotest.ErrReader(broken)), sse.MaxEvent)
+	got, err := readAllEvents(io.MultiReader(strings.NewReader("data: a\n\n"), iotest.ErrReader(broken)), sse.MaxEvent)
 	if !slices.Equal(got, []string{"a"}) || err != broken {
 		t.Errorf("%q and %v, want a and %v", got, err, broken)
 	}
@@ -83,8 +83,8 @@ func TestReaderIgnoresChunkBoundaries(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{"data: a", "data:", "data", ": c", "event: x", "\n", "\n\n", "\r", "\r\n", "\r\n\r\n", "x", " ", "\xef\xbb\xbf"})
 	rapid.Check(t, func(t *rapid.T) {
 		stream := strings.Join(rapid.SliceOf(pieces).Draw(t, "stream"), "")
-		want, _ := events(strings.NewReader(stream), sse.MaxEvent)
-		got, err := events(shortReader{strings.NewReader(stream), func() int { return rapid.IntRange(1, 3).Draw(t, "read") }}, sse.MaxEvent)
+		want, _ := readAllEvents(strings.NewReader(stream), sse.MaxEvent)
+		got, err := readAllEvents(shortReader{strings.NewReader(stream), func() int { return rapid.IntRange(1, 3).Draw(t, "read") }}, sse.MaxEvent)
 		if !slices.Equal(got, want) || err != io.EOF {
 			t.Fatalf("%q in pieces: %q and %v, want %q", stream, got, err, want)
 		}
@@ -95,7 +95,7 @@ func FuzzReader(f *testing.F) {
 	f.Add([]byte("data: {\"choices\":[]}\n\ndata: [DONE]\n\n"))
 	f.Add([]byte("\xef\xbb\xbfdata: a\r\ndata:b\r\r: c\n\n"))
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		want, err := events(strings.NewReader(string(stream)), sse.MaxEvent)
+		want, err := readAllEvents(strings.NewReader(string(stream)), sse.MaxEvent)
 		if err != io.EOF {
 			t.Fatalf("%v, want the end", err)
 		}
@@ -106,12 +106,12 @@ func FuzzReader(f *testing.F) {
 		if total > len(stream) {
 			t.Fatalf("%d bytes of events in a stream of %d", total, len(stream))
 		}
-		if got, err := events(iotest.OneByteReader(strings.NewReader(string(stream))), sse.MaxEvent); !slices.Equal(got, want) || err != io.EOF {
+		if got, err := readAllEvents(iotest.OneByteReader(strings.NewReader(string(stream))), sse.MaxEvent); !slices.Equal(got, want) || err != io.EOF {
 			t.Fatalf("byte by byte: %q and %v, want %q", got, err, want)
 		}
-		whole, _ := parsed(string(stream))
+		whole, _ := parsePieces(string(stream))
 		at := len(stream) / 2
-		if cut, _ := parsed(string(stream[:at]), string(stream[at:])); !slices.Equal(cut, whole) {
+		if cut, _ := parsePieces(string(stream[:at]), string(stream[at:])); !slices.Equal(cut, whole) {
 			t.Fatalf("Parser, in two chunks: %q, want %q", cut, whole)
 		}
 		if n := len(want) - len(whole); n < 0 || n > 1 { // the last one may be cut off
@@ -125,7 +125,7 @@ func TestAnOversizedEventIsReportedWhereverItEnds(t *testing.T) {
 		"data: 12345678901\n\n",
 		"data: 1234\ndata: 1234\ndata: 1234",
 	} {
-		if got, err := events(strings.NewReader(stream), 10); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
+		if got, err := readAllEvents(strings.NewReader(stream), 10); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
 			t.Errorf("%q: %q and %v, want only %v", stream, got, err, sse.ErrTooLong)
 		}
 	}

@@ -37,7 +37,7 @@ func TestScenarios(t *testing.T) {
 			case d.Cmd == "refuse" && err != nil:
 				return err.Error()
 			case d.Cmd == "generate" && err == nil:
-				return dump(t, made)
+				return formatTrace(t, made)
 			}
 			d.Fatalf(t, "%s: %v", d.Cmd, err)
 			return ""
@@ -45,12 +45,12 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// dump formats a trace as text.
-func dump(t testing.TB, made *Trace) string {
+// formatTrace formats a trace as text.
+func formatTrace(t testing.TB, made *Trace) string {
 	var b strings.Builder
 	r := made.Report()
 	fmt.Fprintf(&b, "%d tasks, %d calls, %d + %d tokens, last at %v ms\n", r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.LastMs)
-	for _, task := range read(t, made) {
+	for _, task := range readTasks(t, made) {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
 			fmt.Fprintf(&b, "%s", n.ID)
@@ -87,8 +87,8 @@ func formatID(id uint64) string {
 	return fmt.Sprint(id)
 }
 
-// read returns all tasks of a trace.
-func read(t testing.TB, made *Trace) []*trace.Task {
+// readTasks returns all tasks of a trace.
+func readTasks(t testing.TB, made *Trace) []*trace.Task {
 	t.Helper()
 	src, err := made.Tasks()
 	if err != nil {
@@ -107,7 +107,7 @@ func read(t testing.TB, made *Trace) []*trace.Task {
 	}
 }
 
-func generate(t testing.TB, s Spec) *Trace {
+func mustGenerate(t testing.TB, s Spec) *Trace {
 	t.Helper()
 	made, err := New(s)
 	if err != nil {
@@ -116,15 +116,15 @@ func generate(t testing.TB, s Spec) *Trace {
 	return made
 }
 
-func num(v float64) *float64 { return &v }
+func floatPtr(v float64) *float64 { return &v }
 
-// specs draws small valid specs of every kind.
-func specs(t *rapid.T) Spec {
+// randomSpec draws small valid specs of every kind.
+func randomSpec(t *rapid.T) Spec {
 	lengths := rapid.SampledFrom([]*arrival.DistributionSettings{
-		{Distribution: "fixed", Value: num(10)},
-		{Distribution: "uniform", Min: num(1), Max: num(30)},
-		{Distribution: "normal", Mean: num(10), StdDev: num(10)},
-		{Distribution: "lognormal", Mean: num(10), StdDev: num(20)},
+		{Distribution: "fixed", Value: floatPtr(10)},
+		{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(30)},
+		{Distribution: "normal", Mean: floatPtr(10), StdDev: floatPtr(10)},
+		{Distribution: "lognormal", Mean: floatPtr(10), StdDev: floatPtr(20)},
 		{Distribution: "empirical", Values: []float64{1, 8, 9}},
 	})
 	s := Spec{
@@ -132,12 +132,12 @@ func specs(t *rapid.T) Spec {
 		Seed:      rapid.Uint64().Draw(t, "seed"),
 		BlockSize: rapid.IntRange(1, 9).Draw(t, "block size"),
 		Arrival: rapid.SampledFrom([]*arrival.ProcessSettings{
-			{Process: "burst"}, {Process: "constant", Rate: num(3)}, {Process: "poisson", Rate: num(3)}, {Process: "gamma", Rate: num(3), CV: num(2)},
+			{Process: "burst"}, {Process: "constant", Rate: floatPtr(3)}, {Process: "poisson", Rate: floatPtr(3)}, {Process: "gamma", Rate: floatPtr(3), CV: floatPtr(2)},
 		}).Draw(t, "arrival"),
 		Input:      lengths.Draw(t, "input"),
 		Output:     lengths.Draw(t, "output"),
-		Turns:      &arrival.DistributionSettings{Distribution: "uniform", Min: num(1), Max: num(4)},
-		Think:      &arrival.DistributionSettings{Distribution: "exponential", Mean: num(100)},
+		Turns:      &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(4)},
+		Think:      &arrival.DistributionSettings{Distribution: "exponential", Mean: floatPtr(100)},
 		KeepOutput: rapid.Bool().Draw(t, "keep output"),
 	}
 	s.SystemPrefixTokens = s.BlockSize * rapid.IntRange(0, 2).Draw(t, "system blocks")
@@ -149,10 +149,10 @@ func specs(t *rapid.T) Spec {
 
 func TestReportMatchesStreamedTasks(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		made := generate(t, specs(rt))
+		made := mustGenerate(t, randomSpec(rt))
 		var got trace.Report
 		ids := map[string]bool{}
-		for _, task := range read(t, made) {
+		for _, task := range readTasks(t, made) {
 			got.Tasks++
 			got.Calls += task.Calls()
 			if task.ReleaseMs < got.LastMs {
@@ -181,21 +181,21 @@ func TestReportMatchesStreamedTasks(t *testing.T) {
 }
 
 func TestCopiesKeepThePrefixHits(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) { copylaw.Check(t, generate(t, specs(rt))) })
+	rapid.Check(t, func(rt *rapid.T) { copylaw.Check(t, mustGenerate(t, randomSpec(rt))) })
 }
 
 func TestASpecIsReproducible(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s := specs(rt)
-		first := generate(t, s)
-		told := dump(t, first)
-		if told != dump(t, first) || told != dump(t, generate(t, s)) {
+		s := randomSpec(rt)
+		first := mustGenerate(t, s)
+		told := formatTrace(t, first)
+		if told != formatTrace(t, first) || told != formatTrace(t, mustGenerate(t, s)) {
 			rt.Fatalf("the same spec gives different traces")
 		}
 		longer := s
 		longer.Tasks += 5
 		_, tasks, _ := strings.Cut(told, "\n")
-		_, longerTasks, _ := strings.Cut(dump(t, generate(t, longer)), "\n")
+		_, longerTasks, _ := strings.Cut(formatTrace(t, mustGenerate(t, longer)), "\n")
 		if !strings.HasPrefix(longerTasks, tasks) {
 			rt.Fatalf("more tasks change the first ones")
 		}
@@ -206,13 +206,13 @@ func TestASpecIsReproducible(t *testing.T) {
 func TestATraceHasTheSameBitsEverywhere(t *testing.T) {
 	s := Defaults()
 	s.Tasks, s.SystemPrefixTokens, s.PrefixGroups, s.SharedPrefixRatio, s.KeepOutput = 3000, 128, 7, 0.3, true
-	s.Arrival = &arrival.ProcessSettings{Process: "gamma", Rate: num(3), CV: num(1.7)}
-	s.Input = &arrival.DistributionSettings{Distribution: "lognormal", Mean: num(1024), StdDev: num(900), Max: num(8192)}
-	s.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: num(200), StdDev: num(150)}
-	s.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: num(1), Max: num(5)}
-	s.Think = &arrival.DistributionSettings{Distribution: "exponential", Mean: num(4000)}
-	made := generate(t, s)
-	if got, want := xxh3.HashString(dump(t, made)), uint64(17696658589767498924); got != want {
+	s.Arrival = &arrival.ProcessSettings{Process: "gamma", Rate: floatPtr(3), CV: floatPtr(1.7)}
+	s.Input = &arrival.DistributionSettings{Distribution: "lognormal", Mean: floatPtr(1024), StdDev: floatPtr(900), Max: floatPtr(8192)}
+	s.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(200), StdDev: floatPtr(150)}
+	s.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(5)}
+	s.Think = &arrival.DistributionSettings{Distribution: "exponential", Mean: floatPtr(4000)}
+	made := mustGenerate(t, s)
+	if got, want := xxh3.HashString(formatTrace(t, made)), uint64(17696658589767498924); got != want {
 		t.Errorf("fingerprint %d, want %d", got, want)
 	}
 	if got, want := made.Header().Source.Digest, "sha256:c093bf8be2e47eca4d92d88c4bccbe3747fef420e998f9bde7d820220d51ca6b"; got != want {
@@ -223,10 +223,10 @@ func TestATraceHasTheSameBitsEverywhere(t *testing.T) {
 // Changing one setting does not affect the draws of the others.
 func TestSettingsDoNotDisturbOneAnother(t *testing.T) {
 	base := Defaults()
-	base.Input = &arrival.DistributionSettings{Distribution: "normal", Mean: num(100), StdDev: num(50)}
+	base.Input = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(100), StdDev: floatPtr(50)}
 	column := func(s Spec, of func(*trace.Task) any) string {
 		var b strings.Builder
-		for _, task := range read(t, generate(t, s)) {
+		for _, task := range readTasks(t, mustGenerate(t, s)) {
 			fmt.Fprintln(&b, of(task))
 		}
 		return b.String()
@@ -236,8 +236,8 @@ func TestSettingsDoNotDisturbOneAnother(t *testing.T) {
 	outputs := func(task *trace.Task) any { return task.Nodes[0].OutputTokens }
 
 	changed := base
-	changed.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: num(100), StdDev: num(50)}
-	changed.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: num(1), Max: num(3)}
+	changed.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(100), StdDev: floatPtr(50)}
+	changed.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(3)}
 	if column(base, times) != column(changed, times) || column(base, inputs) != column(changed, inputs) {
 		t.Errorf("other outputs and turns move arrivals or inputs")
 	}
@@ -255,9 +255,9 @@ func TestSettingsDoNotDisturbOneAnother(t *testing.T) {
 // the system and group prefixes.
 func TestPromptsGrowAndShareNothingElse(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s := specs(rt)
+		s := randomSpec(rt)
 		owner := map[token.Key]string{}
-		for _, task := range read(t, generate(t, s)) {
+		for _, task := range readTasks(t, mustGenerate(t, s)) {
 			var context []uint64
 			for i := range task.Nodes {
 				n := &task.Nodes[i]
@@ -293,8 +293,8 @@ func groupBlocks(s Spec, task *trace.Task) int {
 func TestGroupsShareTheirPrefix(t *testing.T) {
 	s := Defaults()
 	s.Tasks, s.BlockSize, s.SystemPrefixTokens, s.PrefixGroups, s.SharedPrefixRatio = 40, 8, 16, 3, 0.5
-	s.Input = &arrival.DistributionSettings{Distribution: "uniform", Min: num(16), Max: num(80)}
-	tasks := read(t, generate(t, s))
+	s.Input = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(16), Max: floatPtr(80)}
+	tasks := readTasks(t, mustGenerate(t, s))
 	group := func(task *trace.Task) uint64 { return task.Nodes[0].Input.Leaf().BlockIDs[2] >> 32 }
 	pairs := map[bool]int{}
 	for i, a := range tasks {
@@ -327,7 +327,7 @@ func TestTasksAreGeneratedLazily(t *testing.T) {
 	s.Tasks = 200_000
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	src, err := generate(t, s).Tasks()
+	src, err := mustGenerate(t, s).Tasks()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -343,8 +343,8 @@ func TestTasksAreGeneratedLazily(t *testing.T) {
 func BenchmarkNext(b *testing.B) {
 	s := Defaults()
 	s.Tasks = b.N
-	s.Input = &arrival.DistributionSettings{Distribution: "lognormal", Mean: num(1024), StdDev: num(900), Max: num(8192)}
-	src, err := generate(b, s).Tasks()
+	s.Input = &arrival.DistributionSettings{Distribution: "lognormal", Mean: floatPtr(1024), StdDev: floatPtr(900), Max: floatPtr(8192)}
+	src, err := mustGenerate(b, s).Tasks()
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -44,8 +44,8 @@ func TestRunsCompareAsTheirTokensDo(t *testing.T) {
 	}
 }
 
-// session returns the turns of a long session. Most keep nearly all of an earlier turn.
-func session(r *rand.Rand, turns int) []*Seq {
+// randomSessionTurns returns the turns of a long session. Most keep nearly all of an earlier turn.
+func randomSessionTurns(r *rand.Rand, turns int) []*Seq {
 	all := []*Seq{mixedSeq(r, nil)}
 	for range turns {
 		s := all[max(0, len(all)-1-r.IntN(5)/3)]
@@ -59,7 +59,7 @@ func TestSessionsCompareAsTheirPlainWordsDo(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
 	for range 20 {
 		var plain, packing Scratch
-		size, turns := 1+r.IntN(3), session(r, 60)
+		size, turns := 1+r.IntN(3), randomSessionTurns(r, 60)
 		for i, s := range turns {
 			u := turns[r.IntN(i+1)]
 			x, y := s.Words(nil, size), u.Words(nil, size)
@@ -71,13 +71,13 @@ func TestSessionsCompareAsTheirPlainWordsDo(t *testing.T) {
 			}
 			p, q, n := s.Pack(&packing, nil, size), u.Pack(nil, nil, size), min(len(x), len(y))
 			from := r.IntN(n + 1)
-			if got, want := p.Mismatch(q, from, n), from+shared(x[from:], y[from:]); got != want || p.Len() != len(x) {
+			if got, want := p.Mismatch(q, from, n), from+commonPrefixLen(x[from:], y[from:]); got != want || p.Len() != len(x) {
 				t.Fatalf("%v and %v from %d: differ at %d, want %d; %d blocks", p, q, from, got, want, p.Len())
 			}
 			var a, b Runs
 			a.Set(s, 101)
 			b.Set(u, 103)
-			if got, want := a.Mismatch(&b, 0, 10_000), shared(s.Words(nil, 1), u.Words(nil, 1)); got != want {
+			if got, want := a.Mismatch(&b, 0, 10_000), commonPrefixLen(s.Words(nil, 1), u.Words(nil, 1)); got != want {
 				t.Fatalf("turn %d and an earlier one differ at %d, want %d", i, got, want)
 			}
 		}
@@ -132,7 +132,7 @@ func TestWholeBlocksHaveTheWordsOfTheirRuns(t *testing.T) {
 func TestTurnsKeepTheWordsOfTheirRunsForAnyBlockSize(t *testing.T) {
 	r := rand.New(rand.NewPCG(4, 4))
 	for range 40 {
-		turns := session(r, 40)
+		turns := randomSessionTurns(r, 40)
 		for _, size := range []int{5, 8, 5} {
 			var c Scratch
 			for i, s := range turns {

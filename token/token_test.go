@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func seq32(from, to uint32) []uint32 {
+func idRange(from, to uint32) []uint32 {
 	var ids []uint32
 	for i := from; i < to; i++ {
 		ids = append(ids, i)
@@ -25,13 +25,13 @@ func TestKeysOfExplicitTokens(t *testing.T) {
 		size int
 		want []Key
 	}{
-		{"four blocks", seq32(0, 16), 4, []Key{9143094415614847814, 9510318385840434533, 16998148715716822651, 16790386768269814709}},
-		{"from one", seq32(1, 9), 4, []Key{14643705804678351452, 4945711292740353085}},
+		{"four blocks", idRange(0, 16), 4, []Key{9143094415614847814, 9510318385840434533, 16998148715716822651, 16790386768269814709}},
+		{"from one", idRange(1, 9), 4, []Key{14643705804678351452, 4945711292740353085}},
 		{"equal blocks", ones, 4, []Key{17197628134376687251, 2400806739079874430}},
-		{"blocks of 64", seq32(0, 128), 64, []Key{3480597578098033343, 2575318956255022795}},
-		{"blocks of 1", seq32(0, 4), 1, []Key{16451421758532862321, 5478772005252122579, 8728082533856879489, 10740847682028703751}},
-		{"blocks of 32", seq32(0, 64), 32, []Key{5756925433886871916, 16658382216643214443}},
-		{"counting", seq32(1, 13), 4, []Key{14643705804678351452, 4945711292740353085, 12583592247330656132}},
+		{"blocks of 64", idRange(0, 128), 64, []Key{3480597578098033343, 2575318956255022795}},
+		{"blocks of 1", idRange(0, 4), 1, []Key{16451421758532862321, 5478772005252122579, 8728082533856879489, 10740847682028703751}},
+		{"blocks of 32", idRange(0, 64), 32, []Key{5756925433886871916, 16658382216643214443}},
+		{"counting", idRange(1, 13), 4, []Key{14643705804678351452, 4945711292740353085, 12583592247330656132}},
 		{"repeated", []uint32{1, 1, 1, 1, 2, 2, 2, 2, 0, 1, 2, 3}, 4, []Key{17197628134376687251, 4664792416409342960, 16884689087067212516}},
 	} {
 		if got := IDs(c.ids).Keys(nil, c.size); !slices.Equal(got, c.want) {
@@ -87,14 +87,14 @@ func TestScopesKeepEqualIdsApart(t *testing.T) {
 }
 
 func TestExtendSharesOnlyWhatIsKept(t *testing.T) {
-	input := IDs(seq32(0, 10))
+	input := IDs(idRange(0, 10))
 	context := input.Extend(10, Stream(Identity("n0"), 5))
-	next := context.Extend(12, IDs(seq32(100, 104)))
+	next := context.Extend(12, IDs(idRange(100, 104)))
 	if next.Len() != 16 {
 		t.Fatalf("length %d, want 16", next.Len())
 	}
-	cut := context.Extend(7, IDs(seq32(100, 103)))
-	flat := IDs(append(seq32(0, 7), seq32(100, 103)...))
+	cut := context.Extend(7, IDs(idRange(100, 103)))
+	flat := IDs(append(idRange(0, 7), idRange(100, 103)...))
 	if a, b := cut.Keys(nil, 2), flat.Keys(nil, 2); !slices.Equal(a, b) {
 		t.Errorf("keys through a chain %v, flat %v", a, b)
 	}
@@ -143,13 +143,13 @@ func TestWordsAndKeysSeeTheSamePrefixes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := gen.Draw(t, "a"), gen.Draw(t, "b")
 		size := rapid.IntRange(1, 7).Draw(t, "block size")
-		if shared(a.Words(nil, size), b.Words(nil, size)) != shared(a.Keys(nil, size), b.Keys(nil, size)) {
+		if commonPrefixLen(a.Words(nil, size), b.Words(nil, size)) != commonPrefixLen(a.Keys(nil, size), b.Keys(nil, size)) {
 			t.Fatalf("words and keys disagree on the shared prefix")
 		}
 	})
 }
 
-func shared[T comparable](a, b []T) int {
+func commonPrefixLen[T comparable](a, b []T) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++

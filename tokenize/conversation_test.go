@@ -73,7 +73,7 @@ func TestInvalidMessagesAreRejected(t *testing.T) {
 func FuzzNormalize(f *testing.F) {
 	f.Add([]byte(`[{"role":"assistant","content":[{"type":"text","text":"a"}],"reasoning":"r","tool_calls":[{"id":"1","function":{"name":"f","arguments":"{}"}}]}]`), []byte(`[{"function":{"name":"f"}}]`))
 	f.Add([]byte(`[{"role":"developer","content":"a"},{"role":"system","content":null},{"role":"tool","tool_call_id":"1"}]`), []byte(`null`))
-	m, _ := open(f)
+	m, _ := openTestModel(f)
 	f.Fuzz(func(t *testing.T, messages, tools []byte) {
 		one, known, err := tokenize.Normalize(messages, tools)
 		if err != nil {

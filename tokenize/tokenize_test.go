@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
-// reference holds the output of Hugging Face's tokenizers and Jinja2 for the same files.
-type reference struct {
+// referenceOutputs holds the output of Hugging Face's tokenizers and Jinja2 for the same files.
+type referenceOutputs struct {
 	Texts []struct {
 		Text string
 		IDs  []uint32
@@ -30,9 +30,9 @@ type reference struct {
 	}
 }
 
-func open(t testing.TB) (*tokenize.Model, *reference) { return openIn(t, "testdata") }
+func openTestModel(t testing.TB) (*tokenize.Model, *referenceOutputs) { return openIn(t, "testdata") }
 
-func openIn(t testing.TB, dir string) (*tokenize.Model, *reference) {
+func openIn(t testing.TB, dir string) (*tokenize.Model, *referenceOutputs) {
 	t.Helper()
 	m, err := tokenize.Open(dir)
 	if err != nil {
@@ -42,7 +42,7 @@ func openIn(t testing.TB, dir string) (*tokenize.Model, *reference) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var r reference
+	var r referenceOutputs
 	if err := json.Unmarshal(text, &r); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestIDsMatchTheReference(t *testing.T) {
 
 // One long word or a run of special tokens must not take quadratic time, which would be minutes.
 func TestLongTextsEncode(t *testing.T) {
-	m, _ := open(t)
+	m, _ := openTestModel(t)
 	for _, part := range []string{"to", " ", "<|im_end|>"} {
 		if ids, err := m.Encode(strings.Repeat(part, 50_000), false); err != nil || len(ids) == 0 {
 			t.Errorf("%q: %d ids: %v", part, len(ids), err)
@@ -76,7 +76,7 @@ func TestLongTextsEncode(t *testing.T) {
 }
 
 func TestEncodingNeedsLittleMoreMemoryThanItsIDs(t *testing.T) {
-	m, _ := open(t)
+	m, _ := openTestModel(t)
 	text := strings.Repeat("a ", 100_000)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -111,7 +111,7 @@ func TestConversationsMatchTheReference(t *testing.T) {
 
 // Decoding returns the original text, normalized to NFC.
 func TestDecodingRestoresTheText(t *testing.T) {
-	m, r := open(t)
+	m, r := openTestModel(t)
 	for _, c := range r.Texts {
 		var text []byte
 		for _, id := range c.IDs {
@@ -134,7 +134,7 @@ func TestDecodingRestoresTheText(t *testing.T) {
 
 // Any sequence of Words survives decoding and encoding.
 func TestWordsRoundTrip(t *testing.T) {
-	m, _ := open(t)
+	m, _ := openTestModel(t)
 	words := m.Words()
 	if len(words) < 2 {
 		t.Fatalf("%d words", len(words))
@@ -206,7 +206,7 @@ func TestSeveralChatTemplatesAreRejected(t *testing.T) {
 }
 
 func FuzzEncode(f *testing.F) {
-	m, _ := open(f)
+	m, _ := openTestModel(f)
 	f.Add("it's <|im_end|>\r\n é 12")
 	f.Fuzz(func(t *testing.T, text string) {
 		one, err := m.Encode(text, false)

@@ -176,8 +176,8 @@ func anyDetails(t *rapid.T) *trace.Details {
 	return d
 }
 
-// save writes tasks to a file of the given name.
-func save(t *rapid.T, path string, h trace.Header, tasks []*trace.Task) []byte {
+// saveTasks writes tasks to a file of the given name.
+func saveTasks(t *rapid.T, path string, h trace.Header, tasks []*trace.Task) []byte {
 	w, err := trace.Create(path, h)
 	if err != nil {
 		t.Fatal(err)
@@ -197,7 +197,7 @@ func save(t *rapid.T, path string, h trace.Header, tasks []*trace.Task) []byte {
 	return text
 }
 
-func reopen(t *rapid.T, path string) trace.Trace {
+func mustOpenNative(t *rapid.T, path string) trace.Trace {
 	inputs, err := trace.OpenInputs(path)
 	if err != nil {
 		t.Fatal(err)
@@ -215,14 +215,14 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		h, tasks := anyTrace(r, 1./1024)
 		path := filepath.Join(dir, "t.jsonl"+rapid.SampledFrom([]string{"", ".gz", ".zst"}).Draw(r, "name"))
-		first := save(r, path, h, tasks)
-		tr := reopen(r, path)
+		first := saveTasks(r, path, h, tasks)
+		tr := mustOpenNative(r, path)
 		tracetest.Check(t, tr)
 		// Tasks are read back sorted by time, then by file order.
 		back := tracetest.Tasks(t, tr)
 		want := map[string]string{}
 		for _, task := range tasks {
-			normalize(task)
+			normalizeRelease(task)
 			want[task.ID] = tracetest.FormatTasks([]*trace.Task{task})
 		}
 		for _, task := range back {
@@ -236,8 +236,8 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 	})
 }
 
-// normalize moves a task's release to its earliest root node, as the reader does.
-func normalize(task *trace.Task) {
+// normalizeRelease moves a task's release to its earliest root node, as the reader does.
+func normalizeRelease(task *trace.Task) {
 	first := math.Inf(1)
 	for i := range task.Nodes {
 		if n := &task.Nodes[i]; len(n.After) == 0 {
@@ -257,11 +257,11 @@ func TestWritingTwiceGivesTheSameBytes(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
 		h, tasks := anyTrace(r, 0.1)
-		first := save(r, filepath.Join(dir, "a.jsonl"), h, tasks)
-		tr := reopen(r, filepath.Join(dir, "a.jsonl"))
-		sorted := save(r, filepath.Join(dir, "b.jsonl"), tr.Header(), tracetest.Tasks(t, tr))
-		tr = reopen(r, filepath.Join(dir, "b.jsonl"))
-		again := save(r, filepath.Join(dir, "c.jsonl"), tr.Header(), tracetest.Tasks(t, tr))
+		first := saveTasks(r, filepath.Join(dir, "a.jsonl"), h, tasks)
+		tr := mustOpenNative(r, filepath.Join(dir, "a.jsonl"))
+		sorted := saveTasks(r, filepath.Join(dir, "b.jsonl"), tr.Header(), tracetest.Tasks(t, tr))
+		tr = mustOpenNative(r, filepath.Join(dir, "b.jsonl"))
+		again := saveTasks(r, filepath.Join(dir, "c.jsonl"), tr.Header(), tracetest.Tasks(t, tr))
 		if !bytes.Equal(sorted, again) {
 			r.Fatalf("first:\n%s\nagain:\n%s", sorted, again)
 		}
@@ -307,20 +307,20 @@ func FuzzNative(f *testing.F) {
 {"id":"c","kind":"llm","not_before_ms":0,"input":{"tokens":[1,2]},"output":{"length":3},"recorded":{"end_ms":4}}`)
 	f.Add(`{"schema":"reprise.trace","version":1}` + "\r\n" + `{"id":"t","kind":"tool","duration_ms":1e3,"experts":{"key":"k","holes":[[0,1]]}}`)
 	f.Fuzz(func(t *testing.T, file string) {
-		tr, err := open(t, t.TempDir(), file)
+		tr, err := openContents(t, t.TempDir(), file)
 		if err != nil {
 			return
 		}
 		tracetest.Check(t, tr)
-		first, err := written(t, tr)
+		first, err := encodeNative(t, tr)
 		if err != nil {
 			t.Fatalf("writing an accepted trace: %v", err)
 		}
-		tr, err = open(t, t.TempDir(), string(first))
+		tr, err = openContents(t, t.TempDir(), string(first))
 		if err != nil {
 			t.Fatalf("reading it back: %v\n%s", err, first)
 		}
-		again, err := written(t, tr)
+		again, err := encodeNative(t, tr)
 		if err != nil || !bytes.Equal(first, again) {
 			t.Fatalf("%v\nfirst:\n%s\nagain:\n%s", err, first, again)
 		}

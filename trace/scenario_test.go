@@ -32,7 +32,7 @@ func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			dir := t.TempDir()
-			tr, err := open(t, dir, strings.Split(d.Input, "==\n")...)
+			tr, err := openContents(t, dir, strings.Split(d.Input, "==\n")...)
 			if err != nil {
 				return "refused: " + strings.ReplaceAll(err.Error(), dir+"/", "") + "\n"
 			}
@@ -41,7 +41,7 @@ func TestScenarios(t *testing.T) {
 			case "load":
 				return tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
 			case "write":
-				text, err := written(t, tr)
+				text, err := encodeNative(t, tr)
 				if err != nil {
 					return "refused: " + err.Error() + "\n"
 				}
@@ -53,8 +53,8 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// open writes contents to a.jsonl, b.jsonl and so on, and opens them.
-func open(t testing.TB, dir string, contents ...string) (trace.Trace, error) {
+// openContents writes contents to a.jsonl, b.jsonl and so on, and opens them.
+func openContents(t testing.TB, dir string, contents ...string) (trace.Trace, error) {
 	t.Helper()
 	var paths []string
 	for i, content := range contents {
@@ -71,8 +71,8 @@ func open(t testing.TB, dir string, contents ...string) (trace.Trace, error) {
 	return trace.OpenNative(inputs)
 }
 
-// written returns tr encoded in the native format.
-func written(t testing.TB, tr trace.Trace) ([]byte, error) {
+// encodeNative returns tr encoded in the native format.
+func encodeNative(t testing.TB, tr trace.Trace) ([]byte, error) {
 	t.Helper()
 	src, err := tr.Tasks()
 	if err != nil {
@@ -87,8 +87,8 @@ func written(t testing.TB, tr trace.Trace) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// pack writes a file, compressed according to its extension.
-func pack(t testing.TB, path, content string) {
+// writeCompressed writes a file, compressed according to its extension.
+func writeCompressed(t testing.TB, path, content string) {
 	t.Helper()
 	o, err := linefile.Create(path)
 	if err == nil {

@@ -23,8 +23,8 @@ import (
 
 const header = `{"schema":"reprise.trace","version":1,"block_size":16}` + "\n"
 
-// flat returns a file of n calls, ms apart. A negative ms reverses their order.
-func flat(n int, ms float64) string {
+// evenlySpacedCalls returns a file of n calls, ms apart. A negative ms reverses their order.
+func evenlySpacedCalls(n int, ms float64) string {
 	var b strings.Builder
 	b.WriteString(header)
 	for i := range n {
@@ -39,7 +39,7 @@ func flat(n int, ms float64) string {
 
 func mustOpen(t testing.TB, contents ...string) trace.Trace {
 	t.Helper()
-	tr, err := open(t, t.TempDir(), contents...)
+	tr, err := openContents(t, t.TempDir(), contents...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,9 +48,9 @@ func mustOpen(t testing.TB, contents ...string) trace.Trace {
 
 func TestPassesDoNotDisturbEachOther(t *testing.T) {
 	for name, tr := range map[string]trace.Trace{
-		"in order":     mustOpen(t, flat(1000, 1)),
-		"out of order": mustOpen(t, flat(1000, -1)),
-		"two files":    mustOpen(t, flat(1000, 1), strings.ReplaceAll(flat(1000, 2), `"id":"n`, `"id":"m`)),
+		"in order":     mustOpen(t, evenlySpacedCalls(1000, 1)),
+		"out of order": mustOpen(t, evenlySpacedCalls(1000, -1)),
+		"two files":    mustOpen(t, evenlySpacedCalls(1000, 1), strings.ReplaceAll(evenlySpacedCalls(1000, 2), `"id":"n`, `"id":"m`)),
 	} {
 		a, err := tr.Tasks()
 		if err != nil {
@@ -83,7 +83,7 @@ func TestPassesDoNotDisturbEachOther(t *testing.T) {
 
 // synctest.Test fails if the parser goroutine is still blocked when the test function returns.
 func TestCloseStopsTheParser(t *testing.T) {
-	tr := mustOpen(t, flat(20_000, 1))
+	tr := mustOpen(t, evenlySpacedCalls(20_000, 1))
 	for _, read := range []int{0, 1, 3000, 20_000} {
 		synctest.Test(t, func(t *testing.T) {
 			src, err := tr.Tasks()
@@ -111,7 +111,7 @@ func TestCloseStopsTheParser(t *testing.T) {
 func TestStreamingUsesBoundedMemory(t *testing.T) {
 	slow.Skip(t)
 	const rows = 150_000
-	tr := mustOpen(t, flat(rows, 1))
+	tr := mustOpen(t, evenlySpacedCalls(rows, 1))
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
@@ -139,12 +139,12 @@ func TestStreamingUsesBoundedMemory(t *testing.T) {
 
 func TestChangedFilesAreNotStreamed(t *testing.T) {
 	dir := t.TempDir()
-	tr, err := open(t, dir, flat(10, 1))
+	tr, err := openContents(t, dir, evenlySpacedCalls(10, 1))
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "a.jsonl")
-	if err := os.WriteFile(path, []byte(flat(11, 1)), 0o666); err != nil {
+	if err := os.WriteFile(path, []byte(evenlySpacedCalls(11, 1)), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Chtimes(path, time.Time{}, time.Unix(1, 0)); err != nil {
@@ -182,7 +182,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 		path := filepath.Join(dir, name)
-		pack(t, path, lines.String())
+		writeCompressed(t, path, lines.String())
 		inputs, err := trace.OpenInputs(path)
 		if err != nil {
 			t.Fatal(err)
@@ -199,7 +199,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 }
 
 func TestSlicesKeepWholeTasks(t *testing.T) {
-	tr := mustOpen(t, flat(10, 5))
+	tr := mustOpen(t, evenlySpacedCalls(10, 5))
 	ids := func(cut func(trace.Source) trace.Source) string {
 		src, err := tr.Tasks()
 		if err != nil {
@@ -255,7 +255,7 @@ func TestRedactedTracesKeepWhatReplayNeeds(t *testing.T) {
 func TestTruncatedFileErrorHasLineNumber(t *testing.T) {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
-	io.WriteString(z, flat(1000, 5))
+	io.WriteString(z, evenlySpacedCalls(1000, 5))
 	z.Close()
 	path := tracetest.File(t, "cut.gz", packed.String()[:packed.Len()/2])
 	inputs, err := trace.OpenInputs(path)
@@ -270,7 +270,7 @@ func TestTruncatedFileErrorHasLineNumber(t *testing.T) {
 }
 
 func TestACancelledCopyLeavesNoFile(t *testing.T) {
-	tr := mustOpen(t, flat(10, 5))
+	tr := mustOpen(t, evenlySpacedCalls(10, 5))
 	src, err := tr.Tasks()
 	if err != nil {
 		t.Fatal(err)

@@ -15,9 +15,9 @@ import (
 
 // playCapped runs requests that arrive and last as given, and returns their starts.
 func playCapped(t rapid.TB, slots int, arrivals, durations []float64) (starts []float64, _ metrics.Findings) {
-	var tasks memory
+	var tasks memoryTrace
 	for i, ms := range arrivals {
-		tasks = append(tasks, request(fmt.Sprint(i), ms))
+		tasks = append(tasks, singleCallTask(fmt.Sprint(i), ms))
 	}
 	s := inSlots(slots)
 	s.Rate = new(1.0) // the trace stands for drawn arrivals
@@ -30,7 +30,7 @@ func playCapped(t rapid.TB, slots int, arrivals, durations []float64) (starts []
 		now := slices.Min(append([]float64{d.Next()}, ends...))
 		for row, ms := range ends {
 			if ms == now {
-				d.Done(int32(row), completed, now)
+				d.Done(int32(row), completedOutcome, now)
 				ends[row] = math.Inf(1)
 			}
 		}

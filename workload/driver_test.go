@@ -12,21 +12,21 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// reading is a trace whose source the test can inspect.
-type reading struct {
+// inspectableTrace is a trace whose source the test can inspect.
+type inspectableTrace struct {
 	trace.Trace
-	pass *pass
+	pass *fakeTaskSource
 }
 
-func (r reading) Tasks() (trace.Source, error) { return r.pass, nil }
+func (r inspectableTrace) Tasks() (trace.Source, error) { return r.pass, nil }
 
-var completed = workload.Outcome{Status: metrics.Completed}
+var completedOutcome = workload.Outcome{Status: metrics.Completed}
 
 func TestTraceErrorStopsReleases(t *testing.T) {
 	cut := errors.New("line 3: unexpected end")
-	tasks := memory{request("a", 0), request("b", 5)}
-	source := &pass{left: tasks, err: cut}
-	d, err := workload.New(reading{tasks, source}, workload.Defaults(), workload.Limits{})
+	tasks := memoryTrace{singleCallTask("a", 0), singleCallTask("b", 5)}
+	source := &fakeTaskSource{left: tasks, err: cut}
+	d, err := workload.New(inspectableTrace{tasks, source}, workload.Defaults(), workload.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,8 +36,8 @@ func TestTraceErrorStopsReleases(t *testing.T) {
 	if d.Drained() || !math.IsInf(d.Next(), 1) {
 		t.Fatal("drained with two calls in flight, or more to come after the error")
 	}
-	d.Done(0, completed, 6)
-	d.Done(1, completed, 6)
+	d.Done(0, completedOutcome, 6)
+	d.Done(1, completedOutcome, 6)
 	if !d.Drained() {
 		t.Fatal("not drained with nothing in flight")
 	}
@@ -47,16 +47,16 @@ func TestTraceErrorStopsReleases(t *testing.T) {
 }
 
 func TestATraceThatCannotBeReadIsRefused(t *testing.T) {
-	source := &pass{err: errors.New("disk on fire")}
-	_, err := workload.New(reading{memory{}, source}, workload.Defaults(), workload.Limits{})
+	source := &fakeTaskSource{err: errors.New("disk on fire")}
+	_, err := workload.New(inspectableTrace{memoryTrace{}, source}, workload.Defaults(), workload.Limits{})
 	if err == nil || !strings.Contains(err.Error(), "disk on fire") || !source.closed {
 		t.Fatalf("error %v, source closed %v", err, source.closed)
 	}
 }
 
 func TestTasksHaveToComeInOrder(t *testing.T) {
-	tasks := memory{request("a", 5), request("b", 4)}
-	d, err := workload.New(reading{tasks, &pass{left: tasks}}, workload.Defaults(), workload.Limits{})
+	tasks := memoryTrace{singleCallTask("a", 5), singleCallTask("b", 4)}
+	d, err := workload.New(inspectableTrace{tasks, &fakeTaskSource{left: tasks}}, workload.Defaults(), workload.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,12 +83,12 @@ func TestOnlyFlatRequestsAtRecordedTimesAreIndependent(t *testing.T) {
 	}
 	for _, c := range []struct {
 		what  string
-		tasks memory
+		tasks memoryTrace
 		s     workload.Settings
 		want  bool
 	}{
-		{"flat, recorded times", memory{request("a", 0)}, workload.Defaults(), true},
-		{"flat, slots", memory{request("a", 0)}, inSlots(1), false},
+		{"flat, recorded times", memoryTrace{singleCallTask("a", 0)}, workload.Defaults(), true},
+		{"flat, slots", memoryTrace{singleCallTask("a", 0)}, inSlots(1), false},
 		{"session, recorded times", session, workload.Defaults(), false},
 		{"session, slots", session, inSlots(1), false},
 	} {
@@ -105,12 +105,12 @@ func TestMisusePanics(t *testing.T) {
 	}
 	for what, mistake := range map[string]func(d *workload.Driver){
 		"time goes back":        func(d *workload.Driver) { d.Release(5, nil) },
-		"an end in the past":    func(d *workload.Driver) { d.Done(0, completed, 5) },
+		"an end in the past":    func(d *workload.Driver) { d.Done(0, completedOutcome, 5) },
 		"time is NaN":           func(d *workload.Driver) { d.Release(math.NaN(), nil) },
 		"time is infinite":      func(d *workload.Driver) { d.Release(math.Inf(1), nil) },
-		"unknown row":           func(d *workload.Driver) { d.Done(7, completed, 10) },
-		"row that has ended":    func(d *workload.Driver) { d.Done(0, completed, 10); d.Done(0, completed, 10) },
-		"progress after end":    func(d *workload.Driver) { d.Done(0, completed, 10); d.Progress(0, 1, 10) },
+		"unknown row":           func(d *workload.Driver) { d.Done(7, completedOutcome, 10) },
+		"row that has ended":    func(d *workload.Driver) { d.Done(0, completedOutcome, 10); d.Done(0, completedOutcome, 10) },
+		"progress after end":    func(d *workload.Driver) { d.Done(0, completedOutcome, 10); d.Progress(0, 1, 10) },
 		"ended, but still open": func(d *workload.Driver) { d.Done(0, workload.Outcome{Status: metrics.Open}, 10) },
 	} {
 		d := mustNew(t, session, workload.Defaults(), workload.Limits{})
@@ -126,12 +126,12 @@ func TestMisusePanics(t *testing.T) {
 	}
 }
 
-// sessions streams n sessions of three turns, a second apart.
-type sessions struct{ n, next int }
+// sessionStream streams n sessions of three turns, a second apart.
+type sessionStream struct{ n, next int }
 
-func (s *sessions) Next() (*trace.Task, error) {
+func (s *sessionStream) Next() (*trace.Task, error) {
 	if s.next == s.n {
-		return (&pass{}).Next()
+		return (&fakeTaskSource{}).Next()
 	}
 	task := &trace.Task{ID: fmt.Sprint(s.next), ReleaseMs: float64(s.next) * 1000}
 	for turn := range int32(3) {
@@ -145,25 +145,25 @@ func (s *sessions) Next() (*trace.Task, error) {
 	return task, nil
 }
 
-func (s *sessions) Close() error { return nil }
+func (s *sessionStream) Close() error { return nil }
 
-func (s *sessions) Header() trace.Header { return trace.Header{} }
+func (s *sessionStream) Header() trace.Header { return trace.Header{} }
 
-func (s *sessions) Report() *trace.Report { return &trace.Report{Tasks: s.n, Calls: 3 * s.n} }
+func (s *sessionStream) Report() *trace.Report { return &trace.Report{Tasks: s.n, Calls: 3 * s.n} }
 
-func (s *sessions) Tasks() (trace.Source, error) { return s, nil }
+func (s *sessionStream) Tasks() (trace.Source, error) { return s, nil }
 
-// steady completes each call in 100 ms.
-func steady(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed }
+// serveIn100Ms completes each call in 100 ms.
+func serveIn100Ms(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed }
 
 func TestMemoryIsBoundedByRunningTasks(t *testing.T) {
 	for _, s := range []workload.Settings{workload.Defaults(), inSlots(8)} {
-		source := &sessions{n: 3000}
+		source := &sessionStream{n: 3000}
 		d, err := workload.New(source, s, workload.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, started := &clock{driver: d, serve: steady}, 0
+		c, started := &virtualClock{driver: d, serve: serveIn100Ms}, 0
 		c.batch = func(_ float64, calls []workload.Call) {
 			c.calls = nil
 			for _, call := range calls {
@@ -186,39 +186,39 @@ func TestMemoryIsBoundedByRunningTasks(t *testing.T) {
 	}
 }
 
-// flat repeats one request every millisecond.
-type flat struct {
+// requestStream repeats one request every millisecond.
+type requestStream struct {
 	n    int
 	task trace.Task
 }
 
-func newFlat(n int) *flat { return &flat{n: n, task: *request("r", -1)} }
+func newFlat(n int) *requestStream { return &requestStream{n: n, task: *singleCallTask("r", -1)} }
 
-func (f *flat) Next() (*trace.Task, error) {
+func (f *requestStream) Next() (*trace.Task, error) {
 	if f.n == 0 {
-		return (&pass{}).Next()
+		return (&fakeTaskSource{}).Next()
 	}
 	f.n--
 	f.task.ReleaseMs++
 	return &f.task, nil
 }
 
-func (f *flat) Close() error { return nil }
+func (f *requestStream) Close() error { return nil }
 
-func (f *flat) Header() trace.Header { return trace.Header{} }
+func (f *requestStream) Header() trace.Header { return trace.Header{} }
 
-func (f *flat) Report() *trace.Report {
+func (f *requestStream) Report() *trace.Report {
 	return &trace.Report{Rows: f.n, Tasks: f.n, Calls: f.n, Independent: true}
 }
 
-func (f *flat) Tasks() (trace.Source, error) { return f, nil }
+func (f *requestStream) Tasks() (trace.Source, error) { return f, nil }
 
-// open releases one call at its time and ends the one from depth calls ago.
-func open(d *workload.Driver, buf []workload.Call, depth int32) []workload.Call {
+// stepOpenLoop releases one call at its time and ends the one from depth calls ago.
+func stepOpenLoop(d *workload.Driver, buf []workload.Call, depth int32) []workload.Call {
 	now := d.Next()
 	buf = d.Release(now, buf[:0])
 	if row := buf[0].Row - depth; row >= 0 {
-		d.Done(row, completed, now)
+		d.Done(row, completedOutcome, now)
 	}
 	return buf
 }
@@ -232,7 +232,7 @@ func TestFlatCallsDoNotAllocate(t *testing.T) {
 	var buf []workload.Call
 	some := func() {
 		for range n {
-			buf = open(d, buf, 100)
+			buf = stepOpenLoop(d, buf, 100)
 		}
 	}
 	some()
@@ -250,7 +250,7 @@ func BenchmarkFlatAtRecordedTimes(b *testing.B) {
 	var buf []workload.Call
 	b.ReportAllocs()
 	for b.Loop() {
-		buf = open(d, buf, 256)
+		buf = stepOpenLoop(d, buf, 256)
 	}
 }
 
@@ -265,13 +265,13 @@ func BenchmarkFlatInSlots(b *testing.B) {
 	b.ReportAllocs()
 	for row := int32(0); b.Loop(); row++ {
 		now++
-		d.Done(row, completed, now)
+		d.Done(row, completedOutcome, now)
 		buf = d.Release(now, buf[:0])
 	}
 }
 
 func BenchmarkSessionTurn(b *testing.B) {
-	d, err := workload.New(&sessions{n: math.MaxInt32 / 3}, inSlots(1), workload.Limits{})
+	d, err := workload.New(&sessionStream{n: math.MaxInt32 / 3}, inSlots(1), workload.Limits{})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -280,6 +280,6 @@ func BenchmarkSessionTurn(b *testing.B) {
 	for b.Loop() {
 		now := d.Next()
 		buf = d.Release(now, buf[:0])
-		d.Done(buf[0].Row, completed, now)
+		d.Done(buf[0].Row, completedOutcome, now)
 	}
 }

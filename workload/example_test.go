@@ -8,7 +8,7 @@ import (
 
 // Recorded times at double speed, independent of the server.
 func ExampleDriver_recordedTimes() {
-	requests := memory{request("a", 100), request("b", 150), request("c", 300)}
+	requests := memoryTrace{singleCallTask("a", 100), singleCallTask("b", 150), singleCallTask("c", 300)}
 
 	s := workload.Defaults()
 	s.Speedup = 2
@@ -22,7 +22,7 @@ func ExampleDriver_recordedTimes() {
 	for now := driver.Next(); !driver.Drained(); now = driver.Next() {
 		for _, call := range driver.Release(now, nil) {
 			fmt.Printf("%s starts at %v ms\n", call.Task.ID, call.DueMs)
-			driver.Done(call.Row, completed, now)
+			driver.Done(call.Row, completedOutcome, now)
 		}
 	}
 	// Output:
@@ -33,7 +33,7 @@ func ExampleDriver_recordedTimes() {
 
 // Two concurrent requests: each completion admits the next.
 func ExampleDriver_concurrency() {
-	requests := memory{request("a", 100), request("b", 150), request("c", 300)}
+	requests := memoryTrace{singleCallTask("a", 100), singleCallTask("b", 150), singleCallTask("c", 300)}
 
 	s := workload.Defaults()
 	s.Mode = workload.ModeConcurrency
@@ -50,7 +50,7 @@ func ExampleDriver_concurrency() {
 		fmt.Printf("%s starts at %v ms\n", call.Task.ID, call.DueMs)
 	}
 	fmt.Println("then something has to end first:", driver.Next())
-	driver.Done(1, completed, 70)
+	driver.Done(1, completedOutcome, 70)
 	for _, call := range driver.Release(70, nil) {
 		fmt.Printf("%s starts at %v ms\n", call.Task.ID, call.DueMs)
 	}

@@ -10,16 +10,16 @@ import (
 
 func TestTheProfileOfAnOpenLoopCapsNoPauseOfALoneTask(t *testing.T) {
 	makespans := workload.Makespans{}
-	settings, alone := workload.Alone(profiled(workload.Defaults(), 60), makespans)
+	settings, alone := workload.Alone(withProfileDuration(workload.Defaults(), 60), makespans)
 	driver, err := workload.New(mustParse(t, "task slow\n a\n b after=a+600000"), settings, workload.Limits{}, alone)
 	expect.NoError(t, err)
 
-	play(driver, steady)
+	playToEnd(driver, serveIn100Ms)
 	expect.Equal(t, "two calls and the pause", makespans.Of("slow"), 100+600_000+100)
 }
 
 func TestTheProfileOfAnOpenLoopMakesNoCopies(t *testing.T) {
-	settings := profiled(workload.Defaults(), 60)
+	settings := withProfileDuration(workload.Defaults(), 60)
 
 	findings, err := workload.CopyFindings(trace.Of(guessedTasks), settings)
 	expect.NoError(t, err)

@@ -29,18 +29,18 @@ func TestExecutedToolsMatchRecordedTools(t *testing.T) {
 				}
 			}
 		}
-		want := started(play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls)
+		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
 		d, err := workload.New(tasks, s, workload.Limits{}, workload.RunTools(func(n *trace.Node) bool { return run[n.ID] }))
 		if err != nil {
 			t.Fatal(err)
 		}
 		serve := func(c workload.Call) (float64, metrics.Status) {
-			if n := node(c); n.Kind != trace.LLM {
+			if n := nodeOf(c); n.Kind != trace.LLM {
 				return n.DurationMs, metrics.Completed
 			}
-			return outcome(c)
+			return serveAsEncoded(c)
 		}
-		got := started(play(d, serve).calls)
+		got := dueMsByNodeID(playToEnd(d, serve).calls)
 		for id := range run {
 			if _, isCall := want[id]; !isCall {
 				delete(got, id)
@@ -66,12 +66,12 @@ func TestNoToolsAreRunAtRecordedTurns(t *testing.T) {
 		}
 		s := workload.Defaults()
 		s.Turns = workload.TurnsRecorded
-		want := started(play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls)
+		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
 		d, err := workload.New(tasks, s, workload.Limits{}, workload.RunTools(func(*trace.Node) bool { return true }))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := started(play(d, outcome).calls); !maps.Equal(got, want) || !d.Drained() {
+		if got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls); !maps.Equal(got, want) || !d.Drained() {
 			t.Fatalf("starts, drained %v\n got %v\nwant %v", d.Drained(), got, want)
 		}
 	})
@@ -81,17 +81,17 @@ func TestNoToolsAreRunAtRecordedTurns(t *testing.T) {
 func TestLateFeedbackCountsFromWhenItHappened(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := drawTrace(t, metrics.Completed, metrics.Rejected)
-		want := started(play(mustNew(t, tasks, workload.Defaults(), workload.Limits{}), outcome).calls)
+		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, workload.Defaults(), workload.Limits{}), serveAsEncoded).calls)
 		d, err := workload.New(tasks, workload.Defaults(), workload.Limits{}, workload.LateFeedback())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &clock{driver: d, serve: outcome, lateMs: func() float64 { return times.Draw(t, "late") }}
+		c := &virtualClock{driver: d, serve: serveAsEncoded, lateMs: func() float64 { return tieProneTimes.Draw(t, "late") }}
 		for c.step() {
 		}
 		got := map[string]float64{}
 		for _, call := range c.calls {
-			got[name(call)] = call.ReadyMs
+			got[nodeIDOf(call)] = call.ReadyMs
 		}
 		if !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
@@ -101,14 +101,14 @@ func TestLateFeedbackCountsFromWhenItHappened(t *testing.T) {
 
 func TestSlotsAreNeverExceeded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks := drawTrace(t, statuses...)
+		tasks := drawTrace(t, endStatuses...)
 		n := rapid.IntRange(1, 4).Draw(t, "slots")
-		overMs := times.Draw(t, "ramp")
+		overMs := tieProneTimes.Draw(t, "ramp")
 		d, err := workload.New(tasks, inSlots(n), workload.Limits{}, workload.RampSlots(overMs))
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &clock{driver: d, serve: outcome}
+		c := &virtualClock{driver: d, serve: serveAsEncoded}
 		c.batch = func(now float64, _ []workload.Call) {
 			open := map[*trace.Task]bool{}
 			for _, b := range c.busy {
@@ -135,7 +135,7 @@ func TestTaskCanContinueAfterFailure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := started(play(d, outcome).calls)
+		got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls)
 		if c := d.Counts(); c.Skipped != 0 || c.Offered != c.InTrace {
 			t.Fatalf("%+v, expected all offered", c)
 		}
@@ -144,7 +144,7 @@ func TestTaskCanContinueAfterFailure(t *testing.T) {
 				task.Nodes[i].Priority = int32(metrics.Completed)
 			}
 		}
-		if want := started(play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls); !maps.Equal(got, want) {
+		if want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -159,11 +159,11 @@ func TestACyclicGraphIsRefusedByNamingACycle(t *testing.T) {
 			task.Nodes = append(task.Nodes, drawNode(t, fmt.Sprintf("n%d", k), k, []metrics.Status{metrics.Completed}))
 		}
 		length := rapid.IntRange(1, n).Draw(t, "cycle")
-		ring := rapid.Permutation(rapid.Just(sequence(n)).Draw(t, "all")).Draw(t, "ring")[:length]
+		ring := rapid.Permutation(rapid.Just(firstIndices(n)).Draw(t, "all")).Draw(t, "ring")[:length]
 		for i, k := range ring {
 			task.Nodes[k].After = append(task.Nodes[k].After, trace.Edge{From: ring[(i+1)%length]})
 		}
-		_, err := workload.New(memory{task}, workload.Defaults(), workload.Limits{})
+		_, err := workload.New(memoryTrace{task}, workload.Defaults(), workload.Limits{})
 		if err == nil || !strings.Contains(err.Error(), " waits for ") {
 			t.Fatalf("error %v, expected a cycle", err)
 		}
@@ -173,7 +173,7 @@ func TestACyclicGraphIsRefusedByNamingACycle(t *testing.T) {
 	})
 }
 
-func sequence(n int) (s []int32) {
+func firstIndices(n int) (s []int32) {
 	for i := range n {
 		s = append(s, int32(i))
 	}
@@ -203,8 +203,8 @@ func isCycle(t *trace.Task, ids []string) bool {
 // unknown, an earlier one. Look-ahead does not affect the schedule.
 func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, statuses...), drawSettings(t)
-		want := started(play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls)
+		tasks, s := drawTrace(t, endStatuses...), drawSettings(t)
+		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
 		announced := map[string]float64{}
 		d, err := workload.New(tasks, s, workload.Limits{}, workload.Announce(func(task *trace.Task, node int32, dueMs float64) {
 			announced[task.Nodes[node].ID] = dueMs
@@ -213,13 +213,13 @@ func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 			t.Fatal(err)
 		}
 		serve := func(c workload.Call) (float64, metrics.Status) {
-			if due, ok := announced[name(c)]; !ok || due > c.DueMs {
-				t.Fatalf("%s is due at %v, announced for %v (%v)", name(c), c.DueMs, due, ok)
+			if due, ok := announced[nodeIDOf(c)]; !ok || due > c.DueMs {
+				t.Fatalf("%s is due at %v, announced for %v (%v)", nodeIDOf(c), c.DueMs, due, ok)
 			}
-			d.LookAhead(c.DueMs + times.Draw(t, "look ahead"))
-			return outcome(c)
+			d.LookAhead(c.DueMs + tieProneTimes.Draw(t, "look ahead"))
+			return serveAsEncoded(c)
 		}
-		if got := started(play(d, serve).calls); !maps.Equal(got, want) {
+		if got := dueMsByNodeID(playToEnd(d, serve).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -230,7 +230,7 @@ func TestLookAheadAnnouncesUpcomingTasks(t *testing.T) {
 	at := func(id string, ms float64) *trace.Task {
 		return &trace.Task{ID: id, ReleaseMs: ms, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}}}
 	}
-	tasks := memory{at("a", 0), at("b", 0), at("c", 20), at("d", 20), at("e", 50), at("f", 900)}
+	tasks := memoryTrace{at("a", 0), at("b", 0), at("c", 20), at("d", 20), at("e", 50), at("f", 900)}
 	three, two := 3, workload.Limits{Requests: new(int)}
 	*two.Requests = 2
 	ramped := workload.RampSlots(30)
@@ -273,7 +273,7 @@ func TestACallIsAnnouncedForTheEarliestSlot(t *testing.T) {
 	call := func(id string) *trace.Task {
 		return &trace.Task{ID: id, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}}}
 	}
-	tasks := memory{
+	tasks := memoryTrace{
 		{ID: "wait", Nodes: []trace.Node{{ID: "wait", Kind: trace.Think, DurationMs: 5, Extends: -1}}},
 		call("first"), call("next"),
 	}

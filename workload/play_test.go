@@ -7,14 +7,14 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// server returns a call's service time and status.
-type server func(c workload.Call) (serviceMs float64, s metrics.Status)
+// fakeServer returns a call's service time and status.
+type fakeServer func(c workload.Call) (serviceMs float64, s metrics.Status)
 
-// clock is a virtual clock for a driver and a server that never queues.
-type clock struct {
+// virtualClock is a virtual clock for a driver and a server that never queues.
+type virtualClock struct {
 	driver *workload.Driver
-	serve  server
-	busy   []busy // in order of release
+	serve  fakeServer
+	busy   []callInService // in order of release
 
 	nowMs float64
 	calls []workload.Call // all released
@@ -24,8 +24,8 @@ type clock struct {
 	releasedMs float64        // time of the last release
 }
 
-// busy is a call in service.
-type busy struct {
+// callInService is a call in service.
+type callInService struct {
 	call       workload.Call
 	endMs      float64
 	status     metrics.Status
@@ -33,16 +33,16 @@ type busy struct {
 	progressMs float64 // when it is written
 }
 
-// play runs until nothing more happens.
-func play(d *workload.Driver, serve server) *clock {
-	c := &clock{driver: d, serve: serve}
+// playToEnd runs until nothing more happens.
+func playToEnd(d *workload.Driver, serve fakeServer) *virtualClock {
+	c := &virtualClock{driver: d, serve: serve}
 	for c.step() {
 	}
 	return c
 }
 
-// next returns the time of the next event.
-func (c *clock) next() float64 {
+// nextEventMs returns the time of the next event.
+func (c *virtualClock) nextEventMs() float64 {
 	now := c.driver.Next()
 	for i := range c.busy {
 		now = min(now, c.busy[i].endMs, c.busy[i].progressMs)
@@ -51,8 +51,8 @@ func (c *clock) next() float64 {
 }
 
 // step processes one instant: progress, then completions, then releases.
-func (c *clock) step() bool {
-	now := c.next()
+func (c *virtualClock) step() bool {
+	now := c.nextEventMs()
 	if math.IsInf(now, 1) {
 		return false
 	}
@@ -60,33 +60,33 @@ func (c *clock) step() bool {
 	for i := range c.busy {
 		for b := &c.busy[i]; b.progressMs == now; {
 			c.driver.Progress(b.call.Row, b.wants, now)
-			b.watch(c.driver)
+			b.scheduleProgress(c.driver)
 		}
 	}
-	var left []busy
+	var left []callInService
 	for _, b := range c.busy {
 		if b.endMs > now {
 			left = append(left, b)
 			continue
 		}
-		c.driver.Done(b.call.Row, workload.Outcome{Status: b.status, OutputTokens: node(b.call).OutputTokens}, now)
+		c.driver.Done(b.call.Row, workload.Outcome{Status: b.status, OutputTokens: nodeOf(b.call).OutputTokens}, now)
 	}
 	c.busy = left
 	if c.lateMs != nil {
 		now = max(c.releasedMs, now+c.lateMs())
 	}
 	c.releasedMs = now
-	c.release(now)
+	c.releaseDueCalls(now)
 	return true
 }
 
-// release starts serving the calls that are due.
-func (c *clock) release(now float64) {
+// releaseDueCalls starts serving the calls that are due.
+func (c *virtualClock) releaseDueCalls(now float64) {
 	calls := c.driver.Release(now, nil)
 	for _, call := range calls {
 		ms, status := c.serve(call)
-		b := busy{call: call, endMs: call.DueMs + ms, status: status}
-		b.watch(c.driver)
+		b := callInService{call: call, endMs: call.DueMs + ms, status: status}
+		b.scheduleProgress(c.driver)
 		c.busy = append(c.busy, b)
 	}
 	c.calls = append(c.calls, calls...)
@@ -95,11 +95,11 @@ func (c *clock) release(now float64) {
 	}
 }
 
-// watch schedules the next progress report that the driver wants. Tokens are evenly spaced over the
+// scheduleProgress schedules the next progress report that the driver wants. Tokens are evenly spaced over the
 // service time, and positions past the last token are never reached.
-func (b *busy) watch(d *workload.Driver) {
+func (b *callInService) scheduleProgress(d *workload.Driver) {
 	b.wants, b.progressMs = d.WantsProgress(b.call.Row), math.Inf(1)
-	if n := node(b.call); b.wants > 0 && b.wants <= n.OutputTokens {
+	if n := nodeOf(b.call); b.wants > 0 && b.wants <= n.OutputTokens {
 		b.progressMs = writtenMs(b.call.DueMs, b.endMs-b.call.DueMs, b.wants, n.OutputTokens)
 	}
 }

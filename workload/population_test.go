@@ -19,7 +19,7 @@ func ofUsers(n int) workload.Settings {
 	return s
 }
 
-func mustParse(t *testing.T, text string) memory {
+func mustParse(t *testing.T, text string) memoryTrace {
 	tasks, err := parseTasks(text)
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ const shortAndLong = `
 
 func TestUsersStartInTasksByTheirCappedLength(t *testing.T) {
 	const users = 200
-	m := measure(t, mustParse(t, shortAndLong), profiled(ofUsers(users), 400), metrics.Window{}, steady)
+	m := playAndMeasure(t, mustParse(t, shortAndLong), withProfileDuration(ofUsers(users), 400), metrics.Window{}, serveIn100Ms)
 	resumed := map[string]int{}
 	for _, task := range m.tasks {
 		if task.Resumed {
@@ -56,10 +56,10 @@ func TestUsersStartInTasksByTheirCappedLength(t *testing.T) {
 func TestThePausesOfUsersDoNotEndTogether(t *testing.T) {
 	tasks := mustParse(t, "task A\n a\n b after=a+30000000")
 	tasks[0].Nodes[0].OutputTokens = 4000 // 100 s
-	c := play(mustNew(t, tasks, profiled(ofUsers(100), 450), workload.Limits{}), steady)
+	c := playToEnd(mustNew(t, tasks, withProfileDuration(ofUsers(100), 450), workload.Limits{}), serveIn100Ms)
 	var dueMs []float64
 	for _, call := range c.calls {
-		if strings.HasPrefix(name(call), "b") {
+		if strings.HasPrefix(nodeIDOf(call), "b") {
 			dueMs = append(dueMs, call.DueMs)
 		}
 	}
@@ -74,9 +74,9 @@ func TestEveryUserHasOneTaskAtAllTimes(t *testing.T) {
 		for _, task := range tasks { // so that each takes time
 			task.Nodes = append(task.Nodes, trace.Node{ID: task.ID + ".last", OutputTokens: 4})
 		}
-		s := profiled(ofUsers(users), 1)
+		s := withProfileDuration(ofUsers(users), 1)
 		s.IdleCaps = &workload.IdleCaps{TaskS: new(rapid.SampledFrom([]float64{0.004, 0.05, 300}).Draw(t, "cap"))}
-		m := measure(t, tasks, s, metrics.Window{}, steady)
+		m := playAndMeasure(t, tasks, s, metrics.Window{}, serveIn100Ms)
 		atMs, open := rapid.Float64Range(1, 999).Draw(t, "time"), 0
 		ids := map[string]bool{}
 		for _, task := range m.tasks {
@@ -127,15 +127,15 @@ func TestSteadyChoosesWhatTheUserLeftOpen(t *testing.T) {
 
 func TestAProfileGoesOnUntilItsTasksHaveEnded(t *testing.T) {
 	tasks := mustParse(t, "task long\n a\n b after=a+2000\n task short\n c")
-	d, err := workload.New(tasks, profiled(inSlots(2), 0.05), workload.Limits{}, workload.FinishTasks())
+	d, err := workload.New(tasks, withProfileDuration(inSlots(2), 0.05), workload.Limits{}, workload.FinishTasks())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !math.IsInf(d.DeadlineMs(), 1) {
 		t.Errorf("the deadline is %v ms before the end is known", d.DeadlineMs())
 	}
-	c := play(d, steady)
-	keptBusy := slices.ContainsFunc(c.calls, func(call workload.Call) bool { return name(call) == "a~round2" })
+	c := playToEnd(d, serveIn100Ms)
+	keptBusy := slices.ContainsFunc(c.calls, func(call workload.Call) bool { return nodeIDOf(call) == "a~round2" })
 	if p := d.Profile(); p.CutOffMs != 2200 || p.OvertimeMs != 2150 || d.DeadlineMs() != 32_200 || !keptBusy {
 		t.Errorf("profile %+v after %d calls", p, len(c.calls))
 	}
@@ -154,7 +154,7 @@ func TestAloneGivesEachTaskItsOwnTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := play(d, steady)
+		c := playToEnd(d, serveIn100Ms)
 		if got.Of("short") != 100_200 || got.Of("long~round7") != 900_400 || got.Of("single") != 100 || !math.IsNaN(got.Of("other")) {
 			t.Errorf("live %v: makespans %v", live, got)
 		}

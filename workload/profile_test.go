@@ -12,17 +12,17 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-func profiled(s workload.Settings, durationS float64) workload.Settings {
+func withProfileDuration(s workload.Settings, durationS float64) workload.Settings {
 	s.Profile = &workload.Profile{DurationS: &durationS}
 	return s
 }
 
 func TestAProfileRefillsItsSlotsFromOneCursorUntilTheCutOff(t *testing.T) {
-	tasks := memory{request("a", 0), request("b", 0), request("c", 0)}
-	c := play(mustNew(t, tasks, profiled(inSlots(2), 0.4), workload.Limits{}), steady)
+	tasks := memoryTrace{singleCallTask("a", 0), singleCallTask("b", 0), singleCallTask("c", 0)}
+	c := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(2), 0.4), workload.Limits{}), serveIn100Ms)
 	got := ""
 	for _, call := range c.calls {
-		got += fmt.Sprintf("%s@%v ", name(call), call.DueMs)
+		got += fmt.Sprintf("%s@%v ", nodeIDOf(call), call.DueMs)
 	}
 	if want := "a@0 b@0 c@100 a~round2@100 b~round2@200 c~round2@200 a~round3@300 b~round3@300 "; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
@@ -56,7 +56,7 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 		"few in id order":       {single, 1e9, few, func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate }, "only 1,000,000 fit"},
 		"alias":                 {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Concurrency, s.MaxInFlight = nil, s.Concurrency }, want: "arrival.max_in_flight"},
 	} {
-		s := profiled(inSlots(c.slots), 1)
+		s := withProfileDuration(inSlots(c.slots), 1)
 		if c.change != nil {
 			c.change(&s)
 		}
@@ -69,7 +69,7 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 
 func TestAProfileStartsAfterPriming(t *testing.T) {
 	tasks, s := twoAgents(t)
-	c := play(mustNew(t, tasks, profiled(s, 1), workload.Limits{}), steady)
+	c := playToEnd(mustNew(t, tasks, withProfileDuration(s, 1), workload.Limits{}), serveIn100Ms)
 	if p := c.driver.Profile(); p.StartMs != 1200 || p.CutOffMs != 2200 || int(p.Sent) != len(c.calls)-24 {
 		t.Errorf("%d calls, %+v", len(c.calls), p)
 	}
@@ -80,15 +80,15 @@ func TestAProfileCapsIdleTimeByDefault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := play(mustNew(t, tasks, profiled(inSlots(1), 10.15), workload.Limits{}), steady)
+	c := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(1), 10.15), workload.Limits{}), serveIn100Ms)
 	if p := c.driver.Profile(); c.calls[1].DueMs != 10_100 || p.TaskShifts.Ms != 700_000 || p.GlobalShifts.Ms != 290_000 {
 		t.Errorf("b at %v ms, %+v", c.calls[1].DueMs, p)
 	}
 }
 
 func TestAProfileOfInstantTasksFails(t *testing.T) {
-	d := mustNew(t, memory{request("a", 0)}, profiled(inSlots(3), 1), workload.Limits{})
-	play(d, func(workload.Call) (float64, metrics.Status) { return 0, metrics.Rejected })
+	d := mustNew(t, memoryTrace{singleCallTask("a", 0)}, withProfileDuration(inSlots(3), 1), workload.Limits{})
+	playToEnd(d, func(workload.Call) (float64, metrics.Status) { return 0, metrics.Rejected })
 	if err := d.Err(); err == nil || !strings.Contains(err.Error(), "take no time") {
 		t.Error(err)
 	}
@@ -96,16 +96,16 @@ func TestAProfileOfInstantTasksFails(t *testing.T) {
 
 func TestAProfileAccountsForEveryCall(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := profiled(inSlots(rapid.IntRange(1, 9).Draw(t, "slots")), 1)
+		s := withProfileDuration(inSlots(rapid.IntRange(1, 9).Draw(t, "slots")), 1)
 		s.SnapshotSeed = rapid.Ptr(rapid.Int64(), true).Draw(t, "snapshot")
-		tasks := append(drawTrace(t, metrics.Completed), request("last", 0))
-		c := play(mustNew(t, tasks, s, workload.Limits{}), steady)
+		tasks := append(drawTrace(t, metrics.Completed), singleCallTask("last", 0))
+		c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveIn100Ms)
 		seen, p, all := map[string]bool{}, c.driver.Profile(), int64(len(c.calls))
 		for _, call := range c.calls {
-			if seen[name(call)] || call.DueMs >= p.CutOffMs {
-				t.Fatalf("%s at %v ms is a duplicate, or after %v ms", name(call), call.DueMs, p.CutOffMs)
+			if seen[nodeIDOf(call)] || call.DueMs >= p.CutOffMs {
+				t.Fatalf("%s at %v ms is a duplicate, or after %v ms", nodeIDOf(call), call.DueMs, p.CutOffMs)
 			}
-			seen[name(call)] = true
+			seen[nodeIDOf(call)] = true
 		}
 		for _, n := range c.driver.NotReleased() {
 			all += n

@@ -15,25 +15,25 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// outcome decodes a generated call's service time from InputTokens and its status from Priority, so
+// serveAsEncoded decodes a generated call's service time from InputTokens and its status from Priority, so
 // that neither depends on the order of service.
-func outcome(c workload.Call) (float64, metrics.Status) {
-	n := node(c)
+func serveAsEncoded(c workload.Call) (float64, metrics.Status) {
+	n := nodeOf(c)
 	return float64(n.InputTokens), metrics.Status(n.Priority)
 }
 
 // Times come from a few values, to provoke ties.
 var (
-	times    = rapid.SampledFrom([]float64{0, 0, 0, 1, 2.5, 3, 7, 1.0 / 3, 20})
-	statuses = []metrics.Status{metrics.Completed, metrics.Rejected, metrics.Failed, metrics.Cancelled, metrics.Unfinished}
+	tieProneTimes = rapid.SampledFrom([]float64{0, 0, 0, 1, 2.5, 3, 7, 1.0 / 3, 20})
+	endStatuses   = []metrics.Status{metrics.Completed, metrics.Rejected, metrics.Failed, metrics.Cancelled, metrics.Unfinished}
 )
 
 // drawTrace draws tasks of random graphs. Calls end with one of the statuses.
-func drawTrace(t *rapid.T, ends ...metrics.Status) memory {
-	tasks := make(memory, rapid.IntRange(1, 6).Draw(t, "tasks"))
+func drawTrace(t *rapid.T, ends ...metrics.Status) memoryTrace {
+	tasks := make(memoryTrace, rapid.IntRange(1, 6).Draw(t, "tasks"))
 	release := 0.0
 	for i := range tasks {
-		release += times.Draw(t, "gap")
+		release += tieProneTimes.Draw(t, "gap")
 		task := &trace.Task{ID: fmt.Sprintf("t%d", i), ReleaseMs: release}
 		for k := range rapid.IntRange(1, 7).Draw(t, "nodes") {
 			task.Nodes = append(task.Nodes, drawNode(t, fmt.Sprintf("t%d.%d", i, k), k, ends))
@@ -47,8 +47,8 @@ func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Nod
 	n := trace.Node{
 		ID:           id,
 		Kind:         rapid.SampledFrom([]trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}).Draw(t, "kind"),
-		NotBeforeMs:  times.Draw(t, "not before"),
-		DurationMs:   times.Draw(t, "duration"),
+		NotBeforeMs:  tieProneTimes.Draw(t, "not before"),
+		DurationMs:   tieProneTimes.Draw(t, "duration"),
 		InputTokens:  rapid.Int32Range(0, 9).Draw(t, "service"),
 		OutputTokens: rapid.Int32Range(1, 4).Draw(t, "output"),
 		Priority:     int32(rapid.SampledFrom(ends).Draw(t, "status")),
@@ -61,14 +61,14 @@ func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Nod
 			From:     int32(from),
 			Trigger:  rapid.SampledFrom([]trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}).Draw(t, "trigger"),
 			AtOutput: rapid.Int32Range(1, 5).Draw(t, "at"),
-			DelayMs:  times.Draw(t, "delay"),
+			DelayMs:  tieProneTimes.Draw(t, "delay"),
 		})
 	}
 	return n
 }
 
-// recurrence computes the expected node starts and task end, assuming no failures.
-func recurrence(t *trace.Task, startMs, speedup float64) (starts []float64, endMs float64) {
+// expectedSchedule computes the expected node starts and task end, assuming no failures.
+func expectedSchedule(t *trace.Task, startMs, speedup float64) (starts []float64, endMs float64) {
 	starts, ends := make([]float64, len(t.Nodes)), make([]float64, len(t.Nodes))
 	endMs = startMs
 	for i := range t.Nodes {
@@ -95,11 +95,11 @@ func recurrence(t *trace.Task, startMs, speedup float64) (starts []float64, endM
 	return starts, endMs
 }
 
-// started maps the calls of a run to their times.
-func started(calls []workload.Call) map[string]float64 {
+// dueMsByNodeID maps the calls of a run to their times.
+func dueMsByNodeID(calls []workload.Call) map[string]float64 {
 	m := map[string]float64{}
 	for _, c := range calls {
-		m[name(c)] = c.DueMs
+		m[nodeIDOf(c)] = c.DueMs
 	}
 	return m
 }
@@ -113,7 +113,7 @@ func addStarts(m map[string]float64, t *trace.Task, starts []float64) {
 	}
 }
 
-func mustNew(t interface{ Fatalf(string, ...any) }, tasks memory, s workload.Settings, l workload.Limits) *workload.Driver {
+func mustNew(t interface{ Fatalf(string, ...any) }, tasks memoryTrace, s workload.Settings, l workload.Limits) *workload.Driver {
 	d, err := workload.New(tasks, s, l)
 	if err != nil {
 		t.Fatalf("New: %v", err)
@@ -150,10 +150,10 @@ func TestCallsStartWhenDependenciesAreMet(t *testing.T) {
 		}
 		want := map[string]float64{}
 		for _, task := range tasks {
-			starts, _ := recurrence(task, (task.ReleaseMs-origin)/s.Speedup, s.Speedup)
+			starts, _ := expectedSchedule(task, (task.ReleaseMs-origin)/s.Speedup, s.Speedup)
 			addStarts(want, task, starts)
 		}
-		if got := started(play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls); !maps.Equal(got, want) {
+		if got := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -167,10 +167,10 @@ func TestTasksTakeTheFirstFreeSlotInTheOrderOfTheTrace(t *testing.T) {
 		for _, task := range tasks {
 			slices.Sort(free)
 			var starts []float64
-			starts, free[0] = recurrence(task, free[0], 1)
+			starts, free[0] = expectedSchedule(task, free[0], 1)
 			addStarts(want, task, starts)
 		}
-		if got := started(play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls); !maps.Equal(got, want) {
+		if got := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -178,7 +178,7 @@ func TestTasksTakeTheFirstFreeSlotInTheOrderOfTheTrace(t *testing.T) {
 
 func TestRecordedTurnsStartWhateverTheServerDoes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, statuses...), drawRecordedTimes(t)
+		tasks, s := drawTrace(t, endStatuses...), drawRecordedTimes(t)
 		s.Turns = workload.TurnsRecorded
 		origin := 0.0
 		if s.Origin == workload.OriginFirst {
@@ -203,7 +203,7 @@ func TestRecordedTurnsStartWhateverTheServerDoes(t *testing.T) {
 		if !d.Independent() {
 			t.Fatalf("not independent")
 		}
-		if got := started(play(d, outcome).calls); !maps.Equal(got, want) {
+		if got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -211,12 +211,12 @@ func TestRecordedTurnsStartWhateverTheServerDoes(t *testing.T) {
 
 func TestSimultaneousCallsAreReleasedInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks := drawTrace(t, statuses...)
+		tasks := drawTrace(t, endStatuses...)
 		order := map[*trace.Task]int{}
 		for i, task := range tasks {
 			order[task] = i
 		}
-		c := &clock{driver: mustNew(t, tasks, drawSettings(t), workload.Limits{}), serve: outcome}
+		c := &virtualClock{driver: mustNew(t, tasks, drawSettings(t), workload.Limits{}), serve: serveAsEncoded}
 		row := int32(0)
 		c.batch = func(now float64, calls []workload.Call) {
 			if !slices.IsSortedFunc(calls, func(a, b workload.Call) int {
@@ -241,14 +241,14 @@ func TestSimultaneousCallsAreReleasedInOrder(t *testing.T) {
 
 func TestNothingIsLost(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, l := drawTrace(t, statuses...), workload.Limits{}
+		tasks, l := drawTrace(t, endStatuses...), workload.Limits{}
 		if rapid.Bool().Draw(t, "limited") {
 			n := rapid.IntRange(0, 20).Draw(t, "limit")
 			l.Requests = &n
 		}
 		d := mustNew(t, tasks, drawSettings(t), l)
-		c, stopMs := &clock{driver: d, serve: outcome}, rapid.SampledFrom([]float64{0, 5, 20, math.Inf(1)}).Draw(t, "stop")
-		for c.next() <= stopMs && c.step() {
+		c, stopMs := &virtualClock{driver: d, serve: serveAsEncoded}, rapid.SampledFrom([]float64{0, 5, 20, math.Inf(1)}).Draw(t, "stop")
+		for c.nextEventMs() <= stopMs && c.step() {
 		}
 		stopped := !d.Drained()
 		if stopped {
@@ -279,15 +279,15 @@ func TestNothingIsLost(t *testing.T) {
 
 func TestAFailureEndsItsTask(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		d := mustNew(t, drawTrace(t, statuses...), drawSettings(t), workload.Limits{})
-		c, skipped := &clock{driver: d}, 0
+		d := mustNew(t, drawTrace(t, endStatuses...), drawSettings(t), workload.Limits{})
+		c, skipped := &virtualClock{driver: d}, 0
 		failed := map[*trace.Task]float64{} // earliest failure
 		c.serve = func(call workload.Call) (float64, metrics.Status) {
 			at, gone := failed[call.Task]
 			if gone && at <= c.nowMs {
-				t.Fatalf("%s is released at %v, its task failed at %v", name(call), c.nowMs, at)
+				t.Fatalf("%s is released at %v, its task failed at %v", nodeIDOf(call), c.nowMs, at)
 			}
-			ms, status := outcome(call)
+			ms, status := serveAsEncoded(call)
 			ms++ // report a failure before the calls of its instant are released
 			if status != metrics.Completed && status != metrics.Rejected && (!gone || call.DueMs+ms < at) {
 				failed[call.Task] = call.DueMs + ms
@@ -313,11 +313,11 @@ func TestAFailureEndsItsTask(t *testing.T) {
 // A release at an instant at which nothing is due changes nothing.
 func TestEarlyReleaseHasNoEffect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, statuses...), drawSettings(t)
-		want := play(mustNew(t, tasks, s, workload.Limits{}), outcome).calls
-		c := &clock{driver: mustNew(t, tasks, s, workload.Limits{}), serve: outcome}
+		tasks, s := drawTrace(t, endStatuses...), drawSettings(t)
+		want := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls
+		c := &virtualClock{driver: mustNew(t, tasks, s, workload.Limits{}), serve: serveAsEncoded}
 		for more := true; more; more = c.step() {
-			if next := c.next(); !math.IsInf(next, 1) && rapid.Bool().Draw(t, "early") {
+			if next := c.nextEventMs(); !math.IsInf(next, 1) && rapid.Bool().Draw(t, "early") {
 				now := c.nowMs + (next-c.nowMs)/2
 				if now < next && len(c.driver.Release(now, nil)) > 0 {
 					t.Fatalf("released at %v, before %v", now, next)

@@ -17,7 +17,7 @@ var guessedTasks = trace.Header{Doubt: "single calls"}
 // recordedCalls returns a task of one call for each start.
 func recordedCalls(startsMs, latenciesMs []float64) (tasks []*trace.Task) {
 	for i, startMs := range startsMs {
-		task := request(fmt.Sprint(i), startMs)
+		task := singleCallTask(fmt.Sprint(i), startMs)
 		recorded := &trace.Recorded{StartMs: startMs, EndMs: startMs + latenciesMs[i]}
 		task.Nodes[0].Details = &trace.Details{Recorded: recorded}
 		tasks = append(tasks, task)
@@ -33,7 +33,7 @@ func expectStarts(t *testing.T, recording trace.Trace, s workload.Settings, late
 		expect.NoError(t, err)
 
 		var startsMs []float64
-		play(d, func(call workload.Call) (float64, metrics.Status) {
+		playToEnd(d, func(call workload.Call) (float64, metrics.Status) {
 			startsMs = append(startsMs, call.DueMs)
 			return latenciesMs[call.Row], metrics.Completed
 		})
@@ -160,7 +160,7 @@ func TestAPoolThatKeepsItsRecordedTimesGetsAFinding(t *testing.T) {
 		d, err := workload.New(recording, workload.Defaults(), workload.Limits{}, c.options...)
 		expect.NoError(t, err)
 
-		play(d, func(call workload.Call) (float64, metrics.Status) {
+		playToEnd(d, func(call workload.Call) (float64, metrics.Status) {
 			expect.Equal(t, name, call.DueMs, startsMs[call.Row])
 			return 100, metrics.Completed
 		})

@@ -14,22 +14,22 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// measured is a run whose tasks were reported.
-type measured struct {
-	*clock
+// measuredRun is a run whose tasks were reported.
+type measuredRun struct {
+	*virtualClock
 	tasks   []metrics.Task
 	summary *metrics.TaskSummary
 }
 
-// measure plays tasks on two GPUs and reports rows in arrival order, as a real loop does.
-func measure(t rapid.TB, tasks memory, s workload.Settings, w metrics.Window, serve server) (m measured) {
+// playAndMeasure plays tasks on two GPUs and reports rows in arrival order, as a real loop does.
+func playAndMeasure(t rapid.TB, tasks memoryTrace, s workload.Settings, w metrics.Window, serve fakeServer) (m measuredRun) {
 	results := metrics.NewTasks(w, func(task *metrics.Task) error {
 		m.tasks = append(m.tasks, *task)
 		return nil
 	})
 	defer results.Close()
 	d, err := workload.New(tasks, s, workload.Limits{}, workload.ReportTasks(results))
-	m.clock = &clock{driver: d, serve: serve}
+	m.virtualClock = &virtualClock{driver: d, serve: serve}
 	for next := 0; err == nil && m.step(); {
 		for ; err == nil && next < len(m.calls) && (len(m.busy) == 0 || int(m.busy[0].call.Row) > next); next++ {
 			c := m.calls[next]
@@ -58,7 +58,7 @@ func TestTheMakespanSplitsIntoModelToolsAndWaiting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := measure(t, tasks, workload.Defaults(), metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
+	m := playAndMeasure(t, tasks, workload.Defaults(), metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
 	want := metrics.Task{ID: "A", Calls: 3, ToolCalls: 3, Status: metrics.Completed, EndMs: 1000, ModelMs: 300, ToolMs: 380,
 		InModelMs: 250, InToolsMs: 250, WaitingMs: 500, OutputTokens: 12, CachedTokens: -1, Measured: true}
 	if m.tasks[0] != want {
@@ -85,16 +85,16 @@ func drawTaskSettings(t *rapid.T) workload.Settings {
 
 // outcomeWithPriming is like outcome, except that priming calls complete.
 func outcomeWithPriming(c workload.Call) (float64, metrics.Status) {
-	if node(c).Extends < 0 {
+	if nodeOf(c).Extends < 0 {
 		return 1, metrics.Completed
 	}
-	return outcome(c)
+	return serveAsEncoded(c)
 }
 
 func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks, s := drawTrace(t, metrics.Completed, metrics.Completed, metrics.Rejected, metrics.Failed), drawTaskSettings(t)
-		m := measure(t, tasks, s, metrics.Window{}, outcomeWithPriming)
+		m := playAndMeasure(t, tasks, s, metrics.Window{}, outcomeWithPriming)
 		left := m.driver.NotReleased()
 		if n := len(m.calls) + int(left[metrics.PredecessorFailed]+left[metrics.BeforeSnapshot]); n != m.driver.Counts().InTrace || !m.driver.Drained() {
 			t.Fatalf("%d calls are accounted for: %+v", n, m.driver.Counts())
@@ -102,12 +102,12 @@ func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 		if len(m.tasks) != len(tasks) || m.summary.Unfinished > 0 {
 			t.Fatalf("results of %d tasks: %+v", len(tasks), m.tasks)
 		}
-		starts := started(m.calls)
+		starts := dueMsByNodeID(m.calls)
 		for _, c := range m.calls {
-			for _, e := range node(c).After {
+			for _, e := range nodeOf(c).After {
 				from := workload.Call{Task: c.Task, Node: e.From}
-				if ms, _ := outcomeWithPriming(from); node(from).Kind == trace.LLM && e.Trigger == trace.Completion && c.DueMs < starts[name(from)]+ms {
-					t.Fatalf("%s starts before %s has ended", name(c), name(from))
+				if ms, _ := outcomeWithPriming(from); nodeOf(from).Kind == trace.LLM && e.Trigger == trace.Completion && c.DueMs < starts[nodeIDOf(from)]+ms {
+					t.Fatalf("%s starts before %s has ended", nodeIDOf(c), nodeIDOf(from))
 				}
 			}
 		}
@@ -126,7 +126,7 @@ func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 func TestATaskCountsIfItEndsInsideTheWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks, warmUp := drawTrace(t, metrics.Completed), rapid.IntRange(1, 4).Draw(t, "warm-up")
-		m := measure(t, tasks, drawSettings(t), metrics.Window{WarmUp: &metrics.WarmUp{Tasks: &warmUp}, Seconds: new(0.025)}, outcome)
+		m := playAndMeasure(t, tasks, drawSettings(t), metrics.Window{WarmUp: &metrics.WarmUp{Tasks: &warmUp}, Seconds: new(0.025)}, serveAsEncoded)
 		ends := slices.Repeat([]float64{math.Inf(1)}, warmUp)
 		for _, task := range m.tasks {
 			ends = append(ends, task.EndMs)
@@ -138,7 +138,7 @@ func TestATaskCountsIfItEndsInsideTheWindow(t *testing.T) {
 				t.Fatalf("window from %v ms: %+v", ends[warmUp-1], task)
 			}
 		}
-		calls := slices.DeleteFunc(m.calls, func(c workload.Call) bool { return !inside(c.DueMs + float64(node(c).InputTokens)) })
+		calls := slices.DeleteFunc(m.calls, func(c workload.Call) bool { return !inside(c.DueMs + float64(nodeOf(c).InputTokens)) })
 		if int(m.summary.Calls) != len(calls) {
 			t.Fatalf("%d calls are measured, want %d", m.summary.Calls, len(calls))
 		}
@@ -146,7 +146,7 @@ func TestATaskCountsIfItEndsInsideTheWindow(t *testing.T) {
 }
 
 func TestDrawnToolsFollowNameAndSeedButNotOrder(t *testing.T) {
-	var tasks memory
+	var tasks memoryTrace
 	for i := range 40 {
 		tasks = append(tasks, &trace.Task{ID: fmt.Sprint(i), Nodes: []trace.Node{
 			{ID: fmt.Sprint("grep", i), Kind: trace.Tool, Name: "grep", DurationMs: float64(i)},

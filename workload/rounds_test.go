@@ -15,7 +15,7 @@ import (
 const taskLetters = "abcdefghijkl"
 
 // letterTasks returns a task of one call for each of [taskLetters].
-func letterTasks(t *testing.T) memory {
+func letterTasks(t *testing.T) memoryTrace {
 	var text strings.Builder
 	for _, letter := range taskLetters {
 		fmt.Fprintf(&text, "task %c\n %[1]c1\n", letter)
@@ -25,11 +25,11 @@ func letterTasks(t *testing.T) memory {
 
 // firstRounds returns the letters of the first four rounds that one user plays.
 func firstRounds(t *testing.T, letters trace.Trace, seed uint64) (rounds []string) {
-	driver, err := workload.New(letters, profiled(ofUsers(1), 20), workload.Limits{}, workload.Seed(seed))
+	driver, err := workload.New(letters, withProfileDuration(ofUsers(1), 20), workload.Limits{}, workload.Seed(seed))
 	expect.NoError(t, err)
 	sentLetters := ""
-	for _, call := range play(driver, steady).calls {
-		sentLetters += name(call)[:1]
+	for _, call := range playToEnd(driver, serveIn100Ms).calls {
+		sentLetters += nodeIDOf(call)[:1]
 	}
 
 	listedTasks, err := tasks.All(driver.Trace())

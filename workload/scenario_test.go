@@ -18,18 +18,18 @@ import (
 
 // TestScenarios runs the scenarios in testdata.
 func TestScenarios(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", language, func() *story { return &story{} })
+	scenario.Play(t, "testdata/*.txt", language, func() *driverScenario { return &driverScenario{} })
 }
 
-// story is the state of a scenario. Commands refer to calls by node id.
-type story struct {
-	tasks  memory
+// driverScenario is the state of a scenario. Commands refer to calls by node id.
+type driverScenario struct {
+	tasks  memoryTrace
 	driver *workload.Driver
 	row    map[string]int32
 }
 
 // language defines the scenario commands.
-var language = scenario.Language[*story]{
+var language = scenario.Language[*driverScenario]{
 	// Defines the tasks, in the syntax of parseTasks.
 	//
 	//	trace
@@ -38,7 +38,7 @@ var language = scenario.Language[*story]{
 	//	  A2 after=A1+10
 	//	----
 	//	1 tasks, 2 calls
-	"trace": (*story).trace,
+	"trace": (*driverScenario).loadTrace,
 
 	// Creates a new driver. Settings are written as in a configuration, and limit=N is
 	// limits.requests. Prints the error or the next release time.
@@ -46,7 +46,7 @@ var language = scenario.Language[*story]{
 	//	driver concurrency=2
 	//	----
 	//	next: 0
-	"driver": (*story).start,
+	"driver": (*driverScenario).startDriver,
 
 	// Prints the row, name and due time of each due call, then the next release time.
 	//
@@ -54,42 +54,42 @@ var language = scenario.Language[*story]{
 	//	----
 	//	0 A1 due 10
 	//	next: never
-	"release": (*story).release,
+	"release": (*driverScenario).releaseCalls,
 
 	// Ends the named call. The default status is completed.
 	//
 	//	done A1 now=15 status=failed
 	//	----
 	//	drained
-	"done": (*story).done,
+	"done": (*driverScenario).endCall,
 
 	// Reports the output tokens of the named call.
 	//
 	//	progress A1 tokens=12 now=15
 	//	----
 	//	next: 15
-	"progress": (*story).progress,
+	"progress": (*driverScenario).reportProgress,
 
 	// Prints the next output position of the named call that another node waits for.
 	//
 	//	wants A1
 	//	----
 	//	12
-	"wants": (*story).wants,
+	"wants": (*driverScenario).wantedProgress,
 
 	// Stops the run with a reason.
 	//
 	//	stop reason=time_cap
 	//	----
 	//	next: never
-	"stop": (*story).stop,
+	"stop": (*driverScenario).stopDriver,
 
 	// Prints the call counts, with unreleased calls by reason.
 	//
 	//	counts
 	//	----
 	//	6 in trace = 4 offered + 2 limit; 1 in flight
-	"counts": (*story).counts,
+	"counts": (*driverScenario).formatCounts,
 
 	// Runs to the end and prints the calls in release order. service is the default service time,
 	// which a call's name overrides.
@@ -98,10 +98,10 @@ var language = scenario.Language[*story]{
 	//	----
 	//	A1 0..100
 	//	A2 110..610
-	"run": (*story).run,
+	"run": (*driverScenario).runToEnd,
 }
 
-func (s *story) trace(t *testing.T, td *datadriven.TestData) string {
+func (s *driverScenario) loadTrace(t *testing.T, td *datadriven.TestData) string {
 	var err error
 	if s.tasks, err = parseTasks(td.Input); err != nil {
 		td.Fatalf(t, "%v", err)
@@ -110,7 +110,7 @@ func (s *story) trace(t *testing.T, td *datadriven.TestData) string {
 	return fmt.Sprintf("%d tasks, %d calls", r.Tasks, r.Calls)
 }
 
-func (s *story) start(t *testing.T, td *datadriven.TestData) string {
+func (s *driverScenario) startDriver(t *testing.T, td *datadriven.TestData) string {
 	settings, limits := workload.Defaults(), workload.Limits{}
 	if td.HasArg("concurrency") || td.HasArg("max_in_flight") {
 		settings.Mode = workload.ModeConcurrency
@@ -126,9 +126,9 @@ func (s *story) start(t *testing.T, td *datadriven.TestData) string {
 		case "turns":
 			arg.Scan(t, 0, &settings.Turns)
 		case "concurrency":
-			arg.Scan(t, 0, number(&settings.Concurrency))
+			arg.Scan(t, 0, allocateSetting(&settings.Concurrency))
 		case "max_in_flight":
-			arg.Scan(t, 0, number(&settings.MaxInFlight))
+			arg.Scan(t, 0, allocateSetting(&settings.MaxInFlight))
 		case "tools":
 			arg.Scan(t, 0, &settings.Tools)
 		case "think":
@@ -145,7 +145,7 @@ func (s *story) start(t *testing.T, td *datadriven.TestData) string {
 			settings.IdleCaps = &workload.IdleCaps{GlobalS: new(float64)}
 			arg.Scan(t, 0, settings.IdleCaps.GlobalS)
 		case "limit":
-			arg.Scan(t, 0, number(&limits.Requests))
+			arg.Scan(t, 0, allocateSetting(&limits.Requests))
 		default:
 			td.Fatalf(t, "unknown setting %q", arg.Key)
 		}
@@ -155,58 +155,58 @@ func (s *story) start(t *testing.T, td *datadriven.TestData) string {
 		return err.Error()
 	}
 	s.row = map[string]int32{}
-	return s.next()
+	return s.formatNextRelease()
 }
 
-// number allocates an optional setting.
-func number(setting **int) *int {
+// allocateSetting allocates an optional setting.
+func allocateSetting(setting **int) *int {
 	*setting = new(int)
 	return *setting
 }
 
-func (s *story) release(t *testing.T, td *datadriven.TestData) string {
+func (s *driverScenario) releaseCalls(t *testing.T, td *datadriven.TestData) string {
 	var b strings.Builder
-	for _, c := range s.driver.Release(now(t, td), nil) {
-		s.row[name(c)] = c.Row
-		fmt.Fprintf(&b, "%d %s due %v\n", c.Row, name(c), c.DueMs)
+	for _, c := range s.driver.Release(nowArg(t, td), nil) {
+		s.row[nodeIDOf(c)] = c.Row
+		fmt.Fprintf(&b, "%d %s due %v\n", c.Row, nodeIDOf(c), c.DueMs)
 	}
-	return b.String() + s.next()
+	return b.String() + s.formatNextRelease()
 }
 
-func (s *story) done(t *testing.T, td *datadriven.TestData) string {
-	s.driver.Done(s.named(t, td), workload.Outcome{Status: status(td)}, now(t, td))
-	return s.next()
+func (s *driverScenario) endCall(t *testing.T, td *datadriven.TestData) string {
+	s.driver.Done(s.rowOfNamedCall(t, td), workload.Outcome{Status: statusArg(td)}, nowArg(t, td))
+	return s.formatNextRelease()
 }
 
-func (s *story) progress(t *testing.T, td *datadriven.TestData) string {
+func (s *driverScenario) reportProgress(t *testing.T, td *datadriven.TestData) string {
 	var tokens int32
 	td.ScanArgs(t, "tokens", &tokens)
-	s.driver.Progress(s.named(t, td), tokens, now(t, td))
-	return s.next()
+	s.driver.Progress(s.rowOfNamedCall(t, td), tokens, nowArg(t, td))
+	return s.formatNextRelease()
 }
 
-func (s *story) wants(t *testing.T, td *datadriven.TestData) string {
-	return fmt.Sprint(s.driver.WantsProgress(s.named(t, td)))
+func (s *driverScenario) wantedProgress(t *testing.T, td *datadriven.TestData) string {
+	return fmt.Sprint(s.driver.WantsProgress(s.rowOfNamedCall(t, td)))
 }
 
-func (s *story) stop(t *testing.T, td *datadriven.TestData) string {
+func (s *driverScenario) stopDriver(t *testing.T, td *datadriven.TestData) string {
 	var reason string
 	td.ScanArgs(t, "reason", &reason)
 	s.driver.Stop(reason)
-	return s.next()
+	return s.formatNextRelease()
 }
 
-func now(t *testing.T, td *datadriven.TestData) (ms float64) {
+func nowArg(t *testing.T, td *datadriven.TestData) (ms float64) {
 	td.ScanArgs(t, "now", &ms)
 	return ms
 }
 
-func name(c workload.Call) string { return node(c).ID }
+func nodeIDOf(c workload.Call) string { return nodeOf(c).ID }
 
-func node(c workload.Call) *trace.Node { return &c.Task.Nodes[c.Node] }
+func nodeOf(c workload.Call) *trace.Node { return &c.Task.Nodes[c.Node] }
 
-// next formats the next release time, "never" or "drained".
-func (s *story) next() string {
+// formatNextRelease formats the next release time, "never" or "drained".
+func (s *driverScenario) formatNextRelease() string {
 	switch next := s.driver.Next(); {
 	case s.driver.Drained():
 		return "drained"
@@ -217,8 +217,8 @@ func (s *story) next() string {
 	}
 }
 
-// named returns the row of the call that the command names.
-func (s *story) named(t *testing.T, td *datadriven.TestData) int32 {
+// rowOfNamedCall returns the row of the call that the command names.
+func (s *driverScenario) rowOfNamedCall(t *testing.T, td *datadriven.TestData) int32 {
 	row, ok := s.row[td.CmdArgs[0].Key]
 	if !ok {
 		td.Fatalf(t, "%s has not been released", td.CmdArgs[0].Key)
@@ -226,7 +226,7 @@ func (s *story) named(t *testing.T, td *datadriven.TestData) int32 {
 	return row
 }
 
-func status(td *datadriven.TestData) metrics.Status {
+func statusArg(td *datadriven.TestData) metrics.Status {
 	arg, given := td.Arg("status")
 	for s := metrics.Completed; given; s++ {
 		if s.String() == arg.Vals[0] {
@@ -236,7 +236,7 @@ func status(td *datadriven.TestData) metrics.Status {
 	return metrics.Completed
 }
 
-func (s *story) counts(*testing.T, *datadriven.TestData) string {
+func (s *driverScenario) formatCounts(*testing.T, *datadriven.TestData) string {
 	c := s.driver.Counts()
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d in trace = %d offered", c.InTrace, c.Offered)
@@ -250,7 +250,7 @@ func (s *story) counts(*testing.T, *datadriven.TestData) string {
 	return b.String()
 }
 
-func (s *story) run(t *testing.T, td *datadriven.TestData) string {
+func (s *driverScenario) runToEnd(t *testing.T, td *datadriven.TestData) string {
 	service := map[string]float64{}
 	for _, arg := range td.CmdArgs {
 		var ms float64
@@ -258,12 +258,12 @@ func (s *story) run(t *testing.T, td *datadriven.TestData) string {
 		service[arg.Key] = ms
 	}
 	var b strings.Builder
-	play(s.driver, func(c workload.Call) (float64, metrics.Status) {
-		ms, given := service[name(c)]
+	playToEnd(s.driver, func(c workload.Call) (float64, metrics.Status) {
+		ms, given := service[nodeIDOf(c)]
 		if !given {
 			ms = service["service"]
 		}
-		fmt.Fprintf(&b, "%s %v..%v\n", name(c), c.DueMs, c.DueMs+ms)
+		fmt.Fprintf(&b, "%s %v..%v\n", nodeIDOf(c), c.DueMs, c.DueMs+ms)
 		return ms, metrics.Completed
 	})
 	return b.String()

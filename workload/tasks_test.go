@@ -22,8 +22,8 @@ import (
 //	  C1 not_before=60                a call that starts 60 ms after its task
 //
 // "at=untimed" is a task whose time is not known.
-func parseTasks(text string) (memory, error) {
-	var tasks memory
+func parseTasks(text string) (memoryTrace, error) {
+	var tasks memoryTrace
 	for i, line := range strings.Split(text, "\n") {
 		fields := strings.Fields(line)
 		if len(fields) == 0 {
@@ -43,7 +43,7 @@ func parseTasks(text string) (memory, error) {
 	}
 	for _, t := range tasks {
 		if len(t.Nodes) == 0 {
-			t.Nodes = request(t.ID, 0).Nodes
+			t.Nodes = singleCallTask(t.ID, 0).Nodes
 		}
 	}
 	return tasks, nil

@@ -26,10 +26,10 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 		"a tool":        {task: "task A\n a\n w tool 19000 after=a\n b after=w+1000", load: ofUsers(50), spread: 0.5, capS: 300},
 		"a closed loop": {task: thinks, load: slots, spread: 0.5, capS: 300},
 	} {
-		s := profiled(c.load, 1000)
+		s := withProfileDuration(c.load, 1000)
 		s.ThinkSpread = &c.spread
 		s.IdleCaps = &workload.IdleCaps{TaskS: &c.capS, GlobalS: &c.capS}
-		m := measure(t, mustParse(t, c.task), s, metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
+		m := playAndMeasure(t, mustParse(t, c.task), s, metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
 		unloaded := m.driver.Unloaded(workload.Makespans{"A": 20_200})
 		var pausesS []float64
 		var moments metrics.Moments
@@ -53,9 +53,9 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 }
 
 func TestUsersWithShorterThinkTimesDoNotStartTogether(t *testing.T) {
-	s := profiled(ofUsers(200), 1)
+	s := withProfileDuration(ofUsers(200), 1)
 	s.ThinkSpread = new(1.0)
-	c := play(mustNew(t, mustParse(t, "task A\n a\n b after=a+100000"), s, workload.Limits{}), steady)
+	c := playToEnd(mustNew(t, mustParse(t, "task A\n a\n b after=a+100000"), s, workload.Limits{}), serveIn100Ms)
 	if len(c.calls) > 25 {
 		t.Errorf("200 users with a mean think time of 100 s sent %d calls in their first second", len(c.calls))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func printed(text string) map[string]json.RawMessage {
+func outputsWithStdout(text string) map[string]json.RawMessage {
 	return map[string]json.RawMessage{"stdout": jsonOf([]byte(text))}
 }
 
@@ -29,7 +29,7 @@ func TestOnlyAMissingOrRetypedFieldIsLost(t *testing.T) {
 		{"{\"a\":1}\n{\"b\":1}\n", "{\"a\":1}\n{\"c\":1}\n", "stdout[].b"},
 	} {
 		var lost []string
-		for _, f := range lostFields(indexOutput(printed(c.before)), indexOutput(printed(c.after))) {
+		for _, f := range lostFields(indexOutput(outputsWithStdout(c.before)), indexOutput(outputsWithStdout(c.after))) {
 			lost = append(lost, f.String())
 		}
 		if got := strings.Join(lost, " "); got != c.want {
@@ -59,7 +59,7 @@ func TestAFigureMovesByOverFifteenPercent(t *testing.T) {
 		{`{"wall":{"total_ms":1}}`, `{"wall":{"total_ms":9}}`, ""},
 		{`{"a":[1,2]}`, `{"a":[1]}`, "stdout.a: 2 → 1"},
 	} {
-		expect.Equal(t, c.after, strings.Join(movedValues(indexOutput(printed(c.before)), indexOutput(printed(c.after))), "; "), c.want)
+		expect.Equal(t, c.after, strings.Join(movedValues(indexOutput(outputsWithStdout(c.before)), indexOutput(outputsWithStdout(c.after))), "; "), c.want)
 	}
 }
 
@@ -73,8 +73,8 @@ func TestTheReportClaimsNothingAboutWhatDidNotRun(t *testing.T) {
 	for _, c := range []commandRecord{
 		{Source: "s", Skipped: "a reason", After: buildResult{Status: 1}},
 		{Source: "s"},
-		{Source: "s", Live: true, Before: buildResult{Documents: printed(`{"a":1}`)}, After: buildResult{Documents: printed(`{"a":2}`)}},
-		{Source: "s", Before: buildResult{Documents: printed(`{"a":1}`)}, After: buildResult{Status: statusBadInput}},
+		{Source: "s", Live: true, Before: buildResult{Documents: outputsWithStdout(`{"a":1}`)}, After: buildResult{Documents: outputsWithStdout(`{"a":2}`)}},
+		{Source: "s", Before: buildResult{Documents: outputsWithStdout(`{"a":1}`)}, After: buildResult{Status: statusBadInput}},
 	} {
 		expect.NoError(t, json.NewEncoder(&records).Encode(c))
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// advised is a command on a screen.
-type advised struct {
+// advisedCommand is a command on a screen.
+type advisedCommand struct {
 	line    string // as a shell reads it
 	shape   string // the line without its operands and values
 	leftOut string // why it cannot run, or ""
@@ -32,12 +32,12 @@ var (
 )
 
 // adviceOn returns the commands on a screen. isOperand tells a plain word that names a file from the sentence around it.
-func adviceOn(screen string, isOperand func(string) bool) (found []advised) {
+func adviceOn(screen string, isOperand func(string) bool) (found []advisedCommand) {
 	screen = problemStart.ReplaceAllString(screen, "$1$2")
 	screen = remedyStart.ReplaceAllString(screen, "\n$1")
 	for line := range strings.Lines(indented.ReplaceAllString(screen, " ")) {
 		for _, rest := range mention.Split(line, -1)[1:] {
-			if a := readAdvice(clause(rest), isOperand); a.line != "" {
+			if a := readAdvice(firstClauseWords(rest), isOperand); a.line != "" {
 				found = append(found, a)
 			}
 		}
@@ -45,8 +45,8 @@ func adviceOn(screen string, isOperand func(string) bool) (found []advised) {
 	return found
 }
 
-// clause returns the words up to the first punctuation.
-func clause(text string) (words []string) {
+// firstClauseWords returns the words up to the first punctuation.
+func firstClauseWords(text string) (words []string) {
 	for _, word := range shellWord.FindAllString(text, -1) {
 		bare := strings.TrimRight(word, `)",;.:`)
 		words = append(words, bare)
@@ -58,7 +58,7 @@ func clause(text string) (words []string) {
 }
 
 // readAdvice reads the command with which some words begin.
-func readAdvice(words []string, isOperand func(string) bool) (a advised) {
+func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) {
 	root := newRoot()
 	root.InitDefaultHelpCmd()
 	cmd, n := root, 0

@@ -84,7 +84,7 @@ func mainWithAdvice() {
 
 // tryMain is the command "try reprise ARGUMENT...".
 func tryMain() {
-	if err := try(os.Args[2:]); err != nil {
+	if err := tryAdvisedCommand(os.Args[2:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -95,7 +95,7 @@ func tryLine(line string) error {
 	if err != nil {
 		return err
 	}
-	return try(words[1:])
+	return tryAdvisedCommand(words[1:])
 }
 
 // patience is how long a command without a server may run. Bad input is refused before the work begins.
@@ -106,8 +106,8 @@ var (
 	serverIsUp     = regexp.MustCompile(`serving .* on (http://\S+) `)
 )
 
-// try runs a command in a copy of the script's folder, until it ends or is seen to work. It may miss its SLO.
-func try(args []string) error {
+// tryAdvisedCommand runs a command in a copy of the script's folder, until it ends or is seen to work. It may miss its SLO.
+func tryAdvisedCommand(args []string) error {
 	work := os.Getenv("WORK")
 	dir, err := os.MkdirTemp(filepath.Dir(work), "advice")
 	if err != nil {
@@ -133,16 +133,16 @@ func try(args []string) error {
 	if i := slices.Index(args, "--target"); i >= 0 {
 		limit = time.Minute
 		server := command(serverFor(args)...)
-		up, err := await(server, serverIsUp, limit)
-		defer dismiss(server)
+		up, err := startAndAwaitStderr(server, serverIsUp, limit)
+		defer killAndWait(server)
 		if up == nil {
 			return fmt.Errorf("its server did not start: %v", err)
 		}
 		args[i+1] = up[1]
 	}
 	cmd := command(args...)
-	defer dismiss(cmd)
-	_, err = await(cmd, loadIsUnderWay, limit)
+	defer killAndWait(cmd)
+	_, err = startAndAwaitStderr(cmd, loadIsUnderWay, limit)
 	if errors.Is(err, os.ErrDeadlineExceeded) && limit == patience {
 		return nil
 	}
@@ -168,8 +168,8 @@ func serverFor(args []string) []string {
 	return append(serve, "--gpu", value("--gpu"), "--tp", cmp.Or(value("--tp"), "1"), "--model", cmp.Or(value("--model"), "llama-3.1-8b"))
 }
 
-// await starts a command, and returns when its standard error has a sign, when it ends, or at a limit.
-func await(cmd *exec.Cmd, sign *regexp.Regexp, limit time.Duration) (match []string, err error) {
+// startAndAwaitStderr starts a command, and returns when its standard error has a sign, when it ends, or at a limit.
+func startAndAwaitStderr(cmd *exec.Cmd, sign *regexp.Regexp, limit time.Duration) (match []string, err error) {
 	pipe, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -197,7 +197,7 @@ func await(cmd *exec.Cmd, sign *regexp.Regexp, limit time.Duration) (match []str
 	}
 }
 
-func dismiss(cmd *exec.Cmd) {
+func killAndWait(cmd *exec.Cmd) {
 	if cmd.Process != nil {
 		_ = cmd.Process.Kill() // it may have ended
 		_ = cmd.Wait()

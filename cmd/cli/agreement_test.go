@@ -77,7 +77,7 @@ type sameQuestion struct {
 	keepsUp          bool // only the latencies decide
 }
 
-func (q sameQuestion) check(t *testing.T) {
+func (q sameQuestion) expectCommandsAgree(t *testing.T) {
 	says := func(command string, meets any) {
 		t.Helper()
 		if meets != q.meets {
@@ -143,7 +143,7 @@ func TestAllCommandsAgree(t *testing.T) {
 					continue
 				}
 				q := sameQuestion{setup: load.flags + " " + fixedServer, rate: rate, slo: slo, byWindows: load.name == "log", meets: rate == "8"}
-				t.Run(load.name+" "+slo+" "+rate, q.check)
+				t.Run(load.name+" "+slo+" "+rate, q.expectCommandsAgree)
 			}
 		}
 	}
@@ -157,9 +157,9 @@ func TestAllCommandsAgree(t *testing.T) {
 	} {
 		q.setup, q.rate = log+" "+fixedServer, "8"
 		q.byWindows, q.keepsUp = true, true
-		t.Run(q.slo, q.check)
+		t.Run(q.slo, q.expectCommandsAgree)
 	}
 
 	const tooLongAContext = " --gpu l4 --model llama-3.1-8b --set engine.max_model_len=131072"
-	t.Run("would not start", sameQuestion{setup: log + tooLongAContext, rate: "1", slo: "ttft<=5s", byWindows: true}.check)
+	t.Run("would not start", sameQuestion{setup: log + tooLongAContext, rate: "1", slo: "ttft<=5s", byWindows: true}.expectCommandsAgree)
 }

@@ -156,7 +156,7 @@ func commandsPage(root *cobra.Command, template string) string {
 func TestThePageOfCommandsIsCurrent(t *testing.T) {
 	const file = "../../docs/commands.md"
 	want := commandsPage(newRoot(), textIn(t, "testdata/commands_page.txt"))
-	if *update {
+	if *updateGenerated {
 		expect.NoError(t, os.WriteFile(file, []byte(want), 0o666))
 	}
 

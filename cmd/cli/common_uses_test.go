@@ -65,8 +65,8 @@ func TestTheCommonestUsesRunAfterInit(t *testing.T) {
 
 		process := exec.Command(words[0], words[1:]...)
 		process.Dir = dir
-		t.Cleanup(func() { dismiss(process) })
-		match, err := await(process, isListening, 5*time.Minute)
+		t.Cleanup(func() { killAndWait(process) })
+		match, err := startAndAwaitStderr(process, isListening, 5*time.Minute)
 		if err != nil {
 			t.Errorf("%s: %v", line, err)
 		}

@@ -36,8 +36,8 @@ func TestEveryWinnerCanBeMeasured(t *testing.T) {
 func TestBlocksThatNeedAServerRun(t *testing.T) {
 	slow.Skip(t)
 	address := regexp.MustCompile(`http://\w+:8000`)
-	for _, page := range pages(t) {
-		served := slices.DeleteFunc(blocks(t, page, "bash"), func(block string) bool {
+	for _, page := range manualPages(t) {
+		served := slices.DeleteFunc(fencedBlocks(t, page, "bash"), func(block string) bool {
 			return !strings.Contains(block, ":80") && !strings.Contains(block, "reprise record")
 		})
 		if len(served) == 0 {

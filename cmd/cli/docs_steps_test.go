@@ -13,8 +13,8 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-// step is a command line.
-type step struct {
+// docCommand is a command line.
+type docCommand struct {
 	line   string
 	shown  bool // the page shows its output
 	prints string
@@ -22,14 +22,14 @@ type step struct {
 
 // stepsOf extracts a page's commands. A text block after an sh block is the expected output of its
 // last command, or an excerpt of it.
-func stepsOf(t *testing.T, page, text string) (steps []step) {
+func stepsOf(t *testing.T, page, text string) (steps []docCommand) {
 	t.Helper()
 	for _, part := range strings.Split(text, "\n```sh\n")[1:] {
 		block, rest, _ := strings.Cut(part, "\n```\n")
 		for line := range strings.SplitSeq(strings.ReplaceAll(block, "\\\n", ""), "\n") {
 			line = strings.Replace(line, "go run ./cmd/reprise ", "reprise ", 1)
 			if strings.HasPrefix(line, "reprise ") || strings.HasPrefix(line, "awk ") {
-				steps = append(steps, step{line: line})
+				steps = append(steps, docCommand{line: line})
 			} else {
 				t.Errorf("%s: cannot run %q", page, line)
 			}
@@ -43,7 +43,7 @@ func stepsOf(t *testing.T, page, text string) (steps []step) {
 }
 
 // withPrints replaces the outputs that a page shows.
-func withPrints(text string, steps []step, prints []string) string {
+func withPrints(text string, steps []docCommand, prints []string) string {
 	for i, s := range steps {
 		if s.shown {
 			text = strings.Replace(text, "```text\n"+s.prints+"\n```\n", "```text\n"+prints[i]+"\n```\n", 1)
@@ -55,8 +55,8 @@ func withPrints(text string, steps []step, prints []string) string {
 // replayOfFleet matches the replay of a whole recommendation or run, whose folder has a plain name.
 var replayOfFleet = regexp.MustCompile(`^reprise replay \w+ --target \S+( --out \w+)?$`)
 
-// script turns steps into a test script with a file for each expected output.
-func script(steps []step) *txtar.Archive {
+// buildTestScript turns steps into a test script with a file for each expected output.
+func buildTestScript(steps []docCommand) *txtar.Archive {
 	var commands strings.Builder
 	a := &txtar.Archive{}
 	for i, s := range steps {
@@ -84,14 +84,14 @@ func script(steps []step) *txtar.Archive {
 
 // runAll runs steps in order in a new folder, after "reprise init" unless they do that themselves.
 // It returns the output of the steps that show one, which with -update may differ from what they showed.
-func runAll(t *testing.T, name string, steps []step) (prints []string) {
+func runAll(t *testing.T, name string, steps []docCommand) (prints []string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "commands.txtar")
-	if err := os.WriteFile(file, txtar.Format(script(steps)), 0o666); err != nil {
+	if err := os.WriteFile(file, txtar.Format(buildTestScript(steps)), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	setup := func(env *testscript.Env) error {
-		if !slices.ContainsFunc(steps, func(s step) bool { return s.line == "reprise init" }) {
+		if !slices.ContainsFunc(steps, func(s docCommand) bool { return s.line == "reprise init" }) {
 			if err := writeStarter(env.Cd, true); err != nil {
 				return err
 			}
@@ -105,7 +105,7 @@ func runAll(t *testing.T, name string, steps []step) (prints []string) {
 			Cmds:                map[string]func(*testscript.TestScript, bool, []string){"excerpt": cutToExcerpt},
 			RequireExplicitExec: true,
 			Setup:               setup,
-			UpdateScripts:       *update,
+			UpdateScripts:       *updateGenerated,
 		})
 	})
 	a, err := txtar.ParseFile(file)

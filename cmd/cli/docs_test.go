@@ -17,12 +17,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-var update = flag.Bool("update", false, "write pages that are generated")
+var updateGenerated = flag.Bool("update", false, "write pages that are generated")
 
 //go:generate go test -run ^TestCommandsOfThePagesRun$ -update
 
-// pages lists the manual's files.
-func pages(t *testing.T) []string {
+// manualPages lists the manual's files.
+func manualPages(t *testing.T) []string {
 	t.Helper()
 	list, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(list) == 0 {
@@ -31,8 +31,8 @@ func pages(t *testing.T) []string {
 	return append(list, "../../README.md", "../../examples/README.md", "../../examples/buckets/README.md")
 }
 
-// blocks returns a page's fenced blocks in one language.
-func blocks(t *testing.T, page, language string) []string {
+// fencedBlocks returns a page's fenced blocks in one language.
+func fencedBlocks(t *testing.T, page, language string) []string {
 	t.Helper()
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -52,7 +52,7 @@ func TestCommandsOfThePagesRun(t *testing.T) {
 	if slow.RaceDetector() {
 		t.Skip("too slow under the race detector")
 	}
-	for _, page := range pages(t) {
+	for _, page := range manualPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -64,7 +64,7 @@ func TestCommandsOfThePagesRun(t *testing.T) {
 		t.Run(filepath.Base(filepath.Dir(page))+"-"+filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
 			prints := runAll(t, "page", steps)
-			if now := withPrints(string(text), steps, prints); *update && now != string(text) {
+			if now := withPrints(string(text), steps, prints); *updateGenerated && now != string(text) {
 				if err := os.WriteFile(page, []byte(now), 0o666); err != nil {
 					t.Fatal(err)
 				}
@@ -76,8 +76,8 @@ func TestCommandsOfThePagesRun(t *testing.T) {
 // Every configuration that a page shows is valid.
 func TestConfigurationsOfThePagesLoad(t *testing.T) {
 	seen := 0
-	for _, page := range pages(t) {
-		for _, block := range blocks(t, page, "yaml") {
+	for _, page := range manualPages(t) {
+		for _, block := range fencedBlocks(t, page, "yaml") {
 			seen++
 			file := filepath.Join(t.TempDir(), "shown.yaml")
 			if err := os.WriteFile(file, []byte(block), 0o666); err != nil {
@@ -98,9 +98,9 @@ func TestExamplesOfTheHelpRun(t *testing.T) {
 	slow.Skip(t)
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
-		var steps []step
+		var steps []docCommand
 		for line := range strings.Lines(cmd.Example) {
-			steps = append(steps, step{line: strings.TrimSpace(line)})
+			steps = append(steps, docCommand{line: strings.TrimSpace(line)})
 		}
 		if steps != nil {
 			runAll(t, strings.ReplaceAll(cmd.CommandPath(), " ", "-"), steps)
@@ -118,7 +118,7 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 	command := regexp.MustCompile("(?m)(?:^ *|`)reprise ([^`|#\n]+)")
 	serverCommand := regexp.MustCompile(`(--server-command) '[^']*'`) // holds the flags of a server
 	root, tracked, seen := newRoot(), trackedFiles(t), 0
-	for _, page := range pages(t) {
+	for _, page := range manualPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -20,14 +20,14 @@ var smallFiles = map[string]string{
   "total_output_tokens": 320, "median_ttft_ms": 160, "mean_ttft_ms": 170, "median_tpot_ms": 11, "mean_tpot_ms": 11}`,
 }
 
-// preparations write the runs and the fitted model that the bases read.
-var preparations = []string{
+// setupCommands write the runs and the fitted model that the bases read.
+var setupCommands = []string{
 	"simulate long.csv" + smallFleet + "--set output.passes=true --set latency.speedup=0.8 --out a",
 	"simulate long.csv" + smallFleet + "--set output.passes=true --set latency.speedup=0.7 --out b",
 	"fit --pass-log a/passes.jsonl --out fit.json",
 }
 
-var bases = []base{
+var baseCommands = []baseCommand{
 	{"simulate", "simulate t.csv" + smallFleet + "--json", ""},
 	{"simulate blocks", "simulate examples/sessions.jsonl --block-size 16" + smallFleet + "--json", idFlags},
 	{"simulate means", "simulate --input 900 --output 4 --rate 9 --limit 30" + smallFleet + "--json", "--input, --output, --cached"},
@@ -119,8 +119,8 @@ var keyValues = []string{
 	"cluster.scaling.policy=utilization & cluster.scaling.max=3 & cluster.scaling.interval_ms=500 & cluster.scaling.cooldown_ms=0",
 }
 
-// untried lists what the test does not change.
-var untried = []exception{
+// untriedChanges lists what the test does not change.
+var untriedChanges = []changeException{
 	{"record, record *, replay, replay *, serve, ui", "*", "It needs a server or a client."},
 	{"sweep", "--target, --resume", "It makes the sweep a replay, which needs a server."},
 	{"fit*", "--target, --while-busy", "It measures a server, and has a script of its own."},
@@ -133,15 +133,15 @@ var untried = []exception{
 }
 
 // unlikeKeys lists the flags that rightly do more than their keys.
-var unlikeKeys = []exception{
+var unlikeKeys = []changeException{
 	{"fit passes", "--*", "A fit of forward passes reads no configuration, so it takes no --set."},
 	{"*", "--column", "Its value names a key below trace.column."},
 	{"*", "--duration, --from, --grace, --drain, --ramp, --idle-cap, --global-idle-cap, --max-time, --window-after, --measure", "Its value has a unit."},
 	{"*", "--trace", "It adds a file to those of the command line."},
 }
 
-// silences lists the changes that rightly show nothing.
-var silences = []exception{
+// silentChanges lists the changes that rightly show nothing.
+var silentChanges = []changeException{
 	{"sweep, fit log", "--class-column", "No target names a class."},
 	{"sweep, recommend, fleet, fit log", "cluster.cache.l1_gib", "The base is too small to evict a block."},
 	{"fleet", "--gpu-memory-utilization", "The base does not fill the KV cache, and its answer does not give the size."},

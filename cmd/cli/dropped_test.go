@@ -28,8 +28,8 @@ import (
 // These tests hold one law: whatever a user gives is used, refused, or named on the screen. They change
 // one thing in a small command at a time. The tables are in dropped_rows_test.go.
 
-// effect is all that a command leaves behind.
-type effect struct {
+// commandEffect is all that a command leaves behind.
+type commandEffect struct {
 	status         int
 	stdout, stderr string
 	files          string // the names and sizes of those in the folder o
@@ -38,14 +38,14 @@ type effect struct {
 // oneChange runs commands in a folder of tiny inputs.
 type oneChange struct {
 	*testing.T
-	seen   map[string]effect
+	seen   map[string]commandEffect
 	counts map[string]int // of the outcomes
 }
 
 // volatile matches what differs between two runs of one command, or with any change at all.
 var volatile = regexp.MustCompile(`(?m)sha256:\w+|\b[0-9a-f]{32}\b|^reprise: (best so far|answer:).*\n`)
 
-func (c *oneChange) run(args []string) effect {
+func (c *oneChange) runCached(args []string) commandEffect {
 	line := strings.Join(args, "\x00")
 	if e, ok := c.seen[line]; ok {
 		return e
@@ -54,7 +54,7 @@ func (c *oneChange) run(args []string) effect {
 		c.Fatal(err)
 	}
 	var stdout, stderr bytes.Buffer
-	e := effect{status: run(args, strings.NewReader(""), &stdout, &stderr)}
+	e := commandEffect{status: run(args, strings.NewReader(""), &stdout, &stderr)}
 	e.stdout = volatile.ReplaceAllString(stdout.String(), "")
 	e.stderr = volatile.ReplaceAllString(stderr.String(), "")
 	err := filepath.WalkDir("o", func(name string, d fs.DirEntry, err error) error {
@@ -73,8 +73,8 @@ func (c *oneChange) run(args []string) effect {
 // echoed matches the places in JSON where a value may come back without having done anything.
 var echoed = regexp.MustCompile(`digest|/settings/|/(system|data|name|file|files|label|max_gpus|not_searched|axes)(/|$)|^/(target|sla|attain)(/|$)`)
 
-// figures returns what a command printed: the leaves of JSON without echoes and findings, or else the text.
-func (e *effect) figures() string {
+// printedResults returns what a command printed: the leaves of JSON without echoes and findings, or else the text.
+func (e *commandEffect) printedResults() string {
 	if !gjson.Valid(e.stdout) {
 		return e.stdout
 	}
@@ -98,17 +98,19 @@ func (e *effect) figures() string {
 	return b.String()
 }
 
-func (e *effect) words() string { return e.stderr + gjson.Get(e.stdout, "findings").Raw }
+func (e *commandEffect) stderrAndFindings() string {
+	return e.stderr + gjson.Get(e.stdout, "findings").Raw
+}
 
-// screen returns what a command prints without --json.
-func (c *oneChange) screen(args []string) string {
-	e := c.run(slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "--json" }))
+// textOutput returns what a command prints without --json.
+func (c *oneChange) textOutput(args []string) string {
+	e := c.runCached(slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "--json" }))
 	return e.stdout + e.stderr
 }
 
-// judge fails unless a changed command differs from its base, or an exception gives the reason.
-func (c *oneChange) judge(b base, change string, args []string) {
-	before, after := c.run(b.args()), c.run(args)
+// expectEffect fails unless a changed command differs from its base, or an exception gives the reason.
+func (c *oneChange) expectEffect(b baseCommand, change string, args []string) {
+	before, after := c.runCached(b.args()), c.runCached(args)
 	outcome := "silent"
 	switch {
 	case before.status != exitOK && before.status != exitRegression:
@@ -117,11 +119,11 @@ func (c *oneChange) judge(b base, change string, args []string) {
 		c.Errorf("%s, %s: it fails instead of being refused: %s", b.name, change, after.stderr)
 	case after.status == exitBadInput:
 		outcome = "refused"
-	case after.status != before.status, after.figures() != before.figures(), after.files != before.files:
+	case after.status != before.status, after.printedResults() != before.printedResults(), after.files != before.files:
 		outcome = "used"
-	case after.words() != before.words(), c.screen(args) != c.screen(b.args()):
+	case after.stderrAndFindings() != before.stderrAndFindings(), c.textOutput(args) != c.textOutput(b.args()):
 		outcome = "named"
-	case isExcepted(silences, b.name, change):
+	case isExcepted(silentChanges, b.name, change):
 		outcome = "excepted"
 	default:
 		c.Errorf("%s, %s: nothing shows it: use it, refuse it, name it, or give the reason in silences\n%q", b.name, change, args)
@@ -132,32 +134,32 @@ func (c *oneChange) judge(b base, change string, args []string) {
 	}
 }
 
-// exception says why the law, or the test, leaves out some changes of some commands. Both are lists of patterns.
-type exception struct{ commands, changes, why string }
+// changeException says why the law, or the test, leaves out some changes of some commands. Both are lists of patterns.
+type changeException struct{ commands, changes, why string }
 
-func isExcepted(list []exception, command, change string) bool {
+func isExcepted(list []changeException, command, change string) bool {
 	matches := func(patterns, name string) bool {
 		return slices.ContainsFunc(strings.Split(patterns, ", "), func(pattern string) bool {
 			ok, _ := path.Match(pattern, name)
 			return ok
 		})
 	}
-	return slices.ContainsFunc(list, func(e exception) bool {
+	return slices.ContainsFunc(list, func(e changeException) bool {
 		return e.why != "" && matches(e.commands, command) && matches(e.changes, change)
 	})
 }
 
-// base is a command that runs. If only is set, it is there for the flags that match that.
-type base struct{ name, line, only string }
+// baseCommand is a command that runs. If only is set, it is there for the flags that match that.
+type baseCommand struct{ name, line, only string }
 
-func (b base) args() []string { return strings.Fields(b.line) }
+func (b baseCommand) args() []string { return strings.Fields(b.line) }
 
-func (b base) takes(change string) bool {
-	return (b.only == "" || isExcepted([]exception{{"*", b.only, "listed"}}, b.name, change)) && !isExcepted(untried, b.name, change)
+func (b baseCommand) coversChange(change string) bool {
+	return (b.only == "" || isExcepted([]changeException{{"*", b.only, "listed"}}, b.name, change)) && !isExcepted(untriedChanges, b.name, change)
 }
 
-// without returns the base's arguments without a flag and its value.
-func (b base) without(flag string) []string {
+// argsWithout returns the base's arguments without a flag and its value.
+func (b baseCommand) argsWithout(flag string) []string {
 	args := b.args()
 	if i := slices.Index(args, flag); i >= 0 && flag != "--vary" && flag != "--set" {
 		return slices.Delete(args, i, i+2)
@@ -165,7 +167,7 @@ func (b base) without(flag string) []string {
 	return args
 }
 
-func (b base) command(t *testing.T) *cobra.Command {
+func (b baseCommand) findCommand(t *testing.T) *cobra.Command {
 	cmd, _, err := newRoot().Find(b.args())
 	if err != nil {
 		t.Fatal(err)
@@ -176,8 +178,8 @@ func (b base) command(t *testing.T) *cobra.Command {
 // keyInUsage matches the key for which the help says that a flag is short.
 var keyInUsage = regexp.MustCompile(`\(((?:trace|arrival|engine|latency|cluster|limits)\.[\w.]+|seed)\)`)
 
-// flag changes one flag, and then its key, which must do the same.
-func (c *oneChange) flag(b base, f *pflag.Flag, hasSet bool) {
+// checkFlag changes one flag, and then its key, which must do the same.
+func (c *oneChange) checkFlag(b baseCommand, f *pflag.Flag, hasSet bool) {
 	name := "--" + f.Name
 	value, ok := flagValues[b.name+" "+name]
 	if !ok {
@@ -193,9 +195,9 @@ func (c *oneChange) flag(b base, f *pflag.Flag, hasSet bool) {
 	case isSwitch:
 		args = append(b.args(), name)
 	default:
-		args = append(b.without(name), name, value)
+		args = append(b.argsWithout(name), name, value)
 	}
-	c.judge(b, name, args)
+	c.expectEffect(b, name, args)
 	key := "trace." + strings.ReplaceAll(f.Name, "-", "_")
 	if m := keyInUsage.FindStringSubmatch(f.Usage); m != nil {
 		key = m[1]
@@ -203,21 +205,21 @@ func (c *oneChange) flag(b base, f *pflag.Flag, hasSet bool) {
 	if _, isKey := keys.Lookup(new(config.Defaults()), key); !isKey || !hasSet || value == "" || isExcepted(unlikeKeys, b.name, name) {
 		return
 	}
-	byFlag, byKey := c.run(args), c.run(append(b.without(name), "--set", key+"="+value))
-	if byFlag.status != byKey.status || byFlag.figures() != byKey.figures() {
+	byFlag, byKey := c.runCached(args), c.runCached(append(b.argsWithout(name), "--set", key+"="+value))
+	if byFlag.status != byKey.status || byFlag.printedResults() != byKey.printedResults() {
 		c.Errorf("%s: %s %s and --set %s differ: status %d and %d; %s%s", b.name, name, value, key, byFlag.status, byKey.status, byFlag.stderr, byKey.stderr)
 	}
 }
 
 // changeAll changes each flag of a base, and a key of each section.
-func (c *oneChange) changeAll(b base) {
+func (c *oneChange) changeAll(b baseCommand) {
 	replay, recommend := newReplay().Flags(), newRecommend().Flags()
-	flags := b.command(c.T).LocalFlags()
+	flags := b.findCommand(c.T).LocalFlags()
 	hasSet := flags.Lookup("set") != nil && b.name != "trace generate" // that one has keys of its own
 	flags.VisitAll(func(f *pflag.Flag) {
 		needsServer := b.name == "sweep" && replay.Lookup(f.Name) != nil && recommend.Lookup(f.Name) == nil
-		if b.takes("--"+f.Name) && !needsServer && !isOtherToolsFlag(f) { // those have laws of their own
-			c.flag(b, f, hasSet)
+		if b.coversChange("--"+f.Name) && !needsServer && !isOtherToolsFlag(f) { // those have laws of their own
+			c.checkFlag(b, f, hasSet)
 		}
 	})
 	for _, assignments := range keyValues {
@@ -226,8 +228,8 @@ func (c *oneChange) changeAll(b base) {
 		for one := range strings.SplitSeq(assignments, " & ") {
 			args = append(args, "--set", one)
 		}
-		if hasSet && b.takes(key) {
-			c.judge(b, key, args)
+		if hasSet && b.coversChange(key) {
+			c.expectEffect(b, key, args)
 		}
 	}
 }
@@ -239,8 +241,8 @@ func TestNothingThatIsGivenIsDropped(t *testing.T) {
 	// A process has one working directory, so each base runs this test again in a process and a folder of its own.
 	const baseVariable = "REPRISE_TEST_BASE"
 	if i, err := strconv.Atoi(os.Getenv(baseVariable)); err == nil {
-		c := &oneChange{T: t, seen: map[string]effect{}, counts: map[string]int{}}
-		c.changeAll(bases[i])
+		c := &oneChange{T: t, seen: map[string]commandEffect{}, counts: map[string]int{}}
+		c.changeAll(baseCommands[i])
 		t.Logf("%d commands: %v", len(c.seen), c.counts)
 		return
 	}
@@ -251,7 +253,7 @@ func TestNothingThatIsGivenIsDropped(t *testing.T) {
 	newOneChange(t)
 	var running sync.WaitGroup
 	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
-	for i, b := range bases {
+	for i, b := range baseCommands {
 		child := exec.Command(program, fmt.Sprint("-test.v=", testing.Verbose()), "-test.run=^"+t.Name()+"$")
 		cores <- struct{}{}
 		running.Go(func() {
@@ -280,8 +282,8 @@ func TestEveryCommandAndSectionIsChanged(t *testing.T) {
 			walk(inner)
 		}
 		name := strings.TrimPrefix(cmd.CommandPath(), "reprise ")
-		hasBase := slices.ContainsFunc(bases, func(b base) bool { return b.only == "" && strings.HasPrefix(b.line+" ", name+" ") })
-		if cmd.HasLocalFlags() && cmd.HasParent() && !hasBase && !isExcepted(untried, name, "*") {
+		hasBase := slices.ContainsFunc(baseCommands, func(b baseCommand) bool { return b.only == "" && strings.HasPrefix(b.line+" ", name+" ") })
+		if cmd.HasLocalFlags() && cmd.HasParent() && !hasBase && !isExcepted(untriedChanges, name, "*") {
 			t.Errorf("%s: want a row in bases, or a reason in untried", name)
 		}
 	}
@@ -299,13 +301,13 @@ func TestEveryCommandAndSectionIsChanged(t *testing.T) {
 
 func TestEveryCommandNamesTheColumnsThatItDoesNotRead(t *testing.T) {
 	c := newOneChange(t)
-	for _, b := range bases {
+	for _, b := range baseCommands {
 		args := b.args()
 		readsLog := slices.Contains(args, "t.csv") || slices.Contains(args, "timed.csv")
 		if !readsLog || b.only != "" {
 			continue
 		}
-		if text := c.screen(args); !regexp.MustCompile(`not read:? +tenant, other`).MatchString(text) {
+		if text := c.textOutput(args); !regexp.MustCompile(`not read:? +tenant, other`).MatchString(text) {
 			t.Errorf("%s: want the row \"not read\":\n%s", b.name, text)
 		}
 	}
@@ -333,19 +335,19 @@ func newOneChange(t *testing.T) *oneChange {
 	files["t.csv"] = strings.Join(rows[:41], "\n")
 	files["u.csv"] = strings.Join(append([]string{header}, rows[41:70]...), "\n")
 	files["long.csv"] = strings.Join(rows, "\n")
-	c := &oneChange{T: t, seen: map[string]effect{}, counts: map[string]int{}}
-	c.write(files)
-	c.write(smallFiles)
-	for _, line := range preparations {
-		if e := c.run(strings.Fields(line)); e.status != exitOK {
+	c := &oneChange{T: t, seen: map[string]commandEffect{}, counts: map[string]int{}}
+	c.writeFiles(files)
+	c.writeFiles(smallFiles)
+	for _, line := range setupCommands {
+		if e := c.runCached(strings.Fields(line)); e.status != exitOK {
 			t.Fatalf("%s: %s", line, e.stderr)
 		}
 	}
-	c.write(map[string]string{"timed.csv": withTimes(t, rows, "a/per_request.csv")})
+	c.writeFiles(map[string]string{"timed.csv": withTimes(t, rows, "a/per_request.csv")})
 	return c
 }
 
-func (c *oneChange) write(files map[string]string) {
+func (c *oneChange) writeFiles(files map[string]string) {
 	for name, text := range files {
 		if err := os.WriteFile(name, []byte(text+"\n"), 0o600); err != nil {
 			c.Fatal(err)

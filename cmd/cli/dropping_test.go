@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// reprise runs a command line in this process and returns its exit code and output.
-func reprise(args ...string) (code int, stdout gjson.Result, stderr string) {
+// runInProcess runs a command line in this process and returns its exit code and output.
+func runInProcess(args ...string) (code int, stdout gjson.Result, stderr string) {
 	var out, errs bytes.Buffer
 	code = run(args, strings.NewReader(""), &out, &errs)
 	return code, gjson.Parse(out.String()), errs.String()
@@ -29,7 +29,7 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 	for i, shape := range []string{"--tasks 300 --rate 5", "--tasks 100 --turns 3 --rate 2"} {
 		args := append(strings.Fields("trace generate "+shape), "--out", traces[i],
 			"--set", "input={distribution: lognormal, mean: 300, std: 300, max: 4000}", "--set", "output={distribution: lognormal, mean: 30, std: 20, max: 200}")
-		if code, _, stderr := reprise(args...); code != exitOK {
+		if code, _, stderr := runInProcess(args...); code != exitOK {
 			t.Fatal(stderr)
 		}
 	}
@@ -44,7 +44,7 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 		{"cluster.faults=[{at_ms: %d, instance: 0, kind: crash}, {at_ms: %[1]d, instance: 1, kind: crash}]", 6000, 12000},
 	} {
 		for _, load := range []string{"", "--concurrency 1", "--set metrics.warm_up.seconds=3", "--set metrics.warm_up.tasks=5"} {
-			simulate := slices.Concat([]string{"simulate", pick(random, traces), "--instances", "2", "--slo", "ttft<=100ms", "--json", "-q"}, strings.Fields(load))
+			simulate := slices.Concat([]string{"simulate", pickRandom(random, traces), "--instances", "2", "--slo", "ttft<=100ms", "--json", "-q"}, strings.Fields(load))
 			setting := fmt.Sprintf(drop.format, drop.least+random.IntN(drop.most-drop.least))
 			dropping := slices.Concat(simulate, []string{"--set", setting, "--set", fmt.Sprint("latency.speedup=", 1+random.IntN(3))})
 			t.Run(setting+" "+load, func(t *testing.T) { checkDropping(t, random, simulate, dropping) })
@@ -52,23 +52,23 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 	}
 }
 
-func pick(random *rand.Rand, list []string) string { return list[random.IntN(len(list))] }
+func pickRandom(random *rand.Rand, list []string) string { return list[random.IntN(len(list))] }
 
 // checkDropping runs two simulations, and checks that the second wins no verdict and passes no gate.
 func checkDropping(t *testing.T, random *rand.Rand, full, dropping []string) {
 	dir := t.TempDir()
 	base, new := filepath.Join(dir, "base"), filepath.Join(dir, "new")
-	_, whole, _ := reprise(append(full, "--out", base)...)
-	_, part, stderr := reprise(append(dropping, "--out", new)...)
+	_, whole, _ := runInProcess(append(full, "--out", base)...)
+	_, part, stderr := runInProcess(append(dropping, "--out", new)...)
 	if whole.Get("measured.lost").Raw != "0" || !part.IsObject() || part.Get("total_output_tokens").Num >= whole.Get("total_output_tokens").Num {
 		t.Fatalf("want only the new side to drop work: %s, %s %s", whole.Get("measured"), part.Get("measured"), stderr)
 	}
-	figure := pick(random, []string{"p50_ttft", "p90_ttft", "p99_tpot", "p90_e2e", "mean_e2e", "p99_itl", "output_throughput", "goodput", "attainment", "gpu_hours"})
-	code, result, _ := reprise("compare", base, new, "--json", "--fail-on-regression", figure+"=1000%")
+	figure := pickRandom(random, []string{"p50_ttft", "p90_ttft", "p99_tpot", "p90_e2e", "mean_e2e", "p99_itl", "output_throughput", "goodput", "attainment", "gpu_hours"})
+	code, result, _ := runInProcess("compare", base, new, "--json", "--fail-on-regression", figure+"=1000%")
 	if verdicts := result.Get("figures.#.verdict").Raw; code != exitRegression || strings.Contains(verdicts, "faster") || strings.Contains(verdicts, "higher") {
 		t.Errorf("%s: exit code %d, verdicts %s", figure, code, verdicts)
 	}
-	_, result, _ = reprise("compare", new, base, "--json", "--primary", figure)
+	_, result, _ = runInProcess("compare", new, base, "--json", "--primary", figure)
 	if verdicts := result.Get("figures.#.verdict").Raw; verdicts == "" || strings.Contains(verdicts, "lower") { // or slower
 		t.Errorf("%s with the sides swapped: verdicts %s", figure, verdicts)
 	}
@@ -80,8 +80,8 @@ func checkDropping(t *testing.T, random *rand.Rand, full, dropping []string) {
 	if part.Get("measured.lost").Num > 0.11*part.Get("measured.calls").Num {
 		conditions = append(conditions, "p90_ttft>1000s", "p90_tpot>1000s", "p90_e2e>1000s")
 	}
-	code, _, stderr = reprise(append(dropping, "--fail-on", strings.Join(conditions[:4], ","))...)
-	_, _, more := reprise(append(dropping, "--fail-on", strings.Join(conditions[4:], ","))...)
+	code, _, stderr = runInProcess(append(dropping, "--fail-on", strings.Join(conditions[:4], ","))...)
+	_, _, more := runInProcess(append(dropping, "--fail-on", strings.Join(conditions[4:], ","))...)
 	if code != exitRegression || strings.Count(stderr+more, "--fail-on ") != len(conditions) {
 		t.Errorf("exit code %d, want all of %s to hold: %s%s", code, conditions, stderr, more)
 	}

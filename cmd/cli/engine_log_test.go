@@ -33,7 +33,7 @@ type loggedRun struct {
 
 func simulateForLog(t *testing.T, flags string, factor float64) (r loggedRun) {
 	dir := filepath.Join(t.TempDir(), "run")
-	quietly(t, fmt.Sprintf("simulate --gpu h100-sxm --model qwen3-8b --set output.passes=true --set latency.speedup=%v --out %s %s", 1/factor, dir, flags))
+	mustRunWithoutLeak(t, fmt.Sprintf("simulate --gpu h100-sxm --model qwen3-8b --set output.passes=true --set latency.speedup=%v --out %s %s", 1/factor, dir, flags))
 	r.summary = gjson.Parse(textIn(t, dir+"/summary.json"))
 	engine := gjson.Get(textIn(t, dir+"/run.json"), "config.engine")
 	r.cache = engine.Get("num_gpu_blocks").Num * engine.Get("block_size").Num
@@ -44,8 +44,8 @@ func simulateForLog(t *testing.T, flags string, factor float64) (r loggedRun) {
 	return r
 }
 
-// within counts the requests with an event in the ten seconds before a time, and sums up one of their columns.
-func (r loggedRun) within(seconds float64, event, column string) (count int, sum float64) {
+// windowTotals counts the requests with an event in the ten seconds before a time, and sums up one of their columns.
+func (r loggedRun) windowTotals(seconds float64, event, column string) (count int, sum float64) {
 	for _, row := range r.requests[1:] {
 		ms, _ := strconv.ParseFloat(row[slices.Index(r.requests[0], event)], 64)
 		if v, _ := strconv.ParseFloat(row[slices.Index(r.requests[0], column)], 64); math.Ceil(ms/10000) == seconds/10 {
@@ -77,9 +77,9 @@ func (r loggedRun) vllmLog(version, arguments string) string {
 			if pass.Get("t_start_ns").Num > now*1e9+1e7 { // the engine is idle
 				last = gjson.Result{}
 			}
-			begun, prompts := r.within(now, "first_token_ms", "input_tokens")
-			_, hits := r.within(now, "first_token_ms", "cached_tokens")
-			ended, _ := r.within(now, "end_ms", "end_ms")
+			begun, prompts := r.windowTotals(now, "first_token_ms", "input_tokens")
+			_, hits := r.windowTotals(now, "first_token_ms", "cached_tokens")
+			ended, _ := r.windowTotals(now, "end_ms", "end_ms")
 			allPrompts += prompts
 			allHits += hits
 			finished := fmt.Sprintf("Finished: %d reqs, ", ended)
@@ -132,7 +132,7 @@ func TestAPlantedFactorIsFoundInEachFormOfLog(t *testing.T) {
 		"vLLM 0.36": shared.vllmLog("0.36.0", ""),
 		"SGLang":    simulateForLog(t, "--engine sglang --input 2000 --output 600 --rate 1 --limit 100", plantedFactor).sglangLog(),
 	} {
-		factor := quietly(t, "fit --gpu h100-sxm --json", logFile(t, text)).Get("weights.0").Num
+		factor := mustRunWithoutLeak(t, "fit --gpu h100-sxm --json", logFile(t, text)).Get("weights.0").Num
 		t.Logf("%s: %.3f", form, factor)
 		if math.Abs(factor/plantedFactor-1) > 0.1 {
 			t.Errorf("%s: a factor of %.2f, want %.2f", form, factor, plantedFactor)
@@ -167,11 +167,11 @@ func TestALogAgreesWithItsRun(t *testing.T) {
 			log := r.vllmLog("0.36.0", fmt.Sprint(", 'max_num_seqs': ", c.slots))
 			start := strings.Join(strings.SplitAfter(log, "\n")[:3], "")
 			a, b := pod("a ", log), pod("b ", start+"INFO: Application startup complete.")
-			answer := quietly(t, "explain --gpu h100-sxm --json", logFile(t, a+b))
+			answer := mustRunWithoutLeak(t, "explain --gpu h100-sxm --json", logFile(t, a+b))
 			text := answer.Get("text").Str
 			expect.Equal(t, text, answer.Get("log.limit").Str, c.limit)
 			expect.Equal(t, text, answer.Get("limits").Exists(), c.limit != "")
-			expect.Equal(t, "in another order", quietly(t, "explain --gpu h100-sxm --json", logFile(t, b+a)).Get("text").Str, text)
+			expect.Equal(t, "in another order", mustRunWithoutLeak(t, "explain --gpu h100-sxm --json", logFile(t, b+a)).Get("text").Str, text)
 			if c.lifted != "" {
 				lifted := simulateForLog(t, slots+c.flags+" --set engine."+c.lifted, c.factor)
 				expect.Equal(t, "lifting halves the TTFT", 2*lifted.summary.Get("mean_ttft_ms").Num < r.summary.Get("mean_ttft_ms").Num, true)
@@ -186,19 +186,19 @@ func TestNoRouterChangesWhatALogShows(t *testing.T) {
 	const holdingRouter = " --router kv_router --set cluster.router.queue_threshold=0"
 	const verdict = "[text,log,limits]"
 
-	routed := quietly(t, explain+holdingRouter)
+	routed := mustRunWithoutLeak(t, explain+holdingRouter)
 	expect.Says(t, "findings", routed.Get("findings").Raw, "--router has no effect")
-	expect.Equal(t, "verdict", routed.Get(verdict).Raw, quietly(t, explain).Get(verdict).Raw)
+	expect.Equal(t, "verdict", routed.Get(verdict).Raw, mustRunWithoutLeak(t, explain).Get(verdict).Raw)
 }
 
 // With -update, this writes the sample anew.
 func TestTheSampleLogQueuesBehindItsLimit(t *testing.T) {
 	const sample = "../../examples/server.log"
-	if *update {
+	if *updateGenerated {
 		r := simulateForLog(t, "--set engine.max_num_seqs=16 --input 1000 --output 300 --rate 4.8 --limit 1500", 1.1)
 		expect.NoError(t, os.WriteFile(sample, []byte(r.vllmLog("0.36.0", ", 'max_num_seqs': 16")), 0o666))
 	}
-	answer := quietly(t, "explain --gpu h100-sxm --json "+sample)
+	answer := mustRunWithoutLeak(t, "explain --gpu h100-sxm --json "+sample)
 	expect.Same(t, "verdict", answer.Get("[normal,log.limit,loads.0.queued,loads.0.tpot_ms.position]").Raw, `[false,"max_num_seqs",true,"within"]`)
 }
 
@@ -214,7 +214,7 @@ func TestRealLogsGiveTheirSpeed(t *testing.T) {
 		if strings.HasPrefix(name, "vllm") {
 			command += " --set engine.vllm.async_scheduling=true"
 		}
-		speed := quietly(t, command, filepath.Join(dir, name)).Get("log.speed")
+		speed := mustRunWithoutLeak(t, command, filepath.Join(dir, name)).Get("log.speed")
 		off := speed.Get("factor").Num/want.Get("trial_factor").Num - 1
 		if want.Get("gpu").Str == "a40" { // the prediction for its PCIe links has since grown by 3.5 %
 			off = 1.035*(1+off) - 1
@@ -237,10 +237,10 @@ func TestNoCommandQuotesALog(t *testing.T) {
 	const server = " --gpu h100-sxm --model qwen3-8b"
 	const load = server + " --input 10 --output 2 --rate 1 --limit 5"
 	for _, line := range []string{
-		"INFO 03-02 09:00:00 [a.py:1] non-default args: {'api_key': ['" + planted + "'], 'model': 'Qwen/Qwen3-8B'}",
-		"[2026-03-02 09:00:00] server_args=ServerArgs(api_key='" + planted + "', model_path='Qwen/Qwen3-8B')",
-		planted + " | INFO 03-02 09:00:00 [a.py:1] vLLM API server version 0.12.0",
-		"INFO 03-02 09:00:00 [logger.py:1] Received request 1: prompt: '" + planted + ", b', params: SamplingParams(n=1)",
+		"INFO 03-02 09:00:00 [a.py:1] non-default args: {'api_key': ['" + plantedSecret + "'], 'model': 'Qwen/Qwen3-8B'}",
+		"[2026-03-02 09:00:00] server_args=ServerArgs(api_key='" + plantedSecret + "', model_path='Qwen/Qwen3-8B')",
+		plantedSecret + " | INFO 03-02 09:00:00 [a.py:1] vLLM API server version 0.12.0",
+		"INFO 03-02 09:00:00 [logger.py:1] Received request 1: prompt: '" + plantedSecret + ", b', params: SamplingParams(n=1)",
 	} {
 		path := logFile(t, line+"\n"+line+"\n")
 		for _, command := range []string{
@@ -251,7 +251,7 @@ func TestNoCommandQuotesALog(t *testing.T) {
 		} {
 			var shown bytes.Buffer
 			run(strings.Fields(strings.ReplaceAll(command, "LOG", path)), strings.NewReader(line), &shown, &shown)
-			for _, part := range []string{planted, "09:00", "unknown flag", "unknown command"} {
+			for _, part := range []string{plantedSecret, "09:00", "unknown flag", "unknown command"} {
 				if strings.Contains(shown.String(), part) {
 					t.Errorf("%s: %s", command, &shown)
 					break

@@ -103,14 +103,14 @@ func TestAFleetFlagAndItsAliasesGiveTheRunOfItsKey(t *testing.T) {
 	for _, row := range tunable.FlagsIn(tunable.Fleet) {
 		sample := sampleOf(t, row)
 		command := "simulate --json" + lawFleet + lawRequests + sample.beside
-		byKey := quietly(t, command, "--set", row.Key+"="+sample.value)
-		if byKey.Raw == quietly(t, command).Raw {
+		byKey := mustRunWithoutLeak(t, command, "--set", row.Key+"="+sample.value)
+		if byKey.Raw == mustRunWithoutLeak(t, command).Raw {
 			t.Errorf("the sample of --%s changes nothing", row.Name)
 		}
 
 		command = strings.Replace(command, "--"+row.Name+" 1", "", 1)
 		for _, name := range append([]string{row.Name}, row.Aliases...) {
-			expectSameRun(t, name, quietly(t, command, "--"+name, sample.value), byKey)
+			expectSameRun(t, name, mustRunWithoutLeak(t, command, "--"+name, sample.value), byKey)
 		}
 	}
 }
@@ -128,9 +128,9 @@ func TestAnEnginesFlagGivesTheRunOfItsServerCommand(t *testing.T) {
 			flag := "--" + row.Name + "=" + sample.value
 			server := engine + " serve " + sample.beside
 
-			inCommand := quietly(t, command, "--server-command", server+" "+shell.Quote(flag))
-			alone := quietly(t, command+sample.beside, "--engine", engine, flag)
-			besideCommand := quietly(t, command, "--server-command", server, flag)
+			inCommand := mustRunWithoutLeak(t, command, "--server-command", server+" "+shell.Quote(flag))
+			alone := mustRunWithoutLeak(t, command+sample.beside, "--engine", engine, flag)
+			besideCommand := mustRunWithoutLeak(t, command, "--server-command", server, flag)
 
 			expectSameRun(t, flag+" for "+model, alone, inCommand)
 			expectSameRun(t, flag+" beside a command for "+model, besideCommand, inCommand)
@@ -150,11 +150,11 @@ func TestAListGivesTheSweepOfVaryAndTheRunsOfItsValues(t *testing.T) {
 		setup = regexp.MustCompile(flag+` \S+`).ReplaceAllString(setup, "")
 		list := sample.value + "," + sample.other
 
-		byList := quietly(t, "sweep"+setup, flag, list)
+		byList := mustRunWithoutLeak(t, "sweep"+setup, flag, list)
 
-		expectSameRun(t, flag, byList, quietly(t, "sweep"+setup, "--vary", row.Name+"="+list))
+		expectSameRun(t, flag, byList, mustRunWithoutLeak(t, "sweep"+setup, "--vary", row.Name+"="+list))
 		for i, value := range []string{sample.value, sample.other} {
-			single := quietly(t, "simulate"+setup, flag, value)
+			single := mustRunWithoutLeak(t, "simulate"+setup, flag, value)
 			for _, metric := range []string{"mean_ttft_ms", "p99_tpot_ms"} {
 				expect.Near(t, flag+" "+value, byList.Get("rows").Array()[i].Get(metric).Num, single.Get(metric).Num)
 			}
@@ -184,7 +184,7 @@ func TestOtherSpellingsOfALoadGiveTheSameRun(t *testing.T) {
 		},
 	} {
 		command := c.command + " --json" + lawFleet
-		expectSameRun(t, c.typed, quietly(t, command+c.typed), quietly(t, command+c.meant))
+		expectSameRun(t, c.typed, mustRunWithoutLeak(t, command+c.typed), mustRunWithoutLeak(t, command+c.meant))
 	}
 }
 
@@ -193,8 +193,8 @@ func TestARequestCountIsReachedAndALimitThatIsNotIsNamed(t *testing.T) {
 	for _, load := range []string{"--rate 5", "--rate 5 --cached 60%", "--rate 5 --concurrency 4", "--users 200"} {
 		command := "simulate --json --input 100 --output 4" + lawFleet + load
 
-		counted := quietly(t, command, "--num-prompts", "6000")
-		capped := quietly(t, command, "--limit", "6000")
+		counted := mustRunWithoutLeak(t, command, "--num-prompts", "6000")
+		capped := mustRunWithoutLeak(t, command, "--limit", "6000")
 
 		expect.Equal(t, load, counted.Get("accounting.offered").Int(), 6000)
 		expect.Says(t, load, capped.Get(`findings.#(code=="no_effect").text`).Str, "6,000 requests was not reached")

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/config"
 )
 
-// documented lists the commands below cmd, except those that only hold subcommands.
-func documented(cmd *cobra.Command) (all []*cobra.Command) {
+// documentedCommands lists the commands below cmd, except those that only hold subcommands.
+func documentedCommands(cmd *cobra.Command) (all []*cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		if sub.Hidden || sub.Name() == "completion" {
 			continue
@@ -21,7 +21,7 @@ func documented(cmd *cobra.Command) (all []*cobra.Command) {
 		if !sub.HasSubCommands() || sub.HasLocalFlags() {
 			all = append(all, sub)
 		}
-		all = append(all, documented(sub)...)
+		all = append(all, documentedCommands(sub)...)
 	}
 	return all
 }
@@ -48,7 +48,7 @@ func headingsInHelp(t *testing.T, cmd *cobra.Command) map[string]string {
 func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 	var reading cobra.Command
 	new(traceFlags).add(&reading)
-	for _, cmd := range documented(newRoot()) {
+	for _, cmd := range documentedCommands(newRoot()) {
 		headings := headingsInHelp(t, cmd)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			same := reading.Flag(flag.Name)
@@ -65,7 +65,7 @@ func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 func TestFlagsNameExistingKeys(t *testing.T) {
 	named := regexp.MustCompile(`\b(?:arrival|cluster|engine|latency|limits|metrics|output|sla|trace)(?:\.\w+)+`)
 	seen := 0
-	for _, cmd := range documented(newRoot()) {
+	for _, cmd := range documentedCommands(newRoot()) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 			for _, key := range named.FindAllString(flag.Usage, -1) {
 				seen++

@@ -31,7 +31,7 @@ func TestScripts(t *testing.T) {
 }
 
 var scriptCommands = map[string]func(*testscript.TestScript, bool, []string){
-	"exits": exits, "transcript": transcript, "server": servers, "hub": mockHub, "await-bytes": awaitBytes, "await-reader": awaitReader,
+	"exits": expectExitCode, "transcript": runTranscript, "server": startScriptServer, "hub": mockHub, "await-bytes": awaitBytes, "await-reader": awaitReader,
 }
 
 // slowScripts are those that "make test" leaves out. The others still run the main path of each command.
@@ -53,10 +53,10 @@ func setUpScript(env *testscript.Env) error {
 	return withExamples(env)
 }
 
-// exits runs a command and checks its exit code:
+// expectExitCode runs a command and checks its exit code:
 //
 //	exits 2 reprise simulate wrong.yaml
-func exits(ts *testscript.TestScript, neg bool, args []string) {
+func expectExitCode(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exits CODE COMMAND...")
 	}

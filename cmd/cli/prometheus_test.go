@@ -74,9 +74,9 @@ func outputsOf(t *testing.T, dir, line string) (stdout, stderr string) {
 
 const callsAndTokens = "[calls,input_tokens,output_tokens]"
 
-// backfill has 150 minutes of three servers, which finish a request of 300 and 7 tokens between two scrapes. The second
+// backfillMetrics has 150 minutes of three servers, which finish a request of 300 and 7 tokens between two scrapes. The second
 // restarts, and the third has another model.
-func backfill(start time.Time) []byte {
+func backfillMetrics(start time.Time) []byte {
 	var text []byte
 	for pod, model := range []string{"chat", "chat", "code"} {
 		for name, each := range map[string]int{
@@ -98,7 +98,7 @@ func backfill(start time.Time) []byte {
 func TestABackfilledPrometheusGivesItsRequestsAcrossARestart(t *testing.T) {
 	needPrometheus(t)
 	dir := t.TempDir()
-	expect.NoError(t, os.WriteFile(filepath.Join(dir, "samples"), backfill(time.Date(2025, 3, 2, 9, 0, 0, 0, time.UTC)), 0o600))
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, "samples"), backfillMetrics(time.Date(2025, 3, 2, 9, 0, 0, 0, time.UTC)), 0o600))
 	outputsOf(t, dir, "promtool tsdb create-blocks-from openmetrics samples data")
 	host, stop := startPrometheus(t, dir, "")
 	source := " http://SECRET:SECRET@" + host + "/?key=SECRET --match model_name=chat --period 2025-03-01T00:00:00Z..2025-03-02T12:00:00Z --json"

@@ -33,7 +33,7 @@ func newShellRecording(t *testing.T, script string) *shellRecording {
 	}
 
 	cmd := exec.CommandContext(t.Context(),
-		"reprise", "record", "--upstream", echo(t), "--out", "t.jsonl", "--", "sh", "-c", defineCall+script)
+		"reprise", "record", "--upstream", startFakeUpstream(t), "--out", "t.jsonl", "--", "sh", "-c", defineCall+script)
 	cmd.Dir = t.TempDir()
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	return &shellRecording{Cmd: cmd}
@@ -147,7 +147,7 @@ func TestTheTraceIsWrittenHoweverTheAgentEnds(t *testing.T) {
 
 func TestAProxyVariableCarriesNoCallPastTheRecorder(t *testing.T) {
 	recording := newShellRecording(t, "call one")
-	recording.Env = append(recording.Env, "http_proxy="+echo(t), "no_proxy=intranet")
+	recording.Env = append(recording.Env, "http_proxy="+startFakeUpstream(t), "no_proxy=intranet")
 
 	recording.startWithoutTerminal(t)
 

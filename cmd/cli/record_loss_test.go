@@ -19,13 +19,13 @@ import (
 	"testing"
 )
 
-// limited returns a reprise command that runs under a ulimit, such as "-f 8".
-func limited(limit string, args ...string) *exec.Cmd {
+// commandWithUlimit returns a reprise command that runs under a ulimit, such as "-f 8".
+func commandWithUlimit(limit string, args ...string) *exec.Cmd {
 	return exec.Command("sh", append([]string{"-c", "ulimit " + limit + ` && exec reprise "$@"`, "sh"}, args...)...)
 }
 
-// signalled sends a signal and returns the exit code.
-func signalled(cmd *exec.Cmd, s os.Signal, ended chan struct{}) int {
+// signalAndWait sends a signal and returns the exit code.
+func signalAndWait(cmd *exec.Cmd, s os.Signal, ended chan struct{}) int {
 	cmd.Process.Signal(s)
 	<-ended
 	cmd.Wait()
@@ -38,11 +38,11 @@ func TestCallsLostToAFullDiskAreCounted(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, end := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM, syscall.SIGKILL} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
-		cmd, address, stderr, ended := startListening(t, limited(fmt.Sprint("-f ", 3+random.IntN(20)), "record", "--listen", "127.0.0.1:0", "--upstream", echo(t), "--out", out))
+		cmd, address, stderr, ended := startListening(t, commandWithUlimit(fmt.Sprint("-f ", 3+random.IntN(20)), "record", "--listen", "127.0.0.1:0", "--upstream", startFakeUpstream(t), "--out", out))
 		for i := range calls {
-			ask(t, address, fmt.Sprint(i))
+			postCompletion(t, address, fmt.Sprint(i))
 		}
-		code := signalled(cmd, end, ended)
+		code := signalAndWait(cmd, end, ended)
 		output, err := exec.Command("reprise", "record", "finish", out+".journal", "--out", out, "--overwrite", "-q").CombinedOutput()
 		text, _ := os.ReadFile(out)
 		want := fmt.Sprint(" ", calls-bytes.Count(text, []byte(`"llm"`)), " calls could not be written")
@@ -56,7 +56,7 @@ func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 3 {
 		out, killAt := filepath.Join(t.TempDir(), "t.jsonl"), 1+random.Int64N(60)
-		cmd, address, _, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
+		cmd, address, _, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
 		var answered atomic.Int64
 		var clients sync.WaitGroup
 		for range 4 {
@@ -74,7 +74,7 @@ func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 			})
 		}
 		clients.Wait()
-		signalled(cmd, syscall.SIGKILL, ended)
+		signalAndWait(cmd, syscall.SIGKILL, ended)
 		output, err := exec.Command("reprise", "record", "finish", out+".journal", "--out", out).CombinedOutput()
 		text, _ := os.ReadFile(out)
 		if kept := int64(bytes.Count(text, []byte(`"llm"`))); err != nil || kept < max(killAt, answered.Load()) {
@@ -84,14 +84,14 @@ func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 }
 
 func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
-	dir, server := t.TempDir(), echo(t)
+	dir, server := t.TempDir(), startFakeUpstream(t)
 	out := filepath.Join(dir, "t.jsonl")
 	cmd, address, _, ended := startRecorder(t, "--upstream", server, "--out", out)
-	ask(t, address, "one")
+	postCompletion(t, address, "one")
 	if output, _ := exec.Command("reprise", "record", "--listen", "127.0.0.1:0", "--upstream", server, "--out", out).CombinedOutput(); !bytes.Contains(output, []byte("another recorder is writing")) {
 		t.Errorf("a second recorder: %s", output)
 	}
-	signalled(cmd, syscall.SIGTERM, ended)
+	signalAndWait(cmd, syscall.SIGTERM, ended)
 	derive := exec.Command("sh", "-ec", "umask 022; reprise trace convert t.jsonl -o c.jsonl; reprise simulate --trace c.jsonl --out run; find ./* -perm -040 -o -perm -004 > public")
 	derive.Dir = dir
 	if output, err := derive.CombinedOutput(); err != nil {
@@ -101,37 +101,37 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 		t.Errorf("others can read\n%s", public)
 	}
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
-	ask(t, address, "one")
-	ask(t, address, "two")
-	if code := signalled(cmd, os.Interrupt, ended); code != exitFailed || !strings.Contains(stderr.String(), "prompt: got two, recorded one\nreprise: 1 of 1 response played") {
+	postCompletion(t, address, "one")
+	postCompletion(t, address, "two")
+	if code := signalAndWait(cmd, os.Interrupt, ended); code != exitFailed || !strings.Contains(stderr.String(), "prompt: got two, recorded one\nreprise: 1 of 1 response played") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
 
 func TestThePlayerNamesTheFirstCallThatWasNotPlayed(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
-	cmd, address, _, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
+	cmd, address, _, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
 	for _, prompt := range []string{"one", "two", "three"} {
-		ask(t, address, prompt)
+		postCompletion(t, address, prompt)
 	}
-	signalled(cmd, syscall.SIGTERM, ended)
+	signalAndWait(cmd, syscall.SIGTERM, ended)
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
-	ask(t, address, "one")
+	postCompletion(t, address, "one")
 	const want = "2 recorded calls not played; the first is call s2/0"
-	if code := signalled(cmd, os.Interrupt, ended); code != 0 || !strings.Contains(stderr.String(), want) {
+	if code := signalAndWait(cmd, os.Interrupt, ended); code != 0 || !strings.Contains(stderr.String(), want) {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
 
 func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
-	cmd, address, _, ended := startRecorder(t, "--upstream", echo(t), "--out", out, "--keep-journal")
-	ask(t, address, "one")
-	ask(t, address, "two")
-	ask(t, address, "three")
-	signalled(cmd, syscall.SIGTERM, ended)
+	cmd, address, _, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out, "--keep-journal")
+	postCompletion(t, address, "one")
+	postCompletion(t, address, "two")
+	postCompletion(t, address, "three")
+	signalAndWait(cmd, syscall.SIGTERM, ended)
 	finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite", "-q"}
-	wantExit(t, limited("-f 0", finish...), exitFailed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
+	wantExit(t, commandWithUlimit("-f 0", finish...), exitFailed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
 	text, _ := os.ReadFile(out + ".journal")
 	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
 	wantExit(t, exec.Command("reprise", finish...), exitFailed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)
@@ -153,9 +153,9 @@ func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) 
 	for _, source := range [][]string{{"--upstream", server.URL}, {"--tokenizer", "../../tokenize/testdata"}} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.Listener.Addr().String()+"/v1", "--out", out)
-		ask(t, address, "one")
-		ask(t, address, "two")
-		if code := signalled(cmd, os.Interrupt, ended); code != exitOK || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
+		postCompletion(t, address, "one")
+		postCompletion(t, address, "two")
+		if code := signalAndWait(cmd, os.Interrupt, ended); code != exitOK || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
 			t.Errorf("exit %d: %s", code, stderr)
 		}
 		finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite"}

@@ -69,8 +69,8 @@ func startListening(t *testing.T, cmd *exec.Cmd) (_ *exec.Cmd, address string, s
 	return cmd, address, stderr, ended
 }
 
-// echo starts a server that returns token ids, and stalls on the prompt "slow".
-func echo(t *testing.T) (url string) {
+// startFakeUpstream starts a server that returns token ids, and stalls on the prompt "slow".
+func startFakeUpstream(t *testing.T) (url string) {
 	release := make(chan struct{})
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		body, _ := io.ReadAll(req.Body)
@@ -87,8 +87,8 @@ func echo(t *testing.T) (url string) {
 	return s.URL
 }
 
-// ask sends a completion and reads the whole answer.
-func ask(t *testing.T, address, prompt string) {
+// postCompletion sends a completion and reads the whole answer.
+func postCompletion(t *testing.T, address, prompt string) {
 	t.Helper()
 	resp, err := http.Post(address+"/v1/completions", "application/json", strings.NewReader(`{"model":"m","prompt":"`+prompt+`"}`))
 	if err != nil {
@@ -102,9 +102,9 @@ func ask(t *testing.T, address, prompt string) {
 
 func TestARecordingEndsWithCtrlC(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl.zst")
-	cmd, address, stderr, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
-	ask(t, address, "one")
-	ask(t, address, "two")
+	cmd, address, stderr, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
+	postCompletion(t, address, "one")
+	postCompletion(t, address, "two")
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
@@ -149,8 +149,8 @@ func TestARecorderRefusesItselfAsUpstream(t *testing.T) {
 
 func TestARecordingWithoutATraceNamesTheJournal(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
-	cmd, address, stderr, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
-	ask(t, address, "one")
+	cmd, address, stderr, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
+	postCompletion(t, address, "one")
 	if err := os.Mkdir(out, 0o700); err != nil { // blocks the trace's path
 		t.Fatal(err)
 	}
@@ -171,10 +171,10 @@ func TestARecordingWithoutATraceNamesTheJournal(t *testing.T) {
 // After kill -9, every finished call is on disk.
 func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
-	cmd, address, stderr, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
+	cmd, address, stderr, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
 	const calls = 20
 	for i := range calls {
-		ask(t, address, fmt.Sprint("call ", i))
+		postCompletion(t, address, fmt.Sprint("call ", i))
 	}
 	go func() {
 		resp, err := http.Post(address+"/v1/completions", "application/json", strings.NewReader(`{"prompt":"slow"}`))
@@ -219,8 +219,8 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 // A second Ctrl-C skips the wait for open calls and prints the recovery command.
 func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
-	cmd, address, stderr, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
-	ask(t, address, "one")
+	cmd, address, stderr, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
+	postCompletion(t, address, "one")
 	go func() {
 		resp, err := http.Post(address+"/v1/completions", "application/json", strings.NewReader(`{"prompt":"slow"}`))
 		if err == nil {

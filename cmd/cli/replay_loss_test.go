@@ -21,9 +21,9 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// replaying starts a server that passes each call's number, from 1, to seen. It returns the
+// startReplayTarget starts a server that passes each call's number, from 1, to seen. It returns the
 // arguments that replay 60 calls on it into out.
-func replaying(t *testing.T, seen func(n int, server *httptest.Server)) (args []string, out string) {
+func startReplayTarget(t *testing.T, seen func(n int, server *httptest.Server)) (args []string, out string) {
 	var calls atomic.Int64
 	server := httptest.NewUnstartedServer(nil)
 	server.Config.Handler = livetest.New(livetest.Options{Faults: func(r *livetest.Received) livetest.Faults {
@@ -51,7 +51,7 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 2 {
 		done, reached, killed := 1+random.IntN(58), make(chan bool), make(chan bool)
-		args, out := replaying(t, func(n int, _ *httptest.Server) {
+		args, out := startReplayTarget(t, func(n int, _ *httptest.Server) {
 			if n == 60+done+1 {
 				close(reached)
 				<-killed
@@ -85,15 +85,15 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 }
 
 func TestAReplayNamesTheLimitsOfItsClient(t *testing.T) {
-	args, out := replaying(t, nil)
-	wantExit(t, limited("-n 64", append(args, "--concurrency", "60")...), exitBadInput, "raise the limit first: ulimit -n 84")
-	wantExit(t, limited("-f 20", args...), exitFailed, "TTFT.*reprise replay finish")
+	args, out := startReplayTarget(t, nil)
+	wantExit(t, commandWithUlimit("-n 64", append(args, "--concurrency", "60")...), exitBadInput, "raise the limit first: ulimit -n 84")
+	wantExit(t, commandWithUlimit("-f 20", args...), exitFailed, "TTFT.*reprise replay finish")
 	wantExit(t, exec.Command("reprise", "replay", "finish", out), exitOK, `[1-9]\d* completed`)
 	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--max-lag", "1ns", "--allow-unfaithful")...), exitFailed, `\[invalid_run\].*the run is invalid: .* later than --max-lag`)
 }
 
 func TestAnOutageIsReported(t *testing.T) {
-	args, _ := replaying(t, func(n int, server *httptest.Server) {
+	args, _ := startReplayTarget(t, func(n int, server *httptest.Server) {
 		if n >= 3 {
 			server.Listener.Close()
 			server.CloseClientConnections()
@@ -103,7 +103,7 @@ func TestAnOutageIsReported(t *testing.T) {
 }
 
 func TestAnOutageReplacesNoResult(t *testing.T) {
-	args, out := replaying(t, func(n int, server *httptest.Server) {
+	args, out := startReplayTarget(t, func(n int, server *httptest.Server) {
 		if n >= 60+50 {
 			server.Listener.Close()
 			server.CloseClientConnections()
@@ -119,6 +119,6 @@ func TestAnOutageReplacesNoResult(t *testing.T) {
 func TestLostSpansFailAReplay(t *testing.T) {
 	collector := httptest.NewServer(http.NotFoundHandler())
 	defer collector.Close()
-	args, _ := replaying(t, nil)
+	args, _ := startReplayTarget(t, nil)
 	wantExit(t, exec.Command("reprise", append(args, "--otlp", collector.URL)...), exitFailed, "--otlp: the spans of 60 tasks did not reach")
 }

@@ -26,18 +26,18 @@ func filesWithSecrets(t *testing.T) map[string]string {
 	vllm := unusualServers["vllm"]
 	sglang := unusualServers["sglang"]
 	return map[string]string{
-		"start.sh": "#!/bin/sh\nexport PGPASSWORD=" + plantedNumber + " MYAPIKEY=/" + planted + "2\n" +
-			"CUDA_VISIBLE_DEVICES=0,1 vllm serve Qwen/Qwen3-8B -tp 2 --api-key " + planted + "\n",
-		"command.txt":  "vllm serve Qwen/Qwen3-8B --api-key " + planted + "\n",
-		"keys.env":     "KEYS=" + planted + "," + planted + "2\nMORE_KEYS=a,b," + planted + "\n",
-		"Dockerfile":   `CMD ["vllm", "serve", "Qwen/Qwen3-8B", "--api-key", "` + planted + `"]` + "\n",
-		"compose.yaml": "services:\n  chat:\n    image: " + vllm.image + "\n    command: [--model, Qwen/Qwen3-8B, --api-key, " + planted + "]\n",
+		"start.sh": "#!/bin/sh\nexport PGPASSWORD=" + plantedNumber + " MYAPIKEY=/" + plantedSecret + "2\n" +
+			"CUDA_VISIBLE_DEVICES=0,1 vllm serve Qwen/Qwen3-8B -tp 2 --api-key " + plantedSecret + "\n",
+		"command.txt":  "vllm serve Qwen/Qwen3-8B --api-key " + plantedSecret + "\n",
+		"keys.env":     "KEYS=" + plantedSecret + "," + plantedSecret + "2\nMORE_KEYS=a,b," + plantedSecret + "\n",
+		"Dockerfile":   `CMD ["vllm", "serve", "Qwen/Qwen3-8B", "--api-key", "` + plantedSecret + `"]` + "\n",
+		"compose.yaml": "services:\n  chat:\n    image: " + vllm.image + "\n    command: [--model, Qwen/Qwen3-8B, --api-key, " + plantedSecret + "]\n",
 		"pod.yaml": "apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec:\n  containers:\n  - name: a\n    image: " + vllm.image +
-			"\n    args: [Qwen/Qwen3-8B]\n    env: [{name: VLLM_API_KEY, value: " + planted + "}, {name: PGPASSWORD, value: '" + plantedNumber + "'}]\n",
-		"vllm.yaml":  "api-key: " + planted + "\nmodel: Qwen/Qwen3-8B\n",
+			"\n    args: [Qwen/Qwen3-8B]\n    env: [{name: VLLM_API_KEY, value: " + plantedSecret + "}, {name: PGPASSWORD, value: '" + plantedNumber + "'}]\n",
+		"vllm.yaml":  "api-key: " + plantedSecret + "\nmodel: Qwen/Qwen3-8B\n",
 		"vllm.log":   vllm.start,
 		"sglang.log": sglang.start,
-		"both.log":   "non-default args: {'model': 'Qwen/Qwen3-8B', 'api_key': ['" + planted + "']}\n" + textIn(t, "../../examples/benchmark.txt"),
+		"both.log":   "non-default args: {'model': 'Qwen/Qwen3-8B', 'api_key': ['" + plantedSecret + "']}\n" + textIn(t, "../../examples/benchmark.txt"),
 		"info.json":  sglang.page,
 	}
 }
@@ -99,7 +99,7 @@ func TestNoCommandShowsASecretOfAnyFile(t *testing.T) {
 				}
 				return err
 			}))
-			for _, unwanted := range []string{planted[:6], plantedNumber, "unknown flag"} { // a message may cut the secret short
+			for _, unwanted := range []string{plantedSecret[:6], plantedNumber, "unknown flag"} { // a message may cut the secret short
 				if at := strings.Index(shown, unwanted); at >= 0 {
 					t.Errorf("%v shows %q", args, shown[max(0, at-200):at+len(unwanted)])
 				}
@@ -131,9 +131,9 @@ func TestAResultWithinAServersLogNeedsOnlyTheGPU(t *testing.T) {
 	both := textIn(t, "../../examples/server.log") + textIn(t, "../../examples/benchmark.txt")
 	t.Chdir(t.TempDir())
 	expect.NoError(t, os.WriteFile("both.log", []byte(both), 0o666))
-	answer := quietly(t, "explain both.log --gpu h100-sxm --json")
+	answer := mustRunWithoutLeak(t, "explain both.log --gpu h100-sxm --json")
 	expect.Says(t, "server", answer.Get("server").Str, "Qwen3-8B")
 	expect.Equal(t, "TTFT", answer.Get("loads.0.ttft_ms.measured").Num, 2787.13)
-	card := quietly(t, "fit both.log --gpu h100-sxm --model qwen3-8b --json")
+	card := mustRunWithoutLeak(t, "fit both.log --gpu h100-sxm --model qwen3-8b --json")
 	expect.Equal(t, "max_num_seqs", card.Get(`description.keys.engine\.max_num_seqs`).Num, 16.0)
 }

@@ -29,14 +29,14 @@ func startServer(env *testscript.Env, name string, o livetest.Options) error {
 	return nil
 }
 
-// servers starts a server and puts its URL into a variable:
+// startScriptServer starts a server and puts its URL into a variable:
 //
 //	server NAME plugin cached times context=100 wrong=2 refuse=reason unavailable=1 per_output=5ms
 //
 // Words enable capabilities, and key=value pairs inject faults: wrong=2 writes another token at
 // position 2 of every call but the probe's, refuse returns 400 for them, unavailable answers their
 // first attempts with 503, stall=3 sends nothing after token 3.
-func servers(ts *testscript.TestScript, neg bool, args []string) {
+func startScriptServer(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: server NAME [WORD...]")
 	}

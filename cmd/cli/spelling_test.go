@@ -36,7 +36,7 @@ func TestEveryFormatGivesTheSameResultInAnySpelling(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		spellings := rapid.Custom(func(t *rapid.T) []byte { return speller{t}.file(file, string(clean)) })
+		spellings := rapid.Custom(func(t *rapid.T) []byte { return randomSpeller{t}.respellFile(file, string(clean)) })
 		t.Run(file, func(t *testing.T) {
 			defer os.WriteFile(file, clean, 0o666)
 			want := resultOf(t, command)
@@ -65,26 +65,26 @@ func resultOf(t *testing.T, command string) string {
 	return incidental.ReplaceAllString(out.String(), "")
 }
 
-// speller makes the random choices of one file.
-type speller struct{ *rapid.T }
+// randomSpeller makes the random choices of one file.
+type randomSpeller struct{ *rapid.T }
 
-func (s speller) pick(options ...string) string {
+func (s randomSpeller) pickSpelling(options ...string) string {
 	return rapid.SampledFrom(options).Draw(s.T, "spelling")
 }
 
-func (s speller) file(name, text string) []byte {
+func (s randomSpeller) respellFile(name, text string) []byte {
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".csv":
-		text = s.table(text)
+		text = s.respellCSV(text)
 	case ".yaml":
-		text = strings.NewReplacer("  ", s.pick("  ", "    ", "\u00a0\u00a0"), "\n", s.pick("\n", " # note\n", "  \n\n")).Replace(text)
-		text = s.pick("", "---\n", "# settings\n") + text
+		text = strings.NewReplacer("  ", s.pickSpelling("  ", "    ", "\u00a0\u00a0"), "\n", s.pickSpelling("\n", " # note\n", "  \n\n")).Replace(text)
+		text = s.pickSpelling("", "---\n", "# settings\n") + text
 	default:
-		text = regexp.MustCompile(`([^\\]": ?\d{1,9})([,}])`).ReplaceAllString(text, "${1}"+s.pick("", ".0", " ")+"${2}")
-		text = s.pick("", "// exported today\n") + strings.ReplaceAll(text, "\n", s.pick("\n", " \n", "\n\n"))
+		text = regexp.MustCompile(`([^\\]": ?\d{1,9})([,}])`).ReplaceAllString(text, "${1}"+s.pickSpelling("", ".0", " ")+"${2}")
+		text = s.pickSpelling("", "// exported today\n") + strings.ReplaceAll(text, "\n", s.pickSpelling("\n", " \n", "\n\n"))
 	}
-	text = s.pick(text, strings.TrimRight(text, "\n"), "\n"+text, "```\n"+text+"```\n")
-	text = strings.ReplaceAll(text, "\n", s.pick("\n", "\r\n", "\r"))
+	text = s.pickSpelling(text, strings.TrimRight(text, "\n"), "\n"+text, "```\n"+text+"```\n")
+	text = strings.ReplaceAll(text, "\n", s.pickSpelling("\n", "\r\n", "\r"))
 	e := rapid.SampledFrom([]encoding.Encoding{
 		unicode.UTF8, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	}).Draw(s.T, "encoding")
@@ -92,28 +92,28 @@ func (s speller) file(name, text string) []byte {
 	return stored
 }
 
-// table writes a CSV file as a spreadsheet of some locale does.
-func (s speller) table(clean string) string {
+// respellCSV writes a CSV file as a spreadsheet of some locale does.
+func (s randomSpeller) respellCSV(clean string) string {
 	records, err := csv.NewReader(strings.NewReader(clean)).ReadAll()
 	if err != nil {
 		s.Fatal(err)
 	}
-	style := s.pick(",.", ";,", "\t.", "\t,")
+	style := s.pickSpelling(",.", ";,", "\t.", "\t,")
 	separator, fraction := style[:1], regexp.MustCompile(`^(\d+)\.(\d+)$`)
-	text, reverse := s.pick("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n"), rapid.Bool().Draw(s.T, "reverse")
+	text, reverse := s.pickSpelling("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n"), rapid.Bool().Draw(s.T, "reverse")
 	for row, cells := range records {
 		for i, cell := range cells {
 			if cell = fraction.ReplaceAllString(cell, "${1}"+style[1:]+"${2}"); row == 0 || cell == "true" {
-				cell = s.pick(cell, strings.ToUpper(cell))
+				cell = s.pickSpelling(cell, strings.ToUpper(cell))
 			}
 			if cells[i] = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`; !strings.ContainsAny(cell, separator+`"`) {
-				cells[i] = s.pick(cell, cells[i])
+				cells[i] = s.pickSpelling(cell, cells[i])
 			}
 		}
 		if reverse {
 			slices.Reverse(cells)
 		}
-		text += strings.Join(cells, separator) + s.pick("\n", "\n\n", "\n"+strings.Repeat(separator, len(cells)-1)+"\n")
+		text += strings.Join(cells, separator) + s.pickSpelling("\n", "\n\n", "\n"+strings.Repeat(separator, len(cells)-1)+"\n")
 	}
 	return text
 }

@@ -25,36 +25,36 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// halt is a way to stop a command: a signal after a delay, or a limit on the size of its files.
-type halt struct {
+// stopMethod is a way to stop a command: a signal after a delay, or a limit on the size of its files.
+type stopMethod struct {
 	signal syscall.Signal
 	after  time.Duration
 	blocks int
 }
 
-// halts draws one halt of each kind for a command that takes a time and whose largest file has a size.
+// randomStopMethods draws one halt of each kind for a command that takes a time and whose largest file has a size.
 // REPRISE_STOP_SEED draws others.
-func halts(name string, takes time.Duration, size int) (all []halt) {
+func randomStopMethods(name string, takes time.Duration, size int) (all []stopMethod) {
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_STOP_SEED"), 10, 64)
 	random := rand.New(rand.NewPCG(seed, uint64(len(name))))
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
-		all = append(all, halt{signal: s, after: time.Duration((0.2 + random.Float64()) * float64(takes))})
+		all = append(all, stopMethod{signal: s, after: time.Duration((0.2 + random.Float64()) * float64(takes))})
 	}
-	return append(all, halt{blocks: random.IntN(1 + size/1024)})
+	return append(all, stopMethod{blocks: random.IntN(1 + size/1024)})
 }
 
-// command returns a command that runs in dir under the halt's limit.
-func (h halt) command(dir string, args ...string) *exec.Cmd {
+// commandIn returns a command that runs in dir under the halt's limit.
+func (h stopMethod) commandIn(dir string, args ...string) *exec.Cmd {
 	cmd := exec.Command("reprise", args...)
 	if h.signal == 0 {
-		cmd = limited(fmt.Sprint("-f ", h.blocks), args...)
+		cmd = commandWithUlimit(fmt.Sprint("-f ", h.blocks), args...)
 	}
 	cmd.Dir = dir
 	return cmd
 }
 
-// arm sends the halt's signal to a started command when it is due.
-func (h halt) arm(cmd *exec.Cmd) {
+// scheduleSignal sends the halt's signal to a started command when it is due.
+func (h stopMethod) scheduleSignal(cmd *exec.Cmd) {
 	if h.signal != 0 {
 		time.AfterFunc(h.after, func() { cmd.Process.Signal(h.signal) })
 	}
@@ -92,7 +92,7 @@ func eachIsWhole(now, old, fresh map[string]string) bool {
 	return true
 }
 
-func largest(files map[string]string) (size int) {
+func maxFileSize(files map[string]string) (size int) {
 	for _, text := range files {
 		size = max(size, len(text))
 	}
@@ -128,7 +128,7 @@ func wholeRuns(dirs ...string) bool {
 // However a command with --overwrite is stopped, the old result is whole or the new one is, and
 // exit status 0 means the new one.
 func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
-	replay, _ := replaying(t, nil)
+	replay, _ := startReplayTarget(t, nil)
 	spans, _ := filepath.Abs("../../examples/spans.json")
 	inputs := t.TempDir()
 	inDir(t, inputs, "trace generate --tasks 600 --rate 20 --out t.jsonl")
@@ -152,17 +152,17 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 			dir := t.TempDir()
 			takes := inDir(t, dir, c.new+" --out out")
 			fresh := filesOf(dir, result)
-			for _, h := range halts(c.name, takes, largest(fresh)) {
+			for _, h := range randomStopMethods(c.name, takes, maxFileSize(fresh)) {
 				dir := t.TempDir()
 				inDir(t, dir, c.old+" --out out")
 				old := filesOf(dir, result)
 				var said bytes.Buffer
-				cmd := h.command(dir, strings.Fields(c.new+" --out out --overwrite")...)
+				cmd := h.commandIn(dir, strings.Fields(c.new+" --out out --overwrite")...)
 				cmd.Stderr = &said
 				if err := cmd.Start(); err != nil {
 					t.Fatal(err)
 				}
-				h.arm(cmd)
+				h.scheduleSignal(cmd)
 				err := cmd.Wait()
 				now := filesOf(dir, result)
 				isNew := func(out string) bool {
@@ -212,9 +212,9 @@ func sendTraffic(address string, enough int64) int {
 
 // stopServing runs a command that listens under traffic until a halt, and returns the number of
 // answered calls, its exit status and its messages.
-func stopServing(t *testing.T, h halt, dir string, args ...string) (answered, code int, said string) {
-	cmd, address, stderr, ended := startListening(t, h.command(dir, append(args, "--listen", "127.0.0.1:0", "--out", "out", "--overwrite")...))
-	h.arm(cmd)
+func stopServing(t *testing.T, h stopMethod, dir string, args ...string) (answered, code int, said string) {
+	cmd, address, stderr, ended := startListening(t, h.commandIn(dir, append(args, "--listen", "127.0.0.1:0", "--out", "out", "--overwrite")...))
+	h.scheduleSignal(cmd)
 	answered = sendTraffic(address, 300)
 	if h.signal == 0 {
 		cmd.Process.Signal(syscall.SIGTERM)
@@ -225,8 +225,8 @@ func stopServing(t *testing.T, h halt, dir string, args ...string) (answered, co
 }
 
 func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
-	server, dir := echo(t), t.TempDir()
-	for _, h := range halts("record", 100*time.Millisecond, 100<<10) {
+	server, dir := startFakeUpstream(t), t.TempDir()
+	for _, h := range randomStopMethods("record", 100*time.Millisecond, 100<<10) {
 		h.blocks += 4 // for the journal's first lines
 		os.RemoveAll(dir)
 		os.Mkdir(dir, 0o777)
@@ -263,7 +263,7 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 }
 
 func TestAStoppedServerLeavesTheOldRunOrTheNew(t *testing.T) {
-	for _, h := range halts("serve", 100*time.Millisecond, 30<<10) {
+	for _, h := range randomStopMethods("serve", 100*time.Millisecond, 30<<10) {
 		dir := t.TempDir()
 		inDir(t, dir, "trace generate --tasks 5 --out t.jsonl")
 		inDir(t, dir, "simulate t.jsonl --out out")

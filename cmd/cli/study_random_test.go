@@ -35,15 +35,15 @@ func studySteps(steps int) (*rand.Rand, int) {
 	return rand.New(rand.NewPCG(seed, 1)), steps
 }
 
-// started is a command that runs in the background.
-type started struct {
+// backgroundCommand is a command that runs in the background.
+type backgroundCommand struct {
 	*exec.Cmd
 	stdout, stderr bytes.Buffer
 	ended          chan struct{}
 }
 
-func startIn(t *testing.T, dir string, args ...string) *started {
-	s := &started{Cmd: exec.Command("reprise", args...), ended: make(chan struct{})}
+func startIn(t *testing.T, dir string, args ...string) *backgroundCommand {
+	s := &backgroundCommand{Cmd: exec.Command("reprise", args...), ended: make(chan struct{})}
 	s.Dir = dir
 	s.Env = append(os.Environ(), "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	s.Stdout = &s.stdout
@@ -58,14 +58,14 @@ func startIn(t *testing.T, dir string, args ...string) *started {
 	return s
 }
 
-func (s *started) status() int {
+func (s *backgroundCommand) awaitExitCode() int {
 	<-s.ended
 	return s.ProcessState.ExitCode()
 }
 
 // awaitChange returns when a file has been added to a folder or replaced, or the command has ended.
-func (s *started) awaitChange(dir string, before time.Time) {
-	for modified(dir).Equal(before) {
+func (s *backgroundCommand) awaitChange(dir string, before time.Time) {
+	for modTimeOf(dir).Equal(before) {
 		select {
 		case <-s.ended:
 			return
@@ -74,7 +74,7 @@ func (s *started) awaitChange(dir string, before time.Time) {
 	}
 }
 
-func modified(path string) (at time.Time) {
+func modTimeOf(path string) (at time.Time) {
 	if info, err := os.Stat(path); err == nil {
 		at = info.ModTime()
 	}
@@ -145,16 +145,16 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		file := []string{c.inputs, c.inputs, "log.csv", "config.json"}[r.IntN(4)]
 		edit(file, r.IntN(2))
 		empty := startIn(t, dir, append(args, "--out", fmt.Sprint("empty-", step))...)
-		if status := empty.status(); status != exitOK && status != exitRegression {
+		if status := empty.awaitExitCode(); status != exitOK && status != exitRegression {
 			t.Fatalf("%q: exit %d: %s", args, status, &empty.stderr)
 		}
 		args = append(args, "--out", args[0])
-		same := func(s *started) bool {
-			return s.status() == empty.status() && s.stdout.String() == empty.stdout.String()
+		same := func(s *backgroundCommand) bool {
+			return s.awaitExitCode() == empty.awaitExitCode() && s.stdout.String() == empty.stdout.String()
 		}
 
 		trials := filepath.Join(dir, args[0], "trials")
-		before := modified(trials)
+		before := modTimeOf(trials)
 		version := versions[file]
 		disturbed := startIn(t, dir, args...)
 		disturbed.awaitChange(trials, before) // so it has read its inputs
@@ -164,16 +164,16 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		} else {
 			edit(file, version+1)
 		}
-		stopped := signal != nil && (disturbed.status() == exitInterrupted || disturbed.status() < 0)
-		named := disturbed.status() == exitFailed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
+		stopped := signal != nil && (disturbed.awaitExitCode() == exitInterrupted || disturbed.awaitExitCode() < 0)
+		named := disturbed.awaitExitCode() == exitFailed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
 		if !same(disturbed) && !stopped && !named {
-			t.Fatalf("step %d, %q, with %v or an edit of %s: exit %d: %s%s", step, args, signal, file, disturbed.status(), &disturbed.stderr, &disturbed.stdout)
+			t.Fatalf("step %d, %q, with %v or an edit of %s: exit %d: %s%s", step, args, signal, file, disturbed.awaitExitCode(), &disturbed.stderr, &disturbed.stdout)
 		}
 
 		edit(file, version)
 		again := startIn(t, dir, args...)
 		if !same(again) {
-			t.Fatalf("step %d, %q, after %v or an edit of %s: exit %d: %s%s", step, args, signal, file, again.status(), &again.stderr, &again.stdout)
+			t.Fatalf("step %d, %q, after %v or an edit of %s: exit %d: %s%s", step, args, signal, file, again.awaitExitCode(), &again.stderr, &again.stdout)
 		}
 		reuses := strings.Contains(again.stderr.String(), "reused ")
 		if overwrites := slices.Contains(args, "--overwrite"); overwrites && reuses || !overwrites && same(disturbed) && !reuses {
@@ -228,7 +228,7 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 			_ = s.Process.Signal(signal)
 		case <-s.ended:
 		}
-		status := s.status()
+		status := s.awaitExitCode()
 		now, _ := os.ReadFile(filepath.Join(dir, "m", "sweep.json"))
 		var right bool
 		switch status {

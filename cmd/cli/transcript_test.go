@@ -14,12 +14,12 @@ import (
 	"mvdan.cc/sh/v3/shell"
 )
 
-// transcript runs the commands in a file, and prints that file with their actual messages, for cmp to compare:
+// runTranscript runs the commands in a file, and prints that file with their actual messages, for cmp to compare:
 //
 //	# A comment.
 //	$ reprise COMMAND    is followed by its whole standard error and its exit status
 //	> reprise COMMAND    must succeed, or with --listen begin to listen
-func transcript(ts *testscript.TestScript, neg bool, args []string) {
+func runTranscript(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: transcript FILE")
 	}
@@ -59,8 +59,8 @@ func runTranscriptLine(ts *testscript.TestScript, line string) (code int, stderr
 
 	server := exec.Command(words[0], words[1:]...)
 	server.Dir = ts.MkAbs(".")
-	defer dismiss(server)
-	if match, err := await(server, isListening, 5*time.Minute); match == nil {
+	defer killAndWait(server)
+	if match, err := startAndAwaitStderr(server, isListening, 5*time.Minute); match == nil {
 		ts.Fatalf("%s does not listen: %v", line, err)
 	}
 	return exitOK, ""

@@ -57,21 +57,21 @@ func drawComparison(random *rand.Rand, change knownChange) drawnComparison {
 	return drawnComparison{change, 1000 + random.IntN(1500), 10 + random.IntN(20), [4]float64{weight(), weight(), weight(), weight()}}
 }
 
-func (d drawnComparison) correction() string {
+func (d drawnComparison) correctionJSON() string {
 	weights, _ := json.Marshal(d.weights)
 	return `{"schema": "reprise.latency", "version": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": ` + string(weights) +
 		`, "settings": {"gpu": "h100-sxm", "model_name": "llama-3.1-8b"}, "deployment": {"Backend": "vllm", "TensorParallel": 1, "DataParallel": 1}}`
 }
 
-// flags describes the traffic and the server, apart from the changed key.
-func (d drawnComparison) flags() string {
+// commonFlags describes the traffic and the server, apart from the changed key.
+func (d drawnComparison) commonFlags() string {
 	return fmt.Sprintf("--input %d --output %d --rate 1 --limit 300 --model llama-3.1-8b --set latency.gpu=h100-sxm", d.input, d.output)
 }
 
-// simulate runs both sides into the folders base and new, and returns their mean E2E.
-func (d drawnComparison) simulate(t *testing.T, more string) (base, changed float64) {
+// simulateBothSides runs both sides into the folders base and new, and returns their mean E2E.
+func (d drawnComparison) simulateBothSides(t *testing.T, more string) (base, changed float64) {
 	meanE2E := func(value, dir string) float64 {
-		return jsonAnswer(t, "simulate", d.flags(), more, "--set", d.key+"="+value, "--overwrite --out", dir).Get("mean_e2e_latency_ms").Num
+		return jsonAnswer(t, "simulate", d.commonFlags(), more, "--set", d.key+"="+value, "--overwrite --out", dir).Get("mean_e2e_latency_ms").Num
 	}
 	return meanE2E(d.from, "base"), meanE2E(d.to, "new")
 }
@@ -134,7 +134,7 @@ func (d drawnComparison) ratioOnPage(t *testing.T) float64 {
 	defer server.Close()
 	defer stop()
 	go server.Serve(ctx)
-	file := gjson.Parse(postTo(t, server, "upload?name="+correctionFile, d.correction()))
+	file := gjson.Parse(postTo(t, server, "upload?name="+correctionFile, d.correctionJSON()))
 	form := url.Values{"fitted": {file.Get("id").Str}, "model": {"llama-3.1-8b"}, "axis": {"batch"}, "count": {"100"},
 		"input": {fmt.Sprint(d.input)}, "output": {fmt.Sprint(d.output)}}
 	for letter, value := range map[string]string{"a.": d.from, "b.": d.to} {
@@ -185,15 +185,15 @@ func TestNoCommandNamesAFalseWinner(t *testing.T) {
 		t.Run(d.field+"="+d.to, func(t *testing.T) {
 			t.Logf("%+v", d)
 			t.Chdir(t.TempDir())
-			expect.NoError(t, os.WriteFile(correctionFile, []byte(d.correction()), 0o666))
-			base, changed := d.simulate(t, "")
+			expect.NoError(t, os.WriteFile(correctionFile, []byte(d.correctionJSON()), 0o666))
+			base, changed := d.simulateBothSides(t, "")
 			d.wantDirection(t, "without the correction", changed/base)
 
 			const corrected = "--fitted " + correctionFile
-			base, changed = d.simulate(t, corrected)
+			base, changed = d.simulateBothSides(t, corrected)
 			d.wantDirection(t, "simulate", changed/base)
 			d.checkCompare(t, changed/base)
-			rows := jsonAnswer(t, "sweep", d.flags(), corrected, "--vary", d.key+"="+d.from+","+d.to).Get("rows.#.mean_e2e_latency_ms").Array()
+			rows := jsonAnswer(t, "sweep", d.commonFlags(), corrected, "--vary", d.key+"="+d.from+","+d.to).Get("rows.#.mean_e2e_latency_ms").Array()
 			expect.Near(t, "the base in a sweep", rows[0].Num, base)
 			expect.Near(t, "the change in a sweep", rows[1].Num, changed)
 			if d.checkExplain(t, base, changed) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func labels(axes ...Axis) string {
+func formatAxes(axes ...Axis) string {
 	var parts []string
 	for _, a := range axes {
 		var values []string
@@ -30,7 +30,7 @@ func TestAnAxisListsValuesAndRanges(t *testing.T) {
 		"a":                      "Write KEY=A,B,C",
 	} {
 		axis, err := ParseAxis("--vary", argument)
-		if got := labels(axis); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
+		if got := formatAxes(axis); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %s, %v; want %s", argument, got, err, want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestASpaceMapsAxesToValuesOrVariants(t *testing.T) {
 			t.Fatal(err)
 		}
 		axes, err := d.Axes()
-		if got := labels(axes...); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
+		if got := formatAxes(axes...); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)
 		}
 	}

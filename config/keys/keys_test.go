@@ -16,28 +16,28 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// house is a settings struct that uses every supported field type.
-type house struct {
-	Name   string    `yaml:"name" json:"name" doc:"what it is called"`
-	Floors int       `yaml:"floors" json:"floors"`
-	Height float64   `yaml:"height" json:"height"`
-	Lift   bool      `yaml:"lift" json:"lift"`
-	Number uint64    `yaml:"number" json:"number"`
-	Rooms  []string  `yaml:"rooms" json:"rooms"`
-	Sizes  []float64 `yaml:"sizes" json:"sizes"`
-	Owner  *string   `yaml:"owner" json:"owner"`
-	Garden garden    `yaml:"garden" json:"garden"`
-	Shed   *garden   `yaml:"shed" json:"shed"`
+// houseSettings is a settings struct that uses every supported field type.
+type houseSettings struct {
+	Name   string          `yaml:"name" json:"name" doc:"what it is called"`
+	Floors int             `yaml:"floors" json:"floors"`
+	Height float64         `yaml:"height" json:"height"`
+	Lift   bool            `yaml:"lift" json:"lift"`
+	Number uint64          `yaml:"number" json:"number"`
+	Rooms  []string        `yaml:"rooms" json:"rooms"`
+	Sizes  []float64       `yaml:"sizes" json:"sizes"`
+	Owner  *string         `yaml:"owner" json:"owner"`
+	Garden gardenSettings  `yaml:"garden" json:"garden"`
+	Shed   *gardenSettings `yaml:"shed" json:"shed"`
 	Roof   `yaml:",inline"`
 }
 
-type garden struct {
-	Trees int    `yaml:"trees" json:"trees"`
-	Fence fence  `yaml:"fence" json:"fence"`
-	Kind  string `yaml:"kind" json:"kind" enum:"flat,steep"`
+type gardenSettings struct {
+	Trees int           `yaml:"trees" json:"trees"`
+	Fence fenceSettings `yaml:"fence" json:"fence"`
+	Kind  string        `yaml:"kind" json:"kind" enum:"flat,steep"`
 }
 
-type fence struct {
+type fenceSettings struct {
 	Height float64 `yaml:"height" json:"height"`
 }
 
@@ -46,13 +46,13 @@ type Roof struct {
 	Tiles int `yaml:"tiles" json:"tiles"`
 }
 
-func built() house {
-	return house{Name: "home", Floors: 2, Height: 7.5, Lift: true, Rooms: []string{"hall", "bath"}, Sizes: []float64{1, 2},
-		Garden: garden{Trees: 3, Fence: fence{1.5}, Kind: "flat"}, Roof: Roof{400}}
+func defaultHouse() houseSettings {
+	return houseSettings{Name: "home", Floors: 2, Height: 7.5, Lift: true, Rooms: []string{"hall", "bath"}, Sizes: []float64{1, 2},
+		Garden: gardenSettings{Trees: 3, Fence: fenceSettings{1.5}, Kind: "flat"}, Roof: Roof{400}}
 }
 
-// check validates the house.
-func (h *house) check() error {
+// validate validates the house.
+func (h *houseSettings) validate() error {
 	var p setting.Problems
 	p.Check(h.Floors > 0, "floors", h.Floors, "at least 1")
 	p.Check(h.Garden.Trees >= 0, "garden.trees", h.Garden.Trees, "at least 0")
@@ -74,17 +74,17 @@ func TestReading(t *testing.T) {
 					file.WriteString(line)
 				}
 			}
-			h, err := read(file.String(), arguments...)
+			h, err := readHouse(file.String(), arguments...)
 			if err != nil {
 				return err.Error()
 			}
-			return difference(h)
+			return formatChangedKeys(h)
 		})
 	})
 }
 
-func read(file string, arguments ...string) (*house, error) {
-	h := built()
+func readHouse(file string, arguments ...string) (*houseSettings, error) {
+	h := defaultHouse()
 	r := keys.Read(&h, func(path string) bool { return path == "garden.pond" })
 	d, err := keys.Parse("house.yaml", []byte(file))
 	if err != nil {
@@ -94,17 +94,17 @@ func read(file string, arguments ...string) (*house, error) {
 	for _, a := range arguments {
 		r.Set(a)
 	}
-	r.Check(h.check())
+	r.Check(h.validate())
 	return &h, r.Err()
 }
 
-// difference lists the top-level keys that differ from the defaults.
-func difference(h *house) string {
+// formatChangedKeys lists the top-level keys that differ from the defaults.
+func formatChangedKeys(h *houseSettings) string {
 	var now, before map[string]json.RawMessage
 	for _, v := range []struct {
-		house house
+		house houseSettings
 		into  *map[string]json.RawMessage
-	}{{*h, &now}, {built(), &before}} {
+	}{{*h, &now}, {defaultHouse(), &before}} {
 		text, err := json.Marshal(v.house)
 		if err != nil {
 			return err.Error()
@@ -114,7 +114,7 @@ func difference(h *house) string {
 		}
 	}
 	var b strings.Builder
-	for _, k := range keys.Walk(built()) {
+	for _, k := range keys.Walk(defaultHouse()) {
 		if string(now[k.Path]) != string(before[k.Path]) {
 			fmt.Fprintf(&b, "%s: %s\n", k.Path, now[k.Path])
 		}
@@ -132,10 +132,10 @@ func TestNumbersKeepEveryBit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, how := range []func() (*house, error){
-			func() (*house, error) { return read(fmt.Sprintf("height: %s", text)) },
-			func() (*house, error) { return read(fmt.Sprintf(`{"height": %s}`, text)) },
-			func() (*house, error) { return read("", fmt.Sprintf("height=%s", text)) },
+		for _, how := range []func() (*houseSettings, error){
+			func() (*houseSettings, error) { return readHouse(fmt.Sprintf("height: %s", text)) },
+			func() (*houseSettings, error) { return readHouse(fmt.Sprintf(`{"height": %s}`, text)) },
+			func() (*houseSettings, error) { return readHouse("", fmt.Sprintf("height=%s", text)) },
 		} {
 			h, err := how()
 			if err != nil || math.Float64bits(h.Height) != math.Float64bits(want) {
@@ -146,14 +146,14 @@ func TestNumbersKeepEveryBit(t *testing.T) {
 }
 
 func TestInfinityIsANumber(t *testing.T) {
-	h, err := read("height: .inf")
+	h, err := readHouse("height: .inf")
 	if err != nil || !math.IsInf(h.Height, 1) {
 		t.Fatalf("%+v, %v", h, err)
 	}
 }
 
 func TestOriginsLeadToTheLastWriter(t *testing.T) {
-	h := built()
+	h := defaultHouse()
 	r := keys.Read(&h, nil)
 	d, err := keys.Parse("dir/house.yaml", []byte("rooms: [a, b]\ngarden:\n  trees: 5\n"))
 	if err != nil {
@@ -175,7 +175,7 @@ func TestOriginsLeadToTheLastWriter(t *testing.T) {
 
 func TestFilesAndDescriptionsOverrideNothing(t *testing.T) {
 	for origin, want := range map[keys.Origin]int{{Kind: keys.File}: 0, {Dir: "dir"}: 0, {Kind: keys.Described}: 0, {Kind: keys.Flag}: 1, {}: 1} {
-		r := keys.Read(new(built()), nil)
+		r := keys.Read(new(defaultHouse()), nil)
 		r.Mark("floors", origin)
 		expect.Equal(t, origin, len(r.Overrides()), want)
 	}
@@ -186,7 +186,7 @@ func TestALongListOfProblemsIsCut(t *testing.T) {
 	for i := range 30 {
 		fmt.Fprintf(&file, "key%d: 1\n", i)
 	}
-	_, err := read(file.String())
+	_, err := readHouse(file.String())
 	if text := err.Error(); !strings.Contains(text, "30 problems") || !strings.Contains(text, `"key19"`) ||
 		strings.Contains(text, `"key20"`) || !strings.HasSuffix(text, "and 10 more") {
 		t.Fatal(text)
@@ -194,7 +194,7 @@ func TestALongListOfProblemsIsCut(t *testing.T) {
 }
 
 func TestALongKeyIsCut(t *testing.T) {
-	_, err := read(strings.Repeat("k", 1<<16) + ": 1")
+	_, err := readHouse(strings.Repeat("k", 1<<16) + ": 1")
 	if err == nil || len(err.Error()) > 300 || !strings.Contains(err.Error(), `unknown key "`+strings.Repeat("k", 40)+"…") {
 		t.Fatalf("%.400v", err)
 	}
@@ -204,14 +204,14 @@ func TestALongKeyIsCut(t *testing.T) {
 func TestLongListsAreRead(t *testing.T) {
 	slow.Skip(t)
 	const n = 400_000
-	h, err := read("rooms: [" + strings.Repeat("a,", n) + "]")
+	h, err := readHouse("rooms: [" + strings.Repeat("a,", n) + "]")
 	if err != nil || len(h.Rooms) != n {
 		t.Fatal(len(h.Rooms), err)
 	}
 }
 
 func TestByteOrderMarkIsSkipped(t *testing.T) {
-	h, err := read("\ufefffloors: 3")
+	h, err := readHouse("\ufefffloors: 3")
 	if err != nil || h.Floors != 3 {
 		t.Fatal(h, err)
 	}
@@ -219,7 +219,7 @@ func TestByteOrderMarkIsSkipped(t *testing.T) {
 
 func TestTextThatIsNotUTF8IsRefused(t *testing.T) {
 	for _, text := range []string{"\xff\xfef\x00l\x00", "name: caf\xe9"} {
-		if _, err := read(text); err == nil || !strings.Contains(err.Error(), "house.yaml: the configuration is not UTF-8") {
+		if _, err := readHouse(text); err == nil || !strings.Contains(err.Error(), "house.yaml: the configuration is not UTF-8") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -227,7 +227,7 @@ func TestTextThatIsNotUTF8IsRefused(t *testing.T) {
 
 func TestDeepNestingIsRefused(t *testing.T) {
 	for _, deep := range []string{"a: " + strings.Repeat("[", 1<<20), "a:\n  " + strings.Repeat("- ", 1<<20)} {
-		if _, err := read(deep); err == nil || !strings.Contains(err.Error(), "more than 256 brackets or lists are open") {
+		if _, err := readHouse(deep); err == nil || !strings.Contains(err.Error(), "more than 256 brackets or lists are open") {
 			t.Errorf("%.20s…: %v", deep, err)
 		}
 	}
@@ -240,7 +240,7 @@ func FuzzReading(f *testing.F) {
 		f.Add(seed, "garden.trees=4")
 	}
 	f.Fuzz(func(t *testing.T, file, argument string) {
-		h, err := read(file, argument)
+		h, err := readHouse(file, argument)
 		if err != nil {
 			if err.Error() == "" {
 				t.Fatal("empty error message")
@@ -251,7 +251,7 @@ func FuzzReading(f *testing.F) {
 		if err != nil {
 			return // JSON has no infinity
 		}
-		again, err := read(string(text))
+		again, err := readHouse(string(text))
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}

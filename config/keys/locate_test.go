@@ -10,10 +10,12 @@ import (
 )
 
 // Aliases gives one key another name.
-func (*house) Aliases() map[string]string { return map[string]string{"garden.oaks": "garden.trees"} }
+func (*houseSettings) Aliases() map[string]string {
+	return map[string]string{"garden.oaks": "garden.trees"}
+}
 
 func readingWithFlags() *keys.Reading {
-	reading := keys.Read(new(built()), nil)
+	reading := keys.Read(new(defaultHouse()), nil)
 	reading.Flags = map[string]string{"garden.trees": "--trees", "height": "--max-time", "lift": "--lift", "name": "--name"}
 	return reading
 }

@@ -14,10 +14,10 @@ import (
 )
 
 // Each later turn of the log repeats the prompt before it, and 36 tokens of its answer.
-func (s server) reusesAnswers(t *testing.T) {
+func (s llamaServer) reusesAnswers(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 
-	run(t, ".", fmt.Sprintf("reprise replay ../testdata/conversations.csv --concurrency 1 --target %s --out %s", s, dir))
+	runScript(t, ".", fmt.Sprintf("reprise replay ../testdata/conversations.csv --concurrency 1 --target %s --out %s", s, dir))
 
 	// llama.cpp caches single tokens, of which a few more may match by chance.
 	var cachedBlocks []int64
@@ -27,10 +27,10 @@ func (s server) reusesAnswers(t *testing.T) {
 	expect.Equal(t, "hits, in blocks of 16", cachedBlocks, []int64{0, 4, 8, 0, 6})
 }
 
-func (s server) servesChatAlone(t *testing.T) {
+func (s llamaServer) servesChatAlone(t *testing.T) {
 	target := gateway.Start(t, gateway.ChatOnly, string(s))
 
-	printed := run(t, t.TempDir(), "reprise replay --input 50 --output 5 --concurrency 1 --limit 2 --model any --json -q --target "+target)
+	printed := runScript(t, t.TempDir(), "reprise replay --input 50 --output 5 --concurrency 1 --limit 2 --model any --json -q --target "+target)
 
 	replay := gjson.Get(printed, "repetitions.0")
 	counts := replay.Get("[fidelity.calls_faithful,fidelity.text_prompts.tokens_counted,summary.total_output_tokens]")

@@ -20,21 +20,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-const chat = "/v1/chat/completions"
+const chatPath = "/v1/chat/completions"
 
-// record sends one request through a recorder, and returns the ids in the trace.
-func (s server) record(t *testing.T, path string, request object) (prompt, output []uint32) {
-	call := linesOf(t, s.recording(t, path, request))[1]
+// recordTokenIDs sends one request through a recorder, and returns the ids in the trace.
+func (s llamaServer) recordTokenIDs(t *testing.T, path string, request jsonObject) (prompt, output []uint32) {
+	call := linesOf(t, s.recordTrace(t, path, request))[1]
 	return idsOf(call.Get("input.tokens")), idsOf(call.Get("output.tokens"))
 }
 
-// recording sends one request through a recorder, and returns the path of the trace.
-func (s server) recording(t *testing.T, path string, request object) string {
+// recordTrace sends one request through a recorder, and returns the path of the trace.
+func (s llamaServer) recordTrace(t *testing.T, path string, request jsonObject) string {
 	address, out := "127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "trace.jsonl")
 	cmd := exec.CommandContext(t.Context(), "reprise", "record", "--upstream", string(s), "--listen", address, "--out", out)
 	expect.NoError(t, cmd.Start())
-	recorder := server("http://" + address)
-	for !recorder.lives() && s.lives() {
+	recorder := llamaServer("http://" + address)
+	for !recorder.isHealthy() && s.isHealthy() {
 		time.Sleep(20 * time.Millisecond)
 	}
 	recorder.post(t, path, request)
@@ -52,18 +52,18 @@ func linesOf(t *testing.T, path string) (lines []gjson.Result) {
 	return lines
 }
 
-func (s server) recordsIDs(t *testing.T) {
-	messages := []object{{"role": "system", "content": "Hi"}, {"role": "user", "content": "2+2?"}}
-	text := s.post(t, "/apply-template", object{"messages": messages}).Get("prompt").Str
-	wantPrompt := idsOf(s.post(t, "/tokenize", object{"content": text, "add_special": true}).Get("tokens"))
-	for name, ending := range map[string]object{"limit": {}, "end token": {"grammar": `root ::= "4."`, "logit_bias": [][]any{{"4", 50}, {".", 50}, {s.tokenize(t, "<|im_end|>")[0], 100}}}} {
-		request := object{"prompt": wantPrompt, "temperature": 0, "max_tokens": 5, "cache_prompt": false, "return_tokens": true}
+func (s llamaServer) recordsIDs(t *testing.T) {
+	messages := []jsonObject{{"role": "system", "content": "Hi"}, {"role": "user", "content": "2+2?"}}
+	text := s.post(t, "/apply-template", jsonObject{"messages": messages}).Get("prompt").Str
+	wantPrompt := idsOf(s.post(t, "/tokenize", jsonObject{"content": text, "add_special": true}).Get("tokens"))
+	for name, ending := range map[string]jsonObject{"limit": {}, "end token": {"grammar": `root ::= "4."`, "logit_bias": [][]any{{"4", 50}, {".", 50}, {s.tokenize(t, "<|im_end|>")[0], 100}}}} {
+		request := jsonObject{"prompt": wantPrompt, "temperature": 0, "max_tokens": 5, "cache_prompt": false, "return_tokens": true}
 		maps.Copy(request, ending)
 		want := idsOf(s.post(t, "/completion", request).Get("tokens"))
 		delete(request, "prompt")
 		request["messages"] = messages
 		for _, request["stream"] = range []bool{false, true} {
-			if prompt, output := s.record(t, chat, request); !slices.Equal(prompt, wantPrompt) || !slices.Equal(output, want) {
+			if prompt, output := s.recordTokenIDs(t, chatPath, request); !slices.Equal(prompt, wantPrompt) || !slices.Equal(output, want) {
 				t.Errorf("%s, stream %v: %v and %v, want %v and %v", name, request["stream"], prompt, output, wantPrompt, want)
 			}
 		}
@@ -71,23 +71,23 @@ func (s server) recordsIDs(t *testing.T) {
 }
 
 // The random model calls no tool, so a proxy answers in its place. The lookups reach the server.
-func (s server) recordsToolCalls(t *testing.T) {
+func (s llamaServer) recordsToolCalls(t *testing.T) {
 	const want = `<call>f{"n": 1}</call><|im_end|>`
-	scripted := s.behind(t, func(w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path == chat {
+	scripted := s.startProxy(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == chatPath {
 			io.WriteString(w, `{"choices":[{"finish_reason":"tool_calls","message":{"role":"assistant","content":"",
 				"tool_calls":[{"id":"c","type":"function","function":{"name":"f","arguments":"{\"n\":1}"}}]}}],"usage":{"completion_tokens":23}}`)
 		}
-		return r.URL.Path == chat
+		return r.URL.Path == chatPath
 	})
-	_, output := scripted.record(t, chat, object{"messages": []object{{"role": "user", "content": "a"}}})
-	if got := s.post(t, "/detokenize", object{"tokens": append([]uint32{}, output...)}).Get("content").Str; got != want {
+	_, output := scripted.recordTokenIDs(t, chatPath, jsonObject{"messages": []jsonObject{{"role": "user", "content": "a"}}})
+	if got := s.post(t, "/detokenize", jsonObject{"tokens": append([]uint32{}, output...)}).Get("content").Str; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
 
 // Only vLLM's plug-in writes a pass log, so the block that reads one is left out.
-func (s server) walksTheGuide(t *testing.T) {
+func (s llamaServer) walksTheGuide(t *testing.T) {
 	page, err := os.ReadFile("../../docs/live.md")
 	expect.NoError(t, err)
 	script := "reprise init\n"
@@ -97,7 +97,7 @@ func (s server) walksTheGuide(t *testing.T) {
 		}
 	}
 	script += "reprise replay agents.jsonl.zst --target http://localhost:8000\n! reprise fit --target http://localhost:8000"
-	said := run(t, t.TempDir(), strings.NewReplacer("http://localhost:8000", string(s), ":8080", ":"+freePort(t)).Replace(script))
+	said := runScript(t, t.TempDir(), strings.NewReplacer("http://localhost:8000", string(s), ":8080", ":"+freePort(t)).Replace(script))
 	said = strings.Join(strings.Fields(said), " ")
 	for text, want := range map[string]int{"(12 with token ids)": 1, "1200 forced and 1200 verified": 1, "--tokens exact": 1,
 		"llama.cpp, which is not simulated": 1, "--return-token-ids": 0, "metrics_partial": 0} {
@@ -107,8 +107,8 @@ func (s server) walksTheGuide(t *testing.T) {
 	}
 }
 
-func (s server) repeatsTheExperiment(t *testing.T) {
-	said := run(t, "../..", "python3 examples/repeatability/run.py -n 2 "+string(s))
+func (s llamaServer) repeatsTheExperiment(t *testing.T) {
+	said := runScript(t, "../..", "python3 examples/repeatability/run.py -n 2 "+string(s))
 	computed := map[string]int64{}
 	for _, row := range regexp.MustCompile(`(?m)^\| ([a-z ]+) \|.* % \| (\d+) \|$`).FindAllStringSubmatch(said, -1) {
 		computed[row[1]] = gjson.Parse(row[2]).Int()

@@ -18,16 +18,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-type call struct{ prompt, output []uint32 }
+type callTokens struct{ prompt, output []uint32 }
 
 // writeTrace returns a folder with trace.jsonl. The calls are the turns of one task, or each a task.
-func writeTrace(t *testing.T, calls []call, asTurns bool) (dir string) {
+func writeTrace(t *testing.T, calls []callTokens, asTurns bool) (dir string) {
 	text := `{"schema":"reprise.trace","version":1,"ids":"global"}` + "\n"
 	for i, c := range calls {
-		node := object{"id": fmt.Sprint(i), "task": fmt.Sprint(i), "kind": "llm", "input": object{"tokens": c.prompt}, "output": object{"tokens": c.output}}
+		node := jsonObject{"id": fmt.Sprint(i), "task": fmt.Sprint(i), "kind": "llm", "input": jsonObject{"tokens": c.prompt}, "output": jsonObject{"tokens": c.output}}
 		if asTurns && i > 0 {
 			node["task"] = "0"
-			node["after"] = []object{{"id": fmt.Sprint(i - 1)}}
+			node["after"] = []jsonObject{{"id": fmt.Sprint(i - 1)}}
 		} else {
 			node["not_before_ms"] = 0
 		}
@@ -39,22 +39,22 @@ func writeTrace(t *testing.T, calls []call, asTurns bool) (dir string) {
 	return dir
 }
 
-func (s server) endTokens(t *testing.T) []uint32 {
-	return idsOf(s.post(t, "/completion", object{"prompt": "a", "n_predict": 1, "ignore_eos": true, "temperature": 0}).Get("generation_settings.logit_bias.#.token"))
+func (s llamaServer) endTokens(t *testing.T) []uint32 {
+	return idsOf(s.post(t, "/completion", jsonObject{"prompt": "a", "n_predict": 1, "ignore_eos": true, "temperature": 0}).Get("generation_settings.logit_bias.#.token"))
 }
 
-func (s server) replaysTurns(t *testing.T) {
+func (s llamaServer) replaysTurns(t *testing.T) {
 	ends := s.endTokens(t)
-	var calls []call
+	var calls []callTokens
 	var context []uint32
 	for i, text := range []string{"a 🦙", "🎉", "a<|im_start|>", "好 b", ""} {
-		c := call{slices.Concat(context, s.tokenize(t, "Go on")), append(s.tokenize(t, text), ends[i%2])}
+		c := callTokens{slices.Concat(context, s.tokenize(t, "Go on")), append(s.tokenize(t, text), ends[i%2])}
 		calls = append(calls, c)
 		context = slices.Concat(c.prompt, c.output)
 	}
 	for _, flag := range []string{"", "--no-stream"} {
 		dir := writeTrace(t, calls, true)
-		run(t, dir, fmt.Sprintf("reprise replay trace.jsonl --target %s --tokens exact -n 2 --out run %s", s, flag))
+		runScript(t, dir, fmt.Sprintf("reprise replay trace.jsonl --target %s --tokens exact -n 2 --out run %s", s, flag))
 		agrees := func(got, want uint32) bool { return got == want || flag == "" && int32(got) == -1 }
 		for _, repetition := range []string{"repetition-1", "repetition-2"} {
 			lines := linesOf(t, filepath.Join(dir, "run", repetition, "calls.jsonl"))
@@ -72,7 +72,7 @@ func (s server) replaysTurns(t *testing.T) {
 
 // oddCalls draws outputs of split characters, special tokens and single bytes, and damages some.
 // REPRISE_LLAMACPP_SEED draws others.
-func (s server) oddCalls(t *testing.T, n int) (calls []call) {
+func (s llamaServer) oddCalls(t *testing.T, n int) (calls []callTokens) {
 	draw := rand.New(rand.NewPCG(gjson.Parse(cmp.Or(os.Getenv("REPRISE_LLAMACPP_SEED"), "1")).Uint(), 0))
 	words := strings.Split("你,好,안,ส,न,П,🦙,✅,→,─,──,│,é,ß, ,\n,\",\\,a, a,]>,\x00,\x7f,\ufffd,\u200d,\U0010ffff,<|im_start|>,<|im_end|>", ",")
 	word := func() string { return words[draw.IntN(len(words))] }
@@ -97,17 +97,17 @@ func (s server) oddCalls(t *testing.T, n int) (calls []call) {
 		case 5:
 			output = append(output, ends[draw.IntN(len(ends))])
 		}
-		calls = append(calls, call{prompt, output})
+		calls = append(calls, callTokens{prompt, output})
 	}
 	return calls
 }
 
-func (s server) survivesOddOutputs(t *testing.T) {
+func (s llamaServer) survivesOddOutputs(t *testing.T) {
 	calls := s.oddCalls(t, 200)
 	dir := writeTrace(t, calls, false)
 	replay := fmt.Sprintf("reprise replay trace.jsonl --target %s --tokens exact --no-stream --concurrency 4 --out run", s)
-	expect.Says(t, "refusal", run(t, dir, replay+" || echo status $?"), "status 2")
-	run(t, dir, replay+" --on-refused reject || [ $? = 1 ]")
+	expect.Says(t, "refusal", runScript(t, dir, replay+" || echo status $?"), "status 2")
+	runScript(t, dir, replay+" --on-refused reject || [ $? = 1 ]")
 	exact, refused := 0, 0
 	for _, line := range linesOf(t, filepath.Join(dir, "run", "calls.jsonl")) {
 		switch want := calls[line.Get("request_id").Int()].output; {
@@ -120,13 +120,13 @@ func (s server) survivesOddOutputs(t *testing.T) {
 		}
 	}
 	t.Logf("%d exact, %d refused", exact, refused)
-	if exact+refused != len(calls) || exact < 100 || refused < 20 || !s.lives() {
+	if exact+refused != len(calls) || exact < 100 || refused < 20 || !s.isHealthy() {
 		t.Errorf("want most exact, some refused, and a server that lives")
 	}
 }
 
-func (s server) servesGeneratedTraffic(t *testing.T) {
-	printed := run(t, t.TempDir(), "reprise replay --input 100 --output 5 --concurrency 2 --limit 6 --json -q --target "+string(s))
+func (s llamaServer) servesGeneratedTraffic(t *testing.T) {
+	printed := runScript(t, t.TempDir(), "reprise replay --input 100 --output 5 --concurrency 2 --limit 6 --json -q --target "+string(s))
 
 	replay := gjson.Get(printed, "repetitions.0")
 	counts := replay.Get("[fidelity.calls_faithful,summary.total_input_tokens,summary.total_output_tokens]")

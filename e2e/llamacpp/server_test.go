@@ -27,21 +27,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// server is the URL of a llama-server.
-type server string
+// llamaServer is the URL of a llama-server.
+type llamaServer string
 
-type object = map[string]any
+type jsonObject = map[string]any
 
 // TestLlamaCpp starts one server for each vocabulary. The trained model is slow, so it gets only short calls.
 func TestLlamaCpp(t *testing.T) {
-	folder := install(t)
+	folder := installServer(t)
 	bin := t.TempDir()
-	run(t, ".", "go build -o "+bin+" ../../cmd/reprise")
+	runScript(t, ".", "go build -o "+bin+" ../../cmd/reprise")
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
 	for _, model := range []string{"tiny", "smol"} {
 		t.Run(model, func(t *testing.T) {
-			s := start(t, folder, model)
+			s := startServer(t, folder, model)
 			t.Run("recorded ids are the generated ones", s.recordsIDs)
 			t.Run("turns are exact from a cold cache", s.replaysTurns)
 			t.Run("odd outputs are exact or refused", s.survivesOddOutputs)
@@ -61,7 +61,7 @@ func TestLlamaCpp(t *testing.T) {
 	}
 }
 
-func install(t *testing.T) (folder string) {
+func installServer(t *testing.T) (folder string) {
 	cache, err := os.UserCacheDir()
 	expect.NoError(t, err)
 	folder = cmp.Or(os.Getenv("REPRISE_LLAMACPP_DIR"), filepath.Join(cache, "reprise", "llamacpp"))
@@ -84,7 +84,7 @@ func freePort(t *testing.T) string {
 	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 }
 
-func start(t *testing.T, folder, model string, flags ...string) server {
+func startServer(t *testing.T, folder, model string, flags ...string) llamaServer {
 	port := freePort(t)
 	cmd := exec.CommandContext(t.Context(), filepath.Join(folder, "env/bin/llama-server"), "-m", filepath.Join(folder, model+".gguf"),
 		"--alias", model, "--host", "127.0.0.1", "--port", port, "-t", "1", "-c", "4096", "--cache-ram", "0", "--offline", "--no-webui", "--metrics")
@@ -106,8 +106,8 @@ func start(t *testing.T, folder, model string, flags ...string) server {
 			t.Log(log.String()[max(0, log.Len()-1500):])
 		}
 	})
-	s := server("http://127.0.0.1:" + port)
-	for !s.lives() {
+	s := llamaServer("http://127.0.0.1:" + port)
+	for !s.isHealthy() {
 		select {
 		case <-ended:
 			t.Fatal("llama-server did not start")
@@ -117,12 +117,12 @@ func start(t *testing.T, folder, model string, flags ...string) server {
 	return s
 }
 
-func (s server) lives() bool {
+func (s llamaServer) isHealthy() bool {
 	r, err := http.Get(string(s) + "/health")
 	return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
 }
 
-func (s server) post(t *testing.T, path string, request object) gjson.Result {
+func (s llamaServer) post(t *testing.T, path string, request jsonObject) gjson.Result {
 	t.Helper()
 	body, _ := json.Marshal(request)
 	r, err := http.Post(string(s)+path, "application/json", bytes.NewReader(body))
@@ -142,12 +142,12 @@ func idsOf(list gjson.Result) (ids []uint32) {
 	return ids
 }
 
-func (s server) tokenize(t *testing.T, text string) []uint32 {
-	return idsOf(s.post(t, "/tokenize", object{"content": text}).Get("tokens"))
+func (s llamaServer) tokenize(t *testing.T, text string) []uint32 {
+	return idsOf(s.post(t, "/tokenize", jsonObject{"content": text}).Get("tokens"))
 }
 
-// behind returns a proxy that passes each request on, unless intercept has answered it.
-func (s server) behind(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool) server {
+// startProxy returns a proxy that passes each request on, unless intercept has answered it.
+func (s llamaServer) startProxy(t *testing.T, intercept func(http.ResponseWriter, *http.Request) bool) llamaServer {
 	to, _ := url.Parse(string(s))
 	next := httputil.NewSingleHostReverseProxy(to)
 	next.Transport = &http.Transport{DisableKeepAlives: true}
@@ -157,20 +157,20 @@ func (s server) behind(t *testing.T, intercept func(http.ResponseWriter, *http.R
 		}
 	}))
 	t.Cleanup(proxy.Close)
-	return server(proxy.URL)
+	return llamaServer(proxy.URL)
 }
 
 // withoutBudget returns a server that ignores the undocumented fields.
-func (s server) withoutBudget(t *testing.T) server {
-	return s.behind(t, func(_ http.ResponseWriter, r *http.Request) bool {
+func (s llamaServer) withoutBudget(t *testing.T) llamaServer {
+	return s.startProxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("reasoning_"), []byte("something_"))))
 		return false
 	})
 }
 
-// run runs a script in a folder, and returns its output.
-func run(t *testing.T, dir, script string) string {
+// runScript runs a script in a folder, and returns its output.
+func runScript(t *testing.T, dir, script string) string {
 	t.Helper()
 	cmd := exec.Command("bash", "-euc", "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\n"+script)
 	cmd.Dir = dir

@@ -61,9 +61,9 @@ func (l *everyThird) Find(row int32, _ []uint64, from, limit int32) int32 {
 func (l *everyThird) Begin(row int32)  { l.loading[row] = l.found }
 func (l *everyThird) Forget(row int32) { delete(l.loading, row) }
 
-// twins are two ranks with the same input. The first skips stretches. The second schedules every
+// twinRanks are two ranks with the same input. The first skips stretches. The second schedules every
 // pass, and has another max_num_seqs that never binds.
-type twins struct {
+type twinRanks struct {
 	ranks    [2]*Rank
 	tiers    [2]*everyThird // nil without tiers
 	fx       [2]engine.Effects
@@ -74,20 +74,20 @@ type twins struct {
 	arriving []int32    // transfers under way
 }
 
-func (w *twins) both(do func(r *Rank, fx *engine.Effects)) {
+func (w *twinRanks) forEachRank(do func(r *Rank, fx *engine.Effects)) {
 	for i, r := range w.ranks {
 		do(r, &w.fx[i])
 	}
 }
 
-func (w *twins) submit(t *rapid.T) {
+func (w *twinRanks) submitRandomRequest(t *rapid.T) {
 	var prompt []uint32
 	if len(w.earlier) > 0 && rapid.Bool().Draw(t, "shares") {
 		prompt = rapid.SampledFrom(w.earlier).Draw(t, "earlier")
 		prompt = prompt[:min(len(prompt), rapid.IntRange(1, 100).Draw(t, "shared"))]
 	}
-	prompt = slices.Concat(prompt, ids(t, rapid.IntRange(1, 20).Draw(t, "own"), "prompt"))
-	output := ids(t, rapid.IntRange(1, 50).Draw(t, "outputs"), "output")
+	prompt = slices.Concat(prompt, randomTokenIDs(t, rapid.IntRange(1, 20).Draw(t, "own"), "prompt"))
+	output := randomTokenIDs(t, rapid.IntRange(1, 50).Draw(t, "outputs"), "output")
 	e := engine.Request{
 		Row: w.rows, ID: fmt.Sprint(w.rows), Arrival: float64(w.rows), Priority: rapid.Int32Range(0, 1).Draw(t, "priority"),
 		Prompt: token.IDs(prompt), InputTokens: int32(len(prompt)), MaxTokens: int32(len(output)),
@@ -101,24 +101,24 @@ func (w *twins) submit(t *rapid.T) {
 	w.rows++
 	w.earlier, w.open[e.Row] = append(w.earlier, slices.Concat(prompt, output)), true
 	if rapid.IntRange(0, 7).Draw(t, "transferred") == 7 {
-		w.both(func(r *Rank, fx *engine.Effects) { r.Reserve(&e, fx) })
+		w.forEachRank(func(r *Rank, fx *engine.Effects) { r.Reserve(&e, fx) })
 	} else {
-		w.both(func(r *Rank, _ *engine.Effects) { r.Submit(&e) })
+		w.forEachRank(func(r *Rank, _ *engine.Effects) { r.Submit(&e) })
 	}
 }
 
-func (w *twins) cancel(t *rapid.T) {
+func (w *twinRanks) cancelRandomRequest(t *rapid.T) {
 	if len(w.open) > 0 {
 		row := rapid.SampledFrom(slices.Sorted(maps.Keys(w.open))).Draw(t, "row")
-		w.both(func(r *Rank, fx *engine.Effects) { r.Cancel(row, fx) })
+		w.forEachRank(func(r *Rank, fx *engine.Effects) { r.Cancel(row, fx) })
 		delete(w.open, row)
 	}
 }
 
-// deliver ends all transfers and loads. A load may bring less than was found.
-func (w *twins) deliver(t *rapid.T) {
+// finishTransfers ends all transfers and loads. A load may bring less than was found.
+func (w *twinRanks) finishTransfers(t *rapid.T) {
 	for _, row := range w.arriving {
-		w.both(func(r *Rank, fx *engine.Effects) { r.Activate(row, fx) })
+		w.forEachRank(func(r *Rank, fx *engine.Effects) { r.Activate(row, fx) })
 	}
 	w.arriving = nil
 	if w.tiers[0] == nil {
@@ -133,18 +133,18 @@ func (w *twins) deliver(t *rapid.T) {
 	}
 }
 
-func (w *twins) complete(n int) {
-	w.both(func(r *Rank, fx *engine.Effects) { r.Complete(n, fx) })
+func (w *twinRanks) completePasses(n int) {
+	w.forEachRank(func(r *Rank, fx *engine.Effects) { r.Complete(n, fx) })
 	w.flight -= n
 }
 
-func (w *twins) advance(t *rapid.T) {
+func (w *twinRanks) advanceBoth(t *rapid.T) {
 	var s engine.Stretch
 	var p [2]engine.Pass
 	bulk, single := w.ranks[0], w.ranks[1]
 	switch {
 	case w.flight == bulk.Depth():
-		w.complete(1)
+		w.completePasses(1)
 	case bulk.Stretch(rapid.IntRange(1, 60).Draw(t, "limit"), &s):
 		bulk.Skip(s.Passes)
 		bulk.Complete(max(0, w.flight+s.Passes-bulk.Depth()), &w.fx[0])
@@ -167,13 +167,13 @@ func (w *twins) advance(t *rapid.T) {
 		if d == engine.Decided {
 			w.flight++
 		} else {
-			w.complete(w.flight)
+			w.completePasses(w.flight)
 		}
 	}
 }
 
-// compare checks that both ranks have reported the same and hold the same.
-func (w *twins) compare(t *rapid.T) {
+// expectSameState checks that both ranks have reported the same and hold the same.
+func (w *twinRanks) expectSameState(t *rapid.T) {
 	a, b := w.ranks[0], w.ranks[1]
 	if !slices.Equal(w.fx[0].Events, w.fx[1].Events) || a.Load() != b.Load() {
 		t.Fatalf("%+v %+v, but pass by pass %+v %+v", w.fx[0].Events, a.Load(), w.fx[1].Events, b.Load())
@@ -186,10 +186,10 @@ func (w *twins) compare(t *rapid.T) {
 			w.arriving = append(w.arriving, e.Row)
 		}
 	}
-	w.both(func(_ *Rank, fx *engine.Effects) { fx.Reset() })
+	w.forEachRank(func(_ *Rank, fx *engine.Effects) { fx.Reset() })
 }
 
-func (w *twins) probe(t *rapid.T) {
+func (w *twinRanks) compareResident(t *rapid.T) {
 	for _, tokens := range w.earlier {
 		if a, b := w.ranks[0].Resident(token.IDs(tokens)), w.ranks[1].Resident(token.IDs(tokens)); a != b {
 			t.Fatalf("%d tokens are resident, but pass by pass %d", a, b)
@@ -201,7 +201,7 @@ func (w *twins) probe(t *rapid.T) {
 // max_num_seqs that never binds changes nothing, and every request ends and returns its blocks.
 func TestHybridStretchesEqualSinglePasses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, w := hybridSettings(t), &twins{open: map[int32]bool{}}
+		s, w := hybridSettings(t), &twinRanks{open: map[int32]bool{}}
 		tiered := rapid.IntRange(0, 3).Draw(t, "tiers") == 3
 		for i := range w.ranks {
 			s.MaxNumSeqs *= 2
@@ -212,18 +212,18 @@ func TestHybridStretchesEqualSinglePasses(t *testing.T) {
 			}
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"submit": w.submit, "submit 2": w.submit, "step": w.advance, "step 2": w.advance, "step 3": w.advance, "step 4": w.advance,
-			"cancel": w.cancel, "deliver": w.deliver, "probe": w.probe, "": w.compare,
+			"submit": w.submitRandomRequest, "submit 2": w.submitRandomRequest, "step": w.advanceBoth, "step 2": w.advanceBoth, "step 3": w.advanceBoth, "step 4": w.advanceBoth,
+			"cancel": w.cancelRandomRequest, "deliver": w.finishTransfers, "probe": w.compareResident, "": w.expectSameState,
 		})
 		for i := 0; len(w.open)+w.flight > 0; i++ {
 			if i == 20_000 {
 				t.Fatalf("%d requests are left", len(w.open))
 			}
-			w.deliver(t)
-			w.advance(t)
-			w.compare(t)
+			w.finishTransfers(t)
+			w.advanceBoth(t)
+			w.expectSameState(t)
 		}
-		w.probe(t)
+		w.compareResident(t)
 		if n := w.ranks[0].Load().BlocksUsed; n != 0 {
 			t.Fatalf("%d blocks leaked", n)
 		}

@@ -12,12 +12,12 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// world drives a Rank and the plain reference implementation side by side.
-type world struct {
+// rankComparison drives a Rank and the plain reference implementation side by side.
+type rankComparison struct {
 	t        *rapid.T
 	settings engine.Settings
 	rank     *Rank
-	plain    *plain
+	plain    *referenceRank
 	rows     int
 	open     map[int]bool
 	flight   int
@@ -68,9 +68,9 @@ func tightSettings(t *rapid.T) engine.Settings {
 	return s
 }
 
-func newWorld(t *rapid.T) *world {
+func newWorld(t *rapid.T) *rankComparison {
 	s := tightSettings(t)
-	w := &world{
+	w := &rankComparison{
 		t: t, settings: s, rank: New(&s), plain: newPlain(s), open: map[int]bool{},
 		runs: map[int32][]int{}, truth: map[int32][]int{}, interval: 1,
 		ties: rapid.IntRange(1, 2).Draw(t, "ties"),
@@ -82,13 +82,13 @@ func newWorld(t *rapid.T) *world {
 	return w
 }
 
-// ids draws tokens from a two-token vocabulary, so that shared prefixes are common.
-func ids(t *rapid.T, n int, label string) []uint32 {
+// randomTokenIDs draws tokens from a two-token vocabulary, so that shared prefixes are common.
+func randomTokenIDs(t *rapid.T, n int, label string) []uint32 {
 	return rapid.SliceOfN(rapid.Uint32Range(0, 1), n, n).Draw(t, label)
 }
 
-// submit adds a request to both implementations.
-func (w *world) submit(t *rapid.T) {
+// submitRandomRequest adds a request to both implementations.
+func (w *rankComparison) submitRandomRequest(t *rapid.T) {
 	row := w.rows
 	w.rows++
 	prompt := rapid.IntRange(1, 40).Draw(t, "prompt")
@@ -100,13 +100,13 @@ func (w *world) submit(t *rapid.T) {
 	known := rapid.IntRange(0, 3).Draw(t, "known") > 0
 	var tokens []uint32
 	if known {
-		tokens = ids(t, prompt, "prompt tokens")
+		tokens = randomTokenIDs(t, prompt, "prompt tokens")
 		e.Prompt = token.IDs(slices.Clone(tokens))
 	} else {
 		tokens = uniqueTokens(row, prompt)
 	}
 	if known && rapid.Bool().Draw(t, "named output") {
-		o := ids(t, out, "output tokens")
+		o := randomTokenIDs(t, out, "output tokens")
 		e.Output = token.IDs(slices.Clone(o))
 		tokens = append(tokens, o...)
 	} else {
@@ -120,7 +120,7 @@ func (w *world) submit(t *rapid.T) {
 		limit = max(0, min(out, *m-prompt))
 	}
 	w.rank.Submit(&e)
-	w.plain.submit(&job{row: row, prompt: prompt, max: limit, priority: int(e.Priority), arrival: e.Arrival, id: e.ID, tokens: tokens})
+	w.plain.submit(&referenceRequest{row: row, prompt: prompt, max: limit, priority: int(e.Priority), arrival: e.Arrival, id: e.ID, tokens: tokens})
 	w.open[row] = true
 }
 
@@ -133,24 +133,24 @@ func uniqueTokens(maker, n int) []uint32 {
 	return out
 }
 
-func (w *world) throttled() bool { return w.interval > 1 && w.step%w.interval != 0 }
+func (w *rankComparison) isThrottled() bool { return w.interval > 1 && w.step%w.interval != 0 }
 
-// advance steps both implementations: it schedules a pass or completes the oldest.
-func (w *world) advance(t *rapid.T) {
+// advanceBoth steps both implementations: it schedules a pass or completes the oldest.
+func (w *rankComparison) advanceBoth(t *rapid.T) {
 	if w.flight == w.rank.Depth() {
-		w.complete(1)
+		w.completePasses(1)
 		return
 	}
 	var s engine.Stretch
 	if w.rank.Stretch(rapid.IntRange(1, 40).Draw(t, "limit"), &s) && rapid.Bool().Draw(t, "skip") {
-		w.skip(t, &s)
+		w.skipStretch(t, &s)
 		return
 	}
-	w.schedule()
+	w.schedulePass()
 }
 
-func (w *world) schedule() {
-	p := engine.Pass{Throttled: w.throttled()}
+func (w *rankComparison) schedulePass() {
+	p := engine.Pass{Throttled: w.isThrottled()}
 	w.step++
 	var fx engine.Effects
 	d := w.rank.Schedule(&p, &fx)
@@ -161,7 +161,7 @@ func (w *world) schedule() {
 	}
 	if !decided {
 		for w.flight > 0 { // an empty step queues behind the in-flight passes
-			w.complete(1)
+			w.completePasses(1)
 		}
 		w.compareLoad()
 		return
@@ -174,12 +174,12 @@ func (w *world) schedule() {
 	if p.Cost != last.cost {
 		w.t.Fatalf("cost %+v, want %+v", p.Cost, last.cost)
 	}
-	w.note(p.Index, last.shares)
+	w.recordYields(p.Index, last.shares)
 	w.compareLoad()
 }
 
-// note records which requests get a token in a pass.
-func (w *world) note(pass int, shares []engine.Share) {
+// recordYields records which requests get a token in a pass.
+func (w *rankComparison) recordYields(pass int, shares []engine.Share) {
 	for _, s := range shares {
 		if s.Yields {
 			w.truth[s.Row] = append(w.truth[s.Row], pass)
@@ -187,8 +187,8 @@ func (w *world) note(pass int, shares []engine.Share) {
 	}
 }
 
-// skip advances the rank through a stretch in bulk, and the reference pass by pass.
-func (w *world) skip(t *rapid.T, s *engine.Stretch) {
+// skipStretch advances the rank through a stretch in bulk, and the reference pass by pass.
+func (w *rankComparison) skipStretch(t *rapid.T, s *engine.Stretch) {
 	n := rapid.IntRange(1, s.Passes).Draw(t, "passes")
 	first := w.rank.nextPass
 	w.rank.Skip(n)
@@ -198,7 +198,7 @@ func (w *world) skip(t *rapid.T, s *engine.Stretch) {
 		if len(w.plain.flight) == w.rank.Depth() {
 			want = append(want, w.plain.complete()...)
 		}
-		decided, events := w.plain.schedule(w.throttled())
+		decided, events := w.plain.schedule(w.isThrottled())
 		w.step++
 		if !decided || len(events) > 0 {
 			w.t.Fatalf("pass %d of a stretch of %d: decided %v, events %v", i, s.Passes, decided, events)
@@ -209,26 +209,26 @@ func (w *world) skip(t *rapid.T, s *engine.Stretch) {
 		if last.cost != cost {
 			w.t.Fatalf("pass %d of a stretch costs %+v, want %+v", i, cost, last.cost)
 		}
-		w.note(first+i, last.shares)
+		w.recordYields(first+i, last.shares)
 	}
 	var fx engine.Effects
 	w.rank.Complete(done, &fx)
 	w.flight += n - done
-	w.ends(&fx)
+	w.removeEnded(&fx)
 	w.compareEvents(&fx, want)
 	w.compareLoad()
 }
 
-func (w *world) complete(n int) {
+func (w *rankComparison) completePasses(n int) {
 	var fx engine.Effects
 	w.rank.Complete(n, &fx)
 	w.flight -= n
-	w.ends(&fx)
+	w.removeEnded(&fx)
 	w.compareEvents(&fx, w.plain.complete())
 	w.compareLoad()
 }
 
-func (w *world) ends(fx *engine.Effects) {
+func (w *rankComparison) removeEnded(fx *engine.Effects) {
 	for _, e := range fx.Events {
 		if e.Kind == engine.Finished || e.Kind == engine.Rejected {
 			delete(w.open, int(e.Row))
@@ -237,7 +237,7 @@ func (w *world) ends(fx *engine.Effects) {
 }
 
 // compareEvents compares the events of both implementations and collects token runs.
-func (w *world) compareEvents(fx *engine.Effects, want []engine.Event) {
+func (w *rankComparison) compareEvents(fx *engine.Effects, want []engine.Event) {
 	var got []engine.Event
 	for _, e := range fx.Events {
 		switch e.Kind {
@@ -265,10 +265,10 @@ func (w *world) compareEvents(fx *engine.Effects, want []engine.Event) {
 	}
 }
 
-func (w *world) compareLoad() {
+func (w *rankComparison) compareLoad() {
 	l, p := w.rank.Load(), w.plain
-	if l.Waiting != len(p.waiting) || l.Running != len(p.running) || l.BlocksUsed != p.used() || l.BlocksCached != len(p.idle) {
-		w.t.Fatalf("load %+v, want waiting %d running %d used %d cached %d", l, len(p.waiting), len(p.running), p.used(), len(p.idle))
+	if l.Waiting != len(p.waiting) || l.Running != len(p.running) || l.BlocksUsed != p.usedBlocks() || l.BlocksCached != len(p.idle) {
+		w.t.Fatalf("load %+v, want waiting %d running %d used %d cached %d", l, len(p.waiting), len(p.running), p.usedBlocks(), len(p.idle))
 	}
 	tokens := 0
 	for _, q := range p.waiting {
@@ -287,8 +287,8 @@ func (w *world) compareLoad() {
 	}
 }
 
-// cancel cancels a random open request.
-func (w *world) cancel(t *rapid.T) {
+// cancelRandomRequest cancels a random open request.
+func (w *rankComparison) cancelRandomRequest(t *rapid.T) {
 	rows := make([]int, 0, len(w.open))
 	for row := range w.open {
 		rows = append(rows, row)
@@ -306,10 +306,10 @@ func (w *world) cancel(t *rapid.T) {
 	w.compareLoad()
 }
 
-// resident compares a probe of the cache.
-func (w *world) resident(t *rapid.T) {
-	tokens := ids(t, rapid.IntRange(1, 40).Draw(t, "probe"), "probe tokens")
-	q := &job{tokens: tokens}
+// compareResident compares a probe of the cache.
+func (w *rankComparison) compareResident(t *rapid.T) {
+	tokens := randomTokenIDs(t, rapid.IntRange(1, 40).Draw(t, "probe"), "probe tokens")
+	q := &referenceRequest{tokens: tokens}
 	hit, _ := w.plain.lookUp(q, (len(tokens)-1)/w.plain.bs)
 	if got, want := w.rank.Resident(token.IDs(tokens)), len(hit)*w.plain.bs; got != want {
 		w.t.Fatalf("%d tokens resident, want %d", got, want)
@@ -322,19 +322,19 @@ func TestRankMatchesPerRequestReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		t.Repeat(map[string]func(*rapid.T){
-			"submit":   w.submit,
-			"step":     w.advance,
-			"step 2":   w.advance,
-			"step 3":   w.advance,
-			"cancel":   w.cancel,
-			"resident": w.resident,
+			"submit":   w.submitRandomRequest,
+			"step":     w.advanceBoth,
+			"step 2":   w.advanceBoth,
+			"step 3":   w.advanceBoth,
+			"cancel":   w.cancelRandomRequest,
+			"resident": w.compareResident,
 		})
 		for range 5000 { // drain
 			if len(w.open) == 0 && w.flight == 0 {
 				break
 			}
 			before := w.rank.nextPass
-			w.advance(t)
+			w.advanceBoth(t)
 			if w.rank.nextPass == before && w.flight == 0 {
 				if _, _, stuck := w.rank.Stuck(); stuck {
 					return

@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// plain is a naive reference implementation of Rank, which follows docs/design/schedulers.md with
+// referenceRank is a naive reference implementation of Rank, which follows docs/design/schedulers.md with
 // one loop per request and pass. It shares only the settings with Rank.
-type plain struct {
+type referenceRank struct {
 	s          engine.Settings
 	aisimulate bool
 	async      bool
@@ -19,20 +19,20 @@ type plain struct {
 	cap        int
 
 	free       int
-	idle       []*block // in release order
-	known      map[string][]*block
-	waiting    []*job
-	running    []*job
+	idle       []*referenceBlock // in release order
+	known      map[string][]*referenceBlock
+	waiting    []*referenceRequest
+	running    []*referenceRequest
 	flight     []plainPass // scheduled but not complete
 	backlogged bool
 }
 
-type block struct {
+type referenceBlock struct {
 	key  string
 	refs int
 }
 
-type job struct {
+type referenceRequest struct {
 	row, prompt, max  int
 	priority          int
 	arrival           float64
@@ -41,7 +41,7 @@ type job struct {
 	received          int      // outputs received
 	placeholders      int      // outputs in flight
 	computed          int
-	blocks            []*block
+	blocks            []*referenceBlock
 	preempted, served bool
 	prefilling        bool // its last chunk left known tokens uncomputed
 	chunk             int  // tokens given in this step
@@ -50,15 +50,15 @@ type job struct {
 
 type plainPass struct {
 	shares  []engine.Share
-	jobs    []*job // by share
-	refused []*job
+	jobs    []*referenceRequest // by share
+	refused []*referenceRequest
 	cost    latency.Pass
 }
 
-func newPlain(s engine.Settings) *plain {
-	p := &plain{
+func newPlain(s engine.Settings) *referenceRank {
+	p := &referenceRank{
 		s: s, aisimulate: s.Rules == "aisimulate-0.13", bs: s.BlockSize, size: s.NumGPUBlocks,
-		budget: s.MaxNumBatchedTokens, cap: s.MaxNumSeqs, known: map[string][]*block{},
+		budget: s.MaxNumBatchedTokens, cap: s.MaxNumSeqs, known: map[string][]*referenceBlock{},
 	}
 	if !p.aisimulate {
 		p.size--
@@ -74,23 +74,23 @@ func newPlain(s engine.Settings) *plain {
 	return p
 }
 
-func (p *plain) used() int { return p.size - p.free - len(p.idle) }
+func (p *referenceRank) usedBlocks() int { return p.size - p.free - len(p.idle) }
 
-func (p *plain) ceil(n int) int { return (n + p.bs - 1) / p.bs }
+func (p *referenceRank) blocksForTokens(n int) int { return (n + p.bs - 1) / p.bs }
 
-// all returns the number of tokens that exist or are in flight.
-func (q *job) all() int { return q.prompt + q.received + q.placeholders }
+// totalTokens returns the number of tokens that exist or are in flight.
+func (q *referenceRequest) totalTokens() int { return q.prompt + q.received + q.placeholders }
 
-func (p *plain) submit(q *job) {
+func (p *referenceRank) submit(q *referenceRequest) {
 	p.waiting = append(p.waiting, q)
 	p.sortWaiting()
 }
 
-func (p *plain) byPriority() bool { return !p.aisimulate && p.s.VLLM.Policy == "priority" }
+func (p *referenceRank) byPriority() bool { return !p.aisimulate && p.s.VLLM.Policy == "priority" }
 
-func (p *plain) sortWaiting() {
+func (p *referenceRank) sortWaiting() {
 	if p.byPriority() {
-		slices.SortStableFunc(p.waiting, func(a, b *job) int {
+		slices.SortStableFunc(p.waiting, func(a, b *referenceRequest) int {
 			switch {
 			case a.priority != b.priority:
 				return a.priority - b.priority
@@ -106,7 +106,7 @@ func (p *plain) sortWaiting() {
 
 // --- blocks
 
-func (p *plain) key(q *job, i int) string {
+func (p *referenceRank) blockKey(q *referenceRequest, i int) string {
 	var b []byte
 	for _, t := range q.tokens[:(i+1)*p.bs] {
 		b = append(b, byte(t), byte(t>>8), byte(t>>16), byte(t>>24))
@@ -114,12 +114,12 @@ func (p *plain) key(q *job, i int) string {
 	return string(b)
 }
 
-func (p *plain) lookUp(q *job, limit int) (hit []*block, idle int) {
+func (p *referenceRank) lookUp(q *referenceRequest, limit int) (hit []*referenceBlock, idle int) {
 	if !p.s.EnablePrefixCaching {
 		return nil, 0
 	}
 	for i := range limit {
-		c := p.known[p.key(q, i)]
+		c := p.known[p.blockKey(q, i)]
 		if len(c) == 0 {
 			break
 		}
@@ -131,7 +131,7 @@ func (p *plain) lookUp(q *job, limit int) (hit []*block, idle int) {
 	return hit, idle
 }
 
-func (p *plain) touch(hit []*block) {
+func (p *referenceRank) retainBlocks(hit []*referenceBlock) {
 	for _, b := range hit {
 		if b.refs++; b.refs == 1 {
 			i := slices.Index(p.idle, b)
@@ -140,7 +140,7 @@ func (p *plain) touch(hit []*block) {
 	}
 }
 
-func (p *plain) take(q *job, n int) {
+func (p *referenceRank) allocateBlocks(q *referenceRequest, n int) {
 	for range n {
 		if p.free > 0 {
 			p.free--
@@ -151,24 +151,24 @@ func (p *plain) take(q *job, n int) {
 			i := slices.Index(c, b)
 			p.known[b.key] = slices.Delete(c, i, i+1)
 		}
-		q.blocks = append(q.blocks, &block{refs: 1})
+		q.blocks = append(q.blocks, &referenceBlock{refs: 1})
 	}
 }
 
-// register names the full blocks among the first n tokens.
-func (p *plain) register(q *job, n int) {
+// registerFullBlocks names the full blocks among the first n tokens.
+func (p *referenceRank) registerFullBlocks(q *referenceRequest, n int) {
 	if !p.s.EnablePrefixCaching {
 		return
 	}
 	for i := range n / p.bs {
 		if b := q.blocks[i]; b.key == "" {
-			b.key = p.key(q, i)
+			b.key = p.blockKey(q, i)
 			p.known[b.key] = append(p.known[b.key], b)
 		}
 	}
 }
 
-func (p *plain) release(q *job) {
+func (p *referenceRank) releaseBlocksOf(q *referenceRequest) {
 	for _, b := range slices.Backward(q.blocks) {
 		if b.refs--; b.refs > 0 {
 			continue
@@ -184,7 +184,7 @@ func (p *plain) release(q *job) {
 
 // --- schedule
 
-func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
+func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.Event) {
 	left := p.budget
 	threshold := 0
 	if n := len(p.running) + len(p.waiting); !p.aisimulate && p.s.VLLM.LongPrefillTokenThreshold > 0 && n > 1 {
@@ -199,7 +199,7 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 		}
 		return n
 	}
-	deferring := throttled && !p.backlogged && slices.ContainsFunc(p.running, func(q *job) bool { return !q.prefilling })
+	deferring := throttled && !p.backlogged && slices.ContainsFunc(p.running, func(q *referenceRequest) bool { return !q.prefilling })
 	pass := plainPass{}
 	preempted := false
 	for _, q := range p.running {
@@ -208,7 +208,7 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 
 	for i := 0; i < len(p.running) && left > 0; {
 		q := p.running[i]
-		want := min(capped(q.all()-q.computed), left)
+		want := min(capped(q.totalTokens()-q.computed), left)
 		if q.max > 0 && q.received+q.placeholders >= q.max {
 			want = 0 // its last token is in flight
 		}
@@ -220,8 +220,8 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 			continue
 		}
 		self := false
-		for p.ceil(q.computed+want)-len(q.blocks) > p.size-p.used() {
-			v := p.victim()
+		for p.blocksForTokens(q.computed+want)-len(q.blocks) > p.size-p.usedBlocks() {
+			v := p.preemptionVictim()
 			at := slices.Index(p.running, v)
 			p.running = slices.Delete(p.running, at, at+1)
 			if v.served {
@@ -233,11 +233,11 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 			if at < i && !p.aisimulate { // AISimulate does not adjust the index
 				i--
 			}
-			p.release(v)
+			p.releaseBlocksOf(v)
 			v.computed, v.preempted, v.served = 0, true, false
 			// In-flight tokens are still delivered.
 			v.received, v.placeholders = v.received+v.placeholders, 0
-			p.waiting = append([]*job{v}, p.waiting...)
+			p.waiting = append([]*referenceRequest{v}, p.waiting...)
 			p.sortWaiting()
 			events = append(events, engine.Event{Kind: engine.Preempted, Row: int32(v.row)})
 			preempted = true
@@ -252,7 +252,7 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 			}
 			continue
 		}
-		p.give(q, want, &pass)
+		p.scheduleTokens(q, want, &pass)
 		left -= want
 		i++
 	}
@@ -261,19 +261,19 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 		q := p.waiting[0]
 		if p.aisimulate {
 			tooLong := p.s.MaxModelLen != nil && q.prompt >= *p.s.MaxModelLen
-			if tooLong || !q.preempted && p.ceil(q.all()) > p.size {
+			if tooLong || !q.preempted && p.blocksForTokens(q.totalTokens()) > p.size {
 				p.waiting = p.waiting[1:]
 				pass.refused = append(pass.refused, q)
 				continue
 			}
 		}
-		limit := q.all() / p.bs
+		limit := q.totalTokens() / p.bs
 		if q.received < q.max {
-			limit = (q.all() - 1) / p.bs
+			limit = (q.totalTokens() - 1) / p.bs
 		}
 		hit, idle := p.lookUp(q, limit)
 		cached := len(hit) * p.bs
-		rest := q.all() - cached
+		rest := q.totalTokens() - cached
 		if deferring && rest > 1 {
 			break
 		}
@@ -291,7 +291,7 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 		if want == 0 && rest > 0 {
 			break
 		}
-		newBlocks := p.ceil(cached+want) - len(hit)
+		newBlocks := p.blocksForTokens(cached+want) - len(hit)
 		watermark, whole := 0, true
 		if !p.aisimulate {
 			whole = p.s.VLLM.ReserveFullISL
@@ -299,16 +299,16 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 				watermark = int(math.Floor(p.s.VLLM.Watermark * float64(p.s.NumGPUBlocks)))
 			}
 		}
-		if newBlocks+idle+watermark > p.size-p.used() || whole && p.ceil(q.all())-len(hit)+idle+watermark > p.size-p.used() {
+		if newBlocks+idle+watermark > p.size-p.usedBlocks() || whole && p.blocksForTokens(q.totalTokens())-len(hit)+idle+watermark > p.size-p.usedBlocks() {
 			break
 		}
 		p.waiting = p.waiting[1:]
-		p.touch(hit)
+		p.retainBlocks(hit)
 		q.blocks = slices.Clone(hit)
 		q.computed = cached
 		p.running = append(p.running, q)
 		events = append(events, engine.Event{Kind: engine.Admitted, Row: int32(q.row), N: int32(cached), Again: q.preempted})
-		p.give(q, want, &pass)
+		p.scheduleTokens(q, want, &pass)
 		if left -= want; want == 0 && left == 0 {
 			break
 		}
@@ -319,7 +319,7 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 	if len(pass.jobs)+len(pass.refused) == 0 {
 		return false, events
 	}
-	p.price(&pass)
+	p.fillPassCost(&pass)
 	for i, q := range pass.jobs {
 		if pass.shares[i].Yields {
 			q.placeholders++
@@ -329,23 +329,23 @@ func (p *plain) schedule(throttled bool) (decided bool, events []engine.Event) {
 	return true, events
 }
 
-// give schedules n tokens for q.
-func (p *plain) give(q *job, n int, pass *plainPass) {
-	p.take(q, p.ceil(q.computed+n)-len(q.blocks))
+// scheduleTokens schedules n tokens for q.
+func (p *referenceRank) scheduleTokens(q *referenceRequest, n int, pass *plainPass) {
+	p.allocateBlocks(q, p.blocksForTokens(q.computed+n)-len(q.blocks))
 	known := q.prompt + q.received // excludes in-flight tokens
 	pass.jobs = append(pass.jobs, q)
-	yields := q.computed+n == q.all() && q.received+q.placeholders < q.max
+	yields := q.computed+n == q.totalTokens() && q.received+q.placeholders < q.max
 	pass.shares = append(pass.shares, engine.Share{Row: int32(q.row), New: int32(n), Before: int32(q.computed), Yields: yields})
 	q.computed += n
 	q.served, q.chunk = true, n
-	q.prefilling = q.computed < q.all()
+	q.prefilling = q.computed < q.totalTokens()
 	if p.aisimulate {
 		q.prefilling = q.computed < q.prompt
 	}
-	p.register(q, min(q.computed, known))
+	p.registerFullBlocks(q, min(q.computed, known))
 }
 
-func (p *plain) victim() *job {
+func (p *referenceRank) preemptionVictim() *referenceRequest {
 	switch {
 	case p.byPriority():
 		worst := p.running[0]
@@ -361,7 +361,7 @@ func (p *plain) victim() *job {
 	return p.running[len(p.running)-1]
 }
 
-func (p *plain) price(pass *plainPass) {
+func (p *referenceRank) fillPassCost(pass *plainPass) {
 	c := &pass.cost
 	c.PoolTokens, c.Window = int64(p.s.NumGPUBlocks*p.bs), p.s.PricedWindow
 	for i, q := range pass.jobs {
@@ -389,14 +389,14 @@ func (p *plain) price(pass *plainPass) {
 }
 
 // complete applies the oldest pass.
-func (p *plain) complete() (events []engine.Event) {
+func (p *referenceRank) complete() (events []engine.Event) {
 	pass := p.flight[0]
 	p.flight = p.flight[1:]
 	for i, q := range pass.jobs {
 		if q.gone || !pass.shares[i].Yields && q.max > 0 {
 			continue
 		}
-		if !pass.shares[i].Yields && q.computed < q.all() {
+		if !pass.shares[i].Yields && q.computed < q.totalTokens() {
 			continue
 		}
 		if pass.shares[i].Yields && q.placeholders > 0 {
@@ -405,12 +405,12 @@ func (p *plain) complete() (events []engine.Event) {
 		}
 		running := slices.Index(p.running, q)
 		if running >= 0 && p.async {
-			p.register(q, min(q.computed-q.placeholders, q.prompt+q.received))
+			p.registerFullBlocks(q, min(q.computed-q.placeholders, q.prompt+q.received))
 		}
 		if q.received == q.max && q.placeholders == 0 {
 			if running >= 0 {
 				p.running = slices.Delete(p.running, running, running+1)
-				p.release(q)
+				p.releaseBlocksOf(q)
 			} else {
 				w := slices.Index(p.waiting, q)
 				p.waiting = slices.Delete(p.waiting, w, w+1)
@@ -428,10 +428,10 @@ func (p *plain) complete() (events []engine.Event) {
 	return events
 }
 
-func (p *plain) cancel(row int) bool {
+func (p *referenceRank) cancel(row int) bool {
 	for i := range p.flight {
 		pass := &p.flight[i]
-		if k := slices.IndexFunc(pass.refused, func(q *job) bool { return q.row == row }); k >= 0 {
+		if k := slices.IndexFunc(pass.refused, func(q *referenceRequest) bool { return q.row == row }); k >= 0 {
 			pass.refused = slices.Delete(pass.refused, k, k+1)
 			return true
 		}
@@ -439,7 +439,7 @@ func (p *plain) cancel(row int) bool {
 	for i, q := range p.running {
 		if q.row == row {
 			p.running = slices.Delete(p.running, i, i+1)
-			p.release(q)
+			p.releaseBlocksOf(q)
 			q.gone = true
 			return true
 		}

@@ -17,8 +17,8 @@ type seenPass struct {
 	free, registered int32
 }
 
-// drain runs a rank until its requests have ended, with up to so many steady rounds at a time.
-func drain(r *Rank, mostRounds int) (passes []seenPass, lagged bool) {
+// runUntilIdle runs a rank until its requests have ended, with up to so many steady rounds at a time.
+func runUntilIdle(r *Rank, mostRounds int) (passes []seenPass, lagged bool) {
 	var fx engine.Effects
 	see := func(work latency.Pass) {
 		seen := seenPass{work: work, free: r.kv.availableBlocks()}
@@ -69,8 +69,8 @@ func TestMicroBatchesThatLagGiveThePassesOfTheScheduler(t *testing.T) {
 			single.Submit(&e)
 			steady.Submit(&e)
 		}
-		want, _ := drain(single, 0)
-		got, lagged := drain(steady, rapid.IntRange(5, 60).Draw(t, "rounds"))
+		want, _ := runUntilIdle(single, 0)
+		got, lagged := runUntilIdle(steady, rapid.IntRange(5, 60).Draw(t, "rounds"))
 		anyLagged = anyLagged || lagged
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %v\nwant %v", got, want)

@@ -20,7 +20,7 @@ caching %v, chunking %v, preemption %s
 		s.EnablePrefixCaching, s.EnableChunkedPrefill, s.AISimulate.PreemptionMode)
 }
 
-func (s *story) share(sh engine.Share) string {
+func (s *rankStory) formatShare(sh engine.Share) string {
 	yields := ""
 	if sh.Yields {
 		yields = "*"
@@ -28,25 +28,25 @@ func (s *story) share(sh engine.Share) string {
 	return fmt.Sprintf("%s %d+%d%s", s.names[sh.Row], sh.Before, sh.New, yields)
 }
 
-func passes(n int) string {
+func formatPassCount(n int) string {
 	if n == 1 {
 		return "1 pass"
 	}
 	return fmt.Sprintf("%d passes", n)
 }
 
-// events formats the effects of the last call. Consecutive events of a request share a line.
-func (s *story) events() string {
+// formatEffects formats the effects of the last call. Consecutive events of a request share a line.
+func (s *rankStory) formatEffects() string {
 	var b strings.Builder
 	for i, e := range s.fx.Events {
 		if i > 0 && e.Row == s.fx.Events[i-1].Row {
-			fmt.Fprintf(&b, ", %s", s.event(&e))
+			fmt.Fprintf(&b, ", %s", s.formatEvent(&e))
 			continue
 		}
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		fmt.Fprintf(&b, "  %s %s", s.names[e.Row], s.event(&e))
+		fmt.Fprintf(&b, "  %s %s", s.names[e.Row], s.formatEvent(&e))
 	}
 	if b.Len() > 0 {
 		b.WriteByte('\n')
@@ -54,7 +54,7 @@ func (s *story) events() string {
 	return b.String()
 }
 
-func (s *story) event(e *engine.Event) string {
+func (s *rankStory) formatEvent(e *engine.Event) string {
 	switch e.Kind {
 	case engine.Admitted:
 		if e.Again {
@@ -82,40 +82,40 @@ func (s *story) event(e *engine.Event) string {
 	return "is rejected: " + e.Reason
 }
 
-func (s *story) state() string {
+func (s *rankStory) formatLoad() string {
 	l := s.rank.Load()
 	return fmt.Sprintf("%d running, %d waiting; blocks: %d used, %d cached, %d free",
 		l.Running, l.Waiting, l.BlocksUsed, l.BlocksCached, l.BlocksTotal-l.BlocksUsed-l.BlocksCached)
 }
 
-// prices formats a pass's inputs to the latency model.
-func prices(c *latency.Pass) string {
+// formatPassCost formats a pass's inputs to the latency model.
+func formatPassCost(c *latency.Pass) string {
 	switch {
 	case c.PrefillSeqs > 0 && c.DecodeSeqs > 0:
-		return fmt.Sprintf("prefill %s, decode %s", prefill(c), decode(c))
+		return fmt.Sprintf("prefill %s, decode %s", formatPrefill(c), formatDecode(c))
 	case c.PrefillSeqs > 0:
-		return "prefill " + prefill(c)
+		return "prefill " + formatPrefill(c)
 	case c.DecodeSeqs > 0:
-		return "decode " + decode(c)
+		return "decode " + formatDecode(c)
 	}
 	return "costs nothing"
 }
 
-func prefill(c *latency.Pass) string {
+func formatPrefill(c *latency.Pass) string {
 	if c.PrefillSeqs == 0 {
 		return "-"
 	}
 	return fmt.Sprintf("%d/%d/%d", c.PrefillSeqs, c.PrefillNew, c.PrefillBefore)
 }
 
-func decode(c *latency.Pass) string {
+func formatDecode(c *latency.Pass) string {
 	if c.DecodeSeqs == 0 {
 		return "-"
 	}
 	return fmt.Sprintf("%d/%d", c.DecodeSeqs, c.DecodeContext)
 }
 
-func (s *story) resident(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) formatResident(t *testing.T, td *datadriven.TestData) string {
 	seq, n, err := parseTokens(td.CmdArgs[0].Key)
 	if err != nil {
 		td.Fatalf(t, "%v", err)
@@ -123,7 +123,7 @@ func (s *story) resident(t *testing.T, td *datadriven.TestData) string {
 	return fmt.Sprintf("%d of %d tokens", s.rank.Resident(seq), n)
 }
 
-func (s *story) ask(*testing.T, *datadriven.TestData) string {
+func (s *rankStory) queryRank(*testing.T, *datadriven.TestData) string {
 	l := s.rank.Load()
 	answer := fmt.Sprintf("quiet: %v; prefill tokens: %d", s.rank.Quiet(), l.PrefillTokens)
 	if p, ok := s.rank.NextEffect(false); ok {

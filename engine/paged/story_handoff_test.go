@@ -6,7 +6,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-func (s *story) reserve(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) reserveRequest(t *testing.T, td *datadriven.TestData) string {
 	l, err := parseLine(td.Input)
 	if err != nil {
 		td.Fatalf(t, "%v", err)
@@ -17,17 +17,17 @@ func (s *story) reserve(t *testing.T, td *datadriven.TestData) string {
 	l.request.Row, s.names = int32(len(s.names)), append(s.names, l.request.ID)
 	s.fx.Reset()
 	s.rank.Reserve(&l.request, &s.fx)
-	return s.events() + s.state()
+	return s.formatEffects() + s.formatLoad()
 }
 
-func (s *story) activate(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) activateRequest(t *testing.T, td *datadriven.TestData) string {
 	s.fx.Reset()
-	s.rank.Activate(s.row(t, td), &s.fx)
-	return s.events() + s.state()
+	s.rank.Activate(s.namedRow(t, td), &s.fx)
+	return s.formatEffects() + s.formatLoad()
 }
 
-func (s *story) release(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) releaseRequest(t *testing.T, td *datadriven.TestData) string {
 	s.fx.Reset()
-	s.rank.Release(s.row(t, td), &s.fx)
-	return s.events() + s.state()
+	s.rank.Release(s.namedRow(t, td), &s.fx)
+	return s.formatEffects() + s.formatLoad()
 }

@@ -13,34 +13,34 @@ import (
 )
 
 // settingNames are the short names of settings in stories.
-var settingNames = map[string]func(*story, *testing.T, datadriven.CmdArg){
-	"rules":            text(func(s *story) *string { return &s.settings.Rules }),
-	"backend":          text(func(s *story) *string { return &s.settings.Backend }),
-	"capacity":         text(func(s *story) *string { return &s.settings.TRTLLM.CapacityPolicy }),
-	"mtp":              mtp,
-	"blocks":           number(func(s *story) *int { return &s.settings.NumGPUBlocks }),
-	"block_size":       number(func(s *story) *int { return &s.settings.BlockSize }),
-	"budget":           number(func(s *story) *int { return &s.settings.MaxNumBatchedTokens }),
-	"seqs":             number(func(s *story) *int { return &s.settings.MaxNumSeqs }),
-	"max_model_len":    number(func(s *story) *int { return allocate(&s.settings.MaxModelLen) }),
-	"caching":          flag(func(s *story) *bool { return &s.settings.EnablePrefixCaching }),
-	"chunking":         flag(func(s *story) *bool { return &s.settings.EnableChunkedPrefill }),
-	"dp_size":          number(func(s *story) *int { return &s.settings.DPSize }),
-	"interval":         number(func(s *story) *int { return &s.settings.PrefillScheduleInterval }),
-	"cadence":          number(func(s *story) *int { return &s.cadence }),
-	"preemption":       text(func(s *story) *string { return &s.settings.AISimulate.PreemptionMode }),
-	"async":            flag(func(s *story) *bool { return &s.async }),
-	"policy":           text(func(s *story) *string { return &s.settings.VLLM.Policy }),
-	"watermark":        func(s *story, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, &s.settings.VLLM.Watermark) },
-	"reserve":          flag(func(s *story) *bool { return &s.settings.VLLM.ReserveFullISL }),
-	"threshold":        number(func(s *story) *int { return &s.settings.VLLM.LongPrefillTokenThreshold }),
-	"adaptive":         flag(func(s *story) *bool { return &s.settings.VLLM.LongPrefillAdaptive }),
-	"active_seqs":      number(func(s *story) *int { return allocate(&s.settings.VLLM.MaxNumActiveSeqs) }),
-	"scheduled_tokens": number(func(s *story) *int { return allocate(&s.settings.VLLM.MaxNumScheduledTokens) }),
+var settingNames = map[string]func(*rankStory, *testing.T, datadriven.CmdArg){
+	"rules":            stringSetter(func(s *rankStory) *string { return &s.settings.Rules }),
+	"backend":          stringSetter(func(s *rankStory) *string { return &s.settings.Backend }),
+	"capacity":         stringSetter(func(s *rankStory) *string { return &s.settings.TRTLLM.CapacityPolicy }),
+	"mtp":              enableMTP,
+	"blocks":           intSetter(func(s *rankStory) *int { return &s.settings.NumGPUBlocks }),
+	"block_size":       intSetter(func(s *rankStory) *int { return &s.settings.BlockSize }),
+	"budget":           intSetter(func(s *rankStory) *int { return &s.settings.MaxNumBatchedTokens }),
+	"seqs":             intSetter(func(s *rankStory) *int { return &s.settings.MaxNumSeqs }),
+	"max_model_len":    intSetter(func(s *rankStory) *int { return allocateOptional(&s.settings.MaxModelLen) }),
+	"caching":          onOffSetter(func(s *rankStory) *bool { return &s.settings.EnablePrefixCaching }),
+	"chunking":         onOffSetter(func(s *rankStory) *bool { return &s.settings.EnableChunkedPrefill }),
+	"dp_size":          intSetter(func(s *rankStory) *int { return &s.settings.DPSize }),
+	"interval":         intSetter(func(s *rankStory) *int { return &s.settings.PrefillScheduleInterval }),
+	"cadence":          intSetter(func(s *rankStory) *int { return &s.cadence }),
+	"preemption":       stringSetter(func(s *rankStory) *string { return &s.settings.AISimulate.PreemptionMode }),
+	"async":            onOffSetter(func(s *rankStory) *bool { return &s.async }),
+	"policy":           stringSetter(func(s *rankStory) *string { return &s.settings.VLLM.Policy }),
+	"watermark":        func(s *rankStory, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, &s.settings.VLLM.Watermark) },
+	"reserve":          onOffSetter(func(s *rankStory) *bool { return &s.settings.VLLM.ReserveFullISL }),
+	"threshold":        intSetter(func(s *rankStory) *int { return &s.settings.VLLM.LongPrefillTokenThreshold }),
+	"adaptive":         onOffSetter(func(s *rankStory) *bool { return &s.settings.VLLM.LongPrefillAdaptive }),
+	"active_seqs":      intSetter(func(s *rankStory) *int { return allocateOptional(&s.settings.VLLM.MaxNumActiveSeqs) }),
+	"scheduled_tokens": intSetter(func(s *rankStory) *int { return allocateOptional(&s.settings.VLLM.MaxNumScheduledTokens) }),
 }
 
-// mtp turns on speculation with one draft for each rate: mtp=(1,0.5).
-func mtp(s *story, t *testing.T, a datadriven.CmdArg) {
+// enableMTP turns on speculation with one draft for each rate: mtp=(1,0.5).
+func enableMTP(s *rankStory, t *testing.T, a datadriven.CmdArg) {
 	rates := make([]float64, len(a.Vals))
 	for i := range rates {
 		a.Scan(t, i, &rates[i])
@@ -48,17 +48,17 @@ func mtp(s *story, t *testing.T, a datadriven.CmdArg) {
 	s.settings.Speculative = &engine.Speculative{Method: "mtp", NumTokens: len(rates), Acceptance: engine.AcceptanceRates{Rates: rates}}
 }
 
-func number(of func(*story) *int) func(*story, *testing.T, datadriven.CmdArg) {
-	return func(s *story, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, of(s)) }
+func intSetter(of func(*rankStory) *int) func(*rankStory, *testing.T, datadriven.CmdArg) {
+	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, of(s)) }
 }
 
-func text(of func(*story) *string) func(*story, *testing.T, datadriven.CmdArg) {
-	return func(s *story, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, of(s)) }
+func stringSetter(of func(*rankStory) *string) func(*rankStory, *testing.T, datadriven.CmdArg) {
+	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, of(s)) }
 }
 
-// flag parses on or off.
-func flag(of func(*story) *bool) func(*story, *testing.T, datadriven.CmdArg) {
-	return func(s *story, t *testing.T, a datadriven.CmdArg) {
+// onOffSetter parses on or off.
+func onOffSetter(of func(*rankStory) *bool) func(*rankStory, *testing.T, datadriven.CmdArg) {
+	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) {
 		word := a.SingleVal(t)
 		if word != "on" && word != "off" {
 			t.Fatalf("%s is %q, want on or off", a.Key, word)
@@ -67,20 +67,20 @@ func flag(of func(*story) *bool) func(*story, *testing.T, datadriven.CmdArg) {
 	}
 }
 
-// allocate allocates an optional setting.
-func allocate(setting **int) *int {
+// allocateOptional allocates an optional setting.
+func allocateOptional(setting **int) *int {
 	*setting = new(int)
 	return *setting
 }
 
-// line is a parsed request line.
-type line struct {
+// requestLine is a parsed request line.
+type requestLine struct {
 	request engine.Request
 	atMs    float64
 }
 
 // parseLine reads "A 0..8 out=2 priority=1".
-func parseLine(text string) (l line, err error) {
+func parseLine(text string) (l requestLine, err error) {
 	words := strings.Fields(text)
 	if len(words) < 2 {
 		return l, fmt.Errorf("%q: want a name, a prompt and how much to generate", text)
@@ -93,14 +93,14 @@ func parseLine(text string) (l line, err error) {
 	}
 	r.Prompt, r.InputTokens = prompt, int32(n)
 	for _, word := range words[2:] {
-		if err := l.option(word); err != nil {
+		if err := l.parseOption(word); err != nil {
 			return l, fmt.Errorf("%q: %w", text, err)
 		}
 	}
 	return l, nil
 }
 
-func (l *line) option(word string) (err error) {
+func (l *requestLine) parseOption(word string) (err error) {
 	key, value, _ := strings.Cut(word, "=")
 	r := &l.request
 	switch key {

@@ -13,10 +13,10 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// player runs a scenario's rank on a clock. Passes run back to back, with up to Depth in flight
+// storyPlayer runs a scenario's rank on a clock. Passes run back to back, with up to Depth in flight
 // (docs/design/schedulers.md 5).
-type player struct {
-	*story
+type storyPlayer struct {
+	*rankStory
 	model  latency.Model
 	limit  int // maximum passes
 	first  int // number of the first pass of the run
@@ -35,11 +35,11 @@ type passRow struct {
 	load           engine.Load
 }
 
-func (s *story) run(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) runOnClock(t *testing.T, td *datadriven.TestData) string {
 	if s.flight > 0 {
 		td.Fatalf(t, "%d passes are in flight with unknown end times", s.flight)
 	}
-	p := &player{story: s, limit: 1000, endMs: s.clockMs, first: -1}
+	p := &storyPlayer{rankStory: s, limit: 1000, endMs: s.clockMs, first: -1}
 	td.MaybeScanArgs(t, "passes", &p.limit)
 	settings := latency.Defaults()
 	var kind string
@@ -56,21 +56,21 @@ func (s *story) run(t *testing.T, td *datadriven.TestData) string {
 	if p.model, err = latency.New(settings); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
-	if err := p.play(); err != nil {
+	if err := p.runPasses(); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
-	return p.table()
+	return p.formatPassTable()
 }
 
-// play runs until the rank is idle and no arrival is left, or until the pass limit.
-func (p *player) play() error {
+// runPasses runs until the rank is idle and no arrival is left, or until the pass limit.
+func (p *storyPlayer) runPasses() error {
 	for {
 		for len(p.inbox) > 0 && p.inbox[0].atMs <= p.clockMs {
 			p.rank.Submit(&p.inbox[0].request)
 			p.inbox = p.inbox[1:]
 		}
 		for !p.sealed && p.flight < p.rank.Depth() && len(p.rows) < p.limit {
-			if again, err := p.decide(); err != nil {
+			if again, err := p.trySchedulePass(); err != nil {
 				return err
 			} else if !again {
 				break
@@ -78,7 +78,7 @@ func (p *player) play() error {
 		}
 		switch {
 		case p.flight > 0:
-			p.end()
+			p.completeOldestPass()
 		case len(p.rows) < p.limit && len(p.inbox) > 0:
 			p.clockMs, p.sealed = p.inbox[0].atMs, false
 		default:
@@ -87,8 +87,8 @@ func (p *player) play() error {
 	}
 }
 
-// decide tries to schedule a pass and reports whether to try again.
-func (p *player) decide() (bool, error) {
+// trySchedulePass tries to schedule a pass and reports whether to try again.
+func (p *storyPlayer) trySchedulePass() (bool, error) {
 	var pass engine.Pass
 	p.fx.Events = p.fx.Events[:0]
 	d := p.rank.Schedule(&pass, &p.fx)
@@ -121,8 +121,8 @@ func (p *player) decide() (bool, error) {
 	return true, nil
 }
 
-// end advances the clock to the end of the oldest pass and completes it.
-func (p *player) end() {
+// completeOldestPass advances the clock to the end of the oldest pass and completes it.
+func (p *storyPlayer) completeOldestPass() {
 	r := &p.rows[len(p.rows)-p.flight]
 	p.clockMs, p.sealed = r.endMs, false
 	p.fx.Events = p.fx.Events[:0]
@@ -145,14 +145,14 @@ func (p *player) end() {
 	r.load = p.rank.Load()
 }
 
-// table formats the passes and any stuck request.
-func (p *player) table() string {
+// formatPassTable formats the passes and any stuck request.
+func (p *storyPlayer) formatPassTable() string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "pass\tstart\tend\ttokens\tdecided\tblocks\tprefill\tdecode")
 	for i, r := range p.rows {
 		fmt.Fprintf(w, "%d\t%v\t%v\t%s\t%s\t%d/%d\t%s\t%s\n", p.first+i, r.startMs, r.endMs, strings.Join(r.tokens, " "), p.formatEvents(r.decided),
-			r.load.BlocksUsed, r.load.BlocksCached, prefill(&r.cost), decode(&r.cost))
+			r.load.BlocksUsed, r.load.BlocksCached, formatPrefill(&r.cost), formatDecode(&r.cost))
 	}
 	w.Flush()
 	if len(p.since) > 0 {
@@ -165,7 +165,7 @@ func (p *player) table() string {
 }
 
 // formatEvents formats events in groups: "admits A(0) B(8), preempts C".
-func (p *player) formatEvents(events []engine.Event) string {
+func (p *storyPlayer) formatEvents(events []engine.Event) string {
 	var groups []string
 	last := ""
 	for i := range events {

@@ -16,33 +16,33 @@ import (
 // TestStories plays the scenarios in testdata with the commands below. Some of them are vectors
 // taken from AISimulate's behaviour and carry an id.
 func TestStories(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", language, func() *story { return &story{} })
+	scenario.Play(t, "testdata/*.txt", language, func() *rankStory { return &rankStory{} })
 }
 
-// story is the state of a scenario. Requests are identified by name.
-type story struct {
+// rankStory is the state of a scenario. Requests are identified by name.
+type rankStory struct {
 	settings  engine.Settings
 	async     bool // of vllm ranks
 	cadence   int  // prefills may start in every n-th step; 0: no cadence
 	rank      *paged.Rank
-	names     []string // by row
-	submitted []line   // submitted requests, for the again command
-	inbox     []line   // to be submitted by run, in order of time
-	flight    int      // passes in flight
-	idle      bool     // the last step decided nothing
-	clockMs   float64  // end of the last run
+	names     []string      // by row
+	submitted []requestLine // submitted requests, for the again command
+	inbox     []requestLine // to be submitted by run, in order of time
+	flight    int           // passes in flight
+	idle      bool          // the last step decided nothing
+	clockMs   float64       // end of the last run
 	fx        engine.Effects
 }
 
 // language defines the scenario commands.
-var language = scenario.Language[*story]{
+var language = scenario.Language[*rankStory]{
 	// Creates an empty rank and prints its capacity or the validation errors. Settings have short
 	// names (settingNames) and the usual defaults, but vllm ranks are synchronous unless async=on.
 	//
 	//	rank rules=vllm blocks=6 block_size=4 budget=12 seqs=3 caching=off
 	//	----
 	//	vllm-0.32: 5 blocks, block size 4; a pass has 12 tokens of 3 requests
-	"rank": (*story).begin,
+	"rank": (*rankStory).setUpRank,
 
 	// Creates a new rank with changed settings and resubmits all requests. Changing the rules resets
 	// the settings that are specific to a rule set.
@@ -51,7 +51,7 @@ var language = scenario.Language[*story]{
 	//	----
 	//	aisimulate-0.13: 6 blocks, block size 4; a pass has 12 tokens of 3 requests
 	//	A waits
-	"again": (*story).again,
+	"again": (*rankStory).rebuildAndResubmit,
 
 	// Prints the default settings.
 	//
@@ -60,7 +60,7 @@ var language = scenario.Language[*story]{
 	//	backend vllm, rules aisimulate-0.13
 	//	blocks 16384, block_size 64, seqs 256, budget 8192
 	//	caching true, chunking true, preemption lifo
-	"defaults": (*story).defaults,
+	"defaults": (*rankStory).formatDefaults,
 
 	// Submits one request per line: a name, the prompt (parseTokens) and out=N output tokens.
 	// Options: priority=N, output=TOKENS for output that others may hit, and at=MS for a later
@@ -72,7 +72,7 @@ var language = scenario.Language[*story]{
 	//	----
 	//	A waits
 	//	B is refused: needs_blocks: 10 of 6
-	"submit": (*story).submit,
+	"submit": (*rankStory).submitRequests,
 
 	// Schedules the next pass, then completes the oldest if the pipeline is full or nothing was
 	// scheduled. n=3 repeats this three times. step=N sets the step number for the cadence.
@@ -88,10 +88,10 @@ var language = scenario.Language[*story]{
 	//	  prefill 2/12/0
 	//	  A gets its first token
 	//	2 running, 0 waiting; blocks: 3 used, 0 cached, 3 free
-	"pass": (*story).pass,
+	"pass": (*rankStory).stepPasses,
 
 	// Schedules the next pass without completing any.
-	"schedule": (*story).schedule,
+	"schedule": (*rankStory).schedulePass,
 
 	// Completes the oldest pass; n=3: the three oldest.
 	//
@@ -99,14 +99,14 @@ var language = scenario.Language[*story]{
 	//	----
 	//	  A gets its first token
 	//	2 running, 0 waiting; blocks: 3 used, 0 cached, 3 free
-	"complete": (*story).complete,
+	"complete": (*rankStory).completePasses,
 
 	// Describes the next passes if they only decode the same requests.
 	//
 	//	stretch limit=40
 	//	----
 	//	6 passes: decode 2/18, +2 a pass; the last one ends requests
-	"stretch": (*story).stretch,
+	"stretch": (*rankStory).formatStretch,
 
 	// Schedules passes of the stretch just described.
 	//
@@ -114,7 +114,7 @@ var language = scenario.Language[*story]{
 	//	----
 	//	6 passes in flight
 	//	2 running, 0 waiting; blocks: 6 used, 0 cached, 0 free
-	"skip": (*story).skip,
+	"skip": (*rankStory).skipPasses,
 
 	// Removes a request wherever it is.
 	//
@@ -122,7 +122,7 @@ var language = scenario.Language[*story]{
 	//	----
 	//	  B got 2 tokens in passes 1 to 2
 	//	1 running, 0 waiting; blocks: 2 used, 0 cached, 4 free
-	"cancel": (*story).cancel,
+	"cancel": (*rankStory).cancelRequest,
 
 	// Ends the run and prints the tokens of running requests, including those in flight. The rank is
 	// unusable afterwards.
@@ -130,14 +130,14 @@ var language = scenario.Language[*story]{
 	//	abandon
 	//	----
 	//	  A got 2 tokens in passes 0 to 1
-	"abandon": (*story).abandon,
+	"abandon": (*rankStory).abandonRequests,
 
 	// Prints how much of a prompt is cached.
 	//
 	//	resident 0..9
 	//	----
 	//	8 of 9 tokens
-	"resident": (*story).resident,
+	"resident": (*rankStory).formatResident,
 
 	// Prints Quiet, the uncomputed prompt tokens, the next in-flight pass that ends a request and,
 	// after an empty step, any stuck request.
@@ -145,7 +145,7 @@ var language = scenario.Language[*story]{
 	//	ask
 	//	----
 	//	quiet: false; prefill tokens: 8; next end: pass 7
-	"ask": (*story).ask,
+	"ask": (*rankStory).queryRank,
 
 	// Runs on a clock until idle, or for passes=N. Each line shows a pass's output tokens (* marks a
 	// finished request, even one without output), its scheduling events (cached tokens in
@@ -156,33 +156,33 @@ var language = scenario.Language[*story]{
 	//	pass  start  end  tokens  decided      blocks  prefill  decode
 	//	0     0      10   A       admits A(0)  2/0     1/8/0    -
 	//	1     10     12   A*                   0/2     -        1/9
-	"run": (*story).run,
+	"run": (*rankStory).runOnClock,
 
 	// The steps of a hand-off. reserve takes one line as submit does, the others a name.
 	// A request submitted with the word hold waits for release.
-	"reserve": (*story).reserve, "activate": (*story).activate, "release": (*story).release,
+	"reserve": (*rankStory).reserveRequest, "activate": (*rankStory).activateRequest, "release": (*rankStory).releaseRequest,
 }
 
-func (s *story) begin(t *testing.T, td *datadriven.TestData) string {
-	*s = story{settings: engine.Defaults()}
-	return s.build(t, td)
+func (s *rankStory) setUpRank(t *testing.T, td *datadriven.TestData) string {
+	*s = rankStory{settings: engine.Defaults()}
+	return s.buildRank(t, td)
 }
 
-func (s *story) again(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) rebuildAndResubmit(t *testing.T, td *datadriven.TestData) string {
 	told := s.submitted
-	*s = story{settings: s.settings, async: s.async, cadence: s.cadence}
+	*s = rankStory{settings: s.settings, async: s.async, cadence: s.cadence}
 	if td.HasArg("rules") { // each rule set refuses the settings of the other
 		s.settings.VLLM, s.settings.AISimulate = engine.Defaults().VLLM, engine.Defaults().AISimulate
 	}
-	answers := []string{s.build(t, td)}
+	answers := []string{s.buildRank(t, td)}
 	for _, l := range told {
-		answers = append(answers, s.enqueue(l))
+		answers = append(answers, s.submitOrDefer(l))
 	}
 	return strings.Join(answers, "\n")
 }
 
-// build applies the arguments to the settings and creates the rank.
-func (s *story) build(t *testing.T, td *datadriven.TestData) string {
+// buildRank applies the arguments to the settings and creates the rank.
+func (s *rankStory) buildRank(t *testing.T, td *datadriven.TestData) string {
 	for _, arg := range td.CmdArgs {
 		set, known := settingNames[arg.Key]
 		if !known {
@@ -208,7 +208,7 @@ func (s *story) build(t *testing.T, td *datadriven.TestData) string {
 	return answer
 }
 
-func (s *story) defaults(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) formatDefaults(t *testing.T, td *datadriven.TestData) string {
 	r := engine.Defaults()
 	td.ScanArgs(t, "rules", &r.Rules)
 	if err := engine.Resolve(&r); err != nil {
@@ -217,20 +217,20 @@ func (s *story) defaults(t *testing.T, td *datadriven.TestData) string {
 	return formatSettings(&r)
 }
 
-func (s *story) submit(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) submitRequests(t *testing.T, td *datadriven.TestData) string {
 	var answers []string
 	for _, text := range strings.Split(td.Input, "\n") {
 		l, err := parseLine(text)
 		if err != nil {
 			td.Fatalf(t, "%v", err)
 		}
-		answers = append(answers, s.enqueue(l))
+		answers = append(answers, s.submitOrDefer(l))
 	}
 	return strings.Join(answers, "\n")
 }
 
-// enqueue submits a request now, or defers it until run reaches its arrival time.
-func (s *story) enqueue(l line) string {
+// submitOrDefer submits a request now, or defers it until run reaches its arrival time.
+func (s *rankStory) submitOrDefer(l requestLine) string {
 	s.submitted = append(s.submitted, l)
 	l.request.Row, l.request.Arrival = int32(len(s.names)), float64(len(s.names))
 	s.names = append(s.names, l.request.ID)
@@ -245,52 +245,52 @@ func (s *story) enqueue(l line) string {
 	return l.request.ID + " waits"
 }
 
-func (s *story) pass(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) stepPasses(t *testing.T, td *datadriven.TestData) string {
 	n, step := 1, 0
 	td.MaybeScanArgs(t, "n", &n)
 	td.MaybeScanArgs(t, "step", &step)
 	var b strings.Builder
 	for range n {
-		decided, what := s.decide(step)
+		decided, what := s.scheduleAndFormat(step)
 		b.WriteString(what)
 		if s.flight == s.rank.Depth() || !decided && s.flight > 0 {
 			s.fx.Events = s.fx.Events[:0]
 			s.rank.Complete(1, &s.fx)
 			s.flight--
-			b.WriteString(s.events())
+			b.WriteString(s.formatEffects())
 		}
-		b.WriteString(s.state() + "\n")
+		b.WriteString(s.formatLoad() + "\n")
 	}
 	return b.String()
 }
 
-func (s *story) schedule(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) schedulePass(t *testing.T, td *datadriven.TestData) string {
 	step := 0
 	td.MaybeScanArgs(t, "step", &step)
-	_, what := s.decide(step)
-	return what + s.state()
+	_, what := s.scheduleAndFormat(step)
+	return what + s.formatLoad()
 }
 
-// decide schedules a pass and formats it.
-func (s *story) decide(step int) (decided bool, what string) {
+// scheduleAndFormat schedules a pass and formats it.
+func (s *rankStory) scheduleAndFormat(step int) (decided bool, what string) {
 	p := engine.Pass{Throttled: s.cadence > 0 && step%s.cadence != 0}
 	s.fx.Events = s.fx.Events[:0]
 	d := s.rank.Schedule(&p, &s.fx)
 	if s.idle = d != engine.Decided; s.idle {
-		return false, "nothing to compute\n" + s.events()
+		return false, "nothing to compute\n" + s.formatEffects()
 	}
 	s.flight++
 	var shares []string
 	for _, sh := range s.rank.Shares(nil) {
-		shares = append(shares, s.share(sh))
+		shares = append(shares, s.formatShare(sh))
 	}
 	if shares == nil {
 		shares = []string{"nobody"}
 	}
-	return true, fmt.Sprintf("pass %d: %s\n%s  %s\n", p.Index, strings.Join(shares, ", "), s.events(), prices(&p.Cost))
+	return true, fmt.Sprintf("pass %d: %s\n%s  %s\n", p.Index, strings.Join(shares, ", "), s.formatEffects(), formatPassCost(&p.Cost))
 }
 
-func (s *story) complete(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) completePasses(t *testing.T, td *datadriven.TestData) string {
 	n := 1
 	td.MaybeScanArgs(t, "n", &n)
 	if n > s.flight {
@@ -299,10 +299,10 @@ func (s *story) complete(t *testing.T, td *datadriven.TestData) string {
 	s.fx.Events = s.fx.Events[:0]
 	s.rank.Complete(n, &s.fx)
 	s.flight -= n
-	return s.events() + s.state()
+	return s.formatEffects() + s.formatLoad()
 }
 
-func (s *story) stretch(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) formatStretch(t *testing.T, td *datadriven.TestData) string {
 	var limit int
 	td.ScanArgs(t, "limit", &limit)
 	var st engine.Stretch
@@ -310,37 +310,37 @@ func (s *story) stretch(t *testing.T, td *datadriven.TestData) string {
 		return "the next pass has to be decided by itself"
 	}
 	c := &st.First
-	answer := fmt.Sprintf("%s: decode %s, +%d a pass", passes(st.Passes), decode(c), c.DecodeNew)
+	answer := fmt.Sprintf("%s: decode %s, +%d a pass", formatPassCount(st.Passes), formatDecode(c), c.DecodeNew)
 	if st.Ends {
 		answer += "; the last one ends requests"
 	}
 	return answer
 }
 
-func (s *story) skip(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) skipPasses(t *testing.T, td *datadriven.TestData) string {
 	var n int
 	td.ScanArgs(t, "n", &n)
 	s.rank.Skip(n)
 	s.flight += n
-	return fmt.Sprintf("%s in flight\n%s", passes(s.flight), s.state())
+	return fmt.Sprintf("%s in flight\n%s", formatPassCount(s.flight), s.formatLoad())
 }
 
-func (s *story) cancel(t *testing.T, td *datadriven.TestData) string {
+func (s *rankStory) cancelRequest(t *testing.T, td *datadriven.TestData) string {
 	s.fx.Events = s.fx.Events[:0]
-	if !s.rank.Cancel(s.row(t, td), &s.fx) {
+	if !s.rank.Cancel(s.namedRow(t, td), &s.fx) {
 		return "the rank does not have it"
 	}
-	return s.events() + s.state()
+	return s.formatEffects() + s.formatLoad()
 }
 
-func (s *story) abandon(*testing.T, *datadriven.TestData) string {
+func (s *rankStory) abandonRequests(*testing.T, *datadriven.TestData) string {
 	s.fx.Events = s.fx.Events[:0]
 	s.rank.Abandon(&s.fx)
-	return s.events()
+	return s.formatEffects()
 }
 
-// row returns the number of the request that the command names.
-func (s *story) row(t *testing.T, td *datadriven.TestData) int32 {
+// namedRow returns the number of the request that the command names.
+func (s *rankStory) namedRow(t *testing.T, td *datadriven.TestData) int32 {
 	i := slices.Index(s.names, td.CmdArgs[0].Key)
 	if i < 0 {
 		td.Fatalf(t, "unknown request %s", td.CmdArgs[0].Key)

@@ -30,8 +30,8 @@ func TestLaws(t *testing.T) {
 			fast.run(true)
 			skipped += fast.skipped
 			for _, same := range []bool{
-				slices.Equal(single.events, fast.events), slices.Equal(single.costs, fast.costs), slices.Equal(single.evictions(), fast.evictions()),
-				reflect.DeepEqual(single.rank(0).State(), fast.rank(0).State()),
+				slices.Equal(single.events, fast.events), slices.Equal(single.costs, fast.costs), slices.Equal(single.sortedEvictions(), fast.sortedEvictions()),
+				reflect.DeepEqual(single.rankOf(0).State(), fast.rankOf(0).State()),
 			} {
 				if !same {
 					t.Fatalf("stretches change the run under %+v:\n%v\n%v", single.settings, single.events, fast.events)
@@ -44,35 +44,35 @@ func TestLaws(t *testing.T) {
 	}
 }
 
-func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+func pickRandom[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 	rules := "sglang"
 	if !hybrid {
-		rules = pick(r, "sglang", "sglang-0.5", "aisimulate")
+		rules = pickRandom(r, "sglang", "sglang-0.5", "aisimulate")
 	}
 	for {
 		s := engine.Defaults()
-		s.Backend, s.Rules, s.BlockSize, s.DPSize = "sglang", rules, pick(r, 1, 3, 4), pick(r, 1, 1, 2)
-		s.NumGPUBlocks, s.MaxNumSeqs, s.EnablePrefixCaching = pick(r, 100, 160, 600)/s.BlockSize, pick(r, 1, 3, 16), r.IntN(8) > 0
-		s.MaxModelLen = pick(r, nil, nil, new(70))
-		s.Speculative = pick(r, nil, nil, nil, &engine.Speculative{Method: "eagle", NumTokens: 2})
+		s.Backend, s.Rules, s.BlockSize, s.DPSize = "sglang", rules, pickRandom(r, 1, 3, 4), pickRandom(r, 1, 1, 2)
+		s.NumGPUBlocks, s.MaxNumSeqs, s.EnablePrefixCaching = pickRandom(r, 100, 160, 600)/s.BlockSize, pickRandom(r, 1, 3, 16), r.IntN(8) > 0
+		s.MaxModelLen = pickRandom(r, nil, nil, new(70))
+		s.Speculative = pickRandom(r, nil, nil, nil, &engine.Speculative{Method: "eagle", NumTokens: 2})
 		s.PricedWindow = int64(7 * s.BlockSize)
 		g := &s.SGLang
-		g.SchedulePolicy = pick(r, "fcfs", "fcfs", "lpm", "dfs-weight", "lof", "hrrn", "shortest-prefill-first")
-		g.ChunkedPrefillSize, g.Conservativeness, g.PrefillDecodeInterval = pick(r, -1, 12, 48, 480), pick(r, 0.02, 1), pick(r, 0, 0, 5)
+		g.SchedulePolicy = pickRandom(r, "fcfs", "fcfs", "lpm", "dfs-weight", "lof", "hrrn", "shortest-prefill-first")
+		g.ChunkedPrefillSize, g.Conservativeness, g.PrefillDecodeInterval = pickRandom(r, -1, 12, 48, 480), pickRandom(r, 0.02, 1), pickRandom(r, 0, 0, 5)
 		if rules != "aisimulate" {
 			g.DisableOverlap, g.MixedChunk, g.Priorities, g.IgnoreEOS = r.IntN(3) == 0, r.IntN(3) == 0, r.IntN(3) == 0, r.IntN(4) == 0
-			g.SyncAfterPrefill, g.IntervalMinBatch, g.ReservedDecode = r.IntN(5) == 0, r.IntN(3), pick(r, 0, 8, 512)
-			g.MaxQueuedRequests, g.MinFreeSlotsDelay, g.MaxNewTokens = pick(r, nil, nil, new(3)), pick(r, nil, nil, new(2)), pick(r, nil, new(40))
-			g.EvictionPolicy = pick(r, "lru", "lru", "lfu", "priority")
+			g.SyncAfterPrefill, g.IntervalMinBatch, g.ReservedDecode = r.IntN(5) == 0, r.IntN(3), pickRandom(r, 0, 8, 512)
+			g.MaxQueuedRequests, g.MinFreeSlotsDelay, g.MaxNewTokens = pickRandom(r, nil, nil, new(3)), pickRandom(r, nil, nil, new(2)), pickRandom(r, nil, new(40))
+			g.EvictionPolicy = pickRandom(r, "lru", "lru", "lfu", "priority")
 		}
 		if hybrid {
 			s.NumGPUBlocks *= 5
-			g.WindowRatio, g.TrackInterval = pick(r, 0.2, 0.4, 1), 24
+			g.WindowRatio, g.TrackInterval = pickRandom(r, 0.2, 0.4, 1), 24
 			s.Layout = &capacity.Layout{
-				Layers: []capacity.Layers{{Kind: pick(r, capacity.Window, capacity.Window, capacity.State), Window: pick(r, 2, 16, 50)}},
-				States: pick(r, 5, 16, 60), StateChunk: pick(r, 12, 48),
+				Layers: []capacity.Layers{{Kind: pickRandom(r, capacity.Window, capacity.Window, capacity.State), Window: pickRandom(r, 2, 16, 50)}},
+				States: pickRandom(r, 5, 16, 60), StateChunk: pickRandom(r, 12, 48),
 			}
 		}
 		if Resolve(&s) == nil {
@@ -81,46 +81,46 @@ func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 	}
 }
 
-// world drives an engine as an instance does. Time is counted in complete passes, and
+// engineDriver drives an engine as an instance does. Time is counted in complete passes, and
 // jumps while the engine is idle.
-type world struct {
+type engineDriver struct {
 	*testing.T
 	settings engine.Settings
 	engine   engine.Rank
 	requests []engine.Request
-	agenda   []action
+	agenda   []scheduledAction
 	fx       engine.Effects
 
 	now, flying, skipped, continued int
 	tokens, ends                    map[int32]int32
-	cached                          map[page]bool
+	cached                          map[rankPage]bool
 	evicted                         []int // pass of each evicted page
 	found                           int32 // by the latest Find
 	events                          []engine.Event
 	costs                           []latency.Pass
 }
 
-type action struct {
+type scheduledAction struct {
 	at  int
 	row int32
 	do  func()
 }
 
-type page struct {
+type rankPage struct {
 	rank int32
 	key  token.Key
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
+func newWorld(t *testing.T, seed uint64) *engineDriver {
 	r := rand.New(rand.NewPCG(seed, 12))
 	hybrid, scale := seed%2 == 1, 1
 	if hybrid { // long enough to leave windows and to save states
 		scale = 6
 	}
-	w := &world{T: t, settings: randomSettings(r, hybrid), tokens: map[int32]int32{}, ends: map[int32]int32{}, cached: map[page]bool{}}
+	w := &engineDriver{T: t, settings: randomSettings(r, hybrid), tokens: map[int32]int32{}, ends: map[int32]int32{}, cached: map[rankPage]bool{}}
 	w.engine = engine.New(&w.settings)
-	job, spread := pick(r, "whole", "whole", "prefill", "decode"), scale*pick(r, 1, 60, 400)
-	if lower := pick[engine.Lower](r, nil, w); r.IntN(2) == 0 {
+	job, spread := pickRandom(r, "whole", "whole", "prefill", "decode"), scale*pickRandom(r, 1, 60, 400)
+	if lower := pickRandom[engine.Lower](r, nil, w); r.IntN(2) == 0 {
 		for _, rank := range engine.Ranks(w.engine) {
 			rank.(*Rank).Attach(lower)
 		}
@@ -128,10 +128,10 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for row := range int32(20) {
 		prompt := token.Stream(100+r.Uint64N(3), r.IntN(45*scale))
 		if row > 0 && r.IntN(3) == 0 {
-			turn := pick(r, w.requests...)
+			turn := pickRandom(r, w.requests...)
 			prompt = turn.Prompt.Extend(turn.Prompt.Len(), turn.Output)
 		}
-		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), pick(r, 0, r.IntN(20*scale))))
+		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), pickRandom(r, 0, r.IntN(20*scale))))
 		e := engine.Request{
 			Row: row, ID: fmt.Sprint(row), Prompt: prompt, InputTokens: int32(prompt.Len()), MaxTokens: r.Int32N(50 * int32(scale)),
 			Priority: 20 * r.Int32N(3), Rank: r.Int32N(int32(w.settings.DPSize)), Hold: job == "prefill",
@@ -139,26 +139,28 @@ func newWorld(t *testing.T, seed uint64) *world {
 		if e.Hold {
 			e.MaxTokens = 1
 		}
-		e.Output = pick(r, nil, token.Stream(300, int(e.MaxTokens)))
+		e.Output = pickRandom(r, nil, token.Stream(300, int(e.MaxTokens)))
 		w.requests = append(w.requests, e)
 		at := r.IntN(spread)
-		w.after(at, row, func() { w.arrive(&e, job) })
+		w.scheduleAfter(at, row, func() { w.submitRequest(&e, job) })
 		if r.IntN(8) == 0 {
-			w.after(at+r.IntN(40), row, func() { w.cancel(row) })
+			w.scheduleAfter(at+r.IntN(40), row, func() { w.cancelRequest(row) })
 		}
 	}
 	return w
 }
 
-func (w *world) rank(row int32) *Rank { return engine.Ranks(w.engine)[w.requests[row].Rank].(*Rank) }
-
-func (w *world) after(passes int, row int32, do func()) {
-	w.agenda = append(w.agenda, action{w.now + passes, row, do})
-	slices.SortStableFunc(w.agenda, func(a, b action) int { return a.at - b.at })
+func (w *engineDriver) rankOf(row int32) *Rank {
+	return engine.Ranks(w.engine)[w.requests[row].Rank].(*Rank)
 }
 
-func (w *world) arrive(e *engine.Request, job string) {
-	switch r := w.rank(e.Row); {
+func (w *engineDriver) scheduleAfter(passes int, row int32, do func()) {
+	w.agenda = append(w.agenda, scheduledAction{w.now + passes, row, do})
+	slices.SortStableFunc(w.agenda, func(a, b scheduledAction) int { return a.at - b.at })
+}
+
+func (w *engineDriver) submitRequest(e *engine.Request, job string) {
+	switch r := w.rankOf(e.Row); {
 	case r.Refuse(e) != "", job == "decode" && r.Hopeless(e) != "":
 		w.ends[e.Row]++
 	case job == "decode":
@@ -168,63 +170,63 @@ func (w *world) arrive(e *engine.Request, job string) {
 	}
 }
 
-func (w *world) cancel(row int32) {
+func (w *engineDriver) cancelRequest(row int32) {
 	if w.ends[row]++; !w.engine.Cancel(row, &w.fx) {
 		w.Fatalf("open request %d is unknown", row)
 	}
 }
 
 // Find, Begin and Forget fake a lower tier that holds half of every prompt and sometimes loses a page.
-func (w *world) Find(_ int32, _ []uint64, from, limit int32) int32 {
+func (w *engineDriver) Find(_ int32, _ []uint64, from, limit int32) int32 {
 	w.found = (from + limit) / 2
 	return w.found - from
 }
 
-func (w *world) Begin(row int32) {
+func (w *engineDriver) Begin(row int32) {
 	blocks := w.found - row%2
-	w.after(3, row, func() {
-		r := w.rank(row)
+	w.scheduleAfter(3, row, func() {
+		r := w.rankOf(row)
 		r.Loaded(row, blocks)
 		r.Look(&w.fx)
 		w.fx.Blocks = append(w.fx.Blocks, engine.BlockEvent{Kind: engine.Stored, Words: r.cache.blockHashes(r.requests.find(row)), To: blocks})
 	})
 }
 
-func (w *world) Forget(int32) {}
+func (w *engineDriver) Forget(int32) {}
 
-func (w *world) run(stretches bool) {
+func (w *engineDriver) run(stretches bool) {
 	for turns := 0; ; turns++ {
 		for len(w.agenda) > 0 && w.agenda[0].at <= w.now {
 			e := w.agenda[0]
 			if w.agenda = w.agenda[1:]; w.ends[e.row] == 0 {
 				e.do()
 				w.fx.MarkRank(0, int(w.requests[e.row].Rank))
-				w.observe()
+				w.observeEffects()
 			}
 		}
-		d := w.decide(stretches)
+		d := w.decidePass(stretches)
 		row, _, stuck := w.engine.Stuck()
 		switch {
 		case turns > 100_000:
-			w.Fatalf("no termination: decision %d in %+v", d, w.rank(0).State())
+			w.Fatalf("no termination: decision %d in %+v", d, w.rankOf(0).State())
 		case d == engine.Died && w.settings.Rules == "sglang-0.5":
 			return
 		case w.flying == w.engine.Depth() || w.flying > 0 && d != engine.Decided:
-			w.complete(1)
+			w.completePasses(1)
 		case d != engine.Idle:
 		case stuck:
-			w.cancel(row)
-			w.observe()
+			w.cancelRequest(row)
+			w.observeEffects()
 		case len(w.agenda) > 0:
 			w.now = w.agenda[0].at
 		default:
-			w.audit()
+			w.checkFinalState()
 			return
 		}
 	}
 }
 
-func (w *world) decide(stretches bool) engine.Decision {
+func (w *engineDriver) decidePass(stretches bool) engine.Decision {
 	limit := 256
 	if len(w.agenda) > 0 {
 		limit = w.agenda[0].at - w.now
@@ -240,7 +242,7 @@ func (w *world) decide(stretches bool) engine.Decision {
 		}
 		w.flying, w.skipped, w.continued = w.flying+s.Passes, w.skipped+s.Passes, w.continued+s.Passes*s.Continued
 		if n := w.flying - w.engine.Depth(); n > 0 {
-			w.complete(n)
+			w.completePasses(n)
 		}
 		return engine.Decided
 	}
@@ -253,23 +255,23 @@ func (w *world) decide(stretches bool) engine.Decision {
 			w.Fatalf("a pass samples more sequences than it has: %+v", c)
 		}
 	}
-	w.observe()
+	w.observeEffects()
 	return d
 }
 
-func (w *world) complete(n int) {
+func (w *engineDriver) completePasses(n int) {
 	next, announced := w.engine.NextEffect(true)
 	w.engine.Complete(n, &w.fx)
 	for _, e := range w.fx.Events {
-		if e.Kind != engine.Tokens && e.Kind != engine.Burst && (!announced || next >= w.rank(0).passes.numDone) {
+		if e.Kind != engine.Tokens && e.Kind != engine.Burst && (!announced || next >= w.rankOf(0).passes.numDone) {
 			w.Fatalf("NextEffect did not announce %+v", e)
 		}
 	}
 	w.now, w.flying = w.now+n, w.flying-n
-	w.observe()
+	w.observeEffects()
 }
 
-func (w *world) observe() {
+func (w *engineDriver) observeEffects() {
 	for i, rank := range engine.Ranks(w.engine) {
 		r, from := rank.(*Rank), len(w.fx.Blocks)
 		r.Look(&w.fx)
@@ -301,20 +303,20 @@ func (w *world) observe() {
 	w.fx.Reset()
 }
 
-func (w *world) evictions() []int { return slices.Sorted(slices.Values(w.evicted)) }
+func (w *engineDriver) sortedEvictions() []int { return slices.Sorted(slices.Values(w.evicted)) }
 
-func pagesOf(rank int32, hashes []uint64) (pages []page) {
+func pagesOf(rank int32, hashes []uint64) (pages []rankPage) {
 	var key token.Key
 	for _, word := range hashes {
 		key = token.Chain(key, word)
-		pages = append(pages, page{rank, key})
+		pages = append(pages, rankPage{rank, key})
 	}
 	return pages
 }
 
-func (w *world) handleEvent(e engine.Event) {
+func (w *engineDriver) handleEvent(e engine.Event) {
 	w.events = append(w.events, e)
-	switch r := w.rank(e.Row); e.Kind {
+	switch r := w.rankOf(e.Row); e.Kind {
 	case engine.Tokens:
 		w.tokens[e.Row] += e.N
 		w.continued -= int(e.N) - 1
@@ -323,9 +325,9 @@ func (w *world) handleEvent(e engine.Event) {
 	case engine.Burst:
 		w.tokens[e.Row] += e.N
 	case engine.Reserved:
-		w.after(int(1+e.Row%7), e.Row, func() { r.Activate(e.Row, &w.fx) })
+		w.scheduleAfter(int(1+e.Row%7), e.Row, func() { r.Activate(e.Row, &w.fx) })
 	case engine.Held:
-		w.after(int(1+e.Row%7), e.Row, func() { r.Release(e.Row, &w.fx); w.ends[e.Row]++ })
+		w.scheduleAfter(int(1+e.Row%7), e.Row, func() { r.Release(e.Row, &w.fx); w.ends[e.Row]++ })
 	case engine.Rejected:
 		w.ends[e.Row]++
 	case engine.Finished:
@@ -337,7 +339,7 @@ func (w *world) handleEvent(e engine.Event) {
 	}
 }
 
-func (w *world) audit() {
+func (w *engineDriver) checkFinalState() {
 	if l := w.engine.Load(); l.Waiting != 0 || l.Running != 0 || l.BlocksUsed != 0 || l.PrefillTokens != 0 || w.continued != 0 {
 		w.Errorf("left at the end: %+v and %d continued tokens", l, w.continued)
 	}
@@ -345,7 +347,7 @@ func (w *world) audit() {
 		if w.ends[e.Row] != 1 {
 			w.Errorf("request %d ended %d times", e.Row, w.ends[e.Row])
 		}
-		r, seq := w.rank(e.Row), e.Prompt.Extend(e.Prompt.Len(), e.Output)
+		r, seq := w.rankOf(e.Row), e.Prompt.Extend(e.Prompt.Len(), e.Output)
 		usable := r.Resident(seq.Extend(seq.Len(), token.Stream(999, 1)))
 		resident := r.pool.Peek(&r.cache.probe, seq.Len())
 		if usable > resident || usable < resident && r.pool.Side() == nil {

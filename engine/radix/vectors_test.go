@@ -27,11 +27,11 @@ func TestVectors(t *testing.T) {
 		t.Run(strings.Fields(lines[0])[0], func(t *testing.T) {
 			v := newVector(t, strings.Fields(lines[0]))
 			for _, text := range lines[1:] {
-				l := line(strings.Fields(text))
-				v.do(&l)
+				l := vectorLine(strings.Fields(text))
+				v.runCommand(&l)
 				for _, word := range l {
-					if key, want, ok := strings.Cut(word, "="); ok && v.fact(key) != want {
-						t.Fatalf("%s: got %s=%s", text, key, v.fact(key))
+					if key, want, ok := strings.Cut(word, "="); ok && v.formatFact(key) != want {
+						t.Fatalf("%s: got %s=%s", text, key, v.formatFact(key))
 					}
 				}
 			}
@@ -39,10 +39,10 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-type line []string
+type vectorLine []string
 
-// take removes an argument from the line.
-func (l *line) take(key string, unset float64) float64 {
+// takeArg removes an argument from the line.
+func (l *vectorLine) takeArg(key string, unset float64) float64 {
 	for i, word := range *l {
 		if text, ok := strings.CutPrefix(word, key+"="); ok {
 			*l = slices.Delete(*l, i, i+1)
@@ -53,7 +53,7 @@ func (l *line) take(key string, unset float64) float64 {
 	return unset
 }
 
-type vector struct {
+type vectorRunner struct {
 	*Rank
 	model          latency.Model
 	names          []string // by row
@@ -63,28 +63,28 @@ type vector struct {
 	clockMs, gapMs float64
 }
 
-func newVector(t *testing.T, l line) *vector {
+func newVector(t *testing.T, l vectorLine) *vectorRunner {
 	s := engine.Defaults()
-	s.Backend, s.Rules, s.EnablePrefixCaching = "sglang", "aisimulate", l.take("cache", 1) == 1
-	s.NumGPUBlocks, s.BlockSize, s.MaxNumSeqs, s.DPSize = int(l.take("pages", 16)), int(l.take("page", 4)), int(l.take("seqs", 4)), int(l.take("dp", 1))
+	s.Backend, s.Rules, s.EnablePrefixCaching = "sglang", "aisimulate", l.takeArg("cache", 1) == 1
+	s.NumGPUBlocks, s.BlockSize, s.MaxNumSeqs, s.DPSize = int(l.takeArg("pages", 16)), int(l.takeArg("page", 4)), int(l.takeArg("seqs", 4)), int(l.takeArg("dp", 1))
 	g := &s.SGLang
-	g.ChunkedPrefillSize, g.MaxPrefillTokens = int(l.take("chunk", 16)), int(l.take("prefill", 16384))
-	g.Conservativeness, g.PrefillDecodeInterval = l.take("conservativeness", 1), int(l.take("interval", 0))
-	if l.take("lpm", 0) == 1 {
+	g.ChunkedPrefillSize, g.MaxPrefillTokens = int(l.takeArg("chunk", 16)), int(l.takeArg("prefill", 16384))
+	g.Conservativeness, g.PrefillDecodeInterval = l.takeArg("conservativeness", 1), int(l.takeArg("interval", 0))
+	if l.takeArg("lpm", 0) == 1 {
 		g.SchedulePolicy = "lpm"
 	}
-	if n := int(l.take("drafts", 0)); n > 0 {
+	if n := int(l.takeArg("drafts", 0)); n > 0 {
 		s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: n, Acceptance: engine.AcceptanceRates{Rates: slices.Repeat([]float64{1}, n)}}
 	}
-	timing := latency.Settings{Model: "polynomial", Speedup: l.take("speedup", 1), DecodeSpeedup: l.take("decode_speedup", 1)}
-	if l.take("fixed", 0) == 1 {
+	timing := latency.Settings{Model: "polynomial", Speedup: l.takeArg("speedup", 1), DecodeSpeedup: l.takeArg("decode_speedup", 1)}
+	if l.takeArg("fixed", 0) == 1 {
 		timing.Model, timing.PrefillMs, timing.DecodeMs = "fixed", new(10.0), new(1.0)
 	}
 	model, err := latency.New(timing)
 	if wrong := Resolve(&s); err != nil || wrong != nil || len(l) > 1 {
 		t.Fatal(err, wrong, l)
 	}
-	v := &vector{Rank: New(&s), model: model, noted: map[string]any{}}
+	v := &vectorRunner{Rank: New(&s), model: model, noted: map[string]any{}}
 	v.Attach(nil)
 	return v
 }
@@ -100,35 +100,35 @@ func tokenRanges(text string) *token.Seq {
 	return token.IDs(ids)
 }
 
-func (v *vector) request(l *line) *engine.Request {
+func (v *vectorRunner) parseRequest(l *vectorLine) *engine.Request {
 	name, prompt := (*l)[1], tokenRanges((*l)[2])
 	n, _ := strconv.Atoi((*l)[3])
 	v.names = append(v.names, name)
 	e := &engine.Request{Row: int32(len(v.names) - 1), ID: name, Prompt: prompt, InputTokens: int32(prompt.Len()), MaxTokens: int32(n)}
-	if l.take("named", 0) == 1 { // output ids continue the prompt's sequence
+	if l.takeArg("named", 0) == 1 { // output ids continue the prompt's sequence
 		next := int(prompt.Leaf().Tokens[prompt.Len()-1]) + 1
 		e.Output = tokenRanges(fmt.Sprintf("%d..%d", next, next+n))
 	}
 	return e
 }
 
-func (v *vector) do(l *line) {
+func (v *vectorRunner) runCommand(l *vectorLine) {
 	v.fx.Reset()
-	v.gapMs = l.take("gap", v.gapMs)
+	v.gapMs = l.takeArg("gap", v.gapMs)
 	switch (*l)[0] {
 	case "submit":
-		for range int(l.take("times", 1)) {
-			v.Submit(v.request(l))
+		for range int(l.takeArg("times", 1)) {
+			v.Submit(v.parseRequest(l))
 		}
 	case "running": // past admission
-		q := v.newRequest(v.request(l), stateRunning)
-		q.outputsDone = int(l.take("outputs", 0))
+		q := v.newRequest(v.parseRequest(l), stateRunning)
+		q.outputsDone = int(l.takeArg("outputs", 0))
 		q.outputsPlanned, q.kvLen = q.outputsDone, q.seqLen()
 		v.pool.Lock(&q.claim, v.pool.Match(q.claim.Content, q.promptLen-1))
 		v.pool.Allocate(&q.claim, q.kvLen)
 		v.running = append(v.running, q)
 	case "reserve":
-		v.Reserve(v.request(l), &v.fx)
+		v.Reserve(v.parseRequest(l), &v.fx)
 	case "activate":
 		v.Activate(int32(slices.Index(v.names, (*l)[1])), &v.fx)
 	case "cancel":
@@ -136,16 +136,16 @@ func (v *vector) do(l *line) {
 	case "resident":
 		v.noted["resident"] = v.Resident(tokenRanges((*l)[1]))
 	case "peer": // a step of the group in which this rank has nothing to do
-		v.newTokenRatio.current = l.take("from", v.newTokenRatio.current)
+		v.newTokenRatio.current = l.takeArg("from", v.newTokenRatio.current)
 		v.Schedule(&v.last, &v.fx)
 		v.Stepped((*l)[1] == "prefills", (*l)[1] != "rests")
 	case "pass":
-		v.step()
+		v.runPass()
 	case "drain":
-		for v.step() {
+		for v.runPass() {
 		}
 	case "until": // the first fact holds
-		for key, want, _ := strings.Cut((*l)[1], "="); v.step() && v.fact(key) != want; {
+		for key, want, _ := strings.Cut((*l)[1], "="); v.runPass() && v.formatFact(key) != want; {
 		}
 	default:
 		panic(*l)
@@ -153,8 +153,8 @@ func (v *vector) do(l *line) {
 	v.Look(&v.fx)
 }
 
-// step runs one pass, if there is one.
-func (v *vector) step() bool {
+// runPass runs one pass, if there is one.
+func (v *vectorRunner) runPass() bool {
 	v.last = engine.Pass{}
 	d, retries := v.Schedule(&v.last, &v.fx), 0
 	for ; d == engine.Changed; retries++ {
@@ -179,7 +179,7 @@ func (v *vector) step() bool {
 	return true
 }
 
-func (v *vector) fact(key string) string {
+func (v *vectorRunner) formatFact(key string) string {
 	events, blocks := map[engine.Kind][]string{}, map[engine.BlockKind]int32{}
 	for _, e := range v.fx.Events {
 		events[e.Kind] = append(events[e.Kind], fmt.Sprint(v.names[e.Row], ":", e.N))
@@ -206,12 +206,12 @@ func (v *vector) fact(key string) string {
 }
 
 func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
-	v := newVector(t, line{"rank", "page=4"})
+	v := newVector(t, vectorLine{"rank", "page=4"})
 	for _, c := range []struct {
 		name string
 		want int32
 	}{{"a", 0}, {"b", 2}} {
-		v.do(&line{"reserve", c.name, "0..9", "2"})
+		v.runCommand(&vectorLine{"reserve", c.name, "0..9", "2"})
 		used := int32(0)
 		for _, e := range v.fx.Blocks {
 			if e.Kind == engine.Used {
@@ -221,6 +221,6 @@ func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
 		if used != c.want {
 			t.Errorf("%s used %d pages, want %d", c.name, used, c.want)
 		}
-		v.do(&line{"activate", c.name})
+		v.runCommand(&vectorLine{"activate", c.name})
 	}
 }

@@ -13,15 +13,15 @@ const (
 )
 
 func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
-	single := SingleBucketPlan(named(t, sparseMoE))
-	pair := SingleBucketPlan(named(t, sparseMoE, prefilling), named(t, sparseMoE, decoding))
+	single := SingleBucketPlan(rooflinePool(t, sparseMoE))
+	pair := SingleBucketPlan(rooflinePool(t, sparseMoE, asPrefill), rooflinePool(t, sparseMoE, asDecode))
 	for name, c := range map[string]struct {
 		plan     *Plan
 		prompt   int64
 		finding  string
 		inRegion bool
 	}{
-		"other attention": {SingleBucketPlan(named(t, ordinaryMoE)), 1000, "", true},
+		"other attention": {SingleBucketPlan(rooflinePool(t, ordinaryMoE)), 1000, "", true},
 		"one pool":        {single, 1000, "Few measurements cover*engine's version: benchmark", true},
 		"huge prompts":    {single, 1e6, "prompts of*Few measurements cover", false},
 		"a pair":          {pair, 1000, "Few measurements cover*P/D disaggregation", false},
@@ -32,9 +32,9 @@ func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
 }
 
 func TestAFitGivesAThinlyMeasuredModelTheRangesOfOthers(t *testing.T) {
-	ordinary := calibratedPools(SingleBucketPlan(named(t, ordinaryMoE)), 1000)
+	ordinary := calibratedPools(SingleBucketPlan(rooflinePool(t, ordinaryMoE)), 1000)
 	for _, carried := range []bool{false, true} {
-		pools := calibratedPools(SingleBucketPlan(named(t, sparseMoE)), 1000)
+		pools := calibratedPools(SingleBucketPlan(rooflinePool(t, sparseMoE)), 1000)
 		pools[0].hasCorrection = true
 		pools[0].isCarriedOver = carried
 

@@ -10,7 +10,7 @@ import (
 
 // onePerSecond returns the plan of a server that takes a second for each request, under an SLO that allows long waits.
 func onePerSecond(t *testing.T) *Plan {
-	p := SingleBucketPlan(plain(t, 1, func(p *Pool) {
+	p := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) {
 		p.Engine.MaxNumSeqs = 1
 		p.Latency.PrefillMs = new(1000.0)
 		p.Latency.DecodeMs = new(0.0)
@@ -44,9 +44,9 @@ func TestARateLastsUpTo98PercentOfTheFullFleet(t *testing.T) {
 			p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
 			o.Variation = Variation{}
 		}
-		expect.Same(t, c, isSaturated(simulated(t, p, calls, o).Summary), false)
+		expect.Same(t, c, isSaturated(mustSimulate(t, p, calls, o).Summary), false)
 		o.CapacityCheck = IfBusy
-		s := simulated(t, p, calls, o).Summary
+		s := mustSimulate(t, p, calls, o).Summary
 		expect.Same(t, c, isSaturated(s), c.saturated)
 		expect.Same(t, c, *s.Meets, !c.saturated)
 	}
@@ -85,7 +85,7 @@ func TestARateIsCheckedUnlessALimitEndsTheRun(t *testing.T) {
 		p.Arrival.Rate = new(1.01)
 		p.Arrival.Process = "constant"
 		p.Limits.Requests = &limit
-		expect.Same(t, limit, isSaturated(simulated(t, p, logOf(evenCalls(100, 1)...), Options{}).Summary), saturated)
+		expect.Same(t, limit, isSaturated(mustSimulate(t, p, logOf(evenCalls(100, 1)...), Options{}).Summary), saturated)
 	}
 }
 
@@ -95,5 +95,5 @@ func TestARunThatItsLimitEndsIsMeasuredToItsEnd(t *testing.T) {
 	p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
 	p.Arrival.Rate = new(10.0)
 	p.Limits.Requests = new(400)
-	expect.Same(t, "measured", simulated(t, p, logOf(evenCalls(1, 1)...), Options{}).Summary.Measured.Calls, 400)
+	expect.Same(t, "measured", mustSimulate(t, p, logOf(evenCalls(1, 1)...), Options{}).Summary.Measured.Calls, 400)
 }

@@ -19,7 +19,7 @@ func withDetails(task *trace.Task, d trace.Details) *trace.Task {
 }
 
 func TestACallMayPreferOnlyARankThatEveryPoolHas(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1, ranks(4)), plain(t, 1, ranks(2)))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1, withRanks(4)), fixedLatencyPool(t, 1, withRanks(2)))
 	expect.NoError(t, checkRanks(plan, &trace.Report{MaxDPRank: 1}))
 	expect.Says(t, "rank 2", checkRanks(plan, &trace.Report{MaxDPRank: 2}), "below the engine.dp_size of 2")
 }
@@ -31,25 +31,25 @@ func TestSamplesAreLimitedToTenMillionLines(t *testing.T) {
 }
 
 func TestRecordedAcceptanceNeedsRecords(t *testing.T) {
-	recorded := plain(t, 1, drafting("mtp", 1))
+	recorded := fixedLatencyPool(t, 1, withSpeculation("mtp", 1))
 	recorded.Engine.Speculative.Acceptance.Recorded = true
-	with := withDetails(call("a", 0, 1, 1), trace.Details{Accepted: []int32{1}})
-	without := withDetails(call("b", 0, 1, 1), trace.Details{})
+	with := withDetails(callAt("a", 0, 1, 1), trace.Details{Accepted: []int32{1}})
+	without := withDetails(callAt("b", 0, 1, 1), trace.Details{})
 	for i, c := range []struct {
 		pool             Pool
 		calls            trace.Trace
 		refusal, finding string
 	}{
-		{plain(t, 1), nil, "", ""},
+		{fixedLatencyPool(t, 1), nil, "", ""},
 		{recorded, nil, "a server has no trace", ""},
 		{recorded, logOf(without), "no call of the trace", ""},
 		{recorded, logOf(with), "", ""},
-		{recorded, logOf(with, without, call("c", 0, 1, 1)), "", "acceptance_missing*2 of 3"},
-		{plain(t, 1, drafting("mtp", 1)), nil, "", "assumed_acceptance note*to be 81 %"},
-		{plain(t, 1, drafting("ngram", 2)), nil, "", "assumed_acceptance caution*rate of 30 % "},
-		{named(t, llama, drafting("mtp", 1)), nil, "", "not known to have MTP layers"},
-		{named(t, llama, drafting("eagle", 2)), nil, "", "rate of 71 % "},
-		{named(t, "vllm h200 deepseek-v3 8", drafting("mtp", 1)), nil, "", "to be 81 %"},
+		{recorded, logOf(with, without, callAt("c", 0, 1, 1)), "", "acceptance_missing*2 of 3"},
+		{fixedLatencyPool(t, 1, withSpeculation("mtp", 1)), nil, "", "assumed_acceptance note*to be 81 %"},
+		{fixedLatencyPool(t, 1, withSpeculation("ngram", 2)), nil, "", "assumed_acceptance caution*rate of 30 % "},
+		{rooflinePool(t, llamaOnH100, withSpeculation("mtp", 1)), nil, "", "not known to have MTP layers"},
+		{rooflinePool(t, llamaOnH100, withSpeculation("eagle", 2)), nil, "", "rate of 71 % "},
+		{rooflinePool(t, "vllm h200 deepseek-v3 8", withSpeculation("mtp", 1)), nil, "", "to be 81 %"},
 	} {
 		var found metrics.Findings
 		expect.Says(t, i, checkAcceptance(SingleBucketPlan(c.pool), c.calls, &found), c.refusal)
@@ -58,14 +58,14 @@ func TestRecordedAcceptanceNeedsRecords(t *testing.T) {
 }
 
 func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Buckets = []routing.Bucket{{Min: 0, Max: 9}, {Min: 10, Max: 19}, {Min: 30, Max: 39}}
 	expect.Same(t, "gaps", gapsBetween(plan.Buckets), []routing.Bucket{{Min: 20, Max: 29}, {Min: 40, Max: routing.Unlimited}})
 	expect.Same(t, "no gaps", len(gapsBetween([]routing.Bucket{{Max: routing.Unlimited}})), 0)
 	refusal := func(lengths ...int32) error {
 		var list []*trace.Task
 		for i, n := range lengths {
-			list = append(list, call(i, 0, n, 1))
+			list = append(list, callAt(i, 0, n, 1))
 			list[i].Nodes[0].Line = int32(len(lengths) - i)
 		}
 		return checkRoutable(plan, logOf(list...))
@@ -76,7 +76,7 @@ func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
 }
 
 func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
-	pool := named(t, llama, ranks(2), func(p *Pool) { p.Instances, p.Engine.MaxNumSeqs, p.Latency.Speedup = 5, 10, 1 })
+	pool := rooflinePool(t, llamaOnH100, withRanks(2), func(p *Pool) { p.Instances, p.Engine.MaxNumSeqs, p.Latency.Speedup = 5, 10, 1 })
 	// In 1 s, 100 slots yield at most 100,000 tokens, which is a quarter of those asked for.
 	r := trace.Report{Tasks: 4e6, Calls: 4e6, FirstMs: 500, LastMs: 1500, InputTokens: 8e9, OutputTokens: 400_000}
 	expect.Near(t, "backlog", minBacklog(SingleBucketPlan(pool), &r), 3e6)
@@ -85,7 +85,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 		"speed-up":    func(p *Plan) { p.Arrival.Speedup = 2 },
 		"no GPU":      func(p *Plan) { p.Pools[0].Sharded = nil },
 		"scaling":     func(p *Plan) { p.Pools[0].Scaling.Policy = "queue" },
-		"drafts":      func(p *Plan) { drafting("mtp", 1)(&p.Pools[0]) },
+		"drafts":      func(p *Plan) { withSpeculation("mtp", 1)(&p.Pools[0]) },
 		"faster":      func(p *Plan) { p.Pools[0].Latency.Speedup = 2 },
 		"enough":      func(p *Plan) { p.Pools[0].Instances = 100 },
 	} {
@@ -109,7 +109,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 
 func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	expect.Near(t, "as given", plan.LikelyBytes(calls, Variation{}), 10*600)
 	plan.Arrival.Scale = new(2.0)
 	plan.Limits.Requests = new(1000)
@@ -119,7 +119,7 @@ func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 }
 
 func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
-	plan := SingleBucketPlan(named(t, "vllm h100 llama-2-7b 1")) // a context of 4,096 tokens
+	plan := SingleBucketPlan(rooflinePool(t, "vllm h100 llama-2-7b 1")) // a context of 4,096 tokens
 	c := newCallStats(plan)
 	for range 9 {
 		c.add(&metrics.Row{InputTokens: 1024, OutputTokens: 3072})

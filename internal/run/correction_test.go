@@ -38,16 +38,16 @@ func TestADoubtOfAFitKeepsItsAdvice(t *testing.T) {
 		}
 	}
 
-	pool := named(t, llama, fittedOn(t, named(t, llama), addDoubt, 1.5))
+	pool := rooflinePool(t, llamaOnH100, fittedOn(t, rooflinePool(t, llamaOnH100), addDoubt, 1.5))
 	expect.Equal(t, "advice", pool.CorrectionFindings()[0].Advice, remedy)
 }
 
 func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 	const otherGPU, otherLayout = "vllm h200 llama-3.1-8b 1", "vllm h100 llama-3.1-8b 2"
-	one := named(t, llama)
+	one := rooflinePool(t, llamaOnH100)
 	slower := fittedOn(t, one, nil, 1.5)
 	withTerms := fittedOn(t, one, nil, 1.5, 1.2, 1, 1)
-	hastened := named(t, llama, func(p *Pool) { p.Latency.Speedup = 2 })
+	hastened := rooflinePool(t, llamaOnH100, func(p *Pool) { p.Latency.Speedup = 2 })
 	for _, c := range []struct {
 		pool               Pool
 		described, finding string
@@ -55,28 +55,28 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 		assumed            bool
 	}{
 		{one, "", "", 0, false},
-		{named(t, llama, slower), "corrected by mine.json", "", 1.5, false},
-		{named(t, llama, withTerms), "corrected by mine.json", "", 1.5, false},
-		{named(t, otherLayout, slower), "corrected by mine.json", "", 1.5, false},
-		{named(t, otherLayout, withTerms), "corrected by mine.json", "", 1.5, false},
-		{named(t, "vllm h100 qwen3-8b 1", slower), "not corrected", "fit_not_applied*of qwen3-8b on h100-sxm under vllm", 0, false},
-		{named(t, otherGPU, slower), "assumed to be as much slower as in mine.json", "fit_assumed*as much slower", 1.5, true},
-		{named(t, otherGPU, fittedOn(t, one, nil, 1)), "assumed to be as much slower as in mine.json", "fit_assumed", 1, true},
-		{named(t, otherGPU, fittedOn(t, hastened, nil, 1.5)), "assumed to be as much faster as in mine.json", "as much faster", 1.5, true},
+		{rooflinePool(t, llamaOnH100, slower), "corrected by mine.json", "", 1.5, false},
+		{rooflinePool(t, llamaOnH100, withTerms), "corrected by mine.json", "", 1.5, false},
+		{rooflinePool(t, otherLayout, slower), "corrected by mine.json", "", 1.5, false},
+		{rooflinePool(t, otherLayout, withTerms), "corrected by mine.json", "", 1.5, false},
+		{rooflinePool(t, "vllm h100 qwen3-8b 1", slower), "not corrected", "fit_not_applied*of qwen3-8b on h100-sxm under vllm", 0, false},
+		{rooflinePool(t, otherGPU, slower), "assumed to be as much slower as in mine.json", "fit_assumed*as much slower", 1.5, true},
+		{rooflinePool(t, otherGPU, fittedOn(t, one, nil, 1)), "assumed to be as much slower as in mine.json", "fit_assumed", 1, true},
+		{rooflinePool(t, otherGPU, fittedOn(t, hastened, nil, 1.5)), "assumed to be as much faster as in mine.json", "as much faster", 1.5, true},
 	} {
 		expect.Same(t, c.described, c.pool.describeCorrection(), c.described)
 		expect.Says(t, c.described, textOf(c.pool.CorrectionFindings()), c.finding)
 		d := SingleBucketPlan(c.pool).Deployments()[0]
 		expect.Same(t, c.described, fmt.Sprint(d.Correction, d.CorrectionAssumed), fmt.Sprint(c.factor, c.assumed))
 	}
-	expect.Says(t, "system", DescribeSystem(SingleBucketPlan(named(t, llama, slower))), "; corrected by mine.json")
+	expect.Says(t, "system", DescribeSystem(SingleBucketPlan(rooflinePool(t, llamaOnH100, slower))), "; corrected by mine.json")
 }
 
 func TestEveryDoubtIsRepeatedUnderOneOpening(t *testing.T) {
 	doubts := func(c *fit.Card) {
 		c.Findings = []fit.Finding{{Code: "thin_evidence", Text: "First."}, {Code: "rows_left_out", Text: "Third."}, {Code: "thin_evidence", Text: "Second."}, {Code: "no_effect", Text: "Other."}}
 	}
-	pool := named(t, llama, fittedOn(t, named(t, llama), doubts, 1.25))
+	pool := rooflinePool(t, llamaOnH100, fittedOn(t, rooflinePool(t, llamaOnH100), doubts, 1.25))
 	found := pool.CorrectionFindings()
 	expect.Same(t, "findings", len(found), 2)
 	expect.Says(t, "doubt", found[0].Text, "factor of 1.25, is in doubt. First. Second.")
@@ -84,29 +84,29 @@ func TestEveryDoubtIsRepeatedUnderOneOpening(t *testing.T) {
 }
 
 func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {
-	fitted := fittedOn(t, named(t, llama), nil, 1.5)
-	onlyTTFT := fittedOn(t, named(t, llama), func(c *fit.Card) { c.Requests = &fit.RequestCard{Points: []fit.PointCard{{}}} }, 1.5)
+	fitted := fittedOn(t, rooflinePool(t, llamaOnH100), nil, 1.5)
+	onlyTTFT := fittedOn(t, rooflinePool(t, llamaOnH100), func(c *fit.Card) { c.Requests = &fit.RequestCard{Points: []fit.PointCard{{}}} }, 1.5)
 	for want, pools := range map[string][]Pool{
-		"true false":  {named(t, llama, fitted)},
-		"true true":   {named(t, "vllm h100 llama-3.1-8b 2", fitted), named(t, llama, fitted, decoding)},
-		"false false": {named(t, "vllm h200 llama-3.1-8b 1", fitted), named(t, "vllm h100 qwen3-8b 1", fitted), named(t, llama, onlyTTFT)},
+		"true false":  {rooflinePool(t, llamaOnH100, fitted)},
+		"true true":   {rooflinePool(t, "vllm h100 llama-3.1-8b 2", fitted), rooflinePool(t, llamaOnH100, fitted, asDecode)},
+		"false false": {rooflinePool(t, "vllm h200 llama-3.1-8b 1", fitted), rooflinePool(t, "vllm h100 qwen3-8b 1", fitted), rooflinePool(t, llamaOnH100, onlyTTFT)},
 	} {
 		for i, pool := range pools {
 			d := calibratedPools(SingleBucketPlan(pool), 1000)[0]
 			expect.Same(t, i, fmt.Sprint(d.hasCorrection, d.isCarriedOver), want)
 		}
 	}
-	expect.Says(t, "huge prompts on a measured server", textOf(Unmeasured(SingleBucketPlan(named(t, llama, fitted)), 1e6)), "")
-	beyond := calibratedPools(SingleBucketPlan(named(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
+	expect.Says(t, "huge prompts on a measured server", textOf(Unmeasured(SingleBucketPlan(rooflinePool(t, llamaOnH100, fitted)), 1e6)), "")
+	beyond := calibratedPools(SingleBucketPlan(rooflinePool(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
 	expect.Same(t, "huge prompts in another layout", beyond.rangeOf(calibration.TPOT), beyond.Range(calibration.TPOT))
-	short := SingleBucketPlan(named(t, llama))
+	short := SingleBucketPlan(rooflinePool(t, llamaOnH100))
 	short.Buckets[0].Max = 1000
 	expect.Says(t, "huge prompts in another bucket", textOf(Unmeasured(short, 1e6)), "")
 }
 
 func TestACorrectionOfRandomTokensSaysWhatTextChanges(t *testing.T) {
 	const moe = "vllm h100 qwen3-30b-a3b 1"
-	fitted := fittedOn(t, named(t, moe), func(c *fit.Card) {
+	fitted := fittedOn(t, rooflinePool(t, moe), func(c *fit.Card) {
 		c.Requests = &fit.RequestCard{Points: []fit.PointCard{
 			{Predicted: fit.Medians{TPOTMs: 10}, AsText: fit.Medians{TPOTMs: 12}},
 			{Predicted: fit.Medians{TPOTMs: 20}, AsText: fit.Medians{TPOTMs: 21}},
@@ -114,7 +114,7 @@ func TestACorrectionOfRandomTokensSaysWhatTextChanges(t *testing.T) {
 		}}
 	}, 1)
 	for routing, want := range map[string]string{"": "of text (TPOT +5.0 % to +20.0 %", "random": "of random tokens", "recorded": ""} {
-		p := named(t, moe, fitted, func(p *Pool) { p.Latency.Routing = routing })
+		p := rooflinePool(t, moe, fitted, func(p *Pool) { p.Latency.Routing = routing })
 		expect.Says(t, routing, p.DescribeRouting(), want)
 	}
 }

@@ -26,7 +26,7 @@ func TestEvennessIsJudgedOnTheFirst100To500Arrivals(t *testing.T) {
 		var list []*trace.Task
 		now := 0.0
 		for i := range n {
-			list = append(list, call(i, now, 1, 1))
+			list = append(list, callAt(i, now, 1, 1))
 			now += gaps[i%len(gaps)]
 		}
 		return trace.Of(trace.Header{Format: format}, list...)
@@ -47,16 +47,16 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 		}
 		return s.Close()
 	}
-	lengths := logOf(call(0, 0, 50, 1))
-	short := SingleBucketPlan(plain(t, 1))
+	lengths := logOf(callAt(0, 0, 50, 1))
+	short := SingleBucketPlan(fixedLatencyPool(t, 1))
 	short.Buckets[0].Max = 49
 	expect.Says(t, "too long", refusal(short, lengths), "1 request fits no bucket")
 	short.RejectUnroutable = true
 	expect.NoError(t, refusal(short, lengths))
 
-	lacksRank := logOf(call(0, 0, 1, 1))
+	lacksRank := logOf(callAt(0, 0, 1, 1))
 	lacksRank.Report().MaxDPRank = 1
-	expect.Says(t, "a rank", refusal(SingleBucketPlan(plain(t, 1)), lacksRank), "dp_rank")
+	expect.Says(t, "a rank", refusal(SingleBucketPlan(fixedLatencyPool(t, 1)), lacksRank), "dp_rank")
 }
 
 func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
@@ -69,11 +69,11 @@ func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
 
 func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
 	for mode, want := range map[string]string{kvrouter.Mode: `The class "silver"`, "round_robin": ""} {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		plan.Pools[0].Router.Mode = mode
 		plan.Pools[0].Router.PolicyClasses = &[]routing.Class{{Name: "gold"}, {Name: "silver"}, {Name: routing.DefaultClass}}
 		var found metrics.Findings
-		calls := trace.Of(trace.Header{Extended: true}, withDetails(call(0, 0, 1, 1), trace.Details{Class: "gold"}))
+		calls := trace.Of(trace.Header{Extended: true}, withDetails(callAt(0, 0, 1, 1), trace.Details{Class: "gold"}))
 		expect.NoError(t, traceFindings(plan, calls, &found))
 		expect.Says(t, mode, textOf(found), want)
 		expect.Same(t, mode, len(found), min(1, len(want)))
@@ -81,9 +81,9 @@ func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
 }
 
 func TestTheSettingsOfAnotherEngineAreNotJudged(t *testing.T) {
-	vllm := plain(t, 1)
+	vllm := fixedLatencyPool(t, 1)
 	vllm.Engine.SGLang = engine.SGLang{Priorities: true, EvictionPolicy: "priority", RetractionPolicy: "priority", SchedulePolicy: "lpm"}
-	sglang := plain(t, 1, underSGLang)
+	sglang := fixedLatencyPool(t, 1, underSGLang)
 	sglang.Engine.VLLM.Policy = "priority"
 	var found metrics.Findings
 	expect.NoError(t, missingFieldFindings(SingleBucketPlan(vllm, sglang), logOf(evenCalls(2, 1)...), &found))
@@ -91,14 +91,14 @@ func TestTheSettingsOfAnotherEngineAreNotJudged(t *testing.T) {
 }
 
 func TestCachesAndSessionsThatATraceCanUseAreNotCalledIdle(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Pools[0].Router.Mode = "session_affinity"
 	plan.Cache.L1Blocks = 10
 	plan.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)}
 	plan.Faults = []fleet.Fault{{AtMs: new(1.0), Kind: fleet.Slow, Instance: new(0), Factor: new(2.0), ForMs: new(1.0)}}
-	task := call(0, 0, 32, 4)
+	task := callAt(0, 0, 32, 4)
 	task.Nodes[0].Session = "s"
-	r := simulated(t, plan, trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, task), Options{})
+	r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, task), Options{})
 	expect.Says(t, "findings", textOf(r.Summary.Findings, "no_effect"), "")
 }
 
@@ -111,22 +111,22 @@ func TestASmallStoreSaysWhatItEvictedAndSGLangWhatTookTooLong(t *testing.T) {
 		plan.Cache.L1Blocks = 40
 		var list []*trace.Task
 		for i, letter := range prompts {
-			list = append(list, call(i, 10_000*float64(i), 513, 1))
+			list = append(list, callAt(i, 10_000*float64(i), 513, 1))
 			list[i].Nodes[0].Input = token.IDs(slices.Repeat([]uint32{uint32(letter)}, 513))
 		}
-		r := simulated(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, list...), Options{})
+		r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, list...), Options{})
 		return textOf(r.Summary.Findings, "store_evicts", "store_timeout")
 	}
 	onePrompt := cluster.StoreSettings{GiB: new(32.5 * 16e6 / gib)}
-	expect.Says(t, "evicted", findings(plain(t, 2), onePrompt, "ABCA"), "evicted at least 512 tokens")
+	expect.Says(t, "evicted", findings(fixedLatencyPool(t, 2), onePrompt, "ABCA"), "evicted at least 512 tokens")
 	slow := cluster.StoreSettings{GiB: new(9.0), GBps: new(setting.Rate(0.1))} // a read takes 5 s
-	expect.Says(t, "vLLM waits", findings(plain(t, 2), slow, "AA"), "")
-	expect.Says(t, "SGLang does not", findings(plain(t, 2, underSGLang), slow, "AA"), "1 read of the shared store outlasted")
+	expect.Says(t, "vLLM waits", findings(fixedLatencyPool(t, 2), slow, "AA"), "")
+	expect.Says(t, "SGLang does not", findings(fixedLatencyPool(t, 2, underSGLang), slow, "AA"), "1 read of the shared store outlasted")
 }
 
 func TestAJobHoldsAllItsCallsInSlots(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Arrival.Process = "burst"
 	plan.Limits.Requests = new(50)
 	expect.Near(t, "a log has no more", plan.LikelyBytes(calls, Variation{}), 10*2100)
@@ -151,15 +151,15 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 }
 
 func TestAPrefillIsPricedInChunksOfTheBudget(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Engine.MaxNumBatchedTokens = 512 }))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumBatchedTokens = 512 }))
 	expect.NoError(t, plan.BuildModels())
 	ms, _ := plan.Pools[0].prefillPredictor()(3 * 512)
 	expect.Near(t, "three passes", ms, 300)
 }
 
 func TestAFleetOfTwoBucketsNamesItsGlobalRouter(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Name = "short" }))
-	plan.Pools = append(plan.Pools, plain(t, 1, drafting("mtp", 1), func(p *Pool) { p.Name, p.Bucket = "long", 1 }))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Name = "short" }))
+	plan.Pools = append(plan.Pools, fixedLatencyPool(t, 1, withSpeculation("mtp", 1), func(p *Pool) { p.Name, p.Bucket = "long", 1 }))
 	plan.Buckets = make([]routing.Bucket, 2)
 	expect.Says(t, "system", DescribeSystem(plan), ", buckets by "+plan.GlobalRouter.Mode+"; long: 1 MTP draft token")
 }

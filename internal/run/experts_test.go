@@ -18,8 +18,8 @@ import (
 
 const mixtral = "vllm h200 mixtral-8x7b 1" // each token takes 2 of 8 experts in 32 layers
 
-// routed returns a call that reads 20 tokens, of which the first have no ids. The others use only so many experts.
-func routed(t *testing.T, holes, used int) trace.Trace {
+// traceWithExperts returns a call that reads 20 tokens, of which the first have no ids. The others use only so many experts.
+func traceWithExperts(t *testing.T, holes, used int) trace.Trace {
 	path := filepath.Join(t.TempDir(), "trace.jsonl")
 	text := fmt.Sprintf(`{"schema":"reprise.trace","version":1}
 {"id":"a","kind":"llm","not_before_ms":0,"input":{"length":19},"output":{"length":2},"experts":{"key":"a","from":0,"holes":[[0,%d]]}}
@@ -39,23 +39,23 @@ func routed(t *testing.T, holes, used int) trace.Trace {
 func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 	ids := func(on bool) func(*Pool) { return func(p *Pool) { p.Latency.Experts = &latency.Experts{IDs: &on} } }
 	stages := func(n int) func(*Pool) { return func(p *Pool) { p.Latency.Pipeline = n } }
-	tenth := routed(t, 2, 8)
+	tenth := traceWithExperts(t, 2, 8)
 	for i, c := range []struct {
 		pool             Pool
 		calls            trace.Trace
 		used             bool
 		finding, refusal string
 	}{
-		{named(t, mixtral, stages(1)), tenth, true, "", ""},
-		{named(t, mixtral), routed(t, 3, 8), true, "3 of 20 token positions", ""},
-		{named(t, mixtral, ids(false)), tenth, false, "", ""},
-		{named(t, mixtral, func(p *Pool) { p.Latency.Routing = "uniform" }), tenth, false, "", ""},
-		{plain(t, 1), tenth, false, "", ""},
-		{named(t, mixtral, stages(2)), tenth, false, "pipeline stages count no ids", ""},
-		{named(t, llama), tenth, false, "the recorded ids have", ""},
-		{named(t, llama, ids(true)), tenth, false, "", "the recorded ids have"},
-		{plain(t, 1, ids(true)), tenth, false, "", "only latency.model roofline"},
-		{named(t, mixtral, ids(true)), logOf(call(0, 0, 1, 1)), false, "", "no expert ids were found"},
+		{rooflinePool(t, mixtral, stages(1)), tenth, true, "", ""},
+		{rooflinePool(t, mixtral), traceWithExperts(t, 3, 8), true, "3 of 20 token positions", ""},
+		{rooflinePool(t, mixtral, ids(false)), tenth, false, "", ""},
+		{rooflinePool(t, mixtral, func(p *Pool) { p.Latency.Routing = "uniform" }), tenth, false, "", ""},
+		{fixedLatencyPool(t, 1), tenth, false, "", ""},
+		{rooflinePool(t, mixtral, stages(2)), tenth, false, "pipeline stages count no ids", ""},
+		{rooflinePool(t, llamaOnH100), tenth, false, "the recorded ids have", ""},
+		{rooflinePool(t, llamaOnH100, ids(true)), tenth, false, "", "the recorded ids have"},
+		{fixedLatencyPool(t, 1, ids(true)), tenth, false, "", "only latency.model roofline"},
+		{rooflinePool(t, mixtral, ids(true)), logOf(callAt(0, 0, 1, 1)), false, "", "no expert ids were found"},
 	} {
 		s := &service{plan: SingleBucketPlan(c.pool), expertIDsByPool: map[*Pool]*moe.Recording{}}
 		expect.Says(t, i, s.countExperts(c.calls), c.refusal)
@@ -65,13 +65,13 @@ func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 	}
 }
 
-// activations is a model that notes how many experts the tokens of each pass reach, over all layers.
-type activations struct {
+// activationRecorder is a model that notes how many experts the tokens of each pass reach, over all layers.
+type activationRecorder struct {
 	latency.Model
 	reached []int32
 }
 
-func (a *activations) Cost(p *latency.Pass) (latency.Duration, error) {
+func (a *activationRecorder) Cost(p *latency.Pass) (latency.Duration, error) {
 	sum := int32(0)
 	for _, n := range cmp.Or(p.Routed, &latency.Routed{}).Counts {
 		sum += n
@@ -81,9 +81,9 @@ func (a *activations) Cost(p *latency.Pass) (latency.Duration, error) {
 }
 
 func TestEachPassCarriesTheIDsOfItsOwnTokens(t *testing.T) {
-	s, err := New(SingleBucketPlan(named(t, mixtral)), routed(t, 1, 8), Options{})
+	s, err := New(SingleBucketPlan(rooflinePool(t, mixtral)), traceWithExperts(t, 1, 8), Options{})
 	expect.NoError(t, err)
-	seen := &activations{Model: s.plan.Pools[0].Model}
+	seen := &activationRecorder{Model: s.plan.Pools[0].Model}
 	s.plan.Pools[0].Model = seen
 	expect.NoError(t, s.newBuckets())
 	_, err = s.Run(t.Context())
@@ -92,8 +92,8 @@ func TestEachPassCarriesTheIDsOfItsOwnTokens(t *testing.T) {
 }
 
 func TestAPromptThatUsesFewerExpertsReadsFewerWeights(t *testing.T) {
-	few, _ := timesOf(t, SingleBucketPlan(named(t, mixtral)), routed(t, 1, 2))
-	all, _ := timesOf(t, SingleBucketPlan(named(t, mixtral)), routed(t, 1, 8))
+	few, _ := timesOf(t, SingleBucketPlan(rooflinePool(t, mixtral)), traceWithExperts(t, 1, 2))
+	all, _ := timesOf(t, SingleBucketPlan(rooflinePool(t, mixtral)), traceWithExperts(t, 1, 8))
 	if few[0][0] > 0.8*all[0][0] {
 		t.Errorf("TTFT of %v ms with 2 experts, and of %v ms with 8", few[0][0], all[0][0])
 	}

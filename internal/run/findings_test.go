@@ -27,38 +27,38 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 		pool       Pool
 		code, want string
 	}{
-		{plain(t, 1), "no_hardware", "model fixed"},
-		{named(t, llama), "no_hardware", ""},
-		{named(t, llama, serial), "no_host_time", "Without async or overlap"},
-		{named(t, llama, serial, func(p *Pool) { p.Latency.HostUs = 1 }), "no_host_time", ""},
-		{named(t, llama, ranks(2)), "lock_step", "use 2 times"},
-		{named(t, "vllm "+moe, ranks(2)), "lock_step", ""},
-		{named(t, "sglang "+moe, stages(2)), "lock_step", "2 pipeline stages"},
-		{named(t, "sglang "+moe, stages(1)), "lock_step", ""},
-		{named(t, "vllm "+moe, stages(2)), "lock_step", ""},
-		{named(t, "sglang "+moe, ranks(4), chunk(2048)), "small_chunks", "only 512 "},
-		{named(t, "sglang "+moe, ranks(2), chunk(2048)), "small_chunks", ""},
-		{named(t, "sglang "+moe, chunk(512)), "small_chunks", ""},
-		{named(t, "sglang "+moe, ranks(4), chunk(2048), decoding), "small_chunks", ""},
-		{named(t, "trtllm "+moe, ranks(2)), "unbalanced_ranks", "All 2 "},
-		{named(t, "trtllm "+moe, ranks(2), prefilling), "unbalanced_ranks", ""},
-		{named(t, "vllm "+moe, ranks(2)), "unbalanced_ranks", ""},
-		{named(t, "vllm h100 qwen3-8b-awq 1"), "slow_kernel", ""},
-		{named(t, "vllm h100 qwen3-8b-awq 1", awq), "slow_kernel", "those of Marlin"},
-		{named(t, "sglang h100 qwen3-8b-awq 1", awq), "slow_kernel", "these times include that"},
-		{named(t, "vllm h100 qwen3-8b-awq 1", awq, func(p *Pool) { p.Latency.Engine = "vllm-0.8" }), "slow_kernel", "these times include that"},
-		{named(t, windows), "approximate_cache", ""},
-		{named(t, windows, older), "approximate_cache", "GB are set aside*The newest vLLM's cache is modelled"},
-		{named(t, "vllm h100 qwen3.5-9b 1", older), "approximate_cache", "blocks have 16 tokens instead of vLLM's"},
-		{named(t, "vllm h100 mistral-7b-v0.1 1"), "approximate_cache", ""},
+		{fixedLatencyPool(t, 1), "no_hardware", "model fixed"},
+		{rooflinePool(t, llamaOnH100), "no_hardware", ""},
+		{rooflinePool(t, llamaOnH100, serial), "no_host_time", "Without async or overlap"},
+		{rooflinePool(t, llamaOnH100, serial, func(p *Pool) { p.Latency.HostUs = 1 }), "no_host_time", ""},
+		{rooflinePool(t, llamaOnH100, withRanks(2)), "lock_step", "use 2 times"},
+		{rooflinePool(t, "vllm "+moe, withRanks(2)), "lock_step", ""},
+		{rooflinePool(t, "sglang "+moe, stages(2)), "lock_step", "2 pipeline stages"},
+		{rooflinePool(t, "sglang "+moe, stages(1)), "lock_step", ""},
+		{rooflinePool(t, "vllm "+moe, stages(2)), "lock_step", ""},
+		{rooflinePool(t, "sglang "+moe, withRanks(4), chunk(2048)), "small_chunks", "only 512 "},
+		{rooflinePool(t, "sglang "+moe, withRanks(2), chunk(2048)), "small_chunks", ""},
+		{rooflinePool(t, "sglang "+moe, chunk(512)), "small_chunks", ""},
+		{rooflinePool(t, "sglang "+moe, withRanks(4), chunk(2048), asDecode), "small_chunks", ""},
+		{rooflinePool(t, "trtllm "+moe, withRanks(2)), "unbalanced_ranks", "All 2 "},
+		{rooflinePool(t, "trtllm "+moe, withRanks(2), asPrefill), "unbalanced_ranks", ""},
+		{rooflinePool(t, "vllm "+moe, withRanks(2)), "unbalanced_ranks", ""},
+		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1"), "slow_kernel", ""},
+		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1", awq), "slow_kernel", "those of Marlin"},
+		{rooflinePool(t, "sglang h100 qwen3-8b-awq 1", awq), "slow_kernel", "these times include that"},
+		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1", awq, func(p *Pool) { p.Latency.Engine = "vllm-0.8" }), "slow_kernel", "these times include that"},
+		{rooflinePool(t, windows), "approximate_cache", ""},
+		{rooflinePool(t, windows, older), "approximate_cache", "GB are set aside*The newest vLLM's cache is modelled"},
+		{rooflinePool(t, "vllm h100 qwen3.5-9b 1", older), "approximate_cache", "blocks have 16 tokens instead of vLLM's"},
+		{rooflinePool(t, "vllm h100 mistral-7b-v0.1 1"), "approximate_cache", ""},
 	} {
 		plan := SingleBucketPlan(c.pool)
 		expect.NoError(t, plan.BuildModels())
 		expect.Says(t, i, textOf(planFindings(plan), c.code), c.want)
 	}
-	for what, want := range map[string]string{windows: "the remote hit rate may be too high", "vllm h100 mistral-7b-v0.1 1": "has no full attention", llama: ""} {
+	for what, want := range map[string]string{windows: "the remote hit rate may be too high", "vllm h100 mistral-7b-v0.1 1": "has no full attention", llamaOnH100: ""} {
 		var found metrics.Findings
-		plan := SingleBucketPlan(named(t, what))
+		plan := SingleBucketPlan(rooflinePool(t, what))
 		plan.Cache.RemoteGBps = 1
 		layoutFindings(plan, &plan.Pools[0], &found)
 		expect.Says(t, what, textOf(found), want)
@@ -67,7 +67,7 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 
 func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 	for _, c := range [][3]string{{"h100", "fp8", "has no fp8_tflops"}, {"h100", "bf16", ""}, {"a100", "fp8", ""}} {
-		p := named(t, "vllm "+c[0]+" llama-3.1-8b 1", func(p *Pool) { p.Latency.Weights = c[1] })
+		p := rooflinePool(t, "vllm "+c[0]+" llama-3.1-8b 1", func(p *Pool) { p.Latency.Weights = c[1] })
 		var found metrics.Findings
 		missingPeakFindings(&p, &found)
 		expect.Says(t, "of the catalogue", textOf(found), "")
@@ -81,10 +81,10 @@ func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 
 func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 	single := logOf(evenCalls(2, 1)...)
-	urgent := withDetails(call("u", 0, 1, 1), trace.Details{Class: "gold"})
+	urgent := withDetails(callAt("u", 0, 1, 1), trace.Details{Class: "gold"})
 	urgent.Nodes[0].Priority = 1
 	urgent.Nodes = append(urgent.Nodes, trace.Node{ID: "t", Kind: trace.Tool, Extends: -1}, trace.Node{ID: "w", Kind: trace.Think, Extends: -1})
-	rich := trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, urgent, call("v", 1, 1, 1))
+	rich := trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, urgent, callAt("v", 1, 1, 1))
 	sglang := func(change func(*engine.SGLang)) func(*Plan) {
 		return func(p *Plan) {
 			underSGLang(&p.Pools[0])
@@ -104,7 +104,7 @@ func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 		"schedule_policy=lpm":        sglang(func(s *engine.SGLang) { s.SchedulePolicy = "lpm" }),
 		"schedule_policy=dfs-weight": sglang(func(s *engine.SGLang) { s.SchedulePolicy = "dfs-weight" }),
 	} {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
 		var idle, used metrics.Findings
 		expect.NoError(t, traceFindings(plan, single, &idle))
@@ -123,7 +123,7 @@ func TestNotesOnArrivalsMatterOnlyAtTheLoggedTimes(t *testing.T) {
 		"":          {func(a *workload.Settings) { a.Rate = new(1.0) }, func(a *workload.Settings) { a.Mode = workload.ModeConcurrency }},
 	} {
 		for i := range change {
-			plan := SingleBucketPlan(plain(t, 1))
+			plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 			change[i](&plan.Arrival)
 			var found metrics.Findings
 			expect.NoError(t, traceFindings(plan, calls, &found))
@@ -140,18 +140,18 @@ func TestSettingsThatARunDidNotUseAreNamed(t *testing.T) {
 		"cluster.cache.storage":    func(p *Plan) { p.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)} },
 		"1 item of cluster.faults": func(p *Plan) { p.Faults = []fleet.Fault{{AtMs: new(1e9), Kind: fleet.Crash, Instance: new(0)}} },
 	} {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
-		expect.Says(t, want, textOf(simulated(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Findings, "no_effect"), want)
+		expect.Says(t, want, textOf(mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Findings, "no_effect"), want)
 	}
 }
 
 func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
-	states := named(t, "sglang h100 qwen3.5-9b 1")
+	states := rooflinePool(t, "sglang h100 qwen3.5-9b 1")
 	states.Instances = 2
 	states.Engine.SGLang.MaxStates = nil
 	most := float64(radix.StateCap(&states.Engine))
-	windows := named(t, "sglang h100 gpt-oss-20b 1")
+	windows := rooflinePool(t, "sglang h100 gpt-oss-20b 1")
 	with := func(p Pool, change func(*Pool)) Pool {
 		change(&p)
 		return p
@@ -167,12 +167,12 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 		summary metrics.Summary
 		want    string
 	}{
-		{named(t, "sglang h100 llama-3.1-8b 1"), metrics.Summary{Preemptions: 1}, ""},
+		{rooflinePool(t, "sglang h100 llama-3.1-8b 1"), metrics.Summary{Preemptions: 1}, ""},
 		{states, inFlight(most), ""},
 		{states, inFlight(most + 1), "state_cap"},
 		{with(states, func(p *Pool) { p.Engine.MaxNumSeqs = int(most) }), inFlight(2 * most), ""},
-		{with(states, drafting("mtp", 1)), metrics.Summary{}, "aside for draft tokens"},
-		{with(windows, drafting("eagle", 1)), metrics.Summary{}, ""},
+		{with(states, withSpeculation("mtp", 1)), metrics.Summary{}, "aside for draft tokens"},
+		{with(windows, withSpeculation("eagle", 1)), metrics.Summary{}, ""},
 		{windows, metrics.Summary{Preemptions: 1}, "window_pool*80 % "},
 		{windows, metrics.Summary{Queue: &metrics.Queue{}}, "window_pool"},
 		{with(windows, func(p *Pool) { p.Engine.SGLang.WindowRatio = 0.5 }), metrics.Summary{Preemptions: 1}, ""},
@@ -184,15 +184,15 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 }
 
 func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
-	one := named(t, llama)
+	one := rooflinePool(t, llamaOnH100)
 	r, ok := RangeOf(SingleBucketPlan(one), calibration.TPOT, 1000, false)
 	if !ok || r.Low >= 1 || r.High <= 1 {
 		t.Errorf("%v, %v", r, ok)
 	}
-	_, ok = RangeOf(SingleBucketPlan(one, plain(t, 1)), calibration.TPOT, 1000, false)
+	_, ok = RangeOf(SingleBucketPlan(one, fixedLatencyPool(t, 1)), calibration.TPOT, 1000, false)
 	expect.Same(t, "beside a fixed model", ok, false)
 	expect.Says(t, "a usual run", textOf(Unmeasured(SingleBucketPlan(one), 1000)), "")
-	expect.Says(t, "a pair", textOf(Unmeasured(SingleBucketPlan(named(t, llama, prefilling), named(t, llama, decoding)), 1000)), "P/D disaggregation")
+	expect.Says(t, "a pair", textOf(Unmeasured(SingleBucketPlan(rooflinePool(t, llamaOnH100, asPrefill), rooflinePool(t, llamaOnH100, asDecode)), 1000)), "P/D disaggregation")
 	expect.Says(t, "huge prompts", textOf(Unmeasured(SingleBucketPlan(one), 1e6)), "This run has")
 
 	plan := SingleBucketPlan(one)
@@ -223,12 +223,12 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 }
 
 func TestOnlyALinkOverPCIeIsNamedAsAssumed(t *testing.T) {
-	f := Unmeasured(SingleBucketPlan(named(t, "vllm 3090 llama-3.1-8b 2")), 1000)[0]
+	f := Unmeasured(SingleBucketPlan(rooflinePool(t, "vllm 3090 llama-3.1-8b 2")), 1000)[0]
 	expect.Says(t, "two cards", f.Text, "PCIe at 16 GB/s*link_gbps*reprise fit")
 	_, end, _ := strings.Cut(f.Advice.RemoveFrom(f.Text), "less certain. ")
 	expect.Same(t, "without advice", end, "PCIe at 16 GB/s is assumed between the GPUs, and your host may be faster or slower.")
 	for _, other := range []string{"vllm 3090 llama-3.1-8b 1", "vllm h100-sxm llama-3.1-8b 2"} {
-		link, _ := new(named(t, other)).AssumedLink()
+		link, _ := new(rooflinePool(t, other)).AssumedLink()
 		expect.Same(t, other, link, "")
 	}
 }

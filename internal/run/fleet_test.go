@@ -14,12 +14,12 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// wanting is a scaling policy that always asks for one size.
-type wanting int
+// constantScaler is a scaling policy that always asks for one size.
+type constantScaler int
 
-func (wanting) FirstMs() float64 { return 0 }
+func (constantScaler) FirstMs() float64 { return 0 }
 
-func (w wanting) Tick(_ *fleet.Snapshot, targets []int) float64 {
+func (w constantScaler) Tick(_ *fleet.Snapshot, targets []int) float64 {
 	targets[0] = int(w)
 	return 7
 }
@@ -30,7 +30,7 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 		size, wanted, want int
 		finding            string
 	}{{3, 4, 4, ""}, {3, 0, 2, ""}, {3, -1, -1, ""}, {3, 5, 5, ""}, {8, 7, 5, ""}, {3, 6, 5, "more than 5 instances in 1 of 1 decisions"}} {
-		b := withBounds(wanting(c.wanted), pool).(*boundedPolicy)
+		b := withBounds(constantScaler(c.wanted), pool).(*boundedPolicy)
 		targets := []int{c.size}
 		expect.Near(t, "next tick", b.Tick(nil, targets), 7)
 		expect.Same(t, c, targets[0], c.want)
@@ -40,7 +40,7 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 
 func TestGPUTimeCoversOnlyTheLifeOfEachInstance(t *testing.T) {
 	gpus := func(n int) func(*Pool) { return func(p *Pool) { p.Engine.TensorParallelSize = n } }
-	f, err := newFleet(SingleBucketPlan(plain(t, 1, prefilling, gpus(4)), plain(t, 2, decoding, gpus(2))), fleet.New)
+	f, err := newFleet(SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill, gpus(4)), fixedLatencyPool(t, 2, asDecode, gpus(2))), fleet.New)
 	expect.NoError(t, err)
 	facts := metrics.Run{Uses: []metrics.Use{
 		{Pool: metrics.PrefillPool}, {Pool: metrics.DecodePool, FromMs: 4000}, {Pool: metrics.DecodePool, Instance: 1, Gone: true, GoneMs: 3000},
@@ -72,7 +72,7 @@ func TestASteadyLoadIsPricedByItsMeasuredRates(t *testing.T) {
 }
 
 func TestIndependentRanksRunAsInstances(t *testing.T) {
-	pool := named(t, llama, ranks(4))
+	pool := rooflinePool(t, llamaOnH100, withRanks(4))
 	pool.Instances = 2
 	pool.Router.Mode = routing.VLLMDP
 	pool.Scaling.Min = 1
@@ -93,7 +93,7 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 	expect.Same(t, "a rolling restart", len(faultsOnReplicas([]fleet.Fault{{AtMs: new(1.0), Kind: fleet.Restart, EveryMs: new(1.0)}}, split.Pools, split.PoolInfos())), 1)
 	expect.Same(t, "unsplit", len(faultsOnReplicas([]fleet.Fault{second}, plan.Pools, plan.PoolInfos())), 1)
 
-	onRank := call(0, 0, 1, 1)
+	onRank := callAt(0, 0, 1, 1)
 	onRank.Nodes[0].Details = &trace.Details{DPRank: new(int32(1))}
 	if kept, _ := plan.withReplicas(logOf(onRank)); kept != plan {
 		t.Error("a call names its rank, but the ranks were renumbered")
@@ -105,7 +105,7 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 }
 
 func TestPoolsWithEqualSettingsShareAModel(t *testing.T) {
-	plan := SingleBucketPlan(named(t, llama), named(t, "vllm h100 llama-3.1-8b 2"), named(t, "vllm h200 llama-3.1-8b 1"), named(t, llama))
+	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100), rooflinePool(t, "vllm h100 llama-3.1-8b 2"), rooflinePool(t, "vllm h200 llama-3.1-8b 1"), rooflinePool(t, llamaOnH100))
 	expect.NoError(t, plan.BuildModels())
 	for i, want := range []bool{true, false, false, true} {
 		expect.Same(t, i, plan.Pools[i].Model == plan.Pools[0].Model, want)
@@ -113,9 +113,9 @@ func TestPoolsWithEqualSettingsShareAModel(t *testing.T) {
 }
 
 func TestAPairHasThePrefillsBlocksAndTheDecodesSequences(t *testing.T) {
-	decode := plain(t, 5, decoding, ranks(2), func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.BlockSize, p.Scaling.Policy = 7, 64, "queue" })
+	decode := fixedLatencyPool(t, 5, asDecode, withRanks(2), func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.BlockSize, p.Scaling.Policy = 7, 64, "queue" })
 	decode.Router.Mode = "least_tokens"
-	plan := SingleBucketPlan(plain(t, 1, prefilling), decode)
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), decode)
 	expect.Same(t, "bucket", fmt.Sprint(plan.Buckets[0].MaxSeqs, plan.Buckets[0].BlockSize), "14 16")
 	infos := plan.PoolInfos()
 	expect.Same(t, "infos", fmt.Sprint(infos[0].Scaled, infos[1].Scaled, infos[1].Initial, infos[1].MaxSeqs, infos[1].GPUs), "false true 5 14 2")
@@ -132,21 +132,21 @@ func TestAFleetIsDescribedByWhatItsPoolsShare(t *testing.T) {
 		p.Instances = 2
 		return p
 	}
-	scaled := plain(t, 1)
+	scaled := fixedLatencyPool(t, 1)
 	scaled.Scaling.Policy = "queue"
 	router := ", router " + routing.Defaults().Mode
-	rules := plain(t, 1).Engine.Rules
+	rules := fixedLatencyPool(t, 1).Engine.Rules
 	for want, pools := range map[string][]Pool{
-		"1 instance; " + rules:                                        {plain(t, 1)},
-		"1 instance; " + rules + router:                               {plain(t, 1, ranks(2))},
+		"1 instance; " + rules:                                        {fixedLatencyPool(t, 1)},
+		"1 instance; " + rules + router:                               {fixedLatencyPool(t, 1, withRanks(2))},
 		"1 instance at the start; " + rules + router:                  {scaled},
-		"1 instance; " + rules + "; 2 MTP draft tokens":               {plain(t, 1, drafting("mtp", 2))},
-		"5 instances (prefill 2, decode 3); " + rules + router:        {plain(t, 2, prefilling), plain(t, 3, decoding)},
-		"2 × llama-3.1-8b on h100-sxm TP2, 4 GPUs; " + rules + router: {twice(named(t, "vllm h100 llama-3.1-8b 2"))},
+		"1 instance; " + rules + "; 2 MTP draft tokens":               {fixedLatencyPool(t, 1, withSpeculation("mtp", 2))},
+		"5 instances (prefill 2, decode 3); " + rules + router:        {fixedLatencyPool(t, 2, asPrefill), fixedLatencyPool(t, 3, asDecode)},
+		"2 × llama-3.1-8b on h100-sxm TP2, 4 GPUs; " + rules + router: {twice(rooflinePool(t, "vllm h100 llama-3.1-8b 2"))},
 	} {
 		expect.Same(t, "fleet", DescribeSystem(SingleBucketPlan(pools...)), want)
 	}
-	plan := SingleBucketPlan(named(t, llama, prefilling), twice(named(t, "vllm h100 llama-3.1-8b 2", decoding)))
+	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100, asPrefill), twice(rooflinePool(t, "vllm h100 llama-3.1-8b 2", asDecode)))
 	plan.Cache = cluster.CacheSettings{L1Blocks: 1, L1GBps: 1, Store: &cluster.StoreSettings{GiB: new(1.0)}}
 	expect.Says(t, "pair", DescribeSystem(plan), "prefill: 1 × llama*; decode: 2 × llama*, 5 GPUs;*; CPU offload; shared KV store; KV transfers: prefill: 50 GB/s per instance; decode: 100 GB/s")
 	expect.Same(t, "names", fmt.Sprintf("%q %q", plan.Deployments()[0].Name, SingleBucketPlan(plan.Pools[0]).Deployments()[0].Name), `"prefill" ""`)
@@ -154,19 +154,19 @@ func TestAFleetIsDescribedByWhatItsPoolsShare(t *testing.T) {
 
 func TestTheCacheOfARankHoldsEachTokenOnce(t *testing.T) {
 	const what = "vllm h200 deepseek-v3 8"
-	whole := named(t, what)
+	whole := rooflinePool(t, what)
 	expect.Same(t, "tokens", whole.cacheTokens(), 16*whole.Engine.NumGPUBlocks)
 	// Each of 8 GPUs now keeps an eighth of the latent cache instead of all of it.
-	divided := named(t, what, func(p *Pool) { p.Engine.DecodeContextParallelSize = new(8) })
+	divided := rooflinePool(t, what, func(p *Pool) { p.Engine.DecodeContextParallelSize = new(8) })
 	if times := float64(divided.cacheTokens()) / float64(whole.cacheTokens()); times < 7 || times > 8.1 {
 		t.Errorf("%.1f times the tokens, want about 8", times)
 	}
 	expect.Says(t, "engine", divided.describeEngine(SingleBucketPlan(divided)), "checked against*except for*decode context parallelism")
-	staged := named(t, llama, func(p *Pool) { p.Latency.Pipeline = 2 })
+	staged := rooflinePool(t, llamaOnH100, func(p *Pool) { p.Latency.Pipeline = 2 })
 	expect.Says(t, "engine", staged.describeEngine(SingleBucketPlan(staged)), "except for*pipeline stages")
-	one := named(t, llama, func(p *Pool) { p.Latency.Pipeline = 1 })
+	one := rooflinePool(t, llamaOnH100, func(p *Pool) { p.Latency.Pipeline = 1 })
 	expect.Same(t, "all checked", strings.Contains(one.describeEngine(SingleBucketPlan(one)), "except"), false)
-	windows := named(t, "vllm h100 gpt-oss-20b 1")
+	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1")
 	expect.Same(t, "layers that differ", windows.cacheTokens(), 0)
 }
 
@@ -174,9 +174,9 @@ func TestAServerTakesWhatItsLargestDecodingPoolHolds(t *testing.T) {
 	blocks := func(n int) func(*Pool) { return func(p *Pool) { p.Engine.NumGPUBlocks = n } }
 	limited := func(p *Pool) { p.Engine.MaxModelLen = new(100) }
 	for want, pools := range map[int][]Pool{
-		100:     {plain(t, 1, limited)},
-		10 * 16: {plain(t, 1, prefilling, blocks(999)), plain(t, 1, decoding, blocks(11), ranks(2))}, // one block is reserved
-		131072:  {named(t, llama)},
+		100:     {fixedLatencyPool(t, 1, limited)},
+		10 * 16: {fixedLatencyPool(t, 1, asPrefill, blocks(999)), fixedLatencyPool(t, 1, asDecode, blocks(11), withRanks(2))}, // one block is reserved
+		131072:  {rooflinePool(t, llamaOnH100)},
 	} {
 		s, err := NewServer(SingleBucketPlan(pools...), Options{})
 		expect.NoError(t, err)

@@ -16,10 +16,10 @@ import (
 // llamaTokenBytes is the KV of a token of Llama 3.1 8B: 32 layers × 8 heads × 128 × key and value × 2 bytes.
 const llamaTokenBytes = 32 * 8 * 128 * 2 * 2
 
-const llama = "vllm h100 llama-3.1-8b 1"
+const llamaOnH100 = "vllm h100 llama-3.1-8b 1"
 
-// named returns one instance of "BACKEND GPU MODEL TP", with blocks of 16 tokens, after some changes.
-func named(t *testing.T, what string, changes ...func(*Pool)) Pool {
+// rooflinePool returns one instance of "BACKEND GPU MODEL TP", with blocks of 16 tokens, after some changes.
+func rooflinePool(t *testing.T, what string, changes ...func(*Pool)) Pool {
 	t.Helper()
 	p := FixedPool(1, engine.Defaults(), nil)
 	p.Engine.BlockSize = 16
@@ -35,9 +35,9 @@ func named(t *testing.T, what string, changes ...func(*Pool)) Pool {
 	return p
 }
 
-// plain returns instances without a GPU whose prefills take 100 ms and whose decodes take 10.
+// fixedLatencyPool returns instances without a GPU whose prefills take 100 ms and whose decodes take 10.
 // A token has 1 MB of KV.
-func plain(t *testing.T, n int, changes ...func(*Pool)) Pool {
+func fixedLatencyPool(t *testing.T, n int, changes ...func(*Pool)) Pool {
 	t.Helper()
 	p := FixedPool(n, engine.Defaults(), nil)
 	p.Engine.BlockSize = 16
@@ -53,18 +53,18 @@ func plain(t *testing.T, n int, changes ...func(*Pool)) Pool {
 	return p
 }
 
-func prefilling(p *Pool)  { p.Role, p.Name = metrics.PrefillPool, "prefill" }
-func decoding(p *Pool)    { p.Role, p.Name = metrics.DecodePool, "decode" }
+func asPrefill(p *Pool)   { p.Role, p.Name = metrics.PrefillPool, "prefill" }
+func asDecode(p *Pool)    { p.Role, p.Name = metrics.DecodePool, "decode" }
 func underSGLang(p *Pool) { p.Engine.Backend = "sglang" }
 
-func ranks(n int) func(*Pool) { return func(p *Pool) { p.Engine.DPSize = n } }
+func withRanks(n int) func(*Pool) { return func(p *Pool) { p.Engine.DPSize = n } }
 
-func drafting(method string, tokens int) func(*Pool) {
+func withSpeculation(method string, tokens int) func(*Pool) {
 	return func(p *Pool) { p.Engine.Speculative = &engine.Speculative{Method: method, NumTokens: tokens} }
 }
 
-// call returns a task of one call that is known by its lengths.
-func call(id any, atMs float64, input, output int32) *trace.Task {
+// callAt returns a task of one call that is known by its lengths.
+func callAt(id any, atMs float64, input, output int32) *trace.Task {
 	name := fmt.Sprint(id)
 	return &trace.Task{ID: name, ReleaseMs: atMs, Nodes: []trace.Node{{ID: name, Kind: trace.LLM, InputTokens: input, OutputTokens: output, Extends: -1}}}
 }
@@ -72,7 +72,7 @@ func call(id any, atMs float64, input, output int32) *trace.Task {
 // evenCalls returns n calls of 32 prompt tokens and 4 output tokens.
 func evenCalls(n int, gapMs float64) (tasks []*trace.Task) {
 	for i := range n {
-		tasks = append(tasks, call(i, float64(i)*gapMs, 32, 4))
+		tasks = append(tasks, callAt(i, float64(i)*gapMs, 32, 4))
 	}
 	return tasks
 }
@@ -81,7 +81,7 @@ func logOf(tasks ...*trace.Task) trace.Trace {
 	return trace.Of(trace.Header{Depth: trace.Lengths}, tasks...)
 }
 
-func simulated(t *testing.T, p *Plan, calls trace.Trace, o Options) *Result {
+func mustSimulate(t *testing.T, p *Plan, calls trace.Trace, o Options) *Result {
 	t.Helper()
 	s, err := New(p, calls, o)
 	expect.NoError(t, err)

@@ -36,7 +36,7 @@ func TestOlderHistoriesHitAsOftenAsReusesThatWereAtLeastAsOld(t *testing.T) {
 // A session's second turn, 2 s after its first, shows whether this fleet keeps a history of 64 tokens.
 func TestHistoriesFromBeforeTheLogHitIfLaterTurnsDo(t *testing.T) {
 	turn := func(id string, atMs float64, firstToken int, h *trace.History) *trace.Task {
-		task := call(id, atMs, 80, 1)
+		task := callAt(id, atMs, 80, 1)
 		ids := make([]uint32, 80)
 		for i := range ids {
 			ids[i] = uint32(firstToken + i)
@@ -69,12 +69,12 @@ func TestHistoriesFromBeforeTheLogHitIfLaterTurnsDo(t *testing.T) {
 		}
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, tasks...)
 		calls.Report().OpeningMs = 10_000
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		if c.drawn {
 			plan.Arrival.Rate = new(1.0)
 		}
 		hits := 0
-		simulated(t, plan, calls, Options{Row: func(r *metrics.Row) {
+		mustSimulate(t, plan, calls, Options{Row: func(r *metrics.Row) {
 			if strings.HasPrefix(r.Request, "old") && r.CachedTokens == 64 {
 				hits++
 			}

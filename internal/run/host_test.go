@@ -12,8 +12,8 @@ import (
 
 func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 	const blocksPerGiB = (1 << 30) / (16 * llamaTokenBytes) // 512
-	one := named(t, llama)
-	replicated := named(t, "vllm h100 llama-3.1-8b 16") // two GPUs for each KV head
+	one := rooflinePool(t, llamaOnH100)
+	replicated := rooflinePool(t, "vllm h100 llama-3.1-8b 16") // two GPUs for each KV head
 	for name, c := range map[string]struct {
 		pool  Pool
 		cache cluster.CacheSettings
@@ -27,7 +27,7 @@ func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 		"replicated heads": {replicated, cluster.CacheSettings{L1GiB: 10}, 1, 10 * blocksPerGiB / 2},
 		"endless":          {one, cluster.CacheSettings{L1GiB: 1e12}, 1, math.MaxInt32},
 		// Half of its layers have windows, which the host keeps only at resume points.
-		"windows": {named(t, "vllm h100 gpt-oss-20b 1"), cluster.CacheSettings{L1Blocks: 100}, 1, 200},
+		"windows": {rooflinePool(t, "vllm h100 gpt-oss-20b 1"), cluster.CacheSettings{L1Blocks: 100}, 1, 200},
 	} {
 		expect.Same(t, name, HostBlocks(&c.pool.Deployment, &c.cache, c.ranks), c.want)
 	}
@@ -39,9 +39,9 @@ func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 	uncached := func(p *Pool) { p.Engine.EnablePrefixCaching = false }
 	for want, pools := range map[string][]Pool{
-		"true true":   {plain(t, 1), plain(t, 1, prefilling, underSGLang), plain(t, 1, uncached)},
-		"true false":  {plain(t, 1, decoding)},
-		"false false": {plain(t, 1, decoding, underSGLang), plain(t, 1, decoding, uncached)},
+		"true true":   {fixedLatencyPool(t, 1), fixedLatencyPool(t, 1, asPrefill, underSGLang), fixedLatencyPool(t, 1, uncached)},
+		"true false":  {fixedLatencyPool(t, 1, asDecode)},
+		"false false": {fixedLatencyPool(t, 1, asDecode, underSGLang), fixedLatencyPool(t, 1, asDecode, uncached)},
 	} {
 		for i, p := range pools {
 			plan := SingleBucketPlan(p)
@@ -53,7 +53,7 @@ func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 }
 
 func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
-	p := named(t, llama)
+	p := rooflinePool(t, llamaOnH100)
 	plan := SingleBucketPlan(p)
 	plan.Cache.L1GBps = 10
 	plan.Cache.L1StoreGBps = 4
@@ -63,10 +63,10 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 	expect.Near(t, "vLLM loads outside the batch", p.LoadMs(plan), 0)
 	plan.Cache.L1StoreGBps = 0
 	expect.Near(t, "a store at the rate of loads", p.StoreMs(plan), 1000*llamaTokenBytes/10e9)
-	for name, other := range map[string]Pool{"no GPU": plain(t, 1), "windows": named(t, "vllm h100 gpt-oss-20b 1")} {
+	for name, other := range map[string]Pool{"no GPU": fixedLatencyPool(t, 1), "windows": rooflinePool(t, "vllm h100 gpt-oss-20b 1")} {
 		expect.Near(t, name, other.StoreMs(plan), 0)
 	}
-	sglang := plain(t, 1, underSGLang)
+	sglang := fixedLatencyPool(t, 1, underSGLang)
 	expect.Near(t, "16 MB at 10 GB/s", sglang.LoadMs(plan), 1.6)
 	expect.Near(t, "no host memory", sglang.LoadMs(SingleBucketPlan(sglang)), 0)
 	plan.DerivesHostGBps = true
@@ -74,7 +74,7 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 }
 
 func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
-	p := plain(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 30 })
+	p := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 30 })
 	plan := SingleBucketPlan(p)
 	for _, c := range []struct {
 		blocks int
@@ -87,7 +87,7 @@ func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 		expect.Same(t, "no windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "0 0")
 	}
 	// A window of 128 tokens fills 8 blocks, in as many layers as have full attention.
-	windows := named(t, "vllm h100 gpt-oss-20b 1")
+	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1")
 	tiers := windows.tierSettings(plan)
 	expect.Same(t, "windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "8 2")
 
@@ -97,7 +97,7 @@ func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 }
 
 func TestAStoreHoldsOneCopyOfEachBlock(t *testing.T) {
-	p := named(t, "vllm h100 llama-3.1-8b 2")
+	p := rooflinePool(t, "vllm h100 llama-3.1-8b 2")
 	cache := cluster.CacheSettings{Store: &cluster.StoreSettings{GiB: new(3.0)}}
 	s := p.storeSetup(&cache)
 	expect.Same(t, "defaults", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy, s.GBps, s.TotalGBps, s.LatencyMs, s.MinBlocks), "1536 0 0 100 +Inf 1 0")
@@ -108,7 +108,7 @@ func TestAStoreHoldsOneCopyOfEachBlock(t *testing.T) {
 	expect.Same(t, "for each GPU", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy), "0 5120 6")
 
 	for page, want := range map[int]int32{1: 256, 64: 4, 85: 4, 255: 2, 256: 1} {
-		sglang := plain(t, 1, underSGLang)
+		sglang := fixedLatencyPool(t, 1, underSGLang)
 		sglang.Engine.BlockSize = page
 		cache.L1Blocks = 0
 		expect.Same(t, "without host memory", sglang.storeSetup(&cache).MinBlocks, 0)
@@ -144,11 +144,11 @@ func TestApproximatedStoresAreNamed(t *testing.T) {
 		stopped bool
 		want    string
 	}{
-		{plain(t, 1), cluster.CacheSettings{Store: fixed, L1Write: "back"}, true, ""},
-		{plain(t, 1), cluster.CacheSettings{Store: fixed, L1Write: "back", L1Blocks: 1, L1GBps: 1}, false, "write-back"},
-		{plain(t, 1, underSGLang), cluster.CacheSettings{Store: pooled, L1Blocks: 1, L1GBps: 1}, false, ""},
-		{plain(t, 1, underSGLang), cluster.CacheSettings{Store: fixed}, false, "only through its CPU offload"},
-		{plain(t, 1), cluster.CacheSettings{Store: pooled}, true, "when instances leave"},
+		{fixedLatencyPool(t, 1), cluster.CacheSettings{Store: fixed, L1Write: "back"}, true, ""},
+		{fixedLatencyPool(t, 1), cluster.CacheSettings{Store: fixed, L1Write: "back", L1Blocks: 1, L1GBps: 1}, false, "write-back"},
+		{fixedLatencyPool(t, 1, underSGLang), cluster.CacheSettings{Store: pooled, L1Blocks: 1, L1GBps: 1}, false, ""},
+		{fixedLatencyPool(t, 1, underSGLang), cluster.CacheSettings{Store: fixed}, false, "only through its CPU offload"},
+		{fixedLatencyPool(t, 1), cluster.CacheSettings{Store: pooled}, true, "when instances leave"},
 	} {
 		var found metrics.Findings
 		c.pool.approximateStoreFindings(&c.cache, c.stopped, &found)
@@ -167,8 +167,8 @@ func TestOnlyTiersThatWereComparedCountAsChecked(t *testing.T) {
 	backToStore := back
 	backToStore.Store = &cluster.StoreSettings{GiB: new(1.0)}
 	rules := func(name string) func(*Pool) { return func(p *Pool) { p.Engine.Rules = name } }
-	vllm := plain(t, 1, rules("vllm-0.35"))
-	sglang := plain(t, 1, underSGLang, rules("sglang-1.0"))
+	vllm := fixedLatencyPool(t, 1, rules("vllm-0.35"))
+	sglang := fixedLatencyPool(t, 1, underSGLang, rules("sglang-1.0"))
 	const timing, all = "the timing of cache tiers", "cache tiers"
 	for i, c := range []struct {
 		pool  Pool
@@ -176,17 +176,17 @@ func TestOnlyTiersThatWereComparedCountAsChecked(t *testing.T) {
 		want  string
 	}{
 		{vllm, cluster.CacheSettings{}, ""},
-		{plain(t, 1, decoding), through, ""},
+		{fixedLatencyPool(t, 1, asDecode), through, ""},
 		{vllm, through, timing},
 		{sglang, back, timing},
 		{vllm, back, all},
 		{sglang, backToStore, all},
-		{plain(t, 1, rules("vllm-0.32")), through, all},
+		{fixedLatencyPool(t, 1, rules("vllm-0.32")), through, all},
 		{vllm, host(func(c *cluster.CacheSettings) { c.RemoteGBps = 1 }), all},
 		{vllm, host(func(c *cluster.CacheSettings) { c.LoadPolicy = "cheaper" }), all},
-		{named(t, "vllm h100 gpt-oss-20b 1"), cluster.CacheSettings{}, ""},
-		{named(t, "vllm h100 gpt-oss-20b 1"), through, "sliding-window and Mamba layers in KV transfers and cache tiers"},
-		{named(t, "vllm h100 gpt-oss-20b 1", rules("vllm-0.32")), through, "this model's sliding-window or Mamba layers"},
+		{rooflinePool(t, "vllm h100 gpt-oss-20b 1"), cluster.CacheSettings{}, ""},
+		{rooflinePool(t, "vllm h100 gpt-oss-20b 1"), through, "sliding-window and Mamba layers in KV transfers and cache tiers"},
+		{rooflinePool(t, "vllm h100 gpt-oss-20b 1", rules("vllm-0.32")), through, "this model's sliding-window or Mamba layers"},
 	} {
 		plan := SingleBucketPlan(c.pool)
 		plan.Cache = c.cache
@@ -201,16 +201,16 @@ func TestTransfersShareTheLinksOfTheirPool(t *testing.T) {
 		transfer      cluster.TransferSettings
 		link, finding string
 	}{
-		{named(t, llama), cluster.TransferSettings{GBps: new(7.0)}, "", ""},
-		{named(t, llama), cluster.TransferSettings{}, "", ""},
-		{named(t, llama, prefilling), cluster.TransferSettings{GBps: new(7.0)}, "7 GB/s per instance", ""},
-		{plain(t, 1, prefilling, aisimulate), cluster.TransferSettings{GBps: new(7.0)}, "7 GB/s per transfer", ""},
-		{named(t, "vllm h100 llama-3.1-8b 2", decoding, aisimulate), cluster.TransferSettings{}, "100 GB/s per instance", ""},
-		{named(t, llama, decoding, ranks(2)), cluster.TransferSettings{}, "50 GB/s per DP rank", ""},
-		{named(t, "vllm rtx-4090 llama-3.1-8b 1", decoding), cluster.TransferSettings{}, "32 GB/s per instance", "assumed_link*32 GB/s"},
-		{plain(t, 1, prefilling), cluster.TransferSettings{}, "", "free_transfer*are 1,000 MB"},
-		{plain(t, 1, prefilling), cluster.TransferSettings{LatencyMs: 1}, "", ""},
-		{plain(t, 1, decoding), cluster.TransferSettings{}, "", ""},
+		{rooflinePool(t, llamaOnH100), cluster.TransferSettings{GBps: new(7.0)}, "", ""},
+		{rooflinePool(t, llamaOnH100), cluster.TransferSettings{}, "", ""},
+		{rooflinePool(t, llamaOnH100, asPrefill), cluster.TransferSettings{GBps: new(7.0)}, "7 GB/s per instance", ""},
+		{fixedLatencyPool(t, 1, asPrefill, aisimulate), cluster.TransferSettings{GBps: new(7.0)}, "7 GB/s per transfer", ""},
+		{rooflinePool(t, "vllm h100 llama-3.1-8b 2", asDecode, aisimulate), cluster.TransferSettings{}, "100 GB/s per instance", ""},
+		{rooflinePool(t, llamaOnH100, asDecode, withRanks(2)), cluster.TransferSettings{}, "50 GB/s per DP rank", ""},
+		{rooflinePool(t, "vllm rtx-4090 llama-3.1-8b 1", asDecode), cluster.TransferSettings{}, "32 GB/s per instance", "assumed_link*32 GB/s"},
+		{fixedLatencyPool(t, 1, asPrefill), cluster.TransferSettings{}, "", "free_transfer*are 1,000 MB"},
+		{fixedLatencyPool(t, 1, asPrefill), cluster.TransferSettings{LatencyMs: 1}, "", ""},
+		{fixedLatencyPool(t, 1, asDecode), cluster.TransferSettings{}, "", ""},
 	} {
 		expect.Says(t, i, c.pool.DescribeLink(&c.transfer), c.link)
 		var found metrics.Findings

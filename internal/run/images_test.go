@@ -36,8 +36,8 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 	busy := func(ms float64) ImageCalls {
 		return ImageCalls{calls: 2, images: 4, tokens: 2000, hostMsByInstance: map[int32]float64{0: 10, 1: ms}}
 	}
-	pool := named(t, vision)
-	unknown := named(t, vision)
+	pool := rooflinePool(t, vision)
+	unknown := rooflinePool(t, vision)
 	unknown.Sharded = new(*unknown.Sharded)
 	unknown.Sharded.Model = new(*unknown.Sharded.Model)
 	unknown.Sharded.Model.Vision.Family = ""
@@ -47,15 +47,15 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 		want  string
 	}{
 		{pool, ImageCalls{}, ""},
-		{named(t, vision, decoding), busy(100), ""},
-		{plain(t, 1), busy(100), "in 25 % of the requests*names no hardware"},
-		{named(t, llama), busy(100), "no image encoder of llama-3.1-8b is known"},
-		{named(t, vision, func(p *Pool) { p.Latency.TextOnly = true }), busy(100), "turns the encoder off"},
+		{rooflinePool(t, vision, asDecode), busy(100), ""},
+		{fixedLatencyPool(t, 1), busy(100), "in 25 % of the requests*names no hardware"},
+		{rooflinePool(t, llamaOnH100), busy(100), "no image encoder of llama-3.1-8b is known"},
+		{rooflinePool(t, vision, func(p *Pool) { p.Latency.TextOnly = true }), busy(100), "turns the encoder off"},
 		{pool, ImageCalls{calls: 4, unsizedCalls: 4}, "in 50 % of the requests*give --image-size"},
 		{pool, busy(1400), "images note An image of 500 tokens*for 70 % of the run"},
 		{pool, busy(1600), "images caution The CPU limits*for 80 % of the run"},
 		{pool, busy(9000), "for 100 % of the run"},
-		{named(t, vision, ranks(2)), busy(1600), "images note*for 40 % of the run"}, // a queue for each rank
+		{rooflinePool(t, vision, withRanks(2)), busy(1600), "images note*for 40 % of the run"}, // a queue for each rank
 		{unknown, busy(100), "cuts images into patches"},
 	} {
 		var found metrics.Findings
@@ -69,16 +69,16 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 func TestTheHostTimeOfAnImageIsStatedWithItsSource(t *testing.T) {
 	const sglang = "sglang h100 qwen2.5-vl-7b 1"
 	for want, pool := range map[string]Pool{
-		"takes 54.9 ms*as on servers of*is 70 for a megapixel)": named(t, vision),
-		"takes 54.9 ms*is 40 for a megapixel)":                  named(t, sglang), // and 30 to unpack it
-		"takes 78.4 ms of host time (latency.image_ms is 100 ":  named(t, vision, func(p *Pool) { p.Latency.ImageMs = new(100.0) }),
-		"is 15 for a megapixel, with the transport cuda_ipc)":   named(t, sglang, func(p *Pool) { p.Latency.FeatureTransport = "cuda_ipc" }),
+		"takes 54.9 ms*as on servers of*is 70 for a megapixel)": rooflinePool(t, vision),
+		"takes 54.9 ms*is 40 for a megapixel)":                  rooflinePool(t, sglang), // and 30 to unpack it
+		"takes 78.4 ms of host time (latency.image_ms is 100 ":  rooflinePool(t, vision, func(p *Pool) { p.Latency.ImageMs = new(100.0) }),
+		"is 15 for a megapixel, with the transport cuda_ipc)":   rooflinePool(t, sglang, func(p *Pool) { p.Latency.FeatureTransport = "cuda_ipc" }),
 	} {
 		var found metrics.Findings
 		(&ImageCalls{calls: 1, images: 1, tokens: 1000}).Findings(&pool, 1, 1, &found)
 		expect.Says(t, "one image", textOf(found), want)
 	}
-	decode := named(t, vision, decoding)
+	decode := rooflinePool(t, vision, asDecode)
 	expect.Same(t, "a decode pool encodes none", decode.imageModel() == nil, true)
 }
 
@@ -101,7 +101,7 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 		{func(p *Plan) { p.Pools[0].Latency.FeatureTransport, p.Pools[0].Engine.Backend = "cpu", "sglang" }, 1, ""},
 		{flags("--a", "--b"), 1, "does not model --a, --b"}, {flags("--a"), 0, ""}, {flags(), 1, ""},
 	} {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		c.change(plan)
 		var found metrics.Findings
 		imageSettingFindings(plan, &trace.Report{ImageCalls: c.images}, &found)
@@ -110,12 +110,12 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 }
 
 func TestImagesGetTheRangesOfUnmeasuredDeployments(t *testing.T) {
-	plan := SingleBucketPlan(named(t, vision))
+	plan := SingleBucketPlan(rooflinePool(t, vision))
 	var ranges []calibration.Range
-	for images, calls := range []trace.Trace{logOf(call(0, 0, 900, 4)), logOf(call(0, 0, 900, 4))} {
+	for images, calls := range []trace.Trace{logOf(callAt(0, 0, 900, 4)), logOf(callAt(0, 0, 900, 4))} {
 		calls.Report().ImageCalls = images
 		want, _ := RangeOf(plan, calibration.TPOT, 1024, images > 0)
-		expect.Same(t, images, simulated(t, plan, calls, Options{}).passError, want)
+		expect.Same(t, images, mustSimulate(t, plan, calls, Options{}).passError, want)
 		ranges = append(ranges, want)
 	}
 	expect.Same(t, "wider", ranges[1].High > ranges[0].High, true)

@@ -14,7 +14,7 @@ import (
 func TestEveryRouterTakesLengthsForPromptsThatShareNothing(t *testing.T) {
 	var lengths, unrelatedPrompts []*trace.Task
 	for i := range int32(60) {
-		task := call(i, float64(15*i), 64*(1+i*i%23), 5+i%40)
+		task := callAt(i, float64(15*i), 64*(1+i*i%23), 5+i%40)
 		lengths = append(lengths, task.Clone())
 		n := &task.Nodes[0]
 		n.Input = trace.PrivatePrompt(n.ID, int(n.InputTokens))
@@ -24,11 +24,11 @@ func TestEveryRouterTakesLengthsForPromptsThatShareNothing(t *testing.T) {
 
 	for _, router := range routing.Policies() {
 		route := func(calls trace.Trace) (instances []int32, saysNoSharing bool) {
-			plan := SingleBucketPlan(named(t, llama))
+			plan := SingleBucketPlan(rooflinePool(t, llamaOnH100))
 			plan.Pools[0].Instances = 4
 			plan.Pools[0].Router.Mode = router.Mode
 			noteInstance := func(r *metrics.Row) { instances = append(instances, r.Instance) }
-			result := simulated(t, plan, calls, Options{Row: noteInstance})
+			result := mustSimulate(t, plan, calls, Options{Row: noteInstance})
 			return instances, strings.Contains(textOf(result.Summary.Findings), "No prompts share a prefix")
 		}
 

@@ -19,14 +19,14 @@ func TestTaskFiguresAppearWhereTasksMatter(t *testing.T) {
 		"asked for": func(p *Plan) { p.Tasks = setting.On },
 		"a bound":   func(p *Plan) { p.SLA, p.Tasks = &metrics.SLA{MakespanMs: new(1e6)}, setting.Off },
 	} {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
-		expect.Same(t, name, simulated(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Tasks != nil, true)
+		expect.Same(t, name, mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Tasks != nil, true)
 	}
 }
 
 func TestARunOfSetDurationIsPlayedToLearnItsRounds(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Arrival.Mode = workload.ModeConcurrency
 	plan.Arrival.Concurrency = new(1)
 	plan.Arrival.Profile = &workload.Profile{DurationS: new(2.0)}
@@ -50,10 +50,10 @@ func TestARunOfSetDurationIsPlayedToLearnItsRounds(t *testing.T) {
 func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 	var list []*trace.Task
 	for i := range int32(40) {
-		list = append(list, call(i, 100*float64(i), 1+i, 1))
+		list = append(list, callAt(i, 100*float64(i), 1+i, 1))
 	}
 	isRepeated := func(v Variation, scale float64) bool {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		plan.Arrival.Scale = &scale
 		varied, err := v.scaleAndApply(logOf(list...), plan)
 		expect.NoError(t, err)
@@ -73,7 +73,7 @@ func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 }
 
 func TestArrivalsEndWithTheLimitOnTime(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Limits.MaxSimTimeMs = new(700.0)
 	s, err := New(plan, logOf(evenCalls(3, 1000)...), Options{})
 	expect.NoError(t, err)
@@ -82,10 +82,10 @@ func TestArrivalsEndWithTheLimitOnTime(t *testing.T) {
 }
 
 func TestARunNearItsCapacityHasNoRange(t *testing.T) {
-	plan := SingleBucketPlan(named(t, llama, func(p *Pool) { p.Engine.MaxNumSeqs = 1 }))
+	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100, func(p *Pool) { p.Engine.MaxNumSeqs = 1 }))
 	calls := func(n int, gapMs float64) (list []*trace.Task) {
 		for i := range n {
-			list = append(list, call(i, float64(i)*gapMs, 32, 200))
+			list = append(list, callAt(i, float64(i)*gapMs, 32, 200))
 		}
 		return list
 	}
@@ -94,7 +94,7 @@ func TestARunNearItsCapacityHasNoRange(t *testing.T) {
 		load         float64
 		margin, open bool
 	}{{0.98, true, true}, {0.98, false, false}, {0.1, true, false}} {
-		r := simulated(t, plan, logOf(calls(100, alone[0][1]/c.load)...), Options{RangeCheck: c.margin})
+		r := mustSimulate(t, plan, logOf(calls(100, alone[0][1]/c.load)...), Options{RangeCheck: c.margin})
 		expect.Same(t, c, strings.HasSuffix(r.Info.ExpectedInBrief, "than predicted"), c.open)
 	}
 }
@@ -104,7 +104,7 @@ func TestTheEarliestOfEquallyBusyStretchesIsRepeated(t *testing.T) {
 	// By their fourth powers, 0.8 weighs 0.41, and seven times 0.45 weigh 0.29. By their cubes it would be the reverse.
 	copy(shares, slices.Repeat([]float64{0.45}, 7))
 	shares[20] = 0.8
-	s := &Simulation{service: &service{plan: SingleBucketPlan(plain(t, 1)), observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
+	s := &Simulation{service: &service{plan: SingleBucketPlan(fixedLatencyPool(t, 1)), observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
 	v := s.busiestPeriods()[0]
 	expect.Same(t, "windows 14 to 20", fmt.Sprint(v.FromMs, v.SpanMs), fmt.Sprint(14*30_000, 21*30_000))
 }

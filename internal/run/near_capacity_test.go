@@ -14,9 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// roomy is a pool of two ranks with 5 sequences and 500 tokens each.
-func roomy(t *testing.T, changes ...func(*Pool)) Pool {
-	p := plain(t, 2, changes...)
+// twoRankPool is a pool of two ranks with 5 sequences and 500 tokens each.
+func twoRankPool(t *testing.T, changes ...func(*Pool)) Pool {
+	p := fixedLatencyPool(t, 2, changes...)
 	p.Engine.MaxNumSeqs = 5
 	p.Engine.NumGPUBlocks = 50
 	p.Engine.BlockSize = 10
@@ -29,15 +29,15 @@ func servedRow(arrivalMs, waitMs, prefillMs, decodeMs float64) *metrics.Row {
 }
 
 func TestPressureCountsWhatEachPoolProvides(t *testing.T) {
-	decode := roomy(t, decoding, ranks(3))
-	expect.Same(t, "a pair", newLoadPressure(SingleBucketPlan(roomy(t, prefilling), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
+	decode := twoRankPool(t, asDecode, withRanks(3))
+	expect.Same(t, "a pair", newLoadPressure(SingleBucketPlan(twoRankPool(t, asPrefill), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
 	decode.Instances = 0
 	decode.Role = metrics.Aggregated
 	expect.Same(t, "scaled from none", newLoadPressure(SingleBucketPlan(decode)).buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
 }
 
 func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
-	p := newLoadPressure(SingleBucketPlan(roomy(t)))
+	p := newLoadPressure(SingleBucketPlan(twoRankPool(t)))
 	// Each takes one of two ranks for 2 s, and a tenth of the sequences and of the cache for 10 s: 3 s of the bucket.
 	p.add(servedRow(5_000, 500, 2000, 8000))
 	expect.Near(t, "a short window counts as 10 s", p.buckets[0].windowUtilization(), 0.3)
@@ -63,7 +63,7 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 		admitMs      float64
 		want         bool
 	}{{1, 20, 45_000, true}, {1, 19, 45_000, false}, {1, 20, 43_000, false}, {1, 20, 1e9, true}, {400, 20, 45_000, false}, {400, 21, 45_000, true}} {
-		p := newLoadPressure(SingleBucketPlan(roomy(t)))
+		p := newLoadPressure(SingleBucketPlan(twoRankPool(t)))
 		for range c.prompt {
 			p.add(servedRow(7000, 0, 1, 1))
 		}
@@ -82,7 +82,7 @@ func TestTheBusiestStretchIsASixthOfALongFixedRun(t *testing.T) {
 			shares[3+i] = 0.5 // more in sum, but lower
 		}
 		shares[windows-1] = 0.9
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
 		s := &Simulation{service: &service{plan: plan, observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
 		var seconds []float64
@@ -119,7 +119,7 @@ func TestAVerdictIsOpenOnlyIfItFlipsWithinTheModelsError(t *testing.T) {
 		{1000, 1100, "would be overloaded"},
 		{1000, 1600, ""},
 	} {
-		pool := plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
+		pool := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
 		s, err := New(SingleBucketPlan(pool), logOf(evenCalls(c.calls, c.gapMs)...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())
@@ -138,13 +138,13 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 		var calls []*trace.Task
 		atMs := 0.0
 		for i := range 5000 {
-			calls = append(calls, call(i, atMs, 32, 4))
+			calls = append(calls, callAt(i, atMs, 32, 4))
 			atMs += 1100
 			if inPeak := 1000 <= i && i < 1000+c.first || 4000 <= i && i < 4000+c.second; !inPeak {
 				atMs += 4000
 			}
 		}
-		pool := plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
+		pool := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
 		s, err := New(SingleBucketPlan(pool), logOf(calls...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())

@@ -28,7 +28,7 @@ func TestASlowClosedLoopIsMeasuredForManyTurns(t *testing.T) {
 		p.Arrival.Concurrency = c.slots
 		p.Arrival.Users = c.users
 		p.Window = c.given
-		s := simulated(t, p, logOf(evenCalls(1, 0)...), Options{Workers: 1}).Summary
+		s := mustSimulate(t, p, logOf(evenCalls(1, 0)...), Options{Workers: 1}).Summary
 		isNear := func(got, want float64) bool { return math.Abs(got/want-1) < 0.03 }
 		if !isNear(*s.Load.WarmUpS, c.warmUpS) || !isNear(*s.Load.WindowS, c.windowS) || !isNear(s.OutputRate, 2) {
 			t.Errorf("%s: %v tokens/s for %v s after %v s: want 2 for %v after %v", name, s.OutputRate, *s.Load.WindowS, *s.Load.WarmUpS, c.windowS, c.warmUpS)
@@ -38,11 +38,11 @@ func TestASlowClosedLoopIsMeasuredForManyTurns(t *testing.T) {
 
 func TestAClosedLoopOfRejectedCallsEndsByTheirNumber(t *testing.T) {
 	for _, spread := range []float64{0, 0.5} { // none fits, or a few do
-		p := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 320 / p.Engine.BlockSize }))
+		p := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 320 / p.Engine.BlockSize }))
 		p.Assumed = &frommeans.Traffic{Input: 1000, Output: 2, Spread: spread}
 		p.Arrival.Mode = workload.ModeConcurrency
 		p.Arrival.Concurrency = new(5)
-		s := simulated(t, p, logOf(evenCalls(1, 0)...), Options{Workers: 1}).Summary
+		s := mustSimulate(t, p, logOf(evenCalls(1, 0)...), Options{Workers: 1}).Summary
 		if s.Accounting.Offered != 1500 || !s.Findings.Has("rejected") {
 			t.Errorf("spread %v: %+v: want 1500, and a finding on the rejected", spread, s.Accounting)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// declaring returns a policy program with some needs that gives one answer to every question.
-func declaring(t *testing.T, needs, answer string) *policy.Program {
+// fakePolicyProgram returns a policy program with some needs that gives one answer to every question.
+func fakePolicyProgram(t *testing.T, needs, answer string) *policy.Program {
 	const script = `read l; echo '{"protocol":1,"roles":["router","bucket_router","scaler"],"needs":[%s]}'; while read l; do echo '%s'; done`
 	program, err := policy.Describe(fmt.Sprintf(script, needs, answer), 0)
 	expect.NoError(t, err)
@@ -23,27 +23,27 @@ func declaring(t *testing.T, needs, answer string) *policy.Program {
 func byProgram(p *Pool) { p.Router.Mode = routing.Program }
 
 func TestAnEngineMustObeyThePrioritiesOfAProgram(t *testing.T) {
-	program := declaring(t, `"priority"`, "")
+	program := fakePolicyProgram(t, `"priority"`, "")
 	for i, c := range []struct {
 		pool Pool
 		want string
 	}{
-		{plain(t, 1), ""},
-		{plain(t, 1, byProgram), "vllm.policy"},
-		{plain(t, 1, byProgram, func(p *Pool) { p.Engine.VLLM.Policy = "priority" }), ""},
-		{plain(t, 1, byProgram, underSGLang), "sglang.enable_priority_scheduling"},
-		{plain(t, 1, byProgram, underSGLang, func(p *Pool) { p.Engine.SGLang.Priorities = true }), ""},
-		{plain(t, 1, byProgram, func(p *Pool) { p.Engine.Backend = "trtllm" }), "vllm or sglang"},
+		{fixedLatencyPool(t, 1), ""},
+		{fixedLatencyPool(t, 1, byProgram), "vllm.policy"},
+		{fixedLatencyPool(t, 1, byProgram, func(p *Pool) { p.Engine.VLLM.Policy = "priority" }), ""},
+		{fixedLatencyPool(t, 1, byProgram, underSGLang), "sglang.enable_priority_scheduling"},
+		{fixedLatencyPool(t, 1, byProgram, underSGLang, func(p *Pool) { p.Engine.SGLang.Priorities = true }), ""},
+		{fixedLatencyPool(t, 1, byProgram, func(p *Pool) { p.Engine.Backend = "trtllm" }), "vllm or sglang"},
 	} {
 		expect.Says(t, i, (&Plan{Program: program}).checkPriorities(&c.pool), c.want)
 	}
-	pool := plain(t, 1, byProgram)
-	expect.NoError(t, (&Plan{Program: declaring(t, "", "")}).checkPriorities(&pool))
+	pool := fixedLatencyPool(t, 1, byProgram)
+	expect.NoError(t, (&Plan{Program: fakePolicyProgram(t, "", "")}).checkPriorities(&pool))
 }
 
 func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
-	plan.Program = declaring(t, `"prefixes","prices"`, "")
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
+	plan.Program = fakePolicyProgram(t, `"prefixes","prices"`, "")
 	pool := &plan.Pools[0]
 	expect.Same(t, "it only scales", plan.RoutesByProgram(), false)
 	expect.NoError(t, plan.checkProgram(pool, routing.Prices))
@@ -58,14 +58,14 @@ func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
 }
 
 func TestAProgramDecidesOnlyWhereItIsNamed(t *testing.T) {
-	program := declaring(t, "", `{"instance":1}`)
+	program := fakePolicyProgram(t, "", `{"instance":1}`)
 	for mode, want := range map[string][]int32{routing.Program: {1, 1}, "round_robin": {0, 1}} {
-		plan := SingleBucketPlan(plain(t, 2))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 2))
 		plan.Pools[0].Router.Mode = mode
 		plan.Program = program
 		plan.ProgramKeys = program.DefaultKeys()
 		var chosen []int32
-		simulated(t, plan, logOf(evenCalls(2, 1)...), Options{Row: func(r *metrics.Row) { chosen = append(chosen, r.Instance) }})
+		mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{Row: func(r *metrics.Row) { chosen = append(chosen, r.Instance) }})
 		expect.Same(t, mode, chosen, want)
 	}
 }

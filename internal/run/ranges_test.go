@@ -67,7 +67,7 @@ func TestARunMeetsItsSLOWithItsShareItsLoadAndNoQueue(t *testing.T) {
 func TestACacheHoldsSoManyRequestsOfTheMeanLength(t *testing.T) {
 	// Each rank has 100 blocks of 16 tokens, and one that is reserved.
 	small := func(p *Pool) { p.Instances, p.Engine.DPSize, p.Engine.NumGPUBlocks = 3, 2, 101 }
-	pools := []Pool{named(t, llama, prefilling), named(t, llama, decoding), plain(t, 1)}
+	pools := []Pool{rooflinePool(t, llamaOnH100, asPrefill), rooflinePool(t, llamaOnH100, asDecode), fixedLatencyPool(t, 1)}
 	for i := range pools {
 		small(&pools[i])
 	}

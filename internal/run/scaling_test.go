@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// scheduled makes a pool follow some rows of "time_ms,target".
-func scheduled(t *testing.T, rows string) func(*Pool) {
+// withSchedule makes a pool follow some rows of "time_ms,target".
+func withSchedule(t *testing.T, rows string) func(*Pool) {
 	path := filepath.Join(t.TempDir(), "schedule.csv")
 	expect.NoError(t, os.WriteFile(path, []byte("time_ms,target\n"+rows+"\n"), 0o666))
 	return func(p *Pool) {
@@ -26,7 +26,7 @@ func scheduled(t *testing.T, rows string) func(*Pool) {
 func TestSchedulesMayGrowAllPoolsToTheLimitOfRanks(t *testing.T) {
 	const perInstance = cluster.MaxRanks / 16
 	pool := func(now, peak int) Pool {
-		p := plain(t, now, scheduled(t, fmt.Sprint("1,", peak)))
+		p := fixedLatencyPool(t, now, withSchedule(t, fmt.Sprint("1,", peak)))
 		p.Engine.DPSize = perInstance
 		return p
 	}
@@ -45,25 +45,25 @@ func TestSchedulesMayGrowAllPoolsToTheLimitOfRanks(t *testing.T) {
 }
 
 func TestAStartInNoTimeIsNamedOnlyForRealHardware(t *testing.T) {
-	grows := scheduled(t, "10,3")
+	grows := withSchedule(t, "10,3")
 	for i, c := range []struct {
 		pool Pool
 		want string
 	}{
-		{named(t, llama, grows), "started 2 instances in no time"},
-		{named(t, llama, grows, func(p *Pool) { p.Scaling.StartupMs = 1 }), ""},
-		{named(t, llama, scheduled(t, "10,1")), ""},
-		{plain(t, 1, grows), ""},
+		{rooflinePool(t, llamaOnH100, grows), "started 2 instances in no time"},
+		{rooflinePool(t, llamaOnH100, grows, func(p *Pool) { p.Scaling.StartupMs = 1 }), ""},
+		{rooflinePool(t, llamaOnH100, withSchedule(t, "10,1")), ""},
+		{fixedLatencyPool(t, 1, grows), ""},
 	} {
-		r := simulated(t, SingleBucketPlan(c.pool), logOf(evenCalls(2, 100)...), Options{})
+		r := mustSimulate(t, SingleBucketPlan(c.pool), logOf(evenCalls(2, 100)...), Options{})
 		expect.Says(t, i, textOf(r.Summary.Findings, "instant_startup"), c.want)
 	}
 }
 
 func TestEachPoolIsBilledForItsOwnInstances(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1, prefilling), plain(t, 2, decoding))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 2, asDecode))
 	plan.Tasks = setting.On
-	r := simulated(t, plan, logOf(call(0, 0, 32, 4)), Options{})
+	r := mustSimulate(t, plan, logOf(callAt(0, 0, 32, 4)), Options{})
 	s := r.Summary
 	expect.Near(t, "GPU-hours", s.Scaling.GPUHours, 3*r.ClockMs/3.6e6)
 	expect.Near(t, "tasks for each GPU", s.Tasks.PerGPU, s.Tasks.PerHour/3)
@@ -71,9 +71,9 @@ func TestEachPoolIsBilledForItsOwnInstances(t *testing.T) {
 }
 
 func TestAServerWithAScheduleChanges(t *testing.T) {
-	faulty := SingleBucketPlan(plain(t, 1))
+	faulty := SingleBucketPlan(fixedLatencyPool(t, 1))
 	faulty.Faults = []fleet.Fault{{AtMs: new(1.0), Kind: fleet.Crash, Instance: new(0)}}
-	both := SingleBucketPlan(plain(t, 1, scheduled(t, "10,2")))
+	both := SingleBucketPlan(fixedLatencyPool(t, 1, withSchedule(t, "10,2")))
 	both.Faults = faulty.Faults
 	for i, plan := range []*Plan{faulty, both, SingleBucketPlan(both.Pools...)} {
 		s, err := NewServer(plan, Options{})
@@ -84,7 +84,7 @@ func TestAServerWithAScheduleChanges(t *testing.T) {
 }
 
 func TestOnlyTasksWithinTheLimitRunAlone(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.SLA = &metrics.SLA{Slowdown: new(2.0)}
 	plan.Limits.Requests = new(2)
 	played, err := Play(t.Context(), plan, logOf(evenCalls(5, 1000)...))

@@ -17,40 +17,40 @@ import (
 
 // timesOf returns the TTFT and the E2E of each call.
 func timesOf(t *testing.T, p *Plan, calls trace.Trace) (times [][2]float64, r *Result) {
-	r = simulated(t, p, calls, Options{Row: func(r *metrics.Row) { times = append(times, [2]float64{r.TTFTMs(), r.E2EMs()}) }})
+	r = mustSimulate(t, p, calls, Options{Row: func(r *metrics.Row) { times = append(times, [2]float64{r.TTFTMs(), r.E2EMs()}) }})
 	return times, r
 }
 
 func TestHostAndFrontEndTimesAddToThePasses(t *testing.T) {
-	one := logOf(call(0, 0, 32, 4))
-	base, _ := timesOf(t, SingleBucketPlan(plain(t, 1)), one)
+	one := logOf(callAt(0, 0, 32, 4))
+	base, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1)), one)
 	expect.Near(t, "three more tokens", base[0][1]-base[0][0], 30)
-	front, _ := timesOf(t, SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Latency.RequestUs = new(7000.0) })), one)
+	front, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Latency.RequestUs = new(7000.0) })), one)
 	expect.Near(t, "the front end", front[0][0]-base[0][0], 7)
-	host, _ := timesOf(t, SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Latency.HostUs, p.Engine.VLLM.AsyncScheduling = 2000, false })), one)
+	host, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Latency.HostUs, p.Engine.VLLM.AsyncScheduling = 2000, false })), one)
 	expect.Near(t, "three passes with host time", host[0][1]-host[0][0], 36)
 }
 
 func TestALinkThatCarriesKVForMostOfARunIsNamed(t *testing.T) {
 	// 32 MB take 3.2 s at the lower rate, and the passes little more than 0.1 s.
 	for gbps, want := range map[float64]string{0.01: "prefill pool carried KV for 96 % *decode pool", 1: ""} {
-		plan := SingleBucketPlan(plain(t, 1, prefilling), plain(t, 1, decoding))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 1, asDecode))
 		plan.Transfer.GBps = &gbps
-		expect.Says(t, gbps, textOf(simulated(t, plan, logOf(call(0, 0, 32, 4)), Options{}).Summary.Findings, "link_bound"), want)
+		expect.Says(t, gbps, textOf(mustSimulate(t, plan, logOf(callAt(0, 0, 32, 4)), Options{}).Summary.Findings, "link_bound"), want)
 	}
 }
 
 func TestAStoreIsSummarizedInGiB(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 2, func(p *Pool) { p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) })) // four blocks fill a GiB
+	plan := SingleBucketPlan(fixedLatencyPool(t, 2, func(p *Pool) { p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) })) // four blocks fill a GiB
 	plan.Pools[0].Router.Mode = "round_robin"
 	plan.Cache.Store = &cluster.StoreSettings{GiB: new(3.0), TotalGBps: new(setting.Rate(1 << 30 / 1e9))}
 	ids := make([]uint32, 33)
 	var tasks []*trace.Task
 	for i := range 2 {
-		tasks = append(tasks, call(i, 1000*float64(i), 33, 1))
+		tasks = append(tasks, callAt(i, 1000*float64(i), 33, 1))
 		tasks[i].Nodes[0].Input = token.IDs(ids)
 	}
-	r := simulated(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, tasks...), Options{})
+	r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, tasks...), Options{})
 	s := r.Summary.PerBucket[0].Storage
 	expect.Same(t, "stores, size, used, written, read", fmt.Sprint(s.Stores, s.GiB, s.UsedGiB, s.WrittenGiB, s.ReadGiB), "1 3 0.5 0.5 0.5")
 	expect.Near(t, "half a GiB at one a second", s.LinkBusyShare, 500/r.ClockMs)
@@ -60,7 +60,7 @@ func TestAStoreIsSummarizedInGiB(t *testing.T) {
 func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 	// One at a time, three equal calls take one, two and three times as long as alone.
 	for slowdown, want := range map[float64]int{1: 1, 2: 2, 3: 3} {
-		plan := SingleBucketPlan(plain(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false }))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false }))
 		plan.SLA = &metrics.SLA{Slowdown: &slowdown}
 		calls := logOf(evenCalls(3, 0)...)
 		good := 0
@@ -69,7 +69,7 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 				good++
 			}
 		}}
-		simulated(t, plan, calls, o)
+		mustSimulate(t, plan, calls, o)
 		_, err := Rows(t.Context(), plan, calls, o)
 		expect.NoError(t, err)
 		expect.Same(t, slowdown, good, 2*want)
@@ -77,23 +77,23 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, "runs and tasks alone", fmt.Sprint(played.Runs, tasksAlone(t, played)), "1 3")
 	}
-	played, err := Play(t.Context(), SingleBucketPlan(plain(t, 1)), logOf(evenCalls(3, 0)...))
+	played, err := Play(t.Context(), SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(3, 0)...))
 	expect.NoError(t, err)
 	expect.Same(t, "runs without a slowdown", played.Runs, 0)
 }
 
 func TestProgressComesEvery512CallsAndAtTheEnd(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Limits.Requests = new(600)
 	var told [][2]int
-	r := simulated(t, plan, logOf(evenCalls(700, 100)...), Options{Progress: func(ended, calls int) { told = append(told, [2]int{ended, calls}) }})
+	r := mustSimulate(t, plan, logOf(evenCalls(700, 100)...), Options{Progress: func(ended, calls int) { told = append(told, [2]int{ended, calls}) }})
 	expect.Same(t, "progress", told, [][2]int{{512, 600}, {600, 600}})
 	expect.Same(t, "no task figures, no range", fmt.Sprint(r.Summary.Tasks == nil, r.Info.Expected == nil, r.Info.Interrupted, r.Summary.KnowsPrefixes), "true true false false")
 }
 
 func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
-	plan := SingleBucketPlan(named(t, llama))
-	r := simulated(t, plan, logOf(evenCalls(2, 1000)...), Options{})
+	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100))
+	r := mustSimulate(t, plan, logOf(evenCalls(2, 1000)...), Options{})
 	ttft, _ := RangeOf(plan, calibration.TTFT, 1024, false)
 	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+ttft.FormatTimes(r.Summary.Latencies.TTFT.Mean)+",")
 	expect.Says(t, "source", r.Info.LatencySource, "; 100 % of the forward-pass time")
@@ -101,11 +101,11 @@ func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
 }
 
 func TestAssumedTrafficReplacesTheTrace(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Assumed = &frommeans.Traffic{Input: 64, Output: 4}
 	plan.Arrival.Rate = new(1.0)
 	plan.Limits.Requests = new(30)
-	s := simulated(t, plan, logOf(call(0, 0, 1, 1)), Options{}).Summary
+	s := mustSimulate(t, plan, logOf(callAt(0, 0, 1, 1)), Options{}).Summary
 	expect.Same(t, "offered and described", fmt.Sprint(s.Accounting.Offered, s.Load.Assumed.Input), "30 64")
 }
 

@@ -22,11 +22,11 @@ func (m partlyMeasured) Shares(*latency.Pass) latency.Shares {
 }
 
 func runOnPartlyMeasured(t *testing.T, m partlyMeasured, o Options) *Result {
-	plan := SingleBucketPlan(plain(t, 2))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 2))
 	expect.NoError(t, plan.BuildModels())
 	m.Model = plan.Pools[0].Model
 	plan.Pools[0].Model = m
-	return simulated(t, plan, logOf(evenCalls(2, 1)...), o)
+	return mustSimulate(t, plan, logOf(evenCalls(2, 1)...), o)
 }
 
 func TestTimeOutsideTheMeasurementsWeighsByItsShare(t *testing.T) {
@@ -41,12 +41,12 @@ func TestARunStatesWhereItsPricesComeFrom(t *testing.T) {
 	expect.Same(t, "source", r.Info.LatencySource, "a GPU; 75 % of the forward-pass time is measured; 25 % of the forward-pass time lies beyond what was measured")
 	expect.Says(t, "operators", textOf(r.Summary.Findings, "without_table"), "do not cover attention, norm in")
 
-	r = simulated(t, SingleBucketPlan(named(t, llama)), logOf(evenCalls(1, 1)...), Options{NoSources: true})
+	r = mustSimulate(t, SingleBucketPlan(rooflinePool(t, llamaOnH100)), logOf(evenCalls(1, 1)...), Options{NoSources: true})
 	expect.Same(t, "uncounted", strings.Contains(r.Info.LatencySource, "forward-pass time"), false)
 }
 
 func TestSourcesCountForTheirOwnModel(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 1))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	expect.NoError(t, plan.BuildModels())
 	m := plan.Pools[0].Model
 	all := []*sourceCounter{

@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-func releases(t *testing.T, calls trace.Trace) (ms []float64) {
+func releaseTimes(t *testing.T, calls trace.Trace) (ms []float64) {
 	t.Helper()
 	expect.NoError(t, trace.Each(calls, func(task *trace.Task) error {
 		ms = append(ms, task.ReleaseMs)
@@ -20,7 +20,7 @@ func releases(t *testing.T, calls trace.Trace) (ms []float64) {
 }
 
 func TestAVariationKeepsThePartThatItNames(t *testing.T) {
-	calls := logOf(call(0, 100, 8, 2), call(1, 200, 8, 9), call(2, 300, 8, 5), call(3, 400, 8, 9))
+	calls := logOf(callAt(0, 100, 8, 2), callAt(1, 200, 8, 9), callAt(2, 300, 8, 5), callAt(3, 400, 8, 9))
 	for _, c := range []struct {
 		v       Variation
 		speedup float64
@@ -36,7 +36,7 @@ func TestAVariationKeepsThePartThatItNames(t *testing.T) {
 	} {
 		varied, err := c.v.apply(calls, &workload.Settings{Speedup: c.speedup}, 1)
 		expect.NoError(t, err)
-		expect.Same(t, fmt.Sprintf("%+v", c.v), releases(t, varied), c.want)
+		expect.Same(t, fmt.Sprintf("%+v", c.v), releaseTimes(t, varied), c.want)
 	}
 	cut, err := Variation{AnswerTokens: 5}.apply(calls, &workload.Settings{}, 1)
 	expect.NoError(t, err)
@@ -54,7 +54,7 @@ func TestCopiesOfDrawnArrivalsHaveExactlyTheirRate(t *testing.T) {
 	a.Scale = new(2.0)
 	copies, err := Variation{Copies: 3}.apply(logOf(evenCalls(7, 1)...), &a, 1)
 	expect.NoError(t, err)
-	ms := releases(t, copies)
+	ms := releaseTimes(t, copies)
 	expect.Same(t, "tasks", len(ms), 21)
 	expect.Near(t, "20 gaps at 8 a second", ms[20]-ms[0], 2500)
 }
@@ -65,10 +65,10 @@ func TestTheWindowFollowsTheWarmUp(t *testing.T) {
 		"2000 5000 true": {WarmUp: &metrics.WarmUp{Seconds: new(2.0)}, Seconds: new(3.0)},
 		"0 0 false":      {WarmUp: &metrics.WarmUp{Tasks: new(1)}},
 	} {
-		plan := SingleBucketPlan(plain(t, 1))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		plan.Window = w
 		plan.Arrival.Speedup = 2
-		s, err := New(plan, logOf(call(0, 1000, 1, 1), call(1, 17_000, 1, 1)), Options{})
+		s, err := New(plan, logOf(callAt(0, 1000, 1, 1), callAt(1, 17_000, 1, 1)), Options{})
 		expect.NoError(t, err)
 		expect.Same(t, "window", fmt.Sprint(s.Window()), want)
 		expect.Near(t, "span", s.ArrivalSpanMs(), 8000)

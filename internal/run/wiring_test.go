@@ -24,9 +24,11 @@ import (
 func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 	optional := []string{"prefill_instance", "verifications", "lost_at_ms", "reload_wait_ms", "prefetch_ms", "image_queue_ms", "class"}
 	for want, change := range map[string]func(*Plan, *trace.Report){
-		"[]":                 func(*Plan, *trace.Report) {},
-		"[prefill_instance]": func(p *Plan, _ *trace.Report) { *p = *SingleBucketPlan(plain(t, 1, prefilling), plain(t, 1, decoding)) },
-		"[verifications]":    func(p *Plan, _ *trace.Report) { p.Pools[0] = plain(t, 1, drafting("mtp", 1)) },
+		"[]": func(*Plan, *trace.Report) {},
+		"[prefill_instance]": func(p *Plan, _ *trace.Report) {
+			*p = *SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 1, asDecode))
+		},
+		"[verifications]": func(p *Plan, _ *trace.Report) { p.Pools[0] = fixedLatencyPool(t, 1, withSpeculation("mtp", 1)) },
 		"[lost_at_ms]": func(p *Plan, _ *trace.Report) {
 			p.Faults = []fleet.Fault{{AtMs: new(1e9), Kind: fleet.Crash, Instance: new(0)}}
 		},
@@ -34,13 +36,13 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 		"[image_queue_ms]":             func(_ *Plan, r *trace.Report) { r.ImageCalls = 1 },
 		"[class]":                      func(_ *Plan, r *trace.Report) { r.Classes = map[string]int{"a": 0} },
 	} {
-		plan, calls := SingleBucketPlan(plain(t, 1)), logOf(evenCalls(1, 0)...)
+		plan, calls := SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(1, 0)...)
 		change(plan, calls.Report())
 		plan.Output.PerRequest = true
 		dir := filepath.Join(t.TempDir(), "run")
 		draft, err := rundir.Create(dir, false)
 		expect.NoError(t, err)
-		r := simulated(t, plan, calls, Options{Draft: draft, Started: time.Now().Add(-time.Hour)})
+		r := mustSimulate(t, plan, calls, Options{Draft: draft, Started: time.Now().Add(-time.Hour)})
 		expect.NoError(t, r.Save())
 		text, err := os.ReadFile(filepath.Join(dir, rundir.RequestsFile))
 		expect.NoError(t, err)
@@ -56,10 +58,10 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 	for asked, want := range map[bool]int{false: 0, true: 4} {
 		kept := -1
-		simulated(t, SingleBucketPlan(plain(t, 1)), logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: func(r *metrics.Row) { kept = len(r.TokenMs) }})
+		mustSimulate(t, SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: func(r *metrics.Row) { kept = len(r.TokenMs) }})
 		expect.Same(t, asked, kept, want)
 	}
-	s, err := NewServer(SingleBucketPlan(plain(t, 1)), Options{})
+	s, err := NewServer(SingleBucketPlan(fixedLatencyPool(t, 1)), Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "a server keeps them, and may be scaled", s.ledger.KeepTokens && s.fleet.controller != nil, true)
 	r, err := s.Finish(simulate.End{ClockMs: 1})
@@ -70,16 +72,16 @@ func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 func TestARequestPassesTheFrontEndOfAPairOnce(t *testing.T) {
 	ttftMs := func(us float64) float64 {
 		front := func(p *Pool) { p.Latency.RequestUs = &us }
-		times, _ := timesOf(t, SingleBucketPlan(plain(t, 1, prefilling, front), plain(t, 1, decoding, front)), logOf(call(0, 0, 32, 4)))
+		times, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill, front), fixedLatencyPool(t, 1, asDecode, front)), logOf(callAt(0, 0, 32, 4)))
 		return times[0][1]
 	}
 	expect.Near(t, "7 ms", ttftMs(7000)-ttftMs(0), 7)
 }
 
 func TestAFailedInstanceIsStillBilled(t *testing.T) {
-	plan := SingleBucketPlan(plain(t, 2))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 2))
 	plan.Faults = []fleet.Fault{{AtMs: new(1000.0), Kind: fleet.Crash, Instance: new(1), ForMs: new(2000.0)}}
-	r := simulated(t, plan, logOf(evenCalls(2, 9000)...), Options{})
+	r := mustSimulate(t, plan, logOf(evenCalls(2, 9000)...), Options{})
 	expect.Near(t, "two GPUs for the whole run", r.Summary.GPUHours(), 2*r.ClockMs/3.6e6)
 }
 
@@ -93,12 +95,12 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		return token.IDs(ids)
 	}
 	turn := func(id string, atMs float64, input *token.Seq, h trace.History) *trace.Task {
-		task := withDetails(call(id, atMs, 80, 1), trace.Details{History: &h})
+		task := withDetails(callAt(id, atMs, 80, 1), trace.Details{History: &h})
 		task.Nodes[0].Input = input
 		return task
 	}
 	for longPause, want := range map[bool]int{false: 6, true: 3} { // a pause that misses wants as much again
-		first := call("first", 0, 80, 1)
+		first := callAt("first", 0, 80, 1)
 		first.Nodes[0].Input = prompt(1, 1, 2, 3, 4)
 		list := []*trace.Task{first, turn("second", 5000, prompt(1, 1, 2, 5, 5), trace.History{Tokens: 64, Common: 32, AgeMs: 5000})}
 		for i := range uint32(12) {
@@ -110,7 +112,7 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, list...)
 		calls.Report().OpeningMs = 10_000
 		hits := 0
-		simulated(t, SingleBucketPlan(plain(t, 1)), calls, Options{Row: func(r *metrics.Row) {
+		mustSimulate(t, SingleBucketPlan(fixedLatencyPool(t, 1)), calls, Options{Row: func(r *metrics.Row) {
 			if strings.HasPrefix(r.Request, "old") && r.CachedTokens == 64 {
 				hits++
 			}
@@ -128,21 +130,21 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 		reservedFinding(&p, &found)
 		return textOf(found)
 	}
-	windows := named(t, "vllm h100 gpt-oss-20b 1", older)
+	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1", older)
 	windows.Memory = new(*windows.Memory)
 	windows.Memory.States = 2.5e9
 	expect.Says(t, "states", words(windows), "2.5 GB are set aside for *(engine.max_num_seqs), and a prefix")
 	windows.Memory.States = 0
 	expect.Says(t, "none", words(windows), "all layers keep every token, and a prefix")
-	hybrid := named(t, "vllm h100 qwen3.5-9b 1", older)
+	hybrid := rooflinePool(t, "vllm h100 qwen3.5-9b 1", older)
 	hybrid.Engine.Rules = "aisimulate"
 	hybrid.Engine.Backend = "sglang"
 	expect.Same(t, "vLLM's blocks and its newer rules concern only vLLM", strings.Contains(words(hybrid), "vLLM"), false)
 
-	plan := SingleBucketPlan(named(t, "vllm h100 gpt-oss-20b 1", prefilling))
+	plan := SingleBucketPlan(rooflinePool(t, "vllm h100 gpt-oss-20b 1", asPrefill))
 	expect.Says(t, "a pair", plan.Pools[0].uncheckedCache(plan), "in KV transfers")
 	for mode, want := range map[string]string{"round_robin": "", "ttl_aware": "has no full attention"} {
-		plan = SingleBucketPlan(named(t, "vllm h100 mistral-7b-v0.1 1"))
+		plan = SingleBucketPlan(rooflinePool(t, "vllm h100 mistral-7b-v0.1 1"))
 		plan.Pools[0].Router.Mode = mode
 		var found metrics.Findings
 		layoutFindings(plan, &plan.Pools[0], &found)
@@ -152,11 +154,11 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 
 func TestALongRunIsRepeatedInPartOnlyForAWeekOfSingleCalls(t *testing.T) {
 	const week = 7 * 24 * 3600e3 / pressureWindowMs
-	p := newLoadPressure(SingleBucketPlan(roomy(t)))
+	p := newLoadPressure(SingleBucketPlan(twoRankPool(t)))
 	p.add(servedRow(0, 0, 1, 1))
 	p.add(servedRow(1e12, 0, 1, 1))
 	expect.Same(t, "all that is later shares one window", len(p.utilizationByWindow), week+1)
-	s := &Simulation{service: &service{plan: SingleBucketPlan(plain(t, 1)), observer: &observer{pressure: p}}, trace: logOf(evenCalls(2, 1)...)}
+	s := &Simulation{service: &service{plan: SingleBucketPlan(fixedLatencyPool(t, 1)), observer: &observer{pressure: p}}, trace: logOf(evenCalls(2, 1)...)}
 	expect.Same(t, "longer than a week", len(s.busiestPeriods()), 0)
 	p.utilizationByWindow = slices.Repeat([]float64{1}, 36)
 	s.trace = &tasks.Derived{}
@@ -169,7 +171,7 @@ func TestAVariationSamplesContinuesAndCutsInThatOrder(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "two tasks twice, with content", fmt.Sprint(varied.Report().Tasks, LengthsOnly(varied)), "4 false")
 
-	exact := call(0, 0, 1, 2)
+	exact := callAt(0, 0, 1, 2)
 	exact.Nodes[0].Output = token.IDs([]uint32{1, 2})
 	all, err := tasks.All(cutAnswers(trace.Of(trace.Header{Depth: trace.Tokens}, exact), 2))
 	expect.NoError(t, err)

@@ -238,10 +238,10 @@ func TestRewrittenConfigurationsGiveTheSameModel(t *testing.T) {
 		{"inkling2_loop", `"loop_num_passes": 3`, `"loop_config":{"core_start":1,"core_end":3,"num_passes":3}`},
 		{"deepseek_v32", "{", `{"per_layer_config":{"02":{"kv_lora_rank":128,"num_key_value_heads":8}},`},
 		{"qwen3_moe", `"num_experts"`, `"num_local_experts"`},
-		{"deepseek_v32", "{", `{"layer_types":[` + layers(4, `"indexed_attention",`, 1, "", 0) + "],"},
+		{"deepseek_v32", "{", `{"layer_types":[` + layerPattern(4, `"indexed_attention",`, 1, "", 0) + "],"},
 	} {
-		want, _ := invented(t, c.name, "", "")
-		got, err := invented(t, c.name, c.old, c.new)
+		want, _ := readInventedModel(t, c.name, "", "")
+		got, err := readInventedModel(t, c.name, c.old, c.new)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -294,7 +294,7 @@ func TestInvalidLayerPatternsAreRejected(t *testing.T) {
 		{"step5", `"topk": 8,`, "", "sparse_config: topk must be a whole number, but is missing"},
 		{"k2_horizon", `mova_num_experts": 6`, `mova_num_experts": 1`, "value experts 1"},
 	} {
-		_, err := invented(t, c.name, c.old, c.new)
+		_, err := readInventedModel(t, c.name, c.old, c.new)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.name, err, c.want)
 		}

@@ -40,7 +40,7 @@ func TestFamiliesHaveThePublishedSizes(t *testing.T) {
 			"intermediate_size":32768,"num_attention_heads":32,"num_key_value_heads":8,"head_dim":128,"num_hidden_layers":40,"vocab_size":131072,"sliding_window":null}`, 23.57, 160},
 		{"google/gemma-4-31B-it", `"model_type":"gemma4","text_config":{"model_type":"gemma4_text","attention_k_eq_v":true,"enable_moe_block":false,"num_experts":null,
 			"hidden_size":5376,"intermediate_size":21504,"num_attention_heads":32,"num_key_value_heads":16,"head_dim":256,"global_head_dim":512,"num_global_key_value_heads":4,
-			"num_hidden_layers":60,"layer_types":[` + layers(10, `"sliding_attention",`, 5, `"full_attention",`, 1) + `],
+			"num_hidden_layers":60,"layer_types":[` + layerPattern(10, `"sliding_attention",`, 5, `"full_attention",`, 1) + `],
 			"sliding_window":1024,"vocab_size":262144,"num_kv_shared_layers":0,"hidden_size_per_layer_input":0}`, 30.81, 880},
 		{"nvidia/NVIDIA-Nemotron-3-Nano-4B-BF16", `"model_type":"nemotron_h","hidden_size":3136,"hybrid_override_pattern":"M-M-M-MM-M-M*-M-M*-M-M-M*-M-M-MM*-MMM-M-M-",
 			"intermediate_size":12544,"mamba_head_dim":80,"mamba_num_heads":96,"n_groups":8,"ssm_state_size":128,"num_attention_heads":40,"num_key_value_heads":8,"vocab_size":131072`, 3.974, 16},
@@ -49,7 +49,7 @@ func TestFamiliesHaveThePublishedSizes(t *testing.T) {
 		{"zai-org/GLM-5.2", `"model_type":"glm_moe_dsa","hidden_size":6144,"intermediate_size":12288,"moe_intermediate_size":2048,"n_routed_experts":256,"n_shared_experts":1,
 			"num_experts_per_tok":8,"first_k_dense_replace":3,"num_attention_heads":64,"num_hidden_layers":78,"vocab_size":154880,"q_lora_rank":2048,"kv_lora_rank":512,
 			"qk_nope_head_dim":192,"qk_rope_head_dim":64,"v_head_dim":256,"index_topk":2048,"index_n_heads":32,"index_head_dim":128,"index_topk_freq":4,"index_skip_topk_offset":3,
-			"indexer_types":["full","full",` + layers(19, `"full",`, 1, `"shared",`, 3) + `],"mlp_layer_types":[` + layers(1, `"dense",`, 3, `"sparse",`, 75) + `]`, 743.4, 87.75},
+			"indexer_types":["full","full",` + layerPattern(19, `"full",`, 1, `"shared",`, 3) + `],"mlp_layer_types":[` + layerPattern(1, `"dense",`, 3, `"sparse",`, 75) + `]`, 743.4, 87.75},
 	} {
 		m, err := ReadConfig(c.name, c.name, strings.NewReader("{"+c.text+"}"))
 		if err != nil {
@@ -84,8 +84,8 @@ func TestLayersSharingAnIndexerFormOneGroup(t *testing.T) {
 	}
 }
 
-// layers returns JSON list items: n repetitions of a run of one followed by a run of other.
-func layers(n int, one string, ones int, other string, others int) string {
+// layerPattern returns JSON list items: n repetitions of a run of one followed by a run of other.
+func layerPattern(n int, one string, ones int, other string, others int) string {
 	return strings.TrimSuffix(strings.Repeat(strings.Repeat(one, ones)+strings.Repeat(other, others), n), ",")
 }
 

@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// invented reads the invented model of a family, with one piece of its text replaced.
-func invented(t *testing.T, family, old, new string) (*Model, error) {
+// readInventedModel reads the invented model of a family, with one piece of its text replaced.
+func readInventedModel(t *testing.T, family, old, new string) (*Model, error) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/invented/" + family + ".json")
 	if err != nil || !strings.Contains(string(text), old) {
@@ -106,7 +106,7 @@ func TestInventedModelsHaveTheSumOfTheirBlocks(t *testing.T) {
 	tested := map[uintptr]bool{}
 	for family, want := range inventedSizes {
 		tested[reader(family)] = true
-		m, err := invented(t, family, "", "")
+		m, err := readInventedModel(t, family, "", "")
 		if err != nil {
 			t.Errorf("%s: %v", family, err)
 			continue

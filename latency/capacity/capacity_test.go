@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-func deploy(t testing.TB, model, weights string, l work.Layout) *work.Deployment {
+func mustDeploy(t testing.TB, model, weights string, l work.Layout) *work.Deployment {
 	t.Helper()
 	m, err := arch.Find(model)
 	if err != nil {
@@ -31,7 +31,7 @@ func deploy(t testing.TB, model, weights string, l work.Layout) *work.Deployment
 	return d
 }
 
-func gpu(t testing.TB, name string) *hardware.GPU {
+func mustFindGPU(t testing.TB, name string) *hardware.GPU {
 	t.Helper()
 	g, err := hardware.Find(name)
 	if err != nil {
@@ -59,10 +59,10 @@ func TestBlocksMatchWorkedExamples(t *testing.T) {
 		{"qwen3-30b-a3b", "fp8", 1, 2.8, 1.57, []int{27107, 27049, 64300, 87989, 96286}},
 		{"deepseek-v3", "", 8, 3.6, 1.12, []int{0, 0, 42139, 75279, 86885}},
 	} {
-		d := deploy(t, c.model, c.weights, work.Tensor(c.tp))
+		d := mustDeploy(t, c.model, c.weights, work.Tensor(c.tp))
 		for i, want := range c.want {
 			s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256, ReserveBytes: c.reserveGB * 1e9}
-			b, err := Plan(d, gpu(t, gpus[i]), s)
+			b, err := Plan(d, mustFindGPU(t, gpus[i]), s)
 			if want == 0 {
 				if err == nil {
 					t.Errorf("%s TP%d on %s: %d blocks, want none", c.model, c.tp, gpus[i], b.Blocks)
@@ -96,8 +96,8 @@ func TestBlocksMatchRealServers(t *testing.T) {
 		{"yi-34b", "h100-sxm", 2, 2048, 128, 20793},
 		{"llama-3.1-8b", "rtx-4090", 1, 2048, 256, 2588},
 	} {
-		d := deploy(t, c.model, "", work.Tensor(c.tp))
-		b, err := Plan(d, gpu(t, c.gpu), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: c.tokens, MaxSeqs: c.seqs})
+		d := mustDeploy(t, c.model, "", work.Tensor(c.tp))
+		b, err := Plan(d, mustFindGPU(t, c.gpu), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: c.tokens, MaxSeqs: c.seqs})
 		if e := float64(b.Blocks)/float64(c.want) - 1; err != nil || math.Abs(e) > 0.02 {
 			t.Errorf("%s on %s TP%d: %d blocks, want %d (%+.1f %%): %+v, %v", c.model, c.gpu, c.tp, b.Blocks, c.want, 100*e, b, err)
 		}
@@ -106,15 +106,15 @@ func TestBlocksMatchRealServers(t *testing.T) {
 
 func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
-	_, err := Plan(deploy(t, "llama-3.1-70b", "", work.Sole()), gpu(t, "h100-sxm"), s)
+	_, err := Plan(mustDeploy(t, "llama-3.1-70b", "", work.Sole()), mustFindGPU(t, "h100-sxm"), s)
 	if short, ok := errors.AsType[*Shortage](err); !ok || (short.TP != 2 && short.TP != 4) {
 		t.Error(err)
 	}
 }
 
 func TestAShortageStatesTheGPUsMemoryAndAllGPUsOfItsAdvice(t *testing.T) {
-	s, g := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}, gpu(t, "gb200")
-	b, err := Plan(deploy(t, "kimi-k2.5", "", work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}), g, s)
+	s, g := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}, mustFindGPU(t, "gb200")
+	b, err := Plan(mustDeploy(t, "kimi-k2.5", "", work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}), g, s)
 	if short, ok := errors.AsType[*Shortage](err); b.Usable != g.Memory || !ok || short.GPUs != 4 || short.TP != 2 {
 		t.Errorf("may use %g of %g: %v", b.Usable, g.Memory, err)
 	}
@@ -127,8 +127,8 @@ func TestBreakdownAddsUp(t *testing.T) {
 		if m.Total() < 4e9 { // some have an odd number of heads
 			layout = work.Sole()
 		}
-		d := deploy(t, m.Name, "", layout)
-		b, err := Plan(d, gpu(t, "b300-sxm"), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256})
+		d := mustDeploy(t, m.Name, "", layout)
+		b, err := Plan(d, mustFindGPU(t, "b300-sxm"), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256})
 		if err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 			continue
@@ -146,8 +146,8 @@ func TestBreakdownAddsUp(t *testing.T) {
 func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
 	for _, gpus := range []int{1, 8} {
-		d := deploy(t, "gemma-4-26b-a4b", "", work.Tensor(gpus))
-		b, err := Plan(d, gpu(t, "h100-sxm"), s)
+		d := mustDeploy(t, "gemma-4-26b-a4b", "", work.Tensor(gpus))
+		b, err := Plan(d, mustFindGPU(t, "h100-sxm"), s)
 		whole := *d.Model
 		whole.Layers = slices.Clone(whole.Layers)
 		for i := range whole.Layers {
@@ -155,17 +155,17 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 		}
 		all := *d
 		all.Model = &whole
-		w, wholeErr := Plan(&all, gpu(t, "h100-sxm"), s)
+		w, wholeErr := Plan(&all, mustFindGPU(t, "h100-sxm"), s)
 		if err != nil || wholeErr != nil || b.Blocks < w.Blocks || gpus == 8 && b.Blocks < 2*w.Blocks {
 			t.Errorf("%d GPUs: %d blocks, %d without windows: %v, %v", gpus, b.Blocks, w.Blocks, err, wholeErr)
 		}
 	}
-	d := deploy(t, "llama-3.1-8b", "", work.Sole())
+	d := mustDeploy(t, "llama-3.1-8b", "", work.Sole())
 	m := *d.Model
 	m.Layers = []arch.Layer{m.Layers[0]}
 	m.Layers[0].Attention.Window = 4096 // as Mistral-7B-v0.1
 	d.Model = &m
-	if b, err := Plan(d, gpu(t, "h100-sxm"), s); err != nil || b.Blocks < 28000 {
+	if b, err := Plan(d, mustFindGPU(t, "h100-sxm"), s); err != nil || b.Blocks < 28000 {
 		t.Errorf("%d blocks, %v", b.Blocks, err)
 	}
 }
@@ -173,7 +173,7 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 // Linear-attention states are per request, so the error suggests lowering max_num_seqs.
 func TestTooManyStatesSuggestFewerSequences(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 1024}
-	_, err := Plan(deploy(t, "qwen3.6-35b-a3b", "", work.Sole()), gpu(t, "rtx-pro-6000"), s)
+	_, err := Plan(mustDeploy(t, "qwen3.6-35b-a3b", "", work.Sole()), mustFindGPU(t, "rtx-pro-6000"), s)
 	if short, ok := errors.AsType[*Shortage](err); !ok || short.MaxSeqs != 256 {
 		t.Error(err)
 	}

@@ -9,7 +9,7 @@ import (
 
 // The largest image of Qwen2.5-VL has 65,536 patches. Each has 588 pixel values, 4 states of 1,280 and 3 of 3,456.
 func TestTheImageEncoderTakesMemory(t *testing.T) {
-	d, g := deploy(t, "qwen2.5-vl-72b", "", work.Tensor(4)), gpu(t, "a100-sxm-80")
+	d, g := mustDeploy(t, "qwen2.5-vl-72b", "", work.Tensor(4)), mustFindGPU(t, "a100-sxm-80")
 	for name, c := range map[string]struct {
 		rule                    Rule
 		whole                   bool

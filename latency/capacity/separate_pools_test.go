@@ -10,7 +10,7 @@ import (
 // The pools of the scheme Separate fill the memory in the proportions that their settings give.
 func TestSeparatePoolsShareTheMemory(t *testing.T) {
 	plan := func(model string, pools Pools) (Breakdown, *work.Deployment) {
-		d, g := deploy(t, model, "", work.Layout{TP: 1, DP: 1, PP: 1, ExpertTP: 1, ExpertEP: 1}), gpu(t, "h200-sxm")
+		d, g := mustDeploy(t, model, "", work.Layout{TP: 1, DP: 1, PP: 1, ExpertTP: 1, ExpertEP: 1}), mustFindGPU(t, "h200-sxm")
 		b, err := Plan(d, g, Settings{Rule: Static, Scheme: Separate, Pools: pools, Utilization: 0.9, BlockSize: 1, MaxTokens: 8192, MaxSeqs: 2048})
 		if err != nil {
 			t.Fatal(err)

@@ -23,7 +23,7 @@ func TestMXFP4ExpertsArePaddedAsTheirKernelNeeds(t *testing.T) {
 		generation, weights string
 		want                float64
 	}{{OfAll, "hopper", "", triton}, {Measured, "hopper", "", triton}, {Static, "hopper", "", usual}, {OfAll, "blackwell", "", usual}, {OfAll, "hopper", "bf16", 1}} {
-		d := deploy(t, "gpt-oss-120b", c.weights, sharedBy(4, 1))
+		d := mustDeploy(t, "gpt-oss-120b", c.weights, sharedBy(4, 1))
 		expect.Near(t, c, (&Settings{Rule: c.rule}).expertPadding(d, &hardware.GPU{Generation: c.generation}), c.want)
 	}
 }
@@ -31,17 +31,17 @@ func TestMXFP4ExpertsArePaddedAsTheirKernelNeeds(t *testing.T) {
 func TestTheFullestStageHasTheMostLayersAndAnEmbedding(t *testing.T) {
 	const layer, embedding = 2 * (2*4096*4096 + 2*4096*1024 + 3*4096*14336), 2 * 128256 * 4096 // bytes of Llama 3.1 8B
 	for stages, want := range map[int]float64{1: 32*layer + 2*embedding, 2: 16*layer + embedding, 3: 11*layer + embedding} {
-		got := Weights(deploy(t, "llama-3.1-8b", "", sharedBy(2, stages)))
+		got := Weights(mustDeploy(t, "llama-3.1-8b", "", sharedBy(2, stages)))
 		expect.Same(t, stages, fmt.Sprintf("%.3f", got/(want/2)), "1.000") // apart from the norms
 	}
 }
 
 func TestADraftModelAddsItsLayersAndAProjection(t *testing.T) {
-	d := deploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
+	d := mustDeploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
 	s := Settings{Utilization: 1, BlockSize: 16, ReserveBytes: 1}
-	plain := divideMemory(d, gpu(t, "h100-sxm"), s, reserveNoWindow, 1)
+	plain := divideMemory(d, mustFindGPU(t, "h100-sxm"), s, reserveNoWindow, 1)
 	s.Drafter = d
-	both := divideMemory(d, gpu(t, "h100-sxm"), s, reserveNoWindow, 1)
+	both := divideMemory(d, mustFindGPU(t, "h100-sxm"), s, reserveNoWindow, 1)
 	expect.Near(t, "weights", both.Weights-plain.Weights, layerWeightBytes(d, 1)+2*(2*4096)*4096)
 	expect.Near(t, "cache", both.TokenBytes, 2*plain.TokenBytes)
 }
@@ -52,11 +52,11 @@ func TestWindowsUpTo4096TokensAreReservedWithABlockMore(t *testing.T) {
 	}
 	// Twelve layers of gpt-oss have a window of 128. A GPU has half of them, and 4 of their 8 KV heads of 64.
 	const tokenBytes = 6 * 4 * 64 * 2 * 2
-	expect.Near(t, "10 sequences", reservedStateBytes(deploy(t, "gpt-oss-20b", "", sharedBy(2, 2)), 16, 10, hasSmallWindow), 10*(128+16)*tokenBytes)
+	expect.Near(t, "10 sequences", reservedStateBytes(mustDeploy(t, "gpt-oss-20b", "", sharedBy(2, 2)), 16, 10, hasSmallWindow), 10*(128+16)*tokenBytes)
 }
 
 func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
-	d := deploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
+	d := mustDeploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
 	g := &hardware.GPU{Memory: Weights(d) + 1e9 + 10e9}
 	for _, c := range []struct {
 		settings Settings

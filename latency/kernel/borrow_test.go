@@ -65,7 +65,7 @@ func TestAKernelLosesTimeInProportionToTheBytesOfEachProcessor(t *testing.T) {
 		{"h100-sxm", 0.5, 1, lost(0.5), 1}, {"h100-sxm", 1.5, 1, lost(1.5), 1 / 1.5}, {"h100-sxm", 1, 0.25, lost(2), 1},
 		{"l40s", 1, 2, lost(0.5), 1}, {"l40s", 2, 1, lost(1), 1},
 	} {
-		g := gpu(t, c.from)
+		g := mustFindGPU(t, c.from)
 		g.Name = "another"
 		g.Bandwidth *= c.bandwidth
 		g.BF16 *= c.peak

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-func gpu(t testing.TB, name string) *hardware.GPU {
+func mustFindGPU(t testing.TB, name string) *hardware.GPU {
 	t.Helper()
 	g, err := hardware.Find(name)
 	if err != nil {
@@ -38,7 +38,7 @@ func TestConstantsHaveSourcesAndStayBelowPeak(t *testing.T) {
 
 // Equal compute and memory times give √2 times either; a much smaller one is negligible.
 func TestTheLawHasNoKink(t *testing.T) {
-	g := gpu(t, "h100-sxm")
+	g := mustFindGPU(t, "h100-sxm")
 	l := Law{Compute: 1, Memory: 1}
 	at := func(flops, bytes float64) float64 {
 		terms := l.Terms(&work.Op{Class: work.GEMM, Format: precision.BF16, FLOPs: flops, Weights: bytes}, g)
@@ -112,7 +112,7 @@ func TestWireBytesPerCollective(t *testing.T) {
 }
 
 func TestCollectiveLatencyGrowsWithRanks(t *testing.T) {
-	g := gpu(t, "h100-sxm")
+	g := mustFindGPU(t, "h100-sxm")
 	last := 0.0
 	for _, n := range []int{2, 4, 8, 16, 32} {
 		m, err := BuiltIn().Message(work.AllReduce, g, n, false)
@@ -157,9 +157,9 @@ func TestEveryCollectiveOverPCIeReachesAQuarterOfTheSlot(t *testing.T) {
 		for _, class := range []work.Class{work.AllReduce, work.AllGather, work.ReduceScatter, work.AllToAll} {
 			for _, ranks := range []int{2, 4, 8, 16} {
 				o := work.Op{Class: class, Ranks: ranks, Message: 1e9}
-				m, err := BuiltIn().Collective(&o, gpu(t, name), true)
+				m, err := BuiltIn().Collective(&o, mustFindGPU(t, name), true)
 				expect.NoError(t, err)
-				expect.Near(t, []any{name, class, ranks}, Wire(&o)/1e6/(m.Ms(&o, gpu(t, name))-m.LaunchMs), gbps)
+				expect.Near(t, []any{name, class, ranks}, Wire(&o)/1e6/(m.Ms(&o, mustFindGPU(t, name))-m.LaunchMs), gbps)
 				expect.Says(t, name, m.Source, "rtx_pro_6000")
 			}
 		}
@@ -193,7 +193,7 @@ func TestUserConstantsOverrideBuiltInOnes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l, err := own.Law(work.GEMM, gpu(t, "h100-sxm"), precision.BF16, ""); err != nil || l.Source != "mine" || l.Memory != 0.25 {
+	if l, err := own.Law(work.GEMM, mustFindGPU(t, "h100-sxm"), precision.BF16, ""); err != nil || l.Source != "mine" || l.Memory != 0.25 {
 		t.Errorf("%+v, %v", l, err)
 	}
 	if _, err := BuiltIn().Over("own.csv", []byte(strings.Replace(text, "0.25", "1.25", 1))); err == nil || !strings.Contains(err.Error(), "own.csv:2: memory must be a fraction from 0 to 1, but is 1.25") {

@@ -19,7 +19,7 @@ func TestSmallAttentionPaysForAWholeWave(t *testing.T) {
 	expect.Same(t, "extra keys", []float64{l.ExtraKeys(15, 3, 10, 0.5), l.ExtraKeys(25, 3, 10, 0.5)}, []float64{11, 6})
 
 	l.Fill = 0
-	g := gpu(t, "h100-sxm")
+	g := mustFindGPU(t, "h100-sxm")
 	for class, wantMs := range map[work.Class]float64{work.ContextAttention: 4.4, work.LatentDecode: 2} {
 		o := work.Op{Class: class, FLOPs: g.Peak(precision.BF16Unit) / 1000, Shape: work.Shape{Pairs: 10, Seqs: 2, New: 3}}
 		expect.Near(t, class, l.Terms(&o, g).Compute, wantMs)
@@ -35,7 +35,7 @@ func TestADispatchWaitsForTheSlowerOfLinkAndNetwork(t *testing.T) {
 }
 
 func TestAKernelWithoutATableKeepsItsSpeedOnAFasterGPU(t *testing.T) {
-	h100, b200 := gpu(t, "h100-sxm"), gpu(t, "b200-sxm")
+	h100, b200 := mustFindGPU(t, "h100-sxm"), mustFindGPU(t, "b200-sxm")
 	row := &lawRow{gpu: h100.Name, format: "bf16", law: Law{Compute: 0.5, Memory: 0.8, Side: 0.4}}
 	expect.Same(t, "at home", row.portedLaw(h100, precision.BF16, Law{}), row.law)
 	l := row.portedLaw(b200, precision.BF16, Law{Compute: 1, Memory: 1})

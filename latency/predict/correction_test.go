@@ -18,8 +18,8 @@ func modelOf(t *testing.T, l *Loader, s latency.Settings) latency.Model {
 	return m
 }
 
-// unscaled returns the model of a fit before any speedup.
-func unscaled(t *testing.T, l *Loader, s latency.Settings) latency.Model {
+// unscaledModel returns the model of a fit before any speedup.
+func unscaledModel(t *testing.T, l *Loader, s latency.Settings) latency.Model {
 	t.Helper()
 	m, err := l.newFitted(s, oneGPU)
 	expect.NoError(t, err)
@@ -31,7 +31,7 @@ func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
 	carried := s
 	carried.Weights = "fp8"
 	describe := func(l *Loader, s latency.Settings) string {
-		m := unscaled(t, l, s).(correctedModel)
+		m := unscaledModel(t, l, s).(correctedModel)
 		return m.Name() + "; " + m.Predicts()
 	}
 	const factorOnly = ", × 2 by fit.json*all forward passes take 2 times as long, as fitted to a.csv"
@@ -40,7 +40,7 @@ func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
 	expect.Says(t, "carried", describe(&Loader{}, carried), withTerms)
 	expect.Says(t, "terms turned off", describe(&Loader{FactorOnly: true}, s), factorOnly)
 	s.ModelName = "llama-3.1-70b"
-	_, applies := unscaled(t, nil, s).(correctedModel)
+	_, applies := unscaledModel(t, nil, s).(correctedModel)
 	expect.Same(t, "another model", applies, false)
 }
 
@@ -56,7 +56,7 @@ func TestACorrectionNarrowsTheRangeOfTPOTOnlyWhereItMeasuredThat(t *testing.T) {
 	} {
 		s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2}, Requests: c.requests})
 		s.GPU = c.gpu
-		m := unscaled(t, &Loader{}, s).(correctedModel)
+		m := unscaledModel(t, &Loader{}, s).(correctedModel)
 		got, plain := m.Expect(1000, 10, 100), m.Model.Expect(1000, 10, 100)
 		expect.Same(t, i, fmt.Sprint(got[0] != plain[0], got[1:]), fmt.Sprint(c.narrows, plain[1:]))
 	}

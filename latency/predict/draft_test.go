@@ -15,7 +15,7 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 	}
 	for _, model := range []string{"llama-3.1-70b", "deepseek-v3", "qwen3.5-397b-a17b", "gpt-oss-120b"} {
 		price := func(method string, tokens int) float64 {
-			s, err := Setup(settings(func(s *latency.Settings) { s.ModelName = model }),
+			s, err := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }),
 				latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1, Draft: latency.Draft{Method: method, Tokens: tokens}})
 			if err != nil {
 				t.Fatal(err)
@@ -36,7 +36,7 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 			return cost.Ms()
 		}
 		target := price("", 0)
-		setup, _ := Setup(settings(func(s *latency.Settings) { s.ModelName = model }), latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1})
+		setup, _ := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }), latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1})
 		host := setup.Engine.DraftMs * setup.Factors[roofline.Drafting]
 		if ms := price("ngram", 3); math.Abs(ms-target-host) > 1e-9 {
 			t.Errorf("%s: %v ms with n-grams, want %v and %v to verify", model, ms, target, host)

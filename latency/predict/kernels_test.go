@@ -37,7 +37,7 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 			pass.AddDecode(200)
 		}
 		price := func(s latency.Settings) float64 {
-			m, err := latency.NewFor(s, one)
+			m, err := latency.NewFor(s, singleRankVLLM)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -48,7 +48,7 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 			}
 			return cost.Ms()
 		}
-		s := settings(func(s *latency.Settings) { s.GPU, s.ModelName, s.Engine = c.gpu, c.model, c.engine })
+		s := rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName, s.Engine = c.gpu, c.model, c.engine })
 		usual := price(s)
 		c.change(&s)
 		if ratio := price(s) / usual; ratio < c.least || ratio > c.most {
@@ -149,7 +149,7 @@ func TestINT8ActivationsSpeedUpPrefill(t *testing.T) {
 	pass.AddPrefill(4000, 0)
 	for gpu, want := range map[string][2]float64{"a100": {1.3, 1.7}, "rtx-3090": {1.6, 2.2}, "mi250x": {0.7, 1.1}} {
 		price := func(model string) float64 {
-			m, err := latency.NewFor(settings(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model }), one)
+			m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model }), singleRankVLLM)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -14,7 +14,7 @@ import (
 // and 128k tokens.
 func timesAtLengths(t *testing.T, gpu, model, calibration string, d latency.Deployment) (ms []float64) {
 	t.Helper()
-	m, err := latency.NewFor(settings(func(s *latency.Settings) {
+	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) {
 		s.GPU, s.ModelName, s.Calibration, s.KVCache = gpu, model, calibration, "bf16"
 		if d.Backend == "sglang" && model == "deepseek-v3" { // on Blackwell, SGLang captures none of its prompts
 			s.PromptGraphTokens = new(0)
@@ -79,7 +79,7 @@ func TestRangesSayWhereMeasurementsEnd(t *testing.T) {
 		{"h100", 120000, "no measurements of prompts of 120000 tokens"},
 		{"a30", 2000, "no measurements of the GPU a30"},
 	} {
-		m, err := latency.NewFor(settings(func(s *latency.Settings) { s.GPU = c.gpu }), one)
+		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = c.gpu }), singleRankVLLM)
 		if lines := latency.Expect(m, c.prompt, 20, 300); err != nil || !strings.Contains(lines[0], c.want) {
 			t.Errorf("%+v: %q, %v", c, lines, err)
 		}
@@ -87,9 +87,9 @@ func TestRangesSayWhereMeasurementsEnd(t *testing.T) {
 }
 
 func TestOperatorTablesRefuseWhatTheyDoNotCover(t *testing.T) {
-	m, err := latency.NewFor(settings(func(s *latency.Settings) {
+	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) {
 		s.Model, s.GPU, s.Path, s.Outside = "table", "rtx-4090", "../../examples/recorded/profile", "error"
-	}), one)
+	}), singleRankVLLM)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestCalibrationsAgreeAtAllLengths(t *testing.T) {
 func TestNoFactorSitsOnItsFloor(t *testing.T) {
 	slow.Skip(t)
 	eachDeployment(func(model string, d latency.Deployment) {
-		s, err := Setup(settings(func(s *latency.Settings) { s.ModelName = model }), d)
+		s, err := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }), d)
 		if err != nil {
 			t.Fatal(err)
 		}

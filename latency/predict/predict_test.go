@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-var one = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel: 1}
+var singleRankVLLM = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel: 1}
 
-func settings(change func(*latency.Settings)) latency.Settings {
+func rooflineSettingsWith(change func(*latency.Settings)) latency.Settings {
 	s := latency.Defaults()
 	s.Model, s.GPU, s.ModelName = "roofline", "h100-sxm", "llama-3.1-8b"
 	change(&s)
@@ -23,7 +23,7 @@ func settings(change func(*latency.Settings)) latency.Settings {
 }
 
 func TestAModelDescribesItsHardware(t *testing.T) {
-	m, err := latency.NewFor(settings(func(*latency.Settings) {}), one)
+	m, err := latency.NewFor(rooflineSettingsWith(func(*latency.Settings) {}), singleRankVLLM)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,8 +48,8 @@ func TestFrontEndTimeDefaultsToTheCalibration(t *testing.T) {
 		{func(s *latency.Settings) { s.RequestUs = new(0.0) }, func(ms float64) bool { return ms == 0 }},
 		{func(s *latency.Settings) { s.RequestUs = new(20000.0) }, func(ms float64) bool { return ms == 20 }},
 	} {
-		s := settings(c.change)
-		m, err := latency.NewFor(s, one)
+		s := rooflineSettingsWith(c.change)
+		m, err := latency.NewFor(s, singleRankVLLM)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,12 +75,12 @@ func TestGPUsAndModelsLoadFromFiles(t *testing.T) {
 	if _, err := GPU(odd); err == nil || !strings.Contains(err.Error(), `generation must be ampere, `) {
 		t.Error(err)
 	}
-	m, err := latency.NewFor(settings(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, dir }), one)
+	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, dir }), singleRankVLLM)
 	if err != nil || !strings.HasPrefix(m.Name(), "roofline "+filepath.Base(dir)+" on mine") {
 		t.Error(m, err)
 	}
 	two := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
-	if _, err := latency.NewFor(settings(func(s *latency.Settings) { s.GPU = gpu }), two); err == nil || !strings.Contains(err.Error(), "link_gbps") {
+	if _, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = gpu }), two); err == nil || !strings.Contains(err.Error(), "link_gbps") {
 		t.Errorf("two GPUs without a link: %v", err)
 	}
 }
@@ -98,7 +98,7 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 		"expert_parallel_size": func(s *latency.Settings) { s.ExpertGPUs = -1 },
 		"path":                 func(s *latency.Settings) { s.Path = "x" },
 	} {
-		_, err := latency.NewFor(settings(change), one)
+		_, err := latency.NewFor(rooflineSettingsWith(change), singleRankVLLM)
 		if found := setting.All(err); len(found) != 1 || found[0].Field != field {
 			t.Errorf("%s: %v", field, err)
 		}
@@ -107,14 +107,14 @@ func TestWrongSettingsAreNamed(t *testing.T) {
 
 func TestMemoryFollowsTheSettings(t *testing.T) {
 	m := capacity.Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 2048, MaxSeqs: 256}
-	b, err := Memory(settings(func(s *latency.Settings) { s.GPU = "rtx-4090" }), one, m)
+	b, err := Memory(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = "rtx-4090" }), singleRankVLLM, m)
 	if err != nil || b.Blocks < 2540 || b.Blocks > 2640 { // a real server has 2,588
 		t.Errorf("%+v, %v", b, err)
 	}
 	if text := Explain(&b, 16); !strings.Contains(text, "GB usable − weights 16.1") {
 		t.Error(text)
 	}
-	_, err = Memory(settings(func(s *latency.Settings) { s.ModelName = "llama-3.1-70b" }), one, m)
+	_, err = Memory(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = "llama-3.1-70b" }), singleRankVLLM, m)
 	if short, ok := errors.AsType[*capacity.Shortage](err); !ok || short.TP < 2 {
 		t.Error(err)
 	}
@@ -133,7 +133,7 @@ func priceConfigurations(t *testing.T, dir string) {
 	}
 	four := latency.Deployment{Backend: "vllm", TensorParallel: 4, DataParallel: 1}
 	for _, path := range paths {
-		m, err := latency.NewFor(settings(func(s *latency.Settings) { s.GPU, s.ModelName = "b300-sxm", path }), four)
+		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = "b300-sxm", path }), four)
 		if err != nil {
 			t.Error(err)
 			continue
@@ -172,7 +172,7 @@ func TestFormatsAreReadFromTheirFile(t *testing.T) {
 // Under calibration=engine, a faster GPU gives shorter times and a narrower format faster decodes.
 func TestGPUsAndFormatsCompareByTheirHardware(t *testing.T) {
 	price := func(gpu, weights string) (decode, prefill, front float64) {
-		m, err := latency.NewFor(settings(func(s *latency.Settings) {
+		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) {
 			s.GPU, s.ModelName, s.Weights, s.Calibration = gpu, "llama-3.1-70b", weights, "engine"
 		}), latency.Deployment{Backend: "vllm", TensorParallel: 4, DataParallel: 1})
 		if err != nil {
@@ -234,7 +234,7 @@ func TestFP8IsNeverMuchSlowerThanBF16(t *testing.T) {
 		for _, gpu := range []string{"h100-sxm", "h200-sxm", "b200-sxm"} {
 			for _, model := range []string{"llama-3.1-8b", "llama-3.1-70b"} {
 				for _, ranks := range []int{1, 4, 8} {
-					s := settings(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model })
+					s := rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model })
 					d := latency.Deployment{Backend: engine, TensorParallel: ranks, DataParallel: 1}
 					wide, narrow := price(s, d, "bf16"), price(s, d, "fp8")
 					for i, p := range passes {

@@ -13,7 +13,7 @@ import (
 )
 
 func operatorsOf(t *testing.T, tables ...string) (*Operators, error) {
-	p := newOperators(deployment(t))
+	p := newOperators(smallDeployment(t))
 	var errs []error
 	for _, text := range tables {
 		errs = append(errs, p.readTable("a.csv", strings.NewReader(strings.ReplaceAll(text, " ", "\n")+"\n"), tableFormats))
@@ -77,7 +77,7 @@ func TestConsecutiveDecodesCostWhatTheirPassesDo(t *testing.T) {
 // 100 decodes read 4,096 bytes for each of 8,000 tokens, which takes 978 µs at 3.35 TB/s, or 122 µs within a window of
 // 1,000 tokens. With a window in three layers of four, the mean is 336 µs.
 func TestMeasuredAttentionIsBoundedByTheMeanLayer(t *testing.T) {
-	d, gpu := deployment(t)
+	d, gpu := smallDeployment(t)
 	full, windowed := d.Model.Layers[0], d.Model.Layers[0]
 	full.Count, windowed.Count = 8, 24
 	windowed.Attention.Window = 1000

@@ -137,8 +137,8 @@ func TestInvalidPassTablesAreRejected(t *testing.T) {
 	}
 }
 
-// deployment returns a small model on a GPU.
-func deployment(t testing.TB) (*work.Deployment, *hardware.GPU) {
+// smallDeployment returns a small model on a GPU.
+func smallDeployment(t testing.TB) (*work.Deployment, *hardware.GPU) {
 	t.Helper()
 	m, err := arch.Find("llama-3.1-8b")
 	if err != nil {
@@ -164,7 +164,7 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	}
 	write("dense.csv", "layer,tokens,time_us\nqkv_proj,1,40\nqkv_proj,2,0.001\n")
 	write("attention.csv", "prefill_chunk,kv_prefill,n_decode,kv_decode,time_us\n0,0,1,100,9\n0,0,64,8000,0.5\n")
-	d, g := deployment(t)
+	d, g := smallDeployment(t)
 	write("odd.csv", "layer,tokens,time_us\nqkv_prj,1,40\n")
 	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "odd.csv:2: layer must be one of embedding, ") {
 		t.Error(err)
@@ -202,7 +202,7 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 
 // The skew table slows down unequal decodes only. Without it, the mean length is used.
 func TestTheLongestDecodeDelaysAPass(t *testing.T) {
-	d, g := deployment(t)
+	d, g := smallDeployment(t)
 	folder := t.TempDir()
 	attention := "prefill_chunk,kv_prefill,n_decode,kv_decode,time_us\n0,0,8,1000,500\n0,0,8,4000,1700\n"
 	skew := "n,pc,kp,kv_mean,kv_big,t_mean_us,t_max_us,t_skew_us\n8,0,0,1000,4000,500,1700,800\n8,0,0,3900,4000,1660,1700,1690\n"
@@ -260,7 +260,7 @@ func FuzzReadOperators(f *testing.F) {
 	for _, k := range tableFormats {
 		f.Add([]byte(strings.Join(k.columns, ",") + "\n" + strings.TrimSuffix(strings.Repeat("1,", len(k.columns)), ",") + "\n"))
 	}
-	d, g := deployment(f)
+	d, g := smallDeployment(f)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		p := newOperators(d, g)
 		if p.readTable("o.csv", bytes.NewReader(text), tableFormats) != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-func h100(t testing.TB) *hardware.GPU {
+func mustFindH100(t testing.TB) *hardware.GPU {
 	t.Helper()
 	g, err := hardware.Find("h100-sxm")
 	if err != nil {
@@ -24,12 +24,12 @@ func h100(t testing.TB) *hardware.GPU {
 	return &g
 }
 
-// near reports whether two times are equal up to rounding.
-func near(a, b float64) bool { return math.Abs(a/b-1) < 1e-9 }
+// nearlyEqual reports whether two times are equal up to rounding.
+func nearlyEqual(a, b float64) bool { return math.Abs(a/b-1) < 1e-9 }
 
 // Only sites within two octaves are neighbours.
 func TestShapesAreInterpolatedFromNeighbours(t *testing.T) {
-	s := NewProducts(precision.BF16, h100(t))
+	s := NewProducts(precision.BF16, mustFindH100(t))
 	const launch = 5
 	cost := func(size Size) float64 { return 2 * (launch + s.peakUs(size, 64)) }
 	s.Add(Size{64, 64}, 64, launch) // launch overhead only
@@ -37,7 +37,7 @@ func TestShapesAreInterpolatedFromNeighbours(t *testing.T) {
 		s.Add(Size{n, 8192}, 64, cost(Size{n, 8192}))
 	}
 	between := Size{24000, 8192}
-	if got, from, ok := s.At(between, 64); !ok || !near(got, cost(between)) || from != latency.Interpolated {
+	if got, from, ok := s.At(between, 64); !ok || !nearlyEqual(got, cost(between)) || from != latency.Interpolated {
 		t.Errorf("%v, %v, %v, want %v", got, from, ok, cost(between))
 	}
 	if got, from, ok := s.At(Size{16384, 8192}, 64); !ok || got != cost(Size{16384, 8192}) || from != latency.Exact {
@@ -60,7 +60,7 @@ func TestSlowdownIsExtrapolated(t *testing.T) {
 }
 
 func TestInterpolationNeverExceedsPeak(t *testing.T) {
-	g := h100(t)
+	g := mustFindH100(t)
 	rapid.Check(t, func(t *rapid.T) {
 		s := NewSequences(precision.BF16, 128, 0, g)
 		size := func(name string) Size {
@@ -83,7 +83,7 @@ func TestNeighboursRunTheSameKernel(t *testing.T) {
 		format precision.Format
 		ok     bool
 	}{{precision.FP8Block, false}, {precision.BF16, true}} {
-		s := NewProducts(c.format, h100(t))
+		s := NewProducts(c.format, mustFindH100(t))
 		s.Add(Size{4096, 4096}, 64, 100)
 		if _, _, ok := s.At(Size{4096, 4032}, 64); ok != c.ok {
 			t.Errorf("%s: %v", c.format.Name, ok)
@@ -93,7 +93,7 @@ func TestNeighboursRunTheSameKernel(t *testing.T) {
 
 // Prefill shapes are near if prompts × heads is equal, decode shapes if sequences × KV heads is.
 func TestAttentionNeighboursHaveSimilarOccupancy(t *testing.T) {
-	g, at := h100(t), Size{8, 32, 4}
+	g, at := mustFindH100(t), Size{8, 32, 4}
 	for _, c := range []struct {
 		name       string
 		sites      *Sites
@@ -112,7 +112,7 @@ func TestAttentionNeighboursHaveSimilarOccupancy(t *testing.T) {
 
 // Interpolation follows neighbouring curves at lengths that they measured, and is linear elsewhere.
 func TestGapsFollowNeighbouringCurves(t *testing.T) {
-	s := NewSequences(precision.BF16, 128, 0, h100(t))
+	s := NewSequences(precision.BF16, 128, 0, mustFindH100(t))
 	for _, heads := range []float64{8, 16} {
 		for length, us := range map[float64]float64{1024: 100, 2048: 300, 3072: 400} {
 			s.Add(Size{8, heads, 2}, length, us)
@@ -121,7 +121,7 @@ func TestGapsFollowNeighbouringCurves(t *testing.T) {
 	s.Add(Size{8, 32, 2}, 1024, 200)
 	s.Add(Size{8, 32, 2}, 3072, 800)
 	for length, want := range map[float64]float64{2048: 500 * 300 / 250, 1536: 350} {
-		if got, from, ok := s.At(Size{8, 32, 2}, length); !ok || !near(got, want) || from != latency.Interpolated {
+		if got, from, ok := s.At(Size{8, 32, 2}, length); !ok || !nearlyEqual(got, want) || from != latency.Interpolated {
 			t.Errorf("%v tokens: %v, %v, %v, want %v", length, got, from, ok, want)
 		}
 	}
@@ -133,7 +133,7 @@ const kernelHeader = "op_name,batch_size,isl,step,num_heads,num_key_value_heads,
 // lookup fails so that the roofline takes over.
 func TestAttentionSumsItsKernels(t *testing.T) {
 	dir := t.TempDir()
-	d, g := deployment(t) // 32 heads, 8 KV heads, head size 128
+	d, g := smallDeployment(t) // 32 heads, 8 KV heads, head size 128
 	write := func(rows string) *Operators {
 		if err := os.WriteFile(filepath.Join(dir, "attention.csv"), []byte(kernelHeader+rows), 0o666); err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 	}
 	const prompts, sequences = "context_attention,1,1024,0,32,8,128,bfloat16,0.05\n", "generation_attention,4,1000,24,32,8,128,bfloat16,0.03\n"
 	s := work.Sums{PrefillSeqs: 1, PrefillNew: 1024, PrefillPairs: 1024 * 1025 / 2, DecodeSeqs: 4, DecodeNew: 4, DecodeContext: 4 * 1024}
-	if ms, from, ok := write(prompts + sequences).Attention(&s); !ok || !near(ms, 0.08) || from != latency.Exact {
+	if ms, from, ok := write(prompts + sequences).Attention(&s); !ok || !nearlyEqual(ms, 0.08) || from != latency.Exact {
 		t.Errorf("%v, %v, %v", ms, from, ok)
 	}
 	// The second half of the prompt sees three quarters of the pairs.
@@ -169,7 +169,7 @@ func TestHeldOutKernelsDoNotLeak(t *testing.T) {
 			rows += "generation_attention," + batch + "," + length + ",0,32,8,128,bf16,0.05\n"
 		}
 	}
-	p, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+rows+"generation_attention,8,200,0,32,8,128,bf16,5\n"), h100(t))
+	p, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+rows+"generation_attention,8,200,0,32,8,128,bf16,5\n"), mustFindH100(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,22 +7,22 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// divided returns a model on eight GPUs with a decode context-parallel size.
-func divided(t testing.TB, model, gpu string, dcp int, x work.Indexer) Setup {
+// contextParallelSetup returns a model on eight GPUs with a decode context-parallel size.
+func contextParallelSetup(t testing.TB, model, gpu string, dcp int, x work.Indexer) Setup {
 	l := work.Tensor(8)
 	l.DCP = dcp
-	s := setup(t, model, gpu, "", "vllm", l)
+	s := catalogueSetup(t, model, gpu, "", "vllm", l)
 	s.Deployment.Indexer = x
 	return s
 }
 
 func TestADividedContextCostsAsMuchAsDividedRequests(t *testing.T) {
 	const name = "decode-attention"
-	ranks := price(t, setup(t, "kimi-k2.5", "h200-sxm", "", "vllm", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}))
-	want := sumLinesMs(linesNamed(ranks.Explain(decodes(4, 100000)), name))
+	ranks := mustNewModel(t, catalogueSetup(t, "kimi-k2.5", "h200-sxm", "", "vllm", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}))
+	want := sumLinesMs(linesNamed(ranks.Explain(decodePass(4, 100000)), name))
 	for dcp, times := range map[int][2]float64{8: {0.99, 1.01}, 1: {4, 8}} {
-		m := price(t, divided(t, "kimi-k2.5", "h200-sxm", dcp, work.Indexer{}))
-		if got := sumLinesMs(linesNamed(m.Explain(decodes(32, 100000)), name)) / want; got < times[0] || got > times[1] {
+		m := mustNewModel(t, contextParallelSetup(t, "kimi-k2.5", "h200-sxm", dcp, work.Indexer{}))
+		if got := sumLinesMs(linesNamed(m.Explain(decodePass(32, 100000)), name)) / want; got < times[0] || got > times[1] {
 			t.Errorf("DCP%d: attention takes %.2f times as long as on eight ranks, want %v", dcp, got, times)
 		}
 	}
@@ -50,7 +50,7 @@ func TestOnlyLatentPromptsGatherTheirContext(t *testing.T) {
 		{"qwen3-235b-a22b", "gather-queries", 5000, 94 * 2 * 100 * 2 * 8 * 128},
 	} {
 		got := 0.0
-		for _, l := range linesNamed(price(t, divided(t, c.model, "h200-sxm", 2, work.Indexer{})).Explain(prompt(100, c.before)), c.operator) {
+		for _, l := range linesNamed(mustNewModel(t, contextParallelSetup(t, c.model, "h200-sxm", 2, work.Indexer{})).Explain(prefillPass(100, c.before)), c.operator) {
 			got += l.Message
 		}
 		if got != c.bytes {
@@ -60,13 +60,13 @@ func TestOnlyLatentPromptsGatherTheirContext(t *testing.T) {
 }
 
 func TestLargePassesDivideTheIndexer(t *testing.T) {
-	whole := price(t, divided(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{}))
-	m := price(t, divided(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{DividesQueries: true}))
+	whole := mustNewModel(t, contextParallelSetup(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{}))
+	m := mustNewModel(t, contextParallelSetup(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{DividesQueries: true}))
 	for _, c := range []struct {
 		tokens, before int64
 		shards         float64
 	}{{1024, 120000, 8}, {1023, 120000, 1}, {2048, 0, 1}, {2049, 0, 8}} {
-		p := prompt(c.tokens, c.before)
+		p := prefillPass(c.tokens, c.before)
 		lines := m.Explain(p)
 		got := linesNamed(whole.Explain(p), "index-scores")[0].FLOPs / linesNamed(lines, "index-scores")[0].FLOPs
 		exchanges := linesNamed(lines, "divide-queries") != nil

@@ -13,12 +13,12 @@ func BenchmarkPasses(b *testing.B) {
 		name string
 		s    Setup
 	}{
-		{"dense", setup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4))},
-		{"experts", setup(b, "deepseek-v3", "h200-sxm", "", "sglang", work.Tensor(8))},
-		{"spread-experts", setup(b, "deepseek-v3", "h200-sxm", "", "sglang", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8})},
+		{"dense", catalogueSetup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4))},
+		{"experts", catalogueSetup(b, "deepseek-v3", "h200-sxm", "", "sglang", work.Tensor(8))},
+		{"spread-experts", catalogueSetup(b, "deepseek-v3", "h200-sxm", "", "sglang", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8})},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			m := price(b, c.s)
+			m := mustNewModel(b, c.s)
 			b.ReportAllocs()
 			i := int64(0)
 			for b.Loop() {
@@ -37,8 +37,8 @@ func BenchmarkPasses(b *testing.B) {
 }
 
 func BenchmarkDecodes(b *testing.B) {
-	m := price(b, setup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4)))
-	p, dst := decodes(64, 700), make([]float64, 256)
+	m := mustNewModel(b, catalogueSetup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4)))
+	p, dst := decodePass(64, 700), make([]float64, 256)
 	for b.Loop() {
 		if err := m.Decodes(p, dst); err != nil {
 			b.Fatal(err)

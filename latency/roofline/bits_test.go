@@ -16,9 +16,9 @@ import (
 func TestPricesHaveTheSameBitsEverywhere(t *testing.T) {
 	const want = 0x437abb6463da9f4
 	hash, random := fnv.New64a(), rand.New(rand.NewPCG(1, 2))
-	all := slices.DeleteFunc(deployments(t), func(s Setup) bool { return s.Deployment.DividesTokens() })
+	all := slices.DeleteFunc(representativeSetups(t), func(s Setup) bool { return s.Deployment.DividesTokens() })
 	for _, s := range all {
-		m := price(t, s)
+		m := mustNewModel(t, s)
 		for range 100_000 / len(all) {
 			p := latency.Pass{Window: m.Window()}
 			for range random.IntN(3) {
@@ -30,7 +30,7 @@ func TestPricesHaveTheSameBitsEverywhere(t *testing.T) {
 			}
 			p.Sampled = p.DecodeSeqs + p.PrefillSeqs
 			var bits [8]byte
-			binary.LittleEndian.PutUint64(bits[:], math.Float64bits(cost(t, m, &p)))
+			binary.LittleEndian.PutUint64(bits[:], math.Float64bits(mustPredictMs(t, m, &p)))
 			hash.Write(bits[:])
 		}
 	}

@@ -21,14 +21,14 @@ func TestADenseModelPaysMoreForASequenceOnMoreGPUs(t *testing.T) {
 		{model: "qwen3-30b-a3b", layout: work.Sole(), share: 1},
 		{model: "qwen3-30b-a3b", layout: work.Tensor(2), share: 1},
 	} {
-		s := setup(t, c.model, "h100-sxm", "", "vllm", c.layout)
+		s := catalogueSetup(t, c.model, "h100-sxm", "", "vllm", c.layout)
 		s.WholeSequenceTime = c.whole
-		p := decodes(100, 640)
+		p := decodePass(100, 640)
 		want := 100 * c.share * s.Engine.SequenceMs
-		m := price(t, s)
+		m := mustNewModel(t, s)
 		expect.Near(t, c, m.Parts(p)[Sequences], want)
 
 		s.Factors[Sequences] = 3
-		expect.Near(t, "the calibration is linear", cost(t, price(t, s), p)-cost(t, m, p), 2*want)
+		expect.Near(t, "the calibration is linear", mustPredictMs(t, mustNewModel(t, s), p)-mustPredictMs(t, m, p), 2*want)
 	}
 }

@@ -8,16 +8,16 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// doubled changes the prices of the model that it embeds.
-type doubled struct{ *Model }
+// doubledTimeModel changes the prices of the model that it embeds.
+type doubledTimeModel struct{ *Model }
 
-func (m doubled) Step(ranks []latency.Pass) (latency.Duration, error) {
+func (m doubledTimeModel) Step(ranks []latency.Pass) (latency.Duration, error) {
 	d, err := m.Model.Step(ranks)
 	return latency.Duration{PrefillMs: 2 * d.PrefillMs, DecodeMs: 2 * d.DecodeMs}, err
 }
 
 func TestAnEmbeddingModelKeepsItsOwnPrices(t *testing.T) {
-	m, ranks := doubled{price(t, deployments(t)[3])}, []latency.Pass{*decodes(3, 900), {}}
+	m, ranks := doubledTimeModel{mustNewModel(t, representativeSetups(t)[3])}, []latency.Pass{*decodePass(3, 900), {}}
 	got, err := latency.NewPricer(m).Step(ranks, make([]latency.Duration, 2))
 	if want := stepMs(t, m, ranks...); err != nil || got.Ms() != want {
 		t.Errorf("%v, %v; want %v", got, err, want)
@@ -49,10 +49,10 @@ func drawStep(random *rand.Rand, window int64, seqs []int64, each int64, pads, p
 
 func TestRememberedShapesChangeNoPrice(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	for i, s := range append(deployments(t), wide(t, "vllm", 8, work.Gather, false)) {
+	for i, s := range append(representativeSetups(t), wideEPSetup(t, "vllm", 8, work.Gather, false)) {
 		for _, draft := range []latency.Draft{{}, {Method: []string{"eagle", "mtp"}[i%2], Tokens: 3}} {
 			s.Draft = draft
-			raw, forgetful := price(t, s), price(t, s)
+			raw, forgetful := mustNewModel(t, s), mustNewModel(t, s)
 			forgetful.shapeCache = nil
 			if forgetful.drafter != nil {
 				forgetful.drafter.shapeCache = nil

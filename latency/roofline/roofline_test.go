@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// setup builds a Setup from catalogue names.
-func setup(t testing.TB, model, gpu, weights, engine string, l work.Layout) Setup {
+// catalogueSetup builds a Setup from catalogue names.
+func catalogueSetup(t testing.TB, model, gpu, weights, engine string, l work.Layout) Setup {
 	t.Helper()
 	must := func(err error) {
 		if err != nil {
@@ -39,7 +39,7 @@ func setup(t testing.TB, model, gpu, weights, engine string, l work.Layout) Setu
 	return Setup{GPU: g, Deployment: d, Engine: e, Tables: kernel.BuiltIn(), Factors: Unit()}
 }
 
-func price(t testing.TB, s Setup) *Model {
+func mustNewModel(t testing.TB, s Setup) *Model {
 	t.Helper()
 	m, err := New(s)
 	if err != nil {
@@ -48,7 +48,7 @@ func price(t testing.TB, s Setup) *Model {
 	return m
 }
 
-func decodes(n, context int64) *latency.Pass {
+func decodePass(n, context int64) *latency.Pass {
 	var p latency.Pass
 	for range n {
 		p.AddDecode(context)
@@ -57,13 +57,13 @@ func decodes(n, context int64) *latency.Pass {
 	return &p
 }
 
-func prompt(n, before int64) *latency.Pass {
+func prefillPass(n, before int64) *latency.Pass {
 	p := latency.Pass{Sampled: 1}
 	p.AddPrefill(n, before)
 	return &p
 }
 
-func cost(t interface{ Fatal(...any) }, m *Model, p *latency.Pass) float64 {
+func mustPredictMs(t interface{ Fatal(...any) }, m *Model, p *latency.Pass) float64 {
 	d, err := m.Cost(p)
 	if err != nil {
 		t.Fatal(err)
@@ -74,12 +74,12 @@ func cost(t interface{ Fatal(...any) }, m *Model, p *latency.Pass) float64 {
 // The reference estimates use the same constants with a different exponent and different overheads,
 // so the tolerance is 25 %.
 func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
-	mixed := prompt(1984, 0)
+	mixed := prefillPass(1984, 0)
 	for range 64 {
 		mixed.AddDecode(2048)
 	}
 	mixed.Sampled = 65
-	passes := []*latency.Pass{decodes(1, 2048), decodes(32, 2048), decodes(128, 2048), prompt(2048, 0), prompt(2048, 30720), mixed}
+	passes := []*latency.Pass{decodePass(1, 2048), decodePass(32, 2048), decodePass(128, 2048), prefillPass(2048, 0), prefillPass(2048, 30720), mixed}
 	names := []string{"B1", "B32", "B128", "P2048", "P2048@30k", "mix"}
 	for _, c := range []struct {
 		model, weights, gpu string
@@ -97,9 +97,9 @@ func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
 		{"qwen3-30b-a3b", "", "h100-sxm", 1, []float64{6.9, 25.7, 36.0, 47}},
 		{"qwen3.6-35b-a3b", "", "h100-sxm", 2, []float64{6.0, 14.1, 22.1, 40, 43}}, // its prompts wait for launches
 	} {
-		m := price(t, setup(t, c.model, c.gpu, c.weights, "vllm", work.Tensor(c.tp)))
+		m := mustNewModel(t, catalogueSetup(t, c.model, c.gpu, c.weights, "vllm", work.Tensor(c.tp)))
 		for i, want := range c.want {
-			got := cost(t, m, passes[i])
+			got := mustPredictMs(t, m, passes[i])
 			if testing.Verbose() {
 				t.Logf("%s %s TP%d %s: %.1f ms, want %v (%+.0f %%)", c.model, c.gpu, c.tp, names[i], got, want, 100*(got/want-1))
 			}
@@ -110,8 +110,8 @@ func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
 	}
 }
 
-// draw generates a random pass, including its window sums.
-func draw(t *rapid.T, window int64) *latency.Pass {
+// randomPass generates a random pass, including its window sums.
+func randomPass(t *rapid.T, window int64) *latency.Pass {
 	p := latency.Pass{Window: window}
 	for range rapid.IntRange(0, 3).Draw(t, "prompts") {
 		p.AddPrefill(rapid.Int64Range(1, 4096).Draw(t, "new"), rapid.Int64Range(0, 20000).Draw(t, "before"))
@@ -124,38 +124,38 @@ func draw(t *rapid.T, window int64) *latency.Pass {
 	return &p
 }
 
-// deployments covers each kind of layer and layout.
-func deployments(t testing.TB) []Setup {
+// representativeSetups covers each kind of layer and layout.
+func representativeSetups(t testing.TB) []Setup {
 	expertParallel := work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}
 	return []Setup{
-		setup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole()),
-		setup(t, "llama-3.1-70b", "b200-sxm", "fp8", "trtllm", work.Layout{TP: 4, DP: 1, PP: 2, ExpertTP: 4, ExpertEP: 1}),
-		setup(t, "qwen3-30b-a3b", "a100-sxm-80", "", "plain", work.Sole()),
-		setup(t, "deepseek-v3.2", "h200-sxm", "", "sglang", expertParallel),
-		setup(t, "qwen3.5-397b-a17b", "b200-sxm", "nvfp4", "sglang", work.Tensor(4)),
-		setup(t, "gpt-oss-120b", "h100-sxm", "", "vllm", work.Tensor(2)),
-		setup(t, "gemma-4-26b-a4b", "rtx-pro-6000", "", "vllm-eager", work.Sole()),
-		wide(t, "sglang", 32, work.DeepEP, true),
-		wide(t, "trtllm", 8, work.OneSided, false),
-		divided(t, "kimi-k2.5", "h200-sxm", 8, work.Indexer{}),
-		divided(t, "qwen3-235b-a22b", "h100-sxm", 2, work.Indexer{}),
-		divided(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{FP8: true, DividesQueries: true}),
-		divided(t, "deepseek-v3.2", "b200-sxm", 8, work.Indexer{DividesQueries: true}),
+		catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole()),
+		catalogueSetup(t, "llama-3.1-70b", "b200-sxm", "fp8", "trtllm", work.Layout{TP: 4, DP: 1, PP: 2, ExpertTP: 4, ExpertEP: 1}),
+		catalogueSetup(t, "qwen3-30b-a3b", "a100-sxm-80", "", "plain", work.Sole()),
+		catalogueSetup(t, "deepseek-v3.2", "h200-sxm", "", "sglang", expertParallel),
+		catalogueSetup(t, "qwen3.5-397b-a17b", "b200-sxm", "nvfp4", "sglang", work.Tensor(4)),
+		catalogueSetup(t, "gpt-oss-120b", "h100-sxm", "", "vllm", work.Tensor(2)),
+		catalogueSetup(t, "gemma-4-26b-a4b", "rtx-pro-6000", "", "vllm-eager", work.Sole()),
+		wideEPSetup(t, "sglang", 32, work.DeepEP, true),
+		wideEPSetup(t, "trtllm", 8, work.OneSided, false),
+		contextParallelSetup(t, "kimi-k2.5", "h200-sxm", 8, work.Indexer{}),
+		contextParallelSetup(t, "qwen3-235b-a22b", "h100-sxm", 2, work.Indexer{}),
+		contextParallelSetup(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{FP8: true, DividesQueries: true}),
+		contextParallelSetup(t, "deepseek-v3.2", "b200-sxm", 8, work.Indexer{DividesQueries: true}),
 	}
 }
 
 func TestPriceIsTheSumOfItsLines(t *testing.T) {
 	var models []*Model
-	for _, s := range deployments(t) {
+	for _, s := range representativeSetups(t) {
 		for g := range s.Factors {
 			s.Factors[g] = 0.4 + float64(g)/7 // some of these exceed the GPU's peak
 		}
-		models = append(models, price(t, s))
+		models = append(models, mustNewModel(t, s))
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
-		p := draw(t, m.Window())
-		want := cost(t, m, p)
+		p := randomPass(t, m.Window())
+		want := mustPredictMs(t, m, p)
 		sum := 0.0
 		for _, l := range m.Explain(p) {
 			sum += l.Ms
@@ -168,14 +168,14 @@ func TestPriceIsTheSumOfItsLines(t *testing.T) {
 
 func TestPartsSumToTheUncalibratedPrice(t *testing.T) {
 	var models []*Model
-	for _, s := range deployments(t) {
-		models = append(models, price(t, s))
+	for _, s := range representativeSetups(t) {
+		models = append(models, mustNewModel(t, s))
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
-		p := draw(t, m.Window())
+		p := randomPass(t, m.Window())
 		parts := m.Parts(p)
-		if want := cost(t, m, p); math.Abs(parts.Ms()-want) > 1e-9*want {
+		if want := mustPredictMs(t, m, p); math.Abs(parts.Ms()-want) > 1e-9*want {
 			t.Fatalf("%s: %v ms, parts %v for %+v", m.Name(), want, parts, p)
 		}
 	})
@@ -184,8 +184,8 @@ func TestPartsSumToTheUncalibratedPrice(t *testing.T) {
 // Decodes is bit-identical to repeated calls to Cost.
 func TestDecodesEqualCost(t *testing.T) {
 	var models []*Model
-	for _, s := range deployments(t) {
-		models = append(models, price(t, s))
+	for _, s := range representativeSetups(t) {
+		models = append(models, mustNewModel(t, s))
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
@@ -210,15 +210,15 @@ func TestDecodesEqualCost(t *testing.T) {
 
 // More tokens, longer contexts, less bandwidth or fewer FLOP/s never make a pass faster.
 func TestTimeIsMonotonic(t *testing.T) {
-	all := deployments(t)
+	all := representativeSetups(t)
 	rapid.Check(t, func(t *rapid.T) {
 		s := all[rapid.IntRange(0, len(all)-1).Draw(t, "deployment")]
 		m, err := New(s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := draw(t, m.Window())
-		at := cost(t, m, p)
+		p := randomPass(t, m.Window())
+		at := mustPredictMs(t, m, p)
 		more := *p
 		switch rapid.IntRange(0, 4).Draw(t, "change") {
 		case 0:
@@ -242,7 +242,7 @@ func TestTimeIsMonotonic(t *testing.T) {
 			t.Fatal(err)
 		}
 		// Adding a prompt disables the CUDA graph, so the decodes are no longer padded.
-		if got := cost(t, m, &more); got < at*(1-1e-12) && (p.PrefillNew > 0 || more.PrefillNew == 0) {
+		if got := mustPredictMs(t, m, &more); got < at*(1-1e-12) && (p.PrefillNew > 0 || more.PrefillNew == 0) {
 			t.Fatalf("%s: %v ms for %+v, %v for %+v", m.Name(), at, p, got, more)
 		}
 	})
@@ -251,25 +251,25 @@ func TestTimeIsMonotonic(t *testing.T) {
 // No operator exceeds the GPU's peak, and a single token reads all active weights.
 func TestNothingBeatsTheSpeedOfLight(t *testing.T) {
 	var models []*Model
-	for _, s := range deployments(t) {
-		models = append(models, price(t, s))
+	for _, s := range representativeSetups(t) {
+		models = append(models, mustNewModel(t, s))
 		for g := range s.Factors {
 			s.Factors[g] = 0.2
 		}
-		models = append(models, price(t, s))
+		models = append(models, mustNewModel(t, s))
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
-		p := draw(t, m.Window())
+		p := randomPass(t, m.Window())
 		for _, l := range m.Explain(p) {
 			if l.Ms < l.LimitMs*(1-1e-12) {
 				t.Fatalf("%s: %s takes %v ms, at full speed %v", m.Name(), l.Name, l.Ms, l.LimitMs)
 			}
 		}
 	})
-	m := price(t, setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole()))
+	m := mustNewModel(t, catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole()))
 	weights := 2 * float64(m.deployment.Model.Active()) / m.gpu.Bandwidth * 1e3
-	if got := cost(t, m, decodes(1, 1)); got < weights {
+	if got := mustPredictMs(t, m, decodePass(1, 1)); got < weights {
 		t.Errorf("one token takes %v ms, reading the weights %v", got, weights)
 	}
 }
@@ -277,64 +277,64 @@ func TestNothingBeatsTheSpeedOfLight(t *testing.T) {
 // A mixed pass takes between the maximum and the sum of its parts, unless its decodes re-read the
 // KV cache.
 func TestMixedPassesLieBetweenTheirParts(t *testing.T) {
-	s := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
-	split := price(t, s)
+	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+	split := mustNewModel(t, s)
 	d := *s.Deployment
 	d.UnpackedDecode = true
 	s.Deployment = &d
-	unpacked := price(t, s)
+	unpacked := mustNewModel(t, s)
 	rapid.Check(t, func(t *rapid.T) {
 		n, x := rapid.Int64Range(16, 4000).Draw(t, "new"), rapid.Int64Range(0, 9000).Draw(t, "before")
 		b, k := rapid.Int64Range(1, 200).Draw(t, "decodes"), rapid.Int64Range(1, 9000).Draw(t, "context")
-		pre, dec, mixed := prompt(n, x), decodes(b, k), prompt(n, x)
+		pre, dec, mixed := prefillPass(n, x), decodePass(b, k), prefillPass(n, x)
 		for range b {
 			mixed.AddDecode(k)
 		}
 		mixed.Sampled = b + 1
-		low, high, got := cost(t, split, pre), cost(t, split, dec), cost(t, split, mixed)
+		low, high, got := mustPredictMs(t, split, pre), mustPredictMs(t, split, dec), mustPredictMs(t, split, mixed)
 		if got < max(low, high) || got > low+high {
 			t.Fatalf("prefill %v, decode %v, mixed %v ms", low, high, got)
 		}
-		if cost(t, unpacked, mixed) < got || cost(t, unpacked, dec) != high {
+		if mustPredictMs(t, unpacked, mixed) < got || mustPredictMs(t, unpacked, dec) != high {
 			t.Fatal("UnpackedDecode sped up a mixed pass or changed a decode-only pass")
 		}
 	})
 }
 
 func TestAnEngineCanUnpackTheDecodesOfADeployment(t *testing.T) {
-	mixed := prompt(16, 0)
+	mixed := prefillPass(16, 0)
 	for range 100 {
 		mixed.AddDecode(8000)
 	}
 
-	byEngine := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+	byEngine := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	byEngine.Engine.UnpackedDecode = true
-	byDeployment := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+	byDeployment := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	byDeployment.Deployment.UnpackedDecode = true
 
-	expect.Near(t, "a mixed pass", cost(t, price(t, byEngine), mixed), cost(t, price(t, byDeployment), mixed))
+	expect.Near(t, "a mixed pass", mustPredictMs(t, mustNewModel(t, byEngine), mixed), mustPredictMs(t, mustNewModel(t, byDeployment), mixed))
 	expect.Equal(t, "the caller's deployment", byEngine.Deployment.UnpackedDecode, false)
 }
 
 func TestMemoisationDoesNotChangePrices(t *testing.T) {
-	for _, s := range deployments(t) {
-		used, fresh := price(t, s), price(t, s)
+	for _, s := range representativeSetups(t) {
+		used, fresh := mustNewModel(t, s), mustNewModel(t, s)
 		for n := int64(1); n < 400; n += 13 {
-			cost(t, used, decodes(n, 100))
+			mustPredictMs(t, used, decodePass(n, 100))
 		}
-		if a, b := cost(t, used, decodes(66, 900)), cost(t, fresh, decodes(66, 900)); a != b {
+		if a, b := mustPredictMs(t, used, decodePass(66, 900)), mustPredictMs(t, fresh, decodePass(66, 900)); a != b {
 			t.Errorf("%s: %v and %v", used.Name(), a, b)
 		}
 	}
 }
 
 func TestPricesDoNotAllocate(t *testing.T) {
-	for _, s := range deployments(t) {
-		m, mixed, dst := price(t, s), prompt(512, 100), make([]float64, 16)
+	for _, s := range representativeSetups(t) {
+		m, mixed, dst := mustNewModel(t, s), prefillPass(512, 100), make([]float64, 16)
 		mixed.AddDecode(700)
-		cost(t, m, mixed)
-		cost(t, m, decodes(40, 700))
-		p := decodes(40, 700)
+		mustPredictMs(t, m, mixed)
+		mustPredictMs(t, m, decodePass(40, 700))
+		p := decodePass(40, 700)
 		if n := testing.AllocsPerRun(10, func() {
 			if _, err := m.Cost(mixed); err != nil {
 				t.Fatal(err)
@@ -350,12 +350,12 @@ func TestPricesDoNotAllocate(t *testing.T) {
 
 func TestSharesAreThoseOfTheLines(t *testing.T) {
 	var models []*Model
-	for _, s := range deployments(t) {
-		models = append(models, price(t, s))
+	for _, s := range representativeSetups(t) {
+		models = append(models, mustNewModel(t, s))
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
-		p := draw(t, m.Window())
+		p := randomPass(t, m.Window())
 		var want latency.Shares
 		for _, l := range m.Explain(p) {
 			want[l.From] += l.Ms

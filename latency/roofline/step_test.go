@@ -19,7 +19,7 @@ func stepMs(t *testing.T, m latency.Model, ranks ...latency.Pass) float64 {
 }
 
 func TestRanksShareTheirExperts(t *testing.T) {
-	m, busy := price(t, deployments(t)[3]), prompt(2048, 0)
+	m, busy := mustNewModel(t, representativeSetups(t)[3]), prefillPass(2048, 0)
 	all := stepMs(t, m, slices.Repeat([]latency.Pass{*busy}, 8)...)
 	ranks := make([]latency.Pass, 8)
 	ranks[5] = *busy
@@ -29,15 +29,15 @@ func TestRanksShareTheirExperts(t *testing.T) {
 	for _, l := range lines {
 		sum += l.Ms
 	}
-	if all != cost(t, m, busy) || one > 0.9*all || slowest != 5 || math.Abs(sum/one-1) > 1e-9 {
+	if all != mustPredictMs(t, m, busy) || one > 0.9*all || slowest != 5 || math.Abs(sum/one-1) > 1e-9 {
 		t.Errorf("8 busy ranks %v ms, one %v (rank %d, lines %v)", all, one, slowest, sum)
 	}
 }
 
 func TestStepDecodesEqualStep(t *testing.T) {
-	for _, raw := range []latency.Model{price(t, deployments(t)[3]), price(t, wide(t, "sglang", 32, work.DeepEP, true)), latency.Polynomial{}} {
+	for _, raw := range []latency.Model{mustNewModel(t, representativeSetups(t)[3]), mustNewModel(t, wideEPSetup(t, "sglang", 32, work.DeepEP, true)), latency.Polynomial{}} {
 		m, err := latency.Scale(raw, 1.7, 3)
-		ranks, dst := []latency.Pass{*decodes(3, 900), {}, *decodes(40, 60), {}}, make([]float64, 30)
+		ranks, dst := []latency.Pass{*decodePass(3, 900), {}, *decodePass(40, 60), {}}, make([]float64, 30)
 		ranks[0].PoolTokens, ranks[2].PoolTokens = 9000, 9000
 		if err != nil || latency.StepDecodes(m, ranks, dst) != nil {
 			t.Fatal(err)
@@ -54,7 +54,7 @@ func TestStepDecodesEqualStep(t *testing.T) {
 }
 
 func TestAStretchPricesThePaddingOfIdleRanks(t *testing.T) {
-	m := price(t, wide(t, "vllm", 8, work.Gather, false))
+	m := mustNewModel(t, wideEPSetup(t, "vllm", 8, work.Gather, false))
 	ranks, got := []latency.Pass{{}, {}, {Padded: 64}, {Padded: 64}}, make([]float64, 1)
 	err := m.StepDecodes(ranks, got)
 	if want := stepMs(t, m, ranks...); err != nil || got[0] != want {
@@ -64,11 +64,11 @@ func TestAStretchPricesThePaddingOfIdleRanks(t *testing.T) {
 
 // Drafts cost as much as other tokens, but share one read of the context.
 func TestVerifiedDraftsAreTokens(t *testing.T) {
-	m, verify := price(t, deployments(t)[0]), latency.Pass{Sampled: 64}
+	m, verify := mustNewModel(t, representativeSetups(t)[0]), latency.Pass{Sampled: 64}
 	for range 64 {
 		verify.AddVerify(4, 4000)
 	}
-	got, few, many := m.Parts(&verify), m.Parts(decodes(64, 4000)), m.Parts(decodes(256, 4000))
+	got, few, many := m.Parts(&verify), m.Parts(decodePass(64, 4000)), m.Parts(decodePass(256, 4000))
 	if got[Compute] != many[Compute] || got[Head] != many[Head] || got[Decode] <= few[Decode] || got[Decode] > 1.1*few[Decode] {
 		t.Errorf("%v\n64 decodes %v\n256 decodes %v", got, few, many)
 	}

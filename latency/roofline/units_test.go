@@ -28,7 +28,7 @@ func TestPresetsAreWrittenInMicroseconds(t *testing.T) {
 func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
 	// One token reads 8 experts in each of 48 layers. An expert has three matrices of 2,048 by 768 in BF16.
 	const bytes = 8 * 48 * 3 * 2048 * 768 * 2
-	m := price(t, setup(t, "qwen3-30b-a3b", "h100-sxm", "bf16", "plain", work.Sole()))
+	m := mustNewModel(t, catalogueSetup(t, "qwen3-30b-a3b", "h100-sxm", "bf16", "plain", work.Sole()))
 	all := make([]int, 128)
 	for i := range all {
 		all[i] = i
@@ -55,12 +55,12 @@ func (measuredTable) Attention(s *work.Sums) (float64, latency.Provenance, bool)
 }
 
 func TestMeasuredOperatorsTakeThePlaceOfLaws(t *testing.T) {
-	s := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	s.Measured = measuredTable{}
-	m, p := price(t, s), decodes(2, 500)
+	m, p := mustNewModel(t, s), decodePass(2, 500)
 	shares := m.Shares(p)
 	expect.Near(t, "four GEMMs and attention in 32 layers", shares[latency.Interpolated], 32*9)
-	expect.Near(t, "the pass", cost(t, m, p), 32*9+shares[latency.Analytic])
+	expect.Near(t, "the pass", mustPredictMs(t, m, p), 32*9+shares[latency.Analytic])
 	later := make([]float64, 3)
 	expect.NoError(t, m.Decodes(p, later))
 	expect.Near(t, "two passes later", later[2]-later[0], 32*0.004)
@@ -68,33 +68,33 @@ func TestMeasuredOperatorsTakeThePlaceOfLaws(t *testing.T) {
 	expect.Same(t, "left to laws", fmt.Sprint(m.WithoutTable(p), name), "[head]head")
 	expect.Says(t, "described", m.Name()+m.Predicts(), "table, else roofline*measured operators and")
 
-	s = setup(t, "qwen3-30b-a3b", "h100-sxm", "", "plain", work.Sole())
+	s = catalogueSetup(t, "qwen3-30b-a3b", "h100-sxm", "", "plain", work.Sole())
 	s.Measured = measuredTable{}
-	expect.Near(t, "48 layers of experts", price(t, s).expertMs(3, 4), 96)
+	expect.Near(t, "48 layers of experts", mustNewModel(t, s).expertMs(3, 4), 96)
 }
 
 func TestDraftsAddThePassesOfTheirModel(t *testing.T) {
 	for _, method := range []string{"eagle", "dflash"} {
-		s := setup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
-		withoutMs := cost(t, price(t, s), decodes(2, 500))
+		s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
+		withoutMs := mustPredictMs(t, mustNewModel(t, s), decodePass(2, 500))
 		s.Draft = latency.Draft{Method: method, Tokens: 3}
-		m, p := price(t, s), decodes(2, 500)
+		m, p := mustNewModel(t, s), decodePass(2, 500)
 		s.Deployment, s.Draft = s.Deployment.Drafter(s.Draft), latency.Draft{}
-		draftMs := 3 * cost(t, price(t, s), p)
+		draftMs := 3 * mustPredictMs(t, mustNewModel(t, s), p)
 		if method == "dflash" {
 			block := *p
 			block.DecodeNew = 8
-			draftMs = cost(t, price(t, s), &block)
+			draftMs = mustPredictMs(t, mustNewModel(t, s), &block)
 		}
-		expect.Near(t, method, cost(t, m, p), withoutMs+draftMs)
+		expect.Near(t, method, mustPredictMs(t, m, p), withoutMs+draftMs)
 		parts := m.Parts(p)
 		expect.Near(t, "its parts", parts.Ms(), withoutMs+draftMs)
 		later := make([]float64, 2)
 		expect.NoError(t, m.Decodes(p, later))
 		p.Advance(1)
-		expect.Near(t, "the next pass", later[1], cost(t, m, p))
+		expect.Near(t, "the next pass", later[1], mustPredictMs(t, m, p))
 	}
-	mixed := decodes(1, 50)
+	mixed := decodePass(1, 50)
 	mixed.AddPrefill(20, 7)
 	for sampled, want := range map[int64]int64{1: 50, 2: 77} {
 		mixed.Sampled = sampled
@@ -121,11 +121,11 @@ func TestKernelsFollowTheEngineAndItsVersion(t *testing.T) {
 		"b200-sxm nvfp4 vllm": "", "b200-sxm nvfp4 sglang-0.4": "", "h100-sxm fp8 vllm-0.12": "",
 	} {
 		words := strings.Fields(what)
-		s := setup(t, "qwen3-30b-a3b", words[0], words[1], words[2], work.Sole())
+		s := catalogueSetup(t, "qwen3-30b-a3b", words[0], words[1], words[2], work.Sole())
 		expect.Same(t, what, s.moeBackend(), want)
 	}
 	for engine, want := range map[string]awqKernel{"sglang": awqUnpacking, "vllm-0.8": awqTiled, "vllm": awqMarlin, "trtllm-1.0": awqMarlin} {
-		s := setup(t, "llama-3.1-8b", "h100-sxm", "int4", engine, work.Sole())
+		s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "int4", engine, work.Sole())
 		s.LinearBackend = "awq"
 		expect.Same(t, engine, s.awqKernel(), want)
 	}
@@ -138,23 +138,23 @@ func TestKernelsFollowTheEngineAndItsVersion(t *testing.T) {
 func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 	for what, ceiling := range map[string]float64{"h100-sxm vllm": 1.5, "h100-sxm vllm-0.8": 3, "mi300x vllm": 3, "h20 vllm": 3} {
 		gpu, engine, _ := strings.Cut(what, " ")
-		s := setup(t, "llama-3.1-8b", gpu, "", engine, work.Sole())
+		s := catalogueSetup(t, "llama-3.1-8b", gpu, "", engine, work.Sole())
 		s.Calibrate(true)
 		floors := s.Floors()
 		expect.Same(t, what, s.Ceilings()[Memory], ceiling)
 		for _, g := range []Group{Compute, Memory, Context, Decode} {
 			expect.Same(t, what+" "+g.String(), 0.2 < floors[g] && floors[g] <= 1 && floors[g] <= s.Factors[g] && s.Factors[g] <= ceiling, true)
 		}
-		expect.Says(t, what, price(t, s).Predicts(), "calibrated on served runs*ms in front of the engine")
+		expect.Says(t, what, mustNewModel(t, s).Predicts(), "calibrated on served runs*ms in front of the engine")
 	}
-	s := setup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole())
+	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole())
 	law, err := s.Tables.Law(work.GEMM, &s.GPU, precision.BF16, "")
 	expect.NoError(t, err)
 	expect.Near(t, "the floor of reads", s.Floors()[Memory], min(law.Memory/0.97, maxFloor))
 	s.Weigh(nil, s.Scope())
 	expect.Same(t, "without terms", fmt.Sprint(s.Factors[Compute], s.FrontMs), fmt.Sprint(1, FrontMs))
 
-	s = setup(t, "llama-3.1-8b", "h20", "", "vllm", work.Sole())
+	s = catalogueSetup(t, "llama-3.1-8b", "h20", "", "vllm", work.Sole())
 	s.adaptToH20()
 	floor := s.Floors()[Compute]
 	expect.Same(t, "the H20 loses a quarter as much", fmt.Sprintf("%.2f", (s.Factors[Compute]-floor)/(1-floor)), "0.25")
@@ -165,11 +165,11 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 }
 
 func TestADeploymentIsDescribedByWhatMayNotHaveBeenMeasured(t *testing.T) {
-	s := setup(t, "deepseek-v3.2", "h200-sxm", "", "vllm", work.Tensor(8))
+	s := catalogueSetup(t, "deepseek-v3.2", "h200-sxm", "", "vllm", work.Tensor(8))
 	expect.Same(t, "sparse", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Sparse, calibration.Tensor))
 	l := work.Tensor(16)
 	l.DCP = 2
-	s = setup(t, "llama-3.1-70b", "h200-sxm", "", "vllm", l)
+	s = catalogueSetup(t, "llama-3.1-70b", "h200-sxm", "", "vllm", l)
 	s.Draft.Tokens = 1
 	expect.Same(t, "divided", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Speculative|calibration.DividedContext, calibration.MultiNode))
 }
@@ -185,7 +185,7 @@ func TestConvertingWeightsSlowsLargeProductsOnTheA100(t *testing.T) {
 	} {
 		words := strings.Fields(what)
 		ms := func(weights string) float64 {
-			s := setup(t, "llama-3.1-8b", words[0], weights, words[2], work.Sole())
+			s := catalogueSetup(t, "llama-3.1-8b", words[0], weights, words[2], work.Sole())
 			s.LinearBackend = words[3]
 			m, err := New(s)
 			expect.NoError(t, err)

@@ -17,8 +17,8 @@ var (
 	randomTokens = qwenExperts.Curve(work.Random)
 )
 
-// placed places the experts using the profile by and routes with the profile tokens.
-func placed(t *testing.T, e latency.Experts, ranks int, by, tokens *latency.RoutingProfile) *work.Placement {
+// mustPlaceExperts places the experts using the profile by and routes with the profile tokens.
+func mustPlaceExperts(t *testing.T, e latency.Experts, ranks int, by, tokens *latency.RoutingProfile) *work.Placement {
 	t.Helper()
 	tokens, err := qwenExperts.Probabilities(tokens)
 	if err != nil {
@@ -51,7 +51,7 @@ func within5Percent(t *testing.T, what string, got, want float64) {
 }
 
 func TestPublishedDistinctExperts(t *testing.T) {
-	text, random := placed(t, latency.Experts{}, 1, realTokens, realTokens), placed(t, latency.Experts{}, 1, realTokens, randomTokens)
+	text, random := mustPlaceExperts(t, latency.Experts{}, 1, realTokens, realTokens), mustPlaceExperts(t, latency.Experts{}, 1, realTokens, randomTokens)
 	distinct := func(l work.Load) float64 { return l.Distinct }
 	within5Percent(t, "real tokens", slowestRank(text, 0, 32, distinct), 117.27)
 	within5Percent(t, "random tokens", slowestRank(random, 0, 32, distinct), 94.53)
@@ -67,7 +67,7 @@ func TestPublishedBusiestRank(t *testing.T) {
 	const prompt, slope = 1000, 2.21
 	withShare := func(first float64) float64 {
 		row := append(slices.Repeat([]float64{first}, 128), slices.Repeat([]float64{1 - first}, 128)...)
-		p := placed(t, latency.Experts{}, 2, realTokens, &latency.RoutingProfile{Prefill: [][]float64{row}})
+		p := mustPlaceExperts(t, latency.Experts{}, 2, realTokens, &latency.RoutingProfile{Prefill: [][]float64{row}})
 		return slowestRank(p, 32*prompt, 0, func(l work.Load) float64 { return 1 + slope*l.Pairs/(8*prompt) })
 	}
 	within5Percent(t, "prefill", withShare(0.8)/withShare(0.515), 1.54)
@@ -76,11 +76,11 @@ func TestPublishedBusiestRank(t *testing.T) {
 func TestPublishedExpertsInHostMemory(t *testing.T) {
 	cost := func(l work.Load) float64 { return 4 + l.Host + (l.Distinct-l.Host)/55 } // in reads over PCIe 5
 	half, unrelated := latency.Experts{InHost: 128}, qwenExperts.Curve(work.Uniform)
-	text, random := placed(t, half, 1, unrelated, realTokens), placed(t, half, 1, unrelated, randomTokens)
+	text, random := mustPlaceExperts(t, half, 1, unrelated, realTokens), mustPlaceExperts(t, half, 1, unrelated, randomTokens)
 	for batch, want := range map[int64]float64{1: 1, 16: 0.90, 32: 0.82} {
 		within5Percent(t, "decode", slowestRank(random, 0, batch, cost)/slowestRank(text, 0, batch, cost), want)
 	}
-	text, random = placed(t, half, 1, randomTokens, realTokens), placed(t, half, 1, randomTokens, randomTokens)
+	text, random = mustPlaceExperts(t, half, 1, randomTokens, realTokens), mustPlaceExperts(t, half, 1, randomTokens, randomTokens)
 	ratio := func(tokens int64) float64 {
 		return slowestRank(random, tokens, 0, cost) / slowestRank(text, tokens, 0, cost)
 	}
@@ -92,7 +92,7 @@ func TestPublishedExpertsInHostMemory(t *testing.T) {
 func TestBalancingAndCopiesRelieveTheBusiestRank(t *testing.T) {
 	last := math.Inf(1)
 	for _, e := range []latency.Experts{{Placement: "hot"}, {}, {Placement: "balanced"}, {Placement: "balanced", Redundant: 64}} {
-		pairs := slowestRank(placed(t, e, 32, randomTokens, randomTokens), 1000, 1000, func(l work.Load) float64 { return l.Pairs })
+		pairs := slowestRank(mustPlaceExperts(t, e, 32, randomTokens, randomTokens), 1000, 1000, func(l work.Load) float64 { return l.Pairs })
 		if pairs >= last || pairs < 2000*8/32 {
 			t.Errorf("%+v: %v pairs after %v", e, pairs, last)
 		}

@@ -33,7 +33,7 @@ func TestAttentionReadsOnlyItsWindow(t *testing.T) {
 func TestADividedContextExchangesQueriesAndOutputs(t *testing.T) {
 	l := Tensor(8)
 	l.DCP = 4
-	d := deploy(t, "deepseek-v3.2", l)
+	d := catalogueDeployment(t, "deepseek-v3.2", l)
 	d.Indexer.DividesQueries = true
 	// The 16 heads of a GPU have queries of 576 numbers and outputs of 512. The indexer selects 2,048 tokens.
 	const query, output, candidates = 16 * 576 * 2, 16 * 512 * 2, 2048 * 8
@@ -45,12 +45,12 @@ func TestADividedContextExchangesQueriesAndOutputs(t *testing.T) {
 			{Name: "gather-context", Message: 2000 * 1152}, {Name: "gather-candidates", Message: 2 * candidates * 4}, {Name: "gather-queries", Message: 2 * query * 4}, merge,
 		},
 	} {
-		p := decodes(2, 10)
+		p := decodePass(2, 10)
 		p.AddPrefill(tokens, 2000)
 		s := Of(&p, 1)
 		expect.Same(t, tokens, messagesOf(d.AttentionMessages(&s, nil))[:len(want)], messagesOf(want))
 	}
-	plain := deploy(t, "llama-3.1-8b", Tensor(8))
+	plain := catalogueDeployment(t, "llama-3.1-8b", Tensor(8))
 	expect.Same(t, "divides", []bool{d.DividesTokens(), plain.DividesTokens()}, []bool{true, false})
 	expect.Same(t, "four heads of 128", fmt.Sprint(plain.headBytes(&plain.Model.Layers[0].Attention)), "1024 1024")
 }
@@ -59,7 +59,7 @@ func TestSumsStandForOneChunkAndForDrafts(t *testing.T) {
 	s := Sums{PrefillSeqs: 2, PrefillNew: 1024, PrefillBefore: 3072, PrefillPairs: 800, DecodeSeqs: 2, DecodeNew: 6, DecodeContext: 10}
 	expect.Same(t, "index pairs", []float64{s.IndexPairs(4, 2047), s.IndexPairs(4, 2048)}, []float64{230, 830})
 	expect.Same(t, "short prompts", fmt.Sprint(s.Chunk()), "40 0")
-	p := prompt(4, 7)
+	p := prefillPass(4, 7)
 	s = Of(&p, 1)
 	expect.Same(t, "one chunk", fmt.Sprint(s.Chunk()), "4 7")
 	expect.Same(t, "no chunk", fmt.Sprint(new(Sums).Chunk()), "0 0")
@@ -84,7 +84,7 @@ func TestATokenIsSentToTheGPUsOfItsExperts(t *testing.T) {
 		dispatch, _ := Route{Method: OneSided, GPUs: 2, Experts: 2, TopK: 2}.Ops(128, format)
 		expect.Same(t, format.Name, dispatch.Message, want)
 	}
-	d := deploy(t, "deepseek-v3", Layout{TP: 2, DP: 4, PP: 1, ExpertTP: 1, ExpertEP: 8})
+	d := catalogueDeployment(t, "deepseek-v3", Layout{TP: 2, DP: 4, PP: 1, ExpertTP: 1, ExpertEP: 8})
 	d.Exchange = DeepEP
 	combine := d.ExchangeOps(10, false, nil)[1]
 	expect.Same(t, "five tokens to seven other GPUs", fmt.Sprint(combine.Times, combine.Message), fmt.Sprint(58, 5*7*7168*2))
@@ -94,10 +94,10 @@ func TestATokenIsSentToTheGPUsOfItsExperts(t *testing.T) {
 
 func TestADraftModelHasTheTargetsFullAttention(t *testing.T) {
 	for method, want := range map[string]string{"mtp": "1 0 128 0", "eagle": "1 0 0 11520", "dflash": "5 0 0 11520"} {
-		l := deploy(t, "gpt-oss-120b", Sole()).Drafter(latency.Draft{Method: method, Tokens: 1}).Model.Layers[0]
+		l := catalogueDeployment(t, "gpt-oss-120b", Sole()).Drafter(latency.Draft{Method: method, Tokens: 1}).Model.Layers[0]
 		expect.Same(t, method, fmt.Sprint(l.Count, l.Attention.Window, l.FFN.Experts, l.FFN.Width), want)
 	}
-	d := deploy(t, "deepseek-v3", Tensor(8))
+	d := catalogueDeployment(t, "deepseek-v3", Tensor(8))
 	expect.Same(t, "experts after dense layers", d.Drafter(latency.Draft{Method: "mtp", Tokens: 1}).Model.MoE(), true)
 	expect.Same(t, "none", d.Drafter(latency.Draft{Method: "ngram", Tokens: 1}) == nil && d.Drafter(latency.Draft{Method: "mtp"}) == nil, true)
 }

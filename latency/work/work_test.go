@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// deploy shards a catalogue model, with a bf16 cache and uniform routing.
-func deploy(t testing.TB, model string, l Layout) *Deployment {
+// catalogueDeployment shards a catalogue model, with a bf16 cache and uniform routing.
+func catalogueDeployment(t testing.TB, model string, l Layout) *Deployment {
 	t.Helper()
 	m, err := arch.Find(model)
 	if err != nil {
@@ -26,29 +26,29 @@ func deploy(t testing.TB, model string, l Layout) *Deployment {
 	return d
 }
 
-// decodes returns a pass of n decodes with the given context length.
-func decodes(n, context int64) latency.Pass {
+// decodePass returns a pass of n decodes with the given context length.
+func decodePass(n, context int64) latency.Pass {
 	return latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: n * context, Sampled: n}
 }
 
-// prompt returns a pass with one prefill chunk of n tokens after a cached prefix.
-func prompt(n, before int64) latency.Pass {
+// prefillPass returns a pass with one prefill chunk of n tokens after a cached prefix.
+func prefillPass(n, before int64) latency.Pass {
 	p := latency.Pass{Sampled: 1}
 	p.AddPrefill(n, before)
 	return p
 }
 
-// group holds the totals of one kind of operator.
-type group struct{ flops, bytes float64 }
+// opTotals holds the totals of one kind of operator.
+type opTotals struct{ flops, bytes float64 }
 
-// sums totals FLOPs and weight or cache bytes by operator kind. It also returns all-reduce bytes.
-func sums(d *Deployment, p latency.Pass) (map[string]group, float64) {
+// totalsByOpKind totals FLOPs and weight or cache bytes by operator kind. It also returns all-reduce bytes.
+func totalsByOpKind(d *Deployment, p latency.Pass) (map[string]opTotals, float64) {
 	s := Of(&p, 1)
 	columns := map[string]string{
 		"qkv": "projections", "output": "projections", "mlp-up": "mlp", "mlp-down": "mlp", "experts": "mlp",
 		"context-attention": "prefill", "decode-attention": "decode", "head": "head",
 	}
-	got, message := map[string]group{}, 0.0
+	got, message := map[string]opTotals{}, 0.0
 	for _, o := range d.Ops(&s, nil) {
 		if o.Class == AllReduce {
 			message += float64(o.Times) * o.Message
@@ -63,8 +63,8 @@ func sums(d *Deployment, p latency.Pass) (map[string]group, float64) {
 	return got, message
 }
 
-// near reports whether got equals want to four significant digits.
-func near(got, want float64) bool {
+// equalToFourDigits reports whether got equals want to four significant digits.
+func equalToFourDigits(got, want float64) bool {
 	if want == 0 {
 		return got == 0
 	}
@@ -74,7 +74,7 @@ func near(got, want float64) bool {
 
 // Figures are GFLOP and GB per GPU.
 func TestWorkMatchesWorkedExamples(t *testing.T) {
-	mixed := prompt(1984, 0)
+	mixed := prefillPass(1984, 0)
 	for range 64 {
 		mixed.AddDecode(2048)
 	}
@@ -83,32 +83,32 @@ func TestWorkMatchesWorkedExamples(t *testing.T) {
 		model     string
 		layout    Layout
 		pass      latency.Pass
-		want      map[string]group
+		want      map[string]opTotals
 		messageMB float64
 	}{
-		{"llama-3.1-8b", Sole(), decodes(32, 2048), map[string]group{
+		{"llama-3.1-8b", Sole(), decodePass(32, 2048), map[string]opTotals{
 			"projections": {85.9, 2.684}, "decode": {34.36, 8.590}, "mlp": {360.8, 11.27}, "head": {33.62, 1.051}}, 0},
-		{"llama-3.1-8b", Sole(), prompt(2048, 0), map[string]group{
+		{"llama-3.1-8b", Sole(), prefillPass(2048, 0), map[string]opTotals{
 			"projections": {5498, 2.684}, "prefill": {1100, 0.268}, "mlp": {23090, 11.27}}, 0},
-		{"llama-3.1-8b", Sole(), mixed, map[string]group{
+		{"llama-3.1-8b", Sole(), mixed, map[string]opTotals{
 			"projections": {5498, 2.684}, "prefill": {1032, 0.260}, "decode": {68.7, 17.18}, "mlp": {23090, 11.27}, "head": {68.29, 1.051}}, 0},
-		{"llama-3.1-70b", Tensor(4), decodes(32, 2048), map[string]group{
+		{"llama-3.1-70b", Tensor(4), decodePass(32, 2048), map[string]opTotals{
 			"projections": {193.3, 6.040}, "decode": {42.95, 5.369}, "mlp": {901.9, 28.19}, "head": {16.81, 0.525}}, 83.9},
-		{"llama-3.1-70b", Tensor(4), prompt(2048, 30720), map[string]group{
+		{"llama-3.1-70b", Tensor(4), prefillPass(2048, 30720), map[string]opTotals{
 			"projections": {12370, 6.040}, "prefill": {42610, 2.684}, "mlp": {57720, 28.19}}, 5369},
-		{"qwen3-14b", Sole(), decodes(32, 2048), map[string]group{
+		{"qwen3-14b", Sole(), decodePass(32, 2048), map[string]opTotals{
 			"projections": {161.1, 5.033}, "decode": {53.69, 10.74}, "mlp": {684.5, 21.39}, "head": {49.79, 1.556}}, 0},
-		{"qwen3-30b-a3b", Sole(), decodes(32, 2048), map[string]group{
+		{"qwen3-30b-a3b", Sole(), decodePass(32, 2048), map[string]opTotals{
 			"projections": {57.98, 1.812}, "decode": {51.54, 6.442}, "mlp": {116, 50.63}, "head": {19.91, 0.622}}, 0},
 	} {
-		got, message := sums(deploy(t, c.model, c.layout), c.pass)
+		got, message := totalsByOpKind(catalogueDeployment(t, c.model, c.layout), c.pass)
 		for column, want := range c.want {
 			g := got[column]
-			if !near(g.flops/1e9, want.flops) && math.Abs(g.flops/1e9-want.flops) > 0.06 || math.Abs(g.bytes/1e9/want.bytes-1) > 2e-3 {
+			if !equalToFourDigits(g.flops/1e9, want.flops) && math.Abs(g.flops/1e9-want.flops) > 0.06 || math.Abs(g.bytes/1e9/want.bytes-1) > 2e-3 {
 				t.Errorf("%s %s, %s: %.5g GFLOP, %.5g GB, want %v", c.model, c.layout, column, g.flops/1e9, g.bytes/1e9, want)
 			}
 		}
-		if !near(message/1e6, c.messageMB) {
+		if !equalToFourDigits(message/1e6, c.messageMB) {
 			t.Errorf("%s %s: %.5g MB in all-reduces, want %v", c.model, c.layout, message/1e6, c.messageMB)
 		}
 	}
@@ -222,11 +222,11 @@ func TestWindowsOfEqualSequencesNeedNoSums(t *testing.T) {
 
 // The FLOPs of all tensor-parallel shards add up to the single-GPU FLOPs.
 func TestShardsSumUpToTheWhole(t *testing.T) {
-	p := prompt(700, 300)
+	p := prefillPass(700, 300)
 	p.AddDecode(900)
-	whole, _ := sums(deploy(t, "llama-3.1-70b", Sole()), p)
+	whole, _ := totalsByOpKind(catalogueDeployment(t, "llama-3.1-70b", Sole()), p)
 	for _, tp := range []int{2, 4, 8} {
-		part, _ := sums(deploy(t, "llama-3.1-70b", Tensor(tp)), p)
+		part, _ := totalsByOpKind(catalogueDeployment(t, "llama-3.1-70b", Tensor(tp)), p)
 		for column, w := range whole {
 			if got := part[column].flops * float64(tp); math.Abs(got/w.flops-1) > 1e-12 {
 				t.Errorf("TP%d, %s: %v FLOP, want %v", tp, column, got, w.flops)
@@ -249,7 +249,7 @@ func TestLayoutsThatDoNotFitAreRefused(t *testing.T) {
 
 // Every operator of every catalogue model has a finite, positive cost.
 func TestOperatorsHaveSizes(t *testing.T) {
-	p := prompt(500, 1000)
+	p := prefillPass(500, 1000)
 	for range 20 {
 		p.AddDecode(3000)
 	}
@@ -297,12 +297,12 @@ func TestTheBusiestRankFollowsNormalOrderStatistics(t *testing.T) {
 // parameter costs two FLOPs per token.
 func TestMatrixFLOPsMatchActiveParameters(t *testing.T) {
 	const batch = 1024
-	p := decodes(batch, 10)
+	p := decodePass(batch, 10)
 	for _, name := range []string{
 		"deepseek-v4.1-flash", "mistral-large-4", "hy4-flash", "longcat-2.0", "step-5", "ernie-5.5-flash",
 		"inkling-2-mini", "intern-s2-mobius", "k2-horizon-mova-36b-a4b", "ling-3.1-flash",
 	} {
-		d, s, flops := deploy(t, name, Sole()), Of(&p, 1), 0.0
+		d, s, flops := catalogueDeployment(t, name, Sole()), Of(&p, 1), 0.0
 		for _, o := range d.Ops(&s, nil) {
 			if o.Class == GEMM || o.Class == Experts {
 				flops += float64(o.Times) * o.FLOPs
@@ -320,8 +320,8 @@ func TestReplayLayersSkipAllButTheLastWindow(t *testing.T) {
 		model        string
 		tokens, want int64
 	}{{"deepseek-v4.1-flash", 100, 0}, {"deepseek-v4.1-flash", 4128, 1900}, {"deepseek-v4-flash", 4128, 0}} {
-		p := prompt(c.tokens, 0)
-		if got := deploy(t, c.model, Sole()).SkippedPrefill(&p); got != c.want {
+		p := prefillPass(c.tokens, 0)
+		if got := catalogueDeployment(t, c.model, Sole()).SkippedPrefill(&p); got != c.want {
 			t.Errorf("%+v: skipped %d", c, got)
 		}
 	}

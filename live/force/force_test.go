@@ -42,11 +42,11 @@ func TestContract(t *testing.T) {
 			s := parseStory(t, td)
 			switch td.Cmd {
 			case "body":
-				return s.body(t, td)
+				return s.formatRequest(t, td)
 			case "refuse":
-				return s.refuse()
+				return s.rejectReason()
 			case "answer":
-				return s.answer(t, td)
+				return s.checkAnswer(t, td)
 			}
 			td.Fatalf(t, "unknown command")
 			return ""
@@ -54,24 +54,24 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// story is the call that one test case describes.
-type story struct {
+// callScenario is the call that one test case describes.
+type callScenario struct {
 	mode   force.Mode
 	node   trace.Node
 	limits force.Limits
 }
 
-func parseStory(t *testing.T, td *datadriven.TestData) *story {
+func parseStory(t *testing.T, td *datadriven.TestData) *callScenario {
 	t.Helper()
-	s := &story{node: trace.Node{ID: "s1/0", Line: 7, Extends: -1, Details: &trace.Details{}}}
+	s := &callScenario{node: trace.Node{ID: "s1/0", Line: 7, Extends: -1, Details: &trace.Details{}}}
 	var name string
 	td.ScanArgs(t, "mode", &name)
 	var err error
 	if s.mode, err = force.Find(name); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
-	s.node.Input, s.node.InputTokens = sequence(t, td, "prompt")
-	s.node.Output, s.node.OutputTokens = sequence(t, td, "output")
+	s.node.Input, s.node.InputTokens = parseSequenceArg(t, td, "prompt")
+	s.node.Output, s.node.OutputTokens = parseSequenceArg(t, td, "output")
 	td.MaybeScanArgs(t, "context", &s.limits.MaxModelLen)
 	td.MaybeScanArgs(t, "vocabulary", &s.limits.Vocabulary)
 	s.limits.IgnoreGrammar = td.HasArg("ignore_grammar")
@@ -81,8 +81,8 @@ func parseStory(t *testing.T, td *datadriven.TestData) *story {
 	return s
 }
 
-// sequence parses a list of ids, or "×5" for 5 tokens with unknown ids.
-func sequence(t *testing.T, td *datadriven.TestData, key string) (*token.Seq, int32) {
+// parseSequenceArg parses a list of ids, or "×5" for 5 tokens with unknown ids.
+func parseSequenceArg(t *testing.T, td *datadriven.TestData, key string) (*token.Seq, int32) {
 	arg, ok := td.Arg(key)
 	if !ok {
 		return nil, 0
@@ -94,11 +94,11 @@ func sequence(t *testing.T, td *datadriven.TestData, key string) (*token.Seq, in
 		}
 		return nil, int32(n)
 	}
-	ids := numbers(t, td, arg.Vals)
+	ids := parseTokenIDs(t, td, arg.Vals)
 	return token.IDs(ids), int32(len(ids))
 }
 
-func numbers(t *testing.T, td *datadriven.TestData, texts []string) (ids []uint32) {
+func parseTokenIDs(t *testing.T, td *datadriven.TestData, texts []string) (ids []uint32) {
 	for _, text := range texts {
 		for _, one := range strings.Split(text, ",") {
 			n, err := strconv.ParseUint(one, 10, 32)
@@ -111,8 +111,8 @@ func numbers(t *testing.T, td *datadriven.TestData, texts []string) (ids []uint3
 	return ids
 }
 
-// call builds the node's call.
-func (s *story) call(t *testing.T, td *datadriven.TestData) *force.Call {
+// buildCall builds the node's call.
+func (s *callScenario) buildCall(t *testing.T, td *datadriven.TestData) *force.Call {
 	sampling, err := force.SamplingOf(&s.node, s.limits)
 	if err != nil {
 		td.Fatalf(t, "%v", err)
@@ -128,15 +128,15 @@ func (s *story) call(t *testing.T, td *datadriven.TestData) *force.Call {
 	return c
 }
 
-func (s *story) body(t *testing.T, td *datadriven.TestData) string {
-	body := s.mode.Append(nil, s.call(t, td))
+func (s *callScenario) formatRequest(t *testing.T, td *datadriven.TestData) string {
+	body := s.mode.Append(nil, s.buildCall(t, td))
 	if !json.Valid(body) {
 		td.Fatalf(t, "invalid JSON: %s", body)
 	}
 	return "POST " + s.mode.Path() + "\n" + strings.ReplaceAll(string(body), `,"`, ",\n  \"")
 }
 
-func (s *story) refuse() string {
+func (s *callScenario) rejectReason() string {
 	err := force.Refuse(s.mode, &s.node, s.limits)
 	var r *force.Refusal
 	if err != nil && !errors.As(err, &r) {
@@ -148,19 +148,19 @@ func (s *story) refuse() string {
 	return "sent"
 }
 
-func (s *story) answer(t *testing.T, td *datadriven.TestData) string {
+func (s *callScenario) checkAnswer(t *testing.T, td *datadriven.TestData) string {
 	a := &wire.Answer{Finish: "length"}
 	td.MaybeScanArgs(t, "finish", &a.Finish)
 	if arg, ok := td.Arg("ids"); ok {
-		for _, id := range numbers(t, td, arg.Vals) {
+		for _, id := range parseTokenIDs(t, td, arg.Vals) {
 			a.IDs = append(a.IDs, int32(id))
 		}
 	}
 	if arg, ok := td.Arg("usage"); ok {
-		n := numbers(t, td, arg.Vals)
+		n := parseTokenIDs(t, td, arg.Vals)
 		a.Usage = &wire.Usage{PromptTokens: int32(n[0]), CompletionTokens: int32(n[1])}
 	}
-	c := s.call(t, td)
+	c := s.buildCall(t, td)
 	var b strings.Builder
 	for _, d := range s.mode.Differences(c, a) {
 		fmt.Fprintln(&b, d)

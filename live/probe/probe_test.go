@@ -28,7 +28,7 @@ func TestCapabilitiesAreDetected(t *testing.T) {
 	var o livetest.Options
 	datadriven.RunTest(t, "testdata/servers.txt", func(t *testing.T, td *datadriven.TestData) (out string) {
 		if td.Cmd == "ask" {
-			o = options(t, td)
+			o = parseServerOptions(t, td)
 		}
 		synctest.Test(t, func(t *testing.T) {
 			network := livetest.NewNetwork()
@@ -59,7 +59,7 @@ func TestCapabilitiesAreDetected(t *testing.T) {
 	})
 }
 
-func options(t *testing.T, td *datadriven.TestData) livetest.Options {
+func parseServerOptions(t *testing.T, td *datadriven.TestData) livetest.Options {
 	o := livetest.Options{
 		TraceReplay: td.HasArg("trace_replay"), ScaleOut: td.HasArg("scale_out"), Plugin: td.HasArg("plugin"),
 		CachedCount: td.HasArg("cached"), Times: td.HasArg("times"), NoTokenIDs: td.HasArg("no_ids"),

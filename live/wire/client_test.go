@@ -18,8 +18,8 @@ import (
 const forced = `{"prompt":[1,2,3,4,5,6,7,8,9,10],"max_tokens":6,"stream":%v,"stream_options":{"include_usage":true},` +
 	`"return_token_ids":true,"vllm_xargs":{"reprise_tokens":[11,12,13,14,15,16]}}`
 
-// ask sends one forced call of six tokens, using synctest's fake clock.
-func ask(t *testing.T, o livetest.Options, stream bool, change func(*wire.Options), during func(cancel func())) (a *wire.Answer) {
+// sendForcedCall sends one forced call of six tokens, using synctest's fake clock.
+func sendForcedCall(t *testing.T, o livetest.Options, stream bool, change func(*wire.Options), during func(cancel func())) (a *wire.Answer) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		o.Plugin = true
@@ -42,14 +42,14 @@ func ask(t *testing.T, o livetest.Options, stream bool, change func(*wire.Option
 	return a
 }
 
-// paced configures a server that takes 2 ms per prompt token and 10 ms per output token.
-func paced(f livetest.Faults) livetest.Options {
+// pacedServerOptions configures a server that takes 2 ms per prompt token and 10 ms per output token.
+func pacedServerOptions(f livetest.Faults) livetest.Options {
 	return livetest.Options{PerInput: 2 * time.Millisecond, PerOutput: 10 * time.Millisecond, CachedCount: true, Times: true,
 		Faults: func(*livetest.Received) livetest.Faults { return f }}
 }
 
-// chunks formats each chunk's arrival time and id count.
-func chunks(a *wire.Answer) string {
+// formatChunks formats each chunk's arrival time and id count.
+func formatChunks(a *wire.Answer) string {
 	var b strings.Builder
 	for _, c := range a.Chunks {
 		fmt.Fprintf(&b, "%v:%d ", c.AtMs, c.N)
@@ -71,9 +71,9 @@ func TestEveryChunkIsTimed(t *testing.T) {
 		{"no [DONE]", livetest.Faults{NoDone: true}, true, "30:1 40:1 50:1 60:1 70:1 80:1"},
 		{"no EOF after [DONE]", livetest.Faults{Lingers: true}, true, "30:1 40:1 50:1 60:1 70:1 80:1"},
 	} {
-		a := ask(t, paced(c.faults), c.stream, nil, nil)
-		if a.Failure != nil || chunks(a) != c.want || fmt.Sprint(a.IDs) != "[11 12 13 14 15 16]" || a.Finish != "length" {
-			t.Errorf("%s: %s, ids %v, finish %q, failure %v; want %s", c.what, chunks(a), a.IDs, a.Finish, a.Failure, c.want)
+		a := sendForcedCall(t, pacedServerOptions(c.faults), c.stream, nil, nil)
+		if a.Failure != nil || formatChunks(a) != c.want || fmt.Sprint(a.IDs) != "[11 12 13 14 15 16]" || a.Finish != "length" {
+			t.Errorf("%s: %s, ids %v, finish %q, failure %v; want %s", c.what, formatChunks(a), a.IDs, a.Finish, a.Failure, c.want)
 		}
 		cached, known := a.Usage.Cached()
 		if a.Usage.PromptTokens != 10 || a.Usage.CompletionTokens != 6 || cached != 0 || !known {
@@ -106,7 +106,7 @@ func TestFailuresAreClassified(t *testing.T) {
 		{"no finish reason", livetest.Faults{NoFinish: true}, metrics.BrokenStream, "the output ended after 6 tokens without a finish_reason", 6, 80},
 		{"stalls", livetest.Faults{StallAfter: 4}, metrics.Stalled, "nothing came for 1s", 4, 1060},
 	} {
-		a := ask(t, paced(c.faults), true, func(o *wire.Options) { o.Stall = time.Second }, nil)
+		a := sendForcedCall(t, pacedServerOptions(c.faults), true, func(o *wire.Options) { o.Stall = time.Second }, nil)
 		if a.Failure == nil || a.Failure.Kind != c.kind || !strings.Contains(a.Failure.Detail, c.detail) {
 			t.Errorf("%s: failure %v, want %s: %s", c.what, a.Failure, c.kind, c.detail)
 			continue
@@ -121,21 +121,21 @@ func TestFailuresAreClassified(t *testing.T) {
 }
 
 func TestRetryAfterIsReturned(t *testing.T) {
-	a := ask(t, paced(livetest.Faults{Unavailable: 1, RetryAfter: "3"}), true, nil, nil)
+	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{Unavailable: 1, RetryAfter: "3"}), true, nil, nil)
 	if a.Failure == nil || a.Failure.RetryAfter != 3*time.Second || a.Failure.Status != 503 {
 		t.Errorf("failure %+v, want 503 and 3 s", a.Failure)
 	}
 }
 
 func TestACallTimesOut(t *testing.T) {
-	a := ask(t, paced(livetest.Faults{}), true, func(o *wire.Options) { o.Timeout = 45 * time.Millisecond }, nil)
+	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{}), true, func(o *wire.Options) { o.Timeout = 45 * time.Millisecond }, nil)
 	if a.Failure == nil || a.Failure.Kind != metrics.TimedOut || len(a.IDs) != 2 || a.LastByteMs != 45 {
 		t.Errorf("failure %v, %d ids, end at %v; want timed_out after 2 ids at 45 ms", a.Failure, len(a.IDs), a.LastByteMs)
 	}
 }
 
 func TestAnInterruptedCallKeepsItsTokens(t *testing.T) {
-	a := ask(t, paced(livetest.Faults{}), true, nil, func(cancel func()) {
+	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{}), true, nil, func(cancel func()) {
 		time.Sleep(55 * time.Millisecond)
 		cancel()
 	})
@@ -147,7 +147,7 @@ func TestAnInterruptedCallKeepsItsTokens(t *testing.T) {
 func TestEchoedKeysAreMasked(t *testing.T) {
 	const key = "sk-0123456789"
 	for _, f := range []livetest.Faults{{Refuse: "no such key: Bearer " + key}, {InStream: "no such key: " + key}} {
-		a := ask(t, paced(f), true, func(o *wire.Options) { o.Secrets = []string{key, "no"} }, nil)
+		a := sendForcedCall(t, pacedServerOptions(f), true, func(o *wire.Options) { o.Secrets = []string{key, "no"} }, nil)
 		if a.Failure == nil || !strings.HasPrefix(a.Failure.Detail, "no such key: ") || strings.Contains(a.Failure.Detail, key) {
 			t.Errorf("%+v: failure %v, want the text without the key", f, a.Failure)
 		}
@@ -250,8 +250,8 @@ func TestConnectionsAreReused(t *testing.T) {
 	})
 }
 
-// calls sends n calls on synctest's fake clock, and passes each response and its return time to each.
-func calls(t *testing.T, h http.Handler, o wire.Options, n int, each func(i int, a *wire.Answer, atMs float64)) {
+// sendCalls sends n calls on synctest's fake clock, and passes each response and its return time to each.
+func sendCalls(t *testing.T, h http.Handler, o wire.Options, n int, each func(i int, a *wire.Answer, atMs float64)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
@@ -271,7 +271,7 @@ func calls(t *testing.T, h http.Handler, o wire.Options, n int, each func(i int,
 func TestACallEndsAtDoneWithoutEOF(t *testing.T) {
 	server := livetest.New(livetest.Options{Plugin: true, PerOutput: 10 * time.Millisecond,
 		Faults: func(*livetest.Received) livetest.Faults { return livetest.Faults{Lingers: true} }})
-	calls(t, server, wire.Options{}, 2, func(i int, a *wire.Answer, atMs float64) {
+	sendCalls(t, server, wire.Options{}, 2, func(i int, a *wire.Answer, atMs float64) {
 		if want := 60 * float64(i+1); a.Failure != nil || atMs != want {
 			t.Errorf("call %d: failure %v, at %v ms, want %v", i, a.Failure, atMs, want)
 		}
@@ -288,7 +288,7 @@ func TestAnyByteResetsTheStallTimer(t *testing.T) {
 		}
 		fmt.Fprint(w, `data: {"choices":[{"token_ids":[1],"finish_reason":"length"}]}`+"\n\ndata: [DONE]\n\n")
 	})
-	calls(t, comments, wire.Options{Stall: time.Second}, 1, func(_ int, a *wire.Answer, atMs float64) {
+	sendCalls(t, comments, wire.Options{Stall: time.Second}, 1, func(_ int, a *wire.Answer, atMs float64) {
 		if a.Failure != nil || atMs != 4500 {
 			t.Errorf("failure %v at %v ms, want an answer at 4500", a.Failure, atMs)
 		}
@@ -304,7 +304,7 @@ func TestAnEndlessResponseIsAborted(t *testing.T) {
 			}
 		}
 	})
-	calls(t, endless, wire.Options{}, 1, func(_ int, a *wire.Answer, _ float64) {
+	sendCalls(t, endless, wire.Options{}, 1, func(_ int, a *wire.Answer, _ float64) {
 		if a.Failure == nil || a.Failure.Error() != "broken_stream: 200: the output goes on after 1016 tokens, 6 were asked for" {
 			t.Errorf("failure %v", a.Failure)
 		}
@@ -312,7 +312,7 @@ func TestAnEndlessResponseIsAborted(t *testing.T) {
 }
 
 func TestServerMessagesAreSanitized(t *testing.T) {
-	a := ask(t, paced(livetest.Faults{Refuse: "no:\x1b[2J \n  see\u0085" + strings.Repeat("x", 1000)}), true, nil, nil)
+	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{Refuse: "no:\x1b[2J \n  see\u0085" + strings.Repeat("x", 1000)}), true, nil, nil)
 	if want := "no: [2J see " + strings.Repeat("x", 488) + "…"; a.Failure == nil || a.Failure.Detail != want {
 		t.Errorf("failure %q, want %q", a.Failure, want)
 	}

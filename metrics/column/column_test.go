@@ -11,9 +11,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// tiny returns a spill whose columns hold n samples in memory and that gathers no
+// tinySpill returns a spill whose columns hold n samples in memory and that gathers no
 // more than n at once.
-func tiny(t testing.TB, n int) *Spill {
+func tinySpill(t testing.TB, n int) *Spill {
 	s := NewSpill(t.TempDir())
 	s.pageLen = n
 	t.Cleanup(func() {
@@ -35,7 +35,7 @@ func sampleGen() *rapid.Generator[float64] {
 
 func TestRanksMatchSortedSamples(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		spill := tiny(t, rapid.IntRange(1, 40).Draw(rt, "page"))
+		spill := tinySpill(t, rapid.IntRange(1, 40).Draw(rt, "page"))
 		var columns []*Column
 		var all []float64
 		for range rapid.IntRange(1, 3).Draw(rt, "columns") {
@@ -45,10 +45,10 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 				weight := rapid.Int64Range(1, 5).Draw(rt, "weight")
 				if weight == 1 {
 					for _, v := range values {
-						must(rt, c.Add(v))
+						mustSucceed(rt, c.Add(v))
 					}
 				} else {
-					must(rt, c.AddEqual(values, weight))
+					mustSucceed(rt, c.AddEqual(values, weight))
 				}
 				for _, v := range values {
 					all = append(all, slices.Repeat([]float64{v}, int(weight))...)
@@ -62,7 +62,7 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 		slices.SortFunc(all, byKey)
 		ranks := rapid.SliceOfN(rapid.Int64Range(0, int64(len(all)-1)), 1, 12).Draw(rt, "ranks")
 		got, err := AtRanks(ranks, columns...)
-		must(rt, err)
+		mustSucceed(rt, err)
 		for i, r := range ranks {
 			if sortKey(got[i]) != sortKey(all[r]) {
 				rt.Fatalf("rank %d of %d is %v, want %v", r, len(all), got[i], all[r])
@@ -73,13 +73,13 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 
 func TestRanksAtTheEdgesOfTheKeys(t *testing.T) {
 	for _, pair := range [][2]float64{{math.Copysign(0, -1), 0}, {-math.MaxFloat64, math.MaxFloat64}} {
-		c := New(tiny(t, 1))
+		c := New(tinySpill(t, 1))
 		for range 3 {
-			must(t, c.Add(pair[1]))
-			must(t, c.Add(pair[0]))
+			mustSucceed(t, c.Add(pair[1]))
+			mustSucceed(t, c.Add(pair[0]))
 		}
 		got, err := AtRanks([]int64{0, 5}, c)
-		must(t, err)
+		mustSucceed(t, err)
 		if sortKey(got[0]) != sortKey(pair[0]) || sortKey(got[1]) != sortKey(pair[1]) {
 			t.Errorf("got %v, want %v", got, pair)
 		}
@@ -109,15 +109,15 @@ func TestKeysKeepTheOrderOfFloats(t *testing.T) {
 }
 
 func TestSamplesComeBackInOrder(t *testing.T) {
-	c := New(tiny(t, 7))
+	c := New(tinySpill(t, 7))
 	var want []float64
 	for i := range 50 {
 		want = append(want, float64(i*i%17))
-		must(t, c.Add(want[i]))
+		mustSucceed(t, c.Add(want[i]))
 	}
 	for range 2 {
 		var got []float64
-		must(t, c.Values(func(values []float64, weight int64) {
+		mustSucceed(t, c.Values(func(values []float64, weight int64) {
 			if weight != 1 {
 				t.Errorf("weight %d", weight)
 			}
@@ -137,13 +137,13 @@ func TestNoMoreThanOnePageStaysInMemory(t *testing.T) {
 	defer spill.Close()
 	c := New(spill)
 	for i := range 3*PageLen + 5 {
-		must(t, c.AddEqual([]float64{float64(i)}, int64(1+i%2)))
+		mustSucceed(t, c.AddEqual([]float64{float64(i)}, int64(1+i%2)))
 	}
 	if len(c.values) != 5 || cap(c.values) > 2*PageLen || len(c.runs) != 5 {
 		t.Errorf("%d samples and %d runs in memory", len(c.values), len(c.runs))
 	}
 	got, err := AtRanks([]int64{0, c.Len() - 1}, c)
-	must(t, err)
+	mustSucceed(t, err)
 	if got[0] != 0 || got[1] != 3*PageLen+4 {
 		t.Errorf("from %v to %v", got[0], got[1])
 	}
@@ -153,15 +153,15 @@ func TestSpillFileIsUnlinked(t *testing.T) {
 	dir := t.TempDir()
 	spill := NewSpill(dir)
 	spill.pageLen = 2
-	must(t, New(spill).AddEqual([]float64{1, 2, 3}, 1))
+	mustSucceed(t, New(spill).AddEqual([]float64{1, 2, 3}, 1))
 	if spill.file == nil {
 		t.Fatal("nothing was spilled")
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Errorf("%v, %v", entries, err)
 	}
-	must(t, spill.Close())
-	must(t, spill.Close())
+	mustSucceed(t, spill.Close())
+	mustSucceed(t, spill.Close())
 }
 
 func TestLostSamplesAreAnErrorNotANumber(t *testing.T) {
@@ -170,15 +170,15 @@ func TestLostSamplesAreAnErrorNotANumber(t *testing.T) {
 	if err := New(nowhere).Add(1); !errors.Is(err, ErrStorage) {
 		t.Errorf("no file: %v", err)
 	}
-	spill := tiny(t, 1)
+	spill := tinySpill(t, 1)
 	c := New(spill)
-	must(t, c.Add(1))
-	must(t, c.Add(2))
-	must(t, spill.file.Truncate(8))
+	mustSucceed(t, c.Add(1))
+	mustSucceed(t, c.Add(2))
+	mustSucceed(t, spill.file.Truncate(8))
 	if _, err := AtRanks([]int64{1}, c); !errors.Is(err, ErrStorage) {
 		t.Errorf("file cut: %v", err)
 	}
-	must(t, spill.file.Close())
+	mustSucceed(t, spill.file.Close())
 	if err := c.Add(3); !errors.Is(err, ErrStorage) {
 		t.Errorf("file closed: %v", err)
 	}
@@ -200,7 +200,7 @@ func TestRankRoundsHalfAwayFromZero(t *testing.T) {
 	}
 }
 
-func must(t interface{ Fatal(...any) }, err error) {
+func mustSucceed(t interface{ Fatal(...any) }, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}

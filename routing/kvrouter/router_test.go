@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// rig is a router with blocks and passes of 64 tokens, where a prefill takes 10 s.
-type rig struct {
+// routerRig is a router with blocks and passes of 64 tokens, where a prefill takes 10 s.
+type routerRig struct {
 	*router
 	ranks int32
 	nowMs float64
@@ -26,16 +26,16 @@ const (
 	queued   = -2
 )
 
-func newRig(workers, ranks int32, change func(*routing.Settings)) *rig {
+func newRig(workers, ranks int32, change func(*routing.Settings)) *routerRig {
 	s := routing.Defaults()
 	s.Mode, s.Ties = Mode, "lowest_id"
 	if change != nil {
 		change(&s)
 	}
-	g := &rig{router: routing.New(s, 42).(*router), ranks: ranks}
+	g := &routerRig{router: routing.New(s, 42).(*router), ranks: ranks}
 	g.Prepare(routing.Environment{BlockSize: 64, BatchTokens: 64, PrefillMs: func(_, _ int64) (float64, bool) { return 10_000, true }})
 	for w := range workers {
-		g.join(w)
+		g.addWorker(w)
 	}
 	return g
 }
@@ -46,7 +46,7 @@ func withQueue(policy string, classes ...routing.Class) func(*routing.Settings) 
 	}
 }
 
-func (g *rig) join(worker int32) {
+func (g *routerRig) addWorker(worker int32) {
 	c := routing.Change{Worker: worker}
 	for rank := range g.ranks {
 		c.Targets = append(c.Targets, worker*g.ranks+rank)
@@ -54,8 +54,8 @@ func (g *rig) join(worker int32) {
 	g.Topology(c, g.nowMs, nil)
 }
 
-// place returns the target, rejected or queued.
-func (g *rig) place(r routing.Request, overlap ...int32) int32 {
+// placeRequest returns the target, rejected or queued.
+func (g *routerRig) placeRequest(r routing.Request, overlap ...int32) int32 {
 	g.log = &routing.Decision{}
 	r.Rank, r.Decision = -1, g.log
 	c, kept, err := g.Place(&r, &routingtest.View{Prefixes: overlap}, g.nowMs)
@@ -68,27 +68,27 @@ func (g *rig) place(r routing.Request, overlap ...int32) int32 {
 	return c.Target
 }
 
-func (g *rig) send(row, tokens int32, overlap ...int32) int32 {
-	return g.place(routing.Request{Row: row, InputTokens: tokens}, overlap...)
+func (g *routerRig) placeRow(row, tokens int32, overlap ...int32) int32 {
+	return g.placeRequest(routing.Request{Row: row, InputTokens: tokens}, overlap...)
 }
 
-func (g *rig) tell(kind engine.Kind, row int32) (released []int32) {
+func (g *routerRig) sendNotice(kind engine.Kind, row int32) (released []int32) {
 	for _, c := range g.Tell(routing.Notice{Kind: kind, Row: row}, g.nowMs, nil) {
 		released = append(released, c.Row)
 	}
 	return released
 }
 
-// order finishes row and then each released request, and returns the release order.
-func (g *rig) order(row int32) []int32 {
-	rows := g.tell(engine.Finished, row)
+// drainInReleaseOrder finishes row and then each released request, and returns the release order.
+func (g *routerRig) drainInReleaseOrder(row int32) []int32 {
+	rows := g.sendNotice(engine.Finished, row)
 	for i := 0; i < len(rows); i++ {
-		rows = append(rows, g.tell(engine.Finished, rows[i])...)
+		rows = append(rows, g.sendNotice(engine.Finished, rows[i])...)
 	}
 	return rows
 }
 
-func want[T comparable](t *testing.T, got []T, want ...T) {
+func expectElements[T comparable](t *testing.T, got []T, want ...T) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -98,36 +98,36 @@ func want[T comparable](t *testing.T, got []T, want ...T) {
 func TestCostVectors(t *testing.T) {
 	t.Run("prefill load decays", func(t *testing.T) {
 		g := newRig(1, 1, func(s *routing.Settings) { s.PrefillLoadModel = "latency" })
-		g.send(1, 64)
+		g.placeRow(1, 64)
 		at := g.readyRanks[0].prefillTokensAt
-		want(t, []int64{at(0), at(5000), at(10_000)}, 64, 32, 0)
-		g.send(2, 128)
-		want(t, []int64{at(15_000)}, 96)
+		expectElements(t, []int64{at(0), at(5000), at(10_000)}, 64, 32, 0)
+		g.placeRow(2, 128)
+		expectElements(t, []int64{at(15_000)}, 96)
 		g.nowMs = 15_000
-		g.tell(engine.First, 1)
-		want(t, []int64{at(15_000), at(20_000), at(1e18)}, 128, 64, 0)
+		g.sendNotice(engine.First, 1)
+		expectElements(t, []int64{at(15_000), at(20_000), at(1e18)}, 128, 64, 0)
 	})
 	t.Run("overlap picks the rank", func(t *testing.T) {
 		g := newRig(1, 2, nil)
-		want(t, []int32{g.send(1, 64, 0, 1)}, 1)
-		want(t, []int32{g.log.BestAvailable, *g.log.Regret}, 1, 0)
+		expectElements(t, []int32{g.placeRow(1, 64, 0, 1)}, 1)
+		expectElements(t, []int32{g.log.BestAvailable, *g.log.Regret}, 1, 0)
 	})
 	t.Run("a new worker has no load", func(t *testing.T) {
 		g := newRig(1, 2, nil)
-		want(t, []int32{g.send(1, 64), g.send(2, 64)}, 0, 1)
-		g.join(2)
-		want(t, []int32{g.send(3, 64)}, 4)
+		expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64)}, 0, 1)
+		g.addWorker(2)
+		expectElements(t, []int32{g.placeRow(3, 64)}, 4)
 	})
 	t.Run("the example of the router guide", func(t *testing.T) {
 		for _, c := range []struct{ scale, credit, first, second float64 }{{1, 1, 48, 40}, {0, 1, 36, 30}, {1, 0, 54, 40}} {
 			g := newRig(2, 1, nil)
 			long := token.Stream(1, 30*64)
-			g.place(routing.Request{Row: 1, InputTokens: 30 * 64, Prompt: long}, 22, 0)
-			g.send(2, 20*64, 0, 20)
+			g.placeRequest(routing.Request{Row: 1, InputTokens: 30 * 64, Prompt: long}, 22, 0)
+			g.placeRow(2, 20*64, 0, 20)
 			g.PrefillLoadScale, g.OverlapScoreCredit = c.scale, c.credit
-			to := g.place(routing.Request{Row: 3, InputTokens: 640, Prompt: long.Extend(4*64, token.Stream(2, 6*64))}, 6, 0)
-			want(t, []float64{*g.log.Instances[0].Score, *g.log.Instances[1].Score}, c.first, c.second)
-			want(t, []int64{int64(to), int64(*g.log.Regret), g.readyRanks[1].prefillTokens, g.readyRanks[1].activeBlocks}, 1, 6, 640, 30)
+			to := g.placeRequest(routing.Request{Row: 3, InputTokens: 640, Prompt: long.Extend(4*64, token.Stream(2, 6*64))}, 6, 0)
+			expectElements(t, []float64{*g.log.Instances[0].Score, *g.log.Instances[1].Score}, c.first, c.second)
+			expectElements(t, []int64{int64(to), int64(*g.log.Regret), g.readyRanks[1].prefillTokens, g.readyRanks[1].activeBlocks}, 1, 6, 640, 30)
 		}
 	})
 }
@@ -135,7 +135,7 @@ func TestCostVectors(t *testing.T) {
 func TestQueueVectors(t *testing.T) {
 	t.Run("a busy rank queues", func(t *testing.T) {
 		one, two := newRig(1, 1, withQueue("fcfs")), newRig(1, 2, withQueue("fcfs"))
-		want(t, []int32{one.send(1, 64), one.send(2, 64), two.send(1, 64), two.send(2, 64)}, 0, queued, 0, 1)
+		expectElements(t, []int32{one.placeRow(1, 64), one.placeRow(2, 64), two.placeRow(1, 64), two.placeRow(2, 64)}, 0, queued, 0, 1)
 	})
 	for _, c := range []struct {
 		id, policy    string
@@ -152,20 +152,20 @@ func TestQueueVectors(t *testing.T) {
 		t.Run(c.id, func(t *testing.T) {
 			g := newRig(1, 1, withQueue(c.policy))
 			c.second.Row, c.second.InputTokens, c.third.Row, c.third.InputTokens = 2, 64, 3, 1
-			g.send(1, 64)
-			g.place(c.second)
+			g.placeRow(1, 64)
+			g.placeRequest(c.second)
 			g.nowMs = 100
-			g.place(c.third)
-			want(t, g.order(1), c.first, 5-c.first)
+			g.placeRequest(c.third)
+			expectElements(t, g.drainInReleaseOrder(1), c.first, 5-c.first)
 		})
 	}
 	t.Run("wspt counts uncached tokens", func(t *testing.T) {
 		g := newRig(1, 1, withQueue("wspt"))
 		g.env.BlockSize = 16
-		g.send(0, 64)
+		g.placeRow(0, 64)
 		for overlap, score := range map[int32]float64{60: 1. / 64, 1: 1. / 1008, 64: 1} {
-			g.send(overlap, 1024, overlap)
-			want(t, []float64{g.requestsByRow[overlap].score}, score)
+			g.placeRow(overlap, 1024, overlap)
+			expectElements(t, []float64{g.requestsByRow[overlap].score}, score)
 		}
 	})
 }
@@ -173,11 +173,11 @@ func TestQueueVectors(t *testing.T) {
 func TestClassesShareByTheirQuanta(t *testing.T) {
 	for _, unit := range []int{1, 64} { // far below a request's cost, and equal to it
 		g := newRig(1, 1, withQueue("fcfs", routing.Class{Name: "gold", Quantum: new(3 * unit)}, routing.Class{Name: "default", Quantum: new(unit)}))
-		g.send(1000, 64)
+		g.placeRow(1000, 64)
 		for row := range int32(200) {
-			g.place(routing.Request{Row: row, InputTokens: 64, Class: []string{"gold", "other"}[row%2]})
+			g.placeRequest(routing.Request{Row: row, InputTokens: 64, Class: []string{"gold", "other"}[row%2]})
 		}
-		gold := len(slices.DeleteFunc(g.order(1000)[:100], func(row int32) bool { return row%2 == 1 }))
+		gold := len(slices.DeleteFunc(g.drainInReleaseOrder(1000)[:100], func(row int32) bool { return row%2 == 1 }))
 		if gold < 74 || gold > 76 || g.Pending() != 0 {
 			t.Errorf("quanta %d and %d: gold has %d of the first 100, %d are left", 3*unit, unit, gold, g.Pending())
 		}
@@ -186,18 +186,20 @@ func TestClassesShareByTheirQuanta(t *testing.T) {
 
 func TestAClassHasItsOwnThreshold(t *testing.T) {
 	g := newRig(1, 1, withQueue("fcfs", routing.Class{Name: "gold", BusyTokens: new(64)}))
-	gold := func(row int32) int32 { return g.place(routing.Request{Row: row, InputTokens: 64, Class: "gold"}) }
-	want(t, []int32{g.send(1, 64), g.send(2, 64), gold(3), gold(4)}, 0, queued, 0, queued)
-	want(t, g.tell(engine.First, 1), 4)
+	gold := func(row int32) int32 {
+		return g.placeRequest(routing.Request{Row: row, InputTokens: 64, Class: "gold"})
+	}
+	expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64), gold(3), gold(4)}, 0, queued, 0, queued)
+	expectElements(t, g.sendNotice(engine.First, 1), 4)
 }
 
 func TestLimitsRejectUntilThereIsRoom(t *testing.T) {
 	for _, c := range []routing.Class{{RequestLimit: new(1)}, {TokenLimit: new(100)}, {CachedTokenLimit: new(64)}} {
 		c.Name = routing.DefaultClass
 		g := newRig(2, 1, withQueue("fcfs", c))
-		want(t, []int32{g.send(1, 64), g.send(2, 64), g.send(3, 128, 1), g.send(4, 128, 1), g.send(5, 128, 1)}, 0, 1, queued, queued, rejected)
-		want(t, []bool{g.Cancel(3), g.Cancel(3), g.Cancel(1), g.send(6, 128) == queued}, true, false, false, true)
-		want(t, g.order(1), 4, 6)
+		expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64), g.placeRow(3, 128, 1), g.placeRow(4, 128, 1), g.placeRow(5, 128, 1)}, 0, 1, queued, queued, rejected)
+		expectElements(t, []bool{g.Cancel(3), g.Cancel(3), g.Cancel(1), g.placeRow(6, 128) == queued}, true, false, false, true)
+		expectElements(t, g.drainInReleaseOrder(1), 4, 6)
 	}
 }
 
@@ -205,7 +207,7 @@ func TestTemperatureSamplesASoftmax(t *testing.T) {
 	g := newRig(2, 1, func(s *routing.Settings) { s.Temperature = 0.5 })
 	costlier := 0.0
 	for range 4000 {
-		costlier += float64(g.send(1, 640, 5, 0)) / 4000
+		costlier += float64(g.placeRow(1, 640, 5, 0)) / 4000
 	}
 	if p := 1 / (1 + math.Exp(2)); math.Abs(costlier-p) > 0.02 {
 		t.Errorf("the costlier target gets %.3f of the requests, want %.3f", costlier, p)
@@ -217,10 +219,10 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 		g := newRig(3, 1, nil)
 		active := [3]map[int32]*token.Seq{{}, {}, {}}
 		for _, row := range rapid.SliceOfN(rapid.Int32Range(0, 9), 1, 40).Draw(t, "rows") {
-			g.tell(engine.Finished, row)
+			g.sendNotice(engine.Finished, row)
 			ids := rapid.SliceOfN(rapid.Uint64Range(1, 2), 1, 6).Draw(t, "prompt")
 			prompt := token.Blocks(ids, 64, 64*len(ids), 0)
-			to := g.place(routing.Request{Row: row, InputTokens: int32(prompt.Len()), Prompt: prompt})
+			to := g.placeRequest(routing.Request{Row: row, InputTokens: int32(prompt.Len()), Prompt: prompt})
 			for i, prompts := range active {
 				delete(prompts, row)
 				keys := prompt.Keys(nil, 64)
@@ -235,7 +237,7 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 			active[to][row] = prompt
 		}
 		for row := range int32(10) {
-			g.tell(engine.Finished, row)
+			g.sendNotice(engine.Finished, row)
 		}
 		if n := len(g.blockTree.children) + len(g.requestsByRow); n != 0 {
 			t.Fatalf("%d runs and requests are left", n)

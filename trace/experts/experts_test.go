@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// npy returns an .npy file of integers of the given byte width.
-func npy(width int, signed bool, shape [3]int, numbers []int64) []byte {
+// npyFile returns an .npy file of integers of the given byte width.
+func npyFile(width int, signed bool, shape [3]int, numbers []int64) []byte {
 	kind := map[bool]string{true: "i", false: "u"}[signed]
 	order := map[bool]string{true: "|", false: "<"}[width == 1]
 	head := fmt.Sprintf("{'descr': '%s%s%d', 'fortran_order': False, 'shape': (%d, %d, %d), }", order, kind, width, shape[0], shape[1], shape[2])
@@ -203,12 +203,12 @@ func TestKeysOfSeveralFilesArePrefixed(t *testing.T) {
 	}
 }
 
-// sink discards tasks and returns err from Close.
-type sink struct{ err error }
+// discardSink discards tasks and returns err from Close.
+type discardSink struct{ err error }
 
-func (s sink) Write(*trace.Task) error { return nil }
-func (s sink) Close() error            { return s.err }
-func (s sink) Abort() error            { return nil }
+func (s discardSink) Write(*trace.Task) error { return nil }
+func (s discardSink) Close() error            { return s.err }
+func (s discardSink) Abort() error            { return nil }
 
 func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 	dir := t.TempDir()
@@ -234,7 +234,7 @@ func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		both, err := experts.Along(sink{fails}, path, from)
+		both, err := experts.Along(discardSink{fails}, path, from)
 		if err == nil {
 			err = both.Write(task)
 		}
@@ -277,17 +277,17 @@ func TestNPYFilesOfAllWidths(t *testing.T) {
 		{4, false, []int64{2, 1000}, []uint16{2, 1000}},
 		{4, true, []int64{-5, 1000}, []uint16{experts.Hole, 1000}},
 	} {
-		got, err := experts.DecodeNPY(npy(c.width, c.signed, [3]int{1, 2, 1}, c.numbers))
+		got, err := experts.DecodeNPY(npyFile(c.width, c.signed, [3]int{1, 2, 1}, c.numbers))
 		if err != nil || !slices.Equal(got.IDs, c.want) {
 			t.Errorf("%d bytes, signed %v: %v, %v, want %v", c.width, c.signed, got, err, c.want)
 		}
 	}
 	for name, file := range map[string][]byte{
-		"cut":           npy(1, false, [3]int{1, 2, 1}, []int64{0}),
-		"too large":     npy(4, false, [3]int{1, 1, 1}, []int64{70000}),
-		"one dimension": bytes.Replace(npy(1, false, [3]int{1, 1, 1}, []int64{0}), []byte("(1, 1, 1)"), []byte("(1,)     "), 1),
-		"floats":        bytes.Replace(npy(4, false, [3]int{1, 1, 1}, []int64{0}), []byte("<u4"), []byte("<f4"), 1),
-		"by columns":    bytes.Replace(npy(1, false, [3]int{1, 1, 1}, []int64{0}), []byte("False"), []byte("True "), 1),
+		"cut":           npyFile(1, false, [3]int{1, 2, 1}, []int64{0}),
+		"too large":     npyFile(4, false, [3]int{1, 1, 1}, []int64{70000}),
+		"one dimension": bytes.Replace(npyFile(1, false, [3]int{1, 1, 1}, []int64{0}), []byte("(1, 1, 1)"), []byte("(1,)     "), 1),
+		"floats":        bytes.Replace(npyFile(4, false, [3]int{1, 1, 1}, []int64{0}), []byte("<u4"), []byte("<f4"), 1),
+		"by columns":    bytes.Replace(npyFile(1, false, [3]int{1, 1, 1}, []int64{0}), []byte("False"), []byte("True "), 1),
 		"not an array":  []byte("hello"),
 	} {
 		if got, err := experts.DecodeNPY(file); err == nil {
@@ -317,8 +317,8 @@ func TestFindLocatesPlainAndCompressedFiles(t *testing.T) {
 }
 
 func FuzzDecodeNPY(f *testing.F) {
-	f.Add(npy(2, false, [3]int{2, 1, 2}, []int64{1, 2, 3, 4}))
-	f.Add(npy(1, true, [3]int{0, 4, 8}, nil))
+	f.Add(npyFile(2, false, [3]int{2, 1, 2}, []int64{1, 2, 3, 4}))
+	f.Add(npyFile(1, true, [3]int{0, 4, 8}, nil))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		got, err := experts.DecodeNPY(file)
 		if err == nil && len(got.IDs) != got.Rows*got.Layers*got.TopK {

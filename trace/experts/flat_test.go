@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-func flat(ids []int32) string {
+func encodeFlatIDs(ids []int32) string {
 	data, _ := binary.Append(nil, binary.LittleEndian, ids)
 	return base64.StdEncoding.EncodeToString(data)
 }
@@ -31,15 +31,15 @@ func TestTheShapeOfFlatExpertsIsInferred(t *testing.T) {
 			}
 		}
 		ids[len(ids)-2], ids[len(ids)-1] = 3, 3 // one impossible choice does not mislead
-		if got, err := experts.DecodeFlat(flat(ids), rows, 0); err != nil || got.Layers != m.layers || got.TopK != m.topK {
+		if got, err := experts.DecodeFlat(encodeFlatIDs(ids), rows, 0); err != nil || got.Layers != m.layers || got.TopK != m.topK {
 			t.Errorf("%s: %d layers of %d, %v", name, got.Layers, got.TopK, err)
 		}
 	}
 }
 
 func FuzzDecodeFlat(f *testing.F) {
-	f.Add(flat([]int32{1, 2, -1, 4}), 2, 0)
-	f.Add(flat([]int32{1, 2, 3, 70000}), 1, 3)
+	f.Add(encodeFlatIDs([]int32{1, 2, -1, 4}), 2, 0)
+	f.Add(encodeFlatIDs([]int32{1, 2, 3, 70000}), 1, 3)
 	f.Fuzz(func(t *testing.T, text string, rows, topK int) {
 		if got, err := experts.DecodeFlat(text, rows, topK); err == nil && got.Rows*got.Layers*got.TopK != len(got.IDs) {
 			t.Errorf("%d ids for %d × %d × %d", len(got.IDs), got.Rows, got.Layers, got.TopK)

@@ -35,7 +35,7 @@ func FuzzAgentLogs(f *testing.F) {
 		shown := fmt.Sprint(err)
 		if err == nil {
 			tracetest.Check(t, tr)
-			written, _ := os.ReadFile(rewritten(t, tr, trace.Native).Report().Files[0].Path)
+			written, _ := os.ReadFile(roundTripTrace(t, tr, trace.Native).Report().Files[0].Path)
 			shown = string(written) + tracetest.FormatReport(tr.Report())
 		}
 		if seeds[content] && strings.Contains(shown, "SECRET") {

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	native   = `{"schema":"reprise.trace","version":1}` + "\n" + `{"id":"a","kind":"llm","input":{"length":5},"output":{"length":3}}` + "\n"
-	mooncake = `{"timestamp": 0, "input_length": 5, "output_length": 3, "hash_ids": [1]}` + "\n"
-	table    = "timestamp,input_tokens,output_tokens\n0,5,3\n"
+	nativeTraceText = `{"schema":"reprise.trace","version":1}` + "\n" + `{"id":"a","kind":"llm","input":{"length":5},"output":{"length":3}}` + "\n"
+	mooncake        = `{"timestamp": 0, "input_length": 5, "output_length": 3, "hash_ids": [1]}` + "\n"
+	table           = "timestamp,input_tokens,output_tokens\n0,5,3\n"
 )
 
 func TestFormatIsDetectedFromContent(t *testing.T) {
 	for _, c := range []struct{ name, content, want string }{
-		{"a.jsonl", native, "native"},
-		{"mooncake.jsonl", native, "native"},
+		{"a.jsonl", nativeTraceText, "native"},
+		{"mooncake.jsonl", nativeTraceText, "native"},
 		{"a.jsonl", mooncake, "mooncake"},
 		{"a.txt", "\ufeff\n" + table, "csv"},
 		{"native.csv", mooncake, "mooncake"},
 		{"a.jsonl", "\xef\xbb\xbf\r\n\n" + mooncake, "mooncake"},
-		{"a.jsonl", strings.Repeat(" \n", 100_000) + native, "native"},
+		{"a.jsonl", strings.Repeat(" \n", 100_000) + nativeTraceText, "native"},
 	} {
 		tr, err := formats.Open([]string{tracetest.File(t, c.name, c.content)}, formats.Options{})
 		if err != nil {
@@ -98,16 +98,16 @@ func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
 			"  Make a trace of it with reprise record finish."},
 		{[]string{`{"schema":"reprise.calls","version":1}`}, formats.Options{}, "a.jsonl: the file holds the calls of a recording, and cannot be read as a trace.\n" +
 			"  Name the recording's trace, which has the same name without .calls.jsonl."},
-		{[]string{mooncake, native}, formats.Options{}, "the files of a trace must have one format, but a.jsonl looks like mooncake and b.jsonl like native.\n" +
+		{[]string{mooncake, nativeTraceText}, formats.Options{}, "the files of a trace must have one format, but a.jsonl looks like mooncake and b.jsonl like native.\n" +
 			"  Name files of one format, or merge them first with reprise trace mix."},
 		{[]string{mooncake}, formats.Options{Format: "moonlight"},
 			usererr.Unknown("", "format", "moonlight", formats.Names()).Error() + "\n  List the known formats: reprise catalog formats"},
 		{[]string{mooncake}, formats.Options{Format: "native"}, "a.jsonl:1: no schema was given.\n  Add schema, which must be reprise.trace."},
 		{[]string{mooncake}, formats.Options{BlockSize: -1}, "block_size must be a number of tokens above 0, but is -1."},
 		{[]string{table}, formats.Options{BlockSize: 16}, "block_size does not apply, because a table has no block ids.\n  Remove it."},
-		{[]string{native}, formats.Options{BlockSize: 16}, "block_size" + setByHeader},
-		{[]string{native}, formats.Options{IDs: "file"}, "ids" + setByHeader},
-		{[]string{native}, formats.Options{IDsCover: "full"}, "ids_cover" + setByHeader},
+		{[]string{nativeTraceText}, formats.Options{BlockSize: 16}, "block_size" + setByHeader},
+		{[]string{nativeTraceText}, formats.Options{IDs: "file"}, "ids" + setByHeader},
+		{[]string{nativeTraceText}, formats.Options{IDsCover: "full"}, "ids_cover" + setByHeader},
 	} {
 		dir := t.TempDir()
 		var paths []string

@@ -10,7 +10,7 @@ import (
 
 func TestTheImagesOfANativeTraceRaiseNoWarning(t *testing.T) {
 	const row = `{"id":"b","kind":"llm","input":{"length":900},"output":{"length":3},"images":2,"image_tokens":500}`
-	path := tracetest.File(t, "a.jsonl", native+row+"\n")
+	path := tracetest.File(t, "a.jsonl", nativeTraceText+row+"\n")
 
 	opened, err := formats.Open([]string{path}, formats.Options{})
 	expect.NoError(t, err)

@@ -21,7 +21,7 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 	}{
 		{name: "a log", text: "timestamp,input_tokens,output_tokens,priority\n0,5,3,\n1,5,3,0\n", missing: []bool{true, false}},
 		{name: "Mooncake", text: `{"timestamp": 0, "priority": 0, ` + lengths + "}\n" + `{"timestamp": 1, "priority": null, ` + lengths + "}\n", missing: []bool{false, true}},
-		{name: "the native format omits 0", text: native + second + "}\n", missing: []bool{false, false}},
+		{name: "the native format omits 0", text: nativeTraceText + second + "}\n", missing: []bool{false, false}},
 	} {
 		read := func(text string) trace.Trace {
 			tr, err := formats.Open([]string{tracetest.File(t, "a.txt", text)}, formats.Options{})
@@ -49,6 +49,6 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 			out.Reset()
 		}
 	}
-	_, err := formats.Open([]string{tracetest.File(t, "a.jsonl", native+second+`,"no_priority":true}`+"\n")}, formats.Options{})
+	_, err := formats.Open([]string{tracetest.File(t, "a.jsonl", nativeTraceText+second+`,"no_priority":true}`+"\n")}, formats.Options{})
 	expect.Says(t, "both fields", err, "no_priority")
 }

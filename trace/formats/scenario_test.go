@@ -30,7 +30,7 @@ func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			dir := t.TempDir()
-			tr, err := load(t, dir, d)
+			tr, err := openScenarioInput(t, dir, d)
 			if err != nil {
 				return strings.ReplaceAll(err.Error(), dir+"/", "")
 			}
@@ -52,11 +52,11 @@ func checkCopies(t *testing.T, tr trace.Trace) {
 // checkWriters requires that the native format keeps every task, that writing it again
 // gives the same bytes, and that the other formats keep all calls and their lengths.
 func checkWriters(t *testing.T, tr trace.Trace) {
-	once := rewritten(t, tr, trace.Native)
+	once := roundTripTrace(t, tr, trace.Native)
 	if d, err := transform.Diff(tr, once); err != nil || d.Same != tr.Report().Tasks {
 		t.Errorf("native: %+v, %v", d, err)
 	}
-	if once.Report().Files[0].Digest != rewritten(t, once, trace.Native).Report().Files[0].Digest {
+	if once.Report().Files[0].Digest != roundTripTrace(t, once, trace.Native).Report().Files[0].Digest {
 		t.Error("native to native changes bytes")
 	}
 	names := []string{"mooncake", "aiperf", "tracev2"}
@@ -66,13 +66,13 @@ func checkWriters(t *testing.T, tr trace.Trace) {
 		names = []string{"aiperf-dag"}
 	}
 	for _, name := range names {
-		if got, want := rewritten(t, tr, name).Report(), tr.Report(); got.Calls != want.Calls || got.InputTokens != want.InputTokens || got.OutputTokens != want.OutputTokens {
+		if got, want := roundTripTrace(t, tr, name).Report(), tr.Report(); got.Calls != want.Calls || got.InputTokens != want.InputTokens || got.OutputTokens != want.OutputTokens {
 			t.Errorf("%s: %swant %s", name, tracetest.FormatReport(got), tracetest.FormatReport(want))
 		}
 	}
 }
 
-func rewritten(t *testing.T, tr trace.Trace, format string) trace.Trace {
+func roundTripTrace(t *testing.T, tr trace.Trace, format string) trace.Trace {
 	path := filepath.Join(t.TempDir(), "t")
 	sink, err := formats.Create(format, path, tr.Header())
 	if err == nil {
@@ -85,7 +85,7 @@ func rewritten(t *testing.T, tr trace.Trace, format string) trace.Trace {
 	return back
 }
 
-func load(t *testing.T, dir string, d *datadriven.TestData) (trace.Trace, error) {
+func openScenarioInput(t *testing.T, dir string, d *datadriven.TestData) (trace.Trace, error) {
 	o, names := formats.Options{Sessions: d.HasArg("sessions")}, []string{"a.json", "b.json"}
 	d.MaybeScanArgs(t, "files", &names)
 	d.MaybeScanArgs(t, "format", &o.Format)

@@ -19,18 +19,18 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// logged holds the request fields that all formats share.
-type logged struct{ ms, input, output int }
+// loggedRequest holds the request fields that all formats share.
+type loggedRequest struct{ ms, input, output int }
 
-// speller makes the random choices of one file.
-type speller struct{ *rapid.T }
+// randomSpeller makes the random choices of one file.
+type randomSpeller struct{ *rapid.T }
 
-func (s speller) pick(options ...string) string {
+func (s randomSpeller) pick(options ...string) string {
 	return rapid.SampledFrom(options).Draw(s.T, "spelling")
 }
 
-// table writes a request log, or with ids a Mooncake trace, as a spreadsheet might.
-func (s speller) table(rows []logged, ids bool) string {
+// formatTable writes a request log, or with ids a Mooncake trace, as a spreadsheet might.
+func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 	style := s.pick(",.", ",.,", ";,", ";,.", ";,\u00a0", "\t.", "|.") // separator, decimal mark, thousands
 	separator, decimal, thousands := style[:1], style[1:2], style[2:]
 	count := func(n int) string {
@@ -75,8 +75,8 @@ var jsonForms = map[string][]string{
 	"native":   {`{"schema":"reprise.trace","version":1}`, `{"id":%d,"task":%[1]d,"kind":"llm","not_before_ms":%[1]d,"input":{"length":%d},"output":{"length":%d},"after":null}`},
 }
 
-// objects writes JSON rows as lines or as a list, compact or indented.
-func (s speller) objects(rows []logged, form []string) string {
+// formatJSONRows writes JSON rows as lines or as a list, compact or indented.
+func (s randomSpeller) formatJSONRows(rows []loggedRequest, form []string) string {
 	values := slices.Clone(form[:len(form)-1])
 	for _, r := range rows {
 		values = append(values, fmt.Sprintf(form[len(form)-1], r.ms, r.input, r.output))
@@ -92,8 +92,8 @@ func (s speller) objects(rows []logged, form []string) string {
 	return s.pick("", "// exported today\n") + s.pick(text, "["+strings.Join(values, s.pick(",", ",\n"))+"]")
 }
 
-// store picks a code fence, line ends and an encoding.
-func (s speller) store(text string) []byte {
+// encodeFile picks a code fence, line ends and an encoding.
+func (s randomSpeller) encodeFile(text string) []byte {
 	text = s.pick(text, "\n"+text, "```\n"+text+"\n```\n")
 	text = strings.ReplaceAll(text, "\n", s.pick("\n", "\r\n", "\r"))
 	e := rapid.SampledFrom([]encoding.Encoding{
@@ -106,24 +106,24 @@ func (s speller) store(text string) []byte {
 func TestEverySpellingGivesTheSameTrace(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "requests")
 	rapid.Check(t, func(t *rapid.T) {
-		s, number := speller{t}, rapid.IntRange(1, 20000)
-		var want, got []logged
+		s, number := randomSpeller{t}, rapid.IntRange(1, 20000)
+		var want, got []loggedRequest
 		for ms, n := 0, rapid.IntRange(1, 5).Draw(t, "rows"); len(want) < n; ms += number.Draw(t, "gap") {
-			want = append(want, logged{ms, number.Draw(t, "input"), number.Draw(t, "output")})
+			want = append(want, loggedRequest{ms, number.Draw(t, "input"), number.Draw(t, "output")})
 		}
 		rows, text := rapid.Permutation(want).Draw(t, "order"), ""
 		if format := s.pick("csv", "mooncake table", "mooncake", "json-log", "native"); jsonForms[format] != nil {
-			text = s.objects(rows, jsonForms[format])
+			text = s.formatJSONRows(rows, jsonForms[format])
 		} else {
-			text = s.table(rows, format != "csv")
+			text = s.formatTable(rows, format != "csv")
 		}
-		if err := os.WriteFile(path, s.store(text), 0o666); err != nil {
+		if err := os.WriteFile(path, s.encodeFile(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		tr, err := formats.Open([]string{path}, formats.Options{})
 		if err == nil {
 			err = trace.Each(tr, func(task *trace.Task) error {
-				got = append(got, logged{int(task.ReleaseMs), int(task.Nodes[0].InputTokens), int(task.Nodes[0].OutputTokens)})
+				got = append(got, loggedRequest{int(task.ReleaseMs), int(task.Nodes[0].InputTokens), int(task.Nodes[0].OutputTokens)})
 				return nil
 			})
 		}

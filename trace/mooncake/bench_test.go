@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// file writes n rows of ids block ids each and returns the file's path.
-func file(b *testing.B, n, ids int) string {
+// writeBenchmarkTrace writes n rows of ids block ids each and returns the file's path.
+func writeBenchmarkTrace(b *testing.B, n, ids int) string {
 	var text []byte
 	for i := range n {
 		text = fmt.Appendf(text, `{"timestamp": %d, "input_length": %d, "output_length": 512, "hash_ids": [`, i, ids*512)
@@ -39,7 +39,7 @@ func BenchmarkStreamMooncakeRow(b *testing.B) { benchmarkRow(b, true) }
 func benchmarkRow(b *testing.B, stream bool) {
 	for _, ids := range []int{1, 25} {
 		b.Run(fmt.Sprintf("ids=%d", ids), func(b *testing.B) {
-			path := file(b, b.N, ids)
+			path := writeBenchmarkTrace(b, b.N, ids)
 			b.ReportAllocs()
 			b.ResetTimer()
 			inputs, err := trace.OpenInputs(path)

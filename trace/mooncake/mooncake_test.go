@@ -21,8 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/mooncake"
 )
 
-// load opens files with the default options.
-func load(t testing.TB, paths ...string) trace.Trace {
+// mustOpenTrace opens files with the default options.
+func mustOpenTrace(t testing.TB, paths ...string) trace.Trace {
 	t.Helper()
 	inputs, err := trace.OpenInputs(paths...)
 	if err != nil {
@@ -53,7 +53,7 @@ func checkRows(t *testing.T, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr := load(t, path)
+	tr := mustOpenTrace(t, path)
 	tracetest.Check(t, tr)
 	tasks := tracetest.Tasks(t, tr)
 	lines := bufio.NewScanner(unpacked)
@@ -79,8 +79,8 @@ func checkRows(t *testing.T, path string) {
 	}
 }
 
-// traces locates a full public trace, or skips the test.
-func traces(t *testing.T, name string) string {
+// publicTracePath locates a full public trace, or skips the test.
+func publicTracePath(t *testing.T, name string) string {
 	dir := externaldata.Folder(externaldata.TracesVariable)
 	if dir == "" {
 		t.Skipf("%s: REPRISE_TRACES does not say where it is", name)
@@ -108,7 +108,7 @@ func TestFactsOfTheFullTraces(t *testing.T) {
 			3993, 1022025, 13, 191378, 15325.48, 1, 893, 149.12, 121877, 43924, 4, 11},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			tr := load(t, traces(t, c.name))
+			tr := mustOpenTrace(t, publicTracePath(t, c.name))
 			r := tr.Report()
 			if r.Files[0].Digest != c.digest || r.Files[0].Bytes != c.bytes {
 				t.Errorf("file %+v", r.Files[0])
@@ -155,8 +155,8 @@ type anyRow struct {
 	request       bool
 }
 
-// line formats the row with a timestamp.
-func (r anyRow) line(ms int) string {
+// lineAt formats the row with a timestamp.
+func (r anyRow) lineAt(ms int) string {
 	name, request := "", fmt.Sprintf(`"request_id":"at %d",`, ms)
 	if r.session != "" {
 		name = fmt.Sprintf(`"session_id":%q,`, r.session)
@@ -181,13 +181,13 @@ func rowsAtDifferentTimes(t *rapid.T) []string {
 	ms := 0
 	for i, r := range rows {
 		ms += rapid.IntRange(1, 100).Draw(t, "gap")
-		lines[i] = r.line(ms)
+		lines[i] = r.lineAt(ms)
 	}
 	return lines
 }
 
-// describe parses lines and formats the tasks without line numbers.
-func describe(t testing.TB, dir string, lines []string, suffix string) string {
+// describeLines parses lines and formats the tasks without line numbers.
+func describeLines(t testing.TB, dir string, lines []string, suffix string) string {
 	path := filepath.Join(dir, "t.jsonl"+suffix)
 	content := []byte(strings.Join(lines, "\n"))
 	if suffix == ".gz" {
@@ -204,7 +204,7 @@ func describe(t testing.TB, dir string, lines []string, suffix string) string {
 	if err := os.WriteFile(path, content, 0o666); err != nil {
 		t.Fatal(err)
 	}
-	tr := load(t, path)
+	tr := mustOpenTrace(t, path)
 	tracetest.Check(t, tr)
 	tasks := tracetest.Tasks(t, tr)
 	for _, task := range tasks {
@@ -219,10 +219,10 @@ func TestOrderOfRowsDoesNotMatter(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
 		lines := rowsAtDifferentTimes(r)
-		want := describe(t, dir, lines, "")
+		want := describeLines(t, dir, lines, "")
 		shuffled := rapid.Permutation(lines).Draw(r, "order")
 		for _, suffix := range []string{"", ".gz"} {
-			if got := describe(t, dir, shuffled, suffix); got != want {
+			if got := describeLines(t, dir, shuffled, suffix); got != want {
 				r.Fatalf("%s\nin order:\n%s\nshuffled:\n%s", strings.Join(shuffled, "\n"), want, got)
 			}
 		}
@@ -236,7 +236,7 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 		if err := os.WriteFile(path, []byte(strings.Join(rowsAtDifferentTimes(r), "\n")), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		first := load(t, path)
+		first := mustOpenTrace(t, path)
 		var want []byte
 		for range 2 {
 			src, err := first.Tasks()
@@ -257,8 +257,8 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 			if want != nil && !bytes.Equal(got, want) {
 				r.Fatalf("written twice, with different bytes")
 			}
-			second := load(t, path+".zst")
-			if a, b := tracetest.FormatTasks(unnamed(t, first)), tracetest.FormatTasks(unnamed(t, second)); a != b {
+			second := mustOpenTrace(t, path+".zst")
+			if a, b := tracetest.FormatTasks(tasksWithoutNames(t, first)), tracetest.FormatTasks(tasksWithoutNames(t, second)); a != b {
 				r.Fatalf("written:\n%s\nread back:\n%s", a, b)
 			}
 			first, want = second, got
@@ -266,8 +266,8 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 	})
 }
 
-// unnamed returns the tasks without the names that the format drops.
-func unnamed(t testing.TB, tr trace.Trace) []*trace.Task {
+// tasksWithoutNames returns the tasks without the names that the format drops.
+func tasksWithoutNames(t testing.TB, tr trace.Trace) []*trace.Task {
 	tasks := tracetest.Tasks(t, tr)
 	for _, task := range tasks {
 		if task.Nodes[0].Session == "" {

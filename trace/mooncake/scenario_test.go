@@ -30,7 +30,7 @@ func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			dir := t.TempDir()
-			tr, err := open(t, dir, d)
+			tr, err := openScenarioInput(t, dir, d)
 			if err != nil {
 				return "refused: " + strings.ReplaceAll(err.Error(), dir+"/", "") + "\n"
 			}
@@ -39,7 +39,7 @@ func TestScenarios(t *testing.T) {
 			case "load":
 				return tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
 			case "write":
-				return written(t, tr)
+				return encodeMooncake(t, tr)
 			}
 			d.Fatalf(t, "unknown command %s", d.Cmd)
 			return ""
@@ -47,8 +47,8 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// open opens the rows of a command.
-func open(t *testing.T, dir string, d *datadriven.TestData) (trace.Trace, error) {
+// openScenarioInput opens the rows of a command.
+func openScenarioInput(t *testing.T, dir string, d *datadriven.TestData) (trace.Trace, error) {
 	var o mooncake.Options
 	d.MaybeScanArgs(t, "block", &o.BlockSize)
 	d.MaybeScanArgs(t, "ids", &o.IDs)
@@ -68,8 +68,8 @@ func open(t *testing.T, dir string, d *datadriven.TestData) (trace.Trace, error)
 	return mooncake.Open(inputs, o)
 }
 
-// written returns a trace in Mooncake format.
-func written(t *testing.T, tr trace.Trace) string {
+// encodeMooncake returns a trace in Mooncake format.
+func encodeMooncake(t *testing.T, tr trace.Trace) string {
 	var b strings.Builder
 	src, err := tr.Tasks()
 	if err != nil {

@@ -30,9 +30,9 @@ func openFiles(t *testing.T, o Options, pathsAndTexts ...string) (trace.Trace, e
 	return OpenWith(inputs, o)
 }
 
-// told formats the calls of a log as INPUT/OUTPUT, the rows left out, its summary, and its notes: minor ones after
+// describeCallsAndNotes formats the calls of a log as INPUT/OUTPUT, the rows left out, its summary, and its notes: minor ones after
 // "-", and the others after "!".
-func told(tr trace.Trace, err error) string {
+func describeCallsAndNotes(tr trace.Trace, err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -51,7 +51,7 @@ func told(tr trace.Trace, err error) string {
 	return text
 }
 
-// A logCase is a log with the parts that [told] must have, and one that it must not.
+// A logCase is a log with the parts that [describeCallsAndNotes] must have, and one that it must not.
 type logCase struct {
 	o               Options
 	text, says, not string
@@ -60,7 +60,7 @@ type logCase struct {
 func checkLogs(t *testing.T, cases []logCase) {
 	t.Helper()
 	for _, c := range cases {
-		got := told(openWith(t, c.o, c.text))
+		got := describeCallsAndNotes(openWith(t, c.o, c.text))
 		expect.Says(t, c.text, got, c.says)
 		if c.not != "" && strings.Contains(got, c.not) {
 			t.Errorf("%s: %q, want no %q", c.text, got, c.not)
@@ -129,12 +129,12 @@ func TestAFolderGivesTheDayTheModelOrTheSession(t *testing.T) {
 	tr, err := openFiles(t, Options{},
 		"dt=2026-03-01/model=a/region=eu/isl=9/cached_tokens=4/t.csv", "time,isl,osl\n23:59:59,5,1\n",
 		"dt=2026-03-02/model=b/region=eu/isl=9/cached_tokens=4/t.csv", "time,isl,osl\n00:00:01,6,1\n")
-	expect.Says(t, "told", told(tr, err), "[5/1 6/1]*lengths only*several models")
+	expect.Says(t, "told", describeCallsAndNotes(tr, err), "[5/1 6/1]*lengths only*several models")
 	r := tr.Report()
 	expect.Same(t, "span, folders that count, and others", fmt.Sprintln(r.LastMs, r.Files[0].Partition, r.NotRead), "2000 model=a/date=2026-03-01 [dt region isl cached_tokens]\n")
 
 	tr, err = openFiles(t, Options{}, "isl=9/session_id=a/t.jsonl", `{"ts_s":0,"osl":1}`, "isl=9/session_id=a/phase=warmup/t.jsonl", `{"ts_s":1,"osl":2}`)
-	expect.Says(t, "lengths and a warm-up", told(tr, err), "[9/1]*warm-up")
+	expect.Says(t, "lengths and a warm-up", describeCallsAndNotes(tr, err), "[9/1]*warm-up")
 	expect.Same(t, "the session", tracetest.Tasks(t, tr)[0].Nodes[0].Session, "a")
 }
 
@@ -164,7 +164,7 @@ func TestANamedColumnIsFoundByItsSpellingOrRefused(t *testing.T) {
 
 func TestAClassColumnHasFromOneToAHundredValues(t *testing.T) {
 	classes := func(n int) string {
-		return "tier,isl,osl\n" + lines(n, func(i int) string { return fmt.Sprint(i, ",5,1") })
+		return "tier,isl,osl\n" + generateLines(n, func(i int) string { return fmt.Sprint(i, ",5,1") })
 	}
 	o := Options{ClassColumn: "tier"}
 	checkLogs(t, []logCase{
@@ -190,7 +190,7 @@ func TestTheLikeliestColumnOfEachRoleIsProposed(t *testing.T) {
 
 func TestFieldsAreSearchedWithinLimits(t *testing.T) {
 	object := func(n int, more string) string {
-		return "{" + strings.ReplaceAll(lines(n, func(i int) string { return fmt.Sprintf(`"k%d":1,`, i) }), "\n", "") + more + "}"
+		return "{" + strings.ReplaceAll(generateLines(n, func(i int) string { return fmt.Sprintf(`"k%d":1,`, i) }), "\n", "") + more + "}"
 	}
 	expect.Same(t, "five levels", columnsOf(`{"a":{"b":{"c":{"d":{"e":{"f":1}}}}}}`).Names, "[a a.b a.b.c a.b.c.d a.b.c.d.e]")
 	expect.Same(t, "500 members of an object", len(columnsOf(`{"a":`+object(500, `"z":1`)+"}").jsonFields), 1+500)

@@ -22,7 +22,7 @@ func mustRead(t *testing.T, o Options, text string) trace.Trace {
 	return tr
 }
 
-func opposite(t *testing.T, tr trace.Trace, assumption string) trace.Trace {
+func mustFlipAssumption(t *testing.T, tr trace.Trace, assumption string) trace.Trace {
 	t.Helper()
 	other, err := tasks.WithOppositeAssumption(tr, assumption)
 	if err != nil || other == tr {
@@ -32,8 +32,8 @@ func opposite(t *testing.T, tr trace.Trace, assumption string) trace.Trace {
 	return other
 }
 
-// lines returns n lines.
-func lines(n int, line func(i int) string) (text string) {
+// generateLines returns n lines.
+func generateLines(n int, line func(i int) string) (text string) {
 	for i := range n {
 		text += line(i) + "\n"
 	}
@@ -47,7 +47,7 @@ func TestOnlyASystemPromptIsCommonToSessions(t *testing.T) {
 		twins  = "0,,320,0,1\n1,,320,32,1\n2,,500,320,1\n3,,600,320,1"
 		sample = "0,a,900,32,1\n1,a,999,896,1\n700,b,700,640,1"
 	)
-	twoPrompts := lines(24, func(i int) string { return fmt.Sprintf("%d,s%[1]d,900,%d,1", i, 64+i%2*256) })
+	twoPrompts := generateLines(24, func(i int) string { return fmt.Sprintf("%d,s%[1]d,900,%d,1", i, 64+i%2*256) })
 	for name, c := range map[string]struct {
 		o                    Options
 		rows, opposite, want string
@@ -71,9 +71,9 @@ func TestOnlyASystemPromptIsCommonToSessions(t *testing.T) {
 	} {
 		tr := mustRead(t, c.o, head+c.rows)
 		if c.opposite != "" {
-			tr = opposite(t, tr, c.opposite)
+			tr = mustFlipAssumption(t, tr, c.opposite)
 		}
-		if got := shared(t, tr); !strings.HasSuffix(got, c.want) {
+		if got := describeSharedPrefixes(t, tr); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: %s, want …%s", name, got, c.want)
 		}
 	}
@@ -83,7 +83,7 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 	const rows = 200
 	uneven := func(i int) int { return int(math.Sqrt(float64(i))) }
 	log := func(layout string, tick func(int) int) string {
-		return lines(rows, func(i int) string { return fmt.Sprintf(layout+",%d,1", tick(i), i+1) })
+		return generateLines(rows, func(i int) string { return fmt.Sprintf(layout+",%d,1", tick(i), i+1) })
 	}
 	even := func(i int) int { return i / 10 }
 	minutes := log("2026-03-02 14:%02d", uneven)
@@ -111,7 +111,7 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 		text := "time,isl,osl\n" + c.rows
 		tr := mustRead(t, c.o, text)
 		if c.opposite != "" {
-			tr = opposite(t, tr, c.opposite)
+			tr = mustFlipAssumption(t, tr, c.opposite)
 		}
 		logged, furthestMs := tracetest.Tasks(t, mustRead(t, Options{Logged: true}, text)), 0.0
 		for i, task := range tracetest.Tasks(t, tr) {
@@ -128,9 +128,9 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 }
 
 func TestFailedAnswersHaveAnOpposite(t *testing.T) {
-	timer := lines(300, func(i int) string { return fmt.Sprintf("%d.%d,5,1,200", i, i%3) })
+	timer := generateLines(300, func(i int) string { return fmt.Sprintf("%d.%d,5,1,200", i, i%3) })
 	tr := mustRead(t, Options{}, "ts_s,isl,osl,status\n"+timer+"300,5,10,504")
-	if got := opposite(t, tr, tasks.FailedAnswers).Report().OutputTokens; got != 330 {
+	if got := mustFlipAssumption(t, tr, tasks.FailedAnswers).Report().OutputTokens; got != 330 {
 		t.Errorf("%d output tokens, want 330", got)
 	}
 }
@@ -171,12 +171,12 @@ func TestEveryOfferedRequestIsAccountedFor(t *testing.T) {
 
 		"isl,osl,time\n5,1,2026-03-02 14:00:00\n5,1,2026-03-0": "5/1 (1 the last line is cut off)",
 	} {
-		if got := meant(t, Options{}, text); !strings.Contains(got, want) {
+		if got := describeLengthsAndWarnings(t, Options{}, text); !strings.Contains(got, want) {
 			t.Errorf("%q:\n got %s\nwant %s", text, got, want)
 		}
 	}
 	for _, o := range []Options{{Logged: true}, {Plain: true}} {
-		if got := meant(t, o, statuses+"1,,,200"); got != "5/1 (1 no token counts)" {
+		if got := describeLengthsAndWarnings(t, o, statuses+"1,,,200"); got != "5/1 (1 no token counts)" {
 			t.Errorf("%+v: %s", o, got)
 		}
 	}
@@ -199,7 +199,7 @@ func TestGatewaysAreReadAsTheyCome(t *testing.T) {
 		{`{"ts_s":0,"properties":"{\"promptTokens\":[5],\"generatedTokens\":[1]}"}`, "5/1"},
 		{"prompt_length,response_length\n120,3400", "120/3400"},
 	} {
-		if got := meant(t, Options{}, c[0]); !strings.HasPrefix(got, c[1]) {
+		if got := describeLengthsAndWarnings(t, Options{}, c[0]); !strings.HasPrefix(got, c[1]) {
 			t.Errorf("%q:\n got %s\nwant %s", c[0], got, c[1])
 		}
 	}
@@ -212,7 +212,7 @@ func TestALogIsRefusedInEightLinesWithARemedy(t *testing.T) {
 		"ts_s,isl,osl\n" + strings.Repeat("0,5,x\n", 30):                       "and 25 more\n  Correct or remove these rows.",
 		"ts_s,isl,osl\n0,5,1\n" + strings.Repeat("1.7E+12,5,1\n0,5,1,1\n", 15): "and 26 more\n  Use the original file",
 	} {
-		if got := meant(t, Options{}, log); !strings.Contains(got, want) || strings.Count(got, "\n") >= 8 {
+		if got := describeLengthsAndWarnings(t, Options{}, log); !strings.Contains(got, want) || strings.Count(got, "\n") >= 8 {
 			t.Errorf("%q:\n got %s\nwant %s", log, got, want)
 		}
 	}

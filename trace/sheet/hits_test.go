@@ -81,7 +81,7 @@ func TestASessionsHitComesFromTheCallThatFitsItBest(t *testing.T) {
 func TestASessionRemembers32Calls(t *testing.T) {
 	for between, want := range map[int]string{31: "1:1600", 32: "0:0"} {
 		text := "ts_s,session_id,isl,cached_tokens,osl\n0,a,1600,0,1\n" + strings.Repeat("1,a,9,0,1\n", between) + "2,a,1700,1600,1"
-		all := strings.Fields(shared(t, mustRead(t, Options{}, text)))
+		all := strings.Fields(describeSharedPrefixes(t, mustRead(t, Options{}, text)))
 		expect.Same(t, between, all[len(all)-1], want)
 	}
 }
@@ -93,7 +93,7 @@ func TestInferredSessionsAreNamedAndNumbered(t *testing.T) {
 		got = append(got, fmt.Sprint(task.Nodes[0].Session, "#", task.Nodes[0].Turn))
 	}
 	expect.Same(t, "turns", got, "[request_2#0 request_2#1 request_2#2 request_5#0]")
-	expect.Says(t, "notes", told(tr, nil), "sessions inferred*cached tokens of 2 requests")
+	expect.Says(t, "notes", describeCallsAndNotes(tr, nil), "sessions inferred*cached tokens of 2 requests")
 }
 
 func TestLostHitsAreThoseBeyondWhatIsKeptAndTheSystemPrompt(t *testing.T) {
@@ -202,7 +202,7 @@ func TestAThirdOfTheEarlyPromptsMustBeLongToGetAHistory(t *testing.T) {
 
 func TestAnEarlyCallKnowsItsHistoryAndItsAge(t *testing.T) {
 	text := "ts_s,session_id,isl,cached_tokens,osl\n100.5,new,99,32,1\n" +
-		lines(10, func(i int) string { return fmt.Sprintf("%d,s%d,900,%d,1", 101+i, i, 320+16*i) }) + "130,s0,999,896,1\n700.4,s1,999,896,1\n700.5,s2,999,896,1"
+		generateLines(10, func(i int) string { return fmt.Sprintf("%d,s%d,900,%d,1", 101+i, i, 320+16*i) }) + "130,s0,999,896,1\n700.4,s1,999,896,1\n700.5,s2,999,896,1"
 	tr := mustRead(t, Options{}, text)
 	var got []string
 	for _, i := range []int{0, 1, 11, 12, 13} {
@@ -242,8 +242,8 @@ func TestHistoriesOfEqualLengthAreNoSystemPrompt(t *testing.T) {
 func TestASurplusOfEarlySessionsIsUnderWayInTheOpposite(t *testing.T) {
 	for later, want := range map[int]int{0: 20, 5: 15, 11: 0} {
 		tr := mustRead(t, Options{}, "ts_s,session_id,isl,osl\n"+
-			lines(20, func(i int) string { return fmt.Sprintf("%d.5,s%d,900,1\n%d.5,s%d,950,1", i, i, i+20, i) })+
-			lines(later, func(i int) string { return fmt.Sprintf("%d.7,new%d,900,1", i+21, i) }))
+			generateLines(20, func(i int) string { return fmt.Sprintf("%d.5,s%d,900,1\n%d.5,s%d,950,1", i, i, i+20, i) })+
+			generateLines(later, func(i int) string { return fmt.Sprintf("%d.7,new%d,900,1", i+21, i) }))
 		expect.Equal(t, "the log itself starts cold", tr.Report().OpeningMs, 0)
 		warm, err := tasks.WithOppositeAssumption(tr, tasks.NewSessions)
 		expect.NoError(t, err)

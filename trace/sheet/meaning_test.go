@@ -21,8 +21,8 @@ func openWith(t *testing.T, o Options, text string) (trace.Trace, error) {
 	return OpenWith(inputs, o)
 }
 
-// meant formats the lengths of the requests, the rows left out and the notes that are not minor.
-func meant(t *testing.T, o Options, text string) string {
+// describeLengthsAndWarnings formats the lengths of the requests, the rows left out and the notes that are not minor.
+func describeLengthsAndWarnings(t *testing.T, o Options, text string) string {
 	t.Helper()
 	tr, err := openWith(t, o, text)
 	if err != nil {
@@ -59,7 +59,7 @@ func TestLogsCountTokensLikeTheRecorder(t *testing.T) {
 		"ts_s,gen_ai.usage.input_tokens,gen_ai.usage.cache_read.input_tokens,gen_ai.usage.output_tokens\n0,100,30,50",
 		"ts_s,prompt_tokens,completion_tokens,reasoning_tokens,total_tokens\n0,100,30,20,150",
 	} {
-		if got := meant(t, Options{Sharing: SharingNone}, text); got != "100/50" {
+		if got := describeLengthsAndWarnings(t, Options{Sharing: SharingNone}, text); got != "100/50" {
 			t.Errorf("%s: %s", text, got)
 		}
 	}
@@ -101,19 +101,19 @@ func TestRowsAreReadForWhatTheyMean(t *testing.T) {
 		{Options{}, "timestamp,isl,osl\n0,5,1\n0.35,6,1", "5/1 6/1"},
 		{Options{}, "timestamp,isl,osl\n0,5,1\n350,6,1", "5/1 6/1 ! timestamp has no unit: read as seconds…"},
 		{Options{TimeUnit: "ms"}, "timestamp,isl,osl\n0,5,1\n350,6,1", "5/1 6/1"},
-		{Options{TimeUnit: "ms"}, azure, "time_unit …times that are numbers…"},
+		{Options{TimeUnit: "ms"}, azureCSV, "time_unit …times that are numbers…"},
 		{Options{}, crowded, "… ! timestamp_ms is read as milliseconds…for 21 requests…"},
 	} {
 		pattern := "(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(c.want), "…", ".*") + "$"
-		if got := meant(t, c.o, c.text); !regexp.MustCompile(pattern).MatchString(got) {
+		if got := describeLengthsAndWarnings(t, c.o, c.text); !regexp.MustCompile(pattern).MatchString(got) {
 			t.Errorf("%+v, %q:\n got %s\nwant %s", c.o, c.text, got, c.want)
 		}
 	}
 }
 
-// shared returns for each request the earlier one whose prompt and output it shares most with, as
+// describeSharedPrefixes returns for each request the earlier one whose prompt and output it shares most with, as
 // "row:tokens" counted from 1. Of equals it names the first.
-func shared(t *testing.T, tr trace.Trace) string {
+func describeSharedPrefixes(t *testing.T, tr trace.Trace) string {
 	var contexts [][]uint64
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
@@ -155,7 +155,7 @@ func TestPromptsShareWhatTheLogSays(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		tracetest.Check(t, tr)
-		if got := shared(t, tr); got != c.want || !tr.Report().Independent {
+		if got := describeSharedPrefixes(t, tr); got != c.want || !tr.Report().Independent {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}

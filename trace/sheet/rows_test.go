@@ -275,7 +275,7 @@ func TestARowOfTwoExportsCountsOnce(t *testing.T) {
 		for _, task := range tracetest.Tasks(t, tr) {
 			ms = append(ms, task.ReleaseMs)
 		}
-		expect.Same(t, c.files, fmt.Sprint(ms, strings.Count(told(tr, nil), "the counts of 1 row at another time")), c.want)
+		expect.Same(t, c.files, fmt.Sprint(ms, strings.Count(describeCallsAndNotes(tr, nil), "the counts of 1 row at another time")), c.want)
 	}
 }
 

@@ -46,14 +46,14 @@ func TestAParentIsASumIfItsChildrenExplainItsCounts(t *testing.T) {
 	s := spanTree{byID: map[uint64]*spanNode{1: {parent: 1, outputTokens: 1}}}
 	s.findSums()
 	expect.Says(t, "a root alone", s.warnings(), "lacks the calls below 1 row")
-	expect.Says(t, "a table", meant(t, Options{}, "id,parent_id,input_tokens,output_tokens\n7,,30,3\n8,7.0,10,1\n9,7.0,20,2\n"), "10/1*20/2*(1 "+trace.SumOfRows)
+	expect.Says(t, "a table", describeLengthsAndWarnings(t, Options{}, "id,parent_id,input_tokens,output_tokens\n7,,30,3\n8,7.0,10,1\n9,7.0,20,2\n"), "10/1*20/2*(1 "+trace.SumOfRows)
 }
 
 func TestPartsThatATotalShowsToOverlapCountOnce(t *testing.T) {
 	// The input is 100 and 40 cached tokens, and the output 20 and 5 of reasoning.
 	for total, want := range map[int]string{165: "140/25", 0: "140/25", 160: "140/20", 125: "100/25", 120: "100/20", 155: "130/25", 124: "140/25*add up to more than the total in 1 row"} {
 		row := fmt.Sprintf(`{"startTime":"2026-03-01T10:00:00Z","usageDetails":{"input":100,"input_cached_tokens":40,"output":20,"output_reasoning_tokens":5,"total":%d}}`+"\n", total)
-		expect.Says(t, total, meant(t, Options{}, row), want)
+		expect.Says(t, total, describeLengthsAndWarnings(t, Options{}, row), want)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestCountsThatNoModelHasServedAreRefused(t *testing.T) {
 		"900000000,5,0": "input_tokens*900000000", "5,900000000,0": "output_tokens*900000000", "5,5,900000000": "cache_read_input_tokens*900000005",
 		`"1.2,345",5,0`: "thousands separator", "0,5,0": "at least 1 in a row with output tokens",
 	} {
-		expect.Says(t, row, meant(t, Options{}, "input_tokens,output_tokens,cache_read_input_tokens\n7,7,0\n"+row+"\n"), want)
+		expect.Says(t, row, describeLengthsAndWarnings(t, Options{}, "input_tokens,output_tokens,cache_read_input_tokens\n7,7,0\n"+row+"\n"), want)
 	}
 }
 

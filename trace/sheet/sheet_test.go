@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 )
 
-func open(t testing.TB, texts ...string) (trace.Trace, error) {
+func openCSVTexts(t testing.TB, texts ...string) (trace.Trace, error) {
 	t.Helper()
 	var paths []string
 	for i, text := range texts {
@@ -24,10 +24,10 @@ func open(t testing.TB, texts ...string) (trace.Trace, error) {
 	return Open(inputs)
 }
 
-// describe formats each request's arrival in ms and its input and output tokens.
-func describe(t testing.TB, texts ...string) string {
+// describeRequests formats each request's arrival in ms and its input and output tokens.
+func describeRequests(t testing.TB, texts ...string) string {
 	t.Helper()
-	tr, err := open(t, texts...)
+	tr, err := openCSVTexts(t, texts...)
 	if err != nil {
 		return err.Error()
 	}
@@ -39,27 +39,27 @@ func describe(t testing.TB, texts ...string) string {
 	return strings.TrimSuffix(b.String(), "; ")
 }
 
-const azure = "TIMESTAMP,ContextTokens,GeneratedTokens\r\n2024-03-01 23:59:59.9000000,374,44\r\n2024-03-02 00:00:00.0000001,396,109\r\n" +
+const azureCSV = "TIMESTAMP,ContextTokens,GeneratedTokens\r\n2024-03-01 23:59:59.9000000,374,44\r\n2024-03-02 00:00:00.0000001,396,109\r\n" +
 	"2024-03-02 00:00:04.2145790,879,55\r\n2024-03-02 00:00:04.2145790,91,16"
 
 // Dates keep 100 ns precision across midnight in every spreadsheet dialect.
 func TestDatesAreExactHoweverATableIsSaved(t *testing.T) {
 	const want = "0 374/44; 100.0001 396/109; 4314.579 879/55; 4314.579 91/16"
 	for name, text := range map[string]string{
-		"as it is": azure, "LF": strings.ReplaceAll(azure, "\r", ""), "BOM": "\ufeff" + azure, "empty lines": azure + "\r\n\r\n\r\n", "end": azure + "\r\n",
-		"empty rows": azure + "\r\n,,\r\n", "semicolons": strings.ReplaceAll(azure, ",", ";"), "tabs": strings.ReplaceAll(azure, ",", "\t"),
-		"T": strings.ReplaceAll(azure, " ", "T"), "quotes": strings.ReplaceAll(azure, "374", `"374"`),
+		"as it is": azureCSV, "LF": strings.ReplaceAll(azureCSV, "\r", ""), "BOM": "\ufeff" + azureCSV, "empty lines": azureCSV + "\r\n\r\n\r\n", "end": azureCSV + "\r\n",
+		"empty rows": azureCSV + "\r\n,,\r\n", "semicolons": strings.ReplaceAll(azureCSV, ",", ";"), "tabs": strings.ReplaceAll(azureCSV, ",", "\t"),
+		"T": strings.ReplaceAll(azureCSV, " ", "T"), "quotes": strings.ReplaceAll(azureCSV, "374", `"374"`),
 	} {
-		if got := describe(t, text); got != want {
+		if got := describeRequests(t, text); got != want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
 	zoned := "GeneratedTokens,TIMESTAMP,ContextTokens\n44,2024-03-01 23:59:59.900000+00:00,374\n109,2024-03-02 00:00:00.000000+00:00,396\n"
-	if got := describe(t, zoned); got != "0 374/44; 100 396/109" {
+	if got := describeRequests(t, zoned); got != "0 374/44; 100 396/109" {
 		t.Error(got)
 	}
 	const lacksOutput = "t0.csv:1: no column is known to hold the output tokens*GeneratedTokens, *TIMESTAMP, ContextTokens"
-	expect.Says(t, "no output", describe(t, "TIMESTAMP,ContextTokens\n2024-03-01 23:59:59.9,374\n"), lacksOutput)
+	expect.Says(t, "no output", describeRequests(t, "TIMESTAMP,ContextTokens\n2024-03-01 23:59:59.9,374\n"), lacksOutput)
 }
 
 // Failed requests are counted by reason. The newer layout has two extra columns in the middle.
@@ -69,10 +69,10 @@ func TestColumnsAreFoundByNameAndFailedRequestsCounted(t *testing.T) {
 	newer := "Timestamp,Session ID,Elapsed time,Model,Request tokens,Response tokens,Total tokens,Log Type\n7.0,5c1e,3,ChatGPT,480,20,500,Conversation log\n" +
 		"7.0,5c1f,44,GPT-4,100,30,130,Conversation log\n19.0,5c20,0,ChatGPT,0,0,0,Conversation log\n31.0,,9,ChatGPT,250,0,250,API log\n40.0,,2,ChatGPT,64,8,72,API log\n"
 	for _, text := range []string{old, newer} {
-		if got := describe(t, text); got != "7000 480/20; 7000 100/30; 40000 64/8" {
+		if got := describeRequests(t, text); got != "7000 480/20; 7000 100/30; 40000 64/8" {
 			t.Error(got)
 		}
-		tr, err := open(t, text)
+		tr, err := openCSVTexts(t, text)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,10 +98,10 @@ func TestBadCellsAreRefusedWithTheirPlace(t *testing.T) {
 		"1.5,200,20,9": "the row has 4 cells, but the header has 3",
 		`1.5,"200,20`:  "the row has a quote that does not enclose a whole cell",
 	} {
-		got := describe(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0,100,10\n"+row+"\n3,300,30\n")
+		got := describeRequests(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0,100,10\n"+row+"\n3,300,30\n")
 		expect.Says(t, row, got, "t0.csv:3: "+want)
 	}
-	if got := describe(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0.0001,12.0,1e1\n"); got != "0.1 12/10" {
+	if got := describeRequests(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0.0001,12.0,1e1\n"); got != "0.1 12/10" {
 		t.Error(got)
 	}
 }
@@ -115,7 +115,7 @@ func TestTimesAreSecondsUnlessTheColumnSaysMs(t *testing.T) {
 		"timestamp,input_tokens,output_tokens\n01/02/2024 10:00:00,5,6\n01/03/2024 10:00:00,5,6\n": `has dates like "01/02/2024 10:00:00"`,
 		"timestamp,input_tokens,output_tokens\n":                                                   "no requests",
 	} {
-		if got := describe(t, text); got != want && !strings.Contains(got, want) {
+		if got := describeRequests(t, text); got != want && !strings.Contains(got, want) {
 			t.Errorf("%q: %s, want %s", text, got, want)
 		}
 	}
@@ -150,13 +150,13 @@ func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 		{head + "45352.416678,5,6", "serial dates", ""},
 		{"\nTitle\nnote," + head + "\"a\n\nb\",0,5,6\nc,1,x,8", `:7: input_tokens must be a whole number of tokens from 0 to 2,147,483,647, but is "x"`, ""},
 	} {
-		if got := describe(t, c.text); !strings.Contains(got, c.want) {
+		if got := describeRequests(t, c.text); !strings.Contains(got, c.want) {
 			t.Errorf("%q: %s, want %s", c.text, got, c.want)
-		} else if tr, _ := open(t, c.text); c.note != "" && !strings.Contains(fmt.Sprint(tr.Report().Remarks()), c.note) {
+		} else if tr, _ := openCSVTexts(t, c.text); c.note != "" && !strings.Contains(fmt.Sprint(tr.Report().Remarks()), c.note) {
 			t.Errorf("%q: %q, want %s", c.text, tr.Report().Remarks(), c.note)
 		}
 	}
-	if got := describe(t, azure, head+"1700000000,5,6"); !strings.Contains(got, "a trace cannot mix two clocks") {
+	if got := describeRequests(t, azureCSV, head+"1700000000,5,6"); !strings.Contains(got, "a trace cannot mix two clocks") {
 		t.Error(got)
 	}
 }
@@ -165,10 +165,10 @@ func TestDatesAndTimesFromZeroStartTogether(t *testing.T) {
 	const head = "timestamp,input_tokens,output_tokens\n"
 	dates, offsets := head+"2024-01-01 10:00:02,3,3\n2024-01-01 10:00:00,1,1", head+"1,2,2\n5,4,4"
 	for _, files := range [][]string{{dates, offsets}, {offsets, dates}} {
-		if got := describe(t, files...); got != "0 1/1; 1000 2/2; 2000 3/3; 5000 4/4" {
+		if got := describeRequests(t, files...); got != "0 1/1; 1000 2/2; 2000 3/3; 5000 4/4" {
 			t.Fatal(got)
 		}
-		if tr, _ := open(t, files...); tr.Report().LastMs != 5000 {
+		if tr, _ := openCSVTexts(t, files...); tr.Report().LastMs != 5000 {
 			t.Errorf("ends at %v ms, want 5000", tr.Report().LastMs)
 		}
 	}
@@ -177,7 +177,7 @@ func TestDatesAndTimesFromZeroStartTogether(t *testing.T) {
 // All files of a trace share one time origin.
 func TestFilesAreMergedByTheirDates(t *testing.T) {
 	later := "TIMESTAMP,ContextTokens,GeneratedTokens\n2024-03-02 00:00:01.0,7,7\n"
-	if got := describe(t, azure, later); got != describe(t, later, azure) || got != "0 374/44; 100.0001 396/109; 1100 7/7; 4314.579 879/55; 4314.579 91/16" {
+	if got := describeRequests(t, azureCSV, later); got != describeRequests(t, later, azureCSV) || got != "0 374/44; 100.0001 396/109; 1100 7/7; 4314.579 879/55; 4314.579 91/16" {
 		t.Error(got)
 	}
 }
@@ -190,13 +190,13 @@ func TestBlockIDOptionsAreRefused(t *testing.T) {
 
 // Tables are read or refused.
 func FuzzOpen(f *testing.F) {
-	f.Add(azure)
+	f.Add(azureCSV)
 	f.Add("id,ts,session_id,model,isl,cached_tokens,osl,cache_hit\na,0,s,m,40,0,9,\nb,1,s,m,60,48,1,\nb,1,s,m,60,48,1,\nc,2,,n,9,,1,True\n")
 	f.Add("Title\nid;ts;isl;osl\n\"a\nb\";1/13/24 1:00 PM;1.000;2\nc;1/12/24 1:00;1;1\nTotal;;1.001;3")
 	f.Add(`[{"created":1700000000,"usage":{"prompt_tokens":5,"completion_tokens":6}}]`)
 	f.Add("arrived_at;num_prefill_tokens;num_decode_tokens\n0;100;10\n;;\n\"1\";2;3\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		tr, err := open(t, text)
+		tr, err := openCSVTexts(t, text)
 		var refused *trace.Refusal
 		var fault *trace.Fault
 		if err != nil {
@@ -219,7 +219,7 @@ func TestRequestsOfARunKeepTheirIDs(t *testing.T) {
 		"request_id,ts,input_tokens,output_tokens\na,0,5,1\n": "request_2",
 	} {
 		var ids []string
-		tr, err := open(t, text)
+		tr, err := openCSVTexts(t, text)
 		if err == nil {
 			err = trace.Each(tr, func(task *trace.Task) error {
 				ids = append(ids, task.Nodes[0].ID)

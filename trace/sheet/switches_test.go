@@ -11,7 +11,7 @@ import (
 func TestARequestTimeCountsUpFromTenRows(t *testing.T) {
 	for rows, isDuration := range map[int]bool{9: true, 10: false} {
 		text := "timestamp,request_time,prompt_tokens,completion_tokens\n" +
-			lines(rows, func(i int) string { return fmt.Sprintf("%d.5,%d,1,100", 1772460000+i, i) })
+			generateLines(rows, func(i int) string { return fmt.Sprintf("%d.5,%d,1,100", 1772460000+i, i) })
 		expect.Equal(t, rows, columnsOf(text).findElapsed([]byte(text)) >= 0, isDuration)
 	}
 }

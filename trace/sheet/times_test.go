@@ -214,7 +214,7 @@ func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 
 func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 	log := func(rows int, cells func(i int) string) string {
-		return "request_time,timestamp,isl,osl\n" + lines(rows, func(i int) string { return cells(i) + ",1,1" })
+		return "request_time,timestamp,isl,osl\n" + generateLines(rows, func(i int) string { return cells(i) + ",1,1" })
 	}
 	rising := func(i int) string { return fmt.Sprint(i, ",1772460000") }
 	for name, c := range map[string]struct {
@@ -265,7 +265,7 @@ func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T)
 func TestALogWhoseTimesShowThatItIsStampedAtTheEndIsBackdated(t *testing.T) {
 	// Each answer is decoded for 2 s, the more slowly the longer the next prompt is.
 	prompt := func(i int) int { return 100 + i*i*37%900 }
-	rows := lines(50, func(i int) string {
+	rows := generateLines(50, func(i int) string {
 		firstMs := 4000 * (i % 7)
 		return fmt.Sprintf("%d,%d,%d,%d,%d", 100_001+1500*i+2000, prompt(i), 100_000/prompt(i+1), firstMs+1, firstMs+2000)
 	})

@@ -17,7 +17,7 @@ func TestSubAgentsShortenTheCriticalPath(t *testing.T) {
 {"t":5,"type":"subagent","agent_id":"x","duration_ms":4000,"requests":[{"t":0,"in":8,"out":1,"hash_ids":[1,7],"api_time":4}]},
 {"t":4,"type":"subagent","agent_id":"y","duration_ms":3000,"requests":[{"t":0,"in":4,"out":1,"hash_ids":[8],"api_time":3}]},
 {"t":7,"in":13,"out":2,"hash_ids":[1,2,3],"api_time":1}]}`
-	s := of(t, tracetest.File(t, "c.json", conversation), formats.Options{}, stats.Options{})
+	s := statsOfFile(t, tracetest.File(t, "c.json", conversation), formats.Options{}, stats.Options{})
 	a := s.Agents
 	got := fmt.Sprint(a.SubAgents, a.Depth.Max, a.FanOut.Max, a.Growth.Max, a.ByTurn, a.CriticalPath.Max, a.Serial.Max, a.InFlight.Peak, s.Sharing.Shared, s.Edges)
 	if want := "2 1 2 5 [{0 3 16 4} {1 1 5 8}] 6000 9000 1 1 {4 0 0 4}"; got != want {
@@ -31,7 +31,7 @@ func TestConcurrentTasksEvictEachOtherInOrderOfTime(t *testing.T) {
 		rows += fmt.Sprintf(`{"timestamp":%d,"session_id":"%d","output_length":1,"hash_ids":[%[2]d]}`+"\n", i, i%2)
 	}
 	for order, want := range map[string]int{stats.ByTask: 2, stats.ByTime: 0} {
-		if got := of(t, tracetest.File(t, "t", rows), formats.Options{}, stats.Options{Order: order}).Sharing.Curve.At(1).Hits; got != want {
+		if got := statsOfFile(t, tracetest.File(t, "t", rows), formats.Options{}, stats.Options{Order: order}).Sharing.Curve.At(1).Hits; got != want {
 			t.Errorf("by %s: %d hits, want %d", order, got, want)
 		}
 	}
@@ -43,7 +43,7 @@ func TestSessionsWithoutDurationsOverlap(t *testing.T) {
 		rows += fmt.Sprintf(`{"timestamp":%d,"session_id":"%[1]d","output_length":100,"hash_ids":[%[1]d]}`+"\n", i)
 		rows += fmt.Sprintf(`{"delay":0,"session_id":"%d","output_length":100,"hash_ids":[%[1]d]}`+"\n", i)
 	}
-	s := of(t, tracetest.File(t, "t", rows), formats.Options{}, stats.Options{Order: stats.ByTime}).Sharing
+	s := statsOfFile(t, tracetest.File(t, "t", rows), formats.Options{}, stats.Options{Order: stats.ByTime}).Sharing
 	for blocks, want := range map[int]int{1: 0, 2: 2} {
 		if got := s.Curve.At(blocks).Hits; got != want {
 			t.Errorf("%d blocks: %d hits, want %d", blocks, got, want)
@@ -52,7 +52,7 @@ func TestSessionsWithoutDurationsOverlap(t *testing.T) {
 }
 
 func TestLinesBetweenBendsFollowTheCurve(t *testing.T) {
-	s := of(t, "../../examples/mooncake.jsonl.gz", formats.Options{}, stats.Options{}).Sharing
+	s := statsOfFile(t, "../../examples/mooncake.jsonl.gz", formats.Options{}, stats.Options{}).Sharing
 	bends := s.Curve.Bends(0.001)
 	for i, to := range bends[1:] {
 		for from, size := bends[i], bends[i].Blocks; size < to.Blocks; size++ {

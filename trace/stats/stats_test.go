@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/stats"
 )
 
-func of(t testing.TB, path string, f formats.Options, o stats.Options) *stats.Stats {
+func statsOfFile(t testing.TB, path string, f formats.Options, o stats.Options) *stats.Stats {
 	t.Helper()
 	tr, err := formats.Open([]string{path}, f)
 	if err != nil {
@@ -48,7 +48,7 @@ func TestHitRatesOfTheFullTraces(t *testing.T) {
 		{"conversation_trace.jsonl.gz", 288500, 182790, 105710, []float64{4.45, 21.1, 32.6, 35.5, 36.4}, 6909},
 		{"synthetic_trace.jsonl", 121877, 43924, 77953, []float64{8.3, 42.4, 62.4, 64.0, 64.0}, 11587},
 	} {
-		s := of(t, filepath.Join(dir, "mooncake", c.name), formats.Options{}, stats.Options{})
+		s := statsOfFile(t, filepath.Join(dir, "mooncake", c.name), formats.Options{}, stats.Options{})
 		if got := s.Sharing; got.Blocks != c.blocks || got.Distinct != c.distinct || got.Hits != c.hits {
 			t.Errorf("%s: %d blocks, %d distinct, %d hits", c.name, got.Blocks, got.Distinct, got.Hits)
 		}
@@ -72,7 +72,7 @@ func TestIdsAre64BitsWide(t *testing.T) {
 {"timestamp":4000,"input_length":32,"output_length":1,"hash_ids":[18446744073709551615,5]}
 {"timestamp":5000,"input_length":32,"output_length":1,"hash_ids":[9007199254740992,3]}
 `)
-	s := of(t, path, formats.Options{BlockSize: 16}, stats.Options{})
+	s := statsOfFile(t, path, formats.Options{BlockSize: 16}, stats.Options{})
 	if s.Sharing.Hits != 2 || s.Sharing.Blocks != 12 {
 		t.Errorf("%d hits of %d, want 2 of 12", s.Sharing.Hits, s.Sharing.Blocks)
 	}
@@ -93,20 +93,20 @@ func TestOnePassSeesEveryCacheSize(t *testing.T) {
 			r.Fatal(err)
 		}
 		sizes := []int{1, 2, 3, 5, 8, 13, 1000}
-		got := of(t, path, formats.Options{BlockSize: 4}, stats.Options{CacheBlocks: sizes}).Sharing
+		got := statsOfFile(t, path, formats.Options{BlockSize: 4}, stats.Options{CacheBlocks: sizes}).Sharing
 		for i, size := range sizes {
-			if want := hits(prompts, size); got.Caches[i].Hits != want {
+			if want := countLRUHits(prompts, size); got.Caches[i].Hits != want {
 				r.Fatalf("a cache of %d blocks hits %d, want %d", size, got.Caches[i].Hits, want)
 			}
 		}
-		if want := hits(prompts, 1<<30); got.Hits != want {
+		if want := countLRUHits(prompts, 1<<30); got.Hits != want {
 			r.Fatalf("a cache without limit hits %d, want %d", got.Hits, want)
 		}
 	})
 }
 
-// hits simulates an LRU cache with a list and counts its hits.
-func hits(prompts [][]uint64, size int) (n int) {
+// countLRUHits simulates an LRU cache with a list and counts its hits.
+func countLRUHits(prompts [][]uint64, size int) (n int) {
 	var cache []string
 	for _, ids := range prompts {
 		names := make([]string, len(ids))
@@ -141,7 +141,7 @@ const agent = `{"schema":"reprise.trace","version":1}
 `
 
 func TestGraphsAreCountedNodeByNode(t *testing.T) {
-	s := of(t, tracetest.File(t, "t.jsonl", agent), formats.Options{}, stats.Options{BlockSize: 2, CacheBlocks: []int{4}})
+	s := statsOfFile(t, tracetest.File(t, "t.jsonl", agent), formats.Options{}, stats.Options{BlockSize: 2, CacheBlocks: []int{4}})
 	if s.Tasks != 3 || s.Calls != 5 || s.Tools != 1 || s.Waits != 1 || s.Untimed != 1 || s.InputTokens != 36 || s.OutputTokens != 37 {
 		t.Errorf("%+v", s)
 	}
@@ -170,7 +170,7 @@ func TestGraphsAreCountedNodeByNode(t *testing.T) {
 // Figures that need more than one request are null.
 func TestUndefinedFiguresAreNull(t *testing.T) {
 	path := tracetest.File(t, "t.jsonl", `{"timestamp":5,"input_length":100,"output_length":1}`)
-	text, err := json.Marshal(of(t, path, formats.Options{}, stats.Options{}))
+	text, err := json.Marshal(statsOfFile(t, path, formats.Options{}, stats.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +232,7 @@ func TestRateIsCountedByWindow(t *testing.T) {
 			}
 		}
 	}
-	r := of(t, tracetest.File(t, "t.jsonl", rows.String()), formats.Options{}, stats.Options{}).Rate
+	r := statsOfFile(t, tracetest.File(t, "t.jsonl", rows.String()), formats.Options{}, stats.Options{}).Rate
 	if r.WindowMs != 2000 || r.FromMs != 5000 || len(r.PerS) != 50 || r.PerS[0] != 1 || r.PerS[20] != 1 {
 		t.Errorf("%+v", r)
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 )
 
-// differences names the ways in which two runs can differ. All but the first are the facts of a [loop].
+// differences names the ways in which two runs can differ. All but the first are the facts of a [closedLoopRun].
 var differences = []string{"load or lengths", "layout", "number format", "GPU", "engine", "model"}
 
-// loop is a published closed loop. Its ratio is predicted / measured TPOT, with the publisher left out.
-type loop struct {
+// closedLoopRun is a published closed loop. Its ratio is predicted / measured TPOT, with the publisher left out.
+type closedLoopRun struct {
 	publisher, version, load string
 	facts                    []string
 	lengths                  [2]int
@@ -26,8 +26,8 @@ type loop struct {
 	ratio                    float64
 }
 
-// difference returns the one way in which two runs of a publisher differ, or "".
-func (a *loop) difference(b *loop) string {
+// soleDifference returns the one way in which two runs of a publisher differ, or "".
+func (a *closedLoopRun) soleDifference(b *closedLoopRun) string {
 	if a.publisher != b.publisher {
 		return ""
 	}
@@ -49,15 +49,15 @@ func (a *loop) difference(b *loop) string {
 
 // sameTraffic keeps of each other deployment the runs with the same lengths and the nearest load, because
 // a search keeps the traffic on which the correction was measured.
-func (a *loop) sameTraffic(others []*loop) []*loop {
-	others = slices.DeleteFunc(others, func(b *loop) bool { return b.lengths != a.lengths })
-	distance := func(b *loop) float64 { return max(a.clients/b.clients, b.clients/a.clients) }
-	return slices.DeleteFunc(slices.Clone(others), func(b *loop) bool {
-		return slices.ContainsFunc(others, func(c *loop) bool { return slices.Equal(c.facts, b.facts) && distance(c) < distance(b) })
+func (a *closedLoopRun) sameTraffic(others []*closedLoopRun) []*closedLoopRun {
+	others = slices.DeleteFunc(others, func(b *closedLoopRun) bool { return b.lengths != a.lengths })
+	distance := func(b *closedLoopRun) float64 { return max(a.clients/b.clients, b.clients/a.clients) }
+	return slices.DeleteFunc(slices.Clone(others), func(b *closedLoopRun) bool {
+		return slices.ContainsFunc(others, func(c *closedLoopRun) bool { return slices.Equal(c.facts, b.facts) && distance(c) < distance(b) })
 	})
 }
 
-func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*loop) {
+func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*closedLoopRun) {
 	held := map[string]Row{}
 	for _, r := range HeldOutRows(rows) {
 		held[r.ID] = r
@@ -68,7 +68,7 @@ func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*loop) {
 			if r.Figure != calibration.TPOT || r.Feature != "" || c.Mode != "agg" || c.Arrival != "closed-loop" {
 				continue
 			}
-			loops = append(loops, &loop{
+			loops = append(loops, &closedLoopRun{
 				publisher: r.Source, version: c.Version, load: fmt.Sprint(c.Input, c.Output, c.Concurrency),
 				facts: []string{fmt.Sprint(c.TP, c.PP, c.DP, c.ExpertEP), c.Weights + " " + c.Cache, c.Hardware, c.Engine, c.Model},
 				ratio: r.Ratios[WithoutPublisher], lengths: [2]int{c.Input, c.Output}, clients: float64(c.Concurrency),
@@ -78,19 +78,19 @@ func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*loop) {
 	return loops
 }
 
-// carried holds the mean errors of TPOT before and after a correction, and the range of measured /
+// correctionErrors holds the mean errors of TPOT before and after a correction, and the range of measured /
 // corrected TPOT in 8 of 10 cases.
-type carried struct{ runs, before, after, low, high float64 }
+type correctionErrors struct{ runs, before, after, low, high float64 }
 
-// carry corrects each run by every other that has the given difference. Each corrected run counts once.
+// crossCorrectRuns corrects each run by every other that has the given difference. Each corrected run counts once.
 // In a closed loop a factor on all passes multiplies TPOT by that factor, so nothing is simulated.
-func carry(loops []*loop, difference string) (c carried) {
+func crossCorrectRuns(loops []*closedLoopRun, difference string) (c correctionErrors) {
 	type pair struct{ left, weight float64 }
 	var pairs []pair
 	for _, target := range loops {
-		var sources []*loop
+		var sources []*closedLoopRun
 		for _, l := range loops {
-			if l.difference(target) == difference {
+			if l.soleDifference(target) == difference {
 				sources = append(sources, l)
 			}
 		}
@@ -156,7 +156,7 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 		"load or lengths": calibration.CorrectedRange(false), "layout": calibration.CorrectedRange(true), "number format": calibration.CorrectedRange(true),
 	}
 	for _, difference := range differences {
-		c := carry(loops, difference)
+		c := crossCorrectRuns(loops, difference)
 		onPage("| %s | %.0f | %.0f %% | %.0f %% | %.2f to %.2f |", difference, c.runs, 100*c.before, 100*c.after, c.low, c.high)
 		r, isPrinted := printed[difference]
 		if tooNarrow := c.low < r.Low-0.03 || c.high > r.High+0.03; isPrinted && tooNarrow {
@@ -164,7 +164,7 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 		}
 	}
 	beyond := func(limit float64) float64 {
-		far := slices.DeleteFunc(slices.Clone(loops), func(l *loop) bool { return max(l.ratio, 1/l.ratio) <= limit })
+		far := slices.DeleteFunc(slices.Clone(loops), func(l *closedLoopRun) bool { return max(l.ratio, 1/l.ratio) <= limit })
 		return 100 * float64(len(far)) / float64(len(loops))
 	}
 	onPage("Of the %d runs, %.0f %% need a factor beyond 1.4, up or down, and %.1f %% one beyond 2.", len(loops), beyond(1.4), beyond(2))

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
-func committed(t *testing.T) []Row {
+func readCommittedRows(t *testing.T) []Row {
 	rows, err := Read(filepath.Join("..", "..", "..", File))
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +21,7 @@ func committed(t *testing.T) []Row {
 }
 
 func TestTheTableIsReadAsWritten(t *testing.T) {
-	rows, path := committed(t), filepath.Join(t.TempDir(), "r.csv.gz")
+	rows, path := readCommittedRows(t), filepath.Join(t.TempDir(), "r.csv.gz")
 	os.WriteFile(path, Format(rows), 0o666)
 	if again, err := Read(path); err != nil || !slices.Equal(rows, again) {
 		t.Errorf("%d rows became %d others: %v", len(rows), len(again), err)
@@ -31,7 +31,7 @@ func TestTheTableIsReadAsWritten(t *testing.T) {
 // One publisher has most of the values, so the test counts both by publisher and by value. The ranges weigh
 // publishers equally, and that one's errors are small, so more than eight of ten values lie inside.
 func TestRangesHoldForNewPublishers(t *testing.T) {
-	held, _ := SplitByRegion(committed(t))
+	held, _ := SplitByRegion(readCommittedRows(t))
 	for _, figure := range []string{calibration.TPOT, calibration.TTFT} {
 		counts, all, inside, mean := Coverage(held, figure), 0, 0, 0.0
 		for _, n := range counts {

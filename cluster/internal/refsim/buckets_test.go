@@ -22,8 +22,8 @@ import (
 
 // The reference judges the real service, so it is itself held against results that come from elsewhere.
 
-// values decodes the JSON values in a file of testdata/oracle, which may be gzipped.
-func values[T any](t *testing.T, set, name string) (all []T) {
+// readOracleJSON decodes the JSON values in a file of testdata/oracle, which may be gzipped.
+func readOracleJSON[T any](t *testing.T, set, name string) (all []T) {
 	t.Helper()
 	paths, _ := filepath.Glob(filepath.Join("../../../testdata/oracle", set, name+"*"))
 	if len(paths) != 1 {
@@ -87,7 +87,7 @@ type bucketRange struct {
 	Instances int    `json:"num_instances"`
 }
 
-func (c *bucketCase) config(t *testing.T) *bucketConfig {
+func (c *bucketCase) parseConfig(t *testing.T) *bucketConfig {
 	k := &bucketConfig{Engine: engine.Defaults()}
 	k.Cluster.Router = routing.Defaults()
 	k.Cluster.Global = routing.GlobalDefaults()
@@ -96,7 +96,7 @@ func (c *bucketCase) config(t *testing.T) *bucketConfig {
 	return k
 }
 
-func (k *bucketConfig) settings() *Settings {
+func (k *bucketConfig) toSettings() *Settings {
 	c := &k.Cluster
 	s := &Settings{
 		Engine: k.Engine, Model: latency.Fixed{PrefillMs: k.Latency.PrefillMs, DecodeMs: k.Latency.DecodeMs},
@@ -131,7 +131,7 @@ type mooncakeRow struct {
 	Session   string   `json:"session_id"`
 }
 
-func (r *mooncakeRow) call(row, idTokens int) Call {
+func (r *mooncakeRow) toCall(row, idTokens int) Call {
 	name := fmt.Sprint("request_", row+1)
 	c := Call{
 		Row: row, ID: cmp.Or(r.Request, name+":0"), Session: cmp.Or(r.Session, name), AtMs: r.Timestamp,
@@ -143,17 +143,17 @@ func (r *mooncakeRow) call(row, idTokens int) Call {
 	return c
 }
 
-// object is a JSON object.
-type object = map[string]any
+// jsonObject is a JSON object.
+type jsonObject = map[string]any
 
-// agree compares a value with decoded JSON. Objects are compared on the keys that both have, and null is unknown.
-func agree(t *testing.T, path string, got, want any) {
+// expectMatchesJSON compares a value with decoded JSON. Objects are compared on the keys that both have, and null is unknown.
+func expectMatchesJSON(t *testing.T, path string, got, want any) {
 	t.Helper()
 	switch w := want.(type) {
 	case nil:
-	case object:
-		for key, value := range got.(object) {
-			agree(t, path+"."+key, value, w[key])
+	case jsonObject:
+		for key, value := range got.(jsonObject) {
+			expectMatchesJSON(t, path+"."+key, value, w[key])
 		}
 	case []any:
 		list, _ := got.([]any)
@@ -161,7 +161,7 @@ func agree(t *testing.T, path string, got, want any) {
 			t.Fatalf("%s: %v, want %v", path, got, want)
 		}
 		for i := range w {
-			agree(t, fmt.Sprint(path, "#", i), list[i], w[i])
+			expectMatchesJSON(t, fmt.Sprint(path, "#", i), list[i], w[i])
 		}
 	case float64:
 		g := math.NaN()
@@ -176,7 +176,7 @@ func agree(t *testing.T, path string, got, want any) {
 
 func rowsOf(v *Service) (rows []any) {
 	for _, r := range v.Rows {
-		o := object{
+		o := jsonObject{
 			"status": r.Status, "reason": r.Reason, "bucket_id": r.Bucket, "instance": r.Instance, "submit_ms": r.SubmitMs,
 			"first_admit_ms": r.AdmitMs, "output_tokens": len(r.TokenMs), "preemptions": r.Preemptions, "cached_tokens": r.Cached,
 			"l0_blocks": r.L0, "l1_blocks": r.L1, "remote_blocks": r.Remote, "miss_blocks": r.Miss,
@@ -193,7 +193,7 @@ func rowsOf(v *Service) (rows []any) {
 
 func transfersOf(v *Service) (transfers []any) {
 	for _, x := range v.Accounts()[0].Transfers {
-		transfers = append(transfers, object{
+		transfers = append(transfers, jsonObject{
 			"instance": x.Instance, "tier": map[bool]string{true: "l1", false: "remote"}[x.Host], "owner": x.Owner, "first_block": x.From,
 			"blocks": x.Blocks, "moved": x.Moved, "asked_ms": x.AskedMs, "start_ms": x.StartMs, "end_ms": x.EndMs,
 		})
@@ -211,26 +211,26 @@ var beyondTheReference = map[string]string{
 }
 
 func TestTheReferenceEqualsThePythonImplementation(t *testing.T) {
-	for _, c := range values[[]bucketCase](t, "buckets", "index.json")[0] {
+	for _, c := range readOracleJSON[[]bucketCase](t, "buckets", "index.json")[0] {
 		if beyondTheReference[c.Name] != "" {
 			continue
 		}
 		t.Run(c.Name, func(t *testing.T) {
-			k := c.config(t)
+			k := c.parseConfig(t)
 			var calls []Call
-			for i, r := range values[mooncakeRow](t, "buckets", c.Input) {
-				calls = append(calls, r.call(i, k.Trace.BlockSize))
+			for i, r := range readOracleJSON[mooncakeRow](t, "buckets", c.Input) {
+				calls = append(calls, r.toCall(i, k.Trace.BlockSize))
 			}
-			v := New(k.settings())
+			v := New(k.toSettings())
 			expect.NoError(t, v.Run(calls))
 			if c.Transfers != "" {
-				agree(t, "transfers", transfersOf(v), values[any](t, "buckets", c.Transfers))
+				expectMatchesJSON(t, "transfers", transfersOf(v), readOracleJSON[any](t, "buckets", c.Transfers))
 			}
-			agree(t, "rows", rowsOf(v), values[any](t, "buckets", c.Expected))
-			for i, want := range values[any](t, "buckets", c.Routing) {
+			expectMatchesJSON(t, "rows", rowsOf(v), readOracleJSON[any](t, "buckets", c.Expected))
+			for i, want := range readOracleJSON[any](t, "buckets", c.Routing) {
 				var got any
 				expect.NoError(t, json.Unmarshal([]byte(v.Decisions[i]), &got))
-				agree(t, fmt.Sprint("decision ", i), got, want)
+				expectMatchesJSON(t, fmt.Sprint("decision ", i), got, want)
 			}
 		})
 	}

@@ -24,8 +24,8 @@ func settingsOf(instances int) *Settings {
 	return s
 }
 
-// play runs calls of the form ARRIVAL:INPUT/OUTPUT, with @N for a prompt that is the start of text N.
-func play(t *testing.T, s *Settings, text string) *Service {
+// playCalls runs calls of the form ARRIVAL:INPUT/OUTPUT, with @N for a prompt that is the start of text N.
+func playCalls(t *testing.T, s *Settings, text string) *Service {
 	var calls []Call
 	for row, word := range strings.Fields(text) {
 		c := Call{Row: row, ID: word}
@@ -43,15 +43,15 @@ func TestARequestThatCanNeverBeServedIsRefused(t *testing.T) {
 	s := settingsOf(1)
 	s.Engine.NumGPUBlocks = 1 + 3
 	for call, want := range map[string]string{"0:0/1": "empty_prompt", "0:1/0": "empty_output", "0:10/3": "", "0:10/4": "needs_blocks"} {
-		expect.Same(t, call, play(t, s, call).Rows[0].Reason, want)
+		expect.Same(t, call, playCalls(t, s, call).Rows[0].Reason, want)
 	}
 	s.Engine.MaxModelLen = new(10)
-	expect.Same(t, "a prompt of the model's length", play(t, s, "0:10/1").Rows[0].Reason, "max_model_len")
-	expect.Same(t, "an output is cut there", play(t, s, "0:8/9").Rows[0].TokenMs, "[100 110]")
+	expect.Same(t, "a prompt of the model's length", playCalls(t, s, "0:10/1").Rows[0].Reason, "max_model_len")
+	expect.Same(t, "an output is cut there", playCalls(t, s, "0:8/9").Rows[0].TokenMs, "[100 110]")
 	s.Engine.EnableChunkedPrefill = false
 	s.Engine.MaxNumBatchedTokens = 8
 	for call, want := range map[string]string{"0:8/1": "", "0:9/1": "needs_budget"} {
-		expect.Same(t, call, play(t, s, call).Rows[0].Reason, want)
+		expect.Same(t, call, playCalls(t, s, call).Rows[0].Reason, want)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestAPreemptedRequestThatOutgrewTheBudgetFails(t *testing.T) {
 	s.Engine.EnablePrefixCaching = false
 	s.Engine.MaxNumBatchedTokens = 4
 	// Both decode from 100 on. The second is preempted with 5 tokens, and the first ends after 4 decodes.
-	v := play(t, s, "0:2/5 0:2/5")
+	v := playCalls(t, s, "0:2/5 0:2/5")
 	expect.Same(t, "ends", fmt.Sprintln(v.Rows[0].Status, v.Rows[1].Status, v.Rows[1].EndMs), "completed failed 140\n")
 }
 
@@ -70,12 +70,12 @@ func TestAsynchronousSchedulingDecidesOnePassAhead(t *testing.T) {
 	s := settingsOf(1)
 	s.HostMs = 1
 	const calls = "0:4/3 50:4/1"
-	v := play(t, s, calls)
+	v := playCalls(t, s, calls)
 	expect.Same(t, "synchronous", fmt.Sprint(v.Rows[0].TokenMs, v.Rows[1].TokenMs), "[101 212 223] [212]")
 	s.Engine.VLLM.AsyncScheduling = true
-	v = play(t, s, calls)
+	v = playCalls(t, s, calls)
 	expect.Same(t, "asynchronous", fmt.Sprint(v.Rows[0].TokenMs, v.Rows[1].TokenMs), "[101 112 223] [223]")
-	v = play(t, s, "0:4/1 50:4/1")
+	v = playCalls(t, s, "0:4/1 50:4/1")
 	expect.Same(t, "an empty step is waited for", v.Rows[1].AdmitMs, 101)
 }
 
@@ -91,7 +91,7 @@ func TestAPromptIsComputedAndPricedInChunks(t *testing.T) {
 	s.Model = byTokens{}
 	s.Engine.MaxNumBatchedTokens = 4
 	const promptMs = 400 + 404 + 108
-	expect.Same(t, "the last token of a prompt is no decode", play(t, s, "0:9/3").Rows[0].TokenMs, []float64{promptMs, promptMs + 10, promptMs + 10 + 11})
+	expect.Same(t, "the last token of a prompt is no decode", playCalls(t, s, "0:9/3").Rows[0].TokenMs, []float64{promptMs, promptMs + 10, promptMs + 10 + 11})
 	expect.Near(t, "price", s.predictPrefillMs(9), promptMs)
 }
 
@@ -99,7 +99,7 @@ func TestBlocksThatHaveArrivedMeanwhileAreNotFetchedAgain(t *testing.T) {
 	s := settingsOf(2)
 	s.RemoteGBps = 1
 	// The instances take turns. At 1000 the second one gets three prompts with 4, 4 and 6 blocks of the first one's.
-	v := play(t, s, "0:25/1@1 1000:17/1@1 1000:1/1 1000:17/1@1 1000:1/1 1000:25/1@1")
+	v := playCalls(t, s, "0:25/1@1 1000:17/1@1 1000:1/1 1000:17/1@1 1000:1/1 1000:25/1@1")
 	for row, want := range map[int]string{1: "0 4 4", 3: "4 0 4", 5: "4 2 6"} {
 		r := v.Rows[row]
 		expect.Same(t, fmt.Sprint("local and remote blocks and wait of ", row), fmt.Sprint(r.L0, r.Remote, r.LoadWaitMs), want)

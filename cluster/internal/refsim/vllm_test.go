@@ -30,7 +30,7 @@ type vllmRequest struct {
 	AbortDuring    *int `json:"abort_during"`
 }
 
-func (r vllmRequest) aborts() bool { return r.AbortStep != nil || r.AbortDuring != nil }
+func (r vllmRequest) hasAbort() bool { return r.AbortStep != nil || r.AbortDuring != nil }
 
 func tokensOf(runs [][2]int) (tokens []uint64) {
 	for _, run := range runs {
@@ -49,14 +49,14 @@ type vllmEvent struct {
 	Running, Waiting, Free int
 }
 
-// state describes an instance as the log does.
-func state(in *instance) string {
+// formatLoad describes an instance as the log does.
+func formatLoad(in *instance) string {
 	l := in.engineLoad()
 	return fmt.Sprint(l.Running, l.Waiting, l.BlocksTotal-l.BlocksUsed)
 }
 
-// follow takes the steps of a log on one instance, and compares each of them.
-func follow(t *testing.T, e engine.Settings, requests []vllmRequest, log []vllmEvent) {
+// expectLoggedSteps takes the steps of a log on one instance, and compares each of them.
+func expectLoggedSteps(t *testing.T, e engine.Settings, requests []vllmRequest, log []vllmEvent) {
 	s := settingsOf(1)
 	s.Engine = e
 	s.Model = latency.Fixed{}
@@ -94,7 +94,7 @@ func follow(t *testing.T, e engine.Settings, requests []vllmRequest, log []vllmE
 			}
 			queued = queued[1:]
 		}
-		expect.Same(t, line, state(in), fmt.Sprint(want.Running, want.Waiting, want.Free))
+		expect.Same(t, line, formatLoad(in), fmt.Sprint(want.Running, want.Waiting, want.Free))
 		if t.Failed() {
 			return
 		}
@@ -103,15 +103,15 @@ func follow(t *testing.T, e engine.Settings, requests []vllmRequest, log []vllmE
 
 func TestTheReferenceSchedulesAsTheRealVLLMDid(t *testing.T) {
 	const set = "vllm-scheduler"
-	for _, c := range values[struct{ Cases []vllmCase }](t, set, "index.json")[0].Cases {
+	for _, c := range readOracleJSON[struct{ Cases []vllmCase }](t, set, "index.json")[0].Cases {
 		e := engine.Defaults()
 		expect.NoError(t, json.Unmarshal(c.Config, &e))
 		expect.NoError(t, json.Unmarshal(c.Config, &e.VLLM))
-		requests := values[vllmRequest](t, set, c.Input)
-		unsupported := e.Speculative != nil || e.PrefillScheduleInterval > 1 || slices.ContainsFunc(requests, vllmRequest.aborts)
+		requests := readOracleJSON[vllmRequest](t, set, c.Input)
+		unsupported := e.Speculative != nil || e.PrefillScheduleInterval > 1 || slices.ContainsFunc(requests, vllmRequest.hasAbort)
 		if unsupported || c.Summary.Status != "complete" { // vLLM lets a request that never fits wait forever
 			continue
 		}
-		t.Run(c.Name, func(t *testing.T) { follow(t, e, requests, values[vllmEvent](t, set, c.Expected)) })
+		t.Run(c.Name, func(t *testing.T) { expectLoggedSteps(t, e, requests, readOracleJSON[vllmEvent](t, set, c.Expected)) })
 	}
 }

@@ -7,15 +7,15 @@ import (
 	"pgregory.net/rapid"
 )
 
-type number int
+type intItem int
 
-func (a number) Before(b number) bool { return a < b }
+func (a intItem) Before(b intItem) bool { return a < b }
 
 func TestTheLeastItemComesFirstAfterAnyChange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var h Of[number]
-		var held []number
-		drop := func(n number) { held = slices.Delete(held, slices.Index(held, n), slices.Index(held, n)+1) }
+		var h Of[intItem]
+		var held []intItem
+		drop := func(n intItem) { held = slices.Delete(held, slices.Index(held, n), slices.Index(held, n)+1) }
 		for _, n := range rapid.SliceOfN(rapid.IntRange(0, 30), 10, 100).Draw(t, "items") {
 			switch at := n % max(1, len(h)); {
 			case len(h) > 0 && n%5 == 0:
@@ -23,12 +23,12 @@ func TestTheLeastItemComesFirstAfterAnyChange(t *testing.T) {
 				continue
 			case len(h) > 0 && n%5 == 1:
 				drop(h[at])
-				h[at] = number(n)
+				h[at] = intItem(n)
 				h.Fix(at)
 			default:
-				h.Push(number(n))
+				h.Push(intItem(n))
 			}
-			held = append(held, number(n))
+			held = append(held, intItem(n))
 		}
 		slices.Sort(held)
 		for _, want := range held {

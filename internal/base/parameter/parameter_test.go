@@ -15,12 +15,12 @@ import (
 	"github.com/reprise-sim/reprise/synth"
 )
 
-// pinned sends every request to one instance.
-type pinned struct {
+// pinnedRouter sends every request to one instance.
+type pinnedRouter struct {
 	Instance int `yaml:"instance"`
 }
 
-func (p pinned) RouteInstance(r *routing.Request, _ routing.View, _ float64) (routing.Choice, error) {
+func (p pinnedRouter) RouteInstance(r *routing.Request, _ routing.View, _ float64) (routing.Choice, error) {
 	return routing.Choice{Row: r.Row, Target: int32(p.Instance), Reason: "pinned"}, nil
 }
 
@@ -36,36 +36,36 @@ func (mostOverlap) RouteInstance(r *routing.Request, v routing.View, _ float64) 
 	return best.Choice(r, "most_overlap")
 }
 
-// constant always wants the same number of instances.
-type constant struct {
+// constantScaler always wants the same number of instances.
+type constantScaler struct {
 	Wanted int `yaml:"wanted"`
 }
 
-func (constant) FirstMs() float64 { return 0 }
+func (constantScaler) FirstMs() float64 { return 0 }
 
-func (c constant) Tick(s *fleet.Snapshot, targets []int) float64 {
+func (c constantScaler) Tick(s *fleet.Snapshot, targets []int) float64 {
 	targets[0] = c.Wanted
 	return s.AtMs + 1000
 }
 
 func init() {
 	pin := func(s routing.Settings, _ *arrival.Rand) routing.Placement {
-		return routing.Immediate(s.Parameters.(pinned), 0)
+		return routing.Immediate(s.Parameters.(pinnedRouter), 0)
 	}
-	routing.Register(routing.LocalPolicy{Mode: "pinned", Parameters: pinned{Instance: 1}, New: pin})
-	routing.Register(routing.LocalPolicy{Mode: "pinned_elsewhere", Parameters: pinned{Instance: 2}, New: pin})
+	routing.Register(routing.LocalPolicy{Mode: "pinned", Parameters: pinnedRouter{Instance: 1}, New: pin})
+	routing.Register(routing.LocalPolicy{Mode: "pinned_elsewhere", Parameters: pinnedRouter{Instance: 2}, New: pin})
 	for mode, needs := range map[string]routing.Needs{"overlap": routing.Overlap, "undeclared_overlap": routing.Views | routing.Prefixes} {
 		routing.Register(routing.LocalPolicy{Mode: mode, New: func(routing.Settings, *arrival.Rand) routing.Placement {
 			return routing.Immediate(mostOverlap{}, needs)
 		}})
 	}
-	fleet.Register(fleet.Builder{Name: "constant", Parameters: constant{Wanted: 2}, New: func(s fleet.Setup) (fleet.Policy, error) {
-		return s.Parameters.(constant), nil
+	fleet.Register(fleet.Builder{Name: "constant", Parameters: constantScaler{Wanted: 2}, New: func(s fleet.Setup) (fleet.Policy, error) {
+		return s.Parameters.(constantScaler), nil
 	}})
 }
 
-// simulate runs 20 conversations of two turns on three instances.
-func simulate(t *testing.T, file string, set ...string) (*reprise.Result, error) {
+// simulateChats runs 20 conversations of two turns on three instances.
+func simulateChats(t *testing.T, file string, set ...string) (*reprise.Result, error) {
 	t.Helper()
 	spec := synth.Defaults()
 	spec.Tasks = 20
@@ -94,7 +94,7 @@ func TestARegisteredPolicyIsTreatedLikeAProgram(t *testing.T) {
 		scaler + "policy.wanted=9":                     {"scaling.max_instances": "4", codes: `["policy_bounded"]`, "config.policy": `{"wanted":9}`},
 		scaler + "policy.wanted=0":                     {"scaling.min_instances": "2", codes: "[]"},
 	} {
-		r, err := simulate(t, "", strings.Fields(set)...)
+		r, err := simulateChats(t, "", strings.Fields(set)...)
 		if err != nil {
 			t.Fatalf("%s: %v", set, err)
 		}
@@ -121,18 +121,18 @@ func TestMistakesOfARegisteredPolicyAreNamed(t *testing.T) {
 		"policy.instanse=1":                      "Did you mean policy.instance",
 		"policy.instance=many":                   `policy.instance must be a whole number, but is "many"`,
 	} {
-		if _, err := simulate(t, "", set); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := simulateChats(t, "", set); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", set, err, want)
 		}
 	}
 }
 
 func TestARunRepeatsWithItsParameters(t *testing.T) {
-	first, err := simulate(t, "", "cluster.router.mode=pinned", "policy.instance=0", "output.dir="+filepath.Join(t.TempDir(), "run"))
+	first, err := simulateChats(t, "", "cluster.router.mode=pinned", "policy.instance=0", "output.dir="+filepath.Join(t.TempDir(), "run"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := simulate(t, filepath.Join(first.Dir, "run.json"))
+	again, err := simulateChats(t, filepath.Join(first.Dir, "run.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

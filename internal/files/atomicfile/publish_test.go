@@ -18,12 +18,12 @@ const (
 
 var companions = []string{".experts.safetensors", ".experts.safetensors.zst", ".calls.jsonl"}
 
-// recording has the contents of a trace and of its companions, by suffix.
-type recording map[string]string
+// traceFiles has the contents of a trace and of its companions, by suffix.
+type traceFiles map[string]string
 
 // recordingWith returns a trace with the companions whose bits are set in mask.
-func recordingWith(label string, mask int) recording {
-	files := recording{"": label}
+func recordingWith(label string, mask int) traceFiles {
+	files := traceFiles{"": label}
 	for i, suffix := range companions {
 		if mask&(1<<i) != 0 {
 			files[suffix] = label + suffix
@@ -32,13 +32,13 @@ func recordingWith(label string, mask int) recording {
 	return files
 }
 
-func (r recording) write(t *testing.T, path string) {
+func (r traceFiles) write(t *testing.T, path string) {
 	for suffix, content := range r {
 		expect.NoError(t, os.WriteFile(path+suffix, []byte(content), 0o600))
 	}
 }
 
-func (r recording) draft(t *testing.T) *Set {
+func (r traceFiles) writeDraft(t *testing.T) *Set {
 	set, err := New(tracePath)
 	expect.NoError(t, err)
 	r.write(t, set.Path())
@@ -46,11 +46,11 @@ func (r recording) draft(t *testing.T) *Set {
 }
 
 // readRecording returns nil if the trace is missing.
-func readRecording(path string) recording {
+func readRecording(path string) traceFiles {
 	if !exists(path) {
 		return nil
 	}
-	files := recording{}
+	files := traceFiles{}
 	for _, suffix := range append([]string{""}, companions...) {
 		if content, err := os.ReadFile(path + suffix); err == nil {
 			files[suffix] = string(content)
@@ -60,12 +60,12 @@ func readRecording(path string) recording {
 }
 
 // publishUnderWatch runs the steps of publishing, and checks what a kill after each would leave.
-func publishUnderWatch(t *testing.T, newFiles recording) {
+func publishUnderWatch(t *testing.T, newFiles traceFiles) {
 	t.Helper()
 	oldFiles := readRecording(tracePath)
 	freePath := UnfinishedPath(tracePath)
 
-	for i, run := range newFiles.draft(t).publishSteps(tracePath, freePath, companions) {
+	for i, run := range newFiles.writeDraft(t).publishSteps(tracePath, freePath, companions) {
 		expect.NoError(t, run())
 		inPlace := readRecording(tracePath)
 		spare := readRecording(freePath)
@@ -101,7 +101,7 @@ func TestTheNextRecordingAdoptsNoFileOfAKilledOne(t *testing.T) {
 	for stepsDone := 0; ; stepsDone++ {
 		t.Chdir(t.TempDir())
 		recordingWith("old", 0b101).write(t, tracePath)
-		steps := recordingWith("killed", 0b110).draft(t).publishSteps(tracePath, sparePath, companions)
+		steps := recordingWith("killed", 0b110).writeDraft(t).publishSteps(tracePath, sparePath, companions)
 		if stepsDone > len(steps) {
 			return
 		}

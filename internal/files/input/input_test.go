@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func write(t *testing.T, path, text string) {
+func writeFile(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
@@ -19,12 +19,12 @@ func write(t *testing.T, path, text string) {
 
 func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write(t, "a.csv", "first")
+	writeFile(t, "a.csv", "first")
 	thaw := Freeze()
 	before, _ := Digest(".")
 	_, missing := ReadFile("b.csv")
-	write(t, "a.csv", "second")
-	write(t, "b.csv", "new")
+	writeFile(t, "a.csv", "second")
+	writeFile(t, "b.csv", "new")
 	text, err := ReadFile("./a.csv")
 	if during, _ := Digest("."); string(text) != "first" || err != nil || during != before {
 		t.Errorf("%q, %v; digest %s, was %s", text, err, during, before)
@@ -41,12 +41,12 @@ func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
 func TestEveryChangeOfAWatchedFileIsNamed(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, change := range map[string]func(){
-		"grown":    func() { write(t, "a", "longer") },
+		"grown":    func() { writeFile(t, "a", "longer") },
 		"removed":  func() { _ = os.Remove("a") },
 		"replaced": func() { _ = os.Rename("b", "a") },
 	} {
-		write(t, "a", "one")
-		write(t, "b", "two")
+		writeFile(t, "a", "one")
+		writeFile(t, "b", "two")
 		thaw := Freeze()
 		Watch("a")
 		before := CheckUnchanged()

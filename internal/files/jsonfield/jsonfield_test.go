@@ -7,24 +7,24 @@ import (
 	"testing"
 )
 
-type one struct{}
+type onlyOne struct{}
 
-func (*one) UnmarshalJSON(raw []byte) error {
+func (*onlyOne) UnmarshalJSON(raw []byte) error {
 	if string(raw) == "1" {
 		return nil
 	}
-	return &json.UnmarshalTypeError{Value: string(raw), Type: reflect.TypeFor[one]()}
+	return &json.UnmarshalTypeError{Value: string(raw), Type: reflect.TypeFor[onlyOne]()}
 }
 
-type common struct {
+type commonFields struct {
 	Seed int `json:"seed"`
 }
 
-type request struct {
-	common
-	N     one       `json:"n"`
-	IDs   []int     `json:"ids"`
-	Parts []request `json:"parts"`
+type sampleRequest struct {
+	commonFields
+	N     onlyOne         `json:"n"`
+	IDs   []int           `json:"ids"`
+	Parts []sampleRequest `json:"parts"`
 }
 
 var cases = []struct{ name, text, want string }{
@@ -39,7 +39,7 @@ var cases = []struct{ name, text, want string }{
 
 func TestTheFieldIsTheKeysToTheWrongValue(t *testing.T) {
 	for _, c := range cases {
-		wrong, ok := errors.AsType[*json.UnmarshalTypeError](Unmarshal([]byte(c.text), new(request)))
+		wrong, ok := errors.AsType[*json.UnmarshalTypeError](Unmarshal([]byte(c.text), new(sampleRequest)))
 		if !ok || wrong.Field != c.want {
 			t.Errorf("%s: %#v: want the field %q", c.name, wrong, c.want)
 		}
@@ -51,7 +51,7 @@ func FuzzUnmarshal(f *testing.F) {
 		f.Add([]byte(c.text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		var got, want request
+		var got, want sampleRequest
 		if (Unmarshal(text, &got) == nil) != (json.Unmarshal(text, &want) == nil) || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}

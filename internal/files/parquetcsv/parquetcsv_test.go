@@ -15,25 +15,25 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 )
 
-type counts struct {
+type tokenCounts struct {
 	In  int32  `parquet:"in"`
 	Out *int64 `parquet:"out,optional"`
 }
 
-type request struct {
+type requestRow struct {
 	At    int64            `parquet:"at,timestamp(microsecond)"`
 	Spark deprecated.Int96 `parquet:"spark"`
 	Day   int32            `parquet:"day,date"`
 	Cost  int64            `parquet:"cost,decimal(3:10)"`
 	Wait  float64          `parquet:"wait (s)"`
 	Text  string           `parquet:"text,dict"`
-	Usage counts           `parquet:"usage"`
+	Usage tokenCounts      `parquet:"usage"`
 	IDs   []uint64         `parquet:"ids,list"`
-	Turns []counts         `parquet:"turns,list"`
+	Turns []tokenCounts    `parquet:"turns,list"`
 	OK    bool             `parquet:"ok"`
 }
 
-func stored[T any](t testing.TB, rows []T, options ...parquet.WriterOption) []byte {
+func encodeParquet[T any](t testing.TB, rows []T, options ...parquet.WriterOption) []byte {
 	var b bytes.Buffer
 	if err := parquet.Write(&b, rows, options...); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func stored[T any](t testing.TB, rows []T, options ...parquet.WriterOption) []by
 	return b.Bytes()
 }
 
-func text(file []byte) (string, error) {
+func convertToCSV(file []byte) (string, error) {
 	r, err := parquetcsv.NewReader(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
 		return "", err
@@ -50,8 +50,8 @@ func text(file []byte) (string, error) {
 	return string(all), err
 }
 
-var requests = []request{
-	{1773482400_250000, deprecated.Int96{5e8, 0, 2440589}, 1, 10000, 0.125, "# a \"b\",\nc", counts{7, new(int64(3))}, []uint64{1, math.MaxUint64}, []counts{{In: 1}}, true},
+var requests = []requestRow{
+	{1773482400_250000, deprecated.Int96{5e8, 0, 2440589}, 1, 10000, 0.125, "# a \"b\",\nc", tokenCounts{7, new(int64(3))}, []uint64{1, math.MaxUint64}, []tokenCounts{{In: 1}}, true},
 	{Spark: deprecated.Int96{0, 0, 2440588}, Cost: -1250, Wait: math.NaN(), Text: "plain"},
 }
 
@@ -60,7 +60,7 @@ func TestEachRowIsOneLine(t *testing.T) {
 2026-03-14T10:00:00.25Z,1970-01-02T00:00:00.5Z,1970-01-02,10,0.125,"# a ""b"", c",7,3,"[1,18446744073709551615]",,true
 1970-01-01T00:00:00Z,1970-01-01T00:00:00Z,1970-01-01,-1.25,,plain,0,,,,false
 `
-	if got, err := text(stored(t, requests)); got != want || err != nil {
+	if got, err := convertToCSV(encodeParquet(t, requests)); got != want || err != nil {
 		t.Errorf("%s%v\nwant\n%s", got, err, want)
 	}
 }
@@ -74,16 +74,16 @@ func TestRowsContinueAcrossPagesAndRowGroups(t *testing.T) {
 	for n := range int64(5000) {
 		rows, want = append(rows, row{n, []int64{n, -n, 1}}), fmt.Appendf(want, "%d,\"[%[1]d,%d,1]\"\n", n, -n)
 	}
-	got, err := text(stored(t, rows, parquet.PageBufferSize(500), parquet.MaxRowsPerRowGroup(700), parquet.Compression(&parquet.Snappy)))
+	got, err := convertToCSV(encodeParquet(t, rows, parquet.PageBufferSize(500), parquet.MaxRowsPerRowGroup(700), parquet.Compression(&parquet.Snappy)))
 	if got != string(want) || err != nil {
 		t.Errorf("%d bytes, want %d: %v", len(got), len(want), err)
 	}
 }
 
-// sparing stores no bytes for a page without values.
-type sparing struct{ compress.Codec }
+// omitEmptyCodec stores no bytes for a page without values.
+type omitEmptyCodec struct{ compress.Codec }
 
-func (c sparing) Encode(dst, src []byte) ([]byte, error) {
+func (c omitEmptyCodec) Encode(dst, src []byte) ([]byte, error) {
 	if len(src) == 0 {
 		return dst[:0], nil
 	}
@@ -92,7 +92,7 @@ func (c sparing) Encode(dst, src []byte) ([]byte, error) {
 
 func TestAPageOfNullsMayHaveNoBytes(t *testing.T) {
 	for _, codec := range []compress.Codec{&parquet.Snappy, &parquet.Gzip, &parquet.Brotli, &parquet.Zstd, &parquet.Lz4Raw} {
-		got, err := text(stored(t, []counts{{In: 1}, {In: 2}}, parquet.DataPageVersion(2), parquet.Compression(sparing{codec})))
+		got, err := convertToCSV(encodeParquet(t, []tokenCounts{{In: 1}, {In: 2}}, parquet.DataPageVersion(2), parquet.Compression(omitEmptyCodec{codec})))
 		if got != "in,out\n1,\n2,\n" || err != nil {
 			t.Errorf("%v: %q, %v", codec, got, err)
 		}
@@ -100,9 +100,9 @@ func TestAPageOfNullsMayHaveNoBytes(t *testing.T) {
 }
 
 func TestATruncatedFileIsRefused(t *testing.T) {
-	file := stored(t, requests)
+	file := encodeParquet(t, requests)
 	for size := 4; size < len(file); size += 97 {
-		if _, err := text(file[:size]); err == nil || !strings.Contains(err.Error(), "damaged") {
+		if _, err := convertToCSV(file[:size]); err == nil || !strings.Contains(err.Error(), "damaged") {
 			t.Fatalf("%d bytes: %v", size, err)
 		}
 	}
@@ -110,9 +110,9 @@ func TestATruncatedFileIsRefused(t *testing.T) {
 
 // FuzzText checks that any file gives whole lines or an error.
 func FuzzText(f *testing.F) {
-	f.Add(stored(f, requests))
+	f.Add(encodeParquet(f, requests))
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if got, err := text(file); err == nil && len(got) < 1<<22 && !strings.HasSuffix(got, "\n") {
+		if got, err := convertToCSV(file); err == nil && len(got) < 1<<22 && !strings.HasSuffix(got, "\n") {
 			t.Errorf("a partial line: %q", got)
 		}
 	})
@@ -128,7 +128,7 @@ func TestAMapIsAnObjectInOneCell(t *testing.T) {
 ,
 "{""output"":1}",
 `
-	got, err := text(stored(t, []row{{map[string]int64{"input": 7}, map[string]string{"a": `say "b"`}}, {}, {Usage: map[string]int64{"output": 1}}}))
+	got, err := convertToCSV(encodeParquet(t, []row{{map[string]int64{"input": 7}, map[string]string{"a": `say "b"`}}, {}, {Usage: map[string]int64{"output": 1}}}))
 	if got != want || err != nil {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}
@@ -143,7 +143,7 @@ func TestADurationIsNamedWithItsUnit(t *testing.T) {
 	// What pyarrow stores for the types duration[ms], duration[ns] and int64.
 	const schema = "/////9gAAAAQAAAAAAAKAAwABgAFAAgACgAAAAABBAAMAAAACAAIAAAABAAIAAAABAAAAAMAAACAAAAAPAAAAAQAAACc////AAABAhAAAAAcAAAABAAAAAAAAAABAAAAbgAAAAgADAAIAAcACAAAAAAAAAFAAAAA0P///wAAARIQAAAAHAAAAAQAAAAAAAAABAAAAHdhaXQAAAYACAAGAAYAAAAAAAMAEAAUAAgABgAHAAwAAAAQABAAAAAAAAESEAAAABgAAAAEAAAAAAAAAAIAAABhdAAABAAEAAQAAAA="
 	for stated, want := range map[string]string{schema: `"at (ms)","wait (ns)",n`, schema[:40]: "at,wait,n"} {
-		got, err := text(stored(t, []row{{1, 2, 3}}, parquet.KeyValueMetadata("ARROW:schema", stated)))
+		got, err := convertToCSV(encodeParquet(t, []row{{1, 2, 3}}, parquet.KeyValueMetadata("ARROW:schema", stated)))
 		if got != want+"\n1,2,3\n" || err != nil {
 			t.Errorf("%q, %v, want %s", got, err, want)
 		}

@@ -34,7 +34,7 @@ func TestNumbersFollowTheTablesDecimalMark(t *testing.T) {
 		"x,t,n\n1,\"a\n\"\"b\"\",\",2":      "1 2",
 		"| x | n |\n|---|--:|\n| 1 | 2 |":   "1 2",
 	} {
-		table, got := read(t, text), ""
+		table, got := mustReadTable(t, text), ""
 		for r := range table.Rows() {
 			got = fmt.Sprint(r.Number("x"), r.Int("n"))
 			break

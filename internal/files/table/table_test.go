@@ -9,7 +9,7 @@ import (
 
 const sample = "# a comment\nname,size,note\na,1.5,\n# another\nb,2,x\n"
 
-func read(t *testing.T, text string) *Table {
+func mustReadTable(t *testing.T, text string) *Table {
 	t.Helper()
 	table, err := Read("t.csv", strings.NewReader(text))
 	if err != nil {
@@ -20,7 +20,7 @@ func read(t *testing.T, text string) *Table {
 
 // Cells are found by column name; line numbers include comments.
 func TestCellsAreReadByColumn(t *testing.T) {
-	table := read(t, sample)
+	table := mustReadTable(t, sample)
 	var lines []int
 	sum := 0.0
 	for r := range table.Rows() {
@@ -47,7 +47,7 @@ func TestInvalidCellsAreLocated(t *testing.T) {
 		{"x\nNaN\n", func(r *Row) { r.Number("x") }, `t.csv:2: x must be a finite number, but is "NaN".`},
 		{"x\n1e300\n", func(r *Row) { r.Int("x") }, "t.csv:2: x must be a whole number, but is 1e300."},
 	} {
-		table := read(t, c.text)
+		table := mustReadTable(t, c.text)
 		for r := range table.Rows() {
 			c.read(r)
 			break
@@ -60,7 +60,7 @@ func TestInvalidCellsAreLocated(t *testing.T) {
 
 // A caller may also reject the value of a cell that failed to parse.
 func TestCellIsReportedOnce(t *testing.T) {
-	table := read(t, "x,y\na,b\na,b\n")
+	table := mustReadTable(t, "x,y\na,b\na,b\n")
 	for r := range table.Rows() {
 		if r.Number("x") <= 0 {
 			r.Fail("x", r.Text("x"), "a number above 0")
@@ -73,7 +73,7 @@ func TestCellIsReportedOnce(t *testing.T) {
 }
 
 func TestMissingColumnIsReportedOnce(t *testing.T) {
-	table := read(t, sample)
+	table := mustReadTable(t, sample)
 	for r := range table.Rows() {
 		r.Number("weight")
 	}
@@ -88,7 +88,7 @@ func TestTablesOfSpreadsheetsAreRead(t *testing.T) {
 		"name,size\na,1.5\n", "\ufeffname,size\r\na,1.5\r\n", "Name , SIZE\n\n , \na, 1.5 \n,\n \n", "name;size\na;1.5\n", "# a, b\nname\tsize\na\t1.5",
 		"\"name\",\"size\"\n\"a\",\"1.5\"\n",
 	} {
-		table := read(t, text)
+		table := mustReadTable(t, text)
 		for r := range table.Rows() {
 			if r.Text("name") != "a" || r.Number("size") != 1.5 {
 				t.Errorf("%q: %q, %v", text, r.Text("name"), r.Number("size"))

@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
-// small has 6,000 weights in its layers, and 1,000 each in its embedding and its head.
-func small(f precision.Format) *arch.Model {
+// smallModel has 6,000 weights in its layers, and 1,000 each in its embedding and its head.
+func smallModel(f precision.Format) *arch.Model {
 	return &arch.Model{Hidden: 10, Vocab: 100, Weights: arch.Uniform(f), Layers: []arch.Layer{{Count: 2, FFN: arch.FFN{Width: 100, Matrices: 3}}}}
 }
 
@@ -34,7 +34,7 @@ func TestTheLayersTakeWhatTheFilesHoldBeyondTheRest(t *testing.T) {
 		{name: "a copy of a tied head", size: 16_000, tied: true, want: 1},
 		{name: "another format", size: 22_000, served: precision.FP8, want: 1},
 	} {
-		m := small(precision.BF16)
+		m := smallModel(precision.BF16)
 		m.CheckpointBytes = c.size
 		m.Others = c.encoder
 		m.Type = c.family
@@ -68,7 +68,7 @@ func TestTheSizeComesFromTheIndexOrFromAWholeSetOfFiles(t *testing.T) {
 		if c.index != "" {
 			expect.NoError(t, os.WriteFile(filepath.Join(dir, hub.IndexFile), []byte(c.index), 0o666))
 		}
-		m := small(cmp.Or(c.format, precision.BF16))
+		m := smallModel(cmp.Or(c.format, precision.BF16))
 		Measure(m, []byte(c.config), hub.Folder(dir))
 		if m.CheckpointBytes != c.want || (m.Assumed != "") != c.doubts {
 			t.Errorf("%s: %d bytes and the doubt %q, want %d", c.name, m.CheckpointBytes, m.Assumed, c.want)
@@ -79,7 +79,7 @@ func TestTheSizeComesFromTheIndexOrFromAWholeSetOfFiles(t *testing.T) {
 func FuzzIndex(f *testing.F) {
 	f.Add([]byte(`{"metadata": {"total_size": 1.7e4}}`))
 	f.Fuzz(func(t *testing.T, index []byte) {
-		m := small(precision.BF16)
+		m := smallModel(precision.BF16)
 		Measure(m, nil, &hub.Files{Read: func(string) ([]byte, error) { return index, nil }})
 		if scale := LayerScale(m, m.Weights); !(scale > 0 && scale <= 3) {
 			t.Errorf("the layers are scaled by %v", scale)

@@ -17,7 +17,7 @@ import (
 // baseOf returns Llama 3.1 8B on H100s with some keys, which semicolons separate.
 func baseOf(t *testing.T, keys string) *config.Base {
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: strings.Split("latency.gpu=h100-sxm;latency.model_name=llama-3.1-8b;"+keys, ";")})
-	must(t, err)
+	mustSucceed(t, err)
 	return base
 }
 
@@ -29,12 +29,12 @@ func diagnoserOf(t *testing.T, keys string, causes ...misses.Cause) *diagnoser {
 	}
 	var err error
 	d.runPoint, err = d.trialBuilder.Point(baseOf(t, keys))
-	must(t, err)
+	mustSucceed(t, err)
 	return d
 }
 
-// brief lists the settings of each change by the last parts of their keys.
-func brief(list []candidate) string {
+// formatCandidates lists the settings of each change by the last parts of their keys.
+func formatCandidates(list []candidate) string {
 	var changes []string
 	for _, c := range list {
 		var settings []string
@@ -53,15 +53,15 @@ func TestAPoolIsOfferedTheChangesThatApplyToIt(t *testing.T) {
 		keys, want string
 		cause      misses.Cause
 	}{
-		{(*tunablePool).routerCandidates, instances(1, "round_robin"), "", ""},
-		{(*tunablePool).routerCandidates, instances(2, "round_robin"), "mode=least_loaded mode=cache_aware", ""},
-		{(*tunablePool).routerCandidates, instances(2, "cache_aware"), "mode=least_loaded", ""},
-		{(*tunablePool).routerCandidates, pair(2, 2), "mode=least_loaded", ""},
+		{(*tunablePool).routerCandidates, aggregatedKeys(1, "round_robin"), "", ""},
+		{(*tunablePool).routerCandidates, aggregatedKeys(2, "round_robin"), "mode=least_loaded mode=cache_aware", ""},
+		{(*tunablePool).routerCandidates, aggregatedKeys(2, "cache_aware"), "mode=least_loaded", ""},
+		{(*tunablePool).routerCandidates, disaggregatedKeys(2, 2), "mode=least_loaded", ""},
 		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=256;engine.max_num_batched_tokens=2048", budgets, ""},
 		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=256;engine.max_num_batched_tokens=2048", "max_num_seqs=512 " + budgets, misses.HeldBack},
-		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=255;" + pair(1, 1), "max_num_seqs=256", ""},
+		{(*tunablePool).schedulerCandidates, "engine.max_num_seqs=255;" + disaggregatedKeys(1, 1), "max_num_seqs=256", ""},
 		{(*tunablePool).schedulerCandidates, "engine.enable_chunked_prefill=false;engine.max_model_len=4096", "enable_chunked_prefill=true", ""},
-		{(*tunablePool).schedulerCandidates, "engine.sglang.chunked_prefill_size=8192" + sglang, "chunked_prefill_size=512 chunked_prefill_size=2048 enable_mixed_chunk=true", ""},
+		{(*tunablePool).schedulerCandidates, "engine.sglang.chunked_prefill_size=8192" + sglangKey, "chunked_prefill_size=512 chunked_prefill_size=2048 enable_mixed_chunk=true", ""},
 		{(*tunablePool).kvCacheCandidates, "engine.gpu_memory_utilization=0.9", "kv_cache_dtype=fp8", ""},
 		{(*tunablePool).kvCacheCandidates, "engine.gpu_memory_utilization=0.8;engine.enable_prefix_caching=false;latency.kv_cache_dtype=fp8", "enable_prefix_caching=true gpu_memory_utilization=0.9", ""},
 		{(*tunablePool).cudaGraphCandidates, "latency.max_cudagraph_capture_size=0", "max_cudagraph_capture_size=null", ""},
@@ -73,7 +73,7 @@ func TestAPoolIsOfferedTheChangesThatApplyToIt(t *testing.T) {
 		{(*tunablePool).sizeCandidates, "cluster.num_instances=4;cluster.scaling={policy: hpa, min: 2, max: 5}", "num_instances=5,min=5 num_instances=8,min=8,max=8 num_instances=4,min=4", ""},
 	} {
 		pools := diagnoserOf(t, c.keys, c.cause).pools()
-		expect.Same(t, c.keys, brief(c.of(pools[len(pools)-1])), c.want)
+		expect.Same(t, c.keys, formatCandidates(c.of(pools[len(pools)-1])), c.want)
 	}
 }
 
@@ -88,15 +88,15 @@ func TestAFleetIsOfferedTheChangesThatItsCausesCallFor(t *testing.T) {
 	}{
 		{contexts, "engine.max_model_len=5000", "", ""}, {contexts, "engine.max_model_len=4999", "max_model_len=null", ""},
 		{contexts, "engine.max_model_len=100;latency.max_position_embeddings=4999", "max_model_len=4999", ""},
-		{rebalance, pair(5, 9), "num_instances=7,num_instances=7 num_instances=10,num_instances=4", ""}, {rebalance, pair(5, 1), "", ""},
-		{rebalance, pair(8, 2) + ";cluster.decode.engine.tensor_parallel_size=2", "num_instances=9,num_instances=1 num_instances=10,num_instances=1", ""},
+		{rebalance, disaggregatedKeys(5, 9), "num_instances=7,num_instances=7 num_instances=10,num_instances=4", ""}, {rebalance, disaggregatedKeys(5, 1), "", ""},
+		{rebalance, disaggregatedKeys(8, 2) + ";cluster.decode.engine.tensor_parallel_size=2", "num_instances=9,num_instances=1 num_instances=10,num_instances=1", ""},
 		{(*diagnoser).transferCandidates, "cluster.num_instances=1", "", ""},
-		{(*diagnoser).transferCandidates, pair(1, 1) + ";cluster.transfer.gbps=2", "kv_cache_dtype=fp8,kv_cache_dtype=fp8 gbps=8 gbps=null", misses.SlowTransfer},
+		{(*diagnoser).transferCandidates, disaggregatedKeys(1, 1) + ";cluster.transfer.gbps=2", "kv_cache_dtype=fp8,kv_cache_dtype=fp8 gbps=8 gbps=null", misses.SlowTransfer},
 		{(*diagnoser).tierCandidates, "cluster.num_instances=1", "l1_ratio=3,l1_store_gbps=.inf", misses.SlowStore},
 		{(*diagnoser).tierCandidates, host + "2", "l1_gib=400", ""}, {(*diagnoser).tierCandidates, host + "2", "l1_gib=400 l1_gib=0 l1_gbps=8", misses.SlowStore},
 		{(*diagnoser).tierCandidates, host + "30", "l1_gib=400 l1_gib=0", misses.SlowStore},
 	} {
-		expect.Same(t, c.keys, brief(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
+		expect.Same(t, c.keys, formatCandidates(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
 	}
 	pools := []*tunablePool{{missFraction: 0.09}, {missFraction: 0.1}, {missFraction: 0.8}}
 	expect.Same(t, "bottlenecks", slices.Equal(diagnoserOf(t, "seed=1").bottlenecks(pools), []*tunablePool{pools[2], pools[1]}), true)
@@ -132,10 +132,10 @@ func TestASetupWithoutAnSLOIsAskedWhatLimitsIt(t *testing.T) {
 		calls = append(calls, &trace.Task{ID: id, ReleaseMs: 5000 * float64(i), Nodes: []trace.Node{{ID: id, InputTokens: 10, OutputTokens: 50, Extends: -1}}})
 	}
 	d, err := Setup(t.Context(), baseOf(t, "seed=1"), trace.Of(trace.Header{Depth: trace.Lengths}, calls...), Options{})
-	must(t, err)
+	mustSucceed(t, err)
 	expect.Near(t, "its target", *d.Target.E2EMs, d.Simulated.Latencies.E2E.Median*2/3)
 	var text strings.Builder
-	must(t, d.Limits().WriteText(&text))
+	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Says(t, "limits", text.String(), "The limit is the time of a forward pass*--tp 2*+")
 	expect.Same(t, "pairs", len(d.Pairs), 0)
 }

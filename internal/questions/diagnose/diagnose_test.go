@@ -12,8 +12,8 @@ import (
 )
 
 func TestAnInterruptKeepsTheCause(t *testing.T) {
-	p := planted{rows: sessions(10, 10, 100), keys: "engine.enable_prefix_caching=false" + sloKeys(200, 30)}
-	dir := p.plant(t, 0)
+	p := plantedCase{rows: sessionTraffic(10, 10, 100), keys: "engine.enable_prefix_caching=false" + sloKeys(200, 30)}
+	dir := p.simulateRun(t, 0)
 	for _, after := range []int{-1, 0} { // trials
 		ctx, interrupt := context.WithCancel(context.Background())
 		if after < 0 {
@@ -21,7 +21,7 @@ func TestAnInterruptKeepsTheCause(t *testing.T) {
 		}
 		d, err := Run(ctx, dir, Options{Progress: func(int, int) { interrupt() }})
 		interrupt()
-		must(t, err)
+		mustSucceed(t, err)
 		if !d.Interrupted || *d.Cause != misses.CacheTooSmall || len(d.Changes) > 0 {
 			t.Errorf("interrupted %v, %s, %d changes", d.Interrupted, d.Text, len(d.Changes))
 		}
@@ -29,18 +29,18 @@ func TestAnInterruptKeepsTheCause(t *testing.T) {
 }
 
 func TestMissesAreThoseOfTheSummary(t *testing.T) {
-	rows := agents(6, 10)
+	rows := agentTraffic(6, 10)
 	for _, keys := range []string{
 		"metrics={warm_up: {seconds: 5}, window_s: 12};engine.max_model_len=16000" + sloKeys(60, 9),
 		"arrival.users=4;arrival.profile.duration_s=60;metrics={warm_up: {seconds: 10}, window_s: 50}" + sloKeys(60, 9),
 		"arrival.users=4;arrival.profile.duration_s=60;metrics={warm_up: {seconds: 10}, window_s: 50};sla={slowdown: 1.02}",
 		"limits.max_sim_time_ms=15000;sla={e2e_ms: 600}",
 	} {
-		dir := (&planted{rows: rows, keys: keys}).plant(t, 0)
+		dir := (&plantedCase{rows: rows, keys: keys}).simulateRun(t, 0)
 		d, err := Run(context.Background(), dir, Options{MostCalls: 1})
-		must(t, err)
+		mustSucceed(t, err)
 		stored, err := rundir.Open(dir)
-		must(t, err)
+		mustSucceed(t, err)
 		if want := stored.Summary.Attainment(); d.Missed == 0 || *d.Attainment != want || len(d.Notes) != 1 {
 			t.Errorf("%s: %d missed, attainment %v, notes %q: want %v", keys, d.Missed, *d.Attainment, d.Notes, want)
 		}
@@ -58,8 +58,8 @@ func TestTheAdviceCanBeFollowed(t *testing.T) {
 		{"limits.requests=9;sla={makespan_ms: 900000}", Options{}, []string{"because the run ended before they did", "repeat it without a limit"}},
 		{"latency.max_position_embeddings=12000" + sloKeys(1, 99), Options{}, []string{"beyond the model's context of 12,000"}},
 	} {
-		d, err := Run(context.Background(), (&planted{rows: agents(2, 1), keys: c.keys}).plant(t, 0), c.options)
-		must(t, err)
+		d, err := Run(context.Background(), (&plantedCase{rows: agentTraffic(2, 1), keys: c.keys}).simulateRun(t, 0), c.options)
+		mustSucceed(t, err)
 		advice, command := d.Advice("run")
 		got := strings.Join(append(d.Notes, d.Text, advice, command), " ")
 		for _, want := range c.want {
@@ -81,27 +81,27 @@ func TestAMissDespiteItsAttainmentIsExplained(t *testing.T) {
 
 func TestTargetsForClassesNameTheLowestAndTryPriorities(t *testing.T) {
 	for priority, want := range []string{"Priority scheduling may help", "--set engine.vllm.policy=priority     1"} {
-		rows := func(r *rand.Rand) []row {
-			rows := chat{rate: 4, prompt: 300, answer: 30, seconds: 10}.draw(r)
+		rows := func(r *rand.Rand) []mooncakeRow {
+			rows := chatTraffic{rate: 4, prompt: 300, answer: 30, seconds: 10}.sampleRows(r)
 			for i := range rows {
 				rows[i].Class = "chat"
 			}
 			for range 60 {
-				rows = append(rows, row{Ms: 2000, Input: 2000, Output: 10, Class: "batch", Priority: priority})
+				rows = append(rows, mooncakeRow{Ms: 2000, Input: 2000, Output: 10, Class: "batch", Priority: priority})
 			}
 			return rows
 		}
 		keys := "sla={attain: 0.99, classes: [{name: chat, ttft_ms: 800}, {name: batch, e2e_ms: 60000}]}"
-		dir := (&planted{rows: rows, keys: keys}).plant(t, 0)
+		dir := (&plantedCase{rows: rows, keys: keys}).simulateRun(t, 0)
 		d, err := Run(context.Background(), dir, Options{})
-		must(t, err)
+		mustSucceed(t, err)
 		stored, err := rundir.Open(dir)
-		must(t, err)
+		mustSucceed(t, err)
 		if lowest := stored.Summary.LowestAttainment(); *d.Lowest != lowest || d.baselineAttainment != lowest {
 			t.Errorf("lowest attainment %v, baseline %v: want %v", *d.Lowest, d.baselineAttainment, lowest)
 		}
 		var text strings.Builder
-		must(t, d.WriteText(&text))
+		mustSucceed(t, d.WriteText(&text))
 		if !strings.Contains(d.Text, "The lowest class, chat,") || !strings.Contains(text.String(), want) {
 			t.Errorf("want the class chat and %q in\n%s", want, &text)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func attaining(flags string, lowest float64, meets bool) *Change {
+func changeWithAttainment(flags string, lowest float64, meets bool) *Change {
 	return &Change{Flags: flags, Lowest: lowest, Meets: meets, GPUs: 2, hasOutcome: true, candidate: newCandidate(newSetting(flags, 1))}
 }
 
@@ -32,8 +32,8 @@ func flagsIn(tables []Table) (text string) {
 }
 
 func TestTablesShowThreeHelpfulChangesAndTwoBetterPairs(t *testing.T) {
-	meets := func(flags string) *Change { return attaining(flags, 1, true) }
-	short := func(flags string, lowest float64) *Change { return attaining(flags, lowest, false) }
+	meets := func(flags string) *Change { return changeWithAttainment(flags, 1, true) }
+	short := func(flags string, lowest float64) *Change { return changeWithAttainment(flags, lowest, false) }
 	for want, c := range map[string]struct{ changes, pairs []*Change }{
 		"": {changes: []*Change{short("a", 0.5009)}},
 		"a[2 changes were simulated; the others cost more or help less (--json lists all).]":   {changes: []*Change{short("a", 0.501), short("b", 0.5)}},
@@ -50,11 +50,11 @@ func TestTablesShowThreeHelpfulChangesAndTwoBetterPairs(t *testing.T) {
 }
 
 func TestATableHasPricesOnlyIfEveryChangeHasOne(t *testing.T) {
-	priced := attaining("a", 0.8765, true)
+	priced := changeWithAttainment("a", 0.8765, true)
 	priced.USDPerHour = new(4.5)
 	table := halfMissed().table("change", []*Change{priced})
 	expect.Same(t, "priced", fmt.Sprintf("%q", append(table.Head, table.Rows[0].Cells...)), `["change" "GPUs" "$/h" "attainment" "meets 75 %" "2" "4.50" "87.6 %" "yes"]`)
-	table = halfMissed().table("change", []*Change{attaining("b", 0.6, false), priced})
+	table = halfMissed().table("change", []*Change{changeWithAttainment("b", 0.6, false), priced})
 	expect.Same(t, "unpriced", fmt.Sprintf("%q", table.Rows[0].Cells), `["2" "60.0 %" "no"]`)
 }
 
@@ -76,7 +76,7 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 		"shorten the tools":                                                func(d *Diagnosis) { d.Cause = new(misses.Tools) },
 		"None of 1 change helps.|":                                         func(d *Diagnosis) { d.baselineMeets, d.Changes[0].Meets = true, true },
 	} {
-		d := halfMissed(attaining("a", 0.5, false))
+		d := halfMissed(changeWithAttainment("a", 0.5, false))
 		change(d)
 		text, command := d.Advice("run")
 		expect.Says(t, "advice", text+"|"+command, want)
@@ -88,10 +88,10 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 
 func TestACommandThatDoesNotFitItsLineGetsItsOwn(t *testing.T) {
 	for dir, want := range map[string]string{"run": "to: reprise simulate run\n", strings.Repeat("r", 60): "to:\n  reprise simulate rrr"} {
-		d := halfMissed(attaining("a", 1, true))
+		d := halfMissed(changeWithAttainment("a", 1, true))
 		d.runDir = dir
 		var text strings.Builder
-		must(t, d.WriteText(&text))
+		mustSucceed(t, d.WriteText(&text))
 		expect.Says(t, dir, text.String(), "It missed.\n\none change*yes\n\nTo run*"+want)
 	}
 }
@@ -100,13 +100,13 @@ func TestPairsCombineTheRemediesAndTheFourBestChanges(t *testing.T) {
 	pairsOf := func(causes []misses.Reason, changes ...*Change) string {
 		d := &diagnoser{Diagnosis: halfMissed(changes...)}
 		d.Causes = causes
-		return strings.ReplaceAll(brief(d.pairCandidates()), "=1", "")
+		return strings.ReplaceAll(formatCandidates(d.pairCandidates()), "=1", "")
 	}
-	helps := func(key string) *Change { return attaining(key, 0.6, false) }
+	helps := func(key string) *Change { return changeWithAttainment(key, 0.6, false) }
 	expect.Same(t, "four", pairsOf(nil, helps("a"), helps("b"), helps("c"), helps("d"), helps("e")), "a,b a,c b,c a,d b,d c,d")
 	expect.Same(t, "one key", pairsOf(nil, helps("a"), helps("a")), "")
 	uneven := []misses.Reason{{Cause: misses.Uneven}}
-	expect.Same(t, "a remedy comes first, in eight pairs", pairsOf(uneven, helps("a"), helps("b"), helps("c"), helps("d"), attaining("mode", 0, false)),
+	expect.Same(t, "a remedy comes first, in eight pairs", pairsOf(uneven, helps("a"), helps("b"), helps("c"), helps("d"), changeWithAttainment("mode", 0, false)),
 		"mode,a mode,b a,b mode,c a,c b,c mode,d a,d")
 	expect.Same(t, "a remedy that helps counts once", pairsOf(uneven, helps("mode"), helps("a")), "mode,a")
 
@@ -121,7 +121,7 @@ func TestChangesCompareWithTheRunAsItIsRepeatedNow(t *testing.T) {
 	for now, want := range map[float64]string{0.504: "", 0.494: "SLO attainment of 49.4 %"} {
 		d := &diagnoser{Diagnosis: halfMissed()}
 		d.Lowest = new(0.5)
-		d.setBaseline(attaining("", now, true))
+		d.setBaseline(changeWithAttainment("", now, true))
 		expect.Says(t, now, strings.Join(d.Notes, ""), want)
 		expect.Same(t, now, fmt.Sprint(d.baselineAttainment, d.baselineMeets), fmt.Sprint(now, true))
 	}
@@ -138,12 +138,12 @@ func TestLimitsCompareTheThroughputWithTheUnchangedRun(t *testing.T) {
 	d.unchangedTrial = &Change{GPUs: 1, Outcome: Outcome{E2EMs: 100, OutputRate: 200}}
 	d.Simulated = &metrics.Summary{Findings: metrics.Findings{{Code: "overload", Text: "It is swamped."}}}
 	var text strings.Builder
-	must(t, d.Limits().WriteText(&text))
+	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Same(t, "nothing helps", text.String(), "It is swamped.\n\nNo single change that was tried makes requests 5 % faster.\n")
 
 	d.Simulated.Findings[0].Code = "other"
 	d.Changes = slices.Repeat([]*Change{{Flags: "--fix", GPUs: 1, Outcome: Outcome{E2EMs: 50, OutputRate: 300}}}, 5)
-	must(t, d.Limits().WriteText(&text))
+	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Says(t, "five help", text.String(), "The limit is the load")
 	expect.Same(t, "four are shown", strings.Count(text.String(), "+50.0 %"), 4)
 }

@@ -32,30 +32,30 @@ func TestSlowOrSmallTiersAreOfferedTheirChanges(t *testing.T) {
 		{stores, store + "{gib: 10, gbps: 2, total_gbps: 3, latency_ms: 20}",
 			"gbps=8,total_gbps=12,latency_ms=5 gbps=null,total_gbps=null,latency_ms=null storage=null", misses.SlowStore},
 	} {
-		expect.Same(t, c.keys, brief(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
+		expect.Same(t, c.keys, formatCandidates(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
 	}
 }
 
 func TestACacheIsEnlargedOnlyIfATenthMoreFits(t *testing.T) {
 	const fp8 = ";latency.kv_cache_dtype=fp8"
 	fits := func(keys string) int { return diagnoserOf(t, keys).pools()[0].Memory.Blocks }
-	vllm, radix := fits("seed=1"+fp8), fits("engine.block_size=16"+sglang+fp8)
+	vllm, radix := fits("seed=1"+fp8), fits("engine.block_size=16"+sglangKey+fp8)
 	for keys, want := range map[string]string{
-		fmt.Sprint("engine.num_gpu_blocks=", vllm*89/100):                    fmt.Sprint("num_gpu_blocks=", vllm),
-		fmt.Sprint("engine.num_gpu_blocks=", vllm*91/100):                    "",
-		"engine.block_size=16;engine.sglang.max_total_tokens=16000" + sglang: fmt.Sprint("max_total_tokens=", 16*radix),
+		fmt.Sprint("engine.num_gpu_blocks=", vllm*89/100):                       fmt.Sprint("num_gpu_blocks=", vllm),
+		fmt.Sprint("engine.num_gpu_blocks=", vllm*91/100):                       "",
+		"engine.block_size=16;engine.sglang.max_total_tokens=16000" + sglangKey: fmt.Sprint("max_total_tokens=", 16*radix),
 	} {
-		expect.Same(t, keys, brief(diagnoserOf(t, keys+fp8).pools()[0].kvCacheCandidates()), want)
+		expect.Same(t, keys, formatCandidates(diagnoserOf(t, keys+fp8).pools()[0].kvCacheCandidates()), want)
 	}
 }
 
 func TestBudgetsAreOfferedForEachRank(t *testing.T) {
 	const seqs = "engine.max_num_seqs=256;"
 	for keys, want := range map[string]string{
-		seqs + "engine.dp_size=2;engine.sglang.chunked_prefill_size=4096;engine.sglang.enable_mixed_chunk=true" + sglang: "chunked_prefill_size=1024 chunked_prefill_size=16384",
+		seqs + "engine.dp_size=2;engine.sglang.chunked_prefill_size=4096;engine.sglang.enable_mixed_chunk=true" + sglangKey: "chunked_prefill_size=1024 chunked_prefill_size=16384",
 		seqs + "engine.max_num_batched_tokens=256": "max_num_batched_tokens=512 max_num_batched_tokens=2048 max_num_batched_tokens=8192",
 	} {
-		expect.Same(t, keys, brief(diagnoserOf(t, keys).pools()[0].schedulerCandidates()), want)
+		expect.Same(t, keys, formatCandidates(diagnoserOf(t, keys).pools()[0].schedulerCandidates()), want)
 	}
 }
 
@@ -64,9 +64,9 @@ func TestAnAutoscaledPoolIsSizedFromItsPeak(t *testing.T) {
 	for peak, want := range map[int]string{8: "num_instances=10,min=10 num_instances=16,min=16 num_instances=8,min=8", 2: "num_instances=3,min=3 num_instances=4,min=4"} {
 		d.run.Summary = metrics.Summary{Scaling: &metrics.Scaling{Pools: make([]metrics.PoolUse, 1)}}
 		d.run.Summary.Scaling.Pools[0].Max = peak
-		expect.Same(t, peak, brief(d.pools()[0].sizeCandidates()), want)
+		expect.Same(t, peak, formatCandidates(d.pools()[0].sizeCandidates()), want)
 	}
-	expect.Same(t, "layouts", brief(d.pools()[0].tpCandidates()), "")
+	expect.Same(t, "layouts", formatCandidates(d.pools()[0].tpCandidates()), "")
 }
 
 func TestOnlyAPoolWithoutMissesGivesGPUsOfTheSameType(t *testing.T) {
@@ -75,26 +75,26 @@ func TestOnlyAPoolWithoutMissesGivesGPUsOfTheSameType(t *testing.T) {
 		share float64
 		want  string
 	}{
-		{pair(4, 2), 0.09, "num_instances=5,num_instances=1"}, {pair(4, 2), 0.1, ""},
-		{pair(4, 2) + ";cluster.decode.latency.gpu=h200", 0, ""},
-		{pair(4, 4) + ";cluster.prefill.engine.tensor_parallel_size=2", 0, "num_instances=5,num_instances=2"},
+		{disaggregatedKeys(4, 2), 0.09, "num_instances=5,num_instances=1"}, {disaggregatedKeys(4, 2), 0.1, ""},
+		{disaggregatedKeys(4, 2) + ";cluster.decode.latency.gpu=h200", 0, ""},
+		{disaggregatedKeys(4, 4) + ";cluster.prefill.engine.tensor_parallel_size=2", 0, "num_instances=5,num_instances=2"},
 	} {
 		all := diagnoserOf(t, c.keys).pools()
 		all[1].missFraction = c.share
-		expect.Same(t, i, brief(all[0].rebalanceCandidates(all)), c.want)
+		expect.Same(t, i, formatCandidates(all[0].rebalanceCandidates(all)), c.want)
 	}
 }
 
 func TestPrioritiesAreTriedIfTheCallsHaveSeveral(t *testing.T) {
 	for keys, want := range map[string]string{
 		"seed=1": "policy=priority", "engine.vllm.policy=priority": "",
-		"seed=1" + sglang: "enable_priority_scheduling=true", "engine.sglang.enable_priority_scheduling=true" + sglang: "",
+		"seed=1" + sglangKey: "enable_priority_scheduling=true", "engine.sglang.enable_priority_scheduling=true" + sglangKey: "",
 	} {
 		d := diagnoserOf(t, keys)
 		d.priorities = map[int32]bool{0: true}
-		expect.Same(t, "one priority", brief(d.priorityCandidates(d.pools())), "")
+		expect.Same(t, "one priority", formatCandidates(d.priorityCandidates(d.pools())), "")
 		d.priorities[1] = true
-		expect.Same(t, keys, brief(d.priorityCandidates(d.pools())), want)
+		expect.Same(t, keys, formatCandidates(d.priorityCandidates(d.pools())), want)
 	}
 }
 
@@ -102,11 +102,11 @@ func TestOnlyACallBeyondTheModelsContextGetsANote(t *testing.T) {
 	for output, want := range map[int32]string{1000: "", 1001: "has 5,001 tokens*context of 5,000"} {
 		d := diagnoserOf(t, "latency.max_position_embeddings=5000;engine.max_model_len=100")
 		d.playedTrace = trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{{InputTokens: 4000, OutputTokens: output}, {InputTokens: 9}, {Kind: trace.Tool, Priority: 3}}})
-		must(t, d.measureCalls())
+		mustSucceed(t, d.measureCalls())
 		d.noteOverlongCall()
 		expect.Says(t, output, strings.Join(d.Notes, ""), want)
 		expect.Same(t, "priorities", len(d.priorities), 1)
-		expect.Same(t, "the limit is removed if the model holds the call", brief(d.contextCandidates(d.pools())) == "max_model_len=null", want == "")
+		expect.Same(t, "the limit is removed if the model holds the call", formatCandidates(d.contextCandidates(d.pools())) == "max_model_len=null", want == "")
 	}
 }
 

@@ -29,9 +29,9 @@ func notesOf(t *testing.T, dir string, o Options) string {
 func tinyRun(t *testing.T, set ...string) (dir, log string) {
 	log = filepath.Join(t.TempDir(), "log.csv")
 	dir = filepath.Join(filepath.Dir(log), "run")
-	must(t, os.WriteFile(log, []byte("timestamp_ms,input_tokens,output_tokens\n"+strings.Repeat("0,32,1\n", 10)), 0o666))
+	mustSucceed(t, os.WriteFile(log, []byte("timestamp_ms,input_tokens,output_tokens\n"+strings.Repeat("0,32,1\n", 10)), 0o666))
 	set = append(set, "latency.model=fixed", "latency.prefill_ms=1.5", "latency.decode_ms=0", "engine.max_num_seqs=1")
-	simulate(t, config.Sources{Trace: []string{log}, Out: dir, Set: set})
+	mustSimulate(t, config.Sources{Trace: []string{log}, Out: dir, Set: set})
 	return dir, log
 }
 
@@ -40,11 +40,11 @@ func TestARunIsDiagnosedOnlyOnItsOwnTrace(t *testing.T) {
 	expect.Says(t, "in place", notesOf(t, dir, Options{}), "more than 1 requests")
 	expect.Says(t, "a lower share", notesOf(t, dir, Options{Attain: 0.9}), " --attain 90%")
 	moved := log + ".moved.csv"
-	must(t, os.Rename(log, moved))
+	mustSucceed(t, os.Rename(log, moved))
 	expect.Says(t, "gone", notesOf(t, dir, Options{}), "Without the trace")
 	expect.Says(t, "given", notesOf(t, dir, Options{Trace: []string{moved}}), "more than 1 requests* --trace ")
 	expect.Says(t, "absent", notesOf(t, dir, Options{Trace: []string{log}}), "no such file")
-	must(t, os.WriteFile(moved, []byte("timestamp_ms,input_tokens,output_tokens\n0,1,1\n"), 0o666))
+	mustSucceed(t, os.WriteFile(moved, []byte("timestamp_ms,input_tokens,output_tokens\n0,1,1\n"), 0o666))
 	expect.Says(t, "another", notesOf(t, dir, Options{Trace: []string{moved}}), "its digest differs from that in")
 }
 
@@ -52,7 +52,7 @@ func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 	dir, log := tinyRun(t, "sla.ttft_ms=14")
 	stored := func(live *rundir.Live, o Options) string {
 		r, err := misses.Read(dir, nil)
-		must(t, err)
+		mustSucceed(t, err)
 		r.Info.Live = live
 		d := &diagnoser{Diagnosis: &Diagnosis{runDir: dir}, run: r, options: o}
 		found, err := d.storedTrace()
@@ -61,7 +61,7 @@ func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 	for _, live := range []*rundir.Live{nil, {}} {
 		expect.Same(t, "found, error, notes", stored(live, Options{}), "true false 0")
 	}
-	must(t, os.Rename(log, log+".csv"))
+	mustSucceed(t, os.Rename(log, log+".csv"))
 	for _, live := range []*rundir.Live{nil, {}} {
 		expect.Same(t, "gone", stored(live, Options{}), "false false 1")
 		expect.Same(t, "given", stored(live, Options{Trace: []string{log + ".csv"}}), "true false 0")
@@ -75,13 +75,13 @@ func TestChangesAreSimulatedOnlyForAnSLO(t *testing.T) {
 	dir, _ := tinyRun(t)
 
 	d, err := Run(t.Context(), dir, Options{})
-	must(t, err)
+	mustSucceed(t, err)
 	expect.Equal(t, "cause", d.Cause, nil)
 	expect.Equal(t, "simulations", d.Simulations, 0)
 	expect.Near(t, "mean TTFT", d.TTFT.MeanMs, 1.5*5.5)
 
 	d, err = Run(t.Context(), dir, Options{Target: &metrics.SLA{TTFTMs: new(14.0)}})
-	must(t, err)
+	mustSucceed(t, err)
 	expect.Same(t, "each miss alone, the run and its changes", d.Simulations, 2+len(d.Changes)+len(d.Pairs))
 }
 
@@ -89,12 +89,12 @@ func TestProgressCountsSingleChangesAndThenPairs(t *testing.T) {
 	dir, _ := tinyRun(t, "sla.ttft_ms=1")
 	var told [][2]int
 	d, err := Run(t.Context(), dir, Options{Progress: func(done, all int) { told = append(told, [2]int{done, all}) }})
-	must(t, err)
+	mustSucceed(t, err)
 	singles, all := 1+len(d.Changes), 1+len(d.Changes)+len(d.Pairs)
 	expect.Same(t, "first and last", [][2]int{told[0], told[singles], told[len(told)-1]}, [][2]int{{0, singles}, {singles, singles}, {all, all}})
 
 	d, err = Run(t.Context(), dir, Options{Target: &metrics.SLA{TTFTMs: new(99.0)}})
-	must(t, err)
+	mustSucceed(t, err)
 	expect.Same(t, "nothing missed", fmt.Sprint(d.Cause, d.Simulations, d.Notes), "<nil> 0 []")
 }
 
@@ -102,7 +102,7 @@ func TestADiagnosisOpensWithItsVerdict(t *testing.T) {
 	dir, _ := tinyRun(t, "sla.ttft_ms=14")
 	for target, want := range map[float64]string{0.9: "meets its target of 90 %", 0.91: "misses its target of 91 %"} {
 		d, err := Run(t.Context(), dir, Options{Attain: target, MostCalls: 1})
-		must(t, err)
+		mustSucceed(t, err)
 		expect.Says(t, target, d.Text, "The run "+want+" SLO attainment, with 90.0 %. 1 of 10 requests missed")
 	}
 }

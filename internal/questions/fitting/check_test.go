@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-func checked(t *testing.T, set []string, paths ...string) *Check {
+func mustCheckSpeed(t *testing.T, set []string, paths ...string) *Check {
 	t.Helper()
 	c, err := CheckSpeed(t.Context(), serversOf(t, set...).baseConfig, paths, measurement.Pace{})
 	want.NoError(t, err)
@@ -32,7 +32,7 @@ func settingsOf(all []Alternative) (text string) {
 }
 
 func TestServersAsDescribedAreNormal(t *testing.T) {
-	c := checked(t, nil, shortLog(t, 1, 1000, small()))
+	c := mustCheckSpeed(t, nil, shortLog(t, 1, 1000, smallServer()))
 	s := c.Focus()
 	want.Same(t, "verdict", fmt.Sprint(c.Normal, len(c.Alternatives), s.E2E), "true 0 <nil>")
 	want.Says(t, "findings", textOf(c.Findings), "")
@@ -42,19 +42,19 @@ func TestServersAsDescribedAreNormal(t *testing.T) {
 	want.Near(t, "highest TPOT", s.TPOT.High, passes.High*s.TPOT.Expected)
 	want.Near(t, "lowest TTFT", s.TTFT.Low, first.Low*s.TTFT.Expected)
 	want.Near(t, "highest TTFT", s.TTFT.High, first.High*s.TTFT.Expected)
-	if e := s.Throughput; !near(e.Low, e.Measured/1.01, 0.015) || !near(e.High, e.Measured*1.01, 0.015) || e.Position != Within {
+	if e := s.Throughput; !isNear(e.Low, e.Measured/1.01, 0.015) || !isNear(e.High, e.Measured*1.01, 0.015) || e.Position != Within {
 		t.Errorf("the arrivals set the throughput to within 1 %%: %+v", e)
 	}
 }
 
 func TestASpeedIsExplainedByTheDescriptionThatHasIt(t *testing.T) {
 	const twice = "engine.tensor_parallel_size=2"
-	log := shortLog(t, 1, 1000, small("latency.speedup=0.95"))
-	c := checked(t, []string{twice}, log, shortLog(t, 1, 900, small(twice)))
+	log := shortLog(t, 1, 1000, smallServer("latency.speedup=0.95"))
+	c := mustCheckSpeed(t, []string{twice}, log, shortLog(t, 1, 900, smallServer(twice)))
 	want.Same(t, "verdict", fmt.Sprintln(c.Normal, c.Focus().Name == log, c.Focus().TPOT.Position), "false true above\n")
 	want.Same(t, "none fits both loads", strings.Contains(settingsOf(c.Alternatives), "tensor_parallel_size"), false)
 
-	c = checked(t, []string{twice}, log)
+	c = mustCheckSpeed(t, []string{twice}, log)
 	want.Same(t, "the closest", c.Alternatives[0].Setting, "engine.tensor_parallel_size=1")
 	a := c.Alternatives[0]
 	slower := a.Speed.TPOT.Measured / a.Speed.TPOT.Expected
@@ -63,20 +63,20 @@ func TestASpeedIsExplainedByTheDescriptionThatHasIt(t *testing.T) {
 	like, err := c.Likeness(t.Context())
 	want.NoError(t, err)
 	l := like.Base.Written().Latency
-	if e := c.Focus().TPOT; like.With != "" || !near(l.Speedup*l.DecodeSpeedup, e.Expected/e.Measured, 0.02) {
+	if e := c.Focus().TPOT; like.With != "" || !isNear(l.Speedup*l.DecodeSpeedup, e.Expected/e.Measured, 0.02) {
 		t.Errorf("with %q, speed-ups of %v and %v for %+v", like.With, l.Speedup, l.DecodeSpeedup, e)
 	}
 }
 
 func TestAQueueIsExplainedByALimitOnTheBatch(t *testing.T) {
 	slow.Skip(t)
-	s := simulate(t, logOf(t, slices.Repeat([]logged{{input: 64, output: 20}}, 24)), nil, small("engine.max_num_seqs=2", "arrival={mode: concurrency, concurrency: 8}")...).Summary
+	s := simulateLog(t, logOf(t, slices.Repeat([]loggedRequest{{input: 64, output: 20}}, 24)), nil, smallServer("engine.max_num_seqs=2", "arrival={mode: concurrency, concurrency: 8}")...).Summary
 	const summary = `{"completed": 24, "max_concurrency": 8, "total_input_tokens": 1536, "total_output_tokens": 480,
 		"median_ttft_ms": %v, "median_tpot_ms": %v, "output_throughput": %v}`
-	c := checked(t, nil, file(t, "result.json", fmt.Sprintf(summary, s.Latencies.TTFT.Median, s.Latencies.TPOT.Median, s.OutputRate)))
+	c := mustCheckSpeed(t, nil, writeTempFile(t, "result.json", fmt.Sprintf(summary, s.Latencies.TTFT.Median, s.Latencies.TPOT.Median, s.OutputRate)))
 	want.Same(t, "queued", c.Focus().Queued, true)
 	want.Same(t, "alternatives", settingsOf(c.Alternatives), "engine.max_num_seqs=2 ")
-	if misfit := c.Alternatives[0].misfit; !near(misfit, 1+0.5+4, 0.02) {
+	if misfit := c.Alternatives[0].misfit; !isNear(misfit, 1+0.5+4, 0.02) {
 		t.Errorf("an exact fit of TPOT, TTFT and throughput has a misfit of %v", misfit)
 	}
 	like, err := c.Likeness(t.Context())
@@ -94,7 +94,7 @@ func TestBatchLimitsLieALittleAboveWhatWasDecoded(t *testing.T) {
 		ttft     Position
 		want     []any
 	}{{20, Above, []any{8, 10, 16, 20}}, {24, Within, nil}, {30, Within, []any{16, 20, 24}}} {
-		l := &measurement.Load{Figures: measurement.Figures{OutputRate: 100 * c.decoding}, Medians: times(1, 10)}
+		l := &measurement.Load{Figures: measurement.Figures{OutputRate: 100 * c.decoding}, Medians: timesWith(1, 10)}
 		var limits []any
 		for _, n := range (&Check{servers: s, Loads: []*Speed{{Load: l, TTFT: &Expectation{Position: c.ttft}}}}).batchLimitConfigs() {
 			limits = append(limits, n.value)
@@ -166,7 +166,7 @@ func TestTheFrontEndNeedsARunWithRequests(t *testing.T) {
 	dir := t.TempDir()
 	line, err := FitFrontEnd(t.Context(), &fit.Card{}, []string{dir}, "")
 	want.Says(t, "no requests", fmt.Sprint(line, err), "not fitted: it needs the folder of a run with*<nil>")
-	broken := filepath.Dir(file(t, rundir.RequestsFile, ""))
+	broken := filepath.Dir(writeTempFile(t, rundir.RequestsFile, ""))
 	line, err = FitFrontEnd(t.Context(), &fit.Card{}, []string{broken, dir}, "")
 	want.Says(t, "no description", fmt.Sprint(line, err), "not fitted: *(--config)<nil>")
 	_, err = FitFrontEnd(t.Context(), &fit.Card{}, []string{broken}, filepath.Join(dir, "absent.yaml"))

@@ -16,15 +16,15 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// logged is a request of a log.
-type logged struct {
+// loggedRequest is a request of a log.
+type loggedRequest struct {
 	atMs          float64
 	input, output int
 	ttftMs, e2eMs float64
 	pod, cached   int
 }
 
-func file(t *testing.T, name, text string) string {
+func writeTempFile(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
@@ -34,7 +34,7 @@ func file(t *testing.T, name, text string) string {
 }
 
 // logOf writes requests with the named columns after the time and the lengths.
-func logOf(t *testing.T, requests []logged, columns ...string) string {
+func logOf(t *testing.T, requests []loggedRequest, columns ...string) string {
 	t.Helper()
 	var text strings.Builder
 	fmt.Fprintln(&text, strings.Join(append([]string{"timestamp_ms,input_tokens,output_tokens"}, columns...), ","))
@@ -45,10 +45,10 @@ func logOf(t *testing.T, requests []logged, columns ...string) string {
 		}
 		fmt.Fprintln(&text)
 	}
-	return file(t, "log.csv", text.String())
+	return writeTempFile(t, "log.csv", text.String())
 }
 
-func simulate(t *testing.T, log string, row func(*metrics.Row), set ...string) *config.Result {
+func simulateLog(t *testing.T, log string, row func(*metrics.Row), set ...string) *config.Result {
 	t.Helper()
 	c, err := config.Load(config.Sources{Trace: []string{log}, Set: set})
 	if err != nil {
@@ -65,27 +65,27 @@ func simulate(t *testing.T, log string, row func(*metrics.Row), set ...string) *
 	return r
 }
 
-// small describes one small server.
-func small(more ...string) []string {
+// smallServer describes one small server.
+func smallServer(more ...string) []string {
 	return append([]string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "engine.num_gpu_blocks=4000", "cluster.num_instances=1"}, more...)
 }
 
-// served returns n requests at a rate, with the times of simulated servers.
-func served(t *testing.T, n int, rate float64, set []string) []logged {
+// simulatedRequests returns n requests at a rate, with the times of simulated servers.
+func simulatedRequests(t *testing.T, n int, rate float64, set []string) []loggedRequest {
 	t.Helper()
-	random, requests, ms := rand.New(rand.NewPCG(1, 2)), make([]logged, n), 0.0
+	random, requests, ms := rand.New(rand.NewPCG(1, 2)), make([]loggedRequest, n), 0.0
 	for i := range requests {
 		ms += math.Round(1000 * random.ExpFloat64() / rate)
-		requests[i] = logged{atMs: ms, input: 500 + random.IntN(1000), output: 20 + random.IntN(40)}
+		requests[i] = loggedRequest{atMs: ms, input: 500 + random.IntN(1000), output: 20 + random.IntN(40)}
 	}
-	simulate(t, logOf(t, requests), func(r *metrics.Row) {
+	simulateLog(t, logOf(t, requests), func(r *metrics.Row) {
 		q := &requests[r.Line-2]
 		q.ttftMs, q.e2eMs, q.pod = r.TTFTMs(), r.E2EMs(), int(r.Instance)
 	}, set...)
 	return requests
 }
 
-func correct(t *testing.T, path string, set []string) (*Outcome, error) {
+func fitCorrection(t *testing.T, path string, set []string) (*Outcome, error) {
 	t.Helper()
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
 	if err != nil {
@@ -104,7 +104,7 @@ func correct(t *testing.T, path string, set []string) (*Outcome, error) {
 
 func mustCorrect(t *testing.T, path string, set []string) *Outcome {
 	t.Helper()
-	o, err := correct(t, path, set)
+	o, err := fitCorrection(t, path, set)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,19 +118,19 @@ func fittedBy(t *testing.T, o *Outcome) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []string{"latency.model=fitted", "latency.path=" + file(t, "mine.json", string(text))}
+	return []string{"latency.model=fitted", "latency.path=" + writeTempFile(t, "mine.json", string(text))}
 }
 
-func near(got, want, share float64) bool { return math.Abs(got/want-1) <= share }
+func isNear(got, want, share float64) bool { return math.Abs(got/want-1) <= share }
 
 func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes most of a second")
 	}
 	slow := []string{"latency.speedup=0.8", "latency.request_us=60000"}
-	one := served(t, 120, 8, small(slow...))
-	fleet := served(t, 150, 24, small(append(slow, "cluster.num_instances=3", "cluster.router.mode=random")...))
-	overloaded := served(t, 200, 100, small(slow...))
+	one := simulatedRequests(t, 120, 8, smallServer(slow...))
+	fleet := simulatedRequests(t, 150, 24, smallServer(append(slow, "cluster.num_instances=3", "cluster.router.mode=random")...))
+	overloaded := simulatedRequests(t, 200, 100, smallServer(slow...))
 	seconds := slices.Clone(one)
 	for i := range seconds {
 		seconds[i].atMs = 1000 * math.Floor(seconds[i].atMs/1000)
@@ -142,23 +142,23 @@ func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 		within    float64
 		requestMs float64 // 0: it is not fitted
 	}{
-		{"both times", logOf(t, one, "ttft_ms", "latency_ms"), small(), 0.01, 60},
-		{"total latency, which includes the gateway", logOf(t, one, "latency_ms"), small(), 0.15, 0},
-		{"named instances", logOf(t, fleet, "ttft_ms", "latency_ms", "pod"), small()[:3], 0.01, 60},
-		{"overload", logOf(t, overloaded, "ttft_ms", "latency_ms"), small(), 0.03, 0},
-		{"whole seconds", logOf(t, seconds, "ttft_ms", "latency_ms"), small(), 0.06, 60},
+		{"both times", logOf(t, one, "ttft_ms", "latency_ms"), smallServer(), 0.01, 60},
+		{"total latency, which includes the gateway", logOf(t, one, "latency_ms"), smallServer(), 0.15, 0},
+		{"named instances", logOf(t, fleet, "ttft_ms", "latency_ms", "pod"), smallServer()[:3], 0.01, 60},
+		{"overload", logOf(t, overloaded, "ttft_ms", "latency_ms"), smallServer(), 0.03, 0},
+		{"whole seconds", logOf(t, seconds, "ttft_ms", "latency_ms"), smallServer(), 0.06, 60},
 	} {
 		card := mustCorrect(t, c.log, c.set).Card
 		fitted, gotMs := card.Requests.Knobs[1].Told, card.Requests.RequestUs/1000
-		if !near(card.Weights[0], 1.25, c.within) || fitted != (c.requestMs > 0) || fitted && !near(gotMs, c.requestMs, 0.15) {
+		if !isNear(card.Weights[0], 1.25, c.within) || fitted != (c.requestMs > 0) || fitted && !isNear(gotMs, c.requestMs, 0.15) {
 			t.Errorf("%s: factor %.3f, %.1f ms a request (fitted: %v)", c.name, card.Weights[0], gotMs, fitted)
 		}
 	}
 }
 
 func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
-	requests := served(t, 60, 8, small("latency.speedup=0.8", "latency.request_us=30000"))
-	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), small())
+	requests := simulatedRequests(t, 60, 8, smallServer("latency.speedup=0.8", "latency.request_us=30000"))
+	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer())
 	log, fitted := logOf(t, requests), fittedBy(t, o)
 	same := []string{fmt.Sprint("latency.speedup=", 1/o.Card.Weights[0]), fmt.Sprint("latency.request_us=", o.Card.Requests.RequestUs)}
 	const assumed = "that of the roofline"
@@ -167,13 +167,13 @@ func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 		"engine.tensor_parallel_size=2": "another layout", "latency.weights=fp8": "another layout",
 		"latency.gpu=h200-sxm": assumed, "engine.backend=sglang": assumed, "latency.engine=vllm-0.12": assumed, "latency.model_name=qwen3-8b": "",
 	} {
-		applies, equivalent := wantRange != "", small(change)
+		applies, equivalent := wantRange != "", smallServer(change)
 		if applies {
 			equivalent = append(equivalent, same...)
 		}
-		got, want := simulate(t, log, nil, append(small(change), fitted...)...), simulate(t, log, nil, equivalent...)
+		got, want := simulateLog(t, log, nil, append(smallServer(change), fitted...)...), simulateLog(t, log, nil, equivalent...)
 		g, w := &got.Summary.Latencies, &want.Summary.Latencies
-		if !near(g.TPOT.Mean, w.TPOT.Mean, 1e-3) || !near(g.TTFT.Mean, w.TTFT.Mean, 1e-3) || got.Findings.Has("fit_not_applied") == applies {
+		if !isNear(g.TPOT.Mean, w.TPOT.Mean, 1e-3) || !isNear(g.TTFT.Mean, w.TTFT.Mean, 1e-3) || got.Findings.Has("fit_not_applied") == applies {
 			t.Errorf("%s: TPOT %v and TTFT %v, want %v and %v; %v", change, g.TPOT.Mean, g.TTFT.Mean, w.TPOT.Mean, w.TTFT.Mean, got.Findings)
 		}
 		e, narrowed := got.Info.Expected, applies && wantRange != assumed
@@ -184,31 +184,33 @@ func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 }
 
 func TestAWrongDescriptionIsTold(t *testing.T) {
-	logFrom := func(set ...string) string { return logOf(t, served(t, 40, 2, small(set...)), "ttft_ms", "latency_ms") }
-	o := mustCorrect(t, logFrom("latency.gpu=h100-pcie"), small())
+	logFrom := func(set ...string) string {
+		return logOf(t, simulatedRequests(t, 40, 2, smallServer(set...)), "ttft_ms", "latency_ms")
+	}
+	o := mustCorrect(t, logFrom("latency.gpu=h100-pcie"), smallServer())
 	if f := o.Findings; !f.Has("description_in_doubt") || !strings.Contains(f[0].Text, "h100-pcie would need a factor of 1.0") {
 		t.Errorf("a PCIe card: %v", f)
 	}
 
-	o = mustCorrect(t, logFrom("latency.speedup=0.4"), small())
-	if !near(o.Card.Weights[0], 2.5, 0.02) || !o.Findings.Has("description_in_doubt") {
+	o = mustCorrect(t, logFrom("latency.speedup=0.4"), smallServer())
+	if !isNear(o.Card.Weights[0], 2.5, 0.02) || !o.Findings.Has("description_in_doubt") {
 		t.Errorf("a factor of 2.5: got %v with %v", o.Card.Weights, o.Findings)
 	}
 
 	slow := logFrom("latency.speedup=0.3")
-	if _, err := correct(t, slow, small()); err == nil || !strings.Contains(err.Error(), "latency.speedup=0.3") {
+	if _, err := fitCorrection(t, slow, smallServer()); err == nil || !strings.Contains(err.Error(), "latency.speedup=0.3") {
 		t.Errorf("a factor of 3.3: %v", err)
 	}
-	o = mustCorrect(t, slow, small("latency.speedup=0.35"))
+	o = mustCorrect(t, slow, smallServer("latency.speedup=0.35"))
 	for _, restated := range [][]string{nil, {"latency.speedup=0.35"}, {"latency.gpu=h800"}} {
-		l := simulate(t, slow, nil, append(small(restated...), fittedBy(t, o)...)...).Summary.Logged
-		if !near(l.TPOT.SimulatedMs, l.TPOT.MeasuredMs, 0.02) {
+		l := simulateLog(t, slow, nil, append(smallServer(restated...), fittedBy(t, o)...)...).Summary.Logged
+		if !isNear(l.TPOT.SimulatedMs, l.TPOT.MeasuredMs, 0.02) {
 			t.Errorf("a stated speed-up, with %v: %+v", restated, l.TPOT)
 		}
 	}
 
-	requests := served(t, 40, 2, small())
-	if _, err := correct(t, logOf(t, requests, "ttft_ms", "latency_ms"), small()[:3]); err == nil || !strings.Contains(err.Error(), "--instances") {
+	requests := simulatedRequests(t, 40, 2, smallServer())
+	if _, err := fitCorrection(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer()[:3]); err == nil || !strings.Contains(err.Error(), "--instances") {
 		t.Errorf("no number of instances: %v", err)
 	}
 	for _, scale := range [][2]float64{{1e-3, 1e-3}, {1e3, 1e3}, {1e-3, 1}, {1, 1e-3}} {
@@ -217,52 +219,52 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 			scaled[i].ttftMs *= scale[0]
 			scaled[i].e2eMs *= scale[1]
 		}
-		if _, err := correct(t, logOf(t, scaled, "ttft_ms", "latency_ms"), small()); err == nil || !strings.Contains(err.Error(), "unit") {
+		if _, err := fitCorrection(t, logOf(t, scaled, "ttft_ms", "latency_ms"), smallServer()); err == nil || !strings.Contains(err.Error(), "unit") {
 			t.Errorf("times × %v: %v", scale, err)
 		}
 	}
 }
 
 func TestNoRequestIsFasterThanTheTimeOutsideTheEngine(t *testing.T) {
-	requests := served(t, 100, 4, small("latency.speedup=0.8", "latency.request_us=40000"))
+	requests := simulatedRequests(t, 100, 4, smallServer("latency.speedup=0.8", "latency.request_us=40000"))
 	for i := range requests {
 		if r := &requests[i]; i%20 != 0 { // all but a few wait for something that the description lacks
 			r.ttftMs += 200
 			r.e2eMs += 200
 		}
 	}
-	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), small())
-	if ms := o.Card.Requests.RequestUs / 1000; ms > 80 || !near(o.Card.Weights[0], 1.25, 0.03) {
+	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer())
+	if ms := o.Card.Requests.RequestUs / 1000; ms > 80 || !isNear(o.Card.Weights[0], 1.25, 0.03) {
 		t.Errorf("%v ms for each request, and a factor of %v", ms, o.Card.Weights[0])
 	}
 }
 
 func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
-	fleet := small("cluster.num_instances=4", "cluster.router.mode=random")
-	requests := served(t, 800, 95, append(fleet, "latency.speedup=0.8", "latency.request_us=40000", "seed=5"))
+	fleet := smallServer("cluster.num_instances=4", "cluster.router.mode=random")
+	requests := simulatedRequests(t, 800, 95, append(fleet, "latency.speedup=0.8", "latency.request_us=40000", "seed=5"))
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), fleet)
-	if r := o.Card.Requests; r.Knobs[1].Told || !near(o.Card.Weights[0], 1.25, 0.03) || o.Findings != nil {
+	if r := o.Card.Requests; r.Knobs[1].Told || !isNear(o.Card.Weights[0], 1.25, 0.03) || o.Findings != nil {
 		t.Errorf("a factor of %v and %v µs; %v", o.Card.Weights[0], r.RequestUs, o.Findings)
 	}
 }
 
 func TestTheQueueOfASummaryIsNoTimeOutsideTheEngine(t *testing.T) {
-	m := &benchmarkRun{requests: served(t, 200, 20, small("engine.max_num_seqs=4")), rate: 20, copies: 1}
-	o := mustCorrect(t, m.lines(t, m.vllm()), small())
+	m := &benchmarkRun{requests: simulatedRequests(t, 200, 20, smallServer("engine.max_num_seqs=4")), rate: 20, copies: 1}
+	o := mustCorrect(t, m.writeJSONLines(t, m.vllmSummary()), smallServer())
 	if r := o.Card.Requests; r.Points[0].Measured.TTFTMs < 1000 || r.Knobs[1].Told || !o.Findings.Has("ttft_unexplained") {
 		t.Errorf("%+v gave %v µs; %v", r.Points[0].Measured, r.RequestUs, o.Findings)
 	}
 }
 
 func TestEveryRunRepeatsTheDoubtsOfItsFit(t *testing.T) {
-	requests := served(t, 15, 4, small())
+	requests := simulatedRequests(t, 15, 4, smallServer())
 	for i := range requests {
 		requests[i].ttftMs /= 2
 	}
 	log := logOf(t, requests, "ttft_ms", "latency_ms")
-	o := mustCorrect(t, log, small())
+	o := mustCorrect(t, log, smallServer())
 	for _, change := range []string{"cluster.num_instances=2", "latency.gpu=h200-sxm"} {
-		found := simulate(t, logOf(t, requests), nil, append(small(change), fittedBy(t, o)...)...).Findings
+		found := simulateLog(t, logOf(t, requests), nil, append(smallServer(change), fittedBy(t, o)...)...).Findings
 		for _, code := range []string{"thin_evidence", "reuse_differs", "ttft_unexplained"} {
 			if !o.Findings.Has(code) || !found.Has(code) {
 				t.Errorf("%s with %s: the fit has %v, and the run %v", code, change, o.Findings, found)

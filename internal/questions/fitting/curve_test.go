@@ -45,9 +45,9 @@ func TestListedRequestsAreComparedWithoutTheirOuterTenths(t *testing.T) {
 	c := &curveFit{fitter: f}
 	want.Near(t, "a summary", c.logRatio(0, tpot), math.Log(2))
 	for _, ms := range []float64{900, 1, 10, 10, 10, 10, 40, 40, 40, 40, 0} {
-		f.loads[0].Times = append(f.loads[0].Times, times(1, ms))
+		f.loads[0].Times = append(f.loads[0].Times, timesWith(1, ms))
 	}
-	f.simulatedLoads[0].times = []measurement.Times{times(1, 5)}
+	f.simulatedLoads[0].times = []measurement.Times{timesWith(1, 5)}
 	want.Near(t, "a geometric mean of 20", c.logRatio(0, tpot), math.Log(4))
 }
 
@@ -57,18 +57,18 @@ func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
 		queueMs float64 // of a simulated TTFT of 1 s
 		want    bool
 	}{
-		{measurement.Load{Medians: times(601, 1)}, 800, true}, {measurement.Load{Medians: times(600, 1)}, 800, false},
+		{measurement.Load{Medians: timesWith(601, 1)}, 800, true}, {measurement.Load{Medians: timesWith(600, 1)}, 800, false},
 		{measurement.Load{Rebuilt: true}, 800, true}, {measurement.Load{Rebuilt: true}, 500, false},
 		{measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: 1}}, 800, false},
 	} {
-		f := &fitter{loads: []*measurement.Load{&c.load}, simulatedLoads: []simulatedLoad{{medians: times(1000, 1), queueMs: c.queueMs}}}
+		f := &fitter{loads: []*measurement.Load{&c.load}, simulatedLoads: []simulatedLoad{{medians: timesWith(1000, 1), queueMs: c.queueMs}}}
 		want.Same(t, i, f.inOpenQueue(0), c.want)
 	}
 }
 
 func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
 	f := &fitter{loads: []*measurement.Load{{}, {}, {}, {}, {Pace: measurement.Pace{Rate: 1}}}}
-	all := []simulatedLoad{{medians: times(100, 10)}, {medians: times(124, 10.2)}, {medians: times(126, 10)}, {medians: times(100, 10.4)}, {medians: times(100, 10)}}
+	all := []simulatedLoad{{medians: timesWith(100, 10)}, {medians: timesWith(124, 10.2)}, {medians: timesWith(126, 10)}, {medians: timesWith(100, 10.4)}, {medians: timesWith(100, 10)}}
 	for i := range all {
 		want.Same(t, i, f.isSameLoad(all, 0, i), i < 2)
 	}
@@ -76,19 +76,19 @@ func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
 
 // shortLog returns the log of some groups of requests, which are a second apart, on simulated servers.
 func shortLog(t *testing.T, together, input int, set []string) string {
-	var requests []logged
+	var requests []loggedRequest
 	for i := range 4 * together {
-		requests = append(requests, logged{atMs: 1000.5*float64(i/together) + 0.25*float64(i), input: input + i, output: 12})
+		requests = append(requests, loggedRequest{atMs: 1000.5*float64(i/together) + 0.25*float64(i), input: input + i, output: 12})
 	}
-	simulate(t, logOf(t, requests), func(r *metrics.Row) { requests[r.Line-2].ttftMs, requests[r.Line-2].e2eMs = r.TTFTMs(), r.E2EMs() }, set...)
+	simulateLog(t, logOf(t, requests), func(r *metrics.Row) { requests[r.Line-2].ttftMs, requests[r.Line-2].e2eMs = r.TTFTMs(), r.E2EMs() }, set...)
 	return logOf(t, requests, "ttft_ms", "latency_ms")
 }
 
 func TestShortAndLongPromptsTellTheirTermFromTheTimePerRequest(t *testing.T) {
-	set := small("latency.speedup=0.6666667", "latency.decode_speedup=1.5", "latency.request_us=40000")
-	o := correctAll(t, small(), shortLog(t, 1, 100, set), shortLog(t, 1, 2000, set), shortLog(t, 1, 4000, set), shortLog(t, 1, 6000, set))
+	set := smallServer("latency.speedup=0.6666667", "latency.decode_speedup=1.5", "latency.request_us=40000")
+	o := correctAll(t, smallServer(), shortLog(t, 1, 100, set), shortLog(t, 1, 2000, set), shortLog(t, 1, 4000, set), shortLog(t, 1, 6000, set))
 	got := terms.Of(o.Card).Times(o.Card.Weights[0])
-	if !near(got[terms.Base], 1, 0.05) || !near(got[terms.Prompts], 1.5, 0.07) || !near(o.Card.Requests.RequestUs, 40_000, 0.15) {
+	if !isNear(got[terms.Base], 1, 0.05) || !isNear(got[terms.Prompts], 1.5, 0.07) || !isNear(o.Card.Requests.RequestUs, 40_000, 0.15) {
 		t.Errorf("terms %.2f and %.0f µs, want 1 for a pass, 1.5 for prompts and 40,000", got, o.Card.Requests.RequestUs)
 	}
 }
@@ -115,10 +115,10 @@ func TestAStepLeadsToTheMinimumOfThePriors(t *testing.T) {
 
 func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
 	base := serversOf(t).baseConfig
-	fitted := shortLog(t, 1, 1000, small("latency.speedup=0.8", "latency.request_us=0"))
+	fitted := shortLog(t, 1, 1000, smallServer("latency.speedup=0.8", "latency.request_us=0"))
 	_, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: fitted})
 	want.Says(t, "a copy", err, "are copies of each other")
-	c, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: shortLog(t, 1, 1001, small("latency.speedup=0.4", "latency.request_us=0"))})
+	c, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: shortLog(t, 1, 1001, smallServer("latency.speedup=0.4", "latency.request_us=0"))})
 	want.NoError(t, err)
 	o, err := c.Solve(t.Context())
 	want.NoError(t, err)

@@ -18,7 +18,7 @@ import (
 
 // benchmarkRun is what a client saw of a server.
 type benchmarkRun struct {
-	requests []logged
+	requests []loggedRequest
 	rate     float64 // 0 in a closed loop
 	clients  int
 
@@ -31,10 +31,10 @@ type benchmarkRun struct {
 	copies int // of each row or result
 }
 
-type object = map[string]any
+type jsonObject = map[string]any
 
-// form is a kind of file that fit reads.
-type form struct {
+// fileFormat is a kind of file that fit reads.
+type fileFormat struct {
 	name  string
 	timed bool // it has the start of each request
 	// statesCached, statesPrefix and showsDrafts say which fields it has.
@@ -42,33 +42,39 @@ type form struct {
 	write                                   func(*testing.T, *benchmarkRun) string
 }
 
-var forms = []form{
-	{"log", true, true, false, false, func(t *testing.T, m *benchmarkRun) string { return file(t, "log.csv", m.table("timestamp_ms")) }},
+var fileFormats = []fileFormat{
+	{"log", true, true, false, false, func(t *testing.T, m *benchmarkRun) string {
+		return writeTempFile(t, "log.csv", m.csvText("timestamp_ms"))
+	}},
 	{"run", true, true, false, false, writeRun},
-	{"vllm summary", false, false, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.vllm()) }},
-	{"vllm detailed", true, false, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.detailed(m.vllm(), true)) }},
-	{"sglang summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.sglang()) }},
-	{"sglang detailed", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.detailed(m.sglang(), false)) }},
-	{"guidellm sample", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.guideLLM(20)) }},
-	{"guidellm", true, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.guideLLM(len(m.requests))) }},
-	{"aiperf summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.aiperf()) }},
-	{"aiperf records", true, true, false, true, func(t *testing.T, m *benchmarkRun) string { return m.lines(t, m.aiperfRecords()...) }},
+	{"vllm summary", false, false, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.vllmSummary()) }},
+	{"vllm detailed", true, false, true, true, func(t *testing.T, m *benchmarkRun) string {
+		return m.writeJSONLines(t, m.withDetails(m.vllmSummary(), true))
+	}},
+	{"sglang summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.sglangSummary()) }},
+	{"sglang detailed", false, true, true, true, func(t *testing.T, m *benchmarkRun) string {
+		return m.writeJSONLines(t, m.withDetails(m.sglangSummary(), false))
+	}},
+	{"guidellm sample", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.guideLLM(20)) }},
+	{"guidellm", true, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.guideLLM(len(m.requests))) }},
+	{"aiperf summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.aiperfSummary()) }},
+	{"aiperf records", true, true, false, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.aiperfRecords()...) }},
 }
 
-func (q logged) tpotMs() float64 { return (q.e2eMs - q.ttftMs) / float64(q.output-1) }
+func (q loggedRequest) tpotMs() float64 { return (q.e2eMs - q.ttftMs) / float64(q.output-1) }
 
-func column[T any](requests []logged, of func(logged) T) (values []T) {
+func columnOf[T any](requests []loggedRequest, of func(loggedRequest) T) (values []T) {
 	for _, q := range requests {
 		values = append(values, of(q))
 	}
 	return values
 }
 
-// figures holds the statistics that the tools give of one quantity.
-type figures struct{ sum, mean, median, deviation float64 }
+// summaryStats holds the statistics that the tools give of one quantity.
+type summaryStats struct{ sum, mean, median, deviation float64 }
 
-func (m *benchmarkRun) figures(of func(logged) float64) (f figures) {
-	values := column(m.requests, of)
+func (m *benchmarkRun) statsOf(of func(loggedRequest) float64) (f summaryStats) {
+	values := columnOf(m.requests, of)
 	for _, v := range values {
 		f.sum += v
 	}
@@ -81,21 +87,21 @@ func (m *benchmarkRun) figures(of func(logged) float64) (f figures) {
 	return f
 }
 
-func inputOf(q logged) float64  { return float64(q.input) }
-func outputOf(q logged) float64 { return float64(q.output) }
-func cachedOf(q logged) float64 { return float64(q.cached) }
-func ttftOf(q logged) float64   { return q.ttftMs }
-func e2eOf(q logged) float64    { return q.e2eMs }
+func inputOf(q loggedRequest) float64  { return float64(q.input) }
+func outputOf(q loggedRequest) float64 { return float64(q.output) }
+func cachedOf(q loggedRequest) float64 { return float64(q.cached) }
+func ttftOf(q loggedRequest) float64   { return q.ttftMs }
+func e2eOf(q loggedRequest) float64    { return q.e2eMs }
 
-// reported returns the cached tokens of a request, or nil if the server does not report them.
-func (m *benchmarkRun) reported(q logged) any {
+// reportedCachedTokens returns the cached tokens of a request, or nil if the server does not report them.
+func (m *benchmarkRun) reportedCachedTokens(q loggedRequest) any {
 	if !m.reportsCached {
 		return nil
 	}
 	return q.cached
 }
 
-func (m *benchmarkRun) table(timeColumn string) string {
+func (m *benchmarkRun) csvText(timeColumn string) string {
 	var rows strings.Builder
 	for _, q := range m.requests {
 		cached := ""
@@ -110,12 +116,12 @@ func (m *benchmarkRun) table(timeColumn string) string {
 // writeRun writes the folder of a run, with the measured times in its log.
 func writeRun(t *testing.T, m *benchmarkRun) string {
 	dir := filepath.Join(t.TempDir(), "run")
-	log, err := formats.Open([]string{file(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,e2e_ms\n0,10,10,100\n")}, formats.Options{})
+	log, err := formats.Open([]string{writeTempFile(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,e2e_ms\n0,10,10,100\n")}, formats.Options{})
 	if err == nil {
 		err = (&measurement.Source{Trace: log}).WriteRun(dir, rundir.Tool{})
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(m.table("arrival_ms")), 0o666)
+		err = os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(m.csvText("arrival_ms")), 0o666)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -123,7 +129,7 @@ func writeRun(t *testing.T, m *benchmarkRun) string {
 	return dir
 }
 
-func (m *benchmarkRun) lines(t *testing.T, objects ...object) string {
+func (m *benchmarkRun) writeJSONLines(t *testing.T, objects ...jsonObject) string {
 	var text []byte
 	for _, o := range objects {
 		line, err := json.Marshal(o)
@@ -132,15 +138,15 @@ func (m *benchmarkRun) lines(t *testing.T, objects ...object) string {
 		}
 		text = append(append(text, line...), '\n')
 	}
-	return file(t, "result.jsonl", strings.Repeat(string(text), m.copies))
+	return writeTempFile(t, "result.jsonl", strings.Repeat(string(text), m.copies))
 }
 
-// serving returns the fields that the benchmarks of vLLM and SGLang have in common.
-func (m *benchmarkRun) serving() object {
-	tpot := m.figures(logged.tpotMs)
-	o := object{
-		"request_rate": "inf", "completed": len(m.requests), "total_input_tokens": m.figures(inputOf).sum, "total_output_tokens": m.figures(outputOf).sum,
-		"median_ttft_ms": m.figures(ttftOf).median, "median_tpot_ms": tpot.median, "mean_tpot_ms": tpot.mean, "mean_itl_ms": tpot.mean,
+// commonFields returns the fields that the benchmarks of vLLM and SGLang have in common.
+func (m *benchmarkRun) commonFields() jsonObject {
+	tpot := m.statsOf(loggedRequest.tpotMs)
+	o := jsonObject{
+		"request_rate": "inf", "completed": len(m.requests), "total_input_tokens": m.statsOf(inputOf).sum, "total_output_tokens": m.statsOf(outputOf).sum,
+		"median_ttft_ms": m.statsOf(ttftOf).median, "median_tpot_ms": tpot.median, "mean_tpot_ms": tpot.mean, "mean_itl_ms": tpot.mean,
 	}
 	if m.rate > 0 {
 		o["request_rate"] = m.rate
@@ -150,9 +156,9 @@ func (m *benchmarkRun) serving() object {
 	return o
 }
 
-func (m *benchmarkRun) vllm() object {
-	o := m.serving()
-	o["mean_itl_ms"] = m.chunk * m.figures(logged.tpotMs).mean
+func (m *benchmarkRun) vllmSummary() jsonObject {
+	o := m.commonFields()
+	o["mean_itl_ms"] = m.chunk * m.statsOf(loggedRequest.tpotMs).mean
 	o["random_prefix_len"] = m.prefix
 	if m.accepted > 0 {
 		o["spec_decode_acceptance_length"] = m.accepted
@@ -160,8 +166,8 @@ func (m *benchmarkRun) vllm() object {
 	return o
 }
 
-func (m *benchmarkRun) sglang() object {
-	o := m.serving()
+func (m *benchmarkRun) sglangSummary() jsonObject {
+	o := m.commonFields()
 	if m.chunk > 1 { // its server always says so
 		o["accept_length"] = m.chunk
 	}
@@ -169,85 +175,85 @@ func (m *benchmarkRun) sglang() object {
 		o["dataset_name"], o["gsp_num_groups"], o["gsp_system_prompt_len"] = "generated-shared-prefix", 1, m.prefix
 	}
 	if m.reportsCached {
-		o["cache_report"] = object{"total_prompt_tokens": m.figures(inputOf).sum, "total_cached_tokens": m.figures(cachedOf).sum}
+		o["cache_report"] = jsonObject{"total_prompt_tokens": m.statsOf(inputOf).sum, "total_cached_tokens": m.statsOf(cachedOf).sum}
 	}
 	return o
 }
 
-func (m *benchmarkRun) detailed(o object, starts bool) object {
-	o["input_lens"], o["output_lens"] = column(m.requests, inputOf), column(m.requests, outputOf)
-	o["ttfts"] = column(m.requests, func(q logged) float64 { return q.ttftMs / 1000 })
-	o["itls"] = column(m.requests, func(q logged) []float64 { return []float64{(q.e2eMs - q.ttftMs) / 1000} })
+func (m *benchmarkRun) withDetails(o jsonObject, starts bool) jsonObject {
+	o["input_lens"], o["output_lens"] = columnOf(m.requests, inputOf), columnOf(m.requests, outputOf)
+	o["ttfts"] = columnOf(m.requests, func(q loggedRequest) float64 { return q.ttftMs / 1000 })
+	o["itls"] = columnOf(m.requests, func(q loggedRequest) []float64 { return []float64{(q.e2eMs - q.ttftMs) / 1000} })
 	if starts {
-		o["start_times"] = column(m.requests, func(q logged) float64 { return 5000 + q.atMs/1000 })
+		o["start_times"] = columnOf(m.requests, func(q loggedRequest) float64 { return 5000 + q.atMs/1000 })
 	} else if m.reportsCached {
-		o["cached_tokens"] = column(m.requests, cachedOf)
+		o["cached_tokens"] = columnOf(m.requests, cachedOf)
 	}
 	return o
 }
 
-func (m *benchmarkRun) guideLLM(kept int) object {
-	of := func(value func(logged) float64) object {
-		f := m.figures(value)
-		return object{"successful": object{"mean": f.mean, "median": f.median, "std_dev": f.deviation}}
+func (m *benchmarkRun) guideLLM(kept int) jsonObject {
+	of := func(value func(loggedRequest) float64) jsonObject {
+		f := m.statsOf(value)
+		return jsonObject{"successful": jsonObject{"mean": f.mean, "median": f.median, "std_dev": f.deviation}}
 	}
-	strategy := object{"type_": "poisson", "rate": m.rate}
+	strategy := jsonObject{"type_": "poisson", "rate": m.rate}
 	if m.rate == 0 {
-		strategy = object{"type_": "concurrent", "streams": m.clients}
+		strategy = jsonObject{"type_": "concurrent", "streams": m.clients}
 	}
 	const epochS = 1.7e9
-	requests := column(m.requests[len(m.requests)-kept:], func(q logged) object {
-		return object{"prompt_tokens": q.input, "output_tokens": q.output, "cached_tokens": m.reported(q),
+	requests := columnOf(m.requests[len(m.requests)-kept:], func(q loggedRequest) jsonObject {
+		return jsonObject{"prompt_tokens": q.input, "output_tokens": q.output, "cached_tokens": m.reportedCachedTokens(q),
 			"request_start_time": epochS + q.atMs/1000, "request_end_time": epochS + (q.atMs+q.e2eMs)/1000, "time_to_first_token_ms": q.ttftMs}
 	})
-	return object{
-		"config": object{"spec": object{"data": []object{{"prefix_buckets": []object{{"prefix_count": 1, "prefix_tokens": m.prefix}}}}}},
-		"benchmarks": []object{{"config": object{"strategy": strategy}, "requests": object{"successful": requests}, "metrics": object{
-			"request_totals": object{"successful": len(m.requests)}, "prompt_token_count": of(inputOf), "output_token_count": of(outputOf),
-			"time_to_first_token_ms": of(ttftOf), "inter_token_latency_ms": of(logged.tpotMs),
-			"iter_tokens_per_iteration": of(func(logged) float64 { return m.chunk }),
+	return jsonObject{
+		"config": jsonObject{"spec": jsonObject{"data": []jsonObject{{"prefix_buckets": []jsonObject{{"prefix_count": 1, "prefix_tokens": m.prefix}}}}}},
+		"benchmarks": []jsonObject{{"config": jsonObject{"strategy": strategy}, "requests": jsonObject{"successful": requests}, "metrics": jsonObject{
+			"request_totals": jsonObject{"successful": len(m.requests)}, "prompt_token_count": of(inputOf), "output_token_count": of(outputOf),
+			"time_to_first_token_ms": of(ttftOf), "inter_token_latency_ms": of(loggedRequest.tpotMs),
+			"iter_tokens_per_iteration": of(func(loggedRequest) float64 { return m.chunk }),
 		}}},
 	}
 }
 
-func (m *benchmarkRun) aiperf() object {
-	of := func(value func(logged) float64) object {
-		f := m.figures(value)
-		return object{"avg": f.mean, "p50": f.median, "std": f.deviation}
+func (m *benchmarkRun) aiperfSummary() jsonObject {
+	of := func(value func(loggedRequest) float64) jsonObject {
+		f := m.statsOf(value)
+		return jsonObject{"avg": f.mean, "p50": f.median, "std": f.deviation}
 	}
-	phase := object{"type": "poisson", "rate": m.rate}
+	phase := jsonObject{"type": "poisson", "rate": m.rate}
 	if m.rate == 0 {
-		phase = object{"type": "concurrency", "concurrency": m.clients}
+		phase = jsonObject{"type": "concurrency", "concurrency": m.clients}
 	}
-	o := object{
-		"aiperf_version": "0.13.0", "request_count": object{"avg": len(m.requests)}, "input_sequence_length": of(inputOf), "output_sequence_length": of(outputOf),
-		"time_to_first_token": of(ttftOf), "inter_token_latency": of(logged.tpotMs), "request_latency": of(e2eOf),
-		"inter_chunk_latency": of(func(q logged) float64 { return m.chunk * q.tpotMs() }),
-		"input_config":        object{"phases": []object{phase}, "datasets": []object{{"prefix_prompts": object{"shared_system_length": m.prefix}}}},
+	o := jsonObject{
+		"aiperf_version": "0.13.0", "request_count": jsonObject{"avg": len(m.requests)}, "input_sequence_length": of(inputOf), "output_sequence_length": of(outputOf),
+		"time_to_first_token": of(ttftOf), "inter_token_latency": of(loggedRequest.tpotMs), "request_latency": of(e2eOf),
+		"inter_chunk_latency": of(func(q loggedRequest) float64 { return m.chunk * q.tpotMs() }),
+		"input_config":        jsonObject{"phases": []jsonObject{phase}, "datasets": []jsonObject{{"prefix_prompts": jsonObject{"shared_system_length": m.prefix}}}},
 	}
 	if m.reportsCached {
 		o["usage_prompt_cache_read_tokens"] = of(cachedOf)
 	}
 	if m.accepted > 0 {
-		o["spec_decode_acceptance_length"] = object{"avg": m.accepted}
+		o["spec_decode_acceptance_length"] = jsonObject{"avg": m.accepted}
 	}
 	return o
 }
 
-func (m *benchmarkRun) aiperfRecords() []object {
+func (m *benchmarkRun) aiperfRecords() []jsonObject {
 	ns := func(ms float64) int64 { return 1.7e18 + int64(ms*1e6) }
-	return column(m.requests, func(q logged) object {
-		metrics := object{
-			"input_sequence_length": object{"value": q.input}, "output_sequence_length": object{"value": q.output},
-			"time_to_first_token": object{"value": q.ttftMs, "unit": "ms"},
-			"inter_chunk_latency": object{"value": slices.Repeat([]int{1}, int(math.Round(float64(q.output-1)/m.chunk)))},
+	return columnOf(m.requests, func(q loggedRequest) jsonObject {
+		metrics := jsonObject{
+			"input_sequence_length": jsonObject{"value": q.input}, "output_sequence_length": jsonObject{"value": q.output},
+			"time_to_first_token": jsonObject{"value": q.ttftMs, "unit": "ms"},
+			"inter_chunk_latency": jsonObject{"value": slices.Repeat([]int{1}, int(math.Round(float64(q.output-1)/m.chunk)))},
 		}
 		if m.reportsCached {
-			metrics["usage_prompt_cache_read_tokens"] = object{"value": q.cached}
+			metrics["usage_prompt_cache_read_tokens"] = jsonObject{"value": q.cached}
 		}
 		if m.accepted > 0 {
-			metrics["spec_decode_acceptance_length"] = object{"value": m.accepted}
+			metrics["spec_decode_acceptance_length"] = jsonObject{"value": m.accepted}
 		}
-		return object{"metadata": object{"request_start_ns": ns(q.atMs), "request_end_ns": ns(q.atMs + q.e2eMs), "benchmark_phase": "profiling"}, "metrics": metrics}
+		return jsonObject{"metadata": jsonObject{"request_start_ns": ns(q.atMs), "request_end_ns": ns(q.atMs + q.e2eMs), "benchmark_phase": "profiling"}, "metrics": metrics}
 	})
 }

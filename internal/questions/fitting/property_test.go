@@ -13,25 +13,25 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// site is a drawn server with a known factor, and a load on it.
-type site struct {
+// plantedServer is a drawn server with a known factor, and a load on it.
+type plantedServer struct {
 	*rand.Rand
 	factor, requestMs float64
 	load              benchmarkRun
-	form
+	fileFormat
 	shortest int // prompt
 }
 
 // drawSite draws a site. The summaries of vLLM and SGLang have only mean lengths, so their loads get equal ones.
-func drawSite(random *rand.Rand, f form) *site {
+func drawSite(random *rand.Rand, f fileFormat) *plantedServer {
 	const requests = 150
-	s := &site{Rand: random, form: f, load: benchmarkRun{chunk: 1, copies: 1}}
-	s.factor, s.requestMs = s.between(0.8, 1.35), s.between(5, 40)
-	input, output, spread := s.between(800, 3000), s.between(80, 200), 0.6
+	s := &plantedServer{Rand: random, fileFormat: f, load: benchmarkRun{chunk: 1, copies: 1}}
+	s.factor, s.requestMs = s.randomBetween(0.8, 1.35), s.randomBetween(5, 40)
+	input, output, spread := s.randomBetween(800, 3000), s.randomBetween(80, 200), 0.6
 	if f.name == "vllm summary" || f.name == "sglang summary" {
 		spread = 0
 	}
-	rate := s.between(2000, 12000) / input / s.factor
+	rate := s.randomBetween(2000, 12000) / input / s.factor
 	if s.IntN(2) == 0 {
 		s.load.rate = rate
 	} else {
@@ -41,7 +41,7 @@ func drawSite(random *rand.Rand, f form) *site {
 	atMs := 0.0
 	for range requests {
 		atMs += 1000 * s.ExpFloat64() / rate
-		s.load.requests = append(s.load.requests, logged{atMs: atMs, input: int(input * s.between(1-spread, 1+spread)), output: int(output * s.between(1-spread, 1+spread))})
+		s.load.requests = append(s.load.requests, loggedRequest{atMs: atMs, input: int(input * s.randomBetween(1-spread, 1+spread)), output: int(output * s.randomBetween(1-spread, 1+spread))})
 	}
 	for i := range s.load.requests { // as vLLM's benchmark does, to meet its rate
 		s.load.requests[i].atMs *= 1000 * requests / rate / atMs
@@ -49,85 +49,85 @@ func drawSite(random *rand.Rand, f form) *site {
 	return s
 }
 
-func (s *site) between(low, high float64) float64 { return low + s.Float64()*(high-low) }
+func (s *plantedServer) randomBetween(low, high float64) float64 { return low + s.Float64()*(high-low) }
 
-// measure runs the load on the server, with its passes slower by a further factor.
-func (s *site) measure(t *testing.T, slower float64, set ...string) *benchmarkRun {
+// runBenchmark runs the load on the server, with its passes slower by a further factor.
+func (s *plantedServer) runBenchmark(t *testing.T, slower float64, set ...string) *benchmarkRun {
 	m := s.load
 	m.requests = slices.Clone(m.requests)
-	set = append(small(set...), fmt.Sprint("latency.speedup=", 1/s.factor/slower), fmt.Sprint("latency.request_us=", 1000*s.requestMs))
+	set = append(smallServer(set...), fmt.Sprint("latency.speedup=", 1/s.factor/slower), fmt.Sprint("latency.request_us=", 1000*s.requestMs))
 	if m.clients > 0 {
 		set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", m.clients))
 	}
-	simulate(t, logOf(t, m.requests, "cached_tokens"), func(r *metrics.Row) {
+	simulateLog(t, logOf(t, m.requests, "cached_tokens"), func(r *metrics.Row) {
 		q := &m.requests[r.Line-2]
 		q.atMs, q.ttftMs, q.e2eMs, q.cached = r.ArrivalMs, r.TTFTMs(), r.E2EMs(), int(r.CachedTokens)
 	}, set...)
 	return &m
 }
 
-func (s *site) withHits(t *testing.T) (m *benchmarkRun, prefix int) {
-	prefix = int(float64(s.shortest) * s.between(0.4, 0.95))
-	return s.measure(t, 1, fmt.Sprint("trace.shared_prefix=", prefix)), prefix
+func (s *plantedServer) withHits(t *testing.T) (m *benchmarkRun, prefix int) {
+	prefix = int(float64(s.shortest) * s.randomBetween(0.4, 0.95))
+	return s.runBenchmark(t, 1, fmt.Sprint("trace.shared_prefix=", prefix)), prefix
 }
 
 var drafting = []string{"engine.speculative.method=eagle", "engine.speculative.num_speculative_tokens=3"}
 
-func (s *site) withDrafts(t *testing.T) *benchmarkRun {
-	first, second, third := s.between(0.6, 0.9), s.between(0.5, 0.8), s.between(0.4, 0.7)
-	m := s.measure(t, 1, append(drafting, fmt.Sprintf("engine.speculative.acceptance=[%v, %v, %v]", first, second, third))...)
+func (s *plantedServer) withDrafts(t *testing.T) *benchmarkRun {
+	first, second, third := s.randomBetween(0.6, 0.9), s.randomBetween(0.5, 0.8), s.randomBetween(0.4, 0.7)
+	m := s.runBenchmark(t, 1, append(drafting, fmt.Sprintf("engine.speculative.acceptance=[%v, %v, %v]", first, second, third))...)
 	m.chunk = 1 + first*(1+second*(1+third))
 	return m
 }
 
-// disturbance is something that users' measurements have, besides the speed of their servers.
-type disturbance struct {
+// disturbanceCase is something that users' measurements have, besides the speed of their servers.
+type disturbanceCase struct {
 	name string
 	// cause matches the refusal or the finding that excuses a wrong factor. Without one, there must be neither.
 	cause   string
-	applies func(form) bool
+	applies func(fileFormat) bool
 	// make returns the measurement, and what the user adds to the description.
-	make func(*testing.T, *site) (*benchmarkRun, []string)
+	make func(*testing.T, *plantedServer) (*benchmarkRun, []string)
 }
 
-func always(form) bool    { return true }
-func isTimed(f form) bool { return f.timed }
+func anyFormat(fileFormat) bool { return true }
+func isTimed(f fileFormat) bool { return f.timed }
 
-var disturbances = []disturbance{
-	{"none", "", always, func(t *testing.T, s *site) (*benchmarkRun, []string) { return s.measure(t, 1), nil }},
-	{"reported hits", "", func(f form) bool { return f.statesCached }, func(t *testing.T, s *site) (*benchmarkRun, []string) {
+var disturbances = []disturbanceCase{
+	{"none", "", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.runBenchmark(t, 1), nil }},
+	{"reported hits", "", func(f fileFormat) bool { return f.statesCached }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m, _ := s.withHits(t)
 		m.reportsCached = true
 		return m, nil
 	}},
-	{"stated prefix", "", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
+	{"stated prefix", "", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m, prefix := s.withHits(t)
 		return m, []string{fmt.Sprint("trace.shared_prefix=", prefix)}
 	}},
-	{"prefix of the data set", "", func(f form) bool { return f.statesPrefix }, func(t *testing.T, s *site) (*benchmarkRun, []string) {
+	{"prefix of the data set", "", func(f fileFormat) bool { return f.statesPrefix }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m, prefix := s.withHits(t)
 		m.prefix = prefix
 		return m, nil
 	}},
-	{"hidden hits", "prefix cache|cache hits", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
-		share := s.between(0.85, 1) // as when a benchmark sends its prompts again
+	{"hidden hits", "prefix cache|cache hits", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		share := s.randomBetween(0.85, 1) // as when a benchmark sends its prompts again
 		for i := range s.load.requests {
 			s.load.requests[i].cached = int(share * float64(s.load.requests[i].input-1))
 		}
-		return s.measure(t, 1), nil
+		return s.runBenchmark(t, 1), nil
 	}},
-	{"described drafts", "", func(f form) bool { return f.showsDrafts }, func(t *testing.T, s *site) (*benchmarkRun, []string) {
+	{"described drafts", "", func(f fileFormat) bool { return f.showsDrafts }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m := s.withDrafts(t)
 		m.accepted = m.chunk
 		return m, drafting
 	}},
-	{"drafts at an unknown rate", "draft tokens were accepted", always, func(t *testing.T, s *site) (*benchmarkRun, []string) { return s.withDrafts(t), drafting }},
+	{"drafts at an unknown rate", "draft tokens were accepted", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.withDrafts(t), drafting }},
 	// A log has nothing that tells drafts from faster passes behind a slower gateway.
-	{"hidden drafts", "speculative decoding", func(f form) bool { return f.showsDrafts }, func(t *testing.T, s *site) (*benchmarkRun, []string) { return s.withDrafts(t), nil }},
+	{"hidden drafts", "speculative decoding", func(f fileFormat) bool { return f.showsDrafts }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.withDrafts(t), nil }},
 	// A median cannot show a warm-up that takes most of a benchmark.
-	{"warm-up", "warm-up", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
-		m, slow := s.measure(t, 1), s.measure(t, s.between(1.2, 1.6))
-		share := s.between(0.05, 0.7)
+	{"warm-up", "warm-up", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		m, slow := s.runBenchmark(t, 1), s.runBenchmark(t, s.randomBetween(1.2, 1.6))
+		share := s.randomBetween(0.05, 0.7)
 		if !s.timed {
 			share /= 3
 		}
@@ -136,8 +136,8 @@ var disturbances = []disturbance{
 		}
 		return m, nil
 	}},
-	{"rounded times", "clock", isTimed, func(t *testing.T, s *site) (*benchmarkRun, []string) {
-		m, stepMs := s.measure(t, 1), math.Pow10(1+s.IntN(3))
+	{"rounded times", "clock", isTimed, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		m, stepMs := s.runBenchmark(t, 1), math.Pow10(1+s.IntN(3))
 		cut := func(ms float64) float64 { return stepMs * math.Floor(ms/stepMs) }
 		moments := s.IntN(2) == 0
 		for i := range m.requests {
@@ -149,10 +149,10 @@ var disturbances = []disturbance{
 		}
 		return m, nil
 	}},
-	{"stalls", "stall", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
-		m := s.measure(t, 1)
+	{"stalls", "stall", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		m := s.runBenchmark(t, 1)
 		for range 1 + s.IntN(2) {
-			atMs, lastsMs := s.between(0, m.requests[len(m.requests)-1].atMs), s.between(500, 3000)
+			atMs, lastsMs := s.randomBetween(0, m.requests[len(m.requests)-1].atMs), s.randomBetween(500, 3000)
 			for i := range m.requests {
 				q := &m.requests[i]
 				if q.atMs < atMs && atMs < q.atMs+q.ttftMs {
@@ -165,8 +165,8 @@ var disturbances = []disturbance{
 		}
 		return m, nil
 	}},
-	{"duplicate export", "duplicate", always, func(t *testing.T, s *site) (*benchmarkRun, []string) {
-		m := s.measure(t, 1)
+	{"duplicate export", "duplicate", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		m := s.runBenchmark(t, 1)
 		m.copies = 2
 		return m, nil
 	}},
@@ -180,7 +180,7 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 	}
 	const within, withinMs = 0.07, 20
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_FIT_SEED"), 10, 64)
-	for i, f := range forms {
+	for i, f := range fileFormats {
 		for j, d := range disturbances {
 			// Each seed takes every undisturbed form, and a third of the rest.
 			if !d.applies(f) || j > 0 && (uint64(i+j)+seed)%3 != 0 {
@@ -189,7 +189,7 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 			t.Run(f.name+"/"+d.name, func(t *testing.T) {
 				s := drawSite(rand.New(rand.NewPCG(seed, uint64(100*i+j))), f)
 				m, set := d.make(t, s)
-				o, err := correct(t, f.write(t, m), small(set...))
+				o, err := fitCorrection(t, f.write(t, m), smallServer(set...))
 				var doubts []string
 				factor := math.NaN()
 				if o != nil {
@@ -210,7 +210,7 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 				if err != nil {
 					doubts = append(doubts, err.Error())
 				}
-				right := err == nil && near(factor, s.factor, within)
+				right := err == nil && isNear(factor, s.factor, within)
 				excused := d.cause != "" && slices.ContainsFunc(doubts, regexp.MustCompile(d.cause).MatchString)
 				if !right && !excused || d.cause == "" && doubts != nil {
 					t.Errorf("factor %.3f for a true %.3f, with %d clients or %.1f requests a second: %q", factor, s.factor, m.clients, m.rate, doubts)

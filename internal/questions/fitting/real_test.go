@@ -18,19 +18,19 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// benchmark names a published run of vllm bench serve.
-type benchmark struct {
+// benchmarkKey names a published run of vllm bench serve.
+type benchmarkKey struct {
 	server            string
 	isl, osl, clients int
 }
 
 type realRun struct {
-	requests []logged
+	requests []loggedRequest
 	rate     float64
 	waited   bool // the limit of clients held requests back
 }
 
-func realRuns(t *testing.T) map[benchmark]*realRun {
+func realRuns(t *testing.T) map[benchmarkKey]*realRun {
 	dir := externaldata.Folder(externaldata.BenchmarksVariable)
 	if dir == "" || testing.Short() {
 		t.Skipf("needs bench-requests.csv.gz in %s, and no -short", externaldata.BenchmarksVariable)
@@ -43,13 +43,13 @@ func realRuns(t *testing.T) map[benchmark]*realRun {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runs := map[benchmark]*realRun{}
+	runs := map[benchmarkKey]*realRun{}
 	for r := range rows.Rows() {
-		key := benchmark{r.Text("server"), r.Int("isl"), r.Int("osl"), r.Int("clients")}
+		key := benchmarkKey{r.Text("server"), r.Int("isl"), r.Int("osl"), r.Int("clients")}
 		if runs[key] == nil {
 			runs[key] = &realRun{rate: r.Number("rate")}
 		}
-		one := logged{atMs: r.Number("start_ms"), input: r.Int("input"), output: r.Int("output"), ttftMs: r.Number("ttft_ms")}
+		one := loggedRequest{atMs: r.Number("start_ms"), input: r.Int("input"), output: r.Int("output"), ttftMs: r.Number("ttft_ms")}
 		one.e2eMs = one.ttftMs + r.Number("tpot_ms")*float64(one.output-1)
 		runs[key].requests = append(runs[key].requests, one)
 		runs[key].waited = runs[key].waited || r.Text("waited") == "1"
@@ -66,24 +66,24 @@ func (r *realRun) medians() (ttftMs, tpotMs float64) {
 	return fit.Median(ttfts), fit.Median(tpots)
 }
 
-func described(gpu, model, weights string, tp int) []string {
+func serverSettings(gpu, model, weights string, tp int) []string {
 	return []string{"latency.gpu=" + gpu, "latency.model_name=" + model, "latency.weights=" + weights, fmt.Sprint("engine.tensor_parallel_size=", tp), "cluster.num_instances=1"}
 }
 
 var realServers = map[string][]string{
-	"8b-bf16-h100": described("h100-sxm", "llama-3.1-8b", "bf16", 1), "8b-fp8-h100": described("h100-sxm", "llama-3.1-8b", "fp8", 1),
-	"8b-fp8-l40s": described("l40s", "llama-3.1-8b", "fp8", 1), "70b-fp8-2xh100": described("h100-sxm", "llama-3.1-70b", "fp8", 2),
+	"8b-bf16-h100": serverSettings("h100-sxm", "llama-3.1-8b", "bf16", 1), "8b-fp8-h100": serverSettings("h100-sxm", "llama-3.1-8b", "fp8", 1),
+	"8b-fp8-l40s": serverSettings("l40s", "llama-3.1-8b", "fp8", 1), "70b-fp8-2xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 2),
 }
 
 // otherLoads returns the mean errors of the medians at eight loads that no fit sees.
-func otherLoads(t *testing.T, runs map[benchmark]*realRun, server string, fitted []string) (ttft, tpot float64) {
+func otherLoads(t *testing.T, runs map[benchmarkKey]*realRun, server string, fitted []string) (ttft, tpot float64) {
 	loads := [][3]int{{1024, 170, 1}, {1024, 170, 4}, {1024, 170, 64}, {512, 256, 1}, {512, 256, 16}, {512, 256, 64}, {1024, 512, 8}, {1024, 512, 32}}
 	for _, l := range loads {
-		r, set := runs[benchmark{server, l[0], l[1], l[2]}], slices.Concat(realServers[server], fitted)
+		r, set := runs[benchmarkKey{server, l[0], l[1], l[2]}], slices.Concat(realServers[server], fitted)
 		if r.waited {
 			set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d, rate: %v}", l[2], r.rate))
 		}
-		got := simulate(t, logOf(t, r.requests), nil, set...).Summary.Latencies
+		got := simulateLog(t, logOf(t, r.requests), nil, set...).Summary.Latencies
 		ttftMs, tpotMs := r.medians()
 		ttft += math.Abs(got.TTFT.Median/ttftMs-1) / float64(len(loads))
 		tpot += math.Abs(got.TPOT.Median/tpotMs-1) / float64(len(loads))
@@ -91,8 +91,8 @@ func otherLoads(t *testing.T, runs map[benchmark]*realRun, server string, fitted
 	return ttft, tpot
 }
 
-// results writes a run as vllm bench serve would, without and with --save-detailed.
-func (r *realRun) results(t *testing.T, clients int) (summary, detailed string) {
+// writeResults writes a run as vllm bench serve would, without and with --save-detailed.
+func (r *realRun) writeResults(t *testing.T, clients int) (summary, detailed string) {
 	var inputs, outputs []int
 	var ttfts, latencies []float64
 	in, out := 0, 0
@@ -106,7 +106,7 @@ func (r *realRun) results(t *testing.T, clients int) (summary, detailed string) 
 		"total_input_tokens": in, "total_output_tokens": out, "median_ttft_ms": ttftMs, "median_tpot_ms": tpotMs}
 	write := func() string {
 		text, _ := json.Marshal(fields)
-		return file(t, "result.json", string(text))
+		return writeTempFile(t, "result.json", string(text))
 	}
 	summary = write()
 	fields["input_lens"], fields["output_lens"], fields["ttfts"], fields["latencies"] = inputs, outputs, ttfts, latencies
@@ -117,7 +117,7 @@ func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
 	runs := realRuns(t)
 	var ttft, tpot float64
 	for server, set := range realServers {
-		o := mustCorrect(t, logOf(t, runs[benchmark{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set)
+		o := mustCorrect(t, logOf(t, runs[benchmarkKey{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set)
 		first, token := otherLoads(t, runs, server, fittedBy(t, o))
 		ttft, tpot = ttft+first/4, tpot+token/4
 		// This server is at the slow end of the usual range and its TTFT stays off, which an older vLLM would explain.
@@ -141,8 +141,8 @@ func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
 func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 	runs := realRuns(t)
 	for _, server := range []string{"8b-bf16-h100", "70b-fp8-2xh100"} {
-		r, set := runs[benchmark{server, 1024, 170, 16}], realServers[server]
-		var delayed, merged []logged
+		r, set := runs[benchmarkKey{server, 1024, 170, 16}], realServers[server]
+		var delayed, merged []loggedRequest
 		for _, q := range r.requests {
 			for q.pod = range 3 {
 				merged = append(merged, q)
@@ -150,7 +150,7 @@ func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 			q.ttftMs, q.e2eMs = q.ttftMs+80, q.e2eMs+80
 			delayed = append(delayed, q)
 		}
-		summary, detailed := r.results(t, 16)
+		summary, detailed := r.writeResults(t, 16)
 		want := mustCorrect(t, logOf(t, r.requests, "ttft_ms", "latency_ms"), set).Card.Weights[0]
 		for kind, path := range map[string]string{
 			"summary": summary, "detailed result": detailed, "gateway": logOf(t, delayed, "ttft_ms", "latency_ms"),
@@ -162,7 +162,7 @@ func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 			}
 			got := mustCorrect(t, path, fleet).Card.Weights[0]
 			t.Logf("%s, %s: %+.1f %%", server, kind, 100*(got/want-1))
-			if !near(got, want, 0.06) {
+			if !isNear(got, want, 0.06) {
 				t.Fail()
 			}
 		}
@@ -180,8 +180,8 @@ func TestTheStartsOfRealServersAreNotTakenForEnds(t *testing.T) {
 
 func TestRealServersThatAreDescribedWronglyAreRefused(t *testing.T) {
 	runs := realRuns(t)
-	for server, set := range map[string][]string{"8b-fp8-l40s": realServers["8b-fp8-h100"], "70b-fp8-8xh100": described("h100-sxm", "llama-3.1-70b", "fp8", 8)} {
-		if o, _ := correct(t, logOf(t, runs[benchmark{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set); o == nil || o.Refusal == nil {
+	for server, set := range map[string][]string{"8b-fp8-l40s": realServers["8b-fp8-h100"], "70b-fp8-8xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 8)} {
+		if o, _ := fitCorrection(t, logOf(t, runs[benchmarkKey{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set); o == nil || o.Refusal == nil {
 			t.Errorf("%s is not refused", server)
 		}
 	}
@@ -197,13 +197,13 @@ func TestTheQueueOfOverloadedRealServersIsReproduced(t *testing.T) {
 		"engine={block_size: 16, max_num_batched_tokens: 2048, max_num_seqs: 256, max_model_len: 32768, num_gpu_blocks: 2588}"}
 	o := mustCorrect(t, path, set)
 	var measuredMs, simulatedMs float64
-	simulate(t, path, func(r *metrics.Row) {
+	simulateLog(t, path, func(r *metrics.Row) {
 		times, _ := o.Loads[0].Compares(r.Request)
 		measuredMs += times.TTFTMs
 		simulatedMs += r.TTFTMs()
 	}, append(set, fittedBy(t, o)...)...)
 	t.Logf("mean TTFT: %+.1f %%", 100*(simulatedMs/measuredMs-1))
-	if !near(simulatedMs, measuredMs, 0.08) {
+	if !isNear(simulatedMs, measuredMs, 0.08) {
 		t.Fail()
 	}
 }

@@ -25,20 +25,20 @@ import (
 
 func serversOf(t *testing.T, set ...string) *measuredFleet {
 	t.Helper()
-	base, err := config.LoadBase(config.Sources{Traceless: true, Set: small(set...)})
+	base, err := config.LoadBase(config.Sources{Traceless: true, Set: smallServer(set...)})
 	want.NoError(t, err)
 	s, err := resolveFleet(base)
 	want.NoError(t, err)
 	return s
 }
 
-func times(ttftMs, tpotMs float64) measurement.Times {
+func timesWith(ttftMs, tpotMs float64) measurement.Times {
 	return measurement.Times{TTFTMs: ttftMs, TPOTMs: tpotMs, E2EMs: math.NaN()}
 }
 
 // exactFit returns a fit of a summary whose TTFT of 100 ms and TPOT of 10 ms are simulated exactly.
 func exactFit(s *measuredFleet) *fitter {
-	l := &measurement.Load{Name: "log", Medians: times(100, 10), Compared: 100, Cached: math.NaN()}
+	l := &measurement.Load{Name: "log", Medians: timesWith(100, 10), Compared: 100, Cached: math.NaN()}
 	return &fitter{measuredFleet: s, loads: []*measurement.Load{l}, params: onlyFactor(1), simulatedLoads: []simulatedLoad{{medians: l.Medians}}}
 }
 
@@ -185,12 +185,12 @@ func TestAQueueThatTheSimulationLacksOverstatesTheCapacity(t *testing.T) {
 		f := exactFit(s)
 		f.loads[0].Medians.TTFTMs = 2000
 		f.loads[0].Figures.OutputRate = 800
-		f.simulatedLoads[0] = simulatedLoad{medians: times(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
+		f.simulatedLoads[0] = simulatedLoad{medians: timesWith(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
 		var found metrics.Findings
 		f.warnOfLoad(0, &found)
 		want.Says(t, c, textOf(found), c.want)
 	}
-	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: times(101, 1)}).mostlyQueued(), false)
+	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: timesWith(101, 1)}).mostlyQueued(), false)
 }
 
 func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
@@ -206,7 +206,7 @@ func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
 		f := exactFit(s)
 		f.params.factor = 2
 		pairsOf(f, func(i int) timesPair {
-			return timesPair{measured: times(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: times(100, 10)}
+			return timesPair{measured: timesWith(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: timesWith(100, 10)}
 		})
 		var found metrics.Findings
 		f.warnOfLoad(0, &found)
@@ -224,7 +224,7 @@ func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 		f := exactFit(s)
 		pairsOf(f, func(i int) timesPair {
 			third := float64(i%3) / 2
-			return timesPair{inputTokens: 1000 + int32(third*float64(c.longest-1000)), measured: times(90+60*third, 10), simulated: times(80+c.riseMs*third, 10)}
+			return timesPair{inputTokens: 1000 + int32(third*float64(c.longest-1000)), measured: timesWith(90+60*third, 10), simulated: timesWith(80+c.riseMs*third, 10)}
 		})
 		now := &f.simulatedLoads[0]
 		now.queueMs, now.cachedFraction = c.queueMs, c.cached
@@ -326,13 +326,15 @@ func TestTheTPOTIsPrimaryIfAQuarterOfTheRequestsHaveOne(t *testing.T) {
 func TestTheTimePerRequestIsWhatTheEngineLeavesOfTheTTFT(t *testing.T) {
 	s := serversOf(t)
 	summary := exactFit(s)
-	summary.simulatedLoads[0] = simulatedLoad{medians: times(70, 10), frontMs: 5}
+	summary.simulatedLoads[0] = simulatedLoad{medians: timesWith(70, 10), frontMs: 5}
 	want.Near(t, "of a summary", summary.residualMs(0), 100-(70-5))
 	want.Near(t, "at most its TTFT", summary.requestTimeBoundMs(0), 100)
 	want.Near(t, "of its images", summary.imageResidualMs(0), 30)
 	for simulatedMs, mostMs := range map[float64]float64{45: 60 - 40/2, 200: 60 / 2, 1: 60} {
 		f := exactFit(s)
-		pairsOf(f, func(int) timesPair { return timesPair{measured: times(60, 10), simulated: times(simulatedMs, 10)} })
+		pairsOf(f, func(int) timesPair {
+			return timesPair{measured: timesWith(60, 10), simulated: timesWith(simulatedMs, 10)}
+		})
 		f.simulatedLoads[0].frontMs = 5
 		want.Near(t, simulatedMs, f.residualMs(0), 60-(simulatedMs-5))
 		want.Near(t, simulatedMs, f.requestTimeBoundMs(0), mostMs)
@@ -345,9 +347,9 @@ func TestWhatRequestsWithoutImagesLackTooIsNoTimeOfImages(t *testing.T) {
 		f := exactFit(s)
 		pairsOf(f, func(i int) timesPair {
 			if i < plain {
-				return timesPair{measured: times(120, 10), simulated: times(100, 10)}
+				return timesPair{measured: timesWith(120, 10), simulated: timesWith(100, 10)}
 			}
-			return timesPair{measured: times(150, 10), simulated: times(100, 10), hasImages: true}
+			return timesPair{measured: timesWith(150, 10), simulated: timesWith(100, 10), hasImages: true}
 		})
 		want.Near(t, plain, f.imageResidualMs(0), ms)
 	}
@@ -360,7 +362,7 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	f := exactFit(serversOf(t, "latency.request_us=7000"))
 	f.loads[0].Cached = 0.25
 	f.loads[0].LeftOut = map[string]int{"a": 1, "b": 2}
-	f.simulatedLoads[0] = simulatedLoad{medians: times(110, 11), cachedFraction: math.NaN()}
+	f.simulatedLoads[0] = simulatedLoad{medians: timesWith(110, 11), cachedFraction: math.NaN()}
 	f.knobNames = []string{"passes"}
 	f.solution = &fit.Found{Effects: []float64{0.5}}
 	r := f.buildCard(f.simulatedLoads).Requests
@@ -449,10 +451,10 @@ func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 func TestAFileIsOpenedWithoutASharedPrefixOnlyIfItIsABenchmarks(t *testing.T) {
 	settings := config.Defaults().Trace
 	settings.SharedPrefix = 100
-	result := file(t, "result.json", `{"input_lens":[500],"output_lens":[3],"start_times":[7],"ttfts":[0.08],"itls":[[0.02,0.02]]}`)
+	result := writeTempFile(t, "result.json", `{"input_lens":[500],"output_lens":[3],"start_times":[7],"ttfts":[0.08],"itls":[[0.02,0.02]]}`)
 	_, err := Opener(settings)(result, false)
 	want.Says(t, "a benchmark", err, "")
-	blocks := file(t, "trace.jsonl", `{"timestamp":0,"input_length":600,"output_length":3,"hash_ids":[1,2]}`)
+	blocks := writeTempFile(t, "trace.jsonl", `{"timestamp":0,"input_length":600,"output_length":3,"hash_ids":[1,2]}`)
 	_, err = Opener(settings)(blocks, false)
 	want.Says(t, "a trace with its own prefixes", err, "prefix")
 	settings.SharedPrefix = 0
@@ -470,9 +472,9 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 		simulatedMs     float64
 		want            bool
 	}{
-		{times(1000, 10), true, false, 1000, true}, {times(1000, 10), false, true, 2000, true}, {times(1000, 10), true, true, 1000, false},
-		{times(1000, 10), false, false, 1290, true}, {times(1000, 10), false, false, 1310, false},
-		{times(math.NaN(), 10), false, false, 1000, false}, {measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
+		{timesWith(1000, 10), true, false, 1000, true}, {timesWith(1000, 10), false, true, 2000, true}, {timesWith(1000, 10), true, true, 1000, false},
+		{timesWith(1000, 10), false, false, 1290, true}, {timesWith(1000, 10), false, false, 1310, false},
+		{timesWith(math.NaN(), 10), false, false, 1000, false}, {measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
 	} {
 		f := exactFit(s)
 		f.usesTTFT = []bool{false}
@@ -492,7 +494,7 @@ func TestALoadWithinTheRangeOfRealServersIsNotDoubted(t *testing.T) {
 	passes, _ := f.passRange(f.loads[0])
 	f.params.factor = 1.01 * passes.High
 	for ratio, isNormal := range map[float64]bool{0.99 * passes.High: true, 1.01 * passes.High: false, 0.99 * passes.Low: false} {
-		want.Equal(t, ratio, f.isInRange([]simulatedLoad{{medians: times(100, 10/ratio)}}), isNormal)
+		want.Equal(t, ratio, f.isInRange([]simulatedLoad{{medians: timesWith(100, 10/ratio)}}), isNormal)
 	}
 	f.params.factor = 1.5
 	f.inRange = true

@@ -31,13 +31,13 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 			random := rand.New(rand.NewPCG(1, 2))
 			m := benchmarkRun{copies: 1}
 			for range c.requests {
-				m.requests = append(m.requests, logged{input: 1000, output: 200 + random.IntN(c.spread+1)})
+				m.requests = append(m.requests, loggedRequest{input: 1000, output: 200 + random.IntN(c.spread+1)})
 			}
 			var span measurement.Span
-			times := simulate(t, logOf(t, m.requests), func(r *metrics.Row) { span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens) },
-				small("latency.request_us=100000", "arrival={mode: concurrency, concurrency: 8}")...).Summary.Latencies
-			summary := object{"completed": c.requests, "max_concurrency": 8, "total_input_tokens": c.requests * 1000,
-				"total_output_tokens": m.figures(outputOf).sum, "output_throughput": span.OutputRate()}
+			times := simulateLog(t, logOf(t, m.requests), func(r *metrics.Row) { span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens) },
+				smallServer("latency.request_us=100000", "arrival={mode: concurrency, concurrency: 8}")...).Summary.Latencies
+			summary := jsonObject{"completed": c.requests, "max_concurrency": 8, "total_input_tokens": c.requests * 1000,
+				"total_output_tokens": m.statsOf(outputOf).sum, "output_throughput": span.OutputRate()}
 			for name, d := range map[string]metrics.Distribution{"ttft": times.TTFT, "tpot": times.TPOT, "e2el": times.E2E} {
 				summary["mean_"+name+"_ms"] = d.Mean
 				if c.statistic == "median" {
@@ -50,12 +50,12 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 					summary["total_output_tokens"] = c.requests * (200 + c.spread/2)
 				}
 			}
-			o := mustCorrect(t, m.lines(t, summary), small())
-			if !near(o.Card.Weights[0], 1, 0.03) || !near(o.Card.Requests.RequestUs, 100_000, 0.1) {
+			o := mustCorrect(t, m.writeJSONLines(t, summary), smallServer())
+			if !isNear(o.Card.Weights[0], 1, 0.03) || !isNear(o.Card.Requests.RequestUs, 100_000, 0.1) {
 				t.Errorf("factor %.2f and %.0f µs, want 1 and 100,000", o.Card.Weights[0], o.Card.Requests.RequestUs)
 			}
 			if c.spread > 0 {
-				equal := mustCorrect(t, m.lines(t, summary), small("trace.spread=0"))
+				equal := mustCorrect(t, m.writeJSONLines(t, summary), smallServer("trace.spread=0"))
 				if us := equal.Card.Requests.RequestUs; us > 80_000 {
 					t.Errorf("%.0f µs with trace.spread=0, want the lockstep to take much of that time", us)
 				}
@@ -67,68 +67,68 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 	}
 }
 
-// planted is a benchmark of a server whose time per request is known.
-type planted struct {
+// plantedBenchmark is a benchmark of a server whose time per request is known.
+type plantedBenchmark struct {
 	requests, clients, input int
 	spread                   int // outputs have up to this many tokens more than 200
 	rate, requestMs          float64
 	seed                     uint64
 }
 
-func (p planted) summary(t *testing.T) object {
-	s := site{Rand: rand.New(rand.NewPCG(p.seed, 2)), factor: 1, requestMs: p.requestMs, load: benchmarkRun{clients: p.clients, rate: p.rate}}
+func (p plantedBenchmark) summary(t *testing.T) jsonObject {
+	s := plantedServer{Rand: rand.New(rand.NewPCG(p.seed, 2)), factor: 1, requestMs: p.requestMs, load: benchmarkRun{clients: p.clients, rate: p.rate}}
 	atMs := 0.0
 	for range p.requests {
 		if p.rate > 0 {
 			atMs += 1000 * s.ExpFloat64() / p.rate
 		}
-		s.load.requests = append(s.load.requests, logged{atMs: atMs, input: p.input, output: 200 + s.IntN(p.spread+1)})
+		s.load.requests = append(s.load.requests, loggedRequest{atMs: atMs, input: p.input, output: 200 + s.IntN(p.spread+1)})
 	}
-	m := s.measure(t, 1)
+	m := s.runBenchmark(t, 1)
 	var span measurement.Span
 	for _, q := range m.requests {
 		span.Add(q.atMs, q.atMs+q.e2eMs, int32(q.output))
 	}
-	summary := m.serving()
+	summary := m.commonFields()
 	summary["output_throughput"] = span.OutputRate()
-	summary["mean_ttft_ms"] = m.figures(ttftOf).mean
+	summary["mean_ttft_ms"] = m.statsOf(ttftOf).mean
 	return summary
 }
 
 func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 	slow.Skip(t)
-	inStep := planted{requests: 80, clients: 8, input: 1000, spread: 50, requestMs: 100, seed: 20}
-	alone := planted{requests: 10, clients: 1, input: 1000, spread: 50, requestMs: 100}
-	lastRound := planted{requests: 30, clients: 4, input: 3000, spread: 10, requestMs: 40}
+	inStep := plantedBenchmark{requests: 80, clients: 8, input: 1000, spread: 50, requestMs: 100, seed: 20}
+	alone := plantedBenchmark{requests: 10, clients: 1, input: 1000, spread: 50, requestMs: 100}
+	lastRound := plantedBenchmark{requests: 30, clients: 4, input: 3000, spread: 10, requestMs: 40}
 	for name, c := range map[string]struct {
-		loads  []planted
+		loads  []plantedBenchmark
 		fitted bool
 		says   string
 	}{
-		"one client":            {loads: []planted{alone}, fitted: true},
-		"a low rate":            {loads: []planted{{requests: 30, rate: 3, input: 1000, spread: 50, requestMs: 40}}, fitted: true},
-		"clearly out of step":   {loads: []planted{{requests: 32, clients: 4, input: 3000, spread: 100, requestMs: 40}}, fitted: true},
-		"few at a high rate":    {loads: []planted{{requests: 80, rate: 7, input: 3000, spread: 50, requestMs: 15}}},
-		"perhaps in step":       {loads: []planted{inStep}, says: "cannot tell time outside the engine"},
-		"and one client":        {loads: []planted{inStep, alone}, fitted: true},
-		"a partial last round":  {loads: []planted{lastRound}, says: "cannot tell time outside the engine"},
-		"two such loads":        {loads: []planted{lastRound, {requests: 30, clients: 8, input: 3000, spread: 10, requestMs: 40}}},
-		"wider than it shows":   {loads: []planted{{requests: 600, clients: 2, input: 3000, spread: 50, requestMs: 100}}},
-		"a short wait, no hits": {loads: []planted{{requests: 80, clients: 32, input: 1000, spread: 100, requestMs: 15}}},
+		"one client":            {loads: []plantedBenchmark{alone}, fitted: true},
+		"a low rate":            {loads: []plantedBenchmark{{requests: 30, rate: 3, input: 1000, spread: 50, requestMs: 40}}, fitted: true},
+		"clearly out of step":   {loads: []plantedBenchmark{{requests: 32, clients: 4, input: 3000, spread: 100, requestMs: 40}}, fitted: true},
+		"few at a high rate":    {loads: []plantedBenchmark{{requests: 80, rate: 7, input: 3000, spread: 50, requestMs: 15}}},
+		"perhaps in step":       {loads: []plantedBenchmark{inStep}, says: "cannot tell time outside the engine"},
+		"and one client":        {loads: []plantedBenchmark{inStep, alone}, fitted: true},
+		"a partial last round":  {loads: []plantedBenchmark{lastRound}, says: "cannot tell time outside the engine"},
+		"two such loads":        {loads: []plantedBenchmark{lastRound, {requests: 30, clients: 8, input: 3000, spread: 10, requestMs: 40}}},
+		"wider than it shows":   {loads: []plantedBenchmark{{requests: 600, clients: 2, input: 3000, spread: 50, requestMs: 100}}},
+		"a short wait, no hits": {loads: []plantedBenchmark{{requests: 80, clients: 32, input: 1000, spread: 100, requestMs: 15}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var summaries []object
+			var summaries []jsonObject
 			for _, l := range c.loads {
 				summaries = append(summaries, l.summary(t))
 			}
 			m := benchmarkRun{copies: 1}
-			o := mustCorrect(t, m.lines(t, summaries...), small())
+			o := mustCorrect(t, m.writeJSONLines(t, summaries...), smallServer())
 			got := o.Card.Requests.Knobs[1]
 			wantMs := got.Prior * requestUnitMs
 			if c.fitted {
 				wantMs = c.loads[0].requestMs
 			}
-			if ms := o.Card.Requests.RequestUs / 1000; got.Told != c.fitted || !near(ms, wantMs, 0.15) {
+			if ms := o.Card.Requests.RequestUs / 1000; got.Told != c.fitted || !isNear(ms, wantMs, 0.15) {
 				t.Errorf("%.0f ms, fitted: %v; want %.0f ms", ms, got.Told, wantMs)
 			}
 			if o.Findings.Has("reuse_differs") || !strings.Contains(fmt.Sprint(o.Findings), c.says) {
@@ -139,14 +139,14 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 }
 
 func TestASmallerBatchThanDescribedIsToldByItsThroughput(t *testing.T) {
-	m := &benchmarkRun{requests: served(t, 200, 100, small("engine.max_num_seqs=4")), rate: 100, copies: 1}
+	m := &benchmarkRun{requests: simulatedRequests(t, 200, 100, smallServer("engine.max_num_seqs=4")), rate: 100, copies: 1}
 	var span measurement.Span
 	for _, q := range m.requests {
 		span.Add(q.atMs, q.atMs+q.e2eMs, int32(q.output))
 	}
-	summary := m.vllm()
+	summary := m.vllmSummary()
 	summary["output_throughput"] = span.OutputRate()
-	o := mustCorrect(t, m.lines(t, summary), small("engine.max_num_seqs=8"))
+	o := mustCorrect(t, m.writeJSONLines(t, summary), smallServer("engine.max_num_seqs=8"))
 	if text := fmt.Sprint(o.Findings); !strings.Contains(text, "overstates the capacity. Your servers decoded about 4 requests") {
 		t.Error(text)
 	}
@@ -157,9 +157,9 @@ func TestAStreamIntervalIsNoSpeculativeDecoding(t *testing.T) {
 		inCommand, inResult int
 		doubted             bool
 	}{{1, 1, true}, {2, 2, true}, {10, 0, false}, {1, 10, false}} {
-		path := file(t, "result.json", fmt.Sprintf(`{"completed":8,"max_concurrency":1,"total_input_tokens":800,"total_output_tokens":800,`+
+		path := writeTempFile(t, "result.json", fmt.Sprintf(`{"completed":8,"max_concurrency":1,"total_input_tokens":800,"total_output_tokens":800,`+
 			`"mean_tpot_ms":7,"mean_itl_ms":70,"server_info":{"stream_interval":%d}}`, c.inResult))
-		base, err := config.LoadBase(config.Sources{Traceless: true, Set: small(),
+		base, err := config.LoadBase(config.Sources{Traceless: true, Set: smallServer(),
 			ServerCommand: fmt.Sprint("vllm serve meta-llama/Llama-3.1-8B-Instruct --stream-interval ", c.inCommand)})
 		if err != nil {
 			t.Fatal(err)

@@ -16,15 +16,15 @@ import (
 // closedLoop returns the summary of simulated servers under some clients, with the named figures.
 func closedLoop(t *testing.T, clients int, set []string, figures ...string) string {
 	t.Helper()
-	requests := slices.Repeat([]logged{{input: 1000, output: 100}}, max(10, 4*clients))
-	times := simulate(t, logOf(t, requests), nil, append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", clients))...).Summary.Latencies
+	requests := slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, max(10, 4*clients))
+	times := simulateLog(t, logOf(t, requests), nil, append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", clients))...).Summary.Latencies
 	all := map[string]float64{"median_ttft_ms": times.TTFT.Median, "mean_ttft_ms": times.TTFT.Mean, "median_tpot_ms": times.TPOT.Median, "mean_tpot_ms": times.TPOT.Mean}
-	summary := object{"completed": len(requests), "max_concurrency": clients, "total_input_tokens": 1000 * len(requests), "total_output_tokens": 100 * len(requests)}
+	summary := jsonObject{"completed": len(requests), "max_concurrency": clients, "total_input_tokens": 1000 * len(requests), "total_output_tokens": 100 * len(requests)}
 	for _, name := range figures {
 		summary[name] = all[name]
 	}
 	text, _ := json.Marshal(summary)
-	return file(t, "result.json", string(text))
+	return writeTempFile(t, "result.json", string(text))
 }
 
 func correctAll(t *testing.T, set []string, paths ...string) *Outcome {
@@ -48,30 +48,30 @@ var bothMedians = []string{"median_ttft_ms", "median_tpot_ms"}
 
 // slowPrompts describes servers whose passes with prompts take 1.5 times as long, behind a gateway of 200 ms.
 func slowPrompts() []string {
-	return small("latency.speedup=0.6666667", "latency.decode_speedup=1.5", "latency.request_us=200000")
+	return smallServer("latency.speedup=0.6666667", "latency.decode_speedup=1.5", "latency.request_us=200000")
 }
 
 func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 	slow.Skip(t)
-	o := correctAll(t, small(), closedLoop(t, 1, slowPrompts(), bothMedians...), closedLoop(t, 32, slowPrompts(), bothMedians...))
-	if o.Refusal != nil || o.Misfit() != "" || !near(o.Card.Requests.RequestUs, 200_000, 0.15) {
+	o := correctAll(t, smallServer(), closedLoop(t, 1, slowPrompts(), bothMedians...), closedLoop(t, 32, slowPrompts(), bothMedians...))
+	if o.Refusal != nil || o.Misfit() != "" || !isNear(o.Card.Requests.RequestUs, 200_000, 0.15) {
 		t.Fatalf("%v; %s; %v µs", o.Refusal, o.Misfit(), o.Card.Requests.RequestUs)
 	}
 	for _, p := range o.Card.Requests.Points { // one factor leaves each about a tenth off
-		if !near(p.Predicted.TPOTMs, p.Measured.TPOTMs, 0.02) {
+		if !isNear(p.Predicted.TPOTMs, p.Measured.TPOTMs, 0.02) {
 			t.Errorf("%+v", p)
 		}
 	}
-	log := logOf(t, slices.Repeat([]logged{{input: 1000, output: 100}}, 48))
+	log := logOf(t, slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, 48))
 	tpotMs := func(set []string, more ...string) float64 {
-		return simulate(t, log, nil, slices.Concat(set, more, []string{"arrival={mode: concurrency, concurrency: 12}"})...).Summary.Latencies.TPOT.Mean
+		return simulateLog(t, log, nil, slices.Concat(set, more, []string{"arrival={mode: concurrency, concurrency: 12}"})...).Summary.Latencies.TPOT.Mean
 	}
-	fitted := append(small(), fittedBy(t, o)...)
-	if got, want := tpotMs(fitted), tpotMs(slowPrompts()); !near(got, want, 0.06) { // two loads hardly tell decodes from prompts
+	fitted := append(smallServer(), fittedBy(t, o)...)
+	if got, want := tpotMs(fitted), tpotMs(slowPrompts()); !isNear(got, want, 0.06) { // two loads hardly tell decodes from prompts
 		t.Errorf("TPOT between the loads: %v, want %v", got, want)
 	}
 	o.Card.Parts, o.Card.Weights = o.Card.Parts[:1], o.Card.Weights[:1]
-	factorAlone := append(small(), fittedBy(t, o)...)
+	factorAlone := append(smallServer(), fittedBy(t, o)...)
 	for _, change := range []string{
 		"cluster.num_instances=2", "engine.tensor_parallel_size=2", "latency.weights=fp8", "latency.gpu=h200-sxm", "engine.backend=sglang",
 	} {
@@ -82,19 +82,19 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 }
 
 func TestOnlyLoadsWithATPOTGiveTerms(t *testing.T) {
-	o := correctAll(t, small(), closedLoop(t, 1, slowPrompts(), "median_ttft_ms"), closedLoop(t, 8, slowPrompts(), bothMedians...))
+	o := correctAll(t, smallServer(), closedLoop(t, 1, slowPrompts(), "median_ttft_ms"), closedLoop(t, 8, slowPrompts(), bothMedians...))
 	if terms.Of(o.Card) != terms.None {
 		t.Error(o.Card.Weights)
 	}
 }
 
 func TestASummaryMayMixMeansAndMedians(t *testing.T) {
-	set := small("latency.speedup=0.8", "latency.request_us=40000")
+	set := smallServer("latency.speedup=0.8", "latency.request_us=40000")
 	for _, figures := range [][]string{{"median_ttft_ms", "mean_tpot_ms"}, {"mean_ttft_ms", "median_tpot_ms"}} {
-		o := correctAll(t, small(), closedLoop(t, 1, set, figures...))
+		o := correctAll(t, smallServer(), closedLoop(t, 1, set, figures...))
 		l, p := o.Loads[0], o.Card.Requests.Points[0]
 		named := strings.HasPrefix(figures[0], l.StatisticOf("TTFT")) && strings.HasPrefix(figures[1], l.StatisticOf("TPOT"))
-		if !named || !near(o.Card.Weights[0], 1.25, 0.01) || !near(p.Predicted.TTFTMs, p.Measured.TTFTMs, 0.03) {
+		if !named || !isNear(o.Card.Weights[0], 1.25, 0.01) || !isNear(p.Predicted.TTFTMs, p.Measured.TTFTMs, 0.03) {
 			t.Errorf("%v: factor %v, %+v", figures, o.Card.Weights[0], p)
 		}
 	}
@@ -102,9 +102,9 @@ func TestASummaryMayMixMeansAndMedians(t *testing.T) {
 
 func TestRandomTokensAreNoFasterServer(t *testing.T) {
 	slow.Skip(t)
-	moe := small("latency.model_name=qwen3-30b-a3b")
+	moe := smallServer("latency.model_name=qwen3-30b-a3b")
 	result := closedLoop(t, 32, append(moe, "latency.routing=random"), bothMedians...)
-	if o := correctAll(t, moe, result); !o.RandomRouting || !near(o.Card.Weights[0], 1, 0.04) || o.Card.Settings.Routing != "" {
+	if o := correctAll(t, moe, result); !o.RandomRouting || !isNear(o.Card.Weights[0], 1, 0.04) || o.Card.Settings.Routing != "" {
 		t.Errorf("factor %v with routing %q", o.Card.Weights[0], o.Card.Settings.Routing)
 	}
 	if o := correctAll(t, append(moe, "latency.routing=recorded"), result); o.RandomRouting || o.Card.Weights[0] > 0.94 {

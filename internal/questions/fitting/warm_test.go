@@ -12,56 +12,56 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// turn is a row of a gateway's log. Its fields are text, so that a test can blank them.
-type turn struct {
+// gatewayRow is a row of a gateway's log. Its fields are text, so that a test can blank them.
+type gatewayRow struct {
 	atMs                            int
 	session, lengths, cached, times string
 }
 
-// conversations draws three minutes of sessions that share a system prompt.
-func conversations() (all []turn) {
+// conversationRows draws three minutes of sessions that share a system prompt.
+func conversationRows() (all []gatewayRow) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for session := range 110 {
 		atMs, cached, input := random.IntN(180_000), 512, 2000+random.IntN(4000)
 		for range 6 {
 			output := 20 + random.IntN(60)
-			all = append(all, turn{atMs, fmt.Sprint("s", session), fmt.Sprint(input, ",", output), fmt.Sprint(cached), ","})
+			all = append(all, gatewayRow{atMs, fmt.Sprint("s", session), fmt.Sprint(input, ",", output), fmt.Sprint(cached), ","})
 			atMs += 5000 + random.IntN(10_000)
 			cached = (input + output) / 16 * 16
 			input += output + 100 + random.IntN(400)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b turn) int { return cmp.Compare(a.atMs, b.atMs) })
-	return slices.DeleteFunc(all, func(row turn) bool { return row.atMs >= 180_000 })
+	slices.SortStableFunc(all, func(a, b gatewayRow) int { return cmp.Compare(a.atMs, b.atMs) })
+	return slices.DeleteFunc(all, func(row gatewayRow) bool { return row.atMs >= 180_000 })
 }
 
-// degraded writes the rows after a change to each.
-func degraded(t *testing.T, rows []turn, change func(i int, row *turn)) string {
+// writeEditedLog writes the rows after a change to each.
+func writeEditedLog(t *testing.T, rows []gatewayRow, change func(i int, row *gatewayRow)) string {
 	var text strings.Builder
 	text.WriteString("start_time_ms,session_id,input_tokens,output_tokens,cached_tokens,ttft_ms,latency_ms\n")
 	for i, row := range rows {
 		change(i, &row)
 		fmt.Fprintf(&text, "%d,%s,%s,%s,%s\n", row.atMs, row.session, row.lengths, row.cached, row.times)
 	}
-	return file(t, "log.csv", text.String())
+	return writeTempFile(t, "log.csv", text.String())
 }
 
-func unchanged(int, *turn)            {}
-func withoutSession(_ int, row *turn) { row.session = "" }
+func keepRow(int, *gatewayRow)              {}
+func withoutSession(_ int, row *gatewayRow) { row.session = "" }
 
 func TestAFitSeesTheHitsOfAWarmSlice(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second")
 	}
-	rows, server := conversations(), small("engine.num_gpu_blocks=28000")
-	simulate(t, degraded(t, rows, unchanged), func(r *metrics.Row) {
+	rows, server := conversationRows(), smallServer("engine.num_gpu_blocks=28000")
+	simulateLog(t, writeEditedLog(t, rows, keepRow), func(r *metrics.Row) {
 		rows[r.Line-2].cached = fmt.Sprint(r.CachedTokens)
 		rows[r.Line-2].times = fmt.Sprint(r.TTFTMs(), ",", r.E2EMs())
 	}, append(server, "latency.speedup=0.8")...)
-	for name, change := range map[string]func(int, *turn){"sessions": unchanged, "no sessions": withoutSession} {
-		factor := mustCorrect(t, degraded(t, rows[300:420], change), server).Card.Weights[0]
+	for name, change := range map[string]func(int, *gatewayRow){"sessions": keepRow, "no sessions": withoutSession} {
+		factor := mustCorrect(t, writeEditedLog(t, rows[300:420], change), server).Card.Weights[0]
 		t.Logf("%s: factor %.3f", name, factor)
-		if !near(factor, 1.25, 0.05) {
+		if !isNear(factor, 1.25, 0.05) {
 			t.Errorf("%s: want 1.25", name)
 		}
 	}
@@ -74,7 +74,7 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 	}
 	holds := func(log, reading string, instances int) bool {
 		requests, misses := 0, 0
-		simulate(t, log, func(r *metrics.Row) {
+		simulateLog(t, log, func(r *metrics.Row) {
 			requests++
 			if !(r.TTFTMs() <= 2500) {
 				misses++
@@ -83,17 +83,17 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 			fmt.Sprint("cluster.num_instances=", instances), "trace.rows="+reading)
 		return 10*misses <= requests
 	}
-	rows := conversations()
-	whole := degraded(t, rows, unchanged)
+	rows := conversationRows()
+	whole := writeEditedLog(t, rows, keepRow)
 	truth := 1 + sort.Search(15, func(i int) bool { return holds(whole, "auto", i+1) })
 	isRight := func(log, reading string) bool { return !holds(log, reading, truth-2) && holds(log, reading, truth+1) }
 	mended := 0
 	for name, log := range map[string]string{
-		"a warm slice":  degraded(t, rows[200:], unchanged),
-		"no sessions":   degraded(t, rows, withoutSession),
-		"whole seconds": degraded(t, rows, func(_ int, row *turn) { row.atMs -= row.atMs % 1000 }),
-		"whole minutes": degraded(t, rows, func(_ int, row *turn) { row.atMs -= row.atMs % 60_000 }),
-		"no counts": degraded(t, rows, func(i int, row *turn) {
+		"a warm slice":  writeEditedLog(t, rows[200:], keepRow),
+		"no sessions":   writeEditedLog(t, rows, withoutSession),
+		"whole seconds": writeEditedLog(t, rows, func(_ int, row *gatewayRow) { row.atMs -= row.atMs % 1000 }),
+		"whole minutes": writeEditedLog(t, rows, func(_ int, row *gatewayRow) { row.atMs -= row.atMs % 60_000 }),
+		"no counts": writeEditedLog(t, rows, func(i int, row *gatewayRow) {
 			if i%3 > 0 {
 				row.lengths = ","
 				row.cached = ""

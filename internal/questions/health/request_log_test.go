@@ -34,10 +34,10 @@ func TestOnlyALoadWithItsRequestsIsDiagnosed(t *testing.T) {
 		expect.NoError(t, err)
 		return l
 	}
-	l := explained(written(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n0,9,9,50,150\n900,9,9,50,150\n"))
-	expect.Same(t, "a log", l.Name+printed(t, l.WriteText), "2 diagnosed.")
-	l = explained(written(t, "results.jsonl", summary+"\n"+strings.Replace(summary, `"max_concurrency": 1`, `"max_concurrency": 2`, 1)+"\n"))
-	expect.Says(t, "two summaries", printed(t, l.WriteText), " at concurrency 1: 4 of 4 requests completed.* at concurrency 2: 4 of 4*add --gpu")
+	l := explained(writeTempFile(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n0,9,9,50,150\n900,9,9,50,150\n"))
+	expect.Same(t, "a log", l.Name+printedText(t, l.WriteText), "2 diagnosed.")
+	l = explained(writeTempFile(t, "results.jsonl", benchmarkSummary+"\n"+strings.Replace(benchmarkSummary, `"max_concurrency": 1`, `"max_concurrency": 2`, 1)+"\n"))
+	expect.Says(t, "two summaries", printedText(t, l.WriteText), " at concurrency 1: 4 of 4 requests completed.* at concurrency 2: 4 of 4*add --gpu")
 }
 
 func TestANoteOfSeveralLoadsAppearsAtTheLast(t *testing.T) {

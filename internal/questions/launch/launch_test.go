@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	sglang  = "engine.backend=sglang;"
-	pair    = "cluster.prefill.num_instances=1;cluster.decode.num_instances=2;"
-	buckets = "cluster.buckets=[{name: short, input_length_max: 999, num_instances: 1}, {name: one, input_length_min: 1000, num_instances: 1}];"
+	sglangKey         = "engine.backend=sglang;"
+	disaggregatedKeys = "cluster.prefill.num_instances=1;cluster.decode.num_instances=2;"
+	bucketKeys        = "cluster.buckets=[{name: short, input_length_max: 999, num_instances: 1}, {name: one, input_length_min: 1000, num_instances: 1}];"
 )
 
-func must(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -32,9 +32,9 @@ func fleetOf(t *testing.T, keys string) Fleet {
 	t.Helper()
 	set := strings.FieldsFunc("latency.gpu=h100-sxm;latency.model_name=llama-3.1-8b;"+keys, func(r rune) bool { return r == ';' })
 	base, err := config.LoadBase(config.Sources{Set: set, Traceless: true})
-	must(t, err)
+	mustSucceed(t, err)
 	point, err := base.Resolve()
-	must(t, err)
+	mustSucceed(t, err)
 	f := Fleet{Title: "a fleet", Plan: point.Plan()}
 	for range f.Plan.Pools {
 		f.Pools = append(f.Pools, Pool{Settings: map[string]json.RawMessage{}})
@@ -49,7 +49,7 @@ func deployedAs(t *testing.T, f Fleet, script string) Fleet {
 		return f
 	}
 	own, err := fleetcmd.ParseFleet(script, nil)
-	must(t, err)
+	mustSucceed(t, err)
 	f.Router = own.Router
 	f.Pools[0].Own = UserServer{Command: own.Pools[0].Command(), Alone: own.Router == nil}
 	return f
@@ -59,8 +59,8 @@ func TestInstancesFillNodesInOrder(t *testing.T) {
 	for _, c := range []struct{ keys, own, want string }{
 		{"engine.tensor_parallel_size=4;cluster.num_instances=3", "", "0:0,1,2,3 0:4,5,6,7 1:0,1,2,3"},
 		{"engine.pipeline_parallel_size=3;cluster.num_instances=3", "", "0:0,1,2 0:3,4,5 1:0,1,2"},
-		{pair + "cluster.decode.engine.tensor_parallel_size=4", "", "0:0 0:1,2,3,4 1:0,1,2,3"},
-		{pair + "cluster.decode.latency.gpu=h200-sxm", "", "0:0 1:0 1:1"},
+		{disaggregatedKeys + "cluster.decode.engine.tensor_parallel_size=4", "", "0:0 0:1,2,3,4 1:0,1,2,3"},
+		{disaggregatedKeys + "cluster.decode.latency.gpu=h200-sxm", "", "0:0 1:0 1:1"},
 		// Two nodes of six GPUs would cut through a pipeline stage.
 		{"engine.tensor_parallel_size=4;engine.pipeline_parallel_size=3;cluster.num_instances=2", "", "0-2:0,1,2,3 3-5:0,1,2,3"},
 		{"engine.tensor_parallel_size=4", "vllm serve M -tp 4 --nnodes 2", "0-1:0,1"},
@@ -87,12 +87,12 @@ func TestTheFleetKeepsItsPortAndOthersMakeWay(t *testing.T) {
 		want      basePorts
 	}{
 		{"", "", basePorts{8000, 29000, 8100, 5600, 8998}},
-		{sglang, "", basePorts{30000, 29000, 8100, 5600, 8998}},
+		{sglangKey, "", basePorts{30000, 29000, 8100, 5600, 8998}},
 		{"", "vllm serve M --port $P", basePorts{8000, 29000, 8100, 5600, 8998}},
 		{"", "vllm serve M --port 8110", basePorts{8110, 29000, 9100, 5600, 8998}},
 		{"", "vllm serve M --port 8120", basePorts{8120, 29000, 8100, 5600, 8998}},
 		{"", "vllm serve M --port 1 & vllm-router --port 29000", basePorts{29000, 30000, 8100, 5600, 8998}},
-		{buckets, "vllm serve M --port 8997", basePorts{8997, 29000, 8100, 5600, 9998}}, // The second bucket takes 8998.
+		{bucketKeys, "vllm serve M --port 8997", basePorts{8997, 29000, 8100, 5600, 9998}}, // The second bucket takes 8998.
 	} {
 		f := deployedAs(t, fleetOf(t, c.keys), c.own)
 		if got := choosePorts(&f, 2); got != c.want {
@@ -109,13 +109,13 @@ func TestTheScriptStartsTheSimulatedFleet(t *testing.T) {
 		{"engine.tensor_parallel_size=2", "1×2", false},
 		{"engine.tensor_parallel_size=4;cluster.num_instances=3", "3×4", true},
 		{"engine.tensor_parallel_size=16;cluster.num_instances=2", "2×16", true},
-		{sglang + "cluster.num_instances=2", "2×1", true},
-		{pair + "cluster.decode.engine.tensor_parallel_size=2", "prefill 1×1 decode 2×2", true},
-		{sglang + pair, "prefill 1×1 decode 2×1", true},
+		{sglangKey + "cluster.num_instances=2", "2×1", true},
+		{disaggregatedKeys + "cluster.decode.engine.tensor_parallel_size=2", "prefill 1×1 decode 2×2", true},
+		{sglangKey + disaggregatedKeys, "prefill 1×1 decode 2×1", true},
 	} {
 		script := Write(fleetOf(t, c.keys))
 		read, err := fleetcmd.ParseFleet(string(script.Text), nil)
-		must(t, err)
+		mustSucceed(t, err)
 		var pools []string
 		for _, p := range read.Pools {
 			pools = append(pools, strings.TrimSpace(fmt.Sprintf("%s %d×%d", p.Role, max(1, p.Servers), p.Command().GPUs())))
@@ -130,8 +130,8 @@ func TestTheScriptStartsTheSimulatedFleet(t *testing.T) {
 func TestWhatTheScriptCannotStartIsNamed(t *testing.T) {
 	for _, c := range []struct{ keys, own, want string }{
 		{"", "", ""},
-		{buckets, "", "each bucket has a port of its own"},
-		{pair + "cluster.decode.latency.gpu=a100-sxm-80", "", "give both pools one --attention-backend"},
+		{bucketKeys, "", "each bucket has a port of its own"},
+		{disaggregatedKeys + "cluster.decode.latency.gpu=a100-sxm-80", "", "give both pools one --attention-backend"},
 		{"latency.gpu=gaudi-3", "", "replace CUDA_VISIBLE_DEVICES"},
 		{"", "vllm serve M & vllm-router --api-key-validation-urls $URL", "it may admit clients that yours refuses"},
 	} {
@@ -145,7 +145,7 @@ func TestWhatTheScriptCannotStartIsNamed(t *testing.T) {
 }
 
 func TestPoolsGetArgumentsThatNoNodeHas(t *testing.T) {
-	f := fleetOf(t, buckets)
+	f := fleetOf(t, bucketKeys)
 	for name, want := range map[string]string{"short decode": "short-decode", "one": "pool-one", "7": "pool-7", "a|b)": "a_b_"} {
 		f.Plan.Pools[0].Name = name
 		w := scriptWriter{Fleet: &f}
@@ -168,7 +168,7 @@ func TestAWrongInvocationStartsNothing(t *testing.T) {
 	if err != nil {
 		t.Skip("no shell")
 	}
-	script := Write(fleetOf(t, pair+"engine.tensor_parallel_size=4"))
+	script := Write(fleetOf(t, disaggregatedKeys+"engine.tensor_parallel_size=4"))
 	for argument, want := range map[string]string{"2": "[0..1|one|prefill|decode]", "1": "NODES must list the hosts of 2 nodes"} {
 		cmd := exec.Command(shell, "-c", string(script.Text), "launch.sh", argument)
 		cmd.Env = []string{"PATH=" + t.TempDir(), "NODES=127.0.0.1"} // No server can be found.
@@ -182,17 +182,17 @@ func TestAWrongInvocationStartsNothing(t *testing.T) {
 func TestSettingsBecomeThoseThatFlagsCanState(t *testing.T) {
 	const host = "cluster.cache.l1_ratio=2;"
 	for _, c := range []struct{ keys, ownRole, given, want string }{
-		{sglang + "engine.max_num_seqs=64;engine.speculative={method: eagle, num_speculative_tokens: 3}", "", `{}`, `{"engine.max_num_seqs":64}`},
-		{sglang + host + "cluster.cache.l1_store_gbps=.inf", "", `{"cluster.cache.l1_ratio":2,"cluster.cache.l1_store_gbps":".inf"}`, `{"cluster.cache.l1_ratio":2}`},
+		{sglangKey + "engine.max_num_seqs=64;engine.speculative={method: eagle, num_speculative_tokens: 3}", "", `{}`, `{"engine.max_num_seqs":64}`},
+		{sglangKey + host + "cluster.cache.l1_store_gbps=.inf", "", `{"cluster.cache.l1_ratio":2,"cluster.cache.l1_store_gbps":".inf"}`, `{"cluster.cache.l1_ratio":2}`},
 		// Twice 1,100 blocks of 2 MiB are 4.3 GiB.
 		{host + "engine.block_size=16;engine.num_gpu_blocks=1100;engine.max_model_len=4096", "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":5}`},
-		{pair, "", `{"cluster.cache.storage.gib":9}`, `{}`},
-		{pair + host, servercmd.Decode, `{"cluster.cache.l1_ratio":2}`, `{}`},
-		{sglang + pair + host, "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":null,"cluster.cache.l1_ratio":null,"cluster.cache.storage":null}`},
+		{disaggregatedKeys, "", `{"cluster.cache.storage.gib":9}`, `{}`},
+		{disaggregatedKeys + host, servercmd.Decode, `{"cluster.cache.l1_ratio":2}`, `{}`},
+		{sglangKey + disaggregatedKeys + host, "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":null,"cluster.cache.l1_ratio":null,"cluster.cache.storage":null}`},
 	} {
 		plan := fleetOf(t, c.keys).Plan
 		var settings map[string]json.RawMessage
-		must(t, json.Unmarshal([]byte(c.given), &settings))
+		mustSucceed(t, json.Unmarshal([]byte(c.given), &settings))
 		AdaptToEngineFlags(plan, &plan.Pools[len(plan.Pools)-1], c.ownRole, settings)
 		got, err := json.Marshal(settings)
 		if err != nil || string(got) != c.want {
@@ -203,9 +203,9 @@ func TestSettingsBecomeThoseThatFlagsCanState(t *testing.T) {
 
 func TestOnlyVLLMKeepsToOneKindOfDeepEPKernel(t *testing.T) {
 	for keys, want := range map[string][]string{
-		"":            {"deepep_low_latency"},
-		pair:          {"deepep_high_throughput", "deepep_low_latency"},
-		sglang + pair: {"deepep", "deepep"},
+		"":                            {"deepep_low_latency"},
+		disaggregatedKeys:             {"deepep_high_throughput", "deepep_low_latency"},
+		sglangKey + disaggregatedKeys: {"deepep", "deepep"},
 	} {
 		var got []string
 		for _, p := range fleetOf(t, keys).Plan.Pools {
@@ -219,12 +219,12 @@ func TestOnlyVLLMKeepsToOneKindOfDeepEPKernel(t *testing.T) {
 
 func TestASingleInstanceOfEachPoolHasACommandOfItsOwn(t *testing.T) {
 	for keys, want := range map[string][]int{
-		"engine.tensor_parallel_size=4;cluster.num_instances=3": {4},
-		pair + "cluster.decode.engine.tensor_parallel_size=2":   {1, 2},
+		"engine.tensor_parallel_size=4;cluster.num_instances=3":            {4},
+		disaggregatedKeys + "cluster.decode.engine.tensor_parallel_size=2": {1, 2},
 	} {
 		single := Write(fleetOf(t, keys)).Single
 		read, err := fleetcmd.ParseFleet(single, nil)
-		must(t, err)
+		mustSucceed(t, err)
 		var gpus []int
 		for _, p := range read.Pools {
 			gpus = append(gpus, p.Command().GPUs())
@@ -258,7 +258,7 @@ func TestToolCallsGetTheirFlagsUnlessTheServerIsDescribed(t *testing.T) {
 		noTools, report bool
 	}{
 		{want: "add --enable-auto-tool-choice --tool-call-parser PARSER"},
-		{keys: pair, want: "add --enable-auto-tool-choice"},
+		{keys: disaggregatedKeys, want: "add --enable-auto-tool-choice"},
 		{keys: "engine.backend=sglang", want: "add --tool-call-parser PARSER"},
 		{keys: "engine.backend=sglang", own: "vllm serve M", want: "add --tool-call-parser PARSER"},
 		{own: "vllm serve M"},
@@ -268,7 +268,7 @@ func TestToolCallsGetTheirFlagsUnlessTheServerIsDescribed(t *testing.T) {
 		f := deployedAs(t, fleetOf(t, c.keys), c.own)
 		if c.report {
 			reported, _, err := servercmd.FromReport(&trace.Server{Engine: "vllm"})
-			must(t, err)
+			mustSucceed(t, err)
 			f.Pools[0].Own.Command = reported
 		}
 		f.CallsTools = !c.noTools

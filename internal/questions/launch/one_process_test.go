@@ -16,7 +16,7 @@ func TestTheShortScriptAndThePrintedCommandStartTheSameServer(t *testing.T) {
 		t.Skip("no shell")
 	}
 	bin := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(bin, "vllm"), []byte("#!/bin/sh\nprintf '[%s]' \"$VLLM_USE_V1\" \"$@\"\nexit 7\n"), 0o777))
+	mustSucceed(t, os.WriteFile(filepath.Join(bin, "vllm"), []byte("#!/bin/sh\nprintf '[%s]' \"$VLLM_USE_V1\" \"$@\"\nexit 7\n"), 0o777))
 	f := deployedAs(t, fleetOf(t, ""), `VLLM_USE_V1=1 vllm serve M --api-key sk-PLANTED --served-model-name "it's  --a *"`)
 	f.HoldsAtUsualShare = true
 	s := Write(f)

@@ -15,13 +15,13 @@ import (
 
 func TestEachInstanceHasItsOwnPortsAndEachBucketItsOwnRouter(t *testing.T) {
 	p := basePorts{sideChannel: 5600, bootstrap: 8998}
-	vllm, radix := &fleetOf(t, "").Plan.Pools[0], &fleetOf(t, sglang).Plan.Pools[0]
+	vllm, radix := &fleetOf(t, "").Plan.Pools[0], &fleetOf(t, sglangKey).Plan.Pools[0]
 	expect.Same(t, "side ports", []int{p.sidePort(vllm, 3), p.sidePort(vllm, 2003), p.sidePort(radix, 3), p.sidePort(radix, 2003)}, []int{5630, 5630, 9001, 9001})
 	expect.Same(t, "ports repeat", portExpr(2003), "$(port 3)")
 
-	expect.Says(t, "buckets", string(Write(fleetOf(t, buckets)).Text),
+	expect.Says(t, "buckets", string(Write(fleetOf(t, bucketKeys)).Text),
 		`prompts of 0 to 999 tokens*--port "$PORT" --prom*prompts from 1000 tokens*--port "$((PORT + 1))"*$((METRICS_PORT + 1))`)
-	expect.Says(t, "only prefill servers have a bootstrap port", string(Write(fleetOf(t, sglang+pair)).Text), `:$(port 0)" 8998`)
+	expect.Says(t, "only prefill servers have a bootstrap port", string(Write(fleetOf(t, sglangKey+disaggregatedKeys)).Text), `:$(port 0)" 8998`)
 	for given, want := range map[int]int{8099: 8100, 8100: 9100, 8179: 9100, 8180: 8100} {
 		f := deployedAs(t, fleetOf(t, ""), fmt.Sprint("vllm serve M --port ", given))
 		expect.Same(t, "eight instances share the router's node", choosePorts(&f, 99).instances, want)
@@ -36,7 +36,7 @@ func TestTheUsageNamesOnlyWhatTheFleetHas(t *testing.T) {
 	for keys, want := range map[string]string{
 		"":                        "[]",
 		"cluster.num_instances=2": "[ports router]",
-		pair:                      "[pools ports router]",
+		disaggregatedKeys:         "[pools ports router]",
 		"engine.tensor_parallel_size=8;cluster.num_instances=2": "[hosts nodes ports router]",
 		"engine.tensor_parallel_size=16":                        "[hosts nodes ranks]",
 	} {
@@ -48,7 +48,7 @@ func TestTheUsageNamesOnlyWhatTheFleetHas(t *testing.T) {
 }
 
 func TestANoteOfAllPoolsAppearsOnce(t *testing.T) {
-	f := fleetOf(t, pair)
+	f := fleetOf(t, disaggregatedKeys)
 	w := scriptWriter{Fleet: &f, poolCommands: []*servercmd.Line{{Notes: []string{"Both.", "Missing."}}, {Notes: []string{"Both.", "Own."}}}}
 	w.Missing = []string{"Missing."}
 	var p scriptBuffer

@@ -31,51 +31,51 @@ func replayOf(t *testing.T, w *Work, load string) *rundir.Run {
 	s.Run += "-" + load
 	s.Arrival.Concurrency = new(int(sweep.ParseLoad(load)))
 	settings, err := json.Marshal(s)
-	must(t, err)
+	mustSucceed(t, err)
 	return &rundir.Run{Info: rundir.Info{
 		Kind: rundir.KindLive, Config: settings, Traces: []rundir.Trace{w.trace},
-		Live: &rundir.Live{Run: s.Run, Targets: []rundir.Target{{URL: address, Model: "m"}}},
+		Live: &rundir.Live{Run: s.Run, Targets: []rundir.Target{{URL: storedAddress, Model: "m"}}},
 	}}
 }
 
-// store writes the run of a load as a sweep does.
-func store(t *testing.T, f *Folder, load string, run *rundir.Run) {
+// storeRun writes the run of a load as a sweep does.
+func storeRun(t *testing.T, f *Folder, load string, run *rundir.Run) {
 	t.Helper()
 	dir, _, err := f.Vacate(load)
-	must(t, err)
-	must(t, f.Begin(run.Info.Live.Run))
+	mustSucceed(t, err)
+	mustSucceed(t, f.Begin(run.Info.Live.Run))
 	draft, err := rundir.Create(dir, false)
-	must(t, err)
-	must(t, draft.Close(&run.Info, &run.Summary))
+	mustSucceed(t, err)
+	mustSucceed(t, draft.Close(&run.Info, &run.Summary))
 }
 
-// measure opens a folder for [newWork], and stores some loads.
-func measure(t *testing.T, dir string, overwrite bool, loads ...string) *Folder {
+// folderWithLoads opens a folder for [newWork], and stores some loads.
+func folderWithLoads(t *testing.T, dir string, overwrite bool, loads ...string) *Folder {
 	t.Helper()
 	f, err := Open(dir, newWork(), false, overwrite)
-	must(t, err)
+	mustSucceed(t, err)
 	for _, load := range loads {
-		store(t, f, load, replayOf(t, newWork(), load))
+		storeRun(t, f, load, replayOf(t, newWork(), load))
 	}
 	return f
 }
 
-// results returns those of a sweep whose first load had 10 calls.
-func results(unfinished bool, failed int) *study.Sweep {
+// sweepResults returns those of a sweep whose first load had 10 calls.
+func sweepResults(unfinished bool, failed int) *study.Sweep {
 	summary := fmt.Appendf(nil, `{"accounting": {"completed": %d, "failed": %d}}`, 10-failed, failed)
 	row := study.Row{Trial: &study.Trial{Digest: strings.Repeat("a", 64), Status: study.OK, Summary: summary}}
 	return &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Live: true, Unfinished: unfinished, Rows: study.Results{Rows: []study.Row{row}}}
 }
 
-// finished returns the folder of a sweep over the loads 2 and 10 that ended an hour ago.
-func finished(t *testing.T) string {
+// finishedSweepDir returns the folder of a sweep over the loads 2 and 10 that ended an hour ago.
+func finishedSweepDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "out")
-	_, err := measure(t, dir, false, "10", "2").Conclude(results(false, 0))
-	must(t, err)
+	_, err := folderWithLoads(t, dir, false, "10", "2").Conclude(sweepResults(false, 0))
+	mustSucceed(t, err)
 	then := time.Now().Add(-time.Hour)
 	for _, run := range RunsIn(dir) {
-		must(t, os.Chtimes(filepath.Join(run, rundir.InfoFile), then, then))
+		mustSucceed(t, os.Chtimes(filepath.Join(run, rundir.InfoFile), then, then))
 	}
 	return dir
 }
@@ -89,8 +89,8 @@ func loadsOf(dir string) string {
 }
 
 func TestOnlyTheSameWorkIsResumed(t *testing.T) {
-	withRecord, withoutRecord := finished(t), finished(t)
-	must(t, os.Remove(filepath.Join(withoutRecord, recordFile))) // Earlier versions wrote none.
+	withRecord, withoutRecord := finishedSweepDir(t), finishedSweepDir(t)
+	mustSucceed(t, os.Remove(filepath.Join(withoutRecord, recordFile))) // Earlier versions wrote none.
 	for _, c := range []struct {
 		name   string
 		change func(*Work)
@@ -103,7 +103,7 @@ func TestOnlyTheSameWorkIsResumed(t *testing.T) {
 		{"another axis", func(w *Work) { w.Axis = sweep.Rate }, "vary"},
 		{"another seed", func(w *Work) { w.Settings.Seed++ }, "seed"},
 		{"another bound", func(w *Work) { w.Settings.SLA.TTFTMs = new(50.0) }, "sla.ttft_ms"},
-		{"a further server", func(w *Work) { w.Settings.Targets = []string{address, address} }, "targets"},
+		{"a further server", func(w *Work) { w.Settings.Targets = []string{storedAddress, storedAddress} }, "targets"},
 		{"another trace", func(w *Work) {
 			w.Files[0].Digest = "sha256:2"
 			w.trace.Digest = "sha256:2"
@@ -131,11 +131,11 @@ func TestASpoiledLoadIsMeasuredAgain(t *testing.T) {
 		dir := t.TempDir()
 		run := replayOf(t, newWork(), "4")
 		spoil(run)
-		store(t, measure(t, dir, false, "2"), "4", run)
+		storeRun(t, folderWithLoads(t, dir, false, "2"), "4", run)
 		f, err := Open(dir, newWork(), true, false)
-		must(t, err)
+		mustSucceed(t, err)
 		_, again, err := f.Vacate("4")
-		must(t, err)
+		mustSucceed(t, err)
 		if f.Kept("4") != nil || !again || loadsOf(dir) != "2" {
 			t.Errorf("%s: again %v, with the loads %s left: want only 2", name, again, loadsOf(dir))
 		}
@@ -143,43 +143,43 @@ func TestASpoiledLoadIsMeasuredAgain(t *testing.T) {
 }
 
 func TestAllLoadsMeetTheSameServers(t *testing.T) {
-	dir := finished(t)
+	dir := finishedSweepDir(t)
 	for _, c := range []struct {
 		target  rundir.Target
 		refusal string
 		moved   bool
 	}{
-		{rundir.Target{URL: address, Model: "m"}, "", false},
+		{rundir.Target{URL: storedAddress, Model: "m"}, "", false},
 		{rundir.Target{URL: "http://127.0.0.1:8001", Model: "m"}, "", true},
-		{rundir.Target{URL: address, Model: "other"}, "model other", false},
-		{rundir.Target{URL: address, Model: "m", Server: "0.2"}, "version 0.2", false},
-		{rundir.Target{URL: address, Model: "m", MaxModelLen: 9}, "context 9", false},
+		{rundir.Target{URL: storedAddress, Model: "other"}, "model other", false},
+		{rundir.Target{URL: storedAddress, Model: "m", Server: "0.2"}, "version 0.2", false},
+		{rundir.Target{URL: storedAddress, Model: "m", MaxModelLen: 9}, "context 9", false},
 	} {
 		f, err := Open(dir, newWork(), true, false)
-		must(t, err)
+		mustSucceed(t, err)
 		next := replayOf(t, newWork(), "20")
 		next.Info.Live.Targets[0] = c.target
 		checkError(t, fmt.Sprint(c.target), f.Admit(&next.Info, ""), c.refusal)
-		if found := f.Findings(); found.Has("other_address") != c.moved || f.MeasuredAt([]string{address + "/"}) == c.moved {
+		if found := f.Findings(); found.Has("other_address") != c.moved || f.MeasuredAt([]string{storedAddress + "/"}) == c.moved {
 			t.Errorf("%v: findings %v: want one of another address: %v", c.target, found, c.moved)
 		}
 	}
 }
 
 func TestMeasurementsAreNotReplacedUnasked(t *testing.T) {
-	dir := finished(t)
+	dir := finishedSweepDir(t)
 	_, err := Open(dir, newWork(), false, false)
 	checkError(t, "a second sweep", err, "Add --resume to keep it")
 	checkError(t, "a simulation", CheckNoLiveResults(dir), "holds the results of a live sweep")
 	checkError(t, "a simulation elsewhere", CheckNoLiveResults(t.TempDir()), "")
 
 	runs := RunsIn(dir)
-	must(t, os.WriteFile(filepath.Join(runs[0], "notes.txt"), nil, 0o666))
+	mustSucceed(t, os.WriteFile(filepath.Join(runs[0], "notes.txt"), nil, 0o666))
 	_, err = Open(dir, newWork(), false, true)
 	checkError(t, "a file of the user", err, "notes.txt")
 
 	for _, run := range runs {
-		must(t, os.RemoveAll(run))
+		mustSucceed(t, os.RemoveAll(run))
 	}
 	_, err = Open(dir, newWork(), true, false)
 	checkError(t, "results alone", err, "without its runs")
@@ -191,15 +191,15 @@ func TestOnlyAFinishedSweepOverwritesAnother(t *testing.T) {
 		results  *study.Sweep
 		replaces bool
 	}{
-		{"finished", results(false, 4), true},
-		{"unfinished", results(true, 0), false},
-		{"half of its first load failed", results(false, 5), false},
+		{"finished", sweepResults(false, 4), true},
+		{"unfinished", sweepResults(true, 0), false},
+		{"half of its first load failed", sweepResults(false, 5), false},
 	} {
-		dir := finished(t)
-		f := measure(t, dir, true, "4")
+		dir := finishedSweepDir(t)
+		f := folderWithLoads(t, dir, true, "4")
 		beside := f.Dir()
 		_, err := f.Conclude(c.results)
-		must(t, err)
+		mustSucceed(t, err)
 		f.Close()
 		_, err = Open(dir, newWork(), true, false)
 		got := [3]string{loadsOf(dir), loadsOf(beside), f.Unreplaced()}
@@ -216,12 +216,12 @@ func TestOnlyAFinishedSweepOverwritesAnother(t *testing.T) {
 }
 
 func TestOfTwoSweepsThatOverwriteTheFirstWins(t *testing.T) {
-	dir := finished(t)
-	first := measure(t, dir, true, "4")
-	second := measure(t, dir, true, "8")
-	_, err := first.Conclude(results(false, 0))
-	must(t, err)
-	_, err = second.Conclude(results(false, 0))
+	dir := finishedSweepDir(t)
+	first := folderWithLoads(t, dir, true, "4")
+	second := folderWithLoads(t, dir, true, "8")
+	_, err := first.Conclude(sweepResults(false, 0))
+	mustSucceed(t, err)
+	_, err = second.Conclude(sweepResults(false, 0))
 	checkError(t, "the second", err, "another sweep has written to")
 	if loadsOf(dir) != "4" || loadsOf(second.Dir()) != "8" {
 		t.Errorf("the loads are %q, and %q beside: want 4 and 8", loadsOf(dir), loadsOf(second.Dir()))
@@ -229,10 +229,10 @@ func TestOfTwoSweepsThatOverwriteTheFirstWins(t *testing.T) {
 }
 
 func TestAnInterruptedResumeKeepsTheFinishedResults(t *testing.T) {
-	dir := finished(t)
+	dir := finishedSweepDir(t)
 	f, err := Open(dir, newWork(), true, false)
-	must(t, err)
-	written, err := f.Conclude(results(true, 0))
+	mustSucceed(t, err)
+	written, err := f.Conclude(sweepResults(true, 0))
 	if err != nil || written || resultsIn(dir).Unfinished {
 		t.Errorf("written %v, %v: want the earlier results", written, err)
 	}
@@ -246,18 +246,18 @@ func TestTheShortAnswersOfAnOlderLoadStillMiss(t *testing.T) {
 		run.Summary.Measured = metrics.Measurement{Calls: 1, Good: 1}
 		run.Summary.Accounting = metrics.Accounting{InTrace: 1, Offered: 1, Completed: 1}
 		draft, err := rundir.Create(load.dir, false)
-		must(t, err)
+		mustSucceed(t, err)
 		requests, err := draft.Requests(rundir.Routing{Buckets: []string{"default"}})
-		must(t, err)
-		must(t, requests.Add(&metrics.Row{
+		mustSucceed(t, err)
+		mustSucceed(t, requests.Add(&metrics.Row{
 			Label: metrics.Label{Request: "a", Task: "a", Line: 1}, Status: metrics.Completed,
 			InputTokens: 10, OutputTokens: outputTokens, RequestedTokens: 200,
 		}))
-		must(t, draft.Close(&run.Info, &run.Summary))
+		mustSucceed(t, draft.Close(&run.Info, &run.Summary))
 
-		must(t, load.openRun())
+		mustSucceed(t, load.openRun())
 		summary, _, err := ReadKept(load.run)
-		must(t, err)
+		mustSucceed(t, err)
 
 		if !load.isComplete() || summary.Attainment() != attainment {
 			t.Errorf("a load with %d of 200 tokens attains %v", outputTokens, summary.Attainment())

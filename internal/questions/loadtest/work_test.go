@@ -11,10 +11,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// address names a server in stored settings. No test connects to it.
-const address = "http://127.0.0.1:8000"
+// storedAddress names a server in stored settings. No test connects to it.
+const storedAddress = "http://127.0.0.1:8000"
 
-func must(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -24,7 +24,7 @@ func must(t *testing.T, err error) {
 // newWork returns a sweep over the concurrency.
 func newWork() *Work {
 	s := live.Defaults()
-	s.Targets = []string{address}
+	s.Targets = []string{storedAddress}
 	s.Run = "run"
 	s.Arrival.Concurrency = new(1)
 	s.SLA = &metrics.SLA{TTFTMs: new(100.0)}

@@ -16,14 +16,14 @@ import (
 
 const twoRequests = "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n0,9,9,50,150\n900,9,9,50,150\n"
 
-func written(t *testing.T, name, text string) string {
+func writeTempFile(t *testing.T, name, text string) string {
 	path := filepath.Join(t.TempDir(), name)
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 	return path
 }
 
-// simulated returns the folder of a run of a log.
-func simulated(t *testing.T, log string, set ...string) string {
+// simulatedRunDir returns the folder of a run of a log.
+func simulatedRunDir(t *testing.T, log string, set ...string) string {
 	c, err := config.Load(config.Sources{Trace: []string{log}, Out: filepath.Join(t.TempDir(), "run"), Set: append(set, "latency={model: fixed, prefill_ms: 1, decode_ms: 1}")})
 	expect.NoError(t, err)
 	s, err := config.Prepare(t.Context(), c, config.Options{})
@@ -34,20 +34,20 @@ func simulated(t *testing.T, log string, set ...string) string {
 }
 
 func TestALogIsAnyFileOrFolderOfResultsThatIsNoRun(t *testing.T) {
-	log := written(t, "log.csv", twoRequests)
-	run := simulated(t, log)
-	results := filepath.Dir(written(t, "result.json", `{"completed": 4, "total_input_tokens": 8, "total_output_tokens": 8, "median_ttft_ms": 20}`))
+	log := writeTempFile(t, "log.csv", twoRequests)
+	run := simulatedRunDir(t, log)
+	results := filepath.Dir(writeTempFile(t, "result.json", `{"completed": 4, "total_input_tokens": 8, "total_output_tokens": 8, "median_ttft_ms": 20}`))
 	for path, want := range map[string]bool{log: true, "-": true, results: true, "absent": false, run: false, filepath.Join(run, rundir.SummaryFile): false, t.TempDir(): false} {
 		expect.Same(t, path, IsLog(path), want)
 	}
 }
 
 func TestLogsStandAmongRunsUnderTheirShortestNames(t *testing.T) {
-	a, b := written(t, "log.csv", twoRequests), written(t, "log.csv", twoRequests)
-	other := written(t, "other.csv", twoRequests)
+	a, b := writeTempFile(t, "log.csv", twoRequests), writeTempFile(t, "log.csv", twoRequests)
+	other := writeTempFile(t, "other.csv", twoRequests)
 	var logs Set
 	defer logs.Close()
-	groups, err := logs.Open([][]string{{a, simulated(t, other)}, {b, other, other + record.CallsSuffix}}, runs.Columns{})
+	groups, err := logs.Open([][]string{{a, simulatedRunDir(t, other)}, {b, other, other + record.CallsSuffix}}, runs.Columns{})
 	expect.NoError(t, err)
 	var names []string
 	for _, r := range slices.Concat(groups...) {
@@ -56,14 +56,14 @@ func TestLogsStandAmongRunsUnderTheirShortestNames(t *testing.T) {
 	expect.Same(t, "names", names, []string{a, "run", b, "other.csv"})
 	expect.Same(t, "the calls of another side", IsCallLog(a+record.CallsSuffix, []string{b}), false)
 
-	_, err = logs.Open([][]string{{written(t, "empty.csv", "")}}, runs.Columns{})
+	_, err = logs.Open([][]string{{writeTempFile(t, "empty.csv", "")}}, runs.Columns{})
 	expect.Says(t, "no log", err, "Or give the folder of a run")
 }
 
 func TestALogIsReadAsItsRunReadIt(t *testing.T) {
-	log := written(t, "log.csv", "timestamp_ms,model,input_tokens,output_tokens,latency_ms\n0,a,9,9,150\n900,b,9,9,150\n950,b,9,9,150\n")
-	own := simulated(t, log, "trace.only_model=b")
-	foreign := simulated(t, written(t, "other.csv", twoRequests))
+	log := writeTempFile(t, "log.csv", "timestamp_ms,model,input_tokens,output_tokens,latency_ms\n0,a,9,9,150\n900,b,9,9,150\n950,b,9,9,150\n")
+	own := simulatedRunDir(t, log, "trace.only_model=b")
+	foreign := simulatedRunDir(t, writeTempFile(t, "other.csv", twoRequests))
 	for _, c := range []struct {
 		others []string
 		calls  int

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func find(t *testing.T, set string, owned int, gpus ...string) *study.Recommendation {
+func mustFind(t *testing.T, set string, owned int, gpus ...string) *study.Recommendation {
 	t.Helper()
 	b, err := config.LoadBase(config.Sources{Set: strings.Fields("latency.model_name=" + set)})
 	expect.NoError(t, err)
@@ -26,8 +26,8 @@ func find(t *testing.T, set string, owned int, gpus ...string) *study.Recommenda
 	return r
 }
 
-// simulated returns the summary of a short run, or nil if its server would not start.
-func simulated(t *testing.T, set string) *metrics.Summary {
+// simulateShortRun returns the summary of a short run, or nil if its server would not start.
+func simulateShortRun(t *testing.T, set string) *metrics.Summary {
 	t.Helper()
 	const load = "trace.input=1000 trace.output=200 arrival.concurrency=1 limits.requests=2 latency.model_name="
 	c, err := config.Load(config.Sources{Set: strings.Fields(load + set)})
@@ -47,14 +47,14 @@ func checkInstance(t *testing.T, set string, in study.Instance) string {
 	t.Helper()
 	for tp := min(8, in.GPUs/2); tp > 0; tp /= 2 {
 		smaller := fmt.Sprintf("%s %s=%d %s=%d", set, tunable.TensorParallel, tp, tunable.PipelineParallel, in.GPUs/2/tp)
-		if simulated(t, smaller) != nil || simulated(t, smaller+" engine.max_num_seqs=1") != nil {
+		if simulateShortRun(t, smaller) != nil || simulateShortRun(t, smaller+" engine.max_num_seqs=1") != nil {
 			t.Errorf("%s starts on fewer than %d GPUs", smaller, in.GPUs)
 		}
 	}
 	for key, value := range in.Settings {
 		set += fmt.Sprintf(" %s=%d", key, value)
 	}
-	if simulated(t, set) == nil {
+	if simulateShortRun(t, set) == nil {
 		t.Fatalf("%s does not start", set)
 	}
 	return set
@@ -63,15 +63,15 @@ func checkInstance(t *testing.T, set string, in study.Instance) string {
 func TestEachRowStartsAndTheNextSmallerLayoutDoesNot(t *testing.T) {
 	slow.Skip(t)
 	for _, model := range []string{"qwen3-32b", "llama-3.1-70b engine.max_model_len=65536", "qwen3.5-27b", "gemma-3-27b", "deepseek-r1"} {
-		r := find(t, model, 0, CommonGPUs...)
+		r := mustFind(t, model, 0, CommonGPUs...)
 		for _, row := range r.Smallest {
 			common := fmt.Sprintf("%s latency.gpu=%s engine.max_model_len=%d", model, row.GPU, r.Size.Context)
 			for format, in := range row.Quantized {
 				checkInstance(t, common+" latency.weights="+format, in)
 			}
 			own := checkInstance(t, common, row.Instance) + " engine.max_model_len="
-			longest := simulated(t, fmt.Sprint(own, row.LongestContext))
-			if longest == nil || simulated(t, fmt.Sprint(own, row.LongestContext+1024)) != nil {
+			longest := simulateShortRun(t, fmt.Sprint(own, row.LongestContext))
+			if longest == nil || simulateShortRun(t, fmt.Sprint(own, row.LongestContext+1024)) != nil {
 				t.Fatalf("%s%d is not the longest context", own, row.LongestContext)
 			}
 			if tpot := longest.Latencies.TPOT.Mean; math.Abs(row.TokensPerS*tpot-1000) > 10 {
@@ -102,7 +102,7 @@ func TestTheLayoutFollowsWhatIsGiven(t *testing.T) {
 		{set: "qwen3.5-27b engine.max_num_seqs=1024", gpu: "h100", gpus: 2, fits: true},
 		{set: "glm-5", gpu: "4090"},
 	} {
-		r := find(t, c.set, c.owned, c.gpu)
+		r := mustFind(t, c.set, c.owned, c.gpu)
 		expect.Equal(t, c, r.Smallest[0].GPUs, c.gpus)
 		expect.Equal(t, c, Fits(r), c.fits)
 	}

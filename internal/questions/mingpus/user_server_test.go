@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-func judge(t *testing.T, command string, owned int, gpu string) *study.Recommendation {
+func findForCommand(t *testing.T, command string, owned int, gpu string) *study.Recommendation {
 	t.Helper()
 	b, err := config.LoadBase(config.Sources{ServerCommand: command, Set: []string{"latency.gpu=" + gpu}})
 	expect.NoError(t, err)
@@ -47,7 +47,7 @@ func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
 		{command: llama, gpu: "h100", owned: 4, layout: "TP2"},
 		{command: "sglang serve --model-path llama-3.1-70b --tp 1", gpu: "b200", layout: "TP1"},
 	} {
-		r := judge(t, c.command, c.owned, c.gpu)
+		r := findForCommand(t, c.command, c.owned, c.gpu)
 		row := r.Smallest[0]
 		expect.Equal(t, c, row.Layout, c.layout)
 		expect.Equal(t, c, Fits(r), c.refused == "")
@@ -61,7 +61,7 @@ func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
 }
 
 func TestAGivenLayoutHasItsSettings(t *testing.T) {
-	row := judge(t, "vllm serve Qwen/Qwen3-8B -tp 2", 0, "h100").Smallest[0]
+	row := findForCommand(t, "vllm serve Qwen/Qwen3-8B -tp 2", 0, "h100").Smallest[0]
 	want := map[string]int{tunable.TensorParallel: 2, tunable.PipelineParallel: 1}
 	expect.Equal(t, "as served", row.Settings, want)
 	expect.Equal(t, "quantized", row.Quantized["fp8"].Settings, want)
@@ -70,10 +70,10 @@ func TestAGivenLayoutHasItsSettings(t *testing.T) {
 func TestTheFiguresOnAllGPUsAreThoseOfTheirLayout(t *testing.T) {
 	const model = "Qwen/Qwen3.6-35B-A3B engine.gpu_memory_utilization=0.9"
 	const gpu = "a100-pcie-40"
-	asked := find(t, model+" engine.tensor_parallel_size=4", 4, gpu).Smallest[0]
+	asked := mustFind(t, model+" engine.tensor_parallel_size=4", 4, gpu).Smallest[0]
 	expect.Equal(t, "none are left over", asked.AllGPUs == nil, true)
 
-	r := find(t, model, 4, gpu)
+	r := mustFind(t, model, 4, gpu)
 	row := r.Smallest[0]
 	expect.Equal(t, "the smallest stays", row.Layout, "TP2")
 	expect.Equal(t, "context", row.AllGPUs.LongestContext, 262144)
@@ -81,9 +81,9 @@ func TestTheFiguresOnAllGPUsAreThoseOfTheirLayout(t *testing.T) {
 	expect.Says(t, "screen", screenOf(r), "262,144")
 	expect.Says(t, "screen", screenOf(r), "memory is tight on 2 × "+gpu)
 
-	pasted := judge(t, "vllm serve Qwen/Qwen3.6-35B-A3B -tp 4 --max-model-len 65536 --max-num-seqs 2 --gpu-memory-utilization 0.90", 4, gpu).Smallest[0]
+	pasted := findForCommand(t, "vllm serve Qwen/Qwen3.6-35B-A3B -tp 4 --max-model-len 65536 --max-num-seqs 2 --gpu-memory-utilization 0.90", 4, gpu).Smallest[0]
 	expect.Equal(t, "a command", fmt.Sprint(pasted.Layout, " ", pasted.LongestContext, pasted.Tight), "TP4 262144 false")
-	expect.Equal(t, "three GPUs", find(t, "qwen3-8b", 3, "h100").Smallest[0].AllGPUs.Layout, "PP3")
+	expect.Equal(t, "three GPUs", mustFind(t, "qwen3-8b", 3, "h100").Smallest[0].AllGPUs.Layout, "PP3")
 }
 
 func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
@@ -96,24 +96,24 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 		{set: "llama-3.1-70b", gpu: "h100", owned: 2, context: 131072, fp8: "An FP8 KV cache is not enough."},
 		{set: "llama-3.1-8b latency.kv_cache_dtype=fp8", gpu: "4090", owned: 1, context: 131072},
 	} {
-		r := find(t, fmt.Sprint(c.set, " ", tunable.MaxModelLen, "=", c.context), c.owned, c.gpu)
+		r := mustFind(t, fmt.Sprint(c.set, " ", tunable.MaxModelLen, "=", c.context), c.owned, c.gpu)
 		shorter := r.Smallest[0].Shorter
 		set := c.set + " latency.gpu=" + c.gpu
 		for key, value := range shorter.Settings {
 			set += fmt.Sprint(" ", key, "=", value)
 		}
 		startsWith := func(context int) bool {
-			return simulated(t, fmt.Sprint(set, " ", tunable.MaxModelLen, "=", context)) != nil
+			return simulateShortRun(t, fmt.Sprint(set, " ", tunable.MaxModelLen, "=", context)) != nil
 		}
 		expect.Equal(t, c, []bool{Fits(r), startsWith(shorter.LongestContext), startsWith(shorter.LongestContext + 1024)}, []bool{false, true, false})
 		expect.Says(t, c, screenOf(r), fmt.Sprint("The weights fit on ", c.owned, " × "))
 		expect.Equal(t, c, strings.Contains(screenOf(r), c.fp8), true)
 		expect.Equal(t, c, strings.Contains(screenOf(r), "FP8 KV"), c.fp8 != "")
 	}
-	expect.Equal(t, "a server keeps its layout", judge(t, "vllm serve llama-3.1-70b -tp 2", 4, "h100").Smallest[0].Shorter.Layout, "TP2")
-	expect.Equal(t, "all GPUs are used", find(t, "llama-3.1-8b engine.max_model_len=131072", 2, "3060").Smallest[0].Shorter.GPUs, 2)
+	expect.Equal(t, "a server keeps its layout", findForCommand(t, "vllm serve llama-3.1-70b -tp 2", 4, "h100").Smallest[0].Shorter.Layout, "TP2")
+	expect.Equal(t, "all GPUs are used", mustFind(t, "llama-3.1-8b engine.max_model_len=131072", 2, "3060").Smallest[0].Shorter.GPUs, 2)
 	for _, set := range []string{"llama-3.1-70b", "qwen3-8b"} { // the weights are too large, or all fits
-		row := find(t, set, 1, "h100").Smallest[0]
+		row := mustFind(t, set, 1, "h100").Smallest[0]
 		expect.Equal(t, set, row.Shorter == nil && row.FP8Cache == nil, true)
 	}
 }

@@ -26,8 +26,8 @@ var unsearched = map[string]string{
 	"engine.vllm.long_prefill_token_threshold": "other engine settings",
 }
 
-// busy returns a drawn question that needs several instances.
-func busy(t *testing.T, seed uint64) ask {
+// busyQuestion returns a drawn question that needs several instances.
+func busyQuestion(t *testing.T, seed uint64) questionArgs {
 	r := rand.New(rand.NewPCG(seed, 5))
 	set := [][]string{
 		{hardwareOf("a100-sxm-80", "llama-3.1-8b"), "engine.backend=vllm", tunable.TensorParallel + "=1"},
@@ -35,7 +35,7 @@ func busy(t *testing.T, seed uint64) ask {
 		{hardwareOf("l40s", "llama-3.1-8b"), "engine.backend=sglang"},
 	}[seed%3]
 	slo := fmt.Sprintf("sla={ttft_ms: %d, tpot_ms: %d}", 900+r.IntN(900), 60+r.IntN(120))
-	return ask{trace: randomTrace{seed: seed, numRequests: 60, meanGapMs: 30 + r.IntN(60), promptScale: 3000 + r.IntN(3000)}.write(t), set: append(set, slo, "cluster.topology=aggregated"),
+	return questionArgs{trace: randomTrace{seed: seed, numRequests: 60, meanGapMs: 30 + r.IntN(60), promptScale: 3000 + r.IntN(3000)}.write(t), set: append(set, slo, "cluster.topology=aggregated"),
 		change: func(q *Question) { q.MaxGPUs = 16 }}
 }
 
@@ -46,7 +46,7 @@ func diagnosisOf(t *testing.T, b *config.Base, attain float64) *diagnose.Diagnos
 	if err := os.WriteFile(file, b.YAML(dir), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	simulate(t, config.Sources{File: file, Out: out})
+	mustSimulate(t, config.Sources{File: file, Out: out})
 	d, err := diagnose.Run(t.Context(), out, diagnose.Options{Attain: attain})
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 	}
 	changes := 0
 	for seed := range questions {
-		s, err := busy(t, seed).prepare(t)
+		s, err := busyQuestion(t, seed).prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}

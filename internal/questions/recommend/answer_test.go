@@ -19,8 +19,8 @@ import (
 )
 
 // Twenty minutes of long prompts that each hold an instance for over two seconds, five in a second.
-func crowded(t *testing.T) ask {
-	return ask{trace: requests(t, 6000, func(i int) (int, int, int) { return 200 * i, 64000, 2 }), change: allowManyGPUs,
+func crowdedQuestion(t *testing.T) questionArgs {
+	return questionArgs{trace: writeRequestLog(t, 6000, func(i int) (int, int, int) { return 200 * i, 64000, 2 }), change: allowManyGPUs,
 		set: []string{"sla.ttft_ms=3000", "latency={model: fixed, prefill_ms: 1050, decode_ms: 1050}", "engine={max_num_seqs: 1, block_size: 4096, num_gpu_blocks: 64, max_num_batched_tokens: 65536}"}}
 }
 
@@ -28,14 +28,14 @@ func crowded(t *testing.T) ask {
 // quarter slower. On this one minute, fewer pass, because the queue has no time to grow.
 func TestABriefAnswerSizesSlowerServersOnCopiesIfTheTraceIsTooShort(t *testing.T) {
 	slow.Skip(t)
-	a := crowded(t)
-	a.trace = requests(t, 600, func(i int) (int, int, int) { return 100 * i, 64000, 2 })
+	a := crowdedQuestion(t)
+	a.trace = writeRequestLog(t, 600, func(i int) (int, int, int) { return 100 * i, 64000, 2 })
 	a.set[0] = "sla.ttft_ms=20000"
 	a.change = func(q *Question) {
 		q.MaxGPUs = 40
 		q.ModelError = 0.25
 	}
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	if slower := got.Sensitivity.Slower; !got.Search.Brief || got.Best.GPUs != 22 || slower.GPUs < 25 {
 		t.Errorf("search %+v, %v GPUs, and %+v if slower", got.Search, got.Best.GPUs, slower)
 	}
@@ -45,7 +45,7 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it answers a large question")
 	}
-	s, err := crowded(t).prepare(t)
+	s, err := crowdedQuestion(t).prepare(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 	seen := map[string]bool{}
 	for last := 1; ; last++ {
-		a := overloaded(t)
+		a := overloadedQuestion(t)
 		a.jobs = 1
 		s, err := a.prepare(t)
 		if err != nil {
@@ -101,10 +101,10 @@ func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 // A call comes every ten minutes, and one comes with four others. The fleet then drains, unless the trace ends there.
 func TestALongTraceNeedsNoCopiesIfTheFleetDrainsAfterItsPeak(t *testing.T) {
 	for peak, wantCopies := range map[int]bool{1: false, 8: true} {
-		a := overloaded(t)
+		a := overloadedQuestion(t)
 		a.set[0] = "sla.ttft_ms=100000"
-		a.trace = requests(t, 13, func(i int) (int, int, int) { return 600_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2 })
-		if _, got := a.answer(t); got.Best == nil || (got.Confirmation != nil) != wantCopies {
+		a.trace = writeRequestLog(t, 13, func(i int) (int, int, int) { return 600_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2 })
+		if _, got := a.mustAnswer(t); got.Best == nil || (got.Confirmation != nil) != wantCopies {
 			t.Errorf("with the peak at call %d: %+v", peak, got.Confirmation)
 		}
 	}
@@ -112,13 +112,13 @@ func TestALongTraceNeedsNoCopiesIfTheFleetDrainsAfterItsPeak(t *testing.T) {
 
 // A long prompt needs few passes for its TTFT, and the answer beside it needs short ones for its TPOT.
 func TestTheBudgetBetweenTwoThatMissDifferentBoundsIsTried(t *testing.T) {
-	a := ask{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
+	a := questionArgs{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
 		set:   []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla={ttft_ms: 1, tpot_ms: 1}"},
-		trace: requests(t, 4, func(i int) (int, int, int) { return 600000*(i/2) + 15*(i%2), 10 + 16000*(i%2), 12 - 11*(i%2) })}
+		trace: writeRequestLog(t, 4, func(i int) (int, int, int) { return 600000*(i/2) + 15*(i%2), 10 + 16000*(i%2), 12 - 11*(i%2) })}
 	key, _ := tunable.TokenBudget("vllm")
-	at := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(slices.Clone(a.set), key+"=1024")})
+	at := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: append(slices.Clone(a.set), key+"=1024")})
 	a.set[1] = fmt.Sprintf("sla={ttft_ms: %v, tpot_ms: %v}", 1.05*at.Latencies.TTFT.Max, 1.05*at.Latencies.TPOT.Max)
-	if _, got := a.answer(t); got.Best == nil || !slices.Contains(assignments(got.Best.Settings), key+"=1024") {
+	if _, got := a.mustAnswer(t); got.Best == nil || !slices.Contains(assignmentsOf(got.Best.Settings), key+"=1024") {
 		t.Errorf("best %+v, closest %+v", got.Best, got.Closest)
 	}
 }
@@ -131,7 +131,7 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	log := requests(t, 20, func(i int) (int, int, int) {
+	log := writeRequestLog(t, 20, func(i int) (int, int, int) {
 		return 60000*i - 59985*space.OneIf(i == 1), 10 + 16000*space.OneIf(i == 1), 12 - 11*space.OneIf(i == 1)
 	})
 	set := []string{"sla={ttft_ms: 5000, tpot_ms: 30}", "latency.gpu=h100-sxm"}
@@ -139,7 +139,7 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, got := ask{trace: log, change: func(q *Question) { q.Base = base }}.answer(t)
+	_, got := questionArgs{trace: log, change: func(q *Question) { q.Base = base }}.mustAnswer(t)
 	attainsMore := func(a study.Alternative) bool {
 		return a.Fleet != nil && a.Fleet.GPUs == 1 && *a.Fleet.Attainment > *got.Best.Attainment
 	}
@@ -157,7 +157,7 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 				task, strings.Repeat(`"delay":4000,`, min(turn, 1)), 4*task, 4*task+1, 4*task+2, 4*task+3)
 		}
 	}
-	a := ask{trace: filepath.Join(t.TempDir(), "sessions.jsonl"), vary: []string{"seed=1"}, change: func(q *Question) { q.Frontier = true },
+	a := questionArgs{trace: filepath.Join(t.TempDir(), "sessions.jsonl"), vary: []string{"seed=1"}, change: func(q *Question) { q.Frontier = true },
 		set: []string{hardwareOf("l4", "llama-3.1-8b"), "engine={max_model_len: 4096, block_size: 64, num_gpu_blocks: 680}"}}
 	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
 		t.Fatal(err)

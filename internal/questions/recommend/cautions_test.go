@@ -17,17 +17,17 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// serial asks for instances that serve one request at a time, each in a second.
-func serial(log string, set ...string) ask {
+// serialQuestion asks for instances that serve one request at a time, each in a second.
+func serialQuestion(log string, set ...string) questionArgs {
 	common := []string{"latency={model: fixed, prefill_ms: 1000, decode_ms: 0}", "engine.max_num_seqs=1", "cluster.router.mode=round_robin"}
-	return ask{trace: log, set: append(common, set...), vary: []string{"engine.tensor_parallel_size=1"}, jobs: 1}
+	return questionArgs{trace: log, set: append(common, set...), vary: []string{"engine.tensor_parallel_size=1"}, jobs: 1}
 }
 
 func evenLog(t *testing.T, calls, gapMs int) string {
-	return requests(t, calls, func(i int) (int, int, int) { return i * gapMs, 10 + i, 1 })
+	return writeRequestLog(t, calls, func(i int) (int, int, int) { return i * gapMs, 10 + i, 1 })
 }
 
-func prepared(t *testing.T, a ask) *Study {
+func mustPrepareStudy(t *testing.T, a questionArgs) *Study {
 	t.Helper()
 	s, err := a.prepare(t)
 	expect.NoError(t, err)
@@ -35,9 +35,9 @@ func prepared(t *testing.T, a ask) *Study {
 }
 
 // ranOn returns a search of a question, and its run of so many instances.
-func ranOn(t *testing.T, a ask, instances int) (*search.Search, *search.Outcome) {
+func ranOn(t *testing.T, a questionArgs, instances int) (*search.Search, *search.Outcome) {
 	t.Helper()
-	sp := prepared(t, a).space
+	sp := mustPrepareStudy(t, a).space
 	s := search.New(sp)
 	o, err := s.RunWhole(t.Context(), sp.Shapes()[0].WithCounts(instances))
 	expect.NoError(t, err)
@@ -60,7 +60,7 @@ func withCodes(codes ...string) *search.Outcome {
 }
 
 func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
-	s, run := ranOn(t, serial(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
+	s, run := ranOn(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
 	held := func(s float64) *study.Confirmation { return &study.Confirmation{Holds: true, SpanMs: 1000 * s} }
 	for i, c := range []struct {
 		spanS, callS, calls float64
@@ -111,14 +111,14 @@ func TestAFailureIsWordedByItsCause(t *testing.T) {
 
 func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 	for instances, want := range map[int]string{2: "its attainment is 75.0 %", 3: ""} {
-		s, best := ranOn(t, serial(evenLog(t, 4, 1), "sla.ttft_ms=1500"), instances)
+		s, best := ranOn(t, serialQuestion(evenLog(t, 4, 1), "sla.ttft_ms=1500"), instances)
 		found, err := checkFragility(t.Context(), s, best)
 		expect.Says(t, err, wordsOf(found), want)
 	}
 }
 
 func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
-	s, _ := ranOn(t, serial(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
+	s, _ := ranOn(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
 	for want, load := range map[string]*metrics.Load{"attainment of only 10.0 %*give them a class": {}, frommeans.SpreadAdvice.Text: {Assumed: &metrics.Assumed{}}} {
 		score := study.Score{Attainment: new(0.95), LongPrompts: new(0.1), Load: load}
 		best := &search.Outcome{Trial: &study.Trial{Score: score, Summary: []byte(`{"num_requests": 1000}`)}}
@@ -128,15 +128,15 @@ func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 
 // Four slots on two instances take 100 s for a call: two calls a turn, each of which waits for one other.
 func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
-	s, best := ranOn(t, serial(evenLog(t, 200, 1), "latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2"), 2)
+	s, best := ranOn(t, serialQuestion(evenLog(t, 200, 1), "latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2"), 2)
 	found, err := checkLaterTraffic(t.Context(), s.Space().Scope().Lab, best)
 	expect.Says(t, err, wordsOf(found), "on the 72 requests") // two in 100 s
 }
 
 // Three slots start together. On one instance two of them wait, but later a call takes a place that was just left.
 func TestACheaperFleetThatFailsOnlyAtTheStartIsNamed(t *testing.T) {
-	log := requests(t, 3, func(int) (int, int, int) { return 0, 10, 1 })
-	s, best := ranOn(t, serial(log, "sla.ttft_ms=1500", "arrival={mode: concurrency, concurrency: 3}"), 3)
+	log := writeRequestLog(t, 3, func(int) (int, int, int) { return 0, 10, 1 })
+	s, best := ranOn(t, serialQuestion(log, "sla.ttft_ms=1500", "arrival={mode: concurrency, concurrency: 3}"), 3)
 	found, err := checkCommonStart(t.Context(), s, best)
 	expect.Says(t, err, wordsOf(found), "a cheaper fleet of 2 GPUs")
 }
@@ -160,7 +160,7 @@ func TestALoadIsUntriedUnlessItWasReachedOrMissesAnyway(t *testing.T) {
 }
 
 func TestAMarginThatCannotBeTriedIsLeftOut(t *testing.T) {
-	s, best := ranOn(t, serial(evenLog(t, 20, 0), "sla.ttft_ms=90000", "arrival={mode: concurrency, concurrency: 20}"), 1)
+	s, best := ranOn(t, serialQuestion(evenLog(t, 20, 0), "sla.ttft_ms=90000", "arrival={mode: concurrency, concurrency: 20}"), 1)
 	best.Load.Reached = true
 	var a Answer
 	a.Target = s.Space().Scope().Lab.Target
@@ -170,7 +170,7 @@ func TestAMarginThatCannotBeTriedIsLeftOut(t *testing.T) {
 }
 
 func TestTheNextLoadFollowsTheUnusedGPUs(t *testing.T) {
-	s := prepared(t, serial(evenLog(t, 2, 1000), "sla.ttft_ms=9000")) // with 8 GPUs
+	s := mustPrepareStudy(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000")) // with 8 GPUs
 	for _, c := range []struct {
 		gpus        int
 		fails, want float64
@@ -192,7 +192,7 @@ func TestOnlyCallsThatStartTogetherWithADeadlineAreAJob(t *testing.T) {
 		{0, "sla.e2e_ms=9000", 1}, {0, "sla.makespan_ms=9000", 1}, {0, "sla.ttft_ms=9000 arrival.concurrency=1 arrival.mode=concurrency", 0.9}, {1000, "sla.e2e_ms=9000", 0.9},
 		{1000, "sla.e2e_ms=9000 arrival.process=burst", 1},
 	} {
-		expect.Near(t, c, prepared(t, serial(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)).trialBuilder.Target.Attain, c.want)
+		expect.Near(t, c, mustPrepareStudy(t, serialQuestion(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)).trialBuilder.Target.Attain, c.want)
 	}
 }
 
@@ -206,7 +206,7 @@ func TestAMissingPriceIsAskedForBesideTheGivenOnes(t *testing.T) {
 }
 
 func TestOnlyCallsThatWaitForOthersAreComparedWithFourTimesTheFleet(t *testing.T) {
-	s, best := ranOn(t, serial(evenLog(t, 4, 1), "sla.ttft_ms=9000"), 1)
+	s, best := ranOn(t, serialQuestion(evenLog(t, 4, 1), "sla.ttft_ms=9000"), 1)
 	for waits, want := range map[bool]string{false: "", true: "take 2.50 s on average, and 1.00 s on four times"} {
 		s.Space().Scope().Traffic.ClosedLoop = waits
 		found, err := checkClosedLoop(t.Context(), s, best)

@@ -17,15 +17,15 @@ import (
 )
 
 // A call every 10 s holds an instance for a little longer, so that one instance falls behind slowly.
-func overloaded(t *testing.T) ask {
-	return ask{attain: 0.99, vary: []string{tunable.Router + "=round_robin"},
+func overloadedQuestion(t *testing.T) questionArgs {
+	return questionArgs{attain: 0.99, vary: []string{tunable.Router + "=round_robin"},
 		set:   []string{"sla.ttft_ms=12000", "latency={model: fixed, prefill_ms: 200, decode_ms: 10000}", "engine.max_num_seqs=1"},
-		trace: requests(t, 40, func(i int) (int, int, int) { return 10000 * i, 8, 2 })}
+		trace: writeRequestLog(t, 40, func(i int) (int, int, int) { return 10000 * i, 8, 2 })}
 }
 
 func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
-	a := overloaded(t)
-	_, got := a.answer(t)
+	a := overloadedQuestion(t)
+	_, got := a.mustAnswer(t)
 	c := got.Confirmation
 	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || c.Replaced.Meets || got.Search.Proven {
 		t.Fatalf("best %+v, confirmation %+v", got.Best, c)
@@ -34,7 +34,7 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 		t.Errorf("the replaced fleet still counts: %+v, %+v", got.OneFewer, got.Comparisons[0].Fleet)
 	}
 	a.change = func(q *Question) { q.MaxGPUs = 1 }
-	if _, got = a.answer(t); got.Best != nil || got.Closest.GPUs != 1 || got.Closest.Meets || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
+	if _, got = a.mustAnswer(t); got.Best != nil || got.Closest.GPUs != 1 || got.Closest.Meets || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
 	if got.Headroom != nil || got.ToBuy != nil || len(got.Comparisons) > 0 {
@@ -44,22 +44,22 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 
 // One instance serves the first half of the trace, but not the second.
 func TestALimitThatHidesBusierTrafficGetsAFinding(t *testing.T) {
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.set = append(a.set, "limits.requests=20")
-	a.trace = requests(t, 40, func(i int) (int, int, int) { return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2 })
-	if _, got := a.answer(t); got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
+	a.trace = writeRequestLog(t, 40, func(i int) (int, int, int) { return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2 })
+	if _, got := a.mustAnswer(t); got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
 }
 
 // Several sequences on one instance cost as much as the fleet that failed, and hold.
 func TestARunnerUpThatHoldsBeatsALargerWinner(t *testing.T) {
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.set = a.set[:2]
 	a.vary = append(a.vary, "engine.max_num_seqs=1,8")
 	a.set[0] = "sla.ttft_ms=20000"
-	_, got := a.answer(t)
-	if got.Best.GPUs != 1 || !slices.Contains(assignments(got.Best.Settings), "engine.max_num_seqs=8") || !got.Confirmation.Holds {
+	_, got := a.mustAnswer(t)
+	if got.Best.GPUs != 1 || !slices.Contains(assignmentsOf(got.Best.Settings), "engine.max_num_seqs=8") || !got.Confirmation.Holds {
 		t.Fatalf("best %+v, confirmation %+v", got.Best, got.Confirmation)
 	}
 	if other := got.Alternatives[0]; other.Fleet.GPUs != 2 {
@@ -69,10 +69,10 @@ func TestARunnerUpThatHoldsBeatsALargerWinner(t *testing.T) {
 
 // The slower variant never leads, but falls behind on the copies.
 func TestARivalOnTheScreenHoldsOnTheCopies(t *testing.T) {
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.set[1] = "latency={model: fixed, prefill_ms: 200}"
 	a.vary = append(a.vary, "latency.decode_ms=5000,10000")
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	if got.Best.GPUs != 1 || got.Confirmation.Replaced != nil || got.Alternatives[0].Fleet.GPUs != 2 {
 		t.Errorf("best %+v, rival %+v", got.Best, got.Alternatives[0].Fleet)
 	}
@@ -80,11 +80,11 @@ func TestARivalOnTheScreenHoldsOnTheCopies(t *testing.T) {
 
 // An instance serves a call in 8 s, and one arrives every 10 s. So a quarter more fills it.
 func TestTheMarginHoldsOnTheCopies(t *testing.T) {
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.set[0] = "sla.ttft_ms=100000"
 	a.set[1] = "latency={model: fixed, prefill_ms: 200, decode_ms: 7800}"
-	a.trace = requests(t, 20, func(i int) (int, int, int) { return 10000 * i, 8, 2 })
-	s, got := a.answer(t)
+	a.trace = writeRequestLog(t, 20, func(i int) (int, int, int) { return 10000 * i, 8, 2 })
+	s, got := a.mustAnswer(t)
 	once := newAnswer(s.space, 0)
 	given := search.New(s.space)
 	best, _ := given.Try(t.Context(), space.Smallest(s.space.Shapes()[0]))
@@ -99,9 +99,9 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 
 // Each second brings 100 output tokens and 200 in all, and the last call ends half the trace's span late.
 func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
-	a := ask{vary: []string{"seed=1"}, set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6"},
-		trace: requests(t, 20, func(i int) (int, int, int) { return 1000 * i, 100, 100 })}
-	_, got := a.answer(t)
+	a := questionArgs{vary: []string{"seed=1"}, set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6"},
+		trace: writeRequestLog(t, 20, func(i int) (int, int, int) { return 1000 * i, 100, 100 })}
+	_, got := a.mustAnswer(t)
 	c := got.Confirmation
 	if math.Abs(*c.USDPerMillion-10) > 1e-6 || math.Abs(*c.USDPerMillionTokens-5) > 1e-6 || *got.Best.USDPerMillion != *c.USDPerMillion || *got.Comparisons[0].Fleet.USDPerMillion < 14 {
 		t.Errorf("$%v and $%v, want 10 and 5; $%v for the best fleet", *c.USDPerMillion, *c.USDPerMillionTokens, *got.Best.USDPerMillion)
@@ -110,12 +110,12 @@ func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
 
 // Long prompts stall the answers of others, unless the budget cuts them.
 func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
-	a := ask{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
+	a := questionArgs{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
 		set:   []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 20000, tpot_ms: 100}", tunable.Router + "=round_robin"},
-		trace: requests(t, 6, func(i int) (int, int, int) { return 300000*(i/2) + 20*(i%2), 100 + 30000*(i%2), 20 })}
-	_, got := a.answer(t)
+		trace: writeRequestLog(t, 6, func(i int) (int, int, int) { return 300000*(i/2) + 20*(i%2), 100 + 30000*(i%2), 20 })}
+	_, got := a.mustAnswer(t)
 	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
-	if got.Best != nil || i < 0 || !strings.Contains(fmt.Sprint(assignments(got.CheaperIf[i].Fleet.Settings)), "max_num_batched_tokens=512") {
+	if got.Best != nil || i < 0 || !strings.Contains(fmt.Sprint(assignmentsOf(got.CheaperIf[i].Fleet.Settings)), "max_num_batched_tokens=512") {
 		t.Errorf("best %+v, cheaper if %+v", got.Best, got.CheaperIf)
 	}
 }
@@ -131,14 +131,14 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 			fmt.Fprintf(&text, `{"session_id":"s%d",%s"input_length":8,"output_length":2}`+"\n", task, delay)
 		}
 	}
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.attain = 0.9
 	a.trace = filepath.Join(t.TempDir(), "sessions.jsonl")
 	a.set = append(a.set, "arrival.rate=0.01")
 	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	if _, got := a.answer(t); got.Best.GPUs < 4 || got.Best.Load.Reached || !got.Confirmation.LoadReached {
+	if _, got := a.mustAnswer(t); got.Best.GPUs < 4 || got.Best.Load.Reached || !got.Confirmation.LoadReached {
 		t.Errorf("%v GPUs under %+v; confirmation %+v", got.Best.GPUs, *got.Best.Load, got.Confirmation)
 	}
 }
@@ -146,9 +146,9 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 // Whatever ten draws give, a call a second brings 360,000 output tokens an hour.
 func TestTheSteadyPriceHasTheRateThatWasAskedFor(t *testing.T) {
 	for seed := range 2 {
-		a := ask{vary: []string{fmt.Sprint("seed=", seed)}, trace: requests(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
+		a := questionArgs{vary: []string{fmt.Sprint("seed=", seed)}, trace: writeRequestLog(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
 			set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"}}
-		if _, got := a.answer(t); got.Confirmation.SpanMs != 1200e3 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
+		if _, got := a.mustAnswer(t); got.Confirmation.SpanMs != 1200e3 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
 			t.Errorf("seed %d: %v ms at $%v", seed, got.Confirmation.SpanMs, *got.Confirmation.USDPerMillion)
 		}
 	}
@@ -156,11 +156,11 @@ func TestTheSteadyPriceHasTheRateThatWasAskedFor(t *testing.T) {
 
 // One sequence at a time passes only the given traffic, with any router. Eight hold on one instance.
 func TestAfterAReplacementTheOtherValuesAreSizedBesideTheNewFleet(t *testing.T) {
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.set = []string{"sla.ttft_ms=20000", a.set[1]}
 	a.vary = []string{"seed=1,2,3", "engine.max_num_seqs=1,8"}
 	a.change = func(q *Question) { q.MaxTrials = 0 }
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	for _, other := range got.Alternatives {
 		if other.Axis == "seed" && other.Fleet.GPUs != 1 || got.Best.GPUs != 1 || got.Confirmation.Replaced == nil {
 			t.Errorf("%s %s needs %v GPUs, and the best fleet %v", other.Axis, other.Value, other.Fleet.GPUs, got.Best.GPUs)
@@ -169,9 +169,9 @@ func TestAfterAReplacementTheOtherValuesAreSizedBesideTheNewFleet(t *testing.T) 
 }
 
 func TestAFleetThatFailsGivesWayToOneOfEqualCost(t *testing.T) {
-	a := overloaded(t)
+	a := overloadedQuestion(t)
 	a.vary = []string{"latency.decode_ms=10000,9000"}
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	if c := got.Confirmation; got.Best.GPUs != 1 || !c.Holds || c.Replaced == nil {
 		t.Errorf("best %+v, confirmation %+v", got.Best, c)
 	}
@@ -183,9 +183,9 @@ func TestAFleetThatFailsGivesWayToOneOfEqualCost(t *testing.T) {
 
 func TestTodaysFleetFailsIfTheConfirmationHasRejectedIt(t *testing.T) {
 	for instances, meets := range map[string]bool{"1": false, "2": true} {
-		a := overloaded(t)
+		a := overloadedQuestion(t)
 		a.set = append(a.set, "cluster.num_instances="+instances)
-		_, got := a.answer(t)
+		_, got := a.mustAnswer(t)
 		if today := got.Baseline; *today.Attainment != 1 || today.Meets != meets || (today.Reason == "") != meets {
 			t.Errorf("%s instances: %+v", instances, today)
 		}

@@ -51,9 +51,9 @@ func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 }
 
 func TestAnAnswerNamesWhereTheTermsWereMeasured(t *testing.T) {
-	log := requests(t, 2, func(i int) (int, int, int) { return 4_000_000 * i, 100, 2 })
+	log := writeRequestLog(t, 2, func(i int) (int, int, int) { return 4_000_000 * i, 100, 2 })
 	for weights, want := range map[string]string{"1, 1, 1, 2": "&{llama-3.1-8b on h100-sxm TP2 true <nil>}", "2, 1, 1, 1": "<nil>"} {
-		s := prepared(t, ask{trace: log, set: append(cardOf(t, "factor", weights), "sla.ttft_ms=900"), vary: []string{tunable.TensorParallel + "=1,4"}, jobs: 1})
+		s := mustPrepareStudy(t, questionArgs{trace: log, set: append(cardOf(t, "factor", weights), "sla.ttft_ms=900"), vary: []string{tunable.TensorParallel + "=1,4"}, jobs: 1})
 		expect.Same(t, weights, fmt.Sprint(newAnswer(s.space, 0).Coverage), want)
 	}
 }

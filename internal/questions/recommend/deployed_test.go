@@ -18,7 +18,7 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 	const one = "vllm serve Qwen/Qwen3-8B --tensor-parallel-size 2"
 	const two = one + " --port 1 &\n" + one + " --port 2 &\n"
 	today := func(command, set string) string {
-		s, err := ask{trace: chats, command: command, vary: []string{"seed=42"}, set: strings.Fields("sla.ttft_ms=5000 latency.gpu=h100-sxm " + set)}.prepare(t)
+		s, err := questionArgs{trace: chatLogPath, command: command, vary: []string{"seed=42"}, set: strings.Fields("sla.ttft_ms=5000 latency.gpu=h100-sxm " + set)}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,7 +65,7 @@ func TestWeightsThatNoServerMakesNeedAnotherCheckpoint(t *testing.T) {
 		{"vllm serve /models/ours --quantization awq", "latency.model_name=qwen3-8b", false},
 		{"vllm serve /models/ours", "latency.model_name=qwen3-8b latency.weights=nvfp4", false},
 	} {
-		_, script := launched(t, ask{command: c.command, set: strings.Fields("latency.gpu=b200-sxm " + c.set)}, 1)
+		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=b200-sxm " + c.set)}, 1)
 		if says := strings.Contains(strings.Join(script.Missing, " "), "by a checkpoint"); says != c.needs {
 			t.Errorf("%s with %s: %q", c.command, c.set, script.Missing)
 		}
@@ -84,11 +84,11 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		base, err := config.LoadBase(config.Sources{Trace: []string{chats}, Deployments: []string{file}, Set: strings.Fields("sla.ttft_ms=5000 latency.gpu=b200-sxm " + c.set)})
+		base, err := config.LoadBase(config.Sources{Trace: []string{chatLogPath}, Deployments: []string{file}, Set: strings.Fields("sla.ttft_ms=5000 latency.gpu=b200-sxm " + c.set)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := ask{trace: chats, vary: []string{"seed=42"}, change: func(q *Question) { q.Base = base }}.prepare(t)
+		s, err := questionArgs{trace: chatLogPath, vary: []string{"seed=42"}, change: func(q *Question) { q.Base = base }}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -105,7 +105,7 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 func TestAnAnswerKnowsWhenItsScriptStartsNothing(t *testing.T) {
 	for engine, want := range map[string]bool{"vllm": false, "trtllm": true} {
 		set := []string{"sla.ttft_ms=5000", "latency.gpu=h100-sxm", "latency.model_name=qwen3-8b", "engine.backend=" + engine}
-		s, err := ask{trace: chats, vary: []string{"seed=42"}, set: set}.prepare(t)
+		s, err := questionArgs{trace: chatLogPath, vary: []string{"seed=42"}, set: set}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,7 @@ import (
 // One instance passes on the trace and fails on its copies, which need two.
 func TestASmallSearchNamesItsFleetOnceThatIsConfirmed(t *testing.T) {
 	for maxGPUs, want := range map[int]string{8: "best 1, answer 2, ", 1: "best 1, "} {
-		a := overloaded(t)
+		a := overloadedQuestion(t)
 		a.jobs = 1
 		a.change = func(q *Question) { q.MaxGPUs = maxGPUs }
 		s, err := a.prepare(t)
@@ -27,7 +27,7 @@ func TestASmallSearchNamesItsFleetOnceThatIsConfirmed(t *testing.T) {
 }
 
 func TestTheAnswerIsNamedBeforeTheProof(t *testing.T) {
-	a := steady(t)
+	a := steadyQuestion(t)
 	a.jobs = 1
 	a.vary = []string{"cluster.router.mode=round_robin,least_loaded,random"}
 	s, err := a.prepare(t)
@@ -48,12 +48,12 @@ func TestTheAnswerIsNamedBeforeTheProof(t *testing.T) {
 
 func TestABriefAnswerOnTheScreenLacksOnlyWhatThatDoesNotShow(t *testing.T) {
 	answer := func(effort search.Effort, onlyScreen bool) *Answer {
-		a := steady(t)
+		a := steadyQuestion(t)
 		a.change = func(q *Question) {
 			q.Effort = effort
 			q.OnlyScreen = onlyScreen
 		}
-		_, got := a.answer(t)
+		_, got := a.mustAnswer(t)
 		return got
 	}
 	whole := answer(search.Effort{Large: true}, false)

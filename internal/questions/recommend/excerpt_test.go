@@ -32,8 +32,8 @@ type loggedCall struct {
 
 const longLogS = 4 * 3600
 
-// session adds calls with pauses of a mean length.
-func (l *longLog) session(atS float64, turns int, pauseS float64, output int) {
+// addSession adds calls with pauses of a mean length.
+func (l *longLog) addSession(atS float64, turns int, pauseS float64, output int) {
 	id := len(l.rows)
 	for ; turns > 0 && atS < longLogS; turns-- {
 		l.rows = append(l.rows, loggedCall{atS, id, 1 + l.IntN(output)})
@@ -41,16 +41,16 @@ func (l *longLog) session(atS float64, turns int, pauseS float64, output int) {
 	}
 }
 
-func (l *longLog) burst(atS, lastsS float64, calls int) {
+func (l *longLog) addBurst(atS, lastsS float64, calls int) {
 	for range calls {
-		l.session(atS+float64(lastsS*l.Float64()), 1, 0, 3)
+		l.addSession(atS+float64(lastsS*l.Float64()), 1, 0, 3)
 	}
 }
 
 // write fills the log up with chats that peak in its middle.
 func (l *longLog) write(t *testing.T) string {
 	for len(l.rows) < 46_000 {
-		l.session(longLogS*(l.Float64()+l.Float64())/2, 3, 30, 3)
+		l.addSession(longLogS*(l.Float64()+l.Float64())/2, 3, 30, 3)
 	}
 	slices.SortStableFunc(l.rows, func(a, b loggedCall) int { return cmp.Compare(a.atS, b.atS) })
 	var text strings.Builder
@@ -73,24 +73,24 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 	slow.Skip(t)
 	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("REPRISE_EXCERPT_SEED"), "1"), 10, 64)
 	for name, plant := range map[string]func(*longLog){
-		"a burst of two minutes": func(l *longLog) { l.burst(1800*l.Float64(), 120, 1800) },
+		"a burst of two minutes": func(l *longLog) { l.addBurst(1800*l.Float64(), 120, 1800) },
 		"a job in every hour": func(l *longLog) {
 			for hour := range 4 {
-				l.burst(float64(3600*hour+600), 30, 500)
+				l.addBurst(float64(3600*hour+600), 30, 500)
 			}
 		},
-		"a heavy tenant": func(l *longLog) { l.session(7200*l.Float64(), 5000, 0.5, 10) },
+		"a heavy tenant": func(l *longLog) { l.addSession(7200*l.Float64(), 5000, 0.5, 10) },
 		"sessions of hours": func(l *longLog) {
 			for range 200 {
-				l.session(3600*l.Float64(), 200, 40, 3)
+				l.addSession(3600*l.Float64(), 200, 40, 3)
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := &longLog{Rand: rand.New(rand.NewPCG(seed, 1))}
 			plant(l)
-			a := ask{trace: l.write(t), set: append(twoSlots, "sla.ttft_ms=3000"), vary: []string{"engine.max_num_batched_tokens=512"}, attain: 0.98}
-			sel, best, got := a.selection(t, false)
+			a := questionArgs{trace: l.write(t), set: append(twoSlots, "sla.ttft_ms=3000"), vary: []string{"engine.max_num_batched_tokens=512"}, attain: 0.98}
+			sel, best, got := a.runSelection(t, false)
 			if !best.Passed || best.Calls != len(l.rows) {
 				t.Fatalf("the fleet has passed %d of %d calls: %v", best.Calls, len(l.rows), best.Passed)
 			}
@@ -101,18 +101,18 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 				t.Fatal(err)
 			}
 			set := slices.Concat(a.set, []string{fmt.Sprint("cluster.num_instances=", best.Counts[0]), fmt.Sprint("arrival.scale=", *got.Headroom)})
-			if share := simulate(t, config.Sources{Trace: []string{a.trace}, Set: set}).Attainment(); share < a.attain {
+			if share := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: set}).Attainment(); share < a.attain {
 				t.Errorf("%v attains %v of the whole log", set, share)
 			}
-			if _, thorough, full := a.selection(t, true); best.Counts[0] > thorough.Counts[0]+1 || full.Search.Excerpt {
+			if _, thorough, full := a.runSelection(t, true); best.Counts[0] > thorough.Counts[0]+1 || full.Search.Excerpt {
 				t.Errorf("%v instances, but %v with --thorough", best.Counts, thorough.Counts)
 			}
 		})
 	}
 }
 
-// selection finds the best fleet, and saves the time for its proof and its description.
-func (a ask) selection(t *testing.T, thorough bool) (*search.Selection, *search.Outcome, *Answer) {
+// runSelection finds the best fleet, and saves the time for its proof and its description.
+func (a questionArgs) runSelection(t *testing.T, thorough bool) (*search.Selection, *search.Outcome, *Answer) {
 	a.change = func(q *Question) {
 		q.MaxGPUs = 16
 		q.Effort = search.Effort{Thorough: thorough}
@@ -137,15 +137,15 @@ func TestALargeJobIsSearchedOnAPartAndResumedWithAnyJobs(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	a := ask{trace: path, set: append(twoSlots, "sla.e2e_ms=7200000"), vary: []string{"engine.max_num_batched_tokens=512"}, jobs: 8, store: &trial.Store{Dir: dir}}
-	_, first := a.answer(t)
+	a := questionArgs{trace: path, set: append(twoSlots, "sla.e2e_ms=7200000"), vary: []string{"engine.max_num_batched_tokens=512"}, jobs: 8, store: &trial.Store{Dir: dir}}
+	_, first := a.mustAnswer(t)
 	const wantMs = 45_000 / 4 * 400
 	if !first.Search.Excerpt || first.Best.Instances != 2 || math.Abs(first.Best.Job.EndMs/wantMs-1) > 0.01 {
 		t.Errorf("%+v, %+v, %+v", first.Search, first.Best, first.Best.Job)
 	}
 	a.jobs = 1
 	a.store = &trial.Store{Dir: dir}
-	s, second := a.answer(t)
+	s, second := a.mustAnswer(t)
 	stored, _ := os.ReadDir(dir)
 	if reused, all := s.trialBuilder.Runner.Reused(); reused != all || all != len(stored) {
 		t.Errorf("%d of %d trials are reused, and %d stored", reused, all, len(stored))

@@ -15,12 +15,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// drawn returns a small question in the default space, on one or two GPU types.
-func drawn(t *testing.T, seed uint64) ask {
+// randomQuestion returns a small question in the default space, on one or two GPU types.
+func randomQuestion(t *testing.T, seed uint64) questionArgs {
 	r := rand.New(rand.NewPCG(seed, 3))
 	pick := func(values ...string) string { return values[r.IntN(len(values))] }
 	gpus := []string{pick("h100-sxm", "a100-sxm-80"), "l40s"}[:1+r.IntN(2)]
-	return ask{
+	return questionArgs{
 		trace: randomTrace{seed: seed, numRequests: 40, meanGapMs: 60 + r.IntN(200), promptScale: 2000 + r.IntN(3000)}.write(t), attain: 0.9,
 		prices: map[string]float64{"h100-sxm": 3, "a100-sxm-80": 1.5, "l40s": 1},
 		set: []string{hardwareOf(gpus[0], pick("llama-3.1-8b", "qwen3-30b-a3b")), "engine.backend=" + pick("vllm", "sglang"),
@@ -40,7 +40,7 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		questions = 1
 	}
 	for seed := range questions {
-		s, err := drawn(t, seed).prepare(t)
+		s, err := randomQuestion(t, seed).prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +68,7 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 }
 
 func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
-	s, err := ask{trace: "../../../examples/gateway.csv", change: func(q *Question) { q.MaxGPUs = 2 },
+	s, err := questionArgs{trace: "../../../examples/gateway.csv", change: func(q *Question) { q.MaxGPUs = 2 },
 		set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=200", "limits.requests=100", tunable.TensorParallel + "=1", "engine.max_num_batched_tokens=8192"}}.prepare(t)
 	if err != nil {
 		t.Fatal(err)
@@ -98,9 +98,9 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 4))
 	for range 4 {
 		tokens := 5 + 10*r.IntN(40)
-		a := steady(t)
+		a := steadyQuestion(t)
 		a.set[0] = "sla.ttft_ms=20"
-		a.trace = requests(t, 100, func(i int) (int, int, int) { return 100 * i, 8, tokens })
+		a.trace = writeRequestLog(t, 100, func(i int) (int, int, int) { return 100 * i, 8, tokens })
 		a.change = allowManyGPUs
 		s, err := a.prepare(t)
 		if err != nil {
@@ -119,7 +119,7 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 func TestTheMostUsersFitAndAFewMoreDoNot(t *testing.T) {
 	slow.Skip(t)
 	at := func(users int) *Answer {
-		_, got := ask{trace: "../../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
+		_, got := questionArgs{trace: "../../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
 			set: []string{"sla.ttft_ms=3000", fmt.Sprint(sweep.Users, "=", cmp.Or(users, 1)), "metrics={warm_up: {seconds: 60}, window_s: 300}",
 				"latency={model: fixed, prefill_ms: 200, decode_ms: 50}", "engine.max_num_seqs=4"},
 			change: func(q *Question) {
@@ -127,7 +127,7 @@ func TestTheMostUsersFitAndAFewMoreDoNot(t *testing.T) {
 				if users == 0 {
 					q.Maximize = sweep.Users
 				}
-			}}.answer(t)
+			}}.mustAnswer(t)
 		return got
 	}
 	most := at(0)

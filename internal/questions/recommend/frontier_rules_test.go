@@ -17,8 +17,8 @@ import (
 // fixedFrontier returns the frontier of servers whose passes take 10 ms, however large their batch is, and its one shape.
 func fixedFrontier(t *testing.T, set ...string) (*frontierSearch, *space.Shape) {
 	t.Helper()
-	f := prepared(t, ask{
-		trace: requests(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), jobs: 1, vary: []string{tunable.TensorParallel + "=1"},
+	f := mustPrepareStudy(t, questionArgs{
+		trace: writeRequestLog(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), jobs: 1, vary: []string{tunable.TensorParallel + "=1"},
 		set: append(set, "latency={model: fixed, prefill_ms: 10, decode_ms: 10}"), change: func(q *Question) { q.Frontier = true },
 	}).frontier
 	return f, f.space.Shapes()[0]
@@ -147,8 +147,8 @@ func TestAMatchHasMoreDecodersOnlyForATenthLessCost(t *testing.T) {
 }
 
 func TestAFrontierNamesTheUsersOtherAxes(t *testing.T) {
-	f := prepared(t, ask{
-		trace: requests(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), set: []string{"latency={model: fixed, prefill_ms: 10, decode_ms: 10}"},
+	f := mustPrepareStudy(t, questionArgs{
+		trace: writeRequestLog(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), set: []string{"latency={model: fixed, prefill_ms: 10, decode_ms: 10}"},
 		vary:   []string{tunable.TensorParallel + "=2", "engine.max_num_seqs=4", "engine.enable_prefix_caching=true", "engine.vllm.policy=priority"},
 		change: func(q *Question) { q.Frontier = true },
 	}).frontier

@@ -12,16 +12,16 @@ import (
 )
 
 // smallFrontier asks for the frontier of a small model on calls of one length.
-func smallFrontier(t *testing.T, jobs int, set ...string) ask {
-	return ask{
-		trace: requests(t, 20, func(int) (int, int, int) { return 0, 3000, 40 }), jobs: jobs, prices: map[string]float64{"h100-sxm": 2},
+func smallFrontier(t *testing.T, jobs int, set ...string) questionArgs {
+	return questionArgs{
+		trace: writeRequestLog(t, 20, func(int) (int, int, int) { return 0, 3000, 40 }), jobs: jobs, prices: map[string]float64{"h100-sxm": 2},
 		set:    append([]string{"latency.model_name=llama-3.1-8b", "latency.gpu=h100-sxm", "engine.tensor_parallel_size=1"}, set...),
 		change: func(q *Question) { q.Frontier = true },
 	}
 }
 
 func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
-	_, a := smallFrontier(t, 1, "arrival.rate=5").answer(t)
+	_, a := smallFrontier(t, 1, "arrival.rate=5").mustAnswer(t)
 	singles := slices.DeleteFunc(slices.Clone(a.Frontier), func(p study.FrontierPoint) bool { return p.Pools != study.OnePool })
 	if len(singles) < 4 || len(singles) == len(a.Frontier) || a.Best != nil || !a.Findings.Has("no_effect") {
 		t.Fatalf("%d of %d points have one pool; findings %v", len(singles), len(a.Frontier), a.Findings)
@@ -48,7 +48,7 @@ func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 	if testing.Short() {
 		return
 	}
-	_, other := smallFrontier(t, 4, "arrival.rate=5").answer(t)
+	_, other := smallFrontier(t, 4, "arrival.rate=5").mustAnswer(t)
 	first, _ := json.Marshal(a.Frontier)
 	second, _ := json.Marshal(other.Frontier)
 	if string(first) != string(second) {
@@ -59,17 +59,17 @@ func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 func TestTheFrontierPricesTheWholeTraceOrItsLimit(t *testing.T) {
 	lengths := func(i int) (int, int, int) { return 0, 200 + i*7919%(1+2*i), 10 + i*31%(60-i/100) } // prompts grow, answers shrink
 	mixed := func(calls int) string {
-		return requests(t, calls, func(i int) (int, int, int) { return lengths(i * 1237 % calls) })
+		return writeRequestLog(t, calls, func(i int) (int, int, int) { return lengths(i * 1237 % calls) })
 	}
 	system := []string{"latency.model_name=llama-3.1-8b", "latency.gpu=h100-sxm"}
 	for _, calls := range []int{4000, 1500} {
-		_, a := ask{
-			trace: requests(t, 4000, lengths), set: append(system, fmt.Sprint("limits.requests=", calls)), vary: []string{"engine.tensor_parallel_size=1"},
+		_, a := questionArgs{
+			trace: writeRequestLog(t, 4000, lengths), set: append(system, fmt.Sprint("limits.requests=", calls)), vary: []string{"engine.tensor_parallel_size=1"},
 			change: func(q *Question) { q.Frontier = true },
-		}.answer(t)
+		}.mustAnswer(t)
 		for _, slots := range []int{1, 16} {
 			p := a.Frontier[slices.IndexFunc(a.Frontier, func(p study.FrontierPoint) bool { return p.Concurrency == slots })]
-			text, _ := json.Marshal(simulate(t, config.Sources{Trace: []string{mixed(calls)}, Set: append(system, "arrival.mode=concurrency", fmt.Sprint("arrival.concurrency=", slots))}))
+			text, _ := json.Marshal(mustSimulate(t, config.Sources{Trace: []string{mixed(calls)}, Set: append(system, "arrival.mode=concurrency", fmt.Sprint("arrival.concurrency=", slots))}))
 			whole := study.Trial{Summary: text}
 			speed, tokensPerS := study.PerUser(whole.Figure("mean_tpot_ms")), whole.Figure("output_throughput_tok_s")
 			if math.Abs(p.PerUser/speed-1) > 0.03 || math.Abs(p.PerGPU/tokensPerS-1) > 0.03 {
@@ -83,10 +83,10 @@ func TestTheFrontierPricesTheWholeTraceOrItsLimit(t *testing.T) {
 }
 
 func TestNodesAreWholeAndHoldTheSpares(t *testing.T) {
-	_, a := ask{
-		trace: requests(t, 20, func(i int) (int, int, int) { return 60_000 * i, 100, 5 }), prices: map[string]float64{"h100-sxm": 2},
+	_, a := questionArgs{
+		trace: writeRequestLog(t, 20, func(i int) (int, int, int) { return 60_000 * i, 100, 5 }), prices: map[string]float64{"h100-sxm": 2},
 		set: []string{"latency.model_name=llama-3.1-70b", "latency.gpu=h100-sxm", "sla.ttft_ms=5000"}, vary: []string{"engine.tensor_parallel_size=8"},
-	}.answer(t)
+	}.mustAnswer(t)
 	got, _ := json.Marshal(a.ToBuy)
 	if want := `{"whole_nodes":{"nodes":1,"gpus":8,"usd_per_hour":16},"with_spare":{"nodes":2,"gpus":16,"usd_per_hour":32}}`; string(got) != want {
 		t.Errorf("%s, want %s", got, want)

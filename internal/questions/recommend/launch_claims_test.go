@@ -28,7 +28,7 @@ func TestEachServerOfANodeHasItsOwnPortsForEvents(t *testing.T) {
 		servesVLLM + `--kv-events-config '{"endpoint":"tcp://picker:5557"}'`:                             "5557 5557 5557",
 		servesSGLang + `--kv-events-config='{"publisher":"zmq"}'`:                                        "5557 25100 25200",
 	} {
-		_, script := launched(t, ask{command: command, set: []string{"latency.gpu=h200-sxm"}}, 3)
+		_, script := pointAndScript(t, questionArgs{command: command, set: []string{"latency.gpu=h200-sxm"}}, 3)
 		fleet, _, _ := strings.Cut(string(script.Text), "\none)")
 		var ports []string
 		for _, m := range regexp.MustCompile(`tcp://[^:]+:(\d+)`).FindAllStringSubmatch(fleet, -1) {
@@ -67,7 +67,7 @@ func TestWhatWouldNotStartIsNoMereComment(t *testing.T) {
 		{router + "64", "", 2, "from 64 to well above 100"},
 		{router + "512", "", 2, "^$"},
 	} {
-		_, script := launched(t, ask{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
+		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
 		if got := strings.Join(script.Missing, " "); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%d of %s %s: %q, want %s", c.instances, c.command, c.set, got, c.want)
 		}
@@ -91,7 +91,7 @@ func TestScriptsNameACheckpointThatAServerCanLoad(t *testing.T) {
 		{"vllm serve --model=-x", "qwen3-8b", "-./-x}"},
 		{"vllm serve Qwen/Qwen3-8B", "qwen3-14b", "-Qwen/Qwen3-14B}"},
 	} {
-		_, script := launched(t, ask{command: c.command, set: strings.Fields("latency.gpu=h200-sxm latency.model_name=" + c.model)}, 1)
+		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm latency.model_name=" + c.model)}, 1)
 		if !strings.Contains(string(script.Text), "${MODEL:"+c.want) {
 			t.Errorf("%s %s: want %s in\n%s", c.command, c.model, c.want, script.Text)
 		}
@@ -103,18 +103,18 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 		{"64", "2"}:  `^raise the quota of GPUs from 2 to at least 3 \(line \d+\); raise the router's .* from 64 to well above 180,`,
 		{"512", "3"}: `^$`,
 	} {
-		file := pods(t, "command: [vllm, serve, Qwen/Qwen3-8B], resources: {limits: {nvidia.com/gpu: 1}}",
+		file := writeManifest(t, "command: [vllm, serve, Qwen/Qwen3-8B], resources: {limits: {nvidia.com/gpu: 1}}",
 			"command: [vllm-router, --policy=random, --service-discovery, --max-concurrent-requests="+limits[0]+"]")
 		text, _ := os.ReadFile(file)
 		text = append(text, "---\nkind: ResourceQuota\nspec: {hard: {pods: 1, requests.nvidia.com/gpu: '"+limits[1]+"'}}\n"...)
 		if err := os.WriteFile(file, text, 0o666); err != nil {
 			t.Fatal(err)
 		}
-		base, err := config.LoadBase(config.Sources{Trace: []string{chats}, Deployments: []string{file}, Set: []string{"sla.ttft_ms=5000"}})
+		base, err := config.LoadBase(config.Sources{Trace: []string{chatLogPath}, Deployments: []string{file}, Set: []string{"sla.ttft_ms=5000"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := ask{trace: chats, vary: oneShape, change: func(q *Question) { q.Base = base }}.prepare(t)
+		s, err := questionArgs{trace: chatLogPath, vary: oneShape, change: func(q *Question) { q.Base = base }}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -130,7 +130,7 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 func TestPoolsThatDisagreeOnDraftsGetTheirOwnRemedy(t *testing.T) {
 	const pool = `vllm serve Qwen/Qwen3.6-35B-A3B --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_`
 	command := pool + `producer"}' & ` + pool + `consumer"}' --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`
-	s, err := ask{trace: chats, vary: oneShape, command: command, set: []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"}}.prepare(t)
+	s, err := questionArgs{trace: chatLogPath, vary: oneShape, command: command, set: []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"}}.prepare(t)
 	if err != nil {
 		t.Fatal(err)
 	}

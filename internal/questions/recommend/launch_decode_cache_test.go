@@ -27,9 +27,9 @@ func TestTheScriptGivesADecodeServerThePrefixCacheThatWasSimulated(t *testing.T)
 		{name: "the flag added", command: servers, set: key + "=true", wantFlags: 1},
 		{name: "the flag removed", command: servers + flag, set: key + "=false"},
 	} {
-		question := ask{command: c.command, set: strings.Fields("latency.gpu=h100-sxm " + c.set)}
+		question := questionArgs{command: c.command, set: strings.Fields("latency.gpu=h100-sxm " + c.set)}
 
-		point, script := launched(t, question, 1, 1)
+		point, script := pointAndScript(t, question, 1, 1)
 
 		expect.Equal(t, c.name+": simulated", point.Plan.Pools[1].Engine.EnablePrefixCaching, c.wantFlags > 0)
 		expect.Equal(t, c.name+": flags", strings.Count(script.Single, flag), c.wantFlags)

@@ -40,7 +40,7 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 		{"", "latency.model_name=qwen3-8b latency.gpu=mi250x", 1, `sees each mi250x as 2 devices`, `only on the GPUs`},
 		{"", "latency.model_name=qwen3-0.6b latency.gpu=arc-pro-b60", 2, `only on the GPUs of NVIDIA and AMD`, `sees each`},
 	} {
-		_, script := launched(t, ask{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
+		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
 		if !regexp.MustCompile(c.has).Match(script.Text) || regexp.MustCompile(c.lacks).Match(script.Text) {
 			t.Errorf("%s %s: want %s without %s:\n%s", c.command, c.set, c.has, c.lacks, script.Text)
 		}
@@ -48,7 +48,7 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 }
 
 func TestTheSearchHasOnlyPairsThatStart(t *testing.T) {
-	s, err := ask{trace: chats, change: func(q *Question) { q.MaxGPUs = 128 }, set: strings.Fields(
+	s, err := questionArgs{trace: chatLogPath, change: func(q *Question) { q.MaxGPUs = 128 }, set: strings.Fields(
 		"sla.ttft_ms=5000 latency.gpu=h200-sxm latency.model_name=kimi-k2.5 cluster.router.mode=random cluster.prefill.num_instances=1 cluster.decode.num_instances=1")}.prepare(t)
 	if err != nil {
 		t.Fatal(err)

@@ -22,12 +22,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-const chats = "../../../examples/gateway.csv"
+const chatLogPath = "../../../examples/gateway.csv"
 
-// launched returns a question's only shape with so many instances in each pool, and its script.
-func launched(t *testing.T, a ask, instances ...int) (*sweep.Point, launch.Script) {
+// pointAndScript returns a question's only shape with so many instances in each pool, and its script.
+func pointAndScript(t *testing.T, a questionArgs, instances ...int) (*sweep.Point, launch.Script) {
 	t.Helper()
-	a.trace = cmp.Or(a.trace, chats)
+	a.trace = cmp.Or(a.trace, chatLogPath)
 	a.set = append([]string{"sla.ttft_ms=5000"}, a.set...)
 	a.vary = []string{"seed=42"}
 	a.change = func(q *Question) { q.MaxGPUs = 128 }
@@ -59,7 +59,7 @@ func pointOf(t *testing.T, s *Study, c space.Candidate) *sweep.Point {
 	return p
 }
 
-func maybe(t *rapid.T, choices ...string) []string {
+func drawOptionalKeys(t *rapid.T, choices ...string) []string {
 	return strings.Fields(rapid.SampledFrom(append([]string{""}, choices...)).Draw(t, "keys"))
 }
 
@@ -70,13 +70,13 @@ func drawLayout(t *rapid.T, prefix, engine string, experts bool, dp int) (set []
 	if experts && rapid.Bool().Draw(t, "ep") {
 		set = append(set, fmt.Sprint(tunable.ExpertParallel, "=", tp*dp))
 		if dp > 1 {
-			set = append(set, maybe(t, "latency.all2all_backend=deepep_low_latency", "latency.two_batch_overlap=true", "latency.all2all_backend=auto")...)
+			set = append(set, drawOptionalKeys(t, "latency.all2all_backend=deepep_low_latency", "latency.two_batch_overlap=true", "latency.all2all_backend=auto")...)
 		}
 	}
 	if engine == "sglang" {
-		set = append(set, maybe(t, "engine.sglang.chunked_prefill_size=2048", "engine.sglang.schedule_policy=lof")...)
+		set = append(set, drawOptionalKeys(t, "engine.sglang.chunked_prefill_size=2048", "engine.sglang.schedule_policy=lof")...)
 	} else {
-		set = append(set, maybe(t, "engine.max_num_batched_tokens=2048", "engine.vllm.async_scheduling=false")...)
+		set = append(set, drawOptionalKeys(t, "engine.max_num_batched_tokens=2048", "engine.vllm.async_scheduling=false")...)
 	}
 	for i := range set {
 		set[i] = prefix + set[i]
@@ -84,15 +84,15 @@ func drawLayout(t *rapid.T, prefix, engine string, experts bool, dp int) (set []
 	return set
 }
 
-// sized is a question about one shape, and the sizes of its pools.
-type sized struct {
-	ask
+// sizedQuestion is a question about one shape, and the sizes of its pools.
+type sizedQuestion struct {
+	questionArgs
 	instances []int
 }
 
 // drawFleet returns a fleet without buckets.
-func drawFleet(t *rapid.T) sized {
-	var a ask
+func drawFleet(t *rapid.T) sizedQuestion {
+	var a questionArgs
 	engine := rapid.SampledFrom([]string{"vllm", "sglang"}).Draw(t, "engine")
 	model, dp := "Qwen/Qwen3-8B", 1
 	experts := rapid.Bool().Draw(t, "experts")
@@ -104,9 +104,9 @@ func drawFleet(t *rapid.T) sized {
 	if rapid.Bool().Draw(t, "pasted") {
 		a.command = engine + " serve --model " + model + " --api-key sk-PLANTED --trust-remote-code --tensor-parallel-size 2 --port 9000"
 	}
-	a.set = slices.Concat(a.set, maybe(t, "engine.max_num_seqs=4", "engine.enable_prefix_caching=false", "engine.gpu_memory_utilization=0.8", "engine.block_size=32"),
-		maybe(t, "latency.kv_cache_dtype=fp8", "latency.weights=fp8"))
-	drafts := maybe(t, "engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2")
+	a.set = slices.Concat(a.set, drawOptionalKeys(t, "engine.max_num_seqs=4", "engine.enable_prefix_caching=false", "engine.gpu_memory_utilization=0.8", "engine.block_size=32"),
+		drawOptionalKeys(t, "latency.kv_cache_dtype=fp8", "latency.weights=fp8"))
+	drafts := drawOptionalKeys(t, "engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2")
 	if engine == "vllm" || dp == 1 { // SGLang refuses them otherwise
 		a.set = append(a.set, drafts...)
 	}
@@ -114,20 +114,20 @@ func drawFleet(t *rapid.T) sized {
 	mode := rapid.SampledFrom(modes).Draw(t, "router")
 	a.set = append(a.set, tunable.Router+"="+mode)
 	if mode == "cache_aware" {
-		a.set = append(a.set, maybe(t, "cluster.router.cache_threshold=0.8", "cluster.router.balance_abs_threshold=1 cluster.router.balance_rel_threshold=1.1")...)
+		a.set = append(a.set, drawOptionalKeys(t, "cluster.router.cache_threshold=0.8", "cluster.router.balance_abs_threshold=1 cluster.router.balance_rel_threshold=1.1")...)
 	}
 	instances := []int{rapid.IntRange(1, 5).Draw(t, "instances")}
 	if !rapid.Bool().Draw(t, "pools") {
 		a.set = append(a.set, drawLayout(t, "", engine, experts, dp)...)
 		if !slices.Contains(a.set, "engine.enable_prefix_caching=false") {
-			a.set = append(a.set, maybe(t, "cluster.cache.l1_gib=59.604644775390625")...) // SGLang takes whole GB for each GPU
+			a.set = append(a.set, drawOptionalKeys(t, "cluster.cache.l1_gib=59.604644775390625")...) // SGLang takes whole GB for each GPU
 		}
-		return sized{a, instances}
+		return sizedQuestion{a, instances}
 	}
 	decode := rapid.SampledFrom(append(modes[:3:3], mode)).Draw(t, "decode router")
 	a.set = slices.Concat(a.set, drawLayout(t, "cluster.prefill.", engine, experts, dp), drawLayout(t, "cluster.decode.", engine, experts, dp))
 	a.set = append(a.set, "cluster.decode.router.mode="+decode)
-	return sized{a, append(instances, rapid.IntRange(1, 3).Draw(t, "decode instances"))}
+	return sizedQuestion{a, append(instances, rapid.IntRange(1, 3).Draw(t, "decode instances"))}
 }
 
 func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
@@ -136,7 +136,7 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 	if testing.Short() {
 		fleets = 3
 	}
-	text, _ := os.ReadFile(chats)
+	text, _ := os.ReadFile(chatLogPath)
 	trace, file := filepath.Join(t.TempDir(), "chats.csv"), filepath.Join(t.TempDir(), "config.yaml")
 	if err := os.WriteFile(trace, []byte(strings.Join(strings.SplitAfter(string(text), "\n")[:41], "")), 0o666); err != nil {
 		t.Fatal(err)
@@ -144,15 +144,15 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 	for seed := range fleets {
 		f := rapid.Custom(drawFleet).Example(seed)
 		common := []string{"arrival.speedup=20", "latency.gpu=" + []string{"h200-sxm", "gb200"}[seed%2]}
-		p, script := launched(t, ask{trace: trace, command: f.command, set: append(f.set, common...)}, f.instances...)
+		p, script := pointAndScript(t, questionArgs{trace: trace, command: f.command, set: append(f.set, common...)}, f.instances...)
 		if script.Missing != nil || strings.Contains(string(script.Text), "PLANTED") {
 			t.Fatalf("%v:\n%s", script.Missing, script.Text)
 		}
 		if err := os.WriteFile(file, p.Base.YAML(filepath.Dir(file)), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		want := simulate(t, config.Sources{File: file})
-		got := simulate(t, config.Sources{Trace: []string{trace}, ServerCommand: string(script.Text), Set: common})
+		want := mustSimulate(t, config.Sources{File: file})
+		got := mustSimulate(t, config.Sources{Trace: []string{trace}, ServerCommand: string(script.Text), Set: common})
 		same := got.Latencies.E2E.Mean == want.Latencies.E2E.Mean && got.Latencies.TTFT.Mean == want.Latencies.TTFT.Mean
 		sizesBuffer := strings.Contains(string(script.Text), "SGLANG_DEEPEP_") // no key stands for that variable
 		unread := got.Findings.Has("unmodelled_flag") && !sizesBuffer
@@ -165,20 +165,20 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 // The engines' own parsers read these scripts in make reference.
 func TestWrittenScripts(t *testing.T) {
 	const experts = "latency={gpu: h200-sxm, model_name: deepseek-ai/DeepSeek-V3, enable_expert_parallel: true}"
-	for name, c := range map[string]sized{
-		"vllm": {ask{set: []string{"latency.gpu=h100-sxm", tunable.TensorParallel + "=4", tunable.Router + "=least_loaded"},
+	for name, c := range map[string]sizedQuestion{
+		"vllm": {questionArgs{set: []string{"latency.gpu=h100-sxm", tunable.TensorParallel + "=4", tunable.Router + "=least_loaded"},
 			command: `VLLM_ATTENTION_BACKEND=FLASHINFER HF_TOKEN=hf_PLANTED vllm serve Qwen/Qwen3-8B --api-key sk-PLANTED --trust-remote-code --port 9000
 				--enable-auto-tool-choice --tool-call-parser hermes --served-model-name "it's \$(prod)" -dp 2
 				--speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}'
 				--model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "PLANTED"}}'`}, []int{3}},
-		"vllm-pools": {ask{set: []string{experts, tunable.DataParallel + "=16", "cluster={prefill: {}, decode: {}}", tunable.Router + "=session_affinity"}}, []int{1, 1}},
-		"sglang": {ask{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=cache_aware"},
+		"vllm-pools": {questionArgs{set: []string{experts, tunable.DataParallel + "=16", "cluster={prefill: {}, decode: {}}", tunable.Router + "=session_affinity"}}, []int{1, 1}},
+		"sglang": {questionArgs{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=cache_aware"},
 			command: `python3 -m sglang.launch_server --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key=PLANTED
 				--enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr node0:5000`}, []int{1}},
-		"sglang-pools": {ask{set: []string{"latency={gpu: h100-sxm, model_name: Qwen/Qwen3-8B}", "engine.backend=sglang",
+		"sglang-pools": {questionArgs{set: []string{"latency={gpu: h100-sxm, model_name: Qwen/Qwen3-8B}", "engine.backend=sglang",
 			"cluster={router: {mode: round_robin}, prefill: {}, decode: {router: {mode: least_loaded}}}"}}, []int{2, 1}},
 	} {
-		_, script := launched(t, c.ask, c.instances...)
+		_, script := pointAndScript(t, c.questionArgs, c.instances...)
 		if script.Missing != nil || strings.Contains(string(script.Text), "PLANTED") {
 			t.Fatalf("%s: %v\n%s", name, script.Missing, script.Text)
 		}
@@ -205,7 +205,7 @@ func TestTheScriptNamesWhatItCannotStart(t *testing.T) {
 		"policy strict_input_length":                 {"cluster.buckets=[{name: a, input_length_max: 999, num_instances: 1}, {name: one, input_length_min: 1000, num_instances: 1}]"},
 		"no command for trtllm":                      {"engine.backend=trtllm"},
 	} {
-		_, script := launched(t, ask{set: append([]string{"latency={gpu: h200-sxm, model_name: qwen3-8b}"}, set...)}, 2, 2)
+		_, script := pointAndScript(t, questionArgs{set: append([]string{"latency={gpu: h200-sxm, model_name: qwen3-8b}"}, set...)}, 2, 2)
 		if pattern := regexp.MustCompile(want); !slices.ContainsFunc(script.Missing, pattern.MatchString) || !pattern.Match(script.Text) {
 			t.Errorf("%v, want %q", script.Missing, want)
 		}
@@ -215,14 +215,14 @@ func TestTheScriptNamesWhatItCannotStart(t *testing.T) {
 func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 	slow.Skip(t)
 	const dynamo = "python -m dynamo.frontend --router-mode kv & python -m dynamo.vllm --model Qwen/Qwen3-8B"
-	for want, a := range map[string]ask{
+	for want, a := range map[string]questionArgs{
 		"cache_aware least_loaded power_of_two random round_robin session_affinity":           {},
 		"cache_aware kv_router least_loaded power_of_two random round_robin session_affinity": {command: dynamo},
 		"llm_d":        {set: []string{tunable.Router + "=llm_d"}},
 		"least_tokens": {vary: []string{tunable.Router + "=least_tokens"}, change: func(q *Question) { q.Borders = []int{8000} }},
 		"least_loaded power_of_two random round_robin session_affinity": {set: []string{"cluster={prefill: {}, decode: {router: {mode: least_loaded}}}"}},
 	} {
-		a.trace = chats
+		a.trace = chatLogPath
 		a.set = append(a.set, "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: qwen3-8b}", tunable.TensorParallel+"=1", "engine.max_num_batched_tokens=2048")
 		s, err := a.prepare(t)
 		if err != nil {

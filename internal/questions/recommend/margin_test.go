@@ -13,16 +13,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// withMargin asks for the fleet of [steady], whose calls keep 2.5 instances busy at the predicted speed.
-func withMargin(t *testing.T, margin float64, maxGPUs int, set ...string) ask {
-	question := steady(t)
+// withMargin asks for the fleet of [steadyQuestion], whose calls keep 2.5 instances busy at the predicted speed.
+func withMargin(t *testing.T, margin float64, maxGPUs int, set ...string) questionArgs {
+	question := steadyQuestion(t)
 	question.set = append(question.set, set...)
 	question.change = func(q *Question) { q.Margin, q.MaxGPUs = margin, maxGPUs }
 	return question
 }
 
 func TestAMarginSizesForSlowerServersAndDescribesThePredictedOnes(t *testing.T) {
-	_, answer := withMargin(t, 0.5, 8, "cluster.num_instances=3").answer(t)
+	_, answer := withMargin(t, 0.5, 8, "cluster.num_instances=3").mustAnswer(t)
 
 	sensitivity := answer.Sensitivity
 	expect.Equal(t, "GPUs for 3.75 busy instances", answer.Best.GPUs, 4)
@@ -45,7 +45,7 @@ func TestAMarginSizesForSlowerServersAndDescribesThePredictedOnes(t *testing.T) 
 
 func TestAMarginEqualsASearchOnSlowerServers(t *testing.T) {
 	for seed := range uint64(3) {
-		question := drawn(t, seed)
+		question := randomQuestion(t, seed)
 		slowed := question
 		slowed.set = append(slices.Clone(question.set), "latency.speedup=0.5")
 		withMargin := question
@@ -56,8 +56,8 @@ func TestAMarginEqualsASearchOnSlowerServers(t *testing.T) {
 			q.Margin = 1
 		}
 
-		_, want := slowed.answer(t)
-		_, got := withMargin.answer(t)
+		_, want := slowed.mustAnswer(t)
+		_, got := withMargin.mustAnswer(t)
 
 		expect.Equal(t, "GPUs", gpusOf(got.Best), gpusOf(want.Best))
 		expect.Equal(t, "attainment", *cmp.Or(got.AsSized(), got.Closest).Attainment, *cmp.Or(want.Best, want.Closest).Attainment)
@@ -65,7 +65,7 @@ func TestAMarginEqualsASearchOnSlowerServers(t *testing.T) {
 }
 
 func TestAMarginIsNeverDroppedToFindAFleet(t *testing.T) {
-	_, answer := withMargin(t, 0.5, 3).answer(t)
+	_, answer := withMargin(t, 0.5, 3).mustAnswer(t)
 
 	expect.Equal(t, "best", answer.Best, nil)
 	expect.Equal(t, "margin", answer.Margin, 0.5)
@@ -84,9 +84,9 @@ func TestAFleetWithAMarginMeetsTheSLOAtThePredictedSpeedToo(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "conversations.jsonl")
 	expect.NoError(t, os.WriteFile(path, []byte(lines), 0o666))
-	question := serial(path, "sla.ttft_ms=2500", "engine.vllm.async_scheduling=false")
+	question := serialQuestion(path, "sla.ttft_ms=2500", "engine.vllm.async_scheduling=false")
 	question.attain = 1
-	sp := prepared(t, question).space
+	sp := mustPrepareStudy(t, question).space
 
 	for bothSpeeds, wantPass := range map[bool]bool{false: true, true: false} {
 		sel := search.NewSelection(sp, search.Effort{Margin: 1, BothSpeeds: bothSpeeds})

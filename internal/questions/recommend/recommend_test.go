@@ -24,8 +24,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// requests writes a log of n requests, with the time in ms and the lengths that row returns.
-func requests(t *testing.T, n int, row func(i int) (ms, input, output int)) string {
+// writeRequestLog writes a log of n requests, with the time in ms and the lengths that row returns.
+func writeRequestLog(t *testing.T, n int, row func(i int) (ms, input, output int)) string {
 	text := "timestamp_ms,input_tokens,output_tokens\n"
 	for i := range n {
 		ms, input, output := row(i)
@@ -50,14 +50,14 @@ type randomTrace struct {
 func (spec randomTrace) write(t *testing.T) string {
 	r := rand.New(rand.NewPCG(spec.seed, 1))
 	arrivalMs := 0
-	return requests(t, spec.numRequests, func(int) (ms, input, output int) {
+	return writeRequestLog(t, spec.numRequests, func(int) (ms, input, output int) {
 		arrivalMs += r.IntN(2 * spec.meanGapMs)
 		return arrivalMs, 1 + r.IntN(spec.promptScale)*r.IntN(3), 1 + r.IntN(30)
 	})
 }
 
-// ask is a question in the words of the command line.
-type ask struct {
+// questionArgs is a question in the words of the command line.
+type questionArgs struct {
 	trace   string
 	set     []string
 	vary    []string
@@ -69,7 +69,7 @@ type ask struct {
 	change  func(*Question)
 }
 
-func (a ask) prepare(t *testing.T) (*Study, error) {
+func (a questionArgs) prepare(t *testing.T) (*Study, error) {
 	t.Helper()
 	base, err := config.LoadBase(config.Sources{Trace: []string{a.trace}, Set: a.set, ServerCommand: a.command})
 	if err != nil {
@@ -92,7 +92,7 @@ func (a ask) prepare(t *testing.T) (*Study, error) {
 	return Prepare(t.Context(), &sweep.TrialBuilder{Runner: trial.NewRunner(a.jobs, a.store), Prices: a.prices, Target: study.Target{Attain: a.attain}}, q)
 }
 
-func (a ask) answer(t *testing.T) (*Study, *Answer) {
+func (a questionArgs) mustAnswer(t *testing.T) (*Study, *Answer) {
 	t.Helper()
 	s, err := a.prepare(t)
 	if err != nil {
@@ -105,8 +105,8 @@ func (a ask) answer(t *testing.T) (*Study, *Answer) {
 	return s, answer
 }
 
-// simulate runs a configuration as the command simulate does.
-func simulate(t *testing.T, s config.Sources) *metrics.Summary {
+// mustSimulate runs a configuration as the command simulate does.
+func mustSimulate(t *testing.T, s config.Sources) *metrics.Summary {
 	t.Helper()
 	c, err := config.Load(s)
 	if err != nil {
@@ -123,23 +123,23 @@ func simulate(t *testing.T, s config.Sources) *metrics.Summary {
 	return result.Summary
 }
 
-func assignments(settings study.Object) (list []string) {
+func assignmentsOf(settings study.Object) (list []string) {
 	for _, m := range settings {
 		list = append(list, m.Key+"="+string(m.Value))
 	}
 	return list
 }
 
-func passes(s *metrics.Summary, attain float64) bool {
+func meetsTarget(s *metrics.Summary, attain float64) bool {
 	return s.Attainment() >= attain-1e-12 && (s.Saturation.State == nil || !*s.Saturation.State)
 }
 
-// roomiest returns the attainments of the fleets that take the most traffic, in steps of a tenth up to twice the load.
-func roomiest(t *testing.T, fleets []config.Sources, attain float64) (attainments []float64) {
+// maxHeadroomAttainments returns the attainments of the fleets that take the most traffic, in steps of a tenth up to twice the load.
+func maxHeadroomAttainments(t *testing.T, fleets []config.Sources, attain float64) (attainments []float64) {
 	for tenths := 11; tenths <= 20 && len(fleets) > 1; tenths++ {
 		left := slices.DeleteFunc(slices.Clone(fleets), func(s config.Sources) bool {
 			s.Set = append(slices.Clone(s.Set), fmt.Sprint("arrival.scale=", float64(tenths)/10))
-			return !passes(simulate(t, s), attain)
+			return !meetsTarget(mustSimulate(t, s), attain)
 		})
 		if len(left) == 0 {
 			break
@@ -147,7 +147,7 @@ func roomiest(t *testing.T, fleets []config.Sources, attain float64) (attainment
 		fleets = left
 	}
 	for _, s := range fleets {
-		attainments = append(attainments, simulate(t, s).Attainment())
+		attainments = append(attainments, mustSimulate(t, s).Attainment())
 	}
 	return attainments
 }
@@ -157,22 +157,22 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 	slow.Skip(t)
 	aborted := 0
 	for seed, engine := range []string{"vllm", "sglang", "trtllm"} {
-		a := ask{trace: randomTrace{seed: uint64(seed), numRequests: 500, meanGapMs: 40, promptScale: 3000}.write(t), attain: []float64{0.9, 0.97, 0.8}[seed],
+		a := questionArgs{trace: randomTrace{seed: uint64(seed), numRequests: 500, meanGapMs: 40, promptScale: 3000}.write(t), attain: []float64{0.9, 0.97, 0.8}[seed],
 			set:    []string{"sla={ttft_ms: 400, tpot_ms: 60}", "engine.backend=" + engine},
 			vary:   []string{"cluster.router.mode=round_robin,least_tokens"},
 			change: func(q *Question) { q.MaxGPUs, q.Borders = 5, []int{2000}[:seed%2] }}
 		if engine == "vllm" {
 			a.vary = append(a.vary, "cluster.prefill={num_instances: 1}", "cluster.decode={num_instances: 1}")
 		}
-		s, got := a.answer(t)
+		s, got := a.mustAnswer(t)
 		var tied []config.Sources // the cheapest fleets that pass
 		bestGPUs, bestBuckets := 0, 0
 		for _, h := range s.space.Shapes() {
 			for c := range search.UpTo(s.MaxGPUs).All(h) {
 				p := pointOf(t, s, c)
-				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignments(sweep.ChangedSettings(p.Base, s.space.Scope().Fixed)))}
-				summary := simulate(t, sources)
-				ok := passes(summary, a.attain)
+				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignmentsOf(sweep.ChangedSettings(p.Base, s.space.Scope().Fixed)))}
+				summary := mustSimulate(t, sources)
+				ok := meetsTarget(summary, a.attain)
 				trial, err := s.trialBuilder.Run(t.Context(), p, true)
 				if err != nil || trial.Meets(&s.trialBuilder.Target) != ok {
 					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.Labels(), c.Counts, trial, err, summary.Attainment())
@@ -192,7 +192,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 				}
 			}
 		}
-		if got.Best == nil || int(got.Best.GPUs) != bestGPUs || !slices.Contains(roomiest(t, tied, a.attain), *got.Best.Attainment) || !got.Search.Proven {
+		if got.Best == nil || int(got.Best.GPUs) != bestGPUs || !slices.Contains(maxHeadroomAttainments(t, tied, a.attain), *got.Best.Attainment) || !got.Search.Proven {
 			t.Errorf("%s: %+v, want %d GPUs", engine, got.Best, bestGPUs)
 		}
 	}
@@ -204,12 +204,12 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 // Every fourth request is long. Round robin over 2, 4, 6 or 8 instances gives them to few, so that 3
 // instances pass and 4 do not.
 func TestTheProofFindsWhatBisectionMisses(t *testing.T) {
-	a := ask{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
+	a := questionArgs{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
 		set:   []string{"sla.e2e_ms=1200", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
-		trace: requests(t, 80, func(i int) (int, int, int) { return 100 * i, 8, []int{80, 1, 1, 1}[i%4] })}
-	_, got := a.answer(t)
+		trace: writeRequestLog(t, 80, func(i int) (int, int, int) { return 100 * i, 8, []int{80, 1, 1, 1}[i%4] })}
+	_, got := a.mustAnswer(t)
 	a.change = func(q *Question) { q.MaxTrials = 0 }
-	_, unproven := a.answer(t)
+	_, unproven := a.mustAnswer(t)
 	if got.Best.GPUs != 3 || !got.Search.Proven || unproven.Best.GPUs != 5 || unproven.Search.Proven {
 		t.Errorf("%v GPUs with the proof and %v without, want 3 and 5", got.Best.GPUs, unproven.Best.GPUs)
 	}
@@ -219,17 +219,17 @@ func TestTheProofFindsWhatBisectionMisses(t *testing.T) {
 }
 
 // A request every 100 ms holds an instance for 250 ms.
-func steady(t *testing.T) ask {
-	return ask{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
+func steadyQuestion(t *testing.T) questionArgs {
+	return questionArgs{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
 		set:   []string{"sla.ttft_ms=100", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
-		trace: requests(t, 200, func(i int) (int, int, int) { return 100 * i, 8, 25 })}
+		trace: writeRequestLog(t, 200, func(i int) (int, int, int) { return 100 * i, 8, 25 })}
 }
 
 func TestMarginsOfAKnownLoad(t *testing.T) {
-	a := steady(t)
+	a := steadyQuestion(t)
 	a.set = append(a.set, "cluster={num_instances: 6, usd_per_gpu_hour: 2}")
 	a.change = func(q *Question) { q.ModelError = 0.5 }
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	y := got.Sensitivity
 	if got.Best.GPUs != 3 || *got.Best.USDPerHour != 6 || y.Faster.GPUs != 2 || y.Slower.GPUs != 4 || got.Baseline.GPUs != 6 || *got.Headroom != 1.05 { // copies fall between the even arrivals
 		t.Errorf("best %v, faster %v, slower %v, today %v GPUs; headroom %v", got.Best.GPUs, y.Faster.GPUs, y.Slower.GPUs, got.Baseline.GPUs, *got.Headroom)
@@ -238,9 +238,9 @@ func TestMarginsOfAKnownLoad(t *testing.T) {
 
 // Two instances meet a loose bound only because the trace ends.
 func TestASaturatedFleetFails(t *testing.T) {
-	a := steady(t)
-	a.set[0], a.trace = "sla.ttft_ms=60000", requests(t, 600, func(i int) (int, int, int) { return 100 * i, 8, 25 })
-	_, got := a.answer(t)
+	a := steadyQuestion(t)
+	a.set[0], a.trace = "sla.ttft_ms=60000", writeRequestLog(t, 600, func(i int) (int, int, int) { return 100 * i, 8, 25 })
+	_, got := a.mustAnswer(t)
 	if f := got.OneFewer; got.Best.GPUs != 3 || *f.Attainment != 1 || !f.Saturated || f.Meets {
 		t.Errorf("best %v GPUs, one fewer %+v", got.Best.GPUs, f)
 	}
@@ -249,10 +249,10 @@ func TestASaturatedFleetFails(t *testing.T) {
 func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
 	slow.Skip(t)
 	var first []byte
-	a := ask{trace: randomTrace{seed: 7, numRequests: 200, meanGapMs: 40, promptScale: 3000}.write(t), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
+	a := questionArgs{trace: randomTrace{seed: 7, numRequests: 200, meanGapMs: 40, promptScale: 3000}.write(t), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
 		vary: []string{"cluster.router.mode=round_robin,least_tokens"}}
 	for _, a.jobs = range []int{1, 5} {
-		_, got := a.answer(t)
+		_, got := a.mustAnswer(t)
 		text, _ := json.Marshal(got.Recommendation)
 		text = append(text, got.Results.CSV()...)
 		if first != nil && !bytes.Equal(first, text) {
@@ -264,12 +264,12 @@ func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
 
 func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 	const slo, llama = "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"
-	trace := steady(t).trace
-	for want, a := range map[string]ask{
+	trace := steadyQuestion(t).trace
+	for want, a := range map[string]questionArgs{
 		"needs a model and an SLO":            {trace: trace},
 		"needs a limit on ttft or e2e":        {trace: trace, set: []string{"sla.tpot_ms=50"}},
-		"--rate 2 or --concurrency":           {trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{slo}},
-		"the context of qwen3-32b is 40960":   {trace: requests(t, 1, func(int) (int, int, int) { return 0, 1e5, 8 }), set: []string{slo, "latency={gpu: h200-sxm, model_name: qwen3-32b}"}},
+		"--rate 2 or --concurrency":           {trace: writeRequestLog(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{slo}},
+		"the context of qwen3-32b is 40960":   {trace: writeRequestLog(t, 1, func(int) (int, int, int) { return 0, 1e5, 8 }), set: []string{slo, "latency={gpu: h200-sxm, model_name: qwen3-32b}"}},
 		"the search sets the numbers":         {trace: trace, set: []string{slo}, vary: []string{"cluster.num_instances=1,2"}},
 		"with the same traffic and SLO":       {trace: trace, set: []string{slo}, vary: []string{"arrival.rate=1,2"}},
 		"unknown key":                         {trace: trace, set: []string{slo}, vary: []string{"engine.max_seqs=1,2"}},
@@ -286,23 +286,23 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 func TestFindingsSayWhatTheAnswerRestsOn(t *testing.T) {
 	slow.Skip(t)
 	few := randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t)
-	for code, a := range map[string]ask{
-		"short_trace": steady(t),
+	for code, a := range map[string]questionArgs{
+		"short_trace": steadyQuestion(t),
 		"closed_loop": {trace: "../../../examples/agents.jsonl", set: []string{"sla.ttft_ms=500", "arrival.rate=1"}, vary: []string{"seed=1"}},
 		"calibration": {trace: few, set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"}, vary: []string{"engine.backend=vllm,sglang"}},
 		"unmeasured":  {trace: few, set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "cluster={prefill: {}, decode: {}}"}, vary: []string{"seed=1"}},
 	} {
-		if _, got := a.answer(t); got.Best == nil || !got.Findings.Has(code) {
+		if _, got := a.mustAnswer(t); got.Best == nil || !got.Findings.Has(code) {
 			t.Errorf("%v, want %s", got.Findings, code)
 		}
 	}
 }
 
 func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
-	a := ask{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t), set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
+	a := questionArgs{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t), set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
 		vary: []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"}}
 	a.set = append(a.set, "cluster.usd_per_gpu_hour=3")
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	if *got.Best.USDPerHour != 2 || got.BestMeasured == nil || *got.BestMeasured.USDPerHour != 3 {
 		t.Errorf("best %+v, measured %+v", got.Best, got.BestMeasured)
 	}
@@ -312,22 +312,22 @@ func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
 }
 
 func TestAThinlyMeasuredModelKeepsItsBestMeasuredFleet(t *testing.T) {
-	question := ask{
+	question := questionArgs{
 		trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t),
 		set:   []string{"sla.ttft_ms=500", "latency={gpu: h200-sxm, model_name: qwen3.6-35b-a3b-fp8}", "cluster.usd_per_gpu_hour=3"},
 		vary:  []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"},
 	}
 
-	_, got := question.answer(t)
+	_, got := question.mustAnswer(t)
 	if *got.Best.USDPerHour != 2 || got.BestMeasured == nil || *got.BestMeasured.USDPerHour != 3 {
 		t.Errorf("best %+v, measured %+v", got.Best, got.BestMeasured)
 	}
 }
 
 func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
-	a := steady(t)
+	a := steadyQuestion(t)
 	a.set[0] = "sla={ttft_ms: 100, tpot_ms: 5}"
-	_, got := a.answer(t)
+	_, got := a.mustAnswer(t)
 	if f := got.Closest; got.Best != nil || !got.Search.Proven || f == nil || f.GPUs != 8 || f.Misses != (study.Misses{TPOT: 200}) || got.Launch() != nil {
 		t.Errorf("best %+v, closest %+v", got.Best, f)
 	}
@@ -343,7 +343,7 @@ func TestTheFilesGiveTheSameRun(t *testing.T) {
 		{"latency={model_name: qwen3-30b-a3b, expert_parallel_size: 4}", "engine={backend: sglang, tensor_parallel_size: 2, dp_size: 2, max_num_seqs: 8, sglang: {chunked_prefill_size: 1024}}"},
 	} {
 		common := []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"}
-		_, got := ask{trace: trace, set: append(set, common...), vary: []string{"seed=42"}}.answer(t)
+		_, got := questionArgs{trace: trace, set: append(set, common...), vary: []string{"seed=42"}}.mustAnswer(t)
 		file := filepath.Join(dir, study.ConfigFile)
 		if err := os.WriteFile(file, got.Config(dir), 0o666); err != nil {
 			t.Fatal(err)
@@ -352,7 +352,7 @@ func TestTheFilesGiveTheSameRun(t *testing.T) {
 			"config.yaml": {File: file},
 			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: common},
 		} {
-			if s := simulate(t, sources); s.Latencies.E2E.Mean != got.bestTrial.Figure("mean_e2e_latency_ms") || catalogueNames.Replace(s.System) != got.Best.System {
+			if s := mustSimulate(t, sources); s.Latencies.E2E.Mean != got.bestTrial.Figure("mean_e2e_latency_ms") || catalogueNames.Replace(s.System) != got.Best.System {
 				t.Errorf("%s gives %s:\n%s%s", name, s.System, got.Config(dir), got.Launch())
 			}
 		}

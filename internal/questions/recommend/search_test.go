@@ -28,7 +28,7 @@ func sparseTrace(t *testing.T) string {
 	return randomTrace{seed: 1, numRequests: 12, meanGapMs: 30000, promptScale: 2000}.write(t)
 }
 
-func (a ask) mustPrepare(t *testing.T) *Study {
+func (a questionArgs) mustPrepare(t *testing.T) *Study {
 	t.Helper()
 	s, err := a.prepare(t)
 	if err != nil {
@@ -43,7 +43,7 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 		t.Skip("it tries every candidate")
 	}
 
-	for name, question := range map[string]ask{
+	for name, question := range map[string]questionArgs{
 		"calls": {
 			trace: randomTrace{seed: 3, numRequests: 150, meanGapMs: 60, promptScale: 4000}.write(t),
 			set:   []string{"sla={ttft_ms: 500, tpot_ms: 6}"},
@@ -90,7 +90,7 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 }
 
 func TestTheMostTrafficFitsAndALittleMoreDoesNot(t *testing.T) {
-	base := overloaded(t)
+	base := overloadedQuestion(t)
 	base.trace = randomTrace{seed: 5, numRequests: 60, meanGapMs: 60000, promptScale: 8}.write(t)
 	base.set[1] = "latency={model: fixed, prefill_ms: 10000, decode_ms: 10}" // replaces the latency model
 	base.attain = 0.9
@@ -98,7 +98,7 @@ func TestTheMostTrafficFitsAndALittleMoreDoesNot(t *testing.T) {
 		question := base
 		question.set = append(slices.Clone(base.set), fmt.Sprint(sweep.Scale, "=", scale))
 		question.change = change
-		_, answer := question.answer(t)
+		_, answer := question.mustAnswer(t)
 		return answer
 	}
 
@@ -130,7 +130,7 @@ func TestTheConfigurationDropsWhatEveryPoolReplaces(t *testing.T) {
 		"cluster.decode.engine.tensor_parallel_size=2": false,
 		"cluster.decode.engine.max_num_seqs=64":        true,
 	} {
-		s := ask{
+		s := questionArgs{
 			trace:  sparseTrace(t),
 			vary:   []string{"seed=1"},
 			change: allowManyGPUs,
@@ -160,7 +160,7 @@ func TestALeverWinsOnlyIfItIsAdmitted(t *testing.T) {
 		t.Skip("it runs two whole searches")
 	}
 
-	question := ask{
+	question := questionArgs{
 		trace:  sparseTrace(t),
 		prices: map[string]float64{"h100-sxm": 2, "h200-sxm": 3},
 		set: []string{
@@ -176,7 +176,7 @@ func TestALeverWinsOnlyIfItIsAdmitted(t *testing.T) {
 			q.GPUs = []string{"h100-sxm", "h200-sxm"}
 			q.Levers = levers
 		}
-		_, answer := question.answer(t)
+		_, answer := question.mustAnswer(t)
 		return answer
 	}
 
@@ -231,7 +231,7 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 		t.Skip("it repeats a whole search")
 	}
 
-	question := ask{
+	question := questionArgs{
 		trace:  sparseTrace(t),
 		change: func(q *Question) { q.MaxGPUs = 4 },
 		set: []string{
@@ -241,7 +241,7 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 			"engine.max_num_batched_tokens=8192",
 		},
 	}
-	_, want := question.answer(t)
+	_, want := question.mustAnswer(t)
 
 	// Each attempt resumes from the stored trials and gets a few further, so the stops spread over the search's phases.
 	storeDir := t.TempDir()
@@ -276,8 +276,8 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 }
 
 func TestUsersNeedNoTimesInTheTrace(t *testing.T) {
-	s := ask{
-		trace: requests(t, 5, func(int) (ms, input, output int) { return 0, 8, 8 }),
+	s := questionArgs{
+		trace: writeRequestLog(t, 5, func(int) (ms, input, output int) { return 0, 8, 8 }),
 		set:   []string{"sla.ttft_ms=1000", "arrival.users=3"},
 	}.mustPrepare(t)
 
@@ -287,7 +287,7 @@ func TestUsersNeedNoTimesInTheTrace(t *testing.T) {
 }
 
 func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
-	s := ask{
+	s := questionArgs{
 		trace: "../../../examples/agents.jsonl",
 		vary:  []string{tunable.Router + "=least_loaded"},
 		set: []string{
@@ -325,7 +325,7 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 
 // One TP4 instance suffices. A split into prefill and decode needs two and cannot win, but is still compared.
 func TestASplitIsSearchedAtLeastAtItsSmallestSize(t *testing.T) {
-	_, got := ask{
+	_, got := questionArgs{
 		trace: sparseTrace(t),
 		set: []string{
 			hardwareOf("h100-sxm", "llama-3.1-8b"),
@@ -333,7 +333,7 @@ func TestASplitIsSearchedAtLeastAtItsSmallestSize(t *testing.T) {
 			tunable.TensorParallel + "=4",
 			tunable.Router + "=round_robin",
 		},
-	}.answer(t)
+	}.mustAnswer(t)
 
 	if got.Best.GPUs != 4 {
 		t.Errorf("best %+v, want 4 GPUs", got.Best)
@@ -348,11 +348,11 @@ func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
 		"seed=1":                                 true, // leaves the model's native context, which the prompts exceed
 		"latency.max_position_embeddings=131072": false,
 	} {
-		_, got := ask{
-			trace: requests(t, 3, func(i int) (ms, input, output int) { return 200000 * i, 50000, 2 }),
+		_, got := questionArgs{
+			trace: writeRequestLog(t, 3, func(i int) (ms, input, output int) { return 200000 * i, 50000, 2 }),
 			vary:  []string{"seed=1"},
 			set:   []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.MaxModelLen + "=131072", setting},
-		}.answer(t)
+		}.mustAnswer(t)
 
 		if got.Findings.Has("beyond_context") != wantFinding {
 			t.Errorf("with %s: %v", setting, got.Findings)

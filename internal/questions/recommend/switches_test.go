@@ -11,7 +11,7 @@ import (
 )
 
 func TestOnlyAWinnerOfUpTo50000CallsIsRunAgainForItsRange(t *testing.T) {
-	_, best := ranOn(t, serial(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
+	_, best := ranOn(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
 	for calls, want := range map[int]bool{50_000: false, 50_001: true} {
 		best.Calls = calls
 		lab := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}

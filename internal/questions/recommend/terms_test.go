@@ -12,7 +12,7 @@ import (
 
 func TestTermsSizeEveryLayoutAlike(t *testing.T) {
 	slow.Skip(t)
-	log := requests(t, 60, func(i int) (int, int, int) { return 2000 * (i / 6), 6000, 4 })
+	log := writeRequestLog(t, 60, func(i int) (int, int, int) { return 2000 * (i / 6), 6000, 4 })
 	answer := func(tp int, prompts float64, layouts string) *study.Recommendation {
 		card := filepath.Join(t.TempDir(), "fit.json")
 		text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": [1, 1, 1, %v],
@@ -20,7 +20,7 @@ func TestTermsSizeEveryLayoutAlike(t *testing.T) {
 		if err := os.WriteFile(card, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		s, err := ask{trace: log, set: []string{"latency.model=fitted", "latency.path=" + card, "sla.ttft_ms=450"}, vary: []string{"engine.tensor_parallel_size=" + layouts}}.prepare(t)
+		s, err := questionArgs{trace: log, set: []string{"latency.model=fitted", "latency.path=" + card, "sla.ttft_ms=450"}, vary: []string{"engine.tensor_parallel_size=" + layouts}}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,9 +23,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// edited returns the answer for a file whose servers are as the first shape of a search has them, in today's
+// answerForManifest returns the answer for a file whose servers are as the first shape of a search has them, in today's
 // numbers. Without axes, that is the default search.
-func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, error) {
+func answerForManifest(t *testing.T, file string, vary []string, set ...string) (*Answer, error) {
 	t.Helper()
 	trace := filepath.Join(t.TempDir(), "calls.csv")
 	if err := os.WriteFile(trace, []byte("timestamp,input_tokens,output_tokens,session_id\n0,100,10,a\n9,200,10,a\n"), 0o666); err != nil {
@@ -35,7 +35,7 @@ func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, e
 	if err != nil {
 		return nil, err
 	}
-	s, err := ask{trace: trace, vary: vary, change: func(q *Question) { q.Base, q.MaxGPUs = base, 1024 }}.prepare(t)
+	s, err := questionArgs{trace: trace, vary: vary, change: func(q *Question) { q.Base, q.MaxGPUs = base, 1024 }}.prepare(t)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 		}
 		var a *Answer
 		for _, set := range leftOpen(d) {
-			a, err = edited(t, file, vary, set...)
+			a, err = answerForManifest(t, file, vary, set...)
 			if err == nil {
 				break
 			}
@@ -122,8 +122,8 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 	}
 }
 
-// pods returns a file with a Deployment on an H100 for each container, whose keys are given as flow YAML.
-func pods(t *testing.T, containers ...string) string {
+// writeManifest returns a file with a Deployment on an H100 for each container, whose keys are given as flow YAML.
+func writeManifest(t *testing.T, containers ...string) string {
 	t.Helper()
 	var text []string
 	for i, c := range containers {
@@ -163,8 +163,8 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 		{[]string{pool("Qwen/Qwen3.5-9B", "kv_producer", ""), pool("Qwen/Qwen3.5-9B", "kv_consumer", "")}, tunable.TensorParallel + "=2", `(set the variable VLLM_SSM_CONV_STATE_LAYOUT to DS.*){2}`},
 		{[]string{sglang + "--disaggregation-mode=prefill, --enable-hierarchical-cache], " + one, sglang + "--disaggregation-mode=decode], " + one}, "seed=1", `^$`},
 	} {
-		file := pods(t, c.containers...)
-		a, err := edited(t, file, oneShape, c.set)
+		file := writeManifest(t, c.containers...)
+		a, err := answerForManifest(t, file, oneShape, c.set)
 		if err != nil {
 			t.Errorf("%q with %s: %v", c.containers, c.set, err)
 			continue
@@ -180,8 +180,8 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 
 func TestAServerWithoutItsGPUsWouldNotStart(t *testing.T) {
 	for flags, want := range map[string]bool{"-tp=2": true, "-tp=1": false, "-tp=2, --distributed-executor-backend=ray": false} {
-		file := pods(t, "command: [vllm, serve, Qwen/Qwen3-8B, "+flags+"], resources: {limits: {nvidia.com/gpu: 1}}")
-		found := simulate(t, config.Sources{Trace: []string{chats}, Deployments: []string{file}, Set: []string{"limits.requests=2"}}).Findings
+		file := writeManifest(t, "command: [vllm, serve, Qwen/Qwen3-8B, "+flags+"], resources: {limits: {nvidia.com/gpu: 1}}")
+		found := mustSimulate(t, config.Sources{Trace: []string{chatLogPath}, Deployments: []string{file}, Set: []string{"limits.requests=2"}}).Findings
 		if found.Has("would_not_start") != want {
 			t.Errorf("%s: %v", flags, found)
 		}

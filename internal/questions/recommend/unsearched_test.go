@@ -14,7 +14,7 @@ func TestAnAxisWithOneValueSizesChatsAsThatValueDoes(t *testing.T) {
 	slow.Skip(t)
 	gpus := func(given, varied []string) int {
 		set := append(given, "latency.gpu=h200-sxm", "latency.model_name=qwen3-32b", "arrival.scale=2", "sla={ttft_ms: 3000, tpot_ms: 50}")
-		s, err := ask{trace: "../../../examples/gateway.csv", set: set, vary: varied, attain: 0.95}.prepare(t)
+		s, err := questionArgs{trace: "../../../examples/gateway.csv", set: set, vary: varied, attain: 0.95}.prepare(t)
 		expect.NoError(t, err)
 		best, err := search.NewSelection(s.space, search.Effort{Large: true}).Run(t.Context(), 0, &study.Recommendation{})
 		expect.NoError(t, err)
@@ -26,6 +26,6 @@ func TestAnAxisWithOneValueSizesChatsAsThatValueDoes(t *testing.T) {
 
 func TestOneClientIsNeverTriedOnASecondInstance(t *testing.T) {
 	set := []string{"latency={model: fixed, prefill_ms: 100, decode_ms: 1}", "arrival={mode: concurrency, concurrency: 1}", "sla.ttft_ms=50"}
-	_, a := ask{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 1000, promptScale: 100}.write(t), set: set}.answer(t)
+	_, a := questionArgs{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 1000, promptScale: 100}.write(t), set: set}.mustAnswer(t)
 	expect.Same(t, "instances of the closest fleet", a.Closest.Instances, 1)
 }

@@ -38,9 +38,9 @@ func TestEmptyCachesAreTestedOnlyIfTheStartDecides(t *testing.T) {
 		{name: "a stated warm-up", trace: recurring, set: "metrics.warm_up.seconds=0.001"},
 	} {
 		set := "latency.gpu=a100-sxm-80 latency.model_name=llama-3.1-8b sla.ttft_ms=700 " + c.set
-		question := ask{trace: c.trace, set: strings.Fields(set), vary: []string{"cluster.router.mode=round_robin"}, attain: 0.99}
+		question := questionArgs{trace: c.trace, set: strings.Fields(set), vary: []string{"cluster.router.mode=round_robin"}, attain: 0.99}
 
-		_, answer := question.answer(t)
+		_, answer := question.mustAnswer(t)
 
 		var gpus []float64
 		for _, d := range answer.DependsOn {

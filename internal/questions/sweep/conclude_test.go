@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// under returns a row with a load.
-func under(row study.Row, l metrics.Load) study.Row {
+// rowUnderLoad returns a row with a load.
+func rowUnderLoad(row study.Row, l metrics.Load) study.Row {
 	row.Load = &l
 	return row
 }
@@ -28,8 +28,8 @@ func TestASeriesEndsAtItsFirstLoadThatMissesOrWasNotReached(t *testing.T) {
 		want string
 	}{
 		{[]study.Row{good("4"), bad("3"), good("1"), refused}, "1 3 0"},
-		{[]study.Row{good("1"), under(good("2"), metrics.Load{}), bad("3")}, "1 0 2"},
-		{[]study.Row{good("1"), under(bad("2"), metrics.Load{})}, "1 2 0"},
+		{[]study.Row{good("1"), rowUnderLoad(good("2"), metrics.Load{}), bad("3")}, "1 0 2"},
+		{[]study.Row{good("1"), rowUnderLoad(bad("2"), metrics.Load{})}, "1 2 0"},
 		{[]study.Row{longer, good("2"), bad("3")}, "1 3 0"},
 	} {
 		expect.Same(t, i, loadsOf(Summarize([]string{Rate}, c.rows, ninetyPercent).Knees[0]), c.want)
@@ -45,13 +45,13 @@ func TestALoadCountsAsUnreachedOnlyWhereItWasAskedFor(t *testing.T) {
 		row  study.Row
 		want bool
 	}{
-		{Rate, under(rowWith("1", 1, 1), metrics.Load{}), true},
-		{Rate, under(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
-		{Concurrency, under(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
-		{Concurrency, under(rowWith("1", 1, 1, "not_steady"), metrics.Load{Reached: true}), true},
-		{"seed", under(rowWith("1", 1, 1), metrics.Load{}), false},
-		{"seed", under(rowWith("1", 1, 1, "not_steady"), metrics.Load{}), true},
-		{"seed", under(rowWith("1", 1, 1, "load_not_reached"), metrics.Load{}), true},
+		{Rate, rowUnderLoad(rowWith("1", 1, 1), metrics.Load{}), true},
+		{Rate, rowUnderLoad(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
+		{Concurrency, rowUnderLoad(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
+		{Concurrency, rowUnderLoad(rowWith("1", 1, 1, "not_steady"), metrics.Load{Reached: true}), true},
+		{"seed", rowUnderLoad(rowWith("1", 1, 1), metrics.Load{}), false},
+		{"seed", rowUnderLoad(rowWith("1", 1, 1, "not_steady"), metrics.Load{}), true},
+		{"seed", rowUnderLoad(rowWith("1", 1, 1, "load_not_reached"), metrics.Load{}), true},
 	} {
 		expect.Same(t, i, isLoadUnreached([]string{c.axis}, c.row.Trial), c.want)
 	}
@@ -59,9 +59,9 @@ func TestALoadCountsAsUnreachedOnlyWhereItWasAskedFor(t *testing.T) {
 
 func TestAShortfallIsExplainedByItsCause(t *testing.T) {
 	for want, row := range map[string]study.Row{
-		"not_steady*It happened.":           under(rowWith("1", 1, 1, "rejected", "not_steady"), metrics.Load{}),
-		"one batch":                         under(rowWith("1", 1, 1), metrics.Load{}),
-		"start within 30.0 s*only 25 % of ": under(rowWith("1", 1, 1), metrics.Load{SpanS: 30, Level: 0.25}),
+		"not_steady*It happened.":           rowUnderLoad(rowWith("1", 1, 1, "rejected", "not_steady"), metrics.Load{}),
+		"one batch":                         rowUnderLoad(rowWith("1", 1, 1), metrics.Load{}),
+		"start within 30.0 s*only 25 % of ": rowUnderLoad(rowWith("1", 1, 1), metrics.Load{SpanS: 30, Level: 0.25}),
 	} {
 		found := Shortfall(row.Trial)
 		expect.Says(t, len(found), textOf(found), want)
@@ -138,11 +138,11 @@ func TestAWindowThatNoTrialFillsIsNamed(t *testing.T) {
 
 func TestOnlyASweepOfBatchJobsIsAboutTheirEnds(t *testing.T) {
 	job := func() study.Row {
-		row := under(rowWith("1", 1, 1), metrics.Load{Tasks: 2})
+		row := rowUnderLoad(rowWith("1", 1, 1), metrics.Load{Tasks: 2})
 		row.Queue = &metrics.Queue{}
 		return row
 	}
-	log := under(rowWith("2", 1, 1), metrics.Load{Tasks: 2, SpanS: 1})
+	log := rowUnderLoad(rowWith("2", 1, 1), metrics.Load{Tasks: 2, SpanS: 1})
 	refused := study.Row{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}
 	for i, c := range []struct {
 		axis       string
@@ -158,8 +158,8 @@ func TestOnlyASweepOfBatchJobsIsAboutTheirEnds(t *testing.T) {
 	}
 }
 
-// server attains everything at the loads that meets names, and fails at one of them.
-func server(meets func(load float64) bool, failsAt string) func(string) (*study.Trial, error) {
+// fakeServer attains everything at the loads that meets names, and fails at one of them.
+func fakeServer(meets func(load float64) bool, failsAt string) func(string) (*study.Trial, error) {
 	return func(label string) (*study.Trial, error) {
 		switch {
 		case label == failsAt:
@@ -174,7 +174,7 @@ func server(meets func(load float64) bool, failsAt string) func(string) (*study.
 func TestALiveSweepStopsAfterTwoFailuresInARow(t *testing.T) {
 	g := gridOf(t, Rate+"=6,5,4,3,2,1")
 	for failsAt, want := range map[string]string{"": "ok ok ok ok ok skipped false", "3": "ok ok skipped skipped skipped skipped true"} {
-		s, err := RunRising(g, ninetyPercent, server(func(load float64) bool { return load == 1 || load == 3 }, failsAt))
+		s, err := RunRising(g, ninetyPercent, fakeServer(func(load float64) bool { return load == 1 || load == 3 }, failsAt))
 		got := ""
 		for _, row := range s.Rows.Rows {
 			got += string(row.Status) + " "
@@ -187,18 +187,18 @@ func TestALiveSearchEndsAtItsKneeOrAtAnError(t *testing.T) {
 	g := gridOf(t, Users+"=max")
 	upToTen := func(load float64) bool { return load <= 10 }
 	for failsAt, want := range map[string]string{"": "10 11 0 false", "16": "8 0 0 true"} {
-		s, err := SearchLive(g, ninetyPercent, server(upToTen, failsAt))
+		s, err := SearchLive(g, ninetyPercent, fakeServer(upToTen, failsAt))
 		expect.Same(t, err, fmt.Sprint(loadsOf(s.Knees[0]), " ", s.Unfinished), want)
 	}
 	s, _ := SearchLive(g, ninetyPercent, func(label string) (*study.Trial, error) {
-		return under(rowWith(label, 1, 1), metrics.Load{Reached: label == "8"}).Trial, nil
+		return rowUnderLoad(rowWith(label, 1, 1), metrics.Load{Reached: label == "8"}).Trial, nil
 	})
 	expect.Same(t, "a load that was not reached", fmt.Sprint(loadsOf(s.Knees[0]), " ", len(s.Rows.Rows)), "8 0 16 2")
 }
 
 func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
 	capped := func(slots, held int) study.Row {
-		return under(rowWith(fmt.Sprint(slots), 1, 1), metrics.Load{Reached: true, Concurrency: &slots, HeldTasks: &held})
+		return rowUnderLoad(rowWith(fmt.Sprint(slots), 1, 1), metrics.Load{Reached: true, Concurrency: &slots, HeldTasks: &held})
 	}
 	tooFew := capped(2, 90)
 	tooFew.Queue = &metrics.Queue{}
@@ -211,7 +211,7 @@ func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
 func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {
 	good := rowWith("1", 1, 1)
 	bad := rowWith("2", 0.5, 1)
-	unreached := under(rowWith("1", 1, 1), metrics.Load{})
+	unreached := rowUnderLoad(rowWith("1", 1, 1), metrics.Load{})
 	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: RefusedTrial(errors.New("too large"))}
 
 	for i, c := range []struct {

@@ -43,7 +43,7 @@ func answerWith(text string) map[string][]byte {
 	return content
 }
 
-func created(t *testing.T, dir string, names []string, overwrite bool) *Folder {
+func createFolder(t *testing.T, dir string, names []string, overwrite bool) *Folder {
 	t.Helper()
 	f, err := NewFolder(dir, names, overwrite)
 	expect.NoError(t, err)
@@ -72,43 +72,43 @@ func TestAFolderMayHoldOnlyTheCommandsOwnResults(t *testing.T) {
 		_, err := NewFolder(c.dir, c.names, c.overwrite)
 		expect.Says(t, i, err, c.want)
 	}
-	none := created(t, "", SweepFiles, false)
+	none := createFolder(t, "", SweepFiles, false)
 	expect.Same(t, "no folder", fmt.Sprint(none.Store(), none.Write(answerWith("a"))), "<nil> <nil>")
 }
 
 func TestAnEditedFileIsReplacedOnlyOnRequest(t *testing.T) {
 	dir := t.TempDir()
 	for _, text := range []string{"first", "second"} {
-		expect.NoError(t, created(t, dir, RecommendFiles, false).Write(answerWith(text)))
+		expect.NoError(t, createFolder(t, dir, RecommendFiles, false).Write(answerWith(text)))
 	}
 	expect.Same(t, "checksums", textIn(dir, checksumFile), ChecksumLine(study.ConfigFile, []byte("second"))+ChecksumLine(study.LaunchFile, []byte("second")))
 	info, err := os.Stat(filepath.Join(dir, study.LaunchFile))
 	expect.NoError(t, err)
 	expect.Same(t, "the script can be run", info.Mode()&0o100 != 0, true)
 
-	searching := created(t, dir, RecommendFiles, false)
+	searching := createFolder(t, dir, RecommendFiles, false)
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, study.ConfigFile), []byte("mine"), 0o666))
 	expect.Says(t, "edited during the search", searching.Write(answerWith("third")), "has been edited")
 
-	expect.NoError(t, created(t, dir, RecommendFiles, true).Write(map[string][]byte{study.RecommendationFile: []byte("none")}))
+	expect.NoError(t, createFolder(t, dir, RecommendFiles, true).Write(map[string][]byte{study.RecommendationFile: []byte("none")}))
 	expect.Same(t, "without an answer", fmt.Sprintln(textIn(dir, study.ConfigFile), textIn(dir, study.LaunchFile), textIn(dir, study.ResultsFile)), "mine missing missing\n")
 
-	expect.NoError(t, created(t, dir, RecommendFiles, true).Write(answerWith("fourth")))
+	expect.NoError(t, createFolder(t, dir, RecommendFiles, true).Write(answerWith("fourth")))
 	expect.Same(t, "overwritten", textIn(dir, study.ConfigFile), "fourth")
 
-	expect.NoError(t, created(t, dir, SweepFiles, true).WriteSweep(Summarize(nil, nil, study.Target{}), nil))
+	expect.NoError(t, createFolder(t, dir, SweepFiles, true).WriteSweep(Summarize(nil, nil, study.Target{}), nil))
 	expect.Same(t, "the other command's summary", textIn(dir, study.RecommendationFile), "missing")
 }
 
 func TestAnInterruptedWriteDoesNotLookLikeAnEdit(t *testing.T) {
 	for _, overwrite := range []bool{false, true} {
 		dir := t.TempDir()
-		expect.NoError(t, created(t, dir, RecommendFiles, false).Write(answerWith("old")))
-		err := created(t, dir, RecommendFiles, overwrite).writeEditable(answerWith("new"), func() error {
+		expect.NoError(t, createFolder(t, dir, RecommendFiles, false).Write(answerWith("old")))
+		err := createFolder(t, dir, RecommendFiles, overwrite).writeEditable(answerWith("new"), func() error {
 			return cmp.Or(os.WriteFile(filepath.Join(dir, study.ConfigFile), []byte("new"), 0o666), errors.New("killed"))
 		})
 		expect.Says(t, overwrite, err, "killed")
-		created(t, dir, RecommendFiles, false)
+		createFolder(t, dir, RecommendFiles, false)
 	}
 }
 
@@ -116,11 +116,11 @@ func TestFilesFromBeforeTheChecksumsAreKeptIfTheyDiffer(t *testing.T) {
 	for overwrite, kept := range map[bool]int{false: 1, true: 0} {
 		dir := inFolder(t, study.TrialsDir+"/", study.RecommendationFile, study.ConfigFile)
 		expect.NoError(t, os.WriteFile(filepath.Join(dir, study.LaunchFile), []byte("new"), 0o666))
-		f := created(t, dir, RecommendFiles, overwrite)
+		f := createFolder(t, dir, RecommendFiles, overwrite)
 		expect.NoError(t, f.Write(answerWith("new")))
 		expect.Same(t, overwrite, f.Kept, []string{filepath.Join(dir, study.ConfigFile+".earlier")}[:kept])
 	}
-	f := created(t, inFolder(t, study.TrialsDir+"/", study.RecommendationFile), RecommendFiles, false)
+	f := createFolder(t, inFolder(t, study.TrialsDir+"/", study.RecommendationFile), RecommendFiles, false)
 	expect.NoError(t, f.Write(answerWith("new")))
 	expect.Same(t, "nothing to keep", len(f.Kept), 0)
 }

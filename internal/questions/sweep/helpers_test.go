@@ -61,7 +61,7 @@ func resolvedBy(t *testing.T, lab *TrialBuilder, set string) *Point {
 	return p
 }
 
-func swept(t *testing.T, set string, shard Shard, axes ...string) *study.Sweep {
+func mustSweep(t *testing.T, set string, shard Shard, axes ...string) *study.Sweep {
 	t.Helper()
 	lab, base := newLab(), baseOf(t, set)
 	g := gridOf(t, axes...)

@@ -54,7 +54,7 @@ func TestAGuessAboutTimesMattersOnlyAtTheLoggedTimes(t *testing.T) {
 func TestAnOppositeChangesEachPoolThatMakesItsAssumption(t *testing.T) {
 	const pair = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 engine.speculative.method=eagle engine.speculative.num_speculative_tokens=1 "
 	lab := newLab()
-	p := resolvedBy(t, lab, evenLog(t, 2, 1)+llama+pair+"cluster.router.mode=round_robin")
+	p := resolvedBy(t, lab, evenLog(t, 2, 1)+llamaSettings+pair+"cluster.router.mode=round_robin")
 	list := p.Opposites()
 	expect.Same(t, "opposites", namesOf(list), []string{tasks.LengthsOnly, "assumed_acceptance"})
 	routed, err := lab.PointUnder(list[0], Repetition{}, p.Base)
@@ -65,7 +65,7 @@ func TestAnOppositeChangesEachPoolThatMakesItsAssumption(t *testing.T) {
 	rates, _ := p.Plan.Pools[1].AssumedAcceptance()
 	expect.Near(t, "a fifth fewer", fewer.Plan.Pools[1].Engine.Speculative.Acceptance.Rates[0], 0.8*rates[0])
 
-	tight := resolvedBy(t, lab, evenLog(t, 100, 1)+llama+"engine.gpu_memory_utilization=0.26")
+	tight := resolvedBy(t, lab, evenLog(t, 100, 1)+llamaSettings+"engine.gpu_memory_utilization=0.26")
 	list = tight.Opposites()
 	expect.Same(t, "opposites", namesOf(list), []string{"tight_memory"})
 	smaller, err := lab.PointUnder(list[0], Repetition{}, tight.Base)

@@ -31,8 +31,8 @@ func TestACorrectionCreatesNoGain(t *testing.T) {
 		"latency.gpu=h100-sxm,h200-sxm":            true,
 		"latency.max_cudagraph_capture_size=256,0": false,
 	} {
-		plain := swept(t, prefills, AllPoints, axis).Rows.Rows
-		corrected := swept(t, prefills+" latency.model=fitted latency.path="+path, AllPoints, axis)
+		plain := mustSweep(t, prefills, AllPoints, axis).Rows.Rows
+		corrected := mustSweep(t, prefills+" latency.model=fitted latency.path="+path, AllPoints, axis)
 		for i, row := range corrected.Rows.Rows {
 			got := gjson.GetBytes(row.Summary, "mean_ttft_ms").Num / gjson.GetBytes(plain[i].Summary, "mean_ttft_ms").Num
 			if !(math.Abs(got/want-1) < 0.03) {

@@ -21,16 +21,16 @@ import (
 func TestEachFleetOfASweepHasItsOwnKnee(t *testing.T) {
 	set := evenLog(t, 40, 4000) + oneAtATime + "sla.ttft_ms=1500"
 	axes := []string{"cluster.num_instances=1,2", Speedup + "=2,5,10"}
-	s := swept(t, set, AllPoints, axes...)
+	s := mustSweep(t, set, AllPoints, axes...)
 	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"2 5 0", "5 10 0"})
 	expect.Same(t, "the second fleet", fmt.Sprint(s.Knees[1].Labels, len(s.Knees[1].Settings), s.Knees[1].Searched), "[2] 1 false")
 	expect.Says(t, "the first fleet", s.System, "1 instance;")
 	expect.Same(t, "no common load, no longer run", fmt.Sprint(s.Load, s.Rows.Rows[0].Longer), "<nil> false")
 
-	s = swept(t, set, Shard{1, 3}, axes...)
+	s = mustSweep(t, set, Shard{1, 3}, axes...)
 	expect.Same(t, "a shard", fmt.Sprint(s.Rows.Rows[0].Labels, s.Rows.Rows[1].Labels, s.Knees), "[1 5] [2 5] []")
 
-	s = swept(t, set+" arrival.speedup=2", AllPoints, "engine.block_size=-1,16")
+	s = mustSweep(t, set+" arrival.speedup=2", AllPoints, "engine.block_size=-1,16")
 	expect.Same(t, "an impossible point", fmt.Sprint(s.Rows.Rows[0].Status, " ", s.Rows.Rows[1].Status, s.Load.Speedup, s.Knees), "refused ok2 []")
 	expect.Says(t, "its reason", s.Rows.Rows[0].Reason, "engine.block_size must be ")
 }
@@ -49,7 +49,7 @@ func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
 func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 	slow.Skip(t)
 	set := evenLog(t, 60, 1) + oneAtATime + "latency.prefill_ms=10000 sla.e2e_ms=55000"
-	s := swept(t, set, AllPoints, "cluster.num_instances=1,2", Concurrency+"=max")
+	s := mustSweep(t, set, AllPoints, "cluster.num_instances=1,2", Concurrency+"=max")
 	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"5 6 0", "10 11 0"})
 	var longer, ofTwo []float64
 	for _, row := range s.Rows.Rows {
@@ -63,14 +63,14 @@ func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 	expect.Same(t, "from 8 for each instance", ofTwo, []float64{8, 9, 10, 11, 16})
 	expect.Same(t, "fragile", s.Findings.Has("fragile"), false)
 
-	s = swept(t, set, Shard{1, 2}, "cluster.num_instances=1,2", Concurrency+"=max")
+	s = mustSweep(t, set, Shard{1, 2}, "cluster.num_instances=1,2", Concurrency+"=max")
 	expect.Same(t, "a shard", fmt.Sprint(s.Rows.Rows[0].Labels[0], s.Knees), "2[]")
 }
 
 // A rate of 0.1 requests a second fills the instance. Twenty requests pass far above it, since they may wait for all others.
 func TestALoadThatPassesOnlyOnFewRequestsIsLowered(t *testing.T) {
 	slow.Skip(t)
-	s := swept(t, evenLog(t, 20, 1)+oneAtATime+"latency.prefill_ms=10000 sla.e2e_ms=120000 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
+	s := mustSweep(t, evenLog(t, 20, 1)+oneAtATime+"latency.prefill_ms=10000 sla.e2e_ms=120000 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
 	held := *s.Knees[0].Meets
 	if held < 0.05 || held > 0.11 {
 		t.Errorf("%v requests a second hold", held)
@@ -83,7 +83,7 @@ func TestALoadThatPassesOnlyOnFewRequestsIsLowered(t *testing.T) {
 }
 
 func TestWithoutALoadThatHoldsOnlyEasierOppositesRun(t *testing.T) {
-	s := swept(t, evenLog(t, 4, 1)+oneAtATime+"sla.e2e_ms=500 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
+	s := mustSweep(t, evenLog(t, 4, 1)+oneAtATime+"sla.e2e_ms=500 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
 	expect.Same(t, "no load meets the SLO", s.Knees[0].Meets == nil, true)
 	expect.Same(t, "opposites", len(s.DependsOn), 1)
 	expect.Same(t, "opposite", fmt.Sprintln(s.DependsOn[0].Assumption, s.DependsOn[0].Moves, s.DependsOn[0].Labels), "shorter_requests false []\n")
@@ -106,7 +106,7 @@ func TestADigestCoversWhatDecidesATrial(t *testing.T) {
 	expect.Same(t, "distinct", len(slices.Compact(distinct)), 5)
 }
 
-const llama = "latency.gpu=h100 latency.model_name=llama-3.1-8b "
+const llamaSettings = "latency.gpu=h100 latency.model_name=llama-3.1-8b "
 
 func TestAPriceGoesToEveryPoolWithItsGPU(t *testing.T) {
 	const pair = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
@@ -119,7 +119,7 @@ func TestAPriceGoesToEveryPoolWithItsGPU(t *testing.T) {
 	} {
 		lab := &TrialBuilder{Prices: map[string]float64{"h100-sxm": 2}}
 		var prices []float64
-		for _, pool := range resolvedBy(t, lab, evenLog(t, 2, 1)+llama+set).Plan.Pools {
+		for _, pool := range resolvedBy(t, lab, evenLog(t, 2, 1)+llamaSettings+set).Plan.Pools {
 			prices = append(prices, *cmp.Or(pool.USDPerGPUHour, new(0.0)))
 		}
 		expect.Same(t, set, prices, want)

@@ -28,8 +28,8 @@ func init() {
 	}})
 }
 
-// simulate runs a router on the trace that a seed generates, and reads the run's files.
-func simulate(t *testing.T, dir, router string, seed int) *runs.Run {
+// simulateRouter runs a router on the trace that a seed generates, and reads the run's files.
+func simulateRouter(t *testing.T, dir, router string, seed int) *runs.Run {
 	t.Helper()
 	spec := synth.Defaults()
 	spec.Tasks = 60
@@ -70,8 +70,8 @@ func TestIntervalsOfFivePairedSeedsHoldZeroIfOnlyChanceDiffers(t *testing.T) {
 	for i := range comparisons {
 		var base, changed []*runs.Run
 		for seed := i * pairs; seed < (i+1)*pairs; seed++ {
-			base = append(base, simulate(t, dir, "random", seed))
-			changed = append(changed, simulate(t, dir, "other_random", seed))
+			base = append(base, simulateRouter(t, dir, "random", seed))
+			changed = append(changed, simulateRouter(t, dir, "other_random", seed))
 		}
 		slices.Reverse(changed)
 		r, err := compare.Runs(base, changed, compare.Options{})

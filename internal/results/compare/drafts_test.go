@@ -12,7 +12,7 @@ import (
 
 // replaysWithDrafts returns replays of 1,000 output tokens, with the accepted drafts of each. earlier is the list that all have.
 func replaysWithDrafts(t *testing.T, scale float64, earlier string, accepted ...int) (side []*runs.Run) {
-	for i, f := range repeats(len(accepted), fixture{scale: scale}) {
+	for i, f := range liveRepeats(len(accepted), runFixture{scale: scale}) {
 		r := f.open(t)
 		r.Live = gjson.Parse(fmt.Sprintf(`{"drafts":{"accepted_tokens":%d,"output_tokens":1000,"earlier":[%s]}}`, accepted[i], earlier))
 		side = append(side, r)

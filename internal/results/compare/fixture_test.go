@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// fixture describes a run folder. The zero value is a simulation of 400 requests, one per second.
-type fixture struct {
+// runFixture describes a run folder. The zero value is a simulation of 400 requests, one per second.
+type runFixture struct {
 	live     bool
 	scale    float64 // of all latencies
 	requests int
@@ -36,7 +36,7 @@ type fixture struct {
 	config   string // as JSON, in place of the seed
 }
 
-func (f fixture) open(t *testing.T) *runs.Run {
+func (f runFixture) open(t *testing.T) *runs.Run {
 	t.Helper()
 	n, random := cmp.Or(f.requests, 400), rand.New(rand.NewPCG(1, 1))
 	asked := ""
@@ -95,8 +95,8 @@ func (f fixture) open(t *testing.T) *runs.Run {
 	return r
 }
 
-// repeats returns n live runs, one minute apart, that vary by about 1 %.
-func repeats(n int, f fixture) (side []fixture) {
+// liveRepeats returns n live runs, one minute apart, that vary by about 1 %.
+func liveRepeats(n int, f runFixture) (side []runFixture) {
 	for i := range n {
 		one := f
 		one.live, one.requests, one.minute, one.scale = true, 20, f.minute+i, cmp.Or(f.scale, 1)*(1+0.005*float64(i))
@@ -105,10 +105,10 @@ func repeats(n int, f fixture) (side []fixture) {
 	return side
 }
 
-func compareFixtures(t *testing.T, base, new []fixture, o Options) (*Result, error) {
+func compareFixtures(t *testing.T, base, new []runFixture, o Options) (*Result, error) {
 	t.Helper()
 	var sides [2][]*runs.Run
-	for i, side := range [][]fixture{base, new} {
+	for i, side := range [][]runFixture{base, new} {
 		for _, f := range side {
 			sides[i] = append(sides[i], f.open(t))
 		}

@@ -20,8 +20,8 @@ func figureOf(key string, base, changed float64) Figure {
 	return Figure{Measure: all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })], Estimate: Estimate{Base: v.Base, New: v.New, Ratio: v.Ratio}}
 }
 
-// bare returns a comparison of some figures whose sides have n runs without files.
-func bare(n int, figures ...Figure) *comparison {
+// bareComparison returns a comparison of some figures whose sides have n runs without files.
+func bareComparison(n int, figures ...Figure) *comparison {
 	c := &comparison{Result: Result{Figures: figures}}
 	for side := range c.runsBySide {
 		for range n {
@@ -32,14 +32,14 @@ func bare(n int, figures ...Figure) *comparison {
 	return c
 }
 
-// measured makes both sides live.
-func measured(c *comparison) *comparison {
+// markLive makes both sides live.
+func markLive(c *comparison) *comparison {
 	c.Base.Live, c.New.Live = true, true
 	return c
 }
 
-// gated checks a limit of 10 % on the first figure of some loads, and returns the outcome of the first load.
-func gated(loads ...*comparison) string {
+// gateOutcome checks a limit of 10 % on the first figure of some loads, and returns the outcome of the first load.
+func gateOutcome(loads ...*comparison) string {
 	for _, c := range loads {
 		c.options.Gates = []Gate{{c.Figures[0].Key, 0.1}}
 	}
@@ -68,7 +68,7 @@ func TestAChangeOfExactlyTheLimitPasses(t *testing.T) {
 		{goodputKey, 100, 89.9, "fails: goodput is lower: −10.1 %, limit 10 %"},
 		{goodputKey, 0, 0, "passes"},
 	} {
-		expect.Same(t, c, gated(bare(1, figureOf(c.key, c.base, c.changed))), c.want)
+		expect.Same(t, c, gateOutcome(bareComparison(1, figureOf(c.key, c.base, c.changed))), c.want)
 	}
 }
 
@@ -91,17 +91,17 @@ func TestALiveChangeFailsAGateOnlyIfItIsSignificant(t *testing.T) {
 	} {
 		f := figureOf("p90_ttft", 100, c.changed)
 		f.Verdict, f.AdjustedP = c.verdict, c.p
-		sides := measured(bare(5, f))
+		sides := markLive(bareComparison(5, f))
 		sides.NoVerdict = c.noVerdict
-		expect.Says(t, c, gated(sides), c.want)
+		expect.Says(t, c, gateOutcome(sides), c.want)
 	}
-	crossed := bare(1, figureOf("p90_ttft", 100, 120))
+	crossed := bareComparison(1, figureOf("p90_ttft", 100, 120))
 	crossed.New.Live = true
-	expect.Says(t, "a simulation against a server", gated(crossed), "open")
+	expect.Says(t, "a simulation against a server", gateOutcome(crossed), "open")
 }
 
 func TestCountsAreGatedWithoutRepeats(t *testing.T) {
-	expect.Says(t, "tokens", gated(measured(bare(1, figureOf(inputTokensKey, 100, 120)))), "fails")
+	expect.Says(t, "tokens", gateOutcome(markLive(bareComparison(1, figureOf(inputTokensKey, 100, 120)))), "fails")
 	for _, c := range []struct {
 		key        string
 		runs       int
@@ -117,7 +117,7 @@ func TestCountsAreGatedWithoutRepeats(t *testing.T) {
 		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{true, false}, false},
 		{goodputKey, 1, []int{0, 1}, [2]bool{true, true}, false},
 	} {
-		sides := bare(c.runs, figureOf(c.key, 1, 1))
+		sides := bareComparison(c.runs, figureOf(c.key, 1, 1))
 		sides.Base.Live, sides.New.Live = c.live[0], c.live[1]
 		for _, i := range c.recordings {
 			sides.allRuns[i].Info.Traces[0].Recording = true
@@ -139,9 +139,9 @@ func TestLoadsWithOneRunASideStandInForRepeats(t *testing.T) {
 	} {
 		var loads []*comparison
 		for _, ms := range c.changed {
-			loads = append(loads, measured(bare(1, figureOf("p90_ttft", 100, ms))))
+			loads = append(loads, markLive(bareComparison(1, figureOf("p90_ttft", 100, ms))))
 		}
-		expect.Says(t, c, gated(loads...), c.want)
+		expect.Says(t, c, gateOutcome(loads...), c.want)
 	}
 }
 
@@ -160,24 +160,24 @@ func TestALimitOnE2EAlsoHoldsForTheModelTimeOfOtherTasks(t *testing.T) {
 		{"p90_e2e", true, true, 120, 1.01, "fails"},
 		{"p90_e2e", true, true, 120, 1, "passes"},
 	} {
-		sides := bare(5, figureOf(c.key, 100, 100), figureOf(modelTimeKey, 100, c.modelMs))
+		sides := bareComparison(5, figureOf(c.key, 100, 100), figureOf(modelTimeKey, 100, c.modelMs))
 		sides.Figures[0].Verdict = Same
 		sides.Figures[1].Low = c.low
 		sides.overlap.onlyTasks = c.onlyTasks
 		sides.Base.Live, sides.New.Live = c.live, c.live
-		expect.Says(t, c, gated(sides), c.want)
+		expect.Says(t, c, gateOutcome(sides), c.want)
 	}
 }
 
 func TestNoGatePassesOnUnlikeWork(t *testing.T) {
 	for changed, want := range map[float64]string{100: "open: no gate can pass: other loads", 120: "fails: cost is higher: +20.0 %, limit 10 %"} {
-		sides := bare(1, figureOf(costKey, 100, changed))
+		sides := bareComparison(1, figureOf(costKey, 100, changed))
 		sides.overlap.whyNoGatePasses = "other loads"
-		expect.Same(t, changed, gated(sides), want)
+		expect.Same(t, changed, gateOutcome(sides), want)
 	}
-	sides := bare(1, figureOf(costKey, 100, 120))
+	sides := bareComparison(1, figureOf(costKey, 100, 120))
 	sides.NoVerdict = "too few requests"
-	expect.Says(t, "without a verdict", gated(sides), "simulations are gated even without a verdict")
+	expect.Says(t, "without a verdict", gateOutcome(sides), "simulations are gated even without a verdict")
 }
 
 func TestRecordedHitsAreAveragedAndGatedOnlyForReplays(t *testing.T) {
@@ -186,12 +186,12 @@ func TestRecordedHitsAreAveragedAndGatedOnlyForReplays(t *testing.T) {
 		logs [2]bool
 		want string
 	}{{cacheHitRatioKey, [2]bool{}, "70 % → 30 %"}, {cacheHitRatioKey, [2]bool{true, false}, "passes"}, {cacheHitRatioKey, [2]bool{false, true}, "passes"}, {goodputKey, [2]bool{}, "passes"}} {
-		sides := bare(2, figureOf(c.key, 1, 1))
+		sides := bareComparison(2, figureOf(c.key, 1, 1))
 		sides.Base.Log, sides.New.Log = c.logs[0], c.logs[1]
 		for i, hits := range []float64{0.8, 0.6, 0.4, 0.2} {
 			sides.allRuns[i].Info.Traces[0].RecordedHitRatio = &hits
 		}
-		expect.Says(t, c, gated(sides), c.want)
+		expect.Says(t, c, gateOutcome(sides), c.want)
 	}
 }
 
@@ -209,7 +209,7 @@ func TestOnlyALatencyThatLeavesOutLostCallsFlattersTheBase(t *testing.T) {
 func TestTheSLOsPercentileDoesNotWeakenAGateOnLiveRuns(t *testing.T) {
 	var adjusted []Number
 	for _, percentile := range []string{"", "p95"} {
-		r, err := compareFixtures(t, repeats(5, fixture{}), repeats(5, fixture{scale: 1.2}), Options{Gates: []Gate{{"p90_ttft", 0.05}}, Percentile: percentile})
+		r, err := compareFixtures(t, liveRepeats(5, runFixture{}), liveRepeats(5, runFixture{scale: 1.2}), Options{Gates: []Gate{{"p90_ttft", 0.05}}, Percentile: percentile})
 		if err != nil || len(r.Regressions) != 1 {
 			t.Fatalf("%+v, %v", r, err)
 		}

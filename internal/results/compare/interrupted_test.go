@@ -15,7 +15,7 @@ import (
 func interruptedReplay(t *testing.T) []*runs.Run {
 	t.Helper()
 	dir := t.TempDir()
-	all := repeats(6, fixture{})
+	all := liveRepeats(6, runFixture{})
 	all[5].failed = 10
 	for i, f := range all {
 		to := filepath.Join(dir, fmt.Sprint("repetition-", i+1))

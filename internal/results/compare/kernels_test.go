@@ -34,7 +34,7 @@ func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
 	} {
 		changed := pool
 		expect.NoError(t, json.Unmarshal([]byte(cmp.Or(c.pool, "{}")), &changed))
-		r, err := compareFixtures(t, []fixture{{pool: &pool}}, []fixture{{pool: &changed, config: c.config, scale: c.scale}},
+		r, err := compareFixtures(t, []runFixture{{pool: &pool}}, []runFixture{{pool: &changed, config: c.config, scale: c.scale}},
 			Options{Primary: []string{"p90_ttft"}, Gates: []Gate{{Key: "p90_ttft", Limit: 0.02}}})
 		expect.NoError(t, err)
 		if got := r.Figures[0].Verdict; got != c.want || strings.Contains(r.Assumption, "1.25") != c.statesError {
@@ -68,10 +68,10 @@ func TestAChangeOverAnAssumedPCIeLinkNeedsALargerFactor(t *testing.T) {
 		{name: "NVLink", changed: two + `, "gpu": "h100-sxm"`, scale: 0.8, want: Faster, factor: "1.25"},
 		{name: "a pipeline", changed: `"layout": "TP1 PP2"`, scale: 0.8, want: Faster, factor: "1.25"},
 	} {
-		side := func(fields string, scale float64) []fixture {
+		side := func(fields string, scale float64) []runFixture {
 			pool := metrics.Deployment{GPU: "a40", Weights: "bf16", Layout: "TP1", TensorParallel: 1}
 			expect.NoError(t, json.Unmarshal([]byte("{"+fields+"}"), &pool))
-			return []fixture{{pool: &pool, scale: scale}}
+			return []runFixture{{pool: &pool, scale: scale}}
 		}
 		r, err := compareFixtures(t, side(c.base, 1), side(c.changed, c.scale), Options{Primary: []string{"p90_ttft"}})
 		expect.NoError(t, err)
@@ -94,7 +94,7 @@ func TestAStoredRunWithoutTheTermsOfItsCorrectionGetsNoVerdict(t *testing.T) {
 	} {
 		base := metrics.Deployment{Weights: "bf16", Correction: 2, CorrectionTerms: slowPrompts}
 		changed := metrics.Deployment{Weights: "fp8", Correction: c.factor, CorrectionTerms: c.terms}
-		r, err := compareFixtures(t, []fixture{{pool: &base}}, []fixture{{pool: &changed, scale: 0.5}}, Options{Primary: []string{"p90_ttft"}})
+		r, err := compareFixtures(t, []runFixture{{pool: &base}}, []runFixture{{pool: &changed, scale: 0.5}}, Options{Primary: []string{"p90_ttft"}})
 		expect.NoError(t, err)
 		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)
 	}

@@ -10,8 +10,8 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 20 {
 		failed := random.IntN(4) // on both sides
-		base := repeats(5, fixture{failed: failed})
-		worse := repeats(5, fixture{failed: failed, scale: 0.1 + random.Float64()/2})
+		base := liveRepeats(5, runFixture{failed: failed})
+		worse := liveRepeats(5, runFixture{failed: failed, scale: 0.1 + random.Float64()/2})
 		for i := range 1 + random.IntN(5) {
 			worse[i].failed += 1 + random.IntN(1+random.IntN(20-failed))
 		}
@@ -33,7 +33,7 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 }
 
 func TestAGateSaysThatTheBaseDidLessWork(t *testing.T) {
-	r, err := compareFixtures(t, []fixture{{failed: 4}}, []fixture{{scale: 2}}, Options{Gates: []Gate{{"p90_ttft", 0.05}}})
+	r, err := compareFixtures(t, []runFixture{{failed: 4}}, []runFixture{{scale: 2}}, Options{Gates: []Gate{{"p90_ttft", 0.05}}})
 	if err != nil || len(r.Regressions) != 1 || !strings.Contains(r.Regressions[0], "but the base side") {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -44,7 +44,7 @@ func TestAVerdictOnAPolicyProgramHoldsForOneTrace(t *testing.T) {
 		base, new string
 		want      bool
 	}{{"", "", false}, {"", "a", true}, {"a", "b", true}, {"a", "a", false}} {
-		r, err := compareFixtures(t, []fixture{{policy: c.base}}, []fixture{{policy: c.new, scale: 0.9}}, Options{})
+		r, err := compareFixtures(t, []runFixture{{policy: c.base}}, []runFixture{{policy: c.new, scale: 0.9}}, Options{})
 		if err != nil || r.Findings.Has("one_trace") != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -12,13 +12,13 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// arriving returns a simulation whose requests arrive at the given times and take 1 ms.
-func arriving(t *testing.T, summary string, atMs ...float64) *runs.Run {
+// runWithArrivals returns a simulation whose requests arrive at the given times and take 1 ms.
+func runWithArrivals(t *testing.T, summary string, atMs ...float64) *runs.Run {
 	rows := []string{"status,arrival_ms,end_ms"}
 	for _, ms := range atMs {
 		rows = append(rows, fmt.Sprintf("completed,%v,%v", ms, ms+1))
 	}
-	return folder(t, "", summary, rows...)
+	return runFromRows(t, "", summary, rows...)
 }
 
 // readSides is [sidesOf] with the requests paired.
@@ -33,7 +33,7 @@ func TestFourLiveRunsASideAllowAVerdict(t *testing.T) {
 		base, changed int
 		want          string
 	}{{4, 9, "repeats: ."}, {9, 3, "repeats: 3 runs on a side are too few"}, {1, 9, "single: With one run per side"}} {
-		sides := measured(bare(9))
+		sides := markLive(bareComparison(9))
 		sides.runsBySide = [2][]*comparedRun{sides.runsBySide[0][:c.base], sides.runsBySide[1][:c.changed]}
 		sides.chooseMethod("")
 		expect.Says(t, c, fmt.Sprint(sides.Method, ": ", sides.NoVerdict, "."), c.want)
@@ -49,7 +49,7 @@ func TestSimulationsNeedNineTenthsOfTheirRequestsInCommon(t *testing.T) {
 		{100, 90, 90, false, false, false}, {100, 89, 89, false, false, true}, {89, 100, 89, false, false, true}, {100, 0, 0, false, false, false},
 		{100, 50, 50, true, true, false}, {100, 50, 50, true, false, true}, {100, 50, 50, false, true, true},
 	} {
-		sides := bare(1)
+		sides := bareComparison(1)
 		r := sides.allRuns[1]
 		sides.allRuns[0].Requests.Len, r.Requests.Len = c.theirs, c.mine
 		r.numPaired = c.paired
@@ -74,18 +74,18 @@ func TestIntervalsNeed200RequestsInEightStretches(t *testing.T) {
 		{`"measured":{"calls":200,"lost":1}`, eight, "completed 199 measured requests"},
 		{`"measured":{"calls":200}`, slices.Delete(slices.Clone(eight), 1, 2), "only 7 of the ten"},
 	} {
-		r := arriving(t, c.summary, c.atMs...)
+		r := runWithArrivals(t, c.summary, c.atMs...)
 		expect.Says(t, c, readSides(t, r, r).fewRequestsReason(), c.want)
 	}
-	r := folder(t, "", "", "status,arrival_ms", "completed,0")
+	r := runFromRows(t, "", "", "status,arrival_ms", "completed,0")
 	expect.Says(t, "no ends", sidesOf(r, r).fewRequestsReason(), "has no per_request.csv with")
 }
 
 func TestARequestBelongsToTheStretchOfItsArrivalInTheBase(t *testing.T) {
-	sides := readSides(t, arriving(t, "", 1000, 1250, 2000), arriving(t, "", 5000, 5001, 5002, 5550))
+	sides := readSides(t, runWithArrivals(t, "", 1000, 1250, 2000), runWithArrivals(t, "", 5000, 5001, 5002, 5550))
 	expect.Same(t, "the last has no partner", sides.segmentsByRow(sides.allRuns[1]), []uint8{0, 2, 9, 5})
 
-	r := sidesOf(arriving(t, `"measured":{"windowed":true,"end_ms":20,"calls":2}`, 10, 20, 21), arriving(t, "")).allRuns[0]
+	r := sidesOf(runWithArrivals(t, `"measured":{"windowed":true,"end_ms":20,"calls":2}`, 10, 20, 21), runWithArrivals(t, "")).allRuns[0]
 	expect.Same(t, "arrivals up to the window's end", r.numArrived(), 2)
 }
 
@@ -95,7 +95,7 @@ func TestAGrowingQueueMakesStretchesDependent(t *testing.T) {
 		rows = append(rows, fmt.Sprintf("completed,%d,%d", i, 100+i))
 	}
 	growing := func(saturated bool) *runs.Run {
-		return folder(t, "", fmt.Sprintf(`"saturated":{"state":%v}`, saturated), rows...)
+		return runFromRows(t, "", fmt.Sprintf(`"saturated":{"state":%v}`, saturated), rows...)
 	}
 	expect.Says(t, "saturated", sidesOf(growing(true), growing(false)).autocorrelationReason(), "is saturated")
 	expect.Says(t, "not", sidesOf(growing(false), growing(false)).autocorrelationReason(), "change slowly")
@@ -103,13 +103,13 @@ func TestAGrowingQueueMakesStretchesDependent(t *testing.T) {
 
 func TestThreeSamplesAllowAPairedVerdict(t *testing.T) {
 	for pairing, want := range map[Pairing]string{{3, OfSeeds}: "between runs; .", {2, OfTraces}: "sample of the traffic; 2 traces are too few"} {
-		c := bare(1)
+		c := bareComparison(1)
 		c.Pairing = &pairing
 		c.choosePairedMethod()
 		expect.Says(t, pairing, c.Assumption+"; "+c.NoVerdict+".", want)
 	}
 	for config, want := range map[string]string{`{"trace":{"path":["a"]}}`: "five traces", `{}`: "five seeds"} {
-		c := bare(1)
+		c := bareComparison(1)
 		c.allRuns[0].Info.Config = []byte(config)
 		expect.Says(t, config, c.adviseSeeds(), want)
 	}
@@ -118,7 +118,7 @@ func TestThreeSamplesAllowAPairedVerdict(t *testing.T) {
 func TestAnotherFileWithTheSameRequestsIsATwin(t *testing.T) {
 	const header = "status,input_tokens,requested_output_tokens,arrival_ms"
 	const closed = `"config":{"arrival":{"mode":"concurrency"}}`
-	one := func(info, row string) *runs.Run { return folder(t, info, "", header, "completed,"+row) }
+	one := func(info, row string) *runs.Run { return runFromRows(t, info, "", header, "completed,"+row) }
 	for name, c := range map[string]struct {
 		base, changed *runs.Run
 		want          bool
@@ -129,8 +129,8 @@ func TestAnotherFileWithTheSameRequestsIsATwin(t *testing.T) {
 		"in a closed loop": {one(closed, "5,6,7"), one(closed, "5,6,8"), true},
 		"a live base":      {one(`"kind":"live"`, "5,6,7"), one("", "5,6,7"), false},
 		"a live change":    {one("", "5,6,7"), one(`"kind":"live"`, "5,6,7"), false},
-		"no rows":          {folder(t, "", ""), folder(t, "", ""), false},
-		"fewer rows":       {folder(t, "", "", header, "completed,5,6,7", "completed,5,6,7"), one("", "5,6,7"), false},
+		"no rows":          {runFromRows(t, "", ""), runFromRows(t, "", ""), false},
+		"fewer rows":       {runFromRows(t, "", "", header, "completed,5,6,7", "completed,5,6,7"), one("", "5,6,7"), false},
 	} {
 		all := sidesOf(c.base, c.changed).allRuns
 		expect.Same(t, name, all[1].hasRequestsOf(all[0]), c.want)
@@ -152,7 +152,7 @@ func TestATwinWithTheSameContentComesBeforeOneWithTheSameShape(t *testing.T) {
 		{rundir.Trace{Digest: "x", Shape: "s", Content: "1"}, []int{2}, -1, false},
 		{rundir.Trace{Digest: "x", Shape: "s", Content: "1"}, []int{0, 1}, -1, false},
 	} {
-		sides := bare(2)
+		sides := bareComparison(2)
 		copy(sides.allRuns[0].Info.Traces, []rundir.Trace{{Digest: "a", Shape: "s", Content: "1"}})
 		copy(sides.allRuns[1].Info.Traces, []rundir.Trace{{Digest: "b", Shape: "s", Content: "2"}})
 		r := sides.allRuns[2]
@@ -185,7 +185,7 @@ func TestASideIsNamedByItsFolderIfItHoldsAllOfItsRepetitions(t *testing.T) {
 	expect.Says(t, "a simulation twice", validateSide(of("a", "a")), "")
 
 	var s Side
-	s.setCounts(folder(t, "", `"total_input_tokens":5`), folder(t, "", `"total_input_tokens":7`))
+	s.setCounts(runFromRows(t, "", `"total_input_tokens":5`), runFromRows(t, "", `"total_input_tokens":7`))
 	expect.Same(t, "paired runs are summed", s.InputTokens, 12)
 }
 
@@ -198,16 +198,16 @@ func TestThroughputIsPrimaryIfTheArrivalsDoNotDecideIt(t *testing.T) {
 		{"", "", "", false}, {"", `{"arrival":{"mode":"concurrency"}}`, "", true}, {"", "", `{"saturated":{"state":true}}`, true},
 		{"live", burst, "", true}, {"", burst, "", false}, {"live", "", "", false},
 	} {
-		sides := bare(1)
+		sides := bareComparison(1)
 		r := sides.allRuns[1]
 		r.Info.Kind, r.Info.Config = c.kind, []byte(c.config)
 		r.Summary = gjson.Parse(c.summary)
 		expect.Same(t, c, slices.Contains(sides.defaultPrimary(), outputThroughputKey), c.want)
 	}
-	sides := bare(1)
+	sides := bareComparison(1)
 	sides.Unit = PerTask
 	expect.Same(t, "tasks", sides.defaultPrimary(), "[p90_makespan p90_tpot p90_ttft]")
-	summary := folder(t, `"kind":"live"`, `"p90_ttft_ms":1,"median_tpot_ms":1,"accounting":{"offered":1,"completed":1}`)
+	summary := runFromRows(t, `"kind":"live"`, `"p90_ttft_ms":1,"median_tpot_ms":1,"accounting":{"offered":1,"completed":1}`)
 	expect.Same(t, "what a summary states", sidesOf(summary, summary).defaultPrimary(), "[p50_tpot p90_ttft]")
 }
 
@@ -217,7 +217,7 @@ func TestFewLiveRunsJudgeOnlyTheGatedFigures(t *testing.T) {
 		sides *comparison
 		o     Options
 		want  int
-	}{{bare(1), gates, 4}, {measured(bare(5)), gates, 4}, {measured(bare(4)), gates, 1}, {measured(bare(4)), Options{}, 3}} {
+	}{{bareComparison(1), gates, 4}, {markLive(bareComparison(5)), gates, 4}, {markLive(bareComparison(4)), gates, 1}, {markLive(bareComparison(4)), Options{}, 3}} {
 		c.sides.options = c.o
 		c.sides.chooseFigures()
 		expect.Same(t, len(c.sides.allRuns), slices.IndexFunc(c.sides.Figures, func(f Figure) bool { return !f.Primary }), c.want)
@@ -244,7 +244,7 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 		{cacheHitRatioKey, func(c *comparison) { c.New.Live = true }, "shown"},
 		{cacheHitRatioKey, func(*comparison) {}, "shown"}, // two points apart
 	} {
-		sides := bare(1)
+		sides := bareComparison(1)
 		for i, r := range sides.allRuns {
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d,%q:%v}`, i, cacheHitRatioPath, 0.02*float64(i)))
 		}
@@ -260,20 +260,20 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 
 func TestRunsThatDoNotPairUpStillHaveStretchesIfTheyDidTheSameWork(t *testing.T) {
 	for sameWork, want := range map[bool]Method{true: Stretches, false: SideBySide} {
-		c := bare(1)
+		c := bareComparison(1)
 		c.overlap.sameRequests, c.SameWork = true, sameWork
 		c.chooseMethod("one has no partner")
 		expect.Same(t, sameWork, fmt.Sprint(c.Method, c.bootstrap == nil), fmt.Sprint(want, true))
 		expect.Says(t, sameWork, c.NoVerdict, "one has no partner")
 	}
-	c := measured(bare(5))
+	c := markLive(bareComparison(5))
 	c.Changed = []Difference{{What: "metrics.window_s"}}
 	c.chooseMethod("")
 	expect.Says(t, "other windows", c.NoVerdict, "different warm-ups or windows")
 }
 
 func TestRunsPairUpByTheSeedsThatAllOfThemHave(t *testing.T) {
-	c := bare(1)
+	c := bareComparison(1)
 	c.allRuns[0].Info.Config = []byte(`{"seed":1,"router_seed":2,"instances":3}`)
 	c.allRuns[1].Info.Config = []byte(`{"seed":4,"instances":5}`)
 	draws := pairingKeys(c.allRuns)
@@ -281,7 +281,7 @@ func TestRunsPairUpByTheSeedsThatAllOfThemHave(t *testing.T) {
 
 	// Two seeds are two samples if the figures of either side vary.
 	for hours, want := range map[[4]int]bool{{1, 1, 1, 1}: false, {1, 2, 1, 1}: true, {1, 1, 1, 2}: true} {
-		c := bare(2)
+		c := bareComparison(2)
 		for i, r := range c.allRuns {
 			r.Info.Config = fmt.Appendf(nil, `{"seed":%d}`, i%2)
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d}`, hours[i]))
@@ -293,7 +293,7 @@ func TestRunsPairUpByTheSeedsThatAllOfThemHave(t *testing.T) {
 
 func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 	for key, want := range map[string]bool{"latency.weights": true, "cluster.decode.latency.gpu": true, "cluster.router.mode": false} {
-		c := bare(1)
+		c := bareComparison(1)
 		c.Changed = []Difference{{What: key, Base: "a", New: "b"}}
 		c.Method = Repeats
 		c.noteKernelChanges()
@@ -305,7 +305,7 @@ func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 }
 
 func TestSeedsThatChangedNothingAreNotAdvisedAgain(t *testing.T) {
-	c := bare(2)
+	c := bareComparison(2)
 	expect.Says(t, "one seed", c.adviseSeeds(), "five seeds")
 	c.runsBySide[0][1].Info.Seed++
 	expect.Says(t, "two seeds", c.adviseSeeds(), "trace.spread")

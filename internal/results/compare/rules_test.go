@@ -20,9 +20,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// folder opens a run with some members of run.json and summary.json. rows are the lines of per_request.csv, whose
+// runFromRows opens a run with some members of run.json and summary.json. rows are the lines of per_request.csv, whose
 // requests are numbered. Its counts are those of the rows, unless the summary has its own.
-func folder(t *testing.T, info, summary string, rows ...string) *runs.Run {
+func runFromRows(t *testing.T, info, summary string, rows ...string) *runs.Run {
 	t.Helper()
 	var table string
 	completed := 0
@@ -52,7 +52,7 @@ func folder(t *testing.T, info, summary string, rows ...string) *runs.Run {
 	return r
 }
 
-func compared(t *testing.T, base, changed *runs.Run, o Options) *Result {
+func mustCompare(t *testing.T, base, changed *runs.Run, o Options) *Result {
 	t.Helper()
 	r, err := Runs([]*runs.Run{base}, []*runs.Run{changed}, o)
 	expect.NoError(t, err)
@@ -70,32 +70,32 @@ func sidesOf(base, changed *runs.Run) *comparison {
 	return c
 }
 
-// benchmark returns a log of a stated rate, or of none for 0. Its prompts arrive gapMs apart.
-func benchmark(t *testing.T, rate, gapMs float64, prompts ...int) *runs.Run {
+// benchmarkRun returns a log of a stated rate, or of none for 0. Its prompts arrive gapMs apart.
+func benchmarkRun(t *testing.T, rate, gapMs float64, prompts ...int) *runs.Run {
 	rows := []string{"status,arrival_ms,end_ms,input_tokens,ttft_ms,tpot_ms,e2e_ms"}
 	for i, n := range prompts {
 		rows = append(rows, fmt.Sprintf("completed,%v,1e6,%d,100,10,200", gapMs*float64(i), n))
 	}
-	return folder(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"p90_ttft_ms":100`, rows...)
+	return runFromRows(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"p90_ttft_ms":100`, rows...)
 }
 
 func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 	summary := func(tokens int) *runs.Run {
-		return folder(t, `"kind":"live"`, fmt.Sprintf(`"total_input_tokens":%d,"accounting":{"offered":1,"completed":1}`, tokens))
+		return runFromRows(t, `"kind":"live"`, fmt.Sprintf(`"total_input_tokens":%d,"accounting":{"offered":1,"completed":1}`, tokens))
 	}
 	for name, c := range map[string]struct {
 		base, changed *runs.Run
 		want          bool
 	}{
-		"one rate":              {benchmark(t, 2, 1, 5, 6), benchmark(t, 2, 999, 6, 5), true},
-		"another rate":          {benchmark(t, 2, 1, 5, 6), benchmark(t, 4, 1, 5, 6), false},
-		"one stopped earlier":   {benchmark(t, 2, 1, 5, 6), benchmark(t, 2, 1, 5), true},
-		"a failed request":      {benchmark(t, 2, 1, 5, 6), benchmark(t, 2, 1, 0, 5), true},
-		"a length twice":        {benchmark(t, 2, 1, 5, 6), benchmark(t, 2, 1, 5, 5), false},
-		"starts within 100 ms":  {benchmark(t, 0, 1000, 5, 6), benchmark(t, 0, 1100, 5, 6), true},
-		"beyond that":           {benchmark(t, 0, 1000, 5, 6), benchmark(t, 0, 1101, 5, 6), false},
-		"within 1 % of the log": {benchmark(t, 0, 100_000, 5, 6), benchmark(t, 0, 101_000, 5, 6), true},
-		"other prompts":         {benchmark(t, 0, 1000, 5, 6), benchmark(t, 0, 1000, 5, 7), false},
+		"one rate":              {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 999, 6, 5), true},
+		"another rate":          {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 4, 1, 5, 6), false},
+		"one stopped earlier":   {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5), true},
+		"a failed request":      {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 0, 5), true},
+		"a length twice":        {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5, 5), false},
+		"starts within 100 ms":  {benchmarkRun(t, 0, 1000, 5, 6), benchmarkRun(t, 0, 1100, 5, 6), true},
+		"beyond that":           {benchmarkRun(t, 0, 1000, 5, 6), benchmarkRun(t, 0, 1101, 5, 6), false},
+		"within 1 % of the log": {benchmarkRun(t, 0, 100_000, 5, 6), benchmarkRun(t, 0, 101_000, 5, 6), true},
+		"other prompts":         {benchmarkRun(t, 0, 1000, 5, 6), benchmarkRun(t, 0, 1000, 5, 7), false},
 		"means within 1 %":      {summary(1000), summary(1010), true},
 		"means beyond it":       {summary(1000), summary(1011), false},
 	} {
@@ -103,16 +103,16 @@ func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 		expect.Same(t, name, all[0].hasPromptsOf(all[1]), c.want)
 	}
 	gated := Options{Gates: []Gate{{"p90_ttft", 0.05}}}
-	r := compared(t, benchmark(t, 2, 1, 5, 6), benchmark(t, 2, 1, 5, 6), gated)
+	r := mustCompare(t, benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5, 6), gated)
 	expect.Says(t, "the same work", fmt.Sprint(r.SameWork, r.NoVerdict), "true*measure each side five times")
-	r = compared(t, benchmark(t, 2, 1, 5, 6), benchmark(t, 4, 1, 5, 6), gated)
+	r = mustCompare(t, benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 4, 1, 5, 6), gated)
 	expect.Says(t, "other loads", fmt.Sprint(r.SameWork, r.NoVerdict), "false*from one of the traffic")
 }
 
 func TestBenchmarksAreComparedLoadByLoad(t *testing.T) {
 	at := func(rates ...float64) (list []*runs.Run) {
 		for _, rate := range rates {
-			list = append(list, benchmark(t, rate, 1, 5))
+			list = append(list, benchmarkRun(t, rate, 1, 5))
 		}
 		return list
 	}
@@ -124,7 +124,7 @@ func TestBenchmarksAreComparedLoadByLoad(t *testing.T) {
 	expect.Same(t, "none in common", errors.Is(err, ErrNoCommonLoad), true)
 
 	simulated := func(seed, instances int) *runs.Run {
-		return folder(t, fmt.Sprintf(`"config":{"seed":%d,"cluster":{"num_instances":%d}}`, seed, instances), "")
+		return runFromRows(t, fmt.Sprintf(`"config":{"seed":%d,"cluster":{"num_instances":%d}}`, seed, instances), "")
 	}
 	expect.Same(t, "systems", fmt.Sprint(sameSystem(simulated(1, 2), simulated(2, 2)), sameSystem(simulated(1, 2), simulated(1, 3))), "true false")
 }
@@ -136,11 +136,11 @@ func TestLogsMixLoadsBeyondWhatRepeatsVary(t *testing.T) {
 		want  bool
 	}{{nil, 5, false}, {nil, 5.1, true}, {[]string{"status", "completed"}, 16, false}, {[]string{"status", "completed"}, 0.9, true}} {
 		log := func(rate float64) *runs.Run {
-			return folder(t, `"kind":"live"`, fmt.Sprint(`"request_throughput_rps":`, rate), c.rows...)
+			return runFromRows(t, `"kind":"live"`, fmt.Sprint(`"request_throughput_rps":`, rate), c.rows...)
 		}
 		expect.Same(t, c, mixesLoads(sidesOf(log(4), log(c.other)).allRuns), c.want)
 	}
-	r := &comparedRun{Run: folder(t, `"kind":"live"`, `"total_output_tokens":30,"per_instance":[{},{}],"per_class":[{"name":"a","requests":1}]`, "status,input_tokens", "completed,5", "completed,5")}
+	r := &comparedRun{Run: runFromRows(t, `"kind":"live"`, `"total_output_tokens":30,"per_instance":[{},{}],"per_class":[{"name":"a","requests":1}]`, "status,input_tokens", "completed,5", "completed,5")}
 	expect.Same(t, "traffic", r.trafficFacts(), "[{median prompt tokens 5} {p99 prompt tokens 5} {mean output tokens 15} {servers 2} {classes a 50 %}]")
 }
 
@@ -150,7 +150,7 @@ func TestPromptsThatAreFasterThanTheirTPOTExplainsMayBeCached(t *testing.T) {
 		summary, want  string
 	}{{49, 10, "", "new side"}, {50, 10, "", ""}, {49, 20, "", "new side"}, {25, 5, "", ""}, {24, 5, "", "new side"}, {201, 10, "", "base side"}, {1, 10, `"` + cacheHitRatioPath + `":0`, ""}} {
 		log := func(ttftMs, tpotMs float64) *runs.Run {
-			return folder(t, `"kind":"live"`, c.summary, "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%v,%v", ttftMs, tpotMs))
+			return runFromRows(t, `"kind":"live"`, c.summary, "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%v,%v", ttftMs, tpotMs))
 		}
 		sides := sidesOf(log(100, 10), log(c.ttftMs, c.tpotMs))
 		sides.warnOfWarmCache()
@@ -164,19 +164,19 @@ func TestAStreamFrozeIfItPausedASecondAndFiveTimesAsLong(t *testing.T) {
 		verdict       Verdict
 		want          string
 	}{{200, 1000, "", "new side"}, {201, 1000, "", ""}, {1, 999, "", ""}, {1, 1000, Slower, ""}, {1000, 1, Slower, "base side"}, {1000, 1, Faster, ""}} {
-		sides := sidesOf(folder(t, "", fmt.Sprint(`"max_itl_ms":`, c.baseMs)), folder(t, "", fmt.Sprint(`"max_itl_ms":`, c.newMs)))
+		sides := sidesOf(runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.baseMs)), runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.newMs)))
 		sides.Figures = []Figure{{Estimate: Estimate{Verdict: c.verdict}}}
 		sides.warnOfPauses()
 		expect.Says(t, c, strings.Trim(fmt.Sprint(sides.Findings), "[]"), c.want)
 	}
-	sides := sidesOf(folder(t, "", ""), folder(t, `"kind":"live","config":{"cache_salt":"task"}`, ""))
+	sides := sidesOf(runFromRows(t, "", ""), runFromRows(t, `"kind":"live","config":{"cache_salt":"task"}`, ""))
 	sides.warnOfSalt()
 	expect.Says(t, "salt", sides.Findings, "share cached prefixes in base, but in new")
 }
 
 func TestAFindingOfSomeRunsSaysInHowManyItWasFound(t *testing.T) {
 	with := func(findings string) *runs.Run {
-		return folder(t, "", `"findings":[{"code":"overload","text":"All."}`+findings+`]`)
+		return runFromRows(t, "", `"findings":[{"code":"overload","text":"All."}`+findings+`]`)
 	}
 	some := `,{"code":"rejected","text":"Some."}`
 	found := FindingsOf([]*runs.Run{with(""), with(some), with(some)})
@@ -202,18 +202,18 @@ func TestGatesReadTheirFigureAndLimit(t *testing.T) {
 
 func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 	attaining := func(chat float64) *runs.Run {
-		return folder(t, "", fmt.Sprintf(
+		return runFromRows(t, "", fmt.Sprintf(
 			`"sla":{"ttft_ms":1},"measured":{"calls":10,"good":9},"per_class":[{"name":"chat","attainment":%v,"measured":{"calls":5},"p90_ttft_ms":8}]`, chat))
 	}
 	for chat, want := range map[float64]string{0.45: "[]", 0.4: "[attainment of the class chat is lower: −20.0 %, limit 10 %]"} {
-		expect.Same(t, chat, compared(t, attaining(0.5), attaining(chat), Options{Gates: []Gate{{attainmentKey, 0.1}}}).Regressions, want)
+		expect.Same(t, chat, mustCompare(t, attaining(0.5), attaining(chat), Options{Gates: []Gate{{attainmentKey, 0.1}}}).Regressions, want)
 	}
 	recorded := func(hits float64) *runs.Run {
-		r := folder(t, `"traces":[{"digest":"a"}]`, `"`+cacheHitRatioPath+`":0.5`)
+		r := runFromRows(t, `"traces":[{"digest":"a"}]`, `"`+cacheHitRatioPath+`":0.5`)
 		r.Info.Traces[0].RecordedHitRatio = &hits
 		return r
 	}
-	expect.Says(t, "recorded hits", compared(t, recorded(0.8), recorded(0.4), Options{Gates: []Gate{{cacheHitRatioKey, 0.1}}}).Regressions, "on the recorded server: 80 % → 40 %")
+	expect.Says(t, "recorded hits", mustCompare(t, recorded(0.8), recorded(0.4), Options{Gates: []Gate{{cacheHitRatioKey, 0.1}}}).Regressions, "on the recorded server: 80 % → 40 %")
 }
 
 func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
@@ -225,9 +225,9 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 	}
 	const info = `"config":{"cluster":{"buckets":[{"input_length_max":100},{}]}}`
 	const header = "status,arrival_ms,end_ms,bucket,input_tokens,ttft_ms"
-	base := folder(t, info, `"sla":{"ttft_ms":30},"per_bucket":[{"name":"a"},{"name":"b"}],"measured":{"calls":3,"good":2}`,
+	base := runFromRows(t, info, `"sla":{"ttft_ms":30},"per_bucket":[{"name":"a"},{"name":"b"}],"measured":{"calls":3,"good":2}`,
 		header, "completed,0,1,a,100,10", "completed,1,2,b,101,30", "completed,2,3,a,300,50")
-	changed := folder(t, info, `"sla":{"ttft_ms":30},"measured":{"calls":3,"lost":1,"good":1}`, header, "completed,0,1,x,100,20", "completed,1,2,x,101,31", "failed,2,3,x,300,")
+	changed := runFromRows(t, info, `"sla":{"ttft_ms":30},"measured":{"calls":3,"lost":1,"good":1}`, header, "completed,0,1,x,100,20", "completed,1,2,x,101,31", "failed,2,3,x,300,")
 	for _, c := range []struct {
 		by   Grouping
 		want string
@@ -237,7 +237,7 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 		{Grouping{ByBucket: true}, "bucket a of base: 2→2 0→1 30→+Inf 0.5→0.5; bucket b of base: 1→1 0→0 30→31 1→0; "},
 	} {
 		got := ""
-		for _, g := range compared(t, base, changed, Options{By: c.by, Primary: []string{"mean_ttft"}}).Groups {
+		for _, g := range mustCompare(t, base, changed, Options{By: c.by, Primary: []string{"mean_ttft"}}).Groups {
 			got += g.Name + ":"
 			for _, f := range g.Figures {
 				if !strings.HasPrefix(f.Key, "p90") {
@@ -253,7 +253,7 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 }
 
 func TestAWindowCoversTheCallsThatWereDueInIt(t *testing.T) {
-	r := &comparedRun{Run: folder(t, `"config":{"metrics":{"window_s":1}}`, `"measured":{"windowed":true,"start_ms":1000,"end_ms":2000,"calls":6,"lost":4}`,
+	r := &comparedRun{Run: runFromRows(t, `"config":{"metrics":{"window_s":1}}`, `"measured":{"windowed":true,"start_ms":1000,"end_ms":2000,"calls":6,"lost":4}`,
 		"status,arrival_ms,end_ms",
 		"completed,700,1000", "failed,799,1000", "completed,800,1001", "failed,800,1000", "unfinished,1699,2000", "unfinished,1700,2000",
 		"failed,1998,1999", "completed,1999,2000", "failed,2001,9000")}
@@ -270,19 +270,19 @@ func TestASideDidLessIfItLeftMoreCallsOrTokens(t *testing.T) {
 	const header = "status,input_tokens,output_tokens,requested_output_tokens"
 	whole := "completed,10,5,5"
 	for want, c := range map[string][2]*runs.Run{
-		"": {folder(t, "", "", header, whole, "failed,10,0,5"), folder(t, "", "", header, whole, whole, "failed,10,0,5", "failed,10,0,5")},
-		"lost or cut short 1 of 2 calls, against 0": {folder(t, "", "", header, whole, whole), folder(t, "", "", header, whole, "failed,10,0,5")},
-		"left 25 tokens unserved, against 15":       {folder(t, "", "", header, whole, "failed,10,0,5"), folder(t, "", "", header, whole, "failed,20,0,5")},
-		"left 2 tokens unserved, against 0":         {folder(t, "", "", header, whole), folder(t, "", "", header, "completed,10,3,5")},
+		"": {runFromRows(t, "", "", header, whole, "failed,10,0,5"), runFromRows(t, "", "", header, whole, whole, "failed,10,0,5", "failed,10,0,5")},
+		"lost or cut short 1 of 2 calls, against 0": {runFromRows(t, "", "", header, whole, whole), runFromRows(t, "", "", header, whole, "failed,10,0,5")},
+		"left 25 tokens unserved, against 15":       {runFromRows(t, "", "", header, whole, "failed,10,0,5"), runFromRows(t, "", "", header, whole, "failed,20,0,5")},
+		"left 2 tokens unserved, against 0":         {runFromRows(t, "", "", header, whole), runFromRows(t, "", "", header, "completed,10,3,5")},
 		"rejected or failed 3 calls in the whole run, against 0": {
-			folder(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":0,"failed":0}`), folder(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":2,"failed":1}`)},
+			runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":0,"failed":0}`), runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":2,"failed":1}`)},
 	} {
 		sides := sidesOf(c[0], c[1])
 		sides.noteLessWork()
 		expect.Same(t, "new", sides.New.LessWork, want)
 		expect.Same(t, "base", sides.Base.LessWork, "")
 	}
-	r := compared(t, folder(t, "", "", header, whole, whole), folder(t, "", "", header, "completed,11,4,4"), Options{})
+	r := mustCompare(t, runFromRows(t, "", "", header, whole, whole), runFromRows(t, "", "", header, "completed,11,4,4"), Options{})
 	expect.Says(t, "given fewer", fmt.Sprint(r.New.LessWork, r.Work, r.Method), "was given 1 calls, against 2*{requests with other token counts 0 1}*side_by_side")
 }
 
@@ -301,7 +301,7 @@ func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
 		{`"kind":"live"`, "lag_ms", "1", detailNone, PartMeans{1, 0, 0, 0, 0, 0, 0, 0, 999}},
 	} {
 		row := "completed,1000," + c.row
-		r := folder(t, c.info, "", "status,e2e_ms,"+c.header, row, row)
+		r := runFromRows(t, c.info, "", "status,e2e_ms,"+c.header, row, row)
 		expect.Same(t, c.header, DetailOf(r), c.detail)
 		expect.Same(t, c.header, SplitLatency(r, c.detail, []int32{0, 1}), c.want)
 	}
@@ -313,11 +313,11 @@ func TestTheSameRequestsArePairedByTheirE2E(t *testing.T) {
 		for _, one := range ms {
 			rows = append(rows, cmp.Or(map[string]string{"": "failed,"}[one], "completed,"+one))
 		}
-		return folder(t, "", "", rows...)
+		return runFromRows(t, "", "", rows...)
 	}
 	base := with("10", "30", "30", "20", "99")
 	expect.Same(t, "the slowest", Slowest(base, 0.01, 0.4, 0.6), [][]int32{{4}, {4, 1}, {4, 1, 2}})
-	r := compared(t, base, with("15", "30", "28", "40", ""), Options{})
+	r := mustCompare(t, base, with("15", "30", "28", "40", ""), Options{})
 	expect.Same(t, "pairs", *r.Pairs, Pairs{Slower: 2, Faster: 1, Equal: 1, P5: -2, P50: 5, P95: 20, Lost: []Pair{{"r4", 20, 40}, {"r1", 10, 15}}})
 	total := r.Parts.Total
 	expect.Same(t, "means of those that completed in both", []float64{total.Base, total.New, total.SlowestBase, total.SlowestNew}, []float64{22.5, 28.25, 99, 40})
@@ -325,7 +325,7 @@ func TestTheSameRequestsArePairedByTheirE2E(t *testing.T) {
 
 func TestRecordedWaitsAreNamedIfTheyChangeAMakespanByOnePercent(t *testing.T) {
 	tasks := func(waitMs, toolsMs float64) *runs.Run {
-		return folder(t, "", fmt.Sprintf(`"tasks":{"mean_waiting_ms":%v,"mean_in_tools_ms":%v,"mean_in_model_ms":500}`, waitMs, toolsMs))
+		return runFromRows(t, "", fmt.Sprintf(`"tasks":{"mean_waiting_ms":%v,"mean_in_tools_ms":%v,"mean_in_model_ms":500}`, waitMs, toolsMs))
 	}
 	expect.Says(t, "10 of 1,000 ms", sidesOf(tasks(200, 300), tasks(204, 294)).recordedTimeNote(), "")
 	expect.Says(t, "11", sidesOf(tasks(200, 300), tasks(205, 294)).recordedTimeNote(), "200 ms → 205 ms in recorded waits, 300 ms → 294 ms with only tools running")
@@ -337,7 +337,7 @@ func TestTotalsSumCallsAndTools(t *testing.T) {
 	totals, err := TotalsOfRecording(trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{call, tool, call, tool}}))
 	expect.NoError(t, err)
 	expect.Same(t, "a recording", totals, Totals{Turns: 2, InputTokens: 10, OutputTokens: 4, ToolCalls: 2, ModelMs: 60, ToolMs: 14})
-	totals, err = TotalsOfRun(folder(t, "", "", "status,first_admit_ms,last_token_ms", "completed,10,40", "failed,0,99", "completed,5,6").Dir)
+	totals, err = TotalsOfRun(runFromRows(t, "", "", "status,first_admit_ms,last_token_ms", "completed,10,40", "failed,0,99", "completed,5,6").Dir)
 	expect.NoError(t, err)
 	expect.Same(t, "a run", fmt.Sprint(totals.Turns, totals.ModelMs), "2 31")
 	_, err = CompareVariation(make([]Totals, 2), make([]Totals, 1))
@@ -357,7 +357,7 @@ func TestAVerdictFollowsTheDirectionOfItsFigure(t *testing.T) {
 		}
 	}
 	for p, want := range map[string]string{"": "p90_e2e", "p95": "p95_e2e"} {
-		r := compared(t, folder(t, "", ""), folder(t, "", ""), Options{Percentile: p})
+		r := mustCompare(t, runFromRows(t, "", ""), runFromRows(t, "", ""), Options{Percentile: p})
 		expect.Same(t, "the first primary figure", r.Figures[0].Key, want)
 	}
 }

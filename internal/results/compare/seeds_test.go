@@ -10,23 +10,23 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// days returns a run for each factor, on a trace of its own. The traces differ by more than any factor.
-func days(factors ...float64) (side []fixture) {
+// fixturesPerDay returns a run for each factor, on a trace of its own. The traces differ by more than any factor.
+func fixturesPerDay(factors ...float64) (side []runFixture) {
 	for i, factor := range factors {
-		side = append(side, fixture{digest: fmt.Sprint("day", i), requests: 20 + i, scale: factor * float64(1+i)})
+		side = append(side, runFixture{digest: fmt.Sprint("day", i), requests: 20 + i, scale: factor * float64(1+i)})
 	}
 	return side
 }
 
-// seeds returns a run for each factor, on one trace with a seed of its own.
-func seeds(factors ...float64) (side []fixture) {
+// fixturesPerSeed returns a run for each factor, on one trace with a seed of its own.
+func fixturesPerSeed(factors ...float64) (side []runFixture) {
 	for i, factor := range factors {
-		side = append(side, fixture{seed: 1 + i, scale: factor})
+		side = append(side, runFixture{seed: 1 + i, scale: factor})
 	}
 	return side
 }
 
-func reversed(side []fixture) []fixture {
+func reversedFixtures(side []runFixture) []runFixture {
 	side = slices.Clone(side)
 	slices.Reverse(side)
 	return side
@@ -34,12 +34,12 @@ func reversed(side []fixture) []fixture {
 
 func TestRunsThatPairUpAreSamples(t *testing.T) {
 	type want = map[string]string
-	base := days(1, 1, 1, 1, 1)
-	slower := days(1.1, 1.2, 1.15, 1.05, 1.12)
+	base := fixturesPerDay(1, 1, 1, 1, 1)
+	slower := fixturesPerDay(1.1, 1.2, 1.15, 1.05, 1.12)
 	// The logarithms of the factors have a mean of 0.11590 and a standard error of 0.02227, and t(4) is 2.776.
 	interval := want{"method": "paired", "same_work": "true", "changed": "[]", "pairing": `{"samples":5,"of":"traces"}`, "base.offered": "110",
 		"ttft.ratio_low": "1.0555", "ttft.ratio_high": "1.1944", "ttft.verdict": "slower", "gpu_hours.ratio_high": "1.1944"}
-	twice := func(side []fixture) (all []fixture) {
+	twice := func(side []runFixture) (all []runFixture) {
 		for _, f := range side {
 			again := f
 			again.seed = 7
@@ -47,7 +47,7 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 		}
 		return all
 	}
-	failing := func(side []fixture, runs int) []fixture {
+	failing := func(side []runFixture, runs int) []runFixture {
 		side = slices.Clone(side)
 		for i := range runs {
 			side[i].failed = 10
@@ -55,21 +55,21 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 		return side
 	}
 	for name, c := range map[string]struct {
-		base, new []fixture
+		base, new []runFixture
 		options   Options
 		want      want
 	}{
 		"five traces":            {base, slower, Options{}, interval},
-		"in another order":       {base, reversed(slower), Options{}, interval},
+		"in another order":       {base, reversedFixtures(slower), Options{}, interval},
 		"cost as primary":        {slower, base, Options{Primary: []string{gpuHoursKey}}, want{"gpu_hours.verdict": "cheaper"}},
-		"equal in each pair":     {base, reversed(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
-		"mixed":                  {base, days(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
-		"seeds of one trace":     {seeds(1, 2, 3), seeds(1.1, 2.21, 3.3), Options{}, want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"}},
-		"seeds without effect":   {seeds(1, 1, 1), seeds(1.1, 1.1, 1.1), Options{}, want{"method": "stretches"}},
+		"equal in each pair":     {base, reversedFixtures(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
+		"mixed":                  {base, fixturesPerDay(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
+		"seeds of one trace":     {fixturesPerSeed(1, 2, 3), fixturesPerSeed(1.1, 2.21, 3.3), Options{}, want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"}},
+		"seeds without effect":   {fixturesPerSeed(1, 1, 1), fixturesPerSeed(1.1, 1.1, 1.1), Options{}, want{"method": "stretches"}},
 		"seeds add no traces":    {twice(base), twice(slower), Options{}, want{"pairing.samples": "5", "ttft.ratio_low": "1.0555"}},
 		"two pairs":              {base[:2], slower[:2], Options{}, want{"no_verdict": "2 traces are too few", "ttft.ratio_low": "0.66", "ttft.[verdict]": "[]"}},
 		"a run without partner":  {base, slower[:4], Options{}, want{"method": "side_by_side", "no_verdict": "no new run has the trace and seed of 005"}},
-		"a run twice":            {append(days(1), base...), slower, Options{}, want{"no_verdict": "001 and 002 have the same trace and seed"}},
+		"a run twice":            {append(fixturesPerDay(1), base...), slower, Options{}, want{"no_verdict": "001 and 002 have the same trace and seed"}},
 		"one pair loses calls":   {base, failing(base, 1), Options{}, want{"same_work": "false", "ttft.[ratio_low,verdict,reason]": `[null,"lost calls make it infinite`}},
 		"every pair loses calls": {base, failing(base, 5), Options{}, want{"ttft.verdict": "slower"}},
 		"one run":                {base[:1], slower[:1], Options{}, want{"no_verdict": "intervals need 200; run both sides with five seeds"}},

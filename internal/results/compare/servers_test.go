@@ -11,7 +11,7 @@ import (
 
 func TestChangesNameWhatTheServersReported(t *testing.T) {
 	replay := func(caching, blocks, radix string) []*runs.Run {
-		r := fixture{live: true}.open(t)
+		r := runFixture{live: true}.open(t)
 		text := "time_ms,target,name,labels,value\n" +
 			`0,u,reprise:server_config_info,"disable_radix_cache=""` + radix + `""",1` + "\n" +
 			`0,u,vllm:cache_config_info,"block_size=""16"",enable_prefix_caching=""` + caching + `"",engine=""` + blocks + `"",num_gpu_blocks=""` + blocks + `""",1` + "\n"
@@ -37,9 +37,9 @@ func TestChangesNameWhatTheServersReported(t *testing.T) {
 
 func TestChangesNameTheContextLength(t *testing.T) {
 	replay := func(tokens string) *runs.Run {
-		return folder(t, `"kind":"live","live":{"targets":[{"max_model_len":`+tokens+`}]}`, "")
+		return runFromRows(t, `"kind":"live","live":{"targets":[{"max_model_len":`+tokens+`}]}`, "")
 	}
-	got := compared(t, replay("1024"), replay("512"), Options{}).Changed
+	got := mustCompare(t, replay("1024"), replay("512"), Options{}).Changed
 	if want := []Difference{{"context length", "1,024", "512"}}; !slices.Equal(got, want) {
 		t.Errorf("changed %v, want %v", got, want)
 	}

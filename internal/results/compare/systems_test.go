@@ -13,7 +13,7 @@ func recordingsWithHits(t *testing.T, kind string, hits ...float64) (list []*run
 	for _, ratio := range hits {
 		info := fmt.Sprintf(`"kind":%q,"traces":[{"digest":"%v","recording":true}]`, kind, ratio)
 		summary := fmt.Sprintf(`"total_input_tokens":1000,%q:%v`, cacheHitRatioPath, ratio)
-		list = append(list, folder(t, info, summary, "status,arrival_ms,end_ms,input_tokens", fmt.Sprintf("completed,%v,1e6,1000", 1e5*ratio)))
+		list = append(list, runFromRows(t, info, summary, "status,arrival_ms,end_ms,input_tokens", fmt.Sprintf("completed,%v,1e6,1000", 1e5*ratio)))
 	}
 	return list
 }
@@ -38,7 +38,7 @@ func TestBenchmarksOfOneLoadAreNamedAndOrderedByTheirLengths(t *testing.T) {
 	side := func() (list []*runs.Run) {
 		for _, tokens := range []int{16000, 1000} {
 			summary := fmt.Sprintf(`"total_input_tokens":%d,"total_output_tokens":9,"accounting":{"offered":1,"completed":1}`, tokens)
-			list = append(list, folder(t, `"kind":"live","config":{"arrival":{"concurrency":8}}`, summary))
+			list = append(list, runFromRows(t, `"kind":"live","config":{"arrival":{"concurrency":8}}`, summary))
 		}
 		return list
 	}

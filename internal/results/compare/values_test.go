@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func covered(r *runs.Run) *comparedRun { return sidesOf(r, r).allRuns[0] }
+func comparedRunOf(r *runs.Run) *comparedRun { return sidesOf(r, r).allRuns[0] }
 
 func TestAmountsArePerRequestOrPerTask(t *testing.T) {
 	const totals = `"total_input_tokens":80,"total_output_tokens":40,"accounting":{"offered":4,"completed":4}`
@@ -33,7 +33,7 @@ func TestAmountsArePerRequestOrPerTask(t *testing.T) {
 		{modelTimeKey, PerTask, `,"mean_in_model_ms":7`, 7},
 		{modelTimeKey, PerTask, `,"mean_in_model_ms":0`, 30 / 2},
 	} {
-		r := folder(t, `"traces":[{}]`, totals+`,"tasks":{"released":2`+c.tasks+"}",
+		r := runFromRows(t, `"traces":[{}]`, totals+`,"tasks":{"released":2`+c.tasks+"}",
 			"status,arrival_ms,end_ms", "completed,10,40", "completed,40,40", "completed,40,40", "completed,40,40")
 		r.Info.Traces[0].OtherChoiceShare = 0.5
 		sides := sidesOf(r, r)
@@ -69,7 +69,7 @@ func TestCutTasksDoNotLowerTheAmountsPerTask(t *testing.T) {
 	} {
 		summary := fmt.Sprintf(`"total_input_tokens":360,"total_output_tokens":36,%q:0.25,"tasks":{"released":2%s}`,
 			cacheHitRatioPath, c.profile)
-		r := folder(t, "", summary, "status,arrival_ms,end_ms", "completed,0,1", "completed,1,3", "completed,0,0.6")
+		r := runFromRows(t, "", summary, "status,arrival_ms,end_ms", "completed,0,1", "completed,1,3", "completed,0,0.6")
 		expect.NoError(t, os.WriteFile(r.Path(rundir.TasksFile), []byte(header+c.tasks), 0o666))
 		sides := sidesOf(r, r)
 		sides.Unit = PerTask
@@ -88,7 +88,7 @@ func TestCutTasksDoNotLowerTheAmountsPerTask(t *testing.T) {
 }
 
 func TestRatesCoverTheWindowAndAttainmentTheLostCallsToo(t *testing.T) {
-	r := covered(folder(t, "", `"sla":{"ttft_ms":10},"measured":{"windowed":true,"start_ms":1000,"end_ms":1100,"calls":5,"lost":3}`,
+	r := comparedRunOf(runFromRows(t, "", `"sla":{"ttft_ms":10},"measured":{"windowed":true,"start_ms":1000,"end_ms":1100,"calls":5,"lost":3}`,
 		"status,arrival_ms,end_ms,ttft_ms,input_tokens,cached_tokens,output_tokens",
 		"completed,0,500,1,99,99,99", "completed,1000,1020,10,30,10,7", "completed,1030,1060,11,10,0,3", "failed,1070,1080,,99,99,99"))
 	r.figureValues = map[figureVariant]stats.Resampled{}
@@ -100,7 +100,7 @@ func TestRatesCoverTheWindowAndAttainmentTheLostCallsToo(t *testing.T) {
 
 func TestARequestIsGoodIfItIsWholeAndWithinEveryBound(t *testing.T) {
 	for clipped, want := range []string{"[true false false false true false]", "[true false false false false false]"} {
-		r := covered(folder(t, "", fmt.Sprintf(`"sla":{"ttft_ms":1,"itl_ms":2,"e2e_ms":3},"measured":{"calls":6,"clipped":%d}`, clipped),
+		r := comparedRunOf(runFromRows(t, "", fmt.Sprintf(`"sla":{"ttft_ms":1,"itl_ms":2,"e2e_ms":3},"measured":{"calls":6,"clipped":%d}`, clipped),
 			"status,ttft_ms,tpot_ms,e2e_ms,output_tokens,requested_output_tokens",
 			"completed,1,2,3,5,5", "completed,2,2,3,5,5", "completed,1,3,3,5,5", "completed,1,2,4,5,5", "completed,1,2,3,4,5", "failed,1,2,3,5,5"))
 		expect.Same(t, clipped, r.meetsSLOByRow(), want)
@@ -118,7 +118,7 @@ func TestLostCallsCountInAPercentileWithOrWithoutARow(t *testing.T) {
 		{`"calls":1,"lost":1`, []string{"failed,"}, inf},
 		{`"calls":2,"lost":1`, []string{"failed,", "completed,"}, math.NaN()},
 	} {
-		r := covered(folder(t, "", `"measured":{`+c.measured+"}", append([]string{"status,ttft_ms"}, c.rows...)...))
+		r := comparedRunOf(runFromRows(t, "", `"measured":{`+c.measured+"}", append([]string{"status,ttft_ms"}, c.rows...)...))
 		median := (&stats.Bootstrap{}).Quantile(r.latencySample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
 		expect.Same(t, c, median.All, c.want)
 	}
@@ -131,35 +131,35 @@ func TestATaskThatTheEndCutOffHasNoMakespan(t *testing.T) {
 		{profile + `"measured":{"calls":3,"lost":2}`, "[50 +Inf NaN]"},
 		{`"measured":{"calls":3,"lost":2}`, "[50 +Inf +Inf]"},
 	} {
-		r := covered(folder(t, "", c.summary, "status,arrival_ms,end_ms", "completed,0,50", "failed,0,10", "unfinished,50,100"))
+		r := comparedRunOf(runFromRows(t, "", c.summary, "status,arrival_ms,end_ms", "completed,0,50", "failed,0,10", "unfinished,50,100"))
 		r.tasks = []runs.Task{{Completed: true, MakespanMs: 50}, {FirstRow: 1}, {FirstRow: 2}}
 		expect.Same(t, c.summary, r.makespans(inf), c.want)
 	}
 	for lost, want := range []string{"[NaN]", "[+Inf]"} { // its next call was never sent
-		r := covered(folder(t, "", fmt.Sprintf(`"measured":{"calls":2,"lost":%d}`, lost), "status,arrival_ms,end_ms", "completed,0,50"))
+		r := comparedRunOf(runFromRows(t, "", fmt.Sprintf(`"measured":{"calls":2,"lost":%d}`, lost), "status,arrival_ms,end_ms", "completed,0,50"))
 		r.tasks = []runs.Task{{}}
 		expect.Same(t, lost, r.makespans(inf), want)
 	}
 }
 
 func TestCallsAtTheEdgesOfARunAreLost(t *testing.T) {
-	r := covered(folder(t, "", "", "status,arrival_ms,end_ms", "rejected,0,0", "completed,1,2"))
+	r := comparedRunOf(runFromRows(t, "", "", "status,arrival_ms,end_ms", "rejected,0,0", "completed,1,2"))
 	expect.Same(t, "at once, without a warm-up", r.lostByRow, "[true false]")
-	r = covered(folder(t, `"config":{"metrics":{"window_s":1}}`, "", "status,arrival_ms,end_ms", "completed,1,2", "failed,1000,1500"))
+	r = comparedRunOf(runFromRows(t, `"config":{"metrics":{"window_s":1}}`, "", "status,arrival_ms,end_ms", "completed,1,2", "failed,1000,1500"))
 	expect.Same(t, "on the window's end", r.lostByRow, "[false true]")
 }
 
 func TestTheEffortOfASideIsTheMeanOfItsRuns(t *testing.T) {
 	const header = "status,input_tokens,output_tokens,requested_output_tokens"
-	first := folder(t, "", `"measured":{"calls":3,"lost":1,"clipped":1},"accounting":{"offered":3,"rejected":2,"failed":1}`,
+	first := runFromRows(t, "", `"measured":{"calls":3,"lost":1,"clipped":1},"accounting":{"offered":3,"rejected":2,"failed":1}`,
 		header, "completed,10,5,5", "completed,20,2,6", "failed,30,0,7")
-	second := folder(t, "", `"measured":{"calls":1},"accounting":{"offered":1,"rejected":0,"failed":0}`, header, "completed,1,1,1")
+	second := runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":1,"rejected":0,"failed":0}`, header, "completed,1,1,1")
 	want := sideShortfalls{calls: shortfall{2.0 / 2, 4.0 / 2}, tokens: shortfall{(4 + 37) / 2.0, (15 + 26 + 37 + 2) / 2.0}, rejectedOrFailed: shortfall{3.0 / 2, 4.0 / 2}}
 	expect.Same(t, "effort", shortfallsOf(sidesOf(first, second).allRuns), want)
 
 	for level, want := range []float64{37, 4 + 37} { // at level 0 the model chooses the lengths
 		first.Info.Live = &rundir.Live{Level: level}
-		expect.Same(t, level, shortfallsOf([]*comparedRun{covered(first)}).tokens.missed, want)
+		expect.Same(t, level, shortfallsOf([]*comparedRun{comparedRunOf(first)}).tokens.missed, want)
 	}
 	expect.Same(t, "a larger share of as many", shortfall{2, 4}.exceeds(shortfall{2, 8}), false)
 	expect.Same(t, "none of none", shortfall{}.exceeds(shortfall{}), false)
@@ -178,7 +178,7 @@ func TestFailuresIgnoreExcusesLostCallsButNoMissingTasks(t *testing.T) {
 		{FailuresAuto, workOverlap{fewerCalls: "did less", onlyTasks: true}, "--failures ignore lets that side win"},
 		{FailuresIgnore, workOverlap{fewerCalls: "did less", onlyTasks: true}, "check that the tasks still do their job"},
 	} {
-		sides := bare(1)
+		sides := bareComparison(1)
 		sides.options.Failures, sides.overlap = c.failures, c.shared
 		sides.New.LessWork = "did less"
 		sides.warnOfLessWork()
@@ -194,7 +194,7 @@ func TestClassesAndGroupsAverageLatenciesGeometricallyAndCountsPlainly(t *testin
 	expect.Near(t, "its attainment", classMean(entries, &share.Measure), 0.25)
 
 	const header = "status,input_tokens,ttft_ms"
-	c := sidesOf(folder(t, "", "", header, "completed,9,1"), folder(t, "", `"measured":{"calls":4,"good":0}`, header, "completed,9,1", "completed,9,1", "completed,9,1", "completed,9,13"))
+	c := sidesOf(runFromRows(t, "", "", header, "completed,9,1"), runFromRows(t, "", `"measured":{"calls":4,"good":0}`, header, "completed,9,1", "completed,9,1", "completed,9,1", "completed,9,13"))
 	c.allRuns = append(c.allRuns, &comparedRun{Run: c.allRuns[1].Run, requestCoverage: c.allRuns[1].requestCoverage})
 	c.options.By.ByLength = true
 	c.Figures = []Figure{figureOf("mean_ttft", 0, 0), latency, figureOf("p50_ttft", 0, 0), figureOf("p90_itl", 0, 0), share}
@@ -211,14 +211,14 @@ func TestClassesAndGroupsAverageLatenciesGeometricallyAndCountsPlainly(t *testin
 }
 
 func TestGroupsNeedTheRowsOfEveryRun(t *testing.T) {
-	rows := folder(t, "", "", "status,input_tokens", "completed,1")
+	rows := runFromRows(t, "", "", "status,input_tokens", "completed,1")
 	for info, want := range map[string]string{"": "has no per_request.csv", `"kind":"live"`: "Use a detailed result"} {
-		c := sidesOf(folder(t, info, ""), rows)
+		c := sidesOf(runFromRows(t, info, ""), rows)
 		c.options.By.ByLength = true
 		_, err := c.requestGroups()
 		expect.Says(t, info, err, want)
 	}
-	c := sidesOf(rows, folder(t, `"config":{"cluster":{"buckets":[{"input_length_max":0},{"input_length_max":7}]}}`, ""))
+	c := sidesOf(rows, runFromRows(t, `"config":{"cluster":{"buckets":[{"input_length_max":0},{"input_length_max":7}]}}`, ""))
 	names, _ := c.lengthGroups()
 	expect.Same(t, "the limits of the second run", names, "[0 to 7 tokens from 8 tokens]")
 }
@@ -230,7 +230,7 @@ func TestEachPairTakesItsBucketsFromTheSideThatHasSeveral(t *testing.T) {
 		for _, name := range buckets {
 			rows = append(rows, "completed,"+name)
 		}
-		return folder(t, "", summary, rows...)
+		return runFromRows(t, "", summary, rows...)
 	}
 	c := sidesOf(in(`"per_bucket":[{"name":"x"}]`, "x"), in(two, "a"))
 	second := sidesOf(in("", "x", "x"), in(two, "b")).allRuns
@@ -248,7 +248,7 @@ func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
 		for _, one := range ms {
 			rows = append(rows, fmt.Sprint("completed,", one))
 		}
-		return folder(t, "", "", rows...)
+		return runFromRows(t, "", "", rows...)
 	}
 	r, err := Runs([]*runs.Run{taking(10, 30), taking(20, 60)}, []*runs.Run{taking(1, 3, 99)}, Options{})
 	expect.NoError(t, err)
@@ -256,21 +256,21 @@ func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
 	expect.Same(t, "means, and those of the slowest", []float64{total.Base, total.New, total.SlowestBase, total.SlowestNew}, []float64{30, 2, 45, 99})
 	expect.Same(t, "three runs have no pairs", r.Pairs == nil, true)
 
-	pairs := compared(t, taking(10, 10, 10), taking(11, 13, 12, 99), Options{}).Pairs
+	pairs := mustCompare(t, taking(10, 10, 10), taking(11, 13, 12, 99), Options{}).Pairs
 	expect.Same(t, "the largest loss first", pairs.Lost, []Pair{{"r2", 10, 13}, {"r3", 10, 12}, {"r1", 10, 11}})
-	pairs = compared(t, taking(30, 10), taking(35, 20), Options{}).Pairs
+	pairs = mustCompare(t, taking(30, 10), taking(35, 20), Options{}).Pairs
 	expect.Same(t, "whatever its E2E", pairs.Lost[0].Request, "r2")
 }
 
 func TestTheCoarsestRunDecidesTheDetail(t *testing.T) {
 	const header = "status,e2e_ms,ttft_ms,queue_ms"
-	phases, client := folder(t, "", "", header, "completed,9,1,1", "failed,9,,", "completed,,,"), folder(t, "", "", header, "completed,9,1,")
-	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(folder(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(detailPhases, detailClient, detailNone))
+	phases, client := runFromRows(t, "", "", header, "completed,9,1,1", "failed,9,,", "completed,,,"), runFromRows(t, "", "", header, "completed,9,1,")
+	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(runFromRows(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(detailPhases, detailClient, detailNone))
 
-	live := folder(t, `"kind":"live"`, "", "status,e2e_ms,ttft_ms,lag_ms,router_queue_ms,arrival_ms,submit_ms", "completed,100,30,1,2,0,20")
+	live := runFromRows(t, `"kind":"live"`, "", "status,e2e_ms,ttft_ms,lag_ms,router_queue_ms,arrival_ms,submit_ms", "completed,100,30,1,2,0,20")
 	expect.Same(t, "a client's lag and a policy's wait", SplitLatency(live, detailClient, []int32{0}), PartMeans{partRouting: 3, partOwnPrefill: 27, partDecode: 70})
 	expect.Same(t, "undivided", SplitLatency(live, detailNone, []int32{0}), PartMeans{partRouting: 3, partRest: 97})
-	queued := folder(t, "", "", "status,e2e_ms,ttft_ms,queue_ms", "completed,100,30,5")
+	queued := runFromRows(t, "", "", "status,e2e_ms,ttft_ms,queue_ms", "completed,100,30,5")
 	expect.Same(t, "a queue is no prefill", SplitLatency(queued, detailPhases, []int32{0}), PartMeans{partQueue: 5, partOwnPrefill: 25, partDecode: 70})
 }
 
@@ -286,16 +286,16 @@ func TestVariationIsTheRatioOfTwoCoefficients(t *testing.T) {
 	var totals Totals
 	totals.add(&trace.Node{Details: &trace.Details{}})
 	expect.Same(t, "a call without recorded times", totals.ModelMs, math.NaN())
-	totals, err = TotalsOfRun(folder(t, `"kind":"live"`, "", "status,model_ms,first_admit_ms,last_token_ms", "completed,7,0,99").Dir)
+	totals, err = TotalsOfRun(runFromRows(t, `"kind":"live"`, "", "status,model_ms,first_admit_ms,last_token_ms", "completed,7,0,99").Dir)
 	expect.NoError(t, err)
 	expect.Same(t, "a replay states its model time", totals.ModelMs, 7)
 }
 
-// agents returns a simulation of two tasks with two calls each. The second task takes lastMs.
-func agents(t *testing.T, summary string, lastMs float64, lastStatus string) *runs.Run {
+// twoTaskRun returns a simulation of two tasks with two calls each. The second task takes lastMs.
+func twoTaskRun(t *testing.T, summary string, lastMs float64, lastStatus string) *runs.Run {
 	rows := fmt.Sprintf("request_id,task_id,status,arrival_ms,end_ms,e2e_ms\na,x,completed,0,4,4\nb,x,completed,4,10,6\nc,y,completed,100,101,1\nd,y,%s,101,%v,1\n", lastStatus, 100+lastMs)
 	completed := strings.Count(rows, "completed")
-	dir := folder(t, "", human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":4,"completed":%d}`, completed))).Dir
+	dir := runFromRows(t, "", human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":4,"completed":%d}`, completed))).Dir
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(rows), 0o666))
 	r, err := runs.Open(dir, Columns)
 	expect.NoError(t, err)
@@ -303,7 +303,7 @@ func agents(t *testing.T, summary string, lastMs float64, lastStatus string) *ru
 }
 
 func TestMakespansComeFromTheSummaryOrElseFromTheRows(t *testing.T) {
-	r := compared(t, agents(t, `"tasks":{"p99_makespan_ms":33}`, 30, "completed"), agents(t, "", 70, "completed"), Options{})
+	r := mustCompare(t, twoTaskRun(t, `"tasks":{"p99_makespan_ms":33}`, 30, "completed"), twoTaskRun(t, "", 70, "completed"), Options{})
 	c := &comparison{Result: *r}
 	for key, want := range map[string]string{"mean_makespan": "20 40", "p90_makespan": "30 70", "p99_makespan": "33 70"} {
 		expect.Same(t, key, fmt.Sprintf("%.3g %.3g", c.figureByKey(key).Base, c.figureByKey(key).New), want)
@@ -312,30 +312,30 @@ func TestMakespansComeFromTheSummaryOrElseFromTheRows(t *testing.T) {
 	expect.Same(t, "other labels", c.figureByKey("p90_makespan").Label, "p90 task makespan")
 
 	for failures, want := range map[Failures]string{FailuresAuto: "+Inf", FailuresIgnore: "10"} {
-		c.Result = *compared(t, agents(t, "", 30, "completed"), agents(t, "", 70, "failed"), Options{Failures: failures})
+		c.Result = *mustCompare(t, twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "failed"), Options{Failures: failures})
 		expect.Same(t, "a task that lost a call", fmt.Sprintf("%.3g", c.figureByKey("p90_makespan").New), want)
 	}
 	for failures, want := range map[Failures]bool{FailuresAuto: false, FailuresInfinite: true} {
-		c.Result = *compared(t, agents(t, "", 30, "completed"), agents(t, "", 70, "completed"), Options{Failures: failures})
+		c.Result = *mustCompare(t, twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "completed"), Options{Failures: failures})
 		expect.Same(t, "without failures", c.figureByKey("p90_makespan").Infinite != nil, want)
 	}
 }
 
 func TestRejectionsInTheWarmUpCountUnlessTheOtherSideLostMoreLater(t *testing.T) {
-	rejecting := folder(t, "", `"measured":{"calls":4},"accounting":{"offered":9,"rejected":2,"failed":0}`)
-	losing := folder(t, "", `"measured":{"calls":4,"lost":1},"accounting":{"offered":9,"rejected":0,"failed":1}`)
+	rejecting := runFromRows(t, "", `"measured":{"calls":4},"accounting":{"offered":9,"rejected":2,"failed":0}`)
+	losing := runFromRows(t, "", `"measured":{"calls":4,"lost":1},"accounting":{"offered":9,"rejected":0,"failed":1}`)
 	c := sidesOf(rejecting, losing)
 	c.noteLessWork()
 	expect.Same(t, "less work", c.Base.LessWork+"; "+c.New.LessWork, "; lost or cut short 1 of 4 calls, against 0")
 
-	r := covered(folder(t, "", "", "status,input_tokens,output_tokens,requested_output_tokens", "completed,10,7,5"))
+	r := comparedRunOf(runFromRows(t, "", "", "status,input_tokens,output_tokens,requested_output_tokens", "completed,10,7,5"))
 	expect.Same(t, "a longer answer owes nothing", shortfallsOf([]*comparedRun{r}).tokens, shortfall{0, 15})
 }
 
 func TestUnderAnSLOForTasksMakespansAreOfThoseThatStartInTheWindow(t *testing.T) {
 	const summary = `"sla":{"makespan_ms":9},"tasks":{"profile":{"cut_off_ms":110}},"measured":{"windowed":true,"start_ms":5,"end_ms":110,"calls":2}`
 	for complete, want := range map[string]string{"true": "[30]", "false": "[+Inf]"} {
-		r := covered(agents(t, summary, 30, "completed"))
+		r := comparedRunOf(twoTaskRun(t, summary, 30, "completed"))
 		rows := "task_id,complete,start_ms,makespan_ms,measured,resumed\nx,true,0,10,true,false\ny," + complete + ",100,30,false,false\n"
 		err := os.WriteFile(filepath.Join(r.Dir, rundir.TasksFile), []byte(rows), 0o666)
 		expect.NoError(t, err)
@@ -346,7 +346,7 @@ func TestUnderAnSLOForTasksMakespansAreOfThoseThatStartInTheWindow(t *testing.T)
 }
 
 func TestClosedLoopsThatDoNotPairUpAreToldToUseSeeds(t *testing.T) {
-	timed := agents(t, `"tasks":{"profile":{}}`, 30, "completed")
+	timed := twoTaskRun(t, `"tasks":{"profile":{}}`, 30, "completed")
 	c := sidesOf(timed, timed)
 	c.overlap.sameRequests = true
 	expect.Says(t, "one trace", c.whyUnpaired(), "five seeds")

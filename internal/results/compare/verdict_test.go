@@ -15,9 +15,9 @@ import (
 
 var inf = math.Inf(1)
 
-// estimated returns the estimate of a figure that has the given value in each run. Each pair is a sample.
-func estimated(method Method, key string, primary bool, base, changed []float64) *Estimate {
-	c := bare(len(base), figureOf(key, 0, 0))
+// estimateFromValues returns the estimate of a figure that has the given value in each run. Each pair is a sample.
+func estimateFromValues(method Method, key string, primary bool, base, changed []float64) *Estimate {
+	c := bareComparison(len(base), figureOf(key, 0, 0))
 	c.Method = method
 	for i := range base {
 		c.pairsBySample = append(c.pairsBySample, []int{i})
@@ -48,7 +48,7 @@ func TestRunsAreAveragedGeometricallyExceptForSharesAndZeros(t *testing.T) {
 		{Paired, goodputKey, []float64{1, 4}, []float64{0, 0}, "2.5 0 0 a side has 0"},
 		{Paired, goodputKey, []float64{0, 0}, []float64{1, 4}, "0 2.5 NaN a side has 0"},
 	} {
-		e := estimated(c.method, c.key, true, c.base, c.changed)
+		e := estimateFromValues(c.method, c.key, true, c.base, c.changed)
 		expect.Same(t, c, fmt.Sprintf("%.3g %.3g %.3g %s", e.Base, e.New, e.Ratio, e.Reason), c.want)
 	}
 }
@@ -65,7 +65,7 @@ func TestFiguresAreTheSameIfAllRunsOrAllPairsAgree(t *testing.T) {
 		{Repeats, []float64{1, 2}, []float64{1, 2}, ""},
 		{Paired, []float64{1, 2}, []float64{1, 2}, Same},
 	} {
-		e := estimated(c.method, "p90_ttft", true, c.base, c.changed)
+		e := estimateFromValues(c.method, "p90_ttft", true, c.base, c.changed)
 		expect.Same(t, c, e.Verdict, c.want)
 		expect.Same(t, c, e.P, 1)
 	}
@@ -91,7 +91,7 @@ func TestAnInfinitePercentileHasOnlyADirection(t *testing.T) {
 		{Paired, true, finite, []float64{1, inf, inf, inf}, math.NaN(), false},
 		{Paired, true, []float64{1, 2, 3, inf}, lost, math.NaN(), false},
 	} {
-		change := estimated(c.method, "p90_ttft", c.primary, c.base, c.changed).change
+		change := estimateFromValues(c.method, "p90_ttft", c.primary, c.base, c.changed).change
 		expect.Same(t, c, fmt.Sprintf("%.4f %v", change.P, change.Log > 0), fmt.Sprintf("%.4f %v", c.p, c.up))
 	}
 }
@@ -119,7 +119,7 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 		{"p90_ttft", some, func(r *comparedRun) { r.Info.Kind = "live" },
 			"base has no p90 time to first token; use a statistic that it states, such as p50_tpot, or a detailed result"},
 	} {
-		sides := bare(1, figureOf(c.key, 0, 0))
+		sides := bareComparison(1, figureOf(c.key, 0, 0))
 		r := sides.allRuns[0]
 		r.Summary = gjson.Parse(c.summary)
 		r.Calls = 2
@@ -153,7 +153,7 @@ func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 		{key: "p90_makespan", tasks: 50, want: tooFew},
 		{key: "p90_ttft", lost: 1, want: "lose too many requests"},
 	} {
-		sides := bare(1, figureOf(c.key, 1, 2))
+		sides := bareComparison(1, figureOf(c.key, 1, 2))
 		sides.Method, sides.bootstrap = Stretches, draws
 		base, f := sides.allRuns[0], &sides.Figures[0]
 		base.Summary = gjson.Parse(c.summary)
@@ -175,7 +175,7 @@ func TestAgainstASimulationOnlyRepeatedLiveRunsGiveAnInterval(t *testing.T) {
 		{[2][]float64{two, one}, true, true}, {[2][]float64{one, two}, false, true},
 		{[2][]float64{one, two}, true, false}, {[2][]float64{two, one}, false, false},
 	} {
-		sides := bare(1, figureOf("p90_ttft", 1, 2))
+		sides := bareComparison(1, figureOf("p90_ttft", 1, 2))
 		sides.Method = Crossed
 		sides.Base.Live, sides.New.Live = c.baseLive, !c.baseLive
 		change, _ := sides.testChange(&sides.Figures[0], &Estimate{runValues: c.values}, [2][]stats.Resampled{})
@@ -196,7 +196,7 @@ func TestAPercentileCountsLostCallsUnlessItIsInfiniteOnBothSides(t *testing.T) {
 		{"mean_ttft", [2]float64{3, 4}, "1 2 false false"},
 		{"p90_itl", [2]float64{3, 4}, "1 2 false false"},
 	} {
-		sides := bare(1, figureOf(c.key, 0, 0))
+		sides := bareComparison(1, figureOf(c.key, 0, 0))
 		sides.lostAsInfinite = true
 		for i, r := range sides.allRuns {
 			r.Lost = 1
@@ -213,7 +213,7 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 		f := figureOf("p90_ttft", 1, 2)
 		f.change = stats.Change{Log: 0.1, Error: 0.5, Freedom: 2, P: p}
 		f.runValues = [2][]float64{{2, 4, 8, 2, 4, 8}, {1, 8, 8, 2, 4, 8}}
-		sides := bare(6)
+		sides := bareComparison(6)
 		sides.Method, sides.Show = method, 0.03
 		sides.pairsBySample = [][]int{{0, 1}, {2, 3}, {4, 5}}
 		sides.assignVerdicts([]*Figure{&f})

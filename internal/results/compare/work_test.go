@@ -40,22 +40,22 @@ func TestWhatTheSidesShareDecidesTheUnitAndWhatCountsAsLess(t *testing.T) {
 		expect.Same(t, name, fmt.Sprint(sides.Unit, sides.overlap), fmt.Sprint(c.unit, c.want))
 	}
 	for rate, want := range map[float64]string{0: "", 2: "", 4: "the benchmarks differ"} {
-		sides := sidesOf(benchmark(t, 2, 1, 5), benchmark(t, rate, 1, 5))
+		sides := sidesOf(benchmarkRun(t, 2, 1, 5), benchmarkRun(t, rate, 1, 5))
 		sides.findOverlap()
 		expect.Says(t, rate, sides.overlap.whyNoGatePasses, want)
 	}
 }
 
 func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T) {
-	simulated := folder(t, `"config":{"arrival":{"rate":2}}`, "", "status,input_tokens", "completed,9")
-	sides := sidesOf(benchmark(t, 2, 1, 5), simulated)
+	simulated := runFromRows(t, `"config":{"arrival":{"rate":2}}`, "", "status,input_tokens", "completed,9")
+	sides := sidesOf(benchmarkRun(t, 2, 1, 5), simulated)
 	expect.Same(t, "one digest", fmt.Sprint(sides.lacksCounterpart(sides.allRuns[1]), sides.allRuns[1].logReportsLoad()), "false false")
 	for name, c := range map[string][2]*runs.Run{
-		"only one states its load": {benchmark(t, 2, 10, 5, 6), benchmark(t, 0, 10, 5, 6)},
-		"the base stopped earlier": {benchmark(t, 2, 10, 5), benchmark(t, 2, 10, 5, 6)},
-		"a request failed in one":  {benchmark(t, 0, 10, 5, 6), benchmark(t, 0, 10, 5, 0)},
-		"a summary and its rows": {folder(t, `"kind":"live"`, `"total_input_tokens":5,"accounting":{"offered":1,"completed":1}`),
-			folder(t, `"kind":"live"`, `"total_input_tokens":5`, "status,input_tokens", "completed,5")},
+		"only one states its load": {benchmarkRun(t, 2, 10, 5, 6), benchmarkRun(t, 0, 10, 5, 6)},
+		"the base stopped earlier": {benchmarkRun(t, 2, 10, 5), benchmarkRun(t, 2, 10, 5, 6)},
+		"a request failed in one":  {benchmarkRun(t, 0, 10, 5, 6), benchmarkRun(t, 0, 10, 5, 0)},
+		"a summary and its rows": {runFromRows(t, `"kind":"live"`, `"total_input_tokens":5,"accounting":{"offered":1,"completed":1}`),
+			runFromRows(t, `"kind":"live"`, `"total_input_tokens":5`, "status,input_tokens", "completed,5")},
 	} {
 		sides := sidesOf(c[0], c[1])
 		expect.Same(t, name, slices.ContainsFunc(sides.allRuns, sides.lacksCounterpart), false)
@@ -64,7 +64,7 @@ func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T)
 
 func TestValuesThatVaryAlikeDifferExceptInLogsOfTheSameRequests(t *testing.T) {
 	for _, c := range []struct{ baseLog, newLog, requests, differ bool }{{true, true, true, false}, {false, true, true, true}, {true, false, true, true}, {true, true, false, true}} {
-		sides := bare(2)
+		sides := bareComparison(2)
 		sides.Base.Log, sides.New.Log = c.baseLog, c.newLog
 		sides.overlap.sameRequests = c.requests
 		found := sides.differences(func(r *comparedRun) []runFact {
@@ -90,7 +90,7 @@ func TestTheFactsOfARunsWorkDependOnWhatTheSidesShare(t *testing.T) {
 		{true, true, `{"run":{"period":true}}`, counts + " " + choices},
 		{true, true, `{"arrival":{"rate":2},"run":{"period":true}}`, "{mean output tokens 3} " + choices},
 	} {
-		sides := bare(1)
+		sides := bareComparison(1)
 		sides.Base.Log, sides.New = c.logs, Side{Name: "b", Log: true}
 		sides.overlap.sameRequests = c.requests
 		r := sides.allRuns[1]
@@ -106,10 +106,10 @@ func TestTheFactsOfARunsWorkDependOnWhatTheSidesShare(t *testing.T) {
 
 func TestATwinThatDiffersOnlyInPrioritiesDidTheSameWork(t *testing.T) {
 	for content, want := range map[string]string{"1": "true [{file with the priorities", "2": "false [] [{trace a b (the same times and lengths"} {
-		base, changed := folder(t, "", ""), folder(t, "", "")
+		base, changed := runFromRows(t, "", ""), runFromRows(t, "", "")
 		base.Info.Traces = []rundir.Trace{{Digest: "a", Shape: "s", Content: "1"}}
 		changed.Info.Traces = []rundir.Trace{{Digest: "b", Shape: "s", Content: content}}
-		r := compared(t, base, changed, Options{})
+		r := mustCompare(t, base, changed, Options{})
 		expect.Says(t, content, fmt.Sprint(r.SameWork, r.Changed, r.Work), want)
 	}
 }
@@ -117,8 +117,8 @@ func TestATwinThatDiffersOnlyInPrioritiesDidTheSameWork(t *testing.T) {
 func TestOnlyRequestsThatCompletedInBothRunsCanHaveOtherLengths(t *testing.T) {
 	const header = "status,input_tokens,output_tokens"
 	sides := readSides(t,
-		folder(t, "", "", header, "completed,5,5", "completed,5,5", "completed,5,5", "failed,5,0", "completed,5,5"),
-		folder(t, "", "", header, "completed,6,4", "completed,5,6", "completed,5,5", "completed,5,5", "failed,5,0", "completed,9,9"))
+		runFromRows(t, "", "", header, "completed,5,5", "completed,5,5", "completed,5,5", "failed,5,0", "completed,5,5"),
+		runFromRows(t, "", "", header, "completed,6,4", "completed,5,6", "completed,5,5", "completed,5,5", "failed,5,0", "completed,9,9"))
 	expect.Says(t, "facts", sides.allRuns[1].workFacts, "{requests not in "+sides.allRuns[0].Name+" 1} {requests with other token counts 2}")
 }
 
@@ -132,7 +132,7 @@ func TestChangesNameTheVersionAndTheSaltOfAReplay(t *testing.T) {
 		{`"config":{"cluster":{"cache":{"l1_gib":1,"l1_gbps":1}}}`, `"config":{"cluster":{"cache":{"l1_gib":1,"l1_gbps":2}}}`, "[{cluster.cache.l1_gbps 1 2}]"},
 		{`"config":{"sizes":[1,2]}`, `"config":{"sizes":[1,3]}`, "[{sizes 1 2 1 3}]"},
 	} {
-		expect.Same(t, c, compared(t, folder(t, c.base, ""), folder(t, c.changed, ""), Options{}).Changed, c.want)
+		expect.Same(t, c, mustCompare(t, runFromRows(t, c.base, ""), runFromRows(t, c.changed, ""), Options{}).Changed, c.want)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestSettingsAreReadFromTheFirstTenScrapes(t *testing.T) {
 				text += fmt.Sprintf(`%d,u,x_config_info,"a=""2"",_b=""1"",engine=""0"",a=""1"""`+"\n", i)
 			}
 		}
-		r := &comparedRun{Run: folder(t, `"kind":"live"`, "")}
+		r := &comparedRun{Run: runFromRows(t, `"kind":"live"`, "")}
 		expect.NoError(t, os.WriteFile(r.Path(rundir.ScrapesFile), []byte(text), 0o666))
 		expect.Same(t, scrape, r.serverSettings(), want)
 	}
@@ -159,7 +159,7 @@ func TestRepetitionsInOneFolderAreOneSystem(t *testing.T) {
 	for dir, want := range map[string]bool{rundir.RepetitionDir("a", 2): true, rundir.RepetitionDir("b", 2): false, "a/other": false} {
 		expect.Same(t, dir, fmt.Sprint(sameSystem(first, at(dir, 2)), sameSystem(at(dir, 2), first)), fmt.Sprint(want, want))
 	}
-	results, err := Systems([]*runs.Run{folder(t, `"config":{"n":1}`, "")}, []*runs.Run{folder(t, `"config":{"n":2}`, ""), folder(t, `"config":{"n":3}`, "")}, Options{})
+	results, err := Systems([]*runs.Run{runFromRows(t, `"config":{"n":1}`, "")}, []*runs.Run{runFromRows(t, `"config":{"n":2}`, ""), runFromRows(t, `"config":{"n":3}`, "")}, Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "each system is compared", len(results), 2)
 }
@@ -167,7 +167,7 @@ func TestRepetitionsInOneFolderAreOneSystem(t *testing.T) {
 func TestNoGatePassesIfTheNewSideLacksALoad(t *testing.T) {
 	gates := Options{Gates: []Gate{{inputTokensKey, 0.1}}}
 	at := func(rate float64) *runs.Run {
-		return folder(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"total_input_tokens":5`, "status,input_tokens", "completed,5")
+		return runFromRows(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"total_input_tokens":5`, "status,input_tokens", "completed,5")
 	}
 	one, two := []*runs.Run{at(2)}, []*runs.Run{at(2), at(4)}
 	for want, c := range map[string][2][]*runs.Run{"has no run like": {two, one}, "[]": {one, two}, "the benchmarks differ": {one, two[1:]}} {
@@ -179,7 +179,7 @@ func TestNoGatePassesIfTheNewSideLacksALoad(t *testing.T) {
 
 func TestRunsOfOneSideThatAllCameFirstAreNamed(t *testing.T) {
 	for minutes, want := range map[[4]int]string{{1, 2, 3, 4}: "All base runs started before all new", {3, 4, 1, 2}: "All new runs", {1, 3, 2, 4}: "", {1, 2, 2, 4}: ""} {
-		c := bare(2)
+		c := bareComparison(2)
 		c.Method = Repeats
 		for i, r := range c.allRuns {
 			r.Info.Wall.Started = time.Unix(60*int64(minutes[i]), 0)
@@ -195,7 +195,7 @@ func TestTwoGroupsOfLiveRunsAreNamedForAPrimaryFigure(t *testing.T) {
 		primary bool
 		want    string
 	}{{rundir.KindLive, true, "new runs fall into two groups of 4 and 5 whose p90 time to first token is 50 % apart"}, {rundir.KindLive, false, ""}, {"", true, ""}} {
-		sides := bare(1, figureOf("p90_ttft", 1, 1))
+		sides := bareComparison(1, figureOf("p90_ttft", 1, 1))
 		sides.allRuns[1].Info.Kind = c.kind
 		sides.Figures[0].Primary = c.primary
 		sides.Figures[0].runValues[1] = []float64{99, 100, 100, 101, 149, 150, 150, 150, 151}
@@ -210,7 +210,7 @@ func TestAPolicyIsTheSameOnlyWithItsSettingsAndWarnedOfOnlyWithAVerdict(t *testi
 		noVerdict, key string
 		want           string
 	}{{Stretches, "", "policy.args", "may not hold"}, {Paired, "", "policy.args", ""}, {Stretches, "too few", "policy.args", ""}, {Stretches, "", "sla.ttft_ms", "different SLOs"}} {
-		sides := bare(1)
+		sides := bareComparison(1)
 		sides.Method, sides.NoVerdict = c.method, c.noVerdict
 		sides.Changed = []Difference{{What: c.key}}
 		sides.allRuns[0].Info.Policy, sides.allRuns[1].Info.Policy = &rundir.Policy{}, &rundir.Policy{}
@@ -221,14 +221,14 @@ func TestAPolicyIsTheSameOnlyWithItsSettingsAndWarnedOfOnlyWithAVerdict(t *testi
 
 func TestEveryRunOfASideMustHaveFrozen(t *testing.T) {
 	for longest, want := range map[[4]int]int{{1, 200, 1000, 9000}: 1, {1, 200, 999, 9000}: 0, {1, 201, 1000, 9000}: 0} {
-		c := bare(2)
+		c := bareComparison(2)
 		for i, r := range c.allRuns {
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"max_itl_ms":%d}`, longest[i]))
 		}
 		c.warnOfPauses()
 		expect.Same(t, longest, len(c.Findings), want)
 	}
-	salted := folder(t, `"kind":"live","config":{"cache_salt":"task"}`, "")
+	salted := runFromRows(t, `"kind":"live","config":{"cache_salt":"task"}`, "")
 	c := sidesOf(salted, salted)
 	c.warnOfSalt()
 	expect.Same(t, "both sides have a salt for each task", len(c.Findings), 0)
@@ -236,23 +236,23 @@ func TestEveryRunOfASideMustHaveFrozen(t *testing.T) {
 
 func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 	log := func(ttftMs, tpotMs int) *runs.Run {
-		return folder(t, `"kind":"live"`, "", "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%d,%d", ttftMs, tpotMs))
+		return runFromRows(t, `"kind":"live"`, "", "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%d,%d", ttftMs, tpotMs))
 	}
 	r, err := Runs([]*runs.Run{log(80, 8), log(120, 12)}, []*runs.Run{log(49, 10)}, Options{})
 	expect.NoError(t, err)
 	expect.Says(t, "logs", r.Warnings, "first token in 49*against 100 ms")
 
-	c := sidesOf(log(100, 10), folder(t, "", "", "status,ttft_ms,tpot_ms", "completed,1,10"))
+	c := sidesOf(log(100, 10), runFromRows(t, "", "", "status,ttft_ms,tpot_ms", "completed,1,10"))
 	c.Method = Single
 	c.warnOfWarmCache()
 	c.describeLogs()
 	expect.Same(t, "a simulation is no log", fmt.Sprint(len(c.Findings), c.NoVerdict), "0")
-	expect.Says(t, "one server and no classes", (&comparedRun{Run: folder(t, "", `"per_instance":[{}]`)}).trafficFacts(), "{servers one, or not named} {classes none}")
+	expect.Says(t, "one server and no classes", (&comparedRun{Run: runFromRows(t, "", `"per_instance":[{}]`)}).trafficFacts(), "{servers one, or not named} {classes none}")
 }
 
 func TestOtherCacheHitsLeaveForcedExpertsTheSameWork(t *testing.T) {
 	factsOf := func(forced, verified string) []runFact {
-		sides := bare(1)
+		sides := bareComparison(1)
 		r := sides.allRuns[1]
 		r.Dir = t.TempDir()
 		r.Live = gjson.Parse(`{"fidelity":{"experts_forced":` + forced + `,"experts_verified":` + verified + `}}`)

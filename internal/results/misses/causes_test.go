@@ -19,8 +19,8 @@ func newRun() *Run {
 	return &Run{Run: &rundir.Run{}, Target: &metrics.SLA{TTFTMs: new(1000.0), ITLMs: new(50.0)}}
 }
 
-// add gives a run a call of 100 prompt tokens and 11 output tokens on an instance.
-func (r *Run) add(instance int32, arrivalMs, queueMs, prefillMs, tpotMs float64) *Call {
+// addTimedCall gives a run a call of 100 prompt tokens and 11 output tokens on an instance.
+func (r *Run) addTimedCall(instance int32, arrivalMs, queueMs, prefillMs, tpotMs float64) *Call {
 	k := r.fleet.ensureRank(poolKey{}, instance, 0)
 	c := &Call{Input: 100, Output: 11, prefillRank: k, decodeRank: k, arrivalMs: arrivalMs, admitMs: arrivalMs + queueMs, isMeasured: true, slo: r.Target}
 	c.firstTokenMs = c.admitMs + prefillMs
@@ -54,28 +54,28 @@ func causesOf(r *Run) string {
 
 func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 	// These calls are slow in their decodes too, so their rank has no time to spare.
-	slow := func(r *Run) *Call { return r.add(0, 0, 1100, 100, 30) }
+	slow := func(r *Run) *Call { return r.addTimedCall(0, 0, 1100, 100, 30) }
 	with := func(change func(*Run, *Call)) func(*Run) { return func(r *Run) { change(r, slow(r)) } }
 	queuedBehind := func(n int, l Limits) func(*Run) {
 		return func(r *Run) {
-			r.add(0, 100, 1100, 100, 20)
+			r.addTimedCall(0, 100, 1100, 100, 20)
 			for range n {
-				r.add(0, 0, 0, 10, 200).Output = 50 // with half of its output, it has 125 tokens
+				r.addTimedCall(0, 0, 0, 10, 200).Output = 50 // with half of its output, it has 125 tokens
 			}
 			r.SetLimits(0, metrics.Aggregated, l)
 		}
 	}
 	beside := func(here, there int) func(*Run) {
 		return func(r *Run) {
-			r.add(0, 1, 1100, 100, 30)
+			r.addTimedCall(0, 1, 1100, 100, 30)
 			for i := range here + there {
-				r.add(int32(min(1, i/here)), 0, 0, 0, 10)
+				r.addTimedCall(int32(min(1, i/here)), 0, 0, 0, 10)
 			}
-			r.add(2, 100, 0, 0, 10)
+			r.addTimedCall(2, 100, 0, 0, 10)
 		}
 	}
 	decoding := func(queueMs, othersMs float64) func(*Run) {
-		return func(r *Run) { r.add(0, 0, queueMs, 100, 60).partsMs[partInterruptions] = othersMs }
+		return func(r *Run) { r.addTimedCall(0, 0, queueMs, 100, 60).partsMs[partInterruptions] = othersMs }
 	}
 	const load = "[load] 0 aggregated"
 	for i, c := range []struct {
@@ -93,19 +93,19 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 			c.partsMs[partRouterHold] = 601
 			r.strain = metrics.Peaked
 		}), load},
-		{func(r *Run) { r.add(0, 0, 2900, 100, 30).policyDelayMs = 1500 }, load},
+		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).policyDelayMs = 1500 }, load},
 		{with(func(_ *Run, c *Call) { c.lostInstance = true }), "[fault] 0 aggregated"},
 		{with(func(r *Run, _ *Call) { r.faults = []faultPeriod{{1500, 9999}} }), "[fault] 0 aggregated"},
 		{with(func(r *Run, _ *Call) { r.faults = []faultPeriod{{1501, 9999}} }), load},
 		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 400 }), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 399 }), load},
-		{func(r *Run) { r.add(0, 0, 1400, 100, 30).partsMs[partKVLoads] = 500 }, "[slow_store] 0 aggregated"},
-		{func(r *Run) { r.add(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1499 }, load},
-		{func(r *Run) { r.add(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1500 }, "[slow_store] 0 aggregated"},
+		{func(r *Run) { r.addTimedCall(0, 0, 1400, 100, 30).partsMs[partKVLoads] = 500 }, "[slow_store] 0 aggregated"},
+		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1499 }, load},
+		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1500 }, "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 101 }), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 100 }), load},
-		{func(r *Run) { r.add(0, 0, 1100, 75, 30).prefillRank.pool.StoreMs = 0.25 }, "[slow_store] 0 aggregated"},
-		{func(r *Run) { r.add(0, 0, 1100, 76, 30).prefillRank.pool.StoreMs = 0.25 }, load},
+		{func(r *Run) { r.addTimedCall(0, 0, 1100, 75, 30).prefillRank.pool.StoreMs = 0.25 }, "[slow_store] 0 aggregated"},
+		{func(r *Run) { r.addTimedCall(0, 0, 1100, 76, 30).prefillRank.pool.StoreMs = 0.25 }, load},
 		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 15, 15 }), "[cache_too_small] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 16 }), "[cache_elsewhere] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 15 }), load},
@@ -113,22 +113,22 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{queuedBehind(3, Limits{MaxSeqs: 5, KVTokens: 1}), "[held_back] 2 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 600}), "[held_back] 3 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 601}), "[held_back] 1 aggregated"},
-		{func(r *Run) { r.add(0, 0, 600, 600, 20) }, load},
+		{func(r *Run) { r.addTimedCall(0, 0, 600, 600, 20) }, load},
 		{beside(6, 2), "[uneven] 0 aggregated"},
 		{beside(5, 2), load},
 		{decoding(400, 301), "[interrupted] 0 aggregated"},
 		{decoding(400, 300), load},
 		{decoding(401, 301), load},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 100, 30), 500, 500) }, "[slow_transfer] 0 decode"},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 100, 30), 500, 501) }, "[load] 0 decode"},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 400, 30), 499, 200) }, "[load] 0 decode"},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 100, 20), 10, 1000) }, "[held_back] 0 decode"},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 600, 30), 600, 0) }, load},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 1001, 30), 0, 1002) }, "[load] 0 decode; " + load},
-		{func(r *Run) { r.handOff(r.add(0, 0, 0, 1000, 30), 0, 1002) }, "[load] 0 decode"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 30), 500, 500) }, "[slow_transfer] 0 decode"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 30), 500, 501) }, "[load] 0 decode"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 400, 30), 499, 200) }, "[load] 0 decode"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 20), 10, 1000) }, "[held_back] 0 decode"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 600, 30), 600, 0) }, load},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 1001, 30), 0, 1002) }, "[load] 0 decode; " + load},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 1000, 30), 0, 1002) }, "[load] 0 decode"},
 		// The prefill rank had time, so the call waited for blocks: those of slow hand-offs, or else of the rank's own.
-		{func(r *Run) { r.handOff(r.add(0, 0, 900, 100, 30), 0, 101) }, "[load] 0 decode"},
-		{func(r *Run) { r.handOff(r.add(0, 0, 900, 100, 30), 0, 100) }, "[held_back] 0 aggregated"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 900, 100, 30), 0, 101) }, "[load] 0 decode"},
+		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 900, 100, 30), 0, 100) }, "[held_back] 0 aggregated"},
 	} {
 		r := newRun()
 		c.build(r)
@@ -142,11 +142,11 @@ func TestAPromptIsUnusuallyLongAboveFourTimesTheP90(t *testing.T) {
 		want                   string
 	}{{401, 301, 0, "long_prompts"}, {401, 302, 0, "load"}, {400, 0, 0, "load"}, {401, 300, 1, "load"}} {
 		r := newRun()
-		r.add(0, 0, 1100, 100, 30)
-		long := r.add(0, 0, 0, 100, 10)
+		r.addTimedCall(0, 0, 1100, 100, 30)
+		long := r.addTimedCall(0, 0, 0, 100, 10)
 		long.Input, long.cachedTokens, long.evictedTokens = c.input, c.cached, c.evicted
 		for i := range 9 {
-			r.add(0, 5000*float64(i+1), 0, 10, 10)
+			r.addTimedCall(0, 5000*float64(i+1), 0, 10, 10)
 		}
 		expect.Says(t, c, causesOf(r), c.want)
 	}
@@ -165,7 +165,7 @@ func TestEvictionsCountForAHeldCallOnlyIfTheyTookAThirdOfItsWait(t *testing.T) {
 		{399, Limits{MaxSeqs: 9, KVTokens: 999}, "[cache_too_small held_back]"},
 	} {
 		r := newRun()
-		r.add(0, 0, 1200-c.prefillMs, c.prefillMs, 20).evictedTokens = 100
+		r.addTimedCall(0, 0, 1200-c.prefillMs, c.prefillMs, 20).evictedTokens = 100
 		r.SetLimits(0, metrics.Aggregated, c.limits)
 		expect.Says(t, c, causesOf(r), c.want)
 	}
@@ -192,7 +192,7 @@ func TestABurstIsTwiceTheMeanAndBeyondChance(t *testing.T) {
 func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 	r := newRun()
 	r.Target.E2EMs = new(1500.0)
-	c := r.add(0, 0, 0, 2000, 60)
+	c := r.addTimedCall(0, 0, 0, 2000, 60)
 	e := r.newCauseTester(nil, false)
 	for b := range numBounds {
 		lone := func(ttftMs, tpotMs float64) bool {
@@ -207,10 +207,10 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 	}
 	for soloTPOTMs, want := range map[float64]bool{50: false, 51: true} {
 		r = newRun()
-		unknown.Call = r.add(0, 0, 0, 10, 60)
-		r.add(0, 1, 0, 10, 60)
+		unknown.Call = r.addTimedCall(0, 0, 0, 10, 60)
+		r.addTimedCall(0, 1, 0, 10, 60)
 		for i := range 3 {
-			r.add(0, 5000*float64(i+1), 0, 10, soloTPOTMs+float64(i))
+			r.addTimedCall(0, 5000*float64(i+1), 0, 10, soloTPOTMs+float64(i))
 		}
 		expect.Same(t, soloTPOTMs, r.newCauseTester([]*Miss{unknown}, false).missesAlone(&callDelay{Miss: unknown, bound: boundTPOT}), want)
 	}
@@ -219,7 +219,7 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 func TestAnE2EIsLateOnTheSideThatLostMoreTime(t *testing.T) {
 	for tpotMs, early := range map[float64]bool{30: true, 31: false} {
 		r := newRun()
-		m := &Miss{Call: r.add(0, 0, 200, 100, tpotMs), LoneTTFTMs: 100, LoneTPOTMs: 10}
+		m := &Miss{Call: r.addTimedCall(0, 0, 200, 100, tpotMs), LoneTTFTMs: 100, LoneTPOTMs: 10}
 		expect.Same(t, tpotMs, r.newCauseTester(nil, false).locateDelays(m, boundE2E)[0].beforeFirstToken, early)
 	}
 }
@@ -251,10 +251,10 @@ func TestFaultsMatterIfCallsMissThreeTimesAsOftenInThem(t *testing.T) {
 	for healthy, want := range map[int]bool{1: false, 2: true} {
 		r := newRun()
 		r.faults = faults
-		r.add(0, 64_000, 2000, 0, 0)
-		r.add(0, 64_001, 2000, 0, 0)
+		r.addTimedCall(0, 64_000, 2000, 0, 0)
+		r.addTimedCall(0, 64_001, 2000, 0, 0)
 		for range healthy {
-			r.add(0, 70_000, 0, 0, 0)
+			r.addTimedCall(0, 70_000, 0, 0, 0)
 		}
 		expect.Same(t, healthy, r.faultsMatter((*Call).missesSLO), want)
 	}

@@ -19,15 +19,15 @@ func withoutLoneRun(c *Call) *Miss {
 func TestTimeBeforeTheFirstTokenExplainsNoSlowDecoding(t *testing.T) {
 	for _, p := range []latencyPart{partClientLag, partImageQueue, partRouterHold, partKVLoads} {
 		r := newRun()
-		r.add(0, 0, 0, 100, 60).partsMs[p] = 100
+		r.addTimedCall(0, 0, 0, 100, 60).partsMs[p] = 100
 		expect.Same(t, partNames[p].key, causesOf(r), "[load] 0 aggregated")
 	}
 	r := newRun()
-	r.handOff(r.add(0, 0, 0, 100, 60), 800, 0)
+	r.handOff(r.addTimedCall(0, 0, 0, 100, 60), 800, 0)
 	expect.Same(t, "transfer", causesOf(r), "[load] 0 decode")
 
 	r = newRun()
-	r.add(0, 0, 0, 100, 10).missedBounds[boundTTFT] = true
+	r.addTimedCall(0, 0, 0, 100, 10).missedBounds[boundTTFT] = true
 	r.calls[0].partsMs[partInterruptions] = 100
 	expect.Same(t, "nor do interruptions explain a TTFT", causesOf(r), "[load] 0 aggregated")
 }
@@ -35,30 +35,30 @@ func TestTimeBeforeTheFirstTokenExplainsNoSlowDecoding(t *testing.T) {
 func TestImagesAreACauseFromAThirdOfTheTTFT(t *testing.T) {
 	for ms, want := range map[float64]string{399: "[load]", 400: "[image_queue]"} {
 		r := newRun()
-		r.add(0, 0, 1100, 100, 30).partsMs[partImageQueue] = ms
+		r.addTimedCall(0, 0, 1100, 100, 30).partsMs[partImageQueue] = ms
 		expect.Says(t, ms, causesOf(r), want)
 	}
 }
 
 func TestTheQuickestCallOfOverEightTokensStandsInForALoneRun(t *testing.T) {
 	r := newRun()
-	r.add(0, 0, 0, 10, 0.7).Output = 8  // 7 ms for 7 gaps
-	r.add(0, 1000, 0, 10, 4).Output = 9 // 40 ms for 8 gaps
-	r.add(0, 2000, 0, 10, 3)
-	last := r.add(0, 2000, 0, 10, 20)
+	r.addTimedCall(0, 0, 0, 10, 0.7).Output = 8  // 7 ms for 7 gaps
+	r.addTimedCall(0, 1000, 0, 10, 4).Output = 9 // 40 ms for 8 gaps
+	r.addTimedCall(0, 2000, 0, 10, 3)
+	last := r.addTimedCall(0, 2000, 0, 10, 20)
 	e := r.newCauseTester([]*Miss{withoutLoneRun(last)}, false)
 	expect.Same(t, "the quickest, and those that were alone", fmt.Sprint(e.minTPOTMs, e.soloTPOTs), "3 [5]")
 
 	// Its decoding lost 10 × (20 − 3) ms.
 	for ttftMs, early := range map[float64]bool{169: false, 170: true} {
-		m := withoutLoneRun(r.add(0, 5000, 0, ttftMs, 20))
+		m := withoutLoneRun(r.addTimedCall(0, 5000, 0, ttftMs, 20))
 		expect.Same(t, ttftMs, e.locateDelays(m, boundE2E)[0].beforeFirstToken, early)
 	}
 }
 
 func TestAHandedOffCallIsAloneOnlyIfItIsOnBothRanks(t *testing.T) {
 	r := newRun()
-	first, second := r.add(0, 0, 0, 100, 10), r.add(1, 0, 0, 100, 10)
+	first, second := r.addTimedCall(0, 0, 0, 100, 10), r.addTimedCall(1, 0, 0, 100, 10)
 	r.handOff(first, 0, 0)
 	r.handOff(second, 0, 0)
 	r.buildTimeSeries()
@@ -72,7 +72,7 @@ func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
 		want               bool
 	}{{25, 24, 999, true}, {25, 25, 0, false}, {0, 0, 1000, false}} {
 		r := newRun()
-		call := r.add(0, 0, 0, 2000, 10)
+		call := r.addTimedCall(0, 0, 0, 2000, 10)
 		call.evictedTokens = c.evicted
 		call.elsewhereTokens = c.elsewhere
 		call.partsMs[partKVLoads] = c.loadsMs
@@ -82,8 +82,8 @@ func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
 
 func TestThreeLoneCallsShowThatDecodingIsTooSlowAlone(t *testing.T) {
 	r := newRun()
-	m := withoutLoneRun(r.add(0, 0, 0, 10, 60))
-	r.add(0, 0, 0, 10, 60)
+	m := withoutLoneRun(r.addTimedCall(0, 0, 0, 10, 60))
+	r.addTimedCall(0, 0, 0, 10, 60)
 	e := r.newCauseTester(nil, false)
 	for _, c := range []struct {
 		bound latencyBound
@@ -108,11 +108,11 @@ func TestAWaitBesideAnIdlePrefillRankBelongsToTheDecodePool(t *testing.T) {
 		{400, 400, 0, 10},
 	} {
 		r := newRun()
-		call := r.add(0, 1000, 1800, 200, 10)
+		call := r.addTimedCall(0, 1000, 1800, 200, 10)
 		r.handOff(call, 10, 0)
 		call.partsMs[partQueue] = c.queueMs
 		call.reservedFirstMs = c.reservedMs
-		r.add(0, 1000, 0, c.othersMs, 0)
+		r.addTimedCall(0, 1000, 0, c.othersMs, 0)
 		r.buildTimeSeries()
 		expect.Same(t, c, call.afterPrefillMs(), c.want)
 	}
@@ -124,7 +124,7 @@ func TestATransferIsSlowOnlyAtTheDecodeRankAndFromHalfOfTheBound(t *testing.T) {
 		want                  bool
 	}{{2000, 500, true}, {2000, 499, false}, {300, 300, true}, {301, 300, false}} {
 		r := newRun()
-		call := r.add(0, 7000, 0, c.prefillMs, 10)
+		call := r.addTimedCall(0, 7000, 0, c.prefillMs, 10)
 		r.handOff(call, c.transferMs, 0)
 		m := &Miss{Call: call}
 		expect.Same(t, c, (&callDelay{Miss: m, rank: call.decodeRank}).hasSlowTransfer(), c.want)
@@ -134,7 +134,7 @@ func TestATransferIsSlowOnlyAtTheDecodeRankAndFromHalfOfTheBound(t *testing.T) {
 
 func TestEvictionsOfExactlyAThirdOfTheWaitCount(t *testing.T) {
 	for ms, want := range map[float64]bool{799: true, 800: false} { // half of that work was evicted
-		c := newRun().add(0, 0, 1100, 100, 10)
+		c := newRun().addTimedCall(0, 0, 1100, 100, 10)
 		d := &callDelay{Miss: &Miss{Call: c}, rank: c.decodeRank, limit: limitMaxSeqs, work: prefillWork{computedTokens: 100, evictedTokens: 50, passMs: ms}}
 		expect.Same(t, ms, d.waitsForDecodes(), want)
 	}
@@ -146,9 +146,9 @@ func TestBesideIdleInstancesFourCallsAreACrowd(t *testing.T) {
 		want              bool
 	}{{4, 2, 1, true}, {3, 2, 1, false}, {4, 2, 0, true}, {9, 1, 0, false}} {
 		r := newRun()
-		call := r.add(0, 1, 0, 100, 10)
+		call := r.addTimedCall(0, 1, 0, 100, 10)
 		for range c.calls {
-			r.add(0, 0, 0, 100, 10)
+			r.addTimedCall(0, 0, 0, 100, 10)
 		}
 		r.buildTimeSeries()
 		call.decodeRank.pool.fixedSize = c.size
@@ -164,15 +164,15 @@ func TestARankHadTimeToSpareIfItsCallDecodedAtHalfItsLonePace(t *testing.T) {
 		want   bool
 	}{{11, 20, true}, {11, 21, false}, {1, 0, false}} {
 		r := newRun()
-		call := r.add(0, 0, 1100, 100, c.tpotMs)
+		call := r.addTimedCall(0, 0, 1100, 100, c.tpotMs)
 		call.Output = c.output
 		expect.Same(t, c, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call, LoneTPOTMs: 10}, rank: call.decodeRank}), c.want)
 	}
 	for prefillMs, want := range map[float64]bool{699: true, 700: false} { // of the 1,000 ms in which the call was there
 		r := newRun()
-		call := r.add(0, 0, 900, 100, 10)
+		call := r.addTimedCall(0, 0, 900, 100, 10)
 		r.handOff(call, 0, 0)
-		r.add(0, 0, 0, prefillMs-100, 0)
+		r.addTimedCall(0, 0, 0, prefillMs-100, 0)
 		expect.Same(t, prefillMs, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call}, rank: call.prefillRank}), want)
 	}
 }
@@ -181,8 +181,8 @@ func TestOnAServerThePromptsThatEndedMeanwhileAreTheInterruptions(t *testing.T) 
 	for prefillMs, want := range map[float64]bool{300: false, 301: true} { // in a decoding of 600 ms
 		r := newRun()
 		r.Info.Kind = rundir.KindLive
-		call := r.add(0, 0, 0, 100, 60)
-		r.add(0, 200, 0, prefillMs, 0)
+		call := r.addTimedCall(0, 0, 0, 100, 60)
+		r.addTimedCall(0, 200, 0, prefillMs, 0)
 		expect.Same(t, prefillMs, r.newCauseTester(nil, false).wasInterrupted(&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}), want)
 	}
 }
@@ -192,9 +192,9 @@ func TestTheCallsOfALateTaskWeighByTheirTimeAndShareItsLoneRun(t *testing.T) {
 	r.Target = &metrics.SLA{MakespanMs: new(1000.0)}
 	late := &lateTask{limitMs: 1000, callsMs: 399, inModelMs: 399}
 	r.tasks = &taskOutcomes{missCounts: missCounts{total: 2, numMissed: 1}, lateByID: map[string]*lateTask{"late": late}}
-	r.add(0, 1000, 0, 99, 0).Task = "late"
-	r.add(0, 2000, 0, 299, 0).Task = "late"
-	r.add(0, 9000, 0, 5, 0).Task = "in time"
+	r.addTimedCall(0, 1000, 0, 99, 0).Task = "late"
+	r.addTimedCall(0, 2000, 0, 299, 0).Task = "late"
+	r.addTimedCall(0, 9000, 0, 5, 0).Task = "in time"
 	sample := r.Misses()
 	expect.Same(t, "100 and 300 ms, each with one added", fmt.Sprint(len(sample), sample[0].weight, sample[1].weight), "2 0.25 0.75")
 
@@ -212,8 +212,8 @@ func TestTheCallsOfALateTaskWeighByTheirTimeAndShareItsLoneRun(t *testing.T) {
 func TestFaultsAreWeighedByTheCallsThatMissed(t *testing.T) {
 	for fromMs, want := range map[float64]bool{0: true, 9000: false} {
 		r := newRun()
-		r.add(0, 0, 2000, 0, 0)
-		r.add(0, 9000, 0, 0, 0)
+		r.addTimedCall(0, 0, 2000, 0, 0)
+		r.addTimedCall(0, 9000, 0, 0, 0)
 		r.faults = []faultPeriod{{fromMs, fromMs}}
 		expect.Same(t, fromMs, r.newCauseTester(nil, false).faultsMatter, want)
 	}
@@ -255,7 +255,7 @@ func TestTheLowerOfTheAttainmentsOfCallsAndTasksDecides(t *testing.T) {
 		r.Target = &c.target
 		r.Summary.Measured = metrics.Measurement{Calls: c.calls.total, Lost: c.calls.numLost}
 		for range c.calls.total - c.calls.numLost {
-			r.add(0, 0, 0, 0, 0)
+			r.addTimedCall(0, 0, 0, 0, 0)
 		}
 		r.tasks = &taskOutcomes{missCounts: c.tasks}
 		_, ofTasks := r.decidingCounts()

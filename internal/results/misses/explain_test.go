@@ -94,8 +94,8 @@ func TestCausesAreNamedByTheirShareOfTheMisses(t *testing.T) {
 func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 	scaled := func(v *diagnosis) {
 		v.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1}}
-		v.add(0, 0, 0, 0, 100)
-		v.add(1, 500, 0, 0, 100)
+		v.addTimedCall(0, 0, 0, 0, 100)
+		v.addTimedCall(1, 500, 0, 0, 100)
 		v.buildTimeSeries()
 	}
 	crashed := func(toMs float64) func(*diagnosis) {
@@ -152,7 +152,7 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 	r.Summary.Measured = metrics.Measurement{Calls: 10, Lost: 1, Clipped: 1}
 	r.Summary.PerClass = []metrics.ClassSummary{{Name: "a"}, {Name: "b", Measured: metrics.Measurement{Lost: 1}}}
 	for i := range 8 {
-		r.add(0, 10_000*float64(i), 0, []float64{1200, 1400, 1600, 10}[min(i, 3)], 10).class = []string{"a", "b"}[i%2]
+		r.addTimedCall(0, 10_000*float64(i), 0, []float64{1200, 1400, 1600, 10}[min(i, 3)], 10).class = []string{"a", "b"}[i%2]
 	}
 	x := r.Explain(r.Misses())
 	expect.Same(t, "counts", fmt.Sprint(x.Measured, x.Missed, x.Lost, *x.Attainment, *x.Lowest, x.ShareIn(0, metrics.Aggregated)), "10 5 2 0.5 0.5 1")
@@ -171,7 +171,7 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 func TestManyMissesAreSampledEvenly(t *testing.T) {
 	r := newRun()
 	for i := range 4000 {
-		r.add(int32(i%4), float64(i), 2000, 0, 0)
+		r.addTimedCall(int32(i%4), float64(i), 2000, 0, 0)
 	}
 	onFirst := 0
 	sample := r.Misses()
@@ -201,7 +201,7 @@ cut,unfinished,false,799,1,0,0,0
 overtime,completed,false,800,5000,0,0,0
 `), 0o644))
 	for _, task := range []string{"long", "long", "slowed", "just"} { // the calls of a task overlap
-		r.add(0, 200, 0, map[string]float64{"long": 200, "slowed": 801}[task], 0).Task = task
+		r.addTimedCall(0, 200, 0, map[string]float64{"long": 200, "slowed": 801}[task], 0).Task = task
 	}
 	expect.NoError(t, r.JudgeTasks(func(task string) float64 { return map[string]float64{"slowed": 400, "long": 700}[task] }))
 	sample := r.Misses()
@@ -278,8 +278,8 @@ func TestARunWithoutMissesNamesNoCauseAndNoClass(t *testing.T) {
 	r := newRun()
 	r.Target.Classes = &[]metrics.ClassSLA{{Name: "b"}}
 	r.Summary.PerClass = []metrics.ClassSummary{{Name: "a"}, {Name: "b"}}
-	r.add(0, 0, 0, 10, 10).class = "a"
-	r.add(0, 0, 0, 10, 10).class = "b"
+	r.addTimedCall(0, 0, 0, 10, 10).class = "a"
+	r.addTimedCall(0, 0, 0, 10, 10).class = "b"
 	x := r.Explain(r.Misses())
 	expect.Same(t, "explanation", fmt.Sprintln(r.AnyMissed(), x.Cause == nil, x.Text), "false true None of 2 requests missed the SLO.\n")
 

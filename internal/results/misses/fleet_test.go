@@ -22,7 +22,7 @@ func TestTheWorkOfAPeriodIncludesBothOfItsEnds(t *testing.T) {
 
 func TestACallOccupiesEachOfItsRanksForItsOwnPhase(t *testing.T) {
 	r := newRun()
-	c := r.add(0, 100, 100, 100, 10) // admitted at 200, computed at 300
+	c := r.addTimedCall(0, 100, 100, 100, 10) // admitted at 200, computed at 300
 	c.Output = 20
 	r.handOff(c, 50, 50) // decoded from 400 to 500
 	r.buildTimeSeries()
@@ -36,7 +36,7 @@ func TestACallOccupiesEachOfItsRanksForItsOwnPhase(t *testing.T) {
 }
 
 func TestOnlyTheNewTokensOfAVeryLongPromptCountAsItsOwn(t *testing.T) {
-	c := newRun().add(0, 0, 0, 70, 0)
+	c := newRun().addTimedCall(0, 0, 0, 70, 0)
 	c.cachedTokens = 10
 	c.evictedTokens = 20
 	c.elsewhereTokens = 30
@@ -49,10 +49,10 @@ func TestOnlyTheNewTokensOfAVeryLongPromptCountAsItsOwn(t *testing.T) {
 func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
 	r := newRun()
 	r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1}}
-	r.add(0, 0, 0, 100, 0)
-	r.add(0, 900, 0, 100, 0)
-	p := r.add(1, 500, 0, 100, 0).prefillRank.pool
-	r.add(2, 2000, 0, 100, 0)
+	r.addTimedCall(0, 0, 0, 100, 0)
+	r.addTimedCall(0, 900, 0, 100, 0)
+	p := r.addTimedCall(1, 500, 0, 100, 0).prefillRank.pool
+	r.addTimedCall(2, 2000, 0, 100, 0)
 	r.buildTimeSeries()
 	for atMs, want := range map[float64]int{499: 1, 500: 2, 600: 2, 601: 1, 1001: 0} {
 		expect.Same(t, atMs, p.sizeAt(atMs), want)
@@ -84,7 +84,7 @@ func TestLoadsFromTheHostDelayOnlyThePassesOfTheirPool(t *testing.T) {
 		source   tier.Tier
 	}{{metrics.DecodePool, 0, 0, tier.Store}, {metrics.Aggregated, 100, 100, tier.Store}, {metrics.Aggregated, 99, 100, tier.Host}} {
 		r := newRun()
-		call := r.add(0, 0, 0, 100, 0)
+		call := r.addTimedCall(0, 0, 0, 100, 0)
 		call.hostBlocks = 100
 		call.loadTier = tier.Store
 		call.partsMs[partKVLoads] = c.queuedMs
@@ -94,7 +94,7 @@ func TestLoadsFromTheHostDelayOnlyThePassesOfTheirPool(t *testing.T) {
 	// A server may report no time for a call's own prefill.
 	for blocks, loadMs := range []float64{1, 0} {
 		r := newRun()
-		call := r.add(0, 0, 0, 0, 0)
+		call := r.addTimedCall(0, 0, 0, 0, 0)
 		call.partsMs[partOthersPrefill] = 50
 		call.hostBlocks = int32(blocks)
 		r.SetLimits(0, metrics.Aggregated, Limits{LoadMs: loadMs})
@@ -115,14 +115,14 @@ func TestOnlyMeasuredCallsShowWhetherFaultsMatter(t *testing.T) {
 	for healthy, want := range map[int]bool{1: true, 2: false} {
 		r := newRun()
 		r.faults = []faultPeriod{{0, 10}}
-		r.add(0, 0, 2000, 0, 0)
+		r.addTimedCall(0, 0, 2000, 0, 0)
 		for range healthy {
-			r.add(0, 0, 0, 0, 0)
+			r.addTimedCall(0, 0, 0, 0, 0)
 		}
-		r.add(0, 100, 2000, 0, 0)
-		r.add(0, 100, 2000, 0, 0).isMeasured = false
+		r.addTimedCall(0, 100, 2000, 0, 0)
+		r.addTimedCall(0, 100, 2000, 0, 0).isMeasured = false
 		for range 5 {
-			r.add(0, 100, 0, 0, 0)
+			r.addTimedCall(0, 100, 0, 0, 0)
 		}
 		expect.Same(t, healthy, r.faultsMatter((*Call).missesSLO), want)
 	}

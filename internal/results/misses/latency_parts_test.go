@@ -12,15 +12,15 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// record returns a simulated call that arrived at 1,000 ms and had its three tokens from 2,000 to 2,600.
-func record(submitMs, queueMs, prefillMs float64) *rundir.Record {
+// simulatedRecord returns a simulated call that arrived at 1,000 ms and had its three tokens from 2,000 to 2,600.
+func simulatedRecord(submitMs, queueMs, prefillMs float64) *rundir.Record {
 	r := &rundir.Record{QueueMs: queueMs, PrefillMs: prefillMs, E2EMs: 1600}
 	r.Row = metrics.Row{ArrivalMs: 1000, SubmitMs: submitMs, AdmitMs: submitMs + queueMs, FirstMs: 2000, LastMs: 2600, EndMs: 2600, InputTokens: 100, OutputTokens: 3, Admissions: 1}
 	return r
 }
 
 func TestALatencyIsDividedIntoPartsThatAddUp(t *testing.T) {
-	r := record(1100, 400, 490)
+	r := simulatedRecord(1100, 400, 490)
 	expect.Same(t, "plain", splitLatency(r), partTimes{partRouting: 100, partQueue: 400, partOwnPrefill: 490, partRest: 10, partDecode: 600})
 
 	r.Tiers = metrics.Tiers{PrefetchMs: 30, LoadWaitMs: 100, ReloadWaitMs: 20}
@@ -32,14 +32,14 @@ func TestALatencyIsDividedIntoPartsThatAddUp(t *testing.T) {
 	expect.Same(t, "recomputed on both sides", splitLatency(r),
 		partTimes{partRouting: 70, partKVLoads: 80, partQueue: 350, partOwnPrefill: 200, partRecompute: 50, partOthersPrefill: 240, partRest: 10, partDecode: 350, partRecomputeLater: 250})
 
-	r = record(1100, 100, 200)
+	r = simulatedRecord(1100, 100, 200)
 	r.Handoff = &metrics.Handoff{HeldMs: 1400, ReservedMs: 1450, ActivatedMs: 1700, DecodeAdmitMs: 1990}
 	expect.Same(t, "handed off", splitLatency(r), partTimes{partRouting: 100, partQueue: 100, partOwnPrefill: 200, partReserve: 50, partTransfer: 250, partDecodeQueue: 290, partFirstStep: 10, partDecode: 600})
 	r.Handoff.ReservedMs = 1100
 	r.RouterQueueMs = 30
 	expect.Same(t, "reserved first", splitLatency(r), partTimes{partRouting: 30, partQueue: 100, partOwnPrefill: 200, partReserve: 70, partTransfer: 300, partDecodeQueue: 290, partFirstStep: 10, partDecode: 600})
 
-	first, later := OfRequest(record(1000, 999, 1))
+	first, later := OfRequest(simulatedRecord(1000, 999, 1))
 	expect.Same(t, "one request", strings.Fields(strings.Join(append(first, later...), " ")), "[TTFT: 1,000 ms 999 ms It waited in the queue. TPOT: 300 ms 300 ms It was decoded.]")
 	expect.Same(t, "units", []string{inUnitOf(2500, 100_000), formatLimit(999), formatLimit(1500)}, []string{"2.5 s", "999 ms", "1.5 s"})
 }
@@ -49,7 +49,7 @@ func TestALoadCountsOnlyIfThePassWaitedForIt(t *testing.T) {
 		89: {partOwnPrefill: 100, partOthersPrefill: 50}, 90: {partKVLoads: 90, partOthersPrefill: 60}, 200: {partKVLoads: 150},
 	} {
 		r := newRun()
-		c := r.add(0, 0, 0, 100, 0)
+		c := r.addTimedCall(0, 0, 0, 100, 0)
 		c.partsMs[partOthersPrefill] = 50
 		c.hostBlocks = 2 * blocks
 		r.SetLimits(0, metrics.Aggregated, Limits{LoadMs: 0.5})
@@ -71,7 +71,7 @@ func TestACallWaitedLongestForTheTierWithMostOfItsBlocks(t *testing.T) {
 		{metrics.Tiers{L1: 2, Remote: 3}, tier.Remote, 2},
 		{metrics.Tiers{L1: 2, LoadWaitMs: 10, PrefetchMs: 6}, tier.Store, 2},
 	} {
-		row := record(1000, 0, 0)
+		row := simulatedRecord(1000, 0, 0)
 		row.Tiers = c.tiers
 		call := newRun().newCall(row)
 		expect.Same(t, c, fmt.Sprint(call.loadTier, call.hostBlocks, call.cachedTokens), fmt.Sprint(c.want, c.host, 0))
@@ -86,12 +86,12 @@ func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 		{}:                   {Windowed: true, EndMs: 2599},
 	} {
 		c := &Call{slo: &sla}
-		c.checkSLO(record(1000, 0, 0), &window)
+		c.checkSLO(simulatedRecord(1000, 0, 0), &window)
 		expect.Same(t, window, c.missedBounds, want)
 	}
 	// Without a first token, an E2E of 1,600 ms shows a TTFT within that, and a TPOT within half of it.
 	for limits, unjudged := range map[[2]float64]int{{1600, 800}: 0, {1599, 800}: 1, {1600, 799}: 1} {
-		r, row := newRun(), record(1000, 0, 0)
+		r, row := newRun(), simulatedRecord(1000, 0, 0)
 		row.FirstMs = math.NaN()
 		left := r.checkableBounds(metrics.SLA{TTFTMs: &limits[0], ITLMs: &limits[1], E2EMs: sla.E2EMs}, row)
 		expect.Same(t, limits, fmt.Sprint(r.Unjudged(), *left == metrics.SLA{E2EMs: sla.E2EMs}), fmt.Sprint(unjudged, true))
@@ -99,11 +99,11 @@ func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 }
 
 func TestWaitsBeforeTheSubmissionAreNotRouting(t *testing.T) {
-	r := record(1500, 0, 500)
+	r := simulatedRecord(1500, 0, 500)
 	r.Images = &metrics.Images{QueueMs: 300, HostMs: 100}
 	expect.Same(t, "images", splitLatency(r), partTimes{partRouting: 200, partOwnImages: 100, partImageQueue: 200, partOwnPrefill: 500, partDecode: 600})
 
-	r = record(1500, 0, 500)
+	r = simulatedRecord(1500, 0, 500)
 	r.RouterQueueMs = 400
 	expect.Same(t, "a built-in router", splitLatency(r), partTimes{partRouting: 500, partOwnPrefill: 500, partDecode: 600})
 	r.LocalPolicy = "program"
@@ -114,7 +114,7 @@ func TestWaitsBeforeTheSubmissionAreNotRouting(t *testing.T) {
 }
 
 func TestAServerThatReportsNoTimesLeavesThemUnreported(t *testing.T) {
-	r := record(1000, 0, 0)
+	r := simulatedRecord(1000, 0, 0)
 	r.RouterQueueMs = 5
 	r.Live = &rundir.LiveCall{LagMs: 10, ServerQueueMs: 100, ServerPrefillMs: 200}
 	expect.Same(t, "reported", splitLatency(r), partTimes{partRouterHold: 5, partClientLag: 10, partQueue: 100, partOwnPrefill: 200, partRest: 685, partDecode: 600})
@@ -123,7 +123,7 @@ func TestAServerThatReportsNoTimesLeavesThemUnreported(t *testing.T) {
 
 	log := newRun()
 	log.Info.Kind = rundir.KindLive
-	expect.Same(t, "a log", log.newCall(record(1000, 0, 0)).partsMs, partTimes{partUnreported: 1000, partDecode: 600})
+	expect.Same(t, "a log", log.newCall(simulatedRecord(1000, 0, 0)).partsMs, partTimes{partUnreported: 1000, partDecode: 600})
 }
 
 func TestPartsWithOneKeyAreListedTogether(t *testing.T) {
@@ -148,7 +148,7 @@ func TestAServersPhasesMayIncludeOtherPrompts(t *testing.T) {
 		r := newRun()
 		r.Info.Kind = kind
 		r.Target.E2EMs = new(500.0)
-		r.add(0, 0, 300, 100, 20)
+		r.addTimedCall(0, 0, 300, 100, 20)
 		var words []string
 		for _, p := range r.Explain(r.Misses()).E2E.Parts {
 			words = append(words, p.Words)

@@ -9,21 +9,21 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// served is how a server answered a call of 21 tokens, in ms.
-type served struct{ gap, lag, queue, prefill, tpot float64 }
+// servedTimes is how a server answered a call of 21 tokens, in ms.
+type servedTimes struct{ gap, lag, queue, prefill, tpot float64 }
 
 func TestAReplayIsExplainedByTheServersTimes(t *testing.T) {
 	for _, test := range []struct {
-		served
+		servedTimes
 		cause Cause
 		part  string // the longest of the missed latency
 	}{
-		{served{gap: 5000, prefill: 300, tpot: 10}, Alone, "own_prefill"},
-		{served{gap: 5000, prefill: 20, tpot: 40}, Alone, "decode"},
-		{served{gap: 100, prefill: 20, tpot: 40}, Load, "decode"},
-		{served{gap: 100, queue: 900, prefill: 20, tpot: 10}, HeldBack, "queue"},
-		{served{gap: 100, lag: 900, prefill: 20, tpot: 10}, ClientLag, "routing"},
-		{served{gap: 100, queue: math.NaN(), prefill: math.NaN(), tpot: 10}, Load, "rest"},
+		{servedTimes{gap: 5000, prefill: 300, tpot: 10}, Alone, "own_prefill"},
+		{servedTimes{gap: 5000, prefill: 20, tpot: 40}, Alone, "decode"},
+		{servedTimes{gap: 100, prefill: 20, tpot: 40}, Load, "decode"},
+		{servedTimes{gap: 100, queue: 900, prefill: 20, tpot: 10}, HeldBack, "queue"},
+		{servedTimes{gap: 100, lag: 900, prefill: 20, tpot: 10}, ClientLag, "routing"},
+		{servedTimes{gap: 100, queue: math.NaN(), prefill: math.NaN(), tpot: 10}, Load, "rest"},
 	} {
 		r := &Run{Run: &rundir.Run{Info: rundir.Info{Kind: rundir.KindLive}}, Target: &metrics.SLA{TTFTMs: new(200.0), ITLMs: new(30.0)}}
 		for i := range 50 {
@@ -41,7 +41,7 @@ func TestAReplayIsExplainedByTheServersTimes(t *testing.T) {
 		}
 		x := r.Explain(r.Misses())
 		if x.Missed != 50 || *x.Cause != test.cause || x.Latencies()[0].Parts[0].Key != test.part {
-			t.Errorf("%+v: %s %v: want %s and %s", test.served, x.Text, x.Latencies()[0].Parts, test.cause, test.part)
+			t.Errorf("%+v: %s %v: want %s and %s", test.servedTimes, x.Text, x.Latencies()[0].Parts, test.cause, test.part)
 		}
 	}
 }

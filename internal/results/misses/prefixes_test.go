@@ -70,11 +70,11 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 	} {
 		r := newRun()
 		prompt, answer := token.Blocks([]uint64{1, 2}, block, 8, 0), token.Blocks([]uint64{3, 4}, block, 8, 0)
-		first, second := r.add(0, 0, 0, 10, 1), r.add(0, 1000, 0, 10, 1)
+		first, second := r.addTimedCall(0, 0, 0, 10, 1), r.addTimedCall(0, 1000, 0, 10, 1)
 		first.ID, second.ID = "a", "b"
 		first.Input, second.Input = 8, 24
 		first.Output = 8
-		r.add(0, 0, 0, 0, 0).ID = "not in the trace"
+		r.addTimedCall(0, 0, 0, 0, 0).ID = "not in the trace"
 		c.change(r, first, second)
 		played := trace.Of(trace.Header{},
 			&trace.Task{ID: "a", Nodes: []trace.Node{{ID: "a", Input: prompt, Output: answer, Extends: -1}}},
@@ -96,7 +96,7 @@ func TestTheCopiesOfATaskAreFoundWithoutASimulation(t *testing.T) {
 		r := newRun()
 		r.Summary.Tasks = summary
 		r.Info.Config = []byte(`{"arrival":{"mode":"trace","speedup":1,"scale":2}}`)
-		c := r.add(0, 0, 0, 10, 1)
+		c := r.addTimedCall(0, 0, 0, 10, 1)
 		c.ID = name
 		c.Task = name
 		played, err := r.Played(original)

@@ -14,13 +14,13 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// row returns a completed request of three tokens that arrived at 0.
-func row(firstMs, lastMs float64) metrics.Row {
+// completedRow returns a completed request of three tokens that arrived at 0.
+func completedRow(firstMs, lastMs float64) metrics.Row {
 	return metrics.Row{Status: metrics.Completed, Bucket: -1, FirstMs: firstMs, LastMs: lastMs, EndMs: optional.IfNaN(lastMs, 0), InputTokens: 10, OutputTokens: 3}
 }
 
-// stored writes a run folder. Unless the summary has its own count, it offered the rows.
-func stored(t *testing.T, info rundir.Info, s metrics.Summary, rows ...metrics.Row) string {
+// writeRunDir writes a run folder. Unless the summary has its own count, it offered the rows.
+func writeRunDir(t *testing.T, info rundir.Info, s metrics.Summary, rows ...metrics.Row) string {
 	t.Helper()
 	draft, err := rundir.Create(t.TempDir(), false)
 	expect.NoError(t, err)
@@ -48,7 +48,7 @@ func TestTheTargetIsTheCallersOrTheRuns(t *testing.T) {
 		"the run's":    {summary: withSLO, missed: 2, hasSLO: true},
 		"none":         {},
 	} {
-		dir := stored(t, rundir.Info{}, c.summary, row(100, 500), row(200, 500), row(300, 500), row(400, 500))
+		dir := writeRunDir(t, rundir.Info{}, c.summary, completedRow(100, 500), completedRow(200, 500), completedRow(300, 500), completedRow(400, 500))
 
 		r, err := Read(dir, c.given)
 
@@ -60,14 +60,14 @@ func TestTheTargetIsTheCallersOrTheRuns(t *testing.T) {
 
 func TestEveryOfferedRequestHasARowUnlessALogLeftItOut(t *testing.T) {
 	three := metrics.Summary{Accounting: metrics.Accounting{Offered: 3, Completed: 1}}
-	failed := row(1, 2)
+	failed := completedRow(1, 2)
 	failed.Status = metrics.Failed
-	dir := stored(t, rundir.Info{}, three, row(1, 2), failed)
+	dir := writeRunDir(t, rundir.Info{}, three, completedRow(1, 2), failed)
 	_, err := Read(dir, nil)
 	expect.Says(t, "a simulation", err, "2 requests, but summary.json counts 3")
 
 	log := rundir.Info{Kind: rundir.KindLive, Traces: []rundir.Trace{{LeftOut: map[string]int64{tasks.FailedRequest: 1}}}}
-	r, err := Read(stored(t, log, three, row(1, 2), failed), nil)
+	r, err := Read(writeRunDir(t, log, three, completedRow(1, 2), failed), nil)
 	expect.NoError(t, err)
 	expect.Same(t, "a log", r.countCalls(), missCounts{total: 3, numMissed: 2, numLost: 2})
 
@@ -84,16 +84,16 @@ func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {
 		want     missCounts
 		unjudged int
 	}{
-		"both":           {row(200, 500), missCounts{total: 1, numMissed: 1}, 0},
-		"only the last":  {row(none, 500), missCounts{total: 1}, 1},
-		"only the first": {row(200, none), missCounts{total: 1, numMissed: 1}, 1},
-		"neither":        {row(none, none), missCounts{}, 1},
+		"both":           {completedRow(200, 500), missCounts{total: 1, numMissed: 1}, 0},
+		"only the last":  {completedRow(none, 500), missCounts{total: 1}, 1},
+		"only the first": {completedRow(200, none), missCounts{total: 1, numMissed: 1}, 1},
+		"neither":        {completedRow(none, none), missCounts{}, 1},
 	} {
-		r, err := Read(stored(t, rundir.Info{Kind: rundir.KindLive}, metrics.Summary{}, c.row), target)
+		r, err := Read(writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, metrics.Summary{}, c.row), target)
 		expect.NoError(t, err)
 		expect.Same(t, name, fmt.Sprint(r.countCalls(), r.Unjudged()), fmt.Sprint(c.want, c.unjudged))
 	}
-	r, err := Read(stored(t, rundir.Info{}, metrics.Summary{}, row(none, none)), target)
+	r, err := Read(writeRunDir(t, rundir.Info{}, metrics.Summary{}, completedRow(none, none)), target)
 	expect.NoError(t, err)
 	expect.Same(t, "a simulation knows all times", fmt.Sprint(r.countCalls(), r.Unjudged()), "{1 1 0 0} 0")
 }
@@ -108,7 +108,7 @@ func TestAnOlderTimedRunDidNotLoseTheCallsThatItsEndKeptBack(t *testing.T) {
 }
 
 func TestACallKeepsWhatItsRowSaysOfFaultsAndCaches(t *testing.T) {
-	plain, lost := record(1000, 0, 0), record(1000, 0, 0)
+	plain, lost := simulatedRecord(1000, 0, 0), simulatedRecord(1000, 0, 0)
 	plain.Bucket = 2
 	lost.Bucket = -1
 	lost.Admissions = 0

@@ -10,9 +10,9 @@ import (
 )
 
 func TestWithoutAnSLOAllRequestsAreAveragedAndNoneIsBlamed(t *testing.T) {
-	oneToken := row(300, 300)
+	oneToken := completedRow(300, 300)
 	oneToken.OutputTokens = 1
-	run, err := Read(stored(t, rundir.Info{}, metrics.Summary{}, row(100, 300), row(200, 600), oneToken), nil)
+	run, err := Read(writeRunDir(t, rundir.Info{}, metrics.Summary{}, completedRow(100, 300), completedRow(200, 600), oneToken), nil)
 	expect.NoError(t, err)
 
 	result := run.DescribeTime()
@@ -26,10 +26,10 @@ func TestWithoutAnSLOAllRequestsAreAveragedAndNoneIsBlamed(t *testing.T) {
 }
 
 func TestWithoutAnSLOALogShowsItsLossesAndOnlyTheTimesThatItHas(t *testing.T) {
-	failed := row(1, 2)
+	failed := completedRow(1, 2)
 	failed.Status = metrics.Failed
 	summary := metrics.Summary{Accounting: metrics.Accounting{Offered: 2, Completed: 1}}
-	run, err := Read(stored(t, rundir.Info{Kind: rundir.KindLive}, summary, row(math.NaN(), 300), failed), nil)
+	run, err := Read(writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, summary, completedRow(math.NaN(), 300), failed), nil)
 	expect.NoError(t, err)
 
 	result := run.DescribeTime()

@@ -8,7 +8,7 @@ import (
 	g "maragu.dev/gomponents"
 )
 
-func rendered(t *testing.T, n g.Node) string {
+func mustRender(t *testing.T, n g.Node) string {
 	t.Helper()
 	var b strings.Builder
 	if err := n.Render(&b); err != nil {
@@ -47,7 +47,7 @@ func TestAFixedEndCutsWhatLiesBeyondIt(t *testing.T) {
 		Colour: 1, Line: [][2]float64{{4, 15}, {6, 9000}},
 		Marks: []Mark{{At: [2]float64{4, 15}, Letter: "A"}, {At: [2]float64{6, 9000}}, {At: [2]float64{9, 15}}},
 	}}}
-	got := rendered(t, HTMLPlot(p, 400, 200))
+	got := mustRender(t, HTMLPlot(p, 400, 200))
 	wantAll(t, got, `class="lines" y="0%"`, `y1="33.33%"`, "SLO &lt;50&gt;", `class="here" x="25.00%"`, `x="50.00%" y="80.00%"`, ">A</text>", ">60 ms<")
 	if strings.Count(got, "<circle") != 1 || strings.Contains(got, ">80 ms<") {
 		t.Errorf("a mark or a tick lies beyond an end:\n%s", got)
@@ -59,7 +59,7 @@ func TestAnAxisWithTwoFixedEndsShowsWhatLiesBetweenThem(t *testing.T) {
 		Colour: 1, Line: [][2]float64{{4, 0.9}, {6, 0.1}},
 		Marks: []Mark{{At: [2]float64{4, 0.9}, Hollow: true}, {At: [2]float64{6, 0.1}}},
 	}}}
-	got := rendered(t, HTMLPlot(p, 400, 200))
+	got := mustRender(t, HTMLPlot(p, 400, 200))
 	wantAll(t, got, `class="lines" y="0%" height="100%"`, `<rect y="25.00%" width="100%" height="75.00%"`, ">target<",
 		`x="50.00%" y="50.00%"`, `fill="var(--bg)" stroke="var(--run0)"`)
 	if strings.Count(got, "<circle") != 1 {
@@ -69,7 +69,7 @@ func TestAnAxisWithTwoFixedEndsShowsWhatLiesBetweenThem(t *testing.T) {
 
 func TestTheMemoryBarIsToScale(t *testing.T) {
 	fits := Memory{Total: 80e9, Usable: 72e9, Weights: 20e9, Runtime: 4e9, Cache: 48e9}
-	wantAll(t, rendered(t, fits.Bar()), `x="0.00%" width="25.00%"`, `x="25.00%" width="5.00%"`, `x="30.00%" width="60.00%"`, "cache 48.0")
+	wantAll(t, mustRender(t, fits.Bar()), `x="0.00%" width="25.00%"`, `x="25.00%" width="5.00%"`, `x="30.00%" width="60.00%"`, "cache 48.0")
 	over := Memory{Total: 80e9, Usable: 72e9, Weights: 140e9, Runtime: 4e9, Excess: 72e9}
-	wantAll(t, rendered(t, over.Bar()), `x="50.00%" width="50.00%" height="100%" fill="var(--bad)"`, "too much 72.0")
+	wantAll(t, mustRender(t, over.Bar()), `x="50.00%" width="50.00%" height="100%" fill="var(--bad)"`, "too much 72.0")
 }

@@ -11,9 +11,9 @@ import (
 
 const comparisons = 2000
 
-func covers(c Change, truth float64) float64 {
+func coverageIndicator(c Change, truth float64) float64 {
 	low, high := c.Interval(Confidence)
-	return one(low <= truth && truth <= high)
+	return oneIf(low <= truth && truth <= high)
 }
 
 func wantShare(t *testing.T, what string, count, of, low, high float64) {
@@ -40,8 +40,8 @@ func TestRepeatsCoverTheTruthAndRarelyInventAVerdict(t *testing.T) {
 		for range 4 {
 			p = append(p, Repeats(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1), 1).P)
 		}
-		verdicts += one(slices.Min(Holm(p)) <= Level)
-		covered += covers(Welch(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)), math.Log(1.03))
+		verdicts += oneIf(slices.Min(Holm(p)) <= Level)
+		covered += coverageIndicator(Welch(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)), math.Log(1.03))
 	}
 	wantShare(t, "covered", covered, comparisons, 93, 98)
 	wantShare(t, "false verdicts", verdicts, comparisons, 0, 6)
@@ -54,14 +54,14 @@ func TestTheAdvisedRunsFindThreePercent(t *testing.T) {
 		base, new := noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)
 		more := RunsNeeded(base, new, 4, 0.03, Level) - 5
 		c := Repeats(append(base, noisyRuns(random, more, 1)...), append(new, noisyRuns(random, more, 1.03)...), 1)
-		found += one(4*c.P <= Level && c.Log > 0)
+		found += oneIf(4*c.P <= Level && c.Log > 0)
 	}
 	wantShare(t, "found", found, trials, 80, 100)
 }
 
-// work draws the service times of n requests on two systems of equal speed. The systems share the size
+// sampleServiceTimes draws the service times of n requests on two systems of equal speed. The systems share the size
 // of each request and have independent noise.
-func work(random *rand.Rand, n int) (service [2][]float64) {
+func sampleServiceTimes(random *rand.Rand, n int) (service [2][]float64) {
 	for range n {
 		size := random.ExpFloat64()
 		for side := range service {
@@ -79,7 +79,7 @@ func openLoop(random *rand.Rand, d *Bootstrap) Change {
 		arrival[i] = arrival[i-1] + 2*random.ExpFloat64()
 	}
 	var sides [2][]Resampled
-	for side, times := range work(random, n) {
+	for side, times := range sampleServiceTimes(random, n) {
 		free := 0.0
 		for i, at := range arrival {
 			free = max(free, at) + times[i]
@@ -94,7 +94,7 @@ func openLoop(random *rand.Rand, d *Bootstrap) Change {
 func closedLoop(random *rand.Rand, d *Bootstrap) Change {
 	var sides [2][]Resampled
 	var stretch []uint8
-	for side, times := range work(random, 1000) {
+	for side, times := range sampleServiceTimes(random, 1000) {
 		var arrival []float64
 		free := make([]float64, 4)
 		for _, ms := range times {
@@ -123,8 +123,8 @@ func TestStretchesCoverOtherTraffic(t *testing.T) {
 		var covered, verdicts float64
 		for range comparisons {
 			c := day(random, d)
-			covered += covers(c, 0)
-			verdicts += one(c.P <= Level)
+			covered += coverageIndicator(c, 0)
+			verdicts += oneIf(c.P <= Level)
 		}
 		wantShare(t, name+" covered", covered, comparisons, 93, 98)
 		wantShare(t, name+" false verdicts", verdicts, comparisons, 0, 6)

@@ -10,8 +10,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// numbers reads a JSON value or list; null is NaN, true is 1.
-func numbers(r gjson.Result) (list []float64) {
+// parseNumbers reads a JSON value or list; null is NaN, true is 1.
+func parseNumbers(r gjson.Result) (list []float64) {
 	if !r.IsArray() {
 		r = gjson.Parse("[" + r.Raw + "]")
 	}
@@ -23,18 +23,18 @@ func numbers(r gjson.Result) (list []float64) {
 	return list
 }
 
-func one(b bool) float64 {
+func oneIf(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-type answers = map[string][]float64
+type answersByName = map[string][]float64
 
-func answersOf(c Change) answers {
+func answersOf(c Change) answersByName {
 	low, high := c.Interval(Confidence)
-	return answers{"change": {c.Log}, "error": {c.Error}, "p": {c.P}, "low": {low}, "high": {high}}
+	return answersByName{"change": {c.Log}, "error": {c.Error}, "p": {c.P}, "low": {low}, "high": {high}}
 }
 
 func stretchesOf(arrival []float64) (stretch []uint8) {
@@ -45,22 +45,22 @@ func stretchesOf(arrival []float64) (stretch []uint8) {
 	return stretch
 }
 
-func solve(c gjson.Result) answers {
-	in := func(key string) []float64 { return numbers(c.Get(key)) }
+func solveCase(c gjson.Result) answersByName {
+	in := func(key string) []float64 { return parseNumbers(c.Get(key)) }
 	switch c.Get("kind").Str {
 	case "repeats":
 		return answersOf(Repeats(in("base"), in("new"), 1))
 	case "holm":
-		return answers{"adjusted": Holm(in("p"))}
+		return answersByName{"adjusted": Holm(in("p"))}
 	case "needed":
-		return answers{"runs": {float64(RunsNeeded(in("base"), in("new"), int(in("primary")[0]), in("change")[0], in("level")[0]))}}
+		return answersByName{"runs": {float64(RunsNeeded(in("base"), in("new"), int(in("primary")[0]), in("change")[0], in("level")[0]))}}
 	case "memory":
-		return answers{"stretches": {CorrelationTime(in("arrival_ms"), in("end_ms"))}}
+		return answersByName{"stretches": {CorrelationTime(in("arrival_ms"), in("end_ms"))}}
 	case "variation":
-		return answers{"free": {Variation(in("free"))}, "replayed": {Variation(in("replayed"))}}
+		return answersByName{"free": {Variation(in("free"))}, "replayed": {Variation(in("replayed"))}}
 	case "groups":
 		lower, found := SplitBimodal(in("values"))
-		return answers{"split": {float64(lower)}, "found": {one(found)}}
+		return answersByName{"split": {float64(lower)}, "found": {oneIf(found)}}
 	}
 	d := &Bootstrap{}
 	for _, draw := range c.Get("draws").Array() {
@@ -92,8 +92,8 @@ func TestResultsEqualSciPy(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := gjson.ParseBytes(text)
-		for key, got := range solve(c) {
-			if want := numbers(c.Get("want." + key)); !slices.EqualFunc(got, want, near) {
+		for key, got := range solveCase(c) {
+			if want := parseNumbers(c.Get("want." + key)); !slices.EqualFunc(got, want, near) {
 				t.Errorf("%s: %s is %v, want %v", file, key, got, want)
 			}
 		}

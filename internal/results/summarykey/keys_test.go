@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// fill gives every exported field a value, so that JSON omits none.
-func fill(v reflect.Value) {
+// fillFields gives every exported field a value, so that JSON omits none.
+func fillFields(v reflect.Value) {
 	switch {
 	case !v.CanSet():
 	case v.CanInt():
@@ -26,20 +26,20 @@ func fill(v reflect.Value) {
 		v.SetString("a")
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem())
+		fillFields(v.Elem())
 	case v.Kind() == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		fill(v.Index(0))
+		fillFields(v.Index(0))
 	case v.Kind() == reflect.Struct:
 		for i := range v.NumField() {
-			fill(v.Field(i))
+			fillFields(v.Field(i))
 		}
 	}
 }
 
 func TestEveryKeyIsInASummary(t *testing.T) {
 	var summary metrics.Summary
-	fill(reflect.ValueOf(&summary).Elem())
+	fillFields(reflect.ValueOf(&summary).Elem())
 	text, err := json.Marshal(&summary)
 	if err != nil {
 		t.Fatal(err)

@@ -9,10 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
-// with resolves "BACKEND GPU MODEL TP" and further words, such as pp=2, in a use.
-func with(t *testing.T, what string, use deploy.Use) deploy.Deployment {
+// resolveForUse resolves "BACKEND GPU MODEL TP" and further words, such as pp=2, in a use.
+func resolveForUse(t *testing.T, what string, use deploy.Use) deploy.Deployment {
 	t.Helper()
-	return start(t, what, func(s *server) {
+	return mustResolve(t, what, func(s *serverSpec) {
 		s.MaxModelLen = new(4096)
 		for _, word := range strings.Fields(what)[4:] {
 			key, value, _ := strings.Cut(word, "=")
@@ -54,9 +54,9 @@ func with(t *testing.T, what string, use deploy.Use) deploy.Deployment {
 }
 
 var (
-	alone   = deploy.Use{}
-	prefill = deploy.Use{HandOff: true}
-	decode  = deploy.Use{HandOff: true, Decode: true}
+	standaloneUse = deploy.Use{}
+	prefillUse    = deploy.Use{HandOff: true}
+	decode        = deploy.Use{HandOff: true, Decode: true}
 )
 
 // checkRefusal wants a refusal that names a function of the engine, or none for "".
@@ -73,40 +73,40 @@ func TestServersRefuseWhatTheirEnginesDoNotCombine(t *testing.T) {
 		use  deploy.Use
 		want string
 	}{
-		{"vllm h100 llama-3.1-405b 8 pp=2", alone, ""},
-		{"vllm h100 llama-3.1-405b 8 pp=2", prefill, ""},
+		{"vllm h100 llama-3.1-405b 8 pp=2", standaloneUse, ""},
+		{"vllm h100 llama-3.1-405b 8 pp=2", prefillUse, ""},
 		{"vllm h100 llama-3.1-405b 8 pp=2", decode, "NixlBaseConnector.__init__"},
-		{"vllm h200 qwen3.5-397b-a17b 8 pp=2", alone, ""},
-		{"vllm h200 qwen3.5-397b-a17b 8 pp=2", prefill, ""},
-		{"vllm h200 qwen3.5-397b-a17b 8 pp=2 rules=vllm-0.35", prefill, "NixlBaseConnectorWorker"},
-		{"vllm b300 kimi-k3 8 pp=2", prefill, "NixlBaseConnectorWorker"},
-		{"vllm h100 qwen3-8b 1 unchunked=4095", alone, ""},
-		{"vllm h100 qwen3-8b 1 unchunked=4094", alone, "max_num_scheduled_tokens"},
-		{"vllm h100 qwen3-8b 1 unchunked=4094 rules=vllm-0.35", alone, ""},
-		{"vllm h200 gpt-oss-120b 2 pp=2", prefill, ""},
-		{"vllm h200 deepseek-v4-flash 4 pp=2", prefill, "NixlBaseConnectorWorker"},
-		{"vllm b200 deepseek-v4.1-flash 4 drafts=mtp", alone, "SpeculativeConfig"},
-		{"vllm b200 deepseek-v4.1-flash 4 drafts=dspark", alone, ""},
-		{"vllm a100 qwen3-235b-a22b 1 dp=16", alone, ""},
-		{"vllm a100 qwen3-235b-a22b 1 dp=16 a2a=deepep_low_latency", alone, "deep_ep.Buffer"},
-		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency budget=1024", alone, ""},
-		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency budget=4096", alone, "deep_ep.Buffer"},
+		{"vllm h200 qwen3.5-397b-a17b 8 pp=2", standaloneUse, ""},
+		{"vllm h200 qwen3.5-397b-a17b 8 pp=2", prefillUse, ""},
+		{"vllm h200 qwen3.5-397b-a17b 8 pp=2 rules=vllm-0.35", prefillUse, "NixlBaseConnectorWorker"},
+		{"vllm b300 kimi-k3 8 pp=2", prefillUse, "NixlBaseConnectorWorker"},
+		{"vllm h100 qwen3-8b 1 unchunked=4095", standaloneUse, ""},
+		{"vllm h100 qwen3-8b 1 unchunked=4094", standaloneUse, "max_num_scheduled_tokens"},
+		{"vllm h100 qwen3-8b 1 unchunked=4094 rules=vllm-0.35", standaloneUse, ""},
+		{"vllm h200 gpt-oss-120b 2 pp=2", prefillUse, ""},
+		{"vllm h200 deepseek-v4-flash 4 pp=2", prefillUse, "NixlBaseConnectorWorker"},
+		{"vllm b200 deepseek-v4.1-flash 4 drafts=mtp", standaloneUse, "SpeculativeConfig"},
+		{"vllm b200 deepseek-v4.1-flash 4 drafts=dspark", standaloneUse, ""},
+		{"vllm a100 qwen3-235b-a22b 1 dp=16", standaloneUse, ""},
+		{"vllm a100 qwen3-235b-a22b 1 dp=16 a2a=deepep_low_latency", standaloneUse, "deep_ep.Buffer"},
+		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency budget=1024", standaloneUse, ""},
+		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency budget=4096", standaloneUse, "deep_ep.Buffer"},
 
-		{"sglang h100 deepseek-v3 8 pp=2 drafts=mtp", alone, "check_pipeline_parallel_compat"},
-		{"sglang h100 deepseek-v3 8 pp=2 drafts=mtp", prefill, ""},
-		{"sglang b200 deepseek-v3 8 a2a=nvlink_one_sided", alone, "handle_a2a_moe"},
-		{"sglang b200 deepseek-v3 1 dp=8 a2a=nvlink_one_sided", alone, ""},
-		{"sglang h100 deepseek-v3 8 pp=2 drafts=ngram", prefill, "check_pipeline_parallel_compat"},
-		{"sglang b200 deepseek-v4.1-flash 4 drafts=mtp", alone, "validate_deepseek_v41_features"},
-		{"sglang b200 deepseek-v4.1-flash 4 pp=2", alone, "validate_deepseek_v41_features"},
-		{"sglang b200 deepseek-v4-flash 4 drafts=mtp", alone, ""},
+		{"sglang h100 deepseek-v3 8 pp=2 drafts=mtp", standaloneUse, "check_pipeline_parallel_compat"},
+		{"sglang h100 deepseek-v3 8 pp=2 drafts=mtp", prefillUse, ""},
+		{"sglang b200 deepseek-v3 8 a2a=nvlink_one_sided", standaloneUse, "handle_a2a_moe"},
+		{"sglang b200 deepseek-v3 1 dp=8 a2a=nvlink_one_sided", standaloneUse, ""},
+		{"sglang h100 deepseek-v3 8 pp=2 drafts=ngram", prefillUse, "check_pipeline_parallel_compat"},
+		{"sglang b200 deepseek-v4.1-flash 4 drafts=mtp", standaloneUse, "validate_deepseek_v41_features"},
+		{"sglang b200 deepseek-v4.1-flash 4 pp=2", standaloneUse, "validate_deepseek_v41_features"},
+		{"sglang b200 deepseek-v4-flash 4 drafts=mtp", standaloneUse, ""},
 		{"sglang h100 qwen3-8b 1 uncached", deploy.Use{Host: true}, "handle_cache_compatibility"},
-		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=256", alone, ""},
-		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", alone, "_DeepEPDispatcherImplBase"},
-		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", prefill, ""},
-		{"sglang h200 deepseek-v3 1 dp=16 drafts=dspark", alone, "_handle_dspark"},
+		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=256", standaloneUse, ""},
+		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", standaloneUse, "_DeepEPDispatcherImplBase"},
+		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=512", prefillUse, ""},
+		{"sglang h200 deepseek-v3 1 dp=16 drafts=dspark", standaloneUse, "_handle_dspark"},
 	} {
-		d := with(t, c.what, c.use)
+		d := resolveForUse(t, c.what, c.use)
 		checkRefusal(t, fmt.Sprint(c.what, c.use), d.Refusals(), c.want)
 	}
 }
@@ -132,7 +132,7 @@ func TestPairsRefuseWhatTheirConnectorsCannotMove(t *testing.T) {
 		{"sglang h200 gpt-oss-120b", "1 pp=2", "2", "_get_mha_head_slice_blocks"},
 		{"sglang h200 qwen3-8b", "1", "1 cache=fp8", "try_ensure_parallel_info"},
 	} {
-		d := with(t, c[0]+" "+c[2], decode).After(with(t, c[0]+" "+c[1], prefill))
+		d := resolveForUse(t, c[0]+" "+c[2], decode).After(resolveForUse(t, c[0]+" "+c[1], prefillUse))
 		checkRefusal(t, fmt.Sprint(c[:3]), d.PairRefusals(), c[3])
 		if found := d.StartUp("decode"); found.Has("would_not_start") != (c[3] != "") {
 			t.Errorf("%v: %v", c, found)
@@ -146,16 +146,16 @@ func TestFeaturesComeWithWhatTheyNeed(t *testing.T) {
 		use  deploy.Use
 		want string
 	}{
-		{"vllm h100 qwen3.5-27b 1", alone, "[]"},
+		{"vllm h100 qwen3.5-27b 1", standaloneUse, "[]"},
 		{"vllm h100 qwen3.5-27b 1", decode, "[{VLLM_SSM_CONV_STATE_LAYOUT DS }]"},
-		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency", alone, "[]"},
-		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency budget=1024", alone, "[{NVSHMEM_QP_DEPTH 2050 }]"},
-		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=200", alone, "[{SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK 600 }]"},
-		{"sglang h200 deepseek-v3 1 dp=16 seqs=128", alone, "[]"},
-		{"sglang h200 deepseek-v3 1 dp=16", prefill, "[]"},
-		{"sglang b200 deepseek-v4.1-flash 1 dp=8 drafts=dspark", alone, "[{  enable-dp-lm-head}]"},
+		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency", standaloneUse, "[]"},
+		{"vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency budget=1024", standaloneUse, "[{NVSHMEM_QP_DEPTH 2050 }]"},
+		{"sglang h200 deepseek-v3 1 dp=16 drafts=mtp seqs=200", standaloneUse, "[{SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK 600 }]"},
+		{"sglang h200 deepseek-v3 1 dp=16 seqs=128", standaloneUse, "[]"},
+		{"sglang h200 deepseek-v3 1 dp=16", prefillUse, "[]"},
+		{"sglang b200 deepseek-v4.1-flash 1 dp=8 drafts=dspark", standaloneUse, "[{  enable-dp-lm-head}]"},
 	} {
-		d := with(t, c.what, c.use)
+		d := resolveForUse(t, c.what, c.use)
 		if got := fmt.Sprint(d.Needs()); got != c.want {
 			t.Errorf("%s: %s, want %s", c.what, got, c.want)
 		}

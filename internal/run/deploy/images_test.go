@@ -38,7 +38,7 @@ func TestSGLangKeepsImagesOnTheGPUForQwen3VLOnANodeOfLargeHoppers(t *testing.T) 
 		{"sglang h100 gemma-3-4b 1", nil, copied},
 		{"vllm h100 qwen3-vl-8b 1", nil, vllm}, {"vllm h100 qwen3-vl-8b 1", transport("cuda_ipc"), vllm},
 	} {
-		d := with(t, c.what, alone)
+		d := resolveForUse(t, c.what, standaloneUse)
 		if c.change != nil {
 			c.change(&d)
 		}
@@ -47,7 +47,7 @@ func TestSGLangKeepsImagesOnTheGPUForQwen3VLOnANodeOfLargeHoppers(t *testing.T) 
 }
 
 func TestAnEncoderRunsAtAShareOfItsGPUsPeaks(t *testing.T) {
-	d := with(t, "sglang b200 qwen3-vl-8b 4", alone)
+	d := resolveForUse(t, "sglang b200 qwen3-vl-8b 4", standaloneUse)
 	d.GPU = new(*d.GPU)
 	d.GPU.BF16, d.GPU.Link = 1e15, 1e12
 	// The encoder has 27 layers of width 1,152, and a token is 4 patches of 16 × 16 pixels.
@@ -68,17 +68,17 @@ func TestAnEncoderRunsAtAShareOfItsGPUsPeaks(t *testing.T) {
 	d.GPU.Link = 0
 	expect.Same(t, "without a link", fmt.Sprint(d.Images().SendMs, d.Images().WholeImages), "0 true")
 	d.GPU = nil
-	text := with(t, "vllm h100 qwen3-8b 1", alone)
+	text := resolveForUse(t, "vllm h100 qwen3-8b 1", standaloneUse)
 	expect.Same(t, "no GPU, no encoder, no model", fmt.Sprint(d.Images(), text.Images(), new(deploy.Deployment).Images()), "<nil> <nil> <nil>")
 
 	for backend, want := range map[string]int{"vllm": 2, "sglang": 1} {
-		d := with(t, backend+" h200 qwen3-vl-30b-a3b 1 dp=2", alone)
+		d := resolveForUse(t, backend+" h200 qwen3-vl-30b-a3b 1 dp=2", standaloneUse)
 		expect.Same(t, backend+"'s queues", d.Images().Queues, want)
 	}
 }
 
 func TestAFitSlowsTheEncoderAndGivesItsHostTimeOnlyToTheSameEngineAndTransport(t *testing.T) {
-	measured := with(t, "sglang b200 qwen3-vl-8b 1", alone)
+	measured := resolveForUse(t, "sglang b200 qwen3-vl-8b 1", standaloneUse)
 	settings := measured.Latency
 	settings.ImageMs = new(9.0)
 	text, err := json.Marshal(fit.Card{
@@ -95,7 +95,7 @@ func TestAFitSlowsTheEncoderAndGivesItsHostTimeOnlyToTheSameEngineAndTransport(t
 		{"sglang b200 qwen3-vl-8b 1", "", 9, 2}, {"sglang b200 qwen3-vl-8b 1", "cpu", 40, 2},
 		{"vllm b200 qwen3-vl-8b 1", "", 70, 2}, {"sglang b200 qwen3-vl-32b 1", "", 40, 1},
 	} {
-		d := with(t, c.what, alone)
+		d := resolveForUse(t, c.what, standaloneUse)
 		plainMs := d.Images().TokenMs
 		d.Latency.Model, d.Latency.Path, d.Latency.FeatureTransport = "fitted", file, c.transport
 		queueMs, _ := d.ImageMs()

@@ -20,26 +20,26 @@ const (
 )
 
 func TestATokensBytesCoverAllLayers(t *testing.T) {
-	llama := with(t, "vllm h100 llama-3.1-8b 2", alone)
+	llama := resolveForUse(t, "vllm h100 llama-3.1-8b 2", standaloneUse)
 	expect.Near(t, "Llama", llama.TokenBytes(), llamaBytes)
 	expect.Near(t, "a prompt", llama.PromptBytes(100), 100*llamaBytes)
 	expect.Same(t, "stored", fmt.Sprint(llama.StoredBytes()), fmt.Sprint(llamaBytes, 0))
-	latent := with(t, "vllm h200 deepseek-v3 8", alone)
+	latent := resolveForUse(t, "vllm h200 deepseek-v3 8", standaloneUse)
 	expect.Near(t, "DeepSeek", latent.TokenBytes(), deepSeekBytes)
 	// Each layer's indexer adds a key of 128 bytes and its scale of 4.
-	sparse := with(t, "vllm h200 deepseek-v3.2 8 cache=bf16", alone)
+	sparse := resolveForUse(t, "vllm h200 deepseek-v3.2 8 cache=bf16", standaloneUse)
 	expect.Near(t, "sparse attention", sparse.TokenBytes(), deepSeekBytes+61*132)
 
 	// Twelve layers keep every token, and twelve a window of 128.
 	const half = 12 * 8 * 64 * 2 * 2
-	windows := with(t, "vllm h100 gpt-oss-20b 1", alone)
+	windows := resolveForUse(t, "vllm h100 gpt-oss-20b 1", standaloneUse)
 	token, resume := windows.StoredBytes()
 	expect.Near(t, "full layers", token, half)
 	expect.Near(t, "windows", resume, 128*half)
 	expect.Same(t, "exact", windows.Approximated() || llama.Approximated(), false)
-	older := start(t, "vllm h100 gpt-oss-20b 1", func(s *server) { s.Rules = "vllm-0.32" })
+	older := mustResolve(t, "vllm h100 gpt-oss-20b 1", func(s *serverSpec) { s.Rules = "vllm-0.32" })
 	expect.Same(t, "approximated", older.Approximated(), true)
-	onlyWindows := with(t, "vllm h100 mistral-7b-v0.1 1", alone)
+	onlyWindows := resolveForUse(t, "vllm h100 mistral-7b-v0.1 1", standaloneUse)
 	expect.Same(t, "only windows", fmt.Sprint(onlyWindows.StoredBytes()), fmt.Sprint(llamaBytes, 0))
 }
 
@@ -58,7 +58,7 @@ func TestWhatGPUsReplicateIsStoredAndMovedAgain(t *testing.T) {
 		{"sglang h200 deepseek-v3 8", 8, 8, 1},
 		{"vllm mi300x deepseek-v3 8", 8, 8, 1},
 	} {
-		d := with(t, c.what, alone)
+		d := resolveForUse(t, c.what, standaloneUse)
 		expect.Same(t, c.what, fmt.Sprint(d.HostCopies(false), d.HostCopies(true), d.HostGBps(), d.NetworkGBps()), fmt.Sprint(c.copies, c.perGPU, 48*c.links, 50*c.links))
 	}
 	var none deploy.Deployment
@@ -86,16 +86,16 @@ func TestADeploymentNamesWhatTheUserChose(t *testing.T) {
 		"vllm h100 meta-llama/Llama-3.1-8B 1": "Llama-3.1-8B on h100-sxm TP1",
 		"sglang h200 deepseek-v3 1 dp=16":     "deepseek-v3 on h200-sxm DP16 EP16 by deepep",
 	} {
-		d := with(t, what, alone)
+		d := resolveForUse(t, what, standaloneUse)
 		expect.Same(t, what, d.Describe(), want)
 	}
 	overlapped := func(_ *engine.Settings, l *latency.Settings) { l.TwoBatches, l.Weights = true, "fp8" }
-	d, err := with(t, "sglang h200 deepseek-v3 1 dp=16", alone).With(overlapped)
+	d, err := resolveForUse(t, "sglang h200 deepseek-v3 1 dp=16", standaloneUse).With(overlapped)
 	expect.NoError(t, err)
 	expect.Says(t, "overlap", d.Describe(), " with two-batch overlap, fp8* weights")
 	expect.Same(t, "GPUs, GPU, checkpoint, DeepEP", fmt.Sprintln(d.GPUs(), d.GPUName(), d.Checkpoint().Name, d.AssumesDeepEP(), d.UsesRoofline(), d.Corrected()), "16 h200-sxm deepseek-v3 false true false\n")
 
-	wide := with(t, "vllm h200 deepseek-v3 1 dp=16", alone)
+	wide := resolveForUse(t, "vllm h200 deepseek-v3 1 dp=16", standaloneUse)
 	expect.Same(t, "vLLM needs a flag for DeepEP", wide.AssumesDeepEP(), true)
 
 	none := deploy.Deployment{Engine: engine.Settings{TensorParallelSize: 2, DPSize: 3}}

@@ -18,7 +18,7 @@ func TestAPCIeLinkIsAssumedUntilAFileChangesIt(t *testing.T) {
 		{gpu: "h100-sxm", link: 450e9},
 		{gpu: "gh200", link: 450e9},
 	} {
-		d := start(t, "vllm "+c.gpu+" llama-3.1-8b 2", nil)
+		d := mustResolve(t, "vllm "+c.gpu+" llama-3.1-8b 2", nil)
 		d.GPU.Link = c.link
 		link, _ := d.AssumedLink()
 		expect.Same(t, c, link != "", c.assumed)

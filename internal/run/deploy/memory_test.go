@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// resolved is like start, but returns the notes and the error. Without a GPU it has no hardware.
-func resolved(what string, change func(*server)) (deploy.Deployment, deploy.Notes, error) {
-	s := server{Settings: engine.Defaults(), latency: latency.Defaults()}
+// tryResolve is like start, but returns the notes and the error. Without a GPU it has no hardware.
+func tryResolve(what string, change func(*serverSpec)) (deploy.Deployment, deploy.Notes, error) {
+	s := serverSpec{Settings: engine.Defaults(), latency: latency.Defaults()}
 	fmt.Sscan(what, &s.Backend, &s.latency.GPU, &s.latency.ModelName, &s.TensorParallelSize)
 	if s.latency.GPU != "" {
 		s.latency.Model = "roofline"
@@ -53,7 +53,7 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 		{"sglang b200 deepseek-v4-flash 4", 16, 16, "0 false", ""},
 		{"sglang h200 gpt-oss-120b 4", 16, 16, "0 false", ""},
 	} {
-		d := withCache(start(t, c.what, context(c.context)), c.gb)
+		d := withCache(mustResolve(t, c.what, withMaxModelLen(c.context)), c.gb)
 		expect.Same(t, c, fmt.Sprint(d.TightCache()), c.want)
 		finding := ""
 		for _, f := range d.StartUp("") {
@@ -63,7 +63,7 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 		}
 		expect.Says(t, c, finding, c.finding)
 	}
-	stated := withCache(start(t, llama, nil), 2)
+	stated := withCache(mustResolve(t, llama, nil), 2)
 	stated.Engine.NumGPUBlocks = 101
 	expect.Same(t, "stated blocks", fmt.Sprint(stated.TightCache()), "0 false")
 	expect.Same(t, "stated blocks", stated.SurelyHeld(), 1600)
@@ -72,13 +72,13 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 func TestStatedBlocksMayExceedTheEstimateByItsError(t *testing.T) {
 	// The error is 1 GB, or a twentieth if that is more.
 	for gb, most := range map[float64]int{10: 11_000, 40: 42_000} {
-		d := withCache(with(t, "vllm h100 llama-3.1-8b 1", alone), gb)
+		d := withCache(resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse), gb)
 		d.Engine.NumGPUBlocks = most
 		checkRefusal(t, "at the limit", d.Refusals(), "")
 		d.Engine.NumGPUBlocks++
 		checkRefusal(t, "above it", d.Refusals(), "leave the key out")
 	}
-	d := with(t, "vllm h100 llama-3.1-8b 1", alone)
+	d := resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse)
 	d.Memory = &capacity.Breakdown{Total: 80e9, Weights: 16e9, Runtime: 2e9}
 	d.Engine.KVCacheMemoryBytes = 62e9
 	checkRefusal(t, "all the room", d.Refusals(), "")
@@ -100,7 +100,7 @@ func TestVLLMRefusesLimitsThatContradictEachOther(t *testing.T) {
 		{1599, 256, 1600, 101, false, "without chunked prefill"},
 		{256, 256, 131072, 9000, true, ""},
 	} {
-		d := with(t, "vllm h100 llama-3.1-8b 1", alone)
+		d := resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse)
 		d = withCache(d, 10)
 		e := &d.Engine
 		e.MaxNumBatchedTokens, e.MaxNumSeqs = c.budget, c.sequences
@@ -112,14 +112,14 @@ func TestVLLMRefusesLimitsThatContradictEachOther(t *testing.T) {
 		}
 	}
 	for budget, want := range map[int]string{255: "from 255 to 256", 256: ""} {
-		d := with(t, fmt.Sprint("vllm h100 gemma-3-4b 1 seqs=8 budget=", budget), alone)
+		d := resolveForUse(t, fmt.Sprint("vllm h100 gemma-3-4b 1 seqs=8 budget=", budget), standaloneUse)
 		checkRefusal(t, "an image of 256 tokens", d.Refusals(), want)
 	}
 }
 
 func TestTheContextThatFitsLeavesAGigabyteSpare(t *testing.T) {
 	const tokenBytes = 2 * 32 * 8 * 128 * 2 // keys and values of 32 layers with 8 heads, in bf16
-	d := with(t, "vllm h100 llama-3.1-8b 1", alone)
+	d := resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse)
 	d.Engine.MaxModelLen = new(1 << 20)
 	fits := d.ContextThatFits()
 	if spare := (d.Longest() - fits) * tokenBytes; fits%1024 != 0 || spare < 0.999e9 || spare > 1e9+1024*tokenBytes {
@@ -128,7 +128,7 @@ func TestTheContextThatFitsLeavesAGigabyteSpare(t *testing.T) {
 }
 
 func TestThePoolStatesTheLimitsThatItRunsWith(t *testing.T) {
-	d := with(t, "vllm h100 llama-3.1-8b 1 seqs=8 budget=512", alone)
+	d := resolveForUse(t, "vllm h100 llama-3.1-8b 1 seqs=8 budget=512", standaloneUse)
 	d.Engine.GPUMemoryUtilization = 0.8
 	d.Engine.MaxModelLen = nil
 	var got metrics.Deployment
@@ -145,38 +145,38 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 	defaults := engine.Defaults()
 	for i, c := range []struct {
 		what   string
-		change func(*server)
+		change func(*serverSpec)
 		blocks int
 		says   string // in the notes or the error
 	}{
-		{llama, func(s *server) { s.KVCacheMemoryBytes = 10*blockBytes + 1 }, 10, "10 blocks of 64 tokens"},
-		{llama, func(s *server) { s.KVCacheMemoryBytes = 2 * blockBytes }, 2, "2 blocks"},
-		{llama, func(s *server) { s.KVCacheMemoryBytes = 2*blockBytes - 1 }, 0, "at least 16,777,216 bytes"},
-		{llama, func(s *server) { s.KVCacheMemoryBytes, s.VLLM.AutoFit = 10*blockBytes, true }, 10, "context: 576 tokens instead of 131072"},
-		{llama, func(s *server) { s.GPUMemoryUtilization = 1 }, 0, "engine.num_gpu_blocks"},
-		{llama, func(s *server) { s.GPUMemoryUtilization = 1.01 }, 0, "at most 1"},
-		{llama, func(s *server) { s.GPUMemoryUtilization = 0 }, 0, "above 0"},
-		{llama, func(s *server) { s.EnableChunkedPrefill = false }, 0, "max_num_batched_tokens 131072"},
-		{"vllm l4 llama-3.1-8b 1", func(s *server) { s.EnableChunkedPrefill = false }, 0, "does not fit*holds the whole context, 131072 tokens"},
-		{"vllm l4 llama-3.1-70b 1", func(s *server) { s.KVCacheMemoryBytes = 1e9 }, 0, "does not fit"},
-		{"vllm l4 llama-3.1-70b 1", func(s *server) { s.NumGPUBlocks, s.set = 7, []string{"engine.num_gpu_blocks"} }, 7, "defaults of"},
-		{"vllm h100 llama-3.1-8b 3", func(*server) {}, 0, "tensor_parallel_size"},
-		{"vllm no-such-gpu llama-3.1-8b 1", func(*server) {}, 0, "latency.gpu"},
-		{"sglang mi300x llama-3.1-8b 1", func(*server) {}, 0, "15 % of --mem-fraction-static"},
-		{"sglang b200 deepseek-v3.2 8", func(*server) {}, 0, "kv_cache_dtype fp8"},
-		{"sglang h200 deepseek-v3 8", func(s *server) { s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 1} }, 0, "speculative_batch*48 requests"},
+		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes = 10*blockBytes + 1 }, 10, "10 blocks of 64 tokens"},
+		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes = 2 * blockBytes }, 2, "2 blocks"},
+		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes = 2*blockBytes - 1 }, 0, "at least 16,777,216 bytes"},
+		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes, s.VLLM.AutoFit = 10*blockBytes, true }, 10, "context: 576 tokens instead of 131072"},
+		{llama, func(s *serverSpec) { s.GPUMemoryUtilization = 1 }, 0, "engine.num_gpu_blocks"},
+		{llama, func(s *serverSpec) { s.GPUMemoryUtilization = 1.01 }, 0, "at most 1"},
+		{llama, func(s *serverSpec) { s.GPUMemoryUtilization = 0 }, 0, "above 0"},
+		{llama, func(s *serverSpec) { s.EnableChunkedPrefill = false }, 0, "max_num_batched_tokens 131072"},
+		{"vllm l4 llama-3.1-8b 1", func(s *serverSpec) { s.EnableChunkedPrefill = false }, 0, "does not fit*holds the whole context, 131072 tokens"},
+		{"vllm l4 llama-3.1-70b 1", func(s *serverSpec) { s.KVCacheMemoryBytes = 1e9 }, 0, "does not fit"},
+		{"vllm l4 llama-3.1-70b 1", func(s *serverSpec) { s.NumGPUBlocks, s.set = 7, []string{"engine.num_gpu_blocks"} }, 7, "defaults of"},
+		{"vllm h100 llama-3.1-8b 3", func(*serverSpec) {}, 0, "tensor_parallel_size"},
+		{"vllm no-such-gpu llama-3.1-8b 1", func(*serverSpec) {}, 0, "latency.gpu"},
+		{"sglang mi300x llama-3.1-8b 1", func(*serverSpec) {}, 0, "15 % of --mem-fraction-static"},
+		{"sglang b200 deepseek-v3.2 8", func(*serverSpec) {}, 0, "kv_cache_dtype fp8"},
+		{"sglang h200 deepseek-v3 8", func(s *serverSpec) { s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 1} }, 0, "speculative_batch*48 requests"},
 		// Without a GPU, every backend has the memory of the default blocks of 64 tokens.
-		{"trtllm", func(*server) {}, defaults.NumGPUBlocks * 2, "{[] []}"},
-		{"trtllm", func(s *server) { s.NumGPUBlocks, s.set = 10, []string{"engine.num_gpu_blocks"} }, 10, "The 10 KV blocks hold 320 tokens*32 tokens"},
-		{"vllm", func(s *server) { s.EnableChunkedPrefill, s.MaxModelLen = false, new(99_999) }, defaults.NumGPUBlocks, "max_num_batched_tokens: 99999"},
-		{"sglang", func(s *server) {
+		{"trtllm", func(*serverSpec) {}, defaults.NumGPUBlocks * 2, "{[] []}"},
+		{"trtllm", func(s *serverSpec) { s.NumGPUBlocks, s.set = 10, []string{"engine.num_gpu_blocks"} }, 10, "The 10 KV blocks hold 320 tokens*32 tokens"},
+		{"vllm", func(s *serverSpec) { s.EnableChunkedPrefill, s.MaxModelLen = false, new(99_999) }, defaults.NumGPUBlocks, "max_num_batched_tokens: 99999"},
+		{"sglang", func(s *serverSpec) {
 			s.BlockSize, s.set, s.SGLang.MaxTotalTokens = 4, []string{"engine.block_size"}, new(8)
 		}, 2, "2, by engine.sglang.max_total_tokens"},
-		{"sglang", func(s *server) {
+		{"sglang", func(s *serverSpec) {
 			s.BlockSize, s.set, s.SGLang.MaxTotalTokens = 4, []string{"engine.block_size"}, new(7)
 		}, 0, "at least 8"},
 	} {
-		d, notes, err := resolved(c.what, c.change)
+		d, notes, err := tryResolve(c.what, c.change)
 		expect.Says(t, i, fmt.Sprint(notes, err), c.says)
 		if c.blocks > 0 {
 			expect.NoError(t, err)
@@ -187,7 +187,7 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 
 func TestADecodeServersChunkIsRoundedToItsPages(t *testing.T) {
 	for _, c := range [][3]int{{200, 1, 192}, {100, 4, 256}, {-1, 1, -1}} { // chunk, ranks, rounded
-		d, _, err := resolved("sglang", func(s *server) {
+		d, _, err := tryResolve("sglang", func(s *serverSpec) {
 			s.job, s.set = metrics.DecodePool, []string{"engine.block_size"}
 			s.BlockSize = 64
 			s.SGLang.ChunkedPrefillSize, s.DPSize = c[0], c[1]
@@ -200,7 +200,7 @@ func TestADecodeServersChunkIsRoundedToItsPages(t *testing.T) {
 func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 	const what, room = "vllm h100 qwen3.5-27b 1", 10e9
 	sequences := func(n int) deploy.Deployment {
-		return start(t, what, func(s *server) {
+		return mustResolve(t, what, func(s *serverSpec) {
 			s.Rules, s.MaxModelLen = "vllm-0.32", new(4096)
 			s.KVCacheMemoryBytes = room
 			s.MaxNumSeqs, s.set = n, []string{"engine.max_num_seqs"}
@@ -223,7 +223,7 @@ func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 		checkRefusal(t, "states in blocks", d.Refusals(), want)
 		d = d.For(deploy.Use{NoFullGraphs: true})
 		checkRefusal(t, "without full graphs", d.Refusals(), "")
-		d = d.For(alone)
+		d = d.For(standaloneUse)
 		d.Latency.GraphTokens = new(0)
 		checkRefusal(t, "eager", d.Refusals(), "")
 	}
@@ -232,14 +232,14 @@ func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 func TestADecodeServerOfSGLangKeepsNoPrefixes(t *testing.T) {
 	for _, model := range []string{"qwen3.5-27b", "gpt-oss-20b", "qwen3-8b"} {
 		for role, caches := range map[metrics.Pool]bool{metrics.PrefillPool: true, metrics.DecodePool: false} {
-			d := start(t, "sglang h100 "+model+" 1", func(s *server) { s.job = role })
+			d := mustResolve(t, "sglang h100 "+model+" 1", func(s *serverSpec) { s.job = role })
 			expect.Equal(t, model+" in "+role.String(), d.Engine.EnablePrefixCaching, caches)
 		}
 	}
 }
 
 func TestTheRanksOfSGLangDivideItsStates(t *testing.T) {
-	d := start(t, "sglang h200 qwen3.5-122b-a10b 2", func(s *server) { s.DPSize, s.SGLang.MaxStates = 2, new(100) })
+	d := mustResolve(t, "sglang h200 qwen3.5-122b-a10b 2", func(s *serverSpec) { s.DPSize, s.SGLang.MaxStates = 2, new(100) })
 	expect.Same(t, "states of a rank", d.Engine.Layout.States, 50)
 }
 
@@ -248,10 +248,10 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 	for what, want := range map[string]int{
 		"sglang h200 deepseek-v3 8": 0, "vllm h200 deepseek-v3 1 dp=16": 0, wide + " seqs=200": 0, wide + " a2a=deepep_high_throughput": 0, wide: 256,
 	} {
-		d := with(t, what, alone)
+		d := resolveForUse(t, what, standaloneUse)
 		expect.Same(t, what, d.SequenceLimit(), want)
 	}
-	d := with(t, wide, alone)
+	d := resolveForUse(t, wide, standaloneUse)
 	for _, c := range [][3]int{{128, 0, 0}, {129, 0, 129}, {999, 7, 128}} { // sequences, drafts, limit
 		d.Engine.MaxNumSeqs = c[0]
 		d.Engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: c[1]}
@@ -267,12 +267,12 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 	for what, want := range map[string]bool{
 		"sglang h200 deepseek-v3 1 dp=8": true, wide: false, "sglang b200 deepseek-v3 1 dp=8": false, "sglang h200-nvl deepseek-v3 1 dp=8": false, "sglang h200 qwen3-235b-a22b 1 dp=8": false,
 	} {
-		d := with(t, what, alone)
+		d := resolveForUse(t, what, standaloneUse)
 		expect.Same(t, what, d.GainsByDeepEP(), want)
 	}
 
 	// 256 more tokens need four buffers with 7,168 values of 16 bits for each of 256 experts, and their scales.
-	low := with(t, "vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency", alone)
+	low := resolveForUse(t, "vllm h200 deepseek-v3 1 dp=16 a2a=deepep_low_latency", standaloneUse)
 	e := low.Stated()
 	e.MaxNumBatchedTokens = 512
 	larger, err := low.MemoryUnder(e)
@@ -285,17 +285,17 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 }
 
 func TestWeightsAreRefusedWhereAShardSplitsTheirGroups(t *testing.T) {
-	redundant := func(n int) func(*server) {
-		return func(s *server) {
+	redundant := func(n int) func(*serverSpec) {
+		return func(s *serverSpec) {
 			s.MaxModelLen, s.latency.ExpertGPUs, s.latency.Experts = new(4096), 8, &latency.Experts{Redundant: n, Placement: "balanced"}
 		}
 	}
-	format := func(name string) func(*server) {
-		return func(s *server) { s.MaxModelLen, s.latency.Weights = new(4096), name }
+	format := func(name string) func(*serverSpec) {
+		return func(s *serverSpec) { s.MaxModelLen, s.latency.Weights = new(4096), name }
 	}
 	for i, c := range []struct {
 		what   string
-		change func(*server)
+		change func(*serverSpec)
 		want   string
 	}{
 		{"sglang h200 qwen3-30b-a3b 8", redundant(8), ""},
@@ -309,7 +309,7 @@ func TestWeightsAreRefusedWhereAShardSplitsTheirGroups(t *testing.T) {
 		{"vllm h200 phi-4 4", format("bf16"), "10 KV heads"},
 		{"vllm h200 phi-4 20", format("bf16"), ""},
 	} {
-		d := start(t, c.what, c.change)
+		d := mustResolve(t, c.what, c.change)
 		checkRefusal(t, fmt.Sprint(i, " ", c.what), d.Refusals(), c.want)
 	}
 }

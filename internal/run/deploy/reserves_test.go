@@ -29,7 +29,7 @@ func TestTheReservesFollowTheVersionOfVLLM(t *testing.T) {
 		{rules: "vllm-0.35", peak: compiled, graphs: graphs},
 		{rules: "vllm-0.36", peak: fused, graphs: graphs},
 	} {
-		m := start(t, "vllm l40s qwen3-8b 1", func(s *server) {
+		m := mustResolve(t, "vllm l40s qwen3-8b 1", func(s *serverSpec) {
 			s.Rules = c.rules
 			s.facts.Version = c.version
 			s.MaxNumSeqs = 128
@@ -43,17 +43,17 @@ func TestTheReservesFollowTheVersionOfVLLM(t *testing.T) {
 }
 
 func TestVLLMKeepsAMarginAWorkspaceAndASecondRotaryTable(t *testing.T) {
-	m := start(t, "vllm a100 qwen3-30b-a3b 1", nil).Memory
+	m := mustResolve(t, "vllm a100 qwen3-30b-a3b 1", nil).Memory
 	expect.Near(t, "usable", m.Usable, 85.1e9-0.5e9-1<<30)
 	expect.Near(t, "runtime", m.Runtime, 0.25e9+48*16e6+2*2048*8*(2048+2048))
-	expect.Near(t, "rotary tables", start(t, "vllm a100 gemma-3-12b 1", nil).Memory.Positions, 64<<20+512<<20)
+	expect.Near(t, "rotary tables", mustResolve(t, "vllm a100 gemma-3-12b 1", nil).Memory.Positions, 64<<20+512<<20)
 }
 
 func TestFewerReservedStatesLeaveTheServersPeak(t *testing.T) {
 	const what = "vllm h100 qwen3.5-27b 1"
-	want := start(t, what, nil).Memory.Activations
+	want := mustResolve(t, what, nil).Memory.Activations
 	for _, stated := range []bool{false, true} {
-		d := start(t, what, func(s *server) {
+		d := mustResolve(t, what, func(s *serverSpec) {
 			s.Rules = "vllm-0.32"
 			if stated {
 				s.MaxNumSeqs = 1024
@@ -70,7 +70,7 @@ func TestFewerReservedStatesLeaveTheServersPeak(t *testing.T) {
 func TestAllRulesNeedRoomForTheWindowsOfAPass(t *testing.T) {
 	for _, rules := range []string{"vllm-0.32", "vllm-0.36"} {
 		for bytes, want := range map[int64]string{2 << 30: "needs KV cache for one request", 3 << 30: ""} {
-			d := start(t, "vllm h100 gemma-3-4b 1", func(s *server) {
+			d := mustResolve(t, "vllm h100 gemma-3-4b 1", func(s *serverSpec) {
 				s.Rules = rules
 				s.MaxModelLen = new(16384)
 				s.MaxNumBatchedTokens = 16384
@@ -84,15 +84,15 @@ func TestAllRulesNeedRoomForTheWindowsOfAPass(t *testing.T) {
 
 func TestOnlyAITERsOwnAttentionTakesAShare(t *testing.T) {
 	for backend, want := range map[string]float64{"": 0.85, "aiter": 0.85, "triton": 1} {
-		d := start(t, "sglang mi300x llama-3.1-8b 1", func(s *server) { s.facts.AttentionBackend = backend })
+		d := mustResolve(t, "sglang mi300x llama-3.1-8b 1", func(s *serverSpec) { s.facts.AttentionBackend = backend })
 		expect.Near(t, backend, d.Memory.Usable/d.Memory.Total/d.Engine.GPUMemoryUtilization, want)
 	}
 }
 
 func TestBothVersionsOfSGLangSizeTheirPoolsAlike(t *testing.T) {
 	const what = "sglang h200 qwen3.5-27b 1"
-	old := start(t, what, func(s *server) { s.Rules = "sglang-0.5" })
-	expect.Same(t, "blocks", old.Engine.NumGPUBlocks, start(t, what, nil).Engine.NumGPUBlocks)
+	old := mustResolve(t, what, func(s *serverSpec) { s.Rules = "sglang-0.5" })
+	expect.Same(t, "blocks", old.Engine.NumGPUBlocks, mustResolve(t, what, nil).Engine.NumGPUBlocks)
 }
 
 func TestTheSizeOfACheckpointIsUsedOrRefused(t *testing.T) {
@@ -106,7 +106,7 @@ func TestTheSizeOfACheckpointIsUsedOrRefused(t *testing.T) {
 		{size: 12e9, textOnly: true, says: "12.0 GB", want: 12e9 - 2*12*32*1280*1280},
 		{size: 12, says: "latency.checkpoint_bytes*all weight files in bytes"},
 	} {
-		d, notes, err := resolved("vllm h100 qwen2-vl-7b-awq 1", func(s *server) {
+		d, notes, err := tryResolve("vllm h100 qwen2-vl-7b-awq 1", func(s *serverSpec) {
 			s.latency.CheckpointBytes = c.size
 			s.latency.TextOnly = c.textOnly
 		})

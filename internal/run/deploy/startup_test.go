@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// server is a deployment as a test states it.
-type server struct {
+// serverSpec is a deployment as a test states it.
+type serverSpec struct {
 	engine.Settings
 	latency latency.Settings
 	job     metrics.Pool
@@ -24,10 +24,10 @@ type server struct {
 	facts   deploy.Facts
 }
 
-// start resolves "BACKEND GPU MODEL TP" after a change.
-func start(t *testing.T, what string, change func(*server)) deploy.Deployment {
+// mustResolve resolves "BACKEND GPU MODEL TP" after a change.
+func mustResolve(t *testing.T, what string, change func(*serverSpec)) deploy.Deployment {
 	t.Helper()
-	s := server{Settings: engine.Defaults(), latency: latency.Defaults()}
+	s := serverSpec{Settings: engine.Defaults(), latency: latency.Defaults()}
 	s.latency.Model = "roofline"
 	if _, err := fmt.Sscan(what, &s.Backend, &s.latency.GPU, &s.latency.ModelName, &s.TensorParallelSize); err != nil {
 		t.Fatal(what, err)
@@ -42,14 +42,16 @@ func start(t *testing.T, what string, change func(*server)) deploy.Deployment {
 	return d
 }
 
-func context(tokens int) func(*server) { return func(s *server) { s.MaxModelLen = &tokens } }
+func withMaxModelLen(tokens int) func(*serverSpec) {
+	return func(s *serverSpec) { s.MaxModelLen = &tokens }
+}
 
 func TestRefusalsFollowTheEngines(t *testing.T) {
 	const starts = deploy.RefusalKind(255)
-	short, fp8Cache := context(4096), func(s *server) { s.MaxModelLen, s.latency.KVCache = new(4096), "fp8" }
+	short, fp8Cache := withMaxModelLen(4096), func(s *serverSpec) { s.MaxModelLen, s.latency.KVCache = new(4096), "fp8" }
 	for _, c := range []struct {
 		what   string
-		change func(*server)
+		change func(*serverSpec)
 		want   deploy.RefusalKind
 	}{
 		{"vllm a100 deepseek-v4-flash 4", short, deploy.NoKernel},
@@ -66,8 +68,8 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 		{"vllm a100 deepseek-v2-lite 1", fp8Cache, deploy.NoKernel},
 		{"vllm t4 gemma-2-2b 1", short, starts},
 		{"vllm t4 gemma-2-2b-awq 1", short, deploy.NoKernel},
-		{"vllm h100 qwen3-8b 1", func(s *server) { s.BlockSize = 8 }, deploy.NoKernel},
-		{"vllm h100 qwen3-8b 2", func(s *server) { s.latency.AllExpertGPUs = true }, deploy.BadShard},
+		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.BlockSize = 8 }, deploy.NoKernel},
+		{"vllm h100 qwen3-8b 2", func(s *serverSpec) { s.latency.AllExpertGPUs = true }, deploy.BadShard},
 
 		{"vllm h100 qwen3-235b-a22b-fp8 8", short, starts},
 		{"sglang h100 qwen3-235b-a22b-fp8 8", short, deploy.BadShard},
@@ -75,19 +77,19 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 		{"vllm h100 qwen2.5-14b-awq 8", short, deploy.BadShard},
 		{"vllm h100 qwen2.5-72b-awq 4", short, starts},
 
-		{"vllm h100 qwen3-8b 1", context(131072), deploy.BeyondContext},
-		{"sglang h100 qwen3-8b 1", context(40961), deploy.BeyondContext},
-		{"vllm h100 qwen3-8b 1", func(s *server) { s.MaxModelLen, s.latency.Positions = new(131072), 131072 }, starts},
+		{"vllm h100 qwen3-8b 1", withMaxModelLen(131072), deploy.BeyondContext},
+		{"sglang h100 qwen3-8b 1", withMaxModelLen(40961), deploy.BeyondContext},
+		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.MaxModelLen, s.latency.Positions = new(131072), 131072 }, starts},
 		{"vllm h100 qwen3-coder-30b-a3b 1", nil, deploy.NoMemory},
-		{"vllm h100 qwen3-coder-30b-a3b 1", func(s *server) { s.VLLM.AutoFit = true }, starts},
-		{"vllm h100 qwen3-8b 1", func(s *server) { s.KVCacheMemoryBytes, s.GPUMemoryUtilization = 60e9, 0.1 }, starts},
-		{"vllm h100 qwen3-8b 1", func(s *server) { s.KVCacheMemoryBytes = 70e9 }, deploy.NoMemory},
+		{"vllm h100 qwen3-coder-30b-a3b 1", func(s *serverSpec) { s.VLLM.AutoFit = true }, starts},
+		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.KVCacheMemoryBytes, s.GPUMemoryUtilization = 60e9, 0.1 }, starts},
+		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.KVCacheMemoryBytes = 70e9 }, deploy.NoMemory},
 
 		{"vllm a100 gemma-4-31b 2", short, starts},
-		{"vllm h200 gemma-4-31b 2", func(s *server) { s.MaxNumBatchedTokens = 2048 }, deploy.SmallBudget},
-		{"vllm h200 gemma-4-31b 2", func(s *server) { s.MaxNumBatchedTokens, s.latency.TextOnly = 2048, true }, starts},
+		{"vllm h200 gemma-4-31b 2", func(s *serverSpec) { s.MaxNumBatchedTokens = 2048 }, deploy.SmallBudget},
+		{"vllm h200 gemma-4-31b 2", func(s *serverSpec) { s.MaxNumBatchedTokens, s.latency.TextOnly = 2048, true }, starts},
 	} {
-		d, got := start(t, c.what, c.change), starts
+		d, got := mustResolve(t, c.what, c.change), starts
 		list := d.Refusals()
 		if list != nil {
 			got = list[0].Kind
@@ -99,13 +101,13 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 }
 
 func TestDefaultsFollowTheEngines(t *testing.T) {
-	lowLatency := func(s *server) {
+	lowLatency := func(s *serverSpec) {
 		s.DPSize, s.latency.AllExpertGPUs, s.latency.AllToAll = 8, true, "deepep_low_latency"
 	}
-	prefill := func(s *server) { s.job = metrics.PrefillPool }
+	prefill := func(s *serverSpec) { s.job = metrics.PrefillPool }
 	for _, c := range []struct {
 		what   string
-		change func(*server)
+		change func(*serverSpec)
 		want   string // among the cache's format, block size, token budget, sequences and usable share
 	}{
 		{"sglang b200 deepseek-v3.2 8", nil, "fp8 block 64"},
@@ -114,17 +116,17 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 		{"vllm l4 gemma-2-2b 1", nil, "bf16"},
 		{"vllm b200 glm-5.3-flash 4", nil, "fp8"},
 		{"sglang b200 qwen3-8b 1", nil, "block 64"},
-		{"sglang b200 qwen3-8b 1", func(s *server) { s.set = []string{"engine.num_gpu_blocks"} }, "block 1 "},
+		{"sglang b200 qwen3-8b 1", func(s *serverSpec) { s.set = []string{"engine.num_gpu_blocks"} }, "block 1 "},
 		{"vllm h200 deepseek-v3 1", lowLatency, "tokens 256 seqs 256"},
 		{"sglang mi300x llama-3.1-70b 1", nil, "share 0.736"},
-		{"sglang mi300x llama-3.1-70b 1", func(s *server) { s.set = []string{"engine.gpu_memory_utilization"} }, "share 0.765"},
-		{"sglang mi300x llama-3.1-70b 1", context(8192), "share 0.866"},
+		{"sglang mi300x llama-3.1-70b 1", func(s *serverSpec) { s.set = []string{"engine.gpu_memory_utilization"} }, "share 0.765"},
+		{"sglang mi300x llama-3.1-70b 1", withMaxModelLen(8192), "share 0.866"},
 		{"sglang h100 qwen3.5-27b 1", nil, "share 0.771"},
-		{"sglang h100 qwen3.5-27b 1", func(s *server) { s.job = metrics.DecodePool }, "share 0.874"}, // the minimum reserve of 10 GiB
+		{"sglang h100 qwen3.5-27b 1", func(s *serverSpec) { s.job = metrics.DecodePool }, "share 0.874"}, // the minimum reserve of 10 GiB
 		{"vllm h100 qwen3-32b 1", prefill, "share 0.920"},
 		{"vllm gb200 qwen3-32b 1", prefill, "share 0.985"},
 	} {
-		d := start(t, c.what, c.change)
+		d := mustResolve(t, c.what, c.change)
 		got := fmt.Sprintf("%s block %d tokens %d seqs %d share %.3f", d.Sharded.Cache.Name, d.Engine.BlockSize, d.TokenBudget(), d.Engine.MaxNumSeqs, d.Memory.Usable/d.Memory.Total)
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.what, got, c.want)
@@ -134,9 +136,9 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 
 func TestMaxTotalTokensIsAnUpperLimit(t *testing.T) {
 	const what = "sglang h100 qwen3-8b 1"
-	fit := start(t, what, nil).Engine.NumGPUBlocks
+	fit := mustResolve(t, what, nil).Engine.NumGPUBlocks
 	for _, tokens := range []int{50_000, 50_000_000} {
-		d := start(t, what, func(s *server) { s.SGLang.MaxTotalTokens = &tokens })
+		d := mustResolve(t, what, func(s *serverSpec) { s.SGLang.MaxTotalTokens = &tokens })
 		if d.Engine.NumGPUBlocks != min(tokens, fit) || d.Refusals() != nil {
 			t.Errorf("%d tokens: %d blocks of %d that fit, %v", tokens, d.Engine.NumGPUBlocks, fit, d.Refusals())
 		}
@@ -146,18 +148,18 @@ func TestMaxTotalTokensIsAnUpperLimit(t *testing.T) {
 func TestDoubtsAboutTheMemoryAreNamed(t *testing.T) {
 	for _, c := range []struct {
 		what   string
-		change func(*server)
+		change func(*serverSpec)
 		want   string
 	}{
 		{"vllm h100 qwen3-8b-fp8 1", nil, ""},
 		{"vllm h100 qwen3-8b-awq 1", nil, "assumed_weights"},
 		{"vllm h100 qwen3-8b-bnb-4bit 1", nil, "assumed_weights"},
-		{"vllm h100 qwen3-8b-awq 1", func(s *server) { s.latency.Weights = "int4" }, ""},
-		{"vllm l4 gemma-2-9b 1", context(2048), "tight_memory"},
-		{"vllm l4 gemma-2-9b 1", func(s *server) { s.MaxModelLen, s.KVCacheMemoryBytes = new(2048), 4e9 }, ""},
-		{"sglang h200 deepseek-v4-pro 8", func(s *server) { s.GPUMemoryUtilization = 0.88 }, "tight_memory"},
+		{"vllm h100 qwen3-8b-awq 1", func(s *serverSpec) { s.latency.Weights = "int4" }, ""},
+		{"vllm l4 gemma-2-9b 1", withMaxModelLen(2048), "tight_memory"},
+		{"vllm l4 gemma-2-9b 1", func(s *serverSpec) { s.MaxModelLen, s.KVCacheMemoryBytes = new(2048), 4e9 }, ""},
+		{"sglang h200 deepseek-v4-pro 8", func(s *serverSpec) { s.GPUMemoryUtilization = 0.88 }, "tight_memory"},
 	} {
-		d := start(t, c.what, c.change)
+		d := mustResolve(t, c.what, c.change)
 		var codes []string
 		for _, f := range d.StartUp("") {
 			codes = append(codes, f.Code)
@@ -169,10 +171,10 @@ func TestDoubtsAboutTheMemoryAreNamed(t *testing.T) {
 }
 
 func TestATightCacheSaysIfTheServerMayNotStart(t *testing.T) {
-	d := start(t, "vllm l4 gemma-2-9b 1", context(2048))
+	d := mustResolve(t, "vllm l4 gemma-2-9b 1", withMaxModelLen(2048))
 	longest := d.Longest()
 	for tokens, want := range map[int]bool{16: false, min(longest, 8192): true} {
-		d = start(t, "vllm l4 gemma-2-9b 1", context(tokens))
+		d = mustResolve(t, "vllm l4 gemma-2-9b 1", withMaxModelLen(tokens))
 		found := d.StartUp("")
 		if len(found) != 1 || strings.Contains(found[0].Text, "may not start") != want {
 			t.Errorf("%d tokens: %v", tokens, found)
@@ -190,7 +192,7 @@ gpt-oss-20b 2,0.9,7.01,59.32`)).ReadAll()
 	for _, row := range rows {
 		var share, weights, cache float64
 		fmt.Sscan(strings.Join(row[1:], " "), &share, &weights, &cache)
-		m := start(t, "vllm h100 "+row[0], func(s *server) {
+		m := mustResolve(t, "vllm h100 "+row[0], func(s *serverSpec) {
 			s.facts.Version = "0.19.0"
 			s.Rules, s.GPUMemoryUtilization, s.set = "vllm-0.32", share, []string{"engine.gpu_memory_utilization"}
 		}).Memory

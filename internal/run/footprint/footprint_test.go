@@ -20,21 +20,21 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func of(model string) Question { return Question{Latency: latency.Settings{ModelName: model}} }
+func questionFor(model string) Question { return Question{Latency: latency.Settings{ModelName: model}} }
 
 func TestTheCacheIsThatOfOneRequest(t *testing.T) {
 	const token = 64 * 2 * 8 * 128 * 2 // layers, keys and values, heads, their width, bytes
-	q := of("qwen2.5-32b")
+	q := questionFor("qwen2.5-32b")
 	expect.Equal(t, "by default", q.Size().Cache, 8192*token)
 	q.Context = new(1000)
 	q.Latency.KVCache = "fp8"
 	q.Latency.Pipeline = 2
 	expect.Equal(t, "as stated, in all stages", q.Size().Cache, 1000*token/2)
-	expect.Equal(t, "a short context", of("llama-2-7b").Size().Context, 4096)
+	expect.Equal(t, "a short context", questionFor("llama-2-7b").Size().Context, 4096)
 }
 
 func TestStatesOf16BitsTakeHalf(t *testing.T) {
-	q := of("qwen3.5-27b")
+	q := questionFor("qwen3.5-27b")
 	wide := q.Size().Cache
 	q.Latency.StateCache = "float16"
 	expect.Equal(t, "saved", wide-q.Size().Cache, 48*48*128*128*2) // layers, heads, their matrix, bytes
@@ -42,7 +42,7 @@ func TestStatesOf16BitsTakeHalf(t *testing.T) {
 
 func TestOnlySmallerFormatsAreListed(t *testing.T) {
 	for model, want := range map[string]int{"qwen3-8b": 2, "qwen3-8b-fp8": 1, "qwen3-8b-int8": 1, "qwen3-8b-nvfp4": 0, "gpt-oss-20b": 0} {
-		expect.Equal(t, model, len(of(model).Size().Quantized), want)
+		expect.Equal(t, model, len(questionFor(model).Size().Quantized), want)
 	}
 }
 
@@ -53,14 +53,14 @@ func TestTheWeightsAreThoseOfTheMemoryPlan(t *testing.T) {
 		l.GPU = "b300-sxm"
 		l.ModelName = m.Name
 		d, _, _ := deploy.Resolve(nil, engine.Defaults(), l, metrics.Aggregated, func(string) bool { return false }) // it need not fit
-		if got := of(m.Name).Size().Weights; math.Abs(got/d.Memory.Weights-1) > 0.01 {
+		if got := questionFor(m.Name).Size().Weights; math.Abs(got/d.Memory.Weights-1) > 0.01 {
 			t.Errorf("%s: %v, want %v", m.Name, got, d.Memory.Weights)
 		}
 	}
 }
 
 func TestAGGUFHasASpeedOnlyWhereItFitsNVIDIAsGPUs(t *testing.T) {
-	q := of("qwen3.6-27b-UD-Q4_K_XL.gguf")
+	q := questionFor("qwen3.6-27b-UD-Q4_K_XL.gguf")
 	q.GPUs = []string{"3090", "3060", "mi300x", "Mac 32GB"}
 	one := q.Size()
 	if speed := one.Speeds["rtx-3090"]; speed < 30 || speed > 40 || len(one.Speeds) != 1 {
@@ -80,7 +80,7 @@ func TestADoubtfulNameGetsNoSize(t *testing.T) {
 		"deepseek-r1:latest", "deepseek-r1:14b", "qwen3:latest", "qwen3-coder:latest", "qwen3-coder-Q4_K_M.gguf", "DeepSeek-V4-Flash-Q8_0.gguf",
 		"model.gguf", "Qwen3-Embedding-8B-Q8_0.gguf", "qwen3-8b-F32.gguf", "GLM-5-TQ1_0.gguf", "",
 	} {
-		if size := of(name).Size(); size != nil {
+		if size := questionFor(name).Size(); size != nil {
 			t.Errorf("%s: %s", name, size.Text)
 		}
 	}
@@ -92,7 +92,7 @@ func TestAGGUFHasItsPublishedSize(t *testing.T) {
 		"unsloth/gpt-oss-120b-GGUF:Q8_0": 63.4, "unsloth/gpt-oss-120b-GGUF:F16": 63.4, "unsloth/gpt-oss-120b-GGUF:Q2_K": 63.4,
 		"gpt-oss-120b-MXFP4_MOE.gguf": 63.4, "DeepSeek-V4-Flash-Q2_K.gguf": 107, "qwen3-coder:30b": 18, "mistral-nemo:latest": 7.1,
 	} {
-		if size := of(name).Size(); size == nil || math.Abs(size.Weights/1e9/gb-1) > 0.06 {
+		if size := questionFor(name).Size(); size == nil || math.Abs(size.Weights/1e9/gb-1) > 0.06 {
 			t.Errorf("%s: %+v, want %v GB", name, size, gb)
 		}
 	}
@@ -110,12 +110,12 @@ func TestTheCacheOfAGGUFHasItsTypes(t *testing.T) {
 		{types: [2]string{"q4_0", ""}, bytes: 18 + 64, words: "in q4_0 and f16"},
 		{types: [2]string{"q8_0", "turbo3"}, bytes: 64 + 64, words: "in 16 bits"},
 	} {
-		q := of("unsloth/Qwen3-8B-GGUF:Q4_K_M")
+		q := questionFor("unsloth/Qwen3-8B-GGUF:Q4_K_M")
 		q.CacheTypes = c.types
 		expect.Equal(t, c, q.Size().Cache, keys/32*c.bytes)
 		expect.Says(t, c, q.Size().Text, c.words)
 	}
-	hybrid := of("qwen3.5-27b-Q4_K_M.gguf")
+	hybrid := questionFor("qwen3.5-27b-Q4_K_M.gguf")
 	wide := hybrid.Size().Cache
 	hybrid.CacheTypes = [2]string{"q8_0", "q8_0"}
 	expect.Equal(t, "states stay", wide-hybrid.Size().Cache, 8192*16*4*256/32*(128-68))
@@ -139,7 +139,7 @@ func TestGGUFSpeedsAreNearPublishedOnes(t *testing.T) {
 			continue
 		}
 		name := cell("model") + "-" + cell("format") + ".gguf"
-		q := of(name)
+		q := questionFor(name)
 		q.GPUs = []string{cell("gpu")}
 		q.Count, _ = strconv.Atoi(cell("gpus"))
 		measured, _ := strconv.ParseFloat(cell("measured_tokens_per_s"), 64)

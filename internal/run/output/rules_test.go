@@ -96,8 +96,8 @@ func TestATimelineHasThePassesThatTouchItsWindow(t *testing.T) {
 	expect.Same(t, "passes", got, "[10 20 3 20 30 3]")
 }
 
-// opened starts the files of a run in one bucket.
-func opened(t *testing.T, s Setup) (*Files, *rundir.Draft) {
+// openRunFiles starts the files of a run in one bucket.
+func openRunFiles(t *testing.T, s Setup) (*Files, *rundir.Draft) {
 	d, err := rundir.Create(filepath.Join(t.TempDir(), "run"), false)
 	expect.NoError(t, err)
 	t.Cleanup(func() { _ = d.Abort() })
@@ -128,7 +128,7 @@ func TestARunCollectsOnlyWhatItsFilesNeed(t *testing.T) {
 		s.RoutingLog = setting.Auto
 		s.SampleIntervalMs = 7
 		c.change(&s)
-		f, _ := opened(t, s)
+		f, _ := openRunFiles(t, s)
 		var got []string
 		for i, needs := range []bool{f.NeedsTokens(), f.NeedsParts(), f.LogsPasses(), len(f.Watch()) == 1, f.SampleMs() == 7, f.RoutingLog() != nil} {
 			if needs {
@@ -140,7 +140,7 @@ func TestARunCollectsOnlyWhatItsFilesNeed(t *testing.T) {
 }
 
 func TestOrdersFollowOneHeader(t *testing.T) {
-	f, d := opened(t, Setup{Pools: []fleet.PoolInfo{{Bucket: "all"}}})
+	f, d := openRunFiles(t, Setup{Pools: []fleet.PoolInfo{{Bucket: "all"}}})
 	expect.NoError(t, f.Order(&fleet.Order{AtMs: 5}))
 	expect.NoError(t, f.Order(&fleet.Order{AtMs: 8}))
 	expect.NoError(t, d.Close(&rundir.Info{}, &metrics.Summary{}))

@@ -19,10 +19,12 @@ import (
 
 const greeting = `read l; echo '{"protocol":1,"roles":["router","bucket_router","scaler"]}'; `
 
-// answering returns a program that does something at its first decision.
-func answering(action string) string { return greeting + "read l || exit 0; " + action }
+// scriptDoing returns a program that does something at its first decision.
+func scriptDoing(action string) string { return greeting + "read l || exit 0; " + action }
 
-func saying(answer string) string { return answering("echo '" + answer + "'; read l; exit 0") }
+func scriptAnswering(answer string) string {
+	return scriptDoing("echo '" + answer + "'; read l; exit 0")
+}
 
 func TestADeclarationIsChecked(t *testing.T) {
 	declaring := func(rest string) string { return `read l; echo '{"protocol":1,"roles":["router"],` + rest + `}'` }
@@ -62,21 +64,21 @@ var decisions = map[string]func(*Process) error{
 
 func TestAFailureNamesTheDecisionAndItsCause(t *testing.T) {
 	for _, c := range []struct{ role, command, want string }{
-		{Router, answering("echo oops >&2; exit 1"), "routing r7: the policy program ended without an answer (exit status 1).\n  Its error output:\n    oops"},
-		{Router, saying(`{"instance":1}`), "chose instance 1, which is not the id of an offered instance (0, 2)"},
-		{Router, saying(`{"instance":4294967296}`), "chose instance 4294967296"},
-		{Router, saying(`{"instnace":0}`), "chose no instance"},
-		{Router, saying(`{"instance":"0"}`), "instance has the wrong type"},
-		{Router, saying(`{"instance":0,"scores":[1]}`), "gave 1 score for 2 candidates"},
-		{Router, saying(`{"instance":0,"delay_ms":-1}`), "gave delay_ms -1"},
-		{Router, saying(`{"hold":true}`), `has not declared the need "hold"`},
-		{Router, saying(`{"instance":0,"priority":1}`), `has not declared the need "priority"`},
-		{Router, saying(`{"ask":"block_keys","of":1}`), `has not declared the need "keys"`},
-		{Router, answering(`echo '{"instance":0}'; echo '{"instance":2}'`), "wrote more lines than answers"},
-		{Router, answering(`echo '{"instance":0}'; exit 4`), "failed after its last answer (exit status 4)"},
-		{BucketRouter, saying(`{"bucket":1}`), "routing r7: the policy program chose bucket 1, but the ids go from 0 to 0"},
-		{Scaler, saying(`{"target":-1}`), "at 5 ms: the policy program gave the target -1"},
-		{Scaler, saying(`{"target":1,"reason":"a,b"}`), `gave the reason "a,b"`},
+		{Router, scriptDoing("echo oops >&2; exit 1"), "routing r7: the policy program ended without an answer (exit status 1).\n  Its error output:\n    oops"},
+		{Router, scriptAnswering(`{"instance":1}`), "chose instance 1, which is not the id of an offered instance (0, 2)"},
+		{Router, scriptAnswering(`{"instance":4294967296}`), "chose instance 4294967296"},
+		{Router, scriptAnswering(`{"instnace":0}`), "chose no instance"},
+		{Router, scriptAnswering(`{"instance":"0"}`), "instance has the wrong type"},
+		{Router, scriptAnswering(`{"instance":0,"scores":[1]}`), "gave 1 score for 2 candidates"},
+		{Router, scriptAnswering(`{"instance":0,"delay_ms":-1}`), "gave delay_ms -1"},
+		{Router, scriptAnswering(`{"hold":true}`), `has not declared the need "hold"`},
+		{Router, scriptAnswering(`{"instance":0,"priority":1}`), `has not declared the need "priority"`},
+		{Router, scriptAnswering(`{"ask":"block_keys","of":1}`), `has not declared the need "keys"`},
+		{Router, scriptDoing(`echo '{"instance":0}'; echo '{"instance":2}'`), "wrote more lines than answers"},
+		{Router, scriptDoing(`echo '{"instance":0}'; exit 4`), "failed after its last answer (exit status 4)"},
+		{BucketRouter, scriptAnswering(`{"bucket":1}`), "routing r7: the policy program chose bucket 1, but the ids go from 0 to 0"},
+		{Scaler, scriptAnswering(`{"target":-1}`), "at 5 ms: the policy program gave the target -1"},
+		{Scaler, scriptAnswering(`{"target":1,"reason":"a,b"}`), `gave the reason "a,b"`},
 	} {
 		program, err := Describe(c.command, 0)
 		if err != nil {
@@ -90,7 +92,7 @@ func TestAFailureNamesTheDecisionAndItsCause(t *testing.T) {
 }
 
 func TestAHangEndsTheProgram(t *testing.T) {
-	program, err := Describe(answering("sleep 600"), 0)
+	program, err := Describe(scriptDoing("sleep 600"), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 
 var twoInstances = &routingtest.View{Loads: make([]engine.Load, 2)}
 
-// holding returns the queue of a program that holds the rows 0 and 1 at 5 ms, and then gives an answer to release.
-func holding(t *testing.T, pool Pool, answer string) *holdingPlacement {
+// queueWithHeldRows returns the queue of a program that holds the rows 0 and 1 at 5 ms, and then gives an answer to release.
+func queueWithHeldRows(t *testing.T, pool Pool, answer string) *holdingPlacement {
 	t.Helper()
 	const greeting = `read l; echo '{"protocol":1,"roles":["router"],"needs":["hold","priority"]}'; `
 	program, err := Describe(greeting+strings.Repeat(`read l || exit 0; echo '{"hold":true}'; `, 2)+"read l; echo '"+answer+"'; read l; exit 0", 0)
@@ -37,7 +37,7 @@ func holding(t *testing.T, pool Pool, answer string) *holdingPlacement {
 
 func TestRequestsLeaveInTheProgramsOrderWithEachEnginesPriority(t *testing.T) {
 	pool := Pool{LargestFirst: func(target int) bool { return target == 1 }}
-	q := holding(t, pool, `{"release":[{"row":1,"instance":0,"priority":7},{"row":0,"instance":1,"priority":7}],"wake_ms":9}`)
+	q := queueWithHeldRows(t, pool, `{"release":[{"row":1,"instance":0,"priority":7},{"row":0,"instance":1,"priority":7}],"wake_ms":9}`)
 	choices, err := q.Release(twoInstances, 5)
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestAProgramIsWokenAtItsTimeOrByAnEvent(t *testing.T) {
 	for answer, want := range map[string]float64{
 		`{"release":[]}`: math.Inf(1), `{"release":[],"wake_ms":80}`: 80, `{"release":[],"wake_ms":2}`: 6,
 	} {
-		q := holding(t, Pool{}, answer)
+		q := queueWithHeldRows(t, Pool{}, answer)
 		if _, err := q.Release(twoInstances, 5); err != nil || q.NextMs() != want {
 			t.Errorf("%s: due at %v, want %v: %v", answer, q.NextMs(), want, err)
 		}
@@ -76,14 +76,14 @@ func TestAnInvalidReleaseIsNamed(t *testing.T) {
 		`{"release":[{"row":0,"instance":0,"priority":0.5}]}`:         "priority has the wrong type",
 		`{"release":[],"wake_ms":1.7e12}`:                             "more than a day ahead",
 	} {
-		if _, err := holding(t, Pool{}, answer).Release(twoInstances, 5); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := queueWithHeldRows(t, Pool{}, answer).Release(twoInstances, 5); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", answer, err, want)
 		}
 	}
 }
 
 func TestACancelledRequestEndsWithoutAnInstance(t *testing.T) {
-	q := holding(t, Pool{}, "")
+	q := queueWithHeldRows(t, Pool{}, "")
 	if !q.Cancel(1) || q.Cancel(1) || q.Pending() != 1 {
 		t.Fatalf("%d are held", q.Pending())
 	}

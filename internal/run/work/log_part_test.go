@@ -15,8 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// burst is some equal requests of a log, a second apart.
-type burst struct {
+// requestBurst is some equal requests of a log, a second apart.
+type requestBurst struct {
 	atS                        float64
 	requests                   int
 	promptTokens, outputTokens int32
@@ -24,10 +24,10 @@ type burst struct {
 }
 
 // logOf returns a log of 1,000 s that has a tiny request at each end. Its clock does not start at 0.
-func logOf(bursts ...burst) trace.Trace {
+func logOf(bursts ...requestBurst) trace.Trace {
 	const firstMs = 7000
 	for _, atS := range []float64{0, 1000} {
-		bursts = append(bursts, burst{atS: atS, requests: 1, promptTokens: 1, outputTokens: 1})
+		bursts = append(bursts, requestBurst{atS: atS, requests: 1, promptTokens: 1, outputTokens: 1})
 	}
 
 	var requests []*trace.Task
@@ -62,8 +62,8 @@ func preparePart(t *testing.T, log trace.Trace, settings string) (*Prepared, *me
 const peakOf40S = `{"arrival": {"from_s": "peak", "profile": {"duration_s": 40}}}`
 
 func TestThePeakHasTheMostNewPromptAndOutputTokens(t *testing.T) {
-	peak := burst{atS: 500, requests: 10, promptTokens: 1024, outputTokens: 100}
-	for name, rival := range map[string]burst{
+	peak := requestBurst{atS: 500, requests: 10, promptTokens: 1024, outputTokens: 100}
+	for name, rival := range map[string]requestBurst{
 		"more requests":           {requests: 25, promptTokens: 100, outputTokens: 10},
 		"more tokens, but cached": {requests: 10, promptTokens: 4096, outputTokens: 100, sharesPrompt: true},
 		"more prompt, no output":  {requests: 10, promptTokens: 2048, outputTokens: 1},
@@ -78,7 +78,7 @@ func TestThePeakHasTheMostNewPromptAndOutputTokens(t *testing.T) {
 }
 
 func TestAPartHasItsRequestsAndItsWarmUp(t *testing.T) {
-	log := logOf(burst{atS: 500, requests: 10, promptTokens: 100, outputTokens: 100})
+	log := logOf(requestBurst{atS: 500, requests: 10, promptTokens: 100, outputTokens: 100})
 	for _, c := range []struct {
 		settings, part     string
 		warmUpS, lastSentS float64
@@ -119,7 +119,7 @@ func TestAPartHasItsRequestsAndItsWarmUp(t *testing.T) {
 func TestABurstIsMeasuredWhereverItLies(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		atS := rapid.Float64Range(0, 980).Draw(r, "start")
-		log := logOf(burst{atS: atS, requests: 20, promptTokens: 100, outputTokens: 100})
+		log := logOf(requestBurst{atS: atS, requests: 20, promptTokens: 100, outputTokens: 100})
 
 		prepared, part := preparePart(t, log, peakOf40S)
 
@@ -134,7 +134,7 @@ func TestABurstIsMeasuredWhereverItLies(t *testing.T) {
 }
 
 func TestARunThatEndsEarlyIsNotAtThePeak(t *testing.T) {
-	prepared, part := preparePart(t, logOf(burst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9}), peakOf40S)
+	prepared, part := preparePart(t, logOf(requestBurst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9}), peakOf40S)
 	summary := &metrics.Summary{Load: &metrics.Load{Tasks: 3, SpanS: 2}}
 
 	prepared.DescribePart(part, summary)
@@ -162,10 +162,10 @@ func TestTheClockOrThePaceGivesTheTimeLeft(t *testing.T) {
 }
 
 func TestAPartWarnsOfHistoriesThatItsWarmUpDoesNotCache(t *testing.T) {
-	turn := func(atS float64) burst {
-		return burst{atS: atS, requests: 1, promptTokens: 1280, outputTokens: 1, sharesPrompt: true}
+	turn := func(atS float64) requestBurst {
+		return requestBurst{atS: atS, requests: 1, promptTokens: 1280, outputTokens: 1, sharesPrompt: true}
 	}
-	other := burst{atS: 130, requests: 1, promptTokens: 640, outputTokens: 1}
+	other := requestBurst{atS: 130, requests: 1, promptTokens: 640, outputTokens: 1}
 
 	for _, c := range []struct {
 		name, warning string

@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// conversations returns ten tasks that start a second apart. Each has two calls, with a pause of 5 s between them.
-func conversations() trace.Trace {
+// conversationTrace returns ten tasks that start a second apart. Each has two calls, with a pause of 5 s between them.
+func conversationTrace() trace.Trace {
 	var all []*trace.Task
 	for i := range 10 {
 		first := trace.Node{ID: fmt.Sprint(i, "/0"), Kind: trace.LLM, InputTokens: 10, OutputTokens: 2, Extends: -1}
@@ -29,9 +29,9 @@ func conversations() trace.Trace {
 	return trace.Of(trace.Header{}, all...)
 }
 
-// specWith returns the work of [conversations] under the given JSON of a [Spec].
+// specWith returns the work of [conversationTrace] under the given JSON of a [Spec].
 func specWith(t *testing.T, settings string) Spec {
-	spec := Spec{Trace: conversations(), Arrival: workload.Defaults()}
+	spec := Spec{Trace: conversationTrace(), Arrival: workload.Defaults()}
 	expect.NoError(t, json.Unmarshal([]byte(settings), &spec))
 	return spec
 }

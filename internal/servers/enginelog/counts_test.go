@@ -65,7 +65,7 @@ func TestAFieldIsANumberBelowTenBillion(t *testing.T) {
 }
 
 func TestOnlyWholeLinesOfARunningBatchAreSteady(t *testing.T) {
-	line := periodic("03-01 09:00:10", 0, 2)
+	line := vllmStatsLine("03-01 09:00:10", 0, 2)
 	withoutHits, _, _ := strings.Cut(line, ", Prefix")
 	type counts struct{ samples, steady int }
 	for name, c := range map[string]struct {
@@ -74,14 +74,14 @@ func TestOnlyWholeLinesOfARunningBatchAreSteady(t *testing.T) {
 	}{
 		"no hit rate":       {text: line + withoutHits, want: counts{samples: 2, steady: 1}},
 		"more fields":       {text: line + strings.TrimSpace(line) + ", more", want: counts{samples: 2, steady: 1}},
-		"a prompt":          {text: line + periodic("03-01 09:00:20", 5, 2), want: counts{samples: 2}},
+		"a prompt":          {text: line + vllmStatsLine("03-01 09:00:20", 5, 2), want: counts{samples: 2}},
 		"a lost field":      {text: line + strings.Replace(line, "Waiting", "", 1) + line, want: counts{samples: 2}},
 		"no output":         {text: line + strings.Replace(line, "100.0", "0.0", 1), want: counts{samples: 2}},
-		"no request":        {text: decode(0, 0, 1) + decode(0, 0, 2), want: counts{samples: 2}},
-		"no growth":         {text: decode(0, 2, 1) + decode(0, 2, 1), want: counts{samples: 2}},
-		"too many requests": {text: decode(0, 65536, 1) + decode(0, 65537, 2), want: counts{samples: 1}},
+		"no request":        {text: sglangDecodeLine(0, 0, 1) + sglangDecodeLine(0, 0, 2), want: counts{samples: 2}},
+		"no growth":         {text: sglangDecodeLine(0, 2, 1) + sglangDecodeLine(0, 2, 1), want: counts{samples: 2}},
+		"too many requests": {text: sglangDecodeLine(0, 65536, 1) + sglangDecodeLine(0, 65537, 2), want: counts{samples: 1}},
 	} {
-		l := read(t, c.text)
+		l := mustReadLog(t, c.text)
 		expect.Equal(t, name, counts{l.Samples, l.DecodeOnly}, c.want)
 		expect.Equal(t, name, l.Sources, 1)
 	}

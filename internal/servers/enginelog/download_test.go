@@ -30,8 +30,8 @@ var downloadLayouts = map[string]downloadLayout{
 	"JSON Lines":        {"%s", `{"pod": %[1]q, "log": %[2]q}`, "\n"},
 }
 
-// write returns a download in which each server has logged the text.
-func (l downloadLayout) write(text string, servers ...string) string {
+// render returns a download in which each server has logged the text.
+func (l downloadLayout) render(text string, servers ...string) string {
 	var records []string
 	for line := range strings.Lines(text) {
 		for _, server := range servers {
@@ -68,23 +68,23 @@ func TestNoServerOfADownloadIsLostForItsName(t *testing.T) {
 	}
 
 	for name, layout := range downloadLayouts {
-		expect.Same(t, name, samplesByServer(t, layout.write(at(0, 10, 20), names...)), want)
-		expect.Same(t, name+", reversed", samplesByServer(t, layout.write(at(20, 10, 0), names...)), want)
+		expect.Same(t, name, samplesByServer(t, layout.render(periodicLinesAt(0, 10, 20), names...)), want)
+		expect.Same(t, name+", reversed", samplesByServer(t, layout.render(periodicLinesAt(20, 10, 0), names...)), want)
 	}
 }
 
 func TestTheOutputStreamIsNoPartOfAName(t *testing.T) {
 	layout := downloadLayouts["Grafana"]
-	text := layout.write(at(0), "a/stdout") + layout.write(at(10), "a/stderr")
+	text := layout.render(periodicLinesAt(0), "a/stdout") + layout.render(periodicLinesAt(10), "a/stderr")
 	expect.Same(t, "samples", samplesByServer(t, text), map[string]int{"a": 2})
 }
 
 func TestAnApostropheInAPrefixOpensNoQuotation(t *testing.T) {
 	for _, name := range []string{"lab's", "james'", "b's"} {
-		expect.Same(t, name, samplesByServer(t, prefixed(name+" | ", at(0, 10))), map[string]int{name: 2})
+		expect.Same(t, name, samplesByServer(t, prefixLines(name+" | ", periodicLinesAt(0, 10))), map[string]int{name: 2})
 	}
 	for _, quotation := range []string{"'", "prompt: '", "body=b'", "INFO it's "} {
-		expect.Equal(t, quotation, Is([]byte(prefixed(quotation, at(0, 10)))), false)
+		expect.Equal(t, quotation, Is([]byte(prefixLines(quotation, periodicLinesAt(0, 10)))), false)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 func TestADownloadIsReadAsItArrivesUpToAnError(t *testing.T) {
 	errBroken := errors.New("broken")
 	for _, name := range []string{"Grafana", "Kibana"} {
-		text := downloadLayouts[name].write(strings.Repeat(at(0), 2000), "a") + "\n"
+		text := downloadLayouts[name].render(strings.Repeat(periodicLinesAt(0), 2000), "a") + "\n"
 		numLines := 0
 		err := eachLine(io.MultiReader(strings.NewReader(text), iotest.ErrReader(errBroken)), func(serverLine) error {
 			numLines++
@@ -151,7 +151,7 @@ func TestADownloadIsReadAsItArrivesUpToAnError(t *testing.T) {
 func TestOnlyADownloadIsRefusedForItsSize(t *testing.T) {
 	for name, layout := range downloadLayouts {
 		path := filepath.Join(t.TempDir(), "sparse")
-		expect.NoError(t, os.WriteFile(path, []byte(layout.write(at(0, 10, 20), "a")), 0o666))
+		expect.NoError(t, os.WriteFile(path, []byte(layout.render(periodicLinesAt(0, 10, 20), "a")), 0o666))
 		expect.NoError(t, os.Truncate(path, maxDownloadBytes))
 		expect.NoError(t, CheckSize(path))
 
@@ -162,7 +162,7 @@ func TestOnlyADownloadIsRefusedForItsSize(t *testing.T) {
 
 func TestOverlappingPagesOfLokiCountEachLineOnce(t *testing.T) {
 	layout := downloadLayouts["Loki"]
-	pages := layout.write(at(0, 10), "a", "b") + layout.write(at(0, 10, 20), "a", "b")
+	pages := layout.render(periodicLinesAt(0, 10), "a", "b") + layout.render(periodicLinesAt(0, 10, 20), "a", "b")
 	expect.Equal(t, "samples", samplesByServer(t, pages), map[string]int{"a": 3, "b": 3})
 
 	const sameMoment = `[{"values": [["1", "x"], ["1", "y"]], "stream": {"pod": "a"}},
@@ -187,7 +187,7 @@ func TestAPartialAnswerOfCloudWatchIsReadAndNamed(t *testing.T) {
 		layout := downloadLayouts["get-query-results"]
 		layout.document = `{"results": [%s], ` + c.fields + "}"
 
-		log, err := Read("", strings.NewReader(layout.write(at(0, 10, 20), "a")), nil)
+		log, err := Read("", strings.NewReader(layout.render(periodicLinesAt(0, 10, 20), "a")), nil)
 
 		expect.NoError(t, err)
 		expect.Equal(t, "samples", len(log.Recent), 3)

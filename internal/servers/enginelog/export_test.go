@@ -11,13 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-func reversed(text string) string {
+func reverseLines(text string) string {
 	lines := slices.Collect(strings.Lines(text))
 	slices.Reverse(lines)
 	return strings.Join(lines, "")
 }
 
-func numbered(form, text string) string {
+func numberLines(form, text string) string {
 	var all strings.Builder
 	for n, line := range slices.Collect(strings.Lines(text)) {
 		fmt.Fprintf(&all, form+"%s", n+1, line)
@@ -25,11 +25,11 @@ func numbered(form, text string) string {
 	return all.String()
 }
 
-// at returns periodic lines at some seconds.
-func at(seconds ...int) string {
+// periodicLinesAt returns periodic lines at some seconds.
+func periodicLinesAt(seconds ...int) string {
 	var text strings.Builder
 	for _, second := range seconds {
-		text.WriteString(periodic(stamp(second), 1, 1))
+		text.WriteString(vllmStatsLine(timestampAt(second), 1, 1))
 	}
 	return text.String()
 }
@@ -37,7 +37,7 @@ func at(seconds ...int) string {
 func TestANameRecurs(t *testing.T) {
 	each := func(form string, seconds ...int) (text string) {
 		for i, second := range seconds {
-			text += fmt.Sprintf(form, i) + at(second)
+			text += fmt.Sprintf(form, i) + periodicLinesAt(second)
 		}
 		return text
 	}
@@ -45,36 +45,36 @@ func TestANameRecurs(t *testing.T) {
 		text    string
 		servers int
 	}{
-		"two numbered lines":        {numbered("%d:", at(0, 10)), 1},
+		"two numbered lines":        {numberLines("%d:", periodicLinesAt(0, 10)), 1},
 		"ids":                       {each("id-%d ", 0, 10, 20), 1},
 		"srun's tasks":              {each("%d: ", 0, 1, 2), 3},
 		"the last line of each pod": {each("chat-%d ", 0, 4, 8), 3},
 		"kubectl's prefix":          {each("[pod/chat-%d/vllm] ", 0, 40, 80), 3},
-		"a restart's process id":    {prefixed("h vllm[7]: ", at(0, 10)) + prefixed("h vllm[9]: ", at(50, 60)), 1},
+		"a restart's process id":    {prefixLines("h vllm[7]: ", periodicLinesAt(0, 10)) + prefixLines("h vllm[9]: ", periodicLinesAt(50, 60)), 1},
 		"a new process on each":     {each("h vllm[1%d]: ", 0, 10, 20), 1},
 	} {
-		expect.Equal(t, name, read(t, c.text).Servers, c.servers)
+		expect.Equal(t, name, mustReadLog(t, c.text).Servers, c.servers)
 	}
 }
 
 func TestTheEnginesOwnTimesGiveTheOrder(t *testing.T) {
 	const failure = "INFO 03-01 09:00:01 [a.py:1] Checkpoint size: 1 GiB\nValueError: To serve at least one request, the estimated\nmaximum model length is 512.\n"
-	for _, text := range []string{at(10, 20), at(100, 110, 120, 50, 60, 10, 20), start(8) + failure, periodic("12-31 23:59:55", 1, 1) + at(0, 10, 20)} {
-		expect.Same(t, len(text), read(t, reversed(text)), read(t, text))
+	for _, text := range []string{periodicLinesAt(10, 20), periodicLinesAt(100, 110, 120, 50, 60, 10, 20), startupLines(8) + failure, vllmStatsLine("12-31 23:59:55", 1, 1) + periodicLinesAt(0, 10, 20)} {
+		expect.Same(t, len(text), mustReadLog(t, reverseLines(text)), mustReadLog(t, text))
 	}
-	inAnotherZone := prefixed("2026-03-01T19:00:00Z ", post+at(10))
-	expect.Equal(t, "a collector's time", read(t, inAnotherZone).Recent[0].Requests, 1)
-	expect.Same(t, "both orders", read(t, prefixed("a ", at(0, 10, 20, 30, 40))+prefixed("b ", at(30, 20, 10))).Refusal, errPartlyReversed)
+	inAnotherZone := prefixLines("2026-03-01T19:00:00Z ", postLine+periodicLinesAt(10))
+	expect.Equal(t, "a collector's time", mustReadLog(t, inAnotherZone).Recent[0].Requests, 1)
+	expect.Same(t, "both orders", mustReadLog(t, prefixLines("a ", periodicLinesAt(0, 10, 20, 30, 40))+prefixLines("b ", periodicLinesAt(30, 20, 10))).Refusal, errPartlyReversed)
 }
 
 func TestAnExportHoldsBeyondTheLinesThatShowIt(t *testing.T) {
 	slow.Skip(t)
 	noise := strings.Repeat(strings.Repeat(".", 1<<16)+"\n", lookAheadBytes>>16)
-	text := at(0, 10, 20) + noise + at(30, 40, 50)
-	for name, export := range map[string]string{"plain": text, "numbered": numbered("%6d\t", text), "reversed": reversed(text)} {
-		expect.Same(t, name, read(t, export), read(t, at(0, 10, 20, 30, 40, 50)))
+	text := periodicLinesAt(0, 10, 20) + noise + periodicLinesAt(30, 40, 50)
+	for name, export := range map[string]string{"plain": text, "numbered": numberLines("%6d\t", text), "reversed": reverseLines(text)} {
+		expect.Same(t, name, mustReadLog(t, export), mustReadLog(t, periodicLinesAt(0, 10, 20, 30, 40, 50)))
 	}
-	expect.Same(t, "a second server", read(t, text+at(53, 60, 63, 70, 73, 80)).Refusal, errMixedServers)
+	expect.Same(t, "a second server", mustReadLog(t, text+periodicLinesAt(53, 60, 63, 70, 73, 80)).Refusal, errMixedServers)
 }
 
 func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
@@ -96,11 +96,11 @@ func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
 		"two API servers":           {gaps: []int{5}, process: "ApiServer_1", engines: 2, seconds: 240},
 		"four with their hit rates": {gaps: []int{2, 3}, hits: []string{"10.0", "50.0", "30.0", "70.0"}, engines: 4, seconds: 240},
 	} {
-		text := strings.Repeat(start(8), c.starts)
+		text := strings.Repeat(startupLines(8), c.starts)
 		second := 0
 		for i := range 24 {
 			second += c.gaps[i%len(c.gaps)]
-			line := at(second)
+			line := periodicLinesAt(second)
 			if c.hits != nil {
 				line = strings.Replace(line, "75.0", c.hits[i%len(c.hits)], 1)
 			}
@@ -109,18 +109,18 @@ func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
 			}
 			text += line
 		}
-		l := read(t, text)
+		l := mustReadLog(t, text)
 		seconds := 0.0
 		for _, s := range l.Recent {
 			seconds += s.Seconds
 		}
 		expect.Same(t, name, []any{l.Refusal, l.Mixed, l.Sources, int(seconds)}, []any{nil, c.engines > 1, c.engines, int(c.seconds)})
 	}
-	expect.Same(t, "each line twice", read(t, at(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errDuplicateLines)
+	expect.Same(t, "each line twice", mustReadLog(t, periodicLinesAt(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errDuplicateLines)
 }
 
 func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
-	line := strings.TrimSpace(at(0))
+	line := strings.TrimSpace(periodicLinesAt(0))
 	for cells, want := range map[[3]string]bool{
 		{line, line, "hello"}:                  true,
 		{line, "  File a.py", "    raise"}:     true,
@@ -130,28 +130,28 @@ func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
 		document := fmt.Sprintf(`{"rows": [{"line": %q}, {"line": %q}, {"line": %q}]}`, cells[0], cells[1], cells[2])
 		expect.Equal(t, cells, []bool{Is([]byte(table)), Is([]byte(document))}, []bool{want, want})
 	}
-	expect.Same(t, "after a printed file", read(t, "{\n  \"architectures\": [{\"a\": 1}]\n}\n"+plain), read(t, plain))
+	expect.Same(t, "after a printed file", mustReadLog(t, "{\n  \"architectures\": [{\"a\": 1}]\n}\n"+plainLog), mustReadLog(t, plainLog))
 }
 
 func TestADownloadMayBeEdited(t *testing.T) {
 	var rows, objects []string
-	for line := range strings.Lines(plain) {
+	for line := range strings.Lines(plainLog) {
 		for _, pod := range []string{"chat-0", "chat-1"} {
 			rows = append(rows, `"`+strings.ReplaceAll(strings.TrimSpace(line), `"`, `""`)+`",`+pod)
 			object, _ := json.Marshal(map[string]string{"line": strings.TrimSpace(line), "pod": pod})
 			objects = append(objects, string(object))
 		}
 	}
-	want := read(t, "@message,@logStream\n"+strings.Join(rows, "\n"))
+	want := mustReadLog(t, "@message,@logStream\n"+strings.Join(rows, "\n"))
 	expect.Equal(t, "servers", want.Servers, 2)
 	for _, header := range []string{"@MESSAGE,@LOGSTREAM", "@message, @logStream", "@message,@Log Stream,", "Logs of 2 March\n\n@message,@logStream"} {
-		expect.Same(t, header, read(t, header+"\n"+strings.Join(rows, "\n")), want)
+		expect.Same(t, header, mustReadLog(t, header+"\n"+strings.Join(rows, "\n")), want)
 	}
 	document := "[\n" + strings.Join(objects, ",\n") + "\n]\n"
 	for _, pasted := range []string{document, "```json\n" + document + "```\n", "// from Grafana\n" + document} {
-		expect.Same(t, pasted[:7], read(t, pasted), want)
+		expect.Same(t, pasted[:7], mustReadLog(t, pasted), want)
 	}
 	for _, first := range []string{"Starting, please wait", "    message,"} {
-		expect.Same(t, first, read(t, first+"\n"+plain), read(t, plain))
+		expect.Same(t, first, mustReadLog(t, first+"\n"+plainLog), mustReadLog(t, plainLog))
 	}
 }

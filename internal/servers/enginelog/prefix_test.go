@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func stamp(second int) string {
+func timestampAt(second int) string {
 	return time.Date(2026, 3, 1, 9, 0, second, 0, time.UTC).Format("01-02 15:04:05")
 }
 

@@ -19,29 +19,29 @@ import (
 )
 
 const (
-	info = "\x1b[0;36m(APIServer pid=1)\x1b[0;0m INFO 03-01 09:00:00 [a.py:1] "
-	post = `(APIServer pid=1) INFO:     192.0.2.1:5 - "POST /v1/completions HTTP/1.1" 200 OK` + "\n"
+	info     = "\x1b[0;36m(APIServer pid=1)\x1b[0;0m INFO 03-01 09:00:00 [a.py:1] "
+	postLine = `(APIServer pid=1) INFO:     192.0.2.1:5 - "POST /v1/completions HTTP/1.1" 200 OK` + "\n"
 )
 
-func start(sequences int) string {
+func startupLines(sequences int) string {
 	return info + "vLLM API server version 0.12.0\n" +
 		info + fmt.Sprintf("non-default args: {'model': 'a/b', 'chat_template': '%s', 'max_num_seqs': %d}\n", strings.Repeat("x", 20000), sequences) +
 		"(Worker_TP0 pid=3) INFO Checkpoint size: 2.50 GiB.\n(Worker_TP0 pid=3) INFO Checkpoint size: 0.50 GiB.\n" +
 		strings.Repeat("(EngineCore_DP0 pid=2) INFO GPU KV cache size: 1,030,384 tokens\n", 2)
 }
 
-func periodic(at string, prompt, running int) string {
+func vllmStatsLine(at string, prompt, running int) string {
 	return fmt.Sprintf("(APIServer pid=1) INFO %s [loggers.py:1] Engine 000: Avg prompt throughput: %d.0 tokens/s, Avg generation throughput: %d.0 tokens/s, "+
 		"Running: %d reqs, Waiting: 3 reqs, GPU KV cache usage: 12.5%%, Prefix cache hit rate: 75.0%%\n", at, prompt, 50*running, running)
 }
 
-func decode(rank, running, held int) string {
+func sglangDecodeLine(rank, running, held int) string {
 	return fmt.Sprintf("[2026-03-17 17:35:07 DP%d TP0] Decode batch, #running-req: %d, #token: %d, token usage: 0.10, gen throughput (token/s): 80.00, #queue-req: 0\n", rank, running, held)
 }
 
-var plain = start(8) + post + post + periodic("03-01 09:00:10", 100, 2) + periodic("03-01 09:00:20", 0, 2)
+var plainLog = startupLines(8) + postLine + postLine + vllmStatsLine("03-01 09:00:10", 100, 2) + vllmStatsLine("03-01 09:00:20", 0, 2)
 
-func read(t *testing.T, text string) *Log {
+func mustReadLog(t *testing.T, text string) *Log {
 	t.Helper()
 	l, err := Read("a.log", strings.NewReader(text), nil)
 	expect.NoError(t, err)
@@ -53,7 +53,7 @@ func read(t *testing.T, text string) *Log {
 	return l
 }
 
-func prefixed(prefix, text string) (all string) {
+func prefixLines(prefix, text string) (all string) {
 	for line := range strings.Lines(text) {
 		all += prefix + line
 	}
@@ -61,7 +61,7 @@ func prefixed(prefix, text string) (all string) {
 }
 
 func TestFieldsAreTakenByName(t *testing.T) {
-	l := read(t, plain+strings.Replace(periodic("03-01 09:00:25", 0, 1), "GPU KV", "Finished: 7 reqs, Preemptions: 1, CPU KV", 1))
+	l := mustReadLog(t, plainLog+strings.Replace(vllmStatsLine("03-01 09:00:25", 0, 1), "GPU KV", "Finished: 7 reqs, Preemptions: 1, CPU KV", 1))
 	expect.Same(t, "start", []any{l.Engine, l.Version, l.CacheTokens, l.CheckpointBytes}, []any{VLLM, "0.12.0", 1030384.0, 2.5 * gib})
 	const march = 59*86400 + 9*3600
 	type fields struct {
@@ -78,7 +78,7 @@ func TestFieldsAreTakenByName(t *testing.T) {
 		expect.Equal(t, i, []float64{s.Waiting, s.Usage, s.Hits}, []float64{3, 0.125, 0.75})
 	}
 	for version, want := range map[string][2]float64{"0.9.2": {100, 75}, "0.15.1": {100, 75}, "0.16.0": {400, 300}, "0.1.dev7": {400, 300}, "": {400, 300}} {
-		s := read(t, strings.Replace(plain, "0.12.0", version, 1)).Recent[0]
+		s := mustReadLog(t, strings.Replace(plainLog, "0.12.0", version, 1)).Recent[0]
 		expect.Equal(t, version, [2]float64{s.Prompt, s.Cached}, want)
 	}
 }
@@ -86,41 +86,41 @@ func TestFieldsAreTakenByName(t *testing.T) {
 func TestWrappingsAndNoiseChangeNothing(t *testing.T) {
 	var packed, docker bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	w.Write([]byte(plain))
+	w.Write([]byte(plainLog))
 	w.Close()
-	for line := range bytes.Lines([]byte(plain)) {
+	for line := range bytes.Lines([]byte(plainLog)) {
 		for part := range slices.Chunk(line, dockerPartBytes) {
 			json.NewEncoder(&docker).Encode(map[string]string{"log": string(part), "time": "2026-07-07T01:02:03Z"})
 		}
 	}
-	last := periodic("03-01 09:00:30", 0, 2)
+	last := vllmStatsLine("03-01 09:00:30", 0, 2)
 	for name, text := range map[string]string{
-		"CRLF": strings.ReplaceAll(plain, "\n", "\r\n"), "gzip": packed.String(), "Docker": docker.String(),
-		"timestamps": prefixed("2026-07-07T01:02:03.123456789Z ", plain), "journald": prefixed("Jul 07 01:02:03 host vllm[12]: ", plain),
-		"pod": prefixed("[pod/chat-0/vllm] ", plain), "compose": prefixed("chat-1  | ", plain), "Ray": prefixed("(Replica pid=7, ip=192.0.2.1) ", plain),
-		"a cut line": plain + last[:len(last)-5], "a long line": strings.Repeat("x", 3*maxLineBytes) + "\n" + plain,
-		"no-break spaces": strings.ReplaceAll(plain, " ", "\u00a0"),
-		"a prompt":        plain + prefixed(info+"Received request 1: prompt: '", plain),
-		"a traceback":     plain + "    server_args=server_args,\n    logger.info(\"non-default args: %s\", args)\n",
-		"a warning":       plain + info + "If you are running out of memory, consider decreasing it.\n",
-		"a refusal":       plain + strings.Replace(post, "200 OK", "400 Bad Request", 1),
+		"CRLF": strings.ReplaceAll(plainLog, "\n", "\r\n"), "gzip": packed.String(), "Docker": docker.String(),
+		"timestamps": prefixLines("2026-07-07T01:02:03.123456789Z ", plainLog), "journald": prefixLines("Jul 07 01:02:03 host vllm[12]: ", plainLog),
+		"pod": prefixLines("[pod/chat-0/vllm] ", plainLog), "compose": prefixLines("chat-1  | ", plainLog), "Ray": prefixLines("(Replica pid=7, ip=192.0.2.1) ", plainLog),
+		"a cut line": plainLog + last[:len(last)-5], "a long line": strings.Repeat("x", 3*maxLineBytes) + "\n" + plainLog,
+		"no-break spaces": strings.ReplaceAll(plainLog, " ", "\u00a0"),
+		"a prompt":        plainLog + prefixLines(info+"Received request 1: prompt: '", plainLog),
+		"a traceback":     plainLog + "    server_args=server_args,\n    logger.info(\"non-default args: %s\", args)\n",
+		"a warning":       plainLog + info + "If you are running out of memory, consider decreasing it.\n",
+		"a refusal":       plainLog + strings.Replace(postLine, "200 OK", "400 Bad Request", 1),
 	} {
 		expect.Same(t, name, Is([]byte(text)), true)
-		expect.Same(t, name, read(t, text), read(t, plain))
+		expect.Same(t, name, mustReadLog(t, text), mustReadLog(t, plainLog))
 	}
 }
 
 func TestFilesThatQuoteALogAreNone(t *testing.T) {
-	row, _ := json.Marshal(map[string]string{"prompt": plain})
-	for _, text := range []string{"", "a,b\n1,\"why?\n" + plain + `"`, string(row), prefixed("# ", plain) + "services: {}", `192.0.2.1 - - [07/Jul/2026] "POST /v1/completions HTTP/1.1" 200 5`} {
+	row, _ := json.Marshal(map[string]string{"prompt": plainLog})
+	for _, text := range []string{"", "a,b\n1,\"why?\n" + plainLog + `"`, string(row), prefixLines("# ", plainLog) + "services: {}", `192.0.2.1 - - [07/Jul/2026] "POST /v1/completions HTTP/1.1" 200 5`} {
 		expect.Same(t, text, Is([]byte(text)), false)
 	}
 }
 
 func TestTheLastStartCounts(t *testing.T) {
-	again := start(16) + periodic("03-01 10:00:00", 5, 1)
-	text := prefixed("a | ", plain) + prefixed("b | ", plain+again) + prefixed("c | ", again) + prefixed("router | ", post)
-	l := read(t, text)
+	again := startupLines(16) + vllmStatsLine("03-01 10:00:00", 5, 1)
+	text := prefixLines("a | ", plainLog) + prefixLines("b | ", plainLog+again) + prefixLines("c | ", again) + prefixLines("router | ", postLine)
+	l := mustReadLog(t, text)
 	expect.Same(t, "sequences", gjson.Get(l.Arguments, "max_num_seqs").Raw, "16")
 	expect.Same(t, "servers, others, earlier, samples, kept, posts", []int{l.Servers, l.Others, l.Earlier, l.Samples, len(l.Recent), l.Posts}, []int{2, 1, 2, 2, 2, 0})
 	names := ""
@@ -133,27 +133,27 @@ func TestOnlyUndisturbedDecodesAreSteady(t *testing.T) {
 		name, then string
 		want       int
 	}{
-		{"the same batch", decode(0, 2, 180), 1},
-		{"another count", decode(0, 3, 180), 0},
-		{"a smaller cache", decode(0, 2, 90), 0},
-		{"another rank", decode(1, 2, 180), 0},
-		{"a prompt", "[ DP0] Prefill batch, #new-seq: 1\n" + decode(0, 2, 180), 0},
-		{"another rank's prompt", "[ DP1] Prefill batch, #new-seq: 1\n" + decode(0, 2, 180), 1},
-		{"Ray's mark", "Decode batch [repeated 3x across cluster]\n" + decode(0, 2, 180) + decode(0, 2, 260), 0},
+		{"the same batch", sglangDecodeLine(0, 2, 180), 1},
+		{"another count", sglangDecodeLine(0, 3, 180), 0},
+		{"a smaller cache", sglangDecodeLine(0, 2, 90), 0},
+		{"another rank", sglangDecodeLine(1, 2, 180), 0},
+		{"a prompt", "[ DP0] Prefill batch, #new-seq: 1\n" + sglangDecodeLine(0, 2, 180), 0},
+		{"another rank's prompt", "[ DP1] Prefill batch, #new-seq: 1\n" + sglangDecodeLine(0, 2, 180), 1},
+		{"Ray's mark", "Decode batch [repeated 3x across cluster]\n" + sglangDecodeLine(0, 2, 180) + sglangDecodeLine(0, 2, 260), 0},
 	} {
-		expect.Same(t, c.name, read(t, decode(0, 2, 100)+c.then).DecodeOnly, c.want)
+		expect.Same(t, c.name, mustReadLog(t, sglangDecodeLine(0, 2, 100)+c.then).DecodeOnly, c.want)
 	}
 }
 
 func TestTimeRunsOnWithoutAYear(t *testing.T) {
 	for _, days := range [][2]string{{"12-31", "01-01"}, {"02-28", "03-01"}, {"02-28", "02-29"}, {"02-29", "03-01"}} {
-		l := read(t, periodic(days[0]+" 23:59:55", 0, 0)+periodic(days[1]+" 00:00:35", 1, 1))
+		l := mustReadLog(t, vllmStatsLine(days[0]+" 23:59:55", 0, 0)+vllmStatsLine(days[1]+" 00:00:35", 1, 1))
 		expect.Same(t, days, []float64{l.Seconds, l.Recent[1].Seconds}, []float64{40, 10})
 	}
 }
 
 func TestALongLogIsCountedWholeAndKeptInPart(t *testing.T) {
-	l := read(t, decode(0, 9, 1)+strings.Repeat(decode(0, 2, 1), 2*maxRecent+5))
+	l := mustReadLog(t, sglangDecodeLine(0, 9, 1)+strings.Repeat(sglangDecodeLine(0, 2, 1), 2*maxRecent+5))
 	expect.Same(t, "samples, kept, most", []int{l.Samples, len(l.Recent), int(l.MostRunning)}, []int{2*maxRecent + 6, maxRecent, 9})
 }
 
@@ -166,7 +166,7 @@ func TestALackOfMemoryKeepsItsFigures(t *testing.T) {
 		"ValueError: max_num_seqs (1024) exceeds available Mamba cache blocks (856).":                                                      {Lacking: true, InCache: true, Sequences: 856},
 		"torch.OutOfMemoryError: CUDA out of memory.\nINFO: Application startup complete.":                                                 {},
 	} {
-		if got := read(t, start(8)+text).Memory; !reflect.DeepEqual(got, want) {
+		if got := mustReadLog(t, startupLines(8)+text).Memory; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, want %+v", text, got, want)
 		}
 	}
@@ -178,7 +178,7 @@ func TestOtherLinesStateTheModelAndLayout(t *testing.T) {
 		"LLM engine (v0.9.0) with config: model='a/b', c=C(model='draft', n=5), tensor_parallel_size=2, seed":            `{"model":"a/b","tensor_parallel_size":2}`,
 		"ValueError: To serve at least one request with the model's max seq len (9000),":                                 `{"max_model_len":9000}`,
 	} {
-		l := read(t, text)
+		l := mustReadLog(t, text)
 		expect.Same(t, text, []string{l.Arguments, l.Stated}, []string{"", want})
 	}
 }
@@ -204,7 +204,7 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 		if !Is(text) {
 			continue
 		}
-		l := read(t, string(text))
+		l := mustReadLog(t, string(text))
 		counts, _ := json.Marshal(l.Counts)
 		const fields = "[sources,samples,steady_samples,answered_posts,most_running,most_waiting]"
 		expect.Same(t, name, gjson.GetBytes(counts, fields).Raw, want.Get(fields).Raw)
@@ -216,15 +216,15 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(strings.ReplaceAll(plain, "xx", ""))
-	f.Add("[1] server_args=ServerArgs(a=<B.C: 'd'>, e={1: [None]})\n" + decode(1, 2, 3))
-	f.Add(prefixed("a \r", newStart+written(interval{posts: 2, computed: 9, hits: 5}, interval{running: 1, external: 100})))
+	f.Add(strings.ReplaceAll(plainLog, "xx", ""))
+	f.Add("[1] server_args=ServerArgs(a=<B.C: 'd'>, e={1: [None]})\n" + sglangDecodeLine(1, 2, 3))
+	f.Add(prefixLines("a \r", newStart+logOfIntervals(intervalStats{posts: 2, computed: 9, hits: 5}, intervalStats{running: 1, external: 100})))
 	f.Add(`{"levelname": "ERROR", "message": "EngineCore encountered a fatal error."}`)
-	f.Add(reversed(numbered("%d h v[1]: ", at(0, 3, 10, 13, 20, 23))))
+	f.Add(reverseLines(numberLines("%d h v[1]: ", periodicLinesAt(0, 3, 10, 13, 20, 23))))
 	f.Add("Time,Line,labels\n1,INFO Application startup complete,\"{\"\"pod\"\":\"\"a\"\"}\"\n")
 	f.Add(`{"events": [{"logStreamName": "a", "message": "INFO vLLM server version 0.36.0"}]}`)
 	for _, layout := range downloadLayouts {
-		f.Add(layout.write(at(10, 0), "a", "b"))
+		f.Add(layout.render(periodicLinesAt(10, 0), "a", "b"))
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := Read("", strings.NewReader(text), nil)

@@ -15,15 +15,15 @@ func TestEachMessageAddsItsFacts(t *testing.T) {
 	for text, want := range map[string]Start{
 		"Prefill batch, #new-seq: 1\nmax_total_num_tokens=900, max_running_requests=48,": {Engine: SGLang, Ready: true, CacheTokens: 900, Sequences: 48},
 		"Prefill batch": {},
-		strings.TrimSpace(decode(0, 1, 1)) + ", accept len: 2\n" + decode(0, 1, 1): {Engine: SGLang, Ready: true, Drafts: true},
-		"LLM engine (v0.9.0) SpeculativeConfig(":                                   {Engine: VLLM, Version: "0.9.0", Drafts: true},
-		"LLM engine (v0.9.0)\nAvailable KV cache memory: 0.00 GiB":                 {Engine: VLLM, Version: "0.9.0", Memory: Memory{CacheBytes: new(0.0)}},
-		"LLM engine (v0.9.0)\nAvailable KV cache memory: 1":                        {Engine: VLLM, Version: "0.9.0"},
-		"Exception: CUDA out of memory (1/2)":                                      {Memory: Memory{Lacking: true}},
-		"RuntimeError: Not enough memory. Set --mem-fraction-static above 0.75":    {Engine: SGLang, Memory: Memory{Lacking: true, InCache: true, LeastShare: 0.75}},
+		strings.TrimSpace(sglangDecodeLine(0, 1, 1)) + ", accept len: 2\n" + sglangDecodeLine(0, 1, 1): {Engine: SGLang, Ready: true, Drafts: true},
+		"LLM engine (v0.9.0) SpeculativeConfig(":                                                       {Engine: VLLM, Version: "0.9.0", Drafts: true},
+		"LLM engine (v0.9.0)\nAvailable KV cache memory: 0.00 GiB":                                     {Engine: VLLM, Version: "0.9.0", Memory: Memory{CacheBytes: new(0.0)}},
+		"LLM engine (v0.9.0)\nAvailable KV cache memory: 1":                                            {Engine: VLLM, Version: "0.9.0"},
+		"Exception: CUDA out of memory (1/2)":                                                          {Memory: Memory{Lacking: true}},
+		"RuntimeError: Not enough memory. Set --mem-fraction-static above 0.75":                        {Engine: SGLang, Memory: Memory{Lacking: true, InCache: true, LeastShare: 0.75}},
 		tooLong: {Engine: VLLM, Memory: Memory{Lacking: true, InCache: true, NeededBytes: 4 << 30, CacheBytes: new(1.5 * (1 << 30))}},
 	} {
-		expect.Equal(t, text, read(t, text).Start, want)
+		expect.Equal(t, text, mustReadLog(t, text).Start, want)
 		expect.Equal(t, text, Is([]byte(text)), want.Engine != "" || want.Memory.Lacking)
 	}
 }
@@ -34,26 +34,26 @@ func TestALogStandsForTheServersLikeItsLastStart(t *testing.T) {
 		servers, others        int
 		ready, lacking, drafts bool
 	}
-	line := periodic("03-01 09:00:10", 0, 2)
+	line := vllmStatsLine("03-01 09:00:10", 0, 2)
 	const failure, modelA, modelB = "Error: out of memory\n", "Initializing a V1 LLM engine (v0.12.0) model='a',\n", "Initializing a V1 LLM engine (v0.12.0) model='b',\n"
 	for name, c := range map[string]struct {
 		a, b string
 		want facts
 	}{
-		"a starting replica":      {a: plain, b: start(8), want: facts{sequences: 8, servers: 2, ready: true}},
-		"a failing replica":       {a: plain, b: start(8) + failure, want: facts{sequences: 8, servers: 2, ready: true}},
-		"other settings":          {a: plain, b: start(9), want: facts{sequences: 9, servers: 1, others: 1}},
-		"no start-up lines":       {a: plain, b: line + "SpecDecoding metrics", want: facts{sequences: 8, servers: 2, ready: true, drafts: true}},
-		"no arguments":            {a: plain, b: modelA, want: facts{sequences: 8, servers: 2, ready: true}},
+		"a starting replica":      {a: plainLog, b: startupLines(8), want: facts{sequences: 8, servers: 2, ready: true}},
+		"a failing replica":       {a: plainLog, b: startupLines(8) + failure, want: facts{sequences: 8, servers: 2, ready: true}},
+		"other settings":          {a: plainLog, b: startupLines(9), want: facts{sequences: 9, servers: 1, others: 1}},
+		"no start-up lines":       {a: plainLog, b: line + "SpecDecoding metrics", want: facts{sequences: 8, servers: 2, ready: true, drafts: true}},
+		"no arguments":            {a: plainLog, b: modelA, want: facts{sequences: 8, servers: 2, ready: true}},
 		"another program fails":   {a: line, b: failure, want: facts{servers: 1, ready: true}},
-		"another engine":          {a: plain, b: decode(0, 1, 1), want: facts{sequences: 8, servers: 1, others: 1, ready: true}},
+		"another engine":          {a: plainLog, b: sglangDecodeLine(0, 1, 1), want: facts{sequences: 8, servers: 1, others: 1, ready: true}},
 		"the same stated model":   {a: modelA, b: modelA, want: facts{servers: 2}},
 		"another stated model":    {a: modelA, b: modelB, want: facts{servers: 1, others: 1}},
 		"only one states a model": {a: line, b: modelB, want: facts{servers: 2, ready: true}},
 		"an embedded restart":     {a: line + modelA, want: facts{servers: 1}},
-		"arguments, then version": {a: start(8) + modelA, want: facts{sequences: 8, servers: 1}},
+		"arguments, then version": {a: startupLines(8) + modelA, want: facts{sequences: 8, servers: 1}},
 	} {
-		l := read(t, prefixed("a | ", c.a)+prefixed("b | ", c.b))
+		l := mustReadLog(t, prefixLines("a | ", c.a)+prefixLines("b | ", c.b))
 		expect.Equal(t, name, facts{l.Argument("max_num_seqs").Int(), l.Servers, l.Others, l.Ready, l.Memory.Lacking, l.Drafts}, c.want)
 	}
 }
@@ -62,7 +62,7 @@ func TestAFileWithoutALineOfAnEngineIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.log")
 	_, err := Open(path)
 	expect.Says(t, "no file", err, "a.log")
-	for text, want := range map[string]string{plain: "", "Error: out of memory": "", post: "a.log: the log has no start-up or throughput lines"} {
+	for text, want := range map[string]string{plainLog: "", "Error: out of memory": "", postLine: "a.log: the log has no start-up or throughput lines"} {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := Open(path)
 		expect.Says(t, "error", err, want)
@@ -72,10 +72,10 @@ func TestAFileWithoutALineOfAnEngineIsRefused(t *testing.T) {
 func TestALogHasAtMost2048Servers(t *testing.T) {
 	var text strings.Builder
 	for i := range 2048 {
-		fmt.Fprint(&text, i, " | ", post)
+		fmt.Fprint(&text, i, " | ", postLine)
 	}
-	read(t, text.String())
-	_, err := Read("a.log", strings.NewReader(text.String()+post), nil)
+	mustReadLog(t, text.String())
+	_, err := Read("a.log", strings.NewReader(text.String()+postLine), nil)
 	expect.Says(t, "one more", err, "more than 2,048")
 }
 
@@ -95,25 +95,25 @@ func TestOnlyAFatalLineEndsAStart(t *testing.T) {
 	died := []Death{{Server: "a", Served: true}}
 	lacked := []Death{{Server: "a", Served: true, Memory: Memory{Lacking: true}}}
 	for end, want := range map[string][]Death{
-		dump + dead:                                                     died,
-		dump + full:                                                     lacked,
-		dead + full + periodic(stamp(30), 0, 2):                         lacked,
-		"Scheduler hit an exception: " + full:                           lacked,
-		"Watchdog timeout (self.watchdog_timeout=300)\n":                died,
-		"Scheduler watchdog timeout (self.soft=False)\n":                died,
-		"Scheduler watchdog timeout (self.soft=True)\n":                 nil,
-		"ERROR ValueError: the prompt is too long\n":                    nil,
-		"INFO [app.py:7] the billing hook hit an exception\n":           nil,
-		"[2026-03-01 09:00:30] DetokenizerManager hit an exception: \n": died,
-		"INFO:     Shutting down\n" + dead:                              nil,
-		"INFO vLLM server version 0.36.0\n":                             nil,
-		"WorkerProc hit an exception.\n":                                died,
-		"WorkerProc hit an exception.\n" + periodic(stamp(30), 0, 2):    nil,
-		dead + plain: {{Server: "a", Served: true, Restarted: true}},
+		dump + dead: died,
+		dump + full: lacked,
+		dead + full + vllmStatsLine(timestampAt(30), 0, 2):                      lacked,
+		"Scheduler hit an exception: " + full:                                   lacked,
+		"Watchdog timeout (self.watchdog_timeout=300)\n":                        died,
+		"Scheduler watchdog timeout (self.soft=False)\n":                        died,
+		"Scheduler watchdog timeout (self.soft=True)\n":                         nil,
+		"ERROR ValueError: the prompt is too long\n":                            nil,
+		"INFO [app.py:7] the billing hook hit an exception\n":                   nil,
+		"[2026-03-01 09:00:30] DetokenizerManager hit an exception: \n":         died,
+		"INFO:     Shutting down\n" + dead:                                      nil,
+		"INFO vLLM server version 0.36.0\n":                                     nil,
+		"WorkerProc hit an exception.\n":                                        died,
+		"WorkerProc hit an exception.\n" + vllmStatsLine(timestampAt(30), 0, 2): nil,
+		dead + plainLog: {{Server: "a", Served: true, Restarted: true}},
 	} {
-		a, b := prefixed("a | ", plain+end), prefixed("b | ", plain)
+		a, b := prefixLines("a | ", plainLog+end), prefixLines("b | ", plainLog)
 		for _, text := range []string{a + b, b + a} {
-			l := read(t, text)
+			l := mustReadLog(t, text)
 			expect.Equal(t, end, l.Deaths, want)
 			expect.Equal(t, end+"keeps its lines", l.Ready && l.Samples >= 4, true)
 		}
@@ -125,14 +125,14 @@ func TestAnExceptionMayBeBrokenAtAnySpace(t *testing.T) {
 	for i, c := range rest {
 		if c == ' ' {
 			text := "ValueError: To serve at least one request" + rest[:i] + "\n" + rest[i+1:]
-			expect.Equal(t, text, read(t, text).Memory, Memory{Lacking: true, InCache: true, NeededBytes: 4 * gib, CacheBytes: new(1.5 * gib), Context: 512})
+			expect.Equal(t, text, mustReadLog(t, text).Memory, Memory{Lacking: true, InCache: true, NeededBytes: 4 * gib, CacheBytes: new(1.5 * gib), Context: 512})
 		}
 	}
 }
 
 func TestALogStatesItsCacheAndItsAcceptance(t *testing.T) {
 	const drafts = "SpecDecoding metrics: Drafted: %d tokens, Per-position acceptance rate: %s, Avg Draft acceptance rate: 1%%\n"
-	l := read(t, plain+"Available KV cache memory: 1.00 GiB\nExtended KV cache to 9 blocks (2.00 GiB).\n"+
+	l := mustReadLog(t, plainLog+"Available KV cache memory: 1.00 GiB\nExtended KV cache to 9 blocks (2.00 GiB).\n"+
 		fmt.Sprintf(drafts, 300, "1.000, 0.500")+fmt.Sprintf(drafts, 100, "0.000, 0.000")+fmt.Sprintf(drafts, 9, "nan, nan"))
 	expect.Equal(t, "cache", *l.Memory.CacheBytes, 2*gib)
 	expect.Equal(t, "acceptance", l.Acceptance(), []float64{0.75, 0.5})

@@ -18,8 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
-// describe writes a line for each pool, and its notes.
-func describe(d *Deployment) string {
+// formatDeployment writes a line for each pool, and its notes.
+func formatDeployment(d *Deployment) string {
 	var b strings.Builder
 	for i, p := range d.Pools {
 		s, c := d.Sites[i], p.Command()
@@ -53,8 +53,8 @@ func describe(d *Deployment) string {
 	return b.String()
 }
 
-// targets reads the arguments servers=N, gpu=NAME and FLAG=VALUE; a flag without a value is removed.
-func targets(d *Deployment, args []datadriven.CmdArg) (all []Target) {
+// parseTargets reads the arguments servers=N, gpu=NAME and FLAG=VALUE; a flag without a value is removed.
+func parseTargets(d *Deployment, args []datadriven.CmdArg) (all []Target) {
 	for _, p := range d.Pools {
 		t := Target{Servers: p.Servers}
 		for _, a := range args {
@@ -99,9 +99,9 @@ func TestScenarios(t *testing.T) {
 			case err != nil:
 				out = "refused: " + err.Error()
 			case c.Cmd == "read":
-				out = describe(d)
+				out = formatDeployment(d)
 			default:
-				out = showEdit(d, targets(d, c.CmdArgs))
+				out = showEdit(d, parseTargets(d, c.CmdArgs))
 			}
 			if strings.Contains(out, "SECRET") {
 				t.Errorf("%s: a secret in %s", c.Pos, out)
@@ -121,14 +121,14 @@ func showEdit(d *Deployment, all []Target) string {
 		return strings.Join(append(lines, err.Error()), "\n")
 	}
 	for sign, texts := range [][2]string{{d.source.text, string(edit.Text)}, {string(edit.Text), d.source.text}} {
-		for _, line := range untouched(texts[0], texts[1]) {
+		for _, line := range unrelatedChangedLines(texts[0], texts[1]) {
 			lines = append(lines, "-+"[sign:sign+1]+line)
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
-func example(t testing.TB, name string) []byte {
+func readExample(t testing.TB, name string) []byte {
 	text, err := os.ReadFile(filepath.Join("../../../examples/deployments", name))
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ var twoByFour = []Target{{Servers: 2, Changes: []servercmd.Change{
 
 func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 	for _, name := range []string{"kubernetes.yaml", "compose.yaml"} {
-		clean := string(example(t, name))
+		clean := string(readExample(t, name))
 		windows := strings.ReplaceAll(clean, "\n", "\r\n")
 		wide := []byte{0xff, 0xfe}
 		for _, unit := range utf16.Encode([]rune(windows)) {
@@ -167,7 +167,7 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 			if marked != strings.HasPrefix(saved, byteOrderMark) {
 				t.Errorf("%s, form %d: the result begins with %.8q", name, i, edit.Text)
 			}
-			got := describe(d) + strings.TrimSpace(strings.ReplaceAll(text, "\r", ""))
+			got := formatDeployment(d) + strings.TrimSpace(strings.ReplaceAll(text, "\r", ""))
 			if i == 0 {
 				want = got
 			}
@@ -249,8 +249,8 @@ func TestEveryLetterOfAScalarIsFoundInTheText(t *testing.T) {
 
 // Whatever the text, an edit is refused or reads back, and messages give a place.
 func FuzzManifest(f *testing.F) {
-	f.Add(example(f, "kubernetes.yaml"))
-	f.Add(example(f, "compose.yaml"))
+	f.Add(readExample(f, "kubernetes.yaml"))
+	f.Add(readExample(f, "compose.yaml"))
 	for _, name := range []string{"kubernetes.txt", "compose.txt", "planner.txt"} {
 		text, _ := os.ReadFile(filepath.Join("testdata", name))
 		for _, scenario := range strings.Split(string(text), "\nread\n")[1:] {

@@ -101,8 +101,8 @@ func TestPublicFilesGiveTheirFactsOrAreRefused(t *testing.T) {
 	}
 }
 
-// untouched reports the lines of a text that an edit changed, although they hold none of some words.
-func untouched(before, after string, words ...string) (lost []string) {
+// unrelatedChangedLines reports the lines of a text that an edit changed, although they hold none of some words.
+func unrelatedChangedLines(before, after string, words ...string) (lost []string) {
 	remaining := strings.Split(after, "\n")
 	previous := ""
 	for line := range strings.SplitSeq(before, "\n") {
@@ -136,7 +136,7 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 		for _, p := range d.Pools {
 			var tp int
 			fmt.Sscan(factsOf(&p, &Site{})["tensor_parallel"], &tp)
-			r, err := p.Command().Changes(nil, map[string]json.RawMessage{"engine.tensor_parallel_size": fmt.Append(nil, 2*tp), budget: []byte("1536")}, engines(t, &p))
+			r, err := p.Command().Changes(nil, map[string]json.RawMessage{"engine.tensor_parallel_size": fmt.Append(nil, 2*tp), budget: []byte("1536")}, countEngines(t, &p))
 			if err != nil || len(r.Changes) != 2 {
 				t.Fatalf("%s: %v, %v", f.Name, r, err)
 			}
@@ -158,15 +158,15 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 		}
 		// A new flag joins the line of the first one, unless that begins its line.
 		words := []string{"replicas", "gpu", "-size", "_size", "--tp", "--max-num-batched-tokens", "api_server --", "launch_server --", "dynamo.sglang --", "command: \"--"}
-		if lost := untouched(string(f.Text), string(edit.Text), words...); lost != nil {
+		if lost := unrelatedChangedLines(string(f.Text), string(edit.Text), words...); lost != nil {
 			t.Errorf("%s: changed %q", f.Name, lost)
 		}
 		checkRemovals(t, f.Name, d, back, removals)
 	}
 }
 
-// engines returns the number of independent engines that a pool's command starts.
-func engines(t *testing.T, p *servercmd.Pool) int {
+// countEngines returns the number of independent engines that a pool's command starts.
+func countEngines(t *testing.T, p *servercmd.Pool) int {
 	made, err := p.Translate(nil)
 	if err != nil {
 		t.Fatal(err)

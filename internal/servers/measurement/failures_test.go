@@ -95,7 +95,7 @@ func TestRowsThatCannotBeSimulatedAreNamedAboveFivePercent(t *testing.T) {
 		expect.Same(t, lost, l.Findings.Has("rows_left_out"), want)
 	}
 	for failed, want := range map[int]bool{1: false, 2: true} {
-		loads, err := read(t, fmt.Sprintf(`{"request_rate":1,"failed":%d,%s}`, failed, totals), Options{})
+		loads, err := readLoadsFromText(t, fmt.Sprintf(`{"request_rate":1,"failed":%d,%s}`, failed, summaryFields), Options{})
 		expect.NoError(t, err)
 		expect.Same(t, "more than a tenth of a benchmark", loads[0].Findings.Has("rows_left_out"), want)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-func read(t *testing.T, text string, o Options) ([]*Load, error) {
+func readLoadsFromText(t *testing.T, text string, o Options) ([]*Load, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
@@ -24,8 +24,8 @@ func read(t *testing.T, text string, o Options) ([]*Load, error) {
 	return Read(path, o)
 }
 
-// told formats the medians of loads, and how their first part is sent.
-func told(loads []*Load, err error) string {
+// formatLoads formats the medians of loads, and how their first part is sent.
+func formatLoads(loads []*Load, err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -48,9 +48,9 @@ func told(loads []*Load, err error) string {
 }
 
 const (
-	totals    = `"completed":10,"total_input_tokens":5000,"total_output_tokens":1010,"median_ttft_ms":80,"median_tpot_ms":20`
-	guideLLM  = `"metrics":{"request_totals":{"successful":10,"errored":1},"prompt_token_count":{"successful":{"mean":500}},"output_token_count":{"successful":{"mean":101}},"time_to_first_token_ms":{"successful":{"median":80}},"inter_token_latency_ms":{"successful":{"median":20}},"request_latency":{"successful":{"median":2.08}}},"requests":{"successful":[]}`
-	aiperfRun = `"aiperf_version":"0.13.0","request_count":{"avg":10},"input_sequence_length":{"avg":500},"output_sequence_length":{"avg":101},"time_to_first_token":{"unit":"ms","p50":80},"inter_token_latency":{"unit":"ms","p50":20},"request_latency":{"unit":"ms","p50":2080}`
+	summaryFields = `"completed":10,"total_input_tokens":5000,"total_output_tokens":1010,"median_ttft_ms":80,"median_tpot_ms":20`
+	guideLLM      = `"metrics":{"request_totals":{"successful":10,"errored":1},"prompt_token_count":{"successful":{"mean":500}},"output_token_count":{"successful":{"mean":101}},"time_to_first_token_ms":{"successful":{"median":80}},"inter_token_latency_ms":{"successful":{"median":20}},"request_latency":{"successful":{"median":2.08}}},"requests":{"successful":[]}`
+	aiperfRun     = `"aiperf_version":"0.13.0","request_count":{"avg":10},"input_sequence_length":{"avg":500},"output_sequence_length":{"avg":101},"time_to_first_token":{"unit":"ms","p50":80},"inter_token_latency":{"unit":"ms","p50":20},"request_latency":{"unit":"ms","p50":2080}`
 )
 
 var results = [][2]string{
@@ -59,11 +59,11 @@ var results = [][2]string{
 	{strings.Replace(inferencePerf, `"count":11`, `"concurrency":4`, 1), "80 20 2080 of 10; 500/101; clients 4  failed: 1"},
 	{strings.Replace(inferencePerf, `"latency"`, `"output_tokens":{"mean":81},"throughput":{"requests_per_sec":2,"output_tokens_per_sec":202},"latency"`, 1), "80 25 2080 of 10; 500/81; rate 5  failed: 1"},
 	{evalScopeOld, "80 20 2080 of 10; 500/101; clients 4; rate 2"},
-	{`{"request_rate":4.0,"burstiness":1.0,"max_concurrency":null,"num_prompts":12,` + totals + `}`, "80 20 NaN of 10; 500/101; rate 4  failed: 2"},
-	{`{"request_rate":"inf","max_concurrency":8,` + totals + `}`, "80 20 NaN of 10; 500/101; clients 8"},
-	{`{"request_rate":"inf",` + totals + `}`, "80 20 NaN of 10; 500/101 burst"},
-	{"\ufeff{\r\n\"request_rate\":2,\"burstiness\":0.5,\r\n" + totals + "}\r\n", "80 20 NaN of 10; 500/101; rate 2 gamma"},
-	{`{"backend":"sglang","request_rate":Infinity,"max_concurrency":1,` + totals + "}\n" + `{"request_rate":3,` + totals + "}\n", "80 20 NaN of 10; 500/101; clients 1 | 80 20 NaN of 10; 500/101; rate 3"},
+	{`{"request_rate":4.0,"burstiness":1.0,"max_concurrency":null,"num_prompts":12,` + summaryFields + `}`, "80 20 NaN of 10; 500/101; rate 4  failed: 2"},
+	{`{"request_rate":"inf","max_concurrency":8,` + summaryFields + `}`, "80 20 NaN of 10; 500/101; clients 8"},
+	{`{"request_rate":"inf",` + summaryFields + `}`, "80 20 NaN of 10; 500/101 burst"},
+	{"\ufeff{\r\n\"request_rate\":2,\"burstiness\":0.5,\r\n" + summaryFields + "}\r\n", "80 20 NaN of 10; 500/101; rate 2 gamma"},
+	{`{"backend":"sglang","request_rate":Infinity,"max_concurrency":1,` + summaryFields + "}\n" + `{"request_rate":3,` + summaryFields + "}\n", "80 20 NaN of 10; 500/101; clients 1 | 80 20 NaN of 10; 500/101; rate 3"},
 	{`{"request_rate":Infinity,"max_concurrency":1,"input_lens":[500,9,500],"output_lens":[3,0,3],"ttfts":[0.08,0,0.08],"itls":[[0.02,0.02],[],[0.02,0.02]],"errors":["","x",""]}`, "80 20 120 of 2; 500/3; last start 120  failed: 1"},
 	{`{"input_lens":[500,500],"output_lens":[3,3],"start_times":[7,9],"ttfts":[0.08,0.08],"itls":[[0.02,0.02],[0.02,0.02]]}`, "80 20 120 of 2; 500/3; last start 2000"},
 	{`{"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `},{"config":{"strategy":{"type_":"constant","rate":2}},` + guideLLM + `}]}`, "80 20 2080 of 10; 500/101; clients 1  failed: 1 | 80 20 2080 of 10; 500/101; rate 2 constant failed: 1"},
@@ -74,7 +74,7 @@ var results = [][2]string{
 
 func TestResultsGiveTheirTimesAndTheirLoad(t *testing.T) {
 	for _, c := range results {
-		if got := told(read(t, c[0], Options{})); got != c[1] {
+		if got := formatLoads(readLoadsFromText(t, c[0], Options{})); got != c[1] {
 			t.Errorf("%s\ngot  %s\nwant %s", c[0], got, c[1])
 		}
 	}
@@ -87,7 +87,7 @@ func TestRebuiltAnswersKeepTheirMeanAndMedianLength(t *testing.T) {
 		aiperf + `{"avg":200,"p50":256,"std":70}}`:  {200, 256},
 		`{"request_rate":1,"completed":1000,"total_input_tokens":500000,"total_output_tokens":200000,"median_ttft_ms":100,"median_e2e_latency_ms":2100,"mean_e2e_latency_ms":4100}`: {200, 100},
 	} {
-		loads, err := read(t, text, Options{})
+		loads, err := readLoadsFromText(t, text, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +101,7 @@ func TestRebuiltAnswersKeepTheirMeanAndMedianLength(t *testing.T) {
 }
 
 func TestRequestsThatWereCutOffAreOnlyLoad(t *testing.T) {
-	loads, err := read(t, `{"benchmarks":[{"config":{"strategy":{"type_":"throughput"}},`+strings.Replace(guideLLM, `"errored":1`, `"incomplete":30`, 1)+`}]}`, Options{})
+	loads, err := readLoadsFromText(t, `{"benchmarks":[{"config":{"strategy":{"type_":"throughput"}},`+strings.Replace(guideLLM, `"errored":1`, `"incomplete":30`, 1)+`}]}`, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestRequestsThatWereCutOffAreOnlyLoad(t *testing.T) {
 
 func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 	dir := t.TempDir()
-	disaggregated := `{"request_rate":2,"server_info":{"prefill":[{"tp_size":1}],"decode":[{"tp_size":2,"model_path":"m"}]},` + totals + `}`
+	disaggregated := `{"request_rate":2,"server_info":{"prefill":[{"tp_size":1}],"decode":[{"tp_size":2,"model_path":"m"}]},` + summaryFields + `}`
 	for name, text := range map[string]string{"a.json": evalScopeOld, "b.jsonl": disaggregated, "notes.json": `{"gpu":"h100"}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o666); err != nil {
 			t.Fatal(err)
@@ -122,17 +122,17 @@ func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 	}
 	loads, err := Read(dir, Options{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
 	if err != nil || len(loads) != 2 || loads[1].Server.Engine != "sglang" || string(loads[1].Server.Args["model_path"]) != `"m"` || loads[1].Server.Prefills != 1 {
-		t.Error(told(loads, err))
+		t.Error(formatLoads(loads, err))
 	}
 }
 
 func TestWhatAResultLacksIsAskedFor(t *testing.T) {
 	for text, want := range map[string]string{
-		`{` + totals + `}`:            "--rate",
-		`{"request_rate":1,` + totals: "ends in the middle of a result",
+		`{` + summaryFields + `}`:            "--rate",
+		`{"request_rate":1,` + summaryFields: "ends in the middle of a result",
 		`{"request_rate":1,"input_lens":[5,5],"output_lens":[3,3],"ttfts":[0.1,"slow"]}`:      "slow",
-		`{"request_rate":"trace","max_concurrency":4,` + totals + `}`:                         "--rate",
-		`{"request_rate":1,"ramp_up_strategy":"linear",` + totals + `}`:                       "--rate",
+		`{"request_rate":"trace","max_concurrency":4,` + summaryFields + `}`:                  "--rate",
+		`{"request_rate":1,"ramp_up_strategy":"linear",` + summaryFields + `}`:                "--rate",
 		`{"request_rate":1,"completed":0,"total_input_tokens":0}`:                             "no request of the benchmark completed",
 		`{"request_rate":1,"completed":5,"total_input_tokens":50}`:                            "lengths",
 		`{"request_rate":1,"completed":5,"total_input_tokens":50,"total_output_tokens":50}`:   "no median",
@@ -140,17 +140,17 @@ func TestWhatAResultLacksIsAskedFor(t *testing.T) {
 		"timestamp,input_tokens,output_tokens\n1,500,10\n":                                    "no measured times",
 		"timestamp,input_tokens,output_tokens,latency_ms,status\n1,500,10,200,500\n2,5,5,,\n": "failed: 1; no measured time: 1",
 	} {
-		if got := told(read(t, text, Options{})); !strings.Contains(got, want) {
+		if got := formatLoads(readLoadsFromText(t, text, Options{})); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", text, got)
 		}
 	}
-	if got := told(read(t, `{`+totals+`}`, Options{Pace: Pace{Concurrency: 2}})); got != "80 20 NaN of 10; 500/101; clients 2" {
+	if got := formatLoads(readLoadsFromText(t, `{`+summaryFields+`}`, Options{Pace: Pace{Concurrency: 2}})); got != "80 20 NaN of 10; 500/101; clients 2" {
 		t.Error(got)
 	}
 }
 
 func TestOnlyStreamedAnswersThatCompletedGiveATTFT(t *testing.T) {
-	got := told(read(t, `timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms,status,cache_hit
+	got := formatLoads(readLoadsFromText(t, `timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms,status,cache_hit
 0,500,101,80,2080,200,false
 1,500,101,2080,2080,200,false
 2,500,101,2079,2080,200,false

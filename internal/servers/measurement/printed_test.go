@@ -51,7 +51,7 @@ const askForLoad = "Add the benchmark's --rate N, its --concurrency N, or both. 
 
 func TestAPrintedResultIsReadLikeItsJSON(t *testing.T) {
 	for _, c := range printedResults {
-		if got := told(read(t, c[0], Options{})); !strings.HasSuffix(got, c[1]) {
+		if got := formatLoads(readLoadsFromText(t, c[0], Options{})); !strings.HasSuffix(got, c[1]) {
 			t.Errorf("%s\ngot  %s\nwant %s", c[0], got, c[1])
 		}
 	}
@@ -81,9 +81,9 @@ func TestAPrintedResultHasTheModelThatItsBenchmarkAskedFor(t *testing.T) {
 		{before: "SpeculativeConfig(method='eagle', model='org/draft')"},
 		{before: "python quantize.py --model org/a"},
 	} {
-		saved := "{" + totals + "}"
+		saved := "{" + summaryFields + "}"
 		if c.model != "" {
-			saved = `{"model_id":"` + c.model + `",` + totals + "}"
+			saved = `{"model_id":"` + c.model + `",` + summaryFields + "}"
 		}
 		all := readResults([]byte(c.before + "\n" + printedByVLLM + "python next.py --model org/later\n"))
 		expect.Same(t, c.before, string(all[len(all)-1].server.Args["model"]), string(readResults([]byte(saved))[0].server.Args["model"]))
@@ -113,7 +113,7 @@ func TestAResultWithinALogHasTheServerThatStartedBeforeIt(t *testing.T) {
 		"pasted after":  {text: printedByVLLM + start("a"), models: "org/a"},
 		"other servers": {text: "x | " + start("a") + "y | " + start("b") + printedByVLLM},
 	} {
-		loads, err := read(t, c.text, Options{})
+		loads, err := readLoadsFromText(t, c.text, Options{})
 		var models []string
 		for _, l := range loads {
 			if l.Server.Log != nil {

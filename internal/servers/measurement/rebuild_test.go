@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func rebuilt(t *testing.T, fields string, o Options) *Load {
+func loadFromSummary(t *testing.T, fields string, o Options) *Load {
 	t.Helper()
-	loads, err := read(t, "{"+fields+"}", o)
+	loads, err := readLoadsFromText(t, "{"+fields+"}", o)
 	expect.NoError(t, err)
 	return loads[0]
 }
@@ -23,14 +23,14 @@ func rebuilt(t *testing.T, fields string, o Options) *Load {
 func TestAShortBenchmarkIsDrawnUntilItHas1000Requests(t *testing.T) {
 	for completed, draws := range map[int]int{10: 10, 250: 4, 333: 4, 1000: 1} {
 		fields := fmt.Sprintf(`"request_rate":1,"completed":%d,"total_input_tokens":%d,"total_output_tokens":%[1]d,"median_ttft_ms":9`, completed, 100*completed)
-		l := rebuilt(t, fields, Options{Spread: new(0.5)})
+		l := loadFromSummary(t, fields, Options{Spread: new(0.5)})
 		expect.Same(t, completed, len(l.Parts), draws)
 		if draws > 1 {
 			expect.Same(t, "each draw has other lengths", l.Parts[0].Trace.Report().InputTokens != l.Parts[1].Trace.Report().InputTokens, true)
 		}
 		expect.Same(t, "nothing is idle or left out", fmt.Sprint(l.Findings, l.LeftOut, l.Cached), "[] map[] NaN")
 	}
-	expect.Says(t, "a window", rebuilt(t, `"request_rate":1,`+totals, Options{Window: metrics.Window{Seconds: new(1.0)}}).Findings, "does not say when")
+	expect.Says(t, "a window", loadFromSummary(t, `"request_rate":1,`+summaryFields, Options{Window: metrics.Window{Seconds: new(1.0)}}).Findings, "does not say when")
 	x, y := evenQuantiles(1)
 	expect.Same(t, "the second point of R2", fmt.Sprintf("%.4f %.4f", x, y), "0.2549 0.0698")
 }
@@ -57,12 +57,12 @@ func TestASummaryUsesAMeanOnlyWhereItHasNoMedian(t *testing.T) {
 		`"median_ttft_ms":980,"median_e2el_ms":1000`:                    "{980 NaN 1000} median median median false",
 		`"median_ttft_ms":990,"median_e2el_ms":1000,"median_tpot_ms":1`: "{990 1 1000} median median median false",
 	} {
-		l := rebuilt(t, head+fields, Options{})
+		l := loadFromSummary(t, head+fields, Options{})
 		expect.Same(t, fields, fmt.Sprintln(l.Medians, l.StatisticOf("TTFT"), l.StatisticOf("TPOT"), l.Statistic(), l.DerivedTPOT), want+"\n")
 	}
 	l := &Load{meanNames: []string{"TPOT"}}
 	expect.Same(t, "simulated times", l.Summarize([]Times{{1, 1, 1}, {2, 2, 2}, {9, 9, 9}}), Times{2, 4, 2})
-	expect.Same(t, "as printed", rebuilt(t, head+`"median_ttft_ms":80.126`, Options{Rerun: true}).Medians.TTFTMs, 80.13)
+	expect.Same(t, "as printed", loadFromSummary(t, head+`"median_ttft_ms":80.126`, Options{Rerun: true}).Medians.TTFTMs, 80.13)
 }
 
 func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
@@ -78,7 +78,7 @@ func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
 		{`"image_count":2`, Images{Count: 4, Tokens: 500}, "1000 4 500 []"},
 		{`"dataset_name":"random-mm"`, Images{}, "500 0 0 *count as text"},
 	} {
-		l := rebuilt(t, `"request_rate":1,`+totals+","+c.fields, Options{Images: c.stated})
+		l := loadFromSummary(t, `"request_rate":1,`+summaryFields+","+c.fields, Options{Images: c.stated})
 		all, err := tasks.All(l.Parts[0].Trace)
 		expect.NoError(t, err)
 		n := all[0].Nodes[0]
@@ -111,7 +111,7 @@ func TestALongLogOfLongPromptsHasASmallerBudget(t *testing.T) {
 
 func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {
 	load := func(output, longest int, o Options) *Load {
-		return rebuilt(t, fmt.Sprintf(`"completed":100,"max_concurrency":8,"total_input_tokens":10000,"total_output_tokens":%d,
+		return loadFromSummary(t, fmt.Sprintf(`"completed":100,"max_concurrency":8,"total_input_tokens":10000,"total_output_tokens":%d,
 			"mean_ttft_ms":10,"p99_ttft_ms":10,"mean_tpot_ms":10,"p99_tpot_ms":10,"p99_e2el_ms":%d`, 100*output, 10*longest), o)
 	}
 	uneven := load(100, 135, Options{})

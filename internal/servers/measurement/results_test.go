@@ -42,7 +42,7 @@ func TestAResultWithoutTextIsRefused(t *testing.T) {
 		strings.Replace(evalScopeNew, "101", "0", 1):                                  true,
 		record: true,
 	} {
-		got := told(read(t, text, Options{}))
+		got := formatLoads(readLoadsFromText(t, text, Options{}))
 		if strings.Contains(got, "received little or no text") != refused {
 			t.Errorf("%s\ngot %s", text, got)
 		}
@@ -72,7 +72,7 @@ func TestAMissingTPOTFollowsFromTheOtherFigures(t *testing.T) {
 		`"median_ttft_ms":900,"median_e2el_ms":2900,"median_tpot_ms":18`:                     18,
 		`"median_ttft_ms":2899,"median_e2el_ms":2900`:                                        math.NaN(), // not streamed
 	} {
-		loads, err := read(t, head+figures+"}", Options{})
+		loads, err := readLoadsFromText(t, head+figures+"}", Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,12 +14,12 @@ func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 		reuse  prefixReuse
 		drafts Drafts
 	}{
-		{totals + `,"accept_length":null,"cache_report":{"total_prompt_tokens":5000,"total_cached_tokens":0}`, prefixReuse{}, Drafts{}},
-		{totals + `,"gsp_num_groups":4,"gsp_system_prompt_len":400,"cache_report":{"total_cached_tokens":2500}`, prefixReuse{cachedFraction: 0.5, numPrefixes: 4, prefixTokens: 400}, Drafts{}},
-		{totals + `,"gsp_system_prompt_len":400,"server_info":{"disable_radix_cache":true,"speculative_algorithm":"EAGLE"}`, prefixReuse{}, Drafts{Used: true}},
-		{totals + `,"dataset_name":"mooncake","accept_length":2.5`, prefixReuse{sharingDataSet: "the data set mooncake"}, Drafts{Used: true, AcceptanceLength: 2.5}},
-		{totals + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, prefixReuse{prefixTokens: 300}, Drafts{true, 2, 2, 0}},
-		{totals + `,"mean_tpot_ms":20,"mean_itl_ms":50`, prefixReuse{}, Drafts{ChunkTokens: 2.5}},
+		{summaryFields + `,"accept_length":null,"cache_report":{"total_prompt_tokens":5000,"total_cached_tokens":0}`, prefixReuse{}, Drafts{}},
+		{summaryFields + `,"gsp_num_groups":4,"gsp_system_prompt_len":400,"cache_report":{"total_cached_tokens":2500}`, prefixReuse{cachedFraction: 0.5, numPrefixes: 4, prefixTokens: 400}, Drafts{}},
+		{summaryFields + `,"gsp_system_prompt_len":400,"server_info":{"disable_radix_cache":true,"speculative_algorithm":"EAGLE"}`, prefixReuse{}, Drafts{Used: true}},
+		{summaryFields + `,"dataset_name":"mooncake","accept_length":2.5`, prefixReuse{sharingDataSet: "the data set mooncake"}, Drafts{Used: true, AcceptanceLength: 2.5}},
+		{summaryFields + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, prefixReuse{prefixTokens: 300}, Drafts{true, 2, 2, 0}},
+		{summaryFields + `,"mean_tpot_ms":20,"mean_itl_ms":50`, prefixReuse{}, Drafts{ChunkTokens: 2.5}},
 		{aiperfRun + `,"usage_prompt_cache_read_tokens":{"avg":125},"input_config":{` + aiperfLoad + `}`, prefixReuse{cachedFraction: 0.25}, Drafts{}},
 		{aiperfRun + `,"input_config":{"datasets":[{"prefix_prompts":{"pool_size":3,"length":200},"turns":{"mean":4}}]}`, prefixReuse{numPrefixes: 3, prefixTokens: 200, sharingDataSet: multiTurnDataSet}, Drafts{}},
 		{aiperfRun + `,"input_config":{"input":{"prompt":{"prefix_prompt":{"pool_size":0,"length":200}}}}`, prefixReuse{}, Drafts{}},
@@ -33,11 +33,11 @@ func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 }
 
 func TestSharingOfUnknownExtentIsAskedFor(t *testing.T) {
-	text := `{"max_concurrency":2,"dataset_name":"agentic-trace",` + totals + `}`
-	if _, err := read(t, text, Options{}); err == nil || !strings.Contains(err.Error(), "--shared-prefix") {
+	text := `{"max_concurrency":2,"dataset_name":"agentic-trace",` + summaryFields + `}`
+	if _, err := readLoadsFromText(t, text, Options{}); err == nil || !strings.Contains(err.Error(), "--shared-prefix") {
 		t.Error(err)
 	}
-	if loads, err := read(t, text, Options{SharedPrefix: 100}); err != nil || !loads[0].Shares {
+	if loads, err := readLoadsFromText(t, text, Options{SharedPrefix: 100}); err != nil || !loads[0].Shares {
 		t.Error(err)
 	}
 }
@@ -55,7 +55,7 @@ func TestTimesAreUsedAsFarAsTheirClockAllows(t *testing.T) {
 			cut := func(ms int) int { return ms * (50 + 3*i + i*i%7) / 95 / c.stepMs * c.stepMs }
 			text += fmt.Sprintf("%d,500,101,%d,%d\n", 700*i, cut(c.ttftMs), cut(c.e2eMs))
 		}
-		loads, err := read(t, text, Options{})
+		loads, err := readLoadsFromText(t, text, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

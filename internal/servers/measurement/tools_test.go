@@ -24,7 +24,7 @@ func TestEachToolsFiguresAreReadInTheirUnits(t *testing.T) {
 	scope := parseEvalScope(gjson.Parse(strings.Replace(evalScopeNew, "{", `{"KV Cache Hit Rate (%)":25,`, 1)))
 	expect.Near(t, "evalscope's throughput", scope.outputRate, 1010/5.05)
 	expect.Near(t, "evalscope's hits", scope.reuse.cachedFraction, 0.25)
-	expect.Near(t, "a throughput from the duration", resultOf(totals+`,"duration":5`).outputRate, 202)
+	expect.Near(t, "a throughput from the duration", resultOf(summaryFields+`,"duration":5`).outputRate, 202)
 	for unit, ms := range map[string]float64{"s": 2000, "sec": 2000, "us": 0.002, "ns": 2e-6} {
 		expect.Near(t, unit, resultOf(`"request_latency":{"avg":2,"unit":"`+unit+`"}`).latencies.E2E.Mean, ms)
 	}
@@ -32,7 +32,7 @@ func TestEachToolsFiguresAreReadInTheirUnits(t *testing.T) {
 	expect.Same(t, "AIPerf's hits and chunks", fmt.Sprint(aiperf.reuse.cachedFraction, aiperf.drafts.ChunkTokens), "0.3 3")
 	listed := resultOf(`"input_lens":[9,9,9,0],"output_lens":[3,3,3,3],"ttfts":[0,0.1,0.1,0.1],"latencies":[1,2,3,4],"generated_texts":["","a","a","a"],"output_throughput":90`)
 	expect.Same(t, "without the empty answer", fmt.Sprint(listed.numCompleted, listed.numFailed, listed.outputRate, listed.requests[0].e2eMs), "2 2 60 2000")
-	expect.Same(t, "a printed line after JSON that is no result", len(readJSON([]byte("{\"a\":1}\n{"+totals+"}"))), 0)
+	expect.Same(t, "a printed line after JSON that is no result", len(readJSON([]byte("{\"a\":1}\n{"+summaryFields+"}"))), 0)
 }
 
 func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
@@ -40,7 +40,7 @@ func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
 		return `"benchmarks":[{"config":{"constraints":{` + limits + `}},` + guideLLM + `}]`
 	}
 	for fields, counted := range map[string]bool{
-		totals: true, guide(`"max_requests":9`): true, guide(""): false,
+		summaryFields: true, guide(`"max_requests":9`): true, guide(""): false,
 		guide(`"max_requests":9,"max_seconds":9`): false, guide(`"max_requests":9,"max_duration":9`): false,
 		aiperfRun: false, aiperfRun + `,"input_config":{"phases":[{"requests":9},{"kind":"warmup"},{"exclude_from_results":true}]}`: true,
 		aiperfRun + `,"input_config":{"phases":[{"requests":9,"duration":9}]}`: false,
@@ -58,16 +58,16 @@ func TestWhichDataSetsSendRandomTokens(t *testing.T) {
 		even: true, uneven: false, uneven + `"dataset_name":"random",`: true, `"dataset-name":"sharegpt",`: false,
 		`"backend":"sglang",`: false, `"backend":"sglang","dataset_name":"random",`: false, `"backend":"sglang","dataset_name":"random-ids",`: true,
 	} {
-		expect.Same(t, fields, resultOf(fields+totals).usesRandomTokens, want)
+		expect.Same(t, fields, resultOf(fields+summaryFields).usesRandomTokens, want)
 	}
 	for attention, want := range map[bool]trace.Parallel{false: {Tensor: 8, Data: 4}, true: {Tensor: 2, Data: 4}} {
-		expect.Same(t, attention, resultOf(fmt.Sprintf(`%s,"server_info":{"tp_size":8,"dp_size":4,"enable_dp_attention":%v}`, totals, attention)).server.Parallel, want)
+		expect.Same(t, attention, resultOf(fmt.Sprintf(`%s,"server_info":{"tp_size":8,"dp_size":4,"enable_dp_attention":%v}`, summaryFields, attention)).server.Parallel, want)
 	}
 }
 
 func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 	dir := t.TempDir()
-	saved := `{"max_concurrency":8,"output_throughput":200.004,` + totals + `}`
+	saved := `{"max_concurrency":8,"output_throughput":200.004,` + summaryFields + `}`
 	for name, text := range map[string]string{
 		"a/b/c/saved.json": saved, "a/b/c/d/deep.json": saved, ".hidden.json": saved, "sweep/summary.json": saved, "sweep/run=0.json": "{}",
 		"same.txt": printedByVLLM, "other.txt": strings.Replace(printedByVLLM, "80.00", "80.02", 1), "summary.json": saved,
@@ -100,7 +100,7 @@ func TestTheRunsOfAFileAreOneLoadUnlessTheyAreRerun(t *testing.T) {
 		text  string
 		rerun bool
 	}{"2 at 3;": {stage(3, 1), false}, "4 at 0;": {stage(3, 1) + stage(4, 9), false}, "2 at 3;2 at 4;": {stage(3, 1) + stage(4, 9), true}} {
-		loads, err := read(t, c.text, Options{Rerun: c.rerun})
+		loads, err := readLoadsFromText(t, c.text, Options{Rerun: c.rerun})
 		got := ""
 		for _, l := range loads {
 			got += fmt.Sprint(l.Compared, " at ", l.Pace.Rate, ";")

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// show writes words with a bar between them, so that their boundaries are visible.
-func show(words []Word) string {
+// formatWords writes words with a bar between them, so that their boundaries are visible.
+func formatWords(words []Word) string {
 	var texts []string
 	for _, w := range words {
 		texts = append(texts, w.String())
@@ -20,7 +20,7 @@ func show(words []Word) string {
 func showCalls(calls []Call) string {
 	var texts []string
 	for _, c := range calls {
-		text := show(c.Words)
+		text := formatWords(c.Words)
 		if c.Repeated {
 			text += "…"
 		}
@@ -170,7 +170,7 @@ func TestADefaultHoldsOnlyIfTheEnvironmentIsKnown(t *testing.T) {
 func TestACallKeepsTheVariablesOfItsMoment(t *testing.T) {
 	var got []string
 	for _, c := range mustRead(t, `A=1; p; A=2 q; A=3; r`) {
-		got = append(got, show(c.Variables["A"]))
+		got = append(got, formatWords(c.Variables["A"]))
 	}
 	if fmt.Sprint(got) != "[1 2 3]" {
 		t.Errorf("A is %v: want 1, 2 and 3", got)
@@ -192,7 +192,7 @@ func TestScriptsThatGrowWithoutBoundAreRefused(t *testing.T) {
 }
 
 func TestASyntaxErrorNamesItsPlace(t *testing.T) {
-	_, err := Run([]Word{Plain("sh"), Plain("-c"), located(`p a "b`)}, Environment{})
+	_, err := Run([]Word{Plain("sh"), Plain("-c"), wordWithSpans(`p a "b`)}, Environment{})
 	got, ok := errors.AsType[*SyntaxError](err)
 	if !ok || got.At != (Span{4, 5}) {
 		t.Errorf("%#v: want a syntax error at the open quote", err)

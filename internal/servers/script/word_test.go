@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// located returns a word that is the whole of the caller's input.
-func located(text string) Word {
+// wordWithSpans returns a word that is the whole of the caller's input.
+func wordWithSpans(text string) Word {
 	spans := make([]Span, len(text))
 	for i := range spans {
 		spans[i] = Span{int32(i), int32(i + 1)}
@@ -26,7 +26,7 @@ func TestAWordKnowsWhereItCanBeReplaced(t *testing.T) {
 		{`p $((6*8))`, "", "$((6*8))", "$((6*8))"},
 		{`sh -c 'p "48"'`, "48", "48", `"48"`},
 	} {
-		calls, err := Run([]Word{Plain("sh"), Plain("-c"), located(c.script)}, Environment{})
+		calls, err := Run([]Word{Plain("sh"), Plain("-c"), wordWithSpans(c.script)}, Environment{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestSplitFollowsQuotesAndExpandsNothing(t *testing.T) {
 		{`p "a`, "p|a", false},
 	} {
 		words, closed := Split(Plain(c.text))
-		if got := show(words); got != c.want || closed != c.closed {
+		if got := formatWords(words); got != c.want || closed != c.closed {
 			t.Errorf("%s: %s, %v: want %s, %v", c.text, got, closed, c.want, c.closed)
 		}
 	}

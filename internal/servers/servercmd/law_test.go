@@ -126,7 +126,7 @@ func logOf(page string) string {
 	return "[2026-03-02 09:00:00] server_args=" + python.Replace(page)
 }
 
-func load(t *testing.T, s config.Sources, set ...string) *config.Base {
+func mustLoadBase(t *testing.T, s config.Sources, set ...string) *config.Base {
 	t.Helper()
 	s.Set = slices.Concat(set, []string{"trace.input=20", "trace.output=2", "arrival.rate=1", "limits.requests=1"})
 	b, err := config.LoadBase(s)
@@ -134,8 +134,8 @@ func load(t *testing.T, s config.Sources, set ...string) *config.Base {
 	return b
 }
 
-// deployed returns the resolved servers of a configuration, and the flags that it names as unmodelled.
-func deployed(t *testing.T, b *config.Base) (lines []string) {
+// resolvedServerLines returns the resolved servers of a configuration, and the flags that it names as unmodelled.
+func resolvedServerLines(t *testing.T, b *config.Base) (lines []string) {
 	t.Helper()
 	point, err := b.Resolve()
 	expect.NoError(t, err)
@@ -168,8 +168,8 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 		given[0] = "latency.gpu=mi300x"
 	}
 	dir := t.TempDir()
-	direct := load(t, config.Sources{ServerCommand: command, Out: filepath.Join(dir, "run")}, given...)
-	want = deployed(t, direct)
+	direct := mustLoadBase(t, config.Sources{ServerCommand: command, Out: filepath.Join(dir, "run")}, given...)
+	want = resolvedServerLines(t, direct)
 
 	point, _ := direct.Resolve()
 	pool := &point.Plan().Pools[0]
@@ -188,29 +188,29 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 
 	stored := config.Sources{File: filepath.Join(dir, "run", "run.json")}
 	routes := map[string]*config.Base{
-		"a correction":               load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction),
-		"a correction and its model": load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction, "latency.model_name="+pool.Sharded.Model.Name),
-		"run.json":                   load(t, stored),
-		"run.json, derived again":    load(t, stored, "latency.speedup=1"),
+		"a correction":               mustLoadBase(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction),
+		"a correction and its model": mustLoadBase(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction, "latency.model_name="+pool.Sharded.Model.Name),
+		"run.json":                   mustLoadBase(t, stored),
+		"run.json, derived again":    mustLoadBase(t, stored, "latency.speedup=1"),
 	}
 	if page != "" {
-		routes["a report"], err = load(t, config.Sources{}, given...).WithReport(new(serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})))
+		routes["a report"], err = mustLoadBase(t, config.Sources{}, given...).WithReport(new(serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})))
 		expect.NoError(t, err)
 	}
 	if page != "" && !gjson.Get(page, "prefill").Exists() {
 		path := filepath.Join(dir, "server.log")
 		expect.NoError(t, os.WriteFile(path, []byte(logOf(page)), 0o666))
-		routes["a log as a deployment"] = load(t, config.Sources{Deployments: []string{path}}, given...)
+		routes["a log as a deployment"] = mustLoadBase(t, config.Sources{Deployments: []string{path}}, given...)
 		log, err := enginelog.Open(path)
 		expect.NoError(t, err)
-		routes["a log as a report"], err = load(t, config.Sources{}, given...).WithReport(serverinfo.OfLog(log))
+		routes["a log as a report"], err = mustLoadBase(t, config.Sources{}, given...).WithReport(serverinfo.OfLog(log))
 		expect.NoError(t, err)
 	}
 	only := func(a, b []string) []string {
 		return slices.DeleteFunc(slices.Clone(a), func(line string) bool { return slices.Contains(b, line) })
 	}
 	for route, b := range routes {
-		if got := deployed(t, b); !slices.Equal(got, want) {
+		if got := resolvedServerLines(t, b); !slices.Equal(got, want) {
 			t.Errorf("%s gives %v, but the command %v", route, only(got, want), only(want, got))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-func mounting(t *testing.T, mount, below string) *Command {
+func commandWithMount(t *testing.T, mount, below string) *Command {
 	t.Helper()
 	text := "docker run -v " + mount + " vllm/vllm-openai --model " + mount[strings.LastIndex(mount, ":")+1:] + below
 	pools, err := ParsePools(text, noFile, func(script.Call) bool { return false })
@@ -57,7 +57,7 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 		{mount: "/srv/Qwen3-8B-AWQ:/models/Qwen3-8B-FP8", want: "qwen3-8b-fp8", isDoubted: true},
 		{mount: "/srv/Qwen3-8B-exl2:/models/Qwen3-8B", want: "qwen3-8b", isDoubted: true},
 	} {
-		command := mounting(t, c.mount, c.below)
+		command := commandWithMount(t, c.mount, c.below)
 		got, _ := arch.Match(command.Model())
 		expect.Same(t, c.mount, got, c.want)
 		expect.Same(t, c.mount+" is doubted", command.MountDoubt() != "", c.isDoubted)
@@ -72,14 +72,14 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 func TestAConfigOnThisMachineDecides(t *testing.T) {
 	dir := t.TempDir()
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte("{}"), 0o600))
-	command := mounting(t, dir+":/models/Qwen3-8B-FP8", "")
+	command := commandWithMount(t, dir+":/models/Qwen3-8B-FP8", "")
 	expect.Same(t, "model and doubt", command.Model()+command.MountDoubt(), dir)
 }
 
 func TestAMountGivesItsFormatToAModelThatIsNamedElsewhere(t *testing.T) {
 	model, _ := arch.Find("qwen3-8b")
 	for mount, want := range map[string]string{"/a/tuned-awq:/model": "int4", "/a/tuned-awq:/model-bf16": "", "/home/me/llm-awq/tuned:/model": ""} {
-		expect.Same(t, mount, mounting(t, mount, "").NamedWeights(model), want)
+		expect.Same(t, mount, commandWithMount(t, mount, "").NamedWeights(model), want)
 	}
 }
 

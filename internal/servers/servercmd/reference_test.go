@@ -71,7 +71,7 @@ func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 	if f != nil && len(real.Read) > 0 && ((f.kind == kindToggle) != (real.Nargs == "0") || (f.kind == kindList) != strings.ContainsAny(real.Nargs, "+*")) {
 		t.Errorf("%s: kind %d, but the parser takes %s values", f.name(), f.kind, real.Nargs)
 	}
-	if f != nil && f.neutralValues != "" && len(real.Read) > 0 && real.Default != nil && !slices.Contains(strings.Fields(f.neutralValues), plain(real.Default)) {
+	if f != nil && f.neutralValues != "" && len(real.Read) > 0 && real.Default != nil && !slices.Contains(strings.Fields(f.neutralValues), formatScalar(real.Default)) {
 		t.Errorf("%s: the default %v is not among the neutral values", f.name(), real.Default)
 	}
 	for _, read := range real.Read {
@@ -97,13 +97,13 @@ func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 			if _, ok := c.flagValues[f.name()]; !ok {
 				t.Errorf("%q: read as %v, want %s", read.Arguments, c.flagValues, f.name())
 			}
-		case c.flagValues[f.name()] != plain(read.Value) && c.flagValues[f.name()] != "auto":
+		case c.flagValues[f.name()] != formatScalar(read.Value) && c.flagValues[f.name()] != "auto":
 			t.Errorf("%q: read as %v, want %s %v", read.Arguments, c.flagValues, f.name(), read.Value)
 		}
 	}
 }
 
-func plain(value any) string {
+func formatScalar(value any) string {
 	if v, ok := value.(float64); ok {
 		return Decimal(v)
 	}

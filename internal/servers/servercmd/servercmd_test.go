@@ -26,7 +26,7 @@ func readFile(name string) ([]byte, error) {
 	return nil, fs.ErrNotExist
 }
 
-func connecting(name, extra string) string {
+func connectorFlag(name, extra string) string {
 	return " --kv-transfer-config '" + connectorJSON(name, "kv_both", extra) + "'"
 }
 
@@ -39,9 +39,9 @@ func parseOne(text string, read func(string) ([]byte, error)) (*Command, error) 
 	return pools[0].Command(), nil
 }
 
-// translated describes a command in one line: its keys by their last part, then "×" and the
+// formatTranslation describes a command in one line: its keys by their last part, then "×" and the
 // replicas, and "!" before each unmodelled flag. The engine and the model are left out.
-func translated(text string, read func(string) ([]byte, error)) (string, error) {
+func formatTranslation(text string, read func(string) ([]byte, error)) (string, error) {
 	c, err := parseOne(text, read)
 	if err != nil {
 		return "", err
@@ -94,7 +94,7 @@ var pasted = []string{
 
 func TestEveryWayToPasteACommandMeansTheSame(t *testing.T) {
 	for _, text := range pasted {
-		got, err := translated(text, readFile)
+		got, err := formatTranslation(text, readFile)
 		if want := "max_model_len=32000 tensor_parallel_size=4"; got != want || err != nil {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)
 		} else if c, _ := parseOne(text, readFile); c.Model() != "M" {
@@ -130,18 +130,18 @@ func TestFlagsBecomeKeysOrAreNamed(t *testing.T) {
 		{moe + "-tp 2 -dp 4 -ep --kv-offloading-size 64", "dp_size=4 enable_expert_parallel=true l1_gib=256 l1_store_gbps=.inf tensor_parallel_size=2"},
 		{dense + "--kv-offloading-size 64 --kv-offloading-backend lmcache", "storage={}"},
 		{"VLLM_USE_SIMPLE_KV_OFFLOAD=1 " + dense + "--kv-offloading-size 64", "l1_gib=64 l1_per_gpu=true l1_store_gbps=.inf"},
-		{dense + "-tp 2" + connecting(simpleOffloadConnector, `"cpu_bytes_to_use_per_rank": 1073741824, "lazy_offload": true`), "l1_gib=2 l1_per_gpu=true l1_store_gbps=.inf l1_write=back tensor_parallel_size=2"},
-		{dense + connecting(mooncakeStoreConnector, `"load_async": true, "lookup_async": true, "enable_offload": false`), "storage={}"},
-		{dense + connecting(mooncakeStoreConnector, `"enable_lookup": false`), ""},
-		{dense + connecting(simpleOffloadConnector, ""), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf"},
-		{"LMCACHE_MAX_LOCAL_CPU_SIZE=20 " + dense + "-tp 4" + connecting(lmCacheConnector, ""), "l1_gib=80 l1_per_gpu=true tensor_parallel_size=4"},
-		{"LMCACHE_LOCAL_DISK=/d LMCACHE_MAX_LOCAL_DISK_SIZE=99 " + dense + connecting(lmCacheConnector, ""), "gib_per_gpu=99 l1_gib=5 l1_per_gpu=true shared_by=1 storage={}"},
-		{"LMCACHE_CONFIG_FILE=l.yaml " + dense + connecting(lmCacheConnector, ""), "!--kv-transfer-config"},
-		{dense + connecting(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "fs", "root_dir": "/kv"}]`), "l1_gib=1 l1_store_gbps=.inf storage={}"},
-		{dense + connecting(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "p2p"}]`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
-		{dense + connecting(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "eviction_policy": "arc"`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
-		{dense + connecting(multiConnector, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "SimpleCPUOffloadConnector"}]`), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf storage={}"},
-		{dense + connecting(multiConnector, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "LMCacheMPConnector"}]`), "storage={} !--kv-transfer-config"},
+		{dense + "-tp 2" + connectorFlag(simpleOffloadConnector, `"cpu_bytes_to_use_per_rank": 1073741824, "lazy_offload": true`), "l1_gib=2 l1_per_gpu=true l1_store_gbps=.inf l1_write=back tensor_parallel_size=2"},
+		{dense + connectorFlag(mooncakeStoreConnector, `"load_async": true, "lookup_async": true, "enable_offload": false`), "storage={}"},
+		{dense + connectorFlag(mooncakeStoreConnector, `"enable_lookup": false`), ""},
+		{dense + connectorFlag(simpleOffloadConnector, ""), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf"},
+		{"LMCACHE_MAX_LOCAL_CPU_SIZE=20 " + dense + "-tp 4" + connectorFlag(lmCacheConnector, ""), "l1_gib=80 l1_per_gpu=true tensor_parallel_size=4"},
+		{"LMCACHE_LOCAL_DISK=/d LMCACHE_MAX_LOCAL_DISK_SIZE=99 " + dense + connectorFlag(lmCacheConnector, ""), "gib_per_gpu=99 l1_gib=5 l1_per_gpu=true shared_by=1 storage={}"},
+		{"LMCACHE_CONFIG_FILE=l.yaml " + dense + connectorFlag(lmCacheConnector, ""), "!--kv-transfer-config"},
+		{dense + connectorFlag(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "fs", "root_dir": "/kv"}]`), "l1_gib=1 l1_store_gbps=.inf storage={}"},
+		{dense + connectorFlag(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "secondary_tiers": [{"type": "p2p"}]`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
+		{dense + connectorFlag(offloadingConnector, `"cpu_bytes_to_use": 1073741824, "eviction_policy": "arc"`), "l1_gib=1 l1_store_gbps=.inf !--kv-transfer-config"},
+		{dense + connectorFlag(multiConnector, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "SimpleCPUOffloadConnector"}]`), "l1_gib=8 l1_per_gpu=true l1_store_gbps=.inf storage={}"},
+		{dense + connectorFlag(multiConnector, `"connectors": [{"kv_connector": "MooncakeStoreConnector"}, {"kv_connector": "LMCacheMPConnector"}]`), "storage={} !--kv-transfer-config"},
 		{dense + `--kv-transfer-config '{"kv_connector": "OffloadingConnector", "kv_role": "kv_both", "kv_connector_extra_config": {"cpu_bytes_to_use": 2147483648}}'`, "l1_gib=2 l1_store_gbps=.inf"},
 		{dense + `--kv-transfer-config '{"kv_connector": "NixlConnector", "key": "SECRET"}'`, "!--kv-transfer-config"},
 		{dense + `--speculative-config "{\"model\": \"a/EAGLE3-b\", \"num_speculative_tokens\": 3}"`, "method=eagle num_speculative_tokens=3"},
@@ -183,7 +183,7 @@ func TestFlagsBecomeKeysOrAreNamed(t *testing.T) {
 		{"sglang serve M --speculative-algorithm EAGLE3 --speculative-draft-model-path D --speculative-eagle-topk 4 --max-running-requests 8",
 			"max_num_seqs=8 method=eagle num_speculative_tokens=3 !--speculative-eagle-topk"},
 	} {
-		if got, err := translated(c[0], readFile); got != c[1] || err != nil {
+		if got, err := formatTranslation(c[0], readFile); got != c[1] || err != nil {
 			t.Errorf("%s:\n got %s, %v\nwant %s", c[0], got, err, c[1])
 		}
 	}
@@ -214,7 +214,7 @@ func TestBadCommandsAreRefusedWithoutTheirSecrets(t *testing.T) {
 		{"vllm serve --config list.yaml", "list.yaml must be a YAML mapping"},
 		{"vllm serve " + strings.Repeat("M", script.MaxText), "more than the limit of 131,072"},
 	} {
-		_, err := translated(c[0], readFile)
+		_, err := formatTranslation(c[0], readFile)
 		if err == nil || !strings.Contains(err.Error(), c[1]) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%.80s: %v; want %s", c[0], err, c[1])
 		}

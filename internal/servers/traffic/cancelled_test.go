@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// cancelling has 30 cancelled requests before its first scrape, and then 4 and 6 beside 10 finished ones. Two always run.
+// seriesWithCancellations has 30 cancelled requests before its first scrape, and then 4 and 6 beside 10 finished ones. Two always run.
 // A finished request has 100 and 10 tokens, and any other 200 and 5.
-const cancelling = `vllm:request_prompt_tokens_count 50 60 70
+const seriesWithCancellations = `vllm:request_prompt_tokens_count 50 60 70
 	vllm:request_prompt_tokens_sum 5000 6000 7000
 	vllm:request_generation_tokens_sum 500 600 700
 	vllm:time_to_first_token_seconds_count 82 96 112
@@ -32,7 +32,7 @@ func TestCancelledRequestsAreCountedWithTheirTokens(t *testing.T) {
 		"a queue":               {old: "2 2 2", changed: "2 2 2\nvllm:num_requests_waiting 0 9 9", want: all},
 		"a preempted one waits": {old: "2 2 2", changed: "2 2 1\nvllm:num_requests_waiting 0 0 9\nvllm:num_preemptions_total 0 0 1", want: all},
 	} {
-		got := frommetrics.Total(observed(t, 15, strings.ReplaceAll(cancelling, c.old, c.changed)).servers)
+		got := frommetrics.Total(mustObserve(t, 15, strings.ReplaceAll(seriesWithCancellations, c.old, c.changed)).servers)
 		expect.Equal(t, name, [3]float64{float64(got.Finished), got.Prompts.Sum, got.Outputs.Sum}, c.want)
 	}
 }

@@ -17,18 +17,18 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// change rewrites one series.
-type change func(s *model.SampleStream)
+// seriesEdit rewrites one series.
+type seriesEdit func(s *model.SampleStream)
 
-func unchanged(*model.SampleStream) {}
+func keepSeries(*model.SampleStream) {}
 
-func renamed(prefix string, pairs ...string) change {
+func renameMetric(prefix string, pairs ...string) seriesEdit {
 	return func(s *model.SampleStream) {
 		s.Metric["__name__"] = model.LabelValue(prefix + strings.NewReplacer(pairs...).Replace(string(s.Metric["__name__"])))
 	}
 }
 
-func labelled(name model.LabelName, value model.LabelValue) change {
+func withLabel(name model.LabelName, value model.LabelValue) seriesEdit {
 	return func(s *model.SampleStream) { s.Metric[name] = value }
 }
 
@@ -38,16 +38,16 @@ func byProcess(s *model.SampleStream) {
 	}
 }
 
-// relayed gives a series the address of a relay, and keeps its own under another label.
-func relayed(relay model.LabelValue, label model.LabelName) change {
+// viaRelay gives a series the address of a relay, and keeps its own under another label.
+func viaRelay(relay model.LabelValue, label model.LabelName) seriesEdit {
 	return func(s *model.SampleStream) {
 		s.Metric[label] = s.Metric["instance"]
 		s.Metric["instance"] = relay
 	}
 }
 
-// inserted adds a sample some time after the last but two.
-func inserted(afterMs model.Time, value func(before float64) float64) change {
+// insertSample adds a sample some time after the last but two.
+func insertSample(afterMs model.Time, value func(before float64) float64) seriesEdit {
 	return func(s *model.SampleStream) {
 		if i := len(s.Values) - 3; i >= 0 {
 			added := model.SamplePair{Timestamp: s.Values[i].Timestamp + afterMs, Value: model.SampleValue(value(float64(s.Values[i].Value)))}
@@ -56,8 +56,8 @@ func inserted(afterMs model.Time, value func(before float64) float64) change {
 	}
 }
 
-// halfway is a second scraper, which comes between the scrapes of the first.
-func halfway(s *model.SampleStream) {
+// scrapeHalfway is a second scraper, which comes between the scrapes of the first.
+func scrapeHalfway(s *model.SampleStream) {
 	s.Metric["monitor"] = "b"
 	for i, next := range s.Values[1:] {
 		s.Values[i] = model.SamplePair{Timestamp: (s.Values[i].Timestamp + next.Timestamp) / 2, Value: (s.Values[i].Value + next.Value) / 2}
@@ -66,23 +66,23 @@ func halfway(s *model.SampleStream) {
 }
 
 // metricDeliveries have a change for each copy of a series.
-var metricDeliveries = map[string][]change{
-	"KServe":                      {renamed("kserve_")},
-	"Ray":                         {renamed("ray_", ":", "_")},
-	"no _total":                   {renamed("", "_total", "")},
-	"with and without _total":     {unchanged, renamed("", "_total", "")},
-	"another label":               {labelled("zone", "a")},
-	"a gateway's page":            {relayed("gateway:29000", "worker_addr")},
-	"two scrapers":                {labelled("monitor", "a"), labelled("monitor", "b")},
-	"two scrapers at other times": {unchanged, halfway},
-	"two collectors":              {relayed("a:9090", "exported_instance"), relayed("b:9090", "exported_instance")},
-	"two gateways":                {relayed("a:29000", "worker_addr"), relayed("b:29000", "worker_addr")},
+var metricDeliveries = map[string][]seriesEdit{
+	"KServe":                      {renameMetric("kserve_")},
+	"Ray":                         {renameMetric("ray_", ":", "_")},
+	"no _total":                   {renameMetric("", "_total", "")},
+	"with and without _total":     {keepSeries, renameMetric("", "_total", "")},
+	"another label":               {withLabel("zone", "a")},
+	"a gateway's page":            {viaRelay("gateway:29000", "worker_addr")},
+	"two scrapers":                {withLabel("monitor", "a"), withLabel("monitor", "b")},
+	"two scrapers at other times": {keepSeries, scrapeHalfway},
+	"two collectors":              {viaRelay("a:9090", "exported_instance"), viaRelay("b:9090", "exported_instance")},
+	"two gateways":                {viaRelay("a:29000", "worker_addr"), viaRelay("b:29000", "worker_addr")},
 	"a label on gauges":           {byProcess},
-	"NaN":                         {inserted(5000, func(float64) float64 { return math.NaN() })},
-	"a dip":                       {inserted(75, func(before float64) float64 { return max(0, before-1) })},
+	"NaN":                         {insertSample(5000, func(float64) float64 { return math.NaN() })},
+	"a dip":                       {insertSample(75, func(before float64) float64 { return max(0, before-1) })},
 }
 
-func delivered(all model.Matrix, changes []change) (m model.Matrix) {
+func editedCopies(all model.Matrix, changes []seriesEdit) (m model.Matrix) {
 	for _, apply := range changes {
 		for _, s := range all {
 			m = append(m, &model.SampleStream{Metric: s.Metric.Clone(), Values: slices.Clone(s.Values)})
@@ -92,9 +92,9 @@ func delivered(all model.Matrix, changes []change) (m model.Matrix) {
 	return m
 }
 
-// fetched reads all samples from a Prometheus.
-func fetched(m model.Matrix) (*frommetrics.Traffic, error) {
-	server := httptest.NewServer(serving(m))
+// fetchFromFakePrometheus reads all samples from a Prometheus.
+func fetchFromFakePrometheus(m model.Matrix) (*frommetrics.Traffic, error) {
+	server := httptest.NewServer(fakeQueryHandler(m))
 	defer server.Close()
 	end := m[0].Values[len(m[0].Values)-1].Timestamp.Time()
 	return Fetch(server.URL, Selection{end: end, length: time.Hour}, 0)
@@ -134,7 +134,7 @@ func TestEveryDeliveryOfMetricsGivesTheSameTraffic(t *testing.T) {
 	for _, s := range scenariosNamed(t, "pods", "cancelled", "prefix") {
 		all, want := originalMetrics(t, s)
 		for name, changes := range metricDeliveries {
-			got, err := readTexts(t, "", "", answerOf(delivered(all, changes)))
+			got, err := readTexts(t, "", "", answerOf(editedCopies(all, changes)))
 			expectSameTraffic(t, s, name, got, want, err)
 		}
 	}
@@ -144,7 +144,7 @@ func TestEveryDeliveryFetchedFromPrometheusGivesTheSameTraffic(t *testing.T) {
 	for _, s := range scenariosNamed(t, "cancelled") {
 		all, want := originalMetrics(t, s)
 		for name, changes := range metricDeliveries {
-			got, err := fetched(delivered(all, changes))
+			got, err := fetchFromFakePrometheus(editedCopies(all, changes))
 			expectSameTraffic(t, s, name, got, want, err)
 		}
 	}
@@ -159,7 +159,7 @@ func TestEveryDeliveryOfALogGivesTheSameTraffic(t *testing.T) {
 		want, err := readTexts(t, "", "", log)
 		expect.NoError(t, err)
 		for name, carry := range logCarriers {
-			got, err := readTexts(t, "", "", carried(log, carry))
+			got, err := readTexts(t, "", "", wrapLines(log, carry))
 			expectSameTraffic(t, s, name, got, want, err)
 		}
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// carrier writes the n-th line of a log.
-type carrier func(n int, pod, line string) string
+// lineWrapper writes the n-th line of a log.
+type lineWrapper func(n int, pod, line string) string
 
-// carried rewrites a log, whose lines have kubectl's prefix if it is of several pods.
-func carried(log string, carry carrier) string {
+// wrapLines rewrites a log, whose lines have kubectl's prefix if it is of several pods.
+func wrapLines(log string, carry lineWrapper) string {
 	lines := strings.Split(strings.TrimSpace(log), "\n")
 	for n, line := range lines {
 		pod := "chat"
@@ -26,15 +26,15 @@ func carried(log string, carry carrier) string {
 	return "a first line\n" + strings.Join(lines, "\n")
 }
 
-func withPrefix(form string) carrier {
+func withPrefix(form string) lineWrapper {
 	return func(n int, pod, line string) string {
 		return strings.NewReplacer("POD", pod, "NN", fmt.Sprint(10+n%50), "STREAM", []string{"stdout", "stderr"}[n%2]).Replace(form) + line
 	}
 }
 
-type fields = map[string]any
+type jsonObject = map[string]any
 
-func record(f fields) string {
+func jsonRecord(f jsonObject) string {
 	text, _ := json.Marshal(f)
 	return string(text)
 }
@@ -44,12 +44,12 @@ var timeAndMessage = regexp.MustCompile(`INFO (\S+ \S+) \S+ (.*)`)
 // ownRecord follows vLLM's JSON formatter, which leaves the access lines as they are.
 func ownRecord(line string) string {
 	if m := timeAndMessage.FindStringSubmatch(line); m != nil {
-		return record(fields{"asctime": "2026-" + m[1] + ",000", "levelname": "INFO", "message": m[2]})
+		return jsonRecord(jsonObject{"asctime": "2026-" + m[1] + ",000", "levelname": "INFO", "message": m[2]})
 	}
 	return line
 }
 
-var logCarriers = map[string]carrier{
+var logCarriers = map[string]lineWrapper{
 	"CRLF":              func(_ int, pod, line string) string { return pod + " " + line + "\r" },
 	"stern":             withPrefix("POD vllm "),
 	"compose":           withPrefix("POD  | 2026-07-07T01:02:NN.123456789Z "),
@@ -60,15 +60,15 @@ var logCarriers = map[string]carrier{
 	"a progress bar":    withPrefix("POD | \r NN%|#   | NN/900 [00:NN<02:37]"),
 	"a client's bar":    withPrefix("\r NN%|#   | NN/900 [00:NN<02:37]POD | "),
 	"vLLM's records":    func(_ int, pod, line string) string { return pod + " " + ownRecord(line) },
-	"records in a list": func(_ int, pod, line string) string { return record(fields{"pod": pod, "log": line}) + "," },
-	"stern's records":   func(_ int, pod, line string) string { return record(fields{"podName": pod, "message": line}) },
+	"records in a list": func(_ int, pod, line string) string { return jsonRecord(jsonObject{"pod": pod, "log": line}) + "," },
+	"stern's records":   func(_ int, pod, line string) string { return jsonRecord(jsonObject{"podName": pod, "message": line}) },
 	"records in records": func(_ int, pod, line string) string {
-		return record(fields{"kubernetes": fields{"pod_name": pod}, "log": ownRecord(line) + "\n"})
+		return jsonRecord(jsonObject{"kubernetes": jsonObject{"pod_name": pod}, "log": ownRecord(line) + "\n"})
 	},
 }
 
 func TestADecodeServersLogNeedsTheSizeOfItsCache(t *testing.T) {
-	text := strings.ReplaceAll(burst("0.36.0", true), "50.0%", "0.0%, External prefix cache hit rate: 100.0%")
+	text := strings.ReplaceAll(burstLog("0.36.0", true), "50.0%", "0.0%, External prefix cache hit rate: 100.0%")
 	_, err := readTexts(t, "", "", text)
 	expect.Says(t, "error", err, "needs its start-up lines")
 }

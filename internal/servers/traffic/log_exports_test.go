@@ -19,25 +19,25 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// event is a line as a collector has received it.
-type event struct {
+// logEvent is a line as a collector has received it.
+type logEvent struct {
 	n, pod int
 	at     time.Time
 	text   string
 }
 
-func (e event) name() string { return fmt.Sprint("chat-", e.pod) }
-func (e event) iso() string  { return e.at.Format("2006-01-02T15:04:05.000Z") }
+func (e logEvent) sourcePodName() string { return fmt.Sprint("chat-", e.pod) }
+func (e logEvent) isoTime() string       { return e.at.Format("2006-01-02T15:04:05.000Z") }
 
 const ownTimeForm = "01-02 15:04:05"
 
 var ownTime = regexp.MustCompile(`\d\d-\d\d \d\d:\d\d:\d\d`)
 
 // eventsOf delays each pod by so many seconds more than the one before. A line without a time gets that of the last.
-func eventsOf(t *testing.T, log string, delay int) (all []event) {
+func eventsOf(t *testing.T, log string, delay int) (all []logEvent) {
 	var at time.Time
 	for line := range strings.Lines(log) {
-		e := event{text: strings.TrimSpace(line)}
+		e := logEvent{text: strings.TrimSpace(line)}
 		if rest, named := strings.CutPrefix(e.text, "[pod/chat-"); named {
 			e.pod = int(rest[0] - '0')
 			_, e.text, _ = strings.Cut(rest, "] ")
@@ -54,18 +54,18 @@ func eventsOf(t *testing.T, log string, delay int) (all []event) {
 		}
 		all = append(all, e)
 	}
-	slices.SortStableFunc(all, func(a, b event) int { return a.at.Compare(b.at) })
+	slices.SortStableFunc(all, func(a, b logEvent) int { return a.at.Compare(b.at) })
 	for i := range all {
 		all[i].n = i + 1
 	}
 	return all
 }
 
-// export writes a log down.
-type export func([]event) string
+// logExporter writes a log down.
+type logExporter func([]logEvent) string
 
-func asText(line func(event) string) export {
-	return func(all []event) string {
+func asText(line func(logEvent) string) logExporter {
+	return func(all []logEvent) string {
 		var text strings.Builder
 		for _, e := range all {
 			text.WriteString(line(e) + "\n")
@@ -75,18 +75,18 @@ func asText(line func(event) string) export {
 }
 
 // asLines takes a form for the number, the pod's name, its number, three kinds of time, and the text.
-func asLines(form string) export {
-	return asText(func(e event) string {
-		return fmt.Sprintf(form, e.n, e.name(), e.pod, e.iso(), e.at.UnixMilli(), e.at.Format(time.Stamp), e.text)
+func asLines(form string) logExporter {
+	return asText(func(e logEvent) string {
+		return fmt.Sprintf(form, e.n, e.sourcePodName(), e.pod, e.isoTime(), e.at.UnixMilli(), e.at.Format(time.Stamp), e.text)
 	})
 }
 
-func asRecords(of func(event) fields) export {
-	return asText(func(e event) string { return record(of(e)) })
+func asRecords(of func(logEvent) jsonObject) logExporter {
+	return asText(func(e logEvent) string { return jsonRecord(of(e)) })
 }
 
-func asTable(separator rune, header string, row func(event) []string) export {
-	return func(all []event) string {
+func asTable(separator rune, header string, row func(logEvent) []string) logExporter {
+	return func(all []logEvent) string {
 		var text strings.Builder
 		text.WriteString(header + "\r\n")
 		w := csv.NewWriter(&text)
@@ -100,9 +100,9 @@ func asTable(separator rune, header string, row func(event) []string) export {
 }
 
 // asDocument puts a list of records into a form.
-func asDocument(form, indent string, of func(event) fields) export {
-	return func(all []event) string {
-		var records []fields
+func asDocument(form, indent string, of func(logEvent) jsonObject) logExporter {
+	return func(all []logEvent) string {
+		var records []jsonObject
 		for _, e := range all {
 			records = append(records, of(e))
 		}
@@ -114,8 +114,8 @@ func asDocument(form, indent string, of func(event) fields) export {
 	}
 }
 
-func newestFirst(write export) export {
-	return func(all []event) string {
+func newestFirst(write logExporter) logExporter {
+	return func(all []logEvent) string {
 		all = slices.Clone(all)
 		slices.Reverse(all)
 		return write(all)
@@ -123,34 +123,34 @@ func newestFirst(write export) export {
 }
 
 // asLoki writes the answer of query_range, with a stream for each pod's access lines and one for its other lines.
-func asLoki(all []event) string {
-	var streams []fields
+func asLoki(all []logEvent) string {
+	var streams []jsonObject
 	positions := map[string]int{}
 	for _, e := range all {
-		labels := fields{"pod": e.name(), "access": fmt.Sprint(strings.Contains(e.text, "POST"))}
-		if _, isKnown := positions[record(labels)]; !isKnown {
-			positions[record(labels)] = len(streams)
-			streams = append(streams, fields{"stream": labels, "values": [][]string{}})
+		labels := jsonObject{"pod": e.sourcePodName(), "access": fmt.Sprint(strings.Contains(e.text, "POST"))}
+		if _, isKnown := positions[jsonRecord(labels)]; !isKnown {
+			positions[jsonRecord(labels)] = len(streams)
+			streams = append(streams, jsonObject{"stream": labels, "values": [][]string{}})
 		}
 
-		stream := streams[positions[record(labels)]]
+		stream := streams[positions[jsonRecord(labels)]]
 		stream["values"] = append(stream["values"].([][]string), []string{fmt.Sprint(e.n), e.text})
 	}
-	return record(fields{"status": "success", "data": fields{"resultType": "streams", "result": streams}})
+	return jsonRecord(jsonObject{"status": "success", "data": jsonObject{"resultType": "streams", "result": streams}})
 }
 
 // asQueryResults writes the output of aws logs get-query-results.
-func asQueryResults(all []event) string {
-	var rows [][]fields
+func asQueryResults(all []logEvent) string {
+	var rows [][]jsonObject
 	for _, e := range all {
-		rows = append(rows, []fields{{"field": "@message", "value": e.text}, {"field": "@logStream", "value": e.name()}})
+		rows = append(rows, []jsonObject{{"field": "@message", "value": e.text}, {"field": "@logStream", "value": e.sourcePodName()}})
 	}
-	return record(fields{"results": rows, "status": "Complete"})
+	return jsonRecord(jsonObject{"results": rows, "status": "Complete"})
 }
 
 var withNames = asLines("[pod/%[2]s/vllm] %[7]s")
 
-var namedExports = map[string]export{
+var namedExports = map[string]logExporter{
 	"cat -n":            asLines("%6[1]d\t[pod/%[2]s/vllm] %[7]s"),
 	"grep -n":           asLines("%[1]d:%[2]s  | %[7]s"),
 	"srun":              asLines("%[3]d: %[7]s"),
@@ -158,52 +158,52 @@ var namedExports = map[string]export{
 	"an id":             asLines("%[4]s e%[1]x-7f %[2]s %[7]s"),
 	"one host":          asLines("%[6]s gpu1 vllm[81%[3]d]: %[7]s"),
 	"journalctl -r":     newestFirst(asLines("%[6]s %[2]s vllm[812]: %[7]s")),
-	"journalctl -o json": asRecords(func(e event) fields {
+	"journalctl -o json": asRecords(func(e logEvent) jsonObject {
 		pid := 100 * (e.pod + 1)
 		if strings.HasPrefix(e.text, "(EngineCore") {
 			pid += 7
 		}
-		return fields{"_HOSTNAME": "gpu1", "_PID": fmt.Sprint(pid), "MESSAGE": e.text}
+		return jsonObject{"_HOSTNAME": "gpu1", "_PID": fmt.Sprint(pid), "MESSAGE": e.text}
 	}),
-	"Filebeat": asRecords(func(e event) fields {
-		return fields{"@timestamp": e.iso(), "message": e.text, "log": fields{"offset": e.n}, "host": fields{"name": "node"}, "kubernetes": fields{"pod": fields{"name": e.name()}}}
+	"Filebeat": asRecords(func(e logEvent) jsonObject {
+		return jsonObject{"@timestamp": e.isoTime(), "message": e.text, "log": jsonObject{"offset": e.n}, "host": jsonObject{"name": "node"}, "kubernetes": jsonObject{"pod": jsonObject{"name": e.sourcePodName()}}}
 	}),
-	"logcli": newestFirst(asRecords(func(e event) fields {
-		return fields{"labels": fields{"pod": e.name()}, "line": e.text, "timestamp": e.iso()}
+	"logcli": newestFirst(asRecords(func(e logEvent) jsonObject {
+		return jsonObject{"labels": jsonObject{"pod": e.sourcePodName()}, "line": e.text, "timestamp": e.isoTime()}
 	})),
-	"Grafana's CSV": newestFirst(asTable(',', "Time,Line,pod", func(e event) []string { return []string{e.iso(), e.text, e.name()} })),
-	"Grafana's CSV for Excel": asTable(';', "sep=;\r\n"+`"labels";"Time";"Line"`, func(e event) []string {
-		return []string{record(fields{"pod": e.name()}), e.iso(), e.text}
+	"Grafana's CSV": newestFirst(asTable(',', "Time,Line,pod", func(e logEvent) []string { return []string{e.isoTime(), e.text, e.sourcePodName()} })),
+	"Grafana's CSV for Excel": asTable(';', "sep=;\r\n"+`"labels";"Time";"Line"`, func(e logEvent) []string {
+		return []string{jsonRecord(jsonObject{"pod": e.sourcePodName()}), e.isoTime(), e.text}
 	}),
-	"CloudWatch's CSV": asTable(',', "timestamp,message,logStreamName", func(e event) []string {
-		return []string{fmt.Sprint(e.at.UnixMilli()), e.text, e.name()}
+	"CloudWatch's CSV": asTable(',', "timestamp,message,logStreamName", func(e logEvent) []string {
+		return []string{fmt.Sprint(e.at.UnixMilli()), e.text, e.sourcePodName()}
 	}),
-	"Logs Insights": newestFirst(asTable(',', "@timestamp,@message,@logStream", func(e event) []string { return []string{e.iso(), e.text, e.name()} })),
-	"Kibana": newestFirst(asTable(',', `"@timestamp","_id","kubernetes.pod.name",message`, func(e event) []string {
-		return []string{e.at.Format("Jan 2, 2006 @ 15:04:05.000"), fmt.Sprint("x", e.n), e.name(), e.text}
+	"Logs Insights": newestFirst(asTable(',', "@timestamp,@message,@logStream", func(e logEvent) []string { return []string{e.isoTime(), e.text, e.sourcePodName()} })),
+	"Kibana": newestFirst(asTable(',', `"@timestamp","_id","kubernetes.pod.name",message`, func(e logEvent) []string {
+		return []string{e.at.Format("Jan 2, 2006 @ 15:04:05.000"), fmt.Sprint("x", e.n), e.sourcePodName(), e.text}
 	})),
-	"other columns": asTable('\t', "when\tlevel\tbody\tpod", func(e event) []string { return []string{e.iso(), "INFO", e.text, e.name()} }),
-	"Grafana's JSON": newestFirst(asDocument("%s", "", func(e event) fields {
-		return fields{"line": e.text, "timestamp": fmt.Sprint(e.at.UnixNano()), "fields": fields{"pod": e.name()}}
+	"other columns": asTable('\t', "when\tlevel\tbody\tpod", func(e logEvent) []string { return []string{e.isoTime(), "INFO", e.text, e.sourcePodName()} }),
+	"Grafana's JSON": newestFirst(asDocument("%s", "", func(e logEvent) jsonObject {
+		return jsonObject{"line": e.text, "timestamp": fmt.Sprint(e.at.UnixNano()), "fields": jsonObject{"pod": e.sourcePodName()}}
 	})),
-	"CloudWatch's JSON": asDocument("{\n\"events\": %s,\n\"searchedLogStreams\": []}", "    ", func(e event) fields {
-		return fields{"logStreamName": e.name(), "timestamp": e.at.UnixMilli(), "message": e.text}
+	"CloudWatch's JSON": asDocument("{\n\"events\": %s,\n\"searchedLogStreams\": []}", "    ", func(e logEvent) jsonObject {
+		return jsonObject{"logStreamName": e.sourcePodName(), "timestamp": e.at.UnixMilli(), "message": e.text}
 	}),
-	"gcloud": newestFirst(asDocument("%s\n", "  ", func(e event) fields {
-		return fields{"insertId": fmt.Sprint("x", e.n), "resource": fields{"labels": fields{"container_name": "vllm", "pod_name": e.name()}}, "severity": "ERROR", "textPayload": e.text}
+	"gcloud": newestFirst(asDocument("%s\n", "  ", func(e logEvent) jsonObject {
+		return jsonObject{"insertId": fmt.Sprint("x", e.n), "resource": jsonObject{"labels": jsonObject{"container_name": "vllm", "pod_name": e.sourcePodName()}}, "severity": "ERROR", "textPayload": e.text}
 	})),
 	"Loki":              newestFirst(asLoki),
 	"get-query-results": newestFirst(asQueryResults),
-	"Elasticsearch": asDocument(`{"took":1,"hits":{"hits":%s}}`, "", func(e event) fields {
-		return fields{"_source": fields{"kubernetes": fields{"pod_name": e.name()}, "log": e.text + "\n"}}
+	"Elasticsearch": asDocument(`{"took":1,"hits":{"hits":%s}}`, "", func(e logEvent) jsonObject {
+		return jsonObject{"_source": jsonObject{"kubernetes": jsonObject{"pod_name": e.sourcePodName()}, "log": e.text + "\n"}}
 	}),
 }
 
-var unnamedExports = map[string]export{
+var unnamedExports = map[string]logExporter{
 	"no prefix":      asLines("%[7]s"),
 	"cat -n":         asLines("%6[1]d\t%[7]s"),
 	"Grafana's text": newestFirst(asLines("%[5]d\t%[4]s\t%[7]s")),
-	"API servers": asText(func(e event) string {
+	"API servers": asText(func(e logEvent) string {
 		return strings.Replace(e.text, "APIServer pid=1", fmt.Sprintf("ApiServer_%d pid=10%[1]d", e.pod), 1)
 	}),
 }
@@ -248,7 +248,7 @@ func TestLoggersLogsSayTheSameInEveryExport(t *testing.T) {
 
 // wantSameTotals wants an export without names to give the requests and tokens within 2 %, with a caution. Only two
 // servers that log 5 s apart may pass for one.
-func wantSameTotals(t *testing.T, name, log string, write export) {
+func wantSameTotals(t *testing.T, name, log string, write logExporter) {
 	withoutFinished := regexp.MustCompile(`Finished: \d+ reqs, `).ReplaceAllString(log, "")
 	for i, delay := range []int{0, 1, 3, 8} {
 		events := eventsOf(t, []string{log, withoutFinished}[i%2], delay)
@@ -267,7 +267,7 @@ func wantSameTotals(t *testing.T, name, log string, write export) {
 
 func TestAnAnswerOfAnySizeMayHaveComments(t *testing.T) {
 	slow.Skip(t)
-	answer := saved(vllm("pod=a", 0, 10, 20))
+	answer := prometheusJSON(vllmSeries("pod=a", 0, 10, 20))
 	want, err := readTexts(t, "", "", answer)
 	expect.NoError(t, err)
 	for _, padding := range []int{0, 17 << 20} {
@@ -288,7 +288,7 @@ func TestAnAnswerOfLokiIsNotTakenForOneOfPrometheus(t *testing.T) {
 		return fmt.Sprintf(start, text)
 	}
 
-	log := burst("0.36.0", true)
+	log := burstLog("0.36.0", true)
 	want, err := readTexts(t, "", "", log)
 	expect.NoError(t, err)
 	got, err := readTexts(t, "", "", answerWith(log))

@@ -17,8 +17,8 @@ import (
 
 const post = `INFO:     192.0.2.1:5 - "POST /v1/completions HTTP/1.1" 200 OK` + "\n"
 
-// burst is the log of 20 requests that arrive within 10 s and run for 30 s. It shows 2,000 prompt and 4,000 output tokens.
-func burst(version string, streamed bool) string {
+// burstLog is the log of 20 requests that arrive within 10 s and run for 30 s. It shows 2,000 prompt and 4,000 output tokens.
+func burstLog(version string, streamed bool) string {
 	line := func(second, prompt, running int) string {
 		return fmt.Sprintf("INFO 03-02 09:00:%d [loggers.py:1] Engine 000: Avg prompt throughput: %d.0 tokens/s, Avg generation throughput: 100.0 tokens/s, "+
 			"Running: %d reqs, Waiting: 0 reqs, GPU KV cache usage: 1.0%%, Prefix cache hit rate: 50.0%%\n", second, prompt, running)
@@ -31,7 +31,7 @@ func burst(version string, streamed bool) string {
 	return start + busy + strings.Repeat(post, 20) + line(40, 0, 0)
 }
 
-func prefixed(prefix, text string) (all string) {
+func prefixLines(prefix, text string) (all string) {
 	for line := range strings.Lines(text) {
 		all += prefix + line
 	}
@@ -39,17 +39,17 @@ func prefixed(prefix, text string) (all string) {
 }
 
 func TestALogGivesItsRequestsWhenTheyArrived(t *testing.T) {
-	plain := totals{servers: 1, ranks: 1, requests: 20, input: 2000, output: 4000, hitPercent: 50}
+	plain := trafficTotals{servers: 1, ranks: 1, requests: 20, input: 2000, output: 4000, hitPercent: 50}
 	for name, c := range map[string]struct {
 		text string
-		want totals
+		want trafficTotals
 	}{
-		"access lines at the start": {burst("0.15.1", true), plain},
-		"access lines at the end":   {burst("0.15.1", false), plain},
-		"the field Finished":        {strings.NewReplacer("Running: 20 reqs,", "Running: 20 reqs, Finished: 0 reqs,", "Running: 0 reqs,", "Running: 0 reqs, Finished: 20 reqs,").Replace(burst("0.15.1", true)), plain},
+		"access lines at the start": {burstLog("0.15.1", true), plain},
+		"access lines at the end":   {burstLog("0.15.1", false), plain},
+		"the field Finished":        {strings.NewReplacer("Running: 20 reqs,", "Running: 20 reqs, Finished: 0 reqs,", "Running: 0 reqs,", "Running: 0 reqs, Finished: 20 reqs,").Replace(burstLog("0.15.1", true)), plain},
 		"two pods, one of which leaves out its hits": {
-			prefixed("[pod/a/vllm] ", burst("0.15.1", true)) + prefixed("[pod/b/vllm] ", burst("0.16.0", true)),
-			totals{servers: 2, ranks: 2, requests: 40, input: 6000, output: 8000, hitPercent: 50},
+			prefixLines("[pod/a/vllm] ", burstLog("0.15.1", true)) + prefixLines("[pod/b/vllm] ", burstLog("0.16.0", true)),
+			trafficTotals{servers: 2, ranks: 2, requests: 40, input: 6000, output: 8000, hitPercent: 50},
 		},
 	} {
 		got, err := readTexts(t, "", "", c.text)
@@ -62,16 +62,16 @@ func TestALogGivesItsRequestsWhenTheyArrived(t *testing.T) {
 }
 
 func TestLogsThatWouldGiveOtherTrafficAreRefused(t *testing.T) {
-	whole := burst("0.15.1", true)
+	whole := burstLog("0.15.1", true)
 	uncounted := strings.ReplaceAll(whole, post, "")
 	for _, c := range []struct {
 		texts       []string
 		match, want string
 	}{
 		{texts: []string{uncounted}, want: "--input 1000 --output 200 --rate 2"},
-		{texts: []string{prefixed("a | ", whole) + prefixed("b | ", uncounted)}, want: "counts no requests"},
+		{texts: []string{prefixLines("a | ", whole) + prefixLines("b | ", uncounted)}, want: "counts no requests"},
 		{texts: []string{whole, whole}, want: "each log only once"},
-		{texts: []string{whole, saved(vllm("pod=a", 0, 1))}, want: "only engine logs, or only answers"},
+		{texts: []string{whole, prometheusJSON(vllmSeries("pod=a", 0, 1))}, want: "only engine logs, or only answers"},
 		{texts: []string{whole}, match: "pod=a", want: "Remove --match"},
 	} {
 		_, err := readTexts(t, c.match, "", c.texts...)
@@ -115,7 +115,7 @@ func TestRequestsFitTheLoggedContextAndKeepTheirTokens(t *testing.T) {
 		}
 		got, err := readTexts(t, "", "", text)
 		expect.NoError(t, err)
-		expect.Same(t, "totals", totalsOf(got), totals{servers: 1, ranks: 1, requests: 40, input: 35_000, output: 2000})
+		expect.Same(t, "totals", totalsOf(got), trafficTotals{servers: 1, ranks: 1, requests: 40, input: 35_000, output: 2000})
 		all, err := tasks.All(got.Trace(""))
 		expect.NoError(t, err)
 		var longest int32

@@ -65,8 +65,8 @@ func wantLongEnough(t *testing.T, got *frommetrics.Traffic, log string) {
 	}
 }
 
-// stayed leaves out the clients that have left the queue, which no metric counts.
-func stayed(s loggers.Scenario) []loggers.Request {
+// requestsThatStayed leaves out the clients that have left the queue, which no metric counts.
+func requestsThatStayed(s loggers.Scenario) []loggers.Request {
 	return lists.Filter(s.Requests, func(r loggers.Request) bool { return r.Fate != "gave_up" })
 }
 
@@ -77,7 +77,7 @@ func TestLoggersMetricsGiveTheTrueTraffic(t *testing.T) {
 			expect.NoError(t, err)
 			expect.Equal(t, "servers", got.Servers, max(1, len(s.Factors)))
 			expect.Equal(t, "notes", got.Notes, nil)
-			wantTraffic(t, got, stayed(s), 0.05)
+			wantTraffic(t, got, requestsThatStayed(s), 0.05)
 			wantLongEnough(t, got, contentOf(t, s.Log))
 		})
 	}

@@ -45,10 +45,10 @@ func answerOf(m model.Matrix) string {
 	return fmt.Sprintf(`{"status":"success","data":{"resultType":"matrix","result":%s}}`, result)
 }
 
-func saved(text string) string { return answerOf(matrixOf(15, text)) }
+func prometheusJSON(text string) string { return answerOf(matrixOf(15, text)) }
 
-// vllm returns the series of a server whose requests have 100 and 10 tokens, of which 50 are hits.
-func vllm(labels string, counts ...int) (text string) {
+// vllmSeries returns the series of a server whose requests have 100 and 10 tokens, of which 50 are hits.
+func vllmSeries(labels string, counts ...int) (text string) {
 	names := []string{"request_prompt_tokens_count", "request_prompt_tokens_sum", "request_generation_tokens_sum", "prefix_cache_queries_total", "prefix_cache_hits_total", "num_requests_running"}
 	for i, each := range []int{1, 100, 10, 100, 50, 0} {
 		text += "vllm:" + names[i] + "," + labels
@@ -60,8 +60,8 @@ func vllm(labels string, counts ...int) (text string) {
 	return text
 }
 
-// late lets some series miss the first scrapes.
-func late(scrapes int, text string) (shifted string) {
+// skipFirstScrapes lets some series miss the first scrapes.
+func skipFirstScrapes(scrapes int, text string) (shifted string) {
 	for line := range strings.Lines(text) {
 		shifted += strings.Replace(line, " ", strings.Repeat(" _", scrapes)+" ", 1)
 	}
@@ -85,48 +85,48 @@ func readTexts(t testing.TB, match, period string, texts ...string) (*frommetric
 	return Read(inputs, s, 0)
 }
 
-type totals struct{ servers, ranks, requests, input, output, hitPercent int }
+type trafficTotals struct{ servers, ranks, requests, input, output, hitPercent int }
 
-func totalsOf(t *frommetrics.Traffic) totals {
+func totalsOf(t *frommetrics.Traffic) trafficTotals {
 	r := t.Trace("").Report()
-	return totals{t.Servers, t.Ranks, r.Calls, int(r.InputTokens), int(r.OutputTokens), int(100*t.HitRate() + 0.5)}
+	return trafficTotals{t.Servers, t.Ranks, r.Calls, int(r.InputTokens), int(r.OutputTokens), int(100*t.HitRate() + 0.5)}
 }
 
 func TestSamplesGiveTheirRequests(t *testing.T) {
-	ten := totals{servers: 1, ranks: 1, requests: 10, input: 1000, output: 100, hitPercent: 50}
+	ten := trafficTotals{servers: 1, ranks: 1, requests: 10, input: 1000, output: 100, hitPercent: 50}
 	for name, c := range map[string]struct {
 		text, match, period, note string
-		want                      totals
+		want                      trafficTotals
 	}{
-		"the first sample is a base":            {text: saved(vllm("pod=a", 70, 75, 80)), want: ten},
-		"a restart":                             {text: saved(vllm("pod=a", 70, 75, 2, 5)), want: ten},
-		"underscores":                           {text: strings.ReplaceAll(saved(vllm("pod=a", 0, 10)), "vllm:", "vllm_"), want: ten},
-		"overlapping answers":                   {text: saved(vllm("pod=a", 70, 75, 2, 5)) + saved(vllm("pod=a", 70, 75, 2)), want: ten},
-		"a match":                               {text: saved(vllm("job=a", 0, 10) + vllm("job=ab", 0, 7) + vllm("job=c", 0, 7)), match: `{job=~"a|c", job!=c}`, want: ten},
-		"a duration":                            {text: saved(vllm("pod=a", 0, 7, 12, 17)), period: "30s", want: ten},
-		"a range":                               {text: saved(vllm("pod=a", 0, 7, 17, 30)), period: "1970-01-01T00:00:15Z..1970-01-01T01:00:30+01:00", want: ten},
-		"a short retention":                     {text: saved(vllm("pod=a", 0, 10)), period: "1h", want: ten, note: "cover only 15"},
-		"a dip":                                 {text: saved(vllm("pod=a", 70, 75, 74, 80)), want: ten},
-		"a dip in the last scrape":              {text: saved(vllm("pod=a", 70, 80, 79)), want: ten},
-		"a restart soon after the start":        {text: saved(vllm("pod=a", 0, 6, 4, 4, 4, 4)), want: ten},
-		"a changed label":                       {text: saved(vllm("pod=a,v=1", 70, 75) + late(2, vllm("pod=a,v=2", 75, 80))), want: ten},
-		"a new pod":                             {text: saved(vllm("pod=a", 70, 75) + late(2, vllm("pod=b", 3, 5))), want: ten},
-		"a scraper that takes over":             {text: saved(vllm("x=a", 0, 2, 4) + late(1, vllm("x=b", 2, 4, 10))), want: ten, note: `one server*x="a", x="b"`},
-		"external hits":                         {text: strings.Replace(saved(vllm("pod=a", 0, 10)), ":prefix_cache_hits", ":external_prefix_cache_hits", 1), want: ten},
-		"a hand-over of all but the last token": {text: saved(vllm("pod=a", 0, 10) + "vllm:external_prefix_cache_hits_total,pod=a 0 490"), want: ten},
+		"the first sample is a base":            {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 80)), want: ten},
+		"a restart":                             {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 2, 5)), want: ten},
+		"underscores":                           {text: strings.ReplaceAll(prometheusJSON(vllmSeries("pod=a", 0, 10)), "vllm:", "vllm_"), want: ten},
+		"overlapping answers":                   {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 2, 5)) + prometheusJSON(vllmSeries("pod=a", 70, 75, 2)), want: ten},
+		"a match":                               {text: prometheusJSON(vllmSeries("job=a", 0, 10) + vllmSeries("job=ab", 0, 7) + vllmSeries("job=c", 0, 7)), match: `{job=~"a|c", job!=c}`, want: ten},
+		"a duration":                            {text: prometheusJSON(vllmSeries("pod=a", 0, 7, 12, 17)), period: "30s", want: ten},
+		"a range":                               {text: prometheusJSON(vllmSeries("pod=a", 0, 7, 17, 30)), period: "1970-01-01T00:00:15Z..1970-01-01T01:00:30+01:00", want: ten},
+		"a short retention":                     {text: prometheusJSON(vllmSeries("pod=a", 0, 10)), period: "1h", want: ten, note: "cover only 15"},
+		"a dip":                                 {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 74, 80)), want: ten},
+		"a dip in the last scrape":              {text: prometheusJSON(vllmSeries("pod=a", 70, 80, 79)), want: ten},
+		"a restart soon after the start":        {text: prometheusJSON(vllmSeries("pod=a", 0, 6, 4, 4, 4, 4)), want: ten},
+		"a changed label":                       {text: prometheusJSON(vllmSeries("pod=a,v=1", 70, 75) + skipFirstScrapes(2, vllmSeries("pod=a,v=2", 75, 80))), want: ten},
+		"a new pod":                             {text: prometheusJSON(vllmSeries("pod=a", 70, 75) + skipFirstScrapes(2, vllmSeries("pod=b", 3, 5))), want: ten},
+		"a scraper that takes over":             {text: prometheusJSON(vllmSeries("x=a", 0, 2, 4) + skipFirstScrapes(1, vllmSeries("x=b", 2, 4, 10))), want: ten, note: `one server*x="a", x="b"`},
+		"external hits":                         {text: strings.Replace(prometheusJSON(vllmSeries("pod=a", 0, 10)), ":prefix_cache_hits", ":external_prefix_cache_hits", 1), want: ten},
+		"a hand-over of all but the last token": {text: prometheusJSON(vllmSeries("pod=a", 0, 10) + "vllm:external_prefix_cache_hits_total,pod=a 0 490"), want: ten},
 		"pods under an even load": {
-			text: saved(vllm("pod=a", 0, 2, 5) + vllm("pod=b", 0, 2, 5)),
-			want: totals{servers: 2, ranks: 2, requests: 10, input: 1000, output: 100, hitPercent: 50},
+			text: prometheusJSON(vllmSeries("pod=a", 0, 2, 5) + vllmSeries("pod=b", 0, 2, 5)),
+			want: trafficTotals{servers: 2, ranks: 2, requests: 10, input: 1000, output: 100, hitPercent: 50},
 		},
 		"a gateway's queue, under two names": {
-			text:  saved(vllm("job=a", 0, 1) + pickerQueue + ",job=epp 1 10\ninference_extension_flow_control_queue_size,job=epp 1 10"),
+			text:  prometheusJSON(vllmSeries("job=a", 0, 1) + pickerQueue + ",job=epp 1 10\ninference_extension_flow_control_queue_size,job=epp 1 10"),
 			match: "job=a", want: ten, note: "gateway's queue",
 		},
-		"a gateway's new queue":   {text: saved(vllm("job=a", 0, 1) + pickerQueue + " _ 9"), want: ten, note: "gateway's queue"},
-		"an excluded gateway":     {text: saved(vllm("job=a", 0, 10) + pickerQueue + ",job=epp 0 4"), match: "job!=epp", want: ten},
-		"another model's gateway": {text: saved(vllm("model_name=a", 0, 10) + pickerQueue + ",model_name=a,target_model_name=b 0 4"), want: ten},
+		"a gateway's new queue":   {text: prometheusJSON(vllmSeries("job=a", 0, 1) + pickerQueue + " _ 9"), want: ten, note: "gateway's queue"},
+		"an excluded gateway":     {text: prometheusJSON(vllmSeries("job=a", 0, 10) + pickerQueue + ",job=epp 0 4"), match: "job!=epp", want: ten},
+		"another model's gateway": {text: prometheusJSON(vllmSeries("model_name=a", 0, 10) + pickerQueue + ",model_name=a,target_model_name=b 0 4"), want: ten},
 		"SGLang has several queues, and labels of its clients": {
-			text: saved(`sglang:num_requests_total,tenant=a 0 1
+			text: prometheusJSON(`sglang:num_requests_total,tenant=a 0 1
 				sglang:prompt_tokens_total,tenant=a 0 100
 				sglang:generation_tokens_total,tenant=a 0 10
 				sglang:cached_tokens_total,tenant=a 0 50
@@ -137,15 +137,15 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 			want: ten,
 		},
 		"engines and pods": {
-			text: saved(vllm("pod=a,engine=0", 0, 4) + vllm("pod=a,engine=1", 0, 4) + vllm("pod=b,engine=0", 0, 2)),
-			want: totals{servers: 2, ranks: 3, requests: 10, input: 1000, output: 100, hitPercent: 50},
+			text: prometheusJSON(vllmSeries("pod=a,engine=0", 0, 4) + vllmSeries("pod=a,engine=1", 0, 4) + vllmSeries("pod=b,engine=0", 0, 2)),
+			want: trafficTotals{servers: 2, ranks: 3, requests: 10, input: 1000, output: 100, hitPercent: 50},
 		},
 		"a restart that only one counter shows": {
-			text: saved("vllm:request_prompt_tokens_count 21 10\nvllm:request_prompt_tokens_sum 900 1000\nvllm:request_generation_tokens_sum 50 100"),
-			want: totals{servers: 1, ranks: 1, requests: 10, input: 1000, output: 100}, note: "lack the running",
+			text: prometheusJSON("vllm:request_prompt_tokens_count 21 10\nvllm:request_prompt_tokens_sum 900 1000\nvllm:request_generation_tokens_sum 50 100"),
+			want: trafficTotals{servers: 1, ranks: 1, requests: 10, input: 1000, output: 100}, note: "lack the running",
 		},
 		"SGLang creates counters late and repeats gauges": {
-			text: saved(`sglang:num_requests_total _ 1 2
+			text: prometheusJSON(`sglang:num_requests_total _ 1 2
 				sglang:prompt_tokens_total _ 100 200
 				sglang:generation_tokens_total _ 10 20
 				sglang:cached_tokens_total,cache_source=device _ 30 60
@@ -155,7 +155,7 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 				sglang:num_running_reqs,dp_rank=1,tp_rank=2 0 0 1
 				sglang:num_queue_reqs,dp_rank=0 0 0 4
 				sglang:num_queue_reqs,dp_rank=0,priority=1 0 0 3`),
-			want: totals{servers: 1, ranks: 2, requests: 10, input: 1000, output: 100, hitPercent: 50},
+			want: trafficTotals{servers: 1, ranks: 2, requests: 10, input: 1000, output: 100, hitPercent: 50},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,27 +173,27 @@ func TestHistogramsOfSeveralEnginesAddUp(t *testing.T) {
 }
 
 func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
-	one := saved(vllm("job=a", 0, 10))
+	one := prometheusJSON(vllmSeries("job=a", 0, 10))
 	for _, c := range []struct{ text, match, period, want string }{
-		{text: saved(vllm("model_name=a", 0, 1) + vllm("model_name=b", 0, 1)), want: `model_name="a", model_name="b"*--match`},
-		{text: saved(vllm("job=a", 0, 1) + vllm("job=b", 0, 1)), want: `job="a", job="b"*--match`},
-		{text: saved(vllm("pod=a", 900, 930, 960, 946)), want: `cannot be assigned*pod="a"*00:00:45Z*load balancer`},
-		{text: saved(vllm("pod=a", 900, 30, 960, 90, 990, 120)), want: "cannot be assigned*fall 3 times"},
-		{text: saved(vllm("pod=a", 9e6, 30, 9e6, 90, 9e6, 120)), want: "cannot be assigned*fall 3 times"},
-		{text: saved(vllm("pod=a", 900, 899, 900, 899, 900, 899)), want: "cannot be assigned*fall 3 times"},
-		{text: saved(vllm("x=a", 0, 5, 10, 15) + vllm("x=b", 0, 5, 11, 15)), want: `cannot be assigned*x="a", x="b"*--match`},
-		{text: one + saved(pickerQueue+",inference_pool=a 0 0\n"+pickerQueue+",inference_pool=b 0 3"), want: `several pools*inference_pool="b"`},
+		{text: prometheusJSON(vllmSeries("model_name=a", 0, 1) + vllmSeries("model_name=b", 0, 1)), want: `model_name="a", model_name="b"*--match`},
+		{text: prometheusJSON(vllmSeries("job=a", 0, 1) + vllmSeries("job=b", 0, 1)), want: `job="a", job="b"*--match`},
+		{text: prometheusJSON(vllmSeries("pod=a", 900, 930, 960, 946)), want: `cannot be assigned*pod="a"*00:00:45Z*load balancer`},
+		{text: prometheusJSON(vllmSeries("pod=a", 900, 30, 960, 90, 990, 120)), want: "cannot be assigned*fall 3 times"},
+		{text: prometheusJSON(vllmSeries("pod=a", 9e6, 30, 9e6, 90, 9e6, 120)), want: "cannot be assigned*fall 3 times"},
+		{text: prometheusJSON(vllmSeries("pod=a", 900, 899, 900, 899, 900, 899)), want: "cannot be assigned*fall 3 times"},
+		{text: prometheusJSON(vllmSeries("x=a", 0, 5, 10, 15) + vllmSeries("x=b", 0, 5, 11, 15)), want: `cannot be assigned*x="a", x="b"*--match`},
+		{text: one + prometheusJSON(pickerQueue+",inference_pool=a 0 0\n"+pickerQueue+",inference_pool=b 0 3"), want: `several pools*inference_pool="b"`},
 		{text: one, match: "job=b", want: `job="a"*--match`},
 		{text: one, match: `job="a"} or up{`, want: "label matchers"},
 		{text: one, period: "1y", want: "90 days"},
 		{text: answerOf(nil), want: "no series*--match"},
-		{text: saved(vllm("job=a", 5, 5)), want: "no request"},
-		{text: saved(vllm("job=a", 0, 5_000_001)), want: "5,000,000*--period"},
-		{text: saved("vllm:request_prompt_tokens_count 0 1"), want: "lacks*vllm:request_prompt_tokens_sum"},
-		{text: saved("vllm:request_prompt_tokens_count 0 -1"), want: "is -1 at 1970-01-01T00:00:15Z"},
-		{text: saved("vllm:request_prompt_tokens_count 0 9007199254740992"), want: "must be a count"},
-		{text: saved(vllm("pod=d", 0, 30) + strings.Replace(vllm("pod=p", 0, 30), " 300\n", " 30\n", 1)), want: "decode pool"},
-		{text: answerOf(matrixOf(300, vllm("job=a", 0, 300, 900))), want: "--input 100 --output 10 --cached 50.0% --rate 2"},
+		{text: prometheusJSON(vllmSeries("job=a", 5, 5)), want: "no request"},
+		{text: prometheusJSON(vllmSeries("job=a", 0, 5_000_001)), want: "5,000,000*--period"},
+		{text: prometheusJSON("vllm:request_prompt_tokens_count 0 1"), want: "lacks*vllm:request_prompt_tokens_sum"},
+		{text: prometheusJSON("vllm:request_prompt_tokens_count 0 -1"), want: "is -1 at 1970-01-01T00:00:15Z"},
+		{text: prometheusJSON("vllm:request_prompt_tokens_count 0 9007199254740992"), want: "must be a count"},
+		{text: prometheusJSON(vllmSeries("pod=d", 0, 30) + strings.Replace(vllmSeries("pod=p", 0, 30), " 300\n", " 30\n", 1)), want: "decode pool"},
+		{text: answerOf(matrixOf(300, vllmSeries("job=a", 0, 300, 900))), want: "--input 100 --output 10 --cached 50.0% --rate 2"},
 		{text: one[:len(one)-9], want: "a whole answer"},
 		{text: strings.Replace(one, `"data"`, `"warnings":["partial"],"data"`, 1), want: "may lack samples*partial"},
 		{text: strings.Replace(one, "matrix", "vector", 1), want: "range selector"},
@@ -214,11 +214,11 @@ func threeHours(perMinute int) model.Matrix {
 	for minute := range 181 {
 		counts = append(counts, minute*perMinute)
 	}
-	return matrixOf(60, vllm("job=a", counts...))
+	return matrixOf(60, vllmSeries("job=a", counts...))
 }
 
-// serving answers like a Prometheus that takes only exact names. It gives both ends of each hour, as version 2 does.
-func serving(all model.Matrix) http.HandlerFunc {
+// fakeQueryHandler answers like a Prometheus that takes only exact names. It gives both ends of each hour, as version 2 does.
+func fakeQueryHandler(all model.Matrix) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		endS, _ := strconv.ParseInt(r.FormValue("time"), 10, 64)
 		var names []string
@@ -250,7 +250,7 @@ type fakePrometheus struct {
 
 // start serves until the test ends. It returns an address that holds secrets, and the selection of all three hours.
 func (p fakePrometheus) start(t *testing.T) (address string, s Selection) {
-	answer := serving(threeHours(p.requestsPerMinute))
+	answer := fakeQueryHandler(threeHours(p.requestsPerMinute))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		expect.Equal(t, "credentials", r.Header.Get("Authorization"), "Bearer SECRET-token")
 		switch endS, _ := strconv.Atoi(r.FormValue("time")); {
@@ -322,10 +322,10 @@ func TestTooManyRequestsAreRefusedByTheFirstCounts(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add(saved(vllm("pod=a", 7, 9, 2)+"vllm:request_prompt_tokens_bucket,pod=a,le=+Inf 7 9 2"), "pod=a")
-	f.Add(saved(cancelling+pickerQueue+" 0 9 2"), "")
+	f.Add(prometheusJSON(vllmSeries("pod=a", 7, 9, 2)+"vllm:request_prompt_tokens_bucket,pod=a,le=+Inf 7 9 2"), "pod=a")
+	f.Add(prometheusJSON(seriesWithCancellations+pickerQueue+" 0 9 2"), "")
 	f.Add("vllm:request_prompt_tokens_count 1\n", "")
-	f.Add(burst("0.17.0", true), "")
+	f.Add(burstLog("0.17.0", true), "")
 	f.Fuzz(func(t *testing.T, text, match string) {
 		if got, err := readTexts(t, match, "", text); err == nil {
 			var file strings.Builder

@@ -97,7 +97,7 @@ func TestProgressCountsTheHoursOfTheSecondReading(t *testing.T) {
 func TestAServersOwnPageIsRefusedWithItsMeans(t *testing.T) {
 	// Without the commas before their empty labels, the series are in the format of a /metrics page.
 	const finishedRequests = 3
-	page := strings.ReplaceAll(vllm("", finishedRequests), ",", "")
+	page := strings.ReplaceAll(vllmSeries("", finishedRequests), ",", "")
 	servePage := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) }
 	address, selection := fakePrometheus{requestsPerMinute: 2, override: servePage}.start(t)
 

@@ -10,13 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-func seconds(from, to int64) frommetrics.Span {
+func spanInSeconds(from, to int64) frommetrics.Span {
 	return frommetrics.Span{FromMs: 1000 * from, ToMs: 1000 * to}
 }
 
-func sum(tokens float64) frommetrics.Lengths { return frommetrics.Lengths{Sum: tokens} }
+func lengthsWithSum(tokens float64) frommetrics.Lengths { return frommetrics.Lengths{Sum: tokens} }
 
-func observed(t *testing.T, stepS int, text string) *observation {
+func mustObserve(t *testing.T, stepS int, text string) *observation {
 	t.Helper()
 	o, err := observationOfAnswers(matrixOf(stepS, text), Selection{})
 	expect.NoError(t, err)
@@ -24,7 +24,7 @@ func observed(t *testing.T, stepS int, text string) *observation {
 }
 
 func TestAStepHoldsWhatChangedBetweenTwoScrapes(t *testing.T) {
-	o := observed(t, 10, `vllm:request_prompt_tokens_count 5 7 7 7 7 7 7
+	o := mustObserve(t, 10, `vllm:request_prompt_tokens_count 5 7 7 7 7 7 7
 		vllm:request_prompt_tokens_sum 50 80 80 80 80 84 84
 		vllm:request_generation_tokens_sum 9 15 15 15 15 19 23
 		vllm:prefix_cache_queries_total 0 0 0 0 0 0 4
@@ -33,21 +33,21 @@ func TestAStepHoldsWhatChangedBetweenTwoScrapes(t *testing.T) {
 		vllm:request_generation_tokens_bucket,le=5 5 7
 		vllm:num_requests_running 1 3 3 0 0 0 0
 		vllm:num_requests_waiting 0 2 2 0 0 0 0`)
-	expect.Equal(t, "servers", o.servers, []frommetrics.Server{{Ranks: 1, Seen: []frommetrics.Span{seconds(0, 60)}, Steps: []frommetrics.Step{
+	expect.Equal(t, "servers", o.servers, []frommetrics.Server{{Ranks: 1, Seen: []frommetrics.Span{spanInSeconds(0, 60)}, Steps: []frommetrics.Step{
 		{
-			Span: seconds(0, 10), Finished: 2, Running: 3, Waiting: 2, Growth: 4,
+			Span: spanInSeconds(0, 10), Finished: 2, Running: 3, Waiting: 2, Growth: 4,
 			Prompts: frommetrics.Lengths{Sum: 30, Buckets: []frommetrics.Bucket{{UpTo: 10, Count: 1}, {Above: 10, UpTo: 50, Count: 1}}},
 			Outputs: frommetrics.Lengths{Sum: 6, Buckets: []frommetrics.Bucket{{UpTo: 5, Count: 2}}},
 		},
-		{Span: seconds(10, 20), Running: 3, Waiting: 2},
-		{Span: seconds(20, 30), Growth: -5},
-		{Span: seconds(40, 50), Prompts: sum(4), Outputs: sum(4)},
-		{Span: seconds(50, 60), Outputs: sum(4), Queried: 4},
+		{Span: spanInSeconds(10, 20), Running: 3, Waiting: 2},
+		{Span: spanInSeconds(20, 30), Growth: -5},
+		{Span: spanInSeconds(40, 50), Prompts: lengthsWithSum(4), Outputs: lengthsWithSum(4)},
+		{Span: spanInSeconds(50, 60), Outputs: lengthsWithSum(4), Queried: 4},
 	}}})
 }
 
 func TestALateCounterOfVLLMStartsFromItsFirstValue(t *testing.T) {
-	o := observed(t, 10, vllm("engine=0", 0, 1, 2)+"vllm:request_prompt_tokens_count,engine=1 _ 50 53")
+	o := mustObserve(t, 10, vllmSeries("engine=0", 0, 1, 2)+"vllm:request_prompt_tokens_count,engine=1 _ 50 53")
 	expect.Equal(t, "requests", frommetrics.Total(o.servers).Finished, 5)
 }
 
@@ -57,14 +57,14 @@ func TestGapsBetweenScrapesAreNamed(t *testing.T) {
 		"0 1 2 _ _ 9 10":   "the peaks of 7 requests",
 		"0 1 2 _ _ _ 9 10": "cover only 363",
 	} {
-		text := strings.ReplaceAll(vllm("pod=a"), "\n", " "+values+"\n")
-		expect.Says(t, values, strings.Join(observed(t, 121, text).notes, ";"), want)
+		text := strings.ReplaceAll(vllmSeries("pod=a"), "\n", " "+values+"\n")
+		expect.Says(t, values, strings.Join(mustObserve(t, 121, text).notes, ";"), want)
 	}
 }
 
 func TestOverlappingServersAddTheirRatesButNotTheirTimes(t *testing.T) {
 	var servers []frommetrics.Server
-	for _, span := range []frommetrics.Span{seconds(50, 60), seconds(10, 30), seconds(15, 20), seconds(25, 35)} {
+	for _, span := range []frommetrics.Span{spanInSeconds(50, 60), spanInSeconds(10, 30), spanInSeconds(15, 20), spanInSeconds(25, 35)} {
 		servers = append(servers, frommetrics.Server{Seen: []frommetrics.Span{span}, Steps: []frommetrics.Step{{Span: span, Finished: 20}}})
 	}
 	expect.Equal(t, "covered", coveredMs(servers), 25_000+10_000)
@@ -72,10 +72,10 @@ func TestOverlappingServersAddTheirRatesButNotTheirTimes(t *testing.T) {
 }
 
 func TestMeansNameACacheOnlyIfItWasAsked(t *testing.T) {
-	all := frommetrics.Step{Finished: 4, Prompts: sum(400), Outputs: sum(40)}
+	all := frommetrics.Step{Finished: 4, Prompts: lengthsWithSum(400), Outputs: lengthsWithSum(40)}
 	expect.Equal(t, "flags", meanFlags(all), "--input 100 --output 10")
 	for page, want := range map[string]string{
-		vllm(`{a="b"}`, 1):                   "--input 100 --output 10 --cached 50.0%",
+		vllmSeries(`{a="b"}`, 1):             "--input 100 --output 10 --cached 50.0%",
 		"vllm:request_prompt_tokens_count 1": "that scrapes it.",
 	} {
 		got := singlePageError(strings.NewReader(strings.ReplaceAll(page, ",", "")), Selection{}).Error()
@@ -88,12 +88,12 @@ func TestAPrefillServerEndsManyRealPromptsAtOnce(t *testing.T) {
 		step frommetrics.Step
 		want bool
 	}{
-		{step: frommetrics.Step{Finished: 20, Prompts: sum(640), Outputs: sum(29)}, want: true},
-		{step: frommetrics.Step{Finished: 19, Prompts: sum(640), Outputs: sum(19)}},
-		{step: frommetrics.Step{Finished: 20, Prompts: sum(639), Outputs: sum(29)}},
-		{step: frommetrics.Step{Finished: 20, Prompts: sum(640), Outputs: sum(30)}},
+		{step: frommetrics.Step{Finished: 20, Prompts: lengthsWithSum(640), Outputs: lengthsWithSum(29)}, want: true},
+		{step: frommetrics.Step{Finished: 19, Prompts: lengthsWithSum(640), Outputs: lengthsWithSum(19)}},
+		{step: frommetrics.Step{Finished: 20, Prompts: lengthsWithSum(639), Outputs: lengthsWithSum(29)}},
+		{step: frommetrics.Step{Finished: 20, Prompts: lengthsWithSum(640), Outputs: lengthsWithSum(30)}},
 	} {
-		c.step.Span = seconds(0, 121)
+		c.step.Span = spanInSeconds(0, 121)
 		o := observation{servers: []frommetrics.Server{{Steps: []frommetrics.Step{c.step}}}}
 		expect.Equal(t, c.step, onlyPrefills(o.servers[0]), c.want)
 		_, err := o.rebuild(0) // without a decode pool, nothing is counted twice
@@ -109,9 +109,9 @@ func engineLine(second, engine, running, waiting, finished int) string {
 
 func TestTheLinesOfAServersEnginesFormOneStep(t *testing.T) {
 	text := engineLine(20, 0, 1, 2, 1) + engineLine(25, 1, 2, 1, 2) + engineLine(30, 0, 2, 5, 0) + engineLine(35, 1, 1, 1, 1)
-	want := frommetrics.Server{Ranks: 2, Seen: []frommetrics.Span{seconds(10, 30)}, Steps: []frommetrics.Step{
-		{Span: seconds(10, 20), Finished: 3, Prompts: sum(1200), Outputs: sum(210), Hits: 200, Queried: 800, Running: 3, Waiting: 3},
-		{Span: seconds(20, 30), Finished: 1, Prompts: sum(400), Outputs: sum(70), Hits: 200, Queried: 800, Running: 3, Waiting: 6, Growth: 3},
+	want := frommetrics.Server{Ranks: 2, Seen: []frommetrics.Span{spanInSeconds(10, 30)}, Steps: []frommetrics.Step{
+		{Span: spanInSeconds(10, 20), Finished: 3, Prompts: lengthsWithSum(1200), Outputs: lengthsWithSum(210), Hits: 200, Queried: 800, Running: 3, Waiting: 3},
+		{Span: spanInSeconds(20, 30), Finished: 1, Prompts: lengthsWithSum(400), Outputs: lengthsWithSum(70), Hits: 200, Queried: 800, Running: 3, Waiting: 6, Growth: 3},
 	}}
 	var o observation
 	expect.NoError(t, o.readLog("", strings.NewReader(text+text)))
@@ -123,7 +123,7 @@ func TestTheLinesOfAServersEnginesFormOneStep(t *testing.T) {
 
 func TestALogNamesItsContextAndItsOtherServers(t *testing.T) {
 	server := func(context int) string {
-		return prefixed(fmt.Sprint(context, " | "), fmt.Sprintf("non-default args: {'max_model_len': %d}\n", context)+burst("0.16.0", true))
+		return prefixLines(fmt.Sprint(context, " | "), fmt.Sprintf("non-default args: {'max_model_len': %d}\n", context)+burstLog("0.16.0", true))
 	}
 	for text, note := range map[string]string{server(900): "", server(800) + server(900): "1 server with other settings"} {
 		var o observation
@@ -154,11 +154,11 @@ func TestOneUncountedRequestIsTolerated(t *testing.T) {
 func TestRequestsShareTheTokensOfAStretchOfSteps(t *testing.T) {
 	l := serverLog{steps: []frommetrics.Step{
 		// 42 prompts of 100 tokens, and the equal of 41 outputs of 10
-		{Finished: 10, Running: 2, Prompts: sum(200), Outputs: sum(10)},
-		{Finished: 30, Running: 4, Prompts: sum(4000), Outputs: sum(400)},
+		{Finished: 10, Running: 2, Prompts: lengthsWithSum(200), Outputs: lengthsWithSum(10)},
+		{Finished: 30, Running: 4, Prompts: lengthsWithSum(4000), Outputs: lengthsWithSum(400)},
 		// 44 prompts of 200 tokens, and the equal of 46 outputs of 20
-		{Finished: 32, Prompts: sum(8800), Outputs: sum(920)}, // too few beside the 4 that ran
-		{Finished: 8, Running: 1},                             // too few would be left
+		{Finished: 32, Prompts: lengthsWithSum(8800), Outputs: lengthsWithSum(920)}, // too few beside the 4 that ran
+		{Finished: 8, Running: 1}, // too few would be left
 		{Finished: 8},
 	}}
 	l.averageLengths()

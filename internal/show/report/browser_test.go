@@ -24,13 +24,13 @@ func manyRequests(t *testing.T, n int) string {
 		text = fmt.Appendf(text, `{"timestamp":%d,"input_length":%d,"output_length":%d}`+"\n", 30*i+i*i%29, 50+i*7919%3001, 2+i*104729%307)
 	}
 	path := filepath.Join(t.TempDir(), "many.jsonl")
-	check(t, os.WriteFile(path, text, 0o666))
+	mustSucceed(t, os.WriteFile(path, text, 0o666))
 	return path
 }
 
 func TestToolChromiumDrawsEveryPanel(t *testing.T) {
-	args := []string{"check.mjs", tool(t, "REPRISE_CHROMIUM")}
-	flat := func(name string, set ...string) string { return simulate(t, name, "mooncake.yaml", set...) }
+	args := []string{"check.mjs", toolPathOrSkip(t, "REPRISE_CHROMIUM")}
+	flat := func(name string, set ...string) string { return simulateExample(t, name, "mooncake.yaml", set...) }
 	pages := []struct {
 		name  string
 		dirs  []string
@@ -42,26 +42,26 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 		{"rejected", []string{flat("rejected", "limits.requests=50", "engine.num_gpu_blocks=2")}, "parts plot-ttft plot-tpot plot-e2e plot-ttft-time plot-tpot-time plot-completed"},
 		{"faults", []string{flat("faults", "sla={ttft_ms: 2000, itl_ms: 50, e2e_ms: 20000}", "cluster.num_instances=4", "cluster.faults=[{at_ms: 20000, instance: 1, kind: crash}]")}, ""},
 		{"warm", []string{flat("warm", "metrics.warm_up.seconds=20", "sla={ttft_ms: 2000}")}, ""},
-		{"tasks", []string{simulate(t, "tasks", "sessions.yaml")}, ""},
+		{"tasks", []string{simulateExample(t, "tasks", "sessions.yaml")}, ""},
 		{"agents", []string{simulateAgent(t, "slow"), simulateAgent(t, "fast", "arrival.tools=scaled:0.5")}, ""},
-		{"loads", []string{flat(markup, "arrival.speedup=20"), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
+		{"loads", []string{flat(nameWithMarkup, "arrival.speedup=20"), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
 	}
 	var files page.Files
 	var reports []*Report
 	for i, p := range pages {
 		reports = append(reports, reportOf(t, p.dirs...))
-		check(t, files.Add(filepath.Join(t.TempDir(), p.name+".html"), reports[i].WriteHTML))
+		mustSucceed(t, files.Add(filepath.Join(t.TempDir(), p.name+".html"), reports[i].WriteHTML))
 	}
 	written, err := files.Write()
-	check(t, err)
+	mustSucceed(t, err)
 	for _, path := range written {
 		info, err := os.Stat(path)
-		check(t, err)
+		mustSucceed(t, err)
 		if info.Size() > 5e6 {
 			t.Errorf("%s: %d bytes", info.Name(), info.Size())
 		}
 	}
-	seen := output(t, "web", "node", append(args, written...)...).Array()
+	seen := runJSONTool(t, "web", "node", append(args, written...)...).Array()
 	for i, p := range pages {
 		t.Run(p.name, func(t *testing.T) { checkPage(t, seen[i], reports[i], p.lacks) })
 	}

@@ -19,7 +19,7 @@ import (
 func screenOf(t *testing.T, all bool, rep *Report) string {
 	t.Helper()
 	var b strings.Builder
-	check(t, page.WriteText(&b, Comparisons{rep.comparisons, rep}.Tables(all), false))
+	mustSucceed(t, page.WriteText(&b, Comparisons{rep.comparisons, rep}.Tables(all), false))
 	return b.String()
 }
 
@@ -92,9 +92,9 @@ func TestAStoredFindingShowsAsItWasWritten(t *testing.T) {
 	cramped := onH100(t, "cramped", "engine.num_gpu_blocks=400")
 	summaryFile := filepath.Join(cramped, "summary.json")
 	summary, err := os.ReadFile(summaryFile)
-	check(t, err)
+	mustSucceed(t, err)
 	withCodes := strings.ReplaceAll(string(summary), "(lack of KV cache)", "(needs_blocks)")
-	check(t, os.WriteFile(summaryFile, []byte(withCodes), 0o600))
+	mustSucceed(t, os.WriteFile(summaryFile, []byte(withCodes), 0o600))
 
 	screen := screenOf(t, true, reportOf(t, onH100(t, "roomy"), cramped))
 	wantAll(t, strings.Join(strings.Fields(screen), " "), "requests were rejected (needs_blocks)")
@@ -108,7 +108,7 @@ func TestAllBarsOfTheTimeShareOneScale(t *testing.T) {
 			width := 0.0
 			for _, s := range b.Segments {
 				percent, err := strconv.ParseFloat(s.Percent, 64)
-				check(t, err)
+				mustSucceed(t, err)
 				width += percent
 			}
 			perMs = append(perMs, width/b.means.Total())
@@ -137,15 +137,15 @@ func TestOnlyNoticeablePartsAreNamed(t *testing.T) {
 	expect.Same(t, "parts", largestParts(b), "The mean E2E changes by −195 ms, mainly in decode (−300 ms) and queue (+100 ms).")
 }
 
-// compared returns what "reprise compare" makes of two folders, and its screen on one line.
-func compared(t *testing.T, base, changed string) (*compare.Result, string) {
+// compareRunDirs returns what "reprise compare" makes of two folders, and its screen on one line.
+func compareRunDirs(t *testing.T, base, changed string) (*compare.Result, string) {
 	t.Helper()
 	sides, err := runs.OpenGroups([][]string{{base}, {changed}}, compare.Columns)
-	check(t, err)
+	mustSucceed(t, err)
 	c, err := Compare(sides[0], sides[1], compare.Options{})
-	check(t, err)
+	mustSucceed(t, err)
 	var b strings.Builder
-	check(t, page.WriteText(&b, c.Tables(false), false))
+	mustSucceed(t, page.WriteText(&b, c.Tables(false), false))
 	return c.Results[0], strings.Join(strings.Fields(b.String()), " ")
 }
 
@@ -155,7 +155,7 @@ func TestTheTerminalAndThePageShareTheFirstLineAndThePercentile(t *testing.T) {
 		"{ttft_ms: 100000}":               {"On this trace, large does better than small, judged by p90 E2E", "p90_e2e"},
 	} {
 		small, large := onH100(t, "small", "sla="+sla), onH100(t, "large", "sla="+sla, "cluster.num_instances=4")
-		result, screen := compared(t, small, large)
+		result, screen := compareRunDirs(t, small, large)
 		rep := reportOf(t, small, large)
 		headline := rep.opening().Answer.Headline
 		if !strings.HasPrefix(headline, want[0]) || !strings.HasPrefix(screen, headline+". ") || rep.Tables()[0].Title != headline+"." {
@@ -187,13 +187,13 @@ func TestABatchJobIsJudgedByItsEndAndItsWholeCost(t *testing.T) {
 		return onH100(t, name, append(set, "arrival.process=burst", "cluster.num_instances=1")...)
 	}
 	// A smaller batch gives each request its tokens sooner, and ends the job later.
-	result, screen := compared(t, job("wide"), job("narrow", "engine.max_num_seqs=2"))
+	result, screen := compareRunDirs(t, job("wide"), job("narrow", "engine.max_num_seqs=2"))
 	wantAll(t, screen, "On this trace, narrow does worse than wide, judged by job time. ")
 	expect.Same(t, "primary figures", []bool{result.Figures[0].Primary, result.Figures[1].Primary}, []bool{true, false})
 
 	// An hour costs 1.5 times as much, and the job takes half as long.
 	const deadline = "sla={ttft_ms: null, itl_ms: null, e2e_ms: 3600000, attain: 1}"
-	_, screen = compared(t, job("slow", deadline), job("quick", deadline, "latency.speedup=2", "cluster.usd_per_gpu_hour=3"))
+	_, screen = compareRunDirs(t, job("slow", deadline), job("quick", deadline, "latency.speedup=2", "cluster.usd_per_gpu_hour=3"))
 	wantAll(t, screen, "slow and quick meet the SLO; quick costs least", "the cost of the run falls")
 }
 

@@ -16,9 +16,9 @@ import (
 // joins the third pass of the first request.
 func TestPartsOfASmallRun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "two.jsonl")
-	check(t, os.WriteFile(path, []byte(`{"timestamp":0,"input_length":8,"output_length":5}
+	mustSucceed(t, os.WriteFile(path, []byte(`{"timestamp":0,"input_length":8,"output_length":5}
 {"timestamp":10.5,"input_length":8,"output_length":2}`), 0o666))
-	r := reportOf(t, simulate(t, "run", "mooncake.yaml", "trace.path="+path, "cluster.num_instances=1", "engine.vllm.async_scheduling=false",
+	r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "trace.path="+path, "cluster.num_instances=1", "engine.vllm.async_scheduling=false",
 		"latency.model=fixed", "latency.prefill_ms=10", "latency.decode_ms=1")).runs[0]
 	for row, want := range []map[string]float64{{"own_prefill": 10, "others_prefill": 10, "decode": 4}, {"queue": 0.5, "own_prefill": 11, "decode": 1}} {
 		for k, ms := range compare.SplitLatency(r.Run, compare.DetailOf(r.Run), []int32{int32(row)}) {
@@ -46,7 +46,7 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 		"sglang pair": {"hand_off", []string{pair, "engine.backend=sglang"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := reportOf(t, simulate(t, "run", "mooncake.yaml", append([]string{trace, "output.timeline=true", "engine.block_size=64", "cluster.num_instances=2"}, c.set...)...)).runs[0]
+			r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", append([]string{trace, "output.timeline=true", "engine.block_size=64", "cluster.num_instances=2"}, c.set...)...)).runs[0]
 			sums, detail := map[string]float64{}, compare.DetailOf(r.Run)
 			for row, e2e := range r.Requests.Numbers("e2e_ms") {
 				parts := compare.SplitLatency(r.Run, detail, []int32{int32(row)})
@@ -68,7 +68,7 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 
 func TestATimelineHasTasksAndKeepsItsWindow(t *testing.T) {
 	of := func(window string) map[string]float64 {
-		return nestedSlices(t, simulate(t, "run", "mooncake.yaml", "trace.path=../../../examples/agents.jsonl", "output.timeline=true", "output.timeline_window="+window))
+		return nestedSlices(t, simulateExample(t, "run", "mooncake.yaml", "trace.path=../../../examples/agents.jsonl", "output.timeline=true", "output.timeline_window="+window))
 	}
 	all, part := of("null"), of("0..1ms")
 	if all["task"] == 0 || all["tool"] == 0 || all["llm"] != all["request"] || part["pass"] != 1 || part["request"] != 1 {
@@ -79,10 +79,10 @@ func TestATimelineHasTasksAndKeepsItsWindow(t *testing.T) {
 // nestedSlices counts the slices of a timeline by category, and checks that those of a track nest.
 func nestedSlices(t *testing.T, dir string) map[string]float64 {
 	file, err := os.Open(filepath.Join(dir, rundir.TimelineFile))
-	check(t, err)
+	mustSucceed(t, err)
 	defer file.Close()
 	text, err := gzip.NewReader(file)
-	check(t, err)
+	mustSucceed(t, err)
 	var trace struct {
 		TraceEvents []struct {
 			Pid, Tid int
@@ -90,7 +90,7 @@ func nestedSlices(t *testing.T, dir string) map[string]float64 {
 			Ts, Dur  float64
 		}
 	}
-	check(t, json.NewDecoder(text).Decode(&trace))
+	mustSucceed(t, json.NewDecoder(text).Decode(&trace))
 	counts, open := map[string]float64{}, map[[2]int][]float64{} // ends in ns, the innermost last
 	for _, e := range trace.TraceEvents {
 		if e.Ph != "X" {

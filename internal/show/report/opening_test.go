@@ -19,7 +19,7 @@ import (
 
 // onH100 simulates 40 requests on two instances of two GPUs, at $2 a GPU-hour.
 func onH100(t *testing.T, name string, set ...string) string {
-	return simulate(t, name, "mooncake.yaml", append([]string{"limits.requests=40", "latency={gpu: h100, model_name: llama-3.1-8b}",
+	return simulateExample(t, name, "mooncake.yaml", append([]string{"limits.requests=40", "latency={gpu: h100, model_name: llama-3.1-8b}",
 		"engine.tensor_parallel_size=2", "cluster.num_instances=2", "cluster.usd_per_gpu_hour=2"}, set...)...)
 }
 
@@ -40,7 +40,7 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 	for _, c := range []struct{ dirs, want []string }{
 		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 100 requests, and this run has 40. good", "$8.00 an hour", "SLO 100 s"}},
 		{[]string{missed}, []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
-		{[]string{simulate(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"}},
+		{[]string{simulateExample(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"}},
 		{[]string{large, met}, []string{"met against large", "With 2 instances instead of 4, ", "the price of an hour falls by 50 %", "$16.00 → $8.00 an hour", "differ in instances", "$16.00"}},
 		{[]string{met, onH100(t, "host", loose, "cluster.cache.l1_ratio=2")}, []string{"They differ in CPU offload.", "CPU offload of 2 × the KV cache"}},
 		{[]string{large, chosen}, []string{"large and chosen meet the SLO; chosen costs least"}},
@@ -57,9 +57,9 @@ func TestFleetsOfFixedSizeAreComparedByThePriceOfAnHour(t *testing.T) {
 	for price, want := range map[string]string{"2": " and the price of an hour falls by 20 %.", "2.5": ""} {
 		changed := onH100(t, "new", burst, "cluster.usd_per_gpu_hour="+price)
 		groups, err := runs.OpenGroups([][]string{{base}, {changed}}, Columns)
-		check(t, err)
+		mustSucceed(t, err)
 		rep, err := New(groups, Options{})
-		check(t, err)
+		mustSucceed(t, err)
 		reason := rep.opening().Answer.Reasons[0]
 		namesMoney := strings.Contains(reason, "cost") || strings.Contains(reason, "of an hour")
 		if !strings.HasSuffix(reason, want) || namesMoney != (want != "") {
@@ -98,7 +98,7 @@ func TestPlotsOverTimeMarkTargetsAndTheFaultsThatOccurred(t *testing.T) {
 	rep := reportOf(t, onH100(t, "run", "sla={ttft_ms: 2000}", "cluster.faults=[{at_ms: 2000, instance: 1, kind: crash}, {at_ms: 9000000, instance: 0, kind: hang}]"))
 	p := rep.timePlots()[0]
 	var svg bytes.Buffer
-	check(t, p.WriteSVG(&svg))
+	mustSucceed(t, p.WriteSVG(&svg))
 	wantAll(t, svg.String(), "SLO 2 s", ">crash<", "at 0:02")
 	if len(p.Events) != 1 {
 		t.Errorf("marks: %v", p.Events)
@@ -114,10 +114,10 @@ func TestTailsAreThoseOfTheRequestsThatArrivedTogether(t *testing.T) {
 
 func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
 	with := func(name string, set ...string) string {
-		return simulate(t, name, "mooncake.yaml", append(set, "limits.requests=5")...)
+		return simulateExample(t, name, "mooncake.yaml", append(set, "limits.requests=5")...)
 	}
 	split := func(gbps string) string {
-		return simulate(t, gbps, "split.yaml", "limits.requests=5", "cluster.transfer.gbps="+gbps)
+		return simulateExample(t, gbps, "split.yaml", "limits.requests=5", "cluster.transfer.gbps="+gbps)
 	}
 	labels := reportOf(t, with("a", "cluster.num_instances=1"), split("10"), split("20")).settingLabels(func(key string) bool { return strings.HasPrefix(key, "cluster.") })
 	got := []string{labels[0].String(), labels[1].String(), labels[2].String()}
@@ -130,9 +130,9 @@ func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
 func TestRepetitionsShareANameAndAColour(t *testing.T) {
 	root := t.TempDir()
 	for side, instances := range map[string]string{"old": "1", "larger": "2"} {
-		check(t, os.Mkdir(filepath.Join(root, side), 0o777))
+		mustSucceed(t, os.Mkdir(filepath.Join(root, side), 0o777))
 		for _, name := range []string{"repetition-1", "repetition-2"} {
-			check(t, os.Rename(simulate(t, name, "sessions.yaml", "cluster.num_instances="+instances), filepath.Join(root, side, name)))
+			mustSucceed(t, os.Rename(simulateExample(t, name, "sessions.yaml", "cluster.num_instances="+instances), filepath.Join(root, side, name)))
 		}
 	}
 	rep := reportOf(t, filepath.Join(root, "old"), filepath.Join(root, "larger"))
@@ -188,7 +188,7 @@ func TestManySystemsAreOneTable(t *testing.T) {
 }
 
 func TestThePageHasTheSummarysTaskTime(t *testing.T) {
-	rep := reportOf(t, simulate(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
+	rep := reportOf(t, simulateExample(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
 		"metrics.warm_up.seconds=0", "metrics.window_s=40"))
 	seconds := rep.runs[0].Figure("load.task_s")
 	if got := rep.runs[0].taskMs(); got != 1000*seconds || got == rep.runs[0].Figure("tasks.mean_makespan_ms") {
@@ -197,7 +197,7 @@ func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 }
 
 func TestAGrowingQueueIsNamedOnce(t *testing.T) {
-	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
+	rep := reportOf(t, simulateExample(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
 	o := rep.opening()
 	wantAll(t, fmt.Sprint(o.Findings.Of(metrics.Caution)), "exceeded the capacity")
 	wantAll(t, o.Answer.Headline, "The SLO is missed")
@@ -238,7 +238,7 @@ func TestAComparisonShowsTheLargestChangesFirst(t *testing.T) {
 
 func htmlOf(t *testing.T, dirs ...string) string {
 	var html strings.Builder
-	check(t, reportOf(t, dirs...).WriteHTML(&html))
+	mustSucceed(t, reportOf(t, dirs...).WriteHTML(&html))
 	return html.String()
 }
 
@@ -264,9 +264,9 @@ func TestARunShowsItsRangeAndItsMemoryAlsoFromAnOlderFolder(t *testing.T) {
 
 	path := filepath.Join(dir, "summary.json")
 	text, err := os.ReadFile(path)
-	check(t, err)
+	mustSucceed(t, err)
 	older := strings.NewReplacer(`"expected"`, `"a"`, `"memory"`, `"b"`, `"cache_holds"`, `"c"`).Replace(string(text))
-	check(t, os.WriteFile(path, []byte(older), 0o666))
+	mustSucceed(t, os.WriteFile(path, []byte(older), 0o666))
 	wantAll(t, reportOf(t, dir).opening().Answer.Range, "mean TPOT: expect ")
 	wantNone(t, htmlOf(t, dir), `id="memory"`)
 }

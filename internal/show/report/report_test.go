@@ -23,42 +23,42 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-func check(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// simulate runs an example with some keys set, and returns the folder.
-func simulate(t *testing.T, name, example string, set ...string) string {
+// simulateExample runs an example with some keys set, and returns the folder.
+func simulateExample(t *testing.T, name, example string, set ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), name)
 	c, err := config.Load(config.Sources{File: filepath.Join("../../../examples", example), Out: dir, Set: set})
-	check(t, err)
+	mustSucceed(t, err)
 	s, err := config.Prepare(t.Context(), c, config.Options{})
-	check(t, err)
+	mustSucceed(t, err)
 	_, err = s.Run(t.Context())
-	check(t, err)
+	mustSucceed(t, err)
 	return dir
 }
 
 func reportOf(t *testing.T, dirs ...string) *Report {
 	t.Helper()
 	groups, err := runs.OpenGroups(slices.Collect(slices.Chunk(dirs, 1)), Columns)
-	check(t, err)
+	mustSucceed(t, err)
 	rep, err := New(groups, Options{USDPerGPUHour: 2})
-	check(t, err)
+	mustSucceed(t, err)
 	return rep
 }
 
-// markup is a run name that every format must escape.
-const markup = "<img src=x>|*"
+// nameWithMarkup is a run name that every format must escape.
+const nameWithMarkup = "<img src=x>|*"
 
 func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
-	rep := reportOf(t, simulate(t, markup, "mooncake.yaml", "limits.requests=1"), simulate(t, "none", "mooncake.yaml", "limits.requests=0"))
+	rep := reportOf(t, simulateExample(t, nameWithMarkup, "mooncake.yaml", "limits.requests=1"), simulateExample(t, "none", "mooncake.yaml", "limits.requests=0"))
 	var html, md bytes.Buffer
-	check(t, cmp.Or(rep.WriteHTML(&html), page.WriteMarkdown(&md, rep.Tables())))
+	mustSucceed(t, cmp.Or(rep.WriteHTML(&html), page.WriteMarkdown(&md, rep.Tables())))
 	for _, text := range []string{strings.Replace(html.String(), pageScript(), "", 1), md.String()} {
 		if strings.Contains(text, "<img") || strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
 			t.Errorf("want escaped names and \"not measured\":\n%s", text)
@@ -66,7 +66,7 @@ func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 	}
 	for _, p := range rep.Plots() {
 		var svg bytes.Buffer
-		check(t, p.WriteSVG(&svg))
+		mustSucceed(t, p.WriteSVG(&svg))
 		if err := xml.Unmarshal(svg.Bytes(), new(any)); err != nil || strings.Contains(svg.String(), "NaN") || !strings.Contains(svg.String(), "<polyline") {
 			t.Errorf("%s: %v\n%s", p.Key, err, &svg)
 		}
@@ -75,7 +75,7 @@ func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 
 func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 	slow.Skip(t)
-	whole, dir := simulate(t, "whole", "sessions.yaml"), simulate(t, "damaged", "sessions.yaml", "cluster.num_instances=2")
+	whole, dir := simulateExample(t, "whole", "sessions.yaml"), simulateExample(t, "damaged", "sessions.yaml", "cluster.num_instances=2")
 	for file, names := range map[string][]string{
 		"per_request.csv": slices.Concat(Columns.Numbers, Columns.Texts, []string{"arrival_ms", "end_ms", "task_id"}),
 		"instances.csv":   runs.SampleColumns.Numbers,
@@ -83,15 +83,15 @@ func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 	} {
 		path := filepath.Join(dir, file)
 		text, err := os.ReadFile(path)
-		check(t, err)
+		mustSucceed(t, err)
 		for _, name := range names {
-			check(t, os.WriteFile(path, regexp.MustCompile(`\b`+name+`\b`).ReplaceAll(text, []byte("other")), 0o666))
+			mustSucceed(t, os.WriteFile(path, regexp.MustCompile(`\b`+name+`\b`).ReplaceAll(text, []byte("other")), 0o666))
 			rep := reportOf(t, dir, whole)
 			if _, err := json.Marshal(rep.comparisons); err != nil || rep.WriteHTML(io.Discard) != nil {
 				t.Errorf("%s without %s cannot be reported: %v", file, name, err)
 			}
 		}
-		check(t, os.WriteFile(path, text, 0o666))
+		mustSucceed(t, os.WriteFile(path, text, 0o666))
 	}
 }
 
@@ -105,7 +105,7 @@ func TestTheFrontierStepsThroughUnbeatenPoints(t *testing.T) {
 }
 
 func TestThePriceOnTheFrontierIsCostOverTokens(t *testing.T) {
-	rep := reportOf(t, simulate(t, "run", "mooncake.yaml", "limits.requests=5"))
+	rep := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "limits.requests=5"))
 	r := rep.runs[0]
 	if got, want := rep.pricePoint(r)[1], 2*r.Figure("gpu_hours")/r.Figure("total_output_tokens")*1e6; !(math.Abs(got-want) < 1e-9*want) {
 		t.Errorf("%v US$ per million tokens, want %v", got, want)
@@ -121,7 +121,7 @@ func TestPrintedPartsAddUp(t *testing.T) {
 
 func TestLegendsNameWhatTheUserChanged(t *testing.T) {
 	with := func(name string, set ...string) string {
-		return simulate(t, name, "mooncake.yaml", append(set, "limits.requests=5", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}")...)
+		return simulateExample(t, name, "mooncake.yaml", append(set, "limits.requests=5", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}")...)
 	}
 	rep := reportOf(t, with("tp1"), with("tp2", "engine.tensor_parallel_size=2"))
 	if names, _ := rep.systemNames(); !slices.Equal(names, []string{"TP1", "TP2"}) ||
@@ -131,13 +131,13 @@ func TestLegendsNameWhatTheUserChanged(t *testing.T) {
 }
 
 func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
-	dir := simulate(t, "run", "mooncake.yaml", "limits.requests=5")
-	rep := reportOf(t, dir, simulate(t, "other", "mooncake.yaml", "limits.requests=5"))
+	dir := simulateExample(t, "run", "mooncake.yaml", "limits.requests=5")
+	rep := reportOf(t, dir, simulateExample(t, "other", "mooncake.yaml", "limits.requests=5"))
 	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
 		rep.runs[i].Summary = gjson.Parse(strings.Replace(rep.runs[i].Summary.Raw, `"findings"`, `"findings":[`+list+`],"replaced"`, 1))
 	}
 	var text, md, html bytes.Buffer
-	check(t, cmp.Or(page.WriteText(&text, rep.Tables(), false), page.WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&html)))
+	mustSucceed(t, cmp.Or(page.WriteText(&text, rep.Tables(), false), page.WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&html)))
 	for format, own := range map[*bytes.Buffer]string{&text: "run: One <img>. [own]", &md: "run: One &lt;img>.", &html: "run: One &lt;img&gt;."} {
 		top, _, _ := strings.Cut(format.String(), "output throughput")
 		if format == &text { // a terminal shows its last lines

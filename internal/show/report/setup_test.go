@@ -44,11 +44,11 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 		set := drawFleet(r)
 		dir := filepath.Join(t.TempDir(), "run")
 		c, err := config.Load(config.Sources{Trace: []string{"../../../examples/gateway.csv"}, Out: dir, Set: append(set, "trace.sharing=none")})
-		check(t, err)
+		mustSucceed(t, err)
 		s, err := config.Prepare(t.Context(), c, config.Options{})
-		check(t, err)
+		mustSucceed(t, err)
 		_, err = s.Run(t.Context())
-		check(t, err)
+		mustSucceed(t, err)
 
 		ran := reportOf(t, dir).runs[0]
 		rows := map[string]string{}
@@ -93,7 +93,7 @@ func TestTheSetupGivesTheSizeOfTheFleetAtATime(t *testing.T) {
 			"restart of instance 1 at 500 ms; crash of instance 0 at 278 h; 1 missed, because the run had ended or the instance did not exist"},
 		{"{num_instances: 3, scaling: {policy: queue, interval_ms: 100, cooldown_ms: 0}}", "1 to 3 instances, %.1f on average, round_robin, scaled by the queue policy", ""},
 	} {
-		r := reportOf(t, simulate(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
+		r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
 		facts := r.setupFacts()
 		fleet := strings.Replace(c.fleet, "%.1f", fmt.Sprintf("%.1f", r.Figure("scaling.mean_instances")), 1)
 		if fleet != "" && facts[3][1] != fleet || facts[4][1] != c.faults {

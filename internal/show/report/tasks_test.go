@@ -21,18 +21,18 @@ func agentTrace(t *testing.T, numTasks, numCalls int) string {
 			text = fmt.Appendf(text, `{"id":"c%s","task":"t%d","kind":"llm",%s,"input":{"length":9},"output":{"length":2}}`+"\n",
 				id, task, start)
 			text = fmt.Appendf(text, `{"id":"r%s","task":"t%d","kind":"tool","name":%q,"duration_ms":%d,"after":[{"id":"c%[1]s"}]}`+"\n",
-				id, task, markup, 100*task)
+				id, task, nameWithMarkup, 100*task)
 			start = fmt.Sprintf(`"after":[{"id":"r%s"}]`, id)
 		}
 	}
 
 	path := filepath.Join(t.TempDir(), "agent.jsonl")
-	check(t, os.WriteFile(path, text, 0o666))
+	mustSucceed(t, os.WriteFile(path, text, 0o666))
 	return path
 }
 
 func simulateTrace(t *testing.T, name, path string, set ...string) string {
-	return simulate(t, name, "sessions.yaml", append(set, "trace.path="+path, "trace.block_size=null")...)
+	return simulateExample(t, name, "sessions.yaml", append(set, "trace.path="+path, "trace.block_size=null")...)
 }
 
 func simulateAgent(t *testing.T, name string, set ...string) string {
@@ -41,10 +41,10 @@ func simulateAgent(t *testing.T, name string, set ...string) string {
 
 func tasksHTML(t *testing.T, dirs ...string) string {
 	section, err := reportOf(t, dirs...).renderTasks()
-	check(t, err)
+	mustSucceed(t, err)
 
 	var html strings.Builder
-	check(t, section.Render(&html))
+	mustSucceed(t, section.Render(&html))
 	return html.String()
 }
 
@@ -65,7 +65,7 @@ func TestEachSideHasItsOwnToolTimes(t *testing.T) {
 func TestARunWithoutItsTraceShowsItsCalls(t *testing.T) {
 	path := agentTrace(t, 1, 2)
 	dir := simulateTrace(t, "run", path)
-	check(t, os.Remove(path))
+	mustSucceed(t, os.Remove(path))
 
 	html := tasksHTML(t, dir)
 
@@ -92,7 +92,7 @@ func TestAPageHasNoEmptyPlotAndNoCurveOfOnePoint(t *testing.T) {
 	for _, limit := range []string{"limits.requests=0", "limits.requests=1"} {
 		var html strings.Builder
 
-		check(t, reportOf(t, simulate(t, "run", "mooncake.yaml", limit)).WriteHTML(&html))
+		mustSucceed(t, reportOf(t, simulateExample(t, "run", "mooncake.yaml", limit)).WriteHTML(&html))
 
 		expect.Equal(t, limit, strings.Contains(html.String(), `id="plot-ttft`), false)
 		expect.Equal(t, limit, strings.Contains(html.String(), `id="tasks"`), false)

@@ -12,9 +12,9 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// tool returns the program that an environment variable names. check.sh installs the tools and sets
+// toolPathOrSkip returns the program that an environment variable names. check.sh installs the tools and sets
 // the variables.
-func tool(t *testing.T, variable string) string {
+func toolPathOrSkip(t *testing.T, variable string) string {
 	path := os.Getenv(variable)
 	if path == "" {
 		t.Skip(variable + " is not set: run make report")
@@ -22,24 +22,24 @@ func tool(t *testing.T, variable string) string {
 	return path
 }
 
-func output(t *testing.T, dir, program string, args ...string) gjson.Result {
+func runJSONTool(t *testing.T, dir, program string, args ...string) gjson.Result {
 	t.Helper()
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stderr = dir, t.Output()
 	text, err := cmd.Output()
-	check(t, err)
+	mustSucceed(t, err)
 	return gjson.ParseBytes(text)
 }
 
 func TestToolDuckDBRunsTheExampleOfTheManual(t *testing.T) {
-	python := tool(t, "REPRISE_PYTHON")
+	python := toolPathOrSkip(t, "REPRISE_PYTHON")
 	manual, err := os.ReadFile("../../../docs/results.md")
-	check(t, err)
+	mustSucceed(t, err)
 	_, example, _ := strings.Cut(string(manual), "```sql\n")
 	example, _, _ = strings.Cut(example, "```")
-	dir := simulate(t, "run", "hardware.yaml", "output.parquet=true")
+	dir := simulateExample(t, "run", "hardware.yaml", "output.parquet=true")
 	query := func(sql string) gjson.Result {
-		return output(t, filepath.Dir(dir), python, "-c", "import duckdb, json, sys; print(json.dumps(duckdb.sql(sys.argv[1]).fetchall()))", sql)
+		return runJSONTool(t, filepath.Dir(dir), python, "-c", "import duckdb, json, sys; print(json.dumps(duckdb.sql(sys.argv[1]).fetchall()))", sql)
 	}
 	rows := query(example).Array()
 	for i, want := range reportOf(t, dir).runs[0].Summary.Get("per_instance").Array() {
@@ -64,17 +64,17 @@ for text in sys.argv[1:]:
 `
 
 func TestToolLLMDAcceptsBenchmarkReports(t *testing.T) {
-	python, args := tool(t, "REPRISE_PYTHON"), []string{"-c", validateBenchmark}
+	python, args := toolPathOrSkip(t, "REPRISE_PYTHON"), []string{"-c", validateBenchmark}
 	for _, set := range []string{"limits.requests=0", "limits.requests=1", "output.per_request=false", "seed=1"} {
-		r := reportOf(t, simulate(t, "run", "closed-loop.yaml", set)).runs[0]
+		r := reportOf(t, simulateExample(t, "run", "closed-loop.yaml", set)).runs[0]
 		for _, r.Info.Kind = range []string{"", "live"} {
 			text, err := json.Marshal(Benchmark(r.Run))
-			check(t, err)
+			mustSucceed(t, err)
 			args = append(args, string(text))
 			if got := gjson.GetBytes(text, "results.request_performance.aggregate.latency.time_per_output_token.p50"); got.Num != r.Summary.Get("median_tpot_ms").Num {
 				t.Errorf("%s: the median TPOT is %s", set, got)
 			}
 		}
 	}
-	output(t, ".", python, args...)
+	runJSONTool(t, ".", python, args...)
 }

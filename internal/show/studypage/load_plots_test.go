@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// searched returns a search whose knee, at 4, ran twice. Its p95 TPOT is bound by 50 ms.
-func searched() (*study.Sweep, []study.Record) {
+// kneeSearch returns a search whose knee, at 4, ran twice. Its p95 TPOT is bound by 50 ms.
+func kneeSearch() (*study.Sweep, []study.Record) {
 	w := &study.Sweep{Axes: []string{"arrival.rate"}, Target: study.Target{SLA: &metrics.SLA{ITLMs: new(50.0)}, Attain: 0.95},
 		Knees: []study.Knee{{Meets: new(4.0), Fails: new(8.0), Searched: true}}}
 	var records []study.Record
@@ -30,14 +30,14 @@ func plotOf(s *Study, key string) page.Plot {
 }
 
 func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
-	w, records := searched()
+	w, records := kneeSearch()
 	s := newSweepStudy(w, records, nil)
 	p := plotOf(s, "load-tpot")
 	if got := fmt.Sprint(len(p.Series), p.Series[0].Line, p.Y.Max); got != "1 [[2 10] [4 40] [8 900]] 75" {
 		t.Error(got)
 	}
 	var html strings.Builder
-	check(t, s.WriteHTML(&html))
+	mustSucceed(t, s.WriteHTML(&html))
 	wantAll(t, html.String(), "met up to 4 arrivals/s", `<p class="price">$3.00 an hour`, "<h2>As the load grows")
 	if n := strings.Count(html.String(), ">knee</text>"); n != 1 {
 		t.Errorf("%d knees", n)
@@ -50,7 +50,7 @@ func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
 }
 
 func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
-	w, records := searched()
+	w, records := kneeSearch()
 	expected := rangesOf([]byte(`[{"digest": "10", "expected": {"mean_tpot_ms": {"predicted": 8, "low": 6, "high": 12}}},
 		{"digest": "40", "expected": {"mean_tpot_ms": {"predicted": 20, "low": 15, "high": 30}}}, {"digest": "900"}]`))
 	s := newSweepStudy(w, records, expected)

@@ -44,7 +44,7 @@ func splitOnTwoGPUTypes(t *testing.T) *study.Recommendation {
 		},
 		Search: study.Search{Shapes: 200, MaxGPUs: 128, Brief: true, Skipped: []string{tunable.Router, "pools"}},
 	}
-	check(t, json.Unmarshal([]byte(syntheticLoad), &r.Best.Load))
+	mustSucceed(t, json.Unmarshal([]byte(syntheticLoad), &r.Best.Load))
 	r.Comparisons = []study.Comparison{
 		{GPU: "a100", Pools: study.OnePool, Fleet: fleet(60, "")}, {GPU: "a100", Pools: study.SplitPools, MaxGPUs: 32},
 		{GPU: "h100", Pools: study.OnePool, Fleet: fleet(30, "")}, {GPU: "h100", Pools: study.SplitPools, Fleet: r.Best},
@@ -57,21 +57,21 @@ func splitOnTwoGPUTypes(t *testing.T) *study.Recommendation {
 const syntheticLoad = `{"scale": 1, "speedup": 1, "rate": 3, "single_calls": true, "reached": true,
 	"assumed": {"input": 8000, "output": 300, "input_range": [153, 64000], "output_range": [14, 2400]}}`
 
-// printed returns the screen of an answer in 80 columns, without its warnings.
-func printed(t *testing.T, s AnswerScreen, r *study.Recommendation) string {
+// printedScreen returns the screen of an answer in 80 columns, without its warnings.
+func printedScreen(t *testing.T, s AnswerScreen, r *study.Recommendation) string {
 	t.Setenv("COLUMNS", "80")
 	answer := *r
 	answer.Findings = r.Findings.Of(metrics.Note)
 
 	var screen strings.Builder
-	check(t, page.WriteText(&screen, s.Tables(&answer), false))
+	mustSucceed(t, page.WriteText(&screen, s.Tables(&answer), false))
 	return screen.String()
 }
 
 func TestAnAnswerThatFitsLosesNoRow(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Trace: "a log", Router: "a router"}
 
-	expect.Equal(t, "screen", printed(t, AnswerScreen{}, r), printed(t, AnswerScreen{Verbose: true}, r))
+	expect.Equal(t, "screen", printedScreen(t, AnswerScreen{}, r), printedScreen(t, AnswerScreen{Verbose: true}, r))
 }
 
 func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {
@@ -84,7 +84,7 @@ func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {
 	r.Comparisons = r.Comparisons[2:]
 	r.Comparisons[1].Fleet = &sized
 
-	screen := strings.Join(strings.Fields(printed(t, AnswerScreen{Verbose: true}, r)), " ")
+	screen := strings.Join(strings.Fields(printedScreen(t, AnswerScreen{Verbose: true}, r)), " ")
 	_, html := screenAndPage(t, r)
 
 	wantAll(t, screen, "even if they are 12.5 % slower than predicted.", "60 % more traffic at the predicted speed",
@@ -118,13 +118,13 @@ func TestOnlyAnUncorrectedFleetThatFailsOnSlowerServersIsToldOfTheMargin(t *test
 func TestPoolsOnTwoGPUTypesFitOneScreen(t *testing.T) {
 	r := splitOnTwoGPUTypes(t)
 
-	screen := printed(t, AnswerScreen{Dir: "best"}, r)
+	screen := printedScreen(t, AnswerScreen{Dir: "best"}, r)
 	if lines := strings.Count(screen, "\n"); lines > 20 {
 		t.Errorf("%d lines, want at most 20:\n%s", lines, screen)
 	}
 	wantAll(t, screen, "run as", "predicted", "cost", "headroom", "if slower", "may need", "may save", "-v adds")
 
-	verbose := printed(t, AnswerScreen{Dir: "best", Verbose: true}, r)
+	verbose := printedScreen(t, AnswerScreen{Dir: "best", Verbose: true}, r)
 	wantAll(t, verbose, "assumed, no bursts", "(--also fp8)", "Before you buy", "room for 216", "replaces", "a100")
 	wantNone(t, verbose, "-v adds")
 

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func check(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -39,7 +39,7 @@ func wantNone(t *testing.T, text string, parts ...string) {
 // fleetOf returns a fleet with some settings and two TP2 instances in each pool.
 func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
 	f := &study.Fleet{GPUs: float64(4 * len(pools)), Attainment: new(0.99), Digest: fmt.Sprint(settings, pools)}
-	check(t, f.Settings.UnmarshalJSON([]byte(settings)))
+	mustSucceed(t, f.Settings.UnmarshalJSON([]byte(settings)))
 	for _, name := range pools {
 		f.Deployments = append(f.Deployments, metrics.Deployment{
 			Name: name, Instances: 2, Model: "m", GPU: "h100", TensorParallel: 2, DataParallel: 1, PipelineParallel: 1, Layout: "TP2", Rules: "vllm", Router: "random",
@@ -53,8 +53,8 @@ func screenAndPage(t *testing.T, r *study.Recommendation) (string, string) {
 	var text, html strings.Builder
 	r.ApplyVerdict()
 	s := newRecommendationStudy(r, nil)
-	check(t, page.WriteText(&text, s.Tables(), false))
-	check(t, s.WriteHTML(&html))
+	mustSucceed(t, page.WriteText(&text, s.Tables(), false))
+	mustSucceed(t, s.WriteHTML(&html))
 	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
 }
 

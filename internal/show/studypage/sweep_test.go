@@ -58,7 +58,7 @@ func TestASweepOpensWithItsAnswer(t *testing.T) {
 }
 
 func TestASearchListsItsTrialsOnlyOnDemand(t *testing.T) {
-	s, records := searched()
+	s, records := kneeSearch()
 	for all, want := range map[bool]int{false: 0, true: len(records)} {
 		if got := len(sweepTables(s, records, all)[1].Rows); got != want {
 			t.Errorf("all %v: %d rows, want %d", all, got, want)
@@ -67,7 +67,7 @@ func TestASearchListsItsTrialsOnlyOnDemand(t *testing.T) {
 }
 
 func TestASearchWithoutAnSLOSpeaksOfSustainableLoads(t *testing.T) {
-	sweep, records := searched()
+	sweep, records := kneeSearch()
 	sweep.Target.SLA = nil
 	sweep.SlowerFactor = 1.25
 	sweep.Knees[0].Slower = &study.Knee{Meets: new(3.0)}

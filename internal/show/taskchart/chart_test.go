@@ -20,7 +20,7 @@ func callAt(id string, startMs, endMs float64) Call {
 	}
 }
 
-func draw(sides ...*Task) string { return HTML(sides, 100_000) }
+func renderChart(sides ...*Task) string { return HTML(sides, 100_000) }
 
 func TestOnlyLongPausesAreShortened(t *testing.T) {
 	task := OfCalls("t", []Call{callAt("a", 0, 2000), callAt("b", 6000, 8000), callAt("c", 608_000, 610_000)})
@@ -30,14 +30,14 @@ func TestOnlyLongPausesAreShortened(t *testing.T) {
 	// The pause is drawn as 6 % of the other 10 s.
 	expect.Equal(t, "pauses", axis.pauses, []pause{{fromMs: 8000, toMs: 608_000}})
 	expect.Near(t, "its end", axis.percentAt(608_000), 100*8.6/10.6)
-	expect.Says(t, "labels", draw(task), ">10.0 min</text>*>10:10</text>")
+	expect.Says(t, "labels", renderChart(task), ">10.0 min</text>*>10:10</text>")
 }
 
 func TestTheSidesOfAComparisonShareOneAxis(t *testing.T) {
 	fast := OfCalls("t", []Call{callAt("a", 500, 600)})
 	slow := OfCalls("t", []Call{callAt("a", 0, 400)})
 
-	expect.Says(t, "bars", draw(fast, slow), `x="0.00%" width="24.9*x="0.00%" width="99.9`)
+	expect.Says(t, "bars", renderChart(fast, slow), `x="0.00%" width="24.9*x="0.00%" width="99.9`)
 }
 
 func TestAToolEndsBeforeTheCallThatWaitedForIt(t *testing.T) {
@@ -69,7 +69,7 @@ func TestLinesJoinTheLanesOfSubAgents(t *testing.T) {
 	}}
 	calls := []Call{callAt("a", 0, 100), callAt("b", 100, 300), callAt("c", 300, 400)}
 
-	html := draw(Playback{Speedup: 1}.OfTrace(source, calls, 400))
+	html := renderChart(Playback{Speedup: 1}.OfTrace(source, calls, 400))
 
 	expect.Says(t, "start", html, `"link" x1="25.00%" y1="15" x2="25.00%" y2="45"`)
 	expect.Says(t, "wait", html, `"link inferred" x1="75.00%" y1="45" x2="75.00%" y2="15"`)
@@ -92,7 +92,7 @@ func TestAColumnDividesItsPrompt(t *testing.T) {
 	calls := []Call{callAt("a", 0, 100), callAt("b", 300, 400)}
 	calls[1].CachedTokens = 100
 
-	html := draw(Playback{Speedup: 1, Header: trace.Header{Extended: true}}.OfTrace(source, calls, 400))
+	html := renderChart(Playback{Speedup: 1, Header: trace.Header{Extended: true}}.OfTrace(source, calls, 400))
 
 	expect.Says(t, "counts", html, "100 cached\n200 unchanged, 300 new, 500 changed")
 	expect.Says(t, "column", html, `y="80.0" height="20.0"*y="30.0" height="50.0"*y="0.0" height="30.0"*y="89.0"`)

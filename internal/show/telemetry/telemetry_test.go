@@ -19,9 +19,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// play sends an observer a task at double speed: a tool, a call, a tool, and a call that fails, so
+// playTask sends an observer a task at double speed: a tool, a call, a tool, and a call that fails, so
 // that the last tool never starts.
-func play(o live.Observer) {
+func playTask(o live.Observer) {
 	task := &trace.Task{ID: "t", Nodes: []trace.Node{
 		{ID: "0", Kind: trace.Tool, Name: "ls", DurationMs: 20},
 		{ID: "1", Kind: trace.LLM, After: []trace.Edge{{From: 0}}},
@@ -40,20 +40,20 @@ func play(o live.Observer) {
 	o.End()
 }
 
-func export(t *testing.T, collector http.HandlerFunc) error {
+func exportTaskTo(t *testing.T, collector http.HandlerFunc) error {
 	server := httptest.NewServer(collector)
 	defer server.Close()
 	e, err := NewExporter(server.URL, "x-key=a%20b")
 	if err != nil {
 		t.Fatal(err)
 	}
-	play(&Spans{Exporter: e, Speedup: 2})
+	playTask(&Spans{Exporter: e, Speedup: 2})
 	return e.Close()
 }
 
 func TestSpansAreRetriedWhenTheCollectorIsBusy(t *testing.T) {
 	var got []string
-	err := export(t, func(w http.ResponseWriter, r *http.Request) {
+	err := exportTaskTo(t, func(w http.ResponseWriter, r *http.Request) {
 		if got == nil {
 			got = []string{r.URL.Path + " " + r.Header.Get("X-Key")}
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -75,7 +75,7 @@ func TestSpansAreRetriedWhenTheCollectorIsBusy(t *testing.T) {
 
 func TestLostSpansAreReported(t *testing.T) {
 	const want = "the spans of 1 task did not reach the collector: it answered with status 404"
-	if err := export(t, http.NotFound); fmt.Sprint(err) != want {
+	if err := exportTaskTo(t, http.NotFound); fmt.Sprint(err) != want {
 		t.Error(err)
 	}
 }
@@ -83,7 +83,7 @@ func TestLostSpansAreReported(t *testing.T) {
 func TestRejectedSpansAreReported(t *testing.T) {
 	for _, response := range []string{"\x0a\x0b\x08\x05\x12\x07too old", `{"partialSuccess":{"rejectedSpans":"5","errorMessage":"too old"}}`} {
 		posts := 0
-		err := export(t, func(w http.ResponseWriter, _ *http.Request) {
+		err := exportTaskTo(t, func(w http.ResponseWriter, _ *http.Request) {
 			posts++
 			io.WriteString(w, response)
 		})
@@ -92,7 +92,7 @@ func TestRejectedSpansAreReported(t *testing.T) {
 		}
 	}
 	warning := func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "\x0a\x06\x12\x04slow") }
-	if err := export(t, warning); err != nil {
+	if err := exportTaskTo(t, warning); err != nil {
 		t.Error(err)
 	}
 }
@@ -120,7 +120,7 @@ func TestTheExporterWaitsAsLongAsItIsAsked(t *testing.T) {
 					w.WriteHeader(http.StatusTooManyRequests)
 				}
 			})
-			play(&Spans{Exporter: e, Speedup: 2})
+			playTask(&Spans{Exporter: e, Speedup: 2})
 			err := e.Close()
 			if got := fmt.Sprint(posts, " ", err); got != want {
 				t.Errorf("Retry-After %s: %s, want %s", seconds, got, want)
@@ -136,7 +136,7 @@ func FuzzCollectorResponse(f *testing.F) {
 
 func TestMetricsCountCalls(t *testing.T) {
 	m, answer := NewMetrics(), httptest.NewRecorder()
-	play(m)
+	playTask(m)
 	m.ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
 	for _, line := range []string{`requests_offered_total 2`, `requests_open 0`, `requests_total{reason="stalled",status="failed",target="a"} 1`,
 		`output_tokens_total{target="a"} 6`, `ttft_seconds_sum{target="a"} 0.05`, `e2e_seconds_count{target="a"} 1`} {

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// swept returns the JSON of a sweep on some GPUs, each of which costs $2.50.
-func swept(gpus float64, meets bool) string {
+// sweepJSON returns the JSON of a sweep on some GPUs, each of which costs $2.50.
+func sweepJSON(gpus float64, meets bool) string {
 	return fmt.Sprintf(`{"points":[
 		{"load":2,"purpose":"search","status":"ok","ttft_ms":100,"tpot_ms":10,"findings":[{"code":"other","weight":"void"}]},
 		{"load":4,"purpose":"given","status":"ok","meets":true,"gpus":%g},
@@ -26,8 +26,8 @@ func swept(gpus float64, meets bool) string {
 }
 
 func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
-	s := open(t, replying("{}"))
-	got := s.post("/answer", "model", "qwen3-32b", "input", "11", "output", "12", "spread", "0", "cached", "13", "images", "2", "size", "640x480",
+	s := startServer(t, fakeRunner("{}"))
+	got := s.postForm("/answer", "model", "qwen3-32b", "input", "11", "output", "12", "spread", "0", "cached", "13", "images", "2", "size", "640x480",
 		"bursts", "6", "load", "14", "ttft", "15", "tpot", "", "attain", "99", "a.gpu", "l4", "a.tp", "2", "a.instances", "3", "a.price", "0.8",
 		"a.engine", "sglang", "a.weights", "fp8", "a.kv", "bf16", "a.dp", "4", "a.ep", "8", "a.pp", "5", "a.context", "16", "a.seqs", "17",
 		"a.budget", "18", "a.memory", "0.9", "a.router", "least_loaded", "a.version", "vllm-0.32", "a.kvsize", "2.5")
@@ -37,37 +37,37 @@ func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 		"--max-num-seqs=17 --set=engine.sglang.chunked_prefill_size=18 --set=engine.kv_cache_memory_bytes=2684354560 --router=least_loaded " +
 		"--input=11 --output=12 --set=trace.spread=0 --cached=13% --images=2 --image-size=640x480 --arrival=gamma --cv=6 --slo=ttft<=15ms --attain=99% " +
 		"--vary=rate=14,max --model-error=25%"
-	if ran := strings.Join(s.taken()[0].args, " "); ran != want+" --json --progress=json --quiet" {
+	if ran := strings.Join(s.takeCommands()[0].args, " "); ran != want+" --json --progress=json --quiet" {
 		t.Errorf("ran %s", ran)
 	}
 	typed := regexp.MustCompile(`(--[\w-]+)=`).ReplaceAllString(strings.Replace(want, "ttft<=15ms", "'ttft<=15ms'", 1), "$1 ")
-	wantIn(t, visible(got["commands"]), "reprise "+typed+" Copy")
+	wantIn(t, visibleText(got["commands"]), "reprise "+typed+" Copy")
 }
 
 func TestAFieldThatDoesNotApplyIsRefused(t *testing.T) {
-	s := open(t, replying(`{"format":"csv"}`))
-	_, log := s.drop("log.csv", "a")
+	s := startServer(t, fakeRunner(`{"format":"csv"}`))
+	_, log := s.dropFile("log.csv", "a")
 	for _, form := range [][]string{{"log", log, "input", "5"}, {"log", log, "load", "5"}, {"axis", "concurrency", "bursts", "2"}, {"scale", "2"}} {
-		wantIn(t, visible(s.post("/answer", form...)["headline"]), fmt.Sprintf("no field %q", form[len(form)-2]))
+		wantIn(t, visibleText(s.postForm("/answer", form...)["headline"]), fmt.Sprintf("no field %q", form[len(form)-2]))
 	}
 }
 
 func TestACardShowsTheFiguresOfTheJSON(t *testing.T) {
-	got := open(t, replying(swept(4, true))).post("/answer")
-	wantIn(t, visible(got["result-a"]), "Meets the SLO", "TTFT 321 ms", "TPOT 12.3 ms", "Capacity 1,234.5 requests/s", "3.75 if the servers are 25 % slower",
+	got := startServer(t, fakeRunner(sweepJSON(4, true))).postForm("/answer")
+	wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "TTFT 321 ms", "TPOT 12.3 ms", "Capacity 1,234.5 requests/s", "3.75 if the servers are 25 % slower",
 		"$10.00 an hour", "$3.21 per million", "weights 35.0")
-	wantIn(t, visible(got["headline"]), "Setup A (4 × H100-SXM) can serve 4 requests/s for $10.00 an hour")
-	wantIn(t, visible(got["result-a"]), "A caution.", "It may miss the SLO if the servers are 25 % slower")
-	wantIn(t, visible(got["charts"]), "SLO 2 s", "SLO 50 ms", "your load")
+	wantIn(t, visibleText(got["headline"]), "Setup A (4 × H100-SXM) can serve 4 requests/s for $10.00 an hour")
+	wantIn(t, visibleText(got["result-a"]), "A caution.", "It may miss the SLO if the servers are 25 % slower")
+	wantIn(t, visibleText(got["charts"]), "SLO 2 s", "SLO 50 ms", "your load")
 }
 
 func TestTheHeadlineNamesTheCheapestSetupThatMeetsTheSLO(t *testing.T) {
 	answers := map[string]string{
-		"--tp=1": swept(1, false), "--tp=2": swept(2, true), "--tp=4": swept(4, true),
-		"--tp=8": strings.Replace(swept(0.5, true), `"percentile"`, `"findings":[{"weight":"void"}],"percentile"`, 1),
+		"--tp=1": sweepJSON(1, false), "--tp=2": sweepJSON(2, true), "--tp=4": sweepJSON(4, true),
+		"--tp=8": strings.Replace(sweepJSON(0.5, true), `"percentile"`, `"findings":[{"weight":"void"}],"percentile"`, 1),
 	}
-	s := open(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
-		return replying(answers[args[3]])(ctx, args, stdin, stdout, stderr)
+	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+		return fakeRunner(answers[args[3]])(ctx, args, stdin, stdout, stderr)
 	})
 	for _, c := range []struct{ tp, want string }{
 		{"412", "Setup C (2 × H100-SXM) can serve"}, {"841", "Setup B (4 × H100-SXM) can serve"}, {"11", "No setup here meets"}, {"1", "Setup A (1 × H100-SXM) misses"}, {"8", "has no verdict"},
@@ -76,24 +76,24 @@ func TestTheHeadlineNamesTheCheapestSetupThatMeetsTheSLO(t *testing.T) {
 		for i, tp := range c.tp {
 			form = append(form, allSetupLetters[i]+".gpu", "h100-sxm", allSetupLetters[i]+".tp", string(tp))
 		}
-		wantIn(t, visible(s.post("/answer", form...)["headline"]), c.want)
+		wantIn(t, visibleText(s.postForm("/answer", form...)["headline"]), c.want)
 	}
 }
 
 func TestTheVerdictComesBeforeTheCommandEnds(t *testing.T) {
-	s := open(t, func(ctx context.Context, _ []string, _ io.Reader, _, stderr io.Writer) error {
+	s := startServer(t, func(ctx context.Context, _ []string, _ io.Reader, _, stderr io.Writer) error {
 		io.WriteString(stderr, "reprise: a remark\n"+`{"event":"trial","point":{"load":4,"purpose":"given",`)
 		io.WriteString(stderr, `"status":"ok","meets":true,"gpus":4},"deployments":[{}]}`+"\n")
 		return errors.New("killed")
 	})
-	_, lines := s.do(s.request("POST", "/answer", nil))
+	_, lines := s.sendRequest(s.newRequest("POST", "/answer", nil))
 	if early, late := strings.Index(lines, "searching"), strings.Index(lines, "a remark"); early < 0 || late < early {
 		t.Errorf("want a card that is searching, and then the remark: %s", lines)
 	}
 }
 
-// sets returns what the buttons in some HTML set.
-func sets(markup string) (all []url.Values) {
+// buttonSettings returns what the buttons in some HTML set.
+func buttonSettings(markup string) (all []url.Values) {
 	for _, m := range regexp.MustCompile(`data-set="([^"]*)"`).FindAllStringSubmatch(markup, -1) {
 		v, _ := url.ParseQuery(html.UnescapeString(m[1]))
 		all = append(all, v)
@@ -102,18 +102,18 @@ func sets(markup string) (all []url.Values) {
 }
 
 func TestARefusalMarksItsFieldAndAShortageOffersWhatStarts(t *testing.T) {
-	got := open(t, replying(`{"schema":"reprise.error","message":"Too many.","problems":[{"key":"engine.dp_size"},{"key":"arrival.rate"}]}`)).post("/answer")
+	got := startServer(t, fakeRunner(`{"schema":"reprise.error","message":"Too many.","problems":[{"key":"engine.dp_size"},{"key":"arrival.rate"}]}`)).postForm("/answer")
 	wantIn(t, got["result-a"], "Too many.", `data-faulty="a.dp"`, `data-faulty="load"`)
-	got = open(t, replying(`{"schema":"reprise.error","shortage":{"excess":60.6e9,"fits":[{"key":"latency.weights","value":"fp8"}],"starts":[
-		{"key":"engine.tensor_parallel_size","value":2,"gpus":2},{"key":"latency.weights","value":"int4"}]}}`)).post("/answer")
-	wantIn(t, visible(got["result-a"]), "Does not fit", "too much 60.6", "Use 2 GPUs")
-	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.tp:[2]] map[a.weights:[int4]]]")
-	got = open(t, replying(`{"schema":"reprise.error","shortage":{"starts":[{"key":"engine.tensor_parallel_size","value":8,"gpus":8}],
-		"layout":{"gpus":16,"settings":{"engine.tensor_parallel_size":8,"latency.pipeline_parallel_size":2}}}}`)).post("/answer")
-	wantIn(t, visible(got["result-a"]), "Use 16 GPUs")
-	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.pp:[2] a.tp:[8]]]")
-	got = open(t, replying(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"deployments":[{"context_that_fits":52096}]}`)).post("/answer")
-	wantIn(t, fmt.Sprint(sets(got["result-a"])), "[map[a.context:[52096]]]")
+	got = startServer(t, fakeRunner(`{"schema":"reprise.error","shortage":{"excess":60.6e9,"fits":[{"key":"latency.weights","value":"fp8"}],"starts":[
+		{"key":"engine.tensor_parallel_size","value":2,"gpus":2},{"key":"latency.weights","value":"int4"}]}}`)).postForm("/answer")
+	wantIn(t, visibleText(got["result-a"]), "Does not fit", "too much 60.6", "Use 2 GPUs")
+	wantIn(t, fmt.Sprint(buttonSettings(got["result-a"])), "[map[a.tp:[2]] map[a.weights:[int4]]]")
+	got = startServer(t, fakeRunner(`{"schema":"reprise.error","shortage":{"starts":[{"key":"engine.tensor_parallel_size","value":8,"gpus":8}],
+		"layout":{"gpus":16,"settings":{"engine.tensor_parallel_size":8,"latency.pipeline_parallel_size":2}}}}`)).postForm("/answer")
+	wantIn(t, visibleText(got["result-a"]), "Use 16 GPUs")
+	wantIn(t, fmt.Sprint(buttonSettings(got["result-a"])), "[map[a.pp:[2] a.tp:[8]]]")
+	got = startServer(t, fakeRunner(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"deployments":[{"context_that_fits":52096}]}`)).postForm("/answer")
+	wantIn(t, fmt.Sprint(buttonSettings(got["result-a"])), "[map[a.context:[52096]]]")
 }
 
 func TestTheProgramSaysWhatAFileIs(t *testing.T) {
@@ -125,20 +125,20 @@ func TestTheProgramSaysWhatAFileIs(t *testing.T) {
 		{"", refused, `{"name":"%s"}`, `"kind":"benchmark"`},
 		{"", refused, refused, "mine.csv: no log"},
 	} {
-		s := open(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
+		s := startServer(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 			_, err := fmt.Fprintf(stdout, map[string]string{"trace": c.validate, "explain": c.explain}[args[0]], args[len(args)-2])
 			return err
 		})
-		_, got := s.do(s.request("POST", "/upload?name=mine.csv", strings.NewReader(c.content)))
+		_, got := s.sendRequest(s.newRequest("POST", "/upload?name=mine.csv", strings.NewReader(c.content)))
 		wantIn(t, got, c.want)
 	}
 }
 
 func TestAResultOfAFailedCommandIsNoAnswer(t *testing.T) {
-	s := open(t, func(_ context.Context, _ []string, _ io.Reader, stdout, stderr io.Writer) error {
-		io.WriteString(stdout, swept(4, true))
+	s := startServer(t, func(_ context.Context, _ []string, _ io.Reader, stdout, stderr io.Writer) error {
+		io.WriteString(stdout, sweepJSON(4, true))
 		io.WriteString(stderr, "reprise: a trial failed\n")
 		return errors.New("exit status 1")
 	})
-	wantIn(t, visible(s.post("/answer")["result-a"]), "Cannot run a trial failed")
+	wantIn(t, visibleText(s.postForm("/answer")["result-a"]), "Cannot run a trial failed")
 }

@@ -11,10 +11,10 @@ import (
 )
 
 func TestRequestsAtOnceAreALoad(t *testing.T) {
-	closed := strings.Replace(swept(4, true), `"arrival.rate":2`, `"arrival.mode":"concurrency","arrival.concurrency":2`, 1)
-	s := open(t, replying(closed))
-	got := s.post("/answer", "axis", "concurrency")
-	wantIn(t, visible(got["headline"]), "can serve 4 concurrent requests")
+	closed := strings.Replace(sweepJSON(4, true), `"arrival.rate":2`, `"arrival.mode":"concurrency","arrival.concurrency":2`, 1)
+	s := startServer(t, fakeRunner(closed))
+	got := s.postForm("/answer", "axis", "concurrency")
+	wantIn(t, visibleText(got["headline"]), "can serve 4 concurrent requests")
 	if strings.Contains(got["result-a"], "problem") {
 		t.Error(got["result-a"])
 	}
@@ -22,23 +22,23 @@ func TestRequestsAtOnceAreALoad(t *testing.T) {
 
 func TestACardSaysWhatTheProgramUsed(t *testing.T) {
 	const used = `"rules":"vllm-0.35","max_model_len":4096,"max_num_seqs":7,"token_budget":512,"gpu_memory_utilization":0.92,"kv_cache_dtype":"fp8","memory"`
-	got := open(t, replying(strings.Replace(swept(8, true), `"memory"`, used, 1))).post("/answer")
+	got := startServer(t, fakeRunner(strings.Replace(sweepJSON(8, true), `"memory"`, used, 1))).postForm("/answer")
 	wantIn(t, got["result-a"], "for 8 GPUs", "version=vllm-0.35", "context=4096", "seqs=7", "budget=512", "memory=0.92", "kv=fp8")
 }
 
 func TestASetupThatWouldNotStartHasNoCautionsOnItsLoad(t *testing.T) {
-	got := open(t, replying(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[
+	got := startServer(t, fakeRunner(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[
 		{"code":"long_prompts","weight":"caution","text":"These misses."},{"code":"rejected","weight":"caution","text":"Rejected."},
-		{"code":"tight_memory","weight":"caution","text":"Little is left."}]}`)).post("/answer")
-	if notes := visible(got["result-a"]); notes != "✕ Would not start Little is left." {
+		{"code":"tight_memory","weight":"caution","text":"Little is left."}]}`)).postForm("/answer")
+	if notes := visibleText(got["result-a"]); notes != "✕ Would not start Little is left." {
 		t.Error(notes)
 	}
 }
 
 func TestTheSlowerFleetIsNamedIfItIsAnother(t *testing.T) {
 	for changes, want := range map[string]string{`{}`: "need 2 GPUs.", `{"tp":"2"}`: "need 2 GPUs, but with tp 2: 1 × TP2."} {
-		s := open(t, searching(`{"best":{"gpus":2},"sensitivity":{"slower":{"gpus":2,"system":"1 × TP2"},"slower_changes":`+changes+`}}`, nil))
-		wantIn(t, visible(s.post("/fleet")["fleet"]), want)
+		s := startServer(t, fakeSearchRunner(`{"best":{"gpus":2},"sensitivity":{"slower":{"gpus":2,"system":"1 × TP2"},"slower_changes":`+changes+`}}`, nil))
+		wantIn(t, visibleText(s.postForm("/fleet")["fleet"]), want)
 	}
 }
 
@@ -48,37 +48,37 @@ func TestABenchmarkShowsItsFiguresOrAsksForItsCommand(t *testing.T) {
 		`{"schema":"reprise.error","message":"No pace.","problems":[{"flag":"--rate"}]}`:                       "Paste the benchmark’s command too",
 		`{"schema":"reprise.error","message":"No GPU.","problems":[{"flag":"--gpu"}]}`:                         "No GPU.",
 	} {
-		s := open(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
+		s := startServer(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 			_, err := io.WriteString(stdout, map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explained, "sweep": "{}"}[args[0]])
 			return err
 		})
-		_, id := s.drop("pasted.txt", "a")
-		wantIn(t, visible(s.post("/answer", "benchmark", id)["explained"]), want)
+		_, id := s.dropFile("pasted.txt", "a")
+		wantIn(t, visibleText(s.postForm("/answer", "benchmark", id)["explained"]), want)
 	}
 }
 
 func TestALaunchLineOfSeveralLinesFlowsWithItsCommand(t *testing.T) {
-	got := open(t, replying("{}")).post("/answer", "a.line", "vllm serve m \\\n -tp 2")
+	got := startServer(t, fakeRunner("{}")).postForm("/answer", "a.line", "vllm serve m \\\n -tp 2")
 	wantIn(t, got["commands"], "</span> --server-command &#39;vllm serve m") // a span would be a block of its own
 }
 
 func TestAContextBeyondTheModelsOffersItsScaling(t *testing.T) {
 	for code, offers := range map[string]bool{"beyond_context": true, "tight_memory": false} {
-		s := open(t, replying(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[{"code":"`+code+`"}]}`))
-		if card := s.post("/answer", "a.context", "131072")["result-a"]; strings.Contains(card, "a.rope=131072") != offers {
+		s := startServer(t, fakeRunner(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[{"code":"`+code+`"}]}`))
+		if card := s.postForm("/answer", "a.context", "131072")["result-a"]; strings.Contains(card, "a.rope=131072") != offers {
 			t.Errorf("%s: %s", code, card)
 		}
 	}
 }
 
 func TestCautionsStayInViewAndNotesAreThoseOfTheUsersLoad(t *testing.T) {
-	got := open(t, replying(`{"deployments":[{}],"not_read":["x"],"points":[
+	got := startServer(t, fakeRunner(`{"deployments":[{}],"not_read":["x"],"points":[
 		{"load":4,"purpose":"given","status":"ok","gpus":1,"findings":[{"code":"a","weight":"note","text":"Mine."},{"code":"e","text":"E."}]},
 		{"load":9,"findings":[{"code":"a","text":"A."},{"code":"b","text":"B."},{"code":"c","text":"C."},{"code":"e","text":"E."}]}],"findings":[
 		{"code":"a","weight":"note","text":"With rate 9: A."},{"code":"b","weight":"note","text":"With rate 9: B."},
 		{"code":"e","text":"With rate 4, and in 1 other trial: E."},{"code":"c","text":"With rate 9: C."},
-		{"code":"d","weight":"note","text":"Of the sweep. State link_gbps.","advice":{"text":"State link_gbps."}}]}`)).post("/answer")
-	_, rest, _ := strings.Cut(visible(got["result-a"]), "were not read: x. ")
+		{"code":"d","weight":"note","text":"Of the sweep. State link_gbps.","advice":{"text":"State link_gbps."}}]}`)).postForm("/answer")
+	_, rest, _ := strings.Cut(visibleText(got["result-a"]), "were not read: x. ")
 	expect.Same(t, "findings", rest, "E. At 9 requests/s: C. Assumptions Mine. Of the sweep.")
 }
 
@@ -86,27 +86,27 @@ func TestACardHasOneCapacityAndItsLowestScenario(t *testing.T) {
 	const scenarios = `"depends_on":[{"condition":"if bursty","harder":true,"moves":true,"load":1.25},{"condition":"if equal","moves":true,"load":2000},
 		{"condition":"if long","harder":true,"moves":true,"load":777},{"condition":"if idle","load":9999}],"knees"`
 	for meets, reversal := range map[bool]string{true: "It may miss the SLO if bursty, or if the servers are 25 % slower.", false: "It may meet the SLO if equal."} {
-		got := open(t, replying(strings.Replace(swept(4, meets), `"knees"`, scenarios, 1))).post("/answer")
+		got := startServer(t, fakeRunner(strings.Replace(sweepJSON(4, meets), `"knees"`, scenarios, 1))).postForm("/answer")
 		shown, folded, _ := strings.Cut(got["result-a"], "<details")
-		wantIn(t, visible(shown), "Capacity 1,234.5 requests/s 1.25 if bursty", reversal)
+		wantIn(t, visibleText(shown), "Capacity 1,234.5 requests/s 1.25 if bursty", reversal)
 		for _, capacity := range []string{"777", "3.75"} {
-			wantIn(t, visible(folded), "The capacity is "+capacity+" requests/s if")
-			expect.Same(t, capacity+" is in view", strings.Contains(visible(shown), capacity), false)
+			wantIn(t, visibleText(folded), "The capacity is "+capacity+" requests/s if")
+			expect.Same(t, capacity+" is in view", strings.Contains(visibleText(shown), capacity), false)
 		}
 	}
 }
 
 func TestALoweredContextReachesTheCardItsCommandAndTheSearch(t *testing.T) {
-	s := open(t, searching("{}", map[string]string{
+	s := startServer(t, fakeSearchRunner("{}", map[string]string{
 		"--tp=2":               `{"points":[{"load":4,"purpose":"given","reason":"would not start"}],"repairs":[{"key":"engine.max_model_len","value":9216}]}`,
-		"--max-model-len=9216": swept(2, true),
+		"--max-model-len=9216": sweepJSON(2, true),
 	}))
 	form := []string{"a.tp", "2", "b.gpu", "h100-sxm", "margin", "0"}
-	got := s.post("/answer", form...)
-	wantIn(t, visible(got["result-a"]), "Meets the SLO", "“Max context” was lowered to 9,216")
-	wantIn(t, visible(got["headline"]), "Setup A (2 ×")
+	got := s.postForm("/answer", form...)
+	wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "“Max context” was lowered to 9,216")
+	wantIn(t, visibleText(got["headline"]), "Setup A (2 ×")
 	expect.Same(t, "commands with that context", strings.Count(got["commands"], "--max-model-len 9216"), 1)
-	wantIn(t, s.post("/fleet", form...)["fleet"], "That is setup A")
+	wantIn(t, s.postForm("/fleet", form...)["fleet"], "That is setup A")
 }
 
 func TestAdviceIsAButtonOrIsLeftOut(t *testing.T) {
@@ -115,24 +115,24 @@ func TestAdviceIsAButtonOrIsLeftOut(t *testing.T) {
 		`"key":"engine.max_num_seqs"`:             "Too slow. Go to “Max batch”",
 		`"key":"latency.host_us"`:                 "Too slow.",
 	} {
-		s := open(t, replying(`{"findings":[{"text":"Too slow: give --flag.","advice":{"text":"give --flag",`+typed+`}}]}`))
-		if got := visible(s.post("/answer")["result-a"]); got != "? No verdict "+want {
+		s := startServer(t, fakeRunner(`{"findings":[{"text":"Too slow: give --flag.","advice":{"text":"give --flag",`+typed+`}}]}`))
+		if got := visibleText(s.postForm("/answer")["result-a"]); got != "? No verdict "+want {
 			t.Errorf("%s: %s", typed, got)
 		}
 	}
 }
 
 func TestACautionOfOtherLoadsIsThatOfTheOneNearestToTheCapacity(t *testing.T) {
-	got := open(t, replying(`{"deployments":[{}],"knees":[{"meets":8}],"findings":[{"code":"c"}],"points":[{"load":4,"purpose":"given","status":"ok","gpus":1},
-		{"load":1,"findings":[{"code":"c","text":"Low."}]},{"load":9,"findings":[{"code":"c","text":"Near."}]},{"load":16,"findings":[{"code":"c","text":"High."}]}]}`)).post("/answer")
-	wantIn(t, visible(got["result-a"]), "At 9 requests/s: Near.")
+	got := startServer(t, fakeRunner(`{"deployments":[{}],"knees":[{"meets":8}],"findings":[{"code":"c"}],"points":[{"load":4,"purpose":"given","status":"ok","gpus":1},
+		{"load":1,"findings":[{"code":"c","text":"Low."}]},{"load":9,"findings":[{"code":"c","text":"Near."}]},{"load":16,"findings":[{"code":"c","text":"High."}]}]}`)).postForm("/answer")
+	wantIn(t, visibleText(got["result-a"]), "At 9 requests/s: Near.")
 }
 
 func TestASetupThatMissesTheSLOGetsNoPriceAndNoPraiseForThatLoad(t *testing.T) {
 	for _, meets := range []bool{true, false} {
 		text := strings.NewReplacer(`"code":"other","weight":"void"`, `"code":"long_prompts","text":"It sacrifices."`,
-			`"text":"A caution."`, `"code":"long_prompts"`, `"fails":1300`, `"fails":1300,"at":{"usd_per_million_output_tokens":7.77}`).Replace(swept(4, meets))
-		card := visible(open(t, replying(text)).post("/answer")["result-a"])
+			`"text":"A caution."`, `"code":"long_prompts"`, `"fails":1300`, `"fails":1300,"at":{"usd_per_million_output_tokens":7.77}`).Replace(sweepJSON(4, meets))
+		card := visibleText(startServer(t, fakeRunner(text)).postForm("/answer")["result-a"])
 		wantIn(t, card, "At the SLO’s limit: $7.77 per million")
 		expect.Same(t, card, strings.Contains(card, "$3.21"), meets)
 		expect.Same(t, card, strings.Contains(card, "It sacrifices."), meets)
@@ -149,14 +149,14 @@ func tooSmall(longestRequest string) string {
 
 func TestNoButtonOffersAContextBelowTheLongestRequest(t *testing.T) {
 	for longest, offers := range map[string]bool{"6144": true, "6145": false} {
-		s := open(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
+		s := startServer(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 			answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": `{"would_fit":[{"settings":["engine.max_model_len=6144"]}]}`}
 			_, err := io.WriteString(stdout, cmp.Or(answers[args[0]], tooSmall(longest)))
 			return err
 		})
-		_, id := s.drop("pasted.txt", "a")
-		got := s.post("/answer", "a.tp", "1", "benchmark", id)
-		wantIn(t, visible(got["result-a"]), "Use 2 GPUs")
+		_, id := s.dropFile("pasted.txt", "a")
+		got := s.postForm("/answer", "a.tp", "1", "benchmark", id)
+		wantIn(t, visibleText(got["result-a"]), "Use 2 GPUs")
 		for _, part := range []string{"result-a", "explained"} {
 			expect.Same(t, part+" with "+longest, strings.Contains(got[part], "a.context=6144"), offers)
 		}
@@ -166,12 +166,12 @@ func TestNoButtonOffersAContextBelowTheLongestRequest(t *testing.T) {
 func TestOnlyAnOpenLayoutBecomesTheSmallestThatHoldsTheRequests(t *testing.T) {
 	const noFit = `{"schema":"reprise.error","shortage":{"layout":{"gpus":2,"layout":"TP2","settings":{"engine.tensor_parallel_size":2}}}}`
 	for _, first := range []string{tooSmall("9000"), noFit} {
-		s := open(t, searching("{}", map[string]string{"sweep": first, "--tp=2": swept(2, true)}))
-		got := s.post("/answer", "a.tp", "")
-		wantIn(t, visible(got["result-a"]), "Meets the SLO", "TP2 is the smallest layout")
-		wantIn(t, visible(got["commands"]), "--tp 2")
+		s := startServer(t, fakeSearchRunner("{}", map[string]string{"sweep": first, "--tp=2": sweepJSON(2, true)}))
+		got := s.postForm("/answer", "a.tp", "")
+		wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "TP2 is the smallest layout")
+		wantIn(t, visibleText(got["commands"]), "--tp 2")
 		for _, stated := range [][]string{{"a.tp", "1"}, {"a.line", "vllm serve m"}, {"a.kvsize", "3"}} {
-			shown := visible(s.post("/answer", append([]string{"a.tp", ""}, stated...)...)["commands"])
+			shown := visibleText(s.postForm("/answer", append([]string{"a.tp", ""}, stated...)...)["commands"])
 			expect.Same(t, shown, strings.Contains(shown, "--tp 2"), false)
 		}
 	}

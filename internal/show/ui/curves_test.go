@@ -24,11 +24,11 @@ const noisy = `{"deployments":[{}],"knees":[{"meets":3,"fails":4,"slower":{"meet
 
 func noisySetup(t *testing.T) *setupResult {
 	var s study.Sweep
-	check(t, json.Unmarshal([]byte(noisy), &s))
+	mustSucceed(t, json.Unmarshal([]byte(noisy), &s))
 	return &setupResult{letter: "a", points: s.Points, knee: &s.Knees[0]}
 }
 
-func rounded(line [][2]float64) [][2]float64 {
+func roundCurve(line [][2]float64) [][2]float64 {
 	for i := range line {
 		line[i][1] = math.Round(1e4*line[i][1]) / 1e4
 	}
@@ -37,9 +37,9 @@ func rounded(line [][2]float64) [][2]float64 {
 
 func TestACurveGoesOnToTheUsersLoadWithoutAZigzag(t *testing.T) {
 	u := noisySetup(t)
-	expect.Equal(t, "TTFT", rounded(u.curve(ttftMetric, false, 8).Line), [][2]float64{{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900}})
+	expect.Equal(t, "TTFT", roundCurve(u.curve(ttftMetric, false, 8).Line), [][2]float64{{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900}})
 	s := u.curve(attainmentMetric, false, 8)
-	expect.Equal(t, "attainment", rounded(s.Line), [][2]float64{{1, 1}, {2, 0.99}, {3, 0.96}, {4, 0.94}, {5, 0.94}, {8, 0.7}})
+	expect.Equal(t, "attainment", roundCurve(s.Line), [][2]float64{{1, 1}, {2, 0.99}, {3, 0.96}, {4, 0.94}, {5, 0.94}, {8, 0.7}})
 	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{3, 0.96}, Name: "capacity", Letter: "A"}, {Run: 1, At: [2]float64{8, 0.7}}})
 }
 
@@ -55,9 +55,9 @@ func TestOnlyLoadsWithinTheCapacityHaveACost(t *testing.T) {
 
 func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
 	for failure, isOverloaded := range map[string]bool{`"attainment":0.94`: false, `"attainment":1,"overloaded":true`: true} {
-		got := open(t, replying(strings.Replace(noisy, `"attainment":0.94`, failure, 1))).post("/answer", "load", "8")["charts"]
+		got := startServer(t, fakeRunner(strings.Replace(noisy, `"attainment":0.94`, failure, 1))).postForm("/answer", "load", "8")["charts"]
 		first := strings.Split(got, "<figure")[1]
-		wantIn(t, visible(first), "Requests within the SLO", "SLO 95 %", "capacity: ", "0.7")
+		wantIn(t, visibleText(first), "Requests within the SLO", "SLO 95 %", "capacity: ", "0.7")
 		expect.Same(t, failure, strings.Contains(first, "is overloaded"), isOverloaded)
 	}
 }
@@ -65,14 +65,14 @@ func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
 func TestChartsShowTheRunsOfASetupThatMissesByFar(t *testing.T) {
 	const hopeless = `{"deployments":[{}],"knees":[{"fails":1}],"points":[{"load":1,"meets":false,"attainment":0.2,"tpot_ms":25},
 		{"load":4,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.1,"tpot_ms":50}]}`
-	figures := strings.Split(open(t, replying(hopeless)).post("/answer", "tpot", "5")["charts"], "<figure")
-	wantIn(t, visible(figures[1]), " 0 % ")
-	wantIn(t, visible(figures[4]), " 40 ms ")
+	figures := strings.Split(startServer(t, fakeRunner(hopeless)).postForm("/answer", "tpot", "5")["charts"], "<figure")
+	wantIn(t, visibleText(figures[1]), " 0 % ")
+	wantIn(t, visibleText(figures[4]), " 40 ms ")
 }
 
 func TestChartsSpeakOfBothTimesOnlyIfBothAreBound(t *testing.T) {
 	for bound, want := range map[string]bool{"2000": true, "": false} {
-		got := open(t, replying(noisy)).post("/answer", "load", "8", "ttft", bound)["charts"]
+		got := startServer(t, fakeRunner(noisy)).postForm("/answer", "load", "8", "ttft", bound)["charts"]
 		expect.Same(t, "TTFT "+bound, strings.Contains(got, "both times"), want)
 	}
 }

@@ -20,24 +20,24 @@ func pairsOf(v url.Values) (pairs []string) {
 	return pairs
 }
 
-// dropped returns a form after a drop of some texts.
-func (s *site) dropped(query string, texts ...string) []string {
+// formAfterDrop returns a form after a drop of some texts.
+func (s *testServer) formAfterDrop(query string, texts ...string) []string {
 	var ids []string
 	for i, text := range texts {
-		_, id := s.drop(fmt.Sprint("file", i), text)
+		_, id := s.dropFile(fmt.Sprint("file", i), text)
 		ids = append(ids, id)
 	}
 	form, err := url.ParseQuery(query)
-	check(s.t, err)
-	set, err := url.ParseQuery(s.post("/take?"+url.Values{"id": ids, "typed": slices.Collect(maps.Keys(form))}.Encode(), pairsOf(form)...)["set"])
-	check(s.t, err)
+	mustSucceed(s.t, err)
+	set, err := url.ParseQuery(s.postForm("/take?"+url.Values{"id": ids, "typed": slices.Collect(maps.Keys(form))}.Encode(), pairsOf(form)...)["set"])
+	mustSucceed(s.t, err)
 	maps.Copy(form, set)
 	return pairsOf(form)
 }
 
 const (
-	compose    = "\ufeffservices:\r\n  chat: {}\r\n"
-	correction = `{"schema":"reprise.latency","settings":{"gpu":"l4","model_name":"qwen3-32b"}}`
+	composeYAML    = "\ufeffservices:\r\n  chat: {}\r\n"
+	correctionJSON = `{"schema":"reprise.latency","settings":{"gpu":"l4","model_name":"qwen3-32b"}}`
 )
 
 func TestEveryFileOfADropCountsAndTheExampleOverridesNone(t *testing.T) {
@@ -49,27 +49,27 @@ func TestEveryFileOfADropCountsAndTheExampleOverridesNone(t *testing.T) {
 		{"", []string{"a", "b"}, "--trace file0 --trace file1"},
 		{"log=lost,gone", []string{"a"}, "An input is missing"},
 		{"log=lost&axis=users", []string{"a"}, "--vary users=4,max"},
-		{"", []string{compose, `{"apiVersion":"v1"}`}, "sweep --deployment file0 --deployment file1 --input"},
-		{"a.gpu=h100-sxm", []string{compose}, "sweep --deployment file0 --gpu h100-sxm --input"},
-		{"a.line=vllm serve m", []string{compose}, "B reprise sweep --deployment file0"},
-		{"a.files=lost&a.tp=2", []string{compose}, "--deployment file0 --tp 2"},
-		{"", []string{`{"model_type":"llama"}`, compose}, "--deployment file1 --model file0"},
+		{"", []string{composeYAML, `{"apiVersion":"v1"}`}, "sweep --deployment file0 --deployment file1 --input"},
+		{"a.gpu=h100-sxm", []string{composeYAML}, "sweep --deployment file0 --gpu h100-sxm --input"},
+		{"a.line=vllm serve m", []string{composeYAML}, "B reprise sweep --deployment file0"},
+		{"a.files=lost&a.tp=2", []string{composeYAML}, "--deployment file0 --tp 2"},
+		{"", []string{`{"model_type":"llama"}`, composeYAML}, "--deployment file1 --model file0"},
 		{"", []string{"{\n\"num_hidden_layers\": 2, \"limit\": Infinity}"}, "--model file0 --gpu h100-sxm --instances"},
-		{"", []string{correction}, "sweep --fitted file0"},
-		{"a.tp=4", []string{correction}, "sweep --tp 4 --fitted file0"},
-		{"", []string{correction, correction}, "file0 and file1 cannot be used together"},
+		{"", []string{correctionJSON}, "sweep --fitted file0"},
+		{"a.tp=4", []string{correctionJSON}, "sweep --tp 4 --fitted file0"},
+		{"", []string{correctionJSON, correctionJSON}, "file0 and file1 cannot be used together"},
 		{"", []string{"latency: {gpu: l4, model_name: qwen3-32b}\nseed: 3\noutput: {dir: x}\nsla: {ttft_ms: 9}\narrival: {rate: 7}"},
 			"sweep --model qwen3-32b --seed 3 --gpu l4 --input 1000 --output 200 --slo 'ttft<=9ms' --attain 95% --vary rate=7,max"},
 		{"", []string{"trace: {path: other.csv}"}, "An input is missing"},
 	} {
-		s := open(t, replying("{}"))
-		got := s.post("/answer", s.dropped(c.form, c.files...)...)
-		wantIn(t, visible(got["headline"]+got["commands"]), c.want)
+		s := startServer(t, fakeRunner("{}"))
+		got := s.postForm("/answer", s.formAfterDrop(c.form, c.files...)...)
+		wantIn(t, visibleText(got["headline"]+got["commands"]), c.want)
 	}
 }
 
 func TestACommandWithUploadsReadsOnlyThoseAndWhatWasTyped(t *testing.T) {
-	s := open(t, replying("{}"))
+	s := startServer(t, fakeRunner("{}"))
 	const line = "vllm serve /models/mine"
 	s.uploads.put("script", upload{kind: scriptFile, script: line}, 1)
 	for _, c := range []struct {
@@ -77,15 +77,15 @@ func TestACommandWithUploadsReadsOnlyThoseAndWhatWasTyped(t *testing.T) {
 		confined, readsModel bool
 	}{
 		{form: []string{"a.line", line}},
-		{form: s.dropped("a.line="+line, "a log"), confined: true, readsModel: true},
+		{form: s.formAfterDrop("a.line="+line, "a log"), confined: true, readsModel: true},
 		{form: []string{"a.files", "script", "a.gpu", "l4"}, confined: true},
-		{form: s.dropped("", compose), confined: true},
-		{form: s.dropped("", correction), confined: true},
-		{form: s.dropped("", "latency: {gpu: l4, model_name: qwen3-32b, kernels: /models/mine}"), confined: true},
+		{form: s.formAfterDrop("", composeYAML), confined: true},
+		{form: s.formAfterDrop("", correctionJSON), confined: true},
+		{form: s.formAfterDrop("", "latency: {gpu: l4, model_name: qwen3-32b, kernels: /models/mine}"), confined: true},
 	} {
-		s.taken()
-		s.post("/answer", c.form...)
-		if paths := s.taken()[0].readable; (paths != nil) != c.confined || slices.Contains(paths, "/models/mine") != c.readsModel {
+		s.takeCommands()
+		s.postForm("/answer", c.form...)
+		if paths := s.takeCommands()[0].readable; (paths != nil) != c.confined || slices.Contains(paths, "/models/mine") != c.readsModel {
 			t.Errorf("%q may read %q", c.form, paths)
 		}
 	}
@@ -105,25 +105,25 @@ func FuzzSettings(f *testing.F) {
 
 func TestAnEnginesLogIsJudgedAsItRanAndOffersWhatWouldFit(t *testing.T) {
 	log, err := os.ReadFile("../../../examples/server.log")
-	check(t, err)
-	s := open(t, replying(`{"format":"rebuilt","normal":null,"would_fit":[{"settings":["latency.kv_cache_dtype=fp8_e4m3"]}]}`))
-	got := s.post("/answer", append(s.dropped("a.gpu=l4", string(log), string(log), string(log[len(log)/2:])), "a.tp", "2")...)
-	wantIn(t, visible(got["commands"]), "sweep --deployment file0 --gpu l4 --tp 2")
-	wantIn(t, visible(got["explained"]), "explain --gpu l4 file0", "explain --gpu l4 file1", "explain --deployment file0 --gpu l4 --tp 2 file2",
+	mustSucceed(t, err)
+	s := startServer(t, fakeRunner(`{"format":"rebuilt","normal":null,"would_fit":[{"settings":["latency.kv_cache_dtype=fp8_e4m3"]}]}`))
+	got := s.postForm("/answer", append(s.formAfterDrop("a.gpu=l4", string(log), string(log), string(log[len(log)/2:])), "a.tp", "2")...)
+	wantIn(t, visibleText(got["commands"]), "sweep --deployment file0 --gpu l4 --tp 2")
+	wantIn(t, visibleText(got["explained"]), "explain --gpu l4 file0", "explain --gpu l4 file1", "explain --deployment file0 --gpu l4 --tp 2 file2",
 		"No verdict", "Set “KV cache” to fp8 ", "Use the traffic of 3 logs")
 }
 
 func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 	gpus, err := os.ReadFile("../../../latency/hardware/gpus.csv")
-	check(t, err)
-	s := open(t, replying("{}"))
+	mustSucceed(t, err)
+	s := startServer(t, fakeRunner("{}"))
 	for text, want := range map[string]string{
 		string(gpus):                         "mine is not used, because it is a catalogue of GPUs",
 		"\ufeff\"Name\";\"BF16_TFLOPS\"\r\n": "mine is not used, because it is a catalogue of GPUs",
 		`{"schema":"reprise.run"}`:           "mine is not used, because it is the result of an earlier run",
 		`{"prompt":"what is bf16_tflops"}`:   `"kind":"log"`,
 	} {
-		_, got := s.do(s.request("POST", "/upload?name=mine", strings.NewReader(text)))
+		_, got := s.sendRequest(s.newRequest("POST", "/upload?name=mine", strings.NewReader(text)))
 		wantIn(t, got, want)
 	}
 }
@@ -138,10 +138,10 @@ func TestAdviceIsLeftOutOfAFinding(t *testing.T) {
 
 func TestABenchmarkAfterAnEnginesLogIsABenchmark(t *testing.T) {
 	log, err := os.ReadFile("../../../examples/server.log")
-	check(t, err)
+	mustSucceed(t, err)
 	result, err := os.ReadFile("../../../examples/benchmark.txt")
-	check(t, err)
-	s := open(t, replying(`{"format":"rebuilt"}`))
-	_, got := s.do(s.request("POST", "/upload?name=terminal", strings.NewReader(string(log)+string(result))))
+	mustSucceed(t, err)
+	s := startServer(t, fakeRunner(`{"format":"rebuilt"}`))
+	_, got := s.sendRequest(s.newRequest("POST", "/upload?name=terminal", strings.NewReader(string(log)+string(result))))
 	wantIn(t, got, `"kind":"benchmark"`)
 }

@@ -13,13 +13,13 @@ import (
 
 const doubtedFit = `{"schema":"reprise.latency","settings":{"gpu":"l4","model_name":"qwen3-32b"},"findings":[{"code":"description_in_doubt"}]}`
 
-// benchmarking is a program that takes any file for a benchmark, and whose fits are in doubt.
-func benchmarking(explanation string) Runner {
+// fakeFitRunner is a program that takes any file for a benchmark, and whose fits are in doubt.
+func fakeFitRunner(explanation string) Runner {
 	return func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 		if args[0] == "fit" {
 			return os.WriteFile(strings.TrimPrefix(args[len(args)-2], "--out="), []byte(doubtedFit), 0o600)
 		}
-		answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explanation, "sweep": swept(4, true)}
+		answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explanation, "sweep": sweepJSON(4, true)}
 		_, err := io.WriteString(stdout, answers[args[0]])
 		return err
 	}
@@ -33,33 +33,33 @@ func TestAContradictingBenchmarkWithholdsTheVerdictUntilItIsFitted(t *testing.T)
 		{normal: true, headline: "can serve", card: "Meets the SLO"},
 		{normal: false, headline: "Your benchmark contradicts", card: "No verdict"},
 	} {
-		s := open(t, benchmarking(fmt.Sprintf(`{"normal":%t}`, c.normal)))
-		form := s.dropped("a.gpu=l4&b.gpu=h100-sxm", "a result")
-		got := s.post("/answer", form...)
-		wantIn(t, visible(got["headline"]), c.headline)
-		wantIn(t, visible(got["result-a"]), c.card)
-		wantIn(t, visible(got["result-b"]), "Meets the SLO")
+		s := startServer(t, fakeFitRunner(fmt.Sprintf(`{"normal":%t}`, c.normal)))
+		form := s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm", "a result")
+		got := s.postForm("/answer", form...)
+		wantIn(t, visibleText(got["headline"]), c.headline)
+		wantIn(t, visibleText(got["result-a"]), c.card)
+		wantIn(t, visibleText(got["result-b"]), "Meets the SLO")
 
-		got = s.post("/answer", append(form, pairsOf(sets(got["explained"])[0])...)...)
-		wantIn(t, visible(got["headline"]), "can serve", "with fitted.json")
-		wantIn(t, visible(got["commands"]), "reprise fit ", "file0 --out fitted.json")
+		got = s.postForm("/answer", append(form, pairsOf(buttonSettings(got["explained"])[0])...)...)
+		wantIn(t, visibleText(got["headline"]), "can serve", "with fitted.json")
+		wantIn(t, visibleText(got["commands"]), "reprise fit ", "file0 --out fitted.json")
 		expect.Same(t, "fitted setups", strings.Count(got["commands"], "--fitted"), 1)
 	}
 }
 
 func TestAFitThatMissesTheTTFTLeavesTheContradiction(t *testing.T) {
-	s := open(t, benchmarking(`{"normal":false}`))
+	s := startServer(t, fakeFitRunner(`{"normal":false}`))
 	fitted := strings.Replace(doubtedFit, "description_in_doubt", "ttft_unexplained", 1)
-	got := s.post("/answer", s.dropped("a.gpu=l4", "a result", fitted)...)
-	wantIn(t, visible(got["headline"]), "does not reproduce")
-	wantIn(t, visible(got["result-a"]), "No verdict")
+	got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4", "a result", fitted)...)
+	wantIn(t, visibleText(got["headline"]), "does not reproduce")
+	wantIn(t, visibleText(got["result-a"]), "No verdict")
 }
 
 func TestOnlyADoubtedFitStaysWithItsGPU(t *testing.T) {
-	for file, carried := range map[string]bool{correction: true, doubtedFit: false} {
-		s := open(t, replying("{}"))
-		got := s.post("/answer", s.dropped("a.gpu=l4&b.gpu=h100-sxm", file)...)
-		a, b, _ := strings.Cut(visible(got["commands"]), "Copy")
+	for file, carried := range map[string]bool{correctionJSON: true, doubtedFit: false} {
+		s := startServer(t, fakeRunner("{}"))
+		got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm", file)...)
+		a, b, _ := strings.Cut(visibleText(got["commands"]), "Copy")
 		wantIn(t, a, "--fitted")
 		expect.Same(t, b, strings.Contains(b, "--fitted"), carried)
 		expect.Same(t, b, strings.Contains(b, "--model qwen3-32b"), !carried)
@@ -68,16 +68,16 @@ func TestOnlyADoubtedFitStaysWithItsGPU(t *testing.T) {
 
 func TestAQueueGetsItsCauseInPlaceOfAFit(t *testing.T) {
 	for _, queued := range []bool{true, false} {
-		s := open(t, benchmarking(fmt.Sprintf(`{"normal":false,"loads":[{"queued":%t}],"limits":{"text":"A limit."}}`, queued)))
-		got := s.post("/answer", s.dropped("", "a result")...)["explained"]
+		s := startServer(t, fakeFitRunner(fmt.Sprintf(`{"normal":false,"loads":[{"queued":%t}],"limits":{"text":"A limit."}}`, queued)))
+		got := s.postForm("/answer", s.formAfterDrop("", "a result")...)["explained"]
 		expect.Same(t, "the limit is shown", strings.Contains(got, "A limit."), queued)
-		expect.Same(t, "a fit is offered", sets(got) != nil, !queued)
+		expect.Same(t, "a fit is offered", buttonSettings(got) != nil, !queued)
 	}
 }
 
 func TestTheSetupsTakeTheTrafficOfABenchmark(t *testing.T) {
 	const useTraffic, useSpeed = 0, 1
-	s := open(t, benchmarking(`{"normal":true,"loads":[{"traffic":
+	s := startServer(t, fakeFitRunner(`{"normal":true,"loads":[{"traffic":
 		{"trace.input":4077,"trace.output":485,"trace.spread":0.52,"arrival.rate":0.3,"arrival.cv":1.2,"latency.routing":"random"}}]}`))
 	const shape = " --set trace.spread=0.52 --set latency.routing=random --arrival gamma --cv 1.2 --slo"
 	for _, c := range []struct {
@@ -91,8 +91,8 @@ func TestTheSetupsTakeTheTrafficOfABenchmark(t *testing.T) {
 		{form: "input=4000&output=100", button: useSpeed, want: "--input 4000 --output 100 --slo"},
 		{form: "input=9000&output=500", button: useSpeed, want: "--input 9000 --output 500 --slo"},
 	} {
-		form := s.dropped("a.gpu=l4&"+c.form, "a result")
-		set := sets(s.post("/answer", form...)["explained"])[c.button]
-		expect.Says(t, c.form, visible(s.post("/answer", append(form, pairsOf(set)...)...)["commands"]), c.want)
+		form := s.formAfterDrop("a.gpu=l4&"+c.form, "a result")
+		set := buttonSettings(s.postForm("/answer", form...)["explained"])[c.button]
+		expect.Says(t, c.form, visibleText(s.postForm("/answer", append(form, pairsOf(set)...)...)["commands"]), c.want)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// searching is a program whose searches give an answer. A sweep gives that of its last argument in cards, or else passes on 4 GPUs.
-func searching(answer string, cards map[string]string) Runner {
+// fakeSearchRunner is a program whose searches give an answer. A sweep gives that of its last argument in cards, or else passes on 4 GPUs.
+func fakeSearchRunner(answer string, cards map[string]string) Runner {
 	return func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
-		text := swept(4, true)
+		text := sweepJSON(4, true)
 		for _, arg := range args {
 			text = cmp.Or(cards[arg], text)
 		}
@@ -36,26 +36,26 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 		want    string
 		buttons int
 	}{
-		{"a cheaper winner", map[string]string{"--instances=3": swept(3, true)}, "3 GPUs for $7.50 an hour Three. It can take 1,234.5 requests/s", 1},
-		{"a dearer winner", map[string]string{"--instances=3": swept(6, true)}, "4 GPUs for $10.00 an hour That is setup A", 0},
+		{"a cheaper winner", map[string]string{"--instances=3": sweepJSON(3, true)}, "3 GPUs for $7.50 an hour Three. It can take 1,234.5 requests/s", 1},
+		{"a dearer winner", map[string]string{"--instances=3": sweepJSON(6, true)}, "4 GPUs for $10.00 an hour That is setup A", 0},
 		{"the card itself", nil, "That is setup A. Three.", 0},
-		{"a rejected winner", map[string]string{"--tp=2": swept(3, false)}, "That is setup A. A search found Three, but a simulation of that setup does not confirm", 0},
-		{"nothing passes", map[string]string{"sweep": swept(3, false)}, "No fleet was found", 0},
+		{"a rejected winner", map[string]string{"--tp=2": sweepJSON(3, false)}, "That is setup A. A search found Three, but a simulation of that setup does not confirm", 0},
+		{"nothing passes", map[string]string{"sweep": sweepJSON(3, false)}, "No fleet was found", 0},
 	} {
-		got := open(t, searching(threeReplicas, c.cards)).post("/fleet", "margin", "0")["fleet"]
-		if !strings.Contains(visible(got), c.want) || len(sets(got)) != c.buttons {
-			t.Errorf("%s: want %q and %d buttons: %s", c.name, c.want, c.buttons, visible(got))
+		got := startServer(t, fakeSearchRunner(threeReplicas, c.cards)).postForm("/fleet", "margin", "0")["fleet"]
+		if !strings.Contains(visibleText(got), c.want) || len(buttonSettings(got)) != c.buttons {
+			t.Errorf("%s: want %q and %d buttons: %s", c.name, c.want, c.buttons, visibleText(got))
 		}
 	}
 }
 
 func TestOnlyTheSearchHasAMargin(t *testing.T) {
 	answer := `{"margin":0.15,` + threeReplicas[1:]
-	s := open(t, searching(answer, map[string]string{"--instances=3": swept(6, true)}))
+	s := startServer(t, fakeSearchRunner(answer, map[string]string{"--instances=3": sweepJSON(6, true)}))
 
 	// The cheaper setup was not tested on slower servers, so it does not win.
-	wantIn(t, visible(s.post("/fleet", "margin", "15")["fleet"]), "6 GPUs for", "15 % slower", "Setup A can")
-	for _, c := range s.taken() {
+	wantIn(t, visibleText(s.postForm("/fleet", "margin", "15")["fleet"]), "6 GPUs for", "15 % slower", "Setup A can")
+	for _, c := range s.takeCommands() {
 		if slices.Contains(c.args, "--margin=15%") != (c.args[0] == "recommend") {
 			t.Errorf("ran %q", c.args)
 		}
@@ -74,53 +74,55 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 		{[]string{"other1-price", "1"}, nil},
 		{[]string{"other1", "/etc/gpu.yaml", "other1-price", "1"}, nil},
 	} {
-		s := open(t, searching("{}", map[string]string{"sweep": `{"deployments":[{"tensor_parallel_size":4}]}`}))
-		s.post("/fleet", c.form...)
-		searches := lists.Filter(s.taken(), func(c call) bool { return c.args[0] == "recommend" })
-		if !slices.EqualFunc(searches, c.want, func(c call, want string) bool { return regexp.MustCompile(want).MatchString(strings.Join(c.args, " ")) }) {
+		s := startServer(t, fakeSearchRunner("{}", map[string]string{"sweep": `{"deployments":[{"tensor_parallel_size":4}]}`}))
+		s.postForm("/fleet", c.form...)
+		searches := lists.Filter(s.takeCommands(), func(c recordedCommand) bool { return c.args[0] == "recommend" })
+		if !slices.EqualFunc(searches, c.want, func(c recordedCommand, want string) bool {
+			return regexp.MustCompile(want).MatchString(strings.Join(c.args, " "))
+		}) {
 			t.Errorf("%q: ran %q", c.form, searches)
 		}
 	}
 }
 
 func TestAWinnerOnAnotherGPUTypeGetsItsPrice(t *testing.T) {
-	s := open(t, searching(threeReplicas, map[string]string{"--instances=3": swept(3, true)}))
-	set := sets(s.post("/fleet", "other1", "l4", "other1-price", "0.8")["fleet"])[0]
+	s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(3, true)}))
+	set := buttonSettings(s.postForm("/fleet", "other1", "l4", "other1-price", "0.8")["fleet"])[0]
 	wantIn(t, set.Encode(), "b.gpu=l4&", "b.price=0.8&")
 }
 
 func TestEveryWinnerGoesIntoACard(t *testing.T) {
-	s := open(t, searching(threeReplicas, map[string]string{"--instances=3": swept(3, true)}))
-	set := sets(s.post("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")["fleet"])[0]
+	s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(3, true)}))
+	set := buttonSettings(s.postForm("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")["fleet"])[0]
 	for name, want := range map[string]string{"gpu": "l4", "price": "0.8", "tp": "2", "instances": "3", "context": "9000", "weights": "fp8", "budget": "", "version": "vllm-0.32", "kvsize": ""} {
 		if got := set["c."+name]; !slices.Equal(got, []string{want}) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
 	const pools = `{"best":{"settings":{"cluster.prefill.num_instances":2},"repairs":[{"pool":"decode","key":"engine.max_num_seqs","value":9}]}}`
-	s = open(t, searching(pools, map[string]string{"--prefill-instances=2": swept(3, true)}))
-	got := s.post("/answer", pairsOf(sets(s.post("/fleet")["fleet"])[0])...)
-	wantIn(t, visible(got["commands"]), "--prefill-instances 2 --set cluster.decode.engine.max_num_seqs=9 --gpu h100-sxm --price")
+	s = startServer(t, fakeSearchRunner(pools, map[string]string{"--prefill-instances=2": sweepJSON(3, true)}))
+	got := s.postForm("/answer", pairsOf(buttonSettings(s.postForm("/fleet")["fleet"])[0])...)
+	wantIn(t, visibleText(got["commands"]), "--prefill-instances 2 --set cluster.decode.engine.max_num_seqs=9 --gpu h100-sxm --price")
 }
 
 func TestTheSearchKeepsAFilledRouterOverThatOfTheFilesAndOffersACheaperOne(t *testing.T) {
 	const found = `{"best":{"gpus":7,"usd_per_hour":7},"alternatives":[{"axis":"cluster.router.mode","value":"least_loaded","fleet":{"gpus":5,"usd_per_hour":5,"meets":true}}]}`
-	s := open(t, searching(found, nil))
-	form := s.dropped("a.gpu=l4&a.price=1", compose)
-	wantIn(t, visible(s.post("/fleet", form...)["fleet"]), "keeps the router of the files", `With the router "least_loaded": 5 GPUs`)
-	wantIn(t, visible(s.post("/fleet", append(form, "a.router", "least_loaded")...)["fleet"]),
+	s := startServer(t, fakeSearchRunner(found, nil))
+	form := s.formAfterDrop("a.gpu=l4&a.price=1", composeYAML)
+	wantIn(t, visibleText(s.postForm("/fleet", form...)["fleet"]), "keeps the router of the files", `With the router "least_loaded": 5 GPUs`)
+	wantIn(t, visibleText(s.postForm("/fleet", append(form, "a.router", "least_loaded")...)["fleet"]),
 		"keeps the router least_loaded", "recommend --deployment file0 --router least_loaded")
 }
 
 // Setup A meets the SLO for $10 an hour.
 func TestASearchIsHeldAgainstTheCheapestFleetOfAll(t *testing.T) {
-	s := open(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		io.WriteString(stderr, `{"event":"best","trials":1,"fleet":{"gpus":2,"usd_per_hour":20}}`+"\n")
-		return searching("{}", nil)(ctx, args, stdin, stdout, stderr)
+		return fakeSearchRunner("{}", nil)(ctx, args, stdin, stdout, stderr)
 	})
-	got := s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "11", "margin", "0")
+	got := s.postForm("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "11", "margin", "0")
 	wantIn(t, got["trials"], "for setup A")
 	wantIn(t, got["fleet"], "Setup B needed no search", "Search report for setup A")
-	got = s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10", "margin", "0")
-	wantIn(t, visible(got["trials"]), "for setup B; the cheapest so far has 4 GPUs for $10.00")
+	got = s.postForm("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10", "margin", "0")
+	wantIn(t, visibleText(got["trials"]), "for setup B; the cheapest so far has 4 GPUs for $10.00")
 }

@@ -22,7 +22,7 @@ func TestFieldsTakeNumbersAsPeopleWriteThem(t *testing.T) {
 }
 
 func TestLoadsAndNamesReachTheCommand(t *testing.T) {
-	s := open(t, replying(`{"deployments":[{"engine":"sglang"}]}`))
+	s := startServer(t, fakeRunner(`{"deployments":[{"engine":"sglang"}]}`))
 	for query, want := range map[string]string{
 		"axis=batch&count=200k&deadline=2d":  "--slo 'makespan<=48h' --attain 100% --limit 200000 --vary arrival=burst",
 		"axis=users&pause=5":                 "--set trace.pause_s=5",
@@ -32,9 +32,9 @@ func TestLoadsAndNamesReachTheCommand(t *testing.T) {
 		"a.line=sglang serve m&a.budget=512": "chunked_prefill_size=512",
 	} {
 		form, _ := url.ParseQuery(query)
-		wantIn(t, visible(s.post("/answer", pairsOf(form)...)["commands"]), want)
+		wantIn(t, visibleText(s.postForm("/answer", pairsOf(form)...)["commands"]), want)
 	}
-	if offered := sets(s.post("/answer", "model", "llama3.1")["about"]); len(offered) != 2 {
+	if offered := buttonSettings(s.postForm("/answer", "model", "llama3.1")["about"]); len(offered) != 2 {
 		t.Errorf("a family of two sizes offers %v", offered)
 	}
 }

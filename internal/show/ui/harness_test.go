@@ -17,21 +17,21 @@ import (
 	"time"
 )
 
-// call is a command that the server has run.
-type call struct {
+// recordedCommand is a command that the server has run.
+type recordedCommand struct {
 	args     []string
 	stdin    string
 	readable []string
 }
 
-// site is a server whose program is a function of the test.
-type site struct {
+// testServer is a server whose program is a function of the test.
+type testServer struct {
 	*Server
 	t    *testing.T
 	stop func() // returns when the server has ended
 
 	mu    sync.Mutex
-	calls []call // without those for the catalogue
+	calls []recordedCommand // without those for the catalogue
 }
 
 var catalogues = map[string]string{
@@ -41,48 +41,48 @@ var catalogues = map[string]string{
 	"routers": `[{"name":"least_loaded","key":"cluster.router.mode"}]`,
 }
 
-// replying is a program that prints a text.
-func replying(text string) Runner {
+// fakeRunner is a program that prints a text.
+func fakeRunner(text string) Runner {
 	return func(_ context.Context, _ []string, _ io.Reader, stdout, _ io.Writer) error {
 		_, err := io.WriteString(stdout, text)
 		return err
 	}
 }
 
-func open(t *testing.T, run Runner, runs ...string) *site {
-	s := &site{t: t}
+func startServer(t *testing.T, run Runner, runs ...string) *testServer {
+	s := &testServer{t: t}
 	ctx, cancel := context.WithCancel(t.Context())
 	var err error
 	s.Server, err = Listen(ctx, Options{Runs: runs, Run: func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		if args[0] == "catalog" {
-			return replying(catalogues[args[1]])(ctx, args, stdin, stdout, stderr)
+			return fakeRunner(catalogues[args[1]])(ctx, args, stdin, stdout, stderr)
 		}
 		line, _ := io.ReadAll(stdin)
 		s.mu.Lock()
-		s.calls = append(s.calls, call{args, string(line), ctx.Value(readablePathsKey{}).([]string)})
+		s.calls = append(s.calls, recordedCommand{args, string(line), ctx.Value(readablePathsKey{}).([]string)})
 		s.mu.Unlock()
 		return run(ctx, args, stdin, stdout, stderr)
 	}})
-	check(t, err)
+	mustSucceed(t, err)
 	ended := make(chan error)
 	go func() { ended <- s.Serve(ctx) }()
 	s.stop = sync.OnceFunc(func() {
 		cancel()
-		check(t, cmp.Or(<-ended, s.Close()))
+		mustSucceed(t, cmp.Or(<-ended, s.Close()))
 	})
 	t.Cleanup(s.stop)
 	return s
 }
 
-func check(t *testing.T, err error) {
+func mustSucceed(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// taken returns the calls since the last time.
-func (s *site) taken() []call {
+// takeCommands returns the calls since the last time.
+func (s *testServer) takeCommands() []recordedCommand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	calls := s.calls
@@ -90,41 +90,41 @@ func (s *site) taken() []call {
 	return calls
 }
 
-// request returns a request as the page's script sends it.
-func (s *site) request(method, path string, body io.Reader) *http.Request {
+// newRequest returns a request as the page's script sends it.
+func (s *testServer) newRequest(method, path string, body io.Reader) *http.Request {
 	r, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+s.host+path, body)
-	check(s.t, err)
+	mustSucceed(s.t, err)
 	r.Header.Set("X-Token", s.token)
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	return r
 }
 
-func (s *site) do(r *http.Request) (*http.Response, string) {
+func (s *testServer) sendRequest(r *http.Request) (*http.Response, string) {
 	response, err := http.DefaultClient.Do(r)
-	check(s.t, err)
+	mustSucceed(s.t, err)
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
-	check(s.t, err)
+	mustSucceed(s.t, err)
 	return response, string(text)
 }
 
-// post sends pairs of a field and its value, and returns the last HTML of each part.
-func (s *site) post(path string, pairs ...string) map[string]string {
+// postForm sends pairs of a field and its value, and returns the last HTML of each part.
+func (s *testServer) postForm(path string, pairs ...string) map[string]string {
 	form := url.Values{}
 	for i := 0; i < len(pairs); i += 2 {
 		form.Set(pairs[i], pairs[i+1])
 	}
-	_, text := s.do(s.request("POST", path, strings.NewReader(form.Encode())))
+	_, text := s.sendRequest(s.newRequest("POST", path, strings.NewReader(form.Encode())))
 	last := map[string]string{}
 	for lines := json.NewDecoder(strings.NewReader(text)); lines.More(); {
-		check(s.t, lines.Decode(&last))
+		mustSucceed(s.t, lines.Decode(&last))
 	}
 	return last
 }
 
-// drop uploads a file, and returns its kind and its id.
-func (s *site) drop(name, content string) (kind, id string) {
-	_, text := s.do(s.request("POST", "/upload?name="+url.QueryEscape(name), strings.NewReader(content)))
+// dropFile uploads a file, and returns its kind and its id.
+func (s *testServer) dropFile(name, content string) (kind, id string) {
+	_, text := s.sendRequest(s.newRequest("POST", "/upload?name="+url.QueryEscape(name), strings.NewReader(content)))
 	var file struct{ Kind, ID string }
 	if json.Unmarshal([]byte(text), &file) != nil {
 		s.t.Fatalf("%s: %s", name, text)
@@ -132,16 +132,16 @@ func (s *site) drop(name, content string) (kind, id string) {
 	return file.Kind, file.ID
 }
 
-func (s *site) files() int {
+func (s *testServer) countTempFiles() int {
 	entries, err := os.ReadDir(s.tempDir)
-	check(s.t, err)
+	mustSucceed(s.t, err)
 	return len(entries)
 }
 
 var tags = regexp.MustCompile(`<[^>]*>`)
 
-// visible returns the words of some HTML.
-func visible(markup string) string {
+// visibleText returns the words of some HTML.
+func visibleText(markup string) string {
 	return strings.Join(strings.Fields(html.UnescapeString(tags.ReplaceAllString(markup, " "))), " ")
 }
 

@@ -28,9 +28,9 @@ func TestAnErrorNamesFieldsAndLosesOnlyItsAdvice(t *testing.T) {
 		{study.Problem{Text: "No.\n  Add --gpu l4.\n  Or wait.", Advice: advice.On(gpuField.configKey, "Add --gpu l4.")}, "No. Or wait. Go to “GPU”"},
 	} {
 		reply, err := json.Marshal(study.Failure{Schema: study.FailureSchema, Problems: []study.Problem{c.problem}})
-		check(t, err)
+		mustSucceed(t, err)
 
-		got := visible(open(t, replying(string(reply))).post("/answer")["result-a"])
+		got := visibleText(startServer(t, fakeRunner(string(reply))).postForm("/answer")["result-a"])
 		if want := "✕ Cannot run " + c.want; got != want {
 			t.Errorf("%q: got %q, want %q", c.problem.Text, got, want)
 		}
@@ -41,7 +41,7 @@ func TestARefusedTrialLosesItsAdvice(t *testing.T) {
 	point := &study.Point{Reason: "--vary rate is too high. Add --rows plain. Lower it", ReasonAdvice: advice.On("", "Add --rows plain")}
 
 	var html strings.Builder
-	check(t, (&checkedForm{}).renderRefusedTrial("a", point).Render(&html))
+	mustSucceed(t, (&checkedForm{}).renderRefusedTrial("a", point).Render(&html))
 	wantIn(t, html.String(), "“Your peak load” is too high. Lower it")
 }
 
@@ -55,8 +55,8 @@ func TestTheFlagsOfALaunchLineGetNoLabel(t *testing.T) {
 }
 
 func TestAWrongLoadOrSLOIsMarkedInItsField(t *testing.T) {
-	site := open(t, replying("{}"))
-	wantIn(t, site.post("/answer", "cached", "120")["headline"], "but is 120 %.", `data-faulty="cached"`)
-	wantIn(t, site.post("/answer", "tpot", "0")["headline"], "“Per token (TPOT)” must be above 0.", `data-faulty="tpot"`)
-	wantIn(t, site.post("/answer", "axis", "users", "load", "1.5")["headline"], "a whole number of users", `data-faulty="load"`)
+	site := startServer(t, fakeRunner("{}"))
+	wantIn(t, site.postForm("/answer", "cached", "120")["headline"], "but is 120 %.", `data-faulty="cached"`)
+	wantIn(t, site.postForm("/answer", "tpot", "0")["headline"], "“Per token (TPOT)” must be above 0.", `data-faulty="tpot"`)
+	wantIn(t, site.postForm("/answer", "axis", "users", "load", "1.5")["headline"], "a whole number of users", `data-faulty="load"`)
 }

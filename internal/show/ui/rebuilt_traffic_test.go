@@ -28,12 +28,12 @@ func severalModels(ctx context.Context, args []string, stdin io.Reader, stdout, 
 		}
 		return os.WriteFile(filepath.Join(dir, tasks.RebuiltFile), nil, 0o600)
 	}
-	return replying(reply)(ctx, args, stdin, stdout, stderr)
+	return fakeRunner(reply)(ctx, args, stdin, stdout, stderr)
 }
 
 func TestAnAnswerWithSeveralModelsAsksForLabels(t *testing.T) {
-	s := open(t, severalModels)
-	got := s.post("/answer", s.dropped("", "answer")...)
+	s := startServer(t, severalModels)
+	got := s.postForm("/answer", s.formAfterDrop("", "answer")...)
 	wantIn(t, got["headline"], "Choose one with “Labels”.", `data-faulty="match"`)
 	wantIn(t, got["file-log"], "labelled")
 }
@@ -43,13 +43,13 @@ func TestAllCardsAndSearchesReadTrafficThatIsRebuiltOnce(t *testing.T) {
 		{form: "b.gpu=l4", want: "simulate --model llama-3.1-70b --gpu h100-sxm --tp 4 --trace file0"},
 		{form: "a.gpu=l4&b.gpu=h100-sxm", want: "simulate --trace file0"},
 	} {
-		s := open(t, severalModels)
-		form := s.dropped("match=job=a&"+c.form, "answer")
-		s.taken()
-		wantIn(t, visible(s.post("/answer", form...)["commands"]), c.want, "--out traffic", "--trace traffic/rebuilt.jsonl --slo")
-		s.post("/fleet", form...)
+		s := startServer(t, severalModels)
+		form := s.formAfterDrop("match=job=a&"+c.form, "answer")
+		s.takeCommands()
+		wantIn(t, visibleText(s.postForm("/answer", form...)["commands"]), c.want, "--out traffic", "--trace traffic/rebuilt.jsonl --slo")
+		s.postForm("/fleet", form...)
 		var traces []string
-		for _, call := range s.taken() {
+		for _, call := range s.takeCommands() {
 			for _, arg := range call.args {
 				if call.args[0] != "simulate" && strings.HasPrefix(arg, "--trace=") {
 					traces = append(traces, arg)

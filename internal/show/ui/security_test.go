@@ -20,14 +20,14 @@ import (
 )
 
 func TestOnlyLoopbackIsBound(t *testing.T) {
-	s := open(t, replying("{}"))
+	s := startServer(t, fakeRunner("{}"))
 	if ip := s.listener.Addr().(*net.TCPAddr).IP.String(); ip != "127.0.0.1" {
 		t.Errorf("listens on %s", ip)
 	}
 }
 
 func TestWorkNeedsTheHostTheOriginAndTheToken(t *testing.T) {
-	s := open(t, replying("{}"))
+	s := startServer(t, fakeRunner("{}"))
 	_, port, _ := net.SplitHostPort(s.host)
 	for _, c := range []struct {
 		name   string
@@ -44,38 +44,38 @@ func TestWorkNeedsTheHostTheOriginAndTheToken(t *testing.T) {
 		{"the token as a cookie", func(r *http.Request) { r.Header = http.Header{"Cookie": {"X-Token=" + s.token}} }, 401},
 	} {
 		for _, path := range []string{"/answer", "/fleet", "/upload", "/take", "/keep/1", "/kept/1"} {
-			r := s.request("POST", path, nil)
+			r := s.newRequest("POST", path, nil)
 			c.change(r)
-			if response, _ := s.do(r); response.StatusCode != c.status || s.taken() != nil {
+			if response, _ := s.sendRequest(r); response.StatusCode != c.status || s.takeCommands() != nil {
 				t.Errorf("%s, %s: status %d, want %d and no command", c.name, path, response.StatusCode, c.status)
 			}
 		}
 	}
-	r := s.request("GET", "/", nil)
+	r := s.newRequest("GET", "/", nil)
 	r.Host = "other.invalid"
-	if response, _ := s.do(r); response.StatusCode != 421 {
+	if response, _ := s.sendRequest(r); response.StatusCode != 421 {
 		t.Errorf("the page of another host: status %d", response.StatusCode)
 	}
-	if s.post("/answer"); len(s.taken()) != 1 {
+	if s.postForm("/answer"); len(s.takeCommands()) != 1 {
 		t.Error("the page's own request ran no command")
 	}
 }
 
 func TestTheTokenIsOnlyInTheFragment(t *testing.T) {
-	s := open(t, replying("{}"), "folder")
+	s := startServer(t, fakeRunner("{}"), "folder")
 	address, err := url.Parse(s.Address())
-	check(t, err)
-	if len(address.Fragment) < 26 || address.Fragment != s.token || address.RawQuery != "" || s.token == open(t, replying("{}")).token {
+	mustSucceed(t, err)
+	if len(address.Fragment) < 26 || address.Fragment != s.token || address.RawQuery != "" || s.token == startServer(t, fakeRunner("{}")).token {
 		t.Errorf("address %s", address)
 	}
-	response, page := s.do(s.request("GET", "/", nil))
+	response, page := s.sendRequest(s.newRequest("GET", "/", nil))
 	if strings.Contains(page, s.token) || strings.Contains(page, s.linkedRuns[0].id) || len(response.Cookies()) > 0 {
 		t.Error("the page, which needs no token, gives away a token or an id")
 	}
 }
 
 func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
-	s := open(t, replying("{}"))
+	s := startServer(t, fakeRunner("{}"))
 	names := []string{"policy", "target", "out", "set", "d.gpu", "b.tp", "scale"}
 	for _, f := range slices.Concat((&checkedForm{formValues: formValues{}}).trafficFields(), []formField{modelField}) {
 		names = append(names, f.name)
@@ -86,8 +86,8 @@ func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 	for _, name := range append(names, logFile, benchmarkFile, fittedFile, modelFile, "a.files", "a.settings", "a.lineid") {
 		for _, value := range []string{"1 --policy=x", "--out=x", "1,2", "{policy: x}", "1\n2", "./config.json", "/tmp/gpu.csv", "../..", "hf://a/b"} {
 			for _, path := range []string{"/answer", "/fleet"} {
-				got := s.post(path, name, value)
-				if calls := s.taken(); calls != nil || !regexp.MustCompile("Check your entry|An input is missing").MatchString(got["headline"]) {
+				got := s.postForm(path, name, value)
+				if calls := s.takeCommands(); calls != nil || !regexp.MustCompile("Check your entry|An input is missing").MatchString(got["headline"]) {
 					t.Errorf("%s=%q ran %q", name, value, calls)
 				}
 			}
@@ -96,10 +96,10 @@ func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 }
 
 func TestAModelReachesTheProgramByItsNameInTheCatalogue(t *testing.T) {
-	s := open(t, replying("{}"))
+	s := startServer(t, fakeRunner("{}"))
 	for _, text := range []string{"Qwen/Qwen3-32B", "/some/folder/qwen3-32b", "qwen3 32b"} {
-		s.post("/fleet", "model", text)
-		if calls := s.taken(); len(calls) == 0 || !slices.Contains(calls[len(calls)-1].args, "--model=qwen3-32b") {
+		s.postForm("/fleet", "model", text)
+		if calls := s.takeCommands(); len(calls) == 0 || !slices.Contains(calls[len(calls)-1].args, "--model=qwen3-32b") {
 			t.Errorf("%s: %q", text, calls)
 		}
 	}
@@ -107,14 +107,14 @@ func TestAModelReachesTheProgramByItsNameInTheCatalogue(t *testing.T) {
 
 func TestALaunchLineStaysOutOfArgumentsAndURLs(t *testing.T) {
 	const line = "HF_TOKEN=made-up-token vllm serve Qwen/Qwen3-32B --api-key made-up-key -tp 2"
-	s := open(t, replying("{}"))
-	_, id := s.drop("result.json", "{}")
+	s := startServer(t, fakeRunner("{}"))
+	_, id := s.dropFile("result.json", "{}")
 	file, _ := s.uploads.get(id)
 	file.kind = benchmarkFile
 	s.uploads.put("result", file, 1)
-	s.taken()
-	shown := fmt.Sprint(s.post("/answer", "a.line", line, "benchmark", "result"), s.post("/fleet", "a.line", line))
-	calls := s.taken()
+	s.takeCommands()
+	shown := fmt.Sprint(s.postForm("/answer", "a.line", line, "benchmark", "result"), s.postForm("/fleet", "a.line", line))
+	calls := s.takeCommands()
 	for _, c := range calls {
 		if c.stdin != line || !slices.Contains(c.args, "--server-command=-") || strings.Contains(fmt.Sprint(c.args), "made-up") {
 			t.Errorf("%q with the input %q", c.args, c.stdin)
@@ -123,29 +123,29 @@ func TestALaunchLineStaysOutOfArgumentsAndURLs(t *testing.T) {
 	if len(calls) != 4 || strings.Contains(shown, "made-up") {
 		t.Errorf("%d commands, shown as %s", len(calls), shown)
 	}
-	wantIn(t, visible(shown), "'HF_TOKEN=HIDDEN vllm serve Qwen/Qwen3-32B --api-key HIDDEN -tp 2'")
-	_, page := s.do(s.request("GET", "/?"+url.Values{"a.line": {line}, "log": {id}}.Encode(), nil))
+	wantIn(t, visibleText(shown), "'HF_TOKEN=HIDDEN vllm serve Qwen/Qwen3-32B --api-key HIDDEN -tp 2'")
+	_, page := s.sendRequest(s.newRequest("GET", "/?"+url.Values{"a.line": {line}, "log": {id}}.Encode(), nil))
 	if strings.Contains(page, "made-up") || strings.Contains(page, id) {
 		t.Error("the page takes a launch line or a file from its URL")
 	}
 }
 
 func TestAnUploadsNameIsNoPath(t *testing.T) {
-	s := open(t, replying(`{"format":"csv"}`))
-	_, id := s.drop("../../my run.yaml", "a,b")
-	s.taken()
-	got := s.post("/answer", "log", id)
+	s := startServer(t, fakeRunner(`{"format":"csv"}`))
+	_, id := s.dropFile("../../my run.yaml", "a,b")
+	s.takeCommands()
+	got := s.postForm("/answer", "log", id)
 	path := filepath.Join(s.tempDir, id)
-	if args := s.taken()[0].args; len(id) < 26 || !slices.Contains(args, "--trace="+path) {
+	if args := s.takeCommands()[0].args; len(id) < 26 || !slices.Contains(args, "--trace="+path) {
 		t.Errorf("the id %s gives %q", id, args)
 	}
-	wantIn(t, visible(got["commands"]), "--trace 'my run.yaml'")
+	wantIn(t, visibleText(got["commands"]), "--trace 'my run.yaml'")
 	for path, want := range map[string]os.FileMode{s.tempDir: 0o700, path: 0o600} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: want the mode %o: %v", path, want, err)
 		}
 	}
-	if s.post("/answer", "fitted", id); s.taken() != nil {
+	if s.postForm("/answer", "fitted", id); s.takeCommands() != nil {
 		t.Error("a log has passed for a fitted model")
 	}
 	s.stop()
@@ -155,25 +155,25 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 }
 
 func TestFormsAndUploadsAreBounded(t *testing.T) {
-	s := open(t, replying(`{"format":"csv"}`))
+	s := startServer(t, fakeRunner(`{"format":"csv"}`))
 	for path, size := range map[string]int{"/answer": 256 << 10, "/upload": 64 << 20} {
-		response, _ := s.do(s.request("POST", path, strings.NewReader(strings.Repeat("a", size+1))))
-		if response.StatusCode != 413 || s.taken() != nil || s.files() != 0 {
-			t.Errorf("%s: status %d, %d files", path, response.StatusCode, s.files())
+		response, _ := s.sendRequest(s.newRequest("POST", path, strings.NewReader(strings.Repeat("a", size+1))))
+		if response.StatusCode != 413 || s.takeCommands() != nil || s.countTempFiles() != 0 {
+			t.Errorf("%s: status %d, %d files", path, response.StatusCode, s.countTempFiles())
 		}
 	}
-	_, first := s.drop("first", "a")
+	_, first := s.dropFile("first", "a")
 	for range 256 {
-		s.drop("later", "a")
+		s.dropFile("later", "a")
 	}
-	if s.files() != 256 {
-		t.Errorf("%d files, want 256, which count as 1 MiB each", s.files())
+	if s.countTempFiles() != 256 {
+		t.Errorf("%d files, want 256, which count as 1 MiB each", s.countTempFiles())
 	}
-	wantIn(t, s.post("/answer", "log", first)["headline"], "drop it again")
+	wantIn(t, s.postForm("/answer", "log", first)["headline"], "drop it again")
 }
 
 func TestOldSearchesAreDeleted(t *testing.T) {
-	s := open(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		out := slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--out=") })
 		fmt.Fprint(stdout, "{}")
 		if out < 0 {
@@ -182,16 +182,16 @@ func TestOldSearchesAreDeleted(t *testing.T) {
 		return os.Mkdir(strings.TrimPrefix(args[out], "--out="), 0o700)
 	})
 	for range 10 {
-		s.post("/fleet")
+		s.postForm("/fleet")
 	}
-	if s.files() != 8 {
-		t.Errorf("%d folders, want 8", s.files())
+	if s.countTempFiles() != 8 {
+		t.Errorf("%d folders, want 8", s.countTempFiles())
 	}
 }
 
 func TestTheCacheKeepsTheLastAnswersWithinItsBound(t *testing.T) {
 	runs := 0
-	answer := replying(`"` + strings.Repeat("a", 100) + `"`)
+	answer := fakeRunner(`"` + strings.Repeat("a", 100) + `"`)
 	p := newExecutor(func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		runs++
 		return answer(ctx, args, stdin, stdout, stderr)
@@ -201,7 +201,7 @@ func TestTheCacheKeepsTheLastAnswersWithinItsBound(t *testing.T) {
 		line string
 		runs int
 	}{{"a", 1}, {"b", 2}, {"a", 2}, {"c", 3}, {"a", 3}, {"b", 4}} {
-		check(t, p.runJSON(t.Context(), command{launchLine: c.line}, new(string), nil))
+		mustSucceed(t, p.runJSON(t.Context(), command{launchLine: c.line}, new(string), nil))
 		if runs != c.runs {
 			t.Fatalf("question %d: %d runs, want %d", i, runs, c.runs)
 		}
@@ -242,14 +242,14 @@ func TestALeavingBrowserAndAnEndingServerEndTheChildren(t *testing.T) {
 		for _, serverEnds := range []bool{false, true} {
 			started := make(chan struct{})
 			ended := make(chan struct{})
-			s := open(t, func(ctx context.Context, _ []string, _ io.Reader, _, _ io.Writer) error {
+			s := startServer(t, func(ctx context.Context, _ []string, _ io.Reader, _, _ io.Writer) error {
 				close(started)
 				<-ctx.Done()
 				close(ended)
 				return ctx.Err()
 			})
-			response, err := http.DefaultClient.Do(s.request("POST", path, nil))
-			check(t, err)
+			response, err := http.DefaultClient.Do(s.newRequest("POST", path, nil))
+			mustSucceed(t, err)
 			<-started
 			if serverEnds {
 				s.stop()
@@ -262,14 +262,14 @@ func TestALeavingBrowserAndAnEndingServerEndTheChildren(t *testing.T) {
 
 func TestAChildHasNoShellAndLeavesNothingWhenKilled(t *testing.T) {
 	self, err := os.Executable()
-	check(t, err)
+	mustSucceed(t, err)
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	printed, stdout := io.Pipe()
 	ended := make(chan error)
 	go func() { ended <- childRunner(self, dir)(ctx, []string{"wait", "$HOME; *"}, nil, stdout, nil) }()
 	line, err := bufio.NewReader(printed).ReadString('\n')
-	check(t, err)
+	mustSucceed(t, err)
 	wantIn(t, line, `["$HOME; *"]`)
 	if left, _ := filepath.Glob(dir + "/*/left*"); len(left) != 1 {
 		t.Errorf("its temporary files: %q", left)
@@ -287,15 +287,15 @@ func TestTextStaysText(t *testing.T) {
 	for _, answer := range []string{
 		`{"schema":"reprise.error","message":` + quoted + `}`,
 		`{"schema":"reprise.error","shortage":{"model":` + quoted + `,"starts":[{"key":"latency.weights","value":` + quoted + `}]}}`,
-		strings.NewReplacer(`"llama-3.1-70b"`, quoted, `"A caution."`, quoted).Replace(swept(4, true)),
+		strings.NewReplacer(`"llama-3.1-70b"`, quoted, `"A caution."`, quoted).Replace(sweepJSON(4, true)),
 		`{"best":{"system":` + quoted + `}}`,
 	} {
-		s := open(t, replying(answer))
+		s := startServer(t, fakeRunner(answer))
 		s.linkedRuns = []linkedRun{{name: markup}}
-		_, id := s.drop(markup, `{"schema":"reprise.latency"}`)
+		_, id := s.dropFile(markup, `{"schema":"reprise.latency"}`)
 		form := []string{"a.line", markup, "fitted", id}
-		_, page := s.do(s.request("GET", "/?"+url.Values{"model": {markup}, "a.gpu": {markup}, "load": {markup}}.Encode(), nil))
-		shown := fmt.Sprint(page, s.post("/answer", form...), s.post("/fleet", form...), s.post("/answer", "model", markup), s.post("/answer", markup, ""))
+		_, page := s.sendRequest(s.newRequest("GET", "/?"+url.Values{"model": {markup}, "a.gpu": {markup}, "load": {markup}}.Encode(), nil))
+		shown := fmt.Sprint(page, s.postForm("/answer", form...), s.postForm("/fleet", form...), s.postForm("/answer", "model", markup), s.postForm("/answer", markup, ""))
 		if strings.Contains(shown, "<b id=made") || !strings.Contains(shown, "&lt;b id=made") {
 			t.Errorf("with the answer %s: %s", answer, shown)
 		}
@@ -303,25 +303,25 @@ func TestTextStaysText(t *testing.T) {
 }
 
 func TestThePageLoadsNothingForeignAndReportsAreSandboxed(t *testing.T) {
-	s := open(t, func(_ context.Context, args []string, _ io.Reader, _, _ io.Writer) error {
+	s := startServer(t, func(_ context.Context, args []string, _ io.Reader, _, _ io.Writer) error {
 		if file, ok := strings.CutPrefix(args[len(args)-1], "--html="); ok {
 			return os.WriteFile(file, []byte("a report"), 0o600)
 		}
 		return nil
 	}, "folder")
-	response, page := s.do(s.request("GET", "/", nil))
+	response, page := s.sendRequest(s.newRequest("GET", "/", nil))
 	wantIn(t, response.Header.Get("Content-Security-Policy"), "default-src 'self';", "frame-ancestors 'none'")
 	for _, m := range regexp.MustCompile(`(?:href|src)="([^"]*)"`).FindAllStringSubmatch(page, -1) {
-		if response, _ := s.do(s.request("GET", "/"+m[1], nil)); response.StatusCode != 200 {
+		if response, _ := s.sendRequest(s.newRequest("GET", "/"+m[1], nil)); response.StatusCode != 200 {
 			t.Errorf("%s: status %d", m[1], response.StatusCode)
 		}
 	}
-	link := regexp.MustCompile(`href="(report/\w{26})"`).FindStringSubmatch(s.post("/answer")["runs"])[1]
-	response, report := s.do(s.request("GET", "/"+link, nil))
+	link := regexp.MustCompile(`href="(report/\w{26})"`).FindStringSubmatch(s.postForm("/answer")["runs"])[1]
+	response, report := s.sendRequest(s.newRequest("GET", "/"+link, nil))
 	wantIn(t, report, "a report")
 	wantIn(t, response.Header.Get("Content-Security-Policy"), "sandbox allow-scripts;", "default-src 'none'", "frame-ancestors 'none'")
 	for _, id := range []string{"folder", "0", url.PathEscape(s.linkedRuns[0].path)} {
-		if response, _ := s.do(s.request("GET", "/report/"+id, nil)); response.StatusCode != 404 {
+		if response, _ := s.sendRequest(s.newRequest("GET", "/report/"+id, nil)); response.StatusCode != 404 {
 			t.Errorf("the report %s: status %d", id, response.StatusCode)
 		}
 	}

@@ -22,11 +22,11 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 	patterns := []string{"azure-llm-2023/*_conv.csv", "azure-llm-2023/*_code.csv", "mooncake/conversation_trace.jsonl.gz", "weka-agentic/*.json"}
 	for i, w := range namedWorkloads {
 		paths, err := filepath.Glob(filepath.Join(dir, patterns[i]))
-		check(t, err)
+		mustSucceed(t, err)
 		tr, err := formats.Open(paths, formats.Options{})
-		check(t, err)
+		mustSucceed(t, err)
 		s, err := stats.Of(tr, stats.Options{})
-		check(t, err)
+		mustSucceed(t, err)
 		whole := func(v float64) string { return formatDecimal(math.Round(v)) }
 		want := namedWorkload{name: w.name, source: w.source, input: whole(s.Input.Mean), output: whole(s.Output.Mean),
 			spread: formatDecimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10), load: w.load, ttftMs: w.ttftMs}
@@ -44,6 +44,6 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 func TestANamedWorkloadReachesTheCommand(t *testing.T) {
 	agent := pairsOf(namedWorkloads[3].fieldValues())
 	agent = append(agent, pairsOf(namedWorkloads[3].exampleValues())...)
-	wantIn(t, visible(open(t, replying("{}")).post("/answer", agent...)["commands"]),
+	wantIn(t, visibleText(startServer(t, fakeRunner("{}")).postForm("/answer", agent...)["commands"]),
 		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "ttft<=5000ms", "users=4,max")
 }

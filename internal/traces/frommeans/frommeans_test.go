@@ -13,8 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// measure reads a trace as a cache without limit would.
-func measure(t *testing.T, made trace.Trace) (input, output, cached float64, longest, calls int) {
+// measureTrace reads a trace as a cache without limit would.
+func measureTrace(t *testing.T, made trace.Trace) (input, output, cached float64, longest, calls int) {
 	seen := map[token.Key]bool{}
 	size := made.Header().BlockSize
 	err := trace.Each(made, func(task *trace.Task) error {
@@ -58,7 +58,7 @@ func TestCallsHaveTheStatedMeans(t *testing.T) {
 			t.Errorf("%+v: %v", traffic, err)
 			continue
 		}
-		input, output, cached, longest, _ := measure(t, made)
+		input, output, cached, longest, _ := measureTrace(t, made)
 		if math.Abs(input/traffic.Input-1) > 0.01 || math.Abs(output/traffic.Output-1) > 0.01 || math.Abs(cached-traffic.Cached) > 0.01 {
 			t.Errorf("%+v: means of %.1f in, %.1f out and %.3f cached", traffic, input, output, cached)
 		}

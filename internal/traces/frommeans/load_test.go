@@ -16,7 +16,7 @@ import (
 
 func TestADrawHas3000CallsAnd300Conversations(t *testing.T) {
 	long := Traffic{Input: 1024, Cached: 15.0 / 16}
-	expect.Same(t, "calls", []int{chats().sampleSize(1), chats().sampleSize(3000.5), long.sampleSize(1)}, []int{3000, 3001, 300 * 16})
+	expect.Same(t, "calls", []int{chatTraffic().sampleSize(1), chatTraffic().sampleSize(3000.5), long.sampleSize(1)}, []int{3000, 3001, 300 * 16})
 }
 
 func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
@@ -26,7 +26,7 @@ func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
 			a.Users = new(400)
 		}
 		a.Scale = new(2.0)
-		made, err := chats().Load(a, &metrics.Window{}, 1, true)
+		made, err := chatTraffic().Load(a, &metrics.Window{}, 1, true)
 		expect.NoError(t, err)
 		all, err := tasks.All(made)
 		expect.NoError(t, err)
@@ -58,7 +58,7 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 	}
 	calls := map[bool]int{}
 	for _, whole := range []bool{true, false} {
-		made, err := chats().Load(loadOf(steady), window(), 1, whole)
+		made, err := chatTraffic().Load(loadOf(steadyRate), window(), 1, whole)
 		expect.NoError(t, err)
 		calls[whole] = made.Report().Calls
 		all, err := tasks.All(made)
@@ -67,8 +67,8 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 	}
 	expect.Same(t, "2 a second for 50 s, and fewer if the end cuts them", fmt.Sprint(calls[true], calls[false] < 100), "100 true")
 
-	a := loadOf(func(a *workload.Settings) { slots(a); steady(a) })
-	made, err := chats().Load(a, window(), 1, true)
+	a := loadOf(func(a *workload.Settings) { sevenSlots(a); steadyRate(a) })
+	made, err := chatTraffic().Load(a, window(), 1, true)
 	expect.NoError(t, err)
 	expect.Near(t, "conversations a second", *a.Rate, float64(made.Report().Tasks)/50)
 	expect.Same(t, "untimed under a cap", made.Report().Untimed, 0)
@@ -84,23 +84,23 @@ func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
 
 func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 	long := Traffic{Input: 10_000, Output: 1160, Cached: 0.5, PauseS: 7} // a call takes 1 + 29 s
-	expect.Same(t, "with pauses, and without", fmt.Sprint(long.conversationS(loadOf(steady)), long.conversationS(loadOf(slots))), "74 60")
+	expect.Same(t, "with pauses, and without", fmt.Sprint(long.conversationS(loadOf(steadyRate)), long.conversationS(loadOf(sevenSlots))), "74 60")
 	long.Cached = 0
-	expect.Same(t, "single calls", long.conversationS(loadOf(steady)), 30)
-	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).warmUpConversationS(loadOf(steady), 2), 20)
+	expect.Same(t, "single calls", long.conversationS(loadOf(steadyRate)), 30)
+	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).warmUpConversationS(loadOf(steadyRate), 2), 20)
 
 	a := loadOf(func(a *workload.Settings) { a.Rate, a.Scale = new(1.0), new(2.0) })
 	for requests, want := range map[int]bool{4 * 180: false, 4*180 - 1: true} { // 2 a second for 3 × 30 s
 		expect.Same(t, requests, long.WarmUpWithin(a, metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
 	}
-	expect.Same(t, "no limit, or no rate", long.WarmUpWithin(a, metrics.Window{}, workload.Limits{}) == nil && long.WarmUpWithin(loadOf(slots), metrics.Window{}, workload.Limits{Requests: new(1)}) == nil, true)
+	expect.Same(t, "no limit, or no rate", long.WarmUpWithin(a, metrics.Window{}, workload.Limits{}) == nil && long.WarmUpWithin(loadOf(sevenSlots), metrics.Window{}, workload.Limits{Requests: new(1)}) == nil, true)
 }
 
 func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {
-	a := loadOf(slots)
-	expect.Same(t, "no profile", chats().RampMs(a, &metrics.Window{}), 0)
+	a := loadOf(sevenSlots)
+	expect.Same(t, "no profile", chatTraffic().RampMs(a, &metrics.Window{}), 0)
 	a.Profile = &workload.Profile{DurationS: new(100.0)}
-	expect.Same(t, "tasks", chats().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}), 0)
+	expect.Same(t, "tasks", chatTraffic().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}), 0)
 	expect.Says(t, "a process needs a rate", CheckLoad(loadOf(func(a *workload.Settings) { a.Process = "poisson" }), workload.Limits{}), "needs arrival.rate")
 }
 
@@ -110,10 +110,10 @@ func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
 		load    func(*workload.Settings)
 		want    metrics.Assumed
 	}{
-		{Traffic{Input: 100, PauseS: 9}, steady, metrics.Assumed{Input: 100, EqualLengths: true}},
-		{Traffic{Input: 100, PauseS: 9, Spread: 2}, users, metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
-		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, slots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together", TurnsAtOnce: true}},
-		{Traffic{Input: 100, isStaggered: true}, slots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
+		{Traffic{Input: 100, PauseS: 9}, steadyRate, metrics.Assumed{Input: 100, EqualLengths: true}},
+		{Traffic{Input: 100, PauseS: 9, Spread: 2}, sevenUsers, metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
+		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, sevenSlots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together", TurnsAtOnce: true}},
+		{Traffic{Input: 100, isStaggered: true}, sevenSlots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
 	} {
 		s := &metrics.Summary{Load: &metrics.Load{}}
 		c.traffic.promptRange = [2]int{1, 2}
@@ -152,7 +152,7 @@ func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
 
 func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
 	for slots, want := range map[int]float64{1: 1500 * 2, 2: 3000 * 11 / 2} { // a call is assumed to take 11 s, and takes 2 s
-		traffic := chats()
+		traffic := chatTraffic()
 		traffic.Input, traffic.Output = 10_000, 400
 		traffic.TurnS = 2
 		var w metrics.Window
@@ -179,14 +179,14 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 		"a limit or a fault":    {Traffic{Input: 1000, Output: 1}, 1000, 60, 300},
 	} {
 		var w metrics.Window
-		c.traffic.fillWindowAtRate(&w, loadOf(steady), c.rate)
+		c.traffic.fillWindowAtRate(&w, loadOf(steadyRate), c.rate)
 		expect.Equal(t, name, []float64{*w.WarmUp.Seconds, *w.Seconds}, []float64{c.warmUpS, c.windowS})
 	}
 
-	expect.Equal(t, "users pause", classifier.minWindowS(loadOf(users), 1000), 300)
+	expect.Equal(t, "users pause", classifier.minWindowS(loadOf(sevenUsers), 1000), 300)
 
 	classifier.TurnS = 0.5
-	clients := loadOf(slots)
+	clients := loadOf(sevenSlots)
 	clients.Concurrency = new(100)
 	var w metrics.Window
 	_, err := classifier.Load(clients, &w, 1, true)
@@ -195,7 +195,7 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 }
 
 func TestCopiesKeepTheHitsOfTurnsAndOfASystemPrompt(t *testing.T) {
-	traffic := chats()
+	traffic := chatTraffic()
 	traffic.SystemPrompt = 200
 	generated, err := traffic.Job(100, 1)
 	expect.NoError(t, err)

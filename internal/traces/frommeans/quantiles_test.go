@@ -60,14 +60,14 @@ func TestAJobThatIsTooSmallForItsMeansHasATypicalTailToo(t *testing.T) {
 }
 
 func TestASteadyLoadDoesNotGetTheLengthsOfAnEarlierJob(t *testing.T) {
-	traffic := chats()
+	traffic := chatTraffic()
 	traffic.Draws = &DrawCache{}
 	_, err := traffic.Job(minCalls, 1)
 	expect.NoError(t, err)
 
 	afterJob, err := traffic.drawSample(minCalls, 1)
 	expect.NoError(t, err)
-	withoutJob, err := chats().drawSample(minCalls, 1)
+	withoutJob, err := chatTraffic().drawSample(minCalls, 1)
 	expect.NoError(t, err)
 	expect.Equal(t, "the same calls", slices.Equal(afterJob.calls, withoutJob.calls), true)
 }

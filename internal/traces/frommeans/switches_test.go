@@ -10,7 +10,7 @@ import (
 
 func TestABenchmarkHasAtMostFiveMillionRequests(t *testing.T) {
 	for requests, want := range map[int]bool{5_000_000: true, 5_000_001: false} {
-		expect.Equal(t, requests, IsBenchmark(loadOf(slots), metrics.Window{}, workload.Limits{Requests: &requests}), want)
+		expect.Equal(t, requests, IsBenchmark(loadOf(sevenSlots), metrics.Window{}, workload.Limits{Requests: &requests}), want)
 	}
 }
 
@@ -21,7 +21,7 @@ func TestOneClientIsMeasuredOnlyFor1500OfItsOwnTurns(t *testing.T) {
 		turnS, windowS float64
 	}{{1, 1, 1500}, {2, 1, 3000 * 30 / 2}, {1, 0, 3000 * 30}} {
 		traffic := Traffic{Input: 10_000, Output: 1160, TurnS: c.turnS}
-		a := loadOf(slots)
+		a := loadOf(sevenSlots)
 		a.Concurrency = &c.clients
 		var w metrics.Window
 		_, err := traffic.Load(a, &w, 1, true)

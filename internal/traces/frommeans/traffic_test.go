@@ -48,9 +48,9 @@ func TestTheFindingDividesTheCachedTokensByTheirSource(t *testing.T) {
 		"20 % of the tokens are a system prompt, and 50 % of the tokens repeat a conversation's turn of 9 s before; this fleet reused 60 %.": {
 			Traffic{Input: 100, SystemPrompt: 20, Cached: 0.7, PauseS: 9}, 0.6},
 	} {
-		expect.Says(t, c.traffic, c.traffic.Finding(loadOf(steady), c.reused).Text, want)
+		expect.Says(t, c.traffic, c.traffic.Finding(loadOf(steadyRate), c.reused).Text, want)
 	}
-	expect.Same(t, "slots make no pause", strings.Contains(chats().Finding(loadOf(slots), 0).Text, "s before"), false)
+	expect.Same(t, "slots make no pause", strings.Contains(chatTraffic().Finding(loadOf(sevenSlots), 0).Text, "s before"), false)
 }
 
 func TestAPromptRepeatsTheWholeBlocksOfThePreviousOne(t *testing.T) {

@@ -31,8 +31,8 @@ func serverOf(startMs int64, hitRate float64, finished ...int) Server {
 	return s
 }
 
-// steady is two servers with a request a second each, for ten minutes.
-func steady(t testing.TB, hitRate float64, waiting int) *Traffic {
+// steadyTraffic is two servers with a request a second each, for ten minutes.
+func steadyTraffic(t testing.TB, hitRate float64, waiting int) *Traffic {
 	s := serverOf(0, hitRate, slices.Repeat([]int{10}, 60)...)
 	for i := range s.Steps {
 		s.Steps[i].Waiting = waiting
@@ -142,7 +142,7 @@ func TestAReplacedServerCountsOnce(t *testing.T) {
 
 func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
 	for _, prefixes := range []int{0, 1, 2} {
-		traffic := steady(t, 0.6, 0)
+		traffic := steadyTraffic(t, 0.6, 0)
 		traffic.Prefixes = prefixes
 		laid := traffic.buildTrace()
 		blocks := blockIDAllocator{Trace: laid, nextID: 1 << 40, idsByRequest: map[int32][]uint64{}}
@@ -198,7 +198,7 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 		"no hits to blame":      {overloads: []int{0}, verdict: Slower},
 		"no simulation":         {hitRate: 0.6, err: errors.ErrUnsupported, verdict: Unchecked},
 	} {
-		traffic := steady(t, c.hitRate, c.waiting)
+		traffic := steadyTraffic(t, c.hitRate, c.waiting)
 		err := traffic.Check(func(_ trace.Trace, row func(*metrics.Row) bool) error {
 			waitMs := int64(3000)
 			if slices.Contains(c.overloads, traffic.Prefixes) {
@@ -216,7 +216,7 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 }
 
 func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
-	given := steady(t, 0.6, 0).Trace("")
+	given := steadyTraffic(t, 0.6, 0).Trace("")
 	crowded, _ := tasks.WithOppositeAssumption(given, tasks.WholeSteps)
 	isLate := func(r request) bool { return r.arrivalMs%10_000 > 5000 }
 	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(given.requests, isLate) {
@@ -228,7 +228,7 @@ func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
 
 func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
 	for found, want := range map[float64]float64{0.2: 0.4, 0.6: 0.9, 0.95: 0.95} {
-		traffic := steady(t, found, 0)
+		traffic := steadyTraffic(t, found, 0)
 		traffic.IgnoresPrefixes = true
 		gathered, err := tasks.WithOppositeAssumption(traffic.Trace(""), tasks.TodaysHits)
 		expect.NoError(t, err)
@@ -239,7 +239,7 @@ func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
 }
 
 func TestAFileIsReadWholeOrRefused(t *testing.T) {
-	traffic := steady(t, 0.6, 1)
+	traffic := steadyTraffic(t, 0.6, 1)
 	var file strings.Builder
 	expect.NoError(t, traffic.Write(&file))
 	text := file.String()

@@ -97,7 +97,7 @@ func TestCrowdingHalvesTheTimeSinceTheStepBegan(t *testing.T) {
 }
 
 func TestARebuiltTraceInMemoryIsKeptWithItsRun(t *testing.T) {
-	given := steady(t, 0, 0).Trace("")
+	given := steadyTraffic(t, 0, 0).Trace("")
 	got, err := InMemory(given)
 	expect.NoError(t, err)
 	expect.NoError(t, SaveWithRun(got, nil))

@@ -14,14 +14,14 @@ import (
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-// routed is a call with a prompt of one token, and its experts.
-type routed struct {
+// callWithExperts is a call with a prompt of one token, and its experts.
+type callWithExperts struct {
 	output, layers, topK int
 	ids                  []uint16
 }
 
 // recordingOf opens a trace of the calls c0, c1, and so on. One without layers has no experts.
-func recordingOf(t *testing.T, calls ...routed) (*Recording, error) {
+func recordingOf(t *testing.T, calls ...callWithExperts) (*Recording, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "trace.jsonl")
 	w, err := experts.Create(experts.Path(path))
@@ -48,7 +48,7 @@ func recordingOf(t *testing.T, calls ...routed) (*Recording, error) {
 }
 
 func TestEachLayerCountsItsOwnExperts(t *testing.T) {
-	r, err := recordingOf(t, routed{2, 2, 2, []uint16{0, 1, 1, 2, 1, 0, 2, 0}}, routed{output: 3})
+	r, err := recordingOf(t, callWithExperts{2, 2, 2, []uint16{0, 1, 1, 2, 1, 0, 2, 0}}, callWithExperts{output: 3})
 	expect.NoError(t, err)
 	expect.Same(t, "shape, known positions and holes", fmt.Sprint(r.Layers, r.Experts, r.TopK, r.Known, r.Holes), "2 3 2 2 3")
 	expect.Same(t, "profile", *r.Shares(), latency.RoutingProfile{Prefill: [][]float64{{1, 1, 0}, {0, 1, 1}}, Decode: [][]float64{{1, 1, 0}, {1, 0, 1}}})
@@ -60,12 +60,12 @@ func TestEachLayerCountsItsOwnExperts(t *testing.T) {
 }
 
 func TestATraceWithoutIDsHasNoRecording(t *testing.T) {
-	r, err := recordingOf(t, routed{output: 1})
+	r, err := recordingOf(t, callWithExperts{output: 1})
 	expect.Same(t, "no ids at all", fmt.Sprint(r == nil, err), "true <nil>")
 }
 
 func TestATableStaysLoadedFor64PassesAfterItsUse(t *testing.T) {
-	r, err := recordingOf(t, routed{1, 1, 1, []uint16{1}}, routed{1, 1, 1, []uint16{1}})
+	r, err := recordingOf(t, callWithExperts{1, 1, 1, []uint16{1}}, callWithExperts{1, 1, 1, []uint16{1}})
 	expect.NoError(t, err)
 	c := r.Counter()
 	for pass := range 128 {
@@ -78,7 +78,9 @@ func TestATableStaysLoadedFor64PassesAfterItsUse(t *testing.T) {
 }
 
 func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
-	of := func(output int) routed { return routed{output, 1, 1, slices.Repeat([]uint16{1}, output)} }
+	of := func(output int) callWithExperts {
+		return callWithExperts{output, 1, 1, slices.Repeat([]uint16{1}, output)}
+	}
 	r, err := recordingOf(t, of(201), of(101), of(3))
 	expect.NoError(t, err)
 	batches, err := r.Batches(1)

@@ -14,7 +14,7 @@ import (
 func breakBetween(messages ...string) *trace.Task {
 	var prompts []*token.Seq
 	for i := range messages {
-		prompts = append(prompts, repeated(uint32(i), 1000))
+		prompts = append(prompts, repeatedTokens(uint32(i), 1000))
 	}
 
 	task := sessionOf(prompts...)

@@ -25,7 +25,9 @@ func sessionOf(prompts ...*token.Seq) *trace.Task {
 	return task
 }
 
-func repeated(id uint32, count int) *token.Seq { return token.IDs(slices.Repeat([]uint32{id}, count)) }
+func repeatedTokens(id uint32, count int) *token.Seq {
+	return token.IDs(slices.Repeat([]uint32{id}, count))
+}
 
 func TestTheUnchangedPrefixIsTheLongestThatAnEarlierCallOfTheSessionHas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -55,7 +57,7 @@ func TestTheUnchangedPrefixIsTheLongestThatAnEarlierCallOfTheSessionHas(t *testi
 }
 
 func TestABreakIsWhatRemainsOfTheShorterPrompt(t *testing.T) {
-	first := repeated(1, 1000)
+	first := repeatedTokens(1, 1000)
 	withBlocks := trace.Header{Depth: trace.Blocks, BlockSize: 512}
 	blocks := func(length int, ids ...uint64) *token.Seq { return token.Blocks(ids, 512, length, 0) }
 	for name, c := range map[string]struct {
@@ -63,13 +65,13 @@ func TestABreakIsWhatRemainsOfTheShorterPrompt(t *testing.T) {
 		task   *trace.Task
 		tokens int64
 	}{
-		"255 tokens":          {header: withTokenIDs, task: sessionOf(first, first.Extend(745, repeated(2, 900)))},
-		"256 tokens":          {header: withTokenIDs, task: sessionOf(first, first.Extend(744, repeated(2, 900))), tokens: 256},
-		"a shorter prompt":    {header: withTokenIDs, task: sessionOf(first, first.Extend(100, repeated(2, 300))), tokens: 300},
-		"there and back":      {header: withTokenIDs, task: sessionOf(first, repeated(2, 400), first), tokens: 400},
+		"255 tokens":          {header: withTokenIDs, task: sessionOf(first, first.Extend(745, repeatedTokens(2, 900)))},
+		"256 tokens":          {header: withTokenIDs, task: sessionOf(first, first.Extend(744, repeatedTokens(2, 900))), tokens: 256},
+		"a shorter prompt":    {header: withTokenIDs, task: sessionOf(first, first.Extend(100, repeatedTokens(2, 300))), tokens: 300},
+		"there and back":      {header: withTokenIDs, task: sessionOf(first, repeatedTokens(2, 400), first), tokens: 400},
 		"a partial block":     {header: withBlocks, task: sessionOf(blocks(1000, 1, 2), blocks(1500, 1, 3, 4))},
 		"a full block":        {header: withBlocks, task: sessionOf(blocks(1100, 1, 2, 5), blocks(1500, 1, 3, 4)), tokens: 512},
-		"one without its ids": {header: withTokenIDs, task: sessionOf(first, token.Stream(9, 2000), repeated(1, 3000))},
+		"one without its ids": {header: withTokenIDs, task: sessionOf(first, token.Stream(9, 2000), repeatedTokens(1, 3000))},
 	} {
 		summary := NewSummary(c.header)
 
@@ -81,7 +83,7 @@ func TestABreakIsWhatRemainsOfTheShorterPrompt(t *testing.T) {
 
 func TestALogOfCountsHasNoResult(t *testing.T) {
 	inferred := trace.Header{Depth: trace.Blocks, Extended: true, Source: trace.Origin{Format: "claude-code"}}
-	task := sessionOf(repeated(1, 300), repeated(2, 300))
+	task := sessionOf(repeatedTokens(1, 300), repeatedTokens(2, 300))
 
 	expect.Equal(t, "inferred sharing", NewSummary(inferred), nil)
 	expect.Equal(t, "changed tokens", OfTask(inferred, task)[1].ChangedTokens, 0)
@@ -91,7 +93,7 @@ func TestALogOfCountsHasNoResult(t *testing.T) {
 func TestTheCostliestPlaceComesFirst(t *testing.T) {
 	summary := NewSummary(withTokenIDs)
 
-	summary.Add(sessionOf(repeated(1, 300), repeated(2, 300), repeated(3, 300)))
+	summary.Add(sessionOf(repeatedTokens(1, 300), repeatedTokens(2, 300), repeatedTokens(3, 300)))
 	summary.Add(breakBetween(`["a"]`, `["b"]`))
 
 	expect.Equal(t, "text", summary.Brief(), "3 of 5 calls change an earlier part of their prompt, "+

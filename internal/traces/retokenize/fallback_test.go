@@ -9,11 +9,11 @@ import (
 // A tokenizer that begins a text with a space must not begin an answer with one, or the next prompt would miss it.
 func TestAnAnswerUnderByteFallbackIsKeptInTheNextPrompt(t *testing.T) {
 	template := filepath.Join(t.TempDir(), "t.jinja")
-	must(0, os.WriteFile(template, []byte(`<s>{% for m in messages %}{% if m.role == 'assistant' %} {{ m.content }}</s>`+
+	mustGet(0, os.WriteFile(template, []byte(`<s>{% for m in messages %}{% if m.role == 'assistant' %} {{ m.content }}</s>`+
 		`{% else %}[INST] {{ m.content }} [/INST]{% endif %}{% endfor %}`), 0o666))
 	for _, style := range []string{"llama2", "mistral", "gemma"} {
-		target := must(Open("../../../tokenize/testdata/fallback/"+style, template, referenceDay))
-		task, account := target.Task(taskOf(dialects["chat"][0], dialects["chat"][1]))
+		target := mustGet(Open("../../../tokenize/testdata/fallback/"+style, template, referenceDay))
+		task, account := target.Task(taskOf(callsByDialect["chat"][0], callsByDialect["chat"][1]))
 		if task == nil || account.Later != 1 || account.Rewritten > 0 {
 			t.Errorf("%s: %+v", style, account)
 		}

@@ -24,15 +24,15 @@ const smallModel = "../../../tokenize/testdata"
 
 var referenceDay = time.Date(2026, 1, 15, 9, 30, 0, 0, time.UTC)
 
-func must[T any](v T, err error) T {
+func mustGet[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
 	return v
 }
 
-func cases(name string) (rows []gjson.Result) {
-	for line := range bytes.Lines(must(textfile.ReadFile("testdata/" + name + ".jsonl.gz"))) {
+func readCases(name string) (rows []gjson.Result) {
+	for line := range bytes.Lines(mustGet(textfile.ReadFile("testdata/" + name + ".jsonl.gz"))) {
 		rows = append(rows, gjson.ParseBytes(line))
 	}
 	return rows
@@ -47,8 +47,8 @@ func taskOf(messages ...string) *trace.Task {
 	return task
 }
 
-// recorded converts a conversation to the recorder's format.
-func recorded(talk gjson.Result) *trace.Task {
+// recordedTask converts a conversation to the recorder's format.
+func recordedTask(talk gjson.Result) *trace.Task {
 	var calls []string
 	var c conversation
 	for _, tool := range talk.Get("tools").Array() {
@@ -57,7 +57,7 @@ func recorded(talk gjson.Result) *trace.Task {
 	for i, m := range talk.Get("messages").Array() {
 		if m.Get("role").Str == "assistant" {
 			c.Reply = []byte(m.Raw)
-			calls = append(calls, string(must(json.Marshal(c))))
+			calls = append(calls, string(mustGet(json.Marshal(c))))
 			c = conversation{Extends: fmt.Sprint(len(calls) - 1), Keep: i}
 		}
 		c.Messages = append(c.Messages, []byte(m.Raw))
@@ -65,7 +65,7 @@ func recorded(talk gjson.Result) *trace.Task {
 	return taskOf(calls...)
 }
 
-func (t *Target) text(ids []uint32) string {
+func (t *Target) decodeIDs(ids []uint32) string {
 	var text []byte
 	for _, id := range ids {
 		text = t.model.AppendPiece(text, id)
@@ -73,17 +73,17 @@ func (t *Target) text(ids []uint32) string {
 	return string(text)
 }
 
-// digest returns the length and SHA-256 of a text, or of ids printed as [1 2 3].
-func digest(v any) string {
+// lengthAndHash returns the length and SHA-256 of a text, or of ids printed as [1 2 3].
+func lengthAndHash(v any) string {
 	text := fmt.Sprint(v)
 	return fmt.Sprintf("%d:%x", len(text), sha256.Sum256([]byte(text)))
 }
 
 func compareWithTransformers(t *testing.T, model string, target *Target) {
-	want := cases(model)
+	want := readCases(model)
 	target.templateGaps = templateGaps{} // transformers writes only what the template does
-	for i, talk := range cases("conversations") {
-		task, account := target.Task(recorded(talk))
+	for i, talk := range readCases("conversations") {
+		task, account := target.Task(recordedTask(talk))
 		if why := want[i].Get("calls.refused").Str; why != "" || task == nil {
 			if why == "" || task != nil || account.Refused[0].Reason != ReasonTemplate || !strings.Contains(account.Refused[0].Detail, why) {
 				t.Errorf("%s: refused %v, want %q", talk.Get("id"), account.Refused, why)
@@ -93,10 +93,10 @@ func compareWithTransformers(t *testing.T, model string, target *Target) {
 		for k, w := range want[i].Get("calls").Array() {
 			n := &task.Nodes[k]
 			in, out := force.IDs(n.Input), force.IDs(n.Output)
-			if digest(target.text(in)) != w.Get("prompt").Str || digest(target.text(out)) != w.Get("reply").Str {
-				t.Errorf("%s, call %d:\n got %q %q\nwant %s", talk.Get("id"), k, target.text(in), target.text(out), w.Raw)
+			if lengthAndHash(target.decodeIDs(in)) != w.Get("prompt").Str || lengthAndHash(target.decodeIDs(out)) != w.Get("reply").Str {
+				t.Errorf("%s, call %d:\n got %q %q\nwant %s", talk.Get("id"), k, target.decodeIDs(in), target.decodeIDs(out), w.Raw)
 			}
-			if w.Get("ids").Exists() && (digest(in[n.Keep:]) != w.Get("ids").Str || digest(out) != w.Get("reply_ids").Str) {
+			if w.Get("ids").Exists() && (lengthAndHash(in[n.Keep:]) != w.Get("ids").Str || lengthAndHash(out) != w.Get("reply_ids").Str) {
 				t.Errorf("%s, call %d: got %v %v after %d kept, want %s", talk.Get("id"), k, in[n.Keep:], out, n.Keep, w.Raw)
 			}
 		}
@@ -104,7 +104,7 @@ func compareWithTransformers(t *testing.T, model string, target *Target) {
 }
 
 func TestTextsMatchTransformers(t *testing.T) {
-	module := bytes.TrimSpace(must(exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/ardanlabs/jinja").Output()))
+	module := bytes.TrimSpace(mustGet(exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/ardanlabs/jinja").Output()))
 	for _, c := range []struct{ model, template, words string }{
 		{"qwen3-8b", "Qwen3-8B-Q8_0", `{}`},
 		{"qwen3.6-35b-a3b", "Qwen3.6-35B-A3B-UD-Q4_K_M", `{}`},
@@ -115,9 +115,9 @@ func TestTextsMatchTransformers(t *testing.T) {
 	} {
 		t.Run(c.model, func(t *testing.T) {
 			dir := t.TempDir()
-			must(0, os.CopyFS(dir, os.DirFS(smallModel)))
-			must(0, os.WriteFile(filepath.Join(dir, "tokenizer_config.json"), []byte(c.words), 0o666))
-			compareWithTransformers(t, c.model, must(Open(dir, filepath.Join(string(module), "testdata", "templates", c.template+".jinja"), referenceDay)))
+			mustGet(0, os.CopyFS(dir, os.DirFS(smallModel)))
+			mustGet(0, os.WriteFile(filepath.Join(dir, "tokenizer_config.json"), []byte(c.words), 0o666))
+			compareWithTransformers(t, c.model, mustGet(Open(dir, filepath.Join(string(module), "testdata", "templates", c.template+".jinja"), referenceDay)))
 		})
 	}
 }
@@ -129,7 +129,7 @@ func TestIDsAreThoseOfTransformers(t *testing.T) {
 	}
 	for _, model := range []string{"smollm2-135m", "smollm3-3b", "granite-3.3-2b"} {
 		t.Run(model, func(t *testing.T) {
-			compareWithTransformers(t, model, must(Open(filepath.Join(dir, model), "", referenceDay)))
+			compareWithTransformers(t, model, mustGet(Open(filepath.Join(dir, model), "", referenceDay)))
 		})
 	}
 }

@@ -13,41 +13,41 @@ import (
 )
 
 const (
-	ask    = `{"role":"user","content":"hi"}`
-	answer = `{"role":"assistant","content":"hello"}`
-	reply  = `,"reply":` + answer + "}"
+	userMessage      = `{"role":"user","content":"hi"}`
+	assistantMessage = `{"role":"assistant","content":"hello"}`
+	replySuffix      = `,"reply":` + assistantMessage + "}"
 )
 
-// dialects holds one two-call conversation in each API's format.
-var dialects = map[string][]string{
-	"chat": {`{"api":"chat","system":[{"role":"system","content":"be brief"}],"messages":[` + ask + `]` + reply,
-		`{"api":"chat","extends":"0","keep":1,"messages":[` + answer + "," + ask + `]` + reply},
-	"messages": {`{"api":"messages","system":[[{"type":"text","text":"be brief"}]],"messages":[` + ask + `]` + reply,
-		`{"api":"messages","extends":"0","keep":1,"messages":[{"role":"assistant","content":[{"type":"text","text":"hello"}]},` + ask + `]` + reply},
-	"responses": {`{"api":"responses","system":["be brief"],"messages":["hi"]` + reply,
-		`{"api":"responses","extends":"0","keep":1,"messages":[[{"type":"reasoning","encrypted_content":"x"},` + answer + "]," + ask + `]` + reply},
-	"stored responses": {`{"api":"responses","system":["be brief"],"messages":["hi"]` + reply,
-		`{"api":"responses","previous":"0","system":["be brief"],"messages":["hi"]` + reply},
+// callsByDialect holds one two-call conversation in each API's format.
+var callsByDialect = map[string][]string{
+	"chat": {`{"api":"chat","system":[{"role":"system","content":"be brief"}],"messages":[` + userMessage + `]` + replySuffix,
+		`{"api":"chat","extends":"0","keep":1,"messages":[` + assistantMessage + "," + userMessage + `]` + replySuffix},
+	"messages": {`{"api":"messages","system":[[{"type":"text","text":"be brief"}]],"messages":[` + userMessage + `]` + replySuffix,
+		`{"api":"messages","extends":"0","keep":1,"messages":[{"role":"assistant","content":[{"type":"text","text":"hello"}]},` + userMessage + `]` + replySuffix},
+	"responses": {`{"api":"responses","system":["be brief"],"messages":["hi"]` + replySuffix,
+		`{"api":"responses","extends":"0","keep":1,"messages":[[{"type":"reasoning","encrypted_content":"x"},` + assistantMessage + "]," + userMessage + `]` + replySuffix},
+	"stored responses": {`{"api":"responses","system":["be brief"],"messages":["hi"]` + replySuffix,
+		`{"api":"responses","previous":"0","system":["be brief"],"messages":["hi"]` + replySuffix},
 }
 
 func TestEveryAPIGivesTheSameTokens(t *testing.T) {
 	const turn = "<|im_start|>user\nhi<|im_end|>\n<|im_start|>assistant\n"
-	target := must(Open(smallModel, "", referenceDay))
-	for api, calls := range dialects {
+	target := mustGet(Open(smallModel, "", referenceDay))
+	for api, calls := range callsByDialect {
 		task, account := target.Task(taskOf(calls...))
 		if task == nil || account.Later != 1 || account.Rewritten != 0 {
 			t.Fatalf("%s: %+v", api, account)
 		}
-		if got := target.text(force.IDs(task.Nodes[1].Input)); got != "<|im_start|>system\nbe brief<|im_end|>\n"+turn+"hello<|im_end|>\n"+turn {
+		if got := target.decodeIDs(force.IDs(task.Nodes[1].Input)); got != "<|im_start|>system\nbe brief<|im_end|>\n"+turn+"hello<|im_end|>\n"+turn {
 			t.Errorf("%s: %q", api, got)
 		}
 	}
 }
 
 func TestAnAnswerKnownByLengthStaysInLaterPrompts(t *testing.T) {
-	source := taskOf(`[`+ask+`]`, `{"extends":"0","keep":1,"messages":[{"role":"assistant","content":"","output_of":"0"},`+ask+`]}`)
+	source := taskOf(`[`+userMessage+`]`, `{"extends":"0","keep":1,"messages":[{"role":"assistant","content":"","output_of":"0"},`+userMessage+`]}`)
 	source.Nodes[0].OutputTokens, source.Nodes[1].OutputTokens = 100, 7
-	task, _ := must(Open(smallModel, "", referenceDay)).Task(source)
+	task, _ := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 	first, second := task.Nodes[0], task.Nodes[1]
 	if second.Keep != first.InputTokens+100 || second.InputTokens != second.Keep+2+first.InputTokens || second.OutputTokens != 7 {
 		t.Errorf("%+v\n%+v", first, second)
@@ -55,11 +55,11 @@ func TestAnAnswerKnownByLengthStaysInLaterPrompts(t *testing.T) {
 }
 
 func TestReferencesToSourceTokensAreRescaledOrDropped(t *testing.T) {
-	source := taskOf(dialects["chat"]...)
+	source := taskOf(callsByDialect["chat"]...)
 	source.Nodes[0].OutputTokens, source.Nodes[1].After = 1000, []trace.Edge{{Trigger: trace.Output, AtOutput: 500}}
 	d := source.Nodes[0].Details
 	d.Experts, d.Sampling = &trace.Experts{}, []byte(`{"logit_bias":{"7":1},"temperature":0.5}`)
-	task, _ := must(Open(smallModel, "", referenceDay)).Task(source)
+	task, _ := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 	n := task.Nodes[0]
 	if at := task.Nodes[1].After[0].AtOutput; at != (n.OutputTokens+1)/2 || n.Details.Experts != nil || string(n.Details.Sampling) != `{"temperature":0.5}` {
 		t.Errorf("edge at %d of %d tokens, %+v", at, n.OutputTokens, n.Details)
@@ -67,14 +67,14 @@ func TestReferencesToSourceTokensAreRescaledOrDropped(t *testing.T) {
 }
 
 func TestRefusalsHaveTheirReason(t *testing.T) {
-	target := must(Open(smallModel, "", referenceDay))
+	target := mustGet(Open(smallModel, "", referenceDay))
 	target.Context = 100
 	for messages, want := range map[string]string{
-		``:                                 ReasonNoText,
-		`{"extends":"nobody"` + reply:      ReasonNoText,
-		`[` + ask + `]`:                    ReasonEmptyOutput,
-		`{"messages":[{"role":7}]` + reply: ReasonTemplate,
-		`{"prompt":"` + strings.Repeat("a ", 200) + `"` + reply: ReasonContext,
+		``:                                       ReasonNoText,
+		`{"extends":"nobody"` + replySuffix:      ReasonNoText,
+		`[` + userMessage + `]`:                  ReasonEmptyOutput,
+		`{"messages":[{"role":7}]` + replySuffix: ReasonTemplate,
+		`{"prompt":"` + strings.Repeat("a ", 200) + `"` + replySuffix: ReasonContext,
 	} {
 		if task, account := target.Task(taskOf(messages)); task != nil || account.Refused[0].Reason != want {
 			t.Errorf("%s: %+v, want %s", messages, account.Refused, want)
@@ -85,16 +85,16 @@ func TestRefusalsHaveTheirReason(t *testing.T) {
 func TestStreamedConversionEqualsInMemoryConversion(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "trace.jsonl")
 	const call = `"kind":"llm","input":{"length":1},"output":{"length":1}`
-	must(0, os.WriteFile(path, []byte(`{"schema":"reprise.trace","version":1}
+	mustGet(0, os.WriteFile(path, []byte(`{"schema":"reprise.trace","version":1}
 {"id":"redacted",`+call+`}
-{"id":"0",`+call+`,"messages":`+dialects["chat"][0]+"}\n"), 0o666))
-	target := must(Open(smallModel, "", referenceDay))
+{"id":"0",`+call+`,"messages":`+callsByDialect["chat"][0]+"}\n"), 0o666))
+	target := mustGet(Open(smallModel, "", referenceDay))
 	target.Reject = true
 	defer func(n int) { maxCachedBytes = n }(maxCachedBytes)
 	var written [2]bytes.Buffer
 	for i := range written {
-		result := must(Trace(must(formats.Open([]string{path}, formats.Options{})), target))
-		if n := must(trace.Save(must(trace.NewWriter(&written[i], result.Header())), must(result.Tasks()))); n != 1 || result.LeftOut != 1 {
+		result := mustGet(Trace(mustGet(formats.Open([]string{path}, formats.Options{})), target))
+		if n := mustGet(trace.Save(mustGet(trace.NewWriter(&written[i], result.Header())), mustGet(result.Tasks()))); n != 1 || result.LeftOut != 1 {
 			t.Errorf("%d tasks written, %d left out", n, result.LeftOut)
 		}
 		maxCachedBytes = 0
@@ -105,10 +105,10 @@ func TestStreamedConversionEqualsInMemoryConversion(t *testing.T) {
 }
 
 func FuzzTask(f *testing.F) {
-	for _, calls := range dialects {
+	for _, calls := range callsByDialect {
 		f.Add(calls[0], calls[1])
 	}
-	target := must(Open(smallModel, "", referenceDay))
+	target := mustGet(Open(smallModel, "", referenceDay))
 	f.Fuzz(func(t *testing.T, first, second string) {
 		if task, _ := target.Task(taskOf(first, second)); task != nil && task.Nodes[1].Keep > task.Nodes[0].InputTokens+task.Nodes[0].OutputTokens {
 			t.Errorf("keeps more than there is: %+v", task.Nodes)
@@ -117,13 +117,13 @@ func FuzzTask(f *testing.F) {
 }
 
 func TestAnOutputThatWasCutGetsNoEndToken(t *testing.T) {
-	target := must(Open(smallModel, "", referenceDay))
+	target := mustGet(Open(smallModel, "", referenceDay))
 	for finish, want := range map[string]string{"stop": "hello<|im_end|>", "length": "hello", "max_tokens": "hello"} {
-		task := taskOf(dialects["chat"]...)
+		task := taskOf(callsByDialect["chat"]...)
 		task.Nodes[0].Details.Finish = finish
 		for pass := range 2 {
 			task, _ = target.Task(task)
-			if got := target.text(force.IDs(task.Nodes[0].Output)); got != want {
+			if got := target.decodeIDs(force.IDs(task.Nodes[0].Output)); got != want {
 				t.Errorf("%s, pass %d: %q, want %q", finish, pass, got, want)
 			}
 		}

@@ -36,15 +36,15 @@ func TestTotalsCoverTheTasksThatAreKept(t *testing.T) {
 }
 
 func TestARefusedTaskEndsTheConversionUnlessOthersMayRemain(t *testing.T) {
-	target := must(Open(smallModel, "", referenceDay))
-	good, bad := taskOf(dialects["chat"]...), taskOf("")
+	target := mustGet(Open(smallModel, "", referenceDay))
+	good, bad := taskOf(callsByDialect["chat"]...), taskOf("")
 	for _, c := range []struct {
 		tasks  []*trace.Task
 		reject bool
 		want   string
 	}{
 		{[]*trace.Task{good}, false, "true []"},
-		{[]*trace.Task{taskOf(dialects["chat"][0])}, false, "false []"},
+		{[]*trace.Task{taskOf(callsByDialect["chat"][0])}, false, "false []"},
 		{[]*trace.Task{good, bad}, true, "true [1 of 2 tasks left out: they have refused calls]"},
 		{[]*trace.Task{good, bad}, false, "line 0: call 0: the call has no messages*1 call in 1 of 2 tasks*with --on-refused reject"},
 		{[]*trace.Task{bad}, true, "no task is left"},
@@ -85,8 +85,8 @@ func TestOnlyARecordingOfSeveralTasksWithoutTokensHasASharingNote(t *testing.T) 
 }
 
 func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
-	target := must(Open(smallModel, "", referenceDay))
-	source := taskOf(dialects["chat"][0])
+	target := mustGet(Open(smallModel, "", referenceDay))
+	source := taskOf(callsByDialect["chat"][0])
 	source.Nodes[0].InputTokens, source.Nodes[0].OutputTokens = 1000, 100
 	source.Nodes[0].Details.Sampling = []byte(`{"max_tokens":1,"max_output_tokens":999}`)
 	task, a := target.Task(source)
@@ -104,9 +104,9 @@ func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
 }
 
 func TestALaterCallThatDropsTheAnswerRewritesItsTokens(t *testing.T) {
-	source := taskOf(dialects["chat"][0], strings.Replace(dialects["chat"][0], "hello", "other", 1))
+	source := taskOf(callsByDialect["chat"][0], strings.Replace(callsByDialect["chat"][0], "hello", "other", 1))
 	source.Nodes[1].Extends = 0
-	task, a := must(Open(smallModel, "", referenceDay)).Task(source)
+	task, a := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 	first := task.Nodes[0]
 	expect.Same(t, "kept, and rewritten", fmt.Sprint(task.Nodes[1].Keep, a.Rewritten, a.changes.rewrittenTokens), fmt.Sprint(first.InputTokens, 1, first.OutputTokens))
 
@@ -143,21 +143,21 @@ func talkOf(calls ...string) (string, error) {
 }
 
 func TestAConversationInheritsWhatItsAPIKeeps(t *testing.T) {
-	const thread = `{"api":"messages","system":["old"],"tools":[{"name":"f"}],"messages":[` + ask + `]` + reply
+	const thread = `{"api":"messages","system":["old"],"tools":[{"name":"f"}],"messages":[` + userMessage + `]` + replySuffix
 	const turns = "user:hi assistant:hello user:hi]"
 	for second, want := range map[string]string{
-		`{"api":"messages","previous":"0","messages":[` + ask + `]}`:                  "[system:old " + turns + " true",
-		`{"api":"messages","previous":"0","system":["new"],"messages":[` + ask + `]}`: "[system:new " + turns + " true",
-		`{"api":"responses","previous":"0","messages":["hi"]}`:                        "[" + turns + " false",
-		`{"api":"messages","extends":"0","keep":0,"messages":[` + ask + `]}`:          "[system:old user:hi] true",
-		`{"api":"chat","messages":[` + ask + `]}`:                                     "[user:hi] false",
-		`{"api":"messages","extends":"0","keep":2}`:                                   "must be from 0 to 1",
-		`{"api":"messages","extends":"0","keep":-1}`:                                  "must be from 0 to 1",
-		`{"previous":"nobody","messages":[` + ask + `]}`:                              "messages.previous",
+		`{"api":"messages","previous":"0","messages":[` + userMessage + `]}`:                  "[system:old " + turns + " true",
+		`{"api":"messages","previous":"0","system":["new"],"messages":[` + userMessage + `]}`: "[system:new " + turns + " true",
+		`{"api":"responses","previous":"0","messages":["hi"]}`:                                "[" + turns + " false",
+		`{"api":"messages","extends":"0","keep":0,"messages":[` + userMessage + `]}`:          "[system:old user:hi] true",
+		`{"api":"chat","messages":[` + userMessage + `]}`:                                     "[user:hi] false",
+		`{"api":"messages","extends":"0","keep":2}`:                                           "must be from 0 to 1",
+		`{"api":"messages","extends":"0","keep":-1}`:                                          "must be from 0 to 1",
+		`{"previous":"nobody","messages":[` + userMessage + `]}`:                              "messages.previous",
 	} {
 		expect.Says(t, second, fmt.Sprint(talkOf(thread, second)), want)
 	}
-	_, err := talkOf("["+ask+"]", `{"previous":"0","messages":[`+ask+`]}`)
+	_, err := talkOf("["+userMessage+"]", `{"previous":"0","messages":[`+userMessage+`]}`)
 	expect.Says(t, "a previous call without an answer", err, "messages.previous")
 	expect.Same(t, "null has no members to set", string(withField([]byte("null"), "a", 1)), "null")
 }
@@ -194,17 +194,17 @@ func TestReasoningAsTextIsKeptOnlySinceTheLastUserMessage(t *testing.T) {
 func TestFillerHasExactlyItsTokensAndFitsTheContext(t *testing.T) {
 	c := &taskConverter{Target: withTemplate(t, "false", "false"), task: &trace.Task{}}
 	for tokens := range 12 {
-		expect.Same(t, "tokens", len(must(c.model.EncodeContinuation(c.fillerText(1, tokens)))), tokens)
+		expect.Same(t, "tokens", len(mustGet(c.model.EncodeContinuation(c.fillerText(1, tokens)))), tokens)
 	}
 	filled := func(hidden int32, context int) int64 {
 		c.stats, c.Context = TaskStats{}, context
-		must(c.renderOutput("a", &conversation{Reply: []byte(answer), Hidden: hidden}))
+		mustGet(c.renderOutput("a", &conversation{Reply: []byte(assistantMessage), Hidden: hidden}))
 		return c.stats.changes.fillerTokens
 	}
 	expect.Same(t, "a context of 100", filled(500, 100), filled(100, 0))
 	expect.Same(t, "less than its tags", filled(1, 0), 0)
-	expect.Same(t, "a template without gaps writes no tags", must((&taskConverter{Target: &Target{transcript: c.transcript}}).renderReply(withField([]byte(answer), "reasoning", "why"), nil)),
-		must(c.renderReply([]byte(answer), nil)))
+	expect.Same(t, "a template without gaps writes no tags", mustGet((&taskConverter{Target: &Target{transcript: c.transcript}}).renderReply(withField([]byte(assistantMessage), "reasoning", "why"), nil)),
+		mustGet(c.renderReply([]byte(assistantMessage), nil)))
 }
 
 func TestATemplateIsProbedForWhatItDoesWithLaterInstructions(t *testing.T) {
@@ -215,17 +215,17 @@ func TestATemplateIsProbedForWhatItDoesWithLaterInstructions(t *testing.T) {
 func TestAModelsContextAndDayAreTheFirstValidOnes(t *testing.T) {
 	dir := t.TempDir()
 	for text, want := range map[string]int{`{"a":1e30,"b":1}`: 1, `{"a":0,"b":2147483647}`: math.MaxInt32, `{}`: 0} {
-		must(0, os.WriteFile(filepath.Join(dir, "config.json"), []byte(text), 0o666))
+		mustGet(0, os.WriteFile(filepath.Join(dir, "config.json"), []byte(text), 0o666))
 		expect.Same(t, text, readContextLength(dir, "config.json", "a", "b"), want)
 	}
 	expect.Same(t, "the first date", TemplateDate("soon", "2025-03-04").Day(), 4)
 }
 
 func TestCopiesOfARetokenizedTraceKeepItsHits(t *testing.T) {
-	first, second := taskOf(dialects["chat"]...), taskOf(dialects["messages"]...)
+	first, second := taskOf(callsByDialect["chat"]...), taskOf(callsByDialect["messages"]...)
 	first.ID = "first"
 	second.ID = "second"
 
-	converted := must(Trace(trace.Of(trace.Header{}, first, second), must(Open(smallModel, "", referenceDay))))
+	converted := mustGet(Trace(trace.Of(trace.Header{}, first, second), mustGet(Open(smallModel, "", referenceDay))))
 	expect.Equal(t, "it has hits", copylaw.Check(t, converted) > 0, true)
 }

@@ -13,12 +13,12 @@ import (
 // withTemplate returns a target whose template writes each message unless skip holds, and refuses one if refuse does.
 func withTemplate(t *testing.T, skip, refuse string) *Target {
 	path := filepath.Join(t.TempDir(), "t.jinja")
-	must(0, os.WriteFile(path, []byte(`{% for m in messages %}{% if `+refuse+` %}{{ raise_exception('no') }}{% endif %}{% if not (`+skip+
+	mustGet(0, os.WriteFile(path, []byte(`{% for m in messages %}{% if `+refuse+` %}{{ raise_exception('no') }}{% endif %}{% if not (`+skip+
 		`) %}<|im_start|>{{ m.role }}
 {{ m.content }}<|im_end|>
 {% endif %}{% endfor %}{% if add_generation_prompt %}<|im_start|>assistant
 {% endif %}`), 0o666))
-	return must(Open(smallModel, path, referenceDay))
+	return mustGet(Open(smallModel, path, referenceDay))
 }
 
 func wantNote(t *testing.T, a TaskStats, want string) {
@@ -35,8 +35,8 @@ func TestToolDefinitionsAreKept(t *testing.T) {
 		"messages":  `{"name":"f","description":"a < b"}`,
 		"responses": `{"type":"custom","name":"f","format":{"type":"grammar","definition":"a < b"}}`,
 	} {
-		task, account := target.Task(taskOf(`{"api":"` + api + `","tools":[` + tool + `],"messages":[` + ask + `]` + reply))
-		if task == nil || !strings.Contains(target.text(force.IDs(task.Nodes[0].Input)), "a < b") {
+		task, account := target.Task(taskOf(`{"api":"` + api + `","tools":[` + tool + `],"messages":[` + userMessage + `]` + replySuffix))
+		if task == nil || !strings.Contains(target.decodeIDs(force.IDs(task.Nodes[0].Input)), "a < b") {
 			t.Errorf("%s: %+v", api, account)
 		}
 		wantNote(t, account, "<tools> text")
@@ -51,8 +51,8 @@ func TestHiddenReasoningIsFilledAndStaysInItsToolLoop(t *testing.T) {
 		"messages": `{"role":"assistant","content":[{"type":"redacted_thinking"},{"type":"tool_use","id":"c","name":"f","input":{}}]},
 			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"1"}]}`,
 	} {
-		first := `{"api":"` + api + `","messages":[` + ask + `]` + calls
-		task, account := target.Task(taskOf(first, `{"api":"`+api+`","extends":"0","keep":1,"messages":[`+history+`]`+reply))
+		first := `{"api":"` + api + `","messages":[` + userMessage + `]` + calls
+		task, account := target.Task(taskOf(first, `{"api":"`+api+`","extends":"0","keep":1,"messages":[`+history+`]`+replySuffix))
 		bare, _ := target.Task(taskOf(strings.Replace(first, "1000", "0", 1)))
 		if added := task.Nodes[0].OutputTokens - bare.Nodes[0].OutputTokens; added < 998 || added > 1002 || account.Rewritten > 0 {
 			t.Errorf("%s: %d tokens added, %+v", api, added, account)
@@ -69,9 +69,9 @@ func TestLaterSystemMessagesStayInTheirPlace(t *testing.T) {
 	}{{"false", "false", "", 0}, {later, "false", "as user messages", 0}, {"false", later, "moved to the front", 1}} {
 		target := withTemplate(t, c.skip, c.refuse)
 		for api, role := range map[string]string{"chat": "system", "messages": "system", "responses": "developer"} {
-			second := strings.Replace(dialects[api][1], ask+"]", fmt.Sprintf(`%s,{"role":%q,"content":"remember"}]`, ask, role), 1)
-			task, account := target.Task(taskOf(dialects[api][0], second))
-			if task == nil || account.Rewritten != c.rewritten || !strings.Contains(target.text(force.IDs(task.Nodes[1].Input)), "remember") {
+			second := strings.Replace(callsByDialect[api][1], userMessage+"]", fmt.Sprintf(`%s,{"role":%q,"content":"remember"}]`, userMessage, role), 1)
+			task, account := target.Task(taskOf(callsByDialect[api][0], second))
+			if task == nil || account.Rewritten != c.rewritten || !strings.Contains(target.decodeIDs(force.IDs(task.Nodes[1].Input)), "remember") {
 				t.Errorf("%s, %+v: %+v", api, c, account)
 			}
 			wantNote(t, account, c.note)
@@ -80,8 +80,8 @@ func TestLaterSystemMessagesStayInTheirPlace(t *testing.T) {
 }
 
 func TestALossIsToldWithItsShare(t *testing.T) {
-	source := taskOf(dialects["chat"][0])
+	source := taskOf(callsByDialect["chat"][0])
 	source.Nodes[0].OutputTokens = 10_000
-	_, account := must(Open(smallModel, "", referenceDay)).Task(source)
+	_, account := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 	wantNote(t, account, "outputs lose 100 %")
 }

@@ -73,7 +73,7 @@ func checkFigures(t *testing.T, dir, figures string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := c.figures()
+		got := c.summaryStats()
 		got["length_windows"] = float64(len(c.lengths)) + want.Get("length_windows_without_data").Num
 		for key, v := range got {
 			if math.Abs(v-want.Get(key).Num) > 0.001 {
@@ -83,7 +83,7 @@ func checkFigures(t *testing.T, dir, figures string) {
 	}
 }
 
-func (c *client) figures() map[string]float64 {
+func (c *client) summaryStats() map[string]float64 {
 	f := map[string]float64{"windows": float64(len(c.windows)), "window_s": windowSeconds}
 	for _, w := range c.windows {
 		switch f["expected_requests"] += float64(w.numRequests()); {

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func recorded(startMs, firstMs, endMs float64) *trace.Details {
+func recordedDetails(startMs, firstMs, endMs float64) *trace.Details {
 	return &trace.Details{Recorded: &trace.Recorded{StartMs: startMs, FirstTokenMs: firstMs, EndMs: endMs}}
 }
 
@@ -29,21 +29,21 @@ func TestGeneratedNamesLeadBackToTheirOriginals(t *testing.T) {
 
 func TestANodeStartsAsEarlyAsItsEdgesAllow(t *testing.T) {
 	task := &trace.Task{Nodes: []trace.Node{
-		{OutputTokens: 4, NotBeforeMs: 10, Details: recorded(500, 510, 600)},
+		{OutputTokens: 4, NotBeforeMs: 10, Details: recordedDetails(500, 510, 600)},
 		{Kind: trace.Tool, DurationMs: 7, After: []trace.Edge{{From: 0, Trigger: trace.Completion, DelayMs: 5}}},
 		{OutputTokens: 3, After: []trace.Edge{{From: 0, Trigger: trace.Dispatch, AtOutput: 3}}},
-		{Details: recorded(5, 5, 5), OutputTokens: 9, After: []trace.Edge{{From: 1, Trigger: trace.Completion}, {From: 2, Trigger: trace.Completion}}},
-		{OutputTokens: 1, Details: recorded(0, 0, 8), NotBeforeMs: 300},
+		{Details: recordedDetails(5, 5, 5), OutputTokens: 9, After: []trace.Edge{{From: 1, Trigger: trace.Completion}, {From: 2, Trigger: trace.Completion}}},
+		{OutputTokens: 1, Details: recordedDetails(0, 0, 8), NotBeforeMs: 300},
 		{Kind: trace.Tool, After: []trace.Edge{{From: 4, Trigger: trace.Dispatch, AtOutput: 1}}},
 	}}
 	expect.Same(t, "with delays", Schedule(task, true), "[{10 110} {115 122} {85 85} {122 122} {300 308} {308 308}]")
 	expect.Same(t, "without", Schedule(task, false), "[{0 100} {100 107} {75 75} {107 107} {0 8} {8 8}]")
 	expect.Same(t, "at 20 ms a token", ScheduleAt(task, false, 20)[2:4], "[{75 135} {135 135}]")
-	expect.Same(t, "an end before the start", fmt.Sprint(Duration(&trace.Node{Details: recorded(5, 0, 4)})), "0 false")
+	expect.Same(t, "an end before the start", fmt.Sprint(Duration(&trace.Node{Details: recordedDetails(5, 0, 4)})), "0 false")
 }
 
 func TestMovedTimesAreWholeMicrosecondsAndNotNegative(t *testing.T) {
-	task := &trace.Task{ReleaseMs: 10, Nodes: []trace.Node{{Details: recorded(12, math.NaN(), 20.0006)}, {}}}
+	task := &trace.Task{ReleaseMs: 10, Nodes: []trace.Node{{Details: recordedDetails(12, math.NaN(), 20.0006)}, {}}}
 	ShiftTimes(task, -11)
 	expect.Same(t, "moved", fmt.Sprint(task.ReleaseMs, " ", timesOf(&task.Nodes[0])), "0 1 NaN 9.001")
 	expect.Same(t, "unmoved", ShiftedMs(0.0001, 0), 0.0001)
@@ -186,8 +186,8 @@ func TestAChildMayKeepAnyPartOfAPromptThatSeveralExtend(t *testing.T) {
 }
 
 func TestAToolIsNeverUnmeasured(t *testing.T) {
-	task := &trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Details: recorded(1, 2, 3)}}}
+	task := &trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Details: recordedDetails(1, 2, 3)}}}
 	ClearMeasurements(task)
 	expect.Same(t, "times", timesOf(&task.Nodes[0]), "1 2 3")
-	expect.Same(t, "a call that took no time", fmt.Sprint(Duration(&trace.Node{Details: recorded(5, 5, 5)})), "0 true")
+	expect.Same(t, "a call that took no time", fmt.Sprint(Duration(&trace.Node{Details: recordedDetails(5, 5, 5)})), "0 true")
 }

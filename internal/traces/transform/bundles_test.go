@@ -29,7 +29,7 @@ func TestACacheIsWarmWhenItIsFullOrNearlyAllReuseIsInReach(t *testing.T) {
 
 func TestAConversationJoinsTheOneFromWhichItHasOverHalfOfItsPrompt(t *testing.T) {
 	for _, c := range []struct{ calls, reused, bundles int }{{2, 5, 2}, {2, 6, 1}, {32, 6, 1}, {33, 6, 2}} { // of 10 tokens
-		cycle := &Cycle{pool: poolOf(t, traceOf(evenly(c.calls)...)), reuseDistance: 1}
+		cycle := &Cycle{pool: poolOf(t, traceOf(evenlySpacedCalls(c.calls)...)), reuseDistance: 1}
 		reuses := make([]promptReuse, c.calls)
 		for i := range reuses[1:] {
 			reuses[i+1] = promptReuse{c.reused, i}
@@ -40,7 +40,7 @@ func TestAConversationJoinsTheOneFromWhichItHasOverHalfOfItsPrompt(t *testing.T)
 
 func TestTheCallsOfAConversationKeepTheirDistanceAndTheirCopyAcrossRounds(t *testing.T) {
 	c := cycleOf(t, blockTrace(4, []uint64{7, 8, 9, 10, 11, 12}, []uint64{1}, []uint64{2}, []uint64{3}, []uint64{4}, []uint64{1, 5}))
-	all := drained(c.Stretch(1, 7, 18).Tasks())
+	all := mustReadTasks(c.Stretch(1, 7, 18).Tasks())
 	at := map[string]int{}
 	for i, task := range all {
 		at[task.ID] = i
@@ -59,14 +59,14 @@ func TestTheCallsOfAConversationKeepTheirDistanceAndTheirCopyAcrossRounds(t *tes
 }
 
 func TestTheWarmUpPrecedesTheSameMeasuredCalls(t *testing.T) {
-	all := evenly(7)
+	all := evenlySpacedCalls(7)
 	for i, task := range all {
 		task.Nodes[0].InputTokens = int32(1 + i*i)
 		task.Nodes[0].OutputTokens = int32(50 - i)
 	}
 	c := cycleOf(t, traceOf(all...))
 	lengths := func(warmUp int) (list [][2]int32) {
-		for _, task := range drained(c.Stretch(2, warmUp, 3).Tasks()) {
+		for _, task := range mustReadTasks(c.Stretch(2, warmUp, 3).Tasks()) {
 			list = append(list, [2]int32{task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens})
 		}
 		return slices.Delete(list, 2, 2+warmUp)
@@ -77,7 +77,7 @@ func TestTheWarmUpPrecedesTheSameMeasuredCalls(t *testing.T) {
 }
 
 func TestSlotsHaveWrittenSharesThatFollowTheRootOfTwo(t *testing.T) {
-	all := evenly(1)
+	all := evenlySpacedCalls(1)
 	all[0].Nodes[0].OutputTokens = 100
 	expect.Same(t, "of 1.41, 2.82 and 4.24", cycleOf(t, traceOf(all...)).inFlightCalls(3, 0, 1), []inFlightCall{{0, 41}, {0, 82}, {0, 24}})
 }
@@ -108,15 +108,15 @@ func TestASampleExchangesMembersUntilItsDeviationsCancel(t *testing.T) {
 
 func TestATraceOfTwiceTheSampleStaysWhole(t *testing.T) {
 	for calls, want := range map[int]string{4: "[r0@0 r1@1 r2@2 r3@3]", 5: "~2"} {
-		sample, err := Sample(traceOf(evenly(calls)...), 2)
+		sample, err := Sample(traceOf(evenlySpacedCalls(calls)...), 2)
 		expect.NoError(t, err)
-		expect.Says(t, calls, releases(drained(sample.Tasks())), want)
+		expect.Says(t, calls, formatReleases(mustReadTasks(sample.Tasks())), want)
 	}
-	all := evenly(5)
+	all := evenlySpacedCalls(5)
 	all[0].Nodes[0].Session, all[4].Nodes[0].Session = "s", "s"
 	sample, err := Sample(traceOf(all...), 2)
 	expect.NoError(t, err)
-	expect.Same(t, "sessions count once", fmt.Sprint(releases(drained(sample.Tasks())), sample.Report().Calls), "[r0@0 r1@1 r2@2 r3@3] 5")
+	expect.Same(t, "sessions count once", fmt.Sprint(formatReleases(mustReadTasks(sample.Tasks())), sample.Report().Calls), "[r0@0 r1@1 r2@2 r3@3] 5")
 
 	all[1].Nodes = []trace.Node{{Kind: trace.Tool}}
 	expect.Same(t, "a task without calls has no bundle", len(taskBundles(all[:2])), 1)

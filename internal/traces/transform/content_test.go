@@ -50,8 +50,8 @@ func TestAPreambleIsSizedByTheCallInWhichItWeighsMost(t *testing.T) {
 	}
 }
 
-// briefed returns a call of 1,008 tokens whose system prompt has nearly all of its text.
-func briefed(id, system string, prompt *token.Seq) *trace.Task {
+// callWithSystemPrompt returns a call of 1,008 tokens whose system prompt has nearly all of its text.
+func callWithSystemPrompt(id, system string, prompt *token.Seq) *trace.Task {
 	messages := fmt.Appendf(nil, `{"system":[%q]}`, system)
 	return &trace.Task{ID: id, Nodes: []trace.Node{{ID: id, Input: prompt, InputTokens: 1008, Extends: -1, Details: &trace.Details{Messages: messages}}}}
 }
@@ -61,7 +61,7 @@ func TestCopiesKeepWhatAPreambleHasInCommonWithItsNearestNeighbours(t *testing.T
 	systems := []string{"aaaaaa", "aaabbb", "aaabbc", "zzzzzz", "zzzzzz"}
 	var all []*trace.Task
 	for i, system := range systems {
-		all = append(all, briefed(fmt.Sprint(i), system, nil))
+		all = append(all, callWithSystemPrompt(fmt.Sprint(i), system, nil))
 	}
 	p := poolOf(t, traceOf(all...))
 	var kept []int
@@ -84,7 +84,7 @@ func TestSharedBlocksStandIfTheyAreNineTenthsOfTheEstimate(t *testing.T) {
 		for user := range uint64(2) {
 			ids := slices.Repeat([]uint64{1}, 11)
 			ids[blocks] = 2 + user
-			all = append(all, briefed(fmt.Sprint(user), "same", token.Blocks(ids, 100, 1008, 0)))
+			all = append(all, callWithSystemPrompt(fmt.Sprint(user), "same", token.Blocks(ids, 100, 1008, 0)))
 		}
 		p := poolOf(t, trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: 100}, all...))
 		expect.Same(t, blocks, p.sharedLengths[p.tasks[0]][0], want)
@@ -104,7 +104,7 @@ func TestOnlyOneUserOrIDsBySessionHideWhatUsersShare(t *testing.T) {
 		{trace.Header{Depth: trace.Lengths}, 1, false},
 		{trace.Header{Depth: trace.Lengths, Source: trace.Origin{Format: "record"}}, 1, true},
 	} {
-		hides, err := HidesPreambles(trace.Of(c.head, evenly(c.tasks)...))
+		hides, err := HidesPreambles(trace.Of(c.head, evenlySpacedCalls(c.tasks)...))
 		expect.NoError(t, err)
 		expect.Same(t, c, hides, c.want)
 	}
@@ -143,7 +143,7 @@ func TestAMixRenamesWhatLooksRenamedAndTheKeysOfExperts(t *testing.T) {
 	all[0].Nodes[0].Details = &trace.Details{Experts: &trace.Experts{Key: "k"}}
 	m, err := Mix([]trace.Trace{traceOf(all...), traceOf()}, []string{"a", "b"}, MixOptions{})
 	expect.NoError(t, err)
-	task := drained(m.Tasks())[0]
+	task := mustReadTasks(m.Tasks())[0]
 	expect.Same(t, "names", []string{task.ID, task.Nodes[0].ID, task.Nodes[0].Details.Experts.Key}, "[a:b:old r0 a:k]")
 }
 
@@ -162,7 +162,7 @@ func TestSmallerBlocksShareWhatTheLargerOnesDid(t *testing.T) {
 }
 
 func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {
-	all := evenly(5)
+	all := evenlySpacedCalls(5)
 	for i, task := range all {
 		task.Nodes[0].InputTokens = []int32{500, 500, 1000, 1500, 1500}[i]
 		task.Nodes[0].OutputTokens = []int32{100, 100, 200, 300, 300}[i]
@@ -170,7 +170,7 @@ func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {
 	// The standard error is √(1/20) of the mean, and e to that power is 1.2506.
 	moved, err := MoveLengths(traceOf(all...), 1, 1202)
 	expect.NoError(t, err)
-	got := drained(moved.Tasks())
+	got := mustReadTasks(moved.Tasks())
 	first, last := got[0].Nodes[0], got[4].Nodes[0]
 	expect.Same(t, "moved, and cut to 1,201", []int32{first.InputTokens, first.OutputTokens, last.InputTokens, last.OutputTokens}, []int32{625, 125, 1000, 200})
 }
@@ -196,7 +196,7 @@ func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 
 	// Each of n equal second turns votes for conversations, so the lead is √n standard errors.
 	for n, want := range map[int]bool{9: false, 10: true} {
-		all := evenly(2 * n)
+		all := evenlySpacedCalls(2 * n)
 		for i, task := range all {
 			task.ReleaseMs = float64(i/2*2e6 + i%2*600e3)
 			task.Nodes[0].InputTokens = int32(10 + 2*(i%2))
@@ -211,7 +211,7 @@ func TestASaltPermutesTheTokensAndDropsWhatDependsOnThem(t *testing.T) {
 	for salt, want := range map[string]string{"": `{"ids":[1]} true true`, "salt": " false false"} {
 		ids := []uint32{0, 1, 2, 3, 4, 5, 6, 7}
 		task := &trace.Task{Nodes: []trace.Node{{Input: token.IDs(ids), InputTokens: 8, Extends: -1, Details: &trace.Details{Sampling: []byte(`{"ids":[1]}`), Experts: &trace.Experts{}}}}}
-		n := drained(Redact(traceOf(task), salt))[0].Nodes[0]
+		n := mustReadTasks(Redact(traceOf(task), salt))[0].Nodes[0]
 		got := n.Input.Leaf().Tokens
 		expect.Same(t, salt, fmt.Sprintf("%s %v %v", string(n.Details.Sampling), n.Details.Experts != nil, slices.Equal(got, ids)), want)
 		expect.Same(t, salt, slices.Sorted(slices.Values(got)), ids)
@@ -222,10 +222,10 @@ func TestADeeperPromptKeepsOnlyTheIDsThatItsTokensNeed(t *testing.T) {
 	all := logOf(0, 1)
 	all[0].Nodes[0].Input = token.Blocks([]uint64{1, 2, 3}, 4, 10, 0)
 	all[1].Nodes[0].Input = token.Blocks([]uint64{1, 2}, 4, 8, 0).Extend(8, token.Stream(9, 2))
-	deep := drained(Deepen(traceOf(all...), 2))
+	deep := mustReadTasks(Deepen(traceOf(all...), 2))
 	expect.Same(t, "20 tokens", deep[0].Nodes[0].Input.Leaf().BlockIDs, []uint64{2, 3, 4, 5, 6})
 	expect.Same(t, "a tail that now fills a block", len(tasks.Pieces(nil, deep[1].Nodes[0].Input, 0)[0].BlockIDs), 5)
-	expect.Says(t, "exactly the most ids", checkDepth(drained(blockTrace(1, []uint64{1, 2}).Tasks())[0], tasks.MaxBlockIDs/2), "")
+	expect.Says(t, "exactly the most ids", checkDepth(mustReadTasks(blockTrace(1, []uint64{1, 2}).Tasks())[0], tasks.MaxBlockIDs/2), "")
 }
 
 func TestADifferenceShowsAValueOfAnotherKindWholeAndCutsALongOne(t *testing.T) {
@@ -242,6 +242,6 @@ func TestAnExcerptsPeakBeginsWithItsHourAndCountsPromptsAndAnswers(t *testing.T)
 	}
 	e, err := NewExcerpt(traceOf(all...), 10, 10)
 	expect.NoError(t, err)
-	peak := releases(drained(e.Peak.Trace.Tasks()))
+	peak := formatReleases(mustReadTasks(e.Peak.Trace.Tasks()))
 	expect.Same(t, "22 tokens against 20", fmt.Sprintln(len(peak), peak[0]), "60 r120@2200\n")
 }

@@ -16,10 +16,10 @@ import (
 
 const chatTurns = 5
 
-// chats makes single requests that form conversations after one system prompt. The output length
+// chatTrace makes single requests that form conversations after one system prompt. The output length
 // numbers the conversation. row formats a request from its time, conversation, blocks of 16 tokens,
 // and the number of them that were sent before.
-func chats(t *testing.T, row func(ms, chat int, ids []string, known int) string) trace.Trace {
+func chatTrace(t *testing.T, row func(ms, chat int, ids []string, known int) string) trace.Trace {
 	r, next := arrival.NewRand(1, "chats"), 10
 	var text strings.Builder
 	for chat := 1; chat <= 200; chat++ {
@@ -33,12 +33,12 @@ func chats(t *testing.T, row func(ms, chat int, ids []string, known int) string)
 			ms += 1000 + int(r.Below(5000))
 		}
 	}
-	return open(t, text.String())
+	return openTraceText(t, text.String())
 }
 
-func reusable(t trace.Trace) float64 {
+func reusableFraction(t trace.Trace) float64 {
 	reuse := transform.NewReuse(t.Header())
-	for _, task := range must(tasks.All(t)) {
+	for _, task := range mustGet(tasks.All(t)) {
 		reuse.Add(task)
 	}
 	share, _ := reuse.Share()
@@ -62,17 +62,17 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 			return fmt.Sprintf(`{"time_ms":%d,"session_id":"s%d","completion_tokens":%[2]d,"prompt_tokens":%d,"cached_tokens":%d}`, ms, chat, 16*len(ids), 16*known)
 		},
 	} {
-		tr := chats(t, row)
-		if got, want := reusable(tr), sharing(tr).HitRate; got != want {
+		tr := chatTrace(t, row)
+		if got, want := reusableFraction(tr), sharingStats(tr).HitRate; got != want {
 			t.Errorf("%s: reusable share %v, want %v as in the statistics", name, got, want)
 		}
-		resampled, _ := must(transform.Load(tr)).Resample(1, 0)
+		resampled, _ := mustGet(transform.Load(tr)).Resample(1, 0)
 		for factor, src := range map[float64]trace.Source{
-			4: must(must(transform.Load(tr)).Scale(4, 1, 0)).Source(), 0.25: must(must(transform.Load(tr)).Scale(0.25, 1, 0)).Source(), 1: resampled,
+			4: mustGet(mustGet(transform.Load(tr)).Scale(4, 1, 0)).Source(), 0.25: mustGet(mustGet(transform.Load(tr)).Scale(0.25, 1, 0)).Source(), 1: resampled,
 		} {
-			out := saved(t, tr, src)
+			out := saveAndReopen(t, tr, src)
 			turns := map[int32]int{}
-			for _, task := range must(tasks.All(out)) {
+			for _, task := range mustGet(tasks.All(out)) {
 				turns[task.Nodes[0].OutputTokens]++
 			}
 			for chat, n := range turns {
@@ -81,7 +81,7 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 				}
 			}
 			load := float64(out.Report().Tasks) / float64(tr.Report().Tasks) / factor
-			if before, after := reusable(tr), reusable(out); math.Abs(after-before) > 0.02 || math.Abs(load-1) > 0.2 || out.Report().LastMs > 1.01*tr.Report().LastMs {
+			if before, after := reusableFraction(tr), reusableFraction(out); math.Abs(after-before) > 0.02 || math.Abs(load-1) > 0.2 || out.Report().LastMs > 1.01*tr.Report().LastMs {
 				t.Errorf("%s × %v: reusable %.3f from %.3f, %.2f of the load, until %v ms", name, factor, after, before, load, out.Report().LastMs)
 			}
 		}
@@ -89,13 +89,13 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 }
 
 func TestOutputsThatALogReusesSurviveTransforms(t *testing.T) {
-	log := open(t, "time_s,session_id,isl,cached_tokens,osl\n0,a,100,0,60\n1,a,200,160,9\n")
-	mixed := must(transform.Mix([]trace.Trace{log, log}, []string{"a", "b"}, transform.MixOptions{}))
+	log := openTraceText(t, "time_s,session_id,isl,cached_tokens,osl\n0,a,100,0,60\n1,a,200,160,9\n")
+	mixed := mustGet(transform.Mix([]trace.Trace{log, log}, []string{"a", "b"}, transform.MixOptions{}))
 	for name, out := range map[string]trace.Trace{
-		"scale": saved(t, log, must(must(transform.Load(log)).Scale(2, 1, 0)).Source()), "mix": saved(t, mixed, must(mixed.Tasks())),
+		"scale": saveAndReopen(t, log, mustGet(mustGet(transform.Load(log)).Scale(2, 1, 0)).Source()), "mix": saveAndReopen(t, mixed, mustGet(mixed.Tasks())),
 	} {
 		first := map[string][]uint64{}
-		for _, task := range must(tasks.All(out)) {
+		for _, task := range mustGet(tasks.All(out)) {
 			n := &task.Nodes[0]
 			words := n.Input.Extend(n.Input.Len(), n.Output).Words(nil, 16)
 			if n.Turn == 0 {

@@ -36,18 +36,18 @@ func TestCallsFormAConversationIfTheyContinueWhatFewHaveUsed(t *testing.T) {
 		"four make it a system prompt":    {forks(5), 5},
 		"four repeats make it common too": {same(5, 1), 5},
 		// Nine growing turns have used the first block.
-		"a longer prompt with half of the last": {append(growing(9), []uint64{1, 2, 3, 4, 5, 91, 92, 93, 94, 95, 96}), 1},
-		"a short prompt after eight uses":       {append(growing(8), []uint64{1, 99}), 1},
-		"after nine":                            {append(growing(9), []uint64{1, 99}), 2},
-		"a longer one with little of the last":  {append(growing(9), []uint64{1, 91, 92, 93, 94, 95, 96, 97, 98, 99, 100}), 2},
-		"exactly half of a much used prompt":    {append(append(growing(10), growing(20)[10:]...), append(growing(10)[9], slices.Repeat([]uint64{99}, 11)...)), 1},
+		"a longer prompt with half of the last": {append(growingPrompts(9), []uint64{1, 2, 3, 4, 5, 91, 92, 93, 94, 95, 96}), 1},
+		"a short prompt after eight uses":       {append(growingPrompts(8), []uint64{1, 99}), 1},
+		"after nine":                            {append(growingPrompts(9), []uint64{1, 99}), 2},
+		"a longer one with little of the last":  {append(growingPrompts(9), []uint64{1, 91, 92, 93, 94, 95, 96, 97, 98, 99, 100}), 2},
+		"exactly half of a much used prompt":    {append(append(growingPrompts(10), growingPrompts(20)[10:]...), append(growingPrompts(10)[9], slices.Repeat([]uint64{99}, 11)...)), 1},
 	} {
 		expect.Same(t, name, len(poolOf(t, blockTrace(4, c.prompts...)).groupConversations()), c.want)
 	}
 }
 
-// growing returns the prompts [1], [1 2], and so on.
-func growing(n int) (prompts [][]uint64) {
+// growingPrompts returns the prompts [1], [1 2], and so on.
+func growingPrompts(n int) (prompts [][]uint64) {
 	var ids []uint64
 	for i := range uint64(n) {
 		ids = append(slices.Clone(ids), i+1)
@@ -57,8 +57,8 @@ func growing(n int) (prompts [][]uint64) {
 }
 
 func TestSessionsJoinOnlySingleCallsAndOverruleTheirPrompts(t *testing.T) {
-	log := blockTrace(4, growing(5)...)
-	all := drained(log.Tasks())
+	log := blockTrace(4, growingPrompts(5)...)
+	all := mustReadTasks(log.Tasks())
 	for i, session := range []string{"a", "b", "a", "a", ""} {
 		all[i].Nodes[0].Session = session
 	}
@@ -90,11 +90,11 @@ func TestRoundsAreNumberedAndDrawsKeepTheirOrder(t *testing.T) {
 	p := poolOf(t, traceOf(logOf(10, 10)...))
 	expect.Same(t, "names", []string{p.Repeated(1).ID, p.Repeated(2).ID, p.Repeated(5).ID}, []string{"r1", "r0" + tasks.RoundMark + "2", "r1" + tasks.RoundMark + "3"})
 	draws := p.appendCopies(p.appendCopies(p.appendCopies(nil, conversation{1}, 1, 0), conversation{0}, 1, 0), conversation{0}, 2, -5)
-	expect.Same(t, "by release, then as drawn", releases(drained(p.sourceOf(draws), nil)), "[r0~2@5 r1@10 r0@10]")
+	expect.Same(t, "by release, then as drawn", formatReleases(mustReadTasks(p.sourceOf(draws), nil)), "[r0~2@5 r1@10 r0@10]")
 }
 
 func TestACopyCostsItsNodesAndItsIDs(t *testing.T) {
-	all := drained(blockTrace(4, []uint64{1, 2, 3}, []uint64{4}).Tasks())
+	all := mustReadTasks(blockTrace(4, []uint64{1, 2, 3}, []uint64{4}).Tasks())
 	all[1].Nodes[0].Output = token.IDs([]uint32{1, 2})
 	p := &Pool{tasks: all}
 	expect.Same(t, "bytes", p.CopyBytes(), 2*600+4*8+2*4)
@@ -124,14 +124,14 @@ func TestAReportCountsTheCallsOfEveryCopy(t *testing.T) {
 	}
 	thrice, err := EndToEnd(traceOf(logOf(7)...), 3)
 	expect.NoError(t, err)
-	expect.Same(t, "one task has no period", releases(drained(thrice.Tasks())), "[r0@7 r0~2@7 r0~3@7]")
+	expect.Same(t, "one task has no period", formatReleases(mustReadTasks(thrice.Tasks())), "[r0@7 r0~2@7 r0~3@7]")
 	thrice, err = EndToEnd(traceOf(logOf(0, 10)...), 3)
 	expect.NoError(t, err)
-	expect.Same(t, "two have", fmt.Sprint(releases(drained(thrice.Tasks()))[4:], thrice.Report().LastMs), "[r0~3@40 r1~3@50] 50")
+	expect.Same(t, "two have", fmt.Sprint(formatReleases(mustReadTasks(thrice.Tasks()))[4:], thrice.Report().LastMs), "[r0~3@40 r1~3@50] 50")
 }
 
-// evenly returns single calls that are 1 ms apart.
-func evenly(n int) []*trace.Task {
+// evenlySpacedCalls returns single calls that are 1 ms apart.
+func evenlySpacedCalls(n int) []*trace.Task {
 	ms := make([]float64, n)
 	for i := range ms {
 		ms[i] = float64(i)
@@ -140,21 +140,21 @@ func evenly(n int) []*trace.Task {
 }
 
 func TestAFactorIsAboveZeroAndKeepsSomeTasksButNotTooMany(t *testing.T) {
-	p := poolOf(t, traceOf(evenly(2)...))
+	p := poolOf(t, traceOf(evenlySpacedCalls(2)...))
 	for factor, want := range map[float64]string{0: "above 0", 1e-9: "keep one of the 2", 10e6: "", 10e6 + 1: "at most 1e+07"} {
 		_, err := p.Scale(factor, 1, 0)
 		expect.Says(t, factor, err, want)
 		_, err = p.Interleave(factor, 1, false)
 		expect.Says(t, factor, err, want)
 	}
-	all := evenly(3)
+	all := evenlySpacedCalls(3)
 	all[1].Nodes[0].OutputTokens = 9
 	all[2].Nodes[0].InputTokens = 15
 	expect.Same(t, "ranks of 12, 19 and 17 tokens", (&Pool{tasks: all}).ranksByTokens([]conversation{{0}, {1}, {2}}), []int{2, 0, 1})
 }
 
 func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
-	s, err := poolOf(t, traceOf(evenly(4)...)).Interleave(3, 1, true)
+	s, err := poolOf(t, traceOf(evenlySpacedCalls(4)...)).Interleave(3, 1, true)
 	expect.NoError(t, err)
 	var order []string
 	for next := s.Origins(); len(order) < 12; {
@@ -169,7 +169,7 @@ func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
 		keepsDrift bool
 		stretches  int
 	}{{399, true, 1}, {400, true, 2}, {400, false, 1}} {
-		all := evenly(c.tasks + 500)[500:]
+		all := evenlySpacedCalls(c.tasks + 500)[500:]
 		s, err := poolOf(t, traceOf(all...)).Interleave(2, 1, c.keepsDrift)
 		expect.NoError(t, err)
 		expect.Same(t, c, len(s.periods), c.stretches)
@@ -190,7 +190,7 @@ func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
 	p := poolOf(t, traceOf(logOf(0, 0, 5000, 5000)...))
 	s, err := p.Scale(1, 1, 0)
 	expect.NoError(t, err)
-	expect.Same(t, "originals stay", releases(drained(s.Source(), nil)), "[r0@0 r1@0 r2@5000 r3@5000]")
+	expect.Same(t, "originals stay", formatReleases(mustReadTasks(s.Source(), nil)), "[r0@0 r1@0 r2@5000 r3@5000]")
 	l := p.newTimeline(p.groupConversations(), 2000)
 	expect.Same(t, "a block without starts has no stretch", len(l.steadyPeriods(p, p.groupConversations())), 2)
 
@@ -203,14 +203,14 @@ func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
 
 func TestATimelineHasABlockForTenTasksUpToTwenty(t *testing.T) {
 	for n, want := range map[int]int{29: 2, 30: 3, 300: 20} {
-		p := poolOf(t, traceOf(evenly(n)...))
+		p := poolOf(t, traceOf(evenlySpacedCalls(n)...))
 		expect.Same(t, n, len(p.newTimeline(p.groupConversations(), 0).blocks), want)
 	}
 	p := poolOf(t, traceOf(logOf(5, 5)...))
 	expect.Same(t, "no span", p.newTimeline(p.groupConversations(), 0).numUnplaced, 2)
 	src, how := p.Resample(1, 0)
-	expect.Same(t, "single draws", fmt.Sprint(len(drained(src, nil)), how), "2 {0 false}")
-	_, how = poolOf(t, traceOf(evenly(30)...)).Resample(1, 5)
+	expect.Same(t, "single draws", fmt.Sprint(len(mustReadTasks(src, nil)), how), "2 {0 false}")
+	_, how = poolOf(t, traceOf(evenlySpacedCalls(30)...)).Resample(1, 5)
 	expect.Same(t, "a chosen length", how, Resampled{Blocks: 6})
 }
 
@@ -229,7 +229,7 @@ func TestALoadCurveIsResampledFromTwoNeighboursOnEachSide(t *testing.T) {
 	for seed := range uint64(3) {
 		src, how := p.Resample(seed, 0)
 		expect.Same(t, "a block for ten tasks", how, Resampled{Blocks: 40, Local: true})
-		for _, task := range drained(src, nil) {
+		for _, task := range mustReadTasks(src, nil) {
 			moves = append(moves, math.Round((task.ReleaseMs-ms[task.Nodes[0].InputTokens])/blockMs))
 		}
 	}

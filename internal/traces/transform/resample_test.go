@@ -17,7 +17,7 @@ func TestResamplingKeepsALoadCurve(t *testing.T) {
 			node := trace.Node{ID: "n", Kind: trace.LLM, InputTokens: 10, OutputTokens: 2, Extends: -1}
 			tasks = append(tasks, &trace.Task{ID: fmt.Sprint(i), ReleaseMs: spanMs * share(float64(i)/n), Nodes: []trace.Node{node}})
 		}
-		src, how := must(transform.Load(trace.Of(trace.Header{}, tasks...))).Resample(1, 0)
+		src, how := mustGet(transform.Load(trace.Of(trace.Header{}, tasks...))).Resample(1, 0)
 		early := 0
 		for task, err := src.Next(); err == nil; task, err = src.Next() {
 			if task.ReleaseMs < spanMs/2 {

@@ -36,7 +36,7 @@ func blockTrace(size int, prompts ...[]uint64) trace.Trace {
 	return trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: size, IDs: trace.IDsGlobal}, all...)
 }
 
-func drained(src trace.Source, err error) []*trace.Task {
+func mustReadTasks(src trace.Source, err error) []*trace.Task {
 	all, err := tasks.All(&tasks.Derived{Open: func() (trace.Source, error) { return src, err }})
 	if err != nil {
 		panic(err)
@@ -44,7 +44,7 @@ func drained(src trace.Source, err error) []*trace.Task {
 	return all
 }
 
-func releases(all []*trace.Task) (list []string) {
+func formatReleases(all []*trace.Task) (list []string) {
 	for _, task := range all {
 		list = append(list, fmt.Sprint(task.ID, "@", task.ReleaseMs))
 	}
@@ -65,14 +65,14 @@ func threeHours(minute150 int32) []*trace.Task {
 func TestThePartsOfAnExcerptStandForTheirShares(t *testing.T) {
 	e, err := NewExcerpt(traceOf(threeHours(31)...), 10, 10)
 	expect.NoError(t, err)
-	expect.Same(t, "the burst", releases(drained(e.Bursts.Trace.Tasks())), "[r149@2490 r150@2500 r151@2510 r152@2520]")
-	peak := releases(drained(e.Peak.Trace.Tasks()))
+	expect.Same(t, "the burst", formatReleases(mustReadTasks(e.Bursts.Trace.Tasks())), "[r149@2490 r150@2500 r151@2510 r152@2520]")
+	peak := formatReleases(mustReadTasks(e.Peak.Trace.Tasks()))
 	expect.Same(t, "the peak", fmt.Sprintln(len(peak), peak[0]), "60 r60@1600\n")
 	expect.Near(t, "bursts", e.Bursts.Share, 4.0/180)
 	expect.Near(t, "the sample", e.Sample.Share, 176.0/180)
 	expect.Near(t, "the peak has 1,200 of 2,360 calm tokens", e.Peak.Share, 176.0/180*1200/2360)
 	// The places within ten minutes follow the golden ratio: 0, 0.62, 0.24, 0.85.
-	expect.Same(t, "sampled", releases(drained(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r16@1010 r22@1020 r38@1030]")
+	expect.Same(t, "sampled", formatReleases(mustReadTasks(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r16@1010 r22@1020 r38@1030]")
 
 	all := threeHours(30)
 	for _, i := range []int{0, 3} {
@@ -82,11 +82,11 @@ func TestThePartsOfAnExcerptStandForTheirShares(t *testing.T) {
 	e, err = NewExcerpt(traceOf(all...), 10, 10)
 	expect.NoError(t, err)
 	expect.Same(t, "1.5 times the mean is no burst", e.Bursts.Share, 0)
-	expect.Same(t, "sessions stay whole", releases(drained(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r22@1020 r3@1030 r38@1030]")
+	expect.Same(t, "sessions stay whole", formatReleases(mustReadTasks(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r22@1020 r3@1030 r38@1030]")
 
 	e, err = JobExcerpt(traceOf(all[:30]...), 10)
 	expect.NoError(t, err)
-	expect.Same(t, "a job", fmt.Sprint(releases(drained(e.Sample.Trace.Tasks())), e.Sample.Share), "[r0@1000 r16@1160 r22@1220] 1")
+	expect.Same(t, "a job", fmt.Sprint(formatReleases(mustReadTasks(e.Sample.Trace.Tasks())), e.Sample.Share), "[r0@1000 r16@1160 r22@1220] 1")
 }
 
 func TestAFlatLogIsNearlyAllPeakAndLargeBurstsAreItsTraffic(t *testing.T) {
@@ -101,7 +101,7 @@ func TestAFlatLogIsNearlyAllPeakAndLargeBurstsAreItsTraffic(t *testing.T) {
 }
 
 func TestAFasterTraceKeepsItsStart(t *testing.T) {
-	expect.Same(t, "twice", releases(drained(Faster(traceOf(logOf(100, 140, 300)...), 2))), "[r0@100 r1@120 r2@200]")
+	expect.Same(t, "twice", formatReleases(mustReadTasks(Faster(traceOf(logOf(100, 140, 300)...), 2))), "[r0@100 r1@120 r2@200]")
 	for _, ms := range [][]float64{{5, 5}, {math.NaN(), 1, 2}} {
 		_, err := Faster(traceOf(logOf(ms...)...), 2)
 		expect.Says(t, ms, err, "arrival times")
@@ -112,7 +112,7 @@ func TestCopiesEndToEndAreOneMeanGapApart(t *testing.T) {
 	twice, err := EndToEnd(traceOf(logOf(math.NaN(), 100, 110, 160)...), 2)
 	expect.NoError(t, err)
 	var ms []float64
-	for _, task := range drained(twice.Tasks()) {
+	for _, task := range mustReadTasks(twice.Tasks()) {
 		ms = append(ms, task.ReleaseMs)
 	}
 	expect.Same(t, "releases", ms, "[NaN NaN 100 110 160 190 200 250]")
@@ -126,14 +126,14 @@ func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 		all[1].Nodes = append(all[1].Nodes, trace.Node{ID: "tool", Kind: trace.Tool}, trace.Node{ID: "next", Session: "s", Extends: -1}, trace.Node{ID: "last", Kind: trace.Tool})
 		return traceOf(all...)
 	}
-	expect.Same(t, "no names", len(drained(SelectByName(log(), nil, nil))), 3)
-	expect.Same(t, "names", releases(drained(SelectByName(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
+	expect.Same(t, "no names", len(mustReadTasks(SelectByName(log(), nil, nil))), 3)
+	expect.Same(t, "names", formatReleases(mustReadTasks(SelectByName(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
 	_, err := SelectByName(log(), []string{"r2"}, []string{"x"})
 	expect.Says(t, "an unknown name", err, `--session: unknown session "x"`)
 	for calls, want := range []string{"[]", "[1]", "[1 1]", "[1 4]", "[1 4 1]"} {
 		var nodes []int
 		src, err := log().Tasks()
-		for _, task := range drained(FirstCalls(src, calls), err) {
+		for _, task := range mustReadTasks(FirstCalls(src, calls), err) {
 			nodes = append(nodes, len(task.Nodes))
 		}
 		expect.Same(t, calls, nodes, want)
@@ -141,14 +141,14 @@ func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 }
 
 func TestDeeperPromptsKeepTheLengthsOfOutputs(t *testing.T) {
-	task := drained(blockTrace(4, []uint64{1, 5}).Tasks())[0]
+	task := mustReadTasks(blockTrace(4, []uint64{1, 5}).Tasks())[0]
 	for i, c := range [][2]int32{{0, 10}, {1, 14}, {2, 3}} {
 		n := trace.Node{ID: fmt.Sprint(i), Extends: c[0], Keep: c[1], OutputTokens: 2}
 		tasks.SetPrompt(task, &n, []token.Leaf{token.Stream(7, 3).Leaf()})
 		task.Nodes = append(task.Nodes, n)
 	}
 	task.Nodes = append(task.Nodes, trace.Node{ID: "lengths", Extends: -1, InputTokens: 7})
-	deep := drained(Deepen(traceOf(task), 3))[0]
+	deep := mustReadTasks(Deepen(traceOf(task), 3))[0]
 	var lengths []int32
 	for _, n := range deep.Nodes {
 		lengths = append(lengths, n.Keep, n.InputTokens)
@@ -191,7 +191,7 @@ func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {
 		other := blockTrace(4, []uint64{7, 8})
 		h := other.Header()
 		h.IDs = ids
-		d, err := Diff(blockTrace(4, []uint64{1, 2}), trace.Of(h, drained(other.Tasks())...))
+		d, err := Diff(blockTrace(4, []uint64{1, 2}), trace.Of(h, mustReadTasks(other.Tasks())...))
 		expect.NoError(t, err)
 		expect.Same(t, ids, d.Same, same)
 	}
@@ -205,7 +205,7 @@ func TestAMixRenamesOnlyWhatCollides(t *testing.T) {
 	}{{[]string{"a", "b"}, false, "[a:r0@10 b:r0@20 r1@25]"}, {[]string{"a", "a"}, true, "[file1:r0@0 file2:r0@0 r1@5]"}} {
 		m, err := Mix([]trace.Trace{traceOf(logOf(10)...), traceOf(logOf(20, 25)...)}, c.labels, MixOptions{Aligned: c.aligned})
 		expect.NoError(t, err)
-		expect.Same(t, c.labels, releases(drained(m.Tasks())), c.want)
+		expect.Same(t, c.labels, formatReleases(mustReadTasks(m.Tasks())), c.want)
 	}
 	for size, want := range map[int]string{4: "4 global*equal block ids", 6: "2 file*blocks of 2 tokens"} {
 		m, err := Mix([]trace.Trace{blockTrace(4, []uint64{1}), blockTrace(size, []uint64{1})}, []string{"a", "b"}, MixOptions{})
@@ -224,7 +224,7 @@ func TestReuseIsTheShareOfBlocksThatAnEarlierPromptHad(t *testing.T) {
 	log := blockTrace(4, []uint64{1, 2}, []uint64{1, 3, 4}, []uint64{1, 3, 5})
 	r := NewReuse(log.Header())
 	expect.Same(t, "nothing", fmt.Sprint(r.Share()), "NaN false")
-	for _, task := range drained(log.Tasks()) {
+	for _, task := range mustReadTasks(log.Tasks()) {
 		r.Add(task)
 	}
 	expect.Same(t, "3 of 8", fmt.Sprint(r.Share()), "0.375 true")

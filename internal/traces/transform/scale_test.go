@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// peaked is an hour of 400 sessions of two turns and very different lengths. A quarter of them start
+// peakedTrace is an hour of 400 sessions of two turns and very different lengths. A quarter of them start
 // within 5 s.
-func peaked(t *testing.T) trace.Trace {
+func peakedTrace(t *testing.T) trace.Trace {
 	r := arrival.NewRand(3, "peaked")
 	text := []string{"time_ms,session_id,class,input_tokens,output_tokens"}
 	for i := range 400 {
@@ -27,22 +27,22 @@ func peaked(t *testing.T) trace.Trace {
 			text = append(text, fmt.Sprintf("%d,s%d,c%d,%d,5", ms+turn*20_000, i, i%2, tokens))
 		}
 	}
-	return open(t, strings.Join(text, "\n")+"\n")
+	return openTraceText(t, strings.Join(text, "\n")+"\n")
 }
 
 const peakMs = 1_000_000
 
-// scaled returns the tasks of a scaled trace, and its report.
-func scaled(t trace.Trace, factor float64) ([]*trace.Task, trace.Report) {
-	s := must(must(transform.Load(t)).Scale(factor, 7, 0))
-	return must(tasks.All(&tasks.Derived{Open: func() (trace.Source, error) { return s.Source(), nil }})), s.Report(t.Report())
+// mustScale returns the tasks of a scaled trace, and its report.
+func mustScale(t trace.Trace, factor float64) ([]*trace.Task, trace.Report) {
+	s := mustGet(mustGet(transform.Load(t)).Scale(factor, 7, 0))
+	return mustGet(tasks.All(&tasks.Derived{Open: func() (trace.Source, error) { return s.Source(), nil }})), s.Report(t.Report())
 }
 
 func TestMoreUsersRaiseAPeak(t *testing.T) {
-	tr := peaked(t)
+	tr := peakedTrace(t)
 	fromMs := peakOf(tr)
 	inPeak := func(factor float64) (n float64) {
-		all, _ := scaled(tr, factor)
+		all, _ := mustScale(tr, factor)
 		for _, task := range all {
 			if sinceMs := task.ReleaseMs - fromMs; sinceMs >= -100 && sinceMs <= 5100 {
 				n++
@@ -57,7 +57,7 @@ func TestMoreUsersRaiseAPeak(t *testing.T) {
 
 // peakOf returns the start of the peak on the clock of the trace.
 func peakOf(t trace.Trace) float64 {
-	all := must(tasks.All(t))
+	all := mustGet(tasks.All(t))
 	for i, task := range all {
 		if all[i+50].ReleaseMs-task.ReleaseMs < 5000 && all[i+1].ReleaseMs-task.ReleaseMs < 500 {
 			return task.ReleaseMs
@@ -67,10 +67,10 @@ func peakOf(t trace.Trace) float64 {
 }
 
 func TestALargerFactorHoldsEverySmallerOne(t *testing.T) {
-	tr := peaked(t)
+	tr := peakedTrace(t)
 	before := map[string]float64{}
 	for _, factor := range []float64{0.3, 1, 1.05, 1.5, 2, 3.7} {
-		all, report := scaled(tr, factor)
+		all, report := mustScale(tr, factor)
 		now := map[string]float64{}
 		for i, task := range all {
 			now[task.ID] = task.ReleaseMs

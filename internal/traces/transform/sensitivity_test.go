@@ -9,8 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// prompts returns calls without content, each from its second and its tokens.
-func prompts(calls ...[2]int32) trace.Trace {
+// traceOfLengths returns calls without content, each from its second and its tokens.
+func traceOfLengths(calls ...[2]int32) trace.Trace {
 	var all []*trace.Task
 	for i, c := range calls {
 		id := strconv.Itoa(i)
@@ -30,19 +30,19 @@ func TestAPromptContinuesTheLongestShorterOneOfTheLastMinute(t *testing.T) {
 		"too late":  {[][2]int32{{0, 512}, {61, 1024}}, 0},
 		"too long":  {[][2]int32{{0, 1024}, {20, 512}}, 0},
 	} {
-		if got := reusable(transform.AssumeConversations(prompts(c.calls...))); got != c.share {
+		if got := reusableFraction(transform.AssumeConversations(traceOfLengths(c.calls...))); got != c.share {
 			t.Errorf("%s: %v is reusable, want %v", name, got, c.share)
 		}
 	}
 }
 
 func TestMovedLengthsStayWithinTheContext(t *testing.T) {
-	given := prompts([2]int32{0, 900}, [2]int32{1, 1100}) // the standard error is a tenth of the mean
-	got, _, _ := lengthsOf(must(tasks.All(must(transform.MoveLengths(given, 2, 1200)))))
+	given := traceOfLengths([2]int32{0, 900}, [2]int32{1, 1100}) // the standard error is a tenth of the mean
+	got, _, _ := lengthsOf(mustGet(tasks.All(mustGet(transform.MoveLengths(given, 2, 1200)))))
 	if got[0] != [2]int32{1099, 10} || got[1][0] < 1100 || got[1][0]+got[1][1] > 1200 {
 		t.Errorf("lengths %v", got)
 	}
-	if kept, _, _ := lengthsOf(must(tasks.All(given))); kept[0][0] != 900 {
+	if kept, _, _ := lengthsOf(mustGet(tasks.All(given))); kept[0][0] != 900 {
 		t.Errorf("the given trace now has %v", kept)
 	}
 }

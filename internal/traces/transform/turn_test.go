@@ -22,9 +22,9 @@ import (
 
 const systemPrompt = 32 // tokens that all tasks start with
 
-// agents makes a random trace of tasks whose calls extend earlier ones. With a block size of
+// randomAgentTrace makes a random trace of tasks whose calls extend earlier ones. With a block size of
 // 0 it has token ids.
-func agents(t *testing.T, seed uint64, count, blockSize int) trace.Trace {
+func randomAgentTrace(t *testing.T, seed uint64, count, blockSize int) trace.Trace {
 	r, next := arrival.NewRand(seed, "test"), 0
 	content := func(tokens, shared, size int) string {
 		ids := make([]string, tokens/max(size, 1))
@@ -47,47 +47,47 @@ func agents(t *testing.T, seed uint64, count, blockSize int) trace.Trace {
 				`"messages":{"extends":%[3]s,"messages":[{"output_of":%[3]s}]}}`+"\n", task, i+1, from, 48+r.Below(22), content(32, 0, blockSize))
 		}
 	}
-	return open(t, text)
+	return openTraceText(t, text)
 }
 
-func must[T any](v T, err error) T {
+func mustGet[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
 	return v
 }
 
-func open(t *testing.T, text string) trace.Trace {
+func openTraceText(t *testing.T, text string) trace.Trace {
 	path := filepath.Join(t.TempDir(), "t.jsonl")
-	must(0, os.WriteFile(path, []byte(text), 0o666))
-	return must(formats.Open([]string{path}, formats.Options{}))
+	mustGet(0, os.WriteFile(path, []byte(text), 0o666))
+	return mustGet(formats.Open([]string{path}, formats.Options{}))
 }
 
-// saved writes a source and reads it back, which checks its names and references.
-func saved(t *testing.T, like trace.Trace, src trace.Source) trace.Trace {
+// saveAndReopen writes a source and reads it back, which checks its names and references.
+func saveAndReopen(t *testing.T, like trace.Trace, src trace.Source) trace.Trace {
 	var text strings.Builder
-	must(trace.Save(must(trace.NewWriter(&text, like.Header())), src))
-	back := open(t, text.String())
+	mustGet(trace.Save(mustGet(trace.NewWriter(&text, like.Header())), src))
+	back := openTraceText(t, text.String())
 	if back.Report().OutOfOrder > 0 {
 		t.Error("tasks are out of order")
 	}
 	return back
 }
 
-func sharing(t trace.Trace) *stats.Sharing { return must(stats.Of(t, stats.Options{})).Sharing }
+func sharingStats(t trace.Trace) *stats.Sharing { return mustGet(stats.Of(t, stats.Options{})).Sharing }
 
 func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 	for seed, blockSize := range []int{0, 0, 8, 16} {
-		tr := agents(t, uint64(seed), 6, blockSize)
+		tr := randomAgentTrace(t, uint64(seed), 6, blockSize)
 		for range 2 { // the second time it copies copies
-			before := sharing(tr)
-			tr = saved(t, tr, must(must(transform.Load(tr)).Scale(3, 1, 0)).Source())
-			after, shared := sharing(tr), systemPrompt/before.BlockSize
+			before := sharingStats(tr)
+			tr = saveAndReopen(t, tr, mustGet(mustGet(transform.Load(tr)).Scale(3, 1, 0)).Source())
+			after, shared := sharingStats(tr), systemPrompt/before.BlockSize
 			if after.Blocks != 3*before.Blocks || after.Shared != shared || after.Distinct-shared != 3*(before.Distinct-shared) {
 				t.Errorf("block size %d: %+v from %+v", blockSize, after, before)
 			}
 		}
-		for _, task := range must(tasks.All(tr)) {
+		for _, task := range mustGet(tasks.All(tr)) {
 			for _, n := range task.Nodes[1:] {
 				if strings.Count(string(n.Details.Messages), strconv.Quote(task.Nodes[n.Extends].ID)) != 2 {
 					t.Fatalf("%s refers to another task: %s", n.ID, n.Details.Messages)
@@ -98,31 +98,31 @@ func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 }
 
 func TestResamplingKeepsBurstsAndFollowsItsSeed(t *testing.T) {
-	tr := agents(t, 1, 60, 16)
+	tr := randomAgentTrace(t, 1, 60, 16)
 	draw := func(seed uint64) trace.Trace {
-		src, _ := must(transform.Load(tr)).Resample(seed, 0)
-		return saved(t, tr, src)
+		src, _ := mustGet(transform.Load(tr)).Resample(seed, 0)
+		return saveAndReopen(t, tr, src)
 	}
 	one := draw(1)
-	all := must(tasks.All(one))
+	all := mustGet(tasks.All(one))
 	for pair := range slices.Chunk(all, 2) {
 		if pair[0].ReleaseMs != pair[1].ReleaseMs || pair[0].ReleaseMs > 30_000 {
 			t.Errorf("a burst of two arrives at %v and %v", pair[0].ReleaseMs, pair[1].ReleaseMs)
 		}
 	}
-	if same, other := must(transform.Diff(one, draw(1))).Same, must(transform.Diff(one, draw(2))).Same; same != len(all) || other == len(all) {
+	if same, other := mustGet(transform.Diff(one, draw(1))).Same, mustGet(transform.Diff(one, draw(2))).Same; same != len(all) || other == len(all) {
 		t.Errorf("of %d tasks the same seed repeats %d, another %d", len(all), same, other)
 	}
 }
 
 func TestSaltedIDsPreserveSharing(t *testing.T) {
 	for _, blockSize := range []int{0, 16} {
-		tr := agents(t, 1, 6, blockSize)
-		salted := saved(t, tr, must(transform.Redact(tr, "salt")))
-		if !reflect.DeepEqual(sharing(salted), sharing(tr)) {
-			t.Errorf("sharing %+v, want %+v", sharing(salted), sharing(tr))
+		tr := randomAgentTrace(t, 1, 6, blockSize)
+		salted := saveAndReopen(t, tr, mustGet(transform.Redact(tr, "salt")))
+		if !reflect.DeepEqual(sharingStats(salted), sharingStats(tr)) {
+			t.Errorf("sharing %+v, want %+v", sharingStats(salted), sharingStats(tr))
 		}
-		if d := must(transform.Diff(tr, salted)); d.Same > 0 || !strings.HasPrefix(d.Changed[0].Field, "input.") {
+		if d := mustGet(transform.Diff(tr, salted)); d.Same > 0 || !strings.HasPrefix(d.Changed[0].Field, "input.") {
 			t.Errorf("ids stayed: %+v", d)
 		}
 	}
@@ -130,12 +130,12 @@ func TestSaltedIDsPreserveSharing(t *testing.T) {
 
 func TestMixedTracesShareBlocksOnlyOfOneSize(t *testing.T) {
 	for blockSize, prompts := range map[int]int{8: 1, 16: 2} {
-		a, b := agents(t, 1, 4, 8), agents(t, 2, 5, blockSize)
-		mixed := must(transform.Mix([]trace.Trace{a, b}, []string{"a", "b"}, transform.MixOptions{}))
-		mixed = saved(t, mixed, must(mixed.Tasks()))
+		a, b := randomAgentTrace(t, 1, 4, 8), randomAgentTrace(t, 2, 5, blockSize)
+		mixed := mustGet(transform.Mix([]trace.Trace{a, b}, []string{"a", "b"}, transform.MixOptions{}))
+		mixed = saveAndReopen(t, mixed, mustGet(mixed.Tasks()))
 		var ids []string
 		firstBlocks := map[token.Key]bool{}
-		for _, task := range must(tasks.All(mixed)) {
+		for _, task := range mustGet(tasks.All(mixed)) {
 			ids, firstBlocks[task.Nodes[0].Input.Keys(nil, systemPrompt)[0]] = append(ids, task.ID), true
 		}
 		if got := strings.Join(ids, " "); got != "a:t0 a:t1 b:t0 b:t1 a:t2 a:t3 b:t2 b:t3 t4" || len(firstBlocks) != prompts {
@@ -150,7 +150,7 @@ func TestMixedTracesShareBlocksOnlyOfOneSize(t *testing.T) {
 func TestIncrementalBlocksMatchTheWholePrompt(t *testing.T) {
 	for _, blockSize := range []int{0, 16} {
 		blocks := tasks.Blocks{Size: 7}
-		for _, task := range must(tasks.All(agents(t, 3, 30, blockSize))) {
+		for _, task := range mustGet(tasks.All(randomAgentTrace(t, 3, 30, blockSize))) {
 			for i, words := range blocks.Of(task) {
 				if !slices.Equal(words, task.Nodes[i].Input.Words(nil, 7)) {
 					t.Fatalf("blocks of %s differ", task.Nodes[i].ID)

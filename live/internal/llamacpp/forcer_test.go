@@ -14,21 +14,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// pieces is a vocabulary in which "─" is E2 94 80, "│" is E2 94 82 and "→" is E2 86 92.
-var pieces = []string{0: "<end>", 1: "a", 2: "b", 3: " c", 4: "\xe2", 5: "\x94", 6: "\x80", 7: "\xe2\x94", 8: "\x82",
+// vocabularyPieces is a vocabulary in which "─" is E2 94 80, "│" is E2 94 82 and "→" is E2 86 92.
+var vocabularyPieces = []string{0: "<end>", 1: "a", 2: "b", 3: " c", 4: "\xe2", 5: "\x94", 6: "\x80", 7: "\xe2\x94", 8: "\x82",
 	9: "─│x", 10: "", 11: "\x00", 12: "\x86\x92", 13: "\xff", 14: "ab"}
 
 // longestFirst tokenizes a text.
 func longestFirst(text string) (tokens []any) {
 	for text != "" {
 		best := 10
-		for id, piece := range pieces {
-			if strings.HasPrefix(text, piece) && len(piece) > len(pieces[best]) {
+		for id, piece := range vocabularyPieces {
+			if strings.HasPrefix(text, piece) && len(piece) > len(vocabularyPieces[best]) {
 				best = id
 			}
 		}
 		var bytes []int
-		for _, b := range []byte(pieces[best]) {
+		for _, b := range []byte(vocabularyPieces[best]) {
 			bytes = append(bytes, int(b))
 		}
 		tokens = append(tokens, map[string]any{"id": best, "piece": bytes})
@@ -47,15 +47,15 @@ func newForcer(t testing.TB, trial ...int) *Forcer {
 		case "/detokenize":
 			text := ""
 			for _, id := range request["tokens"].([]uint32) {
-				text += pieces[id]
+				text += vocabularyPieces[id]
 			}
 			reply["content"] = text
 		}
 		text, _ := json.Marshal(reply)
 		return json.Unmarshal(text, answer)
-	}, len(pieces))
+	}, len(vocabularyPieces))
 	expect.NoError(t, err)
-	f.vocabulary.pieceByID[4], f.vocabulary.pieceByID[5] = pieces[4], pieces[5] // as if from earlier outputs
+	f.vocabulary.pieceByID[4], f.vocabulary.pieceByID[5] = vocabularyPieces[4], vocabularyPieces[5] // as if from earlier outputs
 	return f
 }
 
@@ -107,9 +107,9 @@ func FuzzOnlyWholeTextIsForced(f *testing.F) {
 		var output []uint32
 		text := ""
 		for _, b := range draws {
-			id := int(b) % len(pieces)
+			id := int(b) % len(vocabularyPieces)
 			output = append(output, uint32(id))
-			text += pieces[id]
+			text += vocabularyPieces[id]
 		}
 		impossible := !utf8.ValidString(text) || slices.Contains(output[:max(0, len(output)-1)], 0)
 		if newForcer(t, 1, 2, 3).Prepare(t.Context(), output) == nil && impossible {

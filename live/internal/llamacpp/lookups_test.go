@@ -23,7 +23,7 @@ func TestEveryFailedLookupIsReported(t *testing.T) {
 				return io.ErrClosedPipe
 			}
 			return server(ctx, path, request, answer)
-		}, len(pieces))
+		}, len(vocabularyPieces))
 		if err == nil {
 			delete(f.vocabulary.pieceByID, 1)
 			err = f.Prepare(t.Context(), []uint32{1, 2, 0})

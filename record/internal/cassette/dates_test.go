@@ -24,7 +24,7 @@ func recordingOf(t *testing.T, api wire.API, exchanges ...string) *Cassette {
 	return c
 }
 
-func take(c *Cassette, api wire.API, members string, tolerant bool) (*Match, error) {
+func takeMatch(c *Cassette, api wire.API, members string, tolerant bool) (*Match, error) {
 	return c.Take(wire.ParseRequest(api, []byte("{"+members+"}"), 0), "", tolerant, playedAt)
 }
 
@@ -64,7 +64,7 @@ func TestOnlyTheCurrentDateMayChange(t *testing.T) {
 	} {
 		for _, frame := range []string{"%s", "<é>\n%s. Hello"} {
 			tape := recordingOf(t, wire.Chat, userSays(fmt.Sprintf(frame, c.recorded)))
-			if _, err := take(tape, wire.Chat, userSays(fmt.Sprintf(frame, c.asked)), false); (err == nil) != c.plays {
+			if _, err := takeMatch(tape, wire.Chat, userSays(fmt.Sprintf(frame, c.asked)), false); (err == nil) != c.plays {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}
@@ -74,11 +74,11 @@ func TestOnlyTheCurrentDateMayChange(t *testing.T) {
 func TestAnEqualRequestGoesBeforeOneOfAnotherDate(t *testing.T) {
 	c := recordingOf(t, wire.Chat, userSays("2026-12-31"), userSays("2027-01-01"), userSays("2027-03-02"))
 	for _, want := range []float64{3, 1, 2} {
-		m, err := take(c, wire.Chat, userSays("2027-03-02"), false)
+		m, err := takeMatch(c, wire.Chat, userSays("2027-03-02"), false)
 		expect.NoError(t, err)
 		expect.Equal(t, "call", m.EndMs, want)
 	}
-	_, err := take(c, wire.Chat, userSays("2027-03-01"), false)
+	_, err := takeMatch(c, wire.Chat, userSays("2027-03-01"), false)
 	expect.Says(t, "once more", fmt.Sprint(err), "every response has been played")
 }
 
@@ -86,9 +86,9 @@ func TestARefusalNamesWhatDiffersBesideTheDate(t *testing.T) {
 	between := strings.Repeat(" and so on", 20)
 	c := recordingOf(t, wire.Chat, userSays("Thursday, December 31"+between+" in /old"))
 	asked := userSays("Tuesday, March 2" + between + " in /new")
-	_, err := take(c, wire.Chat, asked, false)
+	_, err := takeMatch(c, wire.Chat, asked, false)
 	expect.Says(t, "strict", fmt.Sprint(err), "in /new*in /old*--tolerant accepts that")
-	_, err = take(c, wire.Chat, asked, true)
+	_, err = takeMatch(c, wire.Chat, asked, true)
 	expect.NoError(t, err)
 }
 

@@ -46,7 +46,7 @@ func TestStrictPlaybackComparesContentAndTolerantPlaybackPosition(t *testing.T) 
 		for isTolerant, plays := range map[bool]bool{false: c.strict, true: c.tolerant} {
 			recording := recordingOf(t, wire.Chat, `"sampling_version":2,`+toolTurn)
 
-			match, err := take(recording, wire.Chat, strings.ReplaceAll(toolTurn, c.old, c.new), isTolerant)
+			match, err := takeMatch(recording, wire.Chat, strings.ReplaceAll(toolTurn, c.old, c.new), isTolerant)
 
 			expect.Equal(t, fmt.Sprint(name, ", tolerant: ", isTolerant), err == nil, plays)
 			if err == nil {
@@ -84,7 +84,7 @@ func TestTolerantPlaybackTakesTheMostSimilarCallAndReportsADifferenceOnce(t *tes
 	recording := recordingOf(t, wire.Chat, userSays("Fix bug 1234."), similar, similar)
 
 	for i, wantDifferences := range []int{1, 0} {
-		match, err := take(recording, wire.Chat, userSays("Fix bug 5552."), true)
+		match, err := takeMatch(recording, wire.Chat, userSays("Fix bug 5552."), true)
 		expect.NoError(t, err)
 		expect.Equal(t, "the call", match.EndMs, float64(2+i))
 		expect.Equal(t, "differences", len(match.Differences), wantDifferences)
@@ -94,7 +94,7 @@ func TestTolerantPlaybackTakesTheMostSimilarCallAndReportsADifferenceOnce(t *tes
 func TestARefusalNamesTheClosestCall(t *testing.T) {
 	recording := recordingOf(t, wire.Chat, userSays("Book a train."), userSays("Book a ferry today."), userSays("Stop."))
 
-	_, err := take(recording, wire.Chat, userSays("Book a ferry tomorrow."), false)
+	_, err := takeMatch(recording, wire.Chat, userSays("Book a ferry tomorrow."), false)
 
 	expect.Says(t, "the refusal", err, "differs from call 2 in message 1")
 }
@@ -102,7 +102,7 @@ func TestARefusalNamesTheClosestCall(t *testing.T) {
 func TestACallInheritsTheMessagesThatItKeeps(t *testing.T) {
 	recording := recordingOf(t, wire.Chat, toolTurn, `"base":1,"keep":4,`+userSays("Relax."))
 
-	match, err := take(recording, wire.Chat, strings.Replace(toolTurn, "Hurry", "Relax", 1), false)
+	match, err := takeMatch(recording, wire.Chat, strings.Replace(toolTurn, "Hurry", "Relax", 1), false)
 
 	expect.NoError(t, err)
 	expect.Equal(t, "the call", match.EndMs, 2)
@@ -129,7 +129,7 @@ func TestATolerantMatchWaitsOnlyForCallsThatRanBesideIt(t *testing.T) {
 	recording, err := FromCallLog(strings.NewReader(log))
 	expect.NoError(t, err)
 
-	match, err := take(recording, wire.Chat, userSays("this"), true)
+	match, err := takeMatch(recording, wire.Chat, userSays("this"), true)
 
 	expect.NoError(t, err)
 	if len(match.Beside) != 1 || match.Beside[0] != recording.calls[2].playedCh {

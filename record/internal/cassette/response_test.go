@@ -57,7 +57,7 @@ func TestAResponseGetsTheNewIDsAndPathsHoweverItIsChunked(t *testing.T) {
 				recording.calls[0].response.Tape.Add(0, event)
 			}
 
-			match, err := take(recording, wire.Chat, userSays(c.asked), true)
+			match, err := takeMatch(recording, wire.Chat, userSays(c.asked), true)
 
 			expect.NoError(t, err)
 			expect.Equal(t, fmt.Sprint("split at ", split), readTape(wire.Chat, match.Tape).Text(), c.want)

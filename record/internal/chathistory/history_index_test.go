@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// stored is a call's conversation in a trace.
-type stored struct {
+// storedHistory is a call's conversation in a trace.
+type storedHistory struct {
 	Extends  string            `json:"extends"`
 	Keep     int               `json:"keep"`
 	System   []json.RawMessage `json:"system"`
@@ -26,13 +26,13 @@ type stored struct {
 	Messages []json.RawMessage `json:"messages"`
 }
 
-// whole expands a conversation with the parts that it inherits.
-func whole(calls map[string]stored, id string) stored {
+// expandHistory expands a conversation with the parts that it inherits.
+func expandHistory(calls map[string]storedHistory, id string) storedHistory {
 	s := calls[id]
 	if s.Extends == "" {
 		return s
 	}
-	before := whole(calls, s.Extends)
+	before := expandHistory(calls, s.Extends)
 	s.Messages = slices.Concat(before.Messages[:s.Keep], s.Messages)
 	if s.System == nil {
 		s.System = before.System
@@ -43,8 +43,8 @@ func whole(calls map[string]stored, id string) stored {
 	return s
 }
 
-// joined formats messages as a JSON list.
-func joined(messages []json.RawMessage) string {
+// jsonList formats messages as a JSON list.
+func jsonList(messages []json.RawMessage) string {
 	var all []string
 	for _, m := range messages {
 		all = append(all, string(m))
@@ -92,7 +92,7 @@ func TestConversationsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		calls := map[string]stored{}
+		calls := map[string]storedHistory{}
 		r := graph.Build(j)
 		defer j.Close()
 		for task := range r.Tasks {
@@ -101,7 +101,7 @@ func TestConversationsRoundTrip(t *testing.T) {
 					t.Fatal(err)
 				}
 				if text := n.Details.Messages; text != nil {
-					var s stored
+					var s storedHistory
 					if err := json.Unmarshal(text, &s); err != nil {
 						t.Fatal(err)
 					}
@@ -110,9 +110,9 @@ func TestConversationsRoundTrip(t *testing.T) {
 			}
 		}
 		for i, c := range r.Calls {
-			got := whole(calls, c.Node)
-			if joined(got.Messages) != want[i].messages || joined(got.System) != "["+want[i].system+"]" || strings.Trim(string(got.Tools), "[]") != strings.Trim(want[i].tools, "[]") {
-				t.Fatalf("call %d: %s %s %s, want %+v", i, joined(got.System), joined(got.Messages), got.Tools, want[i])
+			got := expandHistory(calls, c.Node)
+			if jsonList(got.Messages) != want[i].messages || jsonList(got.System) != "["+want[i].system+"]" || strings.Trim(string(got.Tools), "[]") != strings.Trim(want[i].tools, "[]") {
+				t.Fatalf("call %d: %s %s %s, want %+v", i, jsonList(got.System), jsonList(got.Messages), got.Tools, want[i])
 			}
 		}
 	})

@@ -26,24 +26,24 @@ func TestACallWaitsForTheAgentsThatItHearsFrom(t *testing.T) {
 		calls    calls
 		id, want string
 	}{
-		"a sub-agent with a tool": {calls{callAt(0, 100, asks), with(usesTool, callAt(110, 200, helps)), callAt(300, 900, hasResult), callAt(5000, 5100, goesOn)}, "s1/1", "s2/1+4100"},
-		"a second prompt":         {calls{callAt(0, 100, asks), callAt(110, 900, helps), with(asksAgain, callAt(905, 1100, goesOn)), callAt(1120, 1200, isResumed)}, "s2/1", "s1/1+20"},
-		"a tool beside it":        {calls{with(twoTools, callAt(0, 100, asks)), callAt(110, 900, helps), with(`"talk":{"answers":["t","ls"]}`, callAt(905, 999, goesOn))}, "s1/1", "s1/0/t1+0 s2/0+5"},
-		"a slower tool":           {calls{with(twoTools, callAt(0, 100, asks)), callAt(110, 900, helps), with(`"talk":{"answers":["t","ls"]}`, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t1+0 s2/0+0"},
-		"two branches of one run": {calls{callAt(0, 100, asks), callAt(200, 300, goesOn), with(`"talk":{"chain":[1,2,9]}`, callAt(250, 350, goesOn))}, "s1/2", "s1/0/t0+50"},
-		"a named child":           {calls{with(inA, callAt(0, 100, asks)), with(ofA, callAt(110, 900, alone)), with(inA, callAt(5000, 5100, goesOn))}, "a/1", "a/0/t0+0[c/0+0]"},
-		"a late named child":      {calls{with(inA, callAt(0, 100, asks)), with(inA, callAt(200, 300, goesOn)), with(ofA, callAt(20000, 20100, helps))}, "c/0", "a/0+19900"},
-		"a second named child":    {calls{with(inA, callAt(0, 100, asks)), with(inB, callAt(95, 900, helps)), with(ofA, callAt(96, 900, helps))}, "c/0", "a/0+96"},
-		"a child with a copy":     {calls{with(inA, callAt(0, 100, says)), with(ofA, callAt(150, 900, nextTurn))}, "c/0", "a/0/w+0"},
-		"a quoted peer":           {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(50, 900, alone)), with(inA+`,"talk":{"quotes":[{"of":2}]}`, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
-		"a peer that is unheard":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(50, 900, alone)), with(inA, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0"},
-		"agents that take turns":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(100, 900, alone)), with(inA, callAt(910, 990, nextTurn))}, "a/1", "b/0+10"},
-		"a side call in a pause":  {calls{with(inA, callAt(0, 100, says)), with(inB, callAt(100, 900, alone)), with(inA, callAt(9000, 9100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
-		"two quoted answers":      {calls{callAt(0, 100, says), callAt(10, 200, alone), callAt(200, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1},{"of":2}]}`)}, "s3/0", "s1/0+0 s2/0+0"},
+		"a sub-agent with a tool": {calls{callAt(0, 100, delegatingHistory), withFields(usesTool, callAt(110, 200, subAgentHistory)), callAt(300, 900, hasResult), callAt(5000, 5100, goesOn)}, "s1/1", "s2/1+4100"},
+		"a second prompt":         {calls{callAt(0, 100, delegatingHistory), callAt(110, 900, subAgentHistory), withFields(asksAgain, callAt(905, 1100, goesOn)), callAt(1120, 1200, isResumed)}, "s2/1", "s1/1+20"},
+		"a tool beside it":        {calls{withFields(twoTools, callAt(0, 100, delegatingHistory)), callAt(110, 900, subAgentHistory), withFields(`"talk":{"answers":["t","ls"]}`, callAt(905, 999, goesOn))}, "s1/1", "s1/0/t1+0 s2/0+5"},
+		"a slower tool":           {calls{withFields(twoTools, callAt(0, 100, delegatingHistory)), callAt(110, 900, subAgentHistory), withFields(`"talk":{"answers":["t","ls"]}`, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t1+0 s2/0+0"},
+		"two branches of one run": {calls{callAt(0, 100, delegatingHistory), callAt(200, 300, goesOn), withFields(`"talk":{"chain":[1,2,9]}`, callAt(250, 350, goesOn))}, "s1/2", "s1/0/t0+50"},
+		"a named child":           {calls{withFields(inA, callAt(0, 100, delegatingHistory)), withFields(ofA, callAt(110, 900, unrelatedHistory)), withFields(inA, callAt(5000, 5100, goesOn))}, "a/1", "a/0/t0+0[c/0+0]"},
+		"a late named child":      {calls{withFields(inA, callAt(0, 100, delegatingHistory)), withFields(inA, callAt(200, 300, goesOn)), withFields(ofA, callAt(20000, 20100, subAgentHistory))}, "c/0", "a/0+19900"},
+		"a second named child":    {calls{withFields(inA, callAt(0, 100, delegatingHistory)), withFields(inB, callAt(95, 900, subAgentHistory)), withFields(ofA, callAt(96, 900, subAgentHistory))}, "c/0", "a/0+96"},
+		"a child with a copy":     {calls{withFields(inA, callAt(0, 100, says)), withFields(ofA, callAt(150, 900, nextTurn))}, "c/0", "a/0/w+0"},
+		"a quoted peer":           {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(50, 900, unrelatedHistory)), withFields(inA+`,"talk":{"quotes":[{"of":2}]}`, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
+		"a peer that is unheard":  {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(50, 900, unrelatedHistory)), withFields(inA, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0"},
+		"agents that take turns":  {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(100, 900, unrelatedHistory)), withFields(inA, callAt(910, 990, nextTurn))}, "a/1", "b/0+10"},
+		"a side call in a pause":  {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(100, 900, unrelatedHistory)), withFields(inA, callAt(9000, 9100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
+		"two quoted answers":      {calls{callAt(0, 100, says), callAt(10, 200, unrelatedHistory), callAt(200, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1},{"of":2}]}`)}, "s3/0", "s1/0+0 s2/0+0"},
 		"its own summary":         {calls{callAt(0, 100, says), callAt(120, 300, `"talk":{"chain":[30],"roles":"u","system":{"digest":5},"quotes":[{"of":1}]}`)}, "s1/1", "s1/0+20"},
 		"an unfinished answer":    {calls{callAt(0, 100, says), callAt(99, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1}]}`)}, "s2/0", ""},
 	} {
-		expect.Same(t, name, waitsOf(built(c.calls...), c.id), c.want)
+		expect.Same(t, name, waitsOf(buildRecording(c.calls...), c.id), c.want)
 	}
 }
 

@@ -8,16 +8,16 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// turn returns a prompt that keeps some tokens of an earlier call, which may be nil.
-func turn(tokens int32, extends *pendingNode, keep int32) *pendingNode {
+// turnNode returns a prompt that keeps some tokens of an earlier call, which may be nil.
+func turnNode(tokens int32, extends *pendingNode, keep int32) *pendingNode {
 	return &pendingNode{call: &journal.Call{Seq: int64(tokens)}, tree: &sessionTree{}, inputTokens: tokens, extendedCall: extends, keepTokens: keep}
 }
 
 // threeTurns have 64, 128 and 256 tokens, and reuse 16 and 32 tokens of output.
 func threeTurns() []*pendingNode {
-	first := turn(64, nil, 0)
-	second := turn(128, first, 64+16)
-	return []*pendingNode{first, second, turn(256, second, 128+32)}
+	first := turnNode(64, nil, 0)
+	second := turnNode(128, first, 64+16)
+	return []*pendingNode{first, second, turnNode(256, second, 128+32)}
 }
 
 func TestSharingALaterTurnCostsTheOutputsThatItReuses(t *testing.T) {
@@ -40,7 +40,7 @@ func TestOnlyTheTurnsThatHoldSharedTokensGetBlockIDs(t *testing.T) {
 		expect.Same(t, tokens, fmt.Sprint(blocks, " ", opened), want)
 	}
 	for tokens, want := range map[int32]int{maxBlockPromptTokens: 1, maxBlockPromptTokens + 1: 0} {
-		expect.Same(t, tokens, len(new(prefixMatcher).ensurePrefixBlocks(turn(tokens, nil, 0), 16)), want)
+		expect.Same(t, tokens, len(new(prefixMatcher).ensurePrefixBlocks(turnNode(tokens, nil, 0), 16)), want)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestAPromptTakesAMatchThatGivesItMoreThanItKeeps(t *testing.T) {
 		{false, true, 0, 1, 150, "blocks 128"},
 	} {
 		other := threeTurns()[1]
-		it := turn(300, nil, c.keep)
+		it := turnNode(300, nil, c.keep)
 		if c.sameTask {
 			it.tree = other.tree
 		}
@@ -80,7 +80,7 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 		keep         int32
 		system, want string
 	}{{0, "S", "true"}, {15, "T", "true"}, {16, "T", "false"}, {15, "S", "false"}} {
-		it := &pendingNode{call: chat("1", "S", "a"), tree: &sessionTree{}, inputTokens: 32, keepTokens: c.keep, extendedCall: &pendingNode{call: chat("1", c.system, "a")}}
+		it := &pendingNode{call: chatCall("1", "S", "a"), tree: &sessionTree{}, inputTokens: 32, keepTokens: c.keep, extendedCall: &pendingNode{call: chatCall("1", c.system, "a")}}
 		all := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, usesBlockIDs: true}
 		all.add(it, newJournalReader(&journal.Journal{}))
 		expect.Same(t, c, it.blockPrompt != nil, c.want)
@@ -89,9 +89,9 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 
 func TestBlockIDsAreForPromptsFromOneBlockToTheLongestContext(t *testing.T) {
 	for tokens, want := range map[int32]bool{15: false, 16: true, maxBlockPromptTokens: true, maxBlockPromptTokens + 1: false} {
-		call := chat("2", "SS", "a")
+		call := chatCall("2", "SS", "a")
 		call.Input = tokens
-		expect.Same(t, tokens, oneByOne(chat("1", "SS", "b"), call).reader.callsBySeq[2].blockPrompt != nil, want)
+		expect.Same(t, tokens, oneByOne(chatCall("1", "SS", "b"), call).reader.callsBySeq[2].blockPrompt != nil, want)
 	}
 }
 
@@ -101,22 +101,22 @@ func TestAPromptExtendsAnEarlierCallOfItsTaskByTheirCommonTokens(t *testing.T) {
 		own  ids
 		want string // the call that it extends, and the tokens that it keeps
 	}{{ids{9}, "0 0"}, {ids{1, 9, 3}, "1 1"}, {ids{1, 2}, "1 2"}, {ids{1, 2, 3, 4, 5}, "1 4"}} {
-		got := built(tokenized(0, "a", 0, 0, ids{1, 2, 3}, ids{4}), tokenized(20, "a", 0, 0, c.own, nil)).Calls[1]
+		got := buildRecording(tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, ids{4}), tokenizedCall(20, "a", 0, 0, c.own, nil)).Calls[1]
 		expect.Same(t, c, fmt.Sprint(got.Extends, got.Keep), c.want)
 	}
-	together := built(tokenized(0, "a", 0, 0, ids{1, 2, 3}, nil), tokenized(0, "a", 1, 3, ids{4}, nil)).Calls[1]
+	together := buildRecording(tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, nil), tokenizedCall(0, "a", 1, 3, ids{4}, nil)).Calls[1]
 	expect.Same(t, "a base that starts with it", together.Extends, 0)
 	for _, base := range []int64{0, 9} {
-		got := built(tokenized(0, "a", base, 2, ids{4}, nil)).Calls[0]
+		got := buildRecording(tokenizedCall(0, "a", base, 2, ids{4}, nil)).Calls[0]
 		expect.Same(t, "only a missing base voids the ids", got.InputFrom == "", base == 9)
 	}
 }
 
 func TestAnEmptyOutputStaysEmptyWithSeveralChoices(t *testing.T) {
-	expect.Same(t, "output", nodeOf(t, built(callAt(0, 1, `"choices":2,"output":0`)), "s1/0").OutputTokens, 0)
+	expect.Same(t, "output", nodeOf(t, buildRecording(callAt(0, 1, `"choices":2,"output":0`)), "s1/0").OutputTokens, 0)
 }
 
 func TestATurnIsSharedThoughItsConversationBeganOnTheServer(t *testing.T) {
-	r := oneByOne(with(`"who":{"previous":"unrecorded"}`, chat("1", "SS", "a")), chat("1", "SS", "a", "R", "bb"), chat("2", "SS", "a", "R", "bb"))
+	r := oneByOne(withFields(`"who":{"previous":"unrecorded"}`, chatCall("1", "SS", "a")), chatCall("1", "SS", "a", "R", "bb"), chatCall("2", "SS", "a", "R", "bb"))
 	expect.Same(t, "equal prompts", promptOf(r.reader.callsBySeq[3]), promptOf(r.reader.callsBySeq[2]))
 }

@@ -13,7 +13,7 @@ import (
 
 // callAt returns an answered call of 10 + 5 tokens, with fields as in a journal.
 func callAt(startMs, endMs float64, fields string) *journal.Call {
-	return with(fields, &journal.Call{StartMs: startMs, EndMs: endMs, Outcome: journal.Done, Input: 10, Output: 5, Cached: -1})
+	return withFields(fields, &journal.Call{StartMs: startMs, EndMs: endMs, Outcome: journal.Done, Input: 10, Output: 5, Cached: -1})
 }
 
 // itemAt returns such a call as a placed item.
@@ -32,7 +32,7 @@ func journalOfCalls(calls ...*journal.Call) *journal.Journal {
 	return j
 }
 
-func built(calls ...*journal.Call) *Recording { return Build(journalOfCalls(calls...)) }
+func buildRecording(calls ...*journal.Call) *Recording { return Build(journalOfCalls(calls...)) }
 
 // nodeOf returns a node with its tokens and text.
 func nodeOf(t *testing.T, r *Recording, id string) *trace.Node {
@@ -67,7 +67,7 @@ func TestACallIsLeftOutForItsFirstReason(t *testing.T) {
 		{`"outcome":"failed","reason":"unreadable","status":400`, leftOutFailed, 0},
 		{`"outcome":"failed","reason":"recorder_fault","status":200`, leftOutFailed, 1},
 	} {
-		r := built(callAt(0, 10, c.fields))
+		r := buildRecording(callAt(0, 10, c.fields))
 		expect.Same(t, c, []any{r.Calls[0].LeftOut, r.Missing()}, []any{c.why, c.missing})
 	}
 }
@@ -78,9 +78,9 @@ func TestARetryRepeatsAFailedRequestOfItsSessionAfterItsEnd(t *testing.T) {
 		startMs      float64
 		fields, want string
 	}{{10, `"body":7`, leftOutRetried}, {9, `"body":7`, leftOutFailed}, {10, `"body":8`, leftOutFailed}, {10, `"body":7,"who":{"session":"b"}`, leftOutFailed}} {
-		expect.Same(t, c, built(callAt(0, 10, failed), callAt(c.startMs, 20, c.fields)).Calls[0].LeftOut, c.want)
+		expect.Same(t, c, buildRecording(callAt(0, 10, failed), callAt(c.startMs, 20, c.fields)).Calls[0].LeftOut, c.want)
 	}
-	r := built(callAt(0, 10, failed), callAt(10, 20, failed), callAt(20, 30, `"body":7`), callAt(30, 40, `"body":7`))
+	r := buildRecording(callAt(0, 10, failed), callAt(10, 20, failed), callAt(20, 30, `"body":7`), callAt(30, 40, `"body":7`))
 	expect.Same(t, "attempts", []int32{nodeOf(t, r, "s1/0").Details.Attempt, nodeOf(t, r, "s2/0").Details.Attempt}, "[2 0]")
 }
 
@@ -124,8 +124,8 @@ func TestOnlyReadableCallsWaitForTheirIDs(t *testing.T) {
 	}
 }
 
-// tokenized returns a call whose prompt is keep tokens of call base, and then its own.
-func tokenized(startMs float64, session string, base int64, keep int32, own, output []uint32) *journal.Call {
+// tokenizedCall returns a call whose prompt is keep tokens of call base, and then its own.
+func tokenizedCall(startMs float64, session string, base int64, keep int32, own, output []uint32) *journal.Call {
 	c := callAt(startMs, startMs+10, fmt.Sprintf(`"who":{"session":%q}`, session))
 	c.IDs = &journal.IDs{InputFrom: journal.FromLocal, Base: base, Keep: keep, Own: journal.PackIDs(own), Output: journal.PackIDs(output)}
 	if output != nil {
@@ -136,12 +136,12 @@ func tokenized(startMs float64, session string, base int64, keep int32, own, out
 
 func TestAPromptIsReadThroughItsBases(t *testing.T) {
 	type ids = []uint32
-	r := built(
-		tokenized(0, "a", 0, 0, ids{1, 2, 3}, ids{4, 5}),
-		tokenized(20, "a", 1, 5, ids{6}, ids{7, 8}),
-		tokenized(40, "b", 2, 7, ids{9}, nil),
-		tokenized(60, "a", 3, 8, ids{10}, ids{11}), // its base is in another task
-		tokenized(80, "c", 3, 9, ids{12}, nil),     // its base is too short
+	r := buildRecording(
+		tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, ids{4, 5}),
+		tokenizedCall(20, "a", 1, 5, ids{6}, ids{7, 8}),
+		tokenizedCall(40, "b", 2, 7, ids{9}, nil),
+		tokenizedCall(60, "a", 3, 8, ids{10}, ids{11}), // its base is in another task
+		tokenizedCall(80, "c", 3, 9, ids{12}, nil),     // its base is too short
 	)
 	all := ids{1, 2, 3, 4, 5, 6, 7, 9, 10, 11}
 	for from := range int32(10) {
@@ -175,7 +175,7 @@ func TestOnlyALongerPromptWithAllOfAnotherContinuesIt(t *testing.T) {
 		own  []uint32
 		want string
 	}{{3, []uint32{9}, Prefix}, {2, []uint32{9, 9}, First}, {3, nil, First}} {
-		r := built(tokenized(0, "", 0, 0, []uint32{1, 2, 3}, nil), tokenized(20, "", 1, c.keep, c.own, nil))
+		r := buildRecording(tokenizedCall(0, "", 0, 0, []uint32{1, 2, 3}, nil), tokenizedCall(20, "", 1, c.keep, c.own, nil))
 		expect.Same(t, c, r.Calls[1].Evidence, c.want)
 	}
 }
@@ -202,15 +202,15 @@ func TestAPromptWithoutIDsKeepsWhatItRepeats(t *testing.T) {
 		{Response, `"talk":{"reasoned":true}`, `"talk":{"stripped":true}`, 15},
 	} {
 		o, it := itemAt(0, 1, first), itemAt(2, 3, next)
-		with(c.before, o.call)
-		it.inputTokens = with(c.now, it.call).Input
+		withFields(c.before, o.call)
+		it.inputTokens = withFields(c.now, it.call).Input
 		it.matchedBy = c.evidence
 		expect.Same(t, c, estimateKeepTokens(it, o), c.want)
 	}
 }
 
 func TestANodeHasItsCallsFiguresFromTheStartOfTheRecording(t *testing.T) {
-	r := built(
+	r := buildRecording(
 		callAt(100, 200, `"who":{"session":"a"},"model":"m","first_ms":130.0004,"cached":12,"images":2,"image_tokens":11,"choices":2,"output":9`),
 		callAt(150, 300, `"who":{"session":"b"},"model":"n","cached":0,"outcome":"cancelled","end_unknown":true,"images":1,"choices":1`),
 		callAt(170, 180, `"who":{"session":"c","task":"b"},"model":"n","finish":"stop","image_tokens":4,"choices":3,"output":2,"sampling":{"priority":-3}`),
@@ -226,11 +226,11 @@ func TestANodeHasItsCallsFiguresFromTheStartOfTheRecording(t *testing.T) {
 			at.CachedTokens, at.CacheMiss, d.Images, d.ImageTokens, n.OutputTokens, at.AllOutputTokens, d.Finish, n.NotBeforeMs, n.Priority), want)
 	}
 	expect.Same(t, "the second release", r.newTask(r.taskNodes[1]).ReleaseMs, 50)
-	expect.Same(t, "models", []string{r.Model, built(callAt(0, 1, `"model":"m"`), callAt(2, 3, `"model":"m"`)).Model}, "[ m]")
+	expect.Same(t, "models", []string{r.Model, buildRecording(callAt(0, 1, `"model":"m"`), callAt(2, 3, `"model":"m"`)).Model}, "[ m]")
 }
 
 func TestTextIsStoredRelativeToThePreviousCall(t *testing.T) {
-	r := built(
+	r := buildRecording(
 		callAt(0, 10, `"response":"r","talk":{"system":{"digest":5,"text":["S"]},"offered":{"digest":6,"text":["T"]},"chain":[1],"roles":"u","next":2,"messages":["a"],
 			"tools":[{"id":"t","name":"ls","args":{"x":1}}]}`),
 		callAt(30, 40, `"response":"q","talk":{"system":{"digest":5},"chain":[1,2,3],"roles":"uat","answers":["t"],"messages":["a","b",{"tool_call_id":"t","content":"c"}]}`),
@@ -269,8 +269,8 @@ func TestUnnamedTasksAreDoubtedIfTheyMayBeOneJob(t *testing.T) {
 	job := func(startMs float64, fields string) []*journal.Call {
 		id := int(startMs) + 10
 		return []*journal.Call{
-			with(fields, callAt(startMs, startMs+40, fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d}`, id, id+1))),
-			with(fields, callAt(startMs+50, startMs+100, fmt.Sprintf(`"talk":{"chain":[%d,%d,%d],"roles":"uau"}`, id, id+1, id+2))),
+			withFields(fields, callAt(startMs, startMs+40, fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d}`, id, id+1))),
+			withFields(fields, callAt(startMs+50, startMs+100, fmt.Sprintf(`"talk":{"chain":[%d,%d,%d],"roles":"uau"}`, id, id+1, id+2))),
 		}
 	}
 	const system = `"talk":{"system":{"digest":5}}`
@@ -289,7 +289,7 @@ func TestUnnamedTasksAreDoubtedIfTheyMayBeOneJob(t *testing.T) {
 		{job(9000, `"model":"m"`), "1 followed a task"},
 		{job(9000, `"talk":{"offered":{"digest":5}}`), "1 followed a task"},
 	} {
-		expect.Says(t, i, built(append(job(0, ``), c.others...)...).Doubt, c.want)
+		expect.Says(t, i, buildRecording(append(job(0, ``), c.others...)...).Doubt, c.want)
 	}
-	expect.Says(t, "a single call", built(job(0, ``)[0]).Doubt, "")
+	expect.Says(t, "a single call", buildRecording(job(0, ``)[0]).Doubt, "")
 }

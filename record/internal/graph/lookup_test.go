@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// member returns a placed call of a session and family.
-func member(f *sessionTree, session string, startMs, endMs float64) *pendingNode {
+// nodeInSession returns a placed call of a session and family.
+func nodeInSession(f *sessionTree, session string, startMs, endMs float64) *pendingNode {
 	it := itemAt(startMs, endMs, ``)
 	it.session = session
 	it.tree = f
@@ -20,15 +20,15 @@ func member(f *sessionTree, session string, startMs, endMs float64) *pendingNode
 
 func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testing.T) {
 	own, foreign := &sessionTree{}, &sessionTree{}
-	it := member(own, "a", 50, 60)
+	it := nodeInSession(own, "a", 50, 60)
 	for name, c := range map[string]struct {
 		named []*pendingNode
 		want  int // index, or -1
 	}{
-		"the latest":       {[]*pendingNode{member(own, "a", 0, 1), member(own, "a", 50, 70), member(own, "a", 51, 70), it}, 1},
-		"its own task":     {[]*pendingNode{member(foreign, "b", 0, 1), member(own, "a", 2, 3), member(foreign, "b", 4, 5)}, 1},
-		"another's latest": {[]*pendingNode{member(foreign, "b", 0, 1), member(foreign, "b", 4, 5)}, 1},
-		"an unplaced one":  {[]*pendingNode{member(nil, "a", 0, 1)}, -1},
+		"the latest":       {[]*pendingNode{nodeInSession(own, "a", 0, 1), nodeInSession(own, "a", 50, 70), nodeInSession(own, "a", 51, 70), it}, 1},
+		"its own task":     {[]*pendingNode{nodeInSession(foreign, "b", 0, 1), nodeInSession(own, "a", 2, 3), nodeInSession(foreign, "b", 4, 5)}, 1},
+		"another's latest": {[]*pendingNode{nodeInSession(foreign, "b", 0, 1), nodeInSession(foreign, "b", 4, 5)}, 1},
+		"an unplaced one":  {[]*pendingNode{nodeInSession(nil, "a", 0, 1)}, -1},
 	} {
 		b := newBuilder(&journal.Journal{})
 		b.nodesByName["x"] = c.named
@@ -38,17 +38,17 @@ func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testi
 
 func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 	f := &sessionTree{}
-	f.calls = []*pendingNode{member(f, "a", 0, 50), member(f, "a", 10, 20), member(f, "a", 30, 51), member(f, "b", 40, 50)}
-	f.nodes = append(slices.Clone(f.calls), member(f, "a", 45, 50))
+	f.calls = []*pendingNode{nodeInSession(f, "a", 0, 50), nodeInSession(f, "a", 10, 20), nodeInSession(f, "a", 30, 51), nodeInSession(f, "b", 40, 50)}
+	f.nodes = append(slices.Clone(f.calls), nodeInSession(f, "a", 45, 50))
 	b := newBuilder(&journal.Journal{})
 	b.forest.bySession["a"] = f
 	for atMs, want := range map[float64]float64{49: 10, 50: 45, 51: 30} {
-		expect.Near(t, atMs, b.lastEndedInSession(member(f, "b", atMs, 99), "a").startMs, want)
+		expect.Near(t, atMs, b.lastEndedInSession(nodeInSession(f, "b", atMs, 99), "a").startMs, want)
 	}
 	for atMs, want := range map[float64]float64{29: 10, 30: 30, 45: 30} {
 		expect.Near(t, atMs, f.lastStarted("a", atMs).startMs, want)
 		b.spawnMarks["c"] = &journal.Mark{Parent: "a", Ms: atMs}
-		child := member(f, "c", 90, 99)
+		child := nodeInSession(f, "c", 90, 99)
 		b.readInputs(child)
 		b.linkSpawn(child)
 		expect.Near(t, atMs, child.lastAwaited().startMs, want)
@@ -57,14 +57,14 @@ func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 
 func TestOfCallsThatEndTogetherTheLaterOneIsFollowed(t *testing.T) {
 	f := &sessionTree{}
-	f.calls = []*pendingNode{member(f, "a", 0, 50), member(f, "a", 10, 50), member(f, "b", 20, 60)}
-	it := member(f, "a", 60, 70)
+	f.calls = []*pendingNode{nodeInSession(f, "a", 0, 50), nodeInSession(f, "a", 10, 50), nodeInSession(f, "b", 20, 60)}
+	it := nodeInSession(f, "a", 60, 70)
 	const inSession = `"who":{"session":"a"}`
-	r := built(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
+	r := buildRecording(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
 	expect.Same(t, "by order", waitsOf(r, "a/2"), "a/0+10 a/1+0")
 
 	tool := &pendingNode{edges: []pendingEdge{{from: f.calls[1]}}}
-	it.edges = []pendingEdge{{from: f.calls[2]}, {from: member(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &pendingNode{}}}
+	it.edges = []pendingEdge{{from: f.calls[2]}, {from: nodeInSession(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &pendingNode{}}}
 	expect.Near(t, "through a tool, the first of its session's last", it.precedingCall().startMs, 10)
 	it.edges = it.edges[:1]
 	expect.Same(t, "none of another session", it.precedingCall() == nil, true)
@@ -80,13 +80,13 @@ func TestADependencyIsFoundThroughItemsThatStartNoEarlier(t *testing.T) {
 func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
 	f := &sessionTree{}
 	run := func(session string, startMs, endMs float64) *pendingNode {
-		it := member(f, session, startMs, endMs)
+		it := nodeInSession(f, session, startMs, endMs)
 		it.mark = &journal.Mark{}
 		return it
 	}
 	order := taskOrder{markedRuns: []*pendingNode{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), run("a", 14, 30)}}
 	order.markedRuns[4].isUnawaited = false
-	runs := order.markedRunsBefore(member(f, "a", 50, 60), member(f, "a", 10, 20))
+	runs := order.markedRunsBefore(nodeInSession(f, "a", 50, 60), nodeInSession(f, "a", 10, 20))
 	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].startMs), "1 10")
 }
 
@@ -102,7 +102,7 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 		"and over":                   {delegation{resultSentMs: 100, isClaimed: true}, "a", false},
 	} {
 		b := newBuilder(&journal.Journal{})
-		c.offer.asker = member(nil, "a", 0, 10)
+		c.offer.asker = nodeInSession(nil, "a", 0, 10)
 		b.delegationsByPrompt[77] = []*delegation{&c.offer}
 		it := itemAt(100, 200, fmt.Sprintf(`"who":{"parent":%q},"talk":{"prompts":[77]}`, c.parent))
 		expect.Same(t, name, b.claimDelegation(it, func(*pendingNode) bool { return true }) != nil, c.want)
@@ -110,7 +110,7 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 
 	b := newBuilder(&journal.Journal{})
 	for _, session := range []string{"stranger", "a"} {
-		b.delegationsByPrompt[77] = append(b.delegationsByPrompt[77], &delegation{asker: member(nil, session, 0, 10), resultSentMs: math.Inf(1)})
+		b.delegationsByPrompt[77] = append(b.delegationsByPrompt[77], &delegation{asker: nodeInSession(nil, session, 0, 10), resultSentMs: math.Inf(1)})
 	}
 	it := itemAt(100, 200, `"who":{"parent":"a"},"talk":{"prompts":[77]}`)
 	expect.Same(t, "the named parent's comes first", b.claimDelegation(it, func(*pendingNode) bool { return true }).asker.session, "a")
@@ -134,11 +134,11 @@ func TestAnAnswerThatIsAwaitedStartsAnotherConversationOnlyInANewMessage(t *test
 		return callAt(startMs, startMs+50, fmt.Sprintf(`"talk":{"chain":[%v],"roles":"u","quotes":[%s]}`, startMs, quote))
 	}
 	for quote, want := range map[string]string{`{"of":1}`: Quoted, `{"of":1,"again":true}`: First, `{"of":1,"result":"t"}`: First} {
-		expect.Same(t, quote, built(callAt(0, 100, alone), quotes(200, `{"of":1}`), quotes(210, quote)).Calls[2].Evidence, want)
+		expect.Same(t, quote, buildRecording(callAt(0, 100, unrelatedHistory), quotes(200, `{"of":1}`), quotes(210, quote)).Calls[2].Evidence, want)
 	}
-	r := built(callAt(0, 100, alone), callAt(10, 110, alone), quotes(200, `{"of":1},{"of":1}`))
+	r := buildRecording(callAt(0, 100, unrelatedHistory), callAt(10, 110, unrelatedHistory), quotes(200, `{"of":1},{"of":1}`))
 	expect.Same(t, "two quotes of equal answers", waitsOf(r, "s3/0"), "s1/0+90 s2/0+90")
-	r = built(with(`"who":{"session":"a"}`, callAt(0, 100, alone)), with(`"who":{"task":"b"}`, quotes(200, `{"of":1}`)))
+	r = buildRecording(withFields(`"who":{"session":"a"}`, callAt(0, 100, unrelatedHistory)), withFields(`"who":{"task":"b"}`, quotes(200, `{"of":1}`)))
 	expect.Same(t, "a header names another task", r.Calls[1].Evidence, First)
 }
 
@@ -147,7 +147,7 @@ func TestAReusedToolCallIDYieldsToTheMessagesOrLeavesADoubt(t *testing.T) {
 		return callAt(startMs, startMs+10, fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d,"tools":[{"id":"call_0"}]}`, id, id+1))
 	}
 	for chain, want := range map[string]string{"10,11,12": "s1/1 messages []", "7,8,9": "s2/1 tool_ids [1 call with an uncertain predecessor"} {
-		r := built(user(0, 10), user(20, 20), callAt(40, 50, `"talk":{"chain":[`+chain+`],"roles":"uat","answers":["call_0"]}`))
+		r := buildRecording(user(0, 10), user(20, 20), callAt(40, 50, `"talk":{"chain":[`+chain+`],"roles":"uat","answers":["call_0"]}`))
 		expect.Says(t, chain, fmt.Sprint(r.Calls[2].Node, " ", r.Calls[2].Evidence, " ", r.Notes), want)
 	}
 }
@@ -165,7 +165,7 @@ func TestTheAuthorOfTheLastAnswerWinsOverTheLongestKnownPrefix(t *testing.T) {
 		{20, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, RepeatedAnswer},
 		{21, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, RepeatedMessages},
 	} {
-		r := built(callAt(c.knownMs, 40, known), callAt(20, 40, author), callAt(50, 60, `"talk":{`+c.fields+`}`))
+		r := buildRecording(callAt(c.knownMs, 40, known), callAt(20, 40, author), callAt(50, 60, `"talk":{`+c.fields+`}`))
 		expect.Same(t, c, r.Calls[2].Evidence, c.want)
 	}
 }
@@ -209,7 +209,7 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 
 func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
 	for unnamed, want := range map[[2]bool]bool{{true, true}: true, {true, false}: false, {false, true}: false} {
-		a, b := member(&sessionTree{isUnnamed: unnamed[0]}, "a", 0, 1), member(&sessionTree{isUnnamed: unnamed[1]}, "b", 0, 1)
+		a, b := nodeInSession(&sessionTree{isUnnamed: unnamed[0]}, "a", 0, 1), nodeInSession(&sessionTree{isUnnamed: unnamed[1]}, "b", 0, 1)
 		b.tree.nodes = []*pendingNode{b}
 		newBuilder(&journal.Journal{}).mergeUnnamedTrees([]*pendingNode{a, b})
 		expect.Same(t, unnamed, a.tree == b.tree, want)
@@ -226,7 +226,7 @@ func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
 		atMs := float64(10000 * n)
 		return []*journal.Call{
 			callAt(atMs, atMs+100, fmt.Sprintf(`"talk":{"chain":[%d1],"roles":"u","system":{"digest":5},"tools":[{"id":"t%[1]d"}]}`, n)),
-			callAt(atMs+500, atMs+2100-leadMs, alone),
+			callAt(atMs+500, atMs+2100-leadMs, unrelatedHistory),
 			callAt(atMs+2100, atMs+2200, fmt.Sprintf(`"talk":{"chain":[%d1,2,3],"roles":"uat","system":{"digest":5},"answers":["t%[1]d"]}`, n)),
 		}
 	}
@@ -238,7 +238,7 @@ func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
 		for n, ms := range c.leadsMs {
 			calls = append(calls, job(n+1, ms)...)
 		}
-		expect.Same(t, c, built(calls...).Size.Tasks, c.tasks)
+		expect.Same(t, c, buildRecording(calls...).Size.Tasks, c.tasks)
 	}
 }
 
@@ -246,6 +246,6 @@ func TestATaskOverlapsTheOneThatEndedLast(t *testing.T) {
 	in := func(session string, startMs, endMs float64) *journal.Call {
 		return callAt(startMs, endMs, fmt.Sprintf(`"who":{"session":%q}`, session))
 	}
-	expect.Says(t, "a long task", built(in("a", 0, 100), in("b", 10, 20), in("", 99, 110)).Doubt, "1 ran beside")
-	expect.Says(t, "after it", built(in("a", 0, 100), in("b", 10, 20), in("", 100, 110)).Doubt, "")
+	expect.Says(t, "a long task", buildRecording(in("a", 0, 100), in("b", 10, 20), in("", 99, 110)).Doubt, "1 ran beside")
+	expect.Says(t, "after it", buildRecording(in("a", 0, 100), in("b", 10, 20), in("", 100, 110)).Doubt, "")
 }

@@ -83,7 +83,7 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 		}, "j/3", "j/2+10"},
 		"back to an older branch": {calls{
 			turnOf(1, "u", 0, 1000, ``), turnOf(1, "uau", 2000, 3000, ``),
-			with(`"talk":{"chain":[100,101,7],"next":8}`, turnOf(1, "uau", 4000, 5000, ``)), turnOf(1, "uauau", 9000, 9900, ``),
+			withFields(`"talk":{"chain":[100,101,7],"next":8}`, turnOf(1, "uau", 4000, 5000, ``)), turnOf(1, "uauau", 9000, 9900, ``),
 		}, "j/3", "j/1/w+0[j/1+0 j/2+0]"},
 		"wrapped sub-agents with a pause between": {calls{
 			turnOf(1, "u", 0, 1000, asksForTwo), turnOf(2, "u", 1010, 2000, ``), turnOf(3, "u", 3000, 4000, ``),
@@ -148,7 +148,7 @@ func TestATurnWaitsForTheCallsOfItsJobInThePause(t *testing.T) {
 }
 
 func TestStatedDependenciesWinOverTheTiming(t *testing.T) {
-	second := with(`"who":{"after":["j/0"]}`, turnOf(3, "u", 3010, 5000, `"prompts":[8]`))
+	second := withFields(`"who":{"after":["j/0"]}`, turnOf(3, "u", 3010, 5000, `"prompts":[8]`))
 	j := inOneJob(turnOf(1, "u", 0, 1000, asksForTwo), turnOf(2, "u", 1010, 3000, `"prompts":[7]`), second)
 	expect.Same(t, "edges", waitsOf(Build(j), "j/2"), "j/0+2010")
 }
@@ -181,7 +181,7 @@ func TestAMarkedToolThatGoesOnAfterItsCallIsNoted(t *testing.T) {
 }
 
 func TestASideCallBetweenTwoUsersJoinsTheCloserOne(t *testing.T) {
-	r := built(turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 3000, 5000, likeFirst),
+	r := buildRecording(turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 3000, 5000, likeFirst),
 		turnOf(3, "u", 5100, 7000, ``), turnOf(1, "uau", 7005, 8000, ``))
 	expect.Same(t, "tasks", r.Size.Tasks, 2)
 	expect.Same(t, "the first user's turn", waitsOf(r, "s1/1"), "s3/0+5")
@@ -196,7 +196,7 @@ func TestUnnamedTasksJoinByInputsOrByContact(t *testing.T) {
 		"the next step":   {[]*journal.Call{turnOf(2, "u", 1249, 2000, ``)}, 1},
 		"a later one":     {[]*journal.Call{turnOf(2, "u", 1250, 2000, ``)}, 2},
 		"the next job":    {[]*journal.Call{turnOf(2, "u", 1010, 2000, likeFirst)}, 2},
-		"a named job":     {[]*journal.Call{with(`"who":{"task":"b"}`, turnOf(2, "u", 1010, 2000, ``))}, 2},
+		"a named job":     {[]*journal.Call{withFields(`"who":{"task":"b"}`, turnOf(2, "u", 1010, 2000, ``))}, 2},
 		"a busier server": {[]*journal.Call{turnOf(3, "u", 5, 500, likeFirst), turnOf(2, "u", 1100, 2000, ``)}, 3},
 		"a debate":        {[]*journal.Call{turnOf(2, "u", 5, 900, ``), turnOf(1, "uau", 1010, 2000, `"quotes":[{"of":2}]`)}, 1},
 		"a reduce step": {[]*journal.Call{
@@ -210,7 +210,7 @@ func TestUnnamedTasksJoinByInputsOrByContact(t *testing.T) {
 		}, 1},
 	} {
 		calls := append([]*journal.Call{turnOf(1, "u", 0, 1000, asksForOne)}, c.others...)
-		expect.Same(t, name, built(calls...).Size.Tasks, c.tasks)
+		expect.Same(t, name, buildRecording(calls...).Size.Tasks, c.tasks)
 	}
 }
 
@@ -249,7 +249,7 @@ func TestUnrelatedUsersStayApartAtAnyLoad(t *testing.T) {
 	const users = 300
 	for _, systemPrompts := range []int{3, users} {
 		for _, usersPerSecond := range []float64{0.1, 1, 10, 100} {
-			r := built(unrelatedUsers(users, systemPrompts, usersPerSecond)...)
+			r := buildRecording(unrelatedUsers(users, systemPrompts, usersPerSecond)...)
 			expect.Same(t, []any{systemPrompts, usersPerSecond}, r.Size.Tasks, users)
 		}
 	}

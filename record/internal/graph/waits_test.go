@@ -67,13 +67,13 @@ func TestTheLastEdgeToFireCarriesTheDelay(t *testing.T) {
 
 // An agent asks for a tool whose argument is the prompt of a sub-agent, gets its result, and then two messages.
 const (
-	asks    = `"talk":{"chain":[1],"roles":"u","next":2,"system":{"digest":5},"tools":[{"id":"t","name":"job","ms":90,"words":[77]}]}`
-	helps   = `"talk":{"chain":[10],"roles":"u","next":11,"system":{"digest":6},"prompts":[77],"answer":55}`
-	goesOn  = `"talk":{"chain":[1,2,3],"roles":"uat","next":4,"system":{"digest":5},"answers":["t"]}`
-	hears   = `"talk":{"chain":[1,2,3,4,5],"roles":"uatau","next":6,"system":{"digest":5},"answers":["t"],"answered":1}`
-	goesFar = `"talk":{"chain":[1,2,3,4,5,6,7],"roles":"uatauau","next":8,"system":{"digest":5},"answers":["t"],"answered":1}`
-	// alone is a conversation whose prompt no tool call has.
-	alone = `"talk":{"chain":[10],"roles":"u","next":11,"system":{"digest":6},"answer":55}`
+	delegatingHistory = `"talk":{"chain":[1],"roles":"u","next":2,"system":{"digest":5},"tools":[{"id":"t","name":"job","ms":90,"words":[77]}]}`
+	subAgentHistory   = `"talk":{"chain":[10],"roles":"u","next":11,"system":{"digest":6},"prompts":[77],"answer":55}`
+	goesOn            = `"talk":{"chain":[1,2,3],"roles":"uat","next":4,"system":{"digest":5},"answers":["t"]}`
+	hears             = `"talk":{"chain":[1,2,3,4,5],"roles":"uatau","next":6,"system":{"digest":5},"answers":["t"],"answered":1}`
+	goesFar           = `"talk":{"chain":[1,2,3,4,5,6,7],"roles":"uatauau","next":8,"system":{"digest":5},"answers":["t"],"answered":1}`
+	// unrelatedHistory is a conversation whose prompt no tool call has.
+	unrelatedHistory = `"talk":{"chain":[10],"roles":"u","next":11,"system":{"digest":6},"answer":55}`
 )
 
 func TestAnAgentWaitsForTheSubAgentsThatHaveEnded(t *testing.T) {
@@ -81,34 +81,34 @@ func TestAnAgentWaitsForTheSubAgentsThatHaveEnded(t *testing.T) {
 	const inResult, inMessage = `"talk":{"quotes":[{"of":2,"result":"t"}]}`, `"talk":{"quotes":[{"of":2}]}`
 	const nextTurn = `"talk":{"chain":[1,2,3],"roles":"uau","system":{"digest":5}}`
 	background := func(more ...*journal.Call) calls {
-		return append(calls{callAt(110, 1000, helps), callAt(200, 300, goesOn)}, more...)
+		return append(calls{callAt(110, 1000, subAgentHistory), callAt(200, 300, goesOn)}, more...)
 	}
 	for name, c := range map[string]struct {
 		calls    calls // after the call that asks, from 0 to 100 ms
 		id, want string
 	}{
-		"a sub-agent":               {calls{callAt(110, 900, helps), callAt(905, 999, goesOn)}, "s1/1", "s2/0+5"},
-		"one that has just ended":   {calls{callAt(110, 905, helps), callAt(905, 999, goesOn)}, "s1/1", "s2/0+0"},
-		"one that still runs":       {calls{callAt(110, 906, helps), callAt(905, 999, goesOn)}, "s1/1", "s1/0/t0+0"},
-		"its tool call is complete": {calls{callAt(90, 900, helps)}, "s2/0", "s1/0+90"},
-		"it is not complete":        {calls{callAt(89, 900, helps)}, "s2/0", ""},
-		"a late launch":             {calls{callAt(200, 300, goesOn), callAt(10200, 10300, helps)}, "s2/0", "s1/0+10100"},
-		"too late for a launch":     {calls{callAt(200, 300, goesOn), callAt(10201, 10300, helps)}, "s2/0", ""},
-		"a tool call starts one":    {calls{callAt(110, 900, helps), callAt(500, 900, helps), callAt(5000, 5100, goesOn)}, "s3/0", ""},
+		"a sub-agent":               {calls{callAt(110, 900, subAgentHistory), callAt(905, 999, goesOn)}, "s1/1", "s2/0+5"},
+		"one that has just ended":   {calls{callAt(110, 905, subAgentHistory), callAt(905, 999, goesOn)}, "s1/1", "s2/0+0"},
+		"one that still runs":       {calls{callAt(110, 906, subAgentHistory), callAt(905, 999, goesOn)}, "s1/1", "s1/0/t0+0"},
+		"its tool call is complete": {calls{callAt(90, 900, subAgentHistory)}, "s2/0", "s1/0+90"},
+		"it is not complete":        {calls{callAt(89, 900, subAgentHistory)}, "s2/0", ""},
+		"a late launch":             {calls{callAt(200, 300, goesOn), callAt(10200, 10300, subAgentHistory)}, "s2/0", "s1/0+10100"},
+		"too late for a launch":     {calls{callAt(200, 300, goesOn), callAt(10201, 10300, subAgentHistory)}, "s2/0", ""},
+		"a tool call starts one":    {calls{callAt(110, 900, subAgentHistory), callAt(500, 900, subAgentHistory), callAt(5000, 5100, goesOn)}, "s3/0", ""},
 		"a notice":                  {background(callAt(6000, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5000 s2/0+5000"},
 		"too late for a notice":     {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1/w+0"},
 		"the last chance":           {background(callAt(6001, 6100, hears)), "s1/2", "s1/1+5001 s2/0+5001"},
-		"a quote comes later":       {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/2", "s1/1/w+0"},
-		"the call with that quote":  {background(callAt(1010, 1100, hears), with(inMessage, callAt(9000, 9100, goesFar))), "s1/3", "s1/2+7900 s2/0+7900"},
-		"a result quotes it":        {calls{callAt(100, 900, alone), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0[s2/0+0]"},
-		"it began before the gap":   {calls{callAt(99, 900, alone), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
-		"it has a task of its own":  {calls{with(`"who":{"task":"b"}`, callAt(100, 900, alone)), with(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
-		"a message quotes it":       {calls{callAt(100, 900, alone), with(inMessage, callAt(5000, 5100, nextTurn))}, "s1/1", "s1/0/w+0[s1/0+0 s2/0+0]"},
-		"it ends just before":       {calls{callAt(500, 1851, alone), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0~2+0[s2/0+0]"},
-		"it ends too early":         {calls{callAt(500, 1850, alone), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0+0"},
-		"an equal one did not fit":  {calls{callAt(500, 2000, alone), callAt(2100, 2200, goesOn), callAt(3000, 3100, alone)}, "s1/1", "s1/0/t0+0"},
+		"a quote comes later":       {background(callAt(1010, 1100, hears), withFields(inMessage, callAt(9000, 9100, goesFar))), "s1/2", "s1/1/w+0"},
+		"the call with that quote":  {background(callAt(1010, 1100, hears), withFields(inMessage, callAt(9000, 9100, goesFar))), "s1/3", "s1/2+7900 s2/0+7900"},
+		"a result quotes it":        {calls{callAt(100, 900, unrelatedHistory), withFields(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0[s2/0+0]"},
+		"it began before the gap":   {calls{callAt(99, 900, unrelatedHistory), withFields(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
+		"it has a task of its own":  {calls{withFields(`"who":{"task":"b"}`, callAt(100, 900, unrelatedHistory)), withFields(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
+		"a message quotes it":       {calls{callAt(100, 900, unrelatedHistory), withFields(inMessage, callAt(5000, 5100, nextTurn))}, "s1/1", "s1/0/w+0[s1/0+0 s2/0+0]"},
+		"it ends just before":       {calls{callAt(500, 1851, unrelatedHistory), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0~2+0[s2/0+0]"},
+		"it ends too early":         {calls{callAt(500, 1850, unrelatedHistory), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0+0"},
+		"an equal one did not fit":  {calls{callAt(500, 2000, unrelatedHistory), callAt(2100, 2200, goesOn), callAt(3000, 3100, unrelatedHistory)}, "s1/1", "s1/0/t0+0"},
 	} {
-		expect.Same(t, name, waitsOf(built(append(calls{callAt(0, 100, asks)}, c.calls...)...), c.id), c.want)
+		expect.Same(t, name, waitsOf(buildRecording(append(calls{callAt(0, 100, delegatingHistory)}, c.calls...)...), c.id), c.want)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestAnAgentWaitsForASideCallThatOutlastsItsOwn(t *testing.T) {
 		startMs, endMs float64
 		want           string
 	}{{50, 2000, "a/0/t0+0 b/0+100"}, {50, 1850, "a/0/t0+0"}, {50, 100, "a/0/t0+0"}, {100, 2101, "a/0/t0+0"}} {
-		r := built(with(inTask, callAt(0, 100, asks)), with(`"who":{"session":"b","task":"a"}`, callAt(c.startMs, c.endMs, alone)), with(inTask, callAt(2100, 2200, goesOn)))
+		r := buildRecording(withFields(inTask, callAt(0, 100, delegatingHistory)), withFields(`"who":{"session":"b","task":"a"}`, callAt(c.startMs, c.endMs, unrelatedHistory)), withFields(inTask, callAt(2100, 2200, goesOn)))
 		expect.Same(t, c, waitsOf(r, "a/1"), c.want)
 		expect.Same(t, c, strings.Contains(fmt.Sprint(r.Notes), "may include the calls of another agent"), c.endMs == 1850)
 	}
@@ -151,7 +151,7 @@ func TestOfEqualToolCallsASubAgentRunsThatWhichGoesOnFirstAfterIt(t *testing.T) 
 		expect.Same(t, c.dueMs, slices.Index(all, (&lookaheadIndex{}).likeliestDelegation(itemAt(0, 100, ``), all)), c.want)
 	}
 	for heardMs, want := range map[float64]string{100: "b", 99: "a"} {
-		first, hearer := itemAt(0, 100, alone), itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
+		first, hearer := itemAt(0, 100, unrelatedHistory), itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
 		hearer.ordinal = 1
 		f := newLookaheadIndex([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
 		expect.Same(t, heardMs, f.likeliestDelegation(first, []*delegation{{toolID: "a", resultSentMs: 150}, {toolID: "b", resultSentMs: 160}}).toolID, want)
@@ -169,7 +169,7 @@ func TestTheAuthorOfARepeatedAnswerSharesTheMostHistory(t *testing.T) {
 	}
 	const window = `"talk":{"chain":[20,21],"roles":"au","said":[8,9]}`
 	for other, want := range map[string]string{"7": "s2/1 []", "8": "s3/0 [1 call with assistant messages but no known predecessor"} {
-		r := built(callAt(0, 10, `"talk":{"chain":[1],"roles":"u","answer":9,"said":[`+other+`]}`),
+		r := buildRecording(callAt(0, 10, `"talk":{"chain":[1],"roles":"u","answer":9,"said":[`+other+`]}`),
 			callAt(20, 30, `"talk":{"chain":[2],"roles":"u","answer":9,"said":[8]}`), callAt(40, 50, window))
 		expect.Says(t, other, fmt.Sprint(r.Calls[2].Node, " ", r.Notes), want)
 	}
@@ -191,9 +191,9 @@ func TestEvidenceOfAContinuation(t *testing.T) {
 		`"talk":{"chain":[4],"roles":"u","quotes":[{"of":1}]}`:           Quoted,
 		`"talk":{"chain":[4],"roles":"u","quotes":[{"of":1,"arg":"t"}]}`: Quoted,
 	} {
-		expect.Same(t, fields, built(callAt(0, 10, first), callAt(10, 20, fields)).Calls[1].Evidence, want)
+		expect.Same(t, fields, buildRecording(callAt(0, 10, first), callAt(10, 20, fields)).Calls[1].Evidence, want)
 	}
-	orphan := built(callAt(0, 10, first), callAt(9, 20, `"talk":{"chain":[1,2,3],"roles":"uau"}`))
+	orphan := buildRecording(callAt(0, 10, first), callAt(9, 20, `"talk":{"chain":[1,2,3],"roles":"uau"}`))
 	expect.Says(t, "before the response", orphan.Notes, "1 call with assistant messages but no known predecessor (first: s2/0)*X-Reprise-Session")
 }
 

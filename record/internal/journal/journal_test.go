@@ -14,15 +14,15 @@ import (
 	"pgregory.net/rapid"
 )
 
-// disk is an in-memory file with limited space.
-type disk struct {
+// fakeDisk is an in-memory file with limited space.
+type fakeDisk struct {
 	bytes []byte
 	room  int
 }
 
 var errFull = errors.New("no space left on device")
 
-func (d *disk) WriteAt(p []byte, off int64) (int, error) {
+func (d *fakeDisk) WriteAt(p []byte, off int64) (int, error) {
 	n := min(len(p), max(0, d.room-int(off)))
 	d.bytes = append(d.bytes, p[copy(d.bytes[off:], p[:n]):n]...)
 	if n < len(p) {
@@ -31,34 +31,34 @@ func (d *disk) WriteAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-func (d *disk) Truncate(size int64) error { d.bytes = d.bytes[:size]; return nil }
-func (d *disk) Sync() error               { return nil }
-func (d *disk) Close() error              { return nil }
+func (d *fakeDisk) Truncate(size int64) error { d.bytes = d.bytes[:size]; return nil }
+func (d *fakeDisk) Sync() error               { return nil }
+func (d *fakeDisk) Close() error              { return nil }
 
-func call(seq int64) *Entry { return &Entry{Call: &Call{Seq: seq, Outcome: Done}} }
+func callEntry(seq int64) *Entry { return &Entry{Call: &Call{Seq: seq, Outcome: Done}} }
 
 // When the disk is full entries are dropped whole, and the journal says how many.
 func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
-	d := &disk{room: 1 << 20}
-	w := newWriter(d, &disk{})
+	d := &fakeDisk{room: 1 << 20}
+	w := newWriter(d, &fakeDisk{})
 	w.writeHeader(&Start{})
-	w.Append(call(1))
+	w.Append(callEntry(1))
 	d.room = len(d.bytes) + 10
-	if w.Append(call(2)) || w.Append(call(3)) {
+	if w.Append(callEntry(2)) || w.Append(callEntry(3)) {
 		t.Fatal("Append succeeded on a full disk")
 	}
 	if _, ok := w.Blob([]byte("x")); ok {
 		t.Fatal("Blob succeeded on a full disk")
 	}
 	d.room = 1 << 20
-	if !w.Append(call(4)) {
+	if !w.Append(callEntry(4)) {
 		t.Fatal("Append failed after space was freed")
 	}
 	j, err := Read(strings.NewReader(string(d.bytes)), func(int64) {})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []Entry{{Lost: &LossCounts{Entries: 3, Calls: 2, Why: errFull.Error()}}, *call(1), *call(4)}
+	want := []Entry{{Lost: &LossCounts{Entries: 3, Calls: 2, Why: errFull.Error()}}, *callEntry(1), *callEntry(4)}
 	for _, e := range j.Entries[1:] {
 		e.Call.lineRange = byteRange{}
 	}
@@ -73,8 +73,8 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 // Each turn stores only its new messages. The whole conversation can be read back, even if the line
 // that it extends is damaged.
 func TestAConversationIsWrittenOnce(t *testing.T) {
-	d := &disk{room: 1 << 20}
-	w := newWriter(d, &disk{})
+	d := &fakeDisk{room: 1 << 20}
+	w := newWriter(d, &fakeDisk{})
 	w.Append(&Entry{Start: &Start{Schema: Schema, Version: Version}})
 	whole := ChatHistory{Chain: []uint64{11, 12}, Roles: "ut", Answers: []string{"a"}}
 	var sizes []int
@@ -105,11 +105,11 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 }
 
 func TestEntriesLostAtTheEndMakeClosingFail(t *testing.T) {
-	d := &disk{room: 1 << 20}
-	w := newWriter(d, &disk{})
+	d := &fakeDisk{room: 1 << 20}
+	w := newWriter(d, &fakeDisk{})
 	w.Append(&Entry{Start: &Start{}})
 	d.room = 0
-	w.Append(call(1))
+	w.Append(callEntry(1))
 	if err := w.Close(); !errors.Is(err, errFull) {
 		t.Error(err)
 	}
@@ -135,12 +135,12 @@ func TestAJournalIsNotOverwritten(t *testing.T) {
 // A truncated journal keeps every line before the cut.
 func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		d := &disk{room: 1 << 20}
-		w := newWriter(d, &disk{})
+		d := &fakeDisk{room: 1 << 20}
+		w := newWriter(d, &fakeDisk{})
 		w.Append(&Entry{Start: &Start{Schema: Schema, Version: Version}})
 		var ends []int
 		for seq := range rapid.Int64Range(1, 5).Draw(t, "calls") {
-			w.Append(call(seq))
+			w.Append(callEntry(seq))
 			ends = append(ends, len(d.bytes))
 		}
 		start := strings.IndexByte(string(d.bytes), '\n') + 1
@@ -159,8 +159,8 @@ func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 }
 
 func TestSecretsAreMaskedEverywhere(t *testing.T) {
-	d := &disk{room: 1 << 20}
-	w := newWriter(d, &disk{})
+	d := &fakeDisk{room: 1 << 20}
+	w := newWriter(d, &fakeDisk{})
 	w.Hide(`"quoted" secret`, "4567890123", "EMPTY", "sk-a/b&secret")
 	w.Append(&Entry{Call: &Call{Seq: 1, Body: 1234567890123, Error: `a "quoted" secret, EMPTY, sk-a/b&secret`,
 		Talk: &ChatHistory{Messages: []json.RawMessage{[]byte(`"sk-a\/b&secret"`), []byte(`"sk-a/b\u0026secret"`)}}}})
@@ -196,8 +196,8 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 			Talk: &ChatHistory{Messages: rapid.SliceOfN(quoted, 1, 3).Draw(t, "messages"), Prompt: text.Draw(t, "prompt")},
 			IDs:  &IDs{InputFrom: FromServer, Own: PackIDs(own)}, Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
 		}
-		d := &disk{room: 1 << 20}
-		w := newWriter(d, &disk{})
+		d := &fakeDisk{room: 1 << 20}
+		w := newWriter(d, &fakeDisk{})
 		w.writeHeader(&Start{})
 		w.Append(&Entry{Call: c})
 		j, err := Read(strings.NewReader(string(d.bytes)), func(int64) {})

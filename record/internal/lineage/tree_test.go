@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/lineage"
 )
 
-// common returns the length of the common prefix.
-func common(a, b []uint32) int {
+// naivePrefixLen returns the length of the common prefix.
+func naivePrefixLen(a, b []uint32) int {
 	n := 0
 	for n < min(len(a), len(b)) && a[n] == b[n] {
 		n++
@@ -19,15 +19,15 @@ func common(a, b []uint32) int {
 	return n
 }
 
-// disk is a spill file in memory that fails once it is full.
-type disk struct {
+// fakeSpillFile is a spill file in memory that fails once it is full.
+type fakeSpillFile struct {
 	text []byte
 	room int
 }
 
-func (d *disk) ReadAt(p []byte, at int64) (int, error) { return copy(p, d.text[at:]), nil }
+func (d *fakeSpillFile) ReadAt(p []byte, at int64) (int, error) { return copy(p, d.text[at:]), nil }
 
-func (d *disk) WriteAt(p []byte, at int64) (int, error) {
+func (d *fakeSpillFile) WriteAt(p []byte, at int64) (int, error) {
 	if int(at)+len(p) > d.room {
 		return 0, io.ErrShortWrite
 	}
@@ -40,7 +40,7 @@ func (d *disk) WriteAt(p []byte, at int64) (int, error) {
 func TestTheLongestContextIsFound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		full := rapid.Bool().Draw(t, "full")
-		spill := &disk{room: 1 << 20}
+		spill := &fakeSpillFile{room: 1 << 20}
 		if full {
 			spill.room = rapid.IntRange(0, 200).Draw(t, "room")
 		}
@@ -58,11 +58,11 @@ func TestTheLongestContextIsFound(t *testing.T) {
 			ids := slices.Concat(of[:rapid.IntRange(0, len(of)).Draw(t, "keep")], tokens.Draw(t, "own"))
 			longest := 0
 			for _, c := range contexts {
-				longest = max(longest, common(c, ids))
+				longest = max(longest, naivePrefixLen(c, ids))
 			}
 			base, keep := tree.Longest(ids)
-			if keep != longest && !full || (base == 0) != (keep == 0) || common(contexts[base], ids) < keep {
-				t.Fatalf("%d kept of call %d, which shares %d; %d are shared", keep, base, common(contexts[base], ids), longest)
+			if keep != longest && !full || (base == 0) != (keep == 0) || naivePrefixLen(contexts[base], ids) < keep {
+				t.Fatalf("%d kept of call %d, which shares %d; %d are shared", keep, base, naivePrefixLen(contexts[base], ids), longest)
 			}
 			tree.Add(int64(len(contexts)), ids)
 			contexts = append(contexts, ids)

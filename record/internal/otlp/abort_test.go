@@ -14,7 +14,7 @@ import (
 
 func TestACallThatTheServerAbortedHasFailed(t *testing.T) {
 	for reason, hasFailed := range map[string]bool{"abort": true, "error": true, "stop": false, "cancelled": false} {
-		var s story
+		var s telemetryScenario
 		span := fmt.Sprintf(`a 0-100 chat {"gen_ai.usage.input_tokens": 9, "gen_ai.usage.output_tokens": 2, "gen_ai.response.finish_reasons": [%q]}`, reason)
 		parseSpans(&s, t, &datadriven.TestData{Input: span})
 		text, err := (&ptrace.JSONMarshaler{}).MarshalTraces(s.traces)

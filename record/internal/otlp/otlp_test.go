@@ -20,8 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/graph/graphtest"
 )
 
-// story holds a scenario's spans and log records.
-type story struct {
+// telemetryScenario holds a scenario's spans and log records.
+type telemetryScenario struct {
 	traces ptrace.Traces
 	logs   plog.Logs
 	loose  string
@@ -30,7 +30,7 @@ type story struct {
 // parseSpans reads a scenario's spans, all in one trace, with times in ms. Each line is
 //
 //	ID [in PARENT] START-END OPERATION {attributes}
-func parseSpans(s *story, t *testing.T, td *datadriven.TestData) string {
+func parseSpans(s *telemetryScenario, t *testing.T, td *datadriven.TestData) string {
 	s.traces = ptrace.NewTraces()
 	list := s.traces.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
 	for line := range strings.SplitSeq(td.Input, "\n") {
@@ -68,10 +68,10 @@ func parseSpans(s *story, t *testing.T, td *datadriven.TestData) string {
 	return ""
 }
 
-// records reads log records for span ID, or span events with the argument "events". Each line is
+// parseLogRecords reads log records for span ID, or span events with the argument "events". Each line is
 //
 //	ID AT NAME {body}
-func records(s *story, t *testing.T, td *datadriven.TestData) string {
+func parseLogRecords(s *telemetryScenario, t *testing.T, td *datadriven.TestData) string {
 	s.logs = plog.NewLogs()
 	list := s.logs.ResourceLogs().AppendEmpty().ScopeLogs().AppendEmpty().LogRecords()
 	for line := range strings.SplitSeq(td.Input, "\n") {
@@ -110,8 +110,8 @@ func records(s *story, t *testing.T, td *datadriven.TestData) string {
 	return ""
 }
 
-// loose reads spans in inference-perf's JSON format.
-func loose(s *story, _ *testing.T, td *datadriven.TestData) string {
+// setLooseSpans reads spans in inference-perf's JSON format.
+func setLooseSpans(s *telemetryScenario, _ *testing.T, td *datadriven.TestData) string {
 	s.loose = td.Input
 	return ""
 }
@@ -122,7 +122,7 @@ func spanID(name string) (id pcommon.SpanID) {
 }
 
 // tasksOf converts the spans and formats the resulting tasks.
-func tasksOf(s *story, t *testing.T, td *datadriven.TestData) string {
+func tasksOf(s *telemetryScenario, t *testing.T, td *datadriven.TestData) string {
 	text, err := (&ptrace.JSONMarshaler{}).MarshalTraces(s.traces)
 	if err != nil {
 		td.Fatalf(t, "%v", err)
@@ -141,12 +141,12 @@ func tasksOf(s *story, t *testing.T, td *datadriven.TestData) string {
 }
 
 func TestSpans(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", scenario.Language[*story]{"spans": parseSpans, "records": records, "loose": loose, "tasks": tasksOf},
-		func() *story { return &story{traces: ptrace.NewTraces(), logs: plog.NewLogs()} })
+	scenario.Play(t, "testdata/*.txt", scenario.Language[*telemetryScenario]{"spans": parseSpans, "records": parseLogRecords, "loose": setLooseSpans, "tasks": tasksOf},
+		func() *telemetryScenario { return &telemetryScenario{traces: ptrace.NewTraces(), logs: plog.NewLogs()} })
 }
 
-// sample returns two spans as JSON and as protobuf.
-func sample(t testing.TB) (inJSON, inProto []byte) {
+// twoEncodedSpans returns two spans as JSON and as protobuf.
+func twoEncodedSpans(t testing.TB) (inJSON, inProto []byte) {
 	traces := ptrace.NewTraces()
 	list := traces.ResourceSpans().AppendEmpty().ScopeSpans().AppendEmpty().Spans()
 	for i := range 2 {
@@ -166,14 +166,14 @@ func sample(t testing.TB) (inJSON, inProto []byte) {
 	return inJSON, inProto
 }
 
-// read returns the number of spans in a file's contents.
-func read(text []byte) (int, error) {
+// countSpans returns the number of spans in a file's contents.
+func countSpans(text []byte) (int, error) {
 	var all Telemetry
 	err := all.Read(bytes.NewReader(text))
 	return len(all.Spans), err
 }
 
-func gzipped(text []byte) []byte {
+func gzipCompress(text []byte) []byte {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, _ = w.Write(text) // writing to memory cannot fail
@@ -181,7 +181,7 @@ func gzipped(text []byte) []byte {
 	return b.Bytes()
 }
 
-func zstandard(text []byte) []byte {
+func zstdCompress(text []byte) []byte {
 	w, err := zstd.NewWriter(nil)
 	if err != nil {
 		panic(err) // only invalid options fail
@@ -189,8 +189,8 @@ func zstandard(text []byte) []byte {
 	return w.EncodeAll(text, nil)
 }
 
-// framed prefixes each message with its length.
-func framed(messages ...[]byte) (text []byte) {
+// lengthPrefixed prefixes each message with its length.
+func lengthPrefixed(messages ...[]byte) (text []byte) {
 	for _, m := range messages {
 		text = append(binary.BigEndian.AppendUint32(text, uint32(len(m))), m...)
 	}
@@ -198,7 +198,7 @@ func framed(messages ...[]byte) (text []byte) {
 }
 
 func TestEncodingsAreRecognised(t *testing.T) {
-	inJSON, inProto := sample(t)
+	inJSON, inProto := twoEncodedSpans(t)
 	lines := append(append(bytes.Clone(inJSON), '\n'), inJSON...)
 	for _, c := range []struct {
 		what string
@@ -210,15 +210,15 @@ func TestEncodingsAreRecognised(t *testing.T) {
 		{"JSON after blank lines", append([]byte("\n \n"), inJSON...), 2},
 		{"lines of JSON", lines, 4},
 		{"protobuf", inProto, 2},
-		{"protobuf with lengths", framed(inProto, inProto), 4},
-		{"JSON in gzip", gzipped(inJSON), 2},
-		{"lines of JSON in zstd", zstandard(lines), 4},
-		{"protobuf in zstd", zstandard(inProto), 2},
-		{"concatenated gzip files", append(gzipped(lines), gzipped(inJSON)...), 6},
-		{"messages of zstd with lengths", framed(zstandard(inProto), zstandard(inJSON)), 4},
-		{"messages with lengths in gzip", gzipped(framed(inProto, inProto)), 4},
+		{"protobuf with lengths", lengthPrefixed(inProto, inProto), 4},
+		{"JSON in gzip", gzipCompress(inJSON), 2},
+		{"lines of JSON in zstd", zstdCompress(lines), 4},
+		{"protobuf in zstd", zstdCompress(inProto), 2},
+		{"concatenated gzip files", append(gzipCompress(lines), gzipCompress(inJSON)...), 6},
+		{"messages of zstd with lengths", lengthPrefixed(zstdCompress(inProto), zstdCompress(inJSON)), 4},
+		{"messages with lengths in gzip", gzipCompress(lengthPrefixed(inProto, inProto)), 4},
 	} {
-		if n, err := read(c.text); err != nil || n != c.want {
+		if n, err := countSpans(c.text); err != nil || n != c.want {
 			t.Errorf("%s: %d spans and %v, want %d", c.what, n, err, c.want)
 		}
 	}
@@ -234,7 +234,7 @@ func TestLogRecordsAreRecognised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range [][]byte{inProto, framed(zstandard(inProto))} {
+	for _, text := range [][]byte{inProto, lengthPrefixed(zstdCompress(inProto))} {
 		var all Telemetry
 		if err := all.Read(bytes.NewReader(text)); err != nil || len(all.logsBySpan) != 1 || len(all.Spans) != 0 {
 			t.Errorf("%d spans and records of %d, %v, want records of 1", len(all.Spans), len(all.logsBySpan), err)
@@ -243,21 +243,21 @@ func TestLogRecordsAreRecognised(t *testing.T) {
 }
 
 func TestInvalidSpanFilesAreRejected(t *testing.T) {
-	_, inProto := sample(t)
-	cut := gzipped(inProto)
+	_, inProto := twoEncodedSpans(t)
+	cut := gzipCompress(inProto)
 	for text, want := range map[string]string{
-		`{"resourceSpans":[]} {"resourceSpans":`: "JSON value 2",
-		`{"resourceSpans":7}`:                    "JSON value 1",
-		"{\"resourceSpans\":\n  7}":              `(the fault is near pans": 7}).`,
-		`{"resourceLogs":7}`:                     `not OTLP of the form {"resourceLogs":[…]}`,
-		`{"spans":7}`:                            "JSON value 1: spans cannot be read: a value is a JSON number",
-		`{"spans":[{"start_time":"yesterday"}]}`: `JSON value 1: spans[0]: start_time must be a date such as 2026-02-25T10:00:00.5Z, but is "yesterday"`,
-		"hello":                                  "neither OTLP/JSON nor protobuf",
-		"\x00\x00\x00\x09\x0a":                   "message 1 is cut off",
-		string(cut[:len(cut)-9]):                 "the gzip data cannot be unpacked",
-		string(framed(zstandard(inProto)[:12])):  "message 1: the zstd data cannot be unpacked",
+		`{"resourceSpans":[]} {"resourceSpans":`:           "JSON value 2",
+		`{"resourceSpans":7}`:                              "JSON value 1",
+		"{\"resourceSpans\":\n  7}":                        `(the fault is near pans": 7}).`,
+		`{"resourceLogs":7}`:                               `not OTLP of the form {"resourceLogs":[…]}`,
+		`{"spans":7}`:                                      "JSON value 1: spans cannot be read: a value is a JSON number",
+		`{"spans":[{"start_time":"yesterday"}]}`:           `JSON value 1: spans[0]: start_time must be a date such as 2026-02-25T10:00:00.5Z, but is "yesterday"`,
+		"hello":                                            "neither OTLP/JSON nor protobuf",
+		"\x00\x00\x00\x09\x0a":                             "message 1 is cut off",
+		string(cut[:len(cut)-9]):                           "the gzip data cannot be unpacked",
+		string(lengthPrefixed(zstdCompress(inProto)[:12])): "message 1: the zstd data cannot be unpacked",
 	} {
-		if _, err := read([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := countSpans([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
@@ -265,10 +265,10 @@ func TestInvalidSpanFilesAreRejected(t *testing.T) {
 
 // Any readable spans yield a journal that can be turned into tasks.
 func FuzzRead(f *testing.F) {
-	inJSON, inProto := sample(f)
+	inJSON, inProto := twoEncodedSpans(f)
 	f.Add(inJSON)
 	f.Add(inProto)
-	f.Add(framed(zstandard(inJSON)))
+	f.Add(lengthPrefixed(zstdCompress(inJSON)))
 	f.Add([]byte(`{"resourceSpans":[{"scopeSpans":[{"spans":[{"spanId":"0000000000000001","parentSpanId":"0000000000000001","attributes":[{"key":"gen_ai.operation.name","value":{"stringValue":"invoke_agent"}}]}]}]}]}`))
 	f.Add([]byte(`{"spans":[{"start_time":"2026-01-01T00:00:00Z","end_time":"2026-01-01T00:00:01","attributes":{"gen_ai.operation.name":"chat","gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":1,"gen_ai.input.messages":"[{\"role\":\"user\",\"content\":\"x\"}]"}}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {

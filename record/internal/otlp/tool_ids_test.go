@@ -72,7 +72,7 @@ func edgesOfParallelAgents(t *testing.T, form messageForm, args ...datadriven.Cm
 
 // edgesOf converts spans, and returns the ids of the nodes for which each node waits.
 func edgesOf(t *testing.T, spans []string, args ...datadriven.CmdArg) map[string]string {
-	s := &story{logs: plog.NewLogs()}
+	s := &telemetryScenario{logs: plog.NewLogs()}
 	data := &datadriven.TestData{Input: strings.Join(spans, "\n"), CmdArgs: args}
 	parseSpans(s, t, data)
 

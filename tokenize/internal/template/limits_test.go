@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// render runs a source with a request that tries to replace the checks.
-func render(source string) (string, error) {
+// compileAndRender runs a source with a request that tries to replace the checks.
+func compileAndRender(source string) (string, error) {
 	t, err := Compile(source)
 	if err != nil {
 		return "", err
@@ -55,7 +55,7 @@ var jinja2 = [][2]string{
 
 func TestTemplatesRenderAsInJinja2(t *testing.T) {
 	for _, c := range jinja2 {
-		if got, err := render(c[0]); got != c[1] {
+		if got, err := compileAndRender(c[0]); got != c[1] {
 			t.Errorf("%s: %q, %v; want %q", c[0], got, err, c[1])
 		}
 	}
@@ -70,7 +70,7 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		"{{ 1|nothing }}":                       `chat template: unknown filter "nothing"`,
 		"{{ raise_exception('no system') }}":    "no system",
 	} {
-		if _, err := render(source); !strings.HasSuffix(fmt.Sprint(err), want) {
+		if _, err := compileAndRender(source); !strings.HasSuffix(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v; want %s", source, err, want)
 		}
 	}

@@ -15,7 +15,7 @@ func TestControlCharactersAreEscapedAsInPython(t *testing.T) {
 }
 
 func TestAnIndentOfZeroStillBreaksLines(t *testing.T) {
-	got, err := render(`{{ [1, [2]] | tojson(indent=0) }}`)
+	got, err := compileAndRender(`{{ [1, [2]] | tojson(indent=0) }}`)
 	if err != nil {
 		t.Fatal(err)
 	}

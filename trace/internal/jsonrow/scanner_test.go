@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// row holds the fields that the tests parse.
-type row struct {
+// scannedRow holds the fields that the tests parse.
+type scannedRow struct {
 	time   float64
 	count  int32
 	ids    []uint64
@@ -20,8 +20,8 @@ type row struct {
 	nested int32
 }
 
-// scan reads a row as a format's reader would.
-func scan(s *Scanner, line []byte, r *row) *Fault {
+// scanRow reads a row as a format's reader would.
+func scanRow(s *Scanner, line []byte, r *scannedRow) *Fault {
 	s.Reset(line)
 	seen := false
 	for s.Open(); ; {
@@ -118,7 +118,7 @@ func TestUnexpectedValuesAreFaults(t *testing.T) {
 	} {
 		var s Scanner
 		got := ""
-		if f := scan(&s, []byte(c.line), new(row)); f != nil {
+		if f := scanRow(&s, []byte(c.line), new(scannedRow)); f != nil {
 			got = fmt.Sprintf("%s: %s, want %s", f.Field, f.Value, f.Want)
 		}
 		if got != c.want {
@@ -133,7 +133,7 @@ func TestDeepNestingEndsInAFault(t *testing.T) {
 		line = append(line, '[')
 	}
 	var s Scanner
-	if f := scan(&s, line, new(row)); f == nil || f.Want != "less deeply nested values" {
+	if f := scanRow(&s, line, new(scannedRow)); f == nil || f.Want != "less deeply nested values" {
 		t.Errorf("fault %v", f)
 	}
 }
@@ -173,7 +173,7 @@ func TestNumbersAreRoundedOnce(t *testing.T) {
 
 func TestWrittenValuesReadBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := row{
+		want := scannedRow{
 			time:  rapid.Float64Range(0, MaxMs).Draw(t, "time"),
 			count: rapid.Int32Min(0).Draw(t, "count"),
 			ids:   rapid.SliceOf(rapid.Uint64()).Draw(t, "ids"),
@@ -187,8 +187,8 @@ func TestWrittenValuesReadBack(t *testing.T) {
 			t.Fatalf("not JSON: %s", line)
 		}
 		var s Scanner
-		var got row
-		if f := scan(&s, line, &got); f != nil {
+		var got scannedRow
+		if f := scanRow(&s, line, &got); f != nil {
 			t.Fatalf("%s: %+v", line, *f)
 		}
 		if got.time != want.time || got.count != want.count || !slices.Equal(got.ids, want.ids) || got.name != want.name {
@@ -218,7 +218,7 @@ func FuzzScanner(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
 		var s Scanner
-		scan(&s, line, new(row))
+		scanRow(&s, line, new(scannedRow))
 
 		s.Reset(line)
 		type member struct{ key, value []byte }
@@ -276,9 +276,9 @@ func BenchmarkScanRow(b *testing.B) {
 			b.SetBytes(int64(len(line)))
 			b.ReportAllocs()
 			var s Scanner
-			var r row
+			var r scannedRow
 			for b.Loop() {
-				if f := scan(&s, line, &r); f != nil {
+				if f := scanRow(&s, line, &r); f != nil {
 					b.Fatal(f)
 				}
 			}

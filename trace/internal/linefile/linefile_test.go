@@ -15,8 +15,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// write writes content to a file, compressed according to its extension.
-func write(t interface{ Fatal(...any) }, path, content string) {
+// writeCompressed writes content to a file, compressed according to its extension.
+func writeCompressed(t interface{ Fatal(...any) }, path, content string) {
 	o, err := Create(path)
 	if err == nil {
 		_, err = io.WriteString(o, content)
@@ -29,8 +29,8 @@ func write(t interface{ Fatal(...any) }, path, content string) {
 	}
 }
 
-// lines reads all lines of a file.
-func lines(t interface{ Fatal(...any) }, f *File) (all []Line) {
+// readAllLines reads all lines of a file.
+func readAllLines(t interface{ Fatal(...any) }, f *File) (all []Line) {
 	r, err := f.Read(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -108,12 +108,12 @@ func TestCompressionIsTransparent(t *testing.T) {
 		var plain []Line
 		for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 			path := filepath.Join(dir, name)
-			write(t, path, content)
+			writeCompressed(t, path, content)
 			f, err := Open(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := lines(t, f)
+			got := readAllLines(t, f)
 			if name == "t.jsonl" {
 				plain = got
 			}
@@ -162,7 +162,7 @@ func checkDigest(t *rapid.T, f *File, path string) {
 func TestCompressionIsDetectedFromContent(t *testing.T) {
 	dir := t.TempDir()
 	packed := filepath.Join(dir, "a.gz")
-	write(t, packed, "a\n")
+	writeCompressed(t, packed, "a\n")
 	named := filepath.Join(dir, "a.jsonl")
 	if err := os.Rename(packed, named); err != nil {
 		t.Fatal(err)
@@ -176,7 +176,7 @@ func TestCompressionIsDetectedFromContent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := lines(t, f); len(got) != 1 || string(got[0].Text) != "a" {
+		if got := readAllLines(t, f); len(got) != 1 || string(got[0].Text) != "a" {
 			t.Errorf("%s: lines %v", path, got)
 		}
 	}
@@ -184,7 +184,7 @@ func TestCompressionIsDetectedFromContent(t *testing.T) {
 
 func TestTruncatedArchiveIsAnError(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.gz")
-	write(t, path, strings.Repeat("abc\n", 1000))
+	writeCompressed(t, path, strings.Repeat("abc\n", 1000))
 	stored, _ := os.ReadFile(path)
 	if err := os.WriteFile(path, stored[:len(stored)-9], 0o666); err != nil {
 		t.Fatal(err)
@@ -222,7 +222,7 @@ func TestStandardInputCanBeReadTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if got := lines(t, f); len(got) != 2 {
+		if got := readAllLines(t, f); len(got) != 2 {
 			t.Errorf("lines %v", got)
 		}
 	}
@@ -230,7 +230,7 @@ func TestStandardInputCanBeReadTwice(t *testing.T) {
 
 func TestChangedFilesAreNoticed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a")
-	write(t, path, "a\n")
+	writeCompressed(t, path, "a\n")
 	f, err := Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -249,7 +249,7 @@ func TestChangedFilesAreNoticed(t *testing.T) {
 func TestOutputsAppearCompleteOrNotAtAll(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.jsonl")
-	write(t, path, "old")
+	writeCompressed(t, path, "old")
 	o, err := Create(path)
 	if err != nil {
 		t.Fatal(err)

@@ -14,8 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// limited answers 429 beyond some open requests.
-func limited(server http.Handler, most int32) http.Handler {
+// limitOpenRequests answers 429 beyond some open requests.
+func limitOpenRequests(server http.Handler, most int32) http.Handler {
 	var open atomic.Int32
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
@@ -46,20 +46,20 @@ func TestTheBatchLimitIsMeasuredOrBounded(t *testing.T) {
 		"on a busy server":    {limit: 3, peak: 8, admits: 8, busy: true, fitted: 1024, says: "at least 3,"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			engine := simulated(t, gpu, model, "engine.max_model_len=400", fmt.Sprint("engine.max_num_seqs=", c.limit))
-			s := newSite(t, limited(engine, c.admits))
+			engine := simulatedServer(t, gpuSetting, modelSetting, "engine.max_model_len=400", fmt.Sprint("engine.max_num_seqs=", c.limit))
+			s := newSite(t, limitOpenRequests(engine, c.admits))
 			s.peak = c.peak
 			s.hidden = c.hidden
 			s.options.WhileBusy = true
 			if c.busy {
-				time.AfterFunc(600*time.Millisecond, func() { complete(t.Context(), engine, 1, 1) })
+				time.AfterFunc(600*time.Millisecond, func() { sendCompletion(t.Context(), engine, 1, 1) })
 			}
-			p, err := s.measure(t.Context(), gpu)
+			p, err := s.runProbe(t.Context(), gpuSetting)
 			expect.NoError(t, err)
 			sent := len(s.bodies)
-			again, err := s.measure(t.Context(), gpu)
+			again, err := s.runProbe(t.Context(), gpuSetting)
 			expect.NoError(t, err)
-			kept, err := Open(baseOf(t, gpu), s.dir)
+			kept, err := Open(baseOf(t, gpuSetting), s.dir)
 			expect.NoError(t, err)
 			probes := []*Probe{p, again, kept}
 			if c.busy || c.hidden != "" { // the second command measures again
@@ -104,7 +104,7 @@ func TestALevelIsTheLimitOnlyIfOthersWaitForNothingElse(t *testing.T) {
 
 func TestTooManyRequestsNameTheFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, err := newSite(t, limited(simulated(t, short...), 3)).measure(t.Context(), short...)
+		_, err := newSite(t, limitOpenRequests(simulatedServer(t, smallServer...), 3)).runProbe(t.Context(), smallServer...)
 		if text := fmt.Sprint(err); !strings.Contains(text, "status 429") || !strings.Contains(text, "--concurrency") {
 			t.Error(err)
 		}

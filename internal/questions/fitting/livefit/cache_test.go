@@ -28,17 +28,17 @@ func (w withoutHits) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 func TestLaterRunsGetTheMeasuredCache(t *testing.T) {
 	// The estimate is about 1,400 blocks. 256 sequences are the default only without a GPU.
-	described := []string{gpu, model, "engine.rules=vllm-0.32", "engine.max_model_len=400", "engine.max_num_seqs=256", "engine.gpu_memory_utilization=0.24"}
+	described := []string{gpuSetting, modelSetting, "engine.rules=vllm-0.32", "engine.max_model_len=400", "engine.max_num_seqs=256", "engine.gpu_memory_utilization=0.24"}
 	var card *fit.Card
 	synctest.Test(t, func(t *testing.T) {
-		engine := simulated(t, append(described, "engine.num_gpu_blocks=2200")...)
+		engine := simulatedServer(t, append(described, "engine.num_gpu_blocks=2200")...)
 		s := newSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { engine.ServeHTTP(withoutHits{w}, r) }))
 		server, err := QueryServer(t.Context(), "http://server", &s.options.Live)
 		expect.NoError(t, err)
 		p, err := New(baseOf(t, described...), server, s.dir, 4)
 		expect.NoError(t, err)
 		expect.NoError(t, p.Measure(t.Context(), s.options))
-		o := solve(t, p)
+		o := mustSolve(t, p)
 		expect.Same(t, "findings", fmt.Sprint(o.Findings), "[]")
 		card = o.Card
 	})
@@ -96,7 +96,7 @@ func TestASimulatedServerTellsItsShareCheckpointAndCache(t *testing.T) {
 	const id = "RedHatAI/Qwen2.5-14B-Instruct-quantized.w8a8"
 	args := map[string]json.RawMessage{"model": []byte(`"` + id + `"`), "gpu_memory_utilization": []byte("0.3")}
 	p := &Probe{Server: &Server{Simulated: true, Settings: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: 600, Args: args}}}
-	expect.NoError(t, p.mergeServerSettings(baseOf(t, gpu, "engine.num_gpu_blocks=600")))
+	expect.NoError(t, p.mergeServerSettings(baseOf(t, gpuSetting, "engine.num_gpu_blocks=600")))
 	expect.Same(t, "share", p.plan.Pools[0].MemoryShare(), 0.3)
 	expect.Same(t, "checkpoint", p.mergedConfig.Fleet().Pools[0].Command().Model(), id)
 	expect.Same(t, "the size is a key", p.mergedConfig.Mentions(tunable.Blocks), false)

@@ -33,13 +33,13 @@ import (
 
 // The tests run on the clock of synctest, so their times do not depend on the machine.
 
-const gpu, model = "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b"
+const gpuSetting, modelSetting = "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b"
 
-// short makes all loads small.
-var short = []string{gpu, model, "engine.max_model_len=400", "engine.max_num_seqs=4"}
+// smallServer makes all loads small.
+var smallServer = []string{gpuSetting, modelSetting, "engine.max_model_len=400", "engine.max_num_seqs=4"}
 
-// simulated returns the handler of reprise serve.
-func simulated(t *testing.T, set ...string) http.Handler {
+// simulatedServer returns the handler of reprise serve.
+func simulatedServer(t *testing.T, set ...string) http.Handler {
 	t.Helper()
 	c, err := config.Load(config.Sources{Set: set, Served: true})
 	if err != nil {
@@ -61,8 +61,8 @@ func simulated(t *testing.T, set ...string) http.Handler {
 	return server
 }
 
-// site is a URL with a server behind it, and the folder of its measurement.
-type site struct {
+// fakeEndpoint is a URL with a server behind it, and the folder of its measurement.
+type fakeEndpoint struct {
 	t       *testing.T
 	dir     string
 	options Options
@@ -77,15 +77,15 @@ type site struct {
 	peak    int
 }
 
-func newSite(t *testing.T, server http.Handler) *site {
+func newSite(t *testing.T, server http.Handler) *fakeEndpoint {
 	network := livetest.NewNetwork()
-	s := &site{t: t, dir: filepath.Join(t.TempDir(), "fit.json.runs"), server: server}
+	s := &fakeEndpoint{t: t, dir: filepath.Join(t.TempDir(), "fit.json.runs"), server: server}
 	s.options = Options{Live: live.Options{Dial: network.Dial}, Say: func(line string) { s.said = append(s.said, line) }}
 	t.Cleanup(network.Serve("server", s))
 	return s
 }
 
-func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	s.mu.Lock()
@@ -107,8 +107,8 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// complete sends a request of another client.
-func complete(ctx context.Context, server http.Handler, prompt, output int) {
+// sendCompletion sends a request of another client.
+func sendCompletion(ctx context.Context, server http.Handler, prompt, output int) {
 	body := fmt.Sprintf(`{"prompt": %q, "max_tokens": %d, "ignore_eos": true}`, strings.Repeat("a", prompt), output)
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/completions", strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
@@ -123,7 +123,7 @@ func baseOf(t *testing.T, set ...string) *config.Base {
 	return base
 }
 
-func (s *site) measure(ctx context.Context, set ...string) (*Probe, error) {
+func (s *fakeEndpoint) runProbe(ctx context.Context, set ...string) (*Probe, error) {
 	server, err := QueryServer(ctx, "http://server", &s.options.Live)
 	if err != nil {
 		return nil, err
@@ -135,16 +135,16 @@ func (s *site) measure(ctx context.Context, set ...string) (*Probe, error) {
 	return p, p.Measure(ctx, s.options)
 }
 
-func (s *site) fit(set ...string) *fitting.Outcome {
+func (s *fakeEndpoint) mustFit(set ...string) *fitting.Outcome {
 	s.t.Helper()
-	p, err := s.measure(s.t.Context(), set...)
+	p, err := s.runProbe(s.t.Context(), set...)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return solve(s.t, p)
+	return mustSolve(s.t, p)
 }
 
-func solve(t *testing.T, p *Probe) *fitting.Outcome {
+func mustSolve(t *testing.T, p *Probe) *fitting.Outcome {
 	t.Helper()
 	c, err := p.Prepare()
 	if err != nil {
@@ -157,15 +157,15 @@ func solve(t *testing.T, p *Probe) *fitting.Outcome {
 	return o
 }
 
-// refuses expects an error with some words.
-func (s *site) refuses(words string, set ...string) {
+// expectError expects an error with some words.
+func (s *fakeEndpoint) expectError(words string, set ...string) {
 	s.t.Helper()
-	if _, err := s.measure(s.t.Context(), set...); err == nil || !strings.Contains(err.Error(), words) {
+	if _, err := s.runProbe(s.t.Context(), set...); err == nil || !strings.Contains(err.Error(), words) {
 		s.t.Errorf("%v, want a refusal with %q", err, words)
 	}
 }
 
-func (s *site) keptLoads() (names []string) {
+func (s *fakeEndpoint) keptLoads() (names []string) {
 	entries, _ := os.ReadDir(s.dir)
 	for _, e := range entries {
 		if e.IsDir() {
@@ -186,7 +186,7 @@ func TestPlantedTermsAreFound(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		o := newSite(t, simulated(t, gpu, model, "latency.model=fitted", "latency.path="+card)).fit(gpu)
+		o := newSite(t, simulatedServer(t, gpuSetting, modelSetting, "latency.model=fitted", "latency.path="+card)).mustFit(gpuSetting)
 		got := terms.Of(o.Card).Times(o.Card.Weights[0])
 		t.Log(got, o.Card.Requests.RequestUs, o.HeldOut)
 		for i := range got {
@@ -206,8 +206,8 @@ func TestPlantedTermsAreFound(t *testing.T) {
 func TestOneInstanceIsMeasuredWhateverRoutesItsFleet(t *testing.T) {
 	slow.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, simulated(t, short...))
-		o := s.fit(append(short, "cluster.router.mode=cache_aware", "cluster.num_instances=1")...)
+		s := newSite(t, simulatedServer(t, smallServer...))
+		o := s.mustFit(append(smallServer, "cluster.router.mode=cache_aware", "cluster.num_instances=1")...)
 		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.05 {
 			t.Errorf("factor %.3f, want 1", factor)
 		}
@@ -218,16 +218,16 @@ func TestABusyServerGetsNoRequest(t *testing.T) {
 	for name, output := range map[string]int{"a long request": 300, "requests between the readings": 1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t, simulated(t, short...))
+				s := newSite(t, simulatedServer(t, smallServer...))
 				ctx, stop := context.WithCancel(t.Context())
 				var client sync.WaitGroup
 				client.Go(func() {
 					for ctx.Err() == nil {
-						complete(ctx, s.server, 10, output)
+						sendCompletion(ctx, s.server, 10, output)
 						time.Sleep(time.Duration(700/output) * time.Millisecond)
 					}
 				})
-				s.refuses("is serving requests", short...)
+				s.expectError("is serving requests", smallServer...)
 				stop()
 				client.Wait()
 				if _, err := os.Stat(s.dir); s.bodies != nil || err == nil || !strings.Contains(strings.Join(s.said, "\n"), "heavy 12 requests") {
@@ -240,26 +240,26 @@ func TestABusyServerGetsNoRequest(t *testing.T) {
 
 func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, simulated(t, short...))
+		s := newSite(t, simulatedServer(t, smallServer...))
 		s.hidden = "/metrics"
-		s.refuses("add their number with --instances", short...)
+		s.expectError("add their number with --instances", smallServer...)
 		if s.bodies != nil {
 			t.Errorf("it got %d requests", len(s.bodies))
 		}
 		s.options.WhileBusy = true
-		if found := s.fit(short...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") || !strings.Contains(fmt.Sprint(found), "One instance was assumed") {
+		if found := s.mustFit(smallServer...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") || !strings.Contains(fmt.Sprint(found), "One instance was assumed") {
 			t.Error(found)
 		}
 		s.options.WhileBusy = false
 		sent := len(s.bodies)
-		if found := s.fit(append(short, "cluster.num_instances=1")...).Findings; found.Has("description_in_doubt") || len(s.bodies) != 2*sent {
+		if found := s.mustFit(append(smallServer, "cluster.num_instances=1")...).Findings; found.Has("description_in_doubt") || len(s.bodies) != 2*sent {
 			t.Errorf("%v, after %d and %d requests", found, sent, len(s.bodies))
 		}
 	})
 }
 
 // duringLong calls do once, at the first request of the load long of a short server.
-func (s *site) duringLong(do func()) {
+func (s *fakeEndpoint) duringLong(do func()) {
 	var once sync.Once
 	s.onCall = func(number int) {
 		s.mu.Lock()
@@ -276,21 +276,21 @@ func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
 	for name, lengths := range map[string][2]int{"outputs": {1, 200}, "only prompts": {300, 1}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t, simulated(t, short...))
-				other := func() { go complete(t.Context(), s.server, lengths[0], lengths[1]) }
+				s := newSite(t, simulatedServer(t, smallServer...))
+				other := func() { go sendCompletion(t.Context(), s.server, lengths[0], lengths[1]) }
 				want := fmt.Sprintf("served other requests with %d prompt and %d output tokens", lengths[0], lengths[1])
 				s.duringLong(other)
-				s.refuses("during the load long, the server "+want, short...)
+				s.expectError("during the load long, the server "+want, smallServer...)
 				if kept := s.keptLoads(); !slices.Equal(kept, []string{"heavy", "lone"}) {
 					t.Errorf("it keeps %v", kept)
 				}
 				s.duringLong(other)
 				s.options.WhileBusy = true
-				if found := s.fit(short...).Findings; !found.Has("times_in_doubt") || !strings.Contains(fmt.Sprint(found), want) {
+				if found := s.mustFit(smallServer...).Findings; !found.Has("times_in_doubt") || !strings.Contains(fmt.Sprint(found), want) {
 					t.Error(found)
 				}
 				s.options.WhileBusy = false // the disturbed load is measured again
-				if found := s.fit(short...).Findings; found.Has("times_in_doubt") {
+				if found := s.mustFit(smallServer...).Findings; found.Has("times_in_doubt") {
 					t.Error(found)
 				}
 			})
@@ -301,12 +301,12 @@ func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
 func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 	slow.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, simulated(t, short...)) // it ends an answer after 5 tokens, unless it is forced
-		o := s.fit(short...)
+		s := newSite(t, simulatedServer(t, smallServer...)) // it ends an answer after 5 tokens, unless it is forced
+		o := s.mustFit(smallServer...)
 		if err := os.RemoveAll(s.dir); err != nil {
 			t.Fatal(err)
 		}
-		s.fit(short...)
+		s.mustFit(smallServer...)
 		starts, sent := map[string]bool{}, 0
 		for _, body := range s.bodies {
 			if q := gjson.ParseBytes(body); q.Get("max_tokens").Int() > 10 && q.Get("ignore_eos").Bool() {
@@ -326,7 +326,7 @@ func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 
 func TestAColdStartIsNotFitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, simulated(t, short...))
+		s := newSite(t, simulatedServer(t, smallServer...))
 		var cold atomic.Int32
 		s.onCall = func(number int) {
 			s.mu.Lock()
@@ -336,7 +336,7 @@ func TestAColdStartIsNotFitted(t *testing.T) {
 				time.Sleep(3 * time.Second)
 			}
 		}
-		if lone := s.fit(short...).Card.Requests.Points[0].Measured; lone.TTFTMs > 100 {
+		if lone := s.mustFit(smallServer...).Card.Requests.Points[0].Measured; lone.TTFTMs > 100 {
 			t.Errorf("%+v", lone)
 		}
 	})
@@ -355,8 +355,8 @@ func TestDraftsAndContradictionsAreRefused(t *testing.T) {
 		{[]string{"cluster.num_instances=2"}, []string{"cluster.num_instances=3"}, "has 2 replicas"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newSite(t, simulated(t, slices.Concat(short, c.served)...))
-			s.refuses(c.want, slices.Concat(short, c.described)...)
+			s := newSite(t, simulatedServer(t, slices.Concat(smallServer, c.served)...))
+			s.expectError(c.want, slices.Concat(smallServer, c.described)...)
 			if s.bodies != nil {
 				t.Errorf("%s: it got %d requests", c.want, len(s.bodies))
 			}
@@ -367,8 +367,8 @@ func TestDraftsAndContradictionsAreRefused(t *testing.T) {
 func TestReplicasAreMeasuredIfTheyAreDescribed(t *testing.T) {
 	slow.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
-		two := append(slices.Clone(short), "cluster.num_instances=2")
-		o := newSite(t, simulated(t, two...)).fit(two...)
+		two := append(slices.Clone(smallServer), "cluster.num_instances=2")
+		o := newSite(t, simulatedServer(t, two...)).mustFit(two...)
 		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.03 || o.Loads[1].Compared != 2*12 {
 			t.Errorf("factor %v from %d requests", factor, o.Loads[1].Compared)
 		}
@@ -377,7 +377,7 @@ func TestReplicasAreMeasuredIfTheyAreDescribed(t *testing.T) {
 
 func TestReplicasBehindOneAddressAreFoundOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pods := []http.Handler{simulated(t, short...), simulated(t, short...)}
+		pods := []http.Handler{simulatedServer(t, smallServer...), simulatedServer(t, smallServer...)}
 		var calls atomic.Int32
 		s := newSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
@@ -387,20 +387,20 @@ func TestReplicasBehindOneAddressAreFoundOut(t *testing.T) {
 			}
 		}))
 		s.options.WhileBusy = true
-		s.refuses("several replicas seem to answer", short...)
+		s.expectError("several replicas seem to answer", smallServer...)
 	})
 }
 
 func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 	slow.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, simulated(t, short...))
+		s := newSite(t, simulatedServer(t, smallServer...))
 		s.wantKey = "secret-key"
-		s.refuses("needs a valid API key", short...)
+		s.expectError("needs a valid API key", smallServer...)
 		s.options.Live.Key = s.wantKey
 		ctx, interrupt := context.WithCancel(t.Context())
 		s.duringLong(interrupt)
-		if _, err := s.measure(ctx, short...); !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
+		if _, err := s.runProbe(ctx, smallServer...); !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
 			t.Fatalf("%v, with %v", err, s.keptLoads())
 		}
 		done := func() (n int) {
@@ -409,23 +409,23 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 			return n
 		}
 		done()
-		first := s.fit(short...)
+		first := s.mustFit(smallServer...)
 		if n := done(); n != 1+3 {
 			t.Errorf("%d loads ran, want the warm-up and three", n)
 		}
 		sent := len(s.bodies)
-		kept, err := Open(baseOf(t, short...), s.dir)
+		kept, err := Open(baseOf(t, smallServer...), s.dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		want, _ := json.Marshal(first.Card)
-		for _, again := range []*fitting.Outcome{s.fit(short...), solve(t, kept)} {
+		for _, again := range []*fitting.Outcome{s.mustFit(smallServer...), mustSolve(t, kept)} {
 			if got, _ := json.Marshal(again.Card); !bytes.Equal(got, want) || len(s.bodies) > sent {
 				t.Errorf("%d more requests, and\n%s\nwant\n%s", len(s.bodies)-sent, got, want)
 			}
 		}
-		s.server = simulated(t, append(slices.Clone(short), "latency.speedup=0.8")...)
-		if factor := s.fit(short...).Card.Weights[0]; math.Abs(factor-1.25) > 0.04 {
+		s.server = simulatedServer(t, append(slices.Clone(smallServer), "latency.speedup=0.8")...)
+		if factor := s.mustFit(smallServer...).Card.Weights[0]; math.Abs(factor-1.25) > 0.04 {
 			t.Errorf("after a restart, the factor is %v", factor)
 		}
 		filepath.WalkDir(s.dir, func(path string, _ os.DirEntry, _ error) error {
@@ -439,11 +439,11 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 
 func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, simulated(t, short...))
+		s := newSite(t, simulatedServer(t, smallServer...))
 		if err := os.MkdirAll(filepath.Join(s.dir, "lone"), 0o777); err != nil {
 			t.Fatal(err)
 		}
-		s.refuses("was not written by reprise fit", short...)
+		s.expectError("was not written by reprise fit", smallServer...)
 	})
 }
 
@@ -451,7 +451,7 @@ func TestLoadsShrinkToTheServer(t *testing.T) {
 	for _, c := range []struct{ context, blocks, peak, heavyClients int }{
 		{131072, 30000, 0, 64}, {131072, 30000, 200, 200}, {131072, 2000, 0, 18}, {4096, 30000, 0, 64}, {512, 48, 0, 6},
 	} {
-		plan, err := planOf(baseOf(t, gpu, model, "engine.block_size=16", fmt.Sprint("engine.num_gpu_blocks=", c.blocks), fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))))
+		plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "engine.block_size=16", fmt.Sprint("engine.num_gpu_blocks=", c.blocks), fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -470,11 +470,11 @@ func TestLoadsShrinkToTheServer(t *testing.T) {
 func TestAFitOfLlamaCppIsInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := http.NewServeMux()
-		server.Handle("/", simulated(t, short...))
+		server.Handle("/", simulatedServer(t, smallServer...))
 		server.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, `{"data":[{"id":"llama-3.1-8b","owned_by":"llamacpp","meta":{"n_ctx":400}}]}`)
 		})
-		if found := newSite(t, server).fit(short...).Findings; !found.Has("description_in_doubt") || !strings.Contains(fmt.Sprint(found), "sweep --target") {
+		if found := newSite(t, server).mustFit(smallServer...).Findings; !found.Has("description_in_doubt") || !strings.Contains(fmt.Sprint(found), "sweep --target") {
 			t.Error(found)
 		}
 	})

@@ -25,7 +25,7 @@ func TestALoadSpreadsItsLengthsEvenlyAroundTheirMeans(t *testing.T) {
 }
 
 func TestLoadsGrowWithTheRanksAndShrinkWithTheContext(t *testing.T) {
-	plan, err := planOf(baseOf(t, gpu, model, "cluster.num_instances=3", "engine.dp_size=2", "engine.max_num_seqs=10"))
+	plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "cluster.num_instances=3", "engine.dp_size=2", "engine.max_num_seqs=10"))
 	expect.NoError(t, err)
 	// With its spread and the shortest output, the longest load of 6,100 tokens fits half.
 	loads, err := planLoads(plan, 3986, 0)
@@ -47,7 +47,7 @@ func TestACacheDiffersFromTheDescribedOneBeyond15Percent(t *testing.T) {
 }
 
 func TestReplicasMustBeTheDescribedInstancesOrRanks(t *testing.T) {
-	plan, err := planOf(baseOf(t, gpu, model, "cluster.num_instances=3", "engine.dp_size=2"))
+	plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "cluster.num_instances=3", "engine.dp_size=2"))
 	expect.NoError(t, err)
 	for _, c := range []struct {
 		workers, ranks int
@@ -71,7 +71,7 @@ func TestOnlyAWholeIndexIsFittedWithoutItsServer(t *testing.T) {
 		expect.Same(t, "empty", IsFolder(dir), false)
 		expect.NoError(t, (&runIndex{Server: Server{URL: "http://127.0.0.1"}, Runs: runs}).write(dir))
 		expect.Same(t, "written", IsFolder(dir), true)
-		_, err := Open(baseOf(t, gpu, model), dir)
+		_, err := Open(baseOf(t, gpuSetting, modelSetting), dir)
 		expect.Says(t, len(runs), err, want)
 	}
 }

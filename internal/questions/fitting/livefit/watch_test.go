@@ -48,8 +48,8 @@ func TestAStaleGaugeIsWaitedForWhileTheCountersStandStill(t *testing.T) {
 	}
 }
 
-// frontend gives an engine the pages of Dynamo's frontend.
-func frontend(engine http.Handler, workers, inFlight int) http.Handler {
+// fakeDynamoFrontend gives an engine the pages of Dynamo's frontend.
+func fakeDynamoFrontend(engine http.Handler, workers, inFlight int) http.Handler {
 	routes := http.NewServeMux()
 	routes.Handle("/v1/completions", engine)
 	routes.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
@@ -81,9 +81,9 @@ func TestAFrontendIsMeasuredIfItIsIdleAndItsWorkersAreKnown(t *testing.T) {
 		{workers: 1, inFlight: 1, refusal: "is serving requests"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newSite(t, frontend(simulated(t, short...), c.workers, c.inFlight))
+			s := newSite(t, fakeDynamoFrontend(simulatedServer(t, smallServer...), c.workers, c.inFlight))
 			s.peak = 2
-			_, err := s.measure(t.Context(), append(c.set, gpu)...)
+			_, err := s.runProbe(t.Context(), append(c.set, gpuSetting)...)
 			expect.Says(t, c, err, c.refusal)
 		})
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOnlyRowsOfTheResultsHaveInterTokenLatencies(t *testing.T) {
-	s := New(steady(t, 20, 1000, fixedTimes))
+	s := New(steadySpace(t, 20, 1000, fixedTimes))
 	h := s.space.Shapes()[0]
 	listed, err := s.Try(t.Context(), h.WithCounts(1))
 	expect.NoError(t, err)
@@ -25,7 +25,7 @@ func TestOnlyRowsOfTheResultsHaveInterTokenLatencies(t *testing.T) {
 
 // Each of twenty slots needs a place, so every further instance adds five points of headroom.
 func TestAFleetGainsWithFifteenPointsOfHeadroom(t *testing.T) {
-	s := New(gridSpace(t, layouts, 200, 0, "arrival={mode: concurrency, concurrency: 20}"))
+	s := New(gridSpace(t, twoLayouts, 200, 0, "arrival={mode: concurrency, concurrency: 20}"))
 	with := func(instances int) *finalist {
 		o, err := s.Try(t.Context(), s.space.Shapes()[0].WithCounts(instances))
 		expect.NoError(t, err)
@@ -40,7 +40,7 @@ func TestAFleetGainsWithFifteenPointsOfHeadroom(t *testing.T) {
 
 func TestABriefSideQuestionLeavesTheTokenBudgetOnlyIfItHasNoFleet(t *testing.T) {
 	sp := spaceOf(t, []string{"0,9000,4", "1000,9000,4"}, nil, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "sla={ttft_ms: 1000, itl_ms: 50}")
-	fleet := fared(sp.InitialShapes()[0].WithCounts(16), 1)
+	fleet := outcomeAttaining(sp.InitialShapes()[0].WithCounts(16), 1)
 	for _, c := range []struct {
 		brief, hasFleet, want bool
 	}{

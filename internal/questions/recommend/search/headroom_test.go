@@ -13,7 +13,7 @@ func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 	for instances, first := range map[int]float64{1: 150, 4: 125, 30: 110} {
 		for most := 100.0; most <= sweep.MaxHeadroomPercent; most += HeadroomStep {
 			var tried []float64
-			b, err := sel.baseSearch.BisectLoad(fared(small.WithCounts(instances), 1), func(percent float64) (sweep.Verdict, error) {
+			b, err := sel.baseSearch.BisectLoad(outcomeAttaining(small.WithCounts(instances), 1), func(percent float64) (sweep.Verdict, error) {
 				tried = append(tried, percent)
 				return sweep.VerdictOf(percent <= most), nil
 			})
@@ -59,7 +59,7 @@ func TestARateThatTheTraceIsTooShortForRunsLonger(t *testing.T) {
 func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
 	for minutes, runsLonger := range map[int]bool{10: true, 30: true, 120: false} {
 		sel := NewSelection(gridSpace(t, smallLayout, 6, 10_000*minutes), Effort{})
-		_, answer := selected(t, sel)
+		_, answer := runSelection(t, sel)
 		expect.Same(t, minutes, []bool{answer.Confirmation != nil, sel.Uses().Headroom != nil}, []bool{runsLonger, runsLonger})
 
 		if minutes == 30 {

@@ -16,14 +16,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
-// layouts has two shapes. An instance of "small" has one GPU and serves one call at a time, and one of "large" has two
+// twoLayouts has two shapes. An instance of "small" has one GPU and serves one call at a time, and one of "large" has two
 // and serves three.
-var layouts = sweep.Grid{{Name: "layout", Values: []keys.Value{
+var twoLayouts = sweep.Grid{{Name: "layout", Values: []keys.Value{
 	{Label: "small", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 1), space.Assign(tunable.MaxNumSeqs, 1)}},
 	{Label: "large", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 2), space.Assign(tunable.MaxNumSeqs, 3)}},
 }}}
 
-var smallLayout = sweep.Grid{{Name: "layout", Values: layouts[0].Values[:1]}}
+var smallLayout = sweep.Grid{{Name: "layout", Values: twoLayouts[0].Values[:1]}}
 
 // gridSpace returns the space of some axes on up to 32 GPUs, in which all calls must meet the SLO. Its log has calls at equal gaps,
 // each of which takes one pass of a second.
@@ -47,14 +47,14 @@ func gridSpace(t *testing.T, axes sweep.Grid, calls, gapMs int, set ...string) *
 	return sp
 }
 
-// burst returns a selection among the layouts for so many calls that come together, and so need a place each.
-func burst(t *testing.T, calls int, set ...string) (sel *Selection, small, large *space.Shape) {
+// burstSelection returns a selection among the layouts for so many calls that come together, and so need a place each.
+func burstSelection(t *testing.T, calls int, set ...string) (sel *Selection, small, large *space.Shape) {
 	t.Helper()
-	sp := gridSpace(t, layouts, 48, 0, append(set, "arrival.process=burst", "sla.e2e_ms=1500", fmt.Sprint("limits.requests=", calls))...)
+	sp := gridSpace(t, twoLayouts, 48, 0, append(set, "arrival.process=burst", "sla.e2e_ms=1500", fmt.Sprint("limits.requests=", calls))...)
 	return NewSelection(sp, Effort{MaxTrials: 100}), sp.Shapes()[0], sp.Shapes()[1]
 }
 
-// smallBurst is [burst] with the small layout alone.
+// smallBurst is [burstSelection] with the small layout alone.
 func smallBurst(t *testing.T, calls int) (sel *Selection, small *space.Shape) {
 	t.Helper()
 	sp := gridSpace(t, smallLayout, 48, 0, "arrival.process=burst", "sla.e2e_ms=1500", fmt.Sprint("limits.requests=", calls))
@@ -69,8 +69,8 @@ func pairShape(t *testing.T) (*Search, *space.Shape) {
 	return New(sp), sp.Shapes()[0]
 }
 
-// fared returns the outcome of a run that attained a share, and passed if that is all.
-func fared(c space.Candidate, attainment float64) *Outcome {
+// outcomeAttaining returns the outcome of a run that attained a share, and passed if that is all.
+func outcomeAttaining(c space.Candidate, attainment float64) *Outcome {
 	return &Outcome{Candidate: c, Trial: &study.Trial{Status: study.OK, Score: study.Score{Attainment: &attainment}}, Passed: attainment == 1, scaleFraction: 1}
 }
 
@@ -98,10 +98,10 @@ func triedBy(s *Search) (text string) {
 	return text
 }
 
-// needing gives a search the outcome of every size of a shape, which passes from so many instances on.
-func needing(s *Search, h *space.Shape, instances int) *Search {
+// addOutcomesPassingFrom gives a search the outcome of every size of a shape, which passes from so many instances on.
+func addOutcomesPassingFrom(s *Search, h *space.Shape, instances int) *Search {
 	for c := range UpTo(32).All(h) {
-		o := fared(c, min(1, float64(c.Counts[0])/float64(instances)))
+		o := outcomeAttaining(c, min(1, float64(c.Counts[0])/float64(instances)))
 		o.GPUs = new(float64(c.NumGPUs()))
 		s.outcomes.add(o)
 	}

@@ -17,8 +17,8 @@ import (
 )
 
 func TestALimitBoundsGPUsAndCost(t *testing.T) {
-	_, small, large := burst(t, 1, "cluster.usd_per_gpu_hour=3")
-	six := fared(small.WithCounts(6), 1)
+	_, small, large := burstSelection(t, 1, "cluster.usd_per_gpu_hour=3")
+	six := outcomeAttaining(small.WithCounts(6), 1)
 	expect.Same(t, "GPUs", countsOf(slices.Collect(UpTo(6).All(large))), "[1][2][3]")
 	expect.Same(t, "below a cost", countsOf(slices.Collect(UpTo(9).Below(six).All(large))), "[1][2]")
 	expect.Same(t, "at a cost", countsOf(Limit{9, 18}.Largest(large, nil)), "[3]")
@@ -27,7 +27,7 @@ func TestALimitBoundsGPUsAndCost(t *testing.T) {
 	expect.Same(t, "the cost that is left", countsOf(Limit{99, 24}.minus(six.Candidate).Largest(small, nil)), "[2]")
 	shapes := []*space.Shape{small}
 	expect.Same(t, "reach", []int{Limit{9, 18}.affordableGPUs(shapes), Limit{9, 17.9}.affordableGPUs(shapes), Limit{4, 18}.affordableGPUs(shapes)}, []int{6, 5, 4})
-	expect.Same(t, "15 % below 23", countsOf(UpTo(32).clearlyBelow(fared(small.WithCounts(23), 1)).Largest(small, nil)), "[19]")
+	expect.Same(t, "15 % below 23", countsOf(UpTo(32).clearlyBelow(outcomeAttaining(small.WithCounts(23), 1)).Largest(small, nil)), "[19]")
 }
 
 func TestAPairDividesALimitLikeAnotherOrInThreeWays(t *testing.T) {
@@ -35,30 +35,30 @@ func TestAPairDividesALimitLikeAnotherOrInThreeWays(t *testing.T) {
 	expect.Same(t, "all", countsOf(slices.Collect(UpTo(5).All(pair))), "[1 1][1 2][2 1][3 1]")
 	// Of 17, prefill takes a half, a quarter or three quarters of 16, and decode the rest.
 	expect.Same(t, "three ways", countsOf(UpTo(17).Largest(pair, nil)), "[8 4][4 6][12 2]")
-	expect.Same(t, "as 6 GPUs to 2", countsOf(UpTo(17).Largest(pair, fared(pair.WithCounts(6, 1), 1))), "[12 2]")
+	expect.Same(t, "as 6 GPUs to 2", countsOf(UpTo(17).Largest(pair, outcomeAttaining(pair.WithCounts(6, 1), 1))), "[12 2]")
 	expect.Same(t, "one fewer", countsOf(withOneFewer(pair.WithCounts(1, 3))), "[1 2]")
 	expect.Same(t, "a first guess", guessPoolGPUs(16), [2]int{8, 4})
 }
 
 func TestSplitsAreSoughtUpToOneAndAHalfTimesTheSinglePool(t *testing.T) {
-	_, small, _ := burst(t, 1, "cluster.usd_per_gpu_hour=3")
+	_, small, _ := burstSelection(t, 1, "cluster.usd_per_gpu_hour=3")
 	_, pair := pairShape(t)
 	pairs := []*space.Shape{pair}
-	if cost := UpTo(32).forSplits(fared(small.WithCounts(5), 1), pairs).maxCost; cost < 8*3 || cost > 8*3+1e-6 {
+	if cost := UpTo(32).forSplits(outcomeAttaining(small.WithCounts(5), 1), pairs).maxCost; cost < 8*3 || cost > 8*3+1e-6 {
 		t.Errorf("a cost of %v, want that of 8 GPUs", cost)
 	}
-	_, unpriced, _ := burst(t, 1)
-	expect.Near(t, "at least the smallest pair", UpTo(32).forSplits(fared(unpriced.WithCounts(1), 1), pairs).maxCost, 3)
+	_, unpriced, _ := burstSelection(t, 1)
+	expect.Near(t, "at least the smallest pair", UpTo(32).forSplits(outcomeAttaining(unpriced.WithCounts(1), 1), pairs).maxCost, 3)
 	expect.Same(t, "no single pool", UpTo(32).forSplits(nil, pairs), UpTo(32))
 }
 
 func TestTheCheaperOutcomeThatPassesIsBetter(t *testing.T) {
-	_, small, large := burst(t, 1)
-	two, three, failed := fared(small.WithCounts(2), 1), fared(small.WithCounts(3), 1), fared(small.WithCounts(1), 0)
+	_, small, large := burstSelection(t, 1)
+	two, three, failed := outcomeAttaining(small.WithCounts(2), 1), outcomeAttaining(small.WithCounts(3), 1), outcomeAttaining(small.WithCounts(1), 0)
 	for i, c := range [][3]*Outcome{{two, three, two}, {three, two, two}, {failed, three, three}, {three, failed, three}, {nil, two, two}, {failed, nil, nil}} {
 		expect.Same(t, i, fleetIn(betterPassing(c[0], c[1])), fleetIn(c[2]))
 	}
-	equal := fared(large.WithCounts(1), 1)
+	equal := outcomeAttaining(large.WithCounts(1), 1)
 	expect.Same(t, "costs more", fmt.Sprint(costsMore(three, two), costsMore(equal, two), costsMore(nil, two), costsMore(two, nil)), "true false true false")
 	expect.Same(t, "changes", Changes(large, small), map[string]string{"layout": "large"})
 

@@ -29,7 +29,7 @@ func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 		fleet.Counts = []int{c.given}
 		fleet.GPUs = new(float64(c.given))
 		opposite := &sweep.SensitivityCase{Harder: c.opposite > c.given}
-		needing(sel.Under(opposite, fleet), small, c.opposite)
+		addOutcomesPassingFrom(sel.Under(opposite, fleet), small, c.opposite)
 		d, err := sel.Moves(t.Context(), opposite, fleet, true, UpTo(32))
 		expect.NoError(t, err)
 		expect.Same(t, c, fmt.Sprint(d.Moves, *cmp.Or(d.GPUs, new(0.0))), c.want)
@@ -38,7 +38,7 @@ func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 }
 
 func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {
-	sel, small, _ := burst(t, 1)
+	sel, small, _ := burstSelection(t, 1)
 	fleet, err := sel.baseSearch.Try(t.Context(), small.WithCounts(1))
 	expect.NoError(t, err)
 	d, err := sel.Moves(t.Context(), withCalls(6, true), fleet, true, UpTo(32))
@@ -54,7 +54,7 @@ func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {
 }
 
 func TestChangedServersAreSizedInEveryLayout(t *testing.T) {
-	sel, small, _ := burst(t, 6)
+	sel, small, _ := burstSelection(t, 6)
 	for _, c := range []struct {
 		prefillMs int
 		size      float64
@@ -77,7 +77,7 @@ func TestChangedServersAreSizedInEveryLayout(t *testing.T) {
 
 // Each slot sends call after call, so a fleet takes as many slots as it has places: four if small, and six if large.
 func TestTheHighestLoadUnderAnOppositeMayNeedAnotherLayout(t *testing.T) {
-	sp := gridSpace(t, layouts, 48, 0, "arrival={mode: concurrency, concurrency: 2}")
+	sp := gridSpace(t, twoLayouts, 48, 0, "arrival={mode: concurrency, concurrency: 2}")
 	sp.Scope().MaxGPUs = 4
 	sel := NewSelection(sp, Effort{})
 	fleet, err := sel.baseSearch.Try(t.Context(), sp.Shapes()[0].WithCounts(2))

@@ -29,9 +29,9 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 		{first: 8, final: 14, searchedAgain: true, isTooShort: true},
 	} {
 		sel := NewSelection(sp, Effort{})
-		needing(sel.baseSearch, single, c.first)
+		addOutcomesPassingFrom(sel.baseSearch, single, c.first)
 		copies := sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
-		sel.stages = []*Search{needing(copies, single, c.final)}
+		sel.stages = []*Search{addOutcomesPassingFrom(copies, single, c.final)}
 		expect.NoError(t, sel.explore(t.Context(), 0))
 		expect.Same(t, "reach before", sel.searchedGPUsByCell[pair.Cell], c.first)
 		trials := sel.baseSearch.numTrials()
@@ -50,7 +50,7 @@ func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
 	sp := gridSpace(t, nil, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", tunable.MaxNumSeqs+"=1", "engine.max_num_batched_tokens=8192",
 		"cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 	sel := NewSelection(sp, Effort{Large: true})
-	best, _ := selected(t, sel)
+	best, _ := runSelection(t, sel)
 	expect.Same(t, "answer", best.Counts, []int{2, 1})
 	expect.Same(t, "fleets on the copies", triedBy(sel.stages[0]), "[1 1][2 1]")
 	expect.Same(t, "and no pool alone", sel.stages[0].numTrials(), 2)
@@ -65,7 +65,7 @@ func TestAPairThatFailsAtFullLoadGrowsThePoolThatWasFull(t *testing.T) {
 		sp := gridSpace(t, nil, 100, 1010, "latency={model: fixed, "+latency+"}", "sla.ttft_ms=60000", tunable.MaxNumSeqs+"=1",
 			"engine.max_num_batched_tokens=8192", "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 		sel := NewSelection(sp, Effort{Large: true})
-		selected(t, sel)
+		runSelection(t, sel)
 		expect.Same(t, latency, triedBy(sel.stages[0]), want)
 	}
 }

@@ -18,8 +18,8 @@ import (
 
 const fixedTimes = "latency={model: fixed, prefill_ms: 200, decode_ms: 100}"
 
-// steady returns the default space for so many short calls that arrive at equal gaps.
-func steady(t *testing.T, calls, gapMs int, set ...string) *space.Space {
+// steadySpace returns the default space for so many short calls that arrive at equal gaps.
+func steadySpace(t *testing.T, calls, gapMs int, set ...string) *space.Space {
 	t.Helper()
 	var rows []string
 	for i := range calls {
@@ -52,7 +52,7 @@ func spaceOf(t *testing.T, rows []string, also sweep.Grid, set ...string) *space
 
 // A call holds an instance for 500 ms, and twenty arrive in a second.
 func TestAScreeningRunNeverCountsAsATrialOfTheWhole(t *testing.T) {
-	s := New(steady(t, 4000, 50, fixedTimes, "engine.max_num_seqs=1")).withScreening()
+	s := New(steadySpace(t, 4000, 50, fixedTimes, "engine.max_num_seqs=1")).withScreening()
 	if _, err := s.Explore(t.Context(), 0); err != nil || s.Leader() == nil {
 		t.Fatalf("no fleet: %v", err)
 	}
@@ -68,7 +68,7 @@ func TestAScreeningRunNeverCountsAsATrialOfTheWhole(t *testing.T) {
 
 func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
 	for load, want := range map[string]int32{"arrival={mode: concurrency, concurrency: 4}": 0, "arrival.rate=4": 2} {
-		sp := steady(t, 12, 30000, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", tunable.TensorParallel+"=1", load)
+		sp := steadySpace(t, 12, 30000, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", tunable.TensorParallel+"=1", load)
 		p := &pairSearch{search: New(sp), limit: UpTo(8), prefetch: noPrefetch, pairs: space.OfKind(sp.Shapes(), space.PairedPools)}
 		if o, err := p.find(t.Context(), guessPoolGPUs(2)); err != nil || o == nil {
 			t.Fatalf("%s: no pair: %v", load, err)
@@ -81,7 +81,7 @@ func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
 
 func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 	for seed := range 2 {
-		given := New(steady(t, 10, 1, fixedTimes, "arrival.rate=1", fmt.Sprint("seed=", seed)))
+		given := New(steadySpace(t, 10, 1, fixedTimes, "arrival.rate=1", fmt.Sprint("seed=", seed)))
 		once, _ := given.Try(t.Context(), space.Smallest(given.space.Shapes()[0]))
 		r, _ := sweep.RepetitionOf(once.Point.Plan, once.Trial)
 		long, err := given.onTraffic(sweep.Traffic{Copies: r}).Try(t.Context(), once.Candidate)
@@ -93,7 +93,7 @@ func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 
 func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
 	for calls, want := range map[int]int{100: 1, 120: 0} {
-		c := NewSelection(steady(t, calls, 10001, fixedTimes), Effort{})
+		c := NewSelection(steadySpace(t, calls, 10001, fixedTimes), Effort{})
 		if _, err := c.FindAny(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}

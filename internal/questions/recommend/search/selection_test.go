@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-func selected(t *testing.T, sel *Selection) (*Outcome, *study.Recommendation) {
+func runSelection(t *testing.T, sel *Selection) (*Outcome, *study.Recommendation) {
 	t.Helper()
 	var a study.Recommendation
 	best, err := sel.Run(t.Context(), 0, &a)
@@ -19,12 +19,12 @@ func selected(t *testing.T, sel *Selection) (*Outcome, *study.Recommendation) {
 }
 
 func TestAnAnswerNamesTheCheapestFleetOfEachOtherValue(t *testing.T) {
-	sel, _, _ := burst(t, 9)
+	sel, _, _ := burstSelection(t, 9)
 	for _, large := range []bool{false, true} {
 		sel = NewSelection(sel.space, Effort{MaxTrials: 100, Large: large})
 		var announced []float64
 		sel.Announce(func(f *study.Fleet) { announced = append(announced, f.GPUs) })
-		best, a := selected(t, sel)
+		best, a := runSelection(t, sel)
 		expect.NoError(t, sel.TestRivals(t.Context()))
 		expect.Same(t, "best", fleetIn(best)+fleetIn(sel.Unrefuted()), "large[3]large[3]")
 		expect.Same(t, "announced", announced, []float64{6})
@@ -41,11 +41,11 @@ func TestAnAnswerNamesTheCheapestFleetOfEachOtherValue(t *testing.T) {
 }
 
 func TestTheProofTriesAllThatIsCheaperUnlessThatIsTooMuch(t *testing.T) {
-	sel, small, large := burst(t, 5)
+	sel, small, large := burstSelection(t, 5)
 	for maxTrials, want := range map[int]string{6: "false small[6]large[3]", 7: "true small[1]small[2]small[3]small[4]small[6]large[1]large[2]large[3]"} {
 		sel = NewSelection(sel.space, Effort{})
-		sel.baseSearch.outcomes.add(fared(large.WithCounts(3), 0))
-		sel.baseSearch.outcomes.add(fared(small.WithCounts(6), 1))
+		sel.baseSearch.outcomes.add(outcomeAttaining(large.WithCounts(3), 0))
+		sel.baseSearch.outcomes.add(outcomeAttaining(small.WithCounts(6), 1))
 		proven, err := sel.baseSearch.Prove(t.Context(), maxTrials)
 		expect.NoError(t, err)
 		// Seven fleets of up to six GPUs are left, and none is tried above the four of the first that passes.
@@ -54,9 +54,9 @@ func TestTheProofTriesAllThatIsCheaperUnlessThatIsTooMuch(t *testing.T) {
 }
 
 func TestWithoutAFleetThatPassesTheClosestIsNamed(t *testing.T) {
-	sel, _, _ := burst(t, 48)
+	sel, _, _ := burstSelection(t, 48)
 	sel.scope.MaxGPUs = 8
-	best, a := selected(t, sel)
+	best, a := runSelection(t, sel)
 	expect.Same(t, "best and closest", fleetIn(best)+fleetIn(sel.Closest()), "nonelarge[4]")
 	expect.Near(t, "12 of 48", *a.Closest.Attainment, 0.25)
 	expect.Same(t, "overload", a.Findings.Has("overload"), false)
@@ -71,7 +71,7 @@ func slightlyOverloaded(t *testing.T, maxGPUs int) *Selection {
 
 func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 	sel := slightlyOverloaded(t, 4)
-	best, a := selected(t, sel)
+	best, a := runSelection(t, sel)
 	var copies []int
 	for _, stage := range sel.stages {
 		copies = append(copies, stage.traffic.Copies.Copies)
@@ -91,13 +91,13 @@ func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 	sized, err = sel.sizeWithLevers(t.Context(), sel.space, UpTo(4), nil)
 	expect.Same(t, "and so does a lever", fmt.Sprint(fleetIn(sized), err), "small[2]<nil>")
 
-	best, a = selected(t, slightlyOverloaded(t, 1))
+	best, a = runSelection(t, slightlyOverloaded(t, 1))
 	expect.Same(t, "refuted", fmt.Sprint(fleetIn(best), " ", a.Confirmation.Holds, a.Confirmation.SpanMs/1000, a.Findings.Has("not_confirmed")), "small[1] false 171 true")
 	expect.Near(t, "11 of 18", *a.Confirmation.Attainment, 11.0/18)
 }
 
 func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
-	sel, _, _ := burst(t, 1)
+	sel, _, _ := burstSelection(t, 1)
 	for _, copies := range []int{3, 9, 100} {
 		sel.stages = append(sel.stages, sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}))
 	}
@@ -117,21 +117,21 @@ func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
 
 func TestAnUndersizedFinalistCostsAtLeastOneInstanceMore(t *testing.T) {
 	_, pair := pairShape(t)
-	failed := &finalist{Outcome: fared(pair.WithCounts(2, 2), 1), isUndersized: true}
+	failed := &finalist{Outcome: outcomeAttaining(pair.WithCounts(2, 2), 1), isUndersized: true}
 	expect.Near(t, "the cheaper instance", failed.minCost(), 7)
-	preferred := &finalist{Outcome: fared(pair.WithCounts(3, 2), 1), preference: 1}
-	dearer := &finalist{Outcome: fared(pair.WithCounts(2, 3), 1), preference: 2}
+	preferred := &finalist{Outcome: outcomeAttaining(pair.WithCounts(3, 2), 1), preference: 1}
+	dearer := &finalist{Outcome: outcomeAttaining(pair.WithCounts(2, 3), 1), preference: 2}
 	expect.Same(t, "most promising", mostPromising([]*finalist{{}, dearer, failed, preferred}, canWin).Counts, preferred.Counts)
 }
 
 func TestAmongEqualCostsTheFleetWithMoreHeadroomWins(t *testing.T) {
 	// A call comes every 0.55 s. Two small instances serve 2 a second, and a large one 3.
-	sel := NewSelection(gridSpace(t, layouts, 40, 550, "sla.ttft_ms=2500", "limits.max_sim_time_ms=1e9"), Effort{})
+	sel := NewSelection(gridSpace(t, twoLayouts, 40, 550, "sla.ttft_ms=2500", "limits.max_sim_time_ms=1e9"), Effort{})
 	small, large := sel.space.Shapes()[0], sel.space.Shapes()[1]
 	expect.NoError(t, sel.tryAsFinalists(t.Context(), []space.Candidate{small.WithCounts(2), small.WithCounts(1), small.WithCounts(3)}))
 	best := sel.cheapestWith(canWin)
 	expect.Same(t, "ties", countsOf(sel.baseSearch.nearTies(best)), "[1]")
-	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.tieCandidates(fared(small.WithCounts(3), 1))), "")
+	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.tieCandidates(outcomeAttaining(small.WithCounts(3), 1))), "")
 	list, err := sel.pickContenders(t.Context(), best, sel.baseSearch.tieCandidates, func(*space.Shape) bool { return true })
 	expect.NoError(t, err)
 	expect.Same(t, "contenders", fmt.Sprint(len(list), fleetIn(list[0].Outcome), fleetIn(list[1].Outcome)), "2small[2]large[1]")
@@ -144,14 +144,14 @@ func TestAmongEqualCostsTheFleetWithMoreHeadroomWins(t *testing.T) {
 	expect.Same(t, err, fleetIn(winner), "large[1]")
 
 	sel.scope.Lab.Target.Attain = 0.75
-	expect.Same(t, "half of the allowed misses", fmt.Sprint(sel.baseSearch.barelyPasses(fared(best.Candidate, 0.875)), sel.baseSearch.barelyPasses(fared(best.Candidate, 0.87))), "false true")
+	expect.Same(t, "half of the allowed misses", fmt.Sprint(sel.baseSearch.barelyPasses(outcomeAttaining(best.Candidate, 0.875)), sel.baseSearch.barelyPasses(outcomeAttaining(best.Candidate, 0.87))), "false true")
 }
 
 func TestALeverIsNotPricedForCellsThatCostThreeTimesAsMuch(t *testing.T) {
-	sel, small, _ := burst(t, 1)
-	expect.Same(t, "nothing known", sel.mayLead(small.Cell, fared(small.WithCounts(1), 1)), true)
-	sel.addFinalist(fared(small.WithCounts(6), 1), 0)
-	expect.Same(t, "six GPUs", fmt.Sprint(sel.mayLead(small.Cell, fared(small.WithCounts(2), 1)), sel.mayLead(small.Cell, fared(small.WithCounts(3), 1)), sel.mayLead(small.Cell, nil)), "false true true")
+	sel, small, _ := burstSelection(t, 1)
+	expect.Same(t, "nothing known", sel.mayLead(small.Cell, outcomeAttaining(small.WithCounts(1), 1)), true)
+	sel.addFinalist(outcomeAttaining(small.WithCounts(6), 1), 0)
+	expect.Same(t, "six GPUs", fmt.Sprint(sel.mayLead(small.Cell, outcomeAttaining(small.WithCounts(2), 1)), sel.mayLead(small.Cell, outcomeAttaining(small.WithCounts(3), 1)), sel.mayLead(small.Cell, nil)), "false true true")
 }
 
 // A job of 24 calls has a deadline of so many passes, and its excerpt has half of both.
@@ -164,7 +164,7 @@ func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
 		if sel.excerptSearch == nil {
 			continue
 		}
-		best, a := selected(t, sel)
+		best, a := runSelection(t, sel)
 		fewer, err := sel.OneFewer(t.Context(), best)
 		expect.NoError(t, err)
 		expect.Same(t, "the checks run on it", fmt.Sprint(a.Search.Excerpt, a.Search.Brief, FleetOf(sel.scope, fewer).Estimated, FleetOf(sel.scope, best).Estimated), "true true true false")
@@ -173,7 +173,7 @@ func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
 }
 
 func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
-	sel, small, _ := burst(t, 1)
+	sel, small, _ := burstSelection(t, 1)
 	sel.scope.Lab.Target.Attain = 0.75
 	for i, c := range []struct {
 		best, proposed    int
@@ -188,15 +188,15 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 	} {
 		sel = NewSelection(sel.space, Effort{})
 		e := sel.baseSearch.onTraffic(sweep.Traffic{Every: 2})
-		agrees, _ := sel.agreesWithExcerpt(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
+		agrees, _ := sel.agreesWithExcerpt(t.Context(), e, outcomeAttaining(small.WithCounts(c.proposed), 1))
 		expect.Same(t, "nothing passes on all traffic", agrees, false)
-		whole, part := fared(small.WithCounts(c.best), c.onAll), fared(small.WithCounts(c.best), c.attainment)
+		whole, part := outcomeAttaining(small.WithCounts(c.best), c.onAll), outcomeAttaining(small.WithCounts(c.best), c.attainment)
 		whole.Passed, part.Passed = true, c.attainment >= 0.75
 		whole.Summary = fmt.Appendf(nil, `{%q: 0.5}`, study.ReuseColumn)
 		part.Summary = fmt.Appendf(nil, `{%q: %v}`, study.ReuseColumn, c.reuse)
 		sel.baseSearch.outcomes.add(whole)
 		e.outcomes.add(part)
-		agrees, err := sel.agreesWithExcerpt(t.Context(), e, fared(small.WithCounts(c.proposed), 1))
+		agrees, err := sel.agreesWithExcerpt(t.Context(), e, outcomeAttaining(small.WithCounts(c.proposed), 1))
 		expect.NoError(t, err)
 		expect.Same(t, i, agrees, c.want)
 	}
@@ -204,6 +204,6 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 
 func TestAClosestFleetThatPassesIsMadeAsSmallAsItCanBe(t *testing.T) {
 	sel, small := smallBurst(t, 1)
-	o, err := needing(sel.baseSearch, small, 20).closestFleet(t.Context())
+	o, err := addOutcomesPassingFrom(sel.baseSearch, small, 20).closestFleet(t.Context())
 	expect.Same(t, err, fleetIn(o), "small[20]")
 }

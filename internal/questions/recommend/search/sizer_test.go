@@ -20,7 +20,7 @@ func missesOf(z *shapeSizer) (text string) {
 }
 
 func TestASizerStepsFromItsGuessAndEndsInABisection(t *testing.T) {
-	sel, small, _ := burst(t, 1)
+	sel, small, _ := burstSelection(t, 1)
 	for _, c := range []struct {
 		need, guess int
 		want        string
@@ -31,7 +31,7 @@ func TestASizerStepsFromItsGuessAndEndsInABisection(t *testing.T) {
 		{15, 20, "small[15] [13][14]"},
 		{33, 20, "none [20][21][23][27][32]"},
 	} {
-		z := needing(New(sel.space), small, c.need).newSizer(UpTo(32))
+		z := addOutcomesPassingFrom(New(sel.space), small, c.need).newSizer(UpTo(32))
 		o, err := z.sizeFrom(t.Context(), small, small.WithCounts(c.guess))
 		expect.NoError(t, err)
 		expect.Same(t, c, fleetIn(o)+" "+missesOf(z), c.want)
@@ -40,21 +40,21 @@ func TestASizerStepsFromItsGuessAndEndsInABisection(t *testing.T) {
 
 // From 32 it takes one eighth of 32, two of 28 and four of 22, and then bisects.
 func TestWithoutAGuessASizerTakesEighths(t *testing.T) {
-	sel, small, _ := burst(t, 1)
+	sel, small, _ := burstSelection(t, 1)
 	for _, c := range []struct {
 		need, guess int
 		want        string
 	}{{18, 0, "[14][16][17]"}, {23, 0, "[22]"}, {29, 0, "[28]"}, {18, 18, "[17]"}, {18, 17, "[17]"}} {
-		z := needing(New(sel.space), small, c.need).newSizer(UpTo(32))
+		z := addOutcomesPassingFrom(New(sel.space), small, c.need).newSizer(UpTo(32))
 		z.guessedCounts = []int{c.guess}
-		o, err := z.shrinkFleet(t.Context(), fared(small.WithCounts(32), 1))
+		o, err := z.shrinkFleet(t.Context(), outcomeAttaining(small.WithCounts(32), 1))
 		expect.NoError(t, err)
 		expect.Same(t, c, fmt.Sprint(o.Counts[0], missesOf(z)), fmt.Sprint(c.need, c.want))
 	}
 }
 
 func TestASizerStartsWithTheGPUsOfAnotherFleet(t *testing.T) {
-	sel, small, large := burst(t, 15)
+	sel, small, large := burstSelection(t, 15)
 	_, err := sel.baseSearch.Resize(t.Context(), large, small.WithCounts(10), UpTo(32))
 	expect.NoError(t, err)
 	expect.Same(t, "tried", triedBy(sel.baseSearch), "large[4]large[5]")
@@ -75,7 +75,7 @@ func TestAPoolGrowsByASixteenthOrRoughlyByAQuarter(t *testing.T) {
 	expect.Same(t, "what may follow", countsOf(z.likelyAfter(c)), "[31 8][32 7][34 9]")
 	z.roughAboveCost = 47
 	expect.Same(t, "rough", countsOf(z.likelyAfter(c)), "[28 8][32 7][40 10]")
-	z.misses = []*Outcome{fared(pair.WithCounts(28, 8), 0), fared(pair.WithCounts(31, 7), 0), fared(pair.WithCounts(5, 9), 0)}
+	z.misses = []*Outcome{outcomeAttaining(pair.WithCounts(28, 8), 0), outcomeAttaining(pair.WithCounts(31, 7), 0), outcomeAttaining(pair.WithCounts(5, 9), 0)}
 	expect.Same(t, "known to fail", []int{z.maxFailedInstances(c, 0), z.maxFailedInstances(c, 1), z.maxFailedInstances(pair.WithCounts(30, 8), 1)}, []int{28, 0, 7})
 	expect.Same(t, "not what is known to fail", countsOf(z.likelyAfter(c)), "[32 7][40 10]")
 	expect.Same(t, "room for one pool", countsOf(s.newSizer(UpTo(50)).largerSizes(c, 1)), "[34 8][32 9]")
@@ -89,7 +89,7 @@ func TestPoolsAreTradedForACheaperPair(t *testing.T) {
 		if p, d := c.Counts[0], c.Counts[1]; p >= 2 && d >= 3 || p >= 3 && d >= 2 {
 			attainment = 1
 		}
-		s.outcomes.add(fared(c, attainment))
+		s.outcomes.add(outcomeAttaining(c, attainment))
 	}
 	var announced []space.Candidate
 	s.onSized = func(o *Outcome) { announced = append(announced, o.Candidate) }
@@ -103,22 +103,22 @@ func TestPoolsAreTradedForACheaperPair(t *testing.T) {
 }
 
 func TestTheMinimizerDoublesAndThenGivesEachShapeOneTrial(t *testing.T) {
-	sel, small, large := burst(t, 6)
+	sel, small, large := burstSelection(t, 6)
 	m := sel.baseSearch.newMinimizer(sel.space.Shapes())
 	expect.NoError(t, m.run(t.Context(), sel.space.Shapes(), UpTo(32), 1))
 	expect.Same(t, "best", fleetIn(m.best), "large[2]")
 	expect.Same(t, "tried", triedBy(sel.baseSearch), "small[1]small[2]small[4]large[1]large[2]")
 	expect.Same(t, "failed", []int{m.maxFailedInstances(small), m.maxFailedInstances(large)}, []int{4, 1})
 	expect.Same(t, "runners-up", m.runnerUpShapes(), []*space.Shape{small})
-	m.lastMissByShape[small] = fared(small.WithCounts(5), 0)
+	m.lastMissByShape[small] = outcomeAttaining(small.WithCounts(5), 0)
 	expect.Same(t, "none that costs more", len(m.runnerUpShapes()), 0)
 }
 
 func TestAShapeThatPassesAboveANewBestIsTriedBelowIt(t *testing.T) {
-	sel, small, large := burst(t, 6)
+	sel, small, large := burstSelection(t, 6)
 	m := sel.baseSearch.newMinimizer(sel.space.Shapes())
-	m.best = fared(small.WithCounts(6), 1)
-	expect.NoError(t, m.handleOutcome(t.Context(), fared(large.WithCounts(4), 1), UpTo(32)))
+	m.best = outcomeAttaining(small.WithCounts(6), 1)
+	expect.NoError(t, m.handleOutcome(t.Context(), outcomeAttaining(large.WithCounts(4), 1), UpTo(32)))
 	expect.Same(t, "best and tried", fleetIn(m.best)+" "+triedBy(sel.baseSearch), "large[2] large[1]large[2]")
 }
 
@@ -140,7 +140,7 @@ func TestShapesTakeTurnsInSixes(t *testing.T) {
 }
 
 func TestAPartOfAPoolKeepsThreeInstancesAndEnoughTraffic(t *testing.T) {
-	sel, small, large := burst(t, 1)
+	sel, small, large := burstSelection(t, 1)
 	traffic := sel.scope.Traffic
 	for _, c := range []struct {
 		fleet        space.Candidate
@@ -166,15 +166,15 @@ func TestAPartOfAPoolKeepsThreeInstancesAndEnoughTraffic(t *testing.T) {
 		}
 		expect.Same(t, "75 users", got, want)
 	}
-	part := fared(small.WithCounts(1), 0)
+	part := outcomeAttaining(small.WithCounts(1), 0)
 	part.Calls, part.scaleFraction = 30, 0.25
 	expect.Near(t, "progress", trialProgress(part), 120)
 }
 
 func TestPairsAreWalkedByTheirTotalCost(t *testing.T) {
-	sel, small, large := burst(t, 1)
+	sel, small, large := burstSelection(t, 1)
 	p := &pairSearch{search: sel.baseSearch, isolatedShapes: [2][]*space.Shape{{small}, {large}}}
-	p.minima = [2]*Outcome{fared(small.WithCounts(3), 1), fared(large.WithCounts(2), 1)}
+	p.minima = [2]*Outcome{outcomeAttaining(small.WithCounts(3), 1), outcomeAttaining(large.WithCounts(2), 1)}
 	for _, l := range []Limit{UpTo(9), {32, 9}} {
 		p.limit = l
 		expect.Same(t, l, p.costLevels(), "[[[3 4]] [[4 4]] [[3 6] [5 4]]]")

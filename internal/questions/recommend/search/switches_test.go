@@ -11,7 +11,7 @@ import (
 
 // A part of four instances is the largest that saves a third of six, and it gets two thirds of the traffic.
 func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
-	sel, small, _ := burst(t, 1)
+	sel, small, _ := burstSelection(t, 1)
 	part := sel.baseSearch.newSearch(trialMode{isScreening: true})
 	for _, c := range []struct {
 		calls, tasks float64
@@ -25,7 +25,7 @@ func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
 }
 
 func TestAScreenedPartKeeps75Users(t *testing.T) {
-	sel, small, _ := burst(t, 1)
+	sel, small, _ := burstSelection(t, 1)
 	sel.scope.Traffic.FixedTasks = true
 	for _, c := range []struct {
 		users      int
@@ -42,7 +42,7 @@ func TestAScreenedPartKeeps75Users(t *testing.T) {
 
 // A prompt of 8 tokens makes a call count as 1.0005, so 99,951 calls are 100,000 whole ones.
 func TestAQuestionIsLargeAbove100000SimulatedCalls(t *testing.T) {
-	sel, _, _ := burst(t, 1)
+	sel, _, _ := burstSelection(t, 1)
 	for calls, want := range map[int]bool{99_951: false, 99_952: true} {
 		dir := t.TempDir()
 		earlier := &study.Trial{Digest: "d", Status: study.OK}

@@ -19,8 +19,8 @@ func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {
 		key, shared := tunable.TokenBudget(backend)
 		for _, pools := range []string{"cluster.topology=aggregated", "cluster={prefill: {}, decode: {}}"} {
 			also, _ := keys.ParseAxis("--also", key+"=3072")
-			sp := ask{trace: sparse(t), change: func(q *Constraints) { q.Also = append(q.Also, also) },
-				set: []string{hardwareOf("h200-sxm", "qwen3-30b-a3b"), "sla.ttft_ms=1000", "engine.backend=" + backend, tunable.Router + "=least_loaded", pools}}.list(t)
+			sp := questionArgs{trace: writeSparseLog(t), change: func(q *Constraints) { q.Also = append(q.Also, also) },
+				set: []string{hardwareOf("h200-sxm", "qwen3-30b-a3b"), "sla.ttft_ms=1000", "engine.backend=" + backend, tunable.Router + "=least_loaded", pools}}.buildSpace(t)
 			budgets := map[int][]int{} // by the ranks
 			for _, h := range sp.shapes {
 				first, last := h.pools[0], h.pools[len(h.pools)-1]
@@ -54,12 +54,12 @@ func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	log := sparse(t)
+	log := writeSparseLog(t)
 	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: []string{"sla.ttft_ms=1000", "latency.gpu=h200-sxm"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	sp := ask{trace: log, change: func(q *Constraints) { q.Base = base }}.list(t)
+	sp := questionArgs{trace: log, change: func(q *Constraints) { q.Base = base }}.buildSpace(t)
 	var budgets []int
 	for _, h := range lists.Filter(sp.shapes, func(h *Shape) bool { return h.pools[0].Layout() == sp.shapes[0].pools[0].Layout() }) {
 		budgets = append(budgets, h.pools[0].TokenBudget())

@@ -19,13 +19,13 @@ func TestOneClientGetsOnlyWhatCanShortenItsCall(t *testing.T) {
 		name, trace, set string
 		want             tried
 	}{
-		{name: "one client", trace: sparse(t), set: one},
-		{name: "a pipeline", trace: sparse(t), set: one + "engine.pipeline_parallel_size=2", want: tried{SmallBudget: true}},
+		{name: "one client", trace: writeSparseLog(t), set: one},
+		{name: "a pipeline", trace: writeSparseLog(t), set: one + "engine.pipeline_parallel_size=2", want: tried{SmallBudget: true}},
 		{name: "more caches may hit more", trace: "../../../../examples/gateway.csv", set: one, want: tried{Instances: true, SmallBudget: true}},
-		{name: "two clients", trace: sparse(t), set: one + "arrival.scale=2", want: all},
-		{name: "a frontier", trace: sparse(t), set: closed, want: all},
+		{name: "two clients", trace: writeSparseLog(t), set: one + "arrival.scale=2", want: all},
+		{name: "a frontier", trace: writeSparseLog(t), set: closed, want: all},
 	} {
-		sp := ask{trace: c.trace, set: strings.Fields(c.set)}.list(t)
+		sp := questionArgs{trace: c.trace, set: strings.Fields(c.set)}.buildSpace(t)
 		got := tried{
 			Pools:       OfKind(sp.shapes, PairedPools) != nil,
 			Instances:   !sp.shapes[0].WithCounts(2).HasIdleInstances(),

@@ -28,7 +28,7 @@ const (
 // spaceOf lists the shapes for twelve requests. Spaces separate the assignments in set.
 func spaceOf(t *testing.T, set string, change func(*Constraints)) *Space {
 	t.Helper()
-	return ask{trace: sparse(t), set: strings.Fields(set), change: change}.list(t)
+	return questionArgs{trace: writeSparseLog(t), set: strings.Fields(set), change: change}.buildSpace(t)
 }
 
 // scopeOf returns a scope that can answer questions about its configuration, but cannot list shapes.
@@ -38,7 +38,7 @@ func scopeOf(t *testing.T, set string) *Scope {
 	return &Scope{Constraints: Constraints{Base: b}, Fixed: b, Lab: &sweep.TrialBuilder{}, Traffic: &Traffic{sharesPrefixes: true, promptLengths: []int32{10, 90}}}
 }
 
-func configured(t *testing.T, c Candidate, paths ...string) string {
+func configuredValues(t *testing.T, c Candidate, paths ...string) string {
 	t.Helper()
 	b, _, err := c.Configure()
 	expect.NoError(t, err)
@@ -155,7 +155,7 @@ func TestDefaultShapesAreMarkedByTheirRouterAndBudget(t *testing.T) {
 	expect.Same(t, "gaps", len(sp.Gaps()), 8)
 	for i, want := range []string{"512 1024 2048", "2048 4096 8192"} {
 		g := sp.Gaps()[i]
-		expect.Same(t, "a gap", []string{configured(t, Smallest(g.Below), budgetKey), configured(t, Smallest(g.Between), budgetKey), configured(t, Smallest(g.Above), budgetKey)}, "["+want+"]")
+		expect.Same(t, "a gap", []string{configuredValues(t, Smallest(g.Below), budgetKey), configuredValues(t, Smallest(g.Between), budgetKey), configuredValues(t, Smallest(g.Above), budgetKey)}, "["+want+"]")
 		expect.Same(t, "its index", g.Between.gridIndex, 12+i)
 	}
 	for label, want := range map[string]int{"512": 0, DefaultValue: 1} {
@@ -168,8 +168,8 @@ func TestDefaultShapesAreMarkedByTheirRouterAndBudget(t *testing.T) {
 }
 
 func TestChangesAreCountedFromTodaysCommand(t *testing.T) {
-	sp := ask{trace: sparse(t), set: []string{"latency.gpu=h100-sxm", "cluster.topology=aggregated", tunable.Router + "=random"},
-		command: "vllm serve meta-llama/Llama-3.1-8B -tp 2 --max-num-batched-tokens 2048", change: func(c *Constraints) { c.MaxGPUs = 4 }}.list(t)
+	sp := questionArgs{trace: writeSparseLog(t), set: []string{"latency.gpu=h100-sxm", "cluster.topology=aggregated", tunable.Router + "=random"},
+		command: "vllm serve meta-llama/Llama-3.1-8B -tp 2 --max-num-batched-tokens 2048", change: func(c *Constraints) { c.MaxGPUs = 4 }}.buildSpace(t)
 	for _, h := range sp.shapes {
 		keepsBudget := h.pools[0].TokenBudget() == 2048 || h.Has(budgetKey, DefaultValue)
 		expect.Same(t, h.labels, h.Changes(), OneIf(h.pools[0].GPUs() != 2)+OneIf(!keepsBudget))
@@ -236,8 +236,8 @@ func TestABorderGivesAStrictFleetAndAnAdvisoryScoredOne(t *testing.T) {
 	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) { c.Borders = []int{1500} })
 	paths := []string{"cluster.buckets.0.input_length_max", "cluster.buckets.1.input_length_min", "cluster.buckets.1.num_instances", bucketRouterKey, "cluster.global_router.cache_weight"}
 	expect.Same(t, "shapes", []any{sp.scope.HasBorders(), len(sp.shapes), len(sp.advisoryShapes)}, "[true 2 1]")
-	expect.Same(t, "strict", configured(t, OfKind(sp.shapes, SeveralBuckets)[0].WithCounts(2, 3), paths...), `1500 1501 3 "strict_input_length" -`)
-	expect.Same(t, "scored", configured(t, Smallest(sp.advisoryShapes[0]), paths...), `1500 1501 1 "bucket_score" 0`)
+	expect.Same(t, "strict", configuredValues(t, OfKind(sp.shapes, SeveralBuckets)[0].WithCounts(2, 3), paths...), `1500 1501 3 "strict_input_length" -`)
+	expect.Same(t, "scored", configuredValues(t, Smallest(sp.advisoryShapes[0]), paths...), `1500 1501 1 "bucket_score" 0`)
 	for want, change := range map[string]func(*Constraints){
 		"which have 1000 to": func(c *Constraints) { c.Borders = []int{999} },
 		"pools of its own":   func(c *Constraints) { c.Also = gridOf(t, "cluster.prefill.num_instances=1") },
@@ -256,7 +256,7 @@ func TestTheUsersAxesReplaceTheDefaultOnes(t *testing.T) {
 		tunable.DataParallel + "=1,2": {tunable.Router, budgetKey, PoolsAxis},
 		budgetKey + "=512":            {tunable.Router, tunable.TensorParallel, PoolsAxis},
 	} {
-		sp := ask{trace: sparse(t), set: strings.Fields(smallModel), vary: []string{argument}}.list(t)
+		sp := questionArgs{trace: writeSparseLog(t), set: strings.Fields(smallModel), vary: []string{argument}}.buildSpace(t)
 		expect.Same(t, argument, []any{sp.scope.NotSearched(), len(sp.gaps)}, []any{want, 0})
 	}
 	expect.Same(t, "without own axes", scopeOf(t, smallModel).NotSearched(), "[]")
@@ -276,7 +276,7 @@ func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
 		"32768 cluster.router.mode=random":                               "32768",
 		"32768 cluster.router.mode=random " + prefillTokensKey + "=4096": "4096",
 	} {
-		expect.Same(t, set, configured(t, Smallest(spaceOf(t, sglang+set, nil).shapes[0]), prefillTokensKey), want)
+		expect.Same(t, set, configuredValues(t, Smallest(spaceOf(t, sglang+set, nil).shapes[0]), prefillTokensKey), want)
 	}
 	for gateway, set := range map[bool]string{true: sglang + "8192", false: smallModel + singleShape} {
 		s := spaceOf(t, set+" cluster.router.mode=random", nil).scope
@@ -291,7 +291,7 @@ func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
 	sp.scope.Traffic.sharesPrefixes = true
 	offloaded, err := sp.WithLevers(t.Context(), nil, []string{"host-cache"}, nil, func(Cell) bool { return true })
 	expect.NoError(t, err)
-	expect.Same(t, "vLLM's offload", configured(t, Smallest(offloaded.shapes[0]), tunable.HostRatio, tunable.HostGiB), "0 4")
+	expect.Same(t, "vLLM's offload", configuredValues(t, Smallest(offloaded.shapes[0]), tunable.HostRatio, tunable.HostGiB), "0 4")
 }
 
 func TestTheLongestCallMustFitTheContextAndTheCache(t *testing.T) {
@@ -345,11 +345,11 @@ func TestTheSearchDropsScalingAndNamesIt(t *testing.T) {
 // deployedAs lists the shapes on H200s for a deployment's file.
 func deployedAs(t *testing.T, text string) *Space {
 	t.Helper()
-	file, log := filepath.Join(t.TempDir(), "chat.yaml"), sparse(t)
+	file, log := filepath.Join(t.TempDir(), "chat.yaml"), writeSparseLog(t)
 	expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
 	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: []string{"latency.gpu=h200-sxm", budgetKey + "=8192"}})
 	expect.NoError(t, err)
-	return ask{trace: log, change: func(c *Constraints) { c.Base = base }}.list(t)
+	return questionArgs{trace: log, change: func(c *Constraints) { c.Base = base }}.buildSpace(t)
 }
 
 // routersOf returns the router that a short search holds, and then those that can win.

@@ -13,7 +13,7 @@ import (
 // underSGLang lists the single pools of a model, with one router and one token budget.
 func underSGLang(t *testing.T, gpu, model string, prompt int, set ...string) *Space {
 	const fixed = "engine.backend=sglang cluster.topology=aggregated cluster.router.mode=random engine.sglang.chunked_prefill_size=8192"
-	return ask{trace: requests(t, 12, prompt), set: slices.Concat([]string{hardwareOf(gpu, model)}, strings.Fields(fixed), set)}.list(t)
+	return questionArgs{trace: writeRequestLog(t, 12, prompt), set: slices.Concat([]string{hardwareOf(gpu, model)}, strings.Fields(fixed), set)}.buildSpace(t)
 }
 
 func TestDataParallelRanksGetTheLimitThatTheirCacheCannotExceed(t *testing.T) {
@@ -86,7 +86,7 @@ func TestPrefixCachingWinsATie(t *testing.T) {
 func TestAPrefillPoolMayDivideItsContext(t *testing.T) {
 	slow.Skip(t)
 	for _, engine := range []string{"vllm", "sglang"} {
-		sp := ask{trace: sparse(t), change: roomy, set: []string{hardwareOf("h200", "kimi-k2.5"), "engine.backend=" + engine, "engine.tensor_parallel_size=8"}}.list(t)
+		sp := questionArgs{trace: writeSparseLog(t), change: allowManyGPUs, set: []string{hardwareOf("h200", "kimi-k2.5"), "engine.backend=" + engine, "engine.tensor_parallel_size=8"}}.buildSpace(t)
 		divided := lists.Filter(OfKind(sp.shapes, PairedPools), func(h *Shape) bool { return h.pools[Prefill].Layout().DCP == 8 })
 		if divided == nil || slices.ContainsFunc(divided, func(h *Shape) bool { return !h.CanRun() }) {
 			t.Errorf("%s: %d such pairs: want some, and only those that run", engine, len(divided))

@@ -23,7 +23,7 @@ func poolOn(gpu string, tp, dp int, usd *float64) *run.Pool {
 	return p
 }
 
-func indices(shapes []*Shape) (list []int) {
+func gridIndices(shapes []*Shape) (list []int) {
 	for _, h := range shapes {
 		list = append(list, h.gridIndex)
 	}
@@ -128,11 +128,11 @@ func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
 		excludedShapes: []*excludedShape{{Cell: Cell{GPU: "d"}, gridIndex: 6}, {Cell: Cell{GPU: "c"}}},
 		variedKeys:     []string{"engine.speculative"},
 	}
-	expect.Same(t, "likely, initial, pairs", [][]int{indices(sp.Likely()), indices(sp.InitialShapes()), indices(OfKind(sp.shapes, PairedPools))}, "[[1 3] [1 2 3] [3]]")
+	expect.Same(t, "likely, initial, pairs", [][]int{gridIndices(sp.Likely()), gridIndices(sp.InitialShapes()), gridIndices(OfKind(sp.shapes, PairedPools))}, "[[1 3] [1 2 3] [3]]")
 	sp.shapes[1].isInitial = true
-	expect.Same(t, "initial", indices(sp.InitialShapes()), "[2]")
+	expect.Same(t, "initial", gridIndices(sp.InitialShapes()), "[2]")
 	for label, want := range map[string]string{"1": "[1 3]", "one": "[1]", "5": "[5]", "6": "[]"} {
-		expect.Same(t, label, indices(sp.ShapesWith("x", label)), want)
+		expect.Same(t, label, gridIndices(sp.ShapesWith("x", label)), want)
 	}
 	expect.Same(t, "counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "1"}}).gridIndex, 3)
 	expect.Same(t, "no counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "2"}}) == nil, true)
@@ -149,7 +149,7 @@ func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
 	sp := &Space{todaysLabels: Labels{"x": "old", "y": "old"}, shapes: []*Shape{
 		best, shape(1, 1, "old", "new", "free"), shape(2, 0, "old", DefaultValue, "free"), shape(3, 1, "old", "other", "free"), shape(4, 0, "old", "old", "other"),
 	}}
-	expect.Same(t, "to today", indices(sp.NearerToToday(best)), "[2 1]")
+	expect.Same(t, "to today", gridIndices(sp.NearerToToday(best)), "[2 1]")
 
 	tuned := func(index int, k Kind, tuned int, router, tp string) *Shape {
 		return &Shape{gridIndex: index, Cell: Cell{Kind: k}, numTunedAxes: tuned, labels: Labels{tunable.Router: router, "tp": tp, "budget": fmt.Sprint(tuned)}}
@@ -159,13 +159,13 @@ func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
 		lever := tuned(5, kind, 0, "r", "1")
 		lever.levers = []string{"fp8"}
 		sp.shapes = []*Shape{best, tuned(1, kind, 0, "r", "2"), tuned(2, kind, 0, "r", "1"), tuned(3, kind, 0, "s", "1"), tuned(4, SeveralBuckets, 0, "r", "1"), lever}
-		expect.Same(t, "to the defaults", indices(sp.NearerToDefaults(best)), want)
+		expect.Same(t, "to the defaults", gridIndices(sp.NearerToDefaults(best)), want)
 	}
 
 	best = tuned(0, OnePool, 0, "r", "1")
 	best.noPrefixCache = true
 	sp.shapes = []*Shape{best, tuned(1, OnePool, 1, "r", "2"), tuned(2, OnePool, 0, "r", "2"), tuned(3, OnePool, 0, "s", "1"), tuned(4, PairedPools, 0, "r", "1")}
-	expect.Same(t, "with prefix caching", indices(sp.withPrefixCaching(best)), "[2 1]")
+	expect.Same(t, "with prefix caching", gridIndices(sp.withPrefixCaching(best)), "[2 1]")
 }
 
 func TestLayoutsAreNamedByTheirSizesAboveOne(t *testing.T) {

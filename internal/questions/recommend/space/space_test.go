@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// requests writes a log of n requests, one in a second, with prompts of so many tokens or up to 1,000 more.
-func requests(t *testing.T, n, prompt int) string {
+// writeRequestLog writes a log of n requests, one in a second, with prompts of so many tokens or up to 1,000 more.
+func writeRequestLog(t *testing.T, n, prompt int) string {
 	text := "timestamp_ms,input_tokens,output_tokens\n"
 	for i := range n {
 		text += fmt.Sprintf("%d,%d,8\n", 1000*i, prompt+i*337%1000)
@@ -29,22 +29,22 @@ func requests(t *testing.T, n, prompt int) string {
 	return path
 }
 
-func sparse(t *testing.T) string { return requests(t, 12, 1000) }
+func writeSparseLog(t *testing.T) string { return writeRequestLog(t, 12, 1000) }
 
 func hardwareOf(gpu, model string) string {
 	return fmt.Sprintf("latency={gpu: %s, model_name: %s}", gpu, model)
 }
 
-func roomy(c *Constraints) { c.MaxGPUs = 128 }
+func allowManyGPUs(c *Constraints) { c.MaxGPUs = 128 }
 
-// ask is a question in the words of the command line.
-type ask struct {
+// questionArgs is a question in the words of the command line.
+type questionArgs struct {
 	trace, command string
 	set, vary      []string
 	change         func(*Constraints)
 }
 
-func (a ask) list(t *testing.T) *Space {
+func (a questionArgs) buildSpace(t *testing.T) *Space {
 	t.Helper()
 	check := func(err error) {
 		if err != nil {
@@ -79,7 +79,7 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 		hardwareOf("gb200", "qwen3-30b-a3b"):     {"DP16 EP16,DP32 EP32,DP64 EP64", "TP16"},
 		hardwareOf("b200-sxm", "qwen3-30b-a3b"):  {"TP8,TP8 DCP2", "DP16"},
 	} {
-		sp := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.list(t)
+		sp := questionArgs{trace: writeSparseLog(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: allowManyGPUs}.buildSpace(t)
 		list := func(role metrics.Pool) string {
 			var all []string
 			for _, v := range sp.Scope().layoutGrid(sp.Scope().Fixed, role)[0].Values {
@@ -104,7 +104,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.MaxModelLen + "=131072"}, "would not start"},
 		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.MaxNumSeqs + "=1024"}, "would not start"},
 	} {
-		sp := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.list(t)
+		sp := questionArgs{trace: writeSparseLog(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.buildSpace(t)
 		start := sp.Scope().cachedStartUp(sp.Scope().Fixed, metrics.Aggregated)
 		if start.err != nil {
 			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
@@ -134,8 +134,8 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 
 func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.MaxNumSeqs + "=32": 32} {
-		sp := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Constraints) { q.Levers = []string{"mtp"} },
-			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.list(t)
+		sp := questionArgs{trace: writeSparseLog(t), vary: []string{"seed=1"}, change: func(q *Constraints) { q.Levers = []string{"mtp"} },
+			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.buildSpace(t)
 		if got := sp.Shapes()[1].Pools()[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
 			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
 		}
@@ -143,7 +143,7 @@ func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 }
 
 func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
-	sp := ask{trace: sparse(t), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.list(t)
+	sp := questionArgs{trace: writeSparseLog(t), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.buildSpace(t)
 	sp.Scope().AutoBorders = true
 	values, _, err := sp.Scope().bucketValues()
 	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(sp.Scope().Fixed, bucketRouterKey) {
@@ -153,8 +153,8 @@ func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
 
 func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
-	plain, chat := sparse(t), "../../../../examples/mooncake.jsonl.gz"
-	for want, a := range map[string]ask{
+	plain, chat := writeSparseLog(t), "../../../../examples/mooncake.jsonl.gz"
+	for want, a := range map[string]questionArgs{
 		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 4, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
 		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
 		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}},
@@ -162,7 +162,7 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
 	} {
 		a.set = append(a.set, "sla.ttft_ms=1000")
-		sp := a.list(t)
+		sp := a.buildSpace(t)
 		var got []string
 		for _, axis := range sp.Axes() {
 			got = append(got, fmt.Sprint(axis.Name[strings.LastIndexByte(axis.Name, '.')+1:], " ", len(axis.Values)))
@@ -174,13 +174,13 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 }
 
 func TestShapesThatCannotServeAreExcluded(t *testing.T) {
-	trace := requests(t, 2, 30000)
+	trace := writeRequestLog(t, 2, 30000)
 	for want, set := range map[string][]string{
 		"TP1: llama-3.1-70b does not fit":             {"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", "engine.max_model_len=131072"},
 		"TP8: .*no multiple of the quantization":      {"engine.backend=sglang", "latency={gpu: h200-sxm, model_name: qwen3-235b-a22b-fp8}"},
 		"holds 19999 tokens, and the longest request": {"engine={backend: sglang, num_gpu_blocks: 20000}"},
 	} {
-		sp := ask{trace: trace, set: append(set, "sla.ttft_ms=1000")}.list(t)
+		sp := questionArgs{trace: trace, set: append(set, "sla.ttft_ms=1000")}.buildSpace(t)
 		if got := fmt.Sprint(sp.Exclusions()); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s, want %q", got, want)
 		}
@@ -203,7 +203,7 @@ func TestTiesGoToTheSimplerFleet(t *testing.T) {
 }
 
 func TestEveryRouterCanHaveABudgetBetweenTheUsualOnes(t *testing.T) {
-	sp := ask{trace: sparse(t), set: []string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, command: "vllm serve meta-llama/Llama-3.1-8B"}.list(t)
+	sp := questionArgs{trace: writeSparseLog(t), set: []string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, command: "vllm serve meta-llama/Llama-3.1-8B"}.buildSpace(t)
 	gap := sp.Gaps()[0].Between
 	for _, router := range []string{"least_loaded", "round_robin", "random", "power_of_two"} {
 		beside := sp.Beside(gap, tunable.Router, router)

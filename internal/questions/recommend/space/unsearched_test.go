@@ -27,11 +27,11 @@ func TestAnAxisThatIsNeitherGivenNorSearchedTakesItsFirstValue(t *testing.T) {
 		{name: "a server's layout", set: large, command: "vllm serve meta-llama/Llama-3.1-70B-Instruct -tp 2"},
 	} {
 		if c.trace == "" {
-			c.trace = sparse(t)
+			c.trace = writeSparseLog(t)
 		}
 		var got []string
-		for _, h := range (ask{trace: c.trace, set: strings.Fields(c.set), command: c.command, vary: []string{"seed=1"}}).list(t).shapes {
-			got = append(got, configured(t, Smallest(h), c.key))
+		for _, h := range (questionArgs{trace: c.trace, set: strings.Fields(c.set), command: c.command, vary: []string{"seed=1"}}).buildSpace(t).shapes {
+			got = append(got, configuredValues(t, Smallest(h), c.key))
 		}
 		expect.Same(t, c.name, strings.Join(got, " "), c.want)
 	}
@@ -55,9 +55,11 @@ func TestGeneratedTurnsWithoutAPauseGetOnlyRoutersThatFollowThem(t *testing.T) {
 	} {
 		set := strings.Fields(smallModel + "trace.input=1000 trace.output=10 " + c.set)
 
-		shapes := ask{set: set, vary: []string{cmp.Or(c.vary, "seed=1")}}.list(t).shapes
+		shapes := questionArgs{set: set, vary: []string{cmp.Or(c.vary, "seed=1")}}.buildSpace(t).shapes
 
-		isLeastLoaded := func(shape *Shape) bool { return configured(t, Smallest(shape), tunable.Router) == `"least_loaded"` }
+		isLeastLoaded := func(shape *Shape) bool {
+			return configuredValues(t, Smallest(shape), tunable.Router) == `"least_loaded"`
+		}
 		expect.Equal(t, c.name+": has shapes", len(shapes) > 0, true)
 		expect.Equal(t, c.name, slices.ContainsFunc(shapes, isLeastLoaded), c.wantLeastLoaded)
 	}

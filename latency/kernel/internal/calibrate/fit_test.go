@@ -16,8 +16,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// parsed reads one row of a table, which is given as pairs of a column and its value.
-func parsed(t *testing.T, parse func(*table.Row) (benchmarkRow, bool), pairs string) (benchmarkRow, bool) {
+// parseRowFromPairs reads one row of a table, which is given as pairs of a column and its value.
+func parseRowFromPairs(t *testing.T, parse func(*table.Row) (benchmarkRow, bool), pairs string) (benchmarkRow, bool) {
 	cells := map[string]string{"latency": "1"}
 	for _, pair := range strings.Fields(pairs) {
 		column, value, _ := strings.Cut(pair, "=")
@@ -57,7 +57,7 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 	} {
 		for want, changes := range map[bool]string{true: c.kept, false: c.not} {
 			for change := range strings.SplitSeq(changes, ";") {
-				_, ok := parsed(t, c.parse, c.cells+change)
+				_, ok := parseRowFromPairs(t, c.parse, c.cells+change)
 				expect.Same(t, c.cells+change, ok, want)
 			}
 		}
@@ -65,28 +65,28 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 }
 
 func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
-	m, _ := parsed(t, parseExpertRow, expertCells)
+	m, _ := parseRowFromPairs(t, parseExpertRow, expertCells)
 	expect.Same(t, "balanced experts", fmt.Sprintln(m.family, m.op.Shape.Distinct), "marlin 6\n")
 	// With weights of 1, 1/2 and 1/3, one choice has the chances 6/11, 3/11 and 2/11. Of two, the first is certain.
 	expect.Near(t, "top 1", powerLawDistinct(3, 1, "1", 2), 3-(25+64+81)/121.0)
 	expect.Near(t, "top 2", powerLawDistinct(3, 2, "1", 2), 3-0.16-0.36)
 
 	// A head multiplies 576 numbers for its score and 512 for its value, or 192 and 128 when they are expanded.
-	m, _ = parsed(t, parseLatentDecodeRow, latentCells+"step=44")
+	m, _ = parseRowFromPairs(t, parseLatentDecodeRow, latentCells+"step=44")
 	expect.Same(t, "latent decode", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved}, []float64{2 * 3 * 1088 * 600, 1152 * 600, 4 * 512 * 6})
 	var weights []float64
 	for _, o := range m.otherOps {
 		weights = append(weights, o.Shape.N*o.Shape.K)
 	}
 	expect.Same(t, "weights of its projections", weights, []float64{2112 * 7168, 576 * 1536, 7168 * 384, 768 * 512})
-	m, _ = parsed(t, parseLatentContextRow, latentCells+"step=10")
+	m, _ = parseRowFromPairs(t, parseLatentContextRow, latentCells+"step=10")
 	const pairs = 2 * (2560 + 32896)
 	expect.Same(t, "latent prefill", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved, m.op.Shape.Pairs, m.op.Shape.Deepest, m.otherOps[0].FLOPs, m.otherOps[3].FLOPs},
 		[]float64{2 * 3 * 320 * pairs, 1152 * 532, 2 * 3 * 320 * 1044, pairs, 266, 2 * 512 * 2112 * 7168, 2 * 532 * 768 * 512})
 }
 
-// gemms returns n products on a GPU that take the time of a law.
-func gemms(t *testing.T, name string, l kernel.Law, n int) (rows []benchmarkRow) {
+// gemmRowsFromLaw returns n products on a GPU that take the time of a law.
+func gemmRowsFromLaw(t *testing.T, name string, l kernel.Law, n int) (rows []benchmarkRow) {
 	gpu, err := hardware.Find(name)
 	expect.NoError(t, err)
 	for i := range n {
@@ -109,7 +109,7 @@ func wantLaw(t *testing.T, got *fittedLaw, want kernel.Law) {
 func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	truth := kernel.Law{LaunchMs: 0.004, Compute: 0.7, Memory: 0.9}
 	h100 := &benchmarkTable{gpu: "h100-sxm", file: "a/b.csv.gz"}
-	rows := gemms(t, h100.gpu, truth, minRows)
+	rows := gemmRowsFromLaw(t, h100.gpu, truth, minRows)
 	faulty := rows[0]
 	faulty.ms = 1e-9
 	few, err := lawList{}.addTable(h100, append(rows[1:], faulty))
@@ -123,7 +123,7 @@ func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	// The H200 reads 4.8 TB/s, and never less than the H100's 0.9 of 3.35.
 	for memory, want := range map[float64]float64{0.8: 0.8, 0.5: 0.9 * 3.35 / 4.8} {
 		truth.Memory = memory
-		both, err := f[:1:1].addTable(&benchmarkTable{gpu: "h200-sxm"}, gemms(t, "h200-sxm", truth, minRows))
+		both, err := f[:1:1].addTable(&benchmarkTable{gpu: "h200-sxm"}, gemmRowsFromLaw(t, "h200-sxm", truth, minRows))
 		expect.NoError(t, err)
 		wantLaw(t, both[1], kernel.Law{LaunchMs: 0.004, Compute: 0.7, Memory: want})
 	}
