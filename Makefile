@@ -1,24 +1,7 @@
-# make build   the program, bin/reprise
-# make dist    archives and wheels for TARGETS, in dist
-# make packages  install the packages for this machine and run them
-# make test    the quick tests of every package and command
-# make test-all  all tests, with the exhaustive ones
-# make lint    vet, staticcheck, gofmt, Biome for JavaScript, our rules of style, and a build for macOS on arm64 without fused multiply-add
-# make accuracy docs/accuracy.md, the README's errors and the printed ranges: every measured run simulated again (a few minutes)
-# make docs    pages that are generated from the code
-# make pictures  the manual's pictures, from the commands of its pages (needs Chromium)
-# make bench   time whole runs, and NVIDIA's replay beside them; with BEFORE=COMMIT, fail where one has become slower
-# make fuzz    every fuzz target for FUZZTIME
-# make mutants  how many of MUTANTS one-line mutations in FOLDERS the quick tests of their own package catch
-# make race    the tests of packages with goroutines, under the race detector
-# make integrations  the tests of the Python packages, without a server
-# make e2e     the tests on a real vLLM, SGLang and llama.cpp for CPUs (e2e/README.md)
-# make clients  real clients and load tools, from the package index, against the simulated server; replay through real gateways
-# make report  read reports with Chromium, DuckDB and llm-d's schema
-# make conformance  the oracle cases, and those below REPRISE_ORACLE
-# make reference  random cases, decided by AISimulate and the newest vLLM and SGLang, and compared
+# CONTRIBUTING.md describes the targets.
 
 GO       ?= go
+GO_TEST  ?= $(GO) test
 BIOME    ?= npx --yes --prefer-offline @biomejs/biome@2.6.12
 FUZZTIME ?= 10s
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -40,7 +23,7 @@ ifeq ($(shell command -v $(GO)),)
 $(error Reprise needs Go 1.26 or newer on the PATH: install it from https://go.dev/dl/)
 endif
 
-.PHONY: dist packages report build test test-all lint lint-js docs pictures accuracy bench fuzz mutants race conformance integrations clients e2e reference
+.PHONY: dist packages report build test test-all lint lint-js docs pictures accuracy bench compat fuzz mutants race conformance integrations clients e2e reference
 
 build:
 	$(GO) build -ldflags '-X github.com/reprise-sim/reprise/cmd/cli.commit=$(COMMIT)' -o bin/reprise ./cmd/reprise
@@ -55,17 +38,18 @@ packages:
 # make lint vets every package. The tests make much garbage, and collecting it less often saves time.
 test test-all: export GOGC = 400
 test:
-	$(GO) test -vet=off -short ./...
+	$(GO_TEST) -vet=off -short ./...
 
 test-all:
-	$(GO) test -vet=off -timeout 15m ./...
+	$(GO_TEST) -vet=off -timeout 15m ./...
 
 # "go tool" would ignore the compiler flags in GOFLAGS, and compile the standard library again.
 lint: export GOGC = 400
 lint: lint-js
+	.ci/lint-shell
 	$(GO) vet -tags e2e,lint ./...
 	$(GO) run honnef.co/go/tools/cmd/staticcheck -tags e2e,lint ./...
-	$(GO) test -tags lint -vet=off -count=1 -timeout 25m -run 'Fused|TestStyle' ./latency ./docs
+	$(GO_TEST) -tags lint -vet=off -count=1 -timeout 25m -run 'Fused|TestStyle' ./latency ./docs
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not formatted by gofmt:"; echo "$$unformatted"; exit 1; fi
 
 lint-js:
@@ -80,12 +64,15 @@ pictures: build
 bench: # bench/README.md explains BEFORE, AFTER, BENCH and REPRISE_BASELINE
 	$(GO) run ./bench -after '$(AFTER)' $(if $(BEFORE),-before '$(BEFORE)',-nvidia "$$(bench/dynamo.sh bin/reference/aisimulate)") $(BENCH)
 
+compat:
+	GO=$(GO) bench/compat.sh '$(BEFORE)'
+
 # go test runs one fuzz target at a time.
 fuzz:
 	@set -e; grep -rl --include='*_test.go' '^func Fuzz' . | while read -r file; do \
 		sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' "$$file" | while read -r target; do \
 			echo "$$(dirname "$$file") $$target"; \
-			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x "$$(dirname "$$file")" || exit 1; \
+			$(GO_TEST) -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x "$$(dirname "$$file")" || exit 1; \
 		done || exit 1; \
 	done
 
@@ -97,18 +84,18 @@ mutants:
 race: export GORACE = atexit_sleep_ms=0
 race: export CGO_ENABLED = 1
 race:
-	$(GO) test -race -vet=off -timeout 20m -short -skip '$(NOT_RACED)' $(CONCURRENT)
-	$(GO) test -race -vet=off -timeout 20m -short -run '$(RACED)|TestScripts/^($(RACED_SCRIPTS))$$' ./config ./cmd/cli
+	$(GO_TEST) -race -vet=off -timeout 20m -short -skip '$(NOT_RACED)' $(CONCURRENT)
+	$(GO_TEST) -race -vet=off -timeout 20m -short -run '$(RACED)|TestScripts/^($(RACED_SCRIPTS))$$' ./config ./cmd/cli
 
 clients:
-	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LaunchScript' ./serve
-	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -p 1 -run 'CodingAgentsRunUnchanged|FrameworksReplay|MatchesHuggingFace' ./record ./tokenize
+	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO_TEST) -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LaunchScript' ./serve
+	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO_TEST) -count=1 -v -timeout 30m -p 1 -run 'CodingAgentsRunUnchanged|FrameworksReplay|MatchesHuggingFace' ./record ./tokenize
 
 report:
 	internal/show/report/check.sh bin/report
 
 conformance:
-	$(GO) test -count=1 ./conformance/...
+	$(GO_TEST) -count=1 ./conformance/...
 
 # These three print a line and pass where they miss Python 3.11, gcc or a package index.
 integrations:
@@ -118,8 +105,8 @@ reference: # run make e2e first; compare.sh explains VERSIONS, CASES and ONLY
 	conformance/reference/compare.sh bin/reference $(SEED)
 
 e2e:
-	$(GO) test -tags e2e -count=1 -v -timeout 45m ./e2e
-	$(GO) test -tags e2e -count=1 -v -timeout 15m ./e2e/llamacpp
+	$(GO_TEST) -tags e2e -count=1 -v -timeout 45m ./e2e
+	$(GO_TEST) -tags e2e -count=1 -v -timeout 15m ./e2e/llamacpp
 
 # The page of errors and its figures, from the bundled measurements.
 accuracy:

@@ -16,10 +16,8 @@ skip() {
 }
 
 python3.11 -c 'import venv, ensurepip' 2>/dev/null || skip "there is no python3.11 with venv"
-if ! "$python" -c 'import importlib.metadata, pytest, mypy, numpy, ruff, hatchling; importlib.metadata.version("pandas-stubs")' 2>/dev/null; then
-	../internal/testkit/pip-install.sh "$folder" pytest mypy numpy ruff hatchling pandas-stubs ||
-		skip "pytest, mypy, numpy, ruff, hatchling and pandas-stubs cannot be installed"
-fi
+../internal/testkit/pip-install.sh "$folder" pytest mypy numpy ruff hatchling pandas-stubs ||
+	skip "pytest, mypy, numpy, ruff, hatchling and pandas-stubs cannot be installed"
 export PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX=$folder/bytecode
 "$python" -m ruff check --no-cache ..
 (cd .. && "$python" -m mypy --cache-dir "$folder/mypy")

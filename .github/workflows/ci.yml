@@ -21,6 +21,23 @@ jobs:
           go-version: stable
       - run: .ci/run lint test
 
+  python:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      # Naming the shell turns on pipefail. A step that lacks a tool passes, so the last line is checked too.
+      - shell: bash
+        run: |
+          .ci/run build integrations packages | tee "$RUNNER_TEMP/ci.log"
+          grep -q 'missing tools: none;' "$RUNNER_TEMP/ci.log"
+
   vulnerabilities:
     runs-on: ubuntu-latest
     timeout-minutes: 15
@@ -33,7 +50,7 @@ jobs:
 
   dist:
     if: github.ref_type == 'tag'
-    needs: [check, vulnerabilities]
+    needs: [check, python, vulnerabilities]
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:

@@ -81,14 +81,14 @@ scheduler() {
 # decisions: compares Reprise with the new cases and flags. It leaves out the slow tests that read neither.
 decisions() {
 	local differs=0
-	REPRISE_ORACLE=$cases go test -count=1 -timeout 1h -skip 'TestTracesHave|TestBuckets' .. || differs=1
-	REPRISE_ORACLE=$cases go test -count=1 -short ../../internal/servers/servercmd || differs=1
+	REPRISE_ORACLE=$cases ${GO_TEST:-go test} -count=1 -timeout 1h -skip 'TestTracesHave|TestBuckets' .. || differs=1
+	REPRISE_ORACLE=$cases ${GO_TEST:-go test} -count=1 -short ../../internal/servers/servercmd || differs=1
 	return $differs
 }
 
 # readers: tests them on the new scenarios, and their marks on the engines' sources.
 readers() {
-	[ ! -d "$folder/loggers" ] || REPRISE_LOGGERS=$folder/loggers REPRISE_ENGINES=$folder/engines go test -count=1 -run 'TestLoggers|TestMarks' \
+	[ ! -d "$folder/loggers" ] || REPRISE_LOGGERS=$folder/loggers REPRISE_ENGINES=$folder/engines ${GO_TEST:-go test} -count=1 -run 'TestLoggers|TestMarks' \
 		../../internal/servers/{traffic,enginelog} ../../internal/questions/health
 }
 

@@ -9,6 +9,7 @@ set -euo pipefail
 venv=$1
 python=$venv/bin/python
 shift
+set -- --constraint "$(dirname "$0")/constraints.txt" "$@"
 
 [ -x "$python" ] || "${VENV_PYTHON:-python3.11}" -m venv --without-pip "$venv"
 if command -v uv >/dev/null && uv pip install --quiet --python "$python" "$@"; then

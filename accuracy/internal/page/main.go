@@ -64,7 +64,7 @@ func run(dir string, check bool) error {
 		if !check {
 			return errors.New(why)
 		}
-		fmt.Println("accuracy: skipped:", why)
+		fmt.Println("accuracy: no data:", why)
 		return nil
 	}
 
@@ -96,7 +96,7 @@ func resimulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) err
 		return err
 	}
 	if missing := results.DescribeMissing(rows, allCases); missing != "" {
-		fmt.Printf("accuracy: skipped: %s: their errors stand as they were last simulated\n", missing)
+		fmt.Printf("accuracy: no data: %s: their errors stand as they were last simulated\n", missing)
 	}
 
 	var cases []*accuracy.Case

@@ -24,7 +24,7 @@ else
 	echo "report: skipped: the browser test needs Chromium, Node.js and npm"
 fi
 
-go test -count=1 -run '^TestTool' .
+${GO_TEST:-go test} -count=1 -run '^TestTool' .
 
 if [ -n "${REPRISE_CHROMIUM:-}" ]; then
 	root=$(cd ../../.. && pwd)
