@@ -29,6 +29,7 @@ func writeConversationLog(t *testing.T, startS int) string {
 			}
 		}
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	if err := os.WriteFile(path, []byte(text.String()), 0o600); err != nil {
 		t.Fatal(err)
@@ -37,7 +38,9 @@ func writeConversationLog(t *testing.T, startS int) string {
 }
 
 func TestSessionsUnderWayHitAsOftenAsLaterTurns(t *testing.T) {
+	// A conversation lasts 80.4 s, so those that begin from -80 s to -2 s are under way when the log starts.
 	const underWay = 40
+
 	for _, c := range []struct {
 		startS int
 		set    string
@@ -57,6 +60,7 @@ func TestSessionsUnderWayHitAsOftenAsLaterTurns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		hits := 0.0
 		count := func(r *metrics.Row) {
 			if r.Turn == 0 && r.CachedTokens > 3000 {
@@ -70,6 +74,7 @@ func TestSessionsUnderWayHitAsOftenAsLaterTurns(t *testing.T) {
 		if _, err := s.Run(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+
 		if math.Abs(hits/underWay-c.share) > 0.02 {
 			t.Errorf("from %d s with %q: %v first rows hit, want %v", c.startS, c.set, hits, c.share*underWay)
 		}

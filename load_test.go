@@ -26,9 +26,19 @@ func drawTasks(t *rapid.T) trace.Trace {
 		ms += float64(rapid.IntRange(0, 3000).Draw(t, "gap"))
 		task := &trace.Task{ID: fmt.Sprint("t", i), ReleaseMs: ms}
 		for turn := range rapid.Int32Range(1, 3).Draw(t, "calls") {
-			n := trace.Node{ID: fmt.Sprint(task.ID, ".", turn), Session: task.ID, Turn: turn, Extends: -1, InputTokens: 8, OutputTokens: rapid.Int32Range(1, 30).Draw(t, "output")}
+			n := trace.Node{
+				ID:           fmt.Sprint(task.ID, ".", turn),
+				Session:      task.ID,
+				Turn:         turn,
+				Extends:      -1,
+				InputTokens:  8,
+				OutputTokens: rapid.Int32Range(1, 30).Draw(t, "output"),
+			}
 			if turn > 0 {
-				n.After = []trace.Edge{{From: turn - 1, DelayMs: float64(rapid.IntRange(0, 2000).Draw(t, "pause"))}}
+				n.After = []trace.Edge{{
+					From:    turn - 1,
+					DelayMs: float64(rapid.IntRange(0, 2000).Draw(t, "pause")),
+				}}
 			}
 			task.Nodes = append(task.Nodes, n)
 		}
@@ -51,11 +61,13 @@ func livesOf(t *rapid.T, dir string) (lives []taskSpan) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	index := map[string]int{}
 	for _, row := range rows[1:] {
 		cell := func(name string) string { return row[slices.Index(rows[0], name)] }
 		fromMs, _ := strconv.ParseFloat(cell("arrival_ms"), 64)
 		toMs, _ := strconv.ParseFloat(cell("end_ms"), 64)
+
 		i, known := index[cell("task_id")]
 		if !known {
 			i = len(lives)
@@ -80,6 +92,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes a hundred run folders")
 	}
+
 	root, runs := t.TempDir(), 0
 	rapid.Check(t, func(t *rapid.T) {
 		runs++
@@ -91,6 +104,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		if strings.HasPrefix(load, "users") && input.Report().Independent {
 			t.Skip("single calls do not say what a user does")
 		}
+
 		c, err := reprise.Load("", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "output.dir="+dir, fmt.Sprintf("arrival={scale: %v, "+load+"}", scale, n))
 		if err != nil {
 			t.Fatal(err)
@@ -99,6 +113,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		l, lives := r.Summary.Load, livesOf(t, dir)
 		spanS := (lives[len(lives)-1].fromMs - lives[0].fromMs) / 1000
 		sameStarts := l.Tasks == len(lives) && (math.Abs(l.SpanS-spanS) <= 1e-6 || l.HeldTasks != nil)
@@ -108,10 +123,12 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		if l.Scale != scale || !sameStarts {
 			t.Fatalf("the summary has %+v, and the requests %d tasks in %v s", l, len(lives), spanS)
 		}
+
 		peak := 0
 		for _, one := range lives {
 			peak = max(peak, openAt(lives, one.fromMs))
 		}
+
 		tasks := float64(input.Report().Tasks)
 		switch slots := int(math.Ceil(float64(n) * scale)); {
 		case strings.HasPrefix(load, "users"):
@@ -121,7 +138,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 				t.Fatalf("the summary has %q; the requests have %d tasks midway and %d at most, want %d", l, midway, peak, slots)
 			}
 		case l.PeakTasks != nil:
-			if *l.Concurrency != slots || *l.PeakTasks != peak || l.Reached && peak < slots {
+			if *l.Concurrency != slots || *l.PeakTasks != peak || (l.Reached && peak < slots) {
 				t.Fatalf("the summary has %d of %d slots, reached %t; the requests have %d of %d", *l.PeakTasks, *l.Concurrency, l.Reached, peak, slots)
 			}
 		case math.Abs(float64(len(lives))-scale*tasks) > 2:
@@ -132,6 +149,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		case l.Rate != nil && l.Reached && r.Summary.Saturation.State == nil && float64(len(lives)-1) < 0.75**l.Rate*l.SpanS:
 			t.Fatalf("%d tasks in %v s count as %v a second", len(lives), l.SpanS, *l.Rate)
 		}
+
 		said := r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady")
 		if said == l.Reached {
 			t.Fatalf("reached is %t with the findings %v", l.Reached, r.Findings)

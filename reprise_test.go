@@ -18,10 +18,12 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	base, err := reprise.Load("", "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-70b", "engine.tensor_parallel_size=4")
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	for _, n := range []int{2, 8} {
 		c, err := base.With(fmt.Sprint("cluster.num_instances=", n))
 		if err != nil {
@@ -44,6 +46,7 @@ func summaryOf(t *testing.T, c *reprise.Config, input trace.Trace) string {
 		t.Error(err)
 		return ""
 	}
+
 	text, err := json.Marshal(r.Summary)
 	if err != nil {
 		t.Error(err)
@@ -64,6 +67,7 @@ func TestGoroutinesShareAConfigurationAndATrace(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, _ := json.Marshal(base)
+
 	var wg sync.WaitGroup
 	for i := range 8 {
 		wg.Go(func() {
@@ -73,6 +77,7 @@ func TestGoroutinesShareAConfigurationAndATrace(t *testing.T) {
 				c = base
 			}
 			direct, err2 := reprise.Load("", append([]string{tp, "trace.path=" + path}, set...)...)
+
 			if err := errors.Join(err, err2); err != nil {
 				t.Error(err)
 			} else if summaryOf(t, c, shared) != summaryOf(t, direct, nil) {
@@ -81,6 +86,7 @@ func TestGoroutinesShareAConfigurationAndATrace(t *testing.T) {
 		})
 	}
 	wg.Wait()
+
 	if after, _ := json.Marshal(base); string(after) != string(before) {
 		t.Errorf("the configuration has changed to %s", after)
 	}
@@ -91,6 +97,7 @@ func TestARunNeedsATrace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := reprise.Simulate(t.Context(), c, nil); err == nil {
 		t.Error("no error")
 	}

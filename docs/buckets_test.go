@@ -17,6 +17,7 @@ func TestEveryKeyOfTheRoutingLogIsExplained(t *testing.T) {
 	if !ok {
 		t.Fatal("design/outputs.md has no section on routing_log.jsonl")
 	}
+
 	for _, line := range []any{routing.Decision{}, routing.BucketCandidate{}, routing.InstanceCandidate{}} {
 		for field := range reflect.TypeOf(line).Fields() {
 			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -33,6 +34,7 @@ func TestEveryBucketAndInstanceKeyIsExplained(t *testing.T) {
 	if !ok {
 		t.Fatal("outputs.md has no list of per_bucket")
 	}
+
 	var summary struct {
 		PerBucket   []map[string]json.RawMessage `json:"per_bucket"`
 		PerInstance []map[string]json.RawMessage `json:"per_instance"`
@@ -40,6 +42,7 @@ func TestEveryBucketAndInstanceKeyIsExplained(t *testing.T) {
 	if err := json.Unmarshal([]byte(readPage(t, filepath.Join(simulateExample(t, "mooncake.yaml"), rundir.SummaryFile))), &summary); err != nil {
 		t.Fatal(err)
 	}
+
 	distribution := regexp.MustCompile(`^(num|mean|min|max|median|p75|p90|p95|p99|std)_`)
 	for _, part := range append(summary.PerBucket[:1], summary.PerInstance[0]) {
 		for key := range part {

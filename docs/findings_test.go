@@ -77,14 +77,17 @@ func codesInSource(t *testing.T) map[string]string {
 	}
 	var uses []use
 	named := map[string]string{} // texts by package and name
+
 	for _, name := range repositoryFiles(t) {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
 			continue
 		}
+
 		file, err := parser.ParseFile(token.NewFileSet(), "../"+name, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ast.Inspect(file, func(node ast.Node) bool {
 			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == len(spec.Names) {
 				for i, value := range spec.Values {
@@ -97,12 +100,15 @@ func codesInSource(t *testing.T) map[string]string {
 			return true
 		})
 	}
+
+	// A code is a literal, or the name of a constant in any package.
 	codes := map[string]string{}
 	for _, u := range uses {
 		home := path.Base(path.Dir(u.file))
 		if other, ok := u.code.(*ast.SelectorExpr); ok {
 			home = lastName(other.X)
 		}
+
 		for _, code := range []string{stringLiteral(u.code), named[home+"."+lastName(u.code)]} {
 			if findingCode.MatchString(code) {
 				codes[code] = u.file
@@ -114,6 +120,7 @@ func codesInSource(t *testing.T) map[string]string {
 
 func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 	codes, listed := codesInSource(t), map[string]bool{}
+
 	for _, row := range codeEntry.FindAllStringSubmatch(readPage(t, "findings.md"), -1) {
 		for code := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
 			listed[code] = true
@@ -125,6 +132,7 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 			}
 		}
 	}
+
 	for code, file := range codes {
 		if !listed[code] {
 			t.Errorf("%s: findings.md has no entry for %s", file, code)
@@ -135,6 +143,7 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 func TestEveryWeightIsThatOfACodeInTheSource(t *testing.T) {
 	codes := codesInSource(t)
 	rows := regexp.MustCompile(`(?m)^\t"(\w+)": +\{(?:Void|Caution|Note),`).FindAllStringSubmatch(readPage(t, "../metrics/finding.go"), -1)
+
 	if len(rows) != len(codes) {
 		t.Errorf("%d weights for %d codes", len(rows), len(codes))
 	}

@@ -52,7 +52,11 @@ func (p layerPosition) mayImport(other layerPosition) bool {
 func readMap(t *testing.T) []layerPosition {
 	var places []layerPosition
 	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(readPage(t, "architecture.md"))
-	names := func(cell string) []string { return strings.Fields(strings.NewReplacer("`", "", ",", "").Replace(cell)) }
+	names := func(cell string) []string {
+		return strings.Fields(strings.NewReplacer("`", "", ",", "").Replace(cell))
+	}
+
+	// The first two lines of the table are its header.
 	for row, line := range slices.Collect(strings.Lines(table))[2:] {
 		cells := strings.Split(line, "|")
 		for _, name := range names(cells[2]) {
@@ -62,6 +66,7 @@ func readMap(t *testing.T) []layerPosition {
 			}
 			places = append(places, layerPosition{name: name, row: row, rank: rank})
 		}
+
 		for _, name := range names(cells[3]) {
 			places = append(places, layerPosition{name: "internal/" + name, row: row, isInternal: true, rank: len(places)})
 		}
@@ -81,6 +86,7 @@ func TestImportsFollowTheMap(t *testing.T) {
 	for _, name := range checksAndExamples {
 		places[name] = layerPosition{name: name, row: len(places)}
 	}
+
 	find := func(name string) layerPosition {
 		for ; name != "."; name = path.Dir(name) {
 			if p, ok := places[name]; ok {
@@ -89,15 +95,18 @@ func TestImportsFollowTheMap(t *testing.T) {
 		}
 		return places["reprise.go"]
 	}
+
 	for _, name := range repositoryFiles(t) {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
 			continue
 		}
+
 		from := find(name)
 		if from.name == "reprise.go" && path.Dir(name) != "." {
 			t.Errorf("architecture.md does not list the package of %s", name)
 			continue
 		}
+
 		file, err := parser.ParseFile(token.NewFileSet(), "../"+name, nil, parser.ImportsOnly)
 		if err != nil {
 			t.Fatal(err)
@@ -117,6 +126,7 @@ func TestTheRootPackageShowsTheMap(t *testing.T) {
 		t.Fatal(err)
 	}
 	words := strings.Fields(file.Doc.Text())
+
 	for _, p := range readMap(t) {
 		if name := strings.TrimSuffix(strings.TrimPrefix(p.name, "internal/"), ".go"); !slices.Contains(words, name) {
 			t.Errorf("the comment of reprise.go lacks %s", name)

@@ -19,10 +19,12 @@ func Example_sweep() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	base, err := reprise.Load("", "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-70b", "engine.tensor_parallel_size=4")
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	for _, n := range []int{2, 8} {
 		c, err := base.With(fmt.Sprint("cluster.num_instances=", n))
 		if err != nil {
@@ -45,6 +47,7 @@ func Example_read() {
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	err = trace.Each(t, func(task *trace.Task) error {
 		fmt.Println(task.ID, task.Calls())
 		return nil
@@ -64,6 +67,7 @@ func TestTheLibraryGuideShowsTestedCode(t *testing.T) {
 	if len(blocks) == 0 {
 		t.Fatal("extend.md shows no code")
 	}
+
 	for _, block := range blocks {
 		if !strings.Contains(words(readPage(t, "library_test.go")), words(block[1])) {
 			t.Errorf("library_test.go lacks:\n%s", block[1])

@@ -16,6 +16,7 @@ func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 	if len(rows) == 0 {
 		t.Fatal("errors.md has no table of times")
 	}
+
 	for _, row := range rows {
 		var means []float64
 		for _, routing := range []string{"latency.experts.ids=true", "latency.experts.profile=" + dir + "text.profile.json", "latency.experts.ids=false", "trace.path=" + dir + "random.jsonl"} {
@@ -26,9 +27,12 @@ func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 			}
 			means = append(means, result.Summary.Latencies.TTFT.Mean, result.Summary.Latencies.TPOT.Mean)
 		}
+
 		if means[1] == means[3] {
 			t.Errorf("%s: ids and their profile give the same TPOT, so the ids were not counted", row[1])
 		}
+
+		// TTFT and TPOT alternate in means. The page gives each in percent above that of the first run.
 		for i := 2; i < len(means); i++ {
 			got := 100 * (means[i]/means[i%2] - 1)
 			t.Logf("%s: %+.1f %%, the page says %s", row[1], got, row[i])

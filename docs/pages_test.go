@@ -38,10 +38,15 @@ func TestEveryReasonIsExplained(t *testing.T) {
 func simulateExample(t *testing.T, file string, set ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "run")
-	c, err := config.Load(config.Sources{File: "../examples/" + file, Out: dir, Set: append(set, "limits.requests=5")})
+	c, err := config.Load(config.Sources{
+		File: "../examples/" + file,
+		Out:  dir,
+		Set:  append(set, "limits.requests=5"),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := config.Prepare(context.Background(), c, config.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +74,7 @@ func TestEveryColumnIsExplained(t *testing.T) {
 		if err != nil || len(files) < 2 {
 			t.Fatal(files, err)
 		}
+
 		for _, file := range files {
 			header, _, _ := strings.Cut(readPage(t, file), "\n")
 			for column := range strings.SplitSeq(header, ",") {
@@ -85,6 +91,7 @@ func TestEveryRouteIsExplained(t *testing.T) {
 	if len(routes) < 10 {
 		t.Fatalf("found only %d routes", len(routes))
 	}
+
 	for _, route := range routes {
 		if !strings.Contains(readPage(t, "replay.md"), route[1]+"`") {
 			t.Errorf("replay.md does not explain %s", route[1])
@@ -97,6 +104,7 @@ func TestEveryRouteOfTheRecorderIsExplained(t *testing.T) {
 	if len(routes) == 0 {
 		t.Fatal("found no routes")
 	}
+
 	for _, route := range routes {
 		if !strings.Contains(readPage(t, "record.md"), "/reprise/v1/"+route[1]) {
 			t.Errorf("record.md does not explain /reprise/v1/%s", route[1])
@@ -123,6 +131,7 @@ func TestEveryFigureIsExplained(t *testing.T) {
 			families = append(families, strings.TrimSuffix(family, "_ms"))
 		}
 	}
+
 	var keys []string
 	for _, dir := range simulateOptionalFeatures(t) {
 		var summary any
@@ -131,6 +140,7 @@ func TestEveryFigureIsExplained(t *testing.T) {
 		}
 		keys = append(keys, keysOf(summary)...)
 	}
+
 	for _, key := range keys {
 		if !known[key] && !slices.ContainsFunc(families, func(f string) bool { return strings.Contains(key, f) }) {
 			t.Errorf("outputs.md does not explain %s", key)

@@ -16,6 +16,7 @@ import (
 func repositoryFiles(t *testing.T) (files []string) {
 	t.Helper()
 	generated := []string{"node_modules", "bin", "dist", "build", "out", "scratch", "venv", "__pycache__"}
+
 	err := fs.WalkDir(os.DirFS(".."), ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil || name == "." || name == ".ci":
@@ -104,6 +105,7 @@ func brokenReferences(t *testing.T, file, line string) (names []string) {
 	if path.Ext(file) == ".md" {
 		names = brokenLinks(t, file, line)
 	}
+
 	for _, m := range namedPage.FindAllStringSubmatch(line, -1) {
 		at, ok := resolveReference(file, m[1])
 		if !ok {
@@ -116,6 +118,7 @@ func brokenReferences(t *testing.T, file, line string) (names []string) {
 			}
 		}
 	}
+
 	if outsideFile.MatchString(line) {
 		return names
 	}
@@ -125,6 +128,7 @@ func brokenReferences(t *testing.T, file, line string) (names []string) {
 		if _, err := os.Stat("../" + m[2] + "/doc.go"); err == nil && slices.Contains([]string{".go", ".csv"}, path.Ext(m[1])) {
 			ours = true
 		}
+
 		if _, ok := resolveReference(file, m[1]); ours && !ok {
 			names = append(names, m[1])
 		}
@@ -138,6 +142,7 @@ func brokenLinks(t *testing.T, file, line string) (links []string) {
 		if m[1] == "" {
 			target = "../" + file
 		}
+
 		if _, err := os.Stat(target); err != nil || m[2] != "" && !slices.Contains(headingAnchors(readPage(t, target)), m[2]) {
 			links = append(links, m[0][1:])
 		}
@@ -148,6 +153,7 @@ func brokenLinks(t *testing.T, file, line string) (links []string) {
 func TestEveryNamedPageParagraphAndFileExists(t *testing.T) {
 	slow.Skip(t)
 	texts := []string{"", ".go", ".md", ".py", ".sh", ".yaml", ".toml", ".txt", ".txtar", ".csv"}
+
 	for _, file := range repositoryFiles(t) {
 		if !slices.Contains(texts, path.Ext(file)) {
 			continue
@@ -156,6 +162,7 @@ func TestEveryNamedPageParagraphAndFileExists(t *testing.T) {
 		if strings.ContainsRune(text, 0) { // a binary
 			continue
 		}
+
 		for i, line := range strings.Split(text, "\n") {
 			line = proseOfLine(file, line)
 			if strings.Contains(line, ".md") || strings.Contains(line, "](") || strings.Contains(strings.ReplaceAll(line, "//", ""), "/") {

@@ -31,6 +31,7 @@ func generateExampleTrace(t *testing.T, file string, set ...string) trace.Trace 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	drawn, err := synth.New(spec)
 	if err != nil {
 		t.Fatal(err)
@@ -44,6 +45,7 @@ func plainRows(t *testing.T, drawn trace.Trace) []byte {
 	t.Helper()
 	var rows bytes.Buffer
 	numbers := map[uint64]int{}
+
 	err := trace.Each(drawn, func(task *trace.Task) error {
 		call := &task.Nodes[0]
 		row := struct {
@@ -52,6 +54,7 @@ func plainRows(t *testing.T, drawn trace.Trace) []byte {
 			OutputLength int32 `json:"output_length"`
 			HashIDs      []int `json:"hash_ids"`
 		}{Timestamp: int64(task.ReleaseMs), InputLength: call.InputTokens, OutputLength: call.OutputTokens}
+
 		for _, id := range call.Input.Leaf().BlockIDs {
 			if _, seen := numbers[id]; !seen {
 				numbers[id] = len(numbers)
@@ -68,6 +71,7 @@ func plainRows(t *testing.T, drawn trace.Trace) []byte {
 
 func TestTheSampleTraceFollowsItsSpec(t *testing.T) {
 	path, want := filepath.Join("..", "examples", "mooncake.jsonl.gz"), plainRows(t, generateExampleTrace(t, "long-prompts.yaml", "tasks=1000"))
+
 	stored, err := gzip.NewReader(strings.NewReader(readPage(t, path)))
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +82,7 @@ func TestTheSampleTraceFollowsItsSpec(t *testing.T) {
 	if !*update {
 		t.Fatalf("%s is out of date: run make docs", path)
 	}
+
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
 	z.Write(want) // a buffer takes every write
@@ -94,6 +99,7 @@ func gatewayLog(t *testing.T) string {
 	const systemPrompt, spanMs = 1024, 12 * 60_000
 	drawn := generateExampleTrace(t, "chat.yaml", "tasks=400", "arrival.rate=0.45", "arrival.cv=1.2", fmt.Sprint("system_prefix_tokens=", systemPrompt),
 		"input={mean: 6000, std: 4500, min: 1200, max: 24000}", "turn_input={mean: 900, std: 1200, max: 8000}", "turns.mean=3", "think.mean=15000")
+
 	start := time.Date(2026, 3, 2, 14, 0, 0, 0, time.UTC)
 	var rows []string
 	session := 0
@@ -108,6 +114,7 @@ func gatewayLog(t *testing.T) string {
 				at := start.Add(time.Duration(ms) * time.Millisecond).Format("2006-01-02T15:04:05.000Z")
 				rows = append(rows, fmt.Sprintf("%s,chat-%d,%d,%d,%d\n", at, session, call.InputTokens, cached, call.OutputTokens))
 			}
+
 			ms += 1000 + 25*int64(call.OutputTokens)
 			cached = (call.InputTokens + call.OutputTokens - 1) / 16 * 16
 		}
@@ -116,6 +123,7 @@ func gatewayLog(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	slices.Sort(rows)
 	return withTimes(t, "timestamp,session_id,prompt_tokens,cached_tokens,completion_tokens", rows)
 }
@@ -127,6 +135,7 @@ func withTimes(t *testing.T, header string, rows []string) string {
 	if err := os.WriteFile(plain, []byte(header+"\n"+strings.Join(rows, "")), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := config.Load(config.Sources{
 		Trace: []string{plain}, ServerCommand: "vllm serve meta-llama/Llama-3.3-70B-Instruct -tp 4 --max-model-len 32768",
 		Set: []string{"latency.gpu=h100-sxm", "cluster.num_instances=4", "cluster.router.mode=session_affinity", "latency.speedup=0.8", "latency.request_us=45000"},
@@ -134,6 +143,7 @@ func withTimes(t *testing.T, header string, rows []string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	log := header + ",ttft_ms,latency_ms\n"
 	s, err := config.Prepare(t.Context(), c, config.Options{Row: func(r *metrics.Row) {
 		log += fmt.Sprintf("%s,%.0f,%.0f\n", strings.TrimSpace(rows[r.Line-2]), r.TTFTMs(), r.E2EMs())
@@ -154,6 +164,7 @@ func TestTheGatewayLogFollowsItsSpec(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if readPage(t, path) != want {
 		t.Errorf("%s is out of date: run make docs", path)
 	}

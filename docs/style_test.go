@@ -62,6 +62,7 @@ func styleFault(node ast.Node) string {
 			}
 		}
 	}
+
 	assignment, assigns := header.(*ast.AssignStmt)
 	declares := assigns && assignment.Tok == token.DEFINE
 	if header != nil && !declares {
@@ -104,10 +105,12 @@ func styleFaults(t *testing.T, name string, source any) (faults []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var written []ast.Expr
 	for node := range ast.Preorder(file) {
 		fault := styleFault(node)
 		written = append(written, writtenCodes(node)...)
+
 		code, isLiteral := node.(*ast.BasicLit)
 		isLookedFor := isLiteral && slices.Contains(typedCodes, stringLiteral(code)) && !slices.Contains(written, ast.Expr(code))
 		if isLookedFor && !typedCodeOwners.MatchString(name) {
@@ -116,6 +119,7 @@ func styleFaults(t *testing.T, name string, source any) (faults []string) {
 		if isLiteral && testTemplate.MatchString(stringLiteral(code)) && !testTemplateUsers.MatchString(name) {
 			fault = `a message says "want": choose a kind of package usererr`
 		}
+
 		if fault != "" {
 			faults = append(faults, positions.Position(node.Pos()).String()+": "+fault)
 		}
@@ -129,6 +133,7 @@ func TestStyleOfTheSource(t *testing.T) {
 		if path.Ext(name) != ".go" || isTest {
 			continue
 		}
+
 		for _, fault := range styleFaults(t, "../"+name, nil) {
 			t.Error(fault)
 		}
@@ -141,6 +146,7 @@ func TestStyleOfThePages(t *testing.T) {
 		if !isPage || strings.Contains(name, "testdata/") {
 			continue
 		}
+
 		if fault := wordingFault(readPage(t, "../"+name)); fault != "" {
 			t.Errorf("%s: %s", name, fault)
 		}

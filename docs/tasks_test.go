@@ -18,8 +18,10 @@ func TestEveryTaskFigureIsExplained(t *testing.T) {
 	if _, err := loadAndSimulate(t.Context(), config.Sources{Trace: []string{"../examples/agents.jsonl"}, Out: dir}); err != nil {
 		t.Fatal(err)
 	}
+
 	header, _, _ := strings.Cut(readPage(t, filepath.Join(dir, rundir.TasksFile)), "\n")
 	keys := keysOf(gjson.Get(readPage(t, filepath.Join(dir, rundir.SummaryFile)), "tasks").Value())
+
 	statistic := regexp.MustCompile(`^(?:num|mean|min|max|median|p\d+|std)_(\w+)_(?:ms|samples)$`)
 	for _, name := range append(keys, strings.Split(header, ",")...) {
 		if !strings.Contains(text, "`"+statistic.ReplaceAllString(name, "$1")+"`") {
@@ -33,6 +35,7 @@ func loadAndSimulate(ctx context.Context, sources config.Sources) (*config.Resul
 	if err != nil {
 		return nil, err
 	}
+
 	run, err := config.Prepare(ctx, c, config.Options{})
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ func TestSystemPartsLoseTheBillingHeader(t *testing.T) {
 	const parts = `[{"type":"text","text":"x-anthropic-billing-header: 1"},` +
 		`{"type":"text","text":"x-anthropic-billing-header: 2\na","extra":1},` +
 		`{"type":"text","text":"b"}]`
+
 	for _, c := range []struct {
 		role      string
 		keepParts bool
@@ -24,6 +25,7 @@ func TestSystemPartsLoseTheBillingHeader(t *testing.T) {
 		if err := m.normalize(c.keepParts); err != nil {
 			t.Fatal(err)
 		}
+
 		expect.Equal(t, c.role, string(m.Content), c.want)
 	}
 }

@@ -18,14 +18,17 @@ func checkFallback(t *testing.T, folder string, texts int) {
 		if len(r.Texts) != texts || len(m.Words()) < 2 {
 			t.Errorf("%s: %d texts, %d words", style, len(r.Texts), len(m.Words()))
 		}
+
 		memo := tokenize.Memo{}
 		for _, c := range r.Texts {
 			if got, err := m.Encode(c.Text, true); err != nil || !slices.Equal(got, c.IDs) {
 				t.Errorf("%s: %q: %v %v, want %v", style, c.Text, got, err, c.IDs)
 			}
+
 			if got, err := m.EncodeAgain(c.Text, memo); err != nil || !slices.Equal(got, c.IDs) {
 				t.Errorf("%s: %q again: %v %v, want %v", style, c.Text, got, err, c.IDs)
 			}
+
 			if strings.ContainsAny(c.Text, "<▁") { // a space may follow an added token
 				continue
 			}
@@ -48,6 +51,7 @@ func TestByteFallbackMatchesHuggingFace(t *testing.T) {
 	if text, err := exec.Command(python, "testdata/fallback.py", folder, "5000").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
+
 	checkFallback(t, folder, 5000)
 }
 
@@ -62,9 +66,11 @@ func TestALongTextIsNotOneWord(t *testing.T) {
 			}
 			return ids
 		}
+
 		short := encode(3)
 		period := len(encode(4)) - len(short)
 		want := slices.Concat(short[:period], slices.Repeat(short[period:2*period], repeats-3), short[period:])
+
 		if got := encode(repeats); !slices.Equal(got, want) {
 			t.Errorf("%s: %d tokens differ from the %d that a short text repeats", style, len(got), len(want))
 		}

@@ -25,6 +25,7 @@ func TestTemplateInputsMatchVLLM(t *testing.T) {
 	if err := json.Unmarshal(text, &reference); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range reference.Chats {
 		dir := t.TempDir()
 		if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
@@ -37,6 +38,7 @@ func TestTemplateInputsMatchVLLM(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		want, _ := m.Encode(c.Text, false)
 		got, err := m.Chat(c.Messages, c.Tools, nil, true)
 		if err != nil || !slices.Equal(got, want) {
@@ -47,6 +49,7 @@ func TestTemplateInputsMatchVLLM(t *testing.T) {
 			t.Errorf("%v\n%s\nwant\n%s", err, text, c.Text)
 		}
 	}
+
 	if len(reference.Chats) == 0 {
 		t.Error("no chats")
 	}
@@ -64,6 +67,7 @@ func TestInvalidMessagesAreRejected(t *testing.T) {
 			t.Errorf("%s: %v, want %s", messages, err, want)
 		}
 	}
+
 	if _, _, err := tokenize.Normalize([]byte("[]"), []byte(`[5]`)); err == nil || !strings.Contains(err.Error(), "tools: the value must be a list of objects") {
 		t.Error(err)
 	}
@@ -74,15 +78,18 @@ func FuzzNormalize(f *testing.F) {
 	f.Add([]byte(`[{"role":"assistant","content":[{"type":"text","text":"a"}],"reasoning":"r","tool_calls":[{"id":"1","function":{"name":"f","arguments":"{}"}}]}]`), []byte(`[{"function":{"name":"f"}}]`))
 	f.Add([]byte(`[{"role":"developer","content":"a"},{"role":"system","content":null},{"role":"tool","tool_call_id":"1"}]`), []byte(`null`))
 	m, _ := openTestModel(f)
+
 	f.Fuzz(func(t *testing.T, messages, tools []byte) {
 		one, known, err := tokenize.Normalize(messages, tools)
 		if err != nil {
 			return
 		}
+
 		two, again, err := tokenize.Normalize(one, known)
 		if err != nil || string(one) != string(two) || string(known) != string(again) {
 			t.Fatalf("%s, %s\nthen %s, %s, %v", one, known, two, again, err)
 		}
+
 		if _, err := m.Chat(messages, tools, nil, true); err != nil {
 			t.Fatalf("%s: %v", messages, err)
 		}

@@ -38,6 +38,7 @@ func openIn(t testing.TB, dir string) (*tokenize.Model, *referenceOutputs) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := os.ReadFile(filepath.Join(dir, "reference.json"))
 	if err != nil {
 		t.Fatal(err)
@@ -59,6 +60,7 @@ func TestIDsMatchTheReference(t *testing.T) {
 				t.Errorf("%s: %q: %v %v, want %v", dir, c.Text, got, err, c.IDs)
 			}
 		}
+
 		if len(r.Texts) < texts {
 			t.Errorf("%s: %d texts", dir, len(r.Texts))
 		}
@@ -78,10 +80,12 @@ func TestLongTextsEncode(t *testing.T) {
 func TestEncodingNeedsLittleMoreMemoryThanItsIDs(t *testing.T) {
 	m, _ := openTestModel(t)
 	text := strings.Repeat("a ", 100_000)
+
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, err := m.Encode(text, false)
 	runtime.ReadMemStats(&after)
+
 	if each := int(after.TotalAlloc-before.TotalAlloc) / len(text); err != nil || each > 50 {
 		t.Errorf("%d bytes allocated for each byte of text: %v", each, err)
 	}
@@ -96,13 +100,16 @@ func TestConversationsMatchTheReference(t *testing.T) {
 			if string(tools) == "null" {
 				tools = nil
 			}
+
 			if got, err := m.Render(c.Messages, tools, nil, c.Generate); err != nil || got != c.Text {
 				t.Errorf("%s: %v\n%s\nwant\n%s", dir, err, got, c.Text)
 			}
+
 			if got, err := m.Encode(c.Text, false); err != nil || !slices.Equal(got, c.IDs) {
 				t.Errorf("%s: %v %v, want %v", dir, got, err, c.IDs)
 			}
 		}
+
 		if len(r.Chats) == 0 {
 			t.Errorf("%s: no conversations", dir)
 		}
@@ -124,6 +131,7 @@ func TestDecodingRestoresTheText(t *testing.T) {
 			t.Errorf("%q, want %q", text, want)
 		}
 	}
+
 	if got := m.AppendPiece(nil, uint32(m.Vocabulary())); got != nil {
 		t.Errorf("an unassigned id decodes to %q", got)
 	}
@@ -139,12 +147,14 @@ func TestWordsRoundTrip(t *testing.T) {
 	if len(words) < 2 {
 		t.Fatalf("%d words", len(words))
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		ids := rapid.SliceOf(rapid.SampledFrom(words)).Draw(t, "ids")
 		var text []byte
 		for _, id := range ids {
 			text = m.AppendPiece(text, id)
 		}
+
 		if got, err := m.Encode(string(text), false); err != nil || !slices.Equal(got, ids) {
 			t.Fatalf("%q: %v %v, want %v", text, got, err, ids)
 		}
@@ -174,6 +184,7 @@ func TestUnsupportedTokenizersAreRejected(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "tokenizer.json"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		if _, err := tokenize.Open(dir); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v, want %q", err, c.want)
 		}
@@ -190,9 +201,12 @@ func TestSeveralChatTemplatesAreRejected(t *testing.T) {
 	if err := os.WriteFile(config, []byte(`{"chat_template":[{"name":"default","template":"x"},{"name":"tool_use","template":"y"}]}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := tokenize.Open(dir); err == nil || !strings.Contains(err.Error(), "chat_template holds several") {
 		t.Error(err)
 	}
+
+	// A template in a file of its own settles the choice.
 	if err := os.WriteFile(filepath.Join(dir, "chat_template.jinja"), []byte("{{ messages[0].content }}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -208,12 +222,14 @@ func TestSeveralChatTemplatesAreRejected(t *testing.T) {
 func FuzzEncode(f *testing.F) {
 	m, _ := openTestModel(f)
 	f.Add("it's <|im_end|>\r\n é 12")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		one, err := m.Encode(text, false)
 		if err != nil {
 			t.Fatal(err)
 		}
 		two, _ := m.Encode(text+"<|im_end|>", false)
+
 		if strings.Contains(text, "<|im") || strings.HasSuffix(text, "<") || strings.HasSuffix(text, "<|") {
 			return // the suffix may complete a special token
 		}
@@ -232,6 +248,7 @@ func FuzzOpen(f *testing.F) {
 		}
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "tokenizer.json"), text, 0o600); err != nil {
@@ -241,6 +258,7 @@ func FuzzOpen(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		ids, err := m.Encode("the quick <sep> é12", true)
 		if err != nil {
 			t.Fatal(err)

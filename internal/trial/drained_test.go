@@ -5,6 +5,7 @@ import "testing"
 func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
 	// Each part has a call a minute, which takes so many minutes. There are none in a part of 0.
 	type part struct{ minutes, takes float64 }
+
 	for name, c := range map[string]struct {
 		parts []part
 		want  bool
@@ -24,6 +25,7 @@ func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
 				atMs += 60e3
 			}
 		}
+
 		if queueDrains(calls) != c.want {
 			t.Errorf("%s: drained is %v", name, !c.want)
 		}
@@ -32,11 +34,22 @@ func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
 
 func TestALoadEbbsInAWholeQuarterAfterItsPeak(t *testing.T) {
 	// Each digit is a quarter of an hour, with one call that takes so many seconds.
-	for quarters, want := range map[string]bool{"5555": false, "5945": true, "5955": false, "594": false, "83396": false, "1259": false} {
+	for quarters, want := range map[string]bool{
+		"5555":  false,
+		"5945":  true,
+		"5955":  false,
+		"594":   false,
+		"83396": false,
+		"1259":  false,
+	} {
 		var calls []scoredCall
 		for i, digit := range quarters {
-			calls = append(calls, scoredCall{arrivalMs: float64(i * quarterHourMs), endMs: float64(i*quarterHourMs + 1000*int(digit-'0'))})
+			calls = append(calls, scoredCall{
+				arrivalMs: float64(i * quarterHourMs),
+				endMs:     float64(i*quarterHourMs + 1000*int(digit-'0')),
+			})
 		}
+
 		if loadSubsides(calls) != want {
 			t.Errorf("%s: ebbs is %v", quarters, !want)
 		}

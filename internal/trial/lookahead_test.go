@@ -18,12 +18,15 @@ func TestGuessesWaitForACoreInOrderUntilWithdrawn(t *testing.T) {
 			<-end
 			return nil
 		})
+
+		// The first guess ends, and the second takes its core.
 		end <- struct{}{}
 		synctest.Wait()
 		withdraw()
 		close(end)
 		synctest.Wait()
 		stop()
+
 		if !slices.Equal(started, []int{0, 1}) {
 			t.Errorf("started %v, want the first two", started)
 		}

@@ -16,8 +16,12 @@ import (
 func TestTheMemoryLimitsTheTrialsAtOnce(t *testing.T) {
 	r := NewRunner(8, nil)
 	r.memoryLimit.Bytes = 4 << 30
+
 	for calls, want := range map[int]int64{1e5: 8, 1e6: 3, 1e7: 1} {
-		s := &Spec{Plan: &run.Plan{}, Trace: &tasks.Derived{Counts: trace.Report{Calls: calls}}}
+		s := &Spec{
+			Plan:  &run.Plan{},
+			Trace: &tasks.Derived{Counts: trace.Report{Calls: calls}},
+		}
 		if got := cluster.MaxRanks / r.admissionWeight(s); got != want {
 			t.Errorf("%d trials of %d calls run at once, want %d", got, calls, want)
 		}
@@ -28,8 +32,12 @@ func TestTheMemoryLimitsTheTrialsAtOnce(t *testing.T) {
 func TestSharedTrafficLeavesLessMemoryToTheTrials(t *testing.T) {
 	r := NewRunner(8, nil)
 	r.memoryLimit.Bytes = 512 << 20
-	s := &Spec{Plan: &run.Plan{}, Trace: &tasks.Derived{Counts: trace.Report{Calls: 1e5}}}
+	s := &Spec{
+		Plan:  &run.Plan{},
+		Trace: &tasks.Derived{Counts: trace.Report{Calls: 1e5}},
+	}
 	expect.Same(t, "trials of 60 MB at once", cluster.MaxRanks/r.admissionWeight(s), 4)
+
 	traffic := frommeans.Traffic{Input: 100, Output: 10, Draws: r.sharedTraffic}
 	_, err := traffic.Load(&workload.Settings{Users: new(2)}, &metrics.Window{}, 1, false)
 	expect.NoError(t, err)

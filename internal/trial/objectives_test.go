@@ -29,7 +29,11 @@ func TestATrialIsAbortedOnceABudgetIsSpent(t *testing.T) {
 		{sla: metrics.SLA{Classes: ofClass}, allowed: 2},
 	} {
 		aborted := false
-		spec := &Spec{Abort: true, Plan: &run.Plan{SLA: &c.sla}, Target: &study.Target{Attain: 0.99}}
+		spec := &Spec{
+			Abort:  true,
+			Plan:   &run.Plan{SLA: &c.sla},
+			Target: &study.Target{Attain: 0.99},
+		}
 		b := newMissBudget(spec, func() { aborted = true })
 		b.maxCalls, b.maxGaps = 10, 101
 		b.isWindowKnown, b.allCallsMeasured = true, true

@@ -30,10 +30,22 @@ func TestTheWorstWindowFollowsTheTargetAndTheSpan(t *testing.T) {
 		s := NewScorer(&metrics.SLA{TTFTMs: new(100.0)}, &study.Target{WindowMs: c.windowMs})
 		for i := range MinWindowCalls {
 			at := c.spanMs * float64(i) / (MinWindowCalls - 1)
-			s.Add(&metrics.Row{Status: metrics.Completed, ArrivalMs: at, FirstMs: at, LastMs: at, EndMs: at, OutputTokens: 1})
+			s.Add(&metrics.Row{
+				Status:       metrics.Completed,
+				ArrivalMs:    at,
+				FirstMs:      at,
+				LastMs:       at,
+				EndMs:        at,
+				OutputTokens: 1,
+			})
 			s.Task(at, i%4 > 0)
 		}
-		got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 100, Good: 100}, WorstQuarter: quarter})
+
+		got, err := s.Trial("d", &metrics.Summary{
+			Measured:     metrics.Measurement{Calls: 100, Good: 100},
+			WorstQuarter: quarter,
+		})
+
 		expect.NoError(t, err)
 		expect.Same(t, c.spanMs, fmt.Sprint(got.WorstWindow, *got.Lowest), c.want)
 		expect.Same(t, "no misses", got.MostlyTPOT, false)
@@ -41,12 +53,19 @@ func TestTheWorstWindowFollowsTheTargetAndTheSpan(t *testing.T) {
 }
 
 func TestLostAndClippedCallsAndLateTasksAreCountedAsMisses(t *testing.T) {
-	summary := &metrics.Summary{Measured: metrics.Measurement{Calls: 9, Lost: 2, Clipped: 3}, Tasks: &metrics.TaskSummary{Targets: &metrics.TaskTargets{Tasks: 5, Good: 4}}}
+	summary := &metrics.Summary{
+		Measured: metrics.Measurement{Calls: 9, Lost: 2, Clipped: 3},
+		Tasks:    &metrics.TaskSummary{Targets: &metrics.TaskTargets{Tasks: 5, Good: 4}},
+	}
 	summary.Saturation.State = new(false)
+
 	got, err := NewScorer(nil, &study.Target{}).Trial("d", summary)
+
 	expect.NoError(t, err)
 	expect.Same(t, "misses, saturation and span", fmt.Sprint(got.Misses, got.Saturated, got.SpanMs), fmt.Sprint(study.Misses{NotCompleted: 5, Tasks: 1}, false, 0))
+
 	expect.Same(t, "a clipped call", missesOf(nil, &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}), notCompleted)
+
 	expect.Near(t, "prices to nine digits", RoundUSD(1.0000000014), 1.000000001)
 }
 
@@ -55,22 +74,38 @@ func TestATrialWeighsAtLeastItsRanks(t *testing.T) {
 	pool.Engine.DPSize = 2
 	r := NewRunner(8, nil)
 	r.memoryLimit.Bytes = 0
-	for pools, want := range map[int]int{0: cluster.MaxRanks / 8, 2: cluster.MaxRanks / 4, 9: cluster.MaxRanks} {
+
+	for pools, want := range map[int]int{
+		0: cluster.MaxRanks / 8,
+		2: cluster.MaxRanks / 4,
+		9: cluster.MaxRanks,
+	} {
 		expect.Same(t, pools, r.admissionWeight(&Spec{Plan: &run.Plan{Pools: slices.Repeat([]run.Pool{pool}, pools)}}), want)
 	}
 }
 
 func TestOnlyAssumedPoissonArrivalsAreSmooth(t *testing.T) {
 	for i, change := range []func(*run.Plan){
-		func(*run.Plan) {}, func(p *run.Plan) { p.Assumed = nil }, func(p *run.Plan) { p.Arrival.Rate = nil },
-		func(p *run.Plan) { p.Arrival.CV = new(2.0) }, func(p *run.Plan) { p.Arrival.Smoothness = new(2.0) },
+		func(*run.Plan) {},
+		func(p *run.Plan) { p.Assumed = nil },
+		func(p *run.Plan) { p.Arrival.Rate = nil },
+		func(p *run.Plan) { p.Arrival.CV = new(2.0) },
+		func(p *run.Plan) { p.Arrival.Smoothness = new(2.0) },
 		func(p *run.Plan) { p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, new(1) },
 		func(p *run.Plan) { p.Window.WarmUp = &metrics.WarmUp{} },
 	} {
-		plan := &run.Plan{Assumed: &frommeans.Traffic{}, SLA: &metrics.SLA{E2EMs: new(500.0), Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(90.0)}}}}
+		plan := &run.Plan{
+			Assumed: &frommeans.Traffic{},
+			SLA: &metrics.SLA{
+				E2EMs:   new(500.0),
+				Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(90.0)}},
+			},
+		}
 		plan.Arrival.Rate = new(1.0)
 		change(plan)
+
 		b := newMissBudget(&Spec{Abort: true, Plan: plan}, nil)
+
 		expect.Same(t, i, b.smoothArrivals, i == 0)
 		expect.Near(t, "the shortest deadline", b.minDeadlineMs, 90)
 	}

@@ -18,7 +18,15 @@ func TestTheScoreCountsMissesWindowsAndLongPrompts(t *testing.T) {
 		s := NewScorer(sla, &target)
 		for i := range 400 { // a call every 10 ms, with ever longer prompts
 			at := float64(10 * i)
-			r := metrics.Row{Status: metrics.Completed, ArrivalMs: at, FirstMs: at + 50, LastMs: at + 55, EndMs: at + 55, InputTokens: int32(i), OutputTokens: 2}
+			r := metrics.Row{
+				Status:       metrics.Completed,
+				ArrivalMs:    at,
+				FirstMs:      at + 50,
+				LastMs:       at + 55,
+				EndMs:        at + 55,
+				InputTokens:  int32(i),
+				OutputTokens: 2,
+			}
 			switch {
 			case i >= 390:
 				r.FirstMs, r.LastMs = at+101, at+102
@@ -29,20 +37,25 @@ func TestTheScoreCountsMissesWindowsAndLongPrompts(t *testing.T) {
 			}
 			s.Add(&r)
 		}
+
 		got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 400, Good: 388, Lost: 1}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return got
 	}
+
+	// The last 11 calls miss the TTFT. They are among the 20 longest prompts and the 100 calls of the last quarter.
 	whole := study.Target{SLA: sla, Attain: 0.97}
 	got := score(whole)
 	if want := (study.Misses{TTFT: 11, TPOT: 1, NotCompleted: 1}); got.Misses != want || *got.LongPrompts != 9.0/20 || !got.Meets(&whole) {
 		t.Errorf("misses %+v, long prompts %v, meets %v", got.Misses, *got.LongPrompts, got.Meets(&whole))
 	}
+
 	if want := (study.Window{StartMs: 2992.5, LengthMs: 997.5, Attainment: 0.89}); *got.WorstWindow != want {
 		t.Errorf("worst quarter %+v, want %+v", *got.WorstWindow, want)
 	}
+
 	for windowMs, meets := range map[float64]bool{2000: false, 4000: true, 990: true, 3010: true} { // the last two leave the misses to short windows
 		windows := study.Target{SLA: sla, Attain: 0.97, WindowMs: &windowMs}
 		if got := score(windows); got.Meets(&windows) != meets {
@@ -54,10 +67,16 @@ func TestTheScoreCountsMissesWindowsAndLongPrompts(t *testing.T) {
 func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 	s := &Store{Dir: t.TempDir()}
 	earlier := &Store{Dir: s.Dir}
-	want := &study.Trial{Digest: "d", Status: study.OK, GPUs: new(4.0), Summary: []byte(`{"a":1.5}`)}
+	want := &study.Trial{
+		Digest:  "d",
+		Status:  study.OK,
+		GPUs:    new(4.0),
+		Summary: []byte(`{"a":1.5}`),
+	}
 	if err := earlier.Put(want, false); err != nil || !reflect.DeepEqual(s.Get("d"), want) {
 		t.Fatalf("%v, %+v", err, s.Get("d"))
 	}
+
 	text, _ := os.ReadFile(s.path("d"))
 	for i := range len(text) - 1 {
 		flipped := append([]byte{}, text...)
@@ -66,6 +85,7 @@ func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 			t.Errorf("damage at byte %d passed", i)
 		}
 	}
+
 	if err := os.Rename(s.path("d"), s.path("e")); err != nil || s.Get("e") != nil {
 		t.Errorf("a renamed trial passed: %v", err)
 	}
@@ -74,6 +94,7 @@ func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 func FuzzStoredTrial(f *testing.F) {
 	f.Add([]byte(`{"trial":{"digest":"d"},"crc32":1}`))
 	f.Add([]byte(`{"trial":null,"crc32":634125391}`))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if got := decodeTrial(text); got != nil && !math.IsNaN(got.Figure("absent.key")) {
 			t.Error("a figure without a key")
@@ -91,6 +112,7 @@ func TestEachStopsAtTheFirstError(t *testing.T) {
 		<-ctx.Done()
 		return ctx.Err()
 	})
+
 	if err == nil || err.Error() != "trial 0" || len(started) > 3 {
 		t.Errorf("%v after %d calls", err, len(started))
 	}
@@ -105,7 +127,15 @@ func TestEqualPromptsHaveNoLongestOnes(t *testing.T) {
 		if i < 5 { // on a cold cache
 			end = at + 500
 		}
-		s.Add(&metrics.Row{Status: metrics.Completed, ArrivalMs: at, FirstMs: end, LastMs: end, EndMs: end, InputTokens: 1000, OutputTokens: 1})
+		s.Add(&metrics.Row{
+			Status:       metrics.Completed,
+			ArrivalMs:    at,
+			FirstMs:      end,
+			LastMs:       end,
+			EndMs:        end,
+			InputTokens:  1000,
+			OutputTokens: 1,
+		})
 	}
 	got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 100, Good: 95}})
 	if err != nil {

@@ -21,6 +21,7 @@ func asChat(api string, body []byte) (*translate.Chat, error) {
 		}
 		return q.Chat(false)
 	}
+
 	var q translate.Responses
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, err
@@ -44,6 +45,7 @@ func TestPromptsMatchVLLM(t *testing.T) {
 	if err := json.Unmarshal(text, &reference); err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("../testdata")); err != nil {
 		t.Fatal(err)
@@ -55,12 +57,14 @@ func TestPromptsMatchVLLM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range reference.Requests {
 		chat, err := asChat(r.API, r.Request)
 		if err != nil {
 			t.Errorf("%s: %v", r.Request, err)
 			continue
 		}
+
 		want, _ := m.Encode(r.Text, false)
 		got, err := m.Chat(chat.Messages, chat.Tools, chat.Arguments, true)
 		if err != nil || !slices.Equal(got, want) {
@@ -71,6 +75,7 @@ func TestPromptsMatchVLLM(t *testing.T) {
 			t.Errorf("%s: %v\n%s\nwant\n%s", r.Request, err, text, r.Text)
 		}
 	}
+
 	if len(reference.Requests) == 0 {
 		t.Error("no requests")
 	}
@@ -83,7 +88,9 @@ func TestSystemMessagesMoveToTheFront(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &q); err != nil {
 		t.Fatal(err)
 	}
+
 	chat, err := q.Chat(true)
+
 	if want := `[{"role":"system","content":"ab"},{"role":"user","content":"x"},{"role":"user","content":"y"}]`; err != nil || string(chat.Messages) != want {
 		t.Errorf("%s, %v, want %s", chat.Messages, err, want)
 	}
@@ -115,6 +122,7 @@ func TestUnsupportedContentIsRejected(t *testing.T) {
 func FuzzChat(f *testing.F) {
 	f.Add(true, []byte(`{"system":[{"type":"text","text":"s"}],"messages":[{"role":"assistant","content":[{"type":"tool_use","id":"1","name":"f","input":{"a":1}}]}],"tools":[{"name":"f","input_schema":{}}]}`))
 	f.Add(false, []byte(`{"input":[{"type":"function_call","call_id":"1","name":"f","arguments":"{"},{"role":"user","content":[]}],"tools":[{"type":"function","name":"f"}],"reasoning":{"effort":"low"}}`))
+
 	f.Fuzz(func(t *testing.T, messages bool, body []byte) {
 		api := "responses"
 		if messages {
@@ -124,6 +132,7 @@ func FuzzChat(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		if _, _, err := tokenize.Normalize(chat.Messages, chat.Tools); err != nil && !strings.Contains(err.Error(), "has no function.name") {
 			t.Errorf("%s: %v", body, err)
 		}

@@ -10,6 +10,8 @@ func TestTheLowestLimitHolds(t *testing.T) {
 	if l := readLimit(root); l.Bytes != 0 {
 		t.Errorf("without the files of Linux: %v", l)
 	}
+
+	// Each file joins the earlier ones. The machine has 15 GiB and 1 GiB of swap, and 1.5 of ulimit's 4 GiB are in use.
 	for _, c := range []struct{ file, text, want string }{
 		{"proc/meminfo", "MemTotal:       15728640 kB\nSwapTotal:       1048576 kB\n", "this machine leaves 16.0 GiB"},
 		{"proc/self/cgroup", "0::/jobs/one\n", "this machine leaves 16.0 GiB"},

@@ -30,6 +30,7 @@ func TestTheLeastItemComesFirstAfterAnyChange(t *testing.T) {
 			}
 			held = append(held, intItem(n))
 		}
+
 		slices.Sort(held)
 		for _, want := range held {
 			if got := h.Pop(); got != want {

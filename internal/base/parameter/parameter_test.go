@@ -54,14 +54,23 @@ func init() {
 	}
 	routing.Register(routing.LocalPolicy{Mode: "pinned", Parameters: pinnedRouter{Instance: 1}, New: pin})
 	routing.Register(routing.LocalPolicy{Mode: "pinned_elsewhere", Parameters: pinnedRouter{Instance: 2}, New: pin})
-	for mode, needs := range map[string]routing.Needs{"overlap": routing.Overlap, "undeclared_overlap": routing.Views | routing.Prefixes} {
+
+	for mode, needs := range map[string]routing.Needs{
+		"overlap":            routing.Overlap,
+		"undeclared_overlap": routing.Views | routing.Prefixes,
+	} {
 		routing.Register(routing.LocalPolicy{Mode: mode, New: func(routing.Settings, *arrival.Rand) routing.Placement {
 			return routing.Immediate(mostOverlap{}, needs)
 		}})
 	}
-	fleet.Register(fleet.Builder{Name: "constant", Parameters: constantScaler{Wanted: 2}, New: func(s fleet.Setup) (fleet.Policy, error) {
-		return s.Parameters.(constantScaler), nil
-	}})
+
+	fleet.Register(fleet.Builder{
+		Name:       "constant",
+		Parameters: constantScaler{Wanted: 2},
+		New: func(s fleet.Setup) (fleet.Policy, error) {
+			return s.Parameters.(constantScaler), nil
+		},
+	})
 }
 
 // simulateChats runs 20 conversations of two turns on three instances.
@@ -74,6 +83,7 @@ func simulateChats(t *testing.T, file string, set ...string) (*reprise.Result, e
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := reprise.Load(file, append(set, "cluster.num_instances=3")...)
 	if err != nil {
 		return nil, err
@@ -86,6 +96,7 @@ func TestARegisteredPolicyIsTreatedLikeAProgram(t *testing.T) {
 	type want = map[string]string
 	const codes = `findings.#(code!="no_hardware")#.code`
 	const scaler = "cluster.scaling.policy=constant cluster.scaling.min=2 cluster.scaling.max=4 cluster.scaling.startup_ms=500 "
+
 	for set, want := range map[string]want{
 		"cluster.router.mode=pinned":                   {"per_instance.#.completed": "[0,40,0]", "config.policy": `{"instance":1}`, codes: `["idle_instances"]`},
 		"cluster.router.mode=pinned policy.instance=2": {"per_instance.#.completed": "[0,0,40]", "config.policy": `{"instance":2}`, codes: `["idle_instances"]`},
@@ -102,6 +113,7 @@ func TestARegisteredPolicyIsTreatedLikeAProgram(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for path, value := range want {
 			got := gjson.GetBytes(summary, path).Raw
 			if key, ok := strings.CutPrefix(path, "config."); ok {
@@ -132,10 +144,12 @@ func TestARunRepeatsWithItsParameters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	again, err := simulateChats(t, filepath.Join(first.Dir, "run.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := gjson.GetBytes(again.Info.Config, "policy.instance").Raw; got != "0" {
 		t.Errorf("policy.instance is %s, want 0", got)
 	}

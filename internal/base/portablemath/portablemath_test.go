@@ -15,15 +15,18 @@ func TestElementaryFunctionsAreAccurate(t *testing.T) {
 	ulps := func(got, want float64) float64 {
 		return math.Abs(got-want) / (math.Nextafter(math.Abs(want), math.Inf(1)) - math.Abs(want))
 	}
+
 	for range 200_000 {
 		x := math.Ldexp(1+r.Float64(), int(r.Below(2046))-1022)
 		if u := ulps(portablemath.Ln(x), math.Log(x)); u > 3 {
 			t.Fatalf("Ln(%v) = %v, want %v: %v units off", x, portablemath.Ln(x), math.Log(x), u)
 		}
+
 		near := 1 - r.Float64()*math.Ldexp(1, -int(r.Below(53)))
 		if u := ulps(portablemath.Ln(near), math.Log(near)); near < 1 && u > 3 {
 			t.Fatalf("Ln(%v) = %v, want %v: %v units off", near, portablemath.Ln(near), math.Log(near), u)
 		}
+
 		y := (r.Float64() - 0.5) * 1400
 		if u := ulps(portablemath.Exp(y), math.Exp(y)); u > 3 {
 			t.Fatalf("Exp(%v) = %v, want %v: %v units off", y, portablemath.Exp(y), math.Exp(y), u)
@@ -33,8 +36,14 @@ func TestElementaryFunctionsAreAccurate(t *testing.T) {
 
 func TestElementaryFunctionEdgeCases(t *testing.T) {
 	for _, c := range []struct{ got, want float64 }{
-		{portablemath.Ln(1), 0}, {portablemath.Exp(0), 1}, {portablemath.Exp(math.Inf(-1)), 0}, {portablemath.Exp(-1e6), 0}, {portablemath.Exp(1e6), math.Inf(1)},
-		{portablemath.Exp(math.Nextafter(710, 711)), math.Inf(1)}, {portablemath.Ln(2), math.Ln2}, {portablemath.Ln(5e-324), -744.4400719213812},
+		{portablemath.Ln(1), 0},
+		{portablemath.Exp(0), 1},
+		{portablemath.Exp(math.Inf(-1)), 0},
+		{portablemath.Exp(-1e6), 0},
+		{portablemath.Exp(1e6), math.Inf(1)},
+		{portablemath.Exp(math.Nextafter(710, 711)), math.Inf(1)},
+		{portablemath.Ln(2), math.Ln2},
+		{portablemath.Ln(5e-324), -744.4400719213812},
 		{portablemath.Exp(-744.4400719213812), 5e-324},
 	} {
 		if c.got != c.want {

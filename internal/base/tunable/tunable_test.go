@@ -4,7 +4,10 @@ import "testing"
 
 func TestAPoolsKeySplitsIntoItsPlaceAndItsSetting(t *testing.T) {
 	for section, want := range map[string][2]string{
-		"cluster": {}, "cluster.prefill": {"", "prefill"}, "cluster.buckets.2": {"2", ""}, "cluster.buckets.10.decode": {"10", "decode"},
+		"cluster":                   {},
+		"cluster.prefill":           {"", "prefill"},
+		"cluster.buckets.2":         {"2", ""},
+		"cluster.buckets.10.decode": {"10", "decode"},
 	} {
 		for _, key := range []string{GPU, Router, Instances, TensorParallel, MaxModelLen} {
 			bucket, role, rest := Split(PoolKey(section, key))

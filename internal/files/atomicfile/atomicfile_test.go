@@ -19,6 +19,7 @@ func TestASetReplacesAFileAndItsCompanionsAtOnce(t *testing.T) {
 	for _, name := range []string{"t", "t.a", "t.b"} {
 		WriteFile(name, []byte("old"))
 	}
+
 	for _, c := range []struct {
 		discard bool
 		want    string
@@ -32,6 +33,7 @@ func TestASetReplacesAFileAndItsCompanionsAtOnce(t *testing.T) {
 		if c.discard {
 			s.Discard()
 		}
+
 		if err := s.Publish("t", ".a", ".b"); (err != nil) != c.discard || holds() != c.want {
 			t.Errorf("%v: %s, want %s", err, holds(), c.want)
 		}
@@ -41,7 +43,12 @@ func TestASetReplacesAFileAndItsCompanionsAtOnce(t *testing.T) {
 func TestANameBesideKeepsTheFormat(t *testing.T) {
 	t.Chdir(t.TempDir())
 	WriteFile("b.unfinished.jsonl", nil)
-	for path, want := range map[string]string{"a.v2.jsonl.zst": "a.v2.unfinished.jsonl.zst", "x.y/a": "x.y/a.unfinished", "b.jsonl": "b.unfinished-2.jsonl"} {
+
+	for path, want := range map[string]string{
+		"a.v2.jsonl.zst": "a.v2.unfinished.jsonl.zst",
+		"x.y/a":          "x.y/a.unfinished",
+		"b.jsonl":        "b.unfinished-2.jsonl",
+	} {
 		if got := UnfinishedPath(path); got != want {
 			t.Errorf("%s: %s, want %s", path, got, want)
 		}

@@ -50,6 +50,7 @@ func readRecording(path string) traceFiles {
 	if !exists(path) {
 		return nil
 	}
+
 	files := traceFiles{}
 	for _, suffix := range append([]string{""}, companions...) {
 		if content, err := os.ReadFile(path + suffix); err == nil {
@@ -124,6 +125,7 @@ func TestAMissingFilePointsToItsLatestSpare(t *testing.T) {
 		expect.NoError(t, WriteFile(path, nil))
 		expect.Says(t, "error", HintAtUnfinished(tracePath, fs.ErrNotExist).Error(), path)
 	}
+
 	expect.Same(t, "another error", HintAtUnfinished(tracePath, fs.ErrPermission), fs.ErrPermission)
 }
 

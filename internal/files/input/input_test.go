@@ -23,8 +23,10 @@ func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
 	thaw := Freeze()
 	before, _ := Digest(".")
 	_, missing := ReadFile("b.csv")
+
 	writeFile(t, "a.csv", "second")
 	writeFile(t, "b.csv", "new")
+
 	text, err := ReadFile("./a.csv")
 	if during, _ := Digest("."); string(text) != "first" || err != nil || during != before {
 		t.Errorf("%q, %v; digest %s, was %s", text, err, during, before)
@@ -32,6 +34,7 @@ func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
 	if _, err := ReadFile("b.csv"); !errors.Is(missing, fs.ErrNotExist) || err != missing {
 		t.Errorf("a file that was missing: %v, then %v", missing, err)
 	}
+
 	thaw()
 	if after, _ := Digest("."); after == before {
 		t.Error("the files are still frozen")
@@ -50,8 +53,10 @@ func TestEveryChangeOfAWatchedFileIsNamed(t *testing.T) {
 		thaw := Freeze()
 		Watch("a")
 		before := CheckUnchanged()
+
 		change()
 		Watch("a")
+
 		if e, ok := errors.AsType[*ChangedError](CheckUnchanged()); before != nil || !ok || e.Path != "a" {
 			t.Errorf("%s: %v before, %v after", name, before, e)
 		}
@@ -71,6 +76,7 @@ func TestRunsOpenNoFileByThemselves(t *testing.T) {
 			if filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 				return nil
 			}
+
 			if text, _ := os.ReadFile(path); direct.Match(text) {
 				t.Errorf("%s calls %s…): want the function of package input", path, direct.Find(text))
 			}

@@ -7,6 +7,7 @@ import (
 
 func TestOnlyOpenBracketsOutsideStringsCount(t *testing.T) {
 	deep := strings.Repeat("[", Max+1)
+
 	for _, c := range []struct {
 		name, text string
 		want       bool

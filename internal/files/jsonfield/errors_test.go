@@ -20,6 +20,7 @@ func TestErrorsOfFiles(t *testing.T) {
 	} {
 		var document struct{ Tool struct{ Calls int } }
 		err := jsonfield.UnmarshalFile("f.json", []byte(text), &document)
+
 		if fmt.Sprint(err) != want {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}

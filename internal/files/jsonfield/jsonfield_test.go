@@ -50,6 +50,7 @@ func FuzzUnmarshal(f *testing.F) {
 	for _, c := range cases {
 		f.Add([]byte(c.text))
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var got, want sampleRequest
 		if (Unmarshal(text, &got) == nil) != (json.Unmarshal(text, &want) == nil) || !reflect.DeepEqual(got, want) {

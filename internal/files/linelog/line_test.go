@@ -11,6 +11,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(uint(30), "\x00\x00\x00\x00")
 	f.Add(uint(32), "x")
 	f.Add(uint(38), "7")
+
 	f.Fuzz(func(t *testing.T, at uint, damage string) {
 		var lines [][]byte
 		for i := range 4 {
@@ -22,6 +23,7 @@ func FuzzRead(f *testing.F) {
 			found[string(object)] = verified
 			return verified
 		})
+
 		for _, line := range lines {
 			if line = bytes.TrimSpace(line); err != nil || found[string(line)] != bytes.Contains(text, line) {
 				t.Fatalf("%s in %q: %+v, %v", line, text, d, err)

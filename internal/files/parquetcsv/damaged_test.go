@@ -10,6 +10,8 @@ import (
 
 func TestADamagedFooterIsExplainedBriefly(t *testing.T) {
 	file := strings.NewReader("PAR1\xff\xff\xff\xff\x04\x00\x00\x00PAR1")
+
 	_, err := parquetcsv.NewReader(file, file.Size())
+
 	expect.Says(t, "a damaged footer", err, "is damaged or not supported (skipping unsupported thrift type 15).")
 }

@@ -46,13 +46,19 @@ func convertToCSV(file []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	all, err := io.ReadAll(io.LimitReader(r, 1<<22))
 	return string(all), err
 }
 
 var requests = []requestRow{
 	{1773482400_250000, deprecated.Int96{5e8, 0, 2440589}, 1, 10000, 0.125, "# a \"b\",\nc", tokenCounts{7, new(int64(3))}, []uint64{1, math.MaxUint64}, []tokenCounts{{In: 1}}, true},
-	{Spark: deprecated.Int96{0, 0, 2440588}, Cost: -1250, Wait: math.NaN(), Text: "plain"},
+	{
+		Spark: deprecated.Int96{0, 0, 2440588},
+		Cost:  -1250,
+		Wait:  math.NaN(),
+		Text:  "plain",
+	},
 }
 
 func TestEachRowIsOneLine(t *testing.T) {
@@ -60,6 +66,7 @@ func TestEachRowIsOneLine(t *testing.T) {
 2026-03-14T10:00:00.25Z,1970-01-02T00:00:00.5Z,1970-01-02,10,0.125,"# a ""b"", c",7,3,"[1,18446744073709551615]",,true
 1970-01-01T00:00:00Z,1970-01-01T00:00:00Z,1970-01-01,-1.25,,plain,0,,,,false
 `
+
 	if got, err := convertToCSV(encodeParquet(t, requests)); got != want || err != nil {
 		t.Errorf("%s%v\nwant\n%s", got, err, want)
 	}
@@ -111,6 +118,7 @@ func TestATruncatedFileIsRefused(t *testing.T) {
 // FuzzText checks that any file gives whole lines or an error.
 func FuzzText(f *testing.F) {
 	f.Add(encodeParquet(f, requests))
+
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if got, err := convertToCSV(file); err == nil && len(got) < 1<<22 && !strings.HasSuffix(got, "\n") {
 			t.Errorf("a partial line: %q", got)
@@ -128,7 +136,13 @@ func TestAMapIsAnObjectInOneCell(t *testing.T) {
 ,
 "{""output"":1}",
 `
-	got, err := convertToCSV(encodeParquet(t, []row{{map[string]int64{"input": 7}, map[string]string{"a": `say "b"`}}, {}, {Usage: map[string]int64{"output": 1}}}))
+
+	got, err := convertToCSV(encodeParquet(t, []row{
+		{map[string]int64{"input": 7}, map[string]string{"a": `say "b"`}},
+		{},
+		{Usage: map[string]int64{"output": 1}},
+	}))
+
 	if got != want || err != nil {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
 	}
@@ -142,6 +156,7 @@ func TestADurationIsNamedWithItsUnit(t *testing.T) {
 	}
 	// What pyarrow stores for the types duration[ms], duration[ns] and int64.
 	const schema = "/////9gAAAAQAAAAAAAKAAwABgAFAAgACgAAAAABBAAMAAAACAAIAAAABAAIAAAABAAAAAMAAACAAAAAPAAAAAQAAACc////AAABAhAAAAAcAAAABAAAAAAAAAABAAAAbgAAAAgADAAIAAcACAAAAAAAAAFAAAAA0P///wAAARIQAAAAHAAAAAQAAAAAAAAABAAAAHdhaXQAAAYACAAGAAYAAAAAAAMAEAAUAAgABgAHAAwAAAAQABAAAAAAAAESEAAAABgAAAAEAAAAAAAAAAIAAABhdAAABAAEAAQAAAA="
+
 	for stated, want := range map[string]string{schema: `"at (ms)","wait (ns)",n`, schema[:40]: "at,wait,n"} {
 		got, err := convertToCSV(encodeParquet(t, []row{{1, 2, 3}}, parquet.KeyValueMetadata("ARROW:schema", stated)))
 		if got != want+"\n1,2,3\n" || err != nil {

@@ -42,6 +42,7 @@ func TestNumbersFollowTheTablesDecimalMark(t *testing.T) {
 		if table.Err() != nil {
 			got = "refused"
 		}
+
 		if got != want {
 			t.Errorf("%q: %s, want %s (%v)", text, got, want, table.Err())
 		}
@@ -59,6 +60,7 @@ func TestDatesOfLogsAndSpreadsheets(t *testing.T) {
 			t.Errorf("%s: %v", cell, got)
 		}
 	}
+
 	for _, cell := range []string{"01/02/2024 10:00", "2024-01-31", "2024-02-31 10:00:00", "2024-01-31 14:05:00 CST", "2024-01-31 25:00", "12.5"} {
 		if got, ok := Date(cell, UnknownOrder); ok {
 			t.Errorf("%s: %v, want a refusal", cell, got)

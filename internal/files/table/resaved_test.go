@@ -9,13 +9,16 @@ import (
 func FuzzNextBytesMatchesNext(f *testing.F) {
 	f.Add("id,ms\na,1\n\n\"b\nc\",\"2\n\"\nlong name \xac-,3\r\nid,ms\n,\nTotal,\n# note\nd,4,\ne,5\n\"f")
 	f.Add("sep=;\nid;ms\n" + strings.Repeat(strings.Repeat("a", 999)+";1,5\n\nb;2\n", 70) + "c\n")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		slow, err := OpenResaved("f", strings.NewReader(text), "id")
 		fast, _ := OpenResaved("f", strings.NewReader(text), "id")
+
 		for err == nil {
 			var want []string
 			want, err = slow.Next()
 			got, gotErr := fast.NextBytes()
+
 			if fmt.Sprintf("%q %v", got, gotErr) != fmt.Sprintf("%q %v", want, err) {
 				t.Fatalf("got %q, %v; want %q, %v", got, gotErr, want, err)
 			}

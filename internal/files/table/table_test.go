@@ -21,12 +21,14 @@ func mustReadTable(t *testing.T, text string) *Table {
 // Cells are found by column name; line numbers include comments.
 func TestCellsAreReadByColumn(t *testing.T) {
 	table := mustReadTable(t, sample)
+
 	var lines []int
 	sum := 0.0
 	for r := range table.Rows() {
 		lines = append(lines, r.Line())
 		sum += r.Number("size") + r.Optional("none") + float64(r.OptionalInt("note2"))
 	}
+
 	if table.Len() != 2 || sum != 3.5 || lines[0] != 3 || lines[1] != 5 || !table.Has("note") || table.Has("none") {
 		t.Errorf("%d rows, sum %v, lines %v", table.Len(), sum, lines)
 	}
@@ -48,10 +50,12 @@ func TestInvalidCellsAreLocated(t *testing.T) {
 		{"x\n1e300\n", func(r *Row) { r.Int("x") }, "t.csv:2: x must be a whole number, but is 1e300."},
 	} {
 		table := mustReadTable(t, c.text)
+
 		for r := range table.Rows() {
 			c.read(r)
 			break
 		}
+
 		if err := table.Err(); err == nil || err.Error() != c.want {
 			t.Errorf("got  %v\nwant %s", err, c.want)
 		}
@@ -61,12 +65,14 @@ func TestInvalidCellsAreLocated(t *testing.T) {
 // A caller may also reject the value of a cell that failed to parse.
 func TestCellIsReportedOnce(t *testing.T) {
 	table := mustReadTable(t, "x,y\na,b\na,b\n")
+
 	for r := range table.Rows() {
 		if r.Number("x") <= 0 {
 			r.Fail("x", r.Text("x"), "a number above 0")
 		}
 		r.Number("y")
 	}
+
 	if n := strings.Count(table.Err().Error(), "\n") + 1; n != 4 {
 		t.Errorf("%d errors, want one for each cell: %v", n, table.Err())
 	}
@@ -74,9 +80,11 @@ func TestCellIsReportedOnce(t *testing.T) {
 
 func TestMissingColumnIsReportedOnce(t *testing.T) {
 	table := mustReadTable(t, sample)
+
 	for r := range table.Rows() {
 		r.Number("weight")
 	}
+
 	if err := table.Err(); err == nil || err.Error() != "t.csv:3: the column weight is missing.\n  Add it beside name, size and note." {
 		t.Error(err)
 	}
@@ -89,6 +97,7 @@ func TestTablesOfSpreadsheetsAreRead(t *testing.T) {
 		"\"name\",\"size\"\n\"a\",\"1.5\"\n",
 	} {
 		table := mustReadTable(t, text)
+
 		for r := range table.Rows() {
 			if r.Text("name") != "a" || r.Number("size") != 1.5 {
 				t.Errorf("%q: %q, %v", text, r.Text("name"), r.Number("size"))
@@ -123,9 +132,11 @@ func TestAtMostTwentyCellsAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for r := range table.Rows() {
 		r.Number("x")
 	}
+
 	if n := strings.Count(table.Err().Error(), "\n") + 1; n != maxErrors {
 		t.Errorf("%d errors", n)
 	}
@@ -133,11 +144,13 @@ func TestAtMostTwentyCellsAreReported(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(sample))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		table, err := Read("t.csv", bytes.NewReader(text))
 		if err != nil {
 			return
 		}
+
 		for r := range table.Rows() {
 			for _, column := range table.Header() {
 				r.Text(column)

@@ -22,11 +22,13 @@ func TestEverySpellingGivesTheSameText(t *testing.T) {
 			}
 		}
 	}
+
 	for _, file := range files {
 		var packed bytes.Buffer
 		z := gzip.NewWriter(&packed)
 		z.Write([]byte(file))
 		z.Close()
+
 		for _, stored := range []string{file, packed.String()} {
 			if got, err := ReadAll(iotest.OneByteReader(strings.NewReader(stored))); string(got) != want || err != nil {
 				t.Errorf("%q: %q, %v", stored, got, err)
@@ -42,7 +44,12 @@ func TestACodeFenceKeepsLineNumbers(t *testing.T) {
 }
 
 func TestBinaryFilesAreNamed(t *testing.T) {
-	for stored, want := range map[string]string{"PK\x03\x04\x14": ".xlsx", "PAR1\x15\x04": "Parquet file is damaged or not supported", "BZh91AY&SY": "bzip2", "\x1f\x8bxyz": "gzip data cannot be unpacked"} {
+	for stored, want := range map[string]string{
+		"PK\x03\x04\x14": ".xlsx",
+		"PAR1\x15\x04":   "Parquet file is damaged or not supported",
+		"BZh91AY&SY":     "bzip2",
+		"\x1f\x8bxyz":    "gzip data cannot be unpacked",
+	} {
 		if _, err := Decode([]byte(stored)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", stored, err)
 		}
@@ -52,6 +59,7 @@ func TestBinaryFilesAreNamed(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("\xff\xfea\x00\r\x00b\x00"))
 	f.Add([]byte("```\n{/* \xe9 */}\n```"))
+
 	f.Fuzz(func(t *testing.T, stored []byte) {
 		if text, err := Decode(stored); err == nil && !utf8.Valid(text) {
 			t.Errorf("%q", text)

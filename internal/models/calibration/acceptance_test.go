@@ -29,6 +29,7 @@ func TestDefaultAcceptanceIsTheMedianOfThePublishedRuns(t *testing.T) {
 	if folder == "" || err != nil {
 		t.Skip("needs deployments/runs.jsonl under", externaldata.MeasurementsVariable)
 	}
+
 	published := map[int][]float64{} // by the number of drafts
 	for line := range strings.Lines(string(text)) {
 		var rates []float64
@@ -42,6 +43,7 @@ func TestDefaultAcceptanceIsTheMedianOfThePublishedRuns(t *testing.T) {
 			published[len(rates)] = append(published[len(rates)], rates[0])
 		}
 	}
+
 	for drafts := 1; drafts <= maxMeasuredDrafts; drafts++ {
 		all := slices.Sorted(slices.Values(published[drafts]))
 		rates, _ := Acceptance("mtp", drafts)

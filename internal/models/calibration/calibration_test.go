@@ -7,8 +7,12 @@ func TestTermsOfAVersionCoverOlderOnes(t *testing.T) {
 		term, engine string
 		want         bool
 	}{
-		{"vllm", "vllm-0.8", true}, {"vllm-0.12", "vllm-0.8", true}, {"vllm-0.8", "vllm-0.12", false}, {"vllm-0.12", "vllm", false},
-		{"vllm-0.12", "sglang-0.4", false}, {"trtllm-1.0", "trtllm-bench", false},
+		{"vllm", "vllm-0.8", true},
+		{"vllm-0.12", "vllm-0.8", true},
+		{"vllm-0.8", "vllm-0.12", false},
+		{"vllm-0.12", "vllm", false},
+		{"vllm-0.12", "sglang-0.4", false},
+		{"trtllm-1.0", "trtllm-bench", false},
 	} {
 		if got := (Scope{Engine: c.term}).Covers(Scope{Engine: c.engine}); got != c.want {
 			t.Errorf("%+v", c)
@@ -21,6 +25,7 @@ func TestEveryMeasuredDeploymentHasRangesAroundItsPrediction(t *testing.T) {
 		if missing := d.Unmeasured(); missing != "" {
 			t.Errorf("%+v: unmeasured: %s", d, missing)
 		}
+
 		for _, figure := range []string{TPOT, TTFT} {
 			if r := d.Range(figure); !(0 < r.Low && r.Low <= 1 && 1 <= r.High && r.High > 1.1*r.Low) {
 				t.Errorf("%+v: %+v", d, r)
@@ -32,7 +37,11 @@ func TestEveryMeasuredDeploymentHasRangesAroundItsPrediction(t *testing.T) {
 func TestRangesWidenWhereLessWasMeasured(t *testing.T) {
 	for _, figure := range []string{TPOT, TTFT} {
 		narrower := Range{Low: 1, High: 1}
-		for _, s := range []Scope{{Vendor: NVIDIA, Generation: "hopper", GPU: "h100-sxm"}, {Vendor: NVIDIA, Generation: "hopper", GPU: "new"}, {Generation: "tpu", GPU: "new"}} {
+		for _, s := range []Scope{
+			{Vendor: NVIDIA, Generation: "hopper", GPU: "h100-sxm"},
+			{Vendor: NVIDIA, Generation: "hopper", GPU: "new"},
+			{Generation: "tpu", GPU: "new"},
+		} {
 			s.Engine, s.Kind, s.Layout = "vllm", Dense, Tensor
 			r := Deployment{Scope: s, GPUs: 1}.Range(figure)
 			if r.Low >= narrower.Low || r.High <= narrower.High {
@@ -44,14 +53,26 @@ func TestRangesWidenWhereLessWasMeasured(t *testing.T) {
 }
 
 func TestSGLangHasTheTermsOfVLLMWhereRunsAreFew(t *testing.T) {
-	terms := []Term{{Scope: Scope{Engine: "vllm"}, Factor: 2}, {Scope: Scope{Engine: "sglang"}, Factor: 3}}
+	terms := []Term{
+		{Scope: Scope{Engine: "vllm"}, Factor: 2},
+		{Scope: Scope{Engine: "sglang"}, Factor: 3},
+	}
+
 	if own := (Scope{Engine: "sglang", Generation: "ada"}); own.Pooled("launches") != own {
 		t.Error("the launches of prompts are pooled")
 	}
+
 	if got := Factor(terms, "", Scope{Engine: "sglang", Generation: "ada", Kind: MoE}); got != 3 {
 		t.Errorf("a mixture of experts: %v, want SGLang's own 3", got)
 	}
-	for generation, want := range map[string]float64{"ampere": 2, "ada": 2, "blackwell-consumer": 2, "hopper": 3, "blackwell": 3} {
+
+	for generation, want := range map[string]float64{
+		"ampere":             2,
+		"ada":                2,
+		"blackwell-consumer": 2,
+		"hopper":             3,
+		"blackwell":          3,
+	} {
 		if got := Factor(terms, "", Scope{Engine: "sglang", Generation: generation}); got != want {
 			t.Errorf("%s: %v, want %v", generation, got, want)
 		}

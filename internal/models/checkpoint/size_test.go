@@ -14,10 +14,16 @@ import (
 
 // smallModel has 6,000 weights in its layers, and 1,000 each in its embedding and its head.
 func smallModel(f precision.Format) *arch.Model {
-	return &arch.Model{Hidden: 10, Vocab: 100, Weights: arch.Uniform(f), Layers: []arch.Layer{{Count: 2, FFN: arch.FFN{Width: 100, Matrices: 3}}}}
+	return &arch.Model{
+		Hidden:  10,
+		Vocab:   100,
+		Weights: arch.Uniform(f),
+		Layers:  []arch.Layer{{Count: 2, FFN: arch.FFN{Width: 100, Matrices: 3}}},
+	}
 }
 
 func TestTheLayersTakeWhatTheFilesHoldBeyondTheRest(t *testing.T) {
+	// In BF16 the layers take 12,000 bytes and the rest 4,000, so 16,840 bytes give a scale of 12,840 / 12,000.
 	for _, c := range []struct {
 		name, family  string
 		size, encoder int64
@@ -69,7 +75,9 @@ func TestTheSizeComesFromTheIndexOrFromAWholeSetOfFiles(t *testing.T) {
 			expect.NoError(t, os.WriteFile(filepath.Join(dir, hub.IndexFile), []byte(c.index), 0o666))
 		}
 		m := smallModel(cmp.Or(c.format, precision.BF16))
+
 		Measure(m, []byte(c.config), hub.Folder(dir))
+
 		if m.CheckpointBytes != c.want || (m.Assumed != "") != c.doubts {
 			t.Errorf("%s: %d bytes and the doubt %q, want %d", c.name, m.CheckpointBytes, m.Assumed, c.want)
 		}
@@ -78,6 +86,7 @@ func TestTheSizeComesFromTheIndexOrFromAWholeSetOfFiles(t *testing.T) {
 
 func FuzzIndex(f *testing.F) {
 	f.Add([]byte(`{"metadata": {"total_size": 1.7e4}}`))
+
 	f.Fuzz(func(t *testing.T, index []byte) {
 		m := smallModel(precision.BF16)
 		Measure(m, nil, &hub.Files{Read: func(string) ([]byte, error) { return index, nil }})

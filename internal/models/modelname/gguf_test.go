@@ -18,10 +18,12 @@ func TestAGGUFNameIsAModelAndANumberOfBits(t *testing.T) {
 		"Qwen3-8B-F16.gguf":                 {Model: "qwen3-8b-bf16"},
 	} {
 		got, ok := ReadGGUF(name)
+
 		if !ok || got.Model != want.Model || got.Type != want.Type || math.Abs(got.Bits-want.Bits) > 1e-9 {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}
+
 	for _, name := range []string{"Qwen3-8B-AWQ", "iquest-q1-instruct", "GLM-5-IQ1_S.gguf"} {
 		if got, ok := ReadGGUF(name); ok {
 			t.Errorf("%s: %v, want no size", name, got)
@@ -31,6 +33,7 @@ func TestAGGUFNameIsAModelAndANumberOfBits(t *testing.T) {
 
 func FuzzReadGGUF(f *testing.F) {
 	f.Add("hf.co/unsloth/Qwen3-8B-GGUF:UD-IQ3_XXS")
+
 	f.Fuzz(func(t *testing.T, name string) {
 		if got, ok := ReadGGUF(name); ok && (got.Bits > 2) != (got.Type != "") {
 			t.Error(got)

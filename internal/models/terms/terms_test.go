@@ -21,6 +21,7 @@ func TestEachPartOfAPassGetsItsTerm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	lightest, batch := latency.Pass{Sampled: 1}, latency.Pass{Sampled: 64}
 	lightest.AddDecode(1)
 	for range 64 {
@@ -28,19 +29,28 @@ func TestEachPartOfAPassGetsItsTerm(t *testing.T) {
 	}
 	mixed := batch
 	mixed.AddPrefill(2000, 0)
+
 	raw := func(p latency.Pass) float64 {
 		d, _ := m.Model.Cost(&p)
 		return d.Ms()
 	}
 	base := raw(lightest)
-	for p, want := range map[latency.Pass]float64{lightest: 6 * base, batch: 6*base + 10*(raw(batch)-base), mixed: 6*base + 14*(raw(mixed)-base)} {
+
+	// The factors 6, 10 and 14 are the three terms times 2.
+	for p, want := range map[latency.Pass]float64{
+		lightest: 6 * base,
+		batch:    6*base + 10*(raw(batch)-base),
+		mixed:    6*base + 14*(raw(mixed)-base),
+	} {
 		cost, _ := m.Cost(&p)
 		step, _ := m.Step([]latency.Pass{p})
 		priced, _ := latency.NewPricer(m).Step([]latency.Pass{p}, make([]latency.Duration, 1))
+
 		if math.Abs(cost.Ms()/want-1) > 1e-12 || step != cost || priced != cost {
 			t.Errorf("%+v: %v, %v and %v, want %v ms", p, cost, step, priced, want)
 		}
 	}
+
 	stretch, cost := make([]float64, 1), 6*base+10*(raw(batch)-base)
 	least := latency.NewPricer(m).Least([]latency.Pass{batch})
 	if err := m.Decodes(&batch, stretch); err != nil || math.Abs(stretch[0]/cost-1) > 1e-12 || least.Ms() > cost {

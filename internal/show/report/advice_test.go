@@ -27,8 +27,13 @@ func TestAReasonStandsOnceInANoteAndNotInItsCell(t *testing.T) {
 	r := &compare.Result{}
 	for _, l := range []*compare.Latency{compare.TTFT, compare.TPOT} {
 		e := compare.Estimate{Verdict: compare.NotShown, Reason: "p is too high"}
-		r.Figures = append(r.Figures, compare.Figure{Measure: compare.Measure{Label: "p90 " + l.Label}, Primary: true, Estimate: e})
+		r.Figures = append(r.Figures, compare.Figure{
+			Measure:  compare.Measure{Label: "p90 " + l.Label},
+			Primary:  true,
+			Estimate: e,
+		})
 	}
+
 	for _, table := range []page.Table{figureTable(r, false), largestChanges(r)} {
 		wantAll(t, fmt.Sprint(table.Rows), "not certain")
 		wantNone(t, fmt.Sprint(table.Rows), "too high")
@@ -39,6 +44,7 @@ func TestAReasonStandsOnceInANoteAndNotInItsCell(t *testing.T) {
 func TestAComparisonSaysHowItAveragesRuns(t *testing.T) {
 	one := compare.Side{Runs: []string{"a"}, Measured: &metrics.Measurement{}}
 	two := compare.Side{Runs: []string{"b", "c"}, Measured: one.Measured}
+
 	for want, side := range map[bool]compare.Side{false: one, true: two} {
 		text := fmt.Sprint(headingTable(&compare.Result{Base: one, New: side}, false))
 		if strings.Contains(text, "geometric mean") != want {

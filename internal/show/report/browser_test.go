@@ -23,6 +23,7 @@ func manyRequests(t *testing.T, n int) string {
 	for i := range n {
 		text = fmt.Appendf(text, `{"timestamp":%d,"input_length":%d,"output_length":%d}`+"\n", 30*i+i*i%29, 50+i*7919%3001, 2+i*104729%307)
 	}
+
 	path := filepath.Join(t.TempDir(), "many.jsonl")
 	mustSucceed(t, os.WriteFile(path, text, 0o666))
 	return path
@@ -44,8 +45,13 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 		{"warm", []string{flat("warm", "metrics.warm_up.seconds=20", "sla={ttft_ms: 2000}")}, ""},
 		{"tasks", []string{simulateExample(t, "tasks", "sessions.yaml")}, ""},
 		{"agents", []string{simulateAgent(t, "slow"), simulateAgent(t, "fast", "arrival.tools=scaled:0.5")}, ""},
-		{"loads", []string{flat(nameWithMarkup, "arrival.speedup=20"), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
+		{"loads", []string{
+			flat(nameWithMarkup, "arrival.speedup=20"),
+			flat("slow", "arrival.speedup=0.5"),
+			flat("routed", "cluster.router.mode=least_loaded"),
+		}, ""},
 	}
+
 	var files page.Files
 	var reports []*Report
 	for i, p := range pages {
@@ -54,6 +60,7 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 	}
 	written, err := files.Write()
 	mustSucceed(t, err)
+
 	for _, path := range written {
 		info, err := os.Stat(path)
 		mustSucceed(t, err)
@@ -61,9 +68,12 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 			t.Errorf("%s: %d bytes", info.Name(), info.Size())
 		}
 	}
+
 	seen := runJSONTool(t, "web", "node", append(args, written...)...).Array()
 	for i, p := range pages {
-		t.Run(p.name, func(t *testing.T) { checkPage(t, seen[i], reports[i], p.lacks) })
+		t.Run(p.name, func(t *testing.T) {
+			checkPage(t, seen[i], reports[i], p.lacks)
+		})
 	}
 }
 
@@ -74,6 +84,7 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, lacks string) {
 	if problems := seen.Get("problems").Array(); len(problems) > 0 || len(panels) <= numPlots || (lacks == "" && len(cells) < 24) {
 		t.Fatalf("%d panels, %d cells, problems: %v", len(panels), len(cells), problems)
 	}
+
 	for id, state := range panels {
 		want := "drawn"
 		if slices.Contains(strings.Fields(lacks), id) {
@@ -82,6 +93,7 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, lacks string) {
 		if state.Str != want {
 			t.Errorf("%s: %s, want %s", id, state, want)
 		}
+
 		if id == "lanes" {
 			want = "This view needs JavaScript."
 		}
@@ -89,10 +101,12 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, lacks string) {
 			t.Errorf("%s without JavaScript: %s, want %s", id, got, want)
 		}
 	}
+
 	checkControls(t, seen, rep)
 	if all := " of " + human.Count(rep.runs[0].Figure("num_requests")) + " "; !strings.Contains(seen.Get("lanes").Str, all) {
 		t.Errorf("%s: want all requests", seen.Get("lanes"))
 	}
+
 	for _, c := range cells {
 		text, want := c.Get("text").Str, rep.runs[c.Get("run").Int()-1].Figure(c.Get("key").Str)
 		digits, unit, _ := strings.Cut(strings.NewReplacer(",", "", "$", "").Replace(text), " ")
@@ -114,9 +128,11 @@ func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
 			}
 		}
 	}
+
 	if step := seen.Get("step").Str; rep.runs[0].tasks != nil && !strings.Contains(step, "starts at 0 s, takes") {
 		t.Errorf("the first bar of a task shows %q", step)
 	}
+
 	if !rep.hasSeveralRuns() || rep.runs[0].tasks != nil {
 		return
 	}

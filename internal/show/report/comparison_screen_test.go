@@ -31,6 +31,7 @@ func TestAComparisonOpensWithItsAnswerAndItsCautions(t *testing.T) {
 	r := rep.comparisons[0]
 	r.Base.Findings = nil
 	r.New.Findings = nil
+
 	brief := screenOf(t, false, rep)
 	if !strings.HasPrefix(brief, "On this trace, quick does better than slow, judged by p90 E2E") || strings.Count(brief, "\n") > 30 {
 		t.Error(brief)
@@ -57,7 +58,9 @@ func TestTwoRunsOfAgentsFitOneScreen(t *testing.T) {
 			"arrival.users=12", "metrics.warm_up.seconds=1", "metrics.window_s=3", "latency.speedup=8", "engine.tensor_parallel_size="+tp)
 	}
 	rep := reportOf(t, run("one", "1"), run("two", "2"))
+
 	screen := screenOf(t, false, rep)
+
 	if lines := strings.Count(screen, "\n"); lines > 30 {
 		t.Errorf("%d lines, want at most 30:\n%s", lines, screen)
 	}
@@ -72,8 +75,10 @@ func TestTwoRunsOfAgentsFitOneScreen(t *testing.T) {
 func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 	rep := reportOf(t, onH100(t, "roomy"), onH100(t, "cramped", "engine.num_gpu_blocks=400", "limits.max_sim_time_ms=3000"))
 	r := rep.comparisons[0]
+
 	wantAll(t, fmt.Sprint(r.Work), metrics.NeedsBlocks, metrics.TimeCap)
 	wantAll(t, fmt.Sprint(r.New.Findings), "(lack of KV cache)", "(the time limit)")
+
 	for range maxShownInFull + 1 {
 		for _, all := range []bool{false, true} {
 			screen := strings.Join(strings.Fields(screenOf(t, all, rep)), " ")
@@ -82,6 +87,7 @@ func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 		}
 		rep.comparisons = append(rep.comparisons, r)
 	}
+
 	for _, code := range metrics.Reasons() {
 		wantNone(t, outcomeInWords("failed: "+code), "_")
 	}
@@ -102,6 +108,7 @@ func TestAStoredFindingShowsAsItWasWritten(t *testing.T) {
 
 func TestAllBarsOfTheTimeShareOneScale(t *testing.T) {
 	bars := reportOf(t, onH100(t, "two"), onH100(t, "four", "cluster.num_instances=4")).partBars()
+
 	var perMs []float64
 	for _, g := range bars.Groups {
 		for _, b := range g.Bars {
@@ -114,6 +121,7 @@ func TestAllBarsOfTheTimeShareOneScale(t *testing.T) {
 			perMs = append(perMs, width/b.means.Total())
 		}
 	}
+
 	if len(perMs) != 6 || slices.Max(perMs) > 1.01*slices.Min(perMs) {
 		t.Errorf("widths of a ms: %v", perMs)
 	}
@@ -124,16 +132,22 @@ func TestGroupsAreShownForAnyNumberOfSystems(t *testing.T) {
 	r := rep.comparisons[0]
 	rep.comparisons = nil
 	r.Groups = []compare.Group{{Name: "long prompts"}}
+
 	for range maxShownInFull + 1 {
 		rep.comparisons = append(rep.comparisons, r)
 		expect.Same(t, "groups", strings.Count(screenOf(t, false, rep), "long prompts"), len(rep.comparisons))
 	}
+
 	wantAll(t, screenOf(t, true, rep), "routing and tokenization")
 }
 
 func TestOnlyNoticeablePartsAreNamed(t *testing.T) {
 	b := &compare.Breakdown{Total: compare.Part{Base: 1000, New: 805}, Parts: []compare.Part{
-		{Name: "queue", Base: 100, New: 200}, {Name: "prefill", Base: 400, New: 405}, {Name: "decode", Base: 500, New: 200}}}
+		{Name: "queue", Base: 100, New: 200},
+		{Name: "prefill", Base: 400, New: 405},
+		{Name: "decode", Base: 500, New: 200},
+	}}
+
 	expect.Same(t, "parts", largestParts(b), "The mean E2E changes by −195 ms, mainly in decode (−300 ms) and queue (+100 ms).")
 }
 
@@ -144,6 +158,7 @@ func compareRunDirs(t *testing.T, base, changed string) (*compare.Result, string
 	mustSucceed(t, err)
 	c, err := Compare(sides[0], sides[1], compare.Options{})
 	mustSucceed(t, err)
+
 	var b strings.Builder
 	mustSucceed(t, page.WriteText(&b, c.Tables(false), false))
 	return c.Results[0], strings.Join(strings.Fields(b.String()), " ")
@@ -155,6 +170,7 @@ func TestTheTerminalAndThePageShareTheFirstLineAndThePercentile(t *testing.T) {
 		"{ttft_ms: 100000}":               {"On this trace, large does better than small, judged by p90 E2E", "p90_e2e"},
 	} {
 		small, large := onH100(t, "small", "sla="+sla), onH100(t, "large", "sla="+sla, "cluster.num_instances=4")
+
 		result, screen := compareRunDirs(t, small, large)
 		rep := reportOf(t, small, large)
 		headline := rep.opening().Answer.Headline
@@ -173,11 +189,21 @@ func TestTheFirstLineNamesOnlyTheFiguresThatDecided(t *testing.T) {
 		"b does partly better and partly worse than a, judged by p90 TPOT and p90 TTFT": {compare.Slower, compare.Faster},
 		"No difference shown for b against a":                                           {compare.Same, compare.NotShown},
 	} {
-		r := &compare.Result{Method: compare.Repeats, Base: compare.Side{Name: "a"}, New: compare.Side{Name: "b"}}
-		for i, l := range []*compare.Latency{compare.TPOT, compare.TTFT} {
-			r.Figures = append(r.Figures, compare.Figure{Measure: compare.Measure{Label: "p90 " + l.Label}, Primary: true, Estimate: compare.Estimate{Verdict: verdicts[i]}})
+		r := &compare.Result{
+			Method: compare.Repeats,
+			Base:   compare.Side{Name: "a"},
+			New:    compare.Side{Name: "b"},
 		}
+		for i, l := range []*compare.Latency{compare.TPOT, compare.TTFT} {
+			r.Figures = append(r.Figures, compare.Figure{
+				Measure:  compare.Measure{Label: "p90 " + l.Label},
+				Primary:  true,
+				Estimate: compare.Estimate{Verdict: verdicts[i]},
+			})
+		}
+
 		got, _ := comparisonHeadline(r)
+
 		expect.Same(t, verdicts, got, want)
 	}
 }
@@ -186,6 +212,7 @@ func TestABatchJobIsJudgedByItsEndAndItsWholeCost(t *testing.T) {
 	job := func(name string, set ...string) string {
 		return onH100(t, name, append(set, "arrival.process=burst", "cluster.num_instances=1")...)
 	}
+
 	// A smaller batch gives each request its tokens sooner, and ends the job later.
 	result, screen := compareRunDirs(t, job("wide"), job("narrow", "engine.max_num_seqs=2"))
 	wantAll(t, screen, "On this trace, narrow does worse than wide, judged by job time. ")
@@ -204,5 +231,6 @@ func TestLiveRunsWithoutAVerdictHaveNoWinnerByTheSLO(t *testing.T) {
 	c.Base.Live = true
 	c.New.Live = true
 	c.Method = compare.Single
+
 	expect.Same(t, "headline", rep.opening().Answer.Headline, "No verdict on large against small")
 }

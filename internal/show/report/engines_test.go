@@ -20,7 +20,11 @@ func TestPartsOfASmallRun(t *testing.T) {
 {"timestamp":10.5,"input_length":8,"output_length":2}`), 0o666))
 	r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "trace.path="+path, "cluster.num_instances=1", "engine.vllm.async_scheduling=false",
 		"latency.model=fixed", "latency.prefill_ms=10", "latency.decode_ms=1")).runs[0]
-	for row, want := range []map[string]float64{{"own_prefill": 10, "others_prefill": 10, "decode": 4}, {"queue": 0.5, "own_prefill": 11, "decode": 1}} {
+
+	for row, want := range []map[string]float64{
+		{"own_prefill": 10, "others_prefill": 10, "decode": 4},
+		{"queue": 0.5, "own_prefill": 11, "decode": 1},
+	} {
 		for k, ms := range compare.SplitLatency(r.Run, compare.DetailOf(r.Run), []int32{int32(row)}) {
 			if key := compare.PartNames[k].Key; ms != want[key] {
 				t.Errorf("request %d: %s is %v ms, want %v", row, key, ms, want[key])
@@ -32,6 +36,7 @@ func TestPartsOfASmallRun(t *testing.T) {
 func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 	const small, pair = "engine.num_gpu_blocks=150", "cluster={prefill: {num_instances: 1}, decode: {num_instances: 1}, num_instances: null, transfer: {latency_ms: 5}}"
 	trace := "trace.path=" + manyRequests(t, 60)
+
 	for name, c := range map[string]struct {
 		part string // must be non-zero
 		set  []string
@@ -59,6 +64,7 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 			if detail.Note() != "" || sums[c.part] == 0 || sums["rest"] > 0.2*sums["decode"] {
 				t.Errorf("%v; %s", sums, detail.Note())
 			}
+
 			if n := nestedSlices(t, r.Dir); n["pass"] != r.Figure("per_bucket.0.passes") || n["request"] < 60 {
 				t.Errorf("slices: %v", n)
 			}
@@ -70,7 +76,9 @@ func TestATimelineHasTasksAndKeepsItsWindow(t *testing.T) {
 	of := func(window string) map[string]float64 {
 		return nestedSlices(t, simulateExample(t, "run", "mooncake.yaml", "trace.path=../../../examples/agents.jsonl", "output.timeline=true", "output.timeline_window="+window))
 	}
+
 	all, part := of("null"), of("0..1ms")
+
 	if all["task"] == 0 || all["tool"] == 0 || all["llm"] != all["request"] || part["pass"] != 1 || part["request"] != 1 {
 		t.Errorf("all: %v; the first ms: %v", all, part)
 	}
@@ -83,6 +91,7 @@ func nestedSlices(t *testing.T, dir string) map[string]float64 {
 	defer file.Close()
 	text, err := gzip.NewReader(file)
 	mustSucceed(t, err)
+
 	var trace struct {
 		TraceEvents []struct {
 			Pid, Tid int
@@ -91,19 +100,22 @@ func nestedSlices(t *testing.T, dir string) map[string]float64 {
 		}
 	}
 	mustSucceed(t, json.NewDecoder(text).Decode(&trace))
+
 	counts, open := map[string]float64{}, map[[2]int][]float64{} // ends in ns, the innermost last
 	for _, e := range trace.TraceEvents {
 		if e.Ph != "X" {
 			continue
 		}
+
 		track, start := [2]int{e.Pid, e.Tid}, math.Round(1000*e.Ts)
 		ends, end := open[track], start+math.Round(1000*e.Dur)
 		for len(ends) > 0 && ends[len(ends)-1] <= start {
 			ends = ends[:len(ends)-1]
 		}
-		if len(ends) > 1 || len(ends) == 1 && end > ends[0] {
+		if len(ends) > 1 || (len(ends) == 1 && end > ends[0]) {
 			t.Fatalf("%+v overlaps slices that end at %v ns", e, ends)
 		}
+
 		open[track] = append(ends, end)
 		counts[e.Cat]++
 	}

@@ -37,6 +37,7 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 	met, missed := onH100(t, "met", loose), onH100(t, "missed", "sla={ttft_ms: 1}")
 	large := onH100(t, "large", loose, "cluster.num_instances=4")
 	chosen := onH100(t, "chosen", loose, "sla.attain=0.99")
+
 	for _, c := range []struct{ dirs, want []string }{
 		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 100 requests, and this run has 40. good", "$8.00 an hour", "SLO 100 s"}},
 		{[]string{missed}, []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
@@ -54,12 +55,15 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 func TestFleetsOfFixedSizeAreComparedByThePriceOfAnHour(t *testing.T) {
 	const burst = "arrival.speedup=1000" // so the smaller fleet runs for longer
 	base := onH100(t, "base", burst, "cluster.num_instances=1", "cluster.usd_per_gpu_hour=5")
+
+	// The two GPUs of the base cost $10 an hour, and the four of the new fleet $8 or $10.
 	for price, want := range map[string]string{"2": " and the price of an hour falls by 20 %.", "2.5": ""} {
 		changed := onH100(t, "new", burst, "cluster.usd_per_gpu_hour="+price)
 		groups, err := runs.OpenGroups([][]string{{base}, {changed}}, Columns)
 		mustSucceed(t, err)
 		rep, err := New(groups, Options{})
 		mustSucceed(t, err)
+
 		reason := rep.opening().Answer.Reasons[0]
 		namesMoney := strings.Contains(reason, "cost") || strings.Contains(reason, "of an hour")
 		if !strings.HasSuffix(reason, want) || namesMoney != (want != "") {
@@ -73,6 +77,7 @@ func TestTheSystemToTakeLeadsAComparison(t *testing.T) {
 	small, large := onH100(t, "small", target), onH100(t, "large", target, "cluster.num_instances=4")
 	busy := onH100(t, "busy", target, "cluster.num_instances=4", "arrival.speedup=9")
 	twin := onH100(t, "twin", target, "cluster.cache.l1_ratio=2")
+
 	for other, leads := range map[string]bool{large: true, busy: false, twin: false} {
 		a := reportOf(t, small, other).opening().Answer
 		if strings.HasSuffix(a.Headline, "meet the SLO; small costs least") != leads {
@@ -97,8 +102,10 @@ func TestAChangeIsWordedWhole(t *testing.T) {
 func TestPlotsOverTimeMarkTargetsAndTheFaultsThatOccurred(t *testing.T) {
 	rep := reportOf(t, onH100(t, "run", "sla={ttft_ms: 2000}", "cluster.faults=[{at_ms: 2000, instance: 1, kind: crash}, {at_ms: 9000000, instance: 0, kind: hang}]"))
 	p := rep.timePlots()[0]
+
 	var svg bytes.Buffer
 	mustSucceed(t, p.WriteSVG(&svg))
+
 	wantAll(t, svg.String(), "SLO 2 s", ">crash<", "at 0:02")
 	if len(p.Events) != 1 {
 		t.Errorf("marks: %v", p.Events)
@@ -119,6 +126,7 @@ func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
 	split := func(gbps string) string {
 		return simulateExample(t, gbps, "split.yaml", "limits.requests=5", "cluster.transfer.gbps="+gbps)
 	}
+
 	labels := reportOf(t, with("a", "cluster.num_instances=1"), split("10"), split("20")).settingLabels(func(key string) bool { return strings.HasPrefix(key, "cluster.") })
 	got := []string{labels[0].String(), labels[1].String(), labels[2].String()}
 	if pools := "5 decode instances, 3 prefill instances"; !strings.HasPrefix(got[0], "1 instance") || !strings.HasPrefix(got[1], pools) ||
@@ -135,8 +143,10 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 			mustSucceed(t, os.Rename(simulateExample(t, name, "sessions.yaml", "cluster.num_instances="+instances), filepath.Join(root, side, name)))
 		}
 	}
+
 	rep := reportOf(t, filepath.Join(root, "old"), filepath.Join(root, "larger"))
 	o := rep.opening()
+
 	wantAll(t, fmt.Sprint(*o), "larger against old", "old, mean of 2 runs", "mean task time")
 	if text := fmt.Sprint(o.Answer.Headline, o.Findings); strings.Contains(text, "repetition") || rep.runs[1].colour != 1 || rep.runs[2].colour != 2 {
 		t.Errorf("%s; colours %d and %d", text, rep.runs[1].colour, rep.runs[2].colour)
@@ -151,6 +161,7 @@ func TestAnAttainmentHasOneValueOnAPage(t *testing.T) {
 
 func TestThePageBeginsWithWhatFailedAndLeavesFlatLinesOut(t *testing.T) {
 	plots, flat := reportOf(t, onH100(t, "run", "sla={ttft_ms: 100000, itl_ms: 1}")).pagePlots()
+
 	var keys []string
 	for _, p := range plots {
 		keys = append(keys, p.Key)
@@ -158,14 +169,22 @@ func TestThePageBeginsWithWhatFailedAndLeavesFlatLinesOut(t *testing.T) {
 	if got := strings.Join(keys, " "); !strings.HasPrefix(got, "tpot-time offered running ttft-time") || strings.Contains(got, "instances") {
 		t.Error(got)
 	}
+
 	wantAll(t, flat, "instances in the fleet (2)")
 }
 
 func TestTheWarmUpIsShadedAndSetsNoAxis(t *testing.T) {
-	p := page.Plot{X: page.Axis{Unit: page.ClockTime, To: 9000}, Series: []page.Series{{Line: [][2]float64{{0, 900}, {4000, 3}, {9000, 7}}, MeasuredFrom: 3000}}}
+	p := page.Plot{
+		X: page.Axis{Unit: page.ClockTime, To: 9000},
+		Series: []page.Series{{
+			Line:         [][2]float64{{0, 900}, {4000, 3}, {9000, 7}},
+			MeasuredFrom: 3000,
+		}},
+	}
 	if low, high := p.Extent(1); low != 3 || high != 7 {
 		t.Errorf("the axis covers %v to %v", low, high)
 	}
+
 	p = reportOf(t, onH100(t, "run", "metrics.warm_up.seconds=3")).timePlots()[0]
 	if got := fmt.Sprint(p.Phases, p.Series[0].MeasuredFrom); got != "[{warm-up 0 3000}] 3000" {
 		t.Error(got)
@@ -178,18 +197,24 @@ func TestManySystemsAreOneTable(t *testing.T) {
 		dirs = append(dirs, onH100(t, fmt.Sprint("n", n+1), fmt.Sprint("cluster.num_instances=", n+1), "limits.requests=5"))
 	}
 	rep := reportOf(t, dirs...)
-	for name, tables := range map[string][]page.Table{"report": rep.Tables(), "compare": Comparisons{rep.comparisons, rep}.Tables(false)} {
+
+	for name, tables := range map[string][]page.Table{
+		"report":  rep.Tables(),
+		"compare": Comparisons{rep.comparisons, rep}.Tables(false),
+	} {
 		tables = slices.DeleteFunc(tables, func(t page.Table) bool { return t.Rows == nil })
 		if len(tables) != 1 || len(tables[0].Rows) != 5 {
 			t.Errorf("%s: %v", name, tables)
 		}
 	}
+
 	wantAll(t, rep.opening().Answer.Headline, "Depending on instances, p99 TTFT is ")
 }
 
 func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 	rep := reportOf(t, simulateExample(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
 		"metrics.warm_up.seconds=0", "metrics.window_s=40"))
+
 	seconds := rep.runs[0].Figure("load.task_s")
 	if got := rep.runs[0].taskMs(); got != 1000*seconds || got == rep.runs[0].Figure("tasks.mean_makespan_ms") {
 		t.Errorf("%v ms, and the summary has %v s", got, seconds)
@@ -198,7 +223,9 @@ func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 
 func TestAGrowingQueueIsNamedOnce(t *testing.T) {
 	rep := reportOf(t, simulateExample(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
+
 	o := rep.opening()
+
 	wantAll(t, fmt.Sprint(o.Findings.Of(metrics.Caution)), "exceeded the capacity")
 	wantAll(t, o.Answer.Headline, "The SLO is missed")
 	wantNone(t, fmt.Sprint(o.Answer), "keep up", "capacity")
@@ -216,16 +243,34 @@ func wantNone(t *testing.T, text string, parts ...string) {
 func TestAComparisonShowsTheLargestChangesFirst(t *testing.T) {
 	figure := func(label, unit string, base, changed compare.Number, primary bool) compare.Figure {
 		missing := compare.Number(math.NaN())
-		e := compare.Estimate{Base: base, New: changed, Ratio: changed / base, BaseSpread: missing, NewSpread: missing, Low: missing, LongerTrace: 9}
+		e := compare.Estimate{
+			Base:        base,
+			New:         changed,
+			Ratio:       changed / base,
+			BaseSpread:  missing,
+			NewSpread:   missing,
+			Low:         missing,
+			LongerTrace: 9,
+		}
 		if e.Ratio.Infinite() {
 			e.Ratio = missing
 		}
-		return compare.Figure{Measure: compare.Measure{Label: label, Unit: unit, Common: true}, Primary: primary, Estimate: e}
+		return compare.Figure{
+			Measure:  compare.Measure{Label: label, Unit: unit, Common: true},
+			Primary:  primary,
+			Estimate: e,
+		}
 	}
+
 	table := largestChanges(&compare.Result{Figures: []compare.Figure{
-		figure("p90 up a tenth", "ms", 100, 110, true), figure("p90 up a half", "ms", 100, 150, true), figure("p90 lost", "ms", 100, compare.Number(math.Inf(1)), true),
-		figure("p99", "ms", 100, 900, false), figure("steady", "", 100, 100.5, false), figure("hits down by 40 %", "share", 0.5, 0.3, false),
+		figure("p90 up a tenth", "ms", 100, 110, true),
+		figure("p90 up a half", "ms", 100, 150, true),
+		figure("p90 lost", "ms", 100, compare.Number(math.Inf(1)), true),
+		figure("p99", "ms", 100, 900, false),
+		figure("steady", "", 100, 100.5, false),
+		figure("hits down by 40 %", "share", 0.5, 0.3, false),
 	}})
+
 	var labels []string
 	for _, row := range table.Rows {
 		labels = append(labels, row[0].Text)
@@ -244,6 +289,7 @@ func htmlOf(t *testing.T, dirs ...string) string {
 
 func TestAComparisonHasOnePercentileAndFoldsTheRest(t *testing.T) {
 	two, four := onH100(t, "two", "sla={ttft_ms: 2000}"), onH100(t, "four", "sla={ttft_ms: 2000}", "cluster.num_instances=4")
+
 	_, body, _ := strings.Cut(htmlOf(t, two, four), "<body>")
 	shown, folded, _ := strings.Cut(body, `class="folded"`)
 	wantAll(t, shown, "What changed most from two to four", "p90 TTFT", "Where the time goes")
@@ -267,6 +313,7 @@ func TestARunShowsItsRangeAndItsMemoryAlsoFromAnOlderFolder(t *testing.T) {
 	mustSucceed(t, err)
 	older := strings.NewReplacer(`"expected"`, `"a"`, `"memory"`, `"b"`, `"cache_holds"`, `"c"`).Replace(string(text))
 	mustSucceed(t, os.WriteFile(path, []byte(older), 0o666))
+
 	wantAll(t, reportOf(t, dir).opening().Answer.Range, "mean TPOT: expect ")
 	wantNone(t, htmlOf(t, dir), `id="memory"`)
 }

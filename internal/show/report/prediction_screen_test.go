@@ -18,6 +18,7 @@ func TestAPredictionIsShownWithItsChangeItsRangeAndOnlyItsOwnWarnings(t *testing
 			Estimate: compare.Estimate{Base: predicted, New: measured, Ratio: measured / predicted},
 		}
 	}
+
 	r := &compare.Result{SameWork: true, Figures: []compare.Figure{
 		mean("TTFT", summarykey.MeanTTFTMs, 200, 400),
 		mean("TPOT", summarykey.MeanTPOTMs, 22, 20),
@@ -25,7 +26,10 @@ func TestAPredictionIsShownWithItsChangeItsRangeAndOnlyItsOwnWarnings(t *testing
 	r.Base.Findings.Add("idle_instances", "Idle.")
 	r.Base.Findings.Add("clipped", "Clipped in the simulation.")
 	r.New.Findings.Add("clipped", "Clipped in the replay.")
-	expected := &metrics.Expected{TTFT: &metrics.Interval{Low: 100, High: 300}, TPOT: &metrics.Interval{Low: 18, High: 26}}
+	expected := &metrics.Expected{
+		TTFT: &metrics.Interval{Low: 100, High: 300},
+		TPOT: &metrics.Interval{Low: 18, High: 26},
+	}
 
 	prediction := Prediction{Comparison: r, expected: expected, fleet: "2 × H100", servedModel: "tiny"}
 

@@ -34,8 +34,13 @@ func mustSucceed(t *testing.T, err error) {
 func simulateExample(t *testing.T, name, example string, set ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), name)
-	c, err := config.Load(config.Sources{File: filepath.Join("../../../examples", example), Out: dir, Set: set})
+	c, err := config.Load(config.Sources{
+		File: filepath.Join("../../../examples", example),
+		Out:  dir,
+		Set:  set,
+	})
 	mustSucceed(t, err)
+
 	s, err := config.Prepare(t.Context(), c, config.Options{})
 	mustSucceed(t, err)
 	_, err = s.Run(t.Context())
@@ -47,6 +52,7 @@ func reportOf(t *testing.T, dirs ...string) *Report {
 	t.Helper()
 	groups, err := runs.OpenGroups(slices.Collect(slices.Chunk(dirs, 1)), Columns)
 	mustSucceed(t, err)
+
 	rep, err := New(groups, Options{USDPerGPUHour: 2})
 	mustSucceed(t, err)
 	return rep
@@ -57,13 +63,16 @@ const nameWithMarkup = "<img src=x>|*"
 
 func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 	rep := reportOf(t, simulateExample(t, nameWithMarkup, "mooncake.yaml", "limits.requests=1"), simulateExample(t, "none", "mooncake.yaml", "limits.requests=0"))
+
 	var html, md bytes.Buffer
 	mustSucceed(t, cmp.Or(rep.WriteHTML(&html), page.WriteMarkdown(&md, rep.Tables())))
+
 	for _, text := range []string{strings.Replace(html.String(), pageScript(), "", 1), md.String()} {
 		if strings.Contains(text, "<img") || strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
 			t.Errorf("want escaped names and \"not measured\":\n%s", text)
 		}
 	}
+
 	for _, p := range rep.Plots() {
 		var svg bytes.Buffer
 		mustSucceed(t, p.WriteSVG(&svg))
@@ -76,6 +85,7 @@ func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 	slow.Skip(t)
 	whole, dir := simulateExample(t, "whole", "sessions.yaml"), simulateExample(t, "damaged", "sessions.yaml", "cluster.num_instances=2")
+
 	for file, names := range map[string][]string{
 		"per_request.csv": slices.Concat(Columns.Numbers, Columns.Texts, []string{"arrival_ms", "end_ms", "task_id"}),
 		"instances.csv":   runs.SampleColumns.Numbers,
@@ -84,6 +94,7 @@ func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 		path := filepath.Join(dir, file)
 		text, err := os.ReadFile(path)
 		mustSucceed(t, err)
+
 		for _, name := range names {
 			mustSucceed(t, os.WriteFile(path, regexp.MustCompile(`\b`+name+`\b`).ReplaceAll(text, []byte("other")), 0o666))
 			rep := reportOf(t, dir, whole)
@@ -91,12 +102,19 @@ func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 				t.Errorf("%s without %s cannot be reported: %v", file, name, err)
 			}
 		}
+
 		mustSucceed(t, os.WriteFile(path, text, 0o666))
 	}
 }
 
 func TestTheFrontierStepsThroughUnbeatenPoints(t *testing.T) {
-	marks := []page.Mark{{At: [2]float64{1, 9}}, {At: [2]float64{2, 4}}, {At: [2]float64{3, 5}}, {At: [2]float64{6, 4.5}}}
+	marks := []page.Mark{
+		{At: [2]float64{1, 9}},
+		{At: [2]float64{2, 4}},
+		{At: [2]float64{3, 5}},
+		{At: [2]float64{6, 4.5}},
+	}
+
 	for better, want := range map[float64]string{1: "[[6 4.5] [3 4.5] [3 5] [1 5] [1 9]]", -1: "[[6 4.5] [2 4.5] [2 4]]"} {
 		if got := fmt.Sprint(paretoSteps(marks, better)); got != want {
 			t.Errorf("%s, want %s", got, want)
@@ -124,6 +142,7 @@ func TestLegendsNameWhatTheUserChanged(t *testing.T) {
 		return simulateExample(t, name, "mooncake.yaml", append(set, "limits.requests=5", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}")...)
 	}
 	rep := reportOf(t, with("tp1"), with("tp2", "engine.tensor_parallel_size=2"))
+
 	if names, _ := rep.systemNames(); !slices.Equal(names, []string{"TP1", "TP2"}) ||
 		rep.describeDifferences() != "They differ in tensor parallelism." {
 		t.Errorf("legends %q; %s", names, rep.describeDifferences())
@@ -136,9 +155,15 @@ func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
 	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
 		rep.runs[i].Summary = gjson.Parse(strings.Replace(rep.runs[i].Summary.Raw, `"findings"`, `"findings":[`+list+`],"replaced"`, 1))
 	}
+
 	var text, md, html bytes.Buffer
 	mustSucceed(t, cmp.Or(page.WriteText(&text, rep.Tables(), false), page.WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&html)))
-	for format, own := range map[*bytes.Buffer]string{&text: "run: One <img>. [own]", &md: "run: One &lt;img>.", &html: "run: One &lt;img&gt;."} {
+
+	for format, own := range map[*bytes.Buffer]string{
+		&text: "run: One <img>. [own]",
+		&md:   "run: One &lt;img>.",
+		&html: "run: One &lt;img&gt;.",
+	} {
 		top, _, _ := strings.Cut(format.String(), "output throughput")
 		if format == &text { // a terminal shows its last lines
 			_, top, _ = strings.Cut(format.String(), "output throughput")

@@ -27,6 +27,7 @@ func drawFleet(r *rand.Rand) []string {
 	service := func() string {
 		return pick(pool(), fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()), fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()))
 	}
+
 	cluster := pick(
 		fmt.Sprintf("num_instances: 2, router: {mode: %s}", pick("random", "power_of_two")),
 		fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()),
@@ -43,7 +44,11 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 	for range 25 {
 		set := drawFleet(r)
 		dir := filepath.Join(t.TempDir(), "run")
-		c, err := config.Load(config.Sources{Trace: []string{"../../../examples/gateway.csv"}, Out: dir, Set: append(set, "trace.sharing=none")})
+		c, err := config.Load(config.Sources{
+			Trace: []string{"../../../examples/gateway.csv"},
+			Out:   dir,
+			Set:   append(set, "trace.sharing=none"),
+		})
 		mustSucceed(t, err)
 		s, err := config.Prepare(t.Context(), c, config.Options{})
 		mustSucceed(t, err)
@@ -55,6 +60,7 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 		for _, row := range ran.setupFacts() {
 			rows[row[0]] = row[1]
 		}
+
 		for _, p := range c.Plan().Pools {
 			blocks := fmt.Sprintf("%s, %s blocks of %d token", p.Engine.Rules, human.Count(float64(p.Engine.NumGPUBlocks)), p.Engine.BlockSize)
 			for row, want := range map[string]string{"fleet": p.Router.Mode, "engine": blocks} {
@@ -94,7 +100,9 @@ func TestTheSetupGivesTheSizeOfTheFleetAtATime(t *testing.T) {
 		{"{num_instances: 3, scaling: {policy: queue, interval_ms: 100, cooldown_ms: 0}}", "1 to 3 instances, %.1f on average, round_robin, scaled by the queue policy", ""},
 	} {
 		r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
+
 		facts := r.setupFacts()
+
 		fleet := strings.Replace(c.fleet, "%.1f", fmt.Sprintf("%.1f", r.Figure("scaling.mean_instances")), 1)
 		if fleet != "" && facts[3][1] != fleet || facts[4][1] != c.faults {
 			t.Errorf("%s: %q", c.cluster, facts[3:5])

@@ -26,6 +26,7 @@ func runJSONTool(t *testing.T, dir, program string, args ...string) gjson.Result
 	t.Helper()
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stderr = dir, t.Output()
+
 	text, err := cmd.Output()
 	mustSucceed(t, err)
 	return gjson.ParseBytes(text)
@@ -37,16 +38,19 @@ func TestToolDuckDBRunsTheExampleOfTheManual(t *testing.T) {
 	mustSucceed(t, err)
 	_, example, _ := strings.Cut(string(manual), "```sql\n")
 	example, _, _ = strings.Cut(example, "```")
+
 	dir := simulateExample(t, "run", "hardware.yaml", "output.parquet=true")
 	query := func(sql string) gjson.Result {
 		return runJSONTool(t, filepath.Dir(dir), python, "-c", "import duckdb, json, sys; print(json.dumps(duckdb.sql(sys.argv[1]).fetchall()))", sql)
 	}
+
 	rows := query(example).Array()
 	for i, want := range reportOf(t, dir).runs[0].Summary.Get("per_instance").Array() {
 		if rows[i].Get("1").Num != want.Get("completed").Num || math.Abs(rows[i].Get("2").Num-want.Get("mean_ttft_ms").Num) > 1e-6 {
 			t.Errorf("DuckDB has %s, the summary %s", rows[i], want)
 		}
 	}
+
 	for _, file := range []string{"per_request", "instances"} {
 		if lost := query("FROM 'run/" + file + ".csv' EXCEPT ALL FROM 'run/" + file + ".parquet' LIMIT 1"); len(lost.Array()) > 0 {
 			t.Errorf("%s.parquet lacks %s", file, lost)
@@ -65,16 +69,19 @@ for text in sys.argv[1:]:
 
 func TestToolLLMDAcceptsBenchmarkReports(t *testing.T) {
 	python, args := toolPathOrSkip(t, "REPRISE_PYTHON"), []string{"-c", validateBenchmark}
+
 	for _, set := range []string{"limits.requests=0", "limits.requests=1", "output.per_request=false", "seed=1"} {
 		r := reportOf(t, simulateExample(t, "run", "closed-loop.yaml", set)).runs[0]
 		for _, r.Info.Kind = range []string{"", "live"} {
 			text, err := json.Marshal(Benchmark(r.Run))
 			mustSucceed(t, err)
 			args = append(args, string(text))
+
 			if got := gjson.GetBytes(text, "results.request_performance.aggregate.latency.time_per_output_token.p50"); got.Num != r.Summary.Get("median_tpot_ms").Num {
 				t.Errorf("%s: the median TPOT is %s", set, got)
 			}
 		}
 	}
+
 	runJSONTool(t, ".", python, args...)
 }

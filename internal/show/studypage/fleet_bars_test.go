@@ -14,6 +14,7 @@ func TestTheBarOfARefutedFleetNamesItsAttainmentOnce(t *testing.T) {
 	}
 
 	remark := fleetBars(refuted, nil)[0].remark
+
 	wantAll(t, remark, "meet the SLO on the traffic repeated")
 	if !strings.HasPrefix(remark, "93") {
 		t.Errorf("%q does not begin with the share of the requests", remark)

@@ -13,8 +13,12 @@ import (
 
 // kneeSearch returns a search whose knee, at 4, ran twice. Its p95 TPOT is bound by 50 ms.
 func kneeSearch() (*study.Sweep, []study.Record) {
-	w := &study.Sweep{Axes: []string{"arrival.rate"}, Target: study.Target{SLA: &metrics.SLA{ITLMs: new(50.0)}, Attain: 0.95},
-		Knees: []study.Knee{{Meets: new(4.0), Fails: new(8.0), Searched: true}}}
+	w := &study.Sweep{
+		Axes:   []string{"arrival.rate"},
+		Target: study.Target{SLA: &metrics.SLA{ITLMs: new(50.0)}, Attain: 0.95},
+		Knees:  []study.Knee{{Meets: new(4.0), Fails: new(8.0), Searched: true}},
+	}
+
 	var records []study.Record
 	for row := range slices.Chunk(strings.Fields("2 10 true  4 30 true  8 900 false  4 40 true"), 3) {
 		records = append(records, study.Record{"status": "ok", "digest": row[1], "arrival.rate": row[0], "p95_tpot_ms": row[1], "meets": row[2], "usd_per_hour": "3"})
@@ -32,10 +36,12 @@ func plotOf(s *Study, key string) page.Plot {
 func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
 	w, records := kneeSearch()
 	s := newSweepStudy(w, records, nil)
+
 	p := plotOf(s, "load-tpot")
 	if got := fmt.Sprint(len(p.Series), p.Series[0].Line, p.Y.Max); got != "1 [[2 10] [4 40] [8 900]] 75" {
 		t.Error(got)
 	}
+
 	var html strings.Builder
 	mustSucceed(t, s.WriteHTML(&html))
 	wantAll(t, html.String(), "met up to 4 arrivals/s", `<p class="price">$3.00 an hour`, "<h2>As the load grows")
@@ -53,6 +59,7 @@ func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
 	w, records := kneeSearch()
 	expected := rangesOf([]byte(`[{"digest": "10", "expected": {"mean_tpot_ms": {"predicted": 8, "low": 6, "high": 12}}},
 		{"digest": "40", "expected": {"mean_tpot_ms": {"predicted": 20, "low": 15, "high": 30}}}, {"digest": "900"}]`))
+
 	s := newSweepStudy(w, records, expected)
 	if p := plotOf(s, "load-tpot"); len(p.Series) != 1 || p.Series[0].Band != nil {
 		t.Errorf("the range of the mean is drawn around a percentile: %v", p.Series)
@@ -64,9 +71,19 @@ func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
 	w.SlowerFactor = 1.25
 	w.Knees[0].Slower = &study.Knee{Meets: new(3.0)}
 	point := func(load, ms float64, slower bool) study.Point {
-		return study.Point{Load: &load, Slower: slower, Status: study.OK, Latency: study.Latency{TPOTMs: &ms}}
+		return study.Point{
+			Load:    &load,
+			Slower:  slower,
+			Status:  study.OK,
+			Latency: study.Latency{TPOTMs: &ms},
+		}
 	}
-	w.Points = []study.Point{point(4, 40, false), point(2, 13, true), point(3, 45, true)}
+	w.Points = []study.Point{
+		point(4, 40, false),
+		point(2, 13, true),
+		point(3, 45, true),
+	}
+
 	s = newSweepStudy(w, records, nil)
 	if band := plotOf(s, "load-tpot").Series[1]; fmt.Sprint(band.Name, band.Band) != "up to 25 % slower[[2 10] [3 25] [3 45] [2 13]]" {
 		t.Error(band)

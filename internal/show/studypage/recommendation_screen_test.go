@@ -30,24 +30,52 @@ func splitOnTwoGPUTypes(t *testing.T) *study.Recommendation {
 		}
 		return f
 	}
+
 	r := &study.Recommendation{
-		Target: study.Target{Attain: 0.99, SLA: &metrics.SLA{TTFTMs: new(3000.0), ITLMs: new(30.0)}},
-		Best:   fleet(20, "prefill", "decode"), Headroom: new(1.6),
-		Router:       "vllm-router --prefill-policy cache_aware --decode-policy cache_aware --cache-threshold 1.0",
-		Confirmation: &study.Confirmation{Holds: true, SpanMs: 1e6, Attainment: new(0.99), Replaced: fleet(15, "prefill", "decode")},
-		ToBuy:        &study.Purchase{Whole: study.Nodes{Nodes: 1, GPUs: 8, USDPerHour: new(20.0)}, WithSpare: study.Nodes{Nodes: 2, GPUs: 16, USDPerHour: new(40.0)}},
-		Sensitivity:  study.Sensitivity{Factor: 1.25, Slower: &study.Fleet{GPUs: 10}, Faster: &study.Fleet{GPUs: 6}},
-		CheaperIf:    []study.Saving{{Levers: []string{tunable.FP8.Name}, Fleet: fleet(10, "")}},
+		Target: study.Target{
+			Attain: 0.99,
+			SLA:    &metrics.SLA{TTFTMs: new(3000.0), ITLMs: new(30.0)},
+		},
+		Best:     fleet(20, "prefill", "decode"),
+		Headroom: new(1.6),
+		Router:   "vllm-router --prefill-policy cache_aware --decode-policy cache_aware --cache-threshold 1.0",
+		Confirmation: &study.Confirmation{
+			Holds:      true,
+			SpanMs:     1e6,
+			Attainment: new(0.99),
+			Replaced:   fleet(15, "prefill", "decode"),
+		},
+		ToBuy: &study.Purchase{
+			Whole:     study.Nodes{Nodes: 1, GPUs: 8, USDPerHour: new(20.0)},
+			WithSpare: study.Nodes{Nodes: 2, GPUs: 16, USDPerHour: new(40.0)},
+		},
+		Sensitivity: study.Sensitivity{
+			Factor: 1.25,
+			Slower: &study.Fleet{GPUs: 10},
+			Faster: &study.Fleet{GPUs: 6},
+		},
+		CheaperIf: []study.Saving{{
+			Levers: []string{tunable.FP8.Name},
+			Fleet:  fleet(10, ""),
+		}},
 		DependsOn: []study.Dependence{
 			{Moves: true, Harder: true, GPUs: new(10.0), Text: "if requests come in bursts; a request log would settle it"},
 			{Moves: true, GPUs: new(6.0), Text: "if all lengths are equal (trace.spread=0); a request log would settle it"},
 		},
-		Search: study.Search{Shapes: 200, MaxGPUs: 128, Brief: true, Skipped: []string{tunable.Router, "pools"}},
+		Search: study.Search{
+			Shapes:  200,
+			MaxGPUs: 128,
+			Brief:   true,
+			Skipped: []string{tunable.Router, "pools"},
+		},
 	}
+
 	mustSucceed(t, json.Unmarshal([]byte(syntheticLoad), &r.Best.Load))
 	r.Comparisons = []study.Comparison{
-		{GPU: "a100", Pools: study.OnePool, Fleet: fleet(60, "")}, {GPU: "a100", Pools: study.SplitPools, MaxGPUs: 32},
-		{GPU: "h100", Pools: study.OnePool, Fleet: fleet(30, "")}, {GPU: "h100", Pools: study.SplitPools, Fleet: r.Best},
+		{GPU: "a100", Pools: study.OnePool, Fleet: fleet(60, "")},
+		{GPU: "a100", Pools: study.SplitPools, MaxGPUs: 32},
+		{GPU: "h100", Pools: study.OnePool, Fleet: fleet(30, "")},
+		{GPU: "h100", Pools: study.SplitPools, Fleet: r.Best},
 	}
 	r.Findings.Add("unmeasured", "Untested.")
 	r.Findings.Add("assumed_traffic", "Synthetic.")
@@ -79,7 +107,11 @@ func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {
 	sized := *r.Best
 	sized.Digest = "on slower servers"
 	r.Margin = 0.125
-	r.Sensitivity = study.Sensitivity{Factor: 1.125, Slower: &sized, AsPredicted: &study.Fleet{GPUs: 6, USDPerHour: new(15.0)}}
+	r.Sensitivity = study.Sensitivity{
+		Factor:      1.125,
+		Slower:      &sized,
+		AsPredicted: &study.Fleet{GPUs: 6, USDPerHour: new(15.0)},
+	}
 	r.Baseline = &study.Fleet{GPUs: 6, Meets: true, LacksMargin: true}
 	r.Comparisons = r.Comparisons[2:]
 	r.Comparisons[1].Fleet = &sized
@@ -109,7 +141,10 @@ func TestOnlyAnUncorrectedFleetThatFailsOnSlowerServersIsToldOfTheMargin(t *test
 		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), MaxLoad: c.maxLoad}
 		r.Best.Expected = &metrics.Expected{}
 		r.Best.Deployments[0].Correction = c.correction
-		r.Sensitivity = study.Sensitivity{Factor: 1.25, Slower: &study.Fleet{GPUs: r.Best.GPUs + c.extraGPUs}}
+		r.Sensitivity = study.Sensitivity{
+			Factor: 1.25,
+			Slower: &study.Fleet{GPUs: r.Best.GPUs + c.extraGPUs},
+		}
 
 		expect.Says(t, c.name, marginAdvice(r, onScreen), c.want)
 	}
@@ -135,6 +170,7 @@ func TestPoolsOnTwoGPUTypesFitOneScreen(t *testing.T) {
 func TestAPageCanBeReadWithoutTheCommand(t *testing.T) {
 	r := splitOnTwoGPUTypes(t)
 	r.Search.Proven = true
+
 	_, html := screenAndPage(t, r)
 	wantNone(t, html, "--also", "--thorough", "--max-trials", "results.csv", "plot-cost")
 	wantAll(t, html, "the SLO takes 10 GPUs", "faster than predicted, 6 GPUs would be enough")
@@ -161,7 +197,9 @@ func TestAClearlyBetterFleetOfTheSamePriceIsNamed(t *testing.T) {
 		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Comparisons: []study.Comparison{},
 			Alternatives: []study.Alternative{{Axis: tunable.TensorParallel, Value: study.LabelJSON("8"), Fleet: other}}}
 		r.Best.Attainment = &c.own
+
 		screen, html := screenAndPage(t, r) // the user has not named the axis
+
 		expect.Same(t, c.name, strings.Contains(screen, "instead TP 8: 4 GPUs; 99.1 % meet the SLO, which is clearly better"), c.want)
 		expect.Same(t, c.name, strings.Contains(html, "the same cost, and an SLO attainment of 99.1 %, which is clearly better"), c.want)
 		expect.Same(t, c.name, strings.Contains(screen+html, "clearly"), c.want)
@@ -172,8 +210,14 @@ func TestAlternativesOfOnePriceGiveTheRangeOfTheirAttainments(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{}`, "")}
 	for _, tp := range []float64{2, 8} {
 		f := &study.Fleet{GPUs: 8, Attainment: new(0.95 + tp/200)}
-		r.Alternatives = append(r.Alternatives, study.Alternative{Axis: tunable.TensorParallel, Value: study.LabelJSON(human.Count(tp)), Fleet: f})
+		r.Alternatives = append(r.Alternatives, study.Alternative{
+			Axis:  tunable.TensorParallel,
+			Value: study.LabelJSON(human.Count(tp)),
+			Fleet: f,
+		})
 	}
+
 	screen, _ := screenAndPage(t, r)
+
 	wantAll(t, screen, "instead TP 2, 8: 8 GPUs; 96.0 % to 99.0 % meet the SLO")
 }

@@ -38,11 +38,25 @@ func wantNone(t *testing.T, text string, parts ...string) {
 
 // fleetOf returns a fleet with some settings and two TP2 instances in each pool.
 func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
-	f := &study.Fleet{GPUs: float64(4 * len(pools)), Attainment: new(0.99), Digest: fmt.Sprint(settings, pools)}
+	f := &study.Fleet{
+		GPUs:       float64(4 * len(pools)),
+		Attainment: new(0.99),
+		Digest:     fmt.Sprint(settings, pools),
+	}
 	mustSucceed(t, f.Settings.UnmarshalJSON([]byte(settings)))
+
 	for _, name := range pools {
 		f.Deployments = append(f.Deployments, metrics.Deployment{
-			Name: name, Instances: 2, Model: "m", GPU: "h100", TensorParallel: 2, DataParallel: 1, PipelineParallel: 1, Layout: "TP2", Rules: "vllm", Router: "random",
+			Name:             name,
+			Instances:        2,
+			Model:            "m",
+			GPU:              "h100",
+			TensorParallel:   2,
+			DataParallel:     1,
+			PipelineParallel: 1,
+			Layout:           "TP2",
+			Rules:            "vllm",
+			Router:           "random",
 		})
 	}
 	return f
@@ -59,13 +73,18 @@ func screenAndPage(t *testing.T, r *study.Recommendation) (string, string) {
 }
 
 func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
-	r := &study.Recommendation{Best: fleetOf(t, `{"cluster.cache.l1_gib": 393, "cluster.cache.l1_ratio": 0}`, ""), MaxLoad: new(85.0), Search: study.Search{MaxGPUs: 4}}
+	r := &study.Recommendation{
+		Best:    fleetOf(t, `{"cluster.cache.l1_gib": 393, "cluster.cache.l1_ratio": 0}`, ""),
+		MaxLoad: new(85.0),
+		Search:  study.Search{MaxGPUs: 4},
+	}
 	r.Best.Load = &metrics.Load{Users: new(85), Scale: 1, Speedup: 1, Reached: true}
 	r.OneFewer = fleetOf(t, `{}`, "")
 	r.Alternatives = []study.Alternative{
 		{Axis: "cluster.cache.l1_ratio", Value: study.LabelJSON("default")},
 		{Axis: "cluster.cache.storage", Value: study.LabelJSON("store"), Fleet: fleetOf(t, `{"cluster.cache.storage.gib_per_gpu": 140}`, "")},
 	}
+
 	screen, page := screenAndPage(t, r)
 	wantAll(t, screen, "serve m. most traffic 85 users", "needs CPU offload of 393 GiB", "without host-cache: none found up to 4 GPUs", "with store: 4 GPUs")
 	wantAll(t, page, "<strong>The most traffic: 85 users on at most 4 GPUs", "The fleet needs CPU offload of 393 GiB", "With store")
@@ -81,7 +100,9 @@ func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
 	r := &study.Recommendation{Closest: fleetOf(t, `{"latency.weights": "fp8"}`, "")}
 	r.Closest.Repairs = []study.Repair{{Key: tunable.MaxModelLen, Value: 48128}}
 	r.Findings.Add("overload", "Too slow: add instances.")
+
 	screen, page := screenAndPage(t, r)
+
 	opening, _, _ := strings.Cut(page, "<main")
 	for _, text := range []string{screen, opening} {
 		wantAll(t, text, "context lowered to 48,128", "FP8 weights", "Too slow")
@@ -89,10 +110,16 @@ func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
 }
 
 func TestAFleetThatDoesNotHoldNeitherServesNorHasAMargin(t *testing.T) {
-	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Headroom: new(1.1), Confirmation: &study.Confirmation{SpanMs: 1e5, Attainment: new(0.75)},
-		CheaperIf: []study.Saving{{Levers: []string{"fp8"}, Fleet: fleetOf(t, `{}`, "")}}}
+	r := &study.Recommendation{
+		Best:         fleetOf(t, `{}`, ""),
+		Headroom:     new(1.1),
+		Confirmation: &study.Confirmation{SpanMs: 1e5, Attainment: new(0.75)},
+		CheaperIf:    []study.Saving{{Levers: []string{"fp8"}, Fleet: fleetOf(t, `{}`, "")}},
+	}
 	r.Findings.Add("not_confirmed", "No fleet holds.")
+
 	screen, page := screenAndPage(t, r)
+
 	wantAll(t, screen, "No fleet holds. [not_confirmed] closest", "75.0 % meet the SLO on the traffic repeated for 100 s", "with FP8 the SLO is met on 4 GPUs")
 	wantNone(t, screen+page, "more traffic", "with FP8 4 GPUs")
 }
@@ -118,6 +145,7 @@ func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
 		return a
 	}
 	const untried = "; routers that were not tried for one pool may close the gap"
+
 	for want, all := range map[string][]study.Alternative{
 		"": {of("prefill + decode", 8)},
 		"pay: 4 GPUs with buckets, 8 GPUs with one pool" + untried: {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
@@ -138,9 +166,18 @@ func TestAlternativesNameTheirBorders(t *testing.T) {
 		"buckets at 8192, strict": "buckets at 8192 (strict): 2 GPUs",
 	} {
 		var table page.Table
-		stored := &study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.LabelJSON(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)}
+		stored := &study.Recommendation{
+			Alternatives: []study.Alternative{{
+				Axis:  "pools",
+				Value: study.LabelJSON(label),
+				Fleet: &study.Fleet{GPUs: 2},
+			}},
+			Best: new(study.Fleet),
+		}
 		stored.RestoreBorders()
+
 		addAlternatives(&table, stored, onScreen)
+
 		if got := table.Rows[0][1].Text; got != want {
 			t.Errorf("%s: %q, want %q", label, got, want)
 		}
@@ -149,10 +186,23 @@ func TestAlternativesNameTheirBorders(t *testing.T) {
 
 func TestWholeNodesAreOfferedOnlyForServers(t *testing.T) {
 	node := study.Nodes{Nodes: 1, GPUs: 8, USDPerHour: new(16.0)}
-	for gpu, offered := range map[string]bool{"h100-sxm": true, "rtx-pro-6000": true, "rtx-4090": false, "rtx-a6000": false, "rtx-pro-6000-workstation": false, "arc-pro-b60": false} {
-		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), ToBuy: &study.Purchase{Whole: node, WithSpare: node}, Search: study.Search{MaxGPUs: 64}}
+	for gpu, offered := range map[string]bool{
+		"h100-sxm":                 true,
+		"rtx-pro-6000":             true,
+		"rtx-4090":                 false,
+		"rtx-a6000":                false,
+		"rtx-pro-6000-workstation": false,
+		"arc-pro-b60":              false,
+	} {
+		r := &study.Recommendation{
+			Best:   fleetOf(t, `{}`, ""),
+			ToBuy:  &study.Purchase{Whole: node, WithSpare: node},
+			Search: study.Search{MaxGPUs: 64},
+		}
 		r.Best.Deployments[0].GPU = gpu
+
 		screen, html := screenAndPage(t, r)
+
 		if offered {
 			wantAll(t, screen, "whole nodes 1 node (8 GPUs), $16.00/h, including a spare instance")
 		} else {
@@ -166,9 +216,14 @@ func TestThePredictionHasLatenciesAndTheRepetitionIfItDiffers(t *testing.T) {
 		0.99: "predicted 99.0 % meet the SLO; p95 TTFT 1.50 s, p95 TPOT 33.3 ms",
 		0.97: "predicted 99.0 % meet the SLO (97.0 % on the traffic repeated for 100 s); p95 TTFT",
 	} {
-		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Confirmation: &study.Confirmation{Holds: true, SpanMs: 1e5, Attainment: &repeated}}
+		r := &study.Recommendation{
+			Best:         fleetOf(t, `{}`, ""),
+			Confirmation: &study.Confirmation{Holds: true, SpanMs: 1e5, Attainment: &repeated},
+		}
 		r.Best.Latency = study.Latency{Percentile: "p95", TTFTMs: new(1500.0), TPOTMs: new(33.3)}
+
 		screen, _ := screenAndPage(t, r)
+
 		wantAll(t, screen, want)
 	}
 }
@@ -176,8 +231,13 @@ func TestThePredictionHasLatenciesAndTheRepetitionIfItDiffers(t *testing.T) {
 func TestTheHeadroomOfAPlotMeetsTheSLO(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Headroom: new(1.05)}
 	for _, factor := range []float64{1, 1.05, 1.1} {
-		r.Loads = append(r.Loads, study.Load{Factor: factor, Meets: factor < 1.1, Latency: study.Latency{TTFTMs: &factor}})
+		r.Loads = append(r.Loads, study.Load{
+			Factor:  factor,
+			Meets:   factor < 1.1,
+			Latency: study.Latency{TTFTMs: &factor},
+		})
 	}
+
 	var knees []float64
 	for _, p := range newRecommendationStudy(r, nil).plots {
 		for _, s := range p.Series {
@@ -188,6 +248,7 @@ func TestTheHeadroomOfAPlotMeetsTheSLO(t *testing.T) {
 			}
 		}
 	}
+
 	if len(knees) != 1 || knees[0] != 1.05 {
 		t.Errorf("knees at %v, want one at 1.05", knees)
 	}
@@ -201,11 +262,21 @@ func TestARecommendationOpensWithItsPriceItsRangeAndItsCommand(t *testing.T) {
 
 	r.Best.USDPerHour = new(12.5)
 	r.Best.Expected = &metrics.Expected{TPOT: &metrics.Interval{Predicted: 20, Low: 15, High: 31}}
-	r.Best.Deployments[0].Memory = &metrics.Memory{Total: 80e9, Weights: 30e9, Activations: 1e9, Runtime: 2e9, Positions: 0.5e9, States: 4e9, Cache: 35e9}
+	r.Best.Deployments[0].Memory = &metrics.Memory{
+		Total:       80e9,
+		Weights:     30e9,
+		Activations: 1e9,
+		Runtime:     2e9,
+		Positions:   0.5e9,
+		States:      4e9,
+		Cache:       35e9,
+	}
 	r.Best.Deployments[0].Holds = &metrics.Holds{Tokens: 1200, Requests: 412}
+
 	_, html := screenAndPage(t, r)
 	answer, rest, _ := strings.Cut(html, `<div class="tiles">`)
 	wantAll(t, answer, "$12.50 an hour")
+	// The runtime's 7.5 GB include the activations, the positions and the states.
 	wantAll(t, rest, "a mean TPOT of 15.0\u00a0ms to 31.0\u00a0ms", "<code>vllm serve &lt;m&gt;</code>", "runtime 7.5", "room for 412 requests of 1,200 tokens")
 
 	r.Baseline = fleetOf(t, `{}`, "today")
@@ -220,11 +291,14 @@ func TestTheLogsMediansAreShownOnlyIfAFitWouldHelp(t *testing.T) {
 		TTFT: &metrics.MedianPair{MeasuredMs: 216, SimulatedMs: 162},
 		E2E:  &metrics.MedianPair{MeasuredMs: 900, SimulatedMs: 700},
 	}}
+
 	if got := describeLog(nil) + describeLog(&study.Fleet{}) + describeLog(today); got != "" {
 		t.Errorf("without advice: %q", got)
 	}
+
 	today.Logged.Advice = "fit it"
 	wantAll(t, describeLog(today), "median TTFT 216 ms (simulated: 162 ms) and E2E 900 ms (simulated: 700 ms)", "reprise fit")
+
 	today.Logged.TPOT = &metrics.MedianPair{MeasuredMs: 20.9, SimulatedMs: 16.5}
 	wantAll(t, describeLog(today), "and TPOT 20.9 ms (simulated: 16.5 ms);")
 }

@@ -9,16 +9,29 @@ import (
 
 func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 	moved := func(harder bool, value float64, text string) study.Dependence {
-		return study.Dependence{Harder: harder, Moves: true, GPUs: &value, Load: new(100 / value), Text: text}
+		return study.Dependence{
+			Harder: harder,
+			Moves:  true,
+			GPUs:   &value,
+			Load:   new(100 / value),
+			Text:   text,
+		}
 	}
 	r := &study.Recommendation{DependsOn: []study.Dependence{
-		moved(true, 20, "if a"), moved(true, 50, "if b"), moved(true, 25, "if c"), {Harder: true, Text: "if nothing"},
-		moved(false, 5, "if d"), moved(false, 2, "if e"), moved(false, 4, "if f"),
+		moved(true, 20, "if a"),
+		moved(true, 50, "if b"),
+		moved(true, 25, "if c"),
+		{Harder: true, Text: "if nothing"},
+		moved(false, 5, "if d"),
+		moved(false, 2, "if e"),
+		moved(false, 4, "if f"),
 	}}
 	r.DependsOn[5].Changes = map[string]string{"pools": "one"}
+
 	if got, want := fleetSensitivityRows(r), []sensitivityRow{{"may need", "50 GPUs if b"}, {"may save", "2 GPUs with one pool would be enough if e"}}; !slices.Equal(got, want) {
 		t.Error(got)
 	}
+
 	r.MaxLoad = new(10.0)
 	r.Maximized = "arrival.users"
 	if got, want := fleetSensitivityRows(r), []sensitivityRow{{"may fall", "to 2 users if b"}, {"may rise", "to 50 users with one pool if e"}}; !slices.Equal(got, want) {

@@ -17,6 +17,7 @@ func TestASweepOpensWithTheCheapestTrialAtTheHighestLoad(t *testing.T) {
 	for row := range slices.Chunk(strings.Fields("a 1 1 true  a 10 1 false  b 10 5 true  c 10 3 true"), 4) {
 		records = append(records, study.Record{"latency.gpu": row[0], "arrival.rate": row[1], "usd_per_hour": row[2], "meets": row[3]})
 	}
+
 	wantAll(t, fmt.Sprint(*sweepOpening(s, records, nil)), "m with a, b or c, and 1 or 10 arrivals/s", "3 of 4 trials", "c, 10 arrivals/s", "$3.00")
 }
 
@@ -47,10 +48,21 @@ func TestASweepOpensWithItsAnswer(t *testing.T) {
 		var records []study.Record
 		for row := range strings.FieldsSeq(c.rows) {
 			v := strings.Split(row, ",")
-			records = append(records, study.Record{"status": "ok", tunable.TensorParallel: v[0], "gpus": v[0], "arrival.concurrency": v[1],
-				study.PerUserColumn: v[2], study.PerGPUColumn: v[3], "meets": v[4]})
+			records = append(records, study.Record{
+				"status":               "ok",
+				tunable.TensorParallel: v[0],
+				"gpus":                 v[0],
+				"arrival.concurrency":  v[1],
+				study.PerUserColumn:    v[2],
+				study.PerGPUColumn:     v[3],
+				"meets":                v[4],
+			})
 		}
-		s := &study.Sweep{Axes: c.axes, Target: study.Target{SLA: &metrics.SLA{TTFTMs: new(1.0)}, Attain: 0.9}}
+		s := &study.Sweep{
+			Axes:   c.axes,
+			Target: study.Target{SLA: &metrics.SLA{TTFTMs: new(1.0)}, Attain: 0.9},
+		}
+
 		if got := sweepTables(s, records, false)[0].Title; got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}

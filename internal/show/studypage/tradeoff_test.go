@@ -11,16 +11,30 @@ import (
 
 func TestTheFrontierNamesTheCheapestGPUAtEachSpeed(t *testing.T) {
 	point := func(gpu, pools string, speed, price float64) study.FrontierPoint {
-		return study.FrontierPoint{GPU: gpu, Pools: pools, Model: "m", Label: "TP8", PerUser: speed, PerGPU: 100 / price, USDPerMillion: &price}
+		return study.FrontierPoint{
+			GPU:           gpu,
+			Pools:         pools,
+			Model:         "m",
+			Label:         "TP8",
+			PerUser:       speed,
+			PerGPU:        100 / price,
+			USDPerMillion: &price,
+		}
 	}
+
 	var text strings.Builder
 	err := page.WriteText(&text, frontierTables(&study.Recommendation{Frontier: []study.FrontierPoint{
 		point("a", study.OnePool, 45, 2), point("a", study.OnePool, 85, 16),
 		point("a", study.SplitPools, 45, 3), point("a", study.SplitPools, 85, 1.5),
 		point("b", study.OnePool, 45, 3), point("b", study.OnePool, 105, 10),
 	}}), false)
+
 	got := strings.Join(strings.Fields(text.String()), " ")
-	for _, want := range []string{"m costs least on a at 40 tokens/s per user or less, and on b from 80.", "80 $16.00 TP8 $10.00 TP8 100 – $10.00 TP8", "costs less: tokens/s per user a 40 $1.50 TP8"} {
+	for _, want := range []string{
+		"m costs least on a at 40 tokens/s per user or less, and on b from 80.",
+		"80 $16.00 TP8 $10.00 TP8 100 – $10.00 TP8",
+		"costs less: tokens/s per user a 40 $1.50 TP8",
+	} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("%v: %s\nlacks %q", err, got, want)
 		}
@@ -30,10 +44,19 @@ func TestTheFrontierNamesTheCheapestGPUAtEachSpeed(t *testing.T) {
 func TestTheColumnsOfAFrontierStayUnderTheirGPUs(t *testing.T) {
 	var points []study.FrontierPoint
 	for _, gpu := range []string{"a", "b", "c"} {
-		points = append(points, study.FrontierPoint{GPU: gpu, Pools: study.SplitPools, Label: "1 × TP1 + 1 × TP2", PerUser: 0.01, PerGPU: 100, USDPerMillion: new(0.255)})
+		points = append(points, study.FrontierPoint{
+			GPU:           gpu,
+			Pools:         study.SplitPools,
+			Label:         "1 × TP1 + 1 × TP2",
+			PerUser:       0.01,
+			PerGPU:        100,
+			USDPerMillion: new(0.255),
+		})
 	}
+
 	var text strings.Builder
 	err := page.WriteText(&text, frontierTables(&study.Recommendation{Frontier: points}), false)
+
 	const want = `
 tokens/s per user   a                           b
 0.01                $0.255  1 × TP1 + 1 × TP2   $0.255  1 × TP1 + 1 × TP2
@@ -51,10 +74,17 @@ func TestOnlyASweepOverSystemsAndLoadsHasAFrontier(t *testing.T) {
 		return study.Record{"system": system, "cluster.num_instances": system, "arrival.rate": load, "meets": meets,
 			study.PriceColumn: price, study.PerGPUColumn: "100", study.PerUserColumn: "50"}
 	}
-	records := []study.Record{row("1", "1", "4", "true"), row("1", "2", "1", "false"), row("2", "1", "6", "true"), row("2", "2", "3", "true")}
+	records := []study.Record{
+		row("1", "1", "4", "true"),
+		row("1", "2", "1", "false"),
+		row("2", "1", "6", "true"),
+		row("2", "2", "3", "true"),
+	}
+
 	if sweepTradeoff([]string{"cluster.num_instances", "arrival.rate"}, records) != nil || sweepTradeoff([]string{"system"}, records) != nil {
 		t.Error("sizes of one system, or systems at one load, have a frontier")
 	}
+
 	both := sweepTradeoff([]string{"arrival.rate", "system"}, records)
 	if got := both.headline("A token", both.curves); !strings.HasPrefix(got, "A token costs least on 2 at every speed") {
 		t.Errorf("a trial that misses the target counts: %s", got)
@@ -66,9 +96,21 @@ func TestBarsPutTheAnswerBetweenWhatFailsAndWhatCostsMore(t *testing.T) {
 		return &study.Fleet{Digest: digest, GPUs: usd, USDPerHour: &usd, Meets: meets, Attainment: new(0.99)}
 	}
 	r := &study.Recommendation{Best: fleet("best", 20, true), Baseline: fleet("today", 50, true),
-		CheaperIf:   []study.Saving{{Levers: []string{"fp8"}, Fleet: fleet("fp8", 10, true)}},
-		Comparisons: []study.Comparison{{GPU: "a", Pools: study.OnePool, Fleet: fleet("best", 20, true)}, {GPU: "b", Pools: study.OnePool}, {GPU: "a", Pools: study.SplitPools, Fleet: fleet("split", 30, true)}}}
-	records := []study.Record{{"meets": "false", "usd_per_hour": "15"}, {"meets": "false", "usd_per_hour": "25"}, {"meets": "false", "usd_per_hour": "5"}}
+		CheaperIf: []study.Saving{{
+			Levers: []string{"fp8"},
+			Fleet:  fleet("fp8", 10, true),
+		}},
+		Comparisons: []study.Comparison{
+			{GPU: "a", Pools: study.OnePool, Fleet: fleet("best", 20, true)},
+			{GPU: "b", Pools: study.OnePool},
+			{GPU: "a", Pools: study.SplitPools, Fleet: fleet("split", 30, true)},
+		}}
+	records := []study.Record{
+		{"meets": "false", "usd_per_hour": "15"},
+		{"meets": "false", "usd_per_hour": "25"},
+		{"meets": "false", "usd_per_hour": "5"},
+	}
+
 	var names []string
 	for _, b := range fleetBars(r, cheaperFailures(r.Best, records)) {
 		names = append(names, b.name)
@@ -76,6 +118,7 @@ func TestBarsPutTheAnswerBetweenWhatFailsAndWhatCostsMore(t *testing.T) {
 	if want := []string{"With FP8", "Next cheaper", "Recommended", "Disaggregated on a", "Today", "Aggregated on b"}; !slices.Equal(names, want) {
 		t.Errorf("%q, want %q", names, want)
 	}
+
 	for want, today := range map[string]*study.Fleet{
 		"Saves $30.00 an hour (60 %) against today's fleet":                 r.Baseline,
 		"Today's fleet misses the SLO; meeting it takes $5.00 an hour more": fleet("", 15, false),
@@ -91,9 +134,14 @@ func TestGPUsWithinTheModelsErrorAreEqual(t *testing.T) {
 	point := func(gpu string, speed, price float64) study.FrontierPoint {
 		return study.FrontierPoint{GPU: gpu, Model: "m", PerUser: speed, USDPerMillion: &price}
 	}
+
 	got := frontierHeadline(&study.Recommendation{Sensitivity: study.Sensitivity{Factor: 1.25}, Frontier: []study.FrontierPoint{
-		point("a", 45, 5), point("a", 85, 16), point("b", 45, 6), point("b", 85, 10),
+		point("a", 45, 5),
+		point("a", 85, 16),
+		point("b", 45, 6),
+		point("b", 85, 10),
 	}})
+
 	wantAll(t, got, "on a and b equally at 40 tokens/s per user or less, and on b from 80", "count as equal")
 }
 
@@ -103,6 +151,7 @@ func TestATieIsNoLead(t *testing.T) {
 		{name: "a", points: []operatingPoint{fast}},
 		{name: "b", points: []operatingPoint{{perUser: 20, perGPU: 50}, fast}},
 	}}
+
 	if got, want := both.describeLeaders(both.curves), "on b at 20 tokens/s per user or less, and on a and b equally from 100"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -23,7 +23,11 @@ func callAt(id string, startMs, endMs float64) Call {
 func renderChart(sides ...*Task) string { return HTML(sides, 100_000) }
 
 func TestOnlyLongPausesAreShortened(t *testing.T) {
-	task := OfCalls("t", []Call{callAt("a", 0, 2000), callAt("b", 6000, 8000), callAt("c", 608_000, 610_000)})
+	task := OfCalls("t", []Call{
+		callAt("a", 0, 2000),
+		callAt("b", 6000, 8000),
+		callAt("c", 608_000, 610_000),
+	})
 
 	axis := newTimeAxis(task.steps)
 
@@ -46,6 +50,7 @@ func TestAToolEndsBeforeTheCallThatWaitedForIt(t *testing.T) {
 		{ID: "tool", Kind: trace.Tool, DurationMs: 400, After: []trace.Edge{{From: 0}}},
 		{ID: "b", After: []trace.Edge{{From: 1}}},
 	}}
+
 	for name, c := range map[string]struct {
 		playback            Playback
 		nextCallMs, toolEnd float64
@@ -67,7 +72,11 @@ func TestLinesJoinTheLanesOfSubAgents(t *testing.T) {
 		{ID: "b", Session: "<b>helper", After: []trace.Edge{{From: 0}}},
 		{ID: "c", Session: "main", After: []trace.Edge{{From: 0}, {From: 1, Inferred: true}}},
 	}}
-	calls := []Call{callAt("a", 0, 100), callAt("b", 100, 300), callAt("c", 300, 400)}
+	calls := []Call{
+		callAt("a", 0, 100),
+		callAt("b", 100, 300),
+		callAt("c", 300, 400),
+	}
 
 	html := renderChart(Playback{Speedup: 1}.OfTrace(source, calls, 400))
 

@@ -29,10 +29,25 @@ func playTask(o live.Observer) {
 		{ID: "3", Kind: trace.LLM, After: []trace.Edge{{From: 2}}},
 		{ID: "4", Kind: trace.Tool, Name: "never", After: []trace.Edge{{From: 3}}},
 	}}
+
 	o.Begin(1, "m", time.Unix(0, 0))
 	for _, row := range []metrics.Row{
-		{Label: metrics.Label{Request: "1"}, Status: metrics.Completed, ArrivalMs: 100, FirstMs: 150, LastMs: 200, EndMs: 200, OutputTokens: 6},
-		{Label: metrics.Label{Request: "3"}, Status: metrics.Failed, Reason: metrics.Stalled, ArrivalMs: 255, EndMs: 300},
+		{
+			Label:        metrics.Label{Request: "1"},
+			Status:       metrics.Completed,
+			ArrivalMs:    100,
+			FirstMs:      150,
+			LastMs:       200,
+			EndMs:        200,
+			OutputTokens: 6,
+		},
+		{
+			Label:     metrics.Label{Request: "3"},
+			Status:    metrics.Failed,
+			Reason:    metrics.Stalled,
+			ArrivalMs: 255,
+			EndMs:     300,
+		},
 	} {
 		o.Offered()
 		o.Call(task, &row, &rundir.LiveCall{Target: "a"})
@@ -47,6 +62,7 @@ func exportTaskTo(t *testing.T, collector http.HandlerFunc) error {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	playTask(&Spans{Exporter: e, Speedup: 2})
 	return e.Close()
 }
@@ -59,6 +75,7 @@ func TestSpansAreRetriedWhenTheCollectorIsBusy(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
+
 		body, _ := io.ReadAll(r.Body)
 		traces, _ := new(ptrace.ProtoUnmarshaler).UnmarshalTraces(body)
 		spans := traces.ResourceSpans().At(0).ScopeSpans().At(0).Spans()
@@ -66,6 +83,7 @@ func TestSpansAreRetriedWhenTheCollectorIsBusy(t *testing.T) {
 			got = append(got, fmt.Sprintf("%s %d-%d %v %v", s.Name(), s.StartTimestamp()/1e6, s.EndTimestamp()/1e6, s.Status().Code(), s.ParentSpanID() == spans.At(0).SpanID()))
 		}
 	})
+
 	want := []string{"/v1/traces a b", "invoke_agent replay 90-300 Unset false", "execute_tool ls 90-100 Unset true",
 		"text_completion m 100-200 Unset true", "execute_tool grep 205-255 Unset true", "text_completion m 255-300 Error true"}
 	if err != nil || !slices.Equal(got, want) {
@@ -87,10 +105,12 @@ func TestRejectedSpansAreReported(t *testing.T) {
 			posts++
 			io.WriteString(w, response)
 		})
+
 		if fmt.Sprint(err) != `the collector rejected 5 spans: "too old"` || posts != 1 {
 			t.Errorf("%q: %v after %d posts", response, err, posts)
 		}
 	}
+
 	warning := func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "\x0a\x06\x12\x04slow") }
 	if err := exportTaskTo(t, warning); err != nil {
 		t.Error(err)
@@ -120,8 +140,10 @@ func TestTheExporterWaitsAsLongAsItIsAsked(t *testing.T) {
 					w.WriteHeader(http.StatusTooManyRequests)
 				}
 			})
+
 			playTask(&Spans{Exporter: e, Speedup: 2})
 			err := e.Close()
+
 			if got := fmt.Sprint(posts, " ", err); got != want {
 				t.Errorf("Retry-After %s: %s, want %s", seconds, got, want)
 			}
@@ -138,8 +160,15 @@ func TestMetricsCountCalls(t *testing.T) {
 	m, answer := NewMetrics(), httptest.NewRecorder()
 	playTask(m)
 	m.ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
-	for _, line := range []string{`requests_offered_total 2`, `requests_open 0`, `requests_total{reason="stalled",status="failed",target="a"} 1`,
-		`output_tokens_total{target="a"} 6`, `ttft_seconds_sum{target="a"} 0.05`, `e2e_seconds_count{target="a"} 1`} {
+
+	for _, line := range []string{
+		`requests_offered_total 2`,
+		`requests_open 0`,
+		`requests_total{reason="stalled",status="failed",target="a"} 1`,
+		`output_tokens_total{target="a"} 6`,
+		`ttft_seconds_sum{target="a"} 0.05`,
+		`e2e_seconds_count{target="a"} 1`,
+	} {
 		if !strings.Contains(answer.Body.String(), "\nreprise_replay_"+line+"\n") {
 			t.Errorf("no line %s", line)
 		}

@@ -27,10 +27,12 @@ func sweepJSON(gpus float64, meets bool) string {
 
 func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"))
+
 	got := s.postForm("/answer", "model", "qwen3-32b", "input", "11", "output", "12", "spread", "0", "cached", "13", "images", "2", "size", "640x480",
 		"bursts", "6", "load", "14", "ttft", "15", "tpot", "", "attain", "99", "a.gpu", "l4", "a.tp", "2", "a.instances", "3", "a.price", "0.8",
 		"a.engine", "sglang", "a.weights", "fp8", "a.kv", "bf16", "a.dp", "4", "a.ep", "8", "a.pp", "5", "a.context", "16", "a.seqs", "17",
 		"a.budget", "18", "a.memory", "0.9", "a.router", "least_loaded", "a.version", "vllm-0.32", "a.kvsize", "2.5")
+
 	const want = "sweep --model=qwen3-32b --gpu=l4 --tp=2 --instances=3 --price=0.8 --engine=sglang --set=engine.rules=vllm-0.32 " +
 		"--gpu-memory-utilization=0.9 --weights=fp8 --kv-cache-dtype=bf16 --max-model-len=16 " +
 		"--set=engine.dp_size=4 --ep=8 --pp=5 " +
@@ -40,6 +42,7 @@ func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 	if ran := strings.Join(s.takeCommands()[0].args, " "); ran != want+" --json --progress=json --quiet" {
 		t.Errorf("ran %s", ran)
 	}
+
 	typed := regexp.MustCompile(`(--[\w-]+)=`).ReplaceAllString(strings.Replace(want, "ttft<=15ms", "'ttft<=15ms'", 1), "$1 ")
 	wantIn(t, visibleText(got["commands"]), "reprise "+typed+" Copy")
 }
@@ -47,13 +50,20 @@ func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 func TestAFieldThatDoesNotApplyIsRefused(t *testing.T) {
 	s := startServer(t, fakeRunner(`{"format":"csv"}`))
 	_, log := s.dropFile("log.csv", "a")
-	for _, form := range [][]string{{"log", log, "input", "5"}, {"log", log, "load", "5"}, {"axis", "concurrency", "bursts", "2"}, {"scale", "2"}} {
+
+	for _, form := range [][]string{
+		{"log", log, "input", "5"},
+		{"log", log, "load", "5"},
+		{"axis", "concurrency", "bursts", "2"},
+		{"scale", "2"},
+	} {
 		wantIn(t, visibleText(s.postForm("/answer", form...)["headline"]), fmt.Sprintf("no field %q", form[len(form)-2]))
 	}
 }
 
 func TestACardShowsTheFiguresOfTheJSON(t *testing.T) {
 	got := startServer(t, fakeRunner(sweepJSON(4, true))).postForm("/answer")
+
 	wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "TTFT 321 ms", "TPOT 12.3 ms", "Capacity 1,234.5 requests/s", "3.75 if the servers are 25 % slower",
 		"$10.00 an hour", "$3.21 per million", "weights 35.0")
 	wantIn(t, visibleText(got["headline"]), "Setup A (4 × H100-SXM) can serve 4 requests/s for $10.00 an hour")
@@ -69,13 +79,20 @@ func TestTheHeadlineNamesTheCheapestSetupThatMeetsTheSLO(t *testing.T) {
 	s := startServer(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		return fakeRunner(answers[args[3]])(ctx, args, stdin, stdout, stderr)
 	})
+
+	// Each digit of tp is one setup.
 	for _, c := range []struct{ tp, want string }{
-		{"412", "Setup C (2 × H100-SXM) can serve"}, {"841", "Setup B (4 × H100-SXM) can serve"}, {"11", "No setup here meets"}, {"1", "Setup A (1 × H100-SXM) misses"}, {"8", "has no verdict"},
+		{"412", "Setup C (2 × H100-SXM) can serve"},
+		{"841", "Setup B (4 × H100-SXM) can serve"},
+		{"11", "No setup here meets"},
+		{"1", "Setup A (1 × H100-SXM) misses"},
+		{"8", "has no verdict"},
 	} {
 		var form []string
 		for i, tp := range c.tp {
 			form = append(form, allSetupLetters[i]+".gpu", "h100-sxm", allSetupLetters[i]+".tp", string(tp))
 		}
+
 		wantIn(t, visibleText(s.postForm("/answer", form...)["headline"]), c.want)
 	}
 }
@@ -86,6 +103,7 @@ func TestTheVerdictComesBeforeTheCommandEnds(t *testing.T) {
 		io.WriteString(stderr, `"status":"ok","meets":true,"gpus":4},"deployments":[{}]}`+"\n")
 		return errors.New("killed")
 	})
+
 	_, lines := s.sendRequest(s.newRequest("POST", "/answer", nil))
 	if early, late := strings.Index(lines, "searching"), strings.Index(lines, "a remark"); early < 0 || late < early {
 		t.Errorf("want a card that is searching, and then the remark: %s", lines)
@@ -104,14 +122,17 @@ func buttonSettings(markup string) (all []url.Values) {
 func TestARefusalMarksItsFieldAndAShortageOffersWhatStarts(t *testing.T) {
 	got := startServer(t, fakeRunner(`{"schema":"reprise.error","message":"Too many.","problems":[{"key":"engine.dp_size"},{"key":"arrival.rate"}]}`)).postForm("/answer")
 	wantIn(t, got["result-a"], "Too many.", `data-faulty="a.dp"`, `data-faulty="load"`)
+
 	got = startServer(t, fakeRunner(`{"schema":"reprise.error","shortage":{"excess":60.6e9,"fits":[{"key":"latency.weights","value":"fp8"}],"starts":[
 		{"key":"engine.tensor_parallel_size","value":2,"gpus":2},{"key":"latency.weights","value":"int4"}]}}`)).postForm("/answer")
 	wantIn(t, visibleText(got["result-a"]), "Does not fit", "too much 60.6", "Use 2 GPUs")
 	wantIn(t, fmt.Sprint(buttonSettings(got["result-a"])), "[map[a.tp:[2]] map[a.weights:[int4]]]")
+
 	got = startServer(t, fakeRunner(`{"schema":"reprise.error","shortage":{"starts":[{"key":"engine.tensor_parallel_size","value":8,"gpus":8}],
 		"layout":{"gpus":16,"settings":{"engine.tensor_parallel_size":8,"latency.pipeline_parallel_size":2}}}}`)).postForm("/answer")
 	wantIn(t, visibleText(got["result-a"]), "Use 16 GPUs")
 	wantIn(t, fmt.Sprint(buttonSettings(got["result-a"])), "[map[a.pp:[2] a.tp:[8]]]")
+
 	got = startServer(t, fakeRunner(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"deployments":[{"context_that_fits":52096}]}`)).postForm("/answer")
 	wantIn(t, fmt.Sprint(buttonSettings(got["result-a"])), "[map[a.context:[52096]]]")
 }
@@ -129,6 +150,7 @@ func TestTheProgramSaysWhatAFileIs(t *testing.T) {
 			_, err := fmt.Fprintf(stdout, map[string]string{"trace": c.validate, "explain": c.explain}[args[0]], args[len(args)-2])
 			return err
 		})
+
 		_, got := s.sendRequest(s.newRequest("POST", "/upload?name=mine.csv", strings.NewReader(c.content)))
 		wantIn(t, got, c.want)
 	}
@@ -140,5 +162,6 @@ func TestAResultOfAFailedCommandIsNoAnswer(t *testing.T) {
 		io.WriteString(stderr, "reprise: a trial failed\n")
 		return errors.New("exit status 1")
 	})
+
 	wantIn(t, visibleText(s.postForm("/answer")["result-a"]), "Cannot run a trial failed")
 }

@@ -13,7 +13,9 @@ import (
 func TestRequestsAtOnceAreALoad(t *testing.T) {
 	closed := strings.Replace(sweepJSON(4, true), `"arrival.rate":2`, `"arrival.mode":"concurrency","arrival.concurrency":2`, 1)
 	s := startServer(t, fakeRunner(closed))
+
 	got := s.postForm("/answer", "axis", "concurrency")
+
 	wantIn(t, visibleText(got["headline"]), "can serve 4 concurrent requests")
 	if strings.Contains(got["result-a"], "problem") {
 		t.Error(got["result-a"])
@@ -30,6 +32,7 @@ func TestASetupThatWouldNotStartHasNoCautionsOnItsLoad(t *testing.T) {
 	got := startServer(t, fakeRunner(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[
 		{"code":"long_prompts","weight":"caution","text":"These misses."},{"code":"rejected","weight":"caution","text":"Rejected."},
 		{"code":"tight_memory","weight":"caution","text":"Little is left."}]}`)).postForm("/answer")
+
 	if notes := visibleText(got["result-a"]); notes != "✕ Would not start Little is left." {
 		t.Error(notes)
 	}
@@ -53,6 +56,7 @@ func TestABenchmarkShowsItsFiguresOrAsksForItsCommand(t *testing.T) {
 			return err
 		})
 		_, id := s.dropFile("pasted.txt", "a")
+
 		wantIn(t, visibleText(s.postForm("/answer", "benchmark", id)["explained"]), want)
 	}
 }
@@ -78,6 +82,7 @@ func TestCautionsStayInViewAndNotesAreThoseOfTheUsersLoad(t *testing.T) {
 		{"code":"a","weight":"note","text":"With rate 9: A."},{"code":"b","weight":"note","text":"With rate 9: B."},
 		{"code":"e","text":"With rate 4, and in 1 other trial: E."},{"code":"c","text":"With rate 9: C."},
 		{"code":"d","weight":"note","text":"Of the sweep. State link_gbps.","advice":{"text":"State link_gbps."}}]}`)).postForm("/answer")
+
 	_, rest, _ := strings.Cut(visibleText(got["result-a"]), "were not read: x. ")
 	expect.Same(t, "findings", rest, "E. At 9 requests/s: C. Assumptions Mine. Of the sweep.")
 }
@@ -85,8 +90,13 @@ func TestCautionsStayInViewAndNotesAreThoseOfTheUsersLoad(t *testing.T) {
 func TestACardHasOneCapacityAndItsLowestScenario(t *testing.T) {
 	const scenarios = `"depends_on":[{"condition":"if bursty","harder":true,"moves":true,"load":1.25},{"condition":"if equal","moves":true,"load":2000},
 		{"condition":"if long","harder":true,"moves":true,"load":777},{"condition":"if idle","load":9999}],"knees"`
-	for meets, reversal := range map[bool]string{true: "It may miss the SLO if bursty, or if the servers are 25 % slower.", false: "It may meet the SLO if equal."} {
+
+	for meets, reversal := range map[bool]string{
+		true:  "It may miss the SLO if bursty, or if the servers are 25 % slower.",
+		false: "It may meet the SLO if equal.",
+	} {
 		got := startServer(t, fakeRunner(strings.Replace(sweepJSON(4, meets), `"knees"`, scenarios, 1))).postForm("/answer")
+
 		shown, folded, _ := strings.Cut(got["result-a"], "<details")
 		wantIn(t, visibleText(shown), "Capacity 1,234.5 requests/s 1.25 if bursty", reversal)
 		for _, capacity := range []string{"777", "3.75"} {
@@ -102,10 +112,12 @@ func TestALoweredContextReachesTheCardItsCommandAndTheSearch(t *testing.T) {
 		"--max-model-len=9216": sweepJSON(2, true),
 	}))
 	form := []string{"a.tp", "2", "b.gpu", "h100-sxm", "margin", "0"}
+
 	got := s.postForm("/answer", form...)
 	wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "“Max context” was lowered to 9,216")
 	wantIn(t, visibleText(got["headline"]), "Setup A (2 ×")
 	expect.Same(t, "commands with that context", strings.Count(got["commands"], "--max-model-len 9216"), 1)
+
 	wantIn(t, s.postForm("/fleet", form...)["fleet"], "That is setup A")
 }
 
@@ -116,6 +128,7 @@ func TestAdviceIsAButtonOrIsLeftOut(t *testing.T) {
 		`"key":"latency.host_us"`:                 "Too slow.",
 	} {
 		s := startServer(t, fakeRunner(`{"findings":[{"text":"Too slow: give --flag.","advice":{"text":"give --flag",`+typed+`}}]}`))
+
 		if got := visibleText(s.postForm("/answer")["result-a"]); got != "? No verdict "+want {
 			t.Errorf("%s: %s", typed, got)
 		}
@@ -125,6 +138,7 @@ func TestAdviceIsAButtonOrIsLeftOut(t *testing.T) {
 func TestACautionOfOtherLoadsIsThatOfTheOneNearestToTheCapacity(t *testing.T) {
 	got := startServer(t, fakeRunner(`{"deployments":[{}],"knees":[{"meets":8}],"findings":[{"code":"c"}],"points":[{"load":4,"purpose":"given","status":"ok","gpus":1},
 		{"load":1,"findings":[{"code":"c","text":"Low."}]},{"load":9,"findings":[{"code":"c","text":"Near."}]},{"load":16,"findings":[{"code":"c","text":"High."}]}]}`)).postForm("/answer")
+
 	wantIn(t, visibleText(got["result-a"]), "At 9 requests/s: Near.")
 }
 
@@ -132,7 +146,9 @@ func TestASetupThatMissesTheSLOGetsNoPriceAndNoPraiseForThatLoad(t *testing.T) {
 	for _, meets := range []bool{true, false} {
 		text := strings.NewReplacer(`"code":"other","weight":"void"`, `"code":"long_prompts","text":"It sacrifices."`,
 			`"text":"A caution."`, `"code":"long_prompts"`, `"fails":1300`, `"fails":1300,"at":{"usd_per_million_output_tokens":7.77}`).Replace(sweepJSON(4, meets))
+
 		card := visibleText(startServer(t, fakeRunner(text)).postForm("/answer")["result-a"])
+
 		wantIn(t, card, "At the SLO’s limit: $7.77 per million")
 		expect.Same(t, card, strings.Contains(card, "$3.21"), meets)
 		expect.Same(t, card, strings.Contains(card, "It sacrifices."), meets)
@@ -155,7 +171,9 @@ func TestNoButtonOffersAContextBelowTheLongestRequest(t *testing.T) {
 			return err
 		})
 		_, id := s.dropFile("pasted.txt", "a")
+
 		got := s.postForm("/answer", "a.tp", "1", "benchmark", id)
+
 		wantIn(t, visibleText(got["result-a"]), "Use 2 GPUs")
 		for _, part := range []string{"result-a", "explained"} {
 			expect.Same(t, part+" with "+longest, strings.Contains(got[part], "a.context=6144"), offers)
@@ -167,10 +185,16 @@ func TestOnlyAnOpenLayoutBecomesTheSmallestThatHoldsTheRequests(t *testing.T) {
 	const noFit = `{"schema":"reprise.error","shortage":{"layout":{"gpus":2,"layout":"TP2","settings":{"engine.tensor_parallel_size":2}}}}`
 	for _, first := range []string{tooSmall("9000"), noFit} {
 		s := startServer(t, fakeSearchRunner("{}", map[string]string{"sweep": first, "--tp=2": sweepJSON(2, true)}))
+
 		got := s.postForm("/answer", "a.tp", "")
 		wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "TP2 is the smallest layout")
 		wantIn(t, visibleText(got["commands"]), "--tp 2")
-		for _, stated := range [][]string{{"a.tp", "1"}, {"a.line", "vllm serve m"}, {"a.kvsize", "3"}} {
+
+		for _, stated := range [][]string{
+			{"a.tp", "1"},
+			{"a.line", "vllm serve m"},
+			{"a.kvsize", "3"},
+		} {
 			shown := visibleText(s.postForm("/answer", append([]string{"a.tp", ""}, stated...)...)["commands"])
 			expect.Same(t, shown, strings.Contains(shown, "--tp 2"), false)
 		}

@@ -45,6 +45,7 @@ func TestACurveGoesOnToTheUsersLoadWithoutAZigzag(t *testing.T) {
 
 func TestSlowerServersAreDashedAndHaveTheirOwnCapacity(t *testing.T) {
 	s := noisySetup(t).curve(attainmentMetric, true, 2)
+
 	expect.Same(t, "dashed", s.Uncertain, true)
 	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{1, 0.97}, Hollow: true}})
 }
@@ -56,6 +57,7 @@ func TestOnlyLoadsWithinTheCapacityHaveACost(t *testing.T) {
 func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
 	for failure, isOverloaded := range map[string]bool{`"attainment":0.94`: false, `"attainment":1,"overloaded":true`: true} {
 		got := startServer(t, fakeRunner(strings.Replace(noisy, `"attainment":0.94`, failure, 1))).postForm("/answer", "load", "8")["charts"]
+
 		first := strings.Split(got, "<figure")[1]
 		wantIn(t, visibleText(first), "Requests within the SLO", "SLO 95 %", "capacity: ", "0.7")
 		expect.Same(t, failure, strings.Contains(first, "is overloaded"), isOverloaded)
@@ -66,6 +68,7 @@ func TestChartsShowTheRunsOfASetupThatMissesByFar(t *testing.T) {
 	const hopeless = `{"deployments":[{}],"knees":[{"fails":1}],"points":[{"load":1,"meets":false,"attainment":0.2,"tpot_ms":25},
 		{"load":4,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.1,"tpot_ms":50}]}`
 	figures := strings.Split(startServer(t, fakeRunner(hopeless)).postForm("/answer", "tpot", "5")["charts"], "<figure")
+
 	wantIn(t, visibleText(figures[1]), " 0 % ")
 	wantIn(t, visibleText(figures[4]), " 40 ms ")
 }

@@ -27,10 +27,12 @@ func (s *testServer) formAfterDrop(query string, texts ...string) []string {
 		_, id := s.dropFile(fmt.Sprint("file", i), text)
 		ids = append(ids, id)
 	}
+
 	form, err := url.ParseQuery(query)
 	mustSucceed(s.t, err)
 	set, err := url.ParseQuery(s.postForm("/take?"+url.Values{"id": ids, "typed": slices.Collect(maps.Keys(form))}.Encode(), pairsOf(form)...)["set"])
 	mustSucceed(s.t, err)
+
 	maps.Copy(form, set)
 	return pairsOf(form)
 }
@@ -63,7 +65,9 @@ func TestEveryFileOfADropCountsAndTheExampleOverridesNone(t *testing.T) {
 		{"", []string{"trace: {path: other.csv}"}, "An input is missing"},
 	} {
 		s := startServer(t, fakeRunner("{}"))
+
 		got := s.postForm("/answer", s.formAfterDrop(c.form, c.files...)...)
+
 		wantIn(t, visibleText(got["headline"]+got["commands"]), c.want)
 	}
 }
@@ -72,6 +76,7 @@ func TestACommandWithUploadsReadsOnlyThoseAndWhatWasTyped(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"))
 	const line = "vllm serve /models/mine"
 	s.uploads.put("script", upload{kind: scriptFile, script: line}, 1)
+
 	for _, c := range []struct {
 		form                 []string
 		confined, readsModel bool
@@ -84,7 +89,9 @@ func TestACommandWithUploadsReadsOnlyThoseAndWhatWasTyped(t *testing.T) {
 		{form: s.formAfterDrop("", "latency: {gpu: l4, model_name: qwen3-32b, kernels: /models/mine}"), confined: true},
 	} {
 		s.takeCommands()
+
 		s.postForm("/answer", c.form...)
+
 		if paths := s.takeCommands()[0].readable; (paths != nil) != c.confined || slices.Contains(paths, "/models/mine") != c.readsModel {
 			t.Errorf("%q may read %q", c.form, paths)
 		}
@@ -93,6 +100,7 @@ func TestACommandWithUploadsReadsOnlyThoseAndWhatWasTyped(t *testing.T) {
 
 func FuzzSettings(f *testing.F) {
 	f.Add("engine: {block_size: 16, a: [1, {b: c}]}\n'x=y': 1")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		settings, _ := readSettings("file", []byte(text))
 		for _, m := range settings {
@@ -108,6 +116,7 @@ func TestAnEnginesLogIsJudgedAsItRanAndOffersWhatWouldFit(t *testing.T) {
 	mustSucceed(t, err)
 	s := startServer(t, fakeRunner(`{"format":"rebuilt","normal":null,"would_fit":[{"settings":["latency.kv_cache_dtype=fp8_e4m3"]}]}`))
 	got := s.postForm("/answer", append(s.formAfterDrop("a.gpu=l4", string(log), string(log), string(log[len(log)/2:])), "a.tp", "2")...)
+
 	wantIn(t, visibleText(got["commands"]), "sweep --deployment file0 --gpu l4 --tp 2")
 	wantIn(t, visibleText(got["explained"]), "explain --gpu l4 file0", "explain --gpu l4 file1", "explain --deployment file0 --gpu l4 --tp 2 file2",
 		"No verdict", "Set “KV cache” to fp8 ", "Use the traffic of 3 logs")
@@ -117,6 +126,7 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 	gpus, err := os.ReadFile("../../../latency/hardware/gpus.csv")
 	mustSucceed(t, err)
 	s := startServer(t, fakeRunner("{}"))
+
 	for text, want := range map[string]string{
 		string(gpus):                         "mine is not used, because it is a catalogue of GPUs",
 		"\ufeff\"Name\";\"BF16_TFLOPS\"\r\n": "mine is not used, because it is a catalogue of GPUs",
@@ -130,7 +140,9 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 
 func TestAdviceIsLeftOutOfAFinding(t *testing.T) {
 	remedy := advice.On("trace.column", "(use --column cached=a, or none in place of a name)")
+
 	got := formValues{}.namedFields("a").rewordForPage("unread: a "+remedy.Text+".", remedy)
+
 	if got != "unread: a." {
 		t.Error(got)
 	}
@@ -142,6 +154,7 @@ func TestABenchmarkAfterAnEnginesLogIsABenchmark(t *testing.T) {
 	result, err := os.ReadFile("../../../examples/benchmark.txt")
 	mustSucceed(t, err)
 	s := startServer(t, fakeRunner(`{"format":"rebuilt"}`))
+
 	_, got := s.sendRequest(s.newRequest("POST", "/upload?name=terminal", strings.NewReader(string(log)+string(result))))
 	wantIn(t, got, `"kind":"benchmark"`)
 }

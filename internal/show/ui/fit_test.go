@@ -19,6 +19,7 @@ func fakeFitRunner(explanation string) Runner {
 		if args[0] == "fit" {
 			return os.WriteFile(strings.TrimPrefix(args[len(args)-2], "--out="), []byte(doubtedFit), 0o600)
 		}
+
 		answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explanation, "sweep": sweepJSON(4, true)}
 		_, err := io.WriteString(stdout, answers[args[0]])
 		return err
@@ -35,6 +36,7 @@ func TestAContradictingBenchmarkWithholdsTheVerdictUntilItIsFitted(t *testing.T)
 	} {
 		s := startServer(t, fakeFitRunner(fmt.Sprintf(`{"normal":%t}`, c.normal)))
 		form := s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm", "a result")
+
 		got := s.postForm("/answer", form...)
 		wantIn(t, visibleText(got["headline"]), c.headline)
 		wantIn(t, visibleText(got["result-a"]), c.card)
@@ -50,7 +52,9 @@ func TestAContradictingBenchmarkWithholdsTheVerdictUntilItIsFitted(t *testing.T)
 func TestAFitThatMissesTheTTFTLeavesTheContradiction(t *testing.T) {
 	s := startServer(t, fakeFitRunner(`{"normal":false}`))
 	fitted := strings.Replace(doubtedFit, "description_in_doubt", "ttft_unexplained", 1)
+
 	got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4", "a result", fitted)...)
+
 	wantIn(t, visibleText(got["headline"]), "does not reproduce")
 	wantIn(t, visibleText(got["result-a"]), "No verdict")
 }
@@ -58,7 +62,9 @@ func TestAFitThatMissesTheTTFTLeavesTheContradiction(t *testing.T) {
 func TestOnlyADoubtedFitStaysWithItsGPU(t *testing.T) {
 	for file, carried := range map[string]bool{correctionJSON: true, doubtedFit: false} {
 		s := startServer(t, fakeRunner("{}"))
+
 		got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm", file)...)
+
 		a, b, _ := strings.Cut(visibleText(got["commands"]), "Copy")
 		wantIn(t, a, "--fitted")
 		expect.Same(t, b, strings.Contains(b, "--fitted"), carried)
@@ -69,7 +75,9 @@ func TestOnlyADoubtedFitStaysWithItsGPU(t *testing.T) {
 func TestAQueueGetsItsCauseInPlaceOfAFit(t *testing.T) {
 	for _, queued := range []bool{true, false} {
 		s := startServer(t, fakeFitRunner(fmt.Sprintf(`{"normal":false,"loads":[{"queued":%t}],"limits":{"text":"A limit."}}`, queued)))
+
 		got := s.postForm("/answer", s.formAfterDrop("", "a result")...)["explained"]
+
 		expect.Same(t, "the limit is shown", strings.Contains(got, "A limit."), queued)
 		expect.Same(t, "a fit is offered", buttonSettings(got) != nil, !queued)
 	}
@@ -80,6 +88,7 @@ func TestTheSetupsTakeTheTrafficOfABenchmark(t *testing.T) {
 	s := startServer(t, fakeFitRunner(`{"normal":true,"loads":[{"traffic":
 		{"trace.input":4077,"trace.output":485,"trace.spread":0.52,"arrival.rate":0.3,"arrival.cv":1.2,"latency.routing":"random"}}]}`))
 	const shape = " --set trace.spread=0.52 --set latency.routing=random --arrival gamma --cv 1.2 --slo"
+
 	for _, c := range []struct {
 		form   string
 		button int

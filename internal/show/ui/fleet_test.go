@@ -22,6 +22,7 @@ func fakeSearchRunner(answer string, cards map[string]string) Runner {
 		if args[0] == "recommend" {
 			text = answer
 		}
+
 		_, err := io.WriteString(stdout, text)
 		return err
 	}
@@ -43,6 +44,7 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 		{"nothing passes", map[string]string{"sweep": sweepJSON(3, false)}, "No fleet was found", 0},
 	} {
 		got := startServer(t, fakeSearchRunner(threeReplicas, c.cards)).postForm("/fleet", "margin", "0")["fleet"]
+
 		if !strings.Contains(visibleText(got), c.want) || len(buttonSettings(got)) != c.buttons {
 			t.Errorf("%s: want %q and %d buttons: %s", c.name, c.want, c.buttons, visibleText(got))
 		}
@@ -63,6 +65,7 @@ func TestOnlyTheSearchHasAMargin(t *testing.T) {
 }
 
 func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
+	// A case wants one search for each of its patterns.
 	for _, c := range []struct{ form, want []string }{
 		{[]string{"b.gpu", "l4", "b.price", "0.8"}, []string{"--rate=4 --gpu=h100-sxm,l4 --price=h100-sxm=2.50,l4=0.8"}},
 		{[]string{"b.gpu", "l4", "b.weights", "int4"}, []string{"70b --input.*--gpu=h100-sxm ", "weights=int4 .*--gpu=l4 "}},
@@ -75,7 +78,9 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 		{[]string{"other1", "/etc/gpu.yaml", "other1-price", "1"}, nil},
 	} {
 		s := startServer(t, fakeSearchRunner("{}", map[string]string{"sweep": `{"deployments":[{"tensor_parallel_size":4}]}`}))
+
 		s.postForm("/fleet", c.form...)
+
 		searches := lists.Filter(s.takeCommands(), func(c recordedCommand) bool { return c.args[0] == "recommend" })
 		if !slices.EqualFunc(searches, c.want, func(c recordedCommand, want string) bool {
 			return regexp.MustCompile(want).MatchString(strings.Join(c.args, " "))
@@ -87,18 +92,32 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 
 func TestAWinnerOnAnotherGPUTypeGetsItsPrice(t *testing.T) {
 	s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(3, true)}))
+
 	set := buttonSettings(s.postForm("/fleet", "other1", "l4", "other1-price", "0.8")["fleet"])[0]
+
 	wantIn(t, set.Encode(), "b.gpu=l4&", "b.price=0.8&")
 }
 
 func TestEveryWinnerGoesIntoACard(t *testing.T) {
 	s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(3, true)}))
+
 	set := buttonSettings(s.postForm("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")["fleet"])[0]
-	for name, want := range map[string]string{"gpu": "l4", "price": "0.8", "tp": "2", "instances": "3", "context": "9000", "weights": "fp8", "budget": "", "version": "vllm-0.32", "kvsize": ""} {
+	for name, want := range map[string]string{
+		"gpu":       "l4",
+		"price":     "0.8",
+		"tp":        "2",
+		"instances": "3",
+		"context":   "9000",
+		"weights":   "fp8",
+		"budget":    "",
+		"version":   "vllm-0.32",
+		"kvsize":    "",
+	} {
 		if got := set["c."+name]; !slices.Equal(got, []string{want}) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
+
 	const pools = `{"best":{"settings":{"cluster.prefill.num_instances":2},"repairs":[{"pool":"decode","key":"engine.max_num_seqs","value":9}]}}`
 	s = startServer(t, fakeSearchRunner(pools, map[string]string{"--prefill-instances=2": sweepJSON(3, true)}))
 	got := s.postForm("/answer", pairsOf(buttonSettings(s.postForm("/fleet")["fleet"])[0])...)
@@ -109,7 +128,9 @@ func TestTheSearchKeepsAFilledRouterOverThatOfTheFilesAndOffersACheaperOne(t *te
 	const found = `{"best":{"gpus":7,"usd_per_hour":7},"alternatives":[{"axis":"cluster.router.mode","value":"least_loaded","fleet":{"gpus":5,"usd_per_hour":5,"meets":true}}]}`
 	s := startServer(t, fakeSearchRunner(found, nil))
 	form := s.formAfterDrop("a.gpu=l4&a.price=1", composeYAML)
+
 	wantIn(t, visibleText(s.postForm("/fleet", form...)["fleet"]), "keeps the router of the files", `With the router "least_loaded": 5 GPUs`)
+
 	wantIn(t, visibleText(s.postForm("/fleet", append(form, "a.router", "least_loaded")...)["fleet"]),
 		"keeps the router least_loaded", "recommend --deployment file0 --router least_loaded")
 }
@@ -120,9 +141,11 @@ func TestASearchIsHeldAgainstTheCheapestFleetOfAll(t *testing.T) {
 		io.WriteString(stderr, `{"event":"best","trials":1,"fleet":{"gpus":2,"usd_per_hour":20}}`+"\n")
 		return fakeSearchRunner("{}", nil)(ctx, args, stdin, stdout, stderr)
 	})
+
 	got := s.postForm("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "11", "margin", "0")
 	wantIn(t, got["trials"], "for setup A")
 	wantIn(t, got["fleet"], "Setup B needed no search", "Search report for setup A")
+
 	got = s.postForm("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10", "margin", "0")
 	wantIn(t, visibleText(got["trials"]), "for setup B; the cheapest so far has 4 GPUs for $10.00")
 }

@@ -10,10 +10,21 @@ func TestFieldsTakeNumbersAsPeopleWriteThem(t *testing.T) {
 		field      formField
 		text, want string // want is "" for a refusal
 	}{
-		{scaleField, "8x", "8"}, {scaleField, "1.5 ×", "1.5"},
-		{inputField, "8k", "8000"}, {inputField, "1.1K", "1100"}, {contextField, "32K", "32768"}, {inputField, "1,500 tokens", "1500"},
-		{ttftField, "2s", "2000"}, {deadlineField, "90 min", "1.5"}, {priceField, "$2.50", "2.50"}, {cachedField, "70 %", "70"},
-		{loadField, "1,5", ""}, {loadField, "0,500", ""}, {inputField, "2s", ""}, {inputField, "k", ""}, {inputField, "-1", ""},
+		{scaleField, "8x", "8"},
+		{scaleField, "1.5 ×", "1.5"},
+		{inputField, "8k", "8000"},
+		{inputField, "1.1K", "1100"},
+		{contextField, "32K", "32768"},
+		{inputField, "1,500 tokens", "1500"},
+		{ttftField, "2s", "2000"},
+		{deadlineField, "90 min", "1.5"},
+		{priceField, "$2.50", "2.50"},
+		{cachedField, "70 %", "70"},
+		{loadField, "1,5", ""},
+		{loadField, "0,500", ""},
+		{inputField, "2s", ""},
+		{inputField, "k", ""},
+		{inputField, "-1", ""},
 	} {
 		if got, ok := c.field.normalizeNumber(c.text); ok != (c.want != "") || ok && got != c.want {
 			t.Errorf("%s %q: %q, %t", c.field.name, c.text, got, ok)
@@ -23,6 +34,7 @@ func TestFieldsTakeNumbersAsPeopleWriteThem(t *testing.T) {
 
 func TestLoadsAndNamesReachTheCommand(t *testing.T) {
 	s := startServer(t, fakeRunner(`{"deployments":[{"engine":"sglang"}]}`))
+
 	for query, want := range map[string]string{
 		"axis=batch&count=200k&deadline=2d":  "--slo 'makespan<=48h' --attain 100% --limit 200000 --vary arrival=burst",
 		"axis=users&pause=5":                 "--set trace.pause_s=5",
@@ -34,6 +46,7 @@ func TestLoadsAndNamesReachTheCommand(t *testing.T) {
 		form, _ := url.ParseQuery(query)
 		wantIn(t, visibleText(s.postForm("/answer", pairsOf(form)...)["commands"]), want)
 	}
+
 	if offered := buttonSettings(s.postForm("/answer", "model", "llama3.1")["about"]); len(offered) != 2 {
 		t.Errorf("a family of two sizes offers %v", offered)
 	}

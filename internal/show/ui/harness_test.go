@@ -64,6 +64,7 @@ func startServer(t *testing.T, run Runner, runs ...string) *testServer {
 		return run(ctx, args, stdin, stdout, stderr)
 	}})
 	mustSucceed(t, err)
+
 	ended := make(chan error)
 	go func() { ended <- s.Serve(ctx) }()
 	s.stop = sync.OnceFunc(func() {
@@ -103,6 +104,7 @@ func (s *testServer) sendRequest(r *http.Request) (*http.Response, string) {
 	response, err := http.DefaultClient.Do(r)
 	mustSucceed(s.t, err)
 	defer response.Body.Close()
+
 	text, err := io.ReadAll(response.Body)
 	mustSucceed(s.t, err)
 	return response, string(text)
@@ -114,7 +116,9 @@ func (s *testServer) postForm(path string, pairs ...string) map[string]string {
 	for i := 0; i < len(pairs); i += 2 {
 		form.Set(pairs[i], pairs[i+1])
 	}
+
 	_, text := s.sendRequest(s.newRequest("POST", path, strings.NewReader(form.Encode())))
+
 	last := map[string]string{}
 	for lines := json.NewDecoder(strings.NewReader(text)); lines.More(); {
 		mustSucceed(s.t, lines.Decode(&last))
@@ -159,6 +163,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) < 2 || os.Args[1] != "wait" {
 		os.Exit(m.Run())
 	}
+
 	os.CreateTemp("", "left")
 	fmt.Printf("%q\n", os.Args[2:])
 	time.Sleep(time.Hour)

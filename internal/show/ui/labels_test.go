@@ -27,7 +27,10 @@ func TestAnErrorNamesFieldsAndLosesOnlyItsAdvice(t *testing.T) {
 		{study.Problem{Text: "two rows:\n  a.csv:2: \"--gpu\" needs --rows."}, `Two rows: a.csv:2: "--gpu" needs --rows.`},
 		{study.Problem{Text: "No.\n  Add --gpu l4.\n  Or wait.", Advice: advice.On(gpuField.configKey, "Add --gpu l4.")}, "No. Or wait. Go to “GPU”"},
 	} {
-		reply, err := json.Marshal(study.Failure{Schema: study.FailureSchema, Problems: []study.Problem{c.problem}})
+		reply, err := json.Marshal(study.Failure{
+			Schema:   study.FailureSchema,
+			Problems: []study.Problem{c.problem},
+		})
 		mustSucceed(t, err)
 
 		got := visibleText(startServer(t, fakeRunner(string(reply))).postForm("/answer")["result-a"])
@@ -42,11 +45,13 @@ func TestARefusedTrialLosesItsAdvice(t *testing.T) {
 
 	var html strings.Builder
 	mustSucceed(t, (&checkedForm{}).renderRefusedTrial("a", point).Render(&html))
+
 	wantIn(t, html.String(), "“Your peak load” is too high. Lower it")
 }
 
 func TestTheFlagsOfALaunchLineGetNoLabel(t *testing.T) {
 	form := formValues{launchLineField.forSetup("b").name: {"vllm serve M --tp 3"}}
+
 	for letter, want := range map[string]string{"a": "“Tensor parallel” is odd", "b": "--tp is odd"} {
 		if got := form.namedFields(letter).rewordForPage("--tp is odd", advice.Advice{}); got != want {
 			t.Errorf("setup %s: got %q, want %q", letter, got, want)
@@ -56,6 +61,7 @@ func TestTheFlagsOfALaunchLineGetNoLabel(t *testing.T) {
 
 func TestAWrongLoadOrSLOIsMarkedInItsField(t *testing.T) {
 	site := startServer(t, fakeRunner("{}"))
+
 	wantIn(t, site.postForm("/answer", "cached", "120")["headline"], "but is 120 %.", `data-faulty="cached"`)
 	wantIn(t, site.postForm("/answer", "tpot", "0")["headline"], "“Per token (TPOT)” must be above 0.", `data-faulty="tpot"`)
 	wantIn(t, site.postForm("/answer", "axis", "users", "load", "1.5")["headline"], "a whole number of users", `data-faulty="load"`)

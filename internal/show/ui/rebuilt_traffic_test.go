@@ -33,7 +33,9 @@ func severalModels(ctx context.Context, args []string, stdin io.Reader, stdout, 
 
 func TestAnAnswerWithSeveralModelsAsksForLabels(t *testing.T) {
 	s := startServer(t, severalModels)
+
 	got := s.postForm("/answer", s.formAfterDrop("", "answer")...)
+
 	wantIn(t, got["headline"], "Choose one with “Labels”.", `data-faulty="match"`)
 	wantIn(t, got["file-log"], "labelled")
 }
@@ -46,8 +48,10 @@ func TestAllCardsAndSearchesReadTrafficThatIsRebuiltOnce(t *testing.T) {
 		s := startServer(t, severalModels)
 		form := s.formAfterDrop("match=job=a&"+c.form, "answer")
 		s.takeCommands()
+
 		wantIn(t, visibleText(s.postForm("/answer", form...)["commands"]), c.want, "--out traffic", "--trace traffic/rebuilt.jsonl --slo")
 		s.postForm("/fleet", form...)
+
 		var traces []string
 		for _, call := range s.takeCommands() {
 			for _, arg := range call.args {

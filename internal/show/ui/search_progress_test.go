@@ -10,6 +10,7 @@ import (
 
 func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
 	so := searchProgress{setupLetter: "a", priorBestSize: "40 GPUs", priorBestCost: 40}
+
 	for _, c := range []struct {
 		event string
 		gpus  float64
@@ -23,6 +24,7 @@ func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
 	} {
 		var text strings.Builder
 		expect.NoError(t, so.applyEvent(study.Event{Event: c.event, Fleet: &study.Fleet{GPUs: c.gpus}}).Render(&text))
+
 		wantIn(t, text.String(), c.want)
 	}
 }

@@ -29,6 +29,7 @@ func TestOnlyLoopbackIsBound(t *testing.T) {
 func TestWorkNeedsTheHostTheOriginAndTheToken(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"))
 	_, port, _ := net.SplitHostPort(s.host)
+
 	for _, c := range []struct {
 		name   string
 		change func(*http.Request)
@@ -51,11 +52,13 @@ func TestWorkNeedsTheHostTheOriginAndTheToken(t *testing.T) {
 			}
 		}
 	}
+
 	r := s.newRequest("GET", "/", nil)
 	r.Host = "other.invalid"
 	if response, _ := s.sendRequest(r); response.StatusCode != 421 {
 		t.Errorf("the page of another host: status %d", response.StatusCode)
 	}
+
 	if s.postForm("/answer"); len(s.takeCommands()) != 1 {
 		t.Error("the page's own request ran no command")
 	}
@@ -65,9 +68,11 @@ func TestTheTokenIsOnlyInTheFragment(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"), "folder")
 	address, err := url.Parse(s.Address())
 	mustSucceed(t, err)
+
 	if len(address.Fragment) < 26 || address.Fragment != s.token || address.RawQuery != "" || s.token == startServer(t, fakeRunner("{}")).token {
 		t.Errorf("address %s", address)
 	}
+
 	response, page := s.sendRequest(s.newRequest("GET", "/", nil))
 	if strings.Contains(page, s.token) || strings.Contains(page, s.linkedRuns[0].id) || len(response.Cookies()) > 0 {
 		t.Error("the page, which needs no token, gives away a token or an id")
@@ -83,6 +88,7 @@ func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 	for _, f := range setupFields {
 		names = append(names, f.forSetup("a").name)
 	}
+
 	for _, name := range append(names, logFile, benchmarkFile, fittedFile, modelFile, "a.files", "a.settings", "a.lineid") {
 		for _, value := range []string{"1 --policy=x", "--out=x", "1,2", "{policy: x}", "1\n2", "./config.json", "/tmp/gpu.csv", "../..", "hf://a/b"} {
 			for _, path := range []string{"/answer", "/fleet"} {
@@ -97,6 +103,7 @@ func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 
 func TestAModelReachesTheProgramByItsNameInTheCatalogue(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"))
+
 	for _, text := range []string{"Qwen/Qwen3-32B", "/some/folder/qwen3-32b", "qwen3 32b"} {
 		s.postForm("/fleet", "model", text)
 		if calls := s.takeCommands(); len(calls) == 0 || !slices.Contains(calls[len(calls)-1].args, "--model=qwen3-32b") {
@@ -113,7 +120,9 @@ func TestALaunchLineStaysOutOfArgumentsAndURLs(t *testing.T) {
 	file.kind = benchmarkFile
 	s.uploads.put("result", file, 1)
 	s.takeCommands()
+
 	shown := fmt.Sprint(s.postForm("/answer", "a.line", line, "benchmark", "result"), s.postForm("/fleet", "a.line", line))
+
 	calls := s.takeCommands()
 	for _, c := range calls {
 		if c.stdin != line || !slices.Contains(c.args, "--server-command=-") || strings.Contains(fmt.Sprint(c.args), "made-up") {
@@ -124,6 +133,7 @@ func TestALaunchLineStaysOutOfArgumentsAndURLs(t *testing.T) {
 		t.Errorf("%d commands, shown as %s", len(calls), shown)
 	}
 	wantIn(t, visibleText(shown), "'HF_TOKEN=HIDDEN vllm serve Qwen/Qwen3-32B --api-key HIDDEN -tp 2'")
+
 	_, page := s.sendRequest(s.newRequest("GET", "/?"+url.Values{"a.line": {line}, "log": {id}}.Encode(), nil))
 	if strings.Contains(page, "made-up") || strings.Contains(page, id) {
 		t.Error("the page takes a launch line or a file from its URL")
@@ -134,20 +144,24 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 	s := startServer(t, fakeRunner(`{"format":"csv"}`))
 	_, id := s.dropFile("../../my run.yaml", "a,b")
 	s.takeCommands()
+
 	got := s.postForm("/answer", "log", id)
 	path := filepath.Join(s.tempDir, id)
 	if args := s.takeCommands()[0].args; len(id) < 26 || !slices.Contains(args, "--trace="+path) {
 		t.Errorf("the id %s gives %q", id, args)
 	}
 	wantIn(t, visibleText(got["commands"]), "--trace 'my run.yaml'")
+
 	for path, want := range map[string]os.FileMode{s.tempDir: 0o700, path: 0o600} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: want the mode %o: %v", path, want, err)
 		}
 	}
+
 	if s.postForm("/answer", "fitted", id); s.takeCommands() != nil {
 		t.Error("a log has passed for a fitted model")
 	}
+
 	s.stop()
 	if _, err := os.Stat(s.tempDir); !os.IsNotExist(err) {
 		t.Errorf("the folder outlives the server: %v", err)
@@ -156,12 +170,14 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 
 func TestFormsAndUploadsAreBounded(t *testing.T) {
 	s := startServer(t, fakeRunner(`{"format":"csv"}`))
+
 	for path, size := range map[string]int{"/answer": 256 << 10, "/upload": 64 << 20} {
 		response, _ := s.sendRequest(s.newRequest("POST", path, strings.NewReader(strings.Repeat("a", size+1))))
 		if response.StatusCode != 413 || s.takeCommands() != nil || s.countTempFiles() != 0 {
 			t.Errorf("%s: status %d, %d files", path, response.StatusCode, s.countTempFiles())
 		}
 	}
+
 	_, first := s.dropFile("first", "a")
 	for range 256 {
 		s.dropFile("later", "a")
@@ -181,9 +197,11 @@ func TestOldSearchesAreDeleted(t *testing.T) {
 		}
 		return os.Mkdir(strings.TrimPrefix(args[out], "--out="), 0o700)
 	})
+
 	for range 10 {
 		s.postForm("/fleet")
 	}
+
 	if s.countTempFiles() != 8 {
 		t.Errorf("%d folders, want 8", s.countTempFiles())
 	}
@@ -197,10 +215,18 @@ func TestTheCacheKeepsTheLastAnswersWithinItsBound(t *testing.T) {
 		return answer(ctx, args, stdin, stdout, stderr)
 	})
 	p.outputCache.capacity = 300 // two answers with their keys
+
 	for i, c := range []struct {
 		line string
 		runs int
-	}{{"a", 1}, {"b", 2}, {"a", 2}, {"c", 3}, {"a", 3}, {"b", 4}} {
+	}{
+		{"a", 1},
+		{"b", 2},
+		{"a", 2},
+		{"c", 3},
+		{"a", 3},
+		{"b", 4},
+	} {
 		mustSucceed(t, p.runJSON(t.Context(), command{launchLine: c.line}, new(string), nil))
 		if runs != c.runs {
 			t.Fatalf("question %d: %d runs, want %d", i, runs, c.runs)
@@ -216,6 +242,7 @@ func TestChildrenAreBoundedInNumberAndTime(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})
+
 		var all sync.WaitGroup
 		for range 7 {
 			all.Go(func() {
@@ -223,6 +250,8 @@ func TestChildrenAreBoundedInNumberAndTime(t *testing.T) {
 				wantIn(t, err.Error(), "stopped after 5 minutes")
 			})
 		}
+
+		// Five children run at once. The other two start when those are stopped, after five minutes.
 		for _, c := range []struct {
 			after time.Duration
 			want  int
@@ -248,9 +277,11 @@ func TestALeavingBrowserAndAnEndingServerEndTheChildren(t *testing.T) {
 				close(ended)
 				return ctx.Err()
 			})
+
 			response, err := http.DefaultClient.Do(s.newRequest("POST", path, nil))
 			mustSucceed(t, err)
 			<-started
+
 			if serverEnds {
 				s.stop()
 			}
@@ -267,13 +298,17 @@ func TestAChildHasNoShellAndLeavesNothingWhenKilled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	printed, stdout := io.Pipe()
 	ended := make(chan error)
-	go func() { ended <- childRunner(self, dir)(ctx, []string{"wait", "$HOME; *"}, nil, stdout, nil) }()
+
+	go func() {
+		ended <- childRunner(self, dir)(ctx, []string{"wait", "$HOME; *"}, nil, stdout, nil)
+	}()
 	line, err := bufio.NewReader(printed).ReadString('\n')
 	mustSucceed(t, err)
 	wantIn(t, line, `["$HOME; *"]`)
 	if left, _ := filepath.Glob(dir + "/*/left*"); len(left) != 1 {
 		t.Errorf("its temporary files: %q", left)
 	}
+
 	cancel()
 	wantIn(t, fmt.Sprint(<-ended), "killed")
 	if left, _ := os.ReadDir(dir); len(left) != 0 {
@@ -284,6 +319,7 @@ func TestAChildHasNoShellAndLeavesNothingWhenKilled(t *testing.T) {
 func TestTextStaysText(t *testing.T) {
 	const markup = `"><b id=made>`
 	quoted := fmt.Sprintf("%q", markup)
+
 	for _, answer := range []string{
 		`{"schema":"reprise.error","message":` + quoted + `}`,
 		`{"schema":"reprise.error","shortage":{"model":` + quoted + `,"starts":[{"key":"latency.weights","value":` + quoted + `}]}}`,
@@ -294,8 +330,10 @@ func TestTextStaysText(t *testing.T) {
 		s.linkedRuns = []linkedRun{{name: markup}}
 		_, id := s.dropFile(markup, `{"schema":"reprise.latency"}`)
 		form := []string{"a.line", markup, "fitted", id}
+
 		_, page := s.sendRequest(s.newRequest("GET", "/?"+url.Values{"model": {markup}, "a.gpu": {markup}, "load": {markup}}.Encode(), nil))
 		shown := fmt.Sprint(page, s.postForm("/answer", form...), s.postForm("/fleet", form...), s.postForm("/answer", "model", markup), s.postForm("/answer", markup, ""))
+
 		if strings.Contains(shown, "<b id=made") || !strings.Contains(shown, "&lt;b id=made") {
 			t.Errorf("with the answer %s: %s", answer, shown)
 		}
@@ -309,6 +347,7 @@ func TestThePageLoadsNothingForeignAndReportsAreSandboxed(t *testing.T) {
 		}
 		return nil
 	}, "folder")
+
 	response, page := s.sendRequest(s.newRequest("GET", "/", nil))
 	wantIn(t, response.Header.Get("Content-Security-Policy"), "default-src 'self';", "frame-ancestors 'none'")
 	for _, m := range regexp.MustCompile(`(?:href|src)="([^"]*)"`).FindAllStringSubmatch(page, -1) {
@@ -316,10 +355,12 @@ func TestThePageLoadsNothingForeignAndReportsAreSandboxed(t *testing.T) {
 			t.Errorf("%s: status %d", m[1], response.StatusCode)
 		}
 	}
+
 	link := regexp.MustCompile(`href="(report/\w{26})"`).FindStringSubmatch(s.postForm("/answer")["runs"])[1]
 	response, report := s.sendRequest(s.newRequest("GET", "/"+link, nil))
 	wantIn(t, report, "a report")
 	wantIn(t, response.Header.Get("Content-Security-Policy"), "sandbox allow-scripts;", "default-src 'none'", "frame-ancestors 'none'")
+
 	for _, id := range []string{"folder", "0", url.PathEscape(s.linkedRuns[0].path)} {
 		if response, _ := s.sendRequest(s.newRequest("GET", "/report/"+id, nil)); response.StatusCode != 404 {
 			t.Errorf("the report %s: status %d", id, response.StatusCode)

@@ -19,6 +19,7 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 	if dir == "" {
 		t.Skipf("needs the traces of Azure, Mooncake and Weka: set %s to their folder", externaldata.TracesVariable)
 	}
+
 	patterns := []string{"azure-llm-2023/*_conv.csv", "azure-llm-2023/*_code.csv", "mooncake/conversation_trace.jsonl.gz", "weka-agentic/*.json"}
 	for i, w := range namedWorkloads {
 		paths, err := filepath.Glob(filepath.Join(dir, patterns[i]))
@@ -27,15 +28,24 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 		mustSucceed(t, err)
 		s, err := stats.Of(tr, stats.Options{})
 		mustSucceed(t, err)
+
 		whole := func(v float64) string { return formatDecimal(math.Round(v)) }
-		want := namedWorkload{name: w.name, source: w.source, input: whole(s.Input.Mean), output: whole(s.Output.Mean),
-			spread: formatDecimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10), load: w.load, ttftMs: w.ttftMs}
+		want := namedWorkload{
+			name:   w.name,
+			source: w.source,
+			input:  whole(s.Input.Mean),
+			output: whole(s.Output.Mean),
+			spread: formatDecimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10),
+			load:   w.load,
+			ttftMs: w.ttftMs,
+		}
 		if s.Sharing != nil {
 			want.cachedPercent = whole(100 * s.Sharing.HitRate)
 		}
 		if s.Pauses != nil {
 			want.pauseSeconds = whole(s.Pauses.Mean / 1000)
 		}
+
 		expect.Same(t, w.name, w, want)
 		wantIn(t, w.source, "From "+human.Count(float64(s.Tasks))+" ")
 	}
@@ -44,6 +54,7 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 func TestANamedWorkloadReachesTheCommand(t *testing.T) {
 	agent := pairsOf(namedWorkloads[3].fieldValues())
 	agent = append(agent, pairsOf(namedWorkloads[3].exampleValues())...)
+
 	wantIn(t, visibleText(startServer(t, fakeRunner("{}")).postForm("/answer", agent...)["commands"]),
 		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "ttft<=5000ms", "users=4,max")
 }

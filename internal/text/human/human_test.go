@@ -7,7 +7,13 @@ import (
 )
 
 func TestAnAttainmentIsRoundedDown(t *testing.T) {
-	for share, want := range map[float64]string{2999.0 / 3000: "99.9 %", 1: "100.0 %", 0.57: "57.0 %", 0: "0.0 %", math.NaN(): Missing} {
+	for share, want := range map[float64]string{
+		2999.0 / 3000: "99.9 %",
+		1:             "100.0 %",
+		0.57:          "57.0 %",
+		0:             "0.0 %",
+		math.NaN():    Missing,
+	} {
 		if got := Attainment(share); got != want {
 			t.Errorf("%v: %s, want %s", share, got, want)
 		}
@@ -15,7 +21,14 @@ func TestAnAttainmentIsRoundedDown(t *testing.T) {
 }
 
 func TestAnAdvisedTimeIsRoundedUp(t *testing.T) {
-	for ms, want := range map[float64]string{20: "1s", 280_100: "281s", 300_000: "300s", 600_000: "10m", 1_081_000: "19m", 72e6: "1200m"} {
+	for ms, want := range map[float64]string{
+		20:        "1s",
+		280_100:   "281s",
+		300_000:   "300s",
+		600_000:   "10m",
+		1_081_000: "19m",
+		72e6:      "1200m",
+	} {
 		if got := DurationFlag(ms); got != want {
 			t.Errorf("%v: %s, want %s", ms, got, want)
 		}
@@ -24,9 +37,19 @@ func TestAnAdvisedTimeIsRoundedUp(t *testing.T) {
 
 func TestNumbersKeepThreeDigitsAndTheirUnit(t *testing.T) {
 	for want, got := range map[string]string{
-		"36.3 ms": Duration(36.31), "10.0 ms": Duration(9.999), "1.00 s": Duration(999.7), "−12.0 min": Duration(-720_000), "0 ms": Duration(0),
-		"–": Duration(math.NaN()), "∞": Duration(math.Inf(1)), "1,234,567": Count(1234567), "144.8 M": Large(144.79e6),
-		"3 %": Percent(0.03), "100 %": Percent(1), "−10.8 %": Change(0.892), "+0.0 %": Change(0.9999),
+		"36.3 ms":   Duration(36.31),
+		"10.0 ms":   Duration(9.999),
+		"1.00 s":    Duration(999.7),
+		"−12.0 min": Duration(-720_000),
+		"0 ms":      Duration(0),
+		"–":         Duration(math.NaN()),
+		"∞":         Duration(math.Inf(1)),
+		"1,234,567": Count(1234567),
+		"144.8 M":   Large(144.79e6),
+		"3 %":       Percent(0.03),
+		"100 %":     Percent(1),
+		"−10.8 %":   Change(0.892),
+		"+0.0 %":    Change(0.9999),
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -50,7 +73,17 @@ func TestWrappingKeepsANumberWithItsUnitAndStatistic(t *testing.T) {
 }
 
 func TestABoundIsExactAndShort(t *testing.T) {
-	for ms, want := range map[float64]string{1100.0000000000002: "1.1 s", 0.5: "0.5 ms", 800: "800 ms", 1234: "1234 ms", 1500: "1.5 s", 90_000: "90 s", 600_000: "10 min", 3.6e6: "1 h", 5.4e6: "90 min"} {
+	for ms, want := range map[float64]string{
+		1100.0000000000002: "1.1 s",
+		0.5:                "0.5 ms",
+		800:                "800 ms",
+		1234:               "1234 ms",
+		1500:               "1.5 s",
+		90_000:             "90 s",
+		600_000:            "10 min",
+		3.6e6:              "1 h",
+		5.4e6:              "90 min",
+	} {
 		if got := Bound(ms); got != want {
 			t.Errorf("%v ms: %q, want %q", ms, got, want)
 		}

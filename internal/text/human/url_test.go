@@ -17,6 +17,7 @@ func TestNoURLShowsAKey(t *testing.T) {
 			t.Errorf("%s: %s, then %s; want %s", text, got, URL(got), want)
 		}
 	}
+
 	got := HideKeys(`Get "http://a:KEY@h/x?k=KEY": ask bob@h, or https://h/docs. Is it tcp://KEY@h:1?`)
 	if want := `Get "http://***@h/x?***": ask bob@h, or https://h/docs. Is it tcp://***@h:1?***`; got != want {
 		t.Error(got)

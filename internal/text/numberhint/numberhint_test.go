@@ -24,6 +24,7 @@ func TestAdd(t *testing.T) {
 		{"--tp", "many", ""},
 	} {
 		remedies := Add(usererr.New("refused"), test.name, test.value).Remedies()
+
 		if got := strings.Join(remedies, "\n"); got != test.want {
 			t.Errorf("%s %s: got %q, want %q", test.name, test.value, got, test.want)
 		}

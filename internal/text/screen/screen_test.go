@@ -16,6 +16,7 @@ func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
 			head = append(head, rapid.SampledFrom([]string{"p99", "TTFT mean", "<concurrency"}).Draw(t, "head"))
 		}
 		table := NewTable(append(head, "<from")...)
+
 		var figures []string
 		for range rapid.IntRange(1, 3).Draw(t, "rows") {
 			row := []any{strings.Repeat(rapid.SampledFrom([]string{"a", "混", "a b"}).Draw(t, "name"), rapid.IntRange(1, 99).Draw(t, "length"))}
@@ -25,7 +26,9 @@ func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
 			}
 			table.Add(append(row, rapid.SampledFrom([]string{"yes", "measured: a_table_with_a_very_long_name"}).Draw(t, "from"))...)
 		}
+
 		text := strings.Join(table.Lines(width), "\n")
+
 		for line := range strings.SplitSeq(text, "\n") {
 			if TextWidth(line) > width {
 				t.Fatalf("want %d columns:\n%s", width, text)
@@ -42,6 +45,7 @@ func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
 func TestARowStaysOnOneLine(t *testing.T) {
 	table := NewTable("dtype", "<users", "attainment", "output tok/s", "<meets")
 	table.Addf("%s\t%d\t%.1f %%\t%d\t%s", "fp8", 25, 99.9, 1255, "yes")
+
 	for width, want := range map[int]string{
 		0:  "dtype  users  attainment  output tok/s  meets|fp8    25         99.9 %          1255  yes",
 		39: "                          output|dtype  users  attainment   tok/s  meets|fp8    25         99.9 %    1255  yes",
@@ -57,6 +61,7 @@ func TestARowStaysOnOneLine(t *testing.T) {
 func TestACellStaysText(t *testing.T) {
 	table := NewTable("name", "calls")
 	table.Addf("%s\t%d", "a\tb\x1b[2J%d", 3)
+
 	if got, want := table.Lines(0)[1], `"a\tb\x1b[2J%d"      3`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -65,9 +70,11 @@ func TestACellStaysText(t *testing.T) {
 func TestOnlyAFittedWriterFollowsTheScreen(t *testing.T) {
 	t.Setenv("COLUMNS", "16")
 	var b strings.Builder
+
 	if plain, fitted := WidthUpTo(&b, 80), WidthUpTo(Fit(&b), 80); plain != 80 || fitted != 16 {
 		t.Errorf("widths %d and %d", plain, fitted)
 	}
+
 	fmt.Fprint(Fit(&b), "a   b\n one pass takes 10 ms here\n")
 	if want := "a   b\n one pass\n   takes 10 ms\n   here\n"; b.String() != want {
 		t.Errorf("%q, want %q", b.String(), want)
@@ -77,7 +84,9 @@ func TestOnlyAFittedWriterFollowsTheScreen(t *testing.T) {
 func TestEachPartOfADividedTableRepeatsAllNames(t *testing.T) {
 	table := NewTable("<prefill.num_instances", "<decode.num_instances", "first_figure", "second_figure", "third_figure", "<meets")
 	table.Add("3", "1", 1, 2, 3, "yes")
+
 	text := strings.Join(table.Lines(80), "\n")
+
 	if parts := strings.Count(text, "prefill."); parts < 2 || strings.Count(text, "decode.") != parts {
 		t.Errorf("got\n%s", text)
 	}

@@ -23,7 +23,9 @@ func TestCancellingAToolKillsItsChildren(t *testing.T) {
 	cmd.Stdout = w
 	go func() { ended <- Run(cmd) }()
 	awaitNewlines(t, r, 1)
+
 	cancel()
+
 	if err := <-ended; err == nil {
 		t.Error("the cancelled tool returned no error")
 	}
@@ -44,6 +46,7 @@ func TestAToolEndsWithAKilledReplay(t *testing.T) {
 		_ = cmd.Wait()
 		return
 	}
+
 	r, w := outputPipe(t)
 	replay := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
 	replay.Env, replay.Stdout = append(os.Environ(), variable+"=1"), w
@@ -52,8 +55,10 @@ func TestAToolEndsWithAKilledReplay(t *testing.T) {
 	}
 	w.Close()
 	awaitNewlines(t, r, 2) // the tool's child and the watchdog have both started
+
 	_ = replay.Process.Kill()
 	_ = replay.Wait()
+
 	awaitEOF(t, r)
 }
 
@@ -64,6 +69,7 @@ func outputPipe(t *testing.T) (r, w *os.File) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() { r.Close() })
 	_ = r.SetReadDeadline(time.Now().Add(time.Minute))
 	return r, w

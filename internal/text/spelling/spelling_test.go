@@ -20,10 +20,18 @@ func TestNearestNamesSortFirst(t *testing.T) {
 			t.Errorf("%q: %v, want %v", c.word, got, c.want)
 		}
 	}
+
 	for _, c := range []struct {
 		word, name string
 		want       int
-	}{{"kitten", "sitting", 3}, {"abc", "abcd", 0}, {"abcd", "abc", 1}, {"abc", "", 3}, {"flaw", "lawn", 2}, {"sede", "seed", 1}} {
+	}{
+		{"kitten", "sitting", 3},
+		{"abc", "abcd", 0},
+		{"abcd", "abc", 1},
+		{"abc", "", 3},
+		{"flaw", "lawn", 2},
+		{"sede", "seed", 1},
+	} {
 		if got := prefixDistance(c.word, c.name); got != c.want {
 			t.Errorf("%s to %s: %d, want %d", c.word, c.name, got, c.want)
 		}

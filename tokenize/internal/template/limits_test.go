@@ -26,10 +26,12 @@ func renderSmall(source string) (fault any) {
 	if err != nil {
 		return err
 	}
+
 	defer func() { fault = recover() }()
 	b, values := newRenderBudget(), map[string]jinja.Value{}
 	b.stepsLeft, b.bytesLeft = maxSteps/1000, maxMemory/100
 	b.defineFunctions(values)
+
 	_, _ = t.engine.RenderValues(values) // limits panic
 	return nil
 }
@@ -89,6 +91,7 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 	loop := func(body string) string {
 		return `{% for i in r %}{% for j in r %}` + body + `{% endfor %}{% endfor %}`
 	}
+
 	for _, c := range [][2]string{
 		{`{{ 'x' * 99999999999 }}`, size},
 		{`{% if 10 ** 30 * [1] %}{% endif %}`, size},
@@ -134,6 +137,7 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		got := renderSmall(start + c[0])
 		runtime.ReadMemStats(&after)
+
 		if used := after.TotalAlloc - before.TotalAlloc; got != c[1] || used > maxMemory {
 			t.Errorf("%s: %v after %d MiB; want %s", c[0], got, used>>20, c[1])
 		}
