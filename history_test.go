@@ -46,14 +46,14 @@ func TestSessionsUnderWayHitAsOftenAsLaterTurns(t *testing.T) {
 		set    string
 		share  float64
 	}{
-		{-100, "", 1},
-		{-100, "trace.sharing=sessions", 1},
-		{-100, "engine.backend=sglang", 1},
-		{-100, "latency.model_name=gpt-oss-20b", 1},
-		{-100, "engine.num_gpu_blocks=1000 engine.max_model_len=8192", 0},
-		{-100, "trace.rows=logged trace.sharing=sessions", 0},
-		{0, "", 0},
-		{0, "trace.sharing=sessions", 0},
+		{startS: -100, set: "", share: 1},
+		{startS: -100, set: "trace.sharing=sessions", share: 1},
+		{startS: -100, set: "engine.backend=sglang", share: 1},
+		{startS: -100, set: "latency.model_name=gpt-oss-20b", share: 1},
+		{startS: -100, set: "engine.num_gpu_blocks=1000 engine.max_model_len=8192", share: 0},
+		{startS: -100, set: "trace.rows=logged trace.sharing=sessions", share: 0},
+		{startS: 0, set: "", share: 0},
+		{startS: 0, set: "trace.sharing=sessions", share: 0},
 	} {
 		set := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "trace.path=" + writeConversationLog(t, c.startS)}
 		settings, err := reprise.Load("", append(set, strings.Fields(c.set)...)...)

@@ -93,35 +93,46 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		t.Skip("writes a hundred run folders")
 	}
 
-	root, runs := t.TempDir(), 0
+	root := t.TempDir()
+	runs := 0
 	rapid.Check(t, func(t *rapid.T) {
 		runs++
-		input, dir := drawTasks(t), filepath.Join(root, strconv.Itoa(runs))
-		scale, n := rapid.SampledFrom([]float64{1, 1.5, 2, 3.3}).Draw(t, "scale"), rapid.IntRange(1, 8).Draw(t, "n")
-		load := rapid.SampledFrom([]string{"speedup: %d", "rate: %d", "mode: concurrency, concurrency: %d",
-			"mode: concurrency, concurrency: %d, profile: {duration_s: 9}", "mode: concurrency, concurrency: 2, rate: %d",
-			"users: %d, profile: {duration_s: 9}"}).Draw(t, "load")
+		dir := filepath.Join(root, strconv.Itoa(runs))
+		input := drawTasks(t)
+		scale := rapid.SampledFrom([]float64{1, 1.5, 2, 3.3}).Draw(t, "scale")
+		n := rapid.IntRange(1, 8).Draw(t, "n")
+		load := rapid.SampledFrom([]string{
+			"speedup: %d",
+			"rate: %d",
+			"mode: concurrency, concurrency: %d",
+			"mode: concurrency, concurrency: %d, profile: {duration_s: 9}",
+			"mode: concurrency, concurrency: 2, rate: %d",
+			"users: %d, profile: {duration_s: 9}",
+		}).Draw(t, "load")
 		if strings.HasPrefix(load, "users") && input.Report().Independent {
 			t.Skip("single calls do not say what a user does")
 		}
 
-		c, err := reprise.Load("", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "output.dir="+dir, fmt.Sprintf("arrival={scale: %v, "+load+"}", scale, n))
+		arrival := fmt.Sprintf("arrival={scale: %v, "+load+"}", scale, n)
+		c, err := reprise.Load("", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "output.dir="+dir, arrival)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := reprise.Simulate(t.Context(), c, input)
+		result, err := reprise.Simulate(t.Context(), c, input)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		l, lives := r.Summary.Load, livesOf(t, dir)
+		reported := result.Summary.Load
+		lives := livesOf(t, dir)
 		spanS := (lives[len(lives)-1].fromMs - lives[0].fromMs) / 1000
-		sameStarts := l.Tasks == len(lives) && (math.Abs(l.SpanS-spanS) <= 1e-6 || l.HeldTasks != nil)
-		if l.Users != nil { // users start within their tasks, and the last task of each may have sent nothing
-			sameStarts = l.Tasks >= len(lives) && l.Tasks <= len(lives)+*l.Users
+		sameSpan := math.Abs(reported.SpanS-spanS) <= 1e-6
+		sameStarts := reported.Tasks == len(lives) && (sameSpan || reported.HeldTasks != nil)
+		if reported.Users != nil { // users start within their tasks, and the last task of each may have sent nothing
+			sameStarts = reported.Tasks >= len(lives) && reported.Tasks <= len(lives)+*reported.Users
 		}
-		if l.Scale != scale || !sameStarts {
-			t.Fatalf("the summary has %+v, and the requests %d tasks in %v s", l, len(lives), spanS)
+		if reported.Scale != scale || !sameStarts {
+			t.Fatalf("the summary has %+v, and the requests %d tasks in %v s", reported, len(lives), spanS)
 		}
 
 		peak := 0
@@ -133,26 +144,30 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		switch slots := int(math.Ceil(float64(n) * scale)); {
 		case strings.HasPrefix(load, "users"):
 			// The requests show every user only away from the ends of the run, which may cut a pause.
-			midway := openAt(lives, slices.MaxFunc(lives, func(a, b taskSpan) int { return cmp.Compare(a.toMs, b.toMs) }).toMs-4000)
-			if l.Users == nil || *l.Users != slots || peak != slots || midway != slots {
-				t.Fatalf("the summary has %q; the requests have %d tasks midway and %d at most, want %d", l, midway, peak, slots)
+			lastToEnd := slices.MaxFunc(lives, func(a, b taskSpan) int { return cmp.Compare(a.toMs, b.toMs) })
+			midway := openAt(lives, lastToEnd.toMs-4000)
+			if reported.Users == nil || *reported.Users != slots || peak != slots || midway != slots {
+				t.Fatalf("the summary has %q; the requests have %d tasks midway and %d at most, want %d", reported, midway, peak, slots)
 			}
-		case l.PeakTasks != nil:
-			if *l.Concurrency != slots || *l.PeakTasks != peak || (l.Reached && peak < slots) {
-				t.Fatalf("the summary has %d of %d slots, reached %t; the requests have %d of %d", *l.PeakTasks, *l.Concurrency, l.Reached, peak, slots)
+		case reported.PeakTasks != nil:
+			if *reported.Concurrency != slots || *reported.PeakTasks != peak || (reported.Reached && peak < slots) {
+				t.Fatalf("the summary has %d of %d slots, reached %t; the requests have %d of %d", *reported.PeakTasks, *reported.Concurrency, reported.Reached, peak, slots)
 			}
 		case math.Abs(float64(len(lives))-scale*tasks) > 2:
 			t.Fatalf("%d tasks are not %v times %v", len(lives), scale, tasks)
-		case peak > *cmp.Or(l.Concurrency, new(math.MaxInt)):
-			t.Fatalf("%d tasks ran at once under a cap of %d", peak, *l.Concurrency)
-		case l.SlotWaitMs > 0 && r.Summary.Queue != nil: // the cap lowers the rate, and the load fails
-		case l.Rate != nil && l.Reached && r.Summary.Saturation.State == nil && float64(len(lives)-1) < 0.75**l.Rate*l.SpanS:
-			t.Fatalf("%d tasks in %v s count as %v a second", len(lives), l.SpanS, *l.Rate)
+		case peak > *cmp.Or(reported.Concurrency, new(math.MaxInt)):
+			t.Fatalf("%d tasks ran at once under a cap of %d", peak, *reported.Concurrency)
+		case reported.SlotWaitMs > 0 && result.Summary.Queue != nil: // the cap lowers the rate, and the load fails
+		case reported.Rate != nil && reported.Reached && result.Summary.Saturation.State == nil:
+			rate := *reported.Rate
+			if float64(len(lives)-1) < 0.75*rate*reported.SpanS {
+				t.Fatalf("%d tasks in %v s count as %v a second", len(lives), reported.SpanS, rate)
+			}
 		}
 
-		said := r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady")
-		if said == l.Reached {
-			t.Fatalf("reached is %t with the findings %v", l.Reached, r.Findings)
+		hasFinding := result.Findings.Has("load_not_reached") || result.Findings.Has("not_steady")
+		if hasFinding == reported.Reached {
+			t.Fatalf("reached is %t with the findings %v", reported.Reached, result.Findings)
 		}
 	})
 }

@@ -39,7 +39,8 @@ func TestEveryBucketAndInstanceKeyIsExplained(t *testing.T) {
 		PerBucket   []map[string]json.RawMessage `json:"per_bucket"`
 		PerInstance []map[string]json.RawMessage `json:"per_instance"`
 	}
-	if err := json.Unmarshal([]byte(readPage(t, filepath.Join(simulateExample(t, "mooncake.yaml"), rundir.SummaryFile))), &summary); err != nil {
+	summaryJSON := readPage(t, filepath.Join(simulateExample(t, "mooncake.yaml"), rundir.SummaryFile))
+	if err := json.Unmarshal([]byte(summaryJSON), &summary); err != nil {
 		t.Fatal(err)
 	}
 

@@ -76,7 +76,7 @@ func codesInSource(t *testing.T) map[string]string {
 		code ast.Expr
 	}
 	var uses []use
-	named := map[string]string{} // texts by package and name
+	textsByName := map[string]string{} // A key is "package.name".
 
 	for _, name := range repositoryFiles(t) {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
@@ -91,7 +91,7 @@ func codesInSource(t *testing.T) map[string]string {
 		ast.Inspect(file, func(node ast.Node) bool {
 			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == len(spec.Names) {
 				for i, value := range spec.Values {
-					named[path.Base(path.Dir(name))+"."+spec.Names[i].Name] = stringLiteral(value)
+					textsByName[path.Base(path.Dir(name))+"."+spec.Names[i].Name] = stringLiteral(value)
 				}
 			}
 			if code := codeArgument(node); code != nil {
@@ -109,7 +109,8 @@ func codesInSource(t *testing.T) map[string]string {
 			home = lastName(other.X)
 		}
 
-		for _, code := range []string{stringLiteral(u.code), named[home+"."+lastName(u.code)]} {
+		constant := textsByName[home+"."+lastName(u.code)]
+		for _, code := range []string{stringLiteral(u.code), constant} {
 			if findingCode.MatchString(code) {
 				codes[code] = u.file
 			}
@@ -119,7 +120,8 @@ func codesInSource(t *testing.T) map[string]string {
 }
 
 func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
-	codes, listed := codesInSource(t), map[string]bool{}
+	codes := codesInSource(t)
+	listed := map[string]bool{}
 
 	for _, row := range codeEntry.FindAllStringSubmatch(readPage(t, "findings.md"), -1) {
 		for code := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
@@ -142,7 +144,8 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 
 func TestEveryWeightIsThatOfACodeInTheSource(t *testing.T) {
 	codes := codesInSource(t)
-	rows := regexp.MustCompile(`(?m)^\t"(\w+)": +\{(?:Void|Caution|Note),`).FindAllStringSubmatch(readPage(t, "../metrics/finding.go"), -1)
+	weightRow := regexp.MustCompile(`(?m)^\t"(\w+)": +\{(?:Void|Caution|Note),`)
+	rows := weightRow.FindAllStringSubmatch(readPage(t, "../metrics/finding.go"), -1)
 
 	if len(rows) != len(codes) {
 		t.Errorf("%d weights for %d codes", len(rows), len(codes))

@@ -128,7 +128,8 @@ func TestTheRootPackageShowsTheMap(t *testing.T) {
 	words := strings.Fields(file.Doc.Text())
 
 	for _, p := range readMap(t) {
-		if name := strings.TrimSuffix(strings.TrimPrefix(p.name, "internal/"), ".go"); !slices.Contains(words, name) {
+		name := strings.TrimSuffix(strings.TrimPrefix(p.name, "internal/"), ".go")
+		if !slices.Contains(words, name) {
 			t.Errorf("the comment of reprise.go lacks %s", name)
 		}
 	}

@@ -12,16 +12,23 @@ import (
 
 func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 	const dir = "../examples/moe/"
-	rows := regexp.MustCompile("(?m)^\\| `(.+?)` \\|"+strings.Repeat(` (\S+) / (\S+) \|`, 3)).FindAllStringSubmatch(readPage(t, "../accuracy/errors.md"), -1)
+	rowPattern := regexp.MustCompile("(?m)^\\| `(.+?)` \\|" + strings.Repeat(` (\S+) / (\S+) \|`, 3))
+	rows := rowPattern.FindAllStringSubmatch(readPage(t, "../accuracy/errors.md"), -1)
 	if len(rows) == 0 {
 		t.Fatal("errors.md has no table of times")
 	}
 
 	for _, row := range rows {
 		var means []float64
-		for _, routing := range []string{"latency.experts.ids=true", "latency.experts.profile=" + dir + "text.profile.json", "latency.experts.ids=false", "trace.path=" + dir + "random.jsonl"} {
+		for _, routing := range []string{
+			"latency.experts.ids=true",
+			"latency.experts.profile=" + dir + "text.profile.json",
+			"latency.experts.ids=false",
+			"trace.path=" + dir + "random.jsonl",
+		} {
 			placement := "latency.experts={placement_profile: " + dir + "random.profile.json, " + row[1] + "}"
-			result, err := loadAndSimulate(t.Context(), config.Sources{File: dir + "moe.yaml", Set: []string{placement, routing}})
+			sources := config.Sources{File: dir + "moe.yaml", Set: []string{placement, routing}}
+			result, err := loadAndSimulate(t.Context(), sources)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -36,7 +43,8 @@ func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 		for i := 2; i < len(means); i++ {
 			got := 100 * (means[i]/means[i%2] - 1)
 			t.Logf("%s: %+.1f %%, the page says %s", row[1], got, row[i])
-			if want, err := strconv.ParseFloat(row[i], 64); err != nil || math.Abs(got-want) > 2 {
+			want, err := strconv.ParseFloat(row[i], 64)
+			if err != nil || math.Abs(got-want) > 2 {
 				t.Fail()
 			}
 		}

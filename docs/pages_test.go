@@ -124,7 +124,8 @@ func TestEveryColumnOfALiveRunIsExplained(t *testing.T) {
 // Every key of the summary is on the page, by its name or by a pattern such as `…_ttft_ms`.
 func TestEveryFigureIsExplained(t *testing.T) {
 	text := readPage(t, "outputs.md")
-	known, families := map[string]bool{}, []string{}
+	known := map[string]bool{}
+	var families []string
 	for _, m := range regexp.MustCompile("`([a-z0-9_…]+)`").FindAllStringSubmatch(text, -1) {
 		known[m[1]] = true
 		if family := strings.Trim(m[1], "…"); family != m[1] && len(family) > 3 {
@@ -134,15 +135,17 @@ func TestEveryFigureIsExplained(t *testing.T) {
 
 	var keys []string
 	for _, dir := range simulateOptionalFeatures(t) {
+		summaryJSON := readPage(t, filepath.Join(dir, rundir.SummaryFile))
 		var summary any
-		if err := json.Unmarshal([]byte(readPage(t, filepath.Join(dir, rundir.SummaryFile))), &summary); err != nil {
+		if err := json.Unmarshal([]byte(summaryJSON), &summary); err != nil {
 			t.Fatal(err)
 		}
 		keys = append(keys, keysOf(summary)...)
 	}
 
 	for _, key := range keys {
-		if !known[key] && !slices.ContainsFunc(families, func(f string) bool { return strings.Contains(key, f) }) {
+		isInFamily := slices.ContainsFunc(families, func(family string) bool { return strings.Contains(key, family) })
+		if !known[key] && !isInFamily {
 			t.Errorf("outputs.md does not explain %s", key)
 		}
 	}

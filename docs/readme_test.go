@@ -7,8 +7,8 @@ import (
 
 // Words are counted as by wc -w, so commands, outputs and the bars of tables count too.
 func TestTheReadmeStaysShort(t *testing.T) {
-	const most = 1600
-	if words := len(strings.Fields(readPage(t, "../README.md"))); words > most {
-		t.Errorf("README.md has %d words, want at most %d: move details into a guide", words, most)
+	const maxWords = 1600
+	if words := len(strings.Fields(readPage(t, "../README.md"))); words > maxWords {
+		t.Errorf("README.md has %d words, want at most %d: move details into a guide", words, maxWords)
 	}
 }

@@ -76,7 +76,8 @@ func resolveReference(file, name string) (string, bool) {
 func headingAnchors(text string) (all []string) {
 	dropped := regexp.MustCompile(`[^\p{L}\d_ -]`)
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {
-		all = append(all, strings.ReplaceAll(dropped.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+		heading := dropped.ReplaceAllString(strings.ToLower(m[1]), "")
+		all = append(all, strings.ReplaceAll(heading, " ", "-"))
 	}
 	return all
 }
@@ -123,14 +124,16 @@ func brokenReferences(t *testing.T, file, line string) (names []string) {
 		return names
 	}
 	for _, m := range namedFile.FindAllStringSubmatch(line, -1) {
-		// Other paths are outputs of commands, or sources of other projects.
-		ours := slices.Contains([]string{"docs", "examples", "integrations", "e2e", "conformance"}, m[2]) || strings.Contains(m[1], "testdata/")
-		if _, err := os.Stat("../" + m[2] + "/doc.go"); err == nil && slices.Contains([]string{".go", ".csv"}, path.Ext(m[1])) {
-			ours = true
-		}
+		name, topFolder := m[1], m[2]
 
-		if _, ok := resolveReference(file, m[1]); ours && !ok {
-			names = append(names, m[1])
+		// Other paths are outputs of commands, or sources of other projects.
+		inOurFolder := slices.Contains([]string{"docs", "examples", "integrations", "e2e", "conformance"}, topFolder)
+		_, err := os.Stat("../" + topFolder + "/doc.go")
+		inOurPackage := err == nil && slices.Contains([]string{".go", ".csv"}, path.Ext(name))
+		ours := inOurFolder || inOurPackage || strings.Contains(name, "testdata/")
+
+		if _, ok := resolveReference(file, name); ours && !ok {
+			names = append(names, name)
 		}
 	}
 	return names
@@ -143,7 +146,9 @@ func brokenLinks(t *testing.T, file, line string) (links []string) {
 			target = "../" + file
 		}
 
-		if _, err := os.Stat(target); err != nil || m[2] != "" && !slices.Contains(headingAnchors(readPage(t, target)), m[2]) {
+		anchor := m[2]
+		_, err := os.Stat(target)
+		if err != nil || (anchor != "" && !slices.Contains(headingAnchors(readPage(t, target)), anchor)) {
 			links = append(links, m[0][1:])
 		}
 	}
@@ -152,10 +157,10 @@ func brokenLinks(t *testing.T, file, line string) (links []string) {
 
 func TestEveryNamedPageParagraphAndFileExists(t *testing.T) {
 	slow.Skip(t)
-	texts := []string{"", ".go", ".md", ".py", ".sh", ".yaml", ".toml", ".txt", ".txtar", ".csv"}
+	textExtensions := []string{"", ".go", ".md", ".py", ".sh", ".yaml", ".toml", ".txt", ".txtar", ".csv"}
 
 	for _, file := range repositoryFiles(t) {
-		if !slices.Contains(texts, path.Ext(file)) {
+		if !slices.Contains(textExtensions, path.Ext(file)) {
 			continue
 		}
 		text := readPage(t, "../"+file)
@@ -165,7 +170,8 @@ func TestEveryNamedPageParagraphAndFileExists(t *testing.T) {
 
 		for i, line := range strings.Split(text, "\n") {
 			line = proseOfLine(file, line)
-			if strings.Contains(line, ".md") || strings.Contains(line, "](") || strings.Contains(strings.ReplaceAll(line, "//", ""), "/") {
+			hasPath := strings.Contains(strings.ReplaceAll(line, "//", ""), "/")
+			if strings.Contains(line, ".md") || strings.Contains(line, "](") || hasPath {
 				for _, name := range brokenReferences(t, file, line) {
 					t.Errorf("%s:%d: the repository has no %s", file, i+1, name)
 				}
@@ -190,7 +196,8 @@ func TestBrokenReferencesAreFound(t *testing.T) {
 
 func TestTheReadmeLinksEveryPage(t *testing.T) {
 	for _, file := range repositoryFiles(t) {
-		if isPage, _ := path.Match("docs/*.md", file); isPage && !strings.Contains(readPage(t, "../README.md"), "("+file) {
+		isPage, _ := path.Match("docs/*.md", file)
+		if isPage && !strings.Contains(readPage(t, "../README.md"), "("+file) {
 			t.Errorf("README.md does not link %s", file)
 		}
 	}

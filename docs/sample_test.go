@@ -32,21 +32,21 @@ func generateExampleTrace(t *testing.T, file string, set ...string) trace.Trace 
 		t.Fatal(err)
 	}
 
-	drawn, err := synth.New(spec)
+	generated, err := synth.New(spec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return drawn
+	return generated
 }
 
 // plainRows writes requests with only Mooncake's four fields: times in whole ms, and blocks numbered
 // in the order of their first use.
-func plainRows(t *testing.T, drawn trace.Trace) []byte {
+func plainRows(t *testing.T, generated trace.Trace) []byte {
 	t.Helper()
 	var rows bytes.Buffer
 	numbers := map[uint64]int{}
 
-	err := trace.Each(drawn, func(task *trace.Task) error {
+	err := trace.Each(generated, func(task *trace.Task) error {
 		call := &task.Nodes[0]
 		row := struct {
 			Timestamp    int64 `json:"timestamp"`
@@ -70,7 +70,8 @@ func plainRows(t *testing.T, drawn trace.Trace) []byte {
 }
 
 func TestTheSampleTraceFollowsItsSpec(t *testing.T) {
-	path, want := filepath.Join("..", "examples", "mooncake.jsonl.gz"), plainRows(t, generateExampleTrace(t, "long-prompts.yaml", "tasks=1000"))
+	path := filepath.Join("..", "examples", "mooncake.jsonl.gz")
+	want := plainRows(t, generateExampleTrace(t, "long-prompts.yaml", "tasks=1000"))
 
 	stored, err := gzip.NewReader(strings.NewReader(readPage(t, path)))
 	if err != nil {
@@ -97,15 +98,18 @@ func TestTheSampleTraceFollowsItsSpec(t *testing.T) {
 func gatewayLog(t *testing.T) string {
 	t.Helper()
 	const systemPrompt, spanMs = 1024, 12 * 60_000
-	drawn := generateExampleTrace(t, "chat.yaml", "tasks=400", "arrival.rate=0.45", "arrival.cv=1.2", fmt.Sprint("system_prefix_tokens=", systemPrompt),
-		"input={mean: 6000, std: 4500, min: 1200, max: 24000}", "turn_input={mean: 900, std: 1200, max: 8000}", "turns.mean=3", "think.mean=15000")
+	chats := generateExampleTrace(t, "chat.yaml",
+		"tasks=400", "arrival.rate=0.45", "arrival.cv=1.2", fmt.Sprint("system_prefix_tokens=", systemPrompt),
+		"input={mean: 6000, std: 4500, min: 1200, max: 24000}", "turn_input={mean: 900, std: 1200, max: 8000}",
+		"turns.mean=3", "think.mean=15000")
 
 	start := time.Date(2026, 3, 2, 14, 0, 0, 0, time.UTC)
 	var rows []string
 	session := 0
-	err := trace.Each(drawn, func(task *trace.Task) error {
+	err := trace.Each(chats, func(task *trace.Task) error {
 		session++
-		ms, cached := int64(task.ReleaseMs), int32(systemPrompt)
+		ms := int64(task.ReleaseMs)
+		cached := int32(systemPrompt)
 		for _, call := range task.Nodes {
 			for _, edge := range call.After {
 				ms += int64(edge.DelayMs)
@@ -132,7 +136,8 @@ func gatewayLog(t *testing.T) string {
 func withTimes(t *testing.T, header string, rows []string) string {
 	t.Helper()
 	plain := filepath.Join(t.TempDir(), "plain.csv")
-	if err := os.WriteFile(plain, []byte(header+"\n"+strings.Join(rows, "")), 0o666); err != nil {
+	text := header + "\n" + strings.Join(rows, "")
+	if err := os.WriteFile(plain, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
 
@@ -145,9 +150,11 @@ func withTimes(t *testing.T, header string, rows []string) string {
 	}
 
 	log := header + ",ttft_ms,latency_ms\n"
-	s, err := config.Prepare(t.Context(), c, config.Options{Row: func(r *metrics.Row) {
-		log += fmt.Sprintf("%s,%.0f,%.0f\n", strings.TrimSpace(rows[r.Line-2]), r.TTFTMs(), r.E2EMs())
-	}})
+	appendRow := func(r *metrics.Row) {
+		row := strings.TrimSpace(rows[r.Line-2]) // Line 1 is the header.
+		log += fmt.Sprintf("%s,%.0f,%.0f\n", row, r.TTFTMs(), r.E2EMs())
+	}
+	s, err := config.Prepare(t.Context(), c, config.Options{Row: appendRow})
 	if err == nil {
 		_, err = s.Run(t.Context())
 	}
@@ -158,7 +165,8 @@ func withTimes(t *testing.T, header string, rows []string) string {
 }
 
 func TestTheGatewayLogFollowsItsSpec(t *testing.T) {
-	path, want := filepath.Join("..", "examples", "gateway.csv"), gatewayLog(t)
+	path := filepath.Join("..", "examples", "gateway.csv")
+	want := gatewayLog(t)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o666); err != nil {
 			t.Fatal(err)

@@ -87,7 +87,8 @@ var (
 func writtenCodes(node ast.Node) []ast.Expr {
 	switch n := node.(type) {
 	case *ast.CallExpr:
-		if method, ok := n.Fun.(*ast.SelectorExpr); ok && slices.Contains([]string{"Add", "AddAtMost", "FindingOfReason"}, method.Sel.Name) {
+		method, ok := n.Fun.(*ast.SelectorExpr)
+		if ok && slices.Contains([]string{"Add", "AddAtMost", "FindingOfReason"}, method.Sel.Name) {
 			return n.Args
 		}
 	case *ast.KeyValueExpr:

@@ -14,13 +14,16 @@ import (
 )
 
 func TestEveryTaskFigureIsExplained(t *testing.T) {
-	dir, text := filepath.Join(t.TempDir(), "run"), readPage(t, "outputs.md")
-	if _, err := loadAndSimulate(t.Context(), config.Sources{Trace: []string{"../examples/agents.jsonl"}, Out: dir}); err != nil {
+	dir := filepath.Join(t.TempDir(), "run")
+	text := readPage(t, "outputs.md")
+	sources := config.Sources{Trace: []string{"../examples/agents.jsonl"}, Out: dir}
+	if _, err := loadAndSimulate(t.Context(), sources); err != nil {
 		t.Fatal(err)
 	}
 
 	header, _, _ := strings.Cut(readPage(t, filepath.Join(dir, rundir.TasksFile)), "\n")
-	keys := keysOf(gjson.Get(readPage(t, filepath.Join(dir, rundir.SummaryFile)), "tasks").Value())
+	summary := readPage(t, filepath.Join(dir, rundir.SummaryFile))
+	keys := keysOf(gjson.Get(summary, "tasks").Value())
 
 	statistic := regexp.MustCompile(`^(?:num|mean|min|max|median|p\d+|std)_(\w+)_(?:ms|samples)$`)
 	for _, name := range append(keys, strings.Split(header, ",")...) {

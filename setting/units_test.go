@@ -38,7 +38,8 @@ func TestUnitsTellBitsFromBytes(t *testing.T) {
 		{price, "$2k", 0},
 		{memory, "$2", 0},
 	} {
-		if got, ok := UnitOf(c.key).Parse(c.text); got != c.want || ok != (c.want > 0) {
+		got, ok := UnitOf(c.key).Parse(c.text)
+		if got != c.want || ok != (c.want > 0) {
 			t.Errorf("%s: %s: %v, %v; want %v", c.key, c.text, got, ok, c.want)
 		}
 	}

@@ -17,9 +17,9 @@ func TestSystemPartsLoseTheBillingHeader(t *testing.T) {
 		keepParts bool
 		want      string
 	}{
-		{"system", false, `"a\nb"`},
-		{"system", true, `[{"type":"text","text":"a","extra":1},{"type":"text","text":"b"}]`},
-		{"user", true, parts},
+		{role: "system", keepParts: false, want: `"a\nb"`},
+		{role: "system", keepParts: true, want: `[{"type":"text","text":"a","extra":1},{"type":"text","text":"b"}]`},
+		{role: "user", keepParts: true, want: parts},
 	} {
 		m := message{Role: c.role, Content: []byte(parts)}
 		if err := m.normalize(c.keepParts); err != nil {

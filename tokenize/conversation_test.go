@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -31,7 +31,8 @@ func TestTemplateInputsMatchVLLM(t *testing.T) {
 		if err := os.CopyFS(dir, os.DirFS("testdata")); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(dir, "chat_template.jinja"), []byte(c.Template), 0o600); err != nil {
+		templateFile := filepath.Join(dir, "chat_template.jinja")
+		if err := os.WriteFile(templateFile, []byte(c.Template), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		m, err := tokenize.Open(dir)
@@ -63,14 +64,12 @@ func TestInvalidMessagesAreRejected(t *testing.T) {
 		`[{"role":"user","content":5}]`: "messages: content must be a string or a list of parts",
 		`[{"role":"user","content":[{"type":"image_url"}]}]`: "messages: content has a part of type image_url, but only text is supported",
 	} {
-		if _, _, err := tokenize.Normalize([]byte(messages), nil); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %s", messages, err, want)
-		}
+		_, _, err := tokenize.Normalize([]byte(messages), nil)
+		expect.Says(t, messages, err, want)
 	}
 
-	if _, _, err := tokenize.Normalize([]byte("[]"), []byte(`[5]`)); err == nil || !strings.Contains(err.Error(), "tools: the value must be a list of objects") {
-		t.Error(err)
-	}
+	_, _, err := tokenize.Normalize([]byte("[]"), []byte(`[5]`))
+	expect.Says(t, "a number as a tool", err, "tools: the value must be a list of objects")
 }
 
 // Normalize is idempotent.
@@ -80,14 +79,14 @@ func FuzzNormalize(f *testing.F) {
 	m, _ := openTestModel(f)
 
 	f.Fuzz(func(t *testing.T, messages, tools []byte) {
-		one, known, err := tokenize.Normalize(messages, tools)
+		messagesOnce, toolsOnce, err := tokenize.Normalize(messages, tools)
 		if err != nil {
 			return
 		}
 
-		two, again, err := tokenize.Normalize(one, known)
-		if err != nil || string(one) != string(two) || string(known) != string(again) {
-			t.Fatalf("%s, %s\nthen %s, %s, %v", one, known, two, again, err)
+		messagesTwice, toolsTwice, err := tokenize.Normalize(messagesOnce, toolsOnce)
+		if err != nil || string(messagesOnce) != string(messagesTwice) || string(toolsOnce) != string(toolsTwice) {
+			t.Fatalf("%s, %s\nthen %s, %s, %v", messagesOnce, toolsOnce, messagesTwice, toolsTwice, err)
 		}
 
 		if _, err := m.Chat(messages, tools, nil, true); err != nil {

@@ -1,6 +1,7 @@
 package tokenize_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -56,7 +58,8 @@ func TestIDsMatchTheReference(t *testing.T) {
 	for dir, texts := range map[string]int{"testdata": 300, "testdata/odd": 130} {
 		m, r := openIn(t, dir)
 		for _, c := range r.Texts {
-			if got, err := m.Encode(c.Text, true); err != nil || !slices.Equal(got, c.IDs) {
+			got, err := m.Encode(c.Text, true)
+			if err != nil || !slices.Equal(got, c.IDs) {
 				t.Errorf("%s: %q: %v %v, want %v", dir, c.Text, got, err, c.IDs)
 			}
 		}
@@ -71,7 +74,8 @@ func TestIDsMatchTheReference(t *testing.T) {
 func TestLongTextsEncode(t *testing.T) {
 	m, _ := openTestModel(t)
 	for _, part := range []string{"to", " ", "<|im_end|>"} {
-		if ids, err := m.Encode(strings.Repeat(part, 50_000), false); err != nil || len(ids) == 0 {
+		ids, err := m.Encode(strings.Repeat(part, 50_000), false)
+		if err != nil || len(ids) == 0 {
 			t.Errorf("%q: %d ids: %v", part, len(ids), err)
 		}
 	}
@@ -101,12 +105,14 @@ func TestConversationsMatchTheReference(t *testing.T) {
 				tools = nil
 			}
 
-			if got, err := m.Render(c.Messages, tools, nil, c.Generate); err != nil || got != c.Text {
-				t.Errorf("%s: %v\n%s\nwant\n%s", dir, err, got, c.Text)
+			text, err := m.Render(c.Messages, tools, nil, c.Generate)
+			if err != nil || text != c.Text {
+				t.Errorf("%s: %v\n%s\nwant\n%s", dir, err, text, c.Text)
 			}
 
-			if got, err := m.Encode(c.Text, false); err != nil || !slices.Equal(got, c.IDs) {
-				t.Errorf("%s: %v %v, want %v", dir, got, err, c.IDs)
+			ids, err := m.Encode(c.Text, false)
+			if err != nil || !slices.Equal(ids, c.IDs) {
+				t.Errorf("%s: %v %v, want %v", dir, ids, err, c.IDs)
 			}
 		}
 
@@ -155,39 +161,47 @@ func TestWordsRoundTrip(t *testing.T) {
 			text = m.AppendPiece(text, id)
 		}
 
-		if got, err := m.Encode(string(text), false); err != nil || !slices.Equal(got, ids) {
+		got, err := m.Encode(string(text), false)
+
+		if err != nil || !slices.Equal(got, ids) {
 			t.Fatalf("%q: %v %v, want %v", text, got, err, ids)
 		}
 	})
 }
 
 func TestUnsupportedTokenizersAreRejected(t *testing.T) {
-	const whole = `{"added_tokens":[{"id":0,"content":"x"%s}],"normalizer":%s,"pre_tokenizer":%s,"post_processor":%s,"model":{"type":%q,"vocab":{},"merges":[%s]}}`
+	const fileFormat = `{"added_tokens":[{"id":0,"content":"x"%s}],"normalizer":%s,"pre_tokenizer":%s,"post_processor":%s,"model":{"type":%q,"vocab":{},"merges":[%s]}}`
 	for _, c := range []struct {
 		added, normalizer, pre, post, model, merges, want string
 	}{
-		{"", "null", `{"type":"ByteLevel"}`, "null", "Unigram", "", `model.type must be BPE, the only supported kind of tokenizer, but is "Unigram"`},
-		{`},{"id":1,"content":""`, "null", `{"type":"ByteLevel"}`, "null", "BPE", "", "added_tokens"},
-		{"", `{"type":1}`, `{"type":"ByteLevel"}`, "null", "BPE", "", "type has a JSON number in place of"},
-		{"", `{"type":"NFKC"}`, `{"type":"ByteLevel"}`, "null", "BPE", "", "normalizer NFKC is not supported"},
-		{"", "null", `{"type":"Metaspace"}`, "null", "BPE", "", "pre_tokenizer Metaspace is not supported"},
-		{"", "null", "null", "null", "BPE", "", "needs the pre_tokenizer ByteLevel"},
-		{"", "null", `{"type":"Split","behavior":"Isolated","pattern":{"Regex":"("}}`, "null", "BPE", "", "pre_tokenizer"},
-		{"", "null", `{"type":"ByteLevel"}`, `{"type":"BertProcessing"}`, "BPE", "", `post_processor must be ByteLevel or TemplateProcessing, but is "BertProcessing"`},
-		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `"a b c"`, "must be two tokens"},
-		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `"a b"`, `"a" and "b"`},
-		{"", "null", `{"type":"ByteLevel"}`, "null", "BPE", `],"unk_token":"x","merges":[`, `unk_token "x"`},
-		{`},{"id":4000000000,"content":"y"`, "null", `{"type":"ByteLevel"}`, "null", "BPE", "", "id must be less than 16,777,216, but is 4000000000"},
+		{model: "Unigram", want: `model.type must be BPE, the only supported kind of tokenizer, but is "Unigram"`},
+		{added: `},{"id":1,"content":""`, want: "added_tokens"},
+		{normalizer: `{"type":1}`, want: "type has a JSON number in place of"},
+		{normalizer: `{"type":"NFKC"}`, want: "normalizer NFKC is not supported"},
+		{pre: `{"type":"Metaspace"}`, want: "pre_tokenizer Metaspace is not supported"},
+		{pre: "null", want: "needs the pre_tokenizer ByteLevel"},
+		{pre: `{"type":"Split","behavior":"Isolated","pattern":{"Regex":"("}}`, want: "pre_tokenizer"},
+		{post: `{"type":"BertProcessing"}`, want: `post_processor must be ByteLevel or TemplateProcessing, but is "BertProcessing"`},
+		{merges: `"a b c"`, want: "must be two tokens"},
+		{merges: `"a b"`, want: `"a" and "b"`},
+		{merges: `],"unk_token":"x","merges":[`, want: `unk_token "x"`},
+		{added: `},{"id":4000000000,"content":"y"`, want: "id must be less than 16,777,216, but is 4000000000"},
 	} {
 		dir := t.TempDir()
-		text := fmt.Sprintf(whole, c.added, c.normalizer, c.pre, c.post, c.model, c.merges)
+		text := fmt.Sprintf(fileFormat,
+			c.added,
+			cmp.Or(c.normalizer, "null"),
+			cmp.Or(c.pre, `{"type":"ByteLevel"}`),
+			cmp.Or(c.post, "null"),
+			cmp.Or(c.model, "BPE"),
+			c.merges)
 		if err := os.WriteFile(filepath.Join(dir, "tokenizer.json"), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 
-		if _, err := tokenize.Open(dir); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%v, want %q", err, c.want)
-		}
+		_, err := tokenize.Open(dir)
+
+		expect.Says(t, text, err, c.want)
 	}
 }
 
@@ -214,7 +228,8 @@ func TestSeveralChatTemplatesAreRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text, err := m.Render([]byte(`[{"role":"user","content":"hi"}]`), nil, nil, true); text != "hi" || err != nil {
+	text, err := m.Render([]byte(`[{"role":"user","content":"hi"}]`), nil, nil, true)
+	if text != "hi" || err != nil {
 		t.Errorf("%q %v", text, err)
 	}
 }
@@ -224,17 +239,17 @@ func FuzzEncode(f *testing.F) {
 	f.Add("it's <|im_end|>\r\n é 12")
 
 	f.Fuzz(func(t *testing.T, text string) {
-		one, err := m.Encode(text, false)
+		ids, err := m.Encode(text, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		two, _ := m.Encode(text+"<|im_end|>", false)
+		idsWithEnd, _ := m.Encode(text+"<|im_end|>", false)
 
 		if strings.Contains(text, "<|im") || strings.HasSuffix(text, "<") || strings.HasSuffix(text, "<|") {
 			return // the suffix may complete a special token
 		}
-		if len(two) != len(one)+1 || !slices.Equal(two[:len(one)], one) {
-			t.Fatalf("%q: %v, with an end %v", text, one, two)
+		if len(idsWithEnd) != len(ids)+1 || !slices.Equal(idsWithEnd[:len(ids)], ids) {
+			t.Fatalf("%q: %v, with an end %v", text, ids, idsWithEnd)
 		}
 	})
 }

@@ -25,56 +25,67 @@ func TestATrialIsAbortedOnceItsTargetIsOutOfReach(t *testing.T) {
 		calls string
 		want  bool
 	}{
-		{whole, 999, "0:101 0:101 0:100", false},
-		{whole, 999, "0:101 0:101 0:101", true},
-		{whole, 150, "0:101 49 50", false},
-		{whole, 151, "0:101 49 50", true},
-		{windowed, 2000, "501:101 501:101 500:101 899:101 600", false},
-		{windowed, 2000, "501:101 501:101 898:101", true},
+		{kind: whole, nowMs: 999, calls: "0:101 0:101 0:100", want: false},
+		{kind: whole, nowMs: 999, calls: "0:101 0:101 0:101", want: true},
+		{kind: whole, nowMs: 150, calls: "0:101 49 50", want: false},
+		{kind: whole, nowMs: 151, calls: "0:101 49 50", want: true},
+		{kind: windowed, nowMs: 2000, calls: "501:101 501:101 500:101 899:101 600", want: false},
+		{kind: windowed, nowMs: 2000, calls: "501:101 501:101 898:101", want: true},
 		// A call that ends in the warm-up is not among the ten.
-		{windowed, 2000, "0:1 501:101 501:101", true},
-		{windowed, 2000, "499:1 501:101 501:101", false},
+		{kind: windowed, nowMs: 2000, calls: "0:1 501:101 501:101", want: true},
+		{kind: windowed, nowMs: 2000, calls: "499:1 501:101 501:101", want: false},
 		// Half of the calls will be measured, so the warm-up may miss one.
-		{smooth, 499, "0:101 450", false},
-		{smooth, 499, "0:101 300", true},
-		{smooth, 500, "0:101 300", false},
-		{windowed, 499, "0:101 300", false},
+		{kind: smooth, nowMs: 499, calls: "0:101 450", want: false},
+		{kind: smooth, nowMs: 499, calls: "0:101 300", want: true},
+		{kind: smooth, nowMs: 500, calls: "0:101 300", want: false},
+		{kind: windowed, nowMs: 499, calls: "0:101 300", want: false},
 	} {
+		sla := &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(500.0)}
+		spec := &Spec{Abort: true, Plan: &run.Plan{SLA: sla}, Target: &study.Target{Attain: 0.8}}
 		aborted := false
-		b := newMissBudget(&Spec{Abort: true, Plan: &run.Plan{SLA: &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(500.0)}}, Target: &study.Target{Attain: 0.8}}, func() { aborted = true })
-		b.maxCalls, b.isWindowKnown, b.windowEndMs = 10, true, 1000
-		b.allCallsMeasured, b.smoothArrivals = c.kind == whole, c.kind == smooth
-		if !b.allCallsMeasured {
-			b.windowStartMs = 500
+		budget := newMissBudget(spec, func() { aborted = true })
+		budget.maxCalls = 10
+		budget.isWindowKnown = true
+		budget.windowEndMs = 1000
+		budget.allCallsMeasured = c.kind == whole
+		budget.smoothArrivals = c.kind == smooth
+		if !budget.allCallsMeasured {
+			budget.windowStartMs = 500
 		}
 
 		var ledger metrics.Ledger
 		for _, call := range strings.Fields(c.calls) {
 			var arrivalMs, ttftMs float64
 			fmt.Sscanf(call, "%g:%g", &arrivalMs, &ttftMs)
-			if r := ledger.Row(ledger.Open(metrics.Label{}, arrivalMs, 1, 1)); ttftMs > 0 {
-				r.Status, r.OutputTokens, r.Admissions = metrics.Completed, 1, 1
-				r.FirstMs, r.LastMs, r.EndMs = arrivalMs+ttftMs, arrivalMs+ttftMs, arrivalMs+ttftMs
+			row := ledger.Row(ledger.Open(metrics.Label{}, arrivalMs, 1, 1))
+			if ttftMs > 0 {
+				row.Status = metrics.Completed
+				row.OutputTokens = 1
+				row.Admissions = 1
+				row.FirstMs = arrivalMs + ttftMs
+				row.LastMs = row.FirstMs
+				row.EndMs = row.FirstMs
 			}
 		}
 
-		b.abortIfExhausted(c.nowMs, &ledger)
+		budget.abortIfExhausted(c.nowMs, &ledger)
 
-		expect.Same(t, c, []bool{aborted, b.mostlyTPOT}, []bool{c.want, false})
+		expect.Equal(t, fmt.Sprintf("%+v: aborted", c), aborted, c.want)
+		expect.Equal(t, fmt.Sprintf("%+v: mostly TPOT", c), budget.mostlyTPOT, false)
 	}
 }
 
 func TestUsersSendAtMostHalfAgainAsFastAsInTheirBusiestMinute(t *testing.T) {
-	var p rateTracker
-	p.observe(59_999, 600)
-	expect.Same(t, "before a minute", p.maxCallsIn(1), math.Inf(1))
+	var tracker rateTracker
+	tracker.observe(59_999, 600)
+	expect.Same(t, "before a minute", tracker.maxCallsIn(1), math.Inf(1))
 
 	// The busiest minute has 120 calls. Half as many again are 3 a second.
-	p.observe(60_000, 60)
-	p.observe(120_000, 180)
-	p.observe(180_000, 190)
-	expect.Near(t, "in ten seconds", p.maxCallsIn(10_000), 30)
-	expect.Same(t, "after the end", p.maxCallsIn(-1), 0)
+	tracker.observe(60_000, 60)
+	tracker.observe(120_000, 180)
+	tracker.observe(180_000, 190)
+	expect.Near(t, "in ten seconds", tracker.maxCallsIn(10_000), 30)
+	expect.Same(t, "after the end", tracker.maxCallsIn(-1), 0)
 }
 
 func TestARunnerRunsScoresAndStoresEachTrialOnce(t *testing.T) {
@@ -108,33 +119,47 @@ func TestARunnerRunsScoresAndStoresEachTrialOnce(t *testing.T) {
 	// The second runner finds the trial of the first in the store.
 	dir := t.TempDir()
 	for reused := range 2 {
-		r := NewRunner(4, &Store{Dir: dir})
-		stop := r.LookAhead(t.Context())
+		runner := NewRunner(4, &Store{Dir: dir})
+		stop := runner.LookAhead(t.Context())
 		good := spec("good", 4, metrics.SLA{TTFTMs: new(200.0)})
-		r.Guess(func(ctx context.Context) error {
-			_, err := r.Run(ctx, good)
+		runner.Guess(func(ctx context.Context) error {
+			_, err := runner.Run(ctx, good)
 			return err
 		})
 
 		for range 2 {
-			got, err := r.Run(t.Context(), good)
+			got, err := runner.Run(t.Context(), good)
 			expect.NoError(t, err)
-			expect.Same(t, "trial", fmt.Sprintln(got.Status, *got.Attainment, got.SpanMs, *got.GPUs, *got.USDPerHour), fmt.Sprintln(study.OK, 1, 3000, 2, 3))
+			expect.Equal(t, "status", got.Status, study.OK)
+			expect.Equal(t, "attainment", *got.Attainment, 1)
+			expect.Equal(t, "span in ms", got.SpanMs, 3000)
+			expect.Equal(t, "GPUs", *got.GPUs, 2)
+			expect.Equal(t, "price of an hour", *got.USDPerHour, 3)
 		}
 
 		stop()
-		expect.Same(t, "reused, all, calls", fmt.Sprint(r.Reused())+fmt.Sprint(" ", r.Calls()), fmt.Sprint(reused, 1, 4))
+		numReused, numTrials := runner.Reused()
+		expect.Same(t, "reused trials", numReused, reused)
+		expect.Equal(t, "all trials", numTrials, 1)
+		expect.Equal(t, "calls", runner.Calls(), 4)
 	}
 
-	got, err := NewRunner(1, nil).Outcome(t.Context(), spec("slow", len(calls), metrics.SLA{ITLMs: new(5.0)}))
+	hopeless := spec("slow", len(calls), metrics.SLA{ITLMs: new(5.0)})
+	got, err := NewRunner(1, nil).Outcome(t.Context(), hopeless)
 	expect.NoError(t, err)
-	expect.Says(t, "a hopeless trial", fmt.Sprintln(got.Status == study.Aborted, got.MostlyTPOT, got.Reason), "true true more than 1 % ")
+	expect.Equal(t, "a hopeless trial", got.Status, study.Aborted)
+	expect.Equal(t, "it misses mostly the TPOT", got.MostlyTPOT, true)
+	if !strings.HasPrefix(got.Reason, "more than 1 % ") {
+		t.Errorf("its reason is %q", got.Reason)
+	}
 
 	changing := &run.Result{
 		ClockMs: 7.2e6,
 		Summary: &metrics.Summary{Scaling: &metrics.Scaling{FleetUse: metrics.FleetUse{Stopped: 1}}},
 	}
-	changing.Summary.Scaling.GPUHours, changing.Summary.Scaling.USD = 5, new(12.0)
+	changing.Summary.Scaling.GPUHours = 5
+	changing.Summary.Scaling.USD = new(12.0)
 	gpus, usd := runCost(nil, changing)
-	expect.Same(t, "means over two hours", []float64{*gpus, *usd}, []float64{2.5, 6})
+	expect.Equal(t, "mean GPUs over two hours", *gpus, 2.5)
+	expect.Equal(t, "mean price over two hours", *usd, 6)
 }

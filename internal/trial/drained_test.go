@@ -3,8 +3,8 @@ package trial
 import "testing"
 
 func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
-	// Each part has a call a minute, which takes so many minutes. There are none in a part of 0.
-	type part struct{ minutes, takes float64 }
+	// In each minute of a part, one call arrives and lasts callMinutes. If that is 0, no call arrives.
+	type part struct{ minutes, callMinutes float64 }
 
 	for name, c := range map[string]struct {
 		parts []part
@@ -19,8 +19,8 @@ func TestAFleetDrainsAfterItsPeakOrInALongPause(t *testing.T) {
 		atMs := 0.0
 		for _, p := range c.parts {
 			for range int(p.minutes) {
-				if p.takes > 0 {
-					calls = append(calls, scoredCall{arrivalMs: atMs, endMs: atMs + 60e3*p.takes})
+				if p.callMinutes > 0 {
+					calls = append(calls, scoredCall{arrivalMs: atMs, endMs: atMs + 60e3*p.callMinutes})
 				}
 				atMs += 60e3
 			}

@@ -39,7 +39,8 @@ func TestSharedTrafficLeavesLessMemoryToTheTrials(t *testing.T) {
 	expect.Same(t, "trials of 60 MB at once", cluster.MaxRanks/r.admissionWeight(s), 4)
 
 	traffic := frommeans.Traffic{Input: 100, Output: 10, Draws: r.sharedTraffic}
-	_, err := traffic.Load(&workload.Settings{Users: new(2)}, &metrics.Window{}, 1, false)
+	twoUsers := &workload.Settings{Users: new(2)}
+	_, err := traffic.Load(twoUsers, &metrics.Window{}, 1, false)
 	expect.NoError(t, err)
 	expect.Same(t, "beside the traffic", cluster.MaxRanks/r.admissionWeight(s), 2)
 }

@@ -34,19 +34,21 @@ func TestATrialIsAbortedOnceABudgetIsSpent(t *testing.T) {
 			Plan:   &run.Plan{SLA: &c.sla},
 			Target: &study.Target{Attain: 0.99},
 		}
-		b := newMissBudget(spec, func() { aborted = true })
-		b.maxCalls, b.maxGaps = 10, 101
-		b.isWindowKnown, b.allCallsMeasured = true, true
+		budget := newMissBudget(spec, func() { aborted = true })
+		budget.maxCalls = 10
+		budget.maxGaps = 101
+		budget.isWindowKnown = true
+		budget.allCallsMeasured = true
 
 		var ledger metrics.Ledger
 		for slow := 1; slow <= c.allowed+1; slow++ {
 			ledger.Open(metrics.Label{Class: "chat"}, 0, 1, 1)
-			b.objectives.inWindow.AddGaps([]float64{250}, 1)
-			b.abortIfExhausted(250, &ledger)
+			budget.objectives.inWindow.AddGaps([]float64{250}, 1)
+			budget.abortIfExhausted(250, &ledger)
 
 			expect.Equal(t, fmt.Sprint(c.sla, " with ", slow), aborted, slow > c.allowed)
 		}
-		expect.Equal(t, "the decode pool is blamed", b.mostlyTPOT, c.sla.LimitsGaps())
+		expect.Equal(t, "the decode pool is blamed", budget.mostlyTPOT, c.sla.LimitsGaps())
 	}
 }
 

@@ -19,13 +19,16 @@ import (
 func TestTheWorstWindowFollowsTheTargetAndTheSpan(t *testing.T) {
 	quarter := &metrics.Quarter{StartMs: 7, LengthMs: 900e3, Attainment: 0.5}
 	for _, c := range []struct {
-		spanMs   float64
-		windowMs *float64
-		want     string
+		spanMs     float64
+		windowMs   *float64
+		wantWorst  study.Window
+		wantLowest float64
 	}{
-		{3600e3, nil, "&{0 900000 1} 1"}, // the earliest of its four quarters
-		{3601e3, nil, "&{7 900000 0.5} 1"},
-		{3601e3, new(1e9), "&{0 1e+09 0.75} 0.75"}, // that of the tasks
+		// This is the earliest of the span's four quarters.
+		{spanMs: 3600e3, wantWorst: study.Window{LengthMs: 900e3, Attainment: 1}, wantLowest: 1},
+		{spanMs: 3601e3, wantWorst: study.Window{StartMs: 7, LengthMs: 900e3, Attainment: 0.5}, wantLowest: 1},
+		// This is the attainment of the tasks, of which every fourth misses.
+		{spanMs: 3601e3, windowMs: new(1e9), wantWorst: study.Window{LengthMs: 1e9, Attainment: 0.75}, wantLowest: 0.75},
 	} {
 		s := NewScorer(&metrics.SLA{TTFTMs: new(100.0)}, &study.Target{WindowMs: c.windowMs})
 		for i := range MinWindowCalls {
@@ -47,7 +50,8 @@ func TestTheWorstWindowFollowsTheTargetAndTheSpan(t *testing.T) {
 		})
 
 		expect.NoError(t, err)
-		expect.Same(t, c.spanMs, fmt.Sprint(got.WorstWindow, *got.Lowest), c.want)
+		expect.Equal(t, "the worst window", got.WorstWindow, &c.wantWorst)
+		expect.Equal(t, fmt.Sprint("the lowest attainment in ", c.spanMs, " ms"), *got.Lowest, c.wantLowest)
 		expect.Same(t, "no misses", got.MostlyTPOT, false)
 	}
 }
@@ -62,9 +66,12 @@ func TestLostAndClippedCallsAndLateTasksAreCountedAsMisses(t *testing.T) {
 	got, err := NewScorer(nil, &study.Target{}).Trial("d", summary)
 
 	expect.NoError(t, err)
-	expect.Same(t, "misses, saturation and span", fmt.Sprint(got.Misses, got.Saturated, got.SpanMs), fmt.Sprint(study.Misses{NotCompleted: 5, Tasks: 1}, false, 0))
+	expect.Equal(t, "misses", got.Misses, study.Misses{NotCompleted: 5, Tasks: 1})
+	expect.Equal(t, "saturated", got.Saturated, false)
+	expect.Equal(t, "span", got.SpanMs, 0)
 
-	expect.Same(t, "a clipped call", missesOf(nil, &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}), notCompleted)
+	clipped := &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}
+	expect.Same(t, "a clipped call", missesOf(nil, clipped), notCompleted)
 
 	expect.Near(t, "prices to nine digits", RoundUSD(1.0000000014), 1.000000001)
 }
@@ -80,7 +87,8 @@ func TestATrialWeighsAtLeastItsRanks(t *testing.T) {
 		2: cluster.MaxRanks / 4,
 		9: cluster.MaxRanks,
 	} {
-		expect.Same(t, pools, r.admissionWeight(&Spec{Plan: &run.Plan{Pools: slices.Repeat([]run.Pool{pool}, pools)}}), want)
+		plan := &run.Plan{Pools: slices.Repeat([]run.Pool{pool}, pools)}
+		expect.Same(t, pools, r.admissionWeight(&Spec{Plan: plan}), want)
 	}
 }
 
@@ -91,7 +99,10 @@ func TestOnlyAssumedPoissonArrivalsAreSmooth(t *testing.T) {
 		func(p *run.Plan) { p.Arrival.Rate = nil },
 		func(p *run.Plan) { p.Arrival.CV = new(2.0) },
 		func(p *run.Plan) { p.Arrival.Smoothness = new(2.0) },
-		func(p *run.Plan) { p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, new(1) },
+		func(p *run.Plan) {
+			p.Arrival.Mode = workload.ModeConcurrency
+			p.Arrival.Concurrency = new(1)
+		},
 		func(p *run.Plan) { p.Window.WarmUp = &metrics.WarmUp{} },
 	} {
 		plan := &run.Plan{
@@ -113,6 +124,9 @@ func TestOnlyAssumedPoissonArrivalsAreSmooth(t *testing.T) {
 
 func TestAGuessStartsNoPolicyProgram(t *testing.T) {
 	guess := context.WithValue(t.Context(), guessKey{}, true)
-	_, err := NewRunner(4, nil).Run(guess, Spec{Plan: &run.Plan{Program: &policy.Program{}}})
+	plan := &run.Plan{Program: &policy.Program{}}
+
+	_, err := NewRunner(4, nil).Run(guess, Spec{Plan: plan})
+
 	expect.Same(t, "error", err, errBusy)
 }

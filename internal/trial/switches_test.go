@@ -14,7 +14,10 @@ func TestAWindowOfATargetCountsFrom100Arrivals(t *testing.T) {
 		for range calls {
 			s.Add(&metrics.Row{Status: metrics.Completed, OutputTokens: 1})
 		}
-		got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: calls, Good: calls}})
+		summary := &metrics.Summary{Measured: metrics.Measurement{Calls: calls, Good: calls}}
+
+		got, err := s.Trial("d", summary)
+
 		expect.NoError(t, err)
 		expect.Equal(t, calls, got.WorstWindow != nil, want)
 	}

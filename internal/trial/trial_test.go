@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -38,7 +39,8 @@ func TestTheScoreCountsMissesWindowsAndLongPrompts(t *testing.T) {
 			s.Add(&r)
 		}
 
-		got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 400, Good: 388, Lost: 1}})
+		summary := &metrics.Summary{Measured: metrics.Measurement{Calls: 400, Good: 388, Lost: 1}}
+		got, err := s.Trial("d", summary)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,15 +50,16 @@ func TestTheScoreCountsMissesWindowsAndLongPrompts(t *testing.T) {
 	// The last 11 calls miss the TTFT. They are among the 20 longest prompts and the 100 calls of the last quarter.
 	whole := study.Target{SLA: sla, Attain: 0.97}
 	got := score(whole)
-	if want := (study.Misses{TTFT: 11, TPOT: 1, NotCompleted: 1}); got.Misses != want || *got.LongPrompts != 9.0/20 || !got.Meets(&whole) {
-		t.Errorf("misses %+v, long prompts %v, meets %v", got.Misses, *got.LongPrompts, got.Meets(&whole))
-	}
+	expect.Equal(t, "misses", got.Misses, study.Misses{TTFT: 11, TPOT: 1, NotCompleted: 1})
+	expect.Equal(t, "long prompts", *got.LongPrompts, 9.0/20)
+	expect.Equal(t, "meets", got.Meets(&whole), true)
 
 	if want := (study.Window{StartMs: 2992.5, LengthMs: 997.5, Attainment: 0.89}); *got.WorstWindow != want {
 		t.Errorf("worst quarter %+v, want %+v", *got.WorstWindow, want)
 	}
 
-	for windowMs, meets := range map[float64]bool{2000: false, 4000: true, 990: true, 3010: true} { // the last two leave the misses to short windows
+	// With 990 and 3,010 ms, the slow calls fall into windows of under 100 calls, which do not count.
+	for windowMs, meets := range map[float64]bool{2000: false, 4000: true, 990: true, 3010: true} {
 		windows := study.Target{SLA: sla, Attain: 0.97, WindowMs: &windowMs}
 		if got := score(windows); got.Meets(&windows) != meets {
 			t.Errorf("windows of %v ms: meets %v with %+v", windowMs, !meets, got.WorstWindow)
@@ -73,7 +76,8 @@ func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 		GPUs:    new(4.0),
 		Summary: []byte(`{"a":1.5}`),
 	}
-	if err := earlier.Put(want, false); err != nil || !reflect.DeepEqual(s.Get("d"), want) {
+	err := earlier.Put(want, false)
+	if err != nil || !reflect.DeepEqual(s.Get("d"), want) {
 		t.Fatalf("%v, %+v", err, s.Get("d"))
 	}
 
@@ -86,7 +90,8 @@ func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 		}
 	}
 
-	if err := os.Rename(s.path("d"), s.path("e")); err != nil || s.Get("e") != nil {
+	err = os.Rename(s.path("d"), s.path("e"))
+	if err != nil || s.Get("e") != nil {
 		t.Errorf("a renamed trial passed: %v", err)
 	}
 }
@@ -104,7 +109,9 @@ func FuzzStoredTrial(f *testing.F) {
 
 func TestEachStopsAtTheFirstError(t *testing.T) {
 	started := make(chan int, 1000)
-	err := NewRunner(1, nil).Each(t.Context(), 1000, func(ctx context.Context, i int) error {
+	runner := NewRunner(1, nil)
+
+	err := runner.Each(t.Context(), 1000, func(ctx context.Context, i int) error {
 		started <- i
 		if i == 0 {
 			return fmt.Errorf("trial %d", i)
@@ -137,7 +144,10 @@ func TestEqualPromptsHaveNoLongestOnes(t *testing.T) {
 			OutputTokens: 1,
 		})
 	}
-	got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 100, Good: 95}})
+	summary := &metrics.Summary{Measured: metrics.Measurement{Calls: 100, Good: 95}}
+
+	got, err := s.Trial("d", summary)
+
 	if err != nil {
 		t.Fatal(err)
 	}

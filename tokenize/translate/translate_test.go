@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/tokenize"
 	"github.com/reprise-sim/reprise/tokenize/translate"
 )
@@ -50,7 +51,8 @@ func TestPromptsMatchVLLM(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS("../testdata")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "chat_template.jinja"), []byte(reference.Template), 0o600); err != nil {
+	templateFile := filepath.Join(dir, "chat_template.jinja")
+	if err := os.WriteFile(templateFile, []byte(reference.Template), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	m, err := tokenize.Open(dir)
@@ -91,7 +93,8 @@ func TestSystemMessagesMoveToTheFront(t *testing.T) {
 
 	chat, err := q.Chat(true)
 
-	if want := `[{"role":"system","content":"ab"},{"role":"user","content":"x"},{"role":"user","content":"y"}]`; err != nil || string(chat.Messages) != want {
+	want := `[{"role":"system","content":"ab"},{"role":"user","content":"x"},{"role":"user","content":"y"}]`
+	if err != nil || string(chat.Messages) != want {
 		t.Errorf("%s, %v, want %s", chat.Messages, err, want)
 	}
 }
@@ -112,9 +115,9 @@ func TestUnsupportedContentIsRejected(t *testing.T) {
 		{"responses", `{"input":[{"type":"message","role":"assistant","status":"incomplete","content":"x"}]}`, "cannot be continued"},
 		{"responses", `{"input":"x","tools":[{"type":"custom","name":"p","format":{"type":"grammar"}}]}`, "tools: the custom tool p has a grammar"},
 	} {
-		if _, err := asChat(c.api, []byte(c.body)); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %s", c.body, err, c.want)
-		}
+		_, err := asChat(c.api, []byte(c.body))
+
+		expect.Says(t, c.body, err, c.want)
 	}
 }
 
@@ -133,7 +136,8 @@ func FuzzChat(f *testing.F) {
 			return
 		}
 
-		if _, _, err := tokenize.Normalize(chat.Messages, chat.Tools); err != nil && !strings.Contains(err.Error(), "has no function.name") {
+		_, _, err = tokenize.Normalize(chat.Messages, chat.Tools)
+		if err != nil && !strings.Contains(err.Error(), "has no function.name") {
 			t.Errorf("%s: %v", body, err)
 		}
 	})

@@ -11,7 +11,10 @@ func TestSolveReadsTheLowerHalf(t *testing.T) {
 		{12, 37, 0},
 		{-16, -43, 98},
 	})
-	if x := l.Solve([]float64{-20, -43, 192}); !slices.Equal(x, []float64{1, 2, 3}) {
+
+	x := l.Solve([]float64{-20, -43, 192})
+
+	if !slices.Equal(x, []float64{1, 2, 3}) {
 		t.Errorf("%v, want 1, 2, 3", x)
 	}
 }

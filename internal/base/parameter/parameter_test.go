@@ -133,7 +133,8 @@ func TestMistakesOfARegisteredPolicyAreNamed(t *testing.T) {
 		"policy.instanse=1":                      "Did you mean policy.instance",
 		"policy.instance=many":                   `policy.instance must be a whole number, but is "many"`,
 	} {
-		if _, err := simulateChats(t, "", set); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := simulateChats(t, "", set)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", set, err, want)
 		}
 	}

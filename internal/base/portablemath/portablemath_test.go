@@ -13,7 +13,8 @@ import (
 func TestElementaryFunctionsAreAccurate(t *testing.T) {
 	r := arrival.NewRand(42, "elementary")
 	ulps := func(got, want float64) float64 {
-		return math.Abs(got-want) / (math.Nextafter(math.Abs(want), math.Inf(1)) - math.Abs(want))
+		ulp := math.Nextafter(math.Abs(want), math.Inf(1)) - math.Abs(want)
+		return math.Abs(got-want) / ulp
 	}
 
 	for range 200_000 {
@@ -22,9 +23,9 @@ func TestElementaryFunctionsAreAccurate(t *testing.T) {
 			t.Fatalf("Ln(%v) = %v, want %v: %v units off", x, portablemath.Ln(x), math.Log(x), u)
 		}
 
-		near := 1 - r.Float64()*math.Ldexp(1, -int(r.Below(53)))
-		if u := ulps(portablemath.Ln(near), math.Log(near)); near < 1 && u > 3 {
-			t.Fatalf("Ln(%v) = %v, want %v: %v units off", near, portablemath.Ln(near), math.Log(near), u)
+		nearOne := 1 - r.Float64()*math.Ldexp(1, -int(r.Below(53)))
+		if u := ulps(portablemath.Ln(nearOne), math.Log(nearOne)); nearOne < 1 && u > 3 {
+			t.Fatalf("Ln(%v) = %v, want %v: %v units off", nearOne, portablemath.Ln(nearOne), math.Log(nearOne), u)
 		}
 
 		y := (r.Float64() - 0.5) * 1400

@@ -8,7 +8,7 @@ import (
 
 func TestASetReplacesAFileAndItsCompanionsAtOnce(t *testing.T) {
 	t.Chdir(t.TempDir())
-	holds := func() (text string) {
+	folderContents := func() (text string) {
 		names, _ := filepath.Glob("*")
 		for _, name := range names {
 			content, _ := os.ReadFile(name)
@@ -23,7 +23,10 @@ func TestASetReplacesAFileAndItsCompanionsAtOnce(t *testing.T) {
 	for _, c := range []struct {
 		discard bool
 		want    string
-	}{{true, "t=old t.a=old t.b=old "}, {false, "t=new t.a=new "}} {
+	}{
+		{discard: true, want: "t=old t.a=old t.b=old "},
+		{discard: false, want: "t=new t.a=new "},
+	} {
 		s, err := New("t")
 		if err != nil {
 			t.Fatal(err)
@@ -34,8 +37,10 @@ func TestASetReplacesAFileAndItsCompanionsAtOnce(t *testing.T) {
 			s.Discard()
 		}
 
-		if err := s.Publish("t", ".a", ".b"); (err != nil) != c.discard || holds() != c.want {
-			t.Errorf("%v: %s, want %s", err, holds(), c.want)
+		err = s.Publish("t", ".a", ".b")
+
+		if (err != nil) != c.discard || folderContents() != c.want {
+			t.Errorf("%v: %s, want %s", err, folderContents(), c.want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
 	writeFile(t, "a.csv", "first")
 	thaw := Freeze()
 	before, _ := Digest(".")
-	_, missing := ReadFile("b.csv")
+	_, missingErr := ReadFile("b.csv")
 
 	writeFile(t, "a.csv", "second")
 	writeFile(t, "b.csv", "new")
@@ -31,8 +31,8 @@ func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
 	if during, _ := Digest("."); string(text) != "first" || err != nil || during != before {
 		t.Errorf("%q, %v; digest %s, was %s", text, err, during, before)
 	}
-	if _, err := ReadFile("b.csv"); !errors.Is(missing, fs.ErrNotExist) || err != missing {
-		t.Errorf("a file that was missing: %v, then %v", missing, err)
+	if _, err := ReadFile("b.csv"); !errors.Is(missingErr, fs.ErrNotExist) || err != missingErr {
+		t.Errorf("a file that was missing: %v, then %v", missingErr, err)
 	}
 
 	thaw()
@@ -57,8 +57,9 @@ func TestEveryChangeOfAWatchedFileIsNamed(t *testing.T) {
 		change()
 		Watch("a")
 
-		if e, ok := errors.AsType[*ChangedError](CheckUnchanged()); before != nil || !ok || e.Path != "a" {
-			t.Errorf("%s: %v before, %v after", name, before, e)
+		changed, ok := errors.AsType[*ChangedError](CheckUnchanged())
+		if before != nil || !ok || changed.Path != "a" {
+			t.Errorf("%s: %v before, %v after", name, before, changed)
 		}
 		thaw()
 	}

@@ -24,7 +24,9 @@ func TestErrorsOfFiles(t *testing.T) {
 		if fmt.Sprint(err) != want {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
-		if !errors.As(err, new(*json.SyntaxError)) && !errors.As(err, new(*json.UnmarshalTypeError)) {
+		hasCause := errors.As(err, new(*json.SyntaxError)) ||
+			errors.As(err, new(*json.UnmarshalTypeError))
+		if !hasCause {
 			t.Errorf("%q: the cause is lost", text)
 		}
 	}

@@ -39,7 +39,9 @@ var cases = []struct{ name, text, want string }{
 
 func TestTheFieldIsTheKeysToTheWrongValue(t *testing.T) {
 	for _, c := range cases {
-		wrong, ok := errors.AsType[*json.UnmarshalTypeError](Unmarshal([]byte(c.text), new(sampleRequest)))
+		err := Unmarshal([]byte(c.text), new(sampleRequest))
+
+		wrong, ok := errors.AsType[*json.UnmarshalTypeError](err)
 		if !ok || wrong.Field != c.want {
 			t.Errorf("%s: %#v: want the field %q", c.name, wrong, c.want)
 		}
@@ -53,7 +55,10 @@ func FuzzUnmarshal(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var got, want sampleRequest
-		if (Unmarshal(text, &got) == nil) != (json.Unmarshal(text, &want) == nil) || !reflect.DeepEqual(got, want) {
+		gotErr := Unmarshal(text, &got)
+		wantErr := json.Unmarshal(text, &want)
+
+		if (gotErr == nil) != (wantErr == nil) || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	})

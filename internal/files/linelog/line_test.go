@@ -17,15 +17,19 @@ func FuzzRead(f *testing.F) {
 		for i := range 4 {
 			lines = append(lines, Seal(fmt.Appendf(nil, `{"n":%d}`, i)))
 		}
-		text, found := bytes.Join(lines, nil), map[string]bool{}
+		text := bytes.Join(lines, nil)
 		copy(text[at%uint(len(text)):], damage)
+
+		found := map[string]bool{}
 		d, err := Read(bytes.NewReader(text), func(object []byte, verified bool) bool {
 			found[string(object)] = verified
 			return verified
 		})
 
 		for _, line := range lines {
-			if line = bytes.TrimSpace(line); err != nil || found[string(line)] != bytes.Contains(text, line) {
+			line = bytes.TrimSpace(line)
+			isIntact := bytes.Contains(text, line)
+			if err != nil || found[string(line)] != isIntact {
 				t.Fatalf("%s in %q: %+v, %v", line, text, d, err)
 			}
 		}

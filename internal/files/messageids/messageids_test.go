@@ -14,8 +14,10 @@ func TestOnlyIDsOfCallsAreFoundFromTheBack(t *testing.T) {
 		`{"previous":"resp_1","extends":"a"}`:         `"a"`,
 		`{"extends":"","messages":[{"output_of":1}]}`: ``,
 	} {
+		ids := messageids.Find([]byte(messages), func(id string) bool { return id != "resp_1" })
+
 		got := ""
-		for _, id := range messageids.Find([]byte(messages), func(id string) bool { return id != "resp_1" }) {
+		for _, id := range ids {
 			got += messages[id.Index : id.Index+len(id.Raw)]
 		}
 		expect.Equal(t, messages, got, want)

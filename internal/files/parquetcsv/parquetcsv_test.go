@@ -52,7 +52,18 @@ func convertToCSV(file []byte) (string, error) {
 }
 
 var requests = []requestRow{
-	{1773482400_250000, deprecated.Int96{5e8, 0, 2440589}, 1, 10000, 0.125, "# a \"b\",\nc", tokenCounts{7, new(int64(3))}, []uint64{1, math.MaxUint64}, []tokenCounts{{In: 1}}, true},
+	{
+		At:    1773482400_250000,
+		Spark: deprecated.Int96{5e8, 0, 2440589}, // 5e8 ns into the Julian day of 1970-01-02
+		Day:   1,
+		Cost:  10000,
+		Wait:  0.125,
+		Text:  "# a \"b\",\nc",
+		Usage: tokenCounts{In: 7, Out: new(int64(3))},
+		IDs:   []uint64{1, math.MaxUint64},
+		Turns: []tokenCounts{{In: 1}},
+		OK:    true,
+	},
 	{
 		Spark: deprecated.Int96{0, 0, 2440588},
 		Cost:  -1250,
@@ -77,11 +88,17 @@ func TestRowsContinueAcrossPagesAndRowGroups(t *testing.T) {
 		N   int64   `parquet:"n"`
 		IDs []int64 `parquet:"ids,list"`
 	}
-	rows, want := []row{}, []byte("n,ids\n")
+	var rows []row
+	want := []byte("n,ids\n")
 	for n := range int64(5000) {
-		rows, want = append(rows, row{n, []int64{n, -n, 1}}), fmt.Appendf(want, "%d,\"[%[1]d,%d,1]\"\n", n, -n)
+		rows = append(rows, row{n, []int64{n, -n, 1}})
+		want = fmt.Appendf(want, "%d,\"[%[1]d,%d,1]\"\n", n, -n)
 	}
-	got, err := convertToCSV(encodeParquet(t, rows, parquet.PageBufferSize(500), parquet.MaxRowsPerRowGroup(700), parquet.Compression(&parquet.Snappy)))
+	file := encodeParquet(t, rows,
+		parquet.PageBufferSize(500), parquet.MaxRowsPerRowGroup(700), parquet.Compression(&parquet.Snappy))
+
+	got, err := convertToCSV(file)
+
 	if got != string(want) || err != nil {
 		t.Errorf("%d bytes, want %d: %v", len(got), len(want), err)
 	}
@@ -98,8 +115,14 @@ func (c omitEmptyCodec) Encode(dst, src []byte) ([]byte, error) {
 }
 
 func TestAPageOfNullsMayHaveNoBytes(t *testing.T) {
-	for _, codec := range []compress.Codec{&parquet.Snappy, &parquet.Gzip, &parquet.Brotli, &parquet.Zstd, &parquet.Lz4Raw} {
-		got, err := convertToCSV(encodeParquet(t, []tokenCounts{{In: 1}, {In: 2}}, parquet.DataPageVersion(2), parquet.Compression(omitEmptyCodec{codec})))
+	rows := []tokenCounts{{In: 1}, {In: 2}}
+	for _, codec := range []compress.Codec{
+		&parquet.Snappy, &parquet.Gzip, &parquet.Brotli, &parquet.Zstd, &parquet.Lz4Raw,
+	} {
+		file := encodeParquet(t, rows, parquet.DataPageVersion(2), parquet.Compression(omitEmptyCodec{codec}))
+
+		got, err := convertToCSV(file)
+
 		if got != "in,out\n1,\n2,\n" || err != nil {
 			t.Errorf("%v: %q, %v", codec, got, err)
 		}
@@ -109,7 +132,8 @@ func TestAPageOfNullsMayHaveNoBytes(t *testing.T) {
 func TestATruncatedFileIsRefused(t *testing.T) {
 	file := encodeParquet(t, requests)
 	for size := 4; size < len(file); size += 97 {
-		if _, err := convertToCSV(file[:size]); err == nil || !strings.Contains(err.Error(), "damaged") {
+		_, err := convertToCSV(file[:size])
+		if err == nil || !strings.Contains(err.Error(), "damaged") {
 			t.Fatalf("%d bytes: %v", size, err)
 		}
 	}
@@ -120,7 +144,8 @@ func FuzzText(f *testing.F) {
 	f.Add(encodeParquet(f, requests))
 
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if got, err := convertToCSV(file); err == nil && len(got) < 1<<22 && !strings.HasSuffix(got, "\n") {
+		got, err := convertToCSV(file)
+		if err == nil && len(got) < 1<<22 && !strings.HasSuffix(got, "\n") {
 			t.Errorf("a partial line: %q", got)
 		}
 	})
@@ -158,7 +183,10 @@ func TestADurationIsNamedWithItsUnit(t *testing.T) {
 	const schema = "/////9gAAAAQAAAAAAAKAAwABgAFAAgACgAAAAABBAAMAAAACAAIAAAABAAIAAAABAAAAAMAAACAAAAAPAAAAAQAAACc////AAABAhAAAAAcAAAABAAAAAAAAAABAAAAbgAAAAgADAAIAAcACAAAAAAAAAFAAAAA0P///wAAARIQAAAAHAAAAAQAAAAAAAAABAAAAHdhaXQAAAYACAAGAAYAAAAAAAMAEAAUAAgABgAHAAwAAAAQABAAAAAAAAESEAAAABgAAAAEAAAAAAAAAAIAAABhdAAABAAEAAQAAAA="
 
 	for stated, want := range map[string]string{schema: `"at (ms)","wait (ns)",n`, schema[:40]: "at,wait,n"} {
-		got, err := convertToCSV(encodeParquet(t, []row{{1, 2, 3}}, parquet.KeyValueMetadata("ARROW:schema", stated)))
+		file := encodeParquet(t, []row{{1, 2, 3}}, parquet.KeyValueMetadata("ARROW:schema", stated))
+
+		got, err := convertToCSV(file)
+
 		if got != want+"\n1,2,3\n" || err != nil {
 			t.Errorf("%q, %v, want %s", got, err, want)
 		}

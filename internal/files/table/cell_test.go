@@ -34,7 +34,9 @@ func TestNumbersFollowTheTablesDecimalMark(t *testing.T) {
 		"x,t,n\n1,\"a\n\"\"b\"\",\",2":      "1 2",
 		"| x | n |\n|---|--:|\n| 1 | 2 |":   "1 2",
 	} {
-		table, got := mustReadTable(t, text), ""
+		table := mustReadTable(t, text)
+
+		got := ""
 		for r := range table.Rows() {
 			got = fmt.Sprint(r.Number("x"), r.Int("n"))
 			break
@@ -71,7 +73,10 @@ func TestDatesOfLogsAndSpreadsheets(t *testing.T) {
 func TestFormulaEscapingRoundTrips(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`['=+@ a\t-]{1,4}`).Draw(t, "text")
-		if cell := EscapeFormula(text); UnescapeFormula(cell) != text || cell[0] != '\'' && isFormula(cell) {
+
+		cell := EscapeFormula(text)
+
+		if UnescapeFormula(cell) != text || (cell[0] != '\'' && isFormula(cell)) {
 			t.Fatalf("%q", cell)
 		}
 	})

@@ -5,6 +5,8 @@ import (
 	"compress/gzip"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 const sample = "# a comment\nname,size,note\na,1.5,\n# another\nb,2,x\n"
@@ -29,9 +31,11 @@ func TestCellsAreReadByColumn(t *testing.T) {
 		sum += r.Number("size") + r.Optional("none") + float64(r.OptionalInt("note2"))
 	}
 
-	if table.Len() != 2 || sum != 3.5 || lines[0] != 3 || lines[1] != 5 || !table.Has("note") || table.Has("none") {
-		t.Errorf("%d rows, sum %v, lines %v", table.Len(), sum, lines)
-	}
+	expect.Equal(t, "rows", table.Len(), 2)
+	expect.Equal(t, "sum", sum, 3.5)
+	expect.Equal(t, "lines", lines, []int{3, 5})
+	expect.Equal(t, "has the column note", table.Has("note"), true)
+	expect.Equal(t, "has the column none", table.Has("none"), false)
 	if err := table.Err(); err != nil {
 		t.Error(err)
 	}
@@ -93,7 +97,11 @@ func TestMissingColumnIsReportedOnce(t *testing.T) {
 // One table, as editors and spreadsheets of several countries save it.
 func TestTablesOfSpreadsheetsAreRead(t *testing.T) {
 	for _, text := range []string{
-		"name,size\na,1.5\n", "\ufeffname,size\r\na,1.5\r\n", "Name , SIZE\n\n , \na, 1.5 \n,\n \n", "name;size\na;1.5\n", "# a, b\nname\tsize\na\t1.5",
+		"name,size\na,1.5\n",
+		"\ufeffname,size\r\na,1.5\r\n",
+		"Name , SIZE\n\n , \na, 1.5 \n,\n \n",
+		"name;size\na;1.5\n",
+		"# a, b\nname\tsize\na\t1.5",
 		"\"name\",\"size\"\n\"a\",\"1.5\"\n",
 	} {
 		table := mustReadTable(t, text)
@@ -116,7 +124,8 @@ func TestMalformedTablesAreRefused(t *testing.T) {
 		"a,b\n1\n":    "t.csv:2: the row has 1 cell, but the header has 2.",
 		"\x1f\x8bxyz": "t.csv:",
 	} {
-		if _, err := Read("t.csv", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := Read("t.csv", strings.NewReader(text))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}

@@ -30,7 +30,8 @@ func TestEverySpellingGivesTheSameText(t *testing.T) {
 		z.Close()
 
 		for _, stored := range []string{file, packed.String()} {
-			if got, err := ReadAll(iotest.OneByteReader(strings.NewReader(stored))); string(got) != want || err != nil {
+			got, err := ReadAll(iotest.OneByteReader(strings.NewReader(stored)))
+			if string(got) != want || err != nil {
 				t.Errorf("%q: %q, %v", stored, got, err)
 			}
 		}
@@ -50,7 +51,8 @@ func TestBinaryFilesAreNamed(t *testing.T) {
 		"BZh91AY&SY":     "bzip2",
 		"\x1f\x8bxyz":    "gzip data cannot be unpacked",
 	} {
-		if _, err := Decode([]byte(stored)); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := Decode([]byte(stored))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", stored, err)
 		}
 	}

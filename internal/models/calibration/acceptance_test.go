@@ -47,7 +47,14 @@ func TestDefaultAcceptanceIsTheMedianOfThePublishedRuns(t *testing.T) {
 	for drafts := 1; drafts <= maxMeasuredDrafts; drafts++ {
 		all := slices.Sorted(slices.Values(published[drafts]))
 		rates, _ := Acceptance("mtp", drafts)
-		if len(all) < 10 || math.Abs((all[len(all)/2]+all[(len(all)-1)/2])/2-rates[0]) > 0.01 {
+		n := len(all)
+		if n < 10 {
+			t.Errorf("%d drafts: only %d runs", drafts, n)
+			continue
+		}
+
+		median := (all[n/2] + all[(n-1)/2]) / 2
+		if math.Abs(median-rates[0]) > 0.01 {
 			t.Errorf("%d drafts: %v, but the runs have %v", drafts, rates, all)
 		}
 	}

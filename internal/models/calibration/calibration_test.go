@@ -14,7 +14,8 @@ func TestTermsOfAVersionCoverOlderOnes(t *testing.T) {
 		{"vllm-0.12", "sglang-0.4", false},
 		{"trtllm-1.0", "trtllm-bench", false},
 	} {
-		if got := (Scope{Engine: c.term}).Covers(Scope{Engine: c.engine}); got != c.want {
+		term := Scope{Engine: c.term}
+		if got := term.Covers(Scope{Engine: c.engine}); got != c.want {
 			t.Errorf("%+v", c)
 		}
 	}
@@ -27,7 +28,10 @@ func TestEveryMeasuredDeploymentHasRangesAroundItsPrediction(t *testing.T) {
 		}
 
 		for _, figure := range []string{TPOT, TTFT} {
-			if r := d.Range(figure); !(0 < r.Low && r.Low <= 1 && 1 <= r.High && r.High > 1.1*r.Low) {
+			r := d.Range(figure)
+			containsPrediction := 0 < r.Low && r.Low <= 1 && 1 <= r.High
+			hasWidth := r.High > 1.1*r.Low
+			if !containsPrediction || !hasWidth {
 				t.Errorf("%+v: %+v", d, r)
 			}
 		}
@@ -42,8 +46,12 @@ func TestRangesWidenWhereLessWasMeasured(t *testing.T) {
 			{Vendor: NVIDIA, Generation: "hopper", GPU: "new"},
 			{Generation: "tpu", GPU: "new"},
 		} {
-			s.Engine, s.Kind, s.Layout = "vllm", Dense, Tensor
+			s.Engine = "vllm"
+			s.Kind = Dense
+			s.Layout = Tensor
+
 			r := Deployment{Scope: s, GPUs: 1}.Range(figure)
+
 			if r.Low >= narrower.Low || r.High <= narrower.High {
 				t.Errorf("%+v is no wider than %+v", r, narrower)
 			}

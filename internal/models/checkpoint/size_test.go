@@ -45,7 +45,9 @@ func TestTheLayersTakeWhatTheFilesHoldBeyondTheRest(t *testing.T) {
 		m.Others = c.encoder
 		m.Type = c.family
 		m.TiedHead = c.tied
-		expect.Near(t, c.name, LayerScale(m, arch.Uniform(cmp.Or(c.served, precision.BF16))), c.want)
+		served := arch.Uniform(cmp.Or(c.served, precision.BF16))
+
+		expect.Near(t, c.name, LayerScale(m, served), c.want)
 	}
 }
 
@@ -69,10 +71,12 @@ func TestTheSizeComesFromTheIndexOrFromAWholeSetOfFiles(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		for _, name := range c.files {
-			expect.NoError(t, os.WriteFile(filepath.Join(dir, name), make([]byte, 9000), 0o666))
+			path := filepath.Join(dir, name)
+			expect.NoError(t, os.WriteFile(path, make([]byte, 9000), 0o666))
 		}
 		if c.index != "" {
-			expect.NoError(t, os.WriteFile(filepath.Join(dir, hub.IndexFile), []byte(c.index), 0o666))
+			path := filepath.Join(dir, hub.IndexFile)
+			expect.NoError(t, os.WriteFile(path, []byte(c.index), 0o666))
 		}
 		m := smallModel(cmp.Or(c.format, precision.BF16))
 
@@ -89,7 +93,10 @@ func FuzzIndex(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, index []byte) {
 		m := smallModel(precision.BF16)
-		Measure(m, nil, &hub.Files{Read: func(string) ([]byte, error) { return index, nil }})
+		readIndex := func(string) ([]byte, error) { return index, nil }
+
+		Measure(m, nil, &hub.Files{Read: readIndex})
+
 		if scale := LayerScale(m, m.Weights); !(scale > 0 && scale <= 3) {
 			t.Errorf("the layers are scaled by %v", scale)
 		}

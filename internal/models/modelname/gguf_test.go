@@ -19,7 +19,8 @@ func TestAGGUFNameIsAModelAndANumberOfBits(t *testing.T) {
 	} {
 		got, ok := ReadGGUF(name)
 
-		if !ok || got.Model != want.Model || got.Type != want.Type || math.Abs(got.Bits-want.Bits) > 1e-9 {
+		sameNames := got.Model == want.Model && got.Type == want.Type
+		if !ok || !sameNames || math.Abs(got.Bits-want.Bits) > 1e-9 {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}
 	}

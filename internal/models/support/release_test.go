@@ -17,7 +17,10 @@ func TestTheServersOwnVersionStandsAboveThePresets(t *testing.T) {
 		{preset: "vllm-eager"},
 		{preset: "sglang-0.4"},
 	} {
-		if version, serial := VLLMVersion(c.own, c.preset), SchedulesSynchronously(c.own, c.preset); version != c.version || serial != c.serial {
+		version := VLLMVersion(c.own, c.preset)
+		serial := SchedulesSynchronously(c.own, c.preset)
+
+		if version != c.version || serial != c.serial {
 			t.Errorf("%+v: version %d, serial %v", c, version, serial)
 		}
 	}

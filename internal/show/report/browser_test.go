@@ -21,7 +21,10 @@ import (
 func manyRequests(t *testing.T, n int) string {
 	var text []byte
 	for i := range n {
-		text = fmt.Appendf(text, `{"timestamp":%d,"input_length":%d,"output_length":%d}`+"\n", 30*i+i*i%29, 50+i*7919%3001, 2+i*104729%307)
+		atMs := 30*i + i*i%29
+		input := 50 + i*7919%3001
+		output := 2 + i*104729%307
+		text = fmt.Appendf(text, `{"timestamp":%d,"input_length":%d,"output_length":%d}`+"\n", atMs, input, output)
 	}
 
 	path := filepath.Join(t.TempDir(), "many.jsonl")
@@ -56,7 +59,8 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 	var reports []*Report
 	for i, p := range pages {
 		reports = append(reports, reportOf(t, p.dirs...))
-		mustSucceed(t, files.Add(filepath.Join(t.TempDir(), p.name+".html"), reports[i].WriteHTML))
+		path := filepath.Join(t.TempDir(), p.name+".html")
+		mustSucceed(t, files.Add(path, reports[i].WriteHTML))
 	}
 	written, err := files.Write()
 	mustSucceed(t, err)
@@ -78,10 +82,12 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 }
 
 func checkPage(t *testing.T, seen gjson.Result, rep *Report, lacks string) {
-	panels, cells := seen.Get("panels").Map(), seen.Get("cells").Array()
+	panels := seen.Get("panels").Map()
+	cells := seen.Get("cells").Array()
+	problems := seen.Get("problems").Array()
 	overTime, _ := rep.pagePlots()
 	numPlots := len(rep.pageDistributions()) + len(overTime) + len(rep.frontierPlots())
-	if problems := seen.Get("problems").Array(); len(problems) > 0 || len(panels) <= numPlots || (lacks == "" && len(cells) < 24) {
+	if len(problems) > 0 || len(panels) <= numPlots || (lacks == "" && len(cells) < 24) {
 		t.Fatalf("%d panels, %d cells, problems: %v", len(panels), len(cells), problems)
 	}
 
@@ -103,12 +109,16 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, lacks string) {
 	}
 
 	checkControls(t, seen, rep)
-	if all := " of " + human.Count(rep.runs[0].Figure("num_requests")) + " "; !strings.Contains(seen.Get("lanes").Str, all) {
+	ofAll := " of " + human.Count(rep.runs[0].Figure("num_requests")) + " "
+	if !strings.Contains(seen.Get("lanes").Str, ofAll) {
 		t.Errorf("%s: want all requests", seen.Get("lanes"))
 	}
 
 	for _, c := range cells {
-		text, want := c.Get("text").Str, rep.runs[c.Get("run").Int()-1].Figure(c.Get("key").Str)
+		run := rep.runs[c.Get("run").Int()-1]
+		want := run.Figure(c.Get("key").Str)
+
+		text := c.Get("text").Str
 		digits, unit, _ := strings.Cut(strings.NewReplacer(",", "", "$", "").Replace(text), " ")
 		got, _ := strconv.ParseFloat(digits, 64)
 		got *= cmp.Or(map[string]float64{"s": 1000, "min": 60_000, "%": 0.01}[unit], 1)
@@ -123,20 +133,24 @@ func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
 		if ms := r.Figure("max_ttft_ms"); ms < 100_000 && r.Requests.Len > 1 {
 			digits, unit, _ := strings.Cut(human.Duration(ms), " ")
 			value, _ := strconv.ParseFloat(digits, 64)
-			if want := fmt.Sprintf("%s\n%v %s", r.Name, value, unit); !strings.Contains(seen.Get("slowest").Str, want) {
+			want := fmt.Sprintf("%s\n%v %s", r.Name, value, unit)
+			if !strings.Contains(seen.Get("slowest").Str, want) {
 				t.Errorf("the end of the TTFT plot shows %q, want %q", seen.Get("slowest"), want)
 			}
 		}
 	}
 
-	if step := seen.Get("step").Str; rep.runs[0].tasks != nil && !strings.Contains(step, "starts at 0 s, takes") {
+	first := rep.runs[0]
+	step := seen.Get("step").Str
+	if first.tasks != nil && !strings.Contains(step, "starts at 0 s, takes") {
 		t.Errorf("the first bar of a task shows %q", step)
 	}
 
-	if !rep.hasSeveralRuns() || rep.runs[0].tasks != nil {
+	if !rep.hasSeveralRuns() || first.tasks != nil {
 		return
 	}
-	if first := rep.runs[0]; !strings.Contains(seen.Get("mark").Str, first.Name+": "+human.Number(rep.tokenPoint(first)[1])) {
+	wantMark := first.Name + ": " + human.Number(rep.tokenPoint(first)[1])
+	if !strings.Contains(seen.Get("mark").Str, wantMark) {
 		t.Errorf("the frontier's first point shows %q", seen.Get("mark"))
 	}
 	if !strings.Contains(seen.Get("rescaled").Raw, "plot-waiting") {

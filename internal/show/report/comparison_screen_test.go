@@ -28,9 +28,9 @@ func TestAComparisonOpensWithItsAnswerAndItsCautions(t *testing.T) {
 		return onH100(t, name, "cluster.num_instances=1", "arrival.speedup=0.1", "limits.requests=60", "latency.speedup="+speedup)
 	}
 	rep := reportOf(t, run("slow", "1"), run("quick", "2"))
-	r := rep.comparisons[0]
-	r.Base.Findings = nil
-	r.New.Findings = nil
+	result := rep.comparisons[0]
+	result.Base.Findings = nil
+	result.New.Findings = nil
 
 	brief := screenOf(t, false, rep)
 	if !strings.HasPrefix(brief, "On this trace, quick does better than slow, judged by p90 E2E") || strings.Count(brief, "\n") > 30 {
@@ -42,12 +42,12 @@ func TestAComparisonOpensWithItsAnswerAndItsCautions(t *testing.T) {
 		expect.Same(t, detail, strings.Contains(screenOf(t, true, rep), detail), true)
 	}
 
-	r.New.Findings.Add("idle_instances", "Six instances were idle.")
+	result.New.Findings.Add("idle_instances", "Six instances were idle.")
 	above, below, _ := strings.Cut(screenOf(t, false, rep), "\n\n")
 	expect.Same(t, "the caution is beside the answer", strings.Contains(above, "! new: Six instances"), true)
 	expect.Same(t, "the caution is repeated", strings.Contains(below, "Six instances"), false)
 
-	r.New.Findings.Add("would_not_start", "The server would not start.")
+	result.New.Findings.Add("would_not_start", "The server would not start.")
 	expect.Same(t, "a void run wins", strings.Contains(screenOf(t, false, rep), "does better"), false)
 }
 
@@ -74,10 +74,10 @@ func TestTwoRunsOfAgentsFitOneScreen(t *testing.T) {
 
 func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 	rep := reportOf(t, onH100(t, "roomy"), onH100(t, "cramped", "engine.num_gpu_blocks=400", "limits.max_sim_time_ms=3000"))
-	r := rep.comparisons[0]
+	result := rep.comparisons[0]
 
-	wantAll(t, fmt.Sprint(r.Work), metrics.NeedsBlocks, metrics.TimeCap)
-	wantAll(t, fmt.Sprint(r.New.Findings), "(lack of KV cache)", "(the time limit)")
+	wantAll(t, fmt.Sprint(result.Work), metrics.NeedsBlocks, metrics.TimeCap)
+	wantAll(t, fmt.Sprint(result.New.Findings), "(lack of KV cache)", "(the time limit)")
 
 	for range maxShownInFull + 1 {
 		for _, all := range []bool{false, true} {
@@ -85,7 +85,7 @@ func TestNoScreenOfAComparisonHasTheCodeOfAReason(t *testing.T) {
 			wantNone(t, screen, metrics.NeedsBlocks, metrics.TimeCap)
 			wantAll(t, screen, "lack of KV cache")
 		}
-		rep.comparisons = append(rep.comparisons, r)
+		rep.comparisons = append(rep.comparisons, result)
 	}
 
 	for _, code := range metrics.Reasons() {
@@ -135,7 +135,8 @@ func TestGroupsAreShownForAnyNumberOfSystems(t *testing.T) {
 
 	for range maxShownInFull + 1 {
 		rep.comparisons = append(rep.comparisons, r)
-		expect.Same(t, "groups", strings.Count(screenOf(t, false, rep), "long prompts"), len(rep.comparisons))
+		screen := screenOf(t, false, rep)
+		expect.Same(t, "groups", strings.Count(screen, "long prompts"), len(rep.comparisons))
 	}
 
 	wantAll(t, screenOf(t, true, rep), "routing and tokenization")
@@ -165,20 +166,23 @@ func compareRunDirs(t *testing.T, base, changed string) (*compare.Result, string
 }
 
 func TestTheTerminalAndThePageShareTheFirstLineAndThePercentile(t *testing.T) {
-	for sla, want := range map[string][2]string{
+	for sla, want := range map[string]struct{ headline, firstFigure string }{
 		"{ttft_ms: 100000, attain: 0.95}": {"small and large meet the SLO; small costs least", "p95_e2e"},
 		"{ttft_ms: 100000}":               {"On this trace, large does better than small, judged by p90 E2E", "p90_e2e"},
 	} {
-		small, large := onH100(t, "small", "sla="+sla), onH100(t, "large", "sla="+sla, "cluster.num_instances=4")
+		small := onH100(t, "small", "sla="+sla)
+		large := onH100(t, "large", "sla="+sla, "cluster.num_instances=4")
 
 		result, screen := compareRunDirs(t, small, large)
 		rep := reportOf(t, small, large)
+
 		headline := rep.opening().Answer.Headline
-		if !strings.HasPrefix(headline, want[0]) || !strings.HasPrefix(screen, headline+". ") || rep.Tables()[0].Title != headline+"." {
-			t.Errorf("the page opens with %q, its tables with %q, and the terminal with %.120q: want %q", headline, rep.Tables()[0].Title, screen, want[0])
+		if !strings.HasPrefix(headline, want.headline) || !strings.HasPrefix(screen, headline+". ") {
+			t.Errorf("the page opens with %q, and the terminal with %.120q: want %q", headline, screen, want.headline)
 		}
-		expect.Same(t, "the first primary figure", result.Figures[0].Key, want[1])
-		expect.Same(t, "p90 is shown", strings.Contains(screen, "p90"), want[1] == "p90_e2e")
+		expect.Equal(t, "the title of the first table", rep.Tables()[0].Title, headline+".")
+		expect.Same(t, "the first primary figure", result.Figures[0].Key, want.firstFigure)
+		expect.Same(t, "p90 is shown", strings.Contains(screen, "p90"), want.firstFigure == "p90_e2e")
 	}
 }
 
@@ -216,7 +220,8 @@ func TestABatchJobIsJudgedByItsEndAndItsWholeCost(t *testing.T) {
 	// A smaller batch gives each request its tokens sooner, and ends the job later.
 	result, screen := compareRunDirs(t, job("wide"), job("narrow", "engine.max_num_seqs=2"))
 	wantAll(t, screen, "On this trace, narrow does worse than wide, judged by job time. ")
-	expect.Same(t, "primary figures", []bool{result.Figures[0].Primary, result.Figures[1].Primary}, []bool{true, false})
+	expect.Equal(t, "the first figure is primary", result.Figures[0].Primary, true)
+	expect.Equal(t, "the second figure is primary", result.Figures[1].Primary, false)
 
 	// An hour costs 1.5 times as much, and the job takes half as long.
 	const deadline = "sla={ttft_ms: null, itl_ms: null, e2e_ms: 3600000, attain: 1}"

@@ -12,20 +12,22 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Two requests, each pass 10 ms for its prompts and 1 ms for its decodes. The second prompt
+// Each pass takes 10 ms for its prompts and 1 ms for its decodes. The second request's prompt
 // joins the third pass of the first request.
 func TestPartsOfASmallRun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "two.jsonl")
 	mustSucceed(t, os.WriteFile(path, []byte(`{"timestamp":0,"input_length":8,"output_length":5}
 {"timestamp":10.5,"input_length":8,"output_length":2}`), 0o666))
-	r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "trace.path="+path, "cluster.num_instances=1", "engine.vllm.async_scheduling=false",
-		"latency.model=fixed", "latency.prefill_ms=10", "latency.decode_ms=1")).runs[0]
+	dir := simulateExample(t, "run", "mooncake.yaml", "trace.path="+path, "cluster.num_instances=1",
+		"engine.vllm.async_scheduling=false", "latency.model=fixed", "latency.prefill_ms=10", "latency.decode_ms=1")
+	r := reportOf(t, dir).runs[0]
 
 	for row, want := range []map[string]float64{
 		{"own_prefill": 10, "others_prefill": 10, "decode": 4},
 		{"queue": 0.5, "own_prefill": 11, "decode": 1},
 	} {
-		for k, ms := range compare.SplitLatency(r.Run, compare.DetailOf(r.Run), []int32{int32(row)}) {
+		parts := compare.SplitLatency(r.Run, compare.DetailOf(r.Run), []int32{int32(row)})
+		for k, ms := range parts {
 			if key := compare.PartNames[k].Key; ms != want[key] {
 				t.Errorf("request %d: %s is %v ms, want %v", row, key, ms, want[key])
 			}
@@ -34,7 +36,8 @@ func TestPartsOfASmallRun(t *testing.T) {
 }
 
 func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
-	const small, pair = "engine.num_gpu_blocks=150", "cluster={prefill: {num_instances: 1}, decode: {num_instances: 1}, num_instances: null, transfer: {latency_ms: 5}}"
+	const small = "engine.num_gpu_blocks=150"
+	const pair = "cluster={prefill: {num_instances: 1}, decode: {num_instances: 1}, num_instances: null, transfer: {latency_ms: 5}}"
 	trace := "trace.path=" + manyRequests(t, 60)
 
 	for name, c := range map[string]struct {
@@ -51,12 +54,17 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 		"sglang pair": {"hand_off", []string{pair, "engine.backend=sglang"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", append([]string{trace, "output.timeline=true", "engine.block_size=64", "cluster.num_instances=2"}, c.set...)...)).runs[0]
-			sums, detail := map[string]float64{}, compare.DetailOf(r.Run)
-			for row, e2e := range r.Requests.Numbers("e2e_ms") {
-				parts := compare.SplitLatency(r.Run, detail, []int32{int32(row)})
+			common := []string{trace, "output.timeline=true", "engine.block_size=64", "cluster.num_instances=2"}
+			dir := simulateExample(t, "run", "mooncake.yaml", append(common, c.set...)...)
+			run := reportOf(t, dir).runs[0]
+			detail := compare.DetailOf(run.Run)
+
+			sums := map[string]float64{}
+			for row, e2e := range run.Requests.Numbers("e2e_ms") {
+				parts := compare.SplitLatency(run.Run, detail, []int32{int32(row)})
 				for k, ms := range parts {
-					if sums[compare.PartNames[k].Key] += ms; ms < -1e-5 || !(math.Abs(parts.Total()-e2e) < 1e-6) {
+					sums[compare.PartNames[k].Key] += ms
+					if ms < -1e-5 || !(math.Abs(parts.Total()-e2e) < 1e-6) {
 						t.Fatalf("request %d: parts %v of %v ms", row, parts, e2e)
 					}
 				}
@@ -65,22 +73,27 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 				t.Errorf("%v; %s", sums, detail.Note())
 			}
 
-			if n := nestedSlices(t, r.Dir); n["pass"] != r.Figure("per_bucket.0.passes") || n["request"] < 60 {
-				t.Errorf("slices: %v", n)
+			counts := nestedSlices(t, run.Dir)
+			if counts["pass"] != run.Figure("per_bucket.0.passes") || counts["request"] < 60 {
+				t.Errorf("slices: %v", counts)
 			}
 		})
 	}
 }
 
 func TestATimelineHasTasksAndKeepsItsWindow(t *testing.T) {
-	of := func(window string) map[string]float64 {
+	slicesIn := func(window string) map[string]float64 {
 		return nestedSlices(t, simulateExample(t, "run", "mooncake.yaml", "trace.path=../../../examples/agents.jsonl", "output.timeline=true", "output.timeline_window="+window))
 	}
 
-	all, part := of("null"), of("0..1ms")
+	all := slicesIn("null")
+	if all["task"] == 0 || all["tool"] == 0 || all["llm"] != all["request"] {
+		t.Errorf("all: %v", all)
+	}
 
-	if all["task"] == 0 || all["tool"] == 0 || all["llm"] != all["request"] || part["pass"] != 1 || part["request"] != 1 {
-		t.Errorf("all: %v; the first ms: %v", all, part)
+	firstMs := slicesIn("0..1ms")
+	if firstMs["pass"] != 1 || firstMs["request"] != 1 {
+		t.Errorf("the first ms: %v", firstMs)
 	}
 }
 
@@ -101,14 +114,17 @@ func nestedSlices(t *testing.T, dir string) map[string]float64 {
 	}
 	mustSucceed(t, json.NewDecoder(text).Decode(&trace))
 
-	counts, open := map[string]float64{}, map[[2]int][]float64{} // ends in ns, the innermost last
+	counts := map[string]float64{}
+	openEnds := map[[2]int][]float64{} // by track, in ns, the innermost last
 	for _, e := range trace.TraceEvents {
 		if e.Ph != "X" {
 			continue
 		}
 
-		track, start := [2]int{e.Pid, e.Tid}, math.Round(1000*e.Ts)
-		ends, end := open[track], start+math.Round(1000*e.Dur)
+		track := [2]int{e.Pid, e.Tid}
+		start := math.Round(1000 * e.Ts)
+		end := start + math.Round(1000*e.Dur)
+		ends := openEnds[track]
 		for len(ends) > 0 && ends[len(ends)-1] <= start {
 			ends = ends[:len(ends)-1]
 		}
@@ -116,7 +132,7 @@ func nestedSlices(t *testing.T, dir string) map[string]float64 {
 			t.Fatalf("%+v overlaps slices that end at %v ns", e, ends)
 		}
 
-		open[track] = append(ends, end)
+		openEnds[track] = append(ends, end)
 		counts[e.Cat]++
 	}
 	return counts

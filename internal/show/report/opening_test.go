@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -34,19 +35,42 @@ func wantAll(t *testing.T, text string, parts ...string) {
 
 func TestTheFirstScreenAnswers(t *testing.T) {
 	const loose = "sla={ttft_ms: 100000}"
-	met, missed := onH100(t, "met", loose), onH100(t, "missed", "sla={ttft_ms: 1}")
+	met := onH100(t, "met", loose)
+	missed := onH100(t, "missed", "sla={ttft_ms: 1}")
 	large := onH100(t, "large", loose, "cluster.num_instances=4")
 	chosen := onH100(t, "chosen", loose, "sla.attain=0.99")
 
 	for _, c := range []struct{ dirs, want []string }{
-		{[]string{met}, []string{"{Simulated llama-3.1-8b on 4 × H100-SXM at ", "The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 100 requests, and this run has 40. good", "$8.00 an hour", "SLO 100 s"}},
-		{[]string{missed}, []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
-		{[]string{simulateExample(t, "plain", "sessions.yaml")}, []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"}},
-		{[]string{large, met}, []string{"met against large", "With 2 instances instead of 4, ", "the price of an hour falls by 50 %", "$16.00 → $8.00 an hour", "differ in instances", "$16.00"}},
-		{[]string{met, onH100(t, "host", loose, "cluster.cache.l1_ratio=2")}, []string{"They differ in CPU offload.", "CPU offload of 2 × the KV cache"}},
-		{[]string{large, chosen}, []string{"large and chosen meet the SLO; chosen costs least"}},
-		{[]string{missed, chosen}, []string{"Only chosen meets the SLO", "different SLOs"}},
-		{[]string{met, onH100(t, "busy", loose, "arrival.speedup=9")}, []string{"busy has a different load from met"}},
+		{
+			dirs: []string{met},
+			want: []string{
+				"{Simulated llama-3.1-8b on 4 × H100-SXM at ",
+				"The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 100 requests, and this run has 40. good",
+				"$8.00 an hour", "SLO 100 s",
+			},
+		},
+		{dirs: []string{missed}, want: []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
+		{
+			dirs: []string{simulateExample(t, "plain", "sessions.yaml")},
+			want: []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"},
+		},
+		{
+			dirs: []string{large, met},
+			want: []string{
+				"met against large", "With 2 instances instead of 4, ", "the price of an hour falls by 50 %",
+				"$16.00 → $8.00 an hour", "differ in instances", "$16.00",
+			},
+		},
+		{
+			dirs: []string{met, onH100(t, "host", loose, "cluster.cache.l1_ratio=2")},
+			want: []string{"They differ in CPU offload.", "CPU offload of 2 × the KV cache"},
+		},
+		{dirs: []string{large, chosen}, want: []string{"large and chosen meet the SLO; chosen costs least"}},
+		{dirs: []string{missed, chosen}, want: []string{"Only chosen meets the SLO", "different SLOs"}},
+		{
+			dirs: []string{met, onH100(t, "busy", loose, "arrival.speedup=9")},
+			want: []string{"busy has a different load from met"},
+		},
 	} {
 		wantAll(t, fmt.Sprint(*reportOf(t, c.dirs...).opening()), c.want...)
 	}
@@ -74,7 +98,8 @@ func TestFleetsOfFixedSizeAreComparedByThePriceOfAnHour(t *testing.T) {
 
 func TestTheSystemToTakeLeadsAComparison(t *testing.T) {
 	const target = "sla={ttft_ms: 100000, attain: 0.99}"
-	small, large := onH100(t, "small", target), onH100(t, "large", target, "cluster.num_instances=4")
+	small := onH100(t, "small", target)
+	large := onH100(t, "large", target, "cluster.num_instances=4")
 	busy := onH100(t, "busy", target, "cluster.num_instances=4", "arrival.speedup=9")
 	twin := onH100(t, "twin", target, "cluster.cache.l1_ratio=2")
 
@@ -87,14 +112,15 @@ func TestTheSystemToTakeLeadsAComparison(t *testing.T) {
 }
 
 func TestAChangeIsWordedWhole(t *testing.T) {
-	for _, c := range [][3]string{
+	for _, c := range []struct{ changed, base, want string }{
 		{"3 × the recorded load", "2 × the recorded load", "3 × the recorded load instead of 2"},
 		{"2 instances", "1 instance", "2 instances instead of 1 instance"},
 		{"2 decode instances, 2 prefill instances", "1 decode instance, 3 prefill instances",
 			"2 decode instances and 2 prefill instances instead of 1 decode instance and 3 prefill instances"},
 	} {
-		if got := insteadOf(strings.Split(c[0], ", "), strings.Split(c[1], ", ")); got != c[2] {
-			t.Errorf("%q: want %q", got, c[2])
+		got := insteadOf(strings.Split(c.changed, ", "), strings.Split(c.base, ", "))
+		if got != c.want {
+			t.Errorf("%q: want %q", got, c.want)
 		}
 	}
 }
@@ -113,10 +139,13 @@ func TestPlotsOverTimeMarkTargetsAndTheFaultsThatOccurred(t *testing.T) {
 }
 
 func TestTailsAreThoseOfTheRequestsThatArrivedTogether(t *testing.T) {
-	line, band := binnedQuantiles([]float64{0, 10, 20, 30, 3000}, []float64{9, 1, math.NaN(), 5, 2}, 0.99, 0, 3000)
-	if got := fmt.Sprint(line, band); got != "[[500 9] [2500 2]] [[500 9] [2500 2] [2500 2] [500 5]]" {
-		t.Error(got)
-	}
+	arrivalsMs := []float64{0, 10, 20, 30, 3000}
+	values := []float64{9, 1, math.NaN(), 5, 2}
+
+	line, band := binnedQuantiles(arrivalsMs, values, 0.99, 0, 3000)
+
+	expect.Same(t, "line", line, "[[500 9] [2500 2]]")
+	expect.Same(t, "band", band, "[[500 9] [2500 2] [2500 2] [500 5]]")
 }
 
 func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
@@ -127,11 +156,19 @@ func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
 		return simulateExample(t, gbps, "split.yaml", "limits.requests=5", "cluster.transfer.gbps="+gbps)
 	}
 
-	labels := reportOf(t, with("a", "cluster.num_instances=1"), split("10"), split("20")).settingLabels(func(key string) bool { return strings.HasPrefix(key, "cluster.") })
-	got := []string{labels[0].String(), labels[1].String(), labels[2].String()}
-	if pools := "5 decode instances, 3 prefill instances"; !strings.HasPrefix(got[0], "1 instance") || !strings.HasPrefix(got[1], pools) ||
-		!strings.HasSuffix(got[2], "transfer.gbps 20") || strings.Contains(got[2], "latency_ms") {
-		t.Errorf("%q", got)
+	rep := reportOf(t, with("a", "cluster.num_instances=1"), split("10"), split("20"))
+
+	labels := rep.settingLabels(func(key string) bool { return strings.HasPrefix(key, "cluster.") })
+
+	if got := labels[0].String(); !strings.HasPrefix(got, "1 instance") {
+		t.Errorf("one pool: %q", got)
+	}
+	if got := labels[1].String(); !strings.HasPrefix(got, "5 decode instances, 3 prefill instances") {
+		t.Errorf("two pools: %q", got)
+	}
+	fasterLink := labels[2].String()
+	if !strings.HasSuffix(fasterLink, "transfer.gbps 20") || strings.Contains(fasterLink, "latency_ms") {
+		t.Errorf("two pools with a faster link: %q", fasterLink)
 	}
 }
 
@@ -140,7 +177,8 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 	for side, instances := range map[string]string{"old": "1", "larger": "2"} {
 		mustSucceed(t, os.Mkdir(filepath.Join(root, side), 0o777))
 		for _, name := range []string{"repetition-1", "repetition-2"} {
-			mustSucceed(t, os.Rename(simulateExample(t, name, "sessions.yaml", "cluster.num_instances="+instances), filepath.Join(root, side, name)))
+			dir := simulateExample(t, name, "sessions.yaml", "cluster.num_instances="+instances)
+			mustSucceed(t, os.Rename(dir, filepath.Join(root, side, name)))
 		}
 	}
 
@@ -148,9 +186,9 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 	o := rep.opening()
 
 	wantAll(t, fmt.Sprint(*o), "larger against old", "old, mean of 2 runs", "mean task time")
-	if text := fmt.Sprint(o.Answer.Headline, o.Findings); strings.Contains(text, "repetition") || rep.runs[1].colour != 1 || rep.runs[2].colour != 2 {
-		t.Errorf("%s; colours %d and %d", text, rep.runs[1].colour, rep.runs[2].colour)
-	}
+	wantNone(t, fmt.Sprint(o.Answer.Headline, o.Findings), "repetition")
+	expect.Equal(t, "the colour of old's second run", rep.runs[1].colour, 1)
+	expect.Equal(t, "the colour of larger's first run", rep.runs[2].colour, 2)
 }
 
 func TestAnAttainmentHasOneValueOnAPage(t *testing.T) {
@@ -166,7 +204,8 @@ func TestThePageBeginsWithWhatFailedAndLeavesFlatLinesOut(t *testing.T) {
 	for _, p := range plots {
 		keys = append(keys, p.Key)
 	}
-	if got := strings.Join(keys, " "); !strings.HasPrefix(got, "tpot-time offered running ttft-time") || strings.Contains(got, "instances") {
+	got := strings.Join(keys, " ")
+	if !strings.HasPrefix(got, "tpot-time offered running ttft-time") || strings.Contains(got, "instances") {
 		t.Error(got)
 	}
 
@@ -186,15 +225,15 @@ func TestTheWarmUpIsShadedAndSetsNoAxis(t *testing.T) {
 	}
 
 	p = reportOf(t, onH100(t, "run", "metrics.warm_up.seconds=3")).timePlots()[0]
-	if got := fmt.Sprint(p.Phases, p.Series[0].MeasuredFrom); got != "[{warm-up 0 3000}] 3000" {
-		t.Error(got)
-	}
+	expect.Same(t, "phases", p.Phases, "[{warm-up 0 3000}]")
+	expect.Equal(t, "measured from", p.Series[0].MeasuredFrom, 3000)
 }
 
 func TestManySystemsAreOneTable(t *testing.T) {
 	var dirs []string
-	for n := range 5 {
-		dirs = append(dirs, onH100(t, fmt.Sprint("n", n+1), fmt.Sprint("cluster.num_instances=", n+1), "limits.requests=5"))
+	for n := 1; n <= 5; n++ {
+		dir := onH100(t, fmt.Sprint("n", n), fmt.Sprint("cluster.num_instances=", n), "limits.requests=5")
+		dirs = append(dirs, dir)
 	}
 	rep := reportOf(t, dirs...)
 
@@ -215,8 +254,9 @@ func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 	rep := reportOf(t, simulateExample(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
 		"metrics.warm_up.seconds=0", "metrics.window_s=40"))
 
-	seconds := rep.runs[0].Figure("load.task_s")
-	if got := rep.runs[0].taskMs(); got != 1000*seconds || got == rep.runs[0].Figure("tasks.mean_makespan_ms") {
+	run := rep.runs[0]
+	seconds := run.Figure("load.task_s")
+	if got := run.taskMs(); got != 1000*seconds || got == run.Figure("tasks.mean_makespan_ms") {
 		t.Errorf("%v ms, and the summary has %v s", got, seconds)
 	}
 }
@@ -288,7 +328,8 @@ func htmlOf(t *testing.T, dirs ...string) string {
 }
 
 func TestAComparisonHasOnePercentileAndFoldsTheRest(t *testing.T) {
-	two, four := onH100(t, "two", "sla={ttft_ms: 2000}"), onH100(t, "four", "sla={ttft_ms: 2000}", "cluster.num_instances=4")
+	two := onH100(t, "two", "sla={ttft_ms: 2000}")
+	four := onH100(t, "four", "sla={ttft_ms: 2000}", "cluster.num_instances=4")
 
 	_, body, _ := strings.Cut(htmlOf(t, two, four), "<body>")
 	shown, folded, _ := strings.Cut(body, `class="folded"`)

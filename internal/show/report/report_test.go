@@ -2,7 +2,6 @@ package report
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -62,21 +62,27 @@ func reportOf(t *testing.T, dirs ...string) *Report {
 const nameWithMarkup = "<img src=x>|*"
 
 func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
-	rep := reportOf(t, simulateExample(t, nameWithMarkup, "mooncake.yaml", "limits.requests=1"), simulateExample(t, "none", "mooncake.yaml", "limits.requests=0"))
+	odd := simulateExample(t, nameWithMarkup, "mooncake.yaml", "limits.requests=1")
+	empty := simulateExample(t, "none", "mooncake.yaml", "limits.requests=0")
+	rep := reportOf(t, odd, empty)
 
 	var html, md bytes.Buffer
-	mustSucceed(t, cmp.Or(rep.WriteHTML(&html), page.WriteMarkdown(&md, rep.Tables())))
+	mustSucceed(t, rep.WriteHTML(&html))
+	mustSucceed(t, page.WriteMarkdown(&md, rep.Tables()))
 
-	for _, text := range []string{strings.Replace(html.String(), pageScript(), "", 1), md.String()} {
-		if strings.Contains(text, "<img") || strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
-			t.Errorf("want escaped names and \"not measured\":\n%s", text)
-		}
+	withoutScript := strings.Replace(html.String(), pageScript(), "", 1)
+	for _, text := range []string{withoutScript, md.String()} {
+		wantNone(t, text, "<img", "NaN", "ZgotmplZ")
+		wantAll(t, text, "not measured")
 	}
 
 	for _, p := range rep.Plots() {
 		var svg bytes.Buffer
 		mustSucceed(t, p.WriteSVG(&svg))
-		if err := xml.Unmarshal(svg.Bytes(), new(any)); err != nil || strings.Contains(svg.String(), "NaN") || !strings.Contains(svg.String(), "<polyline") {
+
+		err := xml.Unmarshal(svg.Bytes(), new(any))
+		isDrawn := strings.Contains(svg.String(), "<polyline")
+		if err != nil || strings.Contains(svg.String(), "NaN") || !isDrawn {
 			t.Errorf("%s: %v\n%s", p.Key, err, &svg)
 		}
 	}
@@ -84,7 +90,8 @@ func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 
 func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 	slow.Skip(t)
-	whole, dir := simulateExample(t, "whole", "sessions.yaml"), simulateExample(t, "damaged", "sessions.yaml", "cluster.num_instances=2")
+	whole := simulateExample(t, "whole", "sessions.yaml")
+	dir := simulateExample(t, "damaged", "sessions.yaml", "cluster.num_instances=2")
 
 	for file, names := range map[string][]string{
 		"per_request.csv": slices.Concat(Columns.Numbers, Columns.Texts, []string{"arrival_ms", "end_ms", "task_id"}),
@@ -96,7 +103,9 @@ func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 		mustSucceed(t, err)
 
 		for _, name := range names {
-			mustSucceed(t, os.WriteFile(path, regexp.MustCompile(`\b`+name+`\b`).ReplaceAll(text, []byte("other")), 0o666))
+			renamed := regexp.MustCompile(`\b`+name+`\b`).ReplaceAll(text, []byte("other"))
+			mustSucceed(t, os.WriteFile(path, renamed, 0o666))
+
 			rep := reportOf(t, dir, whole)
 			if _, err := json.Marshal(rep.comparisons); err != nil || rep.WriteHTML(io.Discard) != nil {
 				t.Errorf("%s without %s cannot be reported: %v", file, name, err)
@@ -125,14 +134,22 @@ func TestTheFrontierStepsThroughUnbeatenPoints(t *testing.T) {
 func TestThePriceOnTheFrontierIsCostOverTokens(t *testing.T) {
 	rep := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "limits.requests=5"))
 	r := rep.runs[0]
-	if got, want := rep.pricePoint(r)[1], 2*r.Figure("gpu_hours")/r.Figure("total_output_tokens")*1e6; !(math.Abs(got-want) < 1e-9*want) {
+
+	got := rep.pricePoint(r)[1]
+
+	// In a reportOf, a GPU-hour costs $2.
+	want := 2 * r.Figure("gpu_hours") / r.Figure("total_output_tokens") * 1e6
+	if !(math.Abs(got-want) < 1e-9*want) {
 		t.Errorf("%v US$ per million tokens, want %v", got, want)
 	}
 }
 
 func TestPrintedPartsAddUp(t *testing.T) {
 	parts := []float64{1.4, 1.45, 1.3, -1e-7, 0}
-	if total := apportion(parts); total != 4 || !slices.Equal(parts, []float64{1, 2, 1, 0, 0}) {
+
+	total := apportion(parts)
+
+	if total != 4 || !slices.Equal(parts, []float64{1, 2, 1, 0, 0}) {
 		t.Errorf("%v, total %v", parts, total)
 	}
 }
@@ -143,21 +160,24 @@ func TestLegendsNameWhatTheUserChanged(t *testing.T) {
 	}
 	rep := reportOf(t, with("tp1"), with("tp2", "engine.tensor_parallel_size=2"))
 
-	if names, _ := rep.systemNames(); !slices.Equal(names, []string{"TP1", "TP2"}) ||
-		rep.describeDifferences() != "They differ in tensor parallelism." {
-		t.Errorf("legends %q; %s", names, rep.describeDifferences())
-	}
+	names, _ := rep.systemNames()
+
+	expect.Equal(t, "legends", names, []string{"TP1", "TP2"})
+	expect.Equal(t, "differences", rep.describeDifferences(), "They differ in tensor parallelism.")
 }
 
 func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
 	dir := simulateExample(t, "run", "mooncake.yaml", "limits.requests=5")
 	rep := reportOf(t, dir, simulateExample(t, "other", "mooncake.yaml", "limits.requests=5"))
 	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
-		rep.runs[i].Summary = gjson.Parse(strings.Replace(rep.runs[i].Summary.Raw, `"findings"`, `"findings":[`+list+`],"replaced"`, 1))
+		summary := strings.Replace(rep.runs[i].Summary.Raw, `"findings"`, `"findings":[`+list+`],"replaced"`, 1)
+		rep.runs[i].Summary = gjson.Parse(summary)
 	}
 
 	var text, md, html bytes.Buffer
-	mustSucceed(t, cmp.Or(page.WriteText(&text, rep.Tables(), false), page.WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&html)))
+	mustSucceed(t, page.WriteText(&text, rep.Tables(), false))
+	mustSucceed(t, page.WriteMarkdown(&md, rep.Tables()))
+	mustSucceed(t, rep.WriteHTML(&html))
 
 	for format, own := range map[*bytes.Buffer]string{
 		&text: "run: One <img>. [own]",
@@ -168,8 +188,7 @@ func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
 		if format == &text { // a terminal shows its last lines
 			_, top, _ = strings.Cut(format.String(), "output throughput")
 		}
-		if !strings.Contains(top, own) || !strings.Contains(top, "all runs: Both.") || strings.Count(format.String(), "Both.") != 1 {
-			t.Errorf("want each finding once, with its runs:\n%s", top)
-		}
+		wantAll(t, top, own, "all runs: Both.")
+		expect.Equal(t, "mentions of the shared finding", strings.Count(format.String(), "Both."), 1)
 	}
 }

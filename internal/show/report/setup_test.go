@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -24,13 +25,12 @@ func drawFleet(r *rand.Rand) []string {
 			pick("", ", latency: {gpu: h200}") +
 			pick("", ", router: {mode: least_tokens}", ", router: {mode: least_loaded}")
 	}
-	service := func() string {
-		return pick(pool(), fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()), fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()))
-	}
+	splitPools := func() string { return fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()) }
+	service := func() string { return pick(pool(), splitPools(), splitPools()) }
 
 	cluster := pick(
 		fmt.Sprintf("num_instances: 2, router: {mode: %s}", pick("random", "power_of_two")),
-		fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()),
+		splitPools(),
 		fmt.Sprintf("buckets: [{name: long, input_length_min: 1025, %s}, {name: short, input_length_max: 1024, %s}]", service(), service()),
 	)
 	return []string{
@@ -62,7 +62,8 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 		}
 
 		for _, p := range c.Plan().Pools {
-			blocks := fmt.Sprintf("%s, %s blocks of %d token", p.Engine.Rules, human.Count(float64(p.Engine.NumGPUBlocks)), p.Engine.BlockSize)
+			numBlocks := human.Count(float64(p.Engine.NumGPUBlocks))
+			blocks := fmt.Sprintf("%s, %s blocks of %d token", p.Engine.Rules, numBlocks, p.Engine.BlockSize)
 			for row, want := range map[string]string{"fleet": p.Router.Mode, "engine": blocks} {
 				if strings.Contains(rows[row], ": ") {
 					want = p.Name + ": " + want
@@ -93,19 +94,30 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 
 func TestTheSetupGivesTheSizeOfTheFleetAtATime(t *testing.T) {
 	for _, c := range []struct{ cluster, fleet, faults string }{
-		{"{num_instances: 2}", "2 instances, round_robin", ""},
-		{"{num_instances: null, prefill: {num_instances: 1}, decode: {num_instances: 2}}", "3 instances (prefill 1, decode 2), round_robin", ""},
-		{"{num_instances: 2, faults: [{kind: restart, at_ms: 500, instance: 1, for_ms: 0}, {kind: crash, at_ms: 1e9, instance: 0}]}", "",
-			"restart of instance 1 at 500 ms; crash of instance 0 at 278 h; 1 missed, because the run had ended or the instance did not exist"},
-		{"{num_instances: 3, scaling: {policy: queue, interval_ms: 100, cooldown_ms: 0}}", "1 to 3 instances, %.1f on average, round_robin, scaled by the queue policy", ""},
+		{cluster: "{num_instances: 2}", fleet: "2 instances, round_robin"},
+		{
+			cluster: "{num_instances: null, prefill: {num_instances: 1}, decode: {num_instances: 2}}",
+			fleet:   "3 instances (prefill 1, decode 2), round_robin",
+		},
+		{
+			cluster: "{num_instances: 2, faults: [{kind: restart, at_ms: 500, instance: 1, for_ms: 0}, {kind: crash, at_ms: 1e9, instance: 0}]}",
+			faults:  "restart of instance 1 at 500 ms; crash of instance 0 at 278 h; 1 missed, because the run had ended or the instance did not exist",
+		},
+		{
+			cluster: "{num_instances: 3, scaling: {policy: queue, interval_ms: 100, cooldown_ms: 0}}",
+			fleet:   "1 to 3 instances, %.1f on average, round_robin, scaled by the queue policy",
+		},
 	} {
-		r := reportOf(t, simulateExample(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
+		dir := simulateExample(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60),
+			"engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")
+		r := reportOf(t, dir).runs[0]
 
 		facts := r.setupFacts()
 
 		fleet := strings.Replace(c.fleet, "%.1f", fmt.Sprintf("%.1f", r.Figure("scaling.mean_instances")), 1)
-		if fleet != "" && facts[3][1] != fleet || facts[4][1] != c.faults {
-			t.Errorf("%s: %q", c.cluster, facts[3:5])
+		if fleet != "" {
+			expect.Equal(t, c.cluster+": fleet", facts[3][1], fleet)
 		}
+		expect.Equal(t, c.cluster+": faults", facts[4][1], c.faults)
 	}
 }

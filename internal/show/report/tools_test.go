@@ -25,7 +25,8 @@ func toolPathOrSkip(t *testing.T, variable string) string {
 func runJSONTool(t *testing.T, dir, program string, args ...string) gjson.Result {
 	t.Helper()
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stderr = dir, t.Output()
+	cmd.Dir = dir
+	cmd.Stderr = t.Output()
 
 	text, err := cmd.Output()
 	mustSucceed(t, err)
@@ -46,7 +47,9 @@ func TestToolDuckDBRunsTheExampleOfTheManual(t *testing.T) {
 
 	rows := query(example).Array()
 	for i, want := range reportOf(t, dir).runs[0].Summary.Get("per_instance").Array() {
-		if rows[i].Get("1").Num != want.Get("completed").Num || math.Abs(rows[i].Get("2").Num-want.Get("mean_ttft_ms").Num) > 1e-6 {
+		completed := rows[i].Get("1").Num
+		ttftErrorMs := math.Abs(rows[i].Get("2").Num - want.Get("mean_ttft_ms").Num)
+		if completed != want.Get("completed").Num || ttftErrorMs > 1e-6 {
 			t.Errorf("DuckDB has %s, the summary %s", rows[i], want)
 		}
 	}
@@ -68,7 +71,8 @@ for text in sys.argv[1:]:
 `
 
 func TestToolLLMDAcceptsBenchmarkReports(t *testing.T) {
-	python, args := toolPathOrSkip(t, "REPRISE_PYTHON"), []string{"-c", validateBenchmark}
+	python := toolPathOrSkip(t, "REPRISE_PYTHON")
+	args := []string{"-c", validateBenchmark}
 
 	for _, set := range []string{"limits.requests=0", "limits.requests=1", "output.per_request=false", "seed=1"} {
 		r := reportOf(t, simulateExample(t, "run", "closed-loop.yaml", set)).runs[0]
@@ -77,7 +81,8 @@ func TestToolLLMDAcceptsBenchmarkReports(t *testing.T) {
 			mustSucceed(t, err)
 			args = append(args, string(text))
 
-			if got := gjson.GetBytes(text, "results.request_performance.aggregate.latency.time_per_output_token.p50"); got.Num != r.Summary.Get("median_tpot_ms").Num {
+			got := gjson.GetBytes(text, "results.request_performance.aggregate.latency.time_per_output_token.p50")
+			if got.Num != r.Summary.Get("median_tpot_ms").Num {
 				t.Errorf("%s: the median TPOT is %s", set, got)
 			}
 		}

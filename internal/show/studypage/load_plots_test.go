@@ -8,39 +8,54 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // kneeSearch returns a search whose knee, at 4, ran twice. Its p95 TPOT is bound by 50 ms.
 func kneeSearch() (*study.Sweep, []study.Record) {
-	w := &study.Sweep{
+	sweep := &study.Sweep{
 		Axes:   []string{"arrival.rate"},
 		Target: study.Target{SLA: &metrics.SLA{ITLMs: new(50.0)}, Attain: 0.95},
 		Knees:  []study.Knee{{Meets: new(4.0), Fails: new(8.0), Searched: true}},
 	}
 
 	var records []study.Record
-	for row := range slices.Chunk(strings.Fields("2 10 true  4 30 true  8 900 false  4 40 true"), 3) {
-		records = append(records, study.Record{"status": "ok", "digest": row[1], "arrival.rate": row[0], "p95_tpot_ms": row[1], "meets": row[2], "usd_per_hour": "3"})
+	for _, trial := range []struct{ rate, tpotMs, meets string }{
+		{"2", "10", "true"},
+		{"4", "30", "true"},
+		{"8", "900", "false"},
+		{"4", "40", "true"},
+	} {
+		records = append(records, study.Record{
+			"status":       "ok",
+			"digest":       trial.tpotMs,
+			"arrival.rate": trial.rate,
+			"p95_tpot_ms":  trial.tpotMs,
+			"meets":        trial.meets,
+			"usd_per_hour": "3",
+		})
 	}
-	return w, records
+	return sweep, records
 }
 
 func plotOf(s *Study, key string) page.Plot {
-	if i := slices.IndexFunc(s.plots, func(p page.Plot) bool { return p.Key == key }); i >= 0 {
-		return s.plots[i]
+	for _, p := range s.plots {
+		if p.Key == key {
+			return p
+		}
 	}
 	return page.Plot{}
 }
 
 func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
-	w, records := kneeSearch()
-	s := newSweepStudy(w, records, nil)
+	sweep, records := kneeSearch()
+	s := newSweepStudy(sweep, records, nil)
 
 	p := plotOf(s, "load-tpot")
-	if got := fmt.Sprint(len(p.Series), p.Series[0].Line, p.Y.Max); got != "1 [[2 10] [4 40] [8 900]] 75" {
-		t.Error(got)
-	}
+	expect.Equal(t, "series", len(p.Series), 1)
+	expect.Same(t, "line", p.Series[0].Line, "[[2 10] [4 40] [8 900]]")
+	expect.Equal(t, "the end of the axis", p.Y.Max, 75)
 
 	var html strings.Builder
 	mustSucceed(t, s.WriteHTML(&html))
@@ -49,18 +64,18 @@ func TestALoadHasOnePointAndTheAxisEndsAboveTheSLO(t *testing.T) {
 		t.Errorf("%d knees", n)
 	}
 
-	w.Target.SLA.ITLMs = new(5.0)
-	if p := plotOf(newSweepStudy(w, records, nil), "load-tpot"); p.Y.Max != 0 {
+	sweep.Target.SLA.ITLMs = new(5.0)
+	if p := plotOf(newSweepStudy(sweep, records, nil), "load-tpot"); p.Y.Max != 0 {
 		t.Errorf("an axis up to %v hides the whole line", p.Y.Max)
 	}
 }
 
 func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
-	w, records := kneeSearch()
+	sweep, records := kneeSearch()
 	expected := rangesOf([]byte(`[{"digest": "10", "expected": {"mean_tpot_ms": {"predicted": 8, "low": 6, "high": 12}}},
 		{"digest": "40", "expected": {"mean_tpot_ms": {"predicted": 20, "low": 15, "high": 30}}}, {"digest": "900"}]`))
 
-	s := newSweepStudy(w, records, expected)
+	s := newSweepStudy(sweep, records, expected)
 	if p := plotOf(s, "load-tpot"); len(p.Series) != 1 || p.Series[0].Band != nil {
 		t.Errorf("the range of the mean is drawn around a percentile: %v", p.Series)
 	}
@@ -68,8 +83,8 @@ func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
 		t.Error(got)
 	}
 
-	w.SlowerFactor = 1.25
-	w.Knees[0].Slower = &study.Knee{Meets: new(3.0)}
+	sweep.SlowerFactor = 1.25
+	sweep.Knees[0].Slower = &study.Knee{Meets: new(3.0)}
 	point := func(load, ms float64, slower bool) study.Point {
 		return study.Point{
 			Load:    &load,
@@ -78,20 +93,22 @@ func TestOnlyTheMeanHasTheRangeAndOnlyThePercentileTheSlowerBand(t *testing.T) {
 			Latency: study.Latency{TPOTMs: &ms},
 		}
 	}
-	w.Points = []study.Point{
+	sweep.Points = []study.Point{
 		point(4, 40, false),
 		point(2, 13, true),
 		point(3, 45, true),
 	}
 
-	s = newSweepStudy(w, records, nil)
-	if band := plotOf(s, "load-tpot").Series[1]; fmt.Sprint(band.Name, band.Band) != "up to 25 % slower[[2 10] [3 25] [3 45] [2 13]]" {
-		t.Error(band)
-	}
+	s = newSweepStudy(sweep, records, nil)
+	slower := plotOf(s, "load-tpot").Series[1]
+	expect.Equal(t, "the band's name", slower.Name, "up to 25 % slower")
+	expect.Same(t, "the band", slower.Band, "[[2 10] [3 25] [3 45] [2 13]]")
 	wantAll(t, s.opening.Answer.Range, "25 % slower, the SLO is met up to 3 arrivals/s")
 
-	w.Points = append(w.Points, point(4, 80, true))
-	if band := plotOf(newSweepStudy(w, records, nil), "load-tpot").Series[1].Band; !slices.Contains(band, [2]float64{8, 80}) {
+	sweep.Points = append(sweep.Points, point(4, 80, true))
+	s = newSweepStudy(sweep, records, nil)
+	band := plotOf(s, "load-tpot").Series[1].Band
+	if !slices.Contains(band, [2]float64{8, 80}) {
 		t.Errorf("the band %v ends where the slower curve leaves the plot", band)
 	}
 }

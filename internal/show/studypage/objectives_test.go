@@ -24,7 +24,9 @@ func TestATrialWithObjectivesSaysWhyItDoesNotPass(t *testing.T) {
 		limit := metrics.Objective{Metric: "ttft", Statistic: "mean", LimitMs: 1}
 		r.SetObjectives(metrics.ObjectiveResults{{Objective: limit, ValueMs: c.used, BudgetUsed: c.used}})
 
+		note := describeKneeMiss(sweep, []study.Record{r}, &study.Knee{Fails: new(3.0)})
+
 		expect.Equal(t, "cell", verdictCell(r).Text, c.cell)
-		expect.Equal(t, "note", describeKneeMiss(sweep, []study.Record{r}, &study.Knee{Fails: new(3.0)}), c.note)
+		expect.Equal(t, "note", note, c.note)
 	}
 }

@@ -99,7 +99,10 @@ func printedScreen(t *testing.T, s AnswerScreen, r *study.Recommendation) string
 func TestAnAnswerThatFitsLosesNoRow(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Trace: "a log", Router: "a router"}
 
-	expect.Equal(t, "screen", printedScreen(t, AnswerScreen{}, r), printedScreen(t, AnswerScreen{Verbose: true}, r))
+	brief := printedScreen(t, AnswerScreen{}, r)
+	verbose := printedScreen(t, AnswerScreen{Verbose: true}, r)
+
+	expect.Equal(t, "screen", brief, verbose)
 }
 
 func TestAnAnswerWithAMarginSaysWhichSpeedEachRowHas(t *testing.T) {

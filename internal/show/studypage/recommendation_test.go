@@ -64,12 +64,15 @@ func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
 
 // screenAndPage returns the text of an answer on one line, and its HTML.
 func screenAndPage(t *testing.T, r *study.Recommendation) (string, string) {
-	var text, html strings.Builder
 	r.ApplyVerdict()
 	s := newRecommendationStudy(r, nil)
+
+	var text, html strings.Builder
 	mustSucceed(t, page.WriteText(&text, s.Tables(), false))
 	mustSucceed(t, s.WriteHTML(&html))
-	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
+
+	words := strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " "))
+	return strings.Join(words, " "), html.String()
 }
 
 func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
@@ -85,15 +88,15 @@ func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
 		{Axis: "cluster.cache.storage", Value: study.LabelJSON("store"), Fleet: fleetOf(t, `{"cluster.cache.storage.gib_per_gpu": 140}`, "")},
 	}
 
-	screen, page := screenAndPage(t, r)
+	screen, html := screenAndPage(t, r)
 	wantAll(t, screen, "serve m. most traffic 85 users", "needs CPU offload of 393 GiB", "without host-cache: none found up to 4 GPUs", "with store: 4 GPUs")
-	wantAll(t, page, "<strong>The most traffic: 85 users on at most 4 GPUs", "The fleet needs CPU offload of 393 GiB", "With store")
-	wantNone(t, screen+page, "l1_", "Margin", "with one instance fewer")
+	wantAll(t, html, "<strong>The most traffic: 85 users on at most 4 GPUs", "The fleet needs CPU offload of 393 GiB", "With store")
+	wantNone(t, screen+html, "l1_", "Margin", "with one instance fewer")
 
 	r.MaxLoad = new(0.9)
 	r.Findings.Add("load_not_reached", "No more.")
-	_, page = screenAndPage(t, r)
-	wantAll(t, page, "0.9 times the given load", "more could not be tried", "do not serve all")
+	_, html = screenAndPage(t, r)
+	wantAll(t, html, "0.9 times the given load", "more could not be tried", "do not serve all")
 }
 
 func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
@@ -101,9 +104,9 @@ func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
 	r.Closest.Repairs = []study.Repair{{Key: tunable.MaxModelLen, Value: 48128}}
 	r.Findings.Add("overload", "Too slow: add instances.")
 
-	screen, page := screenAndPage(t, r)
+	screen, html := screenAndPage(t, r)
 
-	opening, _, _ := strings.Cut(page, "<main")
+	opening, _, _ := strings.Cut(html, "<main")
 	for _, text := range []string{screen, opening} {
 		wantAll(t, text, "context lowered to 48,128", "FP8 weights", "Too slow")
 	}
@@ -118,10 +121,10 @@ func TestAFleetThatDoesNotHoldNeitherServesNorHasAMargin(t *testing.T) {
 	}
 	r.Findings.Add("not_confirmed", "No fleet holds.")
 
-	screen, page := screenAndPage(t, r)
+	screen, html := screenAndPage(t, r)
 
 	wantAll(t, screen, "No fleet holds. [not_confirmed] closest", "75.0 % meet the SLO on the traffic repeated for 100 s", "with FP8 the SLO is met on 4 GPUs")
-	wantNone(t, screen+page, "more traffic", "with FP8 4 GPUs")
+	wantNone(t, screen+html, "more traffic", "with FP8 4 GPUs")
 }
 
 func TestABarTellsSplitsFromBuckets(t *testing.T) {
@@ -137,8 +140,9 @@ func TestABarTellsSplitsFromBuckets(t *testing.T) {
 }
 
 func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
-	of := func(value string, gpus float64) (a study.Alternative) {
-		a.Axis, a.Value = "pools", study.LabelJSON(value)
+	pools := func(value string, gpus float64) (a study.Alternative) {
+		a.Axis = "pools"
+		a.Value = study.LabelJSON(value)
 		if gpus > 0 {
 			a.Fleet = &study.Fleet{GPUs: gpus}
 		}
@@ -147,10 +151,10 @@ func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
 	const untried = "; routers that were not tried for one pool may close the gap"
 
 	for want, all := range map[string][]study.Alternative{
-		"": {of("prefill + decode", 8)},
-		"pay: 4 GPUs with buckets, 8 GPUs with one pool" + untried: {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
-		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool":    {of("one", 8), of("buckets at 1, strict", 8)},
-		"do not pay: no fleet with buckets was found":              {of("one", 8), of("buckets at 1, strict", 0)},
+		"": {pools("prefill + decode", 8)},
+		"pay: 4 GPUs with buckets, 8 GPUs with one pool" + untried: {pools("one", 8), pools("buckets at 1, strict", 12), pools("buckets at 1, scored", 4)},
+		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool":    {pools("one", 8), pools("buckets at 1, strict", 8)},
+		"do not pay: no fleet with buckets was found":              {pools("one", 8), pools("buckets at 1, strict", 0)},
 	} {
 		(&study.Recommendation{Alternatives: all}).RestoreBorders()
 		if got := describeBucketPayoff(all); got != want {
@@ -261,7 +265,9 @@ func TestARecommendationOpensWithItsPriceItsRangeAndItsCommand(t *testing.T) {
 	wantNone(t, old, `id="memory"`, `class="price"`, "reason range")
 
 	r.Best.USDPerHour = new(12.5)
-	r.Best.Expected = &metrics.Expected{TPOT: &metrics.Interval{Predicted: 20, Low: 15, High: 31}}
+	r.Best.Expected = &metrics.Expected{
+		TPOT: &metrics.Interval{Predicted: 20, Low: 15, High: 31},
+	}
 	r.Best.Deployments[0].Memory = &metrics.Memory{
 		Total:       80e9,
 		Weights:     30e9,

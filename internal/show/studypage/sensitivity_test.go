@@ -1,10 +1,10 @@
 package studypage
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
@@ -28,15 +28,17 @@ func TestTheRowsOnAssumptionsGiveTheExtremes(t *testing.T) {
 	}}
 	r.DependsOn[5].Changes = map[string]string{"pools": "one"}
 
-	if got, want := fleetSensitivityRows(r), []sensitivityRow{{"may need", "50 GPUs if b"}, {"may save", "2 GPUs with one pool would be enough if e"}}; !slices.Equal(got, want) {
-		t.Error(got)
-	}
+	expect.Equal(t, "for the cheapest fleet", fleetSensitivityRows(r), []sensitivityRow{
+		{"may need", "50 GPUs if b"},
+		{"may save", "2 GPUs with one pool would be enough if e"},
+	})
 
 	r.MaxLoad = new(10.0)
 	r.Maximized = "arrival.users"
-	if got, want := fleetSensitivityRows(r), []sensitivityRow{{"may fall", "to 2 users if b"}, {"may rise", "to 50 users with one pool if e"}}; !slices.Equal(got, want) {
-		t.Error(got)
-	}
+	expect.Equal(t, "for the highest load", fleetSensitivityRows(r), []sensitivityRow{
+		{"may fall", "to 2 users if b"},
+		{"may rise", "to 50 users with one pool if e"},
+	})
 }
 
 func TestASweepAndARecommendationPrintALoadAlike(t *testing.T) {

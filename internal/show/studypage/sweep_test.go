@@ -13,9 +13,11 @@ import (
 
 func TestASweepOpensWithTheCheapestTrialAtTheHighestLoad(t *testing.T) {
 	s := &study.Sweep{System: "1 × m on g TP1", Axes: []string{"latency.gpu", "arrival.rate"}}
-	var records []study.Record
-	for row := range slices.Chunk(strings.Fields("a 1 1 true  a 10 1 false  b 10 5 true  c 10 3 true"), 4) {
-		records = append(records, study.Record{"latency.gpu": row[0], "arrival.rate": row[1], "usd_per_hour": row[2], "meets": row[3]})
+	records := []study.Record{
+		{"latency.gpu": "a", "arrival.rate": "1", "usd_per_hour": "1", "meets": "true"},
+		{"latency.gpu": "a", "arrival.rate": "10", "usd_per_hour": "1", "meets": "false"},
+		{"latency.gpu": "b", "arrival.rate": "10", "usd_per_hour": "5", "meets": "true"},
+		{"latency.gpu": "c", "arrival.rate": "10", "usd_per_hour": "3", "meets": "true"},
 	}
 
 	wantAll(t, fmt.Sprint(*sweepOpening(s, records, nil)), "m with a, b or c, and 1 or 10 arrivals/s", "3 of 4 trials", "c, 10 arrivals/s", "$3.00")
@@ -23,7 +25,9 @@ func TestASweepOpensWithTheCheapestTrialAtTheHighestLoad(t *testing.T) {
 
 func TestASweepOfVariantsIsNamedAfterThem(t *testing.T) {
 	s := &study.Sweep{System: "1 × m on g TP1", Axes: []string{"change"}}
-	if got := sweepTitle(s, []study.Record{{"change": "today"}, {"change": "fp8"}}); got != "Which does best: today or fp8?" {
+	records := []study.Record{{"change": "today"}, {"change": "fp8"}}
+
+	if got := sweepTitle(s, records); got != "Which does best: today or fp8?" {
 		t.Error(got)
 	}
 }
@@ -39,23 +43,36 @@ func TestASweepOpensWithItsAnswer(t *testing.T) {
 		axes       []string
 		rows       string // TP, concurrency, tokens/s per user, tokens/s per GPU, meets
 	}{
-		{name: "one layout meets the SLO", axes: []string{tunable.TensorParallel, "arrival.concurrency"}, rows: "1,8,36,281,false 1,32,23,736,false 2,8,61,237,true 2,32,39,621,true",
-			want: "SLO met in 2 of 4 trials. TP2 gives 621 output tokens/s per GPU if each user needs 30 tokens/s, and 237 if each needs 60."},
-		{name: "no load varies", axes: []string{tunable.TensorParallel}, rows: "1,,,,false 4,,,,true 2,,,,true",
-			want: "SLO met in 2 of 3 trials. Ranked by cost and then by attainment, none of those beats TP 2."},
-		{name: "a load is not reached", axes: []string{tunable.TensorParallel}, rows: "1,,,,false 2,,,,", want: "SLO met in 0 of 2 trials; no verdict for 1."},
+		{
+			name: "one layout meets the SLO",
+			axes: []string{tunable.TensorParallel, "arrival.concurrency"},
+			rows: "1,8,36,281,false 1,32,23,736,false 2,8,61,237,true 2,32,39,621,true",
+			want: "SLO met in 2 of 4 trials. TP2 gives 621 output tokens/s per GPU if each user needs 30 tokens/s, and 237 if each needs 60.",
+		},
+		{
+			name: "no load varies",
+			axes: []string{tunable.TensorParallel},
+			rows: "1,,,,false 4,,,,true 2,,,,true",
+			want: "SLO met in 2 of 3 trials. Ranked by cost and then by attainment, none of those beats TP 2.",
+		},
+		{
+			name: "a load is not reached",
+			axes: []string{tunable.TensorParallel},
+			rows: "1,,,,false 2,,,,",
+			want: "SLO met in 0 of 2 trials; no verdict for 1.",
+		},
 	} {
 		var records []study.Record
 		for row := range strings.FieldsSeq(c.rows) {
-			v := strings.Split(row, ",")
+			cells := strings.Split(row, ",")
 			records = append(records, study.Record{
 				"status":               "ok",
-				tunable.TensorParallel: v[0],
-				"gpus":                 v[0],
-				"arrival.concurrency":  v[1],
-				study.PerUserColumn:    v[2],
-				study.PerGPUColumn:     v[3],
-				"meets":                v[4],
+				tunable.TensorParallel: cells[0],
+				"gpus":                 cells[0],
+				"arrival.concurrency":  cells[1],
+				study.PerUserColumn:    cells[2],
+				study.PerGPUColumn:     cells[3],
+				"meets":                cells[4],
 			})
 		}
 		s := &study.Sweep{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestTheFrontierNamesTheCheapestGPUAtEachSpeed(t *testing.T) {
@@ -81,8 +82,11 @@ func TestOnlyASweepOverSystemsAndLoadsHasAFrontier(t *testing.T) {
 		row("2", "2", "3", "true"),
 	}
 
-	if sweepTradeoff([]string{"cluster.num_instances", "arrival.rate"}, records) != nil || sweepTradeoff([]string{"system"}, records) != nil {
-		t.Error("sizes of one system, or systems at one load, have a frontier")
+	if sweepTradeoff([]string{"cluster.num_instances", "arrival.rate"}, records) != nil {
+		t.Error("sizes of one system have a frontier")
+	}
+	if sweepTradeoff([]string{"system"}, records) != nil {
+		t.Error("systems at one load have a frontier")
 	}
 
 	both := sweepTradeoff([]string{"arrival.rate", "system"}, records)
@@ -152,7 +156,6 @@ func TestATieIsNoLead(t *testing.T) {
 		{name: "b", points: []operatingPoint{{perUser: 20, perGPU: 50}, fast}},
 	}}
 
-	if got, want := both.describeLeaders(both.curves), "on b at 20 tokens/s per user or less, and on a and b equally from 100"; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
+	expect.Equal(t, "leaders", both.describeLeaders(both.curves),
+		"on b at 20 tokens/s per user or less, and on a and b equally from 100")
 }

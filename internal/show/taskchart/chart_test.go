@@ -60,7 +60,9 @@ func TestAToolEndsBeforeTheCallThatWaitedForIt(t *testing.T) {
 		"capped":          {playback: Playback{Speedup: 1}, nextCallMs: 200, toolEnd: 200},
 		"executed":        {playback: Playback{Speedup: 1, ExecutesTools: true}, nextCallMs: 900, toolEnd: 900},
 	} {
-		task := c.playback.OfTrace(source, []Call{callAt("a", 0, 100), callAt("b", c.nextCallMs, 1000)}, 1000)
+		calls := []Call{callAt("a", 0, 100), callAt("b", c.nextCallMs, 1000)}
+
+		task := c.playback.OfTrace(source, calls, 1000)
 
 		expect.Near(t, name, task.steps[1].EndMs, c.toolEnd)
 	}
@@ -100,8 +102,9 @@ func TestAColumnDividesItsPrompt(t *testing.T) {
 	}}
 	calls := []Call{callAt("a", 0, 100), callAt("b", 300, 400)}
 	calls[1].CachedTokens = 100
+	playback := Playback{Speedup: 1, Header: trace.Header{Extended: true}}
 
-	html := renderChart(Playback{Speedup: 1, Header: trace.Header{Extended: true}}.OfTrace(source, calls, 400))
+	html := renderChart(playback.OfTrace(source, calls, 400))
 
 	expect.Says(t, "counts", html, "100 cached\n200 unchanged, 300 new, 500 changed")
 	expect.Says(t, "column", html, `y="80.0" height="20.0"*y="30.0" height="50.0"*y="0.0" height="30.0"*y="89.0"`)

@@ -13,6 +13,7 @@ import (
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -80,12 +81,21 @@ func TestSpansAreRetriedWhenTheCollectorIsBusy(t *testing.T) {
 		traces, _ := new(ptrace.ProtoUnmarshaler).UnmarshalTraces(body)
 		spans := traces.ResourceSpans().At(0).ScopeSpans().At(0).Spans()
 		for _, s := range spans.All() {
-			got = append(got, fmt.Sprintf("%s %d-%d %v %v", s.Name(), s.StartTimestamp()/1e6, s.EndTimestamp()/1e6, s.Status().Code(), s.ParentSpanID() == spans.At(0).SpanID()))
+			startMs, endMs := s.StartTimestamp()/1e6, s.EndTimestamp()/1e6
+			isChildOfTask := s.ParentSpanID() == spans.At(0).SpanID()
+			got = append(got, fmt.Sprintf("%s %d-%d %v %v", s.Name(), startMs, endMs, s.Status().Code(), isChildOfTask))
 		}
 	})
 
-	want := []string{"/v1/traces a b", "invoke_agent replay 90-300 Unset false", "execute_tool ls 90-100 Unset true",
-		"text_completion m 100-200 Unset true", "execute_tool grep 205-255 Unset true", "text_completion m 255-300 Error true"}
+	// At double speed, ls takes 10 ms, and grep takes 50 ms after a delay of 5 ms.
+	want := []string{
+		"/v1/traces a b",
+		"invoke_agent replay 90-300 Unset false",
+		"execute_tool ls 90-100 Unset true",
+		"text_completion m 100-200 Unset true",
+		"execute_tool grep 205-255 Unset true",
+		"text_completion m 255-300 Error true",
+	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -127,8 +137,11 @@ func (f collectorFunc) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestTheExporterWaitsAsLongAsItIsAsked(t *testing.T) {
-	for seconds, want := range map[string]string{"2": "[0s 2s] <nil>", "30": "[0s 30s] <nil>",
-		"3600": "[0s] the spans of 1 task did not reach the collector: it answered with status 429 and asked to wait 3600 s"} {
+	for seconds, want := range map[string]struct{ posts, err string }{
+		"2":    {"[0s 2s]", "<nil>"},
+		"30":   {"[0s 30s]", "<nil>"},
+		"3600": {"[0s]", "the spans of 1 task did not reach the collector: it answered with status 429 and asked to wait 3600 s"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			e, _ := NewExporter("http://collector", "")
 			var posts []time.Duration
@@ -144,9 +157,8 @@ func TestTheExporterWaitsAsLongAsItIsAsked(t *testing.T) {
 			playTask(&Spans{Exporter: e, Speedup: 2})
 			err := e.Close()
 
-			if got := fmt.Sprint(posts, " ", err); got != want {
-				t.Errorf("Retry-After %s: %s, want %s", seconds, got, want)
-			}
+			expect.Same(t, "posts with Retry-After "+seconds, posts, want.posts)
+			expect.Same(t, "error with Retry-After "+seconds, err, want.err)
 		})
 	}
 }
@@ -157,8 +169,10 @@ func FuzzCollectorResponse(f *testing.F) {
 }
 
 func TestMetricsCountCalls(t *testing.T) {
-	m, answer := NewMetrics(), httptest.NewRecorder()
+	m := NewMetrics()
 	playTask(m)
+
+	answer := httptest.NewRecorder()
 	m.ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
 
 	for _, line := range []string{

@@ -28,10 +28,14 @@ func sweepJSON(gpus float64, meets bool) string {
 func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"))
 
-	got := s.postForm("/answer", "model", "qwen3-32b", "input", "11", "output", "12", "spread", "0", "cached", "13", "images", "2", "size", "640x480",
-		"bursts", "6", "load", "14", "ttft", "15", "tpot", "", "attain", "99", "a.gpu", "l4", "a.tp", "2", "a.instances", "3", "a.price", "0.8",
-		"a.engine", "sglang", "a.weights", "fp8", "a.kv", "bf16", "a.dp", "4", "a.ep", "8", "a.pp", "5", "a.context", "16", "a.seqs", "17",
-		"a.budget", "18", "a.memory", "0.9", "a.router", "least_loaded", "a.version", "vllm-0.32", "a.kvsize", "2.5")
+	got := s.postForm("/answer",
+		"model", "qwen3-32b", "input", "11", "output", "12", "spread", "0", "cached", "13",
+		"images", "2", "size", "640x480", "bursts", "6", "load", "14",
+		"ttft", "15", "tpot", "", "attain", "99",
+		"a.gpu", "l4", "a.tp", "2", "a.instances", "3", "a.price", "0.8",
+		"a.engine", "sglang", "a.weights", "fp8", "a.kv", "bf16", "a.dp", "4", "a.ep", "8", "a.pp", "5",
+		"a.context", "16", "a.seqs", "17", "a.budget", "18", "a.memory", "0.9",
+		"a.router", "least_loaded", "a.version", "vllm-0.32", "a.kvsize", "2.5")
 
 	const want = "sweep --model=qwen3-32b --gpu=l4 --tp=2 --instances=3 --price=0.8 --engine=sglang --set=engine.rules=vllm-0.32 " +
 		"--gpu-memory-utilization=0.9 --weights=fp8 --kv-cache-dtype=bf16 --max-model-len=16 " +
@@ -43,7 +47,8 @@ func TestEveryFieldReachesTheCommandThatIsShown(t *testing.T) {
 		t.Errorf("ran %s", ran)
 	}
 
-	typed := regexp.MustCompile(`(--[\w-]+)=`).ReplaceAllString(strings.Replace(want, "ttft<=15ms", "'ttft<=15ms'", 1), "$1 ")
+	quoted := strings.Replace(want, "ttft<=15ms", "'ttft<=15ms'", 1)
+	typed := regexp.MustCompile(`(--[\w-]+)=`).ReplaceAllString(quoted, "$1 ")
 	wantIn(t, visibleText(got["commands"]), "reprise "+typed+" Copy")
 }
 
@@ -57,7 +62,10 @@ func TestAFieldThatDoesNotApplyIsRefused(t *testing.T) {
 		{"axis", "concurrency", "bursts", "2"},
 		{"scale", "2"},
 	} {
-		wantIn(t, visibleText(s.postForm("/answer", form...)["headline"]), fmt.Sprintf("no field %q", form[len(form)-2]))
+		got := s.postForm("/answer", form...)
+
+		lastField := form[len(form)-2]
+		wantIn(t, visibleText(got["headline"]), fmt.Sprintf("no field %q", lastField))
 	}
 }
 
@@ -105,7 +113,10 @@ func TestTheVerdictComesBeforeTheCommandEnds(t *testing.T) {
 	})
 
 	_, lines := s.sendRequest(s.newRequest("POST", "/answer", nil))
-	if early, late := strings.Index(lines, "searching"), strings.Index(lines, "a remark"); early < 0 || late < early {
+
+	cardAt := strings.Index(lines, "searching")
+	remarkAt := strings.Index(lines, "a remark")
+	if cardAt < 0 || remarkAt < cardAt {
 		t.Errorf("want a card that is searching, and then the remark: %s", lines)
 	}
 }
@@ -140,19 +151,20 @@ func TestARefusalMarksItsFieldAndAShortageOffersWhatStarts(t *testing.T) {
 func TestTheProgramSaysWhatAFileIs(t *testing.T) {
 	const refused = `{"schema":"reprise.error","message":"%s: no log"}`
 	for _, c := range []struct{ content, validate, explain, want string }{
-		{`{"schema":"reprise.latency"}`, refused, refused, `"kind":"fitted"`},
-		{"", `{"format":"csv","files":["%s"]}`, refused, `"kind":"log"`},
-		{"", `{"format":"vllm-bench","files":["%s"]}`, refused, `"kind":"benchmark"`},
-		{"", refused, `{"name":"%s"}`, `"kind":"benchmark"`},
-		{"", refused, refused, "mine.csv: no log"},
+		{content: `{"schema":"reprise.latency"}`, validate: refused, explain: refused, want: `"kind":"fitted"`},
+		{content: "", validate: `{"format":"csv","files":["%s"]}`, explain: refused, want: `"kind":"log"`},
+		{content: "", validate: `{"format":"vllm-bench","files":["%s"]}`, explain: refused, want: `"kind":"benchmark"`},
+		{content: "", validate: refused, explain: `{"name":"%s"}`, want: `"kind":"benchmark"`},
+		{content: "", validate: refused, explain: refused, want: "mine.csv: no log"},
 	} {
 		s := startServer(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
-			_, err := fmt.Fprintf(stdout, map[string]string{"trace": c.validate, "explain": c.explain}[args[0]], args[len(args)-2])
+			formats := map[string]string{"trace": c.validate, "explain": c.explain}
+			path := args[len(args)-2]
+			_, err := fmt.Fprintf(stdout, formats[args[0]], path)
 			return err
 		})
 
-		_, got := s.sendRequest(s.newRequest("POST", "/upload?name=mine.csv", strings.NewReader(c.content)))
-		wantIn(t, got, c.want)
+		wantIn(t, s.postUpload("mine.csv", c.content), c.want)
 	}
 }
 

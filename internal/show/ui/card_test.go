@@ -24,7 +24,10 @@ func TestRequestsAtOnceAreALoad(t *testing.T) {
 
 func TestACardSaysWhatTheProgramUsed(t *testing.T) {
 	const used = `"rules":"vllm-0.35","max_model_len":4096,"max_num_seqs":7,"token_budget":512,"gpu_memory_utilization":0.92,"kv_cache_dtype":"fp8","memory"`
-	got := startServer(t, fakeRunner(strings.Replace(sweepJSON(8, true), `"memory"`, used, 1))).postForm("/answer")
+	sweep := strings.Replace(sweepJSON(8, true), `"memory"`, used, 1)
+
+	got := startServer(t, fakeRunner(sweep)).postForm("/answer")
+
 	wantIn(t, got["result-a"], "for 8 GPUs", "version=vllm-0.35", "context=4096", "seqs=7", "budget=512", "memory=0.92", "kv=fp8")
 }
 
@@ -52,7 +55,8 @@ func TestABenchmarkShowsItsFiguresOrAsksForItsCommand(t *testing.T) {
 		`{"schema":"reprise.error","message":"No GPU.","problems":[{"flag":"--gpu"}]}`:                         "No GPU.",
 	} {
 		s := startServer(t, func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
-			_, err := io.WriteString(stdout, map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explained, "sweep": "{}"}[args[0]])
+			answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explained, "sweep": "{}"}
+			_, err := io.WriteString(stdout, answers[args[0]])
 			return err
 		})
 		_, id := s.dropFile("pasted.txt", "a")
@@ -69,7 +73,10 @@ func TestALaunchLineOfSeveralLinesFlowsWithItsCommand(t *testing.T) {
 func TestAContextBeyondTheModelsOffersItsScaling(t *testing.T) {
 	for code, offers := range map[string]bool{"beyond_context": true, "tight_memory": false} {
 		s := startServer(t, fakeRunner(`{"points":[{"load":4,"purpose":"given","status":"ok","reason":"would not start"}],"findings":[{"code":"`+code+`"}]}`))
-		if card := s.postForm("/answer", "a.context", "131072")["result-a"]; strings.Contains(card, "a.rope=131072") != offers {
+
+		card := s.postForm("/answer", "a.context", "131072")["result-a"]
+
+		if strings.Contains(card, "a.rope=131072") != offers {
 			t.Errorf("%s: %s", code, card)
 		}
 	}
@@ -95,7 +102,9 @@ func TestACardHasOneCapacityAndItsLowestScenario(t *testing.T) {
 		true:  "It may miss the SLO if bursty, or if the servers are 25 % slower.",
 		false: "It may meet the SLO if equal.",
 	} {
-		got := startServer(t, fakeRunner(strings.Replace(sweepJSON(4, meets), `"knees"`, scenarios, 1))).postForm("/answer")
+		sweep := strings.Replace(sweepJSON(4, meets), `"knees"`, scenarios, 1)
+
+		got := startServer(t, fakeRunner(sweep)).postForm("/answer")
 
 		shown, folded, _ := strings.Cut(got["result-a"], "<details")
 		wantIn(t, visibleText(shown), "Capacity 1,234.5 requests/s 1.25 if bursty", reversal)
@@ -144,8 +153,11 @@ func TestACautionOfOtherLoadsIsThatOfTheOneNearestToTheCapacity(t *testing.T) {
 
 func TestASetupThatMissesTheSLOGetsNoPriceAndNoPraiseForThatLoad(t *testing.T) {
 	for _, meets := range []bool{true, false} {
-		text := strings.NewReplacer(`"code":"other","weight":"void"`, `"code":"long_prompts","text":"It sacrifices."`,
-			`"text":"A caution."`, `"code":"long_prompts"`, `"fails":1300`, `"fails":1300,"at":{"usd_per_million_output_tokens":7.77}`).Replace(sweepJSON(4, meets))
+		text := strings.NewReplacer(
+			`"code":"other","weight":"void"`, `"code":"long_prompts","text":"It sacrifices."`,
+			`"text":"A caution."`, `"code":"long_prompts"`,
+			`"fails":1300`, `"fails":1300,"at":{"usd_per_million_output_tokens":7.77}`,
+		).Replace(sweepJSON(4, meets))
 
 		card := visibleText(startServer(t, fakeRunner(text)).postForm("/answer")["result-a"])
 
@@ -184,7 +196,8 @@ func TestNoButtonOffersAContextBelowTheLongestRequest(t *testing.T) {
 func TestOnlyAnOpenLayoutBecomesTheSmallestThatHoldsTheRequests(t *testing.T) {
 	const noFit = `{"schema":"reprise.error","shortage":{"layout":{"gpus":2,"layout":"TP2","settings":{"engine.tensor_parallel_size":2}}}}`
 	for _, first := range []string{tooSmall("9000"), noFit} {
-		s := startServer(t, fakeSearchRunner("{}", map[string]string{"sweep": first, "--tp=2": sweepJSON(2, true)}))
+		cards := map[string]string{"sweep": first, "--tp=2": sweepJSON(2, true)}
+		s := startServer(t, fakeSearchRunner("{}", cards))
 
 		got := s.postForm("/answer", "a.tp", "")
 		wantIn(t, visibleText(got["result-a"]), "Meets the SLO", "TP2 is the smallest layout")

@@ -36,27 +36,45 @@ func roundCurve(line [][2]float64) [][2]float64 {
 }
 
 func TestACurveGoesOnToTheUsersLoadWithoutAZigzag(t *testing.T) {
-	u := noisySetup(t)
-	expect.Equal(t, "TTFT", roundCurve(u.curve(ttftMetric, false, 8).Line), [][2]float64{{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900}})
-	s := u.curve(attainmentMetric, false, 8)
-	expect.Equal(t, "attainment", roundCurve(s.Line), [][2]float64{{1, 1}, {2, 0.99}, {3, 0.96}, {4, 0.94}, {5, 0.94}, {8, 0.7}})
-	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{3, 0.96}, Name: "capacity", Letter: "A"}, {Run: 1, At: [2]float64{8, 0.7}}})
+	setup := noisySetup(t)
+
+	// The falling pair of 300 and 100 ms becomes its mean.
+	ttft := setup.curve(ttftMetric, false, 8)
+	expect.Equal(t, "TTFT", roundCurve(ttft.Line), [][2]float64{
+		{1, 200}, {2, 200}, {3, 400}, {4, 500}, {5, 600}, {8, 900},
+	})
+
+	attainment := setup.curve(attainmentMetric, false, 8)
+	expect.Equal(t, "attainment", roundCurve(attainment.Line), [][2]float64{
+		{1, 1}, {2, 0.99}, {3, 0.96}, {4, 0.94}, {5, 0.94}, {8, 0.7},
+	})
+	expect.Equal(t, "marks", attainment.Marks, []page.Mark{
+		{Run: 1, At: [2]float64{3, 0.96}, Name: "capacity", Letter: "A"},
+		{Run: 1, At: [2]float64{8, 0.7}},
+	})
 }
 
 func TestSlowerServersAreDashedAndHaveTheirOwnCapacity(t *testing.T) {
 	s := noisySetup(t).curve(attainmentMetric, true, 2)
 
 	expect.Same(t, "dashed", s.Uncertain, true)
-	expect.Equal(t, "marks", s.Marks, []page.Mark{{Run: 1, At: [2]float64{1, 0.97}, Hollow: true}})
+	expect.Equal(t, "marks", s.Marks, []page.Mark{
+		{Run: 1, At: [2]float64{1, 0.97}, Hollow: true},
+	})
 }
 
 func TestOnlyLoadsWithinTheCapacityHaveACost(t *testing.T) {
-	expect.Equal(t, "line", noisySetup(t).costCurve(8).Line, [][2]float64{{40, 3}, {50, 5}, {60, 9}})
+	got := noisySetup(t).costCurve(8).Line
+
+	want := [][2]float64{{40, 3}, {50, 5}, {60, 9}}
+	expect.Equal(t, "line", got, want)
 }
 
 func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
 	for failure, isOverloaded := range map[string]bool{`"attainment":0.94`: false, `"attainment":1,"overloaded":true`: true} {
-		got := startServer(t, fakeRunner(strings.Replace(noisy, `"attainment":0.94`, failure, 1))).postForm("/answer", "load", "8")["charts"]
+		sweep := strings.Replace(noisy, `"attainment":0.94`, failure, 1)
+
+		got := startServer(t, fakeRunner(sweep)).postForm("/answer", "load", "8")["charts"]
 
 		first := strings.Split(got, "<figure")[1]
 		wantIn(t, visibleText(first), "Requests within the SLO", "SLO 95 %", "capacity: ", "0.7")
@@ -67,8 +85,10 @@ func TestTheFirstChartSaysWhyACapacityEnds(t *testing.T) {
 func TestChartsShowTheRunsOfASetupThatMissesByFar(t *testing.T) {
 	const hopeless = `{"deployments":[{}],"knees":[{"fails":1}],"points":[{"load":1,"meets":false,"attainment":0.2,"tpot_ms":25},
 		{"load":4,"purpose":"given","status":"ok","gpus":1,"meets":false,"attainment":0.1,"tpot_ms":50}]}`
-	figures := strings.Split(startServer(t, fakeRunner(hopeless)).postForm("/answer", "tpot", "5")["charts"], "<figure")
 
+	got := startServer(t, fakeRunner(hopeless)).postForm("/answer", "tpot", "5")
+
+	figures := strings.Split(got["charts"], "<figure")
 	wantIn(t, visibleText(figures[1]), " 0 % ")
 	wantIn(t, visibleText(figures[4]), " 40 ms ")
 }

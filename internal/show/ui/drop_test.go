@@ -30,7 +30,9 @@ func (s *testServer) formAfterDrop(query string, texts ...string) []string {
 
 	form, err := url.ParseQuery(query)
 	mustSucceed(s.t, err)
-	set, err := url.ParseQuery(s.postForm("/take?"+url.Values{"id": ids, "typed": slices.Collect(maps.Keys(form))}.Encode(), pairsOf(form)...)["set"])
+	takeQuery := url.Values{"id": ids, "typed": slices.Collect(maps.Keys(form))}
+	reply := s.postForm("/take?"+takeQuery.Encode(), pairsOf(form)...)
+	set, err := url.ParseQuery(reply["set"])
 	mustSucceed(s.t, err)
 
 	maps.Copy(form, set)
@@ -92,7 +94,8 @@ func TestACommandWithUploadsReadsOnlyThoseAndWhatWasTyped(t *testing.T) {
 
 		s.postForm("/answer", c.form...)
 
-		if paths := s.takeCommands()[0].readable; (paths != nil) != c.confined || slices.Contains(paths, "/models/mine") != c.readsModel {
+		paths := s.takeCommands()[0].readable
+		if (paths != nil) != c.confined || slices.Contains(paths, "/models/mine") != c.readsModel {
 			t.Errorf("%q may read %q", c.form, paths)
 		}
 	}
@@ -115,7 +118,10 @@ func TestAnEnginesLogIsJudgedAsItRanAndOffersWhatWouldFit(t *testing.T) {
 	log, err := os.ReadFile("../../../examples/server.log")
 	mustSucceed(t, err)
 	s := startServer(t, fakeRunner(`{"format":"rebuilt","normal":null,"would_fit":[{"settings":["latency.kv_cache_dtype=fp8_e4m3"]}]}`))
-	got := s.postForm("/answer", append(s.formAfterDrop("a.gpu=l4", string(log), string(log), string(log[len(log)/2:])), "a.tp", "2")...)
+	secondHalf := log[len(log)/2:]
+	form := s.formAfterDrop("a.gpu=l4", string(log), string(log), string(secondHalf))
+
+	got := s.postForm("/answer", append(form, "a.tp", "2")...)
 
 	wantIn(t, visibleText(got["commands"]), "sweep --deployment file0 --gpu l4 --tp 2")
 	wantIn(t, visibleText(got["explained"]), "explain --gpu l4 file0", "explain --gpu l4 file1", "explain --deployment file0 --gpu l4 --tp 2 file2",
@@ -133,8 +139,7 @@ func TestFilesOfTheCommandLineAreRefusedByName(t *testing.T) {
 		`{"schema":"reprise.run"}`:           "mine is not used, because it is the result of an earlier run",
 		`{"prompt":"what is bf16_tflops"}`:   `"kind":"log"`,
 	} {
-		_, got := s.sendRequest(s.newRequest("POST", "/upload?name=mine", strings.NewReader(text)))
-		wantIn(t, got, want)
+		wantIn(t, s.postUpload("mine", text), want)
 	}
 }
 
@@ -155,6 +160,7 @@ func TestABenchmarkAfterAnEnginesLogIsABenchmark(t *testing.T) {
 	mustSucceed(t, err)
 	s := startServer(t, fakeRunner(`{"format":"rebuilt"}`))
 
-	_, got := s.sendRequest(s.newRequest("POST", "/upload?name=terminal", strings.NewReader(string(log)+string(result))))
+	got := s.postUpload("terminal", string(log)+string(result))
+
 	wantIn(t, got, `"kind":"benchmark"`)
 }

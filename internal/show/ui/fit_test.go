@@ -17,7 +17,8 @@ const doubtedFit = `{"schema":"reprise.latency","settings":{"gpu":"l4","model_na
 func fakeFitRunner(explanation string) Runner {
 	return func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 		if args[0] == "fit" {
-			return os.WriteFile(strings.TrimPrefix(args[len(args)-2], "--out="), []byte(doubtedFit), 0o600)
+			path := strings.TrimPrefix(args[len(args)-2], "--out=")
+			return os.WriteFile(path, []byte(doubtedFit), 0o600)
 		}
 
 		answers := map[string]string{"trace": `{"format":"vllm-bench"}`, "explain": explanation, "sweep": sweepJSON(4, true)}
@@ -42,7 +43,8 @@ func TestAContradictingBenchmarkWithholdsTheVerdictUntilItIsFitted(t *testing.T)
 		wantIn(t, visibleText(got["result-a"]), c.card)
 		wantIn(t, visibleText(got["result-b"]), "Meets the SLO")
 
-		got = s.postForm("/answer", append(form, pairsOf(buttonSettings(got["explained"])[0])...)...)
+		fitButton := buttonSettings(got["explained"])[0]
+		got = s.postForm("/answer", append(form, pairsOf(fitButton)...)...)
 		wantIn(t, visibleText(got["headline"]), "can serve", "with fitted.json")
 		wantIn(t, visibleText(got["commands"]), "reprise fit ", "file0 --out fitted.json")
 		expect.Same(t, "fitted setups", strings.Count(got["commands"], "--fitted"), 1)
@@ -65,10 +67,10 @@ func TestOnlyADoubtedFitStaysWithItsGPU(t *testing.T) {
 
 		got := s.postForm("/answer", s.formAfterDrop("a.gpu=l4&b.gpu=h100-sxm", file)...)
 
-		a, b, _ := strings.Cut(visibleText(got["commands"]), "Copy")
-		wantIn(t, a, "--fitted")
-		expect.Same(t, b, strings.Contains(b, "--fitted"), carried)
-		expect.Same(t, b, strings.Contains(b, "--model qwen3-32b"), !carried)
+		commandOfA, commandOfB, _ := strings.Cut(visibleText(got["commands"]), "Copy")
+		wantIn(t, commandOfA, "--fitted")
+		expect.Same(t, commandOfB, strings.Contains(commandOfB, "--fitted"), carried)
+		expect.Same(t, commandOfB, strings.Contains(commandOfB, "--model qwen3-32b"), !carried)
 	}
 }
 
@@ -102,6 +104,9 @@ func TestTheSetupsTakeTheTrafficOfABenchmark(t *testing.T) {
 	} {
 		form := s.formAfterDrop("a.gpu=l4&"+c.form, "a result")
 		set := buttonSettings(s.postForm("/answer", form...)["explained"])[c.button]
-		expect.Says(t, c.form, visibleText(s.postForm("/answer", append(form, pairsOf(set)...)...)["commands"]), c.want)
+
+		got := s.postForm("/answer", append(form, pairsOf(set)...)...)
+
+		expect.Says(t, c.form, visibleText(got["commands"]), c.want)
 	}
 }

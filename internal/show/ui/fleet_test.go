@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
-// fakeSearchRunner is a program whose searches give an answer. A sweep gives that of its last argument in cards, or else passes on 4 GPUs.
+// fakeSearchRunner is a program whose searches print answer. A sweep prints the entry of cards for the last of its
+// arguments that has one, or else passes on 4 GPUs.
 func fakeSearchRunner(answer string, cards map[string]string) Runner {
 	return func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
 		text := sweepJSON(4, true)
@@ -37,11 +38,24 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 		want    string
 		buttons int
 	}{
-		{"a cheaper winner", map[string]string{"--instances=3": sweepJSON(3, true)}, "3 GPUs for $7.50 an hour Three. It can take 1,234.5 requests/s", 1},
-		{"a dearer winner", map[string]string{"--instances=3": sweepJSON(6, true)}, "4 GPUs for $10.00 an hour That is setup A", 0},
-		{"the card itself", nil, "That is setup A. Three.", 0},
-		{"a rejected winner", map[string]string{"--tp=2": sweepJSON(3, false)}, "That is setup A. A search found Three, but a simulation of that setup does not confirm", 0},
-		{"nothing passes", map[string]string{"sweep": sweepJSON(3, false)}, "No fleet was found", 0},
+		{
+			name:    "a cheaper winner",
+			cards:   map[string]string{"--instances=3": sweepJSON(3, true)},
+			want:    "3 GPUs for $7.50 an hour Three. It can take 1,234.5 requests/s",
+			buttons: 1,
+		},
+		{
+			name:  "a dearer winner",
+			cards: map[string]string{"--instances=3": sweepJSON(6, true)},
+			want:  "4 GPUs for $10.00 an hour That is setup A",
+		},
+		{name: "the card itself", want: "That is setup A. Three."},
+		{
+			name:  "a rejected winner",
+			cards: map[string]string{"--tp=2": sweepJSON(3, false)},
+			want:  "That is setup A. A search found Three, but a simulation of that setup does not confirm",
+		},
+		{name: "nothing passes", cards: map[string]string{"sweep": sweepJSON(3, false)}, want: "No fleet was found"},
 	} {
 		got := startServer(t, fakeSearchRunner(threeReplicas, c.cards)).postForm("/fleet", "margin", "0")["fleet"]
 
@@ -82,9 +96,10 @@ func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
 		s.postForm("/fleet", c.form...)
 
 		searches := lists.Filter(s.takeCommands(), func(c recordedCommand) bool { return c.args[0] == "recommend" })
-		if !slices.EqualFunc(searches, c.want, func(c recordedCommand, want string) bool {
-			return regexp.MustCompile(want).MatchString(strings.Join(c.args, " "))
-		}) {
+		matches := func(search recordedCommand, pattern string) bool {
+			return regexp.MustCompile(pattern).MatchString(strings.Join(search.args, " "))
+		}
+		if !slices.EqualFunc(searches, c.want, matches) {
 			t.Errorf("%q: ran %q", c.form, searches)
 		}
 	}
@@ -101,7 +116,8 @@ func TestAWinnerOnAnotherGPUTypeGetsItsPrice(t *testing.T) {
 func TestEveryWinnerGoesIntoACard(t *testing.T) {
 	s := startServer(t, fakeSearchRunner(threeReplicas, map[string]string{"--instances=3": sweepJSON(3, true)}))
 
-	set := buttonSettings(s.postForm("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")["fleet"])[0]
+	got := s.postForm("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")
+	set := buttonSettings(got["fleet"])[0]
 	for name, want := range map[string]string{
 		"gpu":       "l4",
 		"price":     "0.8",
@@ -120,7 +136,8 @@ func TestEveryWinnerGoesIntoACard(t *testing.T) {
 
 	const pools = `{"best":{"settings":{"cluster.prefill.num_instances":2},"repairs":[{"pool":"decode","key":"engine.max_num_seqs","value":9}]}}`
 	s = startServer(t, fakeSearchRunner(pools, map[string]string{"--prefill-instances=2": sweepJSON(3, true)}))
-	got := s.postForm("/answer", pairsOf(buttonSettings(s.postForm("/fleet")["fleet"])[0])...)
+	set = buttonSettings(s.postForm("/fleet")["fleet"])[0]
+	got = s.postForm("/answer", pairsOf(set)...)
 	wantIn(t, visibleText(got["commands"]), "--prefill-instances 2 --set cluster.decode.engine.max_num_seqs=9 --gpu h100-sxm --price")
 }
 

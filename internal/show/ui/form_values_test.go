@@ -26,7 +26,8 @@ func TestFieldsTakeNumbersAsPeopleWriteThem(t *testing.T) {
 		{inputField, "k", ""},
 		{inputField, "-1", ""},
 	} {
-		if got, ok := c.field.normalizeNumber(c.text); ok != (c.want != "") || ok && got != c.want {
+		got, ok := c.field.normalizeNumber(c.text)
+		if ok != (c.want != "") || (ok && got != c.want) {
 			t.Errorf("%s %q: %q, %t", c.field.name, c.text, got, ok)
 		}
 	}

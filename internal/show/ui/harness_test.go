@@ -51,18 +51,23 @@ func fakeRunner(text string) Runner {
 
 func startServer(t *testing.T, run Runner, runs ...string) *testServer {
 	s := &testServer{t: t}
-	ctx, cancel := context.WithCancel(t.Context())
-	var err error
-	s.Server, err = Listen(ctx, Options{Runs: runs, Run: func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	recordAndRun := func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		if args[0] == "catalog" {
 			return fakeRunner(catalogues[args[1]])(ctx, args, stdin, stdout, stderr)
 		}
+
 		line, _ := io.ReadAll(stdin)
+		readable := ctx.Value(readablePathsKey{}).([]string)
 		s.mu.Lock()
-		s.calls = append(s.calls, recordedCommand{args, string(line), ctx.Value(readablePathsKey{}).([]string)})
+		s.calls = append(s.calls, recordedCommand{args: args, stdin: string(line), readable: readable})
 		s.mu.Unlock()
+
 		return run(ctx, args, stdin, stdout, stderr)
-	}})
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	var err error
+	s.Server, err = Listen(ctx, Options{Runs: runs, Run: recordAndRun})
 	mustSucceed(t, err)
 
 	ended := make(chan error)
@@ -126,9 +131,17 @@ func (s *testServer) postForm(path string, pairs ...string) map[string]string {
 	return last
 }
 
+// postUpload uploads a file, and returns the server's reply.
+func (s *testServer) postUpload(name, content string) string {
+	request := s.newRequest("POST", "/upload?name="+url.QueryEscape(name), strings.NewReader(content))
+	_, reply := s.sendRequest(request)
+	return reply
+}
+
 // dropFile uploads a file, and returns its kind and its id.
 func (s *testServer) dropFile(name, content string) (kind, id string) {
-	_, text := s.sendRequest(s.newRequest("POST", "/upload?name="+url.QueryEscape(name), strings.NewReader(content)))
+	text := s.postUpload(name, content)
+
 	var file struct{ Kind, ID string }
 	if json.Unmarshal([]byte(text), &file) != nil {
 		s.t.Fatalf("%s: %s", name, text)

@@ -68,7 +68,10 @@ func TestAllCardsAndSearchesReadTrafficThatIsRebuiltOnce(t *testing.T) {
 
 func TestTodaysServerIsTheOneThatWroteTheLog(t *testing.T) {
 	q := checkedForm{formValues: formValues{"log": {"id"}, "b.gpu": {"l4"}, "b.files": {"id"}}}
-	if setupLetter, fields := q.trafficSource(); setupLetter != "b" || containsField(fields, contextField) {
+
+	setupLetter, fields := q.trafficSource()
+
+	if setupLetter != "b" || containsField(fields, contextField) {
 		t.Errorf("setup %s with %v", setupLetter, fields)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
-	so := searchProgress{setupLetter: "a", priorBestSize: "40 GPUs", priorBestCost: 40}
+	progress := searchProgress{setupLetter: "a", priorBestSize: "40 GPUs", priorBestCost: 40}
 
 	for _, c := range []struct {
 		event string
@@ -22,8 +22,10 @@ func TestAConfirmedFleetStaysOnThePageUntilAnotherIsConfirmed(t *testing.T) {
 		{study.EventBest, 24, "The confirmed answer has 32 GPUs"},
 		{study.EventAnswer, 24, "The confirmed answer has 24 GPUs"},
 	} {
+		event := study.Event{Event: c.event, Fleet: &study.Fleet{GPUs: c.gpus}}
+
 		var text strings.Builder
-		expect.NoError(t, so.applyEvent(study.Event{Event: c.event, Fleet: &study.Fleet{GPUs: c.gpus}}).Render(&text))
+		expect.NoError(t, progress.applyEvent(event).Render(&text))
 
 		wantIn(t, text.String(), c.want)
 	}

@@ -47,7 +47,10 @@ func TestWorkNeedsTheHostTheOriginAndTheToken(t *testing.T) {
 		for _, path := range []string{"/answer", "/fleet", "/upload", "/take", "/keep/1", "/kept/1"} {
 			r := s.newRequest("POST", path, nil)
 			c.change(r)
-			if response, _ := s.sendRequest(r); response.StatusCode != c.status || s.takeCommands() != nil {
+
+			response, _ := s.sendRequest(r)
+
+			if response.StatusCode != c.status || s.takeCommands() != nil {
 				t.Errorf("%s, %s: status %d, want %d and no command", c.name, path, response.StatusCode, c.status)
 			}
 		}
@@ -59,7 +62,8 @@ func TestWorkNeedsTheHostTheOriginAndTheToken(t *testing.T) {
 		t.Errorf("the page of another host: status %d", response.StatusCode)
 	}
 
-	if s.postForm("/answer"); len(s.takeCommands()) != 1 {
+	s.postForm("/answer")
+	if len(s.takeCommands()) != 1 {
 		t.Error("the page's own request ran no command")
 	}
 }
@@ -69,12 +73,16 @@ func TestTheTokenIsOnlyInTheFragment(t *testing.T) {
 	address, err := url.Parse(s.Address())
 	mustSucceed(t, err)
 
-	if len(address.Fragment) < 26 || address.Fragment != s.token || address.RawQuery != "" || s.token == startServer(t, fakeRunner("{}")).token {
+	if len(address.Fragment) < 26 || address.Fragment != s.token || address.RawQuery != "" {
 		t.Errorf("address %s", address)
+	}
+	if other := startServer(t, fakeRunner("{}")); other.token == s.token {
+		t.Error("two servers have the same token")
 	}
 
 	response, page := s.sendRequest(s.newRequest("GET", "/", nil))
-	if strings.Contains(page, s.token) || strings.Contains(page, s.linkedRuns[0].id) || len(response.Cookies()) > 0 {
+	hasSecret := strings.Contains(page, s.token) || strings.Contains(page, s.linkedRuns[0].id)
+	if hasSecret || len(response.Cookies()) > 0 {
 		t.Error("the page, which needs no token, gives away a token or an id")
 	}
 }
@@ -82,7 +90,8 @@ func TestTheTokenIsOnlyInTheFragment(t *testing.T) {
 func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 	s := startServer(t, fakeRunner("{}"))
 	names := []string{"policy", "target", "out", "set", "d.gpu", "b.tp", "scale"}
-	for _, f := range slices.Concat((&checkedForm{formValues: formValues{}}).trafficFields(), []formField{modelField}) {
+	emptyForm := &checkedForm{formValues: formValues{}}
+	for _, f := range slices.Concat(emptyForm.trafficFields(), []formField{modelField}) {
 		names = append(names, f.name)
 	}
 	for _, f := range setupFields {
@@ -93,7 +102,9 @@ func TestNoValueBecomesAFlagOrAPath(t *testing.T) {
 		for _, value := range []string{"1 --policy=x", "--out=x", "1,2", "{policy: x}", "1\n2", "./config.json", "/tmp/gpu.csv", "../..", "hf://a/b"} {
 			for _, path := range []string{"/answer", "/fleet"} {
 				got := s.postForm(path, name, value)
-				if calls := s.takeCommands(); calls != nil || !regexp.MustCompile("Check your entry|An input is missing").MatchString(got["headline"]) {
+
+				isRefused := regexp.MustCompile("Check your entry|An input is missing").MatchString(got["headline"])
+				if calls := s.takeCommands(); calls != nil || !isRefused {
 					t.Errorf("%s=%q ran %q", name, value, calls)
 				}
 			}
@@ -106,7 +117,9 @@ func TestAModelReachesTheProgramByItsNameInTheCatalogue(t *testing.T) {
 
 	for _, text := range []string{"Qwen/Qwen3-32B", "/some/folder/qwen3-32b", "qwen3 32b"} {
 		s.postForm("/fleet", "model", text)
-		if calls := s.takeCommands(); len(calls) == 0 || !slices.Contains(calls[len(calls)-1].args, "--model=qwen3-32b") {
+
+		calls := s.takeCommands()
+		if len(calls) == 0 || !slices.Contains(calls[len(calls)-1].args, "--model=qwen3-32b") {
 			t.Errorf("%s: %q", text, calls)
 		}
 	}
@@ -121,11 +134,14 @@ func TestALaunchLineStaysOutOfArgumentsAndURLs(t *testing.T) {
 	s.uploads.put("result", file, 1)
 	s.takeCommands()
 
-	shown := fmt.Sprint(s.postForm("/answer", "a.line", line, "benchmark", "result"), s.postForm("/fleet", "a.line", line))
+	answer := s.postForm("/answer", "a.line", line, "benchmark", "result")
+	fleet := s.postForm("/fleet", "a.line", line)
+	shown := fmt.Sprint(answer, fleet)
 
 	calls := s.takeCommands()
 	for _, c := range calls {
-		if c.stdin != line || !slices.Contains(c.args, "--server-command=-") || strings.Contains(fmt.Sprint(c.args), "made-up") {
+		readsStdin := c.stdin == line && slices.Contains(c.args, "--server-command=-")
+		if !readsStdin || strings.Contains(fmt.Sprint(c.args), "made-up") {
 			t.Errorf("%q with the input %q", c.args, c.stdin)
 		}
 	}
@@ -134,7 +150,8 @@ func TestALaunchLineStaysOutOfArgumentsAndURLs(t *testing.T) {
 	}
 	wantIn(t, visibleText(shown), "'HF_TOKEN=HIDDEN vllm serve Qwen/Qwen3-32B --api-key HIDDEN -tp 2'")
 
-	_, page := s.sendRequest(s.newRequest("GET", "/?"+url.Values{"a.line": {line}, "log": {id}}.Encode(), nil))
+	query := url.Values{"a.line": {line}, "log": {id}}
+	_, page := s.sendRequest(s.newRequest("GET", "/?"+query.Encode(), nil))
 	if strings.Contains(page, "made-up") || strings.Contains(page, id) {
 		t.Error("the page takes a launch line or a file from its URL")
 	}
@@ -147,7 +164,8 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 
 	got := s.postForm("/answer", "log", id)
 	path := filepath.Join(s.tempDir, id)
-	if args := s.takeCommands()[0].args; len(id) < 26 || !slices.Contains(args, "--trace="+path) {
+	args := s.takeCommands()[0].args
+	if len(id) < 26 || !slices.Contains(args, "--trace="+path) {
 		t.Errorf("the id %s gives %q", id, args)
 	}
 	wantIn(t, visibleText(got["commands"]), "--trace 'my run.yaml'")
@@ -158,7 +176,8 @@ func TestAnUploadsNameIsNoPath(t *testing.T) {
 		}
 	}
 
-	if s.postForm("/answer", "fitted", id); s.takeCommands() != nil {
+	s.postForm("/answer", "fitted", id)
+	if s.takeCommands() != nil {
 		t.Error("a log has passed for a fitted model")
 	}
 
@@ -172,7 +191,8 @@ func TestFormsAndUploadsAreBounded(t *testing.T) {
 	s := startServer(t, fakeRunner(`{"format":"csv"}`))
 
 	for path, size := range map[string]int{"/answer": 256 << 10, "/upload": 64 << 20} {
-		response, _ := s.sendRequest(s.newRequest("POST", path, strings.NewReader(strings.Repeat("a", size+1))))
+		tooLarge := strings.NewReader(strings.Repeat("a", size+1))
+		response, _ := s.sendRequest(s.newRequest("POST", path, tooLarge))
 		if response.StatusCode != 413 || s.takeCommands() != nil || s.countTempFiles() != 0 {
 			t.Errorf("%s: status %d, %d files", path, response.StatusCode, s.countTempFiles())
 		}
@@ -227,7 +247,8 @@ func TestTheCacheKeepsTheLastAnswersWithinItsBound(t *testing.T) {
 		{"a", 3},
 		{"b", 4},
 	} {
-		mustSucceed(t, p.runJSON(t.Context(), command{launchLine: c.line}, new(string), nil))
+		err := p.runJSON(t.Context(), command{launchLine: c.line}, new(string), nil)
+		mustSucceed(t, err)
 		if runs != c.runs {
 			t.Fatalf("question %d: %d runs, want %d", i, runs, c.runs)
 		}
@@ -331,8 +352,13 @@ func TestTextStaysText(t *testing.T) {
 		_, id := s.dropFile(markup, `{"schema":"reprise.latency"}`)
 		form := []string{"a.line", markup, "fitted", id}
 
-		_, page := s.sendRequest(s.newRequest("GET", "/?"+url.Values{"model": {markup}, "a.gpu": {markup}, "load": {markup}}.Encode(), nil))
-		shown := fmt.Sprint(page, s.postForm("/answer", form...), s.postForm("/fleet", form...), s.postForm("/answer", "model", markup), s.postForm("/answer", markup, ""))
+		query := url.Values{"model": {markup}, "a.gpu": {markup}, "load": {markup}}
+		_, page := s.sendRequest(s.newRequest("GET", "/?"+query.Encode(), nil))
+		shown := fmt.Sprint(page,
+			s.postForm("/answer", form...),
+			s.postForm("/fleet", form...),
+			s.postForm("/answer", "model", markup),
+			s.postForm("/answer", markup, ""))
 
 		if strings.Contains(shown, "<b id=made") || !strings.Contains(shown, "&lt;b id=made") {
 			t.Errorf("with the answer %s: %s", answer, shown)
@@ -351,7 +377,8 @@ func TestThePageLoadsNothingForeignAndReportsAreSandboxed(t *testing.T) {
 	response, page := s.sendRequest(s.newRequest("GET", "/", nil))
 	wantIn(t, response.Header.Get("Content-Security-Policy"), "default-src 'self';", "frame-ancestors 'none'")
 	for _, m := range regexp.MustCompile(`(?:href|src)="([^"]*)"`).FindAllStringSubmatch(page, -1) {
-		if response, _ := s.sendRequest(s.newRequest("GET", "/"+m[1], nil)); response.StatusCode != 200 {
+		response, _ := s.sendRequest(s.newRequest("GET", "/"+m[1], nil))
+		if response.StatusCode != 200 {
 			t.Errorf("%s: status %d", m[1], response.StatusCode)
 		}
 	}

@@ -21,5 +21,6 @@ func TestEveryObjectiveOfAFileReachesTheCommand(t *testing.T) {
 	form.filesBySlot = map[string][]upload{settingsSlot.forSetup("a").name: {{settings: withoutField}}}
 
 	expect.Equal(t, "--slo", form.sloTargets("a"), "p98_ttft<=900ms,tpot<=50ms,max_itl<=80ms,mean_ttft<=300ms,p95_e2e<=9000ms")
-	expect.Equal(t, "plain limits", []string{form.plainLimit(ttftField), form.plainLimit(tpotField)}, []string{"", "50"})
+	expect.Equal(t, "the plain limit on the TTFT", form.plainLimit(ttftField), "")
+	expect.Equal(t, "the plain limit on the TPOT", form.plainLimit(tpotField), "50")
 }

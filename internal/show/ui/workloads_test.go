@@ -29,21 +29,21 @@ func TestANamedWorkloadHasTheFiguresOfItsTrace(t *testing.T) {
 		s, err := stats.Of(tr, stats.Options{})
 		mustSucceed(t, err)
 
-		whole := func(v float64) string { return formatDecimal(math.Round(v)) }
+		rounded := func(v float64) string { return formatDecimal(math.Round(v)) }
 		want := namedWorkload{
 			name:   w.name,
 			source: w.source,
-			input:  whole(s.Input.Mean),
-			output: whole(s.Output.Mean),
+			input:  rounded(s.Input.Mean),
+			output: rounded(s.Output.Mean),
 			spread: formatDecimal(math.Round(10*s.Input.Std/s.Input.Mean) / 10),
 			load:   w.load,
 			ttftMs: w.ttftMs,
 		}
 		if s.Sharing != nil {
-			want.cachedPercent = whole(100 * s.Sharing.HitRate)
+			want.cachedPercent = rounded(100 * s.Sharing.HitRate)
 		}
 		if s.Pauses != nil {
-			want.pauseSeconds = whole(s.Pauses.Mean / 1000)
+			want.pauseSeconds = rounded(s.Pauses.Mean / 1000)
 		}
 
 		expect.Same(t, w.name, w, want)
@@ -55,6 +55,8 @@ func TestANamedWorkloadReachesTheCommand(t *testing.T) {
 	agent := pairsOf(namedWorkloads[3].fieldValues())
 	agent = append(agent, pairsOf(namedWorkloads[3].exampleValues())...)
 
-	wantIn(t, visibleText(startServer(t, fakeRunner("{}")).postForm("/answer", agent...)["commands"]),
+	got := startServer(t, fakeRunner("{}")).postForm("/answer", agent...)
+
+	wantIn(t, visibleText(got["commands"]),
 		"--input 51407 --output 537 --set trace.spread=0.6 --cached 90% --set trace.pause_s=7", "ttft<=5000ms", "users=4,max")
 }

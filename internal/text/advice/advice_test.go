@@ -18,7 +18,10 @@ func TestAMessageWithoutItsAdviceIsASentence(t *testing.T) {
 		{"The server has %s: leave it out.", "--enable-lora", "", "The server has --enable-lora: leave it out."},
 	} {
 		a := FromArgs(1, c.arg)
-		if got := a.RemoveFrom(fmt.Sprintf(c.format, c.arg)); got != c.want || a.Key != c.key {
+
+		got := a.RemoveFrom(fmt.Sprintf(c.format, c.arg))
+
+		if got != c.want || a.Key != c.key {
 			t.Errorf("%q on %q, want %q on %q", got, a.Key, c.want, c.key)
 		}
 	}

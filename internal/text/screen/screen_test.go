@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		width, columns := rapid.IntRange(40, 140).Draw(t, "width"), rapid.IntRange(1, 14).Draw(t, "columns")
+		width := rapid.IntRange(40, 140).Draw(t, "width")
+		columns := rapid.IntRange(1, 14).Draw(t, "columns")
 		head := []string{"name"}
 		for range columns {
 			head = append(head, rapid.SampledFrom([]string{"p99", "TTFT mean", "<concurrency"}).Draw(t, "head"))
@@ -19,12 +22,15 @@ func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
 
 		var figures []string
 		for range rapid.IntRange(1, 3).Draw(t, "rows") {
-			row := []any{strings.Repeat(rapid.SampledFrom([]string{"a", "混", "a b"}).Draw(t, "name"), rapid.IntRange(1, 99).Draw(t, "length"))}
+			namePart := rapid.SampledFrom([]string{"a", "混", "a b"}).Draw(t, "name")
+			length := rapid.IntRange(1, 99).Draw(t, "length")
+			row := []any{strings.Repeat(namePart, length)}
 			for range columns {
 				figures = append(figures, fmt.Sprintf("7,%03d ms", len(figures)))
 				row = append(row, figures[len(figures)-1])
 			}
-			table.Add(append(row, rapid.SampledFrom([]string{"yes", "measured: a_table_with_a_very_long_name"}).Draw(t, "from"))...)
+			from := rapid.SampledFrom([]string{"yes", "measured: a_table_with_a_very_long_name"}).Draw(t, "from")
+			table.Add(append(row, from)...)
 		}
 
 		text := strings.Join(table.Lines(width), "\n")
@@ -71,9 +77,8 @@ func TestOnlyAFittedWriterFollowsTheScreen(t *testing.T) {
 	t.Setenv("COLUMNS", "16")
 	var b strings.Builder
 
-	if plain, fitted := WidthUpTo(&b, 80), WidthUpTo(Fit(&b), 80); plain != 80 || fitted != 16 {
-		t.Errorf("widths %d and %d", plain, fitted)
-	}
+	expect.Equal(t, "the width of a plain writer", WidthUpTo(&b, 80), 80)
+	expect.Equal(t, "the width of a fitted writer", WidthUpTo(Fit(&b), 80), 16)
 
 	fmt.Fprint(Fit(&b), "a   b\n one pass takes 10 ms here\n")
 	if want := "a   b\n one pass\n   takes 10 ms\n   here\n"; b.String() != want {

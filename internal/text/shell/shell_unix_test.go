@@ -18,9 +18,10 @@ const longTool = "sleep 300 & echo; wait"
 func TestCancellingAToolKillsItsChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cmd, ended := Command(ctx, longTool), make(chan error)
+	cmd := Command(ctx, longTool)
 	r, w := outputPipe(t)
 	cmd.Stdout = w
+	ended := make(chan error)
 	go func() { ended <- Run(cmd) }()
 	awaitNewlines(t, r, 1)
 
@@ -49,7 +50,8 @@ func TestAToolEndsWithAKilledReplay(t *testing.T) {
 
 	r, w := outputPipe(t)
 	replay := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$")
-	replay.Env, replay.Stdout = append(os.Environ(), variable+"=1"), w
+	replay.Env = append(os.Environ(), variable+"=1")
+	replay.Stdout = w
 	if err := replay.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -74,7 +74,10 @@ func TestTheFrontEndNamesTheSettings(t *testing.T) {
 		"cluster.size":    {Text: "--instances", Place: "not shown", Setter: "--instances "},
 		"cluster.buckets": {Text: "cluster.buckets", Place: "b.yaml:2:3"},
 	}
-	err := Conflict(This, Sibling("buckets")).Remedy("Remove %s, or use %s.", Sibling("buckets"), This.To(1)).ForSetting("size")
+	err := Conflict(This, Sibling("buckets")).
+		Remedy("Remove %s, or use %s.", Sibling("buckets"), This.To(1)).
+		ForSetting("size")
+
 	named := err.ForSetting("cluster.size").Named(func(key string) Name { return names[key] })
 
 	expect.Equal(t, "unnamed", err.OneLine(), "size cannot be used with buckets. Remove buckets, or use size=1.")

@@ -28,16 +28,18 @@ func renderSmall(source string) (fault any) {
 	}
 
 	defer func() { fault = recover() }()
-	b, values := newRenderBudget(), map[string]jinja.Value{}
-	b.stepsLeft, b.bytesLeft = maxSteps/1000, maxMemory/100
-	b.defineFunctions(values)
+	budget := newRenderBudget()
+	budget.stepsLeft = maxSteps / 1000
+	budget.bytesLeft = maxMemory / 100
+	values := map[string]jinja.Value{}
+	budget.defineFunctions(values)
 
 	_, _ = t.engine.RenderValues(values) // limits panic
 	return nil
 }
 
 // jinja2 holds the output of Jinja2 3.1 with the settings of transformers.
-var jinja2 = [][2]string{
+var jinja2 = []struct{ source, want string }{
 	{`{% for k, v in {'items': 1}.items() %}{{ k }}={{ v }}{% endfor %}`, "items=1"},
 	{`{{ {'b': 'ä😀', 'a': 1} | tojson(ensure_ascii=true, sort_keys=true) }}`, `{"a": 1, "b": "\u00e4\ud83d\ude00"}`},
 	{`{{ "<+"|safe + "<'" + [1 + 1, ""] | tojson }}`, "<+&lt;&#39;[2, &#34;&#34;]"},
@@ -57,8 +59,8 @@ var jinja2 = [][2]string{
 
 func TestTemplatesRenderAsInJinja2(t *testing.T) {
 	for _, c := range jinja2 {
-		if got, err := compileAndRender(c[0]); got != c[1] {
-			t.Errorf("%s: %q, %v; want %q", c[0], got, err, c[1])
+		if got, err := compileAndRender(c.source); got != c.want {
+			t.Errorf("%s: %q, %v; want %q", c.source, got, err, c.want)
 		}
 	}
 }
@@ -92,7 +94,7 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 		return `{% for i in r %}{% for j in r %}` + body + `{% endfor %}{% endfor %}`
 	}
 
-	for _, c := range [][2]string{
+	for _, c := range []struct{ source, want string }{
 		{`{{ 'x' * 99999999999 }}`, size},
 		{`{% if 10 ** 30 * [1] %}{% endif %}`, size},
 		{`{{ s|replace('', s) }}`, size},
@@ -135,11 +137,11 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		got := renderSmall(start + c[0])
+		got := renderSmall(start + c.source)
 		runtime.ReadMemStats(&after)
 
-		if used := after.TotalAlloc - before.TotalAlloc; got != c[1] || used > maxMemory {
-			t.Errorf("%s: %v after %d MiB; want %s", c[0], got, used>>20, c[1])
+		if used := after.TotalAlloc - before.TotalAlloc; got != c.want || used > maxMemory {
+			t.Errorf("%s: %v after %d MiB; want %s", c.source, got, used>>20, c.want)
 		}
 	}
 }
@@ -147,7 +149,7 @@ func TestRunawayTemplatesEndBeforeTheyAllocate(t *testing.T) {
 // No template crashes the process or hangs.
 func FuzzTemplate(f *testing.F) {
 	for _, c := range jinja2 {
-		f.Add(c[0])
+		f.Add(c.source)
 	}
 	f.Fuzz(func(_ *testing.T, source string) { renderSmall(source) })
 }
