@@ -49,6 +49,8 @@ type serverFacts struct {
 	Engine  string                `json:"engine,omitempty"`
 	Version string                `json:"version,omitempty"`
 	Cache   *deploy.ObservedCache `json:"kv_cache,omitempty"`
+	// Adapters is stored beside the command, whose file of --config may list them.
+	Adapters deploy.ServedAdapters `json:"adapters,omitzero"`
 	// Overridden lists the keys of a stored command that the user has replaced, perhaps by their defaults.
 	Overridden []string `json:"overridden,omitempty"`
 	// AdviceByNote maps the text of a note to the advice in it. Copies of a configuration share the map.
@@ -76,6 +78,8 @@ type storedServers struct {
 func (s serverKeySync) recordToStore() *rundir.ServerCommand {
 	record := s.effectiveRecord()
 	if record != nil && s.Engine != "" {
+		record.Unmodelled = s.unmodelledToStore()
+
 		facts := s.serverFacts
 		facts.Overridden = sortedSet(slices.Concat(facts.Overridden,
 			lists.Filter(s.commandRecord.Keys, s.isOverridden)))
@@ -324,20 +328,15 @@ func (s serverKeySync) unmodelledFlags(pools []*pool) []string {
 	return names
 }
 
-// hasAdapters reports whether the servers enable LoRA adapters,
-// by a flag of vLLM or SGLang or by TensorRT-LLM's option.
-func (s serverKeySync) hasAdapters() bool {
-	return s.commandRecord != nil && slices.ContainsFunc(s.commandRecord.Unmodelled, func(name string) bool {
-		return name == "--enable-lora" || name == "--lora-paths" || strings.Contains(name, "lora_config")
-	})
-}
-
 // findings returns the ways in which the run differs from the server command.
 func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	if s.commandRecord == nil {
 		return nil
 	}
 	unmodelled := s.unmodelledFlags(pools)
+	if slices.ContainsFunc(pools, (*pool).hasAdapterSlots) { // see [Config.adapterSlotFindings]
+		unmodelled = slices.DeleteFunc(unmodelled, servercmd.IsSlotFlag)
+	}
 	if i := slices.Index(unmodelled, "--no-enable-prefix-caching"); i >= 0 && s.config.Engine.EnablePrefixCaching {
 		unmodelled = slices.Delete(unmodelled, i, i+1)
 		findings.Add("unmodelled_flag",
@@ -345,8 +344,8 @@ func (s serverKeySync) findings(pools []*pool) (findings metrics.Findings) {
 	}
 
 	remedy := "check the figures against a replay on that server"
-	if s.hasAdapters() {
-		remedy = "expect that server to be slower, because published runs lose a third to a half of their throughput with LoRA adapters; reprise fit can measure its loss"
+	if slices.ContainsFunc(unmodelled, enablesAdapters) {
+		remedy = unmodelledAdaptersRemedy
 	}
 	switch names, tuning := strings.Join(unmodelled, ", "), len(s.commandRecord.Tuning); {
 	case names != "" && tuning > 0:

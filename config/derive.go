@@ -88,10 +88,18 @@ func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, re
 	}
 	facts := p.serverSync().facts(derived.role)
 	facts.InheritsEngine = p.isSGLangDecode() && !p.statesEngine()
+	p.addAdapterFacts(&facts)
+
+	// The configuration keeps LoRA slots that the simulation leaves out.
+	slots, rank := engineCfg.MaxLoRAs, engineCfg.MaxLoRARank
+	if p.adaptersLeftOut() != "" {
+		engineCfg.MaxLoRAs, engineCfg.MaxLoRARank = 0, 0
+	}
 	derived.Deployment, derived.notes, err = facts.Resolve(p.loader, *engineCfg, p.Latency, derived.role, isSet)
 
 	if stored != nil && repeated {
 		stored.Speculative = engineCfg.Speculative
+		stored.MaxLoRAs, stored.MaxLoRARank = engineCfg.MaxLoRAs, engineCfg.MaxLoRARank
 		if stored.NumGPUBlocks != derived.Engine.NumGPUBlocks ||
 			stored.EnablePrefixCaching != derived.Engine.EnablePrefixCaching {
 			derived.notes.Lines = nil
@@ -100,6 +108,7 @@ func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, re
 	}
 
 	*engineCfg = derived.Stated()
+	engineCfg.MaxLoRAs, engineCfg.MaxLoRARank = slots, rank
 	return p.addFootprintToErrors(err)
 }
 

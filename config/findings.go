@@ -28,6 +28,7 @@ func (c *Config) findings() (findings metrics.Findings) {
 	}
 
 	findings.Join(c.serverSync().findings(pools)...)
+	findings.Join(c.adapterSlotFindings(pools)...)
 	if r := c.descriptions.report; r != nil && !c.isSet(tunable.Blocks) {
 		findings.Join(r.cacheWarnings...)
 	}

@@ -158,6 +158,7 @@ func (r *fleetReader) applyKeys() error {
 	r.config.userServers.sourceKind = keys.Server
 	r.config.userServers.Engine = r.fleet.Pools[0].Command().Engine()
 	r.config.userServers.Version = r.fleet.Pools[0].Command().Version
+	r.config.userServers.Adapters = r.fleet.Pools[0].Command().Adapters()
 	r.config.userServers.commandRecord = &r.record
 	r.config.userServers.fleet = r.fleet
 	r.noteConfigFileSettings(fileSettings)

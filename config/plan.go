@@ -24,7 +24,7 @@ func (c *Config) Plan() *run.Plan {
 		MetaStore:        clusterCfg.MetaStore,
 		Transfer:         clusterCfg.Transfer,
 		Faults:           clusterCfg.Faults,
-		Adapters:         c.serverSync().hasAdapters(),
+		Adapters:         c.serverSync().hasAdapters(pools),
 		Assumed:          c.assumedTraffic(),
 		Arrival:          c.Arrival,
 		Limits:           c.Limits,

@@ -181,6 +181,7 @@ func (s serverKeySync) mergeDescription(from *userServers, supplied []string) {
 	}
 	if from.fleet != nil && (s.fleet == nil || s.sourceKind == keys.Described) {
 		s.fleet = from.fleet
+		s.Adapters = from.Adapters
 		unmodelled := record.Unmodelled
 		record = *from.commandRecord
 		record.Unmodelled = sortedSet(slices.Concat(unmodelled, record.Unmodelled))

@@ -150,7 +150,7 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 
 	for _, p := range c.userServers.fleet.Pools {
 		for _, a := range slices.Backward(p.Command().Arguments()) {
-			if !servercmd.IsReported(a.Name) || servercmd.IsSpeculativeFlag(a.Name) ||
+			if !servercmd.IsReported(a.Name) || servercmd.IsSpeculativeFlag(a.Name) || servercmd.IsAdapterFlag(a.Name) ||
 				servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
 				continue
 			}

@@ -60,6 +60,13 @@ type Facts struct {
 	AttentionBackend string
 	Cache            *ObservedCache
 
+	Adapters ServedAdapters `json:",omitzero"`
+	// UntimedAdapters is set if a stored factor may hold the time of the LoRA adapters, which then add none.
+	UntimedAdapters bool `json:",omitempty"`
+	// UnestimatedAdapterRanks sums the ranks of the LoRA slots that a correction's server had, but its estimate of the
+	// KV cache left out.
+	UnestimatedAdapterRanks int `json:",omitempty"`
+
 	// InheritsEngine is set for a decode pool without settings of its own, whose chunk size is the prefill pool's.
 	InheritsEngine bool `json:"-"`
 }
@@ -182,6 +189,7 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 	settings := capacity.Settings{
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
 		Pools: separatePools(&e), Workspace: d.aiterWorkspaceFraction(), Connector: d.poolRole != metrics.Aggregated,
+		AdapterRanks: e.MaxLoRAs * slotRank(&e),
 	}
 	if e.MaxNumSeqs == d.Engine.MaxNumSeqs {
 		settings.SampledSeqs = d.ServerSequences()

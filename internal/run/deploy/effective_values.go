@@ -14,6 +14,7 @@ func (d *Deployment) InEffect(key string) any {
 	context, _ := d.contextLimit()
 	values := map[string]any{
 		tunable.MaxModelLen: context, tunable.PipelineParallel: d.Layout().PP, DCPKey: d.Engine.DCP(),
+		tunable.MaxLoRARank:                           slotRank(&d.Engine),
 		"engine.vllm.async_scheduling_depth":          *cmp.Or(v.AsyncDepth, new(2)),
 		"engine.vllm.cache_aware_admission_threshold": *cmp.Or(v.CacheAwareThreshold, new(0.5)),
 		"engine.vllm.pp_microbatch_min_tokens":        *cmp.Or(v.MicrobatchMinTokens, new(4096)),

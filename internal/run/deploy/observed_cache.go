@@ -34,9 +34,13 @@ func (o *ObservedCache) IsFarOff() bool {
 
 func (d *Deployment) cacheOwner() string {
 	sharded := d.Sharded
-	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts",
+	owner := fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts",
 		sharded.Model.Name, d.GPUName(), sharded.Layout, sharded.Weights, sharded.Cache.Name,
 		d.Server().Rules, d.Server().Draft.Tokens)
+	if d.Engine.MaxLoRAs > 0 { // an estimate without slots differs from the reported cache by their size too
+		owner += ", LoRA"
+	}
+	return owner
 }
 
 // Observe describes the cache of a server whose reported size, in simulated blocks, is blocks. It returns nil if the
@@ -92,6 +96,9 @@ func (d *Deployment) ObservedCache() *ObservedCache {
 	}
 
 	observed := &ObservedCache{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
+	if d.Engine.MaxLoRAs > 0 {
+		observed.EstimatedBytes -= d.slotBytes(d.Facts.UnestimatedAdapterRanks)
+	}
 
 	// If the card describes the utilization, that value already applies as a configuration key.
 	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() {

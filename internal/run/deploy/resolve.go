@@ -178,6 +178,7 @@ func (r *resolver) fitMemory() error {
 		return err
 	}
 	r.noteCheckpoint()
+	r.noteAdapterSlots()
 	if r.inFloat32() {
 		r.memoryNote = "vLLM runs this model in float32 on GPUs without bfloat16"
 	}

@@ -53,6 +53,7 @@ func (d *Deployment) Refusals() []Refusal {
 		d.checkCombinations(&refusals)
 	}
 	d.checkDividedContext(&refusals)
+	d.checkAdapterRank(&refusals)
 	if d.checkMemory(&refusals) && d.UnderVLLM() {
 		d.checkVLLM(&refusals)
 	}

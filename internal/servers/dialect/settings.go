@@ -37,13 +37,16 @@ var Settings = strings.Fields(`model model_path dtype quantization cache_dtype k
 	enable_dbo enable_two_batch_overlap expert_placement_strategy ep_num_redundant_experts
 	speculative_config spec_method spec_model spec_tokens num_speculative_tokens speculative_algorithm speculative_num_steps
 	speculative_num_draft_tokens speculative_eagle_topk speculative_dflash_block_size speculative_dspark_block_size
-	speculative_draft_model_path`)
+	speculative_draft_model_path
+	enable_lora max_loras max_loras_per_batch max_device_loras max_lora_rank max_cpu_loras max_loaded_loras max_host_loras
+	lora_paths lora_target_modules enable_lora_overlap_loading lora_drain_wait_threshold lora_eviction_policy
+	device_lora_eviction_policy`)
 
 // allowedMembers lists the members to keep, at any depth, in a setting whose value is an object.
 var allowedMembers = strings.Fields(`method model num_speculative_tokens rejection_sample_method synthetic_acceptance_length synthetic_acceptance_rates
 	text_config max_position_embeddings rope_theta rope_scaling rope_parameters rope_type type factor original_max_position_embeddings
 	image video count kv_connector kv_role kv_connector_extra_config connectors cpu_bytes_to_use cpu_bytes_to_use_per_rank lazy_offload
-	enable_lookup spec_name secondary_tiers`)
+	enable_lookup spec_name secondary_tiers lora_name lora_path pinned`)
 
 // secretURL matches a URL with a user or a query.
 var secretURL = regexp.MustCompile(`://.*[@?]`)

@@ -313,9 +313,10 @@ func NameVariables(names []string) string {
 	return strings.Join(labels, " or ")
 }
 
-// gapKey returns the key that a flag or field decides, if its value is unknown.
+// gapKey returns the key that a flag or field decides, if its value is unknown. An unknown flag for LoRA is no gap,
+// but counts as unmodelled.
 func (c *Command) gapKey(name, value string) (key string, isGap bool) {
-	if name == c.syntax.modelFlag || script.Variables(value) == nil {
+	if name == c.syntax.modelFlag || script.Variables(value) == nil || IsAdapterFlag(name) {
 		return "", false
 	}
 

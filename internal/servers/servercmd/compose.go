@@ -40,6 +40,7 @@ func composeCommand(engine string, settings map[string]json.RawMessage) *command
 		b.writeFormats()
 		b.writeLimits()
 		b.syntax.compose(b)
+		b.writeAdapters()
 		b.writeTableFlags()
 	}
 	return b

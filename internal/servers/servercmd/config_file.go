@@ -34,7 +34,13 @@ func (c *Command) mergeConfigFile(file string, read func(path string) ([]byte, e
 		if _, known := spellings[option]; !known && e.Value == false { // the same as omitting the flag
 			continue
 		}
-		if err := fromFile.applyArgs(spellings, plainWords(configEntryArgs(option, e.Value)...)); err != nil {
+
+		args := configEntryArgs(option, e.Value)
+		if items, isList := e.Value.([]any); isList && option == "--"+c.syntax.adapters.listFlag {
+			list, _ := json.Marshal(items) // a list that is not JSON has no items
+			args = optionWith(option, jsonItems(string(list))...)
+		}
+		if err := fromFile.applyArgs(spellings, plainWords(args...)); err != nil {
 			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // drop the word, which has no position
 		}
 	}

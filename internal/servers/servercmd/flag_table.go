@@ -19,6 +19,9 @@ const (
 	kindList   // any number of words
 )
 
+// itemSeparator joins the items of a list that is not harmless. No argument of a program can contain it.
+const itemSeparator = "\x00"
+
 // flagSpec is a row of an engine's table. A flag that is in no row counts as unmodelled.
 type flagSpec struct {
 	names string // without the leading "--", the canonical one first; short forms begin with "-"
@@ -55,6 +58,7 @@ type engineSyntax struct {
 	// combinedKeys pairs the flags and fields that combine reads with the keys that they decide.
 	combinedKeys map[string]string
 	replicasFlag string // the flag that starts independent engines
+	adapters     adapterSyntax
 }
 
 var writableEngines = []*engineSyntax{vllm, sglang}

@@ -88,7 +88,7 @@ func (v *Variables) Line(server Server) *Line {
 	}
 	for _, key := range flagless {
 		if value := string(server.Settings[key]); value != "0" && value != "" &&
-			key != gpuKey && !line.hasVariableForKey(key) {
+			key != gpuKey && key != AdapterCountKey && !line.hasVariableForKey(key) {
 			line.addNote("No flag sets %s: %s.", key, value)
 		}
 	}
@@ -156,6 +156,7 @@ func (l *Line) portableArguments(other *Command) (portable []Argument) {
 		case a.Name != "" &&
 			a.Name != other.syntax.modelFlag &&
 			a.Name != "revision" &&
+			a.Name != enableLoRAFlag &&
 			Key(other.syntax.name, a.Name) == "":
 			dropped = append(dropped, "--"+a.Name)
 		}

@@ -88,7 +88,7 @@ var notFlags = strings.Fields("model model-tag model-path subparser dispatch-fun
 // userSetFlags lists the unmodelled flags that are safe to copy from a log: a value, if there is one, either comes from
 // the user or is valid for any parallel layout.
 var userSetFlags = strings.Fields(`api-key admin-api-key served-model-name host port revision tokenizer tokenizer-path download-dir
-	chat-template reasoning-parser tool-call-parser ssl-keyfile ssl-certfile ssl-ca-certs ssl-keyfile-password`)
+	chat-template reasoning-parser tool-call-parser ssl-keyfile ssl-certfile ssl-ca-certs ssl-keyfile-password lora-modules`)
 
 // IsReported reports whether [FromReport] reads a flag.
 func IsReported(name string) bool {

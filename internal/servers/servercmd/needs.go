@@ -57,5 +57,5 @@ func (c *Command) Refusal() string {
 			return strings.TrimSpace("--"+name+" "+c.Argument(name).Value.Text()) + " needs " + rule.requirement
 		}
 	}
-	return ""
+	return c.adapterRefusal()
 }

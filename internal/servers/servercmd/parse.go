@@ -188,7 +188,14 @@ func (c *Command) storeValue(flag flagSpelling, option, field string, values []s
 		return nil
 	case flag.kind == kindToggle && len(values) == 0:
 		values = []script.Word{script.Plain("true")}
-	case len(values) == 0 && flag.harmless:
+	case len(values) == 0 && (flag.harmless || flag.kind == kindList):
+		return nil
+	case flag.kind == kindList && !flag.harmless:
+		var items []string
+		for _, item := range values {
+			items = append(items, item.Text())
+		}
+		c.flagValues[name] = strings.Join(items, itemSeparator)
 		return nil
 	case len(values) == 0:
 		return usererr.New("%s has no value", option).Remedy("Follow it with %s.", validValues[flag.kind])

@@ -54,6 +54,8 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 		switch {
 		case flag.name() == c.syntax.modelFlag && !hub.IsID(value): // a report must not make Reprise read local files
 		case slices.Contains(strings.Fields(flag.neutralValues), value) && !IsSpeculativeFlag(name):
+		case flag.kind == kindList:
+			words = append(words, optionWith("--"+name, jsonItems(value)...)...)
 		case flag.kind != kindToggle || !isBoolText(value):
 			words = append(words, "--"+name, value)
 		case value == "true":
@@ -75,6 +77,7 @@ func reportedValues(server *trace.Server) map[string]string {
 		values[strings.ReplaceAll(name, "_", "-")] = gjson.Parse(dialect.Setting(name, gjson.ParseBytes(raw))).String()
 	}
 	delete(values, "dtype") // it is the checkpoint's, as PyTorch prints it
+	dropUnusedAdapterValues(values)
 	if values["speculative-config"] != "" {
 		delete(values, "num-speculative-tokens")
 	}

@@ -28,7 +28,15 @@ var sglang = &engineSyntax{
 	combine:         combineSGLang,
 	compose:         composeSGLang,
 	replicasFlag:    "dp-size",
+	adapters: adapterSyntax{
+		slotsFlag:    "max-loras-per-batch",
+		hostFlag:     "max-loaded-loras",
+		listFlag:     "lora-paths",
+		defaultSlots: 8,
+		listEnables:  true,
+	},
 	combinedKeys: map[string]string{
+		enableLoRAFlag:                  tunable.MaxLoRAs,
 		dpEncoderFlag:                   encoderModeKey,
 		decodeCacheFlag:                 tunable.PrefixCaching,
 		"tp-size":                       "engine.tensor_parallel_size",
@@ -177,7 +185,18 @@ var sglang = &engineSyntax{
 		{names: "speculative-dspark-block-size", kind: kindInteger},
 		{names: "speculative-draft-model-path speculative-draft-model"},
 
+		// The older names come first, because all versions take them.
+		{names: enableLoRAFlag, kind: kindToggle, neutralValues: "false"},
+		{names: "max-loras-per-batch max-device-loras", kind: kindInteger, configKey: tunable.MaxLoRAs},
+		{names: loRARankFlag, kind: kindInteger, configKey: tunable.MaxLoRARank},
+		{names: "max-loaded-loras max-host-loras", kind: kindInteger},
+		{names: "lora-paths", kind: kindList},
+
 		// These are unmodelled, unless they have a neutral value.
+		{names: loRATargetsFlag, kind: kindList, neutralValues: "all"},
+		{names: "enable-lora-overlap-loading", kind: kindToggle, neutralValues: "false"},
+		{names: "lora-drain-wait-threshold", kind: kindNumber, neutralValues: "0"},
+		{names: "device-lora-eviction-policy lora-eviction-policy", neutralValues: "lru"},
 		{names: "speculative-eagle-topk", kind: kindInteger, neutralValues: "1"},
 		{names: "dtype", neutralValues: "auto half float16 bfloat16"},
 		{names: "model-impl", neutralValues: "auto sglang"},

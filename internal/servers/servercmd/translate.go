@@ -1,6 +1,7 @@
 package servercmd
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -87,7 +88,7 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	}
 	t.translateFormats()
 	t.translateLimits(c)
-	if err := c.syntax.combine(t); err != nil {
+	if err := cmp.Or(t.translateAdapters(c), c.syntax.combine(t)); err != nil {
 		return nil, err
 	}
 

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 )
 
 // vllm follows EngineArgs and FrontendArgs of vLLM 0.32 to 0.36, and its FlexibleArgumentParser.
@@ -29,7 +31,15 @@ var vllm = &engineSyntax{
 	combine:         combineVLLM,
 	compose:         composeVLLM,
 	replicasFlag:    "data-parallel-size",
+	adapters: adapterSyntax{
+		slotsFlag:           "max-loras",
+		hostFlag:            "max-cpu-loras",
+		listFlag:            "lora-modules",
+		defaultSlots:        1,
+		hostDefaultsToSlots: true,
+	},
 	combinedKeys: map[string]string{
+		enableLoRAFlag:       tunable.MaxLoRAs,
 		"kv-offloading-size": cacheSection,
 		"kv-transfer-config": cacheSection,
 		"kv-transfer-config.kv_connector_extra_config.cpu_bytes_to_use": cacheSection,
@@ -169,6 +179,12 @@ var vllm = &engineSyntax{
 		{names: "spec-model"},
 		{names: "spec-tokens", kind: kindInteger},
 
+		{names: enableLoRAFlag, kind: kindToggle, neutralValues: "false"},
+		{names: "max-loras", kind: kindInteger, configKey: tunable.MaxLoRAs},
+		{names: loRARankFlag, kind: kindInteger, configKey: tunable.MaxLoRARank},
+		{names: "max-cpu-loras", kind: kindInteger, neutralValues: "None"},
+		{names: "lora-modules", kind: kindList},
+
 		// These are unmodelled, unless they have a neutral value.
 		{names: "dtype", neutralValues: "auto half float16 bfloat16"},
 		{names: "runner", neutralValues: "auto generate"},
@@ -178,7 +194,8 @@ var vllm = &engineSyntax{
 		{names: "stream-interval", kind: kindInteger, neutralValues: "1"},
 		{names: "optimization-level -O", neutralValues: "2"},
 		{names: "performance-mode", neutralValues: "balanced"},
-		{names: "enable-lora", kind: kindToggle, neutralValues: "false"},
+		{names: loRATargetsFlag, kind: kindList, neutralValues: "all"},
+		{names: "lora-dtype", neutralValues: "auto float16 bfloat16"},
 		{names: "enable-eplb", kind: kindToggle, neutralValues: "false"},
 		{names: "dbo-decode-token-threshold", kind: kindInteger, neutralValues: "32"},
 		{names: "dbo-prefill-token-threshold", kind: kindInteger, neutralValues: "512"},

@@ -50,12 +50,17 @@ func (i *Info) Read(page string, text []byte) {
 		server.Engine = "vllm"
 		for _, section := range []string{
 			"model_config", "model_config.multimodal_config", "cache_config", "scheduler_config",
-			"parallel_config", "kernel_config", "compilation_config",
+			"parallel_config", "kernel_config", "compilation_config", "lora_config",
 		} {
 			i.addArguments(config.Get(section))
 		}
 		i.addArguments(config)
 		i.addArgument("num_speculative_tokens", config.Get("speculative_config.num_speculative_tokens"))
+		if lora := config.Get("lora_config"); lora.IsObject() {
+			i.addArgument("enable_lora", gjson.Parse("true"))
+			i.addArgument("lora_target_modules", lora.Get("target_modules"))
+		}
+
 		firstGPU, _, _ := strings.Cut(strings.TrimSpace(doc.Get("system_env.nvidia_gpu_models").Str), "\n")
 		server.GPU = strings.TrimPrefix(firstGPU, "GPU 0: ")
 	case doc.Get("tp_size").Exists():

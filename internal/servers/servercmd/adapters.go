@@ -1,0 +1,239 @@
+package servercmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// AdapterCountKey may stand among the settings of a command that is to be written. The server then keeps at least that
+// many LoRA adapters in host memory.
+const AdapterCountKey = "trace.adapters"
+
+// The flags for LoRA that both engines name alike.
+const (
+	enableLoRAFlag  = "enable-lora"
+	loRARankFlag    = "max-lora-rank"
+	loRATargetsFlag = "lora-target-modules"
+)
+
+// adapterSyntax holds an engine's other flags for LoRA. It is zero if the engine's adapters are not modelled.
+type adapterSyntax struct {
+	slotsFlag, hostFlag, listFlag string
+	defaultSlots                  int
+	// hostDefaultsToSlots is set if the host memory holds only as many adapters as the GPU, unless hostFlag is given.
+	hostDefaultsToSlots bool
+	// listEnables is set if listFlag turns LoRA on, and tells the server the adapters' target modules.
+	listEnables bool
+}
+
+// adapterFlagPattern matches the names of all flags for LoRA.
+var adapterFlagPattern = regexp.MustCompile(`\bloras?\b`)
+
+// IsAdapterFlag reports whether a flag concerns LoRA.
+func IsAdapterFlag(name string) bool { return adapterFlagPattern.MatchString(name) }
+
+// IsSlotFlag reports whether an option, such as --max-loras, is modelled in any run that has LoRA slots.
+func IsSlotFlag(option string) bool {
+	return slices.ContainsFunc(writableEngines, func(s *engineSyntax) bool {
+		modelled := []string{enableLoRAFlag, s.adapters.slotsFlag, s.adapters.listFlag}
+		return slices.Contains(modelled, strings.TrimPrefix(option, "--"))
+	})
+}
+
+func (c *Command) enablesAdapters() bool {
+	flags := &c.syntax.adapters
+	if enabled := c.flagValues[enableLoRAFlag]; enabled != "" {
+		return enabled == "true"
+	}
+	return flags.listEnables && c.flagValues[flags.listFlag] != ""
+}
+
+// listedAdapter is an item of --lora-modules or --lora-paths.
+type listedAdapter struct {
+	name     string // "" if it cannot be read
+	isPinned bool
+}
+
+// listedAdapters reads items of the forms NAME=PATH, PATH and JSON (vLLM's LoRAParserAction, and SGLang's
+// check_lora_server_args).
+func (c *Command) listedAdapters() (adapters []listedAdapter) {
+	for item := range strings.SplitSeq(c.flagValues[c.syntax.adapters.listFlag], itemSeparator) {
+		item = strings.TrimSpace(item)
+		if item == "" {
+			continue
+		}
+
+		var adapter listedAdapter
+		if item[0] == '{' || item[0] == '[' {
+			fields := gjson.Parse(script.QuoteUnknown(item))
+			adapter.name = cmp.Or(fields.Get("name").Str, fields.Get("lora_name").Str)
+			adapter.isPinned = fields.Get("pinned").Bool()
+		} else if !script.IsUnknown(item) { // a variable may hold any number of items
+			adapter.name, _, _ = strings.Cut(item, "=")
+		}
+
+		adapter.name = script.Show(credentials.ReplaceAllString(adapter.name, "$1$2"))
+		adapters = append(adapters, adapter)
+	}
+	return adapters
+}
+
+// Adapters returns what the command says of its LoRA adapters. It is zero unless the command enables them.
+func (c *Command) Adapters() (served deploy.ServedAdapters) {
+	if !c.enablesAdapters() {
+		return served
+	}
+
+	isListed := map[string]bool{}
+	for _, adapter := range c.listedAdapters() {
+		if adapter.name != "" && !isListed[adapter.name] {
+			isListed[adapter.name] = true
+			served.Names = append(served.Names, adapter.name)
+		}
+	}
+
+	flags := &c.syntax.adapters
+	served.HostLimit = int(positiveOrZero(c.flagValues[flags.hostFlag]))
+	if hostText := c.flagValues[flags.hostFlag]; flags.hostDefaultsToSlots && (hostText == "" || hostText == "None") {
+		served.HostLimit, _ = c.AdapterSlots()
+	}
+	return served
+}
+
+// AdapterSlots returns the number and the rank of the slots that the server has if it enables LoRA.
+func (c *Command) AdapterSlots() (slots, rank int) {
+	flags := &c.syntax.adapters
+	slots = int(positiveOrZero(c.flagValues[flags.slotsFlag]))
+	rank = int(positiveOrZero(c.flagValues[loRARankFlag]))
+	return cmp.Or(slots, flags.defaultSlots), cmp.Or(rank, deploy.DefaultLoRARank)
+}
+
+// translateAdapters sets the slots and their rank. The flags stay unmodelled if LoRA is off, or if a variable holds the
+// number of slots.
+func (t *translator) translateAdapters(c *Command) error {
+	flags := &c.syntax.adapters
+	isKnown := func(name string) bool { return script.Variables(t.remaining[name]) == nil }
+	if !c.enablesAdapters() || !isKnown(flags.slotsFlag) {
+		for _, name := range []string{flags.slotsFlag, loRARankFlag} {
+			if t.take(name) != "" { // its row must not set its key
+				t.Unmodelled = append(t.Unmodelled, "--"+name)
+			}
+		}
+		return nil
+	}
+	if _, err := t.peekCounts(flags.slotsFlag, loRARankFlag); err != nil {
+		return err
+	}
+
+	slots, rank := c.AdapterSlots()
+	t.take(enableLoRAFlag)
+	t.setKey(flags.slotsFlag, tunable.MaxLoRAs, slots)
+	if isKnown(loRARankFlag) {
+		t.setKey(loRARankFlag, tunable.MaxLoRARank, rank)
+	}
+	if isKnown(flags.hostFlag) {
+		t.take(flags.hostFlag)
+	}
+
+	t.take(flags.listFlag)
+	for _, adapter := range c.listedAdapters() {
+		if adapter.isPinned {
+			t.Unmodelled = append(t.Unmodelled, "the pinning in --"+flags.listFlag)
+		}
+		if adapter.name == "" {
+			t.Unmodelled = append(t.Unmodelled, "an unreadable item in --"+flags.listFlag)
+		}
+	}
+	return nil
+}
+
+// writeAdapters is the inverse of [translator.translateAdapters].
+func (b *commandBuilder) writeAdapters() {
+	flags := &b.syntax.adapters
+	slots, _ := strconv.Atoi(b.take(tunable.MaxLoRAs))
+	rank, _ := strconv.Atoi(b.take(tunable.MaxLoRARank))
+	numAdapters, _ := strconv.Atoi(b.take(AdapterCountKey))
+	if slots == 0 {
+		return
+	}
+
+	b.addFlag(enableLoRAFlag)
+	b.addFlag(flags.slotsFlag, slots)
+	b.addFlag(loRARankFlag, cmp.Or(rank, deploy.DefaultLoRARank))
+	if flags.hostDefaultsToSlots && numAdapters > 0 {
+		b.addFlag(flags.hostFlag, max(slots, numAdapters))
+	}
+	if flags.listEnables { // without a list, the server does not start unless it is told the modules
+		b.addFlag(loRATargetsFlag, "all")
+	}
+}
+
+// adapterChanges returns the changes that the wanted slots imply for the flags without a key: room for all adapters in
+// host memory, or the removal of these flags if no slot is wanted. It deletes [AdapterCountKey] from want.
+func (c *Command) adapterChanges(want map[string]json.RawMessage) (changes []Change) {
+	wanted := commandBuilder{remaining: want}
+	numAdapters, _ := strconv.Atoi(wanted.take(AdapterCountKey))
+	slots, err := strconv.Atoi(wanted.peek(tunable.MaxLoRAs))
+	if err != nil {
+		return nil
+	}
+
+	if slots == 0 {
+		for _, a := range c.arguments {
+			if IsAdapterFlag(a.Name) {
+				changes = append(changes, Change{Name: a.Name})
+			}
+		}
+		return changes
+	}
+
+	flags, served := &c.syntax.adapters, c.Adapters()
+	needed := max(slots, numAdapters, len(served.Names))
+	isLimited := served.HostLimit > 0 || (flags.hostDefaultsToSlots && !c.enablesAdapters())
+	if isLimited && served.HostLimit < needed {
+		return []Change{{flags.hostFlag, "--" + flags.hostFlag, strconv.Itoa(needed)}}
+	}
+	return nil
+}
+
+// adapterRefusal says why the engine would reject the flags for LoRA, or returns "" (vLLM's LoRAConfig, and SGLang's
+// check_lora_server_args).
+func (c *Command) adapterRefusal() string {
+	slots, _ := c.AdapterSlots()
+	flags := &c.syntax.adapters
+	knowsSlots := script.Variables(c.flagValues[flags.slotsFlag]) == nil
+	if limit := c.Adapters().HostLimit; knowsSlots && limit > 0 && limit < slots {
+		return "--" + flags.hostFlag + " must be at least --" + flags.slotsFlag + ", which is " + strconv.Itoa(slots)
+	}
+	return ""
+}
+
+// dropUnusedAdapterValues removes the defaults for LoRA from the report of a server that does not enable it.
+func dropUnusedAdapterValues(values map[string]string) {
+	isEnabled := values[enableLoRAFlag] == "true" || (values[enableLoRAFlag] == "" && values["lora-paths"] != "")
+	maps.DeleteFunc(values, func(name, _ string) bool {
+		return !isEnabled && name != enableLoRAFlag && IsAdapterFlag(name)
+	})
+}
+
+// jsonItems returns the items of a JSON list as arguments. Any other text is a single item.
+func jsonItems(list string) (items []string) {
+	if !strings.HasPrefix(list, "[") {
+		return []string{list}
+	}
+	for _, item := range gjson.Parse(list).Array() {
+		items = append(items, item.String())
+	}
+	return slices.DeleteFunc(items, FlagForm.MatchString)
+}
