@@ -40,13 +40,16 @@ func TestOnlyUnreadRequestsAreRetried(t *testing.T) {
 				}
 				fmt.Fprint(w, n)
 			}))()
+
 			client := &http.Client{Transport: keepalive.Transport{Transport: &http.Transport{DialContext: network.Dial}}}
 			defer client.CloseIdleConnections()
+
 			var got []string
 			for range 3 {
 				got = append(got, postAndRead(t, client, c.body))
 				synctest.Wait() // until the connection is free
 			}
+
 			if !slices.Equal(got, c.want) {
 				t.Errorf("%s: %q, want %q", c.what, got, c.want)
 			}
@@ -64,6 +67,7 @@ func postAndRead(t *testing.T, client *http.Client, body io.Reader) string {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
+
 	text, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)

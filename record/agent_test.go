@@ -13,6 +13,7 @@ func TestThePythonHelperMarksWhatAnAgentDoes(t *testing.T) {
 	if err != nil {
 		t.Skip("python3 is missing")
 	}
+
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	const agent = `
 import json, sys, urllib.request
@@ -38,15 +39,18 @@ try:
 except ValueError as e:
     assert "needs the field 'of'" in str(e), e
 `
+
 	cmd := exec.Command(python, "-c", agent, s.url)
 	cmd.Env = append(cmd.Environ(), "PYTHONPATH=../integrations/agent", "PYTHONDONTWRITEBYTECODE=1", "no_proxy=127.0.0.1")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+
 	tasks, result, _ := s.finish()
 	if len(tasks) != 1 || len(result.Notes) > 0 {
 		t.Fatalf("%d tasks, %q", len(tasks), result.Notes)
 	}
+
 	var story []string
 	for _, n := range tasks[0].Nodes {
 		var after []string

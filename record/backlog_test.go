@@ -29,6 +29,7 @@ func startBackloggedRecorder(t *testing.T, change ...func(*record.Options)) (s *
 		}
 		u.ServeHTTP(w, req)
 	}), change...)
+
 	for i := range burst {
 		s.post(chatPath, fmt.Sprintf(`{"model":"m","stream":true,"messages":[{"role":"user","content":"private %d"}]}`, i))
 	}
@@ -41,8 +42,10 @@ func TestABurstWaitsInTheJournal(t *testing.T) {
 		if blobs, _ := os.ReadFile(s.journal + ".blobs"); len(blobs) == 0 || bytes.Contains(blobs, []byte("private")) == redact {
 			t.Errorf("redact %t: %d bytes wait", redact, len(blobs))
 		}
+
 		open()
 		tasks, r, _ := s.finish()
+
 		if r.WithIDs != burst || r.Loss() || r.Incomplete != nil {
 			t.Fatalf("%+v", r)
 		}
@@ -56,23 +59,27 @@ func TestCallsThatAreGivenUpCountAsLostUntilTheyAreLookedUp(t *testing.T) {
 	slow.Skip(t)
 	s, open := startBackloggedRecorder(t)
 	defer open()
+
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	s.stop = func() {}
 	if err := s.recorder.Close(over); err != nil {
 		t.Fatal(err)
 	}
+
 	_, r, path := s.finish()
 	header, _ := os.ReadFile(path)
 	if r.Missing != burst || r.Waiting != burst || !r.Loss() || !bytes.Contains(header, []byte(`"incomplete":"100 answered calls lost`)) {
 		t.Fatalf("%+v\n%s", r, header)
 	}
+
 	server := httptest.NewServer(&fakeUpstream{tokenizes: true})
 	defer server.Close()
 	root, _ := url.Parse(server.URL)
 	if err := record.LookUp(t.Context(), record.Options{Journal: s.journal, Upstream: root}, nil); err != nil {
 		t.Fatal(err)
 	}
+
 	tasks, r, _ := s.finish()
 	if r.WithIDs != burst || r.Loss() || r.Incomplete != nil {
 		t.Fatalf("%+v", r)
@@ -85,6 +92,7 @@ func TestEveryAnsweredCallIsKeptOrLost(t *testing.T) {
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	s.post(chatPath, chatOf(strings.Repeat("x", 3000)))
+
 	_, r, _ := s.finish()
 	want := "[1 answered call lost: too_large 1 call without token counts can be played (reprise record play), but not simulated or replayed]"
 	if r.Calls != 1 || r.Missing != 2 || r.PlayOnly != 1 || !r.Loss() || fmt.Sprint(r.Incomplete) != want {
@@ -96,8 +104,10 @@ func TestACallWithoutLengthsIsLostOnlyIfItCannotBePlayed(t *testing.T) {
 	for _, redact := range []bool{false, true} {
 		s := startRecorder(t, &fakeUpstream{answer: "hi"}, func(o *record.Options) { o.Redact = redact })
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
+
 		_, r, path := s.finish()
 		_, err := record.NewPlayer(path)
+
 		if r.Loss() != redact || (err != nil) != redact || r.Incomplete == nil {
 			t.Errorf("redact %t: %+v; the player: %v", redact, r, err)
 		}
@@ -112,6 +122,7 @@ func TestADamagedRecordingSaysSo(t *testing.T) {
 	}
 	_, _, path := s.finish()
 	whole, _ := os.ReadFile(path)
+
 	silent := func(text []byte) bool {
 		other := filepath.Join(filepath.Dir(path), "other.jsonl")
 		os.WriteFile(other, text, 0o600)
@@ -121,11 +132,13 @@ func TestADamagedRecordingSaysSo(t *testing.T) {
 	if !silent(whole) || !silent(bytes.ReplaceAll(whole, []byte("\n"), []byte("\r\n"))) {
 		t.Fatal("a whole recording gives a warning")
 	}
+
 	for end, c := range whole[:len(whole)-1] {
 		if c == '\n' && silent(whole[:end+1]) {
 			t.Errorf("cut at byte %d", end)
 		}
 	}
+
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
 		text, at := bytes.Clone(whole), random.IntN(len(whole))
@@ -134,6 +147,7 @@ func TestADamagedRecordingSaysSo(t *testing.T) {
 			t.Errorf("byte %d of\n%s", at, text)
 		}
 	}
+
 	log, _ := os.ReadFile(path + record.CallsSuffix)
 	for want, text := range map[string][]byte{"[]": log, "checksum": bytes.Replace(log, []byte("call 3"), []byte("call 7"), 1)} {
 		os.WriteFile(path+record.CallsSuffix, text, 0o600)

@@ -39,9 +39,11 @@ func capabilitiesAfterFirstAttempt(t *testing.T, first, second pageServer) *capa
 	attempts <- second
 
 	recorder, err := New(Options{
-		Upstream:  &url.URL{Scheme: "http", Host: "model.invalid"},
-		Transport: pageServer(func(req *http.Request) (*http.Response, error) { return (<-attempts)(req) }),
-		Journal:   filepath.Join(t.TempDir(), "journal"),
+		Upstream: &url.URL{Scheme: "http", Host: "model.invalid"},
+		Transport: pageServer(func(req *http.Request) (*http.Response, error) {
+			return (<-attempts)(req)
+		}),
+		Journal: filepath.Join(t.TempDir(), "journal"),
 	})
 	expect.NoError(t, err)
 	t.Cleanup(func() { expect.NoError(t, recorder.Close(context.Background())) })

@@ -25,8 +25,10 @@ func TestCallsBeforeTheDescriptionAskForExperts(t *testing.T) {
 			io.WriteString(w, `{"choices":[{"index":0,"text":"a","finish_reason":"stop","prompt_token_ids":[1],"token_ids":[2]}]}`)
 		}
 	}))
+
 	s.post("/v1/completions", `{"prompt":[1]}`)
 	s.finish()
+
 	if body := <-seen; !gjson.GetBytes(body, "return_token_ids").Bool() || !gjson.GetBytes(body, "return_routed_experts").Bool() {
 		t.Errorf("the server got %s", body)
 	}

@@ -9,6 +9,7 @@ import (
 func TestASourceThatFailedIsAskedAgainLater(t *testing.T) {
 	var s circuitBreaker
 	now := time.Now()
+
 	for i, step := range []struct {
 		later   time.Duration
 		willing bool

@@ -58,6 +58,7 @@ func (a *codingAgent) install(t *testing.T) string {
 	if clients == "" {
 		t.Skip("set REPRISE_CLIENTS to a folder for the coding agents, or run make clients")
 	}
+
 	dir := filepath.Join(clients, filepath.Base(a.pinned))
 	pattern := filepath.Join(dir, "node_modules", a.program)
 	if found, _ := filepath.Glob(pattern); found == nil {
@@ -65,6 +66,7 @@ func (a *codingAgent) install(t *testing.T) string {
 			t.Skipf("%s cannot be installed: %v: %s", a.pinned, err, text)
 		}
 	}
+
 	found, _ := filepath.Glob(pattern)
 	if found == nil {
 		t.Fatalf("%s has no %s", a.pinned, a.program)
@@ -81,6 +83,7 @@ func (a *codingAgent) run(t *testing.T, program, url, task string) (output, logs
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer proxy.Close()
+
 	home, work := t.TempDir(), t.TempDir()
 	args, env, err := a.setUp(home, url)
 	if err != nil {
@@ -91,6 +94,7 @@ func (a *codingAgent) run(t *testing.T, program, url, task string) (output, logs
 			t.Fatal(err)
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var said, errors strings.Builder
@@ -98,6 +102,7 @@ func (a *codingAgent) run(t *testing.T, program, url, task string) (output, logs
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = work, &said, &errors, 5*time.Second
 	cmd.Env = append(env, "HOME="+home, "TMPDIR="+t.TempDir(), "PATH=/usr/bin:/bin", "DO_NOT_TRACK=1",
 		"HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "ALL_PROXY="+proxy.URL, "NO_PROXY=127.0.0.1")
+
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%s: %v\n%s%s", a.pinned, err, &said, &errors)
 	}
@@ -116,7 +121,10 @@ func reviewScripts(read func(file string) toolUse, slow toolUse, delegate ...scr
 	const pause = 300 * time.Millisecond
 	return map[string][]scriptStep{
 		reviewPrompt: slices.Concat([]scriptStep{{uses: []toolUse{read("parser.txt"), read("printer.txt")}, takes: pause}}, delegate, []scriptStep{{says: reviewVerdict, takes: pause}}),
-		checkParser:  {{uses: []toolUse{read("parser.txt")}, takes: pause}, {says: "The parser has no faults that I can find.", takes: 5 * pause}},
+		checkParser: {
+			{uses: []toolUse{read("parser.txt")}, takes: pause},
+			{says: "The parser has no faults that I can find.", takes: 5 * pause},
+		},
 		checkPrinter: {{uses: []toolUse{slow}, takes: pause}, {says: "The printer passes both of its tests.", takes: pause}},
 	}
 }
@@ -135,8 +143,12 @@ func codexScripts() map[string][]scriptStep {
 		return toolUse{"multi_agent_v1.spawn_agent", jsonObject{"message": prompt}}
 	}
 	wait := func(agent string) scriptStep {
-		return scriptStep{uses: []toolUse{{"multi_agent_v1.wait_agent", jsonObject{"targets": []string{agent}}}}, takes: 300 * time.Millisecond}
+		return scriptStep{
+			uses:  []toolUse{{"multi_agent_v1.wait_agent", jsonObject{"targets": []string{agent}}}},
+			takes: 300 * time.Millisecond,
+		}
 	}
+
 	return reviewScripts(func(file string) toolUse { return command("cat " + file) }, command("sleep 4"),
 		scriptStep{uses: []toolUse{spawn(checkParser), spawn(checkPrinter)}}, wait("$AGENT1"), wait("$AGENT2"))
 }
@@ -150,25 +162,30 @@ func TestCodingAgentsRunUnchanged(t *testing.T) {
 	}{
 		{"claude-code", claudeCode, claudeScripts(false)},
 		{"claude-code-background", claudeCode, claudeScripts(true,
-			scriptStep{says: "Both helpers are at work now.", takes: 300 * time.Millisecond}, scriptStep{says: "One of the helpers has reported.", takes: 300 * time.Millisecond})},
+			scriptStep{says: "Both helpers are at work now.", takes: 300 * time.Millisecond},
+			scriptStep{says: "One of the helpers has reported.", takes: 300 * time.Millisecond})},
 		{"codex", codex, codexScripts()},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			program := c.agent.install(t)
 			s := startRecorder(t, &scriptedModel{scripts: c.scripts})
+
 			output, logs := c.agent.run(t, program, s.url, reviewPrompt)
 			recorded, _, path := s.finish()
+
 			if !strings.Contains(output, reviewVerdict) {
 				t.Fatalf("recorded: %s", output)
 			}
 			if got, want := describeTaskGraphs(recorded), describeTaskGraphs(tasksOf(t, logs)); got != want {
 				t.Errorf("recorded:\n%s\nlogged:\n%s", got, want)
 			}
+
 			p := mustNewPlayer(t, path)
 			p.Tolerant = true
 			p.Log = func(line string) { t.Log(line) }
 			server := httptest.NewServer(p)
 			defer server.Close()
+
 			output, _ = c.agent.run(t, program, server.URL, reviewPrompt)
 			if answers, played, missed := p.Counts(); !strings.Contains(output, reviewVerdict) || played != answers || missed > 0 {
 				t.Errorf("%d of %d answers played, %d requests missed: %s", played, answers, missed, output)
@@ -191,6 +208,7 @@ func describeTaskGraphs(tasks []*trace.Task) string {
 		}
 		lines = append(lines, describeDependencies(task, names)...)
 	}
+
 	slices.Sort(lines)
 	return fmt.Sprintf("%d tasks\n%s", len(tasks), strings.Join(lines, "\n"))
 }
@@ -205,6 +223,7 @@ func describeDependencies(task *trace.Task, names []string) (lines []string) {
 				above[i][k] = true
 			}
 		}
+
 		var direct []string
 		for _, e := range n.After {
 			if !above[i][e.From] {

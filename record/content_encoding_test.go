@@ -50,6 +50,7 @@ func compressResponse(w http.ResponseWriter, coding string) (out http.ResponseWr
 		}
 		c.into = z
 	}
+
 	w.Header().Set("Content-Encoding", coding)
 	return c, func() { _ = c.into.Close() }
 }
@@ -59,9 +60,11 @@ func TestEncodedAnswersAreRecorded(t *testing.T) {
 	for _, coding := range []string{"gzip", "deflate", "br", "zstd"} {
 		for _, stream := range []string{"", `,"stream":true`} {
 			s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, coding: coding})
+
 			if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream), "Accept-Encoding", coding); utf8.ValidString(got) {
 				t.Errorf("%s: the client got %q, want it encoded", coding, got)
 			}
+
 			tasks, result, _ := s.finish()
 			if result.WithIDs != 1 {
 				t.Errorf("%s, %q: %+v", coding, stream, result)
@@ -79,9 +82,11 @@ func TestEncodedRequestsAreRecorded(t *testing.T) {
 	if err := z.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	s.post("/v1/completions", body.String(), "Content-Encoding", "gzip")
 	tasks, _, _ := s.finish()
+
 	if n := onlyNode(t, tasks); !slices.Equal(flattenIDs(n.Input), []int{7, 8, 9}) {
 		t.Errorf("%v", flattenIDs(n.Input))
 	}
@@ -109,9 +114,11 @@ func TestSessionsAreNamedByHeadersAndPaths(t *testing.T) {
 	} {
 		u := &fakeUpstream{answer: "hi", describes: true}
 		s := startRecorder(t, u)
+
 		s.post(c.path, fmt.Sprintf(helloRequestFormat, ""), c.headers...)
 		s.post(c.path, fmt.Sprintf(helloRequestFormat, ""), c.headers...)
 		tasks, _, _ := s.finish()
+
 		if len(tasks) != 1 || len(tasks[0].Nodes) < 2 || tasks[0].ID != c.want || tasks[0].Nodes[1].Session != c.want {
 			t.Errorf("%s %q: %d tasks, want one of session %s", c.path, c.headers, len(tasks), c.want)
 		}

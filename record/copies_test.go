@@ -23,7 +23,11 @@ func TestCopiesOfImportedSpansKeepTheirHits(t *testing.T) {
 }
 
 func TestCopiesOfARecordingKeepItsHits(t *testing.T) {
-	for _, server := range []*fakeUpstream{{answer: "hi", describes: true}, {answer: "hi", tokenizes: true}, {answer: "hi"}} {
+	for _, server := range []*fakeUpstream{
+		{answer: "hi", describes: true},
+		{answer: "hi", tokenizes: true},
+		{answer: "hi"},
+	} {
 		s := startRecorder(t, server)
 		for _, question := range []string{"what time is it", "name a river", "count to ten"} {
 			messages := `{"role":"system","content":"be brief"},{"role":"user","content":"` + question + `"}`

@@ -28,6 +28,7 @@ const sglangStream = `data: {"choices":[{"index":0,"delta":{"content":"h"}}]}` +
 func (s fakeSGLang) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	asked := func(field string) bool { return gjson.GetBytes(body, field).Bool() }
+
 	var extension []string
 	if asked("return_routed_experts") {
 		ids, _ := binary.Append(nil, binary.LittleEndian, append(slices.Repeat([]int32{1, 2, 2, 3}, 9), 1, 2, 3, 3))
@@ -36,6 +37,7 @@ func (s fakeSGLang) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if asked("return_input_ids_in_sglext") && asked("return_output_ids_in_sglext") {
 		extension = append(extension, `"input_ids":[1,2,3,4,5,6,7,8],"output_ids":[[20,21,2]]`, `"long":"`+strings.Repeat("x", 9000)+`"`)
 	}
+
 	switch {
 	case r.URL.Path == "/openapi.json" && s.described:
 		io.WriteString(w, `{"paths":{"/v1/chat/completions":{"post":{"requestBody":{"content":{"application/json":{"schema":{"properties":
@@ -63,17 +65,22 @@ func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
 	for ask, server := range map[string]fakeSGLang{record.AskAuto: {described: true}, record.AskAlways: {}} {
 		for _, stream := range []string{`,"stream":true`, ""} {
 			s := startRecorder(t, server, func(o *record.Options) { o.Ask = ask })
+
 			got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream))
 			if stream != "" && got != sglangStream+"data: [DONE]\n\n" {
 				t.Errorf("%s: the client got an event that it did not ask for:\n%.400s", ask, got)
 			}
+
 			tasks, result, path := s.finish()
 			wantIDs(t, onlyNode(t, tasks), []int{1, 2, 3, 4, 5, 6, 7, 8}, []int{20, 21, 2}, "server")
+
 			f, err := experts.Open(experts.Path(path))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer f.Close()
+
+			// Of the 8 + 3 - 1 positions, the last names an expert twice, and becomes a row of holes.
 			want := append(slices.Repeat([]uint16{1, 2, 2, 3}, 9), slices.Repeat([]uint16{experts.Hole}, 4)...)
 			if table, err := f.Whole(tasks[0], 0); err != nil || table.TopK != 2 || !slices.Equal(table.IDs, want) || result.ImpossibleExperts != 1 {
 				t.Errorf("%s%s: %+v, %v; %d impossible", ask, stream, table, err, result.ImpossibleExperts)
@@ -84,6 +91,7 @@ func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
 
 func TestAnEventThatTheClientAsksForReachesIt(t *testing.T) {
 	s := startRecorder(t, fakeSGLang{described: true})
+
 	if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true,"return_routed_experts":true`)); !strings.Contains(got, `"routed_experts"`) {
 		t.Error(got)
 	}
@@ -103,8 +111,10 @@ func TestIDsThatLiteLLMHasMovedAreFound(t *testing.T) {
 	for _, name := range []string{"token_ids", "response_token_ids"} {
 		s := startRecorder(t, fixedResponseServer{chatPath: `{"choices":[{"index":0,"message":{"content":"hi"},"finish_reason":"stop",
 			"provider_specific_fields":{"prompt_token_ids":[1,2],"` + name + `":[3]}}]}`})
+
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 		tasks, _, _ := s.finish()
+
 		wantIDs(t, onlyNode(t, tasks), []int{1, 2}, []int{3}, "server")
 	}
 }
@@ -116,7 +126,9 @@ func TestAStreamThatLiteLLMMayHaveCutIsMarked(t *testing.T) {
 			w.Header().Set("X-Litellm-Version", "1.108.22")
 			fixedResponseServer{chatPath: fmt.Sprintf(event, usage)}.ServeHTTP(w, r)
 		}))
+
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
+
 		if _, result, _ := s.finish(); result.WithIDs != 1 || (result.Incomplete != nil) != marked {
 			t.Errorf("usage %q: %+v", usage, result)
 		}
@@ -137,8 +149,10 @@ func TestTheEventThatLiteLLMHasEmptiedIsHiddenAndReported(t *testing.T) {
 	}), func(o *record.Options) {
 		o.IDs, o.Log = record.IDsAnswer, func(line string) { told = append(told, line) }
 	})
+
 	got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	s.finish()
+
 	if got != sglangStream+rest || len(told) != 1 || !strings.Contains(told[0], "between LiteLLM and the server") {
 		t.Errorf("the client got:\n%s\nand the user %q", got, told)
 	}
@@ -147,8 +161,11 @@ func TestTheEventThatLiteLLMHasEmptiedIsHiddenAndReported(t *testing.T) {
 func TestLlamaCppStreamsHaveCountsWithoutUsage(t *testing.T) {
 	s := startRecorder(t, fixedResponseServer{chatPath: `data: {"choices":[{"index":0,"delta":{"content":"hi"}}]}` + "\n\n" +
 		`data: {"choices":[{"index":0,"delta":{},"finish_reason":"stop"}],"timings":{"cache_n":25,"prompt_n":6,"predicted_n":3}}` + "\n\n"})
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	tasks, _, _ := s.finish()
+
+	// The prompt has 25 cached tokens and 6 computed ones.
 	if n := onlyNode(t, tasks); n.InputTokens != 31 || n.OutputTokens != 3 {
 		t.Errorf("%d + %d tokens", n.InputTokens, n.OutputTokens)
 	}
@@ -159,12 +176,15 @@ func TestAnEmptyListFromTokenizeFallsBackToTheLocalTokenizer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var told []string
 	s := startRecorder(t, fixedResponseServer{"/tokenize": `{"tokens":[]}`, "/v1/completions": `{"choices":[{"text":"hello","finish_reason":"length"}]}`}, func(o *record.Options) {
 		o.Ask, o.Tokenizer, o.Log = record.AskNever, m, func(line string) { told = append(told, line) }
 	})
+
 	s.post("/v1/completions", `{"model":"m","prompt":"x y"}`)
 	tasks, _, _ := s.finish()
+
 	want := []string{"the server's /tokenize returns no ids: missing token ids come from the local tokenizer"}
 	if from := onlyNode(t, tasks).Details.Recorded.IDs; from != "local" || !slices.Equal(told, want) {
 		t.Errorf("ids from %q; told %q", from, told)
@@ -174,12 +194,14 @@ func TestAnEmptyListFromTokenizeFallsBackToTheLocalTokenizer(t *testing.T) {
 // The third request follows a rejected response, from which no command was run.
 func TestPausesCanBeToolRuns(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi"}, func(o *record.Options) { o.PauseTool = "bash" })
+
 	messages := `{"role":"user","content":"fix it"}`
 	for _, more := range []string{"", `,{"role":"assistant","content":"hi"},{"role":"user","content":"exit 0"}`, `,{"role":"user","content":"format error"}`} {
 		messages += more
 		s.post(chatPath, `{"model":"m","messages":[`+messages+`]}`)
 	}
 	tasks, _, _ := s.finish()
+
 	var got []string
 	for _, n := range tasks[0].Nodes {
 		got = append(got, fmt.Sprint(n.Kind, n.Name, len(n.After)))

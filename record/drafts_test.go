@@ -13,6 +13,7 @@ import (
 )
 
 func TestARecordingHasTheDraftsThatItsServerAccepted(t *testing.T) {
+	// Two calls have 5 output tokens each. Of these, llama.cpp reports 3 as accepted drafts, and vLLM's counter 2.
 	for name, c := range map[string]struct{ timings, counter, want string }{
 		"llama.cpp":                {`"timings":{"predicted_n":5,"draft_n":4,"draft_n_accepted":3},`, "other", "6 of 10"},
 		"llama.cpp without drafts": {`"timings":{"predicted_n":5},`, "other", "0 of 10"},
@@ -35,12 +36,15 @@ func TestARecordingHasTheDraftsThatItsServerAccepted(t *testing.T) {
 			}
 		}), func(o *record.Options) { o.DescribeServer = true })
 		<-surveyed
+
 		s.post(chatPath, chatOf("a"))
 		s.post(chatPath, chatOf("b"))
 		_, _, path := s.finish()
+
 		recording, err := formats.Open([]string{path}, formats.Options{})
 		expect.NoError(t, err)
 		expect.Same(t, name+": notes", recording.Report().Notes, "[]")
+
 		got := "none"
 		if d := recording.Header().Drafts; d != nil {
 			got = fmt.Sprint(d.Accepted, " of ", d.Outputs)

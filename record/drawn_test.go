@@ -61,6 +61,7 @@ func (p *agentProgram) addScripts(all map[string][]scriptStep) map[string][]scri
 		}
 		script = append(script, s)
 	}
+
 	all[p.prompt] = append(script, scriptStep{says: p.answer, takes: p.takes[len(p.turns)]})
 	return all
 }
@@ -115,6 +116,7 @@ func (h *agentHarness) acceptQueues(isRecorded map[[2]string]bool) {
 func (h *agentHarness) addNode(name string, after ...int32) int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	var n trace.Node
 	for _, from := range slices.Compact(slices.Sorted(slices.Values(after))) {
 		n.After = append(n.After, trace.Edge{From: from})
@@ -134,7 +136,12 @@ type programRun struct {
 
 // runProgram runs a program after some nodes. It returns its answer and its last call.
 func (h *agentHarness) runProgram(p *agentProgram, parent string, after ...int32) (answer string, last int32) {
-	r := &programRun{agentHarness: h, session: rand.Text(), parent: parent, started: map[*agentProgram]func() (string, int32){}}
+	r := &programRun{
+		agentHarness: h,
+		session:      rand.Text(),
+		parent:       parent,
+		started:      map[*agentProgram]func() (string, int32){},
+	}
 	r.addUserMessage(p.prompt)
 	start := time.Now()
 	text, ids, response := r.callModel()
@@ -180,10 +187,11 @@ func (r *programRun) runTurn(actions []toolAction, ids []string, call int32) (af
 		})
 	}
 	all.Wait()
+
 	time.Sleep(time.Millisecond)
 	r.addToolResults(ids, results)
 	for k, a := range actions {
-		if a.name == idleUntilNotice || a.name == waitAgentTool && r.path == "/v1/responses" {
+		if a.name == idleUntilNotice || (a.name == waitAgentTool && r.path == "/v1/responses") {
 			r.addUserMessage("<notice>" + results[k] + "</notice>")
 		}
 	}
@@ -200,6 +208,7 @@ func (r *programRun) startSubAgent(a toolAction, call int32) {
 		time.Sleep(a.takes)
 		answer, last = r.agentHarness.runProgram(a.sub, r.session, call)
 	}()
+
 	r.started[a.sub] = func() (string, int32) {
 		<-done
 		return answer, last
@@ -225,6 +234,7 @@ func (r *programRun) addToolResults(ids, texts []string) {
 		}[r.path]
 		all = append(all, m)
 	}
+
 	if _, playing := r.handler.(*record.Player); playing {
 		slices.Reverse(all)
 	}
@@ -245,7 +255,9 @@ func (r *programRun) callModel() (text string, ids []string, response string) {
 		req.Header.Set("X-Session-Id", r.session)
 		req.Header.Set("X-Parent-Session-Id", r.parent)
 	}
+
 	r.handler.ServeHTTP(w, req)
+
 	a := gjson.Parse(w.Body.String())
 	if w.Code != http.StatusOK {
 		r.mu.Lock()
@@ -271,6 +283,7 @@ func (r *programRun) addResponse(a gjson.Result) (text string, ids []string, res
 		}
 		text, calls = a.Get("output.0.content.0.text").Str, a.Get("output.#.call_id")
 	}
+
 	for _, id := range calls.Array() {
 		ids = append(ids, id.Str)
 	}
@@ -306,6 +319,7 @@ func recordJobs(t *testing.T, s harnessStyle, jobs []*agentProgram) (h *agentHar
 	for _, p := range jobs {
 		p.addScripts(m.scripts)
 	}
+
 	path = recordInVirtualTime(t, inMemory{m}, func(recorder http.Handler) {
 		h = &agentHarness{harnessStyle: s, handler: recorder}
 		h.runJobs(jobs)
@@ -324,11 +338,13 @@ func recordInVirtualTime(t *testing.T, server http.RoundTripper, agent func(reco
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		agent(r)
 		if err := r.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	})
+
 	if _, err := record.Finish(path+".journal", path, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -369,8 +385,11 @@ func compareGraphs(t *testing.T, s harnessStyle, jobs []*agentProgram, mayLookQu
 	slices.Sort(got)
 	slices.Sort(want)
 	if len(tasks) != len(jobs) || !slices.Equal(got, want) {
-		return fmt.Sprintf("%d tasks:\n%s\nwant %d:\n%s", len(tasks), strings.Join(got, "\n"), len(jobs), strings.Join(want, "\n"))
+		return fmt.Sprintf("%d tasks:\n%s\nwant %d:\n%s",
+			len(tasks), strings.Join(got, "\n"),
+			len(jobs), strings.Join(want, "\n"))
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		p := mustNewPlayer(t, path)
 		p.Tolerant = true
@@ -397,11 +416,13 @@ func (d *programGenerator) randomProgram(depth int) *agentProgram {
 	d.count++
 	name := strings.Repeat("x", d.count)
 	p := &agentProgram{prompt: "Look into the part " + name + ".", answer: "The part " + name + " is \"sound\":\nit has no <faults> — none."}
+
 	var started []*agentProgram
 	collect := func() {
 		p.turns = append(p.turns, []toolAction{{name: rapid.SampledFrom([]string{waitAgentTool, idleUntilNotice}).Draw(d.T, "collects"), sub: started[0]}})
 		started = started[1:]
 	}
+
 	for range rapid.IntRange(0, 3-depth).Draw(d.T, "turns") {
 		var turn []toolAction
 		for range rapid.IntRange(1, 3-depth/2).Draw(d.T, "calls") {
@@ -419,9 +440,11 @@ func (d *programGenerator) randomProgram(depth int) *agentProgram {
 			collect()
 		}
 	}
+
 	for len(started) > 0 {
 		collect()
 	}
+
 	for range len(p.turns) + 1 {
 		p.takes = append(p.takes, d.randomDuration())
 	}
@@ -445,6 +468,7 @@ func TestDrawnAgentsKeepTheirGraph(t *testing.T) {
 		if rapid.Bool().Draw(rt, "two jobs") {
 			jobs = append(jobs, d.randomProgram(1))
 		}
+
 		if problem := compareGraphs(t, s, jobs, true); problem != "" {
 			rt.Fatal(problem)
 		}

@@ -17,6 +17,7 @@ func ExampleFromSpans() {
 		return
 	}
 	defer os.RemoveAll(dir)
+
 	path := filepath.Join(dir, "agent.jsonl")
 	result, err := record.FromSpans([]string{"../examples/spans.json"}, path, false)
 	if err != nil {
@@ -24,6 +25,7 @@ func ExampleFromSpans() {
 		return
 	}
 	fmt.Println(result.Tasks, "task,", result.Calls, "calls,", result.Tools, "tool run")
+
 	inputs, err := trace.OpenInputs(path)
 	if err != nil {
 		fmt.Println(err)
@@ -34,6 +36,7 @@ func ExampleFromSpans() {
 		fmt.Println(err)
 		return
 	}
+
 	tasks, err := t.Tasks()
 	if err != nil {
 		fmt.Println(err)
@@ -44,6 +47,7 @@ func ExampleFromSpans() {
 		fmt.Println(err)
 		return
 	}
+
 	for i := range task.Nodes {
 		n := &task.Nodes[i]
 		for _, e := range n.After {

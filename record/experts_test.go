@@ -40,12 +40,14 @@ func wantExperts(t *testing.T, tasks []*trace.Task, path string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	for _, task := range tasks {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
 			if n.Kind != trace.LLM {
 				continue
 			}
+
 			whole, err := f.Whole(task, i)
 			if err != nil || whole == nil {
 				t.Fatalf("call %s: %v, %v", n.ID, whole, err)
@@ -68,8 +70,10 @@ func (s *recordingSession) postTwoTurns(name, said string, stream [2]bool) {
 // A conversation's expert rows are stored once, and together cover all positions.
 func TestExpertsAreStoredOnceInTheSidecar(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, routes: encodedExpertTable})
+
 	s.postTwoTurns("a", "hello", [2]bool{false, false})
 	tasks, result, path := s.finish()
+
 	if result.Experts != 2 {
 		t.Errorf("%+v", result)
 	}
@@ -83,17 +87,21 @@ func TestExpertsAreStoredOnceInTheSidecar(t *testing.T) {
 // Streams return no experts, but the next response covers their positions.
 func TestExpertsOfAStreamComeWithTheNextAnswer(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, routes: encodedExpertTable})
+
 	s.postTwoTurns("a", "hello", [2]bool{true, false})
 	s.postTwoTurns("b", "good day", [2]bool{true, false})
 	tasks, result, path := s.finish()
+
 	if result.Experts != 2 {
 		t.Errorf("%+v", result)
 	}
+
 	f, err := experts.Open(experts.Path(path))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	for _, task := range tasks {
 		last := len(task.Nodes) - 1
 		whole, err := f.Whole(task, last)
@@ -118,6 +126,7 @@ func TestCachedPositionsGetExpertsFromEarlierCalls(t *testing.T) {
 			cached = max(cached, min(n, len(in)-1)/16*16)
 		}
 		served = append(served, slices.Concat(in, out))
+
 		// Async scheduling also computes the last output token.
 		file := positionExpertTable(len(in)+len(out), cached).AppendNPY(nil)
 		if err := os.WriteFile(filepath.Join(dir, id+".npy"), file, 0o600); err != nil {
@@ -126,13 +135,16 @@ func TestCachedPositionsGetExpertsFromEarlierCalls(t *testing.T) {
 	}
 	s := startRecorder(t, u)
 	s.routes = dir
+
 	s.postTwoTurns("a", "hello", [2]bool{true, true})
 	s.postTwoTurns("b", "good day", [2]bool{true, false})
 	tasks, result, path := s.finish()
+
 	if result.Experts != 4 {
 		t.Errorf("%+v", result)
 	}
 	wantExperts(t, tasks, path)
+
 	if err := record.Discard(s.journal, result); err != nil {
 		t.Error(err)
 	}
@@ -146,6 +158,7 @@ func TestNoExpertFileIsWrittenWithoutExperts(t *testing.T) {
 	s.routes = t.TempDir()
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.stop()
+
 	synctest.Test(t, func(t *testing.T) { // the wait for the server's file takes no real time
 		s.t = t
 		_, result, path := s.finish()
@@ -166,6 +179,7 @@ func recordTables(t *testing.T, topK int, row []uint16) (*trace.Task, *record.Re
 		expect.NoError(t, os.WriteFile(filepath.Join(dir, id+".npy"), table.AppendNPY(nil), 0o600))
 	}})
 	s.routes = dir
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, result, path := s.finish()
 	return tasks[0], result, path
@@ -176,7 +190,9 @@ func TestADenseLayerMayHoldZerosOrHoles(t *testing.T) {
 		var files [2][]byte
 		for i, filler := range []uint16{0, experts.Hole} {
 			dense := slices.Repeat([]uint16{filler}, len(choice))
+
 			task, result, path := recordTables(t, len(choice), slices.Concat(dense, choice, dense))
+
 			expect.Equal(t, "calls with ids, and impossible rows", [2]int{result.Experts, result.ImpossibleExperts}, [2]int{1, 0})
 			expect.Equal(t, "holes", task.Nodes[0].Details.Experts.Holes, [][2]int32{{0, 1}})
 			files[i], _ = os.ReadFile(experts.Path(path))
@@ -187,6 +203,7 @@ func TestADenseLayerMayHoldZerosOrHoles(t *testing.T) {
 
 func TestACallWithoutAKnownPositionHasNoExpertIDs(t *testing.T) {
 	task, result, _ := recordTables(t, 2, []uint16{experts.Hole, experts.Hole, 5, 5})
+
 	if n := &task.Nodes[0]; result.Experts != 0 || n.Details.Experts != nil || result.ImpossibleExperts != experts.Positions(n)-1 {
 		t.Errorf("%+v", result)
 	}

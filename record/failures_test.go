@@ -28,6 +28,7 @@ func hangUp(t *testing.T, s *recordingSession) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for seen := ""; !strings.Contains(seen, `"i"`); {
 		piece := make([]byte, 64)
 		n, err := resp.Body.Read(piece)
@@ -35,6 +36,7 @@ func hangUp(t *testing.T, s *recordingSession) {
 			t.Fatal(err, seen)
 		}
 	}
+
 	leave()
 	_ = resp.Body.Close()
 	waitUntil(t, "the call has ended", func() bool { return s.recorder.Counts().Cancelled == 1 })
@@ -43,9 +45,11 @@ func hangUp(t *testing.T, s *recordingSession) {
 func TestAClientThatHangsUpIsRecorded(t *testing.T) {
 	u := &fakeUpstream{answer: "hi", describes: true, stall: make(chan struct{})}
 	s := startRecorder(t, u)
+
 	hangUp(t, s)
 	close(u.stall)
 	tasks, result, _ := s.finish()
+
 	n := onlyNode(t, tasks)
 	wantIDs(t, n, tokenizeRendered("<user>hello<assistant>"), bytesOf("hi"), "server")
 	if n.Details.Finish != "cancelled" || result.Incomplete != nil {
@@ -65,8 +69,10 @@ func TestFailuresOfTheServerPassAndAreRecorded(t *testing.T) {
 		{"refuses", &fakeUpstream{status: 401}, "status"},
 	} {
 		s := startRecorder(t, c.server)
+
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 		tasks, result, path := s.finish()
+
 		calls, err := os.ReadFile(path + record.CallsSuffix)
 		if err != nil {
 			t.Fatal(err)
@@ -82,14 +88,17 @@ func TestNoTraceIsWrittenWithoutItsCallLog(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi"})
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.stop()
+
 	dir := t.TempDir()
 	path := filepath.Join(dir, "t.jsonl")
 	if err := os.Mkdir(path+record.CallsSuffix, 0o700); err != nil { // blocks the call log
 		t.Fatal(err)
 	}
+
 	if _, err := record.Finish(s.journal, path, ""); err == nil {
 		t.Error("no error")
 	}
+
 	left, err := os.ReadDir(dir)
 	if err != nil || len(left) != 1 {
 		t.Errorf("%v are left, %v", left, err)
@@ -98,11 +107,13 @@ func TestNoTraceIsWrittenWithoutItsCallLog(t *testing.T) {
 
 func TestAClosedIdleConnectionLosesNoCall(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "ok", closes: 2})
+
 	for range 2 {
 		if got := s.post("/v1/completions", `{"prompt":"x"}`); !strings.Contains(got, "ok") {
 			t.Errorf("the client got %s", got)
 		}
 	}
+
 	if tasks, _, _ := s.finish(); len(tasks) != 2 {
 		t.Errorf("%d tasks, want 2", len(tasks))
 	}
@@ -111,16 +122,21 @@ func TestAClosedIdleConnectionLosesNoCall(t *testing.T) {
 func TestARecordingWithoutCallsSaysWhatToDo(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{})
 	s.post("/v1/embeddings", "{}")
+
 	if _, result, _ := s.finish(); !strings.Contains(fmt.Sprint(result.Notes), "no calls came (other requests: 1)") {
 		t.Errorf("%q", result.Notes)
 	}
 }
 
 func TestAClientIsToldThatThereIsNoServer(t *testing.T) {
-	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) { o.Transport = &http.Transport{DialContext: livetest.NewNetwork().Dial} })
+	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) {
+		o.Transport = &http.Transport{DialContext: livetest.NewNetwork().Dial}
+	})
+
 	if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, "")); !strings.Contains(got, "no response from the server") {
 		t.Errorf("the client got %q", got)
 	}
+
 	if _, result, _ := s.finish(); result.LeftOut["failed"] != 1 {
 		t.Errorf("%+v", result)
 	}
@@ -138,9 +154,11 @@ func afterWait(t *testing.T, tasks []*trace.Task) *trace.Node {
 func TestAFallbackWaitsForTheCallThatFailed(t *testing.T) {
 	u := &fakeUpstream{answer: "hi", describes: true, status: 429}
 	s := startRecorder(t, u)
+
 	s.post(chatPath, `{"model":"busy","messages":[{"role":"user","content":"hello"}]}`)
 	u.status = 0
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
+
 	tasks, _, _ := s.finish()
 	afterWait(t, tasks)
 }
@@ -148,9 +166,11 @@ func TestAFallbackWaitsForTheCallThatFailed(t *testing.T) {
 func TestARetriedCallIsOneNode(t *testing.T) {
 	u := &fakeUpstream{answer: "hi", describes: true, status: 503}
 	s := startRecorder(t, u)
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	u.status = 0
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
+
 	tasks, result, _ := s.finish()
 	if n := afterWait(t, tasks); n.Details.Attempt != 1 || result.LeftOut["retried"] != 1 {
 		t.Errorf("%+v %+v", n.Details, result)
@@ -166,16 +186,19 @@ func TestAKilledRecordingKeepsFinishedCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cut := filepath.Join(t.TempDir(), "cut.journal")
 	text := slices.Concat(whole, []byte(`{"begin":{"seq":2,"ms":5}}`+"\n"+`{"call":{"seq":2,"api":"ch`))
 	if err := os.WriteFile(cut, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	path := filepath.Join(t.TempDir(), "t.jsonl")
 	result, err := record.Finish(cut, path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	wantIDs(t, onlyNode(t, tasksOf(t, path)), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
 	if got := fmt.Sprint(result.Incomplete); !strings.Contains(got, "stopped before it could end") || !strings.Contains(got, "1 call was in flight") {
 		t.Error(got)

@@ -53,14 +53,17 @@ func TestAResponseThatIsSentBackOtherwiseIsAnotherPrompt(t *testing.T) {
 			return `{"model":"m","input":` + list + `,"messages":` + list + "}"
 		}
 		requests := []string{request("one", "first"), request("one", "second"), request("two", "third")}
+
 		s := startRecorder(t, scriptedUpstream(`{"usage":{"input_tokens":1000,"output_tokens":5}}`))
 		for _, body := range requests {
 			s.post(path, body, "X-Reprise-Task", "t")
 		}
 		tasks, _, recording := s.finish()
+
 		if shared := reusedTokensPerCall(callsOf(tasks)); shared[1] < 900 || shared[2] > 100 {
 			t.Errorf("%s: %v tokens are shared, want nearly all in the same form, and nearly none in another", form, shared)
 		}
+
 		p := mustNewPlayer(t, recording)
 		expect.Same(t, "a form that the call did not have: "+form, statusOfPlay(p, path, request("one", "third")), http.StatusBadRequest)
 		for _, body := range requests {
@@ -86,14 +89,17 @@ func (s *itemServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.NotFound(w, req)
 		return
 	}
+
 	body, _ := io.ReadAll(req.Body)
 	var prompt []string
 	for _, item := range gjson.GetBytes(body, "input").Array() {
 		prompt = append(prompt, strings.Fields(item.Get("id").Str+item.Get("content").Str+item.Get("output").Str)...)
 	}
+
 	cached := lists.CommonPrefixLen(prompt, s.context)
 	fmt.Fprintf(w, `{"status":"completed","output":[%s],"usage":{"input_tokens":%d,"input_tokens_details":{"cached_tokens":%d},"output_tokens":1}}`,
 		callItem(s.calls), len(prompt), cached)
+
 	s.context = append(prompt, fmt.Sprint("fc_", s.calls))
 	s.calls++
 	s.cached += cached
@@ -108,6 +114,7 @@ func drawItems(seed uint64, regroups float64, byReference bool) (requests []stri
 	afterCall := 1
 	for n := range 8 {
 		requests = append(requests, `{"model":"m","input":[`+strings.Join(items, ",")+"]}")
+
 		if random.Float64() >= regroups {
 			afterCall = len(items)
 		}
@@ -127,10 +134,12 @@ func TestReferencesAndWholeItemsHaveTheReuseOfTheirPrompts(t *testing.T) {
 		for _, byReference := range []bool{false, true} {
 			server := &itemServer{}
 			s := startRecorder(t, server)
+
 			for _, body := range drawItems(seed, float64(seed%3)/2, byReference) {
 				s.post(responsesPath, body)
 			}
 			tasks, _, _ := s.finish()
+
 			estimated := float64(lists.Sum(reusedTokensPerCall(callsOf(tasks)))) / float64(server.total)
 			if want := float64(server.cached) / float64(server.total); math.Abs(estimated-want) > 0.03 || len(tasks) != 1 {
 				t.Errorf("seed %d, references %v: %d tasks reuse %.3f, want one and %.3f", seed, byReference, len(tasks), estimated, want)
@@ -147,12 +156,14 @@ func TestRecordingsWithoutTheFormsStillPlay(t *testing.T) {
 		s.post(responsesPath, body)
 	}
 	_, _, path := s.finish()
+
 	log, err := os.ReadFile(path + record.CallsSuffix)
 	expect.NoError(t, err)
 	log = bytes.ReplaceAll(log, []byte(`"sampling_version":2`), []byte(`"sampling_version":1`))
 	log = bytes.ReplaceAll(log, []byte(`,{"type":"item_reference","id":"fc_1"}`), nil)
 	expect.NoError(t, os.WriteFile(path+record.CallsSuffix, log, 0o600))
 	older := mustNewPlayer(t, path)
+
 	expect.NoError(t, os.Remove(path+record.CallsSuffix))
 	for _, p := range []*record.Player{older, mustNewPlayer(t, path)} {
 		for _, body := range requests {
@@ -180,6 +191,7 @@ func TestAReferenceToThePreviousAnswerRepeatsItsText(t *testing.T) {
 		}
 		tasks, _, path := s.finish()
 
+		// Each call keeps the previous prompt, of 600 or 720 tokens, and its 101 output tokens.
 		calls := callsOf(tasks)
 		expect.Equal(t, "kept tokens", []int32{calls[1].Keep, calls[2].Keep}, []int32{701, 821})
 

@@ -41,14 +41,24 @@ var roles = map[string][]scriptStep{
 	"thorough": {{says: "fine", tokens: 90}},
 	"writer":   {{says: "Rivers flow.", tokens: 80}},
 	"planner": {
-		{uses: []toolUse{{"ask_expert", jsonObject{"city": "Paris"}}, {"ask_expert", jsonObject{"city": "Rome"}}, {"weather", jsonObject{"city": "Rome"}}}, tokens: 30},
+		{
+			uses: []toolUse{
+				{"ask_expert", jsonObject{"city": "Paris"}},
+				{"ask_expert", jsonObject{"city": "Rome"}},
+				{"weather", jsonObject{"city": "Rome"}},
+			},
+			tokens: 30,
+		},
 		{uses: []toolUse{{"book", jsonObject{}}}, tokens: 20},
 		{says: "The trip is booked.", tokens: 40},
 	},
 	"expert":  {{uses: []toolUse{{"final_result", jsonObject{"sights": "The old town, the river and the market."}}}, tokens: 100}},
 	"manager": {{says: codeBlockAnswer(`print(helper(task="Find sights."))`), tokens: 40}, {says: codeBlockAnswer(`final_answer("Booked.")`), tokens: 40}},
 	"coder":   {{says: codeBlockAnswer(`print(6 * 7)`), tokens: 60}, {says: codeBlockAnswer(`final_answer("The old town.")`), tokens: 60}},
-	"lead":    {{uses: []toolUse{{"helper", jsonObject{"input": "Find the sights of Rome."}}}, tokens: 20}, {says: "The trip is planned.", tokens: 90}},
+	"lead": {
+		{uses: []toolUse{{"helper", jsonObject{"input": "Find the sights of Rome."}}}, tokens: 20},
+		{says: "The trip is planned.", tokens: 90},
+	},
 }
 
 var roleName = regexp.MustCompile(`ROLE (\w+)`)
@@ -70,7 +80,11 @@ type heldTurn struct {
 }
 
 func newPacedModel(perToken time.Duration) *pacedModel {
-	return &pacedModel{perToken: perToken, replayed: livetest.New(livetest.Options{MaxModelLen: 1 << 15}), held: map[string]heldTurn{}}
+	return &pacedModel{
+		perToken: perToken,
+		replayed: livetest.New(livetest.Options{MaxModelLen: 1 << 15}),
+		held:     map[string]heldTurn{},
+	}
 }
 
 func (m *pacedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -82,27 +96,38 @@ func (m *pacedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		m.replayed.ServeHTTP(w, req)
 		return
 	}
+
 	m.mu.Lock()
 	if m.first.IsZero() {
 		m.first = time.Now()
 	}
 	turn, isHeld := m.held[gjson.GetBytes(body, "[thread.previous_message_id,previous_response_id].0").Str]
 	if role := roleName.FindSubmatch(body); role != nil && !isHeld {
-		turn = heldTurn{script: roles[string(role[1])], at: len(gjson.GetBytes(body, `messages.#(role=="assistant")#`).Array())}
+		turn = heldTurn{
+			script: roles[string(role[1])],
+			at:     len(gjson.GetBytes(body, `messages.#(role=="assistant")#`).Array()),
+		}
 	}
 	if turn.at >= len(turn.script) {
 		m.mu.Unlock()
 		http.Error(w, "the script has no answer to "+string(body), http.StatusBadRequest)
 		return
 	}
-	a := &scriptedAnswer{scriptStep: turn.script[turn.at], number: int64(len(m.held)), prompt: turn.tokens + len(body)/4}
+
+	a := &scriptedAnswer{
+		scriptStep: turn.script[turn.at],
+		number:     int64(len(m.held)),
+		prompt:     turn.tokens + len(body)/4,
+	}
 	whole, _ := api(a)
 	m.held[whole["id"].(string)] = heldTurn{turn.script, turn.at + 1, a.prompt + a.tokens}
 	m.mu.Unlock()
+
 	time.Sleep(time.Duration(a.tokens) * m.perToken)
 	m.mu.Lock()
 	m.last = time.Now()
 	m.mu.Unlock()
+
 	w.Header().Set("Content-Type", "application/json")
 	io.WriteString(w, jsonOf(whole))
 }
@@ -115,6 +140,7 @@ func runFramework(t *testing.T, python, name string, servers ...string) {
 		w.WriteHeader(http.StatusForbidden)
 	}))
 	defer proxy.Close()
+
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, python, append([]string{"testdata/frameworks.py", name}, servers...)...)
@@ -122,6 +148,7 @@ func runFramework(t *testing.T, python, name string, servers ...string) {
 		"HOME=" + t.TempDir(), "DO_NOT_TRACK=1", "LANGSMITH_TRACING=false", "OPENAI_AGENTS_DISABLE_TRACING=1", "OTEL_SDK_DISABLED=true",
 		"HF_HUB_OFFLINE=1", "HF_HUB_DISABLE_TELEMETRY=1", "HTTP_PROXY=" + proxy.URL, "HTTPS_PROXY=" + proxy.URL, "NO_PROXY=127.0.0.1",
 	}
+
 	if text, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
@@ -133,6 +160,7 @@ func replayTime(t *testing.T, path, url string) time.Duration {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := live.Defaults()
 	s.Targets = []string{url}
 	s.Run = "frameworks"
@@ -141,6 +169,7 @@ func replayTime(t *testing.T, path, url string) time.Duration {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	result, err := replay.Run(t.Context())
 	if err != nil || result.Repetitions[0].Summary.Accounting.Completed != int64(recording.Report().Calls) {
 		t.Fatalf("%v: %+v", err, result)
@@ -152,9 +181,18 @@ func replayTime(t *testing.T, path, url string) time.Duration {
 // unless the recorder has said that it is in doubt. With the header that it names, it is never in doubt.
 func TestFrameworksReplayAsTheyRun(t *testing.T) {
 	python := filepath.Join(externaldata.Virtualenv(t, "frameworks", frameworkPackages...), "bin", "python")
+
 	var all sync.WaitGroup // they mostly sleep, so they do not wait for the limit on parallel tests
-	for name, mayDoubt := range map[string]bool{"langgraph": true, "openai_agents": true, "pydantic_ai": false, "smolagents": false, "anthropic": false} {
-		all.Go(func() { t.Run(name, func(t *testing.T) { testFramework(t, python, name, mayDoubt) }) })
+	for name, mayDoubt := range map[string]bool{
+		"langgraph":     true,
+		"openai_agents": true,
+		"pydantic_ai":   false,
+		"smolagents":    false,
+		"anthropic":     false,
+	} {
+		all.Go(func() {
+			t.Run(name, func(t *testing.T) { testFramework(t, python, name, mayDoubt) })
+		})
 	}
 	all.Wait()
 }
@@ -166,10 +204,12 @@ func testFramework(t *testing.T, python, name string, mayDoubt bool) {
 	defer instant.Close()
 	defer server.Close()
 	plain, named := startRecorder(t, newPacedModel(slow)), startRecorder(t, newPacedModel(slow))
+
 	runFramework(t, python, name, instant.URL, plain.url, named.url+"#job", server.URL) // the first run loads all modules
 	model.mu.Lock()
 	want := model.last.Sub(model.first)
 	model.mu.Unlock()
+
 	for _, s := range []*recordingSession{plain, named} {
 		_, result, path := s.finish()
 		if slices.ContainsFunc(result.Notes, func(note string) bool { return strings.Contains(note, "/s/JOB/v1") }) {
@@ -179,6 +219,7 @@ func testFramework(t *testing.T, python, name string, mayDoubt bool) {
 			}
 			continue
 		}
+
 		got := replayTime(t, path, server.URL)
 		t.Logf("header %t: the agent took %.2f s, its replay %.2f s", s == named, want.Seconds(), got.Seconds())
 		if math.Abs(got.Seconds()/want.Seconds()-1) > 0.1 || result.Tasks != 1 {

@@ -13,11 +13,13 @@ import (
 func TestInvalidUTF8StillGivesAReadableTrace(t *testing.T) {
 	broken := func(text string) string { return strings.ReplaceAll(text, "?", "\xe4") }
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+
 	s.post(chatPath, broken(fmt.Sprintf(helloRequestFormat, `,"stop":["?"]`)), "X-Reprise-Session", "main\xff")
 	s.post("/reprise/v1/marks", broken(`{"mark":"tool_start","tool":"grep","session":"other","name":"gr?ep","args":{"q":"?"}}`))
 	s.post("/reprise/v1/marks", broken(`{"mark":"tool_end","tool":"grep","result":"?"}`))
 	s.post(chatPath, broken(`{"model":"m","messages":[{"role":"user","content":"hell?"}]}`), "X-Reprise-Session", "other")
 	tasks, result, _ := s.finish()
+
 	if result.Calls != 2 || result.Tools != 1 || result.Incomplete != nil || len(tasks) != 2 {
 		t.Errorf("%d tasks, %+v", len(tasks), result)
 	}
@@ -29,14 +31,17 @@ func TestALoopWithToolsIsInferred(t *testing.T) {
 	const tools = `[{"id":"call_1","type":"function","function":{"name":"bash","arguments":"{}"}}]`
 	u := &fakeUpstream{answer: "", describes: true, tools: tools}
 	s := startRecorder(t, u)
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	u.tools = ""
 	s.post(chatPath, `{"model":"m","messages":[{"role":"user","content":"hello"},{"role":"assistant","content":"","tool_calls":`+tools+`},
 		{"role":"tool","tool_call_id":"call_1","content":"done"}]}`)
 	tasks, result, _ := s.finish()
+
 	if len(tasks) != 1 || result.Calls != 2 || result.Tools != 1 {
 		t.Fatalf("%d tasks, %+v", len(tasks), result)
 	}
+
 	first, tool, second := &tasks[0].Nodes[0], &tasks[0].Nodes[1], &tasks[0].Nodes[2]
 	if tool.Kind != trace.Tool || tool.Name != "bash" || tool.After[0].From != 0 || !tool.After[0].Inferred {
 		t.Errorf("%+v", tool)
@@ -58,12 +63,14 @@ func TestASubAgentIsInferredFromQuotes(t *testing.T) {
 		turn++
 		s.post(chatPath, fmt.Sprintf(`{"model":"m","messages":[{"role":"system","content":"It is %d o'clock."},%s]}`, turn, messages))
 	}
+
 	ask(`{"role":"user","content":"Make it fast."}`)
 	u.tools, u.answer = "", found
 	ask(`{"role":"user","content":"` + task + `"}`)
 	u.answer = "done"
 	ask(`{"role":"user","content":"Make it fast."},{"role":"assistant","tool_calls":` + tools + `},{"role":"tool","tool_call_id":"call_1","content":"` + found + `"}`)
 	tasks, result, _ := s.finish()
+
 	if len(tasks) != 1 || result.Calls != 3 || result.Tools != 0 {
 		t.Fatalf("%d tasks, %+v", len(tasks), result)
 	}
@@ -78,9 +85,11 @@ func TestASubAgentIsInferredFromQuotes(t *testing.T) {
 // Claude Code sends a sub-agent id in addition to the session id.
 func TestSubAgentsAreNamedByTheirHarness(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""), "X-Claude-Code-Session-Id", "main")
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"seed":1`), "X-Claude-Code-Session-Id", "main", "X-Claude-Code-Agent-Id", "helper")
 	tasks, _, _ := s.finish()
+
 	if len(tasks) != 1 || tasks[0].ID != "main" || len(tasks[0].Nodes) != 2 || tasks[0].Nodes[1].Session != "helper" {
 		t.Errorf("%d tasks: %+v", len(tasks), tasks[0])
 	}
@@ -97,6 +106,7 @@ func TestStatedGraphsAreKept(t *testing.T) {
 			t.Fatal(answer)
 		}
 	}
+
 	call("plan", "main", "")
 	mark(`{"mark":"tool_start","tool":"grep","name":"grep","session":"main","after":["plan"],"args":{"q":"x"}}`)
 	mark(`{"mark":"spawn","session":"helper","parent":"main","after":["plan"]}`)
@@ -105,9 +115,11 @@ func TestStatedGraphsAreKept(t *testing.T) {
 	mark(`{"mark":"join","session":"main","of":["grep","helper"]}`)
 	call("sum", "main", "")
 	tasks, result, _ := s.finish()
+
 	if len(tasks) != 1 || tasks[0].ID != "job" || len(result.Notes) != 0 {
 		t.Fatalf("%d tasks, %q", len(tasks), result.Notes)
 	}
+
 	nodes := tasks[0].Nodes
 	var story []string
 	for _, n := range nodes {
@@ -128,6 +140,7 @@ func TestStatedGraphsAreKept(t *testing.T) {
 
 func TestWrongMarksAreRefused(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{})
+
 	for _, c := range []struct{ mark, says string }{
 		{`{"mark":"tool_start"}`, "tool_start needs the field 'tool'"},
 		{`{"mark":"toolstart","tool":"x"}`, "Use invocation, tool_start"},
@@ -141,6 +154,7 @@ func TestWrongMarksAreRefused(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.mark, got, c.says)
 		}
 	}
+
 	if n := s.recorder.Counts().Marks; n != 0 {
 		t.Errorf("%d marks are kept", n)
 	}

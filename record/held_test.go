@@ -57,10 +57,14 @@ func (h heldStyle) recordTwoUsers(t *testing.T) (path string, said map[string][]
 		answers = append(answers, fmt.Sprintf(h.answer, fmt.Sprint("r", i), 100+10*(i%3)))
 	}
 	s := startRecorder(t, scriptedUpstream(answers...))
+
 	said = map[string][]string{}
 	for _, user := range []string{"Ann", "Bob"} {
-		said[user] = h.postThreeTurns(user, func(path, body string) string { return s.post(path, body) })
+		said[user] = h.postThreeTurns(user, func(path, body string) string {
+			return s.post(path, body)
+		})
 	}
+
 	_, _, path = s.finish()
 	return path, said
 }
@@ -70,12 +74,16 @@ func TestAConversationOnTheServerIsFollowed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, h := range heldStyles {
 		path, _ := h.recordTwoUsers(t)
 		tasks := tasksOf(t, path)
+
+		// A later call keeps the previous prompt, of 100 or 110 tokens, and its 5 output tokens.
 		if got, one := outlineNodes(tasks), "call:0 wait call:105 wait call:115"; got != one+" | "+one {
 			t.Fatalf("%s: %s", h.name, got)
 		}
+
 		task, account := target.Task(tasks[1])
 		if task == nil {
 			t.Fatalf("%s: %+v", h.name, account)
@@ -99,6 +107,7 @@ func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
 			}
 			p := mustNewPlayer(t, path)
 			p.Tolerant = strings.HasSuffix(from, "tolerantly")
+
 			for _, user := range []string{"Bob", "Ann"} {
 				got := h.postThreeTurns(user, playerClient(p))
 				if !slices.Equal(got, said[user]) {
@@ -128,12 +137,14 @@ func TestALossIsToldAtItsFirstCall(t *testing.T) {
 				told += strings.Count(line, c.want)
 			}
 		})
+
 		s.post(c.path, c.body)
 		waitUntil(t, "the loss is told", func() bool {
 			mu.Lock()
 			defer mu.Unlock()
 			return told > 0
 		})
+
 		s.post(c.path, c.body)
 		if _, result, _ := s.finish(); told != 1 || result.Missing != 2 {
 			t.Errorf("%s: told %d times of %d lost calls", c.want, told, result.Missing)
@@ -152,6 +163,7 @@ func TestAPlayerDoesNotGuessAThread(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if got := h.postThreeTurns("Bob", playerClient(mustNewPlayer(t, path))); got[0] != said["Bob"][0] || got[1] != "" {
 		t.Errorf("%q, want only the first of %q", got, said["Bob"])
 	}

@@ -20,6 +20,7 @@ func flattenIDs(s *token.Seq) (all []int) {
 	if s == nil {
 		return nil
 	}
+
 	parent, keep := s.Parent()
 	all = flattenIDs(parent)
 	for _, id := range s.Leaf().Tokens {
@@ -47,17 +48,21 @@ func withEnd(text string) []int { return append(bytesOf(text), eosToken) }
 func TestIDsComeWithTheAnswerWhereTheServerCanReturnThem(t *testing.T) {
 	for _, stream := range []string{"", `,"stream":true`} {
 		s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
+
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream))
 		tasks, result, _ := s.finish()
+
 		wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
 		if result.WithIDs != 1 || result.Incomplete != nil {
 			t.Errorf("%+v", result)
 		}
 	}
+
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	s.post("/v1/completions", `{"model":"m","prompt":"one two"}`)
 	s.post("/v1/completions", `{"model":"m","prompt":[7,8,9],"stream":true}`)
 	tasks, _, _ := s.finish()
+
 	wantIDs(t, &tasks[0].Nodes[0], bytesOf("one two"), withEnd("hi"), "server")
 	wantIDs(t, &tasks[1].Nodes[0], []int{7, 8, 9}, withEnd("hi"), "server")
 }
@@ -70,8 +75,10 @@ func TestIDsComeFromTokenizeWhereAnswersHaveNone(t *testing.T) {
 		{"/v1/messages", `{"model":"m","max_tokens":9,"messages":[{"role":"user","content":[{"type":"text","text":"hello"}]}]}`, ""},
 	} {
 		s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true, usage: true})
+
 		s.post(c.path, c.body)
 		tasks, _, _ := s.finish()
+
 		if c.prompt == "" { // the fake server ignores content parts, so the counts differ
 			if n := onlyNode(t, tasks); n.Input != nil || n.InputTokens == 0 {
 				t.Errorf("kept ids that contradict the server's count: %v", flattenIDs(n.Input))
@@ -80,9 +87,14 @@ func TestIDsComeFromTokenizeWhereAnswersHaveNone(t *testing.T) {
 		}
 		wantIDs(t, onlyNode(t, tasks), tokenizeRendered(c.prompt), withEnd("hi"), "tokenize")
 	}
-	s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true}, func(o *record.Options) { o.IDs = record.IDsAnswer })
+
+	s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true}, func(o *record.Options) {
+		o.IDs = record.IDsAnswer
+	})
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
+
+	// The output has a token for each byte of "hi", and one that ends it.
 	if n := onlyNode(t, tasks); n.Input != nil || n.InputTokens == 0 || n.OutputTokens != 3 {
 		t.Errorf("want lengths only: %+v", n)
 	}
@@ -91,8 +103,10 @@ func TestIDsComeFromTokenizeWhereAnswersHaveNone(t *testing.T) {
 // The render endpoint is preferred to /tokenize.
 func TestPromptsAreRenderedByTheServer(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", renders: true, tokenizes: true})
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
+
 	wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "render+tokenize")
 }
 
@@ -100,9 +114,11 @@ func TestPromptsAreRenderedByTheServer(t *testing.T) {
 func TestACancelledResponseGetsIDs(t *testing.T) {
 	u := &fakeUpstream{answer: "hi", tokenizes: true, stall: make(chan struct{})}
 	s := startRecorder(t, u)
+
 	hangUp(t, s)
 	close(u.stall)
 	tasks, _, _ := s.finish()
+
 	wantIDs(t, onlyNode(t, tasks), tokenizeRendered("<user>hello<assistant>"), bytesOf("hi"), "tokenize")
 }
 
@@ -122,12 +138,14 @@ func TestAFailingTokenizeEndpointIsSkipped(t *testing.T) {
 		s := startRecorder(t, u, func(o *record.Options) {
 			o.Ask, o.Log = record.AskNever, func(line string) { told = append(told, line) }
 		})
+
 		const calls = 6
 		for range calls {
 			s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 			waitUntil(t, "the ids were looked for", func() bool { return s.recorder.Counts().Unresolved == 0 })
 		}
 		_, result, _ := s.finish()
+
 		if u.refused != c.asked || !slices.Equal(told, []string{c.told}) || result.Calls != calls {
 			t.Errorf("%d: asked %d times, want %d; told %q; %d calls", c.status, u.refused, c.asked, told, result.Calls)
 		}
@@ -144,8 +162,12 @@ func TestTheServerMayStartAfterTheRecorder(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) { o.Upstream = &url.URL{Scheme: "http", Host: address} })
+
+	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) {
+		o.Upstream = &url.URL{Scheme: "http", Host: address}
+	})
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
+
 	if l, err = net.Listen("tcp", address); err != nil {
 		t.Skip("somebody else has taken the port: ", err)
 	}
@@ -153,6 +175,7 @@ func TestTheServerMayStartAfterTheRecorder(t *testing.T) {
 	late.Listener = l
 	late.Start()
 	defer late.Close()
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	tasks, _, _ := s.finish()
 	wantIDs(t, afterWait(t, tasks), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
@@ -164,8 +187,10 @@ func TestIDsComeFromTheLocalTokenizerWhereTheServerHasNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startRecorder(t, &fakeUpstream{answer: "hello world"}, func(o *record.Options) { o.Tokenizer = m })
+
 	s.post("/v1/completions", `{"model":"m","prompt":"x y","stream":true}`)
 	tasks, _, _ := s.finish()
+
 	output, err := m.Encode("hello world", false)
 	if err != nil {
 		t.Fatal(err)
@@ -185,10 +210,12 @@ func TestAnAnswerKeepsItsLeadingSpaceInItsIDs(t *testing.T) {
 	if bare, _ := model.Encode("the", false); len(spaced) != 1 || len(bare) != 1 {
 		t.Fatalf("%v and %v: want one token each, so that the count cannot tell them apart", spaced, bare)
 	}
+
 	answer := `{"choices":[{"message":{"content":" the"},"finish_reason":"length"}],"usage":{"completion_tokens":1}}`
 	s := startRecorder(t, scriptedUpstream(answer), func(o *record.Options) { o.Tokenizer = model })
 	s.post(chatPath, chatOf("b"))
 	tasks, _, _ := s.finish()
+
 	if got := flattenIDs(onlyNode(t, tasks).Output); !slices.Equal(got, []int{int(spaced[0])}) {
 		t.Errorf("output %v, want %v", got, spaced)
 	}
@@ -208,8 +235,10 @@ func TestTheOnlyChangeIsToAskForIDs(t *testing.T) {
 	} {
 		u := &fakeUpstream{answer: "hi", describes: true}
 		s := startRecorder(t, u, func(o *record.Options) { o.Ask = c.ask })
+
 		s.post("/v1/completions", c.body)
 		s.stop()
+
 		if got := u.bodiesContaining(""); !slices.Contains(got, c.want) {
 			t.Errorf("%s %q: the server has seen %q", c.ask, c.body, got)
 		}

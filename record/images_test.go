@@ -32,6 +32,7 @@ func (s *visionServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.NotFound(w, req)
 		return
 	}
+
 	body, _ := io.ReadAll(req.Body)
 	var ids []int
 	if strings.Contains(string(body), "previous_response_id") {
@@ -47,12 +48,18 @@ func (s *visionServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	s.held = ids
+
 	usage := jsonObject{"prompt_tokens": len(ids), "completion_tokens": 1}
 	if s.counts {
 		images := len(slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return id != placeholder }))
 		usage["prompt_tokens_details"] = jsonObject{"multimodal_tokens": jsonObject{"image": images}}
 	}
-	answer := jsonObject{"id": "r1", "usage": usage, "choices": []jsonObject{{"message": jsonObject{"content": "A cat."}, "finish_reason": "stop"}}}
+
+	answer := jsonObject{
+		"id":      "r1",
+		"usage":   usage,
+		"choices": []jsonObject{{"message": jsonObject{"content": "A cat."}, "finish_reason": "stop"}},
+	}
 	if s.ids {
 		answer["prompt_token_ids"] = ids
 		answer["input_messages"] = []jsonObject{{"tokens": ids}}
@@ -92,15 +99,21 @@ var visionAPIs = map[string]func(image, question string) (path, body string){
 
 func TestOnlyEqualImagesShareAPrefix(t *testing.T) {
 	for api, request := range visionAPIs {
-		for _, server := range []visionServer{{ids: true, tiles: 1}, {ids: true, counts: true, tiles: 4}, {counts: true, tiles: 1}} {
-			if hasIDs := !strings.Contains(api, "messages"); server.ids && !hasIDs || !server.ids && api == "generate" {
+		for _, server := range []visionServer{
+			{ids: true, tiles: 1},
+			{ids: true, counts: true, tiles: 4},
+			{counts: true, tiles: 1},
+		} {
+			if hasIDs := !strings.Contains(api, "messages"); (server.ids && !hasIDs) || (!server.ids && api == "generate") {
 				continue
 			}
+
 			s := startRecorder(t, &server)
 			for i, image := range []string{"a", "b", "c", "c"} {
 				s.post(request(fakeImageData(image), textOfTokens(2+i, 100)))
 			}
 			all, _, _ := s.finish()
+
 			calls := callsOf(all)
 			want := []int{0, systemText, systemText, systemText + imageTokens}
 			if got := reusedTokensPerCall(calls); !slices.EqualFunc(got, want, func(x, y int) bool { return max(x-y, y-x) <= 24 }) {
@@ -119,11 +132,14 @@ func TestAConversationKeepsItsEarlierImages(t *testing.T) {
 	turn := func(image string) string {
 		return fmt.Sprintf(`{"role":"user","content":[{"type":"input_text","text":%q},{"type":"input_image","image_url":%q}]}`, textOfTokens(1, 50), fakeImageData(image))
 	}
+
 	for _, second := range []string{`{"input":[` + turn("a") + "," + turn("b") + `]}`, `{"previous_response_id":"r1","input":[` + turn("b") + `]}`} {
 		s := startRecorder(t, &visionServer{ids: true, tiles: 1}, func(o *record.Options) { o.Redact = true })
+
 		s.post("/v1/responses", `{"input":[`+turn("a")+`]}`)
 		s.post("/v1/responses", second)
 		all, _, _ := s.finish()
+
 		calls := callsOf(all)
 		images, tokens := calls[1].Images()
 		if got := reusedTokensPerCall(calls)[1]; got != int(calls[0].InputTokens) || images != 2 || tokens != 2*imageTokens {
@@ -134,8 +150,10 @@ func TestAConversationKeepsItsEarlierImages(t *testing.T) {
 
 func TestImagesWithoutIDsOrACountHaveNoMadeUpTokens(t *testing.T) {
 	s := startRecorder(t, &visionServer{tiles: 1})
+
 	s.post(visionAPIs["chat"](fakeImageData("a"), "Who?"))
 	all, _, _ := s.finish()
+
 	if images, tokens := all[0].Nodes[0].Images(); images != 1 || tokens != 0 {
 		t.Errorf("%d images of %d tokens", images, tokens)
 	}

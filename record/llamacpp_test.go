@@ -24,6 +24,7 @@ func (l fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	q := gjson.ParseBytes(body)
 	w.Header().Set("Server", "llama.cpp")
+
 	switch text := q.Get("content").Str; {
 	case r.URL.Path == "/apply-template":
 		for _, content := range q.Get("messages.#.content").Array() {
@@ -56,12 +57,14 @@ func TestLlamaCppGivesIDsThatMatchItsCounts(t *testing.T) {
 		"stop word or end": {server: fakeLlamaCpp{"stop", 3}, fields: `"stop":["xy","z"]`},
 	} {
 		s := startRecorder(t, c.server)
+
 		if c.completion {
 			s.post("/v1/completions", `{"prompt":"ab",`+c.fields+`}`)
 		} else {
 			s.post(chatPath, `{"messages":[{"role":"user","content":"a"}],`+c.fields+`}`)
 		}
 		tasks, _, _ := s.finish()
+
 		n, got := onlyNode(t, tasks), ""
 		if force.Known(n.Output) {
 			for _, id := range force.IDs(n.Output) {
@@ -83,10 +86,12 @@ func TestLlamaCppIsNotAskedForItsEOSTokenAtEachCompletion(t *testing.T) {
 		}
 		fakeLlamaCpp{finish: "stop", outputs: 3}.ServeHTTP(w, r)
 	}))
+
 	for range completions {
 		s.post("/v1/completions", `{"prompt":"ab"}`)
 	}
 	tasks, _, _ := s.finish()
+
 	if n := asked.Load(); n > completions/2 {
 		t.Errorf("%d requests for /props", n)
 	}
@@ -101,11 +106,13 @@ func TestCallsOfAServersOwnAPIPassUnchangedAndCountAsLost(t *testing.T) {
 		body, _ := io.ReadAll(req.Body)
 		_, _ = w.Write(body)
 	}))
+
 	for _, path := range []string{"/completion", "/generate", "/api/chat"} {
 		if got := s.post(path, request); got != request {
 			t.Errorf("%s: the server got %s", path, got)
 		}
 	}
+
 	if _, r, _ := s.finish(); r.Missing != 3 || !r.Loss() {
 		t.Errorf("%+v", r)
 	}

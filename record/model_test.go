@@ -49,11 +49,17 @@ func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.NotFound(w, req)
 		return
 	}
+
 	body, _ := io.ReadAll(req.Body)
-	a := &scriptedAnswer{scriptStep: m.selectStep(body), number: m.answers.Add(1), prompt: len(body) / 4}
+	a := &scriptedAnswer{
+		scriptStep: m.selectStep(body),
+		number:     m.answers.Add(1),
+		prompt:     len(body) / 4,
+	}
 	for i, id := range agentID.FindAllSubmatch(body, -1) {
 		a.agents = append(a.agents, fmt.Sprint("$AGENT", i+1), string(id[1]))
 	}
+
 	time.Sleep(a.takes)
 	whole, events := api(a)
 	if !gjson.GetBytes(body, "stream").Bool() {
@@ -61,6 +67,7 @@ func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		io.WriteString(w, jsonOf(whole))
 		return
 	}
+
 	w.Header().Set("Content-Type", "text/event-stream")
 	io.WriteString(w, strings.Join(streamOf(events), ""))
 }
@@ -74,6 +81,7 @@ func streamOf(events []jsonObject) (stream []string) {
 		}
 		stream = append(stream, text)
 	}
+
 	if events[0]["type"] == nil {
 		stream = append(stream, "data: [DONE]\n\n")
 	}
@@ -90,12 +98,14 @@ func (m *scriptedModel) selectStep(body []byte) scriptStep {
 			at++
 		}
 		answering = byModel
+
 		for _, text := range append(item.Get("content.#.text").Array(), item.Get("content")) {
 			if named := m.scripts[strings.TrimSpace(text.Str)]; named != nil && item.Get("role").Str == "user" {
 				script, at = named, 0
 			}
 		}
 	}
+
 	if at >= len(script) {
 		return scriptStep{says: "Nothing is left to do."}
 	}
@@ -131,7 +141,12 @@ func (a *scriptedAnswer) inChatAPI() (whole jsonObject, events []jsonObject) {
 	for i, u := range a.uses {
 		function := jsonObject{"name": u.name, "arguments": a.toolArguments(u)}
 		calls = append(calls, jsonObject{"id": a.toolCallID(i), "type": "function", "function": function})
-		deltas = append(deltas, jsonObject{"tool_calls": []jsonObject{{"index": i, "id": a.toolCallID(i), "type": "function", "function": function}}})
+		deltas = append(deltas, jsonObject{"tool_calls": []jsonObject{{
+			"index":    i,
+			"id":       a.toolCallID(i),
+			"type":     "function",
+			"function": function,
+		}}})
 	}
 
 	id := fmt.Sprint("chat_", a.number)
@@ -139,11 +154,19 @@ func (a *scriptedAnswer) inChatAPI() (whole jsonObject, events []jsonObject) {
 	for _, delta := range deltas {
 		events = append(events, jsonObject{"id": id, "choices": []jsonObject{{"index": 0, "delta": delta}}})
 	}
-	events = append(events, jsonObject{"id": id, "choices": []jsonObject{{"index": 0, "delta": jsonObject{}, "finish_reason": "stop"}}, "usage": usage})
+	events = append(events, jsonObject{
+		"id":      id,
+		"choices": []jsonObject{{"index": 0, "delta": jsonObject{}, "finish_reason": "stop"}},
+		"usage":   usage,
+	})
 
 	return jsonObject{
 		"id": id, "object": "chat.completion", "created": 1, "model": "scripted", "usage": usage,
-		"choices": []jsonObject{{"index": 0, "message": jsonObject{"role": "assistant", "content": a.says, "tool_calls": calls}, "finish_reason": "stop"}},
+		"choices": []jsonObject{{
+			"index":         0,
+			"message":       jsonObject{"role": "assistant", "content": a.says, "tool_calls": calls},
+			"finish_reason": "stop",
+		}},
 	}, events
 }
 
@@ -151,27 +174,46 @@ func (a *scriptedAnswer) inChatAPI() (whole jsonObject, events []jsonObject) {
 func (a *scriptedAnswer) inMessagesAPI() (whole jsonObject, events []jsonObject) {
 	usage, blocks, stop := jsonObject{"input_tokens": a.prompt, "output_tokens": a.numOutputTokens()}, []jsonObject{}, "end_turn"
 	message := func() jsonObject {
-		return jsonObject{"id": fmt.Sprint("msg_", a.number), "type": "message", "role": "assistant", "model": "scripted", "content": blocks, "usage": usage}
+		return jsonObject{
+			"id":      fmt.Sprint("msg_", a.number),
+			"type":    "message",
+			"role":    "assistant",
+			"model":   "scripted",
+			"content": blocks,
+			"usage":   usage,
+		}
 	}
 	events = []jsonObject{{"type": "message_start", "message": message()}}
+
 	add := func(start, block jsonObject, kind, field, text string) {
 		events = append(events, jsonObject{"type": "content_block_start", "index": len(blocks), "content_block": start})
 		for ; text != ""; text = text[min(7, len(text)):] {
-			events = append(events, jsonObject{"type": "content_block_delta", "index": len(blocks), "delta": jsonObject{"type": kind, field: text[:min(7, len(text))]}})
+			events = append(events, jsonObject{
+				"type":  "content_block_delta",
+				"index": len(blocks),
+				"delta": jsonObject{"type": kind, field: text[:min(7, len(text))]},
+			})
 		}
 		events = append(events, jsonObject{"type": "content_block_stop", "index": len(blocks)})
 		blocks = append(blocks, block)
 	}
+
 	if a.says != "" {
 		add(jsonObject{"type": "text", "text": ""}, jsonObject{"type": "text", "text": a.says}, "text_delta", "text", a.says)
 	}
 	for i, u := range a.uses {
 		block := func(input string) jsonObject {
-			return jsonObject{"type": "tool_use", "id": a.toolCallID(i), "name": u.name, "input": json.RawMessage(input)}
+			return jsonObject{
+				"type":  "tool_use",
+				"id":    a.toolCallID(i),
+				"name":  u.name,
+				"input": json.RawMessage(input),
+			}
 		}
 		add(block("{}"), block(a.toolArguments(u)), "input_json_delta", "partial_json", a.toolArguments(u))
 		stop = "tool_use"
 	}
+
 	whole = message()
 	whole["stop_reason"] = stop
 	return whole, append(events, jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": stop}, "usage": usage}, jsonObject{"type": "message_stop"})
@@ -181,22 +223,39 @@ func (a *scriptedAnswer) inResponsesAPI() (whole jsonObject, events []jsonObject
 	id := fmt.Sprint("resp_", a.number)
 	var items []jsonObject
 	if a.says != "" {
-		items = append(items, jsonObject{"type": "message", "id": "msg_" + id, "role": "assistant", "content": []jsonObject{{"type": "output_text", "text": a.says}}})
+		items = append(items, jsonObject{
+			"type":    "message",
+			"id":      "msg_" + id,
+			"role":    "assistant",
+			"content": []jsonObject{{"type": "output_text", "text": a.says}},
+		})
 	}
 	for i, u := range a.uses {
-		item := jsonObject{"type": "function_call", "id": "fc_" + a.toolCallID(i), "call_id": a.toolCallID(i), "name": u.name, "arguments": a.toolArguments(u)}
+		item := jsonObject{
+			"type":      "function_call",
+			"id":        "fc_" + a.toolCallID(i),
+			"call_id":   a.toolCallID(i),
+			"name":      u.name,
+			"arguments": a.toolArguments(u),
+		}
 		if namespace, name, found := strings.Cut(u.name, "."); found {
 			item["namespace"], item["name"] = namespace, name
 		}
 		items = append(items, item)
 	}
+
 	events = []jsonObject{{"type": "response.created", "response": jsonObject{"id": id}}}
 	for i, item := range items {
 		events = append(events, jsonObject{"type": "response.output_item.done", "output_index": i, "item": item})
 	}
+
 	whole = jsonObject{
 		"id": id, "status": "completed", "output": items,
-		"usage": jsonObject{"input_tokens": a.prompt, "output_tokens": a.numOutputTokens(), "total_tokens": a.prompt + a.numOutputTokens()},
+		"usage": jsonObject{
+			"input_tokens":  a.prompt,
+			"output_tokens": a.numOutputTokens(),
+			"total_tokens":  a.prompt + a.numOutputTokens(),
+		},
 	}
 	return whole, append(events, jsonObject{"type": "response.completed", "response": whole})
 }

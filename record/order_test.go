@@ -14,6 +14,7 @@ func TestAnAnswerIsFoundWhereverAnAgentPutsIt(t *testing.T) {
 	system := func(text string) string {
 		return strings.Replace(chatOf("go on"), "[", fmt.Sprintf(`[{"role":"system","content":%q},`, text), 1)
 	}
+
 	for _, c := range []struct {
 		name, first, answer, second string
 		tasks                       int
@@ -27,8 +28,10 @@ func TestAnAnswerIsFoundWhereverAnAgentPutsIt(t *testing.T) {
 		{"a label of every system prompt", system("9:00. Say: " + summary), summary, system("9:01. Say: " + summary), 2},
 	} {
 		s := startRecorder(t, scriptedUpstream(chatResponse(c.answer)))
+
 		s.post(chatPath, c.first, "X-Reprise-Task", "job") // so that only text can join the calls, and not their timing
 		s.post(chatPath, c.second)
+
 		if tasks, _, _ := s.finish(); len(tasks) != c.tasks {
 			t.Errorf("%s: %s", c.name, outlineNodes(tasks))
 		}
@@ -42,11 +45,13 @@ func TestArgumentsTellEqualToolCallIDsApart(t *testing.T) {
 		answers = append(answers, fmt.Sprintf(`{"choices":[{"message":`+message+`}],`+usageJSON+`}`, "", i))
 	}
 	s := startRecorder(t, scriptedUpstream(answers...))
+
 	s.post(chatPath, chatOf("a"))
 	s.post(chatPath, chatOf("b"))
 	for i := range 4 { // two agents in turn, with sliding windows and their own JSON style
 		s.post(chatPath, fmt.Sprintf(`{"model":"m","messages":[{"role":"user","content":"step %d"},`+message+`,{"role":"tool","tool_call_id":"call_0"}]}`, i, " ", i))
 	}
+
 	if tasks, _, _ := s.finish(); outlineNodes(tasks) != "call:0 f[0] call:0 f[2] call:0 | call:0 f[1] call:0 f[3] call:0" {
 		t.Error(outlineNodes(tasks))
 	}
@@ -61,15 +66,18 @@ func TestAClientMayContinueBeforeTheStreamEnds(t *testing.T) {
 			io.WriteString(w, sseStream("{"+usageJSON+"}", "[DONE]"))
 		}
 	}))
+
 	first, err := http.Post(s.url+chatPath+"?late", "application/json", strings.NewReader(chatOf("a")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Body.Close()
 	bufio.NewReader(first.Body).ReadString('\n')
+
 	s.post(chatPath, chatOf("a", "b", "c"))
 	close(wentOn)
 	io.Copy(io.Discard, first.Body)
+
 	if tasks, _, _ := s.finish(); outlineNodes(tasks) != "call:0 wait call:30" {
 		t.Error(outlineNodes(tasks))
 	}

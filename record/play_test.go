@@ -41,6 +41,7 @@ func TestAPlayerServesRecordedResponses(t *testing.T) {
 		s.post(chatPath, request)
 	}
 	_, _, path := s.finish()
+
 	p := mustNewPlayer(t, path)
 	requests[1] = `{"messages": [{"content": "a", "role": "user"}], "stream": false, "model": "m"}`
 	for i, request := range requests {
@@ -48,6 +49,7 @@ func TestAPlayerServesRecordedResponses(t *testing.T) {
 			t.Errorf("call %d: %s", i, got)
 		}
 	}
+
 	for request, want := range map[string]string{
 		chatOf("a"):                    "has this request 2 times",
 		chatOf("a", "second", "stop"):  `message 3: got {"content":"stop","role":"user"}, recorded {"content":"go on"`,
@@ -57,10 +59,13 @@ func TestAPlayerServesRecordedResponses(t *testing.T) {
 			t.Errorf("%s: want %s", got, want)
 		}
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		p, began := mustNewPlayer(t, path), time.Now()
 		p.Pauses = true
+
 		playChat(p, chatOf("a"))
+
 		if r := tasksOf(t, path)[0].Nodes[0].Details.Recorded; math.Abs(time.Since(began).Seconds()*1000-(r.EndMs-r.StartMs)) > 0.01 {
 			t.Errorf("took %v, recorded %+v", time.Since(began), r)
 		}
@@ -83,12 +88,14 @@ func TestATraceAloneIsPlayed(t *testing.T) {
 				s.post(api, fmt.Sprintf(helloRequestFormat, fmt.Sprint(`,"system":"s","input":"a","prompt":"a","tools":[{}],"stream":`, stream)))
 			}
 			tasks, _, path := s.finish()
+
 			for _, task := range tasks {
 				texts[i] += string(task.Nodes[0].Details.Messages)
 			}
 			os.Remove(path + record.CallsSuffix)
 			server = mustNewPlayer(t, path)
 		}
+
 		if texts[0] != texts[1] {
 			t.Errorf("%s:\n%s\n%s", api, texts[0], texts[1])
 		}
@@ -98,8 +105,10 @@ func TestATraceAloneIsPlayed(t *testing.T) {
 func TestAKeySplitAcrossChunksIsMasked(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "sk-123456789"})
 	request := fmt.Sprintf(helloRequestFormat, `,"stream":true`)
+
 	s.post(chatPath, request, "Authorization", "Bearer sk-123456789")
 	_, _, path := s.finish()
+
 	if got := playChat(mustNewPlayer(t, path), request); !strings.Contains(got, "************") {
 		t.Error(got)
 	}
@@ -118,13 +127,16 @@ func TestAnErrorIsPlayedWithItsAdviceOnRetries(t *testing.T) {
 			w.WriteHeader(http.StatusTooManyRequests)
 			fmt.Fprint(w, body)
 		}))
+
 		s.post(chatPath, chatOf("a"))
 		s.post(chatPath, chatOf("a"))
 		_, _, path := s.finish()
+
 		p := mustNewPlayer(t, path)
 		for _, want := range []string{"429 5 true", "200  "} {
 			w := httptest.NewRecorder()
 			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, chatPath, strings.NewReader(chatOf("a"))))
+
 			if got := fmt.Sprintf("%d %s %s", w.Code, w.Header().Get("Retry-After"), w.Header().Get("X-Should-Retry")); got != want {
 				t.Errorf("body %q: %q, want %q", body, got, want)
 			}
@@ -134,11 +146,14 @@ func TestAnErrorIsPlayedWithItsAdviceOnRetries(t *testing.T) {
 
 func TestStrictPlaybackComparesAnEnginesOwnParameters(t *testing.T) {
 	for _, name := range []string{"grammar", "json_schema", "repeat_penalty", "dry_base", "n_predict", "ebnf"} {
-		with := func(value int, text string) string { return fmt.Sprintf(`{%q:%d,%s`, name, value, chatOf(text)[1:]) }
+		with := func(value int, text string) string {
+			return fmt.Sprintf(`{%q:%d,%s`, name, value, chatOf(text)[1:])
+		}
 		s := startRecorder(t, scriptedUpstream(chatResponse("first"), chatResponse("second")))
 		s.post(chatPath, with(1, "a"))
 		s.post(chatPath, chatOf("b"))
 		_, _, path := s.finish()
+
 		for _, source := range []string{"call log", "trace"} {
 			for request, want := range map[string]string{
 				with(1, "a"): `"first"`,
@@ -182,11 +197,13 @@ func TestARecordingPlaysOnAnotherDayUnlessAToolReturnsTheDate(t *testing.T) {
 			"output":[{"type":"message","content":[{"text":"b"}]}],`+usageJSON+"}"))
 		s.post(c.path, request("old"))
 		_, _, path := s.finish()
+
 		for _, source := range []string{"call log", "trace"} {
 			p, w := mustNewPlayer(t, path), httptest.NewRecorder()
 			synctest.Test(t, func(*testing.T) { // its clock starts in 2000
 				p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.path, strings.NewReader(request("new"))))
 			})
+
 			if (w.Code != http.StatusOK) != c.refused {
 				t.Errorf("%s of %s: %s", source, c.members, w.Body)
 			}

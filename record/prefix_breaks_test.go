@@ -164,6 +164,7 @@ func TestPrefixBreaksEqualTheServersCounts(t *testing.T) {
 		"trimmed results": prefixbreak.ToolResult,
 		"window":          prefixbreak.Assistant,
 	}
+
 	for path := range toolDialectByPath {
 		for habit, place := range placeByHabit {
 			for _, givesIDs := range []bool{true, false} {

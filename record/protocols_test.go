@@ -28,6 +28,7 @@ func scriptedUpstream(answers ...string) http.HandlerFunc {
 			http.NotFound(w, req)
 			return
 		}
+
 		answer := answers[int(calls.Add(1)-1)%len(answers)]
 		if strings.HasPrefix(answer, "data:") || strings.HasPrefix(answer, "event:") {
 			w.Header().Set("Content-Type", "text/event-stream")
@@ -87,12 +88,15 @@ func TestNoResponseItemSplitsATask(t *testing.T) {
 		compaction compaction_trigger item_reference additional_tools configuration_update current_time_reminder reasoning_deadline`) {
 		rounds = append(rounds, round{`{"type":"` + kind + `","id":"i"}`, user, "wait"})
 	}
+
 	for _, r := range rounds {
 		output := r.output + `,{"type":"message","role":"assistant","content":[{"type":"output_text","text":"b"}]}`
 		s := startRecorder(t, scriptedUpstream(`{"output":[`+output+`],`+usageJSON+`}`))
+
 		s.post("/v1/responses", `{"input":"a"}`)
 		s.post("/v1/responses", `{"input":[{"role":"user","content":"a"},`+output+","+r.result+"]}")
 		tasks, _, path := s.finish()
+
 		calls, _ := os.ReadFile(path + record.CallsSuffix)
 		if got := outlineNodes(tasks); got != "call:0 "+r.want+" call:30" || !regexp.MustCompile(`"evidence":"(messages|tool_ids)"`).Match(calls) {
 			t.Errorf("%s: %s\n%s", r.output, got, calls)
@@ -106,6 +110,7 @@ func TestAnswersAreRecordedWhole(t *testing.T) {
 	const custom = `{"role":"assistant","tool_calls":[{"id":"c","type":"custom","custom":{"name":"sh","input":"ls"}}]}`
 	const legacy = `{"role":"assistant","function_call":{"name":"f","arguments":"{}"}}`
 	const search = `{"type":"server_tool_use","id":"s","name":"web_search","input":{}}`
+
 	for _, c := range []struct{ name, path, answer, next, between, reply string }{
 		{"no [DONE]", chatPath, finished, plain, "wait", `"b"`},
 		{"no last empty line", chatPath, strings.TrimSpace(finished), plain, "wait", `"b"`},
@@ -119,9 +124,12 @@ func TestAnswersAreRecordedWhole(t *testing.T) {
 			strings.Replace(plain, `"b"`, `[{"type":"text","text":"b"},`+search+"]", 1), "wait", `"web_search","arguments":"{\"q\":1}"}}]`},
 	} {
 		s := startRecorder(t, scriptedUpstream(c.answer, `{"usage":{"input_tokens":50,"output_tokens":1}}`))
+
 		s.post(c.path, chatOf("a"))
 		s.post(c.path, strings.TrimSuffix(chatOf("a"), "]}")+","+c.next+"]}")
 		tasks, _, _ := s.finish()
+
+		// The second call keeps the first one's 30 + 5 tokens.
 		if got := outlineNodes(tasks); got != "call:0 "+c.between+" call:35" {
 			t.Errorf("%s: %s", c.name, got)
 		} else if d := tasks[0].Nodes[0].Details; !strings.Contains(string(d.Messages), c.reply) || math.IsNaN(d.Recorded.FirstTokenMs) {
@@ -133,6 +141,7 @@ func TestAnswersAreRecordedWhole(t *testing.T) {
 func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 	const short = "the parser drops commas!!"
 	s := startRecorder(t, scriptedUpstream(chatResponse("one"), chatResponse("two"), chatResponse("three"), chatResponse(short), chatResponse("five"), chatResponse("six"), chatResponse("x"), chatResponse("y")))
+
 	for _, texts := range [][]string{
 		{"task"}, {"task, step 2", "one", "b"}, // progress in the first message
 		{"b", "two", "c"}, {"c", "three", "d"}, // a sliding window
@@ -142,6 +151,7 @@ func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 		s.post(chatPath, chatOf(texts...))
 	}
 	tasks, result, _ := s.finish()
+
 	if got := outlineNodes(tasks); got != "call:0 wait call:0 wait call:0 wait call:0 call:0 wait call:0 | call:0 | call:0" {
 		t.Error(got)
 	}
@@ -152,8 +162,10 @@ func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 
 func TestDynamoNamesTheParentOfASubAgent(t *testing.T) {
 	s := startRecorder(t, scriptedUpstream(chatResponse("a")))
+
 	s.post(chatPath, chatOf("a"), "X-Dynamo-Session-Id", "main")
 	s.post(chatPath, chatOf("b"), "X-Dynamo-Session-Id", "sub", "X-Dynamo-Parent-Session-Id", "main")
+
 	if tasks, _, _ := s.finish(); len(tasks) != 1 {
 		t.Error(outlineNodes(tasks))
 	}
@@ -161,8 +173,10 @@ func TestDynamoNamesTheParentOfASubAgent(t *testing.T) {
 
 func TestReasoningEffortReachesTheTemplate(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", tokenizes: true})
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"reasoning_effort":"high","documents":[{}]`))
 	s.finish()
+
 	if len(s.upstream.bodiesContaining(`"chat_template_kwargs":{"documents":[{}],"enable_thinking":true,"reasoning_effort":"high"}`)) == 0 {
 		t.Error(s.upstream.seen)
 	}
@@ -170,8 +184,14 @@ func TestReasoningEffortReachesTheTemplate(t *testing.T) {
 
 func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 	const named = `{"error":{"message":"return_token_ids is not supported with streaming"}}`
-	for refusal, status := range map[string]int{named + " ": 400, "extra inputs are not permitted": 422, "wrong signature": 401, named: 200, sseStream(named): 200,
-		": ping\n\n" + sseStream(`{"object":"error","message":"no return_token_ids"}`): 200} {
+	for refusal, status := range map[string]int{
+		named + " ":                      400,
+		"extra inputs are not permitted": 422,
+		"wrong signature":                401,
+		named:                            200,
+		sseStream(named):                 200,
+		": ping\n\n" + sseStream(`{"object":"error","message":"no return_token_ids"}`): 200,
+	} {
 		u := &fakeUpstream{answer: "hi", describes: true, usage: true}
 		var refused atomic.Int64
 		s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
@@ -180,20 +200,24 @@ func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 				u.ServeHTTP(w, req)
 				return
 			}
+
 			if refused.Add(1); refusal == named { // with a Content-Length
 				io.WriteString(w, refusal)
 				return
 			}
+
 			w.Header().Set("Content-Type", "text/event-stream")
 			w.WriteHeader(status)
 			io.WriteString(w, refusal)
 			w.(http.Flusher).Flush()
 		}))
+
 		for _, more := range []string{`,"stream":true`, `,"stream":true`, ""} {
 			if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, more)); strings.Contains(got, refusal) {
 				t.Errorf("%d: the client got %s", status, got)
 			}
 		}
+
 		if _, r, _ := s.finish(); r.Calls != 3 || r.WithIDs != 1 || refused.Load() != 1 {
 			t.Errorf("%d: refused %d times, %+v", status, refused.Load(), r)
 		}
@@ -205,6 +229,7 @@ func TestLargeCallsPassUnrecorded(t *testing.T) {
 	deep := `{"messages":[{"content":` + strings.Repeat("[", 30_000) + strings.Repeat("]", 30_000) + "}]}"
 	answers := []string{chatResponse(large), "data: " + large, chatResponse("a"), chatResponse("b")}
 	s := startRecorder(t, scriptedUpstream(answers...), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
+
 	const rounds = 10 // enough to exhaust the budget if calls leaked memory
 	for range rounds {
 		for i, request := range []string{chatOf("a"), chatOf("a"), chatOf(large), deep} {
@@ -213,6 +238,7 @@ func TestLargeCallsPassUnrecorded(t *testing.T) {
 			}
 		}
 	}
+
 	if _, r, _ := s.finish(); r.Calls != rounds || r.LeftOut["too_large"] != 3*rounds || s.recorder.Counts().TooLarge != 3*rounds {
 		t.Errorf("%+v", r)
 	}
@@ -223,15 +249,22 @@ func TestExpertsComeChunkByChunk(t *testing.T) {
 		table := &experts.Table{Rows: len(ids) / 2, Layers: 1, TopK: 2, IDs: ids}
 		return fmt.Sprintf(`{"choices":[{"token_ids":[7],"routed_experts":%q}]}`, base64.StdEncoding.EncodeToString(table.AppendNPY(nil)))
 	}
-	for second, holes := range map[string]string{chunk(3, 4): "[[0 1]]", chunk(3, 3): "[[0 1] [2 3]]", `{"choices":[{"token_ids":[7]}]}`: "[[0 1] [2 3]]"} {
+
+	for second, holes := range map[string]string{
+		chunk(3, 4):                       "[[0 1]]",
+		chunk(3, 3):                       "[[0 1] [2 3]]",
+		`{"choices":[{"token_ids":[7]}]}`: "[[0 1] [2 3]]",
+	} {
 		s := startRecorder(t, scriptedUpstream(sseStream(chunk(0, 0, 1, 2), second, chunk(5, 6), "[DONE]")))
 		s.post("/v1/completions", `{"prompt":[1,2]}`)
 		tasks, _, path := s.finish()
+
 		f, err := experts.Open(experts.Path(path))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer f.Close()
+
 		table, err := f.Whole(tasks[0], 0)
 		if err != nil || fmt.Sprint(table.Holes(0), table.Row(1), table.Row(3)) != holes+" [1 2] [5 6]" {
 			t.Errorf("%v, %v: want holes %s", table, err, holes)
@@ -245,7 +278,9 @@ func TestALongStreamIsRecordedWithoutItsTape(t *testing.T) {
 		chunks = append(chunks, fmt.Sprintf(`{"created":%d,"choices":[{"delta":{"content":"b"}}],"obfuscation":"%[1]d"}`, i))
 	}
 	s := startRecorder(t, scriptedUpstream(sseStream(append(chunks, "{"+usageJSON+"}", "[DONE]")...)), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
+
 	s.post(chatPath, chatOf("a"))
+
 	if tasks, _, _ := s.finish(); !bytes.Contains(onlyNode(t, tasks).Details.Messages, bytes.Repeat([]byte("b"), 1000)) {
 		t.Error("the text is incomplete")
 	}

@@ -20,6 +20,7 @@ func TestTheStatusCountsTheTraffic(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	s.post("/v1/embeddings", "{}")
+
 	resp, err := http.Get(s.url + "/reprise/v1/status")
 	if err != nil {
 		t.Fatal(err)
@@ -29,6 +30,7 @@ func TestTheStatusCountsTheTraffic(t *testing.T) {
 	if err := json.NewDecoder(resp.Body).Decode(&c); err != nil {
 		t.Fatal(err)
 	}
+
 	if c.Calls != 1 || c.PassedOn != 1 || c.WithIDs != 1 || c.OutputIDs != 3 {
 		t.Errorf("%+v", c)
 	}
@@ -38,6 +40,7 @@ func TestTheStatusCountsTheTraffic(t *testing.T) {
 func TestConcurrentAgentsStaySeparate(t *testing.T) {
 	const agents, turns = 30, 4
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, routes: encodedExpertTable})
+
 	var all sync.WaitGroup
 	for agent := range agents {
 		all.Go(func() {
@@ -50,10 +53,12 @@ func TestConcurrentAgentsStaySeparate(t *testing.T) {
 	}
 	all.Wait()
 	tasks, result, path := s.finish()
+
 	wantExperts(t, tasks, path)
 	if len(tasks) != agents || result.WithIDs != agents*turns || result.Incomplete != nil {
 		t.Fatalf("%d tasks, %+v", len(tasks), result)
 	}
+
 	seen := map[string]bool{}
 	for _, task := range tasks {
 		first, last := flattenIDs(task.Nodes[0].Input), flattenIDs(task.Nodes[len(task.Nodes)-1].Input)
@@ -68,9 +73,11 @@ func TestConcurrentAgentsStaySeparate(t *testing.T) {
 // Simulations and replays need the priorities that the original server saw.
 func TestCallsKeepTheirPriorities(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi"})
+
 	for _, priority := range []string{"", `,"priority":7`, `,"priority":-2`, `,"priority":0`} {
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, priority))
 	}
+
 	var got []int32
 	tasks, _, _ := s.finish()
 	for i, task := range tasks {

@@ -124,7 +124,11 @@ func TestRepeatedJobsStayApartIfTheyShareOnlySomeParallelAgents(t *testing.T) {
 func TestAToolMayRunAParallelAgentOfItsJobAgain(t *testing.T) {
 	recordBackToBack(t, []agentWorkflow{func(w *jobRun, prompt string) string {
 		lead := w.newDialogue("You lead.", parallelJob(0, "abc", agentOverhead)(w, prompt))
-		ids := lead.callWithStep(scriptStep{uses: []toolUse{{"check", jsonObject{}}}, takes: time.Second, tokens: callsPerJob + 1})
+		ids := lead.callWithStep(scriptStep{
+			uses:   []toolUse{{"check", jsonObject{}}},
+			takes:  time.Second,
+			tokens: callsPerJob + 1,
+		})
 
 		checker := w.newDialogue("You are agent b.", "Check the report.")
 		checker.callWithStep(scriptStep{says: "Sound.", takes: time.Second, tokens: callsPerJob + 2})
@@ -169,7 +173,11 @@ func TestAToolMayRunTheFirstAgentOfItsJobAgain(t *testing.T) {
 			rewriter.callWithStep(scriptStep{says: rewritten, takes: time.Second, tokens: firstNumber})
 
 			researcher := w.newDialogue("You research.", rewritten)
-			ids := researcher.callWithStep(scriptStep{uses: []toolUse{{"search", jsonObject{}}}, takes: time.Second, tokens: firstNumber + 1})
+			ids := researcher.callWithStep(scriptStep{
+				uses:   []toolUse{{"search", jsonObject{}}},
+				takes:  time.Second,
+				tokens: firstNumber + 1,
+			})
 
 			judge := w.newDialogue("You help.", fmt.Sprintf("Is page %d relevant?", jobIndex))
 			judge.callWithStep(scriptStep{says: "Yes.", takes: time.Second, tokens: firstNumber + 2})

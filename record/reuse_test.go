@@ -42,12 +42,14 @@ func (s wordServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.NotFound(w, req)
 		return
 	}
+
 	tokenize := func(text string) (ids []uint64) {
 		for word := range strings.FieldsSeq(text) {
 			ids = append(ids, token.Identity(word)%100_000)
 		}
 		return ids
 	}
+
 	body, _ := io.ReadAll(req.Body)
 	var text, last string
 	for _, m := range gjson.GetBytes(body, "messages").ForEach {
@@ -56,8 +58,15 @@ func (s wordServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	prompt := tokenize(text + "<start> assistant")
 	output := tokenize(answerTo(last, s.answerWords))
-	choice := map[string]any{"message": map[string]string{"role": "assistant", "content": answerTo(last, s.answerWords)}, "finish_reason": "stop"}
-	response := map[string]any{"choices": []any{choice}, "usage": map[string]int{"prompt_tokens": len(prompt), "completion_tokens": len(output)}}
+
+	choice := map[string]any{
+		"message":       map[string]string{"role": "assistant", "content": answerTo(last, s.answerWords)},
+		"finish_reason": "stop",
+	}
+	response := map[string]any{
+		"choices": []any{choice},
+		"usage":   map[string]int{"prompt_tokens": len(prompt), "completion_tokens": len(output)},
+	}
 	if s.withIDs {
 		response["prompt_token_ids"] = prompt
 		choice["token_ids"] = output
@@ -80,14 +89,20 @@ func drawCalls(seed uint64, tasks []string, answerWords int) (calls []drawnCall)
 	roles := []string{text(20), text(200)}
 	transcript := text(500)
 	ways := random.Perm(8)[:3]
+
 	for range 30 {
-		c := drawnCall{task: oneOf(tasks), system: oneOf(roles), messages: []string{oneOf(documents) + text(30)}}
+		c := drawnCall{
+			task:     oneOf(tasks),
+			system:   oneOf(roles),
+			messages: []string{oneOf(documents) + text(30)},
+		}
 		earlier := c
 		if len(calls) > 0 {
 			earlier = calls[random.IntN(len(calls))]
 		}
 		last := earlier.messages[len(earlier.messages)-1]
 		continued := slices.Concat(earlier.messages, []string{answerTo(last, answerWords), text(200)})
+
 		switch ways[random.IntN(len(ways))] {
 		case 0: // documents take turns in a message
 		case 1: // or in the system prompt
@@ -123,6 +138,7 @@ func recordedReuse(t *testing.T, server wordServer, calls []drawnCall) float64 {
 		s.post(chatPath, strings.Replace(chatOf(c.messages...), `[`, `[{"role":"system","content":"`+c.system+`"},`, 1), "X-Reprise-Task", c.task)
 	}
 	all, _, _ := s.finish()
+
 	var cached, total float64
 	seen := map[token.Key]bool{}
 	for _, n := range callsOf(all) {
@@ -148,7 +164,12 @@ func TestReuseWithoutIDsIsWithinThreePointsOfReuseWithThem(t *testing.T) {
 	kinds := []struct {
 		tasks       []string
 		answerWords int
-	}{{tasks: []string{"a"}, answerWords: 500}, {tasks: []string{"a", "b", "c"}, answerWords: 40}, {tasks: []string{""}, answerWords: 500}}
+	}{
+		{tasks: []string{"a"}, answerWords: 500},
+		{tasks: []string{"a", "b", "c"}, answerWords: 40},
+		{tasks: []string{""}, answerWords: 500},
+	}
+
 	for seed := range uint64(12) {
 		kind := kinds[seed%3]
 		calls := drawCalls(seed, kind.tasks, kind.answerWords)

@@ -20,6 +20,7 @@ func readAllFiles(t *testing.T, dir string) (all []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, f := range files {
 		text, err := os.ReadFile(f)
 		if err != nil {
@@ -35,9 +36,11 @@ func readAllFiles(t *testing.T, dir string) (all []byte) {
 func TestKeysNeverReachTheDisk(t *testing.T) {
 	const key = `sk-"very"-secret-0815`
 	s := startRecorder(t, &fakeUpstream{status: 401})
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"user":"sk-another-secret"`), "Authorization", "Bearer "+key, "X-Api-Key", "sk-another-secret")
 	s.post("/reprise/v1/marks", `{"mark":"tool_start","tool":"t1","args":{"key":"sk-another-secret"}}`)
 	_, _, path := s.finish()
+
 	all := readAllFiles(t, filepath.Dir(path))
 	for _, secret := range []string{"very", "sk-another-secret"} {
 		if bytes.Contains(all, []byte(secret)) {
@@ -51,9 +54,13 @@ func TestKeysNeverReachTheDisk(t *testing.T) {
 
 // Credentials in the upstream URL are secrets too.
 func TestThePasswordOfTheServerStaysOffTheDisk(t *testing.T) {
-	s := startRecorder(t, &fakeUpstream{status: 401}, func(o *record.Options) { o.Upstream.User = url.UserPassword("me", "not-to-be-seen") })
+	s := startRecorder(t, &fakeUpstream{status: 401}, func(o *record.Options) {
+		o.Upstream.User = url.UserPassword("me", "not-to-be-seen")
+	})
+
 	answer := s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 	_, _, path := s.finish()
+
 	key := base64.StdEncoding.EncodeToString([]byte("me:not-to-be-seen"))
 	if all := readAllFiles(t, filepath.Dir(path)); !strings.Contains(answer, key) || bytes.Contains(all, []byte(key)) {
 		t.Errorf("the server said %s, on the disk is\n%s", answer, all)
@@ -63,10 +70,12 @@ func TestThePasswordOfTheServerStaysOffTheDisk(t *testing.T) {
 func TestRedactedRecordingsHoldNoText(t *testing.T) {
 	u := &fakeUpstream{answer: "an answer in words", describes: true, tools: `[{"id":"c1","type":"function","function":{"name":"bash","arguments":"{\"cmd\":\"words\"}"}}]`}
 	s := startRecorder(t, u, func(o *record.Options) { o.Redact = true })
+
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stop":["words"],"temperature":0.5,"tools":[{"type":"function","function":{"name":"bash","description":"words"}}]`))
 	s.post("/reprise/v1/marks", `[{"mark":"tool_start","tool":"t1","args":"words"},{"mark":"tool_end","tool":"t1","result":"words"}]`)
 	s.post("/v1/completions", `{"prompt":"words"}`)
 	_, result, path := s.finish()
+
 	all := readAllFiles(t, filepath.Dir(path))
 	for _, text := range []string{"words", "hello"} {
 		if bytes.Contains(all, []byte(text)) {

@@ -23,6 +23,7 @@ func callRows(t *testing.T, path string) (rows []gjson.Result) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.Lines(string(text)) {
 		rows = append(rows, gjson.Parse(line))
 	}
@@ -39,24 +40,41 @@ func TestTheShapesOfCodingAgents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it makes 36 recordings")
 	}
+
 	const ms = time.Millisecond
 	reads := []toolAction{{name: "read", takes: 20 * ms}, {name: "read", takes: 30 * ms}}
 	for _, answers := range [][2]string{{"The parser has no faults that I can find.", "The printer passes both\nof its tests."}, {"Fine.", "Done."}} {
 		parser := programOf(checkParser, answers[0], 1500*ms, reads[:1])
 		printer := programOf(checkPrinter, answers[1], 100*ms, []toolAction{{name: "test", takes: 4000 * ms}})
-		both := func(name string) []toolAction { return []toolAction{{name, 5 * ms, parser}, {name, 9 * ms, printer}} }
+		both := func(name string) []toolAction {
+			return []toolAction{{name, 5 * ms, parser}, {name, 9 * ms, printer}}
+		}
 		job := func(number int, turns ...[]toolAction) *agentProgram {
 			return programOf(fmt.Sprint("Do job ", strings.Repeat("I", number)), reviewVerdict, 100*ms, turns...)
 		}
+
 		for name, jobs := range map[string][]*agentProgram{
-			"siblings":       {job(1, reads, both(runAgentTool))},
-			"notices":        {job(1, reads, both(spawnAgentTool), both(idleUntilNotice)[:1], both(idleUntilNotice)[1:])},
-			"waits":          {job(1, reads, both(spawnAgentTool), both(waitAgentTool)[:1], both(waitAgentTool)[1:])},
-			"twin jobs":      {job(1, both(runAgentTool)[:1]), job(2, both(runAgentTool)[:1])},
-			"twin siblings":  {job(1, []toolAction{{runAgentTool, 5 * ms, parser}, {runAgentTool, 50 * ms, parser}})},
-			"a twin is late": {job(1, []toolAction{{runAgentTool, 500 * ms, parser}}), job(2, both(runAgentTool)[:1])},
+			"siblings": {job(1, reads, both(runAgentTool))},
+			"notices":  {job(1, reads, both(spawnAgentTool), both(idleUntilNotice)[:1], both(idleUntilNotice)[1:])},
+			"waits":    {job(1, reads, both(spawnAgentTool), both(waitAgentTool)[:1], both(waitAgentTool)[1:])},
+			"twin jobs": {
+				job(1, both(runAgentTool)[:1]),
+				job(2, both(runAgentTool)[:1]),
+			},
+			"twin siblings": {job(1, []toolAction{
+				{runAgentTool, 5 * ms, parser},
+				{runAgentTool, 50 * ms, parser},
+			})},
+			"a twin is late": {
+				job(1, []toolAction{{runAgentTool, 500 * ms, parser}}),
+				job(2, both(runAgentTool)[:1]),
+			},
 		} {
-			for _, s := range []harnessStyle{{chatPath, false, wrapVerbatim}, {"/v1/messages", true, wrapIndented}, {"/v1/responses", true, inJSON}} {
+			for _, s := range []harnessStyle{
+				{chatPath, false, wrapVerbatim},
+				{"/v1/messages", true, wrapIndented},
+				{"/v1/responses", true, inJSON},
+			} {
 				if problem := recordingMismatch(t, s, jobs); problem != "" {
 					t.Errorf("%s, %s, %q: %s", name, s.path, answers[0], problem)
 				}
@@ -69,6 +87,7 @@ func TestAJobWithTheSamePromptAsASubAgentIsItsOwnTask(t *testing.T) {
 	parser := programOf(checkParser, "The parser has no faults that I can find.", time.Second)
 	job := programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{{name: runAgentTool, sub: parser}})
 	job.takes[0] = time.Millisecond // so the second job starts while the sub-agent runs
+
 	if problem := recordingMismatch(t, harnessStyle{chatPath, false, wrapVerbatim}, []*agentProgram{job, parser}); problem != "" {
 		t.Error(problem)
 	}
@@ -77,7 +96,10 @@ func TestAJobWithTheSamePromptAsASubAgentIsItsOwnTask(t *testing.T) {
 func TestAToolBesideASubAgentDoesNotTakeItsTime(t *testing.T) {
 	read := toolAction{name: "read", takes: 20 * time.Millisecond}
 	helper := toolAction{name: runAgentTool, sub: programOf(checkParser, "Fine.", 5*time.Second)}
+
 	_, path := recordJobs(t, harnessStyle{chatPath, false, wrapVerbatim}, []*agentProgram{programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{read}, []toolAction{read, helper})})
+
+	// A read takes 20 ms, and the harness takes 1 ms before its next call.
 	for _, n := range tasksOf(t, path)[0].Nodes {
 		if n.Kind == trace.Tool && n.DurationMs != 21 {
 			t.Errorf("%s takes %v ms", n.ID, n.DurationMs)
@@ -89,9 +111,11 @@ func TestAnAnswerInAResultRevealsASubAgentWithAnotherPrompt(t *testing.T) {
 	const found = "It is made in the file server.go."
 	const call = `{"role":"assistant","tool_calls":[{"id":"c","function":{"name":"research","arguments":"{}"}}]}`
 	s := startRecorder(t, scriptedUpstream(`{"choices":[{"message":`+call+`}],`+usageJSON+`}`, chatResponse(found), chatResponse("done")))
+
 	s.post(chatPath, chatOf("a"))
 	s.post(chatPath, chatOf("Find the queue."))
 	s.post(chatPath, `{"model":"m","messages":[{"role":"user","content":"a"},`+call+`,{"role":"tool","tool_call_id":"c","content":"Result: `+found+`"}]}`)
+
 	if tasks, result, _ := s.finish(); len(tasks) != 1 || result.Tools != 0 || len(tasks[0].Nodes[1].After) != 1 {
 		t.Error(outlineNodes(tasks))
 	}
@@ -100,6 +124,7 @@ func TestAnAnswerInAResultRevealsASubAgentWithAnotherPrompt(t *testing.T) {
 func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 	const task, found = "Find where the queue is made.", "It is made in the file server.go."
 	const asks = "DELEGATE: " + task
+
 	for _, c := range []struct {
 		name, answer, next string
 		others, tasks      int
@@ -116,12 +141,14 @@ func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 			post := func(messages ...string) {
 				s.post(chatPath, strings.Replace(chatOf(messages...), `"messages":[`, `"messages":[{"role":"system","content":"You write code."},`, 1))
 			}
+
 			post("a")
 			for range c.others {
 				post(task)
 			}
 			post("a", c.answer, c.next)
 			tasks, _, _ := s.finish()
+
 			startsAlone := func(n trace.Node) bool { return len(n.After) == 0 }
 			if len(tasks) != c.tasks || slices.ContainsFunc(tasks[0].Nodes[1:], startsAlone) {
 				t.Errorf("%s: want %d tasks: %s", c.name, c.tasks, outlineNodes(tasks))
@@ -133,9 +160,11 @@ func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 func TestJobsWithEqualAnswersStayApart(t *testing.T) {
 	const draft = "This draft is the same for both jobs."
 	s := startRecorder(t, scriptedUpstream(chatResponse(draft), chatResponse(draft), chatResponse("a"), chatResponse("b")))
+
 	for _, prompt := range []string{"Write.", "Write.", "Improve: " + draft, "Improve: " + draft} {
 		s.post(chatPath, chatOf(prompt))
 	}
+
 	if tasks, _, _ := s.finish(); len(tasks) != 2 || tasks[0].Calls() != 2 {
 		t.Error(outlineNodes(tasks))
 	}
@@ -148,6 +177,7 @@ func fakeHostedAPI(cached ...int) http.Handler {
 			http.NotFound(w, req)
 			return
 		}
+
 		fmt.Fprintf(w, `{"choices":[{"message":{"content":"b"}}],"usage":{"prompt_tokens":%d,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":%d}}}`,
 			req.ContentLength/4, cached[0])
 		cached = cached[1:]
@@ -166,6 +196,8 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 		return strings.Replace(chatOf(messages...), `"messages":[`,
 			fmt.Sprintf(`"tools":[{"function":{"name":%q}}],"messages":[{"role":"system","content":%q},`, tool, strings.Repeat(system, 4000)), 1)
 	}
+
+	// The system prompt has 4000 bytes, which the server counts as 1000 tokens.
 	for _, c := range []struct {
 		name, second        string
 		cached, least, most int
@@ -181,9 +213,11 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 	} {
 		for _, redact := range []bool{false, true} {
 			s := startRecorder(t, fakeHostedAPI(0, c.cached), func(o *record.Options) { o.Redact = redact })
+
 			s.post(chatPath, with("s", "f", "a"))
 			s.post(chatPath, c.second)
 			all, _, _ := s.finish()
+
 			last := all[len(all)-1]
 			n := last.Nodes[len(last.Nodes)-1]
 			shared := int(n.Keep)
@@ -202,6 +236,8 @@ func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
 		return strings.Replace(chatOf("a"), `"messages":[`, fmt.Sprintf(`"messages":[{"role":"system","content":%q},`, system), 1)
 	}
 	text := strings.Repeat("s", 2000)
+
+	// The server counts 500 tokens for each copy of the text.
 	for _, c := range []struct {
 		name, second string
 		least, most  int
@@ -211,9 +247,11 @@ func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
 		{"another start", "y" + text + text, 0, 0},
 	} {
 		s := startRecorder(t, fakeHostedAPI(0, 0))
+
 		s.post(chatPath, with(text+text+"x"))
 		s.post(chatPath, with(c.second))
 		all, _, _ := s.finish()
+
 		last := all[len(all)-1]
 		shared := 16 * lists.CommonPrefixLen(blockIDs(all[0].Nodes[0]), blockIDs(last.Nodes[len(last.Nodes)-1]))
 		if shared < c.least || shared > c.most {
@@ -234,6 +272,8 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 		items     = `{"output":[` + reasoning + `{"type":"message","role":"assistant","content":"b"}],` + usage + `}`
 		bare      = `{"role":"assistant","content":"b"}`
 	)
+
+	// The second prompt keeps the first one's 100 tokens, and its 305 output tokens unless their reasoning is lost.
 	for _, c := range []struct {
 		name, path, answer, repeated string
 		cached                       int
@@ -256,9 +296,11 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 		second := fmt.Sprintf(`{"usage":{"prompt_tokens":2000,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":%d}},`+
 			`"choices":[{"message":{"content":"d"}}],"content":[{"type":"text","text":"d"}],"output":[]}`, c.cached)
 		s := startRecorder(t, scriptedUpstream(c.answer, second))
+
 		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"}]}`, field))
 		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"},%s,{"role":"user","content":"c"}]}`, field, c.repeated))
 		all, _, _ := s.finish()
+
 		if last := all[0].Nodes[len(all[0].Nodes)-1]; last.Keep != c.want {
 			t.Errorf("%s: the second prompt keeps %d tokens, want %d", c.name, last.Keep, c.want)
 		}
@@ -267,9 +309,11 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 
 func TestEachAPIKeepsItsFormOfAnEqualSystemPrompt(t *testing.T) {
 	s := startRecorder(t, scriptedUpstream(`{"content":[{"type":"text","text":"b"}],`+usageJSON+`}`, chatResponse("d")))
+
 	s.post("/v1/messages", `{"model":"m","system":"Be brief.","messages":[{"role":"user","content":"a"}]}`)
 	s.post(chatPath, `{"model":"m","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"c"}]}`, "X-Reprise-Task", "b")
 	all, _, _ := s.finish()
+
 	for i, path := range []string{"system.0", "system.0.content"} {
 		if text := all[i].Nodes[0].Details.Messages; gjson.GetBytes(text, path).Str != "Be brief." {
 			t.Errorf("%s: want the system prompt at %s", text, path)
@@ -287,8 +331,10 @@ func TestHiddenReasoningIsCounted(t *testing.T) {
 		{"/v1/messages", `{"content":[{"type":"thinking","thinking":"All of the reasoning."},{"type":"text","text":"All done"}],"usage":{"input_tokens":9,"output_tokens":8}}`, 0},
 	} {
 		s := startRecorder(t, scriptedUpstream(c.answer))
+
 		s.post(c.path, fmt.Sprintf(helloRequestFormat, `,"input":"a"`))
 		tasks, _, _ := s.finish()
+
 		if text := tasks[0].Nodes[0].Details.Messages; gjson.GetBytes(text, "hidden_reasoning").Int() != c.want {
 			t.Errorf("%s, want %d", text, c.want)
 		}
@@ -303,9 +349,11 @@ func TestAPlayerIgnoresIDsAndOrderButNotContent(t *testing.T) {
 	result := func(id, text string) string {
 		return fmt.Sprintf(`{"type":"function_call_output","call_id":%q,"output":%q}`, id, text)
 	}
+
 	s := startRecorder(t, &scriptedModel{})
 	s.post("/v1/responses", request("Go.", "a", "b", result("a", "one")+","+result("b", "two")))
 	_, _, path := s.finish()
+
 	for body, want := range map[string][2]bool{ // whether a strict and a tolerant player answer
 		request("Go.", "a", "b", result("b", "two")+","+result("a", "one")):   {true, true},
 		request("Go.", "y", "x", result("x", "two")+","+result("y", "one")):   {true, true},
@@ -318,7 +366,9 @@ func TestAPlayerIgnoresIDsAndOrderButNotContent(t *testing.T) {
 			p, w, told := mustNewPlayer(t, path), httptest.NewRecorder(), 0
 			p.Tolerant = i == 1
 			p.Log = func(string) { told++ }
+
 			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/responses", strings.NewReader(body)))
+
 			if w.Code == http.StatusOK != answered || (told == 0) != want[0] {
 				t.Errorf("tolerant %t, %d lines: %s\n%s", p.Tolerant, told, body, w.Body)
 			}
@@ -332,12 +382,15 @@ func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
 		return `{"model":"m","stream":true,"messages":[{"role":"user","content":"Go."},{"role":"assistant","content":[{"type":"tool_use","id":"c","name":"spawn","input":{}}]},
 			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"{\"agent_id\":\"` + id + `\"}"}]}]}`
 	}
+
 	s := startRecorder(t, &scriptedModel{scripts: map[string][]scriptStep{"Go.": {{}, {uses: []toolUse{{"wait", jsonObject{"for": "$AGENT1"}}}}}}})
 	s.post("/v1/messages", request("01a2b112-d5a4-7a93"))
 	_, _, path := s.finish()
+
 	p, w := mustNewPlayer(t, path), httptest.NewRecorder()
 	p.Tolerant = true
 	p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/messages", strings.NewReader(request("7f3e-9c1d-longer-than-before"))))
+
 	var args string
 	for line := range strings.Lines(w.Body.String()) {
 		args += gjson.Get(strings.TrimPrefix(line, "data: "), "delta.partial_json").Str
@@ -349,13 +402,17 @@ func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
 
 func TestAHitOfABranchComesFromItsOwnJob(t *testing.T) {
 	s := startRecorder(t, fakeHostedAPI(0, 992, 0, 992))
+
 	for _, job := range []string{"a", "b"} {
 		for _, question := range []string{"Who?", "When?"} {
 			s.post(chatPath, chatOf(strings.Repeat(job, 4000)+question), "X-Reprise-Task", job)
 		}
 	}
 	all, _, _ := s.finish()
-	shared := func(a, b trace.Node) int { return 16 * lists.CommonPrefixLen(blockIDs(a), blockIDs(b)) }
+
+	shared := func(a, b trace.Node) int {
+		return 16 * lists.CommonPrefixLen(blockIDs(a), blockIDs(b))
+	}
 	if own, other := shared(all[1].Nodes[0], all[1].Nodes[1]), shared(all[0].Nodes[0], all[1].Nodes[1]); own < 992 || own > 1012 || other != 0 {
 		t.Errorf("a branch shares %d tokens with its job, and %d with another", own, other)
 	}

@@ -31,6 +31,7 @@ func (s *cachingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		http.NotFound(w, req)
 		return
 	}
+
 	body, _ := io.ReadAll(req.Body)
 	prompt, cached := gjson.GetBytes(body, "messages").Raw, 0
 	for _, earlier := range s.prompts {
@@ -38,6 +39,7 @@ func (s *cachingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 	s.prompts = append(s.prompts, prompt)
 	s.cached = append(s.cached, cached)
+
 	details := ""
 	if s.reports {
 		details = fmt.Sprintf(`,"prompt_tokens_details":{"cached_tokens":%d}`, cached)
@@ -54,7 +56,10 @@ func callsOf(all []*trace.Task) (calls []trace.Node) {
 			}
 		}
 	}
-	slices.SortFunc(calls, func(a, b trace.Node) int { return cmp.Compare(a.Details.Recorded.StartMs, b.Details.Recorded.StartMs) })
+
+	slices.SortFunc(calls, func(a, b trace.Node) int {
+		return cmp.Compare(a.Details.Recorded.StartMs, b.Details.Recorded.StartMs)
+	})
 	return calls
 }
 
@@ -76,6 +81,7 @@ func reusedTokensPerCall(calls []trace.Node) (tokens []int) {
 func TestAPromptWithoutIDsSharesWhatItsTextShares(t *testing.T) {
 	page := func(name string) string { return strings.Repeat(name+" says a lot. ", 150) }
 	a, b, c, d := page("a"), page("b"), page("c"), page("d")
+
 	type call struct {
 		task     string
 		messages []string
@@ -85,25 +91,65 @@ func TestAPromptWithoutIDsSharesWhatItsTextShares(t *testing.T) {
 		splitsText bool // a prompt shares only the beginning of a message
 		calls      []call
 	}{
-		{"the last message is edited", true, []call{{"x", []string{a + "Turn 1."}}, {"x", []string{a, "Next.", b + "Turn 2."}}, {"x", []string{a, "Next.", b, "Next.", c + "Turn 3."}}}},
-		{"the same without names", true, []call{{"", []string{a + "Turn 1."}}, {"", []string{a, "Next.", b + "Turn 2."}}, {"", []string{a, "Next.", b, "Next.", c + "Turn 3."}}}},
-		{"a message in the middle is dropped", false, []call{{"x", []string{a, "One.", b, "Two.", c}}, {"x", []string{a, "One.", c, "Next.", d}}}},
-		{"tasks have the same examples", false, []call{{"x", []string{a, "One.", b}}, {"y", []string{d}}, {"z", []string{a, "One.", c}}}},
-		{"a task asks again about an earlier document", true, []call{{"x", []string{a + "Who?"}}, {"y", []string{b + "Who?"}}, {"x", []string{a + "When?"}}}},
-		{"another task forks a conversation", false, []call{{"x", []string{a}}, {"x", []string{a, "Next.", b}}, {"x", []string{a, "Next.", b, "Next.", c}}, {"y", []string{a, "Next.", b, "Next.", d}}}},
-		{"two tasks have the same conversation", false, []call{{"x", []string{a}}, {"x", []string{a, "Next.", b}}, {"y", []string{a}}, {"y", []string{a, "Next.", b}}}},
-		{"nothing is shared", false, []call{{"x", []string{a}}, {"y", []string{b}}, {"y", []string{c, "Next.", a}}}},
+		{"the last message is edited", true, []call{
+			{"x", []string{a + "Turn 1."}},
+			{"x", []string{a, "Next.", b + "Turn 2."}},
+			{"x", []string{a, "Next.", b, "Next.", c + "Turn 3."}},
+		}},
+		{"the same without names", true, []call{
+			{"", []string{a + "Turn 1."}},
+			{"", []string{a, "Next.", b + "Turn 2."}},
+			{"", []string{a, "Next.", b, "Next.", c + "Turn 3."}},
+		}},
+		{"a message in the middle is dropped", false, []call{
+			{"x", []string{a, "One.", b, "Two.", c}},
+			{"x", []string{a, "One.", c, "Next.", d}},
+		}},
+		{"tasks have the same examples", false, []call{
+			{"x", []string{a, "One.", b}},
+			{"y", []string{d}},
+			{"z", []string{a, "One.", c}},
+		}},
+		{"a task asks again about an earlier document", true, []call{
+			{"x", []string{a + "Who?"}},
+			{"y", []string{b + "Who?"}},
+			{"x", []string{a + "When?"}},
+		}},
+		{"another task forks a conversation", false, []call{
+			{"x", []string{a}},
+			{"x", []string{a, "Next.", b}},
+			{"x", []string{a, "Next.", b, "Next.", c}},
+			{"y", []string{a, "Next.", b, "Next.", d}},
+		}},
+		{"two tasks have the same conversation", false, []call{
+			{"x", []string{a}},
+			{"x", []string{a, "Next.", b}},
+			{"y", []string{a}},
+			{"y", []string{a, "Next.", b}},
+		}},
+		{"nothing is shared", false, []call{
+			{"x", []string{a}},
+			{"y", []string{b}},
+			{"y", []string{c, "Next.", a}},
+		}},
 	} {
-		for _, mode := range []struct{ reports, redact bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
+		for _, mode := range []struct{ reports, redact bool }{
+			{false, false},
+			{true, false},
+			{false, true},
+			{true, true},
+		} {
 			if shape.splitsText && mode.redact && !mode.reports {
 				continue // nothing shows how far the texts agree
 			}
+
 			server := &cachingServer{reports: mode.reports}
 			s := startRecorder(t, server, func(o *record.Options) { o.Redact = mode.redact })
 			for _, one := range shape.calls {
 				s.post(chatPath, strings.Replace(chatOf(one.messages...), `[`, `[{"role":"system","content":"`+page("s")+`"},`, 1), "X-Reprise-Task", one.task)
 			}
 			all, _, _ := s.finish()
+
 			got := reusedTokensPerCall(callsOf(all))
 			if !slices.EqualFunc(got, server.cached, func(x, y int) bool { return max(x-y, y-x) <= 32 }) {
 				t.Errorf("%s, %+v: the prompts share %v tokens, but the server had %v", shape.name, mode, got, server.cached)
@@ -119,6 +165,7 @@ func TestDrawnPromptsShareNoMoreThanTheirText(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		server := &cachingServer{}
 		s := startRecorder(t, server)
+
 		past := [][]string{nil}
 		for range 25 {
 			messages := past[random.IntN(len(past))]
@@ -128,6 +175,7 @@ func TestDrawnPromptsShareNoMoreThanTheirText(t *testing.T) {
 			past = append(past, append(messages, "Next."))
 		}
 		all, _, _ := s.finish()
+
 		var shared, cached int
 		for i, tokens := range reusedTokensPerCall(callsOf(all)) {
 			if tokens > server.cached[i]+32 {
@@ -147,6 +195,7 @@ func TestASubAgentIsFoundByTheResultInItsAnswer(t *testing.T) {
 	const task, found = "Find where the queue is made.", "It's made in the file server.go."
 	const asks = `helper(task="` + task + `")`
 	finalTool := `{"choices":[{"message":{"tool_calls":[{"id":"f","function":{"name":"final_answer","arguments":"{\"answer\":\"` + found + `\"}"}}]}}],` + usageJSON + `}`
+
 	for _, c := range []struct {
 		answer, next string
 		tasks        int
@@ -161,12 +210,14 @@ func TestASubAgentIsFoundByTheResultInItsAnswer(t *testing.T) {
 		{chatResponse("I know it.\nfinal_answer(\"" + task + "\")"), task, 2}, // it only repeats its instructions
 	} {
 		s := startRecorder(t, scriptedUpstream(chatResponse(asks), c.answer, chatResponse("done")))
+
 		s.post(chatPath, chatOf("a"))
 		s.post(chatPath, chatOf("You are a helper. "+task))
 		s.post(chatPath, chatOf("a", asks, "Observation:\n"+c.next+"\nGo on."))
 		all, _, _ := s.finish()
+
 		waitsForIt := len(all) == 1 && len(all[0].Nodes) == 3 && all[0].Nodes[2].After[0].From == 1
-		if len(all) != c.tasks || c.tasks == 1 && !waitsForIt {
+		if len(all) != c.tasks || (c.tasks == 1 && !waitsForIt) {
 			t.Errorf("%s: want %d tasks: %s", c.answer, c.tasks, outlineNodes(all))
 		}
 	}

@@ -148,6 +148,7 @@ func (w *jobRun) RoundTrip(req *http.Request) (*http.Response, error) {
 	if req.Method != http.MethodPost {
 		return inMemory{http.NotFoundHandler()}.RoundTrip(req)
 	}
+
 	request, _ := io.ReadAll(req.Body)
 	w.mu.Lock()
 	call := w.calls[int(gjson.GetBytes(request, "max_tokens").Int())]
@@ -168,7 +169,13 @@ func (w *jobRun) RoundTrip(req *http.Request) (*http.Response, error) {
 	if w.isStreamed {
 		header.Set("Content-Type", "text/event-stream")
 	}
-	return &http.Response{StatusCode: http.StatusOK, Header: header, Body: body, ContentLength: -1, Request: req}, nil
+	return &http.Response{
+		StatusCode:    http.StatusOK,
+		Header:        header,
+		Body:          body,
+		ContentLength: -1,
+		Request:       req,
+	}, nil
 }
 
 // agentDialogue is one conversation of an agent in a world.
@@ -179,7 +186,11 @@ type agentDialogue struct {
 }
 
 func (w *jobRun) newDialogue(system, prompt string) *agentDialogue {
-	d := &agentDialogue{programRun: programRun{agentHarness: &agentHarness{harnessStyle: harnessStyle{path: w.path}}}, world: w, system: system}
+	d := &agentDialogue{
+		programRun: programRun{agentHarness: &agentHarness{harnessStyle: harnessStyle{path: w.path}}},
+		world:      w,
+		system:     system,
+	}
 	d.addUserMessage(prompt)
 	return d
 }
@@ -187,13 +198,18 @@ func (w *jobRun) newDialogue(system, prompt string) *agentDialogue {
 // callWithStep makes a call that the server answers with a step. It returns the ids of the step's tool calls.
 func (d *agentDialogue) callWithStep(s scriptStep) []string {
 	time.Sleep(agentOverhead)
+
 	w := d.world
-	call := servedCall{startMs: time.Since(w.origin).Seconds() * 1000, latency: w.speed(s.takes)}
+	call := servedCall{
+		startMs: time.Since(w.origin).Seconds() * 1000,
+		latency: w.speed(s.takes),
+	}
 	response, events := scriptedAPIs[w.path](&scriptedAnswer{scriptStep: s, number: int64(s.tokens), prompt: 10})
 	call.chunks = []string{jsonOf(response)}
 	if w.isStreamed && w.recorder != nil {
 		call.chunks = streamOf(events)
 	}
+
 	w.mu.Lock()
 	w.calls[s.tokens] = call
 	w.mu.Unlock()
@@ -203,6 +219,7 @@ func (d *agentDialogue) callWithStep(s scriptStep) []string {
 	} else {
 		w.recorder.ServeHTTP(httptest.NewRecorder(), d.requestForCall(s.tokens))
 	}
+
 	_, ids, _ := d.addResponse(gjson.Parse(jsonOf(response)))
 	return ids
 }

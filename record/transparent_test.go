@@ -34,6 +34,7 @@ type capturingServer struct {
 func (e *capturingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	e.got, _ = io.ReadAll(req.Body)
 	e.header, e.uri = req.Header.Clone(), req.RequestURI
+
 	w.Header()["Date"], w.Header()["Content-Type"] = e.date, e.typ
 	w.Header().Set("X-Odd", "a;b, c")
 	w.WriteHeader(e.status)
@@ -52,29 +53,43 @@ func TestNoByteIsChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir, err := os.MkdirTemp(t.TempDir(), "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := record.New(record.Options{Upstream: root, Journal: filepath.Join(dir, "j"), Ask: record.AskNever, IDs: record.IDsAnswer, Log: func(line string) {
-		if !strings.Contains(line, "the trace will lack a call") { // the bodies are random
-			t.Error(line)
-		}
-	}})
+	r, err := record.New(record.Options{
+		Upstream: root,
+		Journal:  filepath.Join(dir, "j"),
+		Ask:      record.AskNever,
+		IDs:      record.IDsAnswer,
+		Log: func(line string) {
+			if !strings.Contains(line, "the trace will lack a call") { // the bodies are random
+				t.Error(line)
+			}
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	proxy := httptest.NewServer(r)
 	defer proxy.Close()
+
 	paths := rapid.SampledFrom([]string{"/v1/chat/completions", "/v1/completions?x=%zz&a=1;b", "/v1/messages?beta=true", "/v1/responses", "/a%2Fb", "/inference/v1/generate", "/s/main/a%2Fb//c?d", "/s/main/v1/completions"})
 	json := rapid.SampledFrom([][]byte{
 		[]byte(`{"messages":[{"role":"user","content":[{"type":"text"}]}],"stream":true}`), []byte(`{"input":[{"type":"reasoning"}]}`), []byte(`{"prompt":[[1],[2]]}`), []byte("{"),
 		[]byte(`{"messages":7,"tools":[[{}]],"system":{}}`),
 	})
 	events := rapid.SampledFrom([][]byte{
-		[]byte("data: {\"choices\":[{\"delta\":{\"content\":\"x\",\"tool_calls\":[{}]}}]}\n\n"), []byte("data: [DO"), []byte("NE]\n\n"), []byte("event: error\r\n"), []byte("data: {\"type\":\"message_start\"}\n\n"),
-		[]byte(`{"choices":[{"index":"0","token_ids":[1,-2,"x"]}],"usage":{"prompt_tokens":1e99}}`), []byte("data: {\"type\":\"content_block_start\",\"content_block\":{\"type\":\"tool_use\"}}\n\n"),
+		[]byte("data: {\"choices\":[{\"delta\":{\"content\":\"x\",\"tool_calls\":[{}]}}]}\n\n"),
+		[]byte("data: [DO"),
+		[]byte("NE]\n\n"),
+		[]byte("event: error\r\n"),
+		[]byte("data: {\"type\":\"message_start\"}\n\n"),
+		[]byte(`{"choices":[{"index":"0","token_ids":[1,-2,"x"]}],"usage":{"prompt_tokens":1e99}}`),
+		[]byte("data: {\"type\":\"content_block_start\",\"content_block\":{\"type\":\"tool_use\"}}\n\n"),
 	})
+
 	rapid.Check(t, func(t *rapid.T) {
 		body := rapid.OneOf(json, rapid.SliceOf(rapid.Byte())).Draw(t, "request")
 		e.status = rapid.SampledFrom([]int{200, 200, 200, 404, 500}).Draw(t, "status")
@@ -82,12 +97,14 @@ func TestNoByteIsChanged(t *testing.T) {
 		e.date = rapid.SampledFrom([][]string{{"Mon, 02 Jan 2006 15:04:05 GMT"}, nil}).Draw(t, "date")
 		e.pieces = rapid.SliceOfN(rapid.OneOf(events, rapid.SliceOfN(rapid.Byte(), 1, 20)), 0, 6).Draw(t, "answer")
 		path := paths.Draw(t, "path")
+
 		req, err := http.NewRequest(http.MethodPost, proxy.URL+path, bytes.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
 		req.Header.Set("Accept-Encoding", "br")
 		req.Header.Set("X-Forwarded-For", "10.0.0.1")
+
 		resp, err := http.DefaultTransport.RoundTrip(req)
 		if err != nil {
 			t.Fatal(err)
@@ -97,6 +114,7 @@ func TestNoByteIsChanged(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = resp.Body.Close()
+
 		if !bytes.Equal(e.got, body) || e.uri != strings.TrimPrefix(path, "/s/main") {
 			t.Fatalf("the server got %q at %s, want %q at %s", e.got, e.uri, body, path)
 		}
@@ -107,6 +125,7 @@ func TestNoByteIsChanged(t *testing.T) {
 			t.Fatalf("headers: %v", h)
 		}
 	})
+
 	if err := r.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +149,10 @@ func TestEarlyAnswersPass(t *testing.T) {
 		early.CloseClientConnections()
 		early.Close()
 	}()
-	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) { o.Upstream.Host = early.Listener.Addr().String() })
+	s := startRecorder(t, &fakeUpstream{}, func(o *record.Options) {
+		o.Upstream.Host = early.Listener.Addr().String()
+	})
+
 	body, send := io.Pipe()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -139,14 +161,18 @@ func TestEarlyAnswersPass(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	go fmt.Fprint(send, "first")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	fmt.Fprint(send, " and second")
 	_ = send.Close()
+
+	// The server counts the 16 bytes of "first and second".
 	if answer, err := io.ReadAll(resp.Body); string(answer) != "go on\n16" || err != nil {
 		t.Errorf("%q, %v", answer, err)
 	}

@@ -69,6 +69,7 @@ func renderChatTemplate(messages []map[string]any, generate bool) string {
 			s.WriteString("\x00")
 		}
 	}
+
 	if generate {
 		s.WriteString("<assistant>")
 	}
@@ -102,6 +103,7 @@ func (u *fakeUpstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			body, _ = io.ReadAll(z)
 		}
 	}
+
 	u.mu.Lock()
 	u.seen = append(u.seen, string(body))
 	closes := len(u.seen) == u.closes
@@ -110,6 +112,7 @@ func (u *fakeUpstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if closes {
 		panic(http.ErrAbortHandler)
 	}
+
 	_ = json.Unmarshal(body, &q)
 	switch path := req.URL.Path; {
 	case path == "/openapi.json" && u.renders:
@@ -163,15 +166,21 @@ func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest
 	if chat {
 		in = tokenizeRendered(renderChatTemplate(q.Messages, true))
 	}
+
 	out := append(tokenizeRendered(u.answer), eosToken)
 	if u.kept != nil {
 		u.kept(q.id, in, out)
 	}
-	usage := map[string]any{"prompt_tokens": len(in), "completion_tokens": len(out), "prompt_tokens_details": map[string]int{"cached_tokens": len(in) / 16 * 16}}
+	usage := map[string]any{
+		"prompt_tokens":         len(in),
+		"completion_tokens":     len(out),
+		"prompt_tokens_details": map[string]int{"cached_tokens": len(in) / 16 * 16},
+	}
 	if q.Stream {
 		u.streamTokens(w, q, chat, in, out, usage)
 		return
 	}
+
 	choice := map[string]any{"index": 0, "finish_reason": "stop"}
 	body := map[string]any{"id": q.id, "model": "m", "choices": []any{choice}, "usage": usage}
 	if chat {
@@ -183,6 +192,7 @@ func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest
 	} else {
 		choice["text"] = u.answer
 	}
+
 	if q.Return {
 		choice["token_ids"] = out
 		if chat {
@@ -194,6 +204,7 @@ func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest
 	if u.routes != nil {
 		choice["routed_experts"] = u.routes(len(in) + len(out) - 1)
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(body)
 }
@@ -210,6 +221,7 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 		if u.errorAfter > 0 && events > u.errorAfter {
 			v = map[string]any{"error": map[string]any{"message": "out of memory", "code": 500}}
 		}
+
 		text, _ := json.Marshal(v)
 		fmt.Fprintf(w, "data: %s\n\n", text)
 		w.(http.Flusher).Flush()
@@ -217,8 +229,12 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 			<-u.stall
 		}
 	}
+
 	member := map[bool]string{true: "delta", false: "text"}[chat]
-	first := map[string]any{"id": q.id, "choices": []any{map[string]any{"index": 0, member: map[string]any{"role": "assistant"}}}}
+	first := map[string]any{
+		"id":      q.id,
+		"choices": []any{map[string]any{"index": 0, member: map[string]any{"role": "assistant"}}},
+	}
 	if q.Return {
 		first["prompt_token_ids"] = in
 		if !chat {
@@ -226,6 +242,7 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 		}
 	}
 	send(first)
+
 	for i, id := range out {
 		choice := map[string]any{"index": 0}
 		text := ""
@@ -244,6 +261,7 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 		}
 		send(map[string]any{"choices": []any{choice}})
 	}
+
 	if u.usage {
 		send(map[string]any{"choices": []any{}, "usage": usage})
 	}
@@ -254,8 +272,12 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 func (u *fakeUpstream) serveAnthropicMessage(w http.ResponseWriter, q *upstreamRequest) {
 	in := tokenizeRendered(renderChatTemplate(q.Messages, true))
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"id": "msg-1", "type": "message", "role": "assistant", "content": []any{map[string]any{"type": "text", "text": u.answer}}, "stop_reason": "end_turn",
-		"usage": map[string]any{"input_tokens": len(in), "output_tokens": len(u.answer) + 1},
+		"id":          "msg-1",
+		"type":        "message",
+		"role":        "assistant",
+		"content":     []any{map[string]any{"type": "text", "text": u.answer}},
+		"stop_reason": "end_turn",
+		"usage":       map[string]any{"input_tokens": len(in), "output_tokens": len(u.answer) + 1},
 	})
 }
 
@@ -280,6 +302,7 @@ func startRecorder(t *testing.T, h http.Handler, change ...func(o *record.Option
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s := &recordingSession{t: t, upstream: u, journal: filepath.Join(t.TempDir(), "t.journal")}
 	o := record.Options{Upstream: root, Journal: s.journal}
 	for _, c := range change {
@@ -288,6 +311,7 @@ func startRecorder(t *testing.T, h http.Handler, change ...func(o *record.Option
 	if s.recorder, err = record.New(o); err != nil {
 		t.Fatal(err)
 	}
+
 	proxy := httptest.NewServer(s.recorder)
 	s.url = proxy.URL
 	s.stop = sync.OnceFunc(func() {
@@ -316,6 +340,7 @@ func (s *recordingSession) post(path, body string, headers ...string) string {
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}
+
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		s.t.Fatal(err)
@@ -329,6 +354,7 @@ func (s *recordingSession) post(path, body string, headers ...string) string {
 func (s *recordingSession) finish() (tasks []*trace.Task, result *record.Result, path string) {
 	s.t.Helper()
 	s.stop()
+
 	path = filepath.Join(filepath.Dir(s.journal), "t.jsonl")
 	result, err := record.Finish(s.journal, path, s.routes)
 	if err != nil {
@@ -351,6 +377,7 @@ func tasksOf(t *testing.T, path string) (tasks []*trace.Task) {
 		t.Fatal(err)
 	}
 	defer src.Close()
+
 	for {
 		task, err := src.Next()
 		if err == io.EOF {
@@ -375,6 +402,7 @@ func onlyNode(t *testing.T, tasks []*trace.Task) *trace.Node {
 // bodiesContaining returns the received request bodies that contain a substring.
 func (u *fakeUpstream) bodiesContaining(with string) (found []string) {
 	u.mu.Lock()
+
 	defer u.mu.Unlock()
 	for _, b := range u.seen {
 		if strings.Contains(b, with) {

@@ -112,6 +112,7 @@ func (d *workflowDrawer) singleCall() agentWorkflow { return d.agentWith(nil) }
 
 func (d *workflowDrawer) agentWith(turns []agentTurn) agentWorkflow {
 	role, last := d.nextRolePrompt(), d.randomCall()
+
 	return func(w *jobRun, prompt string) string {
 		agent := w.newDialogue(role, prompt)
 		for _, turn := range turns {
@@ -146,6 +147,7 @@ func (d *workflowDrawer) randomAgent(depth int, runsAlone bool) agentWorkflow {
 
 func (d *workflowDrawer) toolTurn() agentTurn {
 	call, takes := d.randomCall(toolUse{"read", jsonObject{}}, toolUse{"search", jsonObject{}}), d.randomDuration(0, 3000)
+
 	return func(agent *agentDialogue) {
 		ids := agent.callWithStep(call)
 		time.Sleep(takes)
@@ -156,6 +158,7 @@ func (d *workflowDrawer) toolTurn() agentTurn {
 // summaryTurn runs tools, and then replaces the messages before them by a summary.
 func (d *workflowDrawer) summaryTurn() agentTurn {
 	tools, summarize, prompt := d.toolTurn(), d.singleCall(), "Summarize. "+d.nextRolePrompt()
+
 	return func(agent *agentDialogue) {
 		oldMessages := len(agent.messages)
 		tools(agent)
@@ -212,6 +215,7 @@ func (d *workflowDrawer) subAgentTurn(depth int, runsAlone bool) agentTurn {
 
 func (d *workflowDrawer) userTurn() agentTurn {
 	call, thinks := d.randomCall(), d.randomDuration(1000, 9000)
+
 	return func(agent *agentDialogue) {
 		agent.callWithStep(call)
 		time.Sleep(thinks)

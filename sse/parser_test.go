@@ -15,7 +15,9 @@ import (
 func parsePieces(pieces ...string) (all []string, pending bool) {
 	var p sse.Parser
 	for _, piece := range pieces {
-		p.Write([]byte(piece), func(name, data []byte) { all = append(all, fmt.Sprintf("%s|%s", name, data)) })
+		p.Write([]byte(piece), func(name, data []byte) {
+			all = append(all, fmt.Sprintf("%s|%s", name, data))
+		})
 	}
 	return all, p.Pending()
 }
@@ -36,6 +38,7 @@ func TestParserSplitsEvents(t *testing.T) {
 		{"data: no empty line\n", nil, true},
 	} {
 		got, pending := parsePieces(c.stream)
+
 		if !reflect.DeepEqual(got, c.want) || pending != c.pending {
 			t.Errorf("%q: %q, pending %v, want %q", c.stream, got, pending, c.want)
 		}
@@ -47,12 +50,14 @@ func TestParserIgnoresChunkBoundaries(t *testing.T) {
 		words := rapid.SliceOf(rapid.SampledFrom([]string{"data: ", "data:{}", "event: e", "x", "\n", "\r\n", "\r", "\n\n", ":", "\xef\xbb\xbf", " "}))
 		stream := strings.Join(words.Draw(t, "stream"), "")
 		whole, wholePending := parsePieces(stream)
+
 		var pieces []string
 		for rest := stream; rest != ""; {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
 			pieces, rest = append(pieces, rest[:n]), rest[n:]
 		}
 		cut, cutPending := parsePieces(pieces...)
+
 		if !reflect.DeepEqual(whole, cut) || wholePending != cutPending {
 			t.Fatalf("%q gives %q, in pieces %q gives %q", stream, whole, pieces, cut)
 		}
@@ -62,9 +67,13 @@ func TestParserIgnoresChunkBoundaries(t *testing.T) {
 func TestAParserCanBeUsedAgain(t *testing.T) {
 	var p sse.Parser
 	p.Write([]byte("event: old\ndata: old\rda"), func(_, _ []byte) { t.Error("an incomplete event was delivered") })
+
 	p.Reset()
 	got := ""
-	p.Write([]byte("\xef\xbb\xbfdata: new\n\n"), func(name, data []byte) { got += fmt.Sprintf("%s|%s", name, data) })
+	p.Write([]byte("\xef\xbb\xbfdata: new\n\n"), func(name, data []byte) {
+		got += fmt.Sprintf("%s|%s", name, data)
+	})
+
 	if got != "|new" || p.Pending() {
 		t.Errorf("%q", got)
 	}

@@ -45,6 +45,7 @@ func TestAStreamIsSplitIntoEvents(t *testing.T) {
 		{"no last line end", "data: a\n\ndata: b", []string{"a", "b"}},
 	} {
 		got, err := readAllEvents(strings.NewReader(c.stream), sse.MaxEvent)
+
 		if !slices.Equal(got, c.want) || err != io.EOF {
 			t.Errorf("%s: %q and %v, want %q", c.what, got, err, c.want)
 		}
@@ -65,7 +66,9 @@ func TestAnEventThatIsTooLongEndsTheStream(t *testing.T) {
 
 func TestReadErrorsFollowBufferedEvents(t *testing.T) {
 	broken := errors.New("connection reset")
+
 	got, err := readAllEvents(io.MultiReader(strings.NewReader("data: a\n\n"), iotest.ErrReader(broken)), sse.MaxEvent)
+
 	if !slices.Equal(got, []string{"a"}) || err != broken {
 		t.Errorf("%q and %v, want a and %v", got, err, broken)
 	}
@@ -77,14 +80,19 @@ type shortReader struct {
 	next func() int
 }
 
-func (d shortReader) Read(p []byte) (int, error) { return d.in.Read(p[:min(len(p), d.next())]) }
+func (d shortReader) Read(p []byte) (int, error) {
+	return d.in.Read(p[:min(len(p), d.next())])
+}
 
 func TestReaderIgnoresChunkBoundaries(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{"data: a", "data:", "data", ": c", "event: x", "\n", "\n\n", "\r", "\r\n", "\r\n\r\n", "x", " ", "\xef\xbb\xbf"})
+
 	rapid.Check(t, func(t *rapid.T) {
 		stream := strings.Join(rapid.SliceOf(pieces).Draw(t, "stream"), "")
 		want, _ := readAllEvents(strings.NewReader(stream), sse.MaxEvent)
+
 		got, err := readAllEvents(shortReader{strings.NewReader(stream), func() int { return rapid.IntRange(1, 3).Draw(t, "read") }}, sse.MaxEvent)
+
 		if !slices.Equal(got, want) || err != io.EOF {
 			t.Fatalf("%q in pieces: %q and %v, want %q", stream, got, err, want)
 		}
@@ -94,11 +102,13 @@ func TestReaderIgnoresChunkBoundaries(t *testing.T) {
 func FuzzReader(f *testing.F) {
 	f.Add([]byte("data: {\"choices\":[]}\n\ndata: [DONE]\n\n"))
 	f.Add([]byte("\xef\xbb\xbfdata: a\r\ndata:b\r\r: c\n\n"))
+
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		want, err := readAllEvents(strings.NewReader(string(stream)), sse.MaxEvent)
 		if err != io.EOF {
 			t.Fatalf("%v, want the end", err)
 		}
+
 		total := 0
 		for _, e := range want {
 			total += len(e)
@@ -106,9 +116,11 @@ func FuzzReader(f *testing.F) {
 		if total > len(stream) {
 			t.Fatalf("%d bytes of events in a stream of %d", total, len(stream))
 		}
+
 		if got, err := readAllEvents(iotest.OneByteReader(strings.NewReader(string(stream))), sse.MaxEvent); !slices.Equal(got, want) || err != io.EOF {
 			t.Fatalf("byte by byte: %q and %v, want %q", got, err, want)
 		}
+
 		whole, _ := parsePieces(string(stream))
 		at := len(stream) / 2
 		if cut, _ := parsePieces(string(stream[:at]), string(stream[at:])); !slices.Equal(cut, whole) {

@@ -9,11 +9,13 @@ import (
 
 func FuzzFromCalls(f *testing.F) {
 	f.Add(`{"seq":1,"api":"chat","exchange":{"base":1,"keep":9,"messages":[{"role":"user"}],"answer":{"pieces":[{"s":"a"},{"h":5,"t":-1}]}}}`, `{"messages":[{"role":"user"}]}`)
+
 	f.Fuzz(func(t *testing.T, calls, request string) {
 		c, err := FromCallLog(strings.NewReader(calls))
 		if err != nil || c.Len() == 0 {
 			return
 		}
+
 		if a, err := c.Take(wire.ParseRequest(wire.Chat, []byte(request), 0), "", true, playedAt); err == nil {
 			for _, piece := range a.Tape.All {
 				if len(piece) > 3*len(calls)*(1+len(request)) {
@@ -30,6 +32,7 @@ func TestACallIsComparedInTheParametersThatItsRecorderKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for prompt, plays := range map[string]bool{"old": true, "new": false} {
 		q := wire.ParseRequest(wire.Completions, []byte(`{"grammar":"g","prompt":"`+prompt+`"}`), 0)
 		if _, err := c.Take(q, "", false, playedAt); (err == nil) != plays {

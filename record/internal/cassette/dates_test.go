@@ -19,6 +19,7 @@ func recordingOf(t *testing.T, api wire.API, exchanges ...string) *Cassette {
 	for i, x := range exchanges {
 		log += fmt.Sprintf(`{"seq":%d,"end_ms":%[1]d,"api":%q,"outcome":"done","exchange":{%s,"answer":{}}}`, i+1, api, x)
 	}
+
 	c, err := FromCallLog(strings.NewReader(log))
 	expect.NoError(t, err)
 	return c
@@ -64,6 +65,7 @@ func TestOnlyTheCurrentDateMayChange(t *testing.T) {
 	} {
 		for _, frame := range []string{"%s", "<é>\n%s. Hello"} {
 			tape := recordingOf(t, wire.Chat, userSays(fmt.Sprintf(frame, c.recorded)))
+
 			if _, err := takeMatch(tape, wire.Chat, userSays(fmt.Sprintf(frame, c.asked)), false); (err == nil) != c.plays {
 				t.Errorf("%+v: %v", c, err)
 			}
@@ -73,11 +75,13 @@ func TestOnlyTheCurrentDateMayChange(t *testing.T) {
 
 func TestAnEqualRequestGoesBeforeOneOfAnotherDate(t *testing.T) {
 	c := recordingOf(t, wire.Chat, userSays("2026-12-31"), userSays("2027-01-01"), userSays("2027-03-02"))
+
 	for _, want := range []float64{3, 1, 2} {
 		m, err := takeMatch(c, wire.Chat, userSays("2027-03-02"), false)
 		expect.NoError(t, err)
 		expect.Equal(t, "call", m.EndMs, want)
 	}
+
 	_, err := takeMatch(c, wire.Chat, userSays("2027-03-01"), false)
 	expect.Says(t, "once more", fmt.Sprint(err), "every response has been played")
 }
@@ -86,8 +90,10 @@ func TestARefusalNamesWhatDiffersBesideTheDate(t *testing.T) {
 	between := strings.Repeat(" and so on", 20)
 	c := recordingOf(t, wire.Chat, userSays("Thursday, December 31"+between+" in /old"))
 	asked := userSays("Tuesday, March 2" + between + " in /new")
+
 	_, err := takeMatch(c, wire.Chat, asked, false)
 	expect.Says(t, "strict", fmt.Sprint(err), "in /new*in /old*--tolerant accepts that")
+
 	_, err = takeMatch(c, wire.Chat, asked, true)
 	expect.NoError(t, err)
 }
@@ -95,6 +101,7 @@ func TestARefusalNamesWhatDiffersBesideTheDate(t *testing.T) {
 func FuzzBackdate(f *testing.F) {
 	f.Add("Tue Mar 2 2027, 2027-03-02", "Thu Dec 31 2026, 2026-12-31")
 	days := dateMatcher{recordedDates: datesOf(time.Date(2026, time.December, 31, 0, 0, 0, 0, time.UTC), nil), now: playedAt}
+
 	f.Fuzz(func(t *testing.T, got, recorded string) {
 		if days.backdate(got+"a", recorded+"b") == recorded+"b" || days.backdate(got, got) != got {
 			t.Error("more than a date has changed")

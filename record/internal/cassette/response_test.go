@@ -30,7 +30,13 @@ func TestARebuiltResponseIsRecordedAsTheOriginalWas(t *testing.T) {
 
 	for _, api := range []wire.API{wire.Chat, wire.Responses, wire.Messages} {
 		for _, stream := range []bool{false, true} {
-			call := &journal.Call{API: string(api), Stream: stream, Input: 30, Output: 5, Talk: &journal.ChatHistory{Reply: []byte(message)}}
+			call := &journal.Call{
+				API:    string(api),
+				Stream: stream,
+				Input:  30,
+				Output: 5,
+				Talk:   &journal.ChatHistory{Reply: []byte(message)},
+			}
 			tape := rebuildTape(call)
 			reply := readTape(api, tape)
 

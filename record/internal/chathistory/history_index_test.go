@@ -32,6 +32,7 @@ func expandHistory(calls map[string]storedHistory, id string) storedHistory {
 	if s.Extends == "" {
 		return s
 	}
+
 	before := expandHistory(calls, s.Extends)
 	s.Messages = slices.Concat(before.Messages[:s.Keep], s.Messages)
 	if s.System == nil {
@@ -61,11 +62,13 @@ func TestConversationsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		book := chathistory.New(false)
 		agents := make([][]string, 3)
 		word := rapid.SampledFrom([]string{"a", "b"})
 		system := rapid.SampledFrom([]string{"", `{"role":"system","content":"one"}`, `{"role":"system","content":"two"}`})
 		tools := rapid.SampledFrom([]string{"", `[{"type":"function","function":{"name":"f"}}]`, `[{"type":"function","function":{"name":"g"}}]`})
+
 		type sent struct{ system, messages, tools string }
 		var want []sent
 		for seq := range rapid.Int64Range(1, 10).Draw(t, "calls") {
@@ -76,11 +79,22 @@ func TestConversationsRoundTrip(t *testing.T) {
 			if one.tools != "" {
 				body += `,"tools":` + one.tools
 			}
+
 			q, a := wire.ParseRequest(wire.Chat, []byte(body+"}"), 1), wire.NewReply(wire.Chat)
 			answer := word.Draw(t, "answer")
 			a.Whole(fmt.Appendf(nil, `{"choices":[{"message":{"content":%q}}]}`, answer), 0)
 			agents[i] = append(agents[i], fmt.Sprintf(`{"role":"assistant","content":%q}`, answer))
-			c := &journal.Call{Seq: seq + 1, API: "chat", StartMs: float64(seq), EndMs: float64(seq) + 0.5, Outcome: journal.Done, Input: 9, Output: 1, Talk: book.Entry(q, a)}
+
+			c := &journal.Call{
+				Seq:     seq + 1,
+				API:     "chat",
+				StartMs: float64(seq),
+				EndMs:   float64(seq) + 0.5,
+				Outcome: journal.Done,
+				Input:   9,
+				Output:  1,
+				Talk:    book.Entry(q, a),
+			}
 			book.Learn(c.Seq, c.Talk, a)
 			w.Append(&journal.Entry{Call: c})
 			want = append(want, one)
@@ -88,6 +102,7 @@ func TestConversationsRoundTrip(t *testing.T) {
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
+
 		j, err := journal.Open(path, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -109,6 +124,7 @@ func TestConversationsRoundTrip(t *testing.T) {
 				}
 			}
 		}
+
 		for i, c := range r.Calls {
 			got := expandHistory(calls, c.Node)
 			if jsonList(got.Messages) != want[i].messages || jsonList(got.System) != "["+want[i].system+"]" || strings.Trim(string(got.Tools), "[]") != strings.Trim(want[i].tools, "[]") {

@@ -22,6 +22,7 @@ func TestACallWaitsForTheAgentsThatItHearsFrom(t *testing.T) {
 		isResumed = `"talk":{"chain":[10,11,12],"roles":"uau","system":{"digest":6},"prompts":[78]}`
 		twoTools  = `"talk":{"tools":[{"id":"t","words":[77]},{"id":"ls"}]}`
 	)
+
 	for name, c := range map[string]struct {
 		calls    calls
 		id, want string
@@ -51,6 +52,7 @@ func TestAPauseMayStandForATool(t *testing.T) {
 	for next, want := range map[string]string{`"chain":[1,2,3],"roles":"uau"`: "s1/0/t+0", `"chain":[1,3],"roles":"uu"`: "s1/0+200"} {
 		j := journalOfCalls(callAt(0, 100, `"talk":{"chain":[1],"roles":"u","next":2}`), callAt(300, 400, `"talk":{`+next+`}`))
 		j.Start.PauseTool = "shell"
+
 		expect.Same(t, next, waitsOf(Build(j), "s1/1"), want)
 	}
 }
@@ -68,7 +70,9 @@ func TestAMarkedToolJoinsTheSessionOfWhatItWaitsFor(t *testing.T) {
 	} {
 		j.Entries = append(j.Entries, journal.Entry{Mark: &m})
 	}
+
 	r := Build(j)
+
 	n := nodeOf(t, r, "ls")
 	expect.Same(t, "the first run", fmt.Sprintf("%s %v %s %s", n.Session, n.DurationMs, n.Details.Args, n.Details.Result), "a 30 1 2")
 	expect.Same(t, "waits", []string{waitsOf(r, "ls"), waitsOf(r, "ls~2"), waitsOf(r, "cat")}, "[x+20 ls+10 ls~2+10]")
@@ -86,6 +90,7 @@ func TestASubAgentEndsWithTheLastCallOfItsToolLoop(t *testing.T) {
 	for i, it := range calls {
 		it.ordinal = i
 	}
+
 	f := newLookaheadIndex(calls, nil)
 	expect.Same(t, "the last", f.lastCallOfToolLoop(calls[0]).ordinal, 3)
 }

@@ -10,7 +10,13 @@ import (
 
 // turnNode returns a prompt that keeps some tokens of an earlier call, which may be nil.
 func turnNode(tokens int32, extends *pendingNode, keep int32) *pendingNode {
-	return &pendingNode{call: &journal.Call{Seq: int64(tokens)}, tree: &sessionTree{}, inputTokens: tokens, extendedCall: extends, keepTokens: keep}
+	return &pendingNode{
+		call:         &journal.Call{Seq: int64(tokens)},
+		tree:         &sessionTree{},
+		inputTokens:  tokens,
+		extendedCall: extends,
+		keepTokens:   keep,
+	}
 }
 
 // threeTurns have 64, 128 and 256 tokens, and reuse 16 and 32 tokens of output.
@@ -22,23 +28,39 @@ func threeTurns() []*pendingNode {
 
 func TestSharingALaterTurnCostsTheOutputsThatItReuses(t *testing.T) {
 	last := threeTurns()[2]
-	for tokens, want := range map[int32]string{40: "40 0", 64: "64 0", 65: "64 16", 128: "64 16", 129: "64 48"} {
+	for tokens, want := range map[int32]string{
+		40:  "40 0",
+		64:  "64 0",
+		65:  "64 16",
+		128: "64 16",
+		129: "64 48",
+	} {
 		expect.Same(t, tokens, fmt.Sprint(last.blockIDCost(tokens)), want)
 	}
 }
 
 func TestOnlyTheTurnsThatHoldSharedTokensGetBlockIDs(t *testing.T) {
-	for tokens, want := range map[int32]string{15: "0 ---", 16: "1 b--", 64: "4 b--", 80: "5 bb-", 128: "8 bb-", 200: "12 bbb"} {
+	// Each case has the number of blocks, and a "b" for each turn that gets block ids.
+	for tokens, want := range map[int32]string{
+		15:  "0 ---",
+		16:  "1 b--",
+		64:  "4 b--",
+		80:  "5 bb-",
+		128: "8 bb-",
+		200: "12 bbb",
+	} {
 		turns := threeTurns()
 		blocks, opened := int32(0), ""
 		for _, run := range new(prefixMatcher).ensurePrefixBlocks(turns[2], tokens) {
 			blocks = run.endBlock
 		}
+
 		for _, it := range turns {
 			opened += map[bool]string{true: "b", false: "-"}[it.blockPrompt != nil]
 		}
 		expect.Same(t, tokens, fmt.Sprint(blocks, " ", opened), want)
 	}
+
 	for tokens, want := range map[int32]int{maxBlockPromptTokens: 1, maxBlockPromptTokens + 1: 0} {
 		expect.Same(t, tokens, len(new(prefixMatcher).ensurePrefixBlocks(turnNode(tokens, nil, 0), 16)), want)
 	}
@@ -52,11 +74,19 @@ func TestAPromptTakesAMatchThatGivesItMoreThanItKeeps(t *testing.T) {
 		tokens           int32
 		want             string
 	}{
-		{true, true, 48, 0, 48, "extends 48"}, {true, true, 48, 0, 47, "as it was"}, {true, true, 0, 1, 48, "extends 48"},
-		{true, false, 0, 0, 48, "extends 48"}, {true, true, 0, 0, 48, "blocks 48"}, {false, false, 0, 1, 48, "as it was"},
-		{false, true, 48, 1, 48, "as it was"}, {false, true, 47, 1, 48, "blocks 48"},
+		{true, true, 48, 0, 48, "extends 48"},
+		{true, true, 48, 0, 47, "as it was"},
+		{true, true, 0, 1, 48, "extends 48"},
+		{true, false, 0, 0, 48, "extends 48"},
+		{true, true, 0, 0, 48, "blocks 48"},
+		{false, false, 0, 1, 48, "as it was"},
+		{false, true, 48, 1, 48, "as it was"},
+		{false, true, 47, 1, 48, "blocks 48"},
 		// Beyond the first turn, a match must gain more than 16 tokens of output and a block.
-		{false, true, 0, 1, 96, "blocks 64"}, {false, true, 0, 1, 97, "blocks 96"}, {false, true, 80, 1, 112, "as it was"}, {false, true, 80, 1, 113, "blocks 112"},
+		{false, true, 0, 1, 96, "blocks 64"},
+		{false, true, 0, 1, 97, "blocks 96"},
+		{false, true, 80, 1, 112, "as it was"},
+		{false, true, 80, 1, 113, "blocks 112"},
 		{false, true, 0, 1, 150, "blocks 128"},
 	} {
 		other := threeTurns()[1]
@@ -64,7 +94,9 @@ func TestAPromptTakesAMatchThatGivesItMoreThanItKeeps(t *testing.T) {
 		if c.sameTask {
 			it.tree = other.tree
 		}
+
 		(&prefixMatcher{usesBlockIDs: c.blocks}).applyMatch(it, prefixMatch{other, c.messages, c.tokens})
+
 		got := "as it was"
 		if it.extendedCall != nil {
 			got = fmt.Sprint("extends ", it.keepTokens)
@@ -79,16 +111,34 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 	for _, c := range []struct {
 		keep         int32
 		system, want string
-	}{{0, "S", "true"}, {15, "T", "true"}, {16, "T", "false"}, {15, "S", "false"}} {
-		it := &pendingNode{call: chatCall("1", "S", "a"), tree: &sessionTree{}, inputTokens: 32, keepTokens: c.keep, extendedCall: &pendingNode{call: chatCall("1", c.system, "a")}}
+	}{
+		{0, "S", "true"},
+		{15, "T", "true"},
+		{16, "T", "false"},
+		{15, "S", "false"},
+	} {
+		it := &pendingNode{
+			call:         chatCall("1", "S", "a"),
+			tree:         &sessionTree{},
+			inputTokens:  32,
+			keepTokens:   c.keep,
+			extendedCall: &pendingNode{call: chatCall("1", c.system, "a")},
+		}
 		all := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, usesBlockIDs: true}
+
 		all.add(it, newJournalReader(&journal.Journal{}))
+
 		expect.Same(t, c, it.blockPrompt != nil, c.want)
 	}
 }
 
 func TestBlockIDsAreForPromptsFromOneBlockToTheLongestContext(t *testing.T) {
-	for tokens, want := range map[int32]bool{15: false, 16: true, maxBlockPromptTokens: true, maxBlockPromptTokens + 1: false} {
+	for tokens, want := range map[int32]bool{
+		15:                       false,
+		16:                       true,
+		maxBlockPromptTokens:     true,
+		maxBlockPromptTokens + 1: false,
+	} {
 		call := chatCall("2", "SS", "a")
 		call.Input = tokens
 		expect.Same(t, tokens, oneByOne(chatCall("1", "SS", "b"), call).reader.callsBySeq[2].blockPrompt != nil, want)
@@ -100,12 +150,19 @@ func TestAPromptExtendsAnEarlierCallOfItsTaskByTheirCommonTokens(t *testing.T) {
 	for _, c := range []struct {
 		own  ids
 		want string // the call that it extends, and the tokens that it keeps
-	}{{ids{9}, "0 0"}, {ids{1, 9, 3}, "1 1"}, {ids{1, 2}, "1 2"}, {ids{1, 2, 3, 4, 5}, "1 4"}} {
+	}{
+		{ids{9}, "0 0"},
+		{ids{1, 9, 3}, "1 1"},
+		{ids{1, 2}, "1 2"},
+		{ids{1, 2, 3, 4, 5}, "1 4"},
+	} {
 		got := buildRecording(tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, ids{4}), tokenizedCall(20, "a", 0, 0, c.own, nil)).Calls[1]
 		expect.Same(t, c, fmt.Sprint(got.Extends, got.Keep), c.want)
 	}
+
 	together := buildRecording(tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, nil), tokenizedCall(0, "a", 1, 3, ids{4}, nil)).Calls[1]
 	expect.Same(t, "a base that starts with it", together.Extends, 0)
+
 	for _, base := range []int64{0, 9} {
 		got := buildRecording(tokenizedCall(0, "a", base, 2, ids{4}, nil)).Calls[0]
 		expect.Same(t, "only a missing base voids the ids", got.InputFrom == "", base == 9)

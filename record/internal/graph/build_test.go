@@ -20,8 +20,13 @@ func anyJournal(t *rapid.T) *journal.Journal {
 	ms := func() float64 { return unitMs * float64(rapid.IntRange(0, 20).Draw(t, "ms")) }
 	digest := rapid.Uint64Range(0, 4)
 	quote := rapid.Custom(func(t *rapid.T) journal.Quote {
-		return journal.Quote{Of: rapid.Int64Range(0, 8).Draw(t, "of"), Arg: name.Draw(t, "arg"), Result: name.Draw(t, "result")}
+		return journal.Quote{
+			Of:     rapid.Int64Range(0, 8).Draw(t, "of"),
+			Arg:    name.Draw(t, "arg"),
+			Result: name.Draw(t, "result"),
+		}
 	})
+
 	j := &journal.Journal{FromSpans: rapid.Bool().Draw(t, "spans")}
 	j.BareTraces = map[string]bool{"a": j.FromSpans, "b": j.FromSpans}
 	calls := rapid.Int64Range(0, 8).Draw(t, "calls")
@@ -29,15 +34,29 @@ func anyJournal(t *rapid.T) *journal.Journal {
 		start := ms()
 		c := &journal.Call{
 			Seq: seq, API: "chat", StartMs: start, EndMs: start + ms(), Outcome: rapid.SampledFrom([]string{journal.Done, journal.Done, journal.Cancelled, journal.Failed}).Draw(t, "outcome"),
-			Who:   journal.Identity{Task: name.Draw(t, "task"), Session: name.Draw(t, "session"), Parent: name.Draw(t, "parent"), Call: name.Draw(t, "call"), After: names.Draw(t, "after")},
-			Body:  digest.Draw(t, "body"),
-			Input: rapid.Int32Range(-1, 9).Draw(t, "input"), Output: rapid.Int32Range(-1, 3).Draw(t, "output"),
+			Who: journal.Identity{
+				Task:    name.Draw(t, "task"),
+				Session: name.Draw(t, "session"),
+				Parent:  name.Draw(t, "parent"),
+				Call:    name.Draw(t, "call"),
+				After:   names.Draw(t, "after"),
+			},
+			Body:   digest.Draw(t, "body"),
+			Input:  rapid.Int32Range(-1, 9).Draw(t, "input"),
+			Output: rapid.Int32Range(-1, 3).Draw(t, "output"),
 			Talk: &journal.ChatHistory{
-				Chain: rapid.SliceOfN(digest, 0, 3).Draw(t, "chain"), Roles: "uat", Next: digest.Draw(t, "next"), Answers: names.Draw(t, "answers"),
-				Quotes: rapid.SliceOfN(quote, 0, 2).Draw(t, "quotes"), System: journal.SharedJSON{Digest: digest.Draw(t, "system")},
-				Tools: []journal.ToolCall{{ID: name.Draw(t, "tool"), Name: "f"}}, Base: seq - rapid.Int64Range(0, 2).Draw(t, "base"), Keep: rapid.IntRange(0, 2).Draw(t, "keep"),
+				Chain:   rapid.SliceOfN(digest, 0, 3).Draw(t, "chain"),
+				Roles:   "uat",
+				Next:    digest.Draw(t, "next"),
+				Answers: names.Draw(t, "answers"),
+				Quotes:  rapid.SliceOfN(quote, 0, 2).Draw(t, "quotes"),
+				System:  journal.SharedJSON{Digest: digest.Draw(t, "system")},
+				Tools:   []journal.ToolCall{{ID: name.Draw(t, "tool"), Name: "f"}},
+				Base:    seq - rapid.Int64Range(0, 2).Draw(t, "base"),
+				Keep:    rapid.IntRange(0, 2).Draw(t, "keep"),
 			},
 		}
+
 		c.Talk.Roles = rapid.SampledFrom([]string{"uat", "uau", "u"}).Draw(t, "roles")
 		c.Talk.Prompts = []uint64{digest.Draw(t, "prompt")}
 		c.Talk.Tools[0].Words = []uint64{digest.Draw(t, "word")}
@@ -46,17 +65,28 @@ func anyJournal(t *rapid.T) *journal.Journal {
 		}
 		if rapid.Bool().Draw(t, "ids") {
 			c.IDs = &journal.IDs{
-				InputFrom: journal.FromServer, OutputFrom: rapid.SampledFrom([]string{"", journal.FromServer}).Draw(t, "from"), Base: rapid.Int64Range(0, seq).Draw(t, "on"),
-				Keep: rapid.Int32Range(0, 5).Draw(t, "kept"), Own: journal.PackIDs([]uint32{1, 2, 3}), Output: journal.PackIDs([]uint32{4}),
+				InputFrom:  journal.FromServer,
+				OutputFrom: rapid.SampledFrom([]string{"", journal.FromServer}).Draw(t, "from"),
+				Base:       rapid.Int64Range(0, seq).Draw(t, "on"),
+				Keep:       rapid.Int32Range(0, 5).Draw(t, "kept"),
+				Own:        journal.PackIDs([]uint32{1, 2, 3}),
+				Output:     journal.PackIDs([]uint32{4}),
 			}
 		}
 		j.Entries = append(j.Entries, journal.Entry{Call: c})
 	}
+
 	for range rapid.IntRange(0, 6).Draw(t, "marks") {
 		j.Entries = append(j.Entries, journal.Entry{Mark: &journal.Mark{
-			Kind: rapid.SampledFrom([]string{journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join}).Draw(t, "mark"),
-			Ms:   ms(), Task: name.Draw(t, "task"), Session: name.Draw(t, "session"), Parent: name.Draw(t, "parent"),
-			Call: name.Draw(t, "call"), Tool: name.Draw(t, "tool"), After: names.Draw(t, "after"), Of: names.Draw(t, "of"),
+			Kind:    rapid.SampledFrom([]string{journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join}).Draw(t, "mark"),
+			Ms:      ms(),
+			Task:    name.Draw(t, "task"),
+			Session: name.Draw(t, "session"),
+			Parent:  name.Draw(t, "parent"),
+			Call:    name.Draw(t, "call"),
+			Tool:    name.Draw(t, "tool"),
+			After:   names.Draw(t, "after"),
+			Of:      names.Draw(t, "of"),
 		}})
 	}
 	return j
@@ -71,6 +101,7 @@ func TestEveryJournalMakesATrace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		seen, calls := map[string]bool{}, 0
 		for task := range r.Tasks {
 			if err := w.WriteFilled(&task.Task, task.Fill); err != nil {
@@ -83,6 +114,7 @@ func TestEveryJournalMakesATrace(t *testing.T) {
 					t.Fatalf("%q twice", n.ID)
 				}
 				seen[n.ID] = true
+
 				for _, e := range n.After {
 					if from := task.Nodes[e.From].Details.Recorded; e.Trigger == trace.Completion && from.EndMs+e.DelayMs > n.Details.Recorded.StartMs+1e-6 {
 						t.Fatalf("%s would start at %v, started at %v", n.ID, from.EndMs+e.DelayMs, n.Details.Recorded.StartMs)
@@ -90,6 +122,7 @@ func TestEveryJournalMakesATrace(t *testing.T) {
 				}
 			}
 		}
+
 		for _, c := range r.Calls {
 			if c.LeftOut == "" {
 				calls--

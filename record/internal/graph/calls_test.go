@@ -13,13 +13,29 @@ import (
 
 // callAt returns an answered call of 10 + 5 tokens, with fields as in a journal.
 func callAt(startMs, endMs float64, fields string) *journal.Call {
-	return withFields(fields, &journal.Call{StartMs: startMs, EndMs: endMs, Outcome: journal.Done, Input: 10, Output: 5, Cached: -1})
+	return withFields(fields, &journal.Call{
+		StartMs: startMs,
+		EndMs:   endMs,
+		Outcome: journal.Done,
+		Input:   10,
+		Output:  5,
+		Cached:  -1,
+	})
 }
 
 // itemAt returns such a call as a placed item.
 func itemAt(startMs, endMs float64, fields string) *pendingNode {
 	c := callAt(startMs, endMs, fields)
-	return &pendingNode{call: c, startMs: startMs, endMs: endMs, inputTokens: c.Input, outputTokens: c.Output, placementOrder: 1, isUnawaited: true, loader: &journal.Loader{}}
+	return &pendingNode{
+		call:           c,
+		startMs:        startMs,
+		endMs:          endMs,
+		inputTokens:    c.Input,
+		outputTokens:   c.Output,
+		placementOrder: 1,
+		isUnawaited:    true,
+		loader:         &journal.Loader{},
+	}
 }
 
 // journalOfCalls numbers calls from 1.
@@ -68,6 +84,7 @@ func TestACallIsLeftOutForItsFirstReason(t *testing.T) {
 		{`"outcome":"failed","reason":"recorder_fault","status":200`, leftOutFailed, 1},
 	} {
 		r := buildRecording(callAt(0, 10, c.fields))
+
 		expect.Same(t, c, []any{r.Calls[0].LeftOut, r.Missing()}, []any{c.why, c.missing})
 	}
 }
@@ -77,9 +94,15 @@ func TestARetryRepeatsAFailedRequestOfItsSessionAfterItsEnd(t *testing.T) {
 	for _, c := range []struct {
 		startMs      float64
 		fields, want string
-	}{{10, `"body":7`, leftOutRetried}, {9, `"body":7`, leftOutFailed}, {10, `"body":8`, leftOutFailed}, {10, `"body":7,"who":{"session":"b"}`, leftOutFailed}} {
+	}{
+		{10, `"body":7`, leftOutRetried},
+		{9, `"body":7`, leftOutFailed},
+		{10, `"body":8`, leftOutFailed},
+		{10, `"body":7,"who":{"session":"b"}`, leftOutFailed},
+	} {
 		expect.Same(t, c, buildRecording(callAt(0, 10, failed), callAt(c.startMs, 20, c.fields)).Calls[0].LeftOut, c.want)
 	}
+
 	r := buildRecording(callAt(0, 10, failed), callAt(10, 20, failed), callAt(20, 30, `"body":7`), callAt(30, 40, `"body":7`))
 	expect.Same(t, "attempts", []int32{nodeOf(t, r, "s1/0").Details.Attempt, nodeOf(t, r, "s2/0").Details.Attempt}, "[2 0]")
 }
@@ -100,12 +123,18 @@ func TestLossesAreCountedAndNamed(t *testing.T) {
 	} {
 		expect.Same(t, c.want, []any{c.r.Missing(), c.r.Incomplete()}, []any{c.missing, c.want})
 	}
-	j := &journal.Journal{Entries: []journal.Entry{{Lost: &journal.LossCounts{Entries: 2, Calls: 1, Ended: true}}, {Lost: &journal.LossCounts{Entries: 3, Calls: 1}}}}
+
+	j := &journal.Journal{Entries: []journal.Entry{
+		{Lost: &journal.LossCounts{Entries: 2, Calls: 1, Ended: true}},
+		{Lost: &journal.LossCounts{Entries: 3, Calls: 1}},
+	}}
 	j.Damage.Lines = append(j.Damage.Lines, 7)
 	for seq := range int64(7) {
 		j.Entries = append(j.Entries, journal.Entry{Begin: &journal.Begin{Seq: seq}})
 	}
+
 	r := Build(j)
+
 	expect.Same(t, "lost and in flight", []any{r.Lost, r.LostCalls, r.InFlight, r.Ended}, "[5 2 4 true]")
 }
 
@@ -119,7 +148,9 @@ func TestOnlyReadableCallsWaitForTheirIDs(t *testing.T) {
 	} {
 		j := journalOfCalls(callAt(0, 10, c.fields))
 		j.Entries = append(j.Entries, journal.Entry{Waiting: &journal.PendingLookup{Seq: 1, Encrypted: c.encrypted}})
+
 		r := Build(j)
+
 		expect.Same(t, c, []int{r.Unsettled, r.Missing(), len(r.Waiting)}, c.want)
 	}
 }
@@ -127,7 +158,13 @@ func TestOnlyReadableCallsWaitForTheirIDs(t *testing.T) {
 // tokenizedCall returns a call whose prompt is keep tokens of call base, and then its own.
 func tokenizedCall(startMs float64, session string, base int64, keep int32, own, output []uint32) *journal.Call {
 	c := callAt(startMs, startMs+10, fmt.Sprintf(`"who":{"session":%q}`, session))
-	c.IDs = &journal.IDs{InputFrom: journal.FromLocal, Base: base, Keep: keep, Own: journal.PackIDs(own), Output: journal.PackIDs(output)}
+	c.IDs = &journal.IDs{
+		InputFrom: journal.FromLocal,
+		Base:      base,
+		Keep:      keep,
+		Own:       journal.PackIDs(own),
+		Output:    journal.PackIDs(output),
+	}
 	if output != nil {
 		c.IDs.OutputFrom = journal.FromServer
 	}
@@ -143,12 +180,14 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 		tokenizedCall(60, "a", 3, 8, ids{10}, ids{11}), // its base is in another task
 		tokenizedCall(80, "c", 3, 9, ids{12}, nil),     // its base is too short
 	)
+
 	all := ids{1, 2, 3, 4, 5, 6, 7, 9, 10, 11}
 	for from := range int32(10) {
 		for to := from; to <= 10; to++ {
 			expect.Same(t, []int32{from, to}, r.reader.callsBySeq[4].readContext(nil, from, to), all[from:to])
 		}
 	}
+
 	type tokens struct {
 		input, output, keep int32
 		ids                 string
@@ -163,8 +202,14 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 		n := nodeOf(t, r, id)
 		expect.Equal(t, id, tokens{n.InputTokens, n.OutputTokens, n.Keep, n.Details.Recorded.IDs}, want)
 	}
-	expect.Equal(t, "the tokens of b/0", nodeOf(t, r, "b/0").Input.Keys(nil, 1), token.IDs(all[:8]).Keys(nil, 1))
-	expect.Equal(t, "the output of a/1", nodeOf(t, r, "a/1").Output.Keys(nil, 1), token.IDs(ids{7, 8}).Keys(nil, 1))
+
+	expect.Equal(t, "the tokens of b/0",
+		nodeOf(t, r, "b/0").Input.Keys(nil, 1),
+		token.IDs(all[:8]).Keys(nil, 1))
+	expect.Equal(t, "the output of a/1",
+		nodeOf(t, r, "a/1").Output.Keys(nil, 1),
+		token.IDs(ids{7, 8}).Keys(nil, 1))
+
 	expect.Equal(t, "size", r.Size, Size{Tasks: 3, Nodes: 5, Calls: 5, WithIDs: 3})
 	expect.Equal(t, "sources", []string{idSourceLabel("", "server"), idSourceLabel("server", "server")}, []string{"server", "server"})
 }
@@ -174,19 +219,27 @@ func TestOnlyALongerPromptWithAllOfAnotherContinuesIt(t *testing.T) {
 		keep int32
 		own  []uint32
 		want string
-	}{{3, []uint32{9}, Prefix}, {2, []uint32{9, 9}, First}, {3, nil, First}} {
+	}{
+		{3, []uint32{9}, Prefix},
+		{2, []uint32{9, 9}, First},
+		{3, nil, First},
+	} {
 		r := buildRecording(tokenizedCall(0, "", 0, 0, []uint32{1, 2, 3}, nil), tokenizedCall(20, "", 1, c.keep, c.own, nil))
 		expect.Same(t, c, r.Calls[1].Evidence, c.want)
 	}
 }
 
+// The earlier call has a prompt of 10 tokens and an output of 5, so the later one keeps at most 15.
 func TestAPromptWithoutIDsKeepsWhatItRepeats(t *testing.T) {
 	const first, next = `"talk":{"chain":[1],"roles":"u"}`, `"input":20,"talk":{"chain":[1,2,3],"roles":"uau"}`
 	for _, c := range []struct {
 		evidence, before, now string
 		want                  int32
 	}{
-		{RepeatedMessages, ``, ``, 15}, {RepeatedPrompt, ``, ``, 10}, {Dropped, ``, ``, 10}, {Order, ``, ``, 0},
+		{RepeatedMessages, ``, ``, 15},
+		{RepeatedPrompt, ``, ``, 10},
+		{Dropped, ``, ``, 10},
+		{Order, ``, ``, 0},
 		{RepeatedMessages, ``, `"input":12`, 12},
 		{RepeatedMessages, ``, `"model":"m"`, 0},
 		{RepeatedMessages, ``, `"model":"m","cached":7`, 7},
@@ -205,6 +258,7 @@ func TestAPromptWithoutIDsKeepsWhatItRepeats(t *testing.T) {
 		withFields(c.before, o.call)
 		it.inputTokens = withFields(c.now, it.call).Input
 		it.matchedBy = c.evidence
+
 		expect.Same(t, c, estimateKeepTokens(it, o), c.want)
 	}
 }
@@ -215,6 +269,7 @@ func TestANodeHasItsCallsFiguresFromTheStartOfTheRecording(t *testing.T) {
 		callAt(150, 300, `"who":{"session":"b"},"model":"n","cached":0,"outcome":"cancelled","end_unknown":true,"images":1,"choices":1`),
 		callAt(170, 180, `"who":{"session":"c","task":"b"},"model":"n","finish":"stop","image_tokens":4,"choices":3,"output":2,"sampling":{"priority":-3}`),
 	)
+
 	for id, want := range map[string]string{
 		"a/0": "m 0 30 100, cached 10 false, images 2 10, output 4 9 , 0 0",
 		"b/0": "n 50 NaN NaN, cached 0 true, images 1 0, output 5 0 cancelled, 0 0",
@@ -225,6 +280,7 @@ func TestANodeHasItsCallsFiguresFromTheStartOfTheRecording(t *testing.T) {
 		expect.Same(t, id, fmt.Sprintf("%s %v %v %v, cached %d %t, images %d %d, output %d %d %s, %v %d", d.Model, at.StartMs, at.FirstTokenMs, at.EndMs,
 			at.CachedTokens, at.CacheMiss, d.Images, d.ImageTokens, n.OutputTokens, at.AllOutputTokens, d.Finish, n.NotBeforeMs, n.Priority), want)
 	}
+
 	expect.Same(t, "the second release", r.newTask(r.taskNodes[1]).ReleaseMs, 50)
 	expect.Same(t, "models", []string{r.Model, buildRecording(callAt(0, 1, `"model":"m"`), callAt(2, 3, `"model":"m"`)).Model}, "[ m]")
 }
@@ -238,6 +294,7 @@ func TestTextIsStoredRelativeToThePreviousCall(t *testing.T) {
 		callAt(70, 80, `"talk":{"reply":"e"}`),
 		callAt(90, 99, `"talk":{"chain":[9],"roles":"u"}`),
 	)
+
 	for id, want := range map[string]string{
 		"s1/0": `{"api":"","system":["S"],"tools":["T"],"messages":["a"]}`,
 		"s1/1": `{"api":"","extends":"s1/0","keep":1,"tools":[],"messages":["b",{"tool_call_id":"t","content":"c"}]}`,
@@ -247,6 +304,7 @@ func TestTextIsStoredRelativeToThePreviousCall(t *testing.T) {
 	} {
 		expect.Same(t, id, string(nodeOf(t, r, id).Details.Messages), want)
 	}
+
 	tool := nodeOf(t, r, "s1/0/t0")
 	expect.Same(t, "the tool", fmt.Sprintf("%v %s %s", tool.DurationMs, tool.Details.Args, tool.Details.Result), `20 {"x":1} "c"`)
 }
@@ -273,6 +331,7 @@ func TestUnnamedTasksAreDoubtedIfTheyMayBeOneJob(t *testing.T) {
 			withFields(fields, callAt(startMs+50, startMs+100, fmt.Sprintf(`"talk":{"chain":[%d,%d,%d],"roles":"uau"}`, id, id+1, id+2))),
 		}
 	}
+
 	const system = `"talk":{"system":{"digest":5}}`
 	for i, c := range []struct {
 		others []*journal.Call
@@ -291,5 +350,6 @@ func TestUnnamedTasksAreDoubtedIfTheyMayBeOneJob(t *testing.T) {
 	} {
 		expect.Says(t, i, buildRecording(append(job(0, ``), c.others...)...).Doubt, c.want)
 	}
+
 	expect.Says(t, "a single call", buildRecording(job(0, ``)[0]).Doubt, "")
 }

@@ -25,28 +25,44 @@ func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testi
 		named []*pendingNode
 		want  int // index, or -1
 	}{
-		"the latest":       {[]*pendingNode{nodeInSession(own, "a", 0, 1), nodeInSession(own, "a", 50, 70), nodeInSession(own, "a", 51, 70), it}, 1},
-		"its own task":     {[]*pendingNode{nodeInSession(foreign, "b", 0, 1), nodeInSession(own, "a", 2, 3), nodeInSession(foreign, "b", 4, 5)}, 1},
-		"another's latest": {[]*pendingNode{nodeInSession(foreign, "b", 0, 1), nodeInSession(foreign, "b", 4, 5)}, 1},
-		"an unplaced one":  {[]*pendingNode{nodeInSession(nil, "a", 0, 1)}, -1},
+		"the latest": {[]*pendingNode{nodeInSession(own, "a", 0, 1), nodeInSession(own, "a", 50, 70), nodeInSession(own, "a", 51, 70), it}, 1},
+		"its own task": {[]*pendingNode{
+			nodeInSession(foreign, "b", 0, 1),
+			nodeInSession(own, "a", 2, 3),
+			nodeInSession(foreign, "b", 4, 5),
+		}, 1},
+		"another's latest": {[]*pendingNode{
+			nodeInSession(foreign, "b", 0, 1),
+			nodeInSession(foreign, "b", 4, 5),
+		}, 1},
+		"an unplaced one": {[]*pendingNode{nodeInSession(nil, "a", 0, 1)}, -1},
 	} {
 		b := newBuilder(&journal.Journal{})
 		b.nodesByName["x"] = c.named
+
 		expect.Same(t, name, slices.Index(c.named, b.findByName(it, "x")), c.want)
 	}
 }
 
 func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 	f := &sessionTree{}
-	f.calls = []*pendingNode{nodeInSession(f, "a", 0, 50), nodeInSession(f, "a", 10, 20), nodeInSession(f, "a", 30, 51), nodeInSession(f, "b", 40, 50)}
+	f.calls = []*pendingNode{
+		nodeInSession(f, "a", 0, 50),
+		nodeInSession(f, "a", 10, 20),
+		nodeInSession(f, "a", 30, 51),
+		nodeInSession(f, "b", 40, 50),
+	}
 	f.nodes = append(slices.Clone(f.calls), nodeInSession(f, "a", 45, 50))
 	b := newBuilder(&journal.Journal{})
 	b.forest.bySession["a"] = f
+
 	for atMs, want := range map[float64]float64{49: 10, 50: 45, 51: 30} {
 		expect.Near(t, atMs, b.lastEndedInSession(nodeInSession(f, "b", atMs, 99), "a").startMs, want)
 	}
+
 	for atMs, want := range map[float64]float64{29: 10, 30: 30, 45: 30} {
 		expect.Near(t, atMs, f.lastStarted("a", atMs).startMs, want)
+
 		b.spawnMarks["c"] = &journal.Mark{Parent: "a", Ms: atMs}
 		child := nodeInSession(f, "c", 90, 99)
 		b.readInputs(child)
@@ -57,15 +73,27 @@ func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 
 func TestOfCallsThatEndTogetherTheLaterOneIsFollowed(t *testing.T) {
 	f := &sessionTree{}
-	f.calls = []*pendingNode{nodeInSession(f, "a", 0, 50), nodeInSession(f, "a", 10, 50), nodeInSession(f, "b", 20, 60)}
+	f.calls = []*pendingNode{
+		nodeInSession(f, "a", 0, 50),
+		nodeInSession(f, "a", 10, 50),
+		nodeInSession(f, "b", 20, 60),
+	}
 	it := nodeInSession(f, "a", 60, 70)
+
 	const inSession = `"who":{"session":"a"}`
 	r := buildRecording(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
 	expect.Same(t, "by order", waitsOf(r, "a/2"), "a/0+10 a/1+0")
 
 	tool := &pendingNode{edges: []pendingEdge{{from: f.calls[1]}}}
-	it.edges = []pendingEdge{{from: f.calls[2]}, {from: nodeInSession(f, "a", 1, 49)}, {from: tool}, {from: f.calls[0]}, {from: &pendingNode{}}}
+	it.edges = []pendingEdge{
+		{from: f.calls[2]},
+		{from: nodeInSession(f, "a", 1, 49)},
+		{from: tool},
+		{from: f.calls[0]},
+		{from: &pendingNode{}},
+	}
 	expect.Near(t, "through a tool, the first of its session's last", it.precedingCall().startMs, 10)
+
 	it.edges = it.edges[:1]
 	expect.Same(t, "none of another session", it.precedingCall() == nil, true)
 }
@@ -74,6 +102,7 @@ func TestADependencyIsFoundThroughItemsThatStartNoEarlier(t *testing.T) {
 	first, together, last := itemAt(10, 10, ``), itemAt(10, 20, ``), itemAt(30, 40, ``)
 	together.addEdges(false, first)
 	last.addEdges(false, together)
+
 	expect.Same(t, "depends", []bool{last.dependsOn(first, map[*pendingNode]bool{}), first.dependsOn(last, map[*pendingNode]bool{})}, "[true false]")
 }
 
@@ -84,9 +113,17 @@ func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
 		it.mark = &journal.Mark{}
 		return it
 	}
-	order := taskOrder{markedRuns: []*pendingNode{run("a", 9, 30), run("a", 10, 50), run("b", 11, 30), run("a", 12, 51), run("a", 14, 30)}}
+	order := taskOrder{markedRuns: []*pendingNode{
+		run("a", 9, 30),
+		run("a", 10, 50),
+		run("b", 11, 30),
+		run("a", 12, 51),
+		run("a", 14, 30),
+	}}
 	order.markedRuns[4].isUnawaited = false
+
 	runs := order.markedRunsBefore(nodeInSession(f, "a", 50, 60), nodeInSession(f, "a", 10, 20))
+
 	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].startMs), "1 10")
 }
 
@@ -105,14 +142,19 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 		c.offer.asker = nodeInSession(nil, "a", 0, 10)
 		b.delegationsByPrompt[77] = []*delegation{&c.offer}
 		it := itemAt(100, 200, fmt.Sprintf(`"who":{"parent":%q},"talk":{"prompts":[77]}`, c.parent))
+
 		expect.Same(t, name, b.claimDelegation(it, func(*pendingNode) bool { return true }) != nil, c.want)
 	}
 
 	b := newBuilder(&journal.Journal{})
 	for _, session := range []string{"stranger", "a"} {
-		b.delegationsByPrompt[77] = append(b.delegationsByPrompt[77], &delegation{asker: nodeInSession(nil, session, 0, 10), resultSentMs: math.Inf(1)})
+		b.delegationsByPrompt[77] = append(b.delegationsByPrompt[77], &delegation{
+			asker:        nodeInSession(nil, session, 0, 10),
+			resultSentMs: math.Inf(1),
+		})
 	}
 	it := itemAt(100, 200, `"who":{"parent":"a"},"talk":{"prompts":[77]}`)
+
 	expect.Same(t, "the named parent's comes first", b.claimDelegation(it, func(*pendingNode) bool { return true }).asker.session, "a")
 }
 
@@ -121,10 +163,16 @@ func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
 		startMs    float64
 		placed     int
 		fits, want bool
-	}{{99, 1, true, true}, {100, 1, true, false}, {99, 0, true, false}, {99, 1, false, false}} {
+	}{
+		{99, 1, true, true},
+		{100, 1, true, false},
+		{99, 0, true, false},
+		{99, 1, false, false},
+	} {
 		b := newBuilder(&journal.Journal{})
 		b.callsBySeq[1] = &pendingNode{startMs: c.startMs, placementOrder: c.placed}
 		it := itemAt(100, 200, `"talk":{"quotes":[{"of":1},{"of":9,"arg":"t"},{"of":1,"arg":"t"}]}`)
+
 		expect.Same(t, c, b.quotedArgument(it, func(*pendingNode) bool { return c.fits }) != nil, c.want)
 	}
 }
@@ -133,11 +181,14 @@ func TestAnAnswerThatIsAwaitedStartsAnotherConversationOnlyInANewMessage(t *test
 	quotes := func(startMs float64, quote string) *journal.Call {
 		return callAt(startMs, startMs+50, fmt.Sprintf(`"talk":{"chain":[%v],"roles":"u","quotes":[%s]}`, startMs, quote))
 	}
+
 	for quote, want := range map[string]string{`{"of":1}`: Quoted, `{"of":1,"again":true}`: First, `{"of":1,"result":"t"}`: First} {
 		expect.Same(t, quote, buildRecording(callAt(0, 100, unrelatedHistory), quotes(200, `{"of":1}`), quotes(210, quote)).Calls[2].Evidence, want)
 	}
+
 	r := buildRecording(callAt(0, 100, unrelatedHistory), callAt(10, 110, unrelatedHistory), quotes(200, `{"of":1},{"of":1}`))
 	expect.Same(t, "two quotes of equal answers", waitsOf(r, "s3/0"), "s1/0+90 s2/0+90")
+
 	r = buildRecording(withFields(`"who":{"session":"a"}`, callAt(0, 100, unrelatedHistory)), withFields(`"who":{"task":"b"}`, quotes(200, `{"of":1}`)))
 	expect.Same(t, "a header names another task", r.Calls[1].Evidence, First)
 }
@@ -146,6 +197,7 @@ func TestAReusedToolCallIDYieldsToTheMessagesOrLeavesADoubt(t *testing.T) {
 	user := func(startMs float64, id int) *journal.Call {
 		return callAt(startMs, startMs+10, fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d,"tools":[{"id":"call_0"}]}`, id, id+1))
 	}
+
 	for chain, want := range map[string]string{"10,11,12": "s1/1 messages []", "7,8,9": "s2/1 tool_ids [1 call with an uncertain predecessor"} {
 		r := buildRecording(user(0, 10), user(20, 20), callAt(40, 50, `"talk":{"chain":[`+chain+`],"roles":"uat","answers":["call_0"]}`))
 		expect.Says(t, chain, fmt.Sprint(r.Calls[2].Node, " ", r.Calls[2].Evidence, " ", r.Notes), want)
@@ -173,7 +225,15 @@ func TestTheAuthorOfTheLastAnswerWinsOverTheLongestKnownPrefix(t *testing.T) {
 func TestARejectedResponseIsFollowedByUserMessagesOnly(t *testing.T) {
 	x := newCallIndex()
 	x.add(itemAt(0, 10, `"talk":{"chain":[1,2]}`))
-	for roles, want := range map[string]bool{"uuu": true, "utuu": true, "uau": false, "uut": false, "uuau": false, "uu": false} {
+
+	for roles, want := range map[string]bool{
+		"uuu":  true,
+		"utuu": true,
+		"uau":  false,
+		"uut":  false,
+		"uuau": false,
+		"uu":   false,
+	} {
 		talk := &journal.ChatHistory{Chain: []uint64{1, 2, 3, 4}, Roles: roles}
 		expect.Same(t, roles, x.matchDroppedResponse(talk, func(*pendingNode) bool { return true }) != nil, want)
 	}
@@ -183,9 +243,11 @@ func TestAPrefixCountsOnlyAsFarAsEachBaseKeepsIt(t *testing.T) {
 	for kept, want := range map[int32]bool{3: true, 2: false} {
 		first := &pendingNode{tree: &sessionTree{}, inputTokens: 3}
 		second := &pendingNode{tree: &sessionTree{}, inputTokens: 9, extendedCall: first, keepTokens: kept}
+
 		found, _ := (&callIndex{}).matchTokenPrefix(&pendingNode{inputTokens: 8, extendedCall: second, keepTokens: 5}, func(*pendingNode) bool { return true })
 		expect.Same(t, kept, found == first, want)
 	}
+
 	empty := &pendingNode{tree: &sessionTree{}}
 	found, _ := (&callIndex{}).matchTokenPrefix(&pendingNode{inputTokens: 8, extendedCall: empty}, func(*pendingNode) bool { return true })
 	expect.Same(t, "an empty prompt", found == nil, true)
@@ -195,6 +257,7 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 	b := newBuilder(&journal.Journal{})
 	b.invocationMarks["x"] = &journal.Mark{Session: "marked", Task: "job"}
 	b.invocationMarks[""] = b.invocationMarks["x"]
+
 	for who, want := range map[*journal.Identity]string{
 		{Call: "x"}:                 "marked job",
 		{Call: "x", Session: "own"}: "marked job",
@@ -208,12 +271,19 @@ func TestAnInvocationFillsInWhatNoHeaderSays(t *testing.T) {
 }
 
 func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
-	for unnamed, want := range map[[2]bool]bool{{true, true}: true, {true, false}: false, {false, true}: false} {
+	for unnamed, want := range map[[2]bool]bool{
+		{true, true}:  true,
+		{true, false}: false,
+		{false, true}: false,
+	} {
 		a, b := nodeInSession(&sessionTree{isUnnamed: unnamed[0]}, "a", 0, 1), nodeInSession(&sessionTree{isUnnamed: unnamed[1]}, "b", 0, 1)
 		b.tree.nodes = []*pendingNode{b}
+
 		newBuilder(&journal.Journal{}).mergeUnnamedTrees([]*pendingNode{a, b})
+
 		expect.Same(t, unnamed, a.tree == b.tree, want)
 	}
+
 	f := newSessionForest()
 	f.treeForSession("s1", "s2", "").nodes = []*pendingNode{{}}
 	name, of := f.addUnnamedSession("", "s1")
@@ -230,14 +300,20 @@ func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
 			callAt(atMs+2100, atMs+2200, fmt.Sprintf(`"talk":{"chain":[%d1,2,3],"roles":"uat","system":{"digest":5},"answers":["t%[1]d"]}`, n)),
 		}
 	}
+
 	for _, c := range []struct {
 		leadsMs []float64
 		tasks   int
-	}{{[]float64{10, 10, 900}, 4}, {[]float64{10, 900}, 4}, {[]float64{10, 900, 900}, 6}} {
+	}{
+		{[]float64{10, 10, 900}, 4},
+		{[]float64{10, 900}, 4},
+		{[]float64{10, 900, 900}, 6},
+	} {
 		var calls []*journal.Call
 		for n, ms := range c.leadsMs {
 			calls = append(calls, job(n+1, ms)...)
 		}
+
 		expect.Same(t, c, buildRecording(calls...).Size.Tasks, c.tasks)
 	}
 }
@@ -246,6 +322,7 @@ func TestATaskOverlapsTheOneThatEndedLast(t *testing.T) {
 	in := func(session string, startMs, endMs float64) *journal.Call {
 		return callAt(startMs, endMs, fmt.Sprintf(`"who":{"session":%q}`, session))
 	}
+
 	expect.Says(t, "a long task", buildRecording(in("a", 0, 100), in("b", 10, 20), in("", 99, 110)).Doubt, "1 ran beside")
 	expect.Says(t, "after it", buildRecording(in("a", 0, 100), in("b", 10, 20), in("", 100, 110)).Doubt, "")
 }

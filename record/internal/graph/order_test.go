@@ -19,6 +19,7 @@ func turnOf(agent int, roles string, startMs, endMs float64, talk string) *journ
 	for i := range roles {
 		c.Talk.Chain = append(c.Talk.Chain, uint64(100*agent+i))
 	}
+
 	c.Talk.Next = uint64(100*agent + len(roles))
 	c.Talk.Answer = c.Talk.Next
 	if c.Talk.System.Digest == 0 {
@@ -57,7 +58,11 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 		}
 	}
 	sideCallInTool := func(talk string) calls {
-		return calls{turnOf(1, "u", 0, 1000, asksForOne), turnOf(2, "u", 5, 3000, talk), turnOf(1, "uat", 3010, 4000, bringsOne)}
+		return calls{
+			turnOf(1, "u", 0, 1000, asksForOne),
+			turnOf(2, "u", 5, 3000, talk),
+			turnOf(1, "uat", 3010, 4000, bringsOne),
+		}
 	}
 	sideCallPerTurn := func() calls {
 		return calls{
@@ -82,15 +87,21 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 			turnOf(1, "uau", 2010, 3000, ``), turnOf(2, "uau", 3010, 4000, ``),
 		}, "j/3", "j/2+10"},
 		"back to an older branch": {calls{
-			turnOf(1, "u", 0, 1000, ``), turnOf(1, "uau", 2000, 3000, ``),
-			withFields(`"talk":{"chain":[100,101,7],"next":8}`, turnOf(1, "uau", 4000, 5000, ``)), turnOf(1, "uauau", 9000, 9900, ``),
+			turnOf(1, "u", 0, 1000, ``),
+			turnOf(1, "uau", 2000, 3000, ``),
+			withFields(`"talk":{"chain":[100,101,7],"next":8}`, turnOf(1, "uau", 4000, 5000, ``)),
+			turnOf(1, "uauau", 9000, 9900, ``),
 		}, "j/3", "j/1/w+0[j/1+0 j/2+0]"},
 		"wrapped sub-agents with a pause between": {calls{
-			turnOf(1, "u", 0, 1000, asksForTwo), turnOf(2, "u", 1010, 2000, ``), turnOf(3, "u", 3000, 4000, ``),
+			turnOf(1, "u", 0, 1000, asksForTwo),
+			turnOf(2, "u", 1010, 2000, ``),
+			turnOf(3, "u", 3000, 4000, ``),
 			turnOf(1, "uatt", 4010, 5000, `"answers":["a","b"],"quotes":[{"of":2,"result":"a"},{"of":3,"result":"b"}]`),
 		}, "j/2", "j/0/t1+0[j/0+0 j/1+0]"},
 		"parallel calls after one tool run": {calls{
-			turnOf(1, "u", 0, 1000, asksForOne), turnOf(2, "u", 2000, 3000, ``), turnOf(3, "u", 2005, 4000, ``),
+			turnOf(1, "u", 0, 1000, asksForOne),
+			turnOf(2, "u", 2000, 3000, ``),
+			turnOf(3, "u", 2005, 4000, ``),
 			turnOf(1, "uat", 4010, 5000, bringsOne),
 		}, "j/2", "j/0/t0+5[j/0+0]"},
 		"a debate": {calls{
@@ -120,7 +131,10 @@ func TestACallWaitsForItsInputsAndForWhatHeldItUp(t *testing.T) {
 
 func TestATurnWaitsForTheCallsOfItsJobInThePause(t *testing.T) {
 	chatAround := func(others ...*journal.Call) []*journal.Call {
-		return append([]*journal.Call{turnOf(1, "u", 0, 1000, ``), turnOf(1, "uau", 9000, 9900, ``)}, others...)
+		return append([]*journal.Call{
+			turnOf(1, "u", 0, 1000, ``),
+			turnOf(1, "uau", 9000, 9900, ``),
+		}, others...)
 	}
 	sideCall := func(talk string) *journal.Call { return turnOf(2, "u", 1010, 2000, talk) }
 	secondChat := func(talk string) *journal.Journal {
@@ -140,6 +154,7 @@ func TestATurnWaitsForTheCallsOfItsJobInThePause(t *testing.T) {
 		"another user":     {secondChat(likeFirst), "j/2", "j/0/w+0", hidden},
 	} {
 		r := Build(c.journal)
+
 		expect.Same(t, name, waitsOf(r, c.id), c.want)
 		for _, note := range []string{assumed, hidden} {
 			expect.Same(t, name+": "+note, strings.Contains(fmt.Sprint(r.Notes), note), note == c.note)
@@ -150,6 +165,7 @@ func TestATurnWaitsForTheCallsOfItsJobInThePause(t *testing.T) {
 func TestStatedDependenciesWinOverTheTiming(t *testing.T) {
 	second := withFields(`"who":{"after":["j/0"]}`, turnOf(3, "u", 3010, 5000, `"prompts":[8]`))
 	j := inOneJob(turnOf(1, "u", 0, 1000, asksForTwo), turnOf(2, "u", 1010, 3000, `"prompts":[7]`), second)
+
 	expect.Same(t, "edges", waitsOf(Build(j), "j/2"), "j/0+2010")
 }
 
@@ -163,6 +179,8 @@ func TestAMarkedToolDoesNotKeepTheTimeOfItsSubAgent(t *testing.T) {
 	}
 
 	r := Build(j)
+
+	// Both tools run from 1010 to 3010 ms, and the sub-agent starts at 1500 ms.
 	expect.Near(t, "the sub-agent's tool", nodeOf(t, r, "a").DurationMs, 490)
 	expect.Near(t, "the other tool", nodeOf(t, r, "b").DurationMs, 2000)
 	expect.Same(t, "the sub-agent", waitsOf(r, "j/1"), "a+0 j/0+0")
@@ -183,6 +201,7 @@ func TestAMarkedToolThatGoesOnAfterItsCallIsNoted(t *testing.T) {
 func TestASideCallBetweenTwoUsersJoinsTheCloserOne(t *testing.T) {
 	r := buildRecording(turnOf(1, "u", 0, 1000, ``), turnOf(2, "u", 3000, 5000, likeFirst),
 		turnOf(3, "u", 5100, 7000, ``), turnOf(1, "uau", 7005, 8000, ``))
+
 	expect.Same(t, "tasks", r.Size.Tasks, 2)
 	expect.Same(t, "the first user's turn", waitsOf(r, "s1/1"), "s3/0+5")
 }
@@ -193,20 +212,30 @@ func TestUnnamedTasksJoinByInputsOrByContact(t *testing.T) {
 		others []*journal.Call // after a call from 0 to 1000 ms
 		tasks  int
 	}{
-		"the next step":   {[]*journal.Call{turnOf(2, "u", 1249, 2000, ``)}, 1},
-		"a later one":     {[]*journal.Call{turnOf(2, "u", 1250, 2000, ``)}, 2},
-		"the next job":    {[]*journal.Call{turnOf(2, "u", 1010, 2000, likeFirst)}, 2},
-		"a named job":     {[]*journal.Call{withFields(`"who":{"task":"b"}`, turnOf(2, "u", 1010, 2000, ``))}, 2},
-		"a busier server": {[]*journal.Call{turnOf(3, "u", 5, 500, likeFirst), turnOf(2, "u", 1100, 2000, ``)}, 3},
-		"a debate":        {[]*journal.Call{turnOf(2, "u", 5, 900, ``), turnOf(1, "uau", 1010, 2000, `"quotes":[{"of":2}]`)}, 1},
+		"the next step": {[]*journal.Call{turnOf(2, "u", 1249, 2000, ``)}, 1},
+		"a later one":   {[]*journal.Call{turnOf(2, "u", 1250, 2000, ``)}, 2},
+		"the next job":  {[]*journal.Call{turnOf(2, "u", 1010, 2000, likeFirst)}, 2},
+		"a named job":   {[]*journal.Call{withFields(`"who":{"task":"b"}`, turnOf(2, "u", 1010, 2000, ``))}, 2},
+		"a busier server": {[]*journal.Call{
+			turnOf(3, "u", 5, 500, likeFirst),
+			turnOf(2, "u", 1100, 2000, ``),
+		}, 3},
+		"a debate": {[]*journal.Call{
+			turnOf(2, "u", 5, 900, ``),
+			turnOf(1, "uau", 1010, 2000, `"quotes":[{"of":2}]`),
+		}, 1},
 		"a reduce step": {[]*journal.Call{
 			turnOf(2, "u", 5, 900, likeFirst), turnOf(3, "u", 1010, 2000, likeFirst+`,"quotes":[{"of":1},{"of":2}]`),
 		}, 1},
 		"branches in a tool": {[]*journal.Call{
-			turnOf(2, "u", 2000, 3000, grader), turnOf(3, "u", 2005, 4000, grader), turnOf(1, "uat", 4010, 5000, bringsOne),
+			turnOf(2, "u", 2000, 3000, grader),
+			turnOf(3, "u", 2005, 4000, grader),
+			turnOf(1, "uat", 4010, 5000, bringsOne),
 		}, 1},
 		"a chain in a tool": {[]*journal.Call{
-			turnOf(2, "u", 2000, 3000, grader), turnOf(3, "u", 3005, 4000, grader), turnOf(1, "uat", 4010, 5000, bringsOne),
+			turnOf(2, "u", 2000, 3000, grader),
+			turnOf(3, "u", 3005, 4000, grader),
+			turnOf(1, "uat", 4010, 5000, bringsOne),
 		}, 1},
 	} {
 		calls := append([]*journal.Call{turnOf(1, "u", 0, 1000, asksForOne)}, c.others...)
@@ -218,6 +247,7 @@ func TestPeersShareTheirPreambleOrTheirTools(t *testing.T) {
 	withTools := func(system, tools int) *pendingNode {
 		return itemAt(0, 1, fmt.Sprintf(`"talk":{"system":{"digest":%d},"offered":{"digest":%d}}`, system, tools))
 	}
+
 	for c, want := range map[[4]int]bool{{1, 0, 1, 0}: true, {1, 0, 2, 0}: false, {1, 3, 2, 3}: true, {1, 3, 1, 4}: false} {
 		expect.Same(t, c, arePeers(withTools(c[0], c[1]), withTools(c[2], c[3])), want)
 	}

@@ -25,8 +25,12 @@ func inBlocks(letters string) (text string) {
 func chatCall(session, system string, messages ...string) *journal.Call {
 	t := &journal.ChatHistory{Preamble: 64 * len(system), Bytes: 64 * len(system)}
 	if system != "" {
-		t.System = journal.SharedJSON{Digest: token.Identity(system), Text: fmt.Appendf(nil, `[{"role":"system","content":%q}]`, inBlocks(system))}
+		t.System = journal.SharedJSON{
+			Digest: token.Identity(system),
+			Text:   fmt.Appendf(nil, `[{"role":"system","content":%q}]`, inBlocks(system)),
+		}
 	}
+
 	for i, m := range messages {
 		t.Chain = append(t.Chain, token.Identity(strings.Join(messages[:i+1], " ")))
 		t.Roles += string("ua"[i%2])
@@ -35,7 +39,16 @@ func chatCall(session, system string, messages ...string) *journal.Call {
 		t.Messages = append(t.Messages, json.RawMessage(inBlocks(m)))
 	}
 	t.Next = token.Identity(strings.Join(messages, " ") + " R")
-	return &journal.Call{API: "chat", Who: journal.Identity{Session: session}, Outcome: journal.Done, Input: int32(t.Bytes / 4), Output: 16, Cached: -1, Talk: t}
+
+	return &journal.Call{
+		API:     "chat",
+		Who:     journal.Identity{Session: session},
+		Outcome: journal.Done,
+		Input:   int32(t.Bytes / 4),
+		Output:  16,
+		Cached:  -1,
+		Talk:    t,
+	}
 }
 
 // completionCall returns a call with a text for its prompt.
@@ -81,6 +94,7 @@ func promptOf(it *pendingNode) (tokens []uint64) {
 			tokens = append(tokens, id)
 		}
 	}
+
 	if it.blockPrompt != nil {
 		for _, r := range it.blockPrompt.runs {
 			fill(16*r.endBlock, r.scope)
@@ -90,6 +104,7 @@ func promptOf(it *pendingNode) (tokens []uint64) {
 		fill(o.inputTokens+o.outputTokens, uint64(100+o.call.Seq))
 		tokens = tokens[:it.keepTokens]
 	}
+
 	fill(it.inputTokens, uint64(it.call.Seq))
 	return tokens
 }
@@ -99,55 +114,158 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 	const tools = `"talk":{"offered":{"digest":9,"text":[{"name":"ls"}]}}`
 	offering := func(session, function string) *journal.Call {
 		c := chatCall(session, "SS", "a")
-		c.Talk.Offered = journal.SharedJSON{Digest: token.Identity(function), Text: []byte(`[{"function":{` + function + `}}]`)}
+		c.Talk.Offered = journal.SharedJSON{
+			Digest: token.Identity(function),
+			Text:   []byte(`[{"function":{` + function + `}}]`),
+		}
 		return c
 	}
 	const ab, ba = `"parameters":{"properties":{"a":{},"b":{}}}`, `"parameters":{"properties":{"b":{},"a":{}}}`
+
 	for name, c := range map[string]struct {
 		calls calls
 		want  string // the tokens that the last prompt shares with each earlier one
 	}{
-		"the system prompt":             {calls{chatCall("1", "SS", "abc"), chatCall("2", "SS", "xyz")}, "[32]"},
-		"the start of a message":        {calls{chatCall("1", "SS", "abc"), chatCall("2", "SS", "abde")}, "[64]"},
-		"the same without system":       {calls{chatCall("1", "", "abc"), chatCall("2", "", "abde")}, "[32]"},
-		"the same in one session":       {calls{chatCall("1", "SS", "abc"), chatCall("1", "SS", "abd")}, "[64]"},
-		"the same, redacted":            {calls{withTextRedacted(chatCall("1", "SS", "abc")), withTextRedacted(chatCall("2", "SS", "abd"))}, "[32]"},
-		"a single block":                {calls{chatCall("1", "", "a"), chatCall("2", "", "a")}, "[16]"},
-		"everything":                    {calls{chatCall("1", "SS", "abc"), chatCall("2", "SS", "abc")}, "[80]"},
-		"examples":                      {calls{chatCall("1", "SS", "a", "b", "cd"), chatCall("2", "SS", "a", "b", "cef")}, "[80]"},
-		"examples in one session":       {calls{chatCall("1", "SS", "a", "b", "c"), chatCall("1", "SS", "a", "b", "d")}, "[64]"},
-		"with an older prompt":          {calls{chatCall("1", "SS", "a", "b", "c"), chatCall("2", "SS", "x"), chatCall("3", "SS", "a", "b", "d")}, "[64 32]"},
-		"with one between others":       {calls{chatCall("1", "SS", "x"), chatCall("2", "SS", "a", "b", "c"), chatCall("3", "SS", "y"), chatCall("4", "SS", "a", "b", "d")}, "[32 64 32]"},
-		"its own task, if almost equal": {calls{chatCall("1", "SS", "ab"), chatCall("2", "SS", "acd"), chatCall("1", "SS", "ace")}, "[48 48]"},
-		"another task, if it has more":  {calls{chatCall("1", "SS", "ab"), chatCall("2", "SS", "acde"), chatCall("1", "SS", "acdf")}, "[48 80]"},
-		"documents take turns":          {calls{chatCall("1", "S", "aaq"), chatCall("1", "S", "bbr"), chatCall("1", "S", "aas")}, "[48 16]"},
-		"system prompts take turns":     {calls{chatCall("1", "AAQ", "x"), chatCall("2", "BBR", "x"), chatCall("3", "AAS", "x")}, "[32 0]"},
-		"the longest of several":        {calls{chatCall("1", "", "abcd"), chatCall("2", "", "ax"), chatCall("3", "", "aby"), chatCall("4", "", "abcz")}, "[48 16 32]"},
-		"after a shorter conversation":  {calls{chatCall("1", "", "a", "b", "ccq"), chatCall("2", "", "a", "b"), chatCall("3", "", "a", "b", "ccr")}, "[64 32]"},
-		"prompts without messages":      {calls{completionCall("1", "aaq"), completionCall("2", "bbr"), completionCall("3", "aas")}, "[32 0]"},
-		"another model":                 {calls{chatCall("1", "SS", "abc"), withFields(`"model":"m"`, chatCall("2", "SS", "abc"))}, "[0]"},
-		"other tools":                   {calls{chatCall("1", "SS", "a"), withFields(tools, chatCall("2", "SS", "a"))}, "[0]"},
-		"a schema in another order":     {calls{offering("1", ab), offering("2", ba)}, "[0]"},
-		"a tool in another spelling":    {calls{offering("1", `"name":"f",`+ab), offering("2", ab+`, "name": "f"`)}, "[32]"},
-		"other tools and a hit":         {calls{chatCall("1", "SS", "a"), withCachedTokens(16, withFields(tools, chatCall("2", "SS", "a")))}, "[16]"},
-		"a similar system prompt":       {calls{chatCall("1", "SST", "a"), chatCall("2", "SSU", "a")}, "[32]"},
-		"the same with a smaller hit":   {calls{chatCall("1", "SST", "a"), withCachedTokens(16, chatCall("2", "SSU", "a"))}, "[16]"},
-		"a hit in a new preamble":       {calls{chatCall("1", "SST", "a"), withCachedTokens(47, chatCall("2", "XYZ", "a"))}, "[32]"},
-		"a hit on all of it":            {calls{chatCall("1", "SST", "a"), withCachedTokens(48, chatCall("2", "XYZ", "a"))}, "[0]"},
-		"a hit beyond the known text":   {calls{withTextRedacted(chatCall("1", "SS", "abc")), withCachedTokens(64, withTextRedacted(chatCall("2", "SS", "abd")))}, "[64]"},
-		"a hit beyond the other prompt": {calls{chatCall("1", "SS", "a"), withCachedTokens(96, chatCall("2", "SS", "wxyz"))}, "[48]"},
-		"a hit on its first message":    {calls{chatCall("1", "SS", "abc"), withCachedTokens(52, chatCall("2", "SS", "x", "R", "y"))}, "[48]"},
-		"a hit on its own history":      {calls{chatCall("1", "SS", "abc"), withCachedTokens(53, chatCall("2", "SS", "x", "R", "y"))}, "[32]"},
-		"a hit after a common message":  {calls{chatCall("1", "SS", "a", "b", "c"), withCachedTokens(64, chatCall("2", "SS", "a", "x", "y"))}, "[64]"},
-		"a prompt that is not whole":    {calls{chatCall("1", "SS", "a"), withFields(`"who":{"previous":"r"}`, chatCall("2", "SS", "a"))}, "[0]"},
-		"a changed system prompt":       {calls{chatCall("1", "SST", "a"), chatCall("1", "SSU", "a", "R", "b")}, "[32]"},
-		"the same under a known one":    {calls{chatCall("1", "SS", "x"), chatCall("2", "T", "a"), chatCall("2", "SS", "a", "R", "b")}, "[32 0]"},
+		"the system prompt":       {calls{chatCall("1", "SS", "abc"), chatCall("2", "SS", "xyz")}, "[32]"},
+		"the start of a message":  {calls{chatCall("1", "SS", "abc"), chatCall("2", "SS", "abde")}, "[64]"},
+		"the same without system": {calls{chatCall("1", "", "abc"), chatCall("2", "", "abde")}, "[32]"},
+		"the same in one session": {calls{chatCall("1", "SS", "abc"), chatCall("1", "SS", "abd")}, "[64]"},
+		"the same, redacted": {calls{
+			withTextRedacted(chatCall("1", "SS", "abc")),
+			withTextRedacted(chatCall("2", "SS", "abd")),
+		}, "[32]"},
+		"a single block": {calls{chatCall("1", "", "a"), chatCall("2", "", "a")}, "[16]"},
+		"everything":     {calls{chatCall("1", "SS", "abc"), chatCall("2", "SS", "abc")}, "[80]"},
+		"examples": {calls{
+			chatCall("1", "SS", "a", "b", "cd"),
+			chatCall("2", "SS", "a", "b", "cef"),
+		}, "[80]"},
+		"examples in one session": {calls{
+			chatCall("1", "SS", "a", "b", "c"),
+			chatCall("1", "SS", "a", "b", "d"),
+		}, "[64]"},
+		"with an older prompt": {calls{
+			chatCall("1", "SS", "a", "b", "c"),
+			chatCall("2", "SS", "x"),
+			chatCall("3", "SS", "a", "b", "d"),
+		}, "[64 32]"},
+		"with one between others": {calls{
+			chatCall("1", "SS", "x"),
+			chatCall("2", "SS", "a", "b", "c"),
+			chatCall("3", "SS", "y"),
+			chatCall("4", "SS", "a", "b", "d"),
+		}, "[32 64 32]"},
+		"its own task, if almost equal": {calls{
+			chatCall("1", "SS", "ab"),
+			chatCall("2", "SS", "acd"),
+			chatCall("1", "SS", "ace"),
+		}, "[48 48]"},
+		"another task, if it has more": {calls{
+			chatCall("1", "SS", "ab"),
+			chatCall("2", "SS", "acde"),
+			chatCall("1", "SS", "acdf"),
+		}, "[48 80]"},
+		"documents take turns": {calls{
+			chatCall("1", "S", "aaq"),
+			chatCall("1", "S", "bbr"),
+			chatCall("1", "S", "aas"),
+		}, "[48 16]"},
+		"system prompts take turns": {calls{
+			chatCall("1", "AAQ", "x"),
+			chatCall("2", "BBR", "x"),
+			chatCall("3", "AAS", "x"),
+		}, "[32 0]"},
+		"the longest of several": {calls{
+			chatCall("1", "", "abcd"),
+			chatCall("2", "", "ax"),
+			chatCall("3", "", "aby"),
+			chatCall("4", "", "abcz"),
+		}, "[48 16 32]"},
+		"after a shorter conversation": {calls{
+			chatCall("1", "", "a", "b", "ccq"),
+			chatCall("2", "", "a", "b"),
+			chatCall("3", "", "a", "b", "ccr"),
+		}, "[64 32]"},
+		"prompts without messages": {calls{completionCall("1", "aaq"), completionCall("2", "bbr"), completionCall("3", "aas")}, "[32 0]"},
+		"another model": {calls{
+			chatCall("1", "SS", "abc"),
+			withFields(`"model":"m"`, chatCall("2", "SS", "abc")),
+		}, "[0]"},
+		"other tools": {calls{
+			chatCall("1", "SS", "a"),
+			withFields(tools, chatCall("2", "SS", "a")),
+		}, "[0]"},
+		"a schema in another order":  {calls{offering("1", ab), offering("2", ba)}, "[0]"},
+		"a tool in another spelling": {calls{offering("1", `"name":"f",`+ab), offering("2", ab+`, "name": "f"`)}, "[32]"},
+		"other tools and a hit": {calls{
+			chatCall("1", "SS", "a"),
+			withCachedTokens(16, withFields(tools, chatCall("2", "SS", "a"))),
+		}, "[16]"},
+		"a similar system prompt": {calls{chatCall("1", "SST", "a"), chatCall("2", "SSU", "a")}, "[32]"},
+		"the same with a smaller hit": {calls{
+			chatCall("1", "SST", "a"),
+			withCachedTokens(16, chatCall("2", "SSU", "a")),
+		}, "[16]"},
+		"a hit in a new preamble": {calls{
+			chatCall("1", "SST", "a"),
+			withCachedTokens(47, chatCall("2", "XYZ", "a")),
+		}, "[32]"},
+		"a hit on all of it": {calls{
+			chatCall("1", "SST", "a"),
+			withCachedTokens(48, chatCall("2", "XYZ", "a")),
+		}, "[0]"},
+		"a hit beyond the known text": {calls{
+			withTextRedacted(chatCall("1", "SS", "abc")),
+			withCachedTokens(64, withTextRedacted(chatCall("2", "SS", "abd"))),
+		}, "[64]"},
+		"a hit beyond the other prompt": {calls{
+			chatCall("1", "SS", "a"),
+			withCachedTokens(96, chatCall("2", "SS", "wxyz")),
+		}, "[48]"},
+		"a hit on its first message": {calls{
+			chatCall("1", "SS", "abc"),
+			withCachedTokens(52, chatCall("2", "SS", "x", "R", "y")),
+		}, "[48]"},
+		"a hit on its own history": {calls{
+			chatCall("1", "SS", "abc"),
+			withCachedTokens(53, chatCall("2", "SS", "x", "R", "y")),
+		}, "[32]"},
+		"a hit after a common message": {calls{
+			chatCall("1", "SS", "a", "b", "c"),
+			withCachedTokens(64, chatCall("2", "SS", "a", "x", "y")),
+		}, "[64]"},
+		"a prompt that is not whole": {calls{
+			chatCall("1", "SS", "a"),
+			withFields(`"who":{"previous":"r"}`, chatCall("2", "SS", "a")),
+		}, "[0]"},
+		"a changed system prompt": {calls{
+			chatCall("1", "SST", "a"),
+			chatCall("1", "SSU", "a", "R", "b"),
+		}, "[32]"},
+		"the same under a known one": {calls{
+			chatCall("1", "SS", "x"),
+			chatCall("2", "T", "a"),
+			chatCall("2", "SS", "a", "R", "b"),
+		}, "[32 0]"},
 		// To share a later turn, that turn gives up the 16 tokens of output that it reuses.
-		"a short later turn": {calls{chatCall("1", "SS", "a"), chatCall("1", "SS", "a", "R", "b"), chatCall("2", "SS", "a", "R", "b", "R", "c")}, "[48 48]"},
-		"a long later turn":  {calls{chatCall("1", "SS", "a"), chatCall("1", "SS", "a", "R", "bb"), chatCall("2", "SS", "a", "R", "bb", "R", "c")}, "[48 96]"},
-		"an edited turn":     {calls{chatCall("1", "SS", "a"), chatCall("1", "SS", "a", "R", "b", "c", "d"), chatCall("1", "SS", "a", "R", "b", "c", "e")}, "[48 96]"},
+		"a short later turn": {calls{
+			chatCall("1", "SS", "a"),
+			chatCall("1", "SS", "a", "R", "b"),
+			chatCall("2", "SS", "a", "R", "b", "R", "c"),
+		}, "[48 48]"},
+		"a long later turn": {calls{
+			chatCall("1", "SS", "a"),
+			chatCall("1", "SS", "a", "R", "bb"),
+			chatCall("2", "SS", "a", "R", "bb", "R", "c"),
+		}, "[48 96]"},
+		"an edited turn": {calls{
+			chatCall("1", "SS", "a"),
+			chatCall("1", "SS", "a", "R", "b", "c", "d"),
+			chatCall("1", "SS", "a", "R", "b", "c", "e"),
+		}, "[48 96]"},
 	} {
 		r := oneByOne(c.calls...)
+
 		last := promptOf(r.reader.callsBySeq[int64(len(c.calls))])
 		var got []int
 		for _, call := range c.calls[:len(c.calls)-1] {
@@ -164,27 +282,40 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 func TestBlockIDsAreGivenOnlyWhereTheyCanShare(t *testing.T) {
 	withIDs := chatCall("3", "", "z")
 	withIDs.IDs = &journal.IDs{InputFrom: journal.FromServer, Own: journal.PackIDs([]uint32{1})}
+
 	expect.Same(t, "nothing in common", oneByOne(chatCall("1", "", "a"), chatCall("2", "", "b")).BlockSize, 0)
 	expect.Same(t, "a system prompt", oneByOne(chatCall("1", "S", "a")).BlockSize, 16)
+
 	r := oneByOne(chatCall("1", "SS", "abc"), chatCall("1", "SS", "abd"), chatCall("2", "SS", "abd"), withIDs)
 	expect.Same(t, "beside token ids", []any{r.BlockSize, r.Calls[1].Extends, r.Calls[1].Keep, r.Calls[2].Keep}, "[0 1 64 0]")
+
 	r = oneByOne(chatCall("1", "SS", "a"), chatCall("1", "SS", "a", "R", "b"))
 	expect.Same(t, "a next turn keeps the output too", []any{r.Calls[1].Extends, r.Calls[1].Keep}, "[1 64]")
 }
 
 func TestAnOpeningHasWholeBlocksAndAPrivateRest(t *testing.T) {
 	p := &blockPrompt{numTokens: 70, runs: []blockRun{{2, 7}, {4, 8}}}
-	for tokens, want := range map[int32]string{15: "[]", 16: "[{1 7}]", 47: "[{2 7}]", 48: "[{2 7} {3 8}]", 200: "[{2 7} {4 8}]"} {
+	for tokens, want := range map[int32]string{
+		15:  "[]",
+		16:  "[{1 7}]",
+		47:  "[{2 7}]",
+		48:  "[{2 7} {3 8}]",
+		200: "[{2 7} {4 8}]",
+	} {
 		expect.Same(t, tokens, p.prefixRuns(tokens), want)
 	}
+
 	own, other := p.tokenSeq("a"), (&blockPrompt{numTokens: 64, runs: []blockRun{{3, 7}, {4, 8}}}).tokenSeq("b")
 	a, b := own.Keys(nil, 16), other.Keys(nil, 16)
 	expect.Same(t, "lengths and equal blocks", []any{own.Len(), other.Len(), a[1] == b[1], a[2] == b[2]}, "[70 64 true false]")
 }
 
 func TestAPreambleIsKnownByItsTextOrElseByItsDigest(t *testing.T) {
-	scope := func(c *journal.Call) uint64 { return promptOf(oneByOne(c).reader.callsBySeq[1])[0] }
+	scope := func(c *journal.Call) uint64 {
+		return promptOf(oneByOne(c).reader.callsBySeq[1])[0]
+	}
 	const salted = `"talk":{"system":{"digest":5}}`
+
 	plain, hidden := scope(chatCall("1", "S", "a")), scope(withTextRedacted(chatCall("1", "S", "a")))
 	expect.Same(t, "another salt", scope(withFields(salted, chatCall("1", "S", "b"))) == plain, true)
 	expect.Same(t, "another text", scope(chatCall("1", "T", "a")) == plain, false)
@@ -196,9 +327,19 @@ func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
 	for _, c := range []struct {
 		api            wire.API
 		evidence, want string
-	}{{wire.Messages, Response, "{m 1 3}"}, {wire.Messages, RepeatedMessages, "{m 0 3}"}, {"chat", Response, "{m 0 3}"}} {
-		it := &pendingNode{continuedCall: before, matchedBy: c.evidence, call: withFields(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)})}
+	}{
+		{wire.Messages, Response, "{m 1 3}"},
+		{wire.Messages, RepeatedMessages, "{m 0 3}"},
+		{"chat", Response, "{m 0 3}"},
+	} {
+		it := &pendingNode{
+			continuedCall: before,
+			matchedBy:     c.evidence,
+			call:          withFields(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)}),
+		}
+
 		it.inheritPreamble()
+
 		expect.Same(t, c, preambleOf(it), c.want)
 	}
 }
@@ -216,12 +357,14 @@ func TestKeptMessagesAreReadFromTheCallThatHoldsThem(t *testing.T) {
 	second.Talk.Messages = second.Talk.Messages[1:]
 	texts := oneByOne(chatCall("1", "", "a"), withFields(`"talk":{"base":1,"keep":1}`, second)).reader
 	it := texts.callsBySeq[2]
+
 	for i, want := range []struct {
 		end  int
 		text string
 	}{{64, "a"}, {128, "R"}, {256, "bc"}, {0, ""}} {
 		expect.Same(t, i, []any{texts.messageEndOffset(it, i), texts.messageJSON(it, i)}, []any{want.end, inBlocks(want.text)})
 	}
+
 	all := chatCall("1", "", "a", "R", "bc").Talk.Messages
 	for first := range 4 {
 		got := texts.loadMessages(it, second, first)
@@ -239,11 +382,13 @@ func TestTextThatIsNotSharedTakesNoRoomInTheIndex(t *testing.T) {
 	const turns = 50
 	index := prefixIndex{}
 	texts := newJournalReader(&journal.Journal{})
+
 	for i := range turns { // the system prompt changes in each turn of a growing conversation
 		call := chatCall("1", string(rune('A'+i))+"SSSSSSSS", slices.Repeat([]string{"aaaa"}, 1+2*i)...)
 		texts.indexSharedTexts(call)
 		index.addAndMatch(&pendingNode{call: call}, texts)
 	}
+
 	if len(index) > 3*turns {
 		t.Errorf("%d keys for %d prompts", len(index), turns)
 	}

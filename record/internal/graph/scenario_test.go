@@ -21,6 +21,7 @@ func journalOf(_ struct{}, t *testing.T, td *datadriven.TestData) string {
 	if (j.Damage.Cut || j.Damage.Lines != nil) && !td.HasArg("torn") {
 		td.Fatalf(t, "damaged lines: %v", j.Damage.Lines)
 	}
+
 	return graphtest.Format(graph.Build(j), false)
 }
 

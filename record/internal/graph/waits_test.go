@@ -33,6 +33,7 @@ func edgesOf(it *pendingNode) string {
 		}
 		edges = append(edges, edge)
 	}
+
 	slices.Sort(edges)
 	return strings.Join(edges, " ")
 }
@@ -44,11 +45,17 @@ func TestOutputIsCountedByTheChunksThatHaveArrived(t *testing.T) {
 		atMs   float64
 		want   string
 	}{
-		{`"output":9`, 19, "0 10 false"}, {`"output":9`, 20, "3 20 false"}, {`"output":9`, 89, "6 50 false"}, {`"output":9`, 90, "9 90 true"},
-		{`"output":3`, 50, "2 50 true"}, {`"output":9,"chunk_ids":[1,4,4]`, 50, "5 50 true"}, {`"output":4,"chunk_ids":[1,4,4]`, 50, "4 50 true"},
+		{`"output":9`, 19, "0 10 false"},
+		{`"output":9`, 20, "3 20 false"},
+		{`"output":9`, 89, "6 50 false"},
+		{`"output":9`, 90, "9 90 true"},
+		{`"output":3`, 50, "2 50 true"},
+		{`"output":9,"chunk_ids":[1,4,4]`, 50, "5 50 true"},
+		{`"output":4,"chunk_ids":[1,4,4]`, 50, "4 50 true"},
 	} {
 		expect.Same(t, c, fmt.Sprint(itemAt(10, 100, chunks+c.fields).outputTokensBy(c.atMs)), c.want)
 	}
+
 	done, cut := itemAt(10, 100, chunks+`"output":9`), itemAt(10, 100, chunks+`"outcome":"cancelled"`)
 	expect.Same(t, "answered", []bool{done.answeredBy(89), done.answeredBy(90), cut.answeredBy(99), cut.answeredBy(100)}, "[false true false true]")
 }
@@ -56,7 +63,9 @@ func TestOutputIsCountedByTheChunksThatHaveArrived(t *testing.T) {
 func TestTheLastEdgeToFireCarriesTheDelay(t *testing.T) {
 	early, late, unplaced, it := itemAt(0, 30, ``), itemAt(0, 40, ``), itemAt(0, 45, ``), itemAt(50, 60, ``)
 	unplaced.placementOrder = 0
+
 	it.addEdges(false, early, late, late, unplaced, itemAt(51, 52, ``), itemAt(0, 40, ``), itemAt(0, 99, `"chunk_ms":[35,99]`))
+
 	var got []string
 	for _, l := range it.edges {
 		got = append(got, fmt.Sprint(l.atOutput, l.delayMs, l.isInferred))
@@ -83,6 +92,7 @@ func TestAnAgentWaitsForTheSubAgentsThatHaveEnded(t *testing.T) {
 	background := func(more ...*journal.Call) calls {
 		return append(calls{callAt(110, 1000, subAgentHistory), callAt(200, 300, goesOn)}, more...)
 	}
+
 	for name, c := range map[string]struct {
 		calls    calls // after the call that asks, from 0 to 100 ms
 		id, want string
@@ -117,8 +127,14 @@ func TestAnAgentWaitsForASideCallThatOutlastsItsOwn(t *testing.T) {
 	for _, c := range []struct {
 		startMs, endMs float64
 		want           string
-	}{{50, 2000, "a/0/t0+0 b/0+100"}, {50, 1850, "a/0/t0+0"}, {50, 100, "a/0/t0+0"}, {100, 2101, "a/0/t0+0"}} {
+	}{
+		{50, 2000, "a/0/t0+0 b/0+100"},
+		{50, 1850, "a/0/t0+0"},
+		{50, 100, "a/0/t0+0"},
+		{100, 2101, "a/0/t0+0"},
+	} {
 		r := buildRecording(withFields(inTask, callAt(0, 100, delegatingHistory)), withFields(`"who":{"session":"b","task":"a"}`, callAt(c.startMs, c.endMs, unrelatedHistory)), withFields(inTask, callAt(2100, 2200, goesOn)))
+
 		expect.Same(t, c, waitsOf(r, "a/1"), c.want)
 		expect.Same(t, c, strings.Contains(fmt.Sprint(r.Notes), "may include the calls of another agent"), c.endMs == 1850)
 	}
@@ -130,11 +146,19 @@ func TestAHiddenToolRunTakesTheMedianOfItsOtherRuns(t *testing.T) {
 		b.nodes = append(b.nodes, &pendingNode{kind: trace.Tool, name: "ls", startMs: 5, endMs: 5 + ms})
 	}
 	hidden := func(name string, untilMs float64) *pendingNode {
-		b.nodes = append(b.nodes, &pendingNode{kind: trace.Tool, name: name, startMs: 100, endMs: 100, inferredTool: &toolUse{hiddenUntilMs: untilMs}})
+		b.nodes = append(b.nodes, &pendingNode{
+			kind:         trace.Tool,
+			name:         name,
+			startMs:      100,
+			endMs:        100,
+			inferredTool: &toolUse{hiddenUntilMs: untilMs},
+		})
 		return b.nodes[len(b.nodes)-1]
 	}
 	long, short, unknown := hidden("ls", 500), hidden("ls", 115), hidden("cat", 500)
+
 	b.estimateHiddenRuns()
+
 	expect.Same(t, "ends", []float64{long.endMs, short.endMs, unknown.endMs}, "[120 115 100]")
 	expect.Says(t, "notes", b.recording.Notes, "the end of 3 tool runs is unknown")
 }
@@ -143,17 +167,25 @@ func TestOfEqualToolCallsASubAgentRunsThatWhichGoesOnFirstAfterIt(t *testing.T) 
 	for _, c := range []struct {
 		dueMs []float64
 		want  int
-	}{{[]float64{300, 200, 200}, 1}, {[]float64{99, math.Inf(1), 100, 101}, 2}, {[]float64{100, 300}, 0}, {[]float64{50, 60}, 0}} {
+	}{
+		{[]float64{300, 200, 200}, 1},
+		{[]float64{99, math.Inf(1), 100, 101}, 2},
+		{[]float64{100, 300}, 0},
+		{[]float64{50, 60}, 0},
+	} {
 		var all []*delegation
 		for i, ms := range c.dueMs {
 			all = append(all, &delegation{toolID: fmt.Sprint(i), resultSentMs: ms})
 		}
+
 		expect.Same(t, c.dueMs, slices.Index(all, (&lookaheadIndex{}).likeliestDelegation(itemAt(0, 100, ``), all)), c.want)
 	}
+
 	for heardMs, want := range map[float64]string{100: "b", 99: "a"} {
 		first, hearer := itemAt(0, 100, unrelatedHistory), itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
 		hearer.ordinal = 1
 		f := newLookaheadIndex([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
+
 		expect.Same(t, heardMs, f.likeliestDelegation(first, []*delegation{{toolID: "a", resultSentMs: 150}, {toolID: "b", resultSentMs: 160}}).toolID, want)
 	}
 }
@@ -164,9 +196,17 @@ func TestTheAuthorOfARepeatedAnswerSharesTheMostHistory(t *testing.T) {
 	for _, c := range []struct {
 		a, b ids
 		want int
-	}{{nil, nil, 1}, {ids{1, 2}, ids{1, 2}, 3}, {ids{1, 2}, ids{2}, 1}, {ids{2}, ids{1, 2}, 1}, {ids{1, 2, 3}, ids{9, 2, 3}, 2}, {ids{1, 2}, ids{1, 3}, 0}} {
+	}{
+		{nil, nil, 1},
+		{ids{1, 2}, ids{1, 2}, 3},
+		{ids{1, 2}, ids{2}, 1},
+		{ids{2}, ids{1, 2}, 1},
+		{ids{1, 2, 3}, ids{9, 2, 3}, 2},
+		{ids{1, 2}, ids{1, 3}, 0},
+	} {
 		expect.Same(t, c, historyMatchScore(c.a, c.b), c.want)
 	}
+
 	const window = `"talk":{"chain":[20,21],"roles":"au","said":[8,9]}`
 	for other, want := range map[string]string{"7": "s2/1 []", "8": "s3/0 [1 call with assistant messages but no known predecessor"} {
 		r := buildRecording(callAt(0, 10, `"talk":{"chain":[1],"roles":"u","answer":9,"said":[`+other+`]}`),
@@ -193,13 +233,20 @@ func TestEvidenceOfAContinuation(t *testing.T) {
 	} {
 		expect.Same(t, fields, buildRecording(callAt(0, 10, first), callAt(10, 20, fields)).Calls[1].Evidence, want)
 	}
+
 	orphan := buildRecording(callAt(0, 10, first), callAt(9, 20, `"talk":{"chain":[1,2,3],"roles":"uau"}`))
 	expect.Says(t, "before the response", orphan.Notes, "1 call with assistant messages but no known predecessor (first: s2/0)*X-Reprise-Session")
 }
 
 func TestAMessageIsNewIfItFollowsTheResponse(t *testing.T) {
 	for c, want := range map[[2]string]bool{
-		{RepeatedMessages, "uat"}: false, {RepeatedMessages, "uatu"}: true, {Response, "u"}: true, {Response, "t"}: false, {RepeatedAnswer, "uuat"}: false, {RepeatedAnswer, "au"}: true, {Order, ""}: false,
+		{RepeatedMessages, "uat"}:  false,
+		{RepeatedMessages, "uatu"}: true,
+		{Response, "u"}:            true,
+		{Response, "t"}:            false,
+		{RepeatedAnswer, "uuat"}:   false,
+		{RepeatedAnswer, "au"}:     true,
+		{Order, ""}:                false,
 	} {
 		expect.Same(t, c, hasNewUserMessage(&journal.ChatHistory{Roles: "u"}, &journal.ChatHistory{Roles: c[1]}, c[0]), want)
 	}
@@ -208,11 +255,15 @@ func TestAMessageIsNewIfItFollowsTheResponse(t *testing.T) {
 func TestMarksStateWhatACallWaitsFor(t *testing.T) {
 	type marks = []journal.Mark
 	run := func(startMs, endMs float64) marks {
-		return marks{{Kind: journal.ToolStart, Ms: startMs, Task: "a", Tool: "ls"}, {Kind: journal.ToolEnd, Ms: endMs, Tool: "ls"}}
+		return marks{
+			{Kind: journal.ToolStart, Ms: startMs, Task: "a", Tool: "ls"},
+			{Kind: journal.ToolEnd, Ms: endMs, Tool: "ls"},
+		}
 	}
 	join := func(ms float64, name string) marks {
 		return marks{{Kind: journal.Join, Ms: ms, Session: "a", Of: []string{name}}}
 	}
+
 	for name, c := range map[string]struct {
 		marks          marks
 		id, want, note string
@@ -236,7 +287,9 @@ func TestMarksStateWhatACallWaitsFor(t *testing.T) {
 		for _, m := range c.marks {
 			j.Entries = append(j.Entries, journal.Entry{Mark: &m})
 		}
+
 		r := Build(j)
+
 		expect.Same(t, name, waitsOf(r, c.id), c.want)
 		expect.Says(t, name, r.Notes, c.note)
 	}

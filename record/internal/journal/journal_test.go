@@ -43,6 +43,7 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 	w := newWriter(d, &fakeDisk{})
 	w.writeHeader(&Start{})
 	w.Append(callEntry(1))
+
 	d.room = len(d.bytes) + 10
 	if w.Append(callEntry(2)) || w.Append(callEntry(3)) {
 		t.Fatal("Append succeeded on a full disk")
@@ -50,10 +51,12 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 	if _, ok := w.Blob([]byte("x")); ok {
 		t.Fatal("Blob succeeded on a full disk")
 	}
+
 	d.room = 1 << 20
 	if !w.Append(callEntry(4)) {
 		t.Fatal("Append failed after space was freed")
 	}
+
 	j, err := Read(strings.NewReader(string(d.bytes)), func(int64) {})
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +68,7 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 	if !reflect.DeepEqual(j.Entries, want) || j.Damage.Lines != nil {
 		t.Errorf("%+v", j)
 	}
+
 	if err := w.Close(); err != nil {
 		t.Error(err)
 	}
@@ -76,18 +80,27 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 	d := &fakeDisk{room: 1 << 20}
 	w := newWriter(d, &fakeDisk{})
 	w.Append(&Entry{Start: &Start{Schema: Schema, Version: Version}})
+
 	whole := ChatHistory{Chain: []uint64{11, 12}, Roles: "ut", Answers: []string{"a"}}
 	var sizes []int
 	for seq := int64(1); seq <= 9; seq++ {
 		before, said := len(d.bytes), whole
 		w.Append(&Entry{Call: &Call{Seq: seq, Talk: &said}})
 		sizes = append(sizes, len(d.bytes)-before)
-		whole = ChatHistory{Base: seq, Keep: len(whole.Chain), Answered: len(whole.Answers), Roles: whole.Roles + "at",
-			Chain: append(slices.Clone(whole.Chain), uint64(20+seq), uint64(30+seq)), Answers: append(slices.Clone(whole.Answers), fmt.Sprint(seq))}
+		whole = ChatHistory{
+			Base:     seq,
+			Keep:     len(whole.Chain),
+			Answered: len(whole.Answers),
+			Roles:    whole.Roles + "at",
+			Chain:    append(slices.Clone(whole.Chain), uint64(20+seq), uint64(30+seq)),
+			Answers:  append(slices.Clone(whole.Answers), fmt.Sprint(seq)),
+		}
 	}
+
 	if sizes[8] > sizes[2]+4 {
 		t.Errorf("lines of %d bytes", sizes)
 	}
+
 	talk := func(text string) *ChatHistory {
 		j, err := Read(strings.NewReader(text), func(int64) {})
 		if err != nil {
@@ -95,7 +108,15 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 		}
 		return j.Entries[slices.IndexFunc(j.Entries, func(e Entry) bool { return e.Call.Seq == 9 })].Call.Talk.Joined()
 	}
-	want := &ChatHistory{Base: 8, Keep: 16, Answered: 8, Chain: whole.Chain[:18], Roles: "utatatatatatatatat", Answers: whole.Answers[:9]}
+	// Each of the nine calls adds two messages and one tool result.
+	want := &ChatHistory{
+		Base:     8,
+		Keep:     16,
+		Answered: 8,
+		Chain:    whole.Chain[:18],
+		Roles:    "utatatatatatatatat",
+		Answers:  whole.Answers[:9],
+	}
 	if got := talk(string(d.bytes)); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}
@@ -108,8 +129,10 @@ func TestEntriesLostAtTheEndMakeClosingFail(t *testing.T) {
 	d := &fakeDisk{room: 1 << 20}
 	w := newWriter(d, &fakeDisk{})
 	w.Append(&Entry{Start: &Start{}})
+
 	d.room = 0
 	w.Append(callEntry(1))
+
 	if err := w.Close(); !errors.Is(err, errFull) {
 		t.Error(err)
 	}
@@ -121,9 +144,11 @@ func TestAJournalIsNotOverwritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := Create(path, &Start{}); !errors.Is(err, os.ErrExist) {
 		t.Error(err)
 	}
+
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -143,6 +168,7 @@ func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 			w.Append(callEntry(seq))
 			ends = append(ends, len(d.bytes))
 		}
+
 		start := strings.IndexByte(string(d.bytes), '\n') + 1
 		cut := rapid.IntRange(start, len(d.bytes)).Draw(t, "cut")
 		whole := 0
@@ -151,6 +177,7 @@ func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 				whole++
 			}
 		}
+
 		j, err := Read(strings.NewReader(string(d.bytes[:cut])), func(int64) {})
 		if err != nil || len(j.Entries) != whole || j.Damage.Lines != nil {
 			t.Fatal(err, j, whole)
@@ -162,8 +189,10 @@ func TestSecretsAreMaskedEverywhere(t *testing.T) {
 	d := &fakeDisk{room: 1 << 20}
 	w := newWriter(d, &fakeDisk{})
 	w.Hide(`"quoted" secret`, "4567890123", "EMPTY", "sk-a/b&secret")
+
 	w.Append(&Entry{Call: &Call{Seq: 1, Body: 1234567890123, Error: `a "quoted" secret, EMPTY, sk-a/b&secret`,
 		Talk: &ChatHistory{Messages: []json.RawMessage{[]byte(`"sk-a\/b&secret"`), []byte(`"sk-a/b\u0026secret"`)}}}})
+
 	if got := string(d.bytes); strings.Contains(got, "secret") || strings.Contains(got, "4567890123") || !strings.Contains(got, "EMPTY") {
 		t.Error(got)
 	}
@@ -178,8 +207,10 @@ func TestTheLatestSecretsAreRemembered(t *testing.T) {
 		s.add(fmt.Sprintf("secret %03d", i))
 		s.add("secret in use")
 	}
+
 	line := []byte("secret in use, secret 511, secret 000")
 	s.mask(line)
+
 	if got := string(line); got != "*************, **********, secret 000" || len(s) != maxSecrets {
 		t.Errorf("%s, %d are remembered", got, len(s))
 	}
@@ -189,13 +220,25 @@ func TestTheLatestSecretsAreRemembered(t *testing.T) {
 func TestALoaderCompletesOutlines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringOf(rapid.RuneFrom([]rune(`a\",:{}[]é`)))
-		quoted := rapid.Map(text, func(s string) json.RawMessage { b, _ := json.Marshal(map[string]string{"own": s}); return b })
+		quoted := rapid.Map(text, func(s string) json.RawMessage {
+			b, _ := json.Marshal(map[string]string{"own": s})
+			return b
+		})
 		own := rapid.SliceOf(rapid.Uint32()).Draw(t, "own")
 		c := &Call{
-			Seq: 1, Outcome: Done, Error: text.Draw(t, "error"), Sampling: quoted.Draw(t, "sampling"), ChunkMs: []float64{1, 2.5},
-			Talk: &ChatHistory{Messages: rapid.SliceOfN(quoted, 1, 3).Draw(t, "messages"), Prompt: text.Draw(t, "prompt")},
-			IDs:  &IDs{InputFrom: FromServer, Own: PackIDs(own)}, Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
+			Seq:      1,
+			Outcome:  Done,
+			Error:    text.Draw(t, "error"),
+			Sampling: quoted.Draw(t, "sampling"),
+			ChunkMs:  []float64{1, 2.5},
+			Talk: &ChatHistory{
+				Messages: rapid.SliceOfN(quoted, 1, 3).Draw(t, "messages"),
+				Prompt:   text.Draw(t, "prompt"),
+			},
+			IDs:  &IDs{InputFrom: FromServer, Own: PackIDs(own)},
+			Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
 		}
+
 		d := &fakeDisk{room: 1 << 20}
 		w := newWriter(d, &fakeDisk{})
 		w.writeHeader(&Start{})
@@ -204,6 +247,7 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		l, outline := j.NewLoader(), j.Entries[0].Call
 		from := rapid.IntRange(0, len(own)).Draw(t, "from")
 		ids := make([]uint32, rapid.IntRange(0, len(own)-from).Draw(t, "ids"))
@@ -211,6 +255,7 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 		if n, _ := outline.IDs.Lengths(); int(n) != len(own) || !slices.Equal(ids, own[from:][:len(ids)]) || !slices.Equal(outline.ChunkMs, []float64{2.5}) {
 			t.Fatalf("%d ids, %v from %d; %+v", n, ids, from, outline)
 		}
+
 		whole, tape := l.Whole(outline)
 		err = json.Unmarshal(tape, &whole.Tape)
 		whole.IDs = c.IDs
@@ -223,11 +268,13 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	f.Add(`{"start":{"schema":"reprise.journal","version":1}}` + "\n" + `{"call":{"seq":1,"ids":{"own":"AQAAAA=="},"talk":{"messages":[1]},"chunk_ms":[1],"tape":{}}}`)
 	f.Add(`{"start":{"schema":"reprise.journal","version":1}}` + "\n" + `{"begin":{"seq":1,"ms":0}}` + "\n" + `{"call":{"seq":1`)
+
 	f.Fuzz(func(t *testing.T, text string) {
 		j, err := Read(strings.NewReader(text), func(int64) {})
 		if err == nil && len(j.Damage.Lines) > strings.Count(text, "\n")+1 {
 			t.Fatalf("%d entries of %q", len(j.Entries), text)
 		}
+
 		for i := 0; err == nil && i < len(j.Entries); i++ {
 			if c, l := j.Entries[i].Call, j.NewLoader(); c != nil {
 				l.Whole(c)

@@ -25,7 +25,9 @@ type fakeSpillFile struct {
 	room int
 }
 
-func (d *fakeSpillFile) ReadAt(p []byte, at int64) (int, error) { return copy(p, d.text[at:]), nil }
+func (d *fakeSpillFile) ReadAt(p []byte, at int64) (int, error) {
+	return copy(p, d.text[at:]), nil
+}
 
 func (d *fakeSpillFile) WriteAt(p []byte, at int64) (int, error) {
 	if int(at)+len(p) > d.room {
@@ -47,6 +49,7 @@ func TestTheLongestContextIsFound(t *testing.T) {
 		tree := lineage.New(rapid.IntRange(0, 200).Draw(t, "limit"), spill)
 		contexts := [][]uint32{nil} // by call, from 1
 		tokens := rapid.SliceOfN(rapid.Uint32Range(0, 1), 0, 40)
+
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			if seq := rapid.IntRange(0, len(contexts)-1).Draw(t, "late"); seq > 0 {
 				output := tokens.Draw(t, "output")
@@ -54,16 +57,20 @@ func TestTheLongestContextIsFound(t *testing.T) {
 				tree.Add(int64(seq), output)
 				continue
 			}
+
 			of := rapid.SampledFrom(contexts).Draw(t, "of")
 			ids := slices.Concat(of[:rapid.IntRange(0, len(of)).Draw(t, "keep")], tokens.Draw(t, "own"))
 			longest := 0
 			for _, c := range contexts {
 				longest = max(longest, naivePrefixLen(c, ids))
 			}
+
 			base, keep := tree.Longest(ids)
+
 			if keep != longest && !full || (base == 0) != (keep == 0) || naivePrefixLen(contexts[base], ids) < keep {
 				t.Fatalf("%d kept of call %d, which shares %d; %d are shared", keep, base, naivePrefixLen(contexts[base], ids), longest)
 			}
+
 			tree.Add(int64(len(contexts)), ids)
 			contexts = append(contexts, ids)
 		}

@@ -16,9 +16,11 @@ func TestSpansOfVLLMAreCalls(t *testing.T) {
 	span.Attributes().PutDouble("gen_ai.latency.time_to_first_token", 0.08)
 	span.Attributes().PutInt("gen_ai.usage.prompt_tokens", 250)
 	span.Attributes().PutInt("gen_ai.usage.completion_tokens", 40)
+
 	var all Telemetry
 	all.addSpans(traces)
 	c := Journal(&all, false).Entries[0].Call
+
 	if c == nil || c.Input != 250 || c.Output != 40 || c.FirstMs == nil || *c.FirstMs != 80 || c.EndMs != 800 {
 		t.Errorf("%+v, want 250 and 40 tokens, the first after 80 ms of 800", c)
 	}

@@ -43,12 +43,14 @@ func parseSpans(s *telemetryScenario, t *testing.T, td *datadriven.TestData) str
 			span.SetParentSpanID(spanID(words[2]))
 			words = words[2:]
 		}
+
 		var from, to int64
 		if _, err := fmt.Sscanf(words[1], "%d-%d", &from, &to); err != nil {
 			td.Fatalf(t, "%s: %v", line, err)
 		}
 		span.SetStartTimestamp(pcommon.Timestamp(1e18 + from*1e6))
 		span.SetEndTimestamp(pcommon.Timestamp(1e18 + to*1e6))
+
 		all := map[string]any{}
 		if err := json.Unmarshal([]byte("{"+attributes), &all); attributes != "" && err != nil {
 			td.Fatalf(t, "%s: %v", line, err)
@@ -56,6 +58,8 @@ func parseSpans(s *telemetryScenario, t *testing.T, td *datadriven.TestData) str
 		if err := span.Attributes().FromRaw(all); err != nil {
 			td.Fatalf(t, "%s: %v", line, err)
 		}
+
+		// JSON decodes every number as a float, so restore the integers.
 		for name, v := range all {
 			if n, whole := v.(float64); whole && n == float64(int64(n)) {
 				span.Attributes().PutInt(name, int64(n))
@@ -85,6 +89,7 @@ func parseLogRecords(s *telemetryScenario, t *testing.T, td *datadriven.TestData
 		if err := json.Unmarshal([]byte("{"+text), &body); err != nil {
 			td.Fatalf(t, "%s: %v", line, err)
 		}
+
 		var err error
 		if td.HasArg("events") {
 			for _, span := range s.traces.ResourceSpans().At(0).ScopeSpans().At(0).Spans().All() {
@@ -131,12 +136,14 @@ func tasksOf(s *telemetryScenario, t *testing.T, td *datadriven.TestData) string
 	if err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	var all Telemetry
 	for _, file := range [][]byte{records, text, []byte(s.loose)} { // file order must not matter
 		if err := all.Read(bytes.NewReader(file)); err != nil {
 			return err.Error()
 		}
 	}
+
 	return graphtest.Format(graph.Build(Journal(&all, td.HasArg("redacted"))), td.HasArg("messages"))
 }
 
@@ -155,6 +162,7 @@ func twoEncodedSpans(t testing.TB) (inJSON, inProto []byte) {
 		span.SetSpanID(pcommon.SpanID{7: byte(i + 1)})
 		span.Attributes().PutStr("gen_ai.operation.name", "chat")
 	}
+
 	inJSON, err := (&ptrace.JSONMarshaler{}).MarshalTraces(traces)
 	if err != nil {
 		t.Fatal(err)
@@ -200,6 +208,7 @@ func lengthPrefixed(messages ...[]byte) (text []byte) {
 func TestEncodingsAreRecognised(t *testing.T) {
 	inJSON, inProto := twoEncodedSpans(t)
 	lines := append(append(bytes.Clone(inJSON), '\n'), inJSON...)
+
 	for _, c := range []struct {
 		what string
 		text []byte
@@ -234,6 +243,7 @@ func TestLogRecordsAreRecognised(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, text := range [][]byte{inProto, lengthPrefixed(zstdCompress(inProto))} {
 		var all Telemetry
 		if err := all.Read(bytes.NewReader(text)); err != nil || len(all.logsBySpan) != 1 || len(all.Spans) != 0 {
@@ -245,6 +255,7 @@ func TestLogRecordsAreRecognised(t *testing.T) {
 func TestInvalidSpanFilesAreRejected(t *testing.T) {
 	_, inProto := twoEncodedSpans(t)
 	cut := gzipCompress(inProto)
+
 	for text, want := range map[string]string{
 		`{"resourceSpans":[]} {"resourceSpans":`:           "JSON value 2",
 		`{"resourceSpans":7}`:                              "JSON value 1",
@@ -271,11 +282,13 @@ func FuzzRead(f *testing.F) {
 	f.Add(lengthPrefixed(zstdCompress(inJSON)))
 	f.Add([]byte(`{"resourceSpans":[{"scopeSpans":[{"spans":[{"spanId":"0000000000000001","parentSpanId":"0000000000000001","attributes":[{"key":"gen_ai.operation.name","value":{"stringValue":"invoke_agent"}}]}]}]}]}`))
 	f.Add([]byte(`{"spans":[{"start_time":"2026-01-01T00:00:00Z","end_time":"2026-01-01T00:00:01","attributes":{"gen_ai.operation.name":"chat","gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":1,"gen_ai.input.messages":"[{\"role\":\"user\",\"content\":\"x\"}]"}}]}`))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var all Telemetry
 		if err := all.Read(bytes.NewReader(text)); err != nil {
 			return
 		}
+
 		r := graph.Build(Journal(&all, false))
 		for task := range r.Tasks {
 			if task.Calls() == 0 {

@@ -107,6 +107,7 @@ func TestParallelAgentsKeepTheirToolsInAnyMessageForm(t *testing.T) {
 }
 
 func TestSubagentIsNoToolRunInAnyMessageForm(t *testing.T) {
+	// The sub-agent is named by the id of the tool's span, which is "t1" in hexadecimal.
 	want := map[string]string{"job/7431000000000000/0": "job/0", "job/1": "job/7431000000000000/0"}
 	for name, form := range providerForms {
 		spans := []string{
@@ -115,6 +116,7 @@ func TestSubagentIsNoToolRunInAnyMessageForm(t *testing.T) {
 			form.chatSpan("b1 in t1 1000-1990", "b", ""),
 			form.chatSpan("a2 2005-3000", "a", "", "t1"),
 		}
+
 		expect.Equal(t, name, edgesOf(t, spans), want)
 	}
 }

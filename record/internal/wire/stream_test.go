@@ -32,6 +32,7 @@ func TestAResponseReadsAlikeInEveryAPIStreamedOrNot(t *testing.T) {
 		callItem       = `{"type":"function_call","call_id":"c1","name":"look","arguments":"[1]"}`
 		responsesBody  = `{"output":[` + textItem + "," + callItem + "]," + responsesUsage + "}"
 	)
+
 	for api, c := range map[API]struct{ body, events string }{
 		Chat: {
 			body: `{"choices":[{"index":1,"message":{"content":"No."}},{"index":0,"message":` + wantMessage + `}],` + chatUsage + "}",

@@ -35,6 +35,7 @@ func TestTheNextRequestExtendsTheDigestChain(t *testing.T) {
 				`{"type":"response.output_item.done","output_index":1,"item":{"type":"function_call","call_id":"c1","name":"f","arguments":"{}"}}`, `{"type":"response.completed","response":{"output":[{"type":"message"}],"usage":{"output_tokens":3}}}`}},
 	} {
 		first, next := ParseRequest(c.api, []byte(c.first), 1), ParseRequest(c.api, []byte(c.next), 1)
+
 		whole, streamed := NewReply(c.api), NewReply(c.api)
 		whole.Whole([]byte(c.answer), 1)
 		var stream []byte // reused for every event
@@ -42,6 +43,7 @@ func TestTheNextRequestExtendsTheDigestChain(t *testing.T) {
 			stream = append(stream[:0], e...)
 			streamed.Event(stream, float64(i))
 		}
+
 		for _, a := range []*Reply{whole, streamed} {
 			if a.Failure != "" || len(a.Tools) != 1 || a.Tools[0].Args != "{}" || a.Text() != "b" {
 				t.Fatalf("%s: %q %+v %s", c.api, a.Text(), a.Tools, a.Failure)
@@ -53,6 +55,7 @@ func TestTheNextRequestExtendsTheDigestChain(t *testing.T) {
 		if got := next.Answers(); !reflect.DeepEqual(got, []string{"c1"}) {
 			t.Errorf("%s: answers %q", c.api, got)
 		}
+
 		if salted := ParseRequest(c.api, []byte(c.first), 2); slices.Equal(salted.Chain, first.Chain) {
 			t.Errorf("%s: the salt has no effect", c.api)
 		}
@@ -90,8 +93,12 @@ func TestOnlySupportedPromptsAreTokenized(t *testing.T) {
 // ignores Claude Code's billing header.
 func TestTheChainIgnoresTheSystemPrompt(t *testing.T) {
 	const body = `{"model":"m","system":[{"type":"text","text":"x-anthropic-billing-header: %d"},{"type":"text","text":"it is %d"}],"messages":[{"role":"user","content":"a"}]}`
-	at := func(count, hour int) *Request { return ParseRequest(Messages, fmt.Appendf(nil, body, count, hour), 1) }
+	at := func(count, hour int) *Request {
+		return ParseRequest(Messages, fmt.Appendf(nil, body, count, hour), 1)
+	}
+
 	one, again, later := at(1, 7), at(2, 7), at(3, 8)
+
 	if !slices.Equal(one.Chain, later.Chain) || len(one.Messages) != 1 {
 		t.Error("the system prompt changed the chain")
 	}
@@ -104,8 +111,10 @@ func TestTheChainIgnoresTheSystemPrompt(t *testing.T) {
 func TestIDsOfResponses(t *testing.T) {
 	const ids = `"input_messages":[{"tokens":[1,2],"type":"raw_message_tokens"}],"output_messages":[{"tokens":[3],"type":"raw_message_tokens"}]`
 	a := NewReply(Responses)
+
 	a.Event([]byte(`{"type":"response.output_text.delta","delta":"b"}`), 1)
 	a.Event([]byte(`{"type":"response.completed","response":{"status":"completed",`+ids+`}}`), 2)
+
 	if !slices.Equal(a.PromptIDs, []uint32{1, 2}) || !slices.Equal(a.OutputIDs, []uint32{3}) || len(a.ChunkMs) != 1 || a.IDsByChunk() != nil {
 		t.Errorf("%v %v in pieces at %v", a.PromptIDs, a.OutputIDs, a.ChunkMs)
 	}
@@ -125,6 +134,7 @@ func TestTokenIDsAreWholeNumbers(t *testing.T) {
 func TestSecretsInsideToolDescriptionsAreLeftOut(t *testing.T) {
 	r := ParseRequest(Responses, []byte(`{"input":"a","tools":[{"type":"mcp","server_label":"x","headers":{"Authorization":"Bearer s"},"authorization":"s"},
 		{"type":"function","parameters":{"properties":{"token":{"anyOf":[{"type":"string"}]}}}}]}`), 1)
+
 	if got := string(r.Offered()); strings.Contains(got, "Bearer") || !strings.Contains(got, `"token":{"anyOf"`) || strings.Contains(got, `"authorization"`) {
 		t.Error(got)
 	}
@@ -134,15 +144,18 @@ func FuzzRequestAndAnswer(f *testing.F) {
 	f.Add(`{"messages":[{"role":"user","content":[{"type":"text","text":"a"}]}],"tools":[{}]}`, `{"choices":[{"delta":{"tool_calls":[{"index":3,"function":{"arguments":"x"}}]}}]}`)
 	f.Add(`{"input":[{"type":"function_call","call_id":"c"}],"sampling_params":{"n":1e9}}`, `{"type":"response.completed","response":{"output":[1,{}]}}`)
 	f.Add(`{"prompt":[[1,2],[3]],"system":[]}`, `{"type":"content_block_delta","index":-1,"delta":{"partial_json":"{"}}`)
+
 	f.Fuzz(func(t *testing.T, request, answer string) {
 		for api := range parsersByAPI {
 			r := ParseRequest(api, []byte(request), 7)
 			whole, event := NewReply(api), NewReply(api)
 			whole.Whole([]byte(answer), 1)
 			event.Event([]byte(answer), 1)
+
 			if len(r.Chain) != len(r.Messages) || len(r.Roles()) != len(r.Messages) {
 				t.Fatalf("%d digests for %d messages", len(r.Chain), len(r.Messages))
 			}
+
 			r.After(event)
 			TokenizePrompt(api, []byte(request), true)
 			RedactSampling(r.Sampling, new(tasks.SaltAliases))
@@ -183,6 +196,7 @@ func TestAPIsAreDetectedByPath(t *testing.T) {
 
 func TestAFallbackHasThePromptDigestOfTheFailedCall(t *testing.T) {
 	failed := ParseRequest(Chat, []byte(`{"model":"a","messages":[{"role":"system","content":"s"},{"role":"user","content":"hi"}]}`), 1)
+
 	for text, want := range map[string]bool{"hi": true, "ho": false} {
 		next := ParseRequest(Messages, []byte(`{"model":"b","system":"s","messages":[{"role":"user","content":[{"type":"text","text":"`+text+`"}]}]}`), 1)
 		if same := next.PromptDigest() == failed.PromptDigest(); same != want {
