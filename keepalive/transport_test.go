@@ -18,27 +18,44 @@ import (
 // The client sends three requests. The server aborts one or more attempts, starting with the second.
 func TestOnlyUnreadRequestsAreRetried(t *testing.T) {
 	for _, c := range []struct {
-		what string
-		ends int           // attempts to abort
-		took time.Duration // delay before aborting
-		body io.Reader
-		want []string // the attempt number that served each request
+		what       string
+		aborts     int // attempts to abort
+		abortDelay time.Duration
+		body       io.Reader
+		want       []string // the attempt number that served each request
 	}{
-		{"the old connection closes", 1, 0, strings.NewReader("x"), []string{"1", "3", "4"}},
-		{"the new one, too", 2, 0, strings.NewReader("x"), []string{"1", "gone", "4"}},
-		{"the server aborts mid-request", 1, 2 * time.Second, strings.NewReader("x"), []string{"1", "gone", "3"}},
-		{"the body cannot be rewound", 1, 0, io.MultiReader(strings.NewReader("x")), []string{"1", "gone", "3"}},
+		{
+			what: "the old connection closes", aborts: 1,
+			body: strings.NewReader("x"),
+			want: []string{"1", "3", "4"},
+		},
+		{
+			what: "the new one, too", aborts: 2,
+			body: strings.NewReader("x"),
+			want: []string{"1", "gone", "4"},
+		},
+		{
+			what: "the server aborts mid-request", aborts: 1, abortDelay: 2 * time.Second,
+			body: strings.NewReader("x"),
+			want: []string{"1", "gone", "3"},
+		},
+		{
+			what: "the body cannot be rewound", aborts: 1,
+			body: io.MultiReader(strings.NewReader("x")),
+			want: []string{"1", "gone", "3"},
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			n := 0
+			attempt := 0
 			network := livetest.NewNetwork()
 			defer network.Serve("server", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				io.Copy(io.Discard, r.Body)
-				if n++; n > 1 && n <= 1+c.ends {
-					time.Sleep(c.took)
+				attempt++
+				if attempt > 1 && attempt <= 1+c.aborts {
+					time.Sleep(c.abortDelay)
 					panic(http.ErrAbortHandler)
 				}
-				fmt.Fprint(w, n)
+				fmt.Fprint(w, attempt)
 			}))()
 
 			client := &http.Client{Transport: keepalive.Transport{Transport: &http.Transport{DialContext: network.Dial}}}

@@ -51,15 +51,15 @@ except ValueError as e:
 		t.Fatalf("%d tasks, %q", len(tasks), result.Notes)
 	}
 
-	var story []string
+	var dependencies []string
 	for _, n := range tasks[0].Nodes {
 		var after []string
 		for _, e := range n.After {
 			after = append(after, tasks[0].Nodes[e.From].ID)
 		}
-		story = append(story, n.ID+"<"+strings.Join(after, ","))
+		dependencies = append(dependencies, n.ID+"<"+strings.Join(after, ","))
 	}
-	if want := []string{"plan<", "g<plan", "help<plan", "sum<g,help"}; !slices.Equal(story, want) {
-		t.Errorf("%q, want %q", story, want)
+	if want := []string{"plan<", "g<plan", "help<plan", "sum<g,help"}; !slices.Equal(dependencies, want) {
+		t.Errorf("%q, want %q", dependencies, want)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -22,7 +23,8 @@ const burst = 100 // more calls than wait in memory
 
 // startBackloggedRecorder records a burst of streams without usage while /tokenize hangs. open lets it answer.
 func startBackloggedRecorder(t *testing.T, change ...func(*record.Options)) (s *recordingSession, open func()) {
-	u, gate := &fakeUpstream{answer: "hi", tokenizes: true}, make(chan struct{})
+	u := &fakeUpstream{answer: "hi", tokenizes: true}
+	gate := make(chan struct{})
 	s = startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path == "/tokenize" {
 			<-gate
@@ -39,18 +41,21 @@ func startBackloggedRecorder(t *testing.T, change ...func(*record.Options)) (s *
 func TestABurstWaitsInTheJournal(t *testing.T) {
 	for _, redact := range []bool{false, true} {
 		s, open := startBackloggedRecorder(t, func(o *record.Options) { o.Redact = redact })
-		if blobs, _ := os.ReadFile(s.journal + ".blobs"); len(blobs) == 0 || bytes.Contains(blobs, []byte("private")) == redact {
+		blobs, _ := os.ReadFile(s.journal + ".blobs")
+		hasText := bytes.Contains(blobs, []byte("private"))
+		if len(blobs) == 0 || hasText == redact {
 			t.Errorf("redact %t: %d bytes wait", redact, len(blobs))
 		}
 
 		open()
-		tasks, r, _ := s.finish()
+		tasks, result, _ := s.finish()
 
-		if r.WithIDs != burst || r.Loss() || r.Incomplete != nil {
-			t.Fatalf("%+v", r)
+		if result.WithIDs != burst || result.Loss() || result.Incomplete != nil {
+			t.Fatalf("%+v", result)
 		}
 		for i, task := range tasks {
-			wantIDs(t, &task.Nodes[0], tokenizeRendered(fmt.Sprintf("<user>private %d<assistant>", i)), withEnd("hi"), "tokenize")
+			prompt := tokenizeRendered(fmt.Sprintf("<user>private %d<assistant>", i))
+			wantIDs(t, &task.Nodes[0], prompt, withEnd("hi"), "tokenize")
 		}
 	}
 }
@@ -60,29 +65,29 @@ func TestCallsThatAreGivenUpCountAsLostUntilTheyAreLookedUp(t *testing.T) {
 	s, open := startBackloggedRecorder(t)
 	defer open()
 
-	over, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	s.stop = func() {}
-	if err := s.recorder.Close(over); err != nil {
+	if err := s.recorder.Close(cancelled); err != nil {
 		t.Fatal(err)
 	}
 
-	_, r, path := s.finish()
+	_, result, path := s.finish()
 	header, _ := os.ReadFile(path)
-	if r.Missing != burst || r.Waiting != burst || !r.Loss() || !bytes.Contains(header, []byte(`"incomplete":"100 answered calls lost`)) {
-		t.Fatalf("%+v\n%s", r, header)
+	saysLost := bytes.Contains(header, []byte(`"incomplete":"100 answered calls lost`))
+	if result.Missing != burst || result.Waiting != burst || !result.Loss() || !saysLost {
+		t.Fatalf("%+v\n%s", result, header)
 	}
 
 	server := httptest.NewServer(&fakeUpstream{tokenizes: true})
 	defer server.Close()
 	root, _ := url.Parse(server.URL)
-	if err := record.LookUp(t.Context(), record.Options{Journal: s.journal, Upstream: root}, nil); err != nil {
-		t.Fatal(err)
-	}
+	options := record.Options{Journal: s.journal, Upstream: root}
+	expect.NoError(t, record.LookUp(t.Context(), options, nil))
 
-	tasks, r, _ := s.finish()
-	if r.WithIDs != burst || r.Loss() || r.Incomplete != nil {
-		t.Fatalf("%+v", r)
+	tasks, result, _ := s.finish()
+	if result.WithIDs != burst || result.Loss() || result.Incomplete != nil {
+		t.Fatalf("%+v", result)
 	}
 	wantIDs(t, &tasks[burst-1].Nodes[0], tokenizeRendered("<user>private 99<assistant>"), withEnd("hi"), "tokenize")
 }
@@ -93,11 +98,13 @@ func TestEveryAnsweredCallIsKeptOrLost(t *testing.T) {
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	s.post(chatPath, chatOf(strings.Repeat("x", 3000)))
 
-	_, r, _ := s.finish()
+	_, result, _ := s.finish()
 	want := "[1 answered call lost: too_large 1 call without token counts can be played (reprise record play), but not simulated or replayed]"
-	if r.Calls != 1 || r.Missing != 2 || r.PlayOnly != 1 || !r.Loss() || fmt.Sprint(r.Incomplete) != want {
-		t.Errorf("%+v", r)
-	}
+	expect.Equal(t, "calls", result.Calls, 1)
+	expect.Equal(t, "missing calls", result.Missing, 2)
+	expect.Equal(t, "calls that can only be played", result.PlayOnly, 1)
+	expect.Equal(t, "loss", result.Loss(), true)
+	expect.Equal(t, "what is incomplete", fmt.Sprint(result.Incomplete), want)
 }
 
 func TestACallWithoutLengthsIsLostOnlyIfItCannotBePlayed(t *testing.T) {
@@ -105,11 +112,11 @@ func TestACallWithoutLengthsIsLostOnlyIfItCannotBePlayed(t *testing.T) {
 		s := startRecorder(t, &fakeUpstream{answer: "hi"}, func(o *record.Options) { o.Redact = redact })
 		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 
-		_, r, path := s.finish()
+		_, result, path := s.finish()
 		_, err := record.NewPlayer(path)
 
-		if r.Loss() != redact || (err != nil) != redact || r.Incomplete == nil {
-			t.Errorf("redact %t: %+v; the player: %v", redact, r, err)
+		if result.Loss() != redact || (err != nil) != redact || result.Incomplete == nil {
+			t.Errorf("redact %t: %+v; the player: %v", redact, result, err)
 		}
 	}
 }
@@ -123,35 +130,44 @@ func TestADamagedRecordingSaysSo(t *testing.T) {
 	_, _, path := s.finish()
 	whole, _ := os.ReadFile(path)
 
-	silent := func(text []byte) bool {
+	opensSilently := func(text []byte) bool {
 		other := filepath.Join(filepath.Dir(path), "other.jsonl")
 		os.WriteFile(other, text, 0o600)
 		tr, err := formats.Open([]string{other}, formats.Options{})
-		return err == nil && (tr.Report().Files[0].Altered == "" || tr.Report().Notes == nil)
+		if err != nil {
+			return false
+		}
+		report := tr.Report()
+		return report.Files[0].Altered == "" || report.Notes == nil
 	}
-	if !silent(whole) || !silent(bytes.ReplaceAll(whole, []byte("\n"), []byte("\r\n"))) {
+
+	withCRLF := bytes.ReplaceAll(whole, []byte("\n"), []byte("\r\n"))
+	if !opensSilently(whole) || !opensSilently(withCRLF) {
 		t.Fatal("a whole recording gives a warning")
 	}
 
 	for end, c := range whole[:len(whole)-1] {
-		if c == '\n' && silent(whole[:end+1]) {
+		if c == '\n' && opensSilently(whole[:end+1]) {
 			t.Errorf("cut at byte %d", end)
 		}
 	}
 
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 200 {
-		text, at := bytes.Clone(whole), random.IntN(len(whole))
+		text := bytes.Clone(whole)
+		at := random.IntN(len(whole))
 		text[at] ^= 1 << random.IntN(8)
-		if silent(text) {
+		if opensSilently(text) {
 			t.Errorf("byte %d of\n%s", at, text)
 		}
 	}
 
 	log, _ := os.ReadFile(path + record.CallsSuffix)
-	for want, text := range map[string][]byte{"[]": log, "checksum": bytes.Replace(log, []byte("call 3"), []byte("call 7"), 1)} {
+	damagedLog := bytes.Replace(log, []byte("call 3"), []byte("call 7"), 1)
+	for want, text := range map[string][]byte{"[]": log, "checksum": damagedLog} {
 		os.WriteFile(path+record.CallsSuffix, text, 0o600)
-		if p, err := record.NewPlayer(path); err != nil || !strings.Contains(fmt.Sprint(p.Notes()), want) {
+		player, err := record.NewPlayer(path)
+		if err != nil || !strings.Contains(fmt.Sprint(player.Notes()), want) {
 			t.Errorf("the call log: %v, want %s", err, want)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 // SGLang takes seconds to build its description.
 func TestCallsBeforeTheDescriptionAskForExperts(t *testing.T) {
 	slow.Skip(t)
-	seen, called := make(chan []byte, 1), make(chan struct{})
+	seen := make(chan []byte, 1)
+	called := make(chan struct{})
 	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/openapi.json":
@@ -29,7 +30,8 @@ func TestCallsBeforeTheDescriptionAskForExperts(t *testing.T) {
 	s.post("/v1/completions", `{"prompt":[1]}`)
 	s.finish()
 
-	if body := <-seen; !gjson.GetBytes(body, "return_token_ids").Bool() || !gjson.GetBytes(body, "return_routed_experts").Bool() {
+	body := <-seen
+	if !gjson.GetBytes(body, "return_token_ids").Bool() || !gjson.GetBytes(body, "return_routed_experts").Bool() {
 		t.Errorf("the server got %s", body)
 	}
 }

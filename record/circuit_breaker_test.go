@@ -7,7 +7,7 @@ import (
 
 // A temporarily failing source is retried later, but not for every call.
 func TestASourceThatFailedIsAskedAgainLater(t *testing.T) {
-	var s circuitBreaker
+	var breaker circuitBreaker
 	now := time.Now()
 
 	for i, step := range []struct {
@@ -16,26 +16,26 @@ func TestASourceThatFailedIsAskedAgainLater(t *testing.T) {
 		status  int
 		refusal bool
 	}{
-		{0, true, 500, false},
-		{0, true, 200, false},
-		{0, true, 0, false},
-		{0, true, 429, false},
-		{0, true, 400, false}, // a response resets the count
-		{0, true, 503, false},
-		{0, true, 503, false},
-		{0, true, 503, true},
-		{endpointRetryDelay - 1, false, 503, false}, // a request that was already running
-		{endpointRetryDelay - 1, false, 0, false},
-		{endpointRetryDelay, true, 503, false}, // already reported
-		{1, false, 200, false},
-		{0, true, 403, false},
-		{time.Hour, false, 200, false},
+		{later: 0, willing: true, status: 500, refusal: false},
+		{later: 0, willing: true, status: 200, refusal: false},
+		{later: 0, willing: true, status: 0, refusal: false},
+		{later: 0, willing: true, status: 429, refusal: false},
+		{later: 0, willing: true, status: 400, refusal: false}, // a response resets the count
+		{later: 0, willing: true, status: 503, refusal: false},
+		{later: 0, willing: true, status: 503, refusal: false},
+		{later: 0, willing: true, status: 503, refusal: true},
+		{later: endpointRetryDelay - 1, willing: false, status: 503, refusal: false}, // a request that was already running
+		{later: endpointRetryDelay - 1, willing: false, status: 0, refusal: false},
+		{later: endpointRetryDelay, willing: true, status: 503, refusal: false}, // already reported
+		{later: 1, willing: false, status: 200, refusal: false},
+		{later: 0, willing: true, status: 403, refusal: false},
+		{later: time.Hour, willing: false, status: 200, refusal: false},
 	} {
 		now = now.Add(step.later)
-		if got := s.available(now); got != step.willing {
+		if got := breaker.available(now); got != step.willing {
 			t.Fatalf("step %d: available %v", i, got)
 		}
-		if got := s.observe(step.status, now); (got != "") != step.refusal {
+		if got := breaker.observe(step.status, now); (got != "") != step.refusal {
 			t.Fatalf("step %d: refusal %q", i, got)
 		}
 	}

@@ -28,10 +28,12 @@ type codingAgent struct {
 var claudeCode = codingAgent{
 	pinned: "@anthropic-ai/claude-code@2.1.358", program: "@anthropic-ai/claude-code-*/claude", logs: ".claude/projects",
 	setUp: func(_, url string) (args, env []string, err error) {
-		return []string{"--allowedTools", "Read,Agent,Bash(sleep:*)", "--permission-mode", "default", "--model", "scripted", "--print"}, []string{
+		args = []string{"--allowedTools", "Read,Agent,Bash(sleep:*)", "--permission-mode", "default", "--model", "scripted", "--print"}
+		env = []string{
 			"ANTHROPIC_BASE_URL=" + url, "ANTHROPIC_API_KEY=dummy-key", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC=1",
 			"DISABLE_TELEMETRY=1", "DISABLE_ERROR_REPORTING=1", "DISABLE_AUTOUPDATER=1",
-		}, nil
+		}
+		return args, env, nil
 	},
 }
 
@@ -62,7 +64,8 @@ func (a *codingAgent) install(t *testing.T) string {
 	dir := filepath.Join(clients, filepath.Base(a.pinned))
 	pattern := filepath.Join(dir, "node_modules", a.program)
 	if found, _ := filepath.Glob(pattern); found == nil {
-		if text, err := exec.Command("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", dir, a.pinned).CombinedOutput(); err != nil {
+		npm := exec.Command("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", dir, a.pinned)
+		if text, err := npm.CombinedOutput(); err != nil {
 			t.Skipf("%s cannot be installed: %v: %s", a.pinned, err, text)
 		}
 	}
@@ -90,23 +93,26 @@ func (a *codingAgent) run(t *testing.T, program, url, task string) (output, logs
 		t.Fatal(err)
 	}
 	for _, name := range []string{"parser.txt", "printer.txt"} {
-		if err := os.WriteFile(filepath.Join(work, name), []byte("The text of "+name+".\n"), 0o600); err != nil {
+		text := []byte("The text of " + name + ".\n")
+		if err := os.WriteFile(filepath.Join(work, name), text, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	var said, errors strings.Builder
+	var stdout, stderr strings.Builder
 	cmd := exec.CommandContext(ctx, program, append(args, task)...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = work, &said, &errors, 5*time.Second
+	cmd.Dir = work
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.WaitDelay = 5 * time.Second
 	cmd.Env = append(env, "HOME="+home, "TMPDIR="+t.TempDir(), "PATH=/usr/bin:/bin", "DO_NOT_TRACK=1",
 		"HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "ALL_PROXY="+proxy.URL, "NO_PROXY=127.0.0.1")
 
 	if err := cmd.Run(); err != nil {
-		t.Fatalf("%s: %v\n%s%s", a.pinned, err, &said, &errors)
+		t.Fatalf("%s: %v\n%s%s", a.pinned, err, &stdout, &stderr)
 	}
-	return said.String(), filepath.Join(home, a.logs)
+	return stdout.String(), filepath.Join(home, a.logs)
 }
 
 const (
@@ -119,8 +125,11 @@ const (
 // reviewScripts has parallel tools and two sub-agents. One ends while the other runs a tool.
 func reviewScripts(read func(file string) toolUse, slow toolUse, delegate ...scriptStep) map[string][]scriptStep {
 	const pause = 300 * time.Millisecond
+	readBoth := scriptStep{uses: []toolUse{read("parser.txt"), read("printer.txt")}, takes: pause}
+	conclude := scriptStep{says: reviewVerdict, takes: pause}
+
 	return map[string][]scriptStep{
-		reviewPrompt: slices.Concat([]scriptStep{{uses: []toolUse{read("parser.txt"), read("printer.txt")}, takes: pause}}, delegate, []scriptStep{{says: reviewVerdict, takes: pause}}),
+		reviewPrompt: slices.Concat([]scriptStep{readBoth}, delegate, []scriptStep{conclude}),
 		checkParser: {
 			{uses: []toolUse{read("parser.txt")}, takes: pause},
 			{says: "The parser has no faults that I can find.", takes: 5 * pause},
@@ -133,8 +142,11 @@ func claudeScripts(background bool, waiting ...scriptStep) map[string][]scriptSt
 	agent := func(prompt string) toolUse {
 		return toolUse{"Agent", jsonObject{"description": "Check", "prompt": prompt, "subagent_type": "general-purpose", "run_in_background": background}}
 	}
-	return reviewScripts(func(file string) toolUse { return toolUse{"Read", jsonObject{"file_path": file}} }, toolUse{"Bash", jsonObject{"command": "sleep 1.9; sleep 1.9"}},
-		append([]scriptStep{{uses: []toolUse{agent(checkParser), agent(checkPrinter)}}}, waiting...)...)
+	read := func(file string) toolUse { return toolUse{"Read", jsonObject{"file_path": file}} }
+	sleep := toolUse{"Bash", jsonObject{"command": "sleep 1.9; sleep 1.9"}}
+	delegate := []scriptStep{{uses: []toolUse{agent(checkParser), agent(checkPrinter)}}}
+
+	return reviewScripts(read, sleep, append(delegate, waiting...)...)
 }
 
 func codexScripts() map[string][]scriptStep {
@@ -180,14 +192,16 @@ func TestCodingAgentsRunUnchanged(t *testing.T) {
 				t.Errorf("recorded:\n%s\nlogged:\n%s", got, want)
 			}
 
-			p := mustNewPlayer(t, path)
-			p.Tolerant = true
-			p.Log = func(line string) { t.Log(line) }
-			server := httptest.NewServer(p)
+			player := mustNewPlayer(t, path)
+			player.Tolerant = true
+			player.Log = func(line string) { t.Log(line) }
+			server := httptest.NewServer(player)
 			defer server.Close()
 
 			output, _ = c.agent.run(t, program, server.URL, reviewPrompt)
-			if answers, played, missed := p.Counts(); !strings.Contains(output, reviewVerdict) || played != answers || missed > 0 {
+
+			answers, played, missed := player.Counts()
+			if !strings.Contains(output, reviewVerdict) || played != answers || missed > 0 {
 				t.Errorf("%d of %d answers played, %d requests missed: %s", played, answers, missed, output)
 			}
 		})
@@ -215,21 +229,21 @@ func describeTaskGraphs(tasks []*trace.Task) string {
 
 // describeDependencies returns a line for each node, with the dependencies that no other one implies.
 func describeDependencies(task *trace.Task, names []string) (lines []string) {
-	above := make([]map[int32]bool, len(task.Nodes))
+	ancestors := make([]map[int32]bool, len(task.Nodes))
 	for i, n := range task.Nodes {
-		above[i] = map[int32]bool{}
+		ancestors[i] = map[int32]bool{}
 		for _, e := range n.After {
-			for k := range above[e.From] {
-				above[i][k] = true
+			for k := range ancestors[e.From] {
+				ancestors[i][k] = true
 			}
 		}
 
 		var direct []string
 		for _, e := range n.After {
-			if !above[i][e.From] {
+			if !ancestors[i][e.From] {
 				direct = append(direct, names[e.From])
 			}
-			above[i][e.From] = true
+			ancestors[i][e.From] = true
 		}
 		slices.Sort(direct)
 		lines = append(lines, names[i]+" after "+strings.Join(direct, " "))

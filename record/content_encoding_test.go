@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
 	"github.com/andybalholm/brotli"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // compressingWriter compresses a response chunk by chunk.
@@ -61,7 +62,8 @@ func TestEncodedAnswersAreRecorded(t *testing.T) {
 		for _, stream := range []string{"", `,"stream":true`} {
 			s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, coding: coding})
 
-			if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream), "Accept-Encoding", coding); utf8.ValidString(got) {
+			got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, stream), "Accept-Encoding", coding)
+			if utf8.ValidString(got) {
 				t.Errorf("%s: the client got %q, want it encoded", coding, got)
 			}
 
@@ -87,9 +89,8 @@ func TestEncodedRequestsAreRecorded(t *testing.T) {
 	s.post("/v1/completions", body.String(), "Content-Encoding", "gzip")
 	tasks, _, _ := s.finish()
 
-	if n := onlyNode(t, tasks); !slices.Equal(flattenIDs(n.Input), []int{7, 8, 9}) {
-		t.Errorf("%v", flattenIDs(n.Input))
-	}
+	prompt := flattenIDs(onlyNode(t, tasks).Input)
+	expect.Equal(t, "the prompt", prompt, []int{7, 8, 9})
 }
 
 // The most specific header or path names the session.
@@ -119,7 +120,8 @@ func TestSessionsAreNamedByHeadersAndPaths(t *testing.T) {
 		s.post(c.path, fmt.Sprintf(helloRequestFormat, ""), c.headers...)
 		tasks, _, _ := s.finish()
 
-		if len(tasks) != 1 || len(tasks[0].Nodes) < 2 || tasks[0].ID != c.want || tasks[0].Nodes[1].Session != c.want {
+		isOneTask := len(tasks) == 1 && len(tasks[0].Nodes) >= 2
+		if !isOneTask || tasks[0].ID != c.want || tasks[0].Nodes[1].Session != c.want {
 			t.Errorf("%s %q: %d tasks, want one of session %s", c.path, c.headers, len(tasks), c.want)
 		}
 	}

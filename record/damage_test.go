@@ -21,7 +21,8 @@ func TestDamageCostsOneLine(t *testing.T) {
 		{answer: "hi", describes: true},
 		{answer: "hi", tokenizes: true},
 	} {
-		s, texts := startRecorder(t, u), []string{"first"}
+		s := startRecorder(t, u)
+		texts := []string{"first"}
 		const calls = 5
 		for range calls {
 			s.post(chatPath, chatOf(texts...))
@@ -33,20 +34,23 @@ func TestDamageCostsOneLine(t *testing.T) {
 
 		random := rand.New(rand.NewPCG(1, 2))
 		for range 60 {
-			text, at := bytes.Clone(whole), random.IntN(len(whole)-1)
+			text := bytes.Clone(whole)
+			at := random.IntN(len(whole) - 1)
 			text[at] ^= 1 << random.IntN(5)
 			if err := os.WriteFile(s.journal, text, 0o600); err != nil {
 				t.Fatal(err)
 			}
 
-			r, err := record.Finish(s.journal, path, "")
+			result, err := record.Finish(s.journal, path, "")
 
-			named := fmt.Sprint(": line ", 1+bytes.Count(whole[:at], []byte("\n")))
-			if err != nil || r.WithIDs < calls-1 || r.Tasks != 1 || !strings.Contains(fmt.Sprint(r.Incomplete), named) {
-				t.Fatalf("byte %d%s: %+v, %v", at, named, r, err)
+			damagedLine := fmt.Sprint(": line ", 1+bytes.Count(whole[:at], []byte("\n")))
+			namesLine := err == nil && strings.Contains(fmt.Sprint(result.Incomplete), damagedLine)
+			if !namesLine || result.WithIDs < calls-1 || result.Tasks != 1 {
+				t.Fatalf("byte %d%s: %+v, %v", at, damagedLine, result, err)
 			}
 			for _, n := range tasksOf(t, path)[0].Nodes {
-				if n.Details.Recorded.IDs != "" && !slices.Equal(flattenIDs(n.Input), longest[:n.InputTokens]) {
+				hasIDs := n.Details.Recorded.IDs != ""
+				if hasIDs && !slices.Equal(flattenIDs(n.Input), longest[:n.InputTokens]) {
 					t.Fatalf("byte %d: %s has other ids", at, n.ID)
 				}
 			}
@@ -66,14 +70,16 @@ func TestCallsThatHangAtTheEndAreCancelled(t *testing.T) {
 	defer resp.Body.Close()
 
 	// The server stalls after the last token of "hi".
-	for lines := bufio.NewScanner(resp.Body); lines.Scan() && !strings.Contains(lines.Text(), `"i"`); {
+	lines := bufio.NewScanner(resp.Body)
+	for lines.Scan() && !strings.Contains(lines.Text(), `"i"`) {
 	}
 
-	over, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	s.stop = func() { err = s.recorder.Close(over) }
+	s.stop = func() { err = s.recorder.Close(cancelled) }
 
-	if tasks, r, _ := s.finish(); err != nil || onlyNode(t, tasks).Details.Finish != "cancelled" || r.Incomplete != nil {
-		t.Errorf("%+v, %v", r, err)
+	tasks, result, _ := s.finish()
+	if err != nil || onlyNode(t, tasks).Details.Finish != "cancelled" || result.Incomplete != nil {
+		t.Errorf("%+v, %v", result, err)
 	}
 }

@@ -31,7 +31,8 @@ func (s fakeSGLang) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 	var extension []string
 	if asked("return_routed_experts") {
-		ids, _ := binary.Append(nil, binary.LittleEndian, append(slices.Repeat([]int32{1, 2, 2, 3}, 9), 1, 2, 3, 3))
+		routes := append(slices.Repeat([]int32{1, 2, 2, 3}, 9), 1, 2, 3, 3)
+		ids, _ := binary.Append(nil, binary.LittleEndian, routes)
 		extension = append(extension, fmt.Sprintf(`"routed_experts":%q`, base64.StdEncoding.EncodeToString(ids)))
 	}
 	if asked("return_input_ids_in_sglext") && asked("return_output_ids_in_sglext") {
@@ -72,7 +73,8 @@ func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
 			}
 
 			tasks, result, path := s.finish()
-			wantIDs(t, onlyNode(t, tasks), []int{1, 2, 3, 4, 5, 6, 7, 8}, []int{20, 21, 2}, "server")
+			prompt := []int{1, 2, 3, 4, 5, 6, 7, 8}
+			wantIDs(t, onlyNode(t, tasks), prompt, []int{20, 21, 2}, "server")
 
 			f, err := experts.Open(experts.Path(path))
 			if err != nil {
@@ -81,8 +83,10 @@ func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
 			defer f.Close()
 
 			// Of the 8 + 3 - 1 positions, the last names an expert twice, and becomes a row of holes.
-			want := append(slices.Repeat([]uint16{1, 2, 2, 3}, 9), slices.Repeat([]uint16{experts.Hole}, 4)...)
-			if table, err := f.Whole(tasks[0], 0); err != nil || table.TopK != 2 || !slices.Equal(table.IDs, want) || result.ImpossibleExperts != 1 {
+			want := slices.Repeat([]uint16{1, 2, 2, 3}, 9)
+			want = append(want, slices.Repeat([]uint16{experts.Hole}, 4)...)
+			table, err := f.Whole(tasks[0], 0)
+			if err != nil || table.TopK != 2 || !slices.Equal(table.IDs, want) || result.ImpossibleExperts != 1 {
 				t.Errorf("%s%s: %+v, %v; %d impossible", ask, stream, table, err, result.ImpossibleExperts)
 			}
 		}
@@ -92,7 +96,9 @@ func TestIDsAndExpertsComeFromSGLang(t *testing.T) {
 func TestAnEventThatTheClientAsksForReachesIt(t *testing.T) {
 	s := startRecorder(t, fakeSGLang{described: true})
 
-	if got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true,"return_routed_experts":true`)); !strings.Contains(got, `"routed_experts"`) {
+	got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true,"return_routed_experts":true`))
+
+	if !strings.Contains(got, `"routed_experts"`) {
 		t.Error(got)
 	}
 }
@@ -137,7 +143,7 @@ func TestAStreamThatLiteLLMMayHaveCutIsMarked(t *testing.T) {
 
 func TestTheEventThatLiteLLMHasEmptiedIsHiddenAndReported(t *testing.T) {
 	const rest = `data: {"choices":[],"usage":{"prompt_tokens":8,"completion_tokens":3}}` + "\n\ndata: [DONE]\n\n"
-	var told []string
+	var logged []string
 	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != chatPath {
 			fakeSGLang{described: true}.ServeHTTP(w, r)
@@ -147,14 +153,15 @@ func TestTheEventThatLiteLLMHasEmptiedIsHiddenAndReported(t *testing.T) {
 		fixedResponseServer{chatPath: sglangStream + `data: {"id":"x","choices":[]}` + "\n\n" + rest}.ServeHTTP(w, r)
 		w.(http.Flusher).Flush()
 	}), func(o *record.Options) {
-		o.IDs, o.Log = record.IDsAnswer, func(line string) { told = append(told, line) }
+		o.IDs = record.IDsAnswer
+		o.Log = func(line string) { logged = append(logged, line) }
 	})
 
 	got := s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"stream":true`))
 	s.finish()
 
-	if got != sglangStream+rest || len(told) != 1 || !strings.Contains(told[0], "between LiteLLM and the server") {
-		t.Errorf("the client got:\n%s\nand the user %q", got, told)
+	if got != sglangStream+rest || len(logged) != 1 || !strings.Contains(logged[0], "between LiteLLM and the server") {
+		t.Errorf("the client got:\n%s\nand the user %q", got, logged)
 	}
 }
 
@@ -172,22 +179,28 @@ func TestLlamaCppStreamsHaveCountsWithoutUsage(t *testing.T) {
 }
 
 func TestAnEmptyListFromTokenizeFallsBackToTheLocalTokenizer(t *testing.T) {
-	m, err := tokenize.Open("../tokenize/testdata")
+	tokenizer, err := tokenize.Open("../tokenize/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	var told []string
-	s := startRecorder(t, fixedResponseServer{"/tokenize": `{"tokens":[]}`, "/v1/completions": `{"choices":[{"text":"hello","finish_reason":"length"}]}`}, func(o *record.Options) {
-		o.Ask, o.Tokenizer, o.Log = record.AskNever, m, func(line string) { told = append(told, line) }
+	var logged []string
+	server := fixedResponseServer{
+		"/tokenize":       `{"tokens":[]}`,
+		"/v1/completions": `{"choices":[{"text":"hello","finish_reason":"length"}]}`,
+	}
+	s := startRecorder(t, server, func(o *record.Options) {
+		o.Ask = record.AskNever
+		o.Tokenizer = tokenizer
+		o.Log = func(line string) { logged = append(logged, line) }
 	})
 
 	s.post("/v1/completions", `{"model":"m","prompt":"x y"}`)
 	tasks, _, _ := s.finish()
 
 	want := []string{"the server's /tokenize returns no ids: missing token ids come from the local tokenizer"}
-	if from := onlyNode(t, tasks).Details.Recorded.IDs; from != "local" || !slices.Equal(told, want) {
-		t.Errorf("ids from %q; told %q", from, told)
+	if from := onlyNode(t, tasks).Details.Recorded.IDs; from != "local" || !slices.Equal(logged, want) {
+		t.Errorf("ids from %q; told %q", from, logged)
 	}
 }
 
@@ -206,8 +219,13 @@ func TestPausesCanBeToolRuns(t *testing.T) {
 	for _, n := range tasks[0].Nodes {
 		got = append(got, fmt.Sprint(n.Kind, n.Name, len(n.After)))
 	}
-	if want := []string{fmt.Sprint(trace.LLM, "", 0), fmt.Sprint(trace.Tool, "bash", 1), fmt.Sprint(trace.LLM, "", 1), fmt.Sprint(trace.LLM, "", 1)}; !slices.Equal(got, want) ||
-		tasks[0].Nodes[3].After[0].From != 2 {
+	want := []string{
+		fmt.Sprint(trace.LLM, "", 0),
+		fmt.Sprint(trace.Tool, "bash", 1),
+		fmt.Sprint(trace.LLM, "", 1),
+		fmt.Sprint(trace.LLM, "", 1),
+	}
+	if !slices.Equal(got, want) || tasks[0].Nodes[3].After[0].From != 2 {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

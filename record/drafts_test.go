@@ -28,7 +28,9 @@ func TestARecordingHasTheDraftsThatItsServerAccepted(t *testing.T) {
 				calls.Add(1)
 				io.WriteString(w, "{"+c.timings+chatResponse("hi")[1:])
 			case "/metrics":
-				fmt.Fprintf(w, "vllm:generation_tokens_total %d\n%s %d\n", 700+5*calls.Load(), c.counter, 300+2*calls.Load())
+				generated := 700 + 5*calls.Load()
+				accepted := 300 + 2*calls.Load()
+				fmt.Fprintf(w, "vllm:generation_tokens_total %d\n%s %d\n", generated, c.counter, accepted)
 			case "/get_server_info": // it follows the first reading of the metrics
 				close(surveyed)
 			default:

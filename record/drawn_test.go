@@ -47,22 +47,23 @@ const (
 func (p *agentProgram) addScripts(all map[string][]scriptStep) map[string][]scriptStep {
 	var script []scriptStep
 	for i, turn := range p.turns {
-		s := scriptStep{takes: p.takes[i]}
+		step := scriptStep{takes: p.takes[i]}
 		for _, a := range turn {
 			switch a.name {
 			case idleUntilNotice:
-				s.says = "I wait."
+				step.says = "I wait."
 			case runAgentTool, spawnAgentTool:
-				s.uses = append(s.uses, toolUse{a.name, jsonObject{"prompt": a.sub.prompt}})
+				step.uses = append(step.uses, toolUse{a.name, jsonObject{"prompt": a.sub.prompt}})
 				a.sub.addScripts(all)
 			default:
-				s.uses = append(s.uses, toolUse{a.name, jsonObject{}})
+				step.uses = append(step.uses, toolUse{a.name, jsonObject{}})
 			}
 		}
-		script = append(script, s)
+		script = append(script, step)
 	}
 
-	all[p.prompt] = append(script, scriptStep{says: p.answer, takes: p.takes[len(p.turns)]})
+	answer := scriptStep{says: p.answer, takes: p.takes[len(p.turns)]}
+	all[p.prompt] = append(script, answer)
 	return all
 }
 
@@ -157,14 +158,16 @@ func (h *agentHarness) runProgram(p *agentProgram, parent string, after ...int32
 	if len(after) > 0 {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.subAgents = append(h.subAgents, subAgentRun{after[0], first, last, start, time.Now()})
+		run := subAgentRun{asker: after[0], firstCall: first, lastCall: last, start: start, end: time.Now()}
+		h.subAgents = append(h.subAgents, run)
 	}
 	return text, last
 }
 
 // runTurn runs the actions of a call side by side, and returns the nodes for which the next call waits.
 func (r *programRun) runTurn(actions []toolAction, ids []string, call int32) (after []int32) {
-	results, ends := make([]string, len(actions)), make([]int32, len(actions))
+	results := make([]string, len(actions))
+	ends := make([]int32, len(actions))
 	var all sync.WaitGroup
 	for k, a := range actions {
 		if a.name == spawnAgentTool {
@@ -250,12 +253,13 @@ func (r *programRun) callModel() (text string, ids []string, response string) {
 	if r.path == "/v1/responses" {
 		body = jsonObject{"model": "m", "input": r.messages}
 	}
-	req, w := httptest.NewRequest(http.MethodPost, r.path, strings.NewReader(jsonOf(body))), httptest.NewRecorder()
+	req := httptest.NewRequest(http.MethodPost, r.path, strings.NewReader(jsonOf(body)))
 	if r.headers {
 		req.Header.Set("X-Session-Id", r.session)
 		req.Header.Set("X-Parent-Session-Id", r.parent)
 	}
 
+	w := httptest.NewRecorder()
 	r.handler.ServeHTTP(w, req)
 
 	a := gjson.Parse(w.Body.String())
@@ -267,7 +271,7 @@ func (r *programRun) callModel() (text string, ids []string, response string) {
 	return r.addResponse(a)
 }
 
-// addResponse adds a whole response to the conversation, and returns what [run.call] does.
+// addResponse adds a whole response to the conversation, and returns what [programRun.callModel] does.
 func (r *programRun) addResponse(a gjson.Result) (text string, ids []string, response string) {
 	var calls gjson.Result
 	switch r.path {
@@ -356,7 +360,8 @@ func recordingMismatch(t *testing.T, s harnessStyle, jobs []*agentProgram) strin
 	return compareGraphs(t, s, jobs, false)
 }
 
-// compareGraphs is like mismatch. If mayLookQueued is set, it accepts the coincidence of [harness.acceptQueues].
+// compareGraphs is like [recordingMismatch]. If mayLookQueued is set, it accepts the coincidence of
+// [agentHarness.acceptQueues].
 func compareGraphs(t *testing.T, s harnessStyle, jobs []*agentProgram, mayLookQueued bool) string {
 	h, path := recordJobs(t, s, jobs)
 	responses := map[string]string{}
@@ -419,14 +424,18 @@ func (d *programGenerator) randomProgram(depth int) *agentProgram {
 
 	var started []*agentProgram
 	collect := func() {
-		p.turns = append(p.turns, []toolAction{{name: rapid.SampledFrom([]string{waitAgentTool, idleUntilNotice}).Draw(d.T, "collects"), sub: started[0]}})
+		tool := rapid.SampledFrom([]string{waitAgentTool, idleUntilNotice}).Draw(d.T, "collects")
+		p.turns = append(p.turns, []toolAction{{name: tool, sub: started[0]}})
 		started = started[1:]
 	}
 
+	// An agent at depth 2 starts no sub-agents.
+	tools := []string{"read", "test", runAgentTool, spawnAgentTool}[:4-depth/2*2]
 	for range rapid.IntRange(0, 3-depth).Draw(d.T, "turns") {
 		var turn []toolAction
 		for range rapid.IntRange(1, 3-depth/2).Draw(d.T, "calls") {
-			a := toolAction{name: rapid.SampledFrom([]string{"read", "test", runAgentTool, spawnAgentTool}[:4-depth/2*2]).Draw(d.T, "tool"), takes: d.randomDuration()}
+			tool := rapid.SampledFrom(tools).Draw(d.T, "tool")
+			a := toolAction{name: tool, takes: d.randomDuration()}
 			if a.name == runAgentTool || a.name == spawnAgentTool {
 				a.sub = d.randomProgram(depth + 1)
 			}
@@ -457,19 +466,21 @@ func TestDrawnAgentsKeepTheirGraph(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs thousands of calls")
 	}
+
+	wrappers := []func(string) string{wrapVerbatim, wrapIndented, inJSON}
 	rapid.Check(t, func(rt *rapid.T) {
-		s := harnessStyle{
+		style := harnessStyle{
 			path:    rapid.SampledFrom([]string{chatPath, "/v1/messages", "/v1/responses"}).Draw(rt, "api"),
 			headers: rapid.Bool().Draw(rt, "headers"),
-			wrap:    []func(string) string{wrapVerbatim, wrapIndented, inJSON}[rapid.IntRange(0, 2).Draw(rt, "wrap")],
+			wrap:    wrappers[rapid.IntRange(0, 2).Draw(rt, "wrap")],
 		}
-		d := &programGenerator{T: rt}
-		jobs := []*agentProgram{d.randomProgram(0)}
+		generator := &programGenerator{T: rt}
+		jobs := []*agentProgram{generator.randomProgram(0)}
 		if rapid.Bool().Draw(rt, "two jobs") {
-			jobs = append(jobs, d.randomProgram(1))
+			jobs = append(jobs, generator.randomProgram(1))
 		}
 
-		if problem := compareGraphs(t, s, jobs, true); problem != "" {
+		if problem := compareGraphs(t, style, jobs, true); problem != "" {
 			rt.Fatal(problem)
 		}
 	})

@@ -162,7 +162,8 @@ func TestNoExpertFileIsWrittenWithoutExperts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the wait for the server's file takes no real time
 		s.t = t
 		_, result, path := s.finish()
-		if _, err := os.Stat(experts.Path(path)); !errors.Is(err, fs.ErrNotExist) || result.Experts != 0 {
+		_, err := os.Stat(experts.Path(path))
+		if !errors.Is(err, fs.ErrNotExist) || result.Experts != 0 {
 			t.Errorf("%+v, %v", result, err)
 		}
 	})
@@ -171,13 +172,15 @@ func TestNoExpertFileIsWrittenWithoutExperts(t *testing.T) {
 // recordTables records one call whose route table has the same ids at every position but the first, which was cached.
 func recordTables(t *testing.T, topK int, row []uint16) (*trace.Task, *record.Result, string) {
 	dir := t.TempDir()
-	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, kept: func(id string, in, out []int) {
+	writeTable := func(id string, in, out []int) {
 		table := experts.NewTable(len(in)+len(out)-1, len(row)/topK, topK)
 		for i := 1; i < table.Rows; i++ {
 			copy(table.Row(i), row)
 		}
-		expect.NoError(t, os.WriteFile(filepath.Join(dir, id+".npy"), table.AppendNPY(nil), 0o600))
-	}})
+		path := filepath.Join(dir, id+".npy")
+		expect.NoError(t, os.WriteFile(path, table.AppendNPY(nil), 0o600))
+	}
+	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true, kept: writeTable})
 	s.routes = dir
 
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
@@ -193,8 +196,10 @@ func TestADenseLayerMayHoldZerosOrHoles(t *testing.T) {
 
 			task, result, path := recordTables(t, len(choice), slices.Concat(dense, choice, dense))
 
-			expect.Equal(t, "calls with ids, and impossible rows", [2]int{result.Experts, result.ImpossibleExperts}, [2]int{1, 0})
-			expect.Equal(t, "holes", task.Nodes[0].Details.Experts.Holes, [][2]int32{{0, 1}})
+			expect.Equal(t, "calls with expert ids", result.Experts, 1)
+			expect.Equal(t, "impossible rows", result.ImpossibleExperts, 0)
+			holes := task.Nodes[0].Details.Experts.Holes
+			expect.Equal(t, "holes", holes, [][2]int32{{0, 1}})
 			files[i], _ = os.ReadFile(experts.Path(path))
 		}
 		expect.Equal(t, "the file of experts", files[1], files[0])
@@ -204,7 +209,8 @@ func TestADenseLayerMayHoldZerosOrHoles(t *testing.T) {
 func TestACallWithoutAKnownPositionHasNoExpertIDs(t *testing.T) {
 	task, result, _ := recordTables(t, 2, []uint16{experts.Hole, experts.Hole, 5, 5})
 
-	if n := &task.Nodes[0]; result.Experts != 0 || n.Details.Experts != nil || result.ImpossibleExperts != experts.Positions(n)-1 {
-		t.Errorf("%+v", result)
-	}
+	call := &task.Nodes[0]
+	expect.Equal(t, "calls with expert ids", result.Experts, 0)
+	expect.Equal(t, "the call's experts", call.Details.Experts, nil)
+	expect.Equal(t, "impossible rows", result.ImpossibleExperts, experts.Positions(call)-1)
 }

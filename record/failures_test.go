@@ -11,16 +11,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// cancelTraffic starts a stream and disconnects after its first tokens.
+// hangUp starts a stream and disconnects after its first tokens.
 func hangUp(t *testing.T, s *recordingSession) {
 	t.Helper()
 	ctx, leave := context.WithCancel(t.Context())
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url+chatPath, strings.NewReader(fmt.Sprintf(helloRequestFormat, `,"stream":true`)))
+	body := strings.NewReader(fmt.Sprintf(helloRequestFormat, `,"stream":true`))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url+chatPath, body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +34,8 @@ func hangUp(t *testing.T, s *recordingSession) {
 	for seen := ""; !strings.Contains(seen, `"i"`); {
 		piece := make([]byte, 64)
 		n, err := resp.Body.Read(piece)
-		if seen += string(piece[:n]); err != nil {
+		seen += string(piece[:n])
+		if err != nil {
 			t.Fatal(err, seen)
 		}
 	}
@@ -77,7 +80,8 @@ func TestFailuresOfTheServerPassAndAreRecorded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(tasks) != 0 || result.LeftOut["failed"] != 1 || !bytes.Contains(calls, []byte(`"reason":"`+c.reason+`"`)) {
+		logsReason := bytes.Contains(calls, []byte(`"reason":"`+c.reason+`"`))
+		if len(tasks) != 0 || result.LeftOut["failed"] != 1 || !logsReason {
 			t.Errorf("%s: %+v\n%s", c.name, result, calls)
 		}
 	}
@@ -145,7 +149,8 @@ func TestAClientIsToldThatThereIsNoServer(t *testing.T) {
 // afterWait returns the call of a trace that has only a wait and that call.
 func afterWait(t *testing.T, tasks []*trace.Task) *trace.Node {
 	t.Helper()
-	if len(tasks) != 1 || len(tasks[0].Nodes) != 2 || tasks[0].Nodes[0].Kind != trace.Think {
+	hasTwoNodes := len(tasks) == 1 && len(tasks[0].Nodes) == 2
+	if !hasTwoNodes || tasks[0].Nodes[0].Kind != trace.Think {
 		t.Fatalf("%d tasks, want one of a wait and a call", len(tasks))
 	}
 	return &tasks[0].Nodes[1]
@@ -200,7 +205,5 @@ func TestAKilledRecordingKeepsFinishedCalls(t *testing.T) {
 	}
 
 	wantIDs(t, onlyNode(t, tasksOf(t, path)), tokenizeRendered("<user>hello<assistant>"), withEnd("hi"), "server")
-	if got := fmt.Sprint(result.Incomplete); !strings.Contains(got, "stopped before it could end") || !strings.Contains(got, "1 call was in flight") {
-		t.Error(got)
-	}
+	expect.Says(t, "what is incomplete", result.Incomplete, "stopped before it could end*1 call was in flight")
 }

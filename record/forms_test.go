@@ -93,7 +93,8 @@ func (s *itemServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, _ := io.ReadAll(req.Body)
 	var prompt []string
 	for _, item := range gjson.GetBytes(body, "input").Array() {
-		prompt = append(prompt, strings.Fields(item.Get("id").Str+item.Get("content").Str+item.Get("output").Str)...)
+		text := item.Get("id").Str + item.Get("content").Str + item.Get("output").Str
+		prompt = append(prompt, strings.Fields(text)...)
 	}
 
 	cached := lists.CommonPrefixLen(prompt, s.context)
@@ -141,7 +142,8 @@ func TestReferencesAndWholeItemsHaveTheReuseOfTheirPrompts(t *testing.T) {
 			tasks, _, _ := s.finish()
 
 			estimated := float64(lists.Sum(reusedTokensPerCall(callsOf(tasks)))) / float64(server.total)
-			if want := float64(server.cached) / float64(server.total); math.Abs(estimated-want) > 0.03 || len(tasks) != 1 {
+			want := float64(server.cached) / float64(server.total)
+			if math.Abs(estimated-want) > 0.03 || len(tasks) != 1 {
 				t.Errorf("seed %d, references %v: %d tasks reuse %.3f, want one and %.3f", seed, byReference, len(tasks), estimated, want)
 			}
 		}
@@ -193,7 +195,8 @@ func TestAReferenceToThePreviousAnswerRepeatsItsText(t *testing.T) {
 
 		// Each call keeps the previous prompt, of 600 or 720 tokens, and its 101 output tokens.
 		calls := callsOf(tasks)
-		expect.Equal(t, "kept tokens", []int32{calls[1].Keep, calls[2].Keep}, []int32{701, 821})
+		expect.Equal(t, "tokens that the second call keeps", calls[1].Keep, 701)
+		expect.Equal(t, "tokens that the third call keeps", calls[2].Keep, 821)
 
 		withCallLog := mustNewPlayer(t, path)
 		expect.NoError(t, os.Remove(path+record.CallsSuffix))

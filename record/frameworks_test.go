@@ -120,7 +120,8 @@ func (m *pacedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		prompt:     turn.tokens + len(body)/4,
 	}
 	whole, _ := api(a)
-	m.held[whole["id"].(string)] = heldTurn{turn.script, turn.at + 1, a.prompt + a.tokens}
+	id := whole["id"].(string)
+	m.held[id] = heldTurn{script: turn.script, at: turn.at + 1, tokens: a.prompt + a.tokens}
 	m.mu.Unlock()
 
 	time.Sleep(time.Duration(a.tokens) * m.perToken)
@@ -161,11 +162,11 @@ func replayTime(t *testing.T, path, url string) time.Duration {
 		t.Fatal(err)
 	}
 
-	s := live.Defaults()
-	s.Targets = []string{url}
-	s.Run = "frameworks"
-	s.IgnoreGrammar = true
-	replay, err := live.Prepare(t.Context(), s, recording, live.Options{})
+	settings := live.Defaults()
+	settings.Targets = []string{url}
+	settings.Run = "frameworks"
+	settings.IgnoreGrammar = true
+	replay, err := live.Prepare(t.Context(), settings, recording, live.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,7 +201,8 @@ func TestFrameworksReplayAsTheyRun(t *testing.T) {
 func testFramework(t *testing.T, python, name string, mayDoubt bool) {
 	const slow, fast = 200 * time.Millisecond, 80 * time.Millisecond
 	model := newPacedModel(fast)
-	instant, server := httptest.NewServer(newPacedModel(0)), httptest.NewServer(model)
+	instant := httptest.NewServer(newPacedModel(0))
+	server := httptest.NewServer(model)
 	defer instant.Close()
 	defer server.Close()
 	plain, named := startRecorder(t, newPacedModel(slow)), startRecorder(t, newPacedModel(slow))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -42,13 +43,18 @@ func TestALoopWithToolsIsInferred(t *testing.T) {
 		t.Fatalf("%d tasks, %+v", len(tasks), result)
 	}
 
-	first, tool, second := &tasks[0].Nodes[0], &tasks[0].Nodes[1], &tasks[0].Nodes[2]
-	if tool.Kind != trace.Tool || tool.Name != "bash" || tool.After[0].From != 0 || !tool.After[0].Inferred {
-		t.Errorf("%+v", tool)
-	}
-	if second.After[0].From != 1 || second.Extends != 0 || second.Session != first.Session || second.Keep == 0 {
-		t.Errorf("%+v", second)
-	}
+	nodes := tasks[0].Nodes
+	tool := &nodes[1]
+	expect.Equal(t, "the tool's kind", tool.Kind, trace.Tool)
+	expect.Equal(t, "the tool's name", tool.Name, "bash")
+	expect.Equal(t, "the tool waits for", tool.After[0].From, 0)
+	expect.Equal(t, "that edge is inferred", tool.After[0].Inferred, true)
+
+	first, second := &nodes[0], &nodes[2]
+	expect.Equal(t, "the second call waits for", second.After[0].From, 1)
+	expect.Equal(t, "the second call extends", second.Extends, 0)
+	expect.Equal(t, "the second call's session", second.Session, first.Session)
+	expect.Equal(t, "the second call keeps tokens", second.Keep != 0, true)
 }
 
 // An unmarked sub-agent starts with a tool argument, and its response becomes the tool result. The
@@ -65,7 +71,8 @@ func TestASubAgentIsInferredFromQuotes(t *testing.T) {
 	}
 
 	ask(`{"role":"user","content":"Make it fast."}`)
-	u.tools, u.answer = "", found
+	u.tools = ""
+	u.answer = found
 	ask(`{"role":"user","content":"` + task + `"}`)
 	u.answer = "done"
 	ask(`{"role":"user","content":"Make it fast."},{"role":"assistant","tool_calls":` + tools + `},{"role":"tool","tool_call_id":"call_1","content":"` + found + `"}`)
@@ -76,7 +83,8 @@ func TestASubAgentIsInferredFromQuotes(t *testing.T) {
 	}
 	for i, session := range []string{"s1", "s2", "s1"} {
 		n := &tasks[0].Nodes[i]
-		if n.Session != session || i > 0 && (len(n.After) != 1 || n.After[0].From != int32(i-1) || !n.After[0].Inferred) {
+		followsPrevious := len(n.After) == 1 && n.After[0].From == int32(i-1) && n.After[0].Inferred
+		if n.Session != session || (i > 0 && !followsPrevious) {
 			t.Errorf("call %d is of session %s and waits for %+v", i, n.Session, n.After)
 		}
 	}
@@ -90,7 +98,8 @@ func TestSubAgentsAreNamedByTheirHarness(t *testing.T) {
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"seed":1`), "X-Claude-Code-Session-Id", "main", "X-Claude-Code-Agent-Id", "helper")
 	tasks, _, _ := s.finish()
 
-	if len(tasks) != 1 || tasks[0].ID != "main" || len(tasks[0].Nodes) != 2 || tasks[0].Nodes[1].Session != "helper" {
+	isOneTask := len(tasks) == 1 && len(tasks[0].Nodes) == 2
+	if !isOneTask || tasks[0].ID != "main" || tasks[0].Nodes[1].Session != "helper" {
 		t.Errorf("%d tasks: %+v", len(tasks), tasks[0])
 	}
 }
@@ -99,7 +108,8 @@ func TestSubAgentsAreNamedByTheirHarness(t *testing.T) {
 func TestStatedGraphsAreKept(t *testing.T) {
 	s := startRecorder(t, &fakeUpstream{answer: "hi", describes: true})
 	call := func(name, session string, after string) {
-		s.post(chatPath, fmt.Sprintf(helloRequestFormat, `,"seed":`+fmt.Sprint(len(name+session))), "X-Reprise-Task", "job", "X-Reprise-Session", session, "X-Reprise-Call", name, "X-Reprise-After", after)
+		body := fmt.Sprintf(helloRequestFormat, `,"seed":`+fmt.Sprint(len(name+session)))
+		s.post(chatPath, body, "X-Reprise-Task", "job", "X-Reprise-Session", session, "X-Reprise-Call", name, "X-Reprise-After", after)
 	}
 	mark := func(text string) {
 		if answer := s.post("/reprise/v1/marks", text); answer != "" {
@@ -121,7 +131,7 @@ func TestStatedGraphsAreKept(t *testing.T) {
 	}
 
 	nodes := tasks[0].Nodes
-	var story []string
+	var dependencies []string
 	for _, n := range nodes {
 		line := n.ID + "@" + n.Session
 		for _, e := range n.After {
@@ -130,11 +140,11 @@ func TestStatedGraphsAreKept(t *testing.T) {
 				line += "?"
 			}
 		}
-		story = append(story, line)
+		dependencies = append(dependencies, line)
 	}
 	want := []string{"plan@main", "grep@main plan", "help@helper plan", "sum@main grep help"}
-	if !slices.Equal(story, want) {
-		t.Errorf("%q, want %q", story, want)
+	if !slices.Equal(dependencies, want) {
+		t.Errorf("%q, want %q", dependencies, want)
 	}
 }
 
@@ -150,7 +160,8 @@ func TestWrongMarksAreRefused(t *testing.T) {
 		{`{"mark":"spawn","session":"s"} and`, "the marks cannot be read: "},
 		{``, "the marks cannot be read: "},
 	} {
-		if got := s.post("/reprise/v1/marks", c.mark); c.mark != "" && !strings.Contains(got, c.says) {
+		got := s.post("/reprise/v1/marks", c.mark)
+		if c.mark != "" && !strings.Contains(got, c.says) {
 			t.Errorf("%s: %q, want %q", c.mark, got, c.says)
 		}
 	}

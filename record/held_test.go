@@ -30,20 +30,29 @@ const (
 )
 
 var heldStyles = []heldStyle{
-	{"thread", "/v1/messages",
-		`{"model":"m","system":"Be a clerk.","tools":[{"name":"find","input_schema":{}}],"thread":{"type":"create"},"messages":[{"role":"user","content":"I am $USER."}]}`,
-		`{"model":"m","thread":{"type":"continue","previous_message_id":"$ID"},"messages":[{"role":"user","content":"Yes."}]}`, messageAnswer},
-	{"previous_response_id", "/v1/responses",
-		`{"model":"m","input":"I am $USER."}`, `{"model":"m","previous_response_id":"$ID","input":"Yes."}`, responseAnswer},
-	{"conversation", "/v1/responses",
-		`{"model":"m","conversation":"conv_$USER","input":"I am $USER."}`, `{"model":"m","conversation":{"id":"conv_$USER"},"input":"Yes."}`, responseAnswer},
+	{
+		name: "thread", path: "/v1/messages", answer: messageAnswer,
+		first: `{"model":"m","system":"Be a clerk.","tools":[{"name":"find","input_schema":{}}],"thread":{"type":"create"},"messages":[{"role":"user","content":"I am $USER."}]}`,
+		next:  `{"model":"m","thread":{"type":"continue","previous_message_id":"$ID"},"messages":[{"role":"user","content":"Yes."}]}`,
+	},
+	{
+		name: "previous_response_id", path: "/v1/responses", answer: responseAnswer,
+		first: `{"model":"m","input":"I am $USER."}`,
+		next:  `{"model":"m","previous_response_id":"$ID","input":"Yes."}`,
+	},
+	{
+		name: "conversation", path: "/v1/responses", answer: responseAnswer,
+		first: `{"model":"m","conversation":"conv_$USER","input":"I am $USER."}`,
+		next:  `{"model":"m","conversation":{"id":"conv_$USER"},"input":"Yes."}`,
+	},
 }
 
 // postThreeTurns holds a conversation of three turns, and returns the answers.
 func (h heldStyle) postThreeTurns(user string, post func(path, body string) string) (answers []string) {
 	id := ""
 	for _, body := range []string{h.first, h.next, h.next} {
-		answer := gjson.Parse(post(h.path, strings.NewReplacer("$USER", user, "$ID", id).Replace(body)))
+		request := strings.NewReplacer("$USER", user, "$ID", id).Replace(body)
+		answer := gjson.Parse(post(h.path, request))
 		id = answer.Get("id").Str
 		answers = append(answers, answer.Get("content.0.text").Str+answer.Get("output.0.content.0.text").Str)
 	}
@@ -54,7 +63,8 @@ func (h heldStyle) postThreeTurns(user string, post func(path, body string) stri
 func (h heldStyle) recordTwoUsers(t *testing.T) (path string, said map[string][]string) {
 	var answers []string
 	for i := range 6 {
-		answers = append(answers, fmt.Sprintf(h.answer, fmt.Sprint("r", i), 100+10*(i%3)))
+		promptTokens := 100 + 10*(i%3)
+		answers = append(answers, fmt.Sprintf(h.answer, fmt.Sprint("r", i), promptTokens))
 	}
 	s := startRecorder(t, scriptedUpstream(answers...))
 
@@ -75,30 +85,32 @@ func TestAConversationOnTheServerIsFollowed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, h := range heldStyles {
-		path, _ := h.recordTwoUsers(t)
+	for _, style := range heldStyles {
+		path, _ := style.recordTwoUsers(t)
 		tasks := tasksOf(t, path)
 
 		// A later call keeps the previous prompt, of 100 or 110 tokens, and its 5 output tokens.
-		if got, one := outlineNodes(tasks), "call:0 wait call:105 wait call:115"; got != one+" | "+one {
-			t.Fatalf("%s: %s", h.name, got)
+		const perUser = "call:0 wait call:105 wait call:115"
+		if got := outlineNodes(tasks); got != perUser+" | "+perUser {
+			t.Fatalf("%s: %s", style.name, got)
 		}
 
 		task, account := target.Task(tasks[1])
 		if task == nil {
-			t.Fatalf("%s: %+v", h.name, account)
+			t.Fatalf("%s: %+v", style.name, account)
 		}
 		for _, i := range []int{2, 4} {
-			if n, before := task.Nodes[i], task.Nodes[i-2]; n.Keep != before.InputTokens+before.OutputTokens {
-				t.Errorf("%s: %s keeps %d tokens of %d + %d", h.name, n.ID, n.Keep, before.InputTokens, before.OutputTokens)
+			n, before := task.Nodes[i], task.Nodes[i-2]
+			if n.Keep != before.InputTokens+before.OutputTokens {
+				t.Errorf("%s: %s keeps %d tokens of %d + %d", style.name, n.ID, n.Keep, before.InputTokens, before.OutputTokens)
 			}
 		}
 	}
 }
 
 func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
-	for _, h := range heldStyles {
-		path, said := h.recordTwoUsers(t)
+	for _, style := range heldStyles {
+		path, said := style.recordTwoUsers(t)
 		for _, from := range []string{"the call log", "the call log, tolerantly", "the trace"} {
 			if from == "the trace" {
 				if err := os.Remove(path + record.CallsSuffix); err != nil {
@@ -109,9 +121,9 @@ func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
 			p.Tolerant = strings.HasSuffix(from, "tolerantly")
 
 			for _, user := range []string{"Bob", "Ann"} {
-				got := h.postThreeTurns(user, playerClient(p))
+				got := style.postThreeTurns(user, playerClient(p))
 				if !slices.Equal(got, said[user]) {
-					t.Errorf("%s from %s: %s gets %q, want %q", h.name, from, user, got, said[user])
+					t.Errorf("%s from %s: %s gets %q, want %q", style.name, from, user, got, said[user])
 				}
 			}
 		}
@@ -154,8 +166,8 @@ func TestALossIsToldAtItsFirstCall(t *testing.T) {
 
 // Older call logs do not say which thread a request continues.
 func TestAPlayerDoesNotGuessAThread(t *testing.T) {
-	h := heldStyles[0]
-	path, said := h.recordTwoUsers(t)
+	style := heldStyles[0]
+	path, said := style.recordTwoUsers(t)
 	text, err := os.ReadFile(path + record.CallsSuffix)
 	if err == nil {
 		err = os.WriteFile(path+record.CallsSuffix, regexp.MustCompile(`"thread":"\w+"`).ReplaceAll(text, nil), 0o600)
@@ -164,7 +176,9 @@ func TestAPlayerDoesNotGuessAThread(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := h.postThreeTurns("Bob", playerClient(mustNewPlayer(t, path))); got[0] != said["Bob"][0] || got[1] != "" {
+	got := style.postThreeTurns("Bob", playerClient(mustNewPlayer(t, path)))
+
+	if got[0] != said["Bob"][0] || got[1] != "" {
 		t.Errorf("%q, want only the first of %q", got, said["Bob"])
 	}
 }

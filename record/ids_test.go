@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/tokenize"
@@ -64,7 +65,8 @@ func TestIDsComeWithTheAnswerWhereTheServerCanReturnThem(t *testing.T) {
 	tasks, _, _ := s.finish()
 
 	wantIDs(t, &tasks[0].Nodes[0], bytesOf("one two"), withEnd("hi"), "server")
-	wantIDs(t, &tasks[1].Nodes[0], []int{7, 8, 9}, withEnd("hi"), "server")
+	prompt := []int{7, 8, 9}
+	wantIDs(t, &tasks[1].Nodes[0], prompt, withEnd("hi"), "server")
 }
 
 // With /tokenize, the output ids are the conversation's tokens after the prompt, including EOS.
@@ -136,7 +138,8 @@ func TestAFailingTokenizeEndpointIsSkipped(t *testing.T) {
 		var told []string
 		u := &fakeUpstream{answer: "hi", refuses: c.status}
 		s := startRecorder(t, u, func(o *record.Options) {
-			o.Ask, o.Log = record.AskNever, func(line string) { told = append(told, line) }
+			o.Ask = record.AskNever
+			o.Log = func(line string) { told = append(told, line) }
 		})
 
 		const calls = 6
@@ -146,20 +149,21 @@ func TestAFailingTokenizeEndpointIsSkipped(t *testing.T) {
 		}
 		_, result, _ := s.finish()
 
-		if u.refused != c.asked || !slices.Equal(told, []string{c.told}) || result.Calls != calls {
-			t.Errorf("%d: asked %d times, want %d; told %q; %d calls", c.status, u.refused, c.asked, told, result.Calls)
-		}
+		name := fmt.Sprint("status ", c.status)
+		expect.Equal(t, name+": requests to /tokenize", u.refused, c.asked)
+		expect.Equal(t, name+": the log", told, []string{c.told})
+		expect.Equal(t, name+": calls", result.Calls, calls)
 	}
 }
 
 // A server that is started after the recorder is asked whether it returns ids.
 func TestTheServerMayStartAfterTheRecorder(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
+	address := listener.Addr().String()
+	if err := listener.Close(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -168,11 +172,11 @@ func TestTheServerMayStartAfterTheRecorder(t *testing.T) {
 	})
 	s.post(chatPath, fmt.Sprintf(helloRequestFormat, ""))
 
-	if l, err = net.Listen("tcp", address); err != nil {
+	if listener, err = net.Listen("tcp", address); err != nil {
 		t.Skip("somebody else has taken the port: ", err)
 	}
 	late := httptest.NewUnstartedServer(&fakeUpstream{answer: "hi", describes: true})
-	late.Listener = l
+	late.Listener = listener
 	late.Start()
 	defer late.Close()
 
@@ -182,21 +186,22 @@ func TestTheServerMayStartAfterTheRecorder(t *testing.T) {
 }
 
 func TestIDsComeFromTheLocalTokenizerWhereTheServerHasNone(t *testing.T) {
-	m, err := tokenize.Open("../tokenize/testdata")
+	tokenizer, err := tokenize.Open("../tokenize/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := startRecorder(t, &fakeUpstream{answer: "hello world"}, func(o *record.Options) { o.Tokenizer = m })
+	s := startRecorder(t, &fakeUpstream{answer: "hello world"}, func(o *record.Options) { o.Tokenizer = tokenizer })
 
 	s.post("/v1/completions", `{"model":"m","prompt":"x y","stream":true}`)
 	tasks, _, _ := s.finish()
 
-	output, err := m.Encode("hello world", false)
+	output, err := tokenizer.Encode("hello world", false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := onlyNode(t, tasks)
-	if got := flattenIDs(n.Output); len(got) != len(output) || n.Details.Recorded.IDs != "local" || n.InputTokens == 0 {
+	got := flattenIDs(n.Output)
+	if len(got) != len(output) || n.Details.Recorded.IDs != "local" || n.InputTokens == 0 {
 		t.Errorf("%v from %q, want %v", got, n.Details.Recorded.IDs, output)
 	}
 }
@@ -216,9 +221,8 @@ func TestAnAnswerKeepsItsLeadingSpaceInItsIDs(t *testing.T) {
 	s.post(chatPath, chatOf("b"))
 	tasks, _, _ := s.finish()
 
-	if got := flattenIDs(onlyNode(t, tasks).Output); !slices.Equal(got, []int{int(spaced[0])}) {
-		t.Errorf("output %v, want %v", got, spaced)
-	}
+	output := flattenIDs(onlyNode(t, tasks).Output)
+	expect.Equal(t, "the output", output, []int{int(spaced[0])})
 }
 
 func TestTheOnlyChangeIsToAskForIDs(t *testing.T) {

@@ -20,9 +20,10 @@ const (
 
 // visionServer makes one token of each § in a request, and equal placeholders of each image.
 type visionServer struct {
-	ids, counts bool // it returns its ids; the tokens of the images
-	tiles       int  // runs of placeholders for an image
-	held        []int
+	ids    bool // it returns its token ids
+	counts bool // it reports the tokens of the images
+	tiles  int  // runs of placeholders for an image
+	held   []int
 }
 
 var visionToken = regexp.MustCompile(`§§§§(\d)|PIXELS`)
@@ -112,11 +113,12 @@ func TestOnlyEqualImagesShareAPrefix(t *testing.T) {
 			for i, image := range []string{"a", "b", "c", "c"} {
 				s.post(request(fakeImageData(image), textOfTokens(2+i, 100)))
 			}
-			all, _, _ := s.finish()
+			tasks, _, _ := s.finish()
 
-			calls := callsOf(all)
+			calls := callsOf(tasks)
 			want := []int{0, systemText, systemText, systemText + imageTokens}
-			if got := reusedTokensPerCall(calls); !slices.EqualFunc(got, want, func(x, y int) bool { return max(x-y, y-x) <= 24 }) {
+			isClose := func(x, y int) bool { return max(x-y, y-x) <= 24 }
+			if got := reusedTokensPerCall(calls); !slices.EqualFunc(got, want, isClose) {
 				t.Errorf("%s, ids %v: the prompts share %v tokens, want %v", api, server.ids, got, want)
 			}
 			for _, n := range calls {
@@ -133,16 +135,21 @@ func TestAConversationKeepsItsEarlierImages(t *testing.T) {
 		return fmt.Sprintf(`{"role":"user","content":[{"type":"input_text","text":%q},{"type":"input_image","image_url":%q}]}`, textOfTokens(1, 50), fakeImageData(image))
 	}
 
-	for _, second := range []string{`{"input":[` + turn("a") + "," + turn("b") + `]}`, `{"previous_response_id":"r1","input":[` + turn("b") + `]}`} {
-		s := startRecorder(t, &visionServer{ids: true, tiles: 1}, func(o *record.Options) { o.Redact = true })
+	for _, second := range []string{
+		`{"input":[` + turn("a") + "," + turn("b") + `]}`,
+		`{"previous_response_id":"r1","input":[` + turn("b") + `]}`,
+	} {
+		server := &visionServer{ids: true, tiles: 1}
+		s := startRecorder(t, server, func(o *record.Options) { o.Redact = true })
 
 		s.post("/v1/responses", `{"input":[`+turn("a")+`]}`)
 		s.post("/v1/responses", second)
-		all, _, _ := s.finish()
+		tasks, _, _ := s.finish()
 
-		calls := callsOf(all)
+		calls := callsOf(tasks)
 		images, tokens := calls[1].Images()
-		if got := reusedTokensPerCall(calls)[1]; got != int(calls[0].InputTokens) || images != 2 || tokens != 2*imageTokens {
+		got := reusedTokensPerCall(calls)[1]
+		if got != int(calls[0].InputTokens) || images != 2 || tokens != 2*imageTokens {
 			t.Errorf("the second prompt shares %d of %d tokens, and has %d images of %d", got, calls[0].InputTokens, images, tokens)
 		}
 	}
@@ -152,9 +159,9 @@ func TestImagesWithoutIDsOrACountHaveNoMadeUpTokens(t *testing.T) {
 	s := startRecorder(t, &visionServer{tiles: 1})
 
 	s.post(visionAPIs["chat"](fakeImageData("a"), "Who?"))
-	all, _, _ := s.finish()
+	tasks, _, _ := s.finish()
 
-	if images, tokens := all[0].Nodes[0].Images(); images != 1 || tokens != 0 {
+	if images, tokens := tasks[0].Nodes[0].Images(); images != 1 || tokens != 0 {
 		t.Errorf("%d images of %d tokens", images, tokens)
 	}
 }

@@ -22,18 +22,18 @@ type fakeLlamaCpp struct {
 
 func (l fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	q := gjson.ParseBytes(body)
+	request := gjson.ParseBytes(body)
 	w.Header().Set("Server", "llama.cpp")
 
-	switch text := q.Get("content").Str; {
+	switch text := request.Get("content").Str; {
 	case r.URL.Path == "/apply-template":
-		for _, content := range q.Get("messages.#.content").Array() {
+		for _, content := range request.Get("messages.#.content").Array() {
 			text += content.Str + "$"
 		}
 		fmt.Fprintf(w, `{"prompt":%q}`, text)
 	case r.URL.Path == "/props" && r.Method == http.MethodGet:
 		fmt.Fprint(w, `{"eos_token":"$"}`)
-	case q.Get("parse_special").Bool():
+	case request.Get("parse_special").Bool():
 		fmt.Fprintf(w, `{"tokens":[{"piece":%q}]}`, text[:1])
 	case r.URL.Path == "/tokenize":
 		json.NewEncoder(w).Encode(map[string]any{"tokens": []rune(text)})
@@ -65,13 +65,15 @@ func TestLlamaCppGivesIDsThatMatchItsCounts(t *testing.T) {
 		}
 		tasks, _, _ := s.finish()
 
-		n, got := onlyNode(t, tasks), ""
+		n := onlyNode(t, tasks)
+		got := ""
 		if force.Known(n.Output) {
 			for _, id := range force.IDs(n.Output) {
 				got += string(rune(id))
 			}
 		}
-		if got != c.want || !force.Known(n.Input) || !strings.Contains(string(n.Details.Sampling), c.fields) {
+		keepsFields := strings.Contains(string(n.Details.Sampling), c.fields)
+		if got != c.want || !force.Known(n.Input) || !keepsFields {
 			t.Errorf("%s: %q with %s, want %q", name, got, n.Details.Sampling, c.want)
 		}
 	}
@@ -95,7 +97,8 @@ func TestLlamaCppIsNotAskedForItsEOSTokenAtEachCompletion(t *testing.T) {
 	if n := asked.Load(); n > completions/2 {
 		t.Errorf("%d requests for /props", n)
 	}
-	if last := tasks[len(tasks)-1].Nodes; !force.Known(last[len(last)-1].Output) {
+	nodes := tasks[len(tasks)-1].Nodes
+	if !force.Known(nodes[len(nodes)-1].Output) {
 		t.Error("the last completion has no ids")
 	}
 }

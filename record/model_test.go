@@ -51,17 +51,17 @@ func (m *scriptedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 
 	body, _ := io.ReadAll(req.Body)
-	a := &scriptedAnswer{
+	answer := &scriptedAnswer{
 		scriptStep: m.selectStep(body),
 		number:     m.answers.Add(1),
 		prompt:     len(body) / 4,
 	}
 	for i, id := range agentID.FindAllSubmatch(body, -1) {
-		a.agents = append(a.agents, fmt.Sprint("$AGENT", i+1), string(id[1]))
+		answer.agents = append(answer.agents, fmt.Sprint("$AGENT", i+1), string(id[1]))
 	}
 
-	time.Sleep(a.takes)
-	whole, events := api(a)
+	time.Sleep(answer.takes)
+	whole, events := api(answer)
 	if !gjson.GetBytes(body, "stream").Bool() {
 		w.Header().Set("Content-Type", "application/json")
 		io.WriteString(w, jsonOf(whole))
@@ -90,26 +90,29 @@ func streamOf(events []jsonObject) (stream []string) {
 
 func (m *scriptedModel) selectStep(body []byte) scriptStep {
 	var script []scriptStep
-	at, answering := 0, false
+	step := 0
+	answering := false
 	for _, item := range gjson.GetBytes(body, "[messages,input].0").Array() {
 		kind := item.Get("type").Str
 		byModel := item.Get("role").Str == "assistant" || kind == "function_call" || kind == "reasoning"
 		if byModel && !answering {
-			at++
+			step++
 		}
 		answering = byModel
 
 		for _, text := range append(item.Get("content.#.text").Array(), item.Get("content")) {
-			if named := m.scripts[strings.TrimSpace(text.Str)]; named != nil && item.Get("role").Str == "user" {
-				script, at = named, 0
+			named := m.scripts[strings.TrimSpace(text.Str)]
+			if named != nil && item.Get("role").Str == "user" {
+				script = named
+				step = 0
 			}
 		}
 	}
 
-	if at >= len(script) {
+	if step >= len(script) {
 		return scriptStep{says: "Nothing is left to do."}
 	}
-	return script[at]
+	return script[step]
 }
 
 func jsonOf(v any) string {
@@ -172,7 +175,9 @@ func (a *scriptedAnswer) inChatAPI() (whole jsonObject, events []jsonObject) {
 
 // inMessagesAPI streams each tool call's arguments in pieces of 7 bytes, which cut ids apart.
 func (a *scriptedAnswer) inMessagesAPI() (whole jsonObject, events []jsonObject) {
-	usage, blocks, stop := jsonObject{"input_tokens": a.prompt, "output_tokens": a.numOutputTokens()}, []jsonObject{}, "end_turn"
+	usage := jsonObject{"input_tokens": a.prompt, "output_tokens": a.numOutputTokens()}
+	blocks := []jsonObject{}
+	stop := "end_turn"
 	message := func() jsonObject {
 		return jsonObject{
 			"id":      fmt.Sprint("msg_", a.number),
@@ -199,7 +204,9 @@ func (a *scriptedAnswer) inMessagesAPI() (whole jsonObject, events []jsonObject)
 	}
 
 	if a.says != "" {
-		add(jsonObject{"type": "text", "text": ""}, jsonObject{"type": "text", "text": a.says}, "text_delta", "text", a.says)
+		start := jsonObject{"type": "text", "text": ""}
+		block := jsonObject{"type": "text", "text": a.says}
+		add(start, block, "text_delta", "text", a.says)
 	}
 	for i, u := range a.uses {
 		block := func(input string) jsonObject {
@@ -216,7 +223,8 @@ func (a *scriptedAnswer) inMessagesAPI() (whole jsonObject, events []jsonObject)
 
 	whole = message()
 	whole["stop_reason"] = stop
-	return whole, append(events, jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": stop}, "usage": usage}, jsonObject{"type": "message_stop"})
+	lastDelta := jsonObject{"type": "message_delta", "delta": jsonObject{"stop_reason": stop}, "usage": usage}
+	return whole, append(events, lastDelta, jsonObject{"type": "message_stop"})
 }
 
 func (a *scriptedAnswer) inResponsesAPI() (whole jsonObject, events []jsonObject) {

@@ -58,9 +58,12 @@ func TestArgumentsTellEqualToolCallIDsApart(t *testing.T) {
 }
 
 func TestAClientMayContinueBeforeTheStreamEnds(t *testing.T) {
-	wentOn, answer := make(chan struct{}), scriptedUpstream(sseStream(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`), chatResponse("d"))
+	wentOn := make(chan struct{})
+	stream := sseStream(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`)
+	answer := scriptedUpstream(stream, chatResponse("d"))
 	s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if answer(w, req); req.URL.RawQuery == "late" {
+		answer(w, req)
+		if req.URL.RawQuery == "late" {
 			w.(http.Flusher).Flush()
 			<-wentOn
 			io.WriteString(w, sseStream("{"+usageJSON+"}", "[DONE]"))

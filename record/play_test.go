@@ -35,17 +35,18 @@ func playChat(p *record.Player, body string) string {
 func TestAPlayerServesRecordedResponses(t *testing.T) {
 	// Without usage this call is not in the trace, but it is still played.
 	stream := sseStream(`{"choices":[{"delta":{"content":"ä"}}]}`, `{"choices":[{"delta":{"content":"ö"}}]}`, "[DONE]")
-	answers, requests := []string{chatResponse("first"), chatResponse("second"), stream}, []string{chatOf("a"), chatOf("a"), chatOf("a", "second", "go on")}
+	answers := []string{chatResponse("first"), chatResponse("second"), stream}
+	requests := []string{chatOf("a"), chatOf("a"), chatOf("a", "second", "go on")}
 	s := startRecorder(t, scriptedUpstream(answers...))
 	for _, request := range requests {
 		s.post(chatPath, request)
 	}
 	_, _, path := s.finish()
 
-	p := mustNewPlayer(t, path)
+	player := mustNewPlayer(t, path)
 	requests[1] = `{"messages": [{"content": "a", "role": "user"}], "stream": false, "model": "m"}`
 	for i, request := range requests {
-		if got := playChat(p, request); got != answers[i] {
+		if got := playChat(player, request); got != answers[i] {
 			t.Errorf("call %d: %s", i, got)
 		}
 	}
@@ -55,19 +56,22 @@ func TestAPlayerServesRecordedResponses(t *testing.T) {
 		chatOf("a", "second", "stop"):  `message 3: got {"content":"stop","role":"user"}, recorded {"content":"go on"`,
 		`{"seed":1,` + chatOf("a")[1:]: "seed: got 1, recorded nothing",
 	} {
-		if got := gjson.Get(playChat(p, request), "error.message").Str; !strings.Contains(got, want) {
+		if got := gjson.Get(playChat(player, request), "error.message").Str; !strings.Contains(got, want) {
 			t.Errorf("%s: want %s", got, want)
 		}
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		p, began := mustNewPlayer(t, path), time.Now()
-		p.Pauses = true
+		player := mustNewPlayer(t, path)
+		began := time.Now()
+		player.Pauses = true
 
-		playChat(p, chatOf("a"))
+		playChat(player, chatOf("a"))
 
-		if r := tasksOf(t, path)[0].Nodes[0].Details.Recorded; math.Abs(time.Since(began).Seconds()*1000-(r.EndMs-r.StartMs)) > 0.01 {
-			t.Errorf("took %v, recorded %+v", time.Since(began), r)
+		recorded := tasksOf(t, path)[0].Nodes[0].Details.Recorded
+		tookMs := time.Since(began).Seconds() * 1000
+		if math.Abs(tookMs-(recorded.EndMs-recorded.StartMs)) > 0.01 {
+			t.Errorf("took %v, recorded %+v", time.Since(began), recorded)
 		}
 	})
 }
@@ -132,12 +136,14 @@ func TestAnErrorIsPlayedWithItsAdviceOnRetries(t *testing.T) {
 		s.post(chatPath, chatOf("a"))
 		_, _, path := s.finish()
 
-		p := mustNewPlayer(t, path)
+		player := mustNewPlayer(t, path)
 		for _, want := range []string{"429 5 true", "200  "} {
 			w := httptest.NewRecorder()
-			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, chatPath, strings.NewReader(chatOf("a"))))
+			player.ServeHTTP(w, httptest.NewRequest(http.MethodPost, chatPath, strings.NewReader(chatOf("a"))))
 
-			if got := fmt.Sprintf("%d %s %s", w.Code, w.Header().Get("Retry-After"), w.Header().Get("X-Should-Retry")); got != want {
+			header := w.Header()
+			got := fmt.Sprintf("%d %s %s", w.Code, header.Get("Retry-After"), header.Get("X-Should-Retry"))
+			if got != want {
 				t.Errorf("body %q: %q, want %q", body, got, want)
 			}
 		}
@@ -191,7 +197,8 @@ func TestARecordingPlaysOnAnotherDayUnlessAToolReturnsTheDate(t *testing.T) {
 		{refused: true, path: "/v1/responses", members: `"input":[{"type":"function_call_output","call_id":"c","output":"DATE"}]`},
 	} {
 		request := func(id string) string {
-			return strings.NewReplacer("DATE", time.Now().Format("Monday, January 2, 2006"), "ID", id).Replace(`{"model":"m",` + c.members + "}")
+			today := time.Now().Format("Monday, January 2, 2006")
+			return strings.NewReplacer("DATE", today, "ID", id).Replace(`{"model":"m",` + c.members + "}")
 		}
 		s := startRecorder(t, scriptedUpstream(`{"choices":[{"text":"b","message":{"content":"b"}}],"content":[{"type":"text","text":"b"}],
 			"output":[{"type":"message","content":[{"text":"b"}]}],`+usageJSON+"}"))
@@ -199,9 +206,10 @@ func TestARecordingPlaysOnAnotherDayUnlessAToolReturnsTheDate(t *testing.T) {
 		_, _, path := s.finish()
 
 		for _, source := range []string{"call log", "trace"} {
-			p, w := mustNewPlayer(t, path), httptest.NewRecorder()
+			player := mustNewPlayer(t, path)
+			w := httptest.NewRecorder()
 			synctest.Test(t, func(*testing.T) { // its clock starts in 2000
-				p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.path, strings.NewReader(request("new"))))
+				player.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.path, strings.NewReader(request("new"))))
 			})
 
 			if (w.Code != http.StatusOK) != c.refused {

@@ -95,7 +95,8 @@ func (m *wordModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.step++
 		fmt.Fprintf(w, dialect.response, m.step, answer, len(tokens))
 	case r.URL.Path == "/tokenize" && m.givesIDs:
-		_ = json.NewEncoder(w).Encode(map[string]any{"tokens": append([]uint32{}, tokens...)})
+		response := map[string]any{"tokens": append([]uint32{}, tokens...)}
+		_ = json.NewEncoder(w).Encode(response)
 	default:
 		http.NotFound(w, r)
 	}

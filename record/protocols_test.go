@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
@@ -59,14 +60,19 @@ func outlineNodes(tasks []*trace.Task) string {
 	var words []string
 	for _, task := range tasks {
 		for _, n := range task.Nodes {
-			words = append(words, map[trace.Kind]string{trace.LLM: fmt.Sprint("call:", n.Keep), trace.Tool: n.Name + string(n.Details.Args), trace.Think: "wait"}[n.Kind])
+			wordByKind := map[trace.Kind]string{
+				trace.LLM:   fmt.Sprint("call:", n.Keep),
+				trace.Tool:  n.Name + string(n.Details.Args),
+				trace.Think: "wait",
+			}
+			words = append(words, wordByKind[n.Kind])
 		}
 		words = append(words, "|")
 	}
 	return strings.TrimSuffix(strings.Join(words, " "), " |")
 }
 
-// Every item type of openai-python 3.75.
+// The cases cover every item type of openai-python 3.75.
 func TestNoResponseItemSplitsATask(t *testing.T) {
 	const user = `{"role":"user","content":"go on"}`
 	type round struct{ output, result, want string }
@@ -98,7 +104,8 @@ func TestNoResponseItemSplitsATask(t *testing.T) {
 		tasks, _, path := s.finish()
 
 		calls, _ := os.ReadFile(path + record.CallsSuffix)
-		if got := outlineNodes(tasks); got != "call:0 "+r.want+" call:30" || !regexp.MustCompile(`"evidence":"(messages|tool_ids)"`).Match(calls) {
+		hasEvidence := regexp.MustCompile(`"evidence":"(messages|tool_ids)"`).Match(calls)
+		if got := outlineNodes(tasks); got != "call:0 "+r.want+" call:30" || !hasEvidence {
 			t.Errorf("%s: %s\n%s", r.output, got, calls)
 		}
 	}
@@ -132,15 +139,22 @@ func TestAnswersAreRecordedWhole(t *testing.T) {
 		// The second call keeps the first one's 30 + 5 tokens.
 		if got := outlineNodes(tasks); got != "call:0 "+c.between+" call:35" {
 			t.Errorf("%s: %s", c.name, got)
-		} else if d := tasks[0].Nodes[0].Details; !strings.Contains(string(d.Messages), c.reply) || math.IsNaN(d.Recorded.FirstTokenMs) {
-			t.Errorf("%s: %s, %+v", c.name, d.Messages, d.Recorded)
+			continue
+		}
+		first := tasks[0].Nodes[0].Details
+		if !strings.Contains(string(first.Messages), c.reply) || math.IsNaN(first.Recorded.FirstTokenMs) {
+			t.Errorf("%s: %s, %+v", c.name, first.Messages, first.Recorded)
 		}
 	}
 }
 
 func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 	const short = "the parser drops commas!!"
-	s := startRecorder(t, scriptedUpstream(chatResponse("one"), chatResponse("two"), chatResponse("three"), chatResponse(short), chatResponse("five"), chatResponse("six"), chatResponse("x"), chatResponse("y")))
+	var responses []string
+	for _, text := range []string{"one", "two", "three", short, "five", "six", "x", "y"} {
+		responses = append(responses, chatResponse(text))
+	}
+	s := startRecorder(t, scriptedUpstream(responses...))
 
 	for _, texts := range [][]string{
 		{"task"}, {"task, step 2", "one", "b"}, // progress in the first message
@@ -155,9 +169,7 @@ func TestAgentsWithoutHeadersAreFollowedByTheirAnswers(t *testing.T) {
 	if got := outlineNodes(tasks); got != "call:0 wait call:0 wait call:0 wait call:0 call:0 wait call:0 | call:0 | call:0" {
 		t.Error(got)
 	}
-	if notes := fmt.Sprint(result.Notes); !strings.Contains(notes, "1 call with assistant messages but no known predecessor") || !strings.Contains(notes, "X-Reprise-Session") {
-		t.Error(notes)
-	}
+	expect.Says(t, "notes", result.Notes, "1 call with assistant messages but no known predecessor*X-Reprise-Session")
 }
 
 func TestDynamoNamesTheParentOfASubAgent(t *testing.T) {
@@ -196,12 +208,15 @@ func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 		var refused atomic.Int64
 		s := startRecorder(t, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			body, _ := io.ReadAll(req.Body)
-			if req.Body = io.NopCloser(bytes.NewReader(body)); !bytes.Contains(body, []byte("return_token_ids")) || !bytes.Contains(body, []byte("stream")) {
+			req.Body = io.NopCloser(bytes.NewReader(body))
+			asksForIDs := bytes.Contains(body, []byte("return_token_ids"))
+			if !asksForIDs || !bytes.Contains(body, []byte("stream")) {
 				u.ServeHTTP(w, req)
 				return
 			}
 
-			if refused.Add(1); refusal == named { // with a Content-Length
+			refused.Add(1)
+			if refusal == named { // with a Content-Length
 				io.WriteString(w, refusal)
 				return
 			}
@@ -218,9 +233,10 @@ func TestARejectedRequestIsResentWithoutTheField(t *testing.T) {
 			}
 		}
 
-		if _, r, _ := s.finish(); r.Calls != 3 || r.WithIDs != 1 || refused.Load() != 1 {
-			t.Errorf("%d: refused %d times, %+v", status, refused.Load(), r)
-		}
+		_, result, _ := s.finish()
+		expect.Equal(t, refusal+": calls", result.Calls, 3)
+		expect.Equal(t, refusal+": calls with ids", result.WithIDs, 1)
+		expect.Equal(t, refusal+": refusals", refused.Load(), 1)
 	}
 }
 
@@ -239,9 +255,11 @@ func TestLargeCallsPassUnrecorded(t *testing.T) {
 		}
 	}
 
-	if _, r, _ := s.finish(); r.Calls != rounds || r.LeftOut["too_large"] != 3*rounds || s.recorder.Counts().TooLarge != 3*rounds {
-		t.Errorf("%+v", r)
-	}
+	// In each round, only the deeply nested request and its response are within the limit.
+	_, result, _ := s.finish()
+	expect.Equal(t, "calls", result.Calls, rounds)
+	expect.Equal(t, "calls that are left out", result.LeftOut["too_large"], 3*rounds)
+	expect.Equal(t, "the recorder's count", s.recorder.Counts().TooLarge, 3*rounds)
 }
 
 func TestExpertsComeChunkByChunk(t *testing.T) {
@@ -255,7 +273,8 @@ func TestExpertsComeChunkByChunk(t *testing.T) {
 		chunk(3, 3):                       "[[0 1] [2 3]]",
 		`{"choices":[{"token_ids":[7]}]}`: "[[0 1] [2 3]]",
 	} {
-		s := startRecorder(t, scriptedUpstream(sseStream(chunk(0, 0, 1, 2), second, chunk(5, 6), "[DONE]")))
+		stream := sseStream(chunk(0, 0, 1, 2), second, chunk(5, 6), "[DONE]")
+		s := startRecorder(t, scriptedUpstream(stream))
 		s.post("/v1/completions", `{"prompt":[1,2]}`)
 		tasks, _, path := s.finish()
 
@@ -266,9 +285,10 @@ func TestExpertsComeChunkByChunk(t *testing.T) {
 		defer f.Close()
 
 		table, err := f.Whole(tasks[0], 0)
-		if err != nil || fmt.Sprint(table.Holes(0), table.Row(1), table.Row(3)) != holes+" [1 2] [5 6]" {
-			t.Errorf("%v, %v: want holes %s", table, err, holes)
-		}
+		expect.NoError(t, err)
+		expect.Same(t, second+": holes", table.Holes(0), holes)
+		expect.Equal(t, second+": row 1", table.Row(1), []uint16{1, 2})
+		expect.Equal(t, second+": row 3", table.Row(3), []uint16{5, 6})
 	}
 }
 
@@ -277,11 +297,14 @@ func TestALongStreamIsRecordedWithoutItsTape(t *testing.T) {
 	for i := range 1000 {
 		chunks = append(chunks, fmt.Sprintf(`{"created":%d,"choices":[{"delta":{"content":"b"}}],"obfuscation":"%[1]d"}`, i))
 	}
-	s := startRecorder(t, scriptedUpstream(sseStream(append(chunks, "{"+usageJSON+"}", "[DONE]")...)), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
+	stream := sseStream(append(chunks, "{"+usageJSON+"}", "[DONE]")...)
+	s := startRecorder(t, scriptedUpstream(stream), func(o *record.Options) { o.MaxCallBytes = 64 << 10 })
 
 	s.post(chatPath, chatOf("a"))
 
-	if tasks, _, _ := s.finish(); !bytes.Contains(onlyNode(t, tasks).Details.Messages, bytes.Repeat([]byte("b"), 1000)) {
+	tasks, _, _ := s.finish()
+	text := bytes.Repeat([]byte("b"), 1000)
+	if !bytes.Contains(onlyNode(t, tasks).Details.Messages, text) {
 		t.Error("the text is incomplete")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -26,14 +27,15 @@ func TestTheStatusCountsTheTraffic(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	var c record.Counts
-	if err := json.NewDecoder(resp.Body).Decode(&c); err != nil {
+	var counts record.Counts
+	if err := json.NewDecoder(resp.Body).Decode(&counts); err != nil {
 		t.Fatal(err)
 	}
 
-	if c.Calls != 1 || c.PassedOn != 1 || c.WithIDs != 1 || c.OutputIDs != 3 {
-		t.Errorf("%+v", c)
-	}
+	expect.Equal(t, "calls", counts.Calls, 1)
+	expect.Equal(t, "other requests", counts.PassedOn, 1)
+	expect.Equal(t, "calls with ids", counts.WithIDs, 1)
+	expect.Equal(t, `the ids of "hi" and its end`, counts.OutputIDs, 3)
 }
 
 // Concurrent conversations each keep their own tokens, experts and order.
@@ -61,7 +63,8 @@ func TestConcurrentAgentsStaySeparate(t *testing.T) {
 
 	seen := map[string]bool{}
 	for _, task := range tasks {
-		first, last := flattenIDs(task.Nodes[0].Input), flattenIDs(task.Nodes[len(task.Nodes)-1].Input)
+		first := flattenIDs(task.Nodes[0].Input)
+		last := flattenIDs(task.Nodes[len(task.Nodes)-1].Input)
 		who := fmt.Sprint(first)
 		if seen[who] || task.Calls() != turns || !slices.Equal(last[:len(first)], first) {
 			t.Errorf("%s: %d calls, %v should extend %v", task.ID, task.Calls(), last, first)

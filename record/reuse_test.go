@@ -123,7 +123,8 @@ func drawCalls(seed uint64, tasks []string, answerWords int) (calls []drawnCall)
 			c = drawnCall{task: earlier.task, system: earlier.system + text(20), messages: continued}
 		case 7: // the last message is edited
 			c.system = earlier.system
-			c.messages = slices.Concat(earlier.messages[:len(earlier.messages)-1], []string{last[:len(last)/2] + text(300)})
+			edited := last[:len(last)/2] + text(300)
+			c.messages = slices.Concat(earlier.messages[:len(earlier.messages)-1], []string{edited})
 		}
 		calls = append(calls, c)
 	}
@@ -135,13 +136,14 @@ func recordedReuse(t *testing.T, server wordServer, calls []drawnCall) float64 {
 	const block = 16
 	s := startRecorder(t, server)
 	for _, c := range calls {
-		s.post(chatPath, strings.Replace(chatOf(c.messages...), `[`, `[{"role":"system","content":"`+c.system+`"},`, 1), "X-Reprise-Task", c.task)
+		body := strings.Replace(chatOf(c.messages...), `[`, `[{"role":"system","content":"`+c.system+`"},`, 1)
+		s.post(chatPath, body, "X-Reprise-Task", c.task)
 	}
-	all, _, _ := s.finish()
+	tasks, _, _ := s.finish()
 
 	var cached, total float64
 	seen := map[token.Key]bool{}
-	for _, n := range callsOf(all) {
+	for _, n := range callsOf(tasks) {
 		total += float64(n.InputTokens)
 		context := n.Input
 		if n.Output != nil {

@@ -62,7 +62,8 @@ func TestThePasswordOfTheServerStaysOffTheDisk(t *testing.T) {
 	_, _, path := s.finish()
 
 	key := base64.StdEncoding.EncodeToString([]byte("me:not-to-be-seen"))
-	if all := readAllFiles(t, filepath.Dir(path)); !strings.Contains(answer, key) || bytes.Contains(all, []byte(key)) {
+	all := readAllFiles(t, filepath.Dir(path))
+	if !strings.Contains(answer, key) || bytes.Contains(all, []byte(key)) {
 		t.Errorf("the server said %s, on the disk is\n%s", answer, all)
 	}
 }

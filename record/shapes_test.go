@@ -32,7 +32,8 @@ func callRows(t *testing.T, path string) (rows []gjson.Result) {
 
 // programOf returns a program whose calls take 100 ms, except the last.
 func programOf(prompt, answer string, last time.Duration, turns ...[]toolAction) *agentProgram {
-	return &agentProgram{prompt, answer, turns, append(slices.Repeat([]time.Duration{100 * time.Millisecond}, len(turns)), last)}
+	takes := slices.Repeat([]time.Duration{100 * time.Millisecond}, len(turns))
+	return &agentProgram{prompt: prompt, answer: answer, turns: turns, takes: append(takes, last)}
 }
 
 // These are the shapes of Claude Code and Codex, which TestCodingAgentsRunUnchanged gets from the real programs.
@@ -45,7 +46,8 @@ func TestTheShapesOfCodingAgents(t *testing.T) {
 	reads := []toolAction{{name: "read", takes: 20 * ms}, {name: "read", takes: 30 * ms}}
 	for _, answers := range [][2]string{{"The parser has no faults that I can find.", "The printer passes both\nof its tests."}, {"Fine.", "Done."}} {
 		parser := programOf(checkParser, answers[0], 1500*ms, reads[:1])
-		printer := programOf(checkPrinter, answers[1], 100*ms, []toolAction{{name: "test", takes: 4000 * ms}})
+		slowTest := []toolAction{{name: "test", takes: 4000 * ms}}
+		printer := programOf(checkPrinter, answers[1], 100*ms, slowTest)
 		both := func(name string) []toolAction {
 			return []toolAction{{name, 5 * ms, parser}, {name, 9 * ms, printer}}
 		}
@@ -70,13 +72,13 @@ func TestTheShapesOfCodingAgents(t *testing.T) {
 				job(2, both(runAgentTool)[:1]),
 			},
 		} {
-			for _, s := range []harnessStyle{
-				{chatPath, false, wrapVerbatim},
-				{"/v1/messages", true, wrapIndented},
-				{"/v1/responses", true, inJSON},
+			for _, style := range []harnessStyle{
+				{path: chatPath, headers: false, wrap: wrapVerbatim},
+				{path: "/v1/messages", headers: true, wrap: wrapIndented},
+				{path: "/v1/responses", headers: true, wrap: inJSON},
 			} {
-				if problem := recordingMismatch(t, s, jobs); problem != "" {
-					t.Errorf("%s, %s, %q: %s", name, s.path, answers[0], problem)
+				if problem := recordingMismatch(t, style, jobs); problem != "" {
+					t.Errorf("%s, %s, %q: %s", name, style.path, answers[0], problem)
 				}
 			}
 		}
@@ -88,7 +90,8 @@ func TestAJobWithTheSamePromptAsASubAgentIsItsOwnTask(t *testing.T) {
 	job := programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{{name: runAgentTool, sub: parser}})
 	job.takes[0] = time.Millisecond // so the second job starts while the sub-agent runs
 
-	if problem := recordingMismatch(t, harnessStyle{chatPath, false, wrapVerbatim}, []*agentProgram{job, parser}); problem != "" {
+	style := harnessStyle{path: chatPath, wrap: wrapVerbatim}
+	if problem := recordingMismatch(t, style, []*agentProgram{job, parser}); problem != "" {
 		t.Error(problem)
 	}
 }
@@ -97,7 +100,8 @@ func TestAToolBesideASubAgentDoesNotTakeItsTime(t *testing.T) {
 	read := toolAction{name: "read", takes: 20 * time.Millisecond}
 	helper := toolAction{name: runAgentTool, sub: programOf(checkParser, "Fine.", 5*time.Second)}
 
-	_, path := recordJobs(t, harnessStyle{chatPath, false, wrapVerbatim}, []*agentProgram{programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{read}, []toolAction{read, helper})})
+	job := programOf(reviewPrompt, reviewVerdict, time.Second, []toolAction{read}, []toolAction{read, helper})
+	_, path := recordJobs(t, harnessStyle{path: chatPath, wrap: wrapVerbatim}, []*agentProgram{job})
 
 	// A read takes 20 ms, and the harness takes 1 ms before its next call.
 	for _, n := range tasksOf(t, path)[0].Nodes {
@@ -116,7 +120,8 @@ func TestAnAnswerInAResultRevealsASubAgentWithAnotherPrompt(t *testing.T) {
 	s.post(chatPath, chatOf("Find the queue."))
 	s.post(chatPath, `{"model":"m","messages":[{"role":"user","content":"a"},`+call+`,{"role":"tool","tool_call_id":"c","content":"Result: `+found+`"}]}`)
 
-	if tasks, result, _ := s.finish(); len(tasks) != 1 || result.Tools != 0 || len(tasks[0].Nodes[1].After) != 1 {
+	tasks, result, _ := s.finish()
+	if len(tasks) != 1 || result.Tools != 0 || len(tasks[0].Nodes[1].After) != 1 {
 		t.Error(outlineNodes(tasks))
 	}
 }
@@ -129,14 +134,15 @@ func TestASubAgentNeedsNoToolCallAndNoSystemPromptOfItsOwn(t *testing.T) {
 		name, answer, next string
 		others, tasks      int
 	}{
-		{"one sub-agent", asks, "Result: " + found, 1, 1},
-		{"two with the same answer", asks, "First: " + found + " Second: " + found, 2, 1},
-		{"another user has the same answer", asks, "Result: " + found, 2, 2},
-		{"nothing is quoted", asks, "Go on.", 1, 2},
-		{"the agent quotes itself", found, "You said: " + found, 1, 2},
+		{name: "one sub-agent", answer: asks, next: "Result: " + found, others: 1, tasks: 1},
+		{name: "two with the same answer", answer: asks, next: "First: " + found + " Second: " + found, others: 2, tasks: 1},
+		{name: "another user has the same answer", answer: asks, next: "Result: " + found, others: 2, tasks: 2},
+		{name: "nothing is quoted", answer: asks, next: "Go on.", others: 1, tasks: 2},
+		{name: "the agent quotes itself", answer: found, next: "You said: " + found, others: 1, tasks: 2},
 	} {
 		for _, redact := range []bool{false, true} {
-			answers := slices.Concat([]string{chatResponse(c.answer)}, slices.Repeat([]string{chatResponse(found)}, c.others), []string{chatResponse("done")})
+			othersAnswers := slices.Repeat([]string{chatResponse(found)}, c.others)
+			answers := slices.Concat([]string{chatResponse(c.answer)}, othersAnswers, []string{chatResponse("done")})
 			s := startRecorder(t, scriptedUpstream(answers...), func(o *record.Options) { o.Redact = redact })
 			post := func(messages ...string) {
 				s.post(chatPath, strings.Replace(chatOf(messages...), `"messages":[`, `"messages":[{"role":"system","content":"You write code."},`, 1))
@@ -165,7 +171,8 @@ func TestJobsWithEqualAnswersStayApart(t *testing.T) {
 		s.post(chatPath, chatOf(prompt))
 	}
 
-	if tasks, _, _ := s.finish(); len(tasks) != 2 || tasks[0].Calls() != 2 {
+	tasks, _, _ := s.finish()
+	if len(tasks) != 2 || tasks[0].Calls() != 2 {
 		t.Error(outlineNodes(tasks))
 	}
 }
@@ -202,17 +209,36 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 		name, second        string
 		cached, least, most int
 	}{
-		{"another session", with("s", "f", "c"), 0, 980, 1040},
-		{"another system prompt", with("t", "f", "c"), 0, 0, 0},
-		{"other tools", with("s", "g", "c"), 0, 0, 0},
-		{"a partial hit", with("t", "f", "c"), 320, 320, 320},
-		{"a hit from before the recording", with("t", "f", "c"), 1024, 0, 0},
-		{"the next turn", with("s", "f", "a", "b", "c"), 0, 1020, 1040},
-		{"a handoff", with("t", "f", "a", "b", "c"), 14, 0, 14},
-		{"a handoff with a partial hit", with("s", "g", "a", "b", "c"), 500, 496, 500},
+		{name: "another session", second: with("s", "f", "c"), cached: 0, least: 980, most: 1040},
+		{name: "another system prompt", second: with("t", "f", "c"), cached: 0, least: 0, most: 0},
+		{name: "other tools", second: with("s", "g", "c"), cached: 0, least: 0, most: 0},
+		{name: "a partial hit", second: with("t", "f", "c"), cached: 320, least: 320, most: 320},
+		{name: "a hit from before the recording", second: with("t", "f", "c"), cached: 1024, least: 0, most: 0},
+		{
+			name:   "the next turn",
+			second: with("s", "f", "a", "b", "c"),
+			cached: 0,
+			least:  1020,
+			most:   1040,
+		},
+		{
+			name:   "a handoff",
+			second: with("t", "f", "a", "b", "c"),
+			cached: 14,
+			least:  0,
+			most:   14,
+		},
+		{
+			name:   "a handoff with a partial hit",
+			second: with("s", "g", "a", "b", "c"),
+			cached: 500,
+			least:  496,
+			most:   500,
+		},
 	} {
 		for _, redact := range []bool{false, true} {
-			s := startRecorder(t, fakeHostedAPI(0, c.cached), func(o *record.Options) { o.Redact = redact })
+			server := fakeHostedAPI(0, c.cached)
+			s := startRecorder(t, server, func(o *record.Options) { o.Redact = redact })
 
 			s.post(chatPath, with("s", "f", "a"))
 			s.post(chatPath, c.second)
@@ -242,9 +268,9 @@ func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
 		name, second string
 		least, most  int
 	}{
-		{"another end", text + text + "y", 980, 1040},
-		{"another middle", text + "y" + text, 490, 530},
-		{"another start", "y" + text + text, 0, 0},
+		{name: "another end", second: text + text + "y", least: 980, most: 1040},
+		{name: "another middle", second: text + "y" + text, least: 490, most: 530},
+		{name: "another start", second: "y" + text + text, least: 0, most: 0},
 	} {
 		s := startRecorder(t, fakeHostedAPI(0, 0))
 
@@ -253,7 +279,8 @@ func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
 		all, _, _ := s.finish()
 
 		last := all[len(all)-1]
-		shared := 16 * lists.CommonPrefixLen(blockIDs(all[0].Nodes[0]), blockIDs(last.Nodes[len(last.Nodes)-1]))
+		lastCall := last.Nodes[len(last.Nodes)-1]
+		shared := 16 * lists.CommonPrefixLen(blockIDs(all[0].Nodes[0]), blockIDs(lastCall))
 		if shared < c.least || shared > c.most {
 			t.Errorf("%s: %d tokens shared, want %d to %d", c.name, shared, c.least, c.most)
 		}
@@ -301,7 +328,8 @@ func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"},%s,{"role":"user","content":"c"}]}`, field, c.repeated))
 		all, _, _ := s.finish()
 
-		if last := all[0].Nodes[len(all[0].Nodes)-1]; last.Keep != c.want {
+		nodes := all[0].Nodes
+		if last := nodes[len(nodes)-1]; last.Keep != c.want {
 			t.Errorf("%s: the second prompt keeps %d tokens, want %d", c.name, last.Keep, c.want)
 		}
 	}
@@ -335,42 +363,45 @@ func TestHiddenReasoningIsCounted(t *testing.T) {
 		s.post(c.path, fmt.Sprintf(helloRequestFormat, `,"input":"a"`))
 		tasks, _, _ := s.finish()
 
-		if text := tasks[0].Nodes[0].Details.Messages; gjson.GetBytes(text, "hidden_reasoning").Int() != c.want {
+		text := tasks[0].Nodes[0].Details.Messages
+		if gjson.GetBytes(text, "hidden_reasoning").Int() != c.want {
 			t.Errorf("%s, want %d", text, c.want)
 		}
 	}
 }
 
 func TestAPlayerIgnoresIDsAndOrderButNotContent(t *testing.T) {
-	request := func(task, first, second, result string) string {
+	request := func(task, first, second string, results ...string) string {
 		return fmt.Sprintf(`{"model":"m","input":[{"id":"msg_%[2]s","role":"user","content":%[1]q},
-			{"type":"function_call","call_id":"%[2]s","name":"f","arguments":"{}"},{"type":"function_call","call_id":"%[3]s","name":"g","arguments":"{}"},`, task, first, second) + result + "]}"
+			{"type":"function_call","call_id":"%[2]s","name":"f","arguments":"{}"},{"type":"function_call","call_id":"%[3]s","name":"g","arguments":"{}"},`, task, first, second) + strings.Join(results, ",") + "]}"
 	}
 	result := func(id, text string) string {
 		return fmt.Sprintf(`{"type":"function_call_output","call_id":%q,"output":%q}`, id, text)
 	}
 
 	s := startRecorder(t, &scriptedModel{})
-	s.post("/v1/responses", request("Go.", "a", "b", result("a", "one")+","+result("b", "two")))
+	s.post("/v1/responses", request("Go.", "a", "b", result("a", "one"), result("b", "two")))
 	_, _, path := s.finish()
 
-	for body, want := range map[string][2]bool{ // whether a strict and a tolerant player answer
-		request("Go.", "a", "b", result("b", "two")+","+result("a", "one")):   {true, true},
-		request("Go.", "y", "x", result("x", "two")+","+result("y", "one")):   {true, true},
-		request("Go.", "a", "b", result("a", "two")+","+result("b", "one")):   {false, true},
-		request("Go.", "a", "b", result("a", "one")+","+result("c", "two")):   {false, false},
-		request("Go.", "a", "b", result("a", "one")):                          {false, false},
-		request("Stop.", "a", "b", result("a", "one")+","+result("b", "two")): {false, false},
+	for body, plays := range map[string]struct{ strict, tolerant bool }{
+		request("Go.", "a", "b", result("b", "two"), result("a", "one")):   {strict: true, tolerant: true},
+		request("Go.", "y", "x", result("x", "two"), result("y", "one")):   {strict: true, tolerant: true},
+		request("Go.", "a", "b", result("a", "two"), result("b", "one")):   {tolerant: true},
+		request("Go.", "a", "b", result("a", "one"), result("c", "two")):   {},
+		request("Go.", "a", "b", result("a", "one")):                       {},
+		request("Stop.", "a", "b", result("a", "one"), result("b", "two")): {},
 	} {
-		for i, answered := range want {
-			p, w, told := mustNewPlayer(t, path), httptest.NewRecorder(), 0
-			p.Tolerant = i == 1
-			p.Log = func(string) { told++ }
+		for isTolerant, answered := range map[bool]bool{false: plays.strict, true: plays.tolerant} {
+			w := httptest.NewRecorder()
+			told := 0
+			player := mustNewPlayer(t, path)
+			player.Tolerant = isTolerant
+			player.Log = func(string) { told++ }
 
-			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/responses", strings.NewReader(body)))
+			player.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/responses", strings.NewReader(body)))
 
-			if w.Code == http.StatusOK != answered || (told == 0) != want[0] {
-				t.Errorf("tolerant %t, %d lines: %s\n%s", p.Tolerant, told, body, w.Body)
+			if (w.Code == http.StatusOK) != answered || (told == 0) != plays.strict {
+				t.Errorf("tolerant %t, %d lines: %s\n%s", player.Tolerant, told, body, w.Body)
 			}
 		}
 	}
@@ -383,20 +414,22 @@ func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
 			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"{\"agent_id\":\"` + id + `\"}"}]}]}`
 	}
 
-	s := startRecorder(t, &scriptedModel{scripts: map[string][]scriptStep{"Go.": {{}, {uses: []toolUse{{"wait", jsonObject{"for": "$AGENT1"}}}}}}})
+	wait := scriptStep{uses: []toolUse{{"wait", jsonObject{"for": "$AGENT1"}}}}
+	s := startRecorder(t, &scriptedModel{scripts: map[string][]scriptStep{"Go.": {{}, wait}}})
 	s.post("/v1/messages", request("01a2b112-d5a4-7a93"))
 	_, _, path := s.finish()
 
-	p, w := mustNewPlayer(t, path), httptest.NewRecorder()
-	p.Tolerant = true
-	p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/messages", strings.NewReader(request("7f3e-9c1d-longer-than-before"))))
+	w := httptest.NewRecorder()
+	player := mustNewPlayer(t, path)
+	player.Tolerant = true
+	player.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/messages", strings.NewReader(request("7f3e-9c1d-longer-than-before"))))
 
 	var args string
 	for line := range strings.Lines(w.Body.String()) {
 		args += gjson.Get(strings.TrimPrefix(line, "data: "), "delta.partial_json").Str
 	}
-	if args != `{"for":"7f3e-9c1d-longer-than-before"}` || p.Tolerated() != 1 {
-		t.Errorf("%d tolerated: %s", p.Tolerated(), args)
+	if args != `{"for":"7f3e-9c1d-longer-than-before"}` || player.Tolerated() != 1 {
+		t.Errorf("%d tolerated: %s", player.Tolerated(), args)
 	}
 }
 
@@ -413,7 +446,10 @@ func TestAHitOfABranchComesFromItsOwnJob(t *testing.T) {
 	shared := func(a, b trace.Node) int {
 		return 16 * lists.CommonPrefixLen(blockIDs(a), blockIDs(b))
 	}
-	if own, other := shared(all[1].Nodes[0], all[1].Nodes[1]), shared(all[0].Nodes[0], all[1].Nodes[1]); own < 992 || own > 1012 || other != 0 {
+	branch := all[1].Nodes[1]
+	own := shared(all[1].Nodes[0], branch)
+	other := shared(all[0].Nodes[0], branch)
+	if own < 992 || own > 1012 || other != 0 {
 		t.Errorf("a branch shares %d tokens with its job, and %d with another", own, other)
 	}
 }

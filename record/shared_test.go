@@ -33,7 +33,8 @@ func (s *cachingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 
 	body, _ := io.ReadAll(req.Body)
-	prompt, cached := gjson.GetBytes(body, "messages").Raw, 0
+	prompt := gjson.GetBytes(body, "messages").Raw
+	cached := 0
 	for _, earlier := range s.prompts {
 		cached = max(cached, lists.CommonPrefixLen([]byte(prompt), []byte(earlier))/4)
 	}
@@ -48,8 +49,8 @@ func (s *cachingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 // callsOf returns the calls of a trace in the order of their starts.
-func callsOf(all []*trace.Task) (calls []trace.Node) {
-	for _, task := range all {
+func callsOf(tasks []*trace.Task) (calls []trace.Node) {
+	for _, task := range tasks {
 		for _, n := range task.Nodes {
 			if n.Kind == trace.LLM {
 				calls = append(calls, n)
@@ -80,7 +81,8 @@ func reusedTokensPerCall(calls []trace.Node) (tokens []int) {
 
 func TestAPromptWithoutIDsSharesWhatItsTextShares(t *testing.T) {
 	page := func(name string) string { return strings.Repeat(name+" says a lot. ", 150) }
-	a, b, c, d := page("a"), page("b"), page("c"), page("d")
+	a, b := page("a"), page("b")
+	c, d := page("c"), page("d")
 
 	type call struct {
 		task     string
@@ -134,10 +136,10 @@ func TestAPromptWithoutIDsSharesWhatItsTextShares(t *testing.T) {
 		}},
 	} {
 		for _, mode := range []struct{ reports, redact bool }{
-			{false, false},
-			{true, false},
-			{false, true},
-			{true, true},
+			{reports: false, redact: false},
+			{reports: true, redact: false},
+			{reports: false, redact: true},
+			{reports: true, redact: true},
 		} {
 			if shape.splitsText && mode.redact && !mode.reports {
 				continue // nothing shows how far the texts agree
@@ -146,12 +148,14 @@ func TestAPromptWithoutIDsSharesWhatItsTextShares(t *testing.T) {
 			server := &cachingServer{reports: mode.reports}
 			s := startRecorder(t, server, func(o *record.Options) { o.Redact = mode.redact })
 			for _, one := range shape.calls {
-				s.post(chatPath, strings.Replace(chatOf(one.messages...), `[`, `[{"role":"system","content":"`+page("s")+`"},`, 1), "X-Reprise-Task", one.task)
+				body := strings.Replace(chatOf(one.messages...), `[`, `[{"role":"system","content":"`+page("s")+`"},`, 1)
+				s.post(chatPath, body, "X-Reprise-Task", one.task)
 			}
-			all, _, _ := s.finish()
+			tasks, _, _ := s.finish()
 
-			got := reusedTokensPerCall(callsOf(all))
-			if !slices.EqualFunc(got, server.cached, func(x, y int) bool { return max(x-y, y-x) <= 32 }) {
+			got := reusedTokensPerCall(callsOf(tasks))
+			isClose := func(x, y int) bool { return max(x-y, y-x) <= 32 }
+			if !slices.EqualFunc(got, server.cached, isClose) {
 				t.Errorf("%s, %+v: the prompts share %v tokens, but the server had %v", shape.name, mode, got, server.cached)
 			}
 		}
@@ -169,15 +173,16 @@ func TestDrawnPromptsShareNoMoreThanTheirText(t *testing.T) {
 		past := [][]string{nil}
 		for range 25 {
 			messages := past[random.IntN(len(past))]
-			messages = slices.Clone(messages[:len(messages)-2*random.IntN(1+len(messages)/2)*random.IntN(2)])
+			droppedTurns := random.IntN(1+len(messages)/2) * random.IntN(2)
+			messages = slices.Clone(messages[:len(messages)-2*droppedTurns])
 			messages = append(messages, strings.Repeat(fmt.Sprint(random.IntN(3), " is a page. "), 100))
 			s.post(chatPath, chatOf(messages...), "X-Reprise-Task", fmt.Sprint("job", random.IntN(3)))
 			past = append(past, append(messages, "Next."))
 		}
-		all, _, _ := s.finish()
+		tasks, _, _ := s.finish()
 
 		var shared, cached int
-		for i, tokens := range reusedTokensPerCall(callsOf(all)) {
+		for i, tokens := range reusedTokensPerCall(callsOf(tasks)) {
 			if tokens > server.cached[i]+32 {
 				t.Errorf("seed %d: call %d shares %d tokens, but the server had %d", seed, i, tokens, server.cached[i])
 			}
@@ -214,11 +219,12 @@ func TestASubAgentIsFoundByTheResultInItsAnswer(t *testing.T) {
 		s.post(chatPath, chatOf("a"))
 		s.post(chatPath, chatOf("You are a helper. "+task))
 		s.post(chatPath, chatOf("a", asks, "Observation:\n"+c.next+"\nGo on."))
-		all, _, _ := s.finish()
+		tasks, _, _ := s.finish()
 
-		waitsForIt := len(all) == 1 && len(all[0].Nodes) == 3 && all[0].Nodes[2].After[0].From == 1
-		if len(all) != c.tasks || (c.tasks == 1 && !waitsForIt) {
-			t.Errorf("%s: want %d tasks: %s", c.answer, c.tasks, outlineNodes(all))
+		isOneTask := len(tasks) == 1 && len(tasks[0].Nodes) == 3
+		waitsForIt := isOneTask && tasks[0].Nodes[2].After[0].From == 1
+		if len(tasks) != c.tasks || (c.tasks == 1 && !waitsForIt) {
+			t.Errorf("%s: want %d tasks: %s", c.answer, c.tasks, outlineNodes(tasks))
 		}
 	}
 }

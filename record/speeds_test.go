@@ -69,7 +69,8 @@ func recordedGraph(t *testing.T, path string) string {
 	for _, task := range tasksOf(t, path) {
 		fmt.Fprintf(&text, "\ntask %s", task.ID)
 		for _, n := range task.Nodes {
-			fmt.Fprintf(&text, "\n%s #%d %v-%v after", n.ID, n.OutputTokens, n.Details.Recorded.StartMs, n.Details.Recorded.EndMs)
+			recorded := n.Details.Recorded
+			fmt.Fprintf(&text, "\n%s #%d %v-%v after", n.ID, n.OutputTokens, recorded.StartMs, recorded.EndMs)
 			for _, e := range n.After {
 				fmt.Fprintf(&text, " %s+%v", task.Nodes[e.From].ID, e.DelayMs)
 			}
@@ -86,7 +87,8 @@ func replayedStarts(t *testing.T, path string, calls map[int]servedCall) map[int
 	expect.NoError(t, err)
 	defer driver.Close()
 
-	startsMs, endsByRow := map[int]float64{}, map[int32]float64{}
+	startsMs := map[int]float64{}
+	endsByRow := map[int32]float64{}
 	for !driver.Drained() {
 		nowMs := driver.Next()
 		for _, ms := range endsByRow {
@@ -178,7 +180,7 @@ func (w *jobRun) RoundTrip(req *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// agentDialogue is one conversation of an agent in a world.
+// agentDialogue is one conversation of an agent in a [jobRun].
 type agentDialogue struct {
 	programRun
 	world  *jobRun
@@ -204,7 +206,8 @@ func (d *agentDialogue) callWithStep(s scriptStep) []string {
 		startMs: time.Since(w.origin).Seconds() * 1000,
 		latency: w.speed(s.takes),
 	}
-	response, events := scriptedAPIs[w.path](&scriptedAnswer{scriptStep: s, number: int64(s.tokens), prompt: 10})
+	answer := &scriptedAnswer{scriptStep: s, number: int64(s.tokens), prompt: 10}
+	response, events := scriptedAPIs[w.path](answer)
 	call.chunks = []string{jsonOf(response)}
 	if w.isStreamed && w.recorder != nil {
 		call.chunks = streamOf(events)

@@ -17,6 +17,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -33,9 +34,11 @@ type capturingServer struct {
 
 func (e *capturingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	e.got, _ = io.ReadAll(req.Body)
-	e.header, e.uri = req.Header.Clone(), req.RequestURI
+	e.header = req.Header.Clone()
+	e.uri = req.RequestURI
 
-	w.Header()["Date"], w.Header()["Content-Type"] = e.date, e.typ
+	w.Header()["Date"] = e.date
+	w.Header()["Content-Type"] = e.typ
 	w.Header().Set("X-Odd", "a;b, c")
 	w.WriteHeader(e.status)
 	for _, p := range e.pieces {
@@ -46,8 +49,8 @@ func (e *capturingServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 
 // Bodies, URLs, headers and status pass unchanged in both directions, however they are chunked.
 func TestNoByteIsChanged(t *testing.T) {
-	e := &capturingServer{}
-	server := httptest.NewServer(e)
+	upstream := &capturingServer{}
+	server := httptest.NewServer(upstream)
 	defer server.Close()
 	root, err := url.Parse(server.URL)
 	if err != nil {
@@ -58,7 +61,7 @@ func TestNoByteIsChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := record.New(record.Options{
+	recorder, err := record.New(record.Options{
 		Upstream: root,
 		Journal:  filepath.Join(dir, "j"),
 		Ask:      record.AskNever,
@@ -72,11 +75,11 @@ func TestNoByteIsChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	proxy := httptest.NewServer(r)
+	proxy := httptest.NewServer(recorder)
 	defer proxy.Close()
 
 	paths := rapid.SampledFrom([]string{"/v1/chat/completions", "/v1/completions?x=%zz&a=1;b", "/v1/messages?beta=true", "/v1/responses", "/a%2Fb", "/inference/v1/generate", "/s/main/a%2Fb//c?d", "/s/main/v1/completions"})
-	json := rapid.SampledFrom([][]byte{
+	requests := rapid.SampledFrom([][]byte{
 		[]byte(`{"messages":[{"role":"user","content":[{"type":"text"}]}],"stream":true}`), []byte(`{"input":[{"type":"reasoning"}]}`), []byte(`{"prompt":[[1],[2]]}`), []byte("{"),
 		[]byte(`{"messages":7,"tools":[[{}]],"system":{}}`),
 	})
@@ -89,13 +92,17 @@ func TestNoByteIsChanged(t *testing.T) {
 		[]byte(`{"choices":[{"index":"0","token_ids":[1,-2,"x"]}],"usage":{"prompt_tokens":1e99}}`),
 		[]byte("data: {\"type\":\"content_block_start\",\"content_block\":{\"type\":\"tool_use\"}}\n\n"),
 	})
+	pieces := rapid.OneOf(events, rapid.SliceOfN(rapid.Byte(), 1, 20))
+	contentTypes := rapid.SampledFrom([][]string{
+		{"application/json"}, {"text/event-stream"}, {"text/event-stream; charset=utf-8"}, {"x/y"}, nil,
+	})
 
 	rapid.Check(t, func(t *rapid.T) {
-		body := rapid.OneOf(json, rapid.SliceOf(rapid.Byte())).Draw(t, "request")
-		e.status = rapid.SampledFrom([]int{200, 200, 200, 404, 500}).Draw(t, "status")
-		e.typ = rapid.SampledFrom([][]string{{"application/json"}, {"text/event-stream"}, {"text/event-stream; charset=utf-8"}, {"x/y"}, nil}).Draw(t, "type")
-		e.date = rapid.SampledFrom([][]string{{"Mon, 02 Jan 2006 15:04:05 GMT"}, nil}).Draw(t, "date")
-		e.pieces = rapid.SliceOfN(rapid.OneOf(events, rapid.SliceOfN(rapid.Byte(), 1, 20)), 0, 6).Draw(t, "answer")
+		body := rapid.OneOf(requests, rapid.SliceOf(rapid.Byte())).Draw(t, "request")
+		upstream.status = rapid.SampledFrom([]int{200, 200, 200, 404, 500}).Draw(t, "status")
+		upstream.typ = contentTypes.Draw(t, "type")
+		upstream.date = rapid.SampledFrom([][]string{{"Mon, 02 Jan 2006 15:04:05 GMT"}, nil}).Draw(t, "date")
+		upstream.pieces = rapid.SliceOfN(pieces, 0, 6).Draw(t, "answer")
 		path := paths.Draw(t, "path")
 
 		req, err := http.NewRequest(http.MethodPost, proxy.URL+path, bytes.NewReader(body))
@@ -115,23 +122,29 @@ func TestNoByteIsChanged(t *testing.T) {
 		}
 		_ = resp.Body.Close()
 
-		if !bytes.Equal(e.got, body) || e.uri != strings.TrimPrefix(path, "/s/main") {
-			t.Fatalf("the server got %q at %s, want %q at %s", e.got, e.uri, body, path)
+		if !bytes.Equal(upstream.got, body) || upstream.uri != strings.TrimPrefix(path, "/s/main") {
+			t.Fatalf("the server got %q at %s, want %q at %s", upstream.got, upstream.uri, body, path)
 		}
-		if want := slices.Concat(e.pieces...); !bytes.Equal(got, want) || resp.StatusCode != e.status || !slices.Equal(resp.Header["Content-Type"], e.typ) || !slices.Equal(resp.Header["Date"], e.date) || resp.Header.Get("X-Odd") != "a;b, c" {
+
+		want := slices.Concat(upstream.pieces...)
+		hasHeaders := slices.Equal(resp.Header["Content-Type"], upstream.typ) &&
+			slices.Equal(resp.Header["Date"], upstream.date) &&
+			resp.Header.Get("X-Odd") == "a;b, c"
+		if !bytes.Equal(got, want) || resp.StatusCode != upstream.status || !hasHeaders {
 			t.Fatalf("the client got %q, want %q; %d %v", got, want, resp.StatusCode, resp.Header)
 		}
-		if h := e.header; h.Get("Accept-Encoding") != "br" || h.Get("X-Forwarded-For") != "10.0.0.1" || h.Get("User-Agent") != "Go-http-client/1.1" {
+
+		h := upstream.header
+		if h.Get("Accept-Encoding") != "br" || h.Get("X-Forwarded-For") != "10.0.0.1" || h.Get("User-Agent") != "Go-http-client/1.1" {
 			t.Fatalf("headers: %v", h)
 		}
 	})
 
-	if err := r.Close(t.Context()); err != nil {
+	if err := recorder.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := record.Finish(filepath.Join(dir, "j"), filepath.Join(dir, "t.jsonl"), ""); err != nil {
-		t.Fatal(err)
-	}
+	_, err = record.Finish(filepath.Join(dir, "j"), filepath.Join(dir, "t.jsonl"), "")
+	expect.NoError(t, err)
 }
 
 // A server may respond before it has the whole request. The client gets that response immediately

@@ -76,7 +76,7 @@ func renderChatTemplate(messages []map[string]any, generate bool) string {
 	return s.String()
 }
 
-// tokenizeRendered tokenizes a rendered conversation. A zero byte becomes eos.
+// tokenizeRendered tokenizes a rendered conversation. A zero byte becomes [eosToken].
 func tokenizeRendered(text string) []int {
 	all := bytesOf(text)
 	for i, id := range all {
@@ -107,13 +107,13 @@ func (u *fakeUpstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	u.mu.Lock()
 	u.seen = append(u.seen, string(body))
 	closes := len(u.seen) == u.closes
-	q := upstreamRequest{id: fmt.Sprintf("cmpl-%d", len(u.seen))}
+	request := upstreamRequest{id: fmt.Sprintf("cmpl-%d", len(u.seen))}
 	u.mu.Unlock()
 	if closes {
 		panic(http.ErrAbortHandler)
 	}
 
-	_ = json.Unmarshal(body, &q)
+	_ = json.Unmarshal(body, &request)
 	switch path := req.URL.Path; {
 	case path == "/openapi.json" && u.renders:
 		fmt.Fprint(w, `{"paths":{"/v1/chat/completions/render":{"post":{}}}}`)
@@ -122,9 +122,9 @@ func (u *fakeUpstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			"/v1/chat/completions":{"post":{"requestBody":{"content":{"application/json":{"schema":{"anyOf":[{"$ref":"#/components/schemas/C"}]}}}}}}},
 			"components":{"schemas":{"C":{"properties":{"return_token_ids":{"type":"boolean"}}}}}}`)
 	case path == "/tokenize" && u.tokenizes:
-		text, ok := q.Prompt.(string)
+		text, ok := request.Prompt.(string)
 		if !ok {
-			text = renderChatTemplate(q.Messages, q.Generate == nil || *q.Generate)
+			text = renderChatTemplate(request.Messages, request.Generate == nil || *request.Generate)
 		}
 		_ = json.NewEncoder(w).Encode(map[string]any{"tokens": tokenizeRendered(text)})
 	case path == "/tokenize" && u.refuses != 0:
@@ -137,25 +137,27 @@ func (u *fakeUpstream) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			http.Error(w, "Scale-out endpoints are disabled", http.StatusForbidden)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"token_ids": tokenizeRendered(renderChatTemplate(q.Messages, true))})
+		ids := tokenizeRendered(renderChatTemplate(request.Messages, true))
+		_ = json.NewEncoder(w).Encode(map[string]any{"token_ids": ids})
 	case u.status != 0:
 		w.WriteHeader(u.status)
-		_ = json.NewEncoder(w).Encode(map[string]any{"error": map[string]string{"message": "bad key " + req.Header.Get("Authorization")}})
+		failure := map[string]string{"message": "bad key " + req.Header.Get("Authorization")}
+		_ = json.NewEncoder(w).Encode(map[string]any{"error": failure})
 	case path == "/v1/chat/completions" || path == "/v1/completions":
 		out, end := compressResponse(w, u.coding)
-		u.serveCompletion(out, &q, strings.Contains(path, "chat"))
+		u.serveCompletion(out, &request, strings.Contains(path, "chat"))
 		end()
 	case path == "/v1/messages":
-		u.serveAnthropicMessage(w, &q)
+		u.serveAnthropicMessage(w, &request)
 	default:
 		http.NotFound(w, req)
 	}
 }
 
 // serveCompletion serves a completion or chat request.
-func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest, chat bool) {
+func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, request *upstreamRequest, chat bool) {
 	var in []int
-	switch p := q.Prompt.(type) {
+	switch p := request.Prompt.(type) {
 	case string:
 		in = bytesOf(p)
 	case []any:
@@ -164,25 +166,25 @@ func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest
 		}
 	}
 	if chat {
-		in = tokenizeRendered(renderChatTemplate(q.Messages, true))
+		in = tokenizeRendered(renderChatTemplate(request.Messages, true))
 	}
 
 	out := append(tokenizeRendered(u.answer), eosToken)
 	if u.kept != nil {
-		u.kept(q.id, in, out)
+		u.kept(request.id, in, out)
 	}
 	usage := map[string]any{
 		"prompt_tokens":         len(in),
 		"completion_tokens":     len(out),
 		"prompt_tokens_details": map[string]int{"cached_tokens": len(in) / 16 * 16},
 	}
-	if q.Stream {
-		u.streamTokens(w, q, chat, in, out, usage)
+	if request.Stream {
+		u.streamTokens(w, request, chat, in, out, usage)
 		return
 	}
 
 	choice := map[string]any{"index": 0, "finish_reason": "stop"}
-	body := map[string]any{"id": q.id, "model": "m", "choices": []any{choice}, "usage": usage}
+	body := map[string]any{"id": request.id, "model": "m", "choices": []any{choice}, "usage": usage}
 	if chat {
 		message := map[string]any{"role": "assistant", "content": u.answer}
 		if u.tools != "" {
@@ -193,7 +195,7 @@ func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest
 		choice["text"] = u.answer
 	}
 
-	if q.Return {
+	if request.Return {
 		choice["token_ids"] = out
 		if chat {
 			body["prompt_token_ids"] = in
@@ -210,7 +212,7 @@ func (u *fakeUpstream) serveCompletion(w http.ResponseWriter, q *upstreamRequest
 }
 
 // streamTokens sends one event per token.
-func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, chat bool, in, out []int, usage any) {
+func (u *fakeUpstream) streamTokens(w http.ResponseWriter, request *upstreamRequest, chat bool, in, out []int, usage any) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	events := 0
 	send := func(v any) {
@@ -232,10 +234,10 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 
 	member := map[bool]string{true: "delta", false: "text"}[chat]
 	first := map[string]any{
-		"id":      q.id,
+		"id":      request.id,
 		"choices": []any{map[string]any{"index": 0, member: map[string]any{"role": "assistant"}}},
 	}
-	if q.Return {
+	if request.Return {
 		first["prompt_token_ids"] = in
 		if !chat {
 			first["choices"].([]any)[0].(map[string]any)["prompt_token_ids"] = in
@@ -253,7 +255,7 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 		if chat {
 			choice[member] = map[string]any{"content": text}
 		}
-		if q.Return {
+		if request.Return {
 			choice["token_ids"] = []int{id}
 		}
 		if i == len(out)-1 {
@@ -269,8 +271,8 @@ func (u *fakeUpstream) streamTokens(w http.ResponseWriter, q *upstreamRequest, c
 }
 
 // serveAnthropicMessage responds in Anthropic's format.
-func (u *fakeUpstream) serveAnthropicMessage(w http.ResponseWriter, q *upstreamRequest) {
-	in := tokenizeRendered(renderChatTemplate(q.Messages, true))
+func (u *fakeUpstream) serveAnthropicMessage(w http.ResponseWriter, request *upstreamRequest) {
+	in := tokenizeRendered(renderChatTemplate(request.Messages, true))
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"id":          "msg-1",
 		"type":        "message",
@@ -304,11 +306,11 @@ func startRecorder(t *testing.T, h http.Handler, change ...func(o *record.Option
 	}
 
 	s := &recordingSession{t: t, upstream: u, journal: filepath.Join(t.TempDir(), "t.journal")}
-	o := record.Options{Upstream: root, Journal: s.journal}
+	options := record.Options{Upstream: root, Journal: s.journal}
 	for _, c := range change {
-		c(&o)
+		c(&options)
 	}
-	if s.recorder, err = record.New(o); err != nil {
+	if s.recorder, err = record.New(options); err != nil {
 		t.Fatal(err)
 	}
 

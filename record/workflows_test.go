@@ -111,7 +111,8 @@ func withoutAnswer(inner agentWorkflow) agentWorkflow {
 func (d *workflowDrawer) singleCall() agentWorkflow { return d.agentWith(nil) }
 
 func (d *workflowDrawer) agentWith(turns []agentTurn) agentWorkflow {
-	role, last := d.nextRolePrompt(), d.randomCall()
+	role := d.nextRolePrompt()
+	last := d.randomCall()
 
 	return func(w *jobRun, prompt string) string {
 		agent := w.newDialogue(role, prompt)
@@ -125,7 +126,8 @@ func (d *workflowDrawer) agentWith(turns []agentTurn) agentWorkflow {
 
 // randomAgent draws an agent with some turns. runsAlone says that nothing else runs at the same time.
 func (d *workflowDrawer) randomAgent(depth int, runsAlone bool) agentWorkflow {
-	kinds := []func() agentTurn{d.toolTurn, d.summaryTurn, func() agentTurn { return d.nestedCallTurn(runsAlone) }}
+	nestedCallTurn := func() agentTurn { return d.nestedCallTurn(runsAlone) }
+	kinds := []func() agentTurn{d.toolTurn, d.summaryTurn, nestedCallTurn}
 	if depth < 2 {
 		kinds = append(kinds, func() agentTurn { return d.subAgentTurn(depth, runsAlone) })
 	}
@@ -135,7 +137,8 @@ func (d *workflowDrawer) randomAgent(depth int, runsAlone bool) agentWorkflow {
 
 	turns := make([]agentTurn, rapid.IntRange(0, 3-depth).Draw(d.T, "turns"))
 	for i := range turns {
-		turns[i] = kinds[len(kinds)-1-rapid.IntRange(0, len(kinds)-1).Draw(d.T, "kind")]()
+		fromEnd := rapid.IntRange(0, len(kinds)-1).Draw(d.T, "kind")
+		turns[i] = kinds[len(kinds)-1-fromEnd]()
 	}
 
 	agent := d.agentWith(turns)
@@ -146,7 +149,8 @@ func (d *workflowDrawer) randomAgent(depth int, runsAlone bool) agentWorkflow {
 }
 
 func (d *workflowDrawer) toolTurn() agentTurn {
-	call, takes := d.randomCall(toolUse{"read", jsonObject{}}, toolUse{"search", jsonObject{}}), d.randomDuration(0, 3000)
+	call := d.randomCall(toolUse{"read", jsonObject{}}, toolUse{"search", jsonObject{}})
+	takes := d.randomDuration(0, 3000)
 
 	return func(agent *agentDialogue) {
 		ids := agent.callWithStep(call)
@@ -157,7 +161,9 @@ func (d *workflowDrawer) toolTurn() agentTurn {
 
 // summaryTurn runs tools, and then replaces the messages before them by a summary.
 func (d *workflowDrawer) summaryTurn() agentTurn {
-	tools, summarize, prompt := d.toolTurn(), d.singleCall(), "Summarize. "+d.nextRolePrompt()
+	tools := d.toolTurn()
+	summarize := d.singleCall()
+	prompt := "Summarize. " + d.nextRolePrompt()
 
 	return func(agent *agentDialogue) {
 		oldMessages := len(agent.messages)
@@ -172,7 +178,9 @@ func (d *workflowDrawer) summaryTurn() agentTurn {
 
 // nestedCallTurn runs a tool that works before and after a call of its own.
 func (d *workflowDrawer) nestedCallTurn(runsAlone bool) agentTurn {
-	call, nested, prompt := d.randomCall(toolUse{"research", jsonObject{}}), d.singleCall(), "Condense. "+d.nextRolePrompt()
+	call := d.randomCall(toolUse{"research", jsonObject{}})
+	nested := d.singleCall()
+	prompt := "Condense. " + d.nextRolePrompt()
 	before, after := d.randomDuration(0, 3000), d.randomDuration(0, 3000)
 	if runsAlone && d.randomBool("unquoted") {
 		nested = withoutAnswer(nested)
@@ -192,7 +200,9 @@ func (d *workflowDrawer) nestedCallTurn(runsAlone bool) agentTurn {
 
 // subAgentTurn asks for sub-agents, which run side by side or one at a time.
 func (d *workflowDrawer) subAgentTurn(depth int, runsAlone bool) agentTurn {
-	inTurn, wrapsPrompts := d.randomBool("in turn"), d.randomBool("wrapped")
+	inTurn := d.randomBool("in turn")
+	wrapsPrompts := d.randomBool("wrapped")
+
 	var subAgents []agentWorkflow
 	var prompts []string
 	var uses []toolUse
@@ -214,7 +224,8 @@ func (d *workflowDrawer) subAgentTurn(depth int, runsAlone bool) agentTurn {
 }
 
 func (d *workflowDrawer) userTurn() agentTurn {
-	call, thinks := d.randomCall(), d.randomDuration(1000, 9000)
+	call := d.randomCall()
+	thinks := d.randomDuration(1000, 9000)
 
 	return func(agent *agentDialogue) {
 		agent.callWithStep(call)
@@ -225,8 +236,10 @@ func (d *workflowDrawer) userTurn() agentTurn {
 
 // guardedTurn has a side call check a user's message while the agent works on it, and waits for both.
 func (d *workflowDrawer) guardedTurn() agentTurn {
-	userTurn, guard := d.userTurn(), d.nextRolePrompt()
-	call, check := d.randomCall(toolUse{"note", jsonObject{}}), d.randomCall()
+	userTurn := d.userTurn()
+	guard := d.nextRolePrompt()
+	call := d.randomCall(toolUse{"note", jsonObject{}})
+	check := d.randomCall()
 	call.takes = d.randomDuration(2000, 3900)
 	check.takes = d.randomDuration(4000, 6000)
 

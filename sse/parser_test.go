@@ -28,14 +28,14 @@ func TestParserSplitsEvents(t *testing.T) {
 		want    []string
 		pending bool
 	}{
-		{"data: {\"a\":1}\n\ndata: [DONE]\n\n", []string{`|{"a":1}`, "|[DONE]"}, false},
-		{"event: ping\r\ndata: x\r\n\r\n", []string{"ping|x"}, false},
-		{"data:x\rdata:y\r\r", []string{"|x\ny"}, false},
-		{"\xef\xbb\xbfdata: x\n\n", []string{"|x"}, false},
-		{": a remark\nid: 7\nretry: 3\ndata\n\n", []string{"|"}, false},
-		{"event: only\n\n\n", nil, false},
-		{"data: cut", nil, true},
-		{"data: no empty line\n", nil, true},
+		{stream: "data: {\"a\":1}\n\ndata: [DONE]\n\n", want: []string{`|{"a":1}`, "|[DONE]"}, pending: false},
+		{stream: "event: ping\r\ndata: x\r\n\r\n", want: []string{"ping|x"}, pending: false},
+		{stream: "data:x\rdata:y\r\r", want: []string{"|x\ny"}, pending: false},
+		{stream: "\xef\xbb\xbfdata: x\n\n", want: []string{"|x"}, pending: false},
+		{stream: ": a remark\nid: 7\nretry: 3\ndata\n\n", want: []string{"|"}, pending: false},
+		{stream: "event: only\n\n\n", want: nil, pending: false},
+		{stream: "data: cut", want: nil, pending: true},
+		{stream: "data: no empty line\n", want: nil, pending: true},
 	} {
 		got, pending := parsePieces(c.stream)
 
@@ -47,14 +47,17 @@ func TestParserSplitsEvents(t *testing.T) {
 
 func TestParserIgnoresChunkBoundaries(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		words := rapid.SliceOf(rapid.SampledFrom([]string{"data: ", "data:{}", "event: e", "x", "\n", "\r\n", "\r", "\n\n", ":", "\xef\xbb\xbf", " "}))
+		words := rapid.SliceOf(rapid.SampledFrom([]string{
+			"data: ", "data:{}", "event: e", "x", "\n", "\r\n", "\r", "\n\n", ":", "\xef\xbb\xbf", " ",
+		}))
 		stream := strings.Join(words.Draw(t, "stream"), "")
 		whole, wholePending := parsePieces(stream)
 
 		var pieces []string
 		for rest := stream; rest != ""; {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
-			pieces, rest = append(pieces, rest[:n]), rest[n:]
+			pieces = append(pieces, rest[:n])
+			rest = rest[n:]
 		}
 		cut, cutPending := parsePieces(pieces...)
 

@@ -58,7 +58,9 @@ func TestAnEventThatIsTooLongEndsTheStream(t *testing.T) {
 		strings.Repeat("data: "+strings.Repeat("x", 100)+"\n", 100) + "\n",
 		strings.Repeat("x", 20_000),
 	} {
-		if got, err := readAllEvents(strings.NewReader(stream), 8000); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
+		got, err := readAllEvents(strings.NewReader(stream), 8000)
+
+		if len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
 			t.Errorf("%d events and %v, want none and %v", len(got), err, sse.ErrTooLong)
 		}
 	}
@@ -91,7 +93,8 @@ func TestReaderIgnoresChunkBoundaries(t *testing.T) {
 		stream := strings.Join(rapid.SliceOf(pieces).Draw(t, "stream"), "")
 		want, _ := readAllEvents(strings.NewReader(stream), sse.MaxEvent)
 
-		got, err := readAllEvents(shortReader{strings.NewReader(stream), func() int { return rapid.IntRange(1, 3).Draw(t, "read") }}, sse.MaxEvent)
+		readSize := func() int { return rapid.IntRange(1, 3).Draw(t, "read") }
+		got, err := readAllEvents(shortReader{strings.NewReader(stream), readSize}, sse.MaxEvent)
 
 		if !slices.Equal(got, want) || err != io.EOF {
 			t.Fatalf("%q in pieces: %q and %v, want %q", stream, got, err, want)
@@ -117,13 +120,16 @@ func FuzzReader(f *testing.F) {
 			t.Fatalf("%d bytes of events in a stream of %d", total, len(stream))
 		}
 
-		if got, err := readAllEvents(iotest.OneByteReader(strings.NewReader(string(stream))), sse.MaxEvent); !slices.Equal(got, want) || err != io.EOF {
+		byteByByte := iotest.OneByteReader(strings.NewReader(string(stream)))
+		got, err := readAllEvents(byteByByte, sse.MaxEvent)
+		if !slices.Equal(got, want) || err != io.EOF {
 			t.Fatalf("byte by byte: %q and %v, want %q", got, err, want)
 		}
 
 		whole, _ := parsePieces(string(stream))
 		at := len(stream) / 2
-		if cut, _ := parsePieces(string(stream[:at]), string(stream[at:])); !slices.Equal(cut, whole) {
+		cut, _ := parsePieces(string(stream[:at]), string(stream[at:]))
+		if !slices.Equal(cut, whole) {
 			t.Fatalf("Parser, in two chunks: %q, want %q", cut, whole)
 		}
 		if n := len(want) - len(whole); n < 0 || n > 1 { // the last one may be cut off
@@ -137,7 +143,9 @@ func TestAnOversizedEventIsReportedWhereverItEnds(t *testing.T) {
 		"data: 12345678901\n\n",
 		"data: 1234\ndata: 1234\ndata: 1234",
 	} {
-		if got, err := readAllEvents(strings.NewReader(stream), 10); len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
+		got, err := readAllEvents(strings.NewReader(stream), 10)
+
+		if len(got) > 0 || !errors.Is(err, sse.ErrTooLong) {
 			t.Errorf("%q: %q and %v, want only %v", stream, got, err, sse.ErrTooLong)
 		}
 	}

@@ -11,13 +11,14 @@ func FuzzFromCalls(f *testing.F) {
 	f.Add(`{"seq":1,"api":"chat","exchange":{"base":1,"keep":9,"messages":[{"role":"user"}],"answer":{"pieces":[{"s":"a"},{"h":5,"t":-1}]}}}`, `{"messages":[{"role":"user"}]}`)
 
 	f.Fuzz(func(t *testing.T, calls, request string) {
-		c, err := FromCallLog(strings.NewReader(calls))
-		if err != nil || c.Len() == 0 {
+		recording, err := FromCallLog(strings.NewReader(calls))
+		if err != nil || recording.Len() == 0 {
 			return
 		}
 
-		if a, err := c.Take(wire.ParseRequest(wire.Chat, []byte(request), 0), "", true, playedAt); err == nil {
-			for _, piece := range a.Tape.All {
+		parsed := wire.ParseRequest(wire.Chat, []byte(request), 0)
+		if match, err := recording.Take(parsed, "", true, playedAt); err == nil {
+			for _, piece := range match.Tape.All {
 				if len(piece) > 3*len(calls)*(1+len(request)) {
 					t.Fatalf("a piece of %d bytes", len(piece))
 				}
@@ -27,15 +28,15 @@ func FuzzFromCalls(f *testing.F) {
 }
 
 func TestACallIsComparedInTheParametersThatItsRecorderKept(t *testing.T) {
-	c, err := FromCallLog(strings.NewReader(`{"seq":1,"api":"completions","outcome":"done","exchange":{"prompt":"old","answer":{}}}
+	recording, err := FromCallLog(strings.NewReader(`{"seq":1,"api":"completions","outcome":"done","exchange":{"prompt":"old","answer":{}}}
 {"seq":2,"api":"completions","outcome":"done","exchange":{"prompt":"new","sampling_version":1,"answer":{}}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for prompt, plays := range map[string]bool{"old": true, "new": false} {
-		q := wire.ParseRequest(wire.Completions, []byte(`{"grammar":"g","prompt":"`+prompt+`"}`), 0)
-		if _, err := c.Take(q, "", false, playedAt); (err == nil) != plays {
+		request := wire.ParseRequest(wire.Completions, []byte(`{"grammar":"g","prompt":"`+prompt+`"}`), 0)
+		if _, err := recording.Take(request, "", false, playedAt); (err == nil) != plays {
 			t.Errorf("%s: %v", prompt, err)
 		}
 	}

@@ -26,7 +26,8 @@ func recordingOf(t *testing.T, api wire.API, exchanges ...string) *Cassette {
 }
 
 func takeMatch(c *Cassette, api wire.API, members string, tolerant bool) (*Match, error) {
-	return c.Take(wire.ParseRequest(api, []byte("{"+members+"}"), 0), "", tolerant, playedAt)
+	request := wire.ParseRequest(api, []byte("{"+members+"}"), 0)
+	return c.Take(request, "", tolerant, playedAt)
 }
 
 func userSays(text string) string {
@@ -64,9 +65,11 @@ func TestOnlyTheCurrentDateMayChange(t *testing.T) {
 		{recorded: "Thursday", asked: "Tuesday"},
 	} {
 		for _, frame := range []string{"%s", "<é>\n%s. Hello"} {
-			tape := recordingOf(t, wire.Chat, userSays(fmt.Sprintf(frame, c.recorded)))
+			recording := recordingOf(t, wire.Chat, userSays(fmt.Sprintf(frame, c.recorded)))
 
-			if _, err := takeMatch(tape, wire.Chat, userSays(fmt.Sprintf(frame, c.asked)), false); (err == nil) != c.plays {
+			_, err := takeMatch(recording, wire.Chat, userSays(fmt.Sprintf(frame, c.asked)), false)
+
+			if (err == nil) != c.plays {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}
@@ -74,33 +77,34 @@ func TestOnlyTheCurrentDateMayChange(t *testing.T) {
 }
 
 func TestAnEqualRequestGoesBeforeOneOfAnotherDate(t *testing.T) {
-	c := recordingOf(t, wire.Chat, userSays("2026-12-31"), userSays("2027-01-01"), userSays("2027-03-02"))
+	recording := recordingOf(t, wire.Chat, userSays("2026-12-31"), userSays("2027-01-01"), userSays("2027-03-02"))
 
 	for _, want := range []float64{3, 1, 2} {
-		m, err := takeMatch(c, wire.Chat, userSays("2027-03-02"), false)
+		match, err := takeMatch(recording, wire.Chat, userSays("2027-03-02"), false)
 		expect.NoError(t, err)
-		expect.Equal(t, "call", m.EndMs, want)
+		expect.Equal(t, "call", match.EndMs, want)
 	}
 
-	_, err := takeMatch(c, wire.Chat, userSays("2027-03-01"), false)
+	_, err := takeMatch(recording, wire.Chat, userSays("2027-03-01"), false)
 	expect.Says(t, "once more", fmt.Sprint(err), "every response has been played")
 }
 
 func TestARefusalNamesWhatDiffersBesideTheDate(t *testing.T) {
 	between := strings.Repeat(" and so on", 20)
-	c := recordingOf(t, wire.Chat, userSays("Thursday, December 31"+between+" in /old"))
+	recording := recordingOf(t, wire.Chat, userSays("Thursday, December 31"+between+" in /old"))
 	asked := userSays("Tuesday, March 2" + between + " in /new")
 
-	_, err := takeMatch(c, wire.Chat, asked, false)
+	_, err := takeMatch(recording, wire.Chat, asked, false)
 	expect.Says(t, "strict", fmt.Sprint(err), "in /new*in /old*--tolerant accepts that")
 
-	_, err = takeMatch(c, wire.Chat, asked, true)
+	_, err = takeMatch(recording, wire.Chat, asked, true)
 	expect.NoError(t, err)
 }
 
 func FuzzBackdate(f *testing.F) {
 	f.Add("Tue Mar 2 2027, 2027-03-02", "Thu Dec 31 2026, 2026-12-31")
-	days := dateMatcher{recordedDates: datesOf(time.Date(2026, time.December, 31, 0, 0, 0, 0, time.UTC), nil), now: playedAt}
+	recordedAt := time.Date(2026, time.December, 31, 0, 0, 0, 0, time.UTC)
+	days := dateMatcher{recordedDates: datesOf(recordedAt, nil), now: playedAt}
 
 	f.Fuzz(func(t *testing.T, got, recorded string) {
 		if days.backdate(got+"a", recorded+"b") == recorded+"b" || days.backdate(got, got) != got {

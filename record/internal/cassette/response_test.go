@@ -66,7 +66,8 @@ func TestAResponseGetsTheNewIDsAndPathsHoweverItIsChunked(t *testing.T) {
 			match, err := takeMatch(recording, wire.Chat, userSays(c.asked), true)
 
 			expect.NoError(t, err)
-			expect.Equal(t, fmt.Sprint("split at ", split), readTape(wire.Chat, match.Tape).Text(), c.want)
+			text := readTape(wire.Chat, match.Tape).Text()
+			expect.Equal(t, fmt.Sprint("split at ", split), text, c.want)
 		}
 	}
 }

@@ -58,12 +58,12 @@ func TestConversationsRoundTrip(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(t *rapid.T) {
 		path := filepath.Join(dir, rand.Text())
-		w, err := journal.Create(path, &journal.Start{})
+		writer, err := journal.Create(path, &journal.Start{})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		book := chathistory.New(false)
+		index := chathistory.New(false)
 		agents := make([][]string, 3)
 		word := rapid.SampledFrom([]string{"a", "b"})
 		system := rapid.SampledFrom([]string{"", `{"role":"system","content":"one"}`, `{"role":"system","content":"two"}`})
@@ -74,15 +74,17 @@ func TestConversationsRoundTrip(t *testing.T) {
 		for seq := range rapid.Int64Range(1, 10).Draw(t, "calls") {
 			i := rapid.IntRange(0, len(agents)-1).Draw(t, "agent")
 			agents[i] = append(agents[i], fmt.Sprintf(`{"role":"user","content":%q}`, word.Draw(t, "user")))
-			one := sent{system.Draw(t, "system"), "[" + strings.Join(agents[i], ",") + "]", tools.Draw(t, "tools")}
-			body := `{"model":"m","messages":[` + strings.TrimPrefix(one.system+","+strings.Join(agents[i], ","), ",") + `]`
-			if one.tools != "" {
-				body += `,"tools":` + one.tools
+			messages := strings.Join(agents[i], ",")
+			asked := sent{system: system.Draw(t, "system"), messages: "[" + messages + "]", tools: tools.Draw(t, "tools")}
+			body := `{"model":"m","messages":[` + strings.TrimPrefix(asked.system+","+messages, ",") + `]`
+			if asked.tools != "" {
+				body += `,"tools":` + asked.tools
 			}
 
-			q, a := wire.ParseRequest(wire.Chat, []byte(body+"}"), 1), wire.NewReply(wire.Chat)
+			request := wire.ParseRequest(wire.Chat, []byte(body+"}"), 1)
+			reply := wire.NewReply(wire.Chat)
 			answer := word.Draw(t, "answer")
-			a.Whole(fmt.Appendf(nil, `{"choices":[{"message":{"content":%q}}]}`, answer), 0)
+			reply.Whole(fmt.Appendf(nil, `{"choices":[{"message":{"content":%q}}]}`, answer), 0)
 			agents[i] = append(agents[i], fmt.Sprintf(`{"role":"assistant","content":%q}`, answer))
 
 			c := &journal.Call{
@@ -93,13 +95,13 @@ func TestConversationsRoundTrip(t *testing.T) {
 				Outcome: journal.Done,
 				Input:   9,
 				Output:  1,
-				Talk:    book.Entry(q, a),
+				Talk:    index.Entry(request, reply),
 			}
-			book.Learn(c.Seq, c.Talk, a)
-			w.Append(&journal.Entry{Call: c})
-			want = append(want, one)
+			index.Learn(c.Seq, c.Talk, reply)
+			writer.Append(&journal.Entry{Call: c})
+			want = append(want, asked)
 		}
-		if err := w.Close(); err != nil {
+		if err := writer.Close(); err != nil {
 			t.Fatal(err)
 		}
 
@@ -108,9 +110,9 @@ func TestConversationsRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		calls := map[string]storedHistory{}
-		r := graph.Build(j)
+		recording := graph.Build(j)
 		defer j.Close()
-		for task := range r.Tasks {
+		for task := range recording.Tasks {
 			for i, n := range task.Nodes {
 				if err := task.Fill(i, &n); err != nil {
 					t.Fatal(err)
@@ -125,10 +127,12 @@ func TestConversationsRoundTrip(t *testing.T) {
 			}
 		}
 
-		for i, c := range r.Calls {
+		for i, c := range recording.Calls {
 			got := expandHistory(calls, c.Node)
-			if jsonList(got.Messages) != want[i].messages || jsonList(got.System) != "["+want[i].system+"]" || strings.Trim(string(got.Tools), "[]") != strings.Trim(want[i].tools, "[]") {
-				t.Fatalf("call %d: %s %s %s, want %+v", i, jsonList(got.System), jsonList(got.Messages), got.Tools, want[i])
+			gotSystem, gotMessages := jsonList(got.System), jsonList(got.Messages)
+			sameTools := strings.Trim(string(got.Tools), "[]") == strings.Trim(want[i].tools, "[]")
+			if gotMessages != want[i].messages || gotSystem != "["+want[i].system+"]" || !sameTools {
+				t.Fatalf("call %d: %s %s %s, want %+v", i, gotSystem, gotMessages, got.Tools, want[i])
 			}
 		}
 	})

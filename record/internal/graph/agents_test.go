@@ -1,7 +1,6 @@
 package graph
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -27,22 +26,85 @@ func TestACallWaitsForTheAgentsThatItHearsFrom(t *testing.T) {
 		calls    calls
 		id, want string
 	}{
-		"a sub-agent with a tool": {calls{callAt(0, 100, delegatingHistory), withFields(usesTool, callAt(110, 200, subAgentHistory)), callAt(300, 900, hasResult), callAt(5000, 5100, goesOn)}, "s1/1", "s2/1+4100"},
-		"a second prompt":         {calls{callAt(0, 100, delegatingHistory), callAt(110, 900, subAgentHistory), withFields(asksAgain, callAt(905, 1100, goesOn)), callAt(1120, 1200, isResumed)}, "s2/1", "s1/1+20"},
-		"a tool beside it":        {calls{withFields(twoTools, callAt(0, 100, delegatingHistory)), callAt(110, 900, subAgentHistory), withFields(`"talk":{"answers":["t","ls"]}`, callAt(905, 999, goesOn))}, "s1/1", "s1/0/t1+0 s2/0+5"},
-		"a slower tool":           {calls{withFields(twoTools, callAt(0, 100, delegatingHistory)), callAt(110, 900, subAgentHistory), withFields(`"talk":{"answers":["t","ls"]}`, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t1+0 s2/0+0"},
-		"two branches of one run": {calls{callAt(0, 100, delegatingHistory), callAt(200, 300, goesOn), withFields(`"talk":{"chain":[1,2,9]}`, callAt(250, 350, goesOn))}, "s1/2", "s1/0/t0+50"},
-		"a named child":           {calls{withFields(inA, callAt(0, 100, delegatingHistory)), withFields(ofA, callAt(110, 900, unrelatedHistory)), withFields(inA, callAt(5000, 5100, goesOn))}, "a/1", "a/0/t0+0[c/0+0]"},
-		"a late named child":      {calls{withFields(inA, callAt(0, 100, delegatingHistory)), withFields(inA, callAt(200, 300, goesOn)), withFields(ofA, callAt(20000, 20100, subAgentHistory))}, "c/0", "a/0+19900"},
-		"a second named child":    {calls{withFields(inA, callAt(0, 100, delegatingHistory)), withFields(inB, callAt(95, 900, subAgentHistory)), withFields(ofA, callAt(96, 900, subAgentHistory))}, "c/0", "a/0+96"},
-		"a child with a copy":     {calls{withFields(inA, callAt(0, 100, says)), withFields(ofA, callAt(150, 900, nextTurn))}, "c/0", "a/0/w+0"},
-		"a quoted peer":           {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(50, 900, unrelatedHistory)), withFields(inA+`,"talk":{"quotes":[{"of":2}]}`, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
-		"a peer that is unheard":  {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(50, 900, unrelatedHistory)), withFields(inA, callAt(5000, 5100, nextTurn))}, "a/1", "a/0/w+0"},
-		"agents that take turns":  {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(100, 900, unrelatedHistory)), withFields(inA, callAt(910, 990, nextTurn))}, "a/1", "b/0+10"},
-		"a side call in a pause":  {calls{withFields(inA, callAt(0, 100, says)), withFields(inB, callAt(100, 900, unrelatedHistory)), withFields(inA, callAt(9000, 9100, nextTurn))}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
-		"two quoted answers":      {calls{callAt(0, 100, says), callAt(10, 200, unrelatedHistory), callAt(200, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1},{"of":2}]}`)}, "s3/0", "s1/0+0 s2/0+0"},
-		"its own summary":         {calls{callAt(0, 100, says), callAt(120, 300, `"talk":{"chain":[30],"roles":"u","system":{"digest":5},"quotes":[{"of":1}]}`)}, "s1/1", "s1/0+20"},
-		"an unfinished answer":    {calls{callAt(0, 100, says), callAt(99, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1}]}`)}, "s2/0", ""},
+		"a sub-agent with a tool": {calls{
+			callAt(0, 100, delegatingHistory),
+			withFields(usesTool, callAt(110, 200, subAgentHistory)),
+			callAt(300, 900, hasResult),
+			callAt(5000, 5100, goesOn),
+		}, "s1/1", "s2/1+4100"},
+		"a second prompt": {calls{
+			callAt(0, 100, delegatingHistory),
+			callAt(110, 900, subAgentHistory),
+			withFields(asksAgain, callAt(905, 1100, goesOn)),
+			callAt(1120, 1200, isResumed),
+		}, "s2/1", "s1/1+20"},
+		"a tool beside it": {calls{
+			withFields(twoTools, callAt(0, 100, delegatingHistory)),
+			callAt(110, 900, subAgentHistory),
+			withFields(`"talk":{"answers":["t","ls"]}`, callAt(905, 999, goesOn)),
+		}, "s1/1", "s1/0/t1+0 s2/0+5"},
+		"a slower tool": {calls{
+			withFields(twoTools, callAt(0, 100, delegatingHistory)),
+			callAt(110, 900, subAgentHistory),
+			withFields(`"talk":{"answers":["t","ls"]}`, callAt(5000, 5100, goesOn)),
+		}, "s1/1", "s1/0/t1+0 s2/0+0"},
+		"two branches of one run": {calls{
+			callAt(0, 100, delegatingHistory),
+			callAt(200, 300, goesOn),
+			withFields(`"talk":{"chain":[1,2,9]}`, callAt(250, 350, goesOn)),
+		}, "s1/2", "s1/0/t0+50"},
+		"a named child": {calls{
+			withFields(inA, callAt(0, 100, delegatingHistory)),
+			withFields(ofA, callAt(110, 900, unrelatedHistory)),
+			withFields(inA, callAt(5000, 5100, goesOn)),
+		}, "a/1", "a/0/t0+0[c/0+0]"},
+		"a late named child": {calls{
+			withFields(inA, callAt(0, 100, delegatingHistory)),
+			withFields(inA, callAt(200, 300, goesOn)),
+			withFields(ofA, callAt(20000, 20100, subAgentHistory)),
+		}, "c/0", "a/0+19900"},
+		"a second named child": {calls{
+			withFields(inA, callAt(0, 100, delegatingHistory)),
+			withFields(inB, callAt(95, 900, subAgentHistory)),
+			withFields(ofA, callAt(96, 900, subAgentHistory)),
+		}, "c/0", "a/0+96"},
+		"a child with a copy": {calls{
+			withFields(inA, callAt(0, 100, says)),
+			withFields(ofA, callAt(150, 900, nextTurn)),
+		}, "c/0", "a/0/w+0"},
+		"a quoted peer": {calls{
+			withFields(inA, callAt(0, 100, says)),
+			withFields(inB, callAt(50, 900, unrelatedHistory)),
+			withFields(inA+`,"talk":{"quotes":[{"of":2}]}`, callAt(5000, 5100, nextTurn)),
+		}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
+		"a peer that is unheard": {calls{
+			withFields(inA, callAt(0, 100, says)),
+			withFields(inB, callAt(50, 900, unrelatedHistory)),
+			withFields(inA, callAt(5000, 5100, nextTurn)),
+		}, "a/1", "a/0/w+0"},
+		"agents that take turns": {calls{
+			withFields(inA, callAt(0, 100, says)),
+			withFields(inB, callAt(100, 900, unrelatedHistory)),
+			withFields(inA, callAt(910, 990, nextTurn)),
+		}, "a/1", "b/0+10"},
+		"a side call in a pause": {calls{
+			withFields(inA, callAt(0, 100, says)),
+			withFields(inB, callAt(100, 900, unrelatedHistory)),
+			withFields(inA, callAt(9000, 9100, nextTurn)),
+		}, "a/1", "a/0/w+0[a/0+0 b/0+0]"},
+		"two quoted answers": {calls{
+			callAt(0, 100, says),
+			callAt(10, 200, unrelatedHistory),
+			callAt(200, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1},{"of":2}]}`),
+		}, "s3/0", "s1/0+0 s2/0+0"},
+		"its own summary": {calls{
+			callAt(0, 100, says),
+			callAt(120, 300, `"talk":{"chain":[30],"roles":"u","system":{"digest":5},"quotes":[{"of":1}]}`),
+		}, "s1/1", "s1/0+20"},
+		"an unfinished answer": {calls{
+			callAt(0, 100, says),
+			callAt(99, 300, `"talk":{"chain":[30],"roles":"u","quotes":[{"of":1}]}`),
+		}, "s2/0", ""},
 	} {
 		expect.Same(t, name, waitsOf(buildRecording(c.calls...), c.id), c.want)
 	}
@@ -74,8 +136,15 @@ func TestAMarkedToolJoinsTheSessionOfWhatItWaitsFor(t *testing.T) {
 	r := Build(j)
 
 	n := nodeOf(t, r, "ls")
-	expect.Same(t, "the first run", fmt.Sprintf("%s %v %s %s", n.Session, n.DurationMs, n.Details.Args, n.Details.Result), "a 30 1 2")
-	expect.Same(t, "waits", []string{waitsOf(r, "ls"), waitsOf(r, "ls~2"), waitsOf(r, "cat")}, "[x+20 ls+10 ls~2+10]")
+	expect.Equal(t, "the first run's session", n.Session, "a")
+	expect.Equal(t, "its duration", n.DurationMs, 30)
+	expect.Equal(t, "its arguments", string(n.Details.Args), "1")
+	expect.Equal(t, "its result", string(n.Details.Result), "2")
+
+	expect.Equal(t, "the first run waits for", waitsOf(r, "ls"), "x+20")
+	expect.Equal(t, "the second run waits for", waitsOf(r, "ls~2"), "ls+10")
+	expect.Equal(t, "the child's run waits for", waitsOf(r, "cat"), "ls~2+10")
+
 	expect.Same(t, "size", r.Size, Size{Tasks: 2, Nodes: 5, Calls: 2, Tools: 3})
 	expect.Says(t, "notes", r.Notes, "task s1 has marks and no calls")
 }
@@ -91,6 +160,6 @@ func TestASubAgentEndsWithTheLastCallOfItsToolLoop(t *testing.T) {
 		it.ordinal = i
 	}
 
-	f := newLookaheadIndex(calls, nil)
-	expect.Same(t, "the last", f.lastCallOfToolLoop(calls[0]).ordinal, 3)
+	index := newLookaheadIndex(calls, nil)
+	expect.Same(t, "the last", index.lastCallOfToolLoop(calls[0]).ordinal, 3)
 }

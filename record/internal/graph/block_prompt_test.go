@@ -50,11 +50,12 @@ func TestOnlyTheTurnsThatHoldSharedTokensGetBlockIDs(t *testing.T) {
 		200: "12 bbb",
 	} {
 		turns := threeTurns()
-		blocks, opened := int32(0), ""
+		var blocks int32
 		for _, run := range new(prefixMatcher).ensurePrefixBlocks(turns[2], tokens) {
 			blocks = run.endBlock
 		}
 
+		opened := ""
 		for _, it := range turns {
 			opened += map[bool]string{true: "b", false: "-"}[it.blockPrompt != nil]
 		}
@@ -62,7 +63,8 @@ func TestOnlyTheTurnsThatHoldSharedTokensGetBlockIDs(t *testing.T) {
 	}
 
 	for tokens, want := range map[int32]int{maxBlockPromptTokens: 1, maxBlockPromptTokens + 1: 0} {
-		expect.Same(t, tokens, len(new(prefixMatcher).ensurePrefixBlocks(turnNode(tokens, nil, 0), 16)), want)
+		runs := new(prefixMatcher).ensurePrefixBlocks(turnNode(tokens, nil, 0), 16)
+		expect.Same(t, tokens, len(runs), want)
 	}
 }
 
@@ -74,33 +76,33 @@ func TestAPromptTakesAMatchThatGivesItMoreThanItKeeps(t *testing.T) {
 		tokens           int32
 		want             string
 	}{
-		{true, true, 48, 0, 48, "extends 48"},
-		{true, true, 48, 0, 47, "as it was"},
-		{true, true, 0, 1, 48, "extends 48"},
-		{true, false, 0, 0, 48, "extends 48"},
-		{true, true, 0, 0, 48, "blocks 48"},
-		{false, false, 0, 1, 48, "as it was"},
-		{false, true, 48, 1, 48, "as it was"},
-		{false, true, 47, 1, 48, "blocks 48"},
+		{sameTask: true, blocks: true, keep: 48, messages: 0, tokens: 48, want: "extends 48"},
+		{sameTask: true, blocks: true, keep: 48, messages: 0, tokens: 47, want: "as it was"},
+		{sameTask: true, blocks: true, keep: 0, messages: 1, tokens: 48, want: "extends 48"},
+		{sameTask: true, blocks: false, keep: 0, messages: 0, tokens: 48, want: "extends 48"},
+		{sameTask: true, blocks: true, keep: 0, messages: 0, tokens: 48, want: "blocks 48"},
+		{sameTask: false, blocks: false, keep: 0, messages: 1, tokens: 48, want: "as it was"},
+		{sameTask: false, blocks: true, keep: 48, messages: 1, tokens: 48, want: "as it was"},
+		{sameTask: false, blocks: true, keep: 47, messages: 1, tokens: 48, want: "blocks 48"},
 		// Beyond the first turn, a match must gain more than 16 tokens of output and a block.
-		{false, true, 0, 1, 96, "blocks 64"},
-		{false, true, 0, 1, 97, "blocks 96"},
-		{false, true, 80, 1, 112, "as it was"},
-		{false, true, 80, 1, 113, "blocks 112"},
-		{false, true, 0, 1, 150, "blocks 128"},
+		{sameTask: false, blocks: true, keep: 0, messages: 1, tokens: 96, want: "blocks 64"},
+		{sameTask: false, blocks: true, keep: 0, messages: 1, tokens: 97, want: "blocks 96"},
+		{sameTask: false, blocks: true, keep: 80, messages: 1, tokens: 112, want: "as it was"},
+		{sameTask: false, blocks: true, keep: 80, messages: 1, tokens: 113, want: "blocks 112"},
+		{sameTask: false, blocks: true, keep: 0, messages: 1, tokens: 150, want: "blocks 128"},
 	} {
 		other := threeTurns()[1]
-		it := turnNode(300, nil, c.keep)
+		node := turnNode(300, nil, c.keep)
 		if c.sameTask {
-			it.tree = other.tree
+			node.tree = other.tree
 		}
 
-		(&prefixMatcher{usesBlockIDs: c.blocks}).applyMatch(it, prefixMatch{other, c.messages, c.tokens})
+		(&prefixMatcher{usesBlockIDs: c.blocks}).applyMatch(node, prefixMatch{other, c.messages, c.tokens})
 
 		got := "as it was"
-		if it.extendedCall != nil {
-			got = fmt.Sprint("extends ", it.keepTokens)
-		} else if p := it.blockPrompt; p != nil {
+		if node.extendedCall != nil {
+			got = fmt.Sprint("extends ", node.keepTokens)
+		} else if p := node.blockPrompt; p != nil {
 			got = fmt.Sprint("blocks ", blockSize*p.runs[len(p.runs)-2].endBlock) // the last run is its own
 		}
 		expect.Same(t, c, got, c.want)
@@ -112,23 +114,23 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 		keep         int32
 		system, want string
 	}{
-		{0, "S", "true"},
-		{15, "T", "true"},
-		{16, "T", "false"},
-		{15, "S", "false"},
+		{keep: 0, system: "S", want: "true"},
+		{keep: 15, system: "T", want: "true"},
+		{keep: 16, system: "T", want: "false"},
+		{keep: 15, system: "S", want: "false"},
 	} {
-		it := &pendingNode{
+		node := &pendingNode{
 			call:         chatCall("1", "S", "a"),
 			tree:         &sessionTree{},
 			inputTokens:  32,
 			keepTokens:   c.keep,
 			extendedCall: &pendingNode{call: chatCall("1", c.system, "a")},
 		}
-		all := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, usesBlockIDs: true}
+		matcher := prefixMatcher{indexByTree: map[*sessionTree]prefixIndex{}, preambleTokens: map[preamble]int32{}, usesBlockIDs: true}
 
-		all.add(it, newJournalReader(&journal.Journal{}))
+		matcher.add(node, newJournalReader(&journal.Journal{}))
 
-		expect.Same(t, c, it.blockPrompt != nil, c.want)
+		expect.Same(t, c, node.blockPrompt != nil, c.want)
 	}
 }
 
@@ -141,7 +143,10 @@ func TestBlockIDsAreForPromptsFromOneBlockToTheLongestContext(t *testing.T) {
 	} {
 		call := chatCall("2", "SS", "a")
 		call.Input = tokens
-		expect.Same(t, tokens, oneByOne(chatCall("1", "SS", "b"), call).reader.callsBySeq[2].blockPrompt != nil, want)
+
+		r := oneByOne(chatCall("1", "SS", "b"), call)
+
+		expect.Same(t, tokens, r.reader.callsBySeq[2].blockPrompt != nil, want)
 	}
 }
 
@@ -156,11 +161,16 @@ func TestAPromptExtendsAnEarlierCallOfItsTaskByTheirCommonTokens(t *testing.T) {
 		{ids{1, 2}, "1 2"},
 		{ids{1, 2, 3, 4, 5}, "1 4"},
 	} {
-		got := buildRecording(tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, ids{4}), tokenizedCall(20, "a", 0, 0, c.own, nil)).Calls[1]
+		earlier := tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, ids{4})
+		later := tokenizedCall(20, "a", 0, 0, c.own, nil)
+		got := buildRecording(earlier, later).Calls[1]
 		expect.Same(t, c, fmt.Sprint(got.Extends, got.Keep), c.want)
 	}
 
-	together := buildRecording(tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, nil), tokenizedCall(0, "a", 1, 3, ids{4}, nil)).Calls[1]
+	together := buildRecording(
+		tokenizedCall(0, "a", 0, 0, ids{1, 2, 3}, nil),
+		tokenizedCall(0, "a", 1, 3, ids{4}, nil),
+	).Calls[1]
 	expect.Same(t, "a base that starts with it", together.Extends, 0)
 
 	for _, base := range []int64{0, 9} {
@@ -170,10 +180,18 @@ func TestAPromptExtendsAnEarlierCallOfItsTaskByTheirCommonTokens(t *testing.T) {
 }
 
 func TestAnEmptyOutputStaysEmptyWithSeveralChoices(t *testing.T) {
-	expect.Same(t, "output", nodeOf(t, buildRecording(callAt(0, 1, `"choices":2,"output":0`)), "s1/0").OutputTokens, 0)
+	r := buildRecording(callAt(0, 1, `"choices":2,"output":0`))
+
+	expect.Same(t, "output", nodeOf(t, r, "s1/0").OutputTokens, 0)
 }
 
 func TestATurnIsSharedThoughItsConversationBeganOnTheServer(t *testing.T) {
-	r := oneByOne(withFields(`"who":{"previous":"unrecorded"}`, chatCall("1", "SS", "a")), chatCall("1", "SS", "a", "R", "bb"), chatCall("2", "SS", "a", "R", "bb"))
-	expect.Same(t, "equal prompts", promptOf(r.reader.callsBySeq[3]), promptOf(r.reader.callsBySeq[2]))
+	r := oneByOne(
+		withFields(`"who":{"previous":"unrecorded"}`, chatCall("1", "SS", "a")),
+		chatCall("1", "SS", "a", "R", "bb"),
+		chatCall("2", "SS", "a", "R", "bb"),
+	)
+
+	calls := r.reader.callsBySeq
+	expect.Same(t, "equal prompts", promptOf(calls[3]), promptOf(calls[2]))
 }

@@ -19,6 +19,8 @@ func anyJournal(t *rapid.T) *journal.Journal {
 	hasHeaders := rapid.Bool().Draw(t, "headers")
 	ms := func() float64 { return unitMs * float64(rapid.IntRange(0, 20).Draw(t, "ms")) }
 	digest := rapid.Uint64Range(0, 4)
+	outcome := rapid.SampledFrom([]string{journal.Done, journal.Done, journal.Cancelled, journal.Failed})
+	markKind := rapid.SampledFrom([]string{journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join})
 	quote := rapid.Custom(func(t *rapid.T) journal.Quote {
 		return journal.Quote{
 			Of:     rapid.Int64Range(0, 8).Draw(t, "of"),
@@ -33,7 +35,11 @@ func anyJournal(t *rapid.T) *journal.Journal {
 	for seq := int64(1); seq <= calls; seq++ {
 		start := ms()
 		c := &journal.Call{
-			Seq: seq, API: "chat", StartMs: start, EndMs: start + ms(), Outcome: rapid.SampledFrom([]string{journal.Done, journal.Done, journal.Cancelled, journal.Failed}).Draw(t, "outcome"),
+			Seq:     seq,
+			API:     "chat",
+			StartMs: start,
+			EndMs:   start + ms(),
+			Outcome: outcome.Draw(t, "outcome"),
 			Who: journal.Identity{
 				Task:    name.Draw(t, "task"),
 				Session: name.Draw(t, "session"),
@@ -78,7 +84,7 @@ func anyJournal(t *rapid.T) *journal.Journal {
 
 	for range rapid.IntRange(0, 6).Draw(t, "marks") {
 		j.Entries = append(j.Entries, journal.Entry{Mark: &journal.Mark{
-			Kind:    rapid.SampledFrom([]string{journal.Invocation, journal.ToolStart, journal.ToolEnd, journal.Spawn, journal.Join}).Draw(t, "mark"),
+			Kind:    markKind.Draw(t, "mark"),
 			Ms:      ms(),
 			Task:    name.Draw(t, "task"),
 			Session: name.Draw(t, "session"),
@@ -96,14 +102,15 @@ func anyJournal(t *rapid.T) *journal.Journal {
 // node's recorded start, and every call is accounted for.
 func TestEveryJournalMakesATrace(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := Build(anyJournal(t))
+		recording := Build(anyJournal(t))
 		w, err := trace.NewWriter(io.Discard, trace.Header{})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		seen, calls := map[string]bool{}, 0
-		for task := range r.Tasks {
+		seen := map[string]bool{}
+		calls := 0
+		for task := range recording.Tasks {
 			if err := w.WriteFilled(&task.Task, task.Fill); err != nil {
 				t.Fatal(err)
 			}
@@ -116,14 +123,15 @@ func TestEveryJournalMakesATrace(t *testing.T) {
 				seen[n.ID] = true
 
 				for _, e := range n.After {
-					if from := task.Nodes[e.From].Details.Recorded; e.Trigger == trace.Completion && from.EndMs+e.DelayMs > n.Details.Recorded.StartMs+1e-6 {
-						t.Fatalf("%s would start at %v, started at %v", n.ID, from.EndMs+e.DelayMs, n.Details.Recorded.StartMs)
+					readyMs := task.Nodes[e.From].Details.Recorded.EndMs + e.DelayMs
+					if e.Trigger == trace.Completion && readyMs > n.Details.Recorded.StartMs+1e-6 {
+						t.Fatalf("%s would start at %v, started at %v", n.ID, readyMs, n.Details.Recorded.StartMs)
 					}
 				}
 			}
 		}
 
-		for _, c := range r.Calls {
+		for _, c := range recording.Calls {
 			if c.LeftOut == "" {
 				calls--
 			} else if c.Node != "" {

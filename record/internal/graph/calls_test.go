@@ -23,7 +23,7 @@ func callAt(startMs, endMs float64, fields string) *journal.Call {
 	})
 }
 
-// itemAt returns such a call as a placed item.
+// itemAt returns such a call as a placed node.
 func itemAt(startMs, endMs float64, fields string) *pendingNode {
 	c := callAt(startMs, endMs, fields)
 	return &pendingNode{
@@ -85,7 +85,8 @@ func TestACallIsLeftOutForItsFirstReason(t *testing.T) {
 	} {
 		r := buildRecording(callAt(0, 10, c.fields))
 
-		expect.Same(t, c, []any{r.Calls[0].LeftOut, r.Missing()}, []any{c.why, c.missing})
+		expect.Equal(t, c.fields+": the reason", r.Calls[0].LeftOut, c.why)
+		expect.Equal(t, c.fields+": missing calls", r.Missing(), c.missing)
 	}
 }
 
@@ -100,11 +101,18 @@ func TestARetryRepeatsAFailedRequestOfItsSessionAfterItsEnd(t *testing.T) {
 		{10, `"body":8`, leftOutFailed},
 		{10, `"body":7,"who":{"session":"b"}`, leftOutFailed},
 	} {
-		expect.Same(t, c, buildRecording(callAt(0, 10, failed), callAt(c.startMs, 20, c.fields)).Calls[0].LeftOut, c.want)
+		r := buildRecording(callAt(0, 10, failed), callAt(c.startMs, 20, c.fields))
+		expect.Same(t, c, r.Calls[0].LeftOut, c.want)
 	}
 
-	r := buildRecording(callAt(0, 10, failed), callAt(10, 20, failed), callAt(20, 30, `"body":7`), callAt(30, 40, `"body":7`))
-	expect.Same(t, "attempts", []int32{nodeOf(t, r, "s1/0").Details.Attempt, nodeOf(t, r, "s2/0").Details.Attempt}, "[2 0]")
+	r := buildRecording(
+		callAt(0, 10, failed),
+		callAt(10, 20, failed),
+		callAt(20, 30, `"body":7`),
+		callAt(30, 40, `"body":7`),
+	)
+	expect.Equal(t, "the attempt after two failures", nodeOf(t, r, "s1/0").Details.Attempt, 2)
+	expect.Equal(t, "the attempt after a success", nodeOf(t, r, "s2/0").Details.Attempt, 0)
 }
 
 func TestLossesAreCountedAndNamed(t *testing.T) {
@@ -121,7 +129,8 @@ func TestLossesAreCountedAndNamed(t *testing.T) {
 		{Recording{Ended: true, Unsettled: 1, Dropped: map[string]int{"b": 2, "a": 1}}, 3,
 			"[1 answered call lost: a 2 answered calls lost: b the token ids of 1 call were not looked up]"},
 	} {
-		expect.Same(t, c.want, []any{c.r.Missing(), c.r.Incomplete()}, []any{c.missing, c.want})
+		expect.Equal(t, c.want+": missing calls", c.r.Missing(), c.missing)
+		expect.Same(t, "what is incomplete", c.r.Incomplete(), c.want)
 	}
 
 	j := &journal.Journal{Entries: []journal.Entry{
@@ -135,23 +144,34 @@ func TestLossesAreCountedAndNamed(t *testing.T) {
 
 	r := Build(j)
 
-	expect.Same(t, "lost and in flight", []any{r.Lost, r.LostCalls, r.InFlight, r.Ended}, "[5 2 4 true]")
+	expect.Equal(t, "lost entries", r.Lost, 5)
+	expect.Equal(t, "lost calls", r.LostCalls, 2)
+	// Of the 7 calls that began, 2 were lost, and 1 may be on the damaged line.
+	expect.Equal(t, "calls in flight", r.InFlight, 4)
+	expect.Equal(t, "ended", r.Ended, true)
 }
 
 func TestOnlyReadableCallsWaitForTheirIDs(t *testing.T) {
 	for _, c := range []struct {
-		fields    string
-		encrypted bool
-		want      string // unsettled, missing, waiting
+		fields                      string
+		encrypted                   bool
+		unsettled, missing, waiting int
 	}{
-		{``, false, "[1 0 1]"}, {``, true, "[1 0 0]"}, {`"outcome":"cancelled","output":0`, false, "[0 1 1]"}, {`"reason":"damaged"`, false, "[0 1 0]"},
+		{unsettled: 1, waiting: 1},
+		{encrypted: true, unsettled: 1},
+		{fields: `"outcome":"cancelled","output":0`, missing: 1, waiting: 1},
+		{fields: `"reason":"damaged"`, missing: 1},
 	} {
 		j := journalOfCalls(callAt(0, 10, c.fields))
-		j.Entries = append(j.Entries, journal.Entry{Waiting: &journal.PendingLookup{Seq: 1, Encrypted: c.encrypted}})
+		lookup := &journal.PendingLookup{Seq: 1, Encrypted: c.encrypted}
+		j.Entries = append(j.Entries, journal.Entry{Waiting: lookup})
 
 		r := Build(j)
 
-		expect.Same(t, c, []int{r.Unsettled, r.Missing(), len(r.Waiting)}, c.want)
+		name := fmt.Sprintf("%+v", c)
+		expect.Equal(t, name+": unsettled", r.Unsettled, c.unsettled)
+		expect.Equal(t, name+": missing", r.Missing(), c.missing)
+		expect.Equal(t, name+": waiting", len(r.Waiting), c.waiting)
 	}
 }
 
@@ -184,7 +204,8 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 	all := ids{1, 2, 3, 4, 5, 6, 7, 9, 10, 11}
 	for from := range int32(10) {
 		for to := from; to <= 10; to++ {
-			expect.Same(t, []int32{from, to}, r.reader.callsBySeq[4].readContext(nil, from, to), all[from:to])
+			got := r.reader.callsBySeq[4].readContext(nil, from, to)
+			expect.Same(t, []int32{from, to}, got, all[from:to])
 		}
 	}
 
@@ -200,7 +221,8 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 		"c/0": {input: 10, output: 5},
 	} {
 		n := nodeOf(t, r, id)
-		expect.Equal(t, id, tokens{n.InputTokens, n.OutputTokens, n.Keep, n.Details.Recorded.IDs}, want)
+		got := tokens{n.InputTokens, n.OutputTokens, n.Keep, n.Details.Recorded.IDs}
+		expect.Equal(t, id, got, want)
 	}
 
 	expect.Equal(t, "the tokens of b/0",
@@ -211,7 +233,8 @@ func TestAPromptIsReadThroughItsBases(t *testing.T) {
 		token.IDs(ids{7, 8}).Keys(nil, 1))
 
 	expect.Equal(t, "size", r.Size, Size{Tasks: 3, Nodes: 5, Calls: 5, WithIDs: 3})
-	expect.Equal(t, "sources", []string{idSourceLabel("", "server"), idSourceLabel("server", "server")}, []string{"server", "server"})
+	expect.Equal(t, "one source", idSourceLabel("", "server"), "server")
+	expect.Equal(t, "equal sources", idSourceLabel("server", "server"), "server")
 }
 
 func TestOnlyALongerPromptWithAllOfAnotherContinuesIt(t *testing.T) {
@@ -220,11 +243,15 @@ func TestOnlyALongerPromptWithAllOfAnotherContinuesIt(t *testing.T) {
 		own  []uint32
 		want string
 	}{
-		{3, []uint32{9}, Prefix},
-		{2, []uint32{9, 9}, First},
-		{3, nil, First},
+		{keep: 3, own: []uint32{9}, want: Prefix},
+		{keep: 2, own: []uint32{9, 9}, want: First},
+		{keep: 3, own: nil, want: First},
 	} {
-		r := buildRecording(tokenizedCall(0, "", 0, 0, []uint32{1, 2, 3}, nil), tokenizedCall(20, "", 1, c.keep, c.own, nil))
+		r := buildRecording(
+			tokenizedCall(0, "", 0, 0, []uint32{1, 2, 3}, nil),
+			tokenizedCall(20, "", 1, c.keep, c.own, nil),
+		)
+
 		expect.Same(t, c, r.Calls[1].Evidence, c.want)
 	}
 }
@@ -254,12 +281,12 @@ func TestAPromptWithoutIDsKeepsWhatItRepeats(t *testing.T) {
 		{RepeatedMessages, `"talk":{"reasoned":true}`, `"cached":11,"talk":{"stripped":true}`, 15},
 		{Response, `"talk":{"reasoned":true}`, `"talk":{"stripped":true}`, 15},
 	} {
-		o, it := itemAt(0, 1, first), itemAt(2, 3, next)
-		withFields(c.before, o.call)
-		it.inputTokens = withFields(c.now, it.call).Input
-		it.matchedBy = c.evidence
+		earlier, later := itemAt(0, 1, first), itemAt(2, 3, next)
+		withFields(c.before, earlier.call)
+		later.inputTokens = withFields(c.now, later.call).Input
+		later.matchedBy = c.evidence
 
-		expect.Same(t, c, estimateKeepTokens(it, o), c.want)
+		expect.Same(t, c, estimateKeepTokens(later, earlier), c.want)
 	}
 }
 
@@ -276,13 +303,22 @@ func TestANodeHasItsCallsFiguresFromTheStartOfTheRecording(t *testing.T) {
 		"c/0": "n 70 NaN 80, cached 0 false, images 0 4, output 1 2 stop, 20 -3",
 	} {
 		n := nodeOf(t, r, id)
-		d, at := n.Details, n.Details.Recorded
-		expect.Same(t, id, fmt.Sprintf("%s %v %v %v, cached %d %t, images %d %d, output %d %d %s, %v %d", d.Model, at.StartMs, at.FirstTokenMs, at.EndMs,
-			at.CachedTokens, at.CacheMiss, d.Images, d.ImageTokens, n.OutputTokens, at.AllOutputTokens, d.Finish, n.NotBeforeMs, n.Priority), want)
+		details := n.Details
+		recorded := details.Recorded
+		got := fmt.Sprintf("%s %v %v %v, cached %d %t, images %d %d, output %d %d %s, %v %d",
+			details.Model, recorded.StartMs, recorded.FirstTokenMs, recorded.EndMs,
+			recorded.CachedTokens, recorded.CacheMiss,
+			details.Images, details.ImageTokens,
+			n.OutputTokens, recorded.AllOutputTokens, details.Finish,
+			n.NotBeforeMs, n.Priority)
+		expect.Same(t, id, got, want)
 	}
 
 	expect.Same(t, "the second release", r.newTask(r.taskNodes[1]).ReleaseMs, 50)
-	expect.Same(t, "models", []string{r.Model, buildRecording(callAt(0, 1, `"model":"m"`), callAt(2, 3, `"model":"m"`)).Model}, "[ m]")
+	expect.Equal(t, "the model of a recording with two", r.Model, "")
+
+	oneModel := buildRecording(callAt(0, 1, `"model":"m"`), callAt(2, 3, `"model":"m"`))
+	expect.Equal(t, "the model of a recording with one", oneModel.Model, "m")
 }
 
 func TestTextIsStoredRelativeToThePreviousCall(t *testing.T) {
@@ -306,7 +342,9 @@ func TestTextIsStoredRelativeToThePreviousCall(t *testing.T) {
 	}
 
 	tool := nodeOf(t, r, "s1/0/t0")
-	expect.Same(t, "the tool", fmt.Sprintf("%v %s %s", tool.DurationMs, tool.Details.Args, tool.Details.Result), `20 {"x":1} "c"`)
+	expect.Equal(t, "the tool's duration", tool.DurationMs, 20)
+	expect.Equal(t, "its arguments", string(tool.Details.Args), `{"x":1}`)
+	expect.Equal(t, "its result", string(tool.Details.Result), `"c"`)
 }
 
 func TestAToolsResultIsFoundInEachAPI(t *testing.T) {
@@ -318,7 +356,8 @@ func TestAToolsResultIsFoundInEachAPI(t *testing.T) {
 		`{"call_id":"u","output":"a"}`:                                                        ``,
 		`{"content":[{"tool_use_id":"u","content":"b"},{"tool_use_id":"t","content":["a"]}]}`: `["a"]`,
 	} {
-		expect.Same(t, message, string(findToolResult([]json.RawMessage{json.RawMessage(message), json.RawMessage(`{}`)}, "t")), want)
+		messages := []json.RawMessage{json.RawMessage(message), json.RawMessage(`{}`)}
+		expect.Same(t, message, string(findToolResult(messages, "t")), want)
 	}
 }
 
@@ -326,9 +365,11 @@ func TestUnnamedTasksAreDoubtedIfTheyMayBeOneJob(t *testing.T) {
 	// job returns two turns of a conversation, which take 100 ms.
 	job := func(startMs float64, fields string) []*journal.Call {
 		id := int(startMs) + 10
+		first := fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d}`, id, id+1)
+		second := fmt.Sprintf(`"talk":{"chain":[%d,%d,%d],"roles":"uau"}`, id, id+1, id+2)
 		return []*journal.Call{
-			withFields(fields, callAt(startMs, startMs+40, fmt.Sprintf(`"talk":{"chain":[%d],"roles":"u","next":%d}`, id, id+1))),
-			withFields(fields, callAt(startMs+50, startMs+100, fmt.Sprintf(`"talk":{"chain":[%d,%d,%d],"roles":"uau"}`, id, id+1, id+2))),
+			withFields(fields, callAt(startMs, startMs+40, first)),
+			withFields(fields, callAt(startMs+50, startMs+100, second)),
 		}
 	}
 
@@ -348,7 +389,8 @@ func TestUnnamedTasksAreDoubtedIfTheyMayBeOneJob(t *testing.T) {
 		{job(9000, `"model":"m"`), "1 followed a task"},
 		{job(9000, `"talk":{"offered":{"digest":5}}`), "1 followed a task"},
 	} {
-		expect.Says(t, i, buildRecording(append(job(0, ``), c.others...)...).Doubt, c.want)
+		calls := append(job(0, ``), c.others...)
+		expect.Says(t, i, buildRecording(calls...).Doubt, c.want)
 	}
 
 	expect.Says(t, "a single call", buildRecording(job(0, ``)[0]).Doubt, "")

@@ -10,22 +10,27 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// nodeInSession returns a placed call of a session and family.
-func nodeInSession(f *sessionTree, session string, startMs, endMs float64) *pendingNode {
-	it := itemAt(startMs, endMs, ``)
-	it.session = session
-	it.tree = f
-	return it
+// nodeInSession returns a placed call of a session and its tree.
+func nodeInSession(tree *sessionTree, session string, startMs, endMs float64) *pendingNode {
+	node := itemAt(startMs, endMs, ``)
+	node.session = session
+	node.tree = tree
+	return node
 }
 
 func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testing.T) {
 	own, foreign := &sessionTree{}, &sessionTree{}
-	it := nodeInSession(own, "a", 50, 60)
+	node := nodeInSession(own, "a", 50, 60)
 	for name, c := range map[string]struct {
 		named []*pendingNode
 		want  int // index, or -1
 	}{
-		"the latest": {[]*pendingNode{nodeInSession(own, "a", 0, 1), nodeInSession(own, "a", 50, 70), nodeInSession(own, "a", 51, 70), it}, 1},
+		"the latest": {[]*pendingNode{
+			nodeInSession(own, "a", 0, 1),
+			nodeInSession(own, "a", 50, 70),
+			nodeInSession(own, "a", 51, 70),
+			node,
+		}, 1},
 		"its own task": {[]*pendingNode{
 			nodeInSession(foreign, "b", 0, 1),
 			nodeInSession(own, "a", 2, 3),
@@ -40,31 +45,31 @@ func TestANameMeansItsLatestItemThatHasStartedAndPreferablyOneOfTheTask(t *testi
 		b := newBuilder(&journal.Journal{})
 		b.nodesByName["x"] = c.named
 
-		expect.Same(t, name, slices.Index(c.named, b.findByName(it, "x")), c.want)
+		expect.Same(t, name, slices.Index(c.named, b.findByName(node, "x")), c.want)
 	}
 }
 
 func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
-	f := &sessionTree{}
-	f.calls = []*pendingNode{
-		nodeInSession(f, "a", 0, 50),
-		nodeInSession(f, "a", 10, 20),
-		nodeInSession(f, "a", 30, 51),
-		nodeInSession(f, "b", 40, 50),
+	tree := &sessionTree{}
+	tree.calls = []*pendingNode{
+		nodeInSession(tree, "a", 0, 50),
+		nodeInSession(tree, "a", 10, 20),
+		nodeInSession(tree, "a", 30, 51),
+		nodeInSession(tree, "b", 40, 50),
 	}
-	f.nodes = append(slices.Clone(f.calls), nodeInSession(f, "a", 45, 50))
+	tree.nodes = append(slices.Clone(tree.calls), nodeInSession(tree, "a", 45, 50))
 	b := newBuilder(&journal.Journal{})
-	b.forest.bySession["a"] = f
+	b.forest.bySession["a"] = tree
 
 	for atMs, want := range map[float64]float64{49: 10, 50: 45, 51: 30} {
-		expect.Near(t, atMs, b.lastEndedInSession(nodeInSession(f, "b", atMs, 99), "a").startMs, want)
+		expect.Near(t, atMs, b.lastEndedInSession(nodeInSession(tree, "b", atMs, 99), "a").startMs, want)
 	}
 
 	for atMs, want := range map[float64]float64{29: 10, 30: 30, 45: 30} {
-		expect.Near(t, atMs, f.lastStarted("a", atMs).startMs, want)
+		expect.Near(t, atMs, tree.lastStarted("a", atMs).startMs, want)
 
 		b.spawnMarks["c"] = &journal.Mark{Parent: "a", Ms: atMs}
-		child := nodeInSession(f, "c", 90, 99)
+		child := nodeInSession(tree, "c", 90, 99)
 		b.readInputs(child)
 		b.linkSpawn(child)
 		expect.Near(t, atMs, child.lastAwaited().startMs, want)
@@ -72,46 +77,53 @@ func TestASessionsLastItemIsTheLatestToHaveEndedOrStarted(t *testing.T) {
 }
 
 func TestOfCallsThatEndTogetherTheLaterOneIsFollowed(t *testing.T) {
-	f := &sessionTree{}
-	f.calls = []*pendingNode{
-		nodeInSession(f, "a", 0, 50),
-		nodeInSession(f, "a", 10, 50),
-		nodeInSession(f, "b", 20, 60),
+	tree := &sessionTree{}
+	tree.calls = []*pendingNode{
+		nodeInSession(tree, "a", 0, 50),
+		nodeInSession(tree, "a", 10, 50),
+		nodeInSession(tree, "b", 20, 60),
 	}
-	it := nodeInSession(f, "a", 60, 70)
+	node := nodeInSession(tree, "a", 60, 70)
 
 	const inSession = `"who":{"session":"a"}`
-	r := buildRecording(callAt(0, 50, inSession), callAt(10, 50, inSession), callAt(60, 70, inSession))
+	r := buildRecording(
+		callAt(0, 50, inSession),
+		callAt(10, 50, inSession),
+		callAt(60, 70, inSession),
+	)
 	expect.Same(t, "by order", waitsOf(r, "a/2"), "a/0+10 a/1+0")
 
-	tool := &pendingNode{edges: []pendingEdge{{from: f.calls[1]}}}
-	it.edges = []pendingEdge{
-		{from: f.calls[2]},
-		{from: nodeInSession(f, "a", 1, 49)},
+	tool := &pendingNode{edges: []pendingEdge{{from: tree.calls[1]}}}
+	node.edges = []pendingEdge{
+		{from: tree.calls[2]},
+		{from: nodeInSession(tree, "a", 1, 49)},
 		{from: tool},
-		{from: f.calls[0]},
+		{from: tree.calls[0]},
 		{from: &pendingNode{}},
 	}
-	expect.Near(t, "through a tool, the first of its session's last", it.precedingCall().startMs, 10)
+	expect.Near(t, "through a tool, the first of its session's last", node.precedingCall().startMs, 10)
 
-	it.edges = it.edges[:1]
-	expect.Same(t, "none of another session", it.precedingCall() == nil, true)
+	node.edges = node.edges[:1]
+	expect.Same(t, "none of another session", node.precedingCall() == nil, true)
 }
 
 func TestADependencyIsFoundThroughItemsThatStartNoEarlier(t *testing.T) {
-	first, together, last := itemAt(10, 10, ``), itemAt(10, 20, ``), itemAt(30, 40, ``)
+	first := itemAt(10, 10, ``)
+	together := itemAt(10, 20, ``)
+	last := itemAt(30, 40, ``)
 	together.addEdges(false, first)
 	last.addEdges(false, together)
 
-	expect.Same(t, "depends", []bool{last.dependsOn(first, map[*pendingNode]bool{}), first.dependsOn(last, map[*pendingNode]bool{})}, "[true false]")
+	expect.Equal(t, "the last depends on the first", last.dependsOn(first, map[*pendingNode]bool{}), true)
+	expect.Equal(t, "the first depends on the last", first.dependsOn(last, map[*pendingNode]bool{}), false)
 }
 
 func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
-	f := &sessionTree{}
+	tree := &sessionTree{}
 	run := func(session string, startMs, endMs float64) *pendingNode {
-		it := nodeInSession(f, session, startMs, endMs)
-		it.mark = &journal.Mark{}
-		return it
+		node := nodeInSession(tree, session, startMs, endMs)
+		node.mark = &journal.Mark{}
+		return node
 	}
 	order := taskOrder{markedRuns: []*pendingNode{
 		run("a", 9, 30),
@@ -122,10 +134,13 @@ func TestAMarkedToolBetweenTwoCallsStartsNoEarlierThanTheFirst(t *testing.T) {
 	}}
 	order.markedRuns[4].isUnawaited = false
 
-	runs := order.markedRunsBefore(nodeInSession(f, "a", 50, 60), nodeInSession(f, "a", 10, 20))
+	runs := order.markedRunsBefore(nodeInSession(tree, "a", 50, 60), nodeInSession(tree, "a", 10, 20))
 
-	expect.Same(t, "runs", fmt.Sprint(len(runs), runs[0].startMs), "1 10")
+	expect.Equal(t, "runs", len(runs), 1)
+	expect.Equal(t, "the run's start", runs[0].startMs, 10)
 }
+
+func acceptAnyNode(*pendingNode) bool { return true }
 
 func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -141,9 +156,9 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 		b := newBuilder(&journal.Journal{})
 		c.offer.asker = nodeInSession(nil, "a", 0, 10)
 		b.delegationsByPrompt[77] = []*delegation{&c.offer}
-		it := itemAt(100, 200, fmt.Sprintf(`"who":{"parent":%q},"talk":{"prompts":[77]}`, c.parent))
+		node := itemAt(100, 200, fmt.Sprintf(`"who":{"parent":%q},"talk":{"prompts":[77]}`, c.parent))
 
-		expect.Same(t, name, b.claimDelegation(it, func(*pendingNode) bool { return true }) != nil, c.want)
+		expect.Same(t, name, b.claimDelegation(node, acceptAnyNode) != nil, c.want)
 	}
 
 	b := newBuilder(&journal.Journal{})
@@ -153,9 +168,10 @@ func TestAToolCallOffersItsPromptUntilItIsTakenAndOver(t *testing.T) {
 			resultSentMs: math.Inf(1),
 		})
 	}
-	it := itemAt(100, 200, `"who":{"parent":"a"},"talk":{"prompts":[77]}`)
+	node := itemAt(100, 200, `"who":{"parent":"a"},"talk":{"prompts":[77]}`)
 
-	expect.Same(t, "the named parent's comes first", b.claimDelegation(it, func(*pendingNode) bool { return true }).asker.session, "a")
+	claimed := b.claimDelegation(node, acceptAnyNode)
+	expect.Same(t, "the named parent's comes first", claimed.asker.session, "a")
 }
 
 func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
@@ -164,16 +180,18 @@ func TestAnOlderJournalsArgumentComesFromACallThatStartedBefore(t *testing.T) {
 		placed     int
 		fits, want bool
 	}{
-		{99, 1, true, true},
-		{100, 1, true, false},
-		{99, 0, true, false},
-		{99, 1, false, false},
+		{startMs: 99, placed: 1, fits: true, want: true},
+		{startMs: 100, placed: 1, fits: true, want: false},
+		{startMs: 99, placed: 0, fits: true, want: false},
+		{startMs: 99, placed: 1, fits: false, want: false},
 	} {
 		b := newBuilder(&journal.Journal{})
 		b.callsBySeq[1] = &pendingNode{startMs: c.startMs, placementOrder: c.placed}
-		it := itemAt(100, 200, `"talk":{"quotes":[{"of":1},{"of":9,"arg":"t"},{"of":1,"arg":"t"}]}`)
+		node := itemAt(100, 200, `"talk":{"quotes":[{"of":1},{"of":9,"arg":"t"},{"of":1,"arg":"t"}]}`)
 
-		expect.Same(t, c, b.quotedArgument(it, func(*pendingNode) bool { return c.fits }) != nil, c.want)
+		quoted := b.quotedArgument(node, func(*pendingNode) bool { return c.fits })
+
+		expect.Same(t, c, quoted != nil, c.want)
 	}
 }
 
@@ -183,7 +201,8 @@ func TestAnAnswerThatIsAwaitedStartsAnotherConversationOnlyInANewMessage(t *test
 	}
 
 	for quote, want := range map[string]string{`{"of":1}`: Quoted, `{"of":1,"again":true}`: First, `{"of":1,"result":"t"}`: First} {
-		expect.Same(t, quote, buildRecording(callAt(0, 100, unrelatedHistory), quotes(200, `{"of":1}`), quotes(210, quote)).Calls[2].Evidence, want)
+		r := buildRecording(callAt(0, 100, unrelatedHistory), quotes(200, `{"of":1}`), quotes(210, quote))
+		expect.Same(t, quote, r.Calls[2].Evidence, want)
 	}
 
 	r := buildRecording(callAt(0, 100, unrelatedHistory), callAt(10, 110, unrelatedHistory), quotes(200, `{"of":1},{"of":1}`))
@@ -199,8 +218,12 @@ func TestAReusedToolCallIDYieldsToTheMessagesOrLeavesADoubt(t *testing.T) {
 	}
 
 	for chain, want := range map[string]string{"10,11,12": "s1/1 messages []", "7,8,9": "s2/1 tool_ids [1 call with an uncertain predecessor"} {
-		r := buildRecording(user(0, 10), user(20, 20), callAt(40, 50, `"talk":{"chain":[`+chain+`],"roles":"uat","answers":["call_0"]}`))
-		expect.Says(t, chain, fmt.Sprint(r.Calls[2].Node, " ", r.Calls[2].Evidence, " ", r.Notes), want)
+		next := callAt(40, 50, `"talk":{"chain":[`+chain+`],"roles":"uat","answers":["call_0"]}`)
+
+		r := buildRecording(user(0, 10), user(20, 20), next)
+
+		placed := r.Calls[2]
+		expect.Says(t, chain, fmt.Sprint(placed.Node, " ", placed.Evidence, " ", r.Notes), want)
 	}
 }
 
@@ -217,14 +240,19 @@ func TestTheAuthorOfTheLastAnswerWinsOverTheLongestKnownPrefix(t *testing.T) {
 		{20, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, RepeatedAnswer},
 		{21, `"chain":[1,2,3,4,7],"roles":"uauau","said":[9,3]`, RepeatedMessages},
 	} {
-		r := buildRecording(callAt(c.knownMs, 40, known), callAt(20, 40, author), callAt(50, 60, `"talk":{`+c.fields+`}`))
+		r := buildRecording(
+			callAt(c.knownMs, 40, known),
+			callAt(20, 40, author),
+			callAt(50, 60, `"talk":{`+c.fields+`}`),
+		)
+
 		expect.Same(t, c, r.Calls[2].Evidence, c.want)
 	}
 }
 
 func TestARejectedResponseIsFollowedByUserMessagesOnly(t *testing.T) {
-	x := newCallIndex()
-	x.add(itemAt(0, 10, `"talk":{"chain":[1,2]}`))
+	index := newCallIndex()
+	index.add(itemAt(0, 10, `"talk":{"chain":[1,2]}`))
 
 	for roles, want := range map[string]bool{
 		"uuu":  true,
@@ -235,7 +263,7 @@ func TestARejectedResponseIsFollowedByUserMessagesOnly(t *testing.T) {
 		"uu":   false,
 	} {
 		talk := &journal.ChatHistory{Chain: []uint64{1, 2, 3, 4}, Roles: roles}
-		expect.Same(t, roles, x.matchDroppedResponse(talk, func(*pendingNode) bool { return true }) != nil, want)
+		expect.Same(t, roles, index.matchDroppedResponse(talk, acceptAnyNode) != nil, want)
 	}
 }
 
@@ -244,12 +272,14 @@ func TestAPrefixCountsOnlyAsFarAsEachBaseKeepsIt(t *testing.T) {
 		first := &pendingNode{tree: &sessionTree{}, inputTokens: 3}
 		second := &pendingNode{tree: &sessionTree{}, inputTokens: 9, extendedCall: first, keepTokens: kept}
 
-		found, _ := (&callIndex{}).matchTokenPrefix(&pendingNode{inputTokens: 8, extendedCall: second, keepTokens: 5}, func(*pendingNode) bool { return true })
+		third := &pendingNode{inputTokens: 8, extendedCall: second, keepTokens: 5}
+		found, _ := (&callIndex{}).matchTokenPrefix(third, acceptAnyNode)
 		expect.Same(t, kept, found == first, want)
 	}
 
 	empty := &pendingNode{tree: &sessionTree{}}
-	found, _ := (&callIndex{}).matchTokenPrefix(&pendingNode{inputTokens: 8, extendedCall: empty}, func(*pendingNode) bool { return true })
+	next := &pendingNode{inputTokens: 8, extendedCall: empty}
+	found, _ := (&callIndex{}).matchTokenPrefix(next, acceptAnyNode)
 	expect.Same(t, "an empty prompt", found == nil, true)
 }
 
@@ -276,7 +306,8 @@ func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
 		{true, false}: false,
 		{false, true}: false,
 	} {
-		a, b := nodeInSession(&sessionTree{isUnnamed: unnamed[0]}, "a", 0, 1), nodeInSession(&sessionTree{isUnnamed: unnamed[1]}, "b", 0, 1)
+		a := nodeInSession(&sessionTree{isUnnamed: unnamed[0]}, "a", 0, 1)
+		b := nodeInSession(&sessionTree{isUnnamed: unnamed[1]}, "b", 0, 1)
 		b.tree.nodes = []*pendingNode{b}
 
 		newBuilder(&journal.Journal{}).mergeUnnamedTrees([]*pendingNode{a, b})
@@ -284,10 +315,12 @@ func TestOnlyUnnamedTasksAreUnited(t *testing.T) {
 		expect.Same(t, unnamed, a.tree == b.tree, want)
 	}
 
-	f := newSessionForest()
-	f.treeForSession("s1", "s2", "").nodes = []*pendingNode{{}}
-	name, of := f.addUnnamedSession("", "s1")
-	expect.Same(t, "a child of a named session", fmt.Sprint(name, " ", of.taskID, " ", of.isUnnamed), "s3 s2 false")
+	forest := newSessionForest()
+	forest.treeForSession("s1", "s2", "").nodes = []*pendingNode{{}}
+	name, tree := forest.addUnnamedSession("", "s1")
+	expect.Equal(t, "a child of a named session", name, "s3")
+	expect.Equal(t, "its task", tree.taskID, "s2")
+	expect.Equal(t, "its task is unnamed", tree.isUnnamed, false)
 }
 
 func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
@@ -305,9 +338,9 @@ func TestAConversationsKindIsAdoptedOnlyIfMostOfItFitsAWait(t *testing.T) {
 		leadsMs []float64
 		tasks   int
 	}{
-		{[]float64{10, 10, 900}, 4},
-		{[]float64{10, 900}, 4},
-		{[]float64{10, 900, 900}, 6},
+		{leadsMs: []float64{10, 10, 900}, tasks: 4},
+		{leadsMs: []float64{10, 900}, tasks: 4},
+		{leadsMs: []float64{10, 900, 900}, tasks: 6},
 	} {
 		var calls []*journal.Call
 		for n, ms := range c.leadsMs {
@@ -323,6 +356,10 @@ func TestATaskOverlapsTheOneThatEndedLast(t *testing.T) {
 		return callAt(startMs, endMs, fmt.Sprintf(`"who":{"session":%q}`, session))
 	}
 
-	expect.Says(t, "a long task", buildRecording(in("a", 0, 100), in("b", 10, 20), in("", 99, 110)).Doubt, "1 ran beside")
-	expect.Says(t, "after it", buildRecording(in("a", 0, 100), in("b", 10, 20), in("", 100, 110)).Doubt, "")
+	doubtOf := func(unnamed *journal.Call) string {
+		return buildRecording(in("a", 0, 100), in("b", 10, 20), unnamed).Doubt
+	}
+
+	expect.Says(t, "a long task", doubtOf(in("", 99, 110)), "1 ran beside")
+	expect.Says(t, "after it", doubtOf(in("", 100, 110)), "")
 }

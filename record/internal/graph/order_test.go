@@ -157,14 +157,18 @@ func TestATurnWaitsForTheCallsOfItsJobInThePause(t *testing.T) {
 
 		expect.Same(t, name, waitsOf(r, c.id), c.want)
 		for _, note := range []string{assumed, hidden} {
-			expect.Same(t, name+": "+note, strings.Contains(fmt.Sprint(r.Notes), note), note == c.note)
+			isNoted := strings.Contains(fmt.Sprint(r.Notes), note)
+			expect.Same(t, name+": "+note, isNoted, note == c.note)
 		}
 	}
 }
 
 func TestStatedDependenciesWinOverTheTiming(t *testing.T) {
-	second := withFields(`"who":{"after":["j/0"]}`, turnOf(3, "u", 3010, 5000, `"prompts":[8]`))
-	j := inOneJob(turnOf(1, "u", 0, 1000, asksForTwo), turnOf(2, "u", 1010, 3000, `"prompts":[7]`), second)
+	j := inOneJob(
+		turnOf(1, "u", 0, 1000, asksForTwo),
+		turnOf(2, "u", 1010, 3000, `"prompts":[7]`),
+		withFields(`"who":{"after":["j/0"]}`, turnOf(3, "u", 3010, 5000, `"prompts":[8]`)),
+	)
 
 	expect.Same(t, "edges", waitsOf(Build(j), "j/2"), "j/0+2010")
 }
@@ -188,7 +192,11 @@ func TestAMarkedToolDoesNotKeepTheTimeOfItsSubAgent(t *testing.T) {
 
 func TestAMarkedToolThatGoesOnAfterItsCallIsNoted(t *testing.T) {
 	for callEndMs, want := range map[float64]bool{2000: true, 4990: false} {
-		j := inOneJob(turnOf(1, "u", 0, 1000, asksForOne), turnOf(2, "u", 1020, callEndMs, ``), turnOf(1, "uat", 5010, 6000, bringsOne))
+		j := inOneJob(
+			turnOf(1, "u", 0, 1000, asksForOne),
+			turnOf(2, "u", 1020, callEndMs, ``),
+			turnOf(1, "uat", 5010, 6000, bringsOne),
+		)
 		j.Entries = append(j.Entries,
 			journal.Entry{Mark: &journal.Mark{Kind: journal.ToolStart, Ms: 1010, Tool: "a", Session: "j"}},
 			journal.Entry{Mark: &journal.Mark{Kind: journal.ToolEnd, Ms: 5000, Tool: "a"}})
@@ -215,7 +223,9 @@ func TestUnnamedTasksJoinByInputsOrByContact(t *testing.T) {
 		"the next step": {[]*journal.Call{turnOf(2, "u", 1249, 2000, ``)}, 1},
 		"a later one":   {[]*journal.Call{turnOf(2, "u", 1250, 2000, ``)}, 2},
 		"the next job":  {[]*journal.Call{turnOf(2, "u", 1010, 2000, likeFirst)}, 2},
-		"a named job":   {[]*journal.Call{withFields(`"who":{"task":"b"}`, turnOf(2, "u", 1010, 2000, ``))}, 2},
+		"a named job": {[]*journal.Call{
+			withFields(`"who":{"task":"b"}`, turnOf(2, "u", 1010, 2000, ``)),
+		}, 2},
 		"a busier server": {[]*journal.Call{
 			turnOf(3, "u", 5, 500, likeFirst),
 			turnOf(2, "u", 1100, 2000, ``),
@@ -248,8 +258,18 @@ func TestPeersShareTheirPreambleOrTheirTools(t *testing.T) {
 		return itemAt(0, 1, fmt.Sprintf(`"talk":{"system":{"digest":%d},"offered":{"digest":%d}}`, system, tools))
 	}
 
-	for c, want := range map[[4]int]bool{{1, 0, 1, 0}: true, {1, 0, 2, 0}: false, {1, 3, 2, 3}: true, {1, 3, 1, 4}: false} {
-		expect.Same(t, c, arePeers(withTools(c[0], c[1]), withTools(c[2], c[3])), want)
+	for _, c := range []struct {
+		system, tools, otherSystem, otherTools int
+		want                                   bool
+	}{
+		{system: 1, otherSystem: 1, want: true},
+		{system: 1, otherSystem: 2, want: false},
+		{system: 1, tools: 3, otherSystem: 2, otherTools: 3, want: true},
+		{system: 1, tools: 3, otherSystem: 1, otherTools: 4, want: false},
+	} {
+		one := withTools(c.system, c.tools)
+		other := withTools(c.otherSystem, c.otherTools)
+		expect.Same(t, c, arePeers(one, other), c.want)
 	}
 }
 

@@ -23,31 +23,31 @@ func inBlocks(letters string) (text string) {
 
 // chatCall returns a call without token ids. Its messages take turns, the user's first, and its response is "R".
 func chatCall(session, system string, messages ...string) *journal.Call {
-	t := &journal.ChatHistory{Preamble: 64 * len(system), Bytes: 64 * len(system)}
+	history := &journal.ChatHistory{Preamble: 64 * len(system), Bytes: 64 * len(system)}
 	if system != "" {
-		t.System = journal.SharedJSON{
+		history.System = journal.SharedJSON{
 			Digest: token.Identity(system),
 			Text:   fmt.Appendf(nil, `[{"role":"system","content":%q}]`, inBlocks(system)),
 		}
 	}
 
 	for i, m := range messages {
-		t.Chain = append(t.Chain, token.Identity(strings.Join(messages[:i+1], " ")))
-		t.Roles += string("ua"[i%2])
-		t.Bytes += 64 * len(m)
-		t.Ends = append(t.Ends, t.Bytes-t.Preamble)
-		t.Messages = append(t.Messages, json.RawMessage(inBlocks(m)))
+		history.Chain = append(history.Chain, token.Identity(strings.Join(messages[:i+1], " ")))
+		history.Roles += string("ua"[i%2])
+		history.Bytes += 64 * len(m)
+		history.Ends = append(history.Ends, history.Bytes-history.Preamble)
+		history.Messages = append(history.Messages, json.RawMessage(inBlocks(m)))
 	}
-	t.Next = token.Identity(strings.Join(messages, " ") + " R")
+	history.Next = token.Identity(strings.Join(messages, " ") + " R")
 
 	return &journal.Call{
 		API:     "chat",
 		Who:     journal.Identity{Session: session},
 		Outcome: journal.Done,
-		Input:   int32(t.Bytes / 4),
+		Input:   int32(history.Bytes / 4),
 		Output:  16,
 		Cached:  -1,
-		Talk:    t,
+		Talk:    history,
 	}
 }
 
@@ -88,24 +88,24 @@ func oneByOne(calls ...*journal.Call) *Recording {
 }
 
 // promptOf returns a number for each token of a prompt. Equal tokens have equal numbers.
-func promptOf(it *pendingNode) (tokens []uint64) {
+func promptOf(node *pendingNode) (tokens []uint64) {
 	fill := func(end int32, id uint64) {
 		for len(tokens) < int(end) {
 			tokens = append(tokens, id)
 		}
 	}
 
-	if it.blockPrompt != nil {
-		for _, r := range it.blockPrompt.runs {
+	if node.blockPrompt != nil {
+		for _, r := range node.blockPrompt.runs {
 			fill(16*r.endBlock, r.scope)
 		}
-	} else if o := it.extendedCall; o != nil {
+	} else if o := node.extendedCall; o != nil {
 		tokens = promptOf(o)
 		fill(o.inputTokens+o.outputTokens, uint64(100+o.call.Seq))
-		tokens = tokens[:it.keepTokens]
+		tokens = tokens[:node.keepTokens]
 	}
 
-	fill(it.inputTokens, uint64(it.call.Seq))
+	fill(node.inputTokens, uint64(node.call.Seq))
 	return tokens
 }
 
@@ -269,7 +269,8 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 		last := promptOf(r.reader.callsBySeq[int64(len(c.calls))])
 		var got []int
 		for _, call := range c.calls[:len(c.calls)-1] {
-			other, n := promptOf(r.reader.callsBySeq[call.Seq]), 0
+			other := promptOf(r.reader.callsBySeq[call.Seq])
+			n := 0
 			for n < min(len(last), len(other)) && last[n] == other[n] {
 				n++
 			}
@@ -283,14 +284,25 @@ func TestBlockIDsAreGivenOnlyWhereTheyCanShare(t *testing.T) {
 	withIDs := chatCall("3", "", "z")
 	withIDs.IDs = &journal.IDs{InputFrom: journal.FromServer, Own: journal.PackIDs([]uint32{1})}
 
-	expect.Same(t, "nothing in common", oneByOne(chatCall("1", "", "a"), chatCall("2", "", "b")).BlockSize, 0)
+	unrelated := oneByOne(chatCall("1", "", "a"), chatCall("2", "", "b"))
+	expect.Same(t, "nothing in common", unrelated.BlockSize, 0)
 	expect.Same(t, "a system prompt", oneByOne(chatCall("1", "S", "a")).BlockSize, 16)
 
-	r := oneByOne(chatCall("1", "SS", "abc"), chatCall("1", "SS", "abd"), chatCall("2", "SS", "abd"), withIDs)
-	expect.Same(t, "beside token ids", []any{r.BlockSize, r.Calls[1].Extends, r.Calls[1].Keep, r.Calls[2].Keep}, "[0 1 64 0]")
+	// The first two prompts share "SSab", which is 4 blocks of 16 tokens.
+	r := oneByOne(
+		chatCall("1", "SS", "abc"),
+		chatCall("1", "SS", "abd"),
+		chatCall("2", "SS", "abd"),
+		withIDs,
+	)
+	expect.Equal(t, "the block size beside token ids", r.BlockSize, 0)
+	expect.Equal(t, "a call of the same task extends", r.Calls[1].Extends, 1)
+	expect.Equal(t, "a call of the same task keeps", r.Calls[1].Keep, 64)
+	expect.Equal(t, "a call of another task keeps", r.Calls[2].Keep, 0)
 
 	r = oneByOne(chatCall("1", "SS", "a"), chatCall("1", "SS", "a", "R", "b"))
-	expect.Same(t, "a next turn keeps the output too", []any{r.Calls[1].Extends, r.Calls[1].Keep}, "[1 64]")
+	expect.Equal(t, "a next turn extends", r.Calls[1].Extends, 1)
+	expect.Equal(t, "a next turn keeps the output too", r.Calls[1].Keep, 64)
 }
 
 func TestAnOpeningHasWholeBlocksAndAPrivateRest(t *testing.T) {
@@ -305,9 +317,13 @@ func TestAnOpeningHasWholeBlocksAndAPrivateRest(t *testing.T) {
 		expect.Same(t, tokens, p.prefixRuns(tokens), want)
 	}
 
-	own, other := p.tokenSeq("a"), (&blockPrompt{numTokens: 64, runs: []blockRun{{3, 7}, {4, 8}}}).tokenSeq("b")
-	a, b := own.Keys(nil, 16), other.Keys(nil, 16)
-	expect.Same(t, "lengths and equal blocks", []any{own.Len(), other.Len(), a[1] == b[1], a[2] == b[2]}, "[70 64 true false]")
+	otherPrompt := &blockPrompt{numTokens: 64, runs: []blockRun{{3, 7}, {4, 8}}}
+	own, other := p.tokenSeq("a"), otherPrompt.tokenSeq("b")
+	ownKeys, otherKeys := own.Keys(nil, 16), other.Keys(nil, 16)
+	expect.Equal(t, "the length", own.Len(), 70)
+	expect.Equal(t, "the other's length", other.Len(), 64)
+	expect.Equal(t, "the second blocks are equal", ownKeys[1] == otherKeys[1], true)
+	expect.Equal(t, "the third blocks are equal", ownKeys[2] == otherKeys[2], false)
 }
 
 func TestAPreambleIsKnownByItsTextOrElseByItsDigest(t *testing.T) {
@@ -316,10 +332,13 @@ func TestAPreambleIsKnownByItsTextOrElseByItsDigest(t *testing.T) {
 	}
 	const salted = `"talk":{"system":{"digest":5}}`
 
-	plain, hidden := scope(chatCall("1", "S", "a")), scope(withTextRedacted(chatCall("1", "S", "a")))
+	plain := scope(chatCall("1", "S", "a"))
+	hidden := scope(withTextRedacted(chatCall("1", "S", "a")))
+
 	expect.Same(t, "another salt", scope(withFields(salted, chatCall("1", "S", "b"))) == plain, true)
 	expect.Same(t, "another text", scope(chatCall("1", "T", "a")) == plain, false)
-	expect.Same(t, "redacted", []bool{scope(withTextRedacted(chatCall("1", "S", "b"))) == hidden, scope(withTextRedacted(chatCall("1", "T", "a"))) == hidden}, "[true false]")
+	expect.Equal(t, "the same text, redacted", scope(withTextRedacted(chatCall("1", "S", "b"))) == hidden, true)
+	expect.Equal(t, "another text, redacted", scope(withTextRedacted(chatCall("1", "T", "a"))) == hidden, false)
 }
 
 func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
@@ -332,22 +351,30 @@ func TestOnlyAThreadKeepsItsPreambleOnTheServer(t *testing.T) {
 		{wire.Messages, RepeatedMessages, "{m 0 3}"},
 		{"chat", Response, "{m 0 3}"},
 	} {
-		it := &pendingNode{
+		node := &pendingNode{
 			continuedCall: before,
 			matchedBy:     c.evidence,
 			call:          withFields(`"model":"m","talk":{"offered":{"digest":3}}`, &journal.Call{API: string(c.api)}),
 		}
 
-		it.inheritPreamble()
+		node.inheritPreamble()
 
-		expect.Same(t, c, preambleOf(it), c.want)
+		expect.Same(t, c, preambleOf(node), c.want)
 	}
 }
 
 func TestTokensAreInProportionToBytes(t *testing.T) {
-	for _, c := range [][3]int{{400, 100, 25}, {400, 7, 1}, {400, 500, 100}, {400, -8, 0}, {0, 100, 0}} {
-		it := &pendingNode{inputTokens: 100, call: &journal.Call{Talk: &journal.ChatHistory{Bytes: c[0]}}}
-		expect.Same(t, c, it.tokensIn(c[1]), c[2])
+	for _, c := range []struct{ promptBytes, bytes, wantTokens int }{
+		{promptBytes: 400, bytes: 100, wantTokens: 25},
+		{promptBytes: 400, bytes: 7, wantTokens: 1},
+		{promptBytes: 400, bytes: 500, wantTokens: 100},
+		{promptBytes: 400, bytes: -8, wantTokens: 0},
+		{promptBytes: 0, bytes: 100, wantTokens: 0},
+	} {
+		call := &journal.Call{Talk: &journal.ChatHistory{Bytes: c.promptBytes}}
+		node := &pendingNode{inputTokens: 100, call: call}
+
+		expect.Same(t, c, node.tokensIn(c.bytes), c.wantTokens)
 	}
 }
 
@@ -356,25 +383,27 @@ func TestKeptMessagesAreReadFromTheCallThatHoldsThem(t *testing.T) {
 	second.Talk.Ends = second.Talk.Ends[1:]
 	second.Talk.Messages = second.Talk.Messages[1:]
 	texts := oneByOne(chatCall("1", "", "a"), withFields(`"talk":{"base":1,"keep":1}`, second)).reader
-	it := texts.callsBySeq[2]
+	node := texts.callsBySeq[2]
 
 	for i, want := range []struct {
 		end  int
 		text string
 	}{{64, "a"}, {128, "R"}, {256, "bc"}, {0, ""}} {
-		expect.Same(t, i, []any{texts.messageEndOffset(it, i), texts.messageJSON(it, i)}, []any{want.end, inBlocks(want.text)})
+		expect.Same(t, fmt.Sprint("the end of message ", i), texts.messageEndOffset(node, i), want.end)
+		expect.Same(t, fmt.Sprint("message ", i), texts.messageJSON(node, i), inBlocks(want.text))
 	}
 
 	all := chatCall("1", "", "a", "R", "bc").Talk.Messages
 	for first := range 4 {
-		got := texts.loadMessages(it, second, first)
+		got := texts.loadMessages(node, second, first)
 		expect.Same(t, first, slices.Concat(got...), slices.Concat(all[first:]...))
 	}
 }
 
 func TestAPromptWithoutMessagesIsOneRun(t *testing.T) {
 	for fields, want := range map[string]string{`"body":7,"talk":{"chain":[1,2]}`: "[1 2]", `"body":7,"talk":{}`: "[7]", `"talk":{}`: "[]"} {
-		expect.Same(t, fields, prefixDigests(&pendingNode{call: withFields(fields, &journal.Call{})}), want)
+		node := &pendingNode{call: withFields(fields, &journal.Call{})}
+		expect.Same(t, fields, prefixDigests(node), want)
 	}
 }
 
@@ -384,7 +413,9 @@ func TestTextThatIsNotSharedTakesNoRoomInTheIndex(t *testing.T) {
 	texts := newJournalReader(&journal.Journal{})
 
 	for i := range turns { // the system prompt changes in each turn of a growing conversation
-		call := chatCall("1", string(rune('A'+i))+"SSSSSSSS", slices.Repeat([]string{"aaaa"}, 1+2*i)...)
+		system := string(rune('A'+i)) + "SSSSSSSS"
+		messages := slices.Repeat([]string{"aaaa"}, 1+2*i)
+		call := chatCall("1", system, messages...)
 		texts.indexSharedTexts(call)
 		index.addAndMatch(&pendingNode{call: call}, texts)
 	}

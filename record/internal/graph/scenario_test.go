@@ -26,5 +26,6 @@ func journalOf(_ struct{}, t *testing.T, td *datadriven.TestData) string {
 }
 
 func TestJournals(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", scenario.Language[struct{}]{"journal": journalOf}, func() struct{} { return struct{}{} })
+	language := scenario.Language[struct{}]{"journal": journalOf}
+	scenario.Play(t, "testdata/*.txt", language, func() struct{} { return struct{}{} })
 }

@@ -14,22 +14,23 @@ import (
 
 // waitsOf lists what a node waits for, by id, each with its delay.
 func waitsOf(r *Recording, id string) string {
-	for _, it := range slices.Concat(r.taskNodes...) {
-		if it.id == id {
-			return edgesOf(it)
+	for _, node := range slices.Concat(r.taskNodes...) {
+		if node.id == id {
+			return edgesOf(node)
 		}
 	}
 	return "no such node"
 }
 
-// edgesOf lists an item's edges. An inferred item that follows another agent's call has its own edges in brackets.
-func edgesOf(it *pendingNode) string {
+// edgesOf lists a node's edges. An inferred node that follows another agent's call has its own edges in brackets.
+func edgesOf(node *pendingNode) string {
 	var edges []string
-	for _, l := range it.edges {
-		edge := fmt.Sprint(l.from.id, "+", l.delayMs)
-		isInferred := l.from.call == nil && l.from.mark == nil
-		if isInferred && slices.ContainsFunc(l.from.edges, func(l pendingEdge) bool { return l.from != it.continuedCall }) {
-			edge += "[" + edgesOf(l.from) + "]"
+	for _, e := range node.edges {
+		edge := fmt.Sprint(e.from.id, "+", e.delayMs)
+		isInferred := e.from.call == nil && e.from.mark == nil
+		isFromAnother := func(e pendingEdge) bool { return e.from != node.continuedCall }
+		if isInferred && slices.ContainsFunc(e.from.edges, isFromAnother) {
+			edge += "[" + edgesOf(e.from) + "]"
 		}
 		edges = append(edges, edge)
 	}
@@ -53,25 +54,38 @@ func TestOutputIsCountedByTheChunksThatHaveArrived(t *testing.T) {
 		{`"output":9,"chunk_ids":[1,4,4]`, 50, "5 50 true"},
 		{`"output":4,"chunk_ids":[1,4,4]`, 50, "4 50 true"},
 	} {
-		expect.Same(t, c, fmt.Sprint(itemAt(10, 100, chunks+c.fields).outputTokensBy(c.atMs)), c.want)
+		node := itemAt(10, 100, chunks+c.fields)
+		expect.Same(t, c, fmt.Sprint(node.outputTokensBy(c.atMs)), c.want)
 	}
 
-	done, cut := itemAt(10, 100, chunks+`"output":9`), itemAt(10, 100, chunks+`"outcome":"cancelled"`)
-	expect.Same(t, "answered", []bool{done.answeredBy(89), done.answeredBy(90), cut.answeredBy(99), cut.answeredBy(100)}, "[false true false true]")
+	done := itemAt(10, 100, chunks+`"output":9`)
+	expect.Equal(t, "answered before the last chunk", done.answeredBy(89), false)
+	expect.Equal(t, "answered at the last chunk", done.answeredBy(90), true)
+
+	cancelled := itemAt(10, 100, chunks+`"outcome":"cancelled"`)
+	expect.Equal(t, "answered before the cancellation", cancelled.answeredBy(99), false)
+	expect.Equal(t, "answered at the cancellation", cancelled.answeredBy(100), true)
 }
 
 func TestTheLastEdgeToFireCarriesTheDelay(t *testing.T) {
-	early, late, unplaced, it := itemAt(0, 30, ``), itemAt(0, 40, ``), itemAt(0, 45, ``), itemAt(50, 60, ``)
+	node := itemAt(50, 60, ``)
+	early := itemAt(0, 30, ``)
+	late := itemAt(0, 40, ``)
+	equallyLate := itemAt(0, 40, ``)
+	startsLater := itemAt(51, 52, ``)
+	streaming := itemAt(0, 99, `"chunk_ms":[35,99]`)
+	unplaced := itemAt(0, 45, ``)
 	unplaced.placementOrder = 0
 
-	it.addEdges(false, early, late, late, unplaced, itemAt(51, 52, ``), itemAt(0, 40, ``), itemAt(0, 99, `"chunk_ms":[35,99]`))
+	node.addEdges(false, early, late, late, unplaced, startsLater, equallyLate, streaming)
 
 	var got []string
-	for _, l := range it.edges {
-		got = append(got, fmt.Sprint(l.atOutput, l.delayMs, l.isInferred))
+	for _, e := range node.edges {
+		got = append(got, fmt.Sprint(e.atOutput, e.delayMs, e.isInferred))
 	}
-	expect.Same(t, "edges", got, "[0 0 false 0 10 false 0 0 false 2 0 true]")
-	expect.Same(t, "open", []bool{late.isUnawaited, unplaced.isUnawaited}, "[false true]")
+	expect.Equal(t, "edges", got, []string{"0 0 false", "0 10 false", "0 0 false", "2 0 true"})
+	expect.Equal(t, "the late node is unawaited", late.isUnawaited, false)
+	expect.Equal(t, "the unplaced node is unawaited", unplaced.isUnawaited, true)
 }
 
 // An agent asks for a tool whose argument is the prompt of a sub-agent, gets its result, and then two messages.
@@ -104,21 +118,51 @@ func TestAnAgentWaitsForTheSubAgentsThatHaveEnded(t *testing.T) {
 		"it is not complete":        {calls{callAt(89, 900, subAgentHistory)}, "s2/0", ""},
 		"a late launch":             {calls{callAt(200, 300, goesOn), callAt(10200, 10300, subAgentHistory)}, "s2/0", "s1/0+10100"},
 		"too late for a launch":     {calls{callAt(200, 300, goesOn), callAt(10201, 10300, subAgentHistory)}, "s2/0", ""},
-		"a tool call starts one":    {calls{callAt(110, 900, subAgentHistory), callAt(500, 900, subAgentHistory), callAt(5000, 5100, goesOn)}, "s3/0", ""},
-		"a notice":                  {background(callAt(6000, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5000 s2/0+5000"},
-		"too late for a notice":     {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1/w+0"},
-		"the last chance":           {background(callAt(6001, 6100, hears)), "s1/2", "s1/1+5001 s2/0+5001"},
-		"a quote comes later":       {background(callAt(1010, 1100, hears), withFields(inMessage, callAt(9000, 9100, goesFar))), "s1/2", "s1/1/w+0"},
-		"the call with that quote":  {background(callAt(1010, 1100, hears), withFields(inMessage, callAt(9000, 9100, goesFar))), "s1/3", "s1/2+7900 s2/0+7900"},
-		"a result quotes it":        {calls{callAt(100, 900, unrelatedHistory), withFields(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0[s2/0+0]"},
-		"it began before the gap":   {calls{callAt(99, 900, unrelatedHistory), withFields(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
-		"it has a task of its own":  {calls{withFields(`"who":{"task":"b"}`, callAt(100, 900, unrelatedHistory)), withFields(inResult, callAt(5000, 5100, goesOn))}, "s1/1", "s1/0/t0+0"},
-		"a message quotes it":       {calls{callAt(100, 900, unrelatedHistory), withFields(inMessage, callAt(5000, 5100, nextTurn))}, "s1/1", "s1/0/w+0[s1/0+0 s2/0+0]"},
-		"it ends just before":       {calls{callAt(500, 1851, unrelatedHistory), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0~2+0[s2/0+0]"},
-		"it ends too early":         {calls{callAt(500, 1850, unrelatedHistory), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0+0"},
-		"an equal one did not fit":  {calls{callAt(500, 2000, unrelatedHistory), callAt(2100, 2200, goesOn), callAt(3000, 3100, unrelatedHistory)}, "s1/1", "s1/0/t0+0"},
+		"a tool call starts one": {calls{
+			callAt(110, 900, subAgentHistory),
+			callAt(500, 900, subAgentHistory),
+			callAt(5000, 5100, goesOn),
+		}, "s3/0", ""},
+		"a notice":              {background(callAt(6000, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1+5000 s2/0+5000"},
+		"too late for a notice": {background(callAt(6001, 6100, hears), callAt(9000, 9100, goesFar)), "s1/2", "s1/1/w+0"},
+		"the last chance":       {background(callAt(6001, 6100, hears)), "s1/2", "s1/1+5001 s2/0+5001"},
+		"a quote comes later": {background(
+			callAt(1010, 1100, hears),
+			withFields(inMessage, callAt(9000, 9100, goesFar)),
+		), "s1/2", "s1/1/w+0"},
+		"the call with that quote": {background(
+			callAt(1010, 1100, hears),
+			withFields(inMessage, callAt(9000, 9100, goesFar)),
+		), "s1/3", "s1/2+7900 s2/0+7900"},
+		"a result quotes it": {calls{
+			callAt(100, 900, unrelatedHistory),
+			withFields(inResult, callAt(5000, 5100, goesOn)),
+		}, "s1/1", "s1/0/t0+0[s2/0+0]"},
+		"it began before the gap": {calls{
+			callAt(99, 900, unrelatedHistory),
+			withFields(inResult, callAt(5000, 5100, goesOn)),
+		}, "s1/1", "s1/0/t0+0"},
+		"it has a task of its own": {calls{
+			withFields(`"who":{"task":"b"}`, callAt(100, 900, unrelatedHistory)),
+			withFields(inResult, callAt(5000, 5100, goesOn)),
+		}, "s1/1", "s1/0/t0+0"},
+		"a message quotes it": {calls{
+			callAt(100, 900, unrelatedHistory),
+			withFields(inMessage, callAt(5000, 5100, nextTurn)),
+		}, "s1/1", "s1/0/w+0[s1/0+0 s2/0+0]"},
+		"it ends just before": {calls{callAt(500, 1851, unrelatedHistory), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0~2+0[s2/0+0]"},
+		"it ends too early":   {calls{callAt(500, 1850, unrelatedHistory), callAt(2100, 2200, goesOn)}, "s1/1", "s1/0/t0+0"},
+		"an equal one did not fit": {calls{
+			callAt(500, 2000, unrelatedHistory),
+			callAt(2100, 2200, goesOn),
+			callAt(3000, 3100, unrelatedHistory),
+		}, "s1/1", "s1/0/t0+0"},
 	} {
-		expect.Same(t, name, waitsOf(buildRecording(append(calls{callAt(0, 100, delegatingHistory)}, c.calls...)...), c.id), c.want)
+		asker := callAt(0, 100, delegatingHistory)
+
+		r := buildRecording(append(calls{asker}, c.calls...)...)
+
+		expect.Same(t, name, waitsOf(r, c.id), c.want)
 	}
 }
 
@@ -128,12 +172,16 @@ func TestAnAgentWaitsForASideCallThatOutlastsItsOwn(t *testing.T) {
 		startMs, endMs float64
 		want           string
 	}{
-		{50, 2000, "a/0/t0+0 b/0+100"},
-		{50, 1850, "a/0/t0+0"},
-		{50, 100, "a/0/t0+0"},
-		{100, 2101, "a/0/t0+0"},
+		{startMs: 50, endMs: 2000, want: "a/0/t0+0 b/0+100"},
+		{startMs: 50, endMs: 1850, want: "a/0/t0+0"},
+		{startMs: 50, endMs: 100, want: "a/0/t0+0"},
+		{startMs: 100, endMs: 2101, want: "a/0/t0+0"},
 	} {
-		r := buildRecording(withFields(inTask, callAt(0, 100, delegatingHistory)), withFields(`"who":{"session":"b","task":"a"}`, callAt(c.startMs, c.endMs, unrelatedHistory)), withFields(inTask, callAt(2100, 2200, goesOn)))
+		r := buildRecording(
+			withFields(inTask, callAt(0, 100, delegatingHistory)),
+			withFields(`"who":{"session":"b","task":"a"}`, callAt(c.startMs, c.endMs, unrelatedHistory)),
+			withFields(inTask, callAt(2100, 2200, goesOn)),
+		)
 
 		expect.Same(t, c, waitsOf(r, "a/1"), c.want)
 		expect.Same(t, c, strings.Contains(fmt.Sprint(r.Notes), "may include the calls of another agent"), c.endMs == 1850)
@@ -155,11 +203,16 @@ func TestAHiddenToolRunTakesTheMedianOfItsOtherRuns(t *testing.T) {
 		})
 		return b.nodes[len(b.nodes)-1]
 	}
-	long, short, unknown := hidden("ls", 500), hidden("ls", 115), hidden("cat", 500)
+	long := hidden("ls", 500)
+	short := hidden("ls", 115)
+	unknown := hidden("cat", 500)
 
 	b.estimateHiddenRuns()
 
-	expect.Same(t, "ends", []float64{long.endMs, short.endMs, unknown.endMs}, "[120 115 100]")
+	// The hidden runs start at 100 ms, and the lower median of the other runs is 20 ms.
+	expect.Equal(t, "the end in a long gap", long.endMs, 120)
+	expect.Equal(t, "the end in a short gap", short.endMs, 115)
+	expect.Equal(t, "the end without other runs", unknown.endMs, 100)
 	expect.Says(t, "notes", b.recording.Notes, "the end of 3 tool runs is unknown")
 }
 
@@ -168,25 +221,29 @@ func TestOfEqualToolCallsASubAgentRunsThatWhichGoesOnFirstAfterIt(t *testing.T) 
 		dueMs []float64
 		want  int
 	}{
-		{[]float64{300, 200, 200}, 1},
-		{[]float64{99, math.Inf(1), 100, 101}, 2},
-		{[]float64{100, 300}, 0},
-		{[]float64{50, 60}, 0},
+		{dueMs: []float64{300, 200, 200}, want: 1},
+		{dueMs: []float64{99, math.Inf(1), 100, 101}, want: 2},
+		{dueMs: []float64{100, 300}, want: 0},
+		{dueMs: []float64{50, 60}, want: 0},
 	} {
 		var all []*delegation
 		for i, ms := range c.dueMs {
 			all = append(all, &delegation{toolID: fmt.Sprint(i), resultSentMs: ms})
 		}
 
-		expect.Same(t, c.dueMs, slices.Index(all, (&lookaheadIndex{}).likeliestDelegation(itemAt(0, 100, ``), all)), c.want)
+		likeliest := (&lookaheadIndex{}).likeliestDelegation(itemAt(0, 100, ``), all)
+
+		expect.Same(t, c.dueMs, slices.Index(all, likeliest), c.want)
 	}
 
 	for heardMs, want := range map[float64]string{100: "b", 99: "a"} {
-		first, hearer := itemAt(0, 100, unrelatedHistory), itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
+		first := itemAt(0, 100, unrelatedHistory)
+		hearer := itemAt(heardMs, 200, `"talk":{"roles":"uat","answers":["b"],"quotes":[{"of":1,"result":"b"}]}`)
 		hearer.ordinal = 1
-		f := newLookaheadIndex([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
+		index := newLookaheadIndex([]*pendingNode{first, hearer}, map[int64]*pendingNode{1: first})
 
-		expect.Same(t, heardMs, f.likeliestDelegation(first, []*delegation{{toolID: "a", resultSentMs: 150}, {toolID: "b", resultSentMs: 160}}).toolID, want)
+		offers := []*delegation{{toolID: "a", resultSentMs: 150}, {toolID: "b", resultSentMs: 160}}
+		expect.Same(t, heardMs, index.likeliestDelegation(first, offers).toolID, want)
 	}
 }
 
@@ -231,7 +288,8 @@ func TestEvidenceOfAContinuation(t *testing.T) {
 		`"talk":{"chain":[4],"roles":"u","quotes":[{"of":1}]}`:           Quoted,
 		`"talk":{"chain":[4],"roles":"u","quotes":[{"of":1,"arg":"t"}]}`: Quoted,
 	} {
-		expect.Same(t, fields, buildRecording(callAt(0, 10, first), callAt(10, 20, fields)).Calls[1].Evidence, want)
+		r := buildRecording(callAt(0, 10, first), callAt(10, 20, fields))
+		expect.Same(t, fields, r.Calls[1].Evidence, want)
 	}
 
 	orphan := buildRecording(callAt(0, 10, first), callAt(9, 20, `"talk":{"chain":[1,2,3],"roles":"uau"}`))
@@ -248,7 +306,9 @@ func TestAMessageIsNewIfItFollowsTheResponse(t *testing.T) {
 		{RepeatedAnswer, "au"}:     true,
 		{Order, ""}:                false,
 	} {
-		expect.Same(t, c, hasNewUserMessage(&journal.ChatHistory{Roles: "u"}, &journal.ChatHistory{Roles: c[1]}, c[0]), want)
+		evidence, roles := c[0], c[1]
+		isNew := hasNewUserMessage(&journal.ChatHistory{Roles: "u"}, &journal.ChatHistory{Roles: roles}, evidence)
+		expect.Same(t, c, isNew, want)
 	}
 }
 
@@ -278,9 +338,15 @@ func TestMarksStateWhatACallWaitsFor(t *testing.T) {
 		"a later join":          {join(501, "b"), "next", "a/0+400 b/0+400", "[]"},
 		"an unknown name":       {join(500, "x"), "a/0", "", `"x", which is not in the recording`},
 		"another task":          {join(500, "c"), "a/0", "", `"c", which is in another task`},
-		"an invocation":         {marks{{Kind: journal.Invocation, Call: "next", Session: "a", After: []string{"b/0"}}}, "next", "b/0+450", "[]"},
-		"a spawn":               {marks{{Kind: journal.Spawn, Ms: 0, Session: "c", Parent: "a"}}, "c/0", "a/0+100", "[]"},
-		"a spawn after a call":  {marks{{Kind: journal.Spawn, Ms: 0, Session: "c", Parent: "a", After: []string{"b/0"}}}, "c/0", "b/0+150", "[]"},
+		"an invocation": {marks{
+			{Kind: journal.Invocation, Call: "next", Session: "a", After: []string{"b/0"}},
+		}, "next", "b/0+450", "[]"},
+		"a spawn": {marks{
+			{Kind: journal.Spawn, Ms: 0, Session: "c", Parent: "a"},
+		}, "c/0", "a/0+100", "[]"},
+		"a spawn after a call": {marks{
+			{Kind: journal.Spawn, Ms: 0, Session: "c", Parent: "a", After: []string{"b/0"}},
+		}, "c/0", "b/0+150", "[]"},
 	} {
 		j := journalOfCalls(callAt(0, 100, `"who":{"session":"a"}`), callAt(10, 50, `"who":{"session":"b","task":"a"}`),
 			callAt(200, 300, `"who":{"session":"c"}`), callAt(500, 600, `"who":{"session":"a","call":"next"}`))

@@ -24,7 +24,8 @@ var errFull = errors.New("no space left on device")
 
 func (d *fakeDisk) WriteAt(p []byte, off int64) (int, error) {
 	n := min(len(p), max(0, d.room-int(off)))
-	d.bytes = append(d.bytes, p[copy(d.bytes[off:], p[:n]):n]...)
+	overwritten := copy(d.bytes[off:], p[:n])
+	d.bytes = append(d.bytes, p[overwritten:n]...)
 	if n < len(p) {
 		return n, errFull
 	}
@@ -39,12 +40,12 @@ func callEntry(seq int64) *Entry { return &Entry{Call: &Call{Seq: seq, Outcome: 
 
 // When the disk is full entries are dropped whole, and the journal says how many.
 func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
-	d := &fakeDisk{room: 1 << 20}
-	w := newWriter(d, &fakeDisk{})
+	disk := &fakeDisk{room: 1 << 20}
+	w := newWriter(disk, &fakeDisk{})
 	w.writeHeader(&Start{})
 	w.Append(callEntry(1))
 
-	d.room = len(d.bytes) + 10
+	disk.room = len(disk.bytes) + 10
 	if w.Append(callEntry(2)) || w.Append(callEntry(3)) {
 		t.Fatal("Append succeeded on a full disk")
 	}
@@ -52,16 +53,18 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 		t.Fatal("Blob succeeded on a full disk")
 	}
 
-	d.room = 1 << 20
+	disk.room = 1 << 20
 	if !w.Append(callEntry(4)) {
 		t.Fatal("Append failed after space was freed")
 	}
 
-	j, err := Read(strings.NewReader(string(d.bytes)), func(int64) {})
+	j, err := Read(strings.NewReader(string(disk.bytes)), func(int64) {})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []Entry{{Lost: &LossCounts{Entries: 3, Calls: 2, Why: errFull.Error()}}, *callEntry(1), *callEntry(4)}
+	// Two calls and the blob were lost.
+	lost := &LossCounts{Entries: 3, Calls: 2, Why: errFull.Error()}
+	want := []Entry{{Lost: lost}, *callEntry(1), *callEntry(4)}
 	for _, e := range j.Entries[1:] {
 		e.Call.lineRange = byteRange{}
 	}
@@ -77,16 +80,17 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 // Each turn stores only its new messages. The whole conversation can be read back, even if the line
 // that it extends is damaged.
 func TestAConversationIsWrittenOnce(t *testing.T) {
-	d := &fakeDisk{room: 1 << 20}
-	w := newWriter(d, &fakeDisk{})
+	disk := &fakeDisk{room: 1 << 20}
+	w := newWriter(disk, &fakeDisk{})
 	w.Append(&Entry{Start: &Start{Schema: Schema, Version: Version}})
 
 	whole := ChatHistory{Chain: []uint64{11, 12}, Roles: "ut", Answers: []string{"a"}}
 	var sizes []int
 	for seq := int64(1); seq <= 9; seq++ {
-		before, said := len(d.bytes), whole
+		before := len(disk.bytes)
+		said := whole
 		w.Append(&Entry{Call: &Call{Seq: seq, Talk: &said}})
-		sizes = append(sizes, len(d.bytes)-before)
+		sizes = append(sizes, len(disk.bytes)-before)
 		whole = ChatHistory{
 			Base:     seq,
 			Keep:     len(whole.Chain),
@@ -101,12 +105,13 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 		t.Errorf("lines of %d bytes", sizes)
 	}
 
-	talk := func(text string) *ChatHistory {
+	readLastHistory := func(text string) *ChatHistory {
 		j, err := Read(strings.NewReader(text), func(int64) {})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return j.Entries[slices.IndexFunc(j.Entries, func(e Entry) bool { return e.Call.Seq == 9 })].Call.Talk.Joined()
+		last := slices.IndexFunc(j.Entries, func(e Entry) bool { return e.Call.Seq == 9 })
+		return j.Entries[last].Call.Talk.Joined()
 	}
 	// Each of the nine calls adds two messages and one tool result.
 	want := &ChatHistory{
@@ -117,20 +122,22 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 		Roles:    "utatatatatatatatat",
 		Answers:  whole.Answers[:9],
 	}
-	if got := talk(string(d.bytes)); !reflect.DeepEqual(got, want) {
+	if got := readLastHistory(string(disk.bytes)); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}
-	if got := talk(strings.Replace(string(d.bytes), `{"seq":8,`, `{"seq":8;`, 1)); !reflect.DeepEqual(got, want) {
+
+	damaged := strings.Replace(string(disk.bytes), `{"seq":8,`, `{"seq":8;`, 1)
+	if got := readLastHistory(damaged); !reflect.DeepEqual(got, want) {
 		t.Errorf("after a damaged line: %+v", got)
 	}
 }
 
 func TestEntriesLostAtTheEndMakeClosingFail(t *testing.T) {
-	d := &fakeDisk{room: 1 << 20}
-	w := newWriter(d, &fakeDisk{})
+	disk := &fakeDisk{room: 1 << 20}
+	w := newWriter(disk, &fakeDisk{})
 	w.Append(&Entry{Start: &Start{}})
 
-	d.room = 0
+	disk.room = 0
 	w.Append(callEntry(1))
 
 	if err := w.Close(); !errors.Is(err, errFull) {
@@ -160,17 +167,17 @@ func TestAJournalIsNotOverwritten(t *testing.T) {
 // A truncated journal keeps every line before the cut.
 func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		d := &fakeDisk{room: 1 << 20}
-		w := newWriter(d, &fakeDisk{})
+		disk := &fakeDisk{room: 1 << 20}
+		w := newWriter(disk, &fakeDisk{})
 		w.Append(&Entry{Start: &Start{Schema: Schema, Version: Version}})
 		var ends []int
 		for seq := range rapid.Int64Range(1, 5).Draw(t, "calls") {
 			w.Append(callEntry(seq))
-			ends = append(ends, len(d.bytes))
+			ends = append(ends, len(disk.bytes))
 		}
 
-		start := strings.IndexByte(string(d.bytes), '\n') + 1
-		cut := rapid.IntRange(start, len(d.bytes)).Draw(t, "cut")
+		start := strings.IndexByte(string(disk.bytes), '\n') + 1
+		cut := rapid.IntRange(start, len(disk.bytes)).Draw(t, "cut")
 		whole := 0
 		for _, end := range ends {
 			if end-1 <= cut { // the line end itself may be missing
@@ -178,7 +185,7 @@ func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 			}
 		}
 
-		j, err := Read(strings.NewReader(string(d.bytes[:cut])), func(int64) {})
+		j, err := Read(strings.NewReader(string(disk.bytes[:cut])), func(int64) {})
 		if err != nil || len(j.Entries) != whole || j.Damage.Lines != nil {
 			t.Fatal(err, j, whole)
 		}
@@ -186,18 +193,25 @@ func TestATruncatedJournalKeepsCompleteLines(t *testing.T) {
 }
 
 func TestSecretsAreMaskedEverywhere(t *testing.T) {
-	d := &fakeDisk{room: 1 << 20}
-	w := newWriter(d, &fakeDisk{})
+	disk := &fakeDisk{room: 1 << 20}
+	w := newWriter(disk, &fakeDisk{})
 	w.Hide(`"quoted" secret`, "4567890123", "EMPTY", "sk-a/b&secret")
 
-	w.Append(&Entry{Call: &Call{Seq: 1, Body: 1234567890123, Error: `a "quoted" secret, EMPTY, sk-a/b&secret`,
-		Talk: &ChatHistory{Messages: []json.RawMessage{[]byte(`"sk-a\/b&secret"`), []byte(`"sk-a/b\u0026secret"`)}}}})
+	escaped := []json.RawMessage{[]byte(`"sk-a\/b&secret"`), []byte(`"sk-a/b\u0026secret"`)}
+	w.Append(&Entry{Call: &Call{
+		Seq:   1,
+		Body:  1234567890123,
+		Error: `a "quoted" secret, EMPTY, sk-a/b&secret`,
+		Talk:  &ChatHistory{Messages: escaped},
+	}})
 
-	if got := string(d.bytes); strings.Contains(got, "secret") || strings.Contains(got, "4567890123") || !strings.Contains(got, "EMPTY") {
+	got := string(disk.bytes)
+	if strings.Contains(got, "secret") || strings.Contains(got, "4567890123") || !strings.Contains(got, "EMPTY") {
 		t.Error(got)
 	}
-	if line, _, _ := strings.Cut(string(d.bytes), "\n"); !isWellFormed([]byte(line), true) {
-		t.Errorf("masking broke the entry: %s", d.bytes)
+	line, _, _ := strings.Cut(got, "\n")
+	if !isWellFormed([]byte(line), true) {
+		t.Errorf("masking broke the entry: %s", disk.bytes)
 	}
 }
 
@@ -239,28 +253,32 @@ func TestALoaderCompletesOutlines(t *testing.T) {
 			Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
 		}
 
-		d := &fakeDisk{room: 1 << 20}
-		w := newWriter(d, &fakeDisk{})
+		disk := &fakeDisk{room: 1 << 20}
+		w := newWriter(disk, &fakeDisk{})
 		w.writeHeader(&Start{})
 		w.Append(&Entry{Call: c})
-		j, err := Read(strings.NewReader(string(d.bytes)), func(int64) {})
+		j, err := Read(strings.NewReader(string(disk.bytes)), func(int64) {})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		l, outline := j.NewLoader(), j.Entries[0].Call
+		loader := j.NewLoader()
+		outline := j.Entries[0].Call
 		from := rapid.IntRange(0, len(own)).Draw(t, "from")
 		ids := make([]uint32, rapid.IntRange(0, len(own)-from).Draw(t, "ids"))
-		l.Own(ids, outline.IDs, from)
-		if n, _ := outline.IDs.Lengths(); int(n) != len(own) || !slices.Equal(ids, own[from:][:len(ids)]) || !slices.Equal(outline.ChunkMs, []float64{2.5}) {
+		loader.Own(ids, outline.IDs, from)
+		n, _ := outline.IDs.Lengths()
+		wantIDs := own[from:][:len(ids)]
+		keepsLastChunk := slices.Equal(outline.ChunkMs, []float64{2.5})
+		if int(n) != len(own) || !slices.Equal(ids, wantIDs) || !keepsLastChunk {
 			t.Fatalf("%d ids, %v from %d; %+v", n, ids, from, outline)
 		}
 
-		whole, tape := l.Whole(outline)
+		whole, tape := loader.Whole(outline)
 		err = json.Unmarshal(tape, &whole.Tape)
 		whole.IDs = c.IDs
-		if err != nil || l.Err() != nil || !reflect.DeepEqual(whole, c) {
-			t.Fatalf("%+v, %v, %v", whole, err, l.Err())
+		if err != nil || loader.Err() != nil || !reflect.DeepEqual(whole, c) {
+			t.Fatalf("%+v, %v, %v", whole, err, loader.Err())
 		}
 	})
 }

@@ -59,7 +59,8 @@ func TestTheLongestContextIsFound(t *testing.T) {
 			}
 
 			of := rapid.SampledFrom(contexts).Draw(t, "of")
-			ids := slices.Concat(of[:rapid.IntRange(0, len(of)).Draw(t, "keep")], tokens.Draw(t, "own"))
+			prefix := of[:rapid.IntRange(0, len(of)).Draw(t, "keep")]
+			ids := slices.Concat(prefix, tokens.Draw(t, "own"))
 			longest := 0
 			for _, c := range contexts {
 				longest = max(longest, naivePrefixLen(c, ids))
@@ -67,8 +68,9 @@ func TestTheLongestContextIsFound(t *testing.T) {
 
 			base, keep := tree.Longest(ids)
 
-			if keep != longest && !full || (base == 0) != (keep == 0) || naivePrefixLen(contexts[base], ids) < keep {
-				t.Fatalf("%d kept of call %d, which shares %d; %d are shared", keep, base, naivePrefixLen(contexts[base], ids), longest)
+			shared := naivePrefixLen(contexts[base], ids)
+			if (keep != longest && !full) || (base == 0) != (keep == 0) || shared < keep {
+				t.Fatalf("%d kept of call %d, which shares %d; %d are shared", keep, base, shared, longest)
 			}
 
 			tree.Add(int64(len(contexts)), ids)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.opentelemetry.io/collector/pdata/ptrace"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestSpansOfVLLMAreCalls(t *testing.T) {
@@ -17,13 +19,17 @@ func TestSpansOfVLLMAreCalls(t *testing.T) {
 	span.Attributes().PutInt("gen_ai.usage.prompt_tokens", 250)
 	span.Attributes().PutInt("gen_ai.usage.completion_tokens", 40)
 
-	var all Telemetry
-	all.addSpans(traces)
-	c := Journal(&all, false).Entries[0].Call
+	var telemetry Telemetry
+	telemetry.addSpans(traces)
+	call := Journal(&telemetry, false).Entries[0].Call
 
-	if c == nil || c.Input != 250 || c.Output != 40 || c.FirstMs == nil || *c.FirstMs != 80 || c.EndMs != 800 {
-		t.Errorf("%+v, want 250 and 40 tokens, the first after 80 ms of 800", c)
+	if call == nil || call.FirstMs == nil {
+		t.Fatalf("%+v, want a call with the time of its first token", call)
 	}
+	expect.Equal(t, "input tokens", call.Input, 250)
+	expect.Equal(t, "output tokens", call.Output, 40)
+	expect.Equal(t, "the time of the first token", *call.FirstMs, 80)
+	expect.Equal(t, "the end", call.EndMs, 800)
 }
 
 func TestFillingAPromptTemplateIsNoCall(t *testing.T) {
@@ -43,10 +49,10 @@ func TestFillingAPromptTemplateIsNoCall(t *testing.T) {
 			span.Attributes().PutStr(name, "1")
 		}
 
-		var all Telemetry
-		all.addSpans(traces)
+		var telemetry Telemetry
+		telemetry.addSpans(traces)
 
-		if isCall := Journal(&all, false).Entries[0].Call != nil; isCall != wantCall {
+		if isCall := Journal(&telemetry, false).Entries[0].Call != nil; isCall != wantCall {
 			t.Errorf("%s: a call: %t, want %t", attributes, isCall, wantCall)
 		}
 	}

@@ -51,17 +51,17 @@ func parseSpans(s *telemetryScenario, t *testing.T, td *datadriven.TestData) str
 		span.SetStartTimestamp(pcommon.Timestamp(1e18 + from*1e6))
 		span.SetEndTimestamp(pcommon.Timestamp(1e18 + to*1e6))
 
-		all := map[string]any{}
-		if err := json.Unmarshal([]byte("{"+attributes), &all); attributes != "" && err != nil {
+		values := map[string]any{}
+		if err := json.Unmarshal([]byte("{"+attributes), &values); attributes != "" && err != nil {
 			td.Fatalf(t, "%s: %v", line, err)
 		}
-		if err := span.Attributes().FromRaw(all); err != nil {
+		if err := span.Attributes().FromRaw(values); err != nil {
 			td.Fatalf(t, "%s: %v", line, err)
 		}
 
 		// JSON decodes every number as a float, so restore the integers.
-		for name, v := range all {
-			if n, whole := v.(float64); whole && n == float64(int64(n)) {
+		for name, v := range values {
+			if n, isNumber := v.(float64); isNumber && n == float64(int64(n)) {
 				span.Attributes().PutInt(name, int64(n))
 			}
 		}
@@ -92,7 +92,8 @@ func parseLogRecords(s *telemetryScenario, t *testing.T, td *datadriven.TestData
 
 		var err error
 		if td.HasArg("events") {
-			for _, span := range s.traces.ResourceSpans().At(0).ScopeSpans().At(0).Spans().All() {
+			scope := s.traces.ResourceSpans().At(0).ScopeSpans().At(0)
+			for _, span := range scope.Spans().All() {
 				if span.SpanID() == spanID(words[0]) {
 					event := span.Events().AppendEmpty()
 					event.SetName(words[2])
@@ -137,19 +138,27 @@ func tasksOf(s *telemetryScenario, t *testing.T, td *datadriven.TestData) string
 		td.Fatalf(t, "%v", err)
 	}
 
-	var all Telemetry
+	var telemetry Telemetry
 	for _, file := range [][]byte{records, text, []byte(s.loose)} { // file order must not matter
-		if err := all.Read(bytes.NewReader(file)); err != nil {
+		if err := telemetry.Read(bytes.NewReader(file)); err != nil {
 			return err.Error()
 		}
 	}
 
-	return graphtest.Format(graph.Build(Journal(&all, td.HasArg("redacted"))), td.HasArg("messages"))
+	return graphtest.Format(graph.Build(Journal(&telemetry, td.HasArg("redacted"))), td.HasArg("messages"))
 }
 
 func TestSpans(t *testing.T) {
-	scenario.Play(t, "testdata/*.txt", scenario.Language[*telemetryScenario]{"spans": parseSpans, "records": parseLogRecords, "loose": setLooseSpans, "tasks": tasksOf},
-		func() *telemetryScenario { return &telemetryScenario{traces: ptrace.NewTraces(), logs: plog.NewLogs()} })
+	language := scenario.Language[*telemetryScenario]{
+		"spans":   parseSpans,
+		"records": parseLogRecords,
+		"loose":   setLooseSpans,
+		"tasks":   tasksOf,
+	}
+
+	scenario.Play(t, "testdata/*.txt", language, func() *telemetryScenario {
+		return &telemetryScenario{traces: ptrace.NewTraces(), logs: plog.NewLogs()}
+	})
 }
 
 // twoEncodedSpans returns two spans as JSON and as protobuf.
@@ -176,9 +185,9 @@ func twoEncodedSpans(t testing.TB) (inJSON, inProto []byte) {
 
 // countSpans returns the number of spans in a file's contents.
 func countSpans(text []byte) (int, error) {
-	var all Telemetry
-	err := all.Read(bytes.NewReader(text))
-	return len(all.Spans), err
+	var telemetry Telemetry
+	err := telemetry.Read(bytes.NewReader(text))
+	return len(telemetry.Spans), err
 }
 
 func gzipCompress(text []byte) []byte {
@@ -245,9 +254,10 @@ func TestLogRecordsAreRecognised(t *testing.T) {
 	}
 
 	for _, text := range [][]byte{inProto, lengthPrefixed(zstdCompress(inProto))} {
-		var all Telemetry
-		if err := all.Read(bytes.NewReader(text)); err != nil || len(all.logsBySpan) != 1 || len(all.Spans) != 0 {
-			t.Errorf("%d spans and records of %d, %v, want records of 1", len(all.Spans), len(all.logsBySpan), err)
+		var telemetry Telemetry
+		err := telemetry.Read(bytes.NewReader(text))
+		if err != nil || len(telemetry.logsBySpan) != 1 || len(telemetry.Spans) != 0 {
+			t.Errorf("%d spans and records of %d, %v, want records of 1", len(telemetry.Spans), len(telemetry.logsBySpan), err)
 		}
 	}
 }
@@ -268,7 +278,8 @@ func TestInvalidSpanFilesAreRejected(t *testing.T) {
 		string(cut[:len(cut)-9]):                           "the gzip data cannot be unpacked",
 		string(lengthPrefixed(zstdCompress(inProto)[:12])): "message 1: the zstd data cannot be unpacked",
 	} {
-		if _, err := countSpans([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := countSpans([]byte(text))
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
@@ -284,12 +295,12 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(`{"spans":[{"start_time":"2026-01-01T00:00:00Z","end_time":"2026-01-01T00:00:01","attributes":{"gen_ai.operation.name":"chat","gen_ai.usage.input_tokens":1,"gen_ai.usage.output_tokens":1,"gen_ai.input.messages":"[{\"role\":\"user\",\"content\":\"x\"}]"}}]}`))
 
 	f.Fuzz(func(t *testing.T, text []byte) {
-		var all Telemetry
-		if err := all.Read(bytes.NewReader(text)); err != nil {
+		var telemetry Telemetry
+		if err := telemetry.Read(bytes.NewReader(text)); err != nil {
 			return
 		}
 
-		r := graph.Build(Journal(&all, false))
+		r := graph.Build(Journal(&telemetry, false))
 		for task := range r.Tasks {
 			if task.Calls() == 0 {
 				t.Fatal("a task without a call")

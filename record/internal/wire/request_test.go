@@ -97,7 +97,8 @@ func TestRedactionHidesTextAndTellsOnlyWhichSaltsAreEqual(t *testing.T) {
 		{`{"cache_salt":"bob"}`, `{"cache_salt":"redacted-2"}`},
 		{`{"cache_salt":"ann"}`, `{"cache_salt":"redacted-1"}`},
 	} {
-		expect.Equal(t, c.sampling, string(RedactSampling([]byte(c.sampling), &aliases)), c.want)
+		redacted := RedactSampling([]byte(c.sampling), &aliases)
+		expect.Equal(t, c.sampling, string(redacted), c.want)
 	}
 }
 
@@ -110,5 +111,5 @@ func TestAnImageWeighsAsMuchAsTextOfItsTokens(t *testing.T) {
 	expect.Equal(t, "without", r.ImageBytes(&Reply{PromptTokens: 210}), (4*210-30)/2)
 
 	_, totalBytes, _ := r.Sizes(300)
-	expect.Equal(t, "the conversation", totalBytes, 630)
+	expect.Equal(t, "the conversation", totalBytes, 30+2*300)
 }

@@ -65,7 +65,9 @@ func TestAResponseReadsAlikeInEveryAPIStreamedOrNot(t *testing.T) {
 	} {
 		for _, reply := range []*Reply{replyOfBody(api, c.body), replyOfEvents(api, c.events)} {
 			expect.Equal(t, api, string(reply.ChatMessage()), wantMessage)
-			expect.Equal(t, api, []int32{reply.PromptTokens, reply.Cached, reply.OutputTokens}, []int32{30, 16, 5})
+			expect.Equal(t, api+": prompt tokens", reply.PromptTokens, 30)
+			expect.Equal(t, api+": cached tokens", reply.Cached, 16)
+			expect.Equal(t, api+": output tokens", reply.OutputTokens, 5)
 			expect.Equal(t, api+": first content", reply.FirstMs(), 1)
 			expect.Equal(t, api+": ended", reply.Ended, true)
 		}

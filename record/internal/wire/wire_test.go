@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -34,7 +35,8 @@ func TestTheNextRequestExtendsTheDigestChain(t *testing.T) {
 			[]string{`{"type":"response.output_text.delta","delta":"b"}`, `{"type":"response.output_item.done","output_index":0,"item":{"type":"message","content":[{"type":"output_text","text":"b"}]}}`,
 				`{"type":"response.output_item.done","output_index":1,"item":{"type":"function_call","call_id":"c1","name":"f","arguments":"{}"}}`, `{"type":"response.completed","response":{"output":[{"type":"message"}],"usage":{"output_tokens":3}}}`}},
 	} {
-		first, next := ParseRequest(c.api, []byte(c.first), 1), ParseRequest(c.api, []byte(c.next), 1)
+		first := ParseRequest(c.api, []byte(c.first), 1)
+		next := ParseRequest(c.api, []byte(c.next), 1)
 
 		whole, streamed := NewReply(c.api), NewReply(c.api)
 		whole.Whole([]byte(c.answer), 1)
@@ -44,11 +46,12 @@ func TestTheNextRequestExtendsTheDigestChain(t *testing.T) {
 			streamed.Event(stream, float64(i))
 		}
 
-		for _, a := range []*Reply{whole, streamed} {
-			if a.Failure != "" || len(a.Tools) != 1 || a.Tools[0].Args != "{}" || a.Text() != "b" {
-				t.Fatalf("%s: %q %+v %s", c.api, a.Text(), a.Tools, a.Failure)
+		for _, reply := range []*Reply{whole, streamed} {
+			hasToolCall := len(reply.Tools) == 1 && reply.Tools[0].Args == "{}"
+			if reply.Failure != "" || !hasToolCall || reply.Text() != "b" {
+				t.Fatalf("%s: %q %+v %s", c.api, reply.Text(), reply.Tools, reply.Failure)
 			}
-			if !slices.Contains(next.Chain, first.After(a)) || first.After(a) == 0 {
+			if !slices.Contains(next.Chain, first.After(reply)) || first.After(reply) == 0 {
 				t.Errorf("%s: the next request does not hold the conversation", c.api)
 			}
 		}
@@ -56,7 +59,8 @@ func TestTheNextRequestExtendsTheDigestChain(t *testing.T) {
 			t.Errorf("%s: answers %q", c.api, got)
 		}
 
-		if salted := ParseRequest(c.api, []byte(c.first), 2); slices.Equal(salted.Chain, first.Chain) {
+		salted := ParseRequest(c.api, []byte(c.first), 2)
+		if slices.Equal(salted.Chain, first.Chain) {
 			t.Errorf("%s: the salt has no effect", c.api)
 		}
 	}
@@ -97,7 +101,9 @@ func TestTheChainIgnoresTheSystemPrompt(t *testing.T) {
 		return ParseRequest(Messages, fmt.Appendf(nil, body, count, hour), 1)
 	}
 
-	one, again, later := at(1, 7), at(2, 7), at(3, 8)
+	one := at(1, 7)
+	again := at(2, 7)
+	later := at(3, 8)
 
 	if !slices.Equal(one.Chain, later.Chain) || len(one.Messages) != 1 {
 		t.Error("the system prompt changed the chain")
@@ -110,23 +116,31 @@ func TestTheChainIgnoresTheSystemPrompt(t *testing.T) {
 // vLLM returns ids with enable_response_messages, but without per-token times.
 func TestIDsOfResponses(t *testing.T) {
 	const ids = `"input_messages":[{"tokens":[1,2],"type":"raw_message_tokens"}],"output_messages":[{"tokens":[3],"type":"raw_message_tokens"}]`
-	a := NewReply(Responses)
+	reply := NewReply(Responses)
 
-	a.Event([]byte(`{"type":"response.output_text.delta","delta":"b"}`), 1)
-	a.Event([]byte(`{"type":"response.completed","response":{"status":"completed",`+ids+`}}`), 2)
+	reply.Event([]byte(`{"type":"response.output_text.delta","delta":"b"}`), 1)
+	reply.Event([]byte(`{"type":"response.completed","response":{"status":"completed",`+ids+`}}`), 2)
 
-	if !slices.Equal(a.PromptIDs, []uint32{1, 2}) || !slices.Equal(a.OutputIDs, []uint32{3}) || len(a.ChunkMs) != 1 || a.IDsByChunk() != nil {
-		t.Errorf("%v %v in pieces at %v", a.PromptIDs, a.OutputIDs, a.ChunkMs)
-	}
+	expect.Equal(t, "the prompt", reply.PromptIDs, []uint32{1, 2})
+	expect.Equal(t, "the output", reply.OutputIDs, []uint32{3})
+	expect.Equal(t, "chunks", len(reply.ChunkMs), 1)
+	expect.Equal(t, "ids by chunk", reply.IDsByChunk(), nil)
 }
 
 func TestTokenIDsAreWholeNumbers(t *testing.T) {
 	for text, want := range map[string][]uint32{
-		"[]": nil, "[7]": {7}, "[ 0, 4294967295 ,\n1]": {0, 4294967295, 1},
-		"[4294967296]": {9}, "[1.5]": {9}, "[-1]": {9}, `["a"]`: {9}, "[99999999999999999999999]": {9},
+		"[]":                    nil,
+		"[7]":                   {7},
+		"[ 0, 4294967295 ,\n1]": {0, 4294967295, 1},
 	} {
-		if got, ok := appendIDs(nil, text); ok == slices.Equal(want, []uint32{9}) || ok && !slices.Equal(got, want) {
+		if got, ok := appendIDs(nil, text); !ok || !slices.Equal(got, want) {
 			t.Errorf("%s: %v, %v", text, got, ok)
+		}
+	}
+
+	for _, text := range []string{"[4294967296]", "[1.5]", "[-1]", `["a"]`, "[99999999999999999999999]"} {
+		if got, ok := appendIDs(nil, text); ok {
+			t.Errorf("%s is accepted as %v", text, got)
 		}
 	}
 }
@@ -135,7 +149,10 @@ func TestSecretsInsideToolDescriptionsAreLeftOut(t *testing.T) {
 	r := ParseRequest(Responses, []byte(`{"input":"a","tools":[{"type":"mcp","server_label":"x","headers":{"Authorization":"Bearer s"},"authorization":"s"},
 		{"type":"function","parameters":{"properties":{"token":{"anyOf":[{"type":"string"}]}}}}]}`), 1)
 
-	if got := string(r.Offered()); strings.Contains(got, "Bearer") || !strings.Contains(got, `"token":{"anyOf"`) || strings.Contains(got, `"authorization"`) {
+	got := string(r.Offered())
+
+	hasSecret := strings.Contains(got, "Bearer") || strings.Contains(got, `"authorization"`)
+	if hasSecret || !strings.Contains(got, `"token":{"anyOf"`) {
 		t.Error(got)
 	}
 }
@@ -176,7 +193,8 @@ func TestConversationsAreNamedByFields(t *testing.T) {
 		{Messages, `{"metadata":{"user_id":"{\"device_id\":\"d\",\"session_id\":\"3\"}"}}`, "3", "metadata.user_id"},
 		{Chat, `{"session_id":"s"}`, "s", "session_id"},
 	} {
-		if r := ParseRequest(c.api, []byte(c.body), 1); r.Session != c.name || r.Field != c.from {
+		r := ParseRequest(c.api, []byte(c.body), 1)
+		if r.Session != c.name || r.Field != c.from {
 			t.Errorf("%s: %q from %q", c.body, r.Session, r.Field)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// Scenarios see only what is told, so nothing that decides a replay may be left out.
+// Scenarios see only the formatted text, so it must hold everything that decides a replay.
 func TestNodesEdgesAndLossesAreTold(t *testing.T) {
 	who := journal.Identity{Session: "a"}
 	j := &journal.Journal{Entries: []journal.Entry{
