@@ -158,13 +158,15 @@ func TestWrongMarksAreRefused(t *testing.T) {
 		{`{"mark":"spawn","sesion":"s"}`, "unknown field"},
 		{`[{"mark":"spawn","session":"s"}][{"mark":"spawn","session":"t"}]`, "more text after its marks"},
 		{`{"mark":"spawn","session":"s"} and`, "the marks cannot be read: "},
-		{``, "the marks cannot be read: "},
 	} {
 		got := s.post("/reprise/v1/marks", c.mark)
-		if c.mark != "" && !strings.Contains(got, c.says) {
+		if !strings.Contains(got, c.says) {
 			t.Errorf("%s: %q, want %q", c.mark, got, c.says)
 		}
 	}
+
+	// An empty body is read as an empty list of marks.
+	expect.Equal(t, "the answer to an empty body", s.post("/reprise/v1/marks", ""), "")
 
 	if n := s.recorder.Counts().Marks; n != 0 {
 		t.Errorf("%d marks are kept", n)
