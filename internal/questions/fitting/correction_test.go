@@ -38,6 +38,7 @@ func logOf(t *testing.T, requests []loggedRequest, columns ...string) string {
 	t.Helper()
 	var text strings.Builder
 	fmt.Fprintln(&text, strings.Join(append([]string{"timestamp_ms,input_tokens,output_tokens"}, columns...), ","))
+
 	for _, r := range requests {
 		fmt.Fprintf(&text, "%v,%d,%d", r.atMs, r.input, r.output)
 		for _, name := range columns {
@@ -45,6 +46,7 @@ func logOf(t *testing.T, requests []loggedRequest, columns ...string) string {
 		}
 		fmt.Fprintln(&text)
 	}
+
 	return writeTempFile(t, "log.csv", text.String())
 }
 
@@ -54,10 +56,12 @@ func simulateLog(t *testing.T, log string, row func(*metrics.Row), set ...string
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := config.Prepare(t.Context(), c, config.Options{Row: row})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := s.Run(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -76,9 +80,15 @@ func simulatedRequests(t *testing.T, n int, rate float64, set []string) []logged
 	random, requests, ms := rand.New(rand.NewPCG(1, 2)), make([]loggedRequest, n), 0.0
 	for i := range requests {
 		ms += math.Round(1000 * random.ExpFloat64() / rate)
-		requests[i] = loggedRequest{atMs: ms, input: 500 + random.IntN(1000), output: 20 + random.IntN(40)}
+		requests[i] = loggedRequest{
+			atMs:   ms,
+			input:  500 + random.IntN(1000),
+			output: 20 + random.IntN(40),
+		}
 	}
+
 	simulateLog(t, logOf(t, requests), func(r *metrics.Row) {
+		// The first request is on line 2, below the header.
 		q := &requests[r.Line-2]
 		q.ttftMs, q.e2eMs, q.pod = r.TTFTMs(), r.E2EMs(), int(r.Instance)
 	}, set...)
@@ -91,10 +101,12 @@ func fitCorrection(t *testing.T, path string, set []string) (*Outcome, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := PrepareCorrection(base, []string{path}, measurement.Pace{})
 	if err != nil {
 		return nil, err
 	}
+
 	o, err := c.Solve(t.Context())
 	if err != nil {
 		return nil, err
@@ -127,14 +139,18 @@ func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes most of a second")
 	}
+
+	// A speed-up of 0.8 is a factor of 1.25 on the time of a pass.
 	slow := []string{"latency.speedup=0.8", "latency.request_us=60000"}
 	one := simulatedRequests(t, 120, 8, smallServer(slow...))
 	fleet := simulatedRequests(t, 150, 24, smallServer(append(slow, "cluster.num_instances=3", "cluster.router.mode=random")...))
 	overloaded := simulatedRequests(t, 200, 100, smallServer(slow...))
+
 	seconds := slices.Clone(one)
 	for i := range seconds {
 		seconds[i].atMs = 1000 * math.Floor(seconds[i].atMs/1000)
 	}
+
 	for _, c := range []struct {
 		name      string
 		log       string
@@ -149,6 +165,7 @@ func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 		{"whole seconds", logOf(t, seconds, "ttft_ms", "latency_ms"), smallServer(), 0.06, 60},
 	} {
 		card := mustCorrect(t, c.log, c.set).Card
+
 		fitted, gotMs := card.Requests.Knobs[1].Told, card.Requests.RequestUs/1000
 		if !isNear(card.Weights[0], 1.25, c.within) || fitted != (c.requestMs > 0) || fitted && !isNear(gotMs, c.requestMs, 0.15) {
 			t.Errorf("%s: factor %.3f, %.1f ms a request (fitted: %v)", c.name, card.Weights[0], gotMs, fitted)
@@ -160,22 +177,33 @@ func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 	requests := simulatedRequests(t, 60, 8, smallServer("latency.speedup=0.8", "latency.request_us=30000"))
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer())
 	log, fitted := logOf(t, requests), fittedBy(t, o)
-	same := []string{fmt.Sprint("latency.speedup=", 1/o.Card.Weights[0]), fmt.Sprint("latency.request_us=", o.Card.Requests.RequestUs)}
+	same := []string{
+		fmt.Sprint("latency.speedup=", 1/o.Card.Weights[0]),
+		fmt.Sprint("latency.request_us=", o.Card.Requests.RequestUs),
+	}
 	const assumed = "that of the roofline"
+
 	for change, wantRange := range map[string]string{
-		"cluster.num_instances=2": "another load", "latency.model_name=meta-llama/Llama-3.1-8B-Instruct": "another load",
-		"engine.tensor_parallel_size=2": "another layout", "latency.weights=fp8": "another layout",
-		"latency.gpu=h200-sxm": assumed, "engine.backend=sglang": assumed, "latency.engine=vllm-0.12": assumed, "latency.model_name=qwen3-8b": "",
+		"cluster.num_instances=2":                             "another load",
+		"latency.model_name=meta-llama/Llama-3.1-8B-Instruct": "another load",
+		"engine.tensor_parallel_size=2":                       "another layout",
+		"latency.weights=fp8":                                 "another layout",
+		"latency.gpu=h200-sxm":                                assumed,
+		"engine.backend=sglang":                               assumed,
+		"latency.engine=vllm-0.12":                            assumed,
+		"latency.model_name=qwen3-8b":                         "",
 	} {
 		applies, equivalent := wantRange != "", smallServer(change)
 		if applies {
 			equivalent = append(equivalent, same...)
 		}
+
 		got, want := simulateLog(t, log, nil, append(smallServer(change), fitted...)...), simulateLog(t, log, nil, equivalent...)
 		g, w := &got.Summary.Latencies, &want.Summary.Latencies
 		if !isNear(g.TPOT.Mean, w.TPOT.Mean, 1e-3) || !isNear(g.TTFT.Mean, w.TTFT.Mean, 1e-3) || got.Findings.Has("fit_not_applied") == applies {
 			t.Errorf("%s: TPOT %v and TTFT %v, want %v and %v; %v", change, g.TPOT.Mean, g.TTFT.Mean, w.TPOT.Mean, w.TTFT.Mean, got.Findings)
 		}
+
 		e, narrowed := got.Info.Expected, applies && wantRange != assumed
 		if narrowed != strings.Contains(e[0], "corrected by") || narrowed && !strings.Contains(e[0], wantRange) || got.Findings.Has("fit_assumed") != (wantRange == assumed) {
 			t.Errorf("%s: expect %q; %v", change, e, got.Findings)
@@ -187,6 +215,7 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 	logFrom := func(set ...string) string {
 		return logOf(t, simulatedRequests(t, 40, 2, smallServer(set...)), "ttft_ms", "latency_ms")
 	}
+
 	o := mustCorrect(t, logFrom("latency.gpu=h100-pcie"), smallServer())
 	if f := o.Findings; !f.Has("description_in_doubt") || !strings.Contains(f[0].Text, "h100-pcie would need a factor of 1.0") {
 		t.Errorf("a PCIe card: %v", f)
@@ -201,6 +230,7 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 	if _, err := fitCorrection(t, slow, smallServer()); err == nil || !strings.Contains(err.Error(), "latency.speedup=0.3") {
 		t.Errorf("a factor of 3.3: %v", err)
 	}
+
 	o = mustCorrect(t, slow, smallServer("latency.speedup=0.35"))
 	for _, restated := range [][]string{nil, {"latency.speedup=0.35"}, {"latency.gpu=h800"}} {
 		l := simulateLog(t, slow, nil, append(smallServer(restated...), fittedBy(t, o)...)...).Summary.Logged
@@ -213,12 +243,19 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 	if _, err := fitCorrection(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer()[:3]); err == nil || !strings.Contains(err.Error(), "--instances") {
 		t.Errorf("no number of instances: %v", err)
 	}
-	for _, scale := range [][2]float64{{1e-3, 1e-3}, {1e3, 1e3}, {1e-3, 1}, {1, 1e-3}} {
+
+	for _, scale := range [][2]float64{
+		{1e-3, 1e-3},
+		{1e3, 1e3},
+		{1e-3, 1},
+		{1, 1e-3},
+	} {
 		scaled := slices.Clone(requests)
 		for i := range scaled {
 			scaled[i].ttftMs *= scale[0]
 			scaled[i].e2eMs *= scale[1]
 		}
+
 		if _, err := fitCorrection(t, logOf(t, scaled, "ttft_ms", "latency_ms"), smallServer()); err == nil || !strings.Contains(err.Error(), "unit") {
 			t.Errorf("times × %v: %v", scale, err)
 		}
@@ -233,7 +270,9 @@ func TestNoRequestIsFasterThanTheTimeOutsideTheEngine(t *testing.T) {
 			r.e2eMs += 200
 		}
 	}
+
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer())
+
 	if ms := o.Card.Requests.RequestUs / 1000; ms > 80 || !isNear(o.Card.Weights[0], 1.25, 0.03) {
 		t.Errorf("%v ms for each request, and a factor of %v", ms, o.Card.Weights[0])
 	}
@@ -242,7 +281,9 @@ func TestNoRequestIsFasterThanTheTimeOutsideTheEngine(t *testing.T) {
 func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
 	fleet := smallServer("cluster.num_instances=4", "cluster.router.mode=random")
 	requests := simulatedRequests(t, 800, 95, append(fleet, "latency.speedup=0.8", "latency.request_us=40000", "seed=5"))
+
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), fleet)
+
 	if r := o.Card.Requests; r.Knobs[1].Told || !isNear(o.Card.Weights[0], 1.25, 0.03) || o.Findings != nil {
 		t.Errorf("a factor of %v and %v µs; %v", o.Card.Weights[0], r.RequestUs, o.Findings)
 	}
@@ -250,7 +291,9 @@ func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
 
 func TestTheQueueOfASummaryIsNoTimeOutsideTheEngine(t *testing.T) {
 	m := &benchmarkRun{requests: simulatedRequests(t, 200, 20, smallServer("engine.max_num_seqs=4")), rate: 20, copies: 1}
+
 	o := mustCorrect(t, m.writeJSONLines(t, m.vllmSummary()), smallServer())
+
 	if r := o.Card.Requests; r.Points[0].Measured.TTFTMs < 1000 || r.Knobs[1].Told || !o.Findings.Has("ttft_unexplained") {
 		t.Errorf("%+v gave %v µs; %v", r.Points[0].Measured, r.RequestUs, o.Findings)
 	}
@@ -263,6 +306,7 @@ func TestEveryRunRepeatsTheDoubtsOfItsFit(t *testing.T) {
 	}
 	log := logOf(t, requests, "ttft_ms", "latency_ms")
 	o := mustCorrect(t, log, smallServer())
+
 	for _, change := range []string{"cluster.num_instances=2", "latency.gpu=h200-sxm"} {
 		found := simulateLog(t, logOf(t, requests), nil, append(smallServer(change), fittedBy(t, o)...)...).Findings
 		for _, code := range []string{"thin_evidence", "reuse_differs", "ttft_unexplained"} {

@@ -80,6 +80,7 @@ func (m *benchmarkRun) statsOf(of func(loggedRequest) float64) (f summaryStats) 
 	}
 	f.mean = f.sum / float64(len(values))
 	f.median = fit.Median(values)
+
 	for _, v := range values {
 		f.deviation += (v - f.mean) * (v - f.mean) / float64(len(values))
 	}
@@ -108,8 +109,10 @@ func (m *benchmarkRun) csvText(timeColumn string) string {
 		if m.reportsCached {
 			cached = fmt.Sprint(q.cached)
 		}
-		fmt.Fprintf(&rows, "%.3f,%d,%d,%s,%.3f,%.3f\n", q.atMs, q.input, q.output, cached, q.ttftMs, q.e2eMs)
+		fmt.Fprintf(&rows, "%.3f,%d,%d,%s,%.3f,%.3f\n",
+			q.atMs, q.input, q.output, cached, q.ttftMs, q.e2eMs)
 	}
+
 	return timeColumn + ",input_tokens,output_tokens,cached_tokens,ttft_ms,e2e_ms\n" + strings.Repeat(rows.String(), m.copies)
 }
 
@@ -138,6 +141,7 @@ func (m *benchmarkRun) writeJSONLines(t *testing.T, objects ...jsonObject) strin
 		}
 		text = append(append(text, line...), '\n')
 	}
+
 	return writeTempFile(t, "result.jsonl", strings.Repeat(string(text), m.copies))
 }
 
@@ -145,9 +149,16 @@ func (m *benchmarkRun) writeJSONLines(t *testing.T, objects ...jsonObject) strin
 func (m *benchmarkRun) commonFields() jsonObject {
 	tpot := m.statsOf(loggedRequest.tpotMs)
 	o := jsonObject{
-		"request_rate": "inf", "completed": len(m.requests), "total_input_tokens": m.statsOf(inputOf).sum, "total_output_tokens": m.statsOf(outputOf).sum,
-		"median_ttft_ms": m.statsOf(ttftOf).median, "median_tpot_ms": tpot.median, "mean_tpot_ms": tpot.mean, "mean_itl_ms": tpot.mean,
+		"request_rate":        "inf",
+		"completed":           len(m.requests),
+		"total_input_tokens":  m.statsOf(inputOf).sum,
+		"total_output_tokens": m.statsOf(outputOf).sum,
+		"median_ttft_ms":      m.statsOf(ttftOf).median,
+		"median_tpot_ms":      tpot.median,
+		"mean_tpot_ms":        tpot.mean,
+		"mean_itl_ms":         tpot.mean,
 	}
+
 	if m.rate > 0 {
 		o["request_rate"] = m.rate
 	} else {
@@ -183,7 +194,10 @@ func (m *benchmarkRun) sglangSummary() jsonObject {
 func (m *benchmarkRun) withDetails(o jsonObject, starts bool) jsonObject {
 	o["input_lens"], o["output_lens"] = columnOf(m.requests, inputOf), columnOf(m.requests, outputOf)
 	o["ttfts"] = columnOf(m.requests, func(q loggedRequest) float64 { return q.ttftMs / 1000 })
-	o["itls"] = columnOf(m.requests, func(q loggedRequest) []float64 { return []float64{(q.e2eMs - q.ttftMs) / 1000} })
+	o["itls"] = columnOf(m.requests, func(q loggedRequest) []float64 {
+		return []float64{(q.e2eMs - q.ttftMs) / 1000}
+	})
+
 	if starts {
 		o["start_times"] = columnOf(m.requests, func(q loggedRequest) float64 { return 5000 + q.atMs/1000 })
 	} else if m.reportsCached {
@@ -197,15 +211,24 @@ func (m *benchmarkRun) guideLLM(kept int) jsonObject {
 		f := m.statsOf(value)
 		return jsonObject{"successful": jsonObject{"mean": f.mean, "median": f.median, "std_dev": f.deviation}}
 	}
+
 	strategy := jsonObject{"type_": "poisson", "rate": m.rate}
 	if m.rate == 0 {
 		strategy = jsonObject{"type_": "concurrent", "streams": m.clients}
 	}
+
 	const epochS = 1.7e9
 	requests := columnOf(m.requests[len(m.requests)-kept:], func(q loggedRequest) jsonObject {
-		return jsonObject{"prompt_tokens": q.input, "output_tokens": q.output, "cached_tokens": m.reportedCachedTokens(q),
-			"request_start_time": epochS + q.atMs/1000, "request_end_time": epochS + (q.atMs+q.e2eMs)/1000, "time_to_first_token_ms": q.ttftMs}
+		return jsonObject{
+			"prompt_tokens":          q.input,
+			"output_tokens":          q.output,
+			"cached_tokens":          m.reportedCachedTokens(q),
+			"request_start_time":     epochS + q.atMs/1000,
+			"request_end_time":       epochS + (q.atMs+q.e2eMs)/1000,
+			"time_to_first_token_ms": q.ttftMs,
+		}
 	})
+
 	return jsonObject{
 		"config": jsonObject{"spec": jsonObject{"data": []jsonObject{{"prefix_buckets": []jsonObject{{"prefix_count": 1, "prefix_tokens": m.prefix}}}}}},
 		"benchmarks": []jsonObject{{"config": jsonObject{"strategy": strategy}, "requests": jsonObject{"successful": requests}, "metrics": jsonObject{
@@ -221,16 +244,27 @@ func (m *benchmarkRun) aiperfSummary() jsonObject {
 		f := m.statsOf(value)
 		return jsonObject{"avg": f.mean, "p50": f.median, "std": f.deviation}
 	}
+
 	phase := jsonObject{"type": "poisson", "rate": m.rate}
 	if m.rate == 0 {
 		phase = jsonObject{"type": "concurrency", "concurrency": m.clients}
 	}
+
 	o := jsonObject{
-		"aiperf_version": "0.13.0", "request_count": jsonObject{"avg": len(m.requests)}, "input_sequence_length": of(inputOf), "output_sequence_length": of(outputOf),
-		"time_to_first_token": of(ttftOf), "inter_token_latency": of(loggedRequest.tpotMs), "request_latency": of(e2eOf),
-		"inter_chunk_latency": of(func(q loggedRequest) float64 { return m.chunk * q.tpotMs() }),
-		"input_config":        jsonObject{"phases": []jsonObject{phase}, "datasets": []jsonObject{{"prefix_prompts": jsonObject{"shared_system_length": m.prefix}}}},
+		"aiperf_version":         "0.13.0",
+		"request_count":          jsonObject{"avg": len(m.requests)},
+		"input_sequence_length":  of(inputOf),
+		"output_sequence_length": of(outputOf),
+		"time_to_first_token":    of(ttftOf),
+		"inter_token_latency":    of(loggedRequest.tpotMs),
+		"request_latency":        of(e2eOf),
+		"inter_chunk_latency":    of(func(q loggedRequest) float64 { return m.chunk * q.tpotMs() }),
+		"input_config": jsonObject{
+			"phases":   []jsonObject{phase},
+			"datasets": []jsonObject{{"prefix_prompts": jsonObject{"shared_system_length": m.prefix}}},
+		},
 	}
+
 	if m.reportsCached {
 		o["usage_prompt_cache_read_tokens"] = of(cachedOf)
 	}
@@ -248,12 +282,21 @@ func (m *benchmarkRun) aiperfRecords() []jsonObject {
 			"time_to_first_token": jsonObject{"value": q.ttftMs, "unit": "ms"},
 			"inter_chunk_latency": jsonObject{"value": slices.Repeat([]int{1}, int(math.Round(float64(q.output-1)/m.chunk)))},
 		}
+
 		if m.reportsCached {
 			metrics["usage_prompt_cache_read_tokens"] = jsonObject{"value": q.cached}
 		}
 		if m.accepted > 0 {
 			metrics["spec_decode_acceptance_length"] = jsonObject{"value": m.accepted}
 		}
-		return jsonObject{"metadata": jsonObject{"request_start_ns": ns(q.atMs), "request_end_ns": ns(q.atMs + q.e2eMs), "benchmark_phase": "profiling"}, "metrics": metrics}
+
+		return jsonObject{
+			"metadata": jsonObject{
+				"request_start_ns": ns(q.atMs),
+				"request_end_ns":   ns(q.atMs + q.e2eMs),
+				"benchmark_phase":  "profiling",
+			},
+			"metrics": metrics,
+		}
 	})
 }

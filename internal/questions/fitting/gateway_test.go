@@ -37,6 +37,7 @@ func codesOf(found metrics.Findings) string {
 func TestTheLogsOfGatewaysGiveTheFactorOfTheirServers(t *testing.T) {
 	requests := busyPair(t)
 	unstated, two := smallServer()[:3], smallServer("cluster.num_instances=2", "cluster.router.mode=round_robin")
+
 	for _, c := range []struct {
 		name       string
 		change     func(i int, q *loggedRequest)
@@ -55,6 +56,7 @@ func TestTheLogsOfGatewaysGiveTheFactorOfTheirServers(t *testing.T) {
 		}, unstated, "", 100},
 	} {
 		o := mustCorrect(t, logOf(t, editedRequests(requests, c.change), "ttft_ms", "latency_ms", "pod"), c.set)
+
 		if !isNear(o.Card.Weights[0], 1.25, 0.01) || codesOf(o.Findings) != c.codes || o.Loads[0].Unstreamed != c.unstreamed {
 			t.Errorf("%s: factor %.3f, %d not streamed, %v", c.name, o.Card.Weights[0], o.Loads[0].Unstreamed, o.Findings)
 		}
@@ -63,6 +65,7 @@ func TestTheLogsOfGatewaysGiveTheFactorOfTheirServers(t *testing.T) {
 
 func TestOneNameIsNoEvidenceOfOneInstance(t *testing.T) {
 	log := logOf(t, simulatedRequests(t, 30, 4, smallServer()), "ttft_ms", "latency_ms", "pod")
+
 	if _, err := fitCorrection(t, log, smallServer()[:3]); err == nil || !strings.Contains(err.Error(), "Add their number with --instances") {
 		t.Errorf("got %v", err)
 	}
@@ -74,6 +77,7 @@ func TestASimulationDoubtsStampsAtTheEnd(t *testing.T) {
 	doubted := func(requests []loggedRequest) bool {
 		return simulateLog(t, logOf(t, requests, "ttft_ms", "latency_ms", "pod"), nil, smallServer("cluster.num_instances=2")...).Findings.Has("trace_reading")
 	}
+
 	if doubted(starts) || !doubted(ends) {
 		t.Errorf("starts are doubted: %v; ends: %v", doubted(starts), doubted(ends))
 	}
@@ -90,8 +94,10 @@ func TestManyRowsWithoutCountsPutAFitInDoubt(t *testing.T) {
 				q.output = 0
 			}
 		})
+
 		o := mustCorrect(t, logOf(t, lacking, "ttft_ms", "latency_ms", "pod"), smallServer()[:3])
 		repeated := simulateLog(t, logOf(t, requests[:20]), nil, smallServer(fittedBy(t, o)...)...).Findings.Has("rows_left_out")
+
 		if codesOf(o.Findings) != c.codes || repeated != (c.codes != "") {
 			t.Errorf("one row in %d: %v; repeated: %v", c.every, o.Findings, repeated)
 		}
@@ -115,11 +121,14 @@ func TestACacheThatIsOffIsNoSlowGateway(t *testing.T) {
 		for i := range 40 {
 			sent += row(i)
 		}
+
 		timed := columns + ",ttft_ms,latency_ms"
 		simulateLog(t, writeTempFile(t, "sent.csv", sent), func(r *metrics.Row) {
 			timed += fmt.Sprint(row(int(r.Line-2)), ",", r.TTFTMs(), ",", r.E2EMs())
 		}, smallServer(c.server)...)
+
 		o := mustCorrect(t, writeTempFile(t, "log.csv", timed), smallServer())
+
 		namesCache := strings.Contains(fmt.Sprint(o.Findings), "no prefix caching")
 		isOutside := !o.Card.Requests.KeptRequestTime()
 		if namesCache != c.namesCache || isOutside != c.isOutside {

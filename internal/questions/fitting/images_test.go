@@ -26,13 +26,17 @@ func TestAFitFindsTheHostTimeOfImages(t *testing.T) {
 		ms += random.IntN(400)
 		rows = append(rows, fmt.Sprintf("%d,%d,30,%d,%d", ms, 300+i%2*1764, i%2*2, i%2*1764))
 	}
+
 	requests := writeTempFile(t, "requests.csv", header+"\n"+strings.Join(rows, "\n"))
 	truth := simulateLog(t, requests, func(r *metrics.Row) { rows[r.Line-2] += fmt.Sprintf(",%.3f,%.3f", r.TTFTMs(), r.E2EMs()) },
 		visionServer("latency.image_ms=24", "latency.speedup=0.8", "latency.request_us=50000")...).Summary
+
 	o := mustCorrect(t, writeTempFile(t, "log.csv", header+",ttft_ms,e2e_ms\n"+strings.Join(rows, "\n")), visionServer())
+
 	if ms := *cmp.Or(o.Card.Settings.ImageMs, new(0.0)); !isNear(ms, 30, 0.05) || !isNear(o.Card.Weights[0], 1.25, 0.02) || !isNear(o.Card.Requests.RequestUs, 50_000, 0.1) {
 		t.Fatalf("%v ms, factor %v, %v µs; want 30 ms, 1.25 and 50,000 µs", ms, o.Card.Weights[0], o.Card.Requests.RequestUs)
 	}
+
 	if got := simulateLog(t, requests, nil, visionServer(fittedBy(t, o)...)...).Summary; !isNear(got.Latencies.TTFT.Mean, truth.Latencies.TTFT.Mean, 0.02) {
 		t.Errorf("a TTFT of %v ms with the fit, want %v", got.Latencies.TTFT.Mean, truth.Latencies.TTFT.Mean)
 	}
@@ -42,12 +46,15 @@ func TestABenchmarksImagesComeFromItsSummaryOrFromTheUser(t *testing.T) {
 	const summary = `{"completed":8,"max_concurrency":1,"total_output_tokens":800,"median_ttft_ms":330,"median_tpot_ms":7,`
 	sglang := mustCorrect(t, writeTempFile(t, "sglang.json", summary+`"total_input_tokens":16512,"total_input_vision_tokens":14112}`), visionServer("trace.images=2"))
 	stated := mustCorrect(t, writeTempFile(t, "vllm.json", summary+`"total_input_tokens":2400}`), visionServer("trace.images=2", "trace.image_size=1280x720"))
+
 	if a, b := sglang.Card.Settings.ImageMs, stated.Card.Settings.ImageMs; a == nil || b == nil || *a != *b || *a < 100 {
 		t.Errorf("%+v and %+v, want the same long host time", *sglang.Card.Settings, *stated.Card.Settings)
 	}
+
 	if o, _ := fitCorrection(t, writeTempFile(t, "mm.json", summary+`"total_input_tokens":2400,"dataset_name":"random-mm"}`), visionServer()); !o.Findings.Of(metrics.Caution).Has("images") {
 		t.Errorf("%v", o.Findings)
 	}
+
 	if !stated.Card.Requests.Points[0].Images {
 		t.Error("the fit does not say that it had images")
 	}
@@ -66,7 +73,9 @@ func TestASlowHostExplainsAQueueOfImagesBeforeASmallBatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	check, err := CheckSpeed(t.Context(), base, []string{path}, measurement.Pace{})
+
 	if err != nil || len(check.Alternatives) == 0 {
 		t.Fatalf("%v, %+v: want an alternative", err, check)
 	}
@@ -81,11 +90,16 @@ func TestImagesAreTriedWhereAResultIsSilentOnThem(t *testing.T) {
 	const summary = `{"completed":128,"request_rate":"inf","total_input_tokens":9653,"total_output_tokens":14611,"median_ttft_ms":13254,"median_tpot_ms":157`
 	set := []string{"latency.gpu=a100-sxm-80", "latency.model_name=qwen2.5-vl-72b", "engine.tensor_parallel_size=4"}
 	silent := writeTempFile(t, "silent.json", summary+"}")
+
 	for _, c := range []struct {
 		path string
 		set  []string
 		asks bool
-	}{{silent, set, true}, {silent, append(set, "trace.images=0"), false}, {writeTempFile(t, "text.json", summary+`,"dataset_name":"random"}`), set, false}} {
+	}{
+		{silent, set, true},
+		{silent, append(set, "trace.images=0"), false},
+		{writeTempFile(t, "text.json", summary+`,"dataset_name":"random"}`), set, false},
+	} {
 		if _, err := fitCorrection(t, c.path, c.set); err == nil || strings.Contains(err.Error(), "images would explain") != c.asks {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -97,6 +111,7 @@ func TestAHostTimeThatExplainsAClosedLoopStays(t *testing.T) {
 	slow.Skip(t)
 	o := mustCorrect(t, writeTempFile(t, "a.json", `{"completed":160,"max_concurrency":16,"total_output_tokens":24000,"median_ttft_ms":673,"median_tpot_ms":12.9,
 		"total_input_tokens":404160,"total_input_vision_tokens":164160}`), []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-vl-8b"})
+
 	if ms := *cmp.Or(o.Card.Settings.ImageMs, new(0.0)); !isNear(ms, 70, 0.05) || !isNear(o.Card.Weights[0], 1, 0.03) {
 		t.Errorf("%v ms and a factor of %v, want 70 ms and 1", ms, o.Card.Weights[0])
 	}

@@ -12,7 +12,10 @@ import (
 type plainPasses struct{ latency.Model }
 
 func (plainPasses) Cost(p *latency.Pass) (latency.Duration, error) {
-	return latency.Duration{DecodeMs: 10 + float64(p.DecodeContext)/1000, PrefillMs: float64(p.PrefillNew) / 10}, nil
+	return latency.Duration{
+		DecodeMs:  10 + float64(p.DecodeContext)/1000,
+		PrefillMs: float64(p.PrefillNew) / 10,
+	}, nil
 }
 
 // Ten requests run on each engine at 25 ms a token, and prompts add 10 × 2 × 0.1 ms to a pass.
@@ -29,9 +32,19 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 		server := &enginelog.Server{Counts: enginelog.Counts{Sources: c.engines}}
 		var all []*sampledBatch
 		for i := range 12 * c.engines {
-			s := &enginelog.Sample{Server: server, Rank: i % c.engines, At: float64(i / c.engines * 10), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: c.prompt}
+			s := &enginelog.Sample{
+				Server:   server,
+				Rank:     i % c.engines,
+				At:       float64(i / c.engines * 10),
+				Seconds:  10,
+				Running:  10,
+				Output:   400,
+				Requests: 20,
+				Prompt:   c.prompt,
+			}
 			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
+
 		assert.Near(t, c.name, (&passTimer{model: plainPasses{}}).meanSpeed(all).Factor, 25/c.wantMs)
 	}
 }
@@ -39,9 +52,14 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 func TestSteadyLinesGiveTheirMedian(t *testing.T) {
 	var all []*sampledBatch
 	for _, output := range []float64{1, 100, 500, 800} {
-		all = append(all, &sampledBatch{Sample: &enginelog.Sample{Running: 10, Output: output, DecodeOnly: output > 1}, contextTokens: 6000})
+		all = append(all, &sampledBatch{
+			Sample:        &enginelog.Sample{Running: 10, Output: output, DecodeOnly: output > 1},
+			contextTokens: 6000,
+		})
 	}
 	p := &passTimer{model: plainPasses{}}
+
+	// At the median of 500 tokens a second, ten requests take 20 ms a token. The model predicts 10 + 6.
 	assert.Near(t, "factor", p.steadySpeed(all).Factor, 20.0/16)
 	assert.Same(t, "one is too few", p.steadySpeed(all[:2]) == nil, true)
 }

@@ -27,22 +27,30 @@ func drawSite(random *rand.Rand, f fileFormat) *plantedServer {
 	const requests = 150
 	s := &plantedServer{Rand: random, fileFormat: f, load: benchmarkRun{chunk: 1, copies: 1}}
 	s.factor, s.requestMs = s.randomBetween(0.8, 1.35), s.randomBetween(5, 40)
+
 	input, output, spread := s.randomBetween(800, 3000), s.randomBetween(80, 200), 0.6
 	if f.name == "vllm summary" || f.name == "sglang summary" {
 		spread = 0
 	}
+
 	rate := s.randomBetween(2000, 12000) / input / s.factor
 	if s.IntN(2) == 0 {
 		s.load.rate = rate
 	} else {
 		s.load.clients = 2 + s.IntN(23)
 	}
+
 	s.shortest = int(input * (1 - spread))
 	atMs := 0.0
 	for range requests {
 		atMs += 1000 * s.ExpFloat64() / rate
-		s.load.requests = append(s.load.requests, loggedRequest{atMs: atMs, input: int(input * s.randomBetween(1-spread, 1+spread)), output: int(output * s.randomBetween(1-spread, 1+spread))})
+		s.load.requests = append(s.load.requests, loggedRequest{
+			atMs:   atMs,
+			input:  int(input * s.randomBetween(1-spread, 1+spread)),
+			output: int(output * s.randomBetween(1-spread, 1+spread)),
+		})
 	}
+
 	for i := range s.load.requests { // as vLLM's benchmark does, to meet its rate
 		s.load.requests[i].atMs *= 1000 * requests / rate / atMs
 	}
@@ -55,10 +63,13 @@ func (s *plantedServer) randomBetween(low, high float64) float64 { return low + 
 func (s *plantedServer) runBenchmark(t *testing.T, slower float64, set ...string) *benchmarkRun {
 	m := s.load
 	m.requests = slices.Clone(m.requests)
-	set = append(smallServer(set...), fmt.Sprint("latency.speedup=", 1/s.factor/slower), fmt.Sprint("latency.request_us=", 1000*s.requestMs))
+	set = append(smallServer(set...),
+		fmt.Sprint("latency.speedup=", 1/s.factor/slower),
+		fmt.Sprint("latency.request_us=", 1000*s.requestMs))
 	if m.clients > 0 {
 		set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", m.clients))
 	}
+
 	simulateLog(t, logOf(t, m.requests, "cached_tokens"), func(r *metrics.Row) {
 		q := &m.requests[r.Line-2]
 		q.atMs, q.ttftMs, q.e2eMs, q.cached = r.ArrivalMs, r.TTFTMs(), r.E2EMs(), int(r.CachedTokens)
@@ -94,7 +105,9 @@ func anyFormat(fileFormat) bool { return true }
 func isTimed(f fileFormat) bool { return f.timed }
 
 var disturbances = []disturbanceCase{
-	{"none", "", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.runBenchmark(t, 1), nil }},
+	{"none", "", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		return s.runBenchmark(t, 1), nil
+	}},
 	{"reported hits", "", func(f fileFormat) bool { return f.statesCached }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m, _ := s.withHits(t)
 		m.reportsCached = true
@@ -121,7 +134,9 @@ var disturbances = []disturbanceCase{
 		m.accepted = m.chunk
 		return m, drafting
 	}},
-	{"drafts at an unknown rate", "draft tokens were accepted", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.withDrafts(t), drafting }},
+	{"drafts at an unknown rate", "draft tokens were accepted", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		return s.withDrafts(t), drafting
+	}},
 	// A log has nothing that tells drafts from faster passes behind a slower gateway.
 	{"hidden drafts", "speculative decoding", func(f fileFormat) bool { return f.showsDrafts }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.withDrafts(t), nil }},
 	// A median cannot show a warm-up that takes most of a benchmark.
@@ -131,6 +146,7 @@ var disturbances = []disturbanceCase{
 		if !s.timed {
 			share /= 3
 		}
+
 		for i := range int(share * float64(len(m.requests))) {
 			m.requests[i].ttftMs, m.requests[i].e2eMs = slow.requests[i].ttftMs, slow.requests[i].e2eMs
 		}
@@ -140,6 +156,7 @@ var disturbances = []disturbanceCase{
 		m, stepMs := s.runBenchmark(t, 1), math.Pow10(1+s.IntN(3))
 		cut := func(ms float64) float64 { return stepMs * math.Floor(ms/stepMs) }
 		moments := s.IntN(2) == 0
+
 		for i := range m.requests {
 			if q := &m.requests[i]; moments {
 				q.atMs, q.ttftMs, q.e2eMs = cut(q.atMs), cut(q.atMs+q.ttftMs)-cut(q.atMs), cut(q.atMs+q.e2eMs)-cut(q.atMs)
@@ -178,18 +195,22 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes several seconds")
 	}
+
 	const within, withinMs = 0.07, 20
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_FIT_SEED"), 10, 64)
 	for i, f := range fileFormats {
 		for j, d := range disturbances {
 			// Each seed takes every undisturbed form, and a third of the rest.
-			if !d.applies(f) || j > 0 && (uint64(i+j)+seed)%3 != 0 {
+			if !d.applies(f) || (j > 0 && (uint64(i+j)+seed)%3 != 0) {
 				continue
 			}
+
 			t.Run(f.name+"/"+d.name, func(t *testing.T) {
 				s := drawSite(rand.New(rand.NewPCG(seed, uint64(100*i+j))), f)
 				m, set := d.make(t, s)
+
 				o, err := fitCorrection(t, f.write(t, m), smallServer(set...))
+
 				var doubts []string
 				factor := math.NaN()
 				if o != nil {
@@ -199,6 +220,7 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 							doubts = append(doubts, one.Text)
 						}
 					}
+
 					r := o.Card.Requests
 					if d.name == "none" && r.Knobs[1].Told && math.Abs(r.RequestUs/1000-s.requestMs) > withinMs {
 						t.Errorf("%.0f ms per request for a true %.0f", r.RequestUs/1000, s.requestMs)
@@ -210,9 +232,10 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 				if err != nil {
 					doubts = append(doubts, err.Error())
 				}
+
 				right := err == nil && isNear(factor, s.factor, within)
 				excused := d.cause != "" && slices.ContainsFunc(doubts, regexp.MustCompile(d.cause).MatchString)
-				if !right && !excused || d.cause == "" && doubts != nil {
+				if (!right && !excused) || (d.cause == "" && doubts != nil) {
 					t.Errorf("factor %.3f for a true %.3f, with %d clients or %.1f requests a second: %q", factor, s.factor, m.clients, m.rate, doubts)
 				}
 			})

@@ -35,6 +35,7 @@ func realRuns(t *testing.T) map[benchmarkKey]*realRun {
 	if dir == "" || testing.Short() {
 		t.Skipf("needs bench-requests.csv.gz in %s, and no -short", externaldata.BenchmarksVariable)
 	}
+
 	text, err := textfile.ReadFile(filepath.Join(dir, "bench-requests.csv.gz"))
 	if err != nil {
 		t.Fatal(err)
@@ -43,13 +44,25 @@ func realRuns(t *testing.T) map[benchmarkKey]*realRun {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	runs := map[benchmarkKey]*realRun{}
 	for r := range rows.Rows() {
-		key := benchmarkKey{r.Text("server"), r.Int("isl"), r.Int("osl"), r.Int("clients")}
+		key := benchmarkKey{
+			r.Text("server"),
+			r.Int("isl"),
+			r.Int("osl"),
+			r.Int("clients"),
+		}
 		if runs[key] == nil {
 			runs[key] = &realRun{rate: r.Number("rate")}
 		}
-		one := loggedRequest{atMs: r.Number("start_ms"), input: r.Int("input"), output: r.Int("output"), ttftMs: r.Number("ttft_ms")}
+
+		one := loggedRequest{
+			atMs:   r.Number("start_ms"),
+			input:  r.Int("input"),
+			output: r.Int("output"),
+			ttftMs: r.Number("ttft_ms"),
+		}
 		one.e2eMs = one.ttftMs + r.Number("tpot_ms")*float64(one.output-1)
 		runs[key].requests = append(runs[key].requests, one)
 		runs[key].waited = runs[key].waited || r.Text("waited") == "1"
@@ -71,8 +84,10 @@ func serverSettings(gpu, model, weights string, tp int) []string {
 }
 
 var realServers = map[string][]string{
-	"8b-bf16-h100": serverSettings("h100-sxm", "llama-3.1-8b", "bf16", 1), "8b-fp8-h100": serverSettings("h100-sxm", "llama-3.1-8b", "fp8", 1),
-	"8b-fp8-l40s": serverSettings("l40s", "llama-3.1-8b", "fp8", 1), "70b-fp8-2xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 2),
+	"8b-bf16-h100":   serverSettings("h100-sxm", "llama-3.1-8b", "bf16", 1),
+	"8b-fp8-h100":    serverSettings("h100-sxm", "llama-3.1-8b", "fp8", 1),
+	"8b-fp8-l40s":    serverSettings("l40s", "llama-3.1-8b", "fp8", 1),
+	"70b-fp8-2xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 2),
 }
 
 // otherLoads returns the mean errors of the medians at eight loads that no fit sees.
@@ -83,7 +98,9 @@ func otherLoads(t *testing.T, runs map[benchmarkKey]*realRun, server string, fit
 		if r.waited {
 			set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d, rate: %v}", l[2], r.rate))
 		}
+
 		got := simulateLog(t, logOf(t, r.requests), nil, set...).Summary.Latencies
+
 		ttftMs, tpotMs := r.medians()
 		ttft += math.Abs(got.TTFT.Median/ttftMs-1) / float64(len(loads))
 		tpot += math.Abs(got.TPOT.Median/tpotMs-1) / float64(len(loads))
@@ -101,6 +118,7 @@ func (r *realRun) writeResults(t *testing.T, clients int) (summary, detailed str
 		ttfts, latencies = append(ttfts, q.ttftMs/1000), append(latencies, q.e2eMs/1000)
 		in, out = in+q.input, out+q.output
 	}
+
 	ttftMs, tpotMs := r.medians()
 	fields := map[string]any{"request_rate": r.rate, "max_concurrency": clients, "completed": len(inputs),
 		"total_input_tokens": in, "total_output_tokens": out, "median_ttft_ms": ttftMs, "median_tpot_ms": tpotMs}
@@ -108,6 +126,7 @@ func (r *realRun) writeResults(t *testing.T, clients int) (summary, detailed str
 		text, _ := json.Marshal(fields)
 		return writeTempFile(t, "result.json", string(text))
 	}
+
 	summary = write()
 	fields["input_lens"], fields["output_lens"], fields["ttfts"], fields["latencies"] = inputs, outputs, ttfts, latencies
 	return summary, write()
@@ -120,11 +139,13 @@ func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
 		o := mustCorrect(t, logOf(t, runs[benchmarkKey{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set)
 		first, token := otherLoads(t, runs, server, fittedBy(t, o))
 		ttft, tpot = ttft+first/4, tpot+token/4
+
 		// This server is at the slow end of the usual range and its TTFT stays off, which an older vLLM would explain.
 		mayBeOlder := server == "70b-fp8-2xh100" && o.Findings.Has("ttft_unexplained")
 		if doubted := o.Findings.Has("description_in_doubt"); doubted != (o.Card.Weights[0] > 1.4 || mayBeOlder) {
 			t.Errorf("%s: factor %.2f: %v", server, o.Card.Weights[0], o.Findings)
 		}
+
 		if server != "8b-bf16-h100" {
 			continue
 		}
@@ -132,6 +153,7 @@ func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
 			t.Errorf("the factor of bf16 misses the TPOT of fp8 by %.1f %%", 100*carried)
 		}
 	}
+
 	t.Logf("mean errors: TPOT %.1f %%, TTFT %.1f %%", 100*tpot, 100*ttft)
 	if tpot > 0.05 || ttft > 0.17 {
 		t.Fail()
@@ -150,16 +172,21 @@ func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 			q.ttftMs, q.e2eMs = q.ttftMs+80, q.e2eMs+80
 			delayed = append(delayed, q)
 		}
+
 		summary, detailed := r.writeResults(t, 16)
 		want := mustCorrect(t, logOf(t, r.requests, "ttft_ms", "latency_ms"), set).Card.Weights[0]
 		for kind, path := range map[string]string{
-			"summary": summary, "detailed result": detailed, "gateway": logOf(t, delayed, "ttft_ms", "latency_ms"),
-			"total latency": logOf(t, r.requests, "latency_ms"), "three instances": logOf(t, merged, "ttft_ms", "latency_ms", "pod"),
+			"summary":         summary,
+			"detailed result": detailed,
+			"gateway":         logOf(t, delayed, "ttft_ms", "latency_ms"),
+			"total latency":   logOf(t, r.requests, "latency_ms"),
+			"three instances": logOf(t, merged, "ttft_ms", "latency_ms", "pod"),
 		} {
 			fleet := set
 			if kind == "three instances" {
 				fleet = append(slices.Clone(set), "cluster.num_instances=3")
 			}
+
 			got := mustCorrect(t, path, fleet).Card.Weights[0]
 			t.Logf("%s, %s: %+.1f %%", server, kind, 100*(got/want-1))
 			if !isNear(got, want, 0.06) {
@@ -180,7 +207,10 @@ func TestTheStartsOfRealServersAreNotTakenForEnds(t *testing.T) {
 
 func TestRealServersThatAreDescribedWronglyAreRefused(t *testing.T) {
 	runs := realRuns(t)
-	for server, set := range map[string][]string{"8b-fp8-l40s": realServers["8b-fp8-h100"], "70b-fp8-8xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 8)} {
+	for server, set := range map[string][]string{
+		"8b-fp8-l40s":    realServers["8b-fp8-h100"],
+		"70b-fp8-8xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 8),
+	} {
 		if o, _ := fitCorrection(t, logOf(t, runs[benchmarkKey{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set); o == nil || o.Refusal == nil {
 			t.Errorf("%s is not refused", server)
 		}
@@ -192,9 +222,11 @@ func TestTheQueueOfOverloadedRealServersIsReproduced(t *testing.T) {
 	if dir == "" || testing.Short() {
 		t.Skipf("needs LLMServingSim's runs in %s, and no -short", externaldata.TracesVariable)
 	}
+
 	path := filepath.Join(dir, "vllm-measured", "rtx4090-llama-3.1-8b.requests.jsonl")
 	set := []string{"latency.gpu=rtx-4090", "latency.model_name=llama-3.1-8b",
 		"engine={block_size: 16, max_num_batched_tokens: 2048, max_num_seqs: 256, max_model_len: 32768, num_gpu_blocks: 2588}"}
+
 	o := mustCorrect(t, path, set)
 	var measuredMs, simulatedMs float64
 	simulateLog(t, path, func(r *metrics.Row) {
@@ -202,6 +234,7 @@ func TestTheQueueOfOverloadedRealServersIsReproduced(t *testing.T) {
 		measuredMs += times.TTFTMs
 		simulatedMs += r.TTFTMs()
 	}, append(set, fittedBy(t, o)...)...)
+
 	t.Logf("mean TTFT: %+.1f %%", 100*(simulatedMs/measuredMs-1))
 	if !isNear(simulatedMs, measuredMs, 0.08) {
 		t.Fail()

@@ -38,8 +38,18 @@ func timesWith(ttftMs, tpotMs float64) measurement.Times {
 
 // exactFit returns a fit of a summary whose TTFT of 100 ms and TPOT of 10 ms are simulated exactly.
 func exactFit(s *measuredFleet) *fitter {
-	l := &measurement.Load{Name: "log", Medians: timesWith(100, 10), Compared: 100, Cached: math.NaN()}
-	return &fitter{measuredFleet: s, loads: []*measurement.Load{l}, params: onlyFactor(1), simulatedLoads: []simulatedLoad{{medians: l.Medians}}}
+	l := &measurement.Load{
+		Name:     "log",
+		Medians:  timesWith(100, 10),
+		Compared: 100,
+		Cached:   math.NaN(),
+	}
+	return &fitter{
+		measuredFleet:  s,
+		loads:          []*measurement.Load{l},
+		params:         onlyFactor(1),
+		simulatedLoads: []simulatedLoad{{medians: l.Medians}},
+	}
 }
 
 // pairsOf gives a fit 60 requests, of which each has a measured and a simulated time.
@@ -68,6 +78,7 @@ func withDrafts(more ...string) []string {
 func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 	s := serversOf(t, "latency.speedup=3")
 	s.baseConfig = s.baseConfig.Without("latency") // so that no nearby description is simulated
+
 	for i, c := range []struct {
 		factor           float64
 		change           func(*fitter, *measurement.Load)
@@ -109,7 +120,9 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		if c.change != nil {
 			c.change(f, f.loads[0])
 		}
+
 		found, refusal := f.validateFit(t.Context())
+
 		want.Says(t, i, textOf(found), c.finding)
 		want.Says(t, i, refusal, c.refusal)
 	}
@@ -140,11 +153,17 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		ttftMs float64 // measured, against 100
 		want   bool
 	}{
-		{onlyFactor(1), 78, false}, {onlyFactor(1), 76, true},
-		{onlyFactor(0.9), 88, true}, {onlyFactor(0.95), 88, false}, {onlyFactor(0.8), 90, false},
-		{onlyFactor(0.89).withFront(0.9, 0), 100, true}, {onlyFactor(0.9).withFront(0.9, 0), 100, false},
-		{onlyFactor(0.89).withFront(1, 0), 100, false}, {onlyFactor(0.89).withFront(0.9, 1), 100, false},
-		{parameters{factor: 1, terms: terms.Terms{2, 1, 0.7}}, 100, true}, {parameters{factor: 1, terms: terms.Terms{2, 1, 0.72}}, 100, false},
+		{onlyFactor(1), 78, false},
+		{onlyFactor(1), 76, true},
+		{onlyFactor(0.9), 88, true},
+		{onlyFactor(0.95), 88, false},
+		{onlyFactor(0.8), 90, false},
+		{onlyFactor(0.89).withFront(0.9, 0), 100, true},
+		{onlyFactor(0.9).withFront(0.9, 0), 100, false},
+		{onlyFactor(0.89).withFront(1, 0), 100, false},
+		{onlyFactor(0.89).withFront(0.9, 1), 100, false},
+		{parameters{factor: 1, terms: terms.Terms{2, 1, 0.7}}, 100, true},
+		{parameters{factor: 1, terms: terms.Terms{2, 1, 0.72}}, 100, false},
 		{parameters{factor: 1, terms: terms.Terms{0.7, 1, 0.6}}, 100, false},
 	} {
 		f := exactFit(s)
@@ -152,6 +171,7 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		f.loads[0].Medians.TTFTMs = c.ttftMs
 		want.Same(t, i, f.promptsTooFast(0), c.want)
 	}
+
 	for i, c := range []struct {
 		servers *measuredFleet
 		change  func(*measurement.Load)
@@ -167,6 +187,7 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		f := exactFit(c.servers)
 		f.loads[0].Medians.TTFTMs = 50
 		c.change(f.loads[0])
+
 		var found metrics.Findings
 		f.warnOfCacheHits(0, &found)
 		want.Says(t, i, textOf(found), c.want)
@@ -185,11 +206,17 @@ func TestAQueueThatTheSimulationLacksOverstatesTheCapacity(t *testing.T) {
 		f := exactFit(s)
 		f.loads[0].Medians.TTFTMs = 2000
 		f.loads[0].Figures.OutputRate = 800
-		f.simulatedLoads[0] = simulatedLoad{medians: timesWith(c.ttftMs, 10), queueMs: c.queueMs, outputRate: c.outputRate}
+		f.simulatedLoads[0] = simulatedLoad{
+			medians:    timesWith(c.ttftMs, 10),
+			queueMs:    c.queueMs,
+			outputRate: c.outputRate,
+		}
+
 		var found metrics.Findings
 		f.warnOfLoad(0, &found)
 		want.Says(t, c, textOf(found), c.want)
 	}
+
 	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: timesWith(101, 1)}).mostlyQueued(), false)
 }
 
@@ -208,6 +235,7 @@ func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
 		pairsOf(f, func(i int) timesPair {
 			return timesPair{measured: timesWith(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: timesWith(100, 10)}
 		})
+
 		var found metrics.Findings
 		f.warnOfLoad(0, &found)
 		want.Says(t, c, textOf(found), c.want)
@@ -216,19 +244,32 @@ func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
 
 func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 	s := serversOf(t)
+	// The measured TTFT rises by 60 ms, which is 1.5 times a simulated rise of 40.
 	for _, c := range []struct {
 		longest                 int32   // against 1,000
 		riseMs, queueMs, cached float64 // simulated, at a median TTFT of 100 ms
 		want                    float64
-	}{{2000, 40, 0, 0.1, 1.5}, {1500, 40, 0, 0, math.NaN()}, {2000, 25, 0, 0, math.NaN()}, {2000, 40, 101, 0, math.NaN()}, {2000, 40, 0, 0.11, math.NaN()}} {
+	}{
+		{2000, 40, 0, 0.1, 1.5},
+		{1500, 40, 0, 0, math.NaN()},
+		{2000, 25, 0, 0, math.NaN()},
+		{2000, 40, 101, 0, math.NaN()},
+		{2000, 40, 0, 0.11, math.NaN()},
+	} {
 		f := exactFit(s)
 		pairsOf(f, func(i int) timesPair {
 			third := float64(i%3) / 2
-			return timesPair{inputTokens: 1000 + int32(third*float64(c.longest-1000)), measured: timesWith(90+60*third, 10), simulated: timesWith(80+c.riseMs*third, 10)}
+			return timesPair{
+				inputTokens: 1000 + int32(third*float64(c.longest-1000)),
+				measured:    timesWith(90+60*third, 10),
+				simulated:   timesWith(80+c.riseMs*third, 10),
+			}
 		})
 		now := &f.simulatedLoads[0]
 		now.queueMs, now.cachedFraction = c.queueMs, c.cached
+
 		want.Same(t, c, now.promptRatio(f.loads[0]), c.want)
+
 		var found metrics.Findings
 		f.warnOfLoad(0, &found)
 		want.Same(t, c, strings.Contains(textOf(found), "grows 1.5 times as fast"), c.want == 1.5)
@@ -243,6 +284,7 @@ func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 	vllm := func(arguments string) measurement.Load {
 		return reported(`{"vllm_config": {"model_config": {` + arguments + `}}}`)
 	}
+
 	for i, c := range []struct {
 		load measurement.Load
 		want string
@@ -280,6 +322,7 @@ func TestNearbyDescriptionsDifferInOneThing(t *testing.T) {
 			}
 			want.Same(t, n.name, n.name == s.plan.Pools[0].GPU.Name || n.name == "TP0" || n.name == "rtx-4080", false)
 		}
+
 		want.Says(t, set, got, names)
 	}
 }
@@ -288,6 +331,7 @@ func TestNearbyDescriptionsDifferInOneThing(t *testing.T) {
 func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 	none, guessed := serversOf(t), serversOf(t, withDrafts()...)
 	stated := serversOf(t, withDrafts("engine.speculative.acceptance=[0.9,0.9]")...)
+
 	for i, c := range []struct {
 		servers                 *measuredFleet
 		drafts                  measurement.Drafts
@@ -305,9 +349,11 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 	} {
 		l := &measurement.Load{Drafts: c.drafts}
 		want.Says(t, i, c.servers.validateDrafts(l), c.refusal)
+
 		var found metrics.Findings
 		c.servers.warnOfDrafts(l, &found)
 		want.Says(t, i, textOf(found), c.finding)
+
 		if s := withAcceptance(c.servers.plan.Pools, c.drafts)[0].Engine.Speculative; s != nil {
 			want.Same(t, i, fmt.Sprintf("%.2f", s.Acceptance.Rates), c.rates)
 		}
@@ -317,7 +363,9 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 func TestTheTPOTIsPrimaryIfAQuarterOfTheRequestsHaveOne(t *testing.T) {
 	whole, total := measurement.Times{TTFTMs: 1, TPOTMs: 1, E2EMs: 2}, measurement.Times{E2EMs: 2}
 	for name, list := range map[string][]measurement.Times{
-		tpot.name: {whole, total, total, total}, e2e.name: {whole, total, total, total, total}, ttft.name: {whole, {}, {}, {}, {}},
+		tpot.name: {whole, total, total, total},
+		e2e.name:  {whole, total, total, total, total},
+		ttft.name: {whole, {}, {}, {}, {}},
 	} {
 		want.Same(t, len(list), primaryMetric(&measurement.Load{Times: list, Medians: whole}).name, name)
 	}
@@ -330,12 +378,18 @@ func TestTheTimePerRequestIsWhatTheEngineLeavesOfTheTTFT(t *testing.T) {
 	want.Near(t, "of a summary", summary.residualMs(0), 100-(70-5))
 	want.Near(t, "at most its TTFT", summary.requestTimeBoundMs(0), 100)
 	want.Near(t, "of its images", summary.imageResidualMs(0), 30)
-	for simulatedMs, mostMs := range map[float64]float64{45: 60 - 40/2, 200: 60 / 2, 1: 60} {
+
+	for simulatedMs, mostMs := range map[float64]float64{
+		45:  60 - 40/2,
+		200: 60 / 2,
+		1:   60,
+	} {
 		f := exactFit(s)
 		pairsOf(f, func(int) timesPair {
 			return timesPair{measured: timesWith(60, 10), simulated: timesWith(simulatedMs, 10)}
 		})
 		f.simulatedLoads[0].frontMs = 5
+
 		want.Near(t, simulatedMs, f.residualMs(0), 60-(simulatedMs-5))
 		want.Near(t, simulatedMs, f.requestTimeBoundMs(0), mostMs)
 	}
@@ -353,7 +407,9 @@ func TestWhatRequestsWithoutImagesLackTooIsNoTimeOfImages(t *testing.T) {
 		})
 		want.Near(t, plain, f.imageResidualMs(0), ms)
 	}
+
 	want.Near(t, "the wait for others", imageWaitMs(&metrics.Row{Images: &metrics.Images{QueueMs: 9, HostMs: 2}}), 7)
+
 	s.plan.Pools[0].ImageTokens = 100
 	want.Same(t, "three images", s.statedImages(&config.Trace{Images: new(3)}), measurement.Images{Count: 3, Tokens: 300})
 }
@@ -365,7 +421,9 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 	f.simulatedLoads[0] = simulatedLoad{medians: timesWith(110, 11), cachedFraction: math.NaN()}
 	f.knobNames = []string{"passes"}
 	f.solution = &fit.Found{Effects: []float64{0.5}}
+
 	r := f.buildCard(f.simulatedLoads).Requests
+
 	want.Same(t, "the described time", fmt.Sprint(r.RequestUs, r.Knobs[1].Value, r.Knobs[1].Prior, r.Knobs[1].Told, r.Knobs[0].Effect), "7000 0.7 0.7 false 50")
 	want.Same(t, "the load", fmt.Sprint(r.Points[0].CachedMeasured, r.Points[0].CachedPredicted, r.Points[0].LeftOut, r.Points[0].Measured.E2EMs), "25 -1 3 0")
 	want.Same(t, "both are a tenth too long", fmt.Sprintf("%.3v", r.InSample), fmt.Sprintf("%.3v", fit.SumUp([]float64{0.1, 0.1})))
@@ -382,10 +440,13 @@ func TestTheFigureFurthestBeyondAQuarterIsNamed(t *testing.T) {
 		p := fit.PointCard{Data: "runs/a", Measured: fit.Medians{TTFTMs: 100, TPOTMs: 100}, Predicted: predicted}
 		return &Outcome{Card: &fit.Card{Requests: &fit.RequestCard{Points: []fit.PointCard{p}}}}
 	}
+
 	want.Same(t, "a quarter, and unknown figures", outcome(fit.Medians{TTFTMs: 125, E2EMs: 9}).Misfit(), "")
 	want.Same(t, "one", outcome(fit.Medians{TTFTMs: 100, TPOTMs: 150}).Misfit(), "The fit leaves the TPOT of a 50 % off: it predicts 150 ms, but you measured 100 ms.")
+
 	both := outcome(fit.Medians{TTFTMs: 50, TPOTMs: 150})
 	want.Says(t, "two", both.Misfit(), "the TTFT of a 50 % off*In all, 2 figures are over 25 % off.")
+
 	both.Refusal = errors.New("no")
 	want.Same(t, "refused", both.Misfit(), "")
 }
@@ -401,13 +462,16 @@ func TestAFitSimulatesItsParametersInTheirUnits(t *testing.T) {
 	s := serversOf(t, "latency.speedup=3", "latency.image_ms=10")
 	plan, err := s.correctedPlan(onlyFactor(2).withFront(5, 4), true)
 	want.NoError(t, err)
+
 	l := plan.Pools[0].Latency
 	want.Same(t, "settings", fmt.Sprintln(l.Speedup, *l.ImageMs, *l.RequestUs, *l.PromptTokenUs, l.Routing), "1.5 5 5000 4 random\n")
+
 	s.sentTokenIDs = true
 	plan, err = s.correctedPlan(onlyFactor(1), false)
 	want.NoError(t, err)
 	want.Near(t, "token ids", *plan.Pools[0].Latency.PromptTokenUs, 1000*s.configuredFront().IDMs)
 
+	// Only experts without a stated routing are routed at random.
 	const moe = "latency.model_name=qwen3-30b-a3b"
 	random := &measurement.Load{RandomTokens: true}
 	want.Same(t, "only experts without a stated routing", fmt.Sprint(serversOf(t, moe).routesAtRandom(random), serversOf(t, moe).routesAtRandom(&measurement.Load{}),
@@ -430,6 +494,7 @@ func TestAnAlternativeDiffersOnlyInItsSetting(t *testing.T) {
 
 func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 	const pair = "latency.gpu=h100 latency.model_name=llama-3.1-8b cluster.prefill.num_instances=1 cluster.decode.num_instances=2 "
+	// A text is the error, or the stated instances, whether they are coupled and whether their pools differ.
 	for set, text := range map[string]string{
 		"":                                       "the model and the GPU*were not given",
 		pair + "cluster.decode.latency.gpu=h200": "differ in GPU, model or engine",
@@ -439,6 +504,7 @@ func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 	} {
 		base, err := config.LoadBase(config.Sources{Traceless: true, Set: strings.Fields(set)})
 		want.NoError(t, err)
+
 		s, err := resolveFleet(base)
 		if err != nil {
 			want.Says(t, set, err, text)
@@ -451,12 +517,15 @@ func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 func TestAFileIsOpenedWithoutASharedPrefixOnlyIfItIsABenchmarks(t *testing.T) {
 	settings := config.Defaults().Trace
 	settings.SharedPrefix = 100
+
 	result := writeTempFile(t, "result.json", `{"input_lens":[500],"output_lens":[3],"start_times":[7],"ttfts":[0.08],"itls":[[0.02,0.02]]}`)
 	_, err := Opener(settings)(result, false)
 	want.Says(t, "a benchmark", err, "")
+
 	blocks := writeTempFile(t, "trace.jsonl", `{"timestamp":0,"input_length":600,"output_length":3,"hash_ids":[1,2]}`)
 	_, err = Opener(settings)(blocks, false)
 	want.Says(t, "a trace with its own prefixes", err, "prefix")
+
 	settings.SharedPrefix = 0
 	for asLog, refusal := range map[bool]string{false: "", true: "belongs to the format mooncake"} {
 		_, err = Opener(settings)(blocks, asLog)
@@ -472,9 +541,13 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 		simulatedMs     float64
 		want            bool
 	}{
-		{timesWith(1000, 10), true, false, 1000, true}, {timesWith(1000, 10), false, true, 2000, true}, {timesWith(1000, 10), true, true, 1000, false},
-		{timesWith(1000, 10), false, false, 1290, true}, {timesWith(1000, 10), false, false, 1310, false},
-		{timesWith(math.NaN(), 10), false, false, 1000, false}, {measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
+		{timesWith(1000, 10), true, false, 1000, true},
+		{timesWith(1000, 10), false, true, 2000, true},
+		{timesWith(1000, 10), true, true, 1000, false},
+		{timesWith(1000, 10), false, false, 1290, true},
+		{timesWith(1000, 10), false, false, 1310, false},
+		{timesWith(math.NaN(), 10), false, false, 1000, false},
+		{measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
 	} {
 		f := exactFit(s)
 		f.usesTTFT = []bool{false}
@@ -483,7 +556,9 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 		if c.queued {
 			f.simulatedLoads[0].queueMs = c.simulatedMs
 		}
+
 		mostMs, err := f.estimateRequestTime(t.Context())
+
 		want.NoError(t, err)
 		want.Same(t, i, fmt.Sprint(f.usesTTFT[0], mostMs), fmt.Sprint(c.want, 0))
 	}
@@ -493,9 +568,14 @@ func TestALoadWithinTheRangeOfRealServersIsNotDoubted(t *testing.T) {
 	f := exactFit(serversOf(t))
 	passes, _ := f.passRange(f.loads[0])
 	f.params.factor = 1.01 * passes.High
-	for ratio, isNormal := range map[float64]bool{0.99 * passes.High: true, 1.01 * passes.High: false, 0.99 * passes.Low: false} {
+	for ratio, isNormal := range map[float64]bool{
+		0.99 * passes.High: true,
+		1.01 * passes.High: false,
+		0.99 * passes.Low:  false,
+	} {
 		want.Equal(t, ratio, f.isInRange([]simulatedLoad{{medians: timesWith(100, 10/ratio)}}), isNormal)
 	}
+
 	f.params.factor = 1.5
 	f.inRange = true
 	found, _ := f.validateFit(t.Context())

@@ -31,14 +31,23 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 			random := rand.New(rand.NewPCG(1, 2))
 			m := benchmarkRun{copies: 1}
 			for range c.requests {
-				m.requests = append(m.requests, loggedRequest{input: 1000, output: 200 + random.IntN(c.spread+1)})
+				m.requests = append(m.requests, loggedRequest{
+					input:  1000,
+					output: 200 + random.IntN(c.spread+1),
+				})
 			}
+
 			var span measurement.Span
 			times := simulateLog(t, logOf(t, m.requests), func(r *metrics.Row) { span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens) },
 				smallServer("latency.request_us=100000", "arrival={mode: concurrency, concurrency: 8}")...).Summary.Latencies
+
 			summary := jsonObject{"completed": c.requests, "max_concurrency": 8, "total_input_tokens": c.requests * 1000,
 				"total_output_tokens": m.statsOf(outputOf).sum, "output_throughput": span.OutputRate()}
-			for name, d := range map[string]metrics.Distribution{"ttft": times.TTFT, "tpot": times.TPOT, "e2el": times.E2E} {
+			for name, d := range map[string]metrics.Distribution{
+				"ttft": times.TTFT,
+				"tpot": times.TPOT,
+				"e2el": times.E2E,
+			} {
 				summary["mean_"+name+"_ms"] = d.Mean
 				if c.statistic == "median" {
 					summary["median_"+name+"_ms"] = d.Median
@@ -50,10 +59,13 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 					summary["total_output_tokens"] = c.requests * (200 + c.spread/2)
 				}
 			}
+
 			o := mustCorrect(t, m.writeJSONLines(t, summary), smallServer())
+
 			if !isNear(o.Card.Weights[0], 1, 0.03) || !isNear(o.Card.Requests.RequestUs, 100_000, 0.1) {
 				t.Errorf("factor %.2f and %.0f µs, want 1 and 100,000", o.Card.Weights[0], o.Card.Requests.RequestUs)
 			}
+
 			if c.spread > 0 {
 				equal := mustCorrect(t, m.writeJSONLines(t, summary), smallServer("trace.spread=0"))
 				if us := equal.Card.Requests.RequestUs; us > 80_000 {
@@ -76,19 +88,30 @@ type plantedBenchmark struct {
 }
 
 func (p plantedBenchmark) summary(t *testing.T) jsonObject {
-	s := plantedServer{Rand: rand.New(rand.NewPCG(p.seed, 2)), factor: 1, requestMs: p.requestMs, load: benchmarkRun{clients: p.clients, rate: p.rate}}
+	s := plantedServer{
+		Rand:      rand.New(rand.NewPCG(p.seed, 2)),
+		factor:    1,
+		requestMs: p.requestMs,
+		load:      benchmarkRun{clients: p.clients, rate: p.rate},
+	}
 	atMs := 0.0
 	for range p.requests {
 		if p.rate > 0 {
 			atMs += 1000 * s.ExpFloat64() / p.rate
 		}
-		s.load.requests = append(s.load.requests, loggedRequest{atMs: atMs, input: p.input, output: 200 + s.IntN(p.spread+1)})
+		s.load.requests = append(s.load.requests, loggedRequest{
+			atMs:   atMs,
+			input:  p.input,
+			output: 200 + s.IntN(p.spread+1),
+		})
 	}
+
 	m := s.runBenchmark(t, 1)
 	var span measurement.Span
 	for _, q := range m.requests {
 		span.Add(q.atMs, q.atMs+q.e2eMs, int32(q.output))
 	}
+
 	summary := m.commonFields()
 	summary["output_throughput"] = span.OutputRate()
 	summary["mean_ttft_ms"] = m.statsOf(ttftOf).mean
@@ -100,14 +123,21 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 	inStep := plantedBenchmark{requests: 80, clients: 8, input: 1000, spread: 50, requestMs: 100, seed: 20}
 	alone := plantedBenchmark{requests: 10, clients: 1, input: 1000, spread: 50, requestMs: 100}
 	lastRound := plantedBenchmark{requests: 30, clients: 4, input: 3000, spread: 10, requestMs: 40}
+
 	for name, c := range map[string]struct {
 		loads  []plantedBenchmark
 		fitted bool
 		says   string
 	}{
-		"one client":            {loads: []plantedBenchmark{alone}, fitted: true},
-		"a low rate":            {loads: []plantedBenchmark{{requests: 30, rate: 3, input: 1000, spread: 50, requestMs: 40}}, fitted: true},
-		"clearly out of step":   {loads: []plantedBenchmark{{requests: 32, clients: 4, input: 3000, spread: 100, requestMs: 40}}, fitted: true},
+		"one client": {loads: []plantedBenchmark{alone}, fitted: true},
+		"a low rate": {
+			loads:  []plantedBenchmark{{requests: 30, rate: 3, input: 1000, spread: 50, requestMs: 40}},
+			fitted: true,
+		},
+		"clearly out of step": {
+			loads:  []plantedBenchmark{{requests: 32, clients: 4, input: 3000, spread: 100, requestMs: 40}},
+			fitted: true,
+		},
 		"few at a high rate":    {loads: []plantedBenchmark{{requests: 80, rate: 7, input: 3000, spread: 50, requestMs: 15}}},
 		"perhaps in step":       {loads: []plantedBenchmark{inStep}, says: "cannot tell time outside the engine"},
 		"and one client":        {loads: []plantedBenchmark{inStep, alone}, fitted: true},
@@ -122,7 +152,9 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 				summaries = append(summaries, l.summary(t))
 			}
 			m := benchmarkRun{copies: 1}
+
 			o := mustCorrect(t, m.writeJSONLines(t, summaries...), smallServer())
+
 			got := o.Card.Requests.Knobs[1]
 			wantMs := got.Prior * requestUnitMs
 			if c.fitted {
@@ -146,7 +178,9 @@ func TestASmallerBatchThanDescribedIsToldByItsThroughput(t *testing.T) {
 	}
 	summary := m.vllmSummary()
 	summary["output_throughput"] = span.OutputRate()
+
 	o := mustCorrect(t, m.writeJSONLines(t, summary), smallServer("engine.max_num_seqs=8"))
+
 	if text := fmt.Sprint(o.Findings); !strings.Contains(text, "overstates the capacity. Your servers decoded about 4 requests") {
 		t.Error(text)
 	}
@@ -156,7 +190,12 @@ func TestAStreamIntervalIsNoSpeculativeDecoding(t *testing.T) {
 	for _, c := range []struct {
 		inCommand, inResult int
 		doubted             bool
-	}{{1, 1, true}, {2, 2, true}, {10, 0, false}, {1, 10, false}} {
+	}{
+		{1, 1, true},
+		{2, 2, true},
+		{10, 0, false},
+		{1, 10, false},
+	} {
 		path := writeTempFile(t, "result.json", fmt.Sprintf(`{"completed":8,"max_concurrency":1,"total_input_tokens":800,"total_output_tokens":800,`+
 			`"mean_tpot_ms":7,"mean_itl_ms":70,"server_info":{"stream_interval":%d}}`, c.inResult))
 		base, err := config.LoadBase(config.Sources{Traceless: true, Set: smallServer(),
@@ -164,10 +203,12 @@ func TestAStreamIntervalIsNoSpeculativeDecoding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		check, err := CheckSpeed(t.Context(), base, []string{path}, measurement.Pace{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if check.Findings.Has("description_in_doubt") != c.doubted {
 			t.Errorf("%+v: %v", c, check.Findings)
 		}
@@ -185,8 +226,17 @@ func TestTheChanceOfAClosedLoopIsNoCacheHit(t *testing.T) {
 		{clients: 8, simulatedMs: 125, requestMs: 50, tooFast: true},
 		{clients: 8, simulatedMs: 115, requestMs: 10, tooFast: true},
 	} {
-		l := &measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: c.clients}, Medians: measurement.Times{TTFTMs: 100}}
-		f := &fitter{loads: []*measurement.Load{l}, params: onlyFactor(0.9).withFront(c.requestMs, 0), simulatedLoads: []simulatedLoad{{medians: measurement.Times{TTFTMs: c.simulatedMs}}}}
+		l := &measurement.Load{
+			Rebuilt: true,
+			Pace:    measurement.Pace{Concurrency: c.clients},
+			Medians: measurement.Times{TTFTMs: 100},
+		}
+		f := &fitter{
+			loads:          []*measurement.Load{l},
+			params:         onlyFactor(0.9).withFront(c.requestMs, 0),
+			simulatedLoads: []simulatedLoad{{medians: measurement.Times{TTFTMs: c.simulatedMs}}},
+		}
+
 		if f.promptsTooFast(0) != c.tooFast {
 			t.Errorf("%+v", c)
 		}

@@ -20,9 +20,18 @@ func TestAnEnginesLogHasAMeanSpeedFrom12BusySamples(t *testing.T) {
 	for samples, want := range map[int]bool{11: false, 12: true} {
 		var all []*sampledBatch
 		for i := range samples {
-			s := &enginelog.Sample{Server: server, At: float64(10 * i), Seconds: 10, Running: 10, Output: 400, Requests: 20, Prompt: 800}
+			s := &enginelog.Sample{
+				Server:   server,
+				At:       float64(10 * i),
+				Seconds:  10,
+				Running:  10,
+				Output:   400,
+				Requests: 20,
+				Prompt:   800,
+			}
 			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
+
 		assert.Equal(t, samples, (&passTimer{model: plainPasses{}}).meanSpeed(all) != nil, want)
 	}
 }

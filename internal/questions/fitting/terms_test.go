@@ -18,11 +18,23 @@ func closedLoop(t *testing.T, clients int, set []string, figures ...string) stri
 	t.Helper()
 	requests := slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, max(10, 4*clients))
 	times := simulateLog(t, logOf(t, requests), nil, append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", clients))...).Summary.Latencies
-	all := map[string]float64{"median_ttft_ms": times.TTFT.Median, "mean_ttft_ms": times.TTFT.Mean, "median_tpot_ms": times.TPOT.Median, "mean_tpot_ms": times.TPOT.Mean}
-	summary := jsonObject{"completed": len(requests), "max_concurrency": clients, "total_input_tokens": 1000 * len(requests), "total_output_tokens": 100 * len(requests)}
+
+	all := map[string]float64{
+		"median_ttft_ms": times.TTFT.Median,
+		"mean_ttft_ms":   times.TTFT.Mean,
+		"median_tpot_ms": times.TPOT.Median,
+		"mean_tpot_ms":   times.TPOT.Mean,
+	}
+	summary := jsonObject{
+		"completed":           len(requests),
+		"max_concurrency":     clients,
+		"total_input_tokens":  1000 * len(requests),
+		"total_output_tokens": 100 * len(requests),
+	}
 	for _, name := range figures {
 		summary[name] = all[name]
 	}
+
 	text, _ := json.Marshal(summary)
 	return writeTempFile(t, "result.json", string(text))
 }
@@ -33,6 +45,7 @@ func correctAll(t *testing.T, set []string, paths ...string) *Outcome {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, err := PrepareCorrection(base, paths, measurement.Pace{})
 	if err != nil {
 		t.Fatal(err)
@@ -54,6 +67,7 @@ func slowPrompts() []string {
 func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 	slow.Skip(t)
 	o := correctAll(t, smallServer(), closedLoop(t, 1, slowPrompts(), bothMedians...), closedLoop(t, 32, slowPrompts(), bothMedians...))
+
 	if o.Refusal != nil || o.Misfit() != "" || !isNear(o.Card.Requests.RequestUs, 200_000, 0.15) {
 		t.Fatalf("%v; %s; %v µs", o.Refusal, o.Misfit(), o.Card.Requests.RequestUs)
 	}
@@ -62,6 +76,7 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 	}
+
 	log := logOf(t, slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, 48))
 	tpotMs := func(set []string, more ...string) float64 {
 		return simulateLog(t, log, nil, slices.Concat(set, more, []string{"arrival={mode: concurrency, concurrency: 12}"})...).Summary.Latencies.TPOT.Mean
@@ -70,6 +85,7 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 	if got, want := tpotMs(fitted), tpotMs(slowPrompts()); !isNear(got, want, 0.06) { // two loads hardly tell decodes from prompts
 		t.Errorf("TPOT between the loads: %v, want %v", got, want)
 	}
+
 	o.Card.Parts, o.Card.Weights = o.Card.Parts[:1], o.Card.Weights[:1]
 	factorAlone := append(smallServer(), fittedBy(t, o)...)
 	for _, change := range []string{
@@ -83,6 +99,7 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 
 func TestOnlyLoadsWithATPOTGiveTerms(t *testing.T) {
 	o := correctAll(t, smallServer(), closedLoop(t, 1, slowPrompts(), "median_ttft_ms"), closedLoop(t, 8, slowPrompts(), bothMedians...))
+
 	if terms.Of(o.Card) != terms.None {
 		t.Error(o.Card.Weights)
 	}
@@ -92,6 +109,7 @@ func TestASummaryMayMixMeansAndMedians(t *testing.T) {
 	set := smallServer("latency.speedup=0.8", "latency.request_us=40000")
 	for _, figures := range [][]string{{"median_ttft_ms", "mean_tpot_ms"}, {"mean_ttft_ms", "median_tpot_ms"}} {
 		o := correctAll(t, smallServer(), closedLoop(t, 1, set, figures...))
+
 		l, p := o.Loads[0], o.Card.Requests.Points[0]
 		named := strings.HasPrefix(figures[0], l.StatisticOf("TTFT")) && strings.HasPrefix(figures[1], l.StatisticOf("TPOT"))
 		if !named || !isNear(o.Card.Weights[0], 1.25, 0.01) || !isNear(p.Predicted.TTFTMs, p.Measured.TTFTMs, 0.03) {
@@ -104,9 +122,11 @@ func TestRandomTokensAreNoFasterServer(t *testing.T) {
 	slow.Skip(t)
 	moe := smallServer("latency.model_name=qwen3-30b-a3b")
 	result := closedLoop(t, 32, append(moe, "latency.routing=random"), bothMedians...)
+
 	if o := correctAll(t, moe, result); !o.RandomRouting || !isNear(o.Card.Weights[0], 1, 0.04) || o.Card.Settings.Routing != "" {
 		t.Errorf("factor %v with routing %q", o.Card.Weights[0], o.Card.Settings.Routing)
 	}
+
 	if o := correctAll(t, append(moe, "latency.routing=recorded"), result); o.RandomRouting || o.Card.Weights[0] > 0.94 {
 		t.Errorf("factor %v as text", o.Card.Weights[0])
 	}

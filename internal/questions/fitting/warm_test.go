@@ -26,11 +26,13 @@ func conversationRows() (all []gatewayRow) {
 		for range 6 {
 			output := 20 + random.IntN(60)
 			all = append(all, gatewayRow{atMs, fmt.Sprint("s", session), fmt.Sprint(input, ",", output), fmt.Sprint(cached), ","})
+
 			atMs += 5000 + random.IntN(10_000)
 			cached = (input + output) / 16 * 16
 			input += output + 100 + random.IntN(400)
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b gatewayRow) int { return cmp.Compare(a.atMs, b.atMs) })
 	return slices.DeleteFunc(all, func(row gatewayRow) bool { return row.atMs >= 180_000 })
 }
@@ -53,11 +55,13 @@ func TestAFitSeesTheHitsOfAWarmSlice(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second")
 	}
+
 	rows, server := conversationRows(), smallServer("engine.num_gpu_blocks=28000")
 	simulateLog(t, writeEditedLog(t, rows, keepRow), func(r *metrics.Row) {
 		rows[r.Line-2].cached = fmt.Sprint(r.CachedTokens)
 		rows[r.Line-2].times = fmt.Sprint(r.TTFTMs(), ",", r.E2EMs())
 	}, append(server, "latency.speedup=0.8")...)
+
 	for name, change := range map[string]func(int, *gatewayRow){"sessions": keepRow, "no sessions": withoutSession} {
 		factor := mustCorrect(t, writeEditedLog(t, rows[300:420], change), server).Card.Weights[0]
 		t.Logf("%s: factor %.3f", name, factor)
@@ -72,6 +76,8 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes two seconds")
 	}
+
+	// The SLO is a TTFT of 2.5 s for nine requests in ten.
 	holds := func(log, reading string, instances int) bool {
 		requests, misses := 0, 0
 		simulateLog(t, log, func(r *metrics.Row) {
@@ -83,10 +89,14 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 			fmt.Sprint("cluster.num_instances=", instances), "trace.rows="+reading)
 		return 10*misses <= requests
 	}
+
 	rows := conversationRows()
 	whole := writeEditedLog(t, rows, keepRow)
 	truth := 1 + sort.Search(15, func(i int) bool { return holds(whole, "auto", i+1) })
-	isRight := func(log, reading string) bool { return !holds(log, reading, truth-2) && holds(log, reading, truth+1) }
+	isRight := func(log, reading string) bool {
+		return !holds(log, reading, truth-2) && holds(log, reading, truth+1)
+	}
+
 	mended := 0
 	for name, log := range map[string]string{
 		"a warm slice":  writeEditedLog(t, rows[200:], keepRow),
@@ -107,6 +117,7 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 			mended++
 		}
 	}
+
 	if mended < 3 {
 		t.Errorf("only %d inputs miss the %d instances as logged, so the test shows too little", mended, truth)
 	}

@@ -18,14 +18,17 @@ import (
 
 // The router other_random is random with other draws.
 func init() {
-	routing.Register(routing.LocalPolicy{Mode: "other_random", New: func(s routing.Settings, draws *arrival.Rand) routing.Placement {
-		seed := uint64(0)
-		if draws != nil {
-			seed = draws.Below(1 << 62)
-		}
-		s.Mode = "random"
-		return routing.New(s, seed)
-	}})
+	routing.Register(routing.LocalPolicy{
+		Mode: "other_random",
+		New: func(s routing.Settings, draws *arrival.Rand) routing.Placement {
+			seed := uint64(0)
+			if draws != nil {
+				seed = draws.Below(1 << 62)
+			}
+			s.Mode = "random"
+			return routing.New(s, seed)
+		},
+	})
 }
 
 // simulateRouter runs a router on the trace that a seed generates, and reads the run's files.
@@ -41,6 +44,7 @@ func simulateRouter(t *testing.T, dir, router string, seed int) *runs.Run {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir = filepath.Join(dir, router)
 	defer os.RemoveAll(dir)
 	c, err := reprise.Load("", "cluster.num_instances=3", "cluster.router.mode="+router, fmt.Sprint("seed=", seed), "output.dir="+dir,
@@ -51,6 +55,7 @@ func simulateRouter(t *testing.T, dir, router string, seed int) *runs.Run {
 	if _, err := reprise.Simulate(t.Context(), c, traffic); err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := runs.Open(dir, compare.Columns)
 	if err != nil {
 		t.Fatal(err)
@@ -63,6 +68,7 @@ func TestIntervalsOfFivePairedSeedsHoldZeroIfOnlyChanceDiffers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs thousands of simulations")
 	}
+
 	const comparisons, pairs = 200, 5
 	dir := t.TempDir()
 	covered := map[string]int{}
@@ -74,13 +80,15 @@ func TestIntervalsOfFivePairedSeedsHoldZeroIfOnlyChanceDiffers(t *testing.T) {
 			changed = append(changed, simulateRouter(t, dir, "other_random", seed))
 		}
 		slices.Reverse(changed)
+
 		r, err := compare.Runs(base, changed, compare.Options{})
 		if err != nil || r.Method != compare.Paired || r.Figures[0].Ratio == 1 {
 			t.Fatalf("%+v, %v: want pairs that differ", r, err)
 		}
+
 		for _, f := range r.Figures {
 			holdsZero := 0
-			if f.Verdict == compare.Same || f.Low <= 1 && 1 <= f.High {
+			if f.Verdict == compare.Same || (f.Low <= 1 && 1 <= f.High) {
 				holdsZero = 1
 			}
 			covered[f.Key] += holdsZero
@@ -89,6 +97,7 @@ func TestIntervalsOfFivePairedSeedsHoldZeroIfOnlyChanceDiffers(t *testing.T) {
 			verdicts++
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(covered)) {
 		percent := 100 * float64(covered[key]) / comparisons
 		t.Logf("%s: %.1f %%", key, percent)
@@ -96,6 +105,7 @@ func TestIntervalsOfFivePairedSeedsHoldZeroIfOnlyChanceDiffers(t *testing.T) {
 			t.Errorf("%s: want at least 92 %%", key)
 		}
 	}
+
 	t.Logf("%d comparisons have a verdict", verdicts)
 	if covered["gpu_hours"] == 0 || covered["cost"] == 0 || verdicts > comparisons/20 {
 		t.Error("want intervals of GPU-hours and cost, and a verdict in at most 5 %")

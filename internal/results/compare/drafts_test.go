@@ -24,6 +24,7 @@ func TestAServerThatHasLearntTheOutputsGetsNoVerdict(t *testing.T) {
 	const recording = `{"in":"the recording","accepted_tokens":0,"output_tokens":1000}`
 	gate := Options{Gates: []Gate{{"p90_tpot", 0.05}}}
 	plain := replaysWithDrafts(t, 1, "", 0, 0, 0, 0, 0)
+
 	for name, learnt := range map[string][]*runs.Run{
 		"from the recording":    replaysWithDrafts(t, 0.2, recording, 950, 950, 950, 950, 950),
 		"from separate replays": replaysWithDrafts(t, 0.2, "", 0, 950, 950, 950, 950),
@@ -31,6 +32,7 @@ func TestAServerThatHasLearntTheOutputsGetsNoVerdict(t *testing.T) {
 		for i, sides := range [][2][]*runs.Run{{learnt, plain}, {plain, learnt}} {
 			r, err := Runs(sides[0], sides[1], gate)
 			expect.NoError(t, err)
+
 			expect.Says(t, name, r.NoVerdict, "the "+sideNames[i]+" server has learnt")
 			for _, f := range r.Figures {
 				expect.Same(t, name+": "+f.Key, f.Verdict.Better() || f.Verdict.Worse(), false)
@@ -43,6 +45,7 @@ func TestAServerThatHasLearntTheOutputsGetsNoVerdict(t *testing.T) {
 
 func TestSpeculationThatIsAlwaysAsGoodKeepsItsVerdict(t *testing.T) {
 	r, err := Runs(replaysWithDrafts(t, 1, "", 0, 0, 0, 0, 0), replaysWithDrafts(t, 0.5, "", 590, 600, 610, 600, 600), Options{})
+
 	expect.NoError(t, err)
 	expect.Same(t, "verdict", r.Figures[0].Verdict, Faster)
 	expect.Same(t, "shares", []float64{*r.Base.DraftShare, *r.New.DraftShare}, "[0 0.6]")

@@ -43,6 +43,7 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	if f.asked > 0 {
 		asked = fmt.Sprint(f.asked)
 	}
+
 	var lines []string
 	var ttfts []float64
 	for i := range n {
@@ -55,9 +56,14 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	if f.reversed {
 		slices.Reverse(lines[1:])
 	}
+
 	type object = map[string]any
 	summary := object{"schema": "reprise.summary", "version": 1,
-		"accounting": object{"offered": n, "completed": n - f.failed, "reasons": object{"failed": object{"stalled": f.failed}}}}
+		"accounting": object{
+			"offered":   n,
+			"completed": n - f.failed,
+			"reasons":   object{"failed": object{"stalled": f.failed}},
+		}}
 	if p90 := stats.Quantile(stats.Sorted(ttfts), 0.9); !math.IsNaN(p90) {
 		summary["p90_ttft_ms"], summary["p90_tpot_ms"], summary["p90_e2e_latency_ms"] = p90, p90/5, 3*p90
 		summary["mean_ttft_ms"] = stats.Mean(ttfts)
@@ -65,8 +71,14 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	summary["gpu_hours"] = cmp.Or(f.scale, 1)
 	summary[cacheHitRatioPath] = f.cached
 	summary[f.without] = nil
-	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{"seed": f.seed},
-		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}
+
+	info := object{
+		"schema":  "reprise.run",
+		"version": 1,
+		"traces":  []object{{"digest": f.digest}},
+		"config":  object{"seed": f.seed},
+		"wall":    object{"started": time.Unix(60*int64(f.minute), 0)},
+	}
 	if f.pool != nil {
 		summary["deployments"] = []*metrics.Deployment{f.pool}
 	}
@@ -79,6 +91,7 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	if f.policy != "" {
 		info["policy"] = object{"name": "p", "digest": f.policy}
 	}
+
 	const header = "request_id,task_id,status,arrival_ms,submit_ms,end_ms,queue_ms,ttft_ms,tpot_ms,e2e_ms,input_tokens,output_tokens,requested_output_tokens\n"
 	dir, files := t.TempDir(), map[string][]byte{"per_request.csv": []byte(header + strings.Join(lines, ""))}
 	files["run.json"], _ = json.Marshal(info)
@@ -88,6 +101,7 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 			t.Fatal(err)
 		}
 	}
+
 	r, err := runs.Open(dir, Columns)
 	if err != nil {
 		t.Fatal(err)

@@ -44,6 +44,7 @@ func gateOutcome(loads ...*comparison) string {
 		c.options.Gates = []Gate{{c.Figures[0].Key, 0.1}}
 	}
 	checkGates(loads...)
+
 	switch c := loads[0]; {
 	case c.Regressions != nil:
 		return "fails: " + strings.Join(append(c.Regressions, c.Unchecked...), "; ")
@@ -93,8 +94,10 @@ func TestALiveChangeFailsAGateOnlyIfItIsSignificant(t *testing.T) {
 		f.Verdict, f.AdjustedP = c.verdict, c.p
 		sides := markLive(bareComparison(5, f))
 		sides.NoVerdict = c.noVerdict
+
 		expect.Says(t, c, gateOutcome(sides), c.want)
 	}
+
 	crossed := bareComparison(1, figureOf("p90_ttft", 100, 120))
 	crossed.New.Live = true
 	expect.Says(t, "a simulation against a server", gateOutcome(crossed), "open")
@@ -102,6 +105,7 @@ func TestALiveChangeFailsAGateOnlyIfItIsSignificant(t *testing.T) {
 
 func TestCountsAreGatedWithoutRepeats(t *testing.T) {
 	expect.Says(t, "tokens", gateOutcome(markLive(bareComparison(1, figureOf(inputTokensKey, 100, 120)))), "fails")
+
 	for _, c := range []struct {
 		key        string
 		runs       int
@@ -122,6 +126,7 @@ func TestCountsAreGatedWithoutRepeats(t *testing.T) {
 		for _, i := range c.recordings {
 			sides.allRuns[i].Info.Traces[0].Recording = true
 		}
+
 		expect.Same(t, c, sides.isExactCount(&sides.Figures[0]), c.want)
 	}
 }
@@ -141,6 +146,7 @@ func TestLoadsWithOneRunASideStandInForRepeats(t *testing.T) {
 		for _, ms := range c.changed {
 			loads = append(loads, markLive(bareComparison(1, figureOf("p90_ttft", 100, ms))))
 		}
+
 		expect.Says(t, c, gateOutcome(loads...), c.want)
 	}
 }
@@ -165,6 +171,7 @@ func TestALimitOnE2EAlsoHoldsForTheModelTimeOfOtherTasks(t *testing.T) {
 		sides.Figures[1].Low = c.low
 		sides.overlap.onlyTasks = c.onlyTasks
 		sides.Base.Live, sides.New.Live = c.live, c.live
+
 		expect.Says(t, c, gateOutcome(sides), c.want)
 	}
 }
@@ -175,6 +182,7 @@ func TestNoGatePassesOnUnlikeWork(t *testing.T) {
 		sides.overlap.whyNoGatePasses = "other loads"
 		expect.Same(t, changed, gateOutcome(sides), want)
 	}
+
 	sides := bareComparison(1, figureOf(costKey, 100, 120))
 	sides.NoVerdict = "too few requests"
 	expect.Says(t, "without a verdict", gateOutcome(sides), "simulations are gated even without a verdict")
@@ -185,12 +193,18 @@ func TestRecordedHitsAreAveragedAndGatedOnlyForReplays(t *testing.T) {
 		key  string
 		logs [2]bool
 		want string
-	}{{cacheHitRatioKey, [2]bool{}, "70 % → 30 %"}, {cacheHitRatioKey, [2]bool{true, false}, "passes"}, {cacheHitRatioKey, [2]bool{false, true}, "passes"}, {goodputKey, [2]bool{}, "passes"}} {
+	}{
+		{cacheHitRatioKey, [2]bool{}, "70 % → 30 %"},
+		{cacheHitRatioKey, [2]bool{true, false}, "passes"},
+		{cacheHitRatioKey, [2]bool{false, true}, "passes"},
+		{goodputKey, [2]bool{}, "passes"},
+	} {
 		sides := bareComparison(2, figureOf(c.key, 1, 1))
 		sides.Base.Log, sides.New.Log = c.logs[0], c.logs[1]
 		for i, hits := range []float64{0.8, 0.6, 0.4, 0.2} {
 			sides.allRuns[i].Info.Traces[0].RecordedHitRatio = &hits
 		}
+
 		expect.Says(t, c, gateOutcome(sides), c.want)
 	}
 }
@@ -215,6 +229,7 @@ func TestTheSLOsPercentileDoesNotWeakenAGateOnLiveRuns(t *testing.T) {
 		}
 		adjusted = append(adjusted, r.Figures[0].AdjustedP)
 	}
+
 	if adjusted[0] != adjusted[1] {
 		t.Errorf("adjusted p: %v", adjusted)
 	}

@@ -17,6 +17,7 @@ func interruptedReplay(t *testing.T) []*runs.Run {
 	dir := t.TempDir()
 	all := liveRepeats(6, runFixture{})
 	all[5].failed = 10
+
 	for i, f := range all {
 		to := filepath.Join(dir, fmt.Sprint("repetition-", i+1))
 		if err := os.Rename(f.open(t).Dir, to); err != nil {
@@ -27,6 +28,7 @@ func interruptedReplay(t *testing.T) []*runs.Run {
 			t.Fatal(err)
 		}
 	}
+
 	groups, err := runs.OpenGroups([][]string{{dir}}, Columns)
 	if err != nil {
 		t.Fatal(err)
@@ -37,14 +39,20 @@ func interruptedReplay(t *testing.T) []*runs.Run {
 func TestAnInterruptedRepetitionIsLeftOutButPassesNoGate(t *testing.T) {
 	all := interruptedReplay(t)
 	o := Options{Primary: []string{"p90_ttft"}, Gates: []Gate{{Key: "p90_ttft", Limit: 0.05}}}
-	for _, sides := range [][2][]*runs.Run{{all[:5], all}, {all, all[:5]}} {
+
+	for _, sides := range [][2][]*runs.Run{
+		{all[:5], all},
+		{all, all[:5]},
+	} {
 		r, err := Runs(sides[0], sides[1], o)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if f := r.Figures[0]; f.Base != f.New || !r.SameWork || len(r.Unchecked) != 1 {
 			t.Errorf("%v against %v, work %v, unchecked %q", f.New, f.Base, r.Work, r.Unchecked)
 		}
+
 		said := strings.Join(r.Warnings, "\n")
 		for text, want := range map[string]bool{"leaves out repetition-6": true, "--resume": true, "repetition-1": false, "run it again": false} {
 			if strings.Contains(said, text) != want {
@@ -52,6 +60,7 @@ func TestAnInterruptedRepetitionIsLeftOutButPassesNoGate(t *testing.T) {
 			}
 		}
 	}
+
 	if r, err := Runs(all[:5], all[5:], o); err != nil || len(r.Regressions) == 0 {
 		t.Errorf("a side without a complete run: %+v, %v", r, err)
 	}
@@ -66,6 +75,7 @@ func TestAnInterruptedRepetitionIsNoVariation(t *testing.T) {
 		}
 		all = append(all, totals)
 	}
+
 	v, err := CompareVariation(all[:5], all)
 	if err != nil {
 		t.Fatal(err)
@@ -73,6 +83,7 @@ func TestAnInterruptedRepetitionIsNoVariation(t *testing.T) {
 	if v.Replayed != 5 || len(v.Interrupted) != 1 || filepath.Base(v.Interrupted[0]) != "repetition-6" {
 		t.Errorf("%d repetitions count, and %q are left out", v.Replayed, v.Interrupted)
 	}
+
 	if _, err := CompareVariation(all[4:], all); err == nil {
 		t.Error("one complete repetition has a variation")
 	}

@@ -37,6 +37,7 @@ func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
 		r, err := compareFixtures(t, []runFixture{{pool: &pool}}, []runFixture{{pool: &changed, config: c.config, scale: c.scale}},
 			Options{Primary: []string{"p90_ttft"}, Gates: []Gate{{Key: "p90_ttft", Limit: 0.02}}})
 		expect.NoError(t, err)
+
 		if got := r.Figures[0].Verdict; got != c.want || strings.Contains(r.Assumption, "1.25") != c.statesError {
 			t.Errorf("%s: %q, assuming %q; want %q", c.name, got, r.Assumption, c.want)
 		}
@@ -74,6 +75,7 @@ func TestAChangeOverAnAssumedPCIeLinkNeedsALargerFactor(t *testing.T) {
 			return []runFixture{{pool: &pool, scale: scale}}
 		}
 		r, err := compareFixtures(t, side(c.base, 1), side(c.changed, c.scale), Options{Primary: []string{"p90_ttft"}})
+
 		expect.NoError(t, err)
 		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)
 		expect.Says(t, c.name, r.Assumption, "a factor of "+c.factor)
@@ -95,6 +97,7 @@ func TestAStoredRunWithoutTheTermsOfItsCorrectionGetsNoVerdict(t *testing.T) {
 		base := metrics.Deployment{Weights: "bf16", Correction: 2, CorrectionTerms: slowPrompts}
 		changed := metrics.Deployment{Weights: "fp8", Correction: c.factor, CorrectionTerms: c.terms}
 		r, err := compareFixtures(t, []runFixture{{pool: &base}}, []runFixture{{pool: &changed, scale: 0.5}}, Options{Primary: []string{"p90_ttft"}})
+
 		expect.NoError(t, err)
 		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)
 	}

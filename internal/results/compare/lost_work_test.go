@@ -16,10 +16,12 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 			worse[i].failed += 1 + random.IntN(1+random.IntN(20-failed))
 		}
 		o := Options{Gates: []Gate{{[]string{"p50_ttft", "p90_ttft", "p90_e2e"}[random.IntN(3)], 10}}}
+
 		r, err := compareFixtures(t, base, worse, o)
 		if err != nil || len(r.Regressions) == 0 {
 			t.Fatalf("the gate passed: %v", err)
 		}
+
 		swapped, err := compareFixtures(t, worse, base, o)
 		if err != nil {
 			t.Fatal(err)
@@ -34,6 +36,7 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 
 func TestAGateSaysThatTheBaseDidLessWork(t *testing.T) {
 	r, err := compareFixtures(t, []runFixture{{failed: 4}}, []runFixture{{scale: 2}}, Options{Gates: []Gate{{"p90_ttft", 0.05}}})
+
 	if err != nil || len(r.Regressions) != 1 || !strings.Contains(r.Regressions[0], "but the base side") {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -43,7 +46,12 @@ func TestAVerdictOnAPolicyProgramHoldsForOneTrace(t *testing.T) {
 	for _, c := range []struct {
 		base, new string
 		want      bool
-	}{{"", "", false}, {"", "a", true}, {"a", "b", true}, {"a", "a", false}} {
+	}{
+		{"", "", false},
+		{"", "a", true},
+		{"a", "b", true},
+		{"a", "a", false},
+	} {
 		r, err := compareFixtures(t, []runFixture{{policy: c.base}}, []runFixture{{policy: c.new, scale: 0.9}}, Options{})
 		if err != nil || r.Findings.Has("one_trace") != c.want {
 			t.Errorf("%+v: %v", c, err)

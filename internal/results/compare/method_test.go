@@ -35,7 +35,9 @@ func TestFourLiveRunsASideAllowAVerdict(t *testing.T) {
 	}{{4, 9, "repeats: ."}, {9, 3, "repeats: 3 runs on a side are too few"}, {1, 9, "single: With one run per side"}} {
 		sides := markLive(bareComparison(9))
 		sides.runsBySide = [2][]*comparedRun{sides.runsBySide[0][:c.base], sides.runsBySide[1][:c.changed]}
+
 		sides.chooseMethod("")
+
 		expect.Says(t, c, fmt.Sprint(sides.Method, ": ", sides.NoVerdict, "."), c.want)
 	}
 }
@@ -46,8 +48,13 @@ func TestSimulationsNeedNineTenthsOfTheirRequestsInCommon(t *testing.T) {
 		partner, timed       bool
 		want                 bool
 	}{
-		{100, 90, 90, false, false, false}, {100, 89, 89, false, false, true}, {89, 100, 89, false, false, true}, {100, 0, 0, false, false, false},
-		{100, 50, 50, true, true, false}, {100, 50, 50, true, false, true}, {100, 50, 50, false, true, true},
+		{100, 90, 90, false, false, false},
+		{100, 89, 89, false, false, true},
+		{89, 100, 89, false, false, true},
+		{100, 0, 0, false, false, false},
+		{100, 50, 50, true, true, false},
+		{100, 50, 50, true, false, true},
+		{100, 50, 50, false, true, true},
 	} {
 		sides := bareComparison(1)
 		r := sides.allRuns[1]
@@ -59,6 +66,7 @@ func TestSimulationsNeedNineTenthsOfTheirRequestsInCommon(t *testing.T) {
 		if c.timed {
 			r.Summary = gjson.Parse(`{"tasks":{"profile":{}}}`)
 		}
+
 		expect.Same(t, c, sides.tooFewPaired(r), c.want)
 	}
 }
@@ -77,6 +85,7 @@ func TestIntervalsNeed200RequestsInEightStretches(t *testing.T) {
 		r := runWithArrivals(t, c.summary, c.atMs...)
 		expect.Says(t, c, readSides(t, r, r).fewRequestsReason(), c.want)
 	}
+
 	r := runFromRows(t, "", "", "status,arrival_ms", "completed,0")
 	expect.Says(t, "no ends", sidesOf(r, r).fewRequestsReason(), "has no per_request.csv with")
 }
@@ -97,6 +106,7 @@ func TestAGrowingQueueMakesStretchesDependent(t *testing.T) {
 	growing := func(saturated bool) *runs.Run {
 		return runFromRows(t, "", fmt.Sprintf(`"saturated":{"state":%v}`, saturated), rows...)
 	}
+
 	expect.Says(t, "saturated", sidesOf(growing(true), growing(false)).autocorrelationReason(), "is saturated")
 	expect.Says(t, "not", sidesOf(growing(false), growing(false)).autocorrelationReason(), "change slowly")
 }
@@ -108,6 +118,7 @@ func TestThreeSamplesAllowAPairedVerdict(t *testing.T) {
 		c.choosePairedMethod()
 		expect.Says(t, pairing, c.Assumption+"; "+c.NoVerdict+".", want)
 	}
+
 	for config, want := range map[string]string{`{"trace":{"path":["a"]}}`: "five traces", `{}`: "five seeds"} {
 		c := bareComparison(1)
 		c.allRuns[0].Info.Config = []byte(config)
@@ -119,6 +130,7 @@ func TestAnotherFileWithTheSameRequestsIsATwin(t *testing.T) {
 	const header = "status,input_tokens,requested_output_tokens,arrival_ms"
 	const closed = `"config":{"arrival":{"mode":"concurrency"}}`
 	one := func(info, row string) *runs.Run { return runFromRows(t, info, "", header, "completed,"+row) }
+
 	for name, c := range map[string]struct {
 		base, changed *runs.Run
 		want          bool
@@ -160,7 +172,9 @@ func TestATwinWithTheSameContentComesBeforeOneWithTheSameShape(t *testing.T) {
 		for _, i := range c.logs {
 			sides.allRuns[i].Info.Kind = rundir.KindLive
 		}
+
 		sides.findEquivalentRuns()
+
 		expect.Same(t, c, fmt.Sprint(slices.Index(sides.allRuns, r.equivalentBaseRun), r.differsOnlyInPriorities()), fmt.Sprint(c.twin, c.priorities))
 	}
 }
@@ -173,14 +187,25 @@ func TestASideIsNamedByItsFolderIfItHoldsAllOfItsRepetitions(t *testing.T) {
 		return list
 	}
 	rep := rundir.RepetitionDir
+
 	for want, c := range map[string][2][]*runs.Run{
-		rep("a", 1):                 {of(rep("a", 1)), of("b")},
-		"a":                         {of(rep("a", 1), rep("a", 2)), of(rep("b", 1), "a/other")},
-		rep("a", 1) + " and 1 more": {of(rep("a", 1), rep("a", 2)), of(rep("a", 3))},
-		rep("a", 1) + " and 2 more": {of(rep("a", 1), rep("a", 2), "b"), of("c")},
+		rep("a", 1): {of(rep("a", 1)), of("b")},
+		"a": {
+			of(rep("a", 1), rep("a", 2)),
+			of(rep("b", 1), "a/other"),
+		},
+		rep("a", 1) + " and 1 more": {
+			of(rep("a", 1), rep("a", 2)),
+			of(rep("a", 3)),
+		},
+		rep("a", 1) + " and 2 more": {
+			of(rep("a", 1), rep("a", 2), "b"),
+			of("c"),
+		},
 	} {
 		expect.Same(t, "name", describeSide(c[0], c[1]).Name, want)
 	}
+
 	expect.Same(t, "a simulation is no log", describeSide(of("a"), nil).Log, false)
 	expect.Says(t, "a simulation twice", validateSide(of("a", "a")), "")
 
@@ -202,11 +227,14 @@ func TestThroughputIsPrimaryIfTheArrivalsDoNotDecideIt(t *testing.T) {
 		r := sides.allRuns[1]
 		r.Info.Kind, r.Info.Config = c.kind, []byte(c.config)
 		r.Summary = gjson.Parse(c.summary)
+
 		expect.Same(t, c, slices.Contains(sides.defaultPrimary(), outputThroughputKey), c.want)
 	}
+
 	sides := bareComparison(1)
 	sides.Unit = PerTask
 	expect.Same(t, "tasks", sides.defaultPrimary(), "[p90_makespan p90_tpot p90_ttft]")
+
 	summary := runFromRows(t, `"kind":"live"`, `"p90_ttft_ms":1,"median_tpot_ms":1,"accounting":{"offered":1,"completed":1}`)
 	expect.Same(t, "what a summary states", sidesOf(summary, summary).defaultPrimary(), "[p50_tpot p90_ttft]")
 }
@@ -217,7 +245,12 @@ func TestFewLiveRunsJudgeOnlyTheGatedFigures(t *testing.T) {
 		sides *comparison
 		o     Options
 		want  int
-	}{{bareComparison(1), gates, 4}, {markLive(bareComparison(5)), gates, 4}, {markLive(bareComparison(4)), gates, 1}, {markLive(bareComparison(4)), Options{}, 3}} {
+	}{
+		{bareComparison(1), gates, 4},
+		{markLive(bareComparison(5)), gates, 4},
+		{markLive(bareComparison(4)), gates, 1},
+		{markLive(bareComparison(4)), Options{}, 3},
+	} {
 		c.sides.options = c.o
 		c.sides.chooseFigures()
 		expect.Same(t, len(c.sides.allRuns), slices.IndexFunc(c.sides.Figures, func(f Figure) bool { return !f.Primary }), c.want)
@@ -231,9 +264,13 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 		want   string
 	}{
 		{goodputKey, func(*comparison) {}, "listed"},
-		{goodputKey, func(c *comparison) { c.allRuns[0].Good, c.allRuns[1].Good = -1, -1 }, "left out"},
+		{goodputKey, func(c *comparison) {
+			c.allRuns[0].Good, c.allRuns[1].Good = -1, -1
+		}, "left out"},
 		{gpuHoursKey, func(*comparison) {}, "left out"},
-		{gpuHoursKey, func(c *comparison) { c.allRuns[0].Summary = c.allRuns[1].Summary }, "shown"},
+		{gpuHoursKey, func(c *comparison) {
+			c.allRuns[0].Summary = c.allRuns[1].Summary
+		}, "shown"},
 		{"p90_makespan", func(*comparison) {}, "left out"},
 		{"p90_makespan", func(c *comparison) { c.Unit = PerTask }, "shown"},
 		{"p50_itl", func(*comparison) {}, "listed"},
@@ -249,7 +286,9 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d,%q:%v}`, i, cacheHitRatioPath, 0.02*float64(i)))
 		}
 		c.change(sides)
+
 		sides.chooseFigures()
+
 		got := "left out"
 		if i := slices.IndexFunc(sides.Figures, func(f Figure) bool { return f.Key == c.key }); i >= 0 {
 			got = map[bool]string{true: "shown", false: "listed"}[sides.Figures[i].Common]
@@ -262,10 +301,13 @@ func TestRunsThatDoNotPairUpStillHaveStretchesIfTheyDidTheSameWork(t *testing.T)
 	for sameWork, want := range map[bool]Method{true: Stretches, false: SideBySide} {
 		c := bareComparison(1)
 		c.overlap.sameRequests, c.SameWork = true, sameWork
+
 		c.chooseMethod("one has no partner")
+
 		expect.Same(t, sameWork, fmt.Sprint(c.Method, c.bootstrap == nil), fmt.Sprint(want, true))
 		expect.Says(t, sameWork, c.NoVerdict, "one has no partner")
 	}
+
 	c := markLive(bareComparison(5))
 	c.Changed = []Difference{{What: "metrics.window_s"}}
 	c.chooseMethod("")
@@ -280,12 +322,17 @@ func TestRunsPairUpByTheSeedsThatAllOfThemHave(t *testing.T) {
 	expect.Same(t, "draws", draws[c.allRuns[0]]+draws[c.allRuns[1]], " 1 4")
 
 	// Two seeds are two samples if the figures of either side vary.
-	for hours, want := range map[[4]int]bool{{1, 1, 1, 1}: false, {1, 2, 1, 1}: true, {1, 1, 1, 2}: true} {
+	for hours, want := range map[[4]int]bool{
+		{1, 1, 1, 1}: false,
+		{1, 2, 1, 1}: true,
+		{1, 1, 1, 2}: true,
+	} {
 		c := bareComparison(2)
 		for i, r := range c.allRuns {
 			r.Info.Config = fmt.Appendf(nil, `{"seed":%d}`, i%2)
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"gpu_hours":%d}`, hours[i]))
 		}
+
 		c.pairRuns()
 		expect.Same(t, hours, c.Pairing != nil, want)
 	}
@@ -295,9 +342,11 @@ func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 	for key, want := range map[string]bool{"latency.weights": true, "cluster.decode.latency.gpu": true, "cluster.router.mode": false} {
 		c := bareComparison(1)
 		c.Changed = []Difference{{What: key, Base: "a", New: "b"}}
+
 		c.Method = Repeats
 		c.noteKernelChanges()
 		expect.Same(t, "live", c.otherKernels, false)
+
 		c.Method = Paired
 		c.noteKernelChanges()
 		expect.Same(t, key, c.otherKernels, want)
@@ -307,6 +356,7 @@ func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 func TestSeedsThatChangedNothingAreNotAdvisedAgain(t *testing.T) {
 	c := bareComparison(2)
 	expect.Says(t, "one seed", c.adviseSeeds(), "five seeds")
+
 	c.runsBySide[0][1].Info.Seed++
 	expect.Says(t, "two seeds", c.adviseSeeds(), "trace.spread")
 }

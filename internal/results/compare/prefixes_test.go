@@ -20,6 +20,7 @@ func TestWithoutAnyCachedTokenGatesJudgeTheSharedPrefixes(t *testing.T) {
 			both := recordingsWithHits(t, "live", 0, 1e-12) // the ratio is their digest
 			both[0].PrefixHitRatio, both[1].PrefixHitRatio = c.base, c.new
 			r, err := Runs(both[:1], both[1:], Options{Gates: []Gate{{key, 0.05}}})
+
 			expect.NoError(t, err)
 			expect.Same(t, name+": "+key, len(r.Regressions) > 0, c.failed)
 			expect.Same(t, name+": finding", r.Findings.Has("reuse_differs"), c.saysSo)

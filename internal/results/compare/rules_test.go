@@ -31,11 +31,13 @@ func runFromRows(t *testing.T, info, summary string, rows ...string) *runs.Run {
 		completed += strings.Count(row, "completed")
 	}
 	table = strings.Replace(table, "r0,r0", "request_id,task_id", 1)
+
 	if !strings.Contains(summary, `"accounting"`) {
 		summary = human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":%d,"completed":%d}`, max(0, len(rows)-1), completed))
 	}
 	// Of two equal keys, the later one counts.
 	summary = strings.Replace(summary, `"measured":{`, `"measured":{"windowed":false,"start_ms":0,"end_ms":1,"lost":0,"clipped":0,"good":-1,`, 1)
+
 	files := map[string]string{
 		rundir.InfoFile:    "{" + human.Join(",", `"schema":"reprise.run","version":1`, info) + "}",
 		rundir.SummaryFile: `{"schema":"reprise.summary","version":1,` + summary + "}",
@@ -47,6 +49,7 @@ func runFromRows(t *testing.T, info, summary string, rows ...string) *runs.Run {
 	for name, text := range files {
 		expect.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o666))
 	}
+
 	r, err := runs.Open(dir, Columns)
 	expect.NoError(t, err)
 	return r
@@ -83,6 +86,7 @@ func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 	summary := func(tokens int) *runs.Run {
 		return runFromRows(t, `"kind":"live"`, fmt.Sprintf(`"total_input_tokens":%d,"accounting":{"offered":1,"completed":1}`, tokens))
 	}
+
 	for name, c := range map[string]struct {
 		base, changed *runs.Run
 		want          bool
@@ -102,9 +106,11 @@ func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 		all := sidesOf(c.base, c.changed).allRuns
 		expect.Same(t, name, all[0].hasPromptsOf(all[1]), c.want)
 	}
+
 	gated := Options{Gates: []Gate{{"p90_ttft", 0.05}}}
 	r := mustCompare(t, benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5, 6), gated)
 	expect.Says(t, "the same work", fmt.Sprint(r.SameWork, r.NoVerdict), "true*measure each side five times")
+
 	r = mustCompare(t, benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 4, 1, 5, 6), gated)
 	expect.Says(t, "other loads", fmt.Sprint(r.SameWork, r.NoVerdict), "false*from one of the traffic")
 }
@@ -116,10 +122,12 @@ func TestBenchmarksAreComparedLoadByLoad(t *testing.T) {
 		}
 		return list
 	}
+
 	results, err := Systems(at(8, 2, 4, 2), at(2, 8, 9), Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "loads and repeats", fmt.Sprintln(len(results), results[0].Load, len(results[0].Base.Runs), results[1].Load), "2 2 requests/s 2 8 requests/s\n")
 	expect.Says(t, "left over", results[0].Findings, "at 4 requests/s or *at 9 requests/s")
+
 	_, err = Systems(at(1, 2), at(3), Options{})
 	expect.Same(t, "none in common", errors.Is(err, ErrNoCommonLoad), true)
 
@@ -134,12 +142,18 @@ func TestLogsMixLoadsBeyondWhatRepeatsVary(t *testing.T) {
 		rows  []string
 		other float64
 		want  bool
-	}{{nil, 5, false}, {nil, 5.1, true}, {[]string{"status", "completed"}, 16, false}, {[]string{"status", "completed"}, 0.9, true}} {
+	}{
+		{nil, 5, false},
+		{nil, 5.1, true},
+		{[]string{"status", "completed"}, 16, false},
+		{[]string{"status", "completed"}, 0.9, true},
+	} {
 		log := func(rate float64) *runs.Run {
 			return runFromRows(t, `"kind":"live"`, fmt.Sprint(`"request_throughput_rps":`, rate), c.rows...)
 		}
 		expect.Same(t, c, mixesLoads(sidesOf(log(4), log(c.other)).allRuns), c.want)
 	}
+
 	r := &comparedRun{Run: runFromRows(t, `"kind":"live"`, `"total_output_tokens":30,"per_instance":[{},{}],"per_class":[{"name":"a","requests":1}]`, "status,input_tokens", "completed,5", "completed,5")}
 	expect.Same(t, "traffic", r.trafficFacts(), "[{median prompt tokens 5} {p99 prompt tokens 5} {mean output tokens 15} {servers 2} {classes a 50 %}]")
 }
@@ -148,12 +162,22 @@ func TestPromptsThatAreFasterThanTheirTPOTExplainsMayBeCached(t *testing.T) {
 	for _, c := range []struct {
 		ttftMs, tpotMs float64
 		summary, want  string
-	}{{49, 10, "", "new side"}, {50, 10, "", ""}, {49, 20, "", "new side"}, {25, 5, "", ""}, {24, 5, "", "new side"}, {201, 10, "", "base side"}, {1, 10, `"` + cacheHitRatioPath + `":0`, ""}} {
+	}{
+		{49, 10, "", "new side"},
+		{50, 10, "", ""},
+		{49, 20, "", "new side"},
+		{25, 5, "", ""},
+		{24, 5, "", "new side"},
+		{201, 10, "", "base side"},
+		{1, 10, `"` + cacheHitRatioPath + `":0`, ""},
+	} {
 		log := func(ttftMs, tpotMs float64) *runs.Run {
 			return runFromRows(t, `"kind":"live"`, c.summary, "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%v,%v", ttftMs, tpotMs))
 		}
 		sides := sidesOf(log(100, 10), log(c.ttftMs, c.tpotMs))
+
 		sides.warnOfWarmCache()
+
 		expect.Says(t, c, strings.Trim(fmt.Sprint(sides.Findings), "[]"), c.want)
 	}
 }
@@ -163,12 +187,22 @@ func TestAStreamFrozeIfItPausedASecondAndFiveTimesAsLong(t *testing.T) {
 		baseMs, newMs float64
 		verdict       Verdict
 		want          string
-	}{{200, 1000, "", "new side"}, {201, 1000, "", ""}, {1, 999, "", ""}, {1, 1000, Slower, ""}, {1000, 1, Slower, "base side"}, {1000, 1, Faster, ""}} {
+	}{
+		{200, 1000, "", "new side"},
+		{201, 1000, "", ""},
+		{1, 999, "", ""},
+		{1, 1000, Slower, ""},
+		{1000, 1, Slower, "base side"},
+		{1000, 1, Faster, ""},
+	} {
 		sides := sidesOf(runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.baseMs)), runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.newMs)))
 		sides.Figures = []Figure{{Estimate: Estimate{Verdict: c.verdict}}}
+
 		sides.warnOfPauses()
+
 		expect.Says(t, c, strings.Trim(fmt.Sprint(sides.Findings), "[]"), c.want)
 	}
+
 	sides := sidesOf(runFromRows(t, "", ""), runFromRows(t, `"kind":"live","config":{"cache_salt":"task"}`, ""))
 	sides.warnOfSalt()
 	expect.Says(t, "salt", sides.Findings, "share cached prefixes in base, but in new")
@@ -179,21 +213,31 @@ func TestAFindingOfSomeRunsSaysInHowManyItWasFound(t *testing.T) {
 		return runFromRows(t, "", `"findings":[{"code":"overload","text":"All."}`+findings+`]`)
 	}
 	some := `,{"code":"rejected","text":"Some."}`
+
 	found := FindingsOf([]*runs.Run{with(""), with(some), with(some)})
+
 	expect.Same(t, "codes", len(found), 2)
 	expect.Says(t, "texts", found, "overload All. caution*Some. Found in 2 of 3 runs")
 }
 
 func TestGatesReadTheirFigureAndLimit(t *testing.T) {
 	for text, want := range map[string]string{
-		"p90_ttft=5%": "{p90_ttft 0.05} <nil>", "median_e2e_latency_ms= 0 %": "{p50_e2e 0} <nil>",
-		"p90_ttft": "FIGURE=PERCENT", "p90_ttft=5": "0% or more with a percent sign", "p90_ttft=-1%": "0% or more with a percent sign", "p90_ttft=inf%": "0% or more with a percent sign", "p90_ttft=x%": "0% or more with a percent sign", "nothing=5%": "nothing",
+		"p90_ttft=5%":                "{p90_ttft 0.05} <nil>",
+		"median_e2e_latency_ms= 0 %": "{p50_e2e 0} <nil>",
+		"p90_ttft":                   "FIGURE=PERCENT",
+		"p90_ttft=5":                 "0% or more with a percent sign",
+		"p90_ttft=-1%":               "0% or more with a percent sign",
+		"p90_ttft=inf%":              "0% or more with a percent sign",
+		"p90_ttft=x%":                "0% or more with a percent sign",
+		"nothing=5%":                 "nothing",
 	} {
 		expect.Says(t, text, fmt.Sprint(ParseGate(text)), want)
 	}
+
 	// Two sides of n runs have 2n over n orders, of which two are as extreme as can be: 2 of 70, and 2 of 252.
 	gates := []Gate{{Key: "p90_ttft"}, {Key: "p90_tpot"}}
 	expect.Same(t, "runs", []int{Options{}.RunsForGates(), Options{Gates: gates[:1]}.RunsForGates(), Options{Gates: gates}.RunsForGates()}, []int{0, 4, 5})
+
 	for key, want := range map[string][2]string{costKey: {"only simulations", "only simulations"}, goodputKey: {"needs an SLO", "<nil>"}, attainmentKey: {"needs an SLO", "<nil>"}, "p90_ttft": {"<nil>", "<nil>"}} {
 		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(nil)), want[0])
 		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(&metrics.SLA{TTFTMs: new(1.0)})), want[1])
@@ -208,6 +252,7 @@ func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 	for chat, want := range map[float64]string{0.45: "[]", 0.4: "[attainment of the class chat is lower: −20.0 %, limit 10 %]"} {
 		expect.Same(t, chat, mustCompare(t, attaining(0.5), attaining(chat), Options{Gates: []Gate{{attainmentKey, 0.1}}}).Regressions, want)
 	}
+
 	recorded := func(hits float64) *runs.Run {
 		r := runFromRows(t, `"traces":[{"digest":"a"}]`, `"`+cacheHitRatioPath+`":0.5`)
 		r.Info.Traces[0].RecordedHitRatio = &hits
@@ -218,16 +263,24 @@ func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 
 func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 	for text, want := range map[string]string{
-		"Bucket": "{true false []} <nil>", "length": "{false true []} <nil>", "prompt-length=5, 6": "{false true [5 6]} <nil>",
-		"bucket=5": "Use bucket or prompt-length", "length=5,5": "ascending", "length=0": "ascending", "length=x": "ascending",
+		"Bucket":             "{true false []} <nil>",
+		"length":             "{false true []} <nil>",
+		"prompt-length=5, 6": "{false true [5 6]} <nil>",
+		"bucket=5":           "Use bucket or prompt-length",
+		"length=5,5":         "ascending",
+		"length=0":           "ascending",
+		"length=x":           "ascending",
 	} {
 		expect.Says(t, text, fmt.Sprint(ParseGrouping(text)), want)
 	}
+
 	const info = `"config":{"cluster":{"buckets":[{"input_length_max":100},{}]}}`
 	const header = "status,arrival_ms,end_ms,bucket,input_tokens,ttft_ms"
 	base := runFromRows(t, info, `"sla":{"ttft_ms":30},"per_bucket":[{"name":"a"},{"name":"b"}],"measured":{"calls":3,"good":2}`,
 		header, "completed,0,1,a,100,10", "completed,1,2,b,101,30", "completed,2,3,a,300,50")
-	changed := runFromRows(t, info, `"sla":{"ttft_ms":30},"measured":{"calls":3,"lost":1,"good":1}`, header, "completed,0,1,x,100,20", "completed,1,2,x,101,31", "failed,2,3,x,300,")
+	changed := runFromRows(t, info, `"sla":{"ttft_ms":30},"measured":{"calls":3,"lost":1,"good":1}`,
+		header, "completed,0,1,x,100,20", "completed,1,2,x,101,31", "failed,2,3,x,300,")
+
 	for _, c := range []struct {
 		by   Grouping
 		want string
@@ -248,6 +301,7 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 		}
 		expect.Same(t, c.by, got, c.want)
 	}
+
 	_, err := Runs([]*runs.Run{changed}, []*runs.Run{changed}, Options{By: Grouping{ByBucket: true}})
 	expect.Says(t, "one bucket", err, "no run has several buckets")
 }
@@ -257,7 +311,9 @@ func TestAWindowCoversTheCallsThatWereDueInIt(t *testing.T) {
 		"status,arrival_ms,end_ms",
 		"completed,700,1000", "failed,799,1000", "completed,800,1001", "failed,800,1000", "unfinished,1699,2000", "unfinished,1700,2000",
 		"failed,1998,1999", "completed,1999,2000", "failed,2001,9000")}
+
 	r.computeCoverage()
+
 	var marks string
 	for i := range r.servedByRow {
 		marks += map[[2]bool]string{{}: "-", {true, false}: "s", {false, true}: "l"}[[2]bool{r.servedByRow[i], r.lostByRow[i]}]
@@ -270,23 +326,36 @@ func TestASideDidLessIfItLeftMoreCallsOrTokens(t *testing.T) {
 	const header = "status,input_tokens,output_tokens,requested_output_tokens"
 	whole := "completed,10,5,5"
 	for want, c := range map[string][2]*runs.Run{
-		"": {runFromRows(t, "", "", header, whole, "failed,10,0,5"), runFromRows(t, "", "", header, whole, whole, "failed,10,0,5", "failed,10,0,5")},
-		"lost or cut short 1 of 2 calls, against 0": {runFromRows(t, "", "", header, whole, whole), runFromRows(t, "", "", header, whole, "failed,10,0,5")},
-		"left 25 tokens unserved, against 15":       {runFromRows(t, "", "", header, whole, "failed,10,0,5"), runFromRows(t, "", "", header, whole, "failed,20,0,5")},
-		"left 2 tokens unserved, against 0":         {runFromRows(t, "", "", header, whole), runFromRows(t, "", "", header, "completed,10,3,5")},
+		"": {
+			runFromRows(t, "", "", header, whole, "failed,10,0,5"),
+			runFromRows(t, "", "", header, whole, whole, "failed,10,0,5", "failed,10,0,5"),
+		},
+		"lost or cut short 1 of 2 calls, against 0": {
+			runFromRows(t, "", "", header, whole, whole),
+			runFromRows(t, "", "", header, whole, "failed,10,0,5"),
+		},
+		"left 25 tokens unserved, against 15": {
+			runFromRows(t, "", "", header, whole, "failed,10,0,5"),
+			runFromRows(t, "", "", header, whole, "failed,20,0,5"),
+		},
+		"left 2 tokens unserved, against 0": {runFromRows(t, "", "", header, whole), runFromRows(t, "", "", header, "completed,10,3,5")},
 		"rejected or failed 3 calls in the whole run, against 0": {
 			runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":0,"failed":0}`), runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":2,"failed":1}`)},
 	} {
 		sides := sidesOf(c[0], c[1])
+
 		sides.noteLessWork()
+
 		expect.Same(t, "new", sides.New.LessWork, want)
 		expect.Same(t, "base", sides.Base.LessWork, "")
 	}
+
 	r := mustCompare(t, runFromRows(t, "", "", header, whole, whole), runFromRows(t, "", "", header, "completed,11,4,4"), Options{})
 	expect.Says(t, "given fewer", fmt.Sprint(r.New.LessWork, r.Work, r.Method), "was given 1 calls, against 2*{requests with other token counts 0 1}*side_by_side")
 }
 
 func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
+	// The parts of each case add up to an E2E of 1,000 ms.
 	for _, c := range []struct {
 		info, header, row string
 		detail            Detail
@@ -302,6 +371,7 @@ func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
 	} {
 		row := "completed,1000," + c.row
 		r := runFromRows(t, c.info, "", "status,e2e_ms,"+c.header, row, row)
+
 		expect.Same(t, c.header, DetailOf(r), c.detail)
 		expect.Same(t, c.header, SplitLatency(r, c.detail, []int32{0, 1}), c.want)
 	}
@@ -315,10 +385,22 @@ func TestTheSameRequestsArePairedByTheirE2E(t *testing.T) {
 		}
 		return runFromRows(t, "", "", rows...)
 	}
+
 	base := with("10", "30", "30", "20", "99")
-	expect.Same(t, "the slowest", Slowest(base, 0.01, 0.4, 0.6), [][]int32{{4}, {4, 1}, {4, 1, 2}})
+	expect.Same(t, "the slowest",
+		Slowest(base, 0.01, 0.4, 0.6),
+		[][]int32{{4}, {4, 1}, {4, 1, 2}})
+
 	r := mustCompare(t, base, with("15", "30", "28", "40", ""), Options{})
-	expect.Same(t, "pairs", *r.Pairs, Pairs{Slower: 2, Faster: 1, Equal: 1, P5: -2, P50: 5, P95: 20, Lost: []Pair{{"r4", 20, 40}, {"r1", 10, 15}}})
+	expect.Same(t, "pairs", *r.Pairs, Pairs{
+		Slower: 2,
+		Faster: 1,
+		Equal:  1,
+		P5:     -2,
+		P50:    5,
+		P95:    20,
+		Lost:   []Pair{{"r4", 20, 40}, {"r1", 10, 15}},
+	})
 	total := r.Parts.Total
 	expect.Same(t, "means of those that completed in both", []float64{total.Base, total.New, total.SlowestBase, total.SlowestNew}, []float64{22.5, 28.25, 99, 40})
 }
@@ -327,35 +409,51 @@ func TestRecordedWaitsAreNamedIfTheyChangeAMakespanByOnePercent(t *testing.T) {
 	tasks := func(waitMs, toolsMs float64) *runs.Run {
 		return runFromRows(t, "", fmt.Sprintf(`"tasks":{"mean_waiting_ms":%v,"mean_in_tools_ms":%v,"mean_in_model_ms":500}`, waitMs, toolsMs))
 	}
+
 	expect.Says(t, "10 of 1,000 ms", sidesOf(tasks(200, 300), tasks(204, 294)).recordedTimeNote(), "")
 	expect.Says(t, "11", sidesOf(tasks(200, 300), tasks(205, 294)).recordedTimeNote(), "200 ms → 205 ms in recorded waits, 300 ms → 294 ms with only tools running")
 }
 
 func TestTotalsSumCallsAndTools(t *testing.T) {
-	call := trace.Node{InputTokens: 5, OutputTokens: 2, Extends: -1, Details: &trace.Details{Recorded: &trace.Recorded{StartMs: 10, EndMs: 40}}}
+	call := trace.Node{
+		InputTokens:  5,
+		OutputTokens: 2,
+		Extends:      -1,
+		Details:      &trace.Details{Recorded: &trace.Recorded{StartMs: 10, EndMs: 40}},
+	}
 	tool := trace.Node{Kind: trace.Tool, DurationMs: 7, Extends: -1}
 	totals, err := TotalsOfRecording(trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{call, tool, call, tool}}))
 	expect.NoError(t, err)
-	expect.Same(t, "a recording", totals, Totals{Turns: 2, InputTokens: 10, OutputTokens: 4, ToolCalls: 2, ModelMs: 60, ToolMs: 14})
+	expect.Same(t, "a recording", totals,
+		Totals{Turns: 2, InputTokens: 10, OutputTokens: 4, ToolCalls: 2, ModelMs: 60, ToolMs: 14})
+
 	totals, err = TotalsOfRun(runFromRows(t, "", "", "status,first_admit_ms,last_token_ms", "completed,10,40", "failed,0,99", "completed,5,6").Dir)
 	expect.NoError(t, err)
 	expect.Same(t, "a run", fmt.Sprint(totals.Turns, totals.ModelMs), "2 31")
+
 	_, err = CompareVariation(make([]Totals, 2), make([]Totals, 1))
 	expect.Says(t, "one repetition", err, "at least 2")
 }
 
 func TestAVerdictFollowsTheDirectionOfItsFigure(t *testing.T) {
-	for key, want := range map[string][2]Verdict{"p90_ttft": {Faster, Slower}, outputThroughputKey: {Lower, Higher}, costKey: {Cheaper, Costlier}} {
+	for key, want := range map[string][2]Verdict{
+		"p90_ttft":          {Faster, Slower},
+		outputThroughputKey: {Lower, Higher},
+		costKey:             {Cheaper, Costlier},
+	} {
 		all := allMeasures()
 		f := Figure{Measure: all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })]}
 		f.AdjustedP = stats.Level
+
 		for i, log := range []float64{-1, 1} {
 			f.change.Log = log
 			expect.Same(t, key, f.verdict(), want[i])
+
 			f.Base, f.New = 1, Number(math.Exp(log))
 			expect.Same(t, key, fmt.Sprint(want[i].Worse(), want[i].Better()), fmt.Sprint(Gate{}.exceededBy(&f), !Gate{}.exceededBy(&f)))
 		}
 	}
+
 	for p, want := range map[string]string{"": "p90_e2e", "p95": "p95_e2e"} {
 		r := mustCompare(t, runFromRows(t, "", ""), runFromRows(t, "", ""), Options{Percentile: p})
 		expect.Same(t, "the first primary figure", r.Figures[0].Key, want)

@@ -13,7 +13,11 @@ import (
 // fixturesPerDay returns a run for each factor, on a trace of its own. The traces differ by more than any factor.
 func fixturesPerDay(factors ...float64) (side []runFixture) {
 	for i, factor := range factors {
-		side = append(side, runFixture{digest: fmt.Sprint("day", i), requests: 20 + i, scale: factor * float64(1+i)})
+		side = append(side, runFixture{
+			digest:   fmt.Sprint("day", i),
+			requests: 20 + i,
+			scale:    factor * float64(1+i),
+		})
 	}
 	return side
 }
@@ -36,9 +40,11 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 	type want = map[string]string
 	base := fixturesPerDay(1, 1, 1, 1, 1)
 	slower := fixturesPerDay(1.1, 1.2, 1.15, 1.05, 1.12)
+
 	// The logarithms of the factors have a mean of 0.11590 and a standard error of 0.02227, and t(4) is 2.776.
 	interval := want{"method": "paired", "same_work": "true", "changed": "[]", "pairing": `{"samples":5,"of":"traces"}`, "base.offered": "110",
 		"ttft.ratio_low": "1.0555", "ttft.ratio_high": "1.1944", "ttft.verdict": "slower", "gpu_hours.ratio_high": "1.1944"}
+
 	twice := func(side []runFixture) (all []runFixture) {
 		for _, f := range side {
 			again := f
@@ -54,18 +60,29 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 		}
 		return side
 	}
+
 	for name, c := range map[string]struct {
 		base, new []runFixture
 		options   Options
 		want      want
 	}{
-		"five traces":            {base, slower, Options{}, interval},
-		"in another order":       {base, reversedFixtures(slower), Options{}, interval},
-		"cost as primary":        {slower, base, Options{Primary: []string{gpuHoursKey}}, want{"gpu_hours.verdict": "cheaper"}},
-		"equal in each pair":     {base, reversedFixtures(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
-		"mixed":                  {base, fixturesPerDay(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
-		"seeds of one trace":     {fixturesPerSeed(1, 2, 3), fixturesPerSeed(1.1, 2.21, 3.3), Options{}, want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"}},
-		"seeds without effect":   {fixturesPerSeed(1, 1, 1), fixturesPerSeed(1.1, 1.1, 1.1), Options{}, want{"method": "stretches"}},
+		"five traces":        {base, slower, Options{}, interval},
+		"in another order":   {base, reversedFixtures(slower), Options{}, interval},
+		"cost as primary":    {slower, base, Options{Primary: []string{gpuHoursKey}}, want{"gpu_hours.verdict": "cheaper"}},
+		"equal in each pair": {base, reversedFixtures(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
+		"mixed":              {base, fixturesPerDay(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
+		"seeds of one trace": {
+			fixturesPerSeed(1, 2, 3),
+			fixturesPerSeed(1.1, 2.21, 3.3),
+			Options{},
+			want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"},
+		},
+		"seeds without effect": {
+			fixturesPerSeed(1, 1, 1),
+			fixturesPerSeed(1.1, 1.1, 1.1),
+			Options{},
+			want{"method": "stretches"},
+		},
 		"seeds add no traces":    {twice(base), twice(slower), Options{}, want{"pairing.samples": "5", "ttft.ratio_low": "1.0555"}},
 		"two pairs":              {base[:2], slower[:2], Options{}, want{"no_verdict": "2 traces are too few", "ttft.ratio_low": "0.66", "ttft.[verdict]": "[]"}},
 		"a run without partner":  {base, slower[:4], Options{}, want{"method": "side_by_side", "no_verdict": "no new run has the trace and seed of 005"}},
@@ -79,6 +96,7 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			text, err := json.Marshal(r)
 			if err != nil {
 				t.Fatal(err)

@@ -20,16 +20,19 @@ func TestChangesNameWhatTheServersReported(t *testing.T) {
 		}
 		return []*runs.Run{r}
 	}
+
 	r, err := Runs(replay("True", "9", "false"), replay("False", "9", "true"), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if want := []Difference{{"disable_radix_cache", "false", "true"}, {"enable_prefix_caching", "true", "false"}}; !slices.Equal(r.Changed, want) {
 		t.Errorf("changed %v, want %v", r.Changed, want)
 	}
 	if !slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHitRatioKey && f.Common }) {
 		t.Error("the cache hit ratio is not shown")
 	}
+
 	if !sameSystem(replay("True", "9", "false")[0], replay("True", "8", "false")[0]) || sameSystem(replay("True", "9", "false")[0], replay("False", "9", "false")[0]) {
 		t.Error("want another system for another setting, but not for the blocks of a restart")
 	}
@@ -39,7 +42,9 @@ func TestChangesNameTheContextLength(t *testing.T) {
 	replay := func(tokens string) *runs.Run {
 		return runFromRows(t, `"kind":"live","live":{"targets":[{"max_model_len":`+tokens+`}]}`, "")
 	}
+
 	got := mustCompare(t, replay("1024"), replay("512"), Options{}).Changed
+
 	if want := []Difference{{"context length", "1,024", "512"}}; !slices.Equal(got, want) {
 		t.Errorf("changed %v, want %v", got, want)
 	}

@@ -17,6 +17,7 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 	pools := func(seqs int) string {
 		return fmt.Sprintf(`{"engine":{"seqs":%d},"cluster":{"prefill":{"engine":{"seqs":4}},"decode":{"engine":{"seqs":%[1]d}}}}`, seqs)
 	}
+
 	for name, c := range map[string]struct {
 		configs, derived [2]string
 		changed, choices string
@@ -45,10 +46,12 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 			}
 			both, pair.allRuns = append(both, r), append(pair.allRuns, &comparedRun{Run: r, side: side})
 		}
+
 		var changed []string
 		for _, d := range pair.changedSettings() {
 			changed = append(changed, d.What)
 		}
+
 		if got := fmt.Sprint(VaryingUserSettings(both)); strings.Join(changed, " ") != c.changed || got != c.choices {
 			t.Errorf("%s: changed %v, choices %s", name, changed, got)
 		}
@@ -57,7 +60,11 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 
 func TestAKeyThatAnotherVersionLacksIsNoChange(t *testing.T) {
 	older := &runs.Run{Info: rundir.Info{Config: []byte(`{"cluster":{"faults":null}}`)}}
-	newer := &runs.Run{Info: rundir.Info{Config: []byte(`{"cluster":{"faults":[{"kind":"crash"}],"added":1}}`), Tool: rundir.Tool{Version: "2"}}}
+	newer := &runs.Run{Info: rundir.Info{
+		Config: []byte(`{"cluster":{"faults":[{"kind":"crash"}],"added":1}}`),
+		Tool:   rundir.Tool{Version: "2"},
+	}}
+
 	if got := fmt.Sprint(VaryingUserSettings([]*runs.Run{older, newer})); got != "[map[] map[cluster.faults.0.kind:crash]]" {
 		t.Error(got)
 	}

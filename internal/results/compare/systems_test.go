@@ -21,6 +21,7 @@ func recordingsWithHits(t *testing.T, kind string, hits ...float64) (list []*run
 func TestEachVersionOfAnAgentIsGatedOnItsUncachedTokens(t *testing.T) {
 	for _, kind := range []string{"live", "simulation"} {
 		results, err := Systems(recordingsWithHits(t, kind, 0.96), recordingsWithHits(t, kind, 0.92, 0.99), Options{Gates: []Gate{{uncachedTokensKey, 0.05}}})
+
 		expect.NoError(t, err)
 		if len(results) != 2 {
 			t.Fatalf("%s: %d comparisons, want 2", kind, len(results))
@@ -42,7 +43,9 @@ func TestBenchmarksOfOneLoadAreNamedAndOrderedByTheirLengths(t *testing.T) {
 		}
 		return list
 	}
+
 	results, err := Systems(side(), side(), Options{})
+
 	expect.NoError(t, err)
 	expect.Same(t, "first", results[0].Load, "concurrency 8, 1,000 in, 9 out")
 	expect.Same(t, "second", results[1].Load, "concurrency 8, 16,000 in, 9 out")

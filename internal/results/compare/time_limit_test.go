@@ -28,6 +28,7 @@ func twoClients(t *testing.T, long int, set ...string) []*runs.Run {
 	}
 	path := filepath.Join(dir, "log.csv")
 	expect.NoError(t, os.WriteFile(path, []byte(log), 0o666))
+
 	out := filepath.Join(dir, "run")
 	common := []string{"trace.path=" + path, "output.dir=" + out, "latency={model: fixed, prefill_ms: 10, decode_ms: 10}",
 		"arrival.concurrency=2", "cluster.num_instances=2", "cluster.router.mode=least_loaded", "sla.ttft_ms=1000"}
@@ -35,6 +36,7 @@ func twoClients(t *testing.T, long int, set ...string) []*runs.Run {
 	expect.NoError(t, err)
 	_, err = reprise.Simulate(t.Context(), c, nil)
 	expect.NoError(t, err)
+
 	r, err := runs.Open(out, compare.Columns)
 	expect.NoError(t, err)
 	return []*runs.Run{r}
@@ -46,6 +48,7 @@ func TestGatesJudgeTheServerAndNotTheTimeLimit(t *testing.T) {
 		capped = "limits.max_sim_time_ms=2000"
 	)
 	gates := []compare.Gate{{Key: "p99_e2e", Limit: 0.05}, {Key: "attainment", Limit: 0.001}}
+
 	for _, c := range []struct {
 		name          string
 		long          int
@@ -53,16 +56,34 @@ func TestGatesJudgeTheServerAndNotTheTimeLimit(t *testing.T) {
 		want          string // in the regressions; "" if the gates pass
 	}{
 		{name: "only the faster side reaches a long call", long: 60, base: []string{timed}, changed: []string{timed, "latency.speedup=2.2"}},
-		{name: "a side is 3 % slower", long: -1, base: []string{capped}, changed: []string{capped, "latency.speedup=0.97"}},
-		{name: "a side is half as fast", long: -1, base: []string{capped}, changed: []string{capped, "latency.speedup=0.5"}, want: "within the time limit"},
+		{
+			name:    "a side is 3 % slower",
+			long:    -1,
+			base:    []string{capped},
+			changed: []string{capped, "latency.speedup=0.97"},
+		},
+		{
+			name:    "a side is half as fast",
+			long:    -1,
+			base:    []string{capped},
+			changed: []string{capped, "latency.speedup=0.5"},
+			want:    "within the time limit",
+		},
 		{name: "only one side has the limit", long: -1, changed: []string{capped}, want: "lost or cut short"},
-		{name: "an instance hangs", long: -1, base: []string{timed}, changed: []string{timed, "cluster.faults=[{at_ms: 1000, instance: 0, kind: hang}]"}, want: "lost or cut short"},
+		{
+			name:    "an instance hangs",
+			long:    -1,
+			base:    []string{timed},
+			changed: []string{timed, "cluster.faults=[{at_ms: 1000, instance: 0, kind: hang}]"},
+			want:    "lost or cut short",
+		},
 	} {
 		changed := twoClients(t, c.long, c.changed...)
 		if changed[0].Measured().Lost == 0 {
 			t.Fatalf("%s: want a call that the limit cuts", c.name)
 		}
 		r, err := compare.Runs(twoClients(t, c.long, c.base...), changed, compare.Options{Gates: gates})
+
 		expect.NoError(t, err)
 		failed := strings.Join(r.Regressions, "; ")
 		if (failed == "") != (c.want == "") || !strings.Contains(failed, c.want) || r.Unchecked != nil {
@@ -81,6 +102,7 @@ func TestAFasterServerDoesTheSameWorkInATimedClosedLoop(t *testing.T) {
 		"arrival.profile=null":    false,
 	} {
 		r, err := compare.Runs(base, twoClients(t, -1, timed, change), compare.Options{SameWorkload: true})
+
 		expect.NoError(t, err)
 		expect.Equal(t, change+": equal numbers of requests", r.Base.Completed == r.New.Completed, false)
 		expect.Equal(t, change, r.SameWork, isSameWork)

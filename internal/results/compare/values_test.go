@@ -39,6 +39,7 @@ func TestAmountsArePerRequestOrPerTask(t *testing.T) {
 		sides := sidesOf(r, r)
 		sides.Unit = c.unit
 		f := figureOf(c.key, 0, 0)
+
 		expect.Same(t, c, sides.amountPerUnit(sides.allRuns[0], &f.Measure), c.want)
 	}
 }
@@ -92,8 +93,17 @@ func TestRatesCoverTheWindowAndAttainmentTheLostCallsToo(t *testing.T) {
 		"status,arrival_ms,end_ms,ttft_ms,input_tokens,cached_tokens,output_tokens",
 		"completed,0,500,1,99,99,99", "completed,1000,1020,10,30,10,7", "completed,1030,1060,11,10,0,3", "failed,1070,1080,,99,99,99"))
 	r.figureValues = map[figureVariant]stats.Resampled{}
+
 	r.resampleRates(&stats.Bootstrap{}, []uint8{0, 0, 3, 7})
-	for key, want := range map[string]float64{outputThroughputKey: 10.0 / 100, requestThroughputKey: 2.0 / 100, goodputKey: 1.0 / 100, attainmentKey: 1.0 / 5, cacheHitRatioKey: 10.0 / 40} {
+
+	// Two of five calls completed in the window of 100 ms, with 7 + 3 output tokens. One of them met the SLO.
+	for key, want := range map[string]float64{
+		outputThroughputKey:  10.0 / 100,
+		requestThroughputKey: 2.0 / 100,
+		goodputKey:           1.0 / 100,
+		attainmentKey:        1.0 / 5,
+		cacheHitRatioKey:     10.0 / 40,
+	} {
 		expect.Near(t, key, r.figureValues[figureVariant{key: key}].All, want)
 	}
 }
@@ -120,6 +130,7 @@ func TestLostCallsCountInAPercentileWithOrWithoutARow(t *testing.T) {
 	} {
 		r := comparedRunOf(runFromRows(t, "", `"measured":{`+c.measured+"}", append([]string{"status,ttft_ms"}, c.rows...)...))
 		median := (&stats.Bootstrap{}).Quantile(r.latencySample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
+
 		expect.Same(t, c, median.All, c.want)
 	}
 }
@@ -132,9 +143,14 @@ func TestATaskThatTheEndCutOffHasNoMakespan(t *testing.T) {
 		{`"measured":{"calls":3,"lost":2}`, "[50 +Inf +Inf]"},
 	} {
 		r := comparedRunOf(runFromRows(t, "", c.summary, "status,arrival_ms,end_ms", "completed,0,50", "failed,0,10", "unfinished,50,100"))
-		r.tasks = []runs.Task{{Completed: true, MakespanMs: 50}, {FirstRow: 1}, {FirstRow: 2}}
+		r.tasks = []runs.Task{
+			{Completed: true, MakespanMs: 50},
+			{FirstRow: 1},
+			{FirstRow: 2},
+		}
 		expect.Same(t, c.summary, r.makespans(inf), c.want)
 	}
+
 	for lost, want := range []string{"[NaN]", "[+Inf]"} { // its next call was never sent
 		r := comparedRunOf(runFromRows(t, "", fmt.Sprintf(`"measured":{"calls":2,"lost":%d}`, lost), "status,arrival_ms,end_ms", "completed,0,50"))
 		r.tasks = []runs.Task{{}}
@@ -145,6 +161,7 @@ func TestATaskThatTheEndCutOffHasNoMakespan(t *testing.T) {
 func TestCallsAtTheEdgesOfARunAreLost(t *testing.T) {
 	r := comparedRunOf(runFromRows(t, "", "", "status,arrival_ms,end_ms", "rejected,0,0", "completed,1,2"))
 	expect.Same(t, "at once, without a warm-up", r.lostByRow, "[true false]")
+
 	r = comparedRunOf(runFromRows(t, `"config":{"metrics":{"window_s":1}}`, "", "status,arrival_ms,end_ms", "completed,1,2", "failed,1000,1500"))
 	expect.Same(t, "on the window's end", r.lostByRow, "[false true]")
 }
@@ -154,13 +171,20 @@ func TestTheEffortOfASideIsTheMeanOfItsRuns(t *testing.T) {
 	first := runFromRows(t, "", `"measured":{"calls":3,"lost":1,"clipped":1},"accounting":{"offered":3,"rejected":2,"failed":1}`,
 		header, "completed,10,5,5", "completed,20,2,6", "failed,30,0,7")
 	second := runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":1,"rejected":0,"failed":0}`, header, "completed,1,1,1")
-	want := sideShortfalls{calls: shortfall{2.0 / 2, 4.0 / 2}, tokens: shortfall{(4 + 37) / 2.0, (15 + 26 + 37 + 2) / 2.0}, rejectedOrFailed: shortfall{3.0 / 2, 4.0 / 2}}
+
+	// The clipped call lacks 6 − 2 tokens, and the failed one all of its 30 + 7.
+	want := sideShortfalls{
+		calls:            shortfall{2.0 / 2, 4.0 / 2},
+		tokens:           shortfall{(4 + 37) / 2.0, (15 + 26 + 37 + 2) / 2.0},
+		rejectedOrFailed: shortfall{3.0 / 2, 4.0 / 2},
+	}
 	expect.Same(t, "effort", shortfallsOf(sidesOf(first, second).allRuns), want)
 
 	for level, want := range []float64{37, 4 + 37} { // at level 0 the model chooses the lengths
 		first.Info.Live = &rundir.Live{Level: level}
 		expect.Same(t, level, shortfallsOf([]*comparedRun{comparedRunOf(first)}).tokens.missed, want)
 	}
+
 	expect.Same(t, "a larger share of as many", shortfall{2, 4}.exceeds(shortfall{2, 8}), false)
 	expect.Same(t, "none of none", shortfall{}.exceeds(shortfall{}), false)
 }
@@ -181,7 +205,9 @@ func TestFailuresIgnoreExcusesLostCallsButNoMissingTasks(t *testing.T) {
 		sides := bareComparison(1)
 		sides.options.Failures, sides.overlap = c.failures, c.shared
 		sides.New.LessWork = "did less"
+
 		sides.warnOfLessWork()
+
 		expect.Same(t, c, len(sides.Findings), 1)
 		expect.Says(t, c, sides.Findings, "The new side did less*"+c.want)
 	}
@@ -195,12 +221,17 @@ func TestClassesAndGroupsAverageLatenciesGeometricallyAndCountsPlainly(t *testin
 
 	const header = "status,input_tokens,ttft_ms"
 	c := sidesOf(runFromRows(t, "", "", header, "completed,9,1"), runFromRows(t, "", `"measured":{"calls":4,"good":0}`, header, "completed,9,1", "completed,9,1", "completed,9,1", "completed,9,13"))
-	c.allRuns = append(c.allRuns, &comparedRun{Run: c.allRuns[1].Run, requestCoverage: c.allRuns[1].requestCoverage})
+	c.allRuns = append(c.allRuns, &comparedRun{
+		Run:             c.allRuns[1].Run,
+		requestCoverage: c.allRuns[1].requestCoverage,
+	})
 	c.options.By.ByLength = true
 	c.Figures = []Figure{figureOf("mean_ttft", 0, 0), latency, figureOf("p50_ttft", 0, 0), figureOf("p90_itl", 0, 0), share}
 	c.Figures[0].Primary = true
+
 	groups, err := c.requestGroups()
 	expect.NoError(t, err)
+
 	var got []string
 	for _, f := range groups[0].Figures {
 		got = append(got, fmt.Sprintf("%s %.3g %.3g", f.Key, f.Base, f.New))
@@ -218,6 +249,7 @@ func TestGroupsNeedTheRowsOfEveryRun(t *testing.T) {
 		_, err := c.requestGroups()
 		expect.Says(t, info, err, want)
 	}
+
 	c := sidesOf(rows, runFromRows(t, `"config":{"cluster":{"buckets":[{"input_length_max":0},{"input_length_max":7}]}}`, ""))
 	names, _ := c.lengthGroups()
 	expect.Same(t, "the limits of the second run", names, "[0 to 7 tokens from 8 tokens]")
@@ -232,11 +264,14 @@ func TestEachPairTakesItsBucketsFromTheSideThatHasSeveral(t *testing.T) {
 		}
 		return runFromRows(t, "", summary, rows...)
 	}
+
 	c := sidesOf(in(`"per_bucket":[{"name":"x"}]`, "x"), in(two, "a"))
 	second := sidesOf(in("", "x", "x"), in(two, "b")).allRuns
 	second[0].partner, second[1].partner = second[1], second[0]
 	c.allRuns = append(c.allRuns, second...)
+
 	names, groupOf, err := c.bucketGroups()
+
 	expect.NoError(t, err)
 	expect.Same(t, "names", names, "[bucket a of new bucket b of new no bucket of new]")
 	expect.Same(t, "groups", fmt.Sprint(groupOf(c.allRuns[0]), groupOf(second[0]), groupOf(second[1])), "[0] [1 2] [1]")
@@ -251,13 +286,16 @@ func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
 		return runFromRows(t, "", "", rows...)
 	}
 	r, err := Runs([]*runs.Run{taking(10, 30), taking(20, 60)}, []*runs.Run{taking(1, 3, 99)}, Options{})
+
 	expect.NoError(t, err)
 	total := r.Parts.Total
 	expect.Same(t, "means, and those of the slowest", []float64{total.Base, total.New, total.SlowestBase, total.SlowestNew}, []float64{30, 2, 45, 99})
 	expect.Same(t, "three runs have no pairs", r.Pairs == nil, true)
 
 	pairs := mustCompare(t, taking(10, 10, 10), taking(11, 13, 12, 99), Options{}).Pairs
-	expect.Same(t, "the largest loss first", pairs.Lost, []Pair{{"r2", 10, 13}, {"r3", 10, 12}, {"r1", 10, 11}})
+	expect.Same(t, "the largest loss first", pairs.Lost,
+		[]Pair{{"r2", 10, 13}, {"r3", 10, 12}, {"r1", 10, 11}})
+
 	pairs = mustCompare(t, taking(30, 10), taking(35, 20), Options{}).Pairs
 	expect.Same(t, "whatever its E2E", pairs.Lost[0].Request, "r2")
 }
@@ -268,17 +306,34 @@ func TestTheCoarsestRunDecidesTheDetail(t *testing.T) {
 	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(runFromRows(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(detailPhases, detailClient, detailNone))
 
 	live := runFromRows(t, `"kind":"live"`, "", "status,e2e_ms,ttft_ms,lag_ms,router_queue_ms,arrival_ms,submit_ms", "completed,100,30,1,2,0,20")
-	expect.Same(t, "a client's lag and a policy's wait", SplitLatency(live, detailClient, []int32{0}), PartMeans{partRouting: 3, partOwnPrefill: 27, partDecode: 70})
-	expect.Same(t, "undivided", SplitLatency(live, detailNone, []int32{0}), PartMeans{partRouting: 3, partRest: 97})
+	expect.Same(t, "a client's lag and a policy's wait",
+		SplitLatency(live, detailClient, []int32{0}),
+		PartMeans{partRouting: 3, partOwnPrefill: 27, partDecode: 70})
+	expect.Same(t, "undivided",
+		SplitLatency(live, detailNone, []int32{0}),
+		PartMeans{partRouting: 3, partRest: 97})
+
 	queued := runFromRows(t, "", "", "status,e2e_ms,ttft_ms,queue_ms", "completed,100,30,5")
-	expect.Same(t, "a queue is no prefill", SplitLatency(queued, detailPhases, []int32{0}), PartMeans{partQueue: 5, partOwnPrefill: 25, partDecode: 70})
+	expect.Same(t, "a queue is no prefill",
+		SplitLatency(queued, detailPhases, []int32{0}),
+		PartMeans{partQueue: 5, partOwnPrefill: 25, partDecode: 70})
 }
 
 func TestVariationIsTheRatioOfTwoCoefficients(t *testing.T) {
-	free := []Totals{{ModelMs: 5, ToolMs: 1, Turns: 1}, {ModelMs: 7, ToolMs: 3, Turns: 1}, {ModelMs: 13, ToolMs: 1, Turns: 1}}
-	replayed := []Totals{{ModelMs: 8, ToolMs: 1, Turns: 1}, {ModelMs: 9, ToolMs: 1, Turns: 2}, {ModelMs: 10, ToolMs: 1, Turns: 3}}
+	free := []Totals{
+		{ModelMs: 5, ToolMs: 1, Turns: 1},
+		{ModelMs: 7, ToolMs: 3, Turns: 1},
+		{ModelMs: 13, ToolMs: 1, Turns: 1},
+	}
+	replayed := []Totals{
+		{ModelMs: 8, ToolMs: 1, Turns: 1},
+		{ModelMs: 9, ToolMs: 1, Turns: 2},
+		{ModelMs: 10, ToolMs: 1, Turns: 3},
+	}
+
 	v, err := CompareVariation(free, replayed)
 	expect.NoError(t, err)
+
 	cumulative := v.Figures[slices.IndexFunc(v.Figures, func(s Spread) bool { return s.Key == "cumulative_ms" })]
 	expect.Near(t, "10 ± 4 against 10 ± 1", float64(cumulative.Factor), 4)
 	expect.Same(t, "turns that never vary when free", v.Figures[0].Factor.Known(), false)
@@ -286,6 +341,7 @@ func TestVariationIsTheRatioOfTwoCoefficients(t *testing.T) {
 	var totals Totals
 	totals.add(&trace.Node{Details: &trace.Details{}})
 	expect.Same(t, "a call without recorded times", totals.ModelMs, math.NaN())
+
 	totals, err = TotalsOfRun(runFromRows(t, `"kind":"live"`, "", "status,model_ms,first_admit_ms,last_token_ms", "completed,7,0,99").Dir)
 	expect.NoError(t, err)
 	expect.Same(t, "a replay states its model time", totals.ModelMs, 7)
@@ -297,6 +353,7 @@ func twoTaskRun(t *testing.T, summary string, lastMs float64, lastStatus string)
 	completed := strings.Count(rows, "completed")
 	dir := runFromRows(t, "", human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":4,"completed":%d}`, completed))).Dir
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(rows), 0o666))
+
 	r, err := runs.Open(dir, Columns)
 	expect.NoError(t, err)
 	return r
@@ -305,6 +362,8 @@ func twoTaskRun(t *testing.T, summary string, lastMs float64, lastStatus string)
 func TestMakespansComeFromTheSummaryOrElseFromTheRows(t *testing.T) {
 	r := mustCompare(t, twoTaskRun(t, `"tasks":{"p99_makespan_ms":33}`, 30, "completed"), twoTaskRun(t, "", 70, "completed"), Options{})
 	c := &comparison{Result: *r}
+
+	// The tasks take 10 and 30 ms in the base, and 10 and 70 ms in the new run.
 	for key, want := range map[string]string{"mean_makespan": "20 40", "p90_makespan": "30 70", "p99_makespan": "33 70"} {
 		expect.Same(t, key, fmt.Sprintf("%.3g %.3g", c.figureByKey(key).Base, c.figureByKey(key).New), want)
 	}
@@ -315,6 +374,7 @@ func TestMakespansComeFromTheSummaryOrElseFromTheRows(t *testing.T) {
 		c.Result = *mustCompare(t, twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "failed"), Options{Failures: failures})
 		expect.Same(t, "a task that lost a call", fmt.Sprintf("%.3g", c.figureByKey("p90_makespan").New), want)
 	}
+
 	for failures, want := range map[Failures]bool{FailuresAuto: false, FailuresInfinite: true} {
 		c.Result = *mustCompare(t, twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "completed"), Options{Failures: failures})
 		expect.Same(t, "without failures", c.figureByKey("p90_makespan").Infinite != nil, want)
@@ -341,6 +401,7 @@ func TestUnderAnSLOForTasksMakespansAreOfThoseThatStartInTheWindow(t *testing.T)
 		expect.NoError(t, err)
 		r.tasks, err = r.Tasks()
 		expect.NoError(t, err)
+
 		expect.Same(t, complete, fmt.Sprint(r.makespans(math.Inf(1))), want)
 	}
 }
@@ -350,6 +411,7 @@ func TestClosedLoopsThatDoNotPairUpAreToldToUseSeeds(t *testing.T) {
 	c := sidesOf(timed, timed)
 	c.overlap.sameRequests = true
 	expect.Says(t, "one trace", c.whyUnpaired(), "five seeds")
+
 	c.overlap.sameRequests = false
 	expect.Says(t, "two traces", c.whyUnpaired(), "different requests")
 }

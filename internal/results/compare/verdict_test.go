@@ -26,6 +26,7 @@ func estimateFromValues(method Method, key string, primary bool, base, changed [
 		c.allRuns[i].figureValues = map[figureVariant]stats.Resampled{{key: key}: {All: v}}
 	}
 	c.Figures[0].Primary = primary
+
 	return c.estimate(&c.Figures[0], false)
 }
 
@@ -49,6 +50,7 @@ func TestRunsAreAveragedGeometricallyExceptForSharesAndZeros(t *testing.T) {
 		{Paired, goodputKey, []float64{0, 0}, []float64{1, 4}, "0 2.5 NaN a side has 0"},
 	} {
 		e := estimateFromValues(c.method, c.key, true, c.base, c.changed)
+
 		expect.Same(t, c, fmt.Sprintf("%.3g %.3g %.3g %s", e.Base, e.New, e.Ratio, e.Reason), c.want)
 	}
 }
@@ -92,6 +94,7 @@ func TestAnInfinitePercentileHasOnlyADirection(t *testing.T) {
 		{Paired, true, []float64{1, 2, 3, inf}, lost, math.NaN(), false},
 	} {
 		change := estimateFromValues(c.method, "p90_ttft", c.primary, c.base, c.changed).change
+
 		expect.Same(t, c, fmt.Sprintf("%.4f %v", change.P, change.Log > 0), fmt.Sprintf("%.4f %v", c.p, c.up))
 	}
 }
@@ -126,6 +129,7 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 		if c.change != nil {
 			c.change(r)
 		}
+
 		expect.Same(t, c.key, r.whyMissing(&sides.Figures[0], false), c.want)
 	}
 }
@@ -134,6 +138,7 @@ func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 	const tooFew = "per_request.csv has too few values"
 	draws := stats.NewBootstrap(resampleSeed)
 	unknown := []stats.Resampled{draws.Mean(stats.NewSample(nil, nil))}
+
 	for _, c := range []struct {
 		key, summary string
 		primary      bool
@@ -160,7 +165,9 @@ func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 		base.tasks = make([]runs.Task, c.tasks)
 		base.Lost = c.lost
 		f.Primary = c.primary
+
 		_, reason := sides.testChange(f, &f.Estimate, [2][]stats.Resampled{unknown, unknown})
+
 		expect.Says(t, c, reason, c.want)
 	}
 }
@@ -172,13 +179,16 @@ func TestAgainstASimulationOnlyRepeatedLiveRunsGiveAnInterval(t *testing.T) {
 		baseLive bool
 		want     bool
 	}{
-		{[2][]float64{two, one}, true, true}, {[2][]float64{one, two}, false, true},
-		{[2][]float64{one, two}, true, false}, {[2][]float64{two, one}, false, false},
+		{[2][]float64{two, one}, true, true},
+		{[2][]float64{one, two}, false, true},
+		{[2][]float64{one, two}, true, false},
+		{[2][]float64{two, one}, false, false},
 	} {
 		sides := bareComparison(1, figureOf("p90_ttft", 1, 2))
 		sides.Method = Crossed
 		sides.Base.Live, sides.New.Live = c.baseLive, !c.baseLive
 		change, _ := sides.testChange(&sides.Figures[0], &Estimate{runValues: c.values}, [2][]stats.Resampled{})
+
 		expect.Same(t, c, change.Error > 0, c.want)
 	}
 }
@@ -200,9 +210,14 @@ func TestAPercentileCountsLostCallsUnlessItIsInfiniteOnBothSides(t *testing.T) {
 		sides.lostAsInfinite = true
 		for i, r := range sides.allRuns {
 			r.Lost = 1
-			r.figureValues = map[figureVariant]stats.Resampled{{c.key, false}: {All: float64(i + 1)}, {c.key, true}: {All: c.withLost[i]}}
+			r.figureValues = map[figureVariant]stats.Resampled{
+				{c.key, false}: {All: float64(i + 1)},
+				{c.key, true}:  {All: c.withLost[i]},
+			}
 		}
+
 		sides.estimateAll()
+
 		f := sides.Figures[0]
 		expect.Same(t, c, fmt.Sprint(f.Base, f.New, f.Infinite != nil, f.Completed != nil), c.want)
 	}
@@ -212,15 +227,21 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 	judged := func(method Method, p float64) Figure {
 		f := figureOf("p90_ttft", 1, 2)
 		f.change = stats.Change{Log: 0.1, Error: 0.5, Freedom: 2, P: p}
-		f.runValues = [2][]float64{{2, 4, 8, 2, 4, 8}, {1, 8, 8, 2, 4, 8}}
+		f.runValues = [2][]float64{
+			{2, 4, 8, 2, 4, 8},
+			{1, 8, 8, 2, 4, 8},
+		}
 		sides := bareComparison(6)
 		sides.Method, sides.Show = method, 0.03
 		sides.pairsBySample = [][]int{{0, 1}, {2, 3}, {4, 5}}
 		sides.assignVerdicts([]*Figure{&f})
 		return f
 	}
+
 	f := judged(Paired, 0.5)
-	expect.Same(t, "two runs for each sample", f.RunsNeeded, 2*stats.PairsNeeded(f.change, 1, 0.03, stats.Level))
+	expect.Same(t, "two runs for each sample", f.RunsNeeded,
+		2*stats.PairsNeeded(f.change, 1, 0.03, stats.Level))
+
 	f.RunsNeeded = 101
 	expect.Same(t, "too many", f.spreadOfPairs(), "single pairs change by −50.0 % to +100.0 %")
 	f.RunsNeeded = 100
@@ -230,16 +251,24 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 
 	f = judged(Repeats, 0.5)
 	expect.Same(t, "repeats", fmt.Sprint(f.RunsNeeded, f.LongerTrace), fmt.Sprint(stats.RunsNeeded(f.runValues[0], f.runValues[1], 1, 0.03, stats.Level), 0))
+
 	f = judged(Stretches, 0.5)
 	expect.Same(t, "a longer trace", f.LongerTrace, int(math.Ceil(stats.TraceFactorNeeded(f.change, 1, 0.03, stats.Level))))
+
 	f = judged(Repeats, 0.001)
 	expect.Same(t, "decided", fmt.Sprint(f.Verdict, f.RunsNeeded), "slower0")
 }
 
 func TestAnIntervalThatEndsAtNoChangeIncludesIt(t *testing.T) {
-	for _, e := range []Estimate{{Low: 1, High: 2, AdjustedP: 0.5}, {Low: 0.5, High: 1, AdjustedP: 0.5}, {Low: 1.1, High: 2, AdjustedP: stats.Level}} {
+	for _, e := range []Estimate{
+		{Low: 1, High: 2, AdjustedP: 0.5},
+		{Low: 0.5, High: 1, AdjustedP: 0.5},
+		{Low: 1.1, High: 2, AdjustedP: stats.Level},
+	} {
 		expect.Same(t, e, (&Figure{Estimate: e}).disagreement(1), "")
 	}
+
 	expect.Says(t, "one figure", (&Figure{Estimate: Estimate{Low: 1.1, High: 2, AdjustedP: 0.5}}).disagreement(1), "excludes 0, but p is 0.500")
+
 	expect.Same(t, "three runs a side never suffice", fmt.Sprint(hasEnoughRuns(3, 50, 1), hasEnoughRuns(4, 4, 1)), "false true")
 }

@@ -18,9 +18,13 @@ import (
 func TestWhatTheSidesShareDecidesTheUnitAndWhatCountsAsLess(t *testing.T) {
 	side := func(tr rundir.Trace, tasks, offered, completed int) *runs.Run {
 		summary := fmt.Sprintf(`{"tasks":{"released":%d},"accounting":{"offered":%d,"completed":%d}}`, tasks, offered, completed)
-		return &runs.Run{Info: rundir.Info{Traces: []rundir.Trace{tr}}, Summary: gjson.Parse(summary)}
+		return &runs.Run{
+			Info:    rundir.Info{Traces: []rundir.Trace{tr}},
+			Summary: gjson.Parse(summary),
+		}
 	}
 	recording, other := rundir.Trace{Digest: "a", Recording: true}, rundir.Trace{Digest: "b"}
+
 	for name, c := range map[string]struct {
 		changed *runs.Run
 		unit    string
@@ -33,12 +37,14 @@ func TestWhatTheSidesShareDecidesTheUnitAndWhatCountsAsLess(t *testing.T) {
 			workOverlap{onlyTasks: true, fewerCalls: "was given 2 calls, against 4", fewerTasks: "has fewer tasks: 1, against 2"}},
 		"further choices": {side(rundir.Trace{Digest: "b", OtherChoices: 3}, 2, 4, 3), PerTask,
 			workOverlap{onlyTasks: true, whyNoGatePasses: "the runs leave out 0 and 3 further choices (n) of their calls"}},
-		"an older run did not count them": {side(rundir.Trace{Digest: "a", OtherChoices: 3}, 2, 4, 3), PerRequest, workOverlap{sameRequests: true}},
+		"an older run did not count them": {side(rundir.Trace{Digest: "a", OtherChoices: 3}, 2, 4, 3), PerRequest,
+			workOverlap{sameRequests: true}},
 	} {
 		sides := sidesOf(side(recording, 2, 4, 3), c.changed)
 		sides.findOverlap()
 		expect.Same(t, name, fmt.Sprint(sides.Unit, sides.overlap), fmt.Sprint(c.unit, c.want))
 	}
+
 	for rate, want := range map[float64]string{0: "", 2: "", 4: "the benchmarks differ"} {
 		sides := sidesOf(benchmarkRun(t, 2, 1, 5), benchmarkRun(t, rate, 1, 5))
 		sides.findOverlap()
@@ -50,6 +56,7 @@ func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T)
 	simulated := runFromRows(t, `"config":{"arrival":{"rate":2}}`, "", "status,input_tokens", "completed,9")
 	sides := sidesOf(benchmarkRun(t, 2, 1, 5), simulated)
 	expect.Same(t, "one digest", fmt.Sprint(sides.lacksCounterpart(sides.allRuns[1]), sides.allRuns[1].logReportsLoad()), "false false")
+
 	for name, c := range map[string][2]*runs.Run{
 		"only one states its load": {benchmarkRun(t, 2, 10, 5, 6), benchmarkRun(t, 0, 10, 5, 6)},
 		"the base stopped earlier": {benchmarkRun(t, 2, 10, 5), benchmarkRun(t, 2, 10, 5, 6)},
@@ -63,15 +70,23 @@ func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T)
 }
 
 func TestValuesThatVaryAlikeDifferExceptInLogsOfTheSameRequests(t *testing.T) {
-	for _, c := range []struct{ baseLog, newLog, requests, differ bool }{{true, true, true, false}, {false, true, true, true}, {true, false, true, true}, {true, true, false, true}} {
+	for _, c := range []struct{ baseLog, newLog, requests, differ bool }{
+		{true, true, true, false},
+		{false, true, true, true},
+		{true, false, true, true},
+		{true, true, false, true},
+	} {
 		sides := bareComparison(2)
 		sides.Base.Log, sides.New.Log = c.baseLog, c.newLog
 		sides.overlap.sameRequests = c.requests
+
 		found := sides.differences(func(r *comparedRun) []runFact {
 			return []runFact{{"seed", fmt.Sprint(slices.Index(sides.allRuns, r) % 2)}}
 		})
+
 		expect.Same(t, c, len(found) > 0, c.differ)
 	}
+
 	expect.Same(t, "three values", joinFew(strings.Fields("a b c")), "a / b / c")
 	expect.Same(t, "four", joinFew(strings.Fields("a b c d")), "a / b / c / …")
 }
@@ -95,10 +110,16 @@ func TestTheFactsOfARunsWorkDependOnWhatTheSidesShare(t *testing.T) {
 		sides.overlap.sameRequests = c.requests
 		r := sides.allRuns[1]
 		r.Dir = t.TempDir()
-		r.Info = rundir.Info{Kind: rundir.KindLive, Config: []byte(c.config), Traces: []rundir.Trace{{Digest: "sha256:0123456789abcdef", RecordedHitRatio: new(0.5)}}}
+		r.Info = rundir.Info{
+			Kind:   rundir.KindLive,
+			Config: []byte(c.config),
+			Traces: []rundir.Trace{{Digest: "sha256:0123456789abcdef", RecordedHitRatio: new(0.5)}},
+		}
 		r.Summary = gjson.Parse(`{"total_input_tokens":10,"total_output_tokens":6,"accounting":{"offered":2,"completed":2}}`)
+
 		facts, err := sides.collectWorkFacts(r)
 		expect.NoError(t, err)
+
 		facts = slices.DeleteFunc(facts, func(f runFact) bool { return strings.Contains(f.name, "tool") })
 		expect.Same(t, c, facts, "["+c.want+"]")
 	}
@@ -109,7 +130,9 @@ func TestATwinThatDiffersOnlyInPrioritiesDidTheSameWork(t *testing.T) {
 		base, changed := runFromRows(t, "", ""), runFromRows(t, "", "")
 		base.Info.Traces = []rundir.Trace{{Digest: "a", Shape: "s", Content: "1"}}
 		changed.Info.Traces = []rundir.Trace{{Digest: "b", Shape: "s", Content: content}}
+
 		r := mustCompare(t, base, changed, Options{})
+
 		expect.Says(t, content, fmt.Sprint(r.SameWork, r.Changed, r.Work), want)
 	}
 }
@@ -119,6 +142,7 @@ func TestOnlyRequestsThatCompletedInBothRunsCanHaveOtherLengths(t *testing.T) {
 	sides := readSides(t,
 		runFromRows(t, "", "", header, "completed,5,5", "completed,5,5", "completed,5,5", "failed,5,0", "completed,5,5"),
 		runFromRows(t, "", "", header, "completed,6,4", "completed,5,6", "completed,5,5", "completed,5,5", "failed,5,0", "completed,9,9"))
+
 	expect.Says(t, "facts", sides.allRuns[1].workFacts, "{requests not in "+sides.allRuns[0].Name+" 1} {requests with other token counts 2}")
 }
 
@@ -145,8 +169,10 @@ func TestSettingsAreReadFromTheFirstTenScrapes(t *testing.T) {
 				text += fmt.Sprintf(`%d,u,x_config_info,"a=""2"",_b=""1"",engine=""0"",a=""1"""`+"\n", i)
 			}
 		}
+
 		r := &comparedRun{Run: runFromRows(t, `"kind":"live"`, "")}
 		expect.NoError(t, os.WriteFile(r.Path(rundir.ScrapesFile), []byte(text), 0o666))
+
 		expect.Same(t, scrape, r.serverSettings(), want)
 	}
 }
@@ -155,10 +181,16 @@ func TestRepetitionsInOneFolderAreOneSystem(t *testing.T) {
 	at := func(dir string, instances int) *runs.Run {
 		return &runs.Run{Dir: dir, Info: rundir.Info{Config: fmt.Appendf(nil, `{"instances":%d}`, instances)}}
 	}
+
 	first := at(rundir.RepetitionDir("a", 1), 1)
-	for dir, want := range map[string]bool{rundir.RepetitionDir("a", 2): true, rundir.RepetitionDir("b", 2): false, "a/other": false} {
+	for dir, want := range map[string]bool{
+		rundir.RepetitionDir("a", 2): true,
+		rundir.RepetitionDir("b", 2): false,
+		"a/other":                    false,
+	} {
 		expect.Same(t, dir, fmt.Sprint(sameSystem(first, at(dir, 2)), sameSystem(at(dir, 2), first)), fmt.Sprint(want, want))
 	}
+
 	results, err := Systems([]*runs.Run{runFromRows(t, `"config":{"n":1}`, "")}, []*runs.Run{runFromRows(t, `"config":{"n":2}`, ""), runFromRows(t, `"config":{"n":3}`, "")}, Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "each system is compared", len(results), 2)
@@ -170,7 +202,12 @@ func TestNoGatePassesIfTheNewSideLacksALoad(t *testing.T) {
 		return runFromRows(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"total_input_tokens":5`, "status,input_tokens", "completed,5")
 	}
 	one, two := []*runs.Run{at(2)}, []*runs.Run{at(2), at(4)}
-	for want, c := range map[string][2][]*runs.Run{"has no run like": {two, one}, "[]": {one, two}, "the benchmarks differ": {one, two[1:]}} {
+
+	for want, c := range map[string][2][]*runs.Run{
+		"has no run like":       {two, one},
+		"[]":                    {one, two},
+		"the benchmarks differ": {one, two[1:]},
+	} {
 		results, err := Systems(c[0], c[1], gates)
 		expect.NoError(t, err)
 		expect.Says(t, "gates", results[0].Unchecked, want)
@@ -178,13 +215,21 @@ func TestNoGatePassesIfTheNewSideLacksALoad(t *testing.T) {
 }
 
 func TestRunsOfOneSideThatAllCameFirstAreNamed(t *testing.T) {
-	for minutes, want := range map[[4]int]string{{1, 2, 3, 4}: "All base runs started before all new", {3, 4, 1, 2}: "All new runs", {1, 3, 2, 4}: "", {1, 2, 2, 4}: ""} {
+	// The first two minutes are the starts of the base runs, and the last two those of the new runs.
+	for minutes, want := range map[[4]int]string{
+		{1, 2, 3, 4}: "All base runs started before all new",
+		{3, 4, 1, 2}: "All new runs",
+		{1, 3, 2, 4}: "",
+		{1, 2, 2, 4}: "",
+	} {
 		c := bareComparison(2)
 		c.Method = Repeats
 		for i, r := range c.allRuns {
 			r.Info.Wall.Started = time.Unix(60*int64(minutes[i]), 0)
 		}
+
 		c.collectFindings()
+
 		expect.Says(t, minutes, strings.Join(c.Warnings, ""), want)
 	}
 }
@@ -194,12 +239,18 @@ func TestTwoGroupsOfLiveRunsAreNamedForAPrimaryFigure(t *testing.T) {
 		kind    string
 		primary bool
 		want    string
-	}{{rundir.KindLive, true, "new runs fall into two groups of 4 and 5 whose p90 time to first token is 50 % apart"}, {rundir.KindLive, false, ""}, {"", true, ""}} {
+	}{
+		{rundir.KindLive, true, "new runs fall into two groups of 4 and 5 whose p90 time to first token is 50 % apart"},
+		{rundir.KindLive, false, ""},
+		{"", true, ""},
+	} {
 		sides := bareComparison(1, figureOf("p90_ttft", 1, 1))
 		sides.allRuns[1].Info.Kind = c.kind
 		sides.Figures[0].Primary = c.primary
 		sides.Figures[0].runValues[1] = []float64{99, 100, 100, 101, 149, 150, 150, 150, 151}
+
 		sides.collectFindings()
+
 		expect.Says(t, c, strings.Join(sides.Warnings, ""), c.want)
 	}
 }
@@ -209,25 +260,38 @@ func TestAPolicyIsTheSameOnlyWithItsSettingsAndWarnedOfOnlyWithAVerdict(t *testi
 		method         Method
 		noVerdict, key string
 		want           string
-	}{{Stretches, "", "policy.args", "may not hold"}, {Paired, "", "policy.args", ""}, {Stretches, "too few", "policy.args", ""}, {Stretches, "", "sla.ttft_ms", "different SLOs"}} {
+	}{
+		{Stretches, "", "policy.args", "may not hold"},
+		{Paired, "", "policy.args", ""},
+		{Stretches, "too few", "policy.args", ""},
+		{Stretches, "", "sla.ttft_ms", "different SLOs"},
+	} {
 		sides := bareComparison(1)
 		sides.Method, sides.NoVerdict = c.method, c.noVerdict
 		sides.Changed = []Difference{{What: c.key}}
 		sides.allRuns[0].Info.Policy, sides.allRuns[1].Info.Policy = &rundir.Policy{}, &rundir.Policy{}
+
 		sides.collectFindings()
+
 		expect.Says(t, c, strings.Join(sides.Warnings, ""), c.want)
 	}
 }
 
 func TestEveryRunOfASideMustHaveFrozen(t *testing.T) {
-	for longest, want := range map[[4]int]int{{1, 200, 1000, 9000}: 1, {1, 200, 999, 9000}: 0, {1, 201, 1000, 9000}: 0} {
+	for longest, want := range map[[4]int]int{
+		{1, 200, 1000, 9000}: 1,
+		{1, 200, 999, 9000}:  0,
+		{1, 201, 1000, 9000}: 0,
+	} {
 		c := bareComparison(2)
 		for i, r := range c.allRuns {
 			r.Summary = gjson.Parse(fmt.Sprintf(`{"max_itl_ms":%d}`, longest[i]))
 		}
+
 		c.warnOfPauses()
 		expect.Same(t, longest, len(c.Findings), want)
 	}
+
 	salted := runFromRows(t, `"kind":"live","config":{"cache_salt":"task"}`, "")
 	c := sidesOf(salted, salted)
 	c.warnOfSalt()
@@ -239,6 +303,7 @@ func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 		return runFromRows(t, `"kind":"live"`, "", "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%d,%d", ttftMs, tpotMs))
 	}
 	r, err := Runs([]*runs.Run{log(80, 8), log(120, 12)}, []*runs.Run{log(49, 10)}, Options{})
+
 	expect.NoError(t, err)
 	expect.Says(t, "logs", r.Warnings, "first token in 49*against 100 ms")
 
@@ -247,6 +312,7 @@ func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 	c.warnOfWarmCache()
 	c.describeLogs()
 	expect.Same(t, "a simulation is no log", fmt.Sprint(len(c.Findings), c.NoVerdict), "0")
+
 	expect.Says(t, "one server and no classes", (&comparedRun{Run: runFromRows(t, "", `"per_instance":[{}]`)}).trafficFacts(), "{servers one, or not named} {classes none}")
 }
 
@@ -260,6 +326,7 @@ func TestOtherCacheHitsLeaveForcedExpertsTheSameWork(t *testing.T) {
 		expect.NoError(t, err)
 		return facts
 	}
+
 	expect.Equal(t, "more hits", slices.Equal(factsOf("80", "80"), factsOf("40", "40")), true)
 	expect.Equal(t, "a wrong expert", slices.Equal(factsOf("80", "80"), factsOf("80", "79")), false)
 	expect.Equal(t, "none forced", slices.Equal(factsOf("80", "0"), factsOf("0", "0")), false)

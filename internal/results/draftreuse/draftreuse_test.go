@@ -7,6 +7,7 @@ import (
 )
 
 func TestOnlyAClearRiseOfAcceptedDraftsIsLearning(t *testing.T) {
+	// A Count has the accepted draft tokens and then all output tokens.
 	for name, c := range map[string]struct {
 		earlier, now Count
 		want         bool
@@ -23,13 +24,19 @@ func TestOnlyAClearRiseOfAcceptedDraftsIsLearning(t *testing.T) {
 		"nothing earlier":                      {Count{}, Count{900, 1000}, false},
 	} {
 		r := Run{c.now, []EarlierPass{{"before", c.earlier}}}
+
 		expect.Same(t, name, r.Exceeded() != nil, c.want)
 	}
 }
 
 func TestCountersThatFellOrAreMissingGiveNoCount(t *testing.T) {
 	expect.Equal(t, "a run", *Between(&Count{10, 100}, &Count{40, 150}), Count{30, 50})
-	for _, readings := range [][2]*Count{{nil, {1, 2}}, {{1, 2}, nil}, {{10, 100}, {5, 20}}} {
+
+	for _, readings := range [][2]*Count{
+		{nil, {1, 2}},
+		{{1, 2}, nil},
+		{{10, 100}, {5, 20}},
+	} {
 		expect.Equal(t, readings, Between(readings[0], readings[1]), nil)
 	}
 }

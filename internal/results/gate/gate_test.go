@@ -16,8 +16,13 @@ func TestTargetsInAnySpelling(t *testing.T) {
 			t.Errorf("%s: %v, %v", list, got, err)
 		}
 	}
+
 	for list, want := range map[string]string{
-		"ttft": "in quotes", "ttft>1": "Write 'ttft<=1'", "p99_queue<1": "p95_ttft", "tpot<1,itl<2": "second limit", "e2e<1%": "a time",
+		"ttft":         "in quotes",
+		"ttft>1":       "Write 'ttft<=1'",
+		"p99_queue<1":  "p95_ttft",
+		"tpot<1,itl<2": "second limit",
+		"e2e<1%":       "a time",
 	} {
 		if _, err := ParseSLO(list); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v", list, err)
@@ -27,10 +32,15 @@ func TestTargetsInAnySpelling(t *testing.T) {
 
 func TestATargetMayNameAClassAndTakeMinutes(t *testing.T) {
 	for target, want := range map[string]string{
-		"e2e<=10m": "", "e2e:600s": "", "Batch:e2e<=10min": "Batch", " a:b c : E2E ≤ 10 m": "a:b c", "ttft:e2e:600000": "ttft",
+		"e2e<=10m":            "",
+		"e2e:600s":            "",
+		"Batch:e2e<=10min":    "Batch",
+		" a:b c : E2E ≤ 10 m": "a:b c",
+		"ttft:e2e:600000":     "ttft",
 	} {
 		class, rest := CutClass(target)
 		got, err := ParseSLO(rest)
+
 		if class != want || err != nil || *got.E2EMs != 600_000 {
 			t.Errorf("%s: class %q, %v, %v", target, class, got, err)
 		}
@@ -40,14 +50,23 @@ func TestATargetMayNameAClassAndTakeMinutes(t *testing.T) {
 func TestConditionsFailARunIfTheyHold(t *testing.T) {
 	summary := []byte(`{"p99_ttft_ms":800,"median_e2e_latency_ms":2500,"mean_tpot_ms":null,"attainment":0.99,"findings":[{"code":"overload"}]}`)
 	for text, want := range map[string]string{
-		"p99_ttft>800ms": "<nil>", "p99_ttft_ms>=800": "is 800 ms", "p50_e2e>2s": "is 2500 ms", "mean_tpot>1": "the run has no mean_tpot",
-		"attainment<99%": "<nil>", "attainment<0.995": "is 0.99", "attainment<99": "must be a share", "p98_ttft>1": "as in p99_ttft", "failed=1": "must be >",
-		"findings>0": "is 1 (overload)", "findings>1": "<nil>",
+		"p99_ttft>800ms":   "<nil>",
+		"p99_ttft_ms>=800": "is 800 ms",
+		"p50_e2e>2s":       "is 2500 ms",
+		"mean_tpot>1":      "the run has no mean_tpot",
+		"attainment<99%":   "<nil>",
+		"attainment<0.995": "is 0.99",
+		"attainment<99":    "must be a share",
+		"p98_ttft>1":       "as in p99_ttft",
+		"failed=1":         "must be >",
+		"findings>0":       "is 1 (overload)",
+		"findings>1":       "<nil>",
 	} {
 		conditions, err := ParseConditions(text)
 		if err == nil {
 			err = errors.Join(Check(conditions, summary)...)
 		}
+
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
@@ -77,6 +96,7 @@ func TestLostCallsDoNotPassACondition(t *testing.T) {
 		if err == nil {
 			err = errors.Join(Check(conditions, fmt.Appendf(nil, `{%s,"measured":{"calls":100,"lost":%d,"clipped":%d}}`, figures, c.lost, c.clipped))...)
 		}
+
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -104,10 +124,12 @@ func TestTheConditionSLOHoldsUnlessMeetsIsTrue(t *testing.T) {
 		summary := metrics.Summary{Meets: c.meets, Findings: metrics.Findings{{Code: c.finding}}}
 		summary.Goodput = &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(1.0)}}
 		summary.Measured = metrics.Measurement{Calls: 100, Good: c.goodCalls}
+
 		text, err := json.Marshal(&summary)
 		if err == nil {
 			err = errors.Join(Check(conditions, text)...)
 		}
+
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -117,6 +139,7 @@ func TestTheConditionSLOHoldsUnlessMeetsIsTrue(t *testing.T) {
 func TestALimitWithoutALatencyIsOfferedForEach(t *testing.T) {
 	for list, limit := range map[string]string{"2s": "2s", "<= 500": "500", "ttft<=2s, 50ms": "50ms"} {
 		_, err := ParseSLO(list)
+
 		message := fmt.Sprint(err)
 		if !strings.Contains(message, "does not say which latency") || !strings.Contains(message, "'tpot<="+limit+"'") {
 			t.Errorf("%s: %s", list, message)

@@ -16,18 +16,31 @@ import (
 
 // newRun returns an empty simulation whose SLO is a TTFT of 1 s and a TPOT of 50 ms.
 func newRun() *Run {
-	return &Run{Run: &rundir.Run{}, Target: &metrics.SLA{TTFTMs: new(1000.0), ITLMs: new(50.0)}}
+	return &Run{
+		Run:    &rundir.Run{},
+		Target: &metrics.SLA{TTFTMs: new(1000.0), ITLMs: new(50.0)},
+	}
 }
 
 // addTimedCall gives a run a call of 100 prompt tokens and 11 output tokens on an instance.
 func (r *Run) addTimedCall(instance int32, arrivalMs, queueMs, prefillMs, tpotMs float64) *Call {
 	k := r.fleet.ensureRank(poolKey{}, instance, 0)
-	c := &Call{Input: 100, Output: 11, prefillRank: k, decodeRank: k, arrivalMs: arrivalMs, admitMs: arrivalMs + queueMs, isMeasured: true, slo: r.Target}
+	c := &Call{
+		Input:       100,
+		Output:      11,
+		prefillRank: k,
+		decodeRank:  k,
+		arrivalMs:   arrivalMs,
+		admitMs:     arrivalMs + queueMs,
+		isMeasured:  true,
+		slo:         r.Target,
+	}
 	c.firstTokenMs = c.admitMs + prefillMs
 	c.prefillEndMs = c.firstTokenMs
 	c.endMs = c.firstTokenMs + 10*tpotMs
 	c.partsMs = partTimes{partQueue: queueMs, partOwnPrefill: prefillMs, partDecode: 10 * tpotMs}
 	c.missedBounds = [numBounds]bool{c.ttftMs() > c.limitMs(boundTTFT), tpotMs > c.limitMs(boundTPOT), c.endMs-arrivalMs > c.limitMs(boundE2E)}
+
 	r.calls = append(r.calls, c)
 	return c
 }
@@ -55,7 +68,9 @@ func causesOf(r *Run) string {
 func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 	// These calls are slow in their decodes too, so their rank has no time to spare.
 	slow := func(r *Run) *Call { return r.addTimedCall(0, 0, 1100, 100, 30) }
-	with := func(change func(*Run, *Call)) func(*Run) { return func(r *Run) { change(r, slow(r)) } }
+	with := func(change func(*Run, *Call)) func(*Run) {
+		return func(r *Run) { change(r, slow(r)) }
+	}
 	queuedBehind := func(n int, l Limits) func(*Run) {
 		return func(r *Run) {
 			r.addTimedCall(0, 100, 1100, 100, 20)
@@ -77,6 +92,7 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 	decoding := func(queueMs, othersMs float64) func(*Run) {
 		return func(r *Run) { r.addTimedCall(0, 0, queueMs, 100, 60).partsMs[partInterruptions] = othersMs }
 	}
+
 	const load = "[load] 0 aggregated"
 	for i, c := range []struct {
 		build func(*Run)
@@ -85,6 +101,7 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{func(r *Run) { slow(r) }, load},
 		{with(func(_ *Run, c *Call) { c.partsMs[partClientLag] = 600 }), "[client_lag] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.partsMs[partClientLag] = 599 }), load},
+
 		{with(func(_ *Run, c *Call) { c.policyDelayMs = 1001 }), "[held_back] 4 aggregated"},
 		{with(func(_ *Run, c *Call) { c.policyDelayMs = 1000 }), load},
 		{with(func(_ *Run, c *Call) { c.partsMs[partRouterHold] = 601 }), "[held_back] 4 aggregated"},
@@ -93,10 +110,18 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 			c.partsMs[partRouterHold] = 601
 			r.strain = metrics.Peaked
 		}), load},
-		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).policyDelayMs = 1500 }, load},
+		{func(r *Run) {
+			r.addTimedCall(0, 0, 2900, 100, 30).policyDelayMs = 1500
+		}, load},
+
 		{with(func(_ *Run, c *Call) { c.lostInstance = true }), "[fault] 0 aggregated"},
-		{with(func(r *Run, _ *Call) { r.faults = []faultPeriod{{1500, 9999}} }), "[fault] 0 aggregated"},
-		{with(func(r *Run, _ *Call) { r.faults = []faultPeriod{{1501, 9999}} }), load},
+		{with(func(r *Run, _ *Call) {
+			r.faults = []faultPeriod{{1500, 9999}}
+		}), "[fault] 0 aggregated"},
+		{with(func(r *Run, _ *Call) {
+			r.faults = []faultPeriod{{1501, 9999}}
+		}), load},
+
 		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 400 }), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 399 }), load},
 		{func(r *Run) { r.addTimedCall(0, 0, 1400, 100, 30).partsMs[partKVLoads] = 500 }, "[slow_store] 0 aggregated"},
@@ -104,21 +129,30 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1500 }, "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 101 }), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 100 }), load},
-		{func(r *Run) { r.addTimedCall(0, 0, 1100, 75, 30).prefillRank.pool.StoreMs = 0.25 }, "[slow_store] 0 aggregated"},
-		{func(r *Run) { r.addTimedCall(0, 0, 1100, 76, 30).prefillRank.pool.StoreMs = 0.25 }, load},
+		{func(r *Run) {
+			r.addTimedCall(0, 0, 1100, 75, 30).prefillRank.pool.StoreMs = 0.25
+		}, "[slow_store] 0 aggregated"},
+		{func(r *Run) {
+			r.addTimedCall(0, 0, 1100, 76, 30).prefillRank.pool.StoreMs = 0.25
+		}, load},
+
 		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 15, 15 }), "[cache_too_small] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 16 }), "[cache_elsewhere] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 15 }), load},
+
 		{queuedBehind(0, Limits{}), "[held_back] 0 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 5, KVTokens: 1}), "[held_back] 2 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 600}), "[held_back] 3 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 6, KVTokens: 601}), "[held_back] 1 aggregated"},
 		{func(r *Run) { r.addTimedCall(0, 0, 600, 600, 20) }, load},
+
 		{beside(6, 2), "[uneven] 0 aggregated"},
 		{beside(5, 2), load},
+
 		{decoding(400, 301), "[interrupted] 0 aggregated"},
 		{decoding(400, 300), load},
 		{decoding(401, 301), load},
+
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 30), 500, 500) }, "[slow_transfer] 0 decode"},
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 30), 500, 501) }, "[load] 0 decode"},
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 400, 30), 499, 200) }, "[load] 0 decode"},
@@ -126,6 +160,7 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 600, 30), 600, 0) }, load},
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 1001, 30), 0, 1002) }, "[load] 0 decode; " + load},
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 1000, 30), 0, 1002) }, "[load] 0 decode"},
+
 		// The prefill rank had time, so the call waited for blocks: those of slow hand-offs, or else of the rank's own.
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 900, 100, 30), 0, 101) }, "[load] 0 decode"},
 		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 900, 100, 30), 0, 100) }, "[held_back] 0 aggregated"},
@@ -140,7 +175,12 @@ func TestAPromptIsUnusuallyLongAboveFourTimesTheP90(t *testing.T) {
 	for _, c := range []struct {
 		input, cached, evicted int32
 		want                   string
-	}{{401, 301, 0, "long_prompts"}, {401, 302, 0, "load"}, {400, 0, 0, "load"}, {401, 300, 1, "load"}} {
+	}{
+		{401, 301, 0, "long_prompts"},
+		{401, 302, 0, "load"},
+		{400, 0, 0, "load"},
+		{401, 300, 1, "load"},
+	} {
 		r := newRun()
 		r.addTimedCall(0, 0, 1100, 100, 30)
 		long := r.addTimedCall(0, 0, 0, 100, 10)
@@ -148,6 +188,7 @@ func TestAPromptIsUnusuallyLongAboveFourTimesTheP90(t *testing.T) {
 		for i := range 9 {
 			r.addTimedCall(0, 5000*float64(i+1), 0, 10, 10)
 		}
+
 		expect.Says(t, c, causesOf(r), c.want)
 	}
 }
@@ -167,6 +208,7 @@ func TestEvictionsCountForAHeldCallOnlyIfTheyTookAThirdOfItsWait(t *testing.T) {
 		r := newRun()
 		r.addTimedCall(0, 0, 1200-c.prefillMs, c.prefillMs, 20).evictedTokens = 100
 		r.SetLimits(0, metrics.Aggregated, c.limits)
+
 		expect.Says(t, c, causesOf(r), c.want)
 	}
 }
@@ -177,14 +219,17 @@ func TestABurstIsTwiceTheMeanAndBeyondChance(t *testing.T) {
 		for _, atMs := range []float64{4001, 5000, 5500} {
 			p := &pool{arrivalsPerMs: perSecond / 1000, arrivalsMs: slices.Repeat([]float64{atMs}, usual)}
 			expect.Same(t, "usual", p.isBurstAt(5000), false)
+
 			p.arrivalsMs = append(p.arrivalsMs, atMs)
 			expect.Same(t, atMs, p.isBurstAt(5000), true)
 			expect.Same(t, "later", p.isBurstAt(6500), false)
 		}
 	}
+
 	p := &pool{arrivalsMs: []float64{5000, 1000, 2000, 2500, 3000}}
 	p.measureRate(&metrics.Measurement{})
 	expect.Near(t, "five in 4 s", p.arrivalsPerMs, 5.0/4000)
+
 	p.measureRate(&metrics.Measurement{Windowed: true, StartMs: 2000, EndMs: 3000})
 	expect.Near(t, "three in a window of 1 s", p.arrivalsPerMs, 3.0/1000)
 }
@@ -194,17 +239,20 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 	r.Target.E2EMs = new(1500.0)
 	c := r.addTimedCall(0, 0, 0, 2000, 60)
 	e := r.newCauseTester(nil, false)
+
 	for b := range numBounds {
 		lone := func(ttftMs, tpotMs float64) bool {
 			return e.missesAlone(&callDelay{Miss: &Miss{Call: c, LoneTTFTMs: ttftMs, LoneTPOTMs: tpotMs}, bound: b})
 		}
 		expect.Same(t, b, fmt.Sprint(lone(1000, 50), lone(1001, 50.1)), "false true")
 	}
+
 	unknown := &Miss{Call: c, LoneTTFTMs: math.NaN(), LoneTPOTMs: math.NaN()}
 	for evicted, want := range map[int32]bool{49: true, 50: false} {
 		c.evictedTokens = evicted
 		expect.Same(t, evicted, e.missesAlone(&callDelay{Miss: unknown, bound: boundTTFT}), want)
 	}
+
 	for soloTPOTMs, want := range map[float64]bool{50: false, 51: true} {
 		r = newRun()
 		unknown.Call = r.addTimedCall(0, 0, 0, 10, 60)
@@ -212,11 +260,13 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 		for i := range 3 {
 			r.addTimedCall(0, 5000*float64(i+1), 0, 10, soloTPOTMs+float64(i))
 		}
+
 		expect.Same(t, soloTPOTMs, r.newCauseTester([]*Miss{unknown}, false).missesAlone(&callDelay{Miss: unknown, bound: boundTPOT}), want)
 	}
 }
 
 func TestAnE2EIsLateOnTheSideThatLostMoreTime(t *testing.T) {
+	// The call loses 200 ms before its first token, and 10 × (TPOT − 10) ms after it.
 	for tpotMs, early := range map[float64]bool{30: true, 31: false} {
 		r := newRun()
 		m := &Miss{Call: r.addTimedCall(0, 0, 200, 100, tpotMs), LoneTTFTMs: 100, LoneTPOTMs: 10}
@@ -226,16 +276,21 @@ func TestAnE2EIsLateOnTheSideThatLostMoreTime(t *testing.T) {
 
 func TestInstancesAreIdleIfATenthOfThemGetUnderATenth(t *testing.T) {
 	for want, requests := range map[string][]int64{
-		"3 1": {100, 9, 10}, "10 1": {100, 9, 99, 99, 99, 99, 99, 99, 99, 99}, "11 0": {100, 9, 99, 99, 99, 99, 99, 99, 99, 99, 99},
+		"3 1":  {100, 9, 10},
+		"10 1": {100, 9, 99, 99, 99, 99, 99, 99, 99, 99},
+		"11 0": {100, 9, 99, 99, 99, 99, 99, 99, 99, 99, 99},
 	} {
 		r := newRun()
 		r.Summary.PerInstance = []metrics.InstanceSummary{{Pool: "decode"}, {Bucket: "other"}}
 		for _, n := range requests {
 			r.Summary.PerInstance = append(r.Summary.PerInstance, metrics.InstanceSummary{Requests: n})
 		}
+
 		expect.Same(t, "ranks and idle ones", fmt.Sprint(r.sizeOf(&pool{})), want)
+
 		r.faults = []faultPeriod{{}}
 		expect.Same(t, "with a fault", fmt.Sprint(r.sizeOf(&pool{})), fmt.Sprint(len(requests), 0))
+
 		r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1, Stopped: 1}}
 		expect.Same(t, "scaled", fmt.Sprint(r.sizeOf(&pool{})), "0 0")
 	}
@@ -245,9 +300,12 @@ func TestFaultsMatterIfCallsMissThreeTimesAsOftenInThem(t *testing.T) {
 	dir := t.TempDir()
 	orders := "time_ms,order\n1,recover\n1000,hang\n2000,slow\n3000,recover\n4000,recover\n5000,start\n900000,crash\n"
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.FleetFile), []byte(orders), 0o644))
+
 	faults, err := readFaults(dir)
 	expect.NoError(t, err)
-	expect.Same(t, "periods", faults, []faultPeriod{{1000, 64_000}, {900_000, math.Inf(1)}})
+	expect.Same(t, "periods", faults,
+		[]faultPeriod{{1000, 64_000}, {900_000, math.Inf(1)}})
+
 	for healthy, want := range map[int]bool{1: false, 2: true} {
 		r := newRun()
 		r.faults = faults
@@ -256,10 +314,15 @@ func TestFaultsMatterIfCallsMissThreeTimesAsOftenInThem(t *testing.T) {
 		for range healthy {
 			r.addTimedCall(0, 70_000, 0, 0, 0)
 		}
+
 		expect.Same(t, healthy, r.faultsMatter((*Call).missesSLO), want)
 	}
+
 	for want, f := range map[string]*metrics.Faults{
-		"an instance had crashed": {Crashes: 1}, "2 instances had hung": {Hangs: 2}, "had failed, slowed": {Crashes: 1, Hangs: 1}, "or was restarting": {Slowdowns: 1, Restarts: 1},
+		"an instance had crashed": {Crashes: 1},
+		"2 instances had hung":    {Hangs: 2},
+		"had failed, slowed":      {Crashes: 1, Hangs: 1},
+		"or was restarting":       {Slowdowns: 1, Restarts: 1},
 	} {
 		r := newRun()
 		r.Summary.Faults = f

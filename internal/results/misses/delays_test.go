@@ -22,6 +22,7 @@ func TestTimeBeforeTheFirstTokenExplainsNoSlowDecoding(t *testing.T) {
 		r.addTimedCall(0, 0, 0, 100, 60).partsMs[p] = 100
 		expect.Same(t, partNames[p].key, causesOf(r), "[load] 0 aggregated")
 	}
+
 	r := newRun()
 	r.handOff(r.addTimedCall(0, 0, 0, 100, 60), 800, 0)
 	expect.Same(t, "transfer", causesOf(r), "[load] 0 decode")
@@ -46,6 +47,7 @@ func TestTheQuickestCallOfOverEightTokensStandsInForALoneRun(t *testing.T) {
 	r.addTimedCall(0, 1000, 0, 10, 4).Output = 9 // 40 ms for 8 gaps
 	r.addTimedCall(0, 2000, 0, 10, 3)
 	last := r.addTimedCall(0, 2000, 0, 10, 20)
+
 	e := r.newCauseTester([]*Miss{withoutLoneRun(last)}, false)
 	expect.Same(t, "the quickest, and those that were alone", fmt.Sprint(e.minTPOTMs, e.soloTPOTs), "3 [5]")
 
@@ -62,6 +64,7 @@ func TestAHandedOffCallIsAloneOnlyIfItIsOnBothRanks(t *testing.T) {
 	r.handOff(first, 0, 0)
 	r.handOff(second, 0, 0)
 	r.buildTimeSeries()
+
 	expect.Same(t, "until the prefill ends, and later", fmt.Sprint(first.soloUntil(99), first.soloUntil(100)), "true false")
 }
 
@@ -70,12 +73,17 @@ func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
 		evicted, elsewhere int32
 		loadsMs            float64
 		want               bool
-	}{{25, 24, 999, true}, {25, 25, 0, false}, {0, 0, 1000, false}} {
+	}{
+		{25, 24, 999, true},
+		{25, 25, 0, false},
+		{0, 0, 1000, false},
+	} {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 0, 2000, 10)
 		call.evictedTokens = c.evicted
 		call.elsewhereTokens = c.elsewhere
 		call.partsMs[partKVLoads] = c.loadsMs
+
 		expect.Same(t, c, r.newCauseTester(nil, false).missesAlone(&callDelay{Miss: withoutLoneRun(call), bound: boundTTFT}), c.want)
 	}
 }
@@ -85,6 +93,7 @@ func TestThreeLoneCallsShowThatDecodingIsTooSlowAlone(t *testing.T) {
 	m := withoutLoneRun(r.addTimedCall(0, 0, 0, 10, 60))
 	r.addTimedCall(0, 0, 0, 10, 60)
 	e := r.newCauseTester(nil, false)
+
 	for _, c := range []struct {
 		bound latencyBound
 		solo  []float64
@@ -114,6 +123,7 @@ func TestAWaitBesideAnIdlePrefillRankBelongsToTheDecodePool(t *testing.T) {
 		call.reservedFirstMs = c.reservedMs
 		r.addTimedCall(0, 1000, 0, c.othersMs, 0)
 		r.buildTimeSeries()
+
 		expect.Same(t, c, call.afterPrefillMs(), c.want)
 	}
 }
@@ -122,11 +132,17 @@ func TestATransferIsSlowOnlyAtTheDecodeRankAndFromHalfOfTheBound(t *testing.T) {
 	for _, c := range []struct {
 		prefillMs, transferMs float64
 		want                  bool
-	}{{2000, 500, true}, {2000, 499, false}, {300, 300, true}, {301, 300, false}} {
+	}{
+		{2000, 500, true},
+		{2000, 499, false},
+		{300, 300, true},
+		{301, 300, false},
+	} {
 		r := newRun()
 		call := r.addTimedCall(0, 7000, 0, c.prefillMs, 10)
 		r.handOff(call, c.transferMs, 0)
 		m := &Miss{Call: call}
+
 		expect.Same(t, c, (&callDelay{Miss: m, rank: call.decodeRank}).hasSlowTransfer(), c.want)
 		expect.Same(t, c, (&callDelay{Miss: m, rank: call.prefillRank}).hasSlowTransfer(), false)
 	}
@@ -135,7 +151,12 @@ func TestATransferIsSlowOnlyAtTheDecodeRankAndFromHalfOfTheBound(t *testing.T) {
 func TestEvictionsOfExactlyAThirdOfTheWaitCount(t *testing.T) {
 	for ms, want := range map[float64]bool{799: true, 800: false} { // half of that work was evicted
 		c := newRun().addTimedCall(0, 0, 1100, 100, 10)
-		d := &callDelay{Miss: &Miss{Call: c}, rank: c.decodeRank, limit: limitMaxSeqs, work: prefillWork{computedTokens: 100, evictedTokens: 50, passMs: ms}}
+		d := &callDelay{
+			Miss:  &Miss{Call: c},
+			rank:  c.decodeRank,
+			limit: limitMaxSeqs,
+			work:  prefillWork{computedTokens: 100, evictedTokens: 50, passMs: ms},
+		}
 		expect.Same(t, ms, d.waitsForDecodes(), want)
 	}
 }
@@ -144,7 +165,12 @@ func TestBesideIdleInstancesFourCallsAreACrowd(t *testing.T) {
 	for _, c := range []struct {
 		calls, size, idle int
 		want              bool
-	}{{4, 2, 1, true}, {3, 2, 1, false}, {4, 2, 0, true}, {9, 1, 0, false}} {
+	}{
+		{4, 2, 1, true},
+		{3, 2, 1, false},
+		{4, 2, 0, true},
+		{9, 1, 0, false},
+	} {
 		r := newRun()
 		call := r.addTimedCall(0, 1, 0, 100, 10)
 		for range c.calls {
@@ -153,6 +179,7 @@ func TestBesideIdleInstancesFourCallsAreACrowd(t *testing.T) {
 		r.buildTimeSeries()
 		call.decodeRank.pool.fixedSize = c.size
 		call.decodeRank.pool.numIdle = c.idle
+
 		expect.Same(t, c, (&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}).hasUnevenLoad(), c.want)
 	}
 }
@@ -166,13 +193,16 @@ func TestARankHadTimeToSpareIfItsCallDecodedAtHalfItsLonePace(t *testing.T) {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 1100, 100, c.tpotMs)
 		call.Output = c.output
+
 		expect.Same(t, c, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call, LoneTPOTMs: 10}, rank: call.decodeRank}), c.want)
 	}
+
 	for prefillMs, want := range map[float64]bool{699: true, 700: false} { // of the 1,000 ms in which the call was there
 		r := newRun()
 		call := r.addTimedCall(0, 0, 900, 100, 10)
 		r.handOff(call, 0, 0)
 		r.addTimedCall(0, 0, 0, prefillMs-100, 0)
+
 		expect.Same(t, prefillMs, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call}, rank: call.prefillRank}), want)
 	}
 }
@@ -183,6 +213,7 @@ func TestOnAServerThePromptsThatEndedMeanwhileAreTheInterruptions(t *testing.T) 
 		r.Info.Kind = rundir.KindLive
 		call := r.addTimedCall(0, 0, 0, 100, 60)
 		r.addTimedCall(0, 200, 0, prefillMs, 0)
+
 		expect.Same(t, prefillMs, r.newCauseTester(nil, false).wasInterrupted(&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}), want)
 	}
 }
@@ -191,10 +222,15 @@ func TestTheCallsOfALateTaskWeighByTheirTimeAndShareItsLoneRun(t *testing.T) {
 	r := newRun()
 	r.Target = &metrics.SLA{MakespanMs: new(1000.0)}
 	late := &lateTask{limitMs: 1000, callsMs: 399, inModelMs: 399}
-	r.tasks = &taskOutcomes{missCounts: missCounts{total: 2, numMissed: 1}, lateByID: map[string]*lateTask{"late": late}}
+	r.tasks = &taskOutcomes{
+		missCounts: missCounts{total: 2, numMissed: 1},
+		lateByID:   map[string]*lateTask{"late": late},
+	}
 	r.addTimedCall(0, 1000, 0, 99, 0).Task = "late"
 	r.addTimedCall(0, 2000, 0, 299, 0).Task = "late"
 	r.addTimedCall(0, 9000, 0, 5, 0).Task = "in time"
+
+	// With 1 ms added to each, the two calls weigh 100 and 300 ms.
 	sample := r.Misses()
 	expect.Same(t, "100 and 300 ms, each with one added", fmt.Sprint(len(sample), sample[0].weight, sample[1].weight), "2 0.25 0.75")
 
@@ -224,12 +260,14 @@ func TestATaskIsLateByItsToolsIfTheyFillItsBound(t *testing.T) {
 		late := lateTask{limitMs: 1000, toolsMs: 600, pausesMs: pausesMs}
 		expect.Same(t, pausesMs, late.toolsAndPausesTooLong(), want)
 	}
+
 	expect.Same(t, "no call was run alone", (&lateTask{limitMs: 1, inModelMs: 5, aloneMs: 5}).missesAlone(), false)
 }
 
 func TestTasksStartInsideAWindowUpToItsEnd(t *testing.T) {
 	r := newRun()
 	expect.Same(t, "without a window", r.startsInside(5), true)
+
 	r.Summary.Measured = metrics.Measurement{Windowed: true, StartMs: 100, EndMs: 900}
 	r.Summary.Tasks = &metrics.TaskSummary{}
 	expect.Same(t, "with one", fmt.Sprint(r.startsInside(899), r.startsInside(900)), "true false")
@@ -258,7 +296,9 @@ func TestTheLowerOfTheAttainmentsOfCallsAndTasksDecides(t *testing.T) {
 			r.addTimedCall(0, 0, 0, 0, 0)
 		}
 		r.tasks = &taskOutcomes{missCounts: c.tasks}
+
 		_, ofTasks := r.decidingCounts()
+
 		expect.Same(t, c, ofTasks, c.ofTasks)
 	}
 }

@@ -17,12 +17,22 @@ import (
 
 // verdictOf returns a verdict on 100 misses. Each group is a count and the causes that hold, such as "30 burst uneven".
 func verdictOf(lost int64, groups ...string) *diagnosis {
-	v := &diagnosis{Run: newRun(), missCounts: missCounts{total: 200, numMissed: 100, numLost: lost}, evidence: map[Cause]float64{}}
+	v := &diagnosis{
+		Run:        newRun(),
+		missCounts: missCounts{total: 200, numMissed: 100, numLost: lost},
+		evidence:   map[Cause]float64{},
+	}
 	v.Summary.Scaling = &metrics.Scaling{}
+
 	for _, group := range groups {
 		words := strings.Fields(group)
-		d := &callDelay{Miss: &Miss{Call: &Call{}}, rank: v.fleet.ensureRank(poolKey{}, 0, 0), work: prefillWork{computedTokens: 100}}
+		d := &callDelay{
+			Miss: &Miss{Call: &Call{}},
+			rank: v.fleet.ensureRank(poolKey{}, 0, 0),
+			work: prefillWork{computedTokens: 100},
+		}
 		fmt.Sscan(words[0], &d.weight)
+
 		for _, word := range words[1:] {
 			switch name, value, _ := strings.Cut(word, "="); name {
 			case "evicted":
@@ -87,6 +97,7 @@ func TestCausesAreNamedByTheirShareOfTheMisses(t *testing.T) {
 		for _, r := range verdictOf(c.lost, strings.Split(c.groups, ";")...).reasons() {
 			named = append(named, strings.TrimSpace(fmt.Sprintln(r.Cause, r.Share, r.Pool)))
 		}
+
 		expect.Same(t, c.groups, strings.Join(named, ", "), c.want)
 	}
 }
@@ -104,6 +115,7 @@ func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 			v.faults = []faultPeriod{{0, toMs}}
 		}
 	}
+
 	for _, c := range []struct {
 		group  string
 		change func(*diagnosis)
@@ -126,22 +138,33 @@ func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 		{"load", scaled, "had not yet grown"},
 		{"load", crashed(math.Inf(1)), "too small for the load after an instance had crashed"},
 		{"load", crashed(9), "too small for the load."},
-		{"load", func(v *diagnosis) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}} }, "the fleet is too small"},
-		{"load", func(v *diagnosis) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}} }, "because bucket a is"},
-		{"load decode", func(v *diagnosis) { v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}} }, "the decode pool of bucket a is"},
+		{"load", func(v *diagnosis) {
+			v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}}
+		}, "the fleet is too small"},
+		{"load", func(v *diagnosis) {
+			v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}}
+		}, "because bucket a is"},
+		{"load decode", func(v *diagnosis) {
+			v.Summary.PerBucket = []metrics.BucketSummary{{Name: "a"}, {}}
+		}, "the decode pool of bucket a is"},
 	} {
 		v := verdictOf(0, "100 "+c.group)
 		if c.change != nil {
 			c.change(v)
 		}
+
 		expect.Says(t, c.group, "because "+v.reasons()[0].Text+".", c.want)
 	}
+
 	v := verdictOf(60)
 	v.Summary.Accounting.Reasons = map[string]map[metrics.Reason]int64{
-		"failed": {metrics.ServerError: 20, metrics.PredecessorFailed: 99}, "not_released": {metrics.Limit: 99, metrics.BeforeSnapshot: 99}, "rejected": {metrics.QueueFull: 20},
+		"failed":       {metrics.ServerError: 20, metrics.PredecessorFailed: 99},
+		"not_released": {metrics.Limit: 99, metrics.BeforeSnapshot: 99},
+		"rejected":     {metrics.QueueFull: 20},
 	}
 	v.numCutOffTasks = 30
 	expect.Same(t, "lost", v.whyLost(), "requests failed (server_error)")
+
 	v.numCutOffTasks = 31
 	expect.Same(t, "cut off", v.whyLost(), "the run ended before they did")
 }
@@ -150,11 +173,17 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 	r := newRun()
 	r.Target.Classes = &[]metrics.ClassSLA{{Name: "b"}}
 	r.Summary.Measured = metrics.Measurement{Calls: 10, Lost: 1, Clipped: 1}
-	r.Summary.PerClass = []metrics.ClassSummary{{Name: "a"}, {Name: "b", Measured: metrics.Measurement{Lost: 1}}}
+	r.Summary.PerClass = []metrics.ClassSummary{
+		{Name: "a"},
+		{Name: "b", Measured: metrics.Measurement{Lost: 1}},
+	}
 	for i := range 8 {
 		r.addTimedCall(0, 10_000*float64(i), 0, []float64{1200, 1400, 1600, 10}[min(i, 3)], 10).class = []string{"a", "b"}[i%2]
 	}
+
 	x := r.Explain(r.Misses())
+
+	// Three calls are late, one is lost and one is clipped.
 	expect.Same(t, "counts", fmt.Sprint(x.Measured, x.Missed, x.Lost, *x.Attainment, *x.Lowest, x.ShareIn(0, metrics.Aggregated)), "10 5 2 0.5 0.5 1")
 	expect.Says(t, "text", x.Text, "5 of 10 requests missed the SLO, mostly because they are too slow*A second cause, for 40 % of them*lowest class, a, has an SLO attainment of 50.0 %: 2 of its 4")
 	expect.Same(t, "has", fmt.Sprint(x.Has(Lost), x.Has(Load), r.AnyMissed(), len(x.Latencies()), x.E2E == nil), "true false true 1 true")
@@ -162,8 +191,10 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 
 	x.Causes[0].holdsOverall = false
 	expect.Says(t, "no main cause", r.explanationText(x), "missed the SLO, 60 % of them because")
+
 	x.Missed = 0
 	expect.Says(t, "none missed", r.explanationText(x), "None of 10 requests missed")
+
 	r.numUnchecked = 1
 	expect.Says(t, "not all judged", r.explanationText(x), "is known to have missed")
 }
@@ -173,6 +204,7 @@ func TestManyMissesAreSampledEvenly(t *testing.T) {
 	for i := range 4000 {
 		r.addTimedCall(int32(i%4), float64(i), 2000, 0, 0)
 	}
+
 	onFirst := 0
 	sample := r.Misses()
 	for i, m := range sample {
@@ -200,14 +232,21 @@ failed,failed,false,200,1,0,0,0
 cut,unfinished,false,799,1,0,0,0
 overtime,completed,false,800,5000,0,0,0
 `), 0o644))
+
 	for _, task := range []string{"long", "long", "slowed", "just"} { // the calls of a task overlap
 		r.addTimedCall(0, 200, 0, map[string]float64{"long": 200, "slowed": 801}[task], 0).Task = task
 	}
+
 	expect.NoError(t, r.JudgeTasks(func(task string) float64 { return map[string]float64{"slowed": 400, "long": 700}[task] }))
 	sample := r.Misses()
 	x := r.Explain(sample)
+
+	// The tasks from "just" to "cut" count. Of those, "long" and "slowed" are late, and the last two are lost.
 	expect.Same(t, "counts", fmt.Sprintln(x.Judged, x.Measured, x.Missed, x.Lost, x.CutOff), "tasks 5 4 2 1\n")
-	expect.Same(t, "a task weighs as one", fmt.Sprintf("%.2f %.2f %.2f", sample[0].weight, sample[1].weight, sample[2].weight), "0.50 0.50 1.00")
+	expect.Same(t, "a task weighs as one",
+		fmt.Sprintf("%.2f %.2f %.2f", sample[0].weight, sample[1].weight, sample[2].weight),
+		"0.50 0.50 1.00")
+
 	parts, err := json.Marshal(x.Makespan.Parts)
 	expect.NoError(t, err)
 	expect.Same(t, "parts", fmt.Sprint(x.Makespan.MeanMs, string(parts)), `1000.5{"own_prefill":500.5,"tools":300,"pauses":200}`)
@@ -227,23 +266,34 @@ func TestAShareOfTheWorkHoldsByItsMeanFromAThird(t *testing.T) {
 	}{{50, 50, "true false"}, {49, 51, "false true"}, {50, 49, "false false"}, {49, 50, "false false"}, {0, 100, "false true"}} {
 		v := verdictOf(0, "1 load")
 		v.delays[0].work = prefillWork{computedTokens: 300, evictedTokens: c.evicted, elsewhereTokens: c.elsewhere}
+
 		expect.Same(t, c, fmt.Sprint(v.holdsOverall(CacheTooSmall), v.holdsOverall(CacheElsewhere)), c.want)
 	}
 }
 
 func TestWithoutACauseOfHalfTheLoadYieldsOnlyBelowHalf(t *testing.T) {
-	for want, evidence := range map[Cause]map[Cause]float64{Fault: {Load: 0.3, Fault: 0.3, Burst: 0.2}, Load: {Load: 0.4, Fault: 0.3}} {
+	for want, evidence := range map[Cause]map[Cause]float64{
+		Fault: {Load: 0.3, Fault: 0.3, Burst: 0.2},
+		Load:  {Load: 0.4, Fault: 0.3},
+	} {
 		v := verdictOf(0)
 		v.evidence = evidence
 		expect.Same(t, evidence, v.mainCause(), want)
 	}
+
 	expect.Same(t, "uneven without idle instances", verdictOf(0, "100 burst uneven").reasons()[0].Cause, Burst)
 }
 
 func TestACauseIsPlacedInAPoolWithTwoThirdsOfItsMisses(t *testing.T) {
-	for groups, want := range map[string]string{"60 burst decode; 30 burst": "decode", "60 burst decode; 31 burst": "", "90 client_lag decode": "", "45 load decode; 45 load": "decode"} {
+	for groups, want := range map[string]string{
+		"60 burst decode; 30 burst": "decode",
+		"60 burst decode; 31 burst": "",
+		"90 client_lag decode":      "",
+		"45 load decode; 45 load":   "decode",
+	} {
 		expect.Same(t, groups, verdictOf(0, strings.Split(groups, ";")...).reasons()[0].Pool, want)
 	}
+
 	v := verdictOf(0, "66 fault", "33 uneven")
 	v.numMissed = 99
 	v.delays[1].weight = 33.001
@@ -263,13 +313,19 @@ func TestOnlyAMainCauseQuotesTheWorkOfAllMisses(t *testing.T) {
 		for _, r := range verdictOf(0, strings.Split(groups, ";")...).reasons() {
 			texts = append(texts, r.Text)
 		}
+
 		expect.Says(t, groups, texts, want)
 	}
 }
 
 func TestACallWithTwoDelaysCountsOnce(t *testing.T) {
 	first, second := &Miss{weight: 2}, &Miss{weight: 3}
-	all := delayList{{Miss: first, work: prefillWork{computedTokens: 10, longPromptTokens: 10}}, {Miss: first}, {Miss: second, work: prefillWork{computedTokens: 10, longPromptTokens: 5}}}
+	all := delayList{
+		{Miss: first, work: prefillWork{computedTokens: 10, longPromptTokens: 10}},
+		{Miss: first},
+		{Miss: second, work: prefillWork{computedTokens: 10, longPromptTokens: 5}},
+	}
+
 	expect.Same(t, "weight", all.weight(), 5)
 	expect.Near(t, "share", all.meanWorkFraction(longPromptTokens), (2*1+3*0.5)/5)
 }
@@ -280,15 +336,18 @@ func TestARunWithoutMissesNamesNoCauseAndNoClass(t *testing.T) {
 	r.Summary.PerClass = []metrics.ClassSummary{{Name: "a"}, {Name: "b"}}
 	r.addTimedCall(0, 0, 0, 10, 10).class = "a"
 	r.addTimedCall(0, 0, 0, 10, 10).class = "b"
+
 	x := r.Explain(r.Misses())
 	expect.Same(t, "explanation", fmt.Sprintln(r.AnyMissed(), x.Cause == nil, x.Text), "false true None of 2 requests missed the SLO.\n")
 
 	r.Summary.PerClass[1].Measured.Lost = 1
 	name, lowest := r.lowestClass()
 	expect.Same(t, "the second class lost a call", fmt.Sprint(name, lowest), "b{2 1 1 0}")
+
 	r.Summary.Measured = metrics.Measurement{Calls: 3, Lost: 1}
 	x = r.Explain(r.Misses())
 	expect.Same(t, "its attainment", *x.Lowest, 0.5)
+
 	x.Causes[0].holdsOverall = false
 	expect.Says(t, "the only cause", r.explanationText(x), "mostly because")
 }

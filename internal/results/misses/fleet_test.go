@@ -15,8 +15,12 @@ func TestTheWorkOfAPeriodIncludesBothOfItsEnds(t *testing.T) {
 	for _, n := range []float64{100, 1, 1000, 10} {
 		s = append(s, timedAmount[prefillWork]{n, prefillWork{n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n}})
 	}
+
 	s.accumulate()
-	expect.Same(t, "from 10 to 100", s.sumBetween(10, 100), prefillWork{110, 220, 330, 440, 550, 660})
+
+	expect.Same(t, "from 10 to 100",
+		s.sumBetween(10, 100),
+		prefillWork{110, 220, 330, 440, 550, 660})
 	expect.Same(t, "before the first", s.sumThrough(0.5), prefillWork{})
 }
 
@@ -26,11 +30,24 @@ func TestACallOccupiesEachOfItsRanksForItsOwnPhase(t *testing.T) {
 	c.Output = 20
 	r.handOff(c, 50, 50) // decoded from 400 to 500
 	r.buildTimeSeries()
+
+	// A running call counts with half of its output.
 	none, open, running := callLoad{}, callLoad{1, 100}, callLoad{1, 100 + 20/2}
 	for atMs, want := range map[float64][4]callLoad{
-		100: {}, 101: {open}, 201: {open, running}, 300: {open, running}, 301: {none, none, open}, 401: {none, none, open, running}, 501: {},
+		100: {},
+		101: {open},
+		201: {open, running},
+		300: {open, running},
+		301: {none, none, open},
+		401: {none, none, open, running},
+		501: {},
 	} {
-		got := [4]callLoad{c.prefillRank.openCalls.loadBefore(atMs), c.prefillRank.runningCalls.loadBefore(atMs), c.decodeRank.openCalls.loadBefore(atMs), c.decodeRank.runningCalls.loadBefore(atMs)}
+		got := [4]callLoad{
+			c.prefillRank.openCalls.loadBefore(atMs),
+			c.prefillRank.runningCalls.loadBefore(atMs),
+			c.decodeRank.openCalls.loadBefore(atMs),
+			c.decodeRank.runningCalls.loadBefore(atMs),
+		}
 		expect.Same(t, atMs, got, want)
 	}
 }
@@ -42,8 +59,13 @@ func TestOnlyTheNewTokensOfAVeryLongPromptCountAsItsOwn(t *testing.T) {
 	c.elsewhereTokens = 30
 	c.inPassLoadMs = 5
 	c.prefillRank.pool.longPromptThreshold = 99
+
 	c.addToRanks()
-	expect.Same(t, "work", c.prefillRank.prefills[0].amount, prefillWork{computedTokens: 90, evictedTokens: 20, elsewhereTokens: 30, longPromptTokens: 40, passMs: 75, loadMs: 5})
+
+	// Of the 100 − 10 computed tokens, 20 + 30 were computed before, so 40 are new.
+	expect.Same(t, "work",
+		c.prefillRank.prefills[0].amount,
+		prefillWork{computedTokens: 90, evictedTokens: 20, elsewhereTokens: 30, longPromptTokens: 40, passMs: 75, loadMs: 5})
 }
 
 func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
@@ -54,6 +76,7 @@ func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
 	p := r.addTimedCall(1, 500, 0, 100, 0).prefillRank.pool
 	r.addTimedCall(2, 2000, 0, 100, 0)
 	r.buildTimeSeries()
+
 	for atMs, want := range map[float64]int{499: 1, 500: 2, 600: 2, 601: 1, 1001: 0} {
 		expect.Same(t, atMs, p.sizeAt(atMs), want)
 	}
@@ -61,9 +84,13 @@ func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
 
 	r.Summary.Scaling.Started = 0
 	expect.Same(t, "a scaler that changed nothing", fmt.Sprint(r.sizeOf(p)), "3 0")
+
 	v := &diagnosis{Run: r}
-	at := func(ms float64) delayList { return delayList{{Miss: &Miss{Call: &Call{arrivalMs: ms}, weight: 1}}} }
+	at := func(ms float64) delayList {
+		return delayList{{Miss: &Miss{Call: &Call{arrivalMs: ms}, weight: 1}}}
+	}
 	expect.Same(t, "a pool that only shrank", v.arrivedBeforeScaleUp(at(499), p), false)
+
 	r.Summary.Scaling.Started = 1
 	expect.Same(t, "before and at its peak", fmt.Sprint(v.arrivedBeforeScaleUp(at(499), p), v.arrivedBeforeScaleUp(at(500), p)), "true false")
 }
@@ -82,28 +109,41 @@ func TestLoadsFromTheHostDelayOnlyThePassesOfTheirPool(t *testing.T) {
 		queuedMs float64 // of earlier loads from a store
 		inPassMs float64
 		source   tier.Tier
-	}{{metrics.DecodePool, 0, 0, tier.Store}, {metrics.Aggregated, 100, 100, tier.Store}, {metrics.Aggregated, 99, 100, tier.Host}} {
+	}{
+		{metrics.DecodePool, 0, 0, tier.Store},
+		{metrics.Aggregated, 100, 100, tier.Store},
+		{metrics.Aggregated, 99, 100, tier.Host},
+	} {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 0, 100, 0)
 		call.hostBlocks = 100
 		call.loadTier = tier.Store
 		call.partsMs[partKVLoads] = c.queuedMs
+
 		r.SetLimits(0, c.role, Limits{LoadMs: 1})
+
 		expect.Same(t, c, fmt.Sprint(call.inPassLoadMs, call.loadTier), fmt.Sprint(c.inPassMs, c.source))
 	}
+
 	// A server may report no time for a call's own prefill.
 	for blocks, loadMs := range []float64{1, 0} {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 0, 0, 0)
 		call.partsMs[partOthersPrefill] = 50
 		call.hostBlocks = int32(blocks)
+
 		r.SetLimits(0, metrics.Aggregated, Limits{LoadMs: loadMs})
+
 		expect.Same(t, "nothing to load", call.partsMs, partTimes{partOthersPrefill: 50})
 	}
 }
 
 func TestAnyKindOfFaultBesideCrashesOrHangsGetsTheGeneralWords(t *testing.T) {
-	for _, f := range []*metrics.Faults{nil, {Slowdowns: 1}, {Restarts: 1, Crashes: 1}} {
+	for _, f := range []*metrics.Faults{
+		nil,
+		{Slowdowns: 1},
+		{Restarts: 1, Crashes: 1},
+	} {
 		r := newRun()
 		r.Summary.Faults = f
 		expect.Says(t, f, r.faultText(" here"), "an instance here had failed, slowed down")
@@ -124,6 +164,7 @@ func TestOnlyMeasuredCallsShowWhetherFaultsMatter(t *testing.T) {
 		for range 5 {
 			r.addTimedCall(0, 100, 0, 0, 0)
 		}
+
 		expect.Same(t, healthy, r.faultsMatter((*Call).missesSLO), want)
 	}
 }
@@ -138,6 +179,7 @@ func TestAnInstanceIsLostForGoodIfNoneReplacedIt(t *testing.T) {
 		r.faults = []faultPeriod{{0, 10}, {100, math.Inf(1)}}
 		own := delayList{{Miss: &Miss{Call: &Call{endMs: c.endMs}, weight: 1}}}
 		expect.Same(t, "no record of the fleet", r.followsPermanentFault(own), false)
+
 		r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: c.started}}
 		expect.Same(t, c, r.followsPermanentFault(own), c.want)
 	}

@@ -25,21 +25,31 @@ func TestAReplayIsExplainedByTheServersTimes(t *testing.T) {
 		{servedTimes{gap: 100, lag: 900, prefill: 20, tpot: 10}, ClientLag, "routing"},
 		{servedTimes{gap: 100, queue: math.NaN(), prefill: math.NaN(), tpot: 10}, Load, "rest"},
 	} {
-		r := &Run{Run: &rundir.Run{Info: rundir.Info{Kind: rundir.KindLive}}, Target: &metrics.SLA{TTFTMs: new(200.0), ITLMs: new(30.0)}}
+		r := &Run{
+			Run:    &rundir.Run{Info: rundir.Info{Kind: rundir.KindLive}},
+			Target: &metrics.SLA{TTFTMs: new(200.0), ITLMs: new(30.0)},
+		}
 		for i := range 50 {
-			row := &rundir.Record{Live: &rundir.LiveCall{LagMs: test.lag, ServerQueueMs: test.queue, ServerPrefillMs: test.prefill}}
+			row := &rundir.Record{Live: &rundir.LiveCall{
+				LagMs:           test.lag,
+				ServerQueueMs:   test.queue,
+				ServerPrefillMs: test.prefill,
+			}}
 			row.InputTokens = 100
 			row.OutputTokens = 21
 			row.ArrivalMs = float64(i) * test.gap
 			row.FirstMs = row.ArrivalMs + optional.IfNaN(test.lag+test.queue+test.prefill, 500)
 			row.LastMs = row.FirstMs + 20*test.tpot
 			row.EndMs = row.LastMs
+
 			c := r.newCall(row)
 			c.slo = r.Target
 			c.checkSLO(row, &metrics.Measurement{})
 			r.calls = append(r.calls, c)
 		}
+
 		x := r.Explain(r.Misses())
+
 		if x.Missed != 50 || *x.Cause != test.cause || x.Latencies()[0].Parts[0].Key != test.part {
 			t.Errorf("%+v: %s %v: want %s and %s", test.servedTimes, x.Text, x.Latencies()[0].Parts, test.cause, test.part)
 		}

@@ -25,15 +25,27 @@ func TestRepeatsAreTheLongestEarlierPrefixes(t *testing.T) {
 			for k := range ids {
 				ids[k] = draw.Uint64N(2)
 			}
+
 			on, arrivalMs := r.fleet.ensureRank(poolKey{}, draw.Int32N(3), 0), float64(draw.IntN(100))
-			c := &Call{ID: fmt.Sprint(i), Input: int32(block * len(ids)), Output: 1, prefillRank: on, decodeRank: on, arrivalMs: arrivalMs, prefillEndMs: arrivalMs + 5, endMs: arrivalMs + 9}
+			c := &Call{
+				ID:           fmt.Sprint(i),
+				Input:        int32(block * len(ids)),
+				Output:       1,
+				prefillRank:  on,
+				decodeRank:   on,
+				arrivalMs:    arrivalMs,
+				prefillEndMs: arrivalMs + 5,
+				endMs:        arrivalMs + 9,
+			}
 			r.calls = append(r.calls, c)
 			prompts = append(prompts, ids)
 			tasks = append(tasks, &trace.Task{ID: c.ID, Nodes: []trace.Node{{ID: c.ID, Input: token.Blocks(ids, block, int(c.Input), 0), InputTokens: c.Input, Extends: -1}}})
 		}
+
 		if found, err := r.FindRepeats(trace.Of(trace.Header{}, tasks...), block); found != 1 || err != nil {
 			t.Fatal(found, err)
 		}
+
 		for i, c := range r.calls {
 			var anywhere, here int32
 			for j, o := range r.calls {
@@ -46,6 +58,7 @@ func TestRepeatsAreTheLongestEarlierPrefixes(t *testing.T) {
 					here = max(here, int32(block*same))
 				}
 			}
+
 			if c.evictedTokens != here || c.elsewhereTokens != anywhere-here {
 				t.Fatalf("seed %d, call %d: %d and %d tokens, want %d and %d", seed, i, c.evictedTokens, c.elsewhereTokens, here, anywhere-here)
 			}
@@ -62,8 +75,12 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 		"8 of the prompt and 7 of the answer fill three blocks": {func(*Run, *Call, *Call) {}, 12},
 		"some came from the cache":                              {func(_ *Run, _, second *Call) { second.cachedTokens = 4 }, 8},
 		"the server did not say":                                {func(_ *Run, _, second *Call) { second.cachedTokens = -1 }, 0},
-		"decoded in another pool":                               {func(r *Run, first, _ *Call) { r.handOff(first, 0, 0) }, 8},
-		"a simulation has no salt":                              {func(r *Run, _, _ *Call) { r.Info.Config = []byte(`{"cache_salt":"task"}`) }, 12},
+		"decoded in another pool": {func(r *Run, first, _ *Call) {
+			r.handOff(first, 0, 0)
+		}, 8},
+		"a simulation has no salt": {func(r *Run, _, _ *Call) {
+			r.Info.Config = []byte(`{"cache_salt":"task"}`)
+		}, 12},
 		"a salt for each task": {func(r *Run, _, _ *Call) {
 			r.Info = rundir.Info{Kind: rundir.KindLive, Config: []byte(`{"cache_salt":"task"}`)}
 		}, 0},
@@ -79,11 +96,14 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 		played := trace.Of(trace.Header{},
 			&trace.Task{ID: "a", Nodes: []trace.Node{{ID: "a", Input: prompt, Output: answer, Extends: -1}}},
 			&trace.Task{ID: "b", Nodes: []trace.Node{{ID: "b", Input: prompt.Extend(8, answer).Extend(16, prompt), Extends: -1}}})
+
 		found, err := r.FindRepeats(played, block)
+
 		expect.NoError(t, err)
 		expect.Near(t, name, found, 2.0/3)
 		expect.Same(t, name, fmt.Sprint(second.evictedTokens, second.elsewhereTokens), fmt.Sprint(c.want, 0))
 	}
+
 	for cached, want := range map[int32]bool{-1: false, 0: true} {
 		expect.Same(t, cached, (&Run{calls: []*Call{{cachedTokens: cached}}}).ReportsCacheHits(), want)
 	}
@@ -91,14 +111,25 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 
 func TestTheCopiesOfATaskAreFoundWithoutASimulation(t *testing.T) {
 	original := trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: 4}, &trace.Task{ID: "a",
-		Nodes: []trace.Node{{ID: "a", Input: token.Blocks([]uint64{1, 2}, 4, 8, 0), InputTokens: 8, OutputTokens: 1, Extends: -1}}})
-	for name, summary := range map[string]*metrics.TaskSummary{"a~round7": {Profile: &metrics.Profile{Users: 2}}, "a~2": nil} {
+		Nodes: []trace.Node{{
+			ID:           "a",
+			Input:        token.Blocks([]uint64{1, 2}, 4, 8, 0),
+			InputTokens:  8,
+			OutputTokens: 1,
+			Extends:      -1,
+		}}})
+
+	for name, summary := range map[string]*metrics.TaskSummary{
+		"a~round7": {Profile: &metrics.Profile{Users: 2}},
+		"a~2":      nil,
+	} {
 		r := newRun()
 		r.Summary.Tasks = summary
 		r.Info.Config = []byte(`{"arrival":{"mode":"trace","speedup":1,"scale":2}}`)
 		c := r.addTimedCall(0, 0, 0, 10, 1)
 		c.ID = name
 		c.Task = name
+
 		played, err := r.Played(original)
 		expect.NoError(t, err)
 		found, err := r.FindRepeats(played, 4)

@@ -16,7 +16,15 @@ import (
 
 // completedRow returns a completed request of three tokens that arrived at 0.
 func completedRow(firstMs, lastMs float64) metrics.Row {
-	return metrics.Row{Status: metrics.Completed, Bucket: -1, FirstMs: firstMs, LastMs: lastMs, EndMs: optional.IfNaN(lastMs, 0), InputTokens: 10, OutputTokens: 3}
+	return metrics.Row{
+		Status:       metrics.Completed,
+		Bucket:       -1,
+		FirstMs:      firstMs,
+		LastMs:       lastMs,
+		EndMs:        optional.IfNaN(lastMs, 0),
+		InputTokens:  10,
+		OutputTokens: 3,
+	}
 }
 
 // writeRunDir writes a run folder. Unless the summary has its own count, it offered the rows.
@@ -24,11 +32,13 @@ func writeRunDir(t *testing.T, info rundir.Info, s metrics.Summary, rows ...metr
 	t.Helper()
 	draft, err := rundir.Create(t.TempDir(), false)
 	expect.NoError(t, err)
+
 	requests, err := draft.Requests(rundir.Routing{})
 	expect.NoError(t, err)
 	for i := range rows {
 		expect.NoError(t, requests.Add(&rows[i]))
 	}
+
 	if s.Accounting.Offered == 0 {
 		s.Accounting = metrics.Accounting{Offered: int64(len(rows)), Completed: int64(len(rows))}
 	}
@@ -44,11 +54,17 @@ func TestTheTargetIsTheCallersOrTheRuns(t *testing.T) {
 		missed  int64
 		hasSLO  bool
 	}{
-		"the caller's": {given: &metrics.SLA{TTFTMs: new(150.0)}, summary: withSLO, missed: 3, hasSLO: true},
-		"the run's":    {summary: withSLO, missed: 2, hasSLO: true},
-		"none":         {},
+		"the caller's": {
+			given:   &metrics.SLA{TTFTMs: new(150.0)},
+			summary: withSLO,
+			missed:  3,
+			hasSLO:  true,
+		},
+		"the run's": {summary: withSLO, missed: 2, hasSLO: true},
+		"none":      {},
 	} {
-		dir := writeRunDir(t, rundir.Info{}, c.summary, completedRow(100, 500), completedRow(200, 500), completedRow(300, 500), completedRow(400, 500))
+		dir := writeRunDir(t, rundir.Info{}, c.summary,
+			completedRow(100, 500), completedRow(200, 500), completedRow(300, 500), completedRow(400, 500))
 
 		r, err := Read(dir, c.given)
 
@@ -63,10 +79,14 @@ func TestEveryOfferedRequestHasARowUnlessALogLeftItOut(t *testing.T) {
 	failed := completedRow(1, 2)
 	failed.Status = metrics.Failed
 	dir := writeRunDir(t, rundir.Info{}, three, completedRow(1, 2), failed)
+
 	_, err := Read(dir, nil)
 	expect.Says(t, "a simulation", err, "2 requests, but summary.json counts 3")
 
-	log := rundir.Info{Kind: rundir.KindLive, Traces: []rundir.Trace{{LeftOut: map[string]int64{tasks.FailedRequest: 1}}}}
+	log := rundir.Info{
+		Kind:   rundir.KindLive,
+		Traces: []rundir.Trace{{LeftOut: map[string]int64{tasks.FailedRequest: 1}}},
+	}
 	r, err := Read(writeRunDir(t, log, three, completedRow(1, 2), failed), nil)
 	expect.NoError(t, err)
 	expect.Same(t, "a log", r.countCalls(), missCounts{total: 3, numMissed: 2, numLost: 2})
@@ -90,19 +110,29 @@ func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {
 		"neither":        {completedRow(none, none), missCounts{}, 1},
 	} {
 		r, err := Read(writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, metrics.Summary{}, c.row), target)
+
 		expect.NoError(t, err)
 		expect.Same(t, name, fmt.Sprint(r.countCalls(), r.Unjudged()), fmt.Sprint(c.want, c.unjudged))
 	}
+
 	r, err := Read(writeRunDir(t, rundir.Info{}, metrics.Summary{}, completedRow(none, none)), target)
 	expect.NoError(t, err)
 	expect.Same(t, "a simulation knows all times", fmt.Sprint(r.countCalls(), r.Unjudged()), "{1 1 0 0} 0")
 }
 
 func TestAnOlderTimedRunDidNotLoseTheCallsThatItsEndKeptBack(t *testing.T) {
-	for tasks, want := range map[*metrics.TaskSummary]int64{nil: 2, {}: 2, {Profile: &metrics.Profile{}}: 0} {
+	for tasks, want := range map[*metrics.TaskSummary]int64{
+		nil:                           2,
+		{}:                            2,
+		{Profile: &metrics.Profile{}}: 0,
+	} {
 		r := newRun()
 		r.Summary.Tasks = tasks
-		r.Summary.Accounting = metrics.Accounting{NotReleased: 2, Reasons: map[string]map[metrics.Reason]int64{"not_released": {metrics.TimeCap: 2}}}
+		r.Summary.Accounting = metrics.Accounting{
+			NotReleased: 2,
+			Reasons:     map[string]map[metrics.Reason]int64{"not_released": {metrics.TimeCap: 2}},
+		}
+
 		expect.Same(t, tasks, r.measurement().Lost, want)
 	}
 }
@@ -113,6 +143,7 @@ func TestACallKeepsWhatItsRowSaysOfFaultsAndCaches(t *testing.T) {
 	lost.Bucket = -1
 	lost.Admissions = 0
 	lost.Loss = &metrics.Loss{}
+
 	for record, want := range map[*rundir.Record]string{plain: "2 0 false", lost: "0 -1 true"} {
 		c := newRun().newCall(record)
 		expect.Same(t, "bucket, cached tokens, interrupted", fmt.Sprint(c.Bucket, c.cachedTokens, c.lostInstance), want)

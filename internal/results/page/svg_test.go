@@ -23,7 +23,9 @@ func TestAxesHaveRoundTicksThatCoverTheData(t *testing.T) {
 		{Axis{Unit: ClockTime, To: 7_000_000}, 0, 7_000_000, "0:00|20:00|40:00|1:00:00|1:20:00|1:40:00"},
 	} {
 		p := Plot{Y: c.axis, Series: []Series{{Line: [][2]float64{{0, c.low}, {1, c.high}}}}}
+
 		s := p.scaleOf(1, 82)
+
 		var labels []string
 		for _, v := range s.ticks {
 			labels = append(labels, s.tickLabel(v))
@@ -39,11 +41,12 @@ func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
 	taken := []box{point}
 	for range 4 {
 		label, found := placeLabel(point, 60, 600, nil, taken)
-		if found && slices.ContainsFunc(taken, label.overlaps) || !found && len(taken) < 3 {
+		if (found && slices.ContainsFunc(taken, label.overlaps)) || (!found && len(taken) < 3) {
 			t.Fatalf("%v among %v", label, taken)
 		}
 		taken = append(taken, label)
 	}
+
 	if label, _ := placeLabel(box{600, 100, 10, 10}, 200, 600, nil, nil); label.x+100 > 600 {
 		t.Errorf("%v leaves the plot", label)
 	}

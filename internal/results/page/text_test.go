@@ -17,7 +17,11 @@ func TestNoTableBreaksInsideANumber(t *testing.T) {
 		sentence := rapid.Custom(func(t *rapid.T) string {
 			return strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"faster", "no difference", "37.5 ms", "混合"}), 0, 20).Draw(t, "words"), " ")
 		})
-		table := Table{Title: sentence.Draw(t, "title"), Note: sentence.Draw(t, "note"), Head: Cells("")}
+		table := Table{
+			Title: sentence.Draw(t, "title"),
+			Note:  sentence.Draw(t, "note"),
+			Head:  Cells(""),
+		}
 		for range columns {
 			table.Head = append(table.Head, Cell{Text: rapid.SampledFrom([]string{"", "new", "slowest tenth: base"}).Draw(t, "head")})
 		}
@@ -56,7 +60,13 @@ func TestATableIsNarrowedOnlyAsFarAsNeeded(t *testing.T) {
 }
 
 func TestWholeCentsHaveTwoDecimals(t *testing.T) {
-	for usd, want := range map[float64]string{0.7: "$0.70", 0.07: "$0.07", 0.526: "$0.526", 0.5501: "$0.550", 12: "$12.00"} {
+	for usd, want := range map[float64]string{
+		0.7:    "$0.70",
+		0.07:   "$0.07",
+		0.526:  "$0.526",
+		0.5501: "$0.550",
+		12:     "$12.00",
+	} {
 		if got := Dollars(usd); got != want {
 			t.Errorf("%v: %s: want %s", usd, got, want)
 		}

@@ -15,6 +15,7 @@ func TestColumnsKeepOrderAndTypeAndEmptyCellsAreNull(t *testing.T) {
 	if err := FromCSV(&file, strings.NewReader("request_id,ttft_ms,input_tokens,faithful\n007,2,3,true\n'=x,,,\n")); err != nil {
 		t.Fatal(err)
 	}
+
 	in, rows, got := pq.NewReader(bytes.NewReader(file.Bytes())), make([]pq.Row, 2), ""
 	for _, f := range in.Schema().Fields() {
 		got += fmt.Sprintf("%s:%v ", f.Name(), f.Type().Kind())
@@ -29,5 +30,7 @@ func TestColumnsKeepOrderAndTypeAndEmptyCellsAreNull(t *testing.T) {
 func FuzzFromCSV(f *testing.F) {
 	f.Add("a,b_ms\nx,1\n")
 	f.Add("a,a\n")
-	f.Fuzz(func(_ *testing.T, text string) { FromCSV(io.Discard, strings.NewReader(text)) })
+	f.Fuzz(func(_ *testing.T, text string) {
+		FromCSV(io.Discard, strings.NewReader(text))
+	})
 }

@@ -21,7 +21,9 @@ func TestResavedRequestsAreReadUnlessDigitsAreLost(t *testing.T) {
 		if err := os.WriteFile(r.Path(rundir.RequestsFile), []byte("request_id;status;arrival_ms;ttft_ms\r\n"+rows), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		err := r.readRequests(baseColumns.With(Columns{Numbers: []string{"ttft_ms"}}))
+
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprintln(r.Requests.Texts("request_id").At(0), r.Completed, r.Requests.Numbers("ttft_ms"))

@@ -28,6 +28,7 @@ func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
 		"":                                  `f: the file is empty`,
 	} {
 		read, err := readTable(strings.NewReader(text), "f", idAndMs, 0)
+
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprintf("%q %v %v", read.Texts("id").At(0), read.Numbers("ms"), read.Numbers("absent"))
@@ -44,9 +45,14 @@ func FuzzTable(f *testing.F) {
 		if read, err := readTable(strings.NewReader(text), "f", idAndMs, 0); err == nil && len(read.Numbers("ms")) != read.Len {
 			t.Errorf("%d values in %d rows", len(read.Numbers("ms")), read.Len)
 		}
+
 		text = strings.ReplaceAll(strings.ToValidUTF8(text, ""), "\r", "") // CSV does not keep it before a line feed
 		var file strings.Builder
-		csv.NewWriter(&file).WriteAll([][]string{{"id", "ms"}, {table.EscapeFormula(text), "1"}})
+		csv.NewWriter(&file).WriteAll([][]string{
+			{"id", "ms"},
+			{table.EscapeFormula(text), "1"},
+		})
+
 		if read, err := readTable(strings.NewReader(file.String()), "f", idAndMs, 0); err != nil || read.Texts("id").At(0) != text {
 			t.Errorf("%q does not come back as a cell: %v", text, err)
 		}

@@ -15,7 +15,12 @@ func TestTheFirstVerdictThatAppliesCounts(t *testing.T) {
 		meets  *bool
 		reason string
 	}{
-		{facts: Facts{NoStart: true, Overloaded: true, Unreached: true}, want: NoStart, meets: new(false), reason: "would not start"},
+		{
+			facts:  Facts{NoStart: true, Overloaded: true, Unreached: true},
+			want:   NoStart,
+			meets:  new(false),
+			reason: "would not start",
+		},
 		{facts: Facts{Overloaded: true, Unreached: true}, want: Overloaded, meets: new(false), reason: "cannot keep up"},
 		{facts: Facts{Unreached: true, Lowest: 0.899}, want: TooSlow, meets: new(false)},
 		{facts: Facts{Unreached: true, Lowest: math.NaN()}, want: Unmeasured},
@@ -23,6 +28,7 @@ func TestTheFirstVerdictThatAppliesCounts(t *testing.T) {
 		{facts: Facts{Lowest: math.Nextafter(0.9, 0)}, want: Met, meets: new(true)},
 	} {
 		v := c.facts.Judge(0.9)
+
 		expect.Same(t, c.facts, v, c.want)
 		expect.Equal(t, "meets", v.Meets(), c.meets)
 		expect.Same(t, c.facts, v.Misses(), c.meets != nil && !*c.meets)
@@ -32,6 +38,7 @@ func TestTheFirstVerdictThatAppliesCounts(t *testing.T) {
 
 func TestAFullAttainmentHidesNothingOfASummary(t *testing.T) {
 	finding := func(code string) metrics.Summary { return metrics.Summary{Findings: metrics.Findings{{Code: code}}} }
+
 	for name, c := range map[string]struct {
 		summary metrics.Summary
 		want    Verdict

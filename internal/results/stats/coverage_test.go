@@ -41,8 +41,10 @@ func TestRepeatsCoverTheTruthAndRarelyInventAVerdict(t *testing.T) {
 			p = append(p, Repeats(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1), 1).P)
 		}
 		verdicts += oneIf(slices.Min(Holm(p)) <= Level)
+
 		covered += coverageIndicator(Welch(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)), math.Log(1.03))
 	}
+
 	wantShare(t, "covered", covered, comparisons, 93, 98)
 	wantShare(t, "false verdicts", verdicts, comparisons, 0, 6)
 }
@@ -56,6 +58,7 @@ func TestTheAdvisedRunsFindThreePercent(t *testing.T) {
 		c := Repeats(append(base, noisyRuns(random, more, 1)...), append(new, noisyRuns(random, more, 1.03)...), 1)
 		found += oneIf(4*c.P <= Level && c.Log > 0)
 	}
+
 	wantShare(t, "found", found, trials, 80, 100)
 }
 
@@ -78,6 +81,7 @@ func openLoop(random *rand.Rand, d *Bootstrap) Change {
 	for i := 1; i < n; i++ {
 		arrival[i] = arrival[i-1] + 2*random.ExpFloat64()
 	}
+
 	var sides [2][]Resampled
 	for side, times := range sampleServiceTimes(random, n) {
 		free := 0.0
@@ -102,6 +106,7 @@ func closedLoop(random *rand.Rand, d *Bootstrap) Change {
 			arrival = append(arrival, free[slot])
 			free[slot] += ms
 		}
+
 		if side == 0 {
 			stretch = stretchesOf(arrival)
 		}
@@ -118,7 +123,11 @@ func TestStretchesCoverOtherTraffic(t *testing.T) {
 	slow.Skip(t)
 	d := NewBootstrap(1)
 	d.weights = d.weights[:200] // enough for a standard deviation, and quicker
-	for name, day := range map[string]func(*rand.Rand, *Bootstrap) Change{"p90 latency": openLoop, "closed-loop throughput": closedLoop} {
+
+	for name, day := range map[string]func(*rand.Rand, *Bootstrap) Change{
+		"p90 latency":            openLoop,
+		"closed-loop throughput": closedLoop,
+	} {
 		random := rand.New(rand.NewPCG(3, 3))
 		var covered, verdicts float64
 		for range comparisons {
@@ -126,6 +135,7 @@ func TestStretchesCoverOtherTraffic(t *testing.T) {
 			covered += coverageIndicator(c, 0)
 			verdicts += oneIf(c.P <= Level)
 		}
+
 		wantShare(t, name+" covered", covered, comparisons, 93, 98)
 		wantShare(t, name+" false verdicts", verdicts, comparisons, 0, 6)
 	}

@@ -15,6 +15,7 @@ func parseNumbers(r gjson.Result) (list []float64) {
 	if !r.IsArray() {
 		r = gjson.Parse("[" + r.Raw + "]")
 	}
+
 	for _, v := range r.Array() {
 		if list = append(list, v.Float()); v.Type == gjson.Null {
 			list[len(list)-1] = math.NaN()
@@ -34,7 +35,13 @@ type answersByName = map[string][]float64
 
 func answersOf(c Change) answersByName {
 	low, high := c.Interval(Confidence)
-	return answersByName{"change": {c.Log}, "error": {c.Error}, "p": {c.P}, "low": {low}, "high": {high}}
+	return answersByName{
+		"change": {c.Log},
+		"error":  {c.Error},
+		"p":      {c.P},
+		"low":    {low},
+		"high":   {high},
+	}
 }
 
 func stretchesOf(arrival []float64) (stretch []uint8) {
@@ -62,6 +69,7 @@ func solveCase(c gjson.Result) answersByName {
 		lower, found := SplitBimodal(in("values"))
 		return answersByName{"split": {float64(lower)}, "found": {oneIf(found)}}
 	}
+
 	d := &Bootstrap{}
 	for _, draw := range c.Get("draws").Array() {
 		var w SegmentTotals
@@ -70,6 +78,7 @@ func solveCase(c gjson.Result) answersByName {
 		}
 		d.weights = append(d.weights, w)
 	}
+
 	side := func(key string) []Resampled {
 		return []Resampled{d.Quantile(NewSample(in(key), stretchesOf(in("arrival_ms"))), in("quantile")[0])}
 	}
@@ -85,12 +94,15 @@ func TestResultsEqualSciPy(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatal("no cases")
 	}
+
 	near := func(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Abs(b) || math.IsNaN(a) && math.IsNaN(b) }
+
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c := gjson.ParseBytes(text)
 		for key, got := range solveCase(c) {
 			if want := parseNumbers(c.Get("want." + key)); !slices.EqualFunc(got, want, near) {
@@ -103,6 +115,7 @@ func TestResultsEqualSciPy(t *testing.T) {
 func TestGroupsMustBeDistinctAndApart(t *testing.T) {
 	for step, want := range map[float64]bool{10: true, 1: false} {
 		values := []float64{100, 100.1, 99.9, 100, 100.05, 100 + step, 100.1 + step, 99.9 + step, 100 + step}
+
 		if lower, found := SplitBimodal(values); lower != 5 || found != want {
 			t.Errorf("%v %% apart: lower group of %d, found %v", step, lower, found)
 		}
@@ -114,6 +127,8 @@ func TestDrawnArrangementsApproachTheExactTest(t *testing.T) {
 	side := func(ones int) []float64 {
 		return append(slices.Repeat([]float64{1}, ones), slices.Repeat([]float64{2}, 12-ones)...)
 	}
+
+	// Of the (24 choose 12) arrangements, (12 choose k)² put k ones on a side. Those with 9 to 12 on either side count.
 	const want = 2 * (220*220 + 66*66 + 12*12 + 1) / 2704156.0
 	if p := Repeats(side(9), side(3), 1).P; math.Abs(p-want) > 0.002 {
 		t.Errorf("p = %v, want about %v", p, want)

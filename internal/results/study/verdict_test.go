@@ -24,8 +24,11 @@ func TestAStoredRecommendationGetsItsVerdict(t *testing.T) {
 		if err := json.Unmarshal([]byte(`{"headroom": 1.5, "to_buy": {}, "deployment": {}, `+c.stored+`}`), &r); err != nil {
 			t.Fatal(err)
 		}
+
+		// The second call must change nothing.
 		r.ApplyVerdict()
 		r.ApplyVerdict()
+
 		if len(r.Findings) != 1 || r.Findings[0].Weight != c.want {
 			t.Errorf("%s: findings %v, want one %s", c.name, r.Findings, c.want)
 		}

@@ -44,11 +44,13 @@ func TestEveryKeyIsInASummary(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	source, err := os.ReadFile("keys.go")
 	constants := regexp.MustCompile(`(\w+) += "(.+)"`).FindAllStringSubmatch(string(source), -1)
 	if len(constants) == 0 {
 		t.Fatal("no constants: ", err)
 	}
+
 	for _, c := range constants {
 		if !gjson.GetBytes(text, c[2]).Exists() {
 			t.Errorf("%s: a summary has no %s", c[1], c[2])

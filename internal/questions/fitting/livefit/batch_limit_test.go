@@ -54,19 +54,23 @@ func TestTheBatchLimitIsMeasuredOrBounded(t *testing.T) {
 			if c.busy {
 				time.AfterFunc(600*time.Millisecond, func() { sendCompletion(t.Context(), engine, 1, 1) })
 			}
+
 			p, err := s.runProbe(t.Context(), gpuSetting)
 			expect.NoError(t, err)
 			sent := len(s.bodies)
+
 			again, err := s.runProbe(t.Context(), gpuSetting)
 			expect.NoError(t, err)
 			kept, err := Open(baseOf(t, gpuSetting), s.dir)
 			expect.NoError(t, err)
+
 			probes := []*Probe{p, again, kept}
 			if c.busy || c.hidden != "" { // the second command measures again
 				probes = probes[:1]
 			} else if len(s.bodies) > sent {
 				t.Errorf("%s: measured twice", name)
 			}
+
 			for _, p := range probes {
 				expect.Says(t, name, p.BatchLimit(), c.says)
 				if got := p.plan.Pools[0].Engine.MaxNumSeqs; got != c.fitted || p.Loads[1].Clients > got {
@@ -96,6 +100,7 @@ func TestALevelIsTheLimitOnlyIfOthersWaitForNothingElse(t *testing.T) {
 			c.rank.Running += c.growth
 			seen = append(seen, serverinfo.Activity{Fullest: c.rank, Outputs: i * c.tokens})
 		}
+
 		if running, isLimit := peakRunning(seen); running != c.rank.Running || isLimit != c.isLimit {
 			t.Errorf("%s: %d, %t", name, running, isLimit)
 		}
@@ -105,6 +110,7 @@ func TestALevelIsTheLimitOnlyIfOthersWaitForNothingElse(t *testing.T) {
 func TestTooManyRequestsNameTheFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, err := newSite(t, limitOpenRequests(simulatedServer(t, smallServer...), 3)).runProbe(t.Context(), smallServer...)
+
 		if text := fmt.Sprint(err); !strings.Contains(text, "status 429") || !strings.Contains(text, "--concurrency") {
 			t.Error(err)
 		}

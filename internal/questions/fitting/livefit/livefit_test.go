@@ -49,11 +49,13 @@ func simulatedServer(t *testing.T, set ...string) http.Handler {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	backend, e := serve.NewBackend(1, v.Stepper), v.Engine()
 	server := serve.NewServer(backend, serve.Options{
 		Model: "llama-3.1-8b", ContextTokens: v.ContextTokens(), OutputTokens: 5, Version: "test",
 		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: true, Speculates: e.Speculative != nil,
 	})
+
 	ctx, halt := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { backend.Run(ctx) })
@@ -80,7 +82,10 @@ type fakeEndpoint struct {
 func newSite(t *testing.T, server http.Handler) *fakeEndpoint {
 	network := livetest.NewNetwork()
 	s := &fakeEndpoint{t: t, dir: filepath.Join(t.TempDir(), "fit.json.runs"), server: server}
-	s.options = Options{Live: live.Options{Dial: network.Dial}, Say: func(line string) { s.said = append(s.said, line) }}
+	s.options = Options{
+		Live: live.Options{Dial: network.Dial},
+		Say:  func(line string) { s.said = append(s.said, line) },
+	}
 	t.Cleanup(network.Serve("server", s))
 	return s
 }
@@ -88,12 +93,14 @@ func newSite(t *testing.T, server http.Handler) *fakeEndpoint {
 func (s *fakeEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
+
 	s.mu.Lock()
 	if r.Method == http.MethodPost {
 		s.bodies = append(s.bodies, body)
 	}
 	number, server, onCall := len(s.bodies), s.server, s.onCall
 	s.mu.Unlock()
+
 	switch {
 	case r.URL.Path == s.hidden:
 		http.NotFound(w, r)
@@ -128,6 +135,7 @@ func (s *fakeEndpoint) runProbe(ctx context.Context, set ...string) (*Probe, err
 	if err != nil {
 		return nil, err
 	}
+
 	p, err := New(baseOf(s.t, set...), server, s.dir, s.peak)
 	if err != nil {
 		return nil, err
@@ -150,6 +158,7 @@ func mustSolve(t *testing.T, p *Probe) *fitting.Outcome {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o, err := c.Solve(t.Context())
 	if err != nil || o.Refusal != nil {
 		t.Fatal(err, o)
@@ -184,9 +193,11 @@ func TestPlantedTermsAreFound(t *testing.T) {
 	if err := os.WriteFile(card, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		o := newSite(t, simulatedServer(t, gpuSetting, modelSetting, "latency.model=fitted", "latency.path="+card)).mustFit(gpuSetting)
+
 		got := terms.Of(o.Card).Times(o.Card.Weights[0])
 		t.Log(got, o.Card.Requests.RequestUs, o.HeldOut)
 		for i := range got {
@@ -194,6 +205,7 @@ func TestPlantedTermsAreFound(t *testing.T) {
 				t.Errorf("terms %.3f, want %v", got, truth)
 			}
 		}
+
 		if check := o.HeldOut[0]; len(o.Card.Requests.Points) != 4 || math.Abs(check.Predicted.TPOTMs/check.Measured.TPOTMs-1) > 0.02 || o.Findings != nil {
 			t.Errorf("check %+v; %v", check, o.Findings)
 		}
@@ -207,7 +219,9 @@ func TestOneInstanceIsMeasuredWhateverRoutesItsFleet(t *testing.T) {
 	slow.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, simulatedServer(t, smallServer...))
+
 		o := s.mustFit(append(smallServer, "cluster.router.mode=cache_aware", "cluster.num_instances=1")...)
+
 		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.05 {
 			t.Errorf("factor %.3f, want 1", factor)
 		}
@@ -227,9 +241,11 @@ func TestABusyServerGetsNoRequest(t *testing.T) {
 						time.Sleep(time.Duration(700/output) * time.Millisecond)
 					}
 				})
+
 				s.expectError("is serving requests", smallServer...)
 				stop()
 				client.Wait()
+
 				if _, err := os.Stat(s.dir); s.bodies != nil || err == nil || !strings.Contains(strings.Join(s.said, "\n"), "heavy 12 requests") {
 					t.Errorf("%d requests, the folder (%v), and the plan %q", len(s.bodies), err, s.said)
 				}
@@ -242,14 +258,17 @@ func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, simulatedServer(t, smallServer...))
 		s.hidden = "/metrics"
+
 		s.expectError("add their number with --instances", smallServer...)
 		if s.bodies != nil {
 			t.Errorf("it got %d requests", len(s.bodies))
 		}
+
 		s.options.WhileBusy = true
 		if found := s.mustFit(smallServer...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") || !strings.Contains(fmt.Sprint(found), "One instance was assumed") {
 			t.Error(found)
 		}
+
 		s.options.WhileBusy = false
 		sent := len(s.bodies)
 		if found := s.mustFit(append(smallServer, "cluster.num_instances=1")...).Findings; found.Has("description_in_doubt") || len(s.bodies) != 2*sent {
@@ -265,6 +284,7 @@ func (s *fakeEndpoint) duringLong(do func()) {
 		s.mu.Lock()
 		body := s.bodies[number-1]
 		s.mu.Unlock()
+
 		if gjson.GetBytes(body, "prompt.#").Int() > 100 && gjson.GetBytes(body, "max_tokens").Int() > 10 && len(s.keptLoads()) >= 2 {
 			once.Do(do)
 		}
@@ -279,16 +299,19 @@ func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
 				s := newSite(t, simulatedServer(t, smallServer...))
 				other := func() { go sendCompletion(t.Context(), s.server, lengths[0], lengths[1]) }
 				want := fmt.Sprintf("served other requests with %d prompt and %d output tokens", lengths[0], lengths[1])
+
 				s.duringLong(other)
 				s.expectError("during the load long, the server "+want, smallServer...)
 				if kept := s.keptLoads(); !slices.Equal(kept, []string{"heavy", "lone"}) {
 					t.Errorf("it keeps %v", kept)
 				}
+
 				s.duringLong(other)
 				s.options.WhileBusy = true
 				if found := s.mustFit(smallServer...).Findings; !found.Has("times_in_doubt") || !strings.Contains(fmt.Sprint(found), want) {
 					t.Error(found)
 				}
+
 				s.options.WhileBusy = false // the disturbed load is measured again
 				if found := s.mustFit(smallServer...).Findings; found.Has("times_in_doubt") {
 					t.Error(found)
@@ -302,11 +325,13 @@ func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 	slow.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, simulatedServer(t, smallServer...)) // it ends an answer after 5 tokens, unless it is forced
+
 		o := s.mustFit(smallServer...)
 		if err := os.RemoveAll(s.dir); err != nil {
 			t.Fatal(err)
 		}
 		s.mustFit(smallServer...)
+
 		starts, sent := map[string]bool{}, 0
 		for _, body := range s.bodies {
 			if q := gjson.ParseBytes(body); q.Get("max_tokens").Int() > 10 && q.Get("ignore_eos").Bool() {
@@ -314,6 +339,7 @@ func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 				sent++
 			}
 		}
+
 		// Twice a warm-up and the load lone, of 8 requests each, and four loads of 12.
 		if want := 2 * (8 + 8 + 4*12); sent != want || len(starts) != want {
 			t.Errorf("%d requests with %d beginnings", sent, len(starts))
@@ -336,6 +362,7 @@ func TestAColdStartIsNotFitted(t *testing.T) {
 				time.Sleep(3 * time.Second)
 			}
 		}
+
 		if lone := s.mustFit(smallServer...).Card.Requests.Points[0].Measured; lone.TTFTMs > 100 {
 			t.Errorf("%+v", lone)
 		}
@@ -356,6 +383,7 @@ func TestDraftsAndContradictionsAreRefused(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, simulatedServer(t, slices.Concat(smallServer, c.served)...))
+
 			s.expectError(c.want, slices.Concat(smallServer, c.described)...)
 			if s.bodies != nil {
 				t.Errorf("%s: it got %d requests", c.want, len(s.bodies))
@@ -369,6 +397,7 @@ func TestReplicasAreMeasuredIfTheyAreDescribed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		two := append(slices.Clone(smallServer), "cluster.num_instances=2")
 		o := newSite(t, simulatedServer(t, two...)).mustFit(two...)
+
 		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.03 || o.Loads[1].Compared != 2*12 {
 			t.Errorf("factor %v from %d requests", factor, o.Loads[1].Compared)
 		}
@@ -386,6 +415,7 @@ func TestReplicasBehindOneAddressAreFoundOut(t *testing.T) {
 				pods[0].ServeHTTP(w, r)
 			}
 		}))
+
 		s.options.WhileBusy = true
 		s.expectError("several replicas seem to answer", smallServer...)
 	})
@@ -397,12 +427,16 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 		s := newSite(t, simulatedServer(t, smallServer...))
 		s.wantKey = "secret-key"
 		s.expectError("needs a valid API key", smallServer...)
+
+		// An interrupted measurement keeps its finished loads.
 		s.options.Live.Key = s.wantKey
 		ctx, interrupt := context.WithCancel(t.Context())
 		s.duringLong(interrupt)
 		if _, err := s.runProbe(ctx, smallServer...); !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
 			t.Fatalf("%v, with %v", err, s.keptLoads())
 		}
+
+		// The next one runs only the missing loads.
 		done := func() (n int) {
 			n = strings.Count(strings.Join(s.said, "\n"), ": done in")
 			s.said = nil
@@ -413,6 +447,8 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 		if n := done(); n != 1+3 {
 			t.Errorf("%d loads ran, want the warm-up and three", n)
 		}
+
+		// A complete folder gives the same fit without a request.
 		sent := len(s.bodies)
 		kept, err := Open(baseOf(t, smallServer...), s.dir)
 		if err != nil {
@@ -424,10 +460,13 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 				t.Errorf("%d more requests, and\n%s\nwant\n%s", len(s.bodies)-sent, got, want)
 			}
 		}
+
+		// A restarted server is measured anew.
 		s.server = simulatedServer(t, append(slices.Clone(smallServer), "latency.speedup=0.8")...)
 		if factor := s.mustFit(smallServer...).Card.Weights[0]; math.Abs(factor-1.25) > 0.04 {
 			t.Errorf("after a restart, the factor is %v", factor)
 		}
+
 		filepath.WalkDir(s.dir, func(path string, _ os.DirEntry, _ error) error {
 			if text, _ := os.ReadFile(path); bytes.Contains(text, []byte(s.wantKey)) {
 				t.Errorf("%s has the key", path)
@@ -443,22 +482,30 @@ func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 		if err := os.MkdirAll(filepath.Join(s.dir, "lone"), 0o777); err != nil {
 			t.Fatal(err)
 		}
+
 		s.expectError("was not written by reprise fit", smallServer...)
 	})
 }
 
 func TestLoadsShrinkToTheServer(t *testing.T) {
 	for _, c := range []struct{ context, blocks, peak, heavyClients int }{
-		{131072, 30000, 0, 64}, {131072, 30000, 200, 200}, {131072, 2000, 0, 18}, {4096, 30000, 0, 64}, {512, 48, 0, 6},
+		{131072, 30000, 0, 64},
+		{131072, 30000, 200, 200},
+		{131072, 2000, 0, 18},
+		{4096, 30000, 0, 64},
+		{512, 48, 0, 6},
 	} {
 		plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "engine.block_size=16", fmt.Sprint("engine.num_gpu_blocks=", c.blocks), fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		loads, err := planLoads(plan, c.context, c.peak)
 		if err != nil || loads[1].Clients != c.heavyClients {
 			t.Fatalf("%+v: %v, %v", c, loads, err)
 		}
+
+		// Requests are up to 30 % longer than their mean, and a load may fill 70 % of the cache.
 		for _, l := range loads {
 			if longest := 1.3 * float64(l.Input+l.Output); l.Clients < 1 || longest > float64(c.context) || 10*l.Clients*(l.Input+l.Output) > 7*16*c.blocks {
 				t.Errorf("%+v: %+v", c, l)
@@ -474,6 +521,7 @@ func TestAFitOfLlamaCppIsInDoubt(t *testing.T) {
 		server.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
 			io.WriteString(w, `{"data":[{"id":"llama-3.1-8b","owned_by":"llamacpp","meta":{"n_ctx":400}}]}`)
 		})
+
 		if found := newSite(t, server).mustFit(smallServer...).Findings; !found.Has("description_in_doubt") || !strings.Contains(fmt.Sprint(found), "sweep --target") {
 			t.Error(found)
 		}

@@ -16,7 +16,10 @@ import (
 func TestRunsAreCurrentOnlyWhileTheCounterStands(t *testing.T) {
 	x := runIndex{Outputs: 100, Started: 5}
 	for now, want := range map[serverinfo.Activity]bool{
-		{Outputs: 100, Started: 5}: true, {Outputs: 101, Started: 5}: false, {Outputs: 99, Started: 5}: false, {Outputs: 100, Started: 6}: false,
+		{Outputs: 100, Started: 5}: true,
+		{Outputs: 101, Started: 5}: false,
+		{Outputs: 99, Started: 5}:  false,
+		{Outputs: 100, Started: 6}: false,
 	} {
 		if x.isCurrent(now) != want {
 			t.Errorf("%+v: want %t", now, want)
@@ -41,6 +44,7 @@ func TestAStaleGaugeIsWaitedForWhileTheCountersStandStill(t *testing.T) {
 			}))
 			server := newStatusClient("http://server", &s.options.Live)
 			defer server.client.Close()
+
 			if busy := server.isBusy(t.Context()); busy != c.busy || time.Since(began).Seconds() > c.mostSeconds {
 				t.Errorf("%+v: %t after %v", c, busy, time.Since(began))
 			}
@@ -55,6 +59,7 @@ func fakeDynamoFrontend(engine http.Handler, workers, inFlight int) http.Handler
 	routes.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"data": [{"id": "llama-3.1-8b", "owned_by": "nvidia", "max_model_len": 400}]}`)
 	})
+
 	routes.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
 		own := httptest.NewRecorder()
 		engine.ServeHTTP(own, httptest.NewRequest(r.Method, r.URL.Path, nil))
@@ -83,7 +88,9 @@ func TestAFrontendIsMeasuredIfItIsIdleAndItsWorkersAreKnown(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, fakeDynamoFrontend(simulatedServer(t, smallServer...), c.workers, c.inFlight))
 			s.peak = 2
+
 			_, err := s.runProbe(t.Context(), append(c.set, gpuSetting)...)
+
 			expect.Says(t, c, err, c.refusal)
 		})
 	}
