@@ -5,16 +5,17 @@ import (
 	"slices"
 	"testing"
 
-	want "github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // laterTPOT returns the mean TPOT of a closed loop that knows only a correction's file.
 func laterTPOT(t *testing.T, o *Outcome, set ...string) float64 {
 	text, err := json.Marshal(o.Card)
-	want.NoError(t, err)
+	expect.NoError(t, err)
 
 	set = append(set, "latency.model=fitted", "latency.path="+writeTempFile(t, "mine.json", string(text)), "arrival={mode: concurrency, concurrency: 16}")
-	return simulateLog(t, logOf(t, slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, 64)), nil, set...).Summary.Latencies.TPOT.Mean
+	log := logOf(t, slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, 64))
+	return simulateLog(t, log, nil, set...).Summary.Latencies.TPOT.Mean
 }
 
 func TestAFitKnowsWhatLaterRunsPredictForText(t *testing.T) {
@@ -25,7 +26,9 @@ func TestAFitKnowsWhatLaterRunsPredictForText(t *testing.T) {
 	text := laterTPOT(t, o)
 	random := laterTPOT(t, o, "latency.routing=random")
 
-	if !isNear(text, p.AsText.TPOTMs, 0.02) || !isNear(random, p.Measured.TPOTMs, 0.02) || text < 1.05*random {
+	expectWithin(t, "TPOT with text", text, p.AsText.TPOTMs, 0.02)
+	expectWithin(t, "TPOT with random tokens", random, p.Measured.TPOTMs, 0.02)
+	if text < 1.05*random {
 		t.Errorf("TPOT %v with text and %v with random tokens, after %+v", text, random, p)
 	}
 }
@@ -36,7 +39,7 @@ func TestLaterRunsKeepTheMeasuredAcceptance(t *testing.T) {
 
 	o := correctAll(t, smallServer("engine.speculative={method: eagle, num_speculative_tokens: 2}"), result)
 
-	want.Says(t, "1 + 0.2 + 0.2²", string(o.Card.Description), `acceptance":[0.2,0.2]`)
+	expect.Says(t, "1 + 0.2 + 0.2²", string(o.Card.Description), `acceptance":[0.2,0.2]`)
 	if got := laterTPOT(t, o); !isNear(got, 10, 0.05) {
 		t.Errorf("TPOT %v, want the measured 10", got)
 	}

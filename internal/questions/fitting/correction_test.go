@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -41,8 +42,14 @@ func logOf(t *testing.T, requests []loggedRequest, columns ...string) string {
 
 	for _, r := range requests {
 		fmt.Fprintf(&text, "%v,%d,%d", r.atMs, r.input, r.output)
+		cells := map[string]any{
+			"ttft_ms":       r.ttftMs,
+			"latency_ms":    r.e2eMs,
+			"pod":           r.pod,
+			"cached_tokens": r.cached,
+		}
 		for _, name := range columns {
-			fmt.Fprint(&text, ",", map[string]any{"ttft_ms": r.ttftMs, "latency_ms": r.e2eMs, "pod": r.pod, "cached_tokens": r.cached}[name])
+			fmt.Fprint(&text, ",", cells[name])
 		}
 		fmt.Fprintln(&text)
 	}
@@ -77,7 +84,9 @@ func smallServer(more ...string) []string {
 // simulatedRequests returns n requests at a rate, with the times of simulated servers.
 func simulatedRequests(t *testing.T, n int, rate float64, set []string) []loggedRequest {
 	t.Helper()
-	random, requests, ms := rand.New(rand.NewPCG(1, 2)), make([]loggedRequest, n), 0.0
+	random := rand.New(rand.NewPCG(1, 2))
+	requests := make([]loggedRequest, n)
+	ms := 0.0
 	for i := range requests {
 		ms += math.Round(1000 * random.ExpFloat64() / rate)
 		requests[i] = loggedRequest{
@@ -90,7 +99,8 @@ func simulatedRequests(t *testing.T, n int, rate float64, set []string) []logged
 	simulateLog(t, logOf(t, requests), func(r *metrics.Row) {
 		// The first request is on line 2, below the header.
 		q := &requests[r.Line-2]
-		q.ttftMs, q.e2eMs, q.pod = r.TTFTMs(), r.E2EMs(), int(r.Instance)
+		q.ttftMs, q.e2eMs = r.TTFTMs(), r.E2EMs()
+		q.pod = int(r.Instance)
 	}, set...)
 	return requests
 }
@@ -133,7 +143,15 @@ func fittedBy(t *testing.T, o *Outcome) []string {
 	return []string{"latency.model=fitted", "latency.path=" + writeTempFile(t, "mine.json", string(text))}
 }
 
-func isNear(got, want, share float64) bool { return math.Abs(got/want-1) <= share }
+func isNear(got, want, tolerance float64) bool { return math.Abs(got/want-1) <= tolerance }
+
+// expectWithin checks that a number differs from the wanted one by at most a fraction of it.
+func expectWithin(t *testing.T, what string, got, want, tolerance float64) {
+	t.Helper()
+	if !isNear(got, want, tolerance) {
+		t.Errorf("%s: %v, want %v to within %.3g %%", what, got, want, 100*tolerance)
+	}
+}
 
 func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 	if testing.Short() {
@@ -158,17 +176,49 @@ func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 		within    float64
 		requestMs float64 // 0: it is not fitted
 	}{
-		{"both times", logOf(t, one, "ttft_ms", "latency_ms"), smallServer(), 0.01, 60},
-		{"total latency, which includes the gateway", logOf(t, one, "latency_ms"), smallServer(), 0.15, 0},
-		{"named instances", logOf(t, fleet, "ttft_ms", "latency_ms", "pod"), smallServer()[:3], 0.01, 60},
-		{"overload", logOf(t, overloaded, "ttft_ms", "latency_ms"), smallServer(), 0.03, 0},
-		{"whole seconds", logOf(t, seconds, "ttft_ms", "latency_ms"), smallServer(), 0.06, 60},
+		{
+			name:      "both times",
+			log:       logOf(t, one, "ttft_ms", "latency_ms"),
+			set:       smallServer(),
+			within:    0.01,
+			requestMs: 60,
+		},
+		{
+			name:      "total latency, which includes the gateway",
+			log:       logOf(t, one, "latency_ms"),
+			set:       smallServer(),
+			within:    0.15,
+			requestMs: 0,
+		},
+		{
+			name:      "named instances",
+			log:       logOf(t, fleet, "ttft_ms", "latency_ms", "pod"),
+			set:       smallServer()[:3],
+			within:    0.01,
+			requestMs: 60,
+		},
+		{
+			name:      "overload",
+			log:       logOf(t, overloaded, "ttft_ms", "latency_ms"),
+			set:       smallServer(),
+			within:    0.03,
+			requestMs: 0,
+		},
+		{
+			name:      "whole seconds",
+			log:       logOf(t, seconds, "ttft_ms", "latency_ms"),
+			set:       smallServer(),
+			within:    0.06,
+			requestMs: 60,
+		},
 	} {
 		card := mustCorrect(t, c.log, c.set).Card
 
-		fitted, gotMs := card.Requests.Knobs[1].Told, card.Requests.RequestUs/1000
-		if !isNear(card.Weights[0], 1.25, c.within) || fitted != (c.requestMs > 0) || fitted && !isNear(gotMs, c.requestMs, 0.15) {
-			t.Errorf("%s: factor %.3f, %.1f ms a request (fitted: %v)", c.name, card.Weights[0], gotMs, fitted)
+		expectWithin(t, c.name+": factor", card.Weights[0], 1.25, c.within)
+		fitted := card.Requests.Knobs[1].Told
+		expect.Equal(t, c.name+": fits the time per request", fitted, c.requestMs > 0)
+		if fitted {
+			expectWithin(t, c.name+": ms per request", card.Requests.RequestUs/1000, c.requestMs, 0.15)
 		}
 	}
 }
@@ -176,7 +226,8 @@ func TestAFitFindsHowSlowTheServersAre(t *testing.T) {
 func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 	requests := simulatedRequests(t, 60, 8, smallServer("latency.speedup=0.8", "latency.request_us=30000"))
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer())
-	log, fitted := logOf(t, requests), fittedBy(t, o)
+	log := logOf(t, requests)
+	fitted := fittedBy(t, o)
 	same := []string{
 		fmt.Sprint("latency.speedup=", 1/o.Card.Weights[0]),
 		fmt.Sprint("latency.request_us=", o.Card.Requests.RequestUs),
@@ -193,20 +244,26 @@ func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 		"latency.engine=vllm-0.12":                            assumed,
 		"latency.model_name=qwen3-8b":                         "",
 	} {
-		applies, equivalent := wantRange != "", smallServer(change)
+		applies := wantRange != ""
+		equivalent := smallServer(change)
 		if applies {
 			equivalent = append(equivalent, same...)
 		}
 
-		got, want := simulateLog(t, log, nil, append(smallServer(change), fitted...)...), simulateLog(t, log, nil, equivalent...)
-		g, w := &got.Summary.Latencies, &want.Summary.Latencies
-		if !isNear(g.TPOT.Mean, w.TPOT.Mean, 1e-3) || !isNear(g.TTFT.Mean, w.TTFT.Mean, 1e-3) || got.Findings.Has("fit_not_applied") == applies {
-			t.Errorf("%s: TPOT %v and TTFT %v, want %v and %v; %v", change, g.TPOT.Mean, g.TTFT.Mean, w.TPOT.Mean, w.TTFT.Mean, got.Findings)
-		}
+		got := simulateLog(t, log, nil, append(smallServer(change), fitted...)...)
+		want := simulateLog(t, log, nil, equivalent...)
 
-		e, narrowed := got.Info.Expected, applies && wantRange != assumed
-		if narrowed != strings.Contains(e[0], "corrected by") || narrowed && !strings.Contains(e[0], wantRange) || got.Findings.Has("fit_assumed") != (wantRange == assumed) {
-			t.Errorf("%s: expect %q; %v", change, e, got.Findings)
+		gotTimes, wantTimes := &got.Summary.Latencies, &want.Summary.Latencies
+		expectWithin(t, change+": TPOT", gotTimes.TPOT.Mean, wantTimes.TPOT.Mean, 1e-3)
+		expectWithin(t, change+": TTFT", gotTimes.TTFT.Mean, wantTimes.TTFT.Mean, 1e-3)
+		expect.Equal(t, change+": not applied", got.Findings.Has("fit_not_applied"), !applies)
+		expect.Equal(t, change+": assumed", got.Findings.Has("fit_assumed"), wantRange == assumed)
+
+		errorRange := got.Info.Expected[0]
+		narrowed := applies && wantRange != assumed
+		expect.Equal(t, change+": narrowed", strings.Contains(errorRange, "corrected by"), narrowed)
+		if narrowed {
+			expect.Says(t, change, errorRange, wantRange)
 		}
 	}
 }
@@ -227,22 +284,21 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 	}
 
 	slow := logFrom("latency.speedup=0.3")
-	if _, err := fitCorrection(t, slow, smallServer()); err == nil || !strings.Contains(err.Error(), "latency.speedup=0.3") {
-		t.Errorf("a factor of 3.3: %v", err)
-	}
+	_, err := fitCorrection(t, slow, smallServer())
+	expect.Says(t, "a factor of 3.3", err, "latency.speedup=0.3")
 
 	o = mustCorrect(t, slow, smallServer("latency.speedup=0.35"))
 	for _, restated := range [][]string{nil, {"latency.speedup=0.35"}, {"latency.gpu=h800"}} {
-		l := simulateLog(t, slow, nil, append(smallServer(restated...), fittedBy(t, o)...)...).Summary.Logged
+		set := append(smallServer(restated...), fittedBy(t, o)...)
+		l := simulateLog(t, slow, nil, set...).Summary.Logged
 		if !isNear(l.TPOT.SimulatedMs, l.TPOT.MeasuredMs, 0.02) {
 			t.Errorf("a stated speed-up, with %v: %+v", restated, l.TPOT)
 		}
 	}
 
 	requests := simulatedRequests(t, 40, 2, smallServer())
-	if _, err := fitCorrection(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer()[:3]); err == nil || !strings.Contains(err.Error(), "--instances") {
-		t.Errorf("no number of instances: %v", err)
-	}
+	_, err = fitCorrection(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer()[:3])
+	expect.Says(t, "no number of instances", err, "--instances")
 
 	for _, scale := range [][2]float64{
 		{1e-3, 1e-3},
@@ -256,9 +312,8 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 			scaled[i].e2eMs *= scale[1]
 		}
 
-		if _, err := fitCorrection(t, logOf(t, scaled, "ttft_ms", "latency_ms"), smallServer()); err == nil || !strings.Contains(err.Error(), "unit") {
-			t.Errorf("times × %v: %v", scale, err)
-		}
+		_, err := fitCorrection(t, logOf(t, scaled, "ttft_ms", "latency_ms"), smallServer())
+		expect.Says(t, fmt.Sprint("times × ", scale), err, "unit")
 	}
 }
 
@@ -273,8 +328,9 @@ func TestNoRequestIsFasterThanTheTimeOutsideTheEngine(t *testing.T) {
 
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), smallServer())
 
-	if ms := o.Card.Requests.RequestUs / 1000; ms > 80 || !isNear(o.Card.Weights[0], 1.25, 0.03) {
-		t.Errorf("%v ms for each request, and a factor of %v", ms, o.Card.Weights[0])
+	expectWithin(t, "factor", o.Card.Weights[0], 1.25, 0.03)
+	if ms := o.Card.Requests.RequestUs / 1000; ms > 80 {
+		t.Errorf("%v ms for each request", ms)
 	}
 }
 
@@ -284,9 +340,9 @@ func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
 
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), fleet)
 
-	if r := o.Card.Requests; r.Knobs[1].Told || !isNear(o.Card.Weights[0], 1.25, 0.03) || o.Findings != nil {
-		t.Errorf("a factor of %v and %v µs; %v", o.Card.Weights[0], r.RequestUs, o.Findings)
-	}
+	expect.Equal(t, "fits the time per request", o.Card.Requests.Knobs[1].Told, false)
+	expectWithin(t, "factor", o.Card.Weights[0], 1.25, 0.03)
+	expect.Equal(t, "findings", o.Findings, nil)
 }
 
 func TestTheQueueOfASummaryIsNoTimeOutsideTheEngine(t *testing.T) {
@@ -294,7 +350,9 @@ func TestTheQueueOfASummaryIsNoTimeOutsideTheEngine(t *testing.T) {
 
 	o := mustCorrect(t, m.writeJSONLines(t, m.vllmSummary()), smallServer())
 
-	if r := o.Card.Requests; r.Points[0].Measured.TTFTMs < 1000 || r.Knobs[1].Told || !o.Findings.Has("ttft_unexplained") {
+	r := o.Card.Requests
+	queued := r.Points[0].Measured.TTFTMs >= 1000
+	if !queued || r.Knobs[1].Told || !o.Findings.Has("ttft_unexplained") {
 		t.Errorf("%+v gave %v µs; %v", r.Points[0].Measured, r.RequestUs, o.Findings)
 	}
 }
@@ -308,7 +366,9 @@ func TestEveryRunRepeatsTheDoubtsOfItsFit(t *testing.T) {
 	o := mustCorrect(t, log, smallServer())
 
 	for _, change := range []string{"cluster.num_instances=2", "latency.gpu=h200-sxm"} {
-		found := simulateLog(t, logOf(t, requests), nil, append(smallServer(change), fittedBy(t, o)...)...).Findings
+		set := append(smallServer(change), fittedBy(t, o)...)
+		found := simulateLog(t, logOf(t, requests), nil, set...).Findings
+
 		for _, code := range []string{"thin_evidence", "reuse_differs", "ttft_unexplained"} {
 			if !o.Findings.Has(code) || !found.Has(code) {
 				t.Errorf("%s with %s: the fit has %v, and the run %v", code, change, o.Findings, found)

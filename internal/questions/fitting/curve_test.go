@@ -8,7 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
-	want "github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -18,16 +18,21 @@ func TestAResidualWeighsByItsDistribution(t *testing.T) {
 		residual     residual
 		loss, weight float64 // at half the usual noise
 	}{
-		{residual{value: 3}, 9, 1},
-		{residual{value: 3, isMeasurement: true}, 36, 4},
-		{residual{value: 3, isMeasurement: true, longTailed: true}, 5 * math.Log(1+36.0/4), 4 * 5.0 / (4 + 36)},
+		{residual: residual{value: 3}, loss: 9, weight: 1},
+		{residual: residual{value: 3, isMeasurement: true}, loss: 36, weight: 4},
+		{
+			residual: residual{value: 3, isMeasurement: true, longTailed: true},
+			loss:     5 * math.Log(1+36.0/4),
+			weight:   4 * 5.0 / (4 + 36),
+		},
 	} {
 		loss, weight := c.residual.lossAndWeight(0.5)
-		want.Near(t, c, loss, c.loss)
-		want.Near(t, c, weight, c.weight)
+		expect.Near(t, c, loss, c.loss)
+		expect.Near(t, c, weight, c.weight)
 	}
 
-	want.Near(t, "sum", curveEstimate{residuals: []residual{{value: 3}, {value: -4}}}.loss(1), 25)
+	estimate := curveEstimate{residuals: []residual{{value: 3}, {value: -4}}}
+	expect.Near(t, "sum of squares", estimate.loss(1), 25)
 }
 
 func TestOnlyThreeSpareMeasurementsLowerTheNoise(t *testing.T) {
@@ -35,13 +40,14 @@ func TestOnlyThreeSpareMeasurementsLowerTheNoise(t *testing.T) {
 		measurements int // for four parameters
 		value, want  float64
 	}{
-		{6, 0.3, 1},
-		{7, 0.3, math.Sqrt(7 * 0.09 / 3)},
-		{7, 0.01, 0.1},
-		{7, 2, 1},
+		{measurements: 6, value: 0.3, want: 1},
+		{measurements: 7, value: 0.3, want: math.Sqrt(7 * 0.09 / 3)},
+		{measurements: 7, value: 0.01, want: 0.1},
+		{measurements: 7, value: 2, want: 1},
 	} {
-		e := curveEstimate{residuals: append(slices.Repeat([]residual{{value: c.value, isMeasurement: true}}, c.measurements), residual{value: 9})}
-		want.Near(t, c, e.noiseScale(), c.want)
+		measurements := slices.Repeat([]residual{{value: c.value, isMeasurement: true}}, c.measurements)
+		e := curveEstimate{residuals: append(measurements, residual{value: 9})}
+		expect.Near(t, c, e.noiseScale(), c.want)
 	}
 }
 
@@ -49,13 +55,14 @@ func TestListedRequestsAreComparedWithoutTheirOuterTenths(t *testing.T) {
 	f := exactFit(nil)
 	f.simulatedLoads[0].medians.TPOTMs = 5
 	c := &curveFit{fitter: f}
-	want.Near(t, "a summary", c.logRatio(0, tpot), math.Log(2))
+	expect.Near(t, "a summary", c.logRatio(0, tpot), math.Log(2))
 
-	for _, ms := range []float64{900, 1, 10, 10, 10, 10, 40, 40, 40, 40, 0} {
+	tpotsMs := []float64{900, 1, 10, 10, 10, 10, 40, 40, 40, 40, 0}
+	for _, ms := range tpotsMs {
 		f.loads[0].Times = append(f.loads[0].Times, timesWith(1, ms))
 	}
 	f.simulatedLoads[0].times = []measurement.Times{timesWith(1, 5)}
-	want.Near(t, "a geometric mean of 20", c.logRatio(0, tpot), math.Log(4))
+	expect.Near(t, "a geometric mean of 20", c.logRatio(0, tpot), math.Log(4))
 }
 
 func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
@@ -64,22 +71,27 @@ func TestTheQueueOfAnOpenLoopDoesNotBendTheCurve(t *testing.T) {
 		queueMs float64 // of a simulated TTFT of 1 s
 		want    bool
 	}{
-		{measurement.Load{Medians: timesWith(601, 1)}, 800, true},
-		{measurement.Load{Medians: timesWith(600, 1)}, 800, false},
-		{measurement.Load{Rebuilt: true}, 800, true},
-		{measurement.Load{Rebuilt: true}, 500, false},
-		{measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: 1}}, 800, false},
+		{load: measurement.Load{Medians: timesWith(601, 1)}, queueMs: 800, want: true},
+		{load: measurement.Load{Medians: timesWith(600, 1)}, queueMs: 800, want: false},
+		{load: measurement.Load{Rebuilt: true}, queueMs: 800, want: true},
+		{load: measurement.Load{Rebuilt: true}, queueMs: 500, want: false},
+		{
+			load:    measurement.Load{Rebuilt: true, Pace: measurement.Pace{Concurrency: 1}},
+			queueMs: 800,
+			want:    false,
+		},
 	} {
 		f := &fitter{
 			loads:          []*measurement.Load{&c.load},
 			simulatedLoads: []simulatedLoad{{medians: timesWith(1000, 1), queueMs: c.queueMs}},
 		}
-		want.Same(t, i, f.inOpenQueue(0), c.want)
+		expect.Same(t, i, f.inOpenQueue(0), c.want)
 	}
 }
 
 func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
-	f := &fitter{loads: []*measurement.Load{{}, {}, {}, {}, {Pace: measurement.Pace{Rate: 1}}}}
+	otherPace := &measurement.Load{Pace: measurement.Pace{Rate: 1}}
+	f := &fitter{loads: []*measurement.Load{{}, {}, {}, {}, otherPace}}
 	all := []simulatedLoad{
 		{medians: timesWith(100, 10)},
 		{medians: timesWith(124, 10.2)},
@@ -89,7 +101,7 @@ func TestLoadsRepeatEachOtherIfTheirPaceAndTheirSimulationsDo(t *testing.T) {
 	}
 
 	for i := range all {
-		want.Same(t, i, f.isSameLoad(all, 0, i), i < 2)
+		expect.Same(t, i, f.isSameLoad(all, 0, i), i < 2)
 	}
 }
 
@@ -104,18 +116,26 @@ func shortLog(t *testing.T, together, input int, set []string) string {
 		})
 	}
 
-	simulateLog(t, logOf(t, requests), func(r *metrics.Row) { requests[r.Line-2].ttftMs, requests[r.Line-2].e2eMs = r.TTFTMs(), r.E2EMs() }, set...)
+	simulateLog(t, logOf(t, requests), func(r *metrics.Row) {
+		q := &requests[r.Line-2]
+		q.ttftMs, q.e2eMs = r.TTFTMs(), r.E2EMs()
+	}, set...)
 	return logOf(t, requests, "ttft_ms", "latency_ms")
 }
 
 func TestShortAndLongPromptsTellTheirTermFromTheTimePerRequest(t *testing.T) {
 	set := smallServer("latency.speedup=0.6666667", "latency.decode_speedup=1.5", "latency.request_us=40000")
-	o := correctAll(t, smallServer(), shortLog(t, 1, 100, set), shortLog(t, 1, 2000, set), shortLog(t, 1, 4000, set), shortLog(t, 1, 6000, set))
+	var logs []string
+	for _, inputTokens := range []int{100, 2000, 4000, 6000} {
+		logs = append(logs, shortLog(t, 1, inputTokens, set))
+	}
+
+	o := correctAll(t, smallServer(), logs...)
 
 	got := terms.Of(o.Card).Times(o.Card.Weights[0])
-	if !isNear(got[terms.Base], 1, 0.05) || !isNear(got[terms.Prompts], 1.5, 0.07) || !isNear(o.Card.Requests.RequestUs, 40_000, 0.15) {
-		t.Errorf("terms %.2f and %.0f µs, want 1 for a pass, 1.5 for prompts and 40,000", got, o.Card.Requests.RequestUs)
-	}
+	expectWithin(t, "the term of a pass", got[terms.Base], 1, 0.05)
+	expectWithin(t, "the term of prompts", got[terms.Prompts], 1.5, 0.07)
+	expectWithin(t, "µs per request", o.Card.Requests.RequestUs, 40_000, 0.15)
 }
 
 // Without measurements, the terms differ least from their mean and the time from the described one.
@@ -129,21 +149,24 @@ func TestAStepLeadsToTheMinimumOfThePriors(t *testing.T) {
 	}
 
 	from, err := c.evaluate(t.Context(), curvePoint{0.7, 0, -0.7, 3})
-	want.NoError(t, err)
-	want.Same(t, "within the bounds", from.point, curvePoint{0.7, 0, -0.7, 1})
-	want.Near(t, "time per request", c.params.requestMs, 10+30)
-	want.Near(t, "tokenizing", c.params.tokenUs, 1000*c.configuredFront().TokenMs)
-	want.Near(t, "loss", from.loss(1), 2*2+2*2+5*math.Log(1.25))
+	expect.NoError(t, err)
+	expect.Same(t, "within the bounds", from.point, curvePoint{0.7, 0, -0.7, 1})
+	expect.Near(t, "time per request", c.params.requestMs, 10+30)
+	expect.Near(t, "tokenizing", c.params.tokenUs, 1000*c.configuredFront().TokenMs)
+	wantLoss := 2*2 + 2*2 + 5*math.Log(1.25)
+	expect.Near(t, "loss", from.loss(1), wantLoss)
 
 	step, err := c.gaussNewtonStep(t.Context(), from, 1)
-	want.NoError(t, err)
-	want.Same(t, "step", fmt.Sprintf("%.3f %.3f %.3f", step[0]-step[1], step[1]-step[2], step[3]), "0.700 0.700 1.000")
+	expect.NoError(t, err)
+	expect.Equal(t, "step between the first terms", fmt.Sprintf("%.3f", step[0]-step[1]), "0.700")
+	expect.Equal(t, "step between the last terms", fmt.Sprintf("%.3f", step[1]-step[2]), "0.700")
+	expect.Equal(t, "step of the time", fmt.Sprintf("%.3f", step[3]), "1.000")
 
 	from, err = c.evaluate(t.Context(), curvePoint{0.7, 0.7, -1.4, 0.5})
-	want.NoError(t, err)
+	expect.NoError(t, err)
 	next, err := c.improve(t.Context(), from, 1)
-	want.NoError(t, err)
-	want.Same(t, "no term moves by more than 0.7", fmt.Sprintf("%.2f", next.point), "[0.35 0.35 -0.70 0.25]")
+	expect.NoError(t, err)
+	expect.Same(t, "no term moves by more than 0.7", fmt.Sprintf("%.2f", next.point), "[0.35 0.35 -0.70 0.25]")
 }
 
 func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
@@ -151,13 +174,15 @@ func TestAHeldOutReplayOnlyChecksTheFit(t *testing.T) {
 	fitted := shortLog(t, 1, 1000, smallServer("latency.speedup=0.8", "latency.request_us=0"))
 
 	_, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: fitted})
-	want.Says(t, "a copy", err, "are copies of each other")
+	expect.Says(t, "a copy", err, "are copies of each other")
 
-	c, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: shortLog(t, 1, 1001, smallServer("latency.speedup=0.4", "latency.request_us=0"))})
-	want.NoError(t, err)
+	heldOut := shortLog(t, 1, 1001, smallServer("latency.speedup=0.4", "latency.request_us=0"))
+	c, err := PrepareReplays(base, Replays{Fitted: []string{fitted}, HeldOut: heldOut})
+	expect.NoError(t, err)
 	o, err := c.Solve(t.Context())
-	want.NoError(t, err)
+	expect.NoError(t, err)
 
-	want.Same(t, "factor", fmt.Sprintf("%.1f", o.Card.Weights[0]/1.25), "1.0")
-	want.Same(t, "twice as slow", fmt.Sprintf("%.1v", o.Card.Requests.HeldOut), fmt.Sprintf("%.1v", fit.SumUp([]float64{-0.5, -0.5})))
+	expect.Same(t, "factor", fmt.Sprintf("%.1f", o.Card.Weights[0]/1.25), "1.0")
+	wantErrors := fmt.Sprintf("%.1v", fit.SumUp([]float64{-0.5, -0.5}))
+	expect.Same(t, "twice as slow", fmt.Sprintf("%.1v", o.Card.Requests.HeldOut), wantErrors)
 }

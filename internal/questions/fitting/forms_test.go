@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -43,22 +44,43 @@ type fileFormat struct {
 }
 
 var fileFormats = []fileFormat{
-	{"log", true, true, false, false, func(t *testing.T, m *benchmarkRun) string {
-		return writeTempFile(t, "log.csv", m.csvText("timestamp_ms"))
-	}},
-	{"run", true, true, false, false, writeRun},
-	{"vllm summary", false, false, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.vllmSummary()) }},
-	{"vllm detailed", true, false, true, true, func(t *testing.T, m *benchmarkRun) string {
-		return m.writeJSONLines(t, m.withDetails(m.vllmSummary(), true))
-	}},
-	{"sglang summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.sglangSummary()) }},
-	{"sglang detailed", false, true, true, true, func(t *testing.T, m *benchmarkRun) string {
-		return m.writeJSONLines(t, m.withDetails(m.sglangSummary(), false))
-	}},
-	{"guidellm sample", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.guideLLM(20)) }},
-	{"guidellm", true, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.guideLLM(len(m.requests))) }},
-	{"aiperf summary", false, true, true, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.aiperfSummary()) }},
-	{"aiperf records", true, true, false, true, func(t *testing.T, m *benchmarkRun) string { return m.writeJSONLines(t, m.aiperfRecords()...) }},
+	{name: "log", timed: true, statesCached: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return writeTempFile(t, "log.csv", m.csvText("timestamp_ms"))
+		}},
+	{name: "run", timed: true, statesCached: true, write: writeRun},
+	{name: "vllm summary", statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.vllmSummary())
+		}},
+	{name: "vllm detailed", timed: true, statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.withDetails(m.vllmSummary(), true))
+		}},
+	{name: "sglang summary", statesCached: true, statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.sglangSummary())
+		}},
+	{name: "sglang detailed", statesCached: true, statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.withDetails(m.sglangSummary(), false))
+		}},
+	{name: "guidellm sample", statesCached: true, statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.guideLLM(20))
+		}},
+	{name: "guidellm", timed: true, statesCached: true, statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.guideLLM(len(m.requests)))
+		}},
+	{name: "aiperf summary", statesCached: true, statesPrefix: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.aiperfSummary())
+		}},
+	{name: "aiperf records", timed: true, statesCached: true, showsDrafts: true,
+		write: func(t *testing.T, m *benchmarkRun) string {
+			return m.writeJSONLines(t, m.aiperfRecords()...)
+		}},
 }
 
 func (q loggedRequest) tpotMs() float64 { return (q.e2eMs - q.ttftMs) / float64(q.output-1) }
@@ -120,15 +142,12 @@ func (m *benchmarkRun) csvText(timeColumn string) string {
 func writeRun(t *testing.T, m *benchmarkRun) string {
 	dir := filepath.Join(t.TempDir(), "run")
 	log, err := formats.Open([]string{writeTempFile(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,e2e_ms\n0,10,10,100\n")}, formats.Options{})
-	if err == nil {
-		err = (&measurement.Source{Trace: log}).WriteRun(dir, rundir.Tool{})
-	}
-	if err == nil {
-		err = os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(m.csvText("arrival_ms")), 0o666)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, err)
+	source := &measurement.Source{Trace: log}
+	expect.NoError(t, source.WriteRun(dir, rundir.Tool{}))
+
+	requests := []byte(m.csvText("arrival_ms"))
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.RequestsFile), requests, 0o666))
 	return dir
 }
 
@@ -183,7 +202,9 @@ func (m *benchmarkRun) sglangSummary() jsonObject {
 		o["accept_length"] = m.chunk
 	}
 	if m.prefix > 0 {
-		o["dataset_name"], o["gsp_num_groups"], o["gsp_system_prompt_len"] = "generated-shared-prefix", 1, m.prefix
+		o["dataset_name"] = "generated-shared-prefix"
+		o["gsp_num_groups"] = 1
+		o["gsp_system_prompt_len"] = m.prefix
 	}
 	if m.reportsCached {
 		o["cache_report"] = jsonObject{"total_prompt_tokens": m.statsOf(inputOf).sum, "total_cached_tokens": m.statsOf(cachedOf).sum}
@@ -192,7 +213,8 @@ func (m *benchmarkRun) sglangSummary() jsonObject {
 }
 
 func (m *benchmarkRun) withDetails(o jsonObject, starts bool) jsonObject {
-	o["input_lens"], o["output_lens"] = columnOf(m.requests, inputOf), columnOf(m.requests, outputOf)
+	o["input_lens"] = columnOf(m.requests, inputOf)
+	o["output_lens"] = columnOf(m.requests, outputOf)
 	o["ttfts"] = columnOf(m.requests, func(q loggedRequest) float64 { return q.ttftMs / 1000 })
 	o["itls"] = columnOf(m.requests, func(q loggedRequest) []float64 {
 		return []float64{(q.e2eMs - q.ttftMs) / 1000}
@@ -206,7 +228,7 @@ func (m *benchmarkRun) withDetails(o jsonObject, starts bool) jsonObject {
 	return o
 }
 
-func (m *benchmarkRun) guideLLM(kept int) jsonObject {
+func (m *benchmarkRun) guideLLM(numListed int) jsonObject {
 	of := func(value func(loggedRequest) float64) jsonObject {
 		f := m.statsOf(value)
 		return jsonObject{"successful": jsonObject{"mean": f.mean, "median": f.median, "std_dev": f.deviation}}
@@ -218,7 +240,7 @@ func (m *benchmarkRun) guideLLM(kept int) jsonObject {
 	}
 
 	const epochS = 1.7e9
-	requests := columnOf(m.requests[len(m.requests)-kept:], func(q loggedRequest) jsonObject {
+	requests := columnOf(m.requests[len(m.requests)-numListed:], func(q loggedRequest) jsonObject {
 		return jsonObject{
 			"prompt_tokens":          q.input,
 			"output_tokens":          q.output,
@@ -229,13 +251,22 @@ func (m *benchmarkRun) guideLLM(kept int) jsonObject {
 		}
 	})
 
-	return jsonObject{
-		"config": jsonObject{"spec": jsonObject{"data": []jsonObject{{"prefix_buckets": []jsonObject{{"prefix_count": 1, "prefix_tokens": m.prefix}}}}}},
-		"benchmarks": []jsonObject{{"config": jsonObject{"strategy": strategy}, "requests": jsonObject{"successful": requests}, "metrics": jsonObject{
-			"request_totals": jsonObject{"successful": len(m.requests)}, "prompt_token_count": of(inputOf), "output_token_count": of(outputOf),
-			"time_to_first_token_ms": of(ttftOf), "inter_token_latency_ms": of(loggedRequest.tpotMs),
+	benchmark := jsonObject{
+		"config":   jsonObject{"strategy": strategy},
+		"requests": jsonObject{"successful": requests},
+		"metrics": jsonObject{
+			"request_totals":            jsonObject{"successful": len(m.requests)},
+			"prompt_token_count":        of(inputOf),
+			"output_token_count":        of(outputOf),
+			"time_to_first_token_ms":    of(ttftOf),
+			"inter_token_latency_ms":    of(loggedRequest.tpotMs),
 			"iter_tokens_per_iteration": of(func(loggedRequest) float64 { return m.chunk }),
-		}}},
+		},
+	}
+	dataset := jsonObject{"prefix_buckets": []jsonObject{{"prefix_count": 1, "prefix_tokens": m.prefix}}}
+	return jsonObject{
+		"config":     jsonObject{"spec": jsonObject{"data": []jsonObject{dataset}}},
+		"benchmarks": []jsonObject{benchmark},
 	}
 }
 
@@ -277,10 +308,12 @@ func (m *benchmarkRun) aiperfSummary() jsonObject {
 func (m *benchmarkRun) aiperfRecords() []jsonObject {
 	ns := func(ms float64) int64 { return 1.7e18 + int64(ms*1e6) }
 	return columnOf(m.requests, func(q loggedRequest) jsonObject {
+		numChunks := int(math.Round(float64(q.output-1) / m.chunk))
 		metrics := jsonObject{
-			"input_sequence_length": jsonObject{"value": q.input}, "output_sequence_length": jsonObject{"value": q.output},
-			"time_to_first_token": jsonObject{"value": q.ttftMs, "unit": "ms"},
-			"inter_chunk_latency": jsonObject{"value": slices.Repeat([]int{1}, int(math.Round(float64(q.output-1)/m.chunk)))},
+			"input_sequence_length":  jsonObject{"value": q.input},
+			"output_sequence_length": jsonObject{"value": q.output},
+			"time_to_first_token":    jsonObject{"value": q.ttftMs, "unit": "ms"},
+			"inter_chunk_latency":    jsonObject{"value": slices.Repeat([]int{1}, numChunks)},
 		}
 
 		if m.reportsCached {

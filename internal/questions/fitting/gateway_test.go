@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -36,7 +37,8 @@ func codesOf(found metrics.Findings) string {
 
 func TestTheLogsOfGatewaysGiveTheFactorOfTheirServers(t *testing.T) {
 	requests := busyPair(t)
-	unstated, two := smallServer()[:3], smallServer("cluster.num_instances=2", "cluster.router.mode=round_robin")
+	unstated := smallServer()[:3]
+	two := smallServer("cluster.num_instances=2", "cluster.router.mode=round_robin")
 
 	for _, c := range []struct {
 		name       string
@@ -45,37 +47,57 @@ func TestTheLogsOfGatewaysGiveTheFactorOfTheirServers(t *testing.T) {
 		codes      string
 		unstreamed int
 	}{
-		{"sound", func(int, *loggedRequest) {}, unstated, "", 0},
-		{"a Service's name", func(_ int, q *loggedRequest) { q.pod = 7 }, two, "", 0},
-		{"more names than instances", func(i int, q *loggedRequest) { q.pod = i % 5 }, two, "description_in_doubt", 0},
-		{"stamped at the end", func(_ int, q *loggedRequest) { q.atMs += q.e2eMs }, unstated, "trace_reading", 0},
-		{"partly streamed", func(i int, q *loggedRequest) {
-			if i%4 == 0 {
-				q.ttftMs = q.e2eMs
-			}
-		}, unstated, "", 100},
+		{name: "sound", change: func(int, *loggedRequest) {}, set: unstated},
+		{
+			name:   "a Service's name",
+			change: func(_ int, q *loggedRequest) { q.pod = 7 },
+			set:    two,
+		},
+		{
+			name:   "more names than instances",
+			change: func(i int, q *loggedRequest) { q.pod = i % 5 },
+			set:    two,
+			codes:  "description_in_doubt",
+		},
+		{
+			name:   "stamped at the end",
+			change: func(_ int, q *loggedRequest) { q.atMs += q.e2eMs },
+			set:    unstated,
+			codes:  "trace_reading",
+		},
+		{
+			name: "partly streamed",
+			change: func(i int, q *loggedRequest) {
+				if i%4 == 0 {
+					q.ttftMs = q.e2eMs
+				}
+			},
+			set:        unstated,
+			unstreamed: 100,
+		},
 	} {
 		o := mustCorrect(t, logOf(t, editedRequests(requests, c.change), "ttft_ms", "latency_ms", "pod"), c.set)
 
-		if !isNear(o.Card.Weights[0], 1.25, 0.01) || codesOf(o.Findings) != c.codes || o.Loads[0].Unstreamed != c.unstreamed {
-			t.Errorf("%s: factor %.3f, %d not streamed, %v", c.name, o.Card.Weights[0], o.Loads[0].Unstreamed, o.Findings)
-		}
+		expectWithin(t, c.name+": factor", o.Card.Weights[0], 1.25, 0.01)
+		expect.Equal(t, c.name+": findings", codesOf(o.Findings), c.codes)
+		expect.Equal(t, c.name+": not streamed", o.Loads[0].Unstreamed, c.unstreamed)
 	}
 }
 
 func TestOneNameIsNoEvidenceOfOneInstance(t *testing.T) {
 	log := logOf(t, simulatedRequests(t, 30, 4, smallServer()), "ttft_ms", "latency_ms", "pod")
 
-	if _, err := fitCorrection(t, log, smallServer()[:3]); err == nil || !strings.Contains(err.Error(), "Add their number with --instances") {
-		t.Errorf("got %v", err)
-	}
+	_, err := fitCorrection(t, log, smallServer()[:3])
+
+	expect.Says(t, "the refusal", err, "Add their number with --instances")
 }
 
 func TestASimulationDoubtsStampsAtTheEnd(t *testing.T) {
 	starts := busyPair(t)
 	ends := editedRequests(starts, func(_ int, q *loggedRequest) { q.atMs += q.e2eMs })
 	doubted := func(requests []loggedRequest) bool {
-		return simulateLog(t, logOf(t, requests, "ttft_ms", "latency_ms", "pod"), nil, smallServer("cluster.num_instances=2")...).Findings.Has("trace_reading")
+		log := logOf(t, requests, "ttft_ms", "latency_ms", "pod")
+		return simulateLog(t, log, nil, smallServer("cluster.num_instances=2")...).Findings.Has("trace_reading")
 	}
 
 	if doubted(starts) || !doubted(ends) {
@@ -96,7 +118,9 @@ func TestManyRowsWithoutCountsPutAFitInDoubt(t *testing.T) {
 		})
 
 		o := mustCorrect(t, logOf(t, lacking, "ttft_ms", "latency_ms", "pod"), smallServer()[:3])
-		repeated := simulateLog(t, logOf(t, requests[:20]), nil, smallServer(fittedBy(t, o)...)...).Findings.Has("rows_left_out")
+		soundLog := logOf(t, requests[:20])
+		later := simulateLog(t, soundLog, nil, smallServer(fittedBy(t, o)...)...)
+		repeated := later.Findings.Has("rows_left_out")
 
 		if codesOf(o.Findings) != c.codes || repeated != (c.codes != "") {
 			t.Errorf("one row in %d: %v; repeated: %v", c.every, o.Findings, repeated)
@@ -124,7 +148,8 @@ func TestACacheThatIsOffIsNoSlowGateway(t *testing.T) {
 
 		timed := columns + ",ttft_ms,latency_ms"
 		simulateLog(t, writeTempFile(t, "sent.csv", sent), func(r *metrics.Row) {
-			timed += fmt.Sprint(row(int(r.Line-2)), ",", r.TTFTMs(), ",", r.E2EMs())
+			sentRow := row(int(r.Line - 2))
+			timed += fmt.Sprint(sentRow, ",", r.TTFTMs(), ",", r.E2EMs())
 		}, smallServer(c.server)...)
 
 		o := mustCorrect(t, writeTempFile(t, "log.csv", timed), smallServer())

@@ -20,26 +20,33 @@ func visionServer(more ...string) []string {
 // Every other request has two images. The gateway's time must not be taken for theirs.
 func TestAFitFindsTheHostTimeOfImages(t *testing.T) {
 	const header = "arrival_ms,input_tokens,output_tokens,num_images,image_tokens"
-	random, ms := rand.New(rand.NewPCG(1, 2)), 0
+	random := rand.New(rand.NewPCG(1, 2))
+	ms := 0
 	var rows []string
 	for i := range 120 {
 		ms += random.IntN(400)
-		rows = append(rows, fmt.Sprintf("%d,%d,30,%d,%d", ms, 300+i%2*1764, i%2*2, i%2*1764))
+		images := i % 2 * 2
+		imageTokens := i % 2 * 1764
+		rows = append(rows, fmt.Sprintf("%d,%d,30,%d,%d", ms, 300+imageTokens, images, imageTokens))
 	}
 
 	requests := writeTempFile(t, "requests.csv", header+"\n"+strings.Join(rows, "\n"))
-	truth := simulateLog(t, requests, func(r *metrics.Row) { rows[r.Line-2] += fmt.Sprintf(",%.3f,%.3f", r.TTFTMs(), r.E2EMs()) },
-		visionServer("latency.image_ms=24", "latency.speedup=0.8", "latency.request_us=50000")...).Summary
+	addTimes := func(r *metrics.Row) {
+		rows[r.Line-2] += fmt.Sprintf(",%.3f,%.3f", r.TTFTMs(), r.E2EMs())
+	}
+	server := visionServer("latency.image_ms=24", "latency.speedup=0.8", "latency.request_us=50000")
+	truth := simulateLog(t, requests, addTimes, server...).Summary
 
 	o := mustCorrect(t, writeTempFile(t, "log.csv", header+",ttft_ms,e2e_ms\n"+strings.Join(rows, "\n")), visionServer())
 
-	if ms := *cmp.Or(o.Card.Settings.ImageMs, new(0.0)); !isNear(ms, 30, 0.05) || !isNear(o.Card.Weights[0], 1.25, 0.02) || !isNear(o.Card.Requests.RequestUs, 50_000, 0.1) {
-		t.Fatalf("%v ms, factor %v, %v µs; want 30 ms, 1.25 and 50,000 µs", ms, o.Card.Weights[0], o.Card.Requests.RequestUs)
-	}
+	// At a speed-up of 0.8, the host's 24 ms become 30.
+	imageMs := *cmp.Or(o.Card.Settings.ImageMs, new(0.0))
+	expectWithin(t, "ms per megapixel", imageMs, 30, 0.05)
+	expectWithin(t, "factor", o.Card.Weights[0], 1.25, 0.02)
+	expectWithin(t, "µs per request", o.Card.Requests.RequestUs, 50_000, 0.1)
 
-	if got := simulateLog(t, requests, nil, visionServer(fittedBy(t, o)...)...).Summary; !isNear(got.Latencies.TTFT.Mean, truth.Latencies.TTFT.Mean, 0.02) {
-		t.Errorf("a TTFT of %v ms with the fit, want %v", got.Latencies.TTFT.Mean, truth.Latencies.TTFT.Mean)
-	}
+	later := simulateLog(t, requests, nil, visionServer(fittedBy(t, o)...)...).Summary
+	expectWithin(t, "TTFT with the fit", later.Latencies.TTFT.Mean, truth.Latencies.TTFT.Mean, 0.02)
 }
 
 func TestABenchmarksImagesComeFromItsSummaryOrFromTheUser(t *testing.T) {
@@ -47,11 +54,14 @@ func TestABenchmarksImagesComeFromItsSummaryOrFromTheUser(t *testing.T) {
 	sglang := mustCorrect(t, writeTempFile(t, "sglang.json", summary+`"total_input_tokens":16512,"total_input_vision_tokens":14112}`), visionServer("trace.images=2"))
 	stated := mustCorrect(t, writeTempFile(t, "vllm.json", summary+`"total_input_tokens":2400}`), visionServer("trace.images=2", "trace.image_size=1280x720"))
 
-	if a, b := sglang.Card.Settings.ImageMs, stated.Card.Settings.ImageMs; a == nil || b == nil || *a != *b || *a < 100 {
+	sglangMs, statedMs := sglang.Card.Settings.ImageMs, stated.Card.Settings.ImageMs
+	if sglangMs == nil || statedMs == nil || *sglangMs != *statedMs || *sglangMs < 100 {
 		t.Errorf("%+v and %+v, want the same long host time", *sglang.Card.Settings, *stated.Card.Settings)
 	}
 
-	if o, _ := fitCorrection(t, writeTempFile(t, "mm.json", summary+`"total_input_tokens":2400,"dataset_name":"random-mm"}`), visionServer()); !o.Findings.Of(metrics.Caution).Has("images") {
+	uncounted := writeTempFile(t, "mm.json", summary+`"total_input_tokens":2400,"dataset_name":"random-mm"}`)
+	o, _ := fitCorrection(t, uncounted, visionServer())
+	if !o.Findings.Of(metrics.Caution).Has("images") {
 		t.Errorf("%v", o.Findings)
 	}
 
@@ -100,7 +110,8 @@ func TestImagesAreTriedWhereAResultIsSilentOnThem(t *testing.T) {
 		{silent, append(set, "trace.images=0"), false},
 		{writeTempFile(t, "text.json", summary+`,"dataset_name":"random"}`), set, false},
 	} {
-		if _, err := fitCorrection(t, c.path, c.set); err == nil || strings.Contains(err.Error(), "images would explain") != c.asks {
+		_, err := fitCorrection(t, c.path, c.set)
+		if err == nil || strings.Contains(err.Error(), "images would explain") != c.asks {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -112,7 +123,7 @@ func TestAHostTimeThatExplainsAClosedLoopStays(t *testing.T) {
 	o := mustCorrect(t, writeTempFile(t, "a.json", `{"completed":160,"max_concurrency":16,"total_output_tokens":24000,"median_ttft_ms":673,"median_tpot_ms":12.9,
 		"total_input_tokens":404160,"total_input_vision_tokens":164160}`), []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-vl-8b"})
 
-	if ms := *cmp.Or(o.Card.Settings.ImageMs, new(0.0)); !isNear(ms, 70, 0.05) || !isNear(o.Card.Weights[0], 1, 0.03) {
-		t.Errorf("%v ms and a factor of %v, want 70 ms and 1", ms, o.Card.Weights[0])
-	}
+	imageMs := *cmp.Or(o.Card.Settings.ImageMs, new(0.0))
+	expectWithin(t, "ms per megapixel", imageMs, 70, 0.05)
+	expectWithin(t, "factor", o.Card.Weights[0], 1, 0.03)
 }

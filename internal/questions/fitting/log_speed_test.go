@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	assert "github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -25,9 +25,9 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 		engines        int
 		prompt, wantMs float64
 	}{
-		{"the used cache", 1, 800, 10 + 5 + 2},
-		{"prompts of 800 tokens that share a prefix", 1, 1600, 10 + 8 + 2},
-		{"two engines", 2, 1600, 10 + 8 + 2},
+		{name: "the used cache", engines: 1, prompt: 800, wantMs: 10 + 5 + 2},
+		{name: "prompts of 800 tokens that share a prefix", engines: 1, prompt: 1600, wantMs: 10 + 8 + 2},
+		{name: "two engines", engines: 2, prompt: 1600, wantMs: 10 + 8 + 2},
 	} {
 		server := &enginelog.Server{Counts: enginelog.Counts{Sources: c.engines}}
 		var all []*sampledBatch
@@ -45,7 +45,8 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
 
-		assert.Near(t, c.name, (&passTimer{model: plainPasses{}}).meanSpeed(all).Factor, 25/c.wantMs)
+		timer := &passTimer{model: plainPasses{}}
+		expect.Near(t, c.name, timer.meanSpeed(all).Factor, 25/c.wantMs)
 	}
 }
 
@@ -60,6 +61,6 @@ func TestSteadyLinesGiveTheirMedian(t *testing.T) {
 	p := &passTimer{model: plainPasses{}}
 
 	// At the median of 500 tokens a second, ten requests take 20 ms a token. The model predicts 10 + 6.
-	assert.Near(t, "factor", p.steadySpeed(all).Factor, 20.0/16)
-	assert.Same(t, "one is too few", p.steadySpeed(all[:2]) == nil, true)
+	expect.Near(t, "factor", p.steadySpeed(all).Factor, 20.0/16)
+	expect.Same(t, "one is too few", p.steadySpeed(all[:2]) == nil, true)
 }

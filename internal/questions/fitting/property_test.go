@@ -22,13 +22,16 @@ type plantedServer struct {
 	shortest int // prompt
 }
 
-// drawSite draws a site. The summaries of vLLM and SGLang have only mean lengths, so their loads get equal ones.
+// drawSite draws a server and its load. The summaries of vLLM and SGLang have only mean lengths, so their loads get
+// equal ones.
 func drawSite(random *rand.Rand, f fileFormat) *plantedServer {
 	const requests = 150
 	s := &plantedServer{Rand: random, fileFormat: f, load: benchmarkRun{chunk: 1, copies: 1}}
-	s.factor, s.requestMs = s.randomBetween(0.8, 1.35), s.randomBetween(5, 40)
+	s.factor = s.randomBetween(0.8, 1.35)
+	s.requestMs = s.randomBetween(5, 40)
 
-	input, output, spread := s.randomBetween(800, 3000), s.randomBetween(80, 200), 0.6
+	input, output := s.randomBetween(800, 3000), s.randomBetween(80, 200)
+	spread := 0.6
 	if f.name == "vllm summary" || f.name == "sglang summary" {
 		spread = 0
 	}
@@ -72,7 +75,9 @@ func (s *plantedServer) runBenchmark(t *testing.T, slower float64, set ...string
 
 	simulateLog(t, logOf(t, m.requests, "cached_tokens"), func(r *metrics.Row) {
 		q := &m.requests[r.Line-2]
-		q.atMs, q.ttftMs, q.e2eMs, q.cached = r.ArrivalMs, r.TTFTMs(), r.E2EMs(), int(r.CachedTokens)
+		q.atMs = r.ArrivalMs
+		q.ttftMs, q.e2eMs = r.TTFTMs(), r.E2EMs()
+		q.cached = int(r.CachedTokens)
 	}, set...)
 	return &m
 }
@@ -85,7 +90,10 @@ func (s *plantedServer) withHits(t *testing.T) (m *benchmarkRun, prefix int) {
 var drafting = []string{"engine.speculative.method=eagle", "engine.speculative.num_speculative_tokens=3"}
 
 func (s *plantedServer) withDrafts(t *testing.T) *benchmarkRun {
-	first, second, third := s.randomBetween(0.6, 0.9), s.randomBetween(0.5, 0.8), s.randomBetween(0.4, 0.7)
+	first := s.randomBetween(0.6, 0.9)
+	second := s.randomBetween(0.5, 0.8)
+	third := s.randomBetween(0.4, 0.7)
+
 	m := s.runBenchmark(t, 1, append(drafting, fmt.Sprintf("engine.speculative.acceptance=[%v, %v, %v]", first, second, third))...)
 	m.chunk = 1 + first*(1+second*(1+third))
 	return m
@@ -101,14 +109,17 @@ type disturbanceCase struct {
 	make func(*testing.T, *plantedServer) (*benchmarkRun, []string)
 }
 
-func anyFormat(fileFormat) bool { return true }
-func isTimed(f fileFormat) bool { return f.timed }
+func anyFormat(fileFormat) bool      { return true }
+func isTimed(f fileFormat) bool      { return f.timed }
+func statesCached(f fileFormat) bool { return f.statesCached }
+func statesPrefix(f fileFormat) bool { return f.statesPrefix }
+func showsDrafts(f fileFormat) bool  { return f.showsDrafts }
 
 var disturbances = []disturbanceCase{
 	{"none", "", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		return s.runBenchmark(t, 1), nil
 	}},
-	{"reported hits", "", func(f fileFormat) bool { return f.statesCached }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+	{"reported hits", "", statesCached, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m, _ := s.withHits(t)
 		m.reportsCached = true
 		return m, nil
@@ -117,19 +128,20 @@ var disturbances = []disturbanceCase{
 		m, prefix := s.withHits(t)
 		return m, []string{fmt.Sprint("trace.shared_prefix=", prefix)}
 	}},
-	{"prefix of the data set", "", func(f fileFormat) bool { return f.statesPrefix }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+	{"prefix of the data set", "", statesPrefix, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m, prefix := s.withHits(t)
 		m.prefix = prefix
 		return m, nil
 	}},
 	{"hidden hits", "prefix cache|cache hits", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
-		share := s.randomBetween(0.85, 1) // as when a benchmark sends its prompts again
+		fraction := s.randomBetween(0.85, 1) // as when a benchmark sends its prompts again
 		for i := range s.load.requests {
-			s.load.requests[i].cached = int(share * float64(s.load.requests[i].input-1))
+			q := &s.load.requests[i]
+			q.cached = int(fraction * float64(q.input-1))
 		}
 		return s.runBenchmark(t, 1), nil
 	}},
-	{"described drafts", "", func(f fileFormat) bool { return f.showsDrafts }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+	{"described drafts", "", showsDrafts, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m := s.withDrafts(t)
 		m.accepted = m.chunk
 		return m, drafting
@@ -138,28 +150,35 @@ var disturbances = []disturbanceCase{
 		return s.withDrafts(t), drafting
 	}},
 	// A log has nothing that tells drafts from faster passes behind a slower gateway.
-	{"hidden drafts", "speculative decoding", func(f fileFormat) bool { return f.showsDrafts }, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) { return s.withDrafts(t), nil }},
+	{"hidden drafts", "speculative decoding", showsDrafts, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
+		return s.withDrafts(t), nil
+	}},
 	// A median cannot show a warm-up that takes most of a benchmark.
 	{"warm-up", "warm-up", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
-		m, slow := s.runBenchmark(t, 1), s.runBenchmark(t, s.randomBetween(1.2, 1.6))
-		share := s.randomBetween(0.05, 0.7)
+		m := s.runBenchmark(t, 1)
+		slow := s.runBenchmark(t, s.randomBetween(1.2, 1.6))
+		fraction := s.randomBetween(0.05, 0.7)
 		if !s.timed {
-			share /= 3
+			fraction /= 3
 		}
 
-		for i := range int(share * float64(len(m.requests))) {
-			m.requests[i].ttftMs, m.requests[i].e2eMs = slow.requests[i].ttftMs, slow.requests[i].e2eMs
+		for i := range int(fraction * float64(len(m.requests))) {
+			m.requests[i].ttftMs = slow.requests[i].ttftMs
+			m.requests[i].e2eMs = slow.requests[i].e2eMs
 		}
 		return m, nil
 	}},
 	{"rounded times", "clock", isTimed, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
-		m, stepMs := s.runBenchmark(t, 1), math.Pow10(1+s.IntN(3))
+		m := s.runBenchmark(t, 1)
+		stepMs := math.Pow10(1 + s.IntN(3))
 		cut := func(ms float64) float64 { return stepMs * math.Floor(ms/stepMs) }
-		moments := s.IntN(2) == 0
+		roundsTimestamps := s.IntN(2) == 0
 
 		for i := range m.requests {
-			if q := &m.requests[i]; moments {
-				q.atMs, q.ttftMs, q.e2eMs = cut(q.atMs), cut(q.atMs+q.ttftMs)-cut(q.atMs), cut(q.atMs+q.e2eMs)-cut(q.atMs)
+			if q := &m.requests[i]; roundsTimestamps {
+				q.ttftMs = cut(q.atMs+q.ttftMs) - cut(q.atMs)
+				q.e2eMs = cut(q.atMs+q.e2eMs) - cut(q.atMs)
+				q.atMs = cut(q.atMs)
 			} else {
 				q.ttftMs, q.e2eMs = cut(q.ttftMs), cut(q.e2eMs)
 			}
@@ -169,7 +188,8 @@ var disturbances = []disturbanceCase{
 	{"stalls", "stall", anyFormat, func(t *testing.T, s *plantedServer) (*benchmarkRun, []string) {
 		m := s.runBenchmark(t, 1)
 		for range 1 + s.IntN(2) {
-			atMs, lastsMs := s.randomBetween(0, m.requests[len(m.requests)-1].atMs), s.randomBetween(500, 3000)
+			atMs := s.randomBetween(0, m.requests[len(m.requests)-1].atMs)
+			lastsMs := s.randomBetween(500, 3000)
 			for i := range m.requests {
 				q := &m.requests[i]
 				if q.atMs < atMs && atMs < q.atMs+q.ttftMs {
@@ -198,45 +218,46 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 
 	const within, withinMs = 0.07, 20
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_FIT_SEED"), 10, 64)
-	for i, f := range fileFormats {
-		for j, d := range disturbances {
+	for i, format := range fileFormats {
+		for j, disturbance := range disturbances {
 			// Each seed takes every undisturbed form, and a third of the rest.
-			if !d.applies(f) || (j > 0 && (uint64(i+j)+seed)%3 != 0) {
+			if !disturbance.applies(format) || (j > 0 && (uint64(i+j)+seed)%3 != 0) {
 				continue
 			}
 
-			t.Run(f.name+"/"+d.name, func(t *testing.T) {
-				s := drawSite(rand.New(rand.NewPCG(seed, uint64(100*i+j))), f)
-				m, set := d.make(t, s)
+			t.Run(format.name+"/"+disturbance.name, func(t *testing.T) {
+				server := drawSite(rand.New(rand.NewPCG(seed, uint64(100*i+j))), format)
+				m, set := disturbance.make(t, server)
 
-				o, err := fitCorrection(t, f.write(t, m), smallServer(set...))
+				o, err := fitCorrection(t, format.write(t, m), smallServer(set...))
 
-				var doubts []string
+				var warnings []string
 				factor := math.NaN()
 				if o != nil {
 					factor = o.Card.Weights[0]
-					for _, one := range o.Findings {
-						if one.Code != "assumed_acceptance" { // it is about later runs
-							doubts = append(doubts, one.Text)
+					for _, finding := range o.Findings {
+						if finding.Code != "assumed_acceptance" { // it is about later runs
+							warnings = append(warnings, finding.Text)
 						}
 					}
 
 					r := o.Card.Requests
-					if d.name == "none" && r.Knobs[1].Told && math.Abs(r.RequestUs/1000-s.requestMs) > withinMs {
-						t.Errorf("%.0f ms per request for a true %.0f", r.RequestUs/1000, s.requestMs)
+					errorMs := math.Abs(r.RequestUs/1000 - server.requestMs)
+					if disturbance.name == "none" && r.Knobs[1].Told && errorMs > withinMs {
+						t.Errorf("%.0f ms per request for a true %.0f", r.RequestUs/1000, server.requestMs)
 					}
-					if d.name == "described drafts" && !o.Findings.Has("assumed_acceptance") {
+					if disturbance.name == "described drafts" && !o.Findings.Has("assumed_acceptance") {
 						t.Error("the measured acceptance is not passed on")
 					}
 				}
 				if err != nil {
-					doubts = append(doubts, err.Error())
+					warnings = append(warnings, err.Error())
 				}
 
-				right := err == nil && isNear(factor, s.factor, within)
-				excused := d.cause != "" && slices.ContainsFunc(doubts, regexp.MustCompile(d.cause).MatchString)
-				if (!right && !excused) || (d.cause == "" && doubts != nil) {
-					t.Errorf("factor %.3f for a true %.3f, with %d clients or %.1f requests a second: %q", factor, s.factor, m.clients, m.rate, doubts)
+				right := err == nil && isNear(factor, server.factor, within)
+				excused := disturbance.cause != "" && slices.ContainsFunc(warnings, regexp.MustCompile(disturbance.cause).MatchString)
+				if (!right && !excused) || (disturbance.cause == "" && warnings != nil) {
+					t.Errorf("factor %.3f for a true %.3f, with %d clients or %.1f requests a second: %q", factor, server.factor, m.clients, m.rate, warnings)
 				}
 			})
 		}

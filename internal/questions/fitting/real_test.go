@@ -48,23 +48,23 @@ func realRuns(t *testing.T) map[benchmarkKey]*realRun {
 	runs := map[benchmarkKey]*realRun{}
 	for r := range rows.Rows() {
 		key := benchmarkKey{
-			r.Text("server"),
-			r.Int("isl"),
-			r.Int("osl"),
-			r.Int("clients"),
+			server:  r.Text("server"),
+			isl:     r.Int("isl"),
+			osl:     r.Int("osl"),
+			clients: r.Int("clients"),
 		}
 		if runs[key] == nil {
 			runs[key] = &realRun{rate: r.Number("rate")}
 		}
 
-		one := loggedRequest{
+		request := loggedRequest{
 			atMs:   r.Number("start_ms"),
 			input:  r.Int("input"),
 			output: r.Int("output"),
 			ttftMs: r.Number("ttft_ms"),
 		}
-		one.e2eMs = one.ttftMs + r.Number("tpot_ms")*float64(one.output-1)
-		runs[key].requests = append(runs[key].requests, one)
+		request.e2eMs = request.ttftMs + r.Number("tpot_ms")*float64(request.output-1)
+		runs[key].requests = append(runs[key].requests, request)
 		runs[key].waited = runs[key].waited || r.Text("waited") == "1"
 	}
 	return runs
@@ -90,13 +90,29 @@ var realServers = map[string][]string{
 	"70b-fp8-2xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 2),
 }
 
+// fittedRunOf returns the key of the run to which the tests fit a server.
+func fittedRunOf(server string) benchmarkKey {
+	return benchmarkKey{server: server, isl: 1024, osl: 170, clients: 16}
+}
+
 // otherLoads returns the mean errors of the medians at eight loads that no fit sees.
 func otherLoads(t *testing.T, runs map[benchmarkKey]*realRun, server string, fitted []string) (ttft, tpot float64) {
-	loads := [][3]int{{1024, 170, 1}, {1024, 170, 4}, {1024, 170, 64}, {512, 256, 1}, {512, 256, 16}, {512, 256, 64}, {1024, 512, 8}, {1024, 512, 32}}
-	for _, l := range loads {
-		r, set := runs[benchmarkKey{server, l[0], l[1], l[2]}], slices.Concat(realServers[server], fitted)
+	loads := []benchmarkKey{
+		{isl: 1024, osl: 170, clients: 1},
+		{isl: 1024, osl: 170, clients: 4},
+		{isl: 1024, osl: 170, clients: 64},
+		{isl: 512, osl: 256, clients: 1},
+		{isl: 512, osl: 256, clients: 16},
+		{isl: 512, osl: 256, clients: 64},
+		{isl: 1024, osl: 512, clients: 8},
+		{isl: 1024, osl: 512, clients: 32},
+	}
+	for _, key := range loads {
+		key.server = server
+		r := runs[key]
+		set := slices.Concat(realServers[server], fitted)
 		if r.waited {
-			set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d, rate: %v}", l[2], r.rate))
+			set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d, rate: %v}", key.clients, r.rate))
 		}
 
 		got := simulateLog(t, logOf(t, r.requests), nil, set...).Summary.Latencies
@@ -128,7 +144,8 @@ func (r *realRun) writeResults(t *testing.T, clients int) (summary, detailed str
 	}
 
 	summary = write()
-	fields["input_lens"], fields["output_lens"], fields["ttfts"], fields["latencies"] = inputs, outputs, ttfts, latencies
+	fields["input_lens"], fields["output_lens"] = inputs, outputs
+	fields["ttfts"], fields["latencies"] = ttfts, latencies
 	return summary, write()
 }
 
@@ -136,9 +153,11 @@ func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
 	runs := realRuns(t)
 	var ttft, tpot float64
 	for server, set := range realServers {
-		o := mustCorrect(t, logOf(t, runs[benchmarkKey{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set)
-		first, token := otherLoads(t, runs, server, fittedBy(t, o))
-		ttft, tpot = ttft+first/4, tpot+token/4
+		log := logOf(t, runs[fittedRunOf(server)].requests, "ttft_ms", "latency_ms")
+		o := mustCorrect(t, log, set)
+		ttftError, tpotError := otherLoads(t, runs, server, fittedBy(t, o))
+		ttft += ttftError / 4
+		tpot += tpotError / 4
 
 		// This server is at the slow end of the usual range and its TTFT stays off, which an older vLLM would explain.
 		mayBeOlder := server == "70b-fp8-2xh100" && o.Findings.Has("ttft_unexplained")
@@ -163,7 +182,8 @@ func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
 func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 	runs := realRuns(t)
 	for _, server := range []string{"8b-bf16-h100", "70b-fp8-2xh100"} {
-		r, set := runs[benchmarkKey{server, 1024, 170, 16}], realServers[server]
+		r := runs[fittedRunOf(server)]
+		set := realServers[server]
 		var delayed, merged []loggedRequest
 		for _, q := range r.requests {
 			for q.pod = range 3 {
@@ -198,7 +218,8 @@ func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 
 func TestTheStartsOfRealServersAreNotTakenForEnds(t *testing.T) {
 	for key, r := range realRuns(t) {
-		log, err := formats.Open([]string{logOf(t, r.requests, "ttft_ms", "latency_ms")}, formats.Options{})
+		path := logOf(t, r.requests, "ttft_ms", "latency_ms")
+		log, err := formats.Open([]string{path}, formats.Options{})
 		if err != nil || tasks.HasNote(log, tasks.StampedAtEnd) {
 			t.Errorf("%v: taken for ends, or %v", key, err)
 		}
@@ -211,7 +232,8 @@ func TestRealServersThatAreDescribedWronglyAreRefused(t *testing.T) {
 		"8b-fp8-l40s":    realServers["8b-fp8-h100"],
 		"70b-fp8-8xh100": serverSettings("h100-sxm", "llama-3.1-70b", "fp8", 8),
 	} {
-		if o, _ := fitCorrection(t, logOf(t, runs[benchmarkKey{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set); o == nil || o.Refusal == nil {
+		log := logOf(t, runs[fittedRunOf(server)].requests, "ttft_ms", "latency_ms")
+		if o, _ := fitCorrection(t, log, set); o == nil || o.Refusal == nil {
 			t.Errorf("%s is not refused", server)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
-	want "github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -26,9 +26,9 @@ import (
 func serversOf(t *testing.T, set ...string) *measuredFleet {
 	t.Helper()
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: smallServer(set...)})
-	want.NoError(t, err)
+	expect.NoError(t, err)
 	s, err := resolveFleet(base)
-	want.NoError(t, err)
+	expect.NoError(t, err)
 	return s
 }
 
@@ -54,13 +54,14 @@ func exactFit(s *measuredFleet) *fitter {
 
 // pairsOf gives a fit 60 requests, of which each has a measured and a simulated time.
 func pairsOf(f *fitter, of func(i int) timesPair) {
-	l, now := f.loads[0], &f.simulatedLoads[0]
+	load := f.loads[0]
+	simulated := &f.simulatedLoads[0]
 	for i := range 60 {
 		p := of(i)
 		p.arrivalMs = float64(i)
-		now.pairs = append(now.pairs, p)
-		now.times = append(now.times, p.simulated)
-		l.Times = append(l.Times, p.measured)
+		simulated.pairs = append(simulated.pairs, p)
+		simulated.times = append(simulated.times, p.simulated)
+		load.Times = append(load.Times, p.measured)
 	}
 }
 
@@ -84,35 +85,65 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 		change           func(*fitter, *measurement.Load)
 		finding, refusal string
 	}{
-		{1.4, nil, "", ""},
-		{2, nil, "Few servers are this far off. ", ""},
-		{0.6, nil, "Few servers are this far off. ", ""},
-		{0.5, nil, "Few servers are this far off. ", ""},
-		{3, nil, "Few servers are this far off. ", ""},
-		{2, func(f *fitter, _ *measurement.Load) { f.inRange = true }, "", ""},
-		{2.02, func(f *fitter, _ *measurement.Load) { f.inRange = true }, "Few servers are this far off. ", ""},
-		{0.49, nil, "", "take 0.49 times"},
-		{3.05, nil, "", "take 3.05 times as long as predicted, so the stated configuration*speedup=0.98"},
-		{16, nil, "", "take at least 16.00 times"},
-		{1.0 / 16, nil, "", "take at most 0.06 times"},
-		{0.6, func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }, "reuse_differs*50 % of the prompt", ""},
-		{0.4, func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }, "reuse_differs", "the prompts hit the prefix cache"},
-		{1.5, func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }, "Few servers", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Compared = 20 }, "", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Compared = 19 }, "only 19 requests", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "In log, odd.", ""},
-		{4, func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }, "", "log: odd"},
-		{4, func(_ *fitter, l *measurement.Load) { l.Doubt = measurement.TimingWarning{Text: "odd", Coarse: true} }, "In log, odd.", "4.00 times"},
-		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 11.4 }, "", ""},
-		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 8 }, "", "best factor, 1.00, the median TPOT is still off by 20 %"},
-		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs, f.params.terms[0] = 12, 1.1 }, "", "with the best curve"},
-		{1.1, func(f *fitter, _ *measurement.Load) { f.params.terms[terms.Decodes] = 2 }, "in prefill or decode alone", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 10 }, "", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates = 11 }, "11 of the 100 requests", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Duplicates, l.Doubt.Coarse = 11, true }, "", ""},
-		{1, func(_ *fitter, l *measurement.Load) { l.Medians.TPOTMs = math.NaN() }, "has only the TTFT", ""},
-		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TTFTMs = 71 }, "", ""},
-		{1, func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TTFTMs = 69 }, "is 100 ms, but 69.0 ms in the corrected", ""},
+		{factor: 1.4},
+		{factor: 2, finding: "Few servers are this far off. "},
+		{factor: 0.6, finding: "Few servers are this far off. "},
+		{factor: 0.5, finding: "Few servers are this far off. "},
+		{factor: 3, finding: "Few servers are this far off. "},
+		{factor: 2, change: func(f *fitter, _ *measurement.Load) { f.inRange = true }},
+		{factor: 2.02, finding: "Few servers are this far off. ",
+			change: func(f *fitter, _ *measurement.Load) { f.inRange = true }},
+		{factor: 0.49, refusal: "take 0.49 times"},
+		{factor: 3.05, refusal: "take 3.05 times as long as predicted, so the stated configuration*speedup=0.98"},
+		{factor: 16, refusal: "take at least 16.00 times"},
+		{factor: 1.0 / 16, refusal: "take at most 0.06 times"},
+
+		{factor: 0.6, finding: "reuse_differs*50 % of the prompt",
+			change: func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }},
+		{factor: 0.4, finding: "reuse_differs", refusal: "the prompts hit the prefix cache",
+			change: func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }},
+		{factor: 1.5, finding: "Few servers",
+			change: func(_ *fitter, l *measurement.Load) { l.Cached = 0.5 }},
+
+		{factor: 1, change: func(_ *fitter, l *measurement.Load) { l.Compared = 20 }},
+		{factor: 1, finding: "only 19 requests",
+			change: func(_ *fitter, l *measurement.Load) { l.Compared = 19 }},
+
+		{factor: 1, finding: "In log, odd.",
+			change: func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }},
+		{factor: 4, refusal: "log: odd",
+			change: func(_ *fitter, l *measurement.Load) { l.Doubt.Text = "odd" }},
+		{factor: 4, finding: "In log, odd.", refusal: "4.00 times",
+			change: func(_ *fitter, l *measurement.Load) {
+				l.Doubt = measurement.TimingWarning{Text: "odd", Coarse: true}
+			}},
+
+		{factor: 1,
+			change: func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 11.4 }},
+		{factor: 1, refusal: "best factor, 1.00, the median TPOT is still off by 20 %",
+			change: func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TPOTMs = 8 }},
+		{factor: 1, refusal: "with the best curve",
+			change: func(f *fitter, _ *measurement.Load) {
+				f.simulatedLoads[0].medians.TPOTMs = 12
+				f.params.terms[0] = 1.1
+			}},
+		{factor: 1.1, finding: "in prefill or decode alone",
+			change: func(f *fitter, _ *measurement.Load) { f.params.terms[terms.Decodes] = 2 }},
+
+		{factor: 1, change: func(_ *fitter, l *measurement.Load) { l.Duplicates = 10 }},
+		{factor: 1, finding: "11 of the 100 requests",
+			change: func(_ *fitter, l *measurement.Load) { l.Duplicates = 11 }},
+		{factor: 1, change: func(_ *fitter, l *measurement.Load) {
+			l.Duplicates = 11
+			l.Doubt.Coarse = true
+		}},
+
+		{factor: 1, finding: "has only the TTFT",
+			change: func(_ *fitter, l *measurement.Load) { l.Medians.TPOTMs = math.NaN() }},
+		{factor: 1,
+			change: func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TTFTMs = 71 }},
+		{factor: 1, finding: "is 100 ms, but 69.0 ms in the corrected",
+			change: func(f *fitter, _ *measurement.Load) { f.simulatedLoads[0].medians.TTFTMs = 69 }},
 	} {
 		f := exactFit(s)
 		f.params.factor = c.factor
@@ -121,10 +152,10 @@ func TestAFitIsDoubtedOrRefusedBeyondItsLimits(t *testing.T) {
 			c.change(f, f.loads[0])
 		}
 
-		found, refusal := f.validateFit(t.Context())
+		findings, refusal := f.validateFit(t.Context())
 
-		want.Says(t, i, textOf(found), c.finding)
-		want.Says(t, i, refusal, c.refusal)
+		expect.Says(t, i, textOf(findings), c.finding)
+		expect.Says(t, i, refusal, c.refusal)
 	}
 }
 
@@ -133,7 +164,11 @@ func TestARefusalCarriesItsFactorUnlessThatIsOnlyABound(t *testing.T) {
 	for _, c := range []struct {
 		factor, simulatedTPOTMs float64
 		hasFactor               bool
-	}{{3.05, 10, true}, {1.1, 8, true}, {maxSearchFactor, 10, false}} {
+	}{
+		{factor: 3.05, simulatedTPOTMs: 10, hasFactor: true},
+		{factor: 1.1, simulatedTPOTMs: 8, hasFactor: true},
+		{factor: maxSearchFactor, simulatedTPOTMs: 10, hasFactor: false},
+	} {
 		f := exactFit(s)
 		f.params.factor = c.factor
 		f.simulatedLoads[0].medians.TPOTMs = c.simulatedTPOTMs
@@ -153,23 +188,35 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		ttftMs float64 // measured, against 100
 		want   bool
 	}{
-		{onlyFactor(1), 78, false},
-		{onlyFactor(1), 76, true},
-		{onlyFactor(0.9), 88, true},
-		{onlyFactor(0.95), 88, false},
-		{onlyFactor(0.8), 90, false},
-		{onlyFactor(0.89).withFront(0.9, 0), 100, true},
-		{onlyFactor(0.9).withFront(0.9, 0), 100, false},
-		{onlyFactor(0.89).withFront(1, 0), 100, false},
-		{onlyFactor(0.89).withFront(0.9, 1), 100, false},
-		{parameters{factor: 1, terms: terms.Terms{2, 1, 0.7}}, 100, true},
-		{parameters{factor: 1, terms: terms.Terms{2, 1, 0.72}}, 100, false},
-		{parameters{factor: 1, terms: terms.Terms{0.7, 1, 0.6}}, 100, false},
+		{at: onlyFactor(1), ttftMs: 78, want: false},
+		{at: onlyFactor(1), ttftMs: 76, want: true},
+		{at: onlyFactor(0.9), ttftMs: 88, want: true},
+		{at: onlyFactor(0.95), ttftMs: 88, want: false},
+		{at: onlyFactor(0.8), ttftMs: 90, want: false},
+		{at: onlyFactor(0.89).withFront(0.9, 0), ttftMs: 100, want: true},
+		{at: onlyFactor(0.9).withFront(0.9, 0), ttftMs: 100, want: false},
+		{at: onlyFactor(0.89).withFront(1, 0), ttftMs: 100, want: false},
+		{at: onlyFactor(0.89).withFront(0.9, 1), ttftMs: 100, want: false},
+		{
+			at:     parameters{factor: 1, terms: terms.Terms{2, 1, 0.7}},
+			ttftMs: 100,
+			want:   true,
+		},
+		{
+			at:     parameters{factor: 1, terms: terms.Terms{2, 1, 0.72}},
+			ttftMs: 100,
+			want:   false,
+		},
+		{
+			at:     parameters{factor: 1, terms: terms.Terms{0.7, 1, 0.6}},
+			ttftMs: 100,
+			want:   false,
+		},
 	} {
 		f := exactFit(s)
 		f.params = c.at
 		f.loads[0].Medians.TTFTMs = c.ttftMs
-		want.Same(t, i, f.promptsTooFast(0), c.want)
+		expect.Same(t, i, f.promptsTooFast(0), c.want)
 	}
 
 	for i, c := range []struct {
@@ -188,9 +235,9 @@ func TestFiveSignsShowPromptsThatWereTooFast(t *testing.T) {
 		f.loads[0].Medians.TTFTMs = 50
 		c.change(f.loads[0])
 
-		var found metrics.Findings
-		f.warnOfCacheHits(0, &found)
-		want.Says(t, i, textOf(found), c.want)
+		var findings metrics.Findings
+		f.warnOfCacheHits(0, &findings)
+		expect.Says(t, i, textOf(findings), c.want)
 	}
 }
 
@@ -200,8 +247,10 @@ func TestAQueueThatTheSimulationLacksOverstatesTheCapacity(t *testing.T) {
 		queueMs, ttftMs, outputRate float64 // simulated, against a TTFT of 2 s and 800 tokens/s
 		want                        string
 	}{
-		{900, 1000, 1000, "overstates the capacity*about 8 requests at a time"},
-		{900, 1000, 900, "do not rely on simulated TTFTs"}, {500, 1000, 1000, "do not rely on simulated TTFTs"}, {900, 1600, 1000, ""},
+		{queueMs: 900, ttftMs: 1000, outputRate: 1000, want: "overstates the capacity*about 8 requests at a time"},
+		{queueMs: 900, ttftMs: 1000, outputRate: 900, want: "do not rely on simulated TTFTs"},
+		{queueMs: 500, ttftMs: 1000, outputRate: 1000, want: "do not rely on simulated TTFTs"},
+		{queueMs: 900, ttftMs: 1600, outputRate: 1000, want: ""},
 	} {
 		f := exactFit(s)
 		f.loads[0].Medians.TTFTMs = 2000
@@ -212,12 +261,13 @@ func TestAQueueThatTheSimulationLacksOverstatesTheCapacity(t *testing.T) {
 			outputRate: c.outputRate,
 		}
 
-		var found metrics.Findings
-		f.warnOfLoad(0, &found)
-		want.Says(t, c, textOf(found), c.want)
+		var findings metrics.Findings
+		f.warnOfLoad(0, &findings)
+		expect.Says(t, c, textOf(findings), c.want)
 	}
 
-	want.Same(t, "a wait for a pass", (&simulatedLoad{queueMs: 100, medians: timesWith(101, 1)}).mostlyQueued(), false)
+	shortWait := &simulatedLoad{queueMs: 100, medians: timesWith(101, 1)}
+	expect.Same(t, "a wait for a pass", shortWait.mostlyQueued(), false)
 }
 
 func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
@@ -227,18 +277,24 @@ func TestASpeedThatChangesWithinALoadIsNamed(t *testing.T) {
 		scatterMs   float64
 		want        string
 	}{
-		{10, 9, 0, ""}, {10.5, 9, 0, "from 1.80 to 2.10, the first 2.10"}, {20, 9.5, 0, ""},
-		{10.5, 9, 50, "changes within"}, {10.5, 9, 51, ""}, {12.5, 9, 51, "changes within"},
+		{first: 10, last: 9, scatterMs: 0, want: ""},
+		{first: 10.5, last: 9, scatterMs: 0, want: "from 1.80 to 2.10, the first 2.10"},
+		{first: 20, last: 9.5, scatterMs: 0, want: ""},
+		{first: 10.5, last: 9, scatterMs: 50, want: "changes within"},
+		{first: 10.5, last: 9, scatterMs: 51, want: ""},
+		{first: 12.5, last: 9, scatterMs: 51, want: "changes within"},
 	} {
 		f := exactFit(s)
 		f.params.factor = 2
+		tpotMsByFifth := []float64{c.first, 10, 10, 10, c.last}
 		pairsOf(f, func(i int) timesPair {
-			return timesPair{measured: timesWith(200+float64(i%3-1)*c.scatterMs, []float64{c.first, 10, 10, 10, c.last}[i/12]), simulated: timesWith(100, 10)}
+			ttftMs := 200 + float64(i%3-1)*c.scatterMs
+			return timesPair{measured: timesWith(ttftMs, tpotMsByFifth[i/12]), simulated: timesWith(100, 10)}
 		})
 
-		var found metrics.Findings
-		f.warnOfLoad(0, &found)
-		want.Says(t, c, textOf(found), c.want)
+		var findings metrics.Findings
+		f.warnOfLoad(0, &findings)
+		expect.Says(t, c, textOf(findings), c.want)
 	}
 }
 
@@ -250,11 +306,11 @@ func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 		riseMs, queueMs, cached float64 // simulated, at a median TTFT of 100 ms
 		want                    float64
 	}{
-		{2000, 40, 0, 0.1, 1.5},
-		{1500, 40, 0, 0, math.NaN()},
-		{2000, 25, 0, 0, math.NaN()},
-		{2000, 40, 101, 0, math.NaN()},
-		{2000, 40, 0, 0.11, math.NaN()},
+		{longest: 2000, riseMs: 40, queueMs: 0, cached: 0.1, want: 1.5},
+		{longest: 1500, riseMs: 40, queueMs: 0, cached: 0, want: math.NaN()},
+		{longest: 2000, riseMs: 25, queueMs: 0, cached: 0, want: math.NaN()},
+		{longest: 2000, riseMs: 40, queueMs: 101, cached: 0, want: math.NaN()},
+		{longest: 2000, riseMs: 40, queueMs: 0, cached: 0.11, want: math.NaN()},
 	} {
 		f := exactFit(s)
 		pairsOf(f, func(i int) timesPair {
@@ -265,14 +321,15 @@ func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 				simulated:   timesWith(80+c.riseMs*third, 10),
 			}
 		})
-		now := &f.simulatedLoads[0]
-		now.queueMs, now.cachedFraction = c.queueMs, c.cached
+		simulated := &f.simulatedLoads[0]
+		simulated.queueMs = c.queueMs
+		simulated.cachedFraction = c.cached
 
-		want.Same(t, c, now.promptRatio(f.loads[0]), c.want)
+		expect.Same(t, c, simulated.promptRatio(f.loads[0]), c.want)
 
-		var found metrics.Findings
-		f.warnOfLoad(0, &found)
-		want.Same(t, c, strings.Contains(textOf(found), "grows 1.5 times as fast"), c.want == 1.5)
+		var findings metrics.Findings
+		f.warnOfLoad(0, &findings)
+		expect.Same(t, c, strings.Contains(textOf(findings), "grows 1.5 times as fast"), c.want == 1.5)
 	}
 }
 
@@ -301,9 +358,9 @@ func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 		{vllm(`"model": "qwen3-32b"`), "--model qwen3-32b"},
 		{measurement.Load{Drafts: measurement.Drafts{Tokens: 3}}, "num_speculative_tokens 3"},
 	} {
-		var found metrics.Findings
-		s.compareServer(&c.load, &found)
-		want.Says(t, i, textOf(found), c.want)
+		var findings metrics.Findings
+		s.compareServer(&c.load, &findings)
+		expect.Says(t, i, textOf(findings), c.want)
 	}
 }
 
@@ -314,16 +371,19 @@ func TestNearbyDescriptionsDifferInOneThing(t *testing.T) {
 		"latency.gpu=rtx-4090":          "rtx-5090",
 		"latency.gpu=a10":               "a10g TP2 FP8",
 	} {
-		s, got := serversOf(t, set), ""
+		s := serversOf(t, set)
+		unwanted := []string{s.plan.Pools[0].GPU.Name, "TP0", "rtx-4080"}
+
+		got := ""
 		for _, n := range s.nearbyConfigs() {
 			got += n.name + " "
 			if n.key == tunable.TensorParallel {
-				want.Same(t, set, fmt.Sprint("TP", n.value), n.name)
+				expect.Same(t, set, fmt.Sprint("TP", n.value), n.name)
 			}
-			want.Same(t, n.name, n.name == s.plan.Pools[0].GPU.Name || n.name == "TP0" || n.name == "rtx-4080", false)
+			expect.Same(t, n.name, slices.Contains(unwanted, n.name), false)
 		}
 
-		want.Says(t, set, got, names)
+		expect.Says(t, set, got, names)
 	}
 }
 
@@ -348,26 +408,28 @@ func TestDraftsAreSimulatedAsTheyWereMeasured(t *testing.T) {
 		{stated, measurement.Drafts{AcceptanceLength: 3.1}, "more than 2 draft tokens", "", "[1.00 1.00]"},
 	} {
 		l := &measurement.Load{Drafts: c.drafts}
-		want.Says(t, i, c.servers.validateDrafts(l), c.refusal)
+		expect.Says(t, i, c.servers.validateDrafts(l), c.refusal)
 
-		var found metrics.Findings
-		c.servers.warnOfDrafts(l, &found)
-		want.Says(t, i, textOf(found), c.finding)
+		var findings metrics.Findings
+		c.servers.warnOfDrafts(l, &findings)
+		expect.Says(t, i, textOf(findings), c.finding)
 
 		if s := withAcceptance(c.servers.plan.Pools, c.drafts)[0].Engine.Speculative; s != nil {
-			want.Same(t, i, fmt.Sprintf("%.2f", s.Acceptance.Rates), c.rates)
+			expect.Same(t, i, fmt.Sprintf("%.2f", s.Acceptance.Rates), c.rates)
 		}
 	}
 }
 
 func TestTheTPOTIsPrimaryIfAQuarterOfTheRequestsHaveOne(t *testing.T) {
-	whole, total := measurement.Times{TTFTMs: 1, TPOTMs: 1, E2EMs: 2}, measurement.Times{E2EMs: 2}
+	streamed := measurement.Times{TTFTMs: 1, TPOTMs: 1, E2EMs: 2}
+	total := measurement.Times{E2EMs: 2}
 	for name, list := range map[string][]measurement.Times{
-		tpot.name: {whole, total, total, total},
-		e2e.name:  {whole, total, total, total, total},
-		ttft.name: {whole, {}, {}, {}, {}},
+		tpot.name: {streamed, total, total, total},
+		e2e.name:  {streamed, total, total, total, total},
+		ttft.name: {streamed, {}, {}, {}, {}},
 	} {
-		want.Same(t, len(list), primaryMetric(&measurement.Load{Times: list, Medians: whole}).name, name)
+		load := &measurement.Load{Times: list, Medians: streamed}
+		expect.Same(t, len(list), primaryMetric(load).name, name)
 	}
 }
 
@@ -375,11 +437,11 @@ func TestTheTimePerRequestIsWhatTheEngineLeavesOfTheTTFT(t *testing.T) {
 	s := serversOf(t)
 	summary := exactFit(s)
 	summary.simulatedLoads[0] = simulatedLoad{medians: timesWith(70, 10), frontMs: 5}
-	want.Near(t, "of a summary", summary.residualMs(0), 100-(70-5))
-	want.Near(t, "at most its TTFT", summary.requestTimeBoundMs(0), 100)
-	want.Near(t, "of its images", summary.imageResidualMs(0), 30)
+	expect.Near(t, "of a summary", summary.residualMs(0), 100-(70-5))
+	expect.Near(t, "at most its TTFT", summary.requestTimeBoundMs(0), 100)
+	expect.Near(t, "of its images", summary.imageResidualMs(0), 30)
 
-	for simulatedMs, mostMs := range map[float64]float64{
+	for simulatedMs, boundMs := range map[float64]float64{
 		45:  60 - 40/2,
 		200: 60 / 2,
 		1:   60,
@@ -390,28 +452,30 @@ func TestTheTimePerRequestIsWhatTheEngineLeavesOfTheTTFT(t *testing.T) {
 		})
 		f.simulatedLoads[0].frontMs = 5
 
-		want.Near(t, simulatedMs, f.residualMs(0), 60-(simulatedMs-5))
-		want.Near(t, simulatedMs, f.requestTimeBoundMs(0), mostMs)
+		expect.Near(t, simulatedMs, f.residualMs(0), 60-(simulatedMs-5))
+		expect.Near(t, simulatedMs, f.requestTimeBoundMs(0), boundMs)
 	}
 }
 
 func TestWhatRequestsWithoutImagesLackTooIsNoTimeOfImages(t *testing.T) {
 	s := serversOf(t, "latency.request_us=7000")
-	for plain, ms := range map[int]float64{10: 50 - 20, 9: 50} {
+	for numWithoutImages, ms := range map[int]float64{10: 50 - 20, 9: 50} {
 		f := exactFit(s)
 		pairsOf(f, func(i int) timesPair {
-			if i < plain {
+			if i < numWithoutImages {
 				return timesPair{measured: timesWith(120, 10), simulated: timesWith(100, 10)}
 			}
 			return timesPair{measured: timesWith(150, 10), simulated: timesWith(100, 10), hasImages: true}
 		})
-		want.Near(t, plain, f.imageResidualMs(0), ms)
+		expect.Near(t, numWithoutImages, f.imageResidualMs(0), ms)
 	}
 
-	want.Near(t, "the wait for others", imageWaitMs(&metrics.Row{Images: &metrics.Images{QueueMs: 9, HostMs: 2}}), 7)
+	row := &metrics.Row{Images: &metrics.Images{QueueMs: 9, HostMs: 2}}
+	expect.Near(t, "the wait for others", imageWaitMs(row), 7)
 
 	s.plan.Pools[0].ImageTokens = 100
-	want.Same(t, "three images", s.statedImages(&config.Trace{Images: new(3)}), measurement.Images{Count: 3, Tokens: 300})
+	images := s.statedImages(&config.Trace{Images: new(3)})
+	expect.Same(t, "three images", images, measurement.Images{Count: 3, Tokens: 300})
 }
 
 func TestACardHoldsTheFitInItsUnits(t *testing.T) {
@@ -424,58 +488,84 @@ func TestACardHoldsTheFitInItsUnits(t *testing.T) {
 
 	r := f.buildCard(f.simulatedLoads).Requests
 
-	want.Same(t, "the described time", fmt.Sprint(r.RequestUs, r.Knobs[1].Value, r.Knobs[1].Prior, r.Knobs[1].Told, r.Knobs[0].Effect), "7000 0.7 0.7 false 50")
-	want.Same(t, "the load", fmt.Sprint(r.Points[0].CachedMeasured, r.Points[0].CachedPredicted, r.Points[0].LeftOut, r.Points[0].Measured.E2EMs), "25 -1 3 0")
-	want.Same(t, "both are a tenth too long", fmt.Sprintf("%.3v", r.InSample), fmt.Sprintf("%.3v", fit.SumUp([]float64{0.1, 0.1})))
+	// The knob of the time per request counts in units of 10 ms.
+	expect.Equal(t, "the described time", r.RequestUs, 7000)
+	expect.Equal(t, "its knob", r.Knobs[1].Value, 0.7)
+	expect.Equal(t, "its prior", r.Knobs[1].Prior, 0.7)
+	expect.Equal(t, "the described time is fitted", r.Knobs[1].Told, false)
+	expect.Equal(t, "effect of the passes in percent", r.Knobs[0].Effect, 50)
+
+	point := r.Points[0]
+	expect.Equal(t, "measured hits in percent", point.CachedMeasured, 25)
+	expect.Equal(t, "unknown predicted hits", point.CachedPredicted, -1)
+	expect.Equal(t, "left out", point.LeftOut, 3)
+	expect.Equal(t, "an unknown E2E", point.Measured.E2EMs, 0)
+	wantErrors := fmt.Sprintf("%.3v", fit.SumUp([]float64{0.1, 0.1}))
+	expect.Same(t, "both are a tenth too long", fmt.Sprintf("%.3v", r.InSample), wantErrors)
 
 	f.params = f.params.withFront(30, 2)
 	f.loads[0].Digest = "one"
 	card := f.buildCard(f.simulatedLoads)
 	r = card.Requests
-	want.Same(t, "a fitted time", fmt.Sprintln(r.RequestUs, r.PromptTokenUs, r.Knobs[1].Value, r.Knobs[1].Told, len(card.Weights), card.Digest), "30000 2 3 true 1 one\n")
+
+	expect.Equal(t, "a fitted time", r.RequestUs, 30000)
+	expect.Equal(t, "time per prompt token", r.PromptTokenUs, 2)
+	expect.Equal(t, "the fitted knob", r.Knobs[1].Value, 3)
+	expect.Equal(t, "the time is fitted", r.Knobs[1].Told, true)
+	expect.Equal(t, "weights", len(card.Weights), 1)
+	expect.Equal(t, "digest", card.Digest, "one")
 }
 
 func TestTheFigureFurthestBeyondAQuarterIsNamed(t *testing.T) {
 	outcome := func(predicted fit.Medians) *Outcome {
 		p := fit.PointCard{Data: "runs/a", Measured: fit.Medians{TTFTMs: 100, TPOTMs: 100}, Predicted: predicted}
-		return &Outcome{Card: &fit.Card{Requests: &fit.RequestCard{Points: []fit.PointCard{p}}}}
+		requests := &fit.RequestCard{Points: []fit.PointCard{p}}
+		return &Outcome{Card: &fit.Card{Requests: requests}}
 	}
 
-	want.Same(t, "a quarter, and unknown figures", outcome(fit.Medians{TTFTMs: 125, E2EMs: 9}).Misfit(), "")
-	want.Same(t, "one", outcome(fit.Medians{TTFTMs: 100, TPOTMs: 150}).Misfit(), "The fit leaves the TPOT of a 50 % off: it predicts 150 ms, but you measured 100 ms.")
+	expect.Same(t, "a quarter, and unknown figures", outcome(fit.Medians{TTFTMs: 125, E2EMs: 9}).Misfit(), "")
+	expect.Same(t, "one", outcome(fit.Medians{TTFTMs: 100, TPOTMs: 150}).Misfit(), "The fit leaves the TPOT of a 50 % off: it predicts 150 ms, but you measured 100 ms.")
 
 	both := outcome(fit.Medians{TTFTMs: 50, TPOTMs: 150})
-	want.Says(t, "two", both.Misfit(), "the TTFT of a 50 % off*In all, 2 figures are over 25 % off.")
+	expect.Says(t, "two", both.Misfit(), "the TTFT of a 50 % off*In all, 2 figures are over 25 % off.")
 
 	both.Refusal = errors.New("no")
-	want.Same(t, "refused", both.Misfit(), "")
+	expect.Same(t, "refused", both.Misfit(), "")
 }
 
 func TestARobustSlopeIgnoresAnOutlierAndHasNoNegativeIntercept(t *testing.T) {
 	x := []float64{1, 2, 3, 4, 5}
-	want.Near(t, "5 + 2x", robustSlope(x, []float64{7, 9, 90, 13, 15}, 4), 2)
-	want.Near(t, "too steep", robustSlope(x, []float64{9, 18, 27, 36, 45}, 4), 4)
-	want.Near(t, "3x − 2, through the origin and its weighted median", robustSlope(x, []float64{1, 4, 7, 10, 13}, 4), 2.5)
+	slopeOf := func(y ...float64) float64 { return robustSlope(x, y, 4) }
+
+	expect.Near(t, "5 + 2x", slopeOf(7, 9, 90, 13, 15), 2)
+	expect.Near(t, "too steep", slopeOf(9, 18, 27, 36, 45), 4)
+	expect.Near(t, "3x − 2, through the origin and its weighted median", slopeOf(1, 4, 7, 10, 13), 2.5)
 }
 
 func TestAFitSimulatesItsParametersInTheirUnits(t *testing.T) {
 	s := serversOf(t, "latency.speedup=3", "latency.image_ms=10")
 	plan, err := s.correctedPlan(onlyFactor(2).withFront(5, 4), true)
-	want.NoError(t, err)
+	expect.NoError(t, err)
 
 	l := plan.Pools[0].Latency
-	want.Same(t, "settings", fmt.Sprintln(l.Speedup, *l.ImageMs, *l.RequestUs, *l.PromptTokenUs, l.Routing), "1.5 5 5000 4 random\n")
+	expect.Equal(t, "speed-up", l.Speedup, 1.5)
+	expect.Equal(t, "time of images", *l.ImageMs, 5)
+	expect.Equal(t, "time per request", *l.RequestUs, 5000)
+	expect.Equal(t, "time per prompt token", *l.PromptTokenUs, 4)
+	expect.Same(t, "routing", l.Routing, "random")
 
 	s.sentTokenIDs = true
 	plan, err = s.correctedPlan(onlyFactor(1), false)
-	want.NoError(t, err)
-	want.Near(t, "token ids", *plan.Pools[0].Latency.PromptTokenUs, 1000*s.configuredFront().IDMs)
+	expect.NoError(t, err)
+	expect.Near(t, "token ids", *plan.Pools[0].Latency.PromptTokenUs, 1000*s.configuredFront().IDMs)
 
 	// Only experts without a stated routing are routed at random.
 	const moe = "latency.model_name=qwen3-30b-a3b"
 	random := &measurement.Load{RandomTokens: true}
-	want.Same(t, "only experts without a stated routing", fmt.Sprint(serversOf(t, moe).routesAtRandom(random), serversOf(t, moe).routesAtRandom(&measurement.Load{}),
-		s.routesAtRandom(random), serversOf(t, moe, "latency.routing=uniform").routesAtRandom(random)), "true false false false")
+	expect.Equal(t, "random tokens", serversOf(t, moe).routesAtRandom(random), true)
+	expect.Equal(t, "text", serversOf(t, moe).routesAtRandom(&measurement.Load{}), false)
+	expect.Equal(t, "a dense model", s.routesAtRandom(random), false)
+	expect.Equal(t, "a stated routing", serversOf(t, moe, "latency.routing=uniform").routesAtRandom(random), false)
 }
 
 func TestAnAlternativeDiffersOnlyInItsSetting(t *testing.T) {
@@ -483,13 +573,13 @@ func TestAnAlternativeDiffersOnlyInItsSetting(t *testing.T) {
 	servers.sentTokenIDs = true
 
 	other, err := servers.withSettings(keys.Assign("the test", "latency.weights", "fp8"))
-	want.NoError(t, err)
-	want.Equal(t, "token ids", other.sentTokenIDs, true)
-	want.Near(t, "the fitted time of images", other.imageMs(), 123)
+	expect.NoError(t, err)
+	expect.Equal(t, "token ids", other.sentTokenIDs, true)
+	expect.Near(t, "the fitted time of images", other.imageMs(), 123)
 
 	other, err = servers.withSettings(keys.Assign("the test", "latency.image_ms", "7"))
-	want.NoError(t, err)
-	want.Near(t, "an assigned time of images", other.imageMs(), 7)
+	expect.NoError(t, err)
+	expect.Near(t, "an assigned time of images", other.imageMs(), 7)
 }
 
 func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
@@ -503,14 +593,16 @@ func TestOnlyOneKindOfRealServerCanBeCorrected(t *testing.T) {
 		"latency.gpu=h100 latency.model_name=llama-3.1-8b":    "0 false false",
 	} {
 		base, err := config.LoadBase(config.Sources{Traceless: true, Set: strings.Fields(set)})
-		want.NoError(t, err)
+		expect.NoError(t, err)
 
 		s, err := resolveFleet(base)
 		if err != nil {
-			want.Says(t, set, err, text)
+			expect.Says(t, set, err, text)
 			continue
 		}
-		want.Same(t, set, fmt.Sprint(s.statedInstances, s.instancesCoupled, slices.ContainsFunc(s.plan.Pools, s.differsFromFirst)), text)
+
+		poolsDiffer := slices.ContainsFunc(s.plan.Pools, s.differsFromFirst)
+		expect.Same(t, set, fmt.Sprint(s.statedInstances, s.instancesCoupled, poolsDiffer), text)
 	}
 }
 
@@ -520,16 +612,16 @@ func TestAFileIsOpenedWithoutASharedPrefixOnlyIfItIsABenchmarks(t *testing.T) {
 
 	result := writeTempFile(t, "result.json", `{"input_lens":[500],"output_lens":[3],"start_times":[7],"ttfts":[0.08],"itls":[[0.02,0.02]]}`)
 	_, err := Opener(settings)(result, false)
-	want.Says(t, "a benchmark", err, "")
+	expect.Says(t, "a benchmark", err, "")
 
 	blocks := writeTempFile(t, "trace.jsonl", `{"timestamp":0,"input_length":600,"output_length":3,"hash_ids":[1,2]}`)
 	_, err = Opener(settings)(blocks, false)
-	want.Says(t, "a trace with its own prefixes", err, "prefix")
+	expect.Says(t, "a trace with its own prefixes", err, "prefix")
 
 	settings.SharedPrefix = 0
 	for asLog, refusal := range map[bool]string{false: "", true: "belongs to the format mooncake"} {
 		_, err = Opener(settings)(blocks, asLog)
-		want.Says(t, asLog, err, refusal)
+		expect.Says(t, asLog, err, refusal)
 	}
 }
 
@@ -541,26 +633,40 @@ func TestATTFTCountsUnlessItIsUnknownADrawnQueueOrFarOff(t *testing.T) {
 		simulatedMs     float64
 		want            bool
 	}{
-		{timesWith(1000, 10), true, false, 1000, true},
-		{timesWith(1000, 10), false, true, 2000, true},
-		{timesWith(1000, 10), true, true, 1000, false},
-		{timesWith(1000, 10), false, false, 1290, true},
-		{timesWith(1000, 10), false, false, 1310, false},
-		{timesWith(math.NaN(), 10), false, false, 1000, false},
-		{measurement.Times{TTFTMs: 1000, E2EMs: 2000}, false, false, 1000, false},
+		{measured: timesWith(1000, 10), rebuilt: true, queued: false, simulatedMs: 1000, want: true},
+		{measured: timesWith(1000, 10), rebuilt: false, queued: true, simulatedMs: 2000, want: true},
+		{measured: timesWith(1000, 10), rebuilt: true, queued: true, simulatedMs: 1000, want: false},
+		{measured: timesWith(1000, 10), rebuilt: false, queued: false, simulatedMs: 1290, want: true},
+		{measured: timesWith(1000, 10), rebuilt: false, queued: false, simulatedMs: 1310, want: false},
+		{
+			measured:    timesWith(math.NaN(), 10),
+			rebuilt:     false,
+			queued:      false,
+			simulatedMs: 1000,
+			want:        false,
+		},
+		{
+			measured:    measurement.Times{TTFTMs: 1000, E2EMs: 2000},
+			rebuilt:     false,
+			queued:      false,
+			simulatedMs: 1000,
+			want:        false,
+		},
 	} {
 		f := exactFit(s)
 		f.usesTTFT = []bool{false}
-		f.loads[0].Medians, f.loads[0].Rebuilt = c.measured, c.rebuilt
+		f.loads[0].Medians = c.measured
+		f.loads[0].Rebuilt = c.rebuilt
 		f.simulatedLoads[0].medians.TTFTMs = c.simulatedMs
 		if c.queued {
 			f.simulatedLoads[0].queueMs = c.simulatedMs
 		}
 
-		mostMs, err := f.estimateRequestTime(t.Context())
+		boundMs, err := f.estimateRequestTime(t.Context())
 
-		want.NoError(t, err)
-		want.Same(t, i, fmt.Sprint(f.usesTTFT[0], mostMs), fmt.Sprint(c.want, 0))
+		expect.NoError(t, err)
+		expect.Equal(t, fmt.Sprint(i, ": uses the TTFT"), f.usesTTFT[0], c.want)
+		expect.Equal(t, fmt.Sprint(i, ": bound"), boundMs, 0)
 	}
 }
 
@@ -573,11 +679,12 @@ func TestALoadWithinTheRangeOfRealServersIsNotDoubted(t *testing.T) {
 		1.01 * passes.High: false,
 		0.99 * passes.Low:  false,
 	} {
-		want.Equal(t, ratio, f.isInRange([]simulatedLoad{{medians: timesWith(100, 10/ratio)}}), isNormal)
+		simulated := []simulatedLoad{{medians: timesWith(100, 10/ratio)}}
+		expect.Equal(t, ratio, f.isInRange(simulated), isNormal)
 	}
 
 	f.params.factor = 1.5
 	f.inRange = true
 	found, _ := f.validateFit(t.Context())
-	want.Equal(t, "doubted", found.Has("description_in_doubt"), false)
+	expect.Equal(t, "doubted", found.Has("description_in_doubt"), false)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -38,8 +39,9 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 			}
 
 			var span measurement.Span
-			times := simulateLog(t, logOf(t, m.requests), func(r *metrics.Row) { span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens) },
-				smallServer("latency.request_us=100000", "arrival={mode: concurrency, concurrency: 8}")...).Summary.Latencies
+			addToSpan := func(r *metrics.Row) { span.Add(r.ArrivalMs, r.EndMs, r.OutputTokens) }
+			server := smallServer("latency.request_us=100000", "arrival={mode: concurrency, concurrency: 8}")
+			times := simulateLog(t, logOf(t, m.requests), addToSpan, server...).Summary.Latencies
 
 			summary := jsonObject{"completed": c.requests, "max_concurrency": 8, "total_input_tokens": c.requests * 1000,
 				"total_output_tokens": m.statsOf(outputOf).sum, "output_throughput": span.OutputRate()}
@@ -62,9 +64,8 @@ func TestASummaryOfAClosedLoopGivesTheTimePerRequest(t *testing.T) {
 
 			o := mustCorrect(t, m.writeJSONLines(t, summary), smallServer())
 
-			if !isNear(o.Card.Weights[0], 1, 0.03) || !isNear(o.Card.Requests.RequestUs, 100_000, 0.1) {
-				t.Errorf("factor %.2f and %.0f µs, want 1 and 100,000", o.Card.Weights[0], o.Card.Requests.RequestUs)
-			}
+			expectWithin(t, "factor", o.Card.Weights[0], 1, 0.03)
+			expectWithin(t, "µs per request", o.Card.Requests.RequestUs, 100_000, 0.1)
 
 			if c.spread > 0 {
 				equal := mustCorrect(t, m.writeJSONLines(t, summary), smallServer("trace.spread=0"))
@@ -138,13 +139,21 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 			loads:  []plantedBenchmark{{requests: 32, clients: 4, input: 3000, spread: 100, requestMs: 40}},
 			fitted: true,
 		},
-		"few at a high rate":    {loads: []plantedBenchmark{{requests: 80, rate: 7, input: 3000, spread: 50, requestMs: 15}}},
-		"perhaps in step":       {loads: []plantedBenchmark{inStep}, says: "cannot tell time outside the engine"},
-		"and one client":        {loads: []plantedBenchmark{inStep, alone}, fitted: true},
-		"a partial last round":  {loads: []plantedBenchmark{lastRound}, says: "cannot tell time outside the engine"},
-		"two such loads":        {loads: []plantedBenchmark{lastRound, {requests: 30, clients: 8, input: 3000, spread: 10, requestMs: 40}}},
-		"wider than it shows":   {loads: []plantedBenchmark{{requests: 600, clients: 2, input: 3000, spread: 50, requestMs: 100}}},
-		"a short wait, no hits": {loads: []plantedBenchmark{{requests: 80, clients: 32, input: 1000, spread: 100, requestMs: 15}}},
+		"few at a high rate": {
+			loads: []plantedBenchmark{{requests: 80, rate: 7, input: 3000, spread: 50, requestMs: 15}},
+		},
+		"perhaps in step":      {loads: []plantedBenchmark{inStep}, says: "cannot tell time outside the engine"},
+		"and one client":       {loads: []plantedBenchmark{inStep, alone}, fitted: true},
+		"a partial last round": {loads: []plantedBenchmark{lastRound}, says: "cannot tell time outside the engine"},
+		"two such loads": {
+			loads: []plantedBenchmark{lastRound, {requests: 30, clients: 8, input: 3000, spread: 10, requestMs: 40}},
+		},
+		"wider than it shows": {
+			loads: []plantedBenchmark{{requests: 600, clients: 2, input: 3000, spread: 50, requestMs: 100}},
+		},
+		"a short wait, no hits": {
+			loads: []plantedBenchmark{{requests: 80, clients: 32, input: 1000, spread: 100, requestMs: 15}},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var summaries []jsonObject
@@ -155,14 +164,13 @@ func TestASummaryGivesTheTimePerRequestOrKeepsTheDefault(t *testing.T) {
 
 			o := mustCorrect(t, m.writeJSONLines(t, summaries...), smallServer())
 
-			got := o.Card.Requests.Knobs[1]
-			wantMs := got.Prior * requestUnitMs
+			knob := o.Card.Requests.Knobs[1]
+			wantMs := knob.Prior * requestUnitMs
 			if c.fitted {
 				wantMs = c.loads[0].requestMs
 			}
-			if ms := o.Card.Requests.RequestUs / 1000; got.Told != c.fitted || !isNear(ms, wantMs, 0.15) {
-				t.Errorf("%.0f ms, fitted: %v; want %.0f ms", ms, got.Told, wantMs)
-			}
+			expect.Equal(t, "fitted", knob.Told, c.fitted)
+			expectWithin(t, "ms per request", o.Card.Requests.RequestUs/1000, wantMs, 0.15)
 			if o.Findings.Has("reuse_differs") || !strings.Contains(fmt.Sprint(o.Findings), c.says) {
 				t.Error(o.Findings)
 			}
@@ -191,10 +199,10 @@ func TestAStreamIntervalIsNoSpeculativeDecoding(t *testing.T) {
 		inCommand, inResult int
 		doubted             bool
 	}{
-		{1, 1, true},
-		{2, 2, true},
-		{10, 0, false},
-		{1, 10, false},
+		{inCommand: 1, inResult: 1, doubted: true},
+		{inCommand: 2, inResult: 2, doubted: true},
+		{inCommand: 10, inResult: 0, doubted: false},
+		{inCommand: 1, inResult: 10, doubted: false},
 	} {
 		path := writeTempFile(t, "result.json", fmt.Sprintf(`{"completed":8,"max_concurrency":1,"total_input_tokens":800,"total_output_tokens":800,`+
 			`"mean_tpot_ms":7,"mean_itl_ms":70,"server_info":{"stream_interval":%d}}`, c.inResult))

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	assert "github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestAPartOfALoadHasAMedianFrom12Requests(t *testing.T) {
 	for requests, want := range map[int]bool{11: false, 12: true} {
 		median := medianOf(make([]timesPair, requests), func(timesPair) float64 { return 1 })
-		assert.Equal(t, requests, !math.IsNaN(median), want)
+		expect.Equal(t, requests, !math.IsNaN(median), want)
 	}
 }
 
@@ -32,6 +32,7 @@ func TestAnEnginesLogHasAMeanSpeedFrom12BusySamples(t *testing.T) {
 			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
 
-		assert.Equal(t, samples, (&passTimer{model: plainPasses{}}).meanSpeed(all) != nil, want)
+		timer := &passTimer{model: plainPasses{}}
+		expect.Equal(t, samples, timer.meanSpeed(all) != nil, want)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -17,7 +18,8 @@ import (
 func closedLoop(t *testing.T, clients int, set []string, figures ...string) string {
 	t.Helper()
 	requests := slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, max(10, 4*clients))
-	times := simulateLog(t, logOf(t, requests), nil, append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", clients))...).Summary.Latencies
+	set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d}", clients))
+	times := simulateLog(t, logOf(t, requests), nil, set...).Summary.Latencies
 
 	all := map[string]float64{
 		"median_ttft_ms": times.TTFT.Median,
@@ -66,11 +68,14 @@ func slowPrompts() []string {
 
 func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 	slow.Skip(t)
-	o := correctAll(t, smallServer(), closedLoop(t, 1, slowPrompts(), bothMedians...), closedLoop(t, 32, slowPrompts(), bothMedians...))
+	lone := closedLoop(t, 1, slowPrompts(), bothMedians...)
+	busy := closedLoop(t, 32, slowPrompts(), bothMedians...)
 
-	if o.Refusal != nil || o.Misfit() != "" || !isNear(o.Card.Requests.RequestUs, 200_000, 0.15) {
-		t.Fatalf("%v; %s; %v µs", o.Refusal, o.Misfit(), o.Card.Requests.RequestUs)
-	}
+	o := correctAll(t, smallServer(), lone, busy)
+
+	expect.NoError(t, o.Refusal)
+	expect.Equal(t, "misfit", o.Misfit(), "")
+	expectWithin(t, "µs per request", o.Card.Requests.RequestUs, 200_000, 0.15)
 	for _, p := range o.Card.Requests.Points { // one factor leaves each about a tenth off
 		if !isNear(p.Predicted.TPOTMs, p.Measured.TPOTMs, 0.02) {
 			t.Errorf("%+v", p)
@@ -79,14 +84,16 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 
 	log := logOf(t, slices.Repeat([]loggedRequest{{input: 1000, output: 100}}, 48))
 	tpotMs := func(set []string, more ...string) float64 {
-		return simulateLog(t, log, nil, slices.Concat(set, more, []string{"arrival={mode: concurrency, concurrency: 12}"})...).Summary.Latencies.TPOT.Mean
+		set = slices.Concat(set, more, []string{"arrival={mode: concurrency, concurrency: 12}"})
+		return simulateLog(t, log, nil, set...).Summary.Latencies.TPOT.Mean
 	}
 	fitted := append(smallServer(), fittedBy(t, o)...)
 	if got, want := tpotMs(fitted), tpotMs(slowPrompts()); !isNear(got, want, 0.06) { // two loads hardly tell decodes from prompts
 		t.Errorf("TPOT between the loads: %v, want %v", got, want)
 	}
 
-	o.Card.Parts, o.Card.Weights = o.Card.Parts[:1], o.Card.Weights[:1]
+	o.Card.Parts = o.Card.Parts[:1]
+	o.Card.Weights = o.Card.Weights[:1]
 	factorAlone := append(smallServer(), fittedBy(t, o)...)
 	for _, change := range []string{
 		"cluster.num_instances=2", "engine.tensor_parallel_size=2", "latency.weights=fp8", "latency.gpu=h200-sxm", "engine.backend=sglang",
@@ -98,7 +105,10 @@ func TestTwoLoadsCorrectTheCurveOfEverySetup(t *testing.T) {
 }
 
 func TestOnlyLoadsWithATPOTGiveTerms(t *testing.T) {
-	o := correctAll(t, smallServer(), closedLoop(t, 1, slowPrompts(), "median_ttft_ms"), closedLoop(t, 8, slowPrompts(), bothMedians...))
+	withoutTPOT := closedLoop(t, 1, slowPrompts(), "median_ttft_ms")
+	withTPOT := closedLoop(t, 8, slowPrompts(), bothMedians...)
+
+	o := correctAll(t, smallServer(), withoutTPOT, withTPOT)
 
 	if terms.Of(o.Card) != terms.None {
 		t.Error(o.Card.Weights)
@@ -110,11 +120,12 @@ func TestASummaryMayMixMeansAndMedians(t *testing.T) {
 	for _, figures := range [][]string{{"median_ttft_ms", "mean_tpot_ms"}, {"mean_ttft_ms", "median_tpot_ms"}} {
 		o := correctAll(t, smallServer(), closedLoop(t, 1, set, figures...))
 
-		l, p := o.Loads[0], o.Card.Requests.Points[0]
-		named := strings.HasPrefix(figures[0], l.StatisticOf("TTFT")) && strings.HasPrefix(figures[1], l.StatisticOf("TPOT"))
-		if !named || !isNear(o.Card.Weights[0], 1.25, 0.01) || !isNear(p.Predicted.TTFTMs, p.Measured.TTFTMs, 0.03) {
-			t.Errorf("%v: factor %v, %+v", figures, o.Card.Weights[0], p)
-		}
+		load := o.Loads[0]
+		expect.Equal(t, figures[0], strings.HasPrefix(figures[0], load.StatisticOf("TTFT")), true)
+		expect.Equal(t, figures[1], strings.HasPrefix(figures[1], load.StatisticOf("TPOT")), true)
+		point := o.Card.Requests.Points[0]
+		expectWithin(t, "factor from "+figures[1], o.Card.Weights[0], 1.25, 0.01)
+		expectWithin(t, "predicted "+figures[0], point.Predicted.TTFTMs, point.Measured.TTFTMs, 0.03)
 	}
 }
 
@@ -123,11 +134,13 @@ func TestRandomTokensAreNoFasterServer(t *testing.T) {
 	moe := smallServer("latency.model_name=qwen3-30b-a3b")
 	result := closedLoop(t, 32, append(moe, "latency.routing=random"), bothMedians...)
 
-	if o := correctAll(t, moe, result); !o.RandomRouting || !isNear(o.Card.Weights[0], 1, 0.04) || o.Card.Settings.Routing != "" {
-		t.Errorf("factor %v with routing %q", o.Card.Weights[0], o.Card.Settings.Routing)
-	}
+	o := correctAll(t, moe, result)
+	expect.Equal(t, "random routing", o.RandomRouting, true)
+	expectWithin(t, "factor", o.Card.Weights[0], 1, 0.04)
+	expect.Equal(t, "routing of later runs", o.Card.Settings.Routing, "")
 
-	if o := correctAll(t, append(moe, "latency.routing=recorded"), result); o.RandomRouting || o.Card.Weights[0] > 0.94 {
+	o = correctAll(t, append(moe, "latency.routing=recorded"), result)
+	if o.RandomRouting || o.Card.Weights[0] > 0.94 {
 		t.Errorf("factor %v as text", o.Card.Weights[0])
 	}
 }

@@ -28,11 +28,13 @@ func TestAFitFindsTheTokenizingTimeOfLongCachedPrompts(t *testing.T) {
 
 		o := mustCorrect(t, log, smallServer())
 
-		if r := o.Card.Requests; math.Abs(r.PromptTokenUs-us) > 0.1 || !isNear(r.RequestUs, 20000, 0.15) {
+		r := o.Card.Requests
+		if math.Abs(r.PromptTokenUs-us) > 0.1 || !isNear(r.RequestUs, 20000, 0.15) {
 			t.Errorf("%v µs + %v a token, want 20000 + %v", r.RequestUs, r.PromptTokenUs, us)
 		}
 
-		if got := simulateLog(t, log, nil, smallServer(fittedBy(t, o)...)...).Summary.Logged.TTFT; !isNear(got.SimulatedMs, got.MeasuredMs, 0.02) {
+		got := simulateLog(t, log, nil, smallServer(fittedBy(t, o)...)...).Summary.Logged.TTFT
+		if !isNear(got.SimulatedMs, got.MeasuredMs, 0.02) {
 			t.Errorf("%v µs a token: %+v", us, got)
 		}
 	}

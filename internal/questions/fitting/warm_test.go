@@ -22,10 +22,18 @@ type gatewayRow struct {
 func conversationRows() (all []gatewayRow) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for session := range 110 {
-		atMs, cached, input := random.IntN(180_000), 512, 2000+random.IntN(4000)
+		atMs := random.IntN(180_000)
+		cached := 512
+		input := 2000 + random.IntN(4000)
 		for range 6 {
 			output := 20 + random.IntN(60)
-			all = append(all, gatewayRow{atMs, fmt.Sprint("s", session), fmt.Sprint(input, ",", output), fmt.Sprint(cached), ","})
+			all = append(all, gatewayRow{
+				atMs:    atMs,
+				session: fmt.Sprint("s", session),
+				lengths: fmt.Sprint(input, ",", output),
+				cached:  fmt.Sprint(cached),
+				times:   ",",
+			})
 
 			atMs += 5000 + random.IntN(10_000)
 			cached = (input + output) / 16 * 16
@@ -56,7 +64,8 @@ func TestAFitSeesTheHitsOfAWarmSlice(t *testing.T) {
 		t.Skip("takes a second")
 	}
 
-	rows, server := conversationRows(), smallServer("engine.num_gpu_blocks=28000")
+	rows := conversationRows()
+	server := smallServer("engine.num_gpu_blocks=28000")
 	simulateLog(t, writeEditedLog(t, rows, keepRow), func(r *metrics.Row) {
 		rows[r.Line-2].cached = fmt.Sprint(r.CachedTokens)
 		rows[r.Line-2].times = fmt.Sprint(r.TTFTMs(), ",", r.E2EMs())
@@ -78,7 +87,7 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 	}
 
 	// The SLO is a TTFT of 2.5 s for nine requests in ten.
-	holds := func(log, reading string, instances int) bool {
+	meetsSLO := func(log, reading string, instances int) bool {
 		requests, misses := 0, 0
 		simulateLog(t, log, func(r *metrics.Row) {
 			requests++
@@ -91,10 +100,10 @@ func TestDegradedLogsGetTheFleetOfTheWholeLog(t *testing.T) {
 	}
 
 	rows := conversationRows()
-	whole := writeEditedLog(t, rows, keepRow)
-	truth := 1 + sort.Search(15, func(i int) bool { return holds(whole, "auto", i+1) })
+	completeLog := writeEditedLog(t, rows, keepRow)
+	truth := 1 + sort.Search(15, func(i int) bool { return meetsSLO(completeLog, "auto", i+1) })
 	isRight := func(log, reading string) bool {
-		return !holds(log, reading, truth-2) && holds(log, reading, truth+1)
+		return !meetsSLO(log, reading, truth-2) && meetsSLO(log, reading, truth+1)
 	}
 
 	mended := 0

@@ -93,7 +93,8 @@ func TestIntervalsOfFivePairedSeedsHoldZeroIfOnlyChanceDiffers(t *testing.T) {
 			}
 			covered[f.Key] += holdsZero
 		}
-		if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Verdict.Better() || f.Verdict.Worse() }) {
+		hasVerdict := func(f compare.Figure) bool { return f.Verdict.Better() || f.Verdict.Worse() }
+		if slices.ContainsFunc(r.Figures, hasVerdict) {
 			verdicts++
 		}
 	}

@@ -29,22 +29,28 @@ func TestAServerThatHasLearntTheOutputsGetsNoVerdict(t *testing.T) {
 		"from the recording":    replaysWithDrafts(t, 0.2, recording, 950, 950, 950, 950, 950),
 		"from separate replays": replaysWithDrafts(t, 0.2, "", 0, 950, 950, 950, 950),
 	} {
-		for i, sides := range [][2][]*runs.Run{{learnt, plain}, {plain, learnt}} {
+		bothOrders := [][2][]*runs.Run{{learnt, plain}, {plain, learnt}}
+		for i, sides := range bothOrders {
 			r, err := Runs(sides[0], sides[1], gate)
 			expect.NoError(t, err)
 
 			expect.Says(t, name, r.NoVerdict, "the "+sideNames[i]+" server has learnt")
 			for _, f := range r.Figures {
-				expect.Same(t, name+": "+f.Key, f.Verdict.Better() || f.Verdict.Worse(), false)
+				hasVerdict := f.Verdict.Better() || f.Verdict.Worse()
+				expect.Same(t, name+": "+f.Key, hasVerdict, false)
 			}
-			expect.Same(t, "failed and unchecked gates", []int{len(r.Regressions), len(r.Unchecked)}, "[0 1]")
+			expect.Equal(t, "failed gates", len(r.Regressions), 0)
+			expect.Equal(t, "unchecked gates", len(r.Unchecked), 1)
 			expect.Same(t, "a finding that no run has", r.Findings.Has("warm_cache"), name == "from separate replays")
 		}
 	}
 }
 
 func TestSpeculationThatIsAlwaysAsGoodKeepsItsVerdict(t *testing.T) {
-	r, err := Runs(replaysWithDrafts(t, 1, "", 0, 0, 0, 0, 0), replaysWithDrafts(t, 0.5, "", 590, 600, 610, 600, 600), Options{})
+	plain := replaysWithDrafts(t, 1, "", 0, 0, 0, 0, 0)
+	speculating := replaysWithDrafts(t, 0.5, "", 590, 600, 610, 600, 600)
+
+	r, err := Runs(plain, speculating, Options{})
 
 	expect.NoError(t, err)
 	expect.Same(t, "verdict", r.Figures[0].Verdict, Faster)

@@ -38,7 +38,8 @@ type runFixture struct {
 
 func (f runFixture) open(t *testing.T) *runs.Run {
 	t.Helper()
-	n, random := cmp.Or(f.requests, 400), rand.New(rand.NewPCG(1, 1))
+	n := cmp.Or(f.requests, 400)
+	random := rand.New(rand.NewPCG(1, 1))
 	asked := ""
 	if f.asked > 0 {
 		asked = fmt.Sprint(f.asked)
@@ -47,11 +48,15 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	var lines []string
 	var ttfts []float64
 	for i := range n {
-		at, ttft, status := float64(i)*1000, (100+100*random.Float64())*cmp.Or(f.scale, 1), "failed"
+		at := float64(i) * 1000
+		ttft := (100 + 100*random.Float64()) * cmp.Or(f.scale, 1)
+		status := "failed"
 		if i >= f.failed {
-			status, ttfts = "completed", append(ttfts, ttft)
+			status = "completed"
+			ttfts = append(ttfts, ttft)
 		}
-		lines = append(lines, fmt.Sprintf("r%d,t%[1]d,%s,%v,%[3]v,%v,%v,%v,%v,%v,100,11,%s\n", i, status, at, at+3*ttft, ttft/4, ttft, ttft/5, 3*ttft, asked))
+		lines = append(lines, fmt.Sprintf("r%d,t%[1]d,%s,%v,%[3]v,%v,%v,%v,%v,%v,100,11,%s\n",
+			i, status, at, at+3*ttft, ttft/4, ttft, ttft/5, 3*ttft, asked))
 	}
 	if f.reversed {
 		slices.Reverse(lines[1:])
@@ -65,7 +70,9 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 			"reasons":   object{"failed": object{"stalled": f.failed}},
 		}}
 	if p90 := stats.Quantile(stats.Sorted(ttfts), 0.9); !math.IsNaN(p90) {
-		summary["p90_ttft_ms"], summary["p90_tpot_ms"], summary["p90_e2e_latency_ms"] = p90, p90/5, 3*p90
+		summary["p90_ttft_ms"] = p90
+		summary["p90_tpot_ms"] = p90 / 5
+		summary["p90_e2e_latency_ms"] = 3 * p90
 		summary["mean_ttft_ms"] = stats.Mean(ttfts)
 	}
 	summary["gpu_hours"] = cmp.Or(f.scale, 1)
@@ -93,7 +100,8 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 	}
 
 	const header = "request_id,task_id,status,arrival_ms,submit_ms,end_ms,queue_ms,ttft_ms,tpot_ms,e2e_ms,input_tokens,output_tokens,requested_output_tokens\n"
-	dir, files := t.TempDir(), map[string][]byte{"per_request.csv": []byte(header + strings.Join(lines, ""))}
+	dir := t.TempDir()
+	files := map[string][]byte{"per_request.csv": []byte(header + strings.Join(lines, ""))}
 	files["run.json"], _ = json.Marshal(info)
 	files["summary.json"], _ = json.Marshal(summary)
 	for name, content := range files {
@@ -112,9 +120,12 @@ func (f runFixture) open(t *testing.T) *runs.Run {
 // liveRepeats returns n live runs, one minute apart, that vary by about 1 %.
 func liveRepeats(n int, f runFixture) (side []runFixture) {
 	for i := range n {
-		one := f
-		one.live, one.requests, one.minute, one.scale = true, 20, f.minute+i, cmp.Or(f.scale, 1)*(1+0.005*float64(i))
-		side = append(side, one)
+		repeat := f
+		repeat.live = true
+		repeat.requests = 20
+		repeat.minute = f.minute + i
+		repeat.scale = cmp.Or(f.scale, 1) * (1 + 0.005*float64(i))
+		side = append(side, repeat)
 	}
 	return side
 }
@@ -128,4 +139,10 @@ func compareFixtures(t *testing.T, base, new []runFixture, o Options) (*Result, 
 		}
 	}
 	return Runs(sides[0], sides[1], o)
+}
+
+// compareFixturePair is [compareFixtures] with one run on each side.
+func compareFixturePair(t *testing.T, base, new runFixture, o Options) (*Result, error) {
+	t.Helper()
+	return compareFixtures(t, []runFixture{base}, []runFixture{new}, o)
 }

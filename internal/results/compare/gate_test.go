@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -16,8 +15,9 @@ import (
 // figureOf returns a figure with its values on both sides.
 func figureOf(key string, base, changed float64) Figure {
 	all := allMeasures()
+	i := slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })
 	v := valuesOf(base, changed)
-	return Figure{Measure: all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })], Estimate: Estimate{Base: v.Base, New: v.New, Ratio: v.Ratio}}
+	return Figure{Measure: all[i], Estimate: Estimate{Base: v.Base, New: v.New, Ratio: v.Ratio}}
 }
 
 // bareComparison returns a comparison of some figures whose sides have n runs without files.
@@ -25,7 +25,8 @@ func bareComparison(n int, figures ...Figure) *comparison {
 	c := &comparison{Result: Result{Figures: figures}}
 	for side := range c.runsBySide {
 		for range n {
-			c.runsBySide[side] = append(c.runsBySide[side], &comparedRun{Run: &runs.Run{Name: sideNames[side], Info: rundir.Info{Traces: []rundir.Trace{{}}}}, side: side})
+			run := &runs.Run{Name: sideNames[side], Info: rundir.Info{Traces: []rundir.Trace{{}}}}
+			c.runsBySide[side] = append(c.runsBySide[side], &comparedRun{Run: run, side: side})
 		}
 	}
 	c.allRuns = slices.Concat(c.runsBySide[:]...)
@@ -69,7 +70,8 @@ func TestAChangeOfExactlyTheLimitPasses(t *testing.T) {
 		{goodputKey, 100, 89.9, "fails: goodput is lower: −10.1 %, limit 10 %"},
 		{goodputKey, 0, 0, "passes"},
 	} {
-		expect.Same(t, c, gateOutcome(bareComparison(1, figureOf(c.key, c.base, c.changed))), c.want)
+		sides := bareComparison(1, figureOf(c.key, c.base, c.changed))
+		expect.Same(t, c, gateOutcome(sides), c.want)
 	}
 }
 
@@ -81,14 +83,20 @@ func TestALiveChangeFailsAGateOnlyIfItIsSignificant(t *testing.T) {
 		noVerdict string
 		want      string
 	}{
-		{120, Slower, stats.Level, "", "fails"},
-		{120, NotShown, stats.Level + 0.001, "", "passes"},
-		{105, Slower, 0, "", "passes"},
-		{105, Same, 1, "too few runs", "open: p90_ttft can get no verdict: too few runs"},
-		{120, "", 0, "", "open"},
-		{120, NotMeasured, 0, "", "open"},
-		{120, Withheld, 0, "", "open*the base side"},
-		{105, Withheld, 0, "", "passes"},
+		{changed: 120, verdict: Slower, p: stats.Level, want: "fails"},
+		{changed: 120, verdict: NotShown, p: stats.Level + 0.001, want: "passes"},
+		{changed: 105, verdict: Slower, p: 0, want: "passes"},
+		{
+			changed:   105,
+			verdict:   Same,
+			p:         1,
+			noVerdict: "too few runs",
+			want:      "open: p90_ttft can get no verdict: too few runs",
+		},
+		{changed: 120, verdict: "", p: 0, want: "open"},
+		{changed: 120, verdict: NotMeasured, p: 0, want: "open"},
+		{changed: 120, verdict: Withheld, p: 0, want: "open*the base side"},
+		{changed: 105, verdict: Withheld, p: 0, want: "passes"},
 	} {
 		f := figureOf("p90_ttft", 100, c.changed)
 		f.Verdict, f.AdjustedP = c.verdict, c.p
@@ -106,6 +114,7 @@ func TestALiveChangeFailsAGateOnlyIfItIsSignificant(t *testing.T) {
 func TestCountsAreGatedWithoutRepeats(t *testing.T) {
 	expect.Says(t, "tokens", gateOutcome(markLive(bareComparison(1, figureOf(inputTokensKey, 100, 120)))), "fails")
 
+	bothLive := [2]bool{true, true}
 	for _, c := range []struct {
 		key        string
 		runs       int
@@ -113,13 +122,13 @@ func TestCountsAreGatedWithoutRepeats(t *testing.T) {
 		live       [2]bool
 		want       bool
 	}{
-		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{true, true}, true},
-		{cacheHitRatioKey, 1, []int{0}, [2]bool{true, true}, false},
-		{cacheHitRatioKey, 1, []int{1}, [2]bool{true, true}, false},
-		{cacheHitRatioKey, 2, []int{0, 1}, [2]bool{true, true}, false},
-		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{false, true}, false},
-		{cacheHitRatioKey, 1, []int{0, 1}, [2]bool{true, false}, false},
-		{goodputKey, 1, []int{0, 1}, [2]bool{true, true}, false},
+		{key: cacheHitRatioKey, runs: 1, recordings: []int{0, 1}, live: bothLive, want: true},
+		{key: cacheHitRatioKey, runs: 1, recordings: []int{0}, live: bothLive},
+		{key: cacheHitRatioKey, runs: 1, recordings: []int{1}, live: bothLive},
+		{key: cacheHitRatioKey, runs: 2, recordings: []int{0, 1}, live: bothLive},
+		{key: cacheHitRatioKey, runs: 1, recordings: []int{0, 1}, live: [2]bool{false, true}},
+		{key: cacheHitRatioKey, runs: 1, recordings: []int{0, 1}, live: [2]bool{true, false}},
+		{key: goodputKey, runs: 1, recordings: []int{0, 1}, live: bothLive},
 	} {
 		sides := bareComparison(c.runs, figureOf(c.key, 1, 1))
 		sides.Base.Live, sides.New.Live = c.live[0], c.live[1]
@@ -159,12 +168,12 @@ func TestALimitOnE2EAlsoHoldsForTheModelTimeOfOtherTasks(t *testing.T) {
 		low             Number
 		want            string
 	}{
-		{"p90_e2e", true, false, 120, 0, "fails: model_time is slower"},
-		{"p90_e2e", true, false, 105, 0, "passes"},
-		{"p90_e2e", false, false, 120, 0, "passes"},
-		{"p90_ttft", true, false, 120, 0, "passes"},
-		{"p90_e2e", true, true, 120, 1.01, "fails"},
-		{"p90_e2e", true, true, 120, 1, "passes"},
+		{key: "p90_e2e", onlyTasks: true, live: false, modelMs: 120, want: "fails: model_time is slower"},
+		{key: "p90_e2e", onlyTasks: true, live: false, modelMs: 105, want: "passes"},
+		{key: "p90_e2e", onlyTasks: false, live: false, modelMs: 120, want: "passes"},
+		{key: "p90_ttft", onlyTasks: true, live: false, modelMs: 120, want: "passes"},
+		{key: "p90_e2e", onlyTasks: true, live: true, modelMs: 120, low: 1.01, want: "fails"},
+		{key: "p90_e2e", onlyTasks: true, live: true, modelMs: 120, low: 1, want: "passes"},
 	} {
 		sides := bareComparison(5, figureOf(c.key, 100, 100), figureOf(modelTimeKey, 100, c.modelMs))
 		sides.Figures[0].Verdict = Same
@@ -194,10 +203,10 @@ func TestRecordedHitsAreAveragedAndGatedOnlyForReplays(t *testing.T) {
 		logs [2]bool
 		want string
 	}{
-		{cacheHitRatioKey, [2]bool{}, "70 % → 30 %"},
-		{cacheHitRatioKey, [2]bool{true, false}, "passes"},
-		{cacheHitRatioKey, [2]bool{false, true}, "passes"},
-		{goodputKey, [2]bool{}, "passes"},
+		{key: cacheHitRatioKey, logs: [2]bool{}, want: "70 % → 30 %"},
+		{key: cacheHitRatioKey, logs: [2]bool{true, false}, want: "passes"},
+		{key: cacheHitRatioKey, logs: [2]bool{false, true}, want: "passes"},
+		{key: goodputKey, logs: [2]bool{}, want: "passes"},
 	} {
 		sides := bareComparison(2, figureOf(c.key, 1, 1))
 		sides.Base.Log, sides.New.Log = c.logs[0], c.logs[1]
@@ -210,20 +219,24 @@ func TestRecordedHitsAreAveragedAndGatedOnlyForReplays(t *testing.T) {
 }
 
 func TestOnlyALatencyThatLeavesOutLostCallsFlattersTheBase(t *testing.T) {
-	latency, counted, rate := figureOf("mean_ttft", 1, 2), figureOf("p90_ttft", 1, 2), figureOf(goodputKey, 2, 1)
-	counted.Completed = &Values{}
-	var got []bool
-	for _, f := range []Figure{latency, counted, rate} {
+	flatters := func(f Figure) bool {
 		f.Verdict = Withheld
-		got = append(got, f.flattersBase())
+		return f.flattersBase()
 	}
-	expect.Same(t, "a mean, a percentile that counts them, a rate", fmt.Sprint(got), "[true false false]")
+	counted := figureOf("p90_ttft", 1, 2)
+	counted.Completed = &Values{}
+
+	expect.Equal(t, "a mean", flatters(figureOf("mean_ttft", 1, 2)), true)
+	expect.Equal(t, "a percentile that counts them", flatters(counted), false)
+	expect.Equal(t, "a rate", flatters(figureOf(goodputKey, 2, 1)), false)
 }
 
 func TestTheSLOsPercentileDoesNotWeakenAGateOnLiveRuns(t *testing.T) {
 	var adjusted []Number
 	for _, percentile := range []string{"", "p95"} {
-		r, err := compareFixtures(t, liveRepeats(5, runFixture{}), liveRepeats(5, runFixture{scale: 1.2}), Options{Gates: []Gate{{"p90_ttft", 0.05}}, Percentile: percentile})
+		base, slower := liveRepeats(5, runFixture{}), liveRepeats(5, runFixture{scale: 1.2})
+		options := Options{Gates: []Gate{{"p90_ttft", 0.05}}, Percentile: percentile}
+		r, err := compareFixtures(t, base, slower, options)
 		if err != nil || len(r.Regressions) != 1 {
 			t.Fatalf("%+v, %v", r, err)
 		}

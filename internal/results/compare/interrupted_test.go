@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -49,19 +50,20 @@ func TestAnInterruptedRepetitionIsLeftOutButPassesNoGate(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if f := r.Figures[0]; f.Base != f.New || !r.SameWork || len(r.Unchecked) != 1 {
-			t.Errorf("%v against %v, work %v, unchecked %q", f.New, f.Base, r.Work, r.Unchecked)
-		}
+		expect.Equal(t, "the first figure", r.Figures[0].New, r.Figures[0].Base)
+		expect.Equal(t, "the same work", r.SameWork, true)
+		expect.Equal(t, "unchecked gates", len(r.Unchecked), 1)
 
-		said := strings.Join(r.Warnings, "\n")
+		warnings := strings.Join(r.Warnings, "\n")
 		for text, want := range map[string]bool{"leaves out repetition-6": true, "--resume": true, "repetition-1": false, "run it again": false} {
-			if strings.Contains(said, text) != want {
-				t.Errorf("%q: want %t in %s", text, want, said)
+			if strings.Contains(warnings, text) != want {
+				t.Errorf("%q: want %t in %s", text, want, warnings)
 			}
 		}
 	}
 
-	if r, err := Runs(all[:5], all[5:], o); err != nil || len(r.Regressions) == 0 {
+	r, err := Runs(all[:5], all[5:], o)
+	if err != nil || len(r.Regressions) == 0 {
 		t.Errorf("a side without a complete run: %+v, %v", r, err)
 	}
 }

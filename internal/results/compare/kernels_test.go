@@ -34,11 +34,14 @@ func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
 	} {
 		changed := pool
 		expect.NoError(t, json.Unmarshal([]byte(cmp.Or(c.pool, "{}")), &changed))
-		r, err := compareFixtures(t, []runFixture{{pool: &pool}}, []runFixture{{pool: &changed, config: c.config, scale: c.scale}},
-			Options{Primary: []string{"p90_ttft"}, Gates: []Gate{{Key: "p90_ttft", Limit: 0.02}}})
+		changedRun := runFixture{pool: &changed, config: c.config, scale: c.scale}
+		options := Options{Primary: []string{"p90_ttft"}, Gates: []Gate{{Key: "p90_ttft", Limit: 0.02}}}
+
+		r, err := compareFixturePair(t, runFixture{pool: &pool}, changedRun, options)
 		expect.NoError(t, err)
 
-		if got := r.Figures[0].Verdict; got != c.want || strings.Contains(r.Assumption, "1.25") != c.statesError {
+		got := r.Figures[0].Verdict
+		if got != c.want || strings.Contains(r.Assumption, "1.25") != c.statesError {
 			t.Errorf("%s: %q, assuming %q; want %q", c.name, got, r.Assumption, c.want)
 		}
 		if namesRules := c.statesError && changed.Rules == pool.Rules; strings.Contains(r.Assumption, "like vllm-0.32") != namesRules {
@@ -74,7 +77,9 @@ func TestAChangeOverAnAssumedPCIeLinkNeedsALargerFactor(t *testing.T) {
 			expect.NoError(t, json.Unmarshal([]byte("{"+fields+"}"), &pool))
 			return []runFixture{{pool: &pool, scale: scale}}
 		}
-		r, err := compareFixtures(t, side(c.base, 1), side(c.changed, c.scale), Options{Primary: []string{"p90_ttft"}})
+		options := Options{Primary: []string{"p90_ttft"}}
+
+		r, err := compareFixtures(t, side(c.base, 1), side(c.changed, c.scale), options)
 
 		expect.NoError(t, err)
 		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)
@@ -96,7 +101,9 @@ func TestAStoredRunWithoutTheTermsOfItsCorrectionGetsNoVerdict(t *testing.T) {
 	} {
 		base := metrics.Deployment{Weights: "bf16", Correction: 2, CorrectionTerms: slowPrompts}
 		changed := metrics.Deployment{Weights: "fp8", Correction: c.factor, CorrectionTerms: c.terms}
-		r, err := compareFixtures(t, []runFixture{{pool: &base}}, []runFixture{{pool: &changed, scale: 0.5}}, Options{Primary: []string{"p90_ttft"}})
+		options := Options{Primary: []string{"p90_ttft"}}
+
+		r, err := compareFixturePair(t, runFixture{pool: &base}, runFixture{pool: &changed, scale: 0.5}, options)
 
 		expect.NoError(t, err)
 		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)

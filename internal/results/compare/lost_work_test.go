@@ -15,7 +15,8 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 		for i := range 1 + random.IntN(5) {
 			worse[i].failed += 1 + random.IntN(1+random.IntN(20-failed))
 		}
-		o := Options{Gates: []Gate{{[]string{"p50_ttft", "p90_ttft", "p90_e2e"}[random.IntN(3)], 10}}}
+		key := []string{"p50_ttft", "p90_ttft", "p90_e2e"}[random.IntN(3)]
+		o := Options{Gates: []Gate{{Key: key, Limit: 10}}}
 
 		r, err := compareFixtures(t, base, worse, o)
 		if err != nil || len(r.Regressions) == 0 {
@@ -35,7 +36,9 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 }
 
 func TestAGateSaysThatTheBaseDidLessWork(t *testing.T) {
-	r, err := compareFixtures(t, []runFixture{{failed: 4}}, []runFixture{{scale: 2}}, Options{Gates: []Gate{{"p90_ttft", 0.05}}})
+	options := Options{Gates: []Gate{{"p90_ttft", 0.05}}}
+
+	r, err := compareFixturePair(t, runFixture{failed: 4}, runFixture{scale: 2}, options)
 
 	if err != nil || len(r.Regressions) != 1 || !strings.Contains(r.Regressions[0], "but the base side") {
 		t.Errorf("%+v, %v", r, err)
@@ -52,7 +55,10 @@ func TestAVerdictOnAPolicyProgramHoldsForOneTrace(t *testing.T) {
 		{"a", "b", true},
 		{"a", "a", false},
 	} {
-		r, err := compareFixtures(t, []runFixture{{policy: c.base}}, []runFixture{{policy: c.new, scale: 0.9}}, Options{})
+		base, changed := runFixture{policy: c.base}, runFixture{policy: c.new, scale: 0.9}
+
+		r, err := compareFixturePair(t, base, changed, Options{})
+
 		if err != nil || r.Findings.Has("one_trace") != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -32,9 +32,14 @@ func TestFourLiveRunsASideAllowAVerdict(t *testing.T) {
 	for _, c := range []struct {
 		base, changed int
 		want          string
-	}{{4, 9, "repeats: ."}, {9, 3, "repeats: 3 runs on a side are too few"}, {1, 9, "single: With one run per side"}} {
+	}{
+		{base: 4, changed: 9, want: "repeats: ."},
+		{base: 9, changed: 3, want: "repeats: 3 runs on a side are too few"},
+		{base: 1, changed: 9, want: "single: With one run per side"},
+	} {
 		sides := markLive(bareComparison(9))
-		sides.runsBySide = [2][]*comparedRun{sides.runsBySide[0][:c.base], sides.runsBySide[1][:c.changed]}
+		sides.runsBySide[0] = sides.runsBySide[0][:c.base]
+		sides.runsBySide[1] = sides.runsBySide[1][:c.changed]
 
 		sides.chooseMethod("")
 
@@ -48,13 +53,13 @@ func TestSimulationsNeedNineTenthsOfTheirRequestsInCommon(t *testing.T) {
 		partner, timed       bool
 		want                 bool
 	}{
-		{100, 90, 90, false, false, false},
-		{100, 89, 89, false, false, true},
-		{89, 100, 89, false, false, true},
-		{100, 0, 0, false, false, false},
-		{100, 50, 50, true, true, false},
-		{100, 50, 50, true, false, true},
-		{100, 50, 50, false, true, true},
+		{theirs: 100, mine: 90, paired: 90, partner: false, timed: false, want: false},
+		{theirs: 100, mine: 89, paired: 89, partner: false, timed: false, want: true},
+		{theirs: 89, mine: 100, paired: 89, partner: false, timed: false, want: true},
+		{theirs: 100, mine: 0, paired: 0, partner: false, timed: false, want: false},
+		{theirs: 100, mine: 50, paired: 50, partner: true, timed: true, want: false},
+		{theirs: 100, mine: 50, paired: 50, partner: true, timed: false, want: true},
+		{theirs: 100, mine: 50, paired: 50, partner: false, timed: true, want: true},
 	} {
 		sides := bareComparison(1)
 		r := sides.allRuns[1]
@@ -91,8 +96,11 @@ func TestIntervalsNeed200RequestsInEightStretches(t *testing.T) {
 }
 
 func TestARequestBelongsToTheStretchOfItsArrivalInTheBase(t *testing.T) {
-	sides := readSides(t, runWithArrivals(t, "", 1000, 1250, 2000), runWithArrivals(t, "", 5000, 5001, 5002, 5550))
-	expect.Same(t, "the last has no partner", sides.segmentsByRow(sides.allRuns[1]), []uint8{0, 2, 9, 5})
+	base := runWithArrivals(t, "", 1000, 1250, 2000)
+	changed := runWithArrivals(t, "", 5000, 5001, 5002, 5550)
+	sides := readSides(t, base, changed)
+	segments := sides.segmentsByRow(sides.allRuns[1])
+	expect.Same(t, "the last has no partner", segments, []uint8{0, 2, 9, 5})
 
 	r := sidesOf(runWithArrivals(t, `"measured":{"windowed":true,"end_ms":20,"calls":2}`, 10, 20, 21), runWithArrivals(t, "")).allRuns[0]
 	expect.Same(t, "arrivals up to the window's end", r.numArrived(), 2)
@@ -156,17 +164,52 @@ func TestATwinWithTheSameContentComesBeforeOneWithTheSameShape(t *testing.T) {
 		twin       int
 		priorities bool
 	}{
-		{rundir.Trace{Digest: "x", Shape: "s", Content: "1"}, nil, 0, true},
-		{rundir.Trace{Digest: "x", Shape: "s", Content: "2"}, nil, 1, true},
-		{rundir.Trace{Digest: "x", Shape: "s", Content: "3"}, nil, 0, false},
-		{rundir.Trace{Digest: "x", Shape: "other", Content: "1"}, nil, -1, false},
-		{rundir.Trace{Digest: "b", Shape: "s", Content: "1"}, nil, -1, false},
-		{rundir.Trace{Digest: "x", Shape: "s", Content: "1"}, []int{2}, -1, false},
-		{rundir.Trace{Digest: "x", Shape: "s", Content: "1"}, []int{0, 1}, -1, false},
+		{
+			trace:      rundir.Trace{Digest: "x", Shape: "s", Content: "1"},
+			logs:       nil,
+			twin:       0,
+			priorities: true,
+		},
+		{
+			trace:      rundir.Trace{Digest: "x", Shape: "s", Content: "2"},
+			logs:       nil,
+			twin:       1,
+			priorities: true,
+		},
+		{
+			trace:      rundir.Trace{Digest: "x", Shape: "s", Content: "3"},
+			logs:       nil,
+			twin:       0,
+			priorities: false,
+		},
+		{
+			trace:      rundir.Trace{Digest: "x", Shape: "other", Content: "1"},
+			logs:       nil,
+			twin:       -1,
+			priorities: false,
+		},
+		{
+			trace:      rundir.Trace{Digest: "b", Shape: "s", Content: "1"},
+			logs:       nil,
+			twin:       -1,
+			priorities: false,
+		},
+		{
+			trace:      rundir.Trace{Digest: "x", Shape: "s", Content: "1"},
+			logs:       []int{2},
+			twin:       -1,
+			priorities: false,
+		},
+		{
+			trace:      rundir.Trace{Digest: "x", Shape: "s", Content: "1"},
+			logs:       []int{0, 1},
+			twin:       -1,
+			priorities: false,
+		},
 	} {
 		sides := bareComparison(2)
-		copy(sides.allRuns[0].Info.Traces, []rundir.Trace{{Digest: "a", Shape: "s", Content: "1"}})
-		copy(sides.allRuns[1].Info.Traces, []rundir.Trace{{Digest: "b", Shape: "s", Content: "2"}})
+		sides.allRuns[0].Info.Traces[0] = rundir.Trace{Digest: "a", Shape: "s", Content: "1"}
+		sides.allRuns[1].Info.Traces[0] = rundir.Trace{Digest: "b", Shape: "s", Content: "2"}
 		r := sides.allRuns[2]
 		r.Info.Traces[0] = c.trace
 		for _, i := range c.logs {
@@ -175,12 +218,13 @@ func TestATwinWithTheSameContentComesBeforeOneWithTheSameShape(t *testing.T) {
 
 		sides.findEquivalentRuns()
 
-		expect.Same(t, c, fmt.Sprint(slices.Index(sides.allRuns, r.equivalentBaseRun), r.differsOnlyInPriorities()), fmt.Sprint(c.twin, c.priorities))
+		expect.Equal(t, c, slices.Index(sides.allRuns, r.equivalentBaseRun), c.twin)
+		expect.Equal(t, c, r.differsOnlyInPriorities(), c.priorities)
 	}
 }
 
 func TestASideIsNamedByItsFolderIfItHoldsAllOfItsRepetitions(t *testing.T) {
-	of := func(dirs ...string) (list []*runs.Run) {
+	runsIn := func(dirs ...string) (list []*runs.Run) {
 		for _, dir := range dirs {
 			list = append(list, &runs.Run{Dir: dir, Name: dir})
 		}
@@ -189,25 +233,25 @@ func TestASideIsNamedByItsFolderIfItHoldsAllOfItsRepetitions(t *testing.T) {
 	rep := rundir.RepetitionDir
 
 	for want, c := range map[string][2][]*runs.Run{
-		rep("a", 1): {of(rep("a", 1)), of("b")},
+		rep("a", 1): {runsIn(rep("a", 1)), runsIn("b")},
 		"a": {
-			of(rep("a", 1), rep("a", 2)),
-			of(rep("b", 1), "a/other"),
+			runsIn(rep("a", 1), rep("a", 2)),
+			runsIn(rep("b", 1), "a/other"),
 		},
 		rep("a", 1) + " and 1 more": {
-			of(rep("a", 1), rep("a", 2)),
-			of(rep("a", 3)),
+			runsIn(rep("a", 1), rep("a", 2)),
+			runsIn(rep("a", 3)),
 		},
 		rep("a", 1) + " and 2 more": {
-			of(rep("a", 1), rep("a", 2), "b"),
-			of("c"),
+			runsIn(rep("a", 1), rep("a", 2), "b"),
+			runsIn("c"),
 		},
 	} {
 		expect.Same(t, "name", describeSide(c[0], c[1]).Name, want)
 	}
 
-	expect.Same(t, "a simulation is no log", describeSide(of("a"), nil).Log, false)
-	expect.Says(t, "a simulation twice", validateSide(of("a", "a")), "")
+	expect.Same(t, "a simulation is no log", describeSide(runsIn("a"), nil).Log, false)
+	expect.Says(t, "a simulation twice", validateSide(runsIn("a", "a")), "")
 
 	var s Side
 	s.setCounts(runFromRows(t, "", `"total_input_tokens":5`), runFromRows(t, "", `"total_input_tokens":7`))
@@ -220,12 +264,17 @@ func TestThroughputIsPrimaryIfTheArrivalsDoNotDecideIt(t *testing.T) {
 		kind, config, summary string
 		want                  bool
 	}{
-		{"", "", "", false}, {"", `{"arrival":{"mode":"concurrency"}}`, "", true}, {"", "", `{"saturated":{"state":true}}`, true},
-		{"live", burst, "", true}, {"", burst, "", false}, {"live", "", "", false},
+		{want: false},
+		{config: `{"arrival":{"mode":"concurrency"}}`, want: true},
+		{summary: `{"saturated":{"state":true}}`, want: true},
+		{kind: "live", config: burst, want: true},
+		{config: burst, want: false},
+		{kind: "live", want: false},
 	} {
 		sides := bareComparison(1)
 		r := sides.allRuns[1]
-		r.Info.Kind, r.Info.Config = c.kind, []byte(c.config)
+		r.Info.Kind = c.kind
+		r.Info.Config = []byte(c.config)
 		r.Summary = gjson.Parse(c.summary)
 
 		expect.Same(t, c, slices.Contains(sides.defaultPrimary(), outputThroughputKey), c.want)
@@ -253,7 +302,9 @@ func TestFewLiveRunsJudgeOnlyTheGatedFigures(t *testing.T) {
 	} {
 		c.sides.options = c.o
 		c.sides.chooseFigures()
-		expect.Same(t, len(c.sides.allRuns), slices.IndexFunc(c.sides.Figures, func(f Figure) bool { return !f.Primary }), c.want)
+
+		numPrimary := slices.IndexFunc(c.sides.Figures, func(f Figure) bool { return !f.Primary })
+		expect.Same(t, len(c.sides.allRuns), numPrimary, c.want)
 	}
 }
 
@@ -290,7 +341,8 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 		sides.chooseFigures()
 
 		got := "left out"
-		if i := slices.IndexFunc(sides.Figures, func(f Figure) bool { return f.Key == c.key }); i >= 0 {
+		i := slices.IndexFunc(sides.Figures, func(f Figure) bool { return f.Key == c.key })
+		if i >= 0 {
 			got = map[bool]string{true: "shown", false: "listed"}[sides.Figures[i].Common]
 		}
 		expect.Same(t, c.key, got, c.want)
@@ -300,11 +352,13 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 func TestRunsThatDoNotPairUpStillHaveStretchesIfTheyDidTheSameWork(t *testing.T) {
 	for sameWork, want := range map[bool]Method{true: Stretches, false: SideBySide} {
 		c := bareComparison(1)
-		c.overlap.sameRequests, c.SameWork = true, sameWork
+		c.overlap.sameRequests = true
+		c.SameWork = sameWork
 
 		c.chooseMethod("one has no partner")
 
-		expect.Same(t, sameWork, fmt.Sprint(c.Method, c.bootstrap == nil), fmt.Sprint(want, true))
+		expect.Equal(t, sameWork, c.Method, want)
+		expect.Equal(t, sameWork, c.bootstrap, nil)
 		expect.Says(t, sameWork, c.NoVerdict, "one has no partner")
 	}
 

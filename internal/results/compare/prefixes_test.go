@@ -11,15 +11,17 @@ func TestWithoutAnyCachedTokenGatesJudgeTheSharedPrefixes(t *testing.T) {
 		base, new      *float64
 		failed, saysSo bool
 	}{
-		"a time in the system prompt": {new(0.9), new(0.0), true, true},
-		"as much is shared":           {new(0.9), new(0.9), false, true},
-		"nothing is shared":           {new(0.0), new(0.0), false, false},
-		"one has cached tokens":       {new(0.9), nil, false, false},
+		"a time in the system prompt": {base: new(0.9), new: new(0.0), failed: true, saysSo: true},
+		"as much is shared":           {base: new(0.9), new: new(0.9), failed: false, saysSo: true},
+		"nothing is shared":           {base: new(0.0), new: new(0.0), failed: false, saysSo: false},
+		"one has cached tokens":       {base: new(0.9), new: nil, failed: false, saysSo: false},
 	} {
 		for _, key := range []string{uncachedTokensKey, cacheHitRatioKey} {
 			both := recordingsWithHits(t, "live", 0, 1e-12) // the ratio is their digest
 			both[0].PrefixHitRatio, both[1].PrefixHitRatio = c.base, c.new
-			r, err := Runs(both[:1], both[1:], Options{Gates: []Gate{{key, 0.05}}})
+			options := Options{Gates: []Gate{{key, 0.05}}}
+
+			r, err := Runs(both[:1], both[1:], options)
 
 			expect.NoError(t, err)
 			expect.Same(t, name+": "+key, len(r.Regressions) > 0, c.failed)

@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -33,7 +32,8 @@ func runFromRows(t *testing.T, info, summary string, rows ...string) *runs.Run {
 	table = strings.Replace(table, "r0,r0", "request_id,task_id", 1)
 
 	if !strings.Contains(summary, `"accounting"`) {
-		summary = human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":%d,"completed":%d}`, max(0, len(rows)-1), completed))
+		offered := max(0, len(rows)-1)
+		summary = human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":%d,"completed":%d}`, offered, completed))
 	}
 	// Of two equal keys, the later one counts.
 	summary = strings.Replace(summary, `"measured":{`, `"measured":{"windowed":false,"start_ms":0,"end_ms":1,"lost":0,"clipped":0,"good":-1,`, 1)
@@ -86,20 +86,22 @@ func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 	summary := func(tokens int) *runs.Run {
 		return runFromRows(t, `"kind":"live"`, fmt.Sprintf(`"total_input_tokens":%d,"accounting":{"offered":1,"completed":1}`, tokens))
 	}
+	atRate := func(rate float64, prompts ...int) *runs.Run { return benchmarkRun(t, rate, 1, prompts...) }
+	withGap := func(ms float64, prompts ...int) *runs.Run { return benchmarkRun(t, 0, ms, prompts...) }
 
 	for name, c := range map[string]struct {
 		base, changed *runs.Run
 		want          bool
 	}{
-		"one rate":              {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 999, 6, 5), true},
-		"another rate":          {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 4, 1, 5, 6), false},
-		"one stopped earlier":   {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5), true},
-		"a failed request":      {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 0, 5), true},
-		"a length twice":        {benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5, 5), false},
-		"starts within 100 ms":  {benchmarkRun(t, 0, 1000, 5, 6), benchmarkRun(t, 0, 1100, 5, 6), true},
-		"beyond that":           {benchmarkRun(t, 0, 1000, 5, 6), benchmarkRun(t, 0, 1101, 5, 6), false},
-		"within 1 % of the log": {benchmarkRun(t, 0, 100_000, 5, 6), benchmarkRun(t, 0, 101_000, 5, 6), true},
-		"other prompts":         {benchmarkRun(t, 0, 1000, 5, 6), benchmarkRun(t, 0, 1000, 5, 7), false},
+		"one rate":              {atRate(2, 5, 6), benchmarkRun(t, 2, 999, 6, 5), true},
+		"another rate":          {atRate(2, 5, 6), atRate(4, 5, 6), false},
+		"one stopped earlier":   {atRate(2, 5, 6), atRate(2, 5), true},
+		"a failed request":      {atRate(2, 5, 6), atRate(2, 0, 5), true},
+		"a length twice":        {atRate(2, 5, 6), atRate(2, 5, 5), false},
+		"starts within 100 ms":  {withGap(1000, 5, 6), withGap(1100, 5, 6), true},
+		"beyond that":           {withGap(1000, 5, 6), withGap(1101, 5, 6), false},
+		"within 1 % of the log": {withGap(100_000, 5, 6), withGap(101_000, 5, 6), true},
+		"other prompts":         {withGap(1000, 5, 6), withGap(1000, 5, 7), false},
 		"means within 1 %":      {summary(1000), summary(1010), true},
 		"means beyond it":       {summary(1000), summary(1011), false},
 	} {
@@ -108,11 +110,13 @@ func TestLogsDidTheSameWorkOnlyWithEqualPromptsAtOneLoad(t *testing.T) {
 	}
 
 	gated := Options{Gates: []Gate{{"p90_ttft", 0.05}}}
-	r := mustCompare(t, benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 2, 1, 5, 6), gated)
-	expect.Says(t, "the same work", fmt.Sprint(r.SameWork, r.NoVerdict), "true*measure each side five times")
+	r := mustCompare(t, atRate(2, 5, 6), atRate(2, 5, 6), gated)
+	expect.Equal(t, "the same work", r.SameWork, true)
+	expect.Says(t, "the same work", r.NoVerdict, "measure each side five times")
 
-	r = mustCompare(t, benchmarkRun(t, 2, 1, 5, 6), benchmarkRun(t, 4, 1, 5, 6), gated)
-	expect.Says(t, "other loads", fmt.Sprint(r.SameWork, r.NoVerdict), "false*from one of the traffic")
+	r = mustCompare(t, atRate(2, 5, 6), atRate(4, 5, 6), gated)
+	expect.Equal(t, "other loads", r.SameWork, false)
+	expect.Says(t, "other loads", r.NoVerdict, "from one of the traffic")
 }
 
 func TestBenchmarksAreComparedLoadByLoad(t *testing.T) {
@@ -125,7 +129,10 @@ func TestBenchmarksAreComparedLoadByLoad(t *testing.T) {
 
 	results, err := Systems(at(8, 2, 4, 2), at(2, 8, 9), Options{})
 	expect.NoError(t, err)
-	expect.Same(t, "loads and repeats", fmt.Sprintln(len(results), results[0].Load, len(results[0].Base.Runs), results[1].Load), "2 2 requests/s 2 8 requests/s\n")
+	expect.Equal(t, "loads", len(results), 2)
+	expect.Same(t, "the first load", results[0].Load, "2 requests/s")
+	expect.Equal(t, "its base runs", len(results[0].Base.Runs), 2)
+	expect.Same(t, "the second load", results[1].Load, "8 requests/s")
 	expect.Says(t, "left over", results[0].Findings, "at 4 requests/s or *at 9 requests/s")
 
 	_, err = Systems(at(1, 2), at(3), Options{})
@@ -134,7 +141,8 @@ func TestBenchmarksAreComparedLoadByLoad(t *testing.T) {
 	simulated := func(seed, instances int) *runs.Run {
 		return runFromRows(t, fmt.Sprintf(`"config":{"seed":%d,"cluster":{"num_instances":%d}}`, seed, instances), "")
 	}
-	expect.Same(t, "systems", fmt.Sprint(sameSystem(simulated(1, 2), simulated(2, 2)), sameSystem(simulated(1, 2), simulated(1, 3))), "true false")
+	expect.Equal(t, "another seed", sameSystem(simulated(1, 2), simulated(2, 2)), true)
+	expect.Equal(t, "another fleet", sameSystem(simulated(1, 2), simulated(1, 3)), false)
 }
 
 func TestLogsMixLoadsBeyondWhatRepeatsVary(t *testing.T) {
@@ -143,15 +151,16 @@ func TestLogsMixLoadsBeyondWhatRepeatsVary(t *testing.T) {
 		other float64
 		want  bool
 	}{
-		{nil, 5, false},
-		{nil, 5.1, true},
-		{[]string{"status", "completed"}, 16, false},
-		{[]string{"status", "completed"}, 0.9, true},
+		{rows: nil, other: 5, want: false},
+		{rows: nil, other: 5.1, want: true},
+		{rows: []string{"status", "completed"}, other: 16, want: false},
+		{rows: []string{"status", "completed"}, other: 0.9, want: true},
 	} {
 		log := func(rate float64) *runs.Run {
 			return runFromRows(t, `"kind":"live"`, fmt.Sprint(`"request_throughput_rps":`, rate), c.rows...)
 		}
-		expect.Same(t, c, mixesLoads(sidesOf(log(4), log(c.other)).allRuns), c.want)
+		sides := sidesOf(log(4), log(c.other))
+		expect.Same(t, c, mixesLoads(sides.allRuns), c.want)
 	}
 
 	r := &comparedRun{Run: runFromRows(t, `"kind":"live"`, `"total_output_tokens":30,"per_instance":[{},{}],"per_class":[{"name":"a","requests":1}]`, "status,input_tokens", "completed,5", "completed,5")}
@@ -163,13 +172,13 @@ func TestPromptsThatAreFasterThanTheirTPOTExplainsMayBeCached(t *testing.T) {
 		ttftMs, tpotMs float64
 		summary, want  string
 	}{
-		{49, 10, "", "new side"},
-		{50, 10, "", ""},
-		{49, 20, "", "new side"},
-		{25, 5, "", ""},
-		{24, 5, "", "new side"},
-		{201, 10, "", "base side"},
-		{1, 10, `"` + cacheHitRatioPath + `":0`, ""},
+		{ttftMs: 49, tpotMs: 10, want: "new side"},
+		{ttftMs: 50, tpotMs: 10, want: ""},
+		{ttftMs: 49, tpotMs: 20, want: "new side"},
+		{ttftMs: 25, tpotMs: 5, want: ""},
+		{ttftMs: 24, tpotMs: 5, want: "new side"},
+		{ttftMs: 201, tpotMs: 10, want: "base side"},
+		{ttftMs: 1, tpotMs: 10, summary: `"` + cacheHitRatioPath + `":0`, want: ""},
 	} {
 		log := func(ttftMs, tpotMs float64) *runs.Run {
 			return runFromRows(t, `"kind":"live"`, c.summary, "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%v,%v", ttftMs, tpotMs))
@@ -188,14 +197,16 @@ func TestAStreamFrozeIfItPausedASecondAndFiveTimesAsLong(t *testing.T) {
 		verdict       Verdict
 		want          string
 	}{
-		{200, 1000, "", "new side"},
-		{201, 1000, "", ""},
-		{1, 999, "", ""},
-		{1, 1000, Slower, ""},
-		{1000, 1, Slower, "base side"},
-		{1000, 1, Faster, ""},
+		{baseMs: 200, newMs: 1000, want: "new side"},
+		{baseMs: 201, newMs: 1000, want: ""},
+		{baseMs: 1, newMs: 999, want: ""},
+		{baseMs: 1, newMs: 1000, verdict: Slower, want: ""},
+		{baseMs: 1000, newMs: 1, verdict: Slower, want: "base side"},
+		{baseMs: 1000, newMs: 1, verdict: Faster, want: ""},
 	} {
-		sides := sidesOf(runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.baseMs)), runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.newMs)))
+		base := runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.baseMs))
+		changed := runFromRows(t, "", fmt.Sprint(`"max_itl_ms":`, c.newMs))
+		sides := sidesOf(base, changed)
 		sides.Figures = []Figure{{Estimate: Estimate{Verdict: c.verdict}}}
 
 		sides.warnOfPauses()
@@ -234,13 +245,23 @@ func TestGatesReadTheirFigureAndLimit(t *testing.T) {
 		expect.Says(t, text, fmt.Sprint(ParseGate(text)), want)
 	}
 
-	// Two sides of n runs have 2n over n orders, of which two are as extreme as can be: 2 of 70, and 2 of 252.
+	// Two sides of n runs have (2n choose n) orders, of which two are as extreme as can be: 2 of 70 for four runs,
+	// and 2 of 252 for five.
 	gates := []Gate{{Key: "p90_ttft"}, {Key: "p90_tpot"}}
-	expect.Same(t, "runs", []int{Options{}.RunsForGates(), Options{Gates: gates[:1]}.RunsForGates(), Options{Gates: gates}.RunsForGates()}, []int{0, 4, 5})
+	expect.Equal(t, "runs for no gate", Options{}.RunsForGates(), 0)
+	expect.Equal(t, "runs for one gate", Options{Gates: gates[:1]}.RunsForGates(), 4)
+	expect.Equal(t, "runs for two gates", Options{Gates: gates}.RunsForGates(), 5)
 
-	for key, want := range map[string][2]string{costKey: {"only simulations", "only simulations"}, goodputKey: {"needs an SLO", "<nil>"}, attainmentKey: {"needs an SLO", "<nil>"}, "p90_ttft": {"<nil>", "<nil>"}} {
-		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(nil)), want[0])
-		expect.Says(t, key, fmt.Sprint(Gate{Key: key}.CheckLive(&metrics.SLA{TTFTMs: new(1.0)})), want[1])
+	slo := &metrics.SLA{TTFTMs: new(1.0)}
+	for key, want := range map[string]struct{ withoutSLO, withSLO string }{
+		costKey:       {"only simulations", "only simulations"},
+		goodputKey:    {"needs an SLO", "<nil>"},
+		attainmentKey: {"needs an SLO", "<nil>"},
+		"p90_ttft":    {"<nil>", "<nil>"},
+	} {
+		gate := Gate{Key: key}
+		expect.Says(t, key, fmt.Sprint(gate.CheckLive(nil)), want.withoutSLO)
+		expect.Says(t, key, fmt.Sprint(gate.CheckLive(slo)), want.withSLO)
 	}
 }
 
@@ -250,7 +271,9 @@ func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 			`"sla":{"ttft_ms":1},"measured":{"calls":10,"good":9},"per_class":[{"name":"chat","attainment":%v,"measured":{"calls":5},"p90_ttft_ms":8}]`, chat))
 	}
 	for chat, want := range map[float64]string{0.45: "[]", 0.4: "[attainment of the class chat is lower: −20.0 %, limit 10 %]"} {
-		expect.Same(t, chat, mustCompare(t, attaining(0.5), attaining(chat), Options{Gates: []Gate{{attainmentKey, 0.1}}}).Regressions, want)
+		options := Options{Gates: []Gate{{attainmentKey, 0.1}}}
+		r := mustCompare(t, attaining(0.5), attaining(chat), options)
+		expect.Same(t, chat, r.Regressions, want)
 	}
 
 	recorded := func(hits float64) *runs.Run {
@@ -258,7 +281,9 @@ func TestAGateOnAttainmentHoldsForEachClass(t *testing.T) {
 		r.Info.Traces[0].RecordedHitRatio = &hits
 		return r
 	}
-	expect.Says(t, "recorded hits", mustCompare(t, recorded(0.8), recorded(0.4), Options{Gates: []Gate{{cacheHitRatioKey, 0.1}}}).Regressions, "on the recorded server: 80 % → 40 %")
+	options := Options{Gates: []Gate{{cacheHitRatioKey, 0.1}}}
+	r := mustCompare(t, recorded(0.8), recorded(0.4), options)
+	expect.Says(t, "recorded hits", r.Regressions, "on the recorded server: 80 % → 40 %")
 }
 
 func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
@@ -289,8 +314,10 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 		{Grouping{ByLength: true, Limits: []float64{5, 300}}, "6 to 300 tokens: 3→3 0→1 30→+Inf 0.67→0.33; "},
 		{Grouping{ByBucket: true}, "bucket a of base: 2→2 0→1 30→+Inf 0.5→0.5; bucket b of base: 1→1 0→0 30→31 1→0; "},
 	} {
+		r := mustCompare(t, base, changed, Options{By: c.by, Primary: []string{"mean_ttft"}})
+
 		got := ""
-		for _, g := range mustCompare(t, base, changed, Options{By: c.by, Primary: []string{"mean_ttft"}}).Groups {
+		for _, g := range r.Groups {
 			got += g.Name + ":"
 			for _, f := range g.Figures {
 				if !strings.HasPrefix(f.Key, "p90") {
@@ -302,7 +329,8 @@ func TestRequestsAreGroupedByLengthOrByTheirBucket(t *testing.T) {
 		expect.Same(t, c.by, got, c.want)
 	}
 
-	_, err := Runs([]*runs.Run{changed}, []*runs.Run{changed}, Options{By: Grouping{ByBucket: true}})
+	oneBucket := []*runs.Run{changed}
+	_, err := Runs(oneBucket, oneBucket, Options{By: Grouping{ByBucket: true}})
 	expect.Says(t, "one bucket", err, "no run has several buckets")
 }
 
@@ -314,33 +342,44 @@ func TestAWindowCoversTheCallsThatWereDueInIt(t *testing.T) {
 
 	r.computeCoverage()
 
-	var marks string
+	var served, lost []int
 	for i := range r.servedByRow {
-		marks += map[[2]bool]string{{}: "-", {true, false}: "s", {false, true}: "l"}[[2]bool{r.servedByRow[i], r.lostByRow[i]}]
+		if r.servedByRow[i] {
+			served = append(served, i)
+		}
+		if r.lostByRow[i] {
+			lost = append(lost, i)
+		}
 	}
-	expect.Same(t, "served and lost, and lost without a row", fmt.Sprint(marks, " ", r.numLostWithoutRow), "--sll-ls- 1")
-	expect.Same(t, "arrivals in time, and the first since the warm-up", fmt.Sprint(r.numArrived(), r.sinceStart("arrival_ms")[0]), "8 -300")
+	expect.Equal(t, "rows", len(r.servedByRow), 9)
+	expect.Equal(t, "served rows", served, []int{2, 7})
+	expect.Equal(t, "lost rows", lost, []int{3, 4, 6})
+	expect.Equal(t, "lost without a row", r.numLostWithoutRow, 1)
+	expect.Equal(t, "arrivals in time", r.numArrived(), 8)
+	expect.Equal(t, "the first arrival since the warm-up", r.sinceStart("arrival_ms")[0], -300)
 }
 
 func TestASideDidLessIfItLeftMoreCallsOrTokens(t *testing.T) {
 	const header = "status,input_tokens,output_tokens,requested_output_tokens"
-	whole := "completed,10,5,5"
+	served := "completed,10,5,5"
 	for want, c := range map[string][2]*runs.Run{
 		"": {
-			runFromRows(t, "", "", header, whole, "failed,10,0,5"),
-			runFromRows(t, "", "", header, whole, whole, "failed,10,0,5", "failed,10,0,5"),
+			runFromRows(t, "", "", header, served, "failed,10,0,5"),
+			runFromRows(t, "", "", header, served, served, "failed,10,0,5", "failed,10,0,5"),
 		},
 		"lost or cut short 1 of 2 calls, against 0": {
-			runFromRows(t, "", "", header, whole, whole),
-			runFromRows(t, "", "", header, whole, "failed,10,0,5"),
+			runFromRows(t, "", "", header, served, served),
+			runFromRows(t, "", "", header, served, "failed,10,0,5"),
 		},
 		"left 25 tokens unserved, against 15": {
-			runFromRows(t, "", "", header, whole, "failed,10,0,5"),
-			runFromRows(t, "", "", header, whole, "failed,20,0,5"),
+			runFromRows(t, "", "", header, served, "failed,10,0,5"),
+			runFromRows(t, "", "", header, served, "failed,20,0,5"),
 		},
-		"left 2 tokens unserved, against 0": {runFromRows(t, "", "", header, whole), runFromRows(t, "", "", header, "completed,10,3,5")},
+		"left 2 tokens unserved, against 0": {runFromRows(t, "", "", header, served), runFromRows(t, "", "", header, "completed,10,3,5")},
 		"rejected or failed 3 calls in the whole run, against 0": {
-			runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":0,"failed":0}`), runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":2,"failed":1}`)},
+			runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":0,"failed":0}`),
+			runFromRows(t, "", `"measured":{"calls":1},"accounting":{"offered":4,"rejected":2,"failed":1}`),
+		},
 	} {
 		sides := sidesOf(c[0], c[1])
 
@@ -350,8 +389,12 @@ func TestASideDidLessIfItLeftMoreCallsOrTokens(t *testing.T) {
 		expect.Same(t, "base", sides.Base.LessWork, "")
 	}
 
-	r := mustCompare(t, runFromRows(t, "", "", header, whole, whole), runFromRows(t, "", "", header, "completed,11,4,4"), Options{})
-	expect.Says(t, "given fewer", fmt.Sprint(r.New.LessWork, r.Work, r.Method), "was given 1 calls, against 2*{requests with other token counts 0 1}*side_by_side")
+	base := runFromRows(t, "", "", header, served, served)
+	fewer := runFromRows(t, "", "", header, "completed,11,4,4")
+	r := mustCompare(t, base, fewer, Options{})
+	expect.Says(t, "given fewer", r.New.LessWork, "was given 1 calls, against 2")
+	expect.Says(t, "work", r.Work, "{requests with other token counts 0 1}")
+	expect.Says(t, "method", r.Method, "side_by_side")
 }
 
 func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
@@ -361,27 +404,68 @@ func TestE2EIsSplitAsFinelyAsARunAllows(t *testing.T) {
 		detail            Detail
 		want              PartMeans
 	}{
-		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,reload_wait_ms,prefetch_ms,own_prefill_ms,others_prefill_ms,decode_ms,recompute_ms,reserve_ms,transfer_ms,decode_queue_ms",
-			"1000,1010,50,30,7,3,100,200,400,40,1,2,4", detailFull, PartMeans{7, 30, 23, 100, 200, 7, 400, 40, 193}},
-		{"", "arrival_ms,submit_ms,queue_ms,load_wait_ms,ttft_ms,transfer_ms", "1000,1010,50,60,300,5", detailPhases, PartMeans{10, 0, 50, 235, 0, 5, 700, 0, 0}},
-		{`"kind":"live"`, "lag_ms,server_queue_ms,server_prefill_ms,server_decode_ms", "1,20,300,600", detailPhases, PartMeans{1, 20, 0, 300, 0, 0, 600, 0, 79}},
-		{`"kind":"live"`, "lag_ms,ttft_ms,server_prefill_ms,server_decode_ms", "1,900,50,100", detailPhases, PartMeans{1, 849, 0, 50, 0, 0, 100, 0, 0}},
-		{`"kind":"live"`, "lag_ms,queue_ms,ttft_ms", "1,50,300", detailClient, PartMeans{1, 0, 0, 299, 0, 0, 700, 0, 0}},
-		{`"kind":"live"`, "lag_ms", "1", detailNone, PartMeans{1, 0, 0, 0, 0, 0, 0, 0, 999}},
+		{
+			header: "arrival_ms,submit_ms,queue_ms,load_wait_ms,reload_wait_ms,prefetch_ms,own_prefill_ms,others_prefill_ms,decode_ms,recompute_ms,reserve_ms,transfer_ms,decode_queue_ms",
+			row:    "1000,1010,50,30,7,3,100,200,400,40,1,2,4",
+			detail: detailFull,
+			want: PartMeans{
+				partRouting: 7, partQueue: 30, partKVLoads: 23, partOwnPrefill: 100, partOthersPrefill: 200,
+				partKVTransfer: 7, partDecode: 400, partRecompute: 40, partRest: 193,
+			},
+		},
+		{
+			header: "arrival_ms,submit_ms,queue_ms,load_wait_ms,ttft_ms,transfer_ms",
+			row:    "1000,1010,50,60,300,5",
+			detail: detailPhases,
+			want:   PartMeans{partRouting: 10, partKVLoads: 50, partOwnPrefill: 235, partKVTransfer: 5, partDecode: 700},
+		},
+		{
+			info:   `"kind":"live"`,
+			header: "lag_ms,server_queue_ms,server_prefill_ms,server_decode_ms",
+			row:    "1,20,300,600",
+			detail: detailPhases,
+			want:   PartMeans{partRouting: 1, partQueue: 20, partOwnPrefill: 300, partDecode: 600, partRest: 79},
+		},
+		{
+			info:   `"kind":"live"`,
+			header: "lag_ms,ttft_ms,server_prefill_ms,server_decode_ms",
+			row:    "1,900,50,100",
+			detail: detailPhases,
+			want:   PartMeans{partRouting: 1, partQueue: 849, partOwnPrefill: 50, partDecode: 100},
+		},
+		{
+			info:   `"kind":"live"`,
+			header: "lag_ms,queue_ms,ttft_ms",
+			row:    "1,50,300",
+			detail: detailClient,
+			want:   PartMeans{partRouting: 1, partOwnPrefill: 299, partDecode: 700},
+		},
+		{
+			info:   `"kind":"live"`,
+			header: "lag_ms",
+			row:    "1",
+			detail: detailNone,
+			want:   PartMeans{partRouting: 1, partRest: 999},
+		},
 	} {
 		row := "completed,1000," + c.row
 		r := runFromRows(t, c.info, "", "status,e2e_ms,"+c.header, row, row)
 
 		expect.Same(t, c.header, DetailOf(r), c.detail)
-		expect.Same(t, c.header, SplitLatency(r, c.detail, []int32{0, 1}), c.want)
+		parts := SplitLatency(r, c.detail, []int32{0, 1})
+		expect.Same(t, c.header, parts, c.want)
 	}
 }
 
 func TestTheSameRequestsArePairedByTheirE2E(t *testing.T) {
 	with := func(ms ...string) *runs.Run {
 		rows := []string{"status,e2e_ms"}
-		for _, one := range ms {
-			rows = append(rows, cmp.Or(map[string]string{"": "failed,"}[one], "completed,"+one))
+		for _, e2e := range ms {
+			if e2e == "" {
+				rows = append(rows, "failed,")
+			} else {
+				rows = append(rows, "completed,"+e2e)
+			}
 		}
 		return runFromRows(t, "", "", rows...)
 	}
@@ -402,7 +486,10 @@ func TestTheSameRequestsArePairedByTheirE2E(t *testing.T) {
 		Lost:   []Pair{{"r4", 20, 40}, {"r1", 10, 15}},
 	})
 	total := r.Parts.Total
-	expect.Same(t, "means of those that completed in both", []float64{total.Base, total.New, total.SlowestBase, total.SlowestNew}, []float64{22.5, 28.25, 99, 40})
+	expect.Equal(t, "base mean of those that completed in both", total.Base, 22.5)
+	expect.Equal(t, "their new mean", total.New, 28.25)
+	expect.Equal(t, "the slowest of the base", total.SlowestBase, 99)
+	expect.Equal(t, "the slowest of the new run", total.SlowestNew, 40)
 }
 
 func TestRecordedWaitsAreNamedIfTheyChangeAMakespanByOnePercent(t *testing.T) {
@@ -410,8 +497,11 @@ func TestRecordedWaitsAreNamedIfTheyChangeAMakespanByOnePercent(t *testing.T) {
 		return runFromRows(t, "", fmt.Sprintf(`"tasks":{"mean_waiting_ms":%v,"mean_in_tools_ms":%v,"mean_in_model_ms":500}`, waitMs, toolsMs))
 	}
 
-	expect.Says(t, "10 of 1,000 ms", sidesOf(tasks(200, 300), tasks(204, 294)).recordedTimeNote(), "")
-	expect.Says(t, "11", sidesOf(tasks(200, 300), tasks(205, 294)).recordedTimeNote(), "200 ms → 205 ms in recorded waits, 300 ms → 294 ms with only tools running")
+	sides := sidesOf(tasks(200, 300), tasks(204, 294))
+	expect.Says(t, "10 of 1,000 ms", sides.recordedTimeNote(), "")
+
+	sides = sidesOf(tasks(200, 300), tasks(205, 294))
+	expect.Says(t, "11", sides.recordedTimeNote(), "200 ms → 205 ms in recorded waits, 300 ms → 294 ms with only tools running")
 }
 
 func TestTotalsSumCallsAndTools(t *testing.T) {
@@ -422,14 +512,17 @@ func TestTotalsSumCallsAndTools(t *testing.T) {
 		Details:      &trace.Details{Recorded: &trace.Recorded{StartMs: 10, EndMs: 40}},
 	}
 	tool := trace.Node{Kind: trace.Tool, DurationMs: 7, Extends: -1}
-	totals, err := TotalsOfRecording(trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{call, tool, call, tool}}))
+	task := &trace.Task{Nodes: []trace.Node{call, tool, call, tool}}
+
+	totals, err := TotalsOfRecording(trace.Of(trace.Header{}, task))
 	expect.NoError(t, err)
 	expect.Same(t, "a recording", totals,
 		Totals{Turns: 2, InputTokens: 10, OutputTokens: 4, ToolCalls: 2, ModelMs: 60, ToolMs: 14})
 
 	totals, err = TotalsOfRun(runFromRows(t, "", "", "status,first_admit_ms,last_token_ms", "completed,10,40", "failed,0,99", "completed,5,6").Dir)
 	expect.NoError(t, err)
-	expect.Same(t, "a run", fmt.Sprint(totals.Turns, totals.ModelMs), "2 31")
+	expect.Equal(t, "turns of a run", totals.Turns, 2)
+	expect.Equal(t, "its model time", totals.ModelMs, (40-10)+(6-5))
 
 	_, err = CompareVariation(make([]Totals, 2), make([]Totals, 1))
 	expect.Says(t, "one repetition", err, "at least 2")
@@ -442,7 +535,8 @@ func TestAVerdictFollowsTheDirectionOfItsFigure(t *testing.T) {
 		costKey:             {Cheaper, Costlier},
 	} {
 		all := allMeasures()
-		f := Figure{Measure: all[slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })]}
+		index := slices.IndexFunc(all, func(m Measure) bool { return m.Key == key })
+		f := Figure{Measure: all[index]}
 		f.AdjustedP = stats.Level
 
 		for i, log := range []float64{-1, 1} {
@@ -450,12 +544,15 @@ func TestAVerdictFollowsTheDirectionOfItsFigure(t *testing.T) {
 			expect.Same(t, key, f.verdict(), want[i])
 
 			f.Base, f.New = 1, Number(math.Exp(log))
-			expect.Same(t, key, fmt.Sprint(want[i].Worse(), want[i].Better()), fmt.Sprint(Gate{}.exceededBy(&f), !Gate{}.exceededBy(&f)))
+			exceedsGate := Gate{}.exceededBy(&f)
+			expect.Equal(t, key+": worse", want[i].Worse(), exceedsGate)
+			expect.Equal(t, key+": better", want[i].Better(), !exceedsGate)
 		}
 	}
 
 	for p, want := range map[string]string{"": "p90_e2e", "p95": "p95_e2e"} {
-		r := mustCompare(t, runFromRows(t, "", ""), runFromRows(t, "", ""), Options{Percentile: p})
+		base, changed := runFromRows(t, "", ""), runFromRows(t, "", "")
+		r := mustCompare(t, base, changed, Options{Percentile: p})
 		expect.Same(t, "the first primary figure", r.Figures[0].Key, want)
 	}
 }

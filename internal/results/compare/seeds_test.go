@@ -66,30 +66,69 @@ func TestRunsThatPairUpAreSamples(t *testing.T) {
 		options   Options
 		want      want
 	}{
-		"five traces":        {base, slower, Options{}, interval},
-		"in another order":   {base, reversedFixtures(slower), Options{}, interval},
-		"cost as primary":    {slower, base, Options{Primary: []string{gpuHoursKey}}, want{"gpu_hours.verdict": "cheaper"}},
-		"equal in each pair": {base, reversedFixtures(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
-		"mixed":              {base, fixturesPerDay(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
+		"five traces":      {base: base, new: slower, want: interval},
+		"in another order": {base: base, new: reversedFixtures(slower), want: interval},
+		"cost as primary": {
+			base:    slower,
+			new:     base,
+			options: Options{Primary: []string{gpuHoursKey}},
+			want:    want{"gpu_hours.verdict": "cheaper"},
+		},
+		"equal in each pair": {
+			base: base,
+			new:  reversedFixtures(base),
+			want: want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`},
+		},
+		"mixed": {
+			base: base,
+			new:  fixturesPerDay(1.1, 0.9, 1, 1.05, 0.97),
+			want: want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"},
+		},
 		"seeds of one trace": {
-			fixturesPerSeed(1, 2, 3),
-			fixturesPerSeed(1.1, 2.21, 3.3),
-			Options{},
-			want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"},
+			base: fixturesPerSeed(1, 2, 3),
+			new:  fixturesPerSeed(1.1, 2.21, 3.3),
+			want: want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"},
 		},
 		"seeds without effect": {
-			fixturesPerSeed(1, 1, 1),
-			fixturesPerSeed(1.1, 1.1, 1.1),
-			Options{},
-			want{"method": "stretches"},
+			base: fixturesPerSeed(1, 1, 1),
+			new:  fixturesPerSeed(1.1, 1.1, 1.1),
+			want: want{"method": "stretches"},
 		},
-		"seeds add no traces":    {twice(base), twice(slower), Options{}, want{"pairing.samples": "5", "ttft.ratio_low": "1.0555"}},
-		"two pairs":              {base[:2], slower[:2], Options{}, want{"no_verdict": "2 traces are too few", "ttft.ratio_low": "0.66", "ttft.[verdict]": "[]"}},
-		"a run without partner":  {base, slower[:4], Options{}, want{"method": "side_by_side", "no_verdict": "no new run has the trace and seed of 005"}},
-		"a run twice":            {append(fixturesPerDay(1), base...), slower, Options{}, want{"no_verdict": "001 and 002 have the same trace and seed"}},
-		"one pair loses calls":   {base, failing(base, 1), Options{}, want{"same_work": "false", "ttft.[ratio_low,verdict,reason]": `[null,"lost calls make it infinite`}},
-		"every pair loses calls": {base, failing(base, 5), Options{}, want{"ttft.verdict": "slower"}},
-		"one run":                {base[:1], slower[:1], Options{}, want{"no_verdict": "intervals need 200; run both sides with five seeds"}},
+		"seeds add no traces": {
+			base: twice(base),
+			new:  twice(slower),
+			want: want{"pairing.samples": "5", "ttft.ratio_low": "1.0555"},
+		},
+		"two pairs": {
+			base: base[:2],
+			new:  slower[:2],
+			want: want{"no_verdict": "2 traces are too few", "ttft.ratio_low": "0.66", "ttft.[verdict]": "[]"},
+		},
+		"a run without partner": {
+			base: base,
+			new:  slower[:4],
+			want: want{"method": "side_by_side", "no_verdict": "no new run has the trace and seed of 005"},
+		},
+		"a run twice": {
+			base: append(fixturesPerDay(1), base...),
+			new:  slower,
+			want: want{"no_verdict": "001 and 002 have the same trace and seed"},
+		},
+		"one pair loses calls": {
+			base: base,
+			new:  failing(base, 1),
+			want: want{"same_work": "false", "ttft.[ratio_low,verdict,reason]": `[null,"lost calls make it infinite`},
+		},
+		"every pair loses calls": {
+			base: base,
+			new:  failing(base, 5),
+			want: want{"ttft.verdict": "slower"},
+		},
+		"one run": {
+			base: base[:1],
+			new:  slower[:1],
+			want: want{"no_verdict": "intervals need 200; run both sides with five seeds"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, err := compareFixtures(t, c.base, c.new, c.options)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -26,16 +27,19 @@ func TestChangesNameWhatTheServersReported(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if want := []Difference{{"disable_radix_cache", "false", "true"}, {"enable_prefix_caching", "true", "false"}}; !slices.Equal(r.Changed, want) {
+	want := []Difference{{"disable_radix_cache", "false", "true"}, {"enable_prefix_caching", "true", "false"}}
+	if !slices.Equal(r.Changed, want) {
 		t.Errorf("changed %v, want %v", r.Changed, want)
 	}
 	if !slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHitRatioKey && f.Common }) {
 		t.Error("the cache hit ratio is not shown")
 	}
 
-	if !sameSystem(replay("True", "9", "false")[0], replay("True", "8", "false")[0]) || sameSystem(replay("True", "9", "false")[0], replay("False", "9", "false")[0]) {
-		t.Error("want another system for another setting, but not for the blocks of a restart")
-	}
+	original := replay("True", "9", "false")[0]
+	restarted := replay("True", "8", "false")[0]
+	uncached := replay("False", "9", "false")[0]
+	expect.Equal(t, "the same system with the blocks of a restart", sameSystem(original, restarted), true)
+	expect.Equal(t, "the same system with another setting", sameSystem(original, uncached), false)
 }
 
 func TestChangesNameTheContextLength(t *testing.T) {

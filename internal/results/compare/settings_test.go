@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -22,20 +23,48 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 		configs, derived [2]string
 		changed, choices string
 	}{
-		"derived on both sides": {[2]string{gpu(2, 364, 1), gpu(8, 999, 1)}, [2]string{blocks, blocks},
-			"engine.tp", "[map[engine.tp:2] map[engine.tp:8]]"},
-		"chosen on one side": {[2]string{gpu(2, 364, 1), gpu(8, 500, 1)}, [2]string{blocks, ""},
-			blocks + " engine.tp", "[map[engine.tp:2] map[engine.num_gpu_blocks:500 engine.tp:8]]"},
-		"explained by no choice": {[2]string{gpu(2, 364, 1), gpu(2, 370, 2)}, [2]string{blocks, blocks},
-			"cluster.n " + blocks, "[map[cluster.n:1 engine.num_gpu_blocks:364] map[cluster.n:2 engine.num_gpu_blocks:370]]"},
-		"older runs on a GPU": {[2]string{gpu(2, 364, 1), gpu(8, 999, 1)}, [2]string{older, older},
-			"engine.tp", "[map[engine.tp:2] map[engine.tp:8]]"},
-		"older runs without a GPU": {[2]string{`{"engine":{"tp":1,"num_gpu_blocks":5}}`, `{"engine":{"tp":2,"num_gpu_blocks":6}}`}, [2]string{older, older},
-			blocks + " engine.tp", "[map[engine.num_gpu_blocks:5 engine.tp:1] map[engine.num_gpu_blocks:6 engine.tp:2]]"},
-		"a derived section on one side": {[2]string{`{"engine":{"tp":1}}`, `{"engine":{"tp":2,"draft":{"k":3}}}`}, [2]string{"", "engine.draft"},
-			"engine.tp", "[map[engine.tp:1] map[engine.tp:2]]"},
-		"inherited by one pool": {[2]string{pools(7), pools(9)}, [2]string{"cluster.decode.engine.seqs", "cluster.decode.engine.seqs"},
-			"cluster.decode.engine.seqs", "[map[engine.seqs:7] map[engine.seqs:9]]"},
+		"derived on both sides": {
+			configs: [2]string{gpu(2, 364, 1), gpu(8, 999, 1)},
+			derived: [2]string{blocks, blocks},
+			changed: "engine.tp",
+			choices: "[map[engine.tp:2] map[engine.tp:8]]",
+		},
+		"chosen on one side": {
+			configs: [2]string{gpu(2, 364, 1), gpu(8, 500, 1)},
+			derived: [2]string{blocks, ""},
+			changed: blocks + " engine.tp",
+			choices: "[map[engine.tp:2] map[engine.num_gpu_blocks:500 engine.tp:8]]",
+		},
+		"explained by no choice": {
+			configs: [2]string{gpu(2, 364, 1), gpu(2, 370, 2)},
+			derived: [2]string{blocks, blocks},
+			changed: "cluster.n " + blocks,
+			choices: "[map[cluster.n:1 engine.num_gpu_blocks:364] map[cluster.n:2 engine.num_gpu_blocks:370]]",
+		},
+		"older runs on a GPU": {
+			configs: [2]string{gpu(2, 364, 1), gpu(8, 999, 1)},
+			derived: [2]string{older, older},
+			changed: "engine.tp",
+			choices: "[map[engine.tp:2] map[engine.tp:8]]",
+		},
+		"older runs without a GPU": {
+			configs: [2]string{`{"engine":{"tp":1,"num_gpu_blocks":5}}`, `{"engine":{"tp":2,"num_gpu_blocks":6}}`},
+			derived: [2]string{older, older},
+			changed: blocks + " engine.tp",
+			choices: "[map[engine.num_gpu_blocks:5 engine.tp:1] map[engine.num_gpu_blocks:6 engine.tp:2]]",
+		},
+		"a derived section on one side": {
+			configs: [2]string{`{"engine":{"tp":1}}`, `{"engine":{"tp":2,"draft":{"k":3}}}`},
+			derived: [2]string{"", "engine.draft"},
+			changed: "engine.tp",
+			choices: "[map[engine.tp:1] map[engine.tp:2]]",
+		},
+		"inherited by one pool": {
+			configs: [2]string{pools(7), pools(9)},
+			derived: [2]string{"cluster.decode.engine.seqs", "cluster.decode.engine.seqs"},
+			changed: "cluster.decode.engine.seqs",
+			choices: "[map[engine.seqs:7] map[engine.seqs:9]]",
+		},
 	} {
 		var pair comparison
 		var both []*runs.Run
@@ -44,7 +73,8 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 			if c.derived[side] != older {
 				r.Info.Derived = append([]string{}, strings.Fields(c.derived[side])...)
 			}
-			both, pair.allRuns = append(both, r), append(pair.allRuns, &comparedRun{Run: r, side: side})
+			both = append(both, r)
+			pair.allRuns = append(pair.allRuns, &comparedRun{Run: r, side: side})
 		}
 
 		var changed []string
@@ -52,9 +82,8 @@ func TestChangesNameWhatTheUserChose(t *testing.T) {
 			changed = append(changed, d.What)
 		}
 
-		if got := fmt.Sprint(VaryingUserSettings(both)); strings.Join(changed, " ") != c.changed || got != c.choices {
-			t.Errorf("%s: changed %v, choices %s", name, changed, got)
-		}
+		expect.Equal(t, name+": changed", strings.Join(changed, " "), c.changed)
+		expect.Same(t, name+": choices", VaryingUserSettings(both), c.choices)
 	}
 }
 

@@ -20,7 +20,10 @@ func recordingsWithHits(t *testing.T, kind string, hits ...float64) (list []*run
 
 func TestEachVersionOfAnAgentIsGatedOnItsUncachedTokens(t *testing.T) {
 	for _, kind := range []string{"live", "simulation"} {
-		results, err := Systems(recordingsWithHits(t, kind, 0.96), recordingsWithHits(t, kind, 0.92, 0.99), Options{Gates: []Gate{{uncachedTokensKey, 0.05}}})
+		// The first new version leaves 8 % uncached, which is twice the 4 % of the base.
+		base, versions := recordingsWithHits(t, kind, 0.96), recordingsWithHits(t, kind, 0.92, 0.99)
+
+		results, err := Systems(base, versions, Options{Gates: []Gate{{uncachedTokensKey, 0.05}}})
 
 		expect.NoError(t, err)
 		if len(results) != 2 {
@@ -29,7 +32,8 @@ func TestEachVersionOfAnAgentIsGatedOnItsUncachedTokens(t *testing.T) {
 		expect.Says(t, kind, results[0].Regressions, "uncached_tokens is higher: +100.0 %")
 		expect.Same(t, kind, len(results[1].Regressions)+len(results[1].Unchecked), 0)
 
-		results, err = Systems(recordingsWithHits(t, kind, 0.96, 0.95), recordingsWithHits(t, kind, 0.92, 0.99), Options{})
+		base, versions = recordingsWithHits(t, kind, 0.96, 0.95), recordingsWithHits(t, kind, 0.92, 0.99)
+		results, err = Systems(base, versions, Options{})
 		expect.NoError(t, err)
 		expect.Same(t, "repetitions on both sides", len(results), 1)
 	}

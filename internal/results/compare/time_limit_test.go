@@ -82,13 +82,13 @@ func TestGatesJudgeTheServerAndNotTheTimeLimit(t *testing.T) {
 		if changed[0].Measured().Lost == 0 {
 			t.Fatalf("%s: want a call that the limit cuts", c.name)
 		}
-		r, err := compare.Runs(twoClients(t, c.long, c.base...), changed, compare.Options{Gates: gates})
+		base := twoClients(t, c.long, c.base...)
+
+		r, err := compare.Runs(base, changed, compare.Options{Gates: gates})
 
 		expect.NoError(t, err)
-		failed := strings.Join(r.Regressions, "; ")
-		if (failed == "") != (c.want == "") || !strings.Contains(failed, c.want) || r.Unchecked != nil {
-			t.Errorf("%s: regressions %q, unchecked %q: want %q", c.name, failed, r.Unchecked, c.want)
-		}
+		expect.Says(t, c.name+": regressions", strings.Join(r.Regressions, "; "), c.want)
+		expect.Equal(t, c.name+": unchecked", r.Unchecked, nil)
 	}
 }
 
@@ -101,7 +101,9 @@ func TestAFasterServerDoesTheSameWorkInATimedClosedLoop(t *testing.T) {
 		"engine.max_model_len=12": false, // it cannot serve the requests in full
 		"arrival.profile=null":    false,
 	} {
-		r, err := compare.Runs(base, twoClients(t, -1, timed, change), compare.Options{SameWorkload: true})
+		changed := twoClients(t, -1, timed, change)
+
+		r, err := compare.Runs(base, changed, compare.Options{SameWorkload: true})
 
 		expect.NoError(t, err)
 		expect.Equal(t, change+": equal numbers of requests", r.Base.Completed == r.New.Completed, false)

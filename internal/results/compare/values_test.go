@@ -71,7 +71,8 @@ func TestCutTasksDoNotLowerTheAmountsPerTask(t *testing.T) {
 		summary := fmt.Sprintf(`"total_input_tokens":360,"total_output_tokens":36,%q:0.25,"tasks":{"released":2%s}`,
 			cacheHitRatioPath, c.profile)
 		r := runFromRows(t, "", summary, "status,arrival_ms,end_ms", "completed,0,1", "completed,1,3", "completed,0,0.6")
-		expect.NoError(t, os.WriteFile(r.Path(rundir.TasksFile), []byte(header+c.tasks), 0o666))
+		tasksCSV := []byte(header + c.tasks)
+		expect.NoError(t, os.WriteFile(r.Path(rundir.TasksFile), tasksCSV, 0o666))
 		sides := sidesOf(r, r)
 		sides.Unit = PerTask
 		expect.NoError(t, sides.prepareRun(sides.allRuns[0]))
@@ -83,7 +84,8 @@ func TestCutTasksDoNotLowerTheAmountsPerTask(t *testing.T) {
 			modelTimeKey:      c.inputTokens / 100,
 		} {
 			f := figureOf(key, 0, 0)
-			expect.Near(t, name+": "+key, sides.amountPerUnit(sides.allRuns[0], &f.Measure), want)
+			got := sides.amountPerUnit(sides.allRuns[0], &f.Measure)
+			expect.Near(t, name+": "+key, got, want)
 		}
 	}
 }
@@ -128,8 +130,11 @@ func TestLostCallsCountInAPercentileWithOrWithoutARow(t *testing.T) {
 		{`"calls":1,"lost":1`, []string{"failed,"}, inf},
 		{`"calls":2,"lost":1`, []string{"failed,", "completed,"}, math.NaN()},
 	} {
-		r := comparedRunOf(runFromRows(t, "", `"measured":{`+c.measured+"}", append([]string{"status,ttft_ms"}, c.rows...)...))
-		median := (&stats.Bootstrap{}).Quantile(r.latencySample(TTFT, make([]uint8, len(c.rows)), inf), 0.5)
+		rows := append([]string{"status,ttft_ms"}, c.rows...)
+		r := comparedRunOf(runFromRows(t, "", `"measured":{`+c.measured+"}", rows...))
+
+		sample := r.latencySample(TTFT, make([]uint8, len(c.rows)), inf)
+		median := (&stats.Bootstrap{}).Quantile(sample, 0.5)
 
 		expect.Same(t, c, median.All, c.want)
 	}
@@ -203,7 +208,8 @@ func TestFailuresIgnoreExcusesLostCallsButNoMissingTasks(t *testing.T) {
 		{FailuresIgnore, workOverlap{fewerCalls: "did less", onlyTasks: true}, "check that the tasks still do their job"},
 	} {
 		sides := bareComparison(1)
-		sides.options.Failures, sides.overlap = c.failures, c.shared
+		sides.options.Failures = c.failures
+		sides.overlap = c.shared
 		sides.New.LessWork = "did less"
 
 		sides.warnOfLessWork()
@@ -215,18 +221,27 @@ func TestFailuresIgnoreExcusesLostCallsButNoMissingTasks(t *testing.T) {
 
 func TestClassesAndGroupsAverageLatenciesGeometricallyAndCountsPlainly(t *testing.T) {
 	entries := gjson.Parse(`[{"p90_ttft_ms":1,"attainment":0.1},{"p90_ttft_ms":4,"attainment":0.4}]`).Array()
-	latency, share := figureOf("p90_ttft", 0, 0), figureOf(attainmentKey, 0, 0)
+	latency, attainment := figureOf("p90_ttft", 0, 0), figureOf(attainmentKey, 0, 0)
 	expect.Near(t, "a class's latency", classMean(entries, &latency.Measure), 2)
-	expect.Near(t, "its attainment", classMean(entries, &share.Measure), 0.25)
+	expect.Near(t, "its attainment", classMean(entries, &attainment.Measure), 0.25)
 
 	const header = "status,input_tokens,ttft_ms"
-	c := sidesOf(runFromRows(t, "", "", header, "completed,9,1"), runFromRows(t, "", `"measured":{"calls":4,"good":0}`, header, "completed,9,1", "completed,9,1", "completed,9,1", "completed,9,13"))
+	oneCall := runFromRows(t, "", "", header, "completed,9,1")
+	fourCalls := runFromRows(t, "", `"measured":{"calls":4,"good":0}`,
+		header, "completed,9,1", "completed,9,1", "completed,9,1", "completed,9,13")
+	c := sidesOf(oneCall, fourCalls)
 	c.allRuns = append(c.allRuns, &comparedRun{
 		Run:             c.allRuns[1].Run,
 		requestCoverage: c.allRuns[1].requestCoverage,
 	})
 	c.options.By.ByLength = true
-	c.Figures = []Figure{figureOf("mean_ttft", 0, 0), latency, figureOf("p50_ttft", 0, 0), figureOf("p90_itl", 0, 0), share}
+	c.Figures = []Figure{
+		figureOf("mean_ttft", 0, 0),
+		latency,
+		figureOf("p50_ttft", 0, 0),
+		figureOf("p90_itl", 0, 0),
+		attainment,
+	}
 	c.Figures[0].Primary = true
 
 	groups, err := c.requestGroups()
@@ -257,7 +272,7 @@ func TestGroupsNeedTheRowsOfEveryRun(t *testing.T) {
 
 func TestEachPairTakesItsBucketsFromTheSideThatHasSeveral(t *testing.T) {
 	const two = `"per_bucket":[{"name":"a"},{"name":"b"}]`
-	in := func(summary string, buckets ...string) *runs.Run {
+	runInBuckets := func(summary string, buckets ...string) *runs.Run {
 		rows := []string{"status,bucket"}
 		for _, name := range buckets {
 			rows = append(rows, "completed,"+name)
@@ -265,8 +280,8 @@ func TestEachPairTakesItsBucketsFromTheSideThatHasSeveral(t *testing.T) {
 		return runFromRows(t, "", summary, rows...)
 	}
 
-	c := sidesOf(in(`"per_bucket":[{"name":"x"}]`, "x"), in(two, "a"))
-	second := sidesOf(in("", "x", "x"), in(two, "b")).allRuns
+	c := sidesOf(runInBuckets(`"per_bucket":[{"name":"x"}]`, "x"), runInBuckets(two, "a"))
+	second := sidesOf(runInBuckets("", "x", "x"), runInBuckets(two, "b")).allRuns
 	second[0].partner, second[1].partner = second[1], second[0]
 	c.allRuns = append(c.allRuns, second...)
 
@@ -274,7 +289,9 @@ func TestEachPairTakesItsBucketsFromTheSideThatHasSeveral(t *testing.T) {
 
 	expect.NoError(t, err)
 	expect.Same(t, "names", names, "[bucket a of new bucket b of new no bucket of new]")
-	expect.Same(t, "groups", fmt.Sprint(groupOf(c.allRuns[0]), groupOf(second[0]), groupOf(second[1])), "[0] [1 2] [1]")
+	expect.Same(t, "groups of the first base run", groupOf(c.allRuns[0]), "[0]")
+	expect.Same(t, "groups of the second base run", groupOf(second[0]), "[1 2]")
+	expect.Same(t, "groups of its partner", groupOf(second[1]), "[1]")
 }
 
 func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
@@ -285,14 +302,21 @@ func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
 		}
 		return runFromRows(t, "", "", rows...)
 	}
-	r, err := Runs([]*runs.Run{taking(10, 30), taking(20, 60)}, []*runs.Run{taking(1, 3, 99)}, Options{})
+	base := []*runs.Run{taking(10, 30), taking(20, 60)}
+	changed := []*runs.Run{taking(1, 3, 99)}
+
+	r, err := Runs(base, changed, Options{})
 
 	expect.NoError(t, err)
 	total := r.Parts.Total
-	expect.Same(t, "means, and those of the slowest", []float64{total.Base, total.New, total.SlowestBase, total.SlowestNew}, []float64{30, 2, 45, 99})
+	expect.Equal(t, "the base mean", total.Base, 30)
+	expect.Equal(t, "the new mean of the paired requests", total.New, 2)
+	expect.Equal(t, "the mean of the slowest in each base run", total.SlowestBase, 45)
+	expect.Equal(t, "the slowest of the new run", total.SlowestNew, 99)
 	expect.Same(t, "three runs have no pairs", r.Pairs == nil, true)
 
-	pairs := mustCompare(t, taking(10, 10, 10), taking(11, 13, 12, 99), Options{}).Pairs
+	before, after := taking(10, 10, 10), taking(11, 13, 12, 99)
+	pairs := mustCompare(t, before, after, Options{}).Pairs
 	expect.Same(t, "the largest loss first", pairs.Lost,
 		[]Pair{{"r2", 10, 13}, {"r3", 10, 12}, {"r1", 10, 11}})
 
@@ -302,8 +326,12 @@ func TestPartsAreAveragedOverTheRunsOfASide(t *testing.T) {
 
 func TestTheCoarsestRunDecidesTheDetail(t *testing.T) {
 	const header = "status,e2e_ms,ttft_ms,queue_ms"
-	phases, client := runFromRows(t, "", "", header, "completed,9,1,1", "failed,9,,", "completed,,,"), runFromRows(t, "", "", header, "completed,9,1,")
-	expect.Same(t, "details", fmt.Sprint(DetailOf(phases), DetailOf(client, phases), DetailOf(runFromRows(t, "", "", header, "completed,9,,"), client)), fmt.Sprint(detailPhases, detailClient, detailNone))
+	phases := runFromRows(t, "", "", header, "completed,9,1,1", "failed,9,,", "completed,,,")
+	client := runFromRows(t, "", "", header, "completed,9,1,")
+	onlyE2E := runFromRows(t, "", "", header, "completed,9,,")
+	expect.Equal(t, "all have a queue time", DetailOf(phases), detailPhases)
+	expect.Equal(t, "one has no queue time", DetailOf(client, phases), detailClient)
+	expect.Equal(t, "one has no TTFT", DetailOf(onlyE2E, client), detailNone)
 
 	live := runFromRows(t, `"kind":"live"`, "", "status,e2e_ms,ttft_ms,lag_ms,router_queue_ms,arrival_ms,submit_ms", "completed,100,30,1,2,0,20")
 	expect.Same(t, "a client's lag and a policy's wait",
@@ -352,7 +380,8 @@ func twoTaskRun(t *testing.T, summary string, lastMs float64, lastStatus string)
 	rows := fmt.Sprintf("request_id,task_id,status,arrival_ms,end_ms,e2e_ms\na,x,completed,0,4,4\nb,x,completed,4,10,6\nc,y,completed,100,101,1\nd,y,%s,101,%v,1\n", lastStatus, 100+lastMs)
 	completed := strings.Count(rows, "completed")
 	dir := runFromRows(t, "", human.Join(",", summary, fmt.Sprintf(`"accounting":{"offered":4,"completed":%d}`, completed))).Dir
-	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.RequestsFile), []byte(rows), 0o666))
+	path := filepath.Join(dir, rundir.RequestsFile)
+	expect.NoError(t, os.WriteFile(path, []byte(rows), 0o666))
 
 	r, err := runs.Open(dir, Columns)
 	expect.NoError(t, err)
@@ -360,23 +389,27 @@ func twoTaskRun(t *testing.T, summary string, lastMs float64, lastStatus string)
 }
 
 func TestMakespansComeFromTheSummaryOrElseFromTheRows(t *testing.T) {
-	r := mustCompare(t, twoTaskRun(t, `"tasks":{"p99_makespan_ms":33}`, 30, "completed"), twoTaskRun(t, "", 70, "completed"), Options{})
+	withSummary := twoTaskRun(t, `"tasks":{"p99_makespan_ms":33}`, 30, "completed")
+	r := mustCompare(t, withSummary, twoTaskRun(t, "", 70, "completed"), Options{})
 	c := &comparison{Result: *r}
 
 	// The tasks take 10 and 30 ms in the base, and 10 and 70 ms in the new run.
 	for key, want := range map[string]string{"mean_makespan": "20 40", "p90_makespan": "30 70", "p99_makespan": "33 70"} {
-		expect.Same(t, key, fmt.Sprintf("%.3g %.3g", c.figureByKey(key).Base, c.figureByKey(key).New), want)
+		f := c.figureByKey(key)
+		expect.Same(t, key, fmt.Sprintf("%.3g %.3g", f.Base, f.New), want)
 	}
 	expect.Same(t, "amounts", c.figureByKey(inputTokensKey).Label, "input tokens per task")
 	expect.Same(t, "other labels", c.figureByKey("p90_makespan").Label, "p90 task makespan")
 
 	for failures, want := range map[Failures]string{FailuresAuto: "+Inf", FailuresIgnore: "10"} {
-		c.Result = *mustCompare(t, twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "failed"), Options{Failures: failures})
+		base, changed := twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "failed")
+		c.Result = *mustCompare(t, base, changed, Options{Failures: failures})
 		expect.Same(t, "a task that lost a call", fmt.Sprintf("%.3g", c.figureByKey("p90_makespan").New), want)
 	}
 
 	for failures, want := range map[Failures]bool{FailuresAuto: false, FailuresInfinite: true} {
-		c.Result = *mustCompare(t, twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "completed"), Options{Failures: failures})
+		base, changed := twoTaskRun(t, "", 30, "completed"), twoTaskRun(t, "", 70, "completed")
+		c.Result = *mustCompare(t, base, changed, Options{Failures: failures})
 		expect.Same(t, "without failures", c.figureByKey("p90_makespan").Infinite != nil, want)
 	}
 }
@@ -386,7 +419,8 @@ func TestRejectionsInTheWarmUpCountUnlessTheOtherSideLostMoreLater(t *testing.T)
 	losing := runFromRows(t, "", `"measured":{"calls":4,"lost":1},"accounting":{"offered":9,"rejected":0,"failed":1}`)
 	c := sidesOf(rejecting, losing)
 	c.noteLessWork()
-	expect.Same(t, "less work", c.Base.LessWork+"; "+c.New.LessWork, "; lost or cut short 1 of 4 calls, against 0")
+	expect.Equal(t, "less work of the base", c.Base.LessWork, "")
+	expect.Equal(t, "less work of the new side", c.New.LessWork, "lost or cut short 1 of 4 calls, against 0")
 
 	r := comparedRunOf(runFromRows(t, "", "", "status,input_tokens,output_tokens,requested_output_tokens", "completed,10,7,5"))
 	expect.Same(t, "a longer answer owes nothing", shortfallsOf([]*comparedRun{r}).tokens, shortfall{0, 15})

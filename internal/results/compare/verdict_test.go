@@ -51,7 +51,8 @@ func TestRunsAreAveragedGeometricallyExceptForSharesAndZeros(t *testing.T) {
 	} {
 		e := estimateFromValues(c.method, c.key, true, c.base, c.changed)
 
-		expect.Same(t, c, fmt.Sprintf("%.3g %.3g %.3g %s", e.Base, e.New, e.Ratio, e.Reason), c.want)
+		got := fmt.Sprintf("%.3g %.3g %.3g %s", e.Base, e.New, e.Ratio, e.Reason)
+		expect.Same(t, c, got, c.want)
 	}
 }
 
@@ -75,6 +76,9 @@ func TestFiguresAreTheSameIfAllRunsOrAllPairsAgree(t *testing.T) {
 
 func TestAnInfinitePercentileHasOnlyADirection(t *testing.T) {
 	finite, lost := []float64{1, 2, 3, 4}, []float64{inf, inf, inf, inf}
+	one, oneLost := []float64{1}, []float64{inf}
+	nan := math.NaN()
+
 	for _, c := range []struct {
 		method        Method
 		primary       bool
@@ -82,20 +86,22 @@ func TestAnInfinitePercentileHasOnlyADirection(t *testing.T) {
 		p             float64
 		up            bool
 	}{
-		{Repeats, true, finite, lost, 2.0 / 70, true}, // two of the 70 ways to choose four runs of eight
-		{Repeats, false, lost, finite, math.NaN(), false},
-		{Stretches, true, []float64{1}, []float64{inf}, 0, true},
-		{Stretches, true, []float64{1}, []float64{0}, math.NaN(), false},
-		{Stretches, true, []float64{1, inf}, []float64{inf, 1}, math.NaN(), false},
-		{SideBySide, true, []float64{1}, []float64{inf}, math.NaN(), true},
-		{Paired, true, finite, lost, 0, true},
-		{Paired, true, lost, finite, 0, false},
-		{Paired, true, finite, []float64{1, inf, inf, inf}, math.NaN(), false},
-		{Paired, true, []float64{1, 2, 3, inf}, lost, math.NaN(), false},
+		// Two of the 70 ways to choose four runs of eight are as extreme.
+		{method: Repeats, primary: true, base: finite, changed: lost, p: 2.0 / 70, up: true},
+		{method: Repeats, primary: false, base: lost, changed: finite, p: nan},
+		{method: Stretches, primary: true, base: one, changed: oneLost, p: 0, up: true},
+		{method: Stretches, primary: true, base: one, changed: []float64{0}, p: nan},
+		{method: Stretches, primary: true, base: []float64{1, inf}, changed: []float64{inf, 1}, p: nan},
+		{method: SideBySide, primary: true, base: one, changed: oneLost, p: nan, up: true},
+		{method: Paired, primary: true, base: finite, changed: lost, p: 0, up: true},
+		{method: Paired, primary: true, base: lost, changed: finite, p: 0},
+		{method: Paired, primary: true, base: finite, changed: []float64{1, inf, inf, inf}, p: nan},
+		{method: Paired, primary: true, base: []float64{1, 2, 3, inf}, changed: lost, p: nan},
 	} {
 		change := estimateFromValues(c.method, "p90_ttft", c.primary, c.base, c.changed).change
 
-		expect.Same(t, c, fmt.Sprintf("%.4f %v", change.P, change.Log > 0), fmt.Sprintf("%.4f %v", c.p, c.up))
+		expect.Equal(t, c, fmt.Sprintf("%.4f", change.P), fmt.Sprintf("%.4f", c.p))
+		expect.Equal(t, c, change.Log > 0, c.up)
 	}
 }
 
@@ -112,7 +118,10 @@ func TestAMissingFigureNamesItsCause(t *testing.T) {
 		{attainmentKey, some, func(r *comparedRun) { r.Good = -1 }, "base has no SLO"},
 		{goodputKey, some, func(r *comparedRun) { r.Good = -1 }, "base has no SLO"},
 		{goodputKey, some, nil, "base has no goodput"},
-		{costKey, outlasted, func(r *comparedRun) { r.Good, r.tasks = -1, []runs.Task{} }, "base has no cost"},
+		{costKey, outlasted, func(r *comparedRun) {
+			r.Good = -1
+			r.tasks = []runs.Task{}
+		}, "base has no cost"},
 		{"p90_makespan", outlasted, nil, "the long tasks outlast base; a makespan in --slo runs them to their end"},
 		{"p90_makespan", some, func(r *comparedRun) { r.tasks = []runs.Task{} }, "no task completed in base"},
 		{"p90_makespan", some, nil, "base has no p90 task makespan"},
@@ -159,8 +168,10 @@ func TestOneSimulationASideSaysWhyAFigureHasNoInterval(t *testing.T) {
 		{key: "p90_ttft", lost: 1, want: "lose too many requests"},
 	} {
 		sides := bareComparison(1, figureOf(c.key, 1, 2))
-		sides.Method, sides.bootstrap = Stretches, draws
-		base, f := sides.allRuns[0], &sides.Figures[0]
+		sides.Method = Stretches
+		sides.bootstrap = draws
+		base := sides.allRuns[0]
+		f := &sides.Figures[0]
 		base.Summary = gjson.Parse(c.summary)
 		base.tasks = make([]runs.Task, c.tasks)
 		base.Lost = c.lost
@@ -179,15 +190,17 @@ func TestAgainstASimulationOnlyRepeatedLiveRunsGiveAnInterval(t *testing.T) {
 		baseLive bool
 		want     bool
 	}{
-		{[2][]float64{two, one}, true, true},
-		{[2][]float64{one, two}, false, true},
-		{[2][]float64{one, two}, true, false},
-		{[2][]float64{two, one}, false, false},
+		{values: [2][]float64{two, one}, baseLive: true, want: true},
+		{values: [2][]float64{one, two}, baseLive: false, want: true},
+		{values: [2][]float64{one, two}, baseLive: true, want: false},
+		{values: [2][]float64{two, one}, baseLive: false, want: false},
 	} {
 		sides := bareComparison(1, figureOf("p90_ttft", 1, 2))
 		sides.Method = Crossed
 		sides.Base.Live, sides.New.Live = c.baseLive, !c.baseLive
-		change, _ := sides.testChange(&sides.Figures[0], &Estimate{runValues: c.values}, [2][]stats.Resampled{})
+		estimate := &Estimate{runValues: c.values}
+
+		change, _ := sides.testChange(&sides.Figures[0], estimate, [2][]stats.Resampled{})
 
 		expect.Same(t, c, change.Error > 0, c.want)
 	}
@@ -195,16 +208,17 @@ func TestAgainstASimulationOnlyRepeatedLiveRunsGiveAnInterval(t *testing.T) {
 
 func TestAPercentileCountsLostCallsUnlessItIsInfiniteOnBothSides(t *testing.T) {
 	for _, c := range []struct {
-		key      string
-		withLost [2]float64
-		want     string // its values, and whether it has the other variants
+		key                       string
+		withLost                  [2]float64
+		want                      string // the values of both sides
+		hasInfinite, hasCompleted bool   // the other variants
 	}{
-		{"p90_ttft", [2]float64{3, inf}, "3 +Inf true true"},
-		{"p90_ttft", [2]float64{inf, 4}, "+Inf 4 true true"},
-		{"p90_ttft", [2]float64{inf, inf}, "1 2 true false"},
-		{"p90_ttft", [2]float64{3, math.NaN()}, "1 2 true false"},
-		{"mean_ttft", [2]float64{3, 4}, "1 2 false false"},
-		{"p90_itl", [2]float64{3, 4}, "1 2 false false"},
+		{key: "p90_ttft", withLost: [2]float64{3, inf}, want: "3 +Inf", hasInfinite: true, hasCompleted: true},
+		{key: "p90_ttft", withLost: [2]float64{inf, 4}, want: "+Inf 4", hasInfinite: true, hasCompleted: true},
+		{key: "p90_ttft", withLost: [2]float64{inf, inf}, want: "1 2", hasInfinite: true},
+		{key: "p90_ttft", withLost: [2]float64{3, math.NaN()}, want: "1 2", hasInfinite: true},
+		{key: "mean_ttft", withLost: [2]float64{3, 4}, want: "1 2"},
+		{key: "p90_itl", withLost: [2]float64{3, 4}, want: "1 2"},
 	} {
 		sides := bareComparison(1, figureOf(c.key, 0, 0))
 		sides.lostAsInfinite = true
@@ -219,7 +233,9 @@ func TestAPercentileCountsLostCallsUnlessItIsInfiniteOnBothSides(t *testing.T) {
 		sides.estimateAll()
 
 		f := sides.Figures[0]
-		expect.Same(t, c, fmt.Sprint(f.Base, f.New, f.Infinite != nil, f.Completed != nil), c.want)
+		expect.Equal(t, c, fmt.Sprint(f.Base, f.New), c.want)
+		expect.Equal(t, c, f.Infinite != nil, c.hasInfinite)
+		expect.Equal(t, c, f.Completed != nil, c.hasCompleted)
 	}
 }
 
@@ -232,7 +248,8 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 			{1, 8, 8, 2, 4, 8},
 		}
 		sides := bareComparison(6)
-		sides.Method, sides.Show = method, 0.03
+		sides.Method = method
+		sides.Show = 0.03
 		sides.pairsBySample = [][]int{{0, 1}, {2, 3}, {4, 5}}
 		sides.assignVerdicts([]*Figure{&f})
 		return f
@@ -246,17 +263,22 @@ func TestAnUndecidedFigureSaysHowManyRunsWouldDecideIt(t *testing.T) {
 	expect.Same(t, "too many", f.spreadOfPairs(), "single pairs change by −50.0 % to +100.0 %")
 	f.RunsNeeded = 100
 	expect.Same(t, "still worth it", f.spreadOfPairs(), "")
-	f.RunsNeeded, f.runValues[0][0] = 101, 0
+	f.RunsNeeded = 101
+	f.runValues[0][0] = 0
 	expect.Same(t, "no ratio", f.spreadOfPairs(), "")
 
 	f = judged(Repeats, 0.5)
-	expect.Same(t, "repeats", fmt.Sprint(f.RunsNeeded, f.LongerTrace), fmt.Sprint(stats.RunsNeeded(f.runValues[0], f.runValues[1], 1, 0.03, stats.Level), 0))
+	wantRuns := stats.RunsNeeded(f.runValues[0], f.runValues[1], 1, 0.03, stats.Level)
+	expect.Equal(t, "repeats", f.RunsNeeded, wantRuns)
+	expect.Equal(t, "repeats need no longer trace", f.LongerTrace, 0)
 
 	f = judged(Stretches, 0.5)
-	expect.Same(t, "a longer trace", f.LongerTrace, int(math.Ceil(stats.TraceFactorNeeded(f.change, 1, 0.03, stats.Level))))
+	wantFactor := stats.TraceFactorNeeded(f.change, 1, 0.03, stats.Level)
+	expect.Same(t, "a longer trace", f.LongerTrace, int(math.Ceil(wantFactor)))
 
 	f = judged(Repeats, 0.001)
-	expect.Same(t, "decided", fmt.Sprint(f.Verdict, f.RunsNeeded), "slower0")
+	expect.Equal(t, "decided", f.Verdict, "slower")
+	expect.Equal(t, "runs for a decided figure", f.RunsNeeded, 0)
 }
 
 func TestAnIntervalThatEndsAtNoChangeIncludesIt(t *testing.T) {
@@ -268,7 +290,9 @@ func TestAnIntervalThatEndsAtNoChangeIncludesIt(t *testing.T) {
 		expect.Same(t, e, (&Figure{Estimate: e}).disagreement(1), "")
 	}
 
-	expect.Says(t, "one figure", (&Figure{Estimate: Estimate{Low: 1.1, High: 2, AdjustedP: 0.5}}).disagreement(1), "excludes 0, but p is 0.500")
+	undecided := &Figure{Estimate: Estimate{Low: 1.1, High: 2, AdjustedP: 0.5}}
+	expect.Says(t, "one figure", undecided.disagreement(1), "excludes 0, but p is 0.500")
 
-	expect.Same(t, "three runs a side never suffice", fmt.Sprint(hasEnoughRuns(3, 50, 1), hasEnoughRuns(4, 4, 1)), "false true")
+	expect.Equal(t, "three runs a side never suffice", hasEnoughRuns(3, 50, 1), false)
+	expect.Equal(t, "four do", hasEnoughRuns(4, 4, 1), true)
 }

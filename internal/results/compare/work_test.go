@@ -42,7 +42,8 @@ func TestWhatTheSidesShareDecidesTheUnitAndWhatCountsAsLess(t *testing.T) {
 	} {
 		sides := sidesOf(side(recording, 2, 4, 3), c.changed)
 		sides.findOverlap()
-		expect.Same(t, name, fmt.Sprint(sides.Unit, sides.overlap), fmt.Sprint(c.unit, c.want))
+		expect.Same(t, name, sides.Unit, c.unit)
+		expect.Equal(t, name, sides.overlap, c.want)
 	}
 
 	for rate, want := range map[float64]string{0: "", 2: "", 4: "the benchmarks differ"} {
@@ -55,7 +56,8 @@ func TestWhatTheSidesShareDecidesTheUnitAndWhatCountsAsLess(t *testing.T) {
 func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T) {
 	simulated := runFromRows(t, `"config":{"arrival":{"rate":2}}`, "", "status,input_tokens", "completed,9")
 	sides := sidesOf(benchmarkRun(t, 2, 1, 5), simulated)
-	expect.Same(t, "one digest", fmt.Sprint(sides.lacksCounterpart(sides.allRuns[1]), sides.allRuns[1].logReportsLoad()), "false false")
+	expect.Equal(t, "lacks a counterpart despite one digest", sides.lacksCounterpart(sides.allRuns[1]), false)
+	expect.Equal(t, "a simulation reports a load", sides.allRuns[1].logReportsLoad(), false)
 
 	for name, c := range map[string][2]*runs.Run{
 		"only one states its load": {benchmarkRun(t, 2, 10, 5, 6), benchmarkRun(t, 0, 10, 5, 6)},
@@ -71,10 +73,10 @@ func TestALogIsHeldAgainstALogByItsPromptsAndAgainstARunByItsTrace(t *testing.T)
 
 func TestValuesThatVaryAlikeDifferExceptInLogsOfTheSameRequests(t *testing.T) {
 	for _, c := range []struct{ baseLog, newLog, requests, differ bool }{
-		{true, true, true, false},
-		{false, true, true, true},
-		{true, false, true, true},
-		{true, true, false, true},
+		{baseLog: true, newLog: true, requests: true, differ: false},
+		{baseLog: false, newLog: true, requests: true, differ: true},
+		{baseLog: true, newLog: false, requests: true, differ: true},
+		{baseLog: true, newLog: true, requests: false, differ: true},
 	} {
 		sides := bareComparison(2)
 		sides.Base.Log, sides.New.Log = c.baseLog, c.newLog
@@ -98,15 +100,26 @@ func TestTheFactsOfARunsWorkDependOnWhatTheSidesShare(t *testing.T) {
 		logs, requests bool
 		config, want   string
 	}{
-		{false, true, "", "{trace 0123456789ab} " + counts},
-		{false, false, "", "{trace 0123456789ab} " + hits + " " + counts + " " + choices},
-		{true, false, `{"arrival":{"rate":2},"run":{"period":true}}`, "{trace b} " + counts + " " + choices},
-		{true, true, `{"arrival":{"rate":2}}`, counts + " " + choices},
-		{true, true, `{"run":{"period":true}}`, counts + " " + choices},
-		{true, true, `{"arrival":{"rate":2},"run":{"period":true}}`, "{mean output tokens 3} " + choices},
+		{logs: false, requests: true, config: "", want: "{trace 0123456789ab} " + counts},
+		{logs: false, requests: false, config: "", want: "{trace 0123456789ab} " + hits + " " + counts + " " + choices},
+		{
+			logs:     true,
+			requests: false,
+			config:   `{"arrival":{"rate":2},"run":{"period":true}}`,
+			want:     "{trace b} " + counts + " " + choices,
+		},
+		{logs: true, requests: true, config: `{"arrival":{"rate":2}}`, want: counts + " " + choices},
+		{logs: true, requests: true, config: `{"run":{"period":true}}`, want: counts + " " + choices},
+		{
+			logs:     true,
+			requests: true,
+			config:   `{"arrival":{"rate":2},"run":{"period":true}}`,
+			want:     "{mean output tokens 3} " + choices,
+		},
 	} {
 		sides := bareComparison(1)
-		sides.Base.Log, sides.New = c.logs, Side{Name: "b", Log: true}
+		sides.Base.Log = c.logs
+		sides.New = Side{Name: "b", Log: true}
 		sides.overlap.sameRequests = c.requests
 		r := sides.allRuns[1]
 		r.Dir = t.TempDir()
@@ -156,7 +169,11 @@ func TestChangesNameTheVersionAndTheSaltOfAReplay(t *testing.T) {
 		{`"config":{"cluster":{"cache":{"l1_gib":1,"l1_gbps":1}}}`, `"config":{"cluster":{"cache":{"l1_gib":1,"l1_gbps":2}}}`, "[{cluster.cache.l1_gbps 1 2}]"},
 		{`"config":{"sizes":[1,2]}`, `"config":{"sizes":[1,3]}`, "[{sizes 1 2 1 3}]"},
 	} {
-		expect.Same(t, c, mustCompare(t, runFromRows(t, c.base, ""), runFromRows(t, c.changed, ""), Options{}).Changed, c.want)
+		base, changed := runFromRows(t, c.base, ""), runFromRows(t, c.changed, "")
+
+		r := mustCompare(t, base, changed, Options{})
+
+		expect.Same(t, c, r.Changed, c.want)
 	}
 }
 
@@ -188,10 +205,13 @@ func TestRepetitionsInOneFolderAreOneSystem(t *testing.T) {
 		rundir.RepetitionDir("b", 2): false,
 		"a/other":                    false,
 	} {
-		expect.Same(t, dir, fmt.Sprint(sameSystem(first, at(dir, 2)), sameSystem(at(dir, 2), first)), fmt.Sprint(want, want))
+		expect.Equal(t, dir, sameSystem(first, at(dir, 2)), want)
+		expect.Equal(t, dir+", swapped", sameSystem(at(dir, 2), first), want)
 	}
 
-	results, err := Systems([]*runs.Run{runFromRows(t, `"config":{"n":1}`, "")}, []*runs.Run{runFromRows(t, `"config":{"n":2}`, ""), runFromRows(t, `"config":{"n":3}`, "")}, Options{})
+	base := []*runs.Run{runFromRows(t, `"config":{"n":1}`, "")}
+	others := []*runs.Run{runFromRows(t, `"config":{"n":2}`, ""), runFromRows(t, `"config":{"n":3}`, "")}
+	results, err := Systems(base, others, Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "each system is compared", len(results), 2)
 }
@@ -201,7 +221,8 @@ func TestNoGatePassesIfTheNewSideLacksALoad(t *testing.T) {
 	at := func(rate float64) *runs.Run {
 		return runFromRows(t, fmt.Sprintf(`"kind":"live","config":{"arrival":{"rate":%v}}`, rate), `"total_input_tokens":5`, "status,input_tokens", "completed,5")
 	}
-	one, two := []*runs.Run{at(2)}, []*runs.Run{at(2), at(4)}
+	one := []*runs.Run{at(2)}
+	two := []*runs.Run{at(2), at(4)}
 
 	for want, c := range map[string][2][]*runs.Run{
 		"has no run like":       {two, one},
@@ -267,9 +288,11 @@ func TestAPolicyIsTheSameOnlyWithItsSettingsAndWarnedOfOnlyWithAVerdict(t *testi
 		{Stretches, "", "sla.ttft_ms", "different SLOs"},
 	} {
 		sides := bareComparison(1)
-		sides.Method, sides.NoVerdict = c.method, c.noVerdict
+		sides.Method = c.method
+		sides.NoVerdict = c.noVerdict
 		sides.Changed = []Difference{{What: c.key}}
-		sides.allRuns[0].Info.Policy, sides.allRuns[1].Info.Policy = &rundir.Policy{}, &rundir.Policy{}
+		sides.allRuns[0].Info.Policy = &rundir.Policy{}
+		sides.allRuns[1].Info.Policy = &rundir.Policy{}
 
 		sides.collectFindings()
 
@@ -302,7 +325,9 @@ func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 	log := func(ttftMs, tpotMs int) *runs.Run {
 		return runFromRows(t, `"kind":"live"`, "", "status,ttft_ms,tpot_ms", fmt.Sprintf("completed,%d,%d", ttftMs, tpotMs))
 	}
-	r, err := Runs([]*runs.Run{log(80, 8), log(120, 12)}, []*runs.Run{log(49, 10)}, Options{})
+	base := []*runs.Run{log(80, 8), log(120, 12)}
+
+	r, err := Runs(base, []*runs.Run{log(49, 10)}, Options{})
 
 	expect.NoError(t, err)
 	expect.Says(t, "logs", r.Warnings, "first token in 49*against 100 ms")
@@ -311,9 +336,11 @@ func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 	c.Method = Single
 	c.warnOfWarmCache()
 	c.describeLogs()
-	expect.Same(t, "a simulation is no log", fmt.Sprint(len(c.Findings), c.NoVerdict), "0")
+	expect.Equal(t, "findings with a simulation, which is no log", len(c.Findings), 0)
+	expect.Equal(t, "its reason for no verdict", c.NoVerdict, "")
 
-	expect.Says(t, "one server and no classes", (&comparedRun{Run: runFromRows(t, "", `"per_instance":[{}]`)}).trafficFacts(), "{servers one, or not named} {classes none}")
+	oneServer := &comparedRun{Run: runFromRows(t, "", `"per_instance":[{}]`)}
+	expect.Says(t, "one server and no classes", oneServer.trafficFacts(), "{servers one, or not named} {classes none}")
 }
 
 func TestOtherCacheHitsLeaveForcedExpertsTheSameWork(t *testing.T) {

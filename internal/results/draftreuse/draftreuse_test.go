@@ -30,7 +30,8 @@ func TestOnlyAClearRiseOfAcceptedDraftsIsLearning(t *testing.T) {
 }
 
 func TestCountersThatFellOrAreMissingGiveNoCount(t *testing.T) {
-	expect.Equal(t, "a run", *Between(&Count{10, 100}, &Count{40, 150}), Count{30, 50})
+	got := Between(&Count{10, 100}, &Count{40, 150})
+	expect.Equal(t, "a run", *got, Count{30, 50})
 
 	for _, readings := range [][2]*Count{
 		{nil, {1, 2}},

@@ -80,21 +80,23 @@ func TestLostCallsDoNotPassACondition(t *testing.T) {
 		lost, clipped    int
 		conditions, want string
 	}{
-		{5, 0, "p99_ttft>1s", "is infinite: 5 of 100 calls"},
-		{5, 0, "p99_ttft>1s,lost>10%", "is infinite"},
-		{5, 0, "p50_ttft>11ms", "is 12 ms with lost calls"},
-		{5, 0, "p50_ttft>12ms,p99_ttft<1ms,output_throughput>200", "<nil>"},
-		{5, 0, "mean_ttft>1s", "cannot account for the 5 of 100"},
-		{5, 0, "output_throughput<1", "cannot account"},
-		{5, 0, "mean_ttft>1s,lost>5", "<nil>"},
-		{5, 0, "mean_ttft>1s,attainment<95%", "<nil>"},
-		{3, 2, "mean_ttft>1s,lost>4%", "lost is 0.05"},
-		{0, 2, "p90_e2e>1s", "cannot account for the 2 of 100"},
-		{0, 2, "p99_ttft>1s", "<nil>"},
+		{lost: 5, clipped: 0, conditions: "p99_ttft>1s", want: "is infinite: 5 of 100 calls"},
+		{lost: 5, clipped: 0, conditions: "p99_ttft>1s,lost>10%", want: "is infinite"},
+		{lost: 5, clipped: 0, conditions: "p50_ttft>11ms", want: "is 12 ms with lost calls"},
+		{lost: 5, clipped: 0, conditions: "p50_ttft>12ms,p99_ttft<1ms,output_throughput>200", want: "<nil>"},
+		{lost: 5, clipped: 0, conditions: "mean_ttft>1s", want: "cannot account for the 5 of 100"},
+		{lost: 5, clipped: 0, conditions: "output_throughput<1", want: "cannot account"},
+		{lost: 5, clipped: 0, conditions: "mean_ttft>1s,lost>5", want: "<nil>"},
+		{lost: 5, clipped: 0, conditions: "mean_ttft>1s,attainment<95%", want: "<nil>"},
+		{lost: 3, clipped: 2, conditions: "mean_ttft>1s,lost>4%", want: "lost is 0.05"},
+		{lost: 0, clipped: 2, conditions: "p90_e2e>1s", want: "cannot account for the 2 of 100"},
+		{lost: 0, clipped: 2, conditions: "p99_ttft>1s", want: "<nil>"},
 	} {
+		summary := fmt.Appendf(nil, `{%s,"measured":{"calls":100,"lost":%d,"clipped":%d}}`, figures, c.lost, c.clipped)
+
 		conditions, err := ParseConditions(c.conditions)
 		if err == nil {
-			err = errors.Join(Check(conditions, fmt.Appendf(nil, `{%s,"measured":{"calls":100,"lost":%d,"clipped":%d}}`, figures, c.lost, c.clipped))...)
+			err = errors.Join(Check(conditions, summary)...)
 		}
 
 		if !strings.Contains(fmt.Sprint(err), c.want) {
@@ -115,11 +117,16 @@ func TestTheConditionSLOHoldsUnlessMeetsIsTrue(t *testing.T) {
 		finding   string
 		want      string
 	}{
-		{new(true), 100, "overload", "<nil>"},
-		{new(false), 90, "", "slo: the lowest SLO attainment is 90.0 %, and 99 % is required"},
-		{new(false), 100, "would_not_start", "would not start"},
-		{nil, 100, "not_steady", "did not reach its load"},
-		{nil, 100, "server_lost", "does not show whether"},
+		{meets: new(true), goodCalls: 100, finding: "overload", want: "<nil>"},
+		{
+			meets:     new(false),
+			goodCalls: 90,
+			finding:   "",
+			want:      "slo: the lowest SLO attainment is 90.0 %, and 99 % is required",
+		},
+		{meets: new(false), goodCalls: 100, finding: "would_not_start", want: "would not start"},
+		{meets: nil, goodCalls: 100, finding: "not_steady", want: "did not reach its load"},
+		{meets: nil, goodCalls: 100, finding: "server_lost", want: "does not show whether"},
 	} {
 		summary := metrics.Summary{Meets: c.meets, Findings: metrics.Findings{{Code: c.finding}}}
 		summary.Goodput = &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(1.0)}}

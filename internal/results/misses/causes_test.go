@@ -24,12 +24,12 @@ func newRun() *Run {
 
 // addTimedCall gives a run a call of 100 prompt tokens and 11 output tokens on an instance.
 func (r *Run) addTimedCall(instance int32, arrivalMs, queueMs, prefillMs, tpotMs float64) *Call {
-	k := r.fleet.ensureRank(poolKey{}, instance, 0)
+	rank := r.fleet.ensureRank(poolKey{}, instance, 0)
 	c := &Call{
 		Input:       100,
 		Output:      11,
-		prefillRank: k,
-		decodeRank:  k,
+		prefillRank: rank,
+		decodeRank:  rank,
 		arrivalMs:   arrivalMs,
 		admitMs:     arrivalMs + queueMs,
 		isMeasured:  true,
@@ -39,7 +39,11 @@ func (r *Run) addTimedCall(instance int32, arrivalMs, queueMs, prefillMs, tpotMs
 	c.prefillEndMs = c.firstTokenMs
 	c.endMs = c.firstTokenMs + 10*tpotMs
 	c.partsMs = partTimes{partQueue: queueMs, partOwnPrefill: prefillMs, partDecode: 10 * tpotMs}
-	c.missedBounds = [numBounds]bool{c.ttftMs() > c.limitMs(boundTTFT), tpotMs > c.limitMs(boundTPOT), c.endMs-arrivalMs > c.limitMs(boundE2E)}
+	c.missedBounds = [numBounds]bool{
+		boundTTFT: c.ttftMs() > c.limitMs(boundTTFT),
+		boundTPOT: tpotMs > c.limitMs(boundTPOT),
+		boundE2E:  c.endMs-arrivalMs > c.limitMs(boundE2E),
+	}
 
 	r.calls = append(r.calls, c)
 	return c
@@ -55,7 +59,8 @@ func (r *Run) handOff(c *Call, transferMs, queueMs float64) {
 	c.missedBounds[boundTTFT] = c.ttftMs() > 1000
 }
 
-// causesOf examines the first call of a run, which alone would have a TTFT of 100 ms and a TPOT of 10.
+// causesOf examines the first call of a run, which alone would have a TTFT of 100 ms and a TPOT of 10. For each of its
+// delays, it prints the causes, the number of the limit that held the call back, and the pool's role.
 func causesOf(r *Run) string {
 	m := &Miss{Call: r.calls[0], LoneTTFTMs: 100, LoneTPOTMs: 10}
 	var all []string
@@ -92,6 +97,22 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 	decoding := func(queueMs, othersMs float64) func(*Run) {
 		return func(r *Run) { r.addTimedCall(0, 0, queueMs, 100, 60).partsMs[partInterruptions] = othersMs }
 	}
+	loadingKV := func(queueMs, loadsMs float64) func(*Run) {
+		return func(r *Run) { r.addTimedCall(0, 0, queueMs, 100, 30).partsMs[partKVLoads] = loadsMs }
+	}
+	missingCache := func(evicted, elsewhere int32) func(*Run) {
+		return with(func(_ *Run, c *Call) {
+			c.cachedTokens = 10
+			c.evictedTokens, c.elsewhereTokens = evicted, elsewhere
+		})
+	}
+	type phasesMs struct{ queue, prefill, tpot, transfer, decodeQueue float64 }
+	handedOff := func(ms phasesMs) func(*Run) {
+		return func(r *Run) {
+			call := r.addTimedCall(0, 0, ms.queue, ms.prefill, ms.tpot)
+			r.handOff(call, ms.transfer, ms.decodeQueue)
+		}
+	}
 
 	const load = "[load] 0 aggregated"
 	for i, c := range []struct {
@@ -124,9 +145,9 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 
 		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 400 }), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.partsMs[partKVLoads] = 399 }), load},
-		{func(r *Run) { r.addTimedCall(0, 0, 1400, 100, 30).partsMs[partKVLoads] = 500 }, "[slow_store] 0 aggregated"},
-		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1499 }, load},
-		{func(r *Run) { r.addTimedCall(0, 0, 2900, 100, 30).partsMs[partKVLoads] = 1500 }, "[slow_store] 0 aggregated"},
+		{loadingKV(1400, 500), "[slow_store] 0 aggregated"},
+		{loadingKV(2900, 1499), load},
+		{loadingKV(2900, 1500), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 101 }), "[slow_store] 0 aggregated"},
 		{with(func(_ *Run, c *Call) { c.inPassLoadMs = 100 }), load},
 		{func(r *Run) {
@@ -136,9 +157,9 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 			r.addTimedCall(0, 0, 1100, 76, 30).prefillRank.pool.StoreMs = 0.25
 		}, load},
 
-		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 15, 15 }), "[cache_too_small] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 16 }), "[cache_elsewhere] 0 aggregated"},
-		{with(func(_ *Run, c *Call) { c.cachedTokens, c.evictedTokens, c.elsewhereTokens = 10, 14, 15 }), load},
+		{missingCache(15, 15), "[cache_too_small] 0 aggregated"},
+		{missingCache(14, 16), "[cache_elsewhere] 0 aggregated"},
+		{missingCache(14, 15), load},
 
 		{queuedBehind(0, Limits{}), "[held_back] 0 aggregated"},
 		{queuedBehind(3, Limits{MaxSeqs: 5, KVTokens: 1}), "[held_back] 2 aggregated"},
@@ -153,17 +174,17 @@ func TestEachCauseHoldsFromItsThreshold(t *testing.T) {
 		{decoding(400, 300), load},
 		{decoding(401, 301), load},
 
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 30), 500, 500) }, "[slow_transfer] 0 decode"},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 30), 500, 501) }, "[load] 0 decode"},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 400, 30), 499, 200) }, "[load] 0 decode"},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 100, 20), 10, 1000) }, "[held_back] 0 decode"},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 600, 30), 600, 0) }, load},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 1001, 30), 0, 1002) }, "[load] 0 decode; " + load},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 0, 1000, 30), 0, 1002) }, "[load] 0 decode"},
+		{handedOff(phasesMs{prefill: 100, tpot: 30, transfer: 500, decodeQueue: 500}), "[slow_transfer] 0 decode"},
+		{handedOff(phasesMs{prefill: 100, tpot: 30, transfer: 500, decodeQueue: 501}), "[load] 0 decode"},
+		{handedOff(phasesMs{prefill: 400, tpot: 30, transfer: 499, decodeQueue: 200}), "[load] 0 decode"},
+		{handedOff(phasesMs{prefill: 100, tpot: 20, transfer: 10, decodeQueue: 1000}), "[held_back] 0 decode"},
+		{handedOff(phasesMs{prefill: 600, tpot: 30, transfer: 600}), load},
+		{handedOff(phasesMs{prefill: 1001, tpot: 30, decodeQueue: 1002}), "[load] 0 decode; " + load},
+		{handedOff(phasesMs{prefill: 1000, tpot: 30, decodeQueue: 1002}), "[load] 0 decode"},
 
 		// The prefill rank had time, so the call waited for blocks: those of slow hand-offs, or else of the rank's own.
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 900, 100, 30), 0, 101) }, "[load] 0 decode"},
-		{func(r *Run) { r.handOff(r.addTimedCall(0, 0, 900, 100, 30), 0, 100) }, "[held_back] 0 aggregated"},
+		{handedOff(phasesMs{queue: 900, prefill: 100, tpot: 30, decodeQueue: 101}), "[load] 0 decode"},
+		{handedOff(phasesMs{queue: 900, prefill: 100, tpot: 30, decodeQueue: 100}), "[held_back] 0 aggregated"},
 	} {
 		r := newRun()
 		c.build(r)
@@ -176,15 +197,16 @@ func TestAPromptIsUnusuallyLongAboveFourTimesTheP90(t *testing.T) {
 		input, cached, evicted int32
 		want                   string
 	}{
-		{401, 301, 0, "long_prompts"},
-		{401, 302, 0, "load"},
-		{400, 0, 0, "load"},
-		{401, 300, 1, "load"},
+		{input: 401, cached: 301, evicted: 0, want: "long_prompts"},
+		{input: 401, cached: 302, evicted: 0, want: "load"},
+		{input: 400, cached: 0, evicted: 0, want: "load"},
+		{input: 401, cached: 300, evicted: 1, want: "load"},
 	} {
 		r := newRun()
 		r.addTimedCall(0, 0, 1100, 100, 30)
 		long := r.addTimedCall(0, 0, 0, 100, 10)
-		long.Input, long.cachedTokens, long.evictedTokens = c.input, c.cached, c.evicted
+		long.Input = c.input
+		long.cachedTokens, long.evictedTokens = c.cached, c.evicted
 		for i := range 9 {
 			r.addTimedCall(0, 5000*float64(i+1), 0, 10, 10)
 		}
@@ -238,19 +260,21 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 	r := newRun()
 	r.Target.E2EMs = new(1500.0)
 	c := r.addTimedCall(0, 0, 0, 2000, 60)
-	e := r.newCauseTester(nil, false)
+	tester := r.newCauseTester(nil, false)
 
 	for b := range numBounds {
 		lone := func(ttftMs, tpotMs float64) bool {
-			return e.missesAlone(&callDelay{Miss: &Miss{Call: c, LoneTTFTMs: ttftMs, LoneTPOTMs: tpotMs}, bound: b})
+			miss := &Miss{Call: c, LoneTTFTMs: ttftMs, LoneTPOTMs: tpotMs}
+			return tester.missesAlone(&callDelay{Miss: miss, bound: b})
 		}
-		expect.Same(t, b, fmt.Sprint(lone(1000, 50), lone(1001, 50.1)), "false true")
+		expect.Equal(t, b, lone(1000, 50), false)
+		expect.Equal(t, b, lone(1001, 50.1), true)
 	}
 
 	unknown := &Miss{Call: c, LoneTTFTMs: math.NaN(), LoneTPOTMs: math.NaN()}
 	for evicted, want := range map[int32]bool{49: true, 50: false} {
 		c.evictedTokens = evicted
-		expect.Same(t, evicted, e.missesAlone(&callDelay{Miss: unknown, bound: boundTTFT}), want)
+		expect.Same(t, evicted, tester.missesAlone(&callDelay{Miss: unknown, bound: boundTTFT}), want)
 	}
 
 	for soloTPOTMs, want := range map[float64]bool{50: false, 51: true} {
@@ -261,7 +285,9 @@ func TestACallIsTooSlowAloneByItsLoneRunOrByCallsThatWereAlone(t *testing.T) {
 			r.addTimedCall(0, 5000*float64(i+1), 0, 10, soloTPOTMs+float64(i))
 		}
 
-		expect.Same(t, soloTPOTMs, r.newCauseTester([]*Miss{unknown}, false).missesAlone(&callDelay{Miss: unknown, bound: boundTPOT}), want)
+		tester = r.newCauseTester([]*Miss{unknown}, false)
+		delay := &callDelay{Miss: unknown, bound: boundTPOT}
+		expect.Same(t, soloTPOTMs, tester.missesAlone(delay), want)
 	}
 }
 
@@ -270,7 +296,10 @@ func TestAnE2EIsLateOnTheSideThatLostMoreTime(t *testing.T) {
 	for tpotMs, early := range map[float64]bool{30: true, 31: false} {
 		r := newRun()
 		m := &Miss{Call: r.addTimedCall(0, 0, 200, 100, tpotMs), LoneTTFTMs: 100, LoneTPOTMs: 10}
-		expect.Same(t, tpotMs, r.newCauseTester(nil, false).locateDelays(m, boundE2E)[0].beforeFirstToken, early)
+
+		delays := r.newCauseTester(nil, false).locateDelays(m, boundE2E)
+
+		expect.Same(t, tpotMs, delays[0].beforeFirstToken, early)
 	}
 }
 
@@ -289,7 +318,9 @@ func TestInstancesAreIdleIfATenthOfThemGetUnderATenth(t *testing.T) {
 		expect.Same(t, "ranks and idle ones", fmt.Sprint(r.sizeOf(&pool{})), want)
 
 		r.faults = []faultPeriod{{}}
-		expect.Same(t, "with a fault", fmt.Sprint(r.sizeOf(&pool{})), fmt.Sprint(len(requests), 0))
+		ranks, idle := r.sizeOf(&pool{})
+		expect.Equal(t, "ranks with a fault", ranks, len(requests))
+		expect.Equal(t, "idle ones with a fault", idle, 0)
 
 		r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: 1, Stopped: 1}}
 		expect.Same(t, "scaled", fmt.Sprint(r.sizeOf(&pool{})), "0 0")
@@ -299,7 +330,8 @@ func TestInstancesAreIdleIfATenthOfThemGetUnderATenth(t *testing.T) {
 func TestFaultsMatterIfCallsMissThreeTimesAsOftenInThem(t *testing.T) {
 	dir := t.TempDir()
 	orders := "time_ms,order\n1,recover\n1000,hang\n2000,slow\n3000,recover\n4000,recover\n5000,start\n900000,crash\n"
-	expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.FleetFile), []byte(orders), 0o644))
+	path := filepath.Join(dir, rundir.FleetFile)
+	expect.NoError(t, os.WriteFile(path, []byte(orders), 0o644))
 
 	faults, err := readFaults(dir)
 	expect.NoError(t, err)

@@ -1,7 +1,6 @@
 package misses
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -48,24 +47,27 @@ func TestTheQuickestCallOfOverEightTokensStandsInForALoneRun(t *testing.T) {
 	r.addTimedCall(0, 2000, 0, 10, 3)
 	last := r.addTimedCall(0, 2000, 0, 10, 20)
 
-	e := r.newCauseTester([]*Miss{withoutLoneRun(last)}, false)
-	expect.Same(t, "the quickest, and those that were alone", fmt.Sprint(e.minTPOTMs, e.soloTPOTs), "3 [5]")
+	tester := r.newCauseTester([]*Miss{withoutLoneRun(last)}, false)
+	expect.Equal(t, "the quickest", tester.minTPOTMs, 3)
+	expect.Equal(t, "those that were alone", tester.soloTPOTs, []float64{5})
 
 	// Its decoding lost 10 × (20 − 3) ms.
 	for ttftMs, early := range map[float64]bool{169: false, 170: true} {
 		m := withoutLoneRun(r.addTimedCall(0, 5000, 0, ttftMs, 20))
-		expect.Same(t, ttftMs, e.locateDelays(m, boundE2E)[0].beforeFirstToken, early)
+		expect.Same(t, ttftMs, tester.locateDelays(m, boundE2E)[0].beforeFirstToken, early)
 	}
 }
 
 func TestAHandedOffCallIsAloneOnlyIfItIsOnBothRanks(t *testing.T) {
 	r := newRun()
-	first, second := r.addTimedCall(0, 0, 0, 100, 10), r.addTimedCall(1, 0, 0, 100, 10)
+	first := r.addTimedCall(0, 0, 0, 100, 10)
+	second := r.addTimedCall(1, 0, 0, 100, 10)
 	r.handOff(first, 0, 0)
 	r.handOff(second, 0, 0)
 	r.buildTimeSeries()
 
-	expect.Same(t, "until the prefill ends, and later", fmt.Sprint(first.soloUntil(99), first.soloUntil(100)), "true false")
+	expect.Equal(t, "until the prefill ends", first.soloUntil(99), true)
+	expect.Equal(t, "later", first.soloUntil(100), false)
 }
 
 func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
@@ -74,9 +76,9 @@ func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
 		loadsMs            float64
 		want               bool
 	}{
-		{25, 24, 999, true},
-		{25, 25, 0, false},
-		{0, 0, 1000, false},
+		{evicted: 25, elsewhere: 24, loadsMs: 999, want: true},
+		{evicted: 25, elsewhere: 25, loadsMs: 0, want: false},
+		{evicted: 0, elsewhere: 0, loadsMs: 1000, want: false},
 	} {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 0, 2000, 10)
@@ -84,7 +86,8 @@ func TestLoadsOrRepeatsOfHalfMakeALoneCallsTTFTAvoidable(t *testing.T) {
 		call.elsewhereTokens = c.elsewhere
 		call.partsMs[partKVLoads] = c.loadsMs
 
-		expect.Same(t, c, r.newCauseTester(nil, false).missesAlone(&callDelay{Miss: withoutLoneRun(call), bound: boundTTFT}), c.want)
+		delay := &callDelay{Miss: withoutLoneRun(call), bound: boundTTFT}
+		expect.Same(t, c, r.newCauseTester(nil, false).missesAlone(delay), c.want)
 	}
 }
 
@@ -92,7 +95,10 @@ func TestThreeLoneCallsShowThatDecodingIsTooSlowAlone(t *testing.T) {
 	r := newRun()
 	m := withoutLoneRun(r.addTimedCall(0, 0, 0, 10, 60))
 	r.addTimedCall(0, 0, 0, 10, 60)
-	e := r.newCauseTester(nil, false)
+	tester := r.newCauseTester(nil, false)
+	oneQuickAnd := func(numSlow int) []float64 {
+		return append([]float64{10}, slices.Repeat([]float64{60}, numSlow)...)
+	}
 
 	for _, c := range []struct {
 		bound latencyBound
@@ -101,20 +107,22 @@ func TestThreeLoneCallsShowThatDecodingIsTooSlowAlone(t *testing.T) {
 	}{
 		{boundTPOT, []float64{60, 60}, false},
 		{boundE2E, []float64{60, 60, 60}, false},
-		{boundTPOT, append([]float64{10}, slices.Repeat([]float64{60}, 8)...), false},
-		{boundTPOT, append([]float64{10}, slices.Repeat([]float64{60}, 9)...), true}, // the quickest tenth is left out
+		{boundTPOT, oneQuickAnd(8), false},
+		{boundTPOT, oneQuickAnd(9), true}, // the quickest tenth is left out
 	} {
-		e.soloTPOTs = c.solo
-		expect.Same(t, c, e.missesAlone(&callDelay{Miss: m, bound: c.bound}), c.want)
+		tester.soloTPOTs = c.solo
+		delay := &callDelay{Miss: m, bound: c.bound}
+		expect.Same(t, c, tester.missesAlone(delay), c.want)
 	}
 }
 
 func TestAWaitBesideAnIdlePrefillRankBelongsToTheDecodePool(t *testing.T) {
 	// Each call is admitted at 1,800 ms and computed at 2,000, and has its first token 10 ms later.
 	for _, c := range []struct{ queueMs, reservedMs, othersMs, want float64 }{
-		{300, 500, 1199, 10 + 300 + 500},
-		{300, 500, 1200, 10}, // with its own 200 ms, the rank was busy for 70 % of the time
-		{400, 400, 0, 10},
+		{queueMs: 300, reservedMs: 500, othersMs: 1199, want: 10 + 300 + 500},
+		// With the call's own 200 ms, the rank was busy for 70 % of the time.
+		{queueMs: 300, reservedMs: 500, othersMs: 1200, want: 10},
+		{queueMs: 400, reservedMs: 400, othersMs: 0, want: 10},
 	} {
 		r := newRun()
 		call := r.addTimedCall(0, 1000, 1800, 200, 10)
@@ -133,18 +141,20 @@ func TestATransferIsSlowOnlyAtTheDecodeRankAndFromHalfOfTheBound(t *testing.T) {
 		prefillMs, transferMs float64
 		want                  bool
 	}{
-		{2000, 500, true},
-		{2000, 499, false},
-		{300, 300, true},
-		{301, 300, false},
+		{prefillMs: 2000, transferMs: 500, want: true},
+		{prefillMs: 2000, transferMs: 499, want: false},
+		{prefillMs: 300, transferMs: 300, want: true},
+		{prefillMs: 301, transferMs: 300, want: false},
 	} {
 		r := newRun()
 		call := r.addTimedCall(0, 7000, 0, c.prefillMs, 10)
 		r.handOff(call, c.transferMs, 0)
 		m := &Miss{Call: call}
 
-		expect.Same(t, c, (&callDelay{Miss: m, rank: call.decodeRank}).hasSlowTransfer(), c.want)
-		expect.Same(t, c, (&callDelay{Miss: m, rank: call.prefillRank}).hasSlowTransfer(), false)
+		atDecode := &callDelay{Miss: m, rank: call.decodeRank}
+		atPrefill := &callDelay{Miss: m, rank: call.prefillRank}
+		expect.Same(t, c, atDecode.hasSlowTransfer(), c.want)
+		expect.Same(t, c, atPrefill.hasSlowTransfer(), false)
 	}
 }
 
@@ -166,10 +176,10 @@ func TestBesideIdleInstancesFourCallsAreACrowd(t *testing.T) {
 		calls, size, idle int
 		want              bool
 	}{
-		{4, 2, 1, true},
-		{3, 2, 1, false},
-		{4, 2, 0, true},
-		{9, 1, 0, false},
+		{calls: 4, size: 2, idle: 1, want: true},
+		{calls: 3, size: 2, idle: 1, want: false},
+		{calls: 4, size: 2, idle: 0, want: true},
+		{calls: 9, size: 1, idle: 0, want: false},
 	} {
 		r := newRun()
 		call := r.addTimedCall(0, 1, 0, 100, 10)
@@ -180,7 +190,8 @@ func TestBesideIdleInstancesFourCallsAreACrowd(t *testing.T) {
 		call.decodeRank.pool.fixedSize = c.size
 		call.decodeRank.pool.numIdle = c.idle
 
-		expect.Same(t, c, (&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}).hasUnevenLoad(), c.want)
+		delay := &callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}
+		expect.Same(t, c, delay.hasUnevenLoad(), c.want)
 	}
 }
 
@@ -189,12 +200,17 @@ func TestARankHadTimeToSpareIfItsCallDecodedAtHalfItsLonePace(t *testing.T) {
 		output int32
 		tpotMs float64
 		want   bool
-	}{{11, 20, true}, {11, 21, false}, {1, 0, false}} {
+	}{
+		{output: 11, tpotMs: 20, want: true},
+		{output: 11, tpotMs: 21, want: false},
+		{output: 1, tpotMs: 0, want: false},
+	} {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 1100, 100, c.tpotMs)
 		call.Output = c.output
 
-		expect.Same(t, c, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call, LoneTPOTMs: 10}, rank: call.decodeRank}), c.want)
+		delay := &callDelay{Miss: &Miss{Call: call, LoneTPOTMs: 10}, rank: call.decodeRank}
+		expect.Same(t, c, r.newCauseTester(nil, false).checkHeldBack(delay), c.want)
 	}
 
 	for prefillMs, want := range map[float64]bool{699: true, 700: false} { // of the 1,000 ms in which the call was there
@@ -203,7 +219,8 @@ func TestARankHadTimeToSpareIfItsCallDecodedAtHalfItsLonePace(t *testing.T) {
 		r.handOff(call, 0, 0)
 		r.addTimedCall(0, 0, 0, prefillMs-100, 0)
 
-		expect.Same(t, prefillMs, r.newCauseTester(nil, false).checkHeldBack(&callDelay{Miss: &Miss{Call: call}, rank: call.prefillRank}), want)
+		delay := &callDelay{Miss: &Miss{Call: call}, rank: call.prefillRank}
+		expect.Same(t, prefillMs, r.newCauseTester(nil, false).checkHeldBack(delay), want)
 	}
 }
 
@@ -214,7 +231,8 @@ func TestOnAServerThePromptsThatEndedMeanwhileAreTheInterruptions(t *testing.T) 
 		call := r.addTimedCall(0, 0, 0, 100, 60)
 		r.addTimedCall(0, 200, 0, prefillMs, 0)
 
-		expect.Same(t, prefillMs, r.newCauseTester(nil, false).wasInterrupted(&callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}), want)
+		delay := &callDelay{Miss: &Miss{Call: call}, rank: call.decodeRank}
+		expect.Same(t, prefillMs, r.newCauseTester(nil, false).wasInterrupted(delay), want)
 	}
 }
 
@@ -232,17 +250,21 @@ func TestTheCallsOfALateTaskWeighByTheirTimeAndShareItsLoneRun(t *testing.T) {
 
 	// With 1 ms added to each, the two calls weigh 100 and 300 ms.
 	sample := r.Misses()
-	expect.Same(t, "100 and 300 ms, each with one added", fmt.Sprint(len(sample), sample[0].weight, sample[1].weight), "2 0.25 0.75")
+	expect.Equal(t, "misses", len(sample), 2)
+	expect.Equal(t, "weight of the first", sample[0].weight, 0.25)
+	expect.Equal(t, "weight of the second", sample[1].weight, 0.75)
 
 	sample[0].LoneTTFTMs, sample[0].LoneTPOTMs = 20, 3
 	r.faults = []faultPeriod{{9000, 9001}}
-	e := r.newCauseTester(sample, true)
-	expect.Same(t, "only the first was run alone", fmt.Sprint(late.sampledMs, late.aloneMs), fmt.Sprint(99, 20+10*3))
-	expect.Same(t, "only a task in time met the fault", e.faultsMatter, false)
+	tester := r.newCauseTester(sample, true)
+	expect.Equal(t, "only the first was run alone", late.sampledMs, 99)
+	expect.Equal(t, "its time alone", late.aloneMs, 20+10*3)
+	expect.Same(t, "only a task in time met the fault", tester.faultsMatter, false)
 
 	sample[0].missedBounds[boundTTFT] = true
-	all := e.delaysOf(sample[0])
-	expect.Same(t, "a task has one delay for each call", fmt.Sprint(len(all), all[0].bound), fmt.Sprint(1, boundE2E))
+	delays := tester.delaysOf(sample[0])
+	expect.Equal(t, "a task has one delay for each call", len(delays), 1)
+	expect.Equal(t, "its bound", delays[0].bound, boundE2E)
 }
 
 func TestFaultsAreWeighedByTheCallsThatMissed(t *testing.T) {
@@ -261,7 +283,8 @@ func TestATaskIsLateByItsToolsIfTheyFillItsBound(t *testing.T) {
 		expect.Same(t, pausesMs, late.toolsAndPausesTooLong(), want)
 	}
 
-	expect.Same(t, "no call was run alone", (&lateTask{limitMs: 1, inModelMs: 5, aloneMs: 5}).missesAlone(), false)
+	unsampled := &lateTask{limitMs: 1, inModelMs: 5, aloneMs: 5}
+	expect.Same(t, "no call was run alone", unsampled.missesAlone(), false)
 }
 
 func TestTasksStartInsideAWindowUpToItsEnd(t *testing.T) {
@@ -270,24 +293,47 @@ func TestTasksStartInsideAWindowUpToItsEnd(t *testing.T) {
 
 	r.Summary.Measured = metrics.Measurement{Windowed: true, StartMs: 100, EndMs: 900}
 	r.Summary.Tasks = &metrics.TaskSummary{}
-	expect.Same(t, "with one", fmt.Sprint(r.startsInside(899), r.startsInside(900)), "true false")
+	expect.Equal(t, "before the window's end", r.startsInside(899), true)
+	expect.Equal(t, "on its end", r.startsInside(900), false)
 }
 
 func TestTheLowerOfTheAttainmentsOfCallsAndTasksDecides(t *testing.T) {
-	both, onlyTasks := metrics.SLA{TTFTMs: new(1.0), MakespanMs: new(1.0)}, metrics.SLA{MakespanMs: new(1.0)}
+	both := metrics.SLA{TTFTMs: new(1.0), MakespanMs: new(1.0)}
+	onlyTasks := metrics.SLA{MakespanMs: new(1.0)}
+
 	for _, c := range []struct {
 		target       metrics.SLA
 		calls, tasks missCounts
 		ofTasks      bool
 	}{
-		{both, missCounts{total: 4, numLost: 2}, missCounts{total: 2, numMissed: 1}, false},
-		{both, missCounts{total: 4, numLost: 1}, missCounts{total: 2, numMissed: 1}, true},
-		{both, missCounts{total: 4}, missCounts{total: 2}, false},
-		{both, missCounts{}, missCounts{total: 2}, true},
-		{both, missCounts{}, missCounts{}, false},
-		{onlyTasks, missCounts{total: 4}, missCounts{total: 2}, true},
-		{onlyTasks, missCounts{total: 4, numLost: 1}, missCounts{total: 2}, false},
-		{metrics.SLA{MakespanMs: new(1.0), Classes: &[]metrics.ClassSLA{{Name: "a"}}}, missCounts{total: 4}, missCounts{total: 2}, false},
+		{
+			target:  both,
+			calls:   missCounts{total: 4, numLost: 2},
+			tasks:   missCounts{total: 2, numMissed: 1},
+			ofTasks: false,
+		},
+		{
+			target:  both,
+			calls:   missCounts{total: 4, numLost: 1},
+			tasks:   missCounts{total: 2, numMissed: 1},
+			ofTasks: true,
+		},
+		{target: both, calls: missCounts{total: 4}, tasks: missCounts{total: 2}, ofTasks: false},
+		{target: both, calls: missCounts{}, tasks: missCounts{total: 2}, ofTasks: true},
+		{target: both, calls: missCounts{}, tasks: missCounts{}, ofTasks: false},
+		{target: onlyTasks, calls: missCounts{total: 4}, tasks: missCounts{total: 2}, ofTasks: true},
+		{
+			target:  onlyTasks,
+			calls:   missCounts{total: 4, numLost: 1},
+			tasks:   missCounts{total: 2},
+			ofTasks: false,
+		},
+		{
+			target:  metrics.SLA{MakespanMs: new(1.0), Classes: &[]metrics.ClassSLA{{Name: "a"}}},
+			calls:   missCounts{total: 4},
+			tasks:   missCounts{total: 2},
+			ofTasks: false,
+		},
 	} {
 		r := newRun()
 		r.Target = &c.target

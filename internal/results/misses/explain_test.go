@@ -26,32 +26,32 @@ func verdictOf(lost int64, groups ...string) *diagnosis {
 
 	for _, group := range groups {
 		words := strings.Fields(group)
-		d := &callDelay{
+		delay := &callDelay{
 			Miss: &Miss{Call: &Call{}},
 			rank: v.fleet.ensureRank(poolKey{}, 0, 0),
 			work: prefillWork{computedTokens: 100},
 		}
-		fmt.Sscan(words[0], &d.weight)
+		fmt.Sscan(words[0], &delay.weight)
 
 		for _, word := range words[1:] {
 			switch name, value, _ := strings.Cut(word, "="); name {
 			case "evicted":
-				fmt.Sscan(value, &d.work.evictedTokens)
+				fmt.Sscan(value, &delay.work.evictedTokens)
 			case "elsewhere":
-				fmt.Sscan(value, &d.work.elsewhereTokens)
+				fmt.Sscan(value, &delay.work.elsewhereTokens)
 			case "giant":
-				fmt.Sscan(value, &d.work.longPromptTokens)
+				fmt.Sscan(value, &delay.work.longPromptTokens)
 			case "seqs":
-				d.limit = limitMaxSeqs
+				delay.limit = limitMaxSeqs
 			case "idle":
-				d.rank.pool.numIdle = 2
+				delay.rank.pool.numIdle = 2
 			case "decode":
-				d.rank = v.fleet.ensureRank(poolKey{role: metrics.DecodePool}, 0, 0)
+				delay.rank = v.fleet.ensureRank(poolKey{role: metrics.DecodePool}, 0, 0)
 			default:
-				d.causes = append(d.causes, Cause(word))
+				delay.causes = append(delay.causes, Cause(word))
 			}
 		}
-		v.delays = append(v.delays, d)
+		v.delays = append(v.delays, delay)
 	}
 	return v
 }
@@ -111,7 +111,8 @@ func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 	}
 	crashed := func(toMs float64) func(*diagnosis) {
 		return func(v *diagnosis) {
-			v.Summary.Scaling, v.Summary.Faults = &metrics.Scaling{}, &metrics.Faults{Crashes: 1}
+			v.Summary.Scaling = &metrics.Scaling{}
+			v.Summary.Faults = &metrics.Faults{Crashes: 1}
 			v.faults = []faultPeriod{{0, toMs}}
 		}
 	}
@@ -177,26 +178,38 @@ func TestAnExplanationCountsLostCallsAndTheLowestClass(t *testing.T) {
 		{Name: "a"},
 		{Name: "b", Measured: metrics.Measurement{Lost: 1}},
 	}
-	for i := range 8 {
-		r.addTimedCall(0, 10_000*float64(i), 0, []float64{1200, 1400, 1600, 10}[min(i, 3)], 10).class = []string{"a", "b"}[i%2]
+	classes := []string{"a", "b"}
+	prefillsMs := []float64{1200, 1400, 1600, 10, 10, 10, 10, 10}
+	for i, prefillMs := range prefillsMs {
+		r.addTimedCall(0, 10_000*float64(i), 0, prefillMs, 10).class = classes[i%2]
 	}
 
-	x := r.Explain(r.Misses())
+	result := r.Explain(r.Misses())
 
 	// Three calls are late, one is lost and one is clipped.
-	expect.Same(t, "counts", fmt.Sprint(x.Measured, x.Missed, x.Lost, *x.Attainment, *x.Lowest, x.ShareIn(0, metrics.Aggregated)), "10 5 2 0.5 0.5 1")
-	expect.Says(t, "text", x.Text, "5 of 10 requests missed the SLO, mostly because they are too slow*A second cause, for 40 % of them*lowest class, a, has an SLO attainment of 50.0 %: 2 of its 4")
-	expect.Same(t, "has", fmt.Sprint(x.Has(Lost), x.Has(Load), r.AnyMissed(), len(x.Latencies()), x.E2E == nil), "true false true 1 true")
-	expect.Says(t, "lines", x.TTFT.Lines(), "TTFT above 1 s: 3 requests, 1,400 ms on average")
+	expect.Equal(t, "measured", result.Measured, 10)
+	expect.Equal(t, "missed", result.Missed, 5)
+	expect.Equal(t, "lost", result.Lost, 2)
+	expect.Equal(t, "attainment", *result.Attainment, 0.5)
+	expect.Equal(t, "that of the lowest class", *result.Lowest, 0.5)
+	expect.Equal(t, "share of the only pool", result.ShareIn(0, metrics.Aggregated), 1)
 
-	x.Causes[0].holdsOverall = false
-	expect.Says(t, "no main cause", r.explanationText(x), "missed the SLO, 60 % of them because")
+	expect.Says(t, "text", result.Text, "5 of 10 requests missed the SLO, mostly because they are too slow*A second cause, for 40 % of them*lowest class, a, has an SLO attainment of 50.0 %: 2 of its 4")
+	expect.Equal(t, "losses are a cause", result.Has(Lost), true)
+	expect.Equal(t, "the load is a cause", result.Has(Load), false)
+	expect.Equal(t, "any missed", r.AnyMissed(), true)
+	expect.Equal(t, "missed latencies", len(result.Latencies()), 1)
+	expect.Equal(t, "E2E", result.E2E, nil)
+	expect.Says(t, "lines", result.TTFT.Lines(), "TTFT above 1 s: 3 requests, 1,400 ms on average")
 
-	x.Missed = 0
-	expect.Says(t, "none missed", r.explanationText(x), "None of 10 requests missed")
+	result.Causes[0].holdsOverall = false
+	expect.Says(t, "no main cause", r.explanationText(result), "missed the SLO, 60 % of them because")
+
+	result.Missed = 0
+	expect.Says(t, "none missed", r.explanationText(result), "None of 10 requests missed")
 
 	r.numUnchecked = 1
-	expect.Says(t, "not all judged", r.explanationText(x), "is known to have missed")
+	expect.Says(t, "not all judged", r.explanationText(result), "is known to have missed")
 }
 
 func TestManyMissesAreSampledEvenly(t *testing.T) {
@@ -205,15 +218,19 @@ func TestManyMissesAreSampledEvenly(t *testing.T) {
 		r.addTimedCall(int32(i%4), float64(i), 2000, 0, 0)
 	}
 
-	onFirst := 0
 	sample := r.Misses()
+
+	onFirst := 0
 	for i, m := range sample {
 		if int(m.arrivalMs)/4 != i || m.weight != 4 {
 			t.Fatalf("sample %d is call %v with a weight of %v", i, m.arrivalMs, m.weight)
 		}
-		onFirst += 1 - min(1, m.prefillRank.fleetIndex)
+		if m.prefillRank.fleetIndex == 0 {
+			onFirst++
+		}
 	}
-	expect.Same(t, "in all, and on one of four instances in turn", fmt.Sprint(len(sample), onFirst), "1000 250")
+	expect.Equal(t, "in all", len(sample), 1000)
+	expect.Equal(t, "on one of four instances in turn", onFirst, 250)
 }
 
 func TestTasksAreLateBeyondTheirMakespanOrSlowdown(t *testing.T) {
@@ -233,25 +250,32 @@ cut,unfinished,false,799,1,0,0,0
 overtime,completed,false,800,5000,0,0,0
 `), 0o644))
 
+	prefillMsByTask := map[string]float64{"long": 200, "slowed": 801}
 	for _, task := range []string{"long", "long", "slowed", "just"} { // the calls of a task overlap
-		r.addTimedCall(0, 200, 0, map[string]float64{"long": 200, "slowed": 801}[task], 0).Task = task
+		r.addTimedCall(0, 200, 0, prefillMsByTask[task], 0).Task = task
 	}
+	idleMsByTask := map[string]float64{"slowed": 400, "long": 700}
 
-	expect.NoError(t, r.JudgeTasks(func(task string) float64 { return map[string]float64{"slowed": 400, "long": 700}[task] }))
+	expect.NoError(t, r.JudgeTasks(func(task string) float64 { return idleMsByTask[task] }))
 	sample := r.Misses()
-	x := r.Explain(sample)
+	result := r.Explain(sample)
 
 	// The tasks from "just" to "cut" count. Of those, "long" and "slowed" are late, and the last two are lost.
-	expect.Same(t, "counts", fmt.Sprintln(x.Judged, x.Measured, x.Missed, x.Lost, x.CutOff), "tasks 5 4 2 1\n")
+	expect.Same(t, "judged", result.Judged, "tasks")
+	expect.Equal(t, "measured", result.Measured, 5)
+	expect.Equal(t, "missed", result.Missed, 4)
+	expect.Equal(t, "lost", result.Lost, 2)
+	expect.Equal(t, "cut off", result.CutOff, 1)
 	expect.Same(t, "a task weighs as one",
 		fmt.Sprintf("%.2f %.2f %.2f", sample[0].weight, sample[1].weight, sample[2].weight),
 		"0.50 0.50 1.00")
 
-	parts, err := json.Marshal(x.Makespan.Parts)
+	parts, err := json.Marshal(result.Makespan.Parts)
 	expect.NoError(t, err)
-	expect.Same(t, "parts", fmt.Sprint(x.Makespan.MeanMs, string(parts)), `1000.5{"own_prefill":500.5,"tools":300,"pauses":200}`)
-	expect.Says(t, "heading", x.Makespan.Lines(), "Task time above 1 s or 2 times that on an idle fleet: 2 tasks")
-	expect.Same(t, "tools alone", x.Has(Tools), true)
+	expect.Equal(t, "mean of the late tasks", result.Makespan.MeanMs, (1200+801)/2.0)
+	expect.Equal(t, "parts", string(parts), `{"own_prefill":500.5,"tools":300,"pauses":200}`)
+	expect.Says(t, "heading", result.Makespan.Lines(), "Task time above 1 s or 2 times that on an idle fleet: 2 tasks")
+	expect.Same(t, "tools alone", result.Has(Tools), true)
 
 	late := lateTask{limitMs: 1000, toolsMs: 300, pausesMs: 200, inModelMs: 2000, sampledMs: 400, aloneMs: 100}
 	expect.Same(t, "a quarter of its model time fits", late.missesAlone(), false)
@@ -261,13 +285,20 @@ overtime,completed,false,800,5000,0,0,0
 
 func TestAShareOfTheWorkHoldsByItsMeanFromAThird(t *testing.T) {
 	for _, c := range []struct {
-		evicted, elsewhere float64 // of 300 tokens
-		want               string
-	}{{50, 50, "true false"}, {49, 51, "false true"}, {50, 49, "false false"}, {49, 50, "false false"}, {0, 100, "false true"}} {
+		evicted, elsewhere          float64 // of 300 tokens
+		wantTooSmall, wantElsewhere bool
+	}{
+		{evicted: 50, elsewhere: 50, wantTooSmall: true},
+		{evicted: 49, elsewhere: 51, wantElsewhere: true},
+		{evicted: 50, elsewhere: 49},
+		{evicted: 49, elsewhere: 50},
+		{evicted: 0, elsewhere: 100, wantElsewhere: true},
+	} {
 		v := verdictOf(0, "1 load")
 		v.delays[0].work = prefillWork{computedTokens: 300, evictedTokens: c.evicted, elsewhereTokens: c.elsewhere}
 
-		expect.Same(t, c, fmt.Sprint(v.holdsOverall(CacheTooSmall), v.holdsOverall(CacheElsewhere)), c.want)
+		expect.Equal(t, c, v.holdsOverall(CacheTooSmall), c.wantTooSmall)
+		expect.Equal(t, c, v.holdsOverall(CacheElsewhere), c.wantElsewhere)
 	}
 }
 
@@ -291,7 +322,8 @@ func TestACauseIsPlacedInAPoolWithTwoThirdsOfItsMisses(t *testing.T) {
 		"90 client_lag decode":      "",
 		"45 load decode; 45 load":   "decode",
 	} {
-		expect.Same(t, groups, verdictOf(0, strings.Split(groups, ";")...).reasons()[0].Pool, want)
+		reasons := verdictOf(0, strings.Split(groups, ";")...).reasons()
+		expect.Same(t, groups, reasons[0].Pool, want)
 	}
 
 	v := verdictOf(0, "66 fault", "33 uneven")
@@ -337,17 +369,20 @@ func TestARunWithoutMissesNamesNoCauseAndNoClass(t *testing.T) {
 	r.addTimedCall(0, 0, 0, 10, 10).class = "a"
 	r.addTimedCall(0, 0, 0, 10, 10).class = "b"
 
-	x := r.Explain(r.Misses())
-	expect.Same(t, "explanation", fmt.Sprintln(r.AnyMissed(), x.Cause == nil, x.Text), "false true None of 2 requests missed the SLO.\n")
+	result := r.Explain(r.Misses())
+	expect.Equal(t, "any missed", r.AnyMissed(), false)
+	expect.Equal(t, "cause", result.Cause, nil)
+	expect.Equal(t, "text", result.Text, "None of 2 requests missed the SLO.")
 
 	r.Summary.PerClass[1].Measured.Lost = 1
 	name, lowest := r.lowestClass()
-	expect.Same(t, "the second class lost a call", fmt.Sprint(name, lowest), "b{2 1 1 0}")
+	expect.Equal(t, "the lowest class", name, "b")
+	expect.Equal(t, "the second class lost a call", lowest, missCounts{total: 2, numMissed: 1, numLost: 1})
 
 	r.Summary.Measured = metrics.Measurement{Calls: 3, Lost: 1}
-	x = r.Explain(r.Misses())
-	expect.Same(t, "its attainment", *x.Lowest, 0.5)
+	result = r.Explain(r.Misses())
+	expect.Same(t, "its attainment", *result.Lowest, 0.5)
 
-	x.Causes[0].holdsOverall = false
-	expect.Says(t, "the only cause", r.explanationText(x), "mostly because")
+	result.Causes[0].holdsOverall = false
+	expect.Says(t, "the only cause", r.explanationText(result), "mostly because")
 }

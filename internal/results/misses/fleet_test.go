@@ -13,7 +13,8 @@ import (
 func TestTheWorkOfAPeriodIncludesBothOfItsEnds(t *testing.T) {
 	var s timeSeries[prefillWork]
 	for _, n := range []float64{100, 1, 1000, 10} {
-		s = append(s, timedAmount[prefillWork]{n, prefillWork{n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n}})
+		work := prefillWork{n, 2 * n, 3 * n, 4 * n, 5 * n, 6 * n}
+		s = append(s, timedAmount[prefillWork]{n, work})
 	}
 
 	s.accumulate()
@@ -32,7 +33,9 @@ func TestACallOccupiesEachOfItsRanksForItsOwnPhase(t *testing.T) {
 	r.buildTimeSeries()
 
 	// A running call counts with half of its output.
-	none, open, running := callLoad{}, callLoad{1, 100}, callLoad{1, 100 + 20/2}
+	none := callLoad{}
+	open := callLoad{1, 100}
+	running := callLoad{1, 100 + 20/2}
 	for atMs, want := range map[float64][4]callLoad{
 		100: {},
 		101: {open},
@@ -92,7 +95,8 @@ func TestARankOfAScaledPoolCountsFromItsFirstCallToItsLast(t *testing.T) {
 	expect.Same(t, "a pool that only shrank", v.arrivedBeforeScaleUp(at(499), p), false)
 
 	r.Summary.Scaling.Started = 1
-	expect.Same(t, "before and at its peak", fmt.Sprint(v.arrivedBeforeScaleUp(at(499), p), v.arrivedBeforeScaleUp(at(500), p)), "true false")
+	expect.Equal(t, "before its peak", v.arrivedBeforeScaleUp(at(499), p), true)
+	expect.Equal(t, "at its peak", v.arrivedBeforeScaleUp(at(500), p), false)
 }
 
 func TestAWindowWithoutArrivalsLeavesTheRateOfTheWholeRun(t *testing.T) {
@@ -110,9 +114,9 @@ func TestLoadsFromTheHostDelayOnlyThePassesOfTheirPool(t *testing.T) {
 		inPassMs float64
 		source   tier.Tier
 	}{
-		{metrics.DecodePool, 0, 0, tier.Store},
-		{metrics.Aggregated, 100, 100, tier.Store},
-		{metrics.Aggregated, 99, 100, tier.Host},
+		{role: metrics.DecodePool, queuedMs: 0, inPassMs: 0, source: tier.Store},
+		{role: metrics.Aggregated, queuedMs: 100, inPassMs: 100, source: tier.Store},
+		{role: metrics.Aggregated, queuedMs: 99, inPassMs: 100, source: tier.Host},
 	} {
 		r := newRun()
 		call := r.addTimedCall(0, 0, 0, 100, 0)
@@ -122,7 +126,8 @@ func TestLoadsFromTheHostDelayOnlyThePassesOfTheirPool(t *testing.T) {
 
 		r.SetLimits(0, c.role, Limits{LoadMs: 1})
 
-		expect.Same(t, c, fmt.Sprint(call.inPassLoadMs, call.loadTier), fmt.Sprint(c.inPassMs, c.source))
+		expect.Equal(t, c, call.inPassLoadMs, c.inPassMs)
+		expect.Equal(t, c, call.loadTier, c.source)
 	}
 
 	// A server may report no time for a call's own prefill.
@@ -174,13 +179,17 @@ func TestAnInstanceIsLostForGoodIfNoneReplacedIt(t *testing.T) {
 		endMs   float64
 		started int
 		want    bool
-	}{{100, 0, true}, {99, 0, false}, {100, 1, false}} {
+	}{
+		{endMs: 100, started: 0, want: true},
+		{endMs: 99, started: 0, want: false},
+		{endMs: 100, started: 1, want: false},
+	} {
 		r := newRun()
 		r.faults = []faultPeriod{{0, 10}, {100, math.Inf(1)}}
-		own := delayList{{Miss: &Miss{Call: &Call{endMs: c.endMs}, weight: 1}}}
-		expect.Same(t, "no record of the fleet", r.followsPermanentFault(own), false)
+		delays := delayList{{Miss: &Miss{Call: &Call{endMs: c.endMs}, weight: 1}}}
+		expect.Same(t, "no record of the fleet", r.followsPermanentFault(delays), false)
 
 		r.Summary.Scaling = &metrics.Scaling{FleetUse: metrics.FleetUse{Started: c.started}}
-		expect.Same(t, c, r.followsPermanentFault(own), c.want)
+		expect.Same(t, c, r.followsPermanentFault(delays), c.want)
 	}
 }

@@ -92,7 +92,9 @@ func TestALatencyIsDividedIntoPartsThatAddUp(t *testing.T) {
 	first, later := OfRequest(simulatedRecord(1000, 999, 1))
 	expect.Same(t, "one request", strings.Fields(strings.Join(append(first, later...), " ")), "[TTFT: 1,000 ms 999 ms It waited in the queue. TPOT: 300 ms 300 ms It was decoded.]")
 
-	expect.Same(t, "units", []string{inUnitOf(2500, 100_000), formatLimit(999), formatLimit(1500)}, []string{"2.5 s", "999 ms", "1.5 s"})
+	expect.Equal(t, "a part of a long time", inUnitOf(2500, 100_000), "2.5 s")
+	expect.Equal(t, "a limit under a second", formatLimit(999), "999 ms")
+	expect.Equal(t, "a limit over a second", formatLimit(1500), "1.5 s")
 }
 
 func TestALoadCountsOnlyIfThePassWaitedForIt(t *testing.T) {
@@ -108,7 +110,9 @@ func TestALoadCountsOnlyIfThePassWaitedForIt(t *testing.T) {
 
 		r.SetLimits(0, metrics.Aggregated, Limits{LoadMs: 0.5})
 
-		expect.Same(t, blocks, fmt.Sprint(c.partsMs, c.inPassLoadMs, c.loadTier == tier.Host), fmt.Sprint(want, want[partKVLoads], blocks >= 90))
+		expect.Equal(t, blocks, c.partsMs, want)
+		expect.Equal(t, blocks, c.inPassLoadMs, want[partKVLoads])
+		expect.Equal(t, blocks, c.loadTier == tier.Host, blocks >= 90)
 	}
 
 	c := &Call{Input: 100, cachedTokens: 20, evictedTokens: 15, elsewhereTokens: 5, partsMs: partTimes{partOwnPrefill: 400}}
@@ -122,26 +126,36 @@ func TestACallWaitedLongestForTheTierWithMostOfItsBlocks(t *testing.T) {
 		want  tier.Tier
 		host  int32
 	}{
-		{metrics.Tiers{L0: 9, L1: -1}, tier.Device, 0},
-		{metrics.Tiers{L0: 9, L1: 2, Remote: 2, Storage: 1, LoadWaitMs: 10, PrefetchMs: 5}, tier.Host, 3},
-		{metrics.Tiers{L1: 2, Remote: 3}, tier.Remote, 2},
-		{metrics.Tiers{L1: 2, LoadWaitMs: 10, PrefetchMs: 6}, tier.Store, 2},
+		{tiers: metrics.Tiers{L0: 9, L1: -1}, want: tier.Device, host: 0},
+		{
+			tiers: metrics.Tiers{L0: 9, L1: 2, Remote: 2, Storage: 1, LoadWaitMs: 10, PrefetchMs: 5},
+			want:  tier.Host,
+			host:  3,
+		},
+		{tiers: metrics.Tiers{L1: 2, Remote: 3}, want: tier.Remote, host: 2},
+		{
+			tiers: metrics.Tiers{L1: 2, LoadWaitMs: 10, PrefetchMs: 6},
+			want:  tier.Store,
+			host:  2,
+		},
 	} {
 		row := simulatedRecord(1000, 0, 0)
 		row.Tiers = c.tiers
 
 		call := newRun().newCall(row)
 
-		expect.Same(t, c, fmt.Sprint(call.loadTier, call.hostBlocks, call.cachedTokens), fmt.Sprint(c.want, c.host, 0))
+		expect.Equal(t, c, call.loadTier, c.want)
+		expect.Equal(t, c, call.hostBlocks, c.host)
+		expect.Equal(t, c, call.cachedTokens, 0)
 	}
 }
 
 func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 	sla := metrics.SLA{TTFTMs: new(999.0), ITLMs: new(300.0), E2EMs: new(1599.0)}
 	for want, window := range map[[numBounds]bool]metrics.Measurement{
-		{true, false, true}:  {Windowed: true, StartMs: 1999, EndMs: 2600},
-		{false, false, true}: {Windowed: true, StartMs: 2000, EndMs: 2600},
-		{}:                   {Windowed: true, EndMs: 2599},
+		{boundTTFT: true, boundE2E: true}: {Windowed: true, StartMs: 1999, EndMs: 2600},
+		{boundE2E: true}:                  {Windowed: true, StartMs: 2000, EndMs: 2600},
+		{}:                                {Windowed: true, EndMs: 2599},
 	} {
 		c := &Call{slo: &sla}
 		c.checkSLO(simulatedRecord(1000, 0, 0), &window)
@@ -154,7 +168,8 @@ func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 		{1599, 800}: 1,
 		{1600, 799}: 1,
 	} {
-		r, row := newRun(), simulatedRecord(1000, 0, 0)
+		r := newRun()
+		row := simulatedRecord(1000, 0, 0)
 		row.FirstMs = math.NaN()
 
 		left := r.checkableBounds(metrics.SLA{
@@ -163,7 +178,8 @@ func TestACallIsJudgedOnlyByWhatTheWindowAndTheLogShow(t *testing.T) {
 			E2EMs:  sla.E2EMs,
 		}, row)
 
-		expect.Same(t, limits, fmt.Sprint(r.Unjudged(), *left == metrics.SLA{E2EMs: sla.E2EMs}), fmt.Sprint(unjudged, true))
+		expect.Equal(t, limits, r.Unjudged(), unjudged)
+		expect.Equal(t, limits, *left == metrics.SLA{E2EMs: sla.E2EMs}, true)
 	}
 }
 

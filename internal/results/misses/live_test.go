@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -48,10 +49,10 @@ func TestAReplayIsExplainedByTheServersTimes(t *testing.T) {
 			r.calls = append(r.calls, c)
 		}
 
-		x := r.Explain(r.Misses())
+		result := r.Explain(r.Misses())
 
-		if x.Missed != 50 || *x.Cause != test.cause || x.Latencies()[0].Parts[0].Key != test.part {
-			t.Errorf("%+v: %s %v: want %s and %s", test.servedTimes, x.Text, x.Latencies()[0].Parts, test.cause, test.part)
-		}
+		expect.Equal(t, test, result.Missed, 50)
+		expect.Equal(t, test, *result.Cause, test.cause)
+		expect.Equal(t, test, result.Latencies()[0].Parts[0].Key, test.part)
 	}
 }

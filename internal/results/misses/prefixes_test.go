@@ -26,35 +26,45 @@ func TestRepeatsAreTheLongestEarlierPrefixes(t *testing.T) {
 				ids[k] = draw.Uint64N(2)
 			}
 
-			on, arrivalMs := r.fleet.ensureRank(poolKey{}, draw.Int32N(3), 0), float64(draw.IntN(100))
+			rank := r.fleet.ensureRank(poolKey{}, draw.Int32N(3), 0)
+			arrivalMs := float64(draw.IntN(100))
 			c := &Call{
 				ID:           fmt.Sprint(i),
 				Input:        int32(block * len(ids)),
 				Output:       1,
-				prefillRank:  on,
-				decodeRank:   on,
+				prefillRank:  rank,
+				decodeRank:   rank,
 				arrivalMs:    arrivalMs,
 				prefillEndMs: arrivalMs + 5,
 				endMs:        arrivalMs + 9,
 			}
 			r.calls = append(r.calls, c)
 			prompts = append(prompts, ids)
-			tasks = append(tasks, &trace.Task{ID: c.ID, Nodes: []trace.Node{{ID: c.ID, Input: token.Blocks(ids, block, int(c.Input), 0), InputTokens: c.Input, Extends: -1}}})
+			node := trace.Node{
+				ID:          c.ID,
+				Input:       token.Blocks(ids, block, int(c.Input), 0),
+				InputTokens: c.Input,
+				Extends:     -1,
+			}
+			tasks = append(tasks, &trace.Task{ID: c.ID, Nodes: []trace.Node{node}})
 		}
 
-		if found, err := r.FindRepeats(trace.Of(trace.Header{}, tasks...), block); found != 1 || err != nil {
+		found, err := r.FindRepeats(trace.Of(trace.Header{}, tasks...), block)
+		if found != 1 || err != nil {
 			t.Fatal(found, err)
 		}
 
 		for i, c := range r.calls {
 			var anywhere, here int32
-			for j, o := range r.calls {
+			for j, other := range r.calls {
+				isEarlier := other.prefillEndMs <= c.arrivalMs
+				maxBlocks := min(len(prompts[i])-1, len(prompts[j]))
 				same := 0
-				for o.prefillEndMs <= c.arrivalMs && same < min(len(prompts[i])-1, len(prompts[j])) && prompts[i][same] == prompts[j][same] {
+				for isEarlier && same < maxBlocks && prompts[i][same] == prompts[j][same] {
 					same++
 				}
 				anywhere = max(anywhere, int32(block*same))
-				if o.prefillRank == c.prefillRank {
+				if other.prefillRank == c.prefillRank {
 					here = max(here, int32(block*same))
 				}
 			}
@@ -86,26 +96,33 @@ func TestAnAnswerIsARepeatWhereItWasDecodedExceptForItsLastToken(t *testing.T) {
 		}, 0},
 	} {
 		r := newRun()
-		prompt, answer := token.Blocks([]uint64{1, 2}, block, 8, 0), token.Blocks([]uint64{3, 4}, block, 8, 0)
-		first, second := r.addTimedCall(0, 0, 0, 10, 1), r.addTimedCall(0, 1000, 0, 10, 1)
+		first := r.addTimedCall(0, 0, 0, 10, 1)
+		second := r.addTimedCall(0, 1000, 0, 10, 1)
 		first.ID, second.ID = "a", "b"
 		first.Input, second.Input = 8, 24
 		first.Output = 8
 		r.addTimedCall(0, 0, 0, 0, 0).ID = "not in the trace"
 		c.change(r, first, second)
+
+		prompt := token.Blocks([]uint64{1, 2}, block, 8, 0)
+		answer := token.Blocks([]uint64{3, 4}, block, 8, 0)
+		firstNode := trace.Node{ID: "a", Input: prompt, Output: answer, Extends: -1}
+		secondNode := trace.Node{ID: "b", Input: prompt.Extend(8, answer).Extend(16, prompt), Extends: -1}
 		played := trace.Of(trace.Header{},
-			&trace.Task{ID: "a", Nodes: []trace.Node{{ID: "a", Input: prompt, Output: answer, Extends: -1}}},
-			&trace.Task{ID: "b", Nodes: []trace.Node{{ID: "b", Input: prompt.Extend(8, answer).Extend(16, prompt), Extends: -1}}})
+			&trace.Task{ID: "a", Nodes: []trace.Node{firstNode}},
+			&trace.Task{ID: "b", Nodes: []trace.Node{secondNode}})
 
 		found, err := r.FindRepeats(played, block)
 
 		expect.NoError(t, err)
 		expect.Near(t, name, found, 2.0/3)
-		expect.Same(t, name, fmt.Sprint(second.evictedTokens, second.elsewhereTokens), fmt.Sprint(c.want, 0))
+		expect.Equal(t, name+": evicted", second.evictedTokens, c.want)
+		expect.Equal(t, name+": elsewhere", second.elsewhereTokens, 0)
 	}
 
 	for cached, want := range map[int32]bool{-1: false, 0: true} {
-		expect.Same(t, cached, (&Run{calls: []*Call{{cachedTokens: cached}}}).ReportsCacheHits(), want)
+		r := &Run{calls: []*Call{{cachedTokens: cached}}}
+		expect.Same(t, cached, r.ReportsCacheHits(), want)
 	}
 }
 

@@ -1,7 +1,6 @@
 package misses
 
 import (
-	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -109,15 +108,20 @@ func TestALogsRowIsJudgedByTheTimesThatItHas(t *testing.T) {
 		"only the first": {completedRow(200, none), missCounts{total: 1, numMissed: 1}, 1},
 		"neither":        {completedRow(none, none), missCounts{}, 1},
 	} {
-		r, err := Read(writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, metrics.Summary{}, c.row), target)
+		dir := writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, metrics.Summary{}, c.row)
+
+		r, err := Read(dir, target)
 
 		expect.NoError(t, err)
-		expect.Same(t, name, fmt.Sprint(r.countCalls(), r.Unjudged()), fmt.Sprint(c.want, c.unjudged))
+		expect.Equal(t, name, r.countCalls(), c.want)
+		expect.Equal(t, name+": unjudged", r.Unjudged(), c.unjudged)
 	}
 
-	r, err := Read(writeRunDir(t, rundir.Info{}, metrics.Summary{}, completedRow(none, none)), target)
+	dir := writeRunDir(t, rundir.Info{}, metrics.Summary{}, completedRow(none, none))
+	r, err := Read(dir, target)
 	expect.NoError(t, err)
-	expect.Same(t, "a simulation knows all times", fmt.Sprint(r.countCalls(), r.Unjudged()), "{1 1 0 0} 0")
+	expect.Equal(t, "a simulation's counts", r.countCalls(), missCounts{total: 1, numMissed: 1})
+	expect.Equal(t, "a simulation knows all times", r.Unjudged(), 0)
 }
 
 func TestAnOlderTimedRunDidNotLoseTheCallsThatItsEndKeptBack(t *testing.T) {
@@ -144,8 +148,13 @@ func TestACallKeepsWhatItsRowSaysOfFaultsAndCaches(t *testing.T) {
 	lost.Admissions = 0
 	lost.Loss = &metrics.Loss{}
 
-	for record, want := range map[*rundir.Record]string{plain: "2 0 false", lost: "0 -1 true"} {
-		c := newRun().newCall(record)
-		expect.Same(t, "bucket, cached tokens, interrupted", fmt.Sprint(c.Bucket, c.cachedTokens, c.lostInstance), want)
-	}
+	c := newRun().newCall(plain)
+	expect.Equal(t, "bucket", c.Bucket, 2)
+	expect.Equal(t, "cached tokens", c.cachedTokens, 0)
+	expect.Equal(t, "interrupted", c.lostInstance, false)
+
+	c = newRun().newCall(lost)
+	expect.Equal(t, "no bucket", c.Bucket, 0)
+	expect.Equal(t, "cached tokens without an admission", c.cachedTokens, -1)
+	expect.Equal(t, "interrupted by a loss", c.lostInstance, true)
 }

@@ -12,7 +12,8 @@ import (
 func TestWithoutAnSLOAllRequestsAreAveragedAndNoneIsBlamed(t *testing.T) {
 	oneToken := completedRow(300, 300)
 	oneToken.OutputTokens = 1
-	run, err := Read(writeRunDir(t, rundir.Info{}, metrics.Summary{}, completedRow(100, 300), completedRow(200, 600), oneToken), nil)
+	rows := []metrics.Row{completedRow(100, 300), completedRow(200, 600), oneToken}
+	run, err := Read(writeRunDir(t, rundir.Info{}, metrics.Summary{}, rows...), nil)
 	expect.NoError(t, err)
 
 	result := run.DescribeTime()
@@ -29,7 +30,8 @@ func TestWithoutAnSLOALogShowsItsLossesAndOnlyTheTimesThatItHas(t *testing.T) {
 	failed := completedRow(1, 2)
 	failed.Status = metrics.Failed
 	summary := metrics.Summary{Accounting: metrics.Accounting{Offered: 2, Completed: 1}}
-	run, err := Read(writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, summary, completedRow(math.NaN(), 300), failed), nil)
+	dir := writeRunDir(t, rundir.Info{Kind: rundir.KindLive}, summary, completedRow(math.NaN(), 300), failed)
+	run, err := Read(dir, nil)
 	expect.NoError(t, err)
 
 	result := run.DescribeTime()

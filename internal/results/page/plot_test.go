@@ -35,11 +35,14 @@ func TestABandCoversOnlyTheLoadsOfBothCurves(t *testing.T) {
 	upper := [][2]float64{{1, 10}, {3, 20}, {5, 40}}
 
 	// The band follows the lower curve from 1 to 4, and the upper one back.
-	if got, want := BandBetween(lower, upper), [][2]float64{{1, 2}, {4, 8}, {4, 30}, {3, 20}, {1, 10}}; !slices.Equal(got, want) {
+	want := [][2]float64{{1, 2}, {4, 8}, {4, 30}, {3, 20}, {1, 10}}
+	if got := BandBetween(lower, upper); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 
-	for _, apart := range [][][2]float64{nil, {{2, 1}}, {{4, 1}, {6, 1}}} {
+	onePoint := [][2]float64{{2, 1}}
+	touching := [][2]float64{{4, 1}, {6, 1}}
+	for _, apart := range [][][2]float64{nil, onePoint, touching} {
 		if got := BandBetween(lower, apart); got != nil {
 			t.Errorf("%v has the band %v", apart, got)
 		}

@@ -22,7 +22,8 @@ func TestAxesHaveRoundTicksThatCoverTheData(t *testing.T) {
 		{Axis{Unit: ClockTime, From: 59_900, To: 60_500}, 59_900, 60_500, "0:59.9|1:00|1:00.1|1:00.2|1:00.3|1:00.4|1:00.5"},
 		{Axis{Unit: ClockTime, To: 7_000_000}, 0, 7_000_000, "0:00|20:00|40:00|1:00:00|1:20:00|1:40:00"},
 	} {
-		p := Plot{Y: c.axis, Series: []Series{{Line: [][2]float64{{0, c.low}, {1, c.high}}}}}
+		line := [][2]float64{{0, c.low}, {1, c.high}}
+		p := Plot{Y: c.axis, Series: []Series{{Line: line}}}
 
 		s := p.scaleOf(1, 82)
 
@@ -30,14 +31,15 @@ func TestAxesHaveRoundTicksThatCoverTheData(t *testing.T) {
 		for _, v := range s.ticks {
 			labels = append(labels, s.tickLabel(v))
 		}
-		if got := strings.Join(labels, "|"); got != c.want || s.fractionOf(c.low) < 0 || s.fractionOf(c.high) > 1 {
+		got := strings.Join(labels, "|")
+		if got != c.want || s.fractionOf(c.low) < 0 || s.fractionOf(c.high) > 1 {
 			t.Errorf("%+v: %s from %v to %v, want %s", c.axis, got, s.low, s.high, c.want)
 		}
 	}
 }
 
 func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
-	point := box{300, 100, 10, 10}
+	point := box{x: 300, y: 100, width: 10, height: 10}
 	taken := []box{point}
 	for range 4 {
 		label, found := placeLabel(point, 60, 600, nil, taken)
@@ -47,7 +49,8 @@ func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
 		taken = append(taken, label)
 	}
 
-	if label, _ := placeLabel(box{600, 100, 10, 10}, 200, 600, nil, nil); label.x+100 > 600 {
+	onRightEdge := box{x: 600, y: 100, width: 10, height: 10}
+	if label, _ := placeLabel(onRightEdge, 200, 600, nil, nil); label.x+100 > 600 {
 		t.Errorf("%v leaves the plot", label)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	pq "github.com/parquet-go/parquet-go"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestColumnsKeepOrderAndTypeAndEmptyCellsAreNull(t *testing.T) {
@@ -16,15 +18,16 @@ func TestColumnsKeepOrderAndTypeAndEmptyCellsAreNull(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	in, rows, got := pq.NewReader(bytes.NewReader(file.Bytes())), make([]pq.Row, 2), ""
-	for _, f := range in.Schema().Fields() {
-		got += fmt.Sprintf("%s:%v ", f.Name(), f.Type().Kind())
+	reader := pq.NewReader(bytes.NewReader(file.Bytes()))
+	var columns []string
+	for _, f := range reader.Schema().Fields() {
+		columns = append(columns, fmt.Sprintf("%s:%v", f.Name(), f.Type().Kind()))
 	}
-	in.ReadRows(rows)
-	const want = "request_id:BYTE_ARRAY ttft_ms:DOUBLE input_tokens:INT64 faithful:BOOLEAN [[007 2 3 true] [=x <null> <null> <null>]]"
-	if got += fmt.Sprint(rows); got != want {
-		t.Error(got)
-	}
+	expect.Equal(t, "columns", columns, []string{"request_id:BYTE_ARRAY", "ttft_ms:DOUBLE", "input_tokens:INT64", "faithful:BOOLEAN"})
+
+	rows := make([]pq.Row, 2)
+	reader.ReadRows(rows)
+	expect.Equal(t, "rows", fmt.Sprint(rows), "[[007 2 3 true] [=x <null> <null> <null>]]")
 }
 
 func FuzzFromCSV(f *testing.F) {

@@ -12,7 +12,9 @@ func TestNumbersReadBackToTheBit(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	for range 200_000 {
 		want := math.Exp(50*random.Float64() - 6)
-		if got, ok := parseNumber(strconv.AppendFloat(nil, want, 'f', -1, 64)); got != want || !ok {
+		cell := strconv.AppendFloat(nil, want, 'f', -1, 64)
+
+		if got, ok := parseNumber(cell); got != want || !ok {
 			t.Fatalf("%v, want %v", got, want)
 		}
 	}
@@ -23,7 +25,9 @@ func FuzzCells(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line []byte) {
 		for cell := range bytes.SplitSeq(line, []byte(",")) {
 			want, err := strconv.ParseFloat(string(cell), 64)
-			if got, ok := parseNumber(cell); ok != (err == nil && !math.IsNaN(0*want)) || ok && got != want {
+			isFinite := err == nil && !math.IsNaN(want) && !math.IsInf(want, 0)
+
+			if got, ok := parseNumber(cell); ok != isFinite || (ok && got != want) {
 				t.Errorf("%q: %v, %v", cell, got, ok)
 			}
 		}

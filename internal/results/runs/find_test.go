@@ -22,7 +22,8 @@ func TestAStudyInPlaceOfARunIsRefusedWithTheWayToOne(t *testing.T) {
 		}
 
 		for _, path := range []string{dir, filepath.Join(dir, names[0])} {
-			if _, err := Find(path); err == nil || !strings.Contains(err.Error(), strings.Replace(want, "DIR", dir, 1)) {
+			_, err := Find(path)
+			if err == nil || !strings.Contains(err.Error(), strings.Replace(want, "DIR", dir, 1)) {
 				t.Errorf("%s with %s: %v: want %q", path, files, err, want)
 			}
 		}

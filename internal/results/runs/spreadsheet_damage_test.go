@@ -18,7 +18,8 @@ func TestResavedRequestsAreReadUnlessDigitsAreLost(t *testing.T) {
 		"a;completed;7;12,35\r\n":                       `:2: ttft_ms must be 12.3456789012345, as in summary.json, but is "12.35"`,
 		"1,23E+18;completed;7;12,3456789\r\n":           `:2: request_id must be an id with all its digits, but is "1,23E+18"`,
 	} {
-		if err := os.WriteFile(r.Path(rundir.RequestsFile), []byte("request_id;status;arrival_ms;ttft_ms\r\n"+rows), 0o666); err != nil {
+		text := []byte("request_id;status;arrival_ms;ttft_ms\r\n" + rows)
+		if err := os.WriteFile(r.Path(rundir.RequestsFile), text, 0o666); err != nil {
 			t.Fatal(err)
 		}
 
@@ -26,7 +27,8 @@ func TestResavedRequestsAreReadUnlessDigitsAreLost(t *testing.T) {
 
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprintln(r.Requests.Texts("request_id").At(0), r.Completed, r.Requests.Numbers("ttft_ms"))
+			firstID := r.Requests.Texts("request_id").At(0)
+			got = fmt.Sprintln(firstID, r.Completed, r.Requests.Numbers("ttft_ms"))
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%q: %s, want %s", rows, got, want)

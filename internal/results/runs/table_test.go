@@ -31,7 +31,8 @@ func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
 
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprintf("%q %v %v", read.Texts("id").At(0), read.Numbers("ms"), read.Numbers("absent"))
+			firstID := read.Texts("id").At(0)
+			got = fmt.Sprintf("%q %v %v", firstID, read.Numbers("ms"), read.Numbers("absent"))
 		}
 		if !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s, want %s", text, got, want)
@@ -42,7 +43,8 @@ func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
 func FuzzTable(f *testing.F) {
 	f.Add("id,ms\n\"a\"\"\n\",1\n")
 	f.Fuzz(func(t *testing.T, text string) {
-		if read, err := readTable(strings.NewReader(text), "f", idAndMs, 0); err == nil && len(read.Numbers("ms")) != read.Len {
+		read, err := readTable(strings.NewReader(text), "f", idAndMs, 0)
+		if err == nil && len(read.Numbers("ms")) != read.Len {
 			t.Errorf("%d values in %d rows", len(read.Numbers("ms")), read.Len)
 		}
 
@@ -53,7 +55,8 @@ func FuzzTable(f *testing.F) {
 			{table.EscapeFormula(text), "1"},
 		})
 
-		if read, err := readTable(strings.NewReader(file.String()), "f", idAndMs, 0); err != nil || read.Texts("id").At(0) != text {
+		read, err = readTable(strings.NewReader(file.String()), "f", idAndMs, 0)
+		if err != nil || read.Texts("id").At(0) != text {
 			t.Errorf("%q does not come back as a cell: %v", text, err)
 		}
 	})

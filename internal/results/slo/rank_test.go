@@ -60,7 +60,8 @@ func TestTheWorstValueNeedNotHaveTheWorstBudget(t *testing.T) {
 }
 
 func TestAGapBelongsToTheWindowInWhichItEnds(t *testing.T) {
-	w := NewWindows(&metrics.SLA{Objectives: &[]metrics.Objective{{Metric: "itl", Statistic: "max", LimitMs: 50}}}, 1000)
+	objectives := []metrics.Objective{{Metric: "itl", Statistic: "max", LimitMs: 50}}
+	w := NewWindows(&metrics.SLA{Objectives: &objectives}, 1000)
 
 	w.AddGaps([]float64{10, 90, 20}, []float64{990, 1080, 999}, 1)
 

@@ -19,7 +19,8 @@ func coverageIndicator(c Change, truth float64) float64 {
 func wantShare(t *testing.T, what string, count, of, low, high float64) {
 	t.Helper()
 	percent := 100 * count / of
-	if t.Logf("%s: %.1f %%", what, percent); percent < low || percent > high {
+	t.Logf("%s: %.1f %%", what, percent)
+	if percent < low || percent > high {
 		t.Errorf("%s: want %v to %v %%", what, low, high)
 	}
 }
@@ -38,11 +39,13 @@ func TestRepeatsCoverTheTruthAndRarelyInventAVerdict(t *testing.T) {
 	for range comparisons {
 		var p []float64
 		for range 4 {
-			p = append(p, Repeats(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1), 1).P)
+			base, same := noisyRuns(random, 5, 1), noisyRuns(random, 5, 1)
+			p = append(p, Repeats(base, same, 1).P)
 		}
 		verdicts += oneIf(slices.Min(Holm(p)) <= Level)
 
-		covered += coverageIndicator(Welch(noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)), math.Log(1.03))
+		base, slower := noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)
+		covered += coverageIndicator(Welch(base, slower), math.Log(1.03))
 	}
 
 	wantShare(t, "covered", covered, comparisons, 93, 98)
@@ -51,11 +54,15 @@ func TestRepeatsCoverTheTruthAndRarelyInventAVerdict(t *testing.T) {
 
 func TestTheAdvisedRunsFindThreePercent(t *testing.T) {
 	const trials = 100
-	random, found := rand.New(rand.NewPCG(2, 2)), 0.0
+	random := rand.New(rand.NewPCG(2, 2))
+	found := 0.0
 	for range trials {
 		base, new := noisyRuns(random, 5, 1), noisyRuns(random, 5, 1.03)
 		more := RunsNeeded(base, new, 4, 0.03, Level) - 5
-		c := Repeats(append(base, noisyRuns(random, more, 1)...), append(new, noisyRuns(random, more, 1.03)...), 1)
+		base = append(base, noisyRuns(random, more, 1)...)
+		new = append(new, noisyRuns(random, more, 1.03)...)
+
+		c := Repeats(base, new, 1)
 		found += oneIf(4*c.P <= Level && c.Log > 0)
 	}
 
@@ -75,7 +82,7 @@ func sampleServiceTimes(random *rand.Rand, n int) (service [2][]float64) {
 }
 
 // openLoop compares the p90 latency of two half-loaded queues.
-func openLoop(random *rand.Rand, d *Bootstrap) Change {
+func openLoop(random *rand.Rand, bootstrap *Bootstrap) Change {
 	const n = 1000
 	arrival := make([]float64, n)
 	for i := 1; i < n; i++ {
@@ -84,27 +91,27 @@ func openLoop(random *rand.Rand, d *Bootstrap) Change {
 
 	var sides [2][]Resampled
 	for side, times := range sampleServiceTimes(random, n) {
-		free := 0.0
+		freeAt := 0.0
 		for i, at := range arrival {
-			free = max(free, at) + times[i]
-			times[i] = free - at
+			freeAt = max(freeAt, at) + times[i]
+			times[i] = freeAt - at
 		}
-		sides[side] = []Resampled{d.Quantile(NewSample(times, stretchesOf(arrival)), 0.9)}
+		sides[side] = []Resampled{bootstrap.Quantile(NewSample(times, stretchesOf(arrival)), 0.9)}
 	}
-	return d.Compare(sides[0], sides[1])
+	return bootstrap.Compare(sides[0], sides[1])
 }
 
 // closedLoop compares the throughput of two systems with four concurrent requests.
-func closedLoop(random *rand.Rand, d *Bootstrap) Change {
+func closedLoop(random *rand.Rand, bootstrap *Bootstrap) Change {
 	var sides [2][]Resampled
 	var stretch []uint8
 	for side, times := range sampleServiceTimes(random, 1000) {
 		var arrival []float64
-		free := make([]float64, 4)
+		freeAt := make([]float64, 4)
 		for _, ms := range times {
-			slot := slices.Index(free, slices.Min(free))
-			arrival = append(arrival, free[slot])
-			free[slot] += ms
+			slot := slices.Index(freeAt, slices.Min(freeAt))
+			arrival = append(arrival, freeAt[slot])
+			freeAt[slot] += ms
 		}
 
 		if side == 0 {
@@ -114,24 +121,24 @@ func closedLoop(random *rand.Rand, d *Bootstrap) Change {
 		for _, k := range stretch {
 			counts[k]++
 		}
-		sides[side] = []Resampled{d.Ratio(counts, Durations(arrival, stretch, slices.Max(free)))}
+		sides[side] = []Resampled{bootstrap.Ratio(counts, Durations(arrival, stretch, slices.Max(freeAt)))}
 	}
-	return d.Compare(sides[0], sides[1])
+	return bootstrap.Compare(sides[0], sides[1])
 }
 
 func TestStretchesCoverOtherTraffic(t *testing.T) {
 	slow.Skip(t)
-	d := NewBootstrap(1)
-	d.weights = d.weights[:200] // enough for a standard deviation, and quicker
+	bootstrap := NewBootstrap(1)
+	bootstrap.weights = bootstrap.weights[:200] // enough for a standard deviation, and quicker
 
-	for name, day := range map[string]func(*rand.Rand, *Bootstrap) Change{
+	for name, compareOnce := range map[string]func(*rand.Rand, *Bootstrap) Change{
 		"p90 latency":            openLoop,
 		"closed-loop throughput": closedLoop,
 	} {
 		random := rand.New(rand.NewPCG(3, 3))
 		var covered, verdicts float64
 		for range comparisons {
-			c := day(random, d)
+			c := compareOnce(random, bootstrap)
 			covered += coverageIndicator(c, 0)
 			verdicts += oneIf(c.P <= Level)
 		}

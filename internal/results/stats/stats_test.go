@@ -17,8 +17,10 @@ func parseNumbers(r gjson.Result) (list []float64) {
 	}
 
 	for _, v := range r.Array() {
-		if list = append(list, v.Float()); v.Type == gjson.Null {
-			list[len(list)-1] = math.NaN()
+		if v.Type == gjson.Null {
+			list = append(list, math.NaN())
+		} else {
+			list = append(list, v.Float())
 		}
 	}
 	return list
@@ -60,7 +62,10 @@ func solveCase(c gjson.Result) answersByName {
 	case "holm":
 		return answersByName{"adjusted": Holm(in("p"))}
 	case "needed":
-		return answersByName{"runs": {float64(RunsNeeded(in("base"), in("new"), int(in("primary")[0]), in("change")[0], in("level")[0]))}}
+		numPrimary := int(in("primary")[0])
+		change, level := in("change")[0], in("level")[0]
+		runs := RunsNeeded(in("base"), in("new"), numPrimary, change, level)
+		return answersByName{"runs": {float64(runs)}}
 	case "memory":
 		return answersByName{"stretches": {CorrelationTime(in("arrival_ms"), in("end_ms"))}}
 	case "variation":
@@ -70,19 +75,20 @@ func solveCase(c gjson.Result) answersByName {
 		return answersByName{"split": {float64(lower)}, "found": {oneIf(found)}}
 	}
 
-	d := &Bootstrap{}
+	bootstrap := &Bootstrap{}
 	for _, draw := range c.Get("draws").Array() {
 		var w SegmentTotals
 		for _, k := range draw.Array() {
 			w[k.Int()]++
 		}
-		d.weights = append(d.weights, w)
+		bootstrap.weights = append(bootstrap.weights, w)
 	}
 
 	side := func(key string) []Resampled {
-		return []Resampled{d.Quantile(NewSample(in(key), stretchesOf(in("arrival_ms"))), in("quantile")[0])}
+		sample := NewSample(in(key), stretchesOf(in("arrival_ms")))
+		return []Resampled{bootstrap.Quantile(sample, in("quantile")[0])}
 	}
-	change := d.Compare(side("base"), side("new"))
+	change := bootstrap.Compare(side("base"), side("new"))
 	got := answersOf(change)
 	got["longer"] = []float64{TraceFactorNeeded(change, 3, 0.03, Level)}
 	return got
@@ -95,7 +101,10 @@ func TestResultsEqualSciPy(t *testing.T) {
 		t.Fatal("no cases")
 	}
 
-	near := func(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Abs(b) || math.IsNaN(a) && math.IsNaN(b) }
+	near := func(a, b float64) bool {
+		bothNaN := math.IsNaN(a) && math.IsNaN(b)
+		return bothNaN || math.Abs(a-b) <= 1e-9*math.Abs(b)
+	}
 
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -114,7 +123,10 @@ func TestResultsEqualSciPy(t *testing.T) {
 
 func TestGroupsMustBeDistinctAndApart(t *testing.T) {
 	for step, want := range map[float64]bool{10: true, 1: false} {
-		values := []float64{100, 100.1, 99.9, 100, 100.05, 100 + step, 100.1 + step, 99.9 + step, 100 + step}
+		values := []float64{
+			100, 100.1, 99.9, 100, 100.05,
+			100 + step, 100.1 + step, 99.9 + step, 100 + step,
+		}
 
 		if lower, found := SplitBimodal(values); lower != 5 || found != want {
 			t.Errorf("%v %% apart: lower group of %d, found %v", step, lower, found)
@@ -125,12 +137,14 @@ func TestGroupsMustBeDistinctAndApart(t *testing.T) {
 // With values 1 and 2 only, the permutation test is Fisher's exact test.
 func TestDrawnArrangementsApproachTheExactTest(t *testing.T) {
 	side := func(ones int) []float64 {
-		return append(slices.Repeat([]float64{1}, ones), slices.Repeat([]float64{2}, 12-ones)...)
+		twos := slices.Repeat([]float64{2}, 12-ones)
+		return append(slices.Repeat([]float64{1}, ones), twos...)
 	}
 
 	// Of the (24 choose 12) arrangements, (12 choose k)² put k ones on a side. Those with 9 to 12 on either side count.
 	const want = 2 * (220*220 + 66*66 + 12*12 + 1) / 2704156.0
-	if p := Repeats(side(9), side(3), 1).P; math.Abs(p-want) > 0.002 {
+	p := Repeats(side(9), side(3), 1).P
+	if math.Abs(p-want) > 0.002 {
 		t.Errorf("p = %v, want about %v", p, want)
 	}
 }

@@ -7,13 +7,13 @@ func TestLongPromptsAreSacrificedOnlyIfTheMissesGatherThere(t *testing.T) {
 		long, all, target, calls float64
 		want                     bool
 	}{
-		{0, 0.95, 0.95, 600, true},
-		{0.8, 0.99, 0.99, 600, true},
-		{0.5, 0.9, 0.9, 600, true},
-		{0.85, 0.9, 0.9, 600, false},    // as the other calls
-		{0.7, 0.9, 0.9, 600, false},     // most misses are elsewhere
-		{0.95, 0.997, 0.99, 600, false}, // few of them miss
-		{0, 0.95, 0.95, 20, false},      // a single call
+		{long: 0, all: 0.95, target: 0.95, calls: 600, want: true},
+		{long: 0.8, all: 0.99, target: 0.99, calls: 600, want: true},
+		{long: 0.5, all: 0.9, target: 0.9, calls: 600, want: true},
+		{long: 0.85, all: 0.9, target: 0.9, calls: 600, want: false},    // as the other calls
+		{long: 0.7, all: 0.9, target: 0.9, calls: 600, want: false},     // most misses are elsewhere
+		{long: 0.95, all: 0.997, target: 0.99, calls: 600, want: false}, // few of them miss
+		{long: 0, all: 0.95, target: 0.95, calls: 20, want: false},      // a single call
 	} {
 		if got := sacrificesLongest(c.long, c.all, c.target, c.calls); got != c.want {
 			t.Errorf("%+v: %v", c, got)

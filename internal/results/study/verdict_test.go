@@ -32,7 +32,8 @@ func TestAStoredRecommendationGetsItsVerdict(t *testing.T) {
 		if len(r.Findings) != 1 || r.Findings[0].Weight != c.want {
 			t.Errorf("%s: findings %v, want one %s", c.name, r.Findings, c.want)
 		}
-		demoted := r.Best == nil && !r.Closest.Meets && r.Headroom == nil && r.ToBuy == nil && r.Deployment == nil
+		hasNoAdvice := r.Headroom == nil && r.ToBuy == nil && r.Deployment == nil
+		demoted := r.Best == nil && !r.Closest.Meets && hasNoAdvice
 		if demoted != (c.want == metrics.Void) {
 			t.Errorf("%s: best %v, closest %v, margin %v", c.name, r.Best, r.Closest, r.Headroom)
 		}

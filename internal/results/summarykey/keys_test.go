@@ -52,8 +52,9 @@ func TestEveryKeyIsInASummary(t *testing.T) {
 	}
 
 	for _, c := range constants {
-		if !gjson.GetBytes(text, c[2]).Exists() {
-			t.Errorf("%s: a summary has no %s", c[1], c[2])
+		name, key := c[1], c[2]
+		if !gjson.GetBytes(text, key).Exists() {
+			t.Errorf("%s: a summary has no %s", name, key)
 		}
 	}
 }

@@ -15,13 +15,13 @@ import (
 )
 
 // limitOpenRequests answers 429 beyond some open requests.
-func limitOpenRequests(server http.Handler, most int32) http.Handler {
+func limitOpenRequests(server http.Handler, maxOpen int32) http.Handler {
 	var open atomic.Int32
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			time.Sleep(time.Microsecond) // the handlers of finished requests return
 			defer open.Add(-1)
-			if open.Add(1) > most {
+			if open.Add(1) > maxOpen {
 				w.WriteHeader(http.StatusTooManyRequests)
 				return
 			}
@@ -61,10 +61,10 @@ func TestTheBatchLimitIsMeasuredOrBounded(t *testing.T) {
 
 			again, err := s.runProbe(t.Context(), gpuSetting)
 			expect.NoError(t, err)
-			kept, err := Open(baseOf(t, gpuSetting), s.dir)
+			reopened, err := Open(baseOf(t, gpuSetting), s.dir)
 			expect.NoError(t, err)
 
-			probes := []*Probe{p, again, kept}
+			probes := []*Probe{p, again, reopened}
 			if c.busy || c.hidden != "" { // the second command measures again
 				probes = probes[:1]
 			} else if len(s.bodies) > sent {
@@ -73,7 +73,8 @@ func TestTheBatchLimitIsMeasuredOrBounded(t *testing.T) {
 
 			for _, p := range probes {
 				expect.Says(t, name, p.BatchLimit(), c.says)
-				if got := p.plan.Pools[0].Engine.MaxNumSeqs; got != c.fitted || p.Loads[1].Clients > got {
+				got := p.plan.Pools[0].Engine.MaxNumSeqs
+				if got != c.fitted || p.Loads[1].Clients > got {
 					t.Errorf("%s: a limit of %d for %v, want %d", name, got, p.Loads, c.fitted)
 				}
 			}
@@ -109,7 +110,9 @@ func TestALevelIsTheLimitOnlyIfOthersWaitForNothingElse(t *testing.T) {
 
 func TestTooManyRequestsNameTheFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, err := newSite(t, limitOpenRequests(simulatedServer(t, smallServer...), 3)).runProbe(t.Context(), smallServer...)
+		s := newSite(t, limitOpenRequests(simulatedServer(t, smallServer...), 3))
+
+		_, err := s.runProbe(t.Context(), smallServer...)
 
 		if text := fmt.Sprint(err); !strings.Contains(text, "status 429") || !strings.Contains(text, "--concurrency") {
 			t.Error(err)

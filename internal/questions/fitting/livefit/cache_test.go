@@ -98,7 +98,8 @@ func TestAnApproximatedCacheIsTakenInTokens(t *testing.T) {
 
 	for tokens, want := range map[string]int{"2560000": 2560000, "null": cacheTokens(estimate)} {
 		args := map[string]json.RawMessage{"block_size": []byte("4"), "kv_cache_size_tokens": []byte(tokens)}
-		p := &Probe{Server: &Server{Settings: trace.Server{Engine: "vllm", BlockSize: 4, NumBlocks: 46812, Args: args}}}
+		reported := trace.Server{Engine: "vllm", BlockSize: 4, NumBlocks: 46812, Args: args}
+		p := &Probe{Server: &Server{Settings: reported}}
 
 		expect.NoError(t, p.mergeServerSettings(given))
 
@@ -122,7 +123,8 @@ func TestASimulatedServerTellsItsShareCheckpointAndCache(t *testing.T) {
 	expect.NoError(t, p.mergeServerSettings(baseOf(t, gpuSetting, "engine.num_gpu_blocks=600")))
 
 	expect.Same(t, "share", p.plan.Pools[0].MemoryShare(), 0.3)
-	expect.Same(t, "checkpoint", p.mergedConfig.Fleet().Pools[0].Command().Model(), id)
+	command := p.mergedConfig.Fleet().Pools[0].Command()
+	expect.Same(t, "checkpoint", command.Model(), id)
 	expect.Same(t, "the size is a key", p.mergedConfig.Mentions(tunable.Blocks), false)
 	expect.Same(t, "blocks", p.plan.Pools[0].Engine.NumGPUBlocks, 600)
 }

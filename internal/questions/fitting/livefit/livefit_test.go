@@ -25,6 +25,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
@@ -45,15 +46,16 @@ func simulatedServer(t *testing.T, set ...string) http.Handler {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := config.PrepareServing(c, config.Options{})
+	serving, err := config.PrepareServing(c, config.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	backend, e := serve.NewBackend(1, v.Stepper), v.Engine()
+	backend := serve.NewBackend(1, serving.Stepper)
+	engine := serving.Engine()
 	server := serve.NewServer(backend, serve.Options{
-		Model: "llama-3.1-8b", ContextTokens: v.ContextTokens(), OutputTokens: 5, Version: "test",
-		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: true, Speculates: e.Speculative != nil,
+		Model: "llama-3.1-8b", ContextTokens: serving.ContextTokens(), OutputTokens: 5, Version: "test",
+		BlockSize: engine.BlockSize, Blocks: engine.NumGPUBlocks, Caching: true, Speculates: engine.Speculative != nil,
 	})
 
 	ctx, halt := context.WithCancel(context.Background())
@@ -98,7 +100,8 @@ func (s *fakeEndpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost {
 		s.bodies = append(s.bodies, body)
 	}
-	number, server, onCall := len(s.bodies), s.server, s.onCall
+	number := len(s.bodies)
+	server, onCall := s.server, s.onCall
 	s.mu.Unlock()
 
 	switch {
@@ -166,11 +169,12 @@ func mustSolve(t *testing.T, p *Probe) *fitting.Outcome {
 	return o
 }
 
-// expectError expects an error with some words.
-func (s *fakeEndpoint) expectError(words string, set ...string) {
+// expectError runs a probe, which must fail with an error that contains the message.
+func (s *fakeEndpoint) expectError(message string, set ...string) {
 	s.t.Helper()
-	if _, err := s.runProbe(s.t.Context(), set...); err == nil || !strings.Contains(err.Error(), words) {
-		s.t.Errorf("%v, want a refusal with %q", err, words)
+	_, err := s.runProbe(s.t.Context(), set...)
+	if err == nil || !strings.Contains(err.Error(), message) {
+		s.t.Errorf("%v, want a refusal with %q", err, message)
 	}
 }
 
@@ -206,8 +210,11 @@ func TestPlantedTermsAreFound(t *testing.T) {
 			}
 		}
 
-		if check := o.HeldOut[0]; len(o.Card.Requests.Points) != 4 || math.Abs(check.Predicted.TPOTMs/check.Measured.TPOTMs-1) > 0.02 || o.Findings != nil {
-			t.Errorf("check %+v; %v", check, o.Findings)
+		expect.Equal(t, "fitted loads", len(o.Card.Requests.Points), 4)
+		expect.Equal(t, "findings", o.Findings, nil)
+		check := o.HeldOut[0]
+		if math.Abs(check.Predicted.TPOTMs/check.Measured.TPOTMs-1) > 0.02 {
+			t.Errorf("the held-out load: %+v", check)
 		}
 		if took := time.Since(began); took > 2*time.Minute {
 			t.Errorf("it took %v", took)
@@ -246,8 +253,10 @@ func TestABusyServerGetsNoRequest(t *testing.T) {
 				stop()
 				client.Wait()
 
-				if _, err := os.Stat(s.dir); s.bodies != nil || err == nil || !strings.Contains(strings.Join(s.said, "\n"), "heavy 12 requests") {
-					t.Errorf("%d requests, the folder (%v), and the plan %q", len(s.bodies), err, s.said)
+				expect.Equal(t, "requests", s.bodies, nil)
+				expect.Says(t, "the plan", strings.Join(s.said, "\n"), "heavy 12 requests")
+				if _, err := os.Stat(s.dir); err == nil {
+					t.Error("the folder was made")
 				}
 			})
 		})
@@ -265,19 +274,18 @@ func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
 		}
 
 		s.options.WhileBusy = true
-		if found := s.mustFit(smallServer...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") || !strings.Contains(fmt.Sprint(found), "One instance was assumed") {
-			t.Error(found)
-		}
+		findings := s.mustFit(smallServer...).Findings
+		expect.Says(t, "findings", findings, "may have served other requests*One instance was assumed")
 
 		s.options.WhileBusy = false
 		sent := len(s.bodies)
-		if found := s.mustFit(append(smallServer, "cluster.num_instances=1")...).Findings; found.Has("description_in_doubt") || len(s.bodies) != 2*sent {
-			t.Errorf("%v, after %d and %d requests", found, sent, len(s.bodies))
-		}
+		findings = s.mustFit(append(smallServer, "cluster.num_instances=1")...).Findings
+		expect.Equal(t, "in doubt with a stated instance", findings.Has("description_in_doubt"), false)
+		expect.Equal(t, "requests of both measurements", len(s.bodies), 2*sent)
 	})
 }
 
-// duringLong calls do once, at the first request of the load long of a short server.
+// duringLong calls do once, when a smallServer gets the first request of the load "long".
 func (s *fakeEndpoint) duringLong(do func()) {
 	var once sync.Once
 	s.onCall = func(number int) {
@@ -285,7 +293,9 @@ func (s *fakeEndpoint) duringLong(do func()) {
 		body := s.bodies[number-1]
 		s.mu.Unlock()
 
-		if gjson.GetBytes(body, "prompt.#").Int() > 100 && gjson.GetBytes(body, "max_tokens").Int() > 10 && len(s.keptLoads()) >= 2 {
+		promptTokens := gjson.GetBytes(body, "prompt.#").Int()
+		outputTokens := gjson.GetBytes(body, "max_tokens").Int()
+		if promptTokens > 100 && outputTokens > 10 && len(s.keptLoads()) >= 2 {
 			once.Do(do)
 		}
 	}
@@ -293,12 +303,15 @@ func (s *fakeEndpoint) duringLong(do func()) {
 
 func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
 	slow.Skip(t)
-	for name, lengths := range map[string][2]int{"outputs": {1, 200}, "only prompts": {300, 1}} {
+	for name, tokens := range map[string]struct{ prompt, output int }{
+		"outputs":      {prompt: 1, output: 200},
+		"only prompts": {prompt: 300, output: 1},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSite(t, simulatedServer(t, smallServer...))
-				other := func() { go sendCompletion(t.Context(), s.server, lengths[0], lengths[1]) }
-				want := fmt.Sprintf("served other requests with %d prompt and %d output tokens", lengths[0], lengths[1])
+				other := func() { go sendCompletion(t.Context(), s.server, tokens.prompt, tokens.output) }
+				want := fmt.Sprintf("served other requests with %d prompt and %d output tokens", tokens.prompt, tokens.output)
 
 				s.duringLong(other)
 				s.expectError("during the load long, the server "+want, smallServer...)
@@ -308,9 +321,9 @@ func TestOtherTrafficIsRefusedOrNamed(t *testing.T) {
 
 				s.duringLong(other)
 				s.options.WhileBusy = true
-				if found := s.mustFit(smallServer...).Findings; !found.Has("times_in_doubt") || !strings.Contains(fmt.Sprint(found), want) {
-					t.Error(found)
-				}
+				findings := s.mustFit(smallServer...).Findings
+				expect.Equal(t, "in doubt", findings.Has("times_in_doubt"), true)
+				expect.Says(t, "findings", findings, want)
 
 				s.options.WhileBusy = false // the disturbed load is measured again
 				if found := s.mustFit(smallServer...).Findings; found.Has("times_in_doubt") {
@@ -332,15 +345,17 @@ func TestEveryRequestIsNewIDsOfAForcedLength(t *testing.T) {
 		}
 		s.mustFit(smallServer...)
 
-		starts, sent := map[string]bool{}, 0
+		starts := map[string]bool{}
+		sent := 0
 		for _, body := range s.bodies {
-			if q := gjson.ParseBytes(body); q.Get("max_tokens").Int() > 10 && q.Get("ignore_eos").Bool() {
+			q := gjson.ParseBytes(body)
+			if q.Get("max_tokens").Int() > 10 && q.Get("ignore_eos").Bool() {
 				starts[q.Get("[prompt.0,prompt.1,prompt.2]").Raw] = true
 				sent++
 			}
 		}
 
-		// Twice a warm-up and the load lone, of 8 requests each, and four loads of 12.
+		// Each of the two fits sends a warm-up and the load "lone", of 8 requests each, and four loads of 12.
 		if want := 2 * (8 + 8 + 4*12); sent != want || len(starts) != want {
 			t.Errorf("%d requests with %d beginnings", sent, len(starts))
 		}
@@ -375,11 +390,19 @@ func TestDraftsAndContradictionsAreRefused(t *testing.T) {
 		served, described []string
 		want              string
 	}{
-		{drafts, nil, "speculative decoding"},
-		{nil, drafts, "speculative decoding"},
-		{nil, []string{"latency.model_name=qwen3-8b"}, "--model is qwen3-8b, but the server reports llama-3.1-8b"},
-		{[]string{"cluster.num_instances=2"}, nil, "has 2 replicas"},
-		{[]string{"cluster.num_instances=2"}, []string{"cluster.num_instances=3"}, "has 2 replicas"},
+		{served: drafts, described: nil, want: "speculative decoding"},
+		{served: nil, described: drafts, want: "speculative decoding"},
+		{
+			served:    nil,
+			described: []string{"latency.model_name=qwen3-8b"},
+			want:      "--model is qwen3-8b, but the server reports llama-3.1-8b",
+		},
+		{served: []string{"cluster.num_instances=2"}, described: nil, want: "has 2 replicas"},
+		{
+			served:    []string{"cluster.num_instances=2"},
+			described: []string{"cluster.num_instances=3"},
+			want:      "has 2 replicas",
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, simulatedServer(t, slices.Concat(smallServer, c.served)...))
@@ -398,8 +421,9 @@ func TestReplicasAreMeasuredIfTheyAreDescribed(t *testing.T) {
 		two := append(slices.Clone(smallServer), "cluster.num_instances=2")
 		o := newSite(t, simulatedServer(t, two...)).mustFit(two...)
 
-		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.03 || o.Loads[1].Compared != 2*12 {
-			t.Errorf("factor %v from %d requests", factor, o.Loads[1].Compared)
+		expect.Equal(t, "compared requests", o.Loads[1].Compared, 2*12)
+		if factor := o.Card.Weights[0]; math.Abs(factor-1) > 0.03 {
+			t.Errorf("factor %v, want 1", factor)
 		}
 	})
 }
@@ -432,31 +456,28 @@ func TestAMeasurementGoesOnAfterAnInterruption(t *testing.T) {
 		s.options.Live.Key = s.wantKey
 		ctx, interrupt := context.WithCancel(t.Context())
 		s.duringLong(interrupt)
-		if _, err := s.runProbe(ctx, smallServer...); !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
+		_, err := s.runProbe(ctx, smallServer...)
+		if !errors.Is(err, context.Canceled) || !slices.Equal(s.keptLoads(), []string{"heavy", "lone"}) {
 			t.Fatalf("%v, with %v", err, s.keptLoads())
 		}
 
 		// The next one runs only the missing loads.
-		done := func() (n int) {
-			n = strings.Count(strings.Join(s.said, "\n"), ": done in")
-			s.said = nil
-			return n
-		}
-		done()
+		s.said = nil
 		first := s.mustFit(smallServer...)
-		if n := done(); n != 1+3 {
+		if n := strings.Count(strings.Join(s.said, "\n"), ": done in"); n != 1+3 {
 			t.Errorf("%d loads ran, want the warm-up and three", n)
 		}
 
 		// A complete folder gives the same fit without a request.
 		sent := len(s.bodies)
-		kept, err := Open(baseOf(t, smallServer...), s.dir)
+		reopened, err := Open(baseOf(t, smallServer...), s.dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		want, _ := json.Marshal(first.Card)
-		for _, again := range []*fitting.Outcome{s.mustFit(smallServer...), mustSolve(t, kept)} {
-			if got, _ := json.Marshal(again.Card); !bytes.Equal(got, want) || len(s.bodies) > sent {
+		for _, again := range []*fitting.Outcome{s.mustFit(smallServer...), mustSolve(t, reopened)} {
+			got, _ := json.Marshal(again.Card)
+			if !bytes.Equal(got, want) || len(s.bodies) > sent {
 				t.Errorf("%d more requests, and\n%s\nwant\n%s", len(s.bodies)-sent, got, want)
 			}
 		}
@@ -489,13 +510,15 @@ func TestAFolderOfOtherFilesIsLeftAlone(t *testing.T) {
 
 func TestLoadsShrinkToTheServer(t *testing.T) {
 	for _, c := range []struct{ context, blocks, peak, heavyClients int }{
-		{131072, 30000, 0, 64},
-		{131072, 30000, 200, 200},
-		{131072, 2000, 0, 18},
-		{4096, 30000, 0, 64},
-		{512, 48, 0, 6},
+		{context: 131072, blocks: 30000, peak: 0, heavyClients: 64},
+		{context: 131072, blocks: 30000, peak: 200, heavyClients: 200},
+		{context: 131072, blocks: 2000, peak: 0, heavyClients: 18},
+		{context: 4096, blocks: 30000, peak: 0, heavyClients: 64},
+		{context: 512, blocks: 48, peak: 0, heavyClients: 6},
 	} {
-		plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "engine.block_size=16", fmt.Sprint("engine.num_gpu_blocks=", c.blocks), fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))))
+		blocks := fmt.Sprint("engine.num_gpu_blocks=", c.blocks)
+		maxLength := fmt.Sprint("engine.max_model_len=", min(c.context, 16*c.blocks-16))
+		plan, err := planOf(baseOf(t, gpuSetting, modelSetting, "engine.block_size=16", blocks, maxLength))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -507,7 +530,10 @@ func TestLoadsShrinkToTheServer(t *testing.T) {
 
 		// Requests are up to 30 % longer than their mean, and a load may fill 70 % of the cache.
 		for _, l := range loads {
-			if longest := 1.3 * float64(l.Input+l.Output); l.Clients < 1 || longest > float64(c.context) || 10*l.Clients*(l.Input+l.Output) > 7*16*c.blocks {
+			tokens := l.Input + l.Output
+			exceedsContext := 1.3*float64(tokens) > float64(c.context)
+			exceedsCache := 10*l.Clients*tokens > 7*16*c.blocks
+			if l.Clients < 1 || exceedsContext || exceedsCache {
 				t.Errorf("%+v: %+v", c, l)
 			}
 		}
@@ -522,8 +548,9 @@ func TestAFitOfLlamaCppIsInDoubt(t *testing.T) {
 			io.WriteString(w, `{"data":[{"id":"llama-3.1-8b","owned_by":"llamacpp","meta":{"n_ctx":400}}]}`)
 		})
 
-		if found := newSite(t, server).mustFit(smallServer...).Findings; !found.Has("description_in_doubt") || !strings.Contains(fmt.Sprint(found), "sweep --target") {
-			t.Error(found)
-		}
+		findings := newSite(t, server).mustFit(smallServer...).Findings
+
+		expect.Equal(t, "in doubt", findings.Has("description_in_doubt"), true)
+		expect.Says(t, "findings", findings, "sweep --target")
 	})
 }

@@ -18,8 +18,13 @@ func TestALoadSpreadsItsLengthsEvenlyAroundTheirMeans(t *testing.T) {
 	expect.NoError(t, err)
 
 	first, second := all[0].Nodes[0], all[1].Nodes[0]
+	expect.Equal(t, "id", first.ID, "run-1")
+	expect.Equal(t, "line", first.Line, 1)
+	expect.Equal(t, "extends", first.Extends, -1)
+
 	// From 70 % to 130 %, the second lies at the fractions of 0.5 + 1.618 and of 0.5 + 1.414.
-	expect.Same(t, "requests", fmt.Sprintln(first.ID, first.Line, first.Extends, second.InputTokens, second.OutputTokens), "run-1 1 -1 770 124\n")
+	expect.Equal(t, "input tokens", second.InputTokens, 770)
+	expect.Equal(t, "output tokens", second.OutputTokens, 124)
 
 	loads := []Load{
 		{Input: 1, Clients: 2},
@@ -39,9 +44,9 @@ func TestLoadsGrowWithTheRanksAndShrinkWithTheContext(t *testing.T) {
 	loads, err := planLoads(plan, 3986, 0)
 	expect.NoError(t, err)
 	expect.Same(t, "loads", loads[:3], []Load{
-		{"lone", 250, 50, 6, 18},
-		{heavyLoad, 500, 100, 60, 180},
-		{"long", 3000, 50, 24, 72},
+		{Name: "lone", Input: 250, Output: 50, Clients: 6, Requests: 18},
+		{Name: heavyLoad, Input: 500, Output: 100, Clients: 60, Requests: 180},
+		{Name: "long", Input: 3000, Output: 50, Clients: 24, Requests: 72},
 	})
 
 	for context, want := range map[int]string{128: "", 127: "at least 128 tokens"} {
@@ -68,11 +73,11 @@ func TestReplicasMustBeTheDescribedInstancesOrRanks(t *testing.T) {
 		workers, ranks int
 		want           string // whether its metrics cover all, and the error
 	}{
-		{0, 1, "false <nil>"},
-		{3, 1, "false <nil>"},
-		{6, 1, "false <nil>"},
-		{1, 6, "true <nil>"},
-		{2, 1, "false*has 2 replicas*configuration has 6"},
+		{workers: 0, ranks: 1, want: "false <nil>"},
+		{workers: 3, ranks: 1, want: "false <nil>"},
+		{workers: 6, ranks: 1, want: "false <nil>"},
+		{workers: 1, ranks: 6, want: "true <nil>"},
+		{workers: 2, ranks: 1, want: "false*has 2 replicas*configuration has 6"},
 	} {
 		p := Probe{Server: &Server{Workers: c.workers}}
 		p.Server.Settings.Parallel.Data = c.ranks
@@ -106,9 +111,12 @@ func TestCountersBeyondTheSlackOfALoadShowOtherTraffic(t *testing.T) {
 		prompts, outputs, running int
 		want                      string
 	}{
-		{2052, 1042, 0, "|<nil>"}, {2000, 958, 0, "|<nil>"}, {2000, 957, 0, "|*counted only a part of the 1,000"},
-		{2053, 990, 0, "served other requests with 53 prompt and 0 output"}, {1990, 1043, 0, "with 0 prompt and 43 output"},
-		{2000, 1000, 1, "still running"},
+		{prompts: 2052, outputs: 1042, running: 0, want: "|<nil>"},
+		{prompts: 2000, outputs: 958, running: 0, want: "|<nil>"},
+		{prompts: 2000, outputs: 957, running: 0, want: "|*counted only a part of the 1,000"},
+		{prompts: 2053, outputs: 990, running: 0, want: "served other requests with 53 prompt and 0 output"},
+		{prompts: 1990, outputs: 1043, running: 0, want: "with 0 prompt and 43 output"},
+		{prompts: 2000, outputs: 1000, running: 1, want: "still running"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const page = "vllm:num_requests_running %d\nvllm:prompt_tokens_total %d\nvllm:generation_tokens_total %d\n"
@@ -119,7 +127,8 @@ func TestCountersBeyondTheSlackOfALoadShowOtherTraffic(t *testing.T) {
 			defer server.client.Close()
 			p := Probe{Server: &Server{}, metricsCoverAllRanks: true}
 
-			clause, _, err := p.otherTraffic(t.Context(), server, serverinfo.Activity{Known: true, Prompts: 700, Outputs: 300}, 2000, 1000)
+			before := serverinfo.Activity{Known: true, Prompts: 700, Outputs: 300}
+			clause, _, err := p.otherTraffic(t.Context(), server, before, 2000, 1000)
 
 			expect.Says(t, c, fmt.Sprint(clause, "|", err), c.want)
 			expect.Same(t, c, clause == "", strings.HasPrefix(c.want, "|"))

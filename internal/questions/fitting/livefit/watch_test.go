@@ -14,14 +14,14 @@ import (
 )
 
 func TestRunsAreCurrentOnlyWhileTheCounterStands(t *testing.T) {
-	x := runIndex{Outputs: 100, Started: 5}
+	index := runIndex{Outputs: 100, Started: 5}
 	for now, want := range map[serverinfo.Activity]bool{
 		{Outputs: 100, Started: 5}: true,
 		{Outputs: 101, Started: 5}: false,
 		{Outputs: 99, Started: 5}:  false,
 		{Outputs: 100, Started: 6}: false,
 	} {
-		if x.isCurrent(now) != want {
+		if index.isCurrent(now) != want {
 			t.Errorf("%+v: want %t", now, want)
 		}
 	}
@@ -29,12 +29,12 @@ func TestRunsAreCurrentOnlyWhileTheCounterStands(t *testing.T) {
 
 func TestAStaleGaugeIsWaitedForWhileTheCountersStandStill(t *testing.T) {
 	for _, c := range []struct {
-		staleSeconds, tokensPerSecond, mostSeconds float64
-		busy                                       bool
+		staleSeconds, tokensPerSecond, maxSeconds float64
+		busy                                      bool
 	}{
-		{staleSeconds: 30, mostSeconds: 32},
-		{staleSeconds: 60, mostSeconds: 37, busy: true},
-		{staleSeconds: 30, tokensPerSecond: 100, mostSeconds: 3, busy: true},
+		{staleSeconds: 30, maxSeconds: 32},
+		{staleSeconds: 60, maxSeconds: 37, busy: true},
+		{staleSeconds: 30, tokensPerSecond: 100, maxSeconds: 3, busy: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -45,7 +45,9 @@ func TestAStaleGaugeIsWaitedForWhileTheCountersStandStill(t *testing.T) {
 			server := newStatusClient("http://server", &s.options.Live)
 			defer server.client.Close()
 
-			if busy := server.isBusy(t.Context()); busy != c.busy || time.Since(began).Seconds() > c.mostSeconds {
+			busy := server.isBusy(t.Context())
+
+			if busy != c.busy || time.Since(began).Seconds() > c.maxSeconds {
 				t.Errorf("%+v: %t after %v", c, busy, time.Since(began))
 			}
 		})
@@ -61,9 +63,9 @@ func fakeDynamoFrontend(engine http.Handler, workers, inFlight int) http.Handler
 	})
 
 	routes.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
-		own := httptest.NewRecorder()
-		engine.ServeHTTP(own, httptest.NewRequest(r.Method, r.URL.Path, nil))
-		outputs := serverinfo.ReadActivity(own.Body.Bytes()).Outputs
+		enginePage := httptest.NewRecorder()
+		engine.ServeHTTP(enginePage, httptest.NewRequest(r.Method, r.URL.Path, nil))
+		outputs := serverinfo.ReadActivity(enginePage.Body.Bytes()).Outputs
 		fmt.Fprintf(w, "dynamo_frontend_inflight_requests %d\ndynamo_frontend_output_tokens_total %d\n", inFlight, outputs)
 		for id := range min(workers, int(outputs)) {
 			fmt.Fprintf(w, "dynamo_frontend_worker_last_time_to_first_token_seconds{worker_id=\"%d\"} 0.1\n", id)
