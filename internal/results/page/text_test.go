@@ -11,50 +11,103 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
+// sentences generates text that may hold a number with its unit, and characters of double width.
+var sentences = rapid.Custom(func(t *rapid.T) string {
+	phrases := rapid.SampledFrom([]string{"faster", "no difference", "37.5 ms", "混合"})
+	return strings.Join(rapid.SliceOfN(phrases, 0, 20).Draw(t, "words"), " ")
+})
+
+// generateTable returns a table whose rows have a label, some numbers and a verdict. No two of its numbers are equal.
+func generateTable(t *rapid.T) (table Table, numbers []string) {
+	numColumns := rapid.IntRange(1, 14).Draw(t, "columns")
+	table.Title = sentences.Draw(t, "title")
+	table.Note = sentences.Draw(t, "note")
+
+	headings := rapid.SampledFrom([]string{"", "new", "slowest tenth: base"})
+	table.Head = Cells("")
+	for range numColumns {
+		table.Head = append(table.Head, Cell{Text: headings.Draw(t, "head")})
+	}
+
+	for range rapid.IntRange(1, 4).Draw(t, "rows") {
+		row := Cells("p90 time per output token")
+		for range numColumns {
+			thousands := rapid.IntRange(1, 999).Draw(t, "number")
+			number := fmt.Sprintf("−%d,%03d tok/s", thousands, len(numbers))
+			numbers = append(numbers, number)
+			row = append(row, Cell{Text: number})
+		}
+		verdict := Cell{Text: sentences.Draw(t, "verdict"), Style: Good}
+		table.Add(append(row, verdict)...)
+	}
+	return table, numbers
+}
+
 func TestNoTableBreaksInsideANumber(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		width, columns := rapid.IntRange(60, 140).Draw(t, "width"), rapid.IntRange(1, 14).Draw(t, "columns")
-		sentence := rapid.Custom(func(t *rapid.T) string {
-			return strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"faster", "no difference", "37.5 ms", "混合"}), 0, 20).Draw(t, "words"), " ")
-		})
-		table := Table{
-			Title: sentence.Draw(t, "title"),
-			Note:  sentence.Draw(t, "note"),
-			Head:  Cells(""),
-		}
-		for range columns {
-			table.Head = append(table.Head, Cell{Text: rapid.SampledFrom([]string{"", "new", "slowest tenth: base"}).Draw(t, "head")})
-		}
-		var numbers []string
-		for range rapid.IntRange(1, 4).Draw(t, "rows") {
-			row := Cells("p90 time per output token")
-			for range columns {
-				numbers = append(numbers, fmt.Sprintf("−%d,%03d tok/s", rapid.IntRange(1, 999).Draw(t, "number"), len(numbers)))
-				row = append(row, Cell{Text: numbers[len(numbers)-1]})
-			}
-			table.Add(append(row, Cell{Text: sentence.Draw(t, "verdict"), Style: Good})...)
-		}
-		lines := table.lines(width, rapid.Bool().Draw(t, "colour"))
+		width := rapid.IntRange(60, 140).Draw(t, "width")
+		table, numbers := generateTable(t)
+		colour := rapid.Bool().Draw(t, "colour")
+
+		lines := table.lines(width, colour)
+
 		text := strings.Join(lines, "\n")
-		if slices.ContainsFunc(lines, func(line string) bool { return screen.TextWidth(line) > width }) ||
-			slices.ContainsFunc(numbers, func(n string) bool { return strings.Count(text, n) != 1 }) ||
-			strings.Count(text, "37.5") != strings.Count(text, "37.5 ms") {
-			t.Fatalf("want each number once and whole, in %d columns:\n%s", width, text)
+		for _, line := range lines {
+			if screen.TextWidth(line) > width {
+				t.Fatalf("%q is wider than %d columns:\n%s", line, width, text)
+			}
+		}
+		for _, number := range numbers {
+			if count := strings.Count(text, number); count != 1 {
+				t.Fatalf("%q appears %d times, want once:\n%s", number, count, text)
+			}
+		}
+		if strings.Count(text, "37.5") != strings.Count(text, "37.5 ms") {
+			t.Fatalf("a sentence breaks between 37.5 and its unit:\n%s", text)
 		}
 	})
 }
 
 func TestATableIsNarrowedOnlyAsFarAsNeeded(t *testing.T) {
 	table := Table{Head: Cells("", "input tokens", "new")}
-	table.Add(append(Cells("p90 time to first token", "1,000", "2,000"), Cell{Text: "no difference shown", Style: Words})...)
-	for width, want := range map[int]string{
-		68: "                          input tokens     new|p90 time to first token          1,000   2,000   no difference shown",
-		60: "                          input|                         tokens    new|p90 time to first token   1,000  2,000  no difference shown",
-		30: "           input|          tokens    new|p90 TTFT   1,000  2,000|  no difference shown",
-		21: "           input|          tokens|p90 TTFT   1,000||            new|p90 TTFT  2,000|  no difference shown",
+	row := Cells("p90 time to first token", "1,000", "2,000")
+	verdict := Cell{Text: "no difference shown", Style: Words}
+	table.Add(append(row, verdict)...)
+
+	for width, want := range map[int][]string{
+		// Everything fits.
+		68: {
+			"                          input tokens     new",
+			"p90 time to first token          1,000   2,000   no difference shown",
+		},
+		// A heading wraps, and the gaps shrink.
+		60: {
+			"                          input",
+			"                         tokens    new",
+			"p90 time to first token   1,000  2,000  no difference shown",
+		},
+		// The label is abbreviated, and the verdict gets its own line.
+		30: {
+			"           input",
+			"          tokens    new",
+			"p90 TTFT   1,000  2,000",
+			"  no difference shown",
+		},
+		// The columns are divided between two tables.
+		21: {
+			"           input",
+			"          tokens",
+			"p90 TTFT   1,000",
+			"",
+			"            new",
+			"p90 TTFT  2,000",
+			"  no difference shown",
+		},
 	} {
-		if got := strings.Join(table.lines(width, false), "|"); got != want {
-			t.Errorf("%d columns:\n%s\nwant\n%s", width, got, want)
+		got := table.lines(width, false)
+
+		if !slices.Equal(got, want) {
+			t.Errorf("%d columns:\n%s\nwant\n%s", width, strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}
 	}
 }
