@@ -309,6 +309,8 @@ func TestFewLiveRunsJudgeOnlyTheGatedFigures(t *testing.T) {
 }
 
 func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
+	copySummary := func(c *comparison) { c.allRuns[0].Summary = c.allRuns[1].Summary }
+
 	for _, c := range []struct {
 		key    string
 		change func(*comparison)
@@ -319,17 +321,22 @@ func TestAFigureIsListedIfTheRunsHaveIt(t *testing.T) {
 			c.allRuns[0].Good, c.allRuns[1].Good = -1, -1
 		}, "left out"},
 		{gpuHoursKey, func(*comparison) {}, "left out"},
-		{gpuHoursKey, func(c *comparison) {
-			c.allRuns[0].Summary = c.allRuns[1].Summary
-		}, "shown"},
+		{gpuHoursKey, copySummary, "shown"},
 		{"p90_makespan", func(*comparison) {}, "left out"},
 		{"p90_makespan", func(c *comparison) { c.Unit = PerTask }, "shown"},
 		{"p50_itl", func(*comparison) {}, "listed"},
 		{"p75_ttft", func(c *comparison) { c.overlap.onlyTasks, c.New.Live = true, true }, "listed"},
 		{inputTokensKey, func(*comparison) {}, "listed"},
 		{inputTokensKey, func(c *comparison) { c.overlap.onlyTasks = true }, "shown"},
-		{cacheHitRatioKey, func(c *comparison) { c.Base.Live = true }, "shown"},
-		{cacheHitRatioKey, func(c *comparison) { c.New.Live = true }, "shown"},
+		{cacheHitRatioKey, copySummary, "listed"},
+		{cacheHitRatioKey, func(c *comparison) {
+			copySummary(c)
+			c.Base.Live = true
+		}, "shown"},
+		{cacheHitRatioKey, func(c *comparison) {
+			copySummary(c)
+			c.New.Live = true
+		}, "shown"},
 		{cacheHitRatioKey, func(*comparison) {}, "shown"}, // two points apart
 	} {
 		sides := bareComparison(1)

@@ -50,8 +50,9 @@ func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
 	}
 
 	onRightEdge := box{x: 600, y: 100, width: 10, height: 10}
-	if label, _ := placeLabel(onRightEdge, 200, 600, nil, nil); label.x+100 > 600 {
-		t.Errorf("%v leaves the plot", label)
+	label, found := placeLabel(onRightEdge, 200, 600, nil, nil)
+	if !found || label.x+100 > 600 {
+		t.Errorf("%v, found: %t; want a label inside the plot", label, found)
 	}
 }
 
