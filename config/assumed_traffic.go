@@ -164,6 +164,7 @@ func (c *Config) trafficFindings() (findings metrics.Findings) {
 
 	trafficKeys := []string{
 		"path", "input", "output", "cached", "spread", "pause_s", "context", "shared_prefix", "images", "image_size",
+		"adapters",
 	}
 	for _, key := range keys.Diff(Defaults().Trace, c.Trace) {
 		if !slices.Contains(trafficKeys, key) {

@@ -31,6 +31,8 @@ func (c *Config) Plan() *run.Plan {
 		SLA:              c.SLA,
 		Window:           c.Metrics,
 		Seed:             c.Seed,
+		NumAdapters:      c.Trace.Adapters,
+		ListedAdapters:   c.serverSync().adapters().Names,
 		Tasks:            c.Output.Tasks,
 		Output: output.Settings{
 			Settings: c.Output.Settings,

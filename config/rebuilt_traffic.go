@@ -37,7 +37,7 @@ func (t *Trace) rebuildFromMetrics(files []*trace.Input, contextTokens int) (tra
 	}
 
 	for _, key := range keys.Diff(Defaults().Trace, *t) {
-		applies := slices.Contains([]string{"path", "match", "period", "sharing"}, key) ||
+		applies := slices.Contains([]string{"path", "match", "period", "sharing", "adapters"}, key) ||
 			(key == "rows" && t.fillsGaps())
 		if !applies {
 			conflict := usererr.Conflict(usererr.This, "a server's metrics or log").

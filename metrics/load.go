@@ -19,6 +19,8 @@ type Load struct {
 
 	SingleCalls bool     `json:"single_calls,omitempty"` // each task is one call
 	Part        *LogPart `json:"part,omitempty"`         // set if a duration or a start left out some of a log
+	// DrawnAdapters is the number of LoRA adapters from which the tasks drew, because the traffic names none.
+	DrawnAdapters int `json:"drawn_adapters,omitempty"`
 
 	Tasks     int     `json:"tasks"`                // tasks that started
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
@@ -130,6 +132,11 @@ func (l *Load) IsJob() bool {
 // String describes the load. It is "" for a trace that ran as it was recorded.
 func (l *Load) String() string {
 	parts := l.descriptionParts()
+	if l.DrawnAdapters == 1 {
+		parts = append(parts, "assuming one LoRA adapter for all requests")
+	} else if l.DrawnAdapters > 1 {
+		parts = append(parts, "assuming "+human.Counted(l.DrawnAdapters, "equally popular LoRA adapter"))
+	}
 	if l.Part != nil {
 		parts = append(parts, l.Part.String())
 	}

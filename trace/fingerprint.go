@@ -90,7 +90,7 @@ func (h runningHash) mixTokens(s *token.Seq, inherited int) runningHash {
 }
 
 func (h runningHash) mixDetails(d *Details) runningHash {
-	h = h.mixString(d.Class).mixString(d.Model)
+	h = h.mixString(d.Class).mixString(d.Model).mixString(d.Adapter)
 	if d.Sampling != nil {
 		h = h.mix(xxh3.Hash(d.Sampling))
 	}

@@ -326,6 +326,10 @@ type Report struct {
 	Measured int
 	// ImageCalls counts the calls that have images.
 	ImageCalls int `json:",omitempty"`
+	// HasAdapters is set if a call names a LoRA adapter.
+	HasAdapters bool `json:",omitempty"`
+	// Model is the only model that the rows of a log name, or "". If they name several, each call has its own.
+	Model string `json:"-"`
 	// callsWithoutPriority counts the calls with NoPriority, and callsWithPriority the calls with a non-zero priority.
 	callsWithoutPriority, callsWithPriority int
 	// reportedTokens sums the prompts for which the server reported its cache hits, and cachedTokens sums those hits.
@@ -380,7 +384,7 @@ func (r *Report) completeHeader(h Header) Header {
 	return h
 }
 
-// countDetails adds a call to ImageCalls, Measured, and the counts of priorities and cached tokens.
+// countDetails adds a call to ImageCalls, HasAdapters, Measured, and the counts of priorities and cached tokens.
 func (r *Report) countDetails(n *Node) {
 	if n.NoPriority {
 		r.callsWithoutPriority++
@@ -390,6 +394,7 @@ func (r *Report) countDetails(n *Node) {
 	if n.HasImages() {
 		r.ImageCalls++
 	}
+	r.HasAdapters = r.HasAdapters || n.Adapter() != ""
 
 	if n.Details == nil || n.Details.Recorded == nil {
 		return

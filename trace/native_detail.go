@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/files/messageids"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
@@ -22,6 +24,8 @@ func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
 	switch name {
 	case "model":
 		d.Model = slab.Text(s.Text(wantText))
+	case "adapter":
+		d.Adapter = r.parseAdapter()
 	case "attempt":
 		d.Attempt = s.Count(wantCount)
 	case "strict_priority":
@@ -53,6 +57,15 @@ func (r *nativeReader) parseDetail(name string, d *Details, slab *Slab) {
 	case "recorded":
 		d.Recorded = r.parseRecorded(slab)
 	}
+}
+
+// parseAdapter reads a name or a number above 0. It skips any other value, as versions up to 0.11.0 did.
+func (r *nativeReader) parseAdapter() string {
+	value := gjson.ParseBytes(r.scanner.Raw())
+	if value.Num > 0 {
+		return value.String()
+	}
+	return value.Str
 }
 
 func (r *nativeReader) readRaw(slab *Slab) json.RawMessage { return slab.Bytes(r.scanner.Raw()) }

@@ -172,6 +172,7 @@ func (w *Writer) writeNode(t *Task, n *Node) {
 
 	w.line.Text("kind", n.Kind.String())
 	w.line.Optional("model", details.Model)
+	w.line.Optional("adapter", details.Adapter)
 	w.line.Count("attempt", int64(details.Attempt))
 	w.writeTurn(n)
 	w.writeEdges(t, n)

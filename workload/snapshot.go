@@ -178,6 +178,7 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 			Extends:      none,
 		}
 
+		setAdapter(&n, original.Adapter())
 		if original.Output.Len() > 0 {
 			n.Output = original.Output.Extend(1, nil)
 		}

@@ -37,7 +37,7 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return nil, err
 	}
 
-	for _, note := range unreadFieldNotes(inputs) {
+	for _, note := range unreadFieldNotes(inputs, t.Report()) {
 		t.Report().AddNote(note)
 	}
 	return t, nil
@@ -49,8 +49,8 @@ var nativeFields = regexp.MustCompile(
 		`images|image_tokens)$`)
 
 // unreadFieldNotes returns the warnings about fields that another program added to the first rows.
-func unreadFieldNotes(inputs []*trace.Input) []trace.Note {
-	unread := readerkit.UnreadFields{Known: nativeFields, Sampled: true}
+func unreadFieldNotes(inputs []*trace.Input, report *trace.Report) []trace.Note {
+	unread := readerkit.UnreadFields{Known: nativeFields, Sampled: true, HasReadAdapters: report.HasAdapters}
 	numRows := 0
 	for _, in := range inputs {
 		head, _ := in.Head() // validation has reported any error

@@ -127,8 +127,10 @@ func (r *reader) fillNode(request *row, node *trace.Node, taskID string, turn in
 		node.Output = slab.Seq(token.IDs(request.outputIDs))
 	}
 	if request.strictPriority != 0 || request.class != "" || request.dpRank != nil ||
-		request.images > 0 || request.imageTokens > 0 {
+		request.images > 0 || request.imageTokens > 0 || request.model != "" || request.adapter != "" {
 		node.Details = slab.Details()
+		node.Details.Model = request.model
+		node.Details.Adapter = request.adapter
 		node.Details.Images = request.images
 		node.Details.ImageTokens = request.imageTokens
 		node.Details.StrictPriority = request.strictPriority
@@ -239,6 +241,13 @@ func (r *reader) Describe(header *trace.Header, report *trace.Report) error {
 		if err := format.userOptions.checkUnused(); err != nil {
 			return err
 		}
+	}
+
+	r.unreadFields.HasReadAdapters = report.HasAdapters
+	modelField, models := r.unreadFields.ModelField()
+	report.Model = models.Only()
+	if len(models) > 1 {
+		format.modelField = modelField
 	}
 
 	if stats.numStandalone > 0 && stats.reservedNameRow != nil {

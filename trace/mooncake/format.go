@@ -122,6 +122,7 @@ type rowFormat struct {
 	idScope, idsCover string
 	sheets            mooncaketable.Files
 	validationReader  *reader // the validation pass, which sees every row
+	modelField        string  // set after validation if the rows name several models, which may be adapters
 }
 
 func (f *rowFormat) Name() string { return Name }

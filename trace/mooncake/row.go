@@ -6,6 +6,8 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
@@ -28,6 +30,8 @@ type row struct {
 	hasPriority         bool
 	strictPriority      uint32
 	class               string
+	model, adapter      string
+	hasUnknownField     bool
 	dpRank              *int32
 	images, imageTokens int32
 	hasWriterLayout     bool
@@ -138,6 +142,9 @@ func (r *reader) Parse(line []byte, at trace.Place, request *row, slab *trace.Sl
 	}
 
 	scanner.Close()
+	if request.hasUnknownField {
+		request.adapter = r.adapterFinder.Find(line)
+	}
 	request.hasWriterLayout = !math.IsNaN(request.delayMs) && hasWriterLayout(line)
 	r.validate(seen, request)
 	if fault := scanner.Fault(); fault != nil {
@@ -228,6 +235,10 @@ func (r *reader) parseExtraField(name string, request *row) {
 		request.imageTokens = r.countOrUnread(name, value)
 	default:
 		r.unreadFields.See(name, value)
+		request.hasUnknownField = true
+		if name != "" && name == r.format.modelField {
+			request.model = gjson.ParseBytes(value).String()
+		}
 	}
 }
 
@@ -305,15 +316,16 @@ func (r *reader) Label(request *row) trace.Label {
 
 // reader reads the rows of one pass.
 type reader struct {
-	format       *rowFormat
-	scanner      jsonrow.Scanner
-	idBuf        []uint64
-	tokenBuf     []uint32
-	nameBuf      []byte
-	turnOrder    []int
-	turnTimesMs  []float64
-	stats        readStats
-	unreadFields readerkit.UnreadFields
-	deltas       deltaEvidence
-	sizeSearch   sizeSearch
+	format        *rowFormat
+	scanner       jsonrow.Scanner
+	idBuf         []uint64
+	tokenBuf      []uint32
+	nameBuf       []byte
+	turnOrder     []int
+	turnTimesMs   []float64
+	stats         readStats
+	unreadFields  readerkit.UnreadFields
+	adapterFinder readerkit.AdapterFinder
+	deltas        deltaEvidence
+	sizeSearch    sizeSearch
 }

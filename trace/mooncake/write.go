@@ -35,7 +35,7 @@ func newWriter(h trace.Header, out flat.Output) *Writer {
 	w := &Writer{
 		flat: flat.Writer{
 			Output: out,
-			Holds:  []string{"images", "priority", "strict_priority", "class", "dp_rank"},
+			Holds:  []string{"images", "priority", "strict_priority", "class", "dp_rank", "adapter"},
 		},
 		blockSize:          h.BlockSize,
 		writesZeroPriority: h.Prioritized,
@@ -145,6 +145,7 @@ func (w *Writer) buildRow(turn *flat.Turn) {
 		w.line.Count("image_tokens", int64(imageTokens))
 		w.line.Count("strict_priority", int64(d.StrictPriority))
 		w.line.Optional("policy_class", d.Class)
+		w.line.Optional("adapter", d.Adapter)
 		if d.DPRank != nil {
 			w.line.Int("dp_rank", int64(*d.DPRank))
 		}

@@ -29,6 +29,9 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 		return invalid.Setting("class_column", format.options.ClassColumn, message)
 	}
 
+	format.hasSeveralModels = len(r.stats.models) > 1
+	report.Model = r.stats.models.Only()
+
 	// Time 0 moves to the earliest date. The dated rows keep their order, but shift against the rows of files whose
 	// times count from 0, so mixed clocks need another pass.
 	if r.minDateOffset < format.zeroOffset {
@@ -58,7 +61,7 @@ func (r *rowReader) Describe(header *trace.Header, report *trace.Report) (err er
 	for _, in := range format.inputs {
 		if s := r.sumsByFile[in]; s != nil && s.numRows > 0 {
 			format.describeFile(format.files[in], s, report)
-			notRead = append(notRead, slices.DeleteFunc(format.files[in].unreadNames(), func(name string) bool {
+			notRead = append(notRead, slices.DeleteFunc(format.files[in].unreadNames(report.HasAdapters), func(name string) bool {
 				return slices.Contains(notRead, name)
 			})...)
 		}

@@ -60,6 +60,7 @@ type logStats struct {
 	firstHits                     firstHits
 	pendingLenders                lenderPool
 	numLackingCounts              int // rows
+	numAdapterZero                int // rows
 	numCalls                      int
 	unknownCacheStatus            string // a value that says neither hit nor miss
 	hasNonIntegerPriority         bool
@@ -97,6 +98,9 @@ func (s *logStats) add(row *logRow) {
 
 	s.numCalls++
 	s.models.Add(row.model)
+	if row.hasAdapterZero {
+		s.numAdapterZero++
+	}
 	s.overlaps.add(row)
 	s.images.add(&row.images)
 	if row.traceID != 0 && len(s.traceIDs) < manyTraces && !slices.Contains(s.traceIDs, row.traceID) {
@@ -227,9 +231,14 @@ func failedNote(rows int) string {
 func (s *logStats) addNotes(report *trace.Report) {
 	switch {
 	case len(s.models) > 1:
-		addNote(report, nil, readerkit.SeveralModels+s.models.String()+"; "+readerkit.PickModel)
+		report.AddNote(s.models.Note(readerkit.PickModel))
 	case len(s.models) == 1:
 		addNote(report, &report.Minor, fmt.Sprintf("model: %v", s.models))
+	}
+	if s.numAdapterZero > 0 && report.HasAdapters {
+		report.NoteOnRows(s.numAdapterZero, fmt.Sprintf(
+			"the adapter 0 is taken as the base model in %s, as in vLLM: if it is an adapter, give it another name",
+			human.Plural(s.numAdapterZero, "row")))
 	}
 
 	if s.numAddedCached > 0 {

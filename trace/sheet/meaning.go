@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
 
 // columnMeaning is what an optional column says about its row.
@@ -30,6 +31,7 @@ const (
 	colPriority
 	colImageCount
 	colImageTokens
+	colAdapter   // found by [readerkit.AdapterRank]
 	colEndpoint  // the method, the path or the type of a call
 	colSpanKind  // the kind of a span; found only through an exporterSpec
 	colModelRuns // the entries of Anthropic's usage.iterations
@@ -97,6 +99,9 @@ func (c *columnSet) candidates(wanted columnMeaning) []int {
 	if wanted == colSpanKind {
 		return c.exporterColumns("kind")
 	}
+	if wanted == colAdapter {
+		return c.rankedColumns(func(i int) int { return readerkit.AdapterRank(c.Names[i]) })
+	}
 
 	columns := c.rankedColumns(func(i int) int {
 		meaning, rank := meaningOf(c.Keys[i])
@@ -137,7 +142,7 @@ func (c *columnSet) findMeanings() {
 func (c *columnSet) usesMeaning(m columnMeaning, o *Options) bool {
 	usesSharing := o.Sharing != SharingNone && (!o.Plain || o.Sharing != "")
 	switch m {
-	case colModel, colSpanKind:
+	case colModel, colAdapter, colSpanKind:
 		return true
 	case colSession:
 		return usesSharing && !c.hasSingleSession

@@ -29,6 +29,8 @@ type logRow struct {
 
 	session, model string
 	class          string
+	adapter        string
+	hasAdapterZero bool // its adapter is 0, which stands for the base model
 	priority       int32
 	hasPriority    bool
 	cachedTokens   int32  // -1 if unknown
@@ -123,6 +125,9 @@ func (r *rowReader) Parse(line []byte, place trace.Place, row *logRow, slab *tra
 	}
 	if file.hasMeaning(colModel) {
 		row.model = cellAsName(file.cellFor(colModel, cells), slab)
+	}
+	if file.hasMeaning(colAdapter) {
+		r.readAdapter(file, row, slab)
 	}
 	if file.classColumn >= 0 && !slices.Contains(nullClassSpellings, cells[file.classColumn]) {
 		row.class = cellAsName(cells[file.classColumn], slab)
@@ -328,6 +333,7 @@ func (r *rowReader) Build(rows []logRow, task *trace.Task, slab *trace.Slab) err
 			timeMs:       row.timeMs,
 			session:      row.session,
 			class:        row.class,
+			adapter:      row.adapter,
 			priority:     row.priority,
 			hasPriority:  row.hasPriority,
 			model:        run.Model,
@@ -358,10 +364,7 @@ func (r *rowReader) fillNode(row *logRow, id string, node *trace.Node, slab *tra
 	node.Priority = row.priority
 	node.NoPriority = !row.hasPriority
 
-	if row.class != "" {
-		node.Details = slab.Details()
-		node.Details.Class = row.class
-	}
+	r.format.attachNames(row, node, slab)
 	row.images.attach(node, slab)
 	if r.format.filler.sharingSource == SharingLogged {
 		node.Keep = min(row.cachedTokens, row.inputTokens) // for [promptBuilder.fillCall], which clears it

@@ -95,6 +95,7 @@ type logFormat struct {
 	crossFileCopies    map[trace.Place]bool   // the rows that another file has too; nil until they are known
 	numIDCollisions    int                    // rows with the id and the counts of a row in another file, at another time
 	otherModels        readerkit.ModelCounts
+	hasSeveralModels   bool
 	spans              spanTree
 	inputLacksCached   map[string]bool // the models whose input counts lack the cached tokens
 	hasLowTotals       map[string]bool // the models whose totals lack some parts of the usage

@@ -96,7 +96,7 @@ type unlimitedCache struct {
 // add caches a call's prompt and output, and returns how many tokens of the prompt were not cached before.
 func (c *unlimitedCache) add(call *trace.Node) (newPromptTokens int32) {
 	const blockTokens = 256
-	prompt := tasks.SaltedPrompt(call)
+	prompt := tasks.PromptInScope(call.Input, tasks.CacheSalt(call)) // whether adapters count depends on the fleet
 	if prompt == nil {
 		return call.InputTokens
 	}

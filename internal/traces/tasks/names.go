@@ -49,6 +49,9 @@ const NeverBegun = "cut off before its first token"
 // StampedAtEnd is the code of the note on a log whose arrival times seem to be completion times.
 const StampedAtEnd = "stamped_at_end"
 
+// SeveralModels is the code of the note on a log whose rows name several models.
+const SeveralModels = "several_models"
+
 // HasNote reports whether the report of t has a note with the given code.
 func HasNote(t trace.Trace, code string) bool {
 	return slices.ContainsFunc(t.Report().AllNotes(), func(n trace.Note) bool {

@@ -24,22 +24,41 @@ func CacheSalt(n *trace.Node) string {
 	return gjson.GetBytes(n.Details.Sampling, SaltField).Str
 }
 
-// SaltedPrompt returns a call's prompt as a prefix cache sees it. Its first token depends on the [CacheSalt], so calls
-// with different salts have no common prefix, and calls with the same salt keep theirs.
-func SaltedPrompt(n *trace.Node) *token.Seq {
-	salt := CacheSalt(n)
-	if salt == "" || n.Input.Len() == 0 {
-		return n.Input
+// CacheScope returns a text that is equal for two calls if they can share a cached prefix, which needs the same
+// [CacheSalt] and the same adapter. It is "" for a call with neither.
+func CacheScope(n *trace.Node) string { return ScopeOf(CacheSalt(n), n.Adapter()) }
+
+// ScopeOf returns the [CacheScope] of a cache salt and an adapter.
+func ScopeOf(salt, adapter string) string {
+	if adapter == "" {
+		return salt
+	}
+	return salt + "\x00" + adapter
+}
+
+// SaltedPrompt returns a call's prompt as a prefix cache sees it.
+func SaltedPrompt(n *trace.Node) *token.Seq { return PromptInScope(n.Input, CacheScope(n)) }
+
+// PromptForAdapter is like [SaltedPrompt] for a prompt that is not part of a trace.
+func PromptForAdapter(prompt *token.Seq, adapter string) *token.Seq {
+	return PromptInScope(prompt, ScopeOf("", adapter))
+}
+
+// PromptInScope makes a prompt's first token depend on a [CacheScope]. So prompts of different scopes have no common
+// prefix, and those of the same scope keep theirs.
+func PromptInScope(prompt *token.Seq, scope string) *token.Seq {
+	if scope == "" || prompt.Len() == 0 {
+		return prompt
 	}
 
-	firstToken := n.Input.FirstKeys(nil, 1, 1)[0]
-	saltedToken := token.Chain(firstToken, token.Identity(salt))
-	return token.Stream(uint64(saltedToken), 1).Extend(1, n.Input.Skip(1))
+	firstToken := prompt.FirstKeys(nil, 1, 1)[0]
+	saltedToken := token.Chain(firstToken, token.Identity(scope))
+	return token.Stream(uint64(saltedToken), 1).Extend(1, prompt.Skip(1))
 }
 
 // SaltedBlocks is like [SaltedPrompt] for the [Blocks] of a call's prompt, which it does not modify.
 func SaltedBlocks(n *trace.Node, blocks []uint64) []uint64 {
-	salt := CacheSalt(n)
+	salt := CacheScope(n)
 	if salt == "" || len(blocks) == 0 {
 		return blocks
 	}

@@ -1,6 +1,8 @@
 package transform
 
 import (
+	"cmp"
+
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -56,6 +58,41 @@ func (p *Pool) groupConversations() (conversations []conversation) {
 		}
 	}
 	return conversations
+}
+
+// ConversationName returns the session of a task that is a single call, or else the task's id.
+func ConversationName(t *trace.Task) string { return cmp.Or(sessionOf(t), t.ID) }
+
+// InferredConversations finds the single calls without a session whose prompts continue an earlier call. It maps the
+// id of each such task to the [ConversationName] of its conversation's first task.
+func InferredConversations(t trace.Trace) (map[string]string, error) {
+	if t.Header().Depth == trace.Lengths {
+		return nil, nil
+	}
+
+	return Memoize(t, "inferred conversations", func() (map[string]string, error) {
+		// Only a trace that has such calls is loaded into memory.
+		lacksSessions := false
+		err := trace.Each(t, func(task *trace.Task) error {
+			lacksSessions = lacksSessions || (len(task.Nodes) == 1 && sessionOf(task) == "")
+			return nil
+		})
+		if err != nil || !lacksSessions {
+			return nil, err
+		}
+		pool, err := LoadForCopies(t)
+		if err != nil {
+			return nil, err
+		}
+
+		nameByTask := map[string]string{}
+		for _, turns := range pool.groupConversations() {
+			for _, turn := range turns[1:] {
+				nameByTask[pool.tasks[turn].ID] = ConversationName(pool.tasks[turns[0]])
+			}
+		}
+		return nameByTask, nil
+	})
 }
 
 // forkPoint is the place where a prompt diverges from the earlier prompts: a depth in blocks, on the path of the task

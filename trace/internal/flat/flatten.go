@@ -134,6 +134,7 @@ func (w *Writer) countLostDetails(turn *Turn) {
 	w.Lose(d.Class != "", "class")
 	w.Lose(d.DPRank != nil, "dp_rank")
 	w.Lose(d.Model != "", "model")
+	w.Lose(d.Adapter != "", "adapter")
 	w.Lose(d.Attempt != 0, "attempt")
 	w.Lose(d.Finish != "", "finish")
 	w.Lose(d.Accepted != nil, "accepted")

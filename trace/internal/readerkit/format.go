@@ -123,6 +123,7 @@ func (r *rowReader[R]) Parse(line []byte, place trace.Place, row *R, slab *trace
 	}
 
 	if v := r.tree.Parse(line); !r.Failed() {
+		r.rowAdapter = r.adapterFinder.Find(line)
 		err = r.format.Parse(r.Pass, v, row)
 		if err == nil && r.countAndSampleRow() {
 			for name, value := range r.tree.Unasked {

@@ -30,6 +30,9 @@ type Pass struct {
 	originMs         float64
 	tokenBuf         []uint32
 	blockSizeFile    *trace.Input // the file that stated the block size, or nil
+
+	adapterFinder AdapterFinder
+	rowAdapter    string // the adapter of the row that is being parsed
 }
 
 func newPass(h trace.Header) *Pass {
@@ -39,6 +42,7 @@ func newPass(h trace.Header) *Pass {
 		leftOutByReason: map[string]int{},
 		originMs:        math.Inf(1),
 		unread:          UnreadFields{Known: knownFields[h.Format]},
+		adapterFinder:   AdapterFinder{ignored: knownFields[h.Format]},
 	}
 }
 
@@ -144,6 +148,8 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 			Advice: p.adviceByNote[note],
 		})
 	}
+
+	p.unread.HasReadAdapters = r.HasAdapters
 	for _, note := range p.unread.Notes(h.Format, SplitByModel) {
 		r.AddNote(note)
 	}
@@ -155,7 +161,9 @@ func (p *Pass) RowName() string { return string(p.At.AppendTaskID(nil)) }
 
 // Call returns a call of the current row.
 func (p *Pass) Call(id string, input, output int32) trace.Node {
-	return trace.Node{ID: id, Line: p.At.Line, InputTokens: input, OutputTokens: output, Extends: -1}
+	n := trace.Node{ID: id, Line: p.At.Line, InputTokens: input, OutputTokens: output, Extends: -1}
+	p.SetAdapter(&n, p.rowAdapter)
+	return n
 }
 
 // Single makes t a task of one call.

@@ -50,7 +50,7 @@ func (f *Format[R]) OpenTable(
 			}
 		}
 
-		format.layoutByFile[in] = tableLayout{h, skippedLines + int32(h.LastLine), required}
+		format.layoutByFile[in] = tableLayout{h, skippedLines + int32(h.LastLine), required, adapterColumnsOf(h.Names)}
 	}
 	return trace.OpenRows(inputs, format)
 }
@@ -59,6 +59,7 @@ type tableLayout struct {
 	header          *table.Header
 	lastHeaderLine  int32
 	requiredColumns []string
+	adapterColumns  []string
 }
 
 // tableRowFormat implements [trace.RowFormat].
@@ -107,6 +108,7 @@ func (r *tableReader[R]) Parse(line []byte, place trace.Place, row *R, slab *tra
 		return trace.LeaveOut("a row of totals")
 	}
 
+	r.rowAdapter = c.adapter()
 	err := r.tableFormat.parse(r.Pass, c, row)
 	if err == nil && r.countAndSampleRow() {
 		c.reportUnread(&r.unread)

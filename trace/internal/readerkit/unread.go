@@ -13,6 +13,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -151,6 +152,19 @@ func (m ModelCounts) String() string {
 	return JoinTruncated(names, ", ")
 }
 
+// Only returns the name of the only model, or "".
+func (m ModelCounts) Only() string {
+	if len(m) != 1 {
+		return ""
+	}
+	return slices.Collect(maps.Keys(m))[0]
+}
+
+// Note returns the warning about several models. pickModel tells the user how to read the rows of one.
+func (m ModelCounts) Note(pickModel string) trace.Note {
+	return trace.Note{Text: SeveralModels + m.String() + "; " + pickModel, Code: tasks.SeveralModels}
+}
+
 // SeveralModels starts the note on a trace that mixes models.
 const SeveralModels = "the rows of several models are taken as one workload: "
 
@@ -171,6 +185,8 @@ type UnreadFields struct {
 	Known *regexp.Regexp
 	// Sampled is true if only some rows are seen, so that row counts must not be reported.
 	Sampled bool
+	// HasReadAdapters is true if the calls have their adapters, so that fields like an adapter need no warning.
+	HasReadAdapters bool
 
 	fields map[string]*unreadField
 }
@@ -264,6 +280,7 @@ func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 
 		// Only the first field with several models gets a note. Its row counts are left out if the rows were sampled.
 		switch models := f.models(); {
+		case f.kind == LikeAdapter && u.HasReadAdapters:
 		case f.hasFittingValue && f.kind.ChangesWork():
 			workWarnings = append(workWarnings, fmt.Sprintf("%s looks like %v", name, f.kind))
 			hasSamplingRate = hasSamplingRate || f.kind == LikeSampling
@@ -274,7 +291,7 @@ func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 				Text: SeveralModels + JoinTruncated(slices.Sorted(maps.Keys(models)), ", ") + "; " + pickModel,
 			}}
 		case len(models) > 1 && notes == nil:
-			notes = []trace.Note{{Text: SeveralModels + models.String() + "; " + pickModel}}
+			notes = []trace.Note{models.Note(pickModel)}
 		}
 	}
 
@@ -288,11 +305,22 @@ func (u *UnreadFields) Notes(format, pickModel string) (notes []trace.Note) {
 	return notes
 }
 
+// ModelField returns the top-level field that names the most models, with those models.
+func (u *UnreadFields) ModelField() (field string, models ModelCounts) {
+	for _, name := range u.Names() {
+		if named := u.fields[name].models(); len(named) > len(models) {
+			field, models = name, named
+		}
+	}
+	return field, models
+}
+
 // Names lists the skipped top-level fields.
 func (u *UnreadFields) Names() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.fields)), func(name string) bool {
 		parent, _, nested := strings.Cut(name, ".")
-		return nested && u.fields[parent] != nil
+		isRead := u.HasReadAdapters && u.fields[name].kind == LikeAdapter
+		return isRead || (nested && u.fields[parent] != nil)
 	})
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// workFieldPatterns recognise fields that change the work of a row in a way that no reader models. They match the last
-// part of a field's dotted path, split into words.
+// workFieldPatterns recognise fields that change the work of a row. They match the last part of a field's dotted path,
+// split into words.
 var workFieldPatterns = []struct {
 	kind FieldKind
 	name *regexp.Regexp
@@ -23,7 +23,7 @@ var workFieldPatterns = []struct {
 	{LikeChoices, regexp.MustCompile(`^(n|best ?of|(n|num) (choices|completions|beams|return sequences)|(choice|choices|candidate) count|beam width)$`)},
 	{LikeMedia, regexp.MustCompile(
 		`^((n|num|number of|has|input) )?(images?|videos?|audios?)( (count|urls?|frames|seconds|inputs?))?$`)},
-	{LikeAdapter, regexp.MustCompile(`^(lora|adapter|lora adapter)( (name|id|path|request))?$`)},
+	{LikeAdapter, regexp.MustCompile(`^(lo ?ra|adapter|lo ?ra adapter)( (name|id|path|request))?$`)},
 	{LikeSalt, regexp.MustCompile(`^cache ?salt$`)},
 }
 

@@ -35,7 +35,7 @@ type conversation struct {
 type turn struct {
 	messages         []*chatcalls.Message
 	tools            json.RawMessage
-	model            string
+	model, adapter   string
 	outputLimit      int32
 	startMs, delayMs float64
 	branches         []branch
@@ -106,6 +106,7 @@ func (r *datasetReader) open(name string, inputs []*trace.Input) (trace.Trace, e
 
 func (r *datasetReader) parse(p *readerkit.Pass, v jsonrow.Value, conv *conversation) error {
 	*conv = readConversation(v)
+	conv.readAdapters(p, v)
 	conv.place, conv.id = p.At, cmp.Or(conv.id, p.RowName())
 
 	for _, child := range conv.children() {

@@ -178,6 +178,7 @@ func (b *taskBuilder) buildCall(t *turn, id, mode string, history *turnHistory) 
 	}
 
 	n.Details.Model = t.model
+	n.Details.Adapter = t.adapter
 	b.pass.Record(&n, t.startMs, math.NaN(), math.NaN())
 	return n
 }

@@ -39,6 +39,18 @@ func readConversation(v jsonrow.Value) conversation {
 	return conv
 }
 
+// readAdapters gives each turn its own adapter, or else that of the row v.
+func (c *conversation) readAdapters(p *readerkit.Pass, v jsonrow.Value) {
+	entries := v.Opt("turns").List()
+	for i := range c.turns {
+		var entry []byte
+		if i < len(entries) {
+			entry = entries[i].Raw()
+		}
+		c.turns[i].adapter = p.AdapterOf(entry)
+	}
+}
+
 func readTurn(v jsonrow.Value) turn {
 	t := turn{
 		startMs:     v.Opt("timestamp").Millis(),

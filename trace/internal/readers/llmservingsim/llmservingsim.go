@@ -43,6 +43,7 @@ func parse(p *readerkit.Pass, v jsonrow.Value, t *trace.Task) error {
 
 func readCall(p *readerkit.Pass, id string, v jsonrow.Value) trace.Node {
 	n := p.Call(id, v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
+	p.SetAdapter(&n, p.AdapterOf(v.Raw()))
 	n.Input = p.Tokens(v.Opt("input_tok_ids"), n.InputTokens)
 	n.Output = p.Tokens(v.Opt("output_tok_ids"), n.OutputTokens)
 	if n.Input != nil {

@@ -80,6 +80,7 @@ func (c conversationReader) addEntries(
 		agent.Keep(&n, keptBlocks*c.Header.BlockSize)
 
 		c.Details(&n).Model = entry.Opt("model").Text()
+		c.SetAdapter(&n, c.AdapterOf(entry.Raw()))
 		doneMs := atMs + entry.Opt("api_time").Seconds()
 		c.Record(&n, atMs, atMs+entry.Opt("ttft").Seconds(), doneMs)
 

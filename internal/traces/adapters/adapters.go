@@ -1,0 +1,156 @@
+// Package adapters decides which LoRA adapter each call of a run uses. Simulations and replays both ask it, so they
+// agree.
+package adapters
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// MaxCount limits [Settings].Count.
+const MaxCount = 100_000
+
+// Settings holds what a run knows about adapters, apart from its trace.
+type Settings struct {
+	Enabled bool     // the servers run adapters; otherwise all calls use the base model
+	Listed  []string // the names that the servers have for their adapters, if they are known
+	// Count is the number of adapters to draw from if the trace names none. By default it is the length of Listed, or 1.
+	// With 0, all calls use the base model, whatever the trace names.
+	Count *int
+}
+
+// Assignment gives the calls of a trace, and their copies, their adapters.
+type Assignment struct {
+	Names        []string // the distinct adapters
+	IsDrawn      bool     // the trace names none of them
+	HasBaseCalls bool     // some calls use no adapter
+
+	// Choose returns the adapter of a call. It is nil if no call of the trace has or gets one.
+	Choose func(t *trace.Task, call *trace.Node) string
+
+	settings Settings
+	// explainsModels is set if all the trace's models but one have turned out to be adapters.
+	explainsModels bool
+}
+
+// Assign returns the adapters for a trace. A call uses the adapter that it names, or else its model if that is a listed
+// adapter. If no call has either, the tasks draw their adapters.
+func (s Settings) Assign(t trace.Trace, seed int64) (*Assignment, error) {
+	if !s.Enabled || (s.Count != nil && *s.Count == 0) {
+		assignment := &Assignment{HasBaseCalls: true, settings: s}
+		if t.Report().HasAdapters {
+			assignment.Choose = func(*trace.Task, *trace.Node) string { return "" }
+		}
+		return assignment, nil
+	}
+
+	named, err := s.Named(t)
+	if err != nil || len(named.Names) > 0 {
+		return named, err
+	}
+	return s.draw(t, seed)
+}
+
+// Named returns the adapters that the calls of a trace name, and draws none.
+func (s Settings) Named(t trace.Trace) (*Assignment, error) {
+	if !t.Report().HasAdapters && len(s.Listed) == 0 {
+		return &Assignment{HasBaseCalls: true, settings: s}, nil
+	}
+	targets, err := TargetsOf(t)
+	if err != nil {
+		return nil, err
+	}
+
+	assignment := &Assignment{settings: s}
+	adapterByTarget := map[Target]string{}
+	isBaseModel := map[string]bool{}
+	for _, target := range targets {
+		adapterOfModel := s.adapterNamedBy(target.Model)
+		if adapterOfModel == "" && target.Model != "" {
+			isBaseModel[target.Model] = true
+		}
+
+		if adapter := cmp.Or(target.Adapter, adapterOfModel); adapter != "" {
+			adapterByTarget[target] = adapter
+		} else {
+			assignment.HasBaseCalls = true
+		}
+	}
+
+	assignment.Names = slices.Compact(slices.Sorted(maps.Values(adapterByTarget)))
+	assignment.explainsModels = len(isBaseModel) <= 1
+	defaultModel := defaultModelOf(t)
+	assignment.Choose = func(_ *trace.Task, call *trace.Node) string {
+		return adapterByTarget[targetOf(call, defaultModel)]
+	}
+	return assignment, nil
+}
+
+// adapterNamedBy returns the listed adapter that a request's model stands for, or "". vLLM takes the adapter's name as
+// the model, and SGLang takes BASE:NAME (_parse_model_parameter in srt/entrypoints/openai/serving_base.py).
+func (s Settings) adapterNamedBy(model string) string {
+	for name := model; name != ""; _, name, _ = strings.Cut(name, ":") {
+		if slices.Contains(s.Listed, name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// Target is the model and the adapter that a call names. Either may be empty.
+type Target struct{ Model, Adapter string }
+
+func targetOf(call *trace.Node, defaultModel string) Target {
+	if call.Details == nil {
+		return Target{Model: defaultModel}
+	}
+	return Target{Model: cmp.Or(call.Details.Model, defaultModel), Adapter: call.Details.Adapter}
+}
+
+func defaultModelOf(t trace.Trace) string { return cmp.Or(t.Header().Model, t.Report().Model) }
+
+// TargetsOf returns the distinct targets of a trace's calls, in the order of their first use.
+func TargetsOf(t trace.Trace) ([]Target, error) {
+	return transform.Memoize(t, "the models and adapters", func() (targets []Target, err error) {
+		defaultModel := defaultModelOf(t)
+		isSeen := map[Target]bool{}
+
+		err = trace.Each(t, func(task *trace.Task) error {
+			for i := range task.Nodes {
+				target := targetOf(&task.Nodes[i], defaultModel)
+				if task.Nodes[i].Kind == trace.LLM && !isSeen[target] {
+					isSeen[target] = true
+					targets = append(targets, target)
+				}
+			}
+			return nil
+		})
+		return targets, err
+	})
+}
+
+// NumToDraw returns the number of adapters from which tasks draw if the trace names none.
+func (s Settings) NumToDraw() int {
+	if s.Count != nil {
+		return *s.Count
+	}
+	return max(1, len(s.Listed))
+}
+
+// namesToDraw returns the first listed names, and makes up further ones if those are too few.
+func (s Settings) namesToDraw() []string {
+	count := s.NumToDraw()
+	names := slices.Clone(s.Listed[:min(count, len(s.Listed))])
+	for number := len(names) + 1; len(names) < count; number++ {
+		if name := fmt.Sprint("adapter-", number); !slices.Contains(s.Listed, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}

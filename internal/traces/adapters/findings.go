@@ -1,0 +1,69 @@
+package adapters
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// NumDrawn returns the number of adapters from which the tasks draw, or 0 if they draw none.
+func (a *Assignment) NumDrawn() int {
+	if !a.IsDrawn {
+		return 0
+	}
+	return len(a.Names)
+}
+
+// Findings names the adapters that were given but are not used, and the guesses on which the result depends.
+func (a *Assignment) Findings(report *trace.Report) (findings metrics.Findings) {
+	const enableLoRA = "give a --server-command with --enable-lora, or set engine.max_loras"
+	s := a.settings
+	isNamed := len(a.Names) > 0 && !a.IsDrawn
+	asksForBase := s.NumToDraw() == 0
+
+	switch {
+	case asksForBase:
+	case !s.Enabled && report.HasAdapters:
+		findings.Add("no_effect",
+			"The trace's LoRA adapters are not simulated, because the simulated servers have no slots for them, so real servers may be far slower: %s.",
+			advice.On("engine.max_loras", enableLoRA))
+	case !s.Enabled && s.Count != nil:
+		findings.Add("no_effect",
+			"--adapters has no effect, because the simulated servers have no slots for LoRA adapters: %s.",
+			advice.On("engine.max_loras", enableLoRA))
+	case isNamed && s.Count != nil:
+		findings.Join(metrics.NoEffect("--adapters", "the trace names the adapters of its calls"))
+	case a.IsDrawn && s.Count == nil && len(s.Listed) == 0:
+		findings.Add("trace_reading",
+			"All requests are assumed to use one LoRA adapter, because neither the traffic nor the server command names any, and more adapters may be far slower: %s.",
+			advice.On("trace.adapters", "give their number with --adapters"))
+	}
+
+	infersSessions := slices.ContainsFunc(report.Assumptions, func(assumption trace.Assumption) bool {
+		return assumption.Name == tasks.InferredSessions
+	})
+	if isNamed && infersSessions && (len(a.Names) > 1 || a.HasBaseCalls) {
+		findings.Add("reuse_differs",
+			"The log's sessions are inferred without regard to its adapters, which share no prefix, so the run may have fewer cache hits than the log: add a column with the session.")
+	}
+	return findings
+}
+
+// WithoutModelNote returns t without its reader's warning about several models, if those are one model's adapters.
+func (a *Assignment) WithoutModelNote(t trace.Trace) trace.Trace {
+	if !a.explainsModels || !tasks.HasNote(t, tasks.SeveralModels) {
+		return t
+	}
+
+	report := *t.Report()
+	report.Notes = nil
+	for _, note := range t.Report().AllNotes() {
+		if note.Code != tasks.SeveralModels {
+			report.Notes = append(report.Notes, note.Text)
+		}
+	}
+	return &tasks.Derived{Head: t.Header(), Counts: report, Open: t.Tasks}
+}
