@@ -46,6 +46,7 @@ func diagnosisOf(t *testing.T, b *config.Base, attain float64) *diagnose.Diagnos
 	if err := os.WriteFile(file, b.YAML(dir), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	mustSimulate(t, config.Sources{File: file, Out: out})
 	d, err := diagnose.Run(t.Context(), out, diagnose.Options{Attain: attain})
 	if err != nil {
@@ -64,12 +65,14 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 	if testing.Short() {
 		questions = 2
 	}
+
 	changes := 0
 	for seed := range questions {
 		s, err := busyQuestion(t, seed).prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c := search.NewSelection(s.space, s.Effort)
 		if _, err := c.Given().Explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
@@ -81,16 +84,19 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 		if winner == nil || winner.Counts[0] == 1 {
 			continue
 		}
+
 		a, screen := newAnswer(s.space, s.ModelError), &strings.Builder{}
 		a.Best = search.FleetOf(s.space.Scope(), winner)
 		if err := page.WriteText(screen, studypage.AnswerScreen{}.Tables(&a.Recommendation), false); err != nil {
 			t.Fatal(err)
 		}
+
 		isLeftOpen := func(setting string) bool {
 			key, _, _ := strings.Cut(setting, "=")
 			isLever := key == tunable.KVCache // the row "with FP8 KV" prices it
 			return isLever || key == tunable.TensorParallel && s.Base.Fixes(key) || unsearched[key] != "" && strings.Contains(strings.Join(strings.Fields(screen.String()), " "), unsearched[key])
 		}
+
 		fewer, _, _ := winner.With(0, winner.Counts[0]-1).Configure()
 		d := diagnosisOf(t, fewer, s.trialBuilder.Target.Attain)
 		for _, change := range slices.Concat(d.Changes, d.Pairs) {
@@ -100,6 +106,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 			}
 		}
 	}
+
 	if changes < 3*int(questions) {
 		t.Errorf("only %d changes were tried", changes)
 	}

@@ -20,22 +20,32 @@ import (
 
 // Twenty minutes of long prompts that each hold an instance for over two seconds, five in a second.
 func crowdedQuestion(t *testing.T) questionArgs {
-	return questionArgs{trace: writeRequestLog(t, 6000, func(i int) (int, int, int) { return 200 * i, 64000, 2 }), change: allowManyGPUs,
-		set: []string{"sla.ttft_ms=3000", "latency={model: fixed, prefill_ms: 1050, decode_ms: 1050}", "engine={max_num_seqs: 1, block_size: 4096, num_gpu_blocks: 64, max_num_batched_tokens: 65536}"}}
+	return questionArgs{
+		trace: writeRequestLog(t, 6000, func(i int) (int, int, int) {
+			return 200 * i, 64000, 2
+		}),
+		change: allowManyGPUs,
+		set:    []string{"sla.ttft_ms=3000", "latency={model: fixed, prefill_ms: 1050, decode_ms: 1050}", "engine={max_num_seqs: 1, block_size: 4096, num_gpu_blocks: 64, max_num_batched_tokens: 65536}"},
+	}
 }
 
 // Ten requests a second of 2.1 s each fill 21 instances, so a lasting rate needs 22, and 27 if those are a
 // quarter slower. On this one minute, fewer pass, because the queue has no time to grow.
 func TestABriefAnswerSizesSlowerServersOnCopiesIfTheTraceIsTooShort(t *testing.T) {
 	slow.Skip(t)
+
 	a := crowdedQuestion(t)
-	a.trace = writeRequestLog(t, 600, func(i int) (int, int, int) { return 100 * i, 64000, 2 })
+	a.trace = writeRequestLog(t, 600, func(i int) (int, int, int) {
+		return 100 * i, 64000, 2
+	})
 	a.set[0] = "sla.ttft_ms=20000"
 	a.change = func(q *Question) {
 		q.MaxGPUs = 40
 		q.ModelError = 0.25
 	}
+
 	_, got := a.mustAnswer(t)
+
 	if slower := got.Sensitivity.Slower; !got.Search.Brief || got.Best.GPUs != 22 || slower.GPUs < 25 {
 		t.Errorf("search %+v, %v GPUs, and %+v if slower", got.Search, got.Best.GPUs, slower)
 	}
@@ -45,12 +55,14 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it answers a large question")
 	}
+
 	s, err := crowdedQuestion(t).prepare(t)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var named []*study.Fleet
 	s.Answered = func(f *study.Fleet) { named = append(named, f) }
+
 	brief, err := s.Run(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +73,7 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 	if len(named) != 1 || named[0].Digest != brief.Best.Digest || !brief.Confirmation.Holds {
 		t.Errorf("%v were named, and the answer is %+v", named, brief.Best)
 	}
+
 	s.Thorough = true
 	whole, err := s.Run(t.Context())
 	if err != nil || whole.Search.Brief || !whole.Search.Proven || len(whole.Alternatives) != 3 || whole.Best.GPUs != brief.Best.GPUs {
@@ -83,8 +96,10 @@ func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 				stop()
 			}
 		}
+
 		_, err = s.Run(ctx)
 		stop()
+
 		best, confirmed := s.SoFar()
 		if best != nil {
 			seen[fmt.Sprint(best.GPUs, confirmed)] = true
@@ -93,6 +108,7 @@ func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 			break
 		}
 	}
+
 	if !seen["1 false"] || !seen["2 true"] || seen["1 true"] {
 		t.Errorf("GPUs and whether they were confirmed: %v", seen)
 	}
@@ -103,7 +119,10 @@ func TestALongTraceNeedsNoCopiesIfTheFleetDrainsAfterItsPeak(t *testing.T) {
 	for peak, wantCopies := range map[int]bool{1: false, 8: true} {
 		a := overloadedQuestion(t)
 		a.set[0] = "sla.ttft_ms=100000"
-		a.trace = writeRequestLog(t, 13, func(i int) (int, int, int) { return 600_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2 })
+		a.trace = writeRequestLog(t, 13, func(i int) (int, int, int) {
+			return 600_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2
+		})
+
 		if _, got := a.mustAnswer(t); got.Best == nil || (got.Confirmation != nil) != wantCopies {
 			t.Errorf("with the peak at call %d: %+v", peak, got.Confirmation)
 		}
@@ -115,9 +134,12 @@ func TestTheBudgetBetweenTwoThatMissDifferentBoundsIsTried(t *testing.T) {
 	a := questionArgs{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
 		set:   []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla={ttft_ms: 1, tpot_ms: 1}"},
 		trace: writeRequestLog(t, 4, func(i int) (int, int, int) { return 600000*(i/2) + 15*(i%2), 10 + 16000*(i%2), 12 - 11*(i%2) })}
+
+	// Set both bounds just above the latencies with a budget of 1,024 tokens.
 	key, _ := tunable.TokenBudget("vllm")
 	at := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: append(slices.Clone(a.set), key+"=1024")})
 	a.set[1] = fmt.Sprintf("sla={ttft_ms: %v, tpot_ms: %v}", 1.05*at.Latencies.TTFT.Max, 1.05*at.Latencies.TPOT.Max)
+
 	if _, got := a.mustAnswer(t); got.Best == nil || !slices.Contains(assignmentsOf(got.Best.Settings), key+"=1024") {
 		t.Errorf("best %+v, closest %+v", got.Best, got.Closest)
 	}
@@ -131,15 +153,25 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	log := writeRequestLog(t, 20, func(i int) (int, int, int) {
 		return 60000*i - 59985*space.OneIf(i == 1), 10 + 16000*space.OneIf(i == 1), 12 - 11*space.OneIf(i == 1)
 	})
 	set := []string{"sla={ttft_ms: 5000, tpot_ms: 30}", "latency.gpu=h100-sxm"}
-	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: set})
+	base, err := config.LoadBase(config.Sources{
+		Trace:       []string{log},
+		Deployments: []string{file},
+		Set:         set,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, got := questionArgs{trace: log, change: func(q *Question) { q.Base = base }}.mustAnswer(t)
+
+	_, got := questionArgs{
+		trace:  log,
+		change: func(q *Question) { q.Base = base },
+	}.mustAnswer(t)
+
 	attainsMore := func(a study.Alternative) bool {
 		return a.Fleet != nil && a.Fleet.GPUs == 1 && *a.Fleet.Attainment > *got.Best.Attainment
 	}
@@ -157,8 +189,13 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 				task, strings.Repeat(`"delay":4000,`, min(turn, 1)), 4*task, 4*task+1, 4*task+2, 4*task+3)
 		}
 	}
-	a := questionArgs{trace: filepath.Join(t.TempDir(), "sessions.jsonl"), vary: []string{"seed=1"}, change: func(q *Question) { q.Frontier = true },
-		set: []string{hardwareOf("l4", "llama-3.1-8b"), "engine={max_model_len: 4096, block_size: 64, num_gpu_blocks: 680}"}}
+
+	a := questionArgs{
+		trace:  filepath.Join(t.TempDir(), "sessions.jsonl"),
+		vary:   []string{"seed=1"},
+		change: func(q *Question) { q.Frontier = true },
+		set:    []string{hardwareOf("l4", "llama-3.1-8b"), "engine={max_model_len: 4096, block_size: 64, num_gpu_blocks: 680}"},
+	}
 	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
 		t.Fatal(err)
 	}
@@ -166,11 +203,16 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	points, err := s.frontier.sweepShape(t.Context(), s.frontier.space.Shapes()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	top := slices.MaxFunc(points, func(a, b *loadPoint) int { return cmp.Compare(a.tokensPerS, b.tokensPerS) })
+
+	// A context takes 33 of the 680 blocks, so about 20 users fit.
+	top := slices.MaxFunc(points, func(a, b *loadPoint) int {
+		return cmp.Compare(a.tokensPerS, b.tokensPerS)
+	})
 	if top.numSlots <= 16 || top.numSlots >= 32 || !slices.IsSortedFunc(points, func(a, b *loadPoint) int { return a.numSlots - b.numSlots }) {
 		for _, r := range points {
 			t.Errorf("%d users: %v tokens/s", r.numSlots, r.tokensPerS)

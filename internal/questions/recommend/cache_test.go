@@ -16,6 +16,7 @@ import (
 func TestTheConfigurationHasTheCacheOfTheAnswer(t *testing.T) {
 	const share, size = "engine.gpu_memory_utilization", "engine.num_gpu_blocks"
 	const current, old = "vllm serve Qwen/Qwen3-32B", "docker run vllm/vllm-openai:v0.19.0 Qwen/Qwen3-32B"
+
 	for name, c := range map[string]struct {
 		command, wantKey string
 		set              []string
@@ -37,13 +38,20 @@ func TestTheConfigurationHasTheCacheOfTheAnswer(t *testing.T) {
 				base, err = base.WithReport(&serverinfo.Report{Server: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: c.reportedBlocks}})
 				expect.NoError(t, err)
 			}
+
 			point, err := base.Resolve()
 			expect.NoError(t, err)
-			a := &Answer{bestPoint: &sweep.Point{Base: base, Plan: point.Plan(), Sections: point.Sections()}}
+			a := &Answer{bestPoint: &sweep.Point{
+				Base:     base,
+				Plan:     point.Plan(),
+				Sections: point.Sections(),
+			}}
 			a.Best = &study.Fleet{}
 			a.Target.Attain = 0.9
+
 			_, key := cacheSettings(base, a.bestPoint)
 			expect.Same(t, "key", key, c.wantKey)
+
 			file := filepath.Join(t.TempDir(), study.ConfigFile)
 			expect.NoError(t, os.WriteFile(file, a.Config(filepath.Dir(file)), 0o666))
 			loaded, err := config.Load(config.Sources{File: file})

@@ -24,7 +24,9 @@ func serialQuestion(log string, set ...string) questionArgs {
 }
 
 func evenLog(t *testing.T, calls, gapMs int) string {
-	return writeRequestLog(t, calls, func(i int) (int, int, int) { return i * gapMs, 10 + i, 1 })
+	return writeRequestLog(t, calls, func(i int) (int, int, int) {
+		return i * gapMs, 10 + i, 1
+	})
 }
 
 func mustPrepareStudy(t *testing.T, a questionArgs) *Study {
@@ -39,6 +41,7 @@ func ranOn(t *testing.T, a questionArgs, instances int) (*search.Search, *search
 	t.Helper()
 	sp := mustPrepareStudy(t, a).space
 	s := search.New(sp)
+
 	o, err := s.RunWhole(t.Context(), sp.Shapes()[0].WithCounts(instances))
 	expect.NoError(t, err)
 	return s, o
@@ -62,6 +65,7 @@ func withCodes(codes ...string) *search.Outcome {
 func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
 	s, run := ranOn(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
 	held := func(s float64) *study.Confirmation { return &study.Confirmation{Holds: true, SpanMs: 1000 * s} }
+
 	for i, c := range []struct {
 		spanS, callS, calls float64
 		assumed             bool
@@ -77,23 +81,38 @@ func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
 		{200, 10, 20, true, nil, ""}, {199, 10, 20, true, nil, "metrics.window_s to at least 200."}, {199, 10, 20, true, held(200), ""},
 		{0, 10, 20, false, nil, ""}, // a batch job
 	} {
-		best := &search.Outcome{Point: &sweep.Point{Plan: new(*run.Point.Plan)}, Trial: &study.Trial{
-			Score:   study.Score{SpanMs: 1000 * c.spanS, Load: &metrics.Load{Reached: true, Tasks: 9, SpanS: c.spanS}},
-			Summary: fmt.Appendf(nil, `{%q: %v, %q: %v, "findings": [{"code": "overload"}, {"code": "common_start"}]}`, summarykey.P90E2EMs, 1000*c.callS, summarykey.NumRequests, c.calls),
-		}}
+		best := &search.Outcome{
+			Point: &sweep.Point{Plan: new(*run.Point.Plan)},
+			Trial: &study.Trial{
+				Score: study.Score{
+					SpanMs: 1000 * c.spanS,
+					Load:   &metrics.Load{Reached: true, Tasks: 9, SpanS: c.spanS},
+				},
+				Summary: fmt.Appendf(nil, `{%q: %v, %q: %v, "findings": [{"code": "overload"}, {"code": "common_start"}]}`,
+					summarykey.P90E2EMs, 1000*c.callS, summarykey.NumRequests, c.calls),
+			},
+		}
 		if c.assumed {
 			best.Point.Plan.Assumed = &frommeans.Traffic{}
 		}
+
 		expect.Says(t, i, wordsOf(bestFleetFindings(s.Space(), best, c.confirmed)), c.want)
 	}
 }
 
 func TestCalibrationDecidesOnlyBeyondTheModelsError(t *testing.T) {
 	fleet := func(gpus float64) *study.Fleet { return &study.Fleet{GPUs: gpus} }
-	for uncalibrated, want := range map[*study.Fleet]string{fleet(3): "3 GPUs instead of 5", fleet(4): "", fleet(6): "", fleet(7): "7 GPUs", nil: "no size that was tried"} {
+	for uncalibrated, want := range map[*study.Fleet]string{
+		fleet(3): "3 GPUs instead of 5",
+		fleet(4): "",
+		fleet(6): "",
+		fleet(7): "7 GPUs",
+		nil:      "no size that was tried",
+	} {
 		var a Answer
 		a.Best = fleet(5)
 		a.Sensitivity = study.Sensitivity{Faster: fleet(4), Slower: fleet(6), Uncalibrated: uncalibrated}
+
 		expect.Says(t, uncalibrated, wordsOf(calibrationFinding(&a)), want)
 	}
 }
@@ -101,9 +120,15 @@ func TestCalibrationDecidesOnlyBeyondTheModelsError(t *testing.T) {
 func TestAFailureIsWordedByItsCause(t *testing.T) {
 	for want, trial := range map[string]study.Trial{
 		"it cannot run: no": {Reason: "no"},
-		"its attainment is 50.0 % and its queue keeps growing":  {Status: study.OK, Score: study.Score{Attainment: new(0.5), Saturated: true}},
-		"the attainment of its worst window or class is 25.0 %": {Status: study.OK, Score: study.Score{Attainment: new(0.5), Lowest: new(0.25)}},
-		"its attainment is 50.0 %":                              {Status: study.OK, Score: study.Score{Attainment: new(0.5), Lowest: new(0.5)}},
+		"its attainment is 50.0 % and its queue keeps growing": {Status: study.OK, Score: study.Score{Attainment: new(0.5), Saturated: true}},
+		"the attainment of its worst window or class is 25.0 %": {
+			Status: study.OK,
+			Score:  study.Score{Attainment: new(0.5), Lowest: new(0.25)},
+		},
+		"its attainment is 50.0 %": {
+			Status: study.OK,
+			Score:  study.Score{Attainment: new(0.5), Lowest: new(0.5)},
+		},
 	} {
 		expect.Same(t, "failure", describeMiss(&search.Outcome{Trial: &trial}), want)
 	}
@@ -112,6 +137,7 @@ func TestAFailureIsWordedByItsCause(t *testing.T) {
 func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 	for instances, want := range map[int]string{2: "its attainment is 75.0 %", 3: ""} {
 		s, best := ranOn(t, serialQuestion(evenLog(t, 4, 1), "sla.ttft_ms=1500"), instances)
+
 		found, err := checkFragility(t.Context(), s, best)
 		expect.Says(t, err, wordsOf(found), want)
 	}
@@ -119,9 +145,13 @@ func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 
 func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 	s, _ := ranOn(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
-	for want, load := range map[string]*metrics.Load{"attainment of only 10.0 %*give them a class": {}, frommeans.SpreadAdvice.Text: {Assumed: &metrics.Assumed{}}} {
+	for want, load := range map[string]*metrics.Load{
+		"attainment of only 10.0 %*give them a class": {},
+		frommeans.SpreadAdvice.Text:                   {Assumed: &metrics.Assumed{}},
+	} {
 		score := study.Score{Attainment: new(0.95), LongPrompts: new(0.1), Load: load}
 		best := &search.Outcome{Trial: &study.Trial{Score: score, Summary: []byte(`{"num_requests": 1000}`)}}
+
 		expect.Says(t, "advice", wordsOf(longPromptFindings(s.Space().Scope(), best)), want)
 	}
 }
@@ -129,6 +159,7 @@ func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 // Four slots on two instances take 100 s for a call: two calls a turn, each of which waits for one other.
 func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
 	s, best := ranOn(t, serialQuestion(evenLog(t, 200, 1), "latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2"), 2)
+
 	found, err := checkLaterTraffic(t.Context(), s.Space().Scope().Lab, best)
 	expect.Says(t, err, wordsOf(found), "on the 72 requests") // two in 100 s
 }
@@ -137,7 +168,9 @@ func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
 func TestACheaperFleetThatFailsOnlyAtTheStartIsNamed(t *testing.T) {
 	log := writeRequestLog(t, 3, func(int) (int, int, int) { return 0, 10, 1 })
 	s, best := ranOn(t, serialQuestion(log, "sla.ttft_ms=1500", "arrival={mode: concurrency, concurrency: 3}"), 3)
+
 	found, err := checkCommonStart(t.Context(), s, best)
+
 	expect.Says(t, err, wordsOf(found), "a cheaper fleet of 2 GPUs")
 }
 
@@ -145,6 +178,7 @@ func TestLockStepIsNamedOnlyIfItMaySinkTheSmallerFleet(t *testing.T) {
 	smaller := withCodes("rejected", "lock_step")
 	expect.Same(t, "named", wordsOf(lockStepFindings(smaller, withCodes())), "lock_step caution With one instance fewer: It happened.\n")
 	expect.Same(t, "on the best too", len(lockStepFindings(smaller, smaller)), 0)
+
 	smaller.Passed = true
 	expect.Same(t, "it passes", len(lockStepFindings(smaller, withCodes())), 0)
 }
@@ -152,9 +186,18 @@ func TestLockStepIsNamedOnlyIfItMaySinkTheSmallerFleet(t *testing.T) {
 func TestALoadIsUntriedUnlessItWasReachedOrMissesAnyway(t *testing.T) {
 	target := &study.Target{SLA: &metrics.SLA{}, Attain: 0.9}
 	at := func(attainment float64, reached bool) *study.Trial {
-		return &study.Trial{Status: study.OK, Score: study.Score{Lowest: &attainment, Load: &metrics.Load{Reached: reached}}}
+		return &study.Trial{
+			Status: study.OK,
+			Score:  study.Score{Lowest: &attainment, Load: &metrics.Load{Reached: reached}},
+		}
 	}
-	for trial, want := range map[*study.Trial]string{at(1, true): "", at(0, false): "", at(1, false): "load_not_reached", {Reason: "no"}: "could not run: no."} {
+
+	for trial, want := range map[*study.Trial]string{
+		at(1, true):    "",
+		at(0, false):   "",
+		at(1, false):   "load_not_reached",
+		{Reason: "no"}: "could not run: no.",
+	} {
 		expect.Says(t, trial, wordsOf(whyInconclusive(trial, target)), want)
 	}
 }
@@ -164,21 +207,34 @@ func TestAMarginThatCannotBeTriedIsLeftOut(t *testing.T) {
 	best.Load.Reached = true
 	var a Answer
 	a.Target = s.Space().Scope().Lab.Target
+
 	found, err := bisectHeadroom(t.Context(), s, best, &a)
+
 	expect.Says(t, err, wordsOf(found), "With 5 % more traffic: ")
 	expect.Same(t, "headroom", fmt.Sprint(a.Headroom, a.Loads), "<nil> []")
 }
 
 func TestTheNextLoadFollowsTheUnusedGPUs(t *testing.T) {
 	s := mustPrepareStudy(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000")) // with 8 GPUs
+
 	for _, c := range []struct {
 		gpus        int
 		fails, want float64
 		overshot    bool
-	}{{2, math.Inf(1), 400, false}, {8, math.Inf(1), 120, false}, {2, 460, 400, true}, {2, 460, 0, false}, {2, 130, 0, true}} {
+	}{
+		{2, math.Inf(1), 400, false},
+		{8, math.Inf(1), 120, false},
+		{2, 460, 400, true},
+		{2, 460, 0, false},
+		{2, 130, 0, true},
+	} {
 		b := sweep.NewBracket(sweep.Users)
 		b.Meets, b.Fails = 100, c.fails
-		fits := &loadAttempt{load: 100, confirmedFleet: &search.Outcome{Candidate: s.space.Shapes()[0].WithCounts(c.gpus)}}
+		fits := &loadAttempt{
+			load:           100,
+			confirmedFleet: &search.Outcome{Candidate: s.space.Shapes()[0].WithCounts(c.gpus)},
+		}
+
 		expect.Near(t, c, s.proposeLoad(b, fits, c.overshot), c.want)
 	}
 }
@@ -189,7 +245,10 @@ func TestOnlyCallsThatStartTogetherWithADeadlineAreAJob(t *testing.T) {
 		set   string
 		want  float64
 	}{
-		{0, "sla.e2e_ms=9000", 1}, {0, "sla.makespan_ms=9000", 1}, {0, "sla.ttft_ms=9000 arrival.concurrency=1 arrival.mode=concurrency", 0.9}, {1000, "sla.e2e_ms=9000", 0.9},
+		{0, "sla.e2e_ms=9000", 1},
+		{0, "sla.makespan_ms=9000", 1},
+		{0, "sla.ttft_ms=9000 arrival.concurrency=1 arrival.mode=concurrency", 0.9},
+		{1000, "sla.e2e_ms=9000", 0.9},
 		{1000, "sla.e2e_ms=9000 arrival.process=burst", 1},
 	} {
 		expect.Near(t, c, mustPrepareStudy(t, serialQuestion(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)).trialBuilder.Target.Attain, c.want)
@@ -201,6 +260,7 @@ func TestAMissingPriceIsAskedForBesideTheGivenOnes(t *testing.T) {
 	expect.NoError(t, err)
 	s := &space.Scope{Constraints: space.Constraints{Base: base}, Lab: &sweep.TrialBuilder{}}
 	expect.Same(t, "of the configuration", pricesWith(s, "a10"), "l4=1,a10=PRICE")
+
 	s.Lab.Prices = map[string]float64{"h200": 3}
 	expect.Same(t, "of the flag", pricesWith(s, "a10"), "h200=3,a10=PRICE")
 }
@@ -209,6 +269,7 @@ func TestOnlyCallsThatWaitForOthersAreComparedWithFourTimesTheFleet(t *testing.T
 	s, best := ranOn(t, serialQuestion(evenLog(t, 4, 1), "sla.ttft_ms=9000"), 1)
 	for waits, want := range map[bool]string{false: "", true: "take 2.50 s on average, and 1.00 s on four times"} {
 		s.Space().Scope().Traffic.ClosedLoop = waits
+
 		found, err := checkClosedLoop(t.Context(), s, best)
 		expect.Says(t, err, wordsOf(found), want)
 	}

@@ -19,12 +19,15 @@ import (
 // A call every 10 s holds an instance for a little longer, so that one instance falls behind slowly.
 func overloadedQuestion(t *testing.T) questionArgs {
 	return questionArgs{attain: 0.99, vary: []string{tunable.Router + "=round_robin"},
-		set:   []string{"sla.ttft_ms=12000", "latency={model: fixed, prefill_ms: 200, decode_ms: 10000}", "engine.max_num_seqs=1"},
-		trace: writeRequestLog(t, 40, func(i int) (int, int, int) { return 10000 * i, 8, 2 })}
+		set: []string{"sla.ttft_ms=12000", "latency={model: fixed, prefill_ms: 200, decode_ms: 10000}", "engine.max_num_seqs=1"},
+		trace: writeRequestLog(t, 40, func(i int) (int, int, int) {
+			return 10000 * i, 8, 2
+		})}
 }
 
 func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 	a := overloadedQuestion(t)
+
 	_, got := a.mustAnswer(t)
 	c := got.Confirmation
 	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || c.Replaced.Meets || got.Search.Proven {
@@ -33,6 +36,8 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 	if got.OneFewer.Meets || got.Comparisons[0].Fleet.GPUs != 2 {
 		t.Errorf("the replaced fleet still counts: %+v, %+v", got.OneFewer, got.Comparisons[0].Fleet)
 	}
+
+	// With one GPU, no fleet can replace the one that fails.
 	a.change = func(q *Question) { q.MaxGPUs = 1 }
 	if _, got = a.mustAnswer(t); got.Best != nil || got.Closest.GPUs != 1 || got.Closest.Meets || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
@@ -46,7 +51,10 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 func TestALimitThatHidesBusierTrafficGetsAFinding(t *testing.T) {
 	a := overloadedQuestion(t)
 	a.set = append(a.set, "limits.requests=20")
-	a.trace = writeRequestLog(t, 40, func(i int) (int, int, int) { return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2 })
+	a.trace = writeRequestLog(t, 40, func(i int) (int, int, int) {
+		return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2
+	})
+
 	if _, got := a.mustAnswer(t); got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
@@ -58,7 +66,9 @@ func TestARunnerUpThatHoldsBeatsALargerWinner(t *testing.T) {
 	a.set = a.set[:2]
 	a.vary = append(a.vary, "engine.max_num_seqs=1,8")
 	a.set[0] = "sla.ttft_ms=20000"
+
 	_, got := a.mustAnswer(t)
+
 	if got.Best.GPUs != 1 || !slices.Contains(assignmentsOf(got.Best.Settings), "engine.max_num_seqs=8") || !got.Confirmation.Holds {
 		t.Fatalf("best %+v, confirmation %+v", got.Best, got.Confirmation)
 	}
@@ -72,7 +82,9 @@ func TestARivalOnTheScreenHoldsOnTheCopies(t *testing.T) {
 	a := overloadedQuestion(t)
 	a.set[1] = "latency={model: fixed, prefill_ms: 200}"
 	a.vary = append(a.vary, "latency.decode_ms=5000,10000")
+
 	_, got := a.mustAnswer(t)
+
 	if got.Best.GPUs != 1 || got.Confirmation.Replaced != nil || got.Alternatives[0].Fleet.GPUs != 2 {
 		t.Errorf("best %+v, rival %+v", got.Best, got.Alternatives[0].Fleet)
 	}
@@ -83,14 +95,20 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 	a := overloadedQuestion(t)
 	a.set[0] = "sla.ttft_ms=100000"
 	a.set[1] = "latency={model: fixed, prefill_ms: 200, decode_ms: 7800}"
-	a.trace = writeRequestLog(t, 20, func(i int) (int, int, int) { return 10000 * i, 8, 2 })
+	a.trace = writeRequestLog(t, 20, func(i int) (int, int, int) {
+		return 10000 * i, 8, 2
+	})
+
 	s, got := a.mustAnswer(t)
+
+	// For comparison, find the margin on the trace without copies.
 	once := newAnswer(s.space, 0)
 	given := search.New(s.space)
 	best, _ := given.Try(t.Context(), space.Smallest(s.space.Shapes()[0]))
 	if _, err := bisectHeadroom(t.Context(), given, best, once); err != nil {
 		t.Fatal(err)
 	}
+
 	last := got.Loads[len(got.Loads)-1]
 	if *got.Headroom >= *once.Headroom || *got.Headroom < 1.2 || last.Meets || !last.Repeated || math.Abs(last.Factor-*got.Headroom-0.05) > 1e-9 {
 		t.Errorf("a margin of %v, and %v on the trace once; last load %+v", *got.Headroom, *once.Headroom, last)
@@ -100,8 +118,13 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 // Each second brings 100 output tokens and 200 in all, and the last call ends half the trace's span late.
 func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
 	a := questionArgs{vary: []string{"seed=1"}, set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6"},
-		trace: writeRequestLog(t, 20, func(i int) (int, int, int) { return 1000 * i, 100, 100 })}
+		trace: writeRequestLog(t, 20, func(i int) (int, int, int) {
+			return 1000 * i, 100, 100
+		})}
+
 	_, got := a.mustAnswer(t)
+
+	// A second costs $0.001, so a million output tokens cost $10, and a million of all tokens $5.
 	c := got.Confirmation
 	if math.Abs(*c.USDPerMillion-10) > 1e-6 || math.Abs(*c.USDPerMillionTokens-5) > 1e-6 || *got.Best.USDPerMillion != *c.USDPerMillion || *got.Comparisons[0].Fleet.USDPerMillion < 14 {
 		t.Errorf("$%v and $%v, want 10 and 5; $%v for the best fleet", *c.USDPerMillion, *c.USDPerMillionTokens, *got.Best.USDPerMillion)
@@ -111,10 +134,16 @@ func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
 // Long prompts stall the answers of others, unless the budget cuts them.
 func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
 	a := questionArgs{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
-		set:   []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 20000, tpot_ms: 100}", tunable.Router + "=round_robin"},
-		trace: writeRequestLog(t, 6, func(i int) (int, int, int) { return 300000*(i/2) + 20*(i%2), 100 + 30000*(i%2), 20 })}
+		set: []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 20000, tpot_ms: 100}", tunable.Router + "=round_robin"},
+		trace: writeRequestLog(t, 6, func(i int) (int, int, int) {
+			return 300000*(i/2) + 20*(i%2), 100 + 30000*(i%2), 20
+		})}
+
 	_, got := a.mustAnswer(t)
-	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
+
+	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool {
+		return slices.Equal(s.Levers, []string{"fp8"})
+	})
 	if got.Best != nil || i < 0 || !strings.Contains(fmt.Sprint(assignmentsOf(got.CheaperIf[i].Fleet.Settings)), "max_num_batched_tokens=512") {
 		t.Errorf("best %+v, cheaper if %+v", got.Best, got.CheaperIf)
 	}
@@ -124,6 +153,7 @@ func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
 // the end, and keep 4 instances busy. In the first 20 minutes there are only 12.
 func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.T) {
 	slow.Skip(t)
+
 	var text strings.Builder
 	for task := range 4 {
 		for turn := range 40 {
@@ -131,6 +161,7 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 			fmt.Fprintf(&text, `{"session_id":"s%d",%s"input_length":8,"output_length":2}`+"\n", task, delay)
 		}
 	}
+
 	a := overloadedQuestion(t)
 	a.attain = 0.9
 	a.trace = filepath.Join(t.TempDir(), "sessions.jsonl")
@@ -138,6 +169,7 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, got := a.mustAnswer(t); got.Best.GPUs < 4 || got.Best.Load.Reached || !got.Confirmation.LoadReached {
 		t.Errorf("%v GPUs under %+v; confirmation %+v", got.Best.GPUs, *got.Best.Load, got.Confirmation)
 	}
@@ -146,8 +178,12 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 // Whatever ten draws give, a call a second brings 360,000 output tokens an hour.
 func TestTheSteadyPriceHasTheRateThatWasAskedFor(t *testing.T) {
 	for seed := range 2 {
-		a := questionArgs{vary: []string{fmt.Sprint("seed=", seed)}, trace: writeRequestLog(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
-			set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"}}
+		a := questionArgs{
+			vary:  []string{fmt.Sprint("seed=", seed)},
+			trace: writeRequestLog(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
+			set:   []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"},
+		}
+
 		if _, got := a.mustAnswer(t); got.Confirmation.SpanMs != 1200e3 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
 			t.Errorf("seed %d: %v ms at $%v", seed, got.Confirmation.SpanMs, *got.Confirmation.USDPerMillion)
 		}
@@ -160,7 +196,9 @@ func TestAfterAReplacementTheOtherValuesAreSizedBesideTheNewFleet(t *testing.T) 
 	a.set = []string{"sla.ttft_ms=20000", a.set[1]}
 	a.vary = []string{"seed=1,2,3", "engine.max_num_seqs=1,8"}
 	a.change = func(q *Question) { q.MaxTrials = 0 }
+
 	_, got := a.mustAnswer(t)
+
 	for _, other := range got.Alternatives {
 		if other.Axis == "seed" && other.Fleet.GPUs != 1 || got.Best.GPUs != 1 || got.Confirmation.Replaced == nil {
 			t.Errorf("%s %s needs %v GPUs, and the best fleet %v", other.Axis, other.Value, other.Fleet.GPUs, got.Best.GPUs)
@@ -171,10 +209,13 @@ func TestAfterAReplacementTheOtherValuesAreSizedBesideTheNewFleet(t *testing.T) 
 func TestAFleetThatFailsGivesWayToOneOfEqualCost(t *testing.T) {
 	a := overloadedQuestion(t)
 	a.vary = []string{"latency.decode_ms=10000,9000"}
+
 	_, got := a.mustAnswer(t)
+
 	if c := got.Confirmation; got.Best.GPUs != 1 || !c.Holds || c.Replaced == nil {
 		t.Errorf("best %+v, confirmation %+v", got.Best, c)
 	}
+
 	if slices.ContainsFunc(got.Results.Rows, func(r study.Row) bool { return r.Longer && r.Meets(&got.Target) && *r.GPUs == 1 }) {
 		return
 	}
@@ -185,7 +226,9 @@ func TestTodaysFleetFailsIfTheConfirmationHasRejectedIt(t *testing.T) {
 	for instances, meets := range map[string]bool{"1": false, "2": true} {
 		a := overloadedQuestion(t)
 		a.set = append(a.set, "cluster.num_instances="+instances)
+
 		_, got := a.mustAnswer(t)
+
 		if today := got.Baseline; *today.Attainment != 1 || today.Meets != meets || (today.Reason == "") != meets {
 			t.Errorf("%s instances: %+v", instances, today)
 		}

@@ -24,6 +24,7 @@ func cardOf(t *testing.T, base, weights string) []string {
 
 func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 	sums, factor := cardOf(t, "sums", "1, 1, 1, 1"), cardOf(t, "factor", "1, 1, 1, 1")
+
 	for i, c := range []struct {
 		set, gpus  []string
 		axis, want string
@@ -40,20 +41,30 @@ func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 		expect.NoError(t, err)
 		axis, err := keys.ParseAxis("--vary", c.axis)
 		expect.NoError(t, err)
+
 		base, err = restrictToFit(base, c.gpus, sweep.Grid{axis})
 		if err != nil {
 			expect.Says(t, i, err, c.want)
 			continue
 		}
+
 		l := base.Written().Latency
 		expect.Same(t, i, fmt.Sprint(l.GPU, " ", l.ModelName, " ", base.Mentions(tunable.TensorParallel)), c.want)
 	}
 }
 
 func TestAnAnswerNamesWhereTheTermsWereMeasured(t *testing.T) {
-	log := writeRequestLog(t, 2, func(i int) (int, int, int) { return 4_000_000 * i, 100, 2 })
+	log := writeRequestLog(t, 2, func(i int) (int, int, int) {
+		return 4_000_000 * i, 100, 2
+	})
 	for weights, want := range map[string]string{"1, 1, 1, 2": "&{llama-3.1-8b on h100-sxm TP2 true <nil>}", "2, 1, 1, 1": "<nil>"} {
-		s := mustPrepareStudy(t, questionArgs{trace: log, set: append(cardOf(t, "factor", weights), "sla.ttft_ms=900"), vary: []string{tunable.TensorParallel + "=1,4"}, jobs: 1})
+		s := mustPrepareStudy(t, questionArgs{
+			trace: log,
+			set:   append(cardOf(t, "factor", weights), "sla.ttft_ms=900"),
+			vary:  []string{tunable.TensorParallel + "=1,4"},
+			jobs:  1,
+		})
+
 		expect.Same(t, weights, fmt.Sprint(newAnswer(s.space, 0).Coverage), want)
 	}
 }
@@ -62,5 +73,6 @@ func TestAnAnswerIsUncorrectedIfItsFitDoesNotCoverIt(t *testing.T) {
 	for code, want := range map[string]bool{"fit_assumed": true, "fit_not_applied": true, "rejected": false} {
 		expect.Same(t, code, (&Answer{bestTrial: withCodes(code).Trial}).Uncorrected(), want)
 	}
+
 	expect.Same(t, "no fleet", new(Answer).Uncorrected(), false)
 }

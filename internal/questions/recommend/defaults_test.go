@@ -18,6 +18,7 @@ func TestADefaultIsLeftOnlyToSaveGPUsOrToGainHeadroom(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		why                 string
 		prefillMs, decodeMs int
@@ -28,9 +29,15 @@ func TestADefaultIsLeftOnlyToSaveGPUsOrToGainHeadroom(t *testing.T) {
 		{"8 s against 6 s gain 40 points", 2000, 4000, 16384},
 		{"12 s need two instances, and 9 s one", 3000, 6000, 16384},
 	} {
-		_, got := questionArgs{trace: writeRequestLog(t, 40, func(i int) (int, int, int) { return 10000 * i, 12000, 2 }), change: func(q *Question) { q.Also = sweep.Grid{larger} },
+		_, got := questionArgs{
+			trace: writeRequestLog(t, 40, func(i int) (int, int, int) {
+				return 10000 * i, 12000, 2
+			}),
+			change: func(q *Question) { q.Also = sweep.Grid{larger} },
 			set: []string{"sla.ttft_ms=40000", "engine.max_num_seqs=1", tunable.Router + "=round_robin",
-				fmt.Sprintf("latency={model: fixed, prefill_ms: %d, decode_ms: %d}", c.prefillMs, c.decodeMs)}}.mustAnswer(t)
+				fmt.Sprintf("latency={model: fixed, prefill_ms: %d, decode_ms: %d}", c.prefillMs, c.decodeMs)},
+		}.mustAnswer(t)
+
 		settings := assignmentsOf(got.Best.Settings)
 		if got.Best.GPUs != 1 || !slices.Contains(settings, fmt.Sprint("engine.max_num_batched_tokens=", c.budget)) {
 			t.Errorf("%s: %v GPUs with %v, want one with a budget of %d", c.why, got.Best.GPUs, settings, c.budget)

@@ -15,19 +15,28 @@ import (
 
 func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 	slow.Skip(t)
+
 	const one = "vllm serve Qwen/Qwen3-8B --tensor-parallel-size 2"
 	const two = one + " --port 1 &\n" + one + " --port 2 &\n"
 	today := func(command, set string) string {
-		s, err := questionArgs{trace: chatLogPath, command: command, vary: []string{"seed=42"}, set: strings.Fields("sla.ttft_ms=5000 latency.gpu=h100-sxm " + set)}.prepare(t)
+		s, err := questionArgs{
+			trace:   chatLogPath,
+			command: command,
+			vary:    []string{"seed=42"},
+			set:     strings.Fields("sla.ttft_ms=5000 latency.gpu=h100-sxm " + set),
+		}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		b, err := s.space.Scope().AsDeployed()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return string(b.YAML("."))
 	}
+
+	// These settings describe the fleet to search for, and leave today's alone.
 	for _, command := range []string{two, two + "vllm-router --policy round_robin --worker-urls http://a:1 http://a:2"} {
 		want := today(command, "")
 		for _, set := range []string{
@@ -40,6 +49,8 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 			}
 		}
 	}
+
+	// These settings also apply to today's fleet. The limit of 77 sequences does not.
 	for _, c := range []struct{ command, set, want string }{
 		{one, "cluster.num_instances=3 " + tunable.Router + "=least_loaded", "least_loaded"},
 		{two, "cluster.num_instances=3", "num_instances: 3"},
@@ -65,7 +76,11 @@ func TestWeightsThatNoServerMakesNeedAnotherCheckpoint(t *testing.T) {
 		{"vllm serve /models/ours --quantization awq", "latency.model_name=qwen3-8b", false},
 		{"vllm serve /models/ours", "latency.model_name=qwen3-8b latency.weights=nvfp4", false},
 	} {
-		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=b200-sxm " + c.set)}, 1)
+		_, script := pointAndScript(t, questionArgs{
+			command: c.command,
+			set:     strings.Fields("latency.gpu=b200-sxm " + c.set),
+		}, 1)
+
 		if says := strings.Contains(strings.Join(script.Missing, " "), "by a checkpoint"); says != c.needs {
 			t.Errorf("%s with %s: %q", c.command, c.set, script.Missing)
 		}
@@ -84,16 +99,27 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		base, err := config.LoadBase(config.Sources{Trace: []string{chatLogPath}, Deployments: []string{file}, Set: strings.Fields("sla.ttft_ms=5000 latency.gpu=b200-sxm " + c.set)})
+
+		base, err := config.LoadBase(config.Sources{
+			Trace:       []string{chatLogPath},
+			Deployments: []string{file},
+			Set:         strings.Fields("sla.ttft_ms=5000 latency.gpu=b200-sxm " + c.set),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := questionArgs{trace: chatLogPath, vary: []string{"seed=42"}, change: func(q *Question) { q.Base = base }}.prepare(t)
+		s, err := questionArgs{
+			trace:  chatLogPath,
+			vary:   []string{"seed=42"},
+			change: func(q *Question) { q.Base = base },
+		}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		a, best := &Answer{}, &search.Outcome{Trial: &study.Trial{}, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(1))}
 		editDeployment(s.space.Scope(), best, a)
+
 		for _, got := range []string{string(a.Edited), string(scriptOf(s.space.Scope(), best.Point, "a fleet", 0).Text)} {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
@@ -109,6 +135,7 @@ func TestAnAnswerKnowsWhenItsScriptStartsNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		a := &Answer{}
 		p := pointOf(t, s, s.space.Shapes()[0].WithCounts(1))
 		if writeScript(s.space.Scope(), &search.Outcome{Point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {

@@ -17,10 +17,13 @@ func TestASmallSearchNamesItsFleetOnceThatIsConfirmed(t *testing.T) {
 		a.change = func(q *Question) { q.MaxGPUs = maxGPUs }
 		s, err := a.prepare(t)
 		expect.NoError(t, err)
+
 		var said string
 		s.Better = func(f *study.Fleet) { said += fmt.Sprint("best ", f.GPUs, ", ") }
 		s.Answered = func(f *study.Fleet) { said += fmt.Sprint("answer ", f.GPUs, ", ") }
+
 		_, err = s.Run(t.Context())
+
 		expect.NoError(t, err)
 		expect.Same(t, maxGPUs, said, want)
 	}
@@ -32,6 +35,7 @@ func TestTheAnswerIsNamedBeforeTheProof(t *testing.T) {
 	a.vary = []string{"cluster.router.mode=round_robin,least_loaded,random"}
 	s, err := a.prepare(t)
 	expect.NoError(t, err)
+
 	var named []*study.Fleet
 	var tried int
 	s.Answered = func(f *study.Fleet) {
@@ -40,7 +44,9 @@ func TestTheAnswerIsNamedBeforeTheProof(t *testing.T) {
 		}
 		named = append(named, f)
 	}
+
 	got, err := s.Run(t.Context())
+
 	expect.NoError(t, err)
 	expect.Same(t, "candidates follow", tried < len(got.Results.Rows), true)
 	expect.Same(t, "the last that was named", named[len(named)-1].Digest, got.Best.Digest)
@@ -56,14 +62,21 @@ func TestABriefAnswerOnTheScreenLacksOnlyWhatThatDoesNotShow(t *testing.T) {
 		_, got := a.mustAnswer(t)
 		return got
 	}
+
 	whole := answer(search.Effort{Large: true}, false)
 	lean := answer(search.Effort{Large: true}, true)
+
 	for name, c := range map[string]struct {
 		*Answer
 		hasAll bool
-	}{"in JSON": {whole, true}, "on the screen": {lean, false}, "thorough": {answer(search.Effort{Large: true, Thorough: true}, true), true}} {
+	}{
+		"in JSON":       {whole, true},
+		"on the screen": {lean, false},
+		"thorough":      {answer(search.Effort{Large: true, Thorough: true}, true), true},
+	} {
 		expect.Same(t, name, []bool{c.OneFewer != nil, c.Sensitivity.Faster != nil}, []bool{c.hasAll, c.hasAll})
 	}
+
 	whole.OneFewer = nil
 	whole.Sensitivity.Faster = nil
 	expect.Equal(t, "the rest", lean.Recommendation, whole.Recommendation)

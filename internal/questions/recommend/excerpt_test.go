@@ -52,12 +52,16 @@ func (l *longLog) write(t *testing.T) string {
 	for len(l.rows) < 46_000 {
 		l.addSession(longLogS*(l.Float64()+l.Float64())/2, 3, 30, 3)
 	}
-	slices.SortStableFunc(l.rows, func(a, b loggedCall) int { return cmp.Compare(a.atS, b.atS) })
+	slices.SortStableFunc(l.rows, func(a, b loggedCall) int {
+		return cmp.Compare(a.atS, b.atS)
+	})
+
 	var text strings.Builder
 	text.WriteString("timestamp_ms,session_id,input_tokens,output_tokens\n")
 	for _, r := range l.rows {
 		fmt.Fprintf(&text, "%.0f,s%d,8,%d\n", 1000*r.atS, r.session, r.output)
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	if err := os.WriteFile(path, []byte(text.String()), 0o666); err != nil {
 		t.Fatal(err)
@@ -71,6 +75,7 @@ var twoSlots = []string{"latency.model=fixed", "latency.prefill_ms=400", "latenc
 // REPRISE_EXCERPT_SEED draws other logs. With seed 1, the excerpt alone overstates the headroom under the burst.
 func TestAnExcerptOnlyProposes(t *testing.T) {
 	slow.Skip(t)
+
 	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("REPRISE_EXCERPT_SEED"), "1"), 10, 64)
 	for name, plant := range map[string]func(*longLog){
 		"a burst of two minutes": func(l *longLog) { l.addBurst(1800*l.Float64(), 120, 1800) },
@@ -89,7 +94,13 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l := &longLog{Rand: rand.New(rand.NewPCG(seed, 1))}
 			plant(l)
-			a := questionArgs{trace: l.write(t), set: append(twoSlots, "sla.ttft_ms=3000"), vary: []string{"engine.max_num_batched_tokens=512"}, attain: 0.98}
+			a := questionArgs{
+				trace:  l.write(t),
+				set:    append(twoSlots, "sla.ttft_ms=3000"),
+				vary:   []string{"engine.max_num_batched_tokens=512"},
+				attain: 0.98,
+			}
+
 			sel, best, got := a.runSelection(t, false)
 			if !best.Passed || best.Calls != len(l.rows) {
 				t.Fatalf("the fleet has passed %d of %d calls: %v", best.Calls, len(l.rows), best.Passed)
@@ -97,13 +108,19 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 			if strings.Contains(name, "burst") && !got.Search.Excerpt {
 				t.Error("the excerpt has missed the burst")
 			}
+
+			// The headroom must hold on the whole log.
 			if _, err := findHeadroom(t.Context(), sel, best, got); err != nil {
 				t.Fatal(err)
 			}
-			set := slices.Concat(a.set, []string{fmt.Sprint("cluster.num_instances=", best.Counts[0]), fmt.Sprint("arrival.scale=", *got.Headroom)})
+			set := slices.Concat(a.set, []string{
+				fmt.Sprint("cluster.num_instances=", best.Counts[0]),
+				fmt.Sprint("arrival.scale=", *got.Headroom),
+			})
 			if share := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: set}).Attainment(); share < a.attain {
 				t.Errorf("%v attains %v of the whole log", set, share)
 			}
+
 			if _, thorough, full := a.runSelection(t, true); best.Counts[0] > thorough.Counts[0]+1 || full.Search.Excerpt {
 				t.Errorf("%v instances, but %v with --thorough", best.Counts, thorough.Counts)
 			}
@@ -121,6 +138,7 @@ func (a questionArgs) runSelection(t *testing.T, thorough bool) (*search.Selecti
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sel := search.NewSelection(s.space, s.Effort)
 	answer := newAnswer(s.space, 0)
 	best, err := sel.Run(t.Context(), 12, &answer.Recommendation)
@@ -132,17 +150,28 @@ func (a questionArgs) runSelection(t *testing.T, thorough bool) (*search.Selecti
 
 func TestALargeJobIsSearchedOnAPartAndResumedWithAnyJobs(t *testing.T) {
 	slow.Skip(t)
+
 	path := filepath.Join(t.TempDir(), "job.csv")
 	if err := os.WriteFile(path, []byte("timestamp_ms,input_tokens,output_tokens\n"+strings.Repeat("0,8,1\n", 45_000)), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	a := questionArgs{trace: path, set: append(twoSlots, "sla.e2e_ms=7200000"), vary: []string{"engine.max_num_batched_tokens=512"}, jobs: 8, store: &trial.Store{Dir: dir}}
+	a := questionArgs{
+		trace: path,
+		set:   append(twoSlots, "sla.e2e_ms=7200000"),
+		vary:  []string{"engine.max_num_batched_tokens=512"},
+		jobs:  8,
+		store: &trial.Store{Dir: dir},
+	}
+
 	_, first := a.mustAnswer(t)
+
+	// Two instances serve four calls at a time, in 400 ms.
 	const wantMs = 45_000 / 4 * 400
 	if !first.Search.Excerpt || first.Best.Instances != 2 || math.Abs(first.Best.Job.EndMs/wantMs-1) > 0.01 {
 		t.Errorf("%+v, %+v, %+v", first.Search, first.Best, first.Best.Job)
 	}
+
 	a.jobs = 1
 	a.store = &trial.Store{Dir: dir}
 	s, second := a.mustAnswer(t)
@@ -150,6 +179,7 @@ func TestALargeJobIsSearchedOnAPartAndResumedWithAnyJobs(t *testing.T) {
 	if reused, all := s.trialBuilder.Runner.Reused(); reused != all || all != len(stored) {
 		t.Errorf("%d of %d trials are reused, and %d stored", reused, all, len(stored))
 	}
+
 	want, _ := json.Marshal(first.Recommendation)
 	if got, _ := json.Marshal(second.Recommendation); string(got) != string(want) {
 		t.Errorf("got %s\nwant %s", got, want)

@@ -35,15 +35,18 @@ func randomQuestion(t *testing.T, seed uint64) questionArgs {
 // Every candidate that costs less than the winner runs whole, with every router.
 func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 	slow.Skip(t)
+
 	questions, several := uint64(4), 0
 	if testing.Short() {
 		questions = 1
 	}
+
 	for seed := range questions {
 		s, err := randomQuestion(t, seed).prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		selection, a := search.NewSelection(s.space, s.Effort), &study.Recommendation{}
 		_, err = selection.Run(t.Context(), 0, a)
 		given := selection.Given()
@@ -54,6 +57,7 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		if winner != nil && winner.NumGPUs() > 1 {
 			several++
 		}
+
 		for _, h := range s.space.Shapes() {
 			for c := range search.UpTo(s.MaxGPUs).Below(winner).All(h) {
 				if o, err := given.Run(t.Context(), c, false); err != nil || o.Passed {
@@ -62,6 +66,7 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 			}
 		}
 	}
+
 	if !testing.Short() && several < 2 {
 		t.Errorf("only %d questions need several GPUs", several)
 	}
@@ -73,6 +78,7 @@ func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	given, redundant := search.New(s.space), 0
 	for _, shapes := range space.GroupBy(s.space.Shapes(), func(h *space.Shape) space.Kind { return h.Kind }) {
 		var first *search.Outcome
@@ -81,6 +87,7 @@ func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			first = cmp.Or(first, o)
 			redundant += space.OneIf(o.IsRedundant())
 			if o.Status != study.OK || o.Figure("mean_e2e_latency_ms") != first.Figure("mean_e2e_latency_ms") || o.Attained() != first.Attained() {
@@ -88,6 +95,7 @@ func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 			}
 		}
 	}
+
 	if want := len(s.space.Shapes()) - 2; redundant != want {
 		t.Errorf("%d candidates are redundant, want %d", redundant, want)
 	}
@@ -100,12 +108,15 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 		tokens := 5 + 10*r.IntN(40)
 		a := steadyQuestion(t)
 		a.set[0] = "sla.ttft_ms=20"
-		a.trace = writeRequestLog(t, 100, func(i int) (int, int, int) { return 100 * i, 8, tokens })
+		a.trace = writeRequestLog(t, 100, func(i int) (int, int, int) {
+			return 100 * i, 8, tokens
+		})
 		a.change = allowManyGPUs
 		s, err := a.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		h, want := s.space.Shapes()[0], int(math.Ceil(float64(tokens)/10))
 		for _, guess := range []int{1, want - 1, want, 1 + r.IntN(128)} {
 			o, err := search.New(s.space).Resize(t.Context(), h, h.WithCounts(guess), search.UpTo(128))
@@ -118,6 +129,8 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 
 func TestTheMostUsersFitAndAFewMoreDoNot(t *testing.T) {
 	slow.Skip(t)
+
+	// With no users, the question asks for the most that fit.
 	at := func(users int) *Answer {
 		_, got := questionArgs{trace: "../../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
 			set: []string{"sla.ttft_ms=3000", fmt.Sprint(sweep.Users, "=", cmp.Or(users, 1)), "metrics={warm_up: {seconds: 60}, window_s: 300}",
@@ -130,10 +143,12 @@ func TestTheMostUsersFitAndAFewMoreDoNot(t *testing.T) {
 			}}.mustAnswer(t)
 		return got
 	}
+
 	most := at(0)
 	if most.MaxLoad == nil || *most.MaxLoad < 8 || *most.Best.Load.Users != int(*most.MaxLoad) || most.Headroom != nil {
 		t.Fatalf("%v users, margin %v, on %+v", most.MaxLoad, most.Headroom, most.Best)
 	}
+
 	if more := at(int(1.1**most.MaxLoad) + 1); more.Best != nil {
 		t.Errorf("a tenth more than %v users fit too", *most.MaxLoad)
 	}

@@ -18,8 +18,11 @@ import (
 func fixedFrontier(t *testing.T, set ...string) (*frontierSearch, *space.Shape) {
 	t.Helper()
 	f := mustPrepareStudy(t, questionArgs{
-		trace: writeRequestLog(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), jobs: 1, vary: []string{tunable.TensorParallel + "=1"},
-		set: append(set, "latency={model: fixed, prefill_ms: 10, decode_ms: 10}"), change: func(q *Question) { q.Frontier = true },
+		trace:  writeRequestLog(t, 4, func(int) (int, int, int) { return 0, 10, 5 }),
+		jobs:   1,
+		vary:   []string{tunable.TensorParallel + "=1"},
+		set:    append(set, "latency={model: fixed, prefill_ms: 10, decode_ms: 10}"),
+		change: func(q *Question) { q.Frontier = true },
 	}).frontier
 	return f, f.space.Shapes()[0]
 }
@@ -27,7 +30,14 @@ func fixedFrontier(t *testing.T, set ...string) (*frontierSearch, *space.Shape) 
 // runOf returns a run of one GPU with a speed for each user and a throughput.
 func runOf(h *space.Shape, slots int, speed, tokensPerS float64) *loadPoint {
 	summary := fmt.Appendf(nil, `{%q: %v}`, summarykey.MeanTPOTMs, 1000/speed)
-	return &loadPoint{Outcome: &search.Outcome{Candidate: space.Smallest(h), Trial: &study.Trial{Status: study.OK, Summary: summary}}, numSlots: slots, tokensPerS: tokensPerS}
+	return &loadPoint{
+		Outcome: &search.Outcome{
+			Candidate: space.Smallest(h),
+			Trial:     &study.Trial{Status: study.OK, Summary: summary},
+		},
+		numSlots:   slots,
+		tokensPerS: tokensPerS,
+	}
 }
 
 func slotsOf(runs []*loadPoint) (slots []int) {
@@ -39,12 +49,15 @@ func slotsOf(runs []*loadPoint) (slots []int) {
 
 func TestASweepDoublesItsSlotsUntilTheyOnlyWait(t *testing.T) {
 	f, h := fixedFrontier(t, "engine.max_num_seqs=1")
+
 	runs, err := f.sweepShape(t.Context(), h)
+
 	expect.NoError(t, err)
 	expect.Same(t, "slots", slotsOf(runs), []int{1, 2})
 	expect.Near(t, "a token every 10 ms", runs[0].tokensPerS, 100)
 	expect.Near(t, "a call of five", runs[0].meanCallS(), 0.05)
 	expect.Near(t, "cost", runs[0].tokenCost(), 1.0/100)
+
 	p := f.frontierPoint(runs[0])
 	expect.Same(t, "point", fmt.Sprintln(p.Pools, p.Label, p.PerUser, p.PerGPU, math.Round(*p.InputPerOutput)), fmt.Sprintln(study.OnePool, "TP1", 100, 100, 2))
 
@@ -58,7 +71,9 @@ func TestARunMeasures1000CallsWithinBoundsForEachSlot(t *testing.T) {
 	for slots, measured := range map[int]int{2: 500, 100: 1000, 800: 1600} {
 		r := runOf(h, slots, 1, 1)
 		r.Base = f.scope.Base
+
 		s := f.stretch(r)
+
 		expect.Same(t, slots, []int{s.WarmUp, s.Measured}, []int{2 * slots, measured})
 	}
 }
@@ -68,10 +83,13 @@ func TestUsersAreMeasuredForFourRoundsOfTheirSample(t *testing.T) {
 		tasks, taskCalls, users, sample int
 		seconds                         float64
 	}{
-		{1000, 10, 8, 50, 2000 / 0.5}, {1000, 100, 8, 16, 6000 / 0.5}, {10, 10, 8, 50, 1500 / 0.5},
+		{1000, 10, 8, 50, 2000 / 0.5},
+		{1000, 100, 8, 16, 6000 / 0.5},
+		{10, 10, 8, 50, 1500 / 0.5},
 		{1000, 10, 128, 64, 600}, // 2,560 calls at 8 a second are too soon over
 	} {
 		f := &frontierSearch{traceReport: &trace.Report{Tasks: c.tasks, Calls: c.tasks * c.taskCalls}}
+
 		expect.Same(t, c, f.numSampleTasks(c.users), c.sample)
 		expect.Near(t, c, f.userWindowS(c.users, &loadPoint{numSlots: 4, callsPerS: 0.25}), c.seconds)
 		expect.Near(t, "at most a month", f.userWindowS(c.users, &loadPoint{numSlots: 4, callsPerS: 1e-9}), 30*24*3600)
@@ -83,16 +101,28 @@ func TestUsersAreMeasuredForFourRoundsOfTheirSample(t *testing.T) {
 func TestABracketInterpolatesTheTimeOfAToken(t *testing.T) {
 	_, h := fixedFrontier(t)
 	fast, slow := runOf(h, 10, 100, 1000), runOf(h, 30, 50, 1600)
+
 	for speed, want := range map[float64][2]float64{65: {20, 1400}, 99.5: {10, 1000}} {
 		slots, cost := speedBracket{fast, slow}.interpolate(speed)
 		expect.Near(t, speed, float64(slots), want[0])
 		expect.Near(t, speed, cost, 1/want[1])
 	}
-	cheaper := []*loadPoint{runOf(h, 1, 200, 1), runOf(h, 10, 100, 2000), runOf(h, 30, 50, 3200)}
+
+	cheaper := []*loadPoint{
+		runOf(h, 1, 200, 1),
+		runOf(h, 10, 100, 2000),
+		runOf(h, 30, 50, 3200),
+	}
 	for _, c := range []struct {
 		speed, tokensPerS float64 // of the cheapest run that is known
 		want              *loadPoint
-	}{{65, 2700, cheaper[1]}, {65, 2790, nil}, {100, 1, cheaper[1]}, {50, 1, nil}, {201, 1, nil}} {
+	}{
+		{65, 2700, cheaper[1]},
+		{65, 2790, nil},
+		{100, 1, cheaper[1]},
+		{50, 1, nil},
+		{201, 1, nil},
+	} {
 		b, _ := cheapestBracket([][]*loadPoint{{fast, slow}, cheaper, {fast, runOf(h, 30, 50, 0)}}, c.speed, 1/c.tokensPerS)
 		expect.Same(t, c, b.fast == c.want, true)
 	}
@@ -103,7 +133,12 @@ func TestASweepIsDominatedByARunAsFastAtAThirdOfItsCost(t *testing.T) {
 	for _, c := range []struct {
 		speed, knownSpeed, knownTokensPerS float64
 		want                               bool
-	}{{50, 50, 301, true}, {50, 49, 301, false}, {50, 50, 299, false}, {80, 99, 999, false}} {
+	}{
+		{50, 50, 301, true},
+		{50, 49, 301, false},
+		{50, 50, 299, false},
+		{80, 99, 999, false},
+	} {
 		expect.Same(t, c, isDominated(runOf(h, 1, 100, 60), runOf(h, 2, c.speed, 100), []*loadPoint{runOf(h, 1, c.knownSpeed, c.knownTokensPerS)}), c.want)
 	}
 }
@@ -122,6 +157,7 @@ func TestACliffIsBisectedTowardsTheHighestThroughput(t *testing.T) {
 		{runOf(h, 2, 1, 200), runOf(h, 10, 1, 200), nil},
 	} {
 		runs, err := f.bisectCliff(t.Context(), speedBracket{c.fast, c.slow})
+
 		expect.Same(t, err, slotsOf(runs), c.want)
 	}
 }
@@ -129,6 +165,7 @@ func TestACliffIsBisectedTowardsTheHighestThroughput(t *testing.T) {
 func TestAMatchHasMoreDecodersOnlyForATenthLessCost(t *testing.T) {
 	f, _ := fixedFrontier(t, "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 	pair := f.space.Shapes()[0]
+
 	for _, c := range []struct {
 		prefillRate float64 // at nine tenths, against one call a second of a decoder
 		maxGPUs     int
@@ -142,18 +179,22 @@ func TestAMatchHasMoreDecodersOnlyForATenthLessCost(t *testing.T) {
 	} {
 		f.scope.MaxGPUs = c.maxGPUs
 		m, _ := f.cheapestMatch(&loadPoint{callsPerS: 1}, []*space.Shape{pair}, map[*space.Part]float64{pair.Part(space.Prefill): c.prefillRate / 0.9})
+
 		expect.Same(t, c, m.Counts, c.want)
 	}
 }
 
 func TestAFrontierNamesTheUsersOtherAxes(t *testing.T) {
 	f := mustPrepareStudy(t, questionArgs{
-		trace: writeRequestLog(t, 4, func(int) (int, int, int) { return 0, 10, 5 }), set: []string{"latency={model: fixed, prefill_ms: 10, decode_ms: 10}"},
+		trace:  writeRequestLog(t, 4, func(int) (int, int, int) { return 0, 10, 5 }),
+		set:    []string{"latency={model: fixed, prefill_ms: 10, decode_ms: 10}"},
 		vary:   []string{tunable.TensorParallel + "=2", "engine.max_num_seqs=4", "engine.enable_prefix_caching=true", "engine.vllm.policy=priority"},
 		change: func(q *Question) { q.Frontier = true },
 	}).frontier
+
 	r, err := f.runAt(t.Context(), space.Smallest(f.space.Shapes()[0]), 1, nil)
 	expect.Same(t, err, f.label(r, true), "1 × TP2, max_num_seqs 4, enable_prefix_caching true, priority")
+
 	r.Trial = withCodes("overload", "no_effect").Trial
 	expect.Same(t, "findings", f.findingsOf(r).Codes(), []string{"no_effect"})
 }

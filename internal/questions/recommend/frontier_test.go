@@ -14,7 +14,9 @@ import (
 // smallFrontier asks for the frontier of a small model on calls of one length.
 func smallFrontier(t *testing.T, jobs int, set ...string) questionArgs {
 	return questionArgs{
-		trace: writeRequestLog(t, 20, func(int) (int, int, int) { return 0, 3000, 40 }), jobs: jobs, prices: map[string]float64{"h100-sxm": 2},
+		trace:  writeRequestLog(t, 20, func(int) (int, int, int) { return 0, 3000, 40 }),
+		jobs:   jobs,
+		prices: map[string]float64{"h100-sxm": 2},
 		set:    append([]string{"latency.model_name=llama-3.1-8b", "latency.gpu=h100-sxm", "engine.tensor_parallel_size=1"}, set...),
 		change: func(q *Question) { q.Frontier = true },
 	}
@@ -22,7 +24,10 @@ func smallFrontier(t *testing.T, jobs int, set ...string) questionArgs {
 
 func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 	_, a := smallFrontier(t, 1, "arrival.rate=5").mustAnswer(t)
-	singles := slices.DeleteFunc(slices.Clone(a.Frontier), func(p study.FrontierPoint) bool { return p.Pools != study.OnePool })
+
+	singles := slices.DeleteFunc(slices.Clone(a.Frontier), func(p study.FrontierPoint) bool {
+		return p.Pools != study.OnePool
+	})
 	if len(singles) < 4 || len(singles) == len(a.Frontier) || a.Best != nil || !a.Findings.Has("no_effect") {
 		t.Fatalf("%d of %d points have one pool; findings %v", len(singles), len(a.Frontier), a.Findings)
 	}
@@ -31,11 +36,14 @@ func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 			t.Errorf("%+v beats %+v", p, slower)
 		}
 	}
+
+	// The fastest point serves one call at a time, whose 40 output tokens pay for a GPU at $2 an hour.
 	alone := singles[len(singles)-1]
 	callS := (*alone.MeanTTFTMs + 39*1000/alone.PerUser) / 1000
 	if want := 2.0 / 3600 * callS / 40 * 1e6; alone.Concurrency != 1 || math.Abs(*alone.USDPerMillion/want-1) > 1e-3 {
 		t.Errorf("%d at a time cost $%v, want 1 and $%v", alone.Concurrency, *alone.USDPerMillion, want)
 	}
+
 	records := a.Results.Records(study.PriceColumn)
 	for _, p := range a.Frontier {
 		i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == p.Digest })
@@ -45,6 +53,7 @@ func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 			t.Errorf("%+v has a verdict without a target", p)
 		}
 	}
+
 	if testing.Short() {
 		return
 	}
@@ -59,14 +68,20 @@ func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 func TestTheFrontierPricesTheWholeTraceOrItsLimit(t *testing.T) {
 	lengths := func(i int) (int, int, int) { return 0, 200 + i*7919%(1+2*i), 10 + i*31%(60-i/100) } // prompts grow, answers shrink
 	mixed := func(calls int) string {
-		return writeRequestLog(t, calls, func(i int) (int, int, int) { return lengths(i * 1237 % calls) })
+		return writeRequestLog(t, calls, func(i int) (int, int, int) {
+			return lengths(i * 1237 % calls)
+		})
 	}
 	system := []string{"latency.model_name=llama-3.1-8b", "latency.gpu=h100-sxm"}
+
 	for _, calls := range []int{4000, 1500} {
 		_, a := questionArgs{
-			trace: writeRequestLog(t, 4000, lengths), set: append(system, fmt.Sprint("limits.requests=", calls)), vary: []string{"engine.tensor_parallel_size=1"},
+			trace:  writeRequestLog(t, 4000, lengths),
+			set:    append(system, fmt.Sprint("limits.requests=", calls)),
+			vary:   []string{"engine.tensor_parallel_size=1"},
 			change: func(q *Question) { q.Frontier = true },
 		}.mustAnswer(t)
+
 		for _, slots := range []int{1, 16} {
 			p := a.Frontier[slices.IndexFunc(a.Frontier, func(p study.FrontierPoint) bool { return p.Concurrency == slots })]
 			text, _ := json.Marshal(mustSimulate(t, config.Sources{Trace: []string{mixed(calls)}, Set: append(system, "arrival.mode=concurrency", fmt.Sprint("arrival.concurrency=", slots))}))
@@ -76,6 +91,7 @@ func TestTheFrontierPricesTheWholeTraceOrItsLimit(t *testing.T) {
 				t.Errorf("%d slots get %.1f tokens/s each and %.0f in all; on all %d calls %.1f and %.0f", slots, p.PerUser, p.PerGPU, calls, speed, tokensPerS)
 			}
 		}
+
 		if testing.Short() {
 			return
 		}
@@ -84,9 +100,14 @@ func TestTheFrontierPricesTheWholeTraceOrItsLimit(t *testing.T) {
 
 func TestNodesAreWholeAndHoldTheSpares(t *testing.T) {
 	_, a := questionArgs{
-		trace: writeRequestLog(t, 20, func(i int) (int, int, int) { return 60_000 * i, 100, 5 }), prices: map[string]float64{"h100-sxm": 2},
-		set: []string{"latency.model_name=llama-3.1-70b", "latency.gpu=h100-sxm", "sla.ttft_ms=5000"}, vary: []string{"engine.tensor_parallel_size=8"},
+		trace: writeRequestLog(t, 20, func(i int) (int, int, int) {
+			return 60_000 * i, 100, 5
+		}),
+		prices: map[string]float64{"h100-sxm": 2},
+		set:    []string{"latency.model_name=llama-3.1-70b", "latency.gpu=h100-sxm", "sla.ttft_ms=5000"},
+		vary:   []string{"engine.tensor_parallel_size=8"},
 	}.mustAnswer(t)
+
 	got, _ := json.Marshal(a.ToBuy)
 	if want := `{"whole_nodes":{"nodes":1,"gpus":8,"usd_per_hour":16},"with_spare":{"nodes":2,"gpus":16,"usd_per_hour":32}}`; string(got) != want {
 		t.Errorf("%s, want %s", got, want)

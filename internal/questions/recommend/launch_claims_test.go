@@ -29,6 +29,7 @@ func TestEachServerOfANodeHasItsOwnPortsForEvents(t *testing.T) {
 		servesSGLang + `--kv-events-config='{"publisher":"zmq"}'`:                                        "5557 25100 25200",
 	} {
 		_, script := pointAndScript(t, questionArgs{command: command, set: []string{"latency.gpu=h200-sxm"}}, 3)
+
 		fleet, _, _ := strings.Cut(string(script.Text), "\none)")
 		var ports []string
 		for _, m := range regexp.MustCompile(`tcp://[^:]+:(\d+)`).FindAllStringSubmatch(fleet, -1) {
@@ -42,12 +43,14 @@ func TestEachServerOfANodeHasItsOwnPortsForEvents(t *testing.T) {
 
 func TestWhatWouldNotStartIsNoMereComment(t *testing.T) {
 	slow.Skip(t)
+
 	const (
 		wholeNodes = tunable.TensorParallel + "=8"
 		named      = servesVLLM + `--kv-transfer-config '{"kv_connector":"ExampleConnector","kv_role":"kv_both","engine_id":"a"}'`
 		mooncake   = servesVLLM + `--kv-transfer-config '{"kv_connector":"MooncakeConnector","kv_role":"kv_`
 		router     = servesVLLM + "& vllm-router --policy random --max-concurrent-requests "
 	)
+
 	for _, c := range []struct {
 		command, set string
 		instances    int
@@ -68,6 +71,7 @@ func TestWhatWouldNotStartIsNoMereComment(t *testing.T) {
 		{router + "512", "", 2, "^$"},
 	} {
 		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
+
 		if got := strings.Join(script.Missing, " "); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%d of %s %s: %q, want %s", c.instances, c.command, c.set, got, c.want)
 		}
@@ -91,7 +95,11 @@ func TestScriptsNameACheckpointThatAServerCanLoad(t *testing.T) {
 		{"vllm serve --model=-x", "qwen3-8b", "-./-x}"},
 		{"vllm serve Qwen/Qwen3-8B", "qwen3-14b", "-Qwen/Qwen3-14B}"},
 	} {
-		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm latency.model_name=" + c.model)}, 1)
+		_, script := pointAndScript(t, questionArgs{
+			command: c.command,
+			set:     strings.Fields("latency.gpu=h200-sxm latency.model_name=" + c.model),
+		}, 1)
+
 		if !strings.Contains(string(script.Text), "${MODEL:"+c.want) {
 			t.Errorf("%s %s: want %s in\n%s", c.command, c.model, c.want, script.Text)
 		}
@@ -110,17 +118,29 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 		if err := os.WriteFile(file, text, 0o666); err != nil {
 			t.Fatal(err)
 		}
-		base, err := config.LoadBase(config.Sources{Trace: []string{chatLogPath}, Deployments: []string{file}, Set: []string{"sla.ttft_ms=5000"}})
+
+		base, err := config.LoadBase(config.Sources{
+			Trace:       []string{chatLogPath},
+			Deployments: []string{file},
+			Set:         []string{"sla.ttft_ms=5000"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := questionArgs{trace: chatLogPath, vary: oneShape, change: func(q *Question) { q.Base = base }}.prepare(t)
+		s, err := questionArgs{
+			trace:  chatLogPath,
+			vary:   oneShape,
+			change: func(q *Question) { q.Base = base },
+		}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
+
+		// At 18 requests a second of 10 s each, 180 are in flight.
 		a := &Answer{}
 		run := &study.Trial{Summary: []byte(`{"request_throughput_rps": 18, "mean_e2e_latency_ms": 10000}`)}
 		editDeployment(s.space.Scope(), &search.Outcome{Trial: run, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(3))}, a)
+
 		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(want).MatchString(steps) {
 			t.Errorf("%v: %q, want %s", limits, steps, want)
 		}
@@ -130,10 +150,16 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 func TestPoolsThatDisagreeOnDraftsGetTheirOwnRemedy(t *testing.T) {
 	const pool = `vllm serve Qwen/Qwen3.6-35B-A3B --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_`
 	command := pool + `producer"}' & ` + pool + `consumer"}' --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`
-	s, err := questionArgs{trace: chatLogPath, vary: oneShape, command: command, set: []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"}}.prepare(t)
+	s, err := questionArgs{
+		trace:   chatLogPath,
+		vary:    oneShape,
+		command: command,
+		set:     []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"},
+	}.prepare(t)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	excluded := s.space.Exclusions()
 	if !slices.ContainsFunc(excluded, func(e study.Exclusion) bool { return strings.Contains(e.Remedy, "same speculative decoding") }) {
 		t.Errorf("%v", excluded)

@@ -14,6 +14,7 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 		sglang  = "sglang serve --model-path Qwen/Qwen3-8B --port 1 &\n"
 		router  = sglang + "python -m sglang_router.launch_router --policy random --worker-urls http://a:1 "
 	)
+
 	for _, c := range []struct {
 		command, set string
 		instances    int
@@ -48,23 +49,30 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 }
 
 func TestTheSearchHasOnlyPairsThatStart(t *testing.T) {
-	s, err := questionArgs{trace: chatLogPath, change: func(q *Question) { q.MaxGPUs = 128 }, set: strings.Fields(
-		"sla.ttft_ms=5000 latency.gpu=h200-sxm latency.model_name=kimi-k2.5 cluster.router.mode=random cluster.prefill.num_instances=1 cluster.decode.num_instances=1")}.prepare(t)
+	s, err := questionArgs{
+		trace:  chatLogPath,
+		change: func(q *Question) { q.MaxGPUs = 128 },
+		set: strings.Fields(
+			"sla.ttft_ms=5000 latency.gpu=h200-sxm latency.model_name=kimi-k2.5 cluster.router.mode=random cluster.prefill.num_instances=1 cluster.decode.num_instances=1"),
+	}.prepare(t)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var stages, divided bool
 	for _, h := range s.space.Shapes() {
 		prefill, decode := h.Pools()[0].Layout(), h.Pools()[1].Layout()
 		stages = stages || prefill.PP > 1
 		divided = divided || decode.DCP > 1
-		if decode.PP > 1 || prefill.PP > 1 && decode.DCP > 1 {
+
+		if decode.PP > 1 || (prefill.PP > 1 && decode.DCP > 1) {
 			t.Errorf("%v can win", h.Labels())
 		}
 		if h.Pools()[1].AssumesDeepEP() {
 			t.Errorf("%v is judged with other kernels and limits than its script has", h.Labels())
 		}
 	}
+
 	if !stages || !divided {
 		t.Errorf("prefill pools with stages: %v; decode pools with DCP: %v", stages, divided)
 	}

@@ -20,9 +20,13 @@ func TestAShareIsWrittenOnlyIfItIsStatedOrNeeded(t *testing.T) {
 		"requests would wait": {gapMs: 3500, want: `0\.9[6-9]`},
 		"it would not start":  {gapMs: 60_000, set: []string{"engine.max_model_len=40960"}, want: `0\.9[6-9]`},
 	} {
-		trace := writeRequestLog(t, 60, func(i int) (int, int, int) { return c.gapMs * i, 4000, 800 })
+		trace := writeRequestLog(t, 60, func(i int) (int, int, int) {
+			return c.gapMs * i, 4000, 800
+		})
 		set := append(c.set, "sla.ttft_ms=12000", "latency={gpu: h100-sxm, model_name: qwen3-32b}", tunable.TensorParallel+"=1", tunable.Router+"=round_robin")
+
 		_, a := questionArgs{trace: trace, set: set, vary: []string{"seed=1"}}.mustAnswer(t)
+
 		flag := regexp.MustCompile(`--gpu-memory-utilization \S+`).Find(a.Launch())
 		if a.Best.GPUs != 1 || !regexp.MustCompile(c.want).Match(flag) {
 			t.Errorf("%s: want %s on one GPU:\n%s", name, c.want, a.Launch())
@@ -31,11 +35,16 @@ func TestAShareIsWrittenOnlyIfItIsStatedOrNeeded(t *testing.T) {
 }
 
 func TestSmallCachesAreNamedAsUntried(t *testing.T) {
-	trace := writeRequestLog(t, 20, func(i int) (int, int, int) { return 60_000 * i, 100, 10 })
+	trace := writeRequestLog(t, 20, func(i int) (int, int, int) {
+		return 60_000 * i, 100, 10
+	})
+
 	for share, want := range map[string]bool{"0.78": true, "0.9": false} {
 		set := []string{tunable.GPUMemoryUtilization + "=" + share, "sla.ttft_ms=12000", "latency={gpu: h100-sxm, model_name: qwen3-32b}", tunable.TensorParallel + "=2"}
 		set = append(set, tunable.HostGiB+"=200", tunable.HostRatio+"=0")
+
 		_, a := questionArgs{trace: trace, set: set, vary: []string{"seed=1"}}.mustAnswer(t)
+
 		names := func(key string) bool { return slices.Contains(a.Search.NotSearched, key) }
 		if names(tunable.GPUMemoryUtilization) != want || !names(tunable.HostGiB) || names(tunable.HostRatio) {
 			t.Errorf("%s: %q", share, a.Search.NotSearched)

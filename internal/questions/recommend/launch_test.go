@@ -31,6 +31,7 @@ func pointAndScript(t *testing.T, a questionArgs, instances ...int) (*sweep.Poin
 	a.set = append([]string{"sla.ttft_ms=5000"}, a.set...)
 	a.vary = []string{"seed=42"}
 	a.change = func(q *Question) { q.MaxGPUs = 128 }
+
 	s, err := a.prepare(t)
 	if err != nil {
 		t.Fatalf("%v: %v %s", err, a.set, a.command)
@@ -38,6 +39,7 @@ func pointAndScript(t *testing.T, a questionArgs, instances ...int) (*sweep.Poin
 	if len(s.space.Shapes()) == 0 {
 		t.Fatalf("%v: %v %s", s.space.Exclusions(), a.set, a.command)
 	}
+
 	p := pointOf(t, s, s.space.Shapes()[0].WithCounts(instances...))
 	return p, scriptOf(s.space.Scope(), p, "a fleet", 100)
 }
@@ -52,6 +54,7 @@ func pointOf(t *testing.T, s *Study, c space.Candidate) *sweep.Point {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := s.trialBuilder.Point(b)
 	if err != nil {
 		t.Fatal(err)
@@ -66,18 +69,23 @@ func drawOptionalKeys(t *rapid.T, choices ...string) []string {
 // drawLayout returns the keys of a layout, under a prefix.
 func drawLayout(t *rapid.T, prefix, engine string, experts bool, dp int) (set []string) {
 	tp := rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "tp")
-	set = []string{fmt.Sprint(tunable.TensorParallel, "=", tp), fmt.Sprint(tunable.DataParallel, "=", dp)}
+	set = []string{
+		fmt.Sprint(tunable.TensorParallel, "=", tp),
+		fmt.Sprint(tunable.DataParallel, "=", dp),
+	}
 	if experts && rapid.Bool().Draw(t, "ep") {
 		set = append(set, fmt.Sprint(tunable.ExpertParallel, "=", tp*dp))
 		if dp > 1 {
 			set = append(set, drawOptionalKeys(t, "latency.all2all_backend=deepep_low_latency", "latency.two_batch_overlap=true", "latency.all2all_backend=auto")...)
 		}
 	}
+
 	if engine == "sglang" {
 		set = append(set, drawOptionalKeys(t, "engine.sglang.chunked_prefill_size=2048", "engine.sglang.schedule_policy=lof")...)
 	} else {
 		set = append(set, drawOptionalKeys(t, "engine.max_num_batched_tokens=2048", "engine.vllm.async_scheduling=false")...)
 	}
+
 	for i := range set {
 		set[i] = prefix + set[i]
 	}
@@ -104,18 +112,21 @@ func drawFleet(t *rapid.T) sizedQuestion {
 	if rapid.Bool().Draw(t, "pasted") {
 		a.command = engine + " serve --model " + model + " --api-key sk-PLANTED --trust-remote-code --tensor-parallel-size 2 --port 9000"
 	}
+
 	a.set = slices.Concat(a.set, drawOptionalKeys(t, "engine.max_num_seqs=4", "engine.enable_prefix_caching=false", "engine.gpu_memory_utilization=0.8", "engine.block_size=32"),
 		drawOptionalKeys(t, "latency.kv_cache_dtype=fp8", "latency.weights=fp8"))
 	drafts := drawOptionalKeys(t, "engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2")
 	if engine == "vllm" || dp == 1 { // SGLang refuses them otherwise
 		a.set = append(a.set, drafts...)
 	}
+
 	modes := []string{"round_robin", "random", "power_of_two", "least_loaded", "cache_aware", "session_affinity"}
 	mode := rapid.SampledFrom(modes).Draw(t, "router")
 	a.set = append(a.set, tunable.Router+"="+mode)
 	if mode == "cache_aware" {
 		a.set = append(a.set, drawOptionalKeys(t, "cluster.router.cache_threshold=0.8", "cluster.router.balance_abs_threshold=1 cluster.router.balance_rel_threshold=1.1")...)
 	}
+
 	instances := []int{rapid.IntRange(1, 5).Draw(t, "instances")}
 	if !rapid.Bool().Draw(t, "pools") {
 		a.set = append(a.set, drawLayout(t, "", engine, experts, dp)...)
@@ -124,6 +135,7 @@ func drawFleet(t *rapid.T) sizedQuestion {
 		}
 		return sizedQuestion{a, instances}
 	}
+
 	decode := rapid.SampledFrom(append(modes[:3:3], mode)).Draw(t, "decode router")
 	a.set = slices.Concat(a.set, drawLayout(t, "cluster.prefill.", engine, experts, dp), drawLayout(t, "cluster.decode.", engine, experts, dp))
 	a.set = append(a.set, "cluster.decode.router.mode="+decode)
@@ -136,11 +148,13 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 	if testing.Short() {
 		fleets = 3
 	}
+
 	text, _ := os.ReadFile(chatLogPath)
 	trace, file := filepath.Join(t.TempDir(), "chats.csv"), filepath.Join(t.TempDir(), "config.yaml")
 	if err := os.WriteFile(trace, []byte(strings.Join(strings.SplitAfter(string(text), "\n")[:41], "")), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	for seed := range fleets {
 		f := rapid.Custom(drawFleet).Example(seed)
 		common := []string{"arrival.speedup=20", "latency.gpu=" + []string{"h200-sxm", "gb200"}[seed%2]}
@@ -148,11 +162,17 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 		if script.Missing != nil || strings.Contains(string(script.Text), "PLANTED") {
 			t.Fatalf("%v:\n%s", script.Missing, script.Text)
 		}
+
 		if err := os.WriteFile(file, p.Base.YAML(filepath.Dir(file)), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		want := mustSimulate(t, config.Sources{File: file})
-		got := mustSimulate(t, config.Sources{Trace: []string{trace}, ServerCommand: string(script.Text), Set: common})
+		got := mustSimulate(t, config.Sources{
+			Trace:         []string{trace},
+			ServerCommand: string(script.Text),
+			Set:           common,
+		})
+
 		same := got.Latencies.E2E.Mean == want.Latencies.E2E.Mean && got.Latencies.TTFT.Mean == want.Latencies.TTFT.Mean
 		sizesBuffer := strings.Contains(string(script.Text), "SGLANG_DEEPEP_") // no key stands for that variable
 		unread := got.Findings.Has("unmodelled_flag") && !sizesBuffer
@@ -171,7 +191,10 @@ func TestWrittenScripts(t *testing.T) {
 				--enable-auto-tool-choice --tool-call-parser hermes --served-model-name "it's \$(prod)" -dp 2
 				--speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}'
 				--model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "PLANTED"}}'`}, []int{3}},
-		"vllm-pools": {questionArgs{set: []string{experts, tunable.DataParallel + "=16", "cluster={prefill: {}, decode: {}}", tunable.Router + "=session_affinity"}}, []int{1, 1}},
+		"vllm-pools": {
+			questionArgs{set: []string{experts, tunable.DataParallel + "=16", "cluster={prefill: {}, decode: {}}", tunable.Router + "=session_affinity"}},
+			[]int{1, 1},
+		},
 		"sglang": {questionArgs{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=cache_aware"},
 			command: `python3 -m sglang.launch_server --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key=PLANTED
 				--enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr node0:5000`}, []int{1}},
@@ -179,15 +202,18 @@ func TestWrittenScripts(t *testing.T) {
 			"cluster={router: {mode: round_robin}, prefill: {}, decode: {router: {mode: least_loaded}}}"}}, []int{2, 1}},
 	} {
 		_, script := pointAndScript(t, c.questionArgs, c.instances...)
+
 		if script.Missing != nil || strings.Contains(string(script.Text), "PLANTED") {
 			t.Fatalf("%s: %v\n%s", name, script.Missing, script.Text)
 		}
+
 		file := "testdata/" + name + ".sh"
 		if os.Getenv("REPRISE_UPDATE_SCRIPTS") != "" {
 			if err := os.WriteFile(file, script.Text, 0o666); err != nil {
 				t.Fatal(err)
 			}
 		}
+
 		if want, _ := os.ReadFile(file); string(want) != string(script.Text) {
 			t.Errorf("%s differs; REPRISE_UPDATE_SCRIPTS=1 writes:\n%s", file, script.Text)
 		}
@@ -206,6 +232,7 @@ func TestTheScriptNamesWhatItCannotStart(t *testing.T) {
 		"no command for trtllm":                      {"engine.backend=trtllm"},
 	} {
 		_, script := pointAndScript(t, questionArgs{set: append([]string{"latency={gpu: h200-sxm, model_name: qwen3-8b}"}, set...)}, 2, 2)
+
 		if pattern := regexp.MustCompile(want); !slices.ContainsFunc(script.Missing, pattern.MatchString) || !pattern.Match(script.Text) {
 			t.Errorf("%v, want %q", script.Missing, want)
 		}
@@ -214,12 +241,16 @@ func TestTheScriptNamesWhatItCannotStart(t *testing.T) {
 
 func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 	slow.Skip(t)
+
 	const dynamo = "python -m dynamo.frontend --router-mode kv & python -m dynamo.vllm --model Qwen/Qwen3-8B"
 	for want, a := range map[string]questionArgs{
 		"cache_aware least_loaded power_of_two random round_robin session_affinity":           {},
 		"cache_aware kv_router least_loaded power_of_two random round_robin session_affinity": {command: dynamo},
-		"llm_d":        {set: []string{tunable.Router + "=llm_d"}},
-		"least_tokens": {vary: []string{tunable.Router + "=least_tokens"}, change: func(q *Question) { q.Borders = []int{8000} }},
+		"llm_d": {set: []string{tunable.Router + "=llm_d"}},
+		"least_tokens": {
+			vary:   []string{tunable.Router + "=least_tokens"},
+			change: func(q *Question) { q.Borders = []int{8000} },
+		},
 		"least_loaded power_of_two random round_robin session_affinity": {set: []string{"cluster={prefill: {}, decode: {router: {mode: least_loaded}}}"}},
 	} {
 		a.trace = chatLogPath
@@ -228,16 +259,19 @@ func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var modes []string
 		for _, h := range s.space.Shapes() {
 			p := pointOf(t, s, space.Smallest(h))
 			mode := p.Plan.Pools[0].Router.Mode
 			modes = append(modes, mode)
+
 			named := slices.Contains([]string{"kv_router", "llm_d", "least_tokens"}, mode)
 			if missing := scriptOf(s.space.Scope(), p, "", 0).Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
 				t.Errorf("%v can win: %v", h.Labels(), missing)
 			}
 		}
+
 		if got := strings.Join(slices.Compact(slices.Sorted(slices.Values(modes))), " "); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}

@@ -84,6 +84,7 @@ func TestAFleetWithAMarginMeetsTheSLOAtThePredictedSpeedToo(t *testing.T) {
 	}
 	path := filepath.Join(t.TempDir(), "conversations.jsonl")
 	expect.NoError(t, os.WriteFile(path, []byte(lines), 0o666))
+
 	question := serialQuestion(path, "sla.ttft_ms=2500", "engine.vllm.async_scheduling=false")
 	question.attain = 1
 	sp := mustPrepareStudy(t, question).space

@@ -31,6 +31,7 @@ func writeRequestLog(t *testing.T, n int, row func(i int) (ms, input, output int
 		ms, input, output := row(i)
 		text += fmt.Sprintf("%d,%d,%d\n", ms, input, output)
 	}
+
 	path := filepath.Join(t.TempDir(), "requests.csv")
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
@@ -71,11 +72,20 @@ type questionArgs struct {
 
 func (a questionArgs) prepare(t *testing.T) (*Study, error) {
 	t.Helper()
-	base, err := config.LoadBase(config.Sources{Trace: []string{a.trace}, Set: a.set, ServerCommand: a.command})
+	base, err := config.LoadBase(config.Sources{
+		Trace:         []string{a.trace},
+		Set:           a.set,
+		ServerCommand: a.command,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := Question{Constraints: space.Constraints{Base: base, MaxGPUs: 8}, Effort: search.Effort{MaxTrials: 5000}, ModelError: 0.25}
+
+	q := Question{
+		Constraints: space.Constraints{Base: base, MaxGPUs: 8},
+		Effort:      search.Effort{MaxTrials: 5000},
+		ModelError:  0.25,
+	}
 	for _, argument := range a.vary {
 		axis, err := keys.ParseAxis("--vary", argument)
 		if err != nil {
@@ -86,6 +96,7 @@ func (a questionArgs) prepare(t *testing.T) (*Study, error) {
 	if a.change != nil {
 		a.change(&q)
 	}
+
 	if a.attain == 0 {
 		a.attain = 0.9
 	}
@@ -98,6 +109,7 @@ func (a questionArgs) mustAnswer(t *testing.T) (*Study, *Answer) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	answer, err := s.Run(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -116,6 +128,7 @@ func mustSimulate(t *testing.T, s config.Sources) *metrics.Summary {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	result, err := run.Run(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -146,6 +159,7 @@ func maxHeadroomAttainments(t *testing.T, fleets []config.Sources, attain float6
 		}
 		fleets = left
 	}
+
 	for _, s := range fleets {
 		attainments = append(attainments, mustSimulate(t, s).Attainment())
 	}
@@ -155,16 +169,21 @@ func maxHeadroomAttainments(t *testing.T, fleets []config.Sources, attain float6
 // Every candidate is simulated whole. The answer is the best of them, and no aborted trial would have passed.
 func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 	slow.Skip(t)
+
 	aborted := 0
 	for seed, engine := range []string{"vllm", "sglang", "trtllm"} {
-		a := questionArgs{trace: randomTrace{seed: uint64(seed), numRequests: 500, meanGapMs: 40, promptScale: 3000}.write(t), attain: []float64{0.9, 0.97, 0.8}[seed],
+		a := questionArgs{
+			trace:  randomTrace{seed: uint64(seed), numRequests: 500, meanGapMs: 40, promptScale: 3000}.write(t),
+			attain: []float64{0.9, 0.97, 0.8}[seed],
 			set:    []string{"sla={ttft_ms: 400, tpot_ms: 60}", "engine.backend=" + engine},
 			vary:   []string{"cluster.router.mode=round_robin,least_tokens"},
 			change: func(q *Question) { q.MaxGPUs, q.Borders = 5, []int{2000}[:seed%2] }}
 		if engine == "vllm" {
 			a.vary = append(a.vary, "cluster.prefill={num_instances: 1}", "cluster.decode={num_instances: 1}")
 		}
+
 		s, got := a.mustAnswer(t)
+
 		var tied []config.Sources // the cheapest fleets that pass
 		bestGPUs, bestBuckets := 0, 0
 		for _, h := range s.space.Shapes() {
@@ -173,6 +192,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignmentsOf(sweep.ChangedSettings(p.Base, s.space.Scope().Fixed)))}
 				summary := mustSimulate(t, sources)
 				ok := meetsTarget(summary, a.attain)
+
 				trial, err := s.trialBuilder.Run(t.Context(), p, true)
 				if err != nil || trial.Meets(&s.trialBuilder.Target) != ok {
 					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.Labels(), c.Counts, trial, err, summary.Attainment())
@@ -180,6 +200,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 				if trial.Status == study.Aborted {
 					aborted++
 				}
+
 				buckets := len(p.Plan.Buckets)
 				switch order := cmp.Or(c.NumGPUs()-bestGPUs, buckets-bestBuckets); {
 				case !ok:
@@ -192,10 +213,12 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 				}
 			}
 		}
+
 		if got.Best == nil || int(got.Best.GPUs) != bestGPUs || !slices.Contains(maxHeadroomAttainments(t, tied, a.attain), *got.Best.Attainment) || !got.Search.Proven {
 			t.Errorf("%s: %+v, want %d GPUs", engine, got.Best, bestGPUs)
 		}
 	}
+
 	if aborted == 0 {
 		t.Error("no trial was aborted")
 	}
@@ -205,11 +228,15 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 // instances pass and 4 do not.
 func TestTheProofFindsWhatBisectionMisses(t *testing.T) {
 	a := questionArgs{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
-		set:   []string{"sla.e2e_ms=1200", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
-		trace: writeRequestLog(t, 80, func(i int) (int, int, int) { return 100 * i, 8, []int{80, 1, 1, 1}[i%4] })}
+		set: []string{"sla.e2e_ms=1200", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
+		trace: writeRequestLog(t, 80, func(i int) (int, int, int) {
+			return 100 * i, 8, []int{80, 1, 1, 1}[i%4]
+		})}
+
 	_, got := a.mustAnswer(t)
 	a.change = func(q *Question) { q.MaxTrials = 0 }
 	_, unproven := a.mustAnswer(t)
+
 	if got.Best.GPUs != 3 || !got.Search.Proven || unproven.Best.GPUs != 5 || unproven.Search.Proven {
 		t.Errorf("%v GPUs with the proof and %v without, want 3 and 5", got.Best.GPUs, unproven.Best.GPUs)
 	}
@@ -221,15 +248,19 @@ func TestTheProofFindsWhatBisectionMisses(t *testing.T) {
 // A request every 100 ms holds an instance for 250 ms.
 func steadyQuestion(t *testing.T) questionArgs {
 	return questionArgs{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
-		set:   []string{"sla.ttft_ms=100", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
-		trace: writeRequestLog(t, 200, func(i int) (int, int, int) { return 100 * i, 8, 25 })}
+		set: []string{"sla.ttft_ms=100", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
+		trace: writeRequestLog(t, 200, func(i int) (int, int, int) {
+			return 100 * i, 8, 25
+		})}
 }
 
 func TestMarginsOfAKnownLoad(t *testing.T) {
 	a := steadyQuestion(t)
 	a.set = append(a.set, "cluster={num_instances: 6, usd_per_gpu_hour: 2}")
 	a.change = func(q *Question) { q.ModelError = 0.5 }
+
 	_, got := a.mustAnswer(t)
+
 	y := got.Sensitivity
 	if got.Best.GPUs != 3 || *got.Best.USDPerHour != 6 || y.Faster.GPUs != 2 || y.Slower.GPUs != 4 || got.Baseline.GPUs != 6 || *got.Headroom != 1.05 { // copies fall between the even arrivals
 		t.Errorf("best %v, faster %v, slower %v, today %v GPUs; headroom %v", got.Best.GPUs, y.Faster.GPUs, y.Slower.GPUs, got.Baseline.GPUs, *got.Headroom)
@@ -240,7 +271,9 @@ func TestMarginsOfAKnownLoad(t *testing.T) {
 func TestASaturatedFleetFails(t *testing.T) {
 	a := steadyQuestion(t)
 	a.set[0], a.trace = "sla.ttft_ms=60000", writeRequestLog(t, 600, func(i int) (int, int, int) { return 100 * i, 8, 25 })
+
 	_, got := a.mustAnswer(t)
+
 	if f := got.OneFewer; got.Best.GPUs != 3 || *f.Attainment != 1 || !f.Saturated || f.Meets {
 		t.Errorf("best %v GPUs, one fewer %+v", got.Best.GPUs, f)
 	}
@@ -248,11 +281,14 @@ func TestASaturatedFleetFails(t *testing.T) {
 
 func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
 	slow.Skip(t)
+
 	var first []byte
 	a := questionArgs{trace: randomTrace{seed: 7, numRequests: 200, meanGapMs: 40, promptScale: 3000}.write(t), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
 		vary: []string{"cluster.router.mode=round_robin,least_tokens"}}
+
 	for _, a.jobs = range []int{1, 5} {
 		_, got := a.mustAnswer(t)
+
 		text, _ := json.Marshal(got.Recommendation)
 		text = append(text, got.Results.CSV()...)
 		if first != nil && !bytes.Equal(first, text) {
@@ -265,17 +301,37 @@ func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
 func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 	const slo, llama = "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"
 	trace := steadyQuestion(t).trace
+
 	for want, a := range map[string]questionArgs{
-		"needs a model and an SLO":            {trace: trace},
-		"needs a limit on ttft or e2e":        {trace: trace, set: []string{"sla.tpot_ms=50"}},
-		"--rate 2 or --concurrency":           {trace: writeRequestLog(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{slo}},
-		"the context of qwen3-32b is 40960":   {trace: writeRequestLog(t, 1, func(int) (int, int, int) { return 0, 1e5, 8 }), set: []string{slo, "latency={gpu: h200-sxm, model_name: qwen3-32b}"}},
-		"the search sets the numbers":         {trace: trace, set: []string{slo}, vary: []string{"cluster.num_instances=1,2"}},
-		"with the same traffic and SLO":       {trace: trace, set: []string{slo}, vary: []string{"arrival.rate=1,2"}},
-		"unknown key":                         {trace: trace, set: []string{slo}, vary: []string{"engine.max_seqs=1,2"}},
-		"no price for h200-sxm":               {trace: trace, set: []string{slo, llama}, vary: []string{"latency.gpu=h100-sxm,h200-sxm"}, prices: map[string]float64{"h100-sxm": 2}},
-		"must divide the prompts":             {trace: trace, set: []string{slo}, change: func(q *Question) { q.Borders = []int{8} }},
-		"the times of fit.json do not depend": {trace: trace, set: []string{slo, "latency={model: fitted, path: fit.json}"}, vary: []string{tunable.TensorParallel + "=1,2"}},
+		"needs a model and an SLO":     {trace: trace},
+		"needs a limit on ttft or e2e": {trace: trace, set: []string{"sla.tpot_ms=50"}},
+		"--rate 2 or --concurrency": {
+			trace: writeRequestLog(t, 5, func(int) (int, int, int) { return 0, 8, 8 }),
+			set:   []string{slo},
+		},
+		"the context of qwen3-32b is 40960": {
+			trace: writeRequestLog(t, 1, func(int) (int, int, int) { return 0, 1e5, 8 }),
+			set:   []string{slo, "latency={gpu: h200-sxm, model_name: qwen3-32b}"},
+		},
+		"the search sets the numbers":   {trace: trace, set: []string{slo}, vary: []string{"cluster.num_instances=1,2"}},
+		"with the same traffic and SLO": {trace: trace, set: []string{slo}, vary: []string{"arrival.rate=1,2"}},
+		"unknown key":                   {trace: trace, set: []string{slo}, vary: []string{"engine.max_seqs=1,2"}},
+		"no price for h200-sxm": {
+			trace:  trace,
+			set:    []string{slo, llama},
+			vary:   []string{"latency.gpu=h100-sxm,h200-sxm"},
+			prices: map[string]float64{"h100-sxm": 2},
+		},
+		"must divide the prompts": {
+			trace:  trace,
+			set:    []string{slo},
+			change: func(q *Question) { q.Borders = []int{8} },
+		},
+		"the times of fit.json do not depend": {
+			trace: trace,
+			set:   []string{slo, "latency={model: fitted, path: fit.json}"},
+			vary:  []string{tunable.TensorParallel + "=1,2"},
+		},
 	} {
 		if _, err := a.prepare(t); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -285,6 +341,7 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 
 func TestFindingsSayWhatTheAnswerRestsOn(t *testing.T) {
 	slow.Skip(t)
+
 	few := randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t)
 	for code, a := range map[string]questionArgs{
 		"short_trace": steadyQuestion(t),
@@ -299,10 +356,15 @@ func TestFindingsSayWhatTheAnswerRestsOn(t *testing.T) {
 }
 
 func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
-	a := questionArgs{trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t), set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
-		vary: []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"}}
+	a := questionArgs{
+		trace: randomTrace{seed: 1, numRequests: 20, meanGapMs: 500, promptScale: 500}.write(t),
+		set:   []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
+		vary:  []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"},
+	}
 	a.set = append(a.set, "cluster.usd_per_gpu_hour=3")
+
 	_, got := a.mustAnswer(t)
+
 	if *got.Best.USDPerHour != 2 || got.BestMeasured == nil || *got.BestMeasured.USDPerHour != 3 {
 		t.Errorf("best %+v, measured %+v", got.Best, got.BestMeasured)
 	}
@@ -319,6 +381,7 @@ func TestAThinlyMeasuredModelKeepsItsBestMeasuredFleet(t *testing.T) {
 	}
 
 	_, got := question.mustAnswer(t)
+
 	if *got.Best.USDPerHour != 2 || got.BestMeasured == nil || *got.BestMeasured.USDPerHour != 3 {
 		t.Errorf("best %+v, measured %+v", got.Best, got.BestMeasured)
 	}
@@ -327,7 +390,9 @@ func TestAThinlyMeasuredModelKeepsItsBestMeasuredFleet(t *testing.T) {
 func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
 	a := steadyQuestion(t)
 	a.set[0] = "sla={ttft_ms: 100, tpot_ms: 5}"
+
 	_, got := a.mustAnswer(t)
+
 	if f := got.Closest; got.Best != nil || !got.Search.Proven || f == nil || f.GPUs != 8 || f.Misses != (study.Misses{TPOT: 200}) || got.Launch() != nil {
 		t.Errorf("best %+v, closest %+v", got.Best, f)
 	}
@@ -337,17 +402,23 @@ func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
 func TestTheFilesGiveTheSameRun(t *testing.T) {
 	trace, dir := randomTrace{seed: 2, numRequests: 40, meanGapMs: 10000, promptScale: 3000}.write(t), t.TempDir()
 	catalogueNames := strings.NewReplacer("Llama-3.1-70B-Instruct", "llama-3.1-70b", "Qwen3-30B-A3B", "qwen3-30b-a3b") // the script names checkpoints
+
 	for _, set := range [][]string{
 		{"latency={model_name: llama-3.1-70b, weights: fp8, kv_cache_dtype: fp8}", "engine={tensor_parallel_size: 2, max_model_len: 9000, max_num_batched_tokens: 2048}"},
 		{"latency={model_name: qwen3-30b-a3b, expert_parallel_size: 2}", "engine={dp_size: 2, enable_prefix_caching: false, max_num_seqs: 8}"},
 		{"latency={model_name: qwen3-30b-a3b, expert_parallel_size: 4}", "engine={backend: sglang, tensor_parallel_size: 2, dp_size: 2, max_num_seqs: 8, sglang: {chunked_prefill_size: 1024}}"},
 	} {
 		common := []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"}
-		_, got := questionArgs{trace: trace, set: append(set, common...), vary: []string{"seed=42"}}.mustAnswer(t)
+		_, got := questionArgs{
+			trace: trace,
+			set:   append(set, common...),
+			vary:  []string{"seed=42"},
+		}.mustAnswer(t)
 		file := filepath.Join(dir, study.ConfigFile)
 		if err := os.WriteFile(file, got.Config(dir), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		for name, sources := range map[string]config.Sources{
 			"config.yaml": {File: file},
 			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: common},

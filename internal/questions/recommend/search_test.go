@@ -189,7 +189,10 @@ func TestALeverWinsOnlyIfItIsAdmitted(t *testing.T) {
 	if len(plain.Comparisons) != 4 || plain.Comparisons[h200SinglePool].Fleet.GPUs != 2 {
 		t.Fatalf("comparisons %+v, want four, with a single pool of two H200s", plain.Comparisons)
 	}
-	i := slices.IndexFunc(plain.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
+
+	i := slices.IndexFunc(plain.CheaperIf, func(s study.Saving) bool {
+		return slices.Equal(s.Levers, []string{"fp8"})
+	})
 	if i < 0 {
 		t.Fatalf("the savings %+v lack fp8", plain.CheaperIf)
 	}
@@ -258,6 +261,7 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 		}
 		numStops++
 	}
+
 	if numStops < 3 {
 		t.Errorf("%d stops, want at least 3", numStops)
 	}
@@ -349,9 +353,11 @@ func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
 		"latency.max_position_embeddings=131072": false,
 	} {
 		_, got := questionArgs{
-			trace: writeRequestLog(t, 3, func(i int) (ms, input, output int) { return 200000 * i, 50000, 2 }),
-			vary:  []string{"seed=1"},
-			set:   []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.MaxModelLen + "=131072", setting},
+			trace: writeRequestLog(t, 3, func(i int) (ms, input, output int) {
+				return 200000 * i, 50000, 2
+			}),
+			vary: []string{"seed=1"},
+			set:  []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.MaxModelLen + "=131072", setting},
 		}.mustAnswer(t)
 
 		if got.Findings.Has("beyond_context") != wantFinding {

@@ -10,13 +10,21 @@ import (
 
 // One H100 reads the model's 16 GB in about 7 ms, so 100 tokens take 0.7 s there, however many instances run.
 func TestASideRowEqualsTheSearchWithThatInputChanged(t *testing.T) {
-	log := writeRequestLog(t, 10, func(i int) (int, int, int) { return i * 150_000, 50, 100 })
+	log := writeRequestLog(t, 10, func(i int) (int, int, int) {
+		return i * 150_000, 50, 100
+	})
 	answer := func(speedup string) *Answer {
 		set := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "sla.e2e_ms=780", "latency.speedup=" + speedup}
-		_, a := questionArgs{trace: log, set: set, vary: []string{tunable.TensorParallel + "=1,2,4"}}.mustAnswer(t)
+		_, a := questionArgs{
+			trace: log,
+			set:   set,
+			vary:  []string{tunable.TensorParallel + "=1,2,4"},
+		}.mustAnswer(t)
 		return a
 	}
+
 	given, slower := answer("1"), answer("0.8")
+
 	if given.Best.GPUs != 1 || slower.Best.GPUs != 2 {
 		t.Fatalf("%v GPUs, and %v slower ones", given.Best.GPUs, slower.Best.GPUs)
 	}
@@ -30,8 +38,12 @@ func TestASideRowEqualsTheSearchWithThatInputChanged(t *testing.T) {
 
 func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
 	job := func(name string, usd float64) *study.Fleet {
-		return &study.Fleet{System: name, Job: &study.Job{EndMs: 60e3, GPUHours: 1, USD: &usd}}
+		return &study.Fleet{
+			System: name,
+			Job:    &study.Job{EndMs: 60e3, GPUHours: 1, USD: &usd},
+		}
 	}
+
 	for _, c := range []struct {
 		compared, other float64
 		advisory        bool
@@ -47,7 +59,9 @@ func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
 			Comparisons:  []study.Comparison{{}, {Fleet: job("compared", c.compared)}},
 			Alternatives: []study.Alternative{{Fleet: job("other", c.other), Advisory: c.advisory}},
 		}}
+
 		found := cheaperJobFindings(a)
+
 		if found.Has("cheaper_job") != (c.want != "") || c.want != "" && !strings.Contains(found[0].Text, c.want) {
 			t.Errorf("%+v: %v", c, found)
 		}
@@ -56,16 +70,22 @@ func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
 
 // As above, slower H100 need TP2. An H200 reads the weights 1.4 times as fast, so one still suffices.
 func TestSlowerServersMayBeCheapestOnAnotherGPUType(t *testing.T) {
-	log := writeRequestLog(t, 10, func(i int) (int, int, int) { return i * 150_000, 50, 100 })
+	log := writeRequestLog(t, 10, func(i int) (int, int, int) {
+		return i * 150_000, 50, 100
+	})
+
 	for _, c := range []struct {
 		h200, want float64
 		changedGPU string
 	}{{h200: 3, want: 3, changedGPU: "h200-sxm"}, {h200: 5, want: 4}} {
 		_, a := questionArgs{
-			trace: log, set: []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "sla.e2e_ms=780"},
-			vary: []string{tunable.TensorParallel + "=1,2"}, prices: map[string]float64{"h100-sxm": 2, "h200-sxm": c.h200},
+			trace:  log,
+			set:    []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "sla.e2e_ms=780"},
+			vary:   []string{tunable.TensorParallel + "=1,2"},
+			prices: map[string]float64{"h100-sxm": 2, "h200-sxm": c.h200},
 			change: func(q *Question) { q.GPUs = []string{"h100-sxm", "h200-sxm"} },
 		}.mustAnswer(t)
+
 		if y := a.Sensitivity; *a.Best.USDPerHour != 2 || *y.Slower.USDPerHour != c.want || y.SlowerChanges[tunable.GPU] != c.changedGPU {
 			t.Errorf("%+v: $%v, and if slower $%v with %v", c, *a.Best.USDPerHour, *y.Slower.USDPerHour, y.SlowerChanges)
 		}

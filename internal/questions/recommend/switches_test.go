@@ -17,7 +17,9 @@ func TestOnlyAWinnerOfUpTo50000CallsIsRunAgainForItsRange(t *testing.T) {
 		lab := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
 		var a Answer
 		a.Best = &study.Fleet{Expected: &metrics.Expected{Unchecked: true}}
+
 		expect.NoError(t, checkErrorRanges(t.Context(), lab, best, &a))
+
 		staysUnchecked := a.Best.Expected != nil && a.Best.Expected.Unchecked
 		expect.Equal(t, calls, staysUnchecked, want)
 	}

@@ -12,7 +12,10 @@ import (
 
 func TestTermsSizeEveryLayoutAlike(t *testing.T) {
 	slow.Skip(t)
-	log := writeRequestLog(t, 60, func(i int) (int, int, int) { return 2000 * (i / 6), 6000, 4 })
+
+	log := writeRequestLog(t, 60, func(i int) (int, int, int) {
+		return 2000 * (i / 6), 6000, 4
+	})
 	answer := func(tp int, prompts float64, layouts string) *study.Recommendation {
 		card := filepath.Join(t.TempDir(), "fit.json")
 		text := fmt.Sprintf(`{"schema": "reprise.latency", "version": 1, "base": "factor", "parts": ["passes", "base", "decodes", "prompts"], "weights": [1, 1, 1, %v],
@@ -20,7 +23,12 @@ func TestTermsSizeEveryLayoutAlike(t *testing.T) {
 		if err := os.WriteFile(card, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
-		s, err := questionArgs{trace: log, set: []string{"latency.model=fitted", "latency.path=" + card, "sla.ttft_ms=450"}, vary: []string{"engine.tensor_parallel_size=" + layouts}}.prepare(t)
+
+		s, err := questionArgs{
+			trace: log,
+			set:   []string{"latency.model=fitted", "latency.path=" + card, "sla.ttft_ms=450"},
+			vary:  []string{"engine.tensor_parallel_size=" + layouts},
+		}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,9 +38,11 @@ func TestTermsSizeEveryLayoutAlike(t *testing.T) {
 		}
 		return &a.Recommendation
 	}
+
 	if plain := answer(1, 1, "1,2"); plain.Best.GPUs != 3 { // two prompts of 170 ms on each GPU
 		t.Fatal(plain.Best.System)
 	}
+
 	for _, prompts := range []float64{0.4, 1.6} {
 		one, two := answer(1, prompts, "1,2").Best, answer(2, prompts, "1,2").Best
 		if one.System != two.System || (one.GPUs > 3) != (prompts > 1) || one.GPUs == 3 {

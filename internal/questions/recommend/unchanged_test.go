@@ -31,7 +31,12 @@ func answerForManifest(t *testing.T, file string, vary []string, set ...string) 
 	if err := os.WriteFile(trace, []byte("timestamp,input_tokens,output_tokens,session_id\n0,100,10,a\n9,200,10,a\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
-	base, err := config.LoadBase(config.Sources{Trace: []string{trace}, Deployments: []string{file}, Set: append(set, "sla.ttft_ms=5000")})
+
+	base, err := config.LoadBase(config.Sources{
+		Trace:       []string{trace},
+		Deployments: []string{file},
+		Set:         append(set, "sla.ttft_ms=5000"),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -39,6 +44,7 @@ func answerForManifest(t *testing.T, file string, vary []string, set ...string) 
 	if err != nil {
 		return nil, err
 	}
+
 	today, err := s.trialBuilder.Point(base)
 	if err != nil {
 		return nil, err
@@ -53,6 +59,7 @@ func answerForManifest(t *testing.T, file string, vary []string, set ...string) 
 	if len(s.space.Shapes()) == 0 {
 		return nil, errors.New(s.space.Exclusions()[0].Reason)
 	}
+
 	a := &Answer{}
 	editDeployment(s.space.Scope(), &search.Outcome{Trial: &study.Trial{}, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(counts...))}, a)
 	return a, nil
@@ -71,6 +78,7 @@ func leftOpen(d *manifest.Deployment) (ways [][]string) {
 	if d.Pools[0].Command().Value("hicache-storage-backend") != "" {
 		set = append(set, tunable.Store+".gib=100")
 	}
+
 	if _, err := predict.Model(d.Pools[0].Command().Model()); err == nil {
 		return [][]string{set}
 	}
@@ -82,11 +90,13 @@ func leftOpen(d *manifest.Deployment) (ways [][]string) {
 
 func TestNothingVariedNothingChanged(t *testing.T) {
 	slow.Skip(t)
+
 	searched := 0
 	err := filepath.WalkDir(externaldata.Data(t, "manifests"), func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
+
 		f, err := manifest.Open(file)
 		if err != nil {
 			return err
@@ -95,6 +105,7 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 		if err != nil {
 			return nil // the tests of that package say which files it reads
 		}
+
 		vary := oneShape
 		if searched%8 == 0 { // the default space takes longer to list
 			vary = nil
@@ -110,12 +121,14 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 			t.Logf("%s is not searched: %v", file, err)
 			return nil
 		}
+
 		searched++
 		if !bytes.Equal(a.Edited, f.Text) {
 			t.Errorf("%s: %v %q %q", file, a.NotEdited, a.Deployment.Changes, a.Deployment.ByHand)
 		}
 		return nil
 	})
+
 	t.Log(searched, "files were searched")
 	if err != nil || searched < 50 {
 		t.Errorf("too few files were searched: %v", err)
@@ -131,6 +144,7 @@ func writeManifest(t *testing.T, containers ...string) string {
 			"      nodeSelector: {nvidia.com/gpu.product: H100}\n      volumes: [{name: shm, emptyDir: {medium: Memory, sizeLimit: 2Gi}}]\n"+
 			"      containers:\n      - {name: server, "+c+"}\n")
 	}
+
 	file := filepath.Join(t.TempDir(), "fleet.yaml")
 	if err := os.WriteFile(file, []byte(strings.Join(text, "---\n")), 0o666); err != nil {
 		t.Fatal(err)
@@ -149,6 +163,7 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 	pool := func(model, role, more string) string {
 		return "command: [vllm, serve, " + model + `, '--kv-transfer-config={"kv_connector":"NixlConnector","kv_role":"` + role + `"}'` + more + "], " + one + shm
 	}
+
 	for _, c := range []struct {
 		containers []string
 		set, want  string // a pattern for the steps
@@ -164,11 +179,13 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 		{[]string{sglang + "--disaggregation-mode=prefill, --enable-hierarchical-cache], " + one, sglang + "--disaggregation-mode=decode], " + one}, "seed=1", `^$`},
 	} {
 		file := writeManifest(t, c.containers...)
+
 		a, err := answerForManifest(t, file, oneShape, c.set)
 		if err != nil {
 			t.Errorf("%q with %s: %v", c.containers, c.set, err)
 			continue
 		}
+
 		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(c.want).MatchString(steps) {
 			t.Errorf("%q with %s: %q, want %s", c.containers, c.set, steps, c.want)
 		}
@@ -181,7 +198,13 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 func TestAServerWithoutItsGPUsWouldNotStart(t *testing.T) {
 	for flags, want := range map[string]bool{"-tp=2": true, "-tp=1": false, "-tp=2, --distributed-executor-backend=ray": false} {
 		file := writeManifest(t, "command: [vllm, serve, Qwen/Qwen3-8B, "+flags+"], resources: {limits: {nvidia.com/gpu: 1}}")
-		found := mustSimulate(t, config.Sources{Trace: []string{chatLogPath}, Deployments: []string{file}, Set: []string{"limits.requests=2"}}).Findings
+
+		found := mustSimulate(t, config.Sources{
+			Trace:       []string{chatLogPath},
+			Deployments: []string{file},
+			Set:         []string{"limits.requests=2"},
+		}).Findings
+
 		if found.Has("would_not_start") != want {
 			t.Errorf("%s: %v", flags, found)
 		}

@@ -22,6 +22,7 @@ func TestEmptyCachesAreTestedOnlyIfTheStartDecides(t *testing.T) {
 			lines += fmt.Sprintf(`{"timestamp": %d, "input_length": 4100, "output_length": 1, "hash_ids": [%s, %d]}`+"\n",
 				100*i, strings.Join(ids, ", "), 10_000+i)
 		}
+
 		path := filepath.Join(t.TempDir(), "documents.jsonl")
 		expect.NoError(t, os.WriteFile(path, []byte(lines), 0o666))
 		return path
@@ -38,7 +39,12 @@ func TestEmptyCachesAreTestedOnlyIfTheStartDecides(t *testing.T) {
 		{name: "a stated warm-up", trace: recurring, set: "metrics.warm_up.seconds=0.001"},
 	} {
 		set := "latency.gpu=a100-sxm-80 latency.model_name=llama-3.1-8b sla.ttft_ms=700 " + c.set
-		question := questionArgs{trace: c.trace, set: strings.Fields(set), vary: []string{"cluster.router.mode=round_robin"}, attain: 0.99}
+		question := questionArgs{
+			trace:  c.trace,
+			set:    strings.Fields(set),
+			vary:   []string{"cluster.router.mode=round_robin"},
+			attain: 0.99,
+		}
 
 		_, answer := question.mustAnswer(t)
 

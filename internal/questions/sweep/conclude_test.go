@@ -22,7 +22,12 @@ func TestASeriesEndsAtItsFirstLoadThatMissesOrWasNotReached(t *testing.T) {
 	bad := func(label string) study.Row { return rowWith(label, 0.5, 1) }
 	longer := good("1")
 	longer.Longer = true
-	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: RefusedTrial(errors.New("no"))}
+	refused := study.Row{
+		Labels: []string{"2"},
+		AtLoad: 2,
+		Trial:  RefusedTrial(errors.New("no")),
+	}
+
 	for i, c := range []struct {
 		rows []study.Row
 		want string
@@ -34,6 +39,7 @@ func TestASeriesEndsAtItsFirstLoadThatMissesOrWasNotReached(t *testing.T) {
 	} {
 		expect.Same(t, i, loadsOf(Summarize([]string{Rate}, c.rows, ninetyPercent).Knees[0]), c.want)
 	}
+
 	dead := good("1")
 	dead.Reason = study.WouldNotStart
 	expect.Same(t, "would not start", kneeOf([]string{Rate}, []study.Row{dead}, &ninetyPercent), study.Knee{WouldNotStart: true})
@@ -64,6 +70,7 @@ func TestAShortfallIsExplainedByItsCause(t *testing.T) {
 		"start within 30.0 s*only 25 % of ": rowUnderLoad(rowWith("1", 1, 1), metrics.Load{SpanS: 30, Level: 0.25}),
 	} {
 		found := Shortfall(row.Trial)
+
 		expect.Says(t, len(found), textOf(found), want)
 		expect.Same(t, want, len(found), 1)
 	}
@@ -73,12 +80,16 @@ func TestARowKeepsItsOverloadUnlessASearchSoughtIt(t *testing.T) {
 	row := rowWith("1", 0.5, 1, "overload", "common_start", "rejected")
 	codes := func() []string { return rowFindings(&row, &ninetyPercent).Codes() }
 	expect.Same(t, "plain", codes(), []string{"rejected"})
+
 	row.Queue = &metrics.Queue{WaitMs: 9000, ServiceMs: 100}
 	expect.Same(t, "a standing queue", slices.Contains(codes(), "overload"), true)
+
 	row.Saturated = true
 	expect.Same(t, "a growing one in a search", codes(), []string{"rejected"})
+
 	row.Purpose = study.Given
 	expect.Same(t, "at a given load", codes(), []string{"overload", "rejected"})
+
 	row.Load = &metrics.Load{Start: &metrics.Start{}}
 	expect.Same(t, "it fails by its start", slices.Contains(codes(), "common_start"), true)
 }
@@ -95,21 +106,67 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 		row.MissedPeak = &metrics.Quarter{Attainment: atPeak}
 		return row
 	}
+
 	idle := metrics.Finding{Code: "no_effect", Text: "Idle.", Setting: "cluster.router.mode"}
 	varied := saying("2", 1)
 	varied.Settings = study.Object{{Key: "cluster.router"}}
 	a := linkBound("A.")
+
 	for i, c := range []struct {
 		rows []study.Row
 		want []string
 	}{
-		{[]study.Row{saying("1", 1, a), saying("2", 1, a), {Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}}, []string{"A."}},
-		{[]study.Row{saying("1", 1), saying("2", 1, a), saying("3", 1, a)}, []string{"With seed 2, and in 1 other trial: A."}},
-		{[]study.Row{saying("1", 1, a), saying("2", 1, linkBound("B.")), saying("3", 1, a)}, []string{"With seed 1, and in 2 other trials: A."}},
-		{[]study.Row{saying("1", 1, a, linkBound("B.")), saying("2", 1, linkBound("C."))}, []string{"With seed 1, and in 1 other trial: A.", "With seed 1: B."}},
-		{[]study.Row{saying("1", 1, metrics.Finding{Code: "no_effect", Text: "A."}), saying("2", 1, metrics.Finding{Code: "no_effect", Text: "B."})}, []string{"With seed 1: A.", "With seed 2: B."}},
-		{[]study.Row{peak("1", 0.5, 0.1), peak("2", 1, 0.7), peak("3", 1, 0.6), peak("4", 1, 0.6)}, []string{"With seed 3, and in 3 other trials: 0.6"}},
-		{[]study.Row{saying("1", 1, idle), saying("2", 1, idle)}, []string{"Idle."}},
+		{
+			[]study.Row{
+				saying("1", 1, a),
+				saying("2", 1, a),
+				{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))},
+			},
+			[]string{"A."},
+		},
+		{
+			[]study.Row{
+				saying("1", 1),
+				saying("2", 1, a),
+				saying("3", 1, a),
+			},
+			[]string{"With seed 2, and in 1 other trial: A."},
+		},
+		{
+			[]study.Row{
+				saying("1", 1, a),
+				saying("2", 1, linkBound("B.")),
+				saying("3", 1, a),
+			},
+			[]string{"With seed 1, and in 2 other trials: A."},
+		},
+		{
+			[]study.Row{
+				saying("1", 1, a, linkBound("B.")),
+				saying("2", 1, linkBound("C.")),
+			},
+			[]string{"With seed 1, and in 1 other trial: A.", "With seed 1: B."},
+		},
+		{
+			[]study.Row{
+				saying("1", 1, metrics.Finding{Code: "no_effect", Text: "A."}),
+				saying("2", 1, metrics.Finding{Code: "no_effect", Text: "B."}),
+			},
+			[]string{"With seed 1: A.", "With seed 2: B."},
+		},
+		{
+			[]study.Row{
+				peak("1", 0.5, 0.1),
+				peak("2", 1, 0.7),
+				peak("3", 1, 0.6),
+				peak("4", 1, 0.6),
+			},
+			[]string{"With seed 3, and in 3 other trials: 0.6"},
+		},
+		{
+			[]study.Row{saying("1", 1, idle), saying("2", 1, idle)},
+			[]string{"Idle."},
+		},
 		{[]study.Row{saying("1", 1), saying("2", 1, idle)}, nil},
 		{[]study.Row{saying("1", 1, idle), varied}, []string{"With seed 1: Idle."}},
 	} {
@@ -119,8 +176,12 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 		}
 		expect.Same(t, i, texts, c.want)
 	}
+
 	void := metrics.Finding{Code: "rejected", Text: "A.", Weight: metrics.Void}
-	for want, other := range map[metrics.Weight]study.Row{metrics.Void: saying("2", 1, void), metrics.Caution: saying("2", 1)} {
+	for want, other := range map[metrics.Weight]study.Row{
+		metrics.Void:    saying("2", 1, void),
+		metrics.Caution: saying("2", 1),
+	} {
 		expect.Same(t, "weight", Summarize([]string{"seed"}, []study.Row{saying("1", 1, void), other}, ninetyPercent).Findings[0].Weight, want)
 	}
 }
@@ -131,6 +192,7 @@ func TestAWindowThatNoTrialFillsIsNamed(t *testing.T) {
 	filled := rowWith("2", 1, 1)
 	filled.WorstWindow = &study.Window{}
 	refused := study.Row{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}
+
 	for i, rows := range [][]study.Row{{rowWith("1", 1, 1), refused}, {rowWith("1", 1, 1), filled}, {refused}} {
 		expect.Same(t, i, Summarize([]string{"seed"}, rows, target).Findings.Has("no_effect"), i == 0)
 	}
@@ -144,16 +206,20 @@ func TestOnlyASweepOfBatchJobsIsAboutTheirEnds(t *testing.T) {
 	}
 	log := rowUnderLoad(rowWith("2", 1, 1), metrics.Load{Tasks: 2, SpanS: 1})
 	refused := study.Row{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}
+
 	for i, c := range []struct {
 		axis       string
 		other      study.Row
 		target     study.Target
 		job, queue bool
 	}{
-		{"seed", refused, study.Target{}, true, false}, {"seed", refused, ninetyPercent, true, true},
-		{"seed", log, study.Target{}, false, true}, {Concurrency, refused, study.Target{}, false, true},
+		{"seed", refused, study.Target{}, true, false},
+		{"seed", refused, ninetyPercent, true, true},
+		{"seed", log, study.Target{}, false, true},
+		{Concurrency, refused, study.Target{}, false, true},
 	} {
 		s := Summarize([]string{c.axis}, []study.Row{job(), c.other}, c.target)
+
 		expect.Same(t, i, fmt.Sprint(s.Job, s.Rows.Rows[0].Queue != nil), fmt.Sprint(c.job, c.queue))
 	}
 }
@@ -175,6 +241,7 @@ func TestALiveSweepStopsAfterTwoFailuresInARow(t *testing.T) {
 	g := gridOf(t, Rate+"=6,5,4,3,2,1")
 	for failsAt, want := range map[string]string{"": "ok ok ok ok ok skipped false", "3": "ok ok skipped skipped skipped skipped true"} {
 		s, err := RunRising(g, ninetyPercent, fakeServer(func(load float64) bool { return load == 1 || load == 3 }, failsAt))
+
 		got := ""
 		for _, row := range s.Rows.Rows {
 			got += string(row.Status) + " "
@@ -186,10 +253,12 @@ func TestALiveSweepStopsAfterTwoFailuresInARow(t *testing.T) {
 func TestALiveSearchEndsAtItsKneeOrAtAnError(t *testing.T) {
 	g := gridOf(t, Users+"=max")
 	upToTen := func(load float64) bool { return load <= 10 }
+
 	for failsAt, want := range map[string]string{"": "10 11 0 false", "16": "8 0 0 true"} {
 		s, err := SearchLive(g, ninetyPercent, fakeServer(upToTen, failsAt))
 		expect.Same(t, err, fmt.Sprint(loadsOf(s.Knees[0]), " ", s.Unfinished), want)
 	}
+
 	s, _ := SearchLive(g, ninetyPercent, func(label string) (*study.Trial, error) {
 		return rowUnderLoad(rowWith(label, 1, 1), metrics.Load{Reached: label == "8"}).Trial, nil
 	})
@@ -202,9 +271,11 @@ func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
 	}
 	tooFew := capped(2, 90)
 	tooFew.Queue = &metrics.Queue{}
+
 	s := Summarize([]string{Concurrency}, []study.Row{tooFew, capped(4, 5), capped(8, 0)}, ninetyPercent)
 	expect.Same(t, "knee", loadsOf(s.Knees[0]), "4 0 8")
 	expect.Says(t, "findings", textOf(s.Findings), "concurrency limit of 8")
+
 	expect.Same(t, "no cap suffices", loadsOf(Summarize([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent).Knees[0]), "0 2 0")
 }
 
@@ -212,7 +283,11 @@ func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {
 	good := rowWith("1", 1, 1)
 	bad := rowWith("2", 0.5, 1)
 	unreached := rowUnderLoad(rowWith("1", 1, 1), metrics.Load{})
-	refused := study.Row{Labels: []string{"2"}, AtLoad: 2, Trial: RefusedTrial(errors.New("too large"))}
+	refused := study.Row{
+		Labels: []string{"2"},
+		AtLoad: 2,
+		Trial:  RefusedTrial(errors.New("too large")),
+	}
 
 	for i, c := range []struct {
 		rows             []study.Row
@@ -224,10 +299,14 @@ func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {
 		{[]study.Row{bad}, "in 1 trial", "no load"},
 		{[]study.Row{unreached}, "did not reach", "no load"},
 	} {
-		for purpose, want := range map[study.Purpose]string{study.Given: c.ofGrid, study.Searching: c.ofSearch} {
+		for purpose, want := range map[study.Purpose]string{
+			study.Given:     c.ofGrid,
+			study.Searching: c.ofSearch,
+		} {
 			for k := range c.rows {
 				c.rows[k].Purpose = purpose
 			}
+
 			s := Summarize([]string{Rate}, c.rows, ninetyPercent)
 			s.Knees = nil // as in a shard
 			expect.Says(t, i, fmt.Sprint(CheckSLO(s)), want)

@@ -21,6 +21,7 @@ func TestALoadFallsToJustBelowTheCapacity(t *testing.T) {
 				runs++
 				return VerdictOf(load <= capacity), nil
 			})
+
 			if held > capacity || held < capacity/defaultPrecision || runs > 20 {
 				t.Errorf("capacity %v: %v after %d runs", capacity, held, runs)
 			}
@@ -29,12 +30,20 @@ func TestALoadFallsToJustBelowTheCapacity(t *testing.T) {
 }
 
 func TestAnOppositeCostsOneTrialUnlessItMovesTheLoad(t *testing.T) {
-	for capacity, moves := range map[float64]bool{40: true, 85: true, 90: false, 110: false, 116: true, 700: true} {
+	for capacity, moves := range map[float64]bool{
+		40:  true,
+		85:  true,
+		90:  false,
+		110: false,
+		116: true,
+		700: true,
+	} {
 		trials := 0
 		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: capacity < 100}, Users, 100, func(load float64) (*study.Trial, error) {
 			trials++
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: load > capacity}}, nil
 		})
+
 		isRight := trials == 1 && *d.Load == 100
 		if moves {
 			isRight = *d.Load <= capacity && capacity < 1.1**d.Load
@@ -50,6 +59,7 @@ func TestWithoutAnAnswerAnyLoadThatHoldsMovesIt(t *testing.T) {
 		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Users, 0, func(load float64) (*study.Trial, error) {
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: load > capacity}}, nil
 		})
+
 		if got := *cmp.Or(d.Load, new(0.0)); got != capacity || d.Moves != (capacity > 0) {
 			t.Errorf("capacity %v: moves %v to %v", capacity, d.Moves, got)
 		}
@@ -58,6 +68,7 @@ func TestWithoutAnAnswerAnyLoadThatHoldsMovesIt(t *testing.T) {
 
 func TestABracketDoublesOrHalvesAndThenBisects(t *testing.T) {
 	grid := func(b *Bracket) { b.Grid = []float64{1, 2, 3, 4, 5, 6, 7} }
+
 	for _, c := range []struct {
 		axis            string
 		change          func(*Bracket)
@@ -77,11 +88,13 @@ func TestABracketDoublesOrHalvesAndThenBisects(t *testing.T) {
 		if c.change != nil {
 			c.change(b)
 		}
+
 		var tried []float64
 		_ = b.Narrow(c.first, func(load float64) (Verdict, error) {
 			tried = append(tried, load)
 			return VerdictOf(load <= c.capacity), nil
 		})
+
 		if !slices.Equal(tried, c.want) {
 			t.Errorf("%s up to %v: tried %v, want %v", c.axis, c.capacity, tried, c.want)
 		}
@@ -89,7 +102,11 @@ func TestABracketDoublesOrHalvesAndThenBisects(t *testing.T) {
 }
 
 func TestTheWorseOfSampleAndPeakDecidesAnEstimate(t *testing.T) {
-	for _, m := range []missesByPart{{samplePart: 0.125, peakPart: 0.25, burstsPart: 0.5}, {samplePart: 0.25, peakPart: 0.125, burstsPart: 0.5}} {
+	for _, m := range []missesByPart{
+		{samplePart: 0.125, peakPart: 0.25, burstsPart: 0.5},
+		{samplePart: 0.25, peakPart: 0.125, burstsPart: 0.5},
+	} {
+		// The worse part misses 0.25 and the bursts 0.5, which leaves 0.25.
 		if got := m.attainment(); got != 0.25 {
 			t.Errorf("%v: %v", m, got)
 		}
@@ -100,8 +117,18 @@ func TestOnlyALongTraceThatReachedItsLoadAndDrainedNeedsNoCopies(t *testing.T) {
 	for _, c := range []struct {
 		hours                           float64
 		reached, drained, clocked, want bool
-	}{{2, true, true, true, true}, {1, true, true, true, false}, {2, false, true, true, false}, {2, true, false, true, false}, {2, true, true, false, false}} {
-		trial := &study.Trial{Drained: c.drained, Score: study.Score{SpanMs: c.hours * 3600e3, Load: &metrics.Load{Reached: c.reached}}}
+	}{
+		{2, true, true, true, true},
+		{1, true, true, true, false},
+		{2, false, true, true, false},
+		{2, true, false, true, false},
+		{2, true, true, false, false},
+	} {
+		trial := &study.Trial{
+			Drained: c.drained,
+			Score:   study.Score{SpanMs: c.hours * 3600e3, Load: &metrics.Load{Reached: c.reached}},
+		}
+
 		if (Repetition{Clocked: c.clocked}).Exempts(trial) != c.want {
 			t.Errorf("%+v", c)
 		}
@@ -126,10 +153,12 @@ func TestOppositesOfMeansChangeOnlyWhatWasAssumed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := map[bool][]keys.Assignment{}
 		for _, o := range p.Opposites() {
 			got[o.Harder] = o.Set
 		}
+
 		for harder, text := range map[bool]string{true: c.harder, false: c.easier} {
 			var want []keys.Assignment
 			for _, field := range strings.Fields(text) {

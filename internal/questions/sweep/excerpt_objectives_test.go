@@ -8,7 +8,11 @@ import (
 )
 
 func TestAnExcerptAddsTheCostsOfItsBurstsToTheWorseOfSampleAndPeak(t *testing.T) {
-	for statistic, want := range map[string]float64{"p99": 0.1*8 + 0.01*30, "mean": 0.1*8 + 0.01*30, "max": 30} {
+	for statistic, want := range map[string]float64{
+		"p99":  0.1*8 + 0.01*30,
+		"mean": 0.1*8 + 0.01*30,
+		"max":  30,
+	} {
 		parts := objectivesByPart{{share: 0.99}, {share: 0.1}, {share: 0.01}}
 		for i, used := range []float64{0.5, 8, 30} {
 			parts[i].results = metrics.ObjectiveResults{{

@@ -13,27 +13,43 @@ import (
 
 func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 	const slo, job = "sla.ttft_ms=100 ", "arrival.process=burst "
+
 	for _, c := range []struct {
 		set   string
 		calls int
 		hours float64
 		want  int
 	}{
-		{slo, 1e6, 10, 10}, {slo, 45_000, 10, 3}, {slo, 44_999, 10, 0}, {slo, 1e6, 2.9, 0},
-		{slo, 1e6, 399 * 24, 66}, {slo, 1e6, 400 * 24, 0},
+		{slo, 1e6, 10, 10},
+		{slo, 45_000, 10, 3},
+		{slo, 44_999, 10, 0},
+		{slo, 1e6, 2.9, 0},
+		{slo, 1e6, 399 * 24, 66},
+		{slo, 1e6, 400 * 24, 0},
 		{slo + "arrival.speedup=2", 1e6, 10, 5},
-		{slo + "arrival.scale=0.5", 120_000, 10, 4}, {slo + "arrival.scale=2", 120_000, 10, 8},
+		{slo + "arrival.scale=0.5", 120_000, 10, 4},
+		{slo + "arrival.scale=2", 120_000, 10, 8},
 		{"", 1e6, 10, 0},
-		{slo + "limits.requests=999999", 1e6, 10, 0}, {slo + "limits.requests=1000000", 1e6, 10, 10}, {slo + "metrics.window_s=9", 1e6, 10, 0},
-		{slo + "arrival.users=9", 1e6, 10, 0}, {slo + "arrival.rate=9", 1e6, 10, 0},
+		{slo + "limits.requests=999999", 1e6, 10, 0},
+		{slo + "limits.requests=1000000", 1e6, 10, 10},
+		{slo + "metrics.window_s=9", 1e6, 10, 0},
+		{slo + "arrival.users=9", 1e6, 10, 0},
+		{slo + "arrival.rate=9", 1e6, 10, 0},
 		{slo + "arrival.mode=concurrency arrival.concurrency=9", 1e6, 10, 0},
-		{job + "sla.e2e_ms=3600000", 1e6, 0, 12}, {job + slo, 1e6, 10, 0}, // five minutes of an hour
+		{job + "sla.e2e_ms=3600000", 1e6, 0, 12},
+		{job + slo, 1e6, 10, 0}, // five minutes of an hour
 	} {
-		log := &tasks.Derived{Counts: trace.Report{Calls: c.calls, FirstMs: 9e6, LastMs: 9e6 + c.hours*3600e3}}
+		log := &tasks.Derived{Counts: trace.Report{
+			Calls:   c.calls,
+			FirstMs: 9e6,
+			LastMs:  9e6 + c.hours*3600e3,
+		}}
 		written := baseOf(t, c.set).Written()
+
 		expect.Same(t, c, (&TrialBuilder{Excerpts: true}).Thinning(log, written), c.want)
 		expect.Same(t, "not asked for", new(TrialBuilder).Thinning(log, written), 0)
 	}
+
 	means := &tasks.Derived{Head: trace.Header{Format: frommeans.Format}}
 	expect.Same(t, "an assumed job", (&TrialBuilder{Excerpts: true}).Thinning(means, baseOf(t, job+"sla.e2e_ms=3600000 limits.requests=75000").Written()), 5)
 }
@@ -41,8 +57,10 @@ func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 func TestAPartOfAJobGetsThatPartOfTheTime(t *testing.T) {
 	const set = "sla.ttft_ms=1001 sla.e2e_ms=2000 limits.requests=100 "
 	job := baseOf(t, set+"arrival.process=burst")
+
 	c := ForExcerpt(job, 4).Written()
 	expect.Same(t, "a quarter", fmt.Sprint(*c.SLA.TTFTMs, *c.SLA.E2EMs, c.SLA.MakespanMs, *c.Limits.Requests), "251 500 <nil> 25")
+
 	log := baseOf(t, set)
 	expect.Same(t, "unchanged", ForExcerpt(job, 0) == job && ForExcerpt(log, 4) == log, true)
 }
@@ -58,6 +76,7 @@ func TestThePartsOfAnExcerptCountByTheirShares(t *testing.T) {
 		return transform.Part{Trace: trace.Of(trace.Header{}, list...), Share: share}
 	}
 	clean, bursts := part(0.9, 4, 0), part(0.1, 0, 2)
+
 	for name, c := range map[string]struct {
 		excerpt transform.Excerpt
 		set     string
@@ -74,7 +93,9 @@ func TestThePartsOfAnExcerptCountByTheirShares(t *testing.T) {
 		lab := newLab()
 		p := resolvedBy(t, lab, evenLog(t, 3, 1)+oneAtATime+"sla.ttft_ms=1500 "+c.set)
 		lab.excerpts.Store([2]any{p.trace.Report(), 5}, func() (*transform.Excerpt, error) { return &c.excerpt, nil })
+
 		got, err := lab.RunExcerpt(t.Context(), p, 5, false)
+
 		expect.NoError(t, err)
 		expect.Near(t, name, *got.Attainment, c.want)
 		expect.Near(t, name, *got.Lowest, c.want)
@@ -86,8 +107,10 @@ func TestThePartsOfAnExcerptCountByTheirShares(t *testing.T) {
 func TestTheMinutesOfAnExcerptAreThoseOfTheRun(t *testing.T) {
 	lab := newLab()
 	p := resolvedBy(t, lab, evenLog(t, 24, 60e3)+oneAtATime+"arrival.speedup=2")
+
 	e, err := lab.excerptOf(p, 3)
 	expect.NoError(t, err)
+
 	r := e.Sample.Trace.Report()
 	expect.Same(t, "four of twelve minutes, with two calls each", fmt.Sprint(r.Calls, r.LastMs-r.FirstMs), fmt.Sprint(8, 7*60e3))
 }

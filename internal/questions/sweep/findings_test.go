@@ -18,6 +18,7 @@ func rowWith(label string, attainment, longPrompts float64, codes ...string) stu
 		found.Join(metrics.Finding{Code: code, Text: "It happened."})
 	}
 	list, _ := json.Marshal(found)
+
 	return study.Row{Labels: []string{label}, AtLoad: ParseLoad(label), Trial: &study.Trial{
 		Status: study.OK, Score: study.Score{Attainment: &attainment, Lowest: &attainment, LongPrompts: &longPrompts},
 		Summary: fmt.Appendf(nil, `{"num_requests":1000,"findings":%s}`, list),
@@ -27,6 +28,7 @@ func rowWith(label string, attainment, longPrompts float64, codes ...string) stu
 func TestOnlyAPassingRowIsSaidToSacrificeLongPrompts(t *testing.T) {
 	for attainment, want := range map[float64]bool{0.95: true, 0.89: false} {
 		s := Summarize([]string{"seed"}, []study.Row{rowWith("1", attainment, 0.1)}, ninetyPercent)
+
 		if s.Findings.Has("long_prompts") != want {
 			t.Errorf("attainment %v: %v", attainment, s.Findings)
 		}
@@ -34,8 +36,15 @@ func TestOnlyAPassingRowIsSaidToSacrificeLongPrompts(t *testing.T) {
 }
 
 func TestAFindingOfALoadThatASearchOnlyTriedIsANote(t *testing.T) {
-	rows := []study.Row{rowWith("8", 1, 1, "idle_instances"), rowWith("16", 0.95, 1, "link_bound"), rowWith("17", 0.8, 1), rowWith("32", 0.1, 1, "rejected")}
+	rows := []study.Row{
+		rowWith("8", 1, 1, "idle_instances"),
+		rowWith("16", 0.95, 1, "link_bound"),
+		rowWith("17", 0.8, 1),
+		rowWith("32", 0.1, 1, "rejected"),
+	}
+
 	found := summarizeSearch([]string{Users}, rows, ninetyPercent).Findings
+
 	if got := fmt.Sprint(found.Of(metrics.Caution).Codes(), found.Of(metrics.Note).Codes()); got != "[link_bound] [idle_instances rejected]" {
 		t.Errorf("cautions and notes: %s", got)
 	}
@@ -47,6 +56,7 @@ func TestServersThatWouldNotStartAreNoNoteOfASearch(t *testing.T) {
 	dead.Labels = []string{"a", "1"}
 	other := rowWith("1", 1, 1)
 	other.Labels = []string{"b", "1"}
+
 	for want, rows := range map[metrics.Weight][]study.Row{metrics.Void: {dead}, metrics.Caution: {dead, other}} {
 		found := summarizeSearch([]string{"gpu", Rate}, rows, ninetyPercent).Findings
 		if !found.Of(want).Has("would_not_start") {
@@ -64,6 +74,7 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 		r.Summary = fmt.Appendf(nil, `{"%s":%v,"deployments":[{"instances":%v,"dp_size":1}]}`, study.ReuseColumn, reuse, gpus)
 		return r
 	}
+
 	for _, c := range []struct {
 		name, axis string
 		loser      study.Row
@@ -78,6 +89,7 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 		{"another load", Users, row("200", 0.8, 0.55, 8), false},
 	} {
 		s := Summarize([]string{c.axis}, []study.Row{row("100", 1, 0.7, 8), c.loser}, ninetyPercent)
+
 		if s.Findings.Has("reuse_differs") != c.want {
 			t.Errorf("%s: %v", c.name, s.Findings)
 		}
@@ -85,7 +97,11 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 }
 
 func TestOnlyAPointThatMissesTheTargetExplainsItsMisses(t *testing.T) {
-	s := Summarize([]string{Users}, []study.Row{rowWith("1", 0.95, 1, "long_prompts"), rowWith("2", 0.89, 1, "long_prompts")}, ninetyPercent)
+	s := Summarize([]string{Users}, []study.Row{
+		rowWith("1", 0.95, 1, "long_prompts"),
+		rowWith("2", 0.89, 1, "long_prompts"),
+	}, ninetyPercent)
+
 	if meets, misses := s.Points[0].Findings, s.Points[1].Findings; meets.Has("long_prompts") || !misses.Has("long_prompts") {
 		t.Errorf("the point that meets the target has %v, and the other %v", meets, misses)
 	}

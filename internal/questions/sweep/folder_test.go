@@ -72,6 +72,7 @@ func TestAFolderMayHoldOnlyTheCommandsOwnResults(t *testing.T) {
 		_, err := NewFolder(c.dir, c.names, c.overwrite)
 		expect.Says(t, i, err, c.want)
 	}
+
 	none := createFolder(t, "", SweepFiles, false)
 	expect.Same(t, "no folder", fmt.Sprint(none.Store(), none.Write(answerWith("a"))), "<nil> <nil>")
 }
@@ -81,6 +82,7 @@ func TestAnEditedFileIsReplacedOnlyOnRequest(t *testing.T) {
 	for _, text := range []string{"first", "second"} {
 		expect.NoError(t, createFolder(t, dir, RecommendFiles, false).Write(answerWith(text)))
 	}
+
 	expect.Same(t, "checksums", textIn(dir, checksumFile), ChecksumLine(study.ConfigFile, []byte("second"))+ChecksumLine(study.LaunchFile, []byte("second")))
 	info, err := os.Stat(filepath.Join(dir, study.LaunchFile))
 	expect.NoError(t, err)
@@ -104,10 +106,13 @@ func TestAnInterruptedWriteDoesNotLookLikeAnEdit(t *testing.T) {
 	for _, overwrite := range []bool{false, true} {
 		dir := t.TempDir()
 		expect.NoError(t, createFolder(t, dir, RecommendFiles, false).Write(answerWith("old")))
+
 		err := createFolder(t, dir, RecommendFiles, overwrite).writeEditable(answerWith("new"), func() error {
 			return cmp.Or(os.WriteFile(filepath.Join(dir, study.ConfigFile), []byte("new"), 0o666), errors.New("killed"))
 		})
 		expect.Says(t, overwrite, err, "killed")
+
+		// This fails the test if the half-written answer counts as an edit.
 		createFolder(t, dir, RecommendFiles, false)
 	}
 }
@@ -117,9 +122,12 @@ func TestFilesFromBeforeTheChecksumsAreKeptIfTheyDiffer(t *testing.T) {
 		dir := inFolder(t, study.TrialsDir+"/", study.RecommendationFile, study.ConfigFile)
 		expect.NoError(t, os.WriteFile(filepath.Join(dir, study.LaunchFile), []byte("new"), 0o666))
 		f := createFolder(t, dir, RecommendFiles, overwrite)
+
 		expect.NoError(t, f.Write(answerWith("new")))
+
 		expect.Same(t, overwrite, f.Kept, []string{filepath.Join(dir, study.ConfigFile+".earlier")}[:kept])
 	}
+
 	f := createFolder(t, inFolder(t, study.TrialsDir+"/", study.RecommendationFile), RecommendFiles, false)
 	expect.NoError(t, f.Write(answerWith("new")))
 	expect.Same(t, "nothing to keep", len(f.Kept), 0)

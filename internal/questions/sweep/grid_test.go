@@ -12,10 +12,12 @@ import (
 
 func TestTheLastAxisChangesFastest(t *testing.T) {
 	g := gridOf(t, "seed=1,2", "engine.max_num_seqs=4,8,16")
+
 	expect.Same(t, "size", g.Size(), 6)
 	for point, want := range []string{"[1 4]", "[1 8]", "[1 16]", "[2 4]", "[2 8]", "[2 16]"} {
 		expect.Same(t, point, g.Labels(g.Choice(point)), want)
 	}
+
 	for index, want := range []int{2, 2, 1, 1} {
 		expect.Same(t, "a shard of four", new(TrialBuilder).Trials(g, Shard{index, 4}), want)
 	}
@@ -29,16 +31,20 @@ func TestAGridIsRefusedWithItsFault(t *testing.T) {
 		g[1].Name = name
 		return g
 	}
+
 	twice := gridOf(t, "seed=1")
 	twice[0].Values = slices.Repeat(twice[0].Values, 2)
+
 	sized := func(sizes ...int) (g Grid) {
 		for _, n := range sizes {
 			g = append(g, keys.Axis{Name: "status", Values: make([]keys.Value, n)})
 		}
 		return g
 	}
+
 	oneKey := gridOf(t, "seed=1", "seed=2")
 	oneKey[1].Name = "other"
+
 	for i, c := range []struct {
 		grid Grid
 		want string
@@ -46,7 +52,9 @@ func TestAGridIsRefusedWithItsFault(t *testing.T) {
 		{gridOf(t, "seed=1,2", "engine.max_num_seqs=4,8"), ""},
 		{sized(1000, 101), "has 101,000 points"},
 		{sized(1000, 100), "a column of the results"},
-		{named("settings"), "cannot be named"}, {named("findings"), "cannot be named"}, {named("seed"), "seed is varied twice"},
+		{named("settings"), "cannot be named"},
+		{named("findings"), "cannot be named"},
+		{named("seed"), "seed is varied twice"},
 		{twice, "the value 1 twice"},
 		{gridOf(t, "seed=x"), "seed"},
 		{gridOf(t, "output.tokens=true"), "trials write no files"},
@@ -61,6 +69,7 @@ func TestAConcurrencySelectsTheClosedLoop(t *testing.T) {
 	base := baseOf(t, "")
 	for axis, want := range map[string]string{"arrival.concurrency=4": "concurrency", "arrival.speedup=4": "trace"} {
 		b, err := gridOf(t, axis).Apply(base, []int{0})
+
 		expect.NoError(t, err)
 		expect.Same(t, axis, b.Written().Arrival.Mode, want)
 	}
@@ -88,6 +97,7 @@ func TestASearchBecomesTheLastAxis(t *testing.T) {
 		"only one setting at a time":       {"arrival.users=max", "arrival.scale=max"},
 	} {
 		g, err := gridOf(t, axes...).SearchLast()
+
 		expect.Says(t, axes, fmt.Sprint(g.Names(), g.Searches(), err), want)
 	}
 }
@@ -98,16 +108,20 @@ func TestASearchInAClosedLoopNeedsAnSLO(t *testing.T) {
 		target     study.Target
 		want       string
 	}{
-		{Users, "trace", study.Target{}, "needs an SLO*--slo"}, {Scale, "concurrency", study.Target{}, "needs an SLO*--slo"},
-		{Scale, "trace", study.Target{}, ""}, {Users, "trace", ninetyPercent, ""},
+		{Users, "trace", study.Target{}, "needs an SLO*--slo"},
+		{Scale, "concurrency", study.Target{}, "needs an SLO*--slo"},
+		{Scale, "trace", study.Target{}, ""},
+		{Users, "trace", ninetyPercent, ""},
 	} {
 		expect.Says(t, c, CheckSearch(gridOf(t, "seed=1", c.axis+"=max"), c.mode, &c.target), c.want)
 	}
+
 	expect.Same(t, "first loads", fmt.Sprint(firstLoad(Users, 3), firstLoad(Concurrency, 1), firstLoad(Rate, 3)), "24 8 1")
 }
 
 func TestHeadroomIsSoughtInStepsUpToTwiceTheLoad(t *testing.T) {
 	b := NewHeadroom(25)
+
 	expect.Same(t, "meets and loads", fmt.Sprint(b.Meets, b.Grid), "100 [125 150 175 200]")
 }
 
@@ -115,7 +129,13 @@ func TestAMultipleOfALoadIsRoundAndDiffers(t *testing.T) {
 	for _, c := range []struct {
 		axis               string
 		load, factor, want float64
-	}{{Scale, 1.234, 2, 2.47}, {Users, 100, 0.9, 90}, {Users, 3, 0.9, 2}, {Users, 100, 1.1, 110}, {Users, 3, 1.1, 4}} {
+	}{
+		{Scale, 1.234, 2, 2.47},
+		{Users, 100, 0.9, 90},
+		{Users, 3, 0.9, 2},
+		{Users, 100, 1.1, 110},
+		{Users, 3, 1.1, 4},
+	} {
 		expect.Near(t, c, NewBracket(c.axis).Times(c.load, c.factor), c.want)
 	}
 }

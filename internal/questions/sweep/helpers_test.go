@@ -33,6 +33,7 @@ func evenLog(t *testing.T, rows int, gapMs float64) string {
 	for i := range rows {
 		text = fmt.Appendf(text, "%.0f,32,1\n", float64(i)*gapMs)
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	expect.NoError(t, os.WriteFile(path, text, 0o666))
 	return "trace.path=" + path + " "
@@ -56,6 +57,7 @@ func resolvedBy(t *testing.T, lab *TrialBuilder, set string) *Point {
 	t.Helper()
 	base := baseOf(t, set)
 	expect.NoError(t, lab.Open(base, nil))
+
 	p, err := lab.Point(base)
 	expect.NoError(t, err)
 	return p
@@ -66,6 +68,7 @@ func mustSweep(t *testing.T, set string, shard Shard, axes ...string) *study.Swe
 	lab, base := newLab(), baseOf(t, set)
 	g := gridOf(t, axes...)
 	expect.NoError(t, lab.Prepare(base, g))
+
 	s, err := lab.Sweep(t.Context(), base, g, shard)
 	expect.NoError(t, err)
 	return s

@@ -18,14 +18,27 @@ func TestALogBeyondTheMemoryIsRefusedWithItsSlice(t *testing.T) {
 		rows, every int
 		gib         float64
 		refused     bool
-	}{{1e6, 24, 2, false}, {1e6, 0, 2, true}, {1e7, 24, 4, true}, {1e7, 24, 16, false}, {1e7, 0, 0, false}} {
+	}{
+		{1e6, 24, 2, false},
+		{1e6, 0, 2, true},
+		{1e7, 24, 4, true},
+		{1e7, 24, 16, false},
+		{1e7, 0, 0, false},
+	} {
 		log := &tasks.Derived{
-			Head:   trace.Header{Depth: trace.Blocks, BlockSize: 16},
-			Counts: trace.Report{Rows: c.rows, Calls: c.rows, InputTokens: 4000 * int64(c.rows), Independent: true},
-			Open:   trace.Of(trace.Header{}).Tasks,
+			Head: trace.Header{Depth: trace.Blocks, BlockSize: 16},
+			Counts: trace.Report{
+				Rows:        c.rows,
+				Calls:       c.rows,
+				InputTokens: 4000 * int64(c.rows),
+				Independent: true,
+			},
+			Open: trace.Of(trace.Header{}).Tasks,
 		}
+
 		err := checkMemory(log, c.every, memory.Limit{Bytes: c.gib * (1 << 30)}, 1)
-		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "reprise trace slice") {
+
+		if (err != nil) != c.refused || (err != nil && !strings.Contains(err.Error(), "reprise trace slice")) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -45,10 +58,12 @@ func TestAHugeLogIsRefusedFromASampleOfItsLines(t *testing.T) {
 			ms += 90
 		}
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	if err := os.WriteFile(path, text, 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		model string
 		mib   float64
@@ -62,7 +77,9 @@ func TestAHugeLogIsRefusedFromASampleOfItsLines(t *testing.T) {
 		settings := config.Defaults()
 		settings.Trace.Path = []string{path}
 		settings.Trace.OnlyModel = c.model
+
 		err := new(TrialBuilder).checkMemoryEarly(&settings, memory.Limit{Bytes: c.mib * (1 << 20)})
+
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -12,6 +12,7 @@ import (
 // The servers have 16,384 tokens of context and 2,048 sequences, and start if 8 × sequences + context fits a budget.
 func TestARepairLowersSequencesAndThenTheContextAsFarAsNeeded(t *testing.T) {
 	pool := &resolvedBy(t, newLab(), evenLog(t, 1, 0)+oneAtATime+"engine.block_size=16 engine.num_gpu_blocks=700").Plan.Pools[0] // it holds a little under 11,200
+
 	for _, c := range []struct {
 		budget int
 		repair Repair
@@ -37,6 +38,7 @@ func TestARepairLowersSequencesAndThenTheContextAsFarAsNeeded(t *testing.T) {
 			}
 			return pool
 		}
+
 		expect.Same(t, c, fmt.Sprint(c.repair.Limits()), c.want)
 	}
 }

@@ -32,35 +32,93 @@ func TestCopiesLastTwentyMinutesWithinTheirLimits(t *testing.T) {
 		p.Arrival.Profile = &workload.Profile{DurationS: seconds}
 		return p
 	}
+
 	for name, c := range map[string]struct {
 		plan  run.Plan
 		trial *study.Trial
 		want  Repetition
 	}{
-		"a minute":     {run.Plan{}, trialUnder(minute, 10_000, 1e6), Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true}},
-		"many calls":   {run.Plan{}, trialUnder(minute, 50_000, 1), Repetition{Copies: 4, PeriodMs: 60e3, Clocked: true}},
-		"too many":     {run.Plan{}, trialUnder(minute, 150_000, 1), Repetition{Copies: 3, PeriodMs: 60e3, Clocked: true}},
-		"a second":     {run.Plan{}, trialUnder(metrics.Load{Tasks: 2, SpanS: 0.5, Reached: true}, 2, 1), Repetition{Copies: 1000, PeriodMs: 1000, Clocked: true}},
-		"a rate":       {run.Plan{}, trialUnder(with(func(l *metrics.Load) { l.Rate = new(0.05) }), 6, 1), Repetition{Copies: 10, PeriodMs: 120e3, Clocked: true}},
-		"one task":     {run.Plan{}, trialUnder(metrics.Load{Tasks: 1, Rate: new(1.0), SpanS: 1}, 1, 1), Repetition{}},
-		"a job":        {run.Plan{}, trialUnder(metrics.Load{Tasks: 9}, 9, 1), Repetition{}},
-		"slow to rise": {run.Plan{}, trialUnder(metrics.Load{Tasks: 6, SpanS: 50, Level: 0.125}, 6, 1), Repetition{Copies: 27, PeriodMs: 60e3, Clocked: true}}, // 4 × 400 s
-		"soon risen":   {run.Plan{}, trialUnder(metrics.Load{Tasks: 6, SpanS: 50, Level: 0.5}, 6, 1), Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true}},
-		"a limit":      {run.Plan{Limits: workload.Limits{Requests: new(6)}}, trialUnder(minute, 6, 1), Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true, numTasks: 6}},
-		"a window": {run.Plan{Window: metrics.Window{Seconds: new(25.0)}}, trialUnder(with(func(l *metrics.Load) { l.WarmUpS = new(5.0) }), 6, 1),
-			Repetition{Copies: 40, PeriodMs: 30e3, Clocked: true, spanMs: 30e3}},
-		"full slots":      {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(4)}, 6, 1), Repetition{Copies: 14, PeriodMs: 90e3}},
-		"empty slots":     {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(3)}, 6, 1), Repetition{}},
-		"users":           {users, trialUnder(window, 6, 1000), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
-		"long calls":      {lasting(users, nil), trialUnder(window, 6, 150e3), Repetition{Copies: 30, PeriodMs: 100e3, endless: true}}, // 20 × 150 s
-		"users for 200 s": {lasting(users, new(200.0)), trialUnder(window, 6, 1), Repetition{Copies: 12, PeriodMs: 100e3, endless: true, durationS: 200}},
-		"assumed":         {run.Plan{Assumed: &frommeans.Traffic{}}, trialUnder(window, 6, 1), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
-		"an hour":         {lasting(closed, nil), trialUnder(minute, 6, 1), Repetition{Copies: 3, PeriodMs: 3600e3, endless: true, durationS: 3600}},
+		"a minute": {
+			run.Plan{},
+			trialUnder(minute, 10_000, 1e6),
+			Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true},
+		},
+		"many calls": {
+			run.Plan{},
+			trialUnder(minute, 50_000, 1),
+			Repetition{Copies: 4, PeriodMs: 60e3, Clocked: true},
+		},
+		"too many": {
+			run.Plan{},
+			trialUnder(minute, 150_000, 1),
+			Repetition{Copies: 3, PeriodMs: 60e3, Clocked: true},
+		},
+		"a second": {
+			run.Plan{},
+			trialUnder(metrics.Load{Tasks: 2, SpanS: 0.5, Reached: true}, 2, 1),
+			Repetition{Copies: 1000, PeriodMs: 1000, Clocked: true},
+		},
+		"a rate": {
+			run.Plan{},
+			trialUnder(with(func(l *metrics.Load) { l.Rate = new(0.05) }), 6, 1),
+			Repetition{Copies: 10, PeriodMs: 120e3, Clocked: true},
+		},
+		"one task": {
+			run.Plan{},
+			trialUnder(metrics.Load{Tasks: 1, Rate: new(1.0), SpanS: 1}, 1, 1),
+			Repetition{},
+		},
+		"a job": {run.Plan{}, trialUnder(metrics.Load{Tasks: 9}, 9, 1), Repetition{}},
+		"slow to rise": {
+			run.Plan{},
+			trialUnder(metrics.Load{Tasks: 6, SpanS: 50, Level: 0.125}, 6, 1),
+			Repetition{Copies: 27, PeriodMs: 60e3, Clocked: true},
+		}, // 4 × 400 s
+		"soon risen": {
+			run.Plan{},
+			trialUnder(metrics.Load{Tasks: 6, SpanS: 50, Level: 0.5}, 6, 1),
+			Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true},
+		},
+		"a limit": {
+			run.Plan{Limits: workload.Limits{Requests: new(6)}},
+			trialUnder(minute, 6, 1),
+			Repetition{Copies: 20, PeriodMs: 60e3, Clocked: true, numTasks: 6},
+		},
+		"a window": {
+			run.Plan{Window: metrics.Window{Seconds: new(25.0)}},
+			trialUnder(with(func(l *metrics.Load) { l.WarmUpS = new(5.0) }), 6, 1),
+			Repetition{Copies: 40, PeriodMs: 30e3, Clocked: true, spanMs: 30e3},
+		},
+		"full slots":  {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(4)}, 6, 1), Repetition{Copies: 14, PeriodMs: 90e3}},
+		"empty slots": {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(3)}, 6, 1), Repetition{}},
+		"users":       {users, trialUnder(window, 6, 1000), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
+		"long calls": {
+			lasting(users, nil),
+			trialUnder(window, 6, 150e3),
+			Repetition{Copies: 30, PeriodMs: 100e3, endless: true},
+		}, // 20 × 150 s
+		"users for 200 s": {
+			lasting(users, new(200.0)),
+			trialUnder(window, 6, 1),
+			Repetition{Copies: 12, PeriodMs: 100e3, endless: true, durationS: 200},
+		},
+		"assumed": {
+			run.Plan{Assumed: &frommeans.Traffic{}},
+			trialUnder(window, 6, 1),
+			Repetition{Copies: 12, PeriodMs: 100e3, endless: true},
+		},
+		"an hour": {
+			lasting(closed, nil),
+			trialUnder(minute, 6, 1),
+			Repetition{Copies: 3, PeriodMs: 3600e3, endless: true, durationS: 3600},
+		},
 	} {
 		r, ok := RepetitionOf(&c.plan, c.trial)
+
 		expect.Same(t, name, r, c.want)
 		expect.Same(t, name, ok, c.want.Copies > 0)
 	}
+
 	expect.Same(t, "scaled", Repetition{numTasks: 10}.Scaled(1.5).numTasks, 15)
 }
 
@@ -72,12 +130,16 @@ func TestALongerRunHasTheNextSeedAndLongerLimits(t *testing.T) {
 		expect.NoError(t, err)
 		return p
 	}
+
 	expect.Same(t, "the given traffic", longer(Repetition{}, "").Plan.Seed, 7)
+
 	p := longer(Repetition{Copies: 3, PeriodMs: 4000, numTasks: 2, spanMs: 9}, "limits.requests=2 metrics.window_s=1")
 	expect.Same(t, "seed, limit and window", fmt.Sprint(p.Plan.Seed, *p.Plan.Limits.Requests, p.Plan.Window.Seconds), "8 6 <nil>")
 	expect.Same(t, "copies", p.Variation, run.Variation{Tasks: 2, SpanMs: 9, Copies: 3})
+
 	p = longer(Repetition{Copies: 3, PeriodMs: 40e3, endless: true}, "arrival.users=1")
 	expect.Same(t, "window and copies", fmt.Sprint(*p.Plan.Window.Seconds, p.Variation.Copies), "120 0")
+
 	p = longer(Repetition{Copies: 3, PeriodMs: 40e3, endless: true, durationS: 50}, "arrival.users=1")
 	expect.Near(t, "10 s of warm-up and three windows", *p.Plan.Arrival.Profile.DurationS, 130)
 }
@@ -87,10 +149,17 @@ func TestALargeLogOfSeveralHoursIsItsOwnLongerRun(t *testing.T) {
 		calls        int
 		hours, p90Ms float64
 		want         bool
-	}{{200_001, 3.1, 1, true}, {200_000, 3.1, 1, false}, {200_001, 3, 1, false}, {200_001, 5.9, 360e3, false}, {200_001, 6.1, 360e3, true}} {
+	}{
+		{200_001, 3.1, 1, true},
+		{200_000, 3.1, 1, false},
+		{200_001, 3, 1, false},
+		{200_001, 5.9, 360e3, false},
+		{200_001, 6.1, 360e3, true},
+	} {
 		log := trialUnder(metrics.Load{Reached: true}, c.calls, c.p90Ms)
 		log.Calls = c.calls
 		log.SpanMs = c.hours * 3600e3
+
 		expect.Same(t, c, Repetition{Clocked: true}.Exempts(log), c.want)
 	}
 }
@@ -109,7 +178,12 @@ func TestCopiesGiveAQueueTimeToReachItsLimit(t *testing.T) {
 	} {
 		trial := trialUnder(metrics.Load{Rate: new(1.0), WindowS: new(3000.0)}, 3000, 1)
 		trial.Summary = fmt.Appendf(nil, `{"num_requests":3000,"%s":%v}`, summarykey.MaxTTFTMs, 1000*c.longestS)
-		r, _ := RepetitionOf(&run.Plan{Assumed: &frommeans.Traffic{}, SLA: &metrics.SLA{TTFTMs: new(1000 * c.limitS)}}, trial)
+
+		r, _ := RepetitionOf(&run.Plan{
+			Assumed: &frommeans.Traffic{},
+			SLA:     &metrics.SLA{TTFTMs: new(1000 * c.limitS)},
+		}, trial)
+
 		expect.Same(t, c, r.Copies, c.copies)
 	}
 }

@@ -27,6 +27,7 @@ func namesOf(list []*SensitivityCase) (names []string) {
 func TestALogHasTheOppositesOfWhatItLeavesOpen(t *testing.T) {
 	const lengths, drafts = tasks.LengthsOnly, "engine.speculative.method=eagle engine.speculative.num_speculative_tokens=1 "
 	few, many := evenLog(t, 99, 1), evenLog(t, 100, 1)
+
 	for set, want := range map[string][]string{
 		few:                     {lengths},
 		many:                    nil, // it shows no conversations
@@ -47,6 +48,7 @@ func TestAGuessAboutTimesMattersOnlyAtTheLoggedTimes(t *testing.T) {
 	for set, want := range map[string]bool{"": true, "arrival.rate=1": false, "arrival.users=1": false, "arrival.mode=concurrency arrival.concurrency=1": false} {
 		p := resolvedBy(t, newLab(), evenLog(t, 2, 1)+oneAtATime+set)
 		p.trace.Report().Assumptions = []trace.Assumption{{Name: tasks.WholeMinutes}}
+
 		expect.Same(t, set, slices.Contains(namesOf(p.Opposites()), tasks.WholeMinutes), want)
 	}
 }
@@ -55,11 +57,14 @@ func TestAnOppositeChangesEachPoolThatMakesItsAssumption(t *testing.T) {
 	const pair = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 engine.speculative.method=eagle engine.speculative.num_speculative_tokens=1 "
 	lab := newLab()
 	p := resolvedBy(t, lab, evenLog(t, 2, 1)+llamaSettings+pair+"cluster.router.mode=round_robin")
+
 	list := p.Opposites()
 	expect.Same(t, "opposites", namesOf(list), []string{tasks.LengthsOnly, "assumed_acceptance"})
+
 	routed, err := lab.PointUnder(list[0], Repetition{}, p.Base)
 	expect.NoError(t, err)
 	expect.Same(t, "routers", fmt.Sprintln(routed.Plan.Pools[0].Router.Mode, routed.Plan.Pools[1].Router.Mode, routed.Variation.Continued), "cache_aware round_robin true\n")
+
 	fewer, err := lab.PointUnder(list[1], Repetition{}, p.Base)
 	expect.NoError(t, err)
 	rates, _ := p.Plan.Pools[1].AssumedAcceptance()
@@ -68,6 +73,7 @@ func TestAnOppositeChangesEachPoolThatMakesItsAssumption(t *testing.T) {
 	tight := resolvedBy(t, lab, evenLog(t, 100, 1)+llamaSettings+"engine.gpu_memory_utilization=0.26")
 	list = tight.Opposites()
 	expect.Same(t, "opposites", namesOf(list), []string{"tight_memory"})
+
 	smaller, err := lab.PointUnder(list[0], Repetition{}, tight.Base)
 	expect.NoError(t, err)
 	blockBytes := float64(tight.Plan.Pools[0].Engine.BlockSize) * 32 * 8 * 128 * 2 * 2 // layers, heads, their size, key and value, bytes
@@ -81,9 +87,12 @@ func TestFewRowsMoveTheirLengthsBothWays(t *testing.T) {
 	expect.NoError(t, os.WriteFile(path, []byte("input_tokens,output_tokens\n100,9\n200,9\n300,9\n"), 0o666))
 	lab := newLab()
 	p := resolvedBy(t, lab, "trace.path="+path+" arrival.rate=1 "+oneAtATime)
+
 	for _, o := range p.Opposites()[:2] {
 		moved, err := lab.PointUnder(o, Repetition{}, p.Base)
 		expect.NoError(t, err)
+
+		// The three prompts of the log have 600 tokens.
 		tokens := moved.trace.Report().InputTokens
 		expect.Same(t, o.Name, fmt.Sprint(tokens > 600, tokens < 600), fmt.Sprint(o.Harder, !o.Harder))
 	}
@@ -91,12 +100,16 @@ func TestFewRowsMoveTheirLengthsBothWays(t *testing.T) {
 
 func TestACautionBecomesANoteOnceItsOppositeHasRun(t *testing.T) {
 	p := resolvedBy(t, newLab(), evenLog(t, 2, 1)+oneAtATime)
-	p.trace.Report().Assumptions = []trace.Assumption{{Name: tasks.SessionsOnly, Note: "sessions"}, {Name: tasks.WholeMinutes, Note: "minutes"}}
+	p.trace.Report().Assumptions = []trace.Assumption{
+		{Name: tasks.SessionsOnly, Note: "sessions"},
+		{Name: tasks.WholeMinutes, Note: "minutes"},
+	}
 	p.trace.Report().Notes = []string{"sessions", "minutes", "other"}
 	var found metrics.Findings
 	for _, f := range rundir.TraceFindings(p.trace, true) {
 		found.Join(f.Reworded("With rate 2: %s", f.Text)) // as a sweep words it
 	}
+
 	for ran, notes := range map[string]int{"another": 1, tasks.WholeMinutes: 2} {
 		lighter := DowngradeTested(found, p.Opposites(), []study.Dependence{{Assumption: ran}})
 		expect.Same(t, ran, len(lighter.Of(metrics.Note)), notes)
@@ -114,6 +127,7 @@ func TestAnOppositeIsSoughtWithinAFactorOf32(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, harder, fmt.Sprint(tried, d.Moves, d.Trials, d.Load == nil), fmt.Sprint(want, true, 5, harder))
 	}
+
 	d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Scale, 100, func(float64) (*study.Trial, error) { return RefusedTrial(errors.New("no")), nil })
 	expect.Same(t, "it cannot run", d == nil, true)
 }
@@ -124,6 +138,7 @@ func TestALoadFallsInSixSmallStepsAndThenByHalves(t *testing.T) {
 		tried = append(tried, load)
 		return VerdictOf(load <= 39), nil
 	})
+
 	expect.NoError(t, err)
 	expect.Same(t, "loads", tried[:8], []float64{100, 96, 92, 88, 84, 81, 78, 39})
 }

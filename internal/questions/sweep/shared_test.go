@@ -19,6 +19,7 @@ import (
 // Each draw runs alone, and then twice on traffic that all draws keep together. Some loops repeat their calls.
 func TestSharedTrafficChangesNoRequest(t *testing.T) {
 	slow.Skip(t)
+
 	loads := [][]string{
 		{"arrival.users=120", "trace.pause_s=0.5"}, {"arrival.mode=concurrency", "arrival.concurrency=64"},
 		{"arrival.rate=20"}, {"arrival.process=burst", "limits.requests=200"},
@@ -32,6 +33,7 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 		{"engine.backend=sglang"}, {"engine.block_size=64"},
 		{"engine.num_gpu_blocks=900", "engine.max_model_len=4096", "cluster.cache.l1_ratio=2", "cluster.cache.storage.gib=8"},
 	}
+
 	draws := &frommeans.DrawCache{}
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 20 {
@@ -40,12 +42,14 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 			"cluster.router.mode=" + routers[(i+i/len(routers))%len(routers)], fmt.Sprint("seed=", r.IntN(2)),
 			"metrics={warm_up: {seconds: 1}, window_s: 14}",
 		})
+
 		base, err := config.LoadBase(config.Sources{Set: set})
 		expect.NoError(t, err)
 		lab := &TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
 		expect.NoError(t, lab.Open(base, nil))
 		p, err := lab.Point(base)
 		expect.NoError(t, err)
+
 		type request struct {
 			arrivalMs, endMs                float64
 			input, output, cached, instance int32
@@ -58,6 +62,7 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 			expect.NoError(t, err)
 			return list
 		}
+
 		alone := requests(nil)
 		if len(alone) < 100 || !slices.Equal(requests(draws), alone) || !slices.Equal(requests(draws), alone) {
 			t.Errorf("%v: the %d requests differ", set, len(alone))

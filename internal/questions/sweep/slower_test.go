@@ -19,6 +19,7 @@ func sweptSlower(t *testing.T, set, axis string) (*study.Sweep, map[string][]flo
 	t.Helper()
 	lab, base := newLab(), baseOf(t, set)
 	lab.SlowerFactor = 2
+
 	var mu sync.Mutex
 	told := map[string][]float64{}
 	lab.Tell = func(e study.Event) {
@@ -30,6 +31,7 @@ func sweptSlower(t *testing.T, set, axis string) (*study.Sweep, map[string][]flo
 			slices.Sort(told[key])
 		}
 	}
+
 	g := gridOf(t, axis)
 	expect.NoError(t, lab.Prepare(base, g))
 	s, err := lab.Sweep(t.Context(), base, g, AllPoints)
@@ -40,17 +42,23 @@ func sweptSlower(t *testing.T, set, axis string) (*study.Sweep, map[string][]flo
 // With n slots, a request takes as long as n passes of 100 s.
 func TestSlowerPassesHaveTheirOwnKnee(t *testing.T) {
 	set := evenLog(t, 24, 1) + oneAtATime + "latency.prefill_ms=100000 sla.e2e_ms=850000"
+
 	s, told := sweptSlower(t, set, Concurrency+"=3,6,9")
 	expect.Same(t, "given loads", fmt.Sprint(loadsOf(s.Knees[0]), ", ", loadsOf(*s.Knees[0].Slower), ", ", len(s.Points)), "6 9 0, 3 6 0, 6")
 	expect.Same(t, "the points at the knees", fmt.Sprint(s.Knees[0].At.Slower, s.Knees[0].Slower.At.Slower, *s.Knees[0].At.Load, s.Knees[0].At.Labels), "false true 6 []")
-	expect.Same(t, "told", told, map[string][]float64{fmt.Sprint(study.Given, " false true"): {3, 6, 9}, fmt.Sprint(study.Given, " true false"): {3, 6, 9}})
+	expect.Same(t, "told", told, map[string][]float64{
+		fmt.Sprint(study.Given, " false true"): {3, 6, 9},
+		fmt.Sprint(study.Given, " true false"): {3, 6, 9},
+	})
 
 	s, told = sweptSlower(t, set, Concurrency+"=max,4,9")
 	expect.Same(t, "a search", fmt.Sprint(loadsOf(s.Knees[0]), ", ", loadsOf(*s.Knees[0].Slower)), "8 9 0, 4 5 0")
 	for key, want := range map[string][]float64{
-		fmt.Sprint(study.Given, " false true"): {4, 9}, fmt.Sprint(study.Given, " true false"): {4}, // 9 would miss again
-		fmt.Sprint(study.Confirming, " false false"): {8}, fmt.Sprint(study.Confirming, " true false"): {4},
-		fmt.Sprint(study.OnCurve, " false false"): {2}, // a quarter of the knee; half of it has run
+		fmt.Sprint(study.Given, " false true"):       {4, 9},
+		fmt.Sprint(study.Given, " true false"):       {4}, // 9 would miss again
+		fmt.Sprint(study.Confirming, " false false"): {8},
+		fmt.Sprint(study.Confirming, " true false"):  {4},
+		fmt.Sprint(study.OnCurve, " false false"):    {2}, // a quarter of the knee; half of it has run
 	} {
 		expect.Same(t, key, told[key], want)
 	}
@@ -66,7 +74,10 @@ func TestARowKeepsUpIfAnotherHasItsLoadTimesTheSlowEnd(t *testing.T) {
 	short := rowWith("30", 1, 1)
 	short.Unreached = true
 	rows := []study.Row{rowWith("1", 1, 1), unchecked("2", "overload"), unchecked("4"), unchecked("5"), unchecked("6"), unchecked("20", "overload"), short}
+
 	markKeepsUp(rows)
+
+	// The slow end is 15 / 10 of the prediction, so the row at 6 vouches for the row at 4.
 	for _, row := range rows {
 		expect.Same(t, row.AtLoad, row.KeepsUp, row.AtLoad == 4)
 	}
@@ -83,6 +94,8 @@ func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 	lab := &TrialBuilder{Tell: func(e study.Event) { last = e.Point }}
 	p := resolvedBy(t, lab, evenLog(t, 2, 1)+oneAtATime)
 	p.Plan.Arrival = workload.Settings{Scale: new(1.5)}
+
+	// The changes accumulate, and each load is multiplied by the scale of 1.5.
 	for _, c := range []struct {
 		change func()
 		want   study.Purpose
@@ -95,12 +108,17 @@ func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 	} {
 		c.change()
 		lab.emitCandidate(t.Context(), p, rowWith("1", 1, 1).Trial)
+
 		expect.Same(t, "told", fmt.Sprintln(last.Purpose, *last.Load, last.Reason), fmt.Sprintln(c.want, c.load, ""))
 	}
+
 	lab.emitCandidate(t.Context(), p, rowWith("1", 1, 1, "would_not_start").Trial)
 	expect.Same(t, "reason", last.Reason, study.WouldNotStart)
 
-	for axis, want := range map[string]study.Purpose{Rate + "=max": study.Searching, Rate + "=2": study.Given} {
+	for axis, want := range map[string]study.Purpose{
+		Rate + "=max": study.Searching,
+		Rate + "=2":   study.Given,
+	} {
 		e := LiveEvent(gridOf(t, axis), "2", rowWith("2", 1, 1).Trial, &ninetyPercent)
 		expect.Same(t, axis, fmt.Sprint(e.Point.Purpose, *e.Point.Load), fmt.Sprint(want, 2.0))
 	}

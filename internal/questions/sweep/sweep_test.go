@@ -23,6 +23,7 @@ func TestJSONHoldsEverySetting(t *testing.T) {
 			return
 		}
 		seen[of] = true
+
 		for f := range of.Fields() {
 			if !f.IsExported() || f.Tag.Get("yaml") == "-" { // derived from keys
 				continue
@@ -33,6 +34,7 @@ func TestJSONHoldsEverySetting(t *testing.T) {
 			visit(f.Type)
 		}
 	}
+
 	visit(reflect.TypeFor[config.Config]())
 	visit(reflect.TypeFor[live.Settings]())
 }
@@ -47,6 +49,7 @@ func TestBriefRowsWrittenOneByOneGiveTheSameJSON(t *testing.T) {
 			}
 			return Summarize([]string{"seed"}, rows, study.Target{})
 		}
+
 		var want, got bytes.Buffer
 		e := json.NewEncoder(&want)
 		e.SetIndent("", "  ")
@@ -59,10 +62,18 @@ func TestBriefRowsWrittenOneByOneGiveTheSameJSON(t *testing.T) {
 
 func TestFindingsNameAxesAsTheTablesDo(t *testing.T) {
 	rows := []study.Row{
-		{Labels: []string{"2", "64"}, Trial: &study.Trial{Status: study.OK, Summary: []byte(`{"findings": [{"code": "c", "text": "So."}]}`)}},
-		{Labels: []string{"4", "64"}, Trial: &study.Trial{Status: study.OK, Summary: []byte(`{}`)}},
+		{
+			Labels: []string{"2", "64"},
+			Trial:  &study.Trial{Status: study.OK, Summary: []byte(`{"findings": [{"code": "c", "text": "So."}]}`)},
+		},
+		{
+			Labels: []string{"4", "64"},
+			Trial:  &study.Trial{Status: study.OK, Summary: []byte(`{}`)},
+		},
 	}
+
 	found := Summarize([]string{"engine.tensor_parallel_size", "engine.max_num_seqs"}, rows, study.Target{}).Findings
+
 	if len(found) != 1 || found[0].Text != "With TP 2, max_num_seqs 64: So." {
 		t.Error(found)
 	}

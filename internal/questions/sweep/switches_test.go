@@ -13,15 +13,21 @@ import (
 func TestAnExcerptNeedsALogOf175MinutesOrADeadlineOf15(t *testing.T) {
 	const slo, deadline = "sla.ttft_ms=100", "arrival.process=burst sla.e2e_ms="
 	const dayMs = 24 * 3600e3
+
 	for _, c := range []struct {
 		set    string
 		calls  int
 		spanMs float64
 		want   bool
 	}{
-		{slo, 45_000, 175 * 60e3, true}, {slo, 45_000, 175*60e3 - 1, false}, {slo, 44_999, 175 * 60e3, false},
-		{slo, 45_000, 400*dayMs - 1, true}, {slo, 45_000, 400 * dayMs, false},
-		{deadline + "900000", 45_000, 0, true}, {deadline + "899999", 45_000, 0, false}, {deadline + "900000", 44_999, 0, false},
+		{slo, 45_000, 175 * 60e3, true},
+		{slo, 45_000, 175*60e3 - 1, false},
+		{slo, 44_999, 175 * 60e3, false},
+		{slo, 45_000, 400*dayMs - 1, true},
+		{slo, 45_000, 400 * dayMs, false},
+		{deadline + "900000", 45_000, 0, true},
+		{deadline + "899999", 45_000, 0, false},
+		{deadline + "900000", 44_999, 0, false},
 	} {
 		log := &tasks.Derived{Counts: trace.Report{Calls: c.calls, LastMs: c.spanMs}}
 		expect.Equal(t, c, (&TrialBuilder{Excerpts: true}).Thinning(log, baseOf(t, c.set).Written()) > 0, c.want)
@@ -39,12 +45,15 @@ func TestOnlyALogOfUpTo200000RowsConfirmsAPassWithBursts(t *testing.T) {
 		return transform.Part{Trace: trace.Of(trace.Header{}, list...), Share: share}
 	}
 	excerpt := &transform.Excerpt{Sample: together(0.9, 1), Bursts: together(0.1, 2)}
+
 	for rows, want := range map[int]float64{200_000: 1.0 / 3, 200_001: 0.95} {
 		lab := newLab()
 		p := resolvedBy(t, lab, evenLog(t, 3, 1)+oneAtATime+"sla.ttft_ms=1500 arrival.scale=1.001")
 		p.trace.Report().Rows = rows
 		lab.excerpts.Store([2]any{p.trace.Report(), 5}, func() (*transform.Excerpt, error) { return excerpt, nil })
+
 		got, err := lab.RunExcerpt(t.Context(), p, 5, false)
+
 		expect.NoError(t, err)
 		expect.Near(t, rows, *got.Attainment, want)
 	}

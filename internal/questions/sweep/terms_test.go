@@ -19,7 +19,8 @@ func TestACorrectionCreatesNoGain(t *testing.T) {
 	expect.NoError(t, os.WriteFile(path, []byte(slowPrompts), 0o666))
 	const prefills = "trace.input=8000 trace.output=1 trace.spread=0 limits.requests=2 arrival.concurrency=1 " +
 		"latency.gpu=h100-sxm latency.model_name=llama-3.1-8b latency.request_us=0 latency.prompt_token_us=0"
-	const want = 0.8 * 1.5                      // the weights of slowPrompts
+	const want = 0.8 * 1.5 // the weights of slowPrompts
+
 	for axis, assumed := range map[string]bool{ // whether the finding fit_assumed is expected
 		"engine.speculative=null,{method: eagle, num_speculative_tokens: 2}": false,
 
@@ -33,6 +34,7 @@ func TestACorrectionCreatesNoGain(t *testing.T) {
 	} {
 		plain := mustSweep(t, prefills, AllPoints, axis).Rows.Rows
 		corrected := mustSweep(t, prefills+" latency.model=fitted latency.path="+path, AllPoints, axis)
+
 		for i, row := range corrected.Rows.Rows {
 			got := gjson.GetBytes(row.Summary, "mean_ttft_ms").Num / gjson.GetBytes(plain[i].Summary, "mean_ttft_ms").Num
 			if !(math.Abs(got/want-1) < 0.03) {

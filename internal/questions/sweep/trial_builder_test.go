@@ -21,6 +21,7 @@ import (
 func TestEachFleetOfASweepHasItsOwnKnee(t *testing.T) {
 	set := evenLog(t, 40, 4000) + oneAtATime + "sla.ttft_ms=1500"
 	axes := []string{"cluster.num_instances=1,2", Speedup + "=2,5,10"}
+
 	s := mustSweep(t, set, AllPoints, axes...)
 	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"2 5 0", "5 10 0"})
 	expect.Same(t, "the second fleet", fmt.Sprint(s.Knees[1].Labels, len(s.Knees[1].Settings), s.Knees[1].Searched), "[2] 1 false")
@@ -42,6 +43,7 @@ func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
 		expect.Says(t, axis, err, "engine.block_size*-1")
 		expect.Same(t, axis, strings.HasPrefix(fmt.Sprint(err), "no point of the grid"), several)
 	}
+
 	expect.Says(t, "a search", newLab().Prepare(base, gridOf(t, Concurrency+"=max")), "needs an SLO*--slo")
 }
 
@@ -49,8 +51,10 @@ func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
 func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 	slow.Skip(t)
 	set := evenLog(t, 60, 1) + oneAtATime + "latency.prefill_ms=10000 sla.e2e_ms=55000"
+
 	s := mustSweep(t, set, AllPoints, "cluster.num_instances=1,2", Concurrency+"=max")
 	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"5 6 0", "10 11 0"})
+
 	var longer, ofTwo []float64
 	for _, row := range s.Rows.Rows {
 		if row.Longer {
@@ -70,11 +74,14 @@ func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 // A rate of 0.1 requests a second fills the instance. Twenty requests pass far above it, since they may wait for all others.
 func TestALoadThatPassesOnlyOnFewRequestsIsLowered(t *testing.T) {
 	slow.Skip(t)
+
 	s := mustSweep(t, evenLog(t, 20, 1)+oneAtATime+"latency.prefill_ms=10000 sla.e2e_ms=120000 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
+
 	held := *s.Knees[0].Meets
 	if held < 0.05 || held > 0.11 {
 		t.Errorf("%v requests a second hold", held)
 	}
+
 	var tried []string
 	for _, d := range s.DependsOn {
 		tried = append(tried, d.Assumption)
@@ -84,6 +91,7 @@ func TestALoadThatPassesOnlyOnFewRequestsIsLowered(t *testing.T) {
 
 func TestWithoutALoadThatHoldsOnlyEasierOppositesRun(t *testing.T) {
 	s := mustSweep(t, evenLog(t, 4, 1)+oneAtATime+"sla.e2e_ms=500 engine.enable_prefix_caching=false", AllPoints, Rate+"=max")
+
 	expect.Same(t, "no load meets the SLO", s.Knees[0].Meets == nil, true)
 	expect.Same(t, "opposites", len(s.DependsOn), 1)
 	expect.Same(t, "opposite", fmt.Sprintln(s.DependsOn[0].Assumption, s.DependsOn[0].Moves, s.DependsOn[0].Labels), "shorter_requests false []\n")
@@ -98,9 +106,11 @@ func TestADigestCoversWhatDecidesATrial(t *testing.T) {
 		expect.NoError(t, err)
 		return d
 	}
+
 	first := digest(log, 0.9, false)
 	expect.Same(t, "the share does not change a whole run", digest(log, 0.5, false), first)
 	expect.Same(t, "nor the place of the log", digest(evenLog(t, 2, 1)+oneAtATime, 0.9, false), first)
+
 	distinct := []string{first, digest(log, 0.9, true), digest(log, 0.5, true), digest(log+"seed=9", 0.9, false), digest(evenLog(t, 2, 2)+oneAtATime, 0.9, false)}
 	slices.Sort(distinct)
 	expect.Same(t, "distinct", len(slices.Compact(distinct)), 5)
@@ -118,10 +128,12 @@ func TestAPriceGoesToEveryPoolWithItsGPU(t *testing.T) {
 		pair + "cluster.decode.usd_per_gpu_hour=9": {2, 2},
 	} {
 		lab := &TrialBuilder{Prices: map[string]float64{"h100-sxm": 2}}
+
 		var prices []float64
 		for _, pool := range resolvedBy(t, lab, evenLog(t, 2, 1)+llamaSettings+set).Plan.Pools {
 			prices = append(prices, *cmp.Or(pool.USDPerGPUHour, new(0.0)))
 		}
+
 		expect.Same(t, set, prices, want)
 	}
 }
@@ -134,17 +146,24 @@ func TestEachTraceOfAGridIsReadAndJudged(t *testing.T) {
 	lab.Judge = func(summary []byte) error { return errors.New(gjson.GetBytes(summary, "num_requests").Raw) }
 	g := gridOf(t, "trace.path="+path(2)+","+path(3))
 	expect.NoError(t, lab.Prepare(base, g))
+
 	s, err := lab.Sweep(t.Context(), base, g, AllPoints)
+
 	expect.NoError(t, err)
 	expect.Same(t, "requests, and no common digest", fmt.Sprintf("%v %v %q", s.Rows.Rows[0].Held, s.Rows.Rows[1].Held, s.Target.TraceDigest), `2 3 ""`)
 }
 
 func TestTracesAreSmallUpTo200000RowsAnd32MiB(t *testing.T) {
 	of := func(rows int, bytes int64, digest string) trace.Trace {
-		return &tasks.Derived{Counts: trace.Report{Rows: rows, Files: []trace.File{{Path: "a", Bytes: bytes, Digest: digest}}}}
+		return &tasks.Derived{Counts: trace.Report{
+			Rows:  rows,
+			Files: []trace.File{{Path: "a", Bytes: bytes, Digest: digest}},
+		}}
 	}
 	half := of(100_000, 16<<20, "x")
+
 	expect.Same(t, "small", fmt.Sprint(AreSmallTraces(half, half), AreSmallTraces(half, of(100_001, 0, "")), AreSmallTraces(half, of(0, 16<<20+1, ""))), "true false false")
+
 	expect.NoError(t, checkFilesUnchanged([]trace.Trace{half, half}))
 	expect.Same(t, "changed", checkFilesUnchanged([]trace.Trace{half, of(0, 0, "y")}) != nil, true)
 }
@@ -152,16 +171,26 @@ func TestTracesAreSmallUpTo200000RowsAnd32MiB(t *testing.T) {
 func TestALogNeeds550BytesACallAndMoreForItsBlocks(t *testing.T) {
 	log := func(rows int, depth trace.Depth) trace.Trace {
 		counts := trace.Report{Rows: rows, Calls: rows, InputTokens: 1600 * int64(rows), Independent: true}
-		return &tasks.Derived{Head: trace.Header{Depth: depth, BlockSize: 16}, Counts: counts, Open: trace.Of(trace.Header{}).Tasks}
+		return &tasks.Derived{
+			Head:   trace.Header{Depth: depth, BlockSize: 16},
+			Counts: counts,
+			Open:   trace.Of(trace.Header{}).Tasks,
+		}
 	}
+
 	for _, c := range []struct {
 		depth trace.Depth
 		every int
 		bytes float64
-	}{{trace.Lengths, 0, 550}, {trace.Lengths, 20, 150 + 400/4}, {trace.Blocks, 0, 550 + 100*8}} {
+	}{
+		{trace.Lengths, 0, 550},
+		{trace.Lengths, 20, 150 + 400/4},
+		{trace.Blocks, 0, 550 + 100*8},
+	} {
 		enough := 3e6 * c.bytes / 0.75
 		expect.NoError(t, checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough}, 1))
 		expect.Says(t, c, checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough - 1}, 1), fmt.Sprintf("need %.1f GiB", enough/(1<<30)))
 	}
+
 	expect.NoError(t, checkMemory(log(maxSmallRows, trace.Lengths), 0, memory.Limit{Bytes: 1}, 1))
 }

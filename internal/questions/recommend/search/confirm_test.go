@@ -25,21 +25,25 @@ func TestAFleetThatReplacesARefutedWinnerIsNotExemptFromTheCopies(t *testing.T) 
 		}
 		rows = append(rows, slices.Repeat([]string{fmt.Sprintf("%d,12000,2", 10000*i)}, arrive)...)
 	}
+
 	larger, err := keys.ParseAxis("--also", "engine.max_num_batched_tokens=16384")
 	if err != nil {
 		t.Fatal(err)
 	}
 	sp := spaceOf(t, rows, sweep.Grid{larger}, "sla.ttft_ms=35000", "engine.max_num_seqs=1", tunable.Router+"=round_robin", "latency={model: fixed, prefill_ms: 100, decode_ms: 9800}")
 	sel := NewSelection(sp, Effort{MaxTrials: 100})
+
 	var a study.Recommendation
 	best, err := sel.Run(t.Context(), 0, &a)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	faster, err := sel.baseSearch.Try(t.Context(), sp.ShapesWith(larger.Name, "16384")[0].WithCounts(1))
 	if err != nil || !faster.Passed || !sel.stages[0].traffic.Copies.Exempts(faster.Trial) {
 		t.Fatalf("one instance with the larger budget should pass and catch up: %v", err)
 	}
+
 	if c := a.Confirmation; best.NumGPUs() != 2 || c == nil || !c.Holds || *c.Attainment != 1 || c.Replaced.GPUs != 1 {
 		t.Errorf("%d GPUs, want 2 that replace 1: %+v", best.NumGPUs(), c)
 	}

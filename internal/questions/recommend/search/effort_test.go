@@ -12,12 +12,15 @@ import (
 func TestOnlyRowsOfTheResultsHaveInterTokenLatencies(t *testing.T) {
 	s := New(steadySpace(t, 20, 1000, fixedTimes))
 	h := s.space.Shapes()[0]
+
 	listed, err := s.Try(t.Context(), h.WithCounts(1))
 	expect.NoError(t, err)
 	unlisted, err := s.Try(t.Context(), h.AuxiliaryWith().WithCounts(1))
 	expect.NoError(t, err)
+
 	expect.Near(t, "ITL of a row", listed.Figure(summarykey.MeanITLMs), 100)
 	expect.Equal(t, "a check has none", math.IsNaN(unlisted.Figure(summarykey.MeanITLMs)), true)
+
 	want := FleetOf(s.scope, listed)
 	want.Digest = unlisted.Digest
 	expect.Equal(t, "fleet", FleetOf(s.scope, unlisted), want)
@@ -31,6 +34,7 @@ func TestAFleetGainsWithFifteenPointsOfHeadroom(t *testing.T) {
 		expect.NoError(t, err)
 		return &finalist{Outcome: o}
 	}
+
 	for instances, want := range map[int]bool{24: false, 25: true} {
 		gains, err := s.anyGains(t.Context(), with(22), []*finalist{with(21), with(instances)})
 		expect.NoError(t, err)
@@ -41,6 +45,7 @@ func TestAFleetGainsWithFifteenPointsOfHeadroom(t *testing.T) {
 func TestABriefSideQuestionLeavesTheTokenBudgetOnlyIfItHasNoFleet(t *testing.T) {
 	sp := spaceOf(t, []string{"0,9000,4", "1000,9000,4"}, nil, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "sla={ttft_ms: 1000, itl_ms: 50}")
 	fleet := outcomeAttaining(sp.InitialShapes()[0].WithCounts(16), 1)
+
 	for _, c := range []struct {
 		brief, hasFleet, want bool
 	}{
@@ -55,11 +60,13 @@ func TestABriefSideQuestionLeavesTheTokenBudgetOnlyIfItHasNoFleet(t *testing.T) 
 		if c.hasFleet {
 			own = fleet
 		}
+
 		leaves := false
 		_, err := sel.tryOtherShapes(fleet, own, UpTo(32), func(other space.Candidate, _ Limit) (*Outcome, error) {
 			leaves = leaves || other.Pools()[0].TokenBudget() != fleet.Pools()[0].TokenBudget()
 			return nil, nil
 		})
+
 		expect.NoError(t, err)
 		expect.Equal(t, c, leaves, c.want)
 	}

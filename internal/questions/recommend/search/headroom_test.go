@@ -17,6 +17,7 @@ func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 				tried = append(tried, percent)
 				return sweep.VerdictOf(percent <= most), nil
 			})
+
 			expect.NoError(t, err)
 			expect.Same(t, instances, []float64{tried[0], b.Meets}, []float64{first, most})
 			if instances == 1 && len(tried) > 5 {
@@ -38,6 +39,7 @@ func TestAMultipleOfARateIsTheTrialOfThatRate(t *testing.T) {
 		expect.NoError(t, err)
 		directTrial, _, err := sweep.Traffic{NoGaps: true}.Run(t.Context(), sp.Scope().Lab, fleet, false)
 		expect.NoError(t, err)
+
 		expect.Equal(t, limit, scaledTrial.Digest, directTrial.Digest)
 	}
 }
@@ -59,6 +61,7 @@ func TestARateThatTheTraceIsTooShortForRunsLonger(t *testing.T) {
 func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
 	for minutes, runsLonger := range map[int]bool{10: true, 30: true, 120: false} {
 		sel := NewSelection(gridSpace(t, smallLayout, 6, 10_000*minutes), Effort{})
+
 		_, answer := runSelection(t, sel)
 		expect.Same(t, minutes, []bool{answer.Confirmation != nil, sel.Uses().Headroom != nil}, []bool{runsLonger, runsLonger})
 

@@ -19,8 +19,14 @@ import (
 // twoLayouts has two shapes. An instance of "small" has one GPU and serves one call at a time, and one of "large" has two
 // and serves three.
 var twoLayouts = sweep.Grid{{Name: "layout", Values: []keys.Value{
-	{Label: "small", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 1), space.Assign(tunable.MaxNumSeqs, 1)}},
-	{Label: "large", Set: []keys.Assignment{space.Assign(tunable.TensorParallel, 2), space.Assign(tunable.MaxNumSeqs, 3)}},
+	{
+		Label: "small",
+		Set:   []keys.Assignment{space.Assign(tunable.TensorParallel, 1), space.Assign(tunable.MaxNumSeqs, 1)},
+	},
+	{
+		Label: "large",
+		Set:   []keys.Assignment{space.Assign(tunable.TensorParallel, 2), space.Assign(tunable.MaxNumSeqs, 3)},
+	},
 }}}
 
 var smallLayout = sweep.Grid{{Name: "layout", Values: twoLayouts[0].Values[:1]}}
@@ -35,11 +41,16 @@ func gridSpace(t *testing.T, axes sweep.Grid, calls, gapMs int, set ...string) *
 	}
 	path := filepath.Join(t.TempDir(), "requests.csv")
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+
 	common := []string{"latency={model: fixed, prefill_ms: 1000, decode_ms: 0}", tunable.Router + "=round_robin", "sla.ttft_ms=1500"}
-	base, err := config.LoadBase(config.Sources{Trace: []string{path}, Set: append(common, set...)})
+	base, err := config.LoadBase(config.Sources{
+		Trace: []string{path},
+		Set:   append(common, set...),
+	})
 	expect.NoError(t, err)
 	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
 	expect.NoError(t, lab.Open(base, nil))
+
 	scope, err := space.NewScope(lab, space.Constraints{Base: base, Axes: axes, MaxGPUs: 32})
 	expect.NoError(t, err)
 	sp, err := scope.List(t.Context(), nil)
@@ -71,7 +82,12 @@ func pairShape(t *testing.T) (*Search, *space.Shape) {
 
 // outcomeAttaining returns the outcome of a run that attained a share, and passed if that is all.
 func outcomeAttaining(c space.Candidate, attainment float64) *Outcome {
-	return &Outcome{Candidate: c, Trial: &study.Trial{Status: study.OK, Score: study.Score{Attainment: &attainment}}, Passed: attainment == 1, scaleFraction: 1}
+	return &Outcome{
+		Candidate:     c,
+		Trial:         &study.Trial{Status: study.OK, Score: study.Score{Attainment: &attainment}},
+		Passed:        attainment == 1,
+		scaleFraction: 1,
+	}
 }
 
 // countsOf prints the instances of some candidates.

@@ -20,6 +20,7 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 	sp := spaceOf(t, rows, nil, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "sla.e2e_ms=1",
 		tunable.TensorParallel+"=1", tunable.Router+"=round_robin", "engine.max_num_batched_tokens=8192")
 	single, pair := space.OfKind(sp.Shapes(), space.OnePool)[0], space.OfKind(sp.Shapes(), space.PairedPools)[0]
+
 	for _, c := range []struct {
 		first, final              int
 		searchedAgain, isTooShort bool
@@ -32,14 +33,17 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 		addOutcomesPassingFrom(sel.baseSearch, single, c.first)
 		copies := sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
 		sel.stages = []*Search{addOutcomesPassingFrom(copies, single, c.final)}
+
 		expect.NoError(t, sel.explore(t.Context(), 0))
 		expect.Same(t, "reach before", sel.searchedGPUsByCell[pair.Cell], c.first)
+
 		trials := sel.baseSearch.numTrials()
 		best, err := sel.cheapestHolding(t.Context())
 		expect.NoError(t, err)
 		expect.Same(t, "larger pools have run", sel.baseSearch.numTrials() > trials, true)
 		expect.Same(t, "answer and reach", []int{best.NumGPUs(), sel.searchedGPUsByCell[pair.Cell]}, []int{c.final, c.final})
 		expect.Same(t, c, []bool{sel.searchedAgain, sel.isTrafficTooShort}, []bool{c.searchedAgain, c.isTooShort})
+
 		expect.NoError(t, (&finalPhase{Selection: sel}).exploreDearerSplits(t.Context()))
 		expect.Same(t, "reach of a full answer", sel.searchedGPUsByCell[pair.Cell] >= c.final, true)
 	}
@@ -50,10 +54,12 @@ func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
 	sp := gridSpace(t, nil, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", tunable.MaxNumSeqs+"=1", "engine.max_num_batched_tokens=8192",
 		"cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 	sel := NewSelection(sp, Effort{Large: true})
+
 	best, _ := runSelection(t, sel)
 	expect.Same(t, "answer", best.Counts, []int{2, 1})
 	expect.Same(t, "fleets on the copies", triedBy(sel.stages[0]), "[1 1][2 1]")
 	expect.Same(t, "and no pool alone", sel.stages[0].numTrials(), 2)
+
 	slower, err := sel.Size(t.Context(), sel.Uses().Checks, best.Shape, best.Candidate, UpTo(4))
 	expect.NoError(t, err)
 	expect.Same(t, "the fleet to plan with holds on them too", slower.Counts, best.Counts)
@@ -65,7 +71,9 @@ func TestAPairThatFailsAtFullLoadGrowsThePoolThatWasFull(t *testing.T) {
 		sp := gridSpace(t, nil, 100, 1010, "latency={model: fixed, "+latency+"}", "sla.ttft_ms=60000", tunable.MaxNumSeqs+"=1",
 			"engine.max_num_batched_tokens=8192", "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
 		sel := NewSelection(sp, Effort{Large: true})
+
 		runSelection(t, sel)
+
 		expect.Same(t, latency, triedBy(sel.stages[0]), want)
 	}
 }
@@ -74,10 +82,16 @@ func TestOnlyABriefAnswerWithATightLimitSkipsTheFullLoadOfSideRows(t *testing.T)
 	for _, c := range []struct {
 		ttftMs, copies int
 		isBrief, skips bool
-	}{{11_000, 20, true, true}, {12_000, 20, true, false}, {11_000, 19, true, false}, {11_000, 20, false, false}} {
+	}{
+		{11_000, 20, true, true},
+		{12_000, 20, true, false},
+		{11_000, 19, true, false},
+		{11_000, 20, false, false},
+	} {
 		sel := NewSelection(gridSpace(t, smallLayout, 4, 1000, "arrival.rate=1", fmt.Sprint("sla.ttft_ms=", c.ttftMs)), Effort{})
 		sel.isBrief = c.isBrief
 		sel.stages = []*Search{sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
+
 		expect.Same(t, c, []bool{sel.Uses().Rivals.traffic.NoFullLoad, sel.Uses().Headroom.traffic.NoFullLoad}, []bool{c.skips, false})
 	}
 }

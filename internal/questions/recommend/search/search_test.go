@@ -53,9 +53,11 @@ func spaceOf(t *testing.T, rows []string, also sweep.Grid, set ...string) *space
 // A call holds an instance for 500 ms, and twenty arrive in a second.
 func TestAScreeningRunNeverCountsAsATrialOfTheWhole(t *testing.T) {
 	s := New(steadySpace(t, 4000, 50, fixedTimes, "engine.max_num_seqs=1")).withScreening()
+
 	if _, err := s.Explore(t.Context(), 0); err != nil || s.Leader() == nil {
 		t.Fatalf("no fleet: %v", err)
 	}
+
 	for _, o := range s.outcomes.inGridOrder() {
 		if o.scaleFraction != 1 {
 			t.Errorf("a part of %v counts as a trial of the whole", o.Counts)
@@ -69,10 +71,17 @@ func TestAScreeningRunNeverCountsAsATrialOfTheWhole(t *testing.T) {
 func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
 	for load, want := range map[string]int32{"arrival={mode: concurrency, concurrency: 4}": 0, "arrival.rate=4": 2} {
 		sp := steadySpace(t, 12, 30000, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", tunable.TensorParallel+"=1", load)
-		p := &pairSearch{search: New(sp), limit: UpTo(8), prefetch: noPrefetch, pairs: space.OfKind(sp.Shapes(), space.PairedPools)}
+		p := &pairSearch{
+			search:   New(sp),
+			limit:    UpTo(8),
+			prefetch: noPrefetch,
+			pairs:    space.OfKind(sp.Shapes(), space.PairedPools),
+		}
+
 		if o, err := p.find(t.Context(), guessPoolGPUs(2)); err != nil || o == nil {
 			t.Fatalf("%s: no pair: %v", load, err)
 		}
+
 		if _, got, _ := space.Smallest(p.isolatedShapes[space.Prefill][0]).Configure(); got != want {
 			t.Errorf("%s: answers are cut to %d tokens, want %d", load, got, want)
 		}
@@ -84,7 +93,9 @@ func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 		given := New(steadySpace(t, 10, 1, fixedTimes, "arrival.rate=1", fmt.Sprint("seed=", seed)))
 		once, _ := given.Try(t.Context(), space.Smallest(given.space.Shapes()[0]))
 		r, _ := sweep.RepetitionOf(once.Point.Plan, once.Trial)
+
 		long, err := given.onTraffic(sweep.Traffic{Copies: r}).Try(t.Context(), once.Candidate)
+
 		if err != nil || math.Abs(long.Load.SpanS-1199) > 0.01 {
 			t.Errorf("seed %d: 1,200 calls in %v s: %v", seed, long.Load.SpanS, err)
 		}
@@ -94,9 +105,11 @@ func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
 	for calls, want := range map[int]int{100: 1, 120: 0} {
 		c := NewSelection(steadySpace(t, calls, 10001, fixedTimes), Effort{})
+
 		if _, err := c.FindAny(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
+
 		if len(c.stages) != 1 || c.numRivalStages() != want {
 			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.numRivalStages(), len(c.stages), want)
 		}

@@ -13,13 +13,16 @@ import (
 func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
 	sel, small, _ := burstSelection(t, 1)
 	part := sel.baseSearch.newSearch(trialMode{isScreening: true})
+
 	for _, c := range []struct {
 		calls, tasks float64
 		want         int
 	}{{3000, 150, 4}, {2999, 150, 6}, {3000, 149, 6}} {
 		sel.scope.Traffic.Calls = c.calls
 		sel.scope.Traffic.Tasks = c.tasks
+
 		counts, _ := part.scaledDown(small.WithCounts(6))
+
 		expect.Equal(t, c, counts[0], c.want)
 	}
 }
@@ -27,14 +30,22 @@ func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
 func TestAScreenedPartKeeps75Users(t *testing.T) {
 	sel, small, _ := burstSelection(t, 1)
 	sel.scope.Traffic.FixedTasks = true
+
 	for _, c := range []struct {
 		users      int
 		isScreened bool
 		instances  int // of six
-	}{{75, false, 6}, {76, true, 6}, {112, true, 6}, {113, true, 4}} {
+	}{
+		{75, false, 6},
+		{76, true, 6},
+		{112, true, 6},
+		{113, true, 4},
+	} {
 		sel.scope.Base, _ = sel.scope.Base.With(space.Assign("arrival.users", c.users))
+
 		s := New(sel.space).withScreening()
 		expect.Equal(t, c, s.screeningSearch != nil, c.isScreened)
+
 		counts, _ := s.newSearch(trialMode{isScreening: true}).scaledDown(small.WithCounts(6))
 		expect.Equal(t, c, counts[0], c.instances)
 	}
@@ -49,7 +60,9 @@ func TestAQuestionIsLargeAbove100000SimulatedCalls(t *testing.T) {
 		earlier.Calls = calls
 		expect.NoError(t, (&trial.Store{Dir: dir}).Put(earlier, false))
 		sel.scope.Lab.Runner = trial.NewRunner(1, &trial.Store{Dir: dir})
+
 		_, err := sel.scope.Lab.Runner.Run(t.Context(), trial.Spec{Digest: "d"})
+
 		expect.NoError(t, err)
 		expect.Equal(t, calls, isLarge(sel.scope), want)
 	}

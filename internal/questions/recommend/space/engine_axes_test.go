@@ -19,12 +19,17 @@ func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {
 		key, shared := tunable.TokenBudget(backend)
 		for _, pools := range []string{"cluster.topology=aggregated", "cluster={prefill: {}, decode: {}}"} {
 			also, _ := keys.ParseAxis("--also", key+"=3072")
-			sp := questionArgs{trace: writeSparseLog(t), change: func(q *Constraints) { q.Also = append(q.Also, also) },
-				set: []string{hardwareOf("h200-sxm", "qwen3-30b-a3b"), "sla.ttft_ms=1000", "engine.backend=" + backend, tunable.Router + "=least_loaded", pools}}.buildSpace(t)
+			sp := questionArgs{
+				trace:  writeSparseLog(t),
+				change: func(q *Constraints) { q.Also = append(q.Also, also) },
+				set:    []string{hardwareOf("h200-sxm", "qwen3-30b-a3b"), "sla.ttft_ms=1000", "engine.backend=" + backend, tunable.Router + "=least_loaded", pools},
+			}.buildSpace(t)
+
 			budgets := map[int][]int{} // by the ranks
 			for _, h := range sp.shapes {
 				first, last := h.pools[0], h.pools[len(h.pools)-1]
 				budgets[first.Engine.DPSize] = append(budgets[first.Engine.DPSize], first.TokenBudget())
+
 				want := strconv.Itoa(first.TokenBudget())
 				if last.TokenBudget() != first.TokenBudget() {
 					want = fmt.Sprint(want, " + ", last.TokenBudget())
@@ -33,6 +38,7 @@ func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {
 					t.Errorf("%v has the budget %s", h.labels, want)
 				}
 			}
+
 			for _, ranks := range []int{1, 2, 4} {
 				factor := map[bool]int{false: 1, true: ranks}[shared]
 				for _, want := range []int{512 * factor, 2048 * factor, 8192 * factor, 3072} {
@@ -55,15 +61,22 @@ func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := writeSparseLog(t)
-	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: []string{"sla.ttft_ms=1000", "latency.gpu=h200-sxm"}})
+	base, err := config.LoadBase(config.Sources{
+		Trace:       []string{log},
+		Deployments: []string{file},
+		Set:         []string{"sla.ttft_ms=1000", "latency.gpu=h200-sxm"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sp := questionArgs{trace: log, change: func(q *Constraints) { q.Base = base }}.buildSpace(t)
+
 	var budgets []int
 	for _, h := range lists.Filter(sp.shapes, func(h *Shape) bool { return h.pools[0].Layout() == sp.shapes[0].pools[0].Layout() }) {
 		budgets = append(budgets, h.pools[0].TokenBudget())
 	}
+
 	// The layout comes with and without CUDA graphs for prompts.
 	if want := slices.Repeat([]int{8192, 2048, 32768}, 2); !slices.Equal(budgets, want) || sp.shapes[0].numChangedAxes != 0 {
 		t.Errorf("budgets %v, want %v; today's shape has %d changes", budgets, want, sp.shapes[0].numChangedAxes)

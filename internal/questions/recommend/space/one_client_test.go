@@ -15,6 +15,7 @@ func TestOneClientGetsOnlyWhatCanShortenItsCall(t *testing.T) {
 	)
 	type tried struct{ Pools, Instances, SmallBudget bool }
 	all := tried{Pools: true, Instances: true, SmallBudget: true}
+
 	for _, c := range []struct {
 		name, trace, set string
 		want             tried
@@ -26,6 +27,7 @@ func TestOneClientGetsOnlyWhatCanShortenItsCall(t *testing.T) {
 		{name: "a frontier", trace: writeSparseLog(t), set: closed, want: all},
 	} {
 		sp := questionArgs{trace: c.trace, set: strings.Fields(c.set)}.buildSpace(t)
+
 		got := tried{
 			Pools:       OfKind(sp.shapes, PairedPools) != nil,
 			Instances:   !sp.shapes[0].WithCounts(2).HasIdleInstances(),
@@ -37,6 +39,7 @@ func TestOneClientGetsOnlyWhatCanShortenItsCall(t *testing.T) {
 
 func TestTheLimitOnGPUsComesBeforeOtherReasons(t *testing.T) {
 	sp := spaceOf(t, "latency.gpu=rtx-5090 latency.model_name=Qwen3.6-35B-A3B-int4", func(c *Constraints) { c.MaxGPUs = 2 })
+
 	explainsHandOff := func(e *excludedShape) bool { return strings.Contains(e.err.Error(), "No KV would move") }
 	expect.Same(t, "pairs beyond the limit", slices.ContainsFunc(sp.excludedShapes, explainsHandOff), false)
 }

@@ -35,7 +35,12 @@ func spaceOf(t *testing.T, set string, change func(*Constraints)) *Space {
 func scopeOf(t *testing.T, set string) *Scope {
 	t.Helper()
 	b := baseWith(t, strings.Fields(set)...)
-	return &Scope{Constraints: Constraints{Base: b}, Fixed: b, Lab: &sweep.TrialBuilder{}, Traffic: &Traffic{sharesPrefixes: true, promptLengths: []int32{10, 90}}}
+	return &Scope{
+		Constraints: Constraints{Base: b},
+		Fixed:       b,
+		Lab:         &sweep.TrialBuilder{},
+		Traffic:     &Traffic{sharesPrefixes: true, promptLengths: []int32{10, 90}},
+	}
 }
 
 func configuredValues(t *testing.T, c Candidate, paths ...string) string {
@@ -59,6 +64,7 @@ func gridOf(t *testing.T, arguments ...string) (g sweep.Grid) {
 func TestALeverAppliesOnlyWhereItChangesSomething(t *testing.T) {
 	const sglang, deepseek = "engine.backend=sglang", "latency.model_name=deepseek-v3 latency.gpu=b200-sxm engine.tensor_parallel_size=8 "
 	store := tunable.SharedStore.Name
+
 	for _, c := range []struct{ lever, set, key, want string }{
 		{"fp8", "", tunable.Weights, `"fp8"`},
 		{"fp8", "latency.gpu=a100-80gb", "", "does not compute in fp8"},
@@ -83,12 +89,14 @@ func TestALeverAppliesOnlyWhereItChangesSomething(t *testing.T) {
 		{store, sglang + " " + tunable.HostGiB + "=5", tunable.HostRatio, "-"},
 	} {
 		s := scopeOf(t, smallModel+c.set)
+
 		assignments, got := s.applyLever(leversNamed([]string{c.lever})[0], s.Fixed)
 		if got == "" {
 			b, err := s.Fixed.With(assignments...)
 			expect.NoError(t, err)
 			got = valuesIn(b, c.key)
 		}
+
 		expect.Says(t, c, got, c.want)
 	}
 }
@@ -105,7 +113,9 @@ func TestAskedForWeightsAreTriedWhereTheEngineConvertsThem(t *testing.T) {
 	} {
 		s := scopeOf(t, smallModel+c.set)
 		s.admittedLevers = leversNamed([]string{c.lever})
+
 		_, whyNot := s.applyLever(s.admittedLevers[0], s.Fixed)
+
 		expect.Same(t, c, whyNot == "", c.tried)
 	}
 }
@@ -114,13 +124,17 @@ func TestOpenLeversArePricedAloneAndTogether(t *testing.T) {
 	s := scopeOf(t, smallModel)
 	s.Traffic.sharesPrefixes = false
 	expect.Same(t, "on an H100", s.OpenLevers(), "[[fp8] [fp8-cache] [fp8 fp8-cache]]")
+
 	s.GPUs = []string{"h100-sxm", "b200-sxm"}
 	expect.Same(t, "and on a B200", s.OpenLevers(), "[[fp8] [fp8-cache] [fp4] [fp8 fp8-cache] [fp4 fp8-cache]]")
+
 	s.admittedLevers = leversNamed([]string{"fp8-cache"})
 	expect.Same(t, "with one admitted", s.OpenLevers(), "[[fp8] [fp4]]")
 	expect.Same(t, "own axes", []bool{s.IsOwnAxis(tunable.KVCache), s.IsOwnAxis(tunable.GPU), s.IsOwnAxis(tunable.Weights)}, "[true true false]")
 
-	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) { c.Levers = []string{"fp8", "mtp"} })
+	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) {
+		c.Levers = []string{"fp8", "mtp"}
+	})
 	expect.Same(t, "shapes and findings", []int{len(sp.shapes), len(sp.unusedLeverFindings())}, "[2 1]")
 	expect.Says(t, "an idle lever", sp.unusedLeverFindings(), "--also mtp*MTP layers")
 }
@@ -129,14 +143,18 @@ func TestAShortSearchKeepsTheHeldValues(t *testing.T) {
 	sp := spaceOf(t, "latency.gpu=b200-sxm latency.model_name=llama-3.1-8b engine.tensor_parallel_size=1 cluster.topology=aggregated", nil)
 	s := sp.Scope()
 	best := lists.Filter(sp.ShapesWith(budgetKey, "512"), func(h *Shape) bool { return routerOf(h) == "round_robin" })[0]
+
 	held := s.HeldValues(best, best)
 	expect.Same(t, "held", held, Labels{tunable.Router: "round_robin", budgetKey: "512", PoolsAxis: study.OnePool})
 	expect.Same(t, "usual", s.HeldValues(nil, nil), Labels{tunable.Router: "least_loaded", budgetKey: DefaultValue, PoolsAxis: study.OnePool})
 	expect.Same(t, "a border", s.HeldValues(&Shape{Cell: Cell{Kind: SeveralBuckets}, labels: Labels{PoolsAxis: "two"}}, nil)[PoolsAxis], "two")
+
+	// Each budget comes with four routers.
 	budgets := len(sp.shapes) / 4
 	for except, want := range map[string]int{"": 1, tunable.Router: 4, budgetKey: budgets} {
 		expect.Same(t, except, len(lists.Filter(sp.shapes, func(h *Shape) bool { return s.HasHeldValues(h, held, except) })), want)
 	}
+
 	for mayLead, want := range map[bool]int{false: 1, true: budgets} {
 		other, err := sp.WithLevers(t.Context(), []string{"fp8", "fp8-cache"}, []string{"fp4"}, held, func(Cell) bool { return mayLead })
 		expect.NoError(t, err)
@@ -146,18 +164,21 @@ func TestAShortSearchKeepsTheHeldValues(t *testing.T) {
 
 func TestDefaultShapesAreMarkedByTheirRouterAndBudget(t *testing.T) {
 	sp := spaceOf(t, smallModel+"engine.tensor_parallel_size=1 cluster.topology=aggregated", nil)
+
 	expect.Same(t, "four routers with three budgets", len(sp.shapes), 12)
 	for i, h := range sp.shapes {
 		router, budget := routerOf(h), h.pools[0].TokenBudget()
 		expect.Same(t, h.labels, []any{h.gridIndex, h.IsInitial(), h.hasOtherRouter, h.hasRandomRouter, h.Tuned(), h.IsAdvisory(), h.Changes()},
 			[]any{i, router == "least_loaded" && budget != 2048, router != "least_loaded", router == "random" || router == "power_of_two", OneIf(budget != 8192), false, 0})
 	}
+
 	expect.Same(t, "gaps", len(sp.Gaps()), 8)
 	for i, want := range []string{"512 1024 2048", "2048 4096 8192"} {
 		g := sp.Gaps()[i]
 		expect.Same(t, "a gap", []string{configuredValues(t, Smallest(g.Below), budgetKey), configuredValues(t, Smallest(g.Between), budgetKey), configuredValues(t, Smallest(g.Above), budgetKey)}, "["+want+"]")
 		expect.Same(t, "its index", g.Between.gridIndex, 12+i)
 	}
+
 	for label, want := range map[string]int{"512": 0, DefaultValue: 1} {
 		b, _, err := Smallest(sp.ShapesWith(budgetKey, label)[0]).Configure()
 		expect.NoError(t, err)
@@ -170,6 +191,7 @@ func TestDefaultShapesAreMarkedByTheirRouterAndBudget(t *testing.T) {
 func TestChangesAreCountedFromTodaysCommand(t *testing.T) {
 	sp := questionArgs{trace: writeSparseLog(t), set: []string{"latency.gpu=h100-sxm", "cluster.topology=aggregated", tunable.Router + "=random"},
 		command: "vllm serve meta-llama/Llama-3.1-8B -tp 2 --max-num-batched-tokens 2048", change: func(c *Constraints) { c.MaxGPUs = 4 }}.buildSpace(t)
+
 	for _, h := range sp.shapes {
 		keepsBudget := h.pools[0].TokenBudget() == 2048 || h.Has(budgetKey, DefaultValue)
 		expect.Same(t, h.labels, h.Changes(), OneIf(h.pools[0].GPUs() != 2)+OneIf(!keepsBudget))
@@ -181,6 +203,7 @@ func TestOnePoolOfAPairRunsBesideAStandIn(t *testing.T) {
 	sp := spaceOf(t, smallModel+"cluster.prefill.engine.tensor_parallel_size=4 cluster.decode.num_instances=1 cluster.router.mode=random "+budgetKey+"=8192 sla.itl_ms=50",
 		func(c *Constraints) { c.MaxGPUs = 6 })
 	expect.Same(t, "decode pools of 1 and 2 GPUs", []int{len(sp.shapes), len(CombinableGroups(sp.shapes)), len(sp.InitialShapes())}, "[2 1 2]")
+
 	found := sp.scope.Isolate(sp.shapes, Decode, nil)[1].WithCounts(5)
 	for _, c := range []struct {
 		pool, instances int
@@ -194,8 +217,10 @@ func TestOnePoolOfAPairRunsBesideAStandIn(t *testing.T) {
 	} {
 		sp.scope.Traffic.MultiStep = c.multiStep
 		h := sp.scope.Isolate(sp.shapes, c.pool, &found)[0]
+
 		b, cut, err := h.WithCounts(c.instances).Configure()
 		expect.NoError(t, err)
+
 		got := valuesIn(b, "cluster.prefill.num_instances", "cluster.decode.num_instances", "cluster.prefill.latency.speedup", "cluster.decode.latency.speedup", "sla.itl_ms")
 		expect.Same(t, c, fmt.Sprint(got, " ", cut), c.want)
 	}
@@ -203,6 +228,7 @@ func TestOnePoolOfAPairRunsBesideAStandIn(t *testing.T) {
 	rows := append(sp.ExcludedRows(), sp.shapes[1].WithCounts(2, 3).RowOf(study.Row{}, Labels{"more": "x"}), sp.shapes[0].WithCounts(1, 4).RowOf(study.Row{}, nil))
 	SortRows(rows)
 	table := sp.Results(rows, "more")
+
 	last := len(table.Axes) - 3
 	expect.Same(t, "columns", table.Axes[last:], "[cluster.prefill.num_instances cluster.decode.num_instances more]")
 	expect.Same(t, "rows", []any{len(table.Rows), table.Rows[0].Labels[last:], table.Rows[1].Labels[last:]}, "[4 [1 4 ] [2 3 x]]")
@@ -210,12 +236,14 @@ func TestOnePoolOfAPairRunsBesideAStandIn(t *testing.T) {
 
 func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 	sp := spaceOf(t, smallModel+budgetKey+"=8192", func(c *Constraints) { c.MaxGPUs = 4 })
+
 	pairs := OfKind(sp.shapes, PairedPools)
 	expect.Same(t, "four routers with 1 or 2 GPUs in each pool", len(pairs), 16)
 	for _, h := range pairs {
 		expect.Same(t, h.labels, h.IsInitial(), routerOf(h) == "least_loaded" && h.pools[Prefill].GPUs() == h.pools[Decode].GPUs())
 	}
 	expect.Same(t, "cells", sp.Cells(), "[{h100-sxm 0} {h100-sxm 1}]")
+
 	for set, want := range map[string]bool{
 		"cluster.prefill.router.mode=least_loaded cluster.decode.num_instances=1":          true,
 		"cluster.prefill.num_instances=1 cluster.decode.router.mode=least_loaded":          true,
@@ -226,7 +254,12 @@ func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 		s := scopeOf(t, set)
 		expect.Same(t, set, s.isAdvisory(s.Fixed, gridPoints(sweep.Grid{axisOf(tunable.Router, "cache_aware")})[0], nil), want)
 	}
-	for set, want := range map[string]bool{"": true, tunable.Router + "=random": true, tunable.Router + "=kv_router": false} {
+
+	for set, want := range map[string]bool{
+		"":                            true,
+		tunable.Router + "=random":    true,
+		tunable.Router + "=kv_router": false,
+	} {
 		s := scopeOf(t, set)
 		expect.Same(t, set, s.isAdvisory(s.Fixed, gridPoints(sweep.Grid{axisOf(tunable.Router, "kv_router")})[0], nil), want)
 	}
@@ -235,9 +268,11 @@ func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 func TestABorderGivesAStrictFleetAndAnAdvisoryScoredOne(t *testing.T) {
 	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) { c.Borders = []int{1500} })
 	paths := []string{"cluster.buckets.0.input_length_max", "cluster.buckets.1.input_length_min", "cluster.buckets.1.num_instances", bucketRouterKey, "cluster.global_router.cache_weight"}
+
 	expect.Same(t, "shapes", []any{sp.scope.HasBorders(), len(sp.shapes), len(sp.advisoryShapes)}, "[true 2 1]")
 	expect.Same(t, "strict", configuredValues(t, OfKind(sp.shapes, SeveralBuckets)[0].WithCounts(2, 3), paths...), `1500 1501 3 "strict_input_length" -`)
 	expect.Same(t, "scored", configuredValues(t, Smallest(sp.advisoryShapes[0]), paths...), `1500 1501 1 "bucket_score" 0`)
+
 	for want, change := range map[string]func(*Constraints){
 		"which have 1000 to": func(c *Constraints) { c.Borders = []int{999} },
 		"pools of its own":   func(c *Constraints) { c.Also = gridOf(t, "cluster.prefill.num_instances=1") },
@@ -256,10 +291,16 @@ func TestTheUsersAxesReplaceTheDefaultOnes(t *testing.T) {
 		tunable.DataParallel + "=1,2": {tunable.Router, budgetKey, PoolsAxis},
 		budgetKey + "=512":            {tunable.Router, tunable.TensorParallel, PoolsAxis},
 	} {
-		sp := questionArgs{trace: writeSparseLog(t), set: strings.Fields(smallModel), vary: []string{argument}}.buildSpace(t)
+		sp := questionArgs{
+			trace: writeSparseLog(t),
+			set:   strings.Fields(smallModel),
+			vary:  []string{argument},
+		}.buildSpace(t)
 		expect.Same(t, argument, []any{sp.scope.NotSearched(), len(sp.gaps)}, []any{want, 0})
 	}
+
 	expect.Same(t, "without own axes", scopeOf(t, smallModel).NotSearched(), "[]")
+
 	s := scopeOf(t, "")
 	s.Also = gridOf(t, tunable.TensorParallel+"=3", "seed=4")
 	expect.Same(t, "--also keeps default values", []string{labelsOf(s.UserAxes()[0]), labelsOf(s.UserAxes()[1])}, "[,3 4]")
@@ -278,18 +319,22 @@ func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
 	} {
 		expect.Same(t, set, configuredValues(t, Smallest(spaceOf(t, sglang+set, nil).shapes[0]), prefillTokensKey), want)
 	}
+
 	for gateway, set := range map[bool]string{true: sglang + "8192", false: smallModel + singleShape} {
 		s := spaceOf(t, set+" cluster.router.mode=random", nil).scope
 		p, err := s.Lab.Point(s.Fixed)
 		expect.NoError(t, err)
 		p.Plan.Pools[0].Router.Mode = "cache_aware"
+
 		expect.Same(t, set, keysOf(s.launchAssignments(&Shape{}, p)) == "cluster.router.gateway", gateway)
 	}
 
 	// A token takes 128 KiB, so twice 1,000 blocks of 16 are 3.9 GiB, on however many GPUs.
 	sp := spaceOf(t, smallModel+singleShape+"engine.tensor_parallel_size=2 engine.num_gpu_blocks=1000 engine.block_size=16", nil)
 	sp.scope.Traffic.sharesPrefixes = true
+
 	offloaded, err := sp.WithLevers(t.Context(), nil, []string{"host-cache"}, nil, func(Cell) bool { return true })
+
 	expect.NoError(t, err)
 	expect.Same(t, "vLLM's offload", configuredValues(t, Smallest(offloaded.shapes[0]), tunable.HostRatio, tunable.HostGiB), "0 4")
 }
@@ -310,12 +355,15 @@ func TestTheLongestCallMustFitTheContextAndTheCache(t *testing.T) {
 		p, err := s.Lab.Point(s.Fixed)
 		expect.NoError(t, err)
 		s.Traffic.longestCall = c.longest
+
 		expect.Says(t, c, s.checkCanServe(p.Plan, roleBySection[allPools]), c.want)
 	}
+
 	sp := spaceOf(t, model+singleShape+"engine.max_model_len=140000", nil)
 	b, _, err := Smallest(sp.shapes[0]).Configure()
 	expect.NoError(t, err)
 	expect.Same(t, "an extended context", valuesIn(b, positionsKey), "140000")
+
 	p, err := sp.scope.Lab.Point(b)
 	expect.NoError(t, err)
 	for longest, want := range map[int]bool{131072: false, 131073: true} {
@@ -327,9 +375,11 @@ func TestTheLongestCallMustFitTheContextAndTheCache(t *testing.T) {
 func TestAPoolsOwnKeysOverrideTheCommonOnes(t *testing.T) {
 	s := scopeOf(t, "engine.tensor_parallel_size=2 engine.dp_size=4 cluster.router.mode=random cluster.cache.l1_ratio=2 latency.enable_expert_parallel=true "+
 		"cluster.prefill.engine.tensor_parallel_size=1 cluster.prefill.router.mode=round_robin cluster.prefill.usd_per_gpu_hour=3 cluster.decode.latency.expert_parallel_size=2")
+
 	expect.Same(t, "layouts", []string{s.todaysLayout(allPools).label(layoutAxis), s.todaysLayout(PrefillSection).label(layoutAxis), s.todaysLayout(DecodeSection).label(layoutAxis)},
 		[]string{"TP2 DP4 EP8", "DP4 EP4", "TP2 DP4 EP2"})
 	expect.Same(t, "routers", []string{s.todaysRouter(), scopeOf(t, tunable.Router+"=random").todaysRouter()}, "[round_robin random]")
+
 	paths := []string{tunable.TensorParallel, tunable.ExpertParallel, tunable.Price, tunable.HostRatio}
 	expect.Same(t, "as a prefill pool", valuesIn(mirroredPair(s.Fixed, PrefillSection), paths...), "1 - 3 2")
 	expect.Same(t, "as a decode pool", valuesIn(mirroredPair(s.Fixed, DecodeSection), paths...), "2 2 - -")
@@ -337,6 +387,7 @@ func TestAPoolsOwnKeysOverrideTheCommonOnes(t *testing.T) {
 
 func TestTheSearchDropsScalingAndNamesIt(t *testing.T) {
 	s := scopeOf(t, "cluster.prefill.scaling.max=4 cluster.prefill.scaling.min=2 cluster.decode.num_instances=2 cluster.faults=[]")
+
 	expect.Same(t, "findings", len(s.RemovedChanges()), 1)
 	expect.Says(t, "the finding", s.RemovedChanges(), "the key cluster.prefill.scaling.max as an axis")
 	expect.Same(t, "what stays", valuesIn(s.WithBase(s.Base).Fixed, "cluster.prefill.scaling.max", "cluster.decode.num_instances"), "- 2")
@@ -347,7 +398,12 @@ func deployedAs(t *testing.T, text string) *Space {
 	t.Helper()
 	file, log := filepath.Join(t.TempDir(), "chat.yaml"), writeSparseLog(t)
 	expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
-	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: []string{"latency.gpu=h200-sxm", budgetKey + "=8192"}})
+
+	base, err := config.LoadBase(config.Sources{
+		Trace:       []string{log},
+		Deployments: []string{file},
+		Set:         []string{"latency.gpu=h200-sxm", budgetKey + "=8192"},
+	})
 	expect.NoError(t, err)
 	return questionArgs{trace: log, change: func(c *Constraints) { c.Base = base }}.buildSpace(t)
 }
@@ -375,11 +431,14 @@ spec:
         command: [vllm, serve, meta-llama/Llama-3.1-8B, --tensor-parallel-size=2]
         resources: {limits: {nvidia.com/gpu: 2}}
 `)
+
 	expect.Same(t, "routers", routersOf(sp), "[random random]")
 	expect.Same(t, "today's layout is first", labelsOf(sp.axes[slices.Index(sp.axes.Names(), tunable.TensorParallel)]), "2,1,4,8")
+
 	for gpus, want := range map[int]string{2: "", 8: "", 16: "One pod cannot hold 16 GPUs"} {
 		expect.Says(t, gpus, sp.scope.checkPodsFit([]*run.Pool{poolOn("h200-sxm", gpus, 1, nil)}), want)
 	}
+
 	today, err := sp.scope.AsDeployed()
 	expect.NoError(t, err)
 	expect.Same(t, "today's GPU", today.Written().Latency.GPU, "h100-sxm")

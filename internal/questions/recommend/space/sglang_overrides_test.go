@@ -13,7 +13,10 @@ import (
 // underSGLang lists the single pools of a model, with one router and one token budget.
 func underSGLang(t *testing.T, gpu, model string, prompt int, set ...string) *Space {
 	const fixed = "engine.backend=sglang cluster.topology=aggregated cluster.router.mode=random engine.sglang.chunked_prefill_size=8192"
-	return questionArgs{trace: writeRequestLog(t, 12, prompt), set: slices.Concat([]string{hardwareOf(gpu, model)}, strings.Fields(fixed), set)}.buildSpace(t)
+	return questionArgs{
+		trace: writeRequestLog(t, 12, prompt),
+		set:   slices.Concat([]string{hardwareOf(gpu, model)}, strings.Fields(fixed), set),
+	}.buildSpace(t)
 }
 
 func TestDataParallelRanksGetTheLimitThatTheirCacheCannotExceed(t *testing.T) {
@@ -29,6 +32,7 @@ func TestDataParallelRanksGetTheLimitThatTheirCacheCannotExceed(t *testing.T) {
 		{16000, []string{"engine.gpu_memory_utilization=0.85"}, 2048},
 	} {
 		sp := underSGLang(t, "h200", "glm-5.2-fp8", c.prompt, c.set...)
+
 		if got := sp.ShapesWith(layoutAxis, "DP8 EP8")[0].pools[0].Engine.MaxNumSeqs; got != c.sequences {
 			t.Errorf("prompts of %d tokens, %v: %d sequences: want %d", c.prompt, c.set, got, c.sequences)
 		}
@@ -56,6 +60,7 @@ func TestAnOverrideIsTriedOnlyWhereItCanGain(t *testing.T) {
 		{"h100", hybrid, 2000, "engine.max_num_seqs=4", "TP8" + noPrefixCacheLabel, false},
 	} {
 		sp := underSGLang(t, c.gpu, c.model, c.prompt, strings.Fields(c.set)...)
+
 		if tried := sp.ShapesWith(layoutAxis, c.label) != nil; tried != c.tried {
 			t.Errorf("%+v: tried: %t", c, tried)
 		}
@@ -64,6 +69,7 @@ func TestAnOverrideIsTriedOnlyWhereItCanGain(t *testing.T) {
 
 func TestTheOneSidedAllToAllGetsOnlyLayoutsThatSGLangStarts(t *testing.T) {
 	sp := underSGLang(t, "gb200", "qwen3-30b-a3b", 1000, "latency.all2all_backend=nvlink_one_sided")
+
 	for label, want := range map[string]bool{"TP4 EP4": false, "DP4 EP4": true, "TP4": true} {
 		if tried := sp.ShapesWith(layoutAxis, label) != nil; tried != want {
 			t.Errorf("%s: tried: %t", label, tried)
@@ -75,6 +81,7 @@ func TestPrefixCachingWinsATie(t *testing.T) {
 	sp := underSGLang(t, "h100", "qwen3.5-397b-a17b-fp8", 2000)
 	cached := sp.ShapesWith(layoutAxis, "TP8")[0]
 	uncached := sp.ShapesWith(layoutAxis, "TP8"+noPrefixCacheLabel)[0]
+
 	if BySimplicity(cached, uncached) >= 0 || !slices.Contains(sp.NearerToToday(uncached), cached) {
 		t.Error("the shape with prefix caching is not preferred")
 	}
@@ -85,9 +92,17 @@ func TestPrefixCachingWinsATie(t *testing.T) {
 
 func TestAPrefillPoolMayDivideItsContext(t *testing.T) {
 	slow.Skip(t)
+
 	for _, engine := range []string{"vllm", "sglang"} {
-		sp := questionArgs{trace: writeSparseLog(t), change: allowManyGPUs, set: []string{hardwareOf("h200", "kimi-k2.5"), "engine.backend=" + engine, "engine.tensor_parallel_size=8"}}.buildSpace(t)
-		divided := lists.Filter(OfKind(sp.shapes, PairedPools), func(h *Shape) bool { return h.pools[Prefill].Layout().DCP == 8 })
+		sp := questionArgs{
+			trace:  writeSparseLog(t),
+			change: allowManyGPUs,
+			set:    []string{hardwareOf("h200", "kimi-k2.5"), "engine.backend=" + engine, "engine.tensor_parallel_size=8"},
+		}.buildSpace(t)
+
+		divided := lists.Filter(OfKind(sp.shapes, PairedPools), func(h *Shape) bool {
+			return h.pools[Prefill].Layout().DCP == 8
+		})
 		if divided == nil || slices.ContainsFunc(divided, func(h *Shape) bool { return !h.CanRun() }) {
 			t.Errorf("%s: %d such pairs: want some, and only those that run", engine, len(divided))
 		}

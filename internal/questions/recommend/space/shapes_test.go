@@ -31,8 +31,12 @@ func gridIndices(shapes []*Shape) (list []int) {
 }
 
 func TestACandidateCostsTheGPUsOfItsPools(t *testing.T) {
-	pair := &Shape{pools: []*run.Pool{poolOn("a", 2, 1, new(1.5)), poolOn("b", 2, 2, new(4.0))}}
+	pair := &Shape{pools: []*run.Pool{
+		poolOn("a", 2, 1, new(1.5)),
+		poolOn("b", 2, 2, new(4.0)),
+	}}
 	c := pair.WithCounts(3, 5)
+
 	expect.Same(t, "GPUs and cost", []any{c.PoolSizes(), c.NumGPUs(), c.Cost()}, "[[6 20] 26 89]")
 	expect.Near(t, "without a price", (&Shape{pools: []*run.Pool{poolOn("a", 4, 1, nil)}}).WithCounts(3).Cost(), 12)
 	expect.Same(t, "other counts", [][]int{c.Times(1.5).Counts, c.Times(0.1).Counts, c.With(Decode, 7).Counts, Smallest(pair).Counts, c.Counts}, "[[5 8] [1 1] [3 7] [1 1] [3 5]]")
@@ -45,8 +49,17 @@ func TestAnotherRouterIsRedundantBeforeASingleRank(t *testing.T) {
 	for _, c := range []struct {
 		instances, ranks  int
 		other, isNeedless bool
-	}{{1, 1, true, true}, {1, 1, false, false}, {2, 1, true, false}, {1, 2, true, false}} {
-		h := &Shape{pools: []*run.Pool{poolOn("a", 2, c.ranks, nil)}, hasOtherRouter: c.other}
+	}{
+		{1, 1, true, true},
+		{1, 1, false, false},
+		{2, 1, true, false},
+		{1, 2, true, false},
+	} {
+		h := &Shape{
+			pools:          []*run.Pool{poolOn("a", 2, c.ranks, nil)},
+			hasOtherRouter: c.other,
+		}
+
 		expect.Same(t, c, []bool{h.WithCounts(c.instances).IsRedundant(), HasUsualRouter([]*Shape{h})}, []bool{c.isNeedless, !c.other})
 	}
 }
@@ -70,6 +83,7 @@ func TestCostsCompareOnlyIfAllOrNoneHaveAPrice(t *testing.T) {
 
 func TestAnEmptySpaceIsAMistakeUnlessTheGPUsAreTooSmall(t *testing.T) {
 	small, invalid, failed := &tooSmallError{text: "small"}, errors.New("invalid"), errors.New("failed")
+
 	for i, c := range []struct {
 		excluded, failed []error
 		want             string
@@ -87,6 +101,7 @@ func TestAnEmptySpaceIsAMistakeUnlessTheGPUsAreTooSmall(t *testing.T) {
 		for _, why := range c.excluded {
 			sp.excludedShapes = append(sp.excludedShapes, &excludedShape{err: why})
 		}
+
 		expect.Says(t, i, sp.emptySpaceError(c.failed), c.want)
 	}
 }
@@ -96,8 +111,13 @@ func TestExclusionsAreCountedByLayoutAndKind(t *testing.T) {
 		return Labels{tunable.GPU: "l4", tunable.TensorParallel: tp, tunable.Router: "random"}
 	}
 	sp := &Space{
-		scope:  &Scope{Traffic: &Traffic{longestCall: 900}},
-		axes:   sweep.Grid{{Name: tunable.GPU}, {Name: tunable.Router}, {Name: tunable.TensorParallel}, {Name: layoutAxis}},
+		scope: &Scope{Traffic: &Traffic{longestCall: 900}},
+		axes: sweep.Grid{
+			{Name: tunable.GPU},
+			{Name: tunable.Router},
+			{Name: tunable.TensorParallel},
+			{Name: layoutAxis},
+		},
 		shapes: []*Shape{{}},
 		excludedShapes: []*excludedShape{
 			{labels: on("1"), err: &tooSmallError{kind: "memory", text: "3 GB short", fitsShorterContext: true}},
@@ -108,10 +128,12 @@ func TestExclusionsAreCountedByLayoutAndKind(t *testing.T) {
 			{err: &tooSmallError{kind: "cache", text: "no room"}},
 		},
 	}
+
 	var got []string
 	for _, e := range sp.Exclusions() {
 		got = append(got, fmt.Sprintf("%d %s (%s)", e.Shapes, e.Reason, e.Remedy))
 	}
+
 	expect.Same(t, "reasons", got, []string{"2 l4 TP1: 3 GB short ()", "1 l4 TP2: 1 GB short (mend)", "2 each needs more GPUs than --max-gpus allows ()", "1 no room ()"})
 	expect.Says(t, "the context", sp.contextFinding(), "2 of 7 configurations*--max-model-len 900")
 }
@@ -124,18 +146,29 @@ func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
 			{gridIndex: 2, Cell: a, labels: Labels{"x": "2"}, hasRandomRouter: true},
 			{gridIndex: 3, Cell: b, labels: Labels{"x": "1"}},
 		},
-		advisoryShapes: []*Shape{{gridIndex: 4, labels: Labels{"x": "1"}}, {gridIndex: 5, labels: Labels{"x": "5"}}},
-		excludedShapes: []*excludedShape{{Cell: Cell{GPU: "d"}, gridIndex: 6}, {Cell: Cell{GPU: "c"}}},
-		variedKeys:     []string{"engine.speculative"},
+		advisoryShapes: []*Shape{
+			{gridIndex: 4, labels: Labels{"x": "1"}},
+			{gridIndex: 5, labels: Labels{"x": "5"}},
+		},
+		excludedShapes: []*excludedShape{
+			{Cell: Cell{GPU: "d"}, gridIndex: 6},
+			{Cell: Cell{GPU: "c"}},
+		},
+		variedKeys: []string{"engine.speculative"},
 	}
+
 	expect.Same(t, "likely, initial, pairs", [][]int{gridIndices(sp.Likely()), gridIndices(sp.InitialShapes()), gridIndices(OfKind(sp.shapes, PairedPools))}, "[[1 3] [1 2 3] [3]]")
+
 	sp.shapes[1].isInitial = true
 	expect.Same(t, "initial", gridIndices(sp.InitialShapes()), "[2]")
+
 	for label, want := range map[string]string{"1": "[1 3]", "one": "[1]", "5": "[5]", "6": "[]"} {
 		expect.Same(t, label, gridIndices(sp.ShapesWith("x", label)), want)
 	}
+
 	expect.Same(t, "counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "1"}}).gridIndex, 3)
 	expect.Same(t, "no counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "2"}}) == nil, true)
+
 	expect.Same(t, "cells", sp.Cells(), "[{c 0} {a 0} {b 1} {d 0}]")
 	expect.Same(t, "varied", []bool{sp.Varies("engine.speculative.method"), sp.Varies("engine.dp_size")}, "[true false]")
 	expect.Same(t, "differences", sp.shapes[0].Differences(&Shape{labels: Labels{"x": "one", "y": "1", "z": "1"}}), 2)
@@ -147,18 +180,28 @@ func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
 	}
 	best := shape(0, 2, "new", "new", "free")
 	sp := &Space{todaysLabels: Labels{"x": "old", "y": "old"}, shapes: []*Shape{
-		best, shape(1, 1, "old", "new", "free"), shape(2, 0, "old", DefaultValue, "free"), shape(3, 1, "old", "other", "free"), shape(4, 0, "old", "old", "other"),
+		best,
+		shape(1, 1, "old", "new", "free"),
+		shape(2, 0, "old", DefaultValue, "free"),
+		shape(3, 1, "old", "other", "free"),
+		shape(4, 0, "old", "old", "other"),
 	}}
 	expect.Same(t, "to today", gridIndices(sp.NearerToToday(best)), "[2 1]")
 
 	tuned := func(index int, k Kind, tuned int, router, tp string) *Shape {
-		return &Shape{gridIndex: index, Cell: Cell{Kind: k}, numTunedAxes: tuned, labels: Labels{tunable.Router: router, "tp": tp, "budget": fmt.Sprint(tuned)}}
+		return &Shape{
+			gridIndex:    index,
+			Cell:         Cell{Kind: k},
+			numTunedAxes: tuned,
+			labels:       Labels{tunable.Router: router, "tp": tp, "budget": fmt.Sprint(tuned)},
+		}
 	}
 	for kind, want := range map[Kind]string{OnePool: "[2 1]", PairedPools: "[2]"} {
 		best = tuned(0, kind, 1, "r", "1")
 		lever := tuned(5, kind, 0, "r", "1")
 		lever.levers = []string{"fp8"}
 		sp.shapes = []*Shape{best, tuned(1, kind, 0, "r", "2"), tuned(2, kind, 0, "r", "1"), tuned(3, kind, 0, "s", "1"), tuned(4, SeveralBuckets, 0, "r", "1"), lever}
+
 		expect.Same(t, "to the defaults", gridIndices(sp.NearerToDefaults(best)), want)
 	}
 
@@ -177,6 +220,7 @@ func TestLayoutsAreNamedByTheirSizesAboveOne(t *testing.T) {
 	} {
 		expect.Same(t, l, [2]string{l.label(layoutAxis), l.label(tunable.TensorParallel)}, want)
 	}
+
 	expect.Same(t, "keys", keysOf(parallelLayout{tp: 2, ep: 1, noRedundantExperts: true}.assignments(DecodeSection)),
 		"cluster.decode.engine.tensor_parallel_size cluster.decode.latency.expert_parallel_size cluster.decode.latency.experts.redundant")
 }
@@ -191,6 +235,7 @@ func keysOf(assignments []keys.Assignment) string {
 
 func TestAPairsLabelNamesBothValuesIfTheyDiffer(t *testing.T) {
 	got := gridPoint{labels: Labels{"a": "1", "b": "2", "c": "3"}}.merge(gridPoint{labels: Labels{"a": "1", "b": "4", "d": "5"}})
+
 	expect.Same(t, "labels", got.labels, Labels{"a": "1", "b": "2 + 4", "c": "3", "d": "5"})
 }
 
@@ -203,5 +248,6 @@ func TestLeversWithOneKeyAreNeverCombined(t *testing.T) {
 		}
 		got = append(got, strings.Join(names, "+"))
 	}
+
 	expect.Same(t, "sets", slices.Concat([]string{"none" + got[0]}, got[1:]), "[none fp8 fp4 mtp fp8+mtp fp4+mtp]")
 }

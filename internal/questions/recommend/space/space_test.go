@@ -22,6 +22,7 @@ func writeRequestLog(t *testing.T, n, prompt int) string {
 	for i := range n {
 		text += fmt.Sprintf("%d,%d,8\n", 1000*i, prompt+i*337%1000)
 	}
+
 	path := filepath.Join(t.TempDir(), "requests.csv")
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
@@ -51,8 +52,14 @@ func (a questionArgs) buildSpace(t *testing.T) *Space {
 			t.Fatal(err)
 		}
 	}
-	base, err := config.LoadBase(config.Sources{Trace: strings.Fields(a.trace), Set: a.set, ServerCommand: a.command})
+
+	base, err := config.LoadBase(config.Sources{
+		Trace:         strings.Fields(a.trace),
+		Set:           a.set,
+		ServerCommand: a.command,
+	})
 	check(err)
+
 	c := Constraints{Base: base, MaxGPUs: 8}
 	for _, argument := range a.vary {
 		axis, err := keys.ParseAxis("--vary", argument)
@@ -62,6 +69,7 @@ func (a questionArgs) buildSpace(t *testing.T) *Space {
 	if a.change != nil {
 		a.change(&c)
 	}
+
 	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil)}
 	check(lab.Open(c.Base, nil))
 	scope, err := NewScope(lab, c)
@@ -79,7 +87,11 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 		hardwareOf("gb200", "qwen3-30b-a3b"):     {"DP16 EP16,DP32 EP32,DP64 EP64", "TP16"},
 		hardwareOf("b200-sxm", "qwen3-30b-a3b"):  {"TP8,TP8 DCP2", "DP16"},
 	} {
-		sp := questionArgs{trace: writeSparseLog(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: allowManyGPUs}.buildSpace(t)
+		sp := questionArgs{
+			trace:  writeSparseLog(t),
+			set:    []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"},
+			change: allowManyGPUs,
+		}.buildSpace(t)
 		list := func(role metrics.Pool) string {
 			var all []string
 			for _, v := range sp.Scope().layoutGrid(sp.Scope().Fixed, role)[0].Values {
@@ -87,6 +99,7 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 			}
 			return strings.Join(all, ",")
 		}
+
 		if got := list(metrics.Aggregated); !strings.Contains(got, want[0]) || strings.Contains(got, want[1]) || strings.Contains(list(metrics.PrefillPool), "DCP") {
 			t.Errorf("%s: %s, want %s and no %s", hardware, got, want[0], want[1])
 		}
@@ -104,7 +117,12 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.MaxModelLen + "=131072"}, "would not start"},
 		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.MaxNumSeqs + "=1024"}, "would not start"},
 	} {
-		sp := questionArgs{trace: writeSparseLog(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.buildSpace(t)
+		sp := questionArgs{
+			trace: writeSparseLog(t),
+			set:   append(c.set, "sla.ttft_ms=1000"),
+			vary:  []string{"seed=1"},
+		}.buildSpace(t)
+
 		start := sp.Scope().cachedStartUp(sp.Scope().Fixed, metrics.Aggregated)
 		if start.err != nil {
 			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
@@ -118,6 +136,8 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		if len(start.repairs) != 1 || start.repairs[0].Key != c.want {
 			t.Fatalf("%s: %v, want %s", name, start.repairs, c.want)
 		}
+
+		// The server must not start with the next higher limit.
 		sequences, context := 2*start.repairs[0].Value, 0
 		if c.want == tunable.MaxModelLen {
 			const room = 1_000_000_000 / (128 << 10) // the tokens of this model in a GB
@@ -134,8 +154,13 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 
 func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.MaxNumSeqs + "=32": 32} {
-		sp := questionArgs{trace: writeSparseLog(t), vary: []string{"seed=1"}, change: func(q *Constraints) { q.Levers = []string{"mtp"} },
-			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.buildSpace(t)
+		sp := questionArgs{
+			trace:  writeSparseLog(t),
+			vary:   []string{"seed=1"},
+			change: func(q *Constraints) { q.Levers = []string{"mtp"} },
+			set:    []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own},
+		}.buildSpace(t)
+
 		if got := sp.Shapes()[1].Pools()[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
 			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
 		}
@@ -145,7 +170,9 @@ func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
 	sp := questionArgs{trace: writeSparseLog(t), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.buildSpace(t)
 	sp.Scope().AutoBorders = true
+
 	values, _, err := sp.Scope().bucketValues()
+
 	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(sp.Scope().Fixed, bucketRouterKey) {
 		t.Errorf("%v, %v", values, err)
 	}
@@ -154,6 +181,7 @@ func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
 func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
 	plain, chat := writeSparseLog(t), "../../../../examples/mooncake.jsonl.gz"
+
 	for want, a := range map[string]questionArgs{
 		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 4, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
 		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
@@ -162,7 +190,9 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
 	} {
 		a.set = append(a.set, "sla.ttft_ms=1000")
+
 		sp := a.buildSpace(t)
+
 		var got []string
 		for _, axis := range sp.Axes() {
 			got = append(got, fmt.Sprint(axis.Name[strings.LastIndexByte(axis.Name, '.')+1:], " ", len(axis.Values)))
@@ -181,6 +211,7 @@ func TestShapesThatCannotServeAreExcluded(t *testing.T) {
 		"holds 19999 tokens, and the longest request": {"engine={backend: sglang, num_gpu_blocks: 20000}"},
 	} {
 		sp := questionArgs{trace: trace, set: append(set, "sla.ttft_ms=1000")}.buildSpace(t)
+
 		if got := fmt.Sprint(sp.Exclusions()); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s, want %q", got, want)
 		}
@@ -192,9 +223,15 @@ func TestShapesThatCannotServeAreExcluded(t *testing.T) {
 
 func TestTiesGoToTheSimplerFleet(t *testing.T) {
 	ranked := []*Shape{
-		{isMeasured: true}, {}, {Cell: Cell{Kind: PairedPools}}, {isMeasured: true, numChangedAxes: 1}, {isMeasured: true, levers: []string{"fp8"}},
-		{isMeasured: true, Cell: Cell{Kind: SeveralBuckets}}, {isMeasured: true, isAdvisory: true},
+		{isMeasured: true},
+		{},
+		{Cell: Cell{Kind: PairedPools}},
+		{isMeasured: true, numChangedAxes: 1},
+		{isMeasured: true, levers: []string{"fp8"}},
+		{isMeasured: true, Cell: Cell{Kind: SeveralBuckets}},
+		{isMeasured: true, isAdvisory: true},
 	}
+
 	for i, h := range ranked[1:] {
 		if BySimplicity(ranked[i], h) >= 0 {
 			t.Errorf("shape %d does not beat the next", i)
@@ -203,10 +240,16 @@ func TestTiesGoToTheSimplerFleet(t *testing.T) {
 }
 
 func TestEveryRouterCanHaveABudgetBetweenTheUsualOnes(t *testing.T) {
-	sp := questionArgs{trace: writeSparseLog(t), set: []string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, command: "vllm serve meta-llama/Llama-3.1-8B"}.buildSpace(t)
+	sp := questionArgs{
+		trace:   writeSparseLog(t),
+		set:     []string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"},
+		command: "vllm serve meta-llama/Llama-3.1-8B",
+	}.buildSpace(t)
 	gap := sp.Gaps()[0].Between
+
 	for _, router := range []string{"least_loaded", "round_robin", "random", "power_of_two"} {
 		beside := sp.Beside(gap, tunable.Router, router)
+
 		if len(beside) != 1 || !beside[0].Has(tunable.Router, router) || beside[0].Differences(gap) > 1 {
 			t.Errorf("%s: %d shapes beside %v", router, len(beside), gap.Labels())
 		}

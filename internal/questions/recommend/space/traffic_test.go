@@ -37,7 +37,12 @@ func valuesIn(b *config.Base, paths ...string) string {
 func taskAt(ms float64, lengths ...int32) *trace.Task {
 	task := &trace.Task{ID: fmt.Sprint(ms, lengths), ReleaseMs: ms}
 	for i := 0; i < len(lengths); i += 2 {
-		task.Nodes = append(task.Nodes, trace.Node{ID: fmt.Sprint(task.ID, i), InputTokens: lengths[i], OutputTokens: lengths[i+1], Extends: -1})
+		task.Nodes = append(task.Nodes, trace.Node{
+			ID:           fmt.Sprint(task.ID, i),
+			InputTokens:  lengths[i],
+			OutputTokens: lengths[i+1],
+			Extends:      -1,
+		})
 	}
 	return task
 }
@@ -47,6 +52,8 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 	log := []*trace.Task{taskAt(0, 300, 1), taskAt(1, 100, 50), taskAt(2, 900, 7)}
 	single, drawn := trace.Of(lengths, log...), trace.Of(trace.Header{Depth: trace.Lengths, Format: frommeans.Format}, log...)
 	steps := trace.Of(lengths, taskAt(0, 300, 1, 400, 2, 500, 3), taskAt(1, 100, 50))
+
+	// Each want has the prompts, the longest call and output, the numbers of calls and tasks, and the traits that hold.
 	for _, c := range []struct {
 		trace     trace.Trace
 		set, want string
@@ -62,6 +69,7 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 	} {
 		f, err := readTraffic(c.trace, baseWith(t, strings.Fields(c.set)...).Written())
 		expect.NoError(t, err)
+
 		got := fmt.Sprintf("%v %d %d, %v %v,", f.promptLengths, f.LongestCall(), f.longestOutput, f.Calls, f.Tasks)
 		for i, holds := range []bool{f.ClosedLoop, f.FixedTasks, f.MultiStep, f.hasSessions, f.Assumed} {
 			if holds {
@@ -70,6 +78,7 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 		}
 		expect.Same(t, c.set, got, c.want)
 	}
+
 	for _, c := range []struct {
 		prefix int
 		cached *float64
@@ -78,7 +87,9 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 		settings := *baseWith(t).Written()
 		settings.Trace.SharedPrefix = c.prefix
 		settings.Trace.Cached = c.cached
+
 		f, err := readTraffic(drawn, &settings)
+
 		expect.NoError(t, err)
 		expect.Same(t, c, f.sharesPrefixes, c.want)
 	}
@@ -95,6 +106,7 @@ func TestTasksThatStartAtOnceStateNoLoad(t *testing.T) {
 		{[]*trace.Task{taskAt(5, 1, 1), taskAt(5, 2, 1)}, "arrival.concurrency=2", ""},
 	} {
 		_, err := readTraffic(trace.Of(trace.Header{Depth: trace.Lengths}, c.tasks...), baseWith(t, strings.Fields(c.set)...).Written())
+
 		expect.Says(t, i, err, c.want)
 	}
 }
@@ -118,9 +130,16 @@ func TestScalingMultipliesTheUsersAndTheLimit(t *testing.T) {
 		set    string
 		factor float64
 		want   string
-	}{{"", 2, "2 -"}, {"arrival.scale=1.1 limits.requests=5", 3, "3.3 15"}, {"limits.requests=5", 0.05, "0.05 1"}, {"limits.requests=2000000000", 2, "2 2147483647"}} {
+	}{
+		{"", 2, "2 -"},
+		{"arrival.scale=1.1 limits.requests=5", 3, "3.3 15"},
+		{"limits.requests=5", 0.05, "0.05 1"},
+		{"limits.requests=2000000000", 2, "2 2147483647"},
+	} {
 		b := baseWith(t, strings.Fields(c.set)...)
+
 		b, err := b.With(Scaling(b, c.factor)...)
+
 		expect.NoError(t, err)
 		expect.Same(t, c, valuesIn(b, "arrival.scale", "limits.requests"), c.want)
 	}
@@ -151,10 +170,17 @@ func TestToolCallsShowInToolRunsAndFinishReasons(t *testing.T) {
 		kind   trace.Kind
 		finish string
 		want   bool
-	}{{finish: "stop"}, {finish: "tool_calls", want: true}, {finish: "tool_use", want: true}, {kind: trace.Tool, want: true}} {
+	}{
+		{finish: "stop"},
+		{finish: "tool_calls", want: true},
+		{finish: "tool_use", want: true},
+		{kind: trace.Tool, want: true},
+	} {
 		task := taskAt(0, 10, 10, 10, 10)
 		task.Nodes[1].Kind, task.Nodes[1].Details = c.kind, &trace.Details{Finish: c.finish}
+
 		f, err := readTraffic(trace.Of(trace.Header{Depth: trace.Lengths}, task, taskAt(1000, 10, 10)), baseWith(t).Written())
+
 		expect.NoError(t, err)
 		expect.Equal(t, fmt.Sprint(c), f.CallsTools, c.want)
 	}

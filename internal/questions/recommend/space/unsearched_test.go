@@ -16,6 +16,7 @@ func TestAnAxisThatIsNeitherGivenNorSearchedTakesItsFirstValue(t *testing.T) {
 		large = "latency.gpu=l40s latency.model_name=llama-3.1-70b " // 141 GB need four cards of 48 GB
 		pools = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1"
 	)
+
 	for _, c := range []struct{ name, trace, set, command, key, want string }{
 		{name: "no prefixes", set: smallModel, key: tunable.Router, want: `"least_loaded"`},
 		{name: "sessions", trace: chats, set: smallModel, key: tunable.Router, want: `"least_loaded" "cache_aware" "session_affinity"`},
@@ -42,6 +43,7 @@ func TestGeneratedTurnsWithoutAPauseGetOnlyRoutersThatFollowThem(t *testing.T) {
 		clients = "arrival.concurrency=8 arrival.mode=concurrency "
 		turns   = "trace.cached=0.8 "
 	)
+
 	for _, c := range []struct {
 		name, set, vary string
 		wantLeastLoaded bool
