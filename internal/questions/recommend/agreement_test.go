@@ -35,14 +35,20 @@ func busyQuestion(t *testing.T, seed uint64) questionArgs {
 		{hardwareOf("l40s", "llama-3.1-8b"), "engine.backend=sglang"},
 	}[seed%3]
 	slo := fmt.Sprintf("sla={ttft_ms: %d, tpot_ms: %d}", 900+r.IntN(900), 60+r.IntN(120))
-	return questionArgs{trace: randomTrace{seed: seed, numRequests: 60, meanGapMs: 30 + r.IntN(60), promptScale: 3000 + r.IntN(3000)}.write(t), set: append(set, slo, "cluster.topology=aggregated"),
-		change: func(q *Question) { q.MaxGPUs = 16 }}
+	traffic := randomTrace{seed: seed, numRequests: 60, meanGapMs: 30 + r.IntN(60), promptScale: 3000 + r.IntN(3000)}
+
+	return questionArgs{
+		trace:  traffic.write(t),
+		set:    append(set, slo, "cluster.topology=aggregated"),
+		change: func(q *Question) { q.MaxGPUs = 16 },
+	}
 }
 
 // diagnosisOf simulates a configuration, and returns what explain says about the run.
 func diagnosisOf(t *testing.T, b *config.Base, attain float64) *diagnose.Diagnosis {
 	dir := t.TempDir()
-	file, out := filepath.Join(dir, study.ConfigFile), filepath.Join(dir, "run")
+	file := filepath.Join(dir, study.ConfigFile)
+	out := filepath.Join(dir, "run")
 	if err := os.WriteFile(file, b.YAML(dir), 0o666); err != nil {
 		t.Fatal(err)
 	}
@@ -73,35 +79,39 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c := search.NewSelection(s.space, s.Effort)
-		if _, err := c.Given().Explore(t.Context(), 0); err != nil {
+		selection := search.NewSelection(s.space, s.Effort)
+		if _, err := selection.Given().Explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Given().Prove(t.Context(), s.MaxTrials); err != nil {
+		if _, err := selection.Given().Prove(t.Context(), s.MaxTrials); err != nil {
 			t.Fatal(err)
 		}
-		winner := c.Given().Leader() // explain knows only the given traffic too
+		winner := selection.Given().Leader() // explain knows only the given traffic too
 		if winner == nil || winner.Counts[0] == 1 {
 			continue
 		}
 
-		a, screen := newAnswer(s.space, s.ModelError), &strings.Builder{}
-		a.Best = search.FleetOf(s.space.Scope(), winner)
-		if err := page.WriteText(screen, studypage.AnswerScreen{}.Tables(&a.Recommendation), false); err != nil {
+		answer := newAnswer(s.space, s.ModelError)
+		screen := &strings.Builder{}
+		answer.Best = search.FleetOf(s.space.Scope(), winner)
+		if err := page.WriteText(screen, studypage.AnswerScreen{}.Tables(&answer.Recommendation), false); err != nil {
 			t.Fatal(err)
 		}
 
 		isLeftOpen := func(setting string) bool {
 			key, _, _ := strings.Cut(setting, "=")
 			isLever := key == tunable.KVCache // the row "with FP8 KV" prices it
-			return isLever || key == tunable.TensorParallel && s.Base.Fixes(key) || unsearched[key] != "" && strings.Contains(strings.Join(strings.Fields(screen.String()), " "), unsearched[key])
+			isFixed := key == tunable.TensorParallel && s.Base.Fixes(key)
+			unwrapped := strings.Join(strings.Fields(screen.String()), " ")
+			isDeclaredUnsearched := unsearched[key] != "" && strings.Contains(unwrapped, unsearched[key])
+			return isLever || isFixed || isDeclaredUnsearched
 		}
 
 		fewer, _, _ := winner.With(0, winner.Counts[0]-1).Configure()
-		d := diagnosisOf(t, fewer, s.trialBuilder.Target.Attain)
-		for _, change := range slices.Concat(d.Changes, d.Pairs) {
+		diagnosis := diagnosisOf(t, fewer, s.trialBuilder.Target.Attain)
+		for _, change := range slices.Concat(diagnosis.Changes, diagnosis.Pairs) {
 			changes++
-			if change.Meets && change.GPUs < a.Best.GPUs && !slices.ContainsFunc(change.Settings, isLeftOpen) {
+			if change.Meets && change.GPUs < answer.Best.GPUs && !slices.ContainsFunc(change.Settings, isLeftOpen) {
 				t.Errorf("seed %d: %s passes on %v GPUs, but the search says:\n%s", seed, change.Flags, change.GPUs, screen)
 			}
 		}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -67,23 +67,26 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !brief.Search.Brief || brief.Search.Proven || len(brief.Alternatives) > 0 || !slices.Equal(brief.Search.Skipped, []string{tunable.Router}) || brief.Headroom == nil {
+	if !brief.Search.Brief || brief.Search.Proven || len(brief.Alternatives) > 0 || brief.Headroom == nil {
 		t.Errorf("search %+v, alternatives %v, margin %v", brief.Search, brief.Alternatives, brief.Headroom)
 	}
+	expect.Equal(t, "skipped axes", brief.Search.Skipped, []string{tunable.Router})
 	if len(named) != 1 || named[0].Digest != brief.Best.Digest || !brief.Confirmation.Holds {
 		t.Errorf("%v were named, and the answer is %+v", named, brief.Best)
 	}
 
 	s.Thorough = true
-	whole, err := s.Run(t.Context())
-	if err != nil || whole.Search.Brief || !whole.Search.Proven || len(whole.Alternatives) != 3 || whole.Best.GPUs != brief.Best.GPUs {
-		t.Errorf("search %+v, %v GPUs instead of %v: %v", whole.Search, whole.Best.GPUs, brief.Best.GPUs, err)
-	}
+	thorough, err := s.Run(t.Context())
+	expect.NoError(t, err)
+	expect.Equal(t, "thorough: brief", thorough.Search.Brief, false)
+	expect.Equal(t, "thorough: proven", thorough.Search.Proven, true)
+	expect.Equal(t, "thorough: alternatives", len(thorough.Alternatives), 3)
+	expect.Equal(t, "thorough: GPUs", thorough.Best.GPUs, brief.Best.GPUs)
 }
 
 func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 	seen := map[string]bool{}
-	for last := 1; ; last++ {
+	for lastTrial := 1; ; lastTrial++ {
 		a := overloadedQuestion(t)
 		a.jobs = 1
 		s, err := a.prepare(t)
@@ -92,7 +95,7 @@ func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		s.trialBuilder.Runner.Progress = func(done int) {
-			if done == last {
+			if done == lastTrial {
 				stop()
 			}
 		}
@@ -131,16 +134,26 @@ func TestALongTraceNeedsNoCopiesIfTheFleetDrainsAfterItsPeak(t *testing.T) {
 
 // A long prompt needs few passes for its TTFT, and the answer beside it needs short ones for its TPOT.
 func TestTheBudgetBetweenTwoThatMissDifferentBoundsIsTried(t *testing.T) {
-	a := questionArgs{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
-		set:   []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla={ttft_ms: 1, tpot_ms: 1}"},
-		trace: writeRequestLog(t, 4, func(i int) (int, int, int) { return 600000*(i/2) + 15*(i%2), 10 + 16000*(i%2), 12 - 11*(i%2) })}
+	log := writeRequestLog(t, 4, func(i int) (int, int, int) {
+		pair, isLong := i/2, i%2
+		return 600000*pair + 15*isLong, 10 + 16000*isLong, 12 - 11*isLong
+	})
+	a := questionArgs{
+		trace:  log,
+		set:    []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla={ttft_ms: 1, tpot_ms: 1}"},
+		attain: 0.99,
+		change: func(q *Question) { q.MaxGPUs = 1 },
+	}
 
 	// Set both bounds just above the latencies with a budget of 1,024 tokens.
 	key, _ := tunable.TokenBudget("vllm")
-	at := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: append(slices.Clone(a.set), key+"=1024")})
-	a.set[1] = fmt.Sprintf("sla={ttft_ms: %v, tpot_ms: %v}", 1.05*at.Latencies.TTFT.Max, 1.05*at.Latencies.TPOT.Max)
+	set := append(slices.Clone(a.set), key+"=1024")
+	latencies := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: set}).Latencies
+	a.set[1] = fmt.Sprintf("sla={ttft_ms: %v, tpot_ms: %v}", 1.05*latencies.TTFT.Max, 1.05*latencies.TPOT.Max)
 
-	if _, got := a.mustAnswer(t); got.Best == nil || !slices.Contains(assignmentsOf(got.Best.Settings), key+"=1024") {
+	_, got := a.mustAnswer(t)
+
+	if got.Best == nil || !slices.Contains(assignmentsOf(got.Best.Settings), key+"=1024") {
 		t.Errorf("best %+v, closest %+v", got.Best, got.Closest)
 	}
 }
@@ -155,7 +168,10 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 	}
 
 	log := writeRequestLog(t, 20, func(i int) (int, int, int) {
-		return 60000*i - 59985*space.OneIf(i == 1), 10 + 16000*space.OneIf(i == 1), 12 - 11*space.OneIf(i == 1)
+		if i == 1 {
+			return 15, 16010, 1 // This long prompt stalls the answer to the first call.
+		}
+		return 60000 * i, 10, 12
 	})
 	set := []string{"sla={ttft_ms: 5000, tpot_ms: 30}", "latency.gpu=h100-sxm"}
 	base, err := config.LoadBase(config.Sources{
@@ -175,7 +191,8 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 	attainsMore := func(a study.Alternative) bool {
 		return a.Fleet != nil && a.Fleet.GPUs == 1 && *a.Fleet.Attainment > *got.Best.Attainment
 	}
-	if !slices.ContainsFunc(got.Alternatives, attainsMore) || string(got.Edited) != strings.Replace(text, "replicas: 4", "replicas: 1", 1) {
+	want := strings.Replace(text, "replicas: 4", "replicas: 1", 1)
+	if !slices.ContainsFunc(got.Alternatives, attainsMore) || string(got.Edited) != want {
 		t.Errorf("%v attains %v:\n%s", got.Best.System, *got.Best.Attainment, got.Edited)
 	}
 }
@@ -185,8 +202,9 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	var text strings.Builder
 	for task := range 16 {
 		for turn := range 40 {
+			delay := strings.Repeat(`"delay":4000,`, min(turn, 1))
 			fmt.Fprintf(&text, `{"session_id":"s%d",%s"input_length":2048,"output_length":8,"hash_ids":[%d,%d,%d,%d]}`+"\n",
-				task, strings.Repeat(`"delay":4000,`, min(turn, 1)), 4*task, 4*task+1, 4*task+2, 4*task+3)
+				task, delay, 4*task, 4*task+1, 4*task+2, 4*task+3)
 		}
 	}
 
@@ -213,7 +231,8 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	top := slices.MaxFunc(points, func(a, b *loadPoint) int {
 		return cmp.Compare(a.tokensPerS, b.tokensPerS)
 	})
-	if top.numSlots <= 16 || top.numSlots >= 32 || !slices.IsSortedFunc(points, func(a, b *loadPoint) int { return a.numSlots - b.numSlots }) {
+	bySlots := func(a, b *loadPoint) int { return a.numSlots - b.numSlots }
+	if top.numSlots <= 16 || top.numSlots >= 32 || !slices.IsSortedFunc(points, bySlots) {
 		for _, r := range points {
 			t.Errorf("%d users: %v tokens/s", r.numSlots, r.tokensPerS)
 		}

@@ -32,32 +32,34 @@ func TestTheConfigurationHasTheCacheOfTheAnswer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			set := append([]string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, c.set...)
-			base, err := config.LoadBase(config.Sources{Trace: []string{randomTrace{seed: 1, numRequests: 2, meanGapMs: 10, promptScale: 10}.write(t)}, ServerCommand: c.command, Set: set})
+			log := randomTrace{seed: 1, numRequests: 2, meanGapMs: 10, promptScale: 10}.write(t)
+			base, err := config.LoadBase(config.Sources{Trace: []string{log}, ServerCommand: c.command, Set: set})
 			expect.NoError(t, err)
 			if c.reportedBlocks > 0 {
-				base, err = base.WithReport(&serverinfo.Report{Server: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: c.reportedBlocks}})
+				server := trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: c.reportedBlocks}
+				base, err = base.WithReport(&serverinfo.Report{Server: server})
 				expect.NoError(t, err)
 			}
 
 			point, err := base.Resolve()
 			expect.NoError(t, err)
-			a := &Answer{bestPoint: &sweep.Point{
+			answer := &Answer{bestPoint: &sweep.Point{
 				Base:     base,
 				Plan:     point.Plan(),
 				Sections: point.Sections(),
 			}}
-			a.Best = &study.Fleet{}
-			a.Target.Attain = 0.9
+			answer.Best = &study.Fleet{}
+			answer.Target.Attain = 0.9
 
-			_, key := cacheSettings(base, a.bestPoint)
+			_, key := cacheSettings(base, answer.bestPoint)
 			expect.Same(t, "key", key, c.wantKey)
 
 			file := filepath.Join(t.TempDir(), study.ConfigFile)
-			expect.NoError(t, os.WriteFile(file, a.Config(filepath.Dir(file)), 0o666))
+			expect.NoError(t, os.WriteFile(file, answer.Config(filepath.Dir(file)), 0o666))
 			loaded, err := config.Load(config.Sources{File: file})
 			expect.NoError(t, err)
 			for i, pool := range loaded.Plan().Pools {
-				expect.Same(t, "blocks", pool.Engine.NumGPUBlocks, a.bestPoint.Plan.Pools[i].Engine.NumGPUBlocks)
+				expect.Same(t, "blocks", pool.Engine.NumGPUBlocks, answer.bestPoint.Plan.Pools[i].Engine.NumGPUBlocks)
 			}
 		})
 	}

@@ -64,7 +64,9 @@ func withCodes(codes ...string) *search.Outcome {
 
 func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
 	s, run := ranOn(t, serialQuestion(evenLog(t, 2, 1000), "sla.ttft_ms=9000"), 1)
-	held := func(s float64) *study.Confirmation { return &study.Confirmation{Holds: true, SpanMs: 1000 * s} }
+	confirmedFor := func(seconds float64) *study.Confirmation {
+		return &study.Confirmation{Holds: true, SpanMs: 1000 * seconds}
+	}
 
 	for i, c := range []struct {
 		spanS, callS, calls float64
@@ -72,14 +74,18 @@ func TestATraceShouldSpanTenMinutesAndTwentyCalls(t *testing.T) {
 		confirmed           *study.Confirmation
 		want                string
 	}{
-		{600, 30, 20, false, nil, ""}, {600, 1, 5, false, held(999), ""},
-		{599, 1, 20, false, nil, "caution The arrivals span only*at least 10.0 min"},
-		{599, 1, 20, false, &study.Confirmation{SpanMs: 1e9}, "caution The arrivals"},
-		{700, 60, 20, false, held(9999), "at least 20.0 min"},
-		{599, 10, 20, false, held(200), "note The trace spans only"}, {599, 10, 20, false, held(199), "caution The arrivals"},
-		{599, 10, 19, false, held(200), "only 19 requests"},
-		{200, 10, 20, true, nil, ""}, {199, 10, 20, true, nil, "metrics.window_s to at least 200."}, {199, 10, 20, true, held(200), ""},
-		{0, 10, 20, false, nil, ""}, // a batch job
+		{spanS: 600, callS: 30, calls: 20},
+		{spanS: 600, callS: 1, calls: 5, confirmed: confirmedFor(999)},
+		{spanS: 599, callS: 1, calls: 20, want: "caution The arrivals span only*at least 10.0 min"},
+		{spanS: 599, callS: 1, calls: 20, confirmed: &study.Confirmation{SpanMs: 1e9}, want: "caution The arrivals"},
+		{spanS: 700, callS: 60, calls: 20, confirmed: confirmedFor(9999), want: "at least 20.0 min"},
+		{spanS: 599, callS: 10, calls: 20, confirmed: confirmedFor(200), want: "note The trace spans only"},
+		{spanS: 599, callS: 10, calls: 20, confirmed: confirmedFor(199), want: "caution The arrivals"},
+		{spanS: 599, callS: 10, calls: 19, confirmed: confirmedFor(200), want: "only 19 requests"},
+		{spanS: 200, callS: 10, calls: 20, assumed: true},
+		{spanS: 199, callS: 10, calls: 20, assumed: true, want: "metrics.window_s to at least 200."},
+		{spanS: 199, callS: 10, calls: 20, assumed: true, confirmed: confirmedFor(200)},
+		{spanS: 0, callS: 10, calls: 20}, // a batch job
 	} {
 		best := &search.Outcome{
 			Point: &sweep.Point{Plan: new(*run.Point.Plan)},
@@ -158,10 +164,14 @@ func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 
 // Four slots on two instances take 100 s for a call: two calls a turn, each of which waits for one other.
 func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
-	s, best := ranOn(t, serialQuestion(evenLog(t, 200, 1), "latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2"), 2)
+	question := serialQuestion(evenLog(t, 200, 1),
+		"latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2")
+	s, best := ranOn(t, question, 2)
 
 	found, err := checkLaterTraffic(t.Context(), s.Space().Scope().Lab, best)
-	expect.Says(t, err, wordsOf(found), "on the 72 requests") // two in 100 s
+
+	// Two calls end every 100 s, which makes 72 in an hour.
+	expect.Says(t, err, wordsOf(found), "on the 72 requests")
 }
 
 // Three slots start together. On one instance two of them wait, but later a call takes a place that was just left.
@@ -185,7 +195,7 @@ func TestLockStepIsNamedOnlyIfItMaySinkTheSmallerFleet(t *testing.T) {
 
 func TestALoadIsUntriedUnlessItWasReachedOrMissesAnyway(t *testing.T) {
 	target := &study.Target{SLA: &metrics.SLA{}, Attain: 0.9}
-	at := func(attainment float64, reached bool) *study.Trial {
+	trialWith := func(attainment float64, reached bool) *study.Trial {
 		return &study.Trial{
 			Status: study.OK,
 			Score:  study.Score{Lowest: &attainment, Load: &metrics.Load{Reached: reached}},
@@ -193,10 +203,10 @@ func TestALoadIsUntriedUnlessItWasReachedOrMissesAnyway(t *testing.T) {
 	}
 
 	for trial, want := range map[*study.Trial]string{
-		at(1, true):    "",
-		at(0, false):   "",
-		at(1, false):   "load_not_reached",
-		{Reason: "no"}: "could not run: no.",
+		trialWith(1, true):  "",
+		trialWith(0, false): "",
+		trialWith(1, false): "load_not_reached",
+		{Reason: "no"}:      "could not run: no.",
 	} {
 		expect.Says(t, trial, wordsOf(whyInconclusive(trial, target)), want)
 	}
@@ -211,7 +221,8 @@ func TestAMarginThatCannotBeTriedIsLeftOut(t *testing.T) {
 	found, err := bisectHeadroom(t.Context(), s, best, &a)
 
 	expect.Says(t, err, wordsOf(found), "With 5 % more traffic: ")
-	expect.Same(t, "headroom", fmt.Sprint(a.Headroom, a.Loads), "<nil> []")
+	expect.Equal(t, "headroom", a.Headroom, nil)
+	expect.Equal(t, "loads", len(a.Loads), 0)
 }
 
 func TestTheNextLoadFollowsTheUnusedGPUs(t *testing.T) {
@@ -222,11 +233,11 @@ func TestTheNextLoadFollowsTheUnusedGPUs(t *testing.T) {
 		fails, want float64
 		overshot    bool
 	}{
-		{2, math.Inf(1), 400, false},
-		{8, math.Inf(1), 120, false},
-		{2, 460, 400, true},
-		{2, 460, 0, false},
-		{2, 130, 0, true},
+		{gpus: 2, fails: math.Inf(1), want: 400, overshot: false},
+		{gpus: 8, fails: math.Inf(1), want: 120, overshot: false},
+		{gpus: 2, fails: 460, want: 400, overshot: true},
+		{gpus: 2, fails: 460, want: 0, overshot: false},
+		{gpus: 2, fails: 130, want: 0, overshot: true},
 	} {
 		b := sweep.NewBracket(sweep.Users)
 		b.Meets, b.Fails = 100, c.fails
@@ -245,13 +256,17 @@ func TestOnlyCallsThatStartTogetherWithADeadlineAreAJob(t *testing.T) {
 		set   string
 		want  float64
 	}{
-		{0, "sla.e2e_ms=9000", 1},
-		{0, "sla.makespan_ms=9000", 1},
-		{0, "sla.ttft_ms=9000 arrival.concurrency=1 arrival.mode=concurrency", 0.9},
-		{1000, "sla.e2e_ms=9000", 0.9},
-		{1000, "sla.e2e_ms=9000 arrival.process=burst", 1},
+		{gapMs: 0, set: "sla.e2e_ms=9000", want: 1},
+		{gapMs: 0, set: "sla.makespan_ms=9000", want: 1},
+		{gapMs: 0, set: "sla.ttft_ms=9000 arrival.concurrency=1 arrival.mode=concurrency", want: 0.9},
+		{gapMs: 1000, set: "sla.e2e_ms=9000", want: 0.9},
+		{gapMs: 1000, set: "sla.e2e_ms=9000 arrival.process=burst", want: 1},
 	} {
-		expect.Near(t, c, mustPrepareStudy(t, serialQuestion(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)).trialBuilder.Target.Attain, c.want)
+		question := serialQuestion(evenLog(t, 3, c.gapMs), strings.Fields(c.set)...)
+
+		s := mustPrepareStudy(t, question)
+
+		expect.Near(t, c, s.trialBuilder.Target.Attain, c.want)
 	}
 }
 

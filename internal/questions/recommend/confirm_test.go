@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -29,17 +30,25 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 	a := overloadedQuestion(t)
 
 	_, got := a.mustAnswer(t)
-	c := got.Confirmation
-	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || c.Replaced.Meets || got.Search.Proven {
-		t.Fatalf("best %+v, confirmation %+v", got.Best, c)
+	confirmation := got.Confirmation
+	if got.Best.GPUs != 2 || !confirmation.Holds || confirmation.Replaced == nil {
+		t.Fatalf("best %+v, confirmation %+v", got.Best, confirmation)
 	}
+	expect.Equal(t, "span of the copies", confirmation.SpanMs, 1200e3)
+	expect.Equal(t, "GPUs of the replaced fleet", confirmation.Replaced.GPUs, 1)
+	expect.Equal(t, "the replaced fleet passes", confirmation.Replaced.Meets, false)
+	expect.Equal(t, "proven", got.Search.Proven, false)
 	if got.OneFewer.Meets || got.Comparisons[0].Fleet.GPUs != 2 {
 		t.Errorf("the replaced fleet still counts: %+v, %+v", got.OneFewer, got.Comparisons[0].Fleet)
 	}
 
 	// With one GPU, no fleet can replace the one that fails.
 	a.change = func(q *Question) { q.MaxGPUs = 1 }
-	if _, got = a.mustAnswer(t); got.Best != nil || got.Closest.GPUs != 1 || got.Closest.Meets || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
+	_, got = a.mustAnswer(t)
+	if got.Best != nil || got.Closest.GPUs != 1 || got.Closest.Meets {
+		t.Errorf("best %+v, closest %+v", got.Best, got.Closest)
+	}
+	if got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
 	if got.Headroom != nil || got.ToBuy != nil || len(got.Comparisons) > 0 {
@@ -55,7 +64,9 @@ func TestALimitThatHidesBusierTrafficGetsAFinding(t *testing.T) {
 		return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2
 	})
 
-	if _, got := a.mustAnswer(t); got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
+	_, got := a.mustAnswer(t)
+
+	if got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
 }
@@ -69,7 +80,8 @@ func TestARunnerUpThatHoldsBeatsALargerWinner(t *testing.T) {
 
 	_, got := a.mustAnswer(t)
 
-	if got.Best.GPUs != 1 || !slices.Contains(assignmentsOf(got.Best.Settings), "engine.max_num_seqs=8") || !got.Confirmation.Holds {
+	hasEightSequences := slices.Contains(assignmentsOf(got.Best.Settings), "engine.max_num_seqs=8")
+	if got.Best.GPUs != 1 || !hasEightSequences || !got.Confirmation.Holds {
 		t.Fatalf("best %+v, confirmation %+v", got.Best, got.Confirmation)
 	}
 	if other := got.Alternatives[0]; other.Fleet.GPUs != 2 {
@@ -109,9 +121,12 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	if *got.Headroom >= *once.Headroom || *got.Headroom < 1.2 {
+		t.Errorf("a margin of %v, and %v on the trace once", *got.Headroom, *once.Headroom)
+	}
 	last := got.Loads[len(got.Loads)-1]
-	if *got.Headroom >= *once.Headroom || *got.Headroom < 1.2 || last.Meets || !last.Repeated || math.Abs(last.Factor-*got.Headroom-0.05) > 1e-9 {
-		t.Errorf("a margin of %v, and %v on the trace once; last load %+v", *got.Headroom, *once.Headroom, last)
+	if last.Meets || !last.Repeated || math.Abs(last.Factor-*got.Headroom-0.05) > 1e-9 {
+		t.Errorf("a margin of %v; last load %+v", *got.Headroom, last)
 	}
 }
 
@@ -125,9 +140,15 @@ func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
 	_, got := a.mustAnswer(t)
 
 	// A second costs $0.001, so a million output tokens cost $10, and a million of all tokens $5.
-	c := got.Confirmation
-	if math.Abs(*c.USDPerMillion-10) > 1e-6 || math.Abs(*c.USDPerMillionTokens-5) > 1e-6 || *got.Best.USDPerMillion != *c.USDPerMillion || *got.Comparisons[0].Fleet.USDPerMillion < 14 {
-		t.Errorf("$%v and $%v, want 10 and 5; $%v for the best fleet", *c.USDPerMillion, *c.USDPerMillionTokens, *got.Best.USDPerMillion)
+	perOutput, perTotal := *got.Confirmation.USDPerMillion, *got.Confirmation.USDPerMillionTokens
+	if math.Abs(perOutput-10) > 1e-6 || math.Abs(perTotal-5) > 1e-6 {
+		t.Errorf("$%v and $%v, want 10 and 5", perOutput, perTotal)
+	}
+	expect.Equal(t, "price of the best fleet", *got.Best.USDPerMillion, perOutput)
+
+	// The trace alone takes 29 s for the tokens of 20 s, which makes $14.50.
+	if price := *got.Comparisons[0].Fleet.USDPerMillion; price < 14 {
+		t.Errorf("$%v in the comparison, want at least 14", price)
 	}
 }
 
@@ -144,9 +165,10 @@ func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
 	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool {
 		return slices.Equal(s.Levers, []string{"fp8"})
 	})
-	if got.Best != nil || i < 0 || !strings.Contains(fmt.Sprint(assignmentsOf(got.CheaperIf[i].Fleet.Settings)), "max_num_batched_tokens=512") {
-		t.Errorf("best %+v, cheaper if %+v", got.Best, got.CheaperIf)
+	if got.Best != nil || i < 0 {
+		t.Fatalf("best %+v, cheaper if %+v", got.Best, got.CheaperIf)
 	}
+	expect.Says(t, "settings with FP8", assignmentsOf(got.CheaperIf[i].Fleet.Settings), "max_num_batched_tokens=512")
 }
 
 // A task sends a call of 10 s every 110 s, 40 times, and one starts every 100 s. So 44 tasks are under way in
@@ -170,7 +192,9 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 		t.Fatal(err)
 	}
 
-	if _, got := a.mustAnswer(t); got.Best.GPUs < 4 || got.Best.Load.Reached || !got.Confirmation.LoadReached {
+	_, got := a.mustAnswer(t)
+
+	if got.Best.GPUs < 4 || got.Best.Load.Reached || !got.Confirmation.LoadReached {
 		t.Errorf("%v GPUs under %+v; confirmation %+v", got.Best.GPUs, *got.Best.Load, got.Confirmation)
 	}
 }
@@ -184,7 +208,9 @@ func TestTheSteadyPriceHasTheRateThatWasAskedFor(t *testing.T) {
 			set:   []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"},
 		}
 
-		if _, got := a.mustAnswer(t); got.Confirmation.SpanMs != 1200e3 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
+		_, got := a.mustAnswer(t)
+
+		if got.Confirmation.SpanMs != 1200e3 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
 			t.Errorf("seed %d: %v ms at $%v", seed, got.Confirmation.SpanMs, *got.Confirmation.USDPerMillion)
 		}
 	}
@@ -200,7 +226,8 @@ func TestAfterAReplacementTheOtherValuesAreSizedBesideTheNewFleet(t *testing.T) 
 	_, got := a.mustAnswer(t)
 
 	for _, other := range got.Alternatives {
-		if other.Axis == "seed" && other.Fleet.GPUs != 1 || got.Best.GPUs != 1 || got.Confirmation.Replaced == nil {
+		seedNeedsMore := other.Axis == "seed" && other.Fleet.GPUs != 1
+		if seedNeedsMore || got.Best.GPUs != 1 || got.Confirmation.Replaced == nil {
 			t.Errorf("%s %s needs %v GPUs, and the best fleet %v", other.Axis, other.Value, other.Fleet.GPUs, got.Best.GPUs)
 		}
 	}
@@ -216,10 +243,12 @@ func TestAFleetThatFailsGivesWayToOneOfEqualCost(t *testing.T) {
 		t.Errorf("best %+v, confirmation %+v", got.Best, c)
 	}
 
-	if slices.ContainsFunc(got.Results.Rows, func(r study.Row) bool { return r.Longer && r.Meets(&got.Target) && *r.GPUs == 1 }) {
-		return
+	passesLongerRun := func(r study.Row) bool {
+		return r.Longer && r.Meets(&got.Target) && *r.GPUs == 1
 	}
-	t.Error("the results lack the longer run")
+	if !slices.ContainsFunc(got.Results.Rows, passesLongerRun) {
+		t.Error("the results lack the longer run")
+	}
 }
 
 func TestTodaysFleetFailsIfTheConfirmationHasRejectedIt(t *testing.T) {

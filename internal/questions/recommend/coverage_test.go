@@ -48,8 +48,10 @@ func TestAFitSuppliesWhatItMeasuredAndFixesWhatItCannotFollow(t *testing.T) {
 			continue
 		}
 
-		l := base.Written().Latency
-		expect.Same(t, i, fmt.Sprint(l.GPU, " ", l.ModelName, " ", base.Mentions(tunable.TensorParallel)), c.want)
+		// Without an error, want has the GPU, the model, and whether the tensor parallel size is fixed.
+		latency := base.Written().Latency
+		fixesTP := base.Mentions(tunable.TensorParallel)
+		expect.Same(t, i, fmt.Sprint(latency.GPU, " ", latency.ModelName, " ", fixesTP), c.want)
 	}
 }
 

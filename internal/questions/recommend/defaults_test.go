@@ -24,10 +24,10 @@ func TestADefaultIsLeftOnlyToSaveGPUsOrToGainHeadroom(t *testing.T) {
 		prefillMs, decodeMs int
 		budget              int
 	}{
-		{"both take twice the load", 1500, 100, 8192},
-		{"8 s against 7.7 s gain 5 points", 300, 7400, 8192},
-		{"8 s against 6 s gain 40 points", 2000, 4000, 16384},
-		{"12 s need two instances, and 9 s one", 3000, 6000, 16384},
+		{why: "both take twice the load", prefillMs: 1500, decodeMs: 100, budget: 8192},
+		{why: "8 s against 7.7 s gain 5 points", prefillMs: 300, decodeMs: 7400, budget: 8192},
+		{why: "8 s against 6 s gain 40 points", prefillMs: 2000, decodeMs: 4000, budget: 16384},
+		{why: "12 s need two instances, and 9 s one", prefillMs: 3000, decodeMs: 6000, budget: 16384},
 	} {
 		_, got := questionArgs{
 			trace: writeRequestLog(t, 40, func(i int) (int, int, int) {

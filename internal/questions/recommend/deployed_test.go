@@ -58,7 +58,8 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 		{"vllm serve /models/ours", "latency.model_name=qwen3-8b latency.weights=fp8", "weights: fp8"},
 		{"vllm serve Qwen/Qwen3-8B --tensor-parallel-size $TP", tunable.TensorParallel + "=4", "tensor_parallel_size: 4"},
 	} {
-		if got := today(c.command, c.set+" engine.max_num_seqs=77"); !strings.Contains(got, c.want) || strings.Contains(got, "77") {
+		got := today(c.command, c.set+" engine.max_num_seqs=77")
+		if !strings.Contains(got, c.want) || strings.Contains(got, "77") {
 			t.Errorf("%s with %s:\n%s\nwant %s", c.command, c.set, got, c.want)
 		}
 	}
@@ -117,10 +118,13 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		a, best := &Answer{}, &search.Outcome{Trial: &study.Trial{}, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(1))}
+		a := &Answer{}
+		point := pointOf(t, s, s.space.Shapes()[0].WithCounts(1))
+		best := &search.Outcome{Trial: &study.Trial{}, Point: point}
 		editDeployment(s.space.Scope(), best, a)
 
-		for _, got := range []string{string(a.Edited), string(scriptOf(s.space.Scope(), best.Point, "a fleet", 0).Text)} {
+		script := scriptOf(s.space.Scope(), best.Point, "a fleet", 0)
+		for _, got := range []string{string(a.Edited), string(script.Text)} {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
 			}
@@ -138,7 +142,9 @@ func TestAnAnswerKnowsWhenItsScriptStartsNothing(t *testing.T) {
 
 		a := &Answer{}
 		p := pointOf(t, s, s.space.Shapes()[0].WithCounts(1))
-		if writeScript(s.space.Scope(), &search.Outcome{Point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {
+		writeScript(s.space.Scope(), &search.Outcome{Point: p, Trial: &study.Trial{}}, a)
+
+		if a.NoCommand != want {
 			t.Errorf("%s: no command: %v", engine, a.NoCommand)
 		}
 	}

@@ -74,7 +74,8 @@ func TestABriefAnswerOnTheScreenLacksOnlyWhatThatDoesNotShow(t *testing.T) {
 		"on the screen": {lean, false},
 		"thorough":      {answer(search.Effort{Large: true, Thorough: true}, true), true},
 	} {
-		expect.Same(t, name, []bool{c.OneFewer != nil, c.Sensitivity.Faster != nil}, []bool{c.hasAll, c.hasAll})
+		expect.Equal(t, name+": has one instance fewer", c.OneFewer != nil, c.hasAll)
+		expect.Equal(t, name+": has faster servers", c.Sensitivity.Faster != nil, c.hasAll)
 	}
 
 	whole.OneFewer = nil

@@ -92,36 +92,38 @@ func TestAnExcerptOnlyProposes(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := &longLog{Rand: rand.New(rand.NewPCG(seed, 1))}
-			plant(l)
+			log := &longLog{Rand: rand.New(rand.NewPCG(seed, 1))}
+			plant(log)
 			a := questionArgs{
-				trace:  l.write(t),
+				trace:  log.write(t),
 				set:    append(twoSlots, "sla.ttft_ms=3000"),
 				vary:   []string{"engine.max_num_batched_tokens=512"},
 				attain: 0.98,
 			}
 
-			sel, best, got := a.runSelection(t, false)
-			if !best.Passed || best.Calls != len(l.rows) {
-				t.Fatalf("the fleet has passed %d of %d calls: %v", best.Calls, len(l.rows), best.Passed)
+			selection, best, got := a.runSelection(t, false)
+			if !best.Passed || best.Calls != len(log.rows) {
+				t.Fatalf("the fleet has passed %d of %d calls: %v", best.Calls, len(log.rows), best.Passed)
 			}
 			if strings.Contains(name, "burst") && !got.Search.Excerpt {
 				t.Error("the excerpt has missed the burst")
 			}
 
 			// The headroom must hold on the whole log.
-			if _, err := findHeadroom(t.Context(), sel, best, got); err != nil {
+			if _, err := findHeadroom(t.Context(), selection, best, got); err != nil {
 				t.Fatal(err)
 			}
 			set := slices.Concat(a.set, []string{
 				fmt.Sprint("cluster.num_instances=", best.Counts[0]),
 				fmt.Sprint("arrival.scale=", *got.Headroom),
 			})
-			if share := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: set}).Attainment(); share < a.attain {
+			summary := mustSimulate(t, config.Sources{Trace: []string{a.trace}, Set: set})
+			if share := summary.Attainment(); share < a.attain {
 				t.Errorf("%v attains %v of the whole log", set, share)
 			}
 
-			if _, thorough, full := a.runSelection(t, true); best.Counts[0] > thorough.Counts[0]+1 || full.Search.Excerpt {
+			_, thorough, full := a.runSelection(t, true)
+			if best.Counts[0] > thorough.Counts[0]+1 || full.Search.Excerpt {
 				t.Errorf("%v instances, but %v with --thorough", best.Counts, thorough.Counts)
 			}
 		})
@@ -139,20 +141,21 @@ func (a questionArgs) runSelection(t *testing.T, thorough bool) (*search.Selecti
 		t.Fatal(err)
 	}
 
-	sel := search.NewSelection(s.space, s.Effort)
+	selection := search.NewSelection(s.space, s.Effort)
 	answer := newAnswer(s.space, 0)
-	best, err := sel.Run(t.Context(), 12, &answer.Recommendation)
+	best, err := selection.Run(t.Context(), 12, &answer.Recommendation)
 	if err != nil || best == nil {
 		t.Fatalf("no fleet: %v", err)
 	}
-	return sel, best, answer
+	return selection, best, answer
 }
 
 func TestALargeJobIsSearchedOnAPartAndResumedWithAnyJobs(t *testing.T) {
 	slow.Skip(t)
 
 	path := filepath.Join(t.TempDir(), "job.csv")
-	if err := os.WriteFile(path, []byte("timestamp_ms,input_tokens,output_tokens\n"+strings.Repeat("0,8,1\n", 45_000)), 0o666); err != nil {
+	text := "timestamp_ms,input_tokens,output_tokens\n" + strings.Repeat("0,8,1\n", 45_000)
+	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
@@ -168,7 +171,8 @@ func TestALargeJobIsSearchedOnAPartAndResumedWithAnyJobs(t *testing.T) {
 
 	// Two instances serve four calls at a time, in 400 ms.
 	const wantMs = 45_000 / 4 * 400
-	if !first.Search.Excerpt || first.Best.Instances != 2 || math.Abs(first.Best.Job.EndMs/wantMs-1) > 0.01 {
+	deviation := math.Abs(first.Best.Job.EndMs/wantMs - 1)
+	if !first.Search.Excerpt || first.Best.Instances != 2 || deviation > 0.01 {
 		t.Errorf("%+v, %+v, %+v", first.Search, first.Best, first.Best.Job)
 	}
 

@@ -70,7 +70,9 @@ func TestWhatWouldNotStartIsNoMereComment(t *testing.T) {
 		{router + "64", "", 2, "from 64 to well above 100"},
 		{router + "512", "", 2, "^$"},
 	} {
-		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
+		question := questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}
+
+		_, script := pointAndScript(t, question, c.instances, c.instances)
 
 		if got := strings.Join(script.Missing, " "); !regexp.MustCompile(c.want).MatchString(got) {
 			t.Errorf("%d of %s %s: %q, want %s", c.instances, c.command, c.set, got, c.want)
@@ -107,14 +109,14 @@ func TestScriptsNameACheckpointThatAServerCanLoad(t *testing.T) {
 }
 
 func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
-	for limits, want := range map[[2]string]string{
-		{"64", "2"}:  `^raise the quota of GPUs from 2 to at least 3 \(line \d+\); raise the router's .* from 64 to well above 180,`,
-		{"512", "3"}: `^$`,
+	for limits, want := range map[struct{ requests, gpus string }]string{
+		{requests: "64", gpus: "2"}:  `^raise the quota of GPUs from 2 to at least 3 \(line \d+\); raise the router's .* from 64 to well above 180,`,
+		{requests: "512", gpus: "3"}: `^$`,
 	} {
 		file := writeManifest(t, "command: [vllm, serve, Qwen/Qwen3-8B], resources: {limits: {nvidia.com/gpu: 1}}",
-			"command: [vllm-router, --policy=random, --service-discovery, --max-concurrent-requests="+limits[0]+"]")
+			"command: [vllm-router, --policy=random, --service-discovery, --max-concurrent-requests="+limits.requests+"]")
 		text, _ := os.ReadFile(file)
-		text = append(text, "---\nkind: ResourceQuota\nspec: {hard: {pods: 1, requests.nvidia.com/gpu: '"+limits[1]+"'}}\n"...)
+		text = append(text, "---\nkind: ResourceQuota\nspec: {hard: {pods: 1, requests.nvidia.com/gpu: '"+limits.gpus+"'}}\n"...)
 		if err := os.WriteFile(file, text, 0o666); err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +141,8 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 		// At 18 requests a second of 10 s each, 180 are in flight.
 		a := &Answer{}
 		run := &study.Trial{Summary: []byte(`{"request_throughput_rps": 18, "mean_e2e_latency_ms": 10000}`)}
-		editDeployment(s.space.Scope(), &search.Outcome{Trial: run, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(3))}, a)
+		point := pointOf(t, s, s.space.Shapes()[0].WithCounts(3))
+		editDeployment(s.space.Scope(), &search.Outcome{Trial: run, Point: point}, a)
 
 		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(want).MatchString(steps) {
 			t.Errorf("%v: %q, want %s", limits, steps, want)
@@ -161,7 +164,9 @@ func TestPoolsThatDisagreeOnDraftsGetTheirOwnRemedy(t *testing.T) {
 	}
 
 	excluded := s.space.Exclusions()
-	if !slices.ContainsFunc(excluded, func(e study.Exclusion) bool { return strings.Contains(e.Remedy, "same speculative decoding") }) {
+
+	hasRemedy := func(e study.Exclusion) bool { return strings.Contains(e.Remedy, "same speculative decoding") }
+	if !slices.ContainsFunc(excluded, hasRemedy) {
 		t.Errorf("%v", excluded)
 	}
 }

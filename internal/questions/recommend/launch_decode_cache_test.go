@@ -31,7 +31,8 @@ func TestTheScriptGivesADecodeServerThePrefixCacheThatWasSimulated(t *testing.T)
 
 		point, script := pointAndScript(t, question, 1, 1)
 
-		expect.Equal(t, c.name+": simulated", point.Plan.Pools[1].Engine.EnablePrefixCaching, c.wantFlags > 0)
+		decode := point.Plan.Pools[1].Engine
+		expect.Equal(t, c.name+": simulated", decode.EnablePrefixCaching, c.wantFlags > 0)
 		expect.Equal(t, c.name+": flags", strings.Count(script.Single, flag), c.wantFlags)
 		expect.Equal(t, c.name+": missing", script.Missing, nil)
 	}

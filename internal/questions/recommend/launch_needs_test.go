@@ -41,8 +41,12 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 		{"", "latency.model_name=qwen3-8b latency.gpu=mi250x", 1, `sees each mi250x as 2 devices`, `only on the GPUs`},
 		{"", "latency.model_name=qwen3-0.6b latency.gpu=arc-pro-b60", 2, `only on the GPUs of NVIDIA and AMD`, `sees each`},
 	} {
-		_, script := pointAndScript(t, questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}, c.instances, c.instances)
-		if !regexp.MustCompile(c.has).Match(script.Text) || regexp.MustCompile(c.lacks).Match(script.Text) {
+		question := questionArgs{command: c.command, set: strings.Fields("latency.gpu=h200-sxm " + c.set)}
+
+		_, script := pointAndScript(t, question, c.instances, c.instances)
+
+		required, forbidden := regexp.MustCompile(c.has), regexp.MustCompile(c.lacks)
+		if !required.Match(script.Text) || forbidden.Match(script.Text) {
 			t.Errorf("%s %s: want %s without %s:\n%s", c.command, c.set, c.has, c.lacks, script.Text)
 		}
 	}
@@ -59,21 +63,21 @@ func TestTheSearchHasOnlyPairsThatStart(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	var stages, divided bool
-	for _, h := range s.space.Shapes() {
-		prefill, decode := h.Pools()[0].Layout(), h.Pools()[1].Layout()
-		stages = stages || prefill.PP > 1
-		divided = divided || decode.DCP > 1
+	var hasStages, hasDCP bool
+	for _, shape := range s.space.Shapes() {
+		prefill, decode := shape.Pools()[0].Layout(), shape.Pools()[1].Layout()
+		hasStages = hasStages || prefill.PP > 1
+		hasDCP = hasDCP || decode.DCP > 1
 
 		if decode.PP > 1 || (prefill.PP > 1 && decode.DCP > 1) {
-			t.Errorf("%v can win", h.Labels())
+			t.Errorf("%v can win", shape.Labels())
 		}
-		if h.Pools()[1].AssumesDeepEP() {
-			t.Errorf("%v is judged with other kernels and limits than its script has", h.Labels())
+		if shape.Pools()[1].AssumesDeepEP() {
+			t.Errorf("%v is judged with other kernels and limits than its script has", shape.Labels())
 		}
 	}
 
-	if !stages || !divided {
-		t.Errorf("prefill pools with stages: %v; decode pools with DCP: %v", stages, divided)
+	if !hasStages || !hasDCP {
+		t.Errorf("prefill pools with stages: %v; decode pools with DCP: %v", hasStages, hasDCP)
 	}
 }

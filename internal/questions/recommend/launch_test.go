@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/launch"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
@@ -102,7 +103,8 @@ type sizedQuestion struct {
 func drawFleet(t *rapid.T) sizedQuestion {
 	var a questionArgs
 	engine := rapid.SampledFrom([]string{"vllm", "sglang"}).Draw(t, "engine")
-	model, dp := "Qwen/Qwen3-8B", 1
+	model := "Qwen/Qwen3-8B"
+	dp := 1
 	experts := rapid.Bool().Draw(t, "experts")
 	if experts {
 		model = "Qwen/Qwen3-30B-A3B"
@@ -137,7 +139,9 @@ func drawFleet(t *rapid.T) sizedQuestion {
 	}
 
 	decode := rapid.SampledFrom(append(modes[:3:3], mode)).Draw(t, "decode router")
-	a.set = slices.Concat(a.set, drawLayout(t, "cluster.prefill.", engine, experts, dp), drawLayout(t, "cluster.decode.", engine, experts, dp))
+	prefillLayout := drawLayout(t, "cluster.prefill.", engine, experts, dp)
+	decodeLayout := drawLayout(t, "cluster.decode.", engine, experts, dp)
+	a.set = slices.Concat(a.set, prefillLayout, decodeLayout)
 	a.set = append(a.set, "cluster.decode.router.mode="+decode)
 	return sizedQuestion{a, append(instances, rapid.IntRange(1, 3).Draw(t, "decode instances"))}
 }
@@ -150,20 +154,22 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 	}
 
 	text, _ := os.ReadFile(chatLogPath)
-	trace, file := filepath.Join(t.TempDir(), "chats.csv"), filepath.Join(t.TempDir(), "config.yaml")
-	if err := os.WriteFile(trace, []byte(strings.Join(strings.SplitAfter(string(text), "\n")[:41], "")), 0o666); err != nil {
-		t.Fatal(err)
-	}
+	lines := strings.SplitAfter(string(text), "\n")
+	first40Calls := strings.Join(lines[:41], "")
+	trace := filepath.Join(t.TempDir(), "chats.csv")
+	expect.NoError(t, os.WriteFile(trace, []byte(first40Calls), 0o666))
+	file := filepath.Join(t.TempDir(), "config.yaml")
 
 	for seed := range fleets {
-		f := rapid.Custom(drawFleet).Example(seed)
+		fleet := rapid.Custom(drawFleet).Example(seed)
 		common := []string{"arrival.speedup=20", "latency.gpu=" + []string{"h200-sxm", "gb200"}[seed%2]}
-		p, script := pointAndScript(t, questionArgs{trace: trace, command: f.command, set: append(f.set, common...)}, f.instances...)
+		question := questionArgs{trace: trace, command: fleet.command, set: append(fleet.set, common...)}
+		point, script := pointAndScript(t, question, fleet.instances...)
 		if script.Missing != nil || strings.Contains(string(script.Text), "PLANTED") {
 			t.Fatalf("%v:\n%s", script.Missing, script.Text)
 		}
 
-		if err := os.WriteFile(file, p.Base.YAML(filepath.Dir(file)), 0o666); err != nil {
+		if err := os.WriteFile(file, point.Base.YAML(filepath.Dir(file)), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		want := mustSimulate(t, config.Sources{File: file})
@@ -173,11 +179,13 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 			Set:           common,
 		})
 
-		same := got.Latencies.E2E.Mean == want.Latencies.E2E.Mean && got.Latencies.TTFT.Mean == want.Latencies.TTFT.Mean
+		gotMs, wantMs := got.Latencies.E2E.Mean, want.Latencies.E2E.Mean
+		same := gotMs == wantMs && got.Latencies.TTFT.Mean == want.Latencies.TTFT.Mean
 		sizesBuffer := strings.Contains(string(script.Text), "SGLANG_DEEPEP_") // no key stands for that variable
 		unread := got.Findings.Has("unmodelled_flag") && !sizesBuffer
 		if !same || got.System != want.System || unread || got.Findings.Has("deployment_reading") {
-			t.Errorf("%v %v %s\nsimulated %s: %v ms\nlaunched  %s: %v ms\n%v", f.instances, f.set, f.command, want.System, want.Latencies.E2E.Mean, got.System, got.Latencies.E2E.Mean, got.Findings)
+			t.Errorf("%v %v %s\nsimulated %s: %v ms\nlaunched  %s: %v ms\n%v",
+				fleet.instances, fleet.set, fleet.command, want.System, wantMs, got.System, gotMs, got.Findings)
 		}
 	}
 }
@@ -233,7 +241,8 @@ func TestTheScriptNamesWhatItCannotStart(t *testing.T) {
 	} {
 		_, script := pointAndScript(t, questionArgs{set: append([]string{"latency={gpu: h200-sxm, model_name: qwen3-8b}"}, set...)}, 2, 2)
 
-		if pattern := regexp.MustCompile(want); !slices.ContainsFunc(script.Missing, pattern.MatchString) || !pattern.Match(script.Text) {
+		pattern := regexp.MustCompile(want)
+		if !slices.ContainsFunc(script.Missing, pattern.MatchString) || !pattern.Match(script.Text) {
 			t.Errorf("%v, want %q", script.Missing, want)
 		}
 	}
@@ -261,18 +270,20 @@ func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 		}
 
 		var modes []string
-		for _, h := range s.space.Shapes() {
-			p := pointOf(t, s, space.Smallest(h))
+		for _, shape := range s.space.Shapes() {
+			p := pointOf(t, s, space.Smallest(shape))
 			mode := p.Plan.Pools[0].Router.Mode
 			modes = append(modes, mode)
 
-			named := slices.Contains([]string{"kv_router", "llm_d", "least_tokens"}, mode)
-			if missing := scriptOf(s.space.Scope(), p, "", 0).Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
-				t.Errorf("%v can win: %v", h.Labels(), missing)
+			namedByUser := slices.Contains([]string{"kv_router", "llm_d", "least_tokens"}, mode)
+			missing := scriptOf(s.space.Scope(), p, "", 0).Missing
+			if (missing != nil && !namedByUser) || p.Plan.GlobalRouter.Mode != "strict_input_length" {
+				t.Errorf("%v can win: %v", shape.Labels(), missing)
 			}
 		}
 
-		if got := strings.Join(slices.Compact(slices.Sorted(slices.Values(modes))), " "); got != want {
+		slices.Sort(modes)
+		if got := strings.Join(slices.Compact(modes), " "); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}

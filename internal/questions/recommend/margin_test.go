@@ -17,7 +17,10 @@ import (
 func withMargin(t *testing.T, margin float64, maxGPUs int, set ...string) questionArgs {
 	question := steadyQuestion(t)
 	question.set = append(question.set, set...)
-	question.change = func(q *Question) { q.Margin, q.MaxGPUs = margin, maxGPUs }
+	question.change = func(q *Question) {
+		q.Margin = margin
+		q.MaxGPUs = maxGPUs
+	}
 	return question
 }
 
@@ -60,7 +63,9 @@ func TestAMarginEqualsASearchOnSlowerServers(t *testing.T) {
 		_, got := withMargin.mustAnswer(t)
 
 		expect.Equal(t, "GPUs", gpusOf(got.Best), gpusOf(want.Best))
-		expect.Equal(t, "attainment", *cmp.Or(got.AsSized(), got.Closest).Attainment, *cmp.Or(want.Best, want.Closest).Attainment)
+		gotFleet := cmp.Or(got.AsSized(), got.Closest)
+		wantFleet := cmp.Or(want.Best, want.Closest)
+		expect.Equal(t, "attainment", *gotFleet.Attainment, *wantFleet.Attainment)
 	}
 }
 
@@ -90,9 +95,10 @@ func TestAFleetWithAMarginMeetsTheSLOAtThePredictedSpeedToo(t *testing.T) {
 	sp := mustPrepareStudy(t, question).space
 
 	for bothSpeeds, wantPass := range map[bool]bool{false: true, true: false} {
-		sel := search.NewSelection(sp, search.Effort{Margin: 1, BothSpeeds: bothSpeeds})
+		selection := search.NewSelection(sp, search.Effort{Margin: 1, BothSpeeds: bothSpeeds})
+		candidate := sp.Shapes()[0].WithCounts(1)
 
-		oneInstance, err := sel.Given().Try(t.Context(), sp.Shapes()[0].WithCounts(1))
+		oneInstance, err := selection.Given().Try(t.Context(), candidate)
 
 		expect.NoError(t, err)
 		expect.Equal(t, fmt.Sprint("at both speeds: ", bothSpeeds), oneInstance.Passed, wantPass)

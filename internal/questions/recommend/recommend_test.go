@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
@@ -100,7 +101,12 @@ func (a questionArgs) prepare(t *testing.T) (*Study, error) {
 	if a.attain == 0 {
 		a.attain = 0.9
 	}
-	return Prepare(t.Context(), &sweep.TrialBuilder{Runner: trial.NewRunner(a.jobs, a.store), Prices: a.prices, Target: study.Target{Attain: a.attain}}, q)
+	builder := &sweep.TrialBuilder{
+		Runner: trial.NewRunner(a.jobs, a.store),
+		Prices: a.prices,
+		Target: study.Target{Attain: a.attain},
+	}
+	return Prepare(t.Context(), builder, q)
 }
 
 func (a questionArgs) mustAnswer(t *testing.T) (*Study, *Answer) {
@@ -177,7 +183,11 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 			attain: []float64{0.9, 0.97, 0.8}[seed],
 			set:    []string{"sla={ttft_ms: 400, tpot_ms: 60}", "engine.backend=" + engine},
 			vary:   []string{"cluster.router.mode=round_robin,least_tokens"},
-			change: func(q *Question) { q.MaxGPUs, q.Borders = 5, []int{2000}[:seed%2] }}
+			change: func(q *Question) {
+				q.MaxGPUs = 5
+				q.Borders = []int{2000}[:seed%2]
+			},
+		}
 		if engine == "vllm" {
 			a.vary = append(a.vary, "cluster.prefill={num_instances: 1}", "cluster.decode={num_instances: 1}")
 		}
@@ -186,27 +196,28 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 
 		var tied []config.Sources // the cheapest fleets that pass
 		bestGPUs, bestBuckets := 0, 0
-		for _, h := range s.space.Shapes() {
-			for c := range search.UpTo(s.MaxGPUs).All(h) {
-				p := pointOf(t, s, c)
-				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, assignmentsOf(sweep.ChangedSettings(p.Base, s.space.Scope().Fixed)))}
+		for _, shape := range s.space.Shapes() {
+			for candidate := range search.UpTo(s.MaxGPUs).All(shape) {
+				p := pointOf(t, s, candidate)
+				settings := assignmentsOf(sweep.ChangedSettings(p.Base, s.space.Scope().Fixed))
+				sources := config.Sources{Trace: []string{a.trace}, Set: slices.Concat(a.set, settings)}
 				summary := mustSimulate(t, sources)
-				ok := meetsTarget(summary, a.attain)
+				passes := meetsTarget(summary, a.attain)
 
 				trial, err := s.trialBuilder.Run(t.Context(), p, true)
-				if err != nil || trial.Meets(&s.trialBuilder.Target) != ok {
-					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.Labels(), c.Counts, trial, err, summary.Attainment())
+				if err != nil || trial.Meets(&s.trialBuilder.Target) != passes {
+					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, shape.Labels(), candidate.Counts, trial, err, summary.Attainment())
 				}
 				if trial.Status == study.Aborted {
 					aborted++
 				}
 
 				buckets := len(p.Plan.Buckets)
-				switch order := cmp.Or(c.NumGPUs()-bestGPUs, buckets-bestBuckets); {
-				case !ok:
+				switch order := cmp.Or(candidate.NumGPUs()-bestGPUs, buckets-bestBuckets); {
+				case !passes:
 				case tied == nil || order < 0:
 					tied = []config.Sources{sources}
-					bestGPUs = c.NumGPUs()
+					bestGPUs = candidate.NumGPUs()
 					bestBuckets = buckets
 				case order == 0:
 					tied = append(tied, sources)
@@ -214,8 +225,13 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 			}
 		}
 
-		if got.Best == nil || int(got.Best.GPUs) != bestGPUs || !slices.Contains(maxHeadroomAttainments(t, tied, a.attain), *got.Best.Attainment) || !got.Search.Proven {
+		if got.Best == nil || int(got.Best.GPUs) != bestGPUs || !got.Search.Proven {
 			t.Errorf("%s: %+v, want %d GPUs", engine, got.Best, bestGPUs)
+			continue
+		}
+		attainments := maxHeadroomAttainments(t, tied, a.attain)
+		if !slices.Contains(attainments, *got.Best.Attainment) {
+			t.Errorf("%s: %+v, want one of the attainments %v", engine, got.Best, attainments)
 		}
 	}
 
@@ -261,30 +277,46 @@ func TestMarginsOfAKnownLoad(t *testing.T) {
 
 	_, got := a.mustAnswer(t)
 
-	y := got.Sensitivity
-	if got.Best.GPUs != 3 || *got.Best.USDPerHour != 6 || y.Faster.GPUs != 2 || y.Slower.GPUs != 4 || got.Baseline.GPUs != 6 || *got.Headroom != 1.05 { // copies fall between the even arrivals
-		t.Errorf("best %v, faster %v, slower %v, today %v GPUs; headroom %v", got.Best.GPUs, y.Faster.GPUs, y.Slower.GPUs, got.Baseline.GPUs, *got.Headroom)
-	}
+	// The calls keep 2.5 instances busy, and 3.75 if they take half as long again.
+	expect.Equal(t, "GPUs", got.Best.GPUs, 3)
+	expect.Equal(t, "dollars an hour", *got.Best.USDPerHour, 6)
+	expect.Equal(t, "GPUs if faster", got.Sensitivity.Faster.GPUs, 2)
+	expect.Equal(t, "GPUs if slower", got.Sensitivity.Slower.GPUs, 4)
+	expect.Equal(t, "GPUs today", got.Baseline.GPUs, 6)
+
+	// The headroom is below 3 / 2.5, because the added calls fall between the even arrivals.
+	expect.Equal(t, "headroom", *got.Headroom, 1.05)
 }
 
 // Two instances meet a loose bound only because the trace ends.
 func TestASaturatedFleetFails(t *testing.T) {
 	a := steadyQuestion(t)
-	a.set[0], a.trace = "sla.ttft_ms=60000", writeRequestLog(t, 600, func(i int) (int, int, int) { return 100 * i, 8, 25 })
+	a.set[0] = "sla.ttft_ms=60000"
+	a.trace = writeRequestLog(t, 600, func(i int) (int, int, int) {
+		return 100 * i, 8, 25
+	})
 
 	_, got := a.mustAnswer(t)
 
-	if f := got.OneFewer; got.Best.GPUs != 3 || *f.Attainment != 1 || !f.Saturated || f.Meets {
-		t.Errorf("best %v GPUs, one fewer %+v", got.Best.GPUs, f)
-	}
+	expect.Equal(t, "GPUs", got.Best.GPUs, 3)
+	expect.Equal(t, "one fewer: attainment", *got.OneFewer.Attainment, 1)
+	expect.Equal(t, "one fewer: saturated", got.OneFewer.Saturated, true)
+	expect.Equal(t, "one fewer: passes", got.OneFewer.Meets, false)
 }
 
 func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
 	slow.Skip(t)
 
 	var first []byte
-	a := questionArgs{trace: randomTrace{seed: 7, numRequests: 200, meanGapMs: 40, promptScale: 3000}.write(t), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
-		vary: []string{"cluster.router.mode=round_robin,least_tokens"}}
+	a := questionArgs{
+		trace: randomTrace{seed: 7, numRequests: 200, meanGapMs: 40, promptScale: 3000}.write(t),
+		set:   []string{"sla.ttft_ms=400"},
+		vary:  []string{"cluster.router.mode=round_robin,least_tokens"},
+		change: func(q *Question) {
+			q.MaxGPUs = 3
+			q.AutoBorders = true
+		},
+	}
 
 	for _, a.jobs = range []int{1, 5} {
 		_, got := a.mustAnswer(t)
@@ -393,14 +425,19 @@ func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
 
 	_, got := a.mustAnswer(t)
 
-	if f := got.Closest; got.Best != nil || !got.Search.Proven || f == nil || f.GPUs != 8 || f.Misses != (study.Misses{TPOT: 200}) || got.Launch() != nil {
-		t.Errorf("best %+v, closest %+v", got.Best, f)
+	if got.Best != nil || got.Closest == nil {
+		t.Fatalf("best %+v, closest %+v", got.Best, got.Closest)
 	}
+	expect.Equal(t, "proven", got.Search.Proven, true)
+	expect.Equal(t, "GPUs", got.Closest.GPUs, 8)
+	expect.Equal(t, "all 200 calls miss the TPOT", got.Closest.Misses, study.Misses{TPOT: 200})
+	expect.Equal(t, "launch.sh", got.Launch(), nil)
 }
 
 // config.yaml and launch.sh repeat the best fleet's run.
 func TestTheFilesGiveTheSameRun(t *testing.T) {
-	trace, dir := randomTrace{seed: 2, numRequests: 40, meanGapMs: 10000, promptScale: 3000}.write(t), t.TempDir()
+	trace := randomTrace{seed: 2, numRequests: 40, meanGapMs: 10000, promptScale: 3000}.write(t)
+	dir := t.TempDir()
 	catalogueNames := strings.NewReplacer("Llama-3.1-70B-Instruct", "llama-3.1-70b", "Qwen3-30B-A3B", "qwen3-30b-a3b") // the script names checkpoints
 
 	for _, set := range [][]string{
@@ -423,7 +460,9 @@ func TestTheFilesGiveTheSameRun(t *testing.T) {
 			"config.yaml": {File: file},
 			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: common},
 		} {
-			if s := mustSimulate(t, sources); s.Latencies.E2E.Mean != got.bestTrial.Figure("mean_e2e_latency_ms") || catalogueNames.Replace(s.System) != got.Best.System {
+			s := mustSimulate(t, sources)
+			sameLatency := s.Latencies.E2E.Mean == got.bestTrial.Figure("mean_e2e_latency_ms")
+			if !sameLatency || catalogueNames.Replace(s.System) != got.Best.System {
 				t.Errorf("%s gives %s:\n%s%s", name, s.System, got.Config(dir), got.Launch())
 			}
 		}

@@ -1,11 +1,11 @@
 package recommend
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // One H100 reads the model's 16 GB in about 7 ms, so 100 tokens take 0.7 s there, however many instances run.
@@ -28,8 +28,9 @@ func TestASideRowEqualsTheSearchWithThatInputChanged(t *testing.T) {
 	if given.Best.GPUs != 1 || slower.Best.GPUs != 2 {
 		t.Fatalf("%v GPUs, and %v slower ones", given.Best.GPUs, slower.Best.GPUs)
 	}
-	if y := given.Sensitivity; y.Slower == nil || y.Slower.GPUs != 2 || y.SlowerChanges[tunable.TensorParallel] != "2" {
-		t.Errorf("if slower: %+v with %v", y.Slower, y.SlowerChanges)
+	side := given.Sensitivity
+	if side.Slower == nil || side.Slower.GPUs != 2 || side.SlowerChanges[tunable.TensorParallel] != "2" {
+		t.Errorf("if slower: %+v with %v", side.Slower, side.SlowerChanges)
 	}
 	if got := slower.Sensitivity.Faster.GPUs; got != 1 {
 		t.Errorf("if faster: %v GPUs", got)
@@ -49,10 +50,10 @@ func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
 		advisory        bool
 		want            string
 	}{
-		{96, 120, false, ""},
-		{80, 90, false, "costs 20 % less in all: compared."},
-		{90, 70, false, "costs 30 % less in all: other."},
-		{100, 70, true, ""},
+		{compared: 96, other: 120, advisory: false, want: ""},
+		{compared: 80, other: 90, advisory: false, want: "costs 20 % less in all: compared."},
+		{compared: 90, other: 70, advisory: false, want: "costs 30 % less in all: other."},
+		{compared: 100, other: 70, advisory: true, want: ""},
 	} {
 		a := &Answer{Recommendation: study.Recommendation{
 			Best:         job("best", 100),
@@ -62,8 +63,9 @@ func TestAFleetThatDoesTheJobForClearlyLessIsNamed(t *testing.T) {
 
 		found := cheaperJobFindings(a)
 
-		if found.Has("cheaper_job") != (c.want != "") || c.want != "" && !strings.Contains(found[0].Text, c.want) {
-			t.Errorf("%+v: %v", c, found)
+		expect.Equal(t, c, found.Has("cheaper_job"), c.want != "")
+		if c.want != "" && len(found) > 0 {
+			expect.Says(t, c, found[0].Text, c.want)
 		}
 	}
 }
@@ -86,8 +88,8 @@ func TestSlowerServersMayBeCheapestOnAnotherGPUType(t *testing.T) {
 			change: func(q *Question) { q.GPUs = []string{"h100-sxm", "h200-sxm"} },
 		}.mustAnswer(t)
 
-		if y := a.Sensitivity; *a.Best.USDPerHour != 2 || *y.Slower.USDPerHour != c.want || y.SlowerChanges[tunable.GPU] != c.changedGPU {
-			t.Errorf("%+v: $%v, and if slower $%v with %v", c, *a.Best.USDPerHour, *y.Slower.USDPerHour, y.SlowerChanges)
-		}
+		expect.Equal(t, c, *a.Best.USDPerHour, 2)
+		expect.Equal(t, c, *a.Sensitivity.Slower.USDPerHour, c.want)
+		expect.Equal(t, c, a.Sensitivity.SlowerChanges[tunable.GPU], c.changedGPU)
 	}
 }

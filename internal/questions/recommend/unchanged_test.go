@@ -40,7 +40,11 @@ func answerForManifest(t *testing.T, file string, vary []string, set ...string) 
 	if err != nil {
 		return nil, err
 	}
-	s, err := questionArgs{trace: trace, vary: vary, change: func(q *Question) { q.Base, q.MaxGPUs = base, 1024 }}.prepare(t)
+	useManifest := func(q *Question) {
+		q.Base = base
+		q.MaxGPUs = 1024
+	}
+	s, err := questionArgs{trace: trace, vary: vary, change: useManifest}.prepare(t)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +65,8 @@ func answerForManifest(t *testing.T, file string, vary []string, set ...string) 
 	}
 
 	a := &Answer{}
-	editDeployment(s.space.Scope(), &search.Outcome{Trial: &study.Trial{}, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(counts...))}, a)
+	point := pointOf(t, s, s.space.Shapes()[0].WithCounts(counts...))
+	editDeployment(s.space.Scope(), &search.Outcome{Trial: &study.Trial{}, Point: point}, a)
 	return a, nil
 }
 
@@ -97,11 +102,11 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 			return err
 		}
 
-		f, err := manifest.Open(file)
+		original, err := manifest.Open(file)
 		if err != nil {
 			return err
 		}
-		d, err := manifest.Read([]manifest.File{f}, "")
+		deployment, err := manifest.Read([]manifest.File{original}, "")
 		if err != nil {
 			return nil // the tests of that package say which files it reads
 		}
@@ -110,9 +115,9 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 		if searched%8 == 0 { // the default space takes longer to list
 			vary = nil
 		}
-		var a *Answer
-		for _, set := range leftOpen(d) {
-			a, err = answerForManifest(t, file, vary, set...)
+		var answer *Answer
+		for _, set := range leftOpen(deployment) {
+			answer, err = answerForManifest(t, file, vary, set...)
 			if err == nil {
 				break
 			}
@@ -123,8 +128,8 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 		}
 
 		searched++
-		if !bytes.Equal(a.Edited, f.Text) {
-			t.Errorf("%s: %v %q %q", file, a.NotEdited, a.Deployment.Changes, a.Deployment.ByHand)
+		if !bytes.Equal(answer.Edited, original.Text) {
+			t.Errorf("%s: %v %q %q", file, answer.NotEdited, answer.Deployment.Changes, answer.Deployment.ByHand)
 		}
 		return nil
 	})
@@ -175,7 +180,11 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 		{[]string{vllm + one + shm}, tunable.TensorParallel + "=2", `^$`},
 		{[]string{"command: [sh, -c, 'ray start --head --num-gpus=1; vllm serve Qwen/Qwen3-8B -tp 1'], " + one + shm}, tunable.TensorParallel + "=4", `^start Ray with 4 GPUs`},
 		{[]string{pool("Qwen/Qwen3-8B", "kv_producer", ""), pool("Qwen/Qwen3-8B", "kv_consumer", "")}, host, `^join .* in a MultiConnector`},
-		{[]string{pool("Qwen/Qwen3.5-9B", "kv_producer", ""), pool("Qwen/Qwen3.5-9B", "kv_consumer", "")}, tunable.TensorParallel + "=2", `(set the variable VLLM_SSM_CONV_STATE_LAYOUT to DS.*){2}`},
+		{
+			[]string{pool("Qwen/Qwen3.5-9B", "kv_producer", ""), pool("Qwen/Qwen3.5-9B", "kv_consumer", "")},
+			tunable.TensorParallel + "=2",
+			`(set the variable VLLM_SSM_CONV_STATE_LAYOUT to DS.*){2}`,
+		},
 		{[]string{sglang + "--disaggregation-mode=prefill, --enable-hierarchical-cache], " + one, sglang + "--disaggregation-mode=decode], " + one}, "seed=1", `^$`},
 	} {
 		file := writeManifest(t, c.containers...)
@@ -186,7 +195,8 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 			continue
 		}
 
-		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(c.want).MatchString(steps) {
+		steps := strings.Join(a.Deployment.ByHand, "; ")
+		if !regexp.MustCompile(c.want).MatchString(steps) {
 			t.Errorf("%q with %s: %q, want %s", c.containers, c.set, steps, c.want)
 		}
 		if text, _ := os.ReadFile(file); c.set == "seed=1" && !bytes.Equal(a.Edited, text) {

@@ -18,7 +18,8 @@ func TestAnAxisWithOneValueSizesChatsAsThatValueDoes(t *testing.T) {
 		s, err := questionArgs{trace: "../../../examples/gateway.csv", set: set, vary: varied, attain: 0.95}.prepare(t)
 		expect.NoError(t, err)
 
-		best, err := search.NewSelection(s.space, search.Effort{Large: true}).Run(t.Context(), 0, &study.Recommendation{})
+		selection := search.NewSelection(s.space, search.Effort{Large: true})
+		best, err := selection.Run(t.Context(), 0, &study.Recommendation{})
 		expect.NoError(t, err)
 		return best.NumGPUs()
 	}

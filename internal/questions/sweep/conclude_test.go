@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -30,36 +31,41 @@ func TestASeriesEndsAtItsFirstLoadThatMissesOrWasNotReached(t *testing.T) {
 
 	for i, c := range []struct {
 		rows []study.Row
-		want string
+		want string // the loads that meet, that fail and that were not reached
 	}{
 		{[]study.Row{good("4"), bad("3"), good("1"), refused}, "1 3 0"},
 		{[]study.Row{good("1"), rowUnderLoad(good("2"), metrics.Load{}), bad("3")}, "1 0 2"},
 		{[]study.Row{good("1"), rowUnderLoad(bad("2"), metrics.Load{})}, "1 2 0"},
 		{[]study.Row{longer, good("2"), bad("3")}, "1 3 0"},
 	} {
-		expect.Same(t, i, loadsOf(Summarize([]string{Rate}, c.rows, ninetyPercent).Knees[0]), c.want)
+		s := Summarize([]string{Rate}, c.rows, ninetyPercent)
+		expect.Same(t, i, loadsOf(s.Knees[0]), c.want)
 	}
 
 	dead := good("1")
 	dead.Reason = study.WouldNotStart
-	expect.Same(t, "would not start", kneeOf([]string{Rate}, []study.Row{dead}, &ninetyPercent), study.Knee{WouldNotStart: true})
+	knee := kneeOf([]string{Rate}, []study.Row{dead}, &ninetyPercent)
+	expect.Same(t, "would not start", knee, study.Knee{WouldNotStart: true})
 }
 
 func TestALoadCountsAsUnreachedOnlyWhereItWasAskedFor(t *testing.T) {
 	for i, c := range []struct {
-		axis string
-		row  study.Row
-		want bool
+		axis  string
+		load  metrics.Load
+		codes []string
+		want  bool
 	}{
-		{Rate, rowUnderLoad(rowWith("1", 1, 1), metrics.Load{}), true},
-		{Rate, rowUnderLoad(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
-		{Concurrency, rowUnderLoad(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
-		{Concurrency, rowUnderLoad(rowWith("1", 1, 1, "not_steady"), metrics.Load{Reached: true}), true},
-		{"seed", rowUnderLoad(rowWith("1", 1, 1), metrics.Load{}), false},
-		{"seed", rowUnderLoad(rowWith("1", 1, 1, "not_steady"), metrics.Load{}), true},
-		{"seed", rowUnderLoad(rowWith("1", 1, 1, "load_not_reached"), metrics.Load{}), true},
+		{axis: Rate, want: true},
+		{axis: Rate, load: metrics.Load{Reached: true, HeldTasks: new(0)}, want: false},
+		{axis: Concurrency, load: metrics.Load{Reached: true, HeldTasks: new(0)}, want: false},
+		{axis: Concurrency, load: metrics.Load{Reached: true}, codes: []string{"not_steady"}, want: true},
+		{axis: "seed", want: false},
+		{axis: "seed", codes: []string{"not_steady"}, want: true},
+		{axis: "seed", codes: []string{"load_not_reached"}, want: true},
 	} {
-		expect.Same(t, i, isLoadUnreached([]string{c.axis}, c.row.Trial), c.want)
+		row := rowUnderLoad(rowWith("1", 1, 1, c.codes...), c.load)
+
+		expect.Same(t, i, isLoadUnreached([]string{c.axis}, row.Trial), c.want)
 	}
 }
 
@@ -110,7 +116,7 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 	idle := metrics.Finding{Code: "no_effect", Text: "Idle.", Setting: "cluster.router.mode"}
 	varied := saying("2", 1)
 	varied.Settings = study.Object{{Key: "cluster.router"}}
-	a := linkBound("A.")
+	findingA := linkBound("A.")
 
 	for i, c := range []struct {
 		rows []study.Row
@@ -118,8 +124,8 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 	}{
 		{
 			[]study.Row{
-				saying("1", 1, a),
-				saying("2", 1, a),
+				saying("1", 1, findingA),
+				saying("2", 1, findingA),
 				{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))},
 			},
 			[]string{"A."},
@@ -127,22 +133,22 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 		{
 			[]study.Row{
 				saying("1", 1),
-				saying("2", 1, a),
-				saying("3", 1, a),
+				saying("2", 1, findingA),
+				saying("3", 1, findingA),
 			},
 			[]string{"With seed 2, and in 1 other trial: A."},
 		},
 		{
 			[]study.Row{
-				saying("1", 1, a),
+				saying("1", 1, findingA),
 				saying("2", 1, linkBound("B.")),
-				saying("3", 1, a),
+				saying("3", 1, findingA),
 			},
 			[]string{"With seed 1, and in 2 other trials: A."},
 		},
 		{
 			[]study.Row{
-				saying("1", 1, a, linkBound("B.")),
+				saying("1", 1, findingA, linkBound("B.")),
 				saying("2", 1, linkBound("C.")),
 			},
 			[]string{"With seed 1, and in 1 other trial: A.", "With seed 1: B."},
@@ -182,7 +188,9 @@ func TestFindingsOfOneKindAreGatheredWithAnExample(t *testing.T) {
 		metrics.Void:    saying("2", 1, void),
 		metrics.Caution: saying("2", 1),
 	} {
-		expect.Same(t, "weight", Summarize([]string{"seed"}, []study.Row{saying("1", 1, void), other}, ninetyPercent).Findings[0].Weight, want)
+		rows := []study.Row{saying("1", 1, void), other}
+		s := Summarize([]string{"seed"}, rows, ninetyPercent)
+		expect.Same(t, "weight", s.Findings[0].Weight, want)
 	}
 }
 
@@ -193,8 +201,16 @@ func TestAWindowThatNoTrialFillsIsNamed(t *testing.T) {
 	filled.WorstWindow = &study.Window{}
 	refused := study.Row{Labels: []string{"3"}, Trial: RefusedTrial(errors.New("no"))}
 
-	for i, rows := range [][]study.Row{{rowWith("1", 1, 1), refused}, {rowWith("1", 1, 1), filled}, {refused}} {
-		expect.Same(t, i, Summarize([]string{"seed"}, rows, target).Findings.Has("no_effect"), i == 0)
+	for i, c := range []struct {
+		rows []study.Row
+		want bool
+	}{
+		{[]study.Row{rowWith("1", 1, 1), refused}, true},
+		{[]study.Row{rowWith("1", 1, 1), filled}, false},
+		{[]study.Row{refused}, false},
+	} {
+		s := Summarize([]string{"seed"}, c.rows, target)
+		expect.Same(t, i, s.Findings.Has("no_effect"), c.want)
 	}
 }
 
@@ -213,14 +229,17 @@ func TestOnlyASweepOfBatchJobsIsAboutTheirEnds(t *testing.T) {
 		target     study.Target
 		job, queue bool
 	}{
-		{"seed", refused, study.Target{}, true, false},
-		{"seed", refused, ninetyPercent, true, true},
-		{"seed", log, study.Target{}, false, true},
-		{Concurrency, refused, study.Target{}, false, true},
+		{axis: "seed", other: refused, target: study.Target{}, job: true, queue: false},
+		{axis: "seed", other: refused, target: ninetyPercent, job: true, queue: true},
+		{axis: "seed", other: log, target: study.Target{}, job: false, queue: true},
+		{axis: Concurrency, other: refused, target: study.Target{}, job: false, queue: true},
 	} {
-		s := Summarize([]string{c.axis}, []study.Row{job(), c.other}, c.target)
+		rows := []study.Row{job(), c.other}
 
-		expect.Same(t, i, fmt.Sprint(s.Job, s.Rows.Rows[0].Queue != nil), fmt.Sprint(c.job, c.queue))
+		s := Summarize([]string{c.axis}, rows, c.target)
+
+		expect.Equal(t, fmt.Sprint(i, ": job"), s.Job, c.job)
+		expect.Equal(t, fmt.Sprint(i, ": queue"), s.Rows.Rows[0].Queue != nil, c.queue)
 	}
 }
 
@@ -239,14 +258,17 @@ func fakeServer(meets func(load float64) bool, failsAt string) func(string) (*st
 
 func TestALiveSweepStopsAfterTwoFailuresInARow(t *testing.T) {
 	g := gridOf(t, Rate+"=6,5,4,3,2,1")
-	for failsAt, want := range map[string]string{"": "ok ok ok ok ok skipped false", "3": "ok ok skipped skipped skipped skipped true"} {
-		s, err := RunRising(g, ninetyPercent, fakeServer(func(load float64) bool { return load == 1 || load == 3 }, failsAt))
+	meets := func(load float64) bool { return load == 1 || load == 3 }
 
-		got := ""
+	for failsAt, want := range map[string]string{"": "ok ok ok ok ok skipped", "3": "ok ok skipped skipped skipped skipped"} {
+		s, err := RunRising(g, ninetyPercent, fakeServer(meets, failsAt))
+
+		var statuses []string
 		for _, row := range s.Rows.Rows {
-			got += string(row.Status) + " "
+			statuses = append(statuses, string(row.Status))
 		}
-		expect.Same(t, err, fmt.Sprint(got, s.Unfinished), want)
+		expect.Equal(t, err, strings.Join(statuses, " "), want)
+		expect.Equal(t, "unfinished", s.Unfinished, failsAt != "")
 	}
 }
 
@@ -254,29 +276,34 @@ func TestALiveSearchEndsAtItsKneeOrAtAnError(t *testing.T) {
 	g := gridOf(t, Users+"=max")
 	upToTen := func(load float64) bool { return load <= 10 }
 
-	for failsAt, want := range map[string]string{"": "10 11 0 false", "16": "8 0 0 true"} {
+	for failsAt, want := range map[string]string{"": "10 11 0", "16": "8 0 0"} {
 		s, err := SearchLive(g, ninetyPercent, fakeServer(upToTen, failsAt))
-		expect.Same(t, err, fmt.Sprint(loadsOf(s.Knees[0]), " ", s.Unfinished), want)
+		expect.Equal(t, err, loadsOf(s.Knees[0]), want)
+		expect.Equal(t, "unfinished", s.Unfinished, failsAt != "")
 	}
 
 	s, _ := SearchLive(g, ninetyPercent, func(label string) (*study.Trial, error) {
 		return rowUnderLoad(rowWith(label, 1, 1), metrics.Load{Reached: label == "8"}).Trial, nil
 	})
-	expect.Same(t, "a load that was not reached", fmt.Sprint(loadsOf(s.Knees[0]), " ", len(s.Rows.Rows)), "8 0 16 2")
+	expect.Equal(t, "a load that was not reached", loadsOf(s.Knees[0]), "8 0 16")
+	expect.Equal(t, "rows", len(s.Rows.Rows), 2)
 }
 
 func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
 	capped := func(slots, held int) study.Row {
-		return rowUnderLoad(rowWith(fmt.Sprint(slots), 1, 1), metrics.Load{Reached: true, Concurrency: &slots, HeldTasks: &held})
+		load := metrics.Load{Reached: true, Concurrency: &slots, HeldTasks: &held}
+		return rowUnderLoad(rowWith(fmt.Sprint(slots), 1, 1), load)
 	}
 	tooFew := capped(2, 90)
 	tooFew.Queue = &metrics.Queue{}
 
-	s := Summarize([]string{Concurrency}, []study.Row{tooFew, capped(4, 5), capped(8, 0)}, ninetyPercent)
+	rows := []study.Row{tooFew, capped(4, 5), capped(8, 0)}
+	s := Summarize([]string{Concurrency}, rows, ninetyPercent)
 	expect.Same(t, "knee", loadsOf(s.Knees[0]), "4 0 8")
 	expect.Says(t, "findings", textOf(s.Findings), "concurrency limit of 8")
 
-	expect.Same(t, "no cap suffices", loadsOf(Summarize([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent).Knees[0]), "0 2 0")
+	s = Summarize([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent)
+	expect.Same(t, "no cap suffices", loadsOf(s.Knees[0]), "0 2 0")
 }
 
 func TestTheSLOJudgesEachTrialOfAGridButTheAnswerOfASearch(t *testing.T) {

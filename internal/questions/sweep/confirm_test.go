@@ -39,10 +39,12 @@ func TestAnOppositeCostsOneTrialUnlessItMovesTheLoad(t *testing.T) {
 		700: true,
 	} {
 		trials := 0
-		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: capacity < 100}, Users, 100, func(load float64) (*study.Trial, error) {
+		tryLoad := func(load float64) (*study.Trial, error) {
 			trials++
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: load > capacity}}, nil
-		})
+		}
+
+		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: capacity < 100}, Users, 100, tryLoad)
 
 		isRight := trials == 1 && *d.Load == 100
 		if moves {
@@ -56,18 +58,28 @@ func TestAnOppositeCostsOneTrialUnlessItMovesTheLoad(t *testing.T) {
 
 func TestWithoutAnAnswerAnyLoadThatHoldsMovesIt(t *testing.T) {
 	for _, capacity := range []float64{0, 1, 5} {
-		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Users, 0, func(load float64) (*study.Trial, error) {
+		tryLoad := func(load float64) (*study.Trial, error) {
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: load > capacity}}, nil
-		})
+		}
 
-		if got := *cmp.Or(d.Load, new(0.0)); got != capacity || d.Moves != (capacity > 0) {
+		d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Users, 0, tryLoad)
+
+		got := *cmp.Or(d.Load, new(0.0))
+		if got != capacity || d.Moves != (capacity > 0) {
 			t.Errorf("capacity %v: moves %v to %v", capacity, d.Moves, got)
 		}
 	}
 }
 
 func TestABracketDoublesOrHalvesAndThenBisects(t *testing.T) {
-	grid := func(b *Bracket) { b.Grid = []float64{1, 2, 3, 4, 5, 6, 7} }
+	grid := func(b *Bracket) {
+		b.Grid = []float64{1, 2, 3, 4, 5, 6, 7}
+	}
+	coarse := func(b *Bracket) { b.Precision = 1.5 }
+	upToFour := func(b *Bracket) { b.Most = 4 }
+	stepsOfThree := func(b *Bracket) {
+		b.Propose = func() float64 { return b.Meets + 3 }
+	}
 
 	for _, c := range []struct {
 		axis            string
@@ -75,14 +87,14 @@ func TestABracketDoublesOrHalvesAndThenBisects(t *testing.T) {
 		first, capacity float64
 		want            []float64
 	}{
-		{Users, nil, 1, 5, []float64{1, 2, 4, 8, 6, 5}},
-		{Users, nil, 4, 0, []float64{4, 2, 1}},
-		{Scale, nil, 1, 1.27, []float64{1, 2, 1.4, 1.2, 1.3, 1.25}},
-		{Scale, func(b *Bracket) { b.Precision = 1.5 }, 1, 1.27, []float64{1, 2, 1.4}},
-		{Scale, func(b *Bracket) { b.Most = 4 }, 1, 9, []float64{1, 2, 4}},
-		{Scale, nil, 0.04, 0, []float64{0.04, 0.02, 0.01}},
-		{Scale, grid, 0, 4.5, []float64{4, 6, 5}},
-		{Users, func(b *Bracket) { b.Propose = func() float64 { return b.Meets + 3 } }, 1, 5, []float64{1, 4, 7, 5, 6}},
+		{axis: Users, first: 1, capacity: 5, want: []float64{1, 2, 4, 8, 6, 5}},
+		{axis: Users, first: 4, capacity: 0, want: []float64{4, 2, 1}},
+		{axis: Scale, first: 1, capacity: 1.27, want: []float64{1, 2, 1.4, 1.2, 1.3, 1.25}},
+		{axis: Scale, change: coarse, first: 1, capacity: 1.27, want: []float64{1, 2, 1.4}},
+		{axis: Scale, change: upToFour, first: 1, capacity: 9, want: []float64{1, 2, 4}},
+		{axis: Scale, first: 0.04, capacity: 0, want: []float64{0.04, 0.02, 0.01}},
+		{axis: Scale, change: grid, first: 0, capacity: 4.5, want: []float64{4, 6, 5}},
+		{axis: Users, change: stepsOfThree, first: 1, capacity: 5, want: []float64{1, 4, 7, 5, 6}},
 	} {
 		b := NewBracket(c.axis)
 		if c.change != nil {
@@ -118,11 +130,11 @@ func TestOnlyALongTraceThatReachedItsLoadAndDrainedNeedsNoCopies(t *testing.T) {
 		hours                           float64
 		reached, drained, clocked, want bool
 	}{
-		{2, true, true, true, true},
-		{1, true, true, true, false},
-		{2, false, true, true, false},
-		{2, true, false, true, false},
-		{2, true, true, false, false},
+		{hours: 2, reached: true, drained: true, clocked: true, want: true},
+		{hours: 1, reached: true, drained: true, clocked: true, want: false},
+		{hours: 2, reached: false, drained: true, clocked: true, want: false},
+		{hours: 2, reached: true, drained: false, clocked: true, want: false},
+		{hours: 2, reached: true, drained: true, clocked: false, want: false},
 	} {
 		trial := &study.Trial{
 			Drained: c.drained,

@@ -20,24 +20,26 @@ func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 		hours float64
 		want  int
 	}{
-		{slo, 1e6, 10, 10},
-		{slo, 45_000, 10, 3},
-		{slo, 44_999, 10, 0},
-		{slo, 1e6, 2.9, 0},
-		{slo, 1e6, 399 * 24, 66},
-		{slo, 1e6, 400 * 24, 0},
-		{slo + "arrival.speedup=2", 1e6, 10, 5},
-		{slo + "arrival.scale=0.5", 120_000, 10, 4},
-		{slo + "arrival.scale=2", 120_000, 10, 8},
-		{"", 1e6, 10, 0},
-		{slo + "limits.requests=999999", 1e6, 10, 0},
-		{slo + "limits.requests=1000000", 1e6, 10, 10},
-		{slo + "metrics.window_s=9", 1e6, 10, 0},
-		{slo + "arrival.users=9", 1e6, 10, 0},
-		{slo + "arrival.rate=9", 1e6, 10, 0},
-		{slo + "arrival.mode=concurrency arrival.concurrency=9", 1e6, 10, 0},
-		{job + "sla.e2e_ms=3600000", 1e6, 0, 12},
-		{job + slo, 1e6, 10, 0}, // five minutes of an hour
+		{set: slo, calls: 1e6, hours: 10, want: 10},
+		{set: slo, calls: 45_000, hours: 10, want: 3},
+		{set: slo, calls: 44_999, hours: 10, want: 0},
+		{set: slo, calls: 1e6, hours: 2.9, want: 0},
+		{set: slo, calls: 1e6, hours: 399 * 24, want: 66},
+		{set: slo, calls: 1e6, hours: 400 * 24, want: 0},
+		{set: slo + "arrival.speedup=2", calls: 1e6, hours: 10, want: 5},
+		{set: slo + "arrival.scale=0.5", calls: 120_000, hours: 10, want: 4},
+		{set: slo + "arrival.scale=2", calls: 120_000, hours: 10, want: 8},
+		{set: "", calls: 1e6, hours: 10, want: 0},
+		{set: slo + "limits.requests=999999", calls: 1e6, hours: 10, want: 0},
+		{set: slo + "limits.requests=1000000", calls: 1e6, hours: 10, want: 10},
+		{set: slo + "metrics.window_s=9", calls: 1e6, hours: 10, want: 0},
+		{set: slo + "arrival.users=9", calls: 1e6, hours: 10, want: 0},
+		{set: slo + "arrival.rate=9", calls: 1e6, hours: 10, want: 0},
+		{set: slo + "arrival.mode=concurrency arrival.concurrency=9", calls: 1e6, hours: 10, want: 0},
+
+		// A job keeps five minutes of its deadline, which is a twelfth of an hour.
+		{set: job + "sla.e2e_ms=3600000", calls: 1e6, hours: 0, want: 12},
+		{set: job + slo, calls: 1e6, hours: 10, want: 0},
 	} {
 		log := &tasks.Derived{Counts: trace.Report{
 			Calls:   c.calls,
@@ -51,18 +53,23 @@ func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 	}
 
 	means := &tasks.Derived{Head: trace.Header{Format: frommeans.Format}}
-	expect.Same(t, "an assumed job", (&TrialBuilder{Excerpts: true}).Thinning(means, baseOf(t, job+"sla.e2e_ms=3600000 limits.requests=75000").Written()), 5)
+	written := baseOf(t, job+"sla.e2e_ms=3600000 limits.requests=75000").Written()
+	expect.Same(t, "an assumed job", (&TrialBuilder{Excerpts: true}).Thinning(means, written), 5)
 }
 
 func TestAPartOfAJobGetsThatPartOfTheTime(t *testing.T) {
 	const set = "sla.ttft_ms=1001 sla.e2e_ms=2000 limits.requests=100 "
 	job := baseOf(t, set+"arrival.process=burst")
 
-	c := ForExcerpt(job, 4).Written()
-	expect.Same(t, "a quarter", fmt.Sprint(*c.SLA.TTFTMs, *c.SLA.E2EMs, c.SLA.MakespanMs, *c.Limits.Requests), "251 500 <nil> 25")
+	quarter := ForExcerpt(job, 4).Written()
+	expect.Equal(t, "TTFT, rounded up", *quarter.SLA.TTFTMs, 251)
+	expect.Equal(t, "E2E", *quarter.SLA.E2EMs, 500)
+	expect.Equal(t, "makespan", quarter.SLA.MakespanMs, nil)
+	expect.Equal(t, "requests", *quarter.Limits.Requests, 25)
 
 	log := baseOf(t, set)
-	expect.Same(t, "unchanged", ForExcerpt(job, 0) == job && ForExcerpt(log, 4) == log, true)
+	expect.Equal(t, "a whole job is unchanged", ForExcerpt(job, 0) == job, true)
+	expect.Equal(t, "a log is unchanged", ForExcerpt(log, 4) == log, true)
 }
 
 // Of calls that come together, one meets the SLO. So a part with 9 single calls and a pair attains 10 of 11.
@@ -71,7 +78,9 @@ func TestThePartsOfAnExcerptCountByTheirShares(t *testing.T) {
 		var list []*trace.Task
 		for i := range single + together {
 			id := fmt.Sprint(i)
-			list = append(list, &trace.Task{ID: id, ReleaseMs: 9000 * float64(min(i, single)), Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 9, OutputTokens: 1, Extends: -1}}})
+			call := trace.Node{ID: id, Kind: trace.LLM, InputTokens: 9, OutputTokens: 1, Extends: -1}
+			releaseMs := 9000 * float64(min(i, single))
+			list = append(list, &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{call}})
 		}
 		return transform.Part{Trace: trace.Of(trace.Header{}, list...), Share: share}
 	}
@@ -83,16 +92,44 @@ func TestThePartsOfAnExcerptCountByTheirShares(t *testing.T) {
 		want    float64
 		trials  int
 	}{
-		"only a sample":        {transform.Excerpt{Sample: part(1, 18, 2)}, "", 1 - 0.05, 1},
-		"a worse peak":         {transform.Excerpt{Sample: part(0.9, 18, 2), Peak: part(0.2, 2, 2), Bursts: bursts}, "", 1 - 0.2*0.25 - 0.1*0.5, 3},
-		"the sample has lost":  {transform.Excerpt{Sample: part(0.9, 2, 2), Peak: part(0.9, 0, 2), Bursts: bursts}, "", 1 - 0.9*0.25 - 0.1*0.5, 2},
-		"bursts without scale": {transform.Excerpt{Sample: clean, Bursts: bursts}, "arrival.scale=1", 1 - 0.1*0.5, 2},
-		"copies of bursts":     {transform.Excerpt{Sample: clean, Bursts: bursts}, "arrival.scale=1.001", 1.0 / 3, 3}, // the whole log decides
-		"of slight bursts":     {transform.Excerpt{Sample: clean, Bursts: part(0.04, 0, 2)}, "arrival.scale=1.001", 1 - 0.04*0.5, 2},
+		"only a sample": {
+			excerpt: transform.Excerpt{Sample: part(1, 18, 2)},
+			want:    1 - 0.05,
+			trials:  1,
+		},
+		"a worse peak": {
+			excerpt: transform.Excerpt{Sample: part(0.9, 18, 2), Peak: part(0.2, 2, 2), Bursts: bursts},
+			want:    1 - 0.2*0.25 - 0.1*0.5,
+			trials:  3,
+		},
+		"the sample has lost": {
+			excerpt: transform.Excerpt{Sample: part(0.9, 2, 2), Peak: part(0.9, 0, 2), Bursts: bursts},
+			want:    1 - 0.9*0.25 - 0.1*0.5,
+			trials:  2,
+		},
+		"bursts without scale": {
+			excerpt: transform.Excerpt{Sample: clean, Bursts: bursts},
+			set:     "arrival.scale=1",
+			want:    1 - 0.1*0.5,
+			trials:  2,
+		},
+		"copies of bursts": {
+			excerpt: transform.Excerpt{Sample: clean, Bursts: bursts},
+			set:     "arrival.scale=1.001",
+			want:    1.0 / 3, // The whole log decides.
+			trials:  3,
+		},
+		"of slight bursts": {
+			excerpt: transform.Excerpt{Sample: clean, Bursts: part(0.04, 0, 2)},
+			set:     "arrival.scale=1.001",
+			want:    1 - 0.04*0.5,
+			trials:  2,
+		},
 	} {
 		lab := newLab()
 		p := resolvedBy(t, lab, evenLog(t, 3, 1)+oneAtATime+"sla.ttft_ms=1500 "+c.set)
-		lab.excerpts.Store([2]any{p.trace.Report(), 5}, func() (*transform.Excerpt, error) { return &c.excerpt, nil })
+		cacheKey := [2]any{p.trace.Report(), 5}
+		lab.excerpts.Store(cacheKey, func() (*transform.Excerpt, error) { return &c.excerpt, nil })
 
 		got, err := lab.RunExcerpt(t.Context(), p, 5, false)
 
@@ -111,6 +148,7 @@ func TestTheMinutesOfAnExcerptAreThoseOfTheRun(t *testing.T) {
 	e, err := lab.excerptOf(p, 3)
 	expect.NoError(t, err)
 
-	r := e.Sample.Trace.Report()
-	expect.Same(t, "four of twelve minutes, with two calls each", fmt.Sprint(r.Calls, r.LastMs-r.FirstMs), fmt.Sprint(8, 7*60e3))
+	sample := e.Sample.Trace.Report()
+	expect.Equal(t, "four of twelve minutes, with two calls each", sample.Calls, 8)
+	expect.Equal(t, "seven gaps of a logged minute", sample.LastMs-sample.FirstMs, 7*60e3)
 }

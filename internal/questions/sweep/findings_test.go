@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -45,9 +46,8 @@ func TestAFindingOfALoadThatASearchOnlyTriedIsANote(t *testing.T) {
 
 	found := summarizeSearch([]string{Users}, rows, ninetyPercent).Findings
 
-	if got := fmt.Sprint(found.Of(metrics.Caution).Codes(), found.Of(metrics.Note).Codes()); got != "[link_bound] [idle_instances rejected]" {
-		t.Errorf("cautions and notes: %s", got)
-	}
+	expect.Equal(t, "cautions", found.Of(metrics.Caution).Codes(), []string{"link_bound"})
+	expect.Equal(t, "notes", found.Of(metrics.Note).Codes(), []string{"idle_instances", "rejected"})
 }
 
 func TestServersThatWouldNotStartAreNoNoteOfASearch(t *testing.T) {
@@ -57,7 +57,10 @@ func TestServersThatWouldNotStartAreNoNoteOfASearch(t *testing.T) {
 	other := rowWith("1", 1, 1)
 	other.Labels = []string{"b", "1"}
 
-	for want, rows := range map[metrics.Weight][]study.Row{metrics.Void: {dead}, metrics.Caution: {dead, other}} {
+	for want, rows := range map[metrics.Weight][]study.Row{
+		metrics.Void:    {dead},
+		metrics.Caution: {dead, other},
+	} {
 		found := summarizeSearch([]string{"gpu", Rate}, rows, ninetyPercent).Findings
 		if !found.Of(want).Has("would_not_start") {
 			t.Errorf("%d series: %v: want a %s", len(rows), found, want)
@@ -88,7 +91,9 @@ func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
 		{"variants differ only in the router", "setup", row("by load", 0.8, 0.55, 8), false},
 		{"another load", Users, row("200", 0.8, 0.55, 8), false},
 	} {
-		s := Summarize([]string{c.axis}, []study.Row{row("100", 1, 0.7, 8), c.loser}, ninetyPercent)
+		rows := []study.Row{row("100", 1, 0.7, 8), c.loser}
+
+		s := Summarize([]string{c.axis}, rows, ninetyPercent)
 
 		if s.Findings.Has("reuse_differs") != c.want {
 			t.Errorf("%s: %v", c.name, s.Findings)
@@ -102,7 +107,8 @@ func TestOnlyAPointThatMissesTheTargetExplainsItsMisses(t *testing.T) {
 		rowWith("2", 0.89, 1, "long_prompts"),
 	}, ninetyPercent)
 
-	if meets, misses := s.Points[0].Findings, s.Points[1].Findings; meets.Has("long_prompts") || !misses.Has("long_prompts") {
+	meets, misses := s.Points[0].Findings, s.Points[1].Findings
+	if meets.Has("long_prompts") || !misses.Has("long_prompts") {
 		t.Errorf("the point that meets the target has %v, and the other %v", meets, misses)
 	}
 }

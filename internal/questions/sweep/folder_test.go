@@ -3,7 +3,6 @@ package sweep
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -74,7 +73,8 @@ func TestAFolderMayHoldOnlyTheCommandsOwnResults(t *testing.T) {
 	}
 
 	none := createFolder(t, "", SweepFiles, false)
-	expect.Same(t, "no folder", fmt.Sprint(none.Store(), none.Write(answerWith("a"))), "<nil> <nil>")
+	expect.Equal(t, "the store of no folder", none.Store(), nil)
+	expect.NoError(t, none.Write(answerWith("a")))
 }
 
 func TestAnEditedFileIsReplacedOnlyOnRequest(t *testing.T) {
@@ -83,22 +83,29 @@ func TestAnEditedFileIsReplacedOnlyOnRequest(t *testing.T) {
 		expect.NoError(t, createFolder(t, dir, RecommendFiles, false).Write(answerWith(text)))
 	}
 
-	expect.Same(t, "checksums", textIn(dir, checksumFile), ChecksumLine(study.ConfigFile, []byte("second"))+ChecksumLine(study.LaunchFile, []byte("second")))
+	second := []byte("second")
+	checksums := ChecksumLine(study.ConfigFile, second) + ChecksumLine(study.LaunchFile, second)
+	expect.Same(t, "checksums", textIn(dir, checksumFile), checksums)
 	info, err := os.Stat(filepath.Join(dir, study.LaunchFile))
 	expect.NoError(t, err)
 	expect.Same(t, "the script can be run", info.Mode()&0o100 != 0, true)
 
 	searching := createFolder(t, dir, RecommendFiles, false)
-	expect.NoError(t, os.WriteFile(filepath.Join(dir, study.ConfigFile), []byte("mine"), 0o666))
+	configPath := filepath.Join(dir, study.ConfigFile)
+	expect.NoError(t, os.WriteFile(configPath, []byte("mine"), 0o666))
 	expect.Says(t, "edited during the search", searching.Write(answerWith("third")), "has been edited")
 
-	expect.NoError(t, createFolder(t, dir, RecommendFiles, true).Write(map[string][]byte{study.RecommendationFile: []byte("none")}))
-	expect.Same(t, "without an answer", fmt.Sprintln(textIn(dir, study.ConfigFile), textIn(dir, study.LaunchFile), textIn(dir, study.ResultsFile)), "mine missing missing\n")
+	noAnswer := map[string][]byte{study.RecommendationFile: []byte("none")}
+	expect.NoError(t, createFolder(t, dir, RecommendFiles, true).Write(noAnswer))
+	expect.Equal(t, "without an answer: configuration", textIn(dir, study.ConfigFile), "mine")
+	expect.Equal(t, "without an answer: script", textIn(dir, study.LaunchFile), "missing")
+	expect.Equal(t, "without an answer: results", textIn(dir, study.ResultsFile), "missing")
 
 	expect.NoError(t, createFolder(t, dir, RecommendFiles, true).Write(answerWith("fourth")))
 	expect.Same(t, "overwritten", textIn(dir, study.ConfigFile), "fourth")
 
-	expect.NoError(t, createFolder(t, dir, SweepFiles, true).WriteSweep(Summarize(nil, nil, study.Target{}), nil))
+	sweeping := createFolder(t, dir, SweepFiles, true)
+	expect.NoError(t, sweeping.WriteSweep(Summarize(nil, nil, study.Target{}), nil))
 	expect.Same(t, "the other command's summary", textIn(dir, study.RecommendationFile), "missing")
 }
 
@@ -108,7 +115,8 @@ func TestAnInterruptedWriteDoesNotLookLikeAnEdit(t *testing.T) {
 		expect.NoError(t, createFolder(t, dir, RecommendFiles, false).Write(answerWith("old")))
 
 		err := createFolder(t, dir, RecommendFiles, overwrite).writeEditable(answerWith("new"), func() error {
-			return cmp.Or(os.WriteFile(filepath.Join(dir, study.ConfigFile), []byte("new"), 0o666), errors.New("killed"))
+			err := os.WriteFile(filepath.Join(dir, study.ConfigFile), []byte("new"), 0o666)
+			return cmp.Or(err, errors.New("killed"))
 		})
 		expect.Says(t, overwrite, err, "killed")
 
@@ -120,12 +128,14 @@ func TestAnInterruptedWriteDoesNotLookLikeAnEdit(t *testing.T) {
 func TestFilesFromBeforeTheChecksumsAreKeptIfTheyDiffer(t *testing.T) {
 	for overwrite, kept := range map[bool]int{false: 1, true: 0} {
 		dir := inFolder(t, study.TrialsDir+"/", study.RecommendationFile, study.ConfigFile)
-		expect.NoError(t, os.WriteFile(filepath.Join(dir, study.LaunchFile), []byte("new"), 0o666))
+		scriptPath := filepath.Join(dir, study.LaunchFile)
+		expect.NoError(t, os.WriteFile(scriptPath, []byte("new"), 0o666))
 		f := createFolder(t, dir, RecommendFiles, overwrite)
 
 		expect.NoError(t, f.Write(answerWith("new")))
 
-		expect.Same(t, overwrite, f.Kept, []string{filepath.Join(dir, study.ConfigFile+".earlier")}[:kept])
+		earlier := []string{filepath.Join(dir, study.ConfigFile+".earlier")}
+		expect.Same(t, overwrite, f.Kept, earlier[:kept])
 	}
 
 	f := createFolder(t, inFolder(t, study.TrialsDir+"/", study.RecommendationFile), RecommendFiles, false)

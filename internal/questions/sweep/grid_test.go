@@ -113,16 +113,21 @@ func TestASearchInAClosedLoopNeedsAnSLO(t *testing.T) {
 		{Scale, "trace", study.Target{}, ""},
 		{Users, "trace", ninetyPercent, ""},
 	} {
-		expect.Says(t, c, CheckSearch(gridOf(t, "seed=1", c.axis+"=max"), c.mode, &c.target), c.want)
+		g := gridOf(t, "seed=1", c.axis+"=max")
+		expect.Says(t, c, CheckSearch(g, c.mode, &c.target), c.want)
 	}
 
-	expect.Same(t, "first loads", fmt.Sprint(firstLoad(Users, 3), firstLoad(Concurrency, 1), firstLoad(Rate, 3)), "24 8 1")
+	// A closed loop starts with 8 for each instance.
+	expect.Equal(t, "first users", firstLoad(Users, 3), 24)
+	expect.Equal(t, "first concurrency", firstLoad(Concurrency, 1), 8)
+	expect.Equal(t, "first rate", firstLoad(Rate, 3), 1)
 }
 
 func TestHeadroomIsSoughtInStepsUpToTwiceTheLoad(t *testing.T) {
 	b := NewHeadroom(25)
 
-	expect.Same(t, "meets and loads", fmt.Sprint(b.Meets, b.Grid), "100 [125 150 175 200]")
+	expect.Equal(t, "meets", b.Meets, 100)
+	expect.Equal(t, "loads", b.Grid, []float64{125, 150, 175, 200})
 }
 
 func TestAMultipleOfALoadIsRoundAndDiffers(t *testing.T) {
@@ -130,11 +135,11 @@ func TestAMultipleOfALoadIsRoundAndDiffers(t *testing.T) {
 		axis               string
 		load, factor, want float64
 	}{
-		{Scale, 1.234, 2, 2.47},
-		{Users, 100, 0.9, 90},
-		{Users, 3, 0.9, 2},
-		{Users, 100, 1.1, 110},
-		{Users, 3, 1.1, 4},
+		{axis: Scale, load: 1.234, factor: 2, want: 2.47},
+		{axis: Users, load: 100, factor: 0.9, want: 90},
+		{axis: Users, load: 3, factor: 0.9, want: 2},
+		{axis: Users, load: 100, factor: 1.1, want: 110},
+		{axis: Users, load: 3, factor: 1.1, want: 4},
 	} {
 		expect.Near(t, c, NewBracket(c.axis).Times(c.load, c.factor), c.want)
 	}

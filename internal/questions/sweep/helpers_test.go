@@ -65,7 +65,8 @@ func resolvedBy(t *testing.T, lab *TrialBuilder, set string) *Point {
 
 func mustSweep(t *testing.T, set string, shard Shard, axes ...string) *study.Sweep {
 	t.Helper()
-	lab, base := newLab(), baseOf(t, set)
+	lab := newLab()
+	base := baseOf(t, set)
 	g := gridOf(t, axes...)
 	expect.NoError(t, lab.Prepare(base, g))
 
@@ -76,8 +77,8 @@ func mustSweep(t *testing.T, set string, shard Shard, axes ...string) *study.Swe
 
 // loadsOf prints the load of a knee that meets, the one that fails and the one that was not reached, or 0.
 func loadsOf(k study.Knee) string {
-	none := new(0.0)
-	return fmt.Sprint(*cmp.Or(k.Meets, none), *cmp.Or(k.Fails, none), *cmp.Or(k.Unreached, none))
+	orZero := func(load *float64) float64 { return *cmp.Or(load, new(0.0)) }
+	return fmt.Sprint(orZero(k.Meets), orZero(k.Fails), orZero(k.Unreached))
 }
 
 func textOf(found metrics.Findings) (text string) {

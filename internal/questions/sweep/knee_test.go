@@ -1,7 +1,6 @@
 package sweep
 
 import (
-	"fmt"
 	"math"
 	"testing"
 
@@ -20,26 +19,39 @@ func rowAt(load float64, purpose study.Purpose, attainment float64) study.Row {
 
 func TestOnlyAGivenLoadThatMissesMovesTheKneeOfASearch(t *testing.T) {
 	for _, c := range []struct {
-		beside study.Row
-		want   string
+		beside       study.Row
+		meets, fails float64
 	}{
-		{rowAt(5, study.Given, 1), "4 8"},
-		{rowAt(5, study.Given, 0), "4 5"},
-		{rowAt(3, study.Given, 0), "2 3"},
-		{rowAt(1, study.OnCurve, 0), "4 8"},
+		{beside: rowAt(5, study.Given, 1), meets: 4, fails: 8},
+		{beside: rowAt(5, study.Given, 0), meets: 4, fails: 5},
+		{beside: rowAt(3, study.Given, 0), meets: 2, fails: 3},
+		{beside: rowAt(1, study.OnCurve, 0), meets: 4, fails: 8},
 	} {
-		rows := []study.Row{rowAt(2, study.Searching, 1), rowAt(4, study.Searching, 1), rowAt(8, study.Searching, 0), c.beside}
+		rows := []study.Row{
+			rowAt(2, study.Searching, 1),
+			rowAt(4, study.Searching, 1),
+			rowAt(8, study.Searching, 0),
+			c.beside,
+		}
+
 		knee := kneeOf([]string{Rate}, rows, &halfInTime)
-		expect.Same(t, c.beside.AtLoad, fmt.Sprint(*knee.Meets, *knee.Fails), c.want)
+
+		expect.Equal(t, c.beside.AtLoad, *knee.Meets, c.meets)
+		expect.Equal(t, c.beside.AtLoad, *knee.Fails, c.fails)
 	}
 }
 
 func TestASearchEndsBelowALoadThatHasMissed(t *testing.T) {
+	// The attainment falls to the required half at a load of 10.
+	tryLoad := func(load float64) (study.Row, error) {
+		return rowAt(load, study.Searching, 5/load), nil
+	}
+
 	for missed, want := range map[float64]float64{math.Inf(1): 10, 6.15: 6.15} {
-		rows, _ := searchMaxLoad([]string{Rate}, 1, missed, &halfInTime, func(load float64) (study.Row, error) {
-			return rowAt(load, study.Searching, 5/load), nil
-		})
-		knee := kneeOf([]string{Rate}, append(rows, rowAt(min(missed, 99), study.Given, 0)), &halfInTime)
+		rows, _ := searchMaxLoad([]string{Rate}, 1, missed, &halfInTime, tryLoad)
+
+		rows = append(rows, rowAt(min(missed, 99), study.Given, 0))
+		knee := kneeOf([]string{Rate}, rows, &halfInTime)
 		if *knee.Meets > want || *knee.Meets < want/defaultPrecision {
 			t.Errorf("below %v: knee %v, want near %v", missed, *knee.Meets, want)
 		}

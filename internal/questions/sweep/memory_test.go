@@ -19,11 +19,11 @@ func TestALogBeyondTheMemoryIsRefusedWithItsSlice(t *testing.T) {
 		gib         float64
 		refused     bool
 	}{
-		{1e6, 24, 2, false},
-		{1e6, 0, 2, true},
-		{1e7, 24, 4, true},
-		{1e7, 24, 16, false},
-		{1e7, 0, 0, false},
+		{rows: 1e6, every: 24, gib: 2, refused: false},
+		{rows: 1e6, every: 0, gib: 2, refused: true},
+		{rows: 1e7, every: 24, gib: 4, refused: true},
+		{rows: 1e7, every: 24, gib: 16, refused: false},
+		{rows: 1e7, every: 0, gib: 0, refused: false},
 	} {
 		log := &tasks.Derived{
 			Head: trace.Header{Depth: trace.Blocks, BlockSize: 16},

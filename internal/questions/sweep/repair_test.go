@@ -11,12 +11,14 @@ import (
 
 // The servers have 16,384 tokens of context and 2,048 sequences, and start if 8 × sequences + context fits a budget.
 func TestARepairLowersSequencesAndThenTheContextAsFarAsNeeded(t *testing.T) {
-	pool := &resolvedBy(t, newLab(), evenLog(t, 1, 0)+oneAtATime+"engine.block_size=16 engine.num_gpu_blocks=700").Plan.Pools[0] // it holds a little under 11,200
+	// The cache holds a little under 700 × 16 = 11,200 tokens.
+	set := evenLog(t, 1, 0) + oneAtATime + "engine.block_size=16 engine.num_gpu_blocks=700"
+	pool := &resolvedBy(t, newLab(), set).Plan.Pools[0]
 
 	for _, c := range []struct {
 		budget int
 		repair Repair
-		want   string
+		want   string // the sequences and the context, each 0 if it stays, and whether a repair was found
 	}{
 		{16_384 + 8*256, Repair{}, "256 0 true"},
 		{16_384 + 8*1024, Repair{}, "1024 0 true"},

@@ -89,9 +89,17 @@ func TestCopiesLastTwentyMinutesWithinTheirLimits(t *testing.T) {
 			trialUnder(with(func(l *metrics.Load) { l.WarmUpS = new(5.0) }), 6, 1),
 			Repetition{Copies: 40, PeriodMs: 30e3, Clocked: true, spanMs: 30e3},
 		},
-		"full slots":  {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(4)}, 6, 1), Repetition{Copies: 14, PeriodMs: 90e3}},
-		"empty slots": {closed, trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(3)}, 6, 1), Repetition{}},
-		"users":       {users, trialUnder(window, 6, 1000), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
+		"full slots": {
+			closed,
+			trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(4)}, 6, 1),
+			Repetition{Copies: 14, PeriodMs: 90e3},
+		},
+		"empty slots": {
+			closed,
+			trialUnder(metrics.Load{Concurrency: new(4), PeakTasks: new(3)}, 6, 1),
+			Repetition{},
+		},
+		"users": {users, trialUnder(window, 6, 1000), Repetition{Copies: 12, PeriodMs: 100e3, endless: true}},
 		"long calls": {
 			lasting(users, nil),
 			trialUnder(window, 6, 150e3),
@@ -134,11 +142,14 @@ func TestALongerRunHasTheNextSeedAndLongerLimits(t *testing.T) {
 	expect.Same(t, "the given traffic", longer(Repetition{}, "").Plan.Seed, 7)
 
 	p := longer(Repetition{Copies: 3, PeriodMs: 4000, numTasks: 2, spanMs: 9}, "limits.requests=2 metrics.window_s=1")
-	expect.Same(t, "seed, limit and window", fmt.Sprint(p.Plan.Seed, *p.Plan.Limits.Requests, p.Plan.Window.Seconds), "8 6 <nil>")
+	expect.Equal(t, "seed", p.Plan.Seed, 8)
+	expect.Equal(t, "limit", *p.Plan.Limits.Requests, 6)
+	expect.Equal(t, "window", p.Plan.Window.Seconds, nil)
 	expect.Same(t, "copies", p.Variation, run.Variation{Tasks: 2, SpanMs: 9, Copies: 3})
 
 	p = longer(Repetition{Copies: 3, PeriodMs: 40e3, endless: true}, "arrival.users=1")
-	expect.Same(t, "window and copies", fmt.Sprint(*p.Plan.Window.Seconds, p.Variation.Copies), "120 0")
+	expect.Equal(t, "three windows of 40 s", *p.Plan.Window.Seconds, 120)
+	expect.Equal(t, "copies of endless traffic", p.Variation.Copies, 0)
 
 	p = longer(Repetition{Copies: 3, PeriodMs: 40e3, endless: true, durationS: 50}, "arrival.users=1")
 	expect.Near(t, "10 s of warm-up and three windows", *p.Plan.Arrival.Profile.DurationS, 130)
@@ -150,11 +161,11 @@ func TestALargeLogOfSeveralHoursIsItsOwnLongerRun(t *testing.T) {
 		hours, p90Ms float64
 		want         bool
 	}{
-		{200_001, 3.1, 1, true},
-		{200_000, 3.1, 1, false},
-		{200_001, 3, 1, false},
-		{200_001, 5.9, 360e3, false},
-		{200_001, 6.1, 360e3, true},
+		{calls: 200_001, hours: 3.1, p90Ms: 1, want: true},
+		{calls: 200_000, hours: 3.1, p90Ms: 1, want: false},
+		{calls: 200_001, hours: 3, p90Ms: 1, want: false},
+		{calls: 200_001, hours: 5.9, p90Ms: 360e3, want: false},
+		{calls: 200_001, hours: 6.1, p90Ms: 360e3, want: true},
 	} {
 		log := trialUnder(metrics.Load{Reached: true}, c.calls, c.p90Ms)
 		log.Calls = c.calls

@@ -25,7 +25,8 @@ func namesOf(list []*SensitivityCase) (names []string) {
 }
 
 func TestALogHasTheOppositesOfWhatItLeavesOpen(t *testing.T) {
-	const lengths, drafts = tasks.LengthsOnly, "engine.speculative.method=eagle engine.speculative.num_speculative_tokens=1 "
+	const lengths = tasks.LengthsOnly
+	const drafts = "engine.speculative.method=eagle engine.speculative.num_speculative_tokens=1 "
 	few, many := evenLog(t, 99, 1), evenLog(t, 100, 1)
 
 	for set, want := range map[string][]string{
@@ -58,26 +59,32 @@ func TestAnOppositeChangesEachPoolThatMakesItsAssumption(t *testing.T) {
 	lab := newLab()
 	p := resolvedBy(t, lab, evenLog(t, 2, 1)+llamaSettings+pair+"cluster.router.mode=round_robin")
 
-	list := p.Opposites()
-	expect.Same(t, "opposites", namesOf(list), []string{tasks.LengthsOnly, "assumed_acceptance"})
+	opposites := p.Opposites()
+	expect.Same(t, "opposites", namesOf(opposites), []string{tasks.LengthsOnly, "assumed_acceptance"})
 
-	routed, err := lab.PointUnder(list[0], Repetition{}, p.Base)
+	routed, err := lab.PointUnder(opposites[0], Repetition{}, p.Base)
 	expect.NoError(t, err)
-	expect.Same(t, "routers", fmt.Sprintln(routed.Plan.Pools[0].Router.Mode, routed.Plan.Pools[1].Router.Mode, routed.Variation.Continued), "cache_aware round_robin true\n")
+	expect.Equal(t, "prefill router", routed.Plan.Pools[0].Router.Mode, "cache_aware")
+	expect.Equal(t, "decode router", routed.Plan.Pools[1].Router.Mode, "round_robin")
+	expect.Equal(t, "continued", routed.Variation.Continued, true)
 
-	fewer, err := lab.PointUnder(list[1], Repetition{}, p.Base)
+	fewer, err := lab.PointUnder(opposites[1], Repetition{}, p.Base)
 	expect.NoError(t, err)
 	rates, _ := p.Plan.Pools[1].AssumedAcceptance()
-	expect.Near(t, "a fifth fewer", fewer.Plan.Pools[1].Engine.Speculative.Acceptance.Rates[0], 0.8*rates[0])
+	lowered := fewer.Plan.Pools[1].Engine.Speculative.Acceptance.Rates
+	expect.Near(t, "a fifth fewer", lowered[0], 0.8*rates[0])
 
 	tight := resolvedBy(t, lab, evenLog(t, 100, 1)+llamaSettings+"engine.gpu_memory_utilization=0.26")
-	list = tight.Opposites()
-	expect.Same(t, "opposites", namesOf(list), []string{"tight_memory"})
+	opposites = tight.Opposites()
+	expect.Same(t, "opposites", namesOf(opposites), []string{"tight_memory"})
 
-	smaller, err := lab.PointUnder(list[0], Repetition{}, tight.Base)
+	smaller, err := lab.PointUnder(opposites[0], Repetition{}, tight.Base)
 	expect.NoError(t, err)
-	blockBytes := float64(tight.Plan.Pools[0].Engine.BlockSize) * 32 * 8 * 128 * 2 * 2 // layers, heads, their size, key and value, bytes
-	if gb := float64(tight.Plan.Pools[0].Engine.NumGPUBlocks-smaller.Plan.Pools[0].Engine.NumGPUBlocks) * blockBytes / 1e9; math.Abs(gb-1) > 0.01 {
+	before := tight.Plan.Pools[0].Engine
+	after := smaller.Plan.Pools[0].Engine
+	blockBytes := float64(before.BlockSize) * 32 * 8 * 128 * 2 * 2 // layers, heads, their size, key and value, bytes
+	gb := float64(before.NumGPUBlocks-after.NumGPUBlocks) * blockBytes / 1e9
+	if math.Abs(gb-1) > 0.01 {
 		t.Errorf("the cache is %v GB smaller", gb)
 	}
 }
@@ -94,7 +101,8 @@ func TestFewRowsMoveTheirLengthsBothWays(t *testing.T) {
 
 		// The three prompts of the log have 600 tokens.
 		tokens := moved.trace.Report().InputTokens
-		expect.Same(t, o.Name, fmt.Sprint(tokens > 600, tokens < 600), fmt.Sprint(o.Harder, !o.Harder))
+		expect.Equal(t, o.Name+": longer", tokens > 600, o.Harder)
+		expect.Equal(t, o.Name+": shorter", tokens < 600, !o.Harder)
 	}
 }
 
@@ -120,15 +128,22 @@ func TestACautionBecomesANoteOnceItsOppositeHasRun(t *testing.T) {
 func TestAnOppositeIsSoughtWithinAFactorOf32(t *testing.T) {
 	for harder, want := range map[bool]string{false: "115 230 460 920 1800 ", true: "87 44 22 11 5.5 "} {
 		tried := ""
-		d, err := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: harder}, Scale, 100, func(load float64) (*study.Trial, error) {
+		tryLoad := func(load float64) (*study.Trial, error) {
 			tried += fmt.Sprint(load, " ")
 			return &study.Trial{Status: study.OK, Score: study.Score{Saturated: harder}}, nil
-		})
+		}
+
+		d, err := new(TrialBuilder).LoadUnder(&SensitivityCase{Harder: harder}, Scale, 100, tryLoad)
+
 		expect.NoError(t, err)
-		expect.Same(t, harder, fmt.Sprint(tried, d.Moves, d.Trials, d.Load == nil), fmt.Sprint(want, true, 5, harder))
+		expect.Equal(t, "loads", tried, want)
+		expect.Equal(t, "moves", d.Moves, true)
+		expect.Equal(t, "trials", d.Trials, 5)
+		expect.Equal(t, "no load holds", d.Load == nil, harder)
 	}
 
-	d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Scale, 100, func(float64) (*study.Trial, error) { return RefusedTrial(errors.New("no")), nil })
+	refuse := func(float64) (*study.Trial, error) { return RefusedTrial(errors.New("no")), nil }
+	d, _ := new(TrialBuilder).LoadUnder(&SensitivityCase{}, Scale, 100, refuse)
 	expect.Same(t, "it cannot run", d == nil, true)
 }
 
@@ -140,5 +155,6 @@ func TestALoadFallsInSixSmallStepsAndThenByHalves(t *testing.T) {
 	})
 
 	expect.NoError(t, err)
-	expect.Same(t, "loads", tried[:8], []float64{100, 96, 92, 88, 84, 81, 78, 39})
+	want := []float64{100, 96, 92, 88, 84, 81, 78, 39}
+	expect.Same(t, "loads", tried[:8], want)
 }

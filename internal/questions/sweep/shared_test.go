@@ -37,9 +37,13 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 	draws := &frommeans.DrawCache{}
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range 20 {
-		set := slices.Concat(loads[i%len(loads)], contents[i%len(contents)], servers[r.IntN(len(servers))], []string{
+		load := loads[i%len(loads)]
+		content := contents[i%len(contents)]
+		server := servers[r.IntN(len(servers))]
+		router := routers[(i+i/len(routers))%len(routers)]
+		set := slices.Concat(load, content, server, []string{
 			"trace.input=300", "trace.output=8", "latency={gpu: h100-sxm, model_name: gemma-3-27b}", "cluster.num_instances=3",
-			"cluster.router.mode=" + routers[(i+i/len(routers))%len(routers)], fmt.Sprint("seed=", r.IntN(2)),
+			"cluster.router.mode=" + router, fmt.Sprint("seed=", r.IntN(2)),
 			"metrics={warm_up: {seconds: 1}, window_s: 14}",
 		})
 
@@ -56,16 +60,31 @@ func TestSharedTrafficChangesNoRequest(t *testing.T) {
 			tiers                           metrics.Tiers
 		}
 		requests := func(d *frommeans.DrawCache) (list []request) {
-			_, err := run.Rows(t.Context(), p.Plan, p.trace, run.Options{Workers: 1, Draws: d, Row: func(r *metrics.Row) {
-				list = append(list, request{r.ArrivalMs, max(0, r.EndMs), r.InputTokens, r.OutputTokens, r.CachedTokens, r.Instance, r.Tiers})
-			}})
+			collect := func(row *metrics.Row) {
+				list = append(list, request{
+					arrivalMs: row.ArrivalMs,
+					endMs:     max(0, row.EndMs),
+					input:     row.InputTokens,
+					output:    row.OutputTokens,
+					cached:    row.CachedTokens,
+					instance:  row.Instance,
+					tiers:     row.Tiers,
+				})
+			}
+			options := run.Options{Workers: 1, Draws: d, Row: collect}
+			_, err := run.Rows(t.Context(), p.Plan, p.trace, options)
 			expect.NoError(t, err)
 			return list
 		}
 
 		alone := requests(nil)
-		if len(alone) < 100 || !slices.Equal(requests(draws), alone) || !slices.Equal(requests(draws), alone) {
-			t.Errorf("%v: the %d requests differ", set, len(alone))
+		if len(alone) < 100 {
+			t.Errorf("%v: only %d requests", set, len(alone))
+		}
+		for range 2 {
+			if !slices.Equal(requests(draws), alone) {
+				t.Errorf("%v: the %d requests differ", set, len(alone))
+			}
 		}
 	}
 }

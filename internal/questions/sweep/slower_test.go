@@ -14,10 +14,12 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// sweptSlower returns a sweep that is repeated with passes of twice the time, and the purposes of the trials that it told of.
+// sweptSlower returns a sweep that is repeated with passes of twice the time, and the loads that its events reported.
+// Their key has the purpose, whether the passes were slower, and whether the event had deployments.
 func sweptSlower(t *testing.T, set, axis string) (*study.Sweep, map[string][]float64) {
 	t.Helper()
-	lab, base := newLab(), baseOf(t, set)
+	lab := newLab()
+	base := baseOf(t, set)
 	lab.SlowerFactor = 2
 
 	var mu sync.Mutex
@@ -44,15 +46,22 @@ func TestSlowerPassesHaveTheirOwnKnee(t *testing.T) {
 	set := evenLog(t, 24, 1) + oneAtATime + "latency.prefill_ms=100000 sla.e2e_ms=850000"
 
 	s, told := sweptSlower(t, set, Concurrency+"=3,6,9")
-	expect.Same(t, "given loads", fmt.Sprint(loadsOf(s.Knees[0]), ", ", loadsOf(*s.Knees[0].Slower), ", ", len(s.Points)), "6 9 0, 3 6 0, 6")
-	expect.Same(t, "the points at the knees", fmt.Sprint(s.Knees[0].At.Slower, s.Knees[0].Slower.At.Slower, *s.Knees[0].At.Load, s.Knees[0].At.Labels), "false true 6 []")
+	knee := s.Knees[0]
+	expect.Equal(t, "given loads", loadsOf(knee), "6 9 0")
+	expect.Equal(t, "given loads, slower", loadsOf(*knee.Slower), "3 6 0")
+	expect.Equal(t, "points", len(s.Points), 6)
+	expect.Equal(t, "the knee's point is slower", knee.At.Slower, false)
+	expect.Equal(t, "the slower knee's point is slower", knee.Slower.At.Slower, true)
+	expect.Equal(t, "load at the knee", *knee.At.Load, 6)
+	expect.Same(t, "labels at the knee", knee.At.Labels, "[]")
 	expect.Same(t, "told", told, map[string][]float64{
 		fmt.Sprint(study.Given, " false true"): {3, 6, 9},
 		fmt.Sprint(study.Given, " true false"): {3, 6, 9},
 	})
 
 	s, told = sweptSlower(t, set, Concurrency+"=max,4,9")
-	expect.Same(t, "a search", fmt.Sprint(loadsOf(s.Knees[0]), ", ", loadsOf(*s.Knees[0].Slower)), "8 9 0, 4 5 0")
+	expect.Equal(t, "a search", loadsOf(s.Knees[0]), "8 9 0")
+	expect.Equal(t, "a search, slower", loadsOf(*s.Knees[0].Slower), "4 5 0")
 	for key, want := range map[string][]float64{
 		fmt.Sprint(study.Given, " false true"):       {4, 9},
 		fmt.Sprint(study.Given, " true false"):       {4}, // 9 would miss again
@@ -67,13 +76,22 @@ func TestSlowerPassesHaveTheirOwnKnee(t *testing.T) {
 func TestARowKeepsUpIfAnotherHasItsLoadTimesTheSlowEnd(t *testing.T) {
 	unchecked := func(label string, codes ...string) study.Row {
 		row := rowWith(label, 1, 1)
-		row.Summary = fmt.Appendf(nil, `{%q: %s}`, summarykey.Expected, jsonOf(t, metrics.Expected{TPOT: &metrics.Interval{Predicted: 10, High: 15}, Unchecked: true}))
+		expected := metrics.Expected{TPOT: &metrics.Interval{Predicted: 10, High: 15}, Unchecked: true}
+		row.Summary = fmt.Appendf(nil, `{%q: %s}`, summarykey.Expected, jsonOf(t, expected))
 		row.Trial = row.WithFindings(rowWith(label, 1, 1, codes...).Findings())
 		return row
 	}
 	short := rowWith("30", 1, 1)
 	short.Unreached = true
-	rows := []study.Row{rowWith("1", 1, 1), unchecked("2", "overload"), unchecked("4"), unchecked("5"), unchecked("6"), unchecked("20", "overload"), short}
+	rows := []study.Row{
+		rowWith("1", 1, 1),
+		unchecked("2", "overload"),
+		unchecked("4"),
+		unchecked("5"),
+		unchecked("6"),
+		unchecked("20", "overload"),
+		short,
+	}
 
 	markKeepsUp(rows)
 
@@ -103,13 +121,21 @@ func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 	}{
 		{func() {}, study.Searching, 1.5},
 		{func() { p.Plan.Arrival.Concurrency = new(3) }, study.Searching, 5},
-		{func() { p.Plan.Arrival.Rate, p.Longer = new(3.0), true }, study.Confirming, 4.5},
-		{func() { p.Plan.Arrival.Users, p.Opposite = new(10), "bursts" }, study.Assuming, 15},
+		{func() {
+			p.Plan.Arrival.Rate = new(3.0)
+			p.Longer = true
+		}, study.Confirming, 4.5},
+		{func() {
+			p.Plan.Arrival.Users = new(10)
+			p.Opposite = "bursts"
+		}, study.Assuming, 15},
 	} {
 		c.change()
 		lab.emitCandidate(t.Context(), p, rowWith("1", 1, 1).Trial)
 
-		expect.Same(t, "told", fmt.Sprintln(last.Purpose, *last.Load, last.Reason), fmt.Sprintln(c.want, c.load, ""))
+		expect.Equal(t, "purpose", last.Purpose, c.want)
+		expect.Equal(t, "load", *last.Load, c.load)
+		expect.Equal(t, "reason", last.Reason, "")
 	}
 
 	lab.emitCandidate(t.Context(), p, rowWith("1", 1, 1, "would_not_start").Trial)
@@ -120,6 +146,7 @@ func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 		Rate + "=2":   study.Given,
 	} {
 		e := LiveEvent(gridOf(t, axis), "2", rowWith("2", 1, 1).Trial, &ninetyPercent)
-		expect.Same(t, axis, fmt.Sprint(e.Point.Purpose, *e.Point.Load), fmt.Sprint(want, 2.0))
+		expect.Equal(t, axis+": purpose", e.Point.Purpose, want)
+		expect.Equal(t, axis+": load", *e.Point.Load, 2.0)
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 )
 
@@ -15,23 +17,24 @@ import (
 func TestJSONHoldsEverySetting(t *testing.T) {
 	seen := map[reflect.Type]bool{}
 	var visit func(reflect.Type)
-	visit = func(of reflect.Type) {
-		for of.Kind() == reflect.Pointer || of.Kind() == reflect.Slice || of.Kind() == reflect.Map {
-			of = of.Elem()
+	visit = func(typ reflect.Type) {
+		containers := []reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Map}
+		for slices.Contains(containers, typ.Kind()) {
+			typ = typ.Elem()
 		}
-		if of.Kind() != reflect.Struct || seen[of] {
+		if typ.Kind() != reflect.Struct || seen[typ] {
 			return
 		}
-		seen[of] = true
+		seen[typ] = true
 
-		for f := range of.Fields() {
-			if !f.IsExported() || f.Tag.Get("yaml") == "-" { // derived from keys
+		for field := range typ.Fields() {
+			if !field.IsExported() || field.Tag.Get("yaml") == "-" { // derived from keys
 				continue
 			}
-			if f.Tag.Get("json") == "-" {
-				t.Errorf("%v.%s is not in JSON", of, f.Name)
+			if field.Tag.Get("json") == "-" {
+				t.Errorf("%v.%s is not in JSON", typ, field.Name)
 			}
-			visit(f.Type)
+			visit(field.Type)
 		}
 	}
 
@@ -51,10 +54,14 @@ func TestBriefRowsWrittenOneByOneGiveTheSameJSON(t *testing.T) {
 		}
 
 		var want, got bytes.Buffer
-		e := json.NewEncoder(&want)
-		e.SetIndent("", "  ")
-		e.SetEscapeHTML(false)
-		if e.Encode(sweepOf(whole)) != nil || sweepOf(whole.Brief()).WriteJSON(&got) != nil || got.String() != want.String() {
+		encoder := json.NewEncoder(&want)
+		encoder.SetIndent("", "  ")
+		encoder.SetEscapeHTML(false)
+		expect.NoError(t, encoder.Encode(sweepOf(whole)))
+
+		expect.NoError(t, sweepOf(whole.Brief()).WriteJSON(&got))
+
+		if got.String() != want.String() {
 			t.Errorf("%d rows:\n%s\nwant\n%s", n, &got, &want)
 		}
 	}

@@ -20,17 +20,21 @@ func TestAnExcerptNeedsALogOf175MinutesOrADeadlineOf15(t *testing.T) {
 		spanMs float64
 		want   bool
 	}{
-		{slo, 45_000, 175 * 60e3, true},
-		{slo, 45_000, 175*60e3 - 1, false},
-		{slo, 44_999, 175 * 60e3, false},
-		{slo, 45_000, 400*dayMs - 1, true},
-		{slo, 45_000, 400 * dayMs, false},
-		{deadline + "900000", 45_000, 0, true},
-		{deadline + "899999", 45_000, 0, false},
-		{deadline + "900000", 44_999, 0, false},
+		{set: slo, calls: 45_000, spanMs: 175 * 60e3, want: true},
+		{set: slo, calls: 45_000, spanMs: 175*60e3 - 1, want: false},
+		{set: slo, calls: 44_999, spanMs: 175 * 60e3, want: false},
+		{set: slo, calls: 45_000, spanMs: 400*dayMs - 1, want: true},
+		{set: slo, calls: 45_000, spanMs: 400 * dayMs, want: false},
+		{set: deadline + "900000", calls: 45_000, spanMs: 0, want: true},
+		{set: deadline + "899999", calls: 45_000, spanMs: 0, want: false},
+		{set: deadline + "900000", calls: 44_999, spanMs: 0, want: false},
 	} {
 		log := &tasks.Derived{Counts: trace.Report{Calls: c.calls, LastMs: c.spanMs}}
-		expect.Equal(t, c, (&TrialBuilder{Excerpts: true}).Thinning(log, baseOf(t, c.set).Written()) > 0, c.want)
+		builder := &TrialBuilder{Excerpts: true}
+
+		every := builder.Thinning(log, baseOf(t, c.set).Written())
+
+		expect.Equal(t, c, every > 0, c.want)
 	}
 }
 
@@ -40,7 +44,8 @@ func TestOnlyALogOfUpTo200000RowsConfirmsAPassWithBursts(t *testing.T) {
 		var list []*trace.Task
 		for i := range calls {
 			id := fmt.Sprint(i)
-			list = append(list, &trace.Task{ID: id, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 9, OutputTokens: 1, Extends: -1}}})
+			call := trace.Node{ID: id, Kind: trace.LLM, InputTokens: 9, OutputTokens: 1, Extends: -1}
+			list = append(list, &trace.Task{ID: id, Nodes: []trace.Node{call}})
 		}
 		return transform.Part{Trace: trace.Of(trace.Header{}, list...), Share: share}
 	}
@@ -50,7 +55,8 @@ func TestOnlyALogOfUpTo200000RowsConfirmsAPassWithBursts(t *testing.T) {
 		lab := newLab()
 		p := resolvedBy(t, lab, evenLog(t, 3, 1)+oneAtATime+"sla.ttft_ms=1500 arrival.scale=1.001")
 		p.trace.Report().Rows = rows
-		lab.excerpts.Store([2]any{p.trace.Report(), 5}, func() (*transform.Excerpt, error) { return excerpt, nil })
+		cacheKey := [2]any{p.trace.Report(), 5}
+		lab.excerpts.Store(cacheKey, func() (*transform.Excerpt, error) { return excerpt, nil })
 
 		got, err := lab.RunExcerpt(t.Context(), p, 5, false)
 

@@ -23,17 +23,27 @@ func TestEachFleetOfASweepHasItsOwnKnee(t *testing.T) {
 	axes := []string{"cluster.num_instances=1,2", Speedup + "=2,5,10"}
 
 	s := mustSweep(t, set, AllPoints, axes...)
-	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"2 5 0", "5 10 0"})
-	expect.Same(t, "the second fleet", fmt.Sprint(s.Knees[1].Labels, len(s.Knees[1].Settings), s.Knees[1].Searched), "[2] 1 false")
+	first, second := s.Knees[0], s.Knees[1]
+	expect.Equal(t, "knee of one instance", loadsOf(first), "2 5 0")
+	expect.Equal(t, "knee of two instances", loadsOf(second), "5 10 0")
+	expect.Same(t, "the second fleet: labels", second.Labels, "[2]")
+	expect.Equal(t, "the second fleet: settings", len(second.Settings), 1)
+	expect.Equal(t, "the second fleet: searched", second.Searched, false)
 	expect.Says(t, "the first fleet", s.System, "1 instance;")
-	expect.Same(t, "no common load, no longer run", fmt.Sprint(s.Load, s.Rows.Rows[0].Longer), "<nil> false")
+	expect.Equal(t, "common load", s.Load, nil)
+	expect.Equal(t, "longer run", s.Rows.Rows[0].Longer, false)
 
 	s = mustSweep(t, set, Shard{1, 3}, axes...)
-	expect.Same(t, "a shard", fmt.Sprint(s.Rows.Rows[0].Labels, s.Rows.Rows[1].Labels, s.Knees), "[1 5] [2 5] []")
+	expect.Same(t, "a shard: first row", s.Rows.Rows[0].Labels, "[1 5]")
+	expect.Same(t, "a shard: second row", s.Rows.Rows[1].Labels, "[2 5]")
+	expect.Equal(t, "a shard: knees", len(s.Knees), 0)
 
 	s = mustSweep(t, set+" arrival.speedup=2", AllPoints, "engine.block_size=-1,16")
-	expect.Same(t, "an impossible point", fmt.Sprint(s.Rows.Rows[0].Status, " ", s.Rows.Rows[1].Status, s.Load.Speedup, s.Knees), "refused ok2 []")
+	expect.Equal(t, "an impossible point", s.Rows.Rows[0].Status, "refused")
 	expect.Says(t, "its reason", s.Rows.Rows[0].Reason, "engine.block_size must be ")
+	expect.Equal(t, "a possible point", s.Rows.Rows[1].Status, "ok")
+	expect.Equal(t, "common speedup", s.Load.Speedup, 2)
+	expect.Equal(t, "knees at one load", len(s.Knees), 0)
 }
 
 func TestAGridWithoutAPossiblePointIsRefused(t *testing.T) {
@@ -53,7 +63,8 @@ func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 	set := evenLog(t, 60, 1) + oneAtATime + "latency.prefill_ms=10000 sla.e2e_ms=55000"
 
 	s := mustSweep(t, set, AllPoints, "cluster.num_instances=1,2", Concurrency+"=max")
-	expect.Same(t, "knees", []string{loadsOf(s.Knees[0]), loadsOf(s.Knees[1])}, []string{"5 6 0", "10 11 0"})
+	expect.Equal(t, "knee of one instance", loadsOf(s.Knees[0]), "5 6 0")
+	expect.Equal(t, "knee of two instances", loadsOf(s.Knees[1]), "10 11 0")
 
 	var longer, ofTwo []float64
 	for _, row := range s.Rows.Rows {
@@ -68,7 +79,8 @@ func TestASearchConfirmsItsHighestLoadInALongerRun(t *testing.T) {
 	expect.Same(t, "fragile", s.Findings.Has("fragile"), false)
 
 	s = mustSweep(t, set, Shard{1, 2}, "cluster.num_instances=1,2", Concurrency+"=max")
-	expect.Same(t, "a shard", fmt.Sprint(s.Rows.Rows[0].Labels[0], s.Knees), "2[]")
+	expect.Equal(t, "a shard: instances", s.Rows.Rows[0].Labels[0], "2")
+	expect.Equal(t, "a shard: knees", len(s.Knees), 0)
 }
 
 // A rate of 0.1 requests a second fills the instance. Twenty requests pass far above it, since they may wait for all others.
@@ -94,7 +106,10 @@ func TestWithoutALoadThatHoldsOnlyEasierOppositesRun(t *testing.T) {
 
 	expect.Same(t, "no load meets the SLO", s.Knees[0].Meets == nil, true)
 	expect.Same(t, "opposites", len(s.DependsOn), 1)
-	expect.Same(t, "opposite", fmt.Sprintln(s.DependsOn[0].Assumption, s.DependsOn[0].Moves, s.DependsOn[0].Labels), "shorter_requests false []\n")
+	opposite := s.DependsOn[0]
+	expect.Equal(t, "assumption", opposite.Assumption, "shorter_requests")
+	expect.Equal(t, "moves", opposite.Moves, false)
+	expect.Same(t, "labels", opposite.Labels, "[]")
 }
 
 func TestADigestCoversWhatDecidesATrial(t *testing.T) {
@@ -111,7 +126,13 @@ func TestADigestCoversWhatDecidesATrial(t *testing.T) {
 	expect.Same(t, "the share does not change a whole run", digest(log, 0.5, false), first)
 	expect.Same(t, "nor the place of the log", digest(evenLog(t, 2, 1)+oneAtATime, 0.9, false), first)
 
-	distinct := []string{first, digest(log, 0.9, true), digest(log, 0.5, true), digest(log+"seed=9", 0.9, false), digest(evenLog(t, 2, 2)+oneAtATime, 0.9, false)}
+	distinct := []string{
+		first,
+		digest(log, 0.9, true),
+		digest(log, 0.5, true),
+		digest(log+"seed=9", 0.9, false),
+		digest(evenLog(t, 2, 2)+oneAtATime, 0.9, false),
+	}
 	slices.Sort(distinct)
 	expect.Same(t, "distinct", len(slices.Compact(distinct)), 5)
 }
@@ -142,7 +163,8 @@ func TestEachTraceOfAGridIsReadAndJudged(t *testing.T) {
 	path := func(rows int) string {
 		return strings.TrimSpace(strings.TrimPrefix(evenLog(t, rows, 2000), "trace.path="))
 	}
-	lab, base := newLab(), baseOf(t, oneAtATime)
+	lab := newLab()
+	base := baseOf(t, oneAtATime)
 	lab.Judge = func(summary []byte) error { return errors.New(gjson.GetBytes(summary, "num_requests").Raw) }
 	g := gridOf(t, "trace.path="+path(2)+","+path(3))
 	expect.NoError(t, lab.Prepare(base, g))
@@ -150,22 +172,27 @@ func TestEachTraceOfAGridIsReadAndJudged(t *testing.T) {
 	s, err := lab.Sweep(t.Context(), base, g, AllPoints)
 
 	expect.NoError(t, err)
-	expect.Same(t, "requests, and no common digest", fmt.Sprintf("%v %v %q", s.Rows.Rows[0].Held, s.Rows.Rows[1].Held, s.Target.TraceDigest), `2 3 ""`)
+	expect.Same(t, "requests of the first trace", s.Rows.Rows[0].Held, "2")
+	expect.Same(t, "requests of the second trace", s.Rows.Rows[1].Held, "3")
+	expect.Equal(t, "common digest", s.Target.TraceDigest, "")
 }
 
 func TestTracesAreSmallUpTo200000RowsAnd32MiB(t *testing.T) {
-	of := func(rows int, bytes int64, digest string) trace.Trace {
+	traceOf := func(rows int, bytes int64, digest string) trace.Trace {
 		return &tasks.Derived{Counts: trace.Report{
 			Rows:  rows,
 			Files: []trace.File{{Path: "a", Bytes: bytes, Digest: digest}},
 		}}
 	}
-	half := of(100_000, 16<<20, "x")
+	half := traceOf(100_000, 16<<20, "x")
 
-	expect.Same(t, "small", fmt.Sprint(AreSmallTraces(half, half), AreSmallTraces(half, of(100_001, 0, "")), AreSmallTraces(half, of(0, 16<<20+1, ""))), "true false false")
+	expect.Equal(t, "at both limits", AreSmallTraces(half, half), true)
+	expect.Equal(t, "one row more", AreSmallTraces(half, traceOf(100_001, 0, "")), false)
+	expect.Equal(t, "one byte more", AreSmallTraces(half, traceOf(0, 16<<20+1, "")), false)
 
 	expect.NoError(t, checkFilesUnchanged([]trace.Trace{half, half}))
-	expect.Same(t, "changed", checkFilesUnchanged([]trace.Trace{half, of(0, 0, "y")}) != nil, true)
+	changed := traceOf(0, 0, "y")
+	expect.Same(t, "changed", checkFilesUnchanged([]trace.Trace{half, changed}) != nil, true)
 }
 
 func TestALogNeeds550BytesACallAndMoreForItsBlocks(t *testing.T) {
@@ -183,14 +210,19 @@ func TestALogNeeds550BytesACallAndMoreForItsBlocks(t *testing.T) {
 		every int
 		bytes float64
 	}{
-		{trace.Lengths, 0, 550},
-		{trace.Lengths, 20, 150 + 400/4},
-		{trace.Blocks, 0, 550 + 100*8},
+		{depth: trace.Lengths, every: 0, bytes: 550},
+		{depth: trace.Lengths, every: 20, bytes: 150 + 400/4},
+		{depth: trace.Blocks, every: 0, bytes: 550 + 100*8},
 	} {
 		enough := 3e6 * c.bytes / 0.75
-		expect.NoError(t, checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough}, 1))
-		expect.Says(t, c, checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough - 1}, 1), fmt.Sprintf("need %.1f GiB", enough/(1<<30)))
+
+		err := checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough}, 1)
+		expect.NoError(t, err)
+
+		err = checkMemory(log(3e6, c.depth), c.every, memory.Limit{Bytes: enough - 1}, 1)
+		expect.Says(t, c, err, fmt.Sprintf("need %.1f GiB", enough/(1<<30)))
 	}
 
-	expect.NoError(t, checkMemory(log(maxSmallRows, trace.Lengths), 0, memory.Limit{Bytes: 1}, 1))
+	small := log(maxSmallRows, trace.Lengths)
+	expect.NoError(t, checkMemory(small, 0, memory.Limit{Bytes: 1}, 1))
 }

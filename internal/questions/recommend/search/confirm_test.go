@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // A call arrives every 10 s for over an hour, and three more at the start and at the end. It holds an instance for
@@ -33,18 +34,22 @@ func TestAFleetThatReplacesARefutedWinnerIsNotExemptFromTheCopies(t *testing.T) 
 	sp := spaceOf(t, rows, sweep.Grid{larger}, "sla.ttft_ms=35000", "engine.max_num_seqs=1", tunable.Router+"=round_robin", "latency={model: fixed, prefill_ms: 100, decode_ms: 9800}")
 	sel := NewSelection(sp, Effort{MaxTrials: 100})
 
-	var a study.Recommendation
-	best, err := sel.Run(t.Context(), 0, &a)
+	var answer study.Recommendation
+	best, err := sel.Run(t.Context(), 0, &answer)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	faster, err := sel.baseSearch.Try(t.Context(), sp.ShapesWith(larger.Name, "16384")[0].WithCounts(1))
+	largerShape := sp.ShapesWith(larger.Name, "16384")[0]
+	faster, err := sel.baseSearch.Try(t.Context(), largerShape.WithCounts(1))
 	if err != nil || !faster.Passed || !sel.stages[0].traffic.Copies.Exempts(faster.Trial) {
 		t.Fatalf("one instance with the larger budget should pass and catch up: %v", err)
 	}
 
-	if c := a.Confirmation; best.NumGPUs() != 2 || c == nil || !c.Holds || *c.Attainment != 1 || c.Replaced.GPUs != 1 {
-		t.Errorf("%d GPUs, want 2 that replace 1: %+v", best.NumGPUs(), c)
+	confirmation := answer.Confirmation
+	if best.NumGPUs() != 2 || confirmation == nil || !confirmation.Holds {
+		t.Fatalf("%d GPUs, want 2 that replace 1: %+v", best.NumGPUs(), confirmation)
 	}
+	expect.Equal(t, "attainment", *confirmation.Attainment, 1)
+	expect.Equal(t, "GPUs of the replaced fleet", confirmation.Replaced.GPUs, 1)
 }

@@ -11,11 +11,11 @@ import (
 
 func TestOnlyRowsOfTheResultsHaveInterTokenLatencies(t *testing.T) {
 	s := New(steadySpace(t, 20, 1000, fixedTimes))
-	h := s.space.Shapes()[0]
+	shape := s.space.Shapes()[0]
 
-	listed, err := s.Try(t.Context(), h.WithCounts(1))
+	listed, err := s.Try(t.Context(), shape.WithCounts(1))
 	expect.NoError(t, err)
-	unlisted, err := s.Try(t.Context(), h.AuxiliaryWith().WithCounts(1))
+	unlisted, err := s.Try(t.Context(), shape.AuxiliaryWith().WithCounts(1))
 	expect.NoError(t, err)
 
 	expect.Near(t, "ITL of a row", listed.Figure(summarykey.MeanITLMs), 100)
@@ -29,14 +29,18 @@ func TestOnlyRowsOfTheResultsHaveInterTokenLatencies(t *testing.T) {
 // Each of twenty slots needs a place, so every further instance adds five points of headroom.
 func TestAFleetGainsWithFifteenPointsOfHeadroom(t *testing.T) {
 	s := New(gridSpace(t, twoLayouts, 200, 0, "arrival={mode: concurrency, concurrency: 20}"))
-	with := func(instances int) *finalist {
+	finalistWith := func(instances int) *finalist {
 		o, err := s.Try(t.Context(), s.space.Shapes()[0].WithCounts(instances))
 		expect.NoError(t, err)
 		return &finalist{Outcome: o}
 	}
 
 	for instances, want := range map[int]bool{24: false, 25: true} {
-		gains, err := s.anyGains(t.Context(), with(22), []*finalist{with(21), with(instances)})
+		leader := finalistWith(22)
+		rivals := []*finalist{finalistWith(21), finalistWith(instances)}
+
+		gains, err := s.anyGains(t.Context(), leader, rivals)
+
 		expect.NoError(t, err)
 		expect.Equal(t, instances, gains, want)
 	}
@@ -62,10 +66,11 @@ func TestABriefSideQuestionLeavesTheTokenBudgetOnlyIfItHasNoFleet(t *testing.T) 
 		}
 
 		leaves := false
-		_, err := sel.tryOtherShapes(fleet, own, UpTo(32), func(other space.Candidate, _ Limit) (*Outcome, error) {
+		noteBudget := func(other space.Candidate, _ Limit) (*Outcome, error) {
 			leaves = leaves || other.Pools()[0].TokenBudget() != fleet.Pools()[0].TokenBudget()
 			return nil, nil
-		})
+		}
+		_, err := sel.tryOtherShapes(fleet, own, UpTo(32), noteBudget)
 
 		expect.NoError(t, err)
 		expect.Equal(t, c, leaves, c.want)

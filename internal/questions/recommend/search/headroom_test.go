@@ -1,6 +1,7 @@
 package search
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
@@ -13,13 +14,16 @@ func TestTheHeadroomIsBisectedFromOneInstancesShare(t *testing.T) {
 	for instances, first := range map[int]float64{1: 150, 4: 125, 30: 110} {
 		for most := 100.0; most <= sweep.MaxHeadroomPercent; most += HeadroomStep {
 			var tried []float64
-			b, err := sel.baseSearch.BisectLoad(outcomeAttaining(small.WithCounts(instances), 1), func(percent float64) (sweep.Verdict, error) {
+			fleet := outcomeAttaining(small.WithCounts(instances), 1)
+
+			bracket, err := sel.baseSearch.BisectLoad(fleet, func(percent float64) (sweep.Verdict, error) {
 				tried = append(tried, percent)
 				return sweep.VerdictOf(percent <= most), nil
 			})
 
 			expect.NoError(t, err)
-			expect.Same(t, instances, []float64{tried[0], b.Meets}, []float64{first, most})
+			expect.Equal(t, fmt.Sprint(instances, " instances: first load"), tried[0], first)
+			expect.Equal(t, fmt.Sprint(instances, " instances: highest load"), bracket.Meets, most)
 			if instances == 1 && len(tried) > 5 {
 				t.Errorf("one instance has run at %v", tried)
 			}
@@ -37,7 +41,8 @@ func TestAMultipleOfARateIsTheTrialOfThatRate(t *testing.T) {
 
 		fleet, err = fleet.With(space.Assign(sweep.Rate, 0.3))
 		expect.NoError(t, err)
-		directTrial, _, err := sweep.Traffic{NoGaps: true}.Run(t.Context(), sp.Scope().Lab, fleet, false)
+		traffic := sweep.Traffic{NoGaps: true}
+		directTrial, _, err := traffic.Run(t.Context(), sp.Scope().Lab, fleet, false)
 		expect.NoError(t, err)
 
 		expect.Equal(t, limit, scaledTrial.Digest, directTrial.Digest)
@@ -63,7 +68,8 @@ func TestTheHeadroomGetsALongerRunIfTheWinnerHadOne(t *testing.T) {
 		sel := NewSelection(gridSpace(t, smallLayout, 6, 10_000*minutes), Effort{})
 
 		_, answer := runSelection(t, sel)
-		expect.Same(t, minutes, []bool{answer.Confirmation != nil, sel.Uses().Headroom != nil}, []bool{runsLonger, runsLonger})
+		expect.Equal(t, fmt.Sprint(minutes, " min: winner"), answer.Confirmation != nil, runsLonger)
+		expect.Equal(t, fmt.Sprint(minutes, " min: headroom"), sel.Uses().Headroom != nil, runsLonger)
 
 		if minutes == 30 {
 			sel.excerptSearch = sel.baseSearch.onTraffic(sweep.Traffic{Every: 3})

@@ -48,10 +48,10 @@ func gridSpace(t *testing.T, axes sweep.Grid, calls, gapMs int, set ...string) *
 		Set:   append(common, set...),
 	})
 	expect.NoError(t, err)
-	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
-	expect.NoError(t, lab.Open(base, nil))
+	builder := &sweep.TrialBuilder{Runner: trial.NewRunner(1, nil), Target: study.Target{Attain: 1}}
+	expect.NoError(t, builder.Open(base, nil))
 
-	scope, err := space.NewScope(lab, space.Constraints{Base: base, Axes: axes, MaxGPUs: 32})
+	scope, err := space.NewScope(builder, space.Constraints{Base: base, Axes: axes, MaxGPUs: 32})
 	expect.NoError(t, err)
 	sp, err := scope.List(t.Context(), nil)
 	expect.NoError(t, err)
@@ -61,7 +61,8 @@ func gridSpace(t *testing.T, axes sweep.Grid, calls, gapMs int, set ...string) *
 // burstSelection returns a selection among the layouts for so many calls that come together, and so need a place each.
 func burstSelection(t *testing.T, calls int, set ...string) (sel *Selection, small, large *space.Shape) {
 	t.Helper()
-	sp := gridSpace(t, twoLayouts, 48, 0, append(set, "arrival.process=burst", "sla.e2e_ms=1500", fmt.Sprint("limits.requests=", calls))...)
+	set = append(set, "arrival.process=burst", "sla.e2e_ms=1500", fmt.Sprint("limits.requests=", calls))
+	sp := gridSpace(t, twoLayouts, 48, 0, set...)
 	return NewSelection(sp, Effort{MaxTrials: 100}), sp.Shapes()[0], sp.Shapes()[1]
 }
 
@@ -75,7 +76,8 @@ func smallBurst(t *testing.T, calls int) (sel *Selection, small *space.Shape) {
 // pairShape returns a search with one pair, whose prefill instances have one GPU and whose decode instances have two.
 func pairShape(t *testing.T) (*Search, *space.Shape) {
 	t.Helper()
-	seed := sweep.Grid{{Name: "seed", Values: []keys.Value{{Label: "1", Set: []keys.Assignment{space.Assign("seed", 1)}}}}}
+	one := keys.Value{Label: "1", Set: []keys.Assignment{space.Assign("seed", 1)}}
+	seed := sweep.Grid{{Name: "seed", Values: []keys.Value{one}}}
 	sp := gridSpace(t, seed, 4, 1000, "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1", "cluster.decode.engine.tensor_parallel_size=2")
 	return New(sp), sp.Shapes()[0]
 }
@@ -115,8 +117,8 @@ func triedBy(s *Search) (text string) {
 }
 
 // addOutcomesPassingFrom gives a search the outcome of every size of a shape, which passes from so many instances on.
-func addOutcomesPassingFrom(s *Search, h *space.Shape, instances int) *Search {
-	for c := range UpTo(32).All(h) {
+func addOutcomesPassingFrom(s *Search, shape *space.Shape, instances int) *Search {
+	for c := range UpTo(32).All(shape) {
 		o := outcomeAttaining(c, min(1, float64(c.Counts[0])/float64(instances)))
 		o.GPUs = new(float64(c.NumGPUs()))
 		s.outcomes.add(o)

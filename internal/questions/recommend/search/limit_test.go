@@ -21,14 +21,27 @@ func TestALimitBoundsGPUsAndCost(t *testing.T) {
 	six := outcomeAttaining(small.WithCounts(6), 1)
 
 	expect.Same(t, "GPUs", countsOf(slices.Collect(UpTo(6).All(large))), "[1][2][3]")
-	expect.Same(t, "below a cost", countsOf(slices.Collect(UpTo(9).Below(six).All(large))), "[1][2]")
-	expect.Same(t, "at a cost", countsOf(Limit{9, 18}.Largest(large, nil)), "[3]")
+	belowSix := UpTo(9).Below(six)
+	expect.Same(t, "below a cost", countsOf(slices.Collect(belowSix.All(large))), "[1][2]")
+	costOfSix := Limit{maxGPUs: 9, maxCost: 18}
+	expect.Same(t, "at a cost", countsOf(costOfSix.Largest(large, nil)), "[3]")
 	expect.Same(t, "too small", countsOf(UpTo(1).Largest(large, nil)), "")
-	expect.Same(t, "the GPUs that are left", countsOf(Limit{9, 99}.minus(six.Candidate).Largest(small, nil)), "[3]")
-	expect.Same(t, "the cost that is left", countsOf(Limit{99, 24}.minus(six.Candidate).Largest(small, nil)), "[2]")
-	shapes := []*space.Shape{small}
-	expect.Same(t, "reach", []int{Limit{9, 18}.affordableGPUs(shapes), Limit{9, 17.9}.affordableGPUs(shapes), Limit{4, 18}.affordableGPUs(shapes)}, []int{6, 5, 4})
-	expect.Same(t, "15 % below 23", countsOf(UpTo(32).clearlyBelow(outcomeAttaining(small.WithCounts(23), 1)).Largest(small, nil)), "[19]")
+
+	left := Limit{maxGPUs: 9, maxCost: 99}.minus(six.Candidate)
+	expect.Same(t, "the GPUs that are left", countsOf(left.Largest(small, nil)), "[3]")
+	left = Limit{maxGPUs: 99, maxCost: 24}.minus(six.Candidate)
+	expect.Same(t, "the cost that is left", countsOf(left.Largest(small, nil)), "[2]")
+
+	for limit, wantGPUs := range map[Limit]int{
+		{maxGPUs: 9, maxCost: 18}:   6,
+		{maxGPUs: 9, maxCost: 17.9}: 5,
+		{maxGPUs: 4, maxCost: 18}:   4,
+	} {
+		expect.Equal(t, limit, limit.affordableGPUs([]*space.Shape{small}), wantGPUs)
+	}
+
+	below23 := UpTo(32).clearlyBelow(outcomeAttaining(small.WithCounts(23), 1))
+	expect.Same(t, "15 % below 23", countsOf(below23.Largest(small, nil)), "[19]")
 }
 
 func TestAPairDividesALimitLikeAnotherOrInThreeWays(t *testing.T) {
@@ -38,7 +51,8 @@ func TestAPairDividesALimitLikeAnotherOrInThreeWays(t *testing.T) {
 
 	// Of 17, prefill takes a half, a quarter or three quarters of 16, and decode the rest.
 	expect.Same(t, "three ways", countsOf(UpTo(17).Largest(pair, nil)), "[8 4][4 6][12 2]")
-	expect.Same(t, "as 6 GPUs to 2", countsOf(UpTo(17).Largest(pair, outcomeAttaining(pair.WithCounts(6, 1), 1))), "[12 2]")
+	sixToTwo := outcomeAttaining(pair.WithCounts(6, 1), 1)
+	expect.Same(t, "as 6 GPUs to 2", countsOf(UpTo(17).Largest(pair, sixToTwo)), "[12 2]")
 
 	expect.Same(t, "one fewer", countsOf(withOneFewer(pair.WithCounts(1, 3))), "[1 2]")
 	expect.Same(t, "a first guess", guessPoolGPUs(16), [2]int{8, 4})
@@ -49,24 +63,40 @@ func TestSplitsAreSoughtUpToOneAndAHalfTimesTheSinglePool(t *testing.T) {
 	_, pair := pairShape(t)
 	pairs := []*space.Shape{pair}
 
-	if cost := UpTo(32).forSplits(outcomeAttaining(small.WithCounts(5), 1), pairs).maxCost; cost < 8*3 || cost > 8*3+1e-6 {
+	five := outcomeAttaining(small.WithCounts(5), 1)
+	cost := UpTo(32).forSplits(five, pairs).maxCost
+	if cost < 8*3 || cost > 8*3+1e-6 {
 		t.Errorf("a cost of %v, want that of 8 GPUs", cost)
 	}
 
 	_, unpriced, _ := burstSelection(t, 1)
-	expect.Near(t, "at least the smallest pair", UpTo(32).forSplits(outcomeAttaining(unpriced.WithCounts(1), 1), pairs).maxCost, 3)
+	one := outcomeAttaining(unpriced.WithCounts(1), 1)
+	expect.Near(t, "at least the smallest pair", UpTo(32).forSplits(one, pairs).maxCost, 3)
 	expect.Same(t, "no single pool", UpTo(32).forSplits(nil, pairs), UpTo(32))
 }
 
 func TestTheCheaperOutcomeThatPassesIsBetter(t *testing.T) {
 	_, small, large := burstSelection(t, 1)
-	two, three, failed := outcomeAttaining(small.WithCounts(2), 1), outcomeAttaining(small.WithCounts(3), 1), outcomeAttaining(small.WithCounts(1), 0)
-	for i, c := range [][3]*Outcome{{two, three, two}, {three, two, two}, {failed, three, three}, {three, failed, three}, {nil, two, two}, {failed, nil, nil}} {
-		expect.Same(t, i, fleetIn(betterPassing(c[0], c[1])), fleetIn(c[2]))
+	two := outcomeAttaining(small.WithCounts(2), 1)
+	three := outcomeAttaining(small.WithCounts(3), 1)
+	failed := outcomeAttaining(small.WithCounts(1), 0)
+
+	for i, c := range []struct{ a, b, want *Outcome }{
+		{two, three, two},
+		{three, two, two},
+		{failed, three, three},
+		{three, failed, three},
+		{nil, two, two},
+		{failed, nil, nil},
+	} {
+		expect.Same(t, i, fleetIn(betterPassing(c.a, c.b)), fleetIn(c.want))
 	}
 
 	equal := outcomeAttaining(large.WithCounts(1), 1)
-	expect.Same(t, "costs more", fmt.Sprint(costsMore(three, two), costsMore(equal, two), costsMore(nil, two), costsMore(two, nil)), "true false true false")
+	expect.Equal(t, "more GPUs cost more", costsMore(three, two), true)
+	expect.Equal(t, "as many GPUs cost more", costsMore(equal, two), false)
+	expect.Equal(t, "no fleet costs more than one", costsMore(nil, two), true)
+	expect.Equal(t, "a fleet costs more than none", costsMore(two, nil), false)
 	expect.Same(t, "changes", Changes(large, small), map[string]string{"layout": "large"})
 
 	// At four calls a second of 1.5 s each, six are in flight.

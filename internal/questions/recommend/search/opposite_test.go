@@ -2,7 +2,6 @@ package search
 
 import (
 	"cmp"
-	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config/keys"
@@ -25,24 +24,36 @@ func TestAnOppositeMovesAFleetByMoreThan15PercentAndOneGPU(t *testing.T) {
 	expect.NoError(t, err)
 
 	for _, c := range []struct {
-		given, opposite int
-		want            string
+		given, opposite int // the GPUs that each traffic needs
+		moves           bool
+		wantGPUs        float64 // 0 if no fleet passes
 	}{
-		{14, 16, "false 14"}, {14, 17, "true 17"}, {14, 33, "true 0"}, {5, 6, "false 5"}, {3, 4, "true 4"},
-		{14, 13, "false 14"}, {14, 12, "true 12"}, {14, 3, "true 3"}, {6, 5, "false 6"}, {1, 1, "false 1"},
+		{given: 14, opposite: 16, wantGPUs: 14},
+		{given: 14, opposite: 17, moves: true, wantGPUs: 17},
+		{given: 14, opposite: 33, moves: true, wantGPUs: 0},
+		{given: 5, opposite: 6, wantGPUs: 5},
+		{given: 3, opposite: 4, moves: true, wantGPUs: 4},
+
+		{given: 14, opposite: 13, wantGPUs: 14},
+		{given: 14, opposite: 12, moves: true, wantGPUs: 12},
+		{given: 14, opposite: 3, moves: true, wantGPUs: 3},
+		{given: 6, opposite: 5, wantGPUs: 6},
+		{given: 1, opposite: 1, wantGPUs: 1},
 	} {
 		fleet.Counts = []int{c.given}
 		fleet.GPUs = new(float64(c.given))
 		opposite := &sweep.SensitivityCase{Harder: c.opposite > c.given}
 		addOutcomesPassingFrom(sel.Under(opposite, fleet), small, c.opposite)
 
-		d, err := sel.Moves(t.Context(), opposite, fleet, true, UpTo(32))
+		got, err := sel.Moves(t.Context(), opposite, fleet, true, UpTo(32))
 
 		expect.NoError(t, err)
-		expect.Same(t, c, fmt.Sprint(d.Moves, *cmp.Or(d.GPUs, new(0.0))), c.want)
+		expect.Equal(t, c, got.Moves, c.moves)
+		expect.Equal(t, c, *cmp.Or(got.GPUs, new(0.0)), c.wantGPUs)
 	}
 
-	expect.Same(t, "the tolerance around 20 and 23", countsOf([]space.Candidate{sizeAtTolerance(small.WithCounts(20), true), sizeAtTolerance(small.WithCounts(23), false)}), "[23][19]")
+	expect.Same(t, "the tolerance above 20", sizeAtTolerance(small.WithCounts(20), true).Counts, "[23]")
+	expect.Same(t, "the tolerance below 23", sizeAtTolerance(small.WithCounts(23), false).Counts, "[19]")
 }
 
 func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {
@@ -50,19 +61,24 @@ func TestUnderAnOppositeAnotherLayoutMayBeCheaper(t *testing.T) {
 	fleet, err := sel.baseSearch.Try(t.Context(), small.WithCounts(1))
 	expect.NoError(t, err)
 
-	d, err := sel.Moves(t.Context(), withCalls(6, true), fleet, true, UpTo(32))
+	got, err := sel.Moves(t.Context(), withCalls(6, true), fleet, true, UpTo(32))
 	expect.NoError(t, err)
-	expect.Same(t, "harder", fmt.Sprint(d.Moves, *d.GPUs, d.Changes), "true 4 map[layout:large]")
+	expect.Equal(t, "harder: moves", got.Moves, true)
+	expect.Equal(t, "harder: GPUs", *got.GPUs, 4)
+	expect.Equal(t, "harder: changes", got.Changes, map[string]string{"layout": "large"})
 
 	// Within three GPUs, one large instance serves three calls, and no fleet serves four.
-	for calls, want := range map[int]string{3: "true 2", 4: "false 0"} {
-		d, err = sel.Moves(t.Context(), withCalls(calls, false), fleet, false, UpTo(3))
+	for calls, wantGPUs := range map[int]float64{3: 2, 4: 0} {
+		got, err = sel.Moves(t.Context(), withCalls(calls, false), fleet, false, UpTo(3))
 		expect.NoError(t, err)
-		expect.Same(t, "without an answer", fmt.Sprint(d.Moves, *cmp.Or(d.GPUs, new(0.0))), want)
+		expect.Equal(t, "without an answer: moves", got.Moves, wantGPUs > 0)
+		expect.Equal(t, "without an answer: GPUs", *cmp.Or(got.GPUs, new(0.0)), wantGPUs)
 	}
 
-	d, err = sel.Moves(t.Context(), withCalls(-1, true), fleet, true, UpTo(32))
-	expect.Same(t, "it cannot run", fmt.Sprint(d, err), "<nil> <nil>")
+	invalid := withCalls(-1, true)
+	got, err = sel.Moves(t.Context(), invalid, fleet, true, UpTo(32))
+	expect.NoError(t, err)
+	expect.Equal(t, "it cannot run", got, nil)
 }
 
 func TestChangedServersAreSizedInEveryLayout(t *testing.T) {
@@ -72,9 +88,9 @@ func TestChangedServersAreSizedInEveryLayout(t *testing.T) {
 		size      float64
 		want      string
 	}{
-		{700, 0.7, "large[1]"}, // two passes are in time
-		{700, 1.3, "small[6]"}, // but a change for the worse saves nothing
-		{1600, 1.6, "none"},
+		{prefillMs: 700, size: 0.7, want: "large[1]"}, // two passes are in time
+		{prefillMs: 700, size: 1.3, want: "small[6]"}, // but a change for the worse saves nothing
+		{prefillMs: 1600, size: 1.6, want: "none"},
 	} {
 		best, err := sel.baseSearch.Try(t.Context(), small.WithCounts(6))
 		expect.NoError(t, err)
@@ -97,10 +113,14 @@ func TestTheHighestLoadUnderAnOppositeMayNeedAnotherLayout(t *testing.T) {
 	fleet, err := sel.baseSearch.Try(t.Context(), sp.Shapes()[0].WithCounts(2))
 	expect.NoError(t, err)
 
-	d, err := sel.LoadUnder(t.Context(), &sweep.SensitivityCase{Name: "same"}, fleet, sweep.Concurrency, 2, 2)
+	same := &sweep.SensitivityCase{Name: "same"}
+	got, err := sel.LoadUnder(t.Context(), same, fleet, sweep.Concurrency, 2, 2)
 
 	expect.NoError(t, err)
 
 	// 3 slots fail on two instances and hold on four, 6 hold only on the large ones, and 12, 8 and 7 fail there.
-	expect.Same(t, "dependence", fmt.Sprint(d.Moves, *d.Load, d.Changes, d.Trials), "true 6 map[layout:large] 7")
+	expect.Equal(t, "moves", got.Moves, true)
+	expect.Equal(t, "load", *got.Load, 6)
+	expect.Equal(t, "changes", got.Changes, map[string]string{"layout": "large"})
+	expect.Equal(t, "trials", got.Trials, 7)
 }

@@ -19,7 +19,8 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 	}
 	sp := spaceOf(t, rows, nil, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "sla.e2e_ms=1",
 		tunable.TensorParallel+"=1", tunable.Router+"=round_robin", "engine.max_num_batched_tokens=8192")
-	single, pair := space.OfKind(sp.Shapes(), space.OnePool)[0], space.OfKind(sp.Shapes(), space.PairedPools)[0]
+	single := space.OfKind(sp.Shapes(), space.OnePool)[0]
+	pair := space.OfKind(sp.Shapes(), space.PairedPools)[0]
 
 	for _, c := range []struct {
 		first, final              int
@@ -41,8 +42,10 @@ func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
 		best, err := sel.cheapestHolding(t.Context())
 		expect.NoError(t, err)
 		expect.Same(t, "larger pools have run", sel.baseSearch.numTrials() > trials, true)
-		expect.Same(t, "answer and reach", []int{best.NumGPUs(), sel.searchedGPUsByCell[pair.Cell]}, []int{c.final, c.final})
-		expect.Same(t, c, []bool{sel.searchedAgain, sel.isTrafficTooShort}, []bool{c.searchedAgain, c.isTooShort})
+		expect.Equal(t, "answer", best.NumGPUs(), c.final)
+		expect.Equal(t, "reach after", sel.searchedGPUsByCell[pair.Cell], c.final)
+		expect.Equal(t, c, sel.searchedAgain, c.searchedAgain)
+		expect.Equal(t, c, sel.isTrafficTooShort, c.isTooShort)
 
 		expect.NoError(t, (&finalPhase{Selection: sel}).exploreDearerSplits(t.Context()))
 		expect.Same(t, "reach of a full answer", sel.searchedGPUsByCell[pair.Cell] >= c.final, true)
@@ -60,7 +63,8 @@ func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
 	expect.Same(t, "fleets on the copies", triedBy(sel.stages[0]), "[1 1][2 1]")
 	expect.Same(t, "and no pool alone", sel.stages[0].numTrials(), 2)
 
-	slower, err := sel.Size(t.Context(), sel.Uses().Checks, best.Shape, best.Candidate, UpTo(4))
+	checks := sel.Uses().Checks
+	slower, err := sel.Size(t.Context(), checks, best.Shape, best.Candidate, UpTo(4))
 	expect.NoError(t, err)
 	expect.Same(t, "the fleet to plan with holds on them too", slower.Counts, best.Counts)
 }
@@ -83,15 +87,18 @@ func TestOnlyABriefAnswerWithATightLimitSkipsTheFullLoadOfSideRows(t *testing.T)
 		ttftMs, copies int
 		isBrief, skips bool
 	}{
-		{11_000, 20, true, true},
-		{12_000, 20, true, false},
-		{11_000, 19, true, false},
-		{11_000, 20, false, false},
+		{ttftMs: 11_000, copies: 20, isBrief: true, skips: true},
+		{ttftMs: 12_000, copies: 20, isBrief: true, skips: false},
+		{ttftMs: 11_000, copies: 19, isBrief: true, skips: false},
+		{ttftMs: 11_000, copies: 20, isBrief: false, skips: false},
 	} {
-		sel := NewSelection(gridSpace(t, smallLayout, 4, 1000, "arrival.rate=1", fmt.Sprint("sla.ttft_ms=", c.ttftMs)), Effort{})
+		sp := gridSpace(t, smallLayout, 4, 1000, "arrival.rate=1", fmt.Sprint("sla.ttft_ms=", c.ttftMs))
+		sel := NewSelection(sp, Effort{})
 		sel.isBrief = c.isBrief
-		sel.stages = []*Search{sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}})}
+		copies := sweep.Repetition{Copies: c.copies, PeriodMs: 60e3}
+		sel.stages = []*Search{sel.baseSearch.onTraffic(sweep.Traffic{Copies: copies})}
 
-		expect.Same(t, c, []bool{sel.Uses().Rivals.traffic.NoFullLoad, sel.Uses().Headroom.traffic.NoFullLoad}, []bool{c.skips, false})
+		expect.Equal(t, c, sel.Uses().Rivals.traffic.NoFullLoad, c.skips)
+		expect.Equal(t, c, sel.Uses().Headroom.traffic.NoFullLoad, false)
 	}
 }

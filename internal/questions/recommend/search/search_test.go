@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trial"
 )
 
@@ -31,22 +32,19 @@ func steadySpace(t *testing.T, calls, gapMs int, set ...string) *space.Space {
 // spaceOf returns the default space, with further axes, for the rows of a log: a time in ms and two lengths.
 func spaceOf(t *testing.T, rows []string, also sweep.Grid, set ...string) *space.Space {
 	t.Helper()
-	check := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	text := "timestamp_ms,input_tokens,output_tokens\n" + strings.Join(rows, "\n") + "\n"
 	path := filepath.Join(t.TempDir(), "requests.csv")
-	check(os.WriteFile(path, []byte(text), 0o666))
+	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+
 	base, err := config.LoadBase(config.Sources{Trace: []string{path}, Set: set})
-	check(err)
-	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: 0.9}}
-	check(lab.Open(base, nil))
-	scope, err := space.NewScope(lab, space.Constraints{Base: base, Also: also, MaxGPUs: 32})
-	check(err)
+	expect.NoError(t, err)
+	builder := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: 0.9}}
+	expect.NoError(t, builder.Open(base, nil))
+
+	scope, err := space.NewScope(builder, space.Constraints{Base: base, Also: also, MaxGPUs: 32})
+	expect.NoError(t, err)
 	sp, err := scope.List(t.Context(), nil)
-	check(err)
+	expect.NoError(t, err)
 	return sp
 }
 
@@ -82,7 +80,8 @@ func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
 			t.Fatalf("%s: no pair: %v", load, err)
 		}
 
-		if _, got, _ := space.Smallest(p.isolatedShapes[space.Prefill][0]).Configure(); got != want {
+		prefillAlone := space.Smallest(p.isolatedShapes[space.Prefill][0])
+		if _, got, _ := prefillAlone.Configure(); got != want {
 			t.Errorf("%s: answers are cut to %d tokens, want %d", load, got, want)
 		}
 	}
@@ -104,14 +103,14 @@ func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 
 func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
 	for calls, want := range map[int]int{100: 1, 120: 0} {
-		c := NewSelection(steadySpace(t, calls, 10001, fixedTimes), Effort{})
+		sel := NewSelection(steadySpace(t, calls, 10001, fixedTimes), Effort{})
 
-		if _, err := c.FindAny(t.Context(), 1); err != nil {
+		if _, err := sel.FindAny(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
 
-		if len(c.stages) != 1 || c.numRivalStages() != want {
-			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.numRivalStages(), len(c.stages), want)
+		if len(sel.stages) != 1 || sel.numRivalStages() != want {
+			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, sel.numRivalStages(), len(sel.stages), want)
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 
 func runSelection(t *testing.T, sel *Selection) (*Outcome, *study.Recommendation) {
 	t.Helper()
-	var a study.Recommendation
-	best, err := sel.Run(t.Context(), 0, &a)
+	var answer study.Recommendation
+	best, err := sel.Run(t.Context(), 0, &answer)
 	expect.NoError(t, err)
-	return best, &a
+	return best, &answer
 }
 
 func TestAnAnswerNamesTheCheapestFleetOfEachOtherValue(t *testing.T) {
@@ -25,17 +25,32 @@ func TestAnAnswerNamesTheCheapestFleetOfEachOtherValue(t *testing.T) {
 		var announced []float64
 		sel.Announce(func(f *study.Fleet) { announced = append(announced, f.GPUs) })
 
-		best, a := runSelection(t, sel)
+		best, answer := runSelection(t, sel)
 		expect.NoError(t, sel.TestRivals(t.Context()))
 
-		expect.Same(t, "best", fleetIn(best)+fleetIn(sel.Unrefuted()), "large[3]large[3]")
+		expect.Equal(t, "best", fleetIn(best), "large[3]")
+		expect.Equal(t, "unrefuted", fleetIn(sel.Unrefuted()), "large[3]")
 		expect.Same(t, "announced", announced, []float64{6})
-		expect.Same(t, "search", fmt.Sprint(a.Search.Proven, a.Search.Brief, a.Search.Excerpt, a.Confirmation), fmt.Sprint(!large, large, false, nil))
-		other := sel.Alternatives(best)
-		expect.Same(t, "alternatives", len(other), 1)
-		expect.Same(t, "alternative", fmt.Sprintln(string(other[0].Value), other[0].Fleet.GPUs, other[0].Fleet.Instances, other[0].Asked, other[0].Excluded, other[0].Advisory, other[0].Fleet.Estimated), "\"small\" 9 9 true false false false\n")
+		expect.Equal(t, "proven", answer.Search.Proven, !large)
+		expect.Equal(t, "brief", answer.Search.Brief, large)
+		expect.Equal(t, "excerpt", answer.Search.Excerpt, false)
+		expect.Equal(t, "confirmation", answer.Confirmation, nil)
+
+		alternatives := sel.Alternatives(best)
+		expect.Same(t, "alternatives", len(alternatives), 1)
+		other := alternatives[0]
+		expect.Equal(t, "alternative: value", string(other.Value), `"small"`)
+		expect.Equal(t, "alternative: GPUs", other.Fleet.GPUs, 9)
+		expect.Equal(t, "alternative: instances", other.Fleet.Instances, 9)
+		expect.Equal(t, "alternative: asked", other.Asked, true)
+		expect.Equal(t, "alternative: excluded", other.Excluded, false)
+		expect.Equal(t, "alternative: advisory", other.Advisory, false)
+		expect.Equal(t, "alternative: estimated", other.Fleet.Estimated, false)
+
 		compared := sel.Comparisons()
-		expect.Same(t, "comparison", fmt.Sprint(len(compared), compared[0].Fleet.GPUs, compared[0].MaxGPUs), "1 6 32")
+		expect.Equal(t, "comparisons", len(compared), 1)
+		expect.Equal(t, "comparison: GPUs", compared[0].Fleet.GPUs, 6)
+		expect.Equal(t, "comparison: limit", compared[0].MaxGPUs, 32)
 
 		// Two large instances have places for six of the nine calls.
 		fewer, err := sel.OneFewer(t.Context(), best)
@@ -46,16 +61,24 @@ func TestAnAnswerNamesTheCheapestFleetOfEachOtherValue(t *testing.T) {
 
 func TestTheProofTriesAllThatIsCheaperUnlessThatIsTooMuch(t *testing.T) {
 	sel, small, large := burstSelection(t, 5)
-	for maxTrials, want := range map[int]string{6: "false small[6]large[3]", 7: "true small[1]small[2]small[3]small[4]small[6]large[1]large[2]large[3]"} {
+	for _, c := range []struct {
+		maxTrials int
+		proven    bool
+		tried     string
+	}{
+		{maxTrials: 6, proven: false, tried: "small[6]large[3]"},
+		{maxTrials: 7, proven: true, tried: "small[1]small[2]small[3]small[4]small[6]large[1]large[2]large[3]"},
+	} {
 		sel = NewSelection(sel.space, Effort{})
 		sel.baseSearch.outcomes.add(outcomeAttaining(large.WithCounts(3), 0))
 		sel.baseSearch.outcomes.add(outcomeAttaining(small.WithCounts(6), 1))
 
-		proven, err := sel.baseSearch.Prove(t.Context(), maxTrials)
+		proven, err := sel.baseSearch.Prove(t.Context(), c.maxTrials)
 
 		expect.NoError(t, err)
 		// Seven fleets of up to six GPUs are left, and none is tried above the four of the first that passes.
-		expect.Same(t, maxTrials, fmt.Sprint(proven, " ", triedBy(sel.baseSearch)), want)
+		expect.Equal(t, c.maxTrials, proven, c.proven)
+		expect.Equal(t, c.maxTrials, triedBy(sel.baseSearch), c.tried)
 	}
 }
 
@@ -63,11 +86,12 @@ func TestWithoutAFleetThatPassesTheClosestIsNamed(t *testing.T) {
 	sel, _, _ := burstSelection(t, 48)
 	sel.scope.MaxGPUs = 8
 
-	best, a := runSelection(t, sel)
+	best, answer := runSelection(t, sel)
 
-	expect.Same(t, "best and closest", fleetIn(best)+fleetIn(sel.Closest()), "nonelarge[4]")
-	expect.Near(t, "12 of 48", *a.Closest.Attainment, 0.25)
-	expect.Same(t, "overload", a.Findings.Has("overload"), false)
+	expect.Equal(t, "best", fleetIn(best), "none")
+	expect.Equal(t, "closest", fleetIn(sel.Closest()), "large[4]")
+	expect.Near(t, "12 of 48", *answer.Closest.Attainment, 0.25)
+	expect.Same(t, "overload", answer.Findings.Has("overload"), false)
 }
 
 // Calls of 10 s come every 9.5 s, so each waits 0.5 s longer than the one before. Only the first 11 are in time on one instance.
@@ -80,39 +104,59 @@ func slightlyOverloaded(t *testing.T, maxGPUs int) *Selection {
 func TestAWinnerThatFailsOnCopiesIsReplacedOrRefuted(t *testing.T) {
 	sel := slightlyOverloaded(t, 4)
 
-	best, a := runSelection(t, sel)
+	best, answer := runSelection(t, sel)
 
 	var copies []int
 	for _, stage := range sel.stages {
 		copies = append(copies, stage.traffic.Copies.Copies)
 	}
 	expect.Same(t, "20 minutes of 57 s", copies, []int{3, 9, 22})
-	expect.Same(t, "many copies", fmt.Sprint(sel.stages[0].HasManyCopies(), sel.stages[1].HasManyCopies()), "false true")
+	expect.Equal(t, "3 copies are many", sel.stages[0].HasManyCopies(), false)
+	expect.Equal(t, "9 copies are many", sel.stages[1].HasManyCopies(), true)
 
-	c := a.Confirmation
-	expect.Same(t, "answer", fmt.Sprint(fleetIn(best), " ", c.Replaced.GPUs, c.SpanMs/1000, a.Search.Proven, sel.lastFailedStage, sel.searchedAgain), "small[2] 1 1254 false 1 true")
-	expect.Near(t, "two GPUs at 0.1 cents a second give a token in 9.5 s", *c.USDPerMillion, 1e6*2*0.001*9.5)
-	expect.Near(t, "and eight more of its prompt", *c.USDPerMillionTokens, *c.USDPerMillion/9)
+	confirmation := answer.Confirmation
+	expect.Equal(t, "best", fleetIn(best), "small[2]")
+	expect.Equal(t, "GPUs of the replaced fleet", confirmation.Replaced.GPUs, 1)
+	expect.Equal(t, "22 copies of 57 s", confirmation.SpanMs/1000, 1254)
+	expect.Equal(t, "proven", answer.Search.Proven, false)
+	expect.Equal(t, "last failed stage", sel.lastFailedStage, 1)
+	expect.Equal(t, "searched again", sel.searchedAgain, true)
+	expect.Near(t, "two GPUs at 0.1 cents a second give a token in 9.5 s", *confirmation.USDPerMillion, 1e6*2*0.001*9.5)
+	expect.Near(t, "and eight more of its prompt", *confirmation.USDPerMillionTokens, *confirmation.USDPerMillion/9)
 
-	u := sel.Uses()
-	expect.Same(t, "uses", u == TrafficSources{Decisive: sel.stages[0], Checks: sel.baseSearch, Hints: sel.baseSearch, Headroom: sel.stages[0], Rivals: u.Rivals}, true)
-	expect.Same(t, "the rivals' trials", u.Rivals.outcomes == sel.stages[0].outcomes, true)
+	uses := sel.Uses()
+	wantUses := TrafficSources{
+		Decisive: sel.stages[0],
+		Checks:   sel.baseSearch,
+		Hints:    sel.baseSearch,
+		Headroom: sel.stages[0],
+		Rivals:   uses.Rivals, // The next check covers the rivals.
+	}
+	expect.Same(t, "uses", uses == wantUses, true)
+	expect.Same(t, "the rivals' trials", uses.Rivals.outcomes == sel.stages[0].outcomes, true)
 	expect.Same(t, "unrefuted", fleetIn(sel.Unrefuted()), "small[2]")
 
-	sized, err := sel.Size(t.Context(), u.Checks, best.Shape, best.Candidate, UpTo(4))
-	expect.Same(t, "a side row holds on copies too", fmt.Sprint(fleetIn(sized), err), "small[2]<nil>")
-	sized, err = sel.sizeWithLevers(t.Context(), sel.space, UpTo(4), nil)
-	expect.Same(t, "and so does a lever", fmt.Sprint(fleetIn(sized), err), "small[2]<nil>")
+	sized, err := sel.Size(t.Context(), uses.Checks, best.Shape, best.Candidate, UpTo(4))
+	expect.NoError(t, err)
+	expect.Equal(t, "a side row holds on copies too", fleetIn(sized), "small[2]")
 
-	best, a = runSelection(t, slightlyOverloaded(t, 1))
-	expect.Same(t, "refuted", fmt.Sprint(fleetIn(best), " ", a.Confirmation.Holds, a.Confirmation.SpanMs/1000, a.Findings.Has("not_confirmed")), "small[1] false 171 true")
-	expect.Near(t, "11 of 18", *a.Confirmation.Attainment, 11.0/18)
+	sized, err = sel.sizeWithLevers(t.Context(), sel.space, UpTo(4), nil)
+	expect.NoError(t, err)
+	expect.Equal(t, "and so does a lever", fleetIn(sized), "small[2]")
+
+	best, answer = runSelection(t, slightlyOverloaded(t, 1))
+	expect.Equal(t, "refuted: fleet", fleetIn(best), "small[1]")
+	expect.Equal(t, "refuted: holds", answer.Confirmation.Holds, false)
+	expect.Equal(t, "refuted: 3 copies of 57 s", answer.Confirmation.SpanMs/1000, 171)
+	expect.Equal(t, "refuted: finding", answer.Findings.Has("not_confirmed"), true)
+	expect.Near(t, "11 of 18", *answer.Confirmation.Attainment, 11.0/18)
 }
 
 func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
 	sel, _, _ := burstSelection(t, 1)
 	for _, copies := range []int{3, 9, 100} {
-		sel.stages = append(sel.stages, sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}))
+		traffic := sweep.Traffic{Copies: sweep.Repetition{Copies: copies}}
+		sel.stages = append(sel.stages, sel.baseSearch.onTraffic(traffic))
 	}
 
 	for _, c := range []struct {
@@ -121,13 +165,14 @@ func TestRivalsPassTheStagesThatHaveRefutedAFleet(t *testing.T) {
 		isLong  bool
 		want    int
 	}{
-		{0, 1, true, 0},
-		{0, 1, false, 1},
-		{2, 1e6, true, 2},
-		{3, 1000, false, 3},
-		{3, 1001, false, 2},
+		{refuted: 0, calls: 1, isLong: true, want: 0},
+		{refuted: 0, calls: 1, isLong: false, want: 1},
+		{refuted: 2, calls: 1e6, isLong: true, want: 2},
+		{refuted: 3, calls: 1000, isLong: false, want: 3},
+		{refuted: 3, calls: 1001, isLong: false, want: 2},
 	} {
-		sel.lastFailedStage, sel.callsPerCopy = c.refuted, c.calls
+		sel.lastFailedStage = c.refuted
+		sel.callsPerCopy = c.calls
 		sel.isTrafficLong = c.isLong
 
 		expect.Same(t, c, sel.numRivalStages(), c.want)
@@ -144,25 +189,31 @@ func TestAnUndersizedFinalistCostsAtLeastOneInstanceMore(t *testing.T) {
 
 	preferred := &finalist{Outcome: outcomeAttaining(pair.WithCounts(3, 2), 1), preference: 1}
 	dearer := &finalist{Outcome: outcomeAttaining(pair.WithCounts(2, 3), 1), preference: 2}
-	expect.Same(t, "most promising", mostPromising([]*finalist{{}, dearer, failed, preferred}, canWin).Counts, preferred.Counts)
+	chosen := mostPromising([]*finalist{{}, dearer, failed, preferred}, canWin)
+	expect.Same(t, "most promising", chosen.Counts, preferred.Counts)
 }
 
 func TestAmongEqualCostsTheFleetWithMoreHeadroomWins(t *testing.T) {
 	// A call comes every 0.55 s. Two small instances serve 2 a second, and a large one 3.
 	sel := NewSelection(gridSpace(t, twoLayouts, 40, 550, "sla.ttft_ms=2500", "limits.max_sim_time_ms=1e9"), Effort{})
 	small, large := sel.space.Shapes()[0], sel.space.Shapes()[1]
-	expect.NoError(t, sel.tryAsFinalists(t.Context(), []space.Candidate{small.WithCounts(2), small.WithCounts(1), small.WithCounts(3)}))
+	candidates := []space.Candidate{small.WithCounts(2), small.WithCounts(1), small.WithCounts(3)}
+	expect.NoError(t, sel.tryAsFinalists(t.Context(), candidates))
 	best := sel.cheapestWith(canWin)
 
 	expect.Same(t, "ties", countsOf(sel.baseSearch.nearTies(best)), "[1]")
-	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.tieCandidates(outcomeAttaining(small.WithCounts(3), 1))), "")
+	threeGPUs := outcomeAttaining(small.WithCounts(3), 1)
+	expect.Same(t, "none at an odd cost", countsOf(sel.baseSearch.tieCandidates(threeGPUs)), "")
 
-	list, err := sel.pickContenders(t.Context(), best, sel.baseSearch.tieCandidates, func(*space.Shape) bool { return true })
+	anyShape := func(*space.Shape) bool { return true }
+	contenders, err := sel.pickContenders(t.Context(), best, sel.baseSearch.tieCandidates, anyShape)
 	expect.NoError(t, err)
-	expect.Same(t, "contenders", fmt.Sprint(len(list), fleetIn(list[0].Outcome), fleetIn(list[1].Outcome)), "2small[2]large[1]")
+	expect.Equal(t, "contenders", len(contenders), 2)
+	expect.Equal(t, "first contender", fleetIn(contenders[0].Outcome), "small[2]")
+	expect.Equal(t, "second contender", fleetIn(contenders[1].Outcome), "large[1]")
 
 	for handicap, want := range map[int]*space.Shape{0: large, 100: small} {
-		left, err := sel.baseSearch.bisectContenders(t.Context(), list, 10, func(k *finalist) int {
+		left, err := sel.baseSearch.bisectContenders(t.Context(), contenders, 10, func(k *finalist) int {
 			return handicap * space.OneIf(k.Shape == large)
 		})
 		expect.NoError(t, err)
@@ -173,33 +224,52 @@ func TestAmongEqualCostsTheFleetWithMoreHeadroomWins(t *testing.T) {
 	expect.Same(t, err, fleetIn(winner), "large[1]")
 
 	sel.scope.Lab.Target.Attain = 0.75
-	expect.Same(t, "half of the allowed misses", fmt.Sprint(sel.baseSearch.barelyPasses(outcomeAttaining(best.Candidate, 0.875)), sel.baseSearch.barelyPasses(outcomeAttaining(best.Candidate, 0.87))), "false true")
+	atHalf := outcomeAttaining(best.Candidate, 0.875)
+	overHalf := outcomeAttaining(best.Candidate, 0.87)
+	expect.Equal(t, "half of the allowed misses", sel.baseSearch.barelyPasses(atHalf), false)
+	expect.Equal(t, "more than half of them", sel.baseSearch.barelyPasses(overHalf), true)
 }
 
 func TestALeverIsNotPricedForCellsThatCostThreeTimesAsMuch(t *testing.T) {
 	sel, small, _ := burstSelection(t, 1)
-	expect.Same(t, "nothing known", sel.mayLead(small.Cell, outcomeAttaining(small.WithCounts(1), 1)), true)
+	passing := func(gpus int) *Outcome { return outcomeAttaining(small.WithCounts(gpus), 1) }
 
-	sel.addFinalist(outcomeAttaining(small.WithCounts(6), 1), 0)
-	expect.Same(t, "six GPUs", fmt.Sprint(sel.mayLead(small.Cell, outcomeAttaining(small.WithCounts(2), 1)), sel.mayLead(small.Cell, outcomeAttaining(small.WithCounts(3), 1)), sel.mayLead(small.Cell, nil)), "false true true")
+	expect.Same(t, "nothing known", sel.mayLead(small.Cell, passing(1)), true)
+
+	sel.addFinalist(passing(6), 0)
+	expect.Equal(t, "six GPUs against two", sel.mayLead(small.Cell, passing(2)), false)
+	expect.Equal(t, "six GPUs against three", sel.mayLead(small.Cell, passing(3)), true)
+	expect.Equal(t, "six GPUs against no fleet", sel.mayLead(small.Cell, nil), true)
 }
 
 // A job of 24 calls has a deadline of so many passes, and its excerpt has half of both.
 func TestAnExcerptIsAdoptedOnlyIfTheWholeJobAgrees(t *testing.T) {
-	for passes, want := range map[int]string{4: "small[6] true", 3: "small[8] false"} { // 3 leave the excerpt one pass, and so 12 instances
+	for passes, want := range map[int]struct {
+		leader  string
+		adopted bool
+	}{
+		4: {leader: "small[6]", adopted: true},
+		3: {leader: "small[8]"}, // The excerpt has time for one pass, and so needs 12 instances.
+	} {
 		deadline := fmt.Sprint("sla={e2e_ms: ", 1000*passes+100, "}")
 		sel := NewSelection(gridSpace(t, smallLayout, 24, 0, "arrival.process=burst", "sla=null", deadline), Effort{})
 
-		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(sel.baseSearch.onTraffic(sweep.Traffic{Every: 2}), sel.effort), 0))
-		expect.Same(t, passes, fmt.Sprint(fleetIn(sel.baseSearch.Leader()), " ", sel.excerptSearch != nil), want)
+		excerpt := sel.baseSearch.onTraffic(sweep.Traffic{Every: 2})
+		expect.NoError(t, sel.exploreExcerpt(t.Context(), newSelection(excerpt, sel.effort), 0))
+
+		expect.Equal(t, passes, fleetIn(sel.baseSearch.Leader()), want.leader)
+		expect.Equal(t, passes, sel.excerptSearch != nil, want.adopted)
 		if sel.excerptSearch == nil {
 			continue
 		}
 
-		best, a := runSelection(t, sel)
+		best, answer := runSelection(t, sel)
 		fewer, err := sel.OneFewer(t.Context(), best)
 		expect.NoError(t, err)
-		expect.Same(t, "the checks run on it", fmt.Sprint(a.Search.Excerpt, a.Search.Brief, FleetOf(sel.scope, fewer).Estimated, FleetOf(sel.scope, best).Estimated), "true true true false")
+		expect.Equal(t, "excerpt", answer.Search.Excerpt, true)
+		expect.Equal(t, "brief", answer.Search.Brief, true)
+		expect.Equal(t, "the best fleet is estimated", FleetOf(sel.scope, best).Estimated, false)
+		expect.Equal(t, "the checks run on the excerpt", FleetOf(sel.scope, fewer).Estimated, true)
 		expect.Same(t, "and so do the opposites", sel.Under(&sweep.SensitivityCase{}, best).traffic.Every, 2)
 	}
 }
@@ -214,33 +284,39 @@ func TestAnExcerptAgreesInCostHitsAndAttainment(t *testing.T) {
 		attainment, reuse float64 // its figures on the excerpt; the reuse on all traffic is 0.5
 		want              bool
 	}{
-		{5, 4, 1, 1, 0.5, true},
-		{6, 4, 1, 1, 0.5, false},
-		{27, 30, 1, 1, 0.5, true},
-		{26, 30, 1, 1, 0.5, false},
-		{4, 4, 1, 1, 0.41, true},
-		{4, 4, 1, 1, 0.39, false},
-		{4, 4, 1, 1, 0.9, true},
-		{4, 4, 0.875, 1, 0.5, true},
-		{4, 4, 0.87, 1, 0.5, false}, // the excerpt flatters the fleet
-		{4, 4, 1, 0.75, 0.5, true},
-		{4, 4, 1, 0.74, 0.5, false},
-		{4, 4, 0.8, 0.74, 0.5, true}, // it is stricter
+		{best: 5, proposed: 4, onAll: 1, attainment: 1, reuse: 0.5, want: true},
+		{best: 6, proposed: 4, onAll: 1, attainment: 1, reuse: 0.5, want: false},
+		{best: 27, proposed: 30, onAll: 1, attainment: 1, reuse: 0.5, want: true},
+		{best: 26, proposed: 30, onAll: 1, attainment: 1, reuse: 0.5, want: false},
+		{best: 4, proposed: 4, onAll: 1, attainment: 1, reuse: 0.41, want: true},
+		{best: 4, proposed: 4, onAll: 1, attainment: 1, reuse: 0.39, want: false},
+		{best: 4, proposed: 4, onAll: 1, attainment: 1, reuse: 0.9, want: true},
+
+		// The excerpt flatters the fleet.
+		{best: 4, proposed: 4, onAll: 0.875, attainment: 1, reuse: 0.5, want: true},
+		{best: 4, proposed: 4, onAll: 0.87, attainment: 1, reuse: 0.5, want: false},
+
+		// The excerpt is stricter than the whole traffic.
+		{best: 4, proposed: 4, onAll: 1, attainment: 0.75, reuse: 0.5, want: true},
+		{best: 4, proposed: 4, onAll: 1, attainment: 0.74, reuse: 0.5, want: false},
+		{best: 4, proposed: 4, onAll: 0.8, attainment: 0.74, reuse: 0.5, want: true},
 	} {
 		sel = NewSelection(sel.space, Effort{})
-		e := sel.baseSearch.onTraffic(sweep.Traffic{Every: 2})
+		excerpt := sel.baseSearch.onTraffic(sweep.Traffic{Every: 2})
 
-		agrees, _ := sel.agreesWithExcerpt(t.Context(), e, outcomeAttaining(small.WithCounts(c.proposed), 1))
+		agrees, _ := sel.agreesWithExcerpt(t.Context(), excerpt, outcomeAttaining(small.WithCounts(c.proposed), 1))
 		expect.Same(t, "nothing passes on all traffic", agrees, false)
 
-		whole, part := outcomeAttaining(small.WithCounts(c.best), c.onAll), outcomeAttaining(small.WithCounts(c.best), c.attainment)
-		whole.Passed, part.Passed = true, c.attainment >= 0.75
+		whole := outcomeAttaining(small.WithCounts(c.best), c.onAll)
+		part := outcomeAttaining(small.WithCounts(c.best), c.attainment)
+		whole.Passed = true
+		part.Passed = c.attainment >= 0.75
 		whole.Summary = fmt.Appendf(nil, `{%q: 0.5}`, study.ReuseColumn)
 		part.Summary = fmt.Appendf(nil, `{%q: %v}`, study.ReuseColumn, c.reuse)
 		sel.baseSearch.outcomes.add(whole)
-		e.outcomes.add(part)
+		excerpt.outcomes.add(part)
 
-		agrees, err := sel.agreesWithExcerpt(t.Context(), e, outcomeAttaining(small.WithCounts(c.proposed), 1))
+		agrees, err := sel.agreesWithExcerpt(t.Context(), excerpt, outcomeAttaining(small.WithCounts(c.proposed), 1))
 		expect.NoError(t, err)
 		expect.Same(t, i, agrees, c.want)
 	}

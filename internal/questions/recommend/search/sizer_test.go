@@ -12,8 +12,8 @@ import (
 )
 
 // missesOf prints the sizes that have failed, in their order.
-func missesOf(z *shapeSizer) (text string) {
-	for _, o := range z.misses {
+func missesOf(sizer *shapeSizer) (text string) {
+	for _, o := range sizer.misses {
 		text += fmt.Sprint(o.Counts)
 	}
 	return text
@@ -25,18 +25,18 @@ func TestASizerStepsFromItsGuessAndEndsInABisection(t *testing.T) {
 		need, guess int
 		want        string
 	}{
-		{10, 10, "small[10] [9]"},
-		{10, 3, "small[10] [3][4][6][8][9]"}, // up by 1, 2 and 4
-		{10, 20, "small[10] [6][9]"},         // down by 1, 2 and 4 to 13, and then by half
-		{15, 20, "small[15] [13][14]"},
-		{33, 20, "none [20][21][23][27][32]"},
+		{need: 10, guess: 10, want: "small[10] [9]"},
+		{need: 10, guess: 3, want: "small[10] [3][4][6][8][9]"}, // up by 1, 2 and 4
+		{need: 10, guess: 20, want: "small[10] [6][9]"},         // down by 1, 2 and 4 to 13, and then by half
+		{need: 15, guess: 20, want: "small[15] [13][14]"},
+		{need: 33, guess: 20, want: "none [20][21][23][27][32]"},
 	} {
-		z := addOutcomesPassingFrom(New(sel.space), small, c.need).newSizer(UpTo(32))
+		sizer := addOutcomesPassingFrom(New(sel.space), small, c.need).newSizer(UpTo(32))
 
-		o, err := z.sizeFrom(t.Context(), small, small.WithCounts(c.guess))
+		o, err := sizer.sizeFrom(t.Context(), small, small.WithCounts(c.guess))
 
 		expect.NoError(t, err)
-		expect.Same(t, c, fleetIn(o)+" "+missesOf(z), c.want)
+		expect.Same(t, c, fleetIn(o)+" "+missesOf(sizer), c.want)
 	}
 }
 
@@ -47,19 +47,20 @@ func TestWithoutAGuessASizerTakesEighths(t *testing.T) {
 		need, guess int
 		want        string
 	}{
-		{18, 0, "[14][16][17]"},
-		{23, 0, "[22]"},
-		{29, 0, "[28]"},
-		{18, 18, "[17]"},
-		{18, 17, "[17]"},
+		{need: 18, guess: 0, want: "[14][16][17]"},
+		{need: 23, guess: 0, want: "[22]"},
+		{need: 29, guess: 0, want: "[28]"},
+		{need: 18, guess: 18, want: "[17]"},
+		{need: 18, guess: 17, want: "[17]"},
 	} {
-		z := addOutcomesPassingFrom(New(sel.space), small, c.need).newSizer(UpTo(32))
-		z.guessedCounts = []int{c.guess}
+		sizer := addOutcomesPassingFrom(New(sel.space), small, c.need).newSizer(UpTo(32))
+		sizer.guessedCounts = []int{c.guess}
 
-		o, err := z.shrinkFleet(t.Context(), outcomeAttaining(small.WithCounts(32), 1))
+		o, err := sizer.shrinkFleet(t.Context(), outcomeAttaining(small.WithCounts(32), 1))
 
 		expect.NoError(t, err)
-		expect.Same(t, c, fmt.Sprint(o.Counts[0], missesOf(z)), fmt.Sprint(c.need, c.want))
+		expect.Equal(t, c, o.Counts[0], c.need)
+		expect.Equal(t, c, missesOf(sizer), c.want)
 	}
 }
 
@@ -70,34 +71,39 @@ func TestASizerStartsWithTheGPUsOfAnotherFleet(t *testing.T) {
 	expect.Same(t, "tried", triedBy(sel.baseSearch), "large[4]large[5]")
 
 	s, pair := pairShape(t)
-	z := s.newSizer(UpTo(32))
+	sizer := s.newSizer(UpTo(32))
 	s.outcomes.add(&Outcome{
 		Candidate: pair.WithCounts(6, 3),
 		Trial:     sweep.RefusedTrial(errors.New("no")),
 	})
-	o, err := z.sizeFrom(t.Context(), pair, small.WithCounts(12))
-	expect.Same(t, "half for each pool, and no other size after a refusal", fmt.Sprint(z.guessedCounts, o, err, len(z.misses)), "[6 3] <nil> <nil> 1")
+	o, err := sizer.sizeFrom(t.Context(), pair, small.WithCounts(12))
+	expect.NoError(t, err)
+	expect.Equal(t, "half of the GPUs for each pool", sizer.guessedCounts, []int{6, 3})
+	expect.Equal(t, "outcome", o, nil)
+	expect.Equal(t, "no other size after a refusal", len(sizer.misses), 1)
 }
 
 func TestAPoolGrowsByASixteenthOrRoughlyByAQuarter(t *testing.T) {
 	s, pair := pairShape(t)
 	c := pair.WithCounts(32, 8) // 48 GPUs
-	z := s.newSizer(UpTo(99))
+	sizer := s.newSizer(UpTo(99))
 
-	z.roughAboveCost = 48
-	expect.Same(t, "exact", countsOf(z.largerSizes(c, 3)), "[38 11]")
-	expect.Same(t, "what may follow", countsOf(z.likelyAfter(c)), "[31 8][32 7][34 9]")
+	sizer.roughAboveCost = 48
+	expect.Same(t, "exact", countsOf(sizer.largerSizes(c, 3)), "[38 11]")
+	expect.Same(t, "what may follow", countsOf(sizer.likelyAfter(c)), "[31 8][32 7][34 9]")
 
-	z.roughAboveCost = 47
-	expect.Same(t, "rough", countsOf(z.likelyAfter(c)), "[28 8][32 7][40 10]")
+	sizer.roughAboveCost = 47
+	expect.Same(t, "rough", countsOf(sizer.likelyAfter(c)), "[28 8][32 7][40 10]")
 
-	z.misses = []*Outcome{
+	sizer.misses = []*Outcome{
 		outcomeAttaining(pair.WithCounts(28, 8), 0),
 		outcomeAttaining(pair.WithCounts(31, 7), 0),
 		outcomeAttaining(pair.WithCounts(5, 9), 0),
 	}
-	expect.Same(t, "known to fail", []int{z.maxFailedInstances(c, 0), z.maxFailedInstances(c, 1), z.maxFailedInstances(pair.WithCounts(30, 8), 1)}, []int{28, 0, 7})
-	expect.Same(t, "not what is known to fail", countsOf(z.likelyAfter(c)), "[32 7][40 10]")
+	expect.Equal(t, "prefill instances known to fail", sizer.maxFailedInstances(c, 0), 28)
+	expect.Equal(t, "decode instances known to fail", sizer.maxFailedInstances(c, 1), 0)
+	expect.Equal(t, "and beside 30 prefill instances", sizer.maxFailedInstances(pair.WithCounts(30, 8), 1), 7)
+	expect.Same(t, "not what is known to fail", countsOf(sizer.likelyAfter(c)), "[32 7][40 10]")
 
 	expect.Same(t, "room for one pool", countsOf(s.newSizer(UpTo(50)).largerSizes(c, 1)), "[34 8][32 9]")
 	expect.Same(t, "no room", countsOf(s.newSizer(UpTo(48)).largerSizes(c, 1)), "")
@@ -107,7 +113,8 @@ func TestPoolsAreTradedForACheaperPair(t *testing.T) {
 	s, pair := pairShape(t)
 	for c := range UpTo(12).All(pair) {
 		attainment := 0.0
-		if p, d := c.Counts[0], c.Counts[1]; p >= 2 && d >= 3 || p >= 3 && d >= 2 {
+		prefill, decode := c.Counts[0], c.Counts[1]
+		if (prefill >= 2 && decode >= 3) || (prefill >= 3 && decode >= 2) {
 			attainment = 1
 		}
 		s.outcomes.add(outcomeAttaining(c, attainment))
@@ -116,9 +123,9 @@ func TestPoolsAreTradedForACheaperPair(t *testing.T) {
 	var announced []space.Candidate
 	s.onSized = func(o *Outcome) { announced = append(announced, o.Candidate) }
 	for _, roughAbove := range []float64{math.Inf(1), 0} {
-		z := s.newSizer(UpTo(12))
-		z.roughAboveCost = roughAbove
-		_, err := z.shrinkFleet(t.Context(), s.outcomes.get(pair.WithCounts(2, 3)))
+		sizer := s.newSizer(UpTo(12))
+		sizer.roughAboveCost = roughAbove
+		_, err := sizer.shrinkFleet(t.Context(), s.outcomes.get(pair.WithCounts(2, 3)))
 		expect.NoError(t, err)
 	}
 
@@ -129,11 +136,13 @@ func TestTheMinimizerDoublesAndThenGivesEachShapeOneTrial(t *testing.T) {
 	sel, small, large := burstSelection(t, 6)
 	m := sel.baseSearch.newMinimizer(sel.space.Shapes())
 
-	expect.NoError(t, m.run(t.Context(), sel.space.Shapes(), UpTo(32), 1))
+	err := m.run(t.Context(), sel.space.Shapes(), UpTo(32), 1)
 
+	expect.NoError(t, err)
 	expect.Same(t, "best", fleetIn(m.best), "large[2]")
 	expect.Same(t, "tried", triedBy(sel.baseSearch), "small[1]small[2]small[4]large[1]large[2]")
-	expect.Same(t, "failed", []int{m.maxFailedInstances(small), m.maxFailedInstances(large)}, []int{4, 1})
+	expect.Equal(t, "small instances that failed", m.maxFailedInstances(small), 4)
+	expect.Equal(t, "large instances that failed", m.maxFailedInstances(large), 1)
 	expect.Same(t, "runners-up", m.runnerUpShapes(), []*space.Shape{small})
 
 	m.lastMissByShape[small] = outcomeAttaining(small.WithCounts(5), 0)
@@ -145,9 +154,11 @@ func TestAShapeThatPassesAboveANewBestIsTriedBelowIt(t *testing.T) {
 	m := sel.baseSearch.newMinimizer(sel.space.Shapes())
 	m.best = outcomeAttaining(small.WithCounts(6), 1)
 
-	expect.NoError(t, m.handleOutcome(t.Context(), outcomeAttaining(large.WithCounts(4), 1), UpTo(32)))
+	err := m.handleOutcome(t.Context(), outcomeAttaining(large.WithCounts(4), 1), UpTo(32))
 
-	expect.Same(t, "best and tried", fleetIn(m.best)+" "+triedBy(sel.baseSearch), "large[2] large[1]large[2]")
+	expect.NoError(t, err)
+	expect.Equal(t, "best", fleetIn(m.best), "large[2]")
+	expect.Equal(t, "tried", triedBy(sel.baseSearch), "large[1]large[2]")
 }
 
 func TestShapesTakeTurnsInSixes(t *testing.T) {
@@ -159,7 +170,11 @@ func TestShapesTakeTurnsInSixes(t *testing.T) {
 	for _, c := range []struct {
 		shapes, turn int
 		want         string
-	}{{6, 1, "0 1 2 3 4 5 "}, {7, 1, "1 3 5 "}, {13, 3, "0 3 6 9 12 "}} {
+	}{
+		{shapes: 6, turn: 1, want: "0 1 2 3 4 5 "},
+		{shapes: 7, turn: 1, want: "1 3 5 "},
+		{shapes: 13, turn: 3, want: "0 3 6 9 12 "},
+	} {
 		got := ""
 		for _, h := range shapesForTurn(shapes[:c.shapes], c.turn) {
 			got += h.GPU + " "
@@ -177,18 +192,26 @@ func TestAPartOfAPoolKeepsThreeInstancesAndEnoughTraffic(t *testing.T) {
 		calls, tasks float64
 		every, want  int
 	}{
-		{small.WithCounts(60), 1e6, 1e6, 0, 4},
-		{large.WithCounts(60), 1e6, 1e6, 0, 3},
-		{small.WithCounts(6), 1e6, 1e6, 0, 4},
-		{small.WithCounts(5), 1e6, 1e6, 0, 5},
-		{small.WithCounts(60), 16_000, 16_000, 0, 8},
-		{small.WithCounts(60), 16_000, 16_000, 4, 30}, // 2,000 calls
-		{small.WithCounts(60), 1e6, 400, 0, 15},
-		{small.WithCounts(60), 1e6, 40, 0, 60}, // 100 tasks
+		{fleet: small.WithCounts(60), calls: 1e6, tasks: 1e6, every: 0, want: 4},
+		{fleet: large.WithCounts(60), calls: 1e6, tasks: 1e6, every: 0, want: 3},
+		{fleet: small.WithCounts(6), calls: 1e6, tasks: 1e6, every: 0, want: 4},
+		{fleet: small.WithCounts(5), calls: 1e6, tasks: 1e6, every: 0, want: 5},
+
+		// A part keeps 2,000 calls.
+		{fleet: small.WithCounts(60), calls: 16_000, tasks: 16_000, every: 0, want: 8},
+		{fleet: small.WithCounts(60), calls: 16_000, tasks: 16_000, every: 4, want: 30},
+
+		// A part keeps 100 tasks.
+		{fleet: small.WithCounts(60), calls: 1e6, tasks: 400, every: 0, want: 15},
+		{fleet: small.WithCounts(60), calls: 1e6, tasks: 40, every: 0, want: 60},
 	} {
 		traffic.Calls, traffic.Tasks = c.calls, c.tasks
-		counts, share := sel.baseSearch.newSearch(trialMode{traffic: sweep.Traffic{Every: c.every}, isScreening: true}).scaledDown(c.fleet)
-		expect.Same(t, c, fmt.Sprint(counts, share), fmt.Sprint([]int{c.want}, float64(c.want)/float64(c.fleet.Counts[0])))
+		screening := trialMode{traffic: sweep.Traffic{Every: c.every}, isScreening: true}
+
+		counts, fraction := sel.baseSearch.newSearch(screening).scaledDown(c.fleet)
+
+		expect.Equal(t, c, counts, []int{c.want})
+		expect.Equal(t, c, fraction, float64(c.want)/float64(c.fleet.Counts[0]))
 	}
 
 	traffic.FixedTasks = true
@@ -205,7 +228,8 @@ func TestAPartOfAPoolKeepsThreeInstancesAndEnoughTraffic(t *testing.T) {
 	}
 
 	part := outcomeAttaining(small.WithCounts(1), 0)
-	part.Calls, part.scaleFraction = 30, 0.25
+	part.Calls = 30
+	part.scaleFraction = 0.25
 	expect.Near(t, "progress", trialProgress(part), 120)
 }
 
@@ -220,9 +244,9 @@ func TestPairsAreWalkedByTheirTotalCost(t *testing.T) {
 		outcomeAttaining(large.WithCounts(2), 1),
 	}
 
-	for _, l := range []Limit{UpTo(9), {32, 9}} {
-		p.limit = l
-		expect.Same(t, l, p.costLevels(), "[[[3 4]] [[4 4]] [[3 6] [5 4]]]")
+	for _, limit := range []Limit{UpTo(9), {maxGPUs: 32, maxCost: 9}} {
+		p.limit = limit
+		expect.Same(t, limit, p.costLevels(), "[[[3 4]] [[4 4]] [[3 6] [5 4]]]")
 	}
 
 	p.limit = UpTo(32)

@@ -17,7 +17,11 @@ func TestAScreenedPartKeeps2000CallsAnd100Tasks(t *testing.T) {
 	for _, c := range []struct {
 		calls, tasks float64
 		want         int
-	}{{3000, 150, 4}, {2999, 150, 6}, {3000, 149, 6}} {
+	}{
+		{calls: 3000, tasks: 150, want: 4},
+		{calls: 2999, tasks: 150, want: 6},
+		{calls: 3000, tasks: 149, want: 6},
+	} {
 		sel.scope.Traffic.Calls = c.calls
 		sel.scope.Traffic.Tasks = c.tasks
 
@@ -36,10 +40,10 @@ func TestAScreenedPartKeeps75Users(t *testing.T) {
 		isScreened bool
 		instances  int // of six
 	}{
-		{75, false, 6},
-		{76, true, 6},
-		{112, true, 6},
-		{113, true, 4},
+		{users: 75, isScreened: false, instances: 6},
+		{users: 76, isScreened: true, instances: 6},
+		{users: 112, isScreened: true, instances: 6},
+		{users: 113, isScreened: true, instances: 4},
 	} {
 		sel.scope.Base, _ = sel.scope.Base.With(space.Assign("arrival.users", c.users))
 

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {
@@ -26,16 +27,16 @@ func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {
 			}.buildSpace(t)
 
 			budgets := map[int][]int{} // by the ranks
-			for _, h := range sp.shapes {
-				first, last := h.pools[0], h.pools[len(h.pools)-1]
+			for _, shape := range sp.shapes {
+				first, last := shape.pools[0], shape.pools[len(shape.pools)-1]
 				budgets[first.Engine.DPSize] = append(budgets[first.Engine.DPSize], first.TokenBudget())
 
 				want := strconv.Itoa(first.TokenBudget())
 				if last.TokenBudget() != first.TokenBudget() {
 					want = fmt.Sprint(want, " + ", last.TokenBudget())
 				}
-				if label := h.labels[key]; label != want && label != DefaultValue {
-					t.Errorf("%v has the budget %s", h.labels, want)
+				if label := shape.labels[key]; label != want && label != DefaultValue {
+					t.Errorf("%v has the budget %s", shape.labels, want)
 				}
 			}
 
@@ -73,12 +74,14 @@ func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
 	sp := questionArgs{trace: log, change: func(q *Constraints) { q.Base = base }}.buildSpace(t)
 
 	var budgets []int
-	for _, h := range lists.Filter(sp.shapes, func(h *Shape) bool { return h.pools[0].Layout() == sp.shapes[0].pools[0].Layout() }) {
-		budgets = append(budgets, h.pools[0].TokenBudget())
+	hasTodaysLayout := func(shape *Shape) bool {
+		return shape.pools[0].Layout() == sp.shapes[0].pools[0].Layout()
+	}
+	for _, shape := range lists.Filter(sp.shapes, hasTodaysLayout) {
+		budgets = append(budgets, shape.pools[0].TokenBudget())
 	}
 
 	// The layout comes with and without CUDA graphs for prompts.
-	if want := slices.Repeat([]int{8192, 2048, 32768}, 2); !slices.Equal(budgets, want) || sp.shapes[0].numChangedAxes != 0 {
-		t.Errorf("budgets %v, want %v; today's shape has %d changes", budgets, want, sp.shapes[0].numChangedAxes)
-	}
+	expect.Equal(t, "budgets", budgets, slices.Repeat([]int{8192, 2048, 32768}, 2))
+	expect.Equal(t, "changes of today's shape", sp.shapes[0].numChangedAxes, 0)
 }

@@ -62,7 +62,8 @@ func gridOf(t *testing.T, arguments ...string) (g sweep.Grid) {
 }
 
 func TestALeverAppliesOnlyWhereItChangesSomething(t *testing.T) {
-	const sglang, deepseek = "engine.backend=sglang", "latency.model_name=deepseek-v3 latency.gpu=b200-sxm engine.tensor_parallel_size=8 "
+	const sglang = "engine.backend=sglang"
+	const deepseek = "latency.model_name=deepseek-v3 latency.gpu=b200-sxm engine.tensor_parallel_size=8 "
 	store := tunable.SharedStore.Name
 
 	for _, c := range []struct{ lever, set, key, want string }{
@@ -130,35 +131,45 @@ func TestOpenLeversArePricedAloneAndTogether(t *testing.T) {
 
 	s.admittedLevers = leversNamed([]string{"fp8-cache"})
 	expect.Same(t, "with one admitted", s.OpenLevers(), "[[fp8] [fp4]]")
-	expect.Same(t, "own axes", []bool{s.IsOwnAxis(tunable.KVCache), s.IsOwnAxis(tunable.GPU), s.IsOwnAxis(tunable.Weights)}, "[true true false]")
+	expect.Equal(t, "own axis: KV cache", s.IsOwnAxis(tunable.KVCache), true)
+	expect.Equal(t, "own axis: GPU", s.IsOwnAxis(tunable.GPU), true)
+	expect.Equal(t, "own axis: weights", s.IsOwnAxis(tunable.Weights), false)
 
 	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) {
 		c.Levers = []string{"fp8", "mtp"}
 	})
-	expect.Same(t, "shapes and findings", []int{len(sp.shapes), len(sp.unusedLeverFindings())}, "[2 1]")
+	expect.Equal(t, "shapes", len(sp.shapes), 2)
+	expect.Equal(t, "findings", len(sp.unusedLeverFindings()), 1)
 	expect.Says(t, "an idle lever", sp.unusedLeverFindings(), "--also mtp*MTP layers")
 }
 
 func TestAShortSearchKeepsTheHeldValues(t *testing.T) {
 	sp := spaceOf(t, "latency.gpu=b200-sxm latency.model_name=llama-3.1-8b engine.tensor_parallel_size=1 cluster.topology=aggregated", nil)
 	s := sp.Scope()
-	best := lists.Filter(sp.ShapesWith(budgetKey, "512"), func(h *Shape) bool { return routerOf(h) == "round_robin" })[0]
+	isRoundRobin := func(shape *Shape) bool { return routerOf(shape) == "round_robin" }
+	best := lists.Filter(sp.ShapesWith(budgetKey, "512"), isRoundRobin)[0]
 
 	held := s.HeldValues(best, best)
 	expect.Same(t, "held", held, Labels{tunable.Router: "round_robin", budgetKey: "512", PoolsAxis: study.OnePool})
-	expect.Same(t, "usual", s.HeldValues(nil, nil), Labels{tunable.Router: "least_loaded", budgetKey: DefaultValue, PoolsAxis: study.OnePool})
-	expect.Same(t, "a border", s.HeldValues(&Shape{Cell: Cell{Kind: SeveralBuckets}, labels: Labels{PoolsAxis: "two"}}, nil)[PoolsAxis], "two")
+	usual := Labels{tunable.Router: "least_loaded", budgetKey: DefaultValue, PoolsAxis: study.OnePool}
+	expect.Same(t, "usual", s.HeldValues(nil, nil), usual)
+	buckets := &Shape{Cell: Cell{Kind: SeveralBuckets}, labels: Labels{PoolsAxis: "two"}}
+	expect.Same(t, "a border", s.HeldValues(buckets, nil)[PoolsAxis], "two")
 
 	// Each budget comes with four routers.
 	budgets := len(sp.shapes) / 4
 	for except, want := range map[string]int{"": 1, tunable.Router: 4, budgetKey: budgets} {
-		expect.Same(t, except, len(lists.Filter(sp.shapes, func(h *Shape) bool { return s.HasHeldValues(h, held, except) })), want)
+		hasHeldValues := func(shape *Shape) bool { return s.HasHeldValues(shape, held, except) }
+		expect.Same(t, except, len(lists.Filter(sp.shapes, hasHeldValues)), want)
 	}
 
 	for mayLead, want := range map[bool]int{false: 1, true: budgets} {
-		other, err := sp.WithLevers(t.Context(), []string{"fp8", "fp8-cache"}, []string{"fp4"}, held, func(Cell) bool { return mayLead })
+		cellMayLead := func(Cell) bool { return mayLead }
+		other, err := sp.WithLevers(t.Context(), []string{"fp8", "fp8-cache"}, []string{"fp4"}, held, cellMayLead)
 		expect.NoError(t, err)
-		expect.Same(t, mayLead, []any{len(other.shapes), other.shapes[0].Levers(), routerOf(other.shapes[0])}, []any{want, "[fp8-cache fp4]", "round_robin"})
+		expect.Equal(t, mayLead, len(other.shapes), want)
+		expect.Same(t, mayLead, other.shapes[0].Levers(), "[fp8-cache fp4]")
+		expect.Equal(t, mayLead, routerOf(other.shapes[0]), "round_robin")
 	}
 }
 
@@ -166,17 +177,27 @@ func TestDefaultShapesAreMarkedByTheirRouterAndBudget(t *testing.T) {
 	sp := spaceOf(t, smallModel+"engine.tensor_parallel_size=1 cluster.topology=aggregated", nil)
 
 	expect.Same(t, "four routers with three budgets", len(sp.shapes), 12)
-	for i, h := range sp.shapes {
-		router, budget := routerOf(h), h.pools[0].TokenBudget()
-		expect.Same(t, h.labels, []any{h.gridIndex, h.IsInitial(), h.hasOtherRouter, h.hasRandomRouter, h.Tuned(), h.IsAdvisory(), h.Changes()},
-			[]any{i, router == "least_loaded" && budget != 2048, router != "least_loaded", router == "random" || router == "power_of_two", OneIf(budget != 8192), false, 0})
+	for i, shape := range sp.shapes {
+		router := routerOf(shape)
+		budget := shape.pools[0].TokenBudget()
+		name := fmt.Sprint(shape.labels)
+		expect.Equal(t, name+": index", shape.gridIndex, i)
+		expect.Equal(t, name+": initial", shape.IsInitial(), router == "least_loaded" && budget != 2048)
+		expect.Equal(t, name+": other router", shape.hasOtherRouter, router != "least_loaded")
+		expect.Equal(t, name+": random router", shape.hasRandomRouter, router == "random" || router == "power_of_two")
+		expect.Equal(t, name+": tuned", shape.Tuned(), OneIf(budget != 8192))
+		expect.Equal(t, name+": advisory", shape.IsAdvisory(), false)
+		expect.Equal(t, name+": changes", shape.Changes(), 0)
 	}
 
+	// Each router has two gaps between its three budgets.
 	expect.Same(t, "gaps", len(sp.Gaps()), 8)
+	budgetOf := func(shape *Shape) string { return configuredValues(t, Smallest(shape), budgetKey) }
 	for i, want := range []string{"512 1024 2048", "2048 4096 8192"} {
-		g := sp.Gaps()[i]
-		expect.Same(t, "a gap", []string{configuredValues(t, Smallest(g.Below), budgetKey), configuredValues(t, Smallest(g.Between), budgetKey), configuredValues(t, Smallest(g.Above), budgetKey)}, "["+want+"]")
-		expect.Same(t, "its index", g.Between.gridIndex, 12+i)
+		gap := sp.Gaps()[i]
+		budgets := []string{budgetOf(gap.Below), budgetOf(gap.Between), budgetOf(gap.Above)}
+		expect.Equal(t, "a gap", strings.Join(budgets, " "), want)
+		expect.Same(t, "its index", gap.Between.gridIndex, 12+i)
 	}
 
 	for label, want := range map[string]int{"512": 0, DefaultValue: 1} {
@@ -192,46 +213,54 @@ func TestChangesAreCountedFromTodaysCommand(t *testing.T) {
 	sp := questionArgs{trace: writeSparseLog(t), set: []string{"latency.gpu=h100-sxm", "cluster.topology=aggregated", tunable.Router + "=random"},
 		command: "vllm serve meta-llama/Llama-3.1-8B -tp 2 --max-num-batched-tokens 2048", change: func(c *Constraints) { c.MaxGPUs = 4 }}.buildSpace(t)
 
-	for _, h := range sp.shapes {
-		keepsBudget := h.pools[0].TokenBudget() == 2048 || h.Has(budgetKey, DefaultValue)
-		expect.Same(t, h.labels, h.Changes(), OneIf(h.pools[0].GPUs() != 2)+OneIf(!keepsBudget))
+	for _, shape := range sp.shapes {
+		keepsBudget := shape.pools[0].TokenBudget() == 2048 || shape.Has(budgetKey, DefaultValue)
+		want := OneIf(shape.pools[0].GPUs() != 2) + OneIf(!keepsBudget)
+		expect.Same(t, shape.labels, shape.Changes(), want)
 	}
-	expect.Same(t, "within --max-gpus", []bool{sp.ShapesWith(tunable.TensorParallel, "4") != nil, sp.ShapesWith(tunable.TensorParallel, "8") != nil}, "[true false]")
+	expect.Equal(t, "within --max-gpus", sp.ShapesWith(tunable.TensorParallel, "4") != nil, true)
+	expect.Equal(t, "beyond --max-gpus", sp.ShapesWith(tunable.TensorParallel, "8") != nil, false)
 }
 
 func TestOnePoolOfAPairRunsBesideAStandIn(t *testing.T) {
 	sp := spaceOf(t, smallModel+"cluster.prefill.engine.tensor_parallel_size=4 cluster.decode.num_instances=1 cluster.router.mode=random "+budgetKey+"=8192 sla.itl_ms=50",
 		func(c *Constraints) { c.MaxGPUs = 6 })
-	expect.Same(t, "decode pools of 1 and 2 GPUs", []int{len(sp.shapes), len(CombinableGroups(sp.shapes)), len(sp.InitialShapes())}, "[2 1 2]")
+	expect.Equal(t, "decode pools of 1 and 2 GPUs", len(sp.shapes), 2)
+	expect.Equal(t, "groups", len(CombinableGroups(sp.shapes)), 1)
+	expect.Equal(t, "initial shapes", len(sp.InitialShapes()), 2)
 
-	found := sp.scope.Isolate(sp.shapes, Decode, nil)[1].WithCounts(5)
+	decodePool := sp.scope.Isolate(sp.shapes, Decode, nil)[1].WithCounts(5)
 	for _, c := range []struct {
 		pool, instances int
 		multiStep       bool
 		want            string // the instances and the speedup of both pools, the bound on TPOT, and the cut of answers
 	}{
-		{Prefill, 1, false, "1 4 - 1000 1000000000 2"},
-		{Prefill, 3, false, "3 6 - 1000 1000000000 2"},
-		{Prefill, 3, true, "3 10 - - 1000000000 0"},
-		{Decode, 20, true, "5 20 1000 - 50 0"},
+		{pool: Prefill, instances: 1, multiStep: false, want: "1 4 - 1000 1000000000 2"},
+		{pool: Prefill, instances: 3, multiStep: false, want: "3 6 - 1000 1000000000 2"},
+		{pool: Prefill, instances: 3, multiStep: true, want: "3 10 - - 1000000000 0"},
+		{pool: Decode, instances: 20, multiStep: true, want: "5 20 1000 - 50 0"},
 	} {
 		sp.scope.Traffic.MultiStep = c.multiStep
-		h := sp.scope.Isolate(sp.shapes, c.pool, &found)[0]
+		shape := sp.scope.Isolate(sp.shapes, c.pool, &decodePool)[0]
 
-		b, cut, err := h.WithCounts(c.instances).Configure()
+		b, cut, err := shape.WithCounts(c.instances).Configure()
 		expect.NoError(t, err)
 
 		got := valuesIn(b, "cluster.prefill.num_instances", "cluster.decode.num_instances", "cluster.prefill.latency.speedup", "cluster.decode.latency.speedup", "sla.itl_ms")
 		expect.Same(t, c, fmt.Sprint(got, " ", cut), c.want)
 	}
 
-	rows := append(sp.ExcludedRows(), sp.shapes[1].WithCounts(2, 3).RowOf(study.Row{}, Labels{"more": "x"}), sp.shapes[0].WithCounts(1, 4).RowOf(study.Row{}, nil))
+	rows := append(sp.ExcludedRows(),
+		sp.shapes[1].WithCounts(2, 3).RowOf(study.Row{}, Labels{"more": "x"}),
+		sp.shapes[0].WithCounts(1, 4).RowOf(study.Row{}, nil))
 	SortRows(rows)
 	table := sp.Results(rows, "more")
 
 	last := len(table.Axes) - 3
 	expect.Same(t, "columns", table.Axes[last:], "[cluster.prefill.num_instances cluster.decode.num_instances more]")
-	expect.Same(t, "rows", []any{len(table.Rows), table.Rows[0].Labels[last:], table.Rows[1].Labels[last:]}, "[4 [1 4 ] [2 3 x]]")
+	expect.Equal(t, "rows", len(table.Rows), 4)
+	expect.Same(t, "first row", table.Rows[0].Labels[last:], "[1 4 ]")
+	expect.Same(t, "second row", table.Rows[1].Labels[last:], "[2 3 x]")
 }
 
 func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
@@ -239,8 +268,9 @@ func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 
 	pairs := OfKind(sp.shapes, PairedPools)
 	expect.Same(t, "four routers with 1 or 2 GPUs in each pool", len(pairs), 16)
-	for _, h := range pairs {
-		expect.Same(t, h.labels, h.IsInitial(), routerOf(h) == "least_loaded" && h.pools[Prefill].GPUs() == h.pools[Decode].GPUs())
+	for _, shape := range pairs {
+		hasEqualPools := shape.pools[Prefill].GPUs() == shape.pools[Decode].GPUs()
+		expect.Same(t, shape.labels, shape.IsInitial(), routerOf(shape) == "least_loaded" && hasEqualPools)
 	}
 	expect.Same(t, "cells", sp.Cells(), "[{h100-sxm 0} {h100-sxm 1}]")
 
@@ -252,7 +282,8 @@ func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 		"": false,
 	} {
 		s := scopeOf(t, set)
-		expect.Same(t, set, s.isAdvisory(s.Fixed, gridPoints(sweep.Grid{axisOf(tunable.Router, "cache_aware")})[0], nil), want)
+		point := gridPoints(sweep.Grid{axisOf(tunable.Router, "cache_aware")})[0]
+		expect.Same(t, set, s.isAdvisory(s.Fixed, point, nil), want)
 	}
 
 	for set, want := range map[string]bool{
@@ -261,7 +292,8 @@ func TestSplitsStartWithEqualLayoutsAndOneThreshold(t *testing.T) {
 		tunable.Router + "=kv_router": false,
 	} {
 		s := scopeOf(t, set)
-		expect.Same(t, set, s.isAdvisory(s.Fixed, gridPoints(sweep.Grid{axisOf(tunable.Router, "kv_router")})[0], nil), want)
+		point := gridPoints(sweep.Grid{axisOf(tunable.Router, "kv_router")})[0]
+		expect.Same(t, set, s.isAdvisory(s.Fixed, point, nil), want)
 	}
 }
 
@@ -269,8 +301,12 @@ func TestABorderGivesAStrictFleetAndAnAdvisoryScoredOne(t *testing.T) {
 	sp := spaceOf(t, smallModel+singleShape, func(c *Constraints) { c.Borders = []int{1500} })
 	paths := []string{"cluster.buckets.0.input_length_max", "cluster.buckets.1.input_length_min", "cluster.buckets.1.num_instances", bucketRouterKey, "cluster.global_router.cache_weight"}
 
-	expect.Same(t, "shapes", []any{sp.scope.HasBorders(), len(sp.shapes), len(sp.advisoryShapes)}, "[true 2 1]")
-	expect.Same(t, "strict", configuredValues(t, OfKind(sp.shapes, SeveralBuckets)[0].WithCounts(2, 3), paths...), `1500 1501 3 "strict_input_length" -`)
+	expect.Equal(t, "has borders", sp.scope.HasBorders(), true)
+	expect.Equal(t, "shapes", len(sp.shapes), 2)
+	expect.Equal(t, "advisory shapes", len(sp.advisoryShapes), 1)
+
+	strict := OfKind(sp.shapes, SeveralBuckets)[0].WithCounts(2, 3)
+	expect.Same(t, "strict", configuredValues(t, strict, paths...), `1500 1501 3 "strict_input_length" -`)
 	expect.Same(t, "scored", configuredValues(t, Smallest(sp.advisoryShapes[0]), paths...), `1500 1501 1 "bucket_score" 0`)
 
 	for want, change := range map[string]func(*Constraints){
@@ -296,18 +332,22 @@ func TestTheUsersAxesReplaceTheDefaultOnes(t *testing.T) {
 			set:   strings.Fields(smallModel),
 			vary:  []string{argument},
 		}.buildSpace(t)
-		expect.Same(t, argument, []any{sp.scope.NotSearched(), len(sp.gaps)}, []any{want, 0})
+		expect.Equal(t, argument+": not searched", sp.scope.NotSearched(), want)
+		expect.Equal(t, argument+": gaps", len(sp.gaps), 0)
 	}
 
 	expect.Same(t, "without own axes", scopeOf(t, smallModel).NotSearched(), "[]")
 
 	s := scopeOf(t, "")
 	s.Also = gridOf(t, tunable.TensorParallel+"=3", "seed=4")
-	expect.Same(t, "--also keeps default values", []string{labelsOf(s.UserAxes()[0]), labelsOf(s.UserAxes()[1])}, "[,3 4]")
+	expect.Equal(t, "--also keeps default values", labelsOf(s.UserAxes()[0]), ",3")
+	expect.Equal(t, "--also with the seed", labelsOf(s.UserAxes()[1]), "4")
 
 	var f fleetGrid
 	f.addAxes(baseWith(t, "cluster={prefill: {}, decode: {}}"), gridOf(t, "cluster.decode.engine.dp_size=2", "cluster.prefill.engine.dp_size=2", "seed=1")...)
-	expect.Same(t, "by pool", [][]string{f.prefillAxes.Names(), f.decodeAxes.Names(), f.commonAxes.Names()}, "[[cluster.prefill.engine.dp_size] [cluster.decode.engine.dp_size] [seed]]")
+	expect.Same(t, "prefill axes", f.prefillAxes.Names(), "[cluster.prefill.engine.dp_size]")
+	expect.Same(t, "decode axes", f.decodeAxes.Names(), "[cluster.decode.engine.dp_size]")
+	expect.Same(t, "common axes", f.commonAxes.Names(), "[seed]")
 }
 
 func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
@@ -317,7 +357,8 @@ func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
 		"32768 cluster.router.mode=random":                               "32768",
 		"32768 cluster.router.mode=random " + prefillTokensKey + "=4096": "4096",
 	} {
-		expect.Same(t, set, configuredValues(t, Smallest(spaceOf(t, sglang+set, nil).shapes[0]), prefillTokensKey), want)
+		shape := spaceOf(t, sglang+set, nil).shapes[0]
+		expect.Same(t, set, configuredValues(t, Smallest(shape), prefillTokensKey), want)
 	}
 
 	for gateway, set := range map[bool]string{true: sglang + "8192", false: smallModel + singleShape} {
@@ -333,10 +374,12 @@ func TestAShapeHasWhatItsScriptStarts(t *testing.T) {
 	sp := spaceOf(t, smallModel+singleShape+"engine.tensor_parallel_size=2 engine.num_gpu_blocks=1000 engine.block_size=16", nil)
 	sp.scope.Traffic.sharesPrefixes = true
 
-	offloaded, err := sp.WithLevers(t.Context(), nil, []string{"host-cache"}, nil, func(Cell) bool { return true })
+	anyCell := func(Cell) bool { return true }
+	offloaded, err := sp.WithLevers(t.Context(), nil, []string{"host-cache"}, nil, anyCell)
 
 	expect.NoError(t, err)
-	expect.Same(t, "vLLM's offload", configuredValues(t, Smallest(offloaded.shapes[0]), tunable.HostRatio, tunable.HostGiB), "0 4")
+	ratioAndGiB := configuredValues(t, Smallest(offloaded.shapes[0]), tunable.HostRatio, tunable.HostGiB)
+	expect.Same(t, "vLLM's offload", ratioAndGiB, "0 4")
 }
 
 func TestTheLongestCallMustFitTheContextAndTheCache(t *testing.T) {
@@ -376,9 +419,11 @@ func TestAPoolsOwnKeysOverrideTheCommonOnes(t *testing.T) {
 	s := scopeOf(t, "engine.tensor_parallel_size=2 engine.dp_size=4 cluster.router.mode=random cluster.cache.l1_ratio=2 latency.enable_expert_parallel=true "+
 		"cluster.prefill.engine.tensor_parallel_size=1 cluster.prefill.router.mode=round_robin cluster.prefill.usd_per_gpu_hour=3 cluster.decode.latency.expert_parallel_size=2")
 
-	expect.Same(t, "layouts", []string{s.todaysLayout(allPools).label(layoutAxis), s.todaysLayout(PrefillSection).label(layoutAxis), s.todaysLayout(DecodeSection).label(layoutAxis)},
-		[]string{"TP2 DP4 EP8", "DP4 EP4", "TP2 DP4 EP2"})
-	expect.Same(t, "routers", []string{s.todaysRouter(), scopeOf(t, tunable.Router+"=random").todaysRouter()}, "[round_robin random]")
+	expect.Equal(t, "common layout", s.todaysLayout(allPools).label(layoutAxis), "TP2 DP4 EP8")
+	expect.Equal(t, "prefill layout", s.todaysLayout(PrefillSection).label(layoutAxis), "DP4 EP4")
+	expect.Equal(t, "decode layout", s.todaysLayout(DecodeSection).label(layoutAxis), "TP2 DP4 EP2")
+	expect.Equal(t, "the pool's router", s.todaysRouter(), "round_robin")
+	expect.Equal(t, "the common router", scopeOf(t, tunable.Router+"=random").todaysRouter(), "random")
 
 	paths := []string{tunable.TensorParallel, tunable.ExpertParallel, tunable.Price, tunable.HostRatio}
 	expect.Same(t, "as a prefill pool", valuesIn(mirroredPair(s.Fixed, PrefillSection), paths...), "1 - 3 2")
@@ -396,7 +441,8 @@ func TestTheSearchDropsScalingAndNamesIt(t *testing.T) {
 // deployedAs lists the shapes on H200s for a deployment's file.
 func deployedAs(t *testing.T, text string) *Space {
 	t.Helper()
-	file, log := filepath.Join(t.TempDir(), "chat.yaml"), writeSparseLog(t)
+	file := filepath.Join(t.TempDir(), "chat.yaml")
+	log := writeSparseLog(t)
 	expect.NoError(t, os.WriteFile(file, []byte(text), 0o666))
 
 	base, err := config.LoadBase(config.Sources{
@@ -433,10 +479,12 @@ spec:
 `)
 
 	expect.Same(t, "routers", routersOf(sp), "[random random]")
-	expect.Same(t, "today's layout is first", labelsOf(sp.axes[slices.Index(sp.axes.Names(), tunable.TensorParallel)]), "2,1,4,8")
+	layouts := sp.axes[slices.Index(sp.axes.Names(), tunable.TensorParallel)]
+	expect.Same(t, "today's layout is first", labelsOf(layouts), "2,1,4,8")
 
 	for gpus, want := range map[int]string{2: "", 8: "", 16: "One pod cannot hold 16 GPUs"} {
-		expect.Says(t, gpus, sp.scope.checkPodsFit([]*run.Pool{poolOn("h200-sxm", gpus, 1, nil)}), want)
+		pools := []*run.Pool{poolOn("h200-sxm", gpus, 1, nil)}
+		expect.Says(t, gpus, sp.scope.checkPodsFit(pools), want)
 	}
 
 	today, err := sp.scope.AsDeployed()

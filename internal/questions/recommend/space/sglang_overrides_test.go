@@ -25,11 +25,11 @@ func TestDataParallelRanksGetTheLimitThatTheirCacheCannotExceed(t *testing.T) {
 		set       []string
 		sequences int
 	}{
-		{16000, nil, 32},
-		{6000, nil, 64},
-		{100, nil, 256},
-		{16000, []string{"engine.max_num_seqs=100"}, 100},
-		{16000, []string{"engine.gpu_memory_utilization=0.85"}, 2048},
+		{prompt: 16000, set: nil, sequences: 32},
+		{prompt: 6000, set: nil, sequences: 64},
+		{prompt: 100, set: nil, sequences: 256},
+		{prompt: 16000, set: []string{"engine.max_num_seqs=100"}, sequences: 100},
+		{prompt: 16000, set: []string{"engine.gpu_memory_utilization=0.85"}, sequences: 2048},
 	} {
 		sp := underSGLang(t, "h200", "glm-5.2-fp8", c.prompt, c.set...)
 

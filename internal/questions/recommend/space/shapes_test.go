@@ -3,7 +3,6 @@ package space
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -37,12 +36,28 @@ func TestACandidateCostsTheGPUsOfItsPools(t *testing.T) {
 	}}
 	c := pair.WithCounts(3, 5)
 
-	expect.Same(t, "GPUs and cost", []any{c.PoolSizes(), c.NumGPUs(), c.Cost()}, "[[6 20] 26 89]")
-	expect.Near(t, "without a price", (&Shape{pools: []*run.Pool{poolOn("a", 4, 1, nil)}}).WithCounts(3).Cost(), 12)
-	expect.Same(t, "other counts", [][]int{c.Times(1.5).Counts, c.Times(0.1).Counts, c.With(Decode, 7).Counts, Smallest(pair).Counts, c.Counts}, "[[5 8] [1 1] [3 7] [1 1] [3 5]]")
-	expect.Same(t, "keys", []bool{c.Key() == pair.WithCounts(3, 5).Key(), c.Key() == pair.WithCounts(5, 3).Key()}, "[true false]")
-	expect.Same(t, "order", []int{InGridOrder(c, pair.WithCounts(3, 4)), InGridOrder(c, (&Shape{gridIndex: 1}).WithCounts(1))}, "[1 -1]")
-	expect.Same(t, "names", []string{gpuOf(pair.pools), gpuOf([]*run.Pool{pair.pools[0], pair.pools[0]})}, "[a + b a]")
+	expect.Same(t, "GPUs by pool", c.PoolSizes(), "[6 20]")
+	expect.Equal(t, "GPUs", c.NumGPUs(), 26)
+	expect.Equal(t, "6 GPUs at $1.50 and 20 at $4", c.Cost(), 89)
+	unpriced := &Shape{pools: []*run.Pool{poolOn("a", 4, 1, nil)}}
+	expect.Near(t, "without a price", unpriced.WithCounts(3).Cost(), 12)
+
+	expect.Equal(t, "half as many again", c.Times(1.5).Counts, []int{5, 8})
+	expect.Equal(t, "a tenth", c.Times(0.1).Counts, []int{1, 1})
+	expect.Equal(t, "another decode pool", c.With(Decode, 7).Counts, []int{3, 7})
+	expect.Equal(t, "the smallest", Smallest(pair).Counts, []int{1, 1})
+	expect.Equal(t, "the original stays", c.Counts, []int{3, 5})
+
+	expect.Equal(t, "key of equal counts", c.Key() == pair.WithCounts(3, 5).Key(), true)
+	expect.Equal(t, "key of swapped counts", c.Key() == pair.WithCounts(5, 3).Key(), false)
+
+	laterShape := &Shape{gridIndex: 1}
+	expect.Equal(t, "after a smaller size", InGridOrder(c, pair.WithCounts(3, 4)), 1)
+	expect.Equal(t, "before a later shape", InGridOrder(c, laterShape.WithCounts(1)), -1)
+
+	prefill := pair.pools[0]
+	expect.Equal(t, "name of two GPU types", gpuOf(pair.pools), "a + b")
+	expect.Equal(t, "name of one GPU type", gpuOf([]*run.Pool{prefill, prefill}), "a")
 }
 
 func TestAnotherRouterIsRedundantBeforeASingleRank(t *testing.T) {
@@ -50,52 +65,63 @@ func TestAnotherRouterIsRedundantBeforeASingleRank(t *testing.T) {
 		instances, ranks  int
 		other, isNeedless bool
 	}{
-		{1, 1, true, true},
-		{1, 1, false, false},
-		{2, 1, true, false},
-		{1, 2, true, false},
+		{instances: 1, ranks: 1, other: true, isNeedless: true},
+		{instances: 1, ranks: 1, other: false, isNeedless: false},
+		{instances: 2, ranks: 1, other: true, isNeedless: false},
+		{instances: 1, ranks: 2, other: true, isNeedless: false},
 	} {
-		h := &Shape{
+		shape := &Shape{
 			pools:          []*run.Pool{poolOn("a", 2, c.ranks, nil)},
 			hasOtherRouter: c.other,
 		}
 
-		expect.Same(t, c, []bool{h.WithCounts(c.instances).IsRedundant(), HasUsualRouter([]*Shape{h})}, []bool{c.isNeedless, !c.other})
+		expect.Equal(t, c, shape.WithCounts(c.instances).IsRedundant(), c.isNeedless)
+		expect.Equal(t, c, HasUsualRouter([]*Shape{shape}), !c.other)
 	}
 }
 
 func TestCostsCompareOnlyIfAllOrNoneHaveAPrice(t *testing.T) {
+	unpriced := func(gpu string, tp int) *run.Pool { return poolOn(gpu, tp, 1, nil) }
+	pricedAt := func(gpu string, usd float64) *run.Pool { return poolOn(gpu, 1, 1, &usd) }
+
 	for i, c := range []struct {
 		pools  []*run.Pool
 		priced bool
 		want   string
 	}{
-		{[]*run.Pool{poolOn("a", 1, 1, nil), poolOn("a", 2, 1, nil)}, false, ""},
-		{[]*run.Pool{poolOn("a", 1, 1, nil)}, true, "no price for a was"},
-		{[]*run.Pool{poolOn("b", 1, 1, nil), poolOn("a", 1, 1, nil)}, false, "no price for a and b was"},
-		{[]*run.Pool{poolOn("a", 1, 1, new(2.0)), poolOn("a", 1, 1, nil)}, false, "no price for a was"},
-		{[]*run.Pool{poolOn("a", 1, 1, new(2.0)), poolOn("b", 1, 1, new(3.0))}, true, ""},
-		{[]*run.Pool{poolOn("a", 1, 1, new(0.0))}, true, "must be above 0, but is 0"},
+		{pools: []*run.Pool{unpriced("a", 1), unpriced("a", 2)}},
+		{pools: []*run.Pool{unpriced("a", 1)}, priced: true, want: "no price for a was"},
+		{pools: []*run.Pool{unpriced("b", 1), unpriced("a", 1)}, want: "no price for a and b was"},
+		{pools: []*run.Pool{pricedAt("a", 2.0), unpriced("a", 1)}, want: "no price for a was"},
+		{pools: []*run.Pool{pricedAt("a", 2.0), pricedAt("b", 3.0)}, priced: true},
+		{pools: []*run.Pool{pricedAt("a", 0.0)}, priced: true, want: "must be above 0, but is 0"},
 	} {
-		expect.Says(t, i, checkPrices([]*Shape{{pools: c.pools}}, c.priced), c.want)
+		shapes := []*Shape{{pools: c.pools}}
+		expect.Says(t, i, checkPrices(shapes, c.priced), c.want)
 	}
 }
 
 func TestAnEmptySpaceIsAMistakeUnlessTheGPUsAreTooSmall(t *testing.T) {
-	small, invalid, failed := &tooSmallError{text: "small"}, errors.New("invalid"), errors.New("failed")
+	small := &tooSmallError{text: "small"}
+	invalid := errors.New("invalid")
+	failed := errors.New("failed")
 
 	for i, c := range []struct {
 		excluded, failed []error
 		want             string
 	}{
-		{nil, nil, ""},
-		{[]error{invalid, small}, nil, ""},
-		{[]error{invalid, failed}, nil, "invalid"},
-		{[]error{small, failed}, []error{failed}, "failed"},
-		{[]error{small}, []error{small}, ""},
-		{[]error{errBeyondContext, small}, nil, errBeyondContext.Error()},
-		{[]error{small, &keys.Problem{Key: "arrival.rate", Text: "slow"}}, nil, "slow"},
-		{[]error{small, &keys.Problem{Key: "engine.dp_size"}}, nil, ""},
+		{excluded: nil, failed: nil, want: ""},
+		{excluded: []error{invalid, small}, failed: nil, want: ""},
+		{excluded: []error{invalid, failed}, failed: nil, want: "invalid"},
+		{excluded: []error{small, failed}, failed: []error{failed}, want: "failed"},
+		{excluded: []error{small}, failed: []error{small}, want: ""},
+		{excluded: []error{errBeyondContext, small}, failed: nil, want: errBeyondContext.Error()},
+		{
+			excluded: []error{small, &keys.Problem{Key: "arrival.rate", Text: "slow"}},
+			failed:   nil,
+			want:     "slow",
+		},
+		{excluded: []error{small, &keys.Problem{Key: "engine.dp_size"}}, failed: nil, want: ""},
 	} {
 		sp := &Space{}
 		for _, why := range c.excluded {
@@ -134,7 +160,12 @@ func TestExclusionsAreCountedByLayoutAndKind(t *testing.T) {
 		got = append(got, fmt.Sprintf("%d %s (%s)", e.Shapes, e.Reason, e.Remedy))
 	}
 
-	expect.Same(t, "reasons", got, []string{"2 l4 TP1: 3 GB short ()", "1 l4 TP2: 1 GB short (mend)", "2 each needs more GPUs than --max-gpus allows ()", "1 no room ()"})
+	expect.Same(t, "reasons", got, []string{
+		"2 l4 TP1: 3 GB short ()",
+		"1 l4 TP2: 1 GB short (mend)",
+		"2 each needs more GPUs than --max-gpus allows ()",
+		"1 no room ()",
+	})
 	expect.Says(t, "the context", sp.contextFinding(), "2 of 7 configurations*--max-model-len 900")
 }
 
@@ -157,7 +188,9 @@ func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
 		variedKeys: []string{"engine.speculative"},
 	}
 
-	expect.Same(t, "likely, initial, pairs", [][]int{gridIndices(sp.Likely()), gridIndices(sp.InitialShapes()), gridIndices(OfKind(sp.shapes, PairedPools))}, "[[1 3] [1 2 3] [3]]")
+	expect.Same(t, "likely", gridIndices(sp.Likely()), "[1 3]")
+	expect.Same(t, "initial if none is marked", gridIndices(sp.InitialShapes()), "[1 2 3]")
+	expect.Same(t, "pairs", gridIndices(OfKind(sp.shapes, PairedPools)), "[3]")
 
 	sp.shapes[1].isInitial = true
 	expect.Same(t, "initial", gridIndices(sp.InitialShapes()), "[2]")
@@ -166,12 +199,18 @@ func TestShapesAreSelectedByTheirMarksAndLabels(t *testing.T) {
 		expect.Same(t, label, gridIndices(sp.ShapesWith("x", label)), want)
 	}
 
-	expect.Same(t, "counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "1"}}).gridIndex, 3)
-	expect.Same(t, "no counterpart", sp.Counterpart(&Shape{Cell: b, labels: Labels{"x": "2"}}) == nil, true)
+	listed := &Shape{Cell: b, labels: Labels{"x": "1"}}
+	unlisted := &Shape{Cell: b, labels: Labels{"x": "2"}}
+	expect.Same(t, "counterpart", sp.Counterpart(listed).gridIndex, 3)
+	expect.Same(t, "no counterpart", sp.Counterpart(unlisted) == nil, true)
 
 	expect.Same(t, "cells", sp.Cells(), "[{c 0} {a 0} {b 1} {d 0}]")
-	expect.Same(t, "varied", []bool{sp.Varies("engine.speculative.method"), sp.Varies("engine.dp_size")}, "[true false]")
-	expect.Same(t, "differences", sp.shapes[0].Differences(&Shape{labels: Labels{"x": "one", "y": "1", "z": "1"}}), 2)
+	expect.Equal(t, "a key of a varied section", sp.Varies("engine.speculative.method"), true)
+	expect.Equal(t, "another key", sp.Varies("engine.dp_size"), false)
+
+	// The label "one" is an alias, so only y and z differ.
+	other := &Shape{labels: Labels{"x": "one", "y": "1", "z": "1"}}
+	expect.Same(t, "differences", sp.shapes[0].Differences(other), 2)
 }
 
 func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
@@ -200,28 +239,43 @@ func TestNearerShapesOnlyTakeBackChanges(t *testing.T) {
 		best = tuned(0, kind, 1, "r", "1")
 		lever := tuned(5, kind, 0, "r", "1")
 		lever.levers = []string{"fp8"}
-		sp.shapes = []*Shape{best, tuned(1, kind, 0, "r", "2"), tuned(2, kind, 0, "r", "1"), tuned(3, kind, 0, "s", "1"), tuned(4, SeveralBuckets, 0, "r", "1"), lever}
+		sp.shapes = []*Shape{
+			best,
+			tuned(1, kind, 0, "r", "2"),
+			tuned(2, kind, 0, "r", "1"),
+			tuned(3, kind, 0, "s", "1"),
+			tuned(4, SeveralBuckets, 0, "r", "1"),
+			lever,
+		}
 
 		expect.Same(t, "to the defaults", gridIndices(sp.NearerToDefaults(best)), want)
 	}
 
 	best = tuned(0, OnePool, 0, "r", "1")
 	best.noPrefixCache = true
-	sp.shapes = []*Shape{best, tuned(1, OnePool, 1, "r", "2"), tuned(2, OnePool, 0, "r", "2"), tuned(3, OnePool, 0, "s", "1"), tuned(4, PairedPools, 0, "r", "1")}
+	sp.shapes = []*Shape{
+		best,
+		tuned(1, OnePool, 1, "r", "2"),
+		tuned(2, OnePool, 0, "r", "2"),
+		tuned(3, OnePool, 0, "s", "1"),
+		tuned(4, PairedPools, 0, "r", "1"),
+	}
 	expect.Same(t, "with prefix caching", gridIndices(sp.withPrefixCaching(best)), "[2 1]")
 }
 
 func TestLayoutsAreNamedByTheirSizesAboveOne(t *testing.T) {
-	for l, want := range map[parallelLayout][2]string{
+	for layout, want := range map[parallelLayout]struct{ onLayoutAxis, onTPAxis string }{
 		{tp: 1, dp: 1, ep: 1, pp: 1, dcp: 1}:        {"TP1", "1"},
 		{tp: 1, dp: 8, ep: 8, deepEP: true}:         {"DP8 EP8 DeepEP", "1 DeepEP"},
 		{tp: 2, dp: 2, ep: 4}:                       {"TP2 DP2 EP4", "2"},
 		{tp: 8, pp: 2, dcp: 4, noPrefixCache: true}: {"TP8 PP2 DCP4 no prefix cache", "8 PP2 DCP4 no prefix cache"},
 	} {
-		expect.Same(t, l, [2]string{l.label(layoutAxis), l.label(tunable.TensorParallel)}, want)
+		expect.Equal(t, layout, layout.label(layoutAxis), want.onLayoutAxis)
+		expect.Equal(t, layout, layout.label(tunable.TensorParallel), want.onTPAxis)
 	}
 
-	expect.Same(t, "keys", keysOf(parallelLayout{tp: 2, ep: 1, noRedundantExperts: true}.assignments(DecodeSection)),
+	layout := parallelLayout{tp: 2, ep: 1, noRedundantExperts: true}
+	expect.Same(t, "keys", keysOf(layout.assignments(DecodeSection)),
 		"cluster.decode.engine.tensor_parallel_size cluster.decode.latency.expert_parallel_size cluster.decode.latency.experts.redundant")
 }
 
@@ -234,7 +288,10 @@ func keysOf(assignments []keys.Assignment) string {
 }
 
 func TestAPairsLabelNamesBothValuesIfTheyDiffer(t *testing.T) {
-	got := gridPoint{labels: Labels{"a": "1", "b": "2", "c": "3"}}.merge(gridPoint{labels: Labels{"a": "1", "b": "4", "d": "5"}})
+	prefill := gridPoint{labels: Labels{"a": "1", "b": "2", "c": "3"}}
+	decode := gridPoint{labels: Labels{"a": "1", "b": "4", "d": "5"}}
+
+	got := prefill.merge(decode)
 
 	expect.Same(t, "labels", got.labels, Labels{"a": "1", "b": "2 + 4", "c": "3", "d": "5"})
 }
@@ -249,5 +306,5 @@ func TestLeversWithOneKeyAreNeverCombined(t *testing.T) {
 		got = append(got, strings.Join(names, "+"))
 	}
 
-	expect.Same(t, "sets", slices.Concat([]string{"none" + got[0]}, got[1:]), "[none fp8 fp4 mtp fp8+mtp fp4+mtp]")
+	expect.Equal(t, "sets", got, []string{"", "fp8", "fp4", "mtp", "fp8+mtp", "fp4+mtp"})
 }

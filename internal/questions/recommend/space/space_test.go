@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -70,9 +71,9 @@ func (a questionArgs) buildSpace(t *testing.T) *Space {
 		a.change(&c)
 	}
 
-	lab := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil)}
-	check(lab.Open(c.Base, nil))
-	scope, err := NewScope(lab, c)
+	builder := &sweep.TrialBuilder{Runner: trial.NewRunner(0, nil)}
+	check(builder.Open(c.Base, nil))
+	scope, err := NewScope(builder, c)
 	check(err)
 	sp, err := scope.List(t.Context(), nil)
 	check(err)
@@ -80,7 +81,7 @@ func (a questionArgs) buildSpace(t *testing.T) *Space {
 }
 
 func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
-	for hardware, want := range map[string][2]string{
+	for hardware, want := range map[string]struct{ has, lacks string }{
 		hardwareOf("h100-sxm", "llama-3.1-8b"):   {"1,2,4,8", "16"},
 		hardwareOf("h100-sxm", "llama-3.1-405b"): {"16,16 DCP2,8 PP2,8 PP4", "DP"},
 		hardwareOf("h100-sxm", "deepseek-v3"):    {"TP8 PP4 DCP8,DP16 EP16,DP32 EP32", "DP64"},
@@ -100,8 +101,11 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 			return strings.Join(all, ",")
 		}
 
-		if got := list(metrics.Aggregated); !strings.Contains(got, want[0]) || strings.Contains(got, want[1]) || strings.Contains(list(metrics.PrefillPool), "DCP") {
-			t.Errorf("%s: %s, want %s and no %s", hardware, got, want[0], want[1])
+		if got := list(metrics.Aggregated); !strings.Contains(got, want.has) || strings.Contains(got, want.lacks) {
+			t.Errorf("%s: %s, want %s and no %s", hardware, got, want.has, want.lacks)
+		}
+		if got := list(metrics.PrefillPool); strings.Contains(got, "DCP") {
+			t.Errorf("%s: a prefill pool gets %s, want no DCP", hardware, got)
 		}
 	}
 }
@@ -123,7 +127,8 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 			vary:  []string{"seed=1"},
 		}.buildSpace(t)
 
-		start := sp.Scope().cachedStartUp(sp.Scope().Fixed, metrics.Aggregated)
+		scope := sp.Scope()
+		start := scope.cachedStartUp(scope.Fixed, metrics.Aggregated)
 		if start.err != nil {
 			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
 				t.Errorf("%s: %v", name, start.err)
@@ -138,15 +143,17 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		}
 
 		// The server must not start with the next higher limit.
-		sequences, context := 2*start.repairs[0].Value, 0
+		repaired := start.repairs[0].Value
+		sequences, context := 2*repaired, 0
 		if c.want == tunable.MaxModelLen {
 			const room = 1_000_000_000 / (128 << 10) // the tokens of this model in a GB
-			if err := sp.Scope().startWithLimits(sp.Scope().Fixed, metrics.Aggregated, 0, start.repairs[0].Value+room-1).err; err != nil {
+			withRoom := scope.startWithLimits(scope.Fixed, metrics.Aggregated, 0, repaired+room-1)
+			if err := withRoom.err; err != nil {
 				t.Errorf("%s: %v leaves no room: %v", name, start.repairs, err)
 			}
-			sequences, context = 0, start.repairs[0].Value+room+sweep.ContextStep
+			sequences, context = 0, repaired+room+sweep.ContextStep
 		}
-		if sp.Scope().startWithLimits(sp.Scope().Fixed, metrics.Aggregated, sequences, context).err == nil {
+		if scope.startWithLimits(scope.Fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
 		}
 	}
@@ -161,7 +168,8 @@ func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 			set:    []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own},
 		}.buildSpace(t)
 
-		if got := sp.Shapes()[1].Pools()[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
+		got := sp.Shapes()[1].Pools()[0].Engine
+		if got.Speculative == nil || got.MaxNumSeqs != want {
 			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
 		}
 	}
@@ -173,7 +181,8 @@ func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
 
 	values, _, err := sp.Scope().bucketValues()
 
-	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(sp.Scope().Fixed, bucketRouterKey) {
+	grid := sweep.Grid{{Values: values}}
+	if err != nil || len(values) == 0 || grid.Sets(sp.Scope().Fixed, bucketRouterKey) {
 		t.Errorf("%v, %v", values, err)
 	}
 }
@@ -195,7 +204,8 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 
 		var got []string
 		for _, axis := range sp.Axes() {
-			got = append(got, fmt.Sprint(axis.Name[strings.LastIndexByte(axis.Name, '.')+1:], " ", len(axis.Values)))
+			shortName := axis.Name[strings.LastIndexByte(axis.Name, '.')+1:]
+			got = append(got, fmt.Sprint(shortName, " ", len(axis.Values)))
 		}
 		if strings.Join(got, ", ") != want {
 			t.Errorf("%v, want %s", got, want)
@@ -250,8 +260,10 @@ func TestEveryRouterCanHaveABudgetBetweenTheUsualOnes(t *testing.T) {
 	for _, router := range []string{"least_loaded", "round_robin", "random", "power_of_two"} {
 		beside := sp.Beside(gap, tunable.Router, router)
 
-		if len(beside) != 1 || !beside[0].Has(tunable.Router, router) || beside[0].Differences(gap) > 1 {
-			t.Errorf("%s: %d shapes beside %v", router, len(beside), gap.Labels())
+		if len(beside) != 1 {
+			t.Fatalf("%s: %d shapes beside %v", router, len(beside), gap.Labels())
 		}
+		expect.Equal(t, router, beside[0].Has(tunable.Router, router), true)
+		expect.Equal(t, router+" is the only difference", beside[0].Differences(gap) <= 1, true)
 	}
 }

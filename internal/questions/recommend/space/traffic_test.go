@@ -50,8 +50,10 @@ func taskAt(ms float64, lengths ...int32) *trace.Task {
 func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 	lengths := trace.Header{Depth: trace.Lengths}
 	log := []*trace.Task{taskAt(0, 300, 1), taskAt(1, 100, 50), taskAt(2, 900, 7)}
-	single, drawn := trace.Of(lengths, log...), trace.Of(trace.Header{Depth: trace.Lengths, Format: frommeans.Format}, log...)
-	steps := trace.Of(lengths, taskAt(0, 300, 1, 400, 2, 500, 3), taskAt(1, 100, 50))
+	single := trace.Of(lengths, log...)
+	drawn := trace.Of(trace.Header{Depth: trace.Lengths, Format: frommeans.Format}, log...)
+	threeCalls := taskAt(0, 300, 1, 400, 2, 500, 3)
+	steps := trace.Of(lengths, threeCalls, taskAt(1, 100, 50))
 
 	// Each want has the prompts, the longest call and output, the numbers of calls and tasks, and the traits that hold.
 	for _, c := range []struct {
@@ -67,11 +69,12 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 		{steps, "arrival.turns=recorded", "[100 300 400 500] 503 50, 4 2, steps sessions"},
 		{drawn, "", "[100 300 900] 950 50, 3 3, assumed"},
 	} {
-		f, err := readTraffic(c.trace, baseWith(t, strings.Fields(c.set)...).Written())
+		traffic, err := readTraffic(c.trace, baseWith(t, strings.Fields(c.set)...).Written())
 		expect.NoError(t, err)
 
-		got := fmt.Sprintf("%v %d %d, %v %v,", f.promptLengths, f.LongestCall(), f.longestOutput, f.Calls, f.Tasks)
-		for i, holds := range []bool{f.ClosedLoop, f.FixedTasks, f.MultiStep, f.hasSessions, f.Assumed} {
+		got := fmt.Sprintf("%v %d %d, %v %v,", traffic.promptLengths, traffic.LongestCall(), traffic.longestOutput, traffic.Calls, traffic.Tasks)
+		traits := []bool{traffic.ClosedLoop, traffic.FixedTasks, traffic.MultiStep, traffic.hasSessions, traffic.Assumed}
+		for i, holds := range traits {
 			if holds {
 				got += []string{" closed", " fixed", " steps", " sessions", " assumed"}[i]
 			}
@@ -83,15 +86,19 @@ func TestTrafficHoldsTheCallsThatARunReleases(t *testing.T) {
 		prefix int
 		cached *float64
 		want   bool
-	}{{0, nil, false}, {1, nil, true}, {0, new(0.1), true}} {
+	}{
+		{prefix: 0, cached: nil, want: false},
+		{prefix: 1, cached: nil, want: true},
+		{prefix: 0, cached: new(0.1), want: true},
+	} {
 		settings := *baseWith(t).Written()
 		settings.Trace.SharedPrefix = c.prefix
 		settings.Trace.Cached = c.cached
 
-		f, err := readTraffic(drawn, &settings)
+		traffic, err := readTraffic(drawn, &settings)
 
 		expect.NoError(t, err)
-		expect.Same(t, c, f.sharesPrefixes, c.want)
+		expect.Same(t, c, traffic.sharesPrefixes, c.want)
 	}
 }
 
@@ -105,7 +112,10 @@ func TestTasksThatStartAtOnceStateNoLoad(t *testing.T) {
 		{[]*trace.Task{taskAt(5, 1, 1)}, "", ""},
 		{[]*trace.Task{taskAt(5, 1, 1), taskAt(5, 2, 1)}, "arrival.concurrency=2", ""},
 	} {
-		_, err := readTraffic(trace.Of(trace.Header{Depth: trace.Lengths}, c.tasks...), baseWith(t, strings.Fields(c.set)...).Written())
+		log := trace.Of(trace.Header{Depth: trace.Lengths}, c.tasks...)
+		settings := baseWith(t, strings.Fields(c.set)...).Written()
+
+		_, err := readTraffic(log, settings)
 
 		expect.Says(t, i, err, c.want)
 	}
@@ -131,10 +141,10 @@ func TestScalingMultipliesTheUsersAndTheLimit(t *testing.T) {
 		factor float64
 		want   string
 	}{
-		{"", 2, "2 -"},
-		{"arrival.scale=1.1 limits.requests=5", 3, "3.3 15"},
-		{"limits.requests=5", 0.05, "0.05 1"},
-		{"limits.requests=2000000000", 2, "2 2147483647"},
+		{set: "", factor: 2, want: "2 -"},
+		{set: "arrival.scale=1.1 limits.requests=5", factor: 3, want: "3.3 15"},
+		{set: "limits.requests=5", factor: 0.05, want: "0.05 1"},
+		{set: "limits.requests=2000000000", factor: 2, want: "2 2147483647"},
 	} {
 		b := baseWith(t, strings.Fields(c.set)...)
 
@@ -154,14 +164,22 @@ func labelsOf(axis keys.Axis) string {
 }
 
 func TestRoutersFollowWhatTheTrafficHas(t *testing.T) {
-	for has, want := range map[[2]bool]string{ // prefixes, sessions
-		{false, false}: "least_loaded: least_loaded,round_robin,power_of_two,random",
-		{false, true}:  "least_loaded: least_loaded,round_robin,session_affinity,power_of_two,random",
-		{true, false}:  "cache_aware: least_loaded,round_robin,cache_aware,power_of_two,random,kv_router,llm_d",
-		{true, true}:   "session_affinity: least_loaded,round_robin,cache_aware,session_affinity,power_of_two,random,kv_router,llm_d",
+	for _, c := range []struct {
+		prefixes, sessions bool
+		likeliest, all     string
+	}{
+		{likeliest: "least_loaded", all: "least_loaded,round_robin,power_of_two,random"},
+		{sessions: true, likeliest: "least_loaded", all: "least_loaded,round_robin,session_affinity,power_of_two,random"},
+		{prefixes: true, likeliest: "cache_aware", all: "least_loaded,round_robin,cache_aware,power_of_two,random,kv_router,llm_d"},
+		{
+			prefixes: true, sessions: true, likeliest: "session_affinity",
+			all: "least_loaded,round_robin,cache_aware,session_affinity,power_of_two,random,kv_router,llm_d",
+		},
 	} {
-		s := &Scope{Traffic: &Traffic{sharesPrefixes: has[0], hasSessions: has[1]}}
-		expect.Same(t, has, s.likeliestRouter()+": "+labelsOf(s.routerGrid(baseWith(t))[0]), want)
+		s := &Scope{Traffic: &Traffic{sharesPrefixes: c.prefixes, hasSessions: c.sessions}}
+
+		expect.Equal(t, c, s.likeliestRouter(), c.likeliest)
+		expect.Equal(t, c, labelsOf(s.routerGrid(baseWith(t))[0]), c.all)
 	}
 }
 
@@ -177,11 +195,13 @@ func TestToolCallsShowInToolRunsAndFinishReasons(t *testing.T) {
 		{kind: trace.Tool, want: true},
 	} {
 		task := taskAt(0, 10, 10, 10, 10)
-		task.Nodes[1].Kind, task.Nodes[1].Details = c.kind, &trace.Details{Finish: c.finish}
+		task.Nodes[1].Kind = c.kind
+		task.Nodes[1].Details = &trace.Details{Finish: c.finish}
+		log := trace.Of(trace.Header{Depth: trace.Lengths}, task, taskAt(1000, 10, 10))
 
-		f, err := readTraffic(trace.Of(trace.Header{Depth: trace.Lengths}, task, taskAt(1000, 10, 10)), baseWith(t).Written())
+		traffic, err := readTraffic(log, baseWith(t).Written())
 
 		expect.NoError(t, err)
-		expect.Equal(t, fmt.Sprint(c), f.CallsTools, c.want)
+		expect.Equal(t, fmt.Sprint(c), traffic.CallsTools, c.want)
 	}
 }

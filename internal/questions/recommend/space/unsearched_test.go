@@ -30,9 +30,13 @@ func TestAnAxisThatIsNeitherGivenNorSearchedTakesItsFirstValue(t *testing.T) {
 		if c.trace == "" {
 			c.trace = writeSparseLog(t)
 		}
+		question := questionArgs{trace: c.trace, set: strings.Fields(c.set), command: c.command, vary: []string{"seed=1"}}
+
+		shapes := question.buildSpace(t).shapes
+
 		var got []string
-		for _, h := range (questionArgs{trace: c.trace, set: strings.Fields(c.set), command: c.command, vary: []string{"seed=1"}}).buildSpace(t).shapes {
-			got = append(got, configuredValues(t, Smallest(h), c.key))
+		for _, shape := range shapes {
+			got = append(got, configuredValues(t, Smallest(shape), c.key))
 		}
 		expect.Same(t, c.name, strings.Join(got, " "), c.want)
 	}
@@ -56,8 +60,9 @@ func TestGeneratedTurnsWithoutAPauseGetOnlyRoutersThatFollowThem(t *testing.T) {
 		{name: "a varied router", set: clients + turns, vary: tunable.Router + "=least_loaded,random", wantLeastLoaded: true},
 	} {
 		set := strings.Fields(smallModel + "trace.input=1000 trace.output=10 " + c.set)
+		question := questionArgs{set: set, vary: []string{cmp.Or(c.vary, "seed=1")}}
 
-		shapes := questionArgs{set: set, vary: []string{cmp.Or(c.vary, "seed=1")}}.buildSpace(t).shapes
+		shapes := question.buildSpace(t).shapes
 
 		isLeastLoaded := func(shape *Shape) bool {
 			return configuredValues(t, Smallest(shape), tunable.Router) == `"least_loaded"`
