@@ -145,7 +145,8 @@ func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 		s, best := ranOn(t, serialQuestion(evenLog(t, 4, 1), "sla.ttft_ms=1500"), instances)
 
 		found, err := checkFragility(t.Context(), s, best)
-		expect.Says(t, err, wordsOf(found), want)
+		expect.NoError(t, err)
+		expect.Says(t, instances, wordsOf(found), want)
 	}
 }
 
@@ -286,6 +287,7 @@ func TestOnlyCallsThatWaitForOthersAreComparedWithFourTimesTheFleet(t *testing.T
 		s.Space().Scope().Traffic.ClosedLoop = waits
 
 		found, err := checkClosedLoop(t.Context(), s, best)
-		expect.Says(t, err, wordsOf(found), want)
+		expect.NoError(t, err)
+		expect.Says(t, waits, wordsOf(found), want)
 	}
 }

@@ -174,7 +174,8 @@ func TestACliffIsBisectedTowardsTheHighestThroughput(t *testing.T) {
 	} {
 		runs, err := f.bisectCliff(t.Context(), speedBracket{c.fast, c.slow})
 
-		expect.Same(t, err, slotsOf(runs), c.want)
+		expect.NoError(t, err)
+		expect.Same(t, "slots", slotsOf(runs), c.want)
 	}
 }
 

@@ -91,14 +91,17 @@ func TestALeverAppliesOnlyWhereItChangesSomething(t *testing.T) {
 	} {
 		s := scopeOf(t, smallModel+c.set)
 
-		assignments, got := s.applyLever(leversNamed([]string{c.lever})[0], s.Fixed)
-		if got == "" {
-			b, err := s.Fixed.With(assignments...)
-			expect.NoError(t, err)
-			got = valuesIn(b, c.key)
-		}
+		assignments, whyNot := s.applyLever(leversNamed([]string{c.lever})[0], s.Fixed)
 
-		expect.Says(t, c, got, c.want)
+		// A case without a key wants the reason why the lever does not apply.
+		if c.key == "" {
+			expect.Says(t, c, whyNot, c.want)
+			continue
+		}
+		expect.Equal(t, c, whyNot, "")
+		b, err := s.Fixed.With(assignments...)
+		expect.NoError(t, err)
+		expect.Equal(t, c, valuesIn(b, c.key), c.want)
 	}
 }
 
