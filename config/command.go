@@ -125,6 +125,14 @@ func (c *Config) ServedName() string {
 	return c.userServers.fleet.Pools[0].Command().ServedName()
 }
 
+// AdapterPaths returns the paths of the LoRA adapters that the server command lists, by their names.
+func (c *Config) AdapterPaths() map[string]string {
+	if c.userServers.fleet == nil {
+		return nil
+	}
+	return c.userServers.fleet.Pools[0].Command().AdapterPaths()
+}
+
 // Fleet returns the commands of the user's servers, from whichever input has them, or nil.
 func (b *Base) Fleet() *fleetcmd.Fleet { return b.config.userServers.fleet }
 

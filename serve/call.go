@@ -18,6 +18,8 @@ import (
 // call is one choice of a request, in a form that is common to all APIs.
 type call struct {
 	requestEnvelope
+	adapter         loadedAdapter
+	loraPath        string // see [Server.readLoRAPath]
 	class           string // traffic class
 	id              string // the request id
 	createdUnix     int64  // in seconds
@@ -160,13 +162,14 @@ const (
 
 const classHeader = "X-Request-Class"
 
-// initCall validates the envelope and sets the id, session, priority, class and creation time of c. A non-nil params
-// enables the extra checks of vLLM's OpenAI-compatible endpoints. Only the generate API passes nil.
+// initCall validates the envelope and sets the adapter, id, session, priority, class and creation time of c. A non-nil
+// params enables the extra checks of vLLM's OpenAI-compatible endpoints. Only the generate API passes nil.
 func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *samplingParams) *apiError {
+	adapter, apiErr := s.findAdapter(c.Model, c.loraPath)
 	maxModelLen := s.options.ContextTokens
 	switch {
-	case c.Model != "" && c.Model != s.options.Model:
-		return unknownModel(c.Model)
+	case apiErr != nil:
+		return apiErr
 	case c.StreamInterval != nil && *c.StreamInterval < 1:
 		return schemaError("stream_interval", "%s", invalidValue("stream_interval", *c.StreamInterval, "at least 1"))
 	case params != nil && c.StreamOptions != nil && !bool(c.Stream):
@@ -191,6 +194,8 @@ func (s *Server) initCall(c *call, r *http.Request, idPrefix string, params *sam
 		c.Priority = new(lenientInt(n))
 	}
 
+	c.adapter = adapter
+	c.Model = cmp.Or(c.Model, s.options.Model)
 	c.class = strings.ToValidUTF8(r.Header.Get(classHeader), "\uFFFD")
 	c.id = idPrefix + c.RequestID
 	c.createdUnix = s.options.Now().Unix()
@@ -206,10 +211,11 @@ func (c *call) toOffer() *simulate.Offer {
 			Task:    c.id,
 			Session: c.SessionID,
 			Class:   c.class,
+			Adapter: c.adapter.Name,
 		},
 		Class:      c.class,
-		Prompt:     token.IDs(saltedIDs(c.prompt, c.CacheSalt)),
-		Output:     token.IDs(saltedIDs(c.output, c.CacheSalt)),
+		Prompt:     token.IDs(saltedIDs(c.prompt, c.cacheNamespace())),
+		Output:     token.IDs(saltedIDs(c.output, c.cacheNamespace())),
 		MaxTokens:  int32(len(c.output)),
 		Priority:   int32(max(math.MinInt32, min(math.MaxInt32, optional.Or(c.Priority, 0)))),
 		NoPriority: c.Priority == nil,

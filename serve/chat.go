@@ -29,7 +29,7 @@ func (s *Server) parseChat(c *call, r *http.Request, body []byte) ([]*call, resp
 	}
 
 	calls, apiErr := s.chatCalls(c, &req.conversation, &req.truncationParams, &req.samplingParams)
-	return calls, chatFormat{model: s.options.Model}, apiErr
+	return calls, chatFormat{model: c.Model}, apiErr
 }
 
 // chatCompletion is a response or chunk of /v1/chat/completions. Prompt ids are at the top level.

@@ -126,7 +126,7 @@ func (s *Server) parseCompletions(c *call, r *http.Request, body []byte) ([]*cal
 
 	c.isPretokenized = req.Prompt[0].text == nil
 	calls, apiErr := s.expandChoices(c, prompts, &req.samplingParams, &req.Xargs, false)
-	return calls, completionFormat{model: s.options.Model}, apiErr
+	return calls, completionFormat{model: c.Model}, apiErr
 }
 
 // completionResponse is a response or chunk of /v1/completions.

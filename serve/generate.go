@@ -36,7 +36,7 @@ func (s *Server) parseGenerate(c *call, r *http.Request, body []byte) ([]*call, 
 	if apiErr != nil {
 		return nil, nil, apiErr.asStreamEvent() // vLLM detects these errors only in the engine
 	}
-	return calls, generateFormat{model: s.options.Model}, nil
+	return calls, generateFormat{model: c.Model}, nil
 }
 
 // generateResponse is a response or chunk of /inference/v1/generate. Chunks omit model and created.

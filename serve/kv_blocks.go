@@ -26,6 +26,7 @@ type blockHasher func(dst []uint64, seq *token.Seq, size int) []uint64
 type registeredBlock struct {
 	ids      []uint32
 	salt     cacheSalt
+	adapter  loadedAdapter
 	refCount int
 }
 
@@ -60,7 +61,7 @@ func (b *blockRegistry) setHashers(instances []*cluster.Instance) {
 // registerCall registers the blocks of a call. unregister releases them; cached blocks stay registered.
 func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 	ids := slices.Concat(c.prompt, c.output)
-	seq, hashesByPool := token.IDs(saltedIDs(ids, c.CacheSalt)), make([][]uint64, len(b.hashers))
+	seq, hashesByPool := token.IDs(saltedIDs(ids, c.cacheNamespace())), make([][]uint64, len(b.hashers))
 	for i, hasher := range b.hashers {
 		hashesByPool[i] = hasher(nil, seq, b.blockSize)
 	}
@@ -71,8 +72,9 @@ func (b *blockRegistry) registerCall(c *call) (unregister func()) {
 		for i, hash := range hashes {
 			if b.blocksByHash[hash] == nil {
 				b.blocksByHash[hash] = &registeredBlock{
-					ids:  ids[i*b.blockSize : (i+1)*b.blockSize],
-					salt: c.CacheSalt,
+					ids:     ids[i*b.blockSize : (i+1)*b.blockSize],
+					salt:    c.CacheSalt,
+					adapter: c.adapter,
 				}
 			}
 			b.blocksByHash[hash].refCount++
@@ -98,20 +100,20 @@ func (b *blockRegistry) release(hash uint64) {
 	}
 }
 
-// blockStoredEvent and blockRemovedEvent are vLLM's BlockStored and BlockRemoved events, without LoRA.
+// blockStoredEvent and blockRemovedEvent are vLLM's BlockStored and BlockRemoved events.
 type (
 	blockStoredEvent struct {
-		Type      string        `msgpack:"type"`
-		Hashes    []uint64      `msgpack:"block_hashes"`
-		Parent    *uint64       `msgpack:"parent_block_hash"` // nil at the start of a prompt
-		IDs       []uint32      `msgpack:"token_ids"`
-		BlockSize int           `msgpack:"block_size"`
-		LoRA      *int          `msgpack:"lora_id"`
-		Medium    string        `msgpack:"medium"`
-		LoRAName  *string       `msgpack:"lora_name"`
-		Extra     [][]cacheSalt `msgpack:"extra_keys"` // extra hash keys of each block
-		Group     int           `msgpack:"group_idx"`
-		Attention string        `msgpack:"kv_cache_spec_kind"`
+		Type      string     `msgpack:"type"`
+		Hashes    []uint64   `msgpack:"block_hashes"`
+		Parent    *uint64    `msgpack:"parent_block_hash"` // nil at the start of a prompt
+		IDs       []uint32   `msgpack:"token_ids"`
+		BlockSize int        `msgpack:"block_size"`
+		LoRA      *int       `msgpack:"lora_id"`
+		Medium    string     `msgpack:"medium"`
+		LoRAName  *string    `msgpack:"lora_name"`
+		Extra     [][]string `msgpack:"extra_keys"` // extra hash keys of each block
+		Group     int        `msgpack:"group_idx"`
+		Attention string     `msgpack:"kv_cache_spec_kind"`
 	}
 	blockRemovedEvent struct {
 		Type   string   `msgpack:"type"`
@@ -156,13 +158,17 @@ func (b *blockRegistry) convertEvent(publisher int, event *engine.BlockEvent) an
 	}
 
 	for i := event.From; i < event.To; i++ {
-		var extra []cacheSalt
+		var extra []string
 		if block := b.markCached(cachedBlockID{publisher, keys[i]}, event.Words[i]); block != nil {
 			stored.IDs = append(stored.IDs, block.ids...)
+			if adapter := &block.adapter; adapter.Name != "" {
+				stored.LoRA, stored.LoRAName = &adapter.id, &adapter.Name
+				extra = append(extra, adapter.Name)
+			}
 
 			// Only the first block of a prompt carries the cache salt as an extra key.
 			if i == 0 && block.salt != "" {
-				extra = []cacheSalt{block.salt}
+				extra = append(extra, string(block.salt))
 			}
 		}
 		stored.Extra = append(stored.Extra, extra)

@@ -52,7 +52,7 @@ func (s *Server) parseMessages(c *call, r *http.Request, body []byte) ([]*call, 
 		return nil, nil, apiErr
 	}
 	calls, apiErr := s.chatCalls(c, conv, &truncationParams{}, params)
-	return calls, &messagesFormat{model: s.options.Model}, apiErr
+	return calls, &messagesFormat{model: c.Model}, apiErr
 }
 
 // countRequest is the body of /v1/messages/count_tokens.
@@ -64,8 +64,8 @@ type countRequest struct {
 func (s *Server) countTokens(body []byte) (any, *apiError) {
 	var req countRequest
 	images, apiErr := s.parseWithImages(body, "messages", &req)
-	if apiErr == nil && req.Model != "" && req.Model != s.options.Model {
-		apiErr = unknownModel(req.Model)
+	if apiErr == nil {
+		_, apiErr = s.findAdapter(req.Model, "")
 	}
 	if apiErr != nil {
 		return nil, apiErr

@@ -24,6 +24,9 @@ func (s *Server) generationHandler(errFormat errorFormat, parse requestParser) h
 		var format responseFormat
 		body, apiErr := readBody(w, r)
 		if apiErr == nil {
+			c.loraPath, apiErr = s.readLoRAPath(body)
+		}
+		if apiErr == nil {
 			calls, format, apiErr = parse(c, r, body)
 		}
 		if apiErr != nil {

@@ -92,7 +92,7 @@ func (s *Server) parseResponses(c *call, r *http.Request, body []byte) ([]*call,
 
 	contextLeft := s.options.ContextTokens - len(calls[0].prompt)
 	return calls, &responsesFormat{
-		model:        s.options.Model,
+		model:        c.Model,
 		tokenizer:    s.options.Tokenizer,
 		echoedFields: parseEchoed(body, contextLeft),
 	}, nil

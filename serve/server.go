@@ -35,6 +35,10 @@ type Options struct {
 	// LargestPriorityFirst says that the simulated engine serves larger priority values first, as SGLang does. vLLM
 	// serves smaller values first.
 	LargestPriorityFirst bool
+	// Adapters are the LoRA adapters, which a request selects by their name as its model.
+	Adapters []Adapter
+	// SGLangAdapterNames also lets a request select one as "MODEL:ADAPTER", or with the field lora_path.
+	SGLangAdapterNames bool
 	// ImageTokens returns the number of tokens for an image of a size in pixels. If it is nil, images are rejected.
 	ImageTokens func(width, height int) int
 	// Events, if set, receives the content of calls for publishing KV events.
@@ -51,6 +55,7 @@ type Server struct {
 	distribution func() *tokenDistribution // the probabilities of outputVocab, computed on first use
 	// needsSystemFirst reports whether the chat template requires system messages to come first.
 	needsSystemFirst func() bool
+	adaptersByName   map[string]loadedAdapter
 	mux              *http.ServeMux
 	lastRequestID    atomic.Int64
 }
@@ -73,10 +78,11 @@ func NewServer(backend *Backend, options Options) *Server {
 	}
 
 	s := &Server{
-		backend:     backend,
-		options:     options,
-		outputVocab: options.Tokenizer.Words(),
-		mux:         http.NewServeMux(),
+		backend:        backend,
+		options:        options,
+		outputVocab:    options.Tokenizer.Words(),
+		adaptersByName: adaptersByName(options.Adapters),
+		mux:            http.NewServeMux(),
 	}
 	s.distribution = sync.OnceValue(func() *tokenDistribution { return newDistribution(s.outputVocab) })
 	s.needsSystemFirst = probeSystemFirst(options.Tokenizer)

@@ -16,16 +16,28 @@ type modelEntry struct {
 	Created     int64  `json:"created"`
 	OwnedBy     string `json:"owned_by"`
 	Root        string `json:"root"`
-	MaxModelLen int    `json:"max_model_len"`
+	MaxModelLen *int   `json:"max_model_len"` // nil for an adapter
 }
 
 func (s *Server) handleModels(w http.ResponseWriter, _ *http.Request) {
 	o := &s.options
-	sendJSON(w, map[string]any{
-		"object": "list",
-		"data": []modelEntry{{o.Model, "model", o.Now().Unix(), "reprise",
-			cmp.Or(o.Checkpoint, o.Model), o.ContextTokens}},
-	})
+	newEntry := func(name, path string) modelEntry {
+		return modelEntry{
+			ID:      name,
+			Object:  "model",
+			Created: o.Now().Unix(),
+			OwnedBy: "reprise",
+			Root:    cmp.Or(path, name),
+		}
+	}
+
+	baseModel := newEntry(o.Model, o.Checkpoint)
+	baseModel.MaxModelLen = &o.ContextTokens
+	entries := []any{baseModel}
+	for _, adapter := range o.Adapters {
+		entries = append(entries, adapterEntry{newEntry(adapter.Name, adapter.Path), o.Model})
+	}
+	sendJSON(w, map[string]any{"object": "list", "data": entries})
 }
 
 func (s *Server) handleVersion(w http.ResponseWriter, _ *http.Request) {
@@ -99,14 +111,15 @@ type tokenizeRequest struct {
 func (s *Server) tokenize(body []byte) (any, *apiError) {
 	var req tokenizeRequest
 	images, apiErr := s.parseWithImages(body, "messages", &req)
+	if apiErr == nil {
+		_, apiErr = s.findAdapter(req.Model, "")
+	}
 	if apiErr != nil {
 		return nil, apiErr
 	}
 
 	var ids []uint32
 	switch {
-	case req.Model != "" && req.Model != s.options.Model:
-		apiErr = unknownModel(req.Model)
 	case req.Prompt != nil:
 		ids, apiErr = s.encodePrompt(&promptInput{text: req.Prompt}, req.Special)
 	case isSet(req.Messages):

@@ -285,6 +285,12 @@ func (f *serveFlags) serve(
 		imageTokens = vision.ImageTokens
 	}
 
+	var adapters []serve.Adapter
+	pathsByName := cfg.AdapterPaths()
+	for _, name := range cfg.Plan().ListedAdapters {
+		adapters = append(adapters, serve.Adapter{Name: name, Path: pathsByName[name]})
+	}
+
 	backend := serve.NewBackend(f.speed, serving.Stepper)
 	server := serve.NewServer(backend, serve.Options{
 		Model:         f.model,
@@ -305,6 +311,9 @@ func (f *serveFlags) serve(
 		CacheTokens:   engineCfg.Layout.Tokens(engineCfg.NumGPUBlocks, engineCfg.BlockSize),
 		Speculates:    cfg.Plan().Speculates(),
 		RoutesAsText:  firstPool.AssumesTextRouting() || firstPool.Latency.Routing == "recorded",
+		Adapters:      adapters,
+
+		SGLangAdapterNames: engineCfg.Backend == "sglang" && adapters != nil,
 		LargestPriorityFirst: engineCfg.Backend == "sglang" &&
 			engineCfg.SGLang.Priorities &&
 			!engineCfg.SGLang.LowValuesFirst,

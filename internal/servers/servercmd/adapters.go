@@ -62,6 +62,7 @@ func (c *Command) enablesAdapters() bool {
 // listedAdapter is an item of --lora-modules or --lora-paths.
 type listedAdapter struct {
 	name     string // "" if it cannot be read
+	path     string
 	isPinned bool
 }
 
@@ -78,9 +79,10 @@ func (c *Command) listedAdapters() (adapters []listedAdapter) {
 		if item[0] == '{' || item[0] == '[' {
 			fields := gjson.Parse(script.QuoteUnknown(item))
 			adapter.name = cmp.Or(fields.Get("name").Str, fields.Get("lora_name").Str)
+			adapter.path = cmp.Or(fields.Get("path").Str, fields.Get("lora_path").Str)
 			adapter.isPinned = fields.Get("pinned").Bool()
 		} else if !script.IsUnknown(item) { // a variable may hold any number of items
-			adapter.name, _, _ = strings.Cut(item, "=")
+			adapter.name, adapter.path, _ = strings.Cut(item, "=")
 		}
 
 		adapter.name = script.Show(credentials.ReplaceAllString(adapter.name, "$1$2"))
@@ -109,6 +111,16 @@ func (c *Command) Adapters() (served deploy.ServedAdapters) {
 		served.HostLimit, _ = c.AdapterSlots()
 	}
 	return served
+}
+
+// AdapterPaths returns the paths of the listed adapters by their names, without the credentials or the query of a URL.
+func (c *Command) AdapterPaths() map[string]string {
+	pathsByName := map[string]string{}
+	for _, adapter := range c.listedAdapters() {
+		path, _, _ := strings.Cut(adapter.path, "?")
+		pathsByName[adapter.name] = script.Show(credentials.ReplaceAllString(path, "$1$2"))
+	}
+	return pathsByName
 }
 
 // AdapterSlots returns the number and the rank of the slots that the server has if it enables LoRA.
