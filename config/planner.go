@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
@@ -83,7 +84,7 @@ func (p *pool) checkPlannerBudget() error {
 	return &setting.Error{
 		Field: plannerPrefix + "max_gpu_budget",
 		Value: budget,
-		Want:  fmt.Sprintf("within the %d GPUs of --gpu", ownedGPUs),
+		Want:  fmt.Sprintf("within the %s of --gpu", human.Plural(ownedGPUs, "GPU")),
 	}
 }
 

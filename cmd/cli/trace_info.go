@@ -146,7 +146,11 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	}
 
 	_, err = io.WriteString(cmd.OutOrStdout(), text.String())
-	printRemark(cmd.ErrOrStderr(), `next: give this trace to "reprise simulate" with --gpu and --model; -v shows more`)
+	nextStep := `next: give this trace to "reprise simulate" with --gpu and --model`
+	if !f.verbose {
+		nextStep += "; -v shows more"
+	}
+	printRemark(cmd.ErrOrStderr(), nextStep)
 	return asRunFailure(err)
 }
 

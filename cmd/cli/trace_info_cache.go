@@ -131,7 +131,7 @@ func (s *storeSize) String() string {
 		size = fmt.Sprintf("%s GiB (%s)", formatNumber(math.Ceil(100*s.GiB)/100), size)
 	}
 	return fmt.Sprintf(
-		"a shared KV store of %s is enough for these %s, with a hit rate of %.1f %%; more users need more",
+		"a shared KV store of %s is enough for the trace's %s, with a hit rate of %.1f %%; more users need more",
 		size, s.traffic, 100*s.HitRate)
 }
 

@@ -41,7 +41,7 @@ func calibrationFinding(answer *Answer) (findings metrics.Findings) {
 		n > gpusOf(sensitivity.Slower) {
 		needs := "no size that was tried meets the SLO"
 		if sensitivity.Uncalibrated != nil {
-			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, predictedGPUs)
+			needs = fmt.Sprintf("the fleet needs %s instead of %v", human.Plural(int(n), "GPU"), predictedGPUs)
 		}
 		if answer.Margin > 0 {
 			needs += " with no margin"

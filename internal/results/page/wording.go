@@ -127,19 +127,24 @@ func DescribeSLO(sla *metrics.SLA, attain float64, calls string) string {
 	share := fmt.Sprintf("%.6g %% of the %s", 100*attain, JudgedBy(sla, calls))
 	switch {
 	case !sla.OnlyObjectives():
-		plainLimits := withoutObjectives(*sla).String() // they come last
-		return strings.TrimSuffix(sla.String(), plainLimits) + share + " within " + plainLimits
+		objectives, plainLimits := splitSLO(sla)
+		return human.Join("; ", objectives.String(), share+" within "+plainLimits.String())
 	case attain != new(metrics.SLA).Share():
 		return sla.String() + "; " + share + " served in full"
 	}
 	return sla.String()
 }
 
-func withoutObjectives(sla metrics.SLA) metrics.SLA {
-	classes := slices.Clone(sla.OwnTargets())
-	for i := range classes {
-		classes[i].Objectives = nil
+// splitSLO divides an SLO into its objectives and its plain limits.
+func splitSLO(sla *metrics.SLA) (objectives, plainLimits metrics.SLA) {
+	var classObjectives, classLimits []metrics.ClassSLA
+	for _, class := range sla.OwnTargets() {
+		classObjectives = append(classObjectives, metrics.ClassSLA{Name: class.Name, Objectives: class.Objectives})
+		class.Objectives = nil
+		classLimits = append(classLimits, class)
 	}
-	sla.Classes, sla.Objectives = &classes, nil
-	return sla
+
+	plainLimits = *sla
+	plainLimits.Classes, plainLimits.Objectives = &classLimits, nil
+	return metrics.SLA{Classes: &classObjectives, Objectives: sla.Objectives}, plainLimits
 }

@@ -292,7 +292,7 @@ func (o *searchOutcome) renderFailures() (nodes g.Group) {
 				why = paragraph("The closest is " + closest.System + ".")
 			}
 			nodes = append(nodes,
-				paragraph(fmt.Sprintf("%s found no fleet of up to %d GPUs.", subject, rec.Search.MaxGPUs)),
+				paragraph(fmt.Sprintf("%s found no fleet of up to %s.", subject, human.Plural(rec.Search.MaxGPUs, "GPU"))),
 				why,
 				o.renderCautions(search.setupLetter, rec.Findings),
 			)
