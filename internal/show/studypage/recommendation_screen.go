@@ -24,13 +24,10 @@ type answerDetail string
 const (
 	changesDetail      answerDetail = "changes"
 	logDetail          answerDetail = "your log"
-	sloDetail          answerDetail = "SLO"
 	loadDetail         answerDetail = "load"
 	notReadDetail      answerDetail = "unread columns"
 	alternativesDetail answerDetail = "alternatives"
 	gpuTypesDetail     answerDetail = "other GPUs"
-	replayStepDetail   answerDetail = "replay"
-	fitStepDetail      answerDetail = "fit"
 	savingsDetail      answerDetail = "savings"
 	routerDetail       answerDetail = "router"
 	measuredDetail     answerDetail = "best measured"
@@ -42,8 +39,8 @@ const (
 )
 
 var detailsByImportance = []answerDetail{
-	changesDetail, logDetail, sloDetail, loadDetail, notReadDetail, alternativesDetail, gpuTypesDetail,
-	replayStepDetail, fitStepDetail, savingsDetail, routerDetail, measuredDetail, searchDetail,
+	changesDetail, logDetail, loadDetail, notReadDetail, alternativesDetail, gpuTypesDetail,
+	savingsDetail, routerDetail, measuredDetail, searchDetail,
 	nodesDetail, memoryDetail, replacedDetail, traceDetail,
 }
 
@@ -93,7 +90,7 @@ func (s AnswerScreen) Tables(r *study.Recommendation) []page.Table {
 	if !s.Verbose {
 		hidden = s.hiddenDetails(r)
 	}
-	return append(recommendationTables(r, onScreen, hidden), s.nextSteps(r, hidden)...)
+	return append(recommendationTables(r, onScreen, hidden), s.nextSteps(r)...)
 }
 
 // hiddenDetails returns the details for which the first screen has no room.
@@ -136,7 +133,7 @@ func isEssential(detail answerDetail, r *study.Recommendation) bool {
 
 // countLines returns the lines that count towards [maxScreenLines]. A narrow terminal loses no rows for its width.
 func (s AnswerScreen) countLines(r *study.Recommendation, hidden detailSet) int {
-	tables := slices.Concat(fleetTables(r, onScreen, hidden), s.nextSteps(r, hidden))
+	tables := slices.Concat(fleetTables(r, onScreen, hidden), s.nextSteps(r))
 	tables = append(tables, page.Table{Findings: r.Findings.Of(metrics.Note)})
 
 	var text strings.Builder
@@ -146,21 +143,21 @@ func (s AnswerScreen) countLines(r *study.Recommendation, hidden detailSet) int 
 }
 
 // nextSteps says how to measure one server of the best fleet, and how to check the whole fleet.
-func (s AnswerScreen) nextSteps(r *study.Recommendation, hidden detailSet) []page.Table {
+func (s AnswerScreen) nextSteps(r *study.Recommendation) []page.Table {
 	if r.Best == nil || s.Dir == "" {
 		return nil
 	}
 
 	var steps page.Table
 	needsFit := !s.IsMeasured && gpuTypes(r.Best) != "" // a fit corrects only the prediction for a GPU
-	if needsFit && !hidden[fitStepDetail] {
+	if needsFit {
 		steps = fitStep(r, s.Dir)
 	}
 	if check := peakCheck(r, s.Dir); check != nil {
 		return append([]page.Table{steps}, check...)
 	}
 
-	if needsFit && !hidden[replayStepDetail] && r.Best.Deployments[0].Router != routing.Program {
+	if needsFit && r.Best.Deployments[0].Router != routing.Program {
 		steps.Command = "After the launch, check the fleet: reprise replay " + shell.Quote(s.Dir) + " --target URL"
 	}
 	return []page.Table{steps}
