@@ -1,6 +1,10 @@
 package metrics
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
 
 // Speculation holds a run's totals of speculative decoding.
 type Speculation struct {
@@ -44,7 +48,7 @@ func (t *Tally) fillEngineMetrics(s *Summary, uses []Use) {
 	}
 }
 
-// engineRows returns the report's lines on hand-offs, speculation and ranks.
+// engineRows returns the report's lines on hand-offs, speculation, adapters and ranks.
 func engineRows(s *Summary) (rows [][2]string) {
 	if p := s.MeanTTFTParts; p != nil {
 		rows = append(rows, [2]string{
@@ -65,6 +69,12 @@ func engineRows(s *Summary) (rows [][2]string) {
 			"speculation",
 			fmt.Sprintf("mean acceptance length %s; %s", formatNumber(s.AcceptanceLength), origin),
 		})
+	}
+
+	if w := s.AdapterWait; w != nil {
+		line := fmt.Sprintf("%s waited for one, %s on average",
+			human.Counted(w.Requests, "request"), human.Duration(w.MeanMs))
+		rows = append(rows, [2]string{"LoRA slots", line})
 	}
 
 	if w := s.RankWait; w != nil {

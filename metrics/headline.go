@@ -3,8 +3,6 @@ package metrics
 import (
 	"fmt"
 	"math"
-	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -84,7 +82,7 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		objectives = ""
 	}
 	if claims == nil && objectives == "" {
-		return s.withPartCaveat(s.answerWithoutSLO()), nil
+		return s.withAdapterWait(s.withPartCaveat(s.answerWithoutSLO())), nil
 	}
 
 	lowest := attainmentClaim{attainment: math.Inf(1)}
@@ -116,17 +114,15 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		required = fmt.Sprintf(" It requires %.6g %%.", 100*minAttainment)
 	}
 	if claims != nil && objectives != "" {
-		parts := []string{objectives, fmt.Sprintf("%s (%.6g %% required)", attained, 100*minAttainment)}
-		if lowest.attainment < minAttainment && !s.Objectives.Missed() { // what misses comes first
-			slices.Reverse(parts)
-		}
-		attained, required = strings.Join(parts, "; "), ""
+		missesAlone := lowest.attainment < minAttainment && !s.Objectives.Missed()
+		attained = objective.WithAttainment(objectives, attained, minAttainment, missesAlone)
+		required = ""
 	}
 
 	atPeak := s.peakClause()
 	switch {
 	case s.Meets == nil && objectives != "":
-		sentence = "The run does not show whether the SLO is met" + atPeak + ": " + attained + "."
+		sentence = objective.Verdict(nil, atPeak, attained)
 	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil:
 		// Give no verdict if there is none, or if a void finding, which is printed first, invalidates it.
 		sentence = attained + atPeak + "."
@@ -139,18 +135,18 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s. In the log, %v.",
 			attained, s.Logged.objectives().Tightest())
 	case *s.Meets && s.tooFewSamples() != "":
-		sentence = "The SLO is met so far" + atPeak + ": " + attained + ". " + s.tooFewSamples()
+		sentence = objective.Verdict(s.Meets, " so far"+atPeak, attained) + " " + s.tooFewSamples()
 	case *s.Meets:
-		sentence = "The SLO is met" + atPeak + ": " + attained + "." + required
+		sentence = objective.Verdict(s.Meets, atPeak, attained) + required
 	case lowest.attainment < minAttainment && s.shortAnswersDecide():
-		sentence = "The SLO is missed" + atPeak + " because of short answers, which --force none accepts: " +
-			attained + "." + required
+		const cause = " because of short answers, which --force none accepts"
+		sentence = objective.Verdict(s.Meets, atPeak+cause, attained) + required
 	case lowest.attainment < minAttainment, s.Objectives.Missed():
-		sentence = "The SLO is missed" + atPeak + ": " + attained + "." + required
+		sentence = objective.Verdict(s.Meets, atPeak, attained) + required
 	default:
 		sentence = human.Sentence(human.CannotKeepUp+atPeak) + " In this run, " + attained + "."
 	}
-	return s.withPartCaveat(sentence), rows
+	return s.withAdapterWait(s.withPartCaveat(sentence)), rows
 }
 
 // shortAnswersDecide reports whether a server's short answers alone would miss the SLO, or make up half of its misses.

@@ -181,6 +181,9 @@ func (t *Tally) sampleRow(r *Row) error {
 	inWindow := &t.inWindow
 	class := t.classOf(r)
 	t.commonStart.observe(r)
+	if t.setup.Adapters && !inWindow.inWarmUp(r.EndMs) {
+		t.adapterWaits.add(r, t.setup.SLA)
+	}
 	if inWindow.window != nil && (r.Status == Completed || inWindow.isCutOff(r)) {
 		inWindow.producedTokens.add(r, inWindow.window)
 	}

@@ -54,6 +54,10 @@ func (q *Queues) Restate(s *Summary) {
 	if q.unboundedWaits == nil {
 		return
 	}
+	if s.AdapterWait != nil { // its misses were those of the other SLO
+		s.AdapterWait.MissShare = 0
+	}
+
 	s.isQueueRestated = true
 	s.queuesForSlots = false
 	s.Queue = q.unboundedWaits[0].standingQueue()

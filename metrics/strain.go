@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -109,18 +110,15 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 	// Saturation that no bucket shows comes from SetSaturated, whose reason says more than any period.
 	showsGrowth := slices.ContainsFunc(s.PerBucket, func(b BucketSummary) bool { return b.Saturation.isSaturated() })
 	if s.Saturation.isSaturated() && !showsGrowth {
-		findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.",
-			s.Saturation.Reason)
+		findings.Add("overload", "A longer run would be slower, because %s: %s.",
+			s.Saturation.Reason, s.overloadRemedy(false))
 		return findings
 	}
 
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
 		where := s.locationPhrase(b.Name, "")
-		remedy := "add instances or lower the load"
-		if b.isImbalanced {
-			remedy = "try another router before you add instances, because this one left some underused"
-		}
+		remedy := s.overloadRemedy(b.isImbalanced)
 
 		switch p := b.WorstPeriod; {
 		case p != nil && p.isBatchOf(b.Requests):
@@ -140,7 +138,22 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 	return findings
 }
 
+// overloadRemedy says what to do about a long queue. isImbalanced means that the router left instances underused.
+func (s *Summary) overloadRemedy(isImbalanced bool) string {
+	switch {
+	case s.AdapterWait.explainsQueue():
+		return objective.RaiseAdapterSlots
+	case isImbalanced:
+		return "try another router before you add instances, because this one left some underused"
+	}
+	return "add instances or lower the load"
+}
+
 func (s *Summary) describeQueue() string {
+	if s.AdapterWait.explainsQueue() {
+		return fmt.Sprintf("Requests wait %s on average and are served for only %s: %s.",
+			human.Duration(s.Queue.WaitMs), human.Duration(s.Queue.ServiceMs), objective.RaiseAdapterSlots)
+	}
 	if !s.queuesForSlots {
 		return s.Queue.String()
 	}

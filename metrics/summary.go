@@ -52,6 +52,7 @@ type Summary struct {
 	Speculation      *Speculation
 	AcceptanceLength float64 // mean tokens per verification: 1 + accepted drafts
 	RankWait         *RankWait
+	AdapterWait      *AdapterWait
 	PerPool          []PoolSummary // prefill and decode pools
 	MeanTTFTParts    *TTFTParts    // covers the completed requests with a KV transfer
 	Tasks            *TaskSummary

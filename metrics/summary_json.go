@@ -155,6 +155,7 @@ func (s *Summary) detailFields() []jsonField {
 		{"acceptance_length", omitIfZero{&s.AcceptanceLength}},
 		{"speculation", omitIfZero{&s.Speculation}},
 		{"rank_wait", omitIfZero{&s.RankWait}},
+		{"adapter_wait", omitIfZero{&s.AdapterWait}},
 		{"mean_ttft_parts", omitIfZero{&s.MeanTTFTParts}},
 		{"tasks", omitIfZero{&s.Tasks}},
 		{"scaling", omitIfZero{&s.Scaling}},

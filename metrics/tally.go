@@ -12,6 +12,7 @@ type Setup struct {
 	Buckets    []string // names, in order of their ids; a service without buckets has one, "default"
 	SLA        *SLA
 	ClosedLoop bool   // arrivals wait for completions, so saturation is undefined
+	Adapters   bool   // instances have slots for LoRA adapters
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
 	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and ratios.
 	Tasks *Tasks
@@ -31,12 +32,13 @@ type Tally struct {
 	latencySums [numRequestMetrics]float64
 	accounting  Accounting
 
-	inWindow    windowTally
-	commonStart startTracker
-	quarters    quarterTracker
-	periods     *objectivePeriods
-	waits       waitSums
-	classes     map[string]*classTally // nil without classes
+	inWindow     windowTally
+	commonStart  startTracker
+	quarters     quarterTracker
+	periods      *objectivePeriods
+	waits        waitSums
+	adapterWaits adapterWaitSums
+	classes      map[string]*classTally // nil without classes
 
 	numPlaced   int64 // rows with an instance
 	preemptions int64

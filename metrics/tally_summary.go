@@ -58,6 +58,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		DecodeFleet:     run.DecodeFleet,
 		Preemptions:     t.preemptions,
 		Queue:           t.waits.standingQueue(),
+		AdapterWait:     t.adapterWaits.result(),
 		unboundedWaitMs: t.waits.waitMs / max(1, float64(t.inWindow.Calls)),
 		PerBucket:       []BucketSummary{},
 		PerInstance:     []InstanceSummary{},

@@ -31,6 +31,9 @@ func (r *Record) MarshalJSON() ([]byte, error) {
 	if record.Images != nil {
 		columns = slices.Concat(columns, imageColumns)
 	}
+	if record.Adapter != "" || record.AdapterWaitMs > 0 {
+		columns = slices.Concat(columns, adapterColumns)
+	}
 	if record.Live != nil {
 		columns = slices.Concat(commonColumns, liveColumns)
 	}

@@ -71,7 +71,7 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 		}
 	}
 	for _, c := range slices.Concat(handoffColumns, speculationColumns, fleetColumns, faultColumns,
-		tierColumns, storeColumns, imageColumns, classColumns) {
+		tierColumns, storeColumns, imageColumns, adapterColumns, classColumns) {
 		if index := csv.Column(c.name); index >= 0 {
 			reader.columns[index] = &c
 		}

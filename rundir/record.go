@@ -80,6 +80,12 @@ func tierHitColumns() (columns []column) {
 	return columns
 }
 
+// adapterColumns are written if instances have slots for LoRA adapters.
+var adapterColumns = []column{
+	{"adapter", func(r *Record) any { return &r.Adapter }},
+	{"adapter_wait_ms", func(r *Record) any { return &r.AdapterWaitMs }},
+}
+
 // classColumns come last in a run with classes.
 var classColumns = []column{{"class", func(r *Record) any { return &r.Class }}}
 

@@ -17,6 +17,7 @@ type Routing struct {
 	Tiers                     bool     // write reload_wait_ms
 	Store                     bool     // write the columns of a shared store
 	Images                    bool     // write the columns of images
+	Adapters                  bool     // write the LoRA adapter and the wait for its slot
 	Classes                   bool     // write the class
 }
 
@@ -52,6 +53,9 @@ func (d *Draft) Requests(routing Routing) (*Requests, error) {
 	}
 	if routing.Images {
 		columns = append(columns, imageColumns...)
+	}
+	if routing.Adapters {
+		columns = append(columns, adapterColumns...)
 	}
 	return d.startRequests(routing, columns)
 }

@@ -133,7 +133,8 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		Handoffs: plan.anyPool((*Pool).isPrefillPool), Speculation: plan.anyPool((*Pool).speculates),
 		Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
 		Tiers: plan.Cache.Tiered(), Store: plan.Cache.Store.On(), Classes: classes != nil,
-		Images: withImages,
+		Images:   withImages,
+		Adapters: plan.anyPool(func(p *Pool) bool { return p.Engine.MaxLoRAs > 0 }),
 	}
 
 	s.observer = &observer{
@@ -150,7 +151,7 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		closedLoop := files.Trace != nil && plan.Arrival.Mode == workload.ModeConcurrency && plan.Arrival.Rate == nil
 		s.observer.tally = metrics.NewTally(metrics.Setup{
 			Buckets: files.Routing.Buckets, SLA: plan.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes,
-			OnGaps: s.options.MeasuredGaps,
+			OnGaps: s.options.MeasuredGaps, Adapters: files.Routing.Adapters,
 		})
 		s.closers = append(s.closers, s.observer.tally.Close)
 	}

@@ -120,6 +120,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 	trial.Load = summary.Load
 	trial.Objectives = summary.Objectives
 	trial.Queue = summary.Queue
+	trial.AdapterWait = summary.AdapterWait
 	trial.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
 	trial.Misses.NotCompleted = measured.Lost + measured.Clipped
 	if tasks := summary.Tasks; tasks != nil && tasks.Targets != nil {

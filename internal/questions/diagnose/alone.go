@@ -44,6 +44,9 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 		idle, err := idlePlan(plan, bucket)
 		if err == nil {
 			lone := trace.Of(trace.Header{Depth: trace.Blocks}, tasks...)
+			if !lone.Report().HasAdapters { // calls of the base model must not draw one
+				idle.NumAdapters = new(0)
+			}
 			_, err = run.Rows(context.Background(), idle, lone, run.Options{
 				Workers: 1,
 				Row: func(r *metrics.Row) {
@@ -70,6 +73,7 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 func loneTask(id string, miss *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
 	prompt, onFirstRank := token.Stream(token.Identity(id), int(miss.Input)), &trace.Details{DPRank: new(int32(0))}
+	onFirstRank.Adapter = miss.Adapter
 	call := trace.Node{
 		ID: id, Input: prompt, InputTokens: miss.Input, OutputTokens: max(miss.Output, 1),
 		Extends: -1, NotBeforeMs: settleMs, Details: onFirstRank,
@@ -77,6 +81,7 @@ func loneTask(id string, miss *misses.Miss) *trace.Task {
 	if miss.Images != nil {
 		call.Details = &trace.Details{
 			DPRank:      onFirstRank.DPRank,
+			Adapter:     miss.Adapter,
 			Images:      miss.Images.Count,
 			ImageTokens: miss.Images.Tokens,
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
@@ -103,6 +104,7 @@ func (d *diagnoser) candidates() (list []candidate) {
 	}
 
 	for _, p := range bottlenecks {
+		add(p, d.adapterSlotCandidates(p))
 		add(p, slices.Concat(p.routerCandidates(), p.schedulerCandidates(), p.kvCacheCandidates(),
 			p.cudaGraphCandidates(), p.tpCandidates(), p.sizeCandidates(), p.rebalanceCandidates(pools)))
 	}
@@ -118,6 +120,19 @@ func (d *diagnoser) candidates() (list []candidate) {
 
 	return slices.Concat(list,
 		d.priorityCandidates(pools), d.contextCandidates(pools), d.tierCandidates(), d.transferCandidates())
+}
+
+// adapterSlotCandidates raises a pool's LoRA slots, if any request waited for one.
+func (d *diagnoser) adapterSlotCandidates(p *tunablePool) (list []candidate) {
+	if d.run.Summary.AdapterWait == nil {
+		return nil
+	}
+
+	traffic := d.trialBuilder.Trace(d.runPoint.Base)
+	for _, slots := range sweep.MoreAdapterSlots(d.runPoint.Plan, p.Pool, traffic) {
+		list = append(list, newCandidate(newSetting(p.scopedKey(tunable.MaxLoRAs), slots)))
+	}
+	return list
 }
 
 // routerCandidates tries least_loaded and cache_aware if there are several ranks to choose from. It skips cache_aware

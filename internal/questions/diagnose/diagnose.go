@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/results/slo"
@@ -181,19 +182,17 @@ func (d *diagnoser) setVerdict() {
 // objectivesVerdict returns the opening sentence under an SLO with objectives.
 func (d *diagnoser) objectivesVerdict(lowestAttainment float64) string {
 	results := d.Objectives.String()
+	missesAlone := lowestAttainment < d.Attain && !d.Objectives.Missed()
 	if !d.Target.OnlyObjectives() || lowestAttainment < 1 {
-		results += fmt.Sprintf("; SLO attainment is %s (%.6g %% required)", human.Attainment(lowestAttainment), 100*d.Attain)
+		attained := "SLO attainment is " + human.Attainment(lowestAttainment)
+		results = objective.WithAttainment(results, attained, d.Attain, missesAlone)
 	}
 
-	switch {
-	case d.Meets == nil:
-		return "The run does not show whether the SLO is met: " + results + "."
-	case *d.Meets:
-		return "The SLO is met: " + results + "."
-	case d.Objectives.Missed(), lowestAttainment < d.Attain:
-		return "The SLO is missed: " + results + "."
+	isWithinLimits := !missesAlone && !d.Objectives.Missed()
+	if isWithinLimits && d.Meets != nil && !*d.Meets { // the verdict's reason has said why
+		return "In this run, " + results + "."
 	}
-	return "In this run, " + results + "."
+	return objective.Verdict(d.Meets, "", results)
 }
 
 // preferSameGPUs starts d.Text with a change that meets the target without more GPUs, if there is one and the cause

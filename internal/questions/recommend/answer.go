@@ -61,7 +61,7 @@ func newAnswer(sp *space.Space, modelError float64) *Answer {
 			Shapes:      len(sp.Shapes()),
 			MaxGPUs:     scope.MaxGPUs,
 			Excluded:    sp.Exclusions(),
-			NotSearched: scope.NotSearched(),
+			NotSearched: sp.NotSearched(),
 		},
 	}}
 }

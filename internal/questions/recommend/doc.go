@@ -77,7 +77,7 @@
 // max_num_seqs is not searched.
 //
 // Any other default axis goes into Scope.fleetGrids in space/axes.go. Each value multiplies the shapes, and so the
-// trials of the proof.
+// trials of the proof. The LoRA slots are such an axis, because their values depend on the traffic.
 //
 // # Where a lever goes
 //

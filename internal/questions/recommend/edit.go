@@ -132,6 +132,7 @@ func (e *deploymentEditor) buildTarget(i int) (manifest.Target, error) {
 	engines := e.chooseEngineCount(i, current.Replicas)
 	target.Servers = (pool.Instances + engines - 1) / engines
 	settings := space.PoolSettings(e.best.Base, e.best.Sections[i])
+	addAdapterCount(settings, e.scope, e.best.Plan)
 	launch.AdaptToEngineFlags(e.best.Plan, pool, userPool.Role, settings)
 	if cache := &e.best.Plan.Cache; pool.Role != metrics.DecodePool {
 		target.HostGiB = float64(engines) * max(cache.L1GiB, pool.HostGiB(cache))

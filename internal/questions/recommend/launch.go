@@ -50,7 +50,7 @@ func (a *Answer) Config(dir string) []byte {
 			study.LaunchFile + ", not with this value.")
 		base, _ = base.With(set...) // valid assignments
 	}
-	return append([]byte(text), a.bestPoint.WithKeptTrace(base, dir).YAML(dir)...)
+	return append([]byte(text), a.bestPoint.ConfigFile(base, dir)...)
 }
 
 // withoutOverridden returns a point's configuration without the common settings that every pool has replaced,
@@ -146,6 +146,7 @@ func fleetToLaunch(scope *space.Scope, point *sweep.Point, title string, inFligh
 			}
 		}
 
+		addAdapterCount(settings, scope, point.Plan)
 		addCorrectionSettings(settings, &point.Plan.Pools[i])
 		fleet.Pools = append(fleet.Pools, launch.Pool{
 			Settings:   settings,
@@ -158,6 +159,13 @@ func fleetToLaunch(scope *space.Scope, point *sweep.Point, title string, inFligh
 		fleet.Router = userFleet.Router
 	}
 	return fleet
+}
+
+// addAdapterCount makes the servers with these settings keep all LoRA adapters of the traffic in host memory.
+func addAdapterCount(settings map[string]json.RawMessage, scope *space.Scope, plan *run.Plan) {
+	if count := scope.NumAdapters(plan); count > 0 {
+		settings[servercmd.AdapterCountKey] = json.RawMessage(strconv.Itoa(count))
+	}
 }
 
 // addCorrectionSettings adds to a pool's settings those that may come from a correction without a description.

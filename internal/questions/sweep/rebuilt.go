@@ -32,9 +32,9 @@ func (f *Folder) Keep(builder *TrialBuilder) error {
 	return nil
 }
 
-// WithKeptTrace returns b with the trace that [Folder.Keep] stores in dir, if the point's traffic was rebuilt from a
+// withKeptTrace returns b with the trace that [Folder.Keep] stores in dir, if the point's traffic was rebuilt from a
 // server's metrics. Otherwise it returns b unchanged.
-func (p *Point) WithKeptTrace(b *config.Base, dir string) *config.Base {
+func (p *Point) withKeptTrace(b *config.Base, dir string) *config.Base {
 	if p.trace == nil || p.trace.Header().Format != frommetrics.Format {
 		return b
 	}

@@ -91,7 +91,7 @@ func (tb *TrialBuilder) ConfigOf(base *config.Base, row *study.Row, dir string) 
 	if err != nil {
 		return nil, err
 	}
-	return point.WithKeptTrace(point.Base, dir).YAML(dir), nil
+	return point.ConfigFile(point.Base, dir), nil
 }
 
 // Sweep runs the points of a shard of a grid that was prepared.
@@ -241,6 +241,9 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 		rows[i].Unreached = isLoadUnreached(axes, rows[i].Trial)
 		if sweep.Job && target.SLA == nil { // the only result of such a job is its end time
 			rows[i].Queue = nil
+		}
+		if rows[i].LacksAdapterSlots(&sweep.Target) {
+			sweep.TrialsLackingSlots++
 		}
 	}
 

@@ -23,6 +23,7 @@ const (
 	Fault          Cause = "fault"
 	SlowStore      Cause = "slow_store"
 	ImageQueue     Cause = "image_queue"
+	AdapterSlots   Cause = "adapter_slots"
 	LongPrompts    Cause = "long_prompts"
 	Burst          Cause = "burst"
 	CacheTooSmall  Cause = "cache_too_small"
@@ -34,7 +35,7 @@ const (
 )
 
 var causesByPriority = []Cause{
-	Lost, Tools, ClientLag, SlowTransfer, Alone, Fault, SlowStore, ImageQueue, LongPrompts,
+	Lost, Tools, ClientLag, SlowTransfer, Alone, Fault, SlowStore, ImageQueue, AdapterSlots, LongPrompts,
 	Burst, CacheTooSmall, CacheElsewhere, Uneven, HeldBack, Interrupted, Load,
 }
 
@@ -238,6 +239,12 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		d.work.evictedTokens = 0
 	}
 
+	// The prefills that ran while a call waited for a slot did not delay it.
+	lackedSlot := d.beforeFirstToken && miss.partsMs[partAdapterSlot] > miss.ttftMs()/2
+	if lackedSlot {
+		d.work = prefillWork{}
+	}
+
 	repeatsPrefill := d.workFraction(d.work.evictedTokens+d.work.elsewhereTokens) >= repeatFraction
 	holds := map[Cause]bool{
 		Tools:          miss.task != nil && miss.task.toolsAndPausesTooLong(),
@@ -247,6 +254,7 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		Fault:          miss.lostInstance || (t.faultsMatter && t.duringFault(miss.Call)),
 		SlowStore:      d.hasSlowStore(),
 		ImageQueue:     d.beforeFirstToken && miss.partsMs[partImageQueue] >= miss.ttftMs()/3,
+		AdapterSlots:   lackedSlot,
 		LongPrompts:    d.workFraction(d.work.longPromptTokens) >= 0.5,
 		Burst:          miss.prefillRank.pool.isBurstAt(miss.arrivalMs),
 		CacheTooSmall:  repeatsPrefill && d.work.evictedTokens >= d.work.elsewhereTokens,

@@ -250,7 +250,7 @@ func (diag *diagnosis) mainCause() Cause {
 // isIndependent reports whether c, which holds for the same misses as mainCause, is more than an effect of mainCause.
 func (diag *diagnosis) isIndependent(c, mainCause Cause) bool {
 	switch c {
-	case SlowTransfer, SlowStore, LongPrompts, Burst, CacheTooSmall, CacheElsewhere:
+	case SlowTransfer, SlowStore, AdapterSlots, LongPrompts, Burst, CacheTooSmall, CacheElsewhere:
 		return true
 	case Uneven:
 		// A fault or a long prompt makes calls pile up under any router. An overflowing cache does so only at times, so

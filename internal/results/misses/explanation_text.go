@@ -90,6 +90,8 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 	case ImageQueue:
 		return "they waited in the queue in which the CPU of an instance" + where +
 			" preprocesses images, so that more instances help and more GPUs in each do not"
+	case AdapterSlots:
+		return "they waited for a LoRA adapter slot" + where + ", while other adapters held all of them"
 	case LongPrompts:
 		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them",
 			where, percent(delays.meanWorkFraction(longPromptTokens)))

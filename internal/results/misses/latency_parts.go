@@ -23,6 +23,7 @@ const (
 	partClientLag
 	partImageQueue
 	partOwnImages
+	partAdapterSlot
 	partQueue
 	partKVLoads
 	partOwnPrefill
@@ -54,6 +55,7 @@ var partNames = [partCount]struct{ key, plural, singular string }{
 	partClientLag: {"routing", "The client sent them late.", "The client sent it late."},
 	partImageQueue: {"image_queue", "They waited while the CPU preprocessed other images.",
 		"It waited while the CPU preprocessed other images."},
+	partAdapterSlot: {"adapter_slots", "They waited for a LoRA adapter slot.", "It waited for a LoRA adapter slot."},
 	partOwnImages:   {"own_images", "The CPU preprocessed their images.", "The CPU preprocessed its images."},
 	partQueue:       {"queue", "They waited in the queue.", "It waited in the queue."},
 	partKVLoads:     {"loads", "Their cached blocks were loaded.", "Its cached blocks were loaded."},
@@ -151,7 +153,8 @@ func (s *timeSplitter) assignSimulatedParts(row *rundir.Record) {
 	s.assign(partRouting,
 		row.SubmitMs-row.ArrivalMs-reserveMs-prefetchMs-s.partTimes[partOwnImages]-s.partTimes[partImageQueue])
 	s.assign(partKVLoads, prefetchMs+queuedLoadsMs)
-	s.assign(partQueue, row.QueueMs-queuedLoadsMs)
+	s.assign(partAdapterSlot, min(row.AdapterWaitMs, row.QueueMs-queuedLoadsMs))
+	s.assign(partQueue, row.QueueMs-queuedLoadsMs-s.partTimes[partAdapterSlot])
 
 	if row.Handoff != nil {
 		p := row.TTFTParts()

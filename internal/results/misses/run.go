@@ -40,6 +40,7 @@ type Call struct {
 	Bucket        int32
 	Input, Output int32
 	Images        *metrics.Images // nil without images
+	Adapter       string          // "" for the base model
 
 	class        string
 	cachedTokens int32 // −1 if a server did not say
@@ -234,6 +235,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		admitMs:      optional.IfNaN(row.AdmitMs, row.ArrivalMs),
 		partsMs:      splitLatency(row),
 		lostInstance: row.Loss != nil,
+		Adapter:      row.Adapter,
 		Images:       row.Images,
 
 		hasFirstToken: !math.IsNaN(row.FirstMs),

@@ -117,10 +117,11 @@ type Fleet struct {
 	LacksMargin bool `json:"lacks_margin,omitempty"`
 
 	// These are as in [Score].
-	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
-	Lowest     *float64                 `json:"lowest_attainment"`
-	MissedPeak *metrics.Quarter         `json:"missed_peak,omitempty"`
-	Logged     *metrics.Logged          `json:"logged,omitempty"`
+	Objectives        metrics.ObjectiveResults `json:"objectives,omitempty"`
+	Lowest            *float64                 `json:"lowest_attainment"`
+	LacksAdapterSlots bool                     `json:"lacks_adapter_slots,omitempty"`
+	MissedPeak        *metrics.Quarter         `json:"missed_peak,omitempty"`
+	Logged            *metrics.Logged          `json:"logged,omitempty"`
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 	Features    []string             `json:"features,omitempty"`    // what the user's configuration turns on, for people

@@ -47,6 +47,8 @@ type Sweep struct {
 	Layout         *Instance `json:"layout,omitempty"`
 	// Job says that each trial had a fixed amount of work, so that its end time measures the fleet's speed.
 	Job bool `json:"job,omitempty"`
+	// TrialsLackingSlots counts the rows for which [Trial.LacksAdapterSlots] holds.
+	TrialsLackingSlots int `json:"trials_lacking_adapter_slots,omitempty"`
 	// Unfinished says that a live sweep ended before its last load.
 	Unfinished bool `json:"unfinished,omitempty"`
 }
@@ -98,6 +100,8 @@ type Knee struct {
 	Searched  bool     `json:"searched,omitempty"` // the loads come from a search for the highest one
 	// WouldNotStart says that the servers of the series would not start, so that it has no loads.
 	WouldNotStart bool `json:"would_not_start,omitempty"`
+	// LacksAdapterSlots is [Trial.LacksAdapterSlots] for the trial at Fails.
+	LacksAdapterSlots bool `json:"lacks_adapter_slots,omitempty"`
 
 	At     *Point `json:"at,omitempty"`     // the trial at Meets
 	Slower *Knee  `json:"slower,omitempty"` // the knee of the slower points

@@ -135,6 +135,8 @@ type Score struct {
 
 	Queue *metrics.Queue `json:"standing_queue,omitempty"`
 
+	AdapterWait *metrics.AdapterWait `json:"adapter_wait,omitempty"`
+
 	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"` // the window of the finding peak_missed
 
 	// Logged holds the metrics in the log of the user's current fleet, if that log has measured times.
@@ -175,6 +177,11 @@ func (t *Trial) Facts(target *Target) slo.Facts {
 }
 
 func (t *Trial) isOverloaded() bool { return t.Saturated || t.Queue != nil }
+
+// LacksAdapterSlots reports whether the trial misses the target mainly because requests waited for a LoRA slot.
+func (t *Trial) LacksAdapterSlots(target *Target) bool {
+	return t.AdapterWait.ExplainsFailure(t.isOverloaded()) && t.Verdict(target).Misses()
+}
 
 // Strain is [metrics.Summary.Strain] for a trial. [Trial.Brief] drops the buckets with their periods of overload, so
 // the finding "overload" is used instead.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -42,6 +43,7 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		}
 		answer.Title += " Ranked by cost and then by " + tieBreak + ", none of those beats " + recordName(s.Axes, best) + "."
 	}
+	answer.Title = human.Join(" ", answer.Title, describeLackOfSlots(s))
 	if missesByShortAnswers(s) {
 		answer.Title = "Short answers count as misses, unless you add --force none. " + answer.Title
 	}
@@ -58,6 +60,25 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		sweepConditions(s, records, onlyAnswer),
 		{Findings: s.Findings},
 	}
+}
+
+// describeLackOfSlots says where a sweep fails because requests waited for a LoRA slot, or returns "". Of a search, only
+// the lowest load that fails counts, since a much higher one may fail for another reason.
+func describeLackOfSlots(s *study.Sweep) string {
+	count := s.TrialsLackingSlots
+	where := "In " + human.Plural(count, "failed trial")
+	if isSearched(s) {
+		count = len(lists.Filter(s.Knees, func(k study.Knee) bool { return k.LacksAdapterSlots }))
+		where = "At the lowest load that fails"
+		if count < len(s.Knees) {
+			where += fmt.Sprintf(", in %d of %d searches", count, len(s.Knees))
+		}
+	}
+
+	if count == 0 {
+		return ""
+	}
+	return where + ", " + objective.LackedAdapterSlots + ": " + objective.RaiseAdapterSlots + "."
 }
 
 // missesByShortAnswers reports whether a load of a live sweep had more short answers than its target allows misses.

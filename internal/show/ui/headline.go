@@ -10,6 +10,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -112,6 +113,9 @@ func renderHeadline(form *checkedForm, setups []*setupResult) g.Node {
 		return headlineText(fleet+" has no verdict at "+load, "Its cautions say why.")
 	case form.isBatch():
 		return headlineText("No setup here can "+form.goalText(), "Each setup says how long it takes. "+basis)
+	case len(setups) == 1 && setup.knee != nil && setup.knee.LacksAdapterSlots:
+		cause := human.Sentence(objective.LackedAdapterSlots + ": " + objective.RaiseAdapterSlots)
+		return headlineText(fleet+" misses the SLO at "+load, cause+" "+basis)
 	case len(setups) > 1:
 		return headlineText("No setup here meets the SLO at "+load,
 			"Add GPUs or replicas, or let Reprise find the cheapest fleet that does.")

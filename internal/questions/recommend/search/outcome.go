@@ -119,6 +119,7 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 		Load:                outcome.Load,
 		Lowest:              outcome.Lowest,
 		MissedPeak:          outcome.MissedPeak,
+		LacksAdapterSlots:   outcome.LacksAdapterSlots(&scope.Lab.Target),
 		Logged:              outcome.Logged,
 		Job:                 outcome.Job(),
 		Latency:             outcome.LatencyAt(&scope.Lab.Target),

@@ -162,7 +162,13 @@ func (s *Scope) fleetGrids(base *config.Base) []fleetGrid {
 		}
 	}
 
-	triesSplits := s.SearchesDefaults() && maySplit(base) && !s.HasOneClient()
+	adapterPlan := s.planWithAdapters(base, grid.commonAxes)
+	if adapterPlan != nil {
+		grid.commonAxes = append(grid.commonAxes, s.slotGrid(base, adapterPlan)...)
+	}
+
+	// The adapters of a split are not simulated, so it would win by ignoring them.
+	triesSplits := s.SearchesDefaults() && maySplit(base) && !s.HasOneClient() && adapterPlan == nil
 	if triesSplits || s.bucketAxisValues != nil {
 		grid.commonAxes = append(grid.commonAxes, keys.Axis{
 			Name:   PoolsAxis,

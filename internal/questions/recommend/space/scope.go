@@ -105,7 +105,7 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 		// --also adds to the values of a default axis. The empty value sets nothing,
 		// so the default values are searched too.
 		if s.Axes == nil &&
-			slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) {
+			slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel, tunable.MaxLoRAs), axis.Name) {
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
 		}
 		g = append(g, axis)

@@ -29,7 +29,7 @@ func (s *Scope) todaysLabels() Labels {
 			labels[tunable.PoolKey(section, axis)] = s.todaysLayout(section).label(axis)
 		}
 	}
-	for _, key := range engineKeys(s.Fixed) {
+	for _, key := range append(engineKeys(s.Fixed), tunable.MaxLoRAs) {
 		labels[key] = s.todaysValue(key)
 	}
 	return labels
