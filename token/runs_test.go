@@ -28,6 +28,7 @@ func TestRunsCompareAsTheirTokensDo(t *testing.T) {
 		var a, b Runs
 		a.Set(s, 101)
 		b.Set(u, 103)
+
 		x, y := s.Words(nil, 1), u.Words(nil, 1)
 		n := min(len(x), len(y))
 		from := r.IntN(n)
@@ -35,9 +36,11 @@ func TestRunsCompareAsTheirTokensDo(t *testing.T) {
 		for want < n && x[want] == y[want] {
 			want++
 		}
+
 		if got := a.Mismatch(&b, from, 1000); got != want {
 			t.Fatalf("%v and %v from %d: differ at %d, want %d", x, y, from, got, want)
 		}
+
 		if same := a.Hash(from, to) == b.Hash(from, to); same != slices.Equal(x[from:to], y[from:to]) {
 			t.Fatalf("%v and %v: hashes of [%d, %d) are equal: %v", x, y, from, to, same)
 		}
@@ -63,17 +66,21 @@ func TestSessionsCompareAsTheirPlainWordsDo(t *testing.T) {
 		for i, s := range turns {
 			u := turns[r.IntN(i+1)]
 			x, y := s.Words(nil, size), u.Words(nil, size)
+
 			if got := s.WordsWith(&plain, nil, size); !slices.Equal(got, x) {
 				t.Fatalf("turn %d has the words %v, want %v", i, got, x)
 			}
+
 			if most := r.IntN(len(x) + 1); !slices.Equal(s.FirstKeys(nil, size, most), s.Keys(nil, size)[:most]) {
 				t.Fatalf("the first %d keys of turn %d do not begin its keys", most, i)
 			}
+
 			p, q, n := s.Pack(&packing, nil, size), u.Pack(nil, nil, size), min(len(x), len(y))
 			from := r.IntN(n + 1)
 			if got, want := p.Mismatch(q, from, n), from+commonPrefixLen(x[from:], y[from:]); got != want || p.Len() != len(x) {
 				t.Fatalf("%v and %v from %d: differ at %d, want %d; %d blocks", p, q, from, got, want, p.Len())
 			}
+
 			var a, b Runs
 			a.Set(s, 101)
 			b.Set(u, 103)
@@ -94,6 +101,7 @@ func walkedWords(s *Seq, size int) (words, lookahead []uint64, packed Packed) {
 			word = b.nextContentHash(word)
 		}
 	})
+
 	for i := 0; (i+1)*size < s.Len(); i++ {
 		holder, _ := s.ancestorHolding((i + 1) * size)
 		lookahead = append(lookahead, mix64(words[i]+holder.leaf.tokenHash((i+1)*size-holder.keep)))
@@ -115,8 +123,10 @@ func TestWholeBlocksHaveTheWordsOfTheirRuns(t *testing.T) {
 				s = mixedSeq(r, s)
 			}
 		}
+
 		size := 1 + r.IntN(12)
 		words, lookahead, packed := walkedWords(s, size)
+
 		if got := s.Words(nil, size); !slices.Equal(got, words) {
 			t.Fatalf("words %v, want %v", got, words)
 		}

@@ -32,7 +32,8 @@ func TestKeysOfExplicitTokens(t *testing.T) {
 		{"blocks of 1", idRange(0, 4), 1, []Key{16451421758532862321, 5478772005252122579, 8728082533856879489, 10740847682028703751}},
 		{"blocks of 32", idRange(0, 64), 32, []Key{5756925433886871916, 16658382216643214443}},
 		{"counting", idRange(1, 13), 4, []Key{14643705804678351452, 4945711292740353085, 12583592247330656132}},
-		{"repeated", []uint32{1, 1, 1, 1, 2, 2, 2, 2, 0, 1, 2, 3}, 4, []Key{17197628134376687251, 4664792416409342960, 16884689087067212516}},
+		{"repeated", []uint32{1, 1, 1, 1, 2, 2, 2, 2, 0, 1, 2, 3}, 4,
+			[]Key{17197628134376687251, 4664792416409342960, 16884689087067212516}},
 	} {
 		if got := IDs(c.ids).Keys(nil, c.size); !slices.Equal(got, c.want) {
 			t.Errorf("%s: keys %v, want %v", c.id, got, c.want)
@@ -46,6 +47,7 @@ func TestKeysOfTraceBlocks(t *testing.T) {
 	if len(long) != 32 || long[0] != 3127024960330812425 || long[8] != 17685026471085887635 {
 		t.Errorf("blocks inside ids: %d keys, block 0 %d, block 8 %d", len(long), long[0], long[8])
 	}
+
 	across := Blocks([]uint64{5, 7, 7}, 4, 12, 0).Keys(nil, 6)
 	if want := []Key{14790819342848617750, 8922980996824118161}; !slices.Equal(across, want) {
 		t.Errorf("blocks across ids: %v, want %v", across, want)
@@ -58,6 +60,7 @@ func TestOnlyFullBlocksAreNamed(t *testing.T) {
 	if n := len(s.Words(nil, 4)); n != 1 {
 		t.Errorf("engine block 4: %d full blocks, want 1", n)
 	}
+
 	if w := s.Words(nil, 2); !slices.Equal(w, []uint64{1, 1, 2}) {
 		t.Errorf("engine block 2: words %v, want [1 1 2]", w)
 	}
@@ -66,6 +69,7 @@ func TestOnlyFullBlocksAreNamed(t *testing.T) {
 func TestIdsAre64BitsWide(t *testing.T) {
 	ids := []uint64{1, 1 << 32, 1<<32 + 1, 1 << 53, 1<<53 + 1, 1<<64 - 1}
 	seen := map[uint64]bool{}
+
 	for _, id := range ids {
 		w := Blocks([]uint64{id}, 16, 16, 0).Words(nil, 16)
 		if seen[w[0]] {
@@ -79,6 +83,7 @@ func TestScopesKeepEqualIdsApart(t *testing.T) {
 	global := Blocks([]uint64{7}, 16, 16, 0)
 	a := Blocks([]uint64{7}, 16, 16, Identity("a.jsonl"))
 	b := Blocks([]uint64{7}, 16, 16, Identity("b.jsonl"))
+
 	words := []uint64{global.Words(nil, 16)[0], a.Words(nil, 16)[0], b.Words(nil, 16)[0]}
 	keys := []Key{global.Keys(nil, 16)[0], a.Keys(nil, 16)[0], b.Keys(nil, 16)[0]}
 	if words[0] == words[1] || words[1] == words[2] || keys[0] == keys[1] || keys[1] == keys[2] {
@@ -89,10 +94,12 @@ func TestScopesKeepEqualIdsApart(t *testing.T) {
 func TestExtendSharesOnlyWhatIsKept(t *testing.T) {
 	input := IDs(idRange(0, 10))
 	context := input.Extend(10, Stream(Identity("n0"), 5))
+
 	next := context.Extend(12, IDs(idRange(100, 104)))
 	if next.Len() != 16 {
 		t.Fatalf("length %d, want 16", next.Len())
 	}
+
 	cut := context.Extend(7, IDs(idRange(100, 103)))
 	flat := IDs(append(idRange(0, 7), idRange(100, 103)...))
 	if a, b := cut.Keys(nil, 2), flat.Keys(nil, 2); !slices.Equal(a, b) {
@@ -108,6 +115,7 @@ func TestIdentityDoesNotDependOnAssembly(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tokens := rapid.SliceOfN(rapid.Uint32Range(0, 3), 0, 40).Draw(t, "tokens")
 		size := rapid.IntRange(1, 9).Draw(t, "block size")
+
 		var chain *Seq
 		for rest := tokens; len(rest) > 0; {
 			n := rapid.IntRange(1, len(rest)).Draw(t, "piece")
@@ -119,6 +127,7 @@ func TestIdentityDoesNotDependOnAssembly(t *testing.T) {
 			rest = rest[n:]
 		}
 		flat := IDs(tokens)
+
 		if !slices.Equal(chain.Words(nil, size), flat.Words(nil, size)) {
 			t.Fatalf("words differ")
 		}
@@ -140,9 +149,11 @@ func TestWordsAndKeysSeeTheSamePrefixes(t *testing.T) {
 		s := Blocks(ids, size, len(ids)*size-cut, 0)
 		return s.Extend(s.Len(), Stream(rapid.Uint64Range(1, 2).Draw(t, "maker"), 7))
 	})
+
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := gen.Draw(t, "a"), gen.Draw(t, "b")
 		size := rapid.IntRange(1, 7).Draw(t, "block size")
+
 		if commonPrefixLen(a.Words(nil, size), b.Words(nil, size)) != commonPrefixLen(a.Keys(nil, size), b.Keys(nil, size)) {
 			t.Fatalf("words and keys disagree on the shared prefix")
 		}

@@ -40,10 +40,12 @@ func (commaReader) Parse(line []byte, at trace.Place, row *commaRow, _ *trace.Sl
 	if len(fields) != 3 {
 		return at.Fault("", fmt.Sprintf("%d fields", len(fields)), "3 fields")
 	}
+
 	ms, err := strconv.ParseFloat(string(fields[0]), 64)
 	if err != nil || ms < 0 {
 		return at.Fault("ms", string(fields[0]), "0 or more milliseconds")
 	}
+
 	var counts [2]int32
 	for i, name := range []string{"input", "output"} {
 		n, err := strconv.ParseInt(string(fields[i+1]), 10, 32)
@@ -52,6 +54,7 @@ func (commaReader) Parse(line []byte, at trace.Place, row *commaRow, _ *trace.Sl
 		}
 		counts[i] = int32(n)
 	}
+
 	*row = commaRow{at, ms, counts[0], counts[1]}
 	if row.output == 0 {
 		return errNoOutput
@@ -64,6 +67,7 @@ func (commaReader) Label(row *commaRow) trace.Label { return trace.Label{TimeMs:
 func (commaReader) Build(rows []commaRow, t *trace.Task, slab *trace.Slab) error {
 	r := &rows[0]
 	t.ID, t.ReleaseMs = slab.Text(r.at.AppendTaskID(nil)), r.ms
+
 	t.Nodes = slab.Nodes(1)
 	n := &t.Nodes[0]
 	n.ID, n.Line = slab.Text(r.at.AppendNodeID(nil)), r.at.Line
@@ -76,10 +80,12 @@ func (commaReader) Describe(*trace.Header, *trace.Report) error { return nil }
 func ExampleOpenRows() {
 	path := filepath.Join(os.TempDir(), "commas.csv")
 	defer os.Remove(path)
+
 	for _, content := range []string{"ms,input,output\n500,100,10\n0,200,20\n700,300,0\n", "ms,input,output\nabc,1,1\n5,1\n"} {
 		if err := os.WriteFile(path, []byte(content), 0o666); err != nil {
 			fmt.Println(err)
 		}
+
 		inputs, err := trace.OpenInputs(path)
 		if err != nil {
 			fmt.Println(err)
@@ -90,8 +96,10 @@ func ExampleOpenRows() {
 			fmt.Println(string(bytes.ReplaceAll([]byte(err.Error()), []byte(path), []byte("commas.csv"))))
 			return
 		}
+
 		r := tr.Report()
 		fmt.Printf("%d rows, %d used, %d left out: %s\n", r.Rows, r.Tasks, r.LeftOut[0].Rows, r.LeftOut[0].Reason)
+
 		src, err := tr.Tasks()
 		if err != nil {
 			fmt.Println(err)

@@ -30,6 +30,7 @@ func anyTrace(t *rapid.T, grid float64) (trace.Header, []*trace.Task) {
 
 		Incomplete: rapid.SampledFrom([]string{"", "2 calls were in flight"}).Draw(t, "incomplete"),
 	}
+
 	var tasks []*trace.Task
 	for i := range rapid.IntRange(1, 6).Draw(t, "tasks") {
 		tasks = append(tasks, anyTask(t, &h, i, grid))
@@ -39,12 +40,15 @@ func anyTrace(t *rapid.T, grid float64) (trace.Header, []*trace.Task) {
 
 // anyTask draws a graph of nodes in dependency order.
 func anyTask(t *rapid.T, h *trace.Header, number int, grid float64) *trace.Task {
-	ms := func(name string) float64 { return grid * float64(rapid.IntRange(0, 1<<20).Draw(t, name)) }
+	ms := func(name string) float64 {
+		return grid * float64(rapid.IntRange(0, 1<<20).Draw(t, name))
+	}
 	task := &trace.Task{ID: fmt.Sprintf("t%d", number), ReleaseMs: ms("release")}
 	n := rapid.IntRange(1, 6).Draw(t, "nodes")
 	if n == 1 && rapid.Bool().Draw(t, "flat") {
 		task.ID = fmt.Sprintf("t%d/0", number)
 	}
+
 	turns := map[string]int32{}
 	for i := range n {
 		node := trace.Node{
@@ -54,6 +58,7 @@ func anyTask(t *rapid.T, h *trace.Header, number int, grid float64) *trace.Task 
 			Extends: -1,
 			Details: anyDetails(t),
 		}
+
 		for from := range i {
 			if rapid.IntRange(0, 2).Draw(t, "waits") == 0 {
 				node.After = append(node.After, anyEdge(t, task, from, ms))
@@ -62,6 +67,7 @@ func anyTask(t *rapid.T, h *trace.Header, number int, grid float64) *trace.Task 
 		if i > 0 && rapid.IntRange(0, 3).Draw(t, "late") == 0 {
 			node.NotBeforeMs = ms("not before")
 		}
+
 		if node.Kind == trace.LLM {
 			node.Priority = rapid.Int32().Draw(t, "priority")
 			anyPrompt(t, h, task, &node)
@@ -87,6 +93,7 @@ func anyEdge(t *rapid.T, task *trace.Task, from int, ms func(string) float64) tr
 	if e.Trigger != trace.Output {
 		return e
 	}
+
 	if out := task.Nodes[from].OutputTokens; out > 0 {
 		e.AtOutput = int32(rapid.IntRange(1, int(out)).Draw(t, "position"))
 	} else {
@@ -102,6 +109,7 @@ func anyPrompt(t *rapid.T, h *trace.Header, task *trace.Task, n *trace.Node) {
 		ids := rapid.SliceOfN(rapid.Uint32(), int(n.OutputTokens), int(n.OutputTokens)).Draw(t, "out")
 		n.Output = token.IDs(ids)
 	}
+
 	var context *token.Seq
 	for i := range task.Nodes {
 		from := &task.Nodes[i]
@@ -113,10 +121,14 @@ func anyPrompt(t *rapid.T, h *trace.Header, task *trace.Task, n *trace.Node) {
 		context = contextOf(from, int(n.Keep))
 		break
 	}
+
 	own := rapid.IntRange(0, 10).Draw(t, "own")
 	n.InputTokens = n.Keep + int32(own)
 	n.Input = context
-	extend := func(leaf *token.Seq) { n.Input = n.Input.Extend(n.Input.Len(), leaf) }
+	extend := func(leaf *token.Seq) {
+		n.Input = n.Input.Extend(n.Input.Len(), leaf)
+	}
+
 	switch depth := rapid.SampledFrom([]trace.Depth{trace.Lengths, trace.Blocks, trace.Tokens}).Draw(t, "depth"); {
 	case own == 0:
 	case depth == trace.Tokens:
@@ -150,6 +162,7 @@ func contextOf(n *trace.Node, keep int) *token.Seq {
 	if keep > int(n.InputTokens) && n.Output == nil {
 		n.Output = trace.Generated(n.ID, int(n.OutputTokens))
 	}
+
 	context := n.Input
 	if n.Output != nil {
 		context = context.Extend(context.Len(), n.Output)
@@ -161,17 +174,24 @@ func anyDetails(t *rapid.T) *trace.Details {
 	if rapid.IntRange(0, 2).Draw(t, "details") > 0 {
 		return nil
 	}
+
 	text := rapid.SampledFrom([]string{"", "x"})
 	d := &trace.Details{
 		Model: text.Draw(t, "model"), Class: text.Draw(t, "class"),
 		Attempt:        int32(rapid.IntRange(0, 3).Draw(t, "attempt")),
 		StrictPriority: rapid.Uint32().Draw(t, "strict"),
 	}
+
 	if rapid.Bool().Draw(t, "raw") {
 		d.Args, d.Result = json.RawMessage(`{"a":[1,2.50,"x y"]}`), json.RawMessage(`false`)
 	}
 	if rapid.Bool().Draw(t, "recorded") {
-		d.Recorded = &trace.Recorded{StartMs: math.NaN(), FirstTokenMs: rapid.Float64Range(0, trace.MaxMs).Draw(t, "first"), EndMs: 7, IDs: "client+server"}
+		d.Recorded = &trace.Recorded{
+			StartMs:      math.NaN(),
+			FirstTokenMs: rapid.Float64Range(0, trace.MaxMs).Draw(t, "first"),
+			EndMs:        7,
+			IDs:          "client+server",
+		}
 	}
 	return d
 }
@@ -190,6 +210,7 @@ func saveTasks(t *rapid.T, path string, h trace.Header, tasks []*trace.Task) []b
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -215,9 +236,11 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		h, tasks := anyTrace(r, 1./1024)
 		path := filepath.Join(dir, "t.jsonl"+rapid.SampledFrom([]string{"", ".gz", ".zst"}).Draw(r, "name"))
+
 		first := saveTasks(r, path, h, tasks)
 		tr := mustOpenNative(r, path)
 		tracetest.Check(t, tr)
+
 		// Tasks are read back sorted by time, then by file order.
 		back := tracetest.Tasks(t, tr)
 		want := map[string]string{}
@@ -230,6 +253,7 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 				r.Fatalf("%s\nwritten:\n%s\nread back:\n%s", first, want[task.ID], got)
 			}
 		}
+
 		if hh := tr.Header(); hh.Model != h.Model || hh.Source != h.Source || hh.IDsCover != h.IDsCover {
 			r.Fatalf("header %+v, want %+v", hh, h)
 		}
@@ -244,6 +268,7 @@ func normalizeRelease(task *trace.Task) {
 			first = min(first, n.NotBeforeMs)
 		}
 	}
+
 	task.ReleaseMs += first
 	for i := range task.Nodes {
 		n := &task.Nodes[i]
@@ -258,10 +283,12 @@ func TestWritingTwiceGivesTheSameBytes(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		h, tasks := anyTrace(r, 0.1)
 		first := saveTasks(r, filepath.Join(dir, "a.jsonl"), h, tasks)
+
 		tr := mustOpenNative(r, filepath.Join(dir, "a.jsonl"))
 		sorted := saveTasks(r, filepath.Join(dir, "b.jsonl"), tr.Header(), tracetest.Tasks(t, tr))
 		tr = mustOpenNative(r, filepath.Join(dir, "b.jsonl"))
 		again := saveTasks(r, filepath.Join(dir, "c.jsonl"), tr.Header(), tracetest.Tasks(t, tr))
+
 		if !bytes.Equal(sorted, again) {
 			r.Fatalf("first:\n%s\nagain:\n%s", sorted, again)
 		}
@@ -292,6 +319,7 @@ func TestWriterRejectsUnrepresentableNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if err := w.Write(&trace.Task{ID: "n", Nodes: []trace.Node{n}}); err == nil {
 			t.Errorf("%s is written as %s", name, b.Bytes())
 		}
@@ -306,16 +334,19 @@ func FuzzNative(f *testing.F) {
 {"id":"a","task":"T","kind":"llm","not_before_ms":1,"input":{"hash_ids":[7],"length":6},"output":{"length":3,"finish":"stop"},"sampling":{"t":0}}
 {"id":"c","kind":"llm","not_before_ms":0,"input":{"tokens":[1,2]},"output":{"length":3},"recorded":{"end_ms":4}}`)
 	f.Add(`{"schema":"reprise.trace","version":1}` + "\r\n" + `{"id":"t","kind":"tool","duration_ms":1e3,"experts":{"key":"k","holes":[[0,1]]}}`)
+
 	f.Fuzz(func(t *testing.T, file string) {
 		tr, err := openContents(t, t.TempDir(), file)
 		if err != nil {
 			return
 		}
 		tracetest.Check(t, tr)
+
 		first, err := encodeNative(t, tr)
 		if err != nil {
 			t.Fatalf("writing an accepted trace: %v", err)
 		}
+
 		tr, err = openContents(t, t.TempDir(), string(first))
 		if err != nil {
 			t.Fatalf("reading it back: %v\n%s", err, first)

@@ -37,6 +37,7 @@ func TestScenarios(t *testing.T) {
 				return "refused: " + strings.ReplaceAll(err.Error(), dir+"/", "") + "\n"
 			}
 			tracetest.Check(t, tr)
+
 			switch d.Cmd {
 			case "load":
 				return tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
@@ -64,6 +65,7 @@ func openContents(t testing.TB, dir string, contents ...string) (trace.Trace, er
 		}
 		paths = append(paths, path)
 	}
+
 	inputs, err := trace.OpenInputs(paths...)
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +80,7 @@ func encodeNative(t testing.TB, tr trace.Trace) ([]byte, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var b bytes.Buffer
 	w, err := trace.NewWriter(&b, tr.Header())
 	if err != nil {

@@ -60,6 +60,7 @@ func TestPassesDoNotDisturbEachOther(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for n := 0; ; n++ {
 			x, errA := a.Next()
 			y, errB := b.Next()
@@ -73,6 +74,7 @@ func TestPassesDoNotDisturbEachOther(t *testing.T) {
 				t.Fatalf("%s: %s and %s", name, x.ID, y.ID)
 			}
 		}
+
 		if _, err := a.Next(); err != io.EOF {
 			t.Errorf("%s: %v after the end", name, err)
 		}
@@ -95,9 +97,11 @@ func TestCloseStopsTheParser(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			if err := errors.Join(src.Close(), src.Close()); err != nil {
 				t.Error(err)
 			}
+
 			for err == nil { // drain the tasks parsed before Close
 				_, err = src.Next()
 			}
@@ -118,12 +122,14 @@ func TestStreamingUsesBoundedMemory(t *testing.T) {
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}
+
 	before := heap()
 	src, err := tr.Tasks()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer src.Close()
+
 	for n := range rows {
 		if _, err := src.Next(); err != nil {
 			t.Fatal(err)
@@ -143,6 +149,7 @@ func TestChangedFilesAreNotStreamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	path := filepath.Join(dir, "a.jsonl")
 	if err := os.WriteFile(path, []byte(evenlySpacedCalls(11, 1)), 0o666); err != nil {
 		t.Fatal(err)
@@ -150,6 +157,7 @@ func TestChangedFilesAreNotStreamed(t *testing.T) {
 	if err := os.Chtimes(path, time.Time{}, time.Unix(1, 0)); err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := tr.Tasks(); err == nil || !strings.Contains(err.Error(), "a.jsonl: the file has changed") {
 		t.Errorf("error %v", err)
 	}
@@ -168,6 +176,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 		}
 		fmt.Fprintf(b, `{"id":"%d/%d","task":"%d","kind":"llm"%s,"input":{"length":%d},"output":{"length":1}}`+"\n", task, turn, task, after, turn)
 	}
+
 	for turn := range turns {
 		for task := range tasks {
 			row(&lines, task, turn)
@@ -178,11 +187,13 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 			row(&gathered, task, turn)
 		}
 	}
+
 	want := tracetest.FormatTasks(tracetest.Tasks(t, mustOpen(t, gathered.String())))
 	dir := t.TempDir()
 	for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 		path := filepath.Join(dir, name)
 		writeCompressed(t, path, lines.String())
+
 		inputs, err := trace.OpenInputs(path)
 		if err != nil {
 			t.Fatal(err)
@@ -191,6 +202,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		tracetest.Check(t, tr)
 		if got := tracetest.FormatTasks(tracetest.Tasks(t, tr)); got != want {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, want)
@@ -207,6 +219,7 @@ func TestSlicesKeepWholeTasks(t *testing.T) {
 		}
 		src = cut(src)
 		defer src.Close()
+
 		var ids []string
 		for {
 			task, err := src.Next()
@@ -216,12 +229,15 @@ func TestSlicesKeepWholeTasks(t *testing.T) {
 			ids = append(ids, task.ID)
 		}
 	}
+
 	for want, cut := range map[string]func(trace.Source) trace.Source{
 		"n3 n4": func(s trace.Source) trace.Source { return trace.Slice(s, 3, 2) },
 		"n9":    func(s trace.Source) trace.Source { return trace.Slice(s, 9, 5) },
 		"":      func(s trace.Source) trace.Source { return trace.Slice(s, 0, 0) },
 		"n1 n2": func(s trace.Source) trace.Source { return trace.Between(s, 5, 15) },
-		"n2":    func(s trace.Source) trace.Source { return trace.Slice(trace.Between(s, 5, 15), 1, 1) },
+		"n2": func(s trace.Source) trace.Source {
+			return trace.Slice(trace.Between(s, 5, 15), 1, 1)
+		},
 	} {
 		if got := ids(cut); got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -241,9 +257,11 @@ func TestRedactedTracesKeepWhatReplayNeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := trace.Save(w, trace.Redact(src)); err != nil {
 		t.Fatal(err)
 	}
+
 	want := header + `{"id":"a","task":"T","kind":"llm","not_before_ms":0,"input":{"tokens":[1]},"output":{"tokens":[2]},"sampling":{"seed":1}}
 {"id":"b","task":"T","kind":"tool","after":[{"id":"a"}],"name":"sh","duration_ms":3}
 `
@@ -262,7 +280,9 @@ func TestTruncatedFileErrorHasLineNumber(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, err = trace.OpenNative(inputs)
+
 	want := regexp.MustCompile(`cut\.gz:[1-9][0-9]{2}: the gzip data cannot be unpacked, because it ends too early`)
 	if err == nil || !want.MatchString(err.Error()) {
 		t.Errorf("%v, want %v", err, want)
@@ -275,17 +295,20 @@ func TestACancelledCopyLeavesNoFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	src = trace.Until(ctx, src)
 	if _, err := src.Next(); err != nil {
 		t.Fatal(err)
 	}
 	cancel()
+
 	dir := t.TempDir()
 	w, err := trace.Create(filepath.Join(dir, "t.jsonl"), tr.Header())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := trace.Save(w, src); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v", err)
 	}
@@ -300,6 +323,7 @@ func TestABrokenSourceLeavesNoFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	broken := errors.New("broken")
 	if _, err := trace.Save(w, brokenSource{broken}); !errors.Is(err, broken) {
 		t.Errorf("error %v", err)

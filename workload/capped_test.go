@@ -19,12 +19,14 @@ func playCapped(t rapid.TB, slots int, arrivals, durations []float64) (starts []
 	for i, ms := range arrivals {
 		tasks = append(tasks, singleCallTask(fmt.Sprint(i), ms))
 	}
+
 	s := inSlots(slots)
 	s.Rate = new(1.0) // the trace stands for drawn arrivals
 	d, err := workload.New(tasks, s, workload.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var ends []float64 // by row; +Inf once reported
 	for !d.Drained() {
 		now := slices.Min(append([]float64{d.Next()}, ends...))
@@ -55,7 +57,9 @@ func TestUnderACapATaskStartsWhenItHasArrivedAndASlotIsFree(t *testing.T) {
 			want[i] = max(arrivals[i], free[0])
 			free[0] = want[i] + durations[i]
 		}
+
 		got, findings := playCapped(t, slots, arrivals, durations)
+
 		if !slices.Equal(got, want) || findings.Has("concurrency_cap") == slices.Equal(want, arrivals) {
 			t.Fatalf("starts %v, want %v; findings %v", got, want, findings)
 		}
@@ -64,6 +68,7 @@ func TestUnderACapATaskStartsWhenItHasArrivedAndASlotIsFree(t *testing.T) {
 
 func TestACapThatHoldsTasksBackSaysForHowLong(t *testing.T) {
 	_, findings := playCapped(t, 1, []float64{0, 10, 20, 500}, []float64{100, 100, 100, 100})
+
 	if len(findings) != 1 || !strings.Contains(strings.Join(strings.Fields(findings[0].Text), " "), "limit of 1 held back 50 % of the arrivals for 135 ms") {
 		t.Errorf("findings: %v", findings)
 	}

@@ -17,14 +17,23 @@ func askAbout(number, document int, inSystem bool) *trace.Task {
 		ids[i] = uint32(document*2000 + i)
 	}
 	ids[1600] = uint32(number)
+
 	text := strings.Repeat(fmt.Sprint(document), 6400)
 	messages := fmt.Sprintf(`{"messages":[%q]}`, text)
 	if inSystem {
 		messages = fmt.Sprintf(`{"system":[%q],"messages":[%q]}`, text, strings.Repeat("?", 128))
 	}
+
 	id := fmt.Sprint(number)
 	return &trace.Task{ID: id, Nodes: []trace.Node{
-		{ID: id, Input: token.IDs(ids), InputTokens: 1632, OutputTokens: 1, Extends: -1, Details: &trace.Details{Messages: []byte(messages)}},
+		{
+			ID:           id,
+			Input:        token.IDs(ids),
+			InputTokens:  1632,
+			OutputTokens: 1,
+			Extends:      -1,
+			Details:      &trace.Details{Messages: []byte(messages)},
+		},
 	}}
 }
 
@@ -46,7 +55,9 @@ func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
 			tasks = append(tasks, askAbout(i, document, c.inSystem))
 		}
 		recording := trace.Of(trace.Header{Depth: trace.Tokens, Doubt: c.doubt}, tasks...)
+
 		found, err := workload.CopyFindings(recording, workload.Settings{Users: new(20)})
+
 		var codes []string
 		for _, f := range found {
 			codes = append(codes, f.Code)
@@ -54,6 +65,7 @@ func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
 		if err != nil || strings.Join(codes, " ") != c.want {
 			t.Errorf("%s: %v, %v; want %q", c.name, found, err, c.want)
 		}
+
 		if found, _ := workload.CopyFindings(recording, workload.Settings{}); len(found) > 0 {
 			t.Errorf("%s: %v without copies", c.name, found)
 		}
@@ -62,6 +74,7 @@ func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
 
 func TestGuessedTasksGetAWarningWhenALoadMovesThem(t *testing.T) {
 	findings, err := workload.CopyFindings(trace.Of(guessedTasks), workload.Settings{Mode: workload.ModeConcurrency})
+
 	if err != nil || !findings.Has("tasks_in_doubt") {
 		t.Errorf("%v, %v; want tasks_in_doubt", findings, err)
 	}

@@ -30,17 +30,20 @@ func TestTraceErrorStopsReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if calls := d.Release(5, nil); len(calls) != 2 || !errors.Is(d.Err(), cut) {
 		t.Fatalf("%d calls and error %v, expected both calls and %v", len(calls), d.Err(), cut)
 	}
 	if d.Drained() || !math.IsInf(d.Next(), 1) {
 		t.Fatal("drained with two calls in flight, or more to come after the error")
 	}
+
 	d.Done(0, completedOutcome, 6)
 	d.Done(1, completedOutcome, 6)
 	if !d.Drained() {
 		t.Fatal("not drained with nothing in flight")
 	}
+
 	if d.Close(); !source.closed {
 		t.Fatal("the source is open after Close")
 	}
@@ -48,7 +51,9 @@ func TestTraceErrorStopsReleases(t *testing.T) {
 
 func TestATraceThatCannotBeReadIsRefused(t *testing.T) {
 	source := &fakeTaskSource{err: errors.New("disk on fire")}
+
 	_, err := workload.New(inspectableTrace{memoryTrace{}, source}, workload.Defaults(), workload.Limits{})
+
 	if err == nil || !strings.Contains(err.Error(), "disk on fire") || !source.closed {
 		t.Fatalf("error %v, source closed %v", err, source.closed)
 	}
@@ -60,7 +65,9 @@ func TestTasksHaveToComeInOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	d.Release(5, nil)
+
 	const want = `trace: tasks must come in order of time, but task "b" is released at 4 ms and not at a finite time from 5 ms on.`
 	if d.Err() == nil || d.Err().Error() != want {
 		t.Fatalf("error %v, expected %s", d.Err(), want)
@@ -81,6 +88,7 @@ func TestOnlyFlatRequestsAtRecordedTimesAreIndependent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		what  string
 		tasks memoryTrace
@@ -103,18 +111,28 @@ func TestMisusePanics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for what, mistake := range map[string]func(d *workload.Driver){
-		"time goes back":        func(d *workload.Driver) { d.Release(5, nil) },
-		"an end in the past":    func(d *workload.Driver) { d.Done(0, completedOutcome, 5) },
-		"time is NaN":           func(d *workload.Driver) { d.Release(math.NaN(), nil) },
-		"time is infinite":      func(d *workload.Driver) { d.Release(math.Inf(1), nil) },
-		"unknown row":           func(d *workload.Driver) { d.Done(7, completedOutcome, 10) },
-		"row that has ended":    func(d *workload.Driver) { d.Done(0, completedOutcome, 10); d.Done(0, completedOutcome, 10) },
-		"progress after end":    func(d *workload.Driver) { d.Done(0, completedOutcome, 10); d.Progress(0, 1, 10) },
-		"ended, but still open": func(d *workload.Driver) { d.Done(0, workload.Outcome{Status: metrics.Open}, 10) },
+		"time goes back":     func(d *workload.Driver) { d.Release(5, nil) },
+		"an end in the past": func(d *workload.Driver) { d.Done(0, completedOutcome, 5) },
+		"time is NaN":        func(d *workload.Driver) { d.Release(math.NaN(), nil) },
+		"time is infinite":   func(d *workload.Driver) { d.Release(math.Inf(1), nil) },
+		"unknown row":        func(d *workload.Driver) { d.Done(7, completedOutcome, 10) },
+		"row that has ended": func(d *workload.Driver) {
+			d.Done(0, completedOutcome, 10)
+			d.Done(0, completedOutcome, 10)
+		},
+		"progress after end": func(d *workload.Driver) {
+			d.Done(0, completedOutcome, 10)
+			d.Progress(0, 1, 10)
+		},
+		"ended, but still open": func(d *workload.Driver) {
+			d.Done(0, workload.Outcome{Status: metrics.Open}, 10)
+		},
 	} {
 		d := mustNew(t, session, workload.Defaults(), workload.Limits{})
 		d.Release(10, nil)
+
 		func() {
 			defer func() {
 				if recover() == nil {
@@ -133,6 +151,7 @@ func (s *sessionStream) Next() (*trace.Task, error) {
 	if s.next == s.n {
 		return (&fakeTaskSource{}).Next()
 	}
+
 	task := &trace.Task{ID: fmt.Sprint(s.next), ReleaseMs: float64(s.next) * 1000}
 	for turn := range int32(3) {
 		n := trace.Node{Turn: turn, InputTokens: 100}
@@ -141,6 +160,7 @@ func (s *sessionStream) Next() (*trace.Task, error) {
 		}
 		task.Nodes = append(task.Nodes, n)
 	}
+
 	s.next++
 	return task, nil
 }
@@ -149,7 +169,9 @@ func (s *sessionStream) Close() error { return nil }
 
 func (s *sessionStream) Header() trace.Header { return trace.Header{} }
 
-func (s *sessionStream) Report() *trace.Report { return &trace.Report{Tasks: s.n, Calls: 3 * s.n} }
+func (s *sessionStream) Report() *trace.Report {
+	return &trace.Report{Tasks: s.n, Calls: 3 * s.n}
+}
 
 func (s *sessionStream) Tasks() (trace.Source, error) { return s, nil }
 
@@ -163,6 +185,7 @@ func TestMemoryIsBoundedByRunningTasks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c, started := &virtualClock{driver: d, serve: serveIn100Ms}, 0
 		c.batch = func(_ float64, calls []workload.Call) {
 			c.calls = nil
@@ -178,8 +201,11 @@ func TestMemoryIsBoundedByRunningTasks(t *testing.T) {
 				t.Fatalf("mode %s: %d tasks read ahead", s.Mode, ahead)
 			}
 		}
+
 		for c.step() {
 		}
+
+		// Each of the 3000 sessions has three turns.
 		if got := d.Counts(); got.Offered != 9000 || !d.Drained() {
 			t.Fatalf("mode %s: %+v", s.Mode, got)
 		}
@@ -229,12 +255,14 @@ func TestFlatCallsDoNotAllocate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var buf []workload.Call
 	some := func() {
 		for range n {
 			buf = stepOpenLoop(d, buf, 100)
 		}
 	}
+
 	some()
 	if allocs := testing.AllocsPerRun(10, some); allocs > 0 {
 		t.Fatalf("%v allocations in %d calls", allocs, n)
@@ -248,6 +276,7 @@ func BenchmarkFlatAtRecordedTimes(b *testing.B) {
 		b.Fatal(err)
 	}
 	var buf []workload.Call
+
 	b.ReportAllocs()
 	for b.Loop() {
 		buf = stepOpenLoop(d, buf, 256)
@@ -262,6 +291,7 @@ func BenchmarkFlatInSlots(b *testing.B) {
 	}
 	buf := d.Release(0, nil)
 	now := 0.0
+
 	b.ReportAllocs()
 	for row := int32(0); b.Loop(); row++ {
 		now++
@@ -276,6 +306,7 @@ func BenchmarkSessionTurn(b *testing.B) {
 		b.Fatal(err)
 	}
 	var buf []workload.Call
+
 	b.ReportAllocs()
 	for b.Loop() {
 		now := d.Next()

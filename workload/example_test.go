@@ -50,6 +50,7 @@ func ExampleDriver_concurrency() {
 		fmt.Printf("%s starts at %v ms\n", call.Task.ID, call.DueMs)
 	}
 	fmt.Println("then something has to end first:", driver.Next())
+
 	driver.Done(1, completedOutcome, 70)
 	for _, call := range driver.Release(70, nil) {
 		fmt.Printf("%s starts at %v ms\n", call.Task.ID, call.DueMs)

@@ -23,7 +23,9 @@ func (m memoryTrace) Tasks() (trace.Source, error) {
 }
 
 func (m memoryTrace) sortedByRelease() []*trace.Task {
-	return slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	return slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int {
+		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
+	})
 }
 
 // fakeTaskSource streams tasks, then returns err, or io.EOF if err is nil.
@@ -40,6 +42,7 @@ func (p *fakeTaskSource) Next() (*trace.Task, error) {
 		}
 		return nil, io.EOF
 	}
+
 	t := p.left[0]
 	p.left = p.left[1:]
 	return t, nil
@@ -52,5 +55,9 @@ func (p *fakeTaskSource) Close() error {
 
 // singleCallTask returns a task with a single call.
 func singleCallTask(id string, releaseMs float64) *trace.Task {
-	return &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{{ID: id, InputTokens: 100, OutputTokens: 50}}}
+	return &trace.Task{
+		ID:        id,
+		ReleaseMs: releaseMs,
+		Nodes:     []trace.Node{{ID: id, InputTokens: 100, OutputTokens: 50}},
+	}
 }

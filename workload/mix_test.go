@@ -26,9 +26,17 @@ func TestWhileTheMixMovesTasksAreCountedByTheirCalls(t *testing.T) {
 		all := cappedTimelines{byTask: make([]*cappedTimeline, 2), totalMs: 2000 * c.recordedS, maxTaskCalls: 18}
 		all.callsPerTask.Add(2)
 		all.callsPerTask.Add(18)
-		s := metrics.TaskSummary{EndMs: 3.6e6, Measured: c.ended, Calls: c.calls, Failed: c.failed, PerHour: float64(c.ended)}
+		s := metrics.TaskSummary{
+			EndMs:    3.6e6,
+			Measured: c.ended,
+			Calls:    c.calls,
+			Failed:   c.failed,
+			PerHour:  float64(c.ended),
+		}
 		l := metrics.Load{Users: new(100), TaskS: new(100 * 3600 / s.PerHour)}
+
 		found := all.correctForMix(&l, &s)
+
 		expect.Same(t, name, fmt.Sprintf("%.0f %v", s.PerHour, found.Has("not_steady")), c.want)
 		expect.Near(t, name, *l.TaskS*s.PerHour/3600, 100)
 	}

@@ -30,6 +30,7 @@ func TestExecutedToolsMatchRecordedTools(t *testing.T) {
 			}
 		}
 		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
+
 		d, err := workload.New(tasks, s, workload.Limits{}, workload.RunTools(func(n *trace.Node) bool { return run[n.ID] }))
 		if err != nil {
 			t.Fatal(err)
@@ -40,12 +41,14 @@ func TestExecutedToolsMatchRecordedTools(t *testing.T) {
 			}
 			return serveAsEncoded(c)
 		}
+
 		got := dueMsByNodeID(playToEnd(d, serve).calls)
 		for id := range run {
 			if _, isCall := want[id]; !isCall {
 				delete(got, id)
 			}
 		}
+
 		if !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
@@ -67,10 +70,12 @@ func TestNoToolsAreRunAtRecordedTurns(t *testing.T) {
 		s := workload.Defaults()
 		s.Turns = workload.TurnsRecorded
 		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
+
 		d, err := workload.New(tasks, s, workload.Limits{}, workload.RunTools(func(*trace.Node) bool { return true }))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls); !maps.Equal(got, want) || !d.Drained() {
 			t.Fatalf("starts, drained %v\n got %v\nwant %v", d.Drained(), got, want)
 		}
@@ -82,13 +87,19 @@ func TestLateFeedbackCountsFromWhenItHappened(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := drawTrace(t, metrics.Completed, metrics.Rejected)
 		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, workload.Defaults(), workload.Limits{}), serveAsEncoded).calls)
+
 		d, err := workload.New(tasks, workload.Defaults(), workload.Limits{}, workload.LateFeedback())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &virtualClock{driver: d, serve: serveAsEncoded, lateMs: func() float64 { return tieProneTimes.Draw(t, "late") }}
+		c := &virtualClock{
+			driver: d,
+			serve:  serveAsEncoded,
+			lateMs: func() float64 { return tieProneTimes.Draw(t, "late") },
+		}
 		for c.step() {
 		}
+
 		got := map[string]float64{}
 		for _, call := range c.calls {
 			got[nodeIDOf(call)] = call.ReadyMs
@@ -108,6 +119,7 @@ func TestSlotsAreNeverExceeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c := &virtualClock{driver: d, serve: serveAsEncoded}
 		c.batch = func(now float64, _ []workload.Call) {
 			open := map[*trace.Task]bool{}
@@ -122,6 +134,7 @@ func TestSlotsAreNeverExceeded(t *testing.T) {
 				t.Fatalf("%d tasks in %d slots at %v", len(open), allowed, now)
 			}
 		}
+
 		for c.step() {
 		}
 	})
@@ -135,10 +148,13 @@ func TestTaskCanContinueAfterFailure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls)
 		if c := d.Counts(); c.Skipped != 0 || c.Offered != c.InTrace {
 			t.Fatalf("%+v, expected all offered", c)
 		}
+
+		// The calls start as they would if none had failed.
 		for _, task := range tasks {
 			for i := range task.Nodes {
 				task.Nodes[i].Priority = int32(metrics.Completed)
@@ -158,12 +174,15 @@ func TestACyclicGraphIsRefusedByNamingACycle(t *testing.T) {
 		for k := range n {
 			task.Nodes = append(task.Nodes, drawNode(t, fmt.Sprintf("n%d", k), k, []metrics.Status{metrics.Completed}))
 		}
+
 		length := rapid.IntRange(1, n).Draw(t, "cycle")
 		ring := rapid.Permutation(rapid.Just(firstIndices(n)).Draw(t, "all")).Draw(t, "ring")[:length]
 		for i, k := range ring {
 			task.Nodes[k].After = append(task.Nodes[k].After, trace.Edge{From: ring[(i+1)%length]})
 		}
+
 		_, err := workload.New(memoryTrace{task}, workload.Defaults(), workload.Limits{})
+
 		if err == nil || !strings.Contains(err.Error(), " waits for ") {
 			t.Fatalf("error %v, expected a cycle", err)
 		}
@@ -205,6 +224,7 @@ func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks, s := drawTrace(t, endStatuses...), drawSettings(t)
 		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
+
 		announced := map[string]float64{}
 		d, err := workload.New(tasks, s, workload.Limits{}, workload.Announce(func(task *trace.Task, node int32, dueMs float64) {
 			announced[task.Nodes[node].ID] = dueMs
@@ -212,6 +232,7 @@ func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		serve := func(c workload.Call) (float64, metrics.Status) {
 			if due, ok := announced[nodeIDOf(c)]; !ok || due > c.DueMs {
 				t.Fatalf("%s is due at %v, announced for %v (%v)", nodeIDOf(c), c.DueMs, due, ok)
@@ -219,6 +240,7 @@ func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 			d.LookAhead(c.DueMs + tieProneTimes.Draw(t, "look ahead"))
 			return serveAsEncoded(c)
 		}
+
 		if got := dueMsByNodeID(playToEnd(d, serve).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
@@ -230,10 +252,18 @@ func TestLookAheadAnnouncesUpcomingTasks(t *testing.T) {
 	at := func(id string, ms float64) *trace.Task {
 		return &trace.Task{ID: id, ReleaseMs: ms, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}}}
 	}
-	tasks := memoryTrace{at("a", 0), at("b", 0), at("c", 20), at("d", 20), at("e", 50), at("f", 900)}
+	tasks := memoryTrace{
+		at("a", 0),
+		at("b", 0),
+		at("c", 20),
+		at("d", 20),
+		at("e", 50),
+		at("f", 900),
+	}
 	three, two := 3, workload.Limits{Requests: new(int)}
 	*two.Requests = 2
 	ramped := workload.RampSlots(30)
+
 	for _, c := range []struct {
 		what    string
 		s       workload.Settings
@@ -257,11 +287,13 @@ func TestLookAheadAnnouncesUpcomingTasks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var got []string
 		for _, until := range c.untilMs {
 			next := d.LookAhead(until)
 			got = append(got, fmt.Sprint(announced, " ", next))
 		}
+
 		if text := strings.Join(got, ", "); text != c.want {
 			t.Errorf("%s: %s, want %s", c.what, text, c.want)
 		}
@@ -274,9 +306,13 @@ func TestACallIsAnnouncedForTheEarliestSlot(t *testing.T) {
 		return &trace.Task{ID: id, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}}}
 	}
 	tasks := memoryTrace{
-		{ID: "wait", Nodes: []trace.Node{{ID: "wait", Kind: trace.Think, DurationMs: 5, Extends: -1}}},
+		{
+			ID:    "wait",
+			Nodes: []trace.Node{{ID: "wait", Kind: trace.Think, DurationMs: 5, Extends: -1}},
+		},
 		call("first"), call("next"),
 	}
+
 	announced := map[string]float64{}
 	d, err := workload.New(tasks, inSlots(2), workload.Limits{}, workload.Announce(func(task *trace.Task, _ int32, dueMs float64) {
 		announced[task.ID] = dueMs
@@ -284,7 +320,9 @@ func TestACallIsAnnouncedForTheEarliestSlot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	d.Release(0, nil)
+
 	if due, ok := announced["next"]; !ok || due != 0 {
 		t.Errorf("announced for %v (%v), want 0", due, ok)
 	}

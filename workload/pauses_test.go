@@ -13,6 +13,7 @@ func TestTheRuleForWaitsChangesThePausesBetweenTurns(t *testing.T) {
 	afterAnswer := func(ms float64) trace.Edge { return trace.Edge{Trigger: trace.Completion, DelayMs: ms} }
 	afterArrival := trace.Edge{Trigger: trace.Dispatch, DelayMs: 8000}
 	pause := []trace.Edge{afterAnswer(8000)}
+
 	for _, c := range []struct {
 		name, think, format string
 		edges, want         []trace.Edge
@@ -21,15 +22,25 @@ func TestTheRuleForWaitsChangesThePausesBetweenTurns(t *testing.T) {
 		{name: "scaled", think: "scaled:0.5", edges: pause, want: []trace.Edge{afterAnswer(4000)}},
 		{name: "drawn from one", think: "drawn", edges: pause, want: pause},
 		{
-			name: "a log without durations", think: "fixed:100",
-			edges: []trace.Edge{afterArrival, afterAnswer(0)}, want: []trace.Edge{afterAnswer(100), afterAnswer(0)},
+			name:  "a log without durations",
+			think: "fixed:100",
+			edges: []trace.Edge{afterArrival, afterAnswer(0)},
+			want:  []trace.Edge{afterAnswer(100), afterAnswer(0)},
 		},
-		{name: "overlapping calls", think: "none", edges: []trace.Edge{afterArrival}, want: []trace.Edge{afterArrival}},
+		{
+			name:  "overlapping calls",
+			think: "none",
+			edges: []trace.Edge{afterArrival},
+			want:  []trace.Edge{afterArrival},
+		},
 		{name: "an agent's own time", think: "none", format: "record", edges: pause, want: pause},
 	} {
 		var header trace.Header
 		header.Source.Format = c.format
-		conversation := &trace.Task{Nodes: []trace.Node{{ID: "first"}, {ID: "second", After: slices.Clone(c.edges)}}}
+		conversation := &trace.Task{Nodes: []trace.Node{
+			{ID: "first"},
+			{ID: "second", After: slices.Clone(c.edges)},
+		}}
 
 		paced, err := workload.Paced(trace.Of(header, conversation), workload.Settings{Think: c.think}, 1)
 		expect.NoError(t, err)

@@ -57,12 +57,14 @@ func (c *virtualClock) step() bool {
 		return false
 	}
 	c.nowMs = now
+
 	for i := range c.busy {
 		for b := &c.busy[i]; b.progressMs == now; {
 			c.driver.Progress(b.call.Row, b.wants, now)
 			b.scheduleProgress(c.driver)
 		}
 	}
+
 	var left []callInService
 	for _, b := range c.busy {
 		if b.endMs > now {
@@ -72,6 +74,7 @@ func (c *virtualClock) step() bool {
 		c.driver.Done(b.call.Row, workload.Outcome{Status: b.status, OutputTokens: nodeOf(b.call).OutputTokens}, now)
 	}
 	c.busy = left
+
 	if c.lateMs != nil {
 		now = max(c.releasedMs, now+c.lateMs())
 	}
@@ -89,6 +92,7 @@ func (c *virtualClock) releaseDueCalls(now float64) {
 		b.scheduleProgress(c.driver)
 		c.busy = append(c.busy, b)
 	}
+
 	c.calls = append(c.calls, calls...)
 	if c.batch != nil {
 		c.batch(now, calls)

@@ -41,6 +41,7 @@ const shortAndLong = `
 func TestUsersStartInTasksByTheirCappedLength(t *testing.T) {
 	const users = 200
 	m := playAndMeasure(t, mustParse(t, shortAndLong), withProfileDuration(ofUsers(users), 400), metrics.Window{}, serveIn100Ms)
+
 	resumed := map[string]int{}
 	for _, task := range m.tasks {
 		if task.Resumed {
@@ -56,7 +57,9 @@ func TestUsersStartInTasksByTheirCappedLength(t *testing.T) {
 func TestThePausesOfUsersDoNotEndTogether(t *testing.T) {
 	tasks := mustParse(t, "task A\n a\n b after=a+30000000")
 	tasks[0].Nodes[0].OutputTokens = 4000 // 100 s
+
 	c := playToEnd(mustNew(t, tasks, withProfileDuration(ofUsers(100), 450), workload.Limits{}), serveIn100Ms)
+
 	var dueMs []float64
 	for _, call := range c.calls {
 		if strings.HasPrefix(nodeIDOf(call), "b") {
@@ -76,7 +79,9 @@ func TestEveryUserHasOneTaskAtAllTimes(t *testing.T) {
 		}
 		s := withProfileDuration(ofUsers(users), 1)
 		s.IdleCaps = &workload.IdleCaps{TaskS: new(rapid.SampledFrom([]float64{0.004, 0.05, 300}).Draw(t, "cap"))}
+
 		m := playAndMeasure(t, tasks, s, metrics.Window{}, serveIn100Ms)
+
 		atMs, open := rapid.Float64Range(1, 999).Draw(t, "time"), 0
 		ids := map[string]bool{}
 		for _, task := range m.tasks {
@@ -88,6 +93,7 @@ func TestEveryUserHasOneTaskAtAllTimes(t *testing.T) {
 		if open != users || len(ids) != len(m.tasks) {
 			t.Fatalf("%d tasks are open at %v ms, and %d have %d names", open, atMs, len(m.tasks), len(ids))
 		}
+
 		counts, left := m.driver.Counts(), m.driver.NotReleased()
 		if int64(counts.InTrace-counts.Offered) != left[metrics.BeforeSnapshot]+left[metrics.TimeCap] {
 			t.Fatalf("counts %+v, not released %v", counts, left)
@@ -103,22 +109,37 @@ func TestSteadyChoosesWhatTheUserLeftOpen(t *testing.T) {
 		given          metrics.Window
 		want           [3]float64 // warm-up, window, duration
 	}{
-		"many users":      {users: 1000, want: [3]float64{300, 1800, 2100}},
-		"5,000 calls":     {users: 200, want: [3]float64{300, 4168, 4468}},
-		"few users":       {users: 2, want: [3]float64{300, 7200, 7500}},
-		"another cap":     {users: 1000, capS: new(60.0), want: [3]float64{60, 1800, 1860}},
-		"long duration":   {users: 2, duration: new(3600.0), want: [3]float64{300, 3300, 3600}},
-		"short duration":  {users: 2, duration: new(60.0), want: [3]float64{15, 45, 60}},
-		"warm-up":         {users: 1000, given: metrics.Window{WarmUp: seconds(10)}, want: [3]float64{10, 1800, 1810}},
-		"window":          {users: 2, given: metrics.Window{Seconds: new(600.0)}, want: [3]float64{300, 600, 900}},
-		"window and time": {users: 2, duration: new(700.0), given: metrics.Window{Seconds: new(600.0)}, want: [3]float64{100, 600, 700}},
+		"many users":     {users: 1000, want: [3]float64{300, 1800, 2100}},
+		"5,000 calls":    {users: 200, want: [3]float64{300, 4168, 4468}},
+		"few users":      {users: 2, want: [3]float64{300, 7200, 7500}},
+		"another cap":    {users: 1000, capS: new(60.0), want: [3]float64{60, 1800, 1860}},
+		"long duration":  {users: 2, duration: new(3600.0), want: [3]float64{300, 3300, 3600}},
+		"short duration": {users: 2, duration: new(60.0), want: [3]float64{15, 45, 60}},
+		"warm-up": {
+			users: 1000,
+			given: metrics.Window{WarmUp: seconds(10)},
+			want:  [3]float64{10, 1800, 1810},
+		},
+		"window": {
+			users: 2,
+			given: metrics.Window{Seconds: new(600.0)},
+			want:  [3]float64{300, 600, 900},
+		},
+		"window and time": {
+			users:    2,
+			duration: new(700.0),
+			given:    metrics.Window{Seconds: new(600.0)},
+			want:     [3]float64{100, 600, 700},
+		},
 	} {
 		s, w := ofUsers(c.users), c.given
 		s.Profile = &workload.Profile{DurationS: c.duration}
 		s.IdleCaps = &workload.IdleCaps{TaskS: c.capS}
+
 		if _, err := workload.Steady(mustParse(t, shortAndLong), &s, &w, 1); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
+
 		if got := [3]float64{*w.WarmUp.Seconds, *w.Seconds, *s.Profile.DurationS}; got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
@@ -131,10 +152,13 @@ func TestAProfileGoesOnUntilItsTasksHaveEnded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if !math.IsInf(d.DeadlineMs(), 1) {
 		t.Errorf("the deadline is %v ms before the end is known", d.DeadlineMs())
 	}
+
 	c := playToEnd(d, serveIn100Ms)
+
 	keptBusy := slices.ContainsFunc(c.calls, func(call workload.Call) bool { return nodeIDOf(call) == "a~round2" })
 	if p := d.Profile(); p.CutOffMs != 2200 || p.OvertimeMs != 2150 || d.DeadlineMs() != 32_200 || !keptBusy {
 		t.Errorf("profile %+v after %d calls", p, len(c.calls))
@@ -154,7 +178,10 @@ func TestAloneGivesEachTaskItsOwnTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		c := playToEnd(d, serveIn100Ms)
+
+		// Each call adds 100 ms to the capped pauses of its task.
 		if got.Of("short") != 100_200 || got.Of("long~round7") != 900_400 || got.Of("single") != 100 || !math.IsNaN(got.Of("other")) {
 			t.Errorf("live %v: makespans %v", live, got)
 		}

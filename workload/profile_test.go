@@ -19,7 +19,9 @@ func withProfileDuration(s workload.Settings, durationS float64) workload.Settin
 
 func TestAProfileRefillsItsSlotsFromOneCursorUntilTheCutOff(t *testing.T) {
 	tasks := memoryTrace{singleCallTask("a", 0), singleCallTask("b", 0), singleCallTask("c", 0)}
+
 	c := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(2), 0.4), workload.Limits{}), serveIn100Ms)
+
 	got := ""
 	for _, call := range c.calls {
 		got += fmt.Sprintf("%s@%v ", nodeIDOf(call), call.DueMs)
@@ -27,6 +29,7 @@ func TestAProfileRefillsItsSlotsFromOneCursorUntilTheCutOff(t *testing.T) {
 	if want := "a@0 b@0 c@100 a~round2@100 b~round2@200 c~round2@200 a~round3@300 b~round3@300 "; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
+
 	p := *c.driver.Profile()
 	want := metrics.Profile{CutOffMs: 400, GraceEndMs: 30_400, DrainEndMs: 40_400, Rounds: 3, Cursor: 2,
 		Sent: 8, Completed: 8, Unsettled: p.Unsettled, LastResponseMs: 400, CallsPerS: 20}
@@ -38,6 +41,7 @@ func TestAProfileRefillsItsSlotsFromOneCursorUntilTheCutOff(t *testing.T) {
 func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 	single, agents := &trace.Report{Tasks: 3, Calls: 3}, &trace.Report{Tasks: 2, Calls: 999}
 	few := workload.Limits{Requests: new(100)}
+
 	for name, c := range map[string]struct {
 		report *trace.Report
 		slots  int
@@ -54,13 +58,20 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 		"few calls":             {report: single, slots: 1e9, limits: few},
 		"few after a snapshot":  {single, 1e9, few, func(s *workload.Settings) { s.SnapshotSeed = new(int64) }, "only 1,000,000 fit"},
 		"few in id order":       {single, 1e9, few, func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate }, "only 1,000,000 fit"},
-		"alias":                 {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Concurrency, s.MaxInFlight = nil, s.Concurrency }, want: "arrival.max_in_flight"},
+		"alias": {
+			report: single,
+			slots:  1e9,
+			change: func(s *workload.Settings) { s.Concurrency, s.MaxInFlight = nil, s.Concurrency },
+			want:   "arrival.max_in_flight",
+		},
 	} {
 		s := withProfileDuration(inSlots(c.slots), 1)
 		if c.change != nil {
 			c.change(&s)
 		}
+
 		err := workload.CheckCopies(c.report, s, c.limits)
+
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: %v; want %q", name, err, c.want)
 		}
@@ -69,7 +80,10 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 
 func TestAProfileStartsAfterPriming(t *testing.T) {
 	tasks, s := twoAgents(t)
+
 	c := playToEnd(mustNew(t, tasks, withProfileDuration(s, 1), workload.Limits{}), serveIn100Ms)
+
+	// Each of the two agents first sends 12 priming calls of 100 ms.
 	if p := c.driver.Profile(); p.StartMs != 1200 || p.CutOffMs != 2200 || int(p.Sent) != len(c.calls)-24 {
 		t.Errorf("%d calls, %+v", len(c.calls), p)
 	}
@@ -80,7 +94,10 @@ func TestAProfileCapsIdleTimeByDefault(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(1), 10.15), workload.Limits{}), serveIn100Ms)
+
+	// The task's cap cuts the pause from 1000 s to 300 s, and the global cap to 10 s.
 	if p := c.driver.Profile(); c.calls[1].DueMs != 10_100 || p.TaskShifts.Ms != 700_000 || p.GlobalShifts.Ms != 290_000 {
 		t.Errorf("b at %v ms, %+v", c.calls[1].DueMs, p)
 	}
@@ -88,7 +105,9 @@ func TestAProfileCapsIdleTimeByDefault(t *testing.T) {
 
 func TestAProfileOfInstantTasksFails(t *testing.T) {
 	d := mustNew(t, memoryTrace{singleCallTask("a", 0)}, withProfileDuration(inSlots(3), 1), workload.Limits{})
+
 	playToEnd(d, func(workload.Call) (float64, metrics.Status) { return 0, metrics.Rejected })
+
 	if err := d.Err(); err == nil || !strings.Contains(err.Error(), "take no time") {
 		t.Error(err)
 	}
@@ -99,7 +118,9 @@ func TestAProfileAccountsForEveryCall(t *testing.T) {
 		s := withProfileDuration(inSlots(rapid.IntRange(1, 9).Draw(t, "slots")), 1)
 		s.SnapshotSeed = rapid.Ptr(rapid.Int64(), true).Draw(t, "snapshot")
 		tasks := append(drawTrace(t, metrics.Completed), singleCallTask("last", 0))
+
 		c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveIn100Ms)
+
 		seen, p, all := map[string]bool{}, c.driver.Profile(), int64(len(c.calls))
 		for _, call := range c.calls {
 			if seen[nodeIDOf(call)] || call.DueMs >= p.CutOffMs {
@@ -107,6 +128,7 @@ func TestAProfileAccountsForEveryCall(t *testing.T) {
 			}
 			seen[nodeIDOf(call)] = true
 		}
+
 		for _, n := range c.driver.NotReleased() {
 			all += n
 		}

@@ -53,6 +53,7 @@ func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Nod
 		OutputTokens: rapid.Int32Range(1, 4).Draw(t, "output"),
 		Priority:     int32(rapid.SampledFrom(ends).Draw(t, "status")),
 	}
+
 	for from := range above {
 		if rapid.IntRange(0, 2).Draw(t, "edge") > 0 {
 			continue
@@ -71,6 +72,7 @@ func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Nod
 func expectedSchedule(t *trace.Task, startMs, speedup float64) (starts []float64, endMs float64) {
 	starts, ends := make([]float64, len(t.Nodes)), make([]float64, len(t.Nodes))
 	endMs = startMs
+
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		at := startMs + n.NotBeforeMs/speedup
@@ -84,6 +86,7 @@ func expectedSchedule(t *trace.Task, startMs, speedup float64) (starts []float64
 			}
 			at = max(at, fired+e.DelayMs/speedup)
 		}
+
 		starts[i] = at
 		if n.Kind == trace.LLM {
 			ends[i] = at + float64(n.InputTokens)
@@ -148,11 +151,13 @@ func TestCallsStartWhenDependenciesAreMet(t *testing.T) {
 		if s.Origin == workload.OriginFirst {
 			origin = tasks[0].ReleaseMs
 		}
+
 		want := map[string]float64{}
 		for _, task := range tasks {
 			starts, _ := expectedSchedule(task, (task.ReleaseMs-origin)/s.Speedup, s.Speedup)
 			addStarts(want, task, starts)
 		}
+
 		if got := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
@@ -170,6 +175,7 @@ func TestTasksTakeTheFirstFreeSlotInTheOrderOfTheTrace(t *testing.T) {
 			starts, free[0] = expectedSchedule(task, free[0], 1)
 			addStarts(want, task, starts)
 		}
+
 		if got := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
@@ -184,6 +190,7 @@ func TestRecordedTurnsStartWhateverTheServerDoes(t *testing.T) {
 		if s.Origin == workload.OriginFirst {
 			origin = tasks[0].ReleaseMs
 		}
+
 		want := map[string]float64{}
 		for _, task := range tasks {
 			start := (task.ReleaseMs - origin) / s.Speedup
@@ -199,10 +206,12 @@ func TestRecordedTurnsStartWhateverTheServerDoes(t *testing.T) {
 			}
 			addStarts(want, task, starts)
 		}
+
 		d := mustNew(t, tasks, s, workload.Limits{})
 		if !d.Independent() {
 			t.Fatalf("not independent")
 		}
+
 		if got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
@@ -216,6 +225,7 @@ func TestSimultaneousCallsAreReleasedInOrder(t *testing.T) {
 		for i, task := range tasks {
 			order[task] = i
 		}
+
 		c := &virtualClock{driver: mustNew(t, tasks, drawSettings(t), workload.Limits{}), serve: serveAsEncoded}
 		row := int32(0)
 		c.batch = func(now float64, calls []workload.Call) {
@@ -224,16 +234,19 @@ func TestSimultaneousCallsAreReleasedInOrder(t *testing.T) {
 			}) {
 				t.Fatalf("out of order at %v: %v", now, calls)
 			}
+
 			for _, call := range calls {
 				if call.Row != row || call.DueMs > now {
 					t.Fatalf("call %v at %v, expected row %d and no later due time", call, now, row)
 				}
 				row++
 			}
+
 			if next := c.driver.Next(); next <= now {
 				t.Fatalf("more is due at %v after the release at %v", next, now)
 			}
 		}
+
 		for c.step() {
 		}
 	})
@@ -247,9 +260,11 @@ func TestNothingIsLost(t *testing.T) {
 			l.Requests = &n
 		}
 		d := mustNew(t, tasks, drawSettings(t), l)
+
 		c, stopMs := &virtualClock{driver: d, serve: serveAsEncoded}, rapid.SampledFrom([]float64{0, 5, 20, math.Inf(1)}).Draw(t, "stop")
 		for c.nextEventMs() <= stopMs && c.step() {
 		}
+
 		stopped := !d.Drained()
 		if stopped {
 			d.Stop(workload.TimeCap)
@@ -257,13 +272,15 @@ func TestNothingIsLost(t *testing.T) {
 		for _, b := range c.busy {
 			d.Done(b.call.Row, workload.Outcome{Status: metrics.Unfinished}, c.nowMs)
 		}
+
 		left := 0
 		for why, n := range d.NotReleased() {
 			left += int(n)
-			if why == workload.TimeCap && !stopped || why == workload.Limit && len(c.calls) != *l.Requests {
+			if (why == workload.TimeCap && !stopped) || (why == workload.Limit && len(c.calls) != *l.Requests) {
 				t.Fatalf("%d calls left for %s", n, why)
 			}
 		}
+
 		counts := d.Counts()
 		if counts.Offered != len(c.calls) || counts.InFlight != 0 || counts.InTrace != counts.Offered+left {
 			t.Fatalf("%+v with %d released and %v not", counts, len(c.calls), d.NotReleased())
@@ -271,6 +288,7 @@ func TestNothingIsLost(t *testing.T) {
 		if l.Requests != nil && counts.Offered > *l.Requests {
 			t.Fatalf("%d calls offered, limit %d", counts.Offered, *l.Requests)
 		}
+
 		if queued, rows := d.Held(); queued != 0 || rows != 0 || !d.Drained() || !math.IsInf(d.Next(), 1) {
 			t.Fatalf("at the end: %d queued, %d rows, drained %v, next %v", queued, rows, d.Drained(), d.Next())
 		}
@@ -287,6 +305,7 @@ func TestAFailureEndsItsTask(t *testing.T) {
 			if gone && at <= c.nowMs {
 				t.Fatalf("%s is released at %v, its task failed at %v", nodeIDOf(call), c.nowMs, at)
 			}
+
 			ms, status := serveAsEncoded(call)
 			ms++ // report a failure before the calls of its instant are released
 			if status != metrics.Completed && status != metrics.Rejected && (!gone || call.DueMs+ms < at) {
@@ -294,8 +313,11 @@ func TestAFailureEndsItsTask(t *testing.T) {
 			}
 			return ms, status
 		}
+
 		for c.step() {
 		}
+
+		// The calls of a failed task are skipped, except those that were released.
 		for task := range failed {
 			skipped += task.Calls()
 		}
@@ -315,6 +337,7 @@ func TestEarlyReleaseHasNoEffect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks, s := drawTrace(t, endStatuses...), drawSettings(t)
 		want := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls
+
 		c := &virtualClock{driver: mustNew(t, tasks, s, workload.Limits{}), serve: serveAsEncoded}
 		for more := true; more; more = c.step() {
 			if next := c.nextEventMs(); !math.IsInf(next, 1) && rapid.Bool().Draw(t, "early") {
@@ -324,6 +347,7 @@ func TestEarlyReleaseHasNoEffect(t *testing.T) {
 				}
 			}
 		}
+
 		if !slices.Equal(c.calls, want) {
 			t.Fatalf("calls\n got %v\nwant %v", c.calls, want)
 		}
@@ -341,11 +365,13 @@ func TestLateReleaseReturnsAllOverdueCalls(t *testing.T) {
 				}
 			}
 		}
+
 		timely := mustNew(t, tasks, s, workload.Limits{})
 		var want []workload.Call
 		for next := timely.Next(); !math.IsInf(next, 1); next = timely.Next() {
 			want = timely.Release(next, want)
 		}
+
 		if got := mustNew(t, tasks, s, workload.Limits{}).Release(1e6, nil); !slices.Equal(got, want) {
 			t.Fatalf("calls\n got %v\nwant %v", got, want)
 		}

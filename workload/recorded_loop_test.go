@@ -28,7 +28,10 @@ func recordedCalls(startsMs, latenciesMs []float64) (tasks []*trace.Task) {
 // expectStarts checks when a live replay and its prediction start the calls, and whether they report a closed loop.
 func expectStarts(t *testing.T, recording trace.Trace, s workload.Settings, latenciesMs, wantMs []float64, isClosed bool) {
 	t.Helper()
-	for _, options := range [][]workload.Option{{workload.RecordedWorkers()}, {workload.LateFeedback()}} {
+	for _, options := range [][]workload.Option{
+		{workload.RecordedWorkers()},
+		{workload.LateFeedback()},
+	} {
 		d, err := workload.New(recording, s, workload.Limits{}, options...)
 		expect.NoError(t, err)
 
@@ -53,12 +56,24 @@ func TestOnlyUnnamedTasksThatWaitedForEachOtherBecomeAClosedLoop(t *testing.T) {
 		serviceMs                 float64
 		named, atRecorded, redraw bool
 	}{
-		"a slower server":    {starts: backToBack, serviceMs: 300, want: []float64{0, 302, 604}},
-		"a faster server":    {starts: backToBack, serviceMs: 50, want: []float64{0, 52, 104}},
-		"two steps":          {starts: []float64{0, 102}, serviceMs: 50, want: []float64{0, 52}},
-		"an end noted late":  {starts: []float64{0, 97, 199}, serviceMs: 50, want: []float64{0, 50, 102}},
-		"one long pause":     {starts: []float64{0, 100, 200, 1300}, serviceMs: 50, want: []float64{0, 50, 100, 1150}},
-		"two workers":        {starts: []float64{0, 10, 102, 113}, serviceMs: 300, want: []float64{0, 10, 302, 313}},
+		"a slower server": {starts: backToBack, serviceMs: 300, want: []float64{0, 302, 604}},
+		"a faster server": {starts: backToBack, serviceMs: 50, want: []float64{0, 52, 104}},
+		"two steps":       {starts: []float64{0, 102}, serviceMs: 50, want: []float64{0, 52}},
+		"an end noted late": {
+			starts:    []float64{0, 97, 199},
+			serviceMs: 50,
+			want:      []float64{0, 50, 102},
+		},
+		"one long pause": {
+			starts:    []float64{0, 100, 200, 1300},
+			serviceMs: 50,
+			want:      []float64{0, 50, 100, 1150},
+		},
+		"two workers": {
+			starts:    []float64{0, 10, 102, 113},
+			serviceMs: 300,
+			want:      []float64{0, 10, 302, 313},
+		},
 		"named tasks":        {starts: backToBack, serviceMs: 300, named: true},
 		"recorded turns":     {starts: backToBack, serviceMs: 300, atRecorded: true},
 		"drawn arrivals":     {starts: backToBack, serviceMs: 300, redraw: true},
@@ -68,7 +83,9 @@ func TestOnlyUnnamedTasksThatWaitedForEachOtherBecomeAClosedLoop(t *testing.T) {
 		"a burst":            {starts: []float64{0, 1, 2}, serviceMs: 300},
 	} {
 		t.Run(name, func(t *testing.T) {
-			forEach := func(ms float64) []float64 { return slices.Repeat([]float64{ms}, len(c.starts)) }
+			forEach := func(ms float64) []float64 {
+				return slices.Repeat([]float64{ms}, len(c.starts))
+			}
 			tasks := recordedCalls(c.starts, forEach(100))
 			if c.redraw {
 				tasks[2].Nodes[0].Details.Recorded = &trace.Recorded{StartMs: 400, EndMs: 500}
@@ -104,6 +121,7 @@ func poolStarts(workers int, latenciesMs []float64) (startsMs []float64) {
 	for i := range readyMs {
 		readyMs[i] = float64(3 * i)
 	}
+
 	for _, latencyMs := range latenciesMs {
 		slices.Sort(readyMs)
 		startsMs = append(startsMs, readyMs[0])

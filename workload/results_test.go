@@ -28,15 +28,23 @@ func playAndMeasure(t rapid.TB, tasks memoryTrace, s workload.Settings, w metric
 		return nil
 	})
 	defer results.Close()
+
 	d, err := workload.New(tasks, s, workload.Limits{}, workload.ReportTasks(results))
 	m.virtualClock = &virtualClock{driver: d, serve: serve}
 	for next := 0; err == nil && m.step(); {
 		for ; err == nil && next < len(m.calls) && (len(m.busy) == 0 || int(m.busy[0].call.Row) > next); next++ {
 			c := m.calls[next]
 			ms, status := serve(c)
-			err = results.Add(&metrics.Row{ArrivalMs: c.DueMs, LastMs: c.DueMs + ms, EndMs: c.DueMs + ms, Status: status, OutputTokens: 4}, ms)
+			err = results.Add(&metrics.Row{
+				ArrivalMs:    c.DueMs,
+				LastMs:       c.DueMs + ms,
+				EndMs:        c.DueMs + ms,
+				Status:       status,
+				OutputTokens: 4,
+			}, ms)
 		}
 	}
+
 	if err == nil {
 		m.summary, err = results.Summary(2)
 	}
@@ -58,12 +66,31 @@ func TestTheMakespanSplitsIntoModelToolsAndWaiting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	m := playAndMeasure(t, tasks, workload.Defaults(), metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
-	want := metrics.Task{ID: "A", Calls: 3, ToolCalls: 3, Status: metrics.Completed, EndMs: 1000, ModelMs: 300, ToolMs: 380,
-		InModelMs: 250, InToolsMs: 250, WaitingMs: 500, OutputTokens: 12, CachedTokens: -1, Measured: true}
+
+	// The model runs from 0 to 150 ms and from 800 to 900, only tools from 150 to 300 and from 900 to 1000, and the user
+	// thinks in between.
+	want := metrics.Task{
+		ID:           "A",
+		Calls:        3,
+		ToolCalls:    3,
+		Status:       metrics.Completed,
+		EndMs:        1000,
+		ModelMs:      300,
+		ToolMs:       380,
+		InModelMs:    250,
+		InToolsMs:    250,
+		WaitingMs:    500,
+		OutputTokens: 12,
+		CachedTokens: -1,
+		Measured:     true,
+	}
 	if m.tasks[0] != want {
 		t.Errorf("got  %+v\nwant %+v", m.tasks[0], want)
 	}
+
+	// One task takes a second on two GPUs. A call has 4 tokens in 100 ms, and "fix" starts at 800 ms instead of 900.
 	if s := m.summary; s.PerHour != 3600 || s.PerUser != 3600 || s.PerGPU != 1800 || s.Interactivity != 40 || s.Moved.Min != -100 || s.Moved.N != 2 {
 		t.Errorf("summary %+v", s)
 	}
@@ -74,6 +101,7 @@ func drawTaskSettings(t *rapid.T) workload.Settings {
 	s := drawSettings(t)
 	s.Tools = rapid.SampledFrom([]string{"", "none", "scaled:2", "drawn"}).Draw(t, "tools")
 	s.GraphRules = rapid.SampledFrom([]string{"", workload.GraphAISimulate}).Draw(t, "rules")
+
 	caps := []*workload.IdleCaps{nil, {TaskS: new(0.004)}}
 	if s.Mode == workload.ModeConcurrency {
 		caps = append(caps, &workload.IdleCaps{TaskS: new(0.01), GlobalS: new(0.002)})
@@ -94,7 +122,9 @@ func outcomeWithPriming(c workload.Call) (float64, metrics.Status) {
 func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks, s := drawTrace(t, metrics.Completed, metrics.Completed, metrics.Rejected, metrics.Failed), drawTaskSettings(t)
+
 		m := playAndMeasure(t, tasks, s, metrics.Window{}, outcomeWithPriming)
+
 		left := m.driver.NotReleased()
 		if n := len(m.calls) + int(left[metrics.PredecessorFailed]+left[metrics.BeforeSnapshot]); n != m.driver.Counts().InTrace || !m.driver.Drained() {
 			t.Fatalf("%d calls are accounted for: %+v", n, m.driver.Counts())
@@ -102,6 +132,7 @@ func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 		if len(m.tasks) != len(tasks) || m.summary.Unfinished > 0 {
 			t.Fatalf("results of %d tasks: %+v", len(tasks), m.tasks)
 		}
+
 		starts := dueMsByNodeID(m.calls)
 		for _, c := range m.calls {
 			for _, e := range nodeOf(c).After {
@@ -111,11 +142,15 @@ func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 				}
 			}
 		}
+
 		for _, task := range m.tasks {
 			if math.Abs(task.InModelMs+task.InToolsMs+task.WaitingMs-task.MakespanMs()) > 1e-5 {
 				t.Fatalf("the parts do not add up: %+v", task)
 			}
-			beside := slices.DeleteFunc(slices.Clone(m.tasks), func(o metrics.Task) bool { return o.StartMs > task.StartMs || o.EndMs <= task.StartMs })
+
+			beside := slices.DeleteFunc(slices.Clone(m.tasks), func(o metrics.Task) bool {
+				return o.StartMs > task.StartMs || o.EndMs <= task.StartMs
+			})
 			if s.Concurrency != nil && len(beside) > *s.Concurrency {
 				t.Fatalf("%d slots hold %+v", *s.Concurrency, beside)
 			}
@@ -127,18 +162,24 @@ func TestATaskCountsIfItEndsInsideTheWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks, warmUp := drawTrace(t, metrics.Completed), rapid.IntRange(1, 4).Draw(t, "warm-up")
 		m := playAndMeasure(t, tasks, drawSettings(t), metrics.Window{WarmUp: &metrics.WarmUp{Tasks: &warmUp}, Seconds: new(0.025)}, serveAsEncoded)
+
+		// The window opens when the last task of the warm-up ends, or never if there are too few tasks.
 		ends := slices.Repeat([]float64{math.Inf(1)}, warmUp)
 		for _, task := range m.tasks {
 			ends = append(ends, task.EndMs)
 		}
 		slices.Sort(ends)
 		inside := func(ms float64) bool { return ms > ends[warmUp-1] && ms <= ends[warmUp-1]+25 }
+
 		for _, task := range m.tasks {
 			if task.Measured != inside(task.EndMs) {
 				t.Fatalf("window from %v ms: %+v", ends[warmUp-1], task)
 			}
 		}
-		calls := slices.DeleteFunc(m.calls, func(c workload.Call) bool { return !inside(c.DueMs + float64(nodeOf(c).InputTokens)) })
+
+		calls := slices.DeleteFunc(m.calls, func(c workload.Call) bool {
+			return !inside(c.DueMs + float64(nodeOf(c).InputTokens))
+		})
 		if int(m.summary.Calls) != len(calls) {
 			t.Fatalf("%d calls are measured, want %d", m.summary.Calls, len(calls))
 		}
@@ -150,9 +191,15 @@ func TestDrawnToolsFollowNameAndSeedButNotOrder(t *testing.T) {
 	for i := range 40 {
 		tasks = append(tasks, &trace.Task{ID: fmt.Sprint(i), Nodes: []trace.Node{
 			{ID: fmt.Sprint("grep", i), Kind: trace.Tool, Name: "grep", DurationMs: float64(i)},
-			{ID: fmt.Sprint("rare", i), Kind: trace.Tool, Name: fmt.Sprint(i / 4), DurationMs: 1000},
+			{
+				ID:         fmt.Sprint("rare", i),
+				Kind:       trace.Tool,
+				Name:       fmt.Sprint(i / 4),
+				DurationMs: 1000,
+			},
 		}})
 	}
+
 	draw := func(seed uint64) map[string]float64 {
 		ms := map[string]float64{}
 		paced, err := workload.Paced(tasks, workload.Settings{Tools: workload.PaceDrawn}, seed)
@@ -169,10 +216,12 @@ func TestDrawnToolsFollowNameAndSeedButNotOrder(t *testing.T) {
 		}
 		return ms
 	}
+
 	first := draw(1)
 	if first["longest grep"] >= 40 || first["all rare"] != 40_000 {
 		t.Errorf("each tool should draw from its own times, however few it has: %v", first)
 	}
+
 	slices.Reverse(tasks)
 	if !maps.Equal(first, draw(1)) || maps.Equal(first, draw(2)) {
 		t.Error("draws should depend on the seed and not on the order of tasks")

@@ -27,6 +27,7 @@ func letterTasks(t *testing.T) memoryTrace {
 func firstRounds(t *testing.T, letters trace.Trace, seed uint64) (rounds []string) {
 	driver, err := workload.New(letters, withProfileDuration(ofUsers(1), 20), workload.Limits{}, workload.Seed(seed))
 	expect.NoError(t, err)
+
 	sentLetters := ""
 	for _, call := range playToEnd(driver, serveIn100Ms).calls {
 		sentLetters += nodeIDOf(call)[:1]

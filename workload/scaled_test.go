@@ -15,12 +15,18 @@ func scaledAtRate(t *testing.T, process string, factor float64, seed int64) (nam
 	var given []*trace.Task
 	for i := range 13 {
 		id := fmt.Sprint(i)
-		given = append(given, &trace.Task{ID: id, ReleaseMs: float64(i * i), Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 8, OutputTokens: 2}}})
+		given = append(given, &trace.Task{
+			ID:        id,
+			ReleaseMs: float64(i * i),
+			Nodes:     []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 8, OutputTokens: 2}},
+		})
 	}
+
 	s := workload.Defaults()
 	s.Process = process
 	s.Rate = new(1.0)
 	s.Scale = &factor
+
 	all, err := workload.Drawn(trace.Of(trace.Header{}, given...), s.DrawnArrivals(), seed)
 	if err == nil {
 		all, err = workload.Scaled(all, s, workload.Limits{}, seed)
@@ -35,6 +41,7 @@ func scaledAtRate(t *testing.T, process string, factor float64, seed int64) (nam
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if r := all.Report(); r.Tasks != len(names) || r.FirstMs != arrivalsMs[0] || r.LastMs != arrivalsMs[len(names)-1] {
 		t.Errorf("the report %+v is not that of the tasks", r)
 	}
@@ -45,9 +52,12 @@ func TestCopiesOfFewTasksArriveMixedAndAtTheAskedRate(t *testing.T) {
 	for process, tolerance := range map[string]float64{"poisson": 0.15, "constant": 1e-6} {
 		for seed := range int64(10) {
 			names, ms := scaledAtRate(t, process, 32, seed)
+
+			// There are 13 × 32 = 416 copies, so a quarter has 104, and 8 of each task.
 			if rate := 1000 * float64(len(ms)-1) / ms[len(ms)-1]; len(ms) != 416 || math.Abs(rate/32-1) > tolerance {
 				t.Errorf("%s, seed %d: %d tasks at %g a second, want 416 at 32", process, seed, len(ms), rate)
 			}
+
 			inQuarter := map[string]int{}
 			for i, name := range names {
 				original, _, _ := strings.Cut(name, "~")
@@ -65,16 +75,20 @@ func TestCopiesOfFewTasksArriveMixedAndAtTheAskedRate(t *testing.T) {
 func TestALargerFactorKeepsTheOrderAndTheGapsOfDrawnArrivals(t *testing.T) {
 	fewer, fewerMs := scaledAtRate(t, "poisson", 8, 1)
 	more, moreMs := scaledAtRate(t, "poisson", 8.4, 1)
+
 	found := 1
 	for i := 1; i < len(more) && found < len(fewer); i++ {
 		if more[i] != fewer[found] {
 			continue
 		}
+
+		// The gaps shrink by a factor of 8.4 / 8 = 1.05.
 		if was, is := fewerMs[found]-fewerMs[found-1], moreMs[i]-moreMs[i-1]; math.Abs(was/is-1.05)*is > 0.01 {
 			t.Errorf("the gap before %s was %g ms and is %g", more[i], was, is)
 		}
 		found++
 	}
+
 	if found != len(fewer) || len(more) == len(fewer) {
 		t.Errorf("%d of %d tasks are among the %d, in their order", found, len(fewer), len(more))
 	}

@@ -106,6 +106,7 @@ func (s *driverScenario) loadTrace(t *testing.T, td *datadriven.TestData) string
 	if s.tasks, err = parseTasks(td.Input); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	r := s.tasks.Report()
 	return fmt.Sprintf("%d tasks, %d calls", r.Tasks, r.Calls)
 }
@@ -115,6 +116,7 @@ func (s *driverScenario) startDriver(t *testing.T, td *datadriven.TestData) stri
 	if td.HasArg("concurrency") || td.HasArg("max_in_flight") {
 		settings.Mode = workload.ModeConcurrency
 	}
+
 	for _, arg := range td.CmdArgs {
 		switch arg.Key {
 		case "mode":
@@ -150,6 +152,7 @@ func (s *driverScenario) startDriver(t *testing.T, td *datadriven.TestData) stri
 			td.Fatalf(t, "unknown setting %q", arg.Key)
 		}
 	}
+
 	var err error
 	if s.driver, err = workload.New(s.tasks, settings, limits); err != nil {
 		return err.Error()
@@ -240,6 +243,7 @@ func (s *driverScenario) formatCounts(*testing.T, *datadriven.TestData) string {
 	c := s.driver.Counts()
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d in trace = %d offered", c.InTrace, c.Offered)
+
 	left := s.driver.NotReleased()
 	for _, why := range slices.Sorted(maps.Keys(left)) {
 		fmt.Fprintf(&b, " + %d %s", left[why], why)
@@ -257,6 +261,7 @@ func (s *driverScenario) runToEnd(t *testing.T, td *datadriven.TestData) string 
 		arg.Scan(t, 0, &ms)
 		service[arg.Key] = ms
 	}
+
 	var b strings.Builder
 	playToEnd(s.driver, func(c workload.Call) (float64, metrics.Status) {
 		ms, given := service[nodeIDOf(c)]

@@ -23,6 +23,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 		if err != nil || string(text) != c.want {
 			t.Fatalf("%s, %v; expected %s", text, err, c.want)
 		}
+
 		var back workload.Settings
 		if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(back, c.s) || back.Validate() != nil {
 			t.Fatalf("read back as %+v, %v", back, err)
@@ -51,6 +52,7 @@ func TestLimitsAreNotNegative(t *testing.T) {
 			t.Errorf("%d requests, %v ms: error %q, expected %q", c.requests, c.timeMs, got, c.want)
 		}
 	}
+
 	if err := (workload.Limits{}).Validate(); err != nil {
 		t.Errorf("no limits: %v", err)
 	}

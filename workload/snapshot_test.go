@@ -24,6 +24,7 @@ func twoAgents(t *testing.T) (memoryTrace, workload.Settings) {
 	for _, task := range tasks {
 		task.Nodes[0].InputTokens, task.Nodes[1].InputTokens = 128, 191
 	}
+
 	s := inSlots(2)
 	s.SnapshotSeed = new(int64(7))
 	return tasks, s
@@ -34,13 +35,17 @@ func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 	run := func(ms float64) *virtualClock {
 		return playToEnd(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return ms, metrics.Completed })
 	}
+
 	warm, cold := run(1), run(0)
+
+	// Each of the two tasks is primed in 12 rounds of 1 ms, which alternate between its sessions.
 	for i, c := range warm.calls[:24] {
 		round := i / 2
 		if n := nodeOf(c); c.DueMs != float64(round) || c.Task.ID != tasks[i%2].ID || n.OutputTokens != 1 || n.InputTokens != []int32{191, 128}[round%2] {
 			t.Errorf("priming call %d at %v ms: %+v", i, c.DueMs, n)
 		}
 	}
+
 	var resumed []string
 	for i, c := range warm.calls[24:] {
 		coldMs := cold.calls[24+i].DueMs
@@ -49,6 +54,7 @@ func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 		}
 		resumed = append(resumed, nodeIDOf(c))
 	}
+
 	slices.Sort(resumed)
 	if left := warm.driver.NotReleased(); strings.Join(resumed, "") != "ccdd" || left[metrics.BeforeSnapshot] != 4 {
 		t.Errorf("resumed %v, not released %v", resumed, left)
@@ -58,6 +64,7 @@ func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 func TestASnapshotFailsWithAPrimingCall(t *testing.T) {
 	tasks, s := twoAgents(t)
 	c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Failed })
+
 	if err := c.driver.Err(); err == nil || !strings.Contains(err.Error(), "b~prime0") || len(c.calls) != 2 {
 		t.Errorf("%d calls, error %v", len(c.calls), err)
 	}
@@ -66,6 +73,7 @@ func TestASnapshotFailsWithAPrimingCall(t *testing.T) {
 func TestASnapshotIgnoresARejectedPrimingCall(t *testing.T) {
 	tasks, s := twoAgents(t)
 	c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Rejected })
+
 	if err := c.driver.Err(); err != nil || len(c.calls) != 28 {
 		t.Errorf("%d calls, error %v", len(c.calls), err)
 	}

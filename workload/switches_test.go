@@ -13,6 +13,7 @@ import (
 func TestAClosedLoopIsSteadyFromFourMeasuredRequestsForEachClient(t *testing.T) {
 	m := loadMeter{driver: &Driver{trace: trace.Of(trace.Header{})}}
 	load := &metrics.Load{Concurrency: new(10), WarmUpS: new(1.0), Level: 1}
+
 	for calls, want := range map[int64]bool{39: true, 40: false} {
 		s := &metrics.Summary{Measured: metrics.Measurement{Calls: calls, EndMs: 1}}
 		expect.Equal(t, calls, m.checkDrain(load, s).Has("not_steady"), want)
@@ -26,9 +27,13 @@ func TestOnlyALogOfUpTo2000CallsIsReadAgainForItsCopies(t *testing.T) {
 		source string
 		want   bool
 	}{{2000, "", true}, {2001, "", false}, {2001, "record", true}} {
-		log := &tasks.Derived{Counts: trace.Report{Calls: c.calls}, Open: func() (trace.Source, error) { return nil, errRead }}
+		log := &tasks.Derived{
+			Counts: trace.Report{Calls: c.calls},
+			Open:   func() (trace.Source, error) { return nil, errRead },
+		}
 		log.Head.Depth = trace.Tokens
 		log.Head.Source.Format = c.source
+
 		expect.Equal(t, c, errors.Is(addReuseFinding(log, Settings{}, new(metrics.Findings)), errRead), c.want)
 	}
 }

@@ -29,6 +29,7 @@ func parseTasks(text string) (memoryTrace, error) {
 		if len(fields) == 0 {
 			continue
 		}
+
 		var err error
 		if fields[0] == "task" {
 			var t *trace.Task
@@ -41,6 +42,7 @@ func parseTasks(text string) (memoryTrace, error) {
 			return nil, fmt.Errorf("%q: %w", line, err)
 		}
 	}
+
 	for _, t := range tasks {
 		if len(t.Nodes) == 0 {
 			t.Nodes = singleCallTask(t.ID, 0).Nodes
@@ -54,6 +56,7 @@ func parseTask(fields []string) (*trace.Task, error) {
 	if len(fields) == 1 {
 		return t, nil
 	}
+
 	text := strings.TrimPrefix(fields[1], "at=")
 	if text == "untimed" {
 		text = "NaN"
@@ -74,6 +77,7 @@ func parseNode(t *trace.Task, fields []string, line int32) error {
 		}
 		fields = fields[2:]
 	}
+
 	for _, f := range fields {
 		key, value, _ := strings.Cut(f, "=")
 		var err error
@@ -94,6 +98,7 @@ func parseNode(t *trace.Task, fields []string, line int32) error {
 			return err
 		}
 	}
+
 	t.Nodes = append(t.Nodes, n)
 	return nil
 }
@@ -109,6 +114,7 @@ func parseEdges(t *trace.Task, list string) ([]trace.Edge, error) {
 				return nil, err
 			}
 		}
+
 		switch p := strings.Split(name, ":"); {
 		case p[0] == "dispatch" && len(p) == 2:
 			e.Trigger, name = trace.Dispatch, p[1]
@@ -119,6 +125,7 @@ func parseEdges(t *trace.Task, list string) ([]trace.Edge, error) {
 			}
 			e.Trigger, e.AtOutput, name = trace.Output, int32(at), p[1]
 		}
+
 		e.From = int32(nodeNamed(t, name))
 		edges = append(edges, e)
 	}

@@ -14,6 +14,7 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 	slots := workload.Defaults()
 	slots.Mode = workload.ModeConcurrency
 	slots.Concurrency = new(50)
+
 	for name, c := range map[string]struct {
 		task                 string
 		load                 workload.Settings
@@ -29,7 +30,10 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 		s := withProfileDuration(c.load, 1000)
 		s.ThinkSpread = &c.spread
 		s.IdleCaps = &workload.IdleCaps{TaskS: &c.capS, GlobalS: &c.capS}
+
 		m := playAndMeasure(t, mustParse(t, c.task), s, metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
+
+		// As recorded, a task has two calls of 100 ms and a pause of 20 s.
 		unloaded := m.driver.Unloaded(workload.Makespans{"A": 20_200})
 		var pausesS []float64
 		var moments metrics.Moments
@@ -44,6 +48,7 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 			pausesS = append(pausesS, (ms-200)/1000)
 			moments.Add((ms - 200) / 1000)
 		}
+
 		got := []float64{slices.Min(pausesS), moments.Mean, slices.Max(pausesS)}
 		want := []float64{20 - c.reachS, 20, 20 + c.reachS}
 		if !slices.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) <= 0.001+0.04*c.reachS }) {
@@ -55,7 +60,9 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 func TestUsersWithShorterThinkTimesDoNotStartTogether(t *testing.T) {
 	s := withProfileDuration(ofUsers(200), 1)
 	s.ThinkSpread = new(1.0)
+
 	c := playToEnd(mustNew(t, mustParse(t, "task A\n a\n b after=a+100000"), s, workload.Limits{}), serveIn100Ms)
+
 	if len(c.calls) > 25 {
 		t.Errorf("200 users with a mean think time of 100 s sent %d calls in their first second", len(c.calls))
 	}

@@ -22,7 +22,9 @@ func npyFile(width int, signed bool, shape [3]int, numbers []int64) []byte {
 	kind := map[bool]string{true: "i", false: "u"}[signed]
 	order := map[bool]string{true: "|", false: "<"}[width == 1]
 	head := fmt.Sprintf("{'descr': '%s%s%d', 'fortran_order': False, 'shape': (%d, %d, %d), }", order, kind, width, shape[0], shape[1], shape[2])
+	// NumPy pads the header, with the 10 bytes before it and its newline, to a multiple of 64 bytes.
 	head += strings.Repeat(" ", 63-(len(head)+10)%64) + "\n"
+
 	file := append([]byte("\x93NUMPY\x01\x00"), binary.LittleEndian.AppendUint16(nil, uint16(len(head)))...)
 	file = append(file, head...)
 	for _, n := range numbers {
@@ -49,6 +51,7 @@ func TestTablesReadBack(t *testing.T) {
 		if err != nil {
 			r.Fatal(err)
 		}
+
 		want := map[string]*experts.Table{}
 		for i := range rapid.IntRange(0, 4).Draw(r, "tables") {
 			key := fmt.Sprintf("s/%d", i)
@@ -60,11 +63,13 @@ func TestTablesReadBack(t *testing.T) {
 		if err := w.Close(); err != nil {
 			r.Fatal(err)
 		}
+
 		f, err := experts.Open(path)
 		if err != nil {
 			r.Fatal(err)
 		}
 		defer f.Close()
+
 		if len(f.Keys()) != len(want) {
 			r.Fatalf("keys %q, want %d", f.Keys(), len(want))
 		}
@@ -75,6 +80,7 @@ func TestTablesReadBack(t *testing.T) {
 			}
 		}
 	})
+
 	left, err := filepath.Glob(filepath.Join(dir, ".*"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("left behind: %q, %v", left, err)
@@ -90,6 +96,7 @@ func TestAnAbortedFileLeavesNothing(t *testing.T) {
 	if err == nil {
 		err = w.Abort()
 	}
+
 	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Fatal(left, err)
 	}
@@ -101,6 +108,7 @@ func TestTablesOfOneFileHaveOneShape(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Abort()
+
 	for _, c := range []struct {
 		key         string
 		layers, top int
@@ -134,27 +142,42 @@ func TestKeptPrefixInheritsExperts(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := experts.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	node := func(id string, in, out, extends, keep int32, e *trace.Experts) trace.Node {
-		return trace.Node{ID: id, InputTokens: in, OutputTokens: out, Extends: extends, Keep: keep, Details: &trace.Details{Experts: e}}
+		return trace.Node{
+			ID:           id,
+			InputTokens:  in,
+			OutputTokens: out,
+			Extends:      extends,
+			Keep:         keep,
+			Details:      &trace.Details{Experts: e},
+		}
 	}
 	task := &trace.Task{Nodes: []trace.Node{
 		node("a", 3, 2, -1, 0, &trace.Experts{Key: "a"}),
-		node("b", 6, 2, 0, 5, &trace.Experts{Key: "b", From: 4, Holes: [][2]int32{{5, 6}}}),
+		node("b", 6, 2, 0, 5, &trace.Experts{
+			Key:   "b",
+			From:  4,
+			Holes: [][2]int32{{5, 6}},
+		}),
 		node("c", 3, 2, 1, 2, nil),
 		node("d", 1, 1, -1, 0, nil),
 		node("e", 2, 2, -1, 0, &trace.Experts{Key: "a"}),
 	}}
+
 	const hole = experts.Hole
 	for i, want := range [][]uint16{{10, 11, 12, 13}, {10, 11, 12, 13, 24, hole, 26}, {10, 11, hole, hole}, nil} {
 		whole, err := f.Whole(task, i)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var got []uint16
 		if whole != nil {
 			got = whole.IDs
@@ -166,6 +189,7 @@ func TestKeptPrefixInheritsExperts(t *testing.T) {
 			t.Errorf("%d known, holes %v", whole.Known(), whole.Holes(0))
 		}
 	}
+
 	if _, err := f.Whole(task, 4); err == nil || err.Error() != "node e has experts for positions 0 to 4, but only 3 positions." {
 		t.Error(err)
 	}
@@ -188,16 +212,19 @@ func TestKeysOfSeveralFilesArePrefixed(t *testing.T) {
 		}
 		paths = append(paths, path)
 	}
+
 	f, err := experts.OpenAll(paths, []string{"file1:", "file2:"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	for i, key := range []string{"file1:s1/0", "file2:s1/0"} {
 		if table, err := f.Table(key); err != nil || table.IDs[0] != uint16(i) {
 			t.Errorf("%s: %v, %v", key, table, err)
 		}
 	}
+
 	if _, err := experts.OpenAll(append(paths, "none"), []string{"", "", ""}); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
@@ -224,16 +251,19 @@ func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
+
 	node := func(key string) trace.Node {
 		return trace.Node{Details: &trace.Details{Experts: &trace.Experts{Key: key}}}
 	}
 	task := &trace.Task{Nodes: []trace.Node{node("c"), {}, node("a"), node("a"), node("never recorded")}}
+
 	for _, fails := range []error{nil, errors.New("no room")} {
 		path := filepath.Join(dir, fmt.Sprint("some ", fails))
 		from, err := experts.Open(filepath.Join(dir, "all"))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		both, err := experts.Along(discardSink{fails}, path, from)
 		if err == nil {
 			err = both.Write(task)
@@ -244,6 +274,7 @@ func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 		if err := both.Close(); !errors.Is(err, fails) {
 			t.Fatal(err)
 		}
+
 		some, err := experts.Open(path)
 		if fails != nil {
 			if !errors.Is(err, os.ErrNotExist) {
@@ -282,6 +313,7 @@ func TestNPYFilesOfAllWidths(t *testing.T) {
 			t.Errorf("%d bytes, signed %v: %v, %v, want %v", c.width, c.signed, got, err, c.want)
 		}
 	}
+
 	for name, file := range map[string][]byte{
 		"cut":           npyFile(1, false, [3]int{1, 2, 1}, []int64{0}),
 		"too large":     npyFile(4, false, [3]int{1, 1, 1}, []int64{70000}),
@@ -311,6 +343,7 @@ func TestFindLocatesPlainAndCompressedFiles(t *testing.T) {
 			t.Errorf("%s: found %s, want %s", c.trace, got, want)
 		}
 	}
+
 	if got, want := experts.Find("none.jsonl.zst"), "none.jsonl.zst.experts.safetensors.zst"; got != want {
 		t.Errorf("missing file: got %s, want %s", got, want)
 	}
@@ -319,6 +352,7 @@ func TestFindLocatesPlainAndCompressedFiles(t *testing.T) {
 func FuzzDecodeNPY(f *testing.F) {
 	f.Add(npyFile(2, false, [3]int{2, 1, 2}, []int64{1, 2, 3, 4}))
 	f.Add(npyFile(1, true, [3]int{0, 4, 8}, nil))
+
 	f.Fuzz(func(t *testing.T, file []byte) {
 		got, err := experts.DecodeNPY(file)
 		if err == nil && len(got.IDs) != got.Rows*got.Layers*got.TopK {
@@ -343,16 +377,19 @@ func FuzzOpen(f *testing.F) {
 		}
 		f.Add(file)
 	}
+
 	f.Fuzz(func(t *testing.T, file []byte) {
 		path := filepath.Join(t.TempDir(), "f")
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			t.Fatal(err)
 		}
+
 		r, err := experts.Open(path)
 		if err != nil {
 			return
 		}
 		defer r.Close()
+
 		for _, key := range r.Keys() {
 			if table, err := r.Table(key); err == nil && len(table.IDs) != table.Rows*table.Layers*table.TopK {
 				t.Fatalf("%s: %d ids", key, len(table.IDs))

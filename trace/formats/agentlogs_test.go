@@ -26,11 +26,13 @@ func FuzzAgentLogs(f *testing.F) {
 			f.Add(string(m[1]), format == "codex")
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, content string, codex bool) {
 		o, paths := formats.Options{Format: map[bool]string{false: "claude-code", true: "codex"}[codex]}, []string{}
 		for _, file := range strings.SplitN(content, "==\n", 3) {
 			paths = append(paths, tracetest.File(t, "a.jsonl", file))
 		}
+
 		tr, err := formats.Open(paths, o)
 		shown := fmt.Sprint(err)
 		if err == nil {
@@ -38,6 +40,7 @@ func FuzzAgentLogs(f *testing.F) {
 			written, _ := os.ReadFile(roundTripTrace(t, tr, trace.Native).Report().Files[0].Path)
 			shown = string(written) + tracetest.FormatReport(tr.Report())
 		}
+
 		if seeds[content] && strings.Contains(shown, "SECRET") {
 			t.Errorf("text is shown: %s", shown)
 		}

@@ -26,6 +26,7 @@ func openLayouts(t *testing.T, o Options, layouts ...string) trace.Trace {
 		}
 		paths = append(paths, path)
 	}
+
 	tr, err := Open(paths, o)
 	if err != nil {
 		t.Fatal(err)
@@ -39,6 +40,7 @@ func TestACoarseFileIsSpreadBesideAFineOne(t *testing.T) {
 		`{"time":"2026-03-02T14:00:%02d.250Z","prompt_tokens":%d,"completion_tokens":1}`,
 		`{"time":"2026-03-02T14:00:%02dZ","prompt_tokens":%d,"completion_tokens":2}`,
 		`{"time":"2026-03-02T13:59:%02d.250Z","prompt_tokens":%d,"completion_tokens":1}`)
+
 	coarse := map[float64]bool{}
 	for _, task := range tracetest.Tasks(t, tr) {
 		if task.Nodes[0].OutputTokens == 2 {
@@ -47,6 +49,7 @@ func TestACoarseFileIsSpreadBesideAFineOne(t *testing.T) {
 			t.Fatalf("a row with a fine time has moved to %v ms", task.ReleaseMs)
 		}
 	}
+
 	if len(coarse) < 190 {
 		t.Errorf("200 rows in whole seconds have only %d times", len(coarse))
 	}
@@ -64,6 +67,7 @@ func TestSessionsWithUnixTimesAreALog(t *testing.T) {
 		{"1%02d", "", "mooncake", 14},
 	} {
 		tr := openLayouts(t, Options{Rows: c.rows}, `{"timestamp":`+c.time+`,"input_tokens":9,"output_tokens":1,"session_id":"s%d"}`)
+
 		spanMs := tr.Report().LastMs - tr.Report().FirstMs
 		if tr.Header().Format != c.format || math.Abs(spanMs/c.spanMs-1) > 0.1 {
 			t.Errorf("%v: %s over %v ms", c, tr.Header().Format, spanMs)

@@ -23,6 +23,7 @@ func openText(t *testing.T, text string, o Options) trace.Trace {
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	opened, err := Open([]string{path}, o)
 	if err != nil {
 		t.Fatal(err)
@@ -38,6 +39,7 @@ func TestDeltasAreGuessedOnlyOnClearEvidence(t *testing.T) {
 {"input_length":120,"output_length":50,"hash_ids":[4],"session_id":"s","delay":2}
 `
 	edit := func(from, to string) string { return strings.Replace(undeclaredDeltas, from, to, 1) }
+
 	for name, c := range map[string]struct {
 		text    string
 		options Options
@@ -66,6 +68,7 @@ func TestDeltasAreGuessedOnlyOnClearEvidence(t *testing.T) {
 func TestWrittenPromptsAreNotMistakenForDeltas(t *testing.T) {
 	for _, mode := range []string{trace.PromptsWhole, trace.PromptsAdded} {
 		original := openText(t, undeclaredDeltas, Options{Prompts: mode})
+
 		var text strings.Builder
 		f, _ := formatByName("mooncake")
 		sink, err := f.Write(&text, original.Header())
@@ -75,6 +78,7 @@ func TestWrittenPromptsAreNotMistakenForDeltas(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got, want := openText(t, text.String(), Options{}).Report().InputTokens, original.Report().InputTokens; got != want {
 			t.Errorf("%s: read back %d input tokens, want %d", mode, got, want)
 		}
@@ -83,6 +87,8 @@ func TestWrittenPromptsAreNotMistakenForDeltas(t *testing.T) {
 
 func TestASessionTableWithoutIDsMayEndInTotals(t *testing.T) {
 	const saved = "session_id,delay,input_length,output_length\ns,,600,50\ns,1,700,50\nTotal,,1300,100\n"
+
+	// As a delta, the second prompt has 600 + 50 + 700 = 1350 tokens.
 	for prompts, want := range map[string]int64{Auto: 600 + 700, trace.PromptsAdded: 600 + 1350} {
 		if r := openText(t, saved, Options{Prompts: prompts}).Report(); r.Calls != 2 || r.InputTokens != want {
 			t.Errorf("%s: %d calls with %d input tokens, want 2 with %d", prompts, r.Calls, r.InputTokens, want)

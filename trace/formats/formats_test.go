@@ -36,6 +36,7 @@ func TestFormatIsDetectedFromContent(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
+
 		if tr.Header().Format != c.want {
 			t.Errorf("%s: %s, want %s", c.name, tr.Header().Format, c.want)
 		}
@@ -47,11 +48,18 @@ func TestTablesOfSeveralDialectsAreOneTrace(t *testing.T) {
 	plain := tracetest.File(t, "a.csv", table)
 	azure := tracetest.File(t, "b.csv", "TIMESTAMP,ContextTokens,GeneratedTokens\n2025-02-03 09:41:27.1234500,3100,25\n")
 	burst := tracetest.File(t, "c.csv", "Timestamp,Model,Request tokens,Response tokens,Total tokens,Log Type\n8,ChatGPT,300,25,325,API log\n")
-	for _, paths := range [][]string{{plain, azure}, {azure, plain}, {burst, plain}, {azure, burst, plain}} {
+
+	for _, paths := range [][]string{
+		{plain, azure},
+		{azure, plain},
+		{burst, plain},
+		{azure, burst, plain},
+	} {
 		tr, err := formats.Open(paths, formats.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if format, calls := tr.Header().Format, int(tr.Report().Calls); format != "csv" || calls != len(paths) {
 			t.Errorf("%v: %d calls as %s, want %d as csv", paths, calls, format, len(paths))
 		}
@@ -66,6 +74,7 @@ func TestEmptyInputReturnsErrNoRequests(t *testing.T) {
 			if strings.Contains(content, "schema") && format == "mooncake" {
 				continue
 			}
+
 			path := tracetest.File(t, "a.jsonl", content)
 			_, err := formats.Open([]string{path}, formats.Options{Format: format})
 			if !errors.Is(err, trace.ErrNoRequests) {
@@ -75,6 +84,7 @@ func TestEmptyInputReturnsErrNoRequests(t *testing.T) {
 			messages = append(messages, strings.ReplaceAll(err.Error(), filepath.Dir(path)+"/", ""))
 		}
 	}
+
 	const want = "a.jsonl: the trace has no requests.\n" +
 		"  Name a file that has a row for each request, or check the export that wrote this one."
 	if messages = slices.Compact(messages); !slices.Equal(messages, []string{want}) {
@@ -118,7 +128,9 @@ func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
 			}
 			paths = append(paths, path)
 		}
+
 		_, err := formats.Open(paths, c.o)
+
 		if got := strings.ReplaceAll(fmt.Sprint(err), dir+"/", ""); got != c.want {
 			t.Errorf("%q\nwant %q", got, c.want)
 		}
@@ -137,6 +149,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := tracetest.Tasks(t, tr)
+
 	for _, f := range formats.All() {
 		name := f.Name
 		if f.Create == nil {
@@ -148,6 +161,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 		if name == "aiperf-dag" || name == "tracev2" { // they hold no block ids; see checkWriters
 			continue
 		}
+
 		src, err := tr.Tasks()
 		if err != nil {
 			t.Fatal(err)
@@ -160,6 +174,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 		if _, err := trace.Save(sink, trace.Slice(src, 0, 50)); err != nil {
 			t.Fatal(err)
 		}
+
 		back, err := formats.Open([]string{path}, formats.Options{})
 		if err != nil {
 			t.Fatal(err)
@@ -168,6 +183,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 	}
+
 	if _, err := formats.Create("moonlight", "x", trace.Header{}); err == nil {
 		t.Error("an unknown format is written")
 	}
@@ -179,6 +195,7 @@ func ExampleOpen() {
 		fmt.Println(err)
 		return
 	}
+
 	r := tr.Report()
 	fmt.Printf("%s: %d requests within %.0f s, ids of %d tokens\n", tr.Header().Format, r.Calls, r.LastMs/1000, tr.Header().BlockSize)
 	// Output: mooncake: 1000 requests within 315 s, ids of 512 tokens

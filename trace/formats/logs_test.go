@@ -33,17 +33,20 @@ func describeLogFolder(t *testing.T, o Options, files ...string) string {
 			t.Fatal(err)
 		}
 	}
+
 	tr, err := Open([]string{dir}, o)
 	if err != nil {
 		return strings.ReplaceAll(err.Error(), dir+"/", "")
 	}
 	tracetest.Check(t, tr)
+
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
 		for _, n := range task.Nodes {
 			parts = append(parts, strings.TrimSuffix(fmt.Sprintf("%d/%d@%s", n.InputTokens, n.OutputTokens, n.Session), "@"))
 		}
 	}
+
 	r := tr.Report()
 	for _, l := range r.LeftOut {
 		parts = append(parts, fmt.Sprintf("(%d %s)", l.Rows, l.Reason))
@@ -75,6 +78,7 @@ func asTable(rows string, separator rune, cell func(json string) string) string 
 			}
 		}
 	}
+
 	var text strings.Builder
 	w := csv.NewWriter(&text)
 	w.Comma = separator
@@ -89,6 +93,7 @@ func asTable(rows string, separator rune, cell func(json string) string) string 
 		}
 		records = append(records, cells)
 	}
+
 	_ = w.WriteAll(records) // a builder takes everything
 	return text.String()
 }
@@ -104,6 +109,8 @@ func timestampedRows(name, rows string) string {
 	return text.String()
 }
 
+// Each log has the description that expectMatch wants of it. A percentage is the cached part of the input:
+// 96 of 400 tokens are 24 %, and 288 of 900 are 32 %.
 var logs = []struct {
 	name, rows string
 	o          Options
@@ -174,11 +181,26 @@ var logs = []struct {
 
 	{name: "a refusal proposes the flags", rows: timestampedRows("when", `"it":100,"ot":5,"n":{"x":1}`), want: "…--column time=when --column input=it --column output=ot\n  The file has these columns: when…reprise catalog formats"},
 	{name: "a refusal of means proposes assumed traffic", rows: timestampedRows("when", `"avg_it":100,"avg_ot":5`), want: "…give --input, --output and --rate.\n  The file has these columns: when…reprise catalog formats"},
-	{name: "named columns", rows: timestampedRows("when", `"it":100,"n":{"ot":5},"who":"a"`+"\n"+`"it":300,"n":{"ot":5,"ct":96},"who":"a"`),
-		o: Options{Columns: sheet.Columns{Time: "when", Input: "it", Output: "n.ot", Cached: "N.CT", Session: "who"}}, want: "100/5@a 300/5@a […(24 %)]"},
+	{
+		name: "named columns",
+		rows: timestampedRows("when", `"it":100,"n":{"ot":5},"who":"a"`+"\n"+`"it":300,"n":{"ot":5,"ct":96},"who":"a"`),
+		o: Options{Columns: sheet.Columns{
+			Time:    "when",
+			Input:   "it",
+			Output:  "n.ot",
+			Cached:  "N.CT",
+			Session: "who",
+		}},
+		want: "100/5@a 300/5@a […(24 %)]",
+	},
 	{name: "a name beats a known one", rows: timestampedRows("ts", `"input_tokens":1,"real":100,"osl":5,"session_id":"x"`),
 		o: Options{Columns: sheet.Columns{Input: "real", Session: sheet.NoColumn}}, want: "100/5 […]"},
-	{name: "a name that no row has", rows: timestampedRows("ts", `"isl":1,"osl":5,"n":{"a":1}`), o: Options{Columns: sheet.Columns{Cached: "n.b"}}, want: "column.cached names the column \"n.b\"…one of its columns…n.a"},
+	{
+		name: "a name that no row has",
+		rows: timestampedRows("ts", `"isl":1,"osl":5,"n":{"a":1}`),
+		o:    Options{Columns: sheet.Columns{Cached: "n.b"}},
+		want: "column.cached names the column \"n.b\"…one of its columns…n.a",
+	},
 	{name: "unread fields", rows: timestampedRows("ts", `"isl":9,"osl":5,"max_tokens":9,"api_token":"x","first_token_ms":3,"x":{"kv_hit_cache_toks":4,"llm":"m","thread_id":"t","tool_tokens":2,"spare_tokens":0}`),
 		want: "9/5 […] ! some columns are not read: x.kv_hit_cache_toks looks like a count of cached tokens, x.llm looks like a model, x.thread_id looks like a session, " +
 			"x.tool_tokens looks like a count of tokens (use --column cached=x.kv_hit_cache_toks --column model=x.llm --column session=x.thread_id, or none in place of a name)"},
@@ -196,8 +218,11 @@ func TestLogsMeanTheSameInEveryLayout(t *testing.T) {
 func TestAFieldMayFirstAppearInAnyRow(t *testing.T) {
 	const early = 2100
 	rows := strings.Repeat(`{"ts_s":0,"isl":1,"osl":1,"usage":{}}`+"\n", early) + `{"ts_s":9,"isl":2100,"osl":1,"usage":{"cached_tokens":1050,"odd_tokens":3}}`
+
 	for _, text := range []string{rows, asTable(rows, ',', strings.Clone)} {
 		got := describeLogFolder(t, Options{Sharing: sheet.SharingLogged}, "a.csv", text)
+
+		// Of 2 × 2100 input tokens, 1050 are cached.
 		expectMatch(t, text[:9], got[early*len("1/1 "):], "2100/1 […(25 %)…] ! …usage.odd_tokens looks like a count of tokens…")
 	}
 }
@@ -218,6 +243,7 @@ func TestFoldersReadLikeOneTable(t *testing.T) {
 	const a, b = "time,isl,osl\n2026-03-14 10:00:00,1,1", "time,isl,osl\n2026-03-14 10:00:01,2,1"
 	const three = "ts_s,isl,osl\n0,1,1\n1,2,1\n2,3,1\n"
 	const lengths = `{"timestamp":0,"input_length":1,"output_length":1}`
+
 	for _, c := range []struct {
 		o     Options
 		files []string
@@ -232,7 +258,8 @@ func TestFoldersReadLikeOneTable(t *testing.T) {
 		{Options{}, []string{"model=big/a.csv", a, "model=org%2Fsmall/a.csv", b}, "1/1 2/1 […] ! …big (1), org/small (1); --only-model picks one"},
 		{Options{OnlyModel: "big"}, []string{"model=big/a.csv", a, "model=__HIVE_DEFAULT_PARTITION__/a.csv", b}, "1/1 (1 another model) […]"},
 		{Options{OnlyModel: "own"}, []string{"model=big/requests=9/isl=7/a.csv", "ts_s,isl,osl,model\n0,1,1,own"}, "1/1 […]"},
-		{Options{Columns: sheet.Columns{Session: "user"}, Sharing: sheet.SharingSessions}, []string{"user=u/a.csv", a}, "1/1@u […]"},
+		{Options{Columns: sheet.Columns{Session: "user"}, Sharing: sheet.SharingSessions},
+			[]string{"user=u/a.csv", a}, "1/1@u […]"},
 		{Options{}, []string{"date=2026-03-15/a.csv", "time,isl,osl\n09:00:00,2,1", "year=2026/month=3/day=14/a.csv", "time,isl,osl\n10:00:00,1,1"}, "1/1 2/1 […]"},
 		{Options{}, []string{"model=a/a.jsonl", lengths, "model=b/a.jsonl", lengths}, "1/1 1/1 [] ! …model=a, model=b; give the folder of one"},
 	} {
@@ -270,6 +297,7 @@ func FuzzLogs(f *testing.F) {
 		f.Add(c.rows, c.o.Columns.Input, c.o.Columns.Cached)
 		f.Add(asTable(c.rows, ',', asPython), c.o.Columns.Input, c.o.Columns.Cached)
 	}
+
 	f.Fuzz(func(t *testing.T, text, input, cached string) {
 		tr, err := Open([]string{tracetest.File(t, "a", text)}, Options{Columns: sheet.Columns{Input: input, Cached: cached}})
 		if err == nil {
@@ -289,6 +317,7 @@ func TestTheLastRowCanMakeMooncakesNamesALog(t *testing.T) {
 	for i := range rows {
 		text.WriteString(row(i, `"output_tokens":1,"status":200`))
 	}
+
 	for last, want := range map[string]string{
 		`"output_tokens":1,"status":200`:           "mooncake, 3 tasks, said false",
 		`"output_tokens":1,"cached_tokens":"many"`: "mooncake, 3 tasks, said true",
@@ -298,11 +327,15 @@ func TestTheLastRowCanMakeMooncakesNamesALog(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text.String()+row(rows, last)), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		tr, err := Open([]string{path}, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		said := slices.ContainsFunc(tr.Report().AllNotes(), func(n trace.Note) bool { return !n.Minor && strings.Contains(n.Text, "--format json-log") })
+
+		said := slices.ContainsFunc(tr.Report().AllNotes(), func(n trace.Note) bool {
+			return !n.Minor && strings.Contains(n.Text, "--format json-log")
+		})
 		expectMatch(t, last, fmt.Sprintf("%s, %d tasks, said %v", tr.Header().Source.Format, tr.Report().Tasks, said), want)
 	}
 }
@@ -324,10 +357,12 @@ func TestAnOutcomeThatFirstAppearsLateIsRead(t *testing.T) {
 		if err := os.WriteFile(path, text, 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		tr, err := Open([]string{path}, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if r := tr.Report(); len(r.LeftOut) != 1 || r.LeftOut[0].Reason != tasks.FailedRequest || len(r.NotRead) > 0 {
 			t.Errorf("%+v: left out %v, not read %v", c, r.LeftOut, r.NotRead)
 		}

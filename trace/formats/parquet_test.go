@@ -28,6 +28,7 @@ func TestParquetGivesTheTasksOfTheSameRowsAsText(t *testing.T) {
 		Out int64   `parquet:"output_length"`
 		IDs []int64 `parquet:"hash_ids,list"`
 	}
+
 	for text, folder := range map[string]string{
 		"created_at,input_tokens,output_tokens\n2026-03-14 10:00:02.5,7,3\n2026-03-14 10:00:00,9,4\n": parquetFolder(t,
 			logged{1773482402500, "two\nlines; \"quoted\"", counts{7, 3}}, logged{1773482400000, "", counts{9, 4}}),
@@ -39,16 +40,19 @@ func TestParquetGivesTheTasksOfTheSameRowsAsText(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			story := tracetest.FormatTasks(tracetest.Tasks(t, tr))
 			if tr.Header().Format == "mooncake" { // a JSON file has no line of column names
 				story = strings.ReplaceAll(story, "request_1", "request_2")
 			}
 			stories = append(stories, story)
 		}
+
 		if stories[0] != stories[1] {
 			t.Errorf("as text:\n%sas Parquet:\n%s", stories[0], stories[1])
 		}
 	}
+
 	_, err := formats.Open([]string{parquetFolder(t, logged{1773482400000, "", counts{9, -4}})}, formats.Options{})
 	if want := `a.parquet:2: usage.completion_tokens must be a whole number of tokens from 0 to 2,147,483,647, but is "-4"`; !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("%v, want %s", err, want)
@@ -64,17 +68,22 @@ func TestANamedColumnIsTheClassInEveryKindOfLog(t *testing.T) {
 		Out  int32 `parquet:"completion_tokens"`
 		Meta meta  `parquet:"meta"`
 	}
+
 	for _, path := range []string{
 		tracetest.File(t, "a.csv", "input_tokens;output_tokens;Meta Tier\n7;3;NA\n7;3;\n7;3;\"a;b\"\n"),
 		tracetest.File(t, "a.jsonl", `{"input_length":7,"output_length":3,"meta":{"tier":"NA"}}
 {"input_length":7,"output_length":3,"meta":{"tier":null}}
 {"input_length":7,"output_length":3,"meta":{"tier":"a;b"}}`),
-		parquetFolder(t, logged{7, 3, meta{"NA"}}, logged{7, 3, meta{}}, logged{7, 3, meta{"a;b"}}),
+		parquetFolder(t,
+			logged{7, 3, meta{"NA"}},
+			logged{7, 3, meta{}},
+			logged{7, 3, meta{"a;b"}}),
 	} {
 		tr, err := formats.Open([]string{path}, formats.Options{ClassColumn: "meta.tier"})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var classes []string
 		for _, task := range tracetest.Tasks(t, tr) {
 			classes = append(classes, task.Nodes[0].Class())
@@ -92,6 +101,7 @@ func TestMoreThanAHundredClassesAreRefused(t *testing.T) {
 		if i < 99 {
 			continue
 		}
+
 		_, err := formats.Open([]string{tracetest.File(t, "a.csv", text)}, formats.Options{ClassColumn: "user"})
 		if refused := strings.Contains(fmt.Sprint(err), "user"); refused != (i == 100) {
 			t.Errorf("%d classes: %v", i+1, err)

@@ -20,12 +20,17 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 		missing    []bool
 	}{
 		{name: "a log", text: "timestamp,input_tokens,output_tokens,priority\n0,5,3,\n1,5,3,0\n", missing: []bool{true, false}},
-		{name: "Mooncake", text: `{"timestamp": 0, "priority": 0, ` + lengths + "}\n" + `{"timestamp": 1, "priority": null, ` + lengths + "}\n", missing: []bool{false, true}},
+		{
+			name:    "Mooncake",
+			text:    `{"timestamp": 0, "priority": 0, ` + lengths + "}\n" + `{"timestamp": 1, "priority": null, ` + lengths + "}\n",
+			missing: []bool{false, true},
+		},
 		{name: "the native format omits 0", text: nativeTraceText + second + "}\n", missing: []bool{false, false}},
 	} {
 		read := func(text string) trace.Trace {
 			tr, err := formats.Open([]string{tracetest.File(t, "a.txt", text)}, formats.Options{})
 			expect.NoError(t, err)
+
 			var missing []bool
 			expect.NoError(t, trace.Each(tr, func(task *trace.Task) error {
 				for _, n := range task.Nodes {
@@ -33,12 +38,15 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 				}
 				return nil
 			}))
+
 			if !slices.Equal(missing, c.missing) {
 				t.Errorf("%s: %v, want %v from\n%s", c.name, missing, c.missing, text)
 			}
 			return tr
 		}
+
 		original := read(c.text)
+
 		var out strings.Builder
 		asNative, err := trace.NewWriter(&out, original.Header())
 		expect.NoError(t, err)
@@ -49,6 +57,7 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 			out.Reset()
 		}
 	}
+
 	_, err := formats.Open([]string{tracetest.File(t, "a.jsonl", nativeTraceText+second+`,"no_priority":true}`+"\n")}, formats.Options{})
 	expect.Says(t, "both fields", err, "no_priority")
 }

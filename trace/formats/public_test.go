@@ -28,12 +28,14 @@ func writeSamples(t *testing.T, dir string) {
 	if len(paths) == 0 {
 		t.Fatal("no sample traces")
 	}
+
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			tr, err := formats.Open([]string{path}, formats.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			checkWriters(t, tr)
 			checkCopies(t, tr)
 		})

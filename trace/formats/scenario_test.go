@@ -34,9 +34,11 @@ func TestScenarios(t *testing.T) {
 			if err != nil {
 				return strings.ReplaceAll(err.Error(), dir+"/", "")
 			}
+
 			tracetest.Check(t, tr)
 			checkWriters(t, tr)
 			checkCopies(t, tr)
+
 			return tr.Header().Format + ", " + tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
 		})
 	})
@@ -56,15 +58,18 @@ func checkWriters(t *testing.T, tr trace.Trace) {
 	if d, err := transform.Diff(tr, once); err != nil || d.Same != tr.Report().Tasks {
 		t.Errorf("native: %+v, %v", d, err)
 	}
+
 	if once.Report().Files[0].Digest != roundTripTrace(t, once, trace.Native).Report().Files[0].Digest {
 		t.Error("native to native changes bytes")
 	}
+
 	names := []string{"mooncake", "aiperf", "tracev2"}
 	if h := tr.Header(); h.Format == "openai-batch" {
 		return // its completions are not conversations
 	} else if h.TextOnly {
 		names = []string{"aiperf-dag"}
 	}
+
 	for _, name := range names {
 		if got, want := roundTripTrace(t, tr, name).Report(), tr.Report(); got.Calls != want.Calls || got.InputTokens != want.InputTokens || got.OutputTokens != want.OutputTokens {
 			t.Errorf("%s: %swant %s", name, tracetest.FormatReport(got), tracetest.FormatReport(want))
@@ -78,6 +83,7 @@ func roundTripTrace(t *testing.T, tr trace.Trace, format string) trace.Trace {
 	if err == nil {
 		err = errors.Join(trace.Each(tr, sink.Write), sink.Close())
 	}
+
 	back, errOpen := formats.Open([]string{path}, formats.Options{})
 	if err = cmp.Or(err, errOpen); err != nil {
 		t.Fatalf("%s: %v", format, err)
@@ -91,6 +97,7 @@ func openScenarioInput(t *testing.T, dir string, d *datadriven.TestData) (trace.
 	d.MaybeScanArgs(t, "format", &o.Format)
 	d.MaybeScanArgs(t, "block", &o.BlockSize)
 	d.MaybeScanArgs(t, "prompts", &o.Prompts)
+
 	for i, content := range strings.Split(d.Input, "==\n") {
 		if err := os.WriteFile(filepath.Join(dir, names[i]), []byte(content), 0o666); err != nil {
 			t.Fatal(err)
@@ -111,6 +118,7 @@ func FuzzReaders(f *testing.F) {
 			f.Add(strings.ReplaceAll(string(m[1]), "==\n", ""))
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, content string) {
 		if tr, err := formats.Open([]string{tracetest.File(t, "a", content)}, formats.Options{}); err == nil {
 			tracetest.Check(t, tr)

@@ -36,12 +36,14 @@ func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 	count := func(n int) string {
 		return strings.TrimLeft(fmt.Sprintf("%d%s%03d", n/1000, thousands, n%1000), "0"+thousands)
 	}
+
 	clock := s.pick("Timestamp (ms)", "arrived_at", "startTime")
 	layout := s.pick(time.RFC3339Nano, "02.01.2006 15:04:05,000", "1/2/2006 3:04:05.000 PM", "Jan 2, 2006 @ 15:04:05.000")
 	records := [][]string{{clock, s.pick("Prompt Tokens", "usage.input_tokens"), s.pick("OUTPUT_TOKENS ", "tokens_out"), s.pick("note", "")}}
 	if ids {
 		records[0] = []string{"Timestamp (ms)", "Input Length", "output_length", "hash_ids"}
 	}
+
 	for _, r := range rows {
 		at := map[string]string{
 			"Timestamp (ms)": fmt.Sprint(r.ms), "arrived_at": fmt.Sprintf("%d%s%03d", r.ms/1000, decimal, r.ms%1000),
@@ -53,6 +55,7 @@ func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 		}
 		records = append(records, []string{at, count(r.input), count(r.output), last})
 	}
+
 	text, reverse := s.pick("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n"), rapid.Bool().Draw(s.T, "reverse")
 	for _, cells := range records {
 		for i, cell := range cells {
@@ -63,6 +66,7 @@ func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 		if reverse {
 			slices.Reverse(cells)
 		}
+
 		text += strings.Join(cells, separator+s.pick("", " ")) + s.pick("\n", "\n\n", "\n"+strings.Repeat(separator, 3)+"\n")
 	}
 	return text
@@ -81,6 +85,7 @@ func (s randomSpeller) formatJSONRows(rows []loggedRequest, form []string) strin
 	for _, r := range rows {
 		values = append(values, fmt.Sprintf(form[len(form)-1], r.ms, r.input, r.output))
 	}
+
 	if rapid.Bool().Draw(s.T, "indent") {
 		for i, value := range values {
 			var b bytes.Buffer
@@ -88,6 +93,7 @@ func (s randomSpeller) formatJSONRows(rows []loggedRequest, form []string) strin
 			values[i] = b.String()
 		}
 	}
+
 	text := strings.Join(values, s.pick("\n", "\n \n"))
 	return s.pick("", "// exported today\n") + s.pick(text, "["+strings.Join(values, s.pick(",", ",\n"))+"]")
 }
@@ -96,8 +102,12 @@ func (s randomSpeller) formatJSONRows(rows []loggedRequest, form []string) strin
 func (s randomSpeller) encodeFile(text string) []byte {
 	text = s.pick(text, "\n"+text, "```\n"+text+"\n```\n")
 	text = strings.ReplaceAll(text, "\n", s.pick("\n", "\r\n", "\r"))
+
 	e := rapid.SampledFrom([]encoding.Encoding{
-		unicode.UTF8, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
+		unicode.UTF8,
+		unicode.UTF8BOM,
+		unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
 	}).Draw(s.T, "encoding")
 	stored, _ := e.NewEncoder().Bytes([]byte(text))
 	return stored
@@ -111,6 +121,7 @@ func TestEverySpellingGivesTheSameTrace(t *testing.T) {
 		for ms, n := 0, rapid.IntRange(1, 5).Draw(t, "rows"); len(want) < n; ms += number.Draw(t, "gap") {
 			want = append(want, loggedRequest{ms, number.Draw(t, "input"), number.Draw(t, "output")})
 		}
+
 		rows, text := rapid.Permutation(want).Draw(t, "order"), ""
 		if format := s.pick("csv", "mooncake table", "mooncake", "json-log", "native"); jsonForms[format] != nil {
 			text = s.formatJSONRows(rows, jsonForms[format])
@@ -120,13 +131,19 @@ func TestEverySpellingGivesTheSameTrace(t *testing.T) {
 		if err := os.WriteFile(path, s.encodeFile(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		tr, err := formats.Open([]string{path}, formats.Options{})
 		if err == nil {
 			err = trace.Each(tr, func(task *trace.Task) error {
-				got = append(got, loggedRequest{int(task.ReleaseMs), int(task.Nodes[0].InputTokens), int(task.Nodes[0].OutputTokens)})
+				got = append(got, loggedRequest{
+					int(task.ReleaseMs),
+					int(task.Nodes[0].InputTokens),
+					int(task.Nodes[0].OutputTokens),
+				})
 				return nil
 			})
 		}
+
 		if err != nil || !slices.Equal(got, want) {
 			t.Fatalf("%s\ngot %v, %v, want %v", text, got, err, want)
 		}
@@ -149,11 +166,13 @@ func TestMangledLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 		if err := os.WriteFile(path, []byte(c[0]), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		tr, err := formats.Open([]string{path}, formats.Options{})
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(tr.Report().Calls, " calls")
 		}
+
 		if !strings.Contains(got, c[1]) {
 			t.Errorf("%q: %.200s, want %s", c[0], got, c[1])
 		}

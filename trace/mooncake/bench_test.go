@@ -24,6 +24,7 @@ func writeBenchmarkTrace(b *testing.B, n, ids int) string {
 		}
 		text = append(text, "]}\n"...)
 	}
+
 	path := filepath.Join(b.TempDir(), "trace.jsonl")
 	if err := os.WriteFile(path, text, 0o666); err != nil {
 		b.Fatal(err)
@@ -40,6 +41,7 @@ func benchmarkRow(b *testing.B, stream bool) {
 	for _, ids := range []int{1, 25} {
 		b.Run(fmt.Sprintf("ids=%d", ids), func(b *testing.B) {
 			path := writeBenchmarkTrace(b, b.N, ids)
+
 			b.ReportAllocs()
 			b.ResetTimer()
 			inputs, err := trace.OpenInputs(path)
@@ -53,12 +55,14 @@ func benchmarkRow(b *testing.B, stream bool) {
 			if !stream {
 				return
 			}
+
 			b.ResetTimer()
 			source, err := t.Tasks()
 			if err != nil {
 				b.Fatal(err)
 			}
 			defer source.Close()
+
 			for err == nil {
 				_, err = source.Next()
 			}

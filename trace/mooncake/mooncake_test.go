@@ -53,9 +53,11 @@ func checkRows(t *testing.T, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	tr := mustOpenTrace(t, path)
 	tracetest.Check(t, tr)
 	tasks := tracetest.Tasks(t, tr)
+
 	lines := bufio.NewScanner(unpacked)
 	for i := 0; lines.Scan(); i++ {
 		var want struct {
@@ -67,6 +69,7 @@ func checkRows(t *testing.T, path string) {
 		if err := json.Unmarshal(lines.Bytes(), &want); err != nil {
 			t.Fatal(err)
 		}
+
 		task, n := tasks[i], &tasks[i].Nodes[0]
 		l := n.Input.Leaf()
 		if task.ReleaseMs != want.Timestamp || n.InputTokens != want.InputLength || n.OutputTokens != want.OutputLength ||
@@ -74,6 +77,7 @@ func checkRows(t *testing.T, path string) {
 			t.Fatalf("%s:%d: read %s", path, i+1, tracetest.FormatTasks(tasks[i:i+1]))
 		}
 	}
+
 	if h := tr.Header(); h.Depth != trace.Blocks || h.BlockSize != 512 || h.IDs != trace.IDsGlobal || h.Format != "mooncake" {
 		t.Errorf("%s: header %+v", path, h)
 	}
@@ -116,9 +120,11 @@ func TestFactsOfTheFullTraces(t *testing.T) {
 			if r.Tasks != c.tasks || r.FirstMs != 0 || r.LastMs != c.lastMs || r.OutOfOrder != 0 || !r.Independent {
 				t.Errorf("report %s", tracetest.FormatReport(r))
 			}
+
 			if in, out := float64(r.InputTokens)/float64(r.Calls), float64(r.OutputTokens)/float64(r.Calls); math.Abs(in-c.inMean) > 0.005 || math.Abs(out-c.outMean) > 0.005 {
 				t.Errorf("mean lengths %v and %v", in, out)
 			}
+
 			distinct := map[uint64]bool{}
 			ids, multiples, equals, last := 0, 0, 0, -1.0
 			inMin, inMax, outMin, outMax := int32(math.MaxInt32), int32(0), int32(math.MaxInt32), int32(0)
@@ -138,6 +144,7 @@ func TestFactsOfTheFullTraces(t *testing.T) {
 				inMin, inMax = min(inMin, n.InputTokens), max(inMax, n.InputTokens)
 				outMin, outMax = min(outMin, n.OutputTokens), max(outMax, n.OutputTokens)
 			}
+
 			if ids != c.ids || len(distinct) != c.distinct || multiples != c.multiples || equals != c.equals {
 				t.Errorf("%d ids, %d distinct, %d multiples of 512, %d equal times", ids, len(distinct), multiples, equals)
 			}
@@ -177,6 +184,7 @@ func rowsAtDifferentTimes(t *rapid.T) []string {
 			request: rapid.Bool().Draw(t, "named"),
 		}
 	}), 1, 30).Draw(t, "rows")
+
 	lines := make([]string, len(rows))
 	ms := 0
 	for i, r := range rows {
@@ -204,6 +212,7 @@ func describeLines(t testing.TB, dir string, lines []string, suffix string) stri
 	if err := os.WriteFile(path, content, 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	tr := mustOpenTrace(t, path)
 	tracetest.Check(t, tr)
 	tasks := tracetest.Tasks(t, tr)
@@ -220,6 +229,7 @@ func TestOrderOfRowsDoesNotMatter(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		lines := rowsAtDifferentTimes(r)
 		want := describeLines(t, dir, lines, "")
+
 		shuffled := rapid.Permutation(lines).Draw(r, "order")
 		for _, suffix := range []string{"", ".gz"} {
 			if got := describeLines(t, dir, shuffled, suffix); got != want {
@@ -237,6 +247,7 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := mustOpenTrace(t, path)
+
 		var want []byte
 		for range 2 {
 			src, err := first.Tasks()
@@ -250,6 +261,7 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 			if _, err := trace.Save(w, src); err != nil {
 				t.Fatal(err)
 			}
+
 			got, err := os.ReadFile(path + ".zst")
 			if err != nil {
 				t.Fatal(err)
@@ -257,6 +269,7 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 			if want != nil && !bytes.Equal(got, want) {
 				r.Fatalf("written twice, with different bytes")
 			}
+
 			second := mustOpenTrace(t, path+".zst")
 			if a, b := tracetest.FormatTasks(tasksWithoutNames(t, first)), tracetest.FormatTasks(tasksWithoutNames(t, second)); a != b {
 				r.Fatalf("written:\n%s\nread back:\n%s", a, b)
@@ -298,11 +311,13 @@ func FuzzRows(f *testing.F) {
 	f.Add("{\"timestamp\":5,\"input_length\":600,\"output_length\":3,\"hash_ids\":[1,2]}\r\n\n{\"timestamp\":2,\"input_length\":1,\"output_length\":1}", uint8(0))
 	f.Add("\xef\xbb\xbf{\"session_id\":\"a\",\"timestamp\":5,\"input_length\":6,\"output_length\":3}\n{\"session_id\":\"b\",\"timestamp\":5.5,\"input_tokens\":6,\"output_tokens\":3}\n{\"session_id\":\"a\",\"delay\":1,\"input_length\":7,\"output_length\":3}", uint8(1))
 	f.Add("{\"request_id\":\"request_2\",\"timestamp\":0,\"output_length\":0,\"hash_ids\":[18446744073709551615]}\n{\"input_length\":1,\"output_length\":1}", uint8(2))
+
 	f.Fuzz(func(t *testing.T, rows string, setting uint8) {
 		inputs, err := trace.OpenInputs(tracetest.File(t, "t.jsonl", rows))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		o := []mooncake.Options{{}, {IDs: trace.IDsSession}, {IDsCover: trace.CoverFull}}[setting%3]
 		tr, err := mooncake.Open(inputs, o)
 		if err != nil {

@@ -35,6 +35,7 @@ func TestScenarios(t *testing.T) {
 				return "refused: " + strings.ReplaceAll(err.Error(), dir+"/", "") + "\n"
 			}
 			tracetest.Check(t, tr)
+
 			switch d.Cmd {
 			case "load":
 				return tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
@@ -53,6 +54,7 @@ func openScenarioInput(t *testing.T, dir string, d *datadriven.TestData) (trace.
 	d.MaybeScanArgs(t, "block", &o.BlockSize)
 	d.MaybeScanArgs(t, "ids", &o.IDs)
 	d.MaybeScanArgs(t, "cover", &o.IDsCover)
+
 	var paths []string
 	for i, rows := range strings.Split(d.Input, "==\n") {
 		path := filepath.Join(dir, fmt.Sprintf("%c.jsonl", 'a'+i))
@@ -61,6 +63,7 @@ func openScenarioInput(t *testing.T, dir string, d *datadriven.TestData) (trace.
 		}
 		paths = append(paths, path)
 	}
+
 	inputs, err := trace.OpenInputs(paths...)
 	if err != nil {
 		t.Fatal(err)
@@ -75,6 +78,7 @@ func encodeMooncake(t *testing.T, tr trace.Trace) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err := trace.Save(mooncake.NewWriter(&b, tr.Header()), src); err != nil {
 		return "refused: " + err.Error() + "\n"
 	}

@@ -13,11 +13,18 @@ func TestTwoShortLaterTurnsShowDeltas(t *testing.T) {
 		var rows []row
 		var order []int
 		for i := range 1 + laterTurns {
-			rows = append(rows, row{timeMs: math.NaN(), inputTokens: 512, outputTokens: 10, blockIDs: []uint64{uint64(i)}})
+			rows = append(rows, row{
+				timeMs:       math.NaN(),
+				inputTokens:  512,
+				outputTokens: 10,
+				blockIDs:     []uint64{uint64(i)},
+			})
 			order = append(order, i)
 		}
+
 		var d deltaEvidence
 		d.addSession(rows, order)
+
 		expect.Equal(t, laterTurns, d.conclusive(), want)
 	}
 }

@@ -25,6 +25,7 @@ func openFiles(t *testing.T, o Options, pathsAndTexts ...string) (trace.Trace, e
 		expect.NoError(t, os.WriteFile(path, []byte(pair[1]), 0o666))
 		paths = append(paths, path)
 	}
+
 	inputs, err := trace.OpenInputs(paths...)
 	expect.NoError(t, err)
 	return OpenWith(inputs, o)
@@ -36,6 +37,7 @@ func describeCallsAndNotes(tr trace.Trace, err error) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var calls []string
 	err = trace.Each(tr, func(task *trace.Task) error {
 		for _, n := range task.Nodes {
@@ -43,6 +45,7 @@ func describeCallsAndNotes(tr trace.Trace, err error) string {
 		}
 		return nil
 	})
+
 	r := tr.Report()
 	text := fmt.Sprintln(calls, r.LeftOut, r.Summary, err)
 	for _, note := range r.Notes {
@@ -92,11 +95,16 @@ func TestAChoiceBetweenColumnsIsADoubtUnlessTheyAgree(t *testing.T) {
 
 func TestOnlyATableThatNamesTwoRolesIsALog(t *testing.T) {
 	for head, want := range map[string]bool{
-		"isl,osl\n1,2\n": true, "timestamp,isl\n1,2\n": true, "isl,x\n1,2\n": false, "": false, `{"isl":1,"osl":2}`: false,
+		"isl,osl\n1,2\n":       true,
+		"timestamp,isl\n1,2\n": true,
+		"isl,x\n1,2\n":         false,
+		"":                     false,
+		`{"isl":1,"osl":2}`:    false,
 		"timestamp,input_length,output_length,hash_ids\n0,1,2,[1]\n": false,
 	} {
 		expect.Same(t, head, Sniff([]byte(head)), want)
 	}
+
 	for head, want := range map[string]bool{
 		`{"call_type":"a","startTime":1,"prompt_tokens":5,"completion_tokens":1}`: true,
 		`{"call_type":"a","startTime":1,"prompt_tokens":5}`:                       false,
@@ -105,31 +113,42 @@ func TestOnlyATableThatNamesTwoRolesIsALog(t *testing.T) {
 	} {
 		expect.Same(t, head, SniffExport([]byte(head), slices.Values([]string{"other", "call_type"})), want)
 	}
+
 	const export = `{"call_type":"a","startTime":1,"prompt_tokens":5,"completion_tokens":1}`
 	expect.Same(t, "no sign among the fields", SniffExport([]byte(export), slices.Values([]string{"other"})), false)
+
 	expect.Same(t, "ids of passages", SniffJSON([]byte(`{"input_length":5,"output_length":1,"hash_ids":{"a":[1]}}`)), true)
 	expect.Same(t, "ids in a later row", SniffJSON([]byte(`{"hash_ids":null,"isl":5,"osl":1}`)), false)
 	expect.Same(t, "Unix milliseconds", SniffJSON([]byte(`{"timestamp":1772359200000,"input_tokens":5,"output_tokens":1}`)), false)
+
 	isLog, _ := SniffLog([]byte(`{"delay":1,"isl":5,"osl":1}`))
 	expect.Same(t, "a delay", isLog, false)
 }
 
 func TestAFolderGivesTheDayTheModelOrTheSession(t *testing.T) {
 	for folders, want := range map[string]string{
-		"dt=2026-03-01": "2026-03-01", "year=2026 month=3 day=1": "2026-03-01", "year=2026 month=3": "3", "month=3 day=1": "1", "year=2026 day=1": "1", "dt=a date=b": "b",
+		"dt=2026-03-01":           "2026-03-01",
+		"year=2026 month=3 day=1": "2026-03-01",
+		"year=2026 month=3":       "3",
+		"month=3 day=1":           "1",
+		"year=2026 day=1":         "1",
+		"dt=a date=b":             "b",
 	} {
 		var partitions []readerkit.Partition
 		for _, folder := range strings.Fields(folders) {
 			name, value, _ := strings.Cut(folder, "=")
 			partitions = append(partitions, readerkit.Partition{Name: name, Value: value})
 		}
+
 		all := withDate(partitions)
 		expect.Same(t, folders, all[len(all)-1].Value, want)
 	}
+
 	tr, err := openFiles(t, Options{},
 		"dt=2026-03-01/model=a/region=eu/isl=9/cached_tokens=4/t.csv", "time,isl,osl\n23:59:59,5,1\n",
 		"dt=2026-03-02/model=b/region=eu/isl=9/cached_tokens=4/t.csv", "time,isl,osl\n00:00:01,6,1\n")
 	expect.Says(t, "told", describeCallsAndNotes(tr, err), "[5/1 6/1]*lengths only*several models")
+
 	r := tr.Report()
 	expect.Same(t, "span, folders that count, and others", fmt.Sprintln(r.LastMs, r.Files[0].Partition, r.NotRead), "2000 model=a/date=2026-03-01 [dt region isl cached_tokens]\n")
 
@@ -140,11 +159,21 @@ func TestAFolderGivesTheDayTheModelOrTheSession(t *testing.T) {
 
 func TestANamedColumnIsFoundByItsSpellingOrRefused(t *testing.T) {
 	c := columnsOf("A b,a_b,took (ms),isl,osl,%\n")
-	for given, want := range map[string]int{"a_b": 1, "A b": 0, "AB": 0, "took": 2, "%": 5, "#": -1, "": -1} {
+	for given, want := range map[string]int{
+		"a_b":  1,
+		"A b":  0,
+		"AB":   0,
+		"took": 2,
+		"%":    5,
+		"#":    -1,
+		"":     -1,
+	} {
 		expect.Same(t, given, c.lookUpColumn(given), want)
 	}
+
 	expect.Same(t, "other spellings, and names without letters", fmt.Sprint(sameName("Took_MS", "took ms"), sameName("%", "%"), sameName("%", "#")), "true true false")
 	expect.Same(t, "as typed", Columns{Input: "a", Output: "b"}, "input=a output=b")
+
 	late := strings.Repeat(`{"isl":5,"osl":1}`+"\n", 2001) + `{"isl":5,"osl":1,"who":"x"}`
 	checkLogs(t, []logCase{
 		{o: Options{Columns: Columns{Input: "a", Output: "b"}}, text: "A title\na,b\n5,1", says: "[5/1]"},
@@ -167,9 +196,13 @@ func TestAClassColumnHasFromOneToAHundredValues(t *testing.T) {
 		return "tier,isl,osl\n" + generateLines(n, func(i int) string { return fmt.Sprint(i, ",5,1") })
 	}
 	o := Options{ClassColumn: "tier"}
+
 	checkLogs(t, []logCase{
-		{o: o, text: classes(100), says: "[5/1"}, {o: o, text: classes(101), says: "1 to 100 different values"}, {o: o, text: "tier,isl,osl\nnull,5,1", says: "1 to 100"},
+		{o: o, text: classes(100), says: "[5/1"},
+		{o: o, text: classes(101), says: "1 to 100 different values"},
+		{o: o, text: "tier,isl,osl\nnull,5,1", says: "1 to 100"},
 	})
+
 	expect.Same(t, "NA is a region", mustRead(t, o, "tier,isl,osl\nNA,5,1\n,5,1").Report().Classes, "map[NA:1]")
 }
 
@@ -185,6 +218,7 @@ func TestTheLikeliestColumnOfEachRoleIsProposed(t *testing.T) {
 	} {
 		expect.Says(t, head, Found([]byte(head)), want)
 	}
+
 	expect.Same(t, "a unit is a word of its own", fmt.Sprint(unitOfName("ms") == nil, unitOfName("took_ms") == milliseconds), "true true")
 }
 
@@ -192,14 +226,17 @@ func TestFieldsAreSearchedWithinLimits(t *testing.T) {
 	object := func(n int, more string) string {
 		return "{" + strings.ReplaceAll(generateLines(n, func(i int) string { return fmt.Sprintf(`"k%d":1,`, i) }), "\n", "") + more + "}"
 	}
+
 	expect.Same(t, "five levels", columnsOf(`{"a":{"b":{"c":{"d":{"e":{"f":1}}}}}}`).Names, "[a a.b a.b.c a.b.c.d a.b.c.d.e]")
 	expect.Same(t, "500 members of an object", len(columnsOf(`{"a":`+object(500, `"z":1`)+"}").jsonFields), 1+500)
+
 	wide := columnsOf(object(501, `"isl":1`))
 	expect.Same(t, "500 columns, and those that promise more", fmt.Sprint(len(wide.Names), wide.hasRole(roleInput), len(wide.jsonFields)), "501 true 502")
 	expect.Same(t, "one column for two spellings", columnsOf(`{"a.b":1,"a":{"b":2}}`).Names, "[a.b a]")
 
 	rows := func(n int) string { return strings.Repeat(`{"a":1}`+"\n", n) + `{"b":1}` + "\n" }
 	expect.Same(t, "the first 2,000 rows", fmt.Sprint(columnsOf(rows(1999)).Names, columnsOf(rows(2000)).Names), "[a b] [a]")
+
 	for cell, want := range map[string]string{"[ 7 ]": "7", "[7": "[7", "7]": "7]", "[7,8]": "[7,8]"} {
 		expect.Same(t, cell, unwrapList(cell), want)
 	}
@@ -233,7 +270,12 @@ func TestAnUnreadColumnIsADoubtIfItCouldChangeTheResult(t *testing.T) {
 		{text: with("thread", "null"), says: "- not read: thread", not: "looks like"},
 		{text: with("thread,session_id", "a,b"), says: "[50/1]", not: "looks like"},
 		{o: Options{Sharing: SharingNone}, text: with("thread,prefix_len,deployment", "a,3,b"), says: "not read: deployment looks like a model (use"},
-		{o: Options{Columns: Columns{Session: NoColumn}}, text: with("thread", "a"), says: "[50/1]", not: "looks like"},
+		{
+			o:    Options{Columns: Columns{Session: NoColumn}},
+			text: with("thread", "a"),
+			says: "[50/1]",
+			not:  "looks like",
+		},
 		{o: Options{Plain: true}, text: with("thread", "a"), says: "[50/1]", not: "looks like"},
 		{text: with("draft_tokens", "3"), says: "a count of tokens (--column names the columns"},
 		{text: with("n,thread", "4,a"), says: "n looks like a number of outputs"},
@@ -245,6 +287,7 @@ func TestAnUnreadColumnIsADoubtIfItCouldChangeTheResult(t *testing.T) {
 		{text: with("other", `"{""input_tokens"":50}"`), says: "[50/1]", not: "looks like"},
 		{text: "request_id,task_id,arrival_ms,isl,osl,draft_tokens\na,t,0,50,1,3", says: "[50/1]", not: "looks like"},
 	})
+
 	r := mustRead(t, Options{}, `{"z":1,"usage":{"isl":5,"osl":1,"x":1},"a":{"b":1,"c":2},"path":"/v1","":1}`).Report()
 	expect.Same(t, "an unread object stands for its fields", r.NotRead, "[z usage.x a path]")
 	expect.Same(t, "a class is read", mustRead(t, Options{ClassColumn: "path"}, "path,isl,osl,x\na,5,1,1").Report().NotRead, "[x]")
@@ -253,6 +296,7 @@ func TestAnUnreadColumnIsADoubtIfItCouldChangeTheResult(t *testing.T) {
 func TestTheParentsOfThePromptAreLeftOutOfItsNeighboursNames(t *testing.T) {
 	c := columnsOf(`{"ts":1,"gw":{"prompt_tokens":5,"model":"m","latency":1,"created":2,"other":1},"model_id":"x"}`)
 	expect.Same(t, "keys", c.Keys, "[ts gw prompttokens model latency gwcreated gwother modelid]")
+
 	expect.Same(t, "a time, if the row has none", columnsOf(`{"gw":{"prompt_tokens":5,"created":2}}`).hasRole(roleArrival), true)
 	expect.Same(t, "a length may be a setting", columnsOf(`{"gw":{"input_len":5}}`).hasRole(roleInput), false)
 	expect.Same(t, "known parents stay", columnsOf(`{"usage":{"prompt_tokens":5},"meta":{"model":"m"}}`).parentPrefix, "")
@@ -262,6 +306,7 @@ func TestTheParentsOfThePromptAreLeftOutOfItsNeighboursNames(t *testing.T) {
 func TestAnExporterSaysWhatItsColumnsMean(t *testing.T) {
 	const helicone = "request_created_at,prompt_tokens,prompt_cache_read_tokens,completion_tokens,reasoning_tokens,total_tokens,cache_reference_id\n"
 	const langfuse = `{"start_time":"2026-03-01T10:00:00Z","provided_model_name":"m","type":%q,"usage_details":%s}` + "\n"
+
 	checkLogs(t, []logCase{
 		{text: helicone + "0,100,32,10,5,110,0000-00\n1,100,,10,,110,ab-1", says: "[132/15]*response cache*Helicone export; shared prefixes from logged cached tokens (24*- read as an export of Helicone"},
 		{o: Options{Plain: true}, text: helicone + "0,100,32,10,5,110,", says: "[100/10]"},
@@ -272,5 +317,6 @@ func TestAnExporterSaysWhatItsColumnsMean(t *testing.T) {
 		{text: "run_type,start_time,prompt_tokens,completion_tokens,session_id\nllm,0,5,1,p\ntool,,many,x,p", says: "[5/1]", not: "looks like"},
 		{text: "ts_s,isl,osl\n0,5,1", says: "[5/1]", not: "export"},
 	})
+
 	expect.Same(t, "what LiteLLM knows", fmt.Sprint(knownExporters[0].knowsKey("traceid"), knownExporters[0].knowsKey("x"), knownExporters[1].knowsKey("promptaudiotokens")), "true false true")
 }

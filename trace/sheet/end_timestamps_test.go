@@ -16,6 +16,7 @@ func arrivalsIn(t *testing.T, o Options, text string) string {
 		return err.Error()
 	}
 	tracetest.Check(t, tr)
+
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
 		parts = append(parts, fmt.Sprintf("%d@%g", task.Nodes[0].InputTokens, (task.ReleaseMs-tr.Report().FirstMs)/1e3))
@@ -58,6 +59,7 @@ func TestALogWithEndsAndDurationsGetsItsArrivals(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", c[0], got, c[3])
 		}
 	}
+
 	const nginx = `{"@timestamp":"2026-03-02T14:00:33+00:00","request_time":"4.000","llm_prompt_tokens":2,"llm_completion_tokens":100}
 {"@timestamp":"2026-03-02T14:00:40+00:00","request_time":"30.000","llm_prompt_tokens":1,"llm_completion_tokens":750}`
 	if got := arrivalsIn(t, Options{}, nginx); got != byArrival {
@@ -66,6 +68,7 @@ func TestALogWithEndsAndDurationsGetsItsArrivals(t *testing.T) {
 	if got := arrivalsIn(t, Options{Logged: true}, nginx); got != byEnd {
 		t.Errorf("as logged: %s", got)
 	}
+
 	if got := arrivalsIn(t, Options{Columns: Columns{Time: "end_time", Latency: "took"}}, twoRows("end_time,took", "33,4", "40,30")); got != byArrival {
 		t.Errorf("named: %s", got)
 	}
@@ -76,6 +79,7 @@ func TestARequestTimeThatCountsUpIsNoDuration(t *testing.T) {
 	for i := range 12 {
 		text += fmt.Sprintf("%d.5,%d,1,100\n", 1772460000+i, i)
 	}
+
 	if got := arrivalsIn(t, Options{}, text); !strings.HasSuffix(got, "1@11") {
 		t.Error(got)
 	}

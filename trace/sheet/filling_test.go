@@ -47,7 +47,10 @@ func TestOnlyASystemPromptIsCommonToSessions(t *testing.T) {
 		twins  = "0,,320,0,1\n1,,320,32,1\n2,,500,320,1\n3,,600,320,1"
 		sample = "0,a,900,32,1\n1,a,999,896,1\n700,b,700,640,1"
 	)
-	twoPrompts := generateLines(24, func(i int) string { return fmt.Sprintf("%d,s%[1]d,900,%d,1", i, 64+i%2*256) })
+	twoPrompts := generateLines(24, func(i int) string {
+		return fmt.Sprintf("%d,s%[1]d,900,%d,1", i, 64+i%2*256)
+	})
+
 	for name, c := range map[string]struct {
 		o                    Options
 		rows, opposite, want string
@@ -73,6 +76,7 @@ func TestOnlyASystemPromptIsCommonToSessions(t *testing.T) {
 		if c.opposite != "" {
 			tr = mustFlipAssumption(t, tr, c.opposite)
 		}
+
 		if got := describeSharedPrefixes(t, tr); !strings.HasSuffix(got, c.want) {
 			t.Errorf("%s: %s, want …%s", name, got, c.want)
 		}
@@ -83,12 +87,16 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 	const rows = 200
 	uneven := func(i int) int { return int(math.Sqrt(float64(i))) }
 	log := func(layout string, tick func(int) int) string {
-		return generateLines(rows, func(i int) string { return fmt.Sprintf(layout+",%d,1", tick(i), i+1) })
+		return generateLines(rows, func(i int) string {
+			return fmt.Sprintf(layout+",%d,1", tick(i), i+1)
+		})
 	}
 	even := func(i int) int { return i / 10 }
+
 	minutes := log("2026-03-02 14:%02d", uneven)
 	newestFirst := strings.SplitAfter(minutes, "\n")
 	slices.Reverse(newestFirst)
+
 	for name, c := range map[string]struct {
 		o              Options
 		rows, opposite string
@@ -113,6 +121,7 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 		if c.opposite != "" {
 			tr = mustFlipAssumption(t, tr, c.opposite)
 		}
+
 		logged, furthestMs := tracetest.Tasks(t, mustRead(t, Options{Logged: true}, text)), 0.0
 		for i, task := range tracetest.Tasks(t, tr) {
 			movedMs := task.ReleaseMs - logged[i].ReleaseMs
@@ -121,6 +130,7 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 				t.Fatalf("%s: row %d is request %d, moved by %v ms", name, task.Nodes[0].InputTokens, i+1, movedMs)
 			}
 		}
+
 		if furthestMs > c.widthMs || furthestMs < 0.9*c.widthMs {
 			t.Errorf("%s: moved by up to %v ms, want %v", name, furthestMs, c.widthMs)
 		}
@@ -130,6 +140,8 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 func TestFailedAnswersHaveAnOpposite(t *testing.T) {
 	timer := generateLines(300, func(i int) string { return fmt.Sprintf("%d.%d,5,1,200", i, i%3) })
 	tr := mustRead(t, Options{}, "ts_s,isl,osl,status\n"+timer+"300,5,10,504")
+
+	// The opposite triples the output of the failed answer: 300 × 1 + 3 × 10 tokens.
 	if got := mustFlipAssumption(t, tr, tasks.FailedAnswers).Report().OutputTokens; got != 330 {
 		t.Errorf("%d output tokens, want 330", got)
 	}
@@ -143,6 +155,7 @@ func TestEveryOfferedRequestIsAccountedFor(t *testing.T) {
 		json     = `{"ts_s":0,"prompt_tokens":5,"completion_tokens":1}` + "\n"
 		borrowed = " ! token counts are missing in 1 row"
 	)
+
 	for text, want := range map[string]string{
 		table + "1,9,":                 "5/1 9/1" + borrowed,
 		table + "1,,4":                 "5/1 5/4" + borrowed,
@@ -175,6 +188,7 @@ func TestEveryOfferedRequestIsAccountedFor(t *testing.T) {
 			t.Errorf("%q:\n got %s\nwant %s", text, got, want)
 		}
 	}
+
 	for _, o := range []Options{{Logged: true}, {Plain: true}} {
 		if got := describeLengthsAndWarnings(t, o, statuses+"1,,,200"); got != "5/1 (1 no token counts)" {
 			t.Errorf("%+v: %s", o, got)
@@ -184,6 +198,7 @@ func TestEveryOfferedRequestIsAccountedFor(t *testing.T) {
 
 func TestOnlyRowsWithCountsAreSamples(t *testing.T) {
 	r := mustRead(t, Options{}, "time,isl,osl,ttft_ms,status\n2026-03-02 14:00:09,5,1,70,200\n2026-03-02 14:00:05,9,,70,503\n2026-03-02 14:00:01,,,70,200").Report()
+
 	if r.Calls != 2 || r.Measured != 1 || len(r.Failed) != 1 || r.Failed[0].Details.Recorded.StartMs != 4000 {
 		t.Errorf("%d calls, %d measured, failed: %+v", r.Calls, r.Measured, r.Failed)
 	}
@@ -225,7 +240,14 @@ func TestAFileHasOneWayToWriteNumbers(t *testing.T) {
 			t.Errorf("%q: %v ms, want 4933", text, got)
 		}
 	}
-	for rows, wantMs := range map[string]float64{"0;4.668;9;4.933": 4933, "0;4,668;9;4,933": 4933, "0;46;9;4.933\n1;46;9;470": 4933, "0;4668;9;4.933": 4.933, "0;4.668;9;4,933": 4.933} {
+
+	for rows, wantMs := range map[string]float64{
+		"0;4.668;9;4.933":          4933,
+		"0;4,668;9;4,933":          4933,
+		"0;46;9;4.933\n1;46;9;470": 4933,
+		"0;4668;9;4.933":           4.933,
+		"0;4.668;9;4,933":          4.933,
+	} {
 		first := tracetest.Tasks(t, mustRead(t, Options{}, "ts_s;isl;osl;latency_ms\n"+rows))[0]
 		if got := tasks.Recorded(&first.Nodes[0]).EndMs; got != wantMs {
 			t.Errorf("%q: %v ms, want %v", rows, got, wantMs)

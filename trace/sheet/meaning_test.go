@@ -29,10 +29,12 @@ func describeLengthsAndWarnings(t *testing.T, o Options, text string) string {
 		return err.Error()
 	}
 	tracetest.Check(t, tr)
+
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
 		parts = append(parts, fmt.Sprintf("%d/%d", task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens))
 	}
+
 	r := tr.Report()
 	for _, l := range r.LeftOut {
 		parts = append(parts, fmt.Sprintf("(%d %s)", l.Rows, l.Reason))
@@ -72,6 +74,7 @@ func TestRowsAreReadForWhatTheyMean(t *testing.T) {
 		models = "ts_s,isl,osl,model\n0,5,1,big\n1,6,1,small\n2,7,1,small"
 	)
 	crowded := "timestamp_ms,isl,osl\n" + strings.Repeat("0.5,5,1\n", 20) + "3,5,1"
+
 	for _, c := range []struct {
 		o          Options
 		text, want string // "…" stands for any text
@@ -124,6 +127,7 @@ func describeSharedPrefixes(t *testing.T, tr trace.Trace) string {
 				from, most = i+1, common
 			}
 		}
+
 		contexts = append(contexts, n.Input.Extend(n.Input.Len(), n.Output).Words(nil, blockSize))
 		parts = append(parts, fmt.Sprintf("%d:%d", from, most*blockSize))
 	}
@@ -154,6 +158,7 @@ func TestPromptsShareWhatTheLogSays(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
+
 		tracetest.Check(t, tr)
 		if got := describeSharedPrefixes(t, tr); got != c.want || !tr.Report().Independent {
 			t.Errorf("%s: %s, want %s", name, got, c.want)

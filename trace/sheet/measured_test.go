@@ -17,6 +17,7 @@ func servedIn(t *testing.T, text string) string {
 		return err.Error()
 	}
 	tracetest.Check(t, tr)
+
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
 		n := &task.Nodes[0]
@@ -27,6 +28,7 @@ func servedIn(t *testing.T, text string) string {
 	return strings.Join(parts, ", ")
 }
 
+// The first token takes 80 ms, and the other 100 take 20 ms each, which makes 2080 ms.
 func TestEverySpellingGivesTheSameMeasuredTimes(t *testing.T) {
 	for _, c := range [][2]string{
 		{"ttft_ms,latency_ms", "80,2080"},
@@ -48,6 +50,7 @@ func TestEverySpellingGivesTheSameMeasuredTimes(t *testing.T) {
 			t.Errorf("%s = %s: %s", c[0], c[1], got)
 		}
 	}
+
 	for _, text := range []string{
 		"timestamp;prompt_tokens;completion_tokens;ttft_s;latency_s\n1,5;500;101;0,08;2,08\n",
 		"start_time,prompt_tokens,completion_tokens,first_token_at,end_time\n1772460000,500,101,1772460000.08,1772460002.08\n",
@@ -72,6 +75,7 @@ func TestNoMeasuredCellRefusesARow(t *testing.T) {
 7,500,50,80,1000,,200,connection reset
 8,500,50,80,1000,,Cancelled,
 `)
+
 	want := "80 2080 a, NaN 2080 b, NaN NaN, NaN NaN, 80 1000 cancelled, 80 1000 error, 80 1000 error, 80 1000 cancelled"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
@@ -96,6 +100,7 @@ func TestARetriedRequestBelongsToTheLastServer(t *testing.T) {
 2,500,101,80,2080,"a:80, b:80"
 3,500,101,80,2080,"a:80, b:80 : [::1]:80"
 `)
+
 	if want := "80 2080 a:80, 80 2080 b:80, 80 2080 [::1]:80"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

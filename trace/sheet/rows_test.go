@@ -24,14 +24,17 @@ func TestImagesAreReadAndAddedOnlyIfTheyExceedThePrompt(t *testing.T) {
 		count, tokens := n.Images()
 		expect.Same(t, row, fmt.Sprint(n.InputTokens, count, tokens), want)
 	}
+
 	checkLogs(t, []logCase{
 		{text: head + "5,1,1,9\n5,1,1,9\n5,1,a.png,1", says: "added to the prompt in 2 rows*num_images looks like images, but is no count in 1 row"},
 		{text: head + "5,1,0,0\n5,1,,[]", says: "[5/1 5/1]", not: " row"},
 		{text: "isl,osl,prompt_tokens_details.image_tokens\n5,1,9", says: "[14/1]"},
 		{text: "isl,osl,completion_tokens_details.image_tokens\n5,1,9", says: "[5/1]"},
 	})
+
 	n := tracetest.Tasks(t, mustRead(t, Options{ClassColumn: "tier"}, "isl,osl,images,tier\n5,1,2,a"))[0].Nodes[0]
 	expect.Same(t, "beside a class", fmt.Sprint(n.Details.Images, n.Details.Class), "2a")
+
 	expect.Same(t, "no images, no details", tracetest.Tasks(t, mustRead(t, Options{}, head+"5,1,0,0"))[0].Nodes[0].Details == nil, true)
 }
 
@@ -39,6 +42,7 @@ func TestEachRunOfAResponseIsACallThatWaitsForTheOneBefore(t *testing.T) {
 	const response = `{"ts_s":0,"model":"a","usage":{"input_tokens":%d,"output_tokens":9,"iterations":[` +
 		`{"input_tokens":5,"output_tokens":1},{"input_tokens":6,"output_tokens":2,"model":"b"},{"input_tokens":%d,"output_tokens":3}]}}`
 	usual := fmt.Sprintf(response, 18, 7)
+
 	checkLogs(t, []logCase{
 		{text: usual, says: "[5/1 6/2 7/3]*- 1 response with several runs"},
 		{o: Options{OnlyModel: "b"}, text: usual, says: "[6/2]"},
@@ -47,9 +51,11 @@ func TestEachRunOfAResponseIsACallThatWaitsForTheOneBefore(t *testing.T) {
 		{text: fmt.Sprintf(response, 18, 20_000_000), says: "but is 20000000"},
 		{text: `{"ts_s":0,"isl":5,"osl":1}`, says: "[5/1]", not: "several runs"},
 	})
+
 	task := tracetest.Tasks(t, mustRead(t, Options{}, usual))[0]
 	last := task.Nodes[2]
 	expect.Same(t, "names and edges", fmt.Sprint(task.Nodes[0].ID == task.ID, last.ID == task.ID+"/2", last.After[0].From), "true true 1")
+
 	f := &logFormat{options: Options{OnlyModel: "a"}, isValidated: true}
 	expect.Says(t, "all of its runs are another model's", f.filterByModel(&logRow{model: "a", modelRuns: []usage.Run{{Model: "b"}}}), trace.OtherModel)
 }
@@ -98,9 +104,13 @@ func TestATotalCorrectsNoRowOfAModelWhoseOtherRowsDisproveIt(t *testing.T) {
 		return fmt.Sprintf(`{"start_time":0,"provided_model_name":%q,"usage_details":{"input":100,"input_cached_tokens":40,"output":%d,"output_reasoning_tokens":5,"total":%d}}`+"\n",
 			model, output, total)
 	}
+
 	checkLogs(t, []logCase{
 		{text: row("a", 20, 125) + row("a", 20, 124), says: "[140/25 140/25]*more than the total in 2 rows", not: "count once"},
-		{text: row("a", 20, 125) + row("b", 20, 124) + row("c", 20, 125), says: "[100/25 140/25 100/25]*- the total of 2 rows shows*more than the total in 1 row"},
+		{
+			text: row("a", 20, 125) + row("b", 20, 124) + row("c", 20, 125),
+			says: "[100/25 140/25 100/25]*- the total of 2 rows shows*more than the total in 1 row",
+		},
 		{text: row("a", 5, 145), says: "[140/5]", not: "more than the total"},
 		{text: row("a", 4, 144), says: "[135/9]"},
 		{text: row("a", 20, 165), says: "[140/25]", not: "the total"},
@@ -121,21 +131,33 @@ func TestARowIsNoRequestIfItSumsWarmsUpOrWasAnsweredFromACache(t *testing.T) {
 		{text: "ts_s,id,isl,osl\n0,a,5,1\n0,a,5,1\n0,a,5,1\n0,a,5,2", says: "[5/1 5/2]"},
 		{text: "session_id,isl,osl\n1.23457E+15,5,1", says: "session_id is*which a spreadsheet has rounded"},
 	})
+
 	expect.Same(t, "repeats", countDuplicates([]uint64{3, 1, 3, 2, 1, 3}), "map[1:2 3:3]")
 }
 
 func TestPrioritiesAreReadOnlyIfAllAreWholeNumbers(t *testing.T) {
-	for cells, want := range map[[2]string]int32{{"-3", ""}: -3, {"3", "high"}: 0, {"3", "2147483648"}: 0} {
+	for cells, want := range map[[2]string]int32{
+		{"-3", ""}:          -3,
+		{"3", "high"}:       0,
+		{"3", "2147483648"}: 0,
+	} {
 		tr := mustRead(t, Options{}, "isl,osl,priority\n5,1,"+cells[0]+"\n5,1,"+cells[1])
 		expect.Same(t, cells, tracetest.Tasks(t, tr)[0].Nodes[0].Priority, want)
 	}
+
 	expect.Same(t, "the plain reading", tracetest.Tasks(t, mustRead(t, Options{Plain: true}, "isl,osl,priority\n5,1,3"))[0].Nodes[0].Priority, 0)
-	checkLogs(t, []logCase{{o: Options{Columns: Columns{Priority: "p"}}, text: "isl,osl,p\n5,1,high", says: "the smaller, the more urgent"}})
+
+	checkLogs(t, []logCase{{
+		o:    Options{Columns: Columns{Priority: "p"}},
+		text: "isl,osl,p\n5,1,high",
+		says: "the smaller, the more urgent",
+	}})
 }
 
 func TestOneSessionWithThreeTracesIsNoConversation(t *testing.T) {
 	const head, doubt = "session_id,trace_id,isl,osl\n", "one session but many traces"
 	const three = head + "s,a,5,1\ns,b,6,1\ns,c,7,1\n"
+
 	checkLogs(t, []logCase{
 		{text: three + "s,d,8,1", says: "lengths only*" + doubt},
 		{text: head + "s,a,5,1\ns,b,6,1\ns,b,7,1\ns,,8,1", says: "from logged sessions", not: doubt},
@@ -151,12 +173,23 @@ func TestAStatusSaysWhetherARequestEndedAndWhoIsToBlame(t *testing.T) {
 		what       measureKind
 		cell, want string
 	}{
-		{measureStatus, "399", ""}, {measureStatus, "400 Bad Request", trace.FinishFailed}, {measureStatus, "timed out", trace.FinishFailed}, {measureStatus, "stop", ""},
-		{measureError, "stop", trace.FinishFailed}, {measureError, "None", ""}, {measureError, "{}", ""}, {measureError, "aborted", trace.FinishCancelled},
-		{measureSucceeded, "false", trace.FinishFailed}, {measureSucceeded, "true", ""}, {measureCancelled, "true", trace.FinishCancelled}, {measureCancelled, "false", ""}, {measureCancelled, "error", ""},
+		{measureStatus, "399", ""},
+		{measureStatus, "400 Bad Request", trace.FinishFailed},
+		{measureStatus, "timed out", trace.FinishFailed},
+		{measureStatus, "stop", ""},
+		{measureError, "stop", trace.FinishFailed},
+		{measureError, "None", ""},
+		{measureError, "{}", ""},
+		{measureError, "aborted", trace.FinishCancelled},
+		{measureSucceeded, "false", trace.FinishFailed},
+		{measureSucceeded, "true", ""},
+		{measureCancelled, "true", trace.FinishCancelled},
+		{measureCancelled, "false", ""},
+		{measureCancelled, "error", ""},
 	} {
 		expect.Same(t, c, finishOf(c.what, c.cell), c.want)
 	}
+
 	const head = "ts_s,isl,osl,status,error\n0,5,1,200,\n"
 	checkLogs(t, []logCase{
 		{text: head + "1,,,500,invalid request", says: tasks.FailedRequest},
@@ -167,8 +200,10 @@ func TestAStatusSaysWhetherARequestEndedAndWhoIsToBlame(t *testing.T) {
 		{text: head + "1,5,1,500,\n2,5,1,499,", says: "[5/1 5/1 5/1]*1 request failed during the output"},
 		{o: Options{Logged: true}, text: "ts_s,isl,osl,status,ttft_ms\n0,5,1,200,9\n1,,,404,", says: tasks.FailedRequest},
 	})
+
 	for text, want := range map[string]int{
-		"ts_s,isl,osl,status,ttft_ms\n1,5,1,200,9\n0,,,503,\n2,,,404,": 1, "ts_s,isl,osl,status\n0,5,1,200\n1,,,503": 0,
+		"ts_s,isl,osl,status,ttft_ms\n1,5,1,200,9\n0,,,503,\n2,,,404,":                                   1,
+		"ts_s,isl,osl,status\n0,5,1,200\n1,,,503":                                                        0,
 		"request_id,task_id,arrival_ms,isl,osl,status,ttft_ms\na,a,0,5,1,completed,9\nb,b,1,5,0,failed,": 0,
 	} {
 		expect.Same(t, text, len(mustRead(t, Options{}, text).Report().Failed), want)
@@ -178,6 +213,7 @@ func TestAStatusSaysWhetherARequestEndedAndWhoIsToBlame(t *testing.T) {
 func TestARowWithoutCountsWasServedIfSomethingShowsThat(t *testing.T) {
 	const json = `{"ts_s":0,"isl":5,"osl":1,"latency_ms":9}` + "\n"
 	const models = "ts_s,isl,osl,model,status\n0,5,1,a,200\n"
+
 	checkLogs(t, []logCase{
 		{text: models + "1,9,0,a,200", says: "[5/1 9/1]*lengths borrowed for 1 row"},
 		{text: models + "1,9,0,,200", says: "[5/1] "},
@@ -195,6 +231,7 @@ func TestARowWithoutCountsWasServedIfSomethingShowsThat(t *testing.T) {
 }
 
 func TestALaterTurnAddsTheLendersNewTokensToItsContext(t *testing.T) {
+	// The counts are of input, output and cached tokens.
 	for _, c := range []struct {
 		lender  tokenCounts
 		context int32
@@ -211,12 +248,16 @@ func TestALaterTurnAddsTheLendersNewTokensToItsContext(t *testing.T) {
 	} {
 		var w logRow
 		(&borrowState{numLoans: map[*reservoir]int{}}).borrowLengths(&w, &reservoir{counts: []tokenCounts{c.lender}}, c.context)
+
 		expect.Same(t, c, tokenCounts{w.inputTokens, w.outputTokens, w.cachedTokens}, c.want)
 	}
+
+	// Lenders are picked by the fractional parts of the multiples of the golden ratio.
 	ten, b := &reservoir{}, &borrowState{numLoans: map[*reservoir]int{}}
 	for i := range int32(10) {
 		ten.add(tokenCounts{input: i})
 	}
+
 	var places []int32
 	for range 3 {
 		var w logRow
@@ -231,8 +272,10 @@ func TestLendersAreAUniformSampleOfLimitedSize(t *testing.T) {
 	for i := range int32(4 * reservoirSize) {
 		r.add(tokenCounts{input: i / reservoirSize})
 	}
+
 	early := len(slices.DeleteFunc(slices.Clone(r.counts), func(s tokenCounts) bool { return s.input > 0 }))
 	expect.Same(t, "size, and a quarter from the first quarter", fmt.Sprint(len(r.counts), math.Round(20*float64(early)/reservoirSize)), fmt.Sprint(reservoirSize, 5))
+
 	l := newLenderPool()
 	for i := range maxPeerGroups + 5 {
 		l.add(&logRow{class: fmt.Sprint(i)}, false)
@@ -254,6 +297,7 @@ func TestASpanIsKnownByItsOwnIDWithinItsTrace(t *testing.T) {
 
 func TestARowOfTwoExportsCountsOnce(t *testing.T) {
 	const ids, plain = "ts_s,id,isl,osl\n", "ts_s,isl,osl\n1.5,1,1\n2.25,2,1\n"
+
 	for _, c := range []struct {
 		o     Options
 		files []string
@@ -271,6 +315,7 @@ func TestARowOfTwoExportsCountsOnce(t *testing.T) {
 	} {
 		tr, err := openFiles(t, c.o, c.files...)
 		expect.NoError(t, err)
+
 		var ms []float64
 		for _, task := range tracetest.Tasks(t, tr) {
 			ms = append(ms, task.ReleaseMs)
@@ -283,14 +328,21 @@ func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
 	exportOf := func(rows int, atMs func(i int) float64, input func(i int) int) *fileExport {
 		all := exportsByFile{}
 		for i := range rows {
-			all.add(&logRow{place: trace.Place{Line: int32(i)}, timeMs: atMs(i), inputTokens: int32(input(i))})
+			all.add(&logRow{
+				place:       trace.Place{Line: int32(i)},
+				timeMs:      atMs(i),
+				inputTokens: int32(input(i)),
+			})
 		}
 		return all[nil]
 	}
+
+	// These clocks give the time of row i.
 	whole := func(i int) float64 { return float64(1000 * i) }
 	finer := func(i int) float64 { return float64(1000*i + 500 + i%2) }
 	from := func(first int) func(int) int { return func(i int) int { return max(i, first) } }
 	kinds := func(n int) func(int) int { return func(i int) int { return i % n } }
+
 	for name, c := range map[string]struct {
 		own, other *fileExport
 		want       int
@@ -306,6 +358,7 @@ func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
 	} {
 		expect.Same(t, name, len(c.own.commonLines(c.other)), c.want)
 	}
+
 	for stepMs, secondMs := range map[float64]float64{60_000: 120_000, 1000: 2000, 1: 2, 0.001: 0.002} {
 		expect.Same(t, "the step of a clock", exportOf(2, func(i int) float64 { return 7 + float64(i)*secondMs }, from(0)).stepMs, stepMs)
 	}

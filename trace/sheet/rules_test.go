@@ -24,7 +24,15 @@ func TestPythonsReprBecomesJSON(t *testing.T) {
 	} {
 		expect.Same(t, repr, string(fromPython([]byte(repr))), want)
 	}
-	for raw, want := range map[string]string{``: "", `null`: "", `"a"`: "a", `"a\"b"`: `a"b`, `1e3`: "1000", `1.50`: "1.50"} {
+
+	for raw, want := range map[string]string{
+		``:       "",
+		`null`:   "",
+		`"a"`:    "a",
+		`"a\"b"`: `a"b`,
+		`1e3`:    "1000",
+		`1.50`:   "1.50",
+	} {
 		expect.Same(t, raw, cellOf([]byte(raw)), want)
 	}
 }
@@ -38,20 +46,37 @@ func TestAParentIsASumIfItsChildrenExplainItsCounts(t *testing.T) {
 		{spanNode{inputTokens: 29, outputTokens: 9, isCall: true}, "false 0 0"}, {spanNode{inputTokens: 29, outputTokens: 9, isCall: true, alwaysSums: true}, "true 0 0"},
 		{spanNode{inputTokens: 30, outputTokens: 3}, "false 0 0"}, {spanNode{isCall: true}, "true 0 0"}, {spanNode{inputTokens: 5, isCall: true}, "false 0 0"},
 	} {
-		s := spanTree{byID: map[uint64]*spanNode{1: &c.parent, 2: {parent: 1}, 3: {parent: 2, inputTokens: 10, outputTokens: 1, isCall: true}, 4: {parent: 2, inputTokens: 20, outputTokens: 2, isCall: true}}}
+		s := spanTree{byID: map[uint64]*spanNode{
+			1: &c.parent,
+			2: {parent: 1},
+			3: {parent: 2, inputTokens: 10, outputTokens: 1, isCall: true},
+			4: {parent: 2, inputTokens: 20, outputTokens: 2, isCall: true},
+		}}
+
 		changed := s.findSums()
+
 		expect.Same(t, c, fmt.Sprint(s.sumRowIDs[1], s.numChildlessSums, s.numPossibleSums), c.want)
 		expect.Same(t, c, fmt.Sprint(changed, len(s.warnings())), fmt.Sprint(s.sumRowIDs[1], s.numPossibleSums))
 	}
+
 	s := spanTree{byID: map[uint64]*spanNode{1: {parent: 1, outputTokens: 1}}}
 	s.findSums()
 	expect.Says(t, "a root alone", s.warnings(), "lacks the calls below 1 row")
+
 	expect.Says(t, "a table", describeLengthsAndWarnings(t, Options{}, "id,parent_id,input_tokens,output_tokens\n7,,30,3\n8,7.0,10,1\n9,7.0,20,2\n"), "10/1*20/2*(1 "+trace.SumOfRows)
 }
 
 func TestPartsThatATotalShowsToOverlapCountOnce(t *testing.T) {
 	// The input is 100 and 40 cached tokens, and the output 20 and 5 of reasoning.
-	for total, want := range map[int]string{165: "140/25", 0: "140/25", 160: "140/20", 125: "100/25", 120: "100/20", 155: "130/25", 124: "140/25*add up to more than the total in 1 row"} {
+	for total, want := range map[int]string{
+		165: "140/25",
+		0:   "140/25",
+		160: "140/20",
+		125: "100/25",
+		120: "100/20",
+		155: "130/25",
+		124: "140/25*add up to more than the total in 1 row",
+	} {
 		row := fmt.Sprintf(`{"startTime":"2026-03-01T10:00:00Z","usageDetails":{"input":100,"input_cached_tokens":40,"output":20,"output_reasoning_tokens":5,"total":%d}}`+"\n", total)
 		expect.Says(t, total, describeLengthsAndWarnings(t, Options{}, row), want)
 	}
@@ -59,8 +84,11 @@ func TestPartsThatATotalShowsToOverlapCountOnce(t *testing.T) {
 
 func TestCountsThatNoModelHasServedAreRefused(t *testing.T) {
 	for row, want := range map[string]string{
-		"900000000,5,0": "input_tokens*900000000", "5,900000000,0": "output_tokens*900000000", "5,5,900000000": "cache_read_input_tokens*900000005",
-		`"1.2,345",5,0`: "thousands separator", "0,5,0": "at least 1 in a row with output tokens",
+		"900000000,5,0": "input_tokens*900000000",
+		"5,900000000,0": "output_tokens*900000000",
+		"5,5,900000000": "cache_read_input_tokens*900000005",
+		`"1.2,345",5,0`: "thousands separator",
+		"0,5,0":         "at least 1 in a row with output tokens",
 	} {
 		expect.Says(t, row, describeLengthsAndWarnings(t, Options{}, "input_tokens,output_tokens,cache_read_input_tokens\n7,7,0\n"+row+"\n"), want)
 	}
@@ -78,6 +106,7 @@ func TestExportsShareRowsOnlyIfChanceCannotExplainThem(t *testing.T) {
 		}
 		return all[nil]
 	}
+
 	for _, c := range [][3]string{
 		{"1:1 2:2 3:3 9:9", "0:7 1:1 2:2 3:3", "[1 2 3]"},
 		{"1:1 2:2", "1:1 2:2", "[]"},
@@ -121,17 +150,20 @@ func TestUnknownColumnsAreProposedAsFlags(t *testing.T) {
 	} {
 		expect.Says(t, head, Found([]byte(head)), strings.ReplaceAll(want, "time", roleSettingKeys[roleArrival]))
 	}
+
 	expect.Same(t, "quoted", flagFor("input", "it's in"), `--column input='it'\''s in'`)
 }
 
 func TestStampsAreEndsIfSlowTokensMeetThePromptsBeforeThem(t *testing.T) {
 	expect.Same(t, "ranks", centredRanks([]float64{5, 1, 5, 9}), []int64{0, -3, 0, 3})
+
 	// Each request decodes for 2 s, and the prompts that arrive meanwhile slow its tokens down.
 	random := rand.New(rand.NewPCG(1, 2))
 	prompts := make([]int32, 200)
 	for i := range prompts {
 		prompts[i] = 100 + random.Int32N(900)
 	}
+
 	logged := func(n int, atEnd float64) (s timingSamples) {
 		for i := range n {
 			s = append(s, timingSample{uncachedTokens: prompts[i], outputTokens: 100_000 / prompts[i+1]})
@@ -141,6 +173,7 @@ func TestStampsAreEndsIfSlowTokensMeetThePromptsBeforeThem(t *testing.T) {
 		}
 		return s
 	}
+
 	expect.Same(t, "starts, ends, few ends", []bool{logged(199, 0).suggestEndStamps(), logged(199, 1).suggestEndStamps(), logged(49, 1).suggestEndStamps()}, []bool{false, true, false})
 	expect.Same(t, "just enough ends", logged(50, 1).suggestEndStamps(), true)
 }
@@ -151,12 +184,18 @@ func TestMeasuredTimesJoinTheRowsOfAnotherReader(t *testing.T) {
 `))
 	expect.NoError(t, err)
 	call := func(line int32, atMs float64) *trace.Task {
-		return &trace.Task{ID: fmt.Sprint(line), ReleaseMs: atMs, Nodes: []trace.Node{{Line: line, Extends: -1}}}
+		return &trace.Task{
+			ID:        fmt.Sprint(line),
+			ReleaseMs: atMs,
+			Nodes:     []trace.Node{{Line: line, Extends: -1}},
+		}
 	}
+
 	timed, err := WithTimes(trace.Of(trace.Header{}, call(1, 100), call(2, 200), call(3, 300)), inputs, Options{})
 	expect.NoError(t, err)
 	all, err := tasks.All(timed)
 	expect.NoError(t, err)
+
 	r := tasks.Recorded(&all[1].Nodes[0])
 	expect.Same(t, "times", fmt.Sprint(timed.Report().Measured, r.StartMs, r.FirstTokenMs, r.EndMs, all[2].Nodes[0].Details == nil), "2 200 230 270 true")
 

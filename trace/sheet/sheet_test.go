@@ -17,6 +17,7 @@ func openCSVTexts(t testing.TB, texts ...string) (trace.Trace, error) {
 	for i, text := range texts {
 		paths = append(paths, tracetest.File(t, fmt.Sprintf("t%d.csv", i), text))
 	}
+
 	inputs, err := trace.OpenInputs(paths...)
 	if err != nil {
 		t.Fatal(err)
@@ -32,6 +33,7 @@ func describeRequests(t testing.TB, texts ...string) string {
 		return err.Error()
 	}
 	tracetest.Check(t, tr)
+
 	var b strings.Builder
 	for _, task := range tracetest.Tasks(t, tr) {
 		fmt.Fprintf(&b, "%v %d/%d; ", task.ReleaseMs, task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens)
@@ -46,18 +48,27 @@ const azureCSV = "TIMESTAMP,ContextTokens,GeneratedTokens\r\n2024-03-01 23:59:59
 func TestDatesAreExactHoweverATableIsSaved(t *testing.T) {
 	const want = "0 374/44; 100.0001 396/109; 4314.579 879/55; 4314.579 91/16"
 	for name, text := range map[string]string{
-		"as it is": azureCSV, "LF": strings.ReplaceAll(azureCSV, "\r", ""), "BOM": "\ufeff" + azureCSV, "empty lines": azureCSV + "\r\n\r\n\r\n", "end": azureCSV + "\r\n",
-		"empty rows": azureCSV + "\r\n,,\r\n", "semicolons": strings.ReplaceAll(azureCSV, ",", ";"), "tabs": strings.ReplaceAll(azureCSV, ",", "\t"),
-		"T": strings.ReplaceAll(azureCSV, " ", "T"), "quotes": strings.ReplaceAll(azureCSV, "374", `"374"`),
+		"as it is":    azureCSV,
+		"LF":          strings.ReplaceAll(azureCSV, "\r", ""),
+		"BOM":         "\ufeff" + azureCSV,
+		"empty lines": azureCSV + "\r\n\r\n\r\n",
+		"end":         azureCSV + "\r\n",
+		"empty rows":  azureCSV + "\r\n,,\r\n",
+		"semicolons":  strings.ReplaceAll(azureCSV, ",", ";"),
+		"tabs":        strings.ReplaceAll(azureCSV, ",", "\t"),
+		"T":           strings.ReplaceAll(azureCSV, " ", "T"),
+		"quotes":      strings.ReplaceAll(azureCSV, "374", `"374"`),
 	} {
 		if got := describeRequests(t, text); got != want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
+
 	zoned := "GeneratedTokens,TIMESTAMP,ContextTokens\n44,2024-03-01 23:59:59.900000+00:00,374\n109,2024-03-02 00:00:00.000000+00:00,396\n"
 	if got := describeRequests(t, zoned); got != "0 374/44; 100 396/109" {
 		t.Error(got)
 	}
+
 	const lacksOutput = "t0.csv:1: no column is known to hold the output tokens*GeneratedTokens, *TIMESTAMP, ContextTokens"
 	expect.Says(t, "no output", describeRequests(t, "TIMESTAMP,ContextTokens\n2024-03-01 23:59:59.9,374\n"), lacksOutput)
 }
@@ -68,14 +79,17 @@ func TestColumnsAreFoundByNameAndFailedRequestsCounted(t *testing.T) {
 		"19,ChatGPT,0,0,0,Conversation log\n31,ChatGPT,250,0,250,API log\n40,ChatGPT,64,8,72,API log\n"
 	newer := "Timestamp,Session ID,Elapsed time,Model,Request tokens,Response tokens,Total tokens,Log Type\n7.0,5c1e,3,ChatGPT,480,20,500,Conversation log\n" +
 		"7.0,5c1f,44,GPT-4,100,30,130,Conversation log\n19.0,5c20,0,ChatGPT,0,0,0,Conversation log\n31.0,,9,ChatGPT,250,0,250,API log\n40.0,,2,ChatGPT,64,8,72,API log\n"
+
 	for _, text := range []string{old, newer} {
 		if got := describeRequests(t, text); got != "7000 480/20; 7000 100/30; 40000 64/8" {
 			t.Error(got)
 		}
+
 		tr, err := openCSVTexts(t, text)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got, want := tracetest.FormatReport(tr.Report()), "left out: 1 rows, no input tokens\nleft out: 1 rows, no output tokens\n"; !strings.HasPrefix(got, "5 rows: 3 tasks") || !strings.Contains(got, want) {
 			t.Error(got)
 		}
@@ -101,6 +115,7 @@ func TestBadCellsAreRefusedWithTheirPlace(t *testing.T) {
 		got := describeRequests(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0,100,10\n"+row+"\n3,300,30\n")
 		expect.Says(t, row, got, "t0.csv:3: "+want)
 	}
+
 	if got := describeRequests(t, "arrived_at,num_prefill_tokens,num_decode_tokens\n0.0001,12.0,1e1\n"); got != "0.1 12/10" {
 		t.Error(got)
 	}
@@ -124,6 +139,7 @@ func TestTimesAreSecondsUnlessTheColumnSaysMs(t *testing.T) {
 func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 	const head, two = "timestamp,input_tokens,output_tokens\n", "0 5/6; 1000 7/8"
 	const unix = "1.7e+12 5/6; 1.700000001e+12 7/8"
+
 	for _, c := range []struct{ text, want, note string }{
 		{head + "0,5,6\n1,7,8", two, "read as seconds from the start, which spans 1s"},
 		{head + "ms,-,-\n0,5,6\n1000,7,8", two, ""},
@@ -156,6 +172,7 @@ func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 			t.Errorf("%q: %q, want %s", c.text, tr.Report().Remarks(), c.note)
 		}
 	}
+
 	if got := describeRequests(t, azureCSV, head+"1700000000,5,6"); !strings.Contains(got, "a trace cannot mix two clocks") {
 		t.Error(got)
 	}
@@ -164,6 +181,7 @@ func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 func TestDatesAndTimesFromZeroStartTogether(t *testing.T) {
 	const head = "timestamp,input_tokens,output_tokens\n"
 	dates, offsets := head+"2024-01-01 10:00:02,3,3\n2024-01-01 10:00:00,1,1", head+"1,2,2\n5,4,4"
+
 	for _, files := range [][]string{{dates, offsets}, {offsets, dates}} {
 		if got := describeRequests(t, files...); got != "0 1/1; 1000 2/2; 2000 3/3; 5000 4/4" {
 			t.Fatal(got)
@@ -195,6 +213,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add("Title\nid;ts;isl;osl\n\"a\nb\";1/13/24 1:00 PM;1.000;2\nc;1/12/24 1:00;1;1\nTotal;;1.001;3")
 	f.Add(`[{"created":1700000000,"usage":{"prompt_tokens":5,"completion_tokens":6}}]`)
 	f.Add("arrived_at;num_prefill_tokens;num_decode_tokens\n0;100;10\n;;\n\"1\";2;3\n")
+
 	f.Fuzz(func(t *testing.T, text string) {
 		tr, err := openCSVTexts(t, text)
 		var refused *trace.Refusal
@@ -205,6 +224,7 @@ func FuzzOpen(f *testing.F) {
 			}
 			return
 		}
+
 		tracetest.Check(t, tr)
 	})
 }
@@ -226,6 +246,7 @@ func TestRequestsOfARunKeepTheirIDs(t *testing.T) {
 				return nil
 			})
 		}
+
 		if got := strings.Join(ids, " "); got != want {
 			t.Errorf("%q: got %s, %v; want %s", text, got, err, want)
 		}

@@ -25,21 +25,38 @@ func fileOf(t *testing.T, text string) *fileLayout {
 
 func TestEveryUnitIsConvertedExactly(t *testing.T) {
 	for text, want := range map[string]float64{
-		"1.5 min": 90e3, "1.5 h": 5400e3, "0.333333333333 d": 28800e3, "0.0009 s": 0.9, "19 ms": 19, "19 us": 0.019, "19 ns": 0.000019, "1.5E2 s": 150e3,
-		"1234567890123456 us": 1234567890123.456, "1ex s": math.NaN(), ". s": math.NaN(), ". ns": math.NaN(), "1.2.3 s": math.NaN(),
+		"1.5 min":             90e3,
+		"1.5 h":               5400e3,
+		"0.333333333333 d":    28800e3,
+		"0.0009 s":            0.9,
+		"19 ms":               19,
+		"19 us":               0.019,
+		"19 ns":               0.000019,
+		"1.5E2 s":             150e3,
+		"1234567890123456 us": 1234567890123.456,
+		"1ex s":               math.NaN(),
+		". s":                 math.NaN(),
+		". ns":                math.NaN(),
+		"1.2.3 s":             math.NaN(),
 	} {
 		number, word, _ := strings.Cut(text, " ")
 		expect.Same(t, text, unitNamed(word).parseMs(number), want)
 	}
+
 	_, short := parseShortDecimal("1234567890123456", 0)
 	expect.Same(t, "16 digits may be inexact", short, false)
+
 	expect.Same(t, "spans", []string{formatDuration(2 * 86400e3), formatDuration(47 * 3600e3), formatDuration(1500.4)}, "[2.0 days 47h0m0s 1.5s]")
 }
 
 func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
 	c := columnsOf("ts,isl,osl\n")
 	for text, want := range map[string]string{
-		"320000000": "3.2e+11 seconds from the start", "320000001": "", "1700000000000000": "1.7e+12 Unix time in microseconds", "0": "0 seconds from the start", "-1": "",
+		"320000000":        "3.2e+11 seconds from the start",
+		"320000001":        "",
+		"1700000000000000": "1.7e+12 Unix time in microseconds",
+		"0":                "0 seconds from the start",
+		"-1":               "",
 	} {
 		got := ""
 		if ms, k, ok := c.parseNumericTime(text); ok {
@@ -47,13 +64,16 @@ func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
 		}
 		expect.Same(t, text, got, want)
 	}
+
 	for header, want := range map[string]string{"ts": "5 1.7e+12", "ts_s": "5000 1.7e+12"} {
 		c := columnsOf(header + ",isl,osl\n")
 		c.defaultUnit = milliseconds
+
 		offset, _, _ := c.parseNumericTime("5")
 		unix, _, _ := c.parseNumericTime("1700000000")
 		expect.Same(t, "milliseconds are guessed only for offsets", fmt.Sprint(offset, unix), want)
 	}
+
 	for text, want := range map[string]bool{"1e15": true, "1.1e15": false} {
 		_, _, ok := columnsOf("ts_ms,isl,osl\n").parseNumericTime(text)
 		expect.Same(t, text, ok, want)
@@ -62,25 +82,34 @@ func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
 
 func TestFineNumbersOfTheseYearsMayBeASpreadsheetsDays(t *testing.T) {
 	for times, want := range map[string]bool{
-		"45352.41668 45752": true, "45352.4166": false, "43000.00000": false, "50000.00000": false, "45000.00000 45400": false, "45400 45000.00001": true,
+		"45352.41668 45752": true,
+		"45352.4166":        false,
+		"43000.00000":       false,
+		"50000.00000":       false,
+		"45000.00000 45400": false,
+		"45400 45000.00001": true,
 	} {
 		head := "ts,isl,osl\n" + strings.ReplaceAll(times+" ", " ", ",1,1\n")
 		expect.Same(t, times, columnsOf(head).detectClock([]byte(head)).mayBeSerialDates, want)
 	}
+
 	const stated = "ts_s,isl,osl\n45352.41668,1,1\n"
 	expect.Same(t, "with a unit", columnsOf(stated).detectClock([]byte(stated)).mayBeSerialDates, false)
 
 	tied := "ts,isl,osl\n5,1,1\n1700000000,1,1\n"
 	expect.Same(t, "the first of two clocks", columnsOf(tied).detectClock([]byte(tied)).firstTimeText, "5")
+
 	late := "ts,isl,osl\n" + strings.Repeat("5,1,1\n", 600) + strings.Repeat("1700000000,1,1\n", 700)
 	expect.Same(t, "the first thousand rows decide", columnsOf(late).detectClock([]byte(late)).firstTimeText, "5")
 }
 
 func TestALaterRowMayShowWhetherTheDayOrTheMonthComesFirst(t *testing.T) {
 	first := "ts,isl,osl\n" + strings.Repeat("01/02/2024 00:00:00.5,1,1\n", 1000)
+	// The log runs from 1 to 13 February, or from 2 to 13 January.
 	for last, wantDays := range map[string]float64{"13/02/2024": 12, "01/13/2024": 11} {
 		expect.Same(t, last, mustRead(t, Options{}, first+last+" 00:00:00.5,1,1").Report().LastMs/86400e3, wantDays)
 	}
+
 	checkLogs(t, []logCase{
 		{text: "ts,isl,osl\n01/02/2024 00:00,1,1\n01/02/2024 23:59,2,1", says: "[1/1 2/1]"},
 		{text: "ts,isl,osl\n01/01/2024 00:00,1,1\n02/01/2024 00:00,2,1", says: "no row shows whether"},
@@ -93,9 +122,16 @@ func TestSecondsArePlausibleUpToGapsOfTwoOrWithFractionsOfTen(t *testing.T) {
 		tasks  int
 		lastMs float64
 		want   bool
-	}{{3, 5000, true}, {3, 6000, false}, {3, 20_999, true}, {3, 21_001, false}, {30, 1010, false}} {
+	}{
+		{3, 5000, true},
+		{3, 6000, false},
+		{3, 20_999, true},
+		{3, 21_001, false},
+		{30, 1010, false},
+	} {
 		expect.Same(t, c, plausibleSeconds(&trace.Report{Tasks: c.tasks + 2, Untimed: 2, FirstMs: 1000, LastMs: c.lastMs}), c.want)
 	}
+
 	const slow = "ts,isl,osl\n100,5,1\n450,5,1"
 	checkLogs(t, []logCase{
 		{text: slow, says: "! ts has no unit: read as seconds from the start, which spans 5m50s"},
@@ -107,6 +143,7 @@ func TestSecondsArePlausibleUpToGapsOfTwoOrWithFractionsOfTen(t *testing.T) {
 		{text: "ts_s;isl;osl\n1.250;5;1", says: "1.250 is read as a decimal fraction"},
 		{text: "ts_s,isl,osl\n1,5,1", says: "[5/1]", not: "decimal fraction"},
 	})
+
 	for first, want := range map[string]string{"5": "s 0", "1700000000000": "ms 1970", "2026-03-01 10:00": "dates earliest row"} {
 		r := mustRead(t, Options{}, "ts,isl,osl\n"+first+",5,1").Header().Reading
 		expect.Same(t, first, r.Unit+" "+r.Origin, want)
@@ -123,6 +160,7 @@ func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
 		}
 		return all
 	}
+
 	for _, c := range []struct {
 		stepMs    float64
 		rows      string // of each tick
@@ -140,11 +178,13 @@ func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
 	} {
 		expect.Same(t, c, of(c.stepMs, c.rows).stepMs(c.inSeconds), c.want)
 	}
+
 	all, f := fileTicks{}, &fileLayout{}
 	for _, ms := range []float64{1000, 1000, 2000} {
 		all.add(f, ms)
 	}
 	expect.Same(t, "rows by second", all[f], tickCounts{1000: 2, 2000: 1})
+
 	all.add(f, 2500)
 	all.add(f, 3000)
 	expect.Same(t, "a finer time", len(all[f]), 0)
@@ -156,6 +196,7 @@ func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
 		uneven[float64(1000*i)], steady[float64(1000*i)] = 1+i%2, 2
 	}
 	inSeconds, inMs := clockFormat{isUnix: true, unit: seconds}, clockFormat{isUnix: true, unit: milliseconds}
+
 	for _, c := range []struct {
 		o         Options
 		clock     clockFormat
@@ -171,16 +212,25 @@ func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
 		{Options{}, inMs, uneven, 12, "1000 false"},
 	} {
 		one := &fileLayout{columnSet: &columnSet{resultIDColumn: -1}, arrivalSample: arrivalSample{clock: c.clock}}
-		f := &logFormat{options: c.o, inputs: []*trace.Input{nil}, files: map[*trace.Input]*fileLayout{nil: one}}
+		f := &logFormat{
+			options: c.o,
+			inputs:  []*trace.Input{nil},
+			files:   map[*trace.Input]*fileLayout{nil: one},
+		}
+
 		s := f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{OutOfOrder: c.stepsBack})
 		expect.Same(t, c, fmt.Sprint(s.widthMs, s.newestFirst), c.want)
+
 		one.resultIDColumn = 0
 		expect.Same(t, "the result of a run", f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{}), arrivalSpread{})
 	}
+
+	// Each time has the number of its last tick, and whether it is exactly on that tick.
 	s := arrivalSpread{stepMs: 1000, phaseMs: 250}
 	for ms, want := range map[float64]string{1749: "1 false", 1749.995: "2 true", 1750.005: "2 true", 1750.5: "2 false"} {
 		expect.Same(t, ms, fmt.Sprint(s.tick(&trace.Task{ReleaseMs: ms})), want)
 	}
+
 	fine := &trace.Task{ReleaseMs: 1800}
 	group := &spreadSource{arrivalSpread: s, group: []*trace.Task{{ReleaseMs: 1750}, fine}}
 	group.widthMs = 10
@@ -190,12 +240,18 @@ func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
 
 func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 	for _, c := range []struct{ stepMs, latencyMs, want float64 }{
-		{0, 1499, 8501}, {1000, 1499, 9000}, {1000, 1500, 8000}, {0, 20_000, 0}, {0, -1, 10_000}, {0, maxOffsetMs, 10_000},
+		{0, 1499, 8501},
+		{1000, 1499, 9000},
+		{1000, 1500, 8000},
+		{0, 20_000, 0},
+		{0, -1, 10_000},
+		{0, maxOffsetMs, 10_000},
 	} {
 		w := &logRow{timeMs: 10_000}
 		(&fileLayout{columnSet: &columnSet{measures: &measureColumns{stampsAreEnds: true, stepMs: c.stepMs}}}).backdate(w, c.latencyMs)
 		expect.Same(t, c, w.timeMs, c.want)
 	}
+
 	w := &logRow{timeMs: 10, dateOffset: time.Second}
 	(&fileLayout{columnSet: &columnSet{measures: &measureColumns{stampsAreEnds: true}}, arrivalSample: arrivalSample{clock: clockFormat{isDate: true}}}).backdate(w, 12.5)
 	expect.Same(t, "a date", fmt.Sprint(w.timeMs, w.dateOffset), "-2.5 987.5ms")
@@ -205,8 +261,14 @@ func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 		rows int
 		want float64
 	}{
-		{"2026-03-02 14:00:00", 10, minuteMs}, {"2026-03-02 14:00:00", 9, secondMs}, {"2026-03-02 14:00:01", 10, secondMs}, {"2026-03-02 14:00:00.0", 10, 0},
-		{"1772460000", 10, minuteMs}, {"1772460001", 10, secondMs}, {"1772460000000", 10, 0}, {"60", 10, 0},
+		{"2026-03-02 14:00:00", 10, minuteMs},
+		{"2026-03-02 14:00:00", 9, secondMs},
+		{"2026-03-02 14:00:01", 10, secondMs},
+		{"2026-03-02 14:00:00.0", 10, 0},
+		{"1772460000", 10, minuteMs},
+		{"1772460001", 10, secondMs},
+		{"1772460000000", 10, 0},
+		{"60", 10, 0},
 	} {
 		expect.Same(t, c, fileOf(t, "end_time,latency_ms,isl,osl\n"+strings.Repeat(c.time+",5,1,1\n", c.rows)).measures.stepMs, c.want)
 	}
@@ -217,6 +279,7 @@ func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 		return "request_time,timestamp,isl,osl\n" + generateLines(rows, func(i int) string { return cells(i) + ",1,1" })
 	}
 	rising := func(i int) string { return fmt.Sprint(i, ",1772460000") }
+
 	for name, c := range map[string]struct {
 		head string
 		want int
@@ -232,6 +295,7 @@ func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 	} {
 		expect.Same(t, name, columnsOf(c.head).elapsedColumn, c.want)
 	}
+
 	const ends = "holds the ends of the requests"
 	checkLogs(t, []logCase{
 		{text: "end_time,latency_s,isl,osl\n9,1,5,1", says: "less the latencies*- end_time " + ends + ", so each arrival"},
@@ -245,20 +309,38 @@ func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T) {
 	// On the first instance, the three answers meet 30, 20 and no prompt tokens in 10, 20 and 40 ms.
 	s := timingSamples{
-		{stampMs: 100, firstMs: 5, lastMs: 15, uncachedTokens: 999, outputTokens: 2}, {stampMs: 110, lastMs: 20, uncachedTokens: 30, outputTokens: 3},
-		{stampMs: 114, firstMs: 1, lastMs: 41, uncachedTokens: 20, outputTokens: 9}, {stampMs: 120, lastMs: 4, instance: 1, uncachedTokens: 999, outputTokens: 2},
+		{stampMs: 100, firstMs: 5, lastMs: 15, uncachedTokens: 999, outputTokens: 2},
+		{stampMs: 110, lastMs: 20, uncachedTokens: 30, outputTokens: 3},
+		{stampMs: 114, firstMs: 1, lastMs: 41, uncachedTokens: 20, outputTokens: 9},
+		{stampMs: 120, lastMs: 4, instance: 1, uncachedTokens: 999, outputTokens: 2},
 	}
+
 	// The centred ranks are 3, 1, −2, −2 for the rates, and 2, 2, −1, −3 for 10, 10, 5 and 4 ms a token.
 	expect.Near(t, "correlation", s.correlation(), 16.0/18)
 
 	s = nil
 	for _, w := range []logRow{
-		{timeMs: 1, inputTokens: 50, cachedTokens: 20, outputTokens: 2, result: servingResult{ttftMs: 98, latencyMs: 100}},
-		{timeMs: 2, inputTokens: 50, cachedTokens: -1, outputTokens: 2, result: servingResult{ttftMs: 99, latencyMs: 100}},
-		{outputTokens: 1, result: servingResult{latencyMs: 100}}, {outputTokens: 2}, {outputTokens: 2, result: servingResult{latencyMs: 100, finish: trace.FinishFailed}},
+		{
+			timeMs:       1,
+			inputTokens:  50,
+			cachedTokens: 20,
+			outputTokens: 2,
+			result:       servingResult{ttftMs: 98, latencyMs: 100},
+		},
+		{
+			timeMs:       2,
+			inputTokens:  50,
+			cachedTokens: -1,
+			outputTokens: 2,
+			result:       servingResult{ttftMs: 99, latencyMs: 100},
+		},
+		{outputTokens: 1, result: servingResult{latencyMs: 100}},
+		{outputTokens: 2},
+		{outputTokens: 2, result: servingResult{latencyMs: 100, finish: trace.FinishFailed}},
 	} {
 		s.add(&w)
 	}
+
 	expect.Same(t, "streamed, whole, and no others", fmt.Sprint(len(s), s[0].firstMs, s[0].uncachedTokens, s[1].firstMs, s[1].uncachedTokens), "2 98 30 0 50")
 }
 
@@ -270,6 +352,7 @@ func TestALogWhoseTimesShowThatItIsStampedAtTheEndIsBackdated(t *testing.T) {
 		return fmt.Sprintf("%d,%d,%d,%d,%d", 100_001+1500*i+2000, prompt(i), 100_000/prompt(i+1), firstMs+1, firstMs+2000)
 	})
 	const columns = ",isl,osl,ttft_ms,latency_ms\n"
+
 	checkLogs(t, []logCase{
 		{text: "ts_ms" + columns + rows, says: "less the latencies*suggest that ts_ms holds the ends"},
 		{o: Options{Logged: true}, text: "ts_ms" + columns + rows, says: "suggest that the timestamps are the ends", not: "less the latencies"},
@@ -288,21 +371,26 @@ func TestADurationWithoutAUnitIsReadInTheOneThatMakesItUsual(t *testing.T) {
 	} {
 		expect.Same(t, cells, servedIn(t, "start_s,isl,ttft,latency,osl\n1,5,"+cells), want)
 	}
+
 	expect.Same(t, "zeros decide nothing", servedIn(t, "start_s,isl,latency,osl\n1,5,0,1\n2,5,0,1\n3,5,50,1"), "NaN NaN, NaN NaN, NaN 50")
 	expect.Same(t, "a time in a unit of its own", servedIn(t, "start_s,isl,osl,end_time_ms\n1,5,1,1500"), "NaN 500")
 	expect.Same(t, "a time on another clock", servedIn(t, "start,isl,osl,end_time\n1,5,1,1700000000"), "")
 	expect.Same(t, "an end of 0 ms", servedIn(t, "start,isl,osl,end_time\n1,5,1,1"), "NaN NaN")
 	expect.Same(t, "a latency before a TPOT, but no TPOT of 0", servedIn(t, "start,isl,osl,ttft_ms,tpot_ms,e2e_ms\n1,5,3,10,5,90\n2,5,3,10,0,"), "10 90, 10 NaN")
 	expect.Same(t, "a duration before a time", servedIn(t, "start,isl,osl,duration_ms,latency_ms,end_time\n1,5,1,30,20,2\n3,5,1,0,0,4"), "NaN 20, NaN 1000")
+
 	expect.Same(t, "the upper median", median([][]string{{"3"}, {"x"}, {"1"}, {"4"}, {"2"}}, func(cells []string) float64 { return milliseconds.parseMs(cells[0]) }), 3)
+
 	for key, want := range map[string]bool{"endtimems": true, "podms": false, "latencyinms": true, "dblatency": false} {
 		expect.Same(t, key, isMeasure(key), want)
 	}
+
 	checkLogs(t, []logCase{
 		{text: "ts_s,isl,osl,ttft,e2e_ms,duration,pod\n1,5,1,50,90,1,a", says: "- measured times: ttft (without a unit: read as milliseconds), e2e_ms\n*not read: duration\n"},
 		{text: "ts_s,isl,osl,ttft\n1,5,1,50ms", says: "measured times: ttft\n"},
 		{text: "ts_s,isl,osl,status\n1,5,1,200", says: "[5/1]", not: "measured times"},
 	})
+
 	for cached, want := range map[string]int32{"": 0, "32": 32} {
 		n := &tracetest.Tasks(t, mustRead(t, Options{}, "ts_s,isl,osl,ttft_ms,cached_tokens\n1,50,1,9,"+cached))[0].Nodes[0]
 		expect.Same(t, "recorded hits", tasks.Recorded(n).CachedTokens, want)
@@ -311,21 +399,32 @@ func TestADurationWithoutAUnitIsReadInTheOneThatMakesItUsual(t *testing.T) {
 
 func TestALineIsTornIfItIsTheBeginningOfARow(t *testing.T) {
 	f := fileOf(t, "isl,osl,time\n5,1,2026-03-02 14:00:00\n")
-	for line, want := range map[string]bool{"5,1": true, `5,1,"20`: true, "5,1,2": false, `5,1,2,"`: true, `5,1,2,3,"4`: false, "5,\"1\n5,1,2": false} {
+	for line, want := range map[string]bool{
+		"5,1":          true,
+		`5,1,"20`:      true,
+		"5,1,2":        false,
+		`5,1,2,"`:      true,
+		`5,1,2,3,"4`:   false,
+		"5,\"1\n5,1,2": false,
+	} {
 		expect.Same(t, line, f.isTorn([]byte(line)), want)
 	}
+
 	for text, want := range map[string]bool{"": true, "9": true, "soon": false, "2026-13-45 99:00:00": false} {
 		expect.Same(t, text, f.endsInTornDate([]string{"5", "1", text}), want)
 	}
+
 	for _, head := range []string{"time,isl,osl\n2026-03-02 14:00:00,5,1\n", "isl,osl,time\n5,1,1700000000\n"} {
 		expect.Same(t, head, fileOf(t, head).endsInTornDate([]string{"2", "2", "2"}), false)
 	}
+
 	checkLogs(t, []logCase{{text: "isl,osl\n5,1\n5", says: "1 cut-off line left out"}, {text: "isl,osl\n5", says: "the row has 1 cell"}})
 }
 
 func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
 	const untimed, timed = `{"timestamp":0,"input_length":5,"output_length":3}` + "\n", `{"timestamp":0,"input_length":5,"output_length":3,"ttft_ms":9,"took":20}` + "\n"
 	named := Options{Columns: Columns{Latency: "took"}}
+
 	for _, c := range []struct {
 		o           Options
 		independent bool
@@ -342,10 +441,16 @@ func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
 		inputs, err := trace.OpenInputs(tracetest.File(t, "t.jsonl", c.text))
 		expect.NoError(t, err)
 		given := &tasks.Derived{Counts: trace.Report{Independent: c.independent}}
+
 		got, err := WithTimes(given, inputs, c.o)
+
 		expect.Says(t, c, fmt.Sprint(map[bool]string{true: "as it was", false: "timed"}[got == trace.Trace(given)], err, given.Counts.Notes), c.want)
 	}
-	task := &trace.Task{ReleaseMs: 7, Nodes: []trace.Node{{Line: 1, Details: &trace.Details{Class: "a"}}}}
+
+	task := &trace.Task{
+		ReleaseMs: 7,
+		Nodes:     []trace.Node{{Line: 1, Details: &trace.Details{Class: "a"}}},
+	}
 	timedRows{{line: 1, startMs: 99, servingResult: servingResult{ttftMs: 2}}}.attach(task, false)
 	expect.Same(t, "in one file the line decides", fmt.Sprint(task.Nodes[0].Details.Recorded.FirstTokenMs, task.Nodes[0].Details.Class), "9a")
 }

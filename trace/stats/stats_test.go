@@ -25,6 +25,7 @@ func statsOfFile(t testing.TB, path string, f formats.Options, o stats.Options) 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := stats.Of(tr, o)
 	if err != nil {
 		t.Fatal(err)
@@ -39,6 +40,7 @@ func TestHitRatesOfTheFullTraces(t *testing.T) {
 	if dir == "" {
 		t.Skip("mooncake/conversation_trace.jsonl.gz, mooncake/synthetic_trace.jsonl: set REPRISE_TRACES to their folder")
 	}
+
 	for _, c := range []struct {
 		name                   string
 		blocks, distinct, hits int
@@ -49,6 +51,7 @@ func TestHitRatesOfTheFullTraces(t *testing.T) {
 		{"synthetic_trace.jsonl", 121877, 43924, 77953, []float64{8.3, 42.4, 62.4, 64.0, 64.0}, 11587},
 	} {
 		s := statsOfFile(t, filepath.Join(dir, "mooncake", c.name), formats.Options{}, stats.Options{})
+
 		if got := s.Sharing; got.Blocks != c.blocks || got.Distinct != c.distinct || got.Hits != c.hits {
 			t.Errorf("%s: %d blocks, %d distinct, %d hits", c.name, got.Blocks, got.Distinct, got.Hits)
 		}
@@ -72,7 +75,9 @@ func TestIdsAre64BitsWide(t *testing.T) {
 {"timestamp":4000,"input_length":32,"output_length":1,"hash_ids":[18446744073709551615,5]}
 {"timestamp":5000,"input_length":32,"output_length":1,"hash_ids":[9007199254740992,3]}
 `)
+
 	s := statsOfFile(t, path, formats.Options{BlockSize: 16}, stats.Options{})
+
 	if s.Sharing.Hits != 2 || s.Sharing.Blocks != 12 {
 		t.Errorf("%d hits of %d, want 2 of 12", s.Sharing.Hits, s.Sharing.Blocks)
 	}
@@ -92,8 +97,10 @@ func TestOnePassSeesEveryCacheSize(t *testing.T) {
 		if err := os.WriteFile(path, []byte(file.String()), 0o666); err != nil {
 			r.Fatal(err)
 		}
+
 		sizes := []int{1, 2, 3, 5, 8, 13, 1000}
 		got := statsOfFile(t, path, formats.Options{BlockSize: 4}, stats.Options{CacheBlocks: sizes}).Sharing
+
 		for i, size := range sizes {
 			if want := countLRUHits(prompts, size); got.Caches[i].Hits != want {
 				r.Fatalf("a cache of %d blocks hits %d, want %d", size, got.Caches[i].Hits, want)
@@ -113,12 +120,14 @@ func countLRUHits(prompts [][]uint64, size int) (n int) {
 		for i := range ids {
 			names[i] = fmt.Sprint(ids[:i+1])
 		}
+
 		for _, name := range names {
 			if !slices.Contains(cache, name) {
 				break
 			}
 			n++
 		}
+
 		for _, name := range slices.Backward(names) {
 			if i := slices.Index(cache, name); i >= 0 {
 				cache = slices.Delete(cache, i, i+1)
@@ -142,9 +151,11 @@ const agent = `{"schema":"reprise.trace","version":1}
 
 func TestGraphsAreCountedNodeByNode(t *testing.T) {
 	s := statsOfFile(t, tracetest.File(t, "t.jsonl", agent), formats.Options{}, stats.Options{BlockSize: 2, CacheBlocks: []int{4}})
+
 	if s.Tasks != 3 || s.Calls != 5 || s.Tools != 1 || s.Waits != 1 || s.Untimed != 1 || s.InputTokens != 36 || s.OutputTokens != 37 {
 		t.Errorf("%+v", s)
 	}
+
 	for name, c := range map[string]struct {
 		got  *stats.Distribution
 		want [4]float64 // count, min, median, max
@@ -161,6 +172,7 @@ func TestGraphsAreCountedNodeByNode(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
+
 	// a: 2 blocks; b: 8, the first 2 seen; c: 2, both seen; d: 2, the first seen.
 	if s.Sharing.Blocks != 14 || s.Sharing.Hits != 5 || s.Sharing.BlockSize != 2 {
 		t.Errorf("sharing %+v", s.Sharing)
@@ -174,6 +186,7 @@ func TestUndefinedFiguresAreNull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, key := range []string{"pause_ms", "tool_ms", "wait_ms", "interarrival_ms", "rate", "sharing"} {
 		if !strings.Contains(string(text), `"`+key+`":null`) {
 			t.Errorf("%s is not null in %s", key, text)
@@ -191,10 +204,12 @@ func TestPercentilesAreSamples(t *testing.T) {
 			tasks = append(tasks, &trace.Task{Nodes: []trace.Node{{InputTokens: int32(n), Extends: -1}}})
 			sum += n
 		}
+
 		s, err := stats.Of(trace.Of(trace.Header{}, tasks...), stats.Options{})
 		if err != nil {
 			r.Fatal(err)
 		}
+
 		d := s.Input
 		slices.Sort(lengths)
 		ladder := []float64{d.Min, d.P25, d.Median, d.P75, d.P90, d.P95, d.P99, d.Max}
@@ -206,12 +221,14 @@ func TestPercentilesAreSamples(t *testing.T) {
 				r.Fatalf("%v is none of %v", p, lengths)
 			}
 		}
+
 		if n := len(lengths); n%2 == 1 && d.Median != float64(lengths[n/2]) {
 			r.Fatalf("median %v of %v", d.Median, lengths)
 		}
 		if d.Mean != float64(sum)/float64(len(lengths)) {
 			r.Fatalf("mean %v of %v", d.Mean, lengths)
 		}
+
 		in := 0
 		for _, b := range d.Buckets {
 			in += b.Count
@@ -232,17 +249,24 @@ func TestRateIsCountedByWindow(t *testing.T) {
 			}
 		}
 	}
+
 	r := statsOfFile(t, tracetest.File(t, "t.jsonl", rows.String()), formats.Options{}, stats.Options{}).Rate
+
 	if r.WindowMs != 2000 || r.FromMs != 5000 || len(r.PerS) != 50 || r.PerS[0] != 1 || r.PerS[20] != 1 {
 		t.Errorf("%+v", r)
 	}
+
+	// The window of the burst has 52 requests in 2 s. All 150 requests have 149 gaps in 99 s.
 	if r.Peak != 26 || r.PeakAtMs != 47000 || math.Abs(r.Mean-149./99) > 1e-12 {
 		t.Errorf("peak %v at %v, mean %v", r.Peak, r.PeakAtMs, r.Mean)
 	}
 }
 
 func ExampleRate_Spark() {
-	r := &stats.Rate{PerS: []float64{0, 1, 2, 4, 8, 4, 3}, Peak: 8}
+	r := &stats.Rate{
+		PerS: []float64{0, 1, 2, 4, 8, 4, 3},
+		Peak: 8,
+	}
 	fmt.Println(r.Spark())
 	// Output:  ▁▂▄█▄▃
 }

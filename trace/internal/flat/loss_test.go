@@ -33,7 +33,8 @@ func TestAWriterNamesTheSchedulingFieldsThatItsFormatLacks(t *testing.T) {
 		{"mooncake", mooncake.NewWriter(io.Discard, trace.Header{}), nil},
 		{"aiperf", aiperf.NewWriter(flat.Stream(io.Discard), trace.Header{}), fields},
 		{"aiperf-dag", aiperf.NewDAGWriter(flat.Stream(io.Discard), trace.Header{}), fields},
-		{"tracev2", tracev2.NewWriter(flat.Stream(io.Discard), trace.Header{}), []string{"priority", "strict_priority", "dp_rank"}},
+		{"tracev2", tracev2.NewWriter(flat.Stream(io.Discard), trace.Header{}),
+			[]string{"priority", "strict_priority", "dp_rank"}},
 	} {
 		expect.NoError(t, c.sink.Write(task))
 		losses := c.sink.(interface{ LeftOut() []trace.LeftOut }).LeftOut()

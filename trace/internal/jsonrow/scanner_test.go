@@ -58,6 +58,7 @@ func scanRow(s *Scanner, line []byte, r *scannedRow) *Fault {
 			s.Skip()
 		}
 	}
+
 	if !seen {
 		s.Missing("count", "a count")
 	}
@@ -121,6 +122,7 @@ func TestUnexpectedValuesAreFaults(t *testing.T) {
 		if f := scanRow(&s, []byte(c.line), new(scannedRow)); f != nil {
 			got = fmt.Sprintf("%s: %s, want %s", f.Field, f.Value, f.Want)
 		}
+
 		if got != c.want {
 			t.Errorf("%s\n got %q\nwant %q", c.line, got, c.want)
 		}
@@ -132,6 +134,7 @@ func TestDeepNestingEndsInAFault(t *testing.T) {
 	for range 100_000 {
 		line = append(line, '[')
 	}
+
 	var s Scanner
 	if f := scanRow(&s, line, new(scannedRow)); f == nil || f.Want != "less deeply nested values" {
 		t.Errorf("fault %v", f)
@@ -152,6 +155,7 @@ func TestTimesAreBounded(t *testing.T) {
 		if s.Time("a time"); s.Fault() != nil {
 			got = s.Fault().Want
 		}
+
 		if got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
@@ -162,10 +166,12 @@ func TestNumbersAreRoundedOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`(0|[1-9][0-9]{0,20})(\.[0-9]{1,20})?([eE][+-]?[0-9]{1,2})?`).Draw(t, "number")
 		want, err := strconv.ParseFloat(text, 64)
+
 		var s Scanner
 		s.Reset([]byte(text))
 		got := s.Float("a number")
-		if (s.Fault() == nil) != (err == nil) || err == nil && got != want {
+
+		if (s.Fault() == nil) != (err == nil) || (err == nil && got != want) {
 			t.Fatalf("%s is %v, want %v", text, got, want)
 		}
 	})
@@ -179,6 +185,7 @@ func TestWrittenValuesReadBack(t *testing.T) {
 			ids:   rapid.SliceOf(rapid.Uint64()).Draw(t, "ids"),
 			name:  rapid.String().Draw(t, "name"),
 		}
+
 		line := AppendFloat([]byte(`{"time":`), want.time)
 		line = strconv.AppendInt(append(line, `,"count":`...), int64(want.count), 10)
 		line = appendList(append(line, `,"ids":`...), want.ids)
@@ -186,6 +193,7 @@ func TestWrittenValuesReadBack(t *testing.T) {
 		if !json.Valid(line) {
 			t.Fatalf("not JSON: %s", line)
 		}
+
 		var s Scanner
 		var got scannedRow
 		if f := scanRow(&s, line, &got); f != nil {
@@ -202,6 +210,7 @@ func TestRawValuesStayOnOneLine(t *testing.T) {
 	if want := `{"a":[1,2.50,"x y"]}`; err != nil || string(got) != want {
 		t.Errorf("%s, %v; want %s", got, err, want)
 	}
+
 	if _, err := appendRaw(nil, json.RawMessage(`{"a"`)); err == nil {
 		t.Error("half an object was written")
 	}
@@ -216,6 +225,7 @@ func FuzzScanner(f *testing.F) {
 	} {
 		f.Add([]byte(line))
 	}
+
 	f.Fuzz(func(t *testing.T, line []byte) {
 		var s Scanner
 		scanRow(&s, line, new(scannedRow))
@@ -234,10 +244,11 @@ func FuzzScanner(f *testing.F) {
 		if !utf8.Valid(line) {
 			return
 		}
+
 		var want map[string]json.RawMessage
 		err := json.Unmarshal(line, &want)
 		if s.Fault() == nil != (err == nil && want != nil) {
-			if s.Fault() == nil || s.Fault().Want != "less deeply nested values" && !hasEscape(line) {
+			if s.Fault() == nil || (s.Fault().Want != "less deeply nested values" && !hasEscape(line)) {
 				t.Fatalf("%q: fault %+v, encoding/json says %v", line, s.Fault(), err)
 			}
 			return
@@ -245,8 +256,12 @@ func FuzzScanner(f *testing.F) {
 		if s.Fault() != nil {
 			return
 		}
+
+		// Of a repeated key, encoding/json keeps the last value.
 		for i, m := range members {
-			last := !slices.ContainsFunc(members[i+1:], func(o member) bool { return string(o.key) == string(m.key) })
+			last := !slices.ContainsFunc(members[i+1:], func(o member) bool {
+				return string(o.key) == string(m.key)
+			})
 			if last && string(want[string(m.key)]) != string(m.value) {
 				t.Fatalf("%q: %q is %q, encoding/json says %q", line, m.key, m.value, want[string(m.key)])
 			}
@@ -272,11 +287,13 @@ func BenchmarkScanRow(b *testing.B) {
 		}
 		line := appendList([]byte(`{"time": 1234567, "count": 6400, "output": 500, "ids": `), ids)
 		line = append(line, '}')
+
 		b.Run(fmt.Sprintf("ids=%d", n), func(b *testing.B) {
 			b.SetBytes(int64(len(line)))
 			b.ReportAllocs()
 			var s Scanner
 			var r scannedRow
+
 			for b.Loop() {
 				if f := scanRow(&s, line, &r); f != nil {
 					b.Fatal(f)

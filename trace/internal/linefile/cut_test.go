@@ -17,7 +17,10 @@ func TestRowsFollowTheLayoutOfTheFile(t *testing.T) {
 		"{\"a\":\n{\"a\":1}\n":              "1 {\"a\":|2 {\"a\":1}|EOF",
 		"[time],in\n1,2":                    "1 [time],in|2 1,2|EOF",
 	} {
-		for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader("\ufeff" + text))} {
+		for _, r := range []io.Reader{
+			strings.NewReader(text),
+			iotest.OneByteReader(strings.NewReader("\ufeff" + text)),
+		} {
 			rows, got := NewRows(r, CutOf([]byte(text))), ""
 			row, err := rows.Next()
 			for ; err == nil; row, err = rows.Next() {

@@ -36,6 +36,7 @@ func readAllLines(t interface{ Fatal(...any) }, f *File) (all []Line) {
 		t.Fatal(err)
 	}
 	defer r.Close()
+
 	for l := NewLines(r); ; {
 		line, err := l.Next()
 		if err == io.EOF {
@@ -66,11 +67,13 @@ func TestLineEndingsAndBOMAreIgnored(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got = append(got, string(line.Text))
 			if want := int32(len(got)); line.Number != want {
 				t.Errorf("%s: line %d has number %d", name, want, line.Number)
 			}
 		}
+
 		if !slices.Equal(got, []string{"a", "b", "c"}) {
 			t.Errorf("%s: lines %q", name, got)
 		}
@@ -79,8 +82,10 @@ func TestLineEndingsAndBOMAreIgnored(t *testing.T) {
 
 func TestBlankLinesAreCounted(t *testing.T) {
 	l := NewLines(strings.NewReader("\n\na\n\n  \nb"))
+
 	a, _ := l.Next()
 	b, _ := l.Next()
+
 	if a.Number != 3 || b.Number != 6 {
 		t.Errorf("numbers %d and %d, want 3 and 6", a.Number, b.Number)
 	}
@@ -89,6 +94,7 @@ func TestBlankLinesAreCounted(t *testing.T) {
 func TestReadErrorsArePassedOn(t *testing.T) {
 	broken := errors.New("broken")
 	l := NewLines(io.MultiReader(strings.NewReader("a\nb"), iotest.ErrReader(broken)))
+
 	if _, err := l.Next(); err != nil {
 		t.Fatal(err)
 	}
@@ -105,6 +111,7 @@ func TestCompressionIsTransparent(t *testing.T) {
 		parts := rapid.SliceOfN(text, 0, 50).Draw(t, "parts")
 		long := strings.Repeat("x", rapid.SampledFrom([]int{0, 10, maxWindow, 3 << 17}).Draw(t, "long"))
 		content := strings.Join(parts, "") + long
+
 		var plain []Line
 		for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 			path := filepath.Join(dir, name)
@@ -113,6 +120,7 @@ func TestCompressionIsTransparent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			got := readAllLines(t, f)
 			if name == "t.jsonl" {
 				plain = got
@@ -122,6 +130,7 @@ func TestCompressionIsTransparent(t *testing.T) {
 			}) {
 				t.Fatalf("%s: lines %v, plain %v", name, got, plain)
 			}
+
 			checkOffsets(t, f, got)
 			checkDigest(t, f, path)
 		}
@@ -132,6 +141,7 @@ func checkOffsets(t *rapid.T, f *File, all []Line) {
 	if err := f.Unpack(); err != nil {
 		t.Fatal(err)
 	}
+
 	w := f.Window()
 	order := rapid.Permutation(all).Draw(t, "order")
 	for _, line := range order {
@@ -146,6 +156,7 @@ func checkDigest(t *rapid.T, f *File, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	sum := sha256.New()
 	r, err := f.Read(sum)
 	if err == nil {
@@ -154,6 +165,7 @@ func checkDigest(t *rapid.T, f *File, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if want := sha256.Sum256(stored); !bytes.Equal(sum.Sum(nil), want[:]) || f.Size() != int64(len(stored)) {
 		t.Fatalf("digest or size of %d stored bytes is wrong", len(stored))
 	}
@@ -167,10 +179,12 @@ func TestCompressionIsDetectedFromContent(t *testing.T) {
 	if err := os.Rename(packed, named); err != nil {
 		t.Fatal(err)
 	}
+
 	unpacked := filepath.Join(dir, "b.zst")
 	if err := os.WriteFile(unpacked, []byte("a\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, path := range []string{named, unpacked} {
 		f, err := Open(path)
 		if err != nil {
@@ -186,9 +200,11 @@ func TestTruncatedArchiveIsAnError(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.gz")
 	writeCompressed(t, path, strings.Repeat("abc\n", 1000))
 	stored, _ := os.ReadFile(path)
+	// The cut takes gzip's trailer of 8 bytes and the last byte of its data.
 	if err := os.WriteFile(path, stored[:len(stored)-9], 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -197,6 +213,7 @@ func TestTruncatedArchiveIsAnError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if _, err = io.Copy(io.Discard, r); err == nil {
 		t.Error("half an archive is read without an error")
 	}
@@ -217,10 +234,12 @@ func TestStandardInputCanBeReadTwice(t *testing.T) {
 		defer w.Close()
 		_, _ = io.WriteString(w, "a\nb\n")
 	}()
+
 	f, err := Open("-")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for range 2 {
 		if got := readAllLines(t, f); len(got) != 2 {
 			t.Errorf("lines %v", got)
@@ -238,6 +257,7 @@ func TestChangedFilesAreNoticed(t *testing.T) {
 	if err := f.Unchanged(); err != nil {
 		t.Error(err)
 	}
+
 	if err := os.WriteFile(path, []byte("a\nb\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
@@ -250,6 +270,7 @@ func TestOutputsAppearCompleteOrNotAtAll(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "a.jsonl")
 	writeCompressed(t, path, "old")
+
 	o, err := Create(path)
 	if err != nil {
 		t.Fatal(err)
@@ -260,6 +281,7 @@ func TestOutputsAppearCompleteOrNotAtAll(t *testing.T) {
 	if got, _ := os.ReadFile(path); string(got) != "old" {
 		t.Errorf("before Close the file is %q", got)
 	}
+
 	if err := o.Abort(); err != nil {
 		t.Error(err)
 	}
@@ -277,14 +299,17 @@ func TestOutputErrorsNameTheFinalPath(t *testing.T) {
 	if _, err := Create(path); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), path) {
 		t.Errorf("error %v", err)
 	}
+
 	for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 		path := filepath.Join(dir, name)
 		o, err := Create(path)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		o.f.Close()
 		io.WriteString(o, "a line")
+
 		want := "write " + path + ": file already closed"
 		if err := o.Close(); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("error %v, want %s", err, want)

@@ -12,7 +12,12 @@ func TestTwentyTasksWithinTenMinutesMayShowAWrongTimeUnit(t *testing.T) {
 		tasks  int
 		spanMs float64
 		want   bool
-	}{{19, 1, false}, {20, 1, true}, {1e6, 599_999, true}, {1e6, 600_000, false}} {
+	}{
+		{19, 1, false},
+		{20, 1, true},
+		{1e6, 599_999, true},
+		{1e6, 600_000, false},
+	} {
 		expect.Equal(t, c, ArrivesTooFast(&trace.Report{Tasks: c.tasks, LastMs: c.spanMs}, MaxPlausibleRate), c.want)
 	}
 }

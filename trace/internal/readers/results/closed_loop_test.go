@@ -13,6 +13,7 @@ func TestAClosedLoopNeedsTenTasksThatFollowAnother(t *testing.T) {
 			starts = append(starts, float64(100*i))
 			ends = append(ends, float64(100*i+100))
 		}
+
 		expect.Same(t, later, looksClosedLoop(starts, ends, 1), want)
 	}
 }
