@@ -11,8 +11,9 @@ func mixedSeq(r *rand.Rand, s *Seq) *Seq {
 	s = s.Extend(r.IntN(s.Len()+1), nil)
 	for range 3 {
 		size := 1 + r.IntN(4)
+		blockIDs := []uint64{r.Uint64N(2), r.Uint64N(2)}
 		s = s.Extend(s.Len(), []*Seq{
-			Blocks([]uint64{r.Uint64N(2), r.Uint64N(2)}, size, size+1, r.Uint64N(2)),
+			Blocks(blockIDs, size, size+1, r.Uint64N(2)),
 			IDs([]uint32{r.Uint32N(2), r.Uint32N(2)}),
 			Stream(2+r.Uint64N(2), size),
 		}[r.IntN(3)])
@@ -32,7 +33,8 @@ func TestRunsCompareAsTheirTokensDo(t *testing.T) {
 		x, y := s.Words(nil, 1), u.Words(nil, 1)
 		n := min(len(x), len(y))
 		from := r.IntN(n)
-		want, to := from, from+r.IntN(n-from+1)
+		to := from + r.IntN(n-from+1)
+		want := from
 		for want < n && x[want] == y[want] {
 			want++
 		}
@@ -41,7 +43,8 @@ func TestRunsCompareAsTheirTokensDo(t *testing.T) {
 			t.Fatalf("%v and %v from %d: differ at %d, want %d", x, y, from, got, want)
 		}
 
-		if same := a.Hash(from, to) == b.Hash(from, to); same != slices.Equal(x[from:to], y[from:to]) {
+		same := a.Hash(from, to) == b.Hash(from, to)
+		if same != slices.Equal(x[from:to], y[from:to]) {
 			t.Fatalf("%v and %v: hashes of [%d, %d) are equal: %v", x, y, from, to, same)
 		}
 	}
@@ -52,7 +55,8 @@ func randomSessionTurns(r *rand.Rand, turns int) []*Seq {
 	all := []*Seq{mixedSeq(r, nil)}
 	for range turns {
 		s := all[max(0, len(all)-1-r.IntN(5)/3)]
-		all = append(all, s.Extend(max(0, s.Len()-r.IntN(4)), mixedSeq(r, nil)))
+		keep := max(0, s.Len()-r.IntN(4))
+		all = append(all, s.Extend(keep, mixedSeq(r, nil)))
 	}
 	return all
 }
@@ -62,7 +66,8 @@ func TestSessionsCompareAsTheirPlainWordsDo(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 2))
 	for range 20 {
 		var plain, packing Scratch
-		size, turns := 1+r.IntN(3), randomSessionTurns(r, 60)
+		size := 1 + r.IntN(3)
+		turns := randomSessionTurns(r, 60)
 		for i, s := range turns {
 			u := turns[r.IntN(i+1)]
 			x, y := s.Words(nil, size), u.Words(nil, size)
@@ -71,20 +76,27 @@ func TestSessionsCompareAsTheirPlainWordsDo(t *testing.T) {
 				t.Fatalf("turn %d has the words %v, want %v", i, got, x)
 			}
 
-			if most := r.IntN(len(x) + 1); !slices.Equal(s.FirstKeys(nil, size, most), s.Keys(nil, size)[:most]) {
-				t.Fatalf("the first %d keys of turn %d do not begin its keys", most, i)
+			numKeys := r.IntN(len(x) + 1)
+			firstKeys := s.FirstKeys(nil, size, numKeys)
+			if !slices.Equal(firstKeys, s.Keys(nil, size)[:numKeys]) {
+				t.Fatalf("the first %d keys of turn %d do not begin its keys", numKeys, i)
 			}
 
-			p, q, n := s.Pack(&packing, nil, size), u.Pack(nil, nil, size), min(len(x), len(y))
+			p, q := s.Pack(&packing, nil, size), u.Pack(nil, nil, size)
+			n := min(len(x), len(y))
 			from := r.IntN(n + 1)
-			if got, want := p.Mismatch(q, from, n), from+commonPrefixLen(x[from:], y[from:]); got != want || p.Len() != len(x) {
+			got := p.Mismatch(q, from, n)
+			want := from + commonPrefixLen(x[from:], y[from:])
+			if got != want || p.Len() != len(x) {
 				t.Fatalf("%v and %v from %d: differ at %d, want %d; %d blocks", p, q, from, got, want, p.Len())
 			}
 
 			var a, b Runs
 			a.Set(s, 101)
 			b.Set(u, 103)
-			if got, want := a.Mismatch(&b, 0, 10_000), commonPrefixLen(s.Words(nil, 1), u.Words(nil, 1)); got != want {
+			got = a.Mismatch(&b, 0, 10_000)
+			want = commonPrefixLen(s.Words(nil, 1), u.Words(nil, 1))
+			if got != want {
 				t.Fatalf("turn %d and an earlier one differ at %d, want %d", i, got, want)
 			}
 		}
@@ -103,8 +115,10 @@ func walkedWords(s *Seq, size int) (words, lookahead []uint64, packed Packed) {
 	})
 
 	for i := 0; (i+1)*size < s.Len(); i++ {
-		holder, _ := s.ancestorHolding((i + 1) * size)
-		lookahead = append(lookahead, mix64(words[i]+holder.leaf.tokenHash((i+1)*size-holder.keep)))
+		blockEnd := (i + 1) * size
+		holder, _ := s.ancestorHolding(blockEnd)
+		nextToken := holder.leaf.tokenHash(blockEnd - holder.keep)
+		lookahead = append(lookahead, mix64(words[i]+nextToken))
 	}
 	return words, lookahead, packed
 }
@@ -114,11 +128,15 @@ func TestWholeBlocksHaveTheWordsOfTheirRuns(t *testing.T) {
 	for range 3000 {
 		var s *Seq
 		for range 1 + r.IntN(3) {
-			ids, size := make([]uint64, 1+r.IntN(12)), 1+r.IntN(8)
+			ids := make([]uint64, 1+r.IntN(12))
+			size := 1 + r.IntN(8)
 			for i := range ids {
 				ids[i] = r.Uint64N(3)
 			}
-			s = s.Extend(s.Len()-r.IntN(s.Len()/4+1), Blocks(ids, size, len(ids)*size-r.IntN(size), r.Uint64N(2)))
+
+			keep := s.Len() - r.IntN(s.Len()/4+1)
+			length := len(ids)*size - r.IntN(size)
+			s = s.Extend(keep, Blocks(ids, size, length, r.Uint64N(2)))
 			if r.IntN(4) == 0 {
 				s = mixedSeq(r, s)
 			}
@@ -144,10 +162,11 @@ func TestTurnsKeepTheWordsOfTheirRunsForAnyBlockSize(t *testing.T) {
 	for range 40 {
 		turns := randomSessionTurns(r, 40)
 		for _, size := range []int{5, 8, 5} {
-			var c Scratch
+			var scratch Scratch
 			for i, s := range turns {
 				want, _, _ := walkedWords(s, size)
-				if got := s.WordsWith(&c, []uint64{7}, size); got[0] != 7 || !slices.Equal(got[1:], want) {
+				got := s.WordsWith(&scratch, []uint64{7}, size)
+				if got[0] != 7 || !slices.Equal(got[1:], want) {
 					t.Fatalf("turn %d in blocks of %d: words %v, want 7 and %v", i, size, got, want)
 				}
 			}

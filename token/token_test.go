@@ -15,8 +15,8 @@ func idRange(from, to uint32) []uint32 {
 	return ids
 }
 
-// Test vectors of AISimulate 0.13: keys of explicit
-// tokens. The local hash of a later block is checked through its chained key.
+// The expected keys are test vectors of AISimulate 0.13. The local hash of a later block is checked through its
+// chained key.
 func TestKeysOfExplicitTokens(t *testing.T) {
 	ones := []uint32{1, 1, 1, 1, 1, 1, 1, 1}
 	for _, c := range []struct {
@@ -35,13 +35,14 @@ func TestKeysOfExplicitTokens(t *testing.T) {
 		{"repeated", []uint32{1, 1, 1, 1, 2, 2, 2, 2, 0, 1, 2, 3}, 4,
 			[]Key{17197628134376687251, 4664792416409342960, 16884689087067212516}},
 	} {
-		if got := IDs(c.ids).Keys(nil, c.size); !slices.Equal(got, c.want) {
+		got := IDs(c.ids).Keys(nil, c.size)
+		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: keys %v, want %v", c.id, got, c.want)
 		}
 	}
 }
 
-// Test vectors: keys of trace blocks.
+// The expected keys are test vectors. An id of 512 tokens covers 8 blocks of 64, so block 8 begins the second id.
 func TestKeysOfTraceBlocks(t *testing.T) {
 	long := Blocks([]uint64{0, 1, 2, 3}, 512, 2048, 0).Keys(nil, 64)
 	if len(long) != 32 || long[0] != 3127024960330812425 || long[8] != 17685026471085887635 {
@@ -54,15 +55,16 @@ func TestKeysOfTraceBlocks(t *testing.T) {
 	}
 }
 
-// Six tokens in trace blocks of four.
+// The sequence has six tokens in trace blocks of four.
 func TestOnlyFullBlocksAreNamed(t *testing.T) {
 	s := Blocks([]uint64{1, 2}, 4, 6, 0)
 	if n := len(s.Words(nil, 4)); n != 1 {
 		t.Errorf("engine block 4: %d full blocks, want 1", n)
 	}
 
-	if w := s.Words(nil, 2); !slices.Equal(w, []uint64{1, 1, 2}) {
-		t.Errorf("engine block 2: words %v, want [1 1 2]", w)
+	words := s.Words(nil, 2)
+	if !slices.Equal(words, []uint64{1, 1, 2}) {
+		t.Errorf("engine block 2: words %v, want [1 1 2]", words)
 	}
 }
 
@@ -84,9 +86,16 @@ func TestScopesKeepEqualIdsApart(t *testing.T) {
 	a := Blocks([]uint64{7}, 16, 16, Identity("a.jsonl"))
 	b := Blocks([]uint64{7}, 16, 16, Identity("b.jsonl"))
 
-	words := []uint64{global.Words(nil, 16)[0], a.Words(nil, 16)[0], b.Words(nil, 16)[0]}
-	keys := []Key{global.Keys(nil, 16)[0], a.Keys(nil, 16)[0], b.Keys(nil, 16)[0]}
-	if words[0] == words[1] || words[1] == words[2] || keys[0] == keys[1] || keys[1] == keys[2] {
+	var words []uint64
+	var keys []Key
+	for _, s := range []*Seq{global, a, b} {
+		words = append(words, s.Words(nil, 16)[0])
+		keys = append(keys, s.Keys(nil, 16)[0])
+	}
+
+	sharedWord := words[0] == words[1] || words[1] == words[2]
+	sharedKey := keys[0] == keys[1] || keys[1] == keys[2]
+	if sharedWord || sharedKey {
 		t.Errorf("scopes do not separate: words %v, keys %v", words, keys)
 	}
 }
@@ -102,8 +111,9 @@ func TestExtendSharesOnlyWhatIsKept(t *testing.T) {
 
 	cut := context.Extend(7, IDs(idRange(100, 103)))
 	flat := IDs(append(idRange(0, 7), idRange(100, 103)...))
-	if a, b := cut.Keys(nil, 2), flat.Keys(nil, 2); !slices.Equal(a, b) {
-		t.Errorf("keys through a chain %v, flat %v", a, b)
+	chainKeys, flatKeys := cut.Keys(nil, 2), flat.Keys(nil, 2)
+	if !slices.Equal(chainKeys, flatKeys) {
+		t.Errorf("keys through a chain %v, flat %v", chainKeys, flatKeys)
 	}
 	if p, keep := cut.Parent(); p != input || keep != 7 {
 		t.Errorf("a cut inside the input must have the input as its parent")
@@ -147,14 +157,18 @@ func TestWordsAndKeysSeeTheSamePrefixes(t *testing.T) {
 		ids := rapid.SliceOfN(rapid.Uint64Range(0, 1), 1, 6).Draw(t, "ids")
 		cut := rapid.IntRange(0, size-1).Draw(t, "cut")
 		s := Blocks(ids, size, len(ids)*size-cut, 0)
-		return s.Extend(s.Len(), Stream(rapid.Uint64Range(1, 2).Draw(t, "maker"), 7))
+		maker := rapid.Uint64Range(1, 2).Draw(t, "maker")
+		return s.Extend(s.Len(), Stream(maker, 7))
 	})
 
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := gen.Draw(t, "a"), gen.Draw(t, "b")
 		size := rapid.IntRange(1, 7).Draw(t, "block size")
 
-		if commonPrefixLen(a.Words(nil, size), b.Words(nil, size)) != commonPrefixLen(a.Keys(nil, size), b.Keys(nil, size)) {
+		sharedWords := commonPrefixLen(a.Words(nil, size), b.Words(nil, size))
+		sharedKeys := commonPrefixLen(a.Keys(nil, size), b.Keys(nil, size))
+
+		if sharedWords != sharedKeys {
 			t.Fatalf("words and keys disagree on the shared prefix")
 		}
 	})

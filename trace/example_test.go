@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -66,11 +67,13 @@ func (commaReader) Label(row *commaRow) trace.Label { return trace.Label{TimeMs:
 
 func (commaReader) Build(rows []commaRow, t *trace.Task, slab *trace.Slab) error {
 	r := &rows[0]
-	t.ID, t.ReleaseMs = slab.Text(r.at.AppendTaskID(nil)), r.ms
+	t.ID = slab.Text(r.at.AppendTaskID(nil))
+	t.ReleaseMs = r.ms
 
 	t.Nodes = slab.Nodes(1)
 	n := &t.Nodes[0]
-	n.ID, n.Line = slab.Text(r.at.AppendNodeID(nil)), r.at.Line
+	n.ID = slab.Text(r.at.AppendNodeID(nil))
+	n.Line = r.at.Line
 	n.InputTokens, n.OutputTokens = r.input, r.output
 	return nil
 }
@@ -93,12 +96,13 @@ func ExampleOpenRows() {
 		}
 		tr, err := trace.OpenRows(inputs, commaFormat{})
 		if err != nil {
-			fmt.Println(string(bytes.ReplaceAll([]byte(err.Error()), []byte(path), []byte("commas.csv"))))
+			fmt.Println(strings.ReplaceAll(err.Error(), path, "commas.csv"))
 			return
 		}
 
-		r := tr.Report()
-		fmt.Printf("%d rows, %d used, %d left out: %s\n", r.Rows, r.Tasks, r.LeftOut[0].Rows, r.LeftOut[0].Reason)
+		report := tr.Report()
+		leftOut := report.LeftOut[0]
+		fmt.Printf("%d rows, %d used, %d left out: %s\n", report.Rows, report.Tasks, leftOut.Rows, leftOut.Reason)
 
 		src, err := tr.Tasks()
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestFingerprintsCoverTheWorkButNoPriority(t *testing.T) {
-	of := func(change func(*trace.Task, *trace.Node)) (shape, content string) {
+	fingerprintsAfter := func(change func(*trace.Task, *trace.Node)) (shape, content string) {
 		task := &trace.Task{ID: "t", Nodes: []trace.Node{
 			{ID: "a", Kind: trace.LLM, InputTokens: 2, OutputTokens: 1},
 			{
@@ -23,7 +23,7 @@ func TestFingerprintsCoverTheWorkButNoPriority(t *testing.T) {
 		change(task, &task.Nodes[1])
 		return trace.Of(trace.Header{}, task).Report().Fingerprints()
 	}
-	shape, content := of(func(*trace.Task, *trace.Node) {})
+	shape, content := fingerprintsAfter(func(*trace.Task, *trace.Node) {})
 
 	for _, c := range []struct {
 		what, changes string
@@ -47,9 +47,9 @@ func TestFingerprintsCoverTheWorkButNoPriority(t *testing.T) {
 		}},
 	} {
 		got := ""
-		if s, k := of(c.change); s != shape {
+		if newShape, newContent := fingerprintsAfter(c.change); newShape != shape {
 			got = "shape"
-		} else if k != content {
+		} else if newContent != content {
 			got = "content"
 		}
 

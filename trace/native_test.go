@@ -49,12 +49,13 @@ func anyTask(t *rapid.T, h *trace.Header, number int, grid float64) *trace.Task 
 		task.ID = fmt.Sprintf("t%d/0", number)
 	}
 
+	kinds := []trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}
 	turns := map[string]int32{}
 	for i := range n {
 		node := trace.Node{
 			ID:      fmt.Sprintf("t%d/%d", number, i),
 			Session: rapid.SampledFrom([]string{"", task.ID, "ü"}).Draw(t, "session"),
-			Kind:    rapid.SampledFrom([]trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}).Draw(t, "kind"),
+			Kind:    rapid.SampledFrom(kinds).Draw(t, "kind"),
 			Extends: -1,
 			Details: anyDetails(t),
 		}
@@ -76,7 +77,8 @@ func anyTask(t *rapid.T, h *trace.Header, number int, grid float64) *trace.Task 
 				turns[node.Session]++
 			}
 		} else {
-			node.Name, node.DurationMs = "tool", ms("duration")
+			node.Name = "tool"
+			node.DurationMs = ms("duration")
 		}
 		task.Nodes = append(task.Nodes, node)
 	}
@@ -84,9 +86,10 @@ func anyTask(t *rapid.T, h *trace.Header, number int, grid float64) *trace.Task 
 }
 
 func anyEdge(t *rapid.T, task *trace.Task, from int, ms func(string) float64) trace.Edge {
+	triggers := []trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}
 	e := trace.Edge{
 		From:     int32(from),
-		Trigger:  rapid.SampledFrom([]trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}).Draw(t, "trigger"),
+		Trigger:  rapid.SampledFrom(triggers).Draw(t, "trigger"),
 		DelayMs:  ms("delay"),
 		Inferred: rapid.Bool().Draw(t, "inferred"),
 	}
@@ -106,7 +109,8 @@ func anyEdge(t *rapid.T, task *trace.Task, from int, ms func(string) float64) tr
 func anyPrompt(t *rapid.T, h *trace.Header, task *trace.Task, n *trace.Node) {
 	n.OutputTokens = int32(rapid.IntRange(0, 5).Draw(t, "output"))
 	if rapid.Bool().Draw(t, "output ids") {
-		ids := rapid.SliceOfN(rapid.Uint32(), int(n.OutputTokens), int(n.OutputTokens)).Draw(t, "out")
+		length := int(n.OutputTokens)
+		ids := rapid.SliceOfN(rapid.Uint32(), length, length).Draw(t, "out")
 		n.Output = token.IDs(ids)
 	}
 
@@ -117,39 +121,42 @@ func anyPrompt(t *rapid.T, h *trace.Header, task *trace.Task, n *trace.Node) {
 			continue
 		}
 		n.Extends = int32(i)
-		n.Keep = int32(rapid.IntRange(0, int(from.InputTokens+from.OutputTokens)).Draw(t, "keep"))
+		maxKeep := int(from.InputTokens + from.OutputTokens)
+		n.Keep = int32(rapid.IntRange(0, maxKeep).Draw(t, "keep"))
 		context = contextOf(from, int(n.Keep))
 		break
 	}
 
-	own := rapid.IntRange(0, 10).Draw(t, "own")
-	n.InputTokens = n.Keep + int32(own)
+	newTokens := rapid.IntRange(0, 10).Draw(t, "own")
+	n.InputTokens = n.Keep + int32(newTokens)
 	n.Input = context
 	extend := func(leaf *token.Seq) {
 		n.Input = n.Input.Extend(n.Input.Len(), leaf)
 	}
 
-	switch depth := rapid.SampledFrom([]trace.Depth{trace.Lengths, trace.Blocks, trace.Tokens}).Draw(t, "depth"); {
-	case own == 0:
+	depths := []trace.Depth{trace.Lengths, trace.Blocks, trace.Tokens}
+	switch depth := rapid.SampledFrom(depths).Draw(t, "depth"); {
+	case newTokens == 0:
 	case depth == trace.Tokens:
-		extend(token.IDs(rapid.SliceOfN(rapid.Uint32(), own, own).Draw(t, "tokens")))
+		extend(token.IDs(rapid.SliceOfN(rapid.Uint32(), newTokens, newTokens).Draw(t, "tokens")))
 	case depth == trace.Blocks:
-		covered := own
+		covered := newTokens
 		if h.IDsCover == trace.CoverFull {
-			covered = own / blockSize * blockSize
+			covered = newTokens / blockSize * blockSize
 		}
 		blocks := (covered + blockSize - 1) / blockSize
 		if blocks > 0 {
-			extend(token.Blocks(rapid.SliceOfN(rapid.Uint64(), blocks, blocks).Draw(t, "ids"), blockSize, covered, 0))
+			ids := rapid.SliceOfN(rapid.Uint64(), blocks, blocks).Draw(t, "ids")
+			extend(token.Blocks(ids, blockSize, covered, 0))
 		}
-		if blocks > 0 && covered < own {
-			extend(trace.PrivatePrompt(n.ID, own-covered))
+		if blocks > 0 && covered < newTokens {
+			extend(trace.PrivatePrompt(n.ID, newTokens-covered))
 		}
 		if blocks == 0 && context != nil {
-			extend(trace.PrivatePrompt(n.ID, own))
+			extend(trace.PrivatePrompt(n.ID, newTokens))
 		}
 	case context != nil:
-		extend(trace.PrivatePrompt(n.ID, own))
+		extend(trace.PrivatePrompt(n.ID, newTokens))
 	}
 }
 
@@ -235,7 +242,8 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
 		h, tasks := anyTrace(r, 1./1024)
-		path := filepath.Join(dir, "t.jsonl"+rapid.SampledFrom([]string{"", ".gz", ".zst"}).Draw(r, "name"))
+		suffix := rapid.SampledFrom([]string{"", ".gz", ".zst"}).Draw(r, "name")
+		path := filepath.Join(dir, "t.jsonl"+suffix)
 
 		first := saveTasks(r, path, h, tasks)
 		tr := mustOpenNative(r, path)
@@ -254,8 +262,9 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 			}
 		}
 
-		if hh := tr.Header(); hh.Model != h.Model || hh.Source != h.Source || hh.IDsCover != h.IDsCover {
-			r.Fatalf("header %+v, want %+v", hh, h)
+		got := tr.Header()
+		if got.Model != h.Model || got.Source != h.Source || got.IDsCover != h.IDsCover {
+			r.Fatalf("header %+v, want %+v", got, h)
 		}
 	})
 }
@@ -313,14 +322,16 @@ func TestWriterRejectsUnrepresentableNodes(t *testing.T) {
 		"a self-dependency":      {After: []trace.Edge{{From: 0}}},
 		"broken JSON":            {Details: &trace.Details{Args: json.RawMessage(`{`)}},
 	} {
-		n.ID, n.Extends = "n", -1
+		n.ID = "n"
+		n.Extends = -1
+		task := &trace.Task{ID: "n", Nodes: []trace.Node{n}}
 		var b bytes.Buffer
 		w, err := trace.NewWriter(&b, h)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if err := w.Write(&trace.Task{ID: "n", Nodes: []trace.Node{n}}); err == nil {
+		if err := w.Write(task); err == nil {
 			t.Errorf("%s is written as %s", name, b.Bytes())
 		}
 	}

@@ -3,6 +3,8 @@ package trace
 import (
 	"reflect"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestNotesKeepTheirPartsAndFillTheReportsFields(t *testing.T) {
@@ -24,7 +26,7 @@ func TestNotesKeepTheirPartsAndFillTheReportsFields(t *testing.T) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 
-	if !reflect.DeepEqual([][]string{r.Minor, r.OnArrivals}, [][]string{{"a"}, {"b"}}) || r.Concerned["c"] != 5 {
-		t.Errorf("%q, %q, %v", r.Minor, r.OnArrivals, r.Concerned)
-	}
+	expect.Equal(t, "minor notes", r.Minor, []string{"a"})
+	expect.Equal(t, "notes on arrivals", r.OnArrivals, []string{"b"})
+	expect.Equal(t, "rows that c concerns", r.Concerned["c"], 5)
 }

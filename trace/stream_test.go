@@ -165,8 +165,8 @@ func TestChangedFilesAreNotStreamed(t *testing.T) {
 
 // Interleaved rows give the same tasks as contiguous rows, in plain and compressed files.
 func TestScatteredRowsAreGroupedByTask(t *testing.T) {
-	var lines, gathered strings.Builder
-	lines.WriteString(header)
+	var scattered, gathered strings.Builder
+	scattered.WriteString(header)
 	gathered.WriteString(header)
 	const tasks, turns = 50, 20
 	row := func(b *strings.Builder, task, turn int) {
@@ -179,7 +179,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 
 	for turn := range turns {
 		for task := range tasks {
-			row(&lines, task, turn)
+			row(&scattered, task, turn)
 		}
 	}
 	for task := range tasks {
@@ -192,7 +192,7 @@ func TestScatteredRowsAreGroupedByTask(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"t.jsonl", "t.jsonl.gz", "t.jsonl.zst"} {
 		path := filepath.Join(dir, name)
-		writeCompressed(t, path, lines.String())
+		writeCompressed(t, path, scattered.String())
 
 		inputs, err := trace.OpenInputs(path)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -37,7 +38,8 @@ func playCapped(t rapid.TB, slots int, arrivals, durations []float64) (starts []
 			}
 		}
 		for _, c := range d.Release(now, nil) {
-			starts, ends = append(starts, c.DueMs), append(ends, now+durations[c.Row])
+			starts = append(starts, c.DueMs)
+			ends = append(ends, now+durations[c.Row])
 		}
 	}
 	return starts, d.Findings()
@@ -45,8 +47,12 @@ func playCapped(t rapid.TB, slots int, arrivals, durations []float64) (starts []
 
 func TestUnderACapATaskStartsWhenItHasArrivedAndASlotIsFree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		n, slots := rapid.IntRange(1, 30).Draw(t, "tasks"), rapid.IntRange(1, 5).Draw(t, "slots")
-		arrivals, durations, want := make([]float64, n), make([]float64, n), make([]float64, n)
+		n := rapid.IntRange(1, 30).Draw(t, "tasks")
+		slots := rapid.IntRange(1, 5).Draw(t, "slots")
+
+		arrivals := make([]float64, n)
+		durations := make([]float64, n)
+		want := make([]float64, n)
 		free := make([]float64, slots)
 		for i := range n {
 			if i > 0 {
@@ -67,9 +73,16 @@ func TestUnderACapATaskStartsWhenItHasArrivedAndASlotIsFree(t *testing.T) {
 }
 
 func TestACapThatHoldsTasksBackSaysForHowLong(t *testing.T) {
-	_, findings := playCapped(t, 1, []float64{0, 10, 20, 500}, []float64{100, 100, 100, 100})
+	arrivals := []float64{0, 10, 20, 500}
+	durations := []float64{100, 100, 100, 100}
 
-	if len(findings) != 1 || !strings.Contains(strings.Join(strings.Fields(findings[0].Text), " "), "limit of 1 held back 50 % of the arrivals for 135 ms") {
-		t.Errorf("findings: %v", findings)
+	_, findings := playCapped(t, 1, arrivals, durations)
+
+	if len(findings) != 1 {
+		t.Fatalf("findings: %v", findings)
 	}
+
+	// Two of the four tasks wait, for 100 − 10 and 200 − 20 ms.
+	text := strings.Join(strings.Fields(findings[0].Text), " ")
+	expect.Says(t, "the finding", text, "limit of 1 held back 50 % of the arrivals for 135 ms")
 }

@@ -44,11 +44,29 @@ func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
 		inSystem    bool
 		want        string
 	}{
-		{"a document for each user", "", []int{1, 2, 3, 4}, true, ""},
-		{"one system prompt for all", "", []int{1, 1}, true, ""},
-		{"one user", "", []int{1}, true, "copies_share_more"},
-		{"branches that count as users", "", []int{1, 1, 1, 2, 2, 2}, false, "copies_share_more"},
-		{"a doubt of the recorder", "they overlap", []int{1, 2}, false, "tasks_in_doubt"},
+		{
+			name:      "a document for each user",
+			doubt:     "",
+			documents: []int{1, 2, 3, 4},
+			inSystem:  true,
+			want:      "",
+		},
+		{name: "one system prompt for all", doubt: "", documents: []int{1, 1}, inSystem: true, want: ""},
+		{name: "one user", doubt: "", documents: []int{1}, inSystem: true, want: "copies_share_more"},
+		{
+			name:      "branches that count as users",
+			doubt:     "",
+			documents: []int{1, 1, 1, 2, 2, 2},
+			inSystem:  false,
+			want:      "copies_share_more",
+		},
+		{
+			name:      "a doubt of the recorder",
+			doubt:     "they overlap",
+			documents: []int{1, 2},
+			inSystem:  false,
+			want:      "tasks_in_doubt",
+		},
 	} {
 		var tasks []*trace.Task
 		for i, document := range c.documents {
@@ -56,18 +74,18 @@ func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
 		}
 		recording := trace.Of(trace.Header{Depth: trace.Tokens, Doubt: c.doubt}, tasks...)
 
-		found, err := workload.CopyFindings(recording, workload.Settings{Users: new(20)})
+		findings, err := workload.CopyFindings(recording, workload.Settings{Users: new(20)})
 
 		var codes []string
-		for _, f := range found {
+		for _, f := range findings {
 			codes = append(codes, f.Code)
 		}
 		if err != nil || strings.Join(codes, " ") != c.want {
-			t.Errorf("%s: %v, %v; want %q", c.name, found, err, c.want)
+			t.Errorf("%s: %v, %v; want %q", c.name, findings, err, c.want)
 		}
 
-		if found, _ := workload.CopyFindings(recording, workload.Settings{}); len(found) > 0 {
-			t.Errorf("%s: %v without copies", c.name, found)
+		if findings, _ := workload.CopyFindings(recording, workload.Settings{}); len(findings) > 0 {
+			t.Errorf("%s: %v without copies", c.name, findings)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -31,7 +32,8 @@ func TestTraceErrorStopsReleases(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if calls := d.Release(5, nil); len(calls) != 2 || !errors.Is(d.Err(), cut) {
+	calls := d.Release(5, nil)
+	if len(calls) != 2 || !errors.Is(d.Err(), cut) {
 		t.Fatalf("%d calls and error %v, expected both calls and %v", len(calls), d.Err(), cut)
 	}
 	if d.Drained() || !math.IsInf(d.Next(), 1) {
@@ -44,7 +46,8 @@ func TestTraceErrorStopsReleases(t *testing.T) {
 		t.Fatal("not drained with nothing in flight")
 	}
 
-	if d.Close(); !source.closed {
+	d.Close()
+	if !source.closed {
 		t.Fatal("the source is open after Close")
 	}
 }
@@ -61,7 +64,8 @@ func TestATraceThatCannotBeReadIsRefused(t *testing.T) {
 
 func TestTasksHaveToComeInOrder(t *testing.T) {
 	tasks := memoryTrace{singleCallTask("a", 5), singleCallTask("b", 4)}
-	d, err := workload.New(inspectableTrace{tasks, &fakeTaskSource{left: tasks}}, workload.Defaults(), workload.Limits{})
+	source := &fakeTaskSource{left: tasks}
+	d, err := workload.New(inspectableTrace{tasks, source}, workload.Defaults(), workload.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,9 +81,10 @@ func TestTasksHaveToComeInOrder(t *testing.T) {
 func TestAnEmptyTraceIsDrained(t *testing.T) {
 	for _, s := range []workload.Settings{workload.Defaults(), inSlots(3)} {
 		d := mustNew(t, nil, s, workload.Limits{})
-		if !d.Drained() || len(d.Release(0, nil)) > 0 || len(d.NotReleased()) > 0 {
-			t.Fatalf("mode %s: not drained", s.Mode)
-		}
+
+		expect.Equal(t, s.Mode+": drained", d.Drained(), true)
+		expect.Equal(t, s.Mode+": released", len(d.Release(0, nil)), 0)
+		expect.Equal(t, s.Mode+": not released", len(d.NotReleased()), 0)
 	}
 }
 
@@ -100,7 +105,8 @@ func TestOnlyFlatRequestsAtRecordedTimesAreIndependent(t *testing.T) {
 		{"session, recorded times", session, workload.Defaults(), false},
 		{"session, slots", session, inSlots(1), false},
 	} {
-		if got := mustNew(t, c.tasks, c.s, workload.Limits{}).Independent(); got != c.want {
+		d := mustNew(t, c.tasks, c.s, workload.Limits{})
+		if got := d.Independent(); got != c.want {
 			t.Errorf("%s: independent %v, expected %v", c.what, got, c.want)
 		}
 	}
@@ -186,9 +192,10 @@ func TestMemoryIsBoundedByRunningTasks(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c, started := &virtualClock{driver: d, serve: serveIn100Ms}, 0
-		c.batch = func(_ float64, calls []workload.Call) {
-			c.calls = nil
+		started := 0
+		clock := &virtualClock{driver: d, serve: serveIn100Ms}
+		clock.batch = func(_ float64, calls []workload.Call) {
+			clock.calls = nil
 			for _, call := range calls {
 				if call.Node == 0 {
 					started++
@@ -202,7 +209,7 @@ func TestMemoryIsBoundedByRunningTasks(t *testing.T) {
 			}
 		}
 
-		for c.step() {
+		for clock.step() {
 		}
 
 		// Each of the 3000 sessions has three turns.
@@ -257,19 +264,19 @@ func TestFlatCallsDoNotAllocate(t *testing.T) {
 	}
 
 	var buf []workload.Call
-	some := func() {
+	playCalls := func() {
 		for range n {
 			buf = stepOpenLoop(d, buf, 100)
 		}
 	}
 
-	some()
-	if allocs := testing.AllocsPerRun(10, some); allocs > 0 {
+	playCalls()
+	if allocs := testing.AllocsPerRun(10, playCalls); allocs > 0 {
 		t.Fatalf("%v allocations in %d calls", allocs, n)
 	}
 }
 
-// The driver's overhead per independent request: one release and one completion.
+// This measures the driver's overhead per independent request: one release and one completion.
 func BenchmarkFlatAtRecordedTimes(b *testing.B) {
 	d, err := workload.New(newFlat(math.MaxInt32), workload.Defaults(), workload.Limits{})
 	if err != nil {
@@ -301,7 +308,8 @@ func BenchmarkFlatInSlots(b *testing.B) {
 }
 
 func BenchmarkSessionTurn(b *testing.B) {
-	d, err := workload.New(&sessionStream{n: math.MaxInt32 / 3}, inSlots(1), workload.Limits{})
+	sessions := &sessionStream{n: math.MaxInt32 / 3}
+	d, err := workload.New(sessions, inSlots(1), workload.Limits{})
 	if err != nil {
 		b.Fatal(err)
 	}

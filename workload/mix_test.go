@@ -13,31 +13,34 @@ func TestWhileTheMixMovesTasksAreCountedByTheirCalls(t *testing.T) {
 	for name, c := range map[string]struct {
 		ended, calls, failed int64
 		recordedS            float64
-		want                 string
+
+		perHour   string
+		notSteady bool
 	}{
-		"steady":               {105, 1000, 0, 60, "105 false"},
-		"moving":               {130, 1000, 0, 60, "100 false"},
-		"short tasks first":    {200, 1000, 0, 60, "100 true"},
-		"long tasks first":     {50, 1000, 0, 60, "100 true"},
-		"chance":               {5, 40, 0, 60, "5 false"},
-		"at the recorded pace": {130, 1000, 0, 3600, "130 false"},
-		"tasks fail":           {50, 1000, 50, 60, "50 false"},
+		"steady":               {ended: 105, calls: 1000, recordedS: 60, perHour: "105"},
+		"moving":               {ended: 130, calls: 1000, recordedS: 60, perHour: "100"},
+		"short tasks first":    {ended: 200, calls: 1000, recordedS: 60, perHour: "100", notSteady: true},
+		"long tasks first":     {ended: 50, calls: 1000, recordedS: 60, perHour: "100", notSteady: true},
+		"chance":               {ended: 5, calls: 40, recordedS: 60, perHour: "5"},
+		"at the recorded pace": {ended: 130, calls: 1000, recordedS: 3600, perHour: "130"},
+		"tasks fail":           {ended: 50, calls: 1000, failed: 50, recordedS: 60, perHour: "50"},
 	} {
-		all := cappedTimelines{byTask: make([]*cappedTimeline, 2), totalMs: 2000 * c.recordedS, maxTaskCalls: 18}
-		all.callsPerTask.Add(2)
-		all.callsPerTask.Add(18)
-		s := metrics.TaskSummary{
+		timelines := cappedTimelines{byTask: make([]*cappedTimeline, 2), totalMs: 2000 * c.recordedS, maxTaskCalls: 18}
+		timelines.callsPerTask.Add(2)
+		timelines.callsPerTask.Add(18)
+		summary := metrics.TaskSummary{
 			EndMs:    3.6e6,
 			Measured: c.ended,
 			Calls:    c.calls,
 			Failed:   c.failed,
 			PerHour:  float64(c.ended),
 		}
-		l := metrics.Load{Users: new(100), TaskS: new(100 * 3600 / s.PerHour)}
+		load := metrics.Load{Users: new(100), TaskS: new(100 * 3600 / summary.PerHour)}
 
-		found := all.correctForMix(&l, &s)
+		findings := timelines.correctForMix(&load, &summary)
 
-		expect.Same(t, name, fmt.Sprintf("%.0f %v", s.PerHour, found.Has("not_steady")), c.want)
-		expect.Near(t, name, *l.TaskS*s.PerHour/3600, 100)
+		expect.Equal(t, name+": tasks an hour", fmt.Sprintf("%.0f", summary.PerHour), c.perHour)
+		expect.Equal(t, name+": not steady", findings.Has("not_steady"), c.notSteady)
+		expect.Near(t, name, *load.TaskS*summary.PerHour/3600, 100)
 	}
 }

@@ -25,5 +25,6 @@ func TestTheProfileOfAnOpenLoopMakesNoCopies(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Equal(t, "warnings about copies", len(findings), 0)
 
-	expect.NoError(t, workload.CheckCopies(&trace.Report{Tasks: 3, Calls: 3}, settings, workload.Limits{}))
+	report := &trace.Report{Tasks: 3, Calls: 3}
+	expect.NoError(t, workload.CheckCopies(report, settings, workload.Limits{}))
 }

@@ -17,7 +17,8 @@ import (
 // Running a tool for its recorded duration gives the same call starts as waiting for it.
 func TestExecutedToolsMatchRecordedTools(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, metrics.Completed), drawSettings(t)
+		tasks := drawTrace(t, metrics.Completed)
+		s := drawSettings(t)
 		s.Speedup = 1
 		run := map[string]bool{}
 		for _, task := range tasks {
@@ -29,9 +30,10 @@ func TestExecutedToolsMatchRecordedTools(t *testing.T) {
 				}
 			}
 		}
-		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
+		want := playedDueMs(t, tasks, s)
 
-		d, err := workload.New(tasks, s, workload.Limits{}, workload.RunTools(func(n *trace.Node) bool { return run[n.ID] }))
+		runTools := workload.RunTools(func(n *trace.Node) bool { return run[n.ID] })
+		d, err := workload.New(tasks, s, workload.Limits{}, runTools)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,19 +66,22 @@ func TestNoToolsAreRunAtRecordedTurns(t *testing.T) {
 		tasks := drawTrace(t, metrics.Completed)
 		for _, task := range tasks {
 			for i := range task.Nodes {
-				task.Nodes[i].Details = &trace.Details{Recorded: &trace.Recorded{StartMs: task.ReleaseMs + float64(i)}}
+				recorded := &trace.Recorded{StartMs: task.ReleaseMs + float64(i)}
+				task.Nodes[i].Details = &trace.Details{Recorded: recorded}
 			}
 		}
 		s := workload.Defaults()
 		s.Turns = workload.TurnsRecorded
-		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
+		want := playedDueMs(t, tasks, s)
 
-		d, err := workload.New(tasks, s, workload.Limits{}, workload.RunTools(func(*trace.Node) bool { return true }))
+		runAllTools := workload.RunTools(func(*trace.Node) bool { return true })
+		d, err := workload.New(tasks, s, workload.Limits{}, runAllTools)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls); !maps.Equal(got, want) || !d.Drained() {
+		got := dueMsByNodeID(playToEnd(d, serveAsEncoded).calls)
+		if !maps.Equal(got, want) || !d.Drained() {
 			t.Fatalf("starts, drained %v\n got %v\nwant %v", d.Drained(), got, want)
 		}
 	})
@@ -86,22 +91,22 @@ func TestNoToolsAreRunAtRecordedTurns(t *testing.T) {
 func TestLateFeedbackCountsFromWhenItHappened(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := drawTrace(t, metrics.Completed, metrics.Rejected)
-		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, workload.Defaults(), workload.Limits{}), serveAsEncoded).calls)
+		want := playedDueMs(t, tasks, workload.Defaults())
 
 		d, err := workload.New(tasks, workload.Defaults(), workload.Limits{}, workload.LateFeedback())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &virtualClock{
+		clock := &virtualClock{
 			driver: d,
 			serve:  serveAsEncoded,
 			lateMs: func() float64 { return tieProneTimes.Draw(t, "late") },
 		}
-		for c.step() {
+		for clock.step() {
 		}
 
 		got := map[string]float64{}
-		for _, call := range c.calls {
+		for _, call := range clock.calls {
 			got[nodeIDOf(call)] = call.ReadyMs
 		}
 		if !maps.Equal(got, want) {
@@ -113,29 +118,29 @@ func TestLateFeedbackCountsFromWhenItHappened(t *testing.T) {
 func TestSlotsAreNeverExceeded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := drawTrace(t, endStatuses...)
-		n := rapid.IntRange(1, 4).Draw(t, "slots")
+		slots := rapid.IntRange(1, 4).Draw(t, "slots")
 		overMs := tieProneTimes.Draw(t, "ramp")
-		d, err := workload.New(tasks, inSlots(n), workload.Limits{}, workload.RampSlots(overMs))
+		d, err := workload.New(tasks, inSlots(slots), workload.Limits{}, workload.RampSlots(overMs))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		c := &virtualClock{driver: d, serve: serveAsEncoded}
-		c.batch = func(now float64, _ []workload.Call) {
+		clock := &virtualClock{driver: d, serve: serveAsEncoded}
+		clock.batch = func(now float64, _ []workload.Call) {
 			open := map[*trace.Task]bool{}
-			for _, b := range c.busy {
+			for _, b := range clock.busy {
 				open[b.call.Task] = true
 			}
-			allowed := n
-			if step := overMs / float64(n); step > 0 {
-				allowed = min(n, 1+int(now/step))
+			allowed := slots
+			if step := overMs / float64(slots); step > 0 {
+				allowed = min(slots, 1+int(now/step))
 			}
 			if len(open) > allowed {
 				t.Fatalf("%d tasks in %d slots at %v", len(open), allowed, now)
 			}
 		}
 
-		for c.step() {
+		for clock.step() {
 		}
 	})
 }
@@ -160,7 +165,7 @@ func TestTaskCanContinueAfterFailure(t *testing.T) {
 				task.Nodes[i].Priority = int32(metrics.Completed)
 			}
 		}
-		if want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
+		if want := playedDueMs(t, tasks, s); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -172,13 +177,16 @@ func TestACyclicGraphIsRefusedByNamingACycle(t *testing.T) {
 		task := &trace.Task{ID: "t"}
 		n := rapid.IntRange(1, 12).Draw(t, "nodes")
 		for k := range n {
-			task.Nodes = append(task.Nodes, drawNode(t, fmt.Sprintf("n%d", k), k, []metrics.Status{metrics.Completed}))
+			node := drawNode(t, fmt.Sprintf("n%d", k), k, []metrics.Status{metrics.Completed})
+			task.Nodes = append(task.Nodes, node)
 		}
 
 		length := rapid.IntRange(1, n).Draw(t, "cycle")
-		ring := rapid.Permutation(rapid.Just(firstIndices(n)).Draw(t, "all")).Draw(t, "ring")[:length]
+		indices := rapid.Just(firstIndices(n)).Draw(t, "all")
+		ring := rapid.Permutation(indices).Draw(t, "ring")[:length]
 		for i, k := range ring {
-			task.Nodes[k].After = append(task.Nodes[k].After, trace.Edge{From: ring[(i+1)%length]})
+			edge := trace.Edge{From: ring[(i+1)%length]}
+			task.Nodes[k].After = append(task.Nodes[k].After, edge)
 		}
 
 		_, err := workload.New(memoryTrace{task}, workload.Defaults(), workload.Limits{})
@@ -186,7 +194,9 @@ func TestACyclicGraphIsRefusedByNamingACycle(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), " waits for ") {
 			t.Fatalf("error %v, expected a cycle", err)
 		}
-		if named := cycleIn(err.Error()); !strings.Contains(err.Error(), "…") && !isCycle(task, named) {
+		named := cycleIn(err.Error())
+		isAbridged := strings.Contains(err.Error(), "…")
+		if !isAbridged && !isCycle(task, named) {
 			t.Fatalf("%v: %v is not a cycle", err, named)
 		}
 	})
@@ -222,13 +232,15 @@ func isCycle(t *trace.Task, ids []string) bool {
 // unknown, an earlier one. Look-ahead does not affect the schedule.
 func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, endStatuses...), drawSettings(t)
-		want := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls)
+		tasks := drawTrace(t, endStatuses...)
+		s := drawSettings(t)
+		want := playedDueMs(t, tasks, s)
 
 		announced := map[string]float64{}
-		d, err := workload.New(tasks, s, workload.Limits{}, workload.Announce(func(task *trace.Task, node int32, dueMs float64) {
+		announce := workload.Announce(func(task *trace.Task, node int32, dueMs float64) {
 			announced[task.Nodes[node].ID] = dueMs
-		}))
+		})
+		d, err := workload.New(tasks, s, workload.Limits{}, announce)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -250,7 +262,8 @@ func TestCallsAreAnnouncedBeforeTheyAreDue(t *testing.T) {
 // LookAhead announces all tasks that start by the given time, up to the number of free slots.
 func TestLookAheadAnnouncesUpcomingTasks(t *testing.T) {
 	at := func(id string, ms float64) *trace.Task {
-		return &trace.Task{ID: id, ReleaseMs: ms, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}}}
+		node := trace.Node{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}
+		return &trace.Task{ID: id, ReleaseMs: ms, Nodes: []trace.Node{node}}
 	}
 	tasks := memoryTrace{
 		at("a", 0),
@@ -260,30 +273,30 @@ func TestLookAheadAnnouncesUpcomingTasks(t *testing.T) {
 		at("e", 50),
 		at("f", 900),
 	}
-	three, two := 3, workload.Limits{Requests: new(int)}
-	*two.Requests = 2
+	twoRequests := workload.Limits{Requests: new(2)}
 	ramped := workload.RampSlots(30)
 
 	for _, c := range []struct {
-		what    string
-		s       workload.Settings
-		l       workload.Limits
-		option  workload.Option
-		untilMs []float64
-		want    string // announced tasks and LookAhead's result at each time
+		what     string
+		settings workload.Settings
+		limits   workload.Limits
+		option   workload.Option
+		untilMs  []float64
+		want     string // announced tasks and LookAhead's result at each time
 	}{
-		{"recorded times", workload.Defaults(), workload.Limits{}, nil, []float64{0, 49, 50}, "ab 20, abcd 50, abcde 900"},
-		{"up to the end", workload.Defaults(), workload.Limits{}, nil, []float64{1000, 1000}, "abcdef +Inf, abcdef +Inf"},
-		{"a limit", workload.Defaults(), two, nil, []float64{1000}, "ab +Inf"},
-		{"slots", inSlots(three), workload.Limits{}, nil, []float64{1000}, "abc +Inf"},
-		{"slots that open one by one", inSlots(three), workload.Limits{}, ramped, []float64{5, 10}, "a 10, ab 20"},
+		{what: "recorded times", settings: workload.Defaults(), untilMs: []float64{0, 49, 50}, want: "ab 20, abcd 50, abcde 900"},
+		{what: "up to the end", settings: workload.Defaults(), untilMs: []float64{1000, 1000}, want: "abcdef +Inf, abcdef +Inf"},
+		{what: "a limit", settings: workload.Defaults(), limits: twoRequests, untilMs: []float64{1000}, want: "ab +Inf"},
+		{what: "slots", settings: inSlots(3), untilMs: []float64{1000}, want: "abc +Inf"},
+		{what: "slots that open one by one", settings: inSlots(3), option: ramped, untilMs: []float64{5, 10}, want: "a 10, ab 20"},
 	} {
 		announced := ""
-		options := []workload.Option{workload.Announce(func(task *trace.Task, _ int32, _ float64) { announced += task.ID })}
+		announce := workload.Announce(func(task *trace.Task, _ int32, _ float64) { announced += task.ID })
+		options := []workload.Option{announce}
 		if c.option != nil {
 			options = append(options, c.option)
 		}
-		d, err := workload.New(tasks, c.s, c.l, options...)
+		d, err := workload.New(tasks, c.settings, c.limits, options...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -303,7 +316,8 @@ func TestLookAheadAnnouncesUpcomingTasks(t *testing.T) {
 // One slot frees at 5 ms and the other at an unknown time, so the next call may be due immediately.
 func TestACallIsAnnouncedForTheEarliestSlot(t *testing.T) {
 	call := func(id string) *trace.Task {
-		return &trace.Task{ID: id, Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}}}
+		node := trace.Node{ID: id, Kind: trace.LLM, InputTokens: 1, OutputTokens: 1, Extends: -1}
+		return &trace.Task{ID: id, Nodes: []trace.Node{node}}
 	}
 	tasks := memoryTrace{
 		{
@@ -314,9 +328,10 @@ func TestACallIsAnnouncedForTheEarliestSlot(t *testing.T) {
 	}
 
 	announced := map[string]float64{}
-	d, err := workload.New(tasks, inSlots(2), workload.Limits{}, workload.Announce(func(task *trace.Task, _ int32, dueMs float64) {
+	announce := workload.Announce(func(task *trace.Task, _ int32, dueMs float64) {
 		announced[task.ID] = dueMs
-	}))
+	})
+	d, err := workload.New(tasks, inSlots(2), workload.Limits{}, announce)
 	if err != nil {
 		t.Fatal(err)
 	}

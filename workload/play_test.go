@@ -10,6 +10,11 @@ import (
 // fakeServer returns a call's service time and status.
 type fakeServer func(c workload.Call) (serviceMs float64, s metrics.Status)
 
+// endEachCall returns a server that ends every call after the same time and with the same status.
+func endEachCall(serviceMs float64, status metrics.Status) fakeServer {
+	return func(workload.Call) (float64, metrics.Status) { return serviceMs, status }
+}
+
 // virtualClock is a virtual clock for a driver and a server that never queues.
 type virtualClock struct {
 	driver *workload.Driver
@@ -71,7 +76,8 @@ func (c *virtualClock) step() bool {
 			left = append(left, b)
 			continue
 		}
-		c.driver.Done(b.call.Row, workload.Outcome{Status: b.status, OutputTokens: nodeOf(b.call).OutputTokens}, now)
+		outcome := workload.Outcome{Status: b.status, OutputTokens: nodeOf(b.call).OutputTokens}
+		c.driver.Done(b.call.Row, outcome, now)
 	}
 	c.busy = left
 
@@ -102,7 +108,8 @@ func (c *virtualClock) releaseDueCalls(now float64) {
 // scheduleProgress schedules the next progress report that the driver wants. Tokens are evenly spaced over the
 // service time, and positions past the last token are never reached.
 func (b *callInService) scheduleProgress(d *workload.Driver) {
-	b.wants, b.progressMs = d.WantsProgress(b.call.Row), math.Inf(1)
+	b.wants = d.WantsProgress(b.call.Row)
+	b.progressMs = math.Inf(1)
 	if n := nodeOf(b.call); b.wants > 0 && b.wants <= n.OutputTokens {
 		b.progressMs = writtenMs(b.call.DueMs, b.endMs-b.call.DueMs, b.wants, n.OutputTokens)
 	}

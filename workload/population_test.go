@@ -1,6 +1,7 @@
 package workload_test
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -40,10 +42,12 @@ const shortAndLong = `
 
 func TestUsersStartInTasksByTheirCappedLength(t *testing.T) {
 	const users = 200
-	m := playAndMeasure(t, mustParse(t, shortAndLong), withProfileDuration(ofUsers(users), 400), metrics.Window{}, serveIn100Ms)
+	s := withProfileDuration(ofUsers(users), 400)
+
+	run := playAndMeasure(t, mustParse(t, shortAndLong), s, metrics.Window{}, serveIn100Ms)
 
 	resumed := map[string]int{}
-	for _, task := range m.tasks {
+	for _, task := range run.tasks {
 		if task.Resumed {
 			resumed[task.ID[:4]]++
 		}
@@ -58,10 +62,10 @@ func TestThePausesOfUsersDoNotEndTogether(t *testing.T) {
 	tasks := mustParse(t, "task A\n a\n b after=a+30000000")
 	tasks[0].Nodes[0].OutputTokens = 4000 // 100 s
 
-	c := playToEnd(mustNew(t, tasks, withProfileDuration(ofUsers(100), 450), workload.Limits{}), serveIn100Ms)
+	clock := playToEnd(mustNew(t, tasks, withProfileDuration(ofUsers(100), 450), workload.Limits{}), serveIn100Ms)
 
 	var dueMs []float64
-	for _, call := range c.calls {
+	for _, call := range clock.calls {
 		if strings.HasPrefix(nodeIDOf(call), "b") {
 			dueMs = append(dueMs, call.DueMs)
 		}
@@ -73,28 +77,32 @@ func TestThePausesOfUsersDoNotEndTogether(t *testing.T) {
 
 func TestEveryUserHasOneTaskAtAllTimes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, users := drawTrace(t, metrics.Completed), rapid.IntRange(1, 12).Draw(t, "users")
+		tasks := drawTrace(t, metrics.Completed)
+		users := rapid.IntRange(1, 12).Draw(t, "users")
 		for _, task := range tasks { // so that each takes time
 			task.Nodes = append(task.Nodes, trace.Node{ID: task.ID + ".last", OutputTokens: 4})
 		}
 		s := withProfileDuration(ofUsers(users), 1)
-		s.IdleCaps = &workload.IdleCaps{TaskS: new(rapid.SampledFrom([]float64{0.004, 0.05, 300}).Draw(t, "cap"))}
+		capS := rapid.SampledFrom([]float64{0.004, 0.05, 300}).Draw(t, "cap")
+		s.IdleCaps = &workload.IdleCaps{TaskS: &capS}
 
-		m := playAndMeasure(t, tasks, s, metrics.Window{}, serveIn100Ms)
+		run := playAndMeasure(t, tasks, s, metrics.Window{}, serveIn100Ms)
 
-		atMs, open := rapid.Float64Range(1, 999).Draw(t, "time"), 0
+		atMs := rapid.Float64Range(1, 999).Draw(t, "time")
+		open := 0
 		ids := map[string]bool{}
-		for _, task := range m.tasks {
+		for _, task := range run.tasks {
 			ids[task.ID] = true
 			if task.StartMs <= atMs && (task.EndMs > atMs || task.Status == metrics.Unfinished) {
 				open++
 			}
 		}
-		if open != users || len(ids) != len(m.tasks) {
-			t.Fatalf("%d tasks are open at %v ms, and %d have %d names", open, atMs, len(m.tasks), len(ids))
+		if open != users || len(ids) != len(run.tasks) {
+			t.Fatalf("%d tasks are open at %v ms, and %d have %d names", open, atMs, len(run.tasks), len(ids))
 		}
 
-		counts, left := m.driver.Counts(), m.driver.NotReleased()
+		counts := run.driver.Counts()
+		left := run.driver.NotReleased()
 		if int64(counts.InTrace-counts.Offered) != left[metrics.BeforeSnapshot]+left[metrics.TimeCap] {
 			t.Fatalf("counts %+v, not released %v", counts, left)
 		}
@@ -132,15 +140,17 @@ func TestSteadyChoosesWhatTheUserLeftOpen(t *testing.T) {
 			want:     [3]float64{100, 600, 700},
 		},
 	} {
-		s, w := ofUsers(c.users), c.given
+		s := ofUsers(c.users)
+		window := c.given
 		s.Profile = &workload.Profile{DurationS: c.duration}
 		s.IdleCaps = &workload.IdleCaps{TaskS: c.capS}
 
-		if _, err := workload.Steady(mustParse(t, shortAndLong), &s, &w, 1); err != nil {
+		if _, err := workload.Steady(mustParse(t, shortAndLong), &s, &window, 1); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 
-		if got := [3]float64{*w.WarmUp.Seconds, *w.Seconds, *s.Profile.DurationS}; got != c.want {
+		got := [3]float64{*window.WarmUp.Seconds, *window.Seconds, *s.Profile.DurationS}
+		if got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
@@ -148,7 +158,8 @@ func TestSteadyChoosesWhatTheUserLeftOpen(t *testing.T) {
 
 func TestAProfileGoesOnUntilItsTasksHaveEnded(t *testing.T) {
 	tasks := mustParse(t, "task long\n a\n b after=a+2000\n task short\n c")
-	d, err := workload.New(tasks, withProfileDuration(inSlots(2), 0.05), workload.Limits{}, workload.FinishTasks())
+	s := withProfileDuration(inSlots(2), 0.05)
+	d, err := workload.New(tasks, s, workload.Limits{}, workload.FinishTasks())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,12 +168,16 @@ func TestAProfileGoesOnUntilItsTasksHaveEnded(t *testing.T) {
 		t.Errorf("the deadline is %v ms before the end is known", d.DeadlineMs())
 	}
 
-	c := playToEnd(d, serveIn100Ms)
+	clock := playToEnd(d, serveIn100Ms)
 
-	keptBusy := slices.ContainsFunc(c.calls, func(call workload.Call) bool { return nodeIDOf(call) == "a~round2" })
-	if p := d.Profile(); p.CutOffMs != 2200 || p.OvertimeMs != 2150 || d.DeadlineMs() != 32_200 || !keptBusy {
-		t.Errorf("profile %+v after %d calls", p, len(c.calls))
-	}
+	keptBusy := slices.ContainsFunc(clock.calls, func(call workload.Call) bool { return nodeIDOf(call) == "a~round2" })
+	expect.Equal(t, "the other slot is kept busy", keptBusy, true)
+
+	// The long task takes 100 + 2000 + 100 ms, the profile 50 ms, and the grace period 30 s.
+	profile := d.Profile()
+	expect.Equal(t, "cut-off", profile.CutOffMs, 2200)
+	expect.Equal(t, "overtime", profile.OvertimeMs, 2150)
+	expect.Equal(t, "deadline", d.DeadlineMs(), 32_200)
 }
 
 // On the wall clock a lone task skips its long pauses, but they count up to the cap.
@@ -179,14 +194,17 @@ func TestAloneGivesEachTaskItsOwnTime(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		c := playToEnd(d, serveIn100Ms)
+		clock := playToEnd(d, serveIn100Ms)
 
 		// Each call adds 100 ms to the capped pauses of its task.
-		if got.Of("short") != 100_200 || got.Of("long~round7") != 900_400 || got.Of("single") != 100 || !math.IsNaN(got.Of("other")) {
-			t.Errorf("live %v: makespans %v", live, got)
-		}
-		if want := map[bool]float64{false: 1_000_700, true: 4700}[live]; c.nowMs != want {
-			t.Errorf("live %v: the run took %v ms, want %v", live, c.nowMs, want)
+		name := fmt.Sprint("live ", live)
+		expect.Equal(t, name+": the short task", got.Of("short"), 100_200)
+		expect.Equal(t, name+": a copy of the long task", got.Of("long~round7"), 900_400)
+		expect.Equal(t, name+": a single call", got.Of("single"), 100)
+		expect.Equal(t, name+": an unknown task has no time", math.IsNaN(got.Of("other")), true)
+
+		if want := map[bool]float64{false: 1_000_700, true: 4700}[live]; clock.nowMs != want {
+			t.Errorf("live %v: the run took %v ms, want %v", live, clock.nowMs, want)
 		}
 	}
 }

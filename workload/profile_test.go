@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -20,26 +21,27 @@ func withProfileDuration(s workload.Settings, durationS float64) workload.Settin
 func TestAProfileRefillsItsSlotsFromOneCursorUntilTheCutOff(t *testing.T) {
 	tasks := memoryTrace{singleCallTask("a", 0), singleCallTask("b", 0), singleCallTask("c", 0)}
 
-	c := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(2), 0.4), workload.Limits{}), serveIn100Ms)
+	clock := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(2), 0.4), workload.Limits{}), serveIn100Ms)
 
 	got := ""
-	for _, call := range c.calls {
+	for _, call := range clock.calls {
 		got += fmt.Sprintf("%s@%v ", nodeIDOf(call), call.DueMs)
 	}
 	if want := "a@0 b@0 c@100 a~round2@100 b~round2@200 c~round2@200 a~round3@300 b~round3@300 "; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 
-	p := *c.driver.Profile()
+	profile := *clock.driver.Profile()
 	want := metrics.Profile{CutOffMs: 400, GraceEndMs: 30_400, DrainEndMs: 40_400, Rounds: 3, Cursor: 2,
-		Sent: 8, Completed: 8, Unsettled: p.Unsettled, LastResponseMs: 400, CallsPerS: 20}
-	if left := c.driver.NotReleased(); p != want || left[workload.TimeCap] != 1 {
-		t.Errorf("%+v, not released %v", p, left)
+		Sent: 8, Completed: 8, Unsettled: profile.Unsettled, LastResponseMs: 400, CallsPerS: 20}
+	if left := clock.driver.NotReleased(); profile != want || left[workload.TimeCap] != 1 {
+		t.Errorf("%+v, not released %v", profile, left)
 	}
 }
 
 func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
-	single, agents := &trace.Report{Tasks: 3, Calls: 3}, &trace.Report{Tasks: 2, Calls: 999}
+	single := &trace.Report{Tasks: 3, Calls: 3}
+	agents := &trace.Report{Tasks: 2, Calls: 999}
 	few := workload.Limits{Requests: new(100)}
 
 	for name, c := range map[string]struct {
@@ -56,8 +58,16 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 		"the trace has as many": {report: &trace.Report{Tasks: 3e6, Calls: 3e6}, slots: 3e6},
 		"no profile":            {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Profile = nil }},
 		"few calls":             {report: single, slots: 1e9, limits: few},
-		"few after a snapshot":  {single, 1e9, few, func(s *workload.Settings) { s.SnapshotSeed = new(int64) }, "only 1,000,000 fit"},
-		"few in id order":       {single, 1e9, few, func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate }, "only 1,000,000 fit"},
+		"few after a snapshot": {
+			report: single, slots: 1e9, limits: few,
+			change: func(s *workload.Settings) { s.SnapshotSeed = new(int64) },
+			want:   "only 1,000,000 fit",
+		},
+		"few in id order": {
+			report: single, slots: 1e9, limits: few,
+			change: func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate },
+			want:   "only 1,000,000 fit",
+		},
 		"alias": {
 			report: single,
 			slots:  1e9,
@@ -72,21 +82,20 @@ func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
 
 		err := workload.CheckCopies(c.report, s, c.limits)
 
-		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
-			t.Errorf("%s: %v; want %q", name, err, c.want)
-		}
+		expect.Says(t, name, err, c.want)
 	}
 }
 
 func TestAProfileStartsAfterPriming(t *testing.T) {
 	tasks, s := twoAgents(t)
 
-	c := playToEnd(mustNew(t, tasks, withProfileDuration(s, 1), workload.Limits{}), serveIn100Ms)
+	clock := playToEnd(mustNew(t, tasks, withProfileDuration(s, 1), workload.Limits{}), serveIn100Ms)
 
 	// Each of the two agents first sends 12 priming calls of 100 ms.
-	if p := c.driver.Profile(); p.StartMs != 1200 || p.CutOffMs != 2200 || int(p.Sent) != len(c.calls)-24 {
-		t.Errorf("%d calls, %+v", len(c.calls), p)
-	}
+	profile := clock.driver.Profile()
+	expect.Equal(t, "start", profile.StartMs, 1200)
+	expect.Equal(t, "cut-off", profile.CutOffMs, 2200)
+	expect.Equal(t, "sent calls", int(profile.Sent), len(clock.calls)-24)
 }
 
 func TestAProfileCapsIdleTimeByDefault(t *testing.T) {
@@ -95,18 +104,20 @@ func TestAProfileCapsIdleTimeByDefault(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(1), 10.15), workload.Limits{}), serveIn100Ms)
+	clock := playToEnd(mustNew(t, tasks, withProfileDuration(inSlots(1), 10.15), workload.Limits{}), serveIn100Ms)
 
 	// The task's cap cuts the pause from 1000 s to 300 s, and the global cap to 10 s.
-	if p := c.driver.Profile(); c.calls[1].DueMs != 10_100 || p.TaskShifts.Ms != 700_000 || p.GlobalShifts.Ms != 290_000 {
-		t.Errorf("b at %v ms, %+v", c.calls[1].DueMs, p)
-	}
+	profile := clock.driver.Profile()
+	expect.Equal(t, "the time of b", clock.calls[1].DueMs, 10_100)
+	expect.Equal(t, "the task's shifts", profile.TaskShifts.Ms, 700_000)
+	expect.Equal(t, "global shifts", profile.GlobalShifts.Ms, 290_000)
 }
 
 func TestAProfileOfInstantTasksFails(t *testing.T) {
-	d := mustNew(t, memoryTrace{singleCallTask("a", 0)}, withProfileDuration(inSlots(3), 1), workload.Limits{})
+	tasks := memoryTrace{singleCallTask("a", 0)}
+	d := mustNew(t, tasks, withProfileDuration(inSlots(3), 1), workload.Limits{})
 
-	playToEnd(d, func(workload.Call) (float64, metrics.Status) { return 0, metrics.Rejected })
+	playToEnd(d, endEachCall(0, metrics.Rejected))
 
 	if err := d.Err(); err == nil || !strings.Contains(err.Error(), "take no time") {
 		t.Error(err)
@@ -119,21 +130,27 @@ func TestAProfileAccountsForEveryCall(t *testing.T) {
 		s.SnapshotSeed = rapid.Ptr(rapid.Int64(), true).Draw(t, "snapshot")
 		tasks := append(drawTrace(t, metrics.Completed), singleCallTask("last", 0))
 
-		c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveIn100Ms)
+		clock := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveIn100Ms)
 
-		seen, p, all := map[string]bool{}, c.driver.Profile(), int64(len(c.calls))
-		for _, call := range c.calls {
-			if seen[nodeIDOf(call)] || call.DueMs >= p.CutOffMs {
-				t.Fatalf("%s at %v ms is a duplicate, or after %v ms", nodeIDOf(call), call.DueMs, p.CutOffMs)
+		driver := clock.driver
+		profile := driver.Profile()
+		seen := map[string]bool{}
+		for _, call := range clock.calls {
+			if seen[nodeIDOf(call)] || call.DueMs >= profile.CutOffMs {
+				t.Fatalf("%s at %v ms is a duplicate, or after %v ms", nodeIDOf(call), call.DueMs, profile.CutOffMs)
 			}
 			seen[nodeIDOf(call)] = true
 		}
 
-		for _, n := range c.driver.NotReleased() {
-			all += n
+		accounted := int64(len(clock.calls))
+		for _, n := range driver.NotReleased() {
+			accounted += n
 		}
-		if d := c.driver; d.Err() != nil || !d.Drained() || all != int64(d.Counts().InTrace) || p.Unsent < 0 || p.Sent != p.Completed {
-			t.Fatalf("%v; %d of %+v; %+v", d.Err(), all, d.Counts(), p)
+		if driver.Err() != nil || !driver.Drained() {
+			t.Fatalf("error %v, drained %v", driver.Err(), driver.Drained())
+		}
+		if accounted != int64(driver.Counts().InTrace) || profile.Unsent < 0 || profile.Sent != profile.Completed {
+			t.Fatalf("%d of %+v; %+v", accounted, driver.Counts(), profile)
 		}
 	})
 }

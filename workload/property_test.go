@@ -44,9 +44,10 @@ func drawTrace(t *rapid.T, ends ...metrics.Status) memoryTrace {
 }
 
 func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Node {
+	kinds := []trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}
 	n := trace.Node{
 		ID:           id,
-		Kind:         rapid.SampledFrom([]trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}).Draw(t, "kind"),
+		Kind:         rapid.SampledFrom(kinds).Draw(t, "kind"),
 		NotBeforeMs:  tieProneTimes.Draw(t, "not before"),
 		DurationMs:   tieProneTimes.Draw(t, "duration"),
 		InputTokens:  rapid.Int32Range(0, 9).Draw(t, "service"),
@@ -54,13 +55,14 @@ func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Nod
 		Priority:     int32(rapid.SampledFrom(ends).Draw(t, "status")),
 	}
 
+	triggers := []trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}
 	for from := range above {
 		if rapid.IntRange(0, 2).Draw(t, "edge") > 0 {
 			continue
 		}
 		n.After = append(n.After, trace.Edge{
 			From:     int32(from),
-			Trigger:  rapid.SampledFrom([]trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}).Draw(t, "trigger"),
+			Trigger:  rapid.SampledFrom(triggers).Draw(t, "trigger"),
 			AtOutput: rapid.Int32Range(1, 5).Draw(t, "at"),
 			DelayMs:  tieProneTimes.Draw(t, "delay"),
 		})
@@ -70,7 +72,8 @@ func drawNode(t *rapid.T, id string, above int, ends []metrics.Status) trace.Nod
 
 // expectedSchedule computes the expected node starts and task end, assuming no failures.
 func expectedSchedule(t *trace.Task, startMs, speedup float64) (starts []float64, endMs float64) {
-	starts, ends := make([]float64, len(t.Nodes)), make([]float64, len(t.Nodes))
+	starts = make([]float64, len(t.Nodes))
+	ends := make([]float64, len(t.Nodes))
 	endMs = startMs
 
 	for i := range t.Nodes {
@@ -82,7 +85,8 @@ func expectedSchedule(t *trace.Task, startMs, speedup float64) (starts []float64
 			case e.Trigger == trace.Dispatch:
 				fired = starts[e.From]
 			case e.Trigger == trace.Output && source.Kind == trace.LLM && e.AtOutput <= source.OutputTokens:
-				fired = writtenMs(starts[e.From], ends[e.From]-starts[e.From], e.AtOutput, source.OutputTokens)
+				serviceMs := ends[e.From] - starts[e.From]
+				fired = writtenMs(starts[e.From], serviceMs, e.AtOutput, source.OutputTokens)
 			}
 			at = max(at, fired+e.DelayMs/speedup)
 		}
@@ -107,6 +111,12 @@ func dueMsByNodeID(calls []workload.Call) map[string]float64 {
 	return m
 }
 
+// playedDueMs plays drawn tasks without limits or options, and returns the time of each call by its id.
+func playedDueMs(t *rapid.T, tasks memoryTrace, s workload.Settings) map[string]float64 {
+	d := mustNew(t, tasks, s, workload.Limits{})
+	return dueMsByNodeID(playToEnd(d, serveAsEncoded).calls)
+}
+
 // addStarts adds the calls of a task to a map of times.
 func addStarts(m map[string]float64, t *trace.Task, starts []float64) {
 	for i := range t.Nodes {
@@ -116,7 +126,7 @@ func addStarts(m map[string]float64, t *trace.Task, starts []float64) {
 	}
 }
 
-func mustNew(t interface{ Fatalf(string, ...any) }, tasks memoryTrace, s workload.Settings, l workload.Limits) *workload.Driver {
+func mustNew(t rapid.TB, tasks memoryTrace, s workload.Settings, l workload.Limits) *workload.Driver {
 	d, err := workload.New(tasks, s, l)
 	if err != nil {
 		t.Fatalf("New: %v", err)
@@ -126,7 +136,8 @@ func mustNew(t interface{ Fatalf(string, ...any) }, tasks memoryTrace, s workloa
 
 func inSlots(n int) workload.Settings {
 	s := workload.Defaults()
-	s.Mode, s.Concurrency = workload.ModeConcurrency, &n
+	s.Mode = workload.ModeConcurrency
+	s.Concurrency = &n
 	return s
 }
 
@@ -146,7 +157,8 @@ func drawSettings(t *rapid.T) workload.Settings {
 
 func TestCallsStartWhenDependenciesAreMet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, metrics.Completed, metrics.Rejected), drawRecordedTimes(t)
+		tasks := drawTrace(t, metrics.Completed, metrics.Rejected)
+		s := drawRecordedTimes(t)
 		origin := 0.0
 		if s.Origin == workload.OriginFirst {
 			origin = tasks[0].ReleaseMs
@@ -158,7 +170,7 @@ func TestCallsStartWhenDependenciesAreMet(t *testing.T) {
 			addStarts(want, task, starts)
 		}
 
-		if got := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
+		if got := playedDueMs(t, tasks, s); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -168,7 +180,9 @@ func TestTasksTakeTheFirstFreeSlotInTheOrderOfTheTrace(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tasks := drawTrace(t, metrics.Completed, metrics.Rejected)
 		free := make([]float64, rapid.IntRange(1, 4).Draw(t, "slots"))
-		s, want := inSlots(len(free)), map[string]float64{}
+		s := inSlots(len(free))
+
+		want := map[string]float64{}
 		for _, task := range tasks {
 			slices.Sort(free)
 			var starts []float64
@@ -176,7 +190,7 @@ func TestTasksTakeTheFirstFreeSlotInTheOrderOfTheTrace(t *testing.T) {
 			addStarts(want, task, starts)
 		}
 
-		if got := dueMsByNodeID(playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls); !maps.Equal(got, want) {
+		if got := playedDueMs(t, tasks, s); !maps.Equal(got, want) {
 			t.Fatalf("starts\n got %v\nwant %v", got, want)
 		}
 	})
@@ -184,7 +198,8 @@ func TestTasksTakeTheFirstFreeSlotInTheOrderOfTheTrace(t *testing.T) {
 
 func TestRecordedTurnsStartWhateverTheServerDoes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, endStatuses...), drawRecordedTimes(t)
+		tasks := drawTrace(t, endStatuses...)
+		s := drawRecordedTimes(t)
 		s.Turns = workload.TurnsRecorded
 		origin := 0.0
 		if s.Origin == workload.OriginFirst {
@@ -225,13 +240,18 @@ func TestSimultaneousCallsAreReleasedInOrder(t *testing.T) {
 		for i, task := range tasks {
 			order[task] = i
 		}
+		byTimeTaskAndNode := func(a, b workload.Call) int {
+			return cmp.Or(
+				cmp.Compare(a.DueMs, b.DueMs),
+				cmp.Compare(order[a.Task], order[b.Task]),
+				cmp.Compare(a.Node, b.Node),
+			)
+		}
 
-		c := &virtualClock{driver: mustNew(t, tasks, drawSettings(t), workload.Limits{}), serve: serveAsEncoded}
+		clock := &virtualClock{driver: mustNew(t, tasks, drawSettings(t), workload.Limits{}), serve: serveAsEncoded}
 		row := int32(0)
-		c.batch = func(now float64, calls []workload.Call) {
-			if !slices.IsSortedFunc(calls, func(a, b workload.Call) int {
-				return cmp.Or(cmp.Compare(a.DueMs, b.DueMs), cmp.Compare(order[a.Task], order[b.Task]), cmp.Compare(a.Node, b.Node))
-			}) {
+		clock.batch = func(now float64, calls []workload.Call) {
+			if !slices.IsSortedFunc(calls, byTimeTaskAndNode) {
 				t.Fatalf("out of order at %v: %v", now, calls)
 			}
 
@@ -242,54 +262,57 @@ func TestSimultaneousCallsAreReleasedInOrder(t *testing.T) {
 				row++
 			}
 
-			if next := c.driver.Next(); next <= now {
+			if next := clock.driver.Next(); next <= now {
 				t.Fatalf("more is due at %v after the release at %v", next, now)
 			}
 		}
 
-		for c.step() {
+		for clock.step() {
 		}
 	})
 }
 
 func TestNothingIsLost(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, l := drawTrace(t, endStatuses...), workload.Limits{}
+		tasks := drawTrace(t, endStatuses...)
+		var limits workload.Limits
 		if rapid.Bool().Draw(t, "limited") {
 			n := rapid.IntRange(0, 20).Draw(t, "limit")
-			l.Requests = &n
+			limits.Requests = &n
 		}
-		d := mustNew(t, tasks, drawSettings(t), l)
+		d := mustNew(t, tasks, drawSettings(t), limits)
 
-		c, stopMs := &virtualClock{driver: d, serve: serveAsEncoded}, rapid.SampledFrom([]float64{0, 5, 20, math.Inf(1)}).Draw(t, "stop")
-		for c.nextEventMs() <= stopMs && c.step() {
+		clock := &virtualClock{driver: d, serve: serveAsEncoded}
+		stopMs := rapid.SampledFrom([]float64{0, 5, 20, math.Inf(1)}).Draw(t, "stop")
+		for clock.nextEventMs() <= stopMs && clock.step() {
 		}
 
 		stopped := !d.Drained()
 		if stopped {
 			d.Stop(workload.TimeCap)
 		}
-		for _, b := range c.busy {
-			d.Done(b.call.Row, workload.Outcome{Status: metrics.Unfinished}, c.nowMs)
+		for _, b := range clock.busy {
+			d.Done(b.call.Row, workload.Outcome{Status: metrics.Unfinished}, clock.nowMs)
 		}
 
 		left := 0
 		for why, n := range d.NotReleased() {
 			left += int(n)
-			if (why == workload.TimeCap && !stopped) || (why == workload.Limit && len(c.calls) != *l.Requests) {
+			if (why == workload.TimeCap && !stopped) || (why == workload.Limit && len(clock.calls) != *limits.Requests) {
 				t.Fatalf("%d calls left for %s", n, why)
 			}
 		}
 
 		counts := d.Counts()
-		if counts.Offered != len(c.calls) || counts.InFlight != 0 || counts.InTrace != counts.Offered+left {
-			t.Fatalf("%+v with %d released and %v not", counts, len(c.calls), d.NotReleased())
+		if counts.Offered != len(clock.calls) || counts.InFlight != 0 || counts.InTrace != counts.Offered+left {
+			t.Fatalf("%+v with %d released and %v not", counts, len(clock.calls), d.NotReleased())
 		}
-		if l.Requests != nil && counts.Offered > *l.Requests {
-			t.Fatalf("%d calls offered, limit %d", counts.Offered, *l.Requests)
+		if limits.Requests != nil && counts.Offered > *limits.Requests {
+			t.Fatalf("%d calls offered, limit %d", counts.Offered, *limits.Requests)
 		}
 
-		if queued, rows := d.Held(); queued != 0 || rows != 0 || !d.Drained() || !math.IsInf(d.Next(), 1) {
+		queued, rows := d.Held()
+		if queued != 0 || rows != 0 || !d.Drained() || !math.IsInf(d.Next(), 1) {
 			t.Fatalf("at the end: %d queued, %d rows, drained %v, next %v", queued, rows, d.Drained(), d.Next())
 		}
 	})
@@ -298,12 +321,12 @@ func TestNothingIsLost(t *testing.T) {
 func TestAFailureEndsItsTask(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := mustNew(t, drawTrace(t, endStatuses...), drawSettings(t), workload.Limits{})
-		c, skipped := &virtualClock{driver: d}, 0
+		clock := &virtualClock{driver: d}
 		failed := map[*trace.Task]float64{} // earliest failure
-		c.serve = func(call workload.Call) (float64, metrics.Status) {
+		clock.serve = func(call workload.Call) (float64, metrics.Status) {
 			at, gone := failed[call.Task]
-			if gone && at <= c.nowMs {
-				t.Fatalf("%s is released at %v, its task failed at %v", nodeIDOf(call), c.nowMs, at)
+			if gone && at <= clock.nowMs {
+				t.Fatalf("%s is released at %v, its task failed at %v", nodeIDOf(call), clock.nowMs, at)
 			}
 
 			ms, status := serveAsEncoded(call)
@@ -314,14 +337,15 @@ func TestAFailureEndsItsTask(t *testing.T) {
 			return ms, status
 		}
 
-		for c.step() {
+		for clock.step() {
 		}
 
 		// The calls of a failed task are skipped, except those that were released.
+		skipped := 0
 		for task := range failed {
 			skipped += task.Calls()
 		}
-		for _, call := range c.calls {
+		for _, call := range clock.calls {
 			if _, gone := failed[call.Task]; gone {
 				skipped--
 			}
@@ -335,21 +359,23 @@ func TestAFailureEndsItsTask(t *testing.T) {
 // A release at an instant at which nothing is due changes nothing.
 func TestEarlyReleaseHasNoEffect(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, endStatuses...), drawSettings(t)
+		tasks := drawTrace(t, endStatuses...)
+		s := drawSettings(t)
 		want := playToEnd(mustNew(t, tasks, s, workload.Limits{}), serveAsEncoded).calls
 
-		c := &virtualClock{driver: mustNew(t, tasks, s, workload.Limits{}), serve: serveAsEncoded}
-		for more := true; more; more = c.step() {
-			if next := c.nextEventMs(); !math.IsInf(next, 1) && rapid.Bool().Draw(t, "early") {
-				now := c.nowMs + (next-c.nowMs)/2
-				if now < next && len(c.driver.Release(now, nil)) > 0 {
+		clock := &virtualClock{driver: mustNew(t, tasks, s, workload.Limits{}), serve: serveAsEncoded}
+		for more := true; more; more = clock.step() {
+			next := clock.nextEventMs()
+			if !math.IsInf(next, 1) && rapid.Bool().Draw(t, "early") {
+				now := clock.nowMs + (next-clock.nowMs)/2
+				if now < next && len(clock.driver.Release(now, nil)) > 0 {
 					t.Fatalf("released at %v, before %v", now, next)
 				}
 			}
 		}
 
-		if !slices.Equal(c.calls, want) {
-			t.Fatalf("calls\n got %v\nwant %v", c.calls, want)
+		if !slices.Equal(clock.calls, want) {
+			t.Fatalf("calls\n got %v\nwant %v", clock.calls, want)
 		}
 	})
 }
@@ -357,7 +383,8 @@ func TestEarlyReleaseHasNoEffect(t *testing.T) {
 // In mode trace, a late release returns all overdue calls.
 func TestLateReleaseReturnsAllOverdueCalls(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, metrics.Completed), drawRecordedTimes(t)
+		tasks := drawTrace(t, metrics.Completed)
+		s := drawRecordedTimes(t)
 		for _, task := range tasks {
 			for i := range task.Nodes {
 				for k := range task.Nodes[i].After {
@@ -372,7 +399,8 @@ func TestLateReleaseReturnsAllOverdueCalls(t *testing.T) {
 			want = timely.Release(next, want)
 		}
 
-		if got := mustNew(t, tasks, s, workload.Limits{}).Release(1e6, nil); !slices.Equal(got, want) {
+		late := mustNew(t, tasks, s, workload.Limits{})
+		if got := late.Release(1e6, nil); !slices.Equal(got, want) {
 			t.Fatalf("calls\n got %v\nwant %v", got, want)
 		}
 	})

@@ -103,7 +103,8 @@ func TestOnlyUnnamedTasksThatWaitedForEachOtherBecomeAClosedLoop(t *testing.T) {
 			if c.want == nil {
 				wantMs = c.starts
 			}
-			expectStarts(t, trace.Of(header, tasks...), s, forEach(c.serviceMs), wantMs, c.want != nil)
+			recording := trace.Of(header, tasks...)
+			expectStarts(t, recording, s, forEach(c.serviceMs), wantMs, c.want != nil)
 		})
 	}
 }
@@ -167,10 +168,15 @@ func TestAPoolThatKeepsItsRecordedTimesGetsAFinding(t *testing.T) {
 		workers int
 		want    []metrics.Weight
 	}{
-		"a replay of named jobs": {namedTasks, []workload.Option{workload.LateFeedback()}, 3, []metrics.Weight{metrics.Caution}},
-		"a simulation":           {guessedTasks, nil, 3, []metrics.Weight{metrics.Caution}},
-		"one job after another":  {namedTasks, nil, 1, []metrics.Weight{metrics.Note}},
-		"a server's log":         {trace.Header{}, nil, 3, nil},
+		"a replay of named jobs": {
+			header:  namedTasks,
+			options: []workload.Option{workload.LateFeedback()},
+			workers: 3,
+			want:    []metrics.Weight{metrics.Caution},
+		},
+		"a simulation":          {header: guessedTasks, options: nil, workers: 3, want: []metrics.Weight{metrics.Caution}},
+		"one job after another": {header: namedTasks, options: nil, workers: 1, want: []metrics.Weight{metrics.Note}},
+		"a server's log":        {header: trace.Header{}, options: nil, workers: 3, want: nil},
 	} {
 		latenciesMs := slices.Repeat([]float64{1000}, 9)
 		startsMs := poolStarts(c.workers, latenciesMs)

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -22,18 +23,23 @@ type measuredRun struct {
 }
 
 // playAndMeasure plays tasks on two GPUs and reports rows in arrival order, as a real loop does.
-func playAndMeasure(t rapid.TB, tasks memoryTrace, s workload.Settings, w metrics.Window, serve fakeServer) (m measuredRun) {
+func playAndMeasure(t rapid.TB, tasks memoryTrace, s workload.Settings, w metrics.Window, serve fakeServer) (run measuredRun) {
 	results := metrics.NewTasks(w, func(task *metrics.Task) error {
-		m.tasks = append(m.tasks, *task)
+		run.tasks = append(run.tasks, *task)
 		return nil
 	})
 	defer results.Close()
 
 	d, err := workload.New(tasks, s, workload.Limits{}, workload.ReportTasks(results))
-	m.virtualClock = &virtualClock{driver: d, serve: serve}
-	for next := 0; err == nil && m.step(); {
-		for ; err == nil && next < len(m.calls) && (len(m.busy) == 0 || int(m.busy[0].call.Row) > next); next++ {
-			c := m.calls[next]
+	run.virtualClock = &virtualClock{driver: d, serve: serve}
+
+	// hasEnded reports whether a call and all earlier ones have ended.
+	hasEnded := func(row int) bool {
+		return row < len(run.calls) && (len(run.busy) == 0 || int(run.busy[0].call.Row) > row)
+	}
+	for next := 0; err == nil && run.step(); {
+		for ; err == nil && hasEnded(next); next++ {
+			c := run.calls[next]
 			ms, status := serve(c)
 			err = results.Add(&metrics.Row{
 				ArrivalMs:    c.DueMs,
@@ -46,12 +52,12 @@ func playAndMeasure(t rapid.TB, tasks memoryTrace, s workload.Settings, w metric
 	}
 
 	if err == nil {
-		m.summary, err = results.Summary(2)
+		run.summary, err = results.Summary(2)
 	}
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	return m
+	return run
 }
 
 func TestTheMakespanSplitsIntoModelToolsAndWaiting(t *testing.T) {
@@ -67,7 +73,7 @@ func TestTheMakespanSplitsIntoModelToolsAndWaiting(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	m := playAndMeasure(t, tasks, workload.Defaults(), metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
+	run := playAndMeasure(t, tasks, workload.Defaults(), metrics.Window{}, serveIn100Ms)
 
 	// The model runs from 0 to 150 ms and from 800 to 900, only tools from 150 to 300 and from 900 to 1000, and the user
 	// thinks in between.
@@ -86,14 +92,18 @@ func TestTheMakespanSplitsIntoModelToolsAndWaiting(t *testing.T) {
 		CachedTokens: -1,
 		Measured:     true,
 	}
-	if m.tasks[0] != want {
-		t.Errorf("got  %+v\nwant %+v", m.tasks[0], want)
+	if run.tasks[0] != want {
+		t.Errorf("got  %+v\nwant %+v", run.tasks[0], want)
 	}
 
 	// One task takes a second on two GPUs. A call has 4 tokens in 100 ms, and "fix" starts at 800 ms instead of 900.
-	if s := m.summary; s.PerHour != 3600 || s.PerUser != 3600 || s.PerGPU != 1800 || s.Interactivity != 40 || s.Moved.Min != -100 || s.Moved.N != 2 {
-		t.Errorf("summary %+v", s)
-	}
+	summary := run.summary
+	expect.Equal(t, "tasks an hour", summary.PerHour, 3600)
+	expect.Equal(t, "for each user", summary.PerUser, 3600)
+	expect.Equal(t, "for each GPU", summary.PerGPU, 1800)
+	expect.Equal(t, "interactivity", summary.Interactivity, 40)
+	expect.Equal(t, "the furthest move ahead", summary.Moved.Min, -100)
+	expect.Equal(t, "calls with a recorded time", summary.Moved.N, 2)
 }
 
 // drawTaskSettings adds the settings that act inside tasks.
@@ -111,7 +121,7 @@ func drawTaskSettings(t *rapid.T) workload.Settings {
 	return s
 }
 
-// outcomeWithPriming is like outcome, except that priming calls complete.
+// outcomeWithPriming is like [serveAsEncoded], except that priming calls complete.
 func outcomeWithPriming(c workload.Call) (float64, metrics.Status) {
 	if nodeOf(c).Extends < 0 {
 		return 1, metrics.Completed
@@ -121,34 +131,38 @@ func outcomeWithPriming(c workload.Call) (float64, metrics.Status) {
 
 func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, s := drawTrace(t, metrics.Completed, metrics.Completed, metrics.Rejected, metrics.Failed), drawTaskSettings(t)
+		tasks := drawTrace(t, metrics.Completed, metrics.Completed, metrics.Rejected, metrics.Failed)
+		s := drawTaskSettings(t)
 
-		m := playAndMeasure(t, tasks, s, metrics.Window{}, outcomeWithPriming)
+		run := playAndMeasure(t, tasks, s, metrics.Window{}, outcomeWithPriming)
 
-		left := m.driver.NotReleased()
-		if n := len(m.calls) + int(left[metrics.PredecessorFailed]+left[metrics.BeforeSnapshot]); n != m.driver.Counts().InTrace || !m.driver.Drained() {
-			t.Fatalf("%d calls are accounted for: %+v", n, m.driver.Counts())
+		left := run.driver.NotReleased()
+		accounted := len(run.calls) + int(left[metrics.PredecessorFailed]+left[metrics.BeforeSnapshot])
+		if accounted != run.driver.Counts().InTrace || !run.driver.Drained() {
+			t.Fatalf("%d calls are accounted for: %+v", accounted, run.driver.Counts())
 		}
-		if len(m.tasks) != len(tasks) || m.summary.Unfinished > 0 {
-			t.Fatalf("results of %d tasks: %+v", len(tasks), m.tasks)
+		if len(run.tasks) != len(tasks) || run.summary.Unfinished > 0 {
+			t.Fatalf("results of %d tasks: %+v", len(tasks), run.tasks)
 		}
 
-		starts := dueMsByNodeID(m.calls)
-		for _, c := range m.calls {
+		starts := dueMsByNodeID(run.calls)
+		for _, c := range run.calls {
 			for _, e := range nodeOf(c).After {
 				from := workload.Call{Task: c.Task, Node: e.From}
-				if ms, _ := outcomeWithPriming(from); nodeOf(from).Kind == trace.LLM && e.Trigger == trace.Completion && c.DueMs < starts[nodeIDOf(from)]+ms {
+				serviceMs, _ := outcomeWithPriming(from)
+				awaitsAnswer := nodeOf(from).Kind == trace.LLM && e.Trigger == trace.Completion
+				if awaitsAnswer && c.DueMs < starts[nodeIDOf(from)]+serviceMs {
 					t.Fatalf("%s starts before %s has ended", nodeIDOf(c), nodeIDOf(from))
 				}
 			}
 		}
 
-		for _, task := range m.tasks {
+		for _, task := range run.tasks {
 			if math.Abs(task.InModelMs+task.InToolsMs+task.WaitingMs-task.MakespanMs()) > 1e-5 {
 				t.Fatalf("the parts do not add up: %+v", task)
 			}
 
-			beside := slices.DeleteFunc(slices.Clone(m.tasks), func(o metrics.Task) bool {
+			beside := slices.DeleteFunc(slices.Clone(run.tasks), func(o metrics.Task) bool {
 				return o.StartMs > task.StartMs || o.EndMs <= task.StartMs
 			})
 			if s.Concurrency != nil && len(beside) > *s.Concurrency {
@@ -160,28 +174,31 @@ func TestRandomGraphsKeepOrderSlotsAndCounts(t *testing.T) {
 
 func TestATaskCountsIfItEndsInsideTheWindow(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tasks, warmUp := drawTrace(t, metrics.Completed), rapid.IntRange(1, 4).Draw(t, "warm-up")
-		m := playAndMeasure(t, tasks, drawSettings(t), metrics.Window{WarmUp: &metrics.WarmUp{Tasks: &warmUp}, Seconds: new(0.025)}, serveAsEncoded)
+		tasks := drawTrace(t, metrics.Completed)
+		warmUp := rapid.IntRange(1, 4).Draw(t, "warm-up")
+		window := metrics.Window{WarmUp: &metrics.WarmUp{Tasks: &warmUp}, Seconds: new(0.025)}
+
+		run := playAndMeasure(t, tasks, drawSettings(t), window, serveAsEncoded)
 
 		// The window opens when the last task of the warm-up ends, or never if there are too few tasks.
 		ends := slices.Repeat([]float64{math.Inf(1)}, warmUp)
-		for _, task := range m.tasks {
+		for _, task := range run.tasks {
 			ends = append(ends, task.EndMs)
 		}
 		slices.Sort(ends)
 		inside := func(ms float64) bool { return ms > ends[warmUp-1] && ms <= ends[warmUp-1]+25 }
 
-		for _, task := range m.tasks {
+		for _, task := range run.tasks {
 			if task.Measured != inside(task.EndMs) {
 				t.Fatalf("window from %v ms: %+v", ends[warmUp-1], task)
 			}
 		}
 
-		calls := slices.DeleteFunc(m.calls, func(c workload.Call) bool {
+		calls := slices.DeleteFunc(run.calls, func(c workload.Call) bool {
 			return !inside(c.DueMs + float64(nodeOf(c).InputTokens))
 		})
-		if int(m.summary.Calls) != len(calls) {
-			t.Fatalf("%d calls are measured, want %d", m.summary.Calls, len(calls))
+		if int(run.summary.Calls) != len(calls) {
+			t.Fatalf("%d calls are measured, want %d", run.summary.Calls, len(calls))
 		}
 	})
 }

@@ -25,7 +25,8 @@ func letterTasks(t *testing.T) memoryTrace {
 
 // firstRounds returns the letters of the first four rounds that one user plays.
 func firstRounds(t *testing.T, letters trace.Trace, seed uint64) (rounds []string) {
-	driver, err := workload.New(letters, withProfileDuration(ofUsers(1), 20), workload.Limits{}, workload.Seed(seed))
+	s := withProfileDuration(ofUsers(1), 20)
+	driver, err := workload.New(letters, s, workload.Limits{}, workload.Seed(seed))
 	expect.NoError(t, err)
 
 	sentLetters := ""
@@ -66,5 +67,8 @@ func TestEachRoundHasEveryTaskOnceInItsOwnOrder(t *testing.T) {
 
 func TestAFixedOrderRepeatsTheFirstRound(t *testing.T) {
 	firstRound := firstRounds(t, letterTasks(t), 1)[:1]
-	expect.Equal(t, "rounds", firstRounds(t, tasks.FixedOrder{Trace: letterTasks(t)}, 1), slices.Repeat(firstRound, 4))
+
+	rounds := firstRounds(t, tasks.FixedOrder{Trace: letterTasks(t)}, 1)
+
+	expect.Equal(t, "rounds", rounds, slices.Repeat(firstRound, 4))
 }

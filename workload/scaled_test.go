@@ -6,16 +6,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
 
 // scaledAtRate returns the names and arrivals of the copies of 13 tasks that arrive once a second.
 func scaledAtRate(t *testing.T, process string, factor float64, seed int64) (names []string, arrivalsMs []float64) {
-	var given []*trace.Task
+	var originals []*trace.Task
 	for i := range 13 {
 		id := fmt.Sprint(i)
-		given = append(given, &trace.Task{
+		originals = append(originals, &trace.Task{
 			ID:        id,
 			ReleaseMs: float64(i * i),
 			Nodes:     []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: 8, OutputTokens: 2}},
@@ -27,7 +28,7 @@ func scaledAtRate(t *testing.T, process string, factor float64, seed int64) (nam
 	s.Rate = new(1.0)
 	s.Scale = &factor
 
-	all, err := workload.Drawn(trace.Of(trace.Header{}, given...), s.DrawnArrivals(), seed)
+	all, err := workload.Drawn(trace.Of(trace.Header{}, originals...), s.DrawnArrivals(), seed)
 	if err == nil {
 		all, err = workload.Scaled(all, s, workload.Limits{}, seed)
 	}
@@ -42,9 +43,10 @@ func scaledAtRate(t *testing.T, process string, factor float64, seed int64) (nam
 		t.Fatal(err)
 	}
 
-	if r := all.Report(); r.Tasks != len(names) || r.FirstMs != arrivalsMs[0] || r.LastMs != arrivalsMs[len(names)-1] {
-		t.Errorf("the report %+v is not that of the tasks", r)
-	}
+	report := all.Report()
+	expect.Equal(t, "reported tasks", report.Tasks, len(names))
+	expect.Equal(t, "the reported first arrival", report.FirstMs, arrivalsMs[0])
+	expect.Equal(t, "the reported last arrival", report.LastMs, arrivalsMs[len(names)-1])
 	return names, arrivalsMs
 }
 
@@ -54,7 +56,8 @@ func TestCopiesOfFewTasksArriveMixedAndAtTheAskedRate(t *testing.T) {
 			names, ms := scaledAtRate(t, process, 32, seed)
 
 			// There are 13 × 32 = 416 copies, so a quarter has 104, and 8 of each task.
-			if rate := 1000 * float64(len(ms)-1) / ms[len(ms)-1]; len(ms) != 416 || math.Abs(rate/32-1) > tolerance {
+			rate := 1000 * float64(len(ms)-1) / ms[len(ms)-1]
+			if len(ms) != 416 || math.Abs(rate/32-1) > tolerance {
 				t.Errorf("%s, seed %d: %d tasks at %g a second, want 416 at 32", process, seed, len(ms), rate)
 			}
 
@@ -76,20 +79,22 @@ func TestALargerFactorKeepsTheOrderAndTheGapsOfDrawnArrivals(t *testing.T) {
 	fewer, fewerMs := scaledAtRate(t, "poisson", 8, 1)
 	more, moreMs := scaledAtRate(t, "poisson", 8.4, 1)
 
-	found := 1
-	for i := 1; i < len(more) && found < len(fewer); i++ {
-		if more[i] != fewer[found] {
+	matched := 1
+	for i := 1; i < len(more) && matched < len(fewer); i++ {
+		if more[i] != fewer[matched] {
 			continue
 		}
 
 		// The gaps shrink by a factor of 8.4 / 8 = 1.05.
-		if was, is := fewerMs[found]-fewerMs[found-1], moreMs[i]-moreMs[i-1]; math.Abs(was/is-1.05)*is > 0.01 {
-			t.Errorf("the gap before %s was %g ms and is %g", more[i], was, is)
+		oldGapMs := fewerMs[matched] - fewerMs[matched-1]
+		newGapMs := moreMs[i] - moreMs[i-1]
+		if math.Abs(oldGapMs/newGapMs-1.05)*newGapMs > 0.01 {
+			t.Errorf("the gap before %s was %g ms and is %g", more[i], oldGapMs, newGapMs)
 		}
-		found++
+		matched++
 	}
 
-	if found != len(fewer) || len(more) == len(fewer) {
-		t.Errorf("%d of %d tasks are among the %d, in their order", found, len(fewer), len(more))
+	if matched != len(fewer) || len(more) == len(fewer) {
+		t.Errorf("%d of %d tasks are among the %d, in their order", matched, len(fewer), len(more))
 	}
 }

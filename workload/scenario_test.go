@@ -112,7 +112,8 @@ func (s *driverScenario) loadTrace(t *testing.T, td *datadriven.TestData) string
 }
 
 func (s *driverScenario) startDriver(t *testing.T, td *datadriven.TestData) string {
-	settings, limits := workload.Defaults(), workload.Limits{}
+	settings := workload.Defaults()
+	var limits workload.Limits
 	if td.HasArg("concurrency") || td.HasArg("max_in_flight") {
 		settings.Mode = workload.ModeConcurrency
 	}
@@ -177,7 +178,8 @@ func (s *driverScenario) releaseCalls(t *testing.T, td *datadriven.TestData) str
 }
 
 func (s *driverScenario) endCall(t *testing.T, td *datadriven.TestData) string {
-	s.driver.Done(s.rowOfNamedCall(t, td), workload.Outcome{Status: statusArg(td)}, nowArg(t, td))
+	row := s.rowOfNamedCall(t, td)
+	s.driver.Done(row, workload.Outcome{Status: statusArg(td)}, nowArg(t, td))
 	return s.formatNextRelease()
 }
 

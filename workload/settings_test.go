@@ -3,10 +3,10 @@ package workload_test
 import (
 	"encoding/json"
 	"math"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -25,9 +25,9 @@ func TestSettingsRoundTrip(t *testing.T) {
 		}
 
 		var back workload.Settings
-		if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(back, c.s) || back.Validate() != nil {
-			t.Fatalf("read back as %+v, %v", back, err)
-		}
+		expect.NoError(t, json.Unmarshal(text, &back))
+		expect.Equal(t, "read back", back, c.s)
+		expect.NoError(t, back.Validate())
 	}
 }
 
@@ -37,15 +37,17 @@ func TestLimitsAreNotNegative(t *testing.T) {
 		timeMs   float64
 		want     string
 	}{
-		{0, 0, ""},
-		{7, 1e6, ""},
-		{-1, 1, "requests must be at least 0, but is -1."},
-		{1, -1, "max_sim_time_ms must be a finite time of at least 0 ms, but is -1."},
-		{1, math.NaN(), "max_sim_time_ms must be a finite time of at least 0 ms, but is NaN."},
-		{1, math.Inf(1), "max_sim_time_ms must be a finite time of at least 0 ms, but is +Inf."},
+		{requests: 0, timeMs: 0, want: ""},
+		{requests: 7, timeMs: 1e6, want: ""},
+		{requests: -1, timeMs: 1, want: "requests must be at least 0, but is -1."},
+		{requests: 1, timeMs: -1, want: "max_sim_time_ms must be a finite time of at least 0 ms, but is -1."},
+		{requests: 1, timeMs: math.NaN(), want: "max_sim_time_ms must be a finite time of at least 0 ms, but is NaN."},
+		{requests: 1, timeMs: math.Inf(1), want: "max_sim_time_ms must be a finite time of at least 0 ms, but is +Inf."},
 	} {
+		limits := workload.Limits{Requests: &c.requests, MaxSimTimeMs: &c.timeMs}
+
 		got := ""
-		if err := (workload.Limits{Requests: &c.requests, MaxSimTimeMs: &c.timeMs}).Validate(); err != nil {
+		if err := limits.Validate(); err != nil {
 			got = err.Error()
 		}
 		if got != c.want {

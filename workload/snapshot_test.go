@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -33,7 +34,8 @@ func twoAgents(t *testing.T) (memoryTrace, workload.Settings) {
 func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 	tasks, s := twoAgents(t)
 	run := func(ms float64) *virtualClock {
-		return playToEnd(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return ms, metrics.Completed })
+		d := mustNew(t, tasks, s, workload.Limits{})
+		return playToEnd(d, endEachCall(ms, metrics.Completed))
 	}
 
 	warm, cold := run(1), run(0)
@@ -41,7 +43,10 @@ func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 	// Each of the two tasks is primed in 12 rounds of 1 ms, which alternate between its sessions.
 	for i, c := range warm.calls[:24] {
 		round := i / 2
-		if n := nodeOf(c); c.DueMs != float64(round) || c.Task.ID != tasks[i%2].ID || n.OutputTokens != 1 || n.InputTokens != []int32{191, 128}[round%2] {
+		wantInput := []int32{191, 128}[round%2]
+		n := nodeOf(c)
+		isInTurn := c.DueMs == float64(round) && c.Task.ID == tasks[i%2].ID
+		if !isInTurn || n.OutputTokens != 1 || n.InputTokens != wantInput {
 			t.Errorf("priming call %d at %v ms: %+v", i, c.DueMs, n)
 		}
 	}
@@ -49,32 +54,34 @@ func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 	var resumed []string
 	for i, c := range warm.calls[24:] {
 		coldMs := cold.calls[24+i].DueMs
-		if cutMs := nodeOf(c).Details.Recorded.StartMs - coldMs; c.DueMs != 12+coldMs || cutMs < 25 || cutMs > 75 {
+		cutMs := nodeOf(c).Details.Recorded.StartMs - coldMs
+		if c.DueMs != 12+coldMs || cutMs < 25 || cutMs > 75 {
 			t.Errorf("%s is due at %v ms, and at %v ms if priming takes no time", nodeIDOf(c), c.DueMs, coldMs)
 		}
 		resumed = append(resumed, nodeIDOf(c))
 	}
 
 	slices.Sort(resumed)
-	if left := warm.driver.NotReleased(); strings.Join(resumed, "") != "ccdd" || left[metrics.BeforeSnapshot] != 4 {
-		t.Errorf("resumed %v, not released %v", resumed, left)
-	}
+	expect.Equal(t, "resumed calls", strings.Join(resumed, ""), "ccdd")
+	expect.Equal(t, "calls before the snapshot", warm.driver.NotReleased()[metrics.BeforeSnapshot], 4)
 }
 
 func TestASnapshotFailsWithAPrimingCall(t *testing.T) {
 	tasks, s := twoAgents(t)
-	c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Failed })
+	d := mustNew(t, tasks, s, workload.Limits{})
 
-	if err := c.driver.Err(); err == nil || !strings.Contains(err.Error(), "b~prime0") || len(c.calls) != 2 {
-		t.Errorf("%d calls, error %v", len(c.calls), err)
-	}
+	clock := playToEnd(d, endEachCall(1, metrics.Failed))
+
+	expect.Says(t, "the error", d.Err(), "b~prime0")
+	expect.Equal(t, "calls", len(clock.calls), 2)
 }
 
 func TestASnapshotIgnoresARejectedPrimingCall(t *testing.T) {
 	tasks, s := twoAgents(t)
-	c := playToEnd(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Rejected })
+	d := mustNew(t, tasks, s, workload.Limits{})
 
-	if err := c.driver.Err(); err != nil || len(c.calls) != 28 {
-		t.Errorf("%d calls, error %v", len(c.calls), err)
-	}
+	clock := playToEnd(d, endEachCall(1, metrics.Rejected))
+
+	expect.NoError(t, d.Err())
+	expect.Equal(t, "priming and resumed calls", len(clock.calls), 24+4)
 }

@@ -26,7 +26,11 @@ func TestOnlyALogOfUpTo2000CallsIsReadAgainForItsCopies(t *testing.T) {
 		calls  int
 		source string
 		want   bool
-	}{{2000, "", true}, {2001, "", false}, {2001, "record", true}} {
+	}{
+		{calls: 2000, source: "", want: true},
+		{calls: 2001, source: "", want: false},
+		{calls: 2001, source: "record", want: true},
+	} {
 		log := &tasks.Derived{
 			Counts: trace.Report{Calls: c.calls},
 			Open:   func() (trace.Source, error) { return nil, errRead },
@@ -34,6 +38,8 @@ func TestOnlyALogOfUpTo2000CallsIsReadAgainForItsCopies(t *testing.T) {
 		log.Head.Depth = trace.Tokens
 		log.Head.Source.Format = c.source
 
-		expect.Equal(t, c, errors.Is(addReuseFinding(log, Settings{}, new(metrics.Findings)), errRead), c.want)
+		err := addReuseFinding(log, Settings{}, new(metrics.Findings))
+
+		expect.Equal(t, c, errors.Is(err, errRead), c.want)
 	}
 }

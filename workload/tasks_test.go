@@ -115,15 +115,18 @@ func parseEdges(t *trace.Task, list string) ([]trace.Edge, error) {
 			}
 		}
 
-		switch p := strings.Split(name, ":"); {
-		case p[0] == "dispatch" && len(p) == 2:
-			e.Trigger, name = trace.Dispatch, p[1]
-		case p[0] == "output" && len(p) == 3:
-			at, err := strconv.ParseInt(p[2], 10, 32)
+		switch parts := strings.Split(name, ":"); {
+		case parts[0] == "dispatch" && len(parts) == 2:
+			e.Trigger = trace.Dispatch
+			name = parts[1]
+		case parts[0] == "output" && len(parts) == 3:
+			at, err := strconv.ParseInt(parts[2], 10, 32)
 			if err != nil {
 				return nil, err
 			}
-			e.Trigger, e.AtOutput, name = trace.Output, int32(at), p[1]
+			e.Trigger = trace.Output
+			e.AtOutput = int32(at)
+			name = parts[1]
 		}
 
 		e.From = int32(nodeNamed(t, name))

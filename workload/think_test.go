@@ -31,13 +31,13 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 		s.ThinkSpread = &c.spread
 		s.IdleCaps = &workload.IdleCaps{TaskS: &c.capS, GlobalS: &c.capS}
 
-		m := playAndMeasure(t, mustParse(t, c.task), s, metrics.Window{}, func(workload.Call) (float64, metrics.Status) { return 100, metrics.Completed })
+		run := playAndMeasure(t, mustParse(t, c.task), s, metrics.Window{}, serveIn100Ms)
 
 		// As recorded, a task has two calls of 100 ms and a pause of 20 s.
-		unloaded := m.driver.Unloaded(workload.Makespans{"A": 20_200})
+		unloaded := run.driver.Unloaded(workload.Makespans{"A": 20_200})
 		var pausesS []float64
 		var moments metrics.Moments
-		for _, task := range m.tasks {
+		for _, task := range run.tasks {
 			if task.Resumed || task.Status != metrics.Completed {
 				continue
 			}
@@ -51,7 +51,8 @@ func TestCopiesDrawThinkTimesWithTheStatedMean(t *testing.T) {
 
 		got := []float64{slices.Min(pausesS), moments.Mean, slices.Max(pausesS)}
 		want := []float64{20 - c.reachS, 20, 20 + c.reachS}
-		if !slices.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) <= 0.001+0.04*c.reachS }) {
+		isClose := func(a, b float64) bool { return math.Abs(a-b) <= 0.001+0.04*c.reachS }
+		if !slices.EqualFunc(got, want, isClose) {
 			t.Errorf("%s: the least, mean and longest pause are %v s, want %v", name, got, want)
 		}
 	}

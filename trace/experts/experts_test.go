@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -46,7 +47,8 @@ func anyTable(t *rapid.T, layers, topK int) *experts.Table {
 func TestTablesReadBack(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
-		path := experts.Path(filepath.Join(dir, "t.jsonl"+rapid.SampledFrom([]string{"", ".gz", ".zst"}).Draw(r, "packed")))
+		suffix := rapid.SampledFrom([]string{"", ".gz", ".zst"}).Draw(r, "packed")
+		path := experts.Path(filepath.Join(dir, "t.jsonl"+suffix))
 		w, err := experts.Create(path)
 		if err != nil {
 			r.Fatal(err)
@@ -90,12 +92,10 @@ func TestTablesReadBack(t *testing.T) {
 func TestAnAbortedFileLeavesNothing(t *testing.T) {
 	dir := t.TempDir()
 	w, err := experts.Create(filepath.Join(dir, "a"))
-	if err == nil {
-		err = w.Add("k", experts.NewTable(1, 1, 1))
-	}
-	if err == nil {
-		err = w.Abort()
-	}
+	expect.NoError(t, err)
+	expect.NoError(t, w.Add("k", experts.NewTable(1, 1, 1)))
+
+	err = w.Abort()
 
 	if left, _ := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Fatal(left, err)
@@ -114,12 +114,13 @@ func TestTablesOfOneFileHaveOneShape(t *testing.T) {
 		layers, top int
 		want        string
 	}{
-		{"a", 2, 2, ""},
-		{"b", 2, 2, ""},
-		{"b", 2, 2, `the key "b" is taken in the file of experts`},
-		{"c", 2, 1, `key "c": a table has 2 layers × 1 experts, but an earlier one has 2 × 2`},
+		{key: "a", layers: 2, top: 2, want: ""},
+		{key: "b", layers: 2, top: 2, want: ""},
+		{key: "b", layers: 2, top: 2, want: `the key "b" is taken in the file of experts`},
+		{key: "c", layers: 2, top: 1, want: `key "c": a table has 2 layers × 1 experts, but an earlier one has 2 × 2`},
 	} {
-		if err := w.Add(c.key, experts.NewTable(3, c.layers, c.top)); fmt.Sprint(err) != c.want && (err != nil || c.want != "") {
+		err := w.Add(c.key, experts.NewTable(3, c.layers, c.top))
+		if fmt.Sprint(err) != c.want && (err != nil || c.want != "") {
 			t.Errorf("%s: %v, want %s", c.key, err, c.want)
 		}
 	}
@@ -133,9 +134,8 @@ func TestKeptPrefixInheritsExperts(t *testing.T) {
 		t.Fatal(err)
 	}
 	add := func(key string, ids ...uint16) {
-		if err := w.Add(key, &experts.Table{Rows: len(ids), Layers: 1, TopK: 1, IDs: ids}); err != nil {
-			t.Fatal(err)
-		}
+		table := &experts.Table{Rows: len(ids), Layers: 1, TopK: 1, IDs: ids}
+		expect.NoError(t, w.Add(key, table))
 	}
 	add("a", 10, 11, 12, 13)
 	add("b", 24, 0, 26)
@@ -172,7 +172,12 @@ func TestKeptPrefixInheritsExperts(t *testing.T) {
 	}}
 
 	const hole = experts.Hole
-	for i, want := range [][]uint16{{10, 11, 12, 13}, {10, 11, 12, 13, 24, hole, 26}, {10, 11, hole, hole}, nil} {
+	for i, want := range [][]uint16{
+		{10, 11, 12, 13},
+		{10, 11, 12, 13, 24, hole, 26},
+		{10, 11, hole, hole},
+		nil,
+	} {
 		whole, err := f.Whole(task, i)
 		if err != nil {
 			t.Fatal(err)
@@ -185,8 +190,9 @@ func TestKeptPrefixInheritsExperts(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("node %d: %v, want %v", i, got, want)
 		}
-		if i == 1 && (whole.Known() != 6 || !slices.Equal(whole.Holes(0), [][2]int32{{5, 6}})) {
-			t.Errorf("%d known, holes %v", whole.Known(), whole.Holes(0))
+		if i == 1 {
+			expect.Equal(t, "known positions", whole.Known(), 6)
+			expect.Equal(t, "holes", whole.Holes(0), [][2]int32{{5, 6}})
 		}
 	}
 
@@ -201,15 +207,10 @@ func TestKeysOfSeveralFilesArePrefixed(t *testing.T) {
 	for i, name := range []string{"a", "b.zst"} {
 		path := filepath.Join(t.TempDir(), name)
 		w, err := experts.Create(path)
-		if err == nil {
-			err = w.Add("s1/0", &experts.Table{Rows: 1, Layers: 1, TopK: 1, IDs: []uint16{uint16(i)}})
-		}
-		if err == nil {
-			err = w.Close()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		expect.NoError(t, err)
+		table := &experts.Table{Rows: 1, Layers: 1, TopK: 1, IDs: []uint16{uint16(i)}}
+		expect.NoError(t, w.Add("s1/0", table))
+		expect.NoError(t, w.Close())
 		paths = append(paths, path)
 	}
 
@@ -225,7 +226,8 @@ func TestKeysOfSeveralFilesArePrefixed(t *testing.T) {
 		}
 	}
 
-	if _, err := experts.OpenAll(append(paths, "none"), []string{"", "", ""}); !errors.Is(err, os.ErrNotExist) {
+	_, err = experts.OpenAll(append(paths, "none"), []string{"", "", ""})
+	if !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 }
@@ -244,9 +246,9 @@ func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, key := range []string{"a", "b", "c"} {
-		if err := w.Add(key, &experts.Table{Rows: 1, Layers: 1, TopK: 1, IDs: []uint16{uint16(key[0])}}); err != nil {
-			t.Fatal(err)
-		}
+		ids := []uint16{uint16(key[0])}
+		table := &experts.Table{Rows: 1, Layers: 1, TopK: 1, IDs: ids}
+		expect.NoError(t, w.Add(key, table))
 	}
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
@@ -255,28 +257,29 @@ func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 	node := func(key string) trace.Node {
 		return trace.Node{Details: &trace.Details{Experts: &trace.Experts{Key: key}}}
 	}
-	task := &trace.Task{Nodes: []trace.Node{node("c"), {}, node("a"), node("a"), node("never recorded")}}
+	nodes := []trace.Node{node("c"), {}, node("a"), node("a"), node("never recorded")}
+	task := &trace.Task{Nodes: nodes}
 
-	for _, fails := range []error{nil, errors.New("no room")} {
-		path := filepath.Join(dir, fmt.Sprint("some ", fails))
+	for _, closeErr := range []error{nil, errors.New("no room")} {
+		path := filepath.Join(dir, fmt.Sprint("some ", closeErr))
 		from, err := experts.Open(filepath.Join(dir, "all"))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		both, err := experts.Along(discardSink{fails}, path, from)
+		sink, err := experts.Along(discardSink{closeErr}, path, from)
 		if err == nil {
-			err = both.Write(task)
+			err = sink.Write(task)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := both.Close(); !errors.Is(err, fails) {
+		if err := sink.Close(); !errors.Is(err, closeErr) {
 			t.Fatal(err)
 		}
 
-		some, err := experts.Open(path)
-		if fails != nil {
+		copied, err := experts.Open(path)
+		if closeErr != nil {
 			if !errors.Is(err, os.ErrNotExist) {
 				t.Error("experts without their trace: ", err)
 			}
@@ -285,10 +288,12 @@ func TestOnlyExpertsOfWrittenTasksAreCopied(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if table, err := some.Table("c"); err != nil || table.IDs[0] != 'c' || !slices.Equal(some.Keys(), []string{"a", "c"}) {
-			t.Errorf("%v, %v, %v", some.Keys(), table, err)
-		}
-		if err := some.Close(); err != nil {
+
+		table, err := copied.Table("c")
+		expect.NoError(t, err)
+		expect.Equal(t, "the expert of table c", table.IDs[0], 'c')
+		expect.Equal(t, "keys", copied.Keys(), []string{"a", "c"})
+		if err := copied.Close(); err != nil {
 			t.Error(err)
 		}
 	}
@@ -301,25 +306,60 @@ func TestNPYFilesOfAllWidths(t *testing.T) {
 		numbers []int64
 		want    []uint16
 	}{
-		{1, false, []int64{0, 255}, []uint16{0, 255}},
-		{1, true, []int64{-1, 127}, []uint16{experts.Hole, 127}},
-		{2, false, []int64{256, 1}, []uint16{256, 1}},
-		{2, true, []int64{-1, 300}, []uint16{experts.Hole, 300}},
-		{4, false, []int64{2, 1000}, []uint16{2, 1000}},
-		{4, true, []int64{-5, 1000}, []uint16{experts.Hole, 1000}},
+		{
+			width:   1,
+			signed:  false,
+			numbers: []int64{0, 255},
+			want:    []uint16{0, 255},
+		},
+		{
+			width:   1,
+			signed:  true,
+			numbers: []int64{-1, 127},
+			want:    []uint16{experts.Hole, 127},
+		},
+		{
+			width:   2,
+			signed:  false,
+			numbers: []int64{256, 1},
+			want:    []uint16{256, 1},
+		},
+		{
+			width:   2,
+			signed:  true,
+			numbers: []int64{-1, 300},
+			want:    []uint16{experts.Hole, 300},
+		},
+		{
+			width:   4,
+			signed:  false,
+			numbers: []int64{2, 1000},
+			want:    []uint16{2, 1000},
+		},
+		{
+			width:   4,
+			signed:  true,
+			numbers: []int64{-5, 1000},
+			want:    []uint16{experts.Hole, 1000},
+		},
 	} {
-		got, err := experts.DecodeNPY(npyFile(c.width, c.signed, [3]int{1, 2, 1}, c.numbers))
+		file := npyFile(c.width, c.signed, [3]int{1, 2, 1}, c.numbers)
+		got, err := experts.DecodeNPY(file)
 		if err != nil || !slices.Equal(got.IDs, c.want) {
 			t.Errorf("%d bytes, signed %v: %v, %v, want %v", c.width, c.signed, got, err, c.want)
 		}
 	}
 
+	withEditedHeader := func(width int, from, to string) []byte {
+		file := npyFile(width, false, [3]int{1, 1, 1}, []int64{0})
+		return bytes.Replace(file, []byte(from), []byte(to), 1)
+	}
 	for name, file := range map[string][]byte{
 		"cut":           npyFile(1, false, [3]int{1, 2, 1}, []int64{0}),
 		"too large":     npyFile(4, false, [3]int{1, 1, 1}, []int64{70000}),
-		"one dimension": bytes.Replace(npyFile(1, false, [3]int{1, 1, 1}, []int64{0}), []byte("(1, 1, 1)"), []byte("(1,)     "), 1),
-		"floats":        bytes.Replace(npyFile(4, false, [3]int{1, 1, 1}, []int64{0}), []byte("<u4"), []byte("<f4"), 1),
-		"by columns":    bytes.Replace(npyFile(1, false, [3]int{1, 1, 1}, []int64{0}), []byte("False"), []byte("True "), 1),
+		"one dimension": withEditedHeader(1, "(1, 1, 1)", "(1,)     "),
+		"floats":        withEditedHeader(4, "<u4", "<f4"),
+		"by columns":    withEditedHeader(1, "False", "True "),
 		"not an array":  []byte("hello"),
 	} {
 		if got, err := experts.DecodeNPY(file); err == nil {
@@ -365,16 +405,12 @@ func FuzzOpen(f *testing.F) {
 	for _, name := range []string{"plain", "packed.zst"} {
 		path := filepath.Join(f.TempDir(), name)
 		w, err := experts.Create(path)
-		if err == nil {
-			err = w.Add("k", experts.NewTable(2, 1, 2))
-		}
-		if err == nil {
-			err = w.Close()
-		}
-		file, err2 := os.ReadFile(path)
-		if err != nil || err2 != nil {
-			f.Fatal(err, err2)
-		}
+		expect.NoError(f, err)
+		expect.NoError(f, w.Add("k", experts.NewTable(2, 1, 2)))
+		expect.NoError(f, w.Close())
+
+		file, err := os.ReadFile(path)
+		expect.NoError(f, err)
 		f.Add(file)
 	}
 
@@ -391,7 +427,8 @@ func FuzzOpen(f *testing.F) {
 		defer r.Close()
 
 		for _, key := range r.Keys() {
-			if table, err := r.Table(key); err == nil && len(table.IDs) != table.Rows*table.Layers*table.TopK {
+			table, err := r.Table(key)
+			if err == nil && len(table.IDs) != table.Rows*table.Layers*table.TopK {
 				t.Fatalf("%s: %d ids", key, len(table.IDs))
 			}
 		}

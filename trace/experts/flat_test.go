@@ -16,14 +16,14 @@ func encodeFlatIDs(ids []int32) string {
 
 func TestTheShapeOfFlatExpertsIsInferred(t *testing.T) {
 	for name, m := range map[string]struct{ layers, dense, topK, experts int }{
-		"Mixtral":          {32, 0, 2, 8},
-		"Qwen3 30B":        {48, 0, 8, 128},
-		"gpt-oss":          {36, 0, 4, 128},
-		"DeepSeek V3":      {61, 3, 8, 256},
-		"DeepSeek V2 Lite": {27, 1, 6, 64},
-		"Llama 4 Scout":    {48, 0, 1, 16},
-		"Qwen3 Next":       {48, 0, 10, 512},
-		"tiny":             {4, 0, 4, 16},
+		"Mixtral":          {layers: 32, dense: 0, topK: 2, experts: 8},
+		"Qwen3 30B":        {layers: 48, dense: 0, topK: 8, experts: 128},
+		"gpt-oss":          {layers: 36, dense: 0, topK: 4, experts: 128},
+		"DeepSeek V3":      {layers: 61, dense: 3, topK: 8, experts: 256},
+		"DeepSeek V2 Lite": {layers: 27, dense: 1, topK: 6, experts: 64},
+		"Llama 4 Scout":    {layers: 48, dense: 0, topK: 1, experts: 16},
+		"Qwen3 Next":       {layers: 48, dense: 0, topK: 10, experts: 512},
+		"tiny":             {layers: 4, dense: 0, topK: 4, experts: 16},
 	} {
 		const rows = 12
 		random := rand.New(rand.NewPCG(1, 2))
@@ -38,7 +38,9 @@ func TestTheShapeOfFlatExpertsIsInferred(t *testing.T) {
 		}
 		ids[len(ids)-2], ids[len(ids)-1] = 3, 3 // one impossible choice does not mislead
 
-		if got, err := experts.DecodeFlat(encodeFlatIDs(ids), rows, 0); err != nil || got.Layers != m.layers || got.TopK != m.topK {
+		got, err := experts.DecodeFlat(encodeFlatIDs(ids), rows, 0)
+
+		if err != nil || got.Layers != m.layers || got.TopK != m.topK {
 			t.Errorf("%s: %d layers of %d, %v", name, got.Layers, got.TopK, err)
 		}
 	}
@@ -49,7 +51,8 @@ func FuzzDecodeFlat(f *testing.F) {
 	f.Add(encodeFlatIDs([]int32{1, 2, 3, 70000}), 1, 3)
 
 	f.Fuzz(func(t *testing.T, text string, rows, topK int) {
-		if got, err := experts.DecodeFlat(text, rows, topK); err == nil && got.Rows*got.Layers*got.TopK != len(got.IDs) {
+		got, err := experts.DecodeFlat(text, rows, topK)
+		if err == nil && got.Rows*got.Layers*got.TopK != len(got.IDs) {
 			t.Errorf("%d ids for %d × %d × %d", len(got.IDs), got.Rows, got.Layers, got.TopK)
 		}
 	})

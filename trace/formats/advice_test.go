@@ -20,7 +20,8 @@ func TestTheAdviceOfANoteReachesItsFinding(t *testing.T) {
 		"trace.column":        "ts_s,isl,osl,kv_cached_len\n0,50,10,16",
 		"arrival.scale":       "ts_s,isl,osl,sample_rate\n0,5,1,0.1",
 	} {
-		tr, err := formats.Open([]string{tracetest.File(t, "log", content+"\n")}, formats.Options{})
+		path := tracetest.File(t, "log", content+"\n")
+		tr, err := formats.Open([]string{path}, formats.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,11 @@ func FuzzAgentLogs(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, content string, codex bool) {
-		o, paths := formats.Options{Format: map[bool]string{false: "claude-code", true: "codex"}[codex]}, []string{}
+		o := formats.Options{Format: "claude-code"}
+		if codex {
+			o.Format = "codex"
+		}
+		var paths []string
 		for _, file := range strings.SplitN(content, "==\n", 3) {
 			paths = append(paths, tracetest.File(t, "a.jsonl", file))
 		}

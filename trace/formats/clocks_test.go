@@ -60,11 +60,11 @@ func TestSessionsWithUnixTimesAreALog(t *testing.T) {
 		time, rows, format string
 		spanMs             float64
 	}{
-		{"17900000%02d", "", "json-log", 14000},
-		{"17900000%02d.5", "", "json-log", 14000},
-		{"17900000%02d000", "", "json-log", 14000},
-		{"17900000%02d", RowsLogged, "mooncake", 14},
-		{"1%02d", "", "mooncake", 14},
+		{time: "17900000%02d", rows: "", format: "json-log", spanMs: 14000},
+		{time: "17900000%02d.5", rows: "", format: "json-log", spanMs: 14000},
+		{time: "17900000%02d000", rows: "", format: "json-log", spanMs: 14000},
+		{time: "17900000%02d", rows: RowsLogged, format: "mooncake", spanMs: 14},
+		{time: "1%02d", rows: "", format: "mooncake", spanMs: 14},
 	} {
 		tr := openLayouts(t, Options{Rows: c.rows}, `{"timestamp":`+c.time+`,"input_tokens":9,"output_tokens":1,"session_id":"s%d"}`)
 

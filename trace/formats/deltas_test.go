@@ -32,7 +32,9 @@ func openText(t *testing.T, text string, o Options) trace.Trace {
 }
 
 func TestDeltasAreGuessedOnlyOnClearEvidence(t *testing.T) {
-	const whole, added = 10 + 600 + 100 + 120, 10 + 600 + 750 + 920
+	const whole = 10 + 600 + 100 + 120
+	// A delta adds to the input and output before it: 600 + 50 + 100 = 750, and 750 + 50 + 120 = 920.
+	const added = 10 + 600 + 750 + 920
 	const saved = "session_id;delay;input_length;output_length;hash_ids\ns;;600;50;[1, 2]\nt;;10;5;[9]\ns;1;100;50;[3]\ns;2;120;50;[4]\n"
 	const released = `{"timestamp":0,"input_length":600,"output_length":50,"hash_ids":[1,2],"session_id":"s"}
 {"input_length":100,"output_length":50,"hash_ids":[3],"session_id":"s","delay":1}
@@ -79,7 +81,8 @@ func TestWrittenPromptsAreNotMistakenForDeltas(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got, want := openText(t, text.String(), Options{}).Report().InputTokens, original.Report().InputTokens; got != want {
+		got := openText(t, text.String(), Options{}).Report().InputTokens
+		if want := original.Report().InputTokens; got != want {
 			t.Errorf("%s: read back %d input tokens, want %d", mode, got, want)
 		}
 	}
@@ -90,7 +93,8 @@ func TestASessionTableWithoutIDsMayEndInTotals(t *testing.T) {
 
 	// As a delta, the second prompt has 600 + 50 + 700 = 1350 tokens.
 	for prompts, want := range map[string]int64{Auto: 600 + 700, trace.PromptsAdded: 600 + 1350} {
-		if r := openText(t, saved, Options{Prompts: prompts}).Report(); r.Calls != 2 || r.InputTokens != want {
+		r := openText(t, saved, Options{Prompts: prompts}).Report()
+		if r.Calls != 2 || r.InputTokens != want {
 			t.Errorf("%s: %d calls with %d input tokens, want 2 with %d", prompts, r.Calls, r.InputTokens, want)
 		}
 	}

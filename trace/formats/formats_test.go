@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -31,7 +32,8 @@ func TestFormatIsDetectedFromContent(t *testing.T) {
 		{"a.jsonl", "\xef\xbb\xbf\r\n\n" + mooncake, "mooncake"},
 		{"a.jsonl", strings.Repeat(" \n", 100_000) + nativeTraceText, "native"},
 	} {
-		tr, err := formats.Open([]string{tracetest.File(t, c.name, c.content)}, formats.Options{})
+		path := tracetest.File(t, c.name, c.content)
+		tr, err := formats.Open([]string{path}, formats.Options{})
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -60,9 +62,8 @@ func TestTablesOfSeveralDialectsAreOneTrace(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if format, calls := tr.Header().Format, int(tr.Report().Calls); format != "csv" || calls != len(paths) {
-			t.Errorf("%v: %d calls as %s, want %d as csv", paths, calls, format, len(paths))
-		}
+		expect.Equal(t, fmt.Sprint("the format of ", paths), tr.Header().Format, "csv")
+		expect.Equal(t, fmt.Sprint("calls of ", paths), int(tr.Report().Calls), len(paths))
 	}
 }
 
@@ -87,7 +88,8 @@ func TestEmptyInputReturnsErrNoRequests(t *testing.T) {
 
 	const want = "a.jsonl: the trace has no requests.\n" +
 		"  Name a file that has a row for each request, or check the export that wrote this one."
-	if messages = slices.Compact(messages); !slices.Equal(messages, []string{want}) {
+	messages = slices.Compact(messages)
+	if !slices.Equal(messages, []string{want}) {
 		t.Errorf("messages %q", messages)
 	}
 }
@@ -138,7 +140,9 @@ func TestUnclearContentAndSettingsAreRefused(t *testing.T) {
 }
 
 func TestAMissingFileIsNamed(t *testing.T) {
-	if _, err := formats.Open([]string{"nowhere.jsonl"}, formats.Options{}); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "nowhere.jsonl") {
+	_, err := formats.Open([]string{"nowhere.jsonl"}, formats.Options{})
+
+	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), "nowhere.jsonl") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -148,7 +152,7 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := tracetest.Tasks(t, tr)
+	tasks := tracetest.Tasks(t, tr)
 
 	for _, f := range formats.All() {
 		name := f.Name
@@ -179,7 +183,8 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := tracetest.FormatTasks(tracetest.Tasks(t, back)), tracetest.FormatTasks(want[:50]); got != want {
+		got := tracetest.FormatTasks(tracetest.Tasks(t, back))
+		if want := tracetest.FormatTasks(tasks[:50]); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 	}
@@ -196,7 +201,8 @@ func ExampleOpen() {
 		return
 	}
 
-	r := tr.Report()
-	fmt.Printf("%s: %d requests within %.0f s, ids of %d tokens\n", tr.Header().Format, r.Calls, r.LastMs/1000, tr.Header().BlockSize)
+	header := tr.Header()
+	report := tr.Report()
+	fmt.Printf("%s: %d requests within %.0f s, ids of %d tokens\n", header.Format, report.Calls, report.LastMs/1000, header.BlockSize)
 	// Output: mooncake: 1000 requests within 315 s, ids of 512 tokens
 }

@@ -43,17 +43,18 @@ func describeLogFolder(t *testing.T, o Options, files ...string) string {
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
 		for _, n := range task.Nodes {
-			parts = append(parts, strings.TrimSuffix(fmt.Sprintf("%d/%d@%s", n.InputTokens, n.OutputTokens, n.Session), "@"))
+			call := fmt.Sprintf("%d/%d@%s", n.InputTokens, n.OutputTokens, n.Session)
+			parts = append(parts, strings.TrimSuffix(call, "@"))
 		}
 	}
 
-	r := tr.Report()
-	for _, l := range r.LeftOut {
-		parts = append(parts, fmt.Sprintf("(%d %s)", l.Rows, l.Reason))
+	report := tr.Report()
+	for _, leftOut := range report.LeftOut {
+		parts = append(parts, fmt.Sprintf("(%d %s)", leftOut.Rows, leftOut.Reason))
 	}
-	parts = append(parts, "["+r.Summary+"]")
-	for _, note := range r.Notes {
-		if !slices.Contains(r.Minor, note) {
+	parts = append(parts, "["+report.Summary+"]")
+	for _, note := range report.Notes {
+		if !slices.Contains(report.Minor, note) {
 			parts = append(parts, "! "+strings.ReplaceAll(note, dir+"/", ""))
 		}
 	}
@@ -63,7 +64,8 @@ func describeLogFolder(t *testing.T, o Options, files ...string) string {
 // expectMatch compares a result with a text in which … stands for anything but a doubt.
 func expectMatch(t *testing.T, name, got, want string) {
 	t.Helper()
-	if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", "[^!]*") + "$").MatchString(got) {
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", "[^!]*") + "$"
+	if !regexp.MustCompile(pattern).MatchString(got) {
 		t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 	}
 }
@@ -209,9 +211,12 @@ var logs = []struct {
 
 func TestLogsMeanTheSameInEveryLayout(t *testing.T) {
 	for _, c := range logs {
+		table := asTable(c.rows, ',', strings.Clone)
+		pandasTable := asTable(c.rows, ';', asPython)
+
 		expectMatch(t, c.name+" as JSON", describeLogFolder(t, c.o, "a.jsonl", c.rows), c.want)
-		expectMatch(t, c.name+" as a table", describeLogFolder(t, c.o, "a.csv", asTable(c.rows, ',', strings.Clone)), c.want)
-		expectMatch(t, c.name+" as pandas saves it", describeLogFolder(t, c.o, "a.csv", asTable(c.rows, ';', asPython)), c.want)
+		expectMatch(t, c.name+" as a table", describeLogFolder(t, c.o, "a.csv", table), c.want)
+		expectMatch(t, c.name+" as pandas saves it", describeLogFolder(t, c.o, "a.csv", pandasTable), c.want)
 	}
 }
 
@@ -252,7 +257,13 @@ func TestFoldersReadLikeOneTable(t *testing.T) {
 		{Options{}, []string{"a.csv", a, ".ipynb_checkpoints/a-checkpoint.csv", a, "x/_temporary/0/a.csv", a, "_shard=1/b.csv", b}, "1/1 2/1 […]"},
 		{Options{}, []string{"a.csv", three, "tmp/a (1).csv", three}, "1/1 2/1 3/1 […] ! 1 file left out as a copy: tmp/a (1).csv repeats a.csv…"},
 		{Options{}, []string{"pod=1/a.csv", three, "pod=2/a.csv", three}, "1/1 1/1 2/1 2/1 3/1 3/1 […]"},
-		{Options{}, []string{"a.csv", a, "run/run.json", "{}", "run/instances.csv", "x", "sweep/trials/" + strings.Repeat("0", 32) + ".json", "{}", "b/trials/b.csv", b}, "1/1 2/1 […]"},
+		{Options{}, []string{
+			"a.csv", a,
+			"run/run.json", "{}",
+			"run/instances.csv", "x",
+			"sweep/trials/" + strings.Repeat("0", 32) + ".json", "{}",
+			"b/trials/b.csv", b,
+		}, "1/1 2/1 […]"},
 		{Options{}, []string{"a.csv", a, "_delta_log/0.json", "{}"}, "…is a Delta table…"},
 		{Options{}, []string{"_old/a.csv", a}, "…outside hidden folders such as _old…"},
 		{Options{}, []string{"model=big/a.csv", a, "model=org%2Fsmall/a.csv", b}, "1/1 2/1 […] ! …big (1), org/small (1); --only-model picks one"},
@@ -263,7 +274,8 @@ func TestFoldersReadLikeOneTable(t *testing.T) {
 		{Options{}, []string{"date=2026-03-15/a.csv", "time,isl,osl\n09:00:00,2,1", "year=2026/month=3/day=14/a.csv", "time,isl,osl\n10:00:00,1,1"}, "1/1 2/1 […]"},
 		{Options{}, []string{"model=a/a.jsonl", lengths, "model=b/a.jsonl", lengths}, "1/1 1/1 [] ! …model=a, model=b; give the folder of one"},
 	} {
-		expectMatch(t, fmt.Sprint(c.files), describeLogFolder(t, c.o, c.files...), c.want)
+		got := describeLogFolder(t, c.o, c.files...)
+		expectMatch(t, fmt.Sprint(c.files), got, c.want)
 	}
 }
 
@@ -294,12 +306,16 @@ func TestEveryFormatRefusesAbsurdCounts(t *testing.T) {
 // FuzzLogs checks that an accepted log is well formed, whatever its cells hold and whichever are named.
 func FuzzLogs(f *testing.F) {
 	for _, c := range logs {
-		f.Add(c.rows, c.o.Columns.Input, c.o.Columns.Cached)
-		f.Add(asTable(c.rows, ',', asPython), c.o.Columns.Input, c.o.Columns.Cached)
+		columns := c.o.Columns
+		f.Add(c.rows, columns.Input, columns.Cached)
+		f.Add(asTable(c.rows, ',', asPython), columns.Input, columns.Cached)
 	}
 
 	f.Fuzz(func(t *testing.T, text, input, cached string) {
-		tr, err := Open([]string{tracetest.File(t, "a", text)}, Options{Columns: sheet.Columns{Input: input, Cached: cached}})
+		path := tracetest.File(t, "a", text)
+		columns := sheet.Columns{Input: input, Cached: cached}
+
+		tr, err := Open([]string{path}, Options{Columns: columns})
 		if err == nil {
 			tracetest.Check(t, tr)
 		}
@@ -323,10 +339,7 @@ func TestTheLastRowCanMakeMooncakesNamesALog(t *testing.T) {
 		`"output_tokens":1,"cached_tokens":"many"`: "mooncake, 3 tasks, said true",
 		`"output_tokens":0,"status":500`:           "json-log, 3000 tasks, said true",
 	} {
-		path := filepath.Join(t.TempDir(), "a.jsonl")
-		if err := os.WriteFile(path, []byte(text.String()+row(rows, last)), 0o666); err != nil {
-			t.Fatal(err)
-		}
+		path := tracetest.File(t, "a.jsonl", text.String()+row(rows, last))
 
 		tr, err := Open([]string{path}, Options{})
 		if err != nil {
@@ -336,7 +349,8 @@ func TestTheLastRowCanMakeMooncakesNamesALog(t *testing.T) {
 		said := slices.ContainsFunc(tr.Report().AllNotes(), func(n trace.Note) bool {
 			return !n.Minor && strings.Contains(n.Text, "--format json-log")
 		})
-		expectMatch(t, last, fmt.Sprintf("%s, %d tasks, said %v", tr.Header().Source.Format, tr.Report().Tasks, said), want)
+		got := fmt.Sprintf("%s, %d tasks, said %v", tr.Header().Source.Format, tr.Report().Tasks, said)
+		expectMatch(t, last, got, want)
 	}
 }
 
@@ -363,7 +377,9 @@ func TestAnOutcomeThatFirstAppearsLateIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if r := tr.Report(); len(r.LeftOut) != 1 || r.LeftOut[0].Reason != tasks.FailedRequest || len(r.NotRead) > 0 {
+		r := tr.Report()
+		onlyFailuresLeftOut := len(r.LeftOut) == 1 && r.LeftOut[0].Reason == tasks.FailedRequest
+		if !onlyFailuresLeftOut || len(r.NotRead) > 0 {
 			t.Errorf("%+v: left out %v, not read %v", c, r.LeftOut, r.NotRead)
 		}
 	}

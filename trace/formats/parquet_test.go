@@ -8,6 +8,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 )
@@ -34,27 +35,29 @@ func TestParquetGivesTheTasksOfTheSameRowsAsText(t *testing.T) {
 			logged{1773482402500, "two\nlines; \"quoted\"", counts{7, 3}}, logged{1773482400000, "", counts{9, 4}}),
 		`{"timestamp":1.125,"input_length":600,"output_length":3,"hash_ids":[5,6]}`: parquetFolder(t, hashed{1.125, 600, 3, []int64{5, 6}}),
 	} {
-		var stories []string
+		var taskTexts []string
 		for _, path := range []string{tracetest.File(t, "a", text), folder} {
 			tr, err := formats.Open([]string{path}, formats.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			story := tracetest.FormatTasks(tracetest.Tasks(t, tr))
+			taskText := tracetest.FormatTasks(tracetest.Tasks(t, tr))
 			if tr.Header().Format == "mooncake" { // a JSON file has no line of column names
-				story = strings.ReplaceAll(story, "request_1", "request_2")
+				taskText = strings.ReplaceAll(taskText, "request_1", "request_2")
 			}
-			stories = append(stories, story)
+			taskTexts = append(taskTexts, taskText)
 		}
 
-		if stories[0] != stories[1] {
-			t.Errorf("as text:\n%sas Parquet:\n%s", stories[0], stories[1])
+		if taskTexts[0] != taskTexts[1] {
+			t.Errorf("as text:\n%sas Parquet:\n%s", taskTexts[0], taskTexts[1])
 		}
 	}
 
-	_, err := formats.Open([]string{parquetFolder(t, logged{1773482400000, "", counts{9, -4}})}, formats.Options{})
-	if want := `a.parquet:2: usage.completion_tokens must be a whole number of tokens from 0 to 2,147,483,647, but is "-4"`; !strings.Contains(fmt.Sprint(err), want) {
+	folder := parquetFolder(t, logged{At: 1773482400000, Usage: counts{In: 9, Out: -4}})
+	_, err := formats.Open([]string{folder}, formats.Options{})
+	want := `a.parquet:2: usage.completion_tokens must be a whole number of tokens from 0 to 2,147,483,647, but is "-4"`
+	if !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
@@ -88,9 +91,8 @@ func TestANamedColumnIsTheClassInEveryKindOfLog(t *testing.T) {
 		for _, task := range tracetest.Tasks(t, tr) {
 			classes = append(classes, task.Nodes[0].Class())
 		}
-		if got := fmt.Sprintf("%q %v", classes, tr.Report().Classes); got != `["NA" "" "a;b"] map[NA:1 a;b:1]` {
-			t.Errorf("%s: %s", path, got)
-		}
+		expect.Equal(t, path+": classes", classes, []string{"NA", "", "a;b"})
+		expect.Same(t, path+": calls by class", tr.Report().Classes, "map[NA:1 a;b:1]")
 	}
 }
 
@@ -102,7 +104,8 @@ func TestMoreThanAHundredClassesAreRefused(t *testing.T) {
 			continue
 		}
 
-		_, err := formats.Open([]string{tracetest.File(t, "a.csv", text)}, formats.Options{ClassColumn: "user"})
+		path := tracetest.File(t, "a.csv", text)
+		_, err := formats.Open([]string{path}, formats.Options{ClassColumn: "user"})
 		if refused := strings.Contains(fmt.Sprint(err), "user"); refused != (i == 100) {
 			t.Errorf("%d classes: %v", i+1, err)
 		}

@@ -27,7 +27,7 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 		},
 		{name: "the native format omits 0", text: nativeTraceText + second + "}\n", missing: []bool{false, false}},
 	} {
-		read := func(text string) trace.Trace {
+		readAndCheck := func(text string) trace.Trace {
 			tr, err := formats.Open([]string{tracetest.File(t, "a.txt", text)}, formats.Options{})
 			expect.NoError(t, err)
 
@@ -45,7 +45,7 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 			return tr
 		}
 
-		original := read(c.text)
+		original := readAndCheck(c.text)
 
 		var out strings.Builder
 		asNative, err := trace.NewWriter(&out, original.Header())
@@ -53,11 +53,12 @@ func TestAMissingPriorityStaysApartFromZero(t *testing.T) {
 		for _, w := range []trace.Sink{asNative, mooncakeformat.NewWriter(&out, original.Header())} {
 			expect.NoError(t, trace.Each(original, w.Write))
 			expect.NoError(t, w.Close())
-			read(out.String())
+			readAndCheck(out.String())
 			out.Reset()
 		}
 	}
 
-	_, err := formats.Open([]string{tracetest.File(t, "a.jsonl", nativeTraceText+second+`,"no_priority":true}`+"\n")}, formats.Options{})
+	path := tracetest.File(t, "a.jsonl", nativeTraceText+second+`,"no_priority":true}`+"\n")
+	_, err := formats.Open([]string{path}, formats.Options{})
 	expect.Says(t, "both fields", err, "no_priority")
 }

@@ -21,7 +21,7 @@ import (
 
 // TestScenarios runs the readers on small files. The command
 //
-//	load [files=(a.yaml,a.csv)] [format=NAME] [block=N] [prompts=added] [optSessions]
+//	load [files=(a.yaml,a.csv)] [format=NAME] [block=N] [prompts=added] [sessions]
 //
 // opens its input, in which a line "==" separates files, and prints the report and all tasks, or the
 // refusal.
@@ -39,7 +39,9 @@ func TestScenarios(t *testing.T) {
 			checkWriters(t, tr)
 			checkCopies(t, tr)
 
-			return tr.Header().Format + ", " + tracetest.FormatReport(tr.Report()) + tracetest.FormatTasks(tracetest.Tasks(t, tr))
+			report := tracetest.FormatReport(tr.Report())
+			tasks := tracetest.FormatTasks(tracetest.Tasks(t, tr))
+			return tr.Header().Format + ", " + report + tasks
 		})
 	})
 }
@@ -59,7 +61,8 @@ func checkWriters(t *testing.T, tr trace.Trace) {
 		t.Errorf("native: %+v, %v", d, err)
 	}
 
-	if once.Report().Files[0].Digest != roundTripTrace(t, once, trace.Native).Report().Files[0].Digest {
+	twice := roundTripTrace(t, once, trace.Native)
+	if once.Report().Files[0].Digest != twice.Report().Files[0].Digest {
 		t.Error("native to native changes bytes")
 	}
 
@@ -71,7 +74,8 @@ func checkWriters(t *testing.T, tr trace.Trace) {
 	}
 
 	for _, name := range names {
-		if got, want := roundTripTrace(t, tr, name).Report(), tr.Report(); got.Calls != want.Calls || got.InputTokens != want.InputTokens || got.OutputTokens != want.OutputTokens {
+		got, want := roundTripTrace(t, tr, name).Report(), tr.Report()
+		if got.Calls != want.Calls || got.InputTokens != want.InputTokens || got.OutputTokens != want.OutputTokens {
 			t.Errorf("%s: %swant %s", name, tracetest.FormatReport(got), tracetest.FormatReport(want))
 		}
 	}
@@ -92,14 +96,16 @@ func roundTripTrace(t *testing.T, tr trace.Trace, format string) trace.Trace {
 }
 
 func openScenarioInput(t *testing.T, dir string, d *datadriven.TestData) (trace.Trace, error) {
-	o, names := formats.Options{Sessions: d.HasArg("sessions")}, []string{"a.json", "b.json"}
+	o := formats.Options{Sessions: d.HasArg("sessions")}
+	names := []string{"a.json", "b.json"}
 	d.MaybeScanArgs(t, "files", &names)
 	d.MaybeScanArgs(t, "format", &o.Format)
 	d.MaybeScanArgs(t, "block", &o.BlockSize)
 	d.MaybeScanArgs(t, "prompts", &o.Prompts)
 
 	for i, content := range strings.Split(d.Input, "==\n") {
-		if err := os.WriteFile(filepath.Join(dir, names[i]), []byte(content), 0o666); err != nil {
+		path := filepath.Join(dir, names[i])
+		if err := os.WriteFile(path, []byte(content), 0o666); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -120,7 +126,8 @@ func FuzzReaders(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, content string) {
-		if tr, err := formats.Open([]string{tracetest.File(t, "a", content)}, formats.Options{}); err == nil {
+		path := tracetest.File(t, "a", content)
+		if tr, err := formats.Open([]string{path}, formats.Options{}); err == nil {
 			tracetest.Check(t, tr)
 		}
 	})

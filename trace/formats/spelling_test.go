@@ -32,22 +32,28 @@ func (s randomSpeller) pick(options ...string) string {
 // formatTable writes a request log, or with ids a Mooncake trace, as a spreadsheet might.
 func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 	style := s.pick(",.", ",.,", ";,", ";,.", ";,\u00a0", "\t.", "|.") // separator, decimal mark, thousands
-	separator, decimal, thousands := style[:1], style[1:2], style[2:]
+	separator := style[:1]
+	decimal := style[1:2]
+	thousands := style[2:]
 	count := func(n int) string {
 		return strings.TrimLeft(fmt.Sprintf("%d%s%03d", n/1000, thousands, n%1000), "0"+thousands)
 	}
 
 	clock := s.pick("Timestamp (ms)", "arrived_at", "startTime")
 	layout := s.pick(time.RFC3339Nano, "02.01.2006 15:04:05,000", "1/2/2006 3:04:05.000 PM", "Jan 2, 2006 @ 15:04:05.000")
-	records := [][]string{{clock, s.pick("Prompt Tokens", "usage.input_tokens"), s.pick("OUTPUT_TOKENS ", "tokens_out"), s.pick("note", "")}}
+	inputName := s.pick("Prompt Tokens", "usage.input_tokens")
+	outputName := s.pick("OUTPUT_TOKENS ", "tokens_out")
+	records := [][]string{{clock, inputName, outputName, s.pick("note", "")}}
 	if ids {
 		records[0] = []string{"Timestamp (ms)", "Input Length", "output_length", "hash_ids"}
 	}
 
 	for _, r := range rows {
+		date := time.Date(2024, 1, 31, 23, 59, 59, r.ms*1e6, time.UTC)
 		at := map[string]string{
-			"Timestamp (ms)": fmt.Sprint(r.ms), "arrived_at": fmt.Sprintf("%d%s%03d", r.ms/1000, decimal, r.ms%1000),
-			"startTime": time.Date(2024, 1, 31, 23, 59, 59, r.ms*1e6, time.UTC).Format(layout),
+			"Timestamp (ms)": fmt.Sprint(r.ms),
+			"arrived_at":     fmt.Sprintf("%d%s%03d", r.ms/1000, decimal, r.ms%1000),
+			"startTime":      date.Format(layout),
 		}[records[0][0]]
 		last := s.pick("", "Zoë", "two\n\nlines", `say "a;b", twice`)
 		if ids {
@@ -56,7 +62,8 @@ func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 		records = append(records, []string{at, count(r.input), count(r.output), last})
 	}
 
-	text, reverse := s.pick("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n"), rapid.Bool().Draw(s.T, "reverse")
+	text := s.pick("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n")
+	reverse := rapid.Bool().Draw(s.T, "reverse")
 	for _, cells := range records {
 		for i, cell := range cells {
 			if strings.ContainsAny(cell, separator+"\"\n") || rapid.Bool().Draw(s.T, "quote") {
@@ -67,7 +74,8 @@ func (s randomSpeller) formatTable(rows []loggedRequest, ids bool) string {
 			slices.Reverse(cells)
 		}
 
-		text += strings.Join(cells, separator+s.pick("", " ")) + s.pick("\n", "\n\n", "\n"+strings.Repeat(separator, 3)+"\n")
+		text += strings.Join(cells, separator+s.pick("", " "))
+		text += s.pick("\n", "\n\n", "\n"+strings.Repeat(separator, 3)+"\n")
 	}
 	return text
 }
@@ -82,8 +90,9 @@ var jsonForms = map[string][]string{
 // formatJSONRows writes JSON rows as lines or as a list, compact or indented.
 func (s randomSpeller) formatJSONRows(rows []loggedRequest, form []string) string {
 	values := slices.Clone(form[:len(form)-1])
+	rowFormat := form[len(form)-1]
 	for _, r := range rows {
-		values = append(values, fmt.Sprintf(form[len(form)-1], r.ms, r.input, r.output))
+		values = append(values, fmt.Sprintf(rowFormat, r.ms, r.input, r.output))
 	}
 
 	if rapid.Bool().Draw(s.T, "indent") {
@@ -94,8 +103,10 @@ func (s randomSpeller) formatJSONRows(rows []loggedRequest, form []string) strin
 		}
 	}
 
-	text := strings.Join(values, s.pick("\n", "\n \n"))
-	return s.pick("", "// exported today\n") + s.pick(text, "["+strings.Join(values, s.pick(",", ",\n"))+"]")
+	asLines := strings.Join(values, s.pick("\n", "\n \n"))
+	comment := s.pick("", "// exported today\n")
+	asList := "[" + strings.Join(values, s.pick(",", ",\n")) + "]"
+	return comment + s.pick(asLines, asList)
 }
 
 // encodeFile picks a code fence, line ends and an encoding.
@@ -116,13 +127,16 @@ func (s randomSpeller) encodeFile(text string) []byte {
 func TestEverySpellingGivesTheSameTrace(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "requests")
 	rapid.Check(t, func(t *rapid.T) {
-		s, number := randomSpeller{t}, rapid.IntRange(1, 20000)
+		s := randomSpeller{t}
+		number := rapid.IntRange(1, 20000)
+		numRows := rapid.IntRange(1, 5).Draw(t, "rows")
 		var want, got []loggedRequest
-		for ms, n := 0, rapid.IntRange(1, 5).Draw(t, "rows"); len(want) < n; ms += number.Draw(t, "gap") {
+		for ms := 0; len(want) < numRows; ms += number.Draw(t, "gap") {
 			want = append(want, loggedRequest{ms, number.Draw(t, "input"), number.Draw(t, "output")})
 		}
 
-		rows, text := rapid.Permutation(want).Draw(t, "order"), ""
+		rows := rapid.Permutation(want).Draw(t, "order")
+		var text string
 		if format := s.pick("csv", "mooncake table", "mooncake", "json-log", "native"); jsonForms[format] != nil {
 			text = s.formatJSONRows(rows, jsonForms[format])
 		} else {
@@ -136,9 +150,9 @@ func TestEverySpellingGivesTheSameTrace(t *testing.T) {
 		if err == nil {
 			err = trace.Each(tr, func(task *trace.Task) error {
 				got = append(got, loggedRequest{
-					int(task.ReleaseMs),
-					int(task.Nodes[0].InputTokens),
-					int(task.Nodes[0].OutputTokens),
+					ms:     int(task.ReleaseMs),
+					input:  int(task.Nodes[0].InputTokens),
+					output: int(task.Nodes[0].OutputTokens),
 				})
 				return nil
 			})
@@ -153,7 +167,7 @@ func TestEverySpellingGivesTheSameTrace(t *testing.T) {
 func TestMangledLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 	const header = "timestamp,input_tokens,output_tokens"
 	path := filepath.Join(t.TempDir(), "requests")
-	for _, c := range [][2]string{
+	for _, c := range []struct{ text, want string }{
 		{"prompt," + header + "\n# A heading,0,5,5\n# a remark\nhi,1,5,5\n", "2 calls"},
 		{header + "\n# 0,5,5\n1,5,5\n2,5,5\n", "2 calls"},
 		{header + "\n1.70001E+12,5,5\n", "which a spreadsheet has rounded"},
@@ -163,7 +177,7 @@ func TestMangledLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 		{`{"ts":{"0":1},"prompt_tokens":{"0":5},"completion_tokens":{"0":5}}`, "saved by columns"},
 		{`{"data":[{"prompt_tokens":5,"completion_tokens":5}]}`, "a list inside a JSON object"},
 	} {
-		if err := os.WriteFile(path, []byte(c[0]), 0o666); err != nil {
+		if err := os.WriteFile(path, []byte(c.text), 0o666); err != nil {
 			t.Fatal(err)
 		}
 
@@ -173,8 +187,8 @@ func TestMangledLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 			got = fmt.Sprint(tr.Report().Calls, " calls")
 		}
 
-		if !strings.Contains(got, c[1]) {
-			t.Errorf("%q: %.200s, want %s", c[0], got, c[1])
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%q: %.200s, want %s", c.text, got, c.want)
 		}
 	}
 }

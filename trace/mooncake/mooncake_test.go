@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -70,17 +71,21 @@ func checkRows(t *testing.T, path string) {
 			t.Fatal(err)
 		}
 
-		task, n := tasks[i], &tasks[i].Nodes[0]
-		l := n.Input.Leaf()
-		if task.ReleaseMs != want.Timestamp || n.InputTokens != want.InputLength || n.OutputTokens != want.OutputLength ||
-			!slices.Equal(l.BlockIDs, want.HashIDs) || l.BlockSize != 512 || l.Scope != 0 || n.Line != int32(i+1) {
+		task := tasks[i]
+		n := &task.Nodes[0]
+		leaf := n.Input.Leaf()
+		sameLengths := n.InputTokens == want.InputLength && n.OutputTokens == want.OutputLength
+		sameBlocks := slices.Equal(leaf.BlockIDs, want.HashIDs) && leaf.BlockSize == 512 && leaf.Scope == 0
+		if task.ReleaseMs != want.Timestamp || !sameLengths || !sameBlocks || n.Line != int32(i+1) {
 			t.Fatalf("%s:%d: read %s", path, i+1, tracetest.FormatTasks(tasks[i:i+1]))
 		}
 	}
 
-	if h := tr.Header(); h.Depth != trace.Blocks || h.BlockSize != 512 || h.IDs != trace.IDsGlobal || h.Format != "mooncake" {
-		t.Errorf("%s: header %+v", path, h)
-	}
+	header := tr.Header()
+	expect.Equal(t, path+": depth", header.Depth, trace.Blocks)
+	expect.Equal(t, path+": block size", header.BlockSize, 512)
+	expect.Equal(t, path+": ids", header.IDs, trace.IDsGlobal)
+	expect.Equal(t, path+": format", header.Format, "mooncake")
 }
 
 // publicTracePath locates a full public trace, or skips the test.
@@ -92,42 +97,63 @@ func publicTracePath(t *testing.T, name string) string {
 	return filepath.Join(dir, "mooncake", name)
 }
 
-// Known figures of the published traces.
+// The expected values are known figures of the published traces.
 func TestFactsOfTheFullTraces(t *testing.T) {
 	for _, c := range []struct {
-		name, digest      string
-		bytes             int64
-		tasks             int
-		lastMs            float64
-		inMin, inMax      int32
-		inMean            float64
-		outMin, outMax    int32
-		outMean           float64
-		ids, distinct     int
-		multiples, equals int
+		name, digest     string
+		bytes            int64
+		tasks            int
+		lastMs           float64
+		inMin, inMax     int32
+		inMean           float64
+		outMin, outMax   int32
+		outMean          float64
+		ids, distinct    int
+		wholeBlockInputs int
+		repeatedTimes    int
 	}{
-		{"conversation_trace.jsonl.gz", "sha256:f44195697c46b9cb97a5fc5f52756969104d6f7174e4c3a16484f7d3c46391a5", 784100,
-			12031, 3536999, 891, 126195, 12035.06, 1, 2000, 342.62, 288500, 182790, 22, 10851},
-		{"synthetic_trace.jsonl", "sha256:bd070915a98fc0ed264d7cfef2ce746002eb3076a695ec31ba2674c0111ec131", 1136313,
-			3993, 1022025, 13, 191378, 15325.48, 1, 893, 149.12, 121877, 43924, 4, 11},
+		{
+			name:   "conversation_trace.jsonl.gz",
+			digest: "sha256:f44195697c46b9cb97a5fc5f52756969104d6f7174e4c3a16484f7d3c46391a5",
+			bytes:  784100, tasks: 12031, lastMs: 3536999,
+			inMin: 891, inMax: 126195, inMean: 12035.06,
+			outMin: 1, outMax: 2000, outMean: 342.62,
+			ids: 288500, distinct: 182790,
+			wholeBlockInputs: 22, repeatedTimes: 10851,
+		},
+		{
+			name:   "synthetic_trace.jsonl",
+			digest: "sha256:bd070915a98fc0ed264d7cfef2ce746002eb3076a695ec31ba2674c0111ec131",
+			bytes:  1136313, tasks: 3993, lastMs: 1022025,
+			inMin: 13, inMax: 191378, inMean: 15325.48,
+			outMin: 1, outMax: 893, outMean: 149.12,
+			ids: 121877, distinct: 43924,
+			wholeBlockInputs: 4, repeatedTimes: 11,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			tr := mustOpenTrace(t, publicTracePath(t, c.name))
-			r := tr.Report()
-			if r.Files[0].Digest != c.digest || r.Files[0].Bytes != c.bytes {
-				t.Errorf("file %+v", r.Files[0])
-			}
-			if r.Tasks != c.tasks || r.FirstMs != 0 || r.LastMs != c.lastMs || r.OutOfOrder != 0 || !r.Independent {
-				t.Errorf("report %s", tracetest.FormatReport(r))
-			}
 
-			if in, out := float64(r.InputTokens)/float64(r.Calls), float64(r.OutputTokens)/float64(r.Calls); math.Abs(in-c.inMean) > 0.005 || math.Abs(out-c.outMean) > 0.005 {
-				t.Errorf("mean lengths %v and %v", in, out)
+			report := tr.Report()
+			expect.Equal(t, "digest", report.Files[0].Digest, c.digest)
+			expect.Equal(t, "bytes", report.Files[0].Bytes, c.bytes)
+			expect.Equal(t, "tasks", report.Tasks, c.tasks)
+			expect.Equal(t, "the first time", report.FirstMs, 0)
+			expect.Equal(t, "the last time", report.LastMs, c.lastMs)
+			expect.Equal(t, "rows out of order", report.OutOfOrder, 0)
+			expect.Equal(t, "independent", report.Independent, true)
+
+			inMean := float64(report.InputTokens) / float64(report.Calls)
+			outMean := float64(report.OutputTokens) / float64(report.Calls)
+			if math.Abs(inMean-c.inMean) > 0.005 || math.Abs(outMean-c.outMean) > 0.005 {
+				t.Errorf("mean lengths %v and %v", inMean, outMean)
 			}
 
 			distinct := map[uint64]bool{}
-			ids, multiples, equals, last := 0, 0, 0, -1.0
-			inMin, inMax, outMin, outMax := int32(math.MaxInt32), int32(0), int32(math.MaxInt32), int32(0)
+			var ids, wholeBlockInputs, repeatedTimes int
+			previousMs := -1.0
+			inMin, inMax := int32(math.MaxInt32), int32(0)
+			outMin, outMax := int32(math.MaxInt32), int32(0)
 			for _, task := range tracetest.Tasks(t, tr) {
 				n := &task.Nodes[0]
 				for _, id := range n.Input.Leaf().BlockIDs {
@@ -135,19 +161,20 @@ func TestFactsOfTheFullTraces(t *testing.T) {
 					distinct[id] = true
 				}
 				if n.InputTokens%512 == 0 {
-					multiples++
+					wholeBlockInputs++
 				}
-				if task.ReleaseMs == last {
-					equals++
+				if task.ReleaseMs == previousMs {
+					repeatedTimes++
 				}
-				last = task.ReleaseMs
+				previousMs = task.ReleaseMs
 				inMin, inMax = min(inMin, n.InputTokens), max(inMax, n.InputTokens)
 				outMin, outMax = min(outMin, n.OutputTokens), max(outMax, n.OutputTokens)
 			}
 
-			if ids != c.ids || len(distinct) != c.distinct || multiples != c.multiples || equals != c.equals {
-				t.Errorf("%d ids, %d distinct, %d multiples of 512, %d equal times", ids, len(distinct), multiples, equals)
-			}
+			expect.Equal(t, "ids", ids, c.ids)
+			expect.Equal(t, "distinct ids", len(distinct), c.distinct)
+			expect.Equal(t, "inputs that are multiples of 512", wholeBlockInputs, c.wholeBlockInputs)
+			expect.Equal(t, "repeated times", repeatedTimes, c.repeatedTimes)
 			if inMin != c.inMin || inMax != c.inMax || outMin != c.outMin || outMax != c.outMax {
 				t.Errorf("input %d to %d, output %d to %d", inMin, inMax, outMin, outMax)
 			}
@@ -164,7 +191,8 @@ type anyRow struct {
 
 // lineAt formats the row with a timestamp.
 func (r anyRow) lineAt(ms int) string {
-	name, request := "", fmt.Sprintf(`"request_id":"at %d",`, ms)
+	name := ""
+	request := fmt.Sprintf(`"request_id":"at %d",`, ms)
 	if r.session != "" {
 		name = fmt.Sprintf(`"session_id":%q,`, r.session)
 		if !r.request {
@@ -243,7 +271,8 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
 		path := filepath.Join(dir, "t.jsonl")
-		if err := os.WriteFile(path, []byte(strings.Join(rowsAtDifferentTimes(r), "\n")), 0o666); err != nil {
+		text := strings.Join(rowsAtDifferentTimes(r), "\n")
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		first := mustOpenTrace(t, path)
@@ -271,10 +300,14 @@ func TestWrittenTraceRoundTrips(t *testing.T) {
 			}
 
 			second := mustOpenTrace(t, path+".zst")
-			if a, b := tracetest.FormatTasks(tasksWithoutNames(t, first)), tracetest.FormatTasks(tasksWithoutNames(t, second)); a != b {
-				r.Fatalf("written:\n%s\nread back:\n%s", a, b)
+			written := tracetest.FormatTasks(tasksWithoutNames(t, first))
+			readBack := tracetest.FormatTasks(tasksWithoutNames(t, second))
+			if written != readBack {
+				r.Fatalf("written:\n%s\nread back:\n%s", written, readBack)
 			}
-			first, want = second, got
+
+			first = second
+			want = got
 		}
 	})
 }
@@ -318,8 +351,8 @@ func FuzzRows(f *testing.F) {
 			t.Fatal(err)
 		}
 
-		o := []mooncake.Options{{}, {IDs: trace.IDsSession}, {IDsCover: trace.CoverFull}}[setting%3]
-		tr, err := mooncake.Open(inputs, o)
+		options := []mooncake.Options{{}, {IDs: trace.IDsSession}, {IDsCover: trace.CoverFull}}
+		tr, err := mooncake.Open(inputs, options[setting%3])
 		if err != nil {
 			return
 		}

@@ -31,8 +31,8 @@ func openFiles(t *testing.T, o Options, pathsAndTexts ...string) (trace.Trace, e
 	return OpenWith(inputs, o)
 }
 
-// describeCallsAndNotes formats the calls of a log as INPUT/OUTPUT, the rows left out, its summary, and its notes: minor ones after
-// "-", and the others after "!".
+// describeCallsAndNotes formats the calls of a log as INPUT/OUTPUT, the rows left out, its summary, and its notes:
+// minor ones after "-", and the others after "!".
 func describeCallsAndNotes(tr trace.Trace, err error) string {
 	if err != nil {
 		return err.Error()
@@ -49,7 +49,11 @@ func describeCallsAndNotes(tr trace.Trace, err error) string {
 	r := tr.Report()
 	text := fmt.Sprintln(calls, r.LeftOut, r.Summary, err)
 	for _, note := range r.Notes {
-		text += map[bool]string{true: "- ", false: "! "}[slices.Contains(r.Minor, note)] + note + "\n"
+		marker := "! "
+		if slices.Contains(r.Minor, note) {
+			marker = "- "
+		}
+		text += marker + note + "\n"
 	}
 	return text
 }
@@ -111,11 +115,13 @@ func TestOnlyATableThatNamesTwoRolesIsALog(t *testing.T) {
 		`{"call_type":"a","prompt_tokens":5,"completion_tokens":1}`:               false,
 		"call_type,startTime,prompt_tokens,completion_tokens\na,1,5,1\n":          false,
 	} {
-		expect.Same(t, head, SniffExport([]byte(head), slices.Values([]string{"other", "call_type"})), want)
+		fields := slices.Values([]string{"other", "call_type"})
+		expect.Same(t, head, SniffExport([]byte(head), fields), want)
 	}
 
 	const export = `{"call_type":"a","startTime":1,"prompt_tokens":5,"completion_tokens":1}`
-	expect.Same(t, "no sign among the fields", SniffExport([]byte(export), slices.Values([]string{"other"})), false)
+	otherFields := slices.Values([]string{"other"})
+	expect.Same(t, "no sign among the fields", SniffExport([]byte(export), otherFields), false)
 
 	expect.Same(t, "ids of passages", SniffJSON([]byte(`{"input_length":5,"output_length":1,"hash_ids":{"a":[1]}}`)), true)
 	expect.Same(t, "ids in a later row", SniffJSON([]byte(`{"hash_ids":null,"isl":5,"osl":1}`)), false)
@@ -149,8 +155,10 @@ func TestAFolderGivesTheDayTheModelOrTheSession(t *testing.T) {
 		"dt=2026-03-02/model=b/region=eu/isl=9/cached_tokens=4/t.csv", "time,isl,osl\n00:00:01,6,1\n")
 	expect.Says(t, "told", describeCallsAndNotes(tr, err), "[5/1 6/1]*lengths only*several models")
 
-	r := tr.Report()
-	expect.Same(t, "span, folders that count, and others", fmt.Sprintln(r.LastMs, r.Files[0].Partition, r.NotRead), "2000 model=a/date=2026-03-01 [dt region isl cached_tokens]\n")
+	report := tr.Report()
+	expect.Equal(t, "span", report.LastMs, 2000)
+	expect.Equal(t, "folders that count", report.Files[0].Partition, "model=a/date=2026-03-01")
+	expect.Equal(t, "other folders", report.NotRead, []string{"dt", "region", "isl", "cached_tokens"})
 
 	tr, err = openFiles(t, Options{}, "isl=9/session_id=a/t.jsonl", `{"ts_s":0,"osl":1}`, "isl=9/session_id=a/phase=warmup/t.jsonl", `{"ts_s":1,"osl":2}`)
 	expect.Says(t, "lengths and a warm-up", describeCallsAndNotes(tr, err), "[9/1]*warm-up")
@@ -171,7 +179,9 @@ func TestANamedColumnIsFoundByItsSpellingOrRefused(t *testing.T) {
 		expect.Same(t, given, c.lookUpColumn(given), want)
 	}
 
-	expect.Same(t, "other spellings, and names without letters", fmt.Sprint(sameName("Took_MS", "took ms"), sameName("%", "%"), sameName("%", "#")), "true true false")
+	expect.Equal(t, "another spelling", sameName("Took_MS", "took ms"), true)
+	expect.Equal(t, "equal names without letters", sameName("%", "%"), true)
+	expect.Equal(t, "different names without letters", sameName("%", "#"), false)
 	expect.Same(t, "as typed", Columns{Input: "a", Output: "b"}, "input=a output=b")
 
 	late := strings.Repeat(`{"isl":5,"osl":1}`+"\n", 2001) + `{"isl":5,"osl":1,"who":"x"}`
@@ -219,23 +229,31 @@ func TestTheLikeliestColumnOfEachRoleIsProposed(t *testing.T) {
 		expect.Says(t, head, Found([]byte(head)), want)
 	}
 
-	expect.Same(t, "a unit is a word of its own", fmt.Sprint(unitOfName("ms") == nil, unitOfName("took_ms") == milliseconds), "true true")
+	expect.Equal(t, "a name that is only a unit has none", unitOfName("ms") == nil, true)
+	expect.Equal(t, "a unit is a word of its own", unitOfName("took_ms") == milliseconds, true)
 }
 
 func TestFieldsAreSearchedWithinLimits(t *testing.T) {
 	object := func(n int, more string) string {
-		return "{" + strings.ReplaceAll(generateLines(n, func(i int) string { return fmt.Sprintf(`"k%d":1,`, i) }), "\n", "") + more + "}"
+		members := generateLines(n, func(i int) string { return fmt.Sprintf(`"k%d":1,`, i) })
+		return "{" + strings.ReplaceAll(members, "\n", "") + more + "}"
 	}
 
 	expect.Same(t, "five levels", columnsOf(`{"a":{"b":{"c":{"d":{"e":{"f":1}}}}}}`).Names, "[a a.b a.b.c a.b.c.d a.b.c.d.e]")
-	expect.Same(t, "500 members of an object", len(columnsOf(`{"a":`+object(500, `"z":1`)+"}").jsonFields), 1+500)
+
+	nested := columnsOf(`{"a":` + object(500, `"z":1`) + "}")
+	expect.Same(t, "500 members of an object", len(nested.jsonFields), 1+500)
 
 	wide := columnsOf(object(501, `"isl":1`))
-	expect.Same(t, "500 columns, and those that promise more", fmt.Sprint(len(wide.Names), wide.hasRole(roleInput), len(wide.jsonFields)), "501 true 502")
+	expect.Equal(t, "500 columns, and one that has a role", len(wide.Names), 501)
+	expect.Equal(t, "the input is found", wide.hasRole(roleInput), true)
+	expect.Equal(t, "fields of a wide row", len(wide.jsonFields), 502)
+
 	expect.Same(t, "one column for two spellings", columnsOf(`{"a.b":1,"a":{"b":2}}`).Names, "[a.b a]")
 
 	rows := func(n int) string { return strings.Repeat(`{"a":1}`+"\n", n) + `{"b":1}` + "\n" }
-	expect.Same(t, "the first 2,000 rows", fmt.Sprint(columnsOf(rows(1999)).Names, columnsOf(rows(2000)).Names), "[a b] [a]")
+	expect.Same(t, "a new field in row 2,000", columnsOf(rows(1999)).Names, "[a b]")
+	expect.Same(t, "a new field in row 2,001", columnsOf(rows(2000)).Names, "[a]")
 
 	for cell, want := range map[string]string{"[ 7 ]": "7", "[7": "[7", "7]": "7]", "[7,8]": "[7,8]"} {
 		expect.Same(t, cell, unwrapList(cell), want)
@@ -264,27 +282,27 @@ func TestJSONInACellIsReadAndItsDamageNamed(t *testing.T) {
 }
 
 func TestAnUnreadColumnIsADoubtIfItCouldChangeTheResult(t *testing.T) {
-	with := func(names, cells string) string { return "ts_s,isl,osl," + names + "\n0,50,1," + cells }
+	logWith := func(names, cells string) string { return "ts_s,isl,osl," + names + "\n0,50,1," + cells }
 	checkLogs(t, []logCase{
-		{text: with("thread,dialog", "a,b"), says: "thread looks like a session, dialog looks like a session (use --column session=thread, or"},
-		{text: with("thread", "null"), says: "- not read: thread", not: "looks like"},
-		{text: with("thread,session_id", "a,b"), says: "[50/1]", not: "looks like"},
-		{o: Options{Sharing: SharingNone}, text: with("thread,prefix_len,deployment", "a,3,b"), says: "not read: deployment looks like a model (use"},
+		{text: logWith("thread,dialog", "a,b"), says: "thread looks like a session, dialog looks like a session (use --column session=thread, or"},
+		{text: logWith("thread", "null"), says: "- not read: thread", not: "looks like"},
+		{text: logWith("thread,session_id", "a,b"), says: "[50/1]", not: "looks like"},
+		{o: Options{Sharing: SharingNone}, text: logWith("thread,prefix_len,deployment", "a,3,b"), says: "not read: deployment looks like a model (use"},
 		{
 			o:    Options{Columns: Columns{Session: NoColumn}},
-			text: with("thread", "a"),
+			text: logWith("thread", "a"),
 			says: "[50/1]",
 			not:  "looks like",
 		},
-		{o: Options{Plain: true}, text: with("thread", "a"), says: "[50/1]", not: "looks like"},
-		{text: with("draft_tokens", "3"), says: "a count of tokens (--column names the columns"},
-		{text: with("n,thread", "4,a"), says: "n looks like a number of outputs"},
-		{text: with("hash_ids.doc", "7"), says: "looks like the ids of a part"},
-		{text: with("hash_ids.doc,cached_tokens", "7,16"), says: "[50/1]", not: "looks like"},
-		{o: Options{Sharing: SharingNone}, text: with("hash_ids.doc", "7"), says: "[50/1]", not: "looks like"},
-		{text: with("other.total_tokens", "51"), says: "[50/1]", not: "looks like"},
-		{text: with("other.input_tokens", "50"), says: "other.input_tokens looks like"},
-		{text: with("other", `"{""input_tokens"":50}"`), says: "[50/1]", not: "looks like"},
+		{o: Options{Plain: true}, text: logWith("thread", "a"), says: "[50/1]", not: "looks like"},
+		{text: logWith("draft_tokens", "3"), says: "a count of tokens (--column names the columns"},
+		{text: logWith("n,thread", "4,a"), says: "n looks like a number of outputs"},
+		{text: logWith("hash_ids.doc", "7"), says: "looks like the ids of a part"},
+		{text: logWith("hash_ids.doc,cached_tokens", "7,16"), says: "[50/1]", not: "looks like"},
+		{o: Options{Sharing: SharingNone}, text: logWith("hash_ids.doc", "7"), says: "[50/1]", not: "looks like"},
+		{text: logWith("other.total_tokens", "51"), says: "[50/1]", not: "looks like"},
+		{text: logWith("other.input_tokens", "50"), says: "other.input_tokens looks like"},
+		{text: logWith("other", `"{""input_tokens"":50}"`), says: "[50/1]", not: "looks like"},
 		{text: "request_id,task_id,arrival_ms,isl,osl,draft_tokens\na,t,0,50,1,3", says: "[50/1]", not: "looks like"},
 	})
 
@@ -300,23 +318,28 @@ func TestTheParentsOfThePromptAreLeftOutOfItsNeighboursNames(t *testing.T) {
 	expect.Same(t, "a time, if the row has none", columnsOf(`{"gw":{"prompt_tokens":5,"created":2}}`).hasRole(roleArrival), true)
 	expect.Same(t, "a length may be a setting", columnsOf(`{"gw":{"input_len":5}}`).hasRole(roleInput), false)
 	expect.Same(t, "known parents stay", columnsOf(`{"usage":{"prompt_tokens":5},"meta":{"model":"m"}}`).parentPrefix, "")
-	expect.Same(t, "as logged", findColumns([]byte(`{"gw":{"prompt_tokens":5,"cache_status":"a"}}`), &Options{Logged: true}, nil).Keys, "[gw gwprompttokens gwcachestatus]")
+
+	logged := findColumns([]byte(`{"gw":{"prompt_tokens":5,"cache_status":"a"}}`), &Options{Logged: true}, nil)
+	expect.Same(t, "as logged", logged.Keys, "[gw gwprompttokens gwcachestatus]")
 }
 
 func TestAnExporterSaysWhatItsColumnsMean(t *testing.T) {
 	const helicone = "request_created_at,prompt_tokens,prompt_cache_read_tokens,completion_tokens,reasoning_tokens,total_tokens,cache_reference_id\n"
 	const langfuse = `{"start_time":"2026-03-01T10:00:00Z","provided_model_name":"m","type":%q,"usage_details":%s}` + "\n"
 
+	spans := strings.Repeat(fmt.Sprintf(langfuse, "SPAN", "{}"), 2000)
 	checkLogs(t, []logCase{
 		{text: helicone + "0,100,32,10,5,110,0000-00\n1,100,,10,,110,ab-1", says: "[132/15]*response cache*Helicone export; shared prefixes from logged cached tokens (24*- read as an export of Helicone"},
 		{o: Options{Plain: true}, text: helicone + "0,100,32,10,5,110,", says: "[100/10]"},
 		{text: helicone + "0,,32,10,5,,", says: "[32/15]"},
 		{text: fmt.Sprintf(langfuse+langfuse, "SPAN", "{}", "GENERATION", `{"input":5,"output":1,"output_audio":2}`), says: "[5/3]"},
-		{text: strings.Repeat(fmt.Sprintf(langfuse, "SPAN", "{}"), 2000) + fmt.Sprintf(langfuse, "GENERATION", `{"input":5,"output":1}`), says: "[5/1]"},
+		{text: spans + fmt.Sprintf(langfuse, "GENERATION", `{"input":5,"output":1}`), says: "[5/1]"},
 		{text: "created_at,native_tokens_prompt,tokens_prompt,tokens_completion\n0,,7,1\n1,5,9,1", says: "[7/1 5/1]*- input tokens come from column native_tokens_prompt"},
 		{text: "run_type,start_time,prompt_tokens,completion_tokens,session_id\nllm,0,5,1,p\ntool,,many,x,p", says: "[5/1]", not: "looks like"},
 		{text: "ts_s,isl,osl\n0,5,1", says: "[5/1]", not: "export"},
 	})
 
-	expect.Same(t, "what LiteLLM knows", fmt.Sprint(knownExporters[0].knowsKey("traceid"), knownExporters[0].knowsKey("x"), knownExporters[1].knowsKey("promptaudiotokens")), "true false true")
+	expect.Equal(t, "a key of LiteLLM", knownExporters[0].knowsKey("traceid"), true)
+	expect.Equal(t, "no key of LiteLLM", knownExporters[0].knowsKey("x"), false)
+	expect.Equal(t, "a key of Helicone", knownExporters[1].knowsKey("promptaudiotokens"), true)
 }

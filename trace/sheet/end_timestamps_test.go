@@ -19,7 +19,8 @@ func arrivalsIn(t *testing.T, o Options, text string) string {
 
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
-		parts = append(parts, fmt.Sprintf("%d@%g", task.Nodes[0].InputTokens, (task.ReleaseMs-tr.Report().FirstMs)/1e3))
+		second := (task.ReleaseMs - tr.Report().FirstMs) / 1e3
+		parts = append(parts, fmt.Sprintf("%d@%g", task.Nodes[0].InputTokens, second))
 	}
 	return strings.Join(parts, " ")
 }
@@ -36,7 +37,7 @@ func twoRows(header, shorter, longer string) string {
 
 func TestALogWithEndsAndDurationsGetsItsArrivals(t *testing.T) {
 	const day = "2026-03-02T14:00:"
-	for _, c := range [][4]string{
+	for _, c := range []struct{ header, shorter, longer, want string }{
 		{"end_time,duration", day + "33Z,4", day + "40Z,30", byArrival},
 		{"finished_at,latency_ms", "1772460033.5,4000", "1772460040.5,30000", byArrival},
 		{"end_time_ms,duration_s", "33000,4", "40000,30", byArrival},
@@ -55,8 +56,9 @@ func TestALogWithEndsAndDurationsGetsItsArrivals(t *testing.T) {
 		{"request_time,duration", "29,4", "10,30", byArrival},
 		{"timestamp,duration", day + "33Z,4", day + "40Z,30", byEnd},
 	} {
-		if got := arrivalsIn(t, Options{}, twoRows(c[0], c[1], c[2])); got != c[3] {
-			t.Errorf("%s: got %s, want %s", c[0], got, c[3])
+		text := twoRows(c.header, c.shorter, c.longer)
+		if got := arrivalsIn(t, Options{}, text); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.header, got, c.want)
 		}
 	}
 
@@ -69,7 +71,8 @@ func TestALogWithEndsAndDurationsGetsItsArrivals(t *testing.T) {
 		t.Errorf("as logged: %s", got)
 	}
 
-	if got := arrivalsIn(t, Options{Columns: Columns{Time: "end_time", Latency: "took"}}, twoRows("end_time,took", "33,4", "40,30")); got != byArrival {
+	namedColumns := Options{Columns: Columns{Time: "end_time", Latency: "took"}}
+	if got := arrivalsIn(t, namedColumns, twoRows("end_time,took", "33,4", "40,30")); got != byArrival {
 		t.Errorf("named: %s", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -20,6 +21,13 @@ func mustRead(t *testing.T, o Options, text string) trace.Trace {
 	}
 	tracetest.Check(t, tr)
 	return tr
+}
+
+// readFirstCall returns the first call of a log's first task.
+func readFirstCall(t *testing.T, o Options, text string) *trace.Node {
+	t.Helper()
+	tr := mustRead(t, o, text)
+	return &tracetest.Tasks(t, tr)[0].Nodes[0]
 }
 
 func mustFlipAssumption(t *testing.T, tr trace.Trace, assumption string) trace.Trace {
@@ -122,7 +130,8 @@ func TestCoarseClocksAreSpreadAndBurstsAreNot(t *testing.T) {
 			tr = mustFlipAssumption(t, tr, c.opposite)
 		}
 
-		logged, furthestMs := tracetest.Tasks(t, mustRead(t, Options{Logged: true}, text)), 0.0
+		logged := tracetest.Tasks(t, mustRead(t, Options{Logged: true}, text))
+		furthestMs := 0.0
 		for i, task := range tracetest.Tasks(t, tr) {
 			movedMs := task.ReleaseMs - logged[i].ReleaseMs
 			furthestMs = max(furthestMs, movedMs)
@@ -197,16 +206,19 @@ func TestEveryOfferedRequestIsAccountedFor(t *testing.T) {
 }
 
 func TestOnlyRowsWithCountsAreSamples(t *testing.T) {
-	r := mustRead(t, Options{}, "time,isl,osl,ttft_ms,status\n2026-03-02 14:00:09,5,1,70,200\n2026-03-02 14:00:05,9,,70,503\n2026-03-02 14:00:01,,,70,200").Report()
+	report := mustRead(t, Options{}, "time,isl,osl,ttft_ms,status\n2026-03-02 14:00:09,5,1,70,200\n2026-03-02 14:00:05,9,,70,503\n2026-03-02 14:00:01,,,70,200").Report()
 
-	if r.Calls != 2 || r.Measured != 1 || len(r.Failed) != 1 || r.Failed[0].Details.Recorded.StartMs != 4000 {
-		t.Errorf("%d calls, %d measured, failed: %+v", r.Calls, r.Measured, r.Failed)
+	expect.Equal(t, "calls", report.Calls, 2)
+	expect.Equal(t, "measured calls", report.Measured, 1)
+	// The failed request came 4 s after the earliest row.
+	if len(report.Failed) != 1 || report.Failed[0].Details.Recorded.StartMs != 4000 {
+		t.Errorf("failed: %+v", report.Failed)
 	}
 }
 
 func TestGatewaysAreReadAsTheyCome(t *testing.T) {
 	const kong = `{"ts_s":0,"ai":{"proxy":{"usage":{"prompt_tokens":5,"completion_tokens":1},"cache":{"cache_status":"%s"}}}}` + "\n"
-	for _, c := range [][2]string{
+	for _, c := range []struct{ text, want string }{
 		{fmt.Sprintf(kong+kong, "Hit", "Bypass"), "5/1 (1 answered from a response cache)"},
 		{"ts_s,isl,osl,cache_status\n0,5,1,SEMANTIC HIT\n1,6,1,SEMANTIC MISS", "6/1 (1 answered from a response cache)"},
 		{"ts_s,isl,osl,cache_status\n0,5,1,warm", `5/1 ! the cache status "warm" is not known`},
@@ -214,8 +226,8 @@ func TestGatewaysAreReadAsTheyCome(t *testing.T) {
 		{`{"ts_s":0,"properties":"{\"promptTokens\":[5],\"generatedTokens\":[1]}"}`, "5/1"},
 		{"prompt_length,response_length\n120,3400", "120/3400"},
 	} {
-		if got := describeLengthsAndWarnings(t, Options{}, c[0]); !strings.HasPrefix(got, c[1]) {
-			t.Errorf("%q:\n got %s\nwant %s", c[0], got, c[1])
+		if got := describeLengthsAndWarnings(t, Options{}, c.text); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%q:\n got %s\nwant %s", c.text, got, c.want)
 		}
 	}
 }
@@ -227,7 +239,8 @@ func TestALogIsRefusedInEightLinesWithARemedy(t *testing.T) {
 		"ts_s,isl,osl\n" + strings.Repeat("0,5,x\n", 30):                       "and 25 more\n  Correct or remove these rows.",
 		"ts_s,isl,osl\n0,5,1\n" + strings.Repeat("1.7E+12,5,1\n0,5,1,1\n", 15): "and 26 more\n  Use the original file",
 	} {
-		if got := describeLengthsAndWarnings(t, Options{}, log); !strings.Contains(got, want) || strings.Count(got, "\n") >= 8 {
+		got := describeLengthsAndWarnings(t, Options{}, log)
+		if !strings.Contains(got, want) || strings.Count(got, "\n") >= 8 {
 			t.Errorf("%q:\n got %s\nwant %s", log, got, want)
 		}
 	}
@@ -236,7 +249,8 @@ func TestALogIsRefusedInEightLinesWithARemedy(t *testing.T) {
 func TestAFileHasOneWayToWriteNumbers(t *testing.T) {
 	for _, separator := range []string{",", ";", "\t"} {
 		text := strings.ReplaceAll("ts_s,isl,osl,latency_s\n0,46,9,4.933\n1,46,9,120", ",", separator)
-		if got := tasks.Recorded(&tracetest.Tasks(t, mustRead(t, Options{}, text))[0].Nodes[0]).EndMs; got != 4933 {
+		call := readFirstCall(t, Options{}, text)
+		if got := tasks.Recorded(call).EndMs; got != 4933 {
 			t.Errorf("%q: %v ms, want 4933", text, got)
 		}
 	}
@@ -248,8 +262,8 @@ func TestAFileHasOneWayToWriteNumbers(t *testing.T) {
 		"0;4668;9;4.933":           4.933,
 		"0;4.668;9;4,933":          4.933,
 	} {
-		first := tracetest.Tasks(t, mustRead(t, Options{}, "ts_s;isl;osl;latency_ms\n"+rows))[0]
-		if got := tasks.Recorded(&first.Nodes[0]).EndMs; got != wantMs {
+		call := readFirstCall(t, Options{}, "ts_s;isl;osl;latency_ms\n"+rows)
+		if got := tasks.Recorded(call).EndMs; got != wantMs {
 			t.Errorf("%q: %v ms, want %v", rows, got, wantMs)
 		}
 	}

@@ -27,14 +27,14 @@ func TestTheSystemPromptIsTheLongestHitOfATwentiethOfTheSessions(t *testing.T) {
 	}
 
 	h := newLogStats().firstHits
-	for _, w := range []logRow{
+	for _, row := range []logRow{
 		{timeMs: 2, inputTokens: 100, cachedTokens: 16},
 		{timeMs: 1, inputTokens: 300, cachedTokens: 48},
 		{timeMs: 1, inputTokens: 200, cachedTokens: 70},
 		{timeMs: 1, inputTokens: 200, cachedTokens: 32},
 	} {
-		w.session = "a"
-		h.add(&w)
+		row.session = "a"
+		h.add(&row)
 	}
 	expect.Same(t, "the earliest and shortest row of a session, in whole blocks", h.systemPromptTokens(), 64)
 }
@@ -46,25 +46,25 @@ func TestAHitContinuesTheLatestOrOldestCallThatEndsWithinAStep(t *testing.T) {
 		oldest       bool
 		want         uint64
 	}{
-		{160, 32, 2, false, 2},
-		{160, 32, 2, true, 1},
-		{160, 33, 2, false, 3},
-		{160, 16, 2, true, 2},
-		{100, 16, 2, false, 2},
-		{176, 16, 600_000, false, 1},
-		{176, 16, 600_001, false, 3},
-		{208, 16, 2, false, 0},
+		{cached: 160, step: 32, nowMs: 2, oldest: false, want: 2},
+		{cached: 160, step: 32, nowMs: 2, oldest: true, want: 1},
+		{cached: 160, step: 33, nowMs: 2, oldest: false, want: 3},
+		{cached: 160, step: 16, nowMs: 2, oldest: true, want: 2},
+		{cached: 100, step: 16, nowMs: 2, oldest: false, want: 2},
+		{cached: 176, step: 16, nowMs: 600_000, oldest: false, want: 1},
+		{cached: 176, step: 16, nowMs: 600_001, oldest: false, want: 3},
+		{cached: 208, step: 16, nowMs: 2, oldest: false, want: 0},
 	} {
-		var all tipIndex
+		var tips tipIndex
 		for i, tokens := range []int32{176, 160, 192} {
-			all.add(&sessionTip{
+			tips.add(&sessionTip{
 				callContext: &callContext{id: uint64(i + 1), inputTokens: tokens, totalTokens: tokens},
 				timeMs:      float64(i),
 			})
 		}
 
 		var got uint64
-		if best := all.take(c.cached, c.step, c.nowMs, c.oldest); best != nil {
+		if best := tips.take(c.cached, c.step, c.nowMs, c.oldest); best != nil {
 			got = best.id
 		}
 
@@ -73,7 +73,7 @@ func TestAHitContinuesTheLatestOrOldestCallThatEndsWithinAStep(t *testing.T) {
 }
 
 func TestASessionsHitComesFromTheCallThatFitsItBest(t *testing.T) {
-	h := &sessionHistory{recent: []*callContext{
+	history := &sessionHistory{recent: []*callContext{
 		{id: 1, inputTokens: 300, totalTokens: 320},
 		{id: 2, inputTokens: 448, totalTokens: 500},
 		{id: 3, inputTokens: 900, totalTokens: 900},
@@ -88,24 +88,34 @@ func TestASessionsHitComesFromTheCallThatFitsItBest(t *testing.T) {
 		171:  3,
 		1801: 3,
 	} {
-		expect.Same(t, cached, h.hitSource(cached).id, want)
+		expect.Same(t, cached, history.hitSource(cached).id, want)
 	}
-	expect.Same(t, "over twice the longest", h.hitSource(1802) == nil, true)
+	expect.Same(t, "over twice the longest", history.hitSource(1802) == nil, true)
 
 	for input, want := range map[int32]int32{90: 0, 99: 90, 100: 100} {
-		_, tokens := h.contextToExtend(input)
+		_, tokens := history.contextToExtend(input)
 		expect.Same(t, input, tokens, want)
 	}
 
-	r := newPromptBuilder(sharingRules{limitsHits: true, systemPromptTokens: 100})
-	from, kept := r.resolveHit(h, nil, 5000)
-	expect.Same(t, "after missing rows, the last that is more than the system prompt", fmt.Sprint(from.id, kept), "3 900")
+	builder := newPromptBuilder(sharingRules{limitsHits: true, systemPromptTokens: 100})
+	from, kept := builder.resolveHit(history, nil, 5000)
+	expect.Equal(t, "after missing rows, the last that is more than the system prompt", from.id, 3)
+	expect.Equal(t, "after missing rows, the kept tokens", kept, 900)
 
-	r = newPromptBuilder(sharingRules{})
-	r.longestContexts = []*callContext{h.recent[2], h.recent[1]}
-	for _, c := range [][3]int32{{500, 2, 500}, {16, 2, 16}, {1000, 3, 900}} {
-		from, kept := r.resolveHit(nil, nil, c[0])
-		expect.Same(t, "on one common prefix", fmt.Sprint(from.id, kept), fmt.Sprint(c[1], c[2]))
+	builder = newPromptBuilder(sharingRules{})
+	builder.longestContexts = []*callContext{history.recent[2], history.recent[1]}
+	for _, c := range []struct {
+		cached   int32
+		wantID   uint64
+		wantKept int32
+	}{
+		{cached: 500, wantID: 2, wantKept: 500},
+		{cached: 16, wantID: 2, wantKept: 16},
+		{cached: 1000, wantID: 3, wantKept: 900},
+	} {
+		from, kept := builder.resolveHit(nil, nil, c.cached)
+		expect.Equal(t, "on one common prefix, the source", from.id, c.wantID)
+		expect.Equal(t, "on one common prefix, the kept tokens", kept, c.wantKept)
 	}
 }
 
@@ -123,7 +133,8 @@ func TestInferredSessionsAreNamedAndNumbered(t *testing.T) {
 
 	var got []string
 	for _, task := range tracetest.Tasks(t, tr) {
-		got = append(got, fmt.Sprint(task.Nodes[0].Session, "#", task.Nodes[0].Turn))
+		call := &task.Nodes[0]
+		got = append(got, fmt.Sprint(call.Session, "#", call.Turn))
 	}
 
 	expect.Same(t, "turns", got, "[request_2#0 request_2#1 request_2#2 request_5#0]")
@@ -131,15 +142,15 @@ func TestInferredSessionsAreNamedAndNumbered(t *testing.T) {
 }
 
 func TestLostHitsAreThoseBeyondWhatIsKeptAndTheSystemPrompt(t *testing.T) {
-	r := newPromptBuilder(sharingRules{limitsHits: true, systemPromptTokens: 32})
-	r.warmFromMs = 10
+	builder := newPromptBuilder(sharingRules{limitsHits: true, systemPromptTokens: 32})
+	builder.warmFromMs = 10
 
-	r.countLostTokens(500, 100, 16, 9)
-	r.countLostTokens(500, 200, 50, 10)
-	r.countLostTokens(500, 16, 16, 11)
+	builder.countLostTokens(500, 100, 16, 9)
+	builder.countLostTokens(500, 200, 50, 10)
+	builder.countLostTokens(500, 16, 16, 11)
 
 	// The first two calls lose 100 − 32 and 200 − 50 tokens. The last two are warm, and miss 500 − 200 and 500 − 16.
-	expect.Same(t, "counts", r.hits,
+	expect.Same(t, "counts", builder.hits,
 		hitCounts{lostTokens: 68 + 150, warmLostTokens: 150, warmMissedTokens: 300 + 484})
 
 	for _, c := range []struct {
@@ -157,10 +168,12 @@ func TestLostHitsAreThoseBeyondWhatIsKeptAndTheSystemPrompt(t *testing.T) {
 	} {
 		report := &trace.Report{InputTokens: 1000}
 
-		(&gapFiller{sharingRules: sharingRules{reportedHits: &firstHits{}}}).describeHits(report, c.hits)
+		filler := &gapFiller{sharingRules: sharingRules{reportedHits: &firstHits{}}}
+		filler.describeHits(report, c.hits)
 
 		expect.Same(t, c.hits, assumptionsOf(report), c.assumptions)
-		expect.Says(t, c.hits, strings.TrimSuffix(fmt.Sprint(report.Summary, "; ", report.Minor), "[]")+".", c.says)
+		summaryAndNotes := fmt.Sprint(report.Summary, "; ", report.Minor)
+		expect.Says(t, c.hits, strings.TrimSuffix(summaryAndNotes, "[]")+".", c.says)
 	}
 }
 
@@ -187,7 +200,8 @@ func TestTheSourceOfSharedPrefixesIsStatedWithWhatItAssumes(t *testing.T) {
 		{Options{SharedPrefix: 16}, "0,a,64,,1", "all prompts start with the same 16 tokens", nil},
 	} {
 		r := mustRead(t, c.o, head+c.rows).Report()
-		expect.Same(t, c.rows, fmt.Sprint(r.Summary, assumptionsOf(r)), fmt.Sprint(c.summary, c.assumptions))
+		expect.Equal(t, c.rows+": summary", r.Summary, c.summary)
+		expect.Equal(t, c.rows+": assumptions", assumptionsOf(r), c.assumptions)
 	}
 
 	checkLogs(t, []logCase{
@@ -195,15 +209,18 @@ func TestTheSourceOfSharedPrefixesIsStatedWithWhatItAssumes(t *testing.T) {
 	})
 
 	for sessions, want := range map[int]bool{100: true, 99: false} {
-		c, s := newLogStats(), sharingRules{turnsBySession: map[uint64]int32{1: 2}}
-		c.firstHits.gcdTokens = 4096
+		stats := newLogStats()
+		rules := sharingRules{turnsBySession: map[uint64]int32{1: 2}}
+		stats.firstHits.gcdTokens = 4096
 		for i := range uint64(sessions) {
-			c.firstHits.bySession[i] = firstHit{}
+			stats.firstHits.bySession[i] = firstHit{}
 		}
 
-		c.limitHits(&s)
+		stats.limitHits(&rules)
 
-		expect.Same(t, "one session in a hundred has turns", fmt.Sprint(s.madeUpSessions, s.cacheStep, s.reportedHits == nil), fmt.Sprint(want, 2048, true))
+		expect.Equal(t, "one session in a hundred has turns", rules.madeUpSessions, want)
+		expect.Equal(t, "the step is capped", rules.cacheStep, 2048)
+		expect.Equal(t, "reported hits", rules.reportedHits, nil)
 	}
 }
 
@@ -214,18 +231,24 @@ func TestSessionsAreUnderWayIfTenHistoriesCrowdTheStart(t *testing.T) {
 	end := earlyCall{trace.History{Tokens: 999}, 100, 999}
 
 	for name, c := range map[string]struct {
-		calls []earlyCall
-		n     int
-		want  string
+		calls     []earlyCall
+		repeats   int
+		sessions  int
+		openingMs float64
 	}{
-		"ten":                        {[]earlyCall{begun(5, 11)}, 10, "10 20"},
-		"nine":                       {[]earlyCall{begun(5, 11), begun(5, 0)}, 9, "0 0"},
-		"only a tenth of the work":   {[]earlyCall{begun(5, 10)}, 10, "0 0"},
-		"all at once":                {[]earlyCall{begun(0, 99)}, 10, "0 0"},
-		"as many in the second half": {[]earlyCall{begun(49, 60), begun(50, 50)}, 5, "0 0"},
-		"fewer there":                {[]earlyCall{begun(49, 61), begun(50, 50)}, 5, "10 100"},
+		"ten":                        {calls: []earlyCall{begun(5, 11)}, repeats: 10, sessions: 10, openingMs: 20},
+		"nine":                       {calls: []earlyCall{begun(5, 11), begun(5, 0)}, repeats: 9},
+		"only a tenth of the work":   {calls: []earlyCall{begun(5, 10)}, repeats: 10},
+		"all at once":                {calls: []earlyCall{begun(0, 99)}, repeats: 10},
+		"as many in the second half": {calls: []earlyCall{begun(49, 60), begun(50, 50)}, repeats: 5},
+		"fewer there":                {calls: []earlyCall{begun(49, 61), begun(50, 50)}, repeats: 5, sessions: 10, openingMs: 100},
 	} {
-		expect.Same(t, name, fmt.Sprint(append(earlyCalls(slices.Repeat(c.calls, c.n)), end).ongoingSessions()), c.want)
+		calls := append(earlyCalls(slices.Repeat(c.calls, c.repeats)), end)
+
+		sessions, openingMs := calls.ongoingSessions()
+
+		expect.Equal(t, name+": sessions", sessions, c.sessions)
+		expect.Equal(t, name+": opening", openingMs, c.openingMs)
 	}
 }
 
@@ -237,31 +260,41 @@ func TestAThirdOfTheEarlyPromptsMustBeLongToGetAHistory(t *testing.T) {
 	for _, c := range []struct {
 		short, later int
 		want         int32
-	}{{2, 10, 500 - 30}, {3, 10, 0}, {2, 9, 0}} {
+	}{
+		{short: 2, later: 10, want: 500 - 30},
+		{short: 3, later: 10, want: 0},
+		{short: 2, later: 9, want: 0},
+	} {
 		// Two turns add 20 and 40 tokens. A third repeats only the system prompt.
-		o := earlyCalls{
+		calls := earlyCalls{
 			first(50, 500),
 			{trace.History{Tokens: 80, AgeMs: 50}, 60, 100},
 			{trace.History{Tokens: 60, AgeMs: 5}, 60, 100},
 			{trace.History{Tokens: 16, Common: 16}, 60, 999},
 		}
-		o = slices.Concat(o, slices.Repeat(earlyCalls{first(1, 100)}, c.short), slices.Repeat(earlyCalls{first(51, 100)}, c.later))
+		short := slices.Repeat(earlyCalls{first(1, 100)}, c.short)
+		later := slices.Repeat(earlyCalls{first(51, 100)}, c.later)
+		calls = slices.Concat(calls, short, later)
 
-		o.guessHistories()
+		calls.guessHistories()
 
-		expect.Same(t, c, o[0].Tokens, c.want)
+		expect.Same(t, c, calls[0].Tokens, c.want)
 	}
 }
 
 func TestAnEarlyCallKnowsItsHistoryAndItsAge(t *testing.T) {
+	ongoing := generateLines(10, func(i int) string {
+		return fmt.Sprintf("%d,s%d,900,%d,1", 101+i, i, 320+16*i)
+	})
 	text := "ts_s,session_id,isl,cached_tokens,osl\n100.5,new,99,32,1\n" +
-		generateLines(10, func(i int) string { return fmt.Sprintf("%d,s%d,900,%d,1", 101+i, i, 320+16*i) }) + "130,s0,999,896,1\n700.4,s1,999,896,1\n700.5,s2,999,896,1"
+		ongoing + "130,s0,999,896,1\n700.4,s1,999,896,1\n700.5,s2,999,896,1"
 	tr := mustRead(t, Options{}, text)
 
 	var got []string
 	for _, i := range []int{0, 1, 11, 12, 13} {
 		if d := tracetest.Tasks(t, tr)[i].Nodes[0].Details; d != nil {
-			got = append(got, fmt.Sprint(i, d.History.Tokens, d.History.Common, d.History.BeforeLog, d.History.AgeMs))
+			h := d.History
+			got = append(got, fmt.Sprint(i, h.Tokens, h.Common, h.BeforeLog, h.AgeMs))
 		}
 	}
 
@@ -282,30 +315,32 @@ func TestHistoriesOfEqualLengthAreNoSystemPrompt(t *testing.T) {
 		"a prompt goes out of use":  {lengths: 1, later: 10, gapMs: 1000, want: 1600},
 		"the hits last for an hour": {lengths: 3, later: 10, gapMs: 120_000, want: 1920},
 	} {
-		h := newLogStats().firstHits
+		hits := newLogStats().firstHits
 		for i := range 30 + c.later {
-			w := logRow{
+			row := logRow{
 				session:      fmt.Sprint(i),
 				timeMs:       float64(i) * c.gapMs,
 				inputTokens:  2000,
 				cachedTokens: c.laterHit,
 			}
 			if i < 30 {
-				w.cachedTokens = int32(1600 + 160*(i%c.lengths))
+				row.cachedTokens = int32(1600 + 160*(i%c.lengths))
 			}
-			h.add(&w)
+			hits.add(&row)
 		}
 
-		expect.Equal(t, name, h.systemPromptTokens(), c.want)
+		expect.Equal(t, name, hits.systemPromptTokens(), c.want)
 	}
 }
 
 // Twenty sessions appear in the first think time of 20 s, and some more in the second. All first prompts are alike.
 func TestASurplusOfEarlySessionsIsUnderWayInTheOpposite(t *testing.T) {
 	for later, want := range map[int]int{0: 20, 5: 15, 11: 0} {
-		tr := mustRead(t, Options{}, "ts_s,session_id,isl,osl\n"+
-			generateLines(20, func(i int) string { return fmt.Sprintf("%d.5,s%d,900,1\n%d.5,s%d,950,1", i, i, i+20, i) })+
-			generateLines(later, func(i int) string { return fmt.Sprintf("%d.7,new%d,900,1", i+21, i) }))
+		earlyRows := generateLines(20, func(i int) string {
+			return fmt.Sprintf("%d.5,s%d,900,1\n%d.5,s%d,950,1", i, i, i+20, i)
+		})
+		laterRows := generateLines(later, func(i int) string { return fmt.Sprintf("%d.7,new%d,900,1", i+21, i) })
+		tr := mustRead(t, Options{}, "ts_s,session_id,isl,osl\n"+earlyRows+laterRows)
 		expect.Equal(t, "the log itself starts cold", tr.Report().OpeningMs, 0)
 
 		warm, err := tasks.WithOppositeAssumption(tr, tasks.NewSessions)

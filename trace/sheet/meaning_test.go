@@ -32,7 +32,8 @@ func describeLengthsAndWarnings(t *testing.T, o Options, text string) string {
 
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
-		parts = append(parts, fmt.Sprintf("%d/%d", task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens))
+		call := &task.Nodes[0]
+		parts = append(parts, fmt.Sprintf("%d/%d", call.InputTokens, call.OutputTokens))
 	}
 
 	r := tr.Report()
@@ -47,7 +48,7 @@ func describeLengthsAndWarnings(t *testing.T, o Options, text string) string {
 	return strings.Join(parts, " ")
 }
 
-// The same call: a prompt of 100 tokens with 30 read from a cache and 10 written to it, and 50
+// Each log has the same call: a prompt of 100 tokens with 30 read from a cache and 10 written to it, and 50
 // output tokens with 20 of reasoning.
 func TestLogsCountTokensLikeTheRecorder(t *testing.T) {
 	for _, text := range []string{
@@ -115,21 +116,22 @@ func TestRowsAreReadForWhatTheyMean(t *testing.T) {
 }
 
 // describeSharedPrefixes returns for each request the earlier one whose prompt and output it shares most with, as
-// "row:tokens" counted from 1. Of equals it names the first.
+// "row:tokens" counted from 1. In a tie, it names the first.
 func describeSharedPrefixes(t *testing.T, tr trace.Trace) string {
 	var contexts [][]uint64
 	var parts []string
 	for _, task := range tracetest.Tasks(t, tr) {
 		n := &task.Nodes[0]
-		from, most := 0, 0
+		from, maxBlocks := 0, 0
 		for i, words := range contexts {
-			if common := lists.CommonPrefixLen(words, n.Input.Words(nil, blockSize)); common > most {
-				from, most = i+1, common
+			if common := lists.CommonPrefixLen(words, n.Input.Words(nil, blockSize)); common > maxBlocks {
+				from, maxBlocks = i+1, common
 			}
 		}
 
-		contexts = append(contexts, n.Input.Extend(n.Input.Len(), n.Output).Words(nil, blockSize))
-		parts = append(parts, fmt.Sprintf("%d:%d", from, most*blockSize))
+		context := n.Input.Extend(n.Input.Len(), n.Output)
+		contexts = append(contexts, context.Words(nil, blockSize))
+		parts = append(parts, fmt.Sprintf("%d:%d", from, maxBlocks*blockSize))
 	}
 	return strings.Join(parts, " ")
 }

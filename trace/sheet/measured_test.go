@@ -22,7 +22,9 @@ func servedIn(t *testing.T, text string) string {
 	for _, task := range tracetest.Tasks(t, tr) {
 		n := &task.Nodes[0]
 		if r := tasks.Recorded(n); r != nil {
-			parts = append(parts, strings.TrimSpace(fmt.Sprintf("%.0f %.0f %s%s", r.FirstTokenMs-r.StartMs, r.EndMs-r.StartMs, r.Instance, n.Details.Finish)))
+			ttftMs, latencyMs := r.FirstTokenMs-r.StartMs, r.EndMs-r.StartMs
+			part := fmt.Sprintf("%.0f %.0f %s%s", ttftMs, latencyMs, r.Instance, n.Details.Finish)
+			parts = append(parts, strings.TrimSpace(part))
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -30,7 +32,7 @@ func servedIn(t *testing.T, text string) string {
 
 // The first token takes 80 ms, and the other 100 take 20 ms each, which makes 2080 ms.
 func TestEverySpellingGivesTheSameMeasuredTimes(t *testing.T) {
-	for _, c := range [][2]string{
+	for _, c := range []struct{ names, cells string }{
 		{"ttft_ms,latency_ms", "80,2080"},
 		{"TTFT (s),Duration (s)", "0.08,2.08"},
 		{"ttft,latency", "80,2080"},
@@ -45,9 +47,9 @@ func TestEverySpellingGivesTheSameMeasuredTimes(t *testing.T) {
 		{"gen_ai.server.time_to_first_token,gen_ai.server.request.duration", "0.08,2.08"},
 		{"completionStartTime,endTime", "2026-03-02T14:00:00.080Z,2026-03-02T14:00:02.080Z"},
 	} {
-		text := "timestamp,prompt_tokens,completion_tokens," + c[0] + "\n2026-03-02T14:00:00Z,500,101," + c[1] + "\n"
+		text := "timestamp,prompt_tokens,completion_tokens," + c.names + "\n2026-03-02T14:00:00Z,500,101," + c.cells + "\n"
 		if got := servedIn(t, text); got != "80 2080" {
-			t.Errorf("%s = %s: %s", c[0], c[1], got)
+			t.Errorf("%s = %s: %s", c.names, c.cells, got)
 		}
 	}
 

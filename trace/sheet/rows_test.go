@@ -16,13 +16,21 @@ import (
 
 func TestImagesAreReadAndAddedOnlyIfTheyExceedThePrompt(t *testing.T) {
 	const head = "isl,osl,num_images,image_tokens\n"
-	for row, want := range map[string]string{
-		"100,1,2,100": "100 2 100", "100,1,0,101": "201 0 101", "100,1,3,": "100 3 0", "100,1,[],-1": "100 0 0", "100,1,-2,x": "100 0 0", "100,1,2147483548,0": "100 0 0",
-		"100,1,2147483547,0": "100 2147483547 0",
+	for row, want := range map[string]struct{ input, images, imageTokens int }{
+		"100,1,2,100":        {input: 100, images: 2, imageTokens: 100},
+		"100,1,0,101":        {input: 201, imageTokens: 101},
+		"100,1,3,":           {input: 100, images: 3},
+		"100,1,[],-1":        {input: 100},
+		"100,1,-2,x":         {input: 100},
+		"100,1,2147483548,0": {input: 100},
+		"100,1,2147483547,0": {input: 100, images: 2147483547},
 	} {
-		n := &tracetest.Tasks(t, mustRead(t, Options{}, head+row))[0].Nodes[0]
-		count, tokens := n.Images()
-		expect.Same(t, row, fmt.Sprint(n.InputTokens, count, tokens), want)
+		call := readFirstCall(t, Options{}, head+row)
+
+		images, imageTokens := call.Images()
+		expect.Same(t, row+": input tokens", call.InputTokens, want.input)
+		expect.Same(t, row+": images", images, want.images)
+		expect.Same(t, row+": image tokens", imageTokens, want.imageTokens)
 	}
 
 	checkLogs(t, []logCase{
@@ -32,10 +40,12 @@ func TestImagesAreReadAndAddedOnlyIfTheyExceedThePrompt(t *testing.T) {
 		{text: "isl,osl,completion_tokens_details.image_tokens\n5,1,9", says: "[5/1]"},
 	})
 
-	n := tracetest.Tasks(t, mustRead(t, Options{ClassColumn: "tier"}, "isl,osl,images,tier\n5,1,2,a"))[0].Nodes[0]
-	expect.Same(t, "beside a class", fmt.Sprint(n.Details.Images, n.Details.Class), "2a")
+	call := readFirstCall(t, Options{ClassColumn: "tier"}, "isl,osl,images,tier\n5,1,2,a")
+	expect.Equal(t, "images beside a class", call.Details.Images, 2)
+	expect.Equal(t, "a class beside images", call.Details.Class, "a")
 
-	expect.Same(t, "no images, no details", tracetest.Tasks(t, mustRead(t, Options{}, head+"5,1,0,0"))[0].Nodes[0].Details == nil, true)
+	call = readFirstCall(t, Options{}, head+"5,1,0,0")
+	expect.Equal(t, "no images, no details", call.Details, nil)
 }
 
 func TestEachRunOfAResponseIsACallThatWaitsForTheOneBefore(t *testing.T) {
@@ -54,10 +64,13 @@ func TestEachRunOfAResponseIsACallThatWaitsForTheOneBefore(t *testing.T) {
 
 	task := tracetest.Tasks(t, mustRead(t, Options{}, usual))[0]
 	last := task.Nodes[2]
-	expect.Same(t, "names and edges", fmt.Sprint(task.Nodes[0].ID == task.ID, last.ID == task.ID+"/2", last.After[0].From), "true true 1")
+	expect.Equal(t, "the first call's name", task.Nodes[0].ID, task.ID)
+	expect.Equal(t, "the last call's name", last.ID, task.ID+"/2")
+	expect.Equal(t, "the call that the last waits for", last.After[0].From, 1)
 
 	f := &logFormat{options: Options{OnlyModel: "a"}, isValidated: true}
-	expect.Says(t, "all of its runs are another model's", f.filterByModel(&logRow{model: "a", modelRuns: []usage.Run{{Model: "b"}}}), trace.OtherModel)
+	row := &logRow{model: "a", modelRuns: []usage.Run{{Model: "b"}}}
+	expect.Says(t, "all of its runs are another model's", f.filterByModel(row), trace.OtherModel)
 }
 
 func TestCountsAreChangedOnlyWhereTheirNamesOrTheirValuesAskForIt(t *testing.T) {
@@ -141,11 +154,12 @@ func TestPrioritiesAreReadOnlyIfAllAreWholeNumbers(t *testing.T) {
 		{"3", "high"}:       0,
 		{"3", "2147483648"}: 0,
 	} {
-		tr := mustRead(t, Options{}, "isl,osl,priority\n5,1,"+cells[0]+"\n5,1,"+cells[1])
-		expect.Same(t, cells, tracetest.Tasks(t, tr)[0].Nodes[0].Priority, want)
+		call := readFirstCall(t, Options{}, "isl,osl,priority\n5,1,"+cells[0]+"\n5,1,"+cells[1])
+		expect.Same(t, cells, call.Priority, want)
 	}
 
-	expect.Same(t, "the plain reading", tracetest.Tasks(t, mustRead(t, Options{Plain: true}, "isl,osl,priority\n5,1,3"))[0].Nodes[0].Priority, 0)
+	call := readFirstCall(t, Options{Plain: true}, "isl,osl,priority\n5,1,3")
+	expect.Same(t, "the plain reading", call.Priority, 0)
 
 	checkLogs(t, []logCase{{
 		o:    Options{Columns: Columns{Priority: "p"}},
@@ -155,7 +169,8 @@ func TestPrioritiesAreReadOnlyIfAllAreWholeNumbers(t *testing.T) {
 }
 
 func TestOneSessionWithThreeTracesIsNoConversation(t *testing.T) {
-	const head, doubt = "session_id,trace_id,isl,osl\n", "one session but many traces"
+	const head = "session_id,trace_id,isl,osl\n"
+	const doubt = "one session but many traces"
 	const three = head + "s,a,5,1\ns,b,6,1\ns,c,7,1\n"
 
 	checkLogs(t, []logCase{
@@ -237,32 +252,36 @@ func TestALaterTurnAddsTheLendersNewTokensToItsContext(t *testing.T) {
 		context int32
 		want    tokenCounts
 	}{
-		{tokenCounts{100, 7, 80}, 0, tokenCounts{100, 7, 80}},
-		{tokenCounts{100, 7, 80}, 50, tokenCounts{70, 7, 50}},
-		{tokenCounts{100, 7, 80}, 90, tokenCounts{100, 7, 80}}, // no longer than the longest lender
-		{tokenCounts{100, 7, 50}, 20, tokenCounts{70, 7, 20}},
-		{tokenCounts{100, 7, 49}, 20, tokenCounts{100, 7, 49}}, // mostly a miss
-		{tokenCounts{100, 7, 0}, 20, tokenCounts{100, 7, 0}},
-		{tokenCounts{100, 7, -1}, 20, tokenCounts{21, 7, -1}},
-		{tokenCounts{100, 7, 100}, 20, tokenCounts{21, 7, 20}},
+		{lender: tokenCounts{100, 7, 80}, context: 0, want: tokenCounts{100, 7, 80}},
+		{lender: tokenCounts{100, 7, 80}, context: 50, want: tokenCounts{70, 7, 50}},
+		{lender: tokenCounts{100, 7, 80}, context: 90, want: tokenCounts{100, 7, 80}}, // no longer than the longest lender
+		{lender: tokenCounts{100, 7, 50}, context: 20, want: tokenCounts{70, 7, 20}},
+		{lender: tokenCounts{100, 7, 49}, context: 20, want: tokenCounts{100, 7, 49}}, // mostly a miss
+		{lender: tokenCounts{100, 7, 0}, context: 20, want: tokenCounts{100, 7, 0}},
+		{lender: tokenCounts{100, 7, -1}, context: 20, want: tokenCounts{21, 7, -1}},
+		{lender: tokenCounts{100, 7, 100}, context: 20, want: tokenCounts{21, 7, 20}},
 	} {
-		var w logRow
-		(&borrowState{numLoans: map[*reservoir]int{}}).borrowLengths(&w, &reservoir{counts: []tokenCounts{c.lender}}, c.context)
+		var row logRow
+		lenders := &reservoir{counts: []tokenCounts{c.lender}}
+		borrower := &borrowState{numLoans: map[*reservoir]int{}}
 
-		expect.Same(t, c, tokenCounts{w.inputTokens, w.outputTokens, w.cachedTokens}, c.want)
+		borrower.borrowLengths(&row, lenders, c.context)
+
+		expect.Same(t, c, tokenCounts{row.inputTokens, row.outputTokens, row.cachedTokens}, c.want)
 	}
 
 	// Lenders are picked by the fractional parts of the multiples of the golden ratio.
-	ten, b := &reservoir{}, &borrowState{numLoans: map[*reservoir]int{}}
+	borrower := &borrowState{numLoans: map[*reservoir]int{}}
+	tenLenders := &reservoir{}
 	for i := range int32(10) {
-		ten.add(tokenCounts{input: i})
+		tenLenders.add(tokenCounts{input: i})
 	}
 
 	var places []int32
 	for range 3 {
-		var w logRow
-		b.borrowLengths(&w, ten, 0)
-		places = append(places, w.inputTokens)
+		var row logRow
+		borrower.borrowLengths(&row, tenLenders, 0)
+		places = append(places, row.inputTokens)
 	}
 	expect.Same(t, "the tenths of 1.62, 3.24 and 4.85", places, []int32{6, 2, 8})
 }
@@ -273,14 +292,16 @@ func TestLendersAreAUniformSampleOfLimitedSize(t *testing.T) {
 		r.add(tokenCounts{input: i / reservoirSize})
 	}
 
-	early := len(slices.DeleteFunc(slices.Clone(r.counts), func(s tokenCounts) bool { return s.input > 0 }))
-	expect.Same(t, "size, and a quarter from the first quarter", fmt.Sprint(len(r.counts), math.Round(20*float64(early)/reservoirSize)), fmt.Sprint(reservoirSize, 5))
+	isLater := func(s tokenCounts) bool { return s.input > 0 }
+	early := len(slices.DeleteFunc(slices.Clone(r.counts), isLater))
+	expect.Equal(t, "size", len(r.counts), reservoirSize)
+	expect.Equal(t, "twentieths from the first quarter", math.Round(20*float64(early)/reservoirSize), 5)
 
-	l := newLenderPool()
+	pool := newLenderPool()
 	for i := range maxPeerGroups + 5 {
-		l.add(&logRow{class: fmt.Sprint(i)}, false)
+		pool.add(&logRow{class: fmt.Sprint(i)}, false)
 	}
-	expect.Same(t, "groups", len(l.samples), maxPeerGroups)
+	expect.Same(t, "groups", len(pool.samples), maxPeerGroups)
 }
 
 func TestASpanIsKnownByItsOwnIDWithinItsTrace(t *testing.T) {
@@ -296,12 +317,13 @@ func TestASpanIsKnownByItsOwnIDWithinItsTrace(t *testing.T) {
 }
 
 func TestARowOfTwoExportsCountsOnce(t *testing.T) {
-	const ids, plain = "ts_s,id,isl,osl\n", "ts_s,isl,osl\n1.5,1,1\n2.25,2,1\n"
+	const ids = "ts_s,id,isl,osl\n"
+	const plain = "ts_s,isl,osl\n1.5,1,1\n2.25,2,1\n"
 
 	for _, c := range []struct {
 		o     Options
 		files []string
-		want  string
+		want  string // the arrivals in ms, and the number of warnings about a repeated id
 	}{
 		{Options{}, []string{"a", ids + "0,x,9,1\n1,a,5,1", "b", ids + "1.25,a,5,1\n2.5,y,7,1"}, "[0 1250 2500] 0"},
 		{Options{}, []string{"a", ids + "0.125,x,9,1\n1.25,a,5,1", "b", ids + "2,a,5,1\n3,y,7,1"}, "[125 1250 3000] 0"},
@@ -320,7 +342,8 @@ func TestARowOfTwoExportsCountsOnce(t *testing.T) {
 		for _, task := range tracetest.Tasks(t, tr) {
 			ms = append(ms, task.ReleaseMs)
 		}
-		expect.Same(t, c.files, fmt.Sprint(ms, strings.Count(describeCallsAndNotes(tr, nil), "the counts of 1 row at another time")), c.want)
+		warnings := strings.Count(describeCallsAndNotes(tr, nil), "the counts of 1 row at another time")
+		expect.Same(t, c.files, fmt.Sprint(ms, warnings), c.want)
 	}
 }
 
@@ -340,6 +363,11 @@ func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
 	// These clocks give the time of row i.
 	whole := func(i int) float64 { return float64(1000 * i) }
 	finer := func(i int) float64 { return float64(1000*i + 500 + i%2) }
+	halves := func(i int) float64 { return float64(500 + 500*i) }
+	roundedUp := func(i int) float64 { return whole(i + 1) }
+	stepLater := func(i int) float64 { return whole(i+1) - float64(i%2) }
+
+	// These give the inputs: from(n) changes those of the first n rows, and kinds(n) has n different ones.
 	from := func(first int) func(int) int { return func(i int) int { return max(i, first) } }
 	kinds := func(n int) func(int) int { return func(i int) int { return i % n } }
 
@@ -352,14 +380,15 @@ func TestNineInTenRowsOfTheCommonPeriodMustAgree(t *testing.T) {
 		"rounded, a tenth varies": {exportOf(40, whole, kinds(4)), exportOf(40, finer, kinds(4)), 40},
 		"rounded, fewer":          {exportOf(40, whole, kinds(3)), exportOf(40, finer, kinds(3)), 0},
 		"one exact row":           {exportOf(1, finer, from(0)), exportOf(1, finer, from(0)), 1},
-		"an exact start":          {exportOf(2, func(i int) float64 { return float64(500 + 500*i) }, from(0)), exportOf(2, func(i int) float64 { return float64(500 + 500*i) }, from(0)), 2},
-		"rounded up":              {exportOf(3, func(i int) float64 { return whole(i + 1) }, from(0)), exportOf(3, finer, from(0)), 3},
-		"a whole step apart":      {exportOf(3, whole, from(0)), exportOf(3, func(i int) float64 { return whole(i+1) - float64(i%2) }, from(0)), 3},
+		"an exact start":          {exportOf(2, halves, from(0)), exportOf(2, halves, from(0)), 2},
+		"rounded up":              {exportOf(3, roundedUp, from(0)), exportOf(3, finer, from(0)), 3},
+		"a whole step apart":      {exportOf(3, whole, from(0)), exportOf(3, stepLater, from(0)), 3},
 	} {
 		expect.Same(t, name, len(c.own.commonLines(c.other)), c.want)
 	}
 
-	for stepMs, secondMs := range map[float64]float64{60_000: 120_000, 1000: 2000, 1: 2, 0.001: 0.002} {
-		expect.Same(t, "the step of a clock", exportOf(2, func(i int) float64 { return 7 + float64(i)*secondMs }, from(0)).stepMs, stepMs)
+	for stepMs, gapMs := range map[float64]float64{60_000: 120_000, 1000: 2000, 1: 2, 0.001: 0.002} {
+		clock := func(i int) float64 { return 7 + float64(i)*gapMs }
+		expect.Same(t, "the step of a clock", exportOf(2, clock, from(0)).stepMs, stepMs)
 	}
 }

@@ -39,29 +39,39 @@ func TestPythonsReprBecomesJSON(t *testing.T) {
 
 func TestAParentIsASumIfItsChildrenExplainItsCounts(t *testing.T) {
 	for _, c := range []struct {
-		parent spanNode // of two calls with 30 tokens in and 3 out, below a row without counts
-		want   string
+		parent       spanNode // of two calls with 30 tokens in and 3 out, below a row without counts
+		isSum        bool
+		possibleSums int
 	}{
-		{spanNode{inputTokens: 30, outputTokens: 3, isCall: true}, "true 0 0"}, {spanNode{inputTokens: 30, outputTokens: 4, isCall: true}, "false 0 1"}, {spanNode{inputTokens: 31, outputTokens: 3, isCall: true}, "false 0 1"},
-		{spanNode{inputTokens: 29, outputTokens: 9, isCall: true}, "false 0 0"}, {spanNode{inputTokens: 29, outputTokens: 9, isCall: true, alwaysSums: true}, "true 0 0"},
-		{spanNode{inputTokens: 30, outputTokens: 3}, "false 0 0"}, {spanNode{isCall: true}, "true 0 0"}, {spanNode{inputTokens: 5, isCall: true}, "false 0 0"},
+		{parent: spanNode{inputTokens: 30, outputTokens: 3, isCall: true}, isSum: true},
+		{parent: spanNode{inputTokens: 30, outputTokens: 4, isCall: true}, possibleSums: 1},
+		{parent: spanNode{inputTokens: 31, outputTokens: 3, isCall: true}, possibleSums: 1},
+		{parent: spanNode{inputTokens: 29, outputTokens: 9, isCall: true}},
+		{parent: spanNode{inputTokens: 29, outputTokens: 9, isCall: true, alwaysSums: true}, isSum: true},
+		{parent: spanNode{inputTokens: 30, outputTokens: 3}},
+		{parent: spanNode{isCall: true}, isSum: true},
+		{parent: spanNode{inputTokens: 5, isCall: true}},
 	} {
-		s := spanTree{byID: map[uint64]*spanNode{
+		tree := spanTree{byID: map[uint64]*spanNode{
 			1: &c.parent,
 			2: {parent: 1},
 			3: {parent: 2, inputTokens: 10, outputTokens: 1, isCall: true},
 			4: {parent: 2, inputTokens: 20, outputTokens: 2, isCall: true},
 		}}
 
-		changed := s.findSums()
+		changed := tree.findSums()
 
-		expect.Same(t, c, fmt.Sprint(s.sumRowIDs[1], s.numChildlessSums, s.numPossibleSums), c.want)
-		expect.Same(t, c, fmt.Sprint(changed, len(s.warnings())), fmt.Sprint(s.sumRowIDs[1], s.numPossibleSums))
+		name := fmt.Sprintf("%+v", c.parent)
+		expect.Equal(t, name+": is a sum", tree.sumRowIDs[1], c.isSum)
+		expect.Equal(t, name+": changed", changed, c.isSum)
+		expect.Equal(t, name+": sums without children", tree.numChildlessSums, 0)
+		expect.Equal(t, name+": possible sums", tree.numPossibleSums, c.possibleSums)
+		expect.Equal(t, name+": warnings", len(tree.warnings()), c.possibleSums)
 	}
 
-	s := spanTree{byID: map[uint64]*spanNode{1: {parent: 1, outputTokens: 1}}}
-	s.findSums()
-	expect.Says(t, "a root alone", s.warnings(), "lacks the calls below 1 row")
+	tree := spanTree{byID: map[uint64]*spanNode{1: {parent: 1, outputTokens: 1}}}
+	tree.findSums()
+	expect.Says(t, "a root alone", tree.warnings(), "lacks the calls below 1 row")
 
 	expect.Says(t, "a table", describeLengthsAndWarnings(t, Options{}, "id,parent_id,input_tokens,output_tokens\n7,,30,3\n8,7.0,10,1\n9,7.0,20,2\n"), "10/1*20/2*(1 "+trace.SumOfRows)
 }
@@ -99,15 +109,15 @@ func TestExportsShareRowsOnlyIfChanceCannotExplainThem(t *testing.T) {
 	exportOf := func(rows string) *fileExport {
 		all := exportsByFile{}
 		for i, text := range strings.Fields(rows) {
-			w := &logRow{place: trace.Place{Line: int32(i + 1)}}
-			fmt.Sscanf(text, "%g:%d", &w.timeMs, &w.inputTokens)
-			w.timeMs *= 1000
-			all.add(w)
+			row := &logRow{place: trace.Place{Line: int32(i + 1)}}
+			fmt.Sscanf(text, "%g:%d", &row.timeMs, &row.inputTokens)
+			row.timeMs *= 1000
+			all.add(row)
 		}
 		return all[nil]
 	}
 
-	for _, c := range [][3]string{
+	for _, c := range []struct{ rows, otherRows, wantLines string }{
 		{"1:1 2:2 3:3 9:9", "0:7 1:1 2:2 3:3", "[1 2 3]"},
 		{"1:1 2:2", "1:1 2:2", "[]"},
 		{"1:1 2.5:2", "1:1 2.5:2", "[1 2]"},
@@ -117,28 +127,31 @@ func TestExportsShareRowsOnlyIfChanceCannotExplainThem(t *testing.T) {
 		{"1:1 2:2 3:3", "1.25:1 2.5:2 3.125:3", "[1 2 3]"},
 		{"1:1 2:1 3:3", "1.25:1 2.5:1 3.125:3", "[]"},
 	} {
-		expect.Same(t, c, slices.Sorted(slices.Values(exportOf(c[0]).commonLines(exportOf(c[1])))), c[2])
+		lines := exportOf(c.rows).commonLines(exportOf(c.otherRows))
+		expect.Same(t, c, slices.Sorted(slices.Values(lines)), c.wantLines)
 	}
 }
 
 func TestJSONRowsGoToTheReaderThatUnderstandsThem(t *testing.T) {
 	const counts = `"input_length":5,"output_length":2`
-	for fields, want := range map[string]string{
-		`"timestamp":0,` + counts:                                   "false true false",
-		`"timestamp":0,"hash_ids":[1],` + counts:                    "false false false",
-		`"timestamp":0,"delay":1,` + counts:                         "false false false",
-		`"timestamp":0,"cached_tokens":1,` + counts:                 "false true true",
-		`"timestamp":"2026-03-01T10:00:00Z",` + counts:              "true true false",
-		`"arrival_ms":0,` + counts:                                  "true true false",
-		`"arrival_ms":0,"session_id":"a",` + counts:                 "false true false",
-		`"prompt_tokens":5,"output_length":2`:                       "true true false",
-		`"timestamp":1772359200,` + counts:                          "false true false",
-		`"timestamp":1772359200,"input_tokens":5,"output_tokens":2`: "true true false",
-		`"input_length":5`:                                          "false false false",
+	type verdict struct{ sniffsAsJSON, isLog, saysMore bool }
+
+	for fields, want := range map[string]verdict{
+		`"timestamp":0,` + counts:                                   {isLog: true},
+		`"timestamp":0,"hash_ids":[1],` + counts:                    {},
+		`"timestamp":0,"delay":1,` + counts:                         {},
+		`"timestamp":0,"cached_tokens":1,` + counts:                 {isLog: true, saysMore: true},
+		`"timestamp":"2026-03-01T10:00:00Z",` + counts:              {sniffsAsJSON: true, isLog: true},
+		`"arrival_ms":0,` + counts:                                  {sniffsAsJSON: true, isLog: true},
+		`"arrival_ms":0,"session_id":"a",` + counts:                 {isLog: true},
+		`"prompt_tokens":5,"output_length":2`:                       {sniffsAsJSON: true, isLog: true},
+		`"timestamp":1772359200,` + counts:                          {isLog: true},
+		`"timestamp":1772359200,"input_tokens":5,"output_tokens":2`: {sniffsAsJSON: true, isLog: true},
+		`"input_length":5`:                                          {},
 	} {
 		head := []byte("{" + fields + "}\n")
 		isLog, saysMore := SniffLog(head)
-		expect.Same(t, fields, fmt.Sprint(SniffJSON(head), isLog, saysMore), want)
+		expect.Equal(t, fields, verdict{SniffJSON(head), isLog, saysMore}, want)
 	}
 }
 
@@ -148,14 +161,16 @@ func TestUnknownColumnsAreProposedAsFlags(t *testing.T) {
 		"when,x,y\n2026-03-01 10:00:00,1,2\n": "--column time=when --column input=FIELD --column output=FIELD",
 		"x,y\n1,2\n":                          "which: --column input=FIELD",
 	} {
-		expect.Says(t, head, Found([]byte(head)), strings.ReplaceAll(want, "time", roleSettingKeys[roleArrival]))
+		want = strings.ReplaceAll(want, "time", roleSettingKeys[roleArrival])
+		expect.Says(t, head, Found([]byte(head)), want)
 	}
 
 	expect.Same(t, "quoted", flagFor("input", "it's in"), `--column input='it'\''s in'`)
 }
 
 func TestStampsAreEndsIfSlowTokensMeetThePromptsBeforeThem(t *testing.T) {
-	expect.Same(t, "ranks", centredRanks([]float64{5, 1, 5, 9}), []int64{0, -3, 0, 3})
+	ranks := centredRanks([]float64{5, 1, 5, 9})
+	expect.Same(t, "ranks", ranks, []int64{0, -3, 0, 3})
 
 	// Each request decodes for 2 s, and the prompts that arrive meanwhile slow its tokens down.
 	random := rand.New(rand.NewPCG(1, 2))
@@ -174,7 +189,9 @@ func TestStampsAreEndsIfSlowTokensMeetThePromptsBeforeThem(t *testing.T) {
 		return s
 	}
 
-	expect.Same(t, "starts, ends, few ends", []bool{logged(199, 0).suggestEndStamps(), logged(199, 1).suggestEndStamps(), logged(49, 1).suggestEndStamps()}, []bool{false, true, false})
+	expect.Same(t, "starts", logged(199, 0).suggestEndStamps(), false)
+	expect.Same(t, "ends", logged(199, 1).suggestEndStamps(), true)
+	expect.Same(t, "too few ends", logged(49, 1).suggestEndStamps(), false)
 	expect.Same(t, "just enough ends", logged(50, 1).suggestEndStamps(), true)
 }
 
@@ -191,15 +208,24 @@ func TestMeasuredTimesJoinTheRowsOfAnotherReader(t *testing.T) {
 		}
 	}
 
-	timed, err := WithTimes(trace.Of(trace.Header{}, call(1, 100), call(2, 200), call(3, 300)), inputs, Options{})
+	untimed := trace.Of(trace.Header{}, call(1, 100), call(2, 200), call(3, 300))
+	timed, err := WithTimes(untimed, inputs, Options{})
 	expect.NoError(t, err)
 	all, err := tasks.All(timed)
 	expect.NoError(t, err)
 
-	r := tasks.Recorded(&all[1].Nodes[0])
-	expect.Same(t, "times", fmt.Sprint(timed.Report().Measured, r.StartMs, r.FirstTokenMs, r.EndMs, all[2].Nodes[0].Details == nil), "2 200 230 270 true")
+	second := tasks.Recorded(&all[1].Nodes[0])
+	expect.Equal(t, "measured calls", timed.Report().Measured, 2)
+	expect.Equal(t, "start", second.StartMs, 200)
+	expect.Equal(t, "first token", second.FirstTokenMs, 200+30)
+	expect.Equal(t, "end", second.EndMs, 200+70)
+	expect.Equal(t, "details of a call without a row", all[2].Nodes[0].Details, nil)
 
 	task := call(1, 200)
-	timedRows{{line: 1, startMs: 199.9, cachedTokens: 1}, {line: 1, startMs: 200.005, cachedTokens: 2}}.attach(task, true)
+	rows := timedRows{
+		{line: 1, startMs: 199.9, cachedTokens: 1},
+		{line: 1, startMs: 200.005, cachedTokens: 2},
+	}
+	rows.attach(task, true)
 	expect.Same(t, "the row of its own file", task.Nodes[0].Details.Recorded.CachedTokens, 2)
 }

@@ -36,7 +36,8 @@ func describeRequests(t testing.TB, texts ...string) string {
 
 	var b strings.Builder
 	for _, task := range tracetest.Tasks(t, tr) {
-		fmt.Fprintf(&b, "%v %d/%d; ", task.ReleaseMs, task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens)
+		call := &task.Nodes[0]
+		fmt.Fprintf(&b, "%v %d/%d; ", task.ReleaseMs, call.InputTokens, call.OutputTokens)
 	}
 	return strings.TrimSuffix(b.String(), "; ")
 }
@@ -90,7 +91,9 @@ func TestColumnsAreFoundByNameAndFailedRequestsCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got, want := tracetest.FormatReport(tr.Report()), "left out: 1 rows, no input tokens\nleft out: 1 rows, no output tokens\n"; !strings.HasPrefix(got, "5 rows: 3 tasks") || !strings.Contains(got, want) {
+		const leftOut = "left out: 1 rows, no input tokens\nleft out: 1 rows, no output tokens\n"
+		got := tracetest.FormatReport(tr.Report())
+		if !strings.HasPrefix(got, "5 rows: 3 tasks") || !strings.Contains(got, leftOut) {
 			t.Error(got)
 		}
 	}
@@ -137,7 +140,8 @@ func TestTimesAreSecondsUnlessTheColumnSaysMs(t *testing.T) {
 }
 
 func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
-	const head, two = "timestamp,input_tokens,output_tokens\n", "0 5/6; 1000 7/8"
+	const head = "timestamp,input_tokens,output_tokens\n"
+	const two = "0 5/6; 1000 7/8"
 	const unix = "1.7e+12 5/6; 1.700000001e+12 7/8"
 
 	for _, c := range []struct{ text, want, note string }{
@@ -168,7 +172,11 @@ func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 	} {
 		if got := describeRequests(t, c.text); !strings.Contains(got, c.want) {
 			t.Errorf("%q: %s, want %s", c.text, got, c.want)
-		} else if tr, _ := openCSVTexts(t, c.text); c.note != "" && !strings.Contains(fmt.Sprint(tr.Report().Remarks()), c.note) {
+			continue
+		}
+
+		tr, _ := openCSVTexts(t, c.text)
+		if c.note != "" && !strings.Contains(fmt.Sprint(tr.Report().Remarks()), c.note) {
 			t.Errorf("%q: %q, want %s", c.text, tr.Report().Remarks(), c.note)
 		}
 	}
@@ -180,7 +188,8 @@ func TestLogsAreReadOrTheCauseIsNamed(t *testing.T) {
 
 func TestDatesAndTimesFromZeroStartTogether(t *testing.T) {
 	const head = "timestamp,input_tokens,output_tokens\n"
-	dates, offsets := head+"2024-01-01 10:00:02,3,3\n2024-01-01 10:00:00,1,1", head+"1,2,2\n5,4,4"
+	dates := head + "2024-01-01 10:00:02,3,3\n2024-01-01 10:00:00,1,1"
+	offsets := head + "1,2,2\n5,4,4"
 
 	for _, files := range [][]string{{dates, offsets}, {offsets, dates}} {
 		if got := describeRequests(t, files...); got != "0 1/1; 1000 2/2; 2000 3/3; 5000 4/4" {
@@ -195,15 +204,18 @@ func TestDatesAndTimesFromZeroStartTogether(t *testing.T) {
 // All files of a trace share one time origin.
 func TestFilesAreMergedByTheirDates(t *testing.T) {
 	later := "TIMESTAMP,ContextTokens,GeneratedTokens\n2024-03-02 00:00:01.0,7,7\n"
-	if got := describeRequests(t, azureCSV, later); got != describeRequests(t, later, azureCSV) || got != "0 374/44; 100.0001 396/109; 1100 7/7; 4314.579 879/55; 4314.579 91/16" {
-		t.Error(got)
-	}
+	const want = "0 374/44; 100.0001 396/109; 1100 7/7; 4314.579 879/55; 4314.579 91/16"
+
+	expect.Equal(t, "the earlier file first", describeRequests(t, azureCSV, later), want)
+	expect.Equal(t, "the later file first", describeRequests(t, later, azureCSV), want)
 }
 
 func TestBlockIDOptionsAreRefused(t *testing.T) {
-	if Idle(0, "auto", "") != nil || Idle(16, "", "") == nil || Idle(0, "file", "") == nil || Idle(0, "", "full") == nil {
-		t.Error("settings of block ids")
-	}
+	expect.NoError(t, Idle(0, "auto", ""))
+
+	expect.Equal(t, "a block size is refused", Idle(16, "", "") != nil, true)
+	expect.Equal(t, "a scope is refused", Idle(0, "file", "") != nil, true)
+	expect.Equal(t, "a cover is refused", Idle(0, "", "full") != nil, true)
 }
 
 // Tables are read or refused.
@@ -219,7 +231,8 @@ func FuzzOpen(f *testing.F) {
 		var refused *trace.Refusal
 		var fault *trace.Fault
 		if err != nil {
-			if !errors.As(err, &refused) && !errors.As(err, &fault) && !errors.Is(err, trace.ErrNoRequests) {
+			hasBadRows := errors.As(err, &refused) || errors.As(err, &fault)
+			if !hasBadRows && !errors.Is(err, trace.ErrNoRequests) {
 				t.Skip(err) // not a file of lines
 			}
 			return

@@ -46,7 +46,9 @@ func TestEveryUnitIsConvertedExactly(t *testing.T) {
 	_, short := parseShortDecimal("1234567890123456", 0)
 	expect.Same(t, "16 digits may be inexact", short, false)
 
-	expect.Same(t, "spans", []string{formatDuration(2 * 86400e3), formatDuration(47 * 3600e3), formatDuration(1500.4)}, "[2.0 days 47h0m0s 1.5s]")
+	expect.Equal(t, "a span of days", formatDuration(2*86400e3), "2.0 days")
+	expect.Equal(t, "a span of hours", formatDuration(47*3600e3), "47h0m0s")
+	expect.Equal(t, "a span of seconds", formatDuration(1500.4), "1.5s")
 }
 
 func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
@@ -59,8 +61,8 @@ func TestANumberWithoutAUnitIsReadByItsSize(t *testing.T) {
 		"-1":               "",
 	} {
 		got := ""
-		if ms, k, ok := c.parseNumericTime(text); ok {
-			got = fmt.Sprint(ms, " ", k)
+		if ms, clock, ok := c.parseNumericTime(text); ok {
+			got = fmt.Sprint(ms, " ", clock)
 		}
 		expect.Same(t, text, got, want)
 	}
@@ -107,7 +109,8 @@ func TestALaterRowMayShowWhetherTheDayOrTheMonthComesFirst(t *testing.T) {
 	first := "ts,isl,osl\n" + strings.Repeat("01/02/2024 00:00:00.5,1,1\n", 1000)
 	// The log runs from 1 to 13 February, or from 2 to 13 January.
 	for last, wantDays := range map[string]float64{"13/02/2024": 12, "01/13/2024": 11} {
-		expect.Same(t, last, mustRead(t, Options{}, first+last+" 00:00:00.5,1,1").Report().LastMs/86400e3, wantDays)
+		report := mustRead(t, Options{}, first+last+" 00:00:00.5,1,1").Report()
+		expect.Same(t, last, report.LastMs/86400e3, wantDays)
 	}
 
 	checkLogs(t, []logCase{
@@ -123,13 +126,14 @@ func TestSecondsArePlausibleUpToGapsOfTwoOrWithFractionsOfTen(t *testing.T) {
 		lastMs float64
 		want   bool
 	}{
-		{3, 5000, true},
-		{3, 6000, false},
-		{3, 20_999, true},
-		{3, 21_001, false},
-		{30, 1010, false},
+		{tasks: 3, lastMs: 5000, want: true},
+		{tasks: 3, lastMs: 6000, want: false},
+		{tasks: 3, lastMs: 20_999, want: true},
+		{tasks: 3, lastMs: 21_001, want: false},
+		{tasks: 30, lastMs: 1010, want: false},
 	} {
-		expect.Same(t, c, plausibleSeconds(&trace.Report{Tasks: c.tasks + 2, Untimed: 2, FirstMs: 1000, LastMs: c.lastMs}), c.want)
+		report := &trace.Report{Tasks: c.tasks + 2, Untimed: 2, FirstMs: 1000, LastMs: c.lastMs}
+		expect.Same(t, c, plausibleSeconds(report), c.want)
 	}
 
 	const slow = "ts,isl,osl\n100,5,1\n450,5,1"
@@ -151,7 +155,7 @@ func TestSecondsArePlausibleUpToGapsOfTwoOrWithFractionsOfTen(t *testing.T) {
 }
 
 func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
-	of := func(stepMs float64, rows string) tickCounts {
+	ticksOf := func(stepMs float64, rows string) tickCounts {
 		all := tickCounts{}
 		for i, digit := range rows {
 			if digit != '0' {
@@ -167,72 +171,79 @@ func TestAClockIsCoarseIfItsTicksAreDenseAndUneven(t *testing.T) {
 		inSeconds bool
 		want      float64
 	}{
-		{secondMs, "12121212121", false, secondMs},
-		{secondMs, "1212121212", false, 0},
-		{minuteMs, "121", false, minuteMs},
-		{minuteMs, "12", false, 0},
-		{secondMs, "111111111111111122", true, secondMs}, // 2 of 20 rows share a tick
-		{secondMs, "1111111111111111122", true, 0},
-		{minuteMs, "22223", true, 0}, // 3 of 4 are alike
-		{minuteMs, "2223", true, minuteMs},
+		{stepMs: secondMs, rows: "12121212121", inSeconds: false, want: secondMs},
+		{stepMs: secondMs, rows: "1212121212", inSeconds: false, want: 0},
+		{stepMs: minuteMs, rows: "121", inSeconds: false, want: minuteMs},
+		{stepMs: minuteMs, rows: "12", inSeconds: false, want: 0},
+		{stepMs: secondMs, rows: "111111111111111122", inSeconds: true, want: secondMs}, // 2 of 20 rows share a tick
+		{stepMs: secondMs, rows: "1111111111111111122", inSeconds: true, want: 0},
+		{stepMs: minuteMs, rows: "22223", inSeconds: true, want: 0}, // 3 of 4 are alike
+		{stepMs: minuteMs, rows: "2223", inSeconds: true, want: minuteMs},
 	} {
-		expect.Same(t, c, of(c.stepMs, c.rows).stepMs(c.inSeconds), c.want)
+		expect.Same(t, c, ticksOf(c.stepMs, c.rows).stepMs(c.inSeconds), c.want)
 	}
 
-	all, f := fileTicks{}, &fileLayout{}
+	ticks := fileTicks{}
+	file := &fileLayout{}
 	for _, ms := range []float64{1000, 1000, 2000} {
-		all.add(f, ms)
+		ticks.add(file, ms)
 	}
-	expect.Same(t, "rows by second", all[f], tickCounts{1000: 2, 2000: 1})
+	expect.Same(t, "rows by second", ticks[file], tickCounts{1000: 2, 2000: 1})
 
-	all.add(f, 2500)
-	all.add(f, 3000)
-	expect.Same(t, "a finer time", len(all[f]), 0)
+	ticks.add(file, 2500)
+	ticks.add(file, 3000)
+	expect.Same(t, "a finer time", len(ticks[file]), 0)
 }
 
 func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
 	uneven, steady := tickCounts{}, tickCounts{}
 	for i := range 12 {
-		uneven[float64(1000*i)], steady[float64(1000*i)] = 1+i%2, 2
+		uneven[float64(1000*i)] = 1 + i%2
+		steady[float64(1000*i)] = 2
 	}
-	inSeconds, inMs := clockFormat{isUnix: true, unit: seconds}, clockFormat{isUnix: true, unit: milliseconds}
+	inSeconds := clockFormat{isUnix: true, unit: seconds}
+	inMs := clockFormat{isUnix: true, unit: milliseconds}
 
 	for _, c := range []struct {
 		o         Options
 		clock     clockFormat
 		ticks     tickCounts
 		stepsBack int
-		want      string
+
+		widthMs     float64
+		newestFirst bool
 	}{
-		{Options{}, inSeconds, steady, 0, "1000 false"},
-		{Options{}, inMs, steady, 0, "0 false"},
-		{Options{Milliseconds: true}, inMs, uneven, 6, "1000 false"},
-		{Options{Milliseconds: true}, clockFormat{unit: milliseconds}, uneven, 0, "0 false"},
-		{Options{}, inMs, uneven, 7, "1000 true"},
-		{Options{}, inMs, uneven, 12, "1000 false"},
+		{clock: inSeconds, ticks: steady, widthMs: 1000},
+		{clock: inMs, ticks: steady, widthMs: 0},
+		{o: Options{Milliseconds: true}, clock: inMs, ticks: uneven, stepsBack: 6, widthMs: 1000},
+		{o: Options{Milliseconds: true}, clock: clockFormat{unit: milliseconds}, ticks: uneven, widthMs: 0},
+		{clock: inMs, ticks: uneven, stepsBack: 7, widthMs: 1000, newestFirst: true},
+		{clock: inMs, ticks: uneven, stepsBack: 12, widthMs: 1000},
 	} {
-		one := &fileLayout{columnSet: &columnSet{resultIDColumn: -1}, arrivalSample: arrivalSample{clock: c.clock}}
-		f := &logFormat{
+		file := &fileLayout{columnSet: &columnSet{resultIDColumn: -1}, arrivalSample: arrivalSample{clock: c.clock}}
+		format := &logFormat{
 			options: c.o,
 			inputs:  []*trace.Input{nil},
-			files:   map[*trace.Input]*fileLayout{nil: one},
+			files:   map[*trace.Input]*fileLayout{nil: file},
 		}
 
-		s := f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{OutOfOrder: c.stepsBack})
-		expect.Same(t, c, fmt.Sprint(s.widthMs, s.newestFirst), c.want)
+		spread := format.chooseSpreading(fileTicks{file: c.ticks}, &trace.Report{OutOfOrder: c.stepsBack})
+		expect.Equal(t, c, spread.widthMs, c.widthMs)
+		expect.Equal(t, c, spread.newestFirst, c.newestFirst)
 
-		one.resultIDColumn = 0
-		expect.Same(t, "the result of a run", f.chooseSpreading(fileTicks{one: c.ticks}, &trace.Report{}), arrivalSpread{})
+		file.resultIDColumn = 0
+		spread = format.chooseSpreading(fileTicks{file: c.ticks}, &trace.Report{})
+		expect.Same(t, "the result of a run", spread, arrivalSpread{})
 	}
 
 	// Each time has the number of its last tick, and whether it is exactly on that tick.
-	s := arrivalSpread{stepMs: 1000, phaseMs: 250}
+	spread := arrivalSpread{stepMs: 1000, phaseMs: 250}
 	for ms, want := range map[float64]string{1749: "1 false", 1749.995: "2 true", 1750.005: "2 true", 1750.5: "2 false"} {
-		expect.Same(t, ms, fmt.Sprint(s.tick(&trace.Task{ReleaseMs: ms})), want)
+		expect.Same(t, ms, fmt.Sprint(spread.tick(&trace.Task{ReleaseMs: ms})), want)
 	}
 
 	fine := &trace.Task{ReleaseMs: 1800}
-	group := &spreadSource{arrivalSpread: s, group: []*trace.Task{{ReleaseMs: 1750}, fine}}
+	group := &spreadSource{arrivalSpread: spread, group: []*trace.Task{{ReleaseMs: 1750}, fine}}
 	group.widthMs = 10
 	group.spreadGroup()
 	expect.Same(t, "a finer time stays", fine.ReleaseMs, 1800)
@@ -240,37 +251,47 @@ func TestOnlyALogOfAServiceIsSpread(t *testing.T) {
 
 func TestAnEndIsMovedBackInTheStepsOfItsClock(t *testing.T) {
 	for _, c := range []struct{ stepMs, latencyMs, want float64 }{
-		{0, 1499, 8501},
-		{1000, 1499, 9000},
-		{1000, 1500, 8000},
-		{0, 20_000, 0},
-		{0, -1, 10_000},
-		{0, maxOffsetMs, 10_000},
+		{stepMs: 0, latencyMs: 1499, want: 8501},
+		{stepMs: 1000, latencyMs: 1499, want: 9000},
+		{stepMs: 1000, latencyMs: 1500, want: 8000},
+		{stepMs: 0, latencyMs: 20_000, want: 0},
+		{stepMs: 0, latencyMs: -1, want: 10_000},
+		{stepMs: 0, latencyMs: maxOffsetMs, want: 10_000},
 	} {
-		w := &logRow{timeMs: 10_000}
-		(&fileLayout{columnSet: &columnSet{measures: &measureColumns{stampsAreEnds: true, stepMs: c.stepMs}}}).backdate(w, c.latencyMs)
-		expect.Same(t, c, w.timeMs, c.want)
+		row := &logRow{timeMs: 10_000}
+		measures := &measureColumns{stampsAreEnds: true, stepMs: c.stepMs}
+		file := &fileLayout{columnSet: &columnSet{measures: measures}}
+
+		file.backdate(row, c.latencyMs)
+
+		expect.Same(t, c, row.timeMs, c.want)
 	}
 
-	w := &logRow{timeMs: 10, dateOffset: time.Second}
-	(&fileLayout{columnSet: &columnSet{measures: &measureColumns{stampsAreEnds: true}}, arrivalSample: arrivalSample{clock: clockFormat{isDate: true}}}).backdate(w, 12.5)
-	expect.Same(t, "a date", fmt.Sprint(w.timeMs, w.dateOffset), "-2.5 987.5ms")
+	row := &logRow{timeMs: 10, dateOffset: time.Second}
+	dated := &fileLayout{
+		columnSet:     &columnSet{measures: &measureColumns{stampsAreEnds: true}},
+		arrivalSample: arrivalSample{clock: clockFormat{isDate: true}},
+	}
+	dated.backdate(row, 12.5)
+	expect.Equal(t, "the time of a date", row.timeMs, -2.5)
+	expect.Same(t, "the offset of a date", row.dateOffset, "987.5ms")
 
 	for _, c := range []struct {
 		time string
 		rows int
 		want float64
 	}{
-		{"2026-03-02 14:00:00", 10, minuteMs},
-		{"2026-03-02 14:00:00", 9, secondMs},
-		{"2026-03-02 14:00:01", 10, secondMs},
-		{"2026-03-02 14:00:00.0", 10, 0},
-		{"1772460000", 10, minuteMs},
-		{"1772460001", 10, secondMs},
-		{"1772460000000", 10, 0},
-		{"60", 10, 0},
+		{time: "2026-03-02 14:00:00", rows: 10, want: minuteMs},
+		{time: "2026-03-02 14:00:00", rows: 9, want: secondMs},
+		{time: "2026-03-02 14:00:01", rows: 10, want: secondMs},
+		{time: "2026-03-02 14:00:00.0", rows: 10, want: 0},
+		{time: "1772460000", rows: 10, want: minuteMs},
+		{time: "1772460001", rows: 10, want: secondMs},
+		{time: "1772460000000", rows: 10, want: 0},
+		{time: "60", rows: 10, want: 0},
 	} {
-		expect.Same(t, c, fileOf(t, "end_time,latency_ms,isl,osl\n"+strings.Repeat(c.time+",5,1,1\n", c.rows)).measures.stepMs, c.want)
+		file := fileOf(t, "end_time,latency_ms,isl,osl\n"+strings.Repeat(c.time+",5,1,1\n", c.rows))
+		expect.Same(t, c, file.measures.stepMs, c.want)
 	}
 }
 
@@ -308,7 +329,7 @@ func TestARequestTimeIsADurationBesideAWallClock(t *testing.T) {
 
 func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T) {
 	// On the first instance, the three answers meet 30, 20 and no prompt tokens in 10, 20 and 40 ms.
-	s := timingSamples{
+	samples := timingSamples{
 		{stampMs: 100, firstMs: 5, lastMs: 15, uncachedTokens: 999, outputTokens: 2},
 		{stampMs: 110, lastMs: 20, uncachedTokens: 30, outputTokens: 3},
 		{stampMs: 114, firstMs: 1, lastMs: 41, uncachedTokens: 20, outputTokens: 9},
@@ -316,10 +337,10 @@ func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T)
 	}
 
 	// The centred ranks are 3, 1, −2, −2 for the rates, and 2, 2, −1, −3 for 10, 10, 5 and 4 ms a token.
-	expect.Near(t, "correlation", s.correlation(), 16.0/18)
+	expect.Near(t, "correlation", samples.correlation(), 16.0/18)
 
-	s = nil
-	for _, w := range []logRow{
+	samples = nil
+	for _, row := range []logRow{
 		{
 			timeMs:       1,
 			inputTokens:  50,
@@ -338,10 +359,14 @@ func TestTimesPerTokenAreCorrelatedWithThePromptsOfTheSameInstance(t *testing.T)
 		{outputTokens: 2},
 		{outputTokens: 2, result: servingResult{latencyMs: 100, finish: trace.FinishFailed}},
 	} {
-		s.add(&w)
+		samples.add(&row)
 	}
 
-	expect.Same(t, "streamed, whole, and no others", fmt.Sprint(len(s), s[0].firstMs, s[0].uncachedTokens, s[1].firstMs, s[1].uncachedTokens), "2 98 30 0 50")
+	expect.Equal(t, "samples", len(samples), 2)
+	expect.Equal(t, "streamed: first token", samples[0].firstMs, 98)
+	expect.Equal(t, "streamed: uncached tokens", samples[0].uncachedTokens, 30)
+	expect.Equal(t, "not streamed: first token", samples[1].firstMs, 0)
+	expect.Equal(t, "not streamed: uncached tokens", samples[1].uncachedTokens, 50)
 }
 
 func TestALogWhoseTimesShowThatItIsStampedAtTheEndIsBackdated(t *testing.T) {
@@ -349,7 +374,9 @@ func TestALogWhoseTimesShowThatItIsStampedAtTheEndIsBackdated(t *testing.T) {
 	prompt := func(i int) int { return 100 + i*i*37%900 }
 	rows := generateLines(50, func(i int) string {
 		firstMs := 4000 * (i % 7)
-		return fmt.Sprintf("%d,%d,%d,%d,%d", 100_001+1500*i+2000, prompt(i), 100_000/prompt(i+1), firstMs+1, firstMs+2000)
+		endMs := 100_001 + 1500*i + 2000
+		output := 100_000 / prompt(i+1)
+		return fmt.Sprintf("%d,%d,%d,%d,%d", endMs, prompt(i), output, firstMs+1, firstMs+2000)
 	})
 	const columns = ",isl,osl,ttft_ms,latency_ms\n"
 
@@ -379,7 +406,9 @@ func TestADurationWithoutAUnitIsReadInTheOneThatMakesItUsual(t *testing.T) {
 	expect.Same(t, "a latency before a TPOT, but no TPOT of 0", servedIn(t, "start,isl,osl,ttft_ms,tpot_ms,e2e_ms\n1,5,3,10,5,90\n2,5,3,10,0,"), "10 90, 10 NaN")
 	expect.Same(t, "a duration before a time", servedIn(t, "start,isl,osl,duration_ms,latency_ms,end_time\n1,5,1,30,20,2\n3,5,1,0,0,4"), "NaN 20, NaN 1000")
 
-	expect.Same(t, "the upper median", median([][]string{{"3"}, {"x"}, {"1"}, {"4"}, {"2"}}, func(cells []string) float64 { return milliseconds.parseMs(cells[0]) }), 3)
+	rows := [][]string{{"3"}, {"x"}, {"1"}, {"4"}, {"2"}}
+	firstCellMs := func(cells []string) float64 { return milliseconds.parseMs(cells[0]) }
+	expect.Same(t, "the upper median", median(rows, firstCellMs), 3)
 
 	for key, want := range map[string]bool{"endtimems": true, "podms": false, "latencyinms": true, "dblatency": false} {
 		expect.Same(t, key, isMeasure(key), want)
@@ -392,8 +421,8 @@ func TestADurationWithoutAUnitIsReadInTheOneThatMakesItUsual(t *testing.T) {
 	})
 
 	for cached, want := range map[string]int32{"": 0, "32": 32} {
-		n := &tracetest.Tasks(t, mustRead(t, Options{}, "ts_s,isl,osl,ttft_ms,cached_tokens\n1,50,1,9,"+cached))[0].Nodes[0]
-		expect.Same(t, "recorded hits", tasks.Recorded(n).CachedTokens, want)
+		call := readFirstCall(t, Options{}, "ts_s,isl,osl,ttft_ms,cached_tokens\n1,50,1,9,"+cached)
+		expect.Same(t, "recorded hits", tasks.Recorded(call).CachedTokens, want)
 	}
 }
 
@@ -415,14 +444,16 @@ func TestALineIsTornIfItIsTheBeginningOfARow(t *testing.T) {
 	}
 
 	for _, head := range []string{"time,isl,osl\n2026-03-02 14:00:00,5,1\n", "isl,osl,time\n5,1,1700000000\n"} {
-		expect.Same(t, head, fileOf(t, head).endsInTornDate([]string{"2", "2", "2"}), false)
+		isTorn := fileOf(t, head).endsInTornDate([]string{"2", "2", "2"})
+		expect.Same(t, head, isTorn, false)
 	}
 
 	checkLogs(t, []logCase{{text: "isl,osl\n5,1\n5", says: "1 cut-off line left out"}, {text: "isl,osl\n5", says: "the row has 1 cell"}})
 }
 
 func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
-	const untimed, timed = `{"timestamp":0,"input_length":5,"output_length":3}` + "\n", `{"timestamp":0,"input_length":5,"output_length":3,"ttft_ms":9,"took":20}` + "\n"
+	const untimed = `{"timestamp":0,"input_length":5,"output_length":3}` + "\n"
+	const timed = `{"timestamp":0,"input_length":5,"output_length":3,"ttft_ms":9,"took":20}` + "\n"
 	named := Options{Columns: Columns{Latency: "took"}}
 
 	for _, c := range []struct {
@@ -430,21 +461,30 @@ func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
 		independent bool
 		text, want  string
 	}{
-		{Options{}, true, strings.Repeat(untimed, 15) + timed, "timed"},
-		{Options{}, true, strings.Repeat(untimed, 16) + timed, "as it was"},
-		{named, true, strings.Repeat(untimed, 16) + timed, "timed"},
-		{Options{}, false, timed, "as it was"},
-		{named, false, timed, "sessions are not read"},
-		{named, true, untimed, "column.latency"},
-		{Options{}, true, timed + `{"timestamp":0,"input_length":"x","output_length":3}`, "as it was*the measured times are not read"},
+		{o: Options{}, independent: true, text: strings.Repeat(untimed, 15) + timed, want: "timed"},
+		{o: Options{}, independent: true, text: strings.Repeat(untimed, 16) + timed, want: "as it was"},
+		{o: named, independent: true, text: strings.Repeat(untimed, 16) + timed, want: "timed"},
+		{o: Options{}, independent: false, text: timed, want: "as it was"},
+		{o: named, independent: false, text: timed, want: "sessions are not read"},
+		{o: named, independent: true, text: untimed, want: "column.latency"},
+		{
+			o:           Options{},
+			independent: true,
+			text:        timed + `{"timestamp":0,"input_length":"x","output_length":3}`,
+			want:        "as it was*the measured times are not read",
+		},
 	} {
 		inputs, err := trace.OpenInputs(tracetest.File(t, "t.jsonl", c.text))
 		expect.NoError(t, err)
-		given := &tasks.Derived{Counts: trace.Report{Independent: c.independent}}
+		original := &tasks.Derived{Counts: trace.Report{Independent: c.independent}}
 
-		got, err := WithTimes(given, inputs, c.o)
+		got, err := WithTimes(original, inputs, c.o)
 
-		expect.Says(t, c, fmt.Sprint(map[bool]string{true: "as it was", false: "timed"}[got == trace.Trace(given)], err, given.Counts.Notes), c.want)
+		outcome := "timed"
+		if got == trace.Trace(original) {
+			outcome = "as it was"
+		}
+		expect.Says(t, c, fmt.Sprint(outcome, err, original.Counts.Notes), c.want)
 	}
 
 	task := &trace.Task{
@@ -452,5 +492,8 @@ func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
 		Nodes:     []trace.Node{{Line: 1, Details: &trace.Details{Class: "a"}}},
 	}
 	timedRows{{line: 1, startMs: 99, servingResult: servingResult{ttftMs: 2}}}.attach(task, false)
-	expect.Same(t, "in one file the line decides", fmt.Sprint(task.Nodes[0].Details.Recorded.FirstTokenMs, task.Nodes[0].Details.Class), "9a")
+
+	details := task.Nodes[0].Details
+	expect.Equal(t, "in one file the line decides", details.Recorded.FirstTokenMs, 7+2)
+	expect.Equal(t, "the class stays", details.Class, "a")
 }

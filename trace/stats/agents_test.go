@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 	"github.com/reprise-sim/reprise/trace/stats"
@@ -21,11 +22,17 @@ func TestSubAgentsShortenTheCriticalPath(t *testing.T) {
 
 	s := statsOfFile(t, tracetest.File(t, "c.json", conversation), formats.Options{}, stats.Options{})
 
-	a := s.Agents
-	got := fmt.Sprint(a.SubAgents, a.Depth.Max, a.FanOut.Max, a.Growth.Max, a.ByTurn, a.CriticalPath.Max, a.Serial.Max, a.InFlight.Peak, s.Sharing.Shared, s.Edges)
-	if want := "2 1 2 5 [{0 3 16 4} {1 1 5 8}] 6000 9000 1 1 {4 0 0 4}"; got != want {
-		t.Errorf("%s, want %s", got, want)
-	}
+	agents := s.Agents
+	expect.Same(t, "sub-agents", agents.SubAgents, 2)
+	expect.Same(t, "depth", agents.Depth.Max, 1)
+	expect.Same(t, "fan-out", agents.FanOut.Max, 2)
+	expect.Same(t, "growth", agents.Growth.Max, 13-8)
+	expect.Same(t, "by turn", agents.ByTurn, "[{0 3 16 4} {1 1 5 8}]")
+	expect.Same(t, "critical path", agents.CriticalPath.Max, 6000)
+	expect.Same(t, "serial time", agents.Serial.Max, 9000)
+	expect.Same(t, "peak in flight", agents.InFlight.Peak, 1)
+	expect.Same(t, "shared", s.Sharing.Shared, 1)
+	expect.Same(t, "edges", s.Edges, "{4 0 0 4}")
 }
 
 func TestConcurrentTasksEvictEachOtherInOrderOfTime(t *testing.T) {
@@ -35,7 +42,9 @@ func TestConcurrentTasksEvictEachOtherInOrderOfTime(t *testing.T) {
 	}
 
 	for order, want := range map[string]int{stats.ByTask: 2, stats.ByTime: 0} {
-		if got := statsOfFile(t, tracetest.File(t, "t", rows), formats.Options{}, stats.Options{Order: order}).Sharing.Curve.At(1).Hits; got != want {
+		path := tracetest.File(t, "t", rows)
+		s := statsOfFile(t, path, formats.Options{}, stats.Options{Order: order})
+		if got := s.Sharing.Curve.At(1).Hits; got != want {
 			t.Errorf("by %s: %d hits, want %d", order, got, want)
 		}
 	}
@@ -48,30 +57,34 @@ func TestSessionsWithoutDurationsOverlap(t *testing.T) {
 		rows += fmt.Sprintf(`{"delay":0,"session_id":"%d","output_length":100,"hash_ids":[%[1]d]}`+"\n", i)
 	}
 
-	s := statsOfFile(t, tracetest.File(t, "t", rows), formats.Options{}, stats.Options{Order: stats.ByTime}).Sharing
+	path := tracetest.File(t, "t", rows)
+	sharing := statsOfFile(t, path, formats.Options{}, stats.Options{Order: stats.ByTime}).Sharing
 
 	for blocks, want := range map[int]int{1: 0, 2: 2} {
-		if got := s.Curve.At(blocks).Hits; got != want {
+		if got := sharing.Curve.At(blocks).Hits; got != want {
 			t.Errorf("%d blocks: %d hits, want %d", blocks, got, want)
 		}
 	}
 }
 
 func TestLinesBetweenBendsFollowTheCurve(t *testing.T) {
-	s := statsOfFile(t, "../../examples/mooncake.jsonl.gz", formats.Options{}, stats.Options{}).Sharing
-	bends := s.Curve.Bends(0.001)
+	sharing := statsOfFile(t, "../../examples/mooncake.jsonl.gz", formats.Options{}, stats.Options{}).Sharing
+	bends := sharing.Curve.Bends(0.001)
 
 	for i, to := range bends[1:] {
-		for from, size := bends[i], bends[i].Blocks; size < to.Blocks; size++ {
-			line := from.HitRate + (to.HitRate-from.HitRate)*float64(size-from.Blocks)/float64(to.Blocks-from.Blocks)
-			if exact := s.Curve.At(size).HitRate; math.Abs(line-exact) > 0.001 {
+		from := bends[i]
+		rise := to.HitRate - from.HitRate
+		width := float64(to.Blocks - from.Blocks)
+		for size := from.Blocks; size < to.Blocks; size++ {
+			line := from.HitRate + rise*float64(size-from.Blocks)/width
+			if exact := sharing.Curve.At(size).HitRate; math.Abs(line-exact) > 0.001 {
 				t.Fatalf("%d blocks: %v, want %v", size, line, exact)
 			}
 		}
 	}
 
-	if last := bends[len(bends)-1]; last.Hits != s.Hits {
-		t.Errorf("the curve ends with %d of %d hits", last.Hits, s.Hits)
+	if last := bends[len(bends)-1]; last.Hits != sharing.Hits {
+		t.Errorf("the curve ends with %d of %d hits", last.Hits, sharing.Hits)
 	}
 }
 

@@ -9,7 +9,9 @@ func TestValuesBeyondTheCountedOnesAreKept(t *testing.T) {
 		s.add(float64(n - i%n))
 	}
 
-	if d := s.distribution(); d.Count != 2*n || d.Min != 1 || d.Max != n || d.Mean != (n+1)/2.0 {
+	d := s.distribution()
+
+	if d.Count != 2*n || d.Min != 1 || d.Max != n || d.Mean != (n+1)/2.0 {
 		t.Errorf("%+v, want each of 1 to %d twice", d, n)
 	}
 }

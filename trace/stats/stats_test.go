@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -33,7 +34,7 @@ func statsOfFile(t testing.TB, path string, f formats.Options, o stats.Options) 
 	return s
 }
 
-// The hit rates of Mooncake's published traces. The order of use inside a request moves
+// The expected hit rates are those of Mooncake's published traces. The order of use inside a request moves
 // them by less than 0.2 points.
 func TestHitRatesOfTheFullTraces(t *testing.T) {
 	dir := externaldata.Folder(externaldata.TracesVariable)
@@ -47,14 +48,29 @@ func TestHitRatesOfTheFullTraces(t *testing.T) {
 		percent                []float64
 		inMedian               float64
 	}{
-		{"conversation_trace.jsonl.gz", 288500, 182790, 105710, []float64{4.45, 21.1, 32.6, 35.5, 36.4}, 6909},
-		{"synthetic_trace.jsonl", 121877, 43924, 77953, []float64{8.3, 42.4, 62.4, 64.0, 64.0}, 11587},
+		{
+			name:     "conversation_trace.jsonl.gz",
+			blocks:   288500,
+			distinct: 182790,
+			hits:     105710,
+			percent:  []float64{4.45, 21.1, 32.6, 35.5, 36.4},
+			inMedian: 6909,
+		},
+		{
+			name:     "synthetic_trace.jsonl",
+			blocks:   121877,
+			distinct: 43924,
+			hits:     77953,
+			percent:  []float64{8.3, 42.4, 62.4, 64.0, 64.0},
+			inMedian: 11587,
+		},
 	} {
-		s := statsOfFile(t, filepath.Join(dir, "mooncake", c.name), formats.Options{}, stats.Options{})
+		path := filepath.Join(dir, "mooncake", c.name)
+		s := statsOfFile(t, path, formats.Options{}, stats.Options{})
 
-		if got := s.Sharing; got.Blocks != c.blocks || got.Distinct != c.distinct || got.Hits != c.hits {
-			t.Errorf("%s: %d blocks, %d distinct, %d hits", c.name, got.Blocks, got.Distinct, got.Hits)
-		}
+		expect.Equal(t, c.name+": blocks", s.Sharing.Blocks, c.blocks)
+		expect.Equal(t, c.name+": distinct blocks", s.Sharing.Distinct, c.distinct)
+		expect.Equal(t, c.name+": hits", s.Sharing.Hits, c.hits)
 		for i, want := range c.percent {
 			if got := 100 * s.Sharing.Caches[i].HitRate; math.Abs(got-want) > 0.2 {
 				t.Errorf("%s: %d blocks hit %.2f %%, want %.2f %%", c.name, s.Sharing.Caches[i].Blocks, got, want)
@@ -87,7 +103,8 @@ func TestIdsAre64BitsWide(t *testing.T) {
 func TestOnePassSeesEveryCacheSize(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(r *rapid.T) {
-		prompts := rapid.SliceOfN(rapid.SliceOfN(rapid.Uint64Range(1, 3), 1, 5), 1, 400).Draw(r, "prompts")
+		anyPrompt := rapid.SliceOfN(rapid.Uint64Range(1, 3), 1, 5)
+		prompts := rapid.SliceOfN(anyPrompt, 1, 400).Draw(r, "prompts")
 		var file strings.Builder
 		for i, ids := range prompts {
 			text, _ := json.Marshal(ids)
@@ -113,7 +130,7 @@ func TestOnePassSeesEveryCacheSize(t *testing.T) {
 }
 
 // countLRUHits simulates an LRU cache with a list and counts its hits.
-func countLRUHits(prompts [][]uint64, size int) (n int) {
+func countLRUHits(prompts [][]uint64, size int) (hits int) {
 	var cache []string
 	for _, ids := range prompts {
 		names := make([]string, len(ids))
@@ -125,7 +142,7 @@ func countLRUHits(prompts [][]uint64, size int) (n int) {
 			if !slices.Contains(cache, name) {
 				break
 			}
-			n++
+			hits++
 		}
 
 		for _, name := range slices.Backward(names) {
@@ -136,7 +153,7 @@ func countLRUHits(prompts [][]uint64, size int) (n int) {
 			cache = cache[:min(len(cache), size)]
 		}
 	}
-	return n
+	return hits
 }
 
 const agent = `{"schema":"reprise.trace","version":1}
@@ -150,11 +167,17 @@ const agent = `{"schema":"reprise.trace","version":1}
 `
 
 func TestGraphsAreCountedNodeByNode(t *testing.T) {
-	s := statsOfFile(t, tracetest.File(t, "t.jsonl", agent), formats.Options{}, stats.Options{BlockSize: 2, CacheBlocks: []int{4}})
+	path := tracetest.File(t, "t.jsonl", agent)
 
-	if s.Tasks != 3 || s.Calls != 5 || s.Tools != 1 || s.Waits != 1 || s.Untimed != 1 || s.InputTokens != 36 || s.OutputTokens != 37 {
-		t.Errorf("%+v", s)
-	}
+	s := statsOfFile(t, path, formats.Options{}, stats.Options{BlockSize: 2, CacheBlocks: []int{4}})
+
+	expect.Equal(t, "tasks", s.Tasks, 3)
+	expect.Equal(t, "calls", s.Calls, 5)
+	expect.Equal(t, "tools", s.Tools, 1)
+	expect.Equal(t, "waits", s.Waits, 1)
+	expect.Equal(t, "untimed tasks", s.Untimed, 1)
+	expect.Equal(t, "input tokens", s.InputTokens, 4+16+4+4+8)
+	expect.Equal(t, "output tokens", s.OutputTokens, 10+20+5+1+1)
 
 	for name, c := range map[string]struct {
 		got  *stats.Distribution
@@ -168,12 +191,14 @@ func TestGraphsAreCountedNodeByNode(t *testing.T) {
 		"wait":   {s.Wait, [4]float64{1, 1000, 1000, 1000}},
 		"gaps":   {s.Gaps, [4]float64{1, 400, 400, 400}},
 	} {
-		if got := [4]float64{float64(c.got.Count), c.got.Min, c.got.Median, c.got.Max}; got != c.want {
+		d := c.got
+		got := [4]float64{float64(d.Count), d.Min, d.Median, d.Max}
+		if got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
 
-	// a: 2 blocks; b: 8, the first 2 seen; c: 2, both seen; d: 2, the first seen.
+	// The calls a, b, c and d have 2, 8, 2 and 2 blocks, of which 0, 2, 2 and 1 were seen before.
 	if s.Sharing.Blocks != 14 || s.Sharing.Hits != 5 || s.Sharing.BlockSize != 2 {
 		t.Errorf("sharing %+v", s.Sharing)
 	}
@@ -201,7 +226,8 @@ func TestPercentilesAreSamples(t *testing.T) {
 		var tasks []*trace.Task
 		sum := 0
 		for _, n := range lengths {
-			tasks = append(tasks, &trace.Task{Nodes: []trace.Node{{InputTokens: int32(n), Extends: -1}}})
+			call := trace.Node{InputTokens: int32(n), Extends: -1}
+			tasks = append(tasks, &trace.Task{Nodes: []trace.Node{call}})
 			sum += n
 		}
 
@@ -213,7 +239,8 @@ func TestPercentilesAreSamples(t *testing.T) {
 		d := s.Input
 		slices.Sort(lengths)
 		ladder := []float64{d.Min, d.P25, d.Median, d.P75, d.P90, d.P95, d.P99, d.Max}
-		if !slices.IsSorted(ladder) || d.Min != float64(lengths[0]) || d.Max != float64(lengths[len(lengths)-1]) {
+		shortest, longest := lengths[0], lengths[len(lengths)-1]
+		if !slices.IsSorted(ladder) || d.Min != float64(shortest) || d.Max != float64(longest) {
 			r.Fatalf("%v of %v", ladder, lengths)
 		}
 		for _, p := range ladder {
@@ -229,11 +256,12 @@ func TestPercentilesAreSamples(t *testing.T) {
 			r.Fatalf("mean %v of %v", d.Mean, lengths)
 		}
 
-		in := 0
+		inBuckets := 0
 		for _, b := range d.Buckets {
-			in += b.Count
+			inBuckets += b.Count
 		}
-		if in != len(lengths) || d.Buckets[0].Count == 0 || d.Buckets[0].From > d.Min || d.Buckets[len(d.Buckets)-1].To <= d.Max {
+		first, last := d.Buckets[0], d.Buckets[len(d.Buckets)-1]
+		if inBuckets != len(lengths) || first.Count == 0 || first.From > d.Min || last.To <= d.Max {
 			r.Fatalf("buckets %v of %v", d.Buckets, lengths)
 		}
 	})
@@ -250,15 +278,18 @@ func TestRateIsCountedByWindow(t *testing.T) {
 		}
 	}
 
-	r := statsOfFile(t, tracetest.File(t, "t.jsonl", rows.String()), formats.Options{}, stats.Options{}).Rate
+	path := tracetest.File(t, "t.jsonl", rows.String())
+	rate := statsOfFile(t, path, formats.Options{}, stats.Options{}).Rate
 
-	if r.WindowMs != 2000 || r.FromMs != 5000 || len(r.PerS) != 50 || r.PerS[0] != 1 || r.PerS[20] != 1 {
-		t.Errorf("%+v", r)
-	}
+	expect.Equal(t, "the length of a window", rate.WindowMs, 2000)
+	expect.Equal(t, "the start", rate.FromMs, 5000)
+	expect.Equal(t, "windows", len(rate.PerS), 50)
+	expect.Equal(t, "the first window", rate.PerS[0], 1)
+	expect.Equal(t, "the window before the burst", rate.PerS[20], 1)
 
 	// The window of the burst has 52 requests in 2 s. All 150 requests have 149 gaps in 99 s.
-	if r.Peak != 26 || r.PeakAtMs != 47000 || math.Abs(r.Mean-149./99) > 1e-12 {
-		t.Errorf("peak %v at %v, mean %v", r.Peak, r.PeakAtMs, r.Mean)
+	if rate.Peak != 26 || rate.PeakAtMs != 47000 || math.Abs(rate.Mean-149./99) > 1e-12 {
+		t.Errorf("peak %v at %v, mean %v", rate.Peak, rate.PeakAtMs, rate.Mean)
 	}
 }
 
@@ -272,7 +303,11 @@ func ExampleRate_Spark() {
 }
 
 func ExampleDistribution_Bars() {
-	d := &stats.Distribution{Count: 1203, Buckets: []stats.Bucket{{500, 1000, 3}, {1000, 2000, 800}, {2000, 5000, 400}}}
+	d := &stats.Distribution{Count: 1203, Buckets: []stats.Bucket{
+		{From: 500, To: 1000, Count: 3},
+		{From: 1000, To: 2000, Count: 800},
+		{From: 2000, To: 5000, Count: 400},
+	}}
 	fmt.Print(d.Bars(12))
 	// Output:
 	//   500 – 1,000  ▏                  3  (0.2 %)

@@ -23,7 +23,7 @@ type scannedRow struct {
 // scanRow reads a row as a format's reader would.
 func scanRow(s *Scanner, line []byte, r *scannedRow) *Fault {
 	s.Reset(line)
-	seen := false
+	seenCount := false
 	for s.Open(); ; {
 		key, ok := s.Key()
 		if !ok {
@@ -33,10 +33,10 @@ func scanRow(s *Scanner, line []byte, r *scannedRow) *Fault {
 		case "time":
 			r.time = s.Time("a time")
 		case "count":
-			if seen {
+			if seenCount {
 				s.Duplicate()
 			}
-			seen = true
+			seenCount = true
 			r.count = s.Count("a count")
 		case "ids":
 			r.ids = s.Uint64s(r.ids[:0], "an id")
@@ -59,7 +59,7 @@ func scanRow(s *Scanner, line []byte, r *scannedRow) *Fault {
 		}
 	}
 
-	if !seen {
+	if !seenCount {
 		s.Missing("count", "a count")
 	}
 	s.Close()
@@ -151,8 +151,10 @@ func TestTimesAreBounded(t *testing.T) {
 	} {
 		var s Scanner
 		s.Reset([]byte(text))
+
+		s.Time("a time")
 		got := ""
-		if s.Time("a time"); s.Fault() != nil {
+		if s.Fault() != nil {
 			got = s.Fault().Want
 		}
 
@@ -199,7 +201,8 @@ func TestWrittenValuesReadBack(t *testing.T) {
 		if f := scanRow(&s, line, &got); f != nil {
 			t.Fatalf("%s: %+v", line, *f)
 		}
-		if got.time != want.time || got.count != want.count || !slices.Equal(got.ids, want.ids) || got.name != want.name {
+		sameScalars := got.time == want.time && got.count == want.count && got.name == want.name
+		if !sameScalars || !slices.Equal(got.ids, want.ids) {
 			t.Fatalf("%s: read %+v, want %+v", line, got, want)
 		}
 	})
@@ -247,7 +250,9 @@ func FuzzScanner(f *testing.F) {
 
 		var want map[string]json.RawMessage
 		err := json.Unmarshal(line, &want)
-		if s.Fault() == nil != (err == nil && want != nil) {
+		scannerAccepts := s.Fault() == nil
+		jsonAccepts := err == nil && want != nil
+		if scannerAccepts != jsonAccepts {
 			if s.Fault() == nil || (s.Fault().Want != "less deeply nested values" && !hasEscape(line)) {
 				t.Fatalf("%q: fault %+v, encoding/json says %v", line, s.Fault(), err)
 			}

@@ -21,12 +21,16 @@ func TestRowsFollowTheLayoutOfTheFile(t *testing.T) {
 			strings.NewReader(text),
 			iotest.OneByteReader(strings.NewReader("\ufeff" + text)),
 		} {
-			rows, got := NewRows(r, CutOf([]byte(text))), ""
+			rows := NewRows(r, CutOf([]byte(text)))
+
+			got := ""
 			row, err := rows.Next()
 			for ; err == nil; row, err = rows.Next() {
 				got += fmt.Sprintf("%d %s|", row.Number, row.Text)
 			}
-			if got += err.Error(); got != want {
+			got += err.Error()
+
+			if got != want {
 				t.Errorf("%q: %q, want %q", text, got, want)
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"testing/iotest"
 
 	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // writeCompressed writes content to a file, compressed according to its extension.
@@ -109,7 +111,8 @@ func TestCompressionIsTransparent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[a-z]{1,5}(\r?\n){1,2}`)
 		parts := rapid.SliceOfN(text, 0, 50).Draw(t, "parts")
-		long := strings.Repeat("x", rapid.SampledFrom([]int{0, 10, maxWindow, 3 << 17}).Draw(t, "long"))
+		longBytes := rapid.SampledFrom([]int{0, 10, maxWindow, 3 << 17}).Draw(t, "long")
+		long := strings.Repeat("x", longBytes)
 		content := strings.Join(parts, "") + long
 
 		var plain []Line
@@ -125,9 +128,10 @@ func TestCompressionIsTransparent(t *testing.T) {
 			if name == "t.jsonl" {
 				plain = got
 			}
-			if !slices.EqualFunc(got, plain, func(a, b Line) bool {
+			sameLine := func(a, b Line) bool {
 				return string(a.Text) == string(b.Text) && a.Number == b.Number && a.Offset == b.Offset
-			}) {
+			}
+			if !slices.EqualFunc(got, plain, sameLine) {
 				t.Fatalf("%s: lines %v, plain %v", name, got, plain)
 			}
 
@@ -166,7 +170,8 @@ func checkDigest(t *rapid.T, f *File, path string) {
 		t.Fatal(err)
 	}
 
-	if want := sha256.Sum256(stored); !bytes.Equal(sum.Sum(nil), want[:]) || f.Size() != int64(len(stored)) {
+	want := sha256.Sum256(stored)
+	if !bytes.Equal(sum.Sum(nil), want[:]) || f.Size() != int64(len(stored)) {
 		t.Fatalf("digest or size of %d stored bytes is wrong", len(stored))
 	}
 }
@@ -175,8 +180,8 @@ func TestCompressionIsDetectedFromContent(t *testing.T) {
 	dir := t.TempDir()
 	packed := filepath.Join(dir, "a.gz")
 	writeCompressed(t, packed, "a\n")
-	named := filepath.Join(dir, "a.jsonl")
-	if err := os.Rename(packed, named); err != nil {
+	renamed := filepath.Join(dir, "a.jsonl")
+	if err := os.Rename(packed, renamed); err != nil {
 		t.Fatal(err)
 	}
 
@@ -185,7 +190,7 @@ func TestCompressionIsDetectedFromContent(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, path := range []string{named, unpacked} {
+	for _, path := range []string{renamed, unpacked} {
 		f, err := Open(path)
 		if err != nil {
 			t.Fatal(err)
@@ -296,7 +301,8 @@ func TestOutputsAppearCompleteOrNotAtAll(t *testing.T) {
 func TestOutputErrorsNameTheFinalPath(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "nowhere", "t.jsonl")
-	if _, err := Create(path); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), path) {
+	_, err := Create(path)
+	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), path) {
 		t.Errorf("error %v", err)
 	}
 
@@ -318,7 +324,7 @@ func TestOutputErrorsNameTheFinalPath(t *testing.T) {
 }
 
 func TestFoldersAreRefused(t *testing.T) {
-	if _, err := Open(t.TempDir()); err == nil || !strings.Contains(err.Error(), "is a folder") {
-		t.Errorf("error %v", err)
-	}
+	_, err := Open(t.TempDir())
+
+	expect.Says(t, "the refusal", err, "is a folder")
 }

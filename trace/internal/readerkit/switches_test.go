@@ -13,11 +13,12 @@ func TestTwentyTasksWithinTenMinutesMayShowAWrongTimeUnit(t *testing.T) {
 		spanMs float64
 		want   bool
 	}{
-		{19, 1, false},
-		{20, 1, true},
-		{1e6, 599_999, true},
-		{1e6, 600_000, false},
+		{tasks: 19, spanMs: 1, want: false},
+		{tasks: 20, spanMs: 1, want: true},
+		{tasks: 1e6, spanMs: 599_999, want: true},
+		{tasks: 1e6, spanMs: 600_000, want: false},
 	} {
-		expect.Equal(t, c, ArrivesTooFast(&trace.Report{Tasks: c.tasks, LastMs: c.spanMs}, MaxPlausibleRate), c.want)
+		report := &trace.Report{Tasks: c.tasks, LastMs: c.spanMs}
+		expect.Equal(t, c, ArrivesTooFast(report, MaxPlausibleRate), c.want)
 	}
 }

@@ -9,11 +9,13 @@ import (
 
 func TestCountingAKnownModelTakesNoMemory(t *testing.T) {
 	var u UnreadFields
-	key, big, small := []byte("model"), []byte(`"big"`), []byte(`"small"`)
+	key := []byte("model")
+	big, small := []byte(`"big"`), []byte(`"small"`)
 	u.See("model", small)
 
-	if n := testing.AllocsPerRun(9, func() { u.See(string(key), big) }); n != 0 {
-		t.Errorf("%v allocations a row", n)
+	allocations := testing.AllocsPerRun(9, func() { u.See(string(key), big) })
+	if allocations != 0 {
+		t.Errorf("%v allocations a row", allocations)
 	}
 
 	// AllocsPerRun warms up with one more call, which makes 10.

@@ -7,13 +7,13 @@ import (
 )
 
 func TestAClosedLoopNeedsTenTasksThatFollowAnother(t *testing.T) {
-	for later, want := range map[int]bool{9: false, 10: true} {
+	for followers, want := range map[int]bool{9: false, 10: true} {
 		var starts, ends []float64
-		for i := range later + 1 {
+		for i := range followers + 1 {
 			starts = append(starts, float64(100*i))
 			ends = append(ends, float64(100*i+100))
 		}
 
-		expect.Same(t, later, looksClosedLoop(starts, ends, 1), want)
+		expect.Same(t, followers, looksClosedLoop(starts, ends, 1), want)
 	}
 }
