@@ -251,6 +251,10 @@ func TestNativeFormatRoundTrips(t *testing.T) {
 
 		// Tasks are read back sorted by time, then by file order.
 		back := tracetest.Tasks(t, tr)
+		if len(back) != len(tasks) {
+			r.Fatalf("%d of %d tasks are read back", len(back), len(tasks))
+		}
+
 		want := map[string]string{}
 		for _, task := range tasks {
 			normalizeRelease(task)

@@ -481,7 +481,9 @@ func TestAnotherReadersRowsGetTimesOnlyIfTheyStandAlone(t *testing.T) {
 		got, err := WithTimes(original, inputs, c.o)
 
 		outcome := "timed"
-		if got == trace.Trace(original) {
+		if err != nil {
+			outcome = "refused: "
+		} else if got == trace.Trace(original) {
 			outcome = "as it was"
 		}
 		expect.Says(t, c, fmt.Sprint(outcome, err, original.Counts.Notes), c.want)
