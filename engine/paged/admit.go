@@ -17,6 +17,13 @@ func (r *Rank) numAdmissible() int {
 	return r.waiting.len() + len(r.tierLoads.ready) + len(r.handoffs.received)
 }
 
+// hasRunningSlot reports whether one more request may run beside numRunning others (max_num_seqs).
+func (r *rules) hasRunningSlot(numRunning int) bool { return numRunning < r.maxRunning }
+
+// mayAdmit reports whether admission has a request to try, and a running slot for it. The scheduler and its fast paths
+// all ask here, so a further limit on who may run belongs here too.
+func (r *Rank) mayAdmit() bool { return r.hasRunningSlot(r.running.count) && r.numAdmissible() > 0 }
+
 // admitWaiting starts waiting requests in order until one does not fit (the second loop of vLLM's Scheduler.schedule;
 // docs/design/schedulers.md 4).
 //
@@ -31,7 +38,7 @@ func (r *Rank) admitWaiting(st *stepState, fx *engine.Effects) {
 		r.waiting.sortByCachedPrefix(r.kv)
 	}
 
-	for more := true; more && r.numAdmissible() > 0 && r.running.count < r.maxRunning; {
+	for more := true; more && r.mayAdmit(); {
 		more = r.admitNext(st, fx)
 	}
 

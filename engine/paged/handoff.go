@@ -80,7 +80,7 @@ func (h *handoffs) reservePending(fx *engine.Effects) {
 // reserve allocates blocks for a prompt and the drafts of its first pass. It returns false if they
 // do not fit or no running slot is free.
 func (h *handoffs) reserve(slot int32, fx *engine.Effects) bool {
-	if h.running.count >= h.maxRunning {
+	if !h.hasRunningSlot(h.running.count) {
 		return false
 	}
 

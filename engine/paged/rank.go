@@ -125,10 +125,10 @@ func (r *Rank) Quiet() bool {
 	if r.sortWindow > 0 || r.prefillInterval > 1 { // cache-aware admission and the prefill cadence always read the queue
 		return false
 	}
-	if r.running.count >= r.maxRunning {
+	if !r.hasRunningSlot(r.running.count) {
 		return true
 	}
-	return r.waiting.headBlocked && !r.byPriority && r.numAdmissible() > 0 // under priorities, an arrival may overtake
+	return r.waiting.headBlocked && !r.byPriority && r.mayAdmit() // under priorities, an arrival may overtake
 }
 
 // Stuck implements [engine.Rank].

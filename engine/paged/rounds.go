@@ -28,8 +28,7 @@ type roundState struct {
 // SteadyRounds implements [engine.Repeater]. It counts the rounds in which no request can end or lack a block, even if
 // all drafts are accepted.
 func (r *Rank) SteadyRounds(work []latency.Pass) int {
-	mayAdmit := r.numAdmissible() > 0 && r.running.count < r.maxRunning
-	if !r.schedulesSingly() || len(r.inFlight.promptChunks) > 0 || mayAdmit || r.queueMayChange() {
+	if !r.schedulesSingly() || len(r.inFlight.promptChunks) > 0 || r.mayAdmit() || r.queueMayChange() {
 		return 0
 	}
 	if r.running.count+len(r.inFlight.outcomes) == 0 {

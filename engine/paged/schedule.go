@@ -109,7 +109,7 @@ func (r *Rank) beginStep(throttled bool) *stepState {
 func (r *Rank) Pending() (prompt, decodes bool) {
 	prefilling := r.batch.numPrefilling()
 	prompt = prefilling > 0
-	if !prompt && r.waiting.len() > 0 && r.running.count < r.maxRunning {
+	if !prompt && r.waiting.len() > 0 && r.mayAdmit() {
 		prompt = r.requiredBlocks(r.requests[r.waiting.head()], 0, 0, 0, true) <= r.kv.availableBlocks()
 	}
 	return prompt, r.running.count > prefilling

@@ -43,7 +43,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 // for one, reorder them, or change whether they suspend the prefill cadence.
 func (r *Rank) queueMayChange() bool {
 	n := r.numAdmissible()
-	mayAdmit := n > 0 && !r.waiting.headBlocked && r.running.count < r.maxRunning
+	mayAdmit := !r.waiting.headBlocked && r.mayAdmit()
 	cadenceMatters := r.prefillInterval > 1 && (n > 0 || r.capacityBound) // prefill_schedule_interval
 	maySort := r.sortWindow > 0 && n > 1                                  // cache_aware_admission_window
 	return mayAdmit || cadenceMatters || maySort || r.handoffs.reservationDue()
