@@ -31,6 +31,23 @@ def random_prompt(r: random.Random, earlier: list[Case], length: int) -> Segment
     return kept
 
 
+def draw_adapters(r: random.Random, number: int, requests: list[Case]) -> int:
+    """Gives the requests of every third case LoRA adapters, and returns the number of slots, or 0.
+
+    Most turns keep the adapter of their conversation. Other prefixes recur under several adapters and the base model.
+    """
+    if number % 3 != 2:
+        return 0
+
+    slots = r.choice([1, 1, 2, 2, 3, 4])
+    names = [f"lora-{i + 1}" for i in range(slots + r.choice([0, 1, 2, 5]))] + [""] * r.choice([0, 1, 2])
+    by_first_segment: dict[int, str] = {}
+    for request in requests:
+        usual = by_first_segment.setdefault(request["prompt"][0][0], r.choice(names))
+        request["adapter"] = usual if r.random() < 0.6 else r.choice(names)
+    return slots
+
+
 class Vocabulary:
     """Numbers the tokens of segments. The ids below 3 are left for special tokens."""
 

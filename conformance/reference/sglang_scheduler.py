@@ -4,7 +4,7 @@
 
 COUNT cases have full attention. From SGLang 1.0 on, the first 20 numbers, or a twentieth of them if
 that is more, also give a case with sliding windows or recurrent states. A few more have host memory
-and a store.
+and a store. Every third case with full attention has LoRA adapters.
 The scheduler, its radix cache and its event loops come from the installed package. The forward call
 and the sockets are replaced: every request gets the tokens of its case. Time is the number of the pass.
 """
@@ -28,7 +28,7 @@ os.environ["SGLANG_EXTERNAL_MODEL_PACKAGE"] = "no_models"  # or SGLang imports h
 import sglang_tiers
 import torch
 import without_gpu  # noqa: F401
-from cases import Case, Vocabulary, in_child, wrap, write_cases, write_model
+from cases import Case, Vocabulary, draw_adapters, in_child, wrap, write_cases, write_model
 from sglang.srt.layers.logits_processor import LogitsProcessorOutput
 from sglang.srt.managers import scheduler as sgl
 from sglang.srt.managers.io_struct import AbortReq, TokenizedGenerateReqInput
@@ -80,6 +80,9 @@ def scheduler(model: str, settings: Case) -> Any:
     if window or state_chunk:
         model = hybrid_model(model, window, state_chunk)
     arguments["disable_overlap_schedule"] = not arguments.pop("overlap")
+    if slots := arguments.pop("max_loras", 0):
+        arguments |= {"enable_lora": True, "max_lora_rank": 8, "lora_target_modules": ["o_proj"], "lora_backend": "torch_native"}
+        arguments["max_loras_per_batch" if OLD else "max_device_loras"] = slots
     for name, variable in VARIABLES.items():
         os.environ[variable] = str(int(arguments.pop(name, False)))
     server = ServerArgs(
@@ -109,6 +112,13 @@ class Replay:
         wrap(s, "on_idle", self.idle)
         wrap(sgl.Req, "reset_for_retract", self.retract)
         wrap(sgl.PrefillAdder, "preempt_to_schedule", self.preempt)
+        self.adapters = s.tp_worker.model_runner.lora_manager if s.enable_lora else None
+        if self.adapters:
+            self.adapters.memory_pool.load_lora_weight_to_buffer = self.load_adapter
+
+    def load_adapter(self, name: str | None, *_: Any) -> None:
+        if name:
+            self.note("loaded", name)
 
     def run(self) -> list[Case]:
         try:
@@ -150,7 +160,7 @@ class Replay:
         sampling.normalize(None)
         return TokenizedGenerateReqInput(
             rid=q["id"], input_ids=array("q", self.tokens(q["prompt"])), sampling_params=sampling, priority=q["priority"],
-            input_text=None, input_embeds=None, mm_inputs=None, token_type_ids=None, stream=False,
+            input_text=None, input_embeds=None, mm_inputs=None, token_type_ids=None, stream=False, lora_id=q.get("adapter") or None,
             return_logprob=False, logprob_start_len=-1, top_logprobs_num=0, token_ids_logprob=None,
         )  # fmt: skip
 
@@ -174,6 +184,10 @@ class Replay:
     def forward(self, batch: Any, **_: Any) -> Any:
         """Gives each row the token of its position; the scheduler ignores those outside the output."""
         self.flying.append(self.log[-1]["t"])
+        if self.adapters:
+            names = {q.lora_id for q in batch.reqs}
+            self.adapters.fetch_new_loras(names)  # as ForwardBatch.init_new does
+            self.log[-1]["adapters"] = len(names - {None})
         ids = []
         for q, length in zip(batch.reqs, batch.seq_lens.tolist(), strict=True):
             output = self.outputs[q.rid]
@@ -208,6 +222,8 @@ def random_case(model: str, number: int, hybrid: bool) -> Case:
     r = random.Random(number)
     settings = random_settings(r, OLD)
     requests = random_hybrid(r, settings, states=number % 2 == 1) if hybrid else random_requests(r, settings)
+    if not hybrid and (slots := draw_adapters(r, number, requests)):
+        settings["max_loras"] = slots
     return {"config": settings, "input": requests, "expected": Replay(scheduler(model, settings), requests).run()}
 
 
@@ -239,7 +255,7 @@ def tier_case(model: str, number: int) -> Case:
 
 def modules_used(model: str, number: int) -> list[str]:
     before = set(sys.modules)
-    random_case(model, number, hybrid=not OLD)
+    random_case(model, number, hybrid=not OLD and number < 2)
     return [name for name in sys.modules if name not in before and name.startswith("sglang.")]
 
 
@@ -248,7 +264,7 @@ def set_up(folder: Path) -> str:
     logging.disable(logging.ERROR)  # retractions and refusals are expected here
     model = write_model(folder / "model")
     ModelRegistry.models["LlamaForCausalLM"] = LlamaForCausalLM
-    for number in [0] if OLD else [0, 1]:
+    for number in [2] if OLD else [0, 1, 2]:  # windows, states, adapters
         for name in in_child(300, modules_used, model, number):  # once, instead of in every case
             import_module(name)
     gc.freeze()

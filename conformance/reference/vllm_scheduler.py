@@ -4,6 +4,7 @@
 
 The scheduler, its block pool and the loop of the engine come from the installed package; only
 the model is missing: every request gets the tokens of its case. Time is the number of the step.
+Every third case has LoRA adapters.
 Since vLLM 0.35, COUNT more cases in FOLDER/hybrid have sliding windows or recurrent states, and a few in
 FOLDER/tiers have host memory and a store.
 """
@@ -15,6 +16,7 @@ import math
 import os
 import random
 import sys
+import traceback
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -25,8 +27,10 @@ os.environ.update(VLLM_TARGET_DEVICE="cpu", VLLM_PLUGINS="", HF_HUB_OFFLINE="1",
 
 import torch
 import vllm
-from cases import Case, Vocabulary, random_prompt, wrap, write_cases, write_model
+from cases import Case, Vocabulary, draw_adapters, random_prompt, wrap, write_cases, write_model
+from vllm.config.lora import LoRAConfig
 from vllm.engine.arg_utils import EngineArgs
+from vllm.lora.request import LoRARequest
 from vllm.model_executor.models import registry
 from vllm.platforms import current_platform
 from vllm.sampling_params import SamplingParams
@@ -176,6 +180,8 @@ def scheduler(base: Any, settings: Case) -> Scheduler:
     object.__setattr__(config.model_config, "max_model_len", settings["max_model_len"])
     for name in ("block_size", "num_gpu_blocks", "enable_prefix_caching"):
         object.__setattr__(config.cache_config, name, settings[name])
+    if "max_loras" in settings:
+        object.__setattr__(config, "lora_config", LoRAConfig(max_loras=settings["max_loras"]))
     block = settings["block_size"]
     pool = kv.KVCacheConfig(num_blocks=settings["num_gpu_blocks"], kv_cache_tensors=[], kv_cache_groups=[full_attention(block)])
     if "kv_cache_groups" in settings:
@@ -184,6 +190,10 @@ def scheduler(base: Any, settings: Case) -> Scheduler:
     unit = math.lcm(*(g.block_size for g in pool.kv_cache_groups)) if "kv_cache_groups" in settings else block
     kind = AsyncScheduler if settings["async_scheduling"] else Scheduler
     return kind(config, pool, StructuredOutputManager(config), block_size=unit, hash_block_size=block if settings["enable_prefix_caching"] else unit)
+
+
+def lora_request(name: str | None) -> LoRARequest | None:
+    return LoRARequest(name, int(name.removeprefix("lora-")), name) if name else None
 
 
 class Replay:
@@ -218,7 +228,12 @@ class Replay:
                     break
                 step = max(step, self.requests[self.arrived]["arrival_step"])
             self.arrive(step)
-            decided = self.works() and self.schedule(step)
+            try:
+                decided = self.works() and self.schedule(step)
+            except AssertionError:  # vLLM 0.32 can admit more adapters than it has slots
+                if not OLD or "assert len(scheduled_loras)" not in traceback.format_exc():
+                    raise
+                return [*self.events, {"ev": "crash", "step": step}]
             self.abort("abort_during", step, step)
             ahead = len(self.flying) < self.depth and (decided or self.works()) and self.flying[-1][0] == step
             if self.flying and not ahead:
@@ -235,7 +250,7 @@ class Replay:
             self.arrived += 1
             self.open[q["id"]] = Request(
                 q["id"], self.tokens(q["prompt"]), SamplingParams(max_tokens=q["output_length"], ignore_eos=True), None,
-                arrival_time=q["arrival_time"], priority=q["priority"], block_hasher=self.hasher,
+                arrival_time=q["arrival_time"], priority=q["priority"], block_hasher=self.hasher, lora_request=lora_request(q.get("adapter")),
             )  # fmt: skip
             self.scheduler.add_request(self.open[q["id"]])
             self.added.append(q["id"])
@@ -260,6 +275,7 @@ class Replay:
         event |= {"scheduled": list(plan.num_scheduled_tokens.items()), "new": [], "resumed": [], "preempted": self.preempted}
         drafts = {name: len(plan.scheduled_spec_decode_tokens.get(name, ())) for name in plan.num_scheduled_tokens}
         event["drafts"] = [[name, n] for name, n in drafts.items() if n]
+        event["adapters"] = len({self.open[name].lora_request for name in plan.num_scheduled_tokens} - {None})
         ids, samples = list(plan.num_scheduled_tokens), []
         for name, n in plan.num_scheduled_tokens.items():
             q = self.open[name]
@@ -314,6 +330,8 @@ def random_case(model: str, number: int, hybrid: bool = False) -> Case:
     if hybrid:
         settings |= random_groups(r, settings)
     requests = random_requests(r, settings)
+    if not hybrid and (slots := draw_adapters(r, number, requests)):
+        settings["max_loras"] = slots
     base = base_config(model, **settings["speculative"] or {})
     return {"config": settings, "max_steps": MAX_STEPS, "input": requests, "expected": Replay(base, settings, requests).run()}
 
