@@ -31,8 +31,11 @@ func (in *Instance) applyEffects(nowMs float64) {
 		}
 
 		switch event.Kind {
+		case engine.Deferred:
+			in.adapterWaits.begin(event.Row, row, nowMs)
 		case engine.Admitted:
 			in.waitingPrompts.remove(event.Row)
+			in.adapterWaits.end(event.Row, row, nowMs)
 			row.Admit(nowMs, event.N)
 			in.tiers.recordAdmission(event.Row, row, in.blockSize)
 			in.queueNotice(routing.Admission, event.Kind, event.Row)
@@ -74,6 +77,7 @@ func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string
 		return
 	}
 
+	in.adapterWaits.end(rowID, row, atMs)
 	row.End(status, in.withPoolName(reason), atMs, &in.timeline.passLog, in.wantedGaps(), in.ledger.KeepTokens)
 	in.queueNotice(routing.Ends, engine.Finished, rowID)
 	if status == metrics.Completed && row.OutputTokens < row.RequestedTokens {

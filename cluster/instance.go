@@ -51,6 +51,7 @@ type Instance struct {
 	waitingPrompts waitingPrompts // also for scaling policies
 	sampleMeter    busyMeter      // busy time since the last sample
 	tokenGaps      metrics.Gaps   // inter-token latencies
+	adapterWaits   adapterWaits
 
 	// What the engine has reported last, and what waits to be passed on.
 	lastPass       engine.Pass
@@ -93,6 +94,8 @@ type Equipment struct {
 	Images *latency.Images
 	// MaxImages, if set, is the maximum number of images that a prompt may have.
 	MaxImages *int32
+	// Adapters predicts the time for the LoRA adapters of a pass. If nil, they take none.
+	Adapters *latency.Adapters
 }
 
 // NewInstance returns an idle instance.

@@ -151,6 +151,7 @@ func (m *partsMeter) predictAloneNs(in *Instance, chunk engine.Share, realNs int
 				p.Sampled++
 			}
 		}
+		p.Adapters = min(p.Adapters, p.PrefillSeqs+p.DecodeSeqs) // a bound, since the pass does not say whose they are
 		maxRankTokens = max(maxRankTokens, p.PrefillNew+p.DecodeNew)
 	}
 	if maxRankTokens == 0 {

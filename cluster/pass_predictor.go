@@ -11,12 +11,13 @@ import (
 // passPredictor says how long the passes of an instance take on its GPUs.
 type passPredictor struct {
 	model             latency.Model
-	pricer            latency.Pricer  // wraps model
-	barrier           *dpBarrier      // nil with one rank
-	phase             metrics.Pool    // in a prefill or decode pool under AISimulate's rules, only this phase takes time
-	offloadMsPerToken float64         // to the host memory, for each prompt token
-	images            *latency.Images // nil: images count as text
-	hostLoads         passLoads       // SGLang's loads from the host memory during the next pass
+	pricer            latency.Pricer    // wraps model
+	barrier           *dpBarrier        // nil with one rank
+	phase             metrics.Pool      // in a prefill or decode pool under AISimulate's rules, only this phase takes time
+	offloadMsPerToken float64           // to the host memory, for each prompt token
+	images            *latency.Images   // nil: images count as text
+	adapters          *latency.Adapters // nil: adapters take no time
+	hostLoads         passLoads         // SGLang's loads from the host memory during the next pass
 }
 
 func newPassPredictor(e *Equipment, ranks int) passPredictor {
@@ -26,6 +27,7 @@ func newPassPredictor(e *Equipment, ranks int) passPredictor {
 		phase:             metrics.Aggregated,
 		offloadMsPerToken: e.StoreMs,
 		images:            e.Images,
+		adapters:          e.Adapters,
 	}
 	if e.PricesOwnPhase {
 		p.phase = e.Pool
@@ -55,15 +57,21 @@ func (p *passPredictor) predictPass(pass *engine.Pass) (cost latency.Duration, e
 	if len(p.hostLoads) > 0 {
 		cost = p.hostLoads.stall(cost)
 	}
-	return p.addPromptCosts(cost, &pass.Cost, pass.Peers), err
+	return p.addExtraCosts(cost, &pass.Cost, pass.Peers), err
 }
 
 // predictDecodePass returns the duration of a pass without prompts, given the work of each rank.
-func (p *passPredictor) predictDecodePass(ranks []latency.Pass) (latency.Duration, error) {
+func (p *passPredictor) predictDecodePass(ranks []latency.Pass) (cost latency.Duration, err error) {
 	if p.barrier != nil {
-		return p.barrier.predictStep(p.pricer, ranks)
+		cost, err = p.barrier.predictStep(p.pricer, ranks)
+	} else {
+		cost, err = p.model.Cost(&ranks[0])
 	}
-	return p.model.Cost(&ranks[0])
+
+	if p.adapters != nil {
+		cost.DecodeMs += p.adaptersMs(&ranks[0], ranks[1:])
+	}
+	return cost, err
 }
 
 // predictHypothetical returns the duration of a pass that does not run, so no rank's wait is counted.
@@ -73,12 +81,12 @@ func (p *passPredictor) predictHypothetical(ranks []latency.Pass) (cost latency.
 	} else {
 		cost, err = latency.Step(p.model, ranks)
 	}
-	return p.addPromptCosts(cost, &ranks[0], ranks[1:]), err
+	return p.addExtraCosts(cost, &ranks[0], ranks[1:]), err
 }
 
-// addPromptCosts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The
-// ranks do both in parallel, so the slowest counts.
-func (p *passPredictor) addPromptCosts(
+// addExtraCosts adds the time to offload a pass's prompt tokens to the host memory, to encode their images, and for
+// its adapters. The ranks do each in parallel, so the slowest counts.
+func (p *passPredictor) addExtraCosts(
 	cost latency.Duration, first *latency.Pass, peers []latency.Pass,
 ) latency.Duration {
 	tokens := first.PrefillNew
@@ -94,15 +102,27 @@ func (p *passPredictor) addPromptCosts(
 		}
 		cost.PrefillMs += ms
 	}
+	if p.adapters != nil {
+		cost.DecodeMs += p.adaptersMs(first, peers)
+	}
 	return cost
 }
 
 // predictStretch writes the duration of each pass of a stretch to dst.
-func (p *passPredictor) predictStretch(s *engine.Stretch, dst []float64) error {
+func (p *passPredictor) predictStretch(s *engine.Stretch, dst []float64) (err error) {
 	if p.barrier != nil {
-		return p.barrier.predictStretch(p.model, s, dst)
+		err = p.barrier.predictStretch(p.model, s, dst)
+	} else {
+		err = p.model.Decodes(&s.First, dst)
 	}
-	return p.model.Decodes(&s.First, dst)
+
+	if p.adapters != nil {
+		ms := p.adaptersMs(&s.First, s.Peers)
+		for i := range dst {
+			dst[i] += ms
+		}
+	}
+	return err
 }
 
 // commit notes that the next n passes of the last stretch really run.
@@ -138,6 +158,7 @@ func removePrefill(p *latency.Pass) {
 	p.ImageNew = 0
 	p.ImagePairs = 0
 	p.ImageUnpacked = 0
+	p.AdapterLoads = 0
 }
 
 // passLoads holds, by rank, the time that the loads from the host memory take in the next pass.

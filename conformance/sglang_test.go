@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/radix"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -29,6 +30,7 @@ type sglangCase struct {
 		Context    *int `json:"context_length"`
 		NoCache    bool `json:"disable_radix_cache"`
 		Overlap    bool
+		MaxLoRAs   int `json:"max_loras"`
 		StateChunk int `json:"mamba_chunk_size"`
 		Window     int `json:"sliding_window"` // earlier tokens that a token attends to
 	}
@@ -41,6 +43,7 @@ type sglangRequest struct {
 	Length         int32   `json:"output_length"`
 	IgnoreEOS      bool    `json:"ignore_eos"`
 	Priority       *int32
+	Adapter        string
 }
 
 // sglangPool holds the free, evictable and locked tokens, then the free and evictable window tokens or
@@ -54,6 +57,8 @@ type sglangPass struct {
 	Arrived, Abort, Dropped                []string
 	Preempted, Retracted, Running, Waiting []string
 	Batch                                  [][]any
+	Adapters                               int64
+	Loaded                                 []string // adapters
 	Full                                   bool
 	Ratio                                  float64
 	Idle                                   *float64
@@ -96,6 +101,7 @@ func (c *sglangCase) engineSettings(t *testing.T, rules string) *engine.Settings
 	s.Backend, s.Rules, s.SGLang = "sglang", rules, k.SGLang
 	s.BlockSize, s.NumGPUBlocks, s.MaxNumSeqs, s.MaxModelLen = k.Page, k.Tokens/k.Page, k.MaxRunning, k.Context
 	s.EnablePrefixCaching, s.SGLang.DisableOverlap = !k.NoCache, !k.Overlap
+	s.MaxLoRAs = k.MaxLoRAs
 	// SGLang silently drops these settings; a configuration that has them is refused.
 	if k.NoCache && k.SchedulePolicy != "lof" {
 		s.SGLang.SchedulePolicy = "fcfs"
@@ -187,7 +193,8 @@ func (r *sglangRun) submitRequest(row int) {
 	q := &r.requests[row]
 	prompt, output := r.tokenIDs(q.Prompt), r.tokenIDs(q.Output)
 	e := engine.Request{
-		Row: int32(row), ID: q.ID, Prompt: token.IDs(prompt), Output: token.IDs(output),
+		Row: int32(row), ID: q.ID, Adapter: q.Adapter,
+		Prompt: saltedPrompt(token.IDs(prompt), q.Adapter), Output: token.IDs(output),
 		InputTokens: int32(len(prompt)), MaxTokens: q.MaxNew, ClientLimit: q.MaxNew, IgnoreEOS: q.IgnoreEOS,
 	}
 	if q.Length < q.MaxNew && !q.IgnoreEOS {
@@ -232,6 +239,7 @@ func (r *sglangRun) skipStretch(log []sglangPass) int {
 	for _, w := range log[:s.Passes] {
 		r.turns = append(r.turns, w.T)
 		r.continued += s.Continued
+		r.compareAdapters(&w, &s.First)
 	}
 	r.completePasses(s.Passes - 1)
 	r.compareState(&log[s.Passes-1])
@@ -264,6 +272,7 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 		}
 	}
 	r.expectSame(w, "batch", batch, w.Batch)
+	r.compareAdapters(w, &p.Cost)
 	r.expectSame(w, "decodes", p.Cost.DecodeSeqs > 0, w.Mode == "decode" || w.Mode == "mixed")
 	var victims []string
 	for _, e := range r.fx.Events[from:] {
@@ -273,6 +282,11 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 	}
 	r.expectSame(w, "victims", victims, slices.DeleteFunc(slices.Concat(w.Preempted, w.Retracted), func(id string) bool { return r.cancelled[id] }))
 	r.compareState(w)
+}
+
+func (r *sglangRun) compareAdapters(w *sglangPass, cost *latency.Pass) {
+	r.expectSame(w, "adapters", cost.Adapters, w.Adapters)
+	r.expectSame(w, "loads of adapters", cost.AdapterLoads, int64(len(w.Loaded)))
 }
 
 func (r *sglangRun) compareState(w *sglangPass) {

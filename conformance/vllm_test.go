@@ -35,6 +35,7 @@ type stepCase struct {
 		Watermark     float64             `json:"watermark"`
 		Interval      int                 `json:"prefill_schedule_interval"`
 		Speculative   *engine.Speculative `json:"speculative"`
+		MaxLoRAs      int                 `json:"max_loras"`
 		// Since vLLM 0.35.
 		Depth       *int        `json:"async_scheduling_depth"`
 		Window      int         `json:"cache_aware_admission_window"`
@@ -67,6 +68,7 @@ type stepRequest struct {
 	ArrivalTime *float64 `json:"arrival_time"`
 	AbortStep   *int     `json:"abort_step"`
 	AbortDuring *int     `json:"abort_during"`
+	Adapter     string   `json:"adapter"`
 	Accept      []int32  `json:"accept"` // drafts accepted by each verification, cyclic
 	Drafts      []int32  `json:"drafts"` // drafts offered after each token, cyclic
 }
@@ -89,6 +91,7 @@ type stepEvent struct {
 	Running   int        `json:"running"`
 	Waiting   int        `json:"waiting"`
 	Free      int        `json:"free"`
+	Adapters  int64      `json:"adapters,omitempty"`
 	Idle      []int      `json:"idle,omitempty"` // cached free blocks by group, if there are groups
 }
 
@@ -183,6 +186,7 @@ func (c *stepCase) engineSettings() engine.Settings {
 	s.MaxNumSeqs, s.MaxNumBatchedTokens = c.Config.MaxNumSeqs, c.Config.MaxBatched
 	s.EnablePrefixCaching, s.EnableChunkedPrefill = c.Config.PrefixCaching, c.Config.Chunked
 	s.PrefillScheduleInterval = c.Config.Interval
+	s.MaxLoRAs = c.Config.MaxLoRAs
 	s.VLLM = engine.VLLM{
 		AsyncScheduling: c.Config.Async, Policy: c.Config.Policy, Watermark: c.Config.Watermark, ReserveFullISL: c.Config.ReserveISL,
 		LongPrefillTokenThreshold: c.Config.LongThreshold, LongPrefillAdaptive: c.Config.LongAdaptive,
@@ -210,6 +214,8 @@ type rankStepper struct {
 	queue    []queuedStep // results not yet processed, oldest first
 	events   []stepEvent
 	fx       engine.Effects
+
+	untilCrash []stepEvent // nil unless the scheduler has crashed
 }
 
 // queuedStep is a scheduled step.
@@ -294,9 +300,10 @@ func (s *rankStepper) submitArrivals(t int) {
 		for _, seg := range q.Output {
 			output = output.Extend(output.Len(), token.Stream(uint64(seg[0]), seg[1]))
 		}
+		prompt = saltedPrompt(prompt, q.Adapter)
 		s.rank.Submit(&engine.Request{
 			Row: int32(s.arrived), ID: q.ID, Prompt: prompt, Output: output, InputTokens: int32(prompt.Len()),
-			MaxTokens: q.OutputLen, Priority: q.Priority, Arrival: *q.ArrivalTime,
+			MaxTokens: q.OutputLen, Priority: q.Priority, Arrival: *q.ArrivalTime, Adapter: q.Adapter,
 		})
 		s.open[q.ID] = true
 		s.added = append(s.added, q.ID)
@@ -342,7 +349,13 @@ func (s *rankStepper) scheduleStep(t int) {
 	s.added, s.aborted, s.news = nil, nil, false
 	p := engine.Pass{Throttled: throttled && grouped}
 	s.fx.Events = s.fx.Events[:0]
-	decided := s.rank.Schedule(&p, &s.fx) == engine.Decided
+	decision := s.rank.Schedule(&p, &s.fx)
+	if decision == engine.Died {
+		s.untilCrash = append(slices.Clone(s.events), stepEvent{Ev: "crash", Step: &t})
+	}
+
+	decided := decision == engine.Decided
+	e.Adapters = p.Cost.Adapters
 	q := queuedStep{step: t, decided: decided}
 	if decided {
 		s.passes++

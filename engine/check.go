@@ -13,8 +13,9 @@ import (
 
 // These limits catch typos.
 const (
-	maxBlockSize = 1 << 20
-	maxRanks     = 1 << 10
+	maxBlockSize   = 1 << 20
+	maxRanks       = 1 << 10
+	maxLoRASetting = 1 << 16
 )
 
 func checkCount(problems *setting.Problems, field string, n, maxCount int) {
@@ -40,6 +41,9 @@ func (s *Settings) checkShared() error {
 			"kv_cache_bytes_per_token", *bytes, "a finite number above 0")
 	}
 	problems.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "at least 0")
+
+	invalid.CheckRange(&problems, "max_loras", s.MaxLoRAs, 0, maxLoRASetting)
+	invalid.CheckRange(&problems, "max_lora_rank", s.MaxLoRARank, 0, maxLoRASetting)
 
 	checkCount(&problems, "dp_size", s.DPSize, maxRanks)
 	checkCount(&problems, "prefill_schedule_interval", s.PrefillScheduleInterval, math.MaxInt32)

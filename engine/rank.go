@@ -71,6 +71,9 @@ const (
 	// Discarded: the request loses its token from the in-flight pass Pass. [Pass.Continued] has
 	// already counted the token, but no Tokens event includes it.
 	Discarded
+	// Deferred: admission has skipped the request, because other LoRA adapters hold all slots. This is reported once,
+	// and only before the first admission.
+	Deferred
 )
 
 // Event is one effect on one request.

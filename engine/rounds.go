@@ -18,7 +18,8 @@ import (
 type Repeater interface {
 	// SteadyRounds returns how many rounds are certain to do nothing but generate tokens, unless the rank is changed
 	// from outside. In a pipeline, the count is a multiple of the passes in flight. If the count is above 0, work
-	// describes the first round's pass, except for its context lengths. The call has no observable effect.
+	// describes the first round's pass, except for its context lengths and adapters. The call has no observable
+	// effect.
 	SteadyRounds(work []latency.Pass) int
 	// Round runs one round, and updates work to the newly scheduled pass. continued is that pass's [Pass.Continued].
 	// mayHaveEvents is true if [Tiered.Look] may have block events to report.

@@ -11,7 +11,7 @@ import (
 // leaves, so decode passes can advance in bulk without looking at the queue. If the next pass might admit the request,
 // headBlocked must be false.
 
-// numAdmissible counts the requests that admission can try: queued, loaded from a lower tier,
+// numAdmissible counts the requests that wait for admission: queued, loaded from a lower tier,
 // or received from a prefill pool.
 func (r *Rank) numAdmissible() int {
 	return r.waiting.len() + len(r.tierLoads.ready) + len(r.handoffs.received)
@@ -22,7 +22,12 @@ func (r *rules) hasRunningSlot(numRunning int) bool { return numRunning < r.maxR
 
 // mayAdmit reports whether admission has a request to try, and a running slot for it. The scheduler and its fast paths
 // all ask here, so a further limit on who may run belongs here too.
-func (r *Rank) mayAdmit() bool { return r.hasRunningSlot(r.running.count) && r.numAdmissible() > 0 }
+func (r *Rank) mayAdmit() bool {
+	if !r.hasRunningSlot(r.running.count) {
+		return false
+	}
+	return r.waiting.hasCandidate() || r.nextLoaded() != noSlot || len(r.handoffs.received) > 0
+}
 
 // admitWaiting starts waiting requests in order until one does not fit (the second loop of vLLM's Scheduler.schedule;
 // docs/design/schedulers.md 4).
@@ -57,20 +62,27 @@ func (r *Rank) admitWaiting(st *stepState, fx *engine.Effects) {
 // admitNext handles the next request: a prompt received from a prefill pool first, then a request that has loaded from
 // a lower tier, then the head of the queue. It returns false if admission ends for this step.
 func (r *Rank) admitNext(st *stepState, fx *engine.Effects) bool {
+	r.waiting.unparkIfFirst(r.waiting.firstRunnableParked())
+	loaded := r.nextLoaded()
+
 	switch received := r.handoffs.nextReceived(); {
 	case st.budgetLeft == 0 && !r.admitsAtZeroBudget: // AISimulate's rules still admit requests that need no token
 		r.waiting.headBlocked = st.onlyDecodes() // the same decodes will spend the whole budget again
 		return false
 	case received != noSlot:
 		return r.admitReceived(received, st, fx)
-	case len(r.tierLoads.ready) > 0:
-		return r.admitLoaded(st, fx)
+	case loaded != noSlot:
+		return r.admitLoaded(loaded, st, fx)
 	case r.reservesSingly && len(r.handoffs.pending) > 0: // AISimulate: hand-offs without blocks hold up the queue
 		r.waiting.headBlocked = true
 		return false
-	case r.tokensOnCompletion && r.spec.skipIfInFlight(r.waiting.head(), r.passesDone): // preempted, pass in flight
+	case r.tokensOnCompletion && r.spec.hasPassInFlight(r.waiting.head(), r.passesDone):
+		r.waiting.markSkipped(r.requests[r.waiting.head()])
 		st.skippedSlots = append(st.skippedSlots, r.waiting.pop())
 		return !r.reservesSingly // under AISimulate's rules, received prompts wait behind this request
+	case !r.adapterMayRun(r.waiting.head()):
+		r.skipForAdapter(fx)
+		return true
 	case r.rejectsInPass && r.rejectUnservableHead(st): // AISimulate rejects in the scheduler, not in the front end
 		return true
 	}
@@ -232,6 +244,7 @@ func (r *Rank) requiredBlocks(req *request, computed, heldBlocks, newBlocks int3
 func (r *Rank) startRunning(slot int32, cached, chunkLen int32, st *stepState, fx *engine.Effects) {
 	req := r.requests[slot]
 	r.appendRunning(slot)
+	r.waiting.clearSkipped(req)
 	r.handoffs.leaveSharedQueue(req)
 	r.kv.startRequest(req)
 	if r.tokensOnCompletion {
@@ -327,10 +340,15 @@ func (r *Rank) beginLoad(slot int32, hit cacheHit, endBlock int32, st *stepState
 	return true
 }
 
-// admitLoaded tries to admit the request whose load from a lower tier finished first.
-func (r *Rank) admitLoaded(st *stepState, fx *engine.Effects) bool {
-	slot := r.tierLoads.ready[0]
+// admitLoaded tries to admit a request whose load from a lower tier has finished.
+func (r *Rank) admitLoaded(slot int32, st *stepState, fx *engine.Effects) bool {
 	req := r.requests[slot]
+	if !r.adapterMayRun(slot) { // the slots were taken during its load
+		req.reportNoAdapterSlot(fx)
+		r.waiting.headBlocked = false
+		return true
+	}
+
 	chunkLen, ok := r.firstChunkLen(req, req.numComputed, st)
 	if !ok {
 		r.waiting.headBlocked = false

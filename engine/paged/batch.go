@@ -35,6 +35,7 @@ func (b *batch) joinDecodeSet(slot int32, p int) {
 	req.numComputed = req.numTokens() - 1
 
 	b.decodeSet.count++
+	b.decodeSet.adapters.Add(req.adapter)
 	b.decodeSet.contextTokens += int64(req.numTokens()) // an input of the latency model
 	b.kv.joinDecodeSet(slot)                            // the KV manager allocates the set's blocks in bulk
 	b.decodeSet.pushOrigin(slot)                        // to find the longest member
@@ -63,6 +64,7 @@ func (b *batch) leaveDecodeSet(slot int32, p int) {
 	req.joinPass = p
 
 	b.decodeSet.count--
+	b.decodeSet.adapters.Remove(req.adapter)
 	b.decodeSet.contextTokens -= int64(req.numTokens())
 	b.decodeSet.belowWindow = slices.DeleteFunc(b.decodeSet.belowWindow, func(e passEntry) bool {
 		return e.slot == slot

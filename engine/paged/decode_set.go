@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -20,6 +21,7 @@ type decodeSet struct {
 	// belowWindow has the origin passes of the members that were shorter than the latency model's sliding window when
 	// last seen. In the sliding-window layers, only these members get more expensive with each pass.
 	belowWindow []passEntry
+	adapters    lora.Counts // of the members
 }
 
 // passEntry is a heap entry that ties a member to a pass, such as its last one. Stale entries are

@@ -9,7 +9,7 @@
 // A [Rank] is vLLM's Scheduler. It decides who runs, waits and is preempted. Its parts keep the state:
 //
 //	requestTable  the requests by slot, the running list, and the counts of scheduled and completed passes
-//	waitlist      the waiting queue
+//	waitlist      the waiting queue, and the requests that are parked until their LoRA adapter may run
 //	kvManager     vLLM's KVCacheManager: hits, allocation and block events, by a unitary or a hybrid coordinator (kv*.go)
 //	batch         what running requests have computed, and the outcomes of the passes in flight
 //	tierLoads     requests whose KV comes from a lower cache tier
@@ -74,6 +74,9 @@
 // stepState, and Rank.beginStep resets it. A rule about free blocks goes into requiredBlocks. After firstChunkLen says
 // no, admitHead sets waitlist.headBlocked from sameChunkNextPass, and a blocked queue lets decode passes advance at
 // once. So a rule that depends on the time or the pass number must change sameChunkNextPass too.
+//
+// A rule that skips a request and lets later ones pass, as the slots for adapters do, goes into admitNext. mayAdmit
+// tells the scheduler and all fast paths whether any request is left to try.
 //
 // docs/design/words.md has a table of the code's own words.
 package paged

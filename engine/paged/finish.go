@@ -169,6 +169,7 @@ func (r *Rank) freeSlot(slot int32) {
 	if r.tokensOnCompletion {
 		r.spec.resetSlot(slot)
 	}
+	r.waiting.clearSkipped(r.requests[slot])
 	r.handoffs.leaveSharedQueue(r.requests[slot])
 	r.kv.forgetRequest(r.requests[slot])
 	*r.requests[slot] = request{}

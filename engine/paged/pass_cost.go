@@ -13,6 +13,9 @@ func (b *batch) describePass(st *stepState, p *engine.Pass) {
 	p.Index = b.nextPass
 	p.Continued = st.numDecodes
 	p.Tokens = st.numDecodes
+	if b.adapterSlots.Enabled() {
+		b.useAdapters(st.chunks, cost)
+	}
 
 	// A chunk costs time even if its request was then preempted to make room for drafts.
 	for i := range st.wastedChunks {

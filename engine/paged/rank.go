@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 	"github.com/reprise-sim/reprise/token"
 )
 
@@ -29,6 +30,7 @@ type Rank struct {
 	// capacityBound: requests were still waiting after the last step that allowed admission. This suspends the prefill
 	// cadence (vLLM prefill_capacity_bound).
 	capacityBound bool
+	hasCrashed    bool // see tooManyAdapters
 }
 
 var (
@@ -44,9 +46,10 @@ var (
 func New(s *engine.Settings) *Rank {
 	r := &Rank{rules: rulesOf(s), prefillInterval: s.PrefillScheduleInterval}
 	r.running = runningList{head: noSlot, tail: noSlot}
+	r.adapterSlots = lora.NewSlots(lora.Rules{NumSlots: r.numAdapterSlots})
 	r.kv = newKVManager(s, r.rules, &r.requestTable)
 
-	r.waiting = waitlist{requestQueue: &fcfsQueue{}, table: &r.requestTable}
+	r.waiting = waitlist{requestQueue: &fcfsQueue{}, table: &r.requestTable, isByPriority: r.byPriority}
 	if r.byPriority {
 		r.waiting.requestQueue = &priorityQueue{less: r.moreUrgent}
 	}
@@ -88,7 +91,7 @@ func (r *Rank) newRequest(call *engine.Request) int32 {
 	*req = request{
 		row: call.Row, id: call.ID, priority: call.Priority, arrival: call.Arrival,
 		promptLen: call.InputTokens, historyLen: call.History, maxOutputs: r.frontEnd.maxOutputs(call),
-		images: call.Images, imageTokens: call.ImageTokens,
+		images: call.Images, imageTokens: call.ImageTokens, adapter: r.adapterSlots.IDOf(call.Adapter),
 		promptSeq: call.Prompt, outputSeq: call.Output, holdsKV: call.Hold, mayReturn: call.MayReturn,
 		state: stateWaiting, prev: noSlot, next: noSlot, lastTokenPass: -1,
 	}
@@ -133,6 +136,10 @@ func (r *Rank) Quiet() bool {
 
 // Stuck implements [engine.Rank].
 func (r *Rank) Stuck() (row int32, reason string, ok bool) {
+	if r.hasCrashed {
+		return r.requests[r.running.head].row, tooManyAdapters, true
+	}
+
 	loading := r.tierLoads.count > len(r.tierLoads.ready)
 	transferring := len(r.handoffs.outgoing)+len(r.handoffs.receiving) > 0
 	mayProgress := r.running.count > 0 || loading || transferring

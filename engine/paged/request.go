@@ -2,6 +2,7 @@ package paged
 
 import (
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -40,6 +41,12 @@ type request struct {
 	outputSeq  *token.Seq // output tokens, if other requests may hit them
 
 	images, imageTokens int32 // see [engine.Request]
+
+	queueOrder        int // while it waits, under fcfs: smaller goes first
+	adapter           lora.ID
+	wasSkipped        bool // admission has skipped it since it last ran
+	lackedAdapterSlot bool // admission has ever skipped it for its adapter
+	isParked          bool // see [parkedRequests]
 
 	state            requestState
 	admittedBefore   bool

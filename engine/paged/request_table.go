@@ -1,6 +1,10 @@
 package paged
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/engine/internal/lora"
+)
 
 // requestTable holds a rank's requests and counts its passes. The scheduler changes it, and the KV cache
 // manager reads it.
@@ -13,6 +17,8 @@ type requestTable struct {
 
 	nextPass   int // next pass to schedule
 	passesDone int
+
+	adapterSlots lora.Slots // held by the running requests
 }
 
 // slabLen is how many requests are allocated at once.
@@ -58,6 +64,7 @@ func (t *requestTable) appendRunning(slot int32) {
 	}
 	t.running.tail = slot
 	t.running.count++
+	t.adapterSlots.Held.Add(req.adapter)
 }
 
 func (t *requestTable) removeRunning(slot int32) {
@@ -76,6 +83,7 @@ func (t *requestTable) removeRunning(slot int32) {
 	req.prev = noSlot
 	req.next = noSlot
 	t.running.count--
+	t.adapterSlots.Held.Remove(req.adapter)
 }
 
 func (t *requestTable) findSlot(row int32) (slot int32, ok bool) {

@@ -149,6 +149,10 @@ func (b *batch) isSteadyDecode(outcome *passOutcome, passes int32) bool {
 
 // Round implements [engine.Repeater].
 func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, mayHaveEvents bool) {
+	if r.adapterSlots.Enabled() {
+		r.batch.useAdaptersAgain(r.oldestPass(), &work[0])
+	}
+
 	if r.sumsMicroBatches() {
 		return 0, r.microBatchRound(&work[0], fx)
 	}

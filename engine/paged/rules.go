@@ -59,6 +59,10 @@ type rules struct {
 	// detachedCheckpoints: a request does not hold the Mamba state that is saved inside its chunk.
 	detachedCheckpoints bool
 
+	numAdapterSlots int // max_loras; 0: adapters are ignored
+	// lendsAdapterSlots: a running request holds its adapter's slot only in the steps that schedule it.
+	lendsAdapterSlots bool
+
 	victimPolicy victimPolicy
 	// selfPreemptEndsWalk: a request that preempts itself ends the scheduling of running requests.
 	selfPreemptEndsWalk bool
@@ -177,11 +181,13 @@ func vllm032Rules(s *engine.Settings) rules {
 		tokenBudget: int32(optional.Or(vllm.MaxNumScheduledTokens, s.MaxNumBatchedTokens)),
 		depth:       1, nullBlocks: 1,
 		budgetCoversRecompute: true, recomputeIsPrefill: true, selfPreemptEndsWalk: true,
-		watermark:        int32(math.Floor(vllm.Watermark * float64(s.NumGPUBlocks))),
-		reserveFullISL:   vllm.ReserveFullISL,
-		chunkCap:         int32(vllm.LongPrefillTokenThreshold),
-		fairShareBudget:  int32(s.MaxNumBatchedTokens),
-		adaptiveChunkCap: vllm.LongPrefillAdaptive && vllm.LongPrefillTokenThreshold > 0,
+		watermark:         int32(math.Floor(vllm.Watermark * float64(s.NumGPUBlocks))),
+		reserveFullISL:    vllm.ReserveFullISL,
+		chunkCap:          int32(vllm.LongPrefillTokenThreshold),
+		fairShareBudget:   int32(s.MaxNumBatchedTokens),
+		adaptiveChunkCap:  vllm.LongPrefillAdaptive && vllm.LongPrefillTokenThreshold > 0,
+		numAdapterSlots:   s.MaxLoRAs,
+		lendsAdapterSlots: s.MaxLoRAs > 0,
 	}
 
 	if vllm.AsyncScheduling {
@@ -211,6 +217,7 @@ func vllm035Rules(s *engine.Settings) rules {
 	r := vllm032Rules(s)
 	vllm := &s.VLLM
 	r.selfPreemptEndsWalk = !r.byPriority
+	r.lendsAdapterSlots = false
 	r.perRankCadence = s.DPSize == 1 && s.PrefillScheduleInterval > 1
 	r.hashesNextToken = r.dropsHitBlock // with a draft model, hashing the next token replaces dropping a block
 	r.dropsHitBlock = false

@@ -44,16 +44,26 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 		r.walkRunning(st, fx)
 	}
 
+	if r.lendsAdapterSlots {
+		r.batch.lendAdapterSlots(st)
+		if r.adapterSlots.NumFree() < 0 {
+			r.hasCrashed = true
+			return engine.Died
+		}
+	}
 	if !st.hasPreempted && r.numAdmissible() > 0 {
 		r.admitWaiting(st, fx)
 		// The group holds prompts for this pass only, so the queue does not stay blocked.
 		r.waiting.headBlocked = r.waiting.headBlocked && !p.HoldsPrompts
 	}
+	if r.lendsAdapterSlots {
+		r.batch.reclaimAdapterSlots()
+	}
 	r.kv.endStep()
 
 	if !st.deferPrefills && !st.hasPreempted {
-		// Requests left waiting suspend the prefill cadence. Those that wait only for a pass in flight do not count.
-		r.capacityBound = r.waiting.len()+len(r.handoffs.received) > r.spec.numSkipped
+		// Requests left waiting suspend the prefill cadence. Those that admission has skipped do not count.
+		r.capacityBound = r.waiting.len()+len(r.handoffs.received) > r.waiting.numSkipped
 	}
 	if r.tokensOnSchedule {
 		r.reserveBursts(st, fx)

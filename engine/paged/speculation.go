@@ -9,7 +9,6 @@ type speculationState struct {
 	acceptance engine.Acceptance
 	drafter    engine.Drafter // nil: every pass gets all drafts
 	bySlot     []draftState   // parallel to requestTable.requests
-	numSkipped int            // waiting requests with draftState.wasSkipped
 }
 
 // draftState is a request's speculation state. AISimulate's speculation uses only call and unreported.
@@ -18,7 +17,6 @@ type draftState struct {
 	tokensInFlight int32 // maximum tokens that its in-flight passes can yield
 	passesInFlight int32
 	lastPass       int            // last pass that scheduled it
-	wasSkipped     bool           // admission has skipped it since it last ran, because of a pass in flight
 	call           engine.Request // the copy that acceptance and drafter always get
 
 	unreported unreportedTokens

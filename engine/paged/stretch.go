@@ -2,6 +2,8 @@ package paged
 
 import (
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
+	"github.com/reprise-sim/reprise/latency"
 )
 
 // Stretch implements [engine.Rank]. If all running requests decode and none can be admitted, passes
@@ -32,6 +34,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	}
 
 	limit = min(limit, r.batch.describeDecodePass(r.decodeSet.count, &s.First)) // also stop where a sliding window fills
+	s.First.Adapters = lora.CountAdapters(r.decodeSet.adapters.IDs)
 	s.Passes = limit
 	s.Continued = r.decodeSet.count
 	s.Ends = r.nextPass+limit > endPass
@@ -46,12 +49,17 @@ func (r *Rank) queueMayChange() bool {
 	mayAdmit := !r.waiting.headBlocked && r.mayAdmit()
 	cadenceMatters := r.prefillInterval > 1 && (n > 0 || r.capacityBound) // prefill_schedule_interval
 	maySort := r.sortWindow > 0 && n > 1                                  // cache_aware_admission_window
-	return mayAdmit || cadenceMatters || maySort || r.handoffs.reservationDue()
+	mayLendSlot := r.lendsAdapterSlots && r.running.count > r.decodeSet.count
+	return mayAdmit || mayLendSlot || cadenceMatters || maySort || r.handoffs.reservationDue()
 }
 
 // Skip implements [engine.Rank]. It commits n passes of the last stretch, and visits only the requests
 // that end in them or, in a hybrid model, whose block tables change.
 func (r *Rank) Skip(n int) {
+	if r.adapterSlots.Enabled() {
+		r.batch.useAdapters(nil, new(latency.Pass))
+	}
+
 	r.kv.allocateStretch(n, r.decodeSet.count)
 	r.decodeSet.contextTokens += int64(r.decodeSet.count) * int64(n)
 	r.nextPass += n

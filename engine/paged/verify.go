@@ -93,25 +93,14 @@ func (b *batch) completeVerification(outcome *passOutcome) {
 	}
 }
 
-// skipIfInFlight returns true if admission must skip a waiting request in this step, because it was preempted and one
-// of its passes is still in flight. It counts such a request once in numSkipped.
-func (sp *speculationState) skipIfInFlight(slot int32, passesDone int) bool {
-	draft := &sp.bySlot[slot]
-	if draft.lastPass < passesDone {
-		return false
-	}
-	if !draft.wasSkipped {
-		draft.wasSkipped = true
-		sp.numSkipped++
-	}
-	return true
+// hasPassInFlight reports whether admission must skip a waiting request in this step, because it was preempted and one
+// of its passes is still in flight.
+func (sp *speculationState) hasPassInFlight(slot int32, passesDone int) bool {
+	return sp.bySlot[slot].lastPass >= passesDone
 }
 
 // resetSlot clears a request's speculation state when it is admitted or dropped.
 func (sp *speculationState) resetSlot(slot int32) {
 	draft := &sp.bySlot[slot]
-	if draft.wasSkipped {
-		sp.numSkipped--
-	}
 	*draft = draftState{call: draft.call, lastPass: -1}
 }

@@ -14,15 +14,47 @@ type waitlist struct {
 	// true lets a stretch run past an admission, so a reason that holds for just one pass must leave it false.
 	headBlocked bool
 	candidates  []sortCandidate // scratch space for sortByCachedPrefix
+	queueOrders []int           // likewise
+
+	parked       parkedRequests
+	isByPriority bool
+	numEntered   int // requests that were added or requeued so far
+	numSkipped   int // requests with wasSkipped (vLLM deferred_waiting)
+}
+
+// len counts the waiting requests, including the parked ones.
+func (w *waitlist) len() int { return w.requestQueue.len() + w.parked.count }
+
+// hasCandidate reports whether admission has a request to look at.
+func (w *waitlist) hasCandidate() bool {
+	return w.requestQueue.len() > 0 || w.firstRunnableParked() != noSlot
+}
+
+func (w *waitlist) markSkipped(req *request) {
+	if !req.wasSkipped {
+		req.wasSkipped = true
+		w.numSkipped++
+	}
+}
+
+func (w *waitlist) clearSkipped(req *request) {
+	if req.wasSkipped {
+		req.wasSkipped = false
+		w.numSkipped--
+	}
 }
 
 func (w *waitlist) add(slot int32) {
+	w.numEntered++
+	w.table.requests[slot].queueOrder = w.numEntered
 	w.push(slot)
 	w.promptTokens += int64(w.table.requests[slot].promptLen)
 }
 
 // requeue queues a preempted request.
 func (w *waitlist) requeue(slot int32) {
+	w.numEntered++
+	w.table.requests[slot].queueOrder = -w.numEntered
 	w.restore(slot)
 	w.promptTokens += int64(w.table.requests[slot].promptLen)
 }
@@ -32,7 +64,11 @@ func (w *waitlist) removeHead() {
 }
 
 func (w *waitlist) withdraw(slot int32) {
-	w.remove(slot)
+	if w.table.requests[slot].isParked {
+		w.removeParked(slot)
+	} else {
+		w.remove(slot)
+	}
 	w.promptTokens -= int64(w.table.requests[slot].promptLen)
 }
 
@@ -47,22 +83,27 @@ func (w *waitlist) sortByCachedPrefix(kv *kvManager) {
 	}
 
 	queue := w.requestQueue.(*fcfsQueue) // the priority policy has no window
-	n := min(kv.sortWindow, queue.len())
+	n := min(kv.sortWindow, w.len())
+	w.unparkLeading(n)
+
 	sorted := w.candidates[:0]
+	orders := w.queueOrders[:0]
 	for i := range n {
 		if slot := *queue.entryAt(i); !w.table.requests[slot].admittedBefore {
 			hit, _ := kv.lookUp(w.table.requests[slot])
 			sorted = append(sorted, sortCandidate{slot, hit.tokens})
+			orders = append(orders, w.table.requests[slot].queueOrder)
 		}
 	}
 	slices.SortStableFunc(sorted, func(a, b sortCandidate) int { return cmp.Compare(b.hitTokens, a.hitTokens) })
-	w.candidates = sorted
+	w.candidates, w.queueOrders = sorted, orders
 
 	// Write the sorted requests back into the queue, around the preempted ones.
 	for i := range n {
 		if slot := queue.entryAt(i); !w.table.requests[*slot].admittedBefore {
 			*slot = sorted[0].slot
-			sorted = sorted[1:]
+			w.table.requests[*slot].queueOrder = orders[0]
+			sorted, orders = sorted[1:], orders[1:]
 		}
 	}
 }

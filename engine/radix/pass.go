@@ -30,6 +30,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	decision := engine.Idle
 	rejectionsNeedPass := len(r.rejections.Events) > 0 && r.passes.inFlight() == 0
 	if len(b.entries) > 0 || rejectionsNeedPass {
+		r.useAdapters(b, &b.cost)
 		p.Index = r.passes.numScheduled
 		p.Cost = b.cost
 		p.Tokens = tokens

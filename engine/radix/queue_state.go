@@ -10,13 +10,14 @@ const (
 
 // queueState is the scheduling policies' state for a waiting request.
 type queueState struct {
-	enqueueSeq    int              // its number in the order of entry
-	enqueueClock  int              // queueSorter.tokenClock at that time
-	hitLen        int              // cached tokens at the latest lookup
-	matchedLen    int              // sequence length at the last admission attempt
-	deprioritized bool             // it goes last, because another waiting request will compute its first tokens
-	inWindow      bool             // see queueSorter.lpmWindow
-	bookmark      kvcache.Bookmark // where the latest refresh ended in the radix tree
+	enqueueSeq      int              // its number in the order of entry
+	enqueueClock    int              // queueSorter.tokenClock at that time
+	hitLen          int              // cached tokens at the latest lookup
+	matchedLen      int              // sequence length at the last admission attempt
+	deprioritized   bool             // it goes last, because another waiting request will compute its first tokens
+	inWindow        bool             // see queueSorter.lpmWindow
+	nextWindowPlace int32            // from 1; 0 if it is not in the next window; see queueSorter.rankNextWindow
+	bookmark        kvcache.Bookmark // where the latest refresh ended in the radix tree
 }
 
 // uncachedLen returns how many tokens the prefill has to compute.

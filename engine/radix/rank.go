@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/token"
@@ -35,6 +36,8 @@ type Rank struct {
 	waiting  []*request
 	running  []*request // the decode batch
 	handoffs handoffQueues
+
+	adapterSlots lora.Slots
 
 	pool            *kvcache.Radix
 	cache           prefixCache

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -50,6 +51,9 @@ type request struct {
 	tableIndex   int    // in requestTable.live
 	rejectReason string // why it will be rejected, if it will
 
+	adapterID         lora.ID
+	lackedAdapterSlot bool // admission has ever skipped it for its adapter
+
 	hybrid hybridProgress
 	queueState
 	engine.Request
@@ -77,6 +81,7 @@ func (r *Rank) newRequest(call *engine.Request, state requestState) *request {
 		priority:  int(call.Priority),
 		state:     state,
 		lastPass:  -1,
+		adapterID: r.adapterSlots.IDOf(call.Adapter),
 	}
 	if call.NoPriority {
 		req.priority = r.missingPriority
@@ -176,6 +181,22 @@ func (req *request) flushTokens(fx *engine.Effects) {
 // continuesRun reports whether a token in the given pass would lengthen the open run.
 func (req *request) continuesRun(pass int) bool {
 	return req.runEndPass == pass && req.runStartPass < pass
+}
+
+// dequeueBehind is [dequeue] for a queue whose first numKept requests are known to stay.
+func dequeueBehind(queue []*request, numKept, n int, stays func(*request) bool) []*request {
+	rest := dequeue(queue[numKept:], n-numKept, stays)
+	numRemoved := len(queue) - numKept - len(rest)
+	switch {
+	case numRemoved == 0:
+		return queue
+	case len(rest) <= numKept: // close the gap from its shorter side
+		return slices.Delete(queue, numKept, numKept+numRemoved)
+	}
+
+	copy(queue[numRemoved:], queue[:numKept])
+	clear(queue[:numRemoved])
+	return queue[numRemoved:]
 }
 
 // dequeue removes the first n requests of the queue, except the ones for which the function stays returns true. It

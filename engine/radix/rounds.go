@@ -33,7 +33,8 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	}
 
 	retriesAdmission := p.batchIsFull && (p.priorityPreemption || p.slidingWindows.enabled())
-	if p.prefillOnly || !p.admissionClosed() || retriesAdmission {
+	maxRounds := p.passesWithoutAdmission()
+	if p.prefillOnly || maxRounds == 0 || retriesAdmission {
 		return 0
 	}
 
@@ -51,7 +52,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 		DecodeSeqs: seqs, DecodeNew: seqs * int64(tokensPerPass), Sampled: seqs,
 		PoolTokens: int64(r.pool.Size()), Window: r.latencyWindow,
 	}
-	return passesEach * p.passStride()
+	return min(passesEach, maxRounds/p.passStride()) * p.passStride()
 }
 
 // passStride returns after how many passes a request is scheduled again.
@@ -128,6 +129,7 @@ func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, ma
 	need := p.completeRound(b)
 	p.makeRoomAgain(b, need)
 	p.decodeAgain(b, need > 0, &work[0], fx)
+	r.useAdapters(b, &work[0])
 	r.passes.numScheduled++
 	return b.continuedTokens, len(r.cache.evictions) > 0
 }

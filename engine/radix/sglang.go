@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/kvcache"
 )
@@ -36,6 +37,7 @@ type sglangPlanner struct {
 	sorter       queueSorter
 	adder        prefillAdder
 	microBatches microBatches
+	skipped      skippedPrefix
 }
 
 func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglangPlanner {
@@ -46,6 +48,11 @@ func newSGLangPlanner(r *Rank, s *engine.Settings, version versionRules) *sglang
 	r.newTokenRatio = newRatio(s, 1)
 	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, optional.Or(sglang.MaxRunningCap, unlimited)/s.DPSize))
 	addSecondPool(r, s)
+	r.adapterSlots = lora.NewSlots(lora.Rules{
+		NumSlots:      s.MaxLoRAs,
+		BaseTakesSlot: true,
+		ReplacesHeld:  s.Stages <= 1, // pp_loras in LoRAManager.fetch_new_loras
+	})
 
 	if !sglang.DisableOverlap {
 		r.depth = 2
@@ -92,6 +99,9 @@ func (p *sglangPlanner) plan(b *batch, fx *engine.Effects) (retry bool) {
 	}
 
 	p.mergeLastBatch()
+	if p.adapterSlots.Enabled() {
+		p.countHeldSlots()
+	}
 
 	// Prompts from a prefill pool go straight into the decode batch.
 	for _, req := range p.admitPrebuilt(p.maxRunning-p.requests.countByState[stateRunning], fx) {
@@ -239,6 +249,7 @@ func (p *sglangPlanner) defersAbort() bool { return true }
 func (p *sglangPlanner) wake() {
 	p.batchIsFull = false
 	p.sorter.isSorted = false
+	p.rememberSkipped(0)
 }
 
 func (p *sglangPlanner) cacheRequest(req *request, tokens, pass int) {
@@ -253,7 +264,8 @@ func (p *sglangPlanner) afterPrefill(req *request, tokens, pass int) {
 func (p *sglangPlanner) stretchLimit(limit int) int {
 	// Priority preemption is tried in every pass, even if the batch is full.
 	prefillUnderWay := len(p.lastBatch) > 0 || p.awaitsPrefill()
-	mayAdmit := !p.admissionClosed() || (p.priorityPreemption && p.batchIsFull)
+	limit = min(limit, p.passesWithoutAdmission())
+	mayAdmit := limit == 0 || (p.priorityPreemption && p.batchIsFull)
 	switch {
 	case p.microBatches.numStages > 1 || prefillUnderWay || mayAdmit:
 		return 0
@@ -269,6 +281,10 @@ func (p *sglangPlanner) decodeDemand(n int) int {
 }
 
 func (p *sglangPlanner) afterPasses(n int) {
+	if p.skipsWholeQueue() {
+		p.sorter.numRefreshes += n
+	}
+
 	if p.requests.countByState[stateRunning] == 0 {
 		p.mergeLastBatch()
 	} else if p.decodesAgeQueue { // SGLang 0.5: decode passes count as waiting time for the queue's policy

@@ -63,6 +63,9 @@ func (p *sglangPlanner) setLengths(req *request) {
 			req.rejectReason = p.pageShortageReason(req.promptLen + p.inputMargin)
 		}
 		req.Prompt = placeholderPrompt
+		if p.adapterSlots.Enabled() && req.Adapter != "" { // each adapter caches its own
+			req.Prompt = token.Stream(uint64(token.Identity(req.Adapter)), 1)
+		}
 		req.Hold = false
 		req.promptLen = 1
 		req.outputLen = 0

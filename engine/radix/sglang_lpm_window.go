@@ -21,6 +21,15 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 		}
 	}
 
+	if n == 0 && s.hasNextWindow {
+		s.hasNextWindow = false
+		for _, req := range orderNextWindow(queue) {
+			req.inWindow = true
+			req.nextWindowPlace = 0
+			n++
+		}
+	}
+
 	if n == 0 && s.version.hasLPMWindow && len(queue) > maxSortedQueue {
 		window := queue[:lpmWindowSize]
 		s.numLongSorts++
@@ -34,6 +43,36 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 
 	s.hasOpenWindow = n > 0
 	return n
+}
+
+// rankNextWindow returns the requests that admission may try once it has skipped one of the open window for its adapter
+// (BoundedLpmAdmission.candidates). They are chosen once, from the front of the rest of the queue, and form the next
+// window. The queue takes their order only at the next sort.
+func (s *queueSorter) rankNextWindow(rest []*request) []*request {
+	window := orderNextWindow(rest)
+	if !s.hasNextWindow {
+		s.hasNextWindow = true
+		window = rest[:min(len(rest), lpmWindowSize)]
+	}
+
+	ranked := slices.Clone(window)
+	s.rankByPrefix(ranked)
+	for i, req := range ranked {
+		req.nextWindowPlace = int32(i + 1)
+	}
+	return ranked
+}
+
+// orderNextWindow returns the leading requests that belong to the next window, after sorting them as last ranked.
+func orderNextWindow(rest []*request) []*request {
+	n := 0
+	for n < len(rest) && rest[n].nextWindowPlace > 0 {
+		n++
+	}
+
+	window := rest[:n]
+	slices.SortFunc(window, func(a, b *request) int { return int(a.nextWindowPlace - b.nextWindowPlace) })
+	return window
 }
 
 // tokensAtRisk adds up the long shared prefixes that would be evicted if the list ran in its order. A prefix is at risk

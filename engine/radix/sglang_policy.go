@@ -14,12 +14,13 @@ type schedulePolicy struct {
 	// sort orders the queue and returns how many of its first requests may be admitted.
 	sort                func(s *queueSorter, queue []*request) int
 	needsCache          bool
+	followsArrival      bool // without priorities, it leaves the queue as it is
 	favorsShortPrefills bool // short prompts may take budget from a partially prefilled one
 }
 
 var policyByName = map[string]schedulePolicy{
-	"fcfs":                   {sort: (*queueSorter).sortFirstCome},
-	"fifo":                   {sort: (*queueSorter).sortFirstCome},
+	"fcfs":                   {sort: (*queueSorter).sortFirstCome, followsArrival: true},
+	"fifo":                   {sort: (*queueSorter).sortFirstCome, followsArrival: true},
 	"lof":                    {sort: (*queueSorter).sortLongestOutput},
 	"lpm":                    {sort: (*queueSorter).sortLongestPrefix, needsCache: true},
 	"dfs-weight":             {sort: (*queueSorter).sortDFSWeight, needsCache: true},
@@ -41,6 +42,7 @@ type queueSorter struct {
 	numRefreshes  int  // calls of refreshPrefixes that were not skipped; every recheckInterval-th takes effect
 	numLongSorts  int  // sorts of a long queue under lpm without a window; see lpmWindow
 	hasOpenWindow bool // lpm ranks only a window at the front of the queue
+	hasNextWindow bool // the window after that one is chosen; see rankNextWindow
 	inBatch       inBatchPrefixes
 }
 
@@ -55,6 +57,19 @@ func (s *queueSorter) recordEnqueue(req *request) {
 const recheckInterval = 32
 
 func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue) }
+
+// keepsOrder reports whether a sort would neither move nor look up any request, apart from refreshPrefixes.
+func (s *queueSorter) keepsOrder() bool {
+	return s.isSorted || (s.policy.followsArrival && !s.settings.Priorities)
+}
+
+// sortsBeforeRefresh returns how many calls of refreshPrefixes have no effect before the next one has.
+func (s *queueSorter) sortsBeforeRefresh() int {
+	if !s.refreshesPrefixes() {
+		return unlimited
+	}
+	return (recheckInterval - s.numRefreshes%recheckInterval) % recheckInterval
+}
 
 // missingPriority returns the priority of a request that was sent without one. Whether low or high values go first, it
 // is less urgent than any other, by more than any threshold (Scheduler._set_or_validate_priority).
@@ -157,8 +172,14 @@ func (s *queueSorter) sortLongestPrefix(queue []*request) int {
 		numRanked = 0
 	}
 
-	ranked := queue[:numRanked]
 	s.refreshPrefixes(queue[numRanked:])
+	s.rankByPrefix(queue[:numRanked])
+	orderNextWindow(queue[numRanked:])
+	return numCandidates
+}
+
+// rankByPrefix sorts requests by their cached prefixes, the longest first.
+func (s *queueSorter) rankByPrefix(ranked []*request) {
 	s.matchPrefixes(ranked)
 	s.deprioritizeDuplicates(ranked)
 
@@ -170,7 +191,6 @@ func (s *queueSorter) sortLongestPrefix(queue []*request) int {
 		cachedB := b.seqLen() - b.uncachedLen()
 		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), cachedB-cachedA)
 	})
-	return numCandidates
 }
 
 // sortDFSWeight is dfs-weight: requests under one subtree of the cache run together, the most popular subtree first.

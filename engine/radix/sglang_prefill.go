@@ -28,11 +28,13 @@ type prefillAdder struct {
 	reservedWindows      int     // tokens of the sliding-window pool for the requests of this pass
 	victims              []*request
 	completions          []completion // see fitsUncached
+	numSkipped           int          // waiting requests whose adapter has no slot
 }
 
 // planPrefill builds a prefill batch: the unfinished prompt first, then waiting requests in
 // order until one does not fit (Scheduler.get_new_batch_prefill).
 func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
+	numStillSkipped := p.numStillSkipped()
 	numCandidates := p.sorter.sort(p.waiting)
 	numDecodes := 0
 	if p.mixedChunk { // enable_mixed_chunk: each running request takes a token of the budgets
@@ -41,7 +43,7 @@ func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 
 	adder := &p.adder
 	*adder = prefillAdder{
-		sglangPlanner: p, batch: b, fx: fx,
+		sglangPlanner: p, batch: b, fx: fx, numSkipped: numStillSkipped,
 		inputLeft: p.maxPrefillTokens - numDecodes, chunkLeft: p.chunkSize - numDecodes, passTokens: numDecodes,
 	}
 	for _, req := range p.running {
@@ -50,16 +52,16 @@ func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 	adder.reservedTokens += float64(numDecodes)
 
 	if p.chunkedReq != nil && !adder.addChunked() {
+		p.rememberSkipped(numStillSkipped) // the sort may have moved the others
 		return
 	}
 
-	numSeen := 0
-	for more := true; more && numSeen < numCandidates; numSeen++ {
-		more = adder.addOne(p.waiting[numSeen])
-	}
+	numSeen := adder.addWaiting(numCandidates)
 
 	// Requests that were admitted or began to load leave the queue, and the victims of priority preemption enter it.
-	p.waiting = dequeue(p.waiting, numSeen, func(req *request) bool { return req.state == stateWaiting })
+	stillWaits := func(req *request) bool { return req.state == stateWaiting }
+	p.waiting = dequeueBehind(p.waiting, numStillSkipped, numSeen, stillWaits)
+	p.rememberSkipped(adder.numSkipped)
 	for _, req := range adder.victims {
 		p.enqueue(req)
 	}
@@ -67,6 +69,27 @@ func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 	if len(b.entries) > 0 {
 		p.allocatePrefill(b, fx)
 	}
+}
+
+// addWaiting tries the first numCandidates waiting requests until one ends admission, starting behind those that count
+// as skipped already. It returns how many leading requests it may have touched.
+func (a *prefillAdder) addWaiting(numCandidates int) (numSeen int) {
+	for i := a.numSkipped; i < numCandidates; i++ {
+		if !a.addOne(a.waiting[i]) {
+			return i + 1
+		}
+	}
+	if a.numSkipped == 0 || !a.sorter.hasOpenWindow {
+		return numCandidates
+	}
+
+	nextWindow := a.sorter.rankNextWindow(a.waiting[numCandidates:])
+	for _, req := range nextWindow {
+		if !a.addOne(req) {
+			break
+		}
+	}
+	return numCandidates + len(nextWindow)
 }
 
 // expectedOutput returns the estimated remaining output tokens of a running request.
@@ -171,6 +194,11 @@ func (a *prefillAdder) addOne(req *request) bool {
 	if a.outOfBudget() && !a.outOfMemory() {
 		return false
 	}
+	if !a.adapterSlots.Admits(req.adapterID) {
+		a.skipForAdapter(req)
+		return true
+	}
+
 	a.batchIsFull = a.batchIsFull || len(a.running)+len(a.batch.entries) >= a.maxRunning
 	if a.batchIsFull && !(a.priorityPreemption && a.preemptFor(req)) {
 		return false
@@ -209,6 +237,7 @@ func (a *prefillAdder) addOne(req *request) bool {
 
 	req.kvLen = req.hitLen
 	a.admit(req, req.hitLen, a.fx)
+	a.adapterSlots.Held.Add(req.adapterID)
 	a.addChunk(req, chunkLen, isCut)
 	a.batchIsFull = a.batchIsFull || a.outOfMemory()
 	return !a.outOfMemory() && !a.outOfBudget()

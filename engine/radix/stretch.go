@@ -4,6 +4,7 @@ import (
 	"sort"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/internal/lora"
 )
 
 // Stretch implements [engine.Rank]. A stretch follows a pass that gave every running
@@ -39,6 +40,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 		limit = sort.Search(limit, func(i int) bool { return r.decodeGrowth(i+1) > room })
 	}
 
+	s.First.Adapters = lora.CountAdapters(r.adapterSlots.Held.IDs) // stretchLimit has counted them
 	s.First.Sampled = int64(numRunning)
 	s.First.PoolTokens = int64(r.pool.Size())
 	s.Passes = limit
@@ -72,6 +74,7 @@ func (r *Rank) Skip(n int) {
 		b.entries = append(b.entries, batchEntry{request: req, offset: int32(sampled - 1), tokens: 1, numOutputs: 1})
 	}
 
+	r.useAdapters(b, &b.cost)
 	r.passes.push(b)
 	r.newTokenRatio.decay(n)
 	r.planner.afterPasses(n)
