@@ -40,7 +40,7 @@ class Event(_Record):
     row: the `row` of that request
     instance: the id of the instance that has it; None if it was cancelled while it was held
     time_ms: when it happened
-    pool, task, session, traffic_class, input_tokens: those of the request
+    pool, task, session, traffic_class, adapter, input_tokens: those of the request
     cached_tokens: its hit in the prefix cache, or None if unknown; a real server reports it at the end, if at all
     output_tokens: what it has generated so far
     task_done: this is an end, and its task has no other call in the pool and none to come
@@ -54,6 +54,7 @@ class Event(_Record):
     task: str
     session: str
     traffic_class: str
+    adapter: str = ""
     input_tokens: int
     cached_tokens: int | None
     output_tokens: int
@@ -64,6 +65,7 @@ class Request(_Record):
     """A request to route. Its output length is not known.
 
     id, task, session, traffic_class: as in the trace
+    adapter: the name of its LoRA adapter; empty for the base model
     row: its number in the run
     input_tokens: the length of its prompt
     priority, strict_priority: as in the trace
@@ -80,6 +82,7 @@ class Request(_Record):
     task: str
     session: str
     traffic_class: str
+    adapter: str = ""
     priority: int
     strict_priority: int
     time_ms: float

@@ -18,6 +18,7 @@ type requestEvent struct {
 	Task         string `json:"task"`
 	Session      string `json:"session"`
 	Class        string `json:"traffic_class"`
+	Adapter      string `json:"adapter,omitempty"`
 	InputTokens  int32  `json:"input_tokens"`
 	CachedTokens *int32 `json:"cached_tokens"`
 	OutputTokens int32  `json:"output_tokens"`
@@ -81,6 +82,7 @@ func (l *eventLog) add(notice routing.Notice, atMs float64) {
 		Task:         req.Task,
 		Session:      req.Session,
 		Class:        req.Class,
+		Adapter:      req.Adapter,
 		InputTokens:  req.InputTokens,
 		CachedTokens: nilIfNegative(notice.CachedTokens),
 		OutputTokens: notice.OutputTokens,

@@ -24,10 +24,11 @@ type request struct {
 	Priority       int32  `json:"priority"`
 	StrictPriority int32  `json:"strict_priority"`
 	Task           string `json:"task"`
+	Adapter        string `json:"adapter,omitempty"`
 }
 
 func requestOf(r *routing.Request) request {
-	return request{r.ID, r.Row, r.InputTokens, r.Session, r.Class, r.Priority, r.StrictPriority, r.Task}
+	return request{r.ID, r.Row, r.InputTokens, r.Session, r.Class, r.Priority, r.StrictPriority, r.Task, r.Adapter}
 }
 
 // routeMessage asks for an instance. Optional fields are sent only if the program has declared their need.
