@@ -93,7 +93,7 @@ func TestAPoolThatPricesItsOwnPhaseIgnoresTheOther(t *testing.T) {
 
 func TestRanksEncodeTheirImagesSideBySide(t *testing.T) {
 	p := passPredictor{images: &latency.Images{UnpackMs: 2}}
-	cost := p.addPromptCosts(latency.Duration{PrefillMs: 100}, &latency.Pass{ImageUnpacked: 3}, []latency.Pass{{ImageUnpacked: 5}, {ImageUnpacked: 1}})
+	cost := p.addExtraCosts(latency.Duration{PrefillMs: 100}, &latency.Pass{ImageUnpacked: 3}, []latency.Pass{{ImageUnpacked: 5}, {ImageUnpacked: 1}})
 	expect.Near(t, "the slowest counts", cost.PrefillMs, 100+2*5)
 }
 

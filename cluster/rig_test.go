@@ -112,7 +112,8 @@ func expectNoError(t fataler, err error) {
 	}
 }
 
-// callsOf reads calls of the form ARRIVAL:INPUT/OUTPUT, with @N for a prompt that is the start of text N.
+// callsOf reads calls of the form ARRIVAL:INPUT/OUTPUT, with @N for a prompt that is the start of text N, and then
+// +NAME for an adapter.
 func callsOf(text string) trace.Trace {
 	var tasks []*trace.Task
 	for i, word := range strings.Fields(text) {
@@ -122,6 +123,9 @@ func callsOf(text string) trace.Trace {
 		content := uint64(1000 + i)
 		fmt.Sscanf(word, "%g:%d/%d@%d", &task.ReleaseMs, &n.InputTokens, &n.OutputTokens, &content)
 		n.Input = token.Stream(content, int(n.InputTokens))
+		if _, adapter, found := strings.Cut(word, "+"); found {
+			n.Details = &trace.Details{Adapter: adapter}
+		}
 		task.Nodes = []trace.Node{n}
 		tasks = append(tasks, task)
 	}

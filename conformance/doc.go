@@ -35,7 +35,7 @@
 //   - Under vLLM's priority policy, requests of equal priority and time keep the order of the
 //     trace. vLLM's clock has no ties.
 //   - With async_scheduling_depth above 2, an empty step takes no place in the queue of passes.
-//   - vLLM skips requests that wait for a grammar or an adapter. Reprise simulates neither.
+//   - vLLM skips requests that wait for a grammar. Reprise does not simulate that.
 //   - AISimulate's vLLM decode worker idles if a preempted request needs the blocks of received
 //     prompts queued behind it. Reprise runs those prompts, and "make reference" skips such cases.
 //   - AISimulate accepts Mooncake rows with more ids than prompt blocks.

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/radix"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/token"
@@ -194,7 +195,7 @@ func (r *sglangRun) submitRequest(row int) {
 	prompt, output := r.tokenIDs(q.Prompt), r.tokenIDs(q.Output)
 	e := engine.Request{
 		Row: int32(row), ID: q.ID, Adapter: q.Adapter,
-		Prompt: saltedPrompt(token.IDs(prompt), q.Adapter), Output: token.IDs(output),
+		Prompt: tasks.PromptForAdapter(token.IDs(prompt), q.Adapter), Output: token.IDs(output),
 		InputTokens: int32(len(prompt)), MaxTokens: q.MaxNew, ClientLimit: q.MaxNew, IgnoreEOS: q.IgnoreEOS,
 	}
 	if q.Length < q.MaxNew && !q.IgnoreEOS {

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -251,6 +252,9 @@ func runSteps(c *stepCase, requests []stepRequest) []stepEvent {
 			s.abortDuring(t)
 			s.completeOldestStep()
 		}
+		if s.untilCrash != nil {
+			return s.untilCrash
+		}
 	}
 	return s.events
 }
@@ -300,7 +304,7 @@ func (s *rankStepper) submitArrivals(t int) {
 		for _, seg := range q.Output {
 			output = output.Extend(output.Len(), token.Stream(uint64(seg[0]), seg[1]))
 		}
-		prompt = saltedPrompt(prompt, q.Adapter)
+		prompt = tasks.PromptForAdapter(prompt, q.Adapter)
 		s.rank.Submit(&engine.Request{
 			Row: int32(s.arrived), ID: q.ID, Prompt: prompt, Output: output, InputTokens: int32(prompt.Len()),
 			MaxTokens: q.OutputLen, Priority: q.Priority, Arrival: *q.ArrivalTime, Adapter: q.Adapter,

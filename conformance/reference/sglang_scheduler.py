@@ -83,6 +83,7 @@ def scheduler(model: str, settings: Case) -> Any:
     if slots := arguments.pop("max_loras", 0):
         arguments |= {"enable_lora": True, "max_lora_rank": 8, "lora_target_modules": ["o_proj"], "lora_backend": "torch_native"}
         arguments["max_loras_per_batch" if OLD else "max_device_loras"] = slots
+        wrap(import_module("sglang.srt.lora.lora_manager").LoRAManager, "update_lora_info", lambda *_: None)  # it pins memory for the kernels
     for name, variable in VARIABLES.items():
         os.environ[variable] = str(int(arguments.pop(name, False)))
     server = ServerArgs(

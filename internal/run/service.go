@@ -267,6 +267,7 @@ func (s *service) newInstance(pool *Pool, id int32) *cluster.Instance {
 		StoreMs:          pool.storeMs(s.plan),
 		FreesInStretch:   pool.Engine.Layout != nil,
 		Images:           pool.imageModel(),
+		Adapters:         pool.AdapterTimes(),
 		MaxImages:        pool.Facts.MaxImages,
 	}
 	if s.options.Engine != nil {
