@@ -23,6 +23,7 @@ func TestRowsOfOneRunAreJoined(t *testing.T) {
 	if err != nil || len(cases) != 2 {
 		t.Fatal(cases, err)
 	}
+
 	c := cases[0]
 	if len(c.Values) != 2 || c.Values[1].Name() != "tpot mean" || c.Values[1].Value != 8 || c.Extra["c"] != "2" || c.Line != 2 || !c.isClosedLoop() || c.hasRateStages() {
 		t.Errorf("%+v", c)
@@ -48,13 +49,15 @@ func TestBundledMeasurementsAreUsable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	values := 0
 	for _, c := range cases {
 		values += len(c.Values)
-		if c.Trust != "A" && c.Trust != "B" || strings.HasPrefix(c.Source, "blis-sim") || c.Source == "nvidia-nim-docs" {
+		if (c.Trust != "A" && c.Trust != "B") || strings.HasPrefix(c.Source, "blis-sim") || c.Source == "nvidia-nim-docs" {
 			t.Errorf("line %d: source %s, trust %s", c.Line, c.Source, c.Trust)
 		}
 	}
+
 	if values < 4500 || len(bundledTable) > 1<<20 {
 		t.Errorf("%d figures in %d bytes", values, len(bundledTable))
 	}
@@ -67,6 +70,7 @@ func casesOf(t testing.TB, source string) []*Case {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var cases []*Case
 	for _, c := range all {
 		if c.Source == source {
@@ -84,6 +88,7 @@ func metricTotals(t testing.TB, r *Report, metric string, experts bool) *Group {
 			return g
 		}
 	}
+
 	t.Fatalf("no figures of %s", metric)
 	return nil
 }
@@ -94,6 +99,7 @@ func TestBlocksOfDenseModelsAreWithinTwoPercent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if e := metricTotals(t, Summarize(outcomes), "kv_blocks value", false).Errors; e.Count != 8 || e.P90 > 2 {
 		t.Errorf("%+v", e)
 	}
@@ -105,15 +111,19 @@ func TestThePageOfErrorsIsUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	outcomes, err := Predict(context.Background(), append(casesOf(t, "blis-kv-blocks"), casesOf(t, "trtllm-performance-v0.6")...), Options{Calibrated: true})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, g := range Summarize(outcomes).Totals {
 		e := &g.Errors
 		kind := map[bool]string{true: "experts", false: "dense"}[g.Experts]
 		line := fmt.Sprintf("| %s | %s | %s | %s | %d | ", g.Metric, g.Source, kind, g.Trust, e.Count)
 		_, rest, _ := bytes.Cut(page, []byte(line))
+
+		// The page rests on rounded ratios, so its last digit may differ.
 		var mean float64
 		if _, err := fmt.Sscan(string(rest), &mean); err != nil || math.Abs(mean-e.MAPE) > 0.11 { // the page rests on rounded ratios
 			t.Errorf("no line %s%.1f: make accuracy", line, e.MAPE)
@@ -132,13 +142,16 @@ func TestSweepsCompleteTheirRows(t *testing.T) {
 		}
 		return cases[0]
 	}
+
 	c := read("aic-silicon-sample,b200_sxm,MiniMaxAI/MiniMax-M2.5,vllm,0.19.0,agg,closed-loop,fp8,2,2,4,1024,1024,64,origin=db-dump,2026-04-08")
 	if c.TP != 2 || c.DP != 1 || c.ExpertEP != 2 || c.GPUs != 2 || c.MaxTokens != 2048 || c.Cache != "fp8" || c.Spread != sweepSpread || c.Doubt != "" {
 		t.Errorf("%+v", c)
 	}
+
 	if c := read("aic-silicon-sample,h200_sxm,meta-llama/Llama-3.1-70B,vllm,,agg,closed-loop,fp8,2,1,1,1024,1024,64,origin=2026-04-06.csv,2025-10-29"); c.presetName() != "vllm" || c.MaxSeqs != 64 {
 		t.Errorf("%s, %+v", c.presetName(), c)
 	}
+
 	const deepSeek = "aic-silicon-sample,b200_sxm,deepseek-ai/DeepSeek-R1,"
 	for row, want := range map[string]string{
 		deepSeek + "trtllm,1.2.0rc6.post3,agg,closed-loop,fp8,8,1,1,1024,1024,4,origin=2026-03-25.csv,2026-02-05":  "speculative decoding",
@@ -158,13 +171,21 @@ func TestSweepsCompleteTheirRows(t *testing.T) {
 func TestGroupsAreNeverMixed(t *testing.T) {
 	v := Value{Metric: "tpot", Stat: "mean", Value: 10}
 	a, b := &Case{Source: "s", Trust: "A"}, &Case{Source: "s", Trust: "B"}
+
 	r := Summarize([]Outcome{
-		{Case: a, Value: v, Predicted: 11}, {Case: a, Value: v, Predicted: 8}, {Case: b, Value: v, Predicted: 10},
-		{Case: a, Value: v, Predicted: 15, Experts: true}, {Case: a, Value: v, LeftOut: "too odd"}, {Case: b, Value: v, LeftOut: "too odd"},
+		{Case: a, Value: v, Predicted: 11},
+		{Case: a, Value: v, Predicted: 8},
+		{Case: b, Value: v, Predicted: 10},
+		{Case: a, Value: v, Predicted: 15, Experts: true},
+		{Case: a, Value: v, LeftOut: "too odd"},
+		{Case: b, Value: v, LeftOut: "too odd"},
 	})
+
 	if len(r.Totals) != 3 || len(r.LeftOut) != 1 || r.LeftOut[0].Figures != 2 {
 		t.Fatalf("%+v", r)
 	}
+
+	// The dense runs of trust A are off by +10 % and -20 %.
 	if e := r.Totals[0].Errors; e.Count != 2 || math.Abs(e.MAPE-15) > 1e-9 || math.Abs(e.Bias+5) > 1e-9 {
 		t.Errorf("%+v", e)
 	}
@@ -175,7 +196,18 @@ func TestGroupsAreNeverMixed(t *testing.T) {
 
 // Unsupported cases are skipped with a reason.
 func TestUnsupportedCasesAreSkipped(t *testing.T) {
-	known := Case{Trust: "A", Hardware: "h100_sxm", Model: "Llama-3.1-8B", Engine: "vllm", Mode: "agg", Arrival: "closed-loop", Input: 10, Output: 10, Concurrency: 1}
+	known := Case{
+		Trust:       "A",
+		Hardware:    "h100_sxm",
+		Model:       "Llama-3.1-8B",
+		Engine:      "vllm",
+		Mode:        "agg",
+		Arrival:     "closed-loop",
+		Input:       10,
+		Output:      10,
+		Concurrency: 1,
+	}
+
 	for _, c := range []struct {
 		change func(*Case)
 		want   string
@@ -194,6 +226,7 @@ func TestUnsupportedCasesAreSkipped(t *testing.T) {
 		odd := known
 		odd.Values = []Value{{Metric: "tpot", Stat: "mean", Value: 1, Unit: "ms"}}
 		c.change(&odd)
+
 		outcomes, err := Predict(context.Background(), []*Case{&odd}, Options{})
 		if err != nil || len(outcomes) != 1 || !strings.Contains(outcomes[0].LeftOut, c.want) {
 			t.Errorf("%+v, %v, want %s", outcomes, err, c.want)
@@ -213,6 +246,7 @@ func TestHeldOutErrorsReachTheirTargets(t *testing.T) {
 				sum, runs = sum+float64(row.Runs)*row.MAPE, runs+row.Runs
 			}
 		}
+
 		if mean := sum / float64(runs); runs < 600 || mean > c.mean {
 			t.Errorf("experts %v: mean error %.1f %% on %d runs, want %v", c.experts, mean, runs, c.mean)
 		}
@@ -221,11 +255,13 @@ func TestHeldOutErrorsReachTheirTargets(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(header + "1,g,s,A,h100_sxm,m,vllm,agg,closed-loop,10,1,1,,a=b,ttft,mean,1,ms\n"))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		cases, err := Read("m.csv", bytes.NewReader(text))
 		if err != nil {
 			return
 		}
+
 		for _, c := range cases {
 			if len(c.Values) == 0 {
 				t.Errorf("line %d has no figure", c.Line)
@@ -237,15 +273,18 @@ func FuzzRead(f *testing.F) {
 
 func FuzzReadRequests(f *testing.F) {
 	f.Add([]byte(`{"output_toks":3,"queued_ts":1,"first_token_ts":2,"last_token_ts":3}` + "\n"))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		path := t.TempDir() + "/requests.jsonl"
 		if err := os.WriteFile(path, text, 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		s, err := readRequests(path)
 		if err != nil {
 			return
 		}
+
 		for _, ms := range append(s.TTFT, s.E2E...) {
 			if ms < 0 {
 				t.Errorf("%v ms", ms)

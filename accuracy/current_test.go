@@ -13,6 +13,7 @@ func TestCurrentSGLangIsWithinAQuarterOfItsMeasurements(t *testing.T) {
 		long   = "latency.max_position_embeddings=262144;engine.gpu_memory_utilization=0.97"
 		share  = "engine.gpu_memory_utilization=0.85"
 	)
+
 	for _, c := range []struct {
 		server, load, extra, metric, stat string
 		ms                                float64
@@ -26,6 +27,7 @@ func TestCurrentSGLangIsWithinAQuarterOfItsMeasurements(t *testing.T) {
 		run := rowsOf(t, "new,"+c.server+",sglang,1.0,agg,closed-loop,"+c.load+`,"engine.rules=sglang-1.0;latency.weights=fp8-block;`+c.extra+`"`)
 		run.Values[0].Metric = c.metric
 		run.Values[0].Stat = c.stat
+
 		if o := predictCase(t.Context(), run, Options{Calibrated: true})[0]; !(math.Abs(o.Predicted/c.ms-1) <= 0.25) {
 			t.Errorf("%+v: %v ms %s", c, o.Predicted, o.LeftOut)
 		}

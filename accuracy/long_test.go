@@ -26,6 +26,7 @@ func TestLawsHoldForLongContexts(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
+
 		kernels, err := profile.ReadKernels(path, f, &g)
 		if err != nil {
 			t.Fatal(err)
@@ -33,6 +34,7 @@ func TestLawsHoldForLongContexts(t *testing.T) {
 		_, long := lawErrors(kernels, &g, "vllm")
 		errors = append(errors, long["bf16"]...)
 	}
+
 	if e := fit.SumUp(errors); e.Count < 120 || e.Median > 15 || e.P90 > 25 {
 		t.Errorf("%+v", e)
 	}
@@ -49,11 +51,13 @@ func TestPartsAddUpToTheSimulatedTimes(t *testing.T) {
 		}
 		s, _ := Deploy(cases[0])
 		s.Calibrate(true)
+
 		f, ok := FeaturesAt(cases[0], s)
 		outcomes := predictCase(t.Context(), cases[0], Options{Calibrated: true})
 		if !ok {
 			t.Fatal(load, outcomes[0].LeftOut)
 		}
+
 		for i, sample := range []fit.Sample{f.Token, f.First, f.Run} {
 			if sum := sample.Predict(append(s.Factors[:], s.FrontMs/roofline.FrontMs)); !(math.Abs(sum/outcomes[i].Predicted-1) < 1e-6) {
 				t.Errorf("%s: parts %v, simulated %+v", load, sum, outcomes[i])
@@ -76,10 +80,12 @@ func TestPublishedSettingsCompleteARow(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		s, err := Deploy(cases[0])
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := s.Deployment.Layout.String() + ", " + s.Deployment.Cache.Name; got != want {
 			t.Errorf("%s: %s, want %s", row, got, want)
 		}

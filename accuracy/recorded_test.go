@@ -21,6 +21,7 @@ func TestTablesReproduceARecordedRun(t *testing.T) {
 		if strings.HasSuffix(folder, "tp2") {
 			path = withBusBandwidth(t, path, 16e9) // as in its authors' configuration
 		}
+
 		outcomes, err := Recorded(path)
 		if err != nil {
 			t.Fatal(err)
@@ -28,6 +29,7 @@ func TestTablesReproduceARecordedRun(t *testing.T) {
 		if len(outcomes) != 15 {
 			t.Fatalf("%d figures", len(outcomes))
 		}
+
 		for _, o := range outcomes {
 			bound := 0.05
 			if o.Value.Name() == "tpot mean" {
@@ -44,11 +46,13 @@ func TestTablesReproduceARecordedRun(t *testing.T) {
 func withBusBandwidth(t *testing.T, folder string, bytesPerSecond float64) string {
 	dir := t.TempDir()
 	expect.NoError(t, os.CopyFS(dir, os.DirFS(folder)))
+
 	path := filepath.Join(dir, "gpu.csv")
 	gpu, err := predict.GPU(path)
 	expect.NoError(t, err)
 	gpu.Link = 2 * bytesPerSecond
 	gpu.Host = gpu.Link
+
 	var text strings.Builder
 	expect.NoError(t, hardware.WriteCSV(&text, []hardware.GPU{gpu}))
 	expect.NoError(t, os.WriteFile(path, []byte(text.String()), 0o666))
@@ -61,6 +65,7 @@ func TestTablesFromARooflineAgreeWithIt(t *testing.T) {
 	if err != nil || len(outcomes) != 15 {
 		t.Fatalf("%d figures, %v", len(outcomes), err)
 	}
+
 	for _, o := range outcomes {
 		if !(math.Abs(o.Error()) < 0.2) {
 			t.Errorf("%s: %v ms from the tables, %v from the roofline", o.Value.Name(), o.Predicted, o.Value.Value)

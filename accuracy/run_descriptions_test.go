@@ -14,6 +14,7 @@ func TestStandInsCanBeSimulated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, d := range runs {
 		if _, err := (&Case{description: d}).resolvePlan(); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -26,10 +27,12 @@ func TestDividedAttentionGainsWhatWasPublished(t *testing.T) {
 	if folder == "" || testing.Short() {
 		t.Skip("needs the published runs: set", externaldata.MeasurementsVariable, "to their folder")
 	}
+
 	cases, err := ReadFiles([]string{filepath.Join(folder, "tiers", "tiers.csv")})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	runs := map[string]Outcome{} // the first predicted value of each
 	for _, c := range cases {
 		if !strings.HasPrefix(c.Run, "dcp-") && !strings.HasPrefix(c.Run, "sparse-") {
@@ -42,19 +45,23 @@ func TestDividedAttentionGainsWhatWasPublished(t *testing.T) {
 			}
 		}
 	}
+
 	pairs := 0
 	for name, o := range runs {
 		if strings.HasPrefix(name, "sparse-") && math.Abs(o.Error()) > 0.2 {
 			t.Errorf("%s: %+.0f %%", name, 100*o.Error())
 		}
+
 		base, paired := runs[o.Case.Baseline]
 		if !paired {
 			continue
 		}
 		pairs++
+
 		if measured := o.Value.Value / base.Value.Value; math.Abs(measured-1) > 0.05 && (measured > 1) != (o.Predicted > base.Predicted) {
 			t.Errorf("%s: changes by %.2f, want %.2f", name, o.Predicted/base.Predicted, measured)
 		}
+
 		if strings.Contains(name, "rtx-dcp8-0k") { // the collectives alone
 			most := 1.6
 			if strings.HasSuffix(name, "-c128") { // bandwidth decides, and the catalogue assumes only half of a PCIe slot
@@ -65,6 +72,7 @@ func TestDividedAttentionGainsWhatWasPublished(t *testing.T) {
 			}
 		}
 	}
+
 	if pairs < 14 {
 		t.Errorf("%d pairs, want 14", pairs)
 	}

@@ -39,6 +39,7 @@ func TestValidationGivesTheFiguresOfASimulation(t *testing.T) {
 	} {
 		c := rowsOf(t, row)
 		requests, _ := c.loadSpec()
+
 		user, err := config.Load(config.Sources{Set: strings.Fields(vllm + settings), Traceless: true})
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +52,9 @@ func TestValidationGivesTheFiguresOfASimulation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		outcomes := predictCase(t.Context(), c, Options{Calibrated: true})
+
 		for i, want := range []float64{r.Summary.Latencies.TPOT.Mean, r.Summary.Latencies.TTFT.Mean} {
 			if o := outcomes[i]; !(math.Abs(o.Predicted/want-1) < 1e-9) {
 				t.Errorf("%s: %s is %v (%s), simulated %v", row, o.Value.Name(), o.Predicted, o.LeftOut, want)
@@ -73,6 +76,7 @@ func TestValidationHasNoDefaultsOfItsOwn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		set, err := cases[0].Settings()
 		if got := strings.Join(set, " "); err != nil || got != want+" arrival.mode=concurrency arrival.concurrency=4096" {
 			t.Errorf("%s: %s, %v", row, got, err)
@@ -84,9 +88,14 @@ func TestValidationHasNoDefaultsOfItsOwn(t *testing.T) {
 func TestSplitsPredictOtherFactors(t *testing.T) {
 	for _, row := range []string{"new,h100,llama-3.1-8b,vllm,0.20,agg,poisson,1,,,2000,100,,,11,150,", pairRow} {
 		under := func(factor float64) []Outcome {
-			return predictCase(t.Context(), rowsOf(t, row), Options{Split: true, Weigh: func(_ *Case, s *roofline.Setup) { s.Factors[roofline.Compute] = factor }})
+			return predictCase(t.Context(), rowsOf(t, row), Options{
+				Split: true,
+				Weigh: func(_ *Case, s *roofline.Setup) { s.Factors[roofline.Compute] = factor },
+			})
 		}
+
 		before, after := under(1), under(1.1)
+
 		for i, o := range before {
 			passMs := o.Split.PassMs
 			for _, p := range o.Split.Pools {
@@ -100,16 +109,23 @@ func TestSplitsPredictOtherFactors(t *testing.T) {
 }
 
 func TestFewRequestsHaveTheStatedMeanLength(t *testing.T) {
-	for spread, want := range map[string][3]float64{"": {1000, 1000, 1000}, `"uniform[0.8,1.0]"`: {810, 900, 990}, "random": {101, 1000, 1899}} {
+	// The numbers are the shortest, the mean and the longest prompt.
+	for spread, want := range map[string][3]float64{
+		"":                   {1000, 1000, 1000},
+		`"uniform[0.8,1.0]"`: {810, 900, 990},
+		"random":             {101, 1000, 1899},
+	} {
 		requests, err := rowsOf(t, "new,h100,llama-3.1-8b,vllm,0.20,agg,closed-loop,1,,,1000,9,"+spread+",1,,,").loadSpec()
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var prompts []float64
 		trace.Each(requests.generateTrace(), func(task *trace.Task) error {
 			prompts = append(prompts, float64(task.Nodes[0].InputTokens))
 			return nil
 		})
+
 		if got := [3]float64{slices.Min(prompts), math.Round(Mean(prompts)), slices.Max(prompts)}; len(prompts) != promptsPerSlot || got != want {
 			t.Errorf("%s: %d prompts of %v, want %v", spread, len(prompts), got, want)
 		}
@@ -126,6 +142,7 @@ func readDescribed(t *testing.T, runs string) ([]*Case, error) {
 	os.WriteFile(filepath.Join(dir, runsFile), []byte(runs), 0o666)
 	os.WriteFile(filepath.Join(dir, "m.csv"), []byte("source,hardware,model,engine,mode,run,stage,metric,stat,value,unit\n"+
 		"s,,,,,agents,,task_time,mean,1,ms\ns,,,,,stages,0,ttft,mean,1,ms\ns,,,,,stages,1,ttft,mean,1,ms\n"), 0o666)
+
 	return ReadFiles([]string{filepath.Join(dir, "m.csv")})
 }
 
@@ -135,7 +152,9 @@ func TestDescribedRunsShareTheirPrefixes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o, _ := Predict(t.Context(), cases, Options{})
+
 	if task, cold, warm := o[0].Predicted, o[1].Predicted, o[2].Predicted; task < 1080 || task > 1250 || !(warm > 0 && warm < cold/3) {
 		t.Errorf("a task takes %v ms; TTFT is %v ms, then %v", task, cold, warm)
 	}
@@ -158,6 +177,7 @@ func TestMalformedDescriptionsAreRejected(t *testing.T) {
 
 func FuzzReadDescriptions(f *testing.F) {
 	f.Add([]byte(describedRuns))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		runs, _ := readDescriptions(runsFile, text)
 		for _, d := range runs {
@@ -185,6 +205,7 @@ nvidia-nim-docs,h100,llama-3.1-8b,trtllm,agg,closed-loop,500,10,,,,ttft,mean,9,m
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if l, err := cases[0].loadSpec(); err != nil || l.Groups*l.PerGroup != 45 || cases[1].Cache != "fp8" {
 		t.Errorf("%+v, %v, a cache in %q: want 45 prompts and fp8", l, err, cases[1].Cache)
 	}

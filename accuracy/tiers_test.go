@@ -18,20 +18,26 @@ func TestCacheTiersGainWhatWasMeasured(t *testing.T) {
 	if _, err := os.Stat(table); err != nil || testing.Short() {
 		t.Skipf("takes seconds, and needs tiers/tiers.csv under %s", externaldata.MeasurementsVariable)
 	}
+
 	cases, err := ReadFiles([]string{table})
 	if err != nil {
 		t.Fatal(err)
 	}
 	groups := []string{"vllm-offload-h100", "hicache-h800", "hicache-a100"}
-	cases = slices.DeleteFunc(cases, func(c *Case) bool { return !slices.Contains(groups, c.Group) || c.Requests > 1000 })
+	cases = slices.DeleteFunc(cases, func(c *Case) bool {
+		return !slices.Contains(groups, c.Group) || c.Requests > 1000
+	})
+
 	outcomes, err := Predict(context.Background(), cases, Options{Calibrated: true})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var errors []float64
 	for _, o := range outcomes {
 		name := o.Case.Run + " " + o.Value.Name() + " " + o.Value.Stage
 		t.Logf("%s: predicted %.4g, measured %.4g %s", name, o.Predicted, o.Value.Value, o.LeftOut)
+
 		if o.Value.Metric == "prefix_hit_rate" {
 			if o.Case.Run == "hicache-h800-store" && math.Abs(o.Predicted-o.Value.Value) > 8 {
 				t.Errorf("%s: more than 8 points off", name)
@@ -41,12 +47,14 @@ func TestCacheTiersGainWhatWasMeasured(t *testing.T) {
 		if o.Case.Run == "vllm-offload-h100-100000-on" && math.Abs(o.Error()) > 0.2 {
 			t.Errorf("%s: more than 20 %% off", name)
 		}
+
 		at := slices.IndexFunc(outcomes, func(b Outcome) bool {
 			return b.Case.Run == o.Case.Baseline && b.Value.Name() == o.Value.Name() && b.Value.Stage == o.Value.Stage
 		})
 		if at < 0 {
 			continue
 		}
+
 		measured, predicted := o.Value.Value/outcomes[at].Value.Value, o.Predicted/outcomes[at].Predicted
 		if math.Abs(measured-1) <= 0.1 {
 			continue
@@ -56,6 +64,7 @@ func TestCacheTiersGainWhatWasMeasured(t *testing.T) {
 		}
 		errors = append(errors, math.Abs(outcomes[at].Slower()/o.Slower()-1))
 	}
+
 	median := fit.Median(errors)
 	t.Logf("median error of %d gains: %.1f %%", len(errors), 100*median)
 	if !(median <= 0.25) {

@@ -8,19 +8,25 @@ func BenchmarkDecodes(b *testing.B) {
 		name    string
 		pool    int64
 		speedup float64
-	}{{"pool=2^20", 1 << 20, 1}, {"pool=10^6", 1_000_000, 1}, {"speedup=3", 1 << 20, 3}} {
+	}{
+		{"pool=2^20", 1 << 20, 1},
+		{"pool=10^6", 1_000_000, 1},
+		{"speedup=3", 1 << 20, 3},
+	} {
 		b.Run(c.name, func(b *testing.B) {
 			s := Defaults()
 			s.Speedup = c.speedup
 			m := mustNew(b, s)
 			dst := make([]float64, 256)
 			p := Pass{DecodeSeqs: 64, DecodeNew: 64, DecodeContext: 64 * 700, PoolTokens: c.pool}
+
 			b.ReportAllocs()
 			for b.Loop() {
 				if err := m.Decodes(&p, dst); err != nil {
 					b.Fatal(err)
 				}
 			}
+
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(dst)), "ns/pass")
 		})
 	}
@@ -28,7 +34,16 @@ func BenchmarkDecodes(b *testing.B) {
 
 func BenchmarkCost(b *testing.B) {
 	m := mustNew(b, Defaults())
-	p := Pass{PrefillSeqs: 2, PrefillNew: 900, PrefillBefore: 512, DecodeSeqs: 64, DecodeNew: 64, DecodeContext: 64 * 700, PoolTokens: 1 << 20}
+	p := Pass{
+		PrefillSeqs:   2,
+		PrefillNew:    900,
+		PrefillBefore: 512,
+		DecodeSeqs:    64,
+		DecodeNew:     64,
+		DecodeContext: 64 * 700,
+		PoolTokens:    1 << 20,
+	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := m.Cost(&p); err != nil {

@@ -25,6 +25,7 @@ func ExampleNew() {
 		fmt.Println(err)
 		return
 	}
+
 	p := latency.Pass{DecodeSeqs: 8, DecodeNew: 8, DecodeContext: 524288, PoolTokens: 1048576}
 	p.AddPrefill(512, 0)
 	printPassTime(m, &p)
@@ -39,6 +40,7 @@ func ExampleNew() {
 func ExampleFixed() {
 	p := latency.Pass{DecodeSeqs: 5, DecodeNew: 5, DecodeContext: 4000}
 	printPassTime(latency.Fixed{PrefillMs: 7, DecodeMs: 3}, &p)
+
 	p.AddPrefill(64, 0)
 	printPassTime(latency.Fixed{PrefillMs: 7, DecodeMs: 3}, &p)
 	// Output:
@@ -51,6 +53,7 @@ func ExamplePolynomial() {
 	var p latency.Pass
 	p.AddPrefill(8, 0)
 	printPassTime(latency.Polynomial{}, &p)
+
 	rounded, _ := latency.Scale(latency.Polynomial{}, 1, 1)
 	printPassTime(rounded, &p)
 	// Output:

@@ -26,6 +26,7 @@ func forMac(t *testing.T, verb string, rest ...string) string {
 		"../routing/...", "../fleet", "../config", "../internal/...", "../arrival", "../synth", "../simulate", "../workload", "../trace/..."} {
 		args = append(args, "-gcflags="+pattern+"=-dwarf=false -S")
 	}
+
 	build := exec.Command("go", append(args, rest...)...)
 	build.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
 	listing, err := build.CombinedOutput()
@@ -41,6 +42,7 @@ func forMac(t *testing.T, verb string, rest ...string) string {
 func TestNoProductIsFusedWithASum(t *testing.T) {
 	listing := forMac(t, "list", "-export", "../...") // unlike go build, it does not link every tool
 	forMac(t, "build", "-ldflags=-s -w", "-o", os.DevNull, "../cmd/reprise")
+
 	fused := regexp.MustCompile(`([a-z_]+\.go:[0-9]+)\).*\tFN?M(ADD|SUB)D\t`)
 	wanted := 0
 	for line := range strings.Lines(listing) {
@@ -55,6 +57,7 @@ func TestNoProductIsFusedWithASum(t *testing.T) {
 			t.Errorf("%s: a product is fused with a sum: want float64() around the product", m[1])
 		}
 	}
+
 	if wanted == 0 {
 		t.Error("the listing does not show the fused product of nanos.go")
 	}

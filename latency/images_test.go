@@ -12,6 +12,7 @@ func TestAChunkPaysForItsShareOfTheImages(t *testing.T) {
 	whole, launched := sharded, sharded
 	whole.WholeImages = true
 	launched.LaunchMs = 400
+
 	for name, c := range map[string]struct {
 		images    latency.Images
 		n, before int64
@@ -36,8 +37,13 @@ func TestAChunkPaysForItsShareOfTheImages(t *testing.T) {
 
 func TestImagesAndTheirTokensFollowFromEachOther(t *testing.T) {
 	for _, c := range []struct{ size, images, tokens, wantImages, wantTokens int32 }{
-		{100, 2, 0, 2, 200}, {100, 20, 0, 20, 1000}, {100, 0, 290, 3, 290}, {100, 1, 290, 1, 290},
-		{0, 2, 0, 2, 0}, {0, 0, 280, 1, 280}, {0, 0, 281, 2, 281},
+		{100, 2, 0, 2, 200},
+		{100, 20, 0, 20, 1000},
+		{100, 0, 290, 3, 290},
+		{100, 1, 290, 1, 290},
+		{0, 2, 0, 2, 0},
+		{0, 0, 280, 1, 280},
+		{0, 0, 281, 2, 281},
 	} {
 		m := latency.Images{Size: c.size, Largest: 280}
 		if images, tokens := m.Complete(c.images, c.tokens, 1000); images != c.wantImages || tokens != c.wantTokens {

@@ -108,7 +108,10 @@ func TestFixedChargesOnlyForActivePhases(t *testing.T) {
 		{Pass{PrefillSeqs: 2, PrefillBefore: 256}, Duration{}},
 		{Pass{PrefillSeqs: 2, PrefillNew: 256}, Duration{PrefillMs: 7}},
 		{Pass{DecodeSeqs: 2, DecodeNew: 2, DecodeContext: 9}, Duration{DecodeMs: 3}},
-		{Pass{PrefillSeqs: 1, PrefillNew: 9, DecodeSeqs: 2, DecodeNew: 2, DecodeContext: 9}, Duration{7, 3}},
+		{
+			Pass{PrefillSeqs: 1, PrefillNew: 9, DecodeSeqs: 2, DecodeNew: 2, DecodeContext: 9},
+			Duration{7, 3},
+		},
 	} {
 		if got, err := m.Cost(&c.pass); err != nil || got != c.want {
 			t.Errorf("%+v: %+v, %v, want %+v", c.pass, got, err, c.want)
@@ -128,6 +131,7 @@ func TestMeansAreRoundedDownOneByOne(t *testing.T) {
 	var p Pass
 	p.AddPrefill(6, 1)
 	p.AddPrefill(2, 0)
+
 	want, _ := mustPolynomialModel(t, 1).Cost(prefillPass(2, 4))
 	if got, err := mustPolynomialModel(t, 1).Cost(&p); err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
@@ -139,6 +143,7 @@ func TestDecodeSpeedupCountsOnTopOfSpeedup(t *testing.T) {
 	s.Speedup, s.DecodeSpeedup = 2, 1.5
 	p := prefillPass(1, 8)
 	p.DecodeSeqs, p.DecodeContext, p.PoolTokens = 1, 18, 24
+
 	raw, _ := Polynomial{}.Cost(p)
 	want := Duration{referenceRound(raw.PrefillMs, 2), referenceRound(raw.DecodeMs, 3)}
 	if got, err := mustNew(t, s).Cost(p); err != nil || got != want {
@@ -161,14 +166,17 @@ func TestDecodesEqualCost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p := Pass{DecodeSeqs: rapid.Int64Range(0, 300).Draw(t, "seqs")}
 		p.DecodeNew = p.DecodeSeqs
 		p.DecodeContext = rapid.Int64Range(p.DecodeSeqs, 1<<21).Draw(t, "context")
 		p.PoolTokens = rapid.OneOf(rapid.Just(int64(0)), rapid.Just(int64(1<<20)), rapid.Int64Range(1, 1<<21)).Draw(t, "pool")
+
 		dst := make([]float64, rapid.IntRange(0, 40).Draw(t, "passes"))
 		if err := m.Decodes(&p, dst); err != nil {
 			t.Fatal(err)
 		}
+
 		for i, got := range dst {
 			want, err := m.Cost(&p)
 			if err != nil || got != want.DecodeMs || want.PrefillMs != 0 {
@@ -182,6 +190,7 @@ func TestDecodesEqualCost(t *testing.T) {
 func TestPricesDoNotAllocate(t *testing.T) {
 	m, dst, p := mustPolynomialModel(t, 3), make([]float64, 16), prefillPass(2, 9)
 	p.DecodeSeqs, p.DecodeNew, p.DecodeContext, p.PoolTokens = 4, 4, 100, 1000
+
 	if n := testing.AllocsPerRun(10, func() {
 		if m.Decodes(p, dst) != nil {
 			t.Fatal("no price")
@@ -215,18 +224,28 @@ func TestInvalidPricesAreRejected(t *testing.T) {
 		raw fakeModel
 		ok  bool
 	}{
-		{fakeModel{-1, 0}, true}, {fakeModel{0, 0}, true}, {fakeModel{1e21, 1e21}, true},
-		{fakeModel{nan, 0}, false}, {fakeModel{inf, 0}, false}, {fakeModel{-inf, 0}, false}, {fakeModel{1e23, 0}, false},
-		{fakeModel{0, nan}, false}, {fakeModel{0, inf}, false}, {fakeModel{0, -1}, false}, {fakeModel{0, 1e23}, false},
+		{fakeModel{-1, 0}, true},
+		{fakeModel{0, 0}, true},
+		{fakeModel{1e21, 1e21}, true},
+		{fakeModel{nan, 0}, false},
+		{fakeModel{inf, 0}, false},
+		{fakeModel{-inf, 0}, false},
+		{fakeModel{1e23, 0}, false},
+		{fakeModel{0, nan}, false},
+		{fakeModel{0, inf}, false},
+		{fakeModel{0, -1}, false},
+		{fakeModel{0, 1e23}, false},
 	} {
 		m, err := Scale(c.raw, 1, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		d, err := m.Cost(&Pass{})
-		if (err == nil) != c.ok || err == nil && (d.PrefillMs < 0 || d.DecodeMs < 0) {
+		if (err == nil) != c.ok || (err == nil && (d.PrefillMs < 0 || d.DecodeMs < 0)) {
 			t.Errorf("%+v: %+v, %v", c.raw, d, err)
 		}
+
 		err = m.Decodes(&Pass{DecodeNew: 2, DecodeContext: 5}, make([]float64, 1))
 		if wantOK := c.ok || c.raw.decodeMs == 0; (err == nil) != wantOK {
 			t.Errorf("%+v: Decodes says %v", c.raw, err)
@@ -234,6 +253,7 @@ func TestInvalidPricesAreRejected(t *testing.T) {
 			t.Errorf("%v does not name the model and the pass", err)
 		}
 	}
+
 	for _, ratio := range []float64{nan, inf, -1} {
 		if _, err := Scale(fakeModel{}, ratio, 1); err == nil {
 			t.Errorf("speed-up %v was accepted", ratio)
@@ -251,6 +271,7 @@ func TestEveryModelDescribesItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		m              Model
 		name, predicts string
@@ -265,6 +286,7 @@ func TestEveryModelDescribesItself(t *testing.T) {
 			t.Errorf("%q predicts %q, needs %d; want %q, %q, %d", c.m.Name(), Predicts(c.m), c.m.Needs(), c.name, c.predicts, c.needs)
 		}
 	}
+
 	for _, name := range Names() {
 		if About(name) == "" {
 			t.Errorf("model %s has no description", name)
@@ -278,6 +300,7 @@ func TestExtremeSettingsDoNotOverflow(t *testing.T) {
 	s.Model, s.PrefillMs, s.DecodeMs, s.Speedup = "fixed", &longest, &longest, minSpeedup
 	p := prefillPass(1, 4)
 	p.DecodeSeqs, p.DecodeNew, p.DecodeContext = 1, 1, 5
+
 	if d, err := mustNew(t, s).Cost(p); err != nil || d.PrefillMs != 1e21 || d.DecodeMs != 1e21 {
 		t.Errorf("%+v, %v", d, err)
 	}
@@ -302,10 +325,13 @@ func TestErrorsNameTheInvalidSetting(t *testing.T) {
 		{func(s *Settings) { s.DecodeMs = &one }, "decode_ms does not apply to the latency model polynomial.\n  Remove the setting, or set model to fixed."},
 		{func(s *Settings) { s.Model, s.DecodeMs = "fixed", &one }, "the latency model fixed needs prefill_ms.\n  Add a time in ms, such as prefill_ms=10."},
 		{func(s *Settings) { s.Model, s.PrefillMs, s.DecodeMs = "fixed", &one, &bad }, "decode_ms must be " + wantTime + ", but is +Inf."},
-		{func(s *Settings) { s.Speedup, s.HostUs = -1, -2 }, "speedup must be " + wantSpeedup + ", but is -1.\nhost_us must be " + wantTime + ", but is -2."},
+		{func(s *Settings) {
+			s.Speedup, s.HostUs = -1, -2
+		}, "speedup must be " + wantSpeedup + ", but is -1.\nhost_us must be " + wantTime + ", but is -2."},
 	} {
 		s := Defaults()
 		c.change(&s)
+
 		got := ""
 		if err := s.Validate(); err != nil {
 			got = err.Error()
@@ -313,6 +339,7 @@ func TestErrorsNameTheInvalidSetting(t *testing.T) {
 		if got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
+
 		if m, err := New(s); (err == nil) != (c.want == "") || (m == nil) != (err != nil) {
 			t.Errorf("New: %v, %v, Validate: %q", m, err, c.want)
 		}

@@ -9,7 +9,11 @@ import (
 
 // Test vectors of AISimulate 0.13.
 func TestSpeedupsDivide(t *testing.T) {
-	for _, c := range []struct{ ms, ratio, want float64 }{{12, 3, 4}, {12, 0, 12}, {0, 3, 0}} {
+	for _, c := range []struct{ ms, ratio, want float64 }{
+		{12, 3, 4},
+		{12, 0, 12},
+		{0, 3, 0},
+	} {
 		if got, err := divideAndRound(c.ms, c.ratio); err != nil || got != c.want {
 			t.Errorf("scaled(%v, %v): %v, %v, want %v", c.ms, c.ratio, got, err, c.want)
 		}
@@ -26,10 +30,11 @@ func exactNanos(x float64) *big.Int {
 	if exp -= 53; exp >= 0 {
 		return n.Lsh(n, uint(exp))
 	}
+
 	low := new(big.Int).And(n, new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), uint(-exp)), big.NewInt(1)))
 	half := new(big.Int).Lsh(big.NewInt(1), uint(-exp-1))
 	n.Rsh(n, uint(-exp))
-	if c := low.Cmp(half); c > 0 || c == 0 && n.Bit(0) == 1 {
+	if c := low.Cmp(half); c > 0 || (c == 0 && n.Bit(0) == 1) {
 		n.Add(n, big.NewInt(1))
 	}
 	return n
@@ -61,6 +66,7 @@ func edgePrice(r *rand.Rand) float64 {
 		}
 		return math.Abs(x)
 	}
+
 	switch r.IntN(8) {
 	case 0:
 		return r.Float64() * 100
@@ -87,6 +93,7 @@ func TestRoundingIsExact(t *testing.T) {
 	if testing.Short() {
 		values = 50_000
 	}
+
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, ratio := range []float64{1, 0, 2, 3, 0.7, 1e-7} {
 		bulk := make([]float64, 1)
@@ -94,16 +101,19 @@ func TestRoundingIsExact(t *testing.T) {
 		if ratio == 1 {
 			n = values
 		}
+
 		for range n {
 			ms := edgePrice(r)
 			if ms/1000/max(ratio, 1e-7) >= maxSeconds {
 				continue
 			}
+
 			want := referenceRound(ms, ratio)
 			got, err := divideAndRound(ms, ratio)
 			if err != nil || got != want {
 				t.Fatalf("scaled(%v, %v): %v, %v, want %v", ms, ratio, got, err, want)
 			}
+
 			bulk[0] = ms
 			if _, err := divideAndRoundAll(bulk, ratio); err != nil || bulk[0] != want {
 				t.Fatalf("scaled(%v, %v) in bulk: %v, %v, want %v", ms, ratio, bulk[0], err, want)

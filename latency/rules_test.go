@@ -21,9 +21,11 @@ func TestAPassSumsWhatItsWindowCovers(t *testing.T) {
 	p.AddDecode(2)
 	p.AddDecode(4)
 	expect.Same(t, "logits of two decodes and a prompt", p.Logits(), 3)
+
 	p.AddVerify(3, 9)
 	p.Advance(2)
 	expect.Same(t, "decodes", []int64{p.DecodeSeqs, p.DecodeNew, p.DecodeContext, p.DecodeLongest, p.WindowDecodes, p.Logits()}, []int64{3, 5, 25, 11, 12, 5})
+
 	p = Pass{PrefillSeqs: 1}
 	p.Advance(2)
 	expect.Same(t, "without decodes", fmt.Sprint(p.Idle(), p.DecodeLongest), "false 0")
@@ -74,6 +76,7 @@ func TestAStepTakesAsLongAsItsSlowestRankUnlessTheModelKnowsBetter(t *testing.T)
 	ranks := []Pass{decodes, {}, {PrefillSeqs: 1, PrefillNew: 20}}
 	// The last rank's contexts grow four times as fast.
 	growing := []Pass{decodes, {}, {DecodeSeqs: 4, DecodeNew: 4, DecodeContext: 16}}
+
 	for _, c := range []struct {
 		model Model
 		want  string // the step, that of a pricer, its ranks alone, its lower bound, and three steps of decodes
@@ -96,12 +99,14 @@ func TestAStepTakesAsLongAsItsSlowestRankUnlessTheModelKnowsBetter(t *testing.T)
 func TestTheFrontEndGrowsWithThePrompt(t *testing.T) {
 	f := &Front{Ms: 2, TokenMs: 0.5, IDMs: 0.25}
 	expect.Same(t, "text and ids", []float64{f.For(false).At(0, 8), f.For(true).At(0, 8), (&Front{TokenMs: 1}).For(true).At(0, 8)}, []float64{6, 4, 8})
+
 	// The golden ratio picks the quantiles 0.62, 0.24 and 0.85.
 	f.Spread = []float64{-9, 0, 1, 3}
 	expect.Same(t, "spread", []float64{f.At(0, 0), f.At(1, 0), f.At(2, 0)}, []float64{3, 0, 5})
 
 	var s Settings
 	expect.Same(t, "the model's", fmt.Sprint(s.Front(perToken{}), s.Front(Fixed{}), s.VaryingFront(perToken{}) == nil), "7 0 true")
+
 	s.RequestUs, s.PromptTokenUs = new(3000.0), new(500.0)
 	expect.Same(t, "stated", s.VaryingFront(perToken{}), &Front{Ms: 3, TokenMs: 0.5})
 }
@@ -109,6 +114,7 @@ func TestTheFrontEndGrowsWithThePrompt(t *testing.T) {
 func TestSharesBecomeFractions(t *testing.T) {
 	var s Shares
 	expect.Same(t, "none", s.Fractions() == nil, true)
+
 	s.Add(&Shares{Analytic: 1}, 2)
 	s.Add(&Shares{Borrowed: 2}, 3)
 	expect.Same(t, "fractions", s.Fractions(), map[string]float64{Analytic.String(): 0.25, Borrowed.String(): 0.75})

@@ -20,6 +20,7 @@ func TestConfigsMatchTheCatalogue(t *testing.T) {
 	if err != nil || len(paths) < 14 {
 		t.Fatal(paths, err)
 	}
+
 	for _, path := range paths {
 		name := strings.TrimSuffix(filepath.Base(path), ".json")
 		f, err := os.Open(path)
@@ -32,6 +33,7 @@ func TestConfigsMatchTheCatalogue(t *testing.T) {
 			t.Error(err)
 			continue
 		}
+
 		want, err := Find(name)
 		if err != nil {
 			t.Fatal(err)
@@ -39,6 +41,8 @@ func TestConfigsMatchTheCatalogue(t *testing.T) {
 		if got.Positions != 0 && got.Positions != want.Positions {
 			t.Errorf("%s: %d positions, want %d", name, got.Positions, want.Positions)
 		}
+
+		// These fields may differ from the config, and most files are cut down to the decoder.
 		got.Source, got.Positions, got.Others, got.Type = want.Source, want.Positions, want.Others, want.Type // may differ from the config
 		got.Vision = want.Vision                                                                              // most files are cut down to the decoder
 		if !reflect.DeepEqual(got, want) {
@@ -69,28 +73,67 @@ func TestParameterCountsMatchPublishedFigures(t *testing.T) {
 		name               string
 		total, active, kib float64
 	}{
-		{"llama-3.1-8b", 8.03, 7.50, 128}, {"llama-3.1-70b", 70.55, 69.50, 320}, {"llama-3.1-405b", 405.9, 403.8, 504},
-		{"llama-2-7b", 6.74, 6.61, 512}, {"llama-2-70b", 68.98, 68.7, 320}, {"mistral-nemo-12b", 12.25, 11.58, 160},
-		{"yi-34b", 34.39, 33.9, 240}, {"qwen2.5-7b", 7.62, 7.07, 56}, {"qwen3-8b", 8.19, 7.57, 144}, {"qwen3-14b", 14.77, 13.99, 160},
-		{"qwen3-32b", 32.76, 31.98, 256}, {"qwen3-30b-a3b", 30.53, 3.04, 96}, {"qwen3-235b-a22b", 235.1, 21.6, 188},
-		{"qwen3.6-35b-a3b", 34.66, 2.95, 20}, {"qwen3.5-397b-a17b", 396.3, 16.3, 30}, {"deepseek-v3", 671.0, 36.6, 68.6},
-		{"kimi-k2", 1026, 31.7, 68.6}, {"glm-5", 743, 40, 87.8}, {"minimax-m2.5", 228.7, 10.4, 248},
-		{"gpt-oss-120b", 116.8, 5.13, 72}, {"gpt-oss-20b", 20.9, 3.6, 48}, {"mixtral-8x7b", 46.70, 12.75, 128},
-		{"llama-3.2-1b", 1.24, 1.24, 32}, {"llama-3.2-3b", 3.21, 3.21, 112}, {"mistral-7b", 7.25, 7.11, 128}, {"mistral-small-24b", 23.57, 22.9, 160},
-		{"qwen2.5-14b", 14.77, 13.99, 192}, {"qwen2.5-32b", 32.76, 31.98, 256}, {"qwen2.5-72b", 72.7, 71.46, 320}, {"phi-4", 14.66, 14.15, 200}, {"gemma-3-27b", 27.0, 27.0, 496},
-		{"kimi-linear", 49.12, 3.3, 7.875}, {"nemotron-3-nano", 31.58, 3.2, 6}, {"nemotron-3-super", 120.6, 12.1, 8}, {"nemotron-3-nano-4b", 3.974, 3.56, 16},
-		{"ministral-3-14b", 13.5, 12.8, 160}, {"mistral-small-4", 119.0, 6.1, 22.5}, {"qwen3-coder-next", 79.67, 3.56, 24}, {"gemma-4-12b", 11.96, 11.9, 336},
-		{"deepseek-v4-flash", 284, 13, 7.406}, {"minimax-m3", 426.2, 24.7, 120}, {"step-3.5-flash", 196.9, 11.4, 180},
-		{"lfm2.5-1.2b", 1.170, 1.17, 12}, {"lfm2.5-8b-a1b", 8.468, 1.69, 12}, {"gemma-4-e2b", 2.28, 2.28, 18}, {"laguna-xs.2", 33.44, 2.8, 160},
-		{"deepseek-v4.1-flash", 552, 16, 4.5}, {"mistral-large-4", 1050, 52, 70.875}, {"beam-1.0", 501, 23, 208},
-		{"kimi-k3.1-pro", 2780, 104, 27}, {"gigachat4-708b-a41b", 708, 41, 18}, {"longcat-flash", 560, 27, 63},
-		{"mixtral-8x22b", 140.6, 39.0, 224}, {"llama-4-scout", 107.8, 16.1, 192},
+		{"llama-3.1-8b", 8.03, 7.50, 128},
+		{"llama-3.1-70b", 70.55, 69.50, 320},
+		{"llama-3.1-405b", 405.9, 403.8, 504},
+		{"llama-2-7b", 6.74, 6.61, 512},
+		{"llama-2-70b", 68.98, 68.7, 320},
+		{"mistral-nemo-12b", 12.25, 11.58, 160},
+		{"yi-34b", 34.39, 33.9, 240},
+		{"qwen2.5-7b", 7.62, 7.07, 56},
+		{"qwen3-8b", 8.19, 7.57, 144},
+		{"qwen3-14b", 14.77, 13.99, 160},
+		{"qwen3-32b", 32.76, 31.98, 256},
+		{"qwen3-30b-a3b", 30.53, 3.04, 96},
+		{"qwen3-235b-a22b", 235.1, 21.6, 188},
+		{"qwen3.6-35b-a3b", 34.66, 2.95, 20},
+		{"qwen3.5-397b-a17b", 396.3, 16.3, 30},
+		{"deepseek-v3", 671.0, 36.6, 68.6},
+		{"kimi-k2", 1026, 31.7, 68.6},
+		{"glm-5", 743, 40, 87.8},
+		{"minimax-m2.5", 228.7, 10.4, 248},
+		{"gpt-oss-120b", 116.8, 5.13, 72},
+		{"gpt-oss-20b", 20.9, 3.6, 48},
+		{"mixtral-8x7b", 46.70, 12.75, 128},
+		{"llama-3.2-1b", 1.24, 1.24, 32},
+		{"llama-3.2-3b", 3.21, 3.21, 112},
+		{"mistral-7b", 7.25, 7.11, 128},
+		{"mistral-small-24b", 23.57, 22.9, 160},
+		{"qwen2.5-14b", 14.77, 13.99, 192},
+		{"qwen2.5-32b", 32.76, 31.98, 256},
+		{"qwen2.5-72b", 72.7, 71.46, 320},
+		{"phi-4", 14.66, 14.15, 200},
+		{"gemma-3-27b", 27.0, 27.0, 496},
+		{"kimi-linear", 49.12, 3.3, 7.875},
+		{"nemotron-3-nano", 31.58, 3.2, 6},
+		{"nemotron-3-super", 120.6, 12.1, 8},
+		{"nemotron-3-nano-4b", 3.974, 3.56, 16},
+		{"ministral-3-14b", 13.5, 12.8, 160},
+		{"mistral-small-4", 119.0, 6.1, 22.5},
+		{"qwen3-coder-next", 79.67, 3.56, 24},
+		{"gemma-4-12b", 11.96, 11.9, 336},
+		{"deepseek-v4-flash", 284, 13, 7.406},
+		{"minimax-m3", 426.2, 24.7, 120},
+		{"step-3.5-flash", 196.9, 11.4, 180},
+		{"lfm2.5-1.2b", 1.170, 1.17, 12},
+		{"lfm2.5-8b-a1b", 8.468, 1.69, 12},
+		{"gemma-4-e2b", 2.28, 2.28, 18},
+		{"laguna-xs.2", 33.44, 2.8, 160},
+		{"deepseek-v4.1-flash", 552, 16, 4.5},
+		{"mistral-large-4", 1050, 52, 70.875},
+		{"beam-1.0", 501, 23, 208},
+		{"kimi-k3.1-pro", 2780, 104, 27},
+		{"gigachat4-708b-a41b", 708, 41, 18},
+		{"longcat-flash", 560, 27, 63},
+		{"mixtral-8x22b", 140.6, 39.0, 224},
+		{"llama-4-scout", 107.8, 16.1, 192},
 	} {
 		m, err := Find(c.name)
 		if err != nil {
 			t.Error(err)
 			continue
 		}
+
 		total, active, kib := float64(m.Total())/1e9, float64(m.Active())/1e9, m.KVBytesPerToken(precision.BF16)/1024
 		if math.Abs(total/c.total-1) > 0.005 || math.Abs(active/c.active-1) > 0.03 || math.Abs(kib/c.kib-1) > 0.005 {
 			t.Errorf("%s: %.2f total, %.2f active, %.1f KiB; want %v, %v, %v", c.name, total, active, kib, c.total, c.active, c.kib)
@@ -122,6 +165,7 @@ func TestConfigErrorsNameTheField(t *testing.T) {
 			t.Errorf("%s:\n%v\nwant %s", c.text, err, c.want)
 		}
 	}
+
 	if _, err := ReadConfig("c.json", "c", strings.NewReader("{"+good+"}")); err != nil {
 		t.Error(err)
 	}
@@ -133,11 +177,13 @@ func TestWeightsRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		again, err := ParseWeights(w.String())
 		if err != nil || again != w {
 			t.Errorf("%q prints as %q: %v", text, w, err)
 		}
 	}
+
 	for _, text := range []string{"", "fp9", "fp8 attention", "fp8 brain=bf16", "fp8 mlp=many"} {
 		if _, err := ParseWeights(text); err == nil {
 			t.Errorf("%q was accepted", text)
@@ -151,9 +197,11 @@ func TestModelsAreFoundByAliasAndOrganisation(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, m, err)
 		}
 	}
+
 	if _, err := Find("llama-9"); err == nil || !strings.Contains(err.Error(), `unknown model "llama-9". Did you mean llama-`) {
 		t.Error(err)
 	}
+
 	for _, m := range All() {
 		if m.Source == "" {
 			t.Errorf("%s has no source", m.Name)
@@ -171,11 +219,13 @@ func FuzzReadConfig(f *testing.F) {
 		}
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, err := ReadConfig("c.json", "c", bytes.NewReader(text))
 		if err != nil {
 			return
 		}
+
 		reuses := slices.ContainsFunc(m.Layers, func(l Layer) bool { return l.Looped || l.TiedExperts })
 		if m.Depth() < 1 || m.Total() <= 0 || !reuses && m.Active() > m.Total()+int64(m.Vocab)*int64(m.Hidden) {
 			t.Errorf("%d layers, %d parameters, %d active", m.Depth(), m.Total(), m.Active())
@@ -186,11 +236,13 @@ func FuzzReadConfig(f *testing.F) {
 func FuzzReadModels(f *testing.F) {
 	f.Add(builtIn)
 	f.Add([]byte("name,layers\nx,1\n"))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		list, err := ReadCatalogue("models.csv", text)
 		if err != nil {
 			return
 		}
+
 		for _, m := range list {
 			if m.Depth() < 1 {
 				t.Errorf("%+v", m)
@@ -206,6 +258,7 @@ func TestRowsRoundTrip(t *testing.T) {
 		if err := csv.NewWriter(&text).WriteAll(append([][]string{header}, rows...)); err != nil {
 			t.Fatal(err)
 		}
+
 		list, err := ReadCatalogue("m.csv", text.Bytes())
 		if err != nil || !reflect.DeepEqual(list[0].Layers, m.Layers) || list[0].Weights != m.Weights || list[0].Cache != m.Cache ||
 			list[0].Bits != m.Bits || list[0].Vision != m.Vision {
@@ -253,10 +306,12 @@ func TestPopularAndRecipeModelsAreKnown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.Lines(string(text)) {
 		if line[0] == '#' {
 			continue
 		}
+
 		name, missing := strings.CutPrefix(strings.TrimSpace(line), "!")
 		switch _, err := Find(name); {
 		case missing && (err == nil || !strings.Contains(err.Error(), "reprise catalog add")):
@@ -305,6 +360,7 @@ func TestANameImpliesTheUsualExceptionsAndEveryEncoderHasWeights(t *testing.T) {
 	if m, err := Find("Qwen3.8-27B-NVFP4"); err != nil || m.Weights.String() != "nvfp4 attention=fp8" {
 		t.Errorf("%+v, %v: want attention in fp8", m, err)
 	}
+
 	for _, m := range All() {
 		if m.Vision.Hidden > 0 && m.Others == 0 {
 			t.Errorf("%s: its encoder has no weights", m.Name)

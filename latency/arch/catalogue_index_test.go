@@ -24,6 +24,7 @@ func TestOneModelReadsAsInTheWholeCatalogue(t *testing.T) {
 			if own {
 				want.Positions, _ = strconv.Atoi(context)
 			}
+
 			if got := builtInRows().readModel(name); !reflect.DeepEqual(got, &want) {
 				t.Errorf("%s: got %+v, want %+v", name, got, m)
 			}

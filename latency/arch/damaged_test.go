@@ -18,6 +18,7 @@ func TestADamagedFieldGivesAnErrorOrAValidModel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var config map[string]any
 		if err := json.Unmarshal(text, &config); err != nil {
 			t.Fatal(err)
@@ -25,11 +26,13 @@ func TestADamagedFieldGivesAnErrorOrAValidModel(t *testing.T) {
 		if inner, ok := config["text_config"].(map[string]any); ok {
 			config = inner
 		}
+
 		for _, field := range slices.Sorted(maps.Keys(config)) {
 			for _, value := range []any{nil, 0, -1, []int{}} {
 				damaged := maps.Clone(config)
 				damaged[field] = value
 				text, _ := json.Marshal(damaged)
+
 				if m, err := ReadConfig(path, "m", bytes.NewReader(text)); err == nil && (m.Depth() < 1 || m.Active() <= 0 || m.Total() <= 0) {
 					t.Errorf("%s with %s = %v: %d layers, %d parameters, %d active", path, field, value, m.Depth(), m.Total(), m.Active())
 				}

@@ -56,6 +56,7 @@ func TestFamiliesHaveThePublishedSizes(t *testing.T) {
 			t.Error(err)
 			continue
 		}
+
 		total, kib := float64(m.Total())/1e9, m.KVBytesPerToken(precision.BF16)/1024
 		if math.Abs(total/c.total-1) > 0.002 || kib != c.kib {
 			t.Errorf("%s: %.3f · 10^9 parameters, %v KiB; want %v, %v", c.name, total, kib, c.total, c.kib)
@@ -74,11 +75,14 @@ func TestLayersSharingAnIndexerFormOneGroup(t *testing.T) {
 		}
 		return m
 	}
+
 	all, some := read(""), read(`,"indexer_types":["full","shared","shared","full","shared","shared"]`)
+
 	const indexer = 64*2*8 + 64*(8+2) // queries; keys and head weights
 	if saved := all.Params()[LatentDown] - some.Params()[LatentDown]; len(some.Layers) != 2 || saved != 4*indexer || some.Window() != 32 {
 		t.Errorf("%d groups, %d parameters saved, want %d", len(some.Layers), saved, 4*indexer)
 	}
+
 	if _, err := ReadConfig("c.json", "c", strings.NewReader("{"+model+`,"indexer_types":["shared","full","full","full","full","full"]}`)); err == nil {
 		t.Error("a shared indexer in the first layer was accepted")
 	}
@@ -115,6 +119,7 @@ func TestPLaMo2AlternatesMambaAndWindows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if math.Abs(float64(m.Total())/1.291e9-1) > 0.005 || m.KVBytesPerToken(precision.BF16) != 4096 || m.Window() != 2048 {
 		t.Errorf("%d parameters in %+v", m.Total(), m.Layers)
 	}

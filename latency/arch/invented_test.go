@@ -111,10 +111,12 @@ func TestInventedModelsHaveTheSumOfTheirBlocks(t *testing.T) {
 			t.Errorf("%s: %v", family, err)
 			continue
 		}
+
 		if cache := m.KVBytesPerToken(precision.BF16) / 2; m.Total() != want.params || cache != want.cache {
 			t.Errorf("%s: %d parameters and %v cached elements, want %+v", family, m.Total(), cache, want)
 		}
 	}
+
 	for _, family := range Families() {
 		if !tested[reader(family)] {
 			t.Errorf("no invented model tests the reader of %s", family)

@@ -20,6 +20,7 @@ func TestEveryToolSelectsModules(t *testing.T) {
 		w8   = `"weights":{"num_bits":8,"type":"float"}`
 		ints = `"quant_method":"compressed-tensors","config_groups":{"a":{"weights":{"num_bits":8,"type":"int"},"input_activations":`
 	)
+
 	for _, c := range []struct{ model, quantization, weights, bits, assumed string }{
 		{denseConfig, gptq + `"dynamic":{"-:.*attn.*":{}}`, "int4 attention=bf16", "", ""},
 		{denseConfig, gptq + `"dynamic":{"+:.*\\.0\\.self_attn.*":{"bits":4},"-:.*attn.*":{}}`, "int4 attention=bf16", "attention=13.05", ""},
@@ -43,6 +44,7 @@ func TestEveryToolSelectsModules(t *testing.T) {
 			t.Error(err)
 			continue
 		}
+
 		if m.Weights.String() != c.weights || formatBits(m.Bits) != c.bits || !strings.HasSuffix(m.Assumed, c.assumed) || (m.Assumed == "") != (c.assumed == "") {
 			t.Errorf("%s:\n%s, bits %s, %q\nwant %s, bits %s, %q", c.quantization, m.Weights, formatBits(m.Bits), m.Assumed, c.weights, c.bits, c.assumed)
 		}
@@ -87,9 +89,11 @@ func TestAnUnknownTypeIsReadAsTheNamedFamily(t *testing.T) {
 	for family, config := range map[string]string{"llama": denseConfig, "glm4_moe": moeConfig} {
 		want, _ := ReadConfig("c.json", "c", strings.NewReader("{"+config+"}"))
 		text := "{" + strings.Replace(config, family, "house", 1) + "}"
+
 		if _, err := ReadConfig("c.json", "c", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), "--family "+family) {
 			t.Errorf("%v, want the advice to read it as %s", err, family)
 		}
+
 		if got, err := ReadConfigAs("c.json", "c", family, strings.NewReader(text)); err != nil || !got.SameShape(want) {
 			t.Errorf("%s: %+v, %v", family, got, err)
 		}

@@ -29,6 +29,7 @@ func TestModelsAreMatchedWithoutLosingSizeVersionOrFormat(t *testing.T) {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
+
 	for text := range strings.FieldsSeq(`qwen3-17b qwen-3.8b qwen2.57b llama7b hunyuan r1-awq glm-5-turbo qwen3-8b-v2 Hermes-3-Llama-3.1-8B
 		acme/qwen3-8b-sft /m/Qwen3-8B-sft-awq /m/Qwen3-8B/fp8 /m/awq/qwen3_8b /m/70b/llama3_8b /m/Qwen3-8B-eagle /m/qwen3-8b-vl
 		/m/chinese-llama-2-7b Qwen3-8B-GGUF qwen3:8b Qwen3-8B-Embedding`) {
@@ -57,6 +58,7 @@ func TestARefusedModelGetsItsReason(t *testing.T) {
 func TestARespelledModelIsNeverAnother(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
+
 	var tried, found int
 	for _, own := range catalogue() {
 		names := namesOf(own)
@@ -74,17 +76,20 @@ func TestARespelledModelIsNeverAnother(t *testing.T) {
 				}
 			}
 			text += pick("", "", "-sft", "/final")
+
 			tried++
 			spelling, _ := Match(text)
 			if spelling == "" {
 				continue
 			}
+
 			found++
 			if m, err := Find(spelling); err != nil || m.Name != own.Name {
 				t.Errorf("%q: %s, %v: want %s", text, spelling, err, own.Name)
 			}
 		}
 	}
+
 	if found < tried/2 {
 		t.Errorf("only %d of %d spellings were found", found, tried)
 	}
@@ -117,6 +122,7 @@ func TestTheOrderOfANamesEndingsDoesNotMatter(t *testing.T) {
 		name, whole := Match(text)
 		got, err := Find(name)
 		want, _ := Find(usual)
+
 		if err != nil || !whole || !got.SameShape(want) || got.Weights != want.Weights {
 			t.Errorf("%s: %q: want the model of %s", text, name, usual)
 		}
@@ -128,6 +134,7 @@ func TestQwen4MoEIsReadAsQwen4Exp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	m, err := ReadConfig("config.json", "m", strings.NewReader(strings.Replace(string(text), "qwen4_exp", "qwen4_moe", 1)))
 	if err != nil || m.Type != "qwen4_exp" {
 		t.Errorf("%v, %v", m, err)

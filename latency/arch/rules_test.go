@@ -15,6 +15,7 @@ func inventedWith(t *testing.T, family, fields string) (*Model, error) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/invented/" + family + ".json")
 	expect.NoError(t, err)
+
 	return ReadConfig("c.json", "c", strings.NewReader(strings.TrimSuffix(strings.TrimSpace(string(text)), "}")+fields+"}"))
 }
 
@@ -29,6 +30,7 @@ func groupsOf(m *Model) string {
 		if a.Index != nil {
 			text += fmt.Sprint(" index ", *a.Index)
 		}
+
 		for i, has := range []bool{a.Linear != nil, a.SharedKV, a.Compression.Replay, l.Looped, l.FFN.Experts > 0} {
 			if has {
 				text += []string{" linear", " shared", " replay", " looped", " moe"}[i]
@@ -132,6 +134,7 @@ func TestActiveParametersCountEachUseOfAWeight(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, family, m.Active(), want)
 	}
+
 	for _, c := range []struct {
 		family, fields string
 		want           int64
@@ -166,6 +169,7 @@ func TestALayerCachesItsKeysItsIndexAndItsState(t *testing.T) {
 		a := &c.a
 		expect.Same(t, i, fmt.Sprint(a.Reach(), a.CachedPerToken(), a.Entries(), a.IndexBytes(), a.StoredIndexBytes(), a.QueryHeads()), c.want)
 	}
+
 	// The state has 5 × 7 × 11 elements, and the convolution keeps 3 inputs of 2 × 3 × 7 + 5 × 11.
 	state := Linear{KeyHeads: 3, ValueHeads: 5, KeyDim: 7, ValueDim: 11, Conv: 4}
 	expect.Same(t, "in fp32", state.StateBytes(), 4*385+2*3*97)
@@ -179,14 +183,21 @@ func TestALayerCachesItsKeysItsIndexAndItsState(t *testing.T) {
 	}}
 	expect.Same(t, "caches", groupsOf(&Model{Layers: m.Caches()}), "2 window 300, 3 moe, 3 window 128")
 	expect.Same(t, "the widest window and the experts", []int{m.Window(), m.Routed().Experts}, "[300 6]")
+
 	for other, want := range map[*Model]bool{
-		{Hidden: 8, Vocab: 9, Layers: m.Layers, Name: "tuned"}: true, {Hidden: 7, Vocab: 9, Layers: m.Layers}: false,
-		{Hidden: 8, Vocab: 7, Layers: m.Layers}: false, {Hidden: 8, Vocab: 9, Layers: m.Layers[:1]}: false,
+		{Hidden: 8, Vocab: 9, Layers: m.Layers, Name: "tuned"}: true,
+		{Hidden: 7, Vocab: 9, Layers: m.Layers}:                false,
+		{Hidden: 8, Vocab: 7, Layers: m.Layers}:                false,
+		{Hidden: 8, Vocab: 9, Layers: m.Layers[:1]}:            false,
 	} {
 		expect.Same(t, other, m.SameShape(other), want)
 	}
+
 	for c, want := range map[[2]string]bool{
-		{"nemotron_h", ``}: false, {"nemotron_h", `,"mamba_ssm_cache_dtype":"auto"`}: true, {"qwen3_5_moe", ``}: true, {"qwen3_5_moe", `,"mamba_ssm_dtype":"float32"`}: false,
+		{"nemotron_h", ``}: false,
+		{"nemotron_h", `,"mamba_ssm_cache_dtype":"auto"`}: true,
+		{"qwen3_5_moe", ``}:                             true,
+		{"qwen3_5_moe", `,"mamba_ssm_dtype":"float32"`}: false,
 	} {
 		m, err := inventedWith(t, c[0], c[1])
 		expect.NoError(t, err)
@@ -202,13 +213,27 @@ func TestAnEncoderWorksOnEachPatchOfAToken(t *testing.T) {
 
 func TestAttentionIsDividedIntoItsMatrices(t *testing.T) {
 	for family, want := range map[string][]projection{
-		"llama":        {{"q", hidden * 8 * 64}, {"k", hidden * 4 * 64}, {"v", hidden * 4 * 64}, {"o", hidden * 8 * 64}},
-		"deepseek_v32": {{"q", 96 * 8 * 64}, {"k", 128 * 8 * (48 + 32)}, {"o", 8 * 32 * hidden}},
-		"qwen3_5_moe":  {{"q", hidden * (2*4*32 + 8*16 + 2*8)}, {"z", hidden * 8 * 16}, {"o", hidden * 8 * 16}},
-		"deepseek_v4":  {{"", grouped - queryDown - vector}},
+		"llama": {
+			{"q", hidden * 8 * 64},
+			{"k", hidden * 4 * 64},
+			{"v", hidden * 4 * 64},
+			{"o", hidden * 8 * 64},
+		},
+		"deepseek_v32": {
+			{"q", 96 * 8 * 64},
+			{"k", 128 * 8 * (48 + 32)},
+			{"o", 8 * 32 * hidden},
+		},
+		"qwen3_5_moe": {
+			{"q", hidden * (2*4*32 + 8*16 + 2*8)},
+			{"z", hidden * 8 * 16},
+			{"o", hidden * 8 * 16},
+		},
+		"deepseek_v4": {{"", grouped - queryDown - vector}},
 	} {
 		m, err := inventedWith(t, family, "")
 		expect.NoError(t, err)
+
 		a := &m.Layers[0].Attention
 		all, _ := a.params(hidden)
 		expect.Same(t, family, a.projections(hidden, all), want)
@@ -236,7 +261,9 @@ func TestANameSelectsModules(t *testing.T) {
 	} {
 		m, err := inventedWith(t, c[0], "")
 		expect.NoError(t, err)
+
 		found, _, understood := newModuleFormats(m, m.Weights).findByName(c[1], false)
+
 		var got []string
 		for _, o := range found {
 			got = append(got, strings.TrimSpace(map[bool]string{true: "linear "}[o.inLinearAttention]+o.component.String()+" "+o.projection))
@@ -278,9 +305,15 @@ func TestAQuantizationConfigGivesTheBytesOfAWeight(t *testing.T) {
 		}
 		expect.Same(t, fields, got, want)
 	}
-	for size, want := range map[int]float64{0: 0.5 + 3.0/128, 64: 0.5 + 2.0/64, 128: 0.5 + 3.0/128} {
+
+	for size, want := range map[int]float64{
+		0:   0.5 + 3.0/128,
+		64:  0.5 + 2.0/64,
+		128: 0.5 + 3.0/128,
+	} {
 		expect.Near(t, size, withGroupScales(precision.INT4, size).Bytes, want)
 	}
+
 	for text, want := range map[string]string{"mlp=1 embedding=32": "", "mlp=0.9": "1 to 32 bits", "mlp=33": "1 to 32 bits", "brain=8": "a component"} {
 		_, err := parseBits(text)
 		expect.Says(t, text, err, want)
@@ -291,6 +324,7 @@ func TestLatentProjectionsKeepAFormatThatTheOtherAttentionLacks(t *testing.T) {
 	m, err := inventedWith(t, "deepseek_v32", `,"quantization_config":{"quant_method":"fp8","ignored_layers":["q_b_proj","kv_b_proj","o_proj"]}`)
 	expect.NoError(t, err)
 	expect.Same(t, "as text", m.Weights, "fp8 attention=bf16 latent=fp8")
+
 	for _, text := range []string{m.Weights.String(), "fp8 latent=fp8 attention=bf16"} {
 		w, err := ParseWeights(text)
 		expect.NoError(t, err)

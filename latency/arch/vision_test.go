@@ -19,11 +19,13 @@ func TestImagesHaveTheTokensOfTheRealProcessors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range strings.Fields("qwen2.5-vl-7b qwen3-vl-8b glm-4.5v kimi-k2.5 mistral-small-3.1-24b gemma-3-27b gemma-4-31b internvl3.5-8b llama-4-scout step3-vl-10b") {
 		m, err := Find(name)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for r := range sizes.Rows() {
 			width, height, want := r.Int("width"), r.Int("height"), r.Int(name)
 			if got := m.Vision.ImageTokens(width, height); got != want || got > m.Vision.Work().Largest {
@@ -64,6 +66,7 @@ func TestAConfigGivesItsEncoder(t *testing.T) {
 func TestWindowsConfineTheEncodersAttention(t *testing.T) {
 	m, _ := Find("qwen2.5-vl-7b")
 	w := m.Vision.Work()
+
 	const want = 4000 * (32*2*1280*15380 + 4*1280*(28*64+4*4000))
 	if got := 1000 * (w.FLOPs + 1000*w.PairFLOPs); got != want || math.Abs(1000*w.Megapixels-0.784) > 1e-12 {
 		t.Errorf("%v FLOPs and %v megapixels, want %v and 0.784", got, 1000*w.Megapixels, float64(want))

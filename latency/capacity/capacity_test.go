@@ -18,12 +18,14 @@ func mustDeploy(t testing.TB, model, weights string, l work.Layout) *work.Deploy
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	w := m.Weights
 	if weights != "" {
 		if w, err = arch.ParseWeights(weights); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	d, err := work.New(work.Deployment{Model: m, Layout: l, Weights: w, Cache: precision.BF16})
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +71,7 @@ func TestBlocksMatchWorkedExamples(t *testing.T) {
 				}
 				continue
 			}
+
 			// The reserves of the table are rounded to 0.1 GB.
 			slack := 0.06e9/b.BlockBytes + 2
 			if c.model == "deepseek-v3" { // the table shards projections that are really replicated
@@ -98,6 +101,7 @@ func TestBlocksMatchRealServers(t *testing.T) {
 	} {
 		d := mustDeploy(t, c.model, "", work.Tensor(c.tp))
 		b, err := Plan(d, mustFindGPU(t, c.gpu), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: c.tokens, MaxSeqs: c.seqs})
+
 		if e := float64(b.Blocks)/float64(c.want) - 1; err != nil || math.Abs(e) > 0.02 {
 			t.Errorf("%s on %s TP%d: %d blocks, want %d (%+.1f %%): %+v, %v", c.model, c.gpu, c.tp, b.Blocks, c.want, 100*e, b, err)
 		}
@@ -106,7 +110,9 @@ func TestBlocksMatchRealServers(t *testing.T) {
 
 func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
+
 	_, err := Plan(mustDeploy(t, "llama-3.1-70b", "", work.Sole()), mustFindGPU(t, "h100-sxm"), s)
+
 	if short, ok := errors.AsType[*Shortage](err); !ok || (short.TP != 2 && short.TP != 4) {
 		t.Error(err)
 	}
@@ -114,7 +120,9 @@ func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 
 func TestAShortageStatesTheGPUsMemoryAndAllGPUsOfItsAdvice(t *testing.T) {
 	s, g := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}, mustFindGPU(t, "gb200")
+
 	b, err := Plan(mustDeploy(t, "kimi-k2.5", "", work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}), g, s)
+
 	if short, ok := errors.AsType[*Shortage](err); b.Usable != g.Memory || !ok || short.GPUs != 4 || short.TP != 2 {
 		t.Errorf("may use %g of %g: %v", b.Usable, g.Memory, err)
 	}
@@ -128,11 +136,13 @@ func TestBreakdownAddsUp(t *testing.T) {
 			layout = work.Sole()
 		}
 		d := mustDeploy(t, m.Name, "", layout)
+
 		b, err := Plan(d, mustFindGPU(t, "b300-sxm"), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256})
 		if err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 			continue
 		}
+
 		if sum := b.Weights + b.Activations + b.Runtime + b.Positions + b.States + b.Cache; math.Abs(sum/b.Usable-1) > 1e-12 {
 			t.Errorf("%s: %v of %v: %+v", m.Name, sum, b.Usable, b)
 		}
@@ -148,6 +158,7 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 	for _, gpus := range []int{1, 8} {
 		d := mustDeploy(t, "gemma-4-26b-a4b", "", work.Tensor(gpus))
 		b, err := Plan(d, mustFindGPU(t, "h100-sxm"), s)
+
 		whole := *d.Model
 		whole.Layers = slices.Clone(whole.Layers)
 		for i := range whole.Layers {
@@ -156,10 +167,12 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 		all := *d
 		all.Model = &whole
 		w, wholeErr := Plan(&all, mustFindGPU(t, "h100-sxm"), s)
+
 		if err != nil || wholeErr != nil || b.Blocks < w.Blocks || gpus == 8 && b.Blocks < 2*w.Blocks {
 			t.Errorf("%d GPUs: %d blocks, %d without windows: %v, %v", gpus, b.Blocks, w.Blocks, err, wholeErr)
 		}
 	}
+
 	d := mustDeploy(t, "llama-3.1-8b", "", work.Sole())
 	m := *d.Model
 	m.Layers = []arch.Layer{m.Layers[0]}
@@ -174,6 +187,7 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 func TestTooManyStatesSuggestFewerSequences(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 1024}
 	_, err := Plan(mustDeploy(t, "qwen3.6-35b-a3b", "", work.Sole()), mustFindGPU(t, "rtx-pro-6000"), s)
+
 	if short, ok := errors.AsType[*Shortage](err); !ok || short.MaxSeqs != 256 {
 		t.Error(err)
 	}

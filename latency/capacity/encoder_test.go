@@ -10,6 +10,7 @@ import (
 // The largest image of Qwen2.5-VL has 65,536 patches. Each has 588 pixel values, 4 states of 1,280 and 3 of 3,456.
 func TestTheImageEncoderTakesMemory(t *testing.T) {
 	d, g := mustDeploy(t, "qwen2.5-vl-72b", "", work.Tensor(4)), mustFindGPU(t, "a100-sxm-80")
+
 	for name, c := range map[string]struct {
 		rule                    Rule
 		whole                   bool
@@ -22,9 +23,18 @@ func TestTheImageEncoderTakesMemory(t *testing.T) {
 		"SGLang":                    {Static, true, 1, 0, 0.944},
 		"TensorRT-LLM":              {OfFree, false, 1, 0.225, 0},
 	} {
-		b := planByScheme(d, g, Settings{Rule: c.rule, WholeEncoder: c.whole, Utilization: 0.9, BlockSize: 16, MaxTokens: 2048, MaxSeqs: c.seqs})
+		b := planByScheme(d, g, Settings{
+			Rule:         c.rule,
+			WholeEncoder: c.whole,
+			Utilization:  0.9,
+			BlockSize:    16,
+			MaxTokens:    2048,
+			MaxSeqs:      c.seqs,
+		})
+
 		copies := b.Weights - Weights(d)
-		if math.Abs(b.Activations/1e9-c.activationsGB) > 0.005 || math.Abs(copies/1e9-c.copiesGB) > 0.005 {
+		if math.Abs(b.Activations/1e9-c.activationsGB) > 0.005 ||
+			math.Abs(copies/1e9-c.copiesGB) > 0.005 {
 			t.Errorf("%s: %v bytes of activations and %v of copies, want %+v", name, b.Activations, copies, c)
 		}
 	}

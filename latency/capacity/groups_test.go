@@ -31,10 +31,16 @@ func hybridDeployment(l work.Layout) *work.Deployment {
 }
 
 func TestABlockOfAHybridHoldsOneState(t *testing.T) {
+	// A state is as large as the KV of 4,096 / 64 = 64 tokens.
 	expect.Same(t, "tokens", []int{HybridBlock(hybridDeployment(work.Sole()), 16), HybridBlock(hybridDeployment(work.Sole()), 48), HybridBlock(hybridDeployment(work.Tensor(2)), 16)}, []int{64, 96, 64})
 	expect.Same(t, "without states", HybridBlock(mustDeploy(t, "llama-3.1-8b", "", work.Sole()), 16), 16)
-	groups, bytes := splitIntoGroups([]Layers{{Kind: Full, Count: 2, Bytes: 64}, {Kind: State, Count: 4, Bytes: 4100}}, 32)
+
+	groups, bytes := splitIntoGroups([]Layers{
+		{Kind: Full, Count: 2, Bytes: 64},
+		{Kind: State, Count: 4, Bytes: 4100},
+	}, 32)
 	expect.Same(t, "a page is padded to the state", fmt.Sprint(len(groups), groups[0].BlockSize, bytes), "3 32 8200")
+
 	stages := work.Sole()
 	stages.PP = 2
 	expect.Same(t, "a request on one of two stages", RequestBytes(hybridDeployment(stages), 100, 10), (2*100*64+4*4096)/2)
@@ -44,15 +50,27 @@ func TestWindowsAndFullAttentionShareOnePool(t *testing.T) {
 	// 18 layers of each kind have 2,048 bytes for a token, and the window has 128 tokens.
 	d := mustDeploy(t, "gpt-oss-120b", "", work.Sole())
 	expect.Same(t, "a request", RequestBytes(d, 1000, 10), float64(18*2048*(1000+137)))
-	b := planByScheme(d, mustFindGPU(t, "h200-sxm"), Settings{Scheme: Grouped, Utilization: 0.9, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1})
+
+	b := planByScheme(d, mustFindGPU(t, "h200-sxm"), Settings{
+		Scheme:      Grouped,
+		Utilization: 0.9,
+		BlockSize:   16,
+		MaxTokens:   16,
+		MaxSeqs:     1,
+	})
 	expect.Same(t, "a block", b.BlockBytes, float64(18*2048*16))
 	expect.Same(t, "blocks", b.Blocks, int(b.Cache/(18*2048*16)))
 	expect.Same(t, "tokens", []int{b.Layout.Tokens(10, 99), (*Layout)(nil).Tokens(10, 99)}, []int{160, 990})
+
 	windows := &Layout{Groups: []Group{{BlockSize: 16}, {BlockSize: 48}}}
 	expect.Same(t, "tokens without full attention", windows.Tokens(4, 16), 48)
 	expect.Same(t, "bytes", (&Breakdown{BlockBytes: 3, States: 4}).Bytes(10), 34)
 
-	plain := &Layout{Layers: []Layers{{Kind: Full, Count: 1, Bytes: 2}, {Kind: Window, Count: 3, Bytes: 2, Window: 10}, {Kind: State, Count: 2, Bytes: 50}}}
+	plain := &Layout{Layers: []Layers{
+		{Kind: Full, Count: 1, Bytes: 2},
+		{Kind: Window, Count: 3, Bytes: 2, Window: 10},
+		{Kind: State, Count: 2, Bytes: 50},
+	}}
 	expect.Same(t, "a transfer of two GPUs", plain.TransferBytes(100, 30, 2, 16), 4*30+12*10+200)
 }
 
@@ -64,33 +82,52 @@ func TestReservesDependOnLinksAndRules(t *testing.T) {
 		settings Settings
 		wantGB   float64
 	}{
-		{1, pcie, Settings{Fused: true}, 0.25}, {4, linked, Settings{}, 1.45}, {4, pcie, Settings{Fused: true}, 0.45},
-		{4, linked, Settings{Fused: true}, 2.25}, {16, linked, Settings{Fused: true}, 2.65}, {1, linked, Settings{Rule: Measured}, 0.25},
+		{1, pcie, Settings{Fused: true}, 0.25},
+		{4, linked, Settings{}, 1.45},
+		{4, pcie, Settings{Fused: true}, 0.45},
+		{4, linked, Settings{Fused: true}, 2.25},
+		{16, linked, Settings{Fused: true}, 2.65},
+		{1, linked, Settings{Rule: Measured}, 0.25},
 	} {
 		expect.Near(t, c, runtimeBytes(work.Tensor(c.gpus), c.gpu, c.settings), c.wantGB*1e9)
 	}
+
 	d, h100 := mustDeploy(t, "llama-3.1-8b", "", work.Sole()), mustFindGPU(t, "h100-sxm")
 	expect.Same(t, "fused sampling", peakActivationBytes(d, Settings{MaxTokens: 1, MaxSeqs: 10, Fused: true}), float64(2*2*4096+14*10*128256))
+
 	// A token of a pass has three vectors of 14,336 and four of 4,096 numbers.
-	for tokens, margin := range map[int]float64{16: 1 << 30, 20_000: 0.75 * 20_000 * 2 * (3*14336 + 4*4096)} {
-		b := planByScheme(d, h100, Settings{Rule: Measured, Utilization: 1, BlockSize: 16, MaxTokens: tokens, MaxSeqs: 1})
+	for tokens, margin := range map[int]float64{
+		16:     1 << 30,
+		20_000: 0.75 * 20_000 * 2 * (3*14336 + 4*4096),
+	} {
+		b := planByScheme(d, h100, Settings{
+			Rule:        Measured,
+			Utilization: 1,
+			BlockSize:   16,
+			MaxTokens:   tokens,
+			MaxSeqs:     1,
+		})
 		expect.Near(t, "the margin", b.Total-b.Usable, 0.5e9+margin)
 	}
+
 	s := Settings{Drafter: d.Drafter(latency.Draft{Method: "eagle", Tokens: 1})}
 	expect.Same(t, "a draft layer and its head, in millions of weights", math.Round(s.draftWeightBytes(d)/2e6), 42+176+34+131)
 	quantized := mustDeploy(t, "llama-3.1-8b", "int4", work.Sole())
 	beside := Settings{Drafter: quantized.Drafter(latency.Draft{Method: "eagle", Tokens: 1})}
 	expect.Near(t, "beside a quantized target", beside.draftWeightBytes(quantized), s.draftWeightBytes(d))
+
 	expect.Near(t, "padding", paddingFactor(100, 64), 1.28)
 }
 
 func TestAModelThatDoesNotFitIsToldHowItWould(t *testing.T) {
 	d, h100 := mustDeploy(t, "llama-3.1-8b", "", work.Sole()), mustFindGPU(t, "h100-sxm")
 	s := Settings{Utilization: 0.1, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1}
+
 	short := newShortage(d, h100, s, planByScheme(d, h100, s))
 	expect.Says(t, "one GPU", short, "does not fit on one h100-sxm*GB (16.1 for weights)")
 	expect.Says(t, "several GPUs", short.describe(6), "on 6 × h100-sxm*GB on each")
 	expect.Same(t, "utilization", short.Utilization, 0.9)
+
 	// Beside the runtime, 100 states of 16,384 bytes fit, and at most half of the memory may go to them.
 	small := &hardware.GPU{Memory: 1 + 100*16384}
 	expect.Same(t, "sequences", Sequences(hybridDeployment(work.Sole()), small, Settings{Scheme: Reserved, Utilization: 1, ReserveBytes: 1, BlockSize: 16, MaxSeqs: 256}), 32)

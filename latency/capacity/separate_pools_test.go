@@ -11,12 +11,21 @@ import (
 func TestSeparatePoolsShareTheMemory(t *testing.T) {
 	plan := func(model string, pools Pools) (Breakdown, *work.Deployment) {
 		d, g := mustDeploy(t, model, "", work.Layout{TP: 1, DP: 1, PP: 1, ExpertTP: 1, ExpertEP: 1}), mustFindGPU(t, "h200-sxm")
-		b, err := Plan(d, g, Settings{Rule: Static, Scheme: Separate, Pools: pools, Utilization: 0.9, BlockSize: 1, MaxTokens: 8192, MaxSeqs: 2048})
+		b, err := Plan(d, g, Settings{
+			Rule:        Static,
+			Scheme:      Separate,
+			Pools:       pools,
+			Utilization: 0.9,
+			BlockSize:   1,
+			MaxTokens:   8192,
+			MaxSeqs:     2048,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return b, d
 	}
+
 	// Gemma 4 31B has 10 layers of full attention with 8 KiB per token, and 50 windows with 16 KiB.
 	for _, c := range []struct {
 		ratio, tokenKiB float64
@@ -27,15 +36,18 @@ func TestSeparatePoolsShareTheMemory(t *testing.T) {
 			t.Errorf("ratio %v: %+v, want %v KiB per token", c.ratio, b, c.tokenKiB)
 		}
 	}
+
 	b, d := plan("qwen3.6-35b-a3b", Pools{StateRatio: 0.9})
 	state := Kinds(d)[0].Bytes * float64(Kinds(d)[0].Count)
 	if b.States > 0.9*b.Cache || b.States+2*state < 0.9*b.Cache || b.States != float64(b.Layout.States+1)*state {
 		t.Errorf("%d states take %.0f bytes beside %.0f of KV cache, want 0.9 times that", b.Layout.States, b.States, b.Cache)
 	}
+
 	fixed, _ := plan("qwen3.6-35b-a3b", Pools{StateRatio: 0.9, States: 10})
 	if fixed.Layout.States != 10 || math.Abs(fixed.States+fixed.Cache-b.States-b.Cache) > 1 {
 		t.Errorf("10 states: %+v, want the rest of the memory as KV cache", fixed)
 	}
+
 	if b, _ = plan("qwen3-8b", Pools{WindowRatio: 0.8, StateRatio: 0.9}); b.Layout != nil {
 		t.Errorf("full attention has the layout %+v", b.Layout)
 	}

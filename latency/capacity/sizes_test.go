@@ -18,11 +18,18 @@ func TestMXFP4ExpertsArePaddedAsTheirKernelNeeds(t *testing.T) {
 	// A quarter of an expert of gpt-oss is 720 wide, and its input 2,880.
 	const usual = 768.0 / 720 * 3072 / 2880
 	const triton = (2*2944.0/2880*1536/1440 + usual) / 3
+
 	for _, c := range []struct {
 		rule                Rule
 		generation, weights string
 		want                float64
-	}{{OfAll, "hopper", "", triton}, {Measured, "hopper", "", triton}, {Static, "hopper", "", usual}, {OfAll, "blackwell", "", usual}, {OfAll, "hopper", "bf16", 1}} {
+	}{
+		{OfAll, "hopper", "", triton},
+		{Measured, "hopper", "", triton},
+		{Static, "hopper", "", usual},
+		{OfAll, "blackwell", "", usual},
+		{OfAll, "hopper", "bf16", 1},
+	} {
 		d := mustDeploy(t, "gpt-oss-120b", c.weights, sharedBy(4, 1))
 		expect.Near(t, c, (&Settings{Rule: c.rule}).expertPadding(d, &hardware.GPU{Generation: c.generation}), c.want)
 	}
@@ -30,7 +37,11 @@ func TestMXFP4ExpertsArePaddedAsTheirKernelNeeds(t *testing.T) {
 
 func TestTheFullestStageHasTheMostLayersAndAnEmbedding(t *testing.T) {
 	const layer, embedding = 2 * (2*4096*4096 + 2*4096*1024 + 3*4096*14336), 2 * 128256 * 4096 // bytes of Llama 3.1 8B
-	for stages, want := range map[int]float64{1: 32*layer + 2*embedding, 2: 16*layer + embedding, 3: 11*layer + embedding} {
+	for stages, want := range map[int]float64{
+		1: 32*layer + 2*embedding,
+		2: 16*layer + embedding,
+		3: 11*layer + embedding,
+	} {
 		got := Weights(mustDeploy(t, "llama-3.1-8b", "", sharedBy(2, stages)))
 		expect.Same(t, stages, fmt.Sprintf("%.3f", got/(want/2)), "1.000") // apart from the norms
 	}
@@ -40,8 +51,10 @@ func TestADraftModelAddsItsLayersAndAProjection(t *testing.T) {
 	d := mustDeploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
 	s := Settings{Utilization: 1, BlockSize: 16, ReserveBytes: 1}
 	plain := divideMemory(d, mustFindGPU(t, "h100-sxm"), s, reserveNoWindow, 1)
+
 	s.Drafter = d
 	both := divideMemory(d, mustFindGPU(t, "h100-sxm"), s, reserveNoWindow, 1)
+
 	expect.Near(t, "weights", both.Weights-plain.Weights, layerWeightBytes(d, 1)+2*(2*4096)*4096)
 	expect.Near(t, "cache", both.TokenBytes, 2*plain.TokenBytes)
 }
@@ -50,6 +63,7 @@ func TestWindowsUpTo4096TokensAreReservedWithABlockMore(t *testing.T) {
 	for window, want := range map[int]bool{0: false, 1: true, 4096: true, 4097: false} {
 		expect.Same(t, window, hasSmallWindow(&arch.Attention{Window: window}), want)
 	}
+
 	// Twelve layers of gpt-oss have a window of 128. A GPU has half of them, and 4 of their 8 KV heads of 64.
 	const tokenBytes = 6 * 4 * 64 * 2 * 2
 	expect.Near(t, "10 sequences", reservedStateBytes(mustDeploy(t, "gpt-oss-20b", "", sharedBy(2, 2)), 16, 10, hasSmallWindow), 10*(128+16)*tokenBytes)
@@ -58,6 +72,7 @@ func TestWindowsUpTo4096TokensAreReservedWithABlockMore(t *testing.T) {
 func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
 	d := mustDeploy(t, "llama-3.1-8b", "", sharedBy(1, 1))
 	g := &hardware.GPU{Memory: Weights(d) + 1e9 + 10e9}
+
 	for _, c := range []struct {
 		settings Settings
 		cache    float64
@@ -70,6 +85,7 @@ func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
 		c.settings.ReserveBytes, c.settings.BlockSize = 1e9, 16
 		expect.Near(t, c, divideMemory(d, g, c.settings, reserveNoWindow, 1).Cache, c.cache)
 	}
+
 	for blocks, fits := range map[float64]bool{1.9: false, 2.1: true} {
 		g.Memory = Weights(d) + 1e9 + blocks*16*(128<<10)
 		_, err := Plan(d, g, Settings{Utilization: 1, ReserveBytes: 1e9, BlockSize: 16})

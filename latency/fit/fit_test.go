@@ -22,6 +22,7 @@ func measuredLog(t testing.TB) []Logged {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	log, err := ReadPassLog(f.Name(), f)
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +37,7 @@ func TestAMeasuredLogIsPredictedOutOfSample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if in, held := card.InSample, card.HeldOut.All; in.MAPE > 5.2 || math.Abs(card.Total-1) > 0.01 || held.MAPE > 6.5 || held.Count < 500 {
 		t.Errorf("in sample %+v, held out %+v", in, held)
 	}
@@ -62,6 +64,7 @@ func TestWeightsAreRecovered(t *testing.T) {
 		if i%3 == 0 {
 			p.AddPrefill(1+r.Int64N(2000), r.Int64N(4000))
 		}
+
 		s := Sample{Parts: SumsOf(&p)}
 		ms := s.Predict(want) * (1 + 0.02*r.NormFloat64())
 		if i%100 == 50 {
@@ -70,10 +73,12 @@ func TestWeightsAreRecovered(t *testing.T) {
 		log = append(log, Logged{Pass: p, StartMs: at, EndMs: at + ms})
 		at += ms
 	}
+
 	card, err := PassLog(log, SumsBase)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for j, w := range card.Weights {
 		if math.Abs(w/want[j]-1) > 0.1 {
 			t.Errorf("%s: %v, want %v", card.Parts[j], w, want[j])
@@ -94,6 +99,7 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 			p.Low = append(p.Low, rapid.Float64Range(0, 0.5).Draw(t, "low"))
 			p.High = append(p.High, rapid.Float64Range(0.5, 3).Draw(t, "high"))
 		}
+
 		var samples []Sample
 		trust := make([]float64, 12)
 		for i := range trust {
@@ -103,8 +109,10 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 			}
 			samples, trust[i] = append(samples, s), 1
 		}
+
 		normal, right := normalEquations(samples, measuredValues(samples), trust, p)
 		w := solveBounded(normal, right, p.Low, p.High)
+
 		loss := func(v []float64) float64 {
 			sum := 0.0
 			for j := range v {
@@ -115,6 +123,7 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 			}
 			return sum
 		}
+
 		best := loss(w)
 		for j := range w {
 			for _, h := range []float64{-1e-4, 1e-4} {
@@ -130,6 +139,7 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 
 func TestFoldsAreContiguous(t *testing.T) {
 	folds := Blocks(103, 5)
+
 	for i := 1; i < len(folds); i++ {
 		if d := folds[i] - folds[i-1]; d != 0 && d != 1 {
 			t.Fatalf("fold %d after %d", folds[i], folds[i-1])
@@ -149,10 +159,12 @@ func TestCardsRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	again, err := ReadCard("card.json", text)
 	if err != nil || again.Weights[0] != card.Weights[0] || again.Domain != card.Domain || again.Revision != RooflineRevision {
 		t.Errorf("%+v, %v", again, err)
 	}
+
 	for _, bad := range []string{`{}`, `{"schema":"reprise.latency","version":1}`, `{"schema":"reprise.latency","version":1,"parts":["a"],"weights":[-1]}`, `[`} {
 		if _, err := ReadCard("bad.json", []byte(bad)); err == nil || !strings.HasPrefix(err.Error(), "bad.json:") {
 			t.Errorf("%s: %v", bad, err)
@@ -181,15 +193,18 @@ func TestSumsPriceStretches(t *testing.T) {
 	m := &Sums{Weights: []float64{1, 0.1, 0.001, 0.2, 0.003}}
 	p := latency.Pass{DecodeSeqs: 3, DecodeNew: 3, DecodeContext: 50}
 	dst := make([]float64, 5)
+
 	if err := m.Decodes(&p, dst); err != nil {
 		t.Fatal(err)
 	}
+
 	for i, got := range dst {
 		if d, err := m.Cost(&p); err != nil || d.DecodeMs != got {
 			t.Errorf("pass %d: %v, want %+v, %v", i, got, d, err)
 		}
 		p.Advance(1)
 	}
+
 	if d, err := m.Cost(&latency.Pass{}); err != nil || d != (latency.Duration{}) {
 		t.Errorf("an empty pass costs %+v, %v", d, err)
 	}
@@ -209,11 +224,13 @@ func TestErrorsNameTheLine(t *testing.T) {
 
 func FuzzReadPassLog(f *testing.F) {
 	f.Add([]byte(`{"t_start_ns":1,"t_end_ns":4,"prefill":[[3,4]],"decode_reqs":1,"decode_ctx_sum":9}`))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		log, err := ReadPassLog("fuzz", bytes.NewReader(text))
 		if err != nil {
 			return
 		}
+
 		for i := range log {
 			if p := &log[i].Pass; p.PrefillPairs < 0 || log[i].Ms() < 0 {
 				t.Fatalf("%+v", log[i])

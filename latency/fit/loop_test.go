@@ -13,10 +13,14 @@ import (
 func TestNoiseDoesNotMoveAWeakKnob(t *testing.T) {
 	medians := func(v []float64) (list []Medians, _ error) {
 		for load := range 4 {
-			list = append(list, Medians{TTFTMs: 100*v[0] + 4*float64(load)*v[1], TPOTMs: 10 * v[0]})
+			list = append(list, Medians{
+				TTFTMs: 100*v[0] + 4*float64(load)*v[1],
+				TPOTMs: 10 * v[0],
+			})
 		}
 		return list, nil
 	}
+
 	for _, c := range []struct {
 		name           string
 		weak, noise    float64
@@ -31,6 +35,7 @@ func TestNoiseDoesNotMoveAWeakKnob(t *testing.T) {
 			loop.Measured[i].TTFTMs *= 1 + sign*c.noise
 			loop.Measured[i].TPOTMs *= 1 - sign*c.noise
 		}
+
 		found, err := loop.Solve()
 		if err != nil || math.Abs(found.Values[0]-1.3) > 0.02 || math.Abs(found.Values[1]-c.want) > c.accuracy {
 			t.Errorf("%s: %+v, %v; want 1.3 and %v", c.name, found, err, c.want)
@@ -51,16 +56,20 @@ func TestAGoldenSectionNarrowsInOnAMinimum(t *testing.T) {
 
 // linearLoop has one load point, whose TTFT is 100 ms at the priors and grows by so many ms over each knob's range.
 func linearLoop(measuredMs float64, spansMs ...float64) *Loop {
-	l := &Loop{Measured: []Medians{{TTFTMs: measuredMs}}, Simulate: func(v []float64) ([]Medians, error) {
-		ms := 100.0
-		for k, span := range spansMs {
-			if v[k] < 1 || v[k] > 3 {
-				return nil, errors.New("out of range")
+	l := &Loop{
+		Measured: []Medians{{TTFTMs: measuredMs}},
+		Simulate: func(v []float64) ([]Medians, error) {
+			ms := 100.0
+			for k, span := range spansMs {
+				if v[k] < 1 || v[k] > 3 {
+					return nil, errors.New("out of range")
+				}
+				ms += span * (v[k] - 3) / 2
 			}
-			ms += span * (v[k] - 3) / 2
-		}
-		return []Medians{{TTFTMs: ms}}, nil
-	}}
+			return []Medians{{TTFTMs: ms}}, nil
+		},
+	}
+
 	for range spansMs {
 		l.Knobs = append(l.Knobs, Knob{Prior: 3, Low: 1, High: 3})
 	}
@@ -72,6 +81,7 @@ func TestOneObservationIdentifiesTheStrongestKnobIfItMovesTwoPercent(t *testing.
 	expect.NoError(t, err)
 	expect.Same(t, "told and values", fmt.Sprintf("%v %.1f", found.Told, found.Values), "[false true false] [3.0 2.0 3.0]")
 	expect.Near(t, "its effect", found.Effects[1], 40.0/80)
+
 	for spanMs, want := range map[float64]error{1.9: errUnidentifiable, 2.1: nil} {
 		_, err := linearLoop(100, spanMs).Solve()
 		expect.Same(t, spanMs, err, want)
@@ -81,10 +91,16 @@ func TestOneObservationIdentifiesTheStrongestKnobIfItMovesTwoPercent(t *testing.
 func TestAStepThatOvershootsIsShortened(t *testing.T) {
 	// From the prior, the tangent points far beyond the cliff at 1.5.
 	ttft := func(v float64) float64 { return 100*v + 5000*max(0, v-1.5) }
-	l := Loop{Knobs: []Knob{{"a", 1, 0.5, 4.5}}, Measured: []Medians{{TTFTMs: ttft(1.53)}}, Simulate: func(v []float64) ([]Medians, error) {
-		return []Medians{{TTFTMs: ttft(v[0])}}, nil
-	}}
+	l := Loop{
+		Knobs:    []Knob{{"a", 1, 0.5, 4.5}},
+		Measured: []Medians{{TTFTMs: ttft(1.53)}},
+		Simulate: func(v []float64) ([]Medians, error) {
+			return []Medians{{TTFTMs: ttft(v[0])}}, nil
+		},
+	}
+
 	found, err := l.Solve()
+
 	expect.NoError(t, err)
 	expect.Same(t, "value", fmt.Sprintf("%.2f", found.Values[0]), "1.53")
 }
@@ -92,6 +108,7 @@ func TestAStepThatOvershootsIsShortened(t *testing.T) {
 func TestAFailedSimulationEndsTheFit(t *testing.T) {
 	whole, err := linearLoop(80, 40).Solve()
 	expect.NoError(t, err)
+
 	for failing := range whole.Runs {
 		l := linearLoop(80, 40)
 		simulate, runs := l.Simulate, 0
@@ -102,16 +119,23 @@ func TestAFailedSimulationEndsTheFit(t *testing.T) {
 			}
 			return simulate(v)
 		}
+
 		_, err := l.Solve()
 		expect.Says(t, failing, err, "failed")
 	}
 }
 
 func TestTimesThatAreProportionalToAKnobAreFitted(t *testing.T) {
-	l := Loop{Knobs: []Knob{{"a", 1, 0.5, 5.5}}, Measured: []Medians{{TPOTMs: 24}}, Simulate: func(v []float64) ([]Medians, error) {
-		return []Medians{{TPOTMs: 16 * v[0]}}, nil
-	}}
+	l := Loop{
+		Knobs:    []Knob{{"a", 1, 0.5, 5.5}},
+		Measured: []Medians{{TPOTMs: 24}},
+		Simulate: func(v []float64) ([]Medians, error) {
+			return []Medians{{TPOTMs: 16 * v[0]}}, nil
+		},
+	}
+
 	found, err := l.Solve()
+
 	expect.NoError(t, err)
 	expect.Same(t, "value", fmt.Sprintf("%.3f", found.Values[0]), "1.500")
 }

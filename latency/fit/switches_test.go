@@ -11,11 +11,16 @@ func TestAFrontEndNeedsTenRequestsThatMetNoQueue(t *testing.T) {
 	for count, want := range map[int]bool{9: false, 10: true} {
 		requests := func(front *latency.Front) (list []Request) {
 			for n := range int32(count) {
-				list = append(list, Request{ID: uint64(n), Prompt: 100, TTFTMs: 20 + front.At(n, 100)})
+				list = append(list, Request{
+					ID:     uint64(n),
+					Prompt: 100,
+					TTFTMs: 20 + front.At(n, 100),
+				})
 			}
 			return list
 		}
 		_, err := FrontEnd(requests(&latency.Front{Ms: 5}), func(f *latency.Front) ([]Request, error) { return requests(f), nil })
+
 		expect.Equal(t, count, err == nil, want)
 	}
 }

@@ -15,14 +15,21 @@ func TestGPUsMatchPublishedFigures(t *testing.T) {
 		name                              string
 		bf16, fp8, fp4, bandwidth, memory float64
 	}{
-		{"a100-sxm-80", 312, 0, 0, 2039, 85.1e9}, {"NVIDIA H100 80GB HBM3", 989, 1978, 0, 3350, 85.0e9}, {"h100_sxm", 989, 1978, 0, 3350, 85.0e9}, {"H200-SXM", 989, 1978, 0, 4800, 150.1e9},
-		{"b200-sxm", 2250, 4500, 9000, 7700, 191.5e9}, {"rtx-4090", 165, 330, 0, 1008, 25.25e9}, {"NVIDIA GeForce RTX 4090", 165, 330, 0, 1008, 25.25e9}, {"mi300x", 1307.4, 2614.9, 0, 5300, 206e9},
+		{"a100-sxm-80", 312, 0, 0, 2039, 85.1e9},
+		{"NVIDIA H100 80GB HBM3", 989, 1978, 0, 3350, 85.0e9},
+		{"h100_sxm", 989, 1978, 0, 3350, 85.0e9},
+		{"H200-SXM", 989, 1978, 0, 4800, 150.1e9},
+		{"b200-sxm", 2250, 4500, 9000, 7700, 191.5e9},
+		{"rtx-4090", 165, 330, 0, 1008, 25.25e9},
+		{"NVIDIA GeForce RTX 4090", 165, 330, 0, 1008, 25.25e9},
+		{"mi300x", 1307.4, 2614.9, 0, 5300, 206e9},
 	} {
 		g, err := Find(c.name)
 		if err != nil {
 			t.Error(err)
 			continue
 		}
+
 		got := [...]float64{g.BF16 / 1e12, g.FP8 / 1e12, g.FP4 / 1e12, g.Bandwidth / 1e9, g.Memory / 1e9}
 		want := [...]float64{c.bf16, c.fp8, c.fp4, c.bandwidth, c.memory / 1e9}
 		for i := range got {
@@ -52,9 +59,11 @@ func TestPeaksAreDense(t *testing.T) {
 func TestFormatsWithoutAUnitRunAtTheSpeedOfBF16(t *testing.T) {
 	a100, _ := Find("a100-sxm-80")
 	b200, _ := Find("b200-sxm")
+
 	if a100.Peak(precision.FP8Unit) != a100.BF16 || a100.Multiplies(precision.FP8) || !b200.Multiplies(precision.NVFP4) || b200.Peak(precision.FP4Unit) != b200.FP4 {
 		t.Error("wrong peaks for the A100 or B200")
 	}
+
 	if b200.Between(8) != b200.Link || b200.Between(16) != b200.RDMA {
 		t.Error("wrong link bandwidth for the B200")
 	}
@@ -66,10 +75,12 @@ func TestWrittenGPUsAreReadBack(t *testing.T) {
 	if err := WriteCSV(&text, want); err != nil {
 		t.Fatal(err)
 	}
+
 	got, err := ReadCSV("g.csv", text.Bytes())
 	if err != nil || len(got) != len(want) {
 		t.Fatal(len(got), err)
 	}
+
 	for i := range want {
 		if !reflect.DeepEqual(got[i], want[i]) {
 			t.Errorf("%+v, want %+v", got[i], want[i])
@@ -90,6 +101,7 @@ func TestInvalidGPUsAreRejected(t *testing.T) {
 			t.Errorf("%v, want %s", err, c.want)
 		}
 	}
+
 	if _, err := Find("h900"); err == nil || !strings.Contains(err.Error(), "unknown GPU \"h900\".\n  Use a known one, such as h100-") {
 		t.Error(err)
 	}
@@ -98,11 +110,13 @@ func TestInvalidGPUsAreRejected(t *testing.T) {
 // ReadCSV never panics, and an accepted GPU has a positive peak and bandwidth.
 func FuzzReadGPUs(f *testing.F) {
 	f.Add(gpusCSV)
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		gpus, err := ReadCSV("g.csv", text)
 		if err != nil {
 			return
 		}
+
 		for i := range gpus {
 			if g := &gpus[i]; !(g.Peak(precision.FP4Unit) > 0) || !(g.Bandwidth > 0) {
 				t.Errorf("%+v", g)

@@ -75,6 +75,7 @@ func TestARespelledGPUIsNeverAnother(t *testing.T) {
 			if rapid.Bool().Draw(t, "sized") {
 				text += fmt.Sprintf(" (%.1fGB)", c.memoryGiB*rapid.Float64Range(0.91, 1).Draw(t, "share"))
 			}
+
 			if g, err := Find(text); err == nil && g.Name != c.Name {
 				t.Fatalf("%q: %s, want %s", text, g.Name, c.Name)
 			}

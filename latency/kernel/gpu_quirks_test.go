@@ -38,6 +38,7 @@ func TestOnlyFlashAttention2LeavesAVerifiedSequenceUnsplit(t *testing.T) {
 func TestAComputeShareFollowsTheUnitThatMultiplies(t *testing.T) {
 	tables, err := BuiltIn().Over("own.csv", []byte("class,gpu,format,family,launch_us,compute,memory,side,source\ngemm,rtx-4080,bf16,,1,0.5,0.5,0,own\n"))
 	expect.NoError(t, err)
+
 	for _, c := range []struct {
 		class  work.Class
 		gpu    string

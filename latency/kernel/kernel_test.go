@@ -29,6 +29,7 @@ func TestConstantsHaveSourcesAndStayBelowPeak(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 	}
+
 	for _, r := range BuiltIn().messages {
 		if r.law.Source == "" || !(r.law.Efficiency > 0) || r.law.Efficiency > 1 || r.ranks < 2 {
 			t.Errorf("%+v", r)
@@ -44,6 +45,7 @@ func TestTheLawHasNoKink(t *testing.T) {
 		terms := l.Terms(&work.Op{Class: work.GEMM, Format: precision.BF16, FLOPs: flops, Weights: bytes}, g)
 		return terms.Ms()
 	}
+
 	if got := at(g.BF16/1e3, g.Bandwidth/1e3); math.Abs(got-math.Sqrt2) > 1e-12 {
 		t.Errorf("1 ms of each takes %v ms", got)
 	}
@@ -62,6 +64,7 @@ func TestEveryOperatorHasALawBelowPeak(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := work.GEMMOp(f, rapid.Float64Range(1, 1e5).Draw(t, "m"), rapid.Float64Range(1, 1e5).Draw(t, "n"), rapid.Float64Range(1, 1e5).Draw(t, "k"))
+
 		for c := range work.Classes {
 			o.Class = c
 			if c.Communicates() {
@@ -71,6 +74,7 @@ func TestEveryOperatorHasALawBelowPeak(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			terms := l.Terms(&o, g)
 			compute, memory := Limits(&o, g)
 			if l.Compute == 0 {
@@ -79,6 +83,7 @@ func TestEveryOperatorHasALawBelowPeak(t *testing.T) {
 			if l.Memory == 0 {
 				memory = 0
 			}
+
 			if ms := terms.Ms(); !(ms >= max(compute, memory)*(1-1e-12)) {
 				t.Fatalf("%s in %s on %s: %v ms, at full speed %v and %v", c, f.Name, g.Name, ms, compute, memory)
 			}
@@ -92,6 +97,7 @@ func TestBorrowedLawsAreFlagged(t *testing.T) {
 		if err != nil {
 			t.Skipf("%s: %v", name, err)
 		}
+
 		l, err := BuiltIn().Law(work.GEMM, &g, precision.BF16, "")
 		if err != nil || l.Borrowed != borrowed {
 			t.Errorf("%s: %+v, %v", name, l, err)
@@ -104,7 +110,13 @@ func TestWireBytesPerCollective(t *testing.T) {
 		class work.Class
 		ranks int
 		want  float64
-	}{{work.AllReduce, 4, 150}, {work.AllReduce, 2, 100}, {work.AllGather, 4, 75}, {work.ReduceScatter, 8, 87.5}, {work.Send, 2, 100}} {
+	}{
+		{work.AllReduce, 4, 150},
+		{work.AllReduce, 2, 100},
+		{work.AllGather, 4, 75},
+		{work.ReduceScatter, 8, 87.5},
+		{work.Send, 2, 100},
+	} {
 		if got := Wire(&work.Op{Class: c.class, Ranks: c.ranks, Message: 100}); got != c.want {
 			t.Errorf("%s over %d: %v, want %v", c.class, c.ranks, got, c.want)
 		}
@@ -133,16 +145,19 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 			Message: rapid.Float64Range(1, 1e9).Draw(t, "bytes"),
 		}
 		custom := rapid.Bool().Draw(t, "the engine's own kernel")
+
 		known := map[float64]float64{}
 		for i := range gpus {
 			g := &gpus[i]
-			if g.Domain < o.Ranks || custom && isGeForce(g) { // it cannot run that kernel
+			if g.Domain < o.Ranks || (custom && isGeForce(g)) { // it cannot run that kernel
 				continue
 			}
+
 			m, err := BuiltIn().Message(o.Class, g, o.Ranks, custom)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			ms := m.Ms(&o, g)
 			if other, ok := known[g.Link]; ok && (ms > 1.2*other || other > 1.2*ms) {
 				t.Fatalf("%s of %v bytes over %d %s: %v ms, %v ms on others with that link", o.Class, o.Message, o.Ranks, g.Name, ms, other)
@@ -153,12 +168,21 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 }
 
 func TestEveryCollectiveOverPCIeReachesAQuarterOfTheSlot(t *testing.T) {
-	for name, gbps := range map[string]float64{"t4": 4, "a40": 8, "l40s": 8, "rtx-4090": 8, "rtx-5090": 16, "rtx-pro-6000": 16, "h100-pcie": 16} {
+	for name, gbps := range map[string]float64{
+		"t4":           4,
+		"a40":          8,
+		"l40s":         8,
+		"rtx-4090":     8,
+		"rtx-5090":     16,
+		"rtx-pro-6000": 16,
+		"h100-pcie":    16,
+	} {
 		for _, class := range []work.Class{work.AllReduce, work.AllGather, work.ReduceScatter, work.AllToAll} {
 			for _, ranks := range []int{2, 4, 8, 16} {
 				o := work.Op{Class: class, Ranks: ranks, Message: 1e9}
 				m, err := BuiltIn().Collective(&o, mustFindGPU(t, name), true)
 				expect.NoError(t, err)
+
 				expect.Near(t, []any{name, class, ranks}, Wire(&o)/1e6/(m.Ms(&o, mustFindGPU(t, name))-m.LaunchMs), gbps)
 				expect.Says(t, name, m.Source, "rtx_pro_6000")
 			}
@@ -176,6 +200,7 @@ func TestAttentionEfficiencyIsSimilarWithinAGeneration(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			if isGeForce(&g) { // its share is of a halved peak
 				g.Generation += " GeForce"
 			}
@@ -193,9 +218,11 @@ func TestUserConstantsOverrideBuiltInOnes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if l, err := own.Law(work.GEMM, mustFindGPU(t, "h100-sxm"), precision.BF16, ""); err != nil || l.Source != "mine" || l.Memory != 0.25 {
 		t.Errorf("%+v, %v", l, err)
 	}
+
 	if _, err := BuiltIn().Over("own.csv", []byte(strings.Replace(text, "0.25", "1.25", 1))); err == nil || !strings.Contains(err.Error(), "own.csv:2: memory must be a fraction from 0 to 1, but is 1.25") {
 		t.Error(err)
 	}
@@ -204,6 +231,7 @@ func TestUserConstantsOverrideBuiltInOnes(t *testing.T) {
 func FuzzReadConstants(f *testing.F) {
 	f.Add(efficiencyCSV)
 	f.Add(messagesCSV)
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if laws, err := readLaws("f.csv", text); err == nil {
 			for _, r := range laws {
@@ -212,6 +240,7 @@ func FuzzReadConstants(f *testing.F) {
 				}
 			}
 		}
+
 		if rows, err := readMessages("f.csv", text); err == nil {
 			for _, r := range rows {
 				if r.law.Efficiency > 1 {
@@ -232,6 +261,7 @@ func TestVariantsOfDecodesFallBackOnTheGeneralLaw(t *testing.T) {
 		l, _ := tables.Law(work.DecodeAttention, &g, precision.BF16, family)
 		return l
 	}
+
 	general := law(BuiltIn(), "d128")
 	if mha := law(BuiltIn(), "d128-mha"); mha.Fill < 10*general.Fill {
 		t.Errorf("fill %v against %v: this kernel does not split sequences", mha.Fill, general.Fill)

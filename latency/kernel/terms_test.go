@@ -14,6 +14,7 @@ import (
 func TestSmallAttentionPaysForAWholeWave(t *testing.T) {
 	l := Law{Ramp: 2, Compute: 0.5}
 	expect.Same(t, "a ramp for each query", l.Pairs(10, 3, 6, 2), 16)
+
 	l.Fill = 4
 	expect.Near(t, "and a wave as large", l.Pairs(10, 3, 6, 2), 16*math.Pow(2, 0.25))
 	expect.Same(t, "extra keys", []float64{l.ExtraKeys(15, 3, 10, 0.5), l.ExtraKeys(25, 3, 10, 0.5)}, []float64{11, 6})
@@ -21,7 +22,11 @@ func TestSmallAttentionPaysForAWholeWave(t *testing.T) {
 	l.Fill = 0
 	g := mustFindGPU(t, "h100-sxm")
 	for class, wantMs := range map[work.Class]float64{work.ContextAttention: 4.4, work.LatentDecode: 2} {
-		o := work.Op{Class: class, FLOPs: g.Peak(precision.BF16Unit) / 1000, Shape: work.Shape{Pairs: 10, Seqs: 2, New: 3}}
+		o := work.Op{
+			Class: class,
+			FLOPs: g.Peak(precision.BF16Unit) / 1000,
+			Shape: work.Shape{Pairs: 10, Seqs: 2, New: 3},
+		}
 		expect.Near(t, class, l.Terms(&o, g).Compute, wantMs)
 	}
 }
@@ -36,13 +41,21 @@ func TestADispatchWaitsForTheSlowerOfLinkAndNetwork(t *testing.T) {
 
 func TestAKernelWithoutATableKeepsItsSpeedOnAFasterGPU(t *testing.T) {
 	h100, b200 := mustFindGPU(t, "h100-sxm"), mustFindGPU(t, "b200-sxm")
-	row := &lawRow{gpu: h100.Name, format: "bf16", law: Law{Compute: 0.5, Memory: 0.8, Side: 0.4}}
+	row := &lawRow{
+		gpu:    h100.Name,
+		format: "bf16",
+		law:    Law{Compute: 0.5, Memory: 0.8, Side: 0.4},
+	}
 	expect.Same(t, "at home", row.portedLaw(h100, precision.BF16, Law{}), row.law)
+
 	l := row.portedLaw(b200, precision.BF16, Law{Compute: 1, Memory: 1})
 	expect.Near(t, "FLOP/s", l.Compute*b200.Peak(precision.BF16Unit), 0.5*h100.Peak(precision.BF16Unit))
 	expect.Near(t, "bytes/s", (l.Memory+l.Side)*b200.Bandwidth, 1.2*h100.Bandwidth)
+
+	// The kernel is no faster than the GPU's usual one.
 	l = row.portedLaw(b200, precision.BF16, Law{Compute: 0.1, Memory: 0.2})
 	expect.Same(t, "no faster than the usual one", fmt.Sprint(l.Compute, l.Memory, l.Borrowed), "0.1 0.2 true")
+
 	for name, borrowed := range map[string]bool{"": false, "marlin": true} {
 		l, err := BuiltIn().Experts(b200, precision.NVFP4, name)
 		expect.NoError(t, err)

@@ -29,6 +29,7 @@ func withCard(t *testing.T, c *fit.Card) latency.Settings {
 	c.Schema, c.Version, c.Parts = fit.CardSchema, fit.CardVersion, make([]string, len(c.Weights))
 	c.Revision = fit.RooflineRevision
 	c.Settings, c.Deployment = new(s), &oneGPU
+
 	s.Model, s.Path = "fitted", filepath.Join(t.TempDir(), "fit.json")
 	writeCard(t, s.Path, c)
 	return s
@@ -44,6 +45,7 @@ func writeCard(t *testing.T, path string, c *fit.Card) {
 func pricesOf(t *testing.T, s latency.Settings) []float64 {
 	m, err := new(Loader).NewFor(s, oneGPU)
 	expect.NoError(t, err)
+
 	ranks, alone, ms := []latency.Pass{decodesOf(2, 100)}, make([]latency.Duration, 1), make([]float64, 2)
 	prompt, _ := m.Cost(new(promptOf(100, 0)))
 	step, _ := latency.Step(m, ranks)
@@ -53,11 +55,17 @@ func pricesOf(t *testing.T, s latency.Settings) []float64 {
 }
 
 func TestACorrectionMultipliesEveryPass(t *testing.T) {
-	s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{3}, Requests: &fit.RequestCard{RequestUs: 7000}})
+	s := withCard(t, &fit.Card{
+		Base:     fit.BaseFactor,
+		Weights:  []float64{3},
+		Requests: &fit.RequestCard{RequestUs: 7000},
+	})
+
 	plain := pricesOf(t, onHardware(s.GPU, s.ModelName))
 	for i, ms := range pricesOf(t, s) {
 		expect.Same(t, i, fmt.Sprintf("%.4f", ms/plain[i]), "3.0000")
 	}
+
 	m, err := new(Loader).NewFor(s, oneGPU)
 	expect.NoError(t, err)
 	expect.Same(t, "the front end", latency.FrontMs(m), 7)
@@ -74,6 +82,7 @@ func TestACorrectionMultipliesEveryPass(t *testing.T) {
 		c := new(Loader).Correction(other, d)
 		expect.Same(t, "applies, assumed, carried", fmt.Sprint(c.Applies, c.Assumed, c.Carried), want)
 	}
+
 	expect.Same(t, "files", []bool{modelname.SameFile("a/m/config.json", "b/m"), modelname.SameFile("a/config.json", "b/config.json")}, []bool{true, false})
 }
 
@@ -98,11 +107,21 @@ func TestTermsAreMeasuredForOneUseOfGraphs(t *testing.T) {
 
 func TestAFitIsRefusedWhereItsTimesWouldNotFollow(t *testing.T) {
 	for want, cards := range map[string][]*fit.Card{
-		"":                   {{Weights: []float64{0.001}}, {Weights: []float64{1000}, Requests: &fit.RequestCard{}}},
-		"must be one factor": {{Weights: []float64{0.0009}}, {Weights: []float64{1001}}, {Weights: []float64{1, 1}}},
-		"request_us":         {{Weights: []float64{1}, Requests: &fit.RequestCard{RequestUs: -1}}},
-		"prompt_token_us":    {{Weights: []float64{1}, Requests: &fit.RequestCard{PromptTokenUs: 3e9}}},
-		"with 1 weights":     {{Base: baseSums, Weights: []float64{1}}, {Base: baseRoofline, Weights: []float64{1}}},
+		"": {
+			{Weights: []float64{0.001}},
+			{Weights: []float64{1000}, Requests: &fit.RequestCard{}},
+		},
+		"must be one factor": {
+			{Weights: []float64{0.0009}},
+			{Weights: []float64{1001}},
+			{Weights: []float64{1, 1}},
+		},
+		"request_us":      {{Weights: []float64{1}, Requests: &fit.RequestCard{RequestUs: -1}}},
+		"prompt_token_us": {{Weights: []float64{1}, Requests: &fit.RequestCard{PromptTokenUs: 3e9}}},
+		"with 1 weights": {
+			{Base: baseSums, Weights: []float64{1}},
+			{Base: baseRoofline, Weights: []float64{1}},
+		},
 	} {
 		for _, c := range cards {
 			c.Base = cmp.Or(c.Base, fit.BaseFactor)
@@ -110,10 +129,15 @@ func TestAFitIsRefusedWhereItsTimesWouldNotFollow(t *testing.T) {
 			expect.Says(t, c.Weights, err, want)
 		}
 	}
-	s := withCard(t, &fit.Card{Base: baseSums, Weights: make([]float64, len(fit.SumParts))})
+
+	s := withCard(t, &fit.Card{
+		Base:    baseSums,
+		Weights: make([]float64, len(fit.SumParts)),
+	})
 	for want, change := range map[string]func(*latency.Settings){
-		"": func(*latency.Settings) {}, "this run has llama-3.1-8b on h200": func(s *latency.Settings) { s.GPU = "h200-sxm" },
-		"Only a fitted correction": func(s *latency.Settings) { s.Engine = "vllm" },
+		"":                                  func(*latency.Settings) {},
+		"this run has llama-3.1-8b on h200": func(s *latency.Settings) { s.GPU = "h200-sxm" },
+		"Only a fitted correction":          func(s *latency.Settings) { s.Engine = "vllm" },
 	} {
 		other := s
 		change(&other)
@@ -126,25 +150,34 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 	s := onHardware("h100-sxm", "llama-3.1-8b")
 	loop, err := NewInLoop(s, oneGPU)
 	expect.NoError(t, err)
+
 	var values []float64
 	for _, k := range loop.Knobs() {
 		values = append(values, k.Prior)
 		expect.Same(t, k.Name, k.Low < k.Prior && k.Prior < k.High, true)
 	}
+
 	prior := loop.setup.Factors
 	expect.Same(t, "at the priors", loop.factors(values), prior)
 	expect.Near(t, "µs of a request", loop.RequestUs(values), 1000*loop.setup.FrontMs)
+
 	values[2] *= 2 // decode attention
 	values[4] *= 1.5
 	f := loop.factors(values)
 	expect.Same(t, "ratios", fmt.Sprintf("%.2f %.2f %.2f", f[roofline.LatentDecode]/prior[roofline.LatentDecode], f[roofline.Compute]/prior[roofline.Compute], f[roofline.Memory]/prior[roofline.Memory]), "2.00 1.50 1.00")
 
-	card := loop.Card(&fit.Found{Values: values, Told: make([]bool, len(values)), Effects: slices.Repeat([]float64{0.25}, len(values))})
+	card := loop.Card(&fit.Found{
+		Values:  values,
+		Told:    make([]bool, len(values)),
+		Effects: slices.Repeat([]float64{0.25}, len(values)),
+	})
 	expect.Same(t, "an effect in %", card.Requests.Knobs[0].Effect, 25)
+
 	read, err := Fitted(card, "fit.json")
 	expect.NoError(t, err)
 	fitted, err := loop.Model(values)
 	expect.NoError(t, err)
+
 	a, _ := read.Cost(new(promptOf(100, 0)))
 	b, _ := fitted.Cost(new(promptOf(100, 0)))
 	expect.Same(t, "read back", fmt.Sprintf("%.4f %.4f", a.Ms(), latency.FrontMs(read)), fmt.Sprintf("%.4f %.4f", b.Ms(), loop.setup.FrontMs))
@@ -152,6 +185,7 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 	base, err := RooflineBase(s, oneGPU)
 	expect.NoError(t, err)
 	expect.Same(t, "the parts of a pass", fmt.Sprintf("%.4f", (&fit.Sample{Parts: base.Of(new(promptOf(100, 0)))}).Predict(base.Prior.Weights)), fmt.Sprintf("%.4f", pricesOf(t, s)[2]))
+
 	low, high := factorBounds(roofline.Factors{0.5, 2})
 	w := roofline.Widths
 	expect.Near(t, "below", low[0]*w[0]*w[0], 0.5)
@@ -160,7 +194,13 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 
 func TestJSONErrorsNameTheirLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.json")
-	for text, want := range map[string]string{" ": "the file is empty", "[\n1,\nnull]": "line 3: a list has null", "[\n\"a\"]": "line 2: the file cannot be a JSON string", "[\n\n\n1 2]": "line 4: the JSON is broken", "[1]": ""} {
+	for text, want := range map[string]string{
+		" ":            "the file is empty",
+		"[\n1,\nnull]": "line 3: a list has null",
+		"[\n\"a\"]":    "line 2: the file cannot be a JSON string",
+		"[\n\n\n1 2]":  "line 4: the JSON is broken",
+		"[1]":          "",
+	} {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 		expect.Says(t, text, readJSON(path, new([]int), "[1]"), want)
 	}
@@ -171,14 +211,17 @@ func TestAnAddedModelIsFoundByItsName(t *testing.T) {
 	t.Setenv("REPRISE_MODELS", path)
 	llama, err := Model("llama-3.1-8b")
 	expect.NoError(t, err)
+
 	for _, c := range [][2]string{{"ours", ""}, {"theirs", ""}, {"Ours", "already has a model"}, {"llama-3.1-8b", "already has a model"}} {
 		m := *llama
 		m.Name = c[0]
 		expect.Says(t, c[0], AddModel(path, &m), c[1])
 	}
+
 	found, err := Model("OURS")
 	expect.NoError(t, err)
 	expect.Same(t, "the model", fmt.Sprint(found.Name, found.SameShape(llama)), "ourstrue")
+
 	_, err = os.Stat(path + ".bak")
 	expect.Same(t, "a backup without need", err == nil, false)
 }
@@ -190,9 +233,11 @@ func TestServersSizePagesAndMemoryByTheModel(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, what, sglangPageSize(m, &hardware.GPU{Generation: generation}), want)
 	}
+
 	sparse, err := Model("deepseek-v3.2")
 	expect.NoError(t, err)
 	expect.Near(t, "FlashMLA's entry of 656 bytes", fp8Bytes(sparse, false), 656.0/576)
+
 	for layers, want := range map[int]float64{0: 1.1, 12: 1.05, 48: 0.9, 240: 0.8} {
 		expect.Near(t, layers, visionMemoryFactor(&arch.Model{Vision: arch.Vision{Layers: layers, Hidden: 1024}}), 0.95*min(want, 1.05))
 	}
@@ -200,8 +245,16 @@ func TestServersSizePagesAndMemoryByTheModel(t *testing.T) {
 
 	window, full := capacity.Group{Kind: capacity.Window, BlockSize: 64}, capacity.Group{Kind: capacity.Full, BlockSize: 128}
 	b := &capacity.Breakdown{
-		Blocks: 7, BlockBytes: 2e6, Usable: 70e9, Weights: 16e9, Activations: 3e9, Runtime: 1e9, Positions: 0.5e9, States: 4e9, Cache: 45.5e9,
-		Layout: &capacity.Layout{Groups: []capacity.Group{window, window, full}},
+		Blocks:      7,
+		BlockBytes:  2e6,
+		Usable:      70e9,
+		Weights:     16e9,
+		Activations: 3e9,
+		Runtime:     1e9,
+		Positions:   0.5e9,
+		States:      4e9,
+		Cache:       45.5e9,
+		Layout:      &capacity.Layout{Groups: []capacity.Group{window, window, full}},
 	}
 	expect.Says(t, "explained", Explain(b, 16), "2 × window of 64 tokens and 1 × full attention of 128*2 MB*70.0 GB*weights 16.0*activations 3.0*runtime 1.0*angles 0.5*caches 4.0*45.5 GB")
 }

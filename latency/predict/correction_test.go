@@ -27,37 +27,55 @@ func unscaledModel(t *testing.T, l *Loader, s latency.Settings) latency.Model {
 }
 
 func TestACorrectionNamesTheMultipliersThatApply(t *testing.T) {
-	s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2, 3, 5, 7}, Data: "a.csv"})
+	s := withCard(t, &fit.Card{
+		Base:    fit.BaseFactor,
+		Weights: []float64{2, 3, 5, 7},
+		Data:    "a.csv",
+	})
 	carried := s
 	carried.Weights = "fp8"
 	describe := func(l *Loader, s latency.Settings) string {
 		m := unscaledModel(t, l, s).(correctedModel)
 		return m.Name() + "; " + m.Predicts()
 	}
+
 	const factorOnly = ", × 2 by fit.json*all forward passes take 2 times as long, as fitted to a.csv"
 	const withTerms = "base × 6, decodes × 10, prompts × 14 by fit.json*prefill 14.00 times, as fitted to a.csv"
 	expect.Says(t, "as measured", describe(&Loader{}, s), withTerms)
 	expect.Says(t, "carried", describe(&Loader{}, carried), withTerms)
 	expect.Says(t, "terms turned off", describe(&Loader{FactorOnly: true}, s), factorOnly)
+
 	s.ModelName = "llama-3.1-70b"
 	_, applies := unscaledModel(t, nil, s).(correctedModel)
 	expect.Same(t, "another model", applies, false)
 }
 
 func TestACorrectionNarrowsTheRangeOfTPOTOnlyWhereItMeasuredThat(t *testing.T) {
-	point := func(m fit.Medians) *fit.RequestCard { return &fit.RequestCard{Points: []fit.PointCard{{Measured: m}}} }
+	point := func(m fit.Medians) *fit.RequestCard {
+		return &fit.RequestCard{Points: []fit.PointCard{{Measured: m}}}
+	}
 	for i, c := range []struct {
 		requests *fit.RequestCard
 		gpu      string
 		narrows  bool
 	}{
-		{nil, "h100-sxm", true}, {&fit.RequestCard{}, "h100-sxm", true}, {point(fit.Medians{TPOTMs: 1}), "h100-sxm", true}, {point(fit.Medians{E2EMs: 1}), "h100-sxm", true},
-		{point(fit.Medians{TTFTMs: 1}), "h100-sxm", false}, {nil, "h200-sxm", false},
+		{nil, "h100-sxm", true},
+		{&fit.RequestCard{}, "h100-sxm", true},
+		{point(fit.Medians{TPOTMs: 1}), "h100-sxm", true},
+		{point(fit.Medians{E2EMs: 1}), "h100-sxm", true},
+		{point(fit.Medians{TTFTMs: 1}), "h100-sxm", false},
+		{nil, "h200-sxm", false},
 	} {
-		s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2}, Requests: c.requests})
+		s := withCard(t, &fit.Card{
+			Base:     fit.BaseFactor,
+			Weights:  []float64{2},
+			Requests: c.requests,
+		})
 		s.GPU = c.gpu
 		m := unscaledModel(t, &Loader{}, s).(correctedModel)
+
 		got, plain := m.Expect(1000, 10, 100), m.Model.Expect(1000, 10, 100)
+
 		expect.Same(t, i, fmt.Sprint(got[0] != plain[0], got[1:]), fmt.Sprint(c.narrows, plain[1:]))
 	}
 }
@@ -67,8 +85,16 @@ func TestAFittedTimePerRequestHoldsIfItWasFoundOrStated(t *testing.T) {
 		knob   fit.KnobCard
 		stated *float64
 		want   bool
-	}{{fit.KnobCard{Name: "request", Told: true}, nil, true}, {fit.KnobCard{Name: "request"}, nil, false}, {fit.KnobCard{Name: "request"}, new(1.0), true}, {fit.KnobCard{Name: "memory"}, nil, true}} {
-		card := &fit.Card{Settings: &latency.Settings{RequestUs: c.stated}, Requests: &fit.RequestCard{Knobs: []fit.KnobCard{c.knob}}}
+	}{
+		{fit.KnobCard{Name: "request", Told: true}, nil, true},
+		{fit.KnobCard{Name: "request"}, nil, false},
+		{fit.KnobCard{Name: "request"}, new(1.0), true},
+		{fit.KnobCard{Name: "memory"}, nil, true},
+	} {
+		card := &fit.Card{
+			Settings: &latency.Settings{RequestUs: c.stated},
+			Requests: &fit.RequestCard{Knobs: []fit.KnobCard{c.knob}},
+		}
 		expect.Same(t, i, (&Correction{Card: card}).replacesFront(), c.want)
 	}
 }
@@ -82,15 +108,21 @@ func TestAFitWhoseHardwareFileHasMovedIsKnownByTheFilesName(t *testing.T) {
 		l := new(Loader)
 		was := l.CorrectionOf(s).Settings
 		was.GPU, was.ModelName = c.gpu, c.model
+
 		got := l.Correction(s, oneGPU)
+
 		expect.Same(t, c, fmt.Sprint(got.Applies, got.Assumed), c.want)
 	}
 }
 
 func TestOnlyACorrectionTakesTheKeysOfTheRoofline(t *testing.T) {
 	correction := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2}})
-	sums := withCard(t, &fit.Card{Base: baseSums, Weights: make([]float64, len(fit.SumParts))})
+	sums := withCard(t, &fit.Card{
+		Base:    baseSums,
+		Weights: make([]float64, len(fit.SumParts)),
+	})
 	l := new(Loader)
+
 	takes := []bool{l.Takes(correction, "routing"), l.Takes(onHardware("h100-sxm", "llama-3.1-8b"), "routing"), l.Takes(sums, "routing"), l.Takes(sums, "gpu")}
 	expect.Same(t, "takes", takes, "[true true false true]")
 }
@@ -99,35 +131,55 @@ func TestAFitOfTheRooflineHasAWeightForEachGroupThatItsVersionKnew(t *testing.T)
 	ones := func(n roofline.Group) *fit.Card {
 		return &fit.Card{Base: baseRoofline, Weights: slices.Repeat([]float64{1}, int(n))}
 	}
-	for n, want := range map[roofline.Group]string{roofline.Eager: "weights, but needs", roofline.Eager + 1: "", roofline.Groups: "", roofline.Groups + 1: "weights, but needs"} {
+	for n, want := range map[roofline.Group]string{
+		roofline.Eager:      "weights, but needs",
+		roofline.Eager + 1:  "",
+		roofline.Groups:     "",
+		roofline.Groups + 1: "weights, but needs",
+	} {
 		_, err := new(Loader).NewFor(withCard(t, ones(n)), oneGPU)
 		expect.Says(t, n, err, want)
 	}
+
 	c := ones(roofline.Groups)
 	c.Requests = &fit.RequestCard{RequestUs: 7000}
 	expect.Near(t, "the time of a request", latency.FrontMs(modelOf(t, nil, withCard(t, c))), 7)
+
 	c.Front = &latency.Front{Ms: 9}
 	expect.Near(t, "a logged front end", latency.FrontMs(modelOf(t, nil, withCard(t, c))), 9)
 }
 
 func TestAFitIsDescribedByItsWeightsAndItsErrors(t *testing.T) {
-	c := &fit.Card{Base: baseRoofline, Parts: []string{"a", "b"}, Weights: []float64{2, 0.5}, Data: "x", Requests: &fit.RequestCard{InSample: fit.Errors{MAPE: 1}}}
+	c := &fit.Card{
+		Base:     baseRoofline,
+		Parts:    []string{"a", "b"},
+		Weights:  []float64{2, 0.5},
+		Data:     "x",
+		Requests: &fit.RequestCard{InSample: fit.Errors{MAPE: 1}},
+	}
 	expect.Same(t, "formula", Formula(c), "a × 2, b × 0.5")
 	expect.Same(t, "one load point", describeFit(c), "what requests of x saw; medians ±1.0 % in sample")
+
 	c.Requests.HeldOut = fit.Errors{Count: 1, MAPE: 3}
 	expect.Says(t, "several", describeFit(c), "in sample, ±3.0 % on load points held out")
 }
 
 func TestTheTermsApplyWhereverTheFactorDoes(t *testing.T) {
-	s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2, 3, 5, 7}})
+	s := withCard(t, &fit.Card{
+		Base:    fit.BaseFactor,
+		Weights: []float64{2, 3, 5, 7},
+	})
 	drafting := oneGPU
 	drafting.Draft = latency.Draft{Method: "eagle", Tokens: 2}
 	c := new(Loader).Correction(s, drafting)
 	expect.Same(t, "terms, measured", fmt.Sprint(c.Terms(), c.Measured()), "[3 5 7] false")
+
 	drafting.TensorParallel = 2
 	expect.Same(t, "another layout", new(Loader).Correction(s, drafting).Terms(), "[3 5 7]")
+
 	s.GPU = "h200-sxm"
 	expect.Same(t, "another GPU", new(Loader).Correction(s, oneGPU).Terms(), "[3 5 7]")
+
 	s.ModelName = "llama-3.1-70b"
 	expect.Same(t, "another model", new(Loader).Correction(s, oneGPU).Terms(), "[1 1 1]")
 }

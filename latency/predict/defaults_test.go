@@ -36,14 +36,23 @@ func TestSGLangReservesMemoryForChunksGraphsAndBuffers(t *testing.T) {
 		{20, 2, 400, 2048, work.DeepEP, 512 + 3072 + 256 + 800 + 3600 + 2048},
 		{4, 1, 100, 2048, work.Gather, 0.9 * 4096},
 	} {
-		d := &work.Deployment{Layout: work.Layout{TP: 1, DP: c.dp, PP: 1}, Exchange: c.exchange}
+		d := &work.Deployment{
+			Layout:   work.Layout{TP: 1, DP: c.dp, PP: 1},
+			Exchange: c.exchange,
+		}
 		expect.Same(t, c, fmt.Sprintf("%.3f", staticFraction(&hardware.GPU{Memory: c.gib * (1 << 30)}, d, c.graph, c.chunk)), fmt.Sprintf("%.3f", 1-c.reserveMiB/1024/c.gib))
 	}
+
 	for _, c := range []struct {
 		rules               string
 		tp, dp, seqs, graph int
 	}{
-		{"sglang-1.0", 3, 1, 9, 100}, {"sglang-1.0", 4, 1, 9, 500}, {"sglang-1.0", 1, 4, 9, 9}, {"sglang-1.0", 1, 4, 0, 500}, {"sglang-1.0", 1, 2, 999, 100}, {"sglang-0.5", 1, 4, 9, 500},
+		{"sglang-1.0", 3, 1, 9, 100},
+		{"sglang-1.0", 4, 1, 9, 500},
+		{"sglang-1.0", 1, 4, 9, 9},
+		{"sglang-1.0", 1, 4, 0, 500},
+		{"sglang-1.0", 1, 2, 999, 100},
+		{"sglang-0.5", 1, 4, 9, 500},
 	} {
 		expect.Same(t, c, (&serverDefaults{ruleSet: c.rules}).maxDecodeGraph(gpuTier{maxGraphSeqs: [2]int{100, 500}}, work.Layout{TP: c.tp, DP: c.dp, PP: 1}, c.seqs), c.graph)
 	}
@@ -56,11 +65,16 @@ func TestSomeEnginesKeepASparseCacheInFP8ByDefault(t *testing.T) {
 		attention                  arch.Attention
 		want                       bool
 	}{
-		{"vllm", "glm_moe_dsa", "blackwell", sparse, true}, {"vllm", "glm5_next", "blackwell", sparse, true},
-		{"vllm", "glm5_next", "hopper", sparse, false}, {"vllm", "other", "blackwell", sparse, false},
+		{"vllm", "glm_moe_dsa", "blackwell", sparse, true},
+		{"vllm", "glm5_next", "blackwell", sparse, true},
+		{"vllm", "glm5_next", "hopper", sparse, false},
+		{"vllm", "other", "blackwell", sparse, false},
 		{"vllm", "glm5_next", "blackwell", arch.Attention{Latent: sparse.Latent}, false},
-		{"sglang", "other", "blackwell-consumer", sparse, true}, {"sglang", "other", "cdna4", sparse, true}, {"sglang", "muse_spark", "hopper", arch.Attention{}, true},
-		{"sglang", "other", "hopper", sparse, false}, {"sglang", "hy_v4", "blackwell", sparse, false},
+		{"sglang", "other", "blackwell-consumer", sparse, true},
+		{"sglang", "other", "cdna4", sparse, true},
+		{"sglang", "muse_spark", "hopper", arch.Attention{}, true},
+		{"sglang", "other", "hopper", sparse, false},
+		{"sglang", "hy_v4", "blackwell", sparse, false},
 		{"sglang", "other", "blackwell", arch.Attention{Index: sparse.Index}, false},
 	} {
 		m := &arch.Model{Type: c.model, Layers: []arch.Layer{{Attention: c.attention}}}
@@ -86,10 +100,16 @@ func TestOnlyTheServersOwnMethodOrANamedOneLeavesGatheringWithinANode(t *testing
 	} {
 		s := onHardware(c.gpu, "deepseek-v3")
 		s.AllExpertGPUs, s.AllToAll, s.TwoBatches = true, c.key, c.twoBatches
-		w, err := Deployment(s, latency.Deployment{Backend: c.backend, TensorParallel: c.tp, DataParallel: c.dp})
+
+		w, err := Deployment(s, latency.Deployment{
+			Backend:        c.backend,
+			TensorParallel: c.tp,
+			DataParallel:   c.dp,
+		})
 		expect.NoError(t, err)
 		expect.Same(t, c, w.Exchange, c.want)
 	}
+
 	for key, want := range map[string]string{"": "", "deepep_low_latency": "", "auto": "two_batch_overlap", "x": "all2all_backend"} {
 		var p setting.Problems
 		validateExchange(latency.Settings{AllToAll: key, TwoBatches: true}, &p)
@@ -103,9 +123,15 @@ func TestAConnectorKeepsTheExtensibleCacheOnlyInARack(t *testing.T) {
 		domain     int
 		connector  bool
 		want       capacity.Rule
-	}{{"blackwell", 9, true, capacity.Measured}, {"blackwell", 8, true, capacity.OfAll}, {"hopper", 72, true, capacity.OfAll}, {"hopper", 8, false, capacity.Measured}} {
+	}{
+		{"blackwell", 9, true, capacity.Measured},
+		{"blackwell", 8, true, capacity.OfAll},
+		{"hopper", 72, true, capacity.OfAll},
+		{"hopper", 8, false, capacity.Measured},
+	} {
 		expect.Same(t, c, serverDefaults{memoryRule: capacity.Measured}.forGPU(&hardware.GPU{Generation: c.generation, Domain: c.domain}, c.connector).memoryRule, c.want)
 	}
+
 	expect.Same(t, "SGLang", serverDefaults{memoryRule: capacity.Static}.forGPU(&hardware.GPU{}, true).memoryRule, capacity.Static)
 }
 
@@ -116,9 +142,13 @@ func TestSGLangsPageFollowsTheAttention(t *testing.T) {
 		attention arch.Attention
 		want      int
 	}{
-		{"", arch.Attention{Compression: arch.Compression{Ratio: 4}}, 256}, {"minimax_m3", arch.Attention{Index: index}, 128}, {"minimax_m3", arch.Attention{}, 64},
-		{"", arch.Attention{Index: index, Latent: &arch.Latent{}}, 4 * 64}, {"", arch.Attention{Index: index}, 64},
-		{"", arch.Attention{HeadDim: 256}, 64}, {"", arch.Attention{HeadDim: 257}, 1},
+		{"", arch.Attention{Compression: arch.Compression{Ratio: 4}}, 256},
+		{"minimax_m3", arch.Attention{Index: index}, 128},
+		{"minimax_m3", arch.Attention{}, 64},
+		{"", arch.Attention{Index: index, Latent: &arch.Latent{}}, 4 * 64},
+		{"", arch.Attention{Index: index}, 64},
+		{"", arch.Attention{HeadDim: 256}, 64},
+		{"", arch.Attention{HeadDim: 257}, 1},
 	} {
 		m := &arch.Model{Type: c.model, Layers: []arch.Layer{{Attention: c.attention}}}
 		expect.Same(t, i, sglangPageSize(m, &hardware.GPU{Generation: "blackwell"}), c.want)
@@ -132,13 +162,24 @@ func TestCurrentSGLangPaysTheHostOnceForAllDraftsInAGraph(t *testing.T) {
 		serial        bool
 		want          float64
 	}{
-		{"sglang-1.0", "mtp", nil, false, 2}, {"sglang-1.0", "eagle", new(8), false, 2}, {"sglang-1.0", "ngram", nil, false, 8},
-		{"sglang-1.0", "mtp", new(0), false, 8}, {"sglang-1.0", "mtp", nil, true, 8}, {"sglang-0.5", "mtp", nil, false, 8},
+		{"sglang-1.0", "mtp", nil, false, 2},
+		{"sglang-1.0", "eagle", new(8), false, 2},
+		{"sglang-1.0", "ngram", nil, false, 8},
+		{"sglang-1.0", "mtp", new(0), false, 8},
+		{"sglang-1.0", "mtp", nil, true, 8},
+		{"sglang-0.5", "mtp", nil, false, 8},
 	} {
 		made := roofline.Setup{Engine: roofline.Engine{Name: "sglang"}}
 		made.Factors[roofline.Drafting] = 8
-		d := latency.Deployment{Backend: "sglang", Rules: c.rules, Serial: c.serial, Draft: latency.Draft{Method: c.method, Tokens: 3}}
+		d := latency.Deployment{
+			Backend: "sglang",
+			Rules:   c.rules,
+			Serial:  c.serial,
+			Draft:   latency.Draft{Method: c.method, Tokens: 3},
+		}
+
 		applyCurrentSGLang(latency.Settings{GraphTokens: c.graphs}, d, &made)
+
 		expect.Near(t, c, made.Factors[roofline.Drafting], c.want)
 	}
 }
@@ -149,14 +190,17 @@ func TestExpertsInTheHostAndTheirCopiesMustExist(t *testing.T) {
 		experts latency.Experts
 		want    string
 	}{
-		{latency.Experts{InHost: 8, HostGBps: 3}, ""}, {latency.Experts{InHost: 9}, "at most the 8 experts"},
-		{latency.Experts{Redundant: 8, Placement: "balanced"}, ""}, {latency.Experts{Redundant: 9, Placement: "balanced"}, "at most 8 with expert_parallel_size 2"},
+		{latency.Experts{InHost: 8, HostGBps: 3}, ""},
+		{latency.Experts{InHost: 9}, "at most the 8 experts"},
+		{latency.Experts{Redundant: 8, Placement: "balanced"}, ""},
+		{latency.Experts{Redundant: 9, Placement: "balanced"}, "at most 8 with expert_parallel_size 2"},
 		{latency.Experts{InHost: 1}, "host_gbps"},
 	} {
 		s := onHardware("h200", "mixtral-8x7b")
 		s.AllExpertGPUs = true
 		d, err := Deployment(s, latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1})
 		expect.NoError(t, err)
+
 		expect.Says(t, i, placeExperts(d, &c.experts, 0), c.want)
 		if c.experts.HostGBps > 0 {
 			expect.Same(t, "the link", d.Placement.Host, 3e9)

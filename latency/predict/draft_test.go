@@ -13,6 +13,7 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 	for range 8 {
 		p.AddVerify(4, 2000)
 	}
+
 	for _, model := range []string{"llama-3.1-70b", "deepseek-v3", "qwen3.5-397b-a17b", "gpt-oss-120b"} {
 		price := func(method string, tokens int) float64 {
 			s, err := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }),
@@ -24,6 +25,7 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			cost, _ := m.Cost(&p)
 			step, _ := m.Step([]latency.Pass{p})
 			bulk, lines := []float64{0}, 0.0
@@ -35,12 +37,14 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 			}
 			return cost.Ms()
 		}
+
 		target := price("", 0)
 		setup, _ := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }), latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1})
 		host := setup.Engine.DraftMs * setup.Factors[roofline.Drafting]
 		if ms := price("ngram", 3); math.Abs(ms-target-host) > 1e-9 {
 			t.Errorf("%s: %v ms with n-grams, want %v and %v to verify", model, ms, target, host)
 		}
+
 		for _, method := range []string{"eagle", "mtp"} {
 			one, three := price(method, 1)-target-host, price(method, 3)-target-host
 			if one < 0.005*target || one > 0.1*target || three/one < 2.2 || three/one > 3 { // the first pass computes all verified tokens

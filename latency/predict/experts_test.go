@@ -17,11 +17,13 @@ func expertPassMs(model string, e *latency.Experts) (decode, mixed float64, err 
 	if err != nil {
 		return 0, 0, err
 	}
+
 	var p latency.Pass
 	for range 8 {
 		p.AddDecode(100)
 	}
 	first, _ := m.Cost(&p)
+
 	p.AddPrefill(300, 0)
 	second, err := m.Cost(&p)
 	return first.Ms(), second.Ms(), err
@@ -33,6 +35,7 @@ func TestPlacementDoesNotMatterUnderUniformRouting(t *testing.T) {
 	if err != nil || math.Abs(decode/wantDecode-1) > 1e-4 || math.Abs(mixed/wantMixed-1) > 1e-4 {
 		t.Errorf("%v and %v ms, want %v and %v: %v", decode, mixed, wantDecode, wantMixed, err)
 	}
+
 	// The prompt touches all experts: a rank reads 48 layers × 64 experts × 9.4 MB at 50 GB/s.
 	_, offloaded, err := expertPassMs("qwen3-30b-a3b", &latency.Experts{Placement: "round_robin", InHost: 128, HostGBps: 50})
 	if want := 48 * 64 * (3 * 2048 * 768 * 2) / 50e6; err != nil || math.Abs((offloaded-mixed)/want-1) > 1e-3 {
@@ -43,11 +46,16 @@ func TestPlacementDoesNotMatterUnderUniformRouting(t *testing.T) {
 func FuzzExpertFiles(f *testing.F) {
 	f.Add(`{"prefill": [[9, 1, 1, 1, 0, 0, 0, 0]]}`, `{"layers": [{"ranks": [[0, 1, 2, 3], [0, 4, 5, 6, 7]], "host": [7]}]}`)
 	f.Add(`{"decode": [[1, 1e-320, 0, 0, 0, 0, 0, 0]]}`, `{"layers": [{"ranks": [[], [0, 1, 2, 3, 4, 5, 6, 7]]}]}`)
+
 	f.Fuzz(func(t *testing.T, profile, placement string) {
-		e := latency.Experts{Profile: filepath.Join(t.TempDir(), "profile.json"), Placement: filepath.Join(t.TempDir(), "placement.json")}
+		e := latency.Experts{
+			Profile:   filepath.Join(t.TempDir(), "profile.json"),
+			Placement: filepath.Join(t.TempDir(), "placement.json"),
+		}
 		if os.WriteFile(e.Profile, []byte(profile), 0o666) != nil || os.WriteFile(e.Placement, []byte(placement), 0o666) != nil {
 			t.Fatal("cannot write the files")
 		}
+
 		if decode, mixed, err := expertPassMs("mixtral-8x7b", &e); (err == nil || decode != 0) && !(mixed > decode && decode > 0) {
 			t.Errorf("%v and %v ms: %v", decode, mixed, err)
 		}

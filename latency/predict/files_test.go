@@ -15,6 +15,7 @@ import (
 func TestATableOfPassesClampsRefusesOrAsksTheRooflineOutsideItsRange(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "passes.csv")
 	expect.NoError(t, os.WriteFile(path, []byte("decode_seqs,new_tokens,kv_read,time_ms\n1,0,10,5\n2,0,20,6\n0,10,0,70\n0,20,0,80\n"), 0o666))
+
 	price := func(s latency.Settings, tokens int64) (float64, error) {
 		cost, err := modelOf(t, nil, s).Cost(new(promptOf(tokens, 0)))
 		return cost.Ms(), err
@@ -27,17 +28,24 @@ func TestATableOfPassesClampsRefusesOrAsksTheRooflineOutsideItsRange(t *testing.
 		s.Model, s.Path, s.Outside = "table", path, outside
 		return s
 	}
+
 	rooflineMs, _ := price(onHardware("h100-sxm", "llama-3.1-8b"), 5)
 	clampedMs, _ := price(table(false, ""), 5)
 	for i, c := range []struct {
 		s  latency.Settings
 		ms float64
-	}{{table(true, ""), rooflineMs}, {table(true, "analytic"), rooflineMs}, {table(true, "clamp"), clampedMs}} {
+	}{
+		{table(true, ""), rooflineMs},
+		{table(true, "analytic"), rooflineMs},
+		{table(true, "clamp"), clampedMs},
+	} {
 		inside, err := price(c.s, 15)
 		expect.Same(t, i, fmt.Sprint(inside, err), "75 <nil>")
+
 		outside, _ := price(c.s, 5)
 		expect.Same(t, i, fmt.Sprintf("%.4f", outside), fmt.Sprintf("%.4f", c.ms))
 	}
+
 	_, err := price(table(true, "error"), 5)
 	expect.Same(t, "refused", err != nil, true)
 }
@@ -52,9 +60,11 @@ func TestADownloadedModelIsAddedOnceAndFoundByItsLastNameIfThatIsUnique(t *testi
 		downloaded.Name, downloaded.Source = id, hub.Scheme+id
 		return AddModel(path, &downloaded)
 	}
+
 	expect.NoError(t, add("us/ours", "llama-3.1-8b"))
 	expect.Says(t, "the same again", add("us/ours", "llama-3.1-8b"), "")
 	expect.Says(t, "another shape", add("us/ours", "qwen3-8b"), "already has a model")
+
 	found := func(name string) string {
 		if m, err := Model(name); err == nil {
 			return m.Name
@@ -62,6 +72,7 @@ func TestADownloadedModelIsAddedOnceAndFoundByItsLastNameIfThatIsUnique(t *testi
 		return "none"
 	}
 	expect.Same(t, "one", []string{found("us/ours"), found("OURS"), found("them/ours"), found("others")}, "[us/ours us/ours none none]")
+
 	expect.NoError(t, add("them/ours", "qwen3-8b"))
 	expect.Same(t, "two", []string{found("them/ours"), found("ours")}, "[them/ours none]")
 
@@ -69,6 +80,7 @@ func TestADownloadedModelIsAddedOnceAndFoundByItsLastNameIfThatIsUnique(t *testi
 	expect.Same(t, "built in", found(published), "llama-3.1-8b")
 	expect.NoError(t, add(published, "qwen3-8b"))
 	expect.Same(t, "the user's own repository comes first", found(published), published)
+
 	_, err := Model("us/ours@v2")
 	expect.Says(t, "a revision", err, "hf download us/ours config.json --revision v2")
 }
@@ -80,6 +92,7 @@ func TestAConfigIsNamedByItsFileOrFolder(t *testing.T) {
 	for _, file := range []string{"config.json", "small.json", "plain"} {
 		expect.NoError(t, os.WriteFile(filepath.Join(folder, file), []byte(config), 0o666))
 	}
+
 	for file, want := range map[string]string{"": "ours", "config.json": "ours", "small.json": "small", "plain": "plain"} {
 		m, err := Model(filepath.Join(folder, file))
 		expect.NoError(t, err)

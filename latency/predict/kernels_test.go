@@ -11,7 +11,10 @@ import (
 func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 	eager := func(s *latency.Settings) { s.GraphTokens = new(0) }
 	awq := func(s *latency.Settings) { s.LinearBackend = "awq" }
-	moe := func(name string) func(*latency.Settings) { return func(s *latency.Settings) { s.MoEBackend = name } }
+	moe := func(name string) func(*latency.Settings) {
+		return func(s *latency.Settings) { s.MoEBackend = name }
+	}
+
 	for _, c := range []struct {
 		gpu, model, engine string
 		decodes            int64
@@ -41,6 +44,7 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			cost, _ := m.Cost(&pass)
 			bulk := []float64{0}
 			if err := m.Decodes(&pass, bulk); err != nil || bulk[0] != cost.Ms() {
@@ -48,9 +52,11 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 			}
 			return cost.Ms()
 		}
+
 		s := rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName, s.Engine = c.gpu, c.model, c.engine })
 		usual := price(s)
 		c.change(&s)
+
 		if ratio := price(s) / usual; ratio < c.least || ratio > c.most {
 			t.Errorf("%+v: %v times as long", c, ratio)
 		}
@@ -94,6 +100,7 @@ func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
 			s.PromptGraphTokens = &tokens
 		}
 	}
+
 	for name, c := range map[string]struct {
 		gpu, model string
 		tokens     int64
@@ -129,6 +136,7 @@ func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
 		if c.change != nil {
 			c.change(&s, &d)
 		}
+
 		setup, err := Setup(s, d)
 		if err != nil {
 			t.Fatal(name, err)
@@ -137,6 +145,7 @@ func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
+
 		pass := promptOf(c.tokens, 0)
 		if launches := m.Parts(&pass)[roofline.Launches]; (launches == 0) != c.captured {
 			t.Errorf("%s: %v ms of launches", name, launches)
@@ -147,7 +156,12 @@ func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
 func TestINT8ActivationsSpeedUpPrefill(t *testing.T) {
 	var pass latency.Pass
 	pass.AddPrefill(4000, 0)
-	for gpu, want := range map[string][2]float64{"a100": {1.3, 1.7}, "rtx-3090": {1.6, 2.2}, "mi250x": {0.7, 1.1}} {
+
+	for gpu, want := range map[string][2]float64{
+		"a100":     {1.3, 1.7},
+		"rtx-3090": {1.6, 2.2},
+		"mi250x":   {0.7, 1.1},
+	} {
 		price := func(model string) float64 {
 			m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model }), singleRankVLLM)
 			if err != nil {
@@ -156,6 +170,7 @@ func TestINT8ActivationsSpeedUpPrefill(t *testing.T) {
 			cost, _ := m.Cost(&pass)
 			return cost.Ms()
 		}
+
 		if gain := price("llama-3.1-8b") / price("llama-3.1-8b-w8a8"); !(gain >= want[0] && gain <= want[1]) {
 			t.Errorf("%s: %v times as fast, want %v", gpu, gain, want)
 		}

@@ -41,6 +41,7 @@ func timesOf(l *Loader, gpu, model, engine string, tp int, passes []latency.Pass
 	if err != nil {
 		return nil
 	}
+
 	for _, p := range passes {
 		cost, _ := m.Cost(&p)
 		ms = append(ms, cost.Ms())
@@ -54,6 +55,7 @@ func noBetter(a, b *hardware.GPU) bool {
 	if isGeForce(a) && !isGeForce(b) && 2*a.BF16 > b.BF16 {
 		return false
 	}
+
 	return a.Name != b.Name && a.Generation == b.Generation && a.BF16 <= b.BF16 && a.FP8 <= b.FP8 && a.FP4 <= b.FP4 &&
 		a.Bandwidth <= b.Bandwidth && a.Link <= b.Link
 }
@@ -65,9 +67,15 @@ func isGeForce(g *hardware.GPU) bool {
 func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 	slow.Skip(t)
 	passes := []latency.Pass{
-		decodesOf(1, 1024), decodesOf(16, 32768), decodesOf(256, 1024), promptOf(256, 0), promptOf(8192, 0), promptOf(2048, 65536),
+		decodesOf(1, 1024),
+		decodesOf(16, 32768),
+		decodesOf(256, 1024),
+		promptOf(256, 0),
+		promptOf(8192, 0),
+		promptOf(2048, 65536),
 	}
 	gpus, loader, pairs := hardware.All(), new(Loader), 0
+
 	for _, model := range probes {
 		for _, engine := range lawEngines {
 			for _, tp := range []int{1, 4} {
@@ -77,15 +85,18 @@ func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 						times[i] = timesOf(loader, gpus[i].Name, model, engine, tp, passes)
 					}
 				}
+
 				for a := range gpus {
 					for b := range gpus {
 						if times[a] == nil || times[b] == nil || !noBetter(&gpus[a], &gpus[b]) {
 							continue
 						}
+
 						pairs++
 						for i, lesser := range times[a] {
 							if tolerance*lesser < times[b][i] {
-								t.Errorf("%s, %s, TP%d, pass %d: %s takes %.2f ms, %s %.2f", engine, model, tp, i, gpus[a].Name, lesser, gpus[b].Name, times[b][i])
+								t.Errorf("%s, %s, TP%d, pass %d: %s takes %.2f ms, %s %.2f",
+									engine, model, tp, i, gpus[a].Name, lesser, gpus[b].Name, times[b][i])
 							}
 						}
 					}
@@ -93,6 +104,7 @@ func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 			}
 		}
 	}
+
 	if pairs < 1000 {
 		t.Errorf("only %d pairs were compared", pairs)
 	}
@@ -121,6 +133,7 @@ func TestMoreTokensAreNeverClearlyFaster(t *testing.T) {
 			passes = append(passes, of(n))
 		}
 	}
+
 	gpus, loader := hardware.All(), new(Loader)
 	check := func(gpu *hardware.GPU, model, engine string, tp int) {
 		name := fmt.Sprintf("%s, %s on %s TP%d", engine, model, gpu.Name, tp)
@@ -139,6 +152,7 @@ func TestMoreTokensAreNeverClearlyFaster(t *testing.T) {
 			series++
 		}
 	}
+
 	for g := range gpus {
 		for m, model := range probes {
 			for i, tp := range []int{1, 2, 4, 8} {
@@ -146,6 +160,7 @@ func TestMoreTokensAreNeverClearlyFaster(t *testing.T) {
 			}
 		}
 	}
+
 	for m, model := range arch.All() {
 		for i, engine := range lawEngines {
 			check(&gpus[(m+17*i)%len(gpus)], model.Name, engine, 1<<((m+i)%4))

@@ -47,12 +47,14 @@ func TestEachEngineHasItsAllToAll(t *testing.T) {
 		s.ExpertGPUs, s.AllToAll = c.groups, c.key
 		backend, _, _ := strings.Cut(c.rules, "-")
 		d := latency.Deployment{Backend: backend, Rules: c.rules, TensorParallel: 1, DataParallel: c.ranks}
+
 		var got string
 		if m, err := latency.NewFor(s, d); err != nil {
 			got = err.Error()
 		} else {
 			got = latency.Predicts(m)
 		}
+
 		if !strings.Contains(got, " "+c.want) || AssumesDeepEP(s, d) != c.assumed {
 			t.Errorf("%+v: %s, assumed %v", c, got, AssumesDeepEP(s, d))
 		}
@@ -63,13 +65,19 @@ func TestTheSchedulerTakesTimeOnlyWithoutOverlap(t *testing.T) {
 	ms := func(serial bool, hostUs float64) float64 {
 		s := onHardware("h100", "llama-3.1-8b")
 		s.HostUs = hostUs
-		m, err := latency.NewFor(s, latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel: 1, Serial: serial})
+		m, err := latency.NewFor(s, latency.Deployment{
+			Backend:        "vllm",
+			TensorParallel: 1,
+			DataParallel:   1,
+			Serial:         serial,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		d, _ := m.Cost(&latency.Pass{DecodeSeqs: 100, DecodeNew: 100, DecodeContext: 50000, Sampled: 100})
 		return d.Ms()
 	}
+
 	if loss := ms(true, 0) / ms(false, 0); loss < 1.03 || loss > 1.2 || ms(true, 500) != ms(false, 0) {
 		t.Errorf("%v ms with overlap, %v without, %v before the user's own time", ms(false, 0), ms(true, 0), ms(true, 500))
 	}
@@ -95,10 +103,12 @@ func TestEveryPromptTokenIsTokenized(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := s.Front(m)
 		if f := s.VaryingFront(m); f != nil {
 			got = f.For(c.ids).At(0, 1000)
 		}
+
 		if math.Abs(got-s.Front(m)-c.wantUs) > 1e-9 {
 			t.Errorf("%+v: 1,000 tokens take %v ms, none %v", c, got, s.Front(m))
 		}
@@ -108,7 +118,12 @@ func TestEveryPromptTokenIsTokenized(t *testing.T) {
 func TestSpeculationTakesMemoryAndSlots(t *testing.T) {
 	plan := func(method string, tp, dp int) (capacity.Breakdown, int) {
 		s := onHardware("b200", "deepseek-v3")
-		d := latency.Deployment{Backend: "sglang", TensorParallel: tp, DataParallel: dp, Draft: latency.Draft{Method: method, Tokens: 2}}
+		d := latency.Deployment{
+			Backend:        "sglang",
+			TensorParallel: tp,
+			DataParallel:   dp,
+			Draft:          latency.Draft{Method: method, Tokens: 2},
+		}
 		c, err := Choose(s, d, capacity.Settings{})
 		if err != nil {
 			t.Fatal(err)
@@ -116,12 +131,14 @@ func TestSpeculationTakesMemoryAndSlots(t *testing.T) {
 		b, _ := Memory(s, d, c.Settings)
 		return b, c.MaxSeqs
 	}
+
 	plain, seqs := plan("ngram", 8, 1)
 	drafting, _ := plan("mtp", 8, 1)
 	// DeepSeek-V3's MTP layer has 11.5 billion parameters in fp8, and is a 62nd layer with a cache.
 	if more := drafting.Weights - plain.Weights; more < 1.4e9 || more > 1.8e9 || math.Abs(drafting.TokenBytes/plain.TokenBytes-62.0/61) > 1e-9 {
 		t.Errorf("without a draft model %+v, with one %+v", plain, drafting)
 	}
+
 	if _, each := plan("mtp", 1, 8); seqs != 48 || each != 6 {
 		t.Errorf("%d requests at once, %d on each of 8 ranks", seqs, each)
 	}
@@ -133,6 +150,7 @@ func TestTablesOfAnotherDeploymentAreRefused(t *testing.T) {
 	if err := errors.Join(os.CopyFS(bare, os.DirFS(example)), os.Remove(filepath.Join(bare, DescriptionFile))); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		folder, gpu, model, weights string
 		tp                          int
@@ -148,7 +166,9 @@ func TestTablesOfAnotherDeploymentAreRefused(t *testing.T) {
 	} {
 		s := onHardware(c.gpu, c.model)
 		s.Model, s.Path, s.Weights = "table", c.folder, c.weights
+
 		_, err := latency.NewFor(s, latency.Deployment{Backend: "vllm", TensorParallel: c.tp, DataParallel: 1})
+
 		if !strings.Contains(fmt.Sprint(err), c.want) || Undescribed(s) != (c.folder == bare) {
 			t.Errorf("%+v: %v, undescribed %v", c, err, Undescribed(s))
 		}

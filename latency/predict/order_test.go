@@ -23,10 +23,12 @@ func timesAtLengths(t *testing.T, gpu, model, calibration string, d latency.Depl
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	cost := func(p latency.Pass) float64 {
 		c, _ := m.Cost(&p)
 		return c.Ms()
 	}
+
 	for _, length := range []int64{1 << 10, 1 << 13, 1 << 15, 1 << 17} {
 		prompt := 0.0
 		for at := int64(0); at < length; at += 8192 {
@@ -35,6 +37,7 @@ func timesAtLengths(t *testing.T, gpu, model, calibration string, d latency.Depl
 			prompt += cost(p)
 		}
 		ms = append(ms, prompt)
+
 		for _, n := range []int64{1, 16} {
 			ms = append(ms, cost(latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: n * length, Sampled: n}))
 		}
@@ -54,7 +57,10 @@ func eachDeployment(visit func(model string, d latency.Deployment)) {
 
 func TestNewerGPUsAreNeverSlower(t *testing.T) {
 	eachDeployment(func(model string, d latency.Deployment) {
-		for _, family := range [][]string{{"a100", "h100", "h200", "b200", "b300", "gb300"}, {"mi300x", "mi325x", "mi355x"}} {
+		for _, family := range [][]string{
+			{"a100", "h100", "h200", "b200", "b300", "gb300"},
+			{"mi300x", "mi325x", "mi355x"},
+		} {
 			var older []float64
 			for _, gpu := range family {
 				newer := timesAtLengths(t, gpu, model, "auto", d)
@@ -93,13 +99,15 @@ func TestOperatorTablesRefuseWhatTheyDoNotCover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for context, refused := range map[int64]bool{1000: false, 120000: true} {
 		p := latency.Pass{Sampled: 1}
 		p.AddDecode(context)
+
 		_, alone := m.Cost(&p)
 		_, step := latency.Step(m, []latency.Pass{p})
 		for _, err := range []error{alone, step, m.Decodes(&p, make([]float64, 3))} {
-			if refused != (err != nil) || refused && !strings.Contains(err.Error(), "attention was not measured") {
+			if refused != (err != nil) || (refused && !strings.Contains(err.Error(), "attention was not measured")) {
 				t.Errorf("context %d: %v", context, err)
 			}
 		}
@@ -128,6 +136,7 @@ func TestNoFactorSitsOnItsFloor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, s.GPU = range hardware.All() {
 			for _, cells := range []bool{true, false} {
 				s.Calibrate(cells)

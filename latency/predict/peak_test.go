@@ -23,9 +23,11 @@ func drawSetup(t *rapid.T, models []*arch.Model) (roofline.Setup, bool) {
 	s.AllToAll = one("all-to-all", "", "allgather_reducescatter", "deepep", "deepep_low_latency", "nvlink_one_sided")
 	d := latency.Deployment{
 		Backend:        one("backend", "vllm", "sglang", "trtllm"),
-		TensorParallel: 1 << rapid.IntRange(0, 4).Draw(t, "log2 tp"), DataParallel: 1 << rapid.IntRange(0, 5).Draw(t, "log2 dp"),
+		TensorParallel: 1 << rapid.IntRange(0, 4).Draw(t, "log2 tp"),
+		DataParallel:   1 << rapid.IntRange(0, 5).Draw(t, "log2 dp"),
 	}
 	s.TwoBatches = s.AllToAll == "deepep" && rapid.Bool().Draw(t, "two batches")
+
 	setup, err := Setup(s, d)
 	if rapid.Bool().Draw(t, "reckless fit") {
 		for g := range setup.Factors {
@@ -48,6 +50,7 @@ func TestNoPassBeatsTheHardware(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p := latency.Pass{Window: m.Window()}
 		for range rapid.IntRange(0, 2).Draw(t, "prompts") {
 			p.AddPrefill(rapid.Int64Range(1, 16384).Draw(t, "new"), rapid.Int64Range(0, 130000).Draw(t, "before"))
@@ -57,6 +60,7 @@ func TestNoPassBeatsTheHardware(t *testing.T) {
 			p.AddDecode(context)
 		}
 		p.Sampled = p.DecodeSeqs
+
 		price, _ := m.Cost(&p)
 		g, sums := &setup.GPU, work.Of(&p, 1)
 		var busy, linked float64 // seconds at the peaks
@@ -70,9 +74,11 @@ func TestNoPassBeatsTheHardware(t *testing.T) {
 		if setup.TwoBatches {
 			least = max(busy, linked)
 		}
+
 		if price.Ms() < 1000*least*(1-1e-9) {
 			t.Fatalf("%s: %v ms, but computing takes %v and messages take %v", m.Name(), price.Ms(), 1000*busy, 1000*linked)
 		}
+
 		for _, l := range m.Explain(&p) {
 			if fastest := g.Link + g.RDMA; !setup.TwoBatches && l.Message/2*(1-1e-9) > fastest*l.Ms/1000 { // at least half of a message is sent
 				t.Fatalf("%s: %s moves %v bytes in %v ms", m.Name(), l.Name, l.Message, l.Ms)

@@ -29,6 +29,7 @@ func TestDefaultsFollowPlatformAndAttentionBackend(t *testing.T) {
 		s := latency.Defaults()
 		s.GPU, s.ModelName, s.KVCache = c.gpu, c.model, c.cache
 		got, err := Choose(s, latency.Deployment{Backend: "vllm", Rules: c.rules, TensorParallel: 8, DataParallel: 1}, capacity.Settings{})
+
 		if err != nil || got.BlockSize != c.block || got.Utilization != c.share {
 			t.Errorf("%+v: got %+v, %v", c, got, err)
 		}
@@ -49,6 +50,7 @@ func TestSGLangSizesItsGraphsByTheRunningRequestsOfARank(t *testing.T) {
 		s := latency.Defaults()
 		s.GPU, s.ModelName, s.AllExpertGPUs = "h100-sxm", "deepseek-v3", true
 		got, err := Choose(s, latency.Deployment{Backend: "sglang", Rules: c.rules, TensorParallel: 1, DataParallel: c.ranks}, capacity.Settings{MaxSeqs: c.seqs})
+
 		gpu, _ := GPU(s.GPU)
 		if want := 1 - float64(c.rest<<20)/gpu.Memory; err != nil || got.RankGraphs != c.graphs || math.Abs(got.Utilization-want) > 0.001 {
 			t.Errorf("%+v: got %+v, %v, want a share of %.3f", c, got, err, want)
@@ -62,7 +64,14 @@ func TestVLLMLeavesALargerMarginUnderROCm(t *testing.T) {
 		s.GPU = c[1]
 		s.ModelName = "llama-3.1-8b"
 		d := latency.Deployment{Backend: "vllm", Rules: c[0], TensorParallel: 1, DataParallel: 1}
-		b, err := Memory(s, d, capacity.Settings{Utilization: 1, BlockSize: 16, MaxTokens: 256, MaxSeqs: 1})
+
+		b, err := Memory(s, d, capacity.Settings{
+			Utilization: 1,
+			BlockSize:   16,
+			MaxTokens:   256,
+			MaxSeqs:     1,
+		})
+
 		if got := (b.Total - 0.5e9 - b.Usable) / (1 << 30); err != nil || got != gib {
 			t.Errorf("%v: %v GiB, %v: want %v", c, got, err, gib)
 		}

@@ -27,6 +27,7 @@ func TestAModelDescribesItsHardware(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if want := "roofline llama-3.1-8b on h100-sxm TP1, vllm (speedup 1)"; m.Name() != want {
 		t.Errorf("%q, want %q", m.Name(), want)
 	}
@@ -43,16 +44,29 @@ func TestFrontEndTimeDefaultsToTheCalibration(t *testing.T) {
 		change func(*latency.Settings)
 		want   func(ms float64) bool
 	}{
-		{func(s *latency.Settings) { s.GPU = "h200-sxm"; s.Weights = "fp8" }, func(ms float64) bool { return ms > 1 && ms < 50 }},
-		{func(s *latency.Settings) { s.Calibration = "off" }, func(ms float64) bool { return ms == 0 }},
-		{func(s *latency.Settings) { s.RequestUs = new(0.0) }, func(ms float64) bool { return ms == 0 }},
-		{func(s *latency.Settings) { s.RequestUs = new(20000.0) }, func(ms float64) bool { return ms == 20 }},
+		{
+			func(s *latency.Settings) { s.GPU = "h200-sxm"; s.Weights = "fp8" },
+			func(ms float64) bool { return ms > 1 && ms < 50 },
+		},
+		{
+			func(s *latency.Settings) { s.Calibration = "off" },
+			func(ms float64) bool { return ms == 0 },
+		},
+		{
+			func(s *latency.Settings) { s.RequestUs = new(0.0) },
+			func(ms float64) bool { return ms == 0 },
+		},
+		{
+			func(s *latency.Settings) { s.RequestUs = new(20000.0) },
+			func(ms float64) bool { return ms == 20 },
+		},
 	} {
 		s := rooflineSettingsWith(c.change)
 		m, err := latency.NewFor(s, singleRankVLLM)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ms := s.Front(m)
 		if !c.want(ms) || ms != latency.FrontMs(m) || strings.Contains(latency.Predicts(m), "ms in front of the engine") != (ms > 0) {
 			t.Errorf("%v ms: %s", ms, latency.Predicts(m))
@@ -71,14 +85,17 @@ func TestGPUsAndModelsLoadFromFiles(t *testing.T) {
 	}
 	gpu := write("mine.csv", "name,aliases,generation,bf16_tflops,hbm_gbps,memory_gib,memory_bytes,domain,source\nmine,,hopper,500,2000,40,43e9,8,me\n")
 	write("config.json", `{"model_type":"llama","num_hidden_layers":2,"hidden_size":256,"vocab_size":1000,"num_attention_heads":4,"intermediate_size":512}`)
+
 	odd := write("odd.csv", "name,generation,bf16_tflops,hbm_gbps,memory_bytes\nodd,hoper,500,2000,43e9\n")
 	if _, err := GPU(odd); err == nil || !strings.Contains(err.Error(), `generation must be ampere, `) {
 		t.Error(err)
 	}
+
 	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, dir }), singleRankVLLM)
 	if err != nil || !strings.HasPrefix(m.Name(), "roofline "+filepath.Base(dir)+" on mine") {
 		t.Error(m, err)
 	}
+
 	two := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
 	if _, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = gpu }), two); err == nil || !strings.Contains(err.Error(), "link_gbps") {
 		t.Errorf("two GPUs without a link: %v", err)
@@ -114,6 +131,7 @@ func TestMemoryFollowsTheSettings(t *testing.T) {
 	if text := Explain(&b, 16); !strings.Contains(text, "GB usable − weights 16.1") {
 		t.Error(text)
 	}
+
 	_, err = Memory(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = "llama-3.1-70b" }), singleRankVLLM, m)
 	if short, ok := errors.AsType[*capacity.Shortage](err); !ok || short.TP < 2 {
 		t.Error(err)
@@ -131,6 +149,7 @@ func priceConfigurations(t *testing.T, dir string) {
 	if err != nil || len(paths) == 0 {
 		t.Fatal(paths, err)
 	}
+
 	four := latency.Deployment{Backend: "vllm", TensorParallel: 4, DataParallel: 1}
 	for _, path := range paths {
 		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = "b300-sxm", path }), four)
@@ -138,6 +157,7 @@ func priceConfigurations(t *testing.T, dir string) {
 			t.Error(err)
 			continue
 		}
+
 		p := latency.Pass{Window: latency.Window(m), Sampled: 2}
 		p.AddPrefill(100, 50)
 		p.AddDecode(1000)
@@ -156,6 +176,7 @@ func TestFormatsAreReadFromTheirFile(t *testing.T) {
 		}
 	}
 	write("config.json", `{"model_type":"llama","num_hidden_layers":2,"hidden_size":256,"vocab_size":1000,"num_attention_heads":4,"intermediate_size":512}`)
+
 	for text, want := range map[string]string{
 		`{"producer":{"name":"modelopt"},"quantization":{"quant_algo":"FP8","exclude_modules":["lm_head"]}}`: "fp8",
 		`{"quantization":{"quant_algo":"MIXED_PRECISION"}}`:                                                  `quant_algo must be FP8 or NVFP4, but is "MIXED_PRECISION"`,
@@ -178,11 +199,13 @@ func TestGPUsAndFormatsCompareByTheirHardware(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		tokens, prompt := latency.Pass{Sampled: 64}, latency.Pass{Sampled: 1}
 		for range 64 {
 			tokens.AddDecode(2000)
 		}
 		prompt.AddPrefill(4000, 0)
+
 		d, err := m.Cost(&tokens)
 		p, err2 := m.Cost(&prompt)
 		if err != nil || err2 != nil {
@@ -190,6 +213,7 @@ func TestGPUsAndFormatsCompareByTheirHardware(t *testing.T) {
 		}
 		return d.DecodeMs, p.PrefillMs, latency.FrontMs(m)
 	}
+
 	var before [3]float64
 	for i, gpu := range []string{"a100-sxm-80", "h100-sxm", "h200-sxm", "b200-sxm"} {
 		decode, prefill, front := price(gpu, "bf16")
@@ -208,19 +232,27 @@ func TestGPUsAndFormatsCompareByTheirHardware(t *testing.T) {
 func TestFP8IsNeverMuchSlowerThanBF16(t *testing.T) {
 	var passes []latency.Pass
 	for n := int64(1); n <= 512; n *= 2 {
-		passes = append(passes, latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: 1000 * n, DecodeLongest: 1000, Sampled: n})
+		passes = append(passes, latency.Pass{
+			DecodeSeqs:    n,
+			DecodeNew:     n,
+			DecodeContext: 1000 * n,
+			DecodeLongest: 1000,
+			Sampled:       n,
+		})
 	}
 	for n := int64(128); n <= 8192; n *= 2 {
 		p := latency.Pass{Sampled: 1}
 		p.AddPrefill(n, 0)
 		passes = append(passes, p)
 	}
+
 	price := func(s latency.Settings, d latency.Deployment, weights string) (ms []float64) {
 		s.Weights = weights
 		m, err := latency.NewFor(s, d)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for i := range passes {
 			c, err := m.Cost(&passes[i])
 			if err != nil {
@@ -230,6 +262,7 @@ func TestFP8IsNeverMuchSlowerThanBF16(t *testing.T) {
 		}
 		return ms
 	}
+
 	for _, engine := range []string{"vllm", "sglang", "trtllm"} {
 		for _, gpu := range []string{"h100-sxm", "h200-sxm", "b200-sxm"} {
 			for _, model := range []string{"llama-3.1-8b", "llama-3.1-70b"} {
@@ -237,6 +270,7 @@ func TestFP8IsNeverMuchSlowerThanBF16(t *testing.T) {
 					s := rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model })
 					d := latency.Deployment{Backend: engine, TensorParallel: ranks, DataParallel: 1}
 					wide, narrow := price(s, d, "bf16"), price(s, d, "fp8")
+
 					for i, p := range passes {
 						most := 1.2
 						if p.PrefillNew > 0 {

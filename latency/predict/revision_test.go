@@ -46,7 +46,11 @@ func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
 		}
 	}
 	whole := 256 * setup.Engine.SequenceMs * setup.Factors[roofline.Sequences]
-	for _, card := range []fit.Card{{Base: fit.BaseFactor, Weights: []float64{1}}, {Base: baseRoofline, Weights: setup.Factors[:]}} {
+
+	for _, card := range []fit.Card{
+		{Base: fit.BaseFactor, Weights: []float64{1}},
+		{Base: baseRoofline, Weights: setup.Factors[:]},
+	} {
 		s := withCard(t, &card)
 		now := stepMs(t, s, oneGPU, 256)
 		expect.Near(t, card.Base, now, stepMs(t, plain, oneGPU, 256))
@@ -55,9 +59,11 @@ func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
 		s.Path = filepath.Join(t.TempDir(), "earlier.json")
 		writeCard(t, s.Path, &card)
 		longer(card.Base, stepMs(t, s, oneGPU, 256)-now, 0.75*whole)
+
 		if card.Base == fit.BaseFactor {
 			wider := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
 			longer("in another layout", stepMs(t, s, wider, 256)-stepMs(t, plain, wider, 256), 0.375*whole)
+
 			s.ModelName = "qwen3-8b"
 			expect.Near(t, "another model", stepMs(t, s, oneGPU, 256), stepMs(t, onHardware(s.GPU, s.ModelName), oneGPU, 256))
 		}

@@ -29,12 +29,14 @@ func TestSparseAndSharedCachesAreReadInPart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var pass latency.Pass
 		pass.AddDecode(context)
 		sums, bytes := work.Of(&pass, 1), 0.0
 		for _, o := range d.AttentionOps(&sums, nil) {
 			bytes += o.Cache * float64(o.Times)
 		}
+
 		if choice, _ := Choose(s, engine, capacity.Settings{}); bytes != c.bytes || choice.BlockSize != c.block {
 			t.Errorf("%s: reads %v bytes in blocks of %d, want %v and %d", c.model, bytes, choice.BlockSize, c.bytes, c.block)
 		}

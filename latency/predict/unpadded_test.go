@@ -27,18 +27,26 @@ func TestWithoutPaddingOnlyCapturedSizesHaveAGraph(t *testing.T) {
 		for _, n := range c.batches {
 			ranks = append(ranks, latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: 500 * n, Sampled: n})
 		}
+
 		stepMs := func(largestGraph int) float64 {
 			s := onHardware("h200", "qwen3-30b-a3b")
 			s.GraphTokens = &largestGraph
-			setup, err := Setup(s, latency.Deployment{Backend: "trtllm", TensorParallel: 1, DataParallel: len(ranks), Unpadded: true})
+			setup, err := Setup(s, latency.Deployment{
+				Backend:        "trtllm",
+				TensorParallel: 1,
+				DataParallel:   len(ranks),
+				Unpadded:       true,
+			})
 			expect.NoError(t, err)
 			m, err := roofline.New(setup)
 			expect.NoError(t, err)
+
 			expect.Same(t, "computed tokens", m.PaddedTokens(ranks)[0], c.batches[0])
 			step, err := m.Step(ranks)
 			expect.NoError(t, err)
 			return step.Ms()
 		}
+
 		expect.Same(t, c.batches, stepMs(128) < stepMs(0), c.graph)
 	}
 }

@@ -29,18 +29,24 @@ func TestAnOperatorIsTheSumOfItsMeasuredParts(t *testing.T) {
 		"gemm_dtype,m,n,k,latency bf16,4,4096,4096,0.25 bf16,1,4096,4096,0.001")
 	expect.NoError(t, err)
 	expect.Same(t, "rows faster than light", p.Rejected, 3)
+
 	for _, c := range []struct {
 		op     work.Op
 		wantMs float64 // 0: unknown
 	}{
-		{work.Op{Name: "elementwise", Shape: work.Shape{Tokens: 4}}, 1}, {work.Op{Name: "elementwise", Shape: work.Shape{Tokens: 8}}, 2},
-		{work.Op{Name: "embedding", Shape: work.Shape{Tokens: 4}}, 0}, {work.Op{Name: "qkv", Shape: work.Shape{M: 4}}, 0.1},
-		{work.Op{Name: "sampler", Shape: work.Shape{Seqs: 4}}, 0.03}, {work.GEMMOp(precision.BF16, 4, 4096, 4096), 0.25}, {work.GEMMOp(precision.FP8, 4, 4096, 4096), 0},
+		{work.Op{Name: "elementwise", Shape: work.Shape{Tokens: 4}}, 1},
+		{work.Op{Name: "elementwise", Shape: work.Shape{Tokens: 8}}, 2},
+		{work.Op{Name: "embedding", Shape: work.Shape{Tokens: 4}}, 0},
+		{work.Op{Name: "qkv", Shape: work.Shape{M: 4}}, 0.1},
+		{work.Op{Name: "sampler", Shape: work.Shape{Seqs: 4}}, 0.03},
+		{work.GEMMOp(precision.BF16, 4, 4096, 4096), 0.25},
+		{work.GEMMOp(precision.FP8, 4, 4096, 4096), 0},
 	} {
 		ms, _, ok := p.Op(&c.op)
 		expect.Near(t, c.op.Name, ms, c.wantMs)
 		expect.Same(t, c.op.Name, ok, c.wantMs > 0)
 	}
+
 	p.Each(func(o *work.Op, ms float64) {
 		expect.Same(t, "the one kernel", []float64{o.Shape.M, ms}, []float64{4, 0.25})
 	})
@@ -50,12 +56,23 @@ func TestAChunkAfterCachedTokensHasItsOwnRows(t *testing.T) {
 	const header = "op_name,batch_size,isl,step,num_heads,num_key_value_heads,head_dim,kv_cache_dtype,latency "
 	p, err := operatorsOf(t, header+"context_attention,2,64,100,4,2,128,bf16,1 context_attention,2,64,300,4,2,128,bf16,2")
 	expect.NoError(t, err)
-	o := work.AttentionOp(work.ContextAttention, precision.BF16, work.Shape{Seqs: 1, New: 64, Before: 200, Heads: 8, KVHeads: 4, HeadDim: 128})
+
+	o := work.AttentionOp(work.ContextAttention, precision.BF16, work.Shape{
+		Seqs:    1,
+		New:     64,
+		Before:  200,
+		Heads:   8,
+		KVHeads: 4,
+		HeadDim: 128,
+	})
 	us, _, _ := p.kernelUs(&o)
 	expect.Near(t, "twice the heads of one sequence, halfway", us, 1500)
+
 	for text, want := range map[string]string{
-		header + "context_attention,1,1,0,1,1,1,bf16,1": "", header + "context_attention,0,1,0,1,1,1,bf16,1": "at least 1, like the heads and tokens",
-		"gemm_dtype,m,n,k,latency bf16,1,0,1,1": "at least 1", "gemm_dtype,m,n,k,latency": "only a header",
+		header + "context_attention,1,1,0,1,1,1,bf16,1": "",
+		header + "context_attention,0,1,0,1,1,1,bf16,1": "at least 1, like the heads and tokens",
+		"gemm_dtype,m,n,k,latency bf16,1,0,1,1":         "at least 1",
+		"gemm_dtype,m,n,k,latency":                      "only a header",
 	} {
 		_, err := operatorsOf(t, text)
 		expect.Says(t, text, err, want)
@@ -66,8 +83,10 @@ func TestConsecutiveDecodesCostWhatTheirPassesDo(t *testing.T) {
 	p := readPasses(t, PassOptions{})
 	var pass latency.Pass
 	pass.AddDecode(1000)
+
 	later := make([]float64, 3)
 	expect.NoError(t, p.Decodes(&pass, later))
+
 	pass.Advance(2)
 	d, err := p.Cost(&pass)
 	expect.NoError(t, err)

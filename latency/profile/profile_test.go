@@ -24,18 +24,28 @@ func TestLookupsReportProvenance(t *testing.T) {
 	table.Light = func(p []float64) float64 { return p[0] }
 	table.Add([]float64{10}, 100)
 	table.Add([]float64{20}, 160)
+
 	for _, c := range []struct {
 		at, want float64
 		from     latency.Provenance
-	}{{10, 100, latency.Exact}, {15, 130, latency.Interpolated}, {20, 160, latency.Exact}, {30, 240, latency.Held}, {8, 80, latency.Held}, {60, 480, latency.Clamped}} {
+	}{
+		{10, 100, latency.Exact},
+		{15, 130, latency.Interpolated},
+		{20, 160, latency.Exact},
+		{30, 240, latency.Held},
+		{8, 80, latency.Held},
+		{60, 480, latency.Clamped},
+	} {
 		if got, from, ok := table.At([]float64{c.at}); !ok || got != c.want || from != c.from {
 			t.Errorf("at %v: %v, %v, want %v, %v", c.at, got, from, c.want, c.from)
 		}
 	}
+
 	table.Light = nil
 	if got, from, _ := table.At([]float64{30}); got != 160 || from != latency.Clamped {
 		t.Errorf("without a speed of light: %v, %v", got, from)
 	}
+
 	if _, _, ok := NewTable(Exactly).At([]float64{1}); ok {
 		t.Error("lookup in an empty table succeeded")
 	}
@@ -46,6 +56,7 @@ func TestSquaresAreInterpolatedAsSquares(t *testing.T) {
 	table := NewTable(Quadratic)
 	table.Add([]float64{100}, 100*100)
 	table.Add([]float64{300}, 300*300)
+
 	if got, _, _ := table.At([]float64{200}); math.Abs(got-200*200) > 1e-6 {
 		t.Errorf("%v", got)
 	}
@@ -67,6 +78,7 @@ func TestTablesReproduceTheirRows(t *testing.T) {
 				least[p] = time
 			}
 		}
+
 		if table.Len() != len(least) {
 			t.Fatalf("%d points, want %d", table.Len(), len(least))
 		}
@@ -108,17 +120,22 @@ func TestMeasuredPassesAreReproduced(t *testing.T) {
 		{latency.Pass{DecodeSeqs: 9, DecodeNew: 9, DecodeContext: 900}, latency.Duration{DecodeMs: 7}},
 		{latency.Pass{PrefillSeqs: 1, PrefillNew: 200, PrefillBefore: 1000}, latency.Duration{PrefillMs: 22}},
 		{latency.Pass{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: 600}, latency.Duration{DecodeMs: 5.5}},
-		{latency.Pass{PrefillSeqs: 1, PrefillNew: 191, DecodeSeqs: 9, DecodeNew: 9, DecodeContext: 9900}, latency.Duration{PrefillMs: 20 + (9 - 7)}},
+		{
+			latency.Pass{PrefillSeqs: 1, PrefillNew: 191, DecodeSeqs: 9, DecodeNew: 9, DecodeContext: 9900},
+			latency.Duration{PrefillMs: 20 + (9 - 7)},
+		},
 		{latency.Pass{}, latency.Duration{}},
 	} {
 		if got, err := p.Cost(&c.pass); err != nil || got != c.want {
 			t.Errorf("%+v: %+v, %v, want %+v", c.pass, got, err, c.want)
 		}
 	}
+
 	far := latency.Pass{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: 1 << 20}
 	if _, err := readPasses(t, PassOptions{Strict: true}).Cost(&far); err == nil {
 		t.Error("a pass outside of the table was priced")
 	}
+
 	other := latency.Fixed{DecodeMs: 77}
 	if d, err := readPasses(t, PassOptions{Else: other}).Cost(&far); err != nil || d.DecodeMs != 77 {
 		t.Errorf("outside of the table: %+v, %v", d, err)
@@ -144,10 +161,17 @@ func smallDeployment(t testing.TB) (*work.Deployment, *hardware.GPU) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := work.New(work.Deployment{Model: m, Layout: work.Sole(), Weights: m.Weights, Cache: precision.BF16})
+
+	d, err := work.New(work.Deployment{
+		Model:   m,
+		Layout:  work.Sole(),
+		Weights: m.Weights,
+		Cache:   precision.BF16,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	g, err := hardware.Find("h100-sxm")
 	if err != nil {
 		t.Fatal(err)
@@ -165,19 +189,23 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	write("dense.csv", "layer,tokens,time_us\nqkv_proj,1,40\nqkv_proj,2,0.001\n")
 	write("attention.csv", "prefill_chunk,kv_prefill,n_decode,kv_decode,time_us\n0,0,1,100,9\n0,0,64,8000,0.5\n")
 	d, g := smallDeployment(t)
+
 	write("odd.csv", "layer,tokens,time_us\nqkv_prj,1,40\n")
 	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "odd.csv:2: layer must be one of embedding, ") {
 		t.Error(err)
 	}
+
 	os.Remove(filepath.Join(dir, "odd.csv"))
 	p, err := ReadOperators(dir, d, g)
 	if err != nil || p.Rows != 4 || p.Rejected != 2 {
 		t.Fatalf("%+v, %v", p, err)
 	}
+
 	s := work.Sums{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: 101}
 	if ms, from, ok := p.Attention(&s); !ok || ms != 0.009 || from != latency.Exact {
 		t.Errorf("%v, %v, %v", ms, from, ok)
 	}
+
 	type measured struct {
 		Layer  string  `parquet:"layer"`
 		Tokens int64   `parquet:"tokens"`
@@ -191,10 +219,12 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	if more, err := ReadOperators(dir, d, g); err != nil || more.Rows != p.Rows+1 {
 		t.Errorf("with Parquet: %+v, %v", more, err)
 	}
+
 	write("other.csv", "a,b\n1,2\n")
 	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "other.csv: the columns a,b match no kind") {
 		t.Error(err)
 	}
+
 	if _, err := ReadOperators(t.TempDir(), d, g); err == nil || !strings.Contains(err.Error(), "no .csv files") {
 		t.Error(err)
 	}
@@ -211,10 +241,12 @@ func TestTheLongestDecodeDelaysAPass(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var sums latency.Pass
 		for _, n := range lengths {
 			sums.AddDecode(n + 1)
 		}
+
 		s := work.Of(&sums, 1)
 		ms, _, ok := p.Attention(&s)
 		if !ok {
@@ -228,10 +260,12 @@ func TestTheLongestDecodeDelaysAPass(t *testing.T) {
 		}
 	}
 	mixed := []int64{4000, 571, 571, 571, 571, 571, 571, 574}
+
 	write("attention.csv", attention)
 	if got := pass(mixed...); math.Abs(got-500) > 1e-9 {
 		t.Errorf("without a skew table: %v µs, want 500 (mean length)", got)
 	}
+
 	write("skew.csv", skew)
 	if got := pass(mixed...); math.Abs(got-800) > 1e-9 {
 		t.Errorf("a mixture that was measured: %v µs, want 800", got)
@@ -243,11 +277,13 @@ func TestTheLongestDecodeDelaysAPass(t *testing.T) {
 
 func FuzzReadPasses(f *testing.F) {
 	f.Add([]byte(passes))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		p, err := ReadPasses("p.csv", bytes.NewReader(text), PassOptions{})
 		if err != nil {
 			return
 		}
+
 		d, err := p.Cost(&latency.Pass{DecodeSeqs: 3, DecodeNew: 3, DecodeContext: 400})
 		if err != nil || !(d.DecodeMs >= 0) {
 			t.Errorf("%+v, %v", d, err)
@@ -261,11 +297,13 @@ func FuzzReadOperators(f *testing.F) {
 		f.Add([]byte(strings.Join(k.columns, ",") + "\n" + strings.TrimSuffix(strings.Repeat("1,", len(k.columns)), ",") + "\n"))
 	}
 	d, g := smallDeployment(f)
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		p := newOperators(d, g)
 		if p.readTable("o.csv", bytes.NewReader(text), tableFormats) != nil {
 			return
 		}
+
 		s := work.Sums{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: 101}
 		if ms, _, ok := p.Attention(&s); ok && !(ms >= 0) {
 			t.Errorf("%v ms", ms)

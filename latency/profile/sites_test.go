@@ -36,13 +36,16 @@ func TestShapesAreInterpolatedFromNeighbours(t *testing.T) {
 	for _, n := range []float64{8192, 16384, 32768} {
 		s.Add(Size{n, 8192}, 64, cost(Size{n, 8192}))
 	}
+
 	between := Size{24000, 8192}
 	if got, from, ok := s.At(between, 64); !ok || !nearlyEqual(got, cost(between)) || from != latency.Interpolated {
 		t.Errorf("%v, %v, %v, want %v", got, from, ok, cost(between))
 	}
+
 	if got, from, ok := s.At(Size{16384, 8192}, 64); !ok || got != cost(Size{16384, 8192}) || from != latency.Exact {
 		t.Errorf("%v, %v, %v", got, from, ok)
 	}
+
 	if _, _, ok := s.At(Size{1 << 20, 8192}, 64); ok {
 		t.Error("lookup succeeded far from all measured shapes")
 	}
@@ -54,6 +57,7 @@ func TestSlowdownIsExtrapolated(t *testing.T) {
 	for _, octaves := range []float64{1, 1.5, 2} {
 		list = append(list, neighbour{offset: Size{octaves}, squaredDistance: octaves * octaves, slowdown: 1 + 0.1*octaves})
 	}
+
 	if got := fitSlowdown(list); got < 1 || got > 1.05 {
 		t.Errorf("%v, want about 1: all neighbours have more than 1.1", got)
 	}
@@ -64,12 +68,18 @@ func TestInterpolationNeverExceedsPeak(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := NewSequences(precision.BF16, 128, 0, g)
 		size := func(name string) Size {
-			return Size{float64(rapid.IntRange(1, 64).Draw(t, name)), float64(rapid.IntRange(1, 64).Draw(t, "heads")), float64(rapid.IntRange(1, 8).Draw(t, "key heads"))}
+			return Size{
+				float64(rapid.IntRange(1, 64).Draw(t, name)),
+				float64(rapid.IntRange(1, 64).Draw(t, "heads")),
+				float64(rapid.IntRange(1, 8).Draw(t, "key heads")),
+			}
 		}
+
 		for range rapid.IntRange(1, 12).Draw(t, "sites") {
 			at := size("sequences")
 			s.Add(at, 1024, s.peakUs(at, 1024)*rapid.Float64Range(1, 20).Draw(t, "slower"))
 		}
+
 		asked := size("asked")
 		if got, from, ok := s.At(asked, 1024); ok && (!(got >= s.peakUs(asked, 1024)) || from > latency.Held) {
 			t.Fatalf("%v: %v µs, %v, at peak speed %v", asked, got, from, s.peakUs(asked, 1024))
@@ -104,6 +114,7 @@ func TestAttentionNeighboursHaveSimilarOccupancy(t *testing.T) {
 	} {
 		c.sites.Add(c.like, 512, 1000)
 		c.sites.Add(c.less, 512, 1000)
+
 		if list := c.sites.nearestSites(at, -1, 2); len(list) != 2 || c.sites.sites[list[0].siteIndex].size != c.like {
 			t.Errorf("%s: %+v", c.name, list)
 		}
@@ -120,6 +131,8 @@ func TestGapsFollowNeighbouringCurves(t *testing.T) {
 	}
 	s.Add(Size{8, 32, 2}, 1024, 200)
 	s.Add(Size{8, 32, 2}, 3072, 800)
+
+	// At 2,048 tokens a straight line gives 500 µs. The neighbours take 300 there, where their line gives 250.
 	for length, want := range map[float64]float64{2048: 500 * 300 / 250, 1536: 350} {
 		if got, from, ok := s.At(Size{8, 32, 2}, length); !ok || !nearlyEqual(got, want) || from != latency.Interpolated {
 			t.Errorf("%v tokens: %v, %v, %v, want %v", length, got, from, ok, want)
@@ -145,18 +158,29 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 		return p
 	}
 	const prompts, sequences = "context_attention,1,1024,0,32,8,128,bfloat16,0.05\n", "generation_attention,4,1000,24,32,8,128,bfloat16,0.03\n"
-	s := work.Sums{PrefillSeqs: 1, PrefillNew: 1024, PrefillPairs: 1024 * 1025 / 2, DecodeSeqs: 4, DecodeNew: 4, DecodeContext: 4 * 1024}
+
+	s := work.Sums{
+		PrefillSeqs:   1,
+		PrefillNew:    1024,
+		PrefillPairs:  1024 * 1025 / 2,
+		DecodeSeqs:    4,
+		DecodeNew:     4,
+		DecodeContext: 4 * 1024,
+	}
 	if ms, from, ok := write(prompts + sequences).Attention(&s); !ok || !nearlyEqual(ms, 0.08) || from != latency.Exact {
 		t.Errorf("%v, %v, %v", ms, from, ok)
 	}
+
 	// The second half of the prompt sees three quarters of the pairs.
 	s.PrefillNew, s.PrefillBefore, s.PrefillPairs = 512, 512, 512*512+512*513/2
 	if ms, from, ok := write(prompts + sequences).Attention(&s); !ok || ms < 0.03+0.05*0.7 || ms > 0.03+0.05*0.8 || from != latency.Interpolated {
 		t.Errorf("%v, %v, %v", ms, from, ok)
 	}
+
 	if _, _, ok := write(sequences).Attention(&s); ok {
 		t.Error("prompts are priced without having been measured")
 	}
+
 	if _, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+"mla,1,1,0,1,1,1,bf16,1\n"), g); err == nil || !strings.Contains(err.Error(), `a.csv:2: op_name must be context_attention or generation_attention, but is mla`) {
 		t.Error(err)
 	}
@@ -173,6 +197,7 @@ func TestHeldOutKernelsDoNotLeak(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	shapes, points := 0, 0
 	p.LeaveOut(func(l LeftOut) {
 		if l.Shape {
@@ -184,6 +209,7 @@ func TestHeldOutKernelsDoNotLeak(t *testing.T) {
 			t.Errorf("%+v: the held-out measurement leaked into its prediction", l)
 		}
 	})
+
 	if shapes != 10 || points != 3 {
 		t.Errorf("%d shapes, %d points", shapes, points)
 	}

@@ -20,7 +20,11 @@ func TestADividedContextCostsAsMuchAsDividedRequests(t *testing.T) {
 	const name = "decode-attention"
 	ranks := mustNewModel(t, catalogueSetup(t, "kimi-k2.5", "h200-sxm", "", "vllm", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}))
 	want := sumLinesMs(linesNamed(ranks.Explain(decodePass(4, 100000)), name))
-	for dcp, times := range map[int][2]float64{8: {0.99, 1.01}, 1: {4, 8}} {
+
+	for dcp, times := range map[int][2]float64{
+		8: {0.99, 1.01},
+		1: {4, 8},
+	} {
 		m := mustNewModel(t, contextParallelSetup(t, "kimi-k2.5", "h200-sxm", dcp, work.Indexer{}))
 		if got := sumLinesMs(linesNamed(m.Explain(decodePass(32, 100000)), name)) / want; got < times[0] || got > times[1] {
 			t.Errorf("DCP%d: attention takes %.2f times as long as on eight ranks, want %v", dcp, got, times)
@@ -53,6 +57,7 @@ func TestOnlyLatentPromptsGatherTheirContext(t *testing.T) {
 		for _, l := range linesNamed(mustNewModel(t, contextParallelSetup(t, c.model, "h200-sxm", 2, work.Indexer{})).Explain(prefillPass(100, c.before)), c.operator) {
 			got += l.Message
 		}
+
 		if got != c.bytes {
 			t.Errorf("%+v: %v bytes", c, got)
 		}
@@ -62,14 +67,21 @@ func TestOnlyLatentPromptsGatherTheirContext(t *testing.T) {
 func TestLargePassesDivideTheIndexer(t *testing.T) {
 	whole := mustNewModel(t, contextParallelSetup(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{}))
 	m := mustNewModel(t, contextParallelSetup(t, "deepseek-v3.2", "h200-sxm", 1, work.Indexer{DividesQueries: true}))
+
 	for _, c := range []struct {
 		tokens, before int64
 		shards         float64
-	}{{1024, 120000, 8}, {1023, 120000, 1}, {2048, 0, 1}, {2049, 0, 8}} {
+	}{
+		{1024, 120000, 8},
+		{1023, 120000, 1},
+		{2048, 0, 1},
+		{2049, 0, 8},
+	} {
 		p := prefillPass(c.tokens, c.before)
 		lines := m.Explain(p)
 		got := linesNamed(whole.Explain(p), "index-scores")[0].FLOPs / linesNamed(lines, "index-scores")[0].FLOPs
 		exchanges := linesNamed(lines, "divide-queries") != nil
+
 		if math.Abs(got-c.shards) > 1e-9 || exchanges != (c.shards > 1) {
 			t.Errorf("%+v: divided by %v, with all-to-alls: %v", c, got, exchanges)
 		}

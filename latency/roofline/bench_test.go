@@ -19,6 +19,7 @@ func BenchmarkPasses(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			m := mustNewModel(b, c.s)
+
 			b.ReportAllocs()
 			i := int64(0)
 			for b.Loop() {
@@ -39,10 +40,12 @@ func BenchmarkPasses(b *testing.B) {
 func BenchmarkDecodes(b *testing.B) {
 	m := mustNewModel(b, catalogueSetup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4)))
 	p, dst := decodePass(64, 700), make([]float64, 256)
+
 	for b.Loop() {
 		if err := m.Decodes(p, dst); err != nil {
 			b.Fatal(err)
 		}
 	}
+
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(dst)), "ns/pass")
 }

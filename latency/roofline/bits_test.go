@@ -17,6 +17,7 @@ func TestPricesHaveTheSameBitsEverywhere(t *testing.T) {
 	const want = 0x437abb6463da9f4
 	hash, random := fnv.New64a(), rand.New(rand.NewPCG(1, 2))
 	all := slices.DeleteFunc(representativeSetups(t), func(s Setup) bool { return s.Deployment.DividesTokens() })
+
 	for _, s := range all {
 		m := mustNewModel(t, s)
 		for range 100_000 / len(all) {
@@ -29,11 +30,13 @@ func TestPricesHaveTheSameBitsEverywhere(t *testing.T) {
 				p.AddDecode(context)
 			}
 			p.Sampled = p.DecodeSeqs + p.PrefillSeqs
+
 			var bits [8]byte
 			binary.LittleEndian.PutUint64(bits[:], math.Float64bits(mustPredictMs(t, m, &p)))
 			hash.Write(bits[:])
 		}
 	}
+
 	if got := hash.Sum64(); got != want {
 		t.Errorf("%#x, want %#x", got, uint64(want))
 	}

@@ -24,7 +24,13 @@ func layerUs(m *Model, p *latency.Pass, name string) float64 {
 
 // The figures are those of DeepEP's README for 128 tokens on each GPU and 50 GB/s between nodes.
 func TestLowLatencyKernelsAgreeWithDeepEP(t *testing.T) {
-	for gpus, want := range map[int][2]float64{16: {118, 195}, 32: {155, 273}, 64: {173, 314}, 128: {192, 369}, 256: {194, 360}} {
+	for gpus, want := range map[int][2]float64{
+		16:  {118, 195},
+		32:  {155, 273},
+		64:  {173, 314},
+		128: {192, 369},
+		256: {194, 360},
+	} {
 		m := mustNewModel(t, wideEPSetup(t, "sglang", gpus, work.DeepEP, false))
 		for i, name := range []string{"dispatch", "combine"} {
 			if got := layerUs(m, decodePass(128, 100), name); math.Abs(got/want[i]-1) > 0.1 {
@@ -38,6 +44,7 @@ func TestPromptsCrossTheNetworkOnceForEachNode(t *testing.T) {
 	us := func(x work.Exchange) float64 {
 		return layerUs(mustNewModel(t, wideEPSetup(t, "sglang", 16, x, false)), prefillPass(4096, 0), "combine")
 	}
+
 	// Nearly every token goes to the other node: 4,096 × 7,168 × 2 bytes at 45 GB/s. Half of its 8 experts are there.
 	if got := us(work.DeepEP); got != us(work.HighThroughput) || got < 1300 || got > 1500 || us(work.LowLatency) < 4*1300 {
 		t.Errorf("%v µs, with one copy for each expert %v", got, us(work.LowLatency))
@@ -48,11 +55,13 @@ func TestTwoBatchesPayOnlyForLargeSteps(t *testing.T) {
 	gain := func(engine string, p *latency.Pass) float64 {
 		return mustPredictMs(t, mustNewModel(t, wideEPSetup(t, engine, 64, work.DeepEP, false)), p) / mustPredictMs(t, mustNewModel(t, wideEPSetup(t, engine, 64, work.DeepEP, true)), p)
 	}
+
 	for _, p := range []*latency.Pass{prefillPass(16384, 0), decodePass(256, 2000)} {
 		if g := gain("sglang", p); g < 1.1 || g > 1.42 {
 			t.Errorf("%d prompt tokens, %d decodes: gain %v", p.PrefillNew, p.DecodeNew, g)
 		}
 	}
+
 	if few := decodePass(16, 2000); gain("sglang", few) > 0.9 || gain("vllm", few) != 1 {
 		t.Errorf("16 decodes: gain %v, below vLLM's threshold %v", gain("sglang", few), gain("vllm", few))
 	}

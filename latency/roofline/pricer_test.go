@@ -18,7 +18,9 @@ func (m doubledTimeModel) Step(ranks []latency.Pass) (latency.Duration, error) {
 
 func TestAnEmbeddingModelKeepsItsOwnPrices(t *testing.T) {
 	m, ranks := doubledTimeModel{mustNewModel(t, representativeSetups(t)[3])}, []latency.Pass{*decodePass(3, 900), {}}
+
 	got, err := latency.NewPricer(m).Step(ranks, make([]latency.Duration, 2))
+
 	if want := stepMs(t, m, ranks...); err != nil || got.Ms() != want {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
@@ -39,6 +41,7 @@ func drawStep(random *rand.Rand, window int64, seqs []int64, each int64, pads, p
 		}
 		largest = max(largest, p.PrefillNew+p.DecodeNew)
 	}
+
 	for i := range ranks {
 		if pads {
 			ranks[i].Padded = largest
@@ -57,16 +60,19 @@ func TestRememberedShapesChangeNoPrice(t *testing.T) {
 			if forgetful.drafter != nil {
 				forgetful.drafter.shapeCache = nil
 			}
+
 			speedup := []float64{1, 1.7}[random.IntN(2)]
 			fast, _ := latency.Scale(raw, speedup, 1)
 			slow, _ := latency.Scale(forgetful, speedup, 1)
 			pricer, seqs := latency.NewPricer(fast), make([]int64, s.Deployment.Layout.DP)
+
 			for range 60 {
 				if random.IntN(2) == 0 {
 					seqs[random.IntN(len(seqs))] = random.Int64N(4) * random.Int64N(60)
 				}
 				prompts := random.IntN(5) == 0
 				ranks := drawStep(random, raw.Window(), seqs, int64(1+draft.Tokens), len(seqs) > 1 && random.IntN(8) > 0, prompts)
+
 				checkStep(t, pricer, fast, slow, ranks, prompts)
 				for _, p := range ranks {
 					if got, want := raw.Shares(&p), forgetful.Shares(&p); got != want {
@@ -86,16 +92,19 @@ func checkStep(t *testing.T, pricer latency.Pricer, fast, slow latency.Model, ra
 	if want, _ := latency.Step(slow, ranks); err != nil || got != want {
 		t.Fatalf("%s: step %+v takes %v, %v; want %v", slow.Name(), ranks, got, err, want)
 	}
+
 	if !prompts {
 		if least := pricer.Least(ranks).Ms(); least > got.Ms() || least < got.Ms()/20 {
 			t.Fatalf("%s: step %+v takes %v, and its bound is %v", slow.Name(), ranks, got, least)
 		}
 	}
+
 	for i, p := range ranks {
 		padded, _ := fast.Cost(&p)
 		if want, _ := slow.Cost(&p); padded != want {
 			t.Fatalf("%s: pass %+v takes %v, want %v", slow.Name(), p, padded, want)
 		}
+
 		p.Padded = 0
 		if want, _ := slow.Cost(&p); alone[i] != want {
 			t.Fatalf("%s: pass %+v takes %v alone, want %v", slow.Name(), p, alone[i], want)

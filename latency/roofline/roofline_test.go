@@ -23,6 +23,7 @@ func catalogueSetup(t testing.TB, model, gpu, weights, engine string, l work.Lay
 			t.Fatal(err)
 		}
 	}
+
 	g, err := hardware.Find(gpu)
 	must(err)
 	a, err := arch.Find(model)
@@ -34,7 +35,13 @@ func catalogueSetup(t testing.TB, model, gpu, weights, engine string, l work.Lay
 		w, err = arch.ParseWeights(weights)
 		must(err)
 	}
-	d, err := work.New(work.Deployment{Model: a, Layout: l, Weights: w, Cache: precision.BF16})
+
+	d, err := work.New(work.Deployment{
+		Model:   a,
+		Layout:  l,
+		Weights: w,
+		Cache:   precision.BF16,
+	})
 	must(err)
 	return Setup{GPU: g, Deployment: d, Engine: e, Tables: kernel.BuiltIn(), Factors: Unit()}
 }
@@ -81,6 +88,7 @@ func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
 	mixed.Sampled = 65
 	passes := []*latency.Pass{decodePass(1, 2048), decodePass(32, 2048), decodePass(128, 2048), prefillPass(2048, 0), prefillPass(2048, 30720), mixed}
 	names := []string{"B1", "B32", "B128", "P2048", "P2048@30k", "mix"}
+
 	for _, c := range []struct {
 		model, weights, gpu string
 		tp                  int
@@ -116,6 +124,7 @@ func randomPass(t *rapid.T, window int64) *latency.Pass {
 	for range rapid.IntRange(0, 3).Draw(t, "prompts") {
 		p.AddPrefill(rapid.Int64Range(1, 4096).Draw(t, "new"), rapid.Int64Range(0, 20000).Draw(t, "before"))
 	}
+
 	n, context := rapid.Int64Range(0, 300).Draw(t, "decodes"), rapid.Int64Range(1, 9000).Draw(t, "context")
 	for range n {
 		p.AddDecode(context)
@@ -152,14 +161,17 @@ func TestPriceIsTheSumOfItsLines(t *testing.T) {
 		}
 		models = append(models, mustNewModel(t, s))
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
 		p := randomPass(t, m.Window())
+
 		want := mustPredictMs(t, m, p)
 		sum := 0.0
 		for _, l := range m.Explain(p) {
 			sum += l.Ms
 		}
+
 		if math.Abs(sum-want) > 1e-9*want {
 			t.Fatalf("%s: %v ms, lines %v for %+v", m.Name(), want, sum, p)
 		}
@@ -171,9 +183,11 @@ func TestPartsSumToTheUncalibratedPrice(t *testing.T) {
 	for _, s := range representativeSetups(t) {
 		models = append(models, mustNewModel(t, s))
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
 		p := randomPass(t, m.Window())
+
 		parts := m.Parts(p)
 		if want := mustPredictMs(t, m, p); math.Abs(parts.Ms()-want) > 1e-9*want {
 			t.Fatalf("%s: %v ms, parts %v for %+v", m.Name(), want, parts, p)
@@ -187,18 +201,27 @@ func TestDecodesEqualCost(t *testing.T) {
 	for _, s := range representativeSetups(t) {
 		models = append(models, mustNewModel(t, s))
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
 		n := rapid.Int64Range(1, 600).Draw(t, "decodes")
-		p := latency.Pass{Window: m.Window(), DecodeSeqs: n, DecodeNew: n, Sampled: n, DecodeContext: n * rapid.Int64Range(1, 4000).Draw(t, "context")}
+		p := latency.Pass{
+			Window:        m.Window(),
+			DecodeSeqs:    n,
+			DecodeNew:     n,
+			Sampled:       n,
+			DecodeContext: n * rapid.Int64Range(1, 4000).Draw(t, "context"),
+		}
 		p.WindowDecodes = min(p.DecodeContext, n*max(p.Window, 1))
 		p.WindowOpen = n * rapid.Int64Range(0, 2).Draw(t, "open halves") / 2
 		p.DecodeLongest = p.DecodeContext / n * rapid.Int64Range(0, 2).Draw(t, "longest")
 		p.DecodeNew *= rapid.Int64Range(1, 2).Draw(t, "verified")
+
 		dst := make([]float64, 40)
 		if err := m.Decodes(&p, dst); err != nil {
 			t.Fatal(err)
 		}
+
 		for i, got := range dst {
 			if d, err := m.Cost(&p); err != nil || d.DecodeMs != got || d.PrefillMs != 0 {
 				t.Fatalf("pass %d: %v, Cost says %+v, %v", i, got, d, err)
@@ -219,6 +242,7 @@ func TestTimeIsMonotonic(t *testing.T) {
 		}
 		p := randomPass(t, m.Window())
 		at := mustPredictMs(t, m, p)
+
 		more := *p
 		switch rapid.IntRange(0, 4).Draw(t, "change") {
 		case 0:
@@ -241,6 +265,7 @@ func TestTimeIsMonotonic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		// Adding a prompt disables the CUDA graph, so the decodes are no longer padded.
 		if got := mustPredictMs(t, m, &more); got < at*(1-1e-12) && (p.PrefillNew > 0 || more.PrefillNew == 0) {
 			t.Fatalf("%s: %v ms for %+v, %v for %+v", m.Name(), at, p, got, more)
@@ -258,6 +283,7 @@ func TestNothingBeatsTheSpeedOfLight(t *testing.T) {
 		}
 		models = append(models, mustNewModel(t, s))
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
 		p := randomPass(t, m.Window())
@@ -267,6 +293,7 @@ func TestNothingBeatsTheSpeedOfLight(t *testing.T) {
 			}
 		}
 	})
+
 	m := mustNewModel(t, catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole()))
 	weights := 2 * float64(m.deployment.Model.Active()) / m.gpu.Bandwidth * 1e3
 	if got := mustPredictMs(t, m, decodePass(1, 1)); got < weights {
@@ -279,10 +306,12 @@ func TestNothingBeatsTheSpeedOfLight(t *testing.T) {
 func TestMixedPassesLieBetweenTheirParts(t *testing.T) {
 	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	split := mustNewModel(t, s)
+
 	d := *s.Deployment
 	d.UnpackedDecode = true
 	s.Deployment = &d
 	unpacked := mustNewModel(t, s)
+
 	rapid.Check(t, func(t *rapid.T) {
 		n, x := rapid.Int64Range(16, 4000).Draw(t, "new"), rapid.Int64Range(0, 9000).Draw(t, "before")
 		b, k := rapid.Int64Range(1, 200).Draw(t, "decodes"), rapid.Int64Range(1, 9000).Draw(t, "context")
@@ -291,6 +320,7 @@ func TestMixedPassesLieBetweenTheirParts(t *testing.T) {
 			mixed.AddDecode(k)
 		}
 		mixed.Sampled = b + 1
+
 		low, high, got := mustPredictMs(t, split, pre), mustPredictMs(t, split, dec), mustPredictMs(t, split, mixed)
 		if got < max(low, high) || got > low+high {
 			t.Fatalf("prefill %v, decode %v, mixed %v ms", low, high, got)
@@ -322,6 +352,7 @@ func TestMemoisationDoesNotChangePrices(t *testing.T) {
 		for n := int64(1); n < 400; n += 13 {
 			mustPredictMs(t, used, decodePass(n, 100))
 		}
+
 		if a, b := mustPredictMs(t, used, decodePass(66, 900)), mustPredictMs(t, fresh, decodePass(66, 900)); a != b {
 			t.Errorf("%s: %v and %v", used.Name(), a, b)
 		}
@@ -332,9 +363,11 @@ func TestPricesDoNotAllocate(t *testing.T) {
 	for _, s := range representativeSetups(t) {
 		m, mixed, dst := mustNewModel(t, s), prefillPass(512, 100), make([]float64, 16)
 		mixed.AddDecode(700)
+
 		mustPredictMs(t, m, mixed)
 		mustPredictMs(t, m, decodePass(40, 700))
 		p := decodePass(40, 700)
+
 		if n := testing.AllocsPerRun(10, func() {
 			if _, err := m.Cost(mixed); err != nil {
 				t.Fatal(err)
@@ -353,6 +386,7 @@ func TestSharesAreThoseOfTheLines(t *testing.T) {
 	for _, s := range representativeSetups(t) {
 		models = append(models, mustNewModel(t, s))
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		m := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
 		p := randomPass(t, m.Window())
@@ -360,6 +394,7 @@ func TestSharesAreThoseOfTheLines(t *testing.T) {
 		for _, l := range m.Explain(p) {
 			want[l.From] += l.Ms
 		}
+
 		got := m.Shares(p)
 		if borrowed := latency.Borrowed.String(); math.Abs(got.Fractions()[borrowed]-want.Fractions()[borrowed]) > 1e-6 {
 			t.Fatalf("%s: %v, want %v", m.Name(), got, want)

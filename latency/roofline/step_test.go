@@ -21,9 +21,11 @@ func stepMs(t *testing.T, m latency.Model, ranks ...latency.Pass) float64 {
 func TestRanksShareTheirExperts(t *testing.T) {
 	m, busy := mustNewModel(t, representativeSetups(t)[3]), prefillPass(2048, 0)
 	all := stepMs(t, m, slices.Repeat([]latency.Pass{*busy}, 8)...)
+
 	ranks := make([]latency.Pass, 8)
 	ranks[5] = *busy
 	one := stepMs(t, m, ranks...)
+
 	slowest, lines := m.ExplainStep(ranks)
 	sum := 0.0
 	for _, l := range lines {
@@ -35,13 +37,18 @@ func TestRanksShareTheirExperts(t *testing.T) {
 }
 
 func TestStepDecodesEqualStep(t *testing.T) {
-	for _, raw := range []latency.Model{mustNewModel(t, representativeSetups(t)[3]), mustNewModel(t, wideEPSetup(t, "sglang", 32, work.DeepEP, true)), latency.Polynomial{}} {
+	for _, raw := range []latency.Model{
+		mustNewModel(t, representativeSetups(t)[3]),
+		mustNewModel(t, wideEPSetup(t, "sglang", 32, work.DeepEP, true)),
+		latency.Polynomial{},
+	} {
 		m, err := latency.Scale(raw, 1.7, 3)
 		ranks, dst := []latency.Pass{*decodePass(3, 900), {}, *decodePass(40, 60), {}}, make([]float64, 30)
 		ranks[0].PoolTokens, ranks[2].PoolTokens = 9000, 9000
 		if err != nil || latency.StepDecodes(m, ranks, dst) != nil {
 			t.Fatal(err)
 		}
+
 		for i, got := range dst {
 			if want := stepMs(t, m, ranks...); got != want {
 				t.Fatalf("%s, step %d: %v, want %v", m.Name(), i, got, want)
@@ -56,7 +63,9 @@ func TestStepDecodesEqualStep(t *testing.T) {
 func TestAStretchPricesThePaddingOfIdleRanks(t *testing.T) {
 	m := mustNewModel(t, wideEPSetup(t, "vllm", 8, work.Gather, false))
 	ranks, got := []latency.Pass{{}, {}, {Padded: 64}, {Padded: 64}}, make([]float64, 1)
+
 	err := m.StepDecodes(ranks, got)
+
 	if want := stepMs(t, m, ranks...); err != nil || got[0] != want {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
@@ -68,7 +77,9 @@ func TestVerifiedDraftsAreTokens(t *testing.T) {
 	for range 64 {
 		verify.AddVerify(4, 4000)
 	}
+
 	got, few, many := m.Parts(&verify), m.Parts(decodePass(64, 4000)), m.Parts(decodePass(256, 4000))
+
 	if got[Compute] != many[Compute] || got[Head] != many[Head] || got[Decode] <= few[Decode] || got[Decode] > 1.1*few[Decode] {
 		t.Errorf("%v\n64 decodes %v\n256 decodes %v", got, few, many)
 	}

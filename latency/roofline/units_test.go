@@ -20,6 +20,7 @@ func TestPresetsAreWrittenInMicroseconds(t *testing.T) {
 			"graph_tokens,blackwell_graph_tokens,piecewise,custom_reduce,unpacked_decode,source\n"+
 			"e,100,200,300,400,500,600,700,800,512,,yes,no,no,s\n"))
 	expect.NoError(t, err)
+
 	e := list[0]
 	expect.Same(t, "ms", []float64{e.StepMs, e.SequenceMs, e.EagerMs, e.LaunchMs, e.SchedulerMs, e.SchedulerSequenceMs, e.DraftMs, e.PromptTokenMs},
 		"[0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8]")
@@ -29,6 +30,7 @@ func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
 	// One token reads 8 experts in each of 48 layers. An expert has three matrices of 2,048 by 768 in BF16.
 	const bytes = 8 * 48 * 3 * 2048 * 768 * 2
 	m := mustNewModel(t, catalogueSetup(t, "qwen3-30b-a3b", "h100-sxm", "bf16", "plain", work.Sole()))
+
 	all := make([]int, 128)
 	for i := range all {
 		all[i] = i
@@ -38,6 +40,7 @@ func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
 	p, err := x.Place([]work.LayerPlacement{{Ranks: [][]int{all}, Host: all}}, 1, &latency.RoutingProfile{Prefill: even, Decode: even})
 	expect.NoError(t, err)
 	m.deployment.Placement = p
+
 	withoutMs := m.placedExpertMs(0, 1, nil)
 	p.Host = 50e9
 	expect.Near(t, "ms at 50 GB/s", m.placedExpertMs(0, 1, nil)-withoutMs, bytes/50e6)
@@ -47,7 +50,7 @@ func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
 type measuredTable struct{}
 
 func (measuredTable) Op(o *work.Op) (float64, latency.Provenance, bool) {
-	return 2, latency.Interpolated, o.Class == work.GEMM && o.Name != "head" || o.Class == work.Experts
+	return 2, latency.Interpolated, (o.Class == work.GEMM && o.Name != "head") || o.Class == work.Experts
 }
 
 func (measuredTable) Attention(s *work.Sums) (float64, latency.Provenance, bool) {
@@ -58,12 +61,16 @@ func TestMeasuredOperatorsTakeThePlaceOfLaws(t *testing.T) {
 	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	s.Measured = measuredTable{}
 	m, p := mustNewModel(t, s), decodePass(2, 500)
+
+	// A layer takes 4 × 2 ms for its GEMMs, and 1 ms for the 1,000 tokens of context.
 	shares := m.Shares(p)
 	expect.Near(t, "four GEMMs and attention in 32 layers", shares[latency.Interpolated], 32*9)
 	expect.Near(t, "the pass", mustPredictMs(t, m, p), 32*9+shares[latency.Analytic])
+
 	later := make([]float64, 3)
 	expect.NoError(t, m.Decodes(p, later))
 	expect.Near(t, "two passes later", later[2]-later[0], 32*0.004)
+
 	_, name := m.Unmeasured([]latency.Pass{*p})
 	expect.Same(t, "left to laws", fmt.Sprint(m.WithoutTable(p), name), "[head]head")
 	expect.Says(t, "described", m.Name()+m.Predicts(), "table, else roofline*measured operators and")
@@ -79,6 +86,8 @@ func TestDraftsAddThePassesOfTheirModel(t *testing.T) {
 		withoutMs := mustPredictMs(t, mustNewModel(t, s), decodePass(2, 500))
 		s.Draft = latency.Draft{Method: method, Tokens: 3}
 		m, p := mustNewModel(t, s), decodePass(2, 500)
+
+		// The draft model is priced as a deployment of its own.
 		s.Deployment, s.Draft = s.Deployment.Drafter(s.Draft), latency.Draft{}
 		draftMs := 3 * mustPredictMs(t, mustNewModel(t, s), p)
 		if method == "dflash" {
@@ -86,14 +95,17 @@ func TestDraftsAddThePassesOfTheirModel(t *testing.T) {
 			block.DecodeNew = 8
 			draftMs = mustPredictMs(t, mustNewModel(t, s), &block)
 		}
+
 		expect.Near(t, method, mustPredictMs(t, m, p), withoutMs+draftMs)
 		parts := m.Parts(p)
 		expect.Near(t, "its parts", parts.Ms(), withoutMs+draftMs)
+
 		later := make([]float64, 2)
 		expect.NoError(t, m.Decodes(p, later))
 		p.Advance(1)
 		expect.Near(t, "the next pass", later[1], mustPredictMs(t, m, p))
 	}
+
 	mixed := decodePass(1, 50)
 	mixed.AddPrefill(20, 7)
 	for sampled, want := range map[int64]int64{1: 50, 2: 77} {
@@ -105,10 +117,22 @@ func TestDraftsAddThePassesOfTheirModel(t *testing.T) {
 
 func TestGraphsHaveTheirCapturedSizes(t *testing.T) {
 	e := &Engine{GraphTokens: 300, Piecewise: true}
-	for n, want := range map[int64]int64{2: 2, 3: 4, 4: 4, 5: 8, 249: 256, 256: 256, 257: 272, 289: 300, 301: 301} {
+	for n, want := range map[int64]int64{
+		2:   2,
+		3:   4,
+		4:   4,
+		5:   8,
+		249: 256,
+		256: 256,
+		257: 272,
+		289: 300,
+		301: 301,
+	} {
 		expect.Same(t, n, e.padToGraphSize(n), want)
 	}
+
 	expect.Same(t, "with prompts", []int{e.promptGraphTokens(nil), e.promptGraphTokens(new(9)), e.promptGraphTokens(new(999)), new(Engine).promptGraphTokens(new(999)), new(Engine).promptGraphTokens(nil)}, []int{300, 9, 300, 999, 0})
+
 	for generation, want := range map[string]string{"blackwell": "2.00 0.30", "hopper": "2.60 0.39"} {
 		f := Tokenizing(&Engine{PromptTokenMs: 0.002}, &hardware.GPU{Generation: generation})
 		expect.Same(t, generation, fmt.Sprintf("%.2f %.2f", 1000*f.TokenMs, 1000*f.IDMs), want)
@@ -124,11 +148,13 @@ func TestKernelsFollowTheEngineAndItsVersion(t *testing.T) {
 		s := catalogueSetup(t, "qwen3-30b-a3b", words[0], words[1], words[2], work.Sole())
 		expect.Same(t, what, s.moeBackend(), want)
 	}
+
 	for engine, want := range map[string]awqKernel{"sglang": awqUnpacking, "vllm-0.8": awqTiled, "vllm": awqMarlin, "trtllm-1.0": awqMarlin} {
 		s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "int4", engine, work.Sole())
 		s.LinearBackend = "awq"
 		expect.Same(t, engine, s.awqKernel(), want)
 	}
+
 	// Tiles of 16 tokens read the weights again. From 256 tokens on, they are written and read in BF16.
 	for tokens, want := range map[float64]float64{16: 1, 17: 2, 255: 16, 256: 9} {
 		expect.Near(t, tokens, awqTiled.trafficFactor(&work.Op{Format: precision.INT4, Weights: 50, Shape: work.Shape{M: tokens, N: 10, K: 10}}), want)
@@ -140,6 +166,7 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 		gpu, engine, _ := strings.Cut(what, " ")
 		s := catalogueSetup(t, "llama-3.1-8b", gpu, "", engine, work.Sole())
 		s.Calibrate(true)
+
 		floors := s.Floors()
 		expect.Same(t, what, s.Ceilings()[Memory], ceiling)
 		for _, g := range []Group{Compute, Memory, Context, Decode} {
@@ -147,10 +174,12 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 		}
 		expect.Says(t, what, mustNewModel(t, s).Predicts(), "calibrated on served runs*ms in front of the engine")
 	}
+
 	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole())
 	law, err := s.Tables.Law(work.GEMM, &s.GPU, precision.BF16, "")
 	expect.NoError(t, err)
 	expect.Near(t, "the floor of reads", s.Floors()[Memory], min(law.Memory/0.97, maxFloor))
+
 	s.Weigh(nil, s.Scope())
 	expect.Same(t, "without terms", fmt.Sprint(s.Factors[Compute], s.FrontMs), fmt.Sprint(1, FrontMs))
 
@@ -158,6 +187,7 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 	s.adaptToH20()
 	floor := s.Floors()[Compute]
 	expect.Same(t, "the H20 loses a quarter as much", fmt.Sprintf("%.2f", (s.Factors[Compute]-floor)/(1-floor)), "0.25")
+
 	for engine, want := range map[string]bool{"vllm": true, "plain": false, "unknown": false} {
 		c, ok := Common(engine, false)
 		expect.Same(t, engine, []bool{ok, c.Borrowed, c.Runs > 0}, []bool{want, want, want})
@@ -167,6 +197,7 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 func TestADeploymentIsDescribedByWhatMayNotHaveBeenMeasured(t *testing.T) {
 	s := catalogueSetup(t, "deepseek-v3.2", "h200-sxm", "", "vllm", work.Tensor(8))
 	expect.Same(t, "sparse", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Sparse, calibration.Tensor))
+
 	l := work.Tensor(16)
 	l.DCP = 2
 	s = catalogueSetup(t, "llama-3.1-70b", "h200-sxm", "", "vllm", l)
@@ -189,10 +220,12 @@ func TestConvertingWeightsSlowsLargeProductsOnTheA100(t *testing.T) {
 			s.LinearBackend = words[3]
 			m, err := New(s)
 			expect.NoError(t, err)
+
 			format, _ := precision.Find(weights)
 			o := work.GEMMOp(format, 8192, 8192, 8192)
 			return m.lawOf(&o).Terms(&o, &m.gpu).Ms()
 		}
+
 		if got := ms(words[1]) / ms("bf16"); got < want[0] || got > want[1] {
 			t.Errorf("%s: %.2f times bf16: want %v", what, got, want)
 		}

@@ -17,15 +17,20 @@ func verifyPass(longest int64) *latency.Pass {
 }
 
 func TestAnUnsplitVerificationGrowsWithItsLongestContextOnEveryRoute(t *testing.T) {
-	for _, l := range []work.Layout{work.Sole(), {TP: 16, DP: 1, PP: 1, DCP: 2, ExpertTP: 16, ExpertEP: 1}} {
+	for _, l := range []work.Layout{
+		work.Sole(),
+		{TP: 16, DP: 1, PP: 1, DCP: 2, ExpertTP: 16, ExpertEP: 1},
+	} {
 		s := catalogueSetup(t, "llama-3.1-8b", "rtx-3090", "", "vllm", l)
 		s.Factors[Decode] = 1.2
 		m := mustNewModel(t, s)
 		p := verifyPass(40000)
 		ms := mustPredictMs(t, m, p)
+
 		const layers, headSize = 32, 128
 		expect.Near(t, "10,000 more keys", ms-mustPredictMs(t, m, verifyPass(30000)), 1.2*layers*headSize*10000*0.34e-6/float64(max(1, l.DCP)))
 		expect.Near(t, "itemised", sumLinesMs(m.Explain(p)), ms)
+
 		bulk := []float64{0}
 		expect.NoError(t, m.Decodes(p, bulk))
 		expect.Same(t, "in bulk", bulk[0], ms)
@@ -50,7 +55,9 @@ func TestTheHostTimeOfSpeculationDependsOnThePreset(t *testing.T) {
 		s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", c.engine, work.Sole())
 		s.Draft = latency.Draft{Method: "eagle", Tokens: 2}
 		m := mustNewModel(t, s)
+
 		parts := m.Parts(verifyPass(100))
+
 		expect.Near(t, c, parts[Drafting], c.draftings*s.Engine.DraftMs)
 		expect.Near(t, c, parts[Sequences], c.sequences*s.Engine.SequenceMs/4) // a dense model on one GPU
 		expect.Near(t, "the drafter's head", float64(m.drafter.deployment.Model.Vocab), 32000)

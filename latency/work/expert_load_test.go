@@ -24,6 +24,7 @@ func mustPlaceExperts(t *testing.T, e latency.Experts, ranks int, by, tokens *la
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p, err := qwenExperts.Place(qwenExperts.Arrange(&e, ranks, by), ranks, tokens)
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +56,7 @@ func TestPublishedDistinctExperts(t *testing.T) {
 	distinct := func(l work.Load) float64 { return l.Distinct }
 	within5Percent(t, "real tokens", slowestRank(text, 0, 32, distinct), 117.27)
 	within5Percent(t, "random tokens", slowestRank(random, 0, 32, distinct), 94.53)
+
 	const fixed = 20 // fixed kernel time, in units of one expert read
 	for batch, want := range map[int64]float64{1: 1, 2: 1, 4: 1, 16: 0.91, 32: 0.84} {
 		within5Percent(t, "decode", (fixed+slowestRank(random, 0, batch, distinct))/(fixed+slowestRank(text, 0, batch, distinct)), want)
@@ -68,8 +70,11 @@ func TestPublishedBusiestRank(t *testing.T) {
 	withShare := func(first float64) float64 {
 		row := append(slices.Repeat([]float64{first}, 128), slices.Repeat([]float64{1 - first}, 128)...)
 		p := mustPlaceExperts(t, latency.Experts{}, 2, realTokens, &latency.RoutingProfile{Prefill: [][]float64{row}})
-		return slowestRank(p, 32*prompt, 0, func(l work.Load) float64 { return 1 + slope*l.Pairs/(8*prompt) })
+		return slowestRank(p, 32*prompt, 0, func(l work.Load) float64 {
+			return 1 + slope*l.Pairs/(8*prompt)
+		})
 	}
+
 	within5Percent(t, "prefill", withShare(0.8)/withShare(0.515), 1.54)
 }
 
@@ -77,9 +82,11 @@ func TestPublishedExpertsInHostMemory(t *testing.T) {
 	cost := func(l work.Load) float64 { return 4 + l.Host + (l.Distinct-l.Host)/55 } // in reads over PCIe 5
 	half, unrelated := latency.Experts{InHost: 128}, qwenExperts.Curve(work.Uniform)
 	text, random := mustPlaceExperts(t, half, 1, unrelated, realTokens), mustPlaceExperts(t, half, 1, unrelated, randomTokens)
+
 	for batch, want := range map[int64]float64{1: 1, 16: 0.90, 32: 0.82} {
 		within5Percent(t, "decode", slowestRank(random, 0, batch, cost)/slowestRank(text, 0, batch, cost), want)
 	}
+
 	text, random = mustPlaceExperts(t, half, 1, randomTokens, realTokens), mustPlaceExperts(t, half, 1, randomTokens, randomTokens)
 	ratio := func(tokens int64) float64 {
 		return slowestRank(random, tokens, 0, cost) / slowestRank(text, tokens, 0, cost)
@@ -91,7 +98,12 @@ func TestPublishedExpertsInHostMemory(t *testing.T) {
 
 func TestBalancingAndCopiesRelieveTheBusiestRank(t *testing.T) {
 	last := math.Inf(1)
-	for _, e := range []latency.Experts{{Placement: "hot"}, {}, {Placement: "balanced"}, {Placement: "balanced", Redundant: 64}} {
+	for _, e := range []latency.Experts{
+		{Placement: "hot"},
+		{},
+		{Placement: "balanced"},
+		{Placement: "balanced", Redundant: 64},
+	} {
 		pairs := slowestRank(mustPlaceExperts(t, e, 32, randomTokens, randomTokens), 1000, 1000, func(l work.Load) float64 { return l.Pairs })
 		if pairs >= last || pairs < 2000*8/32 {
 			t.Errorf("%+v: %v pairs after %v", e, pairs, last)
@@ -107,6 +119,7 @@ func TestRecordedAndEstimatedRoutingAddUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for unrouted, want := range [][]work.Load{{{2, 1.75, 0}, {2, 1.75, 1}}, {{2.75, 1.8125, 0}, {3.25, 2.3125, 1}}} {
 		p.Loads(0, int64(unrouted), []int32{2, 1, 0, 1}, func(got []work.Load) {
 			if !slices.Equal(got, want) {
@@ -114,7 +127,12 @@ func TestRecordedAndEstimatedRoutingAddUp(t *testing.T) {
 			}
 		})
 	}
-	for want, ranks := range map[string][][]int{"expert 3 is on no rank": {{0, 1}, {2}}, "from 0 to 3, but is 4": {{0, 1}, {2, 3, 4}}, "expert_parallel_size, 2, but has 1": {{0, 1, 2, 3}}} {
+
+	for want, ranks := range map[string][][]int{
+		"expert 3 is on no rank":             {{0, 1}, {2}},
+		"from 0 to 3, but is 4":              {{0, 1}, {2, 3, 4}},
+		"expert_parallel_size, 2, but has 1": {{0, 1, 2, 3}},
+	} {
 		if _, err := x.Place([]work.LayerPlacement{{Ranks: ranks}}, 2, shares); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %s", ranks, err, want)
 		}

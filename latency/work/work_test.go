@@ -19,6 +19,7 @@ func catalogueDeployment(t testing.TB, model string, l Layout) *Deployment {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	d, err := New(Deployment{Model: m, Layout: l, Weights: m.Weights, Cache: precision.BF16})
 	if err != nil {
 		t.Fatal(err)
@@ -48,6 +49,7 @@ func totalsByOpKind(d *Deployment, p latency.Pass) (map[string]opTotals, float64
 		"qkv": "projections", "output": "projections", "mlp-up": "mlp", "mlp-down": "mlp", "experts": "mlp",
 		"context-attention": "prefill", "decode-attention": "decode", "head": "head",
 	}
+
 	got, message := map[string]opTotals{}, 0.0
 	for _, o := range d.Ops(&s, nil) {
 		if o.Class == AllReduce {
@@ -79,6 +81,7 @@ func TestWorkMatchesWorkedExamples(t *testing.T) {
 		mixed.AddDecode(2048)
 	}
 	mixed.Sampled = 65
+
 	for _, c := range []struct {
 		model     string
 		layout    Layout
@@ -87,21 +90,43 @@ func TestWorkMatchesWorkedExamples(t *testing.T) {
 		messageMB float64
 	}{
 		{"llama-3.1-8b", Sole(), decodePass(32, 2048), map[string]opTotals{
-			"projections": {85.9, 2.684}, "decode": {34.36, 8.590}, "mlp": {360.8, 11.27}, "head": {33.62, 1.051}}, 0},
+			"projections": {85.9, 2.684},
+			"decode":      {34.36, 8.590},
+			"mlp":         {360.8, 11.27},
+			"head":        {33.62, 1.051},
+		}, 0},
 		{"llama-3.1-8b", Sole(), prefillPass(2048, 0), map[string]opTotals{
 			"projections": {5498, 2.684}, "prefill": {1100, 0.268}, "mlp": {23090, 11.27}}, 0},
 		{"llama-3.1-8b", Sole(), mixed, map[string]opTotals{
-			"projections": {5498, 2.684}, "prefill": {1032, 0.260}, "decode": {68.7, 17.18}, "mlp": {23090, 11.27}, "head": {68.29, 1.051}}, 0},
+			"projections": {5498, 2.684},
+			"prefill":     {1032, 0.260},
+			"decode":      {68.7, 17.18},
+			"mlp":         {23090, 11.27},
+			"head":        {68.29, 1.051},
+		}, 0},
 		{"llama-3.1-70b", Tensor(4), decodePass(32, 2048), map[string]opTotals{
-			"projections": {193.3, 6.040}, "decode": {42.95, 5.369}, "mlp": {901.9, 28.19}, "head": {16.81, 0.525}}, 83.9},
+			"projections": {193.3, 6.040},
+			"decode":      {42.95, 5.369},
+			"mlp":         {901.9, 28.19},
+			"head":        {16.81, 0.525},
+		}, 83.9},
 		{"llama-3.1-70b", Tensor(4), prefillPass(2048, 30720), map[string]opTotals{
 			"projections": {12370, 6.040}, "prefill": {42610, 2.684}, "mlp": {57720, 28.19}}, 5369},
 		{"qwen3-14b", Sole(), decodePass(32, 2048), map[string]opTotals{
-			"projections": {161.1, 5.033}, "decode": {53.69, 10.74}, "mlp": {684.5, 21.39}, "head": {49.79, 1.556}}, 0},
+			"projections": {161.1, 5.033},
+			"decode":      {53.69, 10.74},
+			"mlp":         {684.5, 21.39},
+			"head":        {49.79, 1.556},
+		}, 0},
 		{"qwen3-30b-a3b", Sole(), decodePass(32, 2048), map[string]opTotals{
-			"projections": {57.98, 1.812}, "decode": {51.54, 6.442}, "mlp": {116, 50.63}, "head": {19.91, 0.622}}, 0},
+			"projections": {57.98, 1.812},
+			"decode":      {51.54, 6.442},
+			"mlp":         {116, 50.63},
+			"head":        {19.91, 0.622},
+		}, 0},
 	} {
 		got, message := totalsByOpKind(catalogueDeployment(t, c.model, c.layout), c.pass)
+
 		for column, want := range c.want {
 			g := got[column]
 			if !equalToFourDigits(g.flops/1e9, want.flops) && math.Abs(g.flops/1e9-want.flops) > 0.06 || math.Abs(g.bytes/1e9/want.bytes-1) > 2e-3 {
@@ -119,6 +144,7 @@ func TestDistinctExpertsMatchReferenceValues(t *testing.T) {
 	if got := newDistinctTable(128, 8, 0).interpolate(32); math.Abs(got-111.77) > 0.005 {
 		t.Errorf("128 experts, uniform: %v", got)
 	}
+
 	batches := []float64{1, 2, 4, 8, 16, 32, 64, 128}
 	for _, c := range []struct {
 		a    float64
@@ -143,6 +169,7 @@ func TestDistinctExpertsStartAtTopKAndEndAtAll(t *testing.T) {
 		e := rapid.IntRange(2, 300).Draw(t, "experts")
 		k := rapid.IntRange(1, e).Draw(t, "top k")
 		a := rapid.Float64Range(0, 20).Draw(t, "a")
+
 		sum := 0.0
 		for _, p := range popularityCurve(e, k, a) {
 			if p < 0 || p > 1+1e-12 {
@@ -150,10 +177,12 @@ func TestDistinctExpertsStartAtTopKAndEndAtAll(t *testing.T) {
 			}
 			sum += p
 		}
+
 		d := newDistinctTable(e, k, a)
 		if math.Abs(sum-float64(k)) > 1e-9*float64(k) || math.Abs(d.interpolate(1)-float64(k)) > 1e-9*float64(k) {
 			t.Fatalf("Σπ = %v, D(1) = %v, want %d", sum, d.interpolate(1), k)
 		}
+
 		for i := 1; i < len(d.points); i++ {
 			if d.points[i] < d.points[i-1] || d.points[i] > float64(e)+1e-9 {
 				t.Fatalf("point %d: %v after %v of %d", i, d.points[i], d.points[i-1], e)
@@ -169,10 +198,12 @@ func TestDistinctExpertsFollowTheirDefinition(t *testing.T) {
 		k := rapid.IntRange(1, e).Draw(t, "top k")
 		a := rapid.Float64Range(0, 20).Draw(t, "a")
 		tokens := rapid.OneOf(rapid.IntRange(1, 2000), rapid.IntRange(1, 32768)).Draw(t, "tokens")
+
 		want := 0.0
 		for _, p := range popularityCurve(e, k, a) {
 			want += 1 - math.Pow(1-min(1, p), float64(tokens))
 		}
+
 		if got := newDistinctTable(e, k, a).interpolate(float64(tokens)); math.Abs(got-want) > 1e-6*float64(e)+1e-6 {
 			t.Fatalf("D(%d) = %v, want %v", tokens, got, want)
 		}
@@ -191,6 +222,7 @@ func TestChunkingConservesPairs(t *testing.T) {
 			at += n
 		}
 		whole.AddPrefill(at, 0)
+
 		if whole.PrefillPairs != chunked.PrefillPairs || whole.WindowPairs != chunked.WindowPairs {
 			t.Fatalf("whole %+v, chunked %+v", whole, chunked)
 		}
@@ -211,6 +243,7 @@ func TestWindowsOfEqualSequencesNeedNoSums(t *testing.T) {
 			p.AddPrefill(q, x)
 			p.AddDecode(x + 1)
 		}
+
 		s := Of(&p, 1)
 		exact := s.Within(int(w))
 		s.window = 0
@@ -225,6 +258,7 @@ func TestShardsSumUpToTheWhole(t *testing.T) {
 	p := prefillPass(700, 300)
 	p.AddDecode(900)
 	whole, _ := totalsByOpKind(catalogueDeployment(t, "llama-3.1-70b", Sole()), p)
+
 	for _, tp := range []int{2, 4, 8} {
 		part, _ := totalsByOpKind(catalogueDeployment(t, "llama-3.1-70b", Tensor(tp)), p)
 		for column, w := range whole {
@@ -238,8 +272,11 @@ func TestShardsSumUpToTheWhole(t *testing.T) {
 func TestLayoutsThatDoNotFitAreRefused(t *testing.T) {
 	m, _ := arch.Find("qwen3-30b-a3b")
 	for _, l := range []Layout{
-		{}, Tensor(3), {TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 1},
-		{TP: 1, DP: 256, PP: 1, ExpertTP: 1, ExpertEP: 256}, {TP: 1, DP: 1, PP: 49, ExpertTP: 1, ExpertEP: 1},
+		{},
+		Tensor(3),
+		{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 1},
+		{TP: 1, DP: 256, PP: 1, ExpertTP: 1, ExpertEP: 256},
+		{TP: 1, DP: 1, PP: 49, ExpertTP: 1, ExpertEP: 1},
 	} {
 		if _, err := New(Deployment{Model: m, Layout: l, Weights: m.Weights, Cache: precision.BF16}); err == nil {
 			t.Errorf("%+v was accepted", l)
@@ -253,15 +290,26 @@ func TestOperatorsHaveSizes(t *testing.T) {
 	for range 20 {
 		p.AddDecode(3000)
 	}
+
 	for _, m := range arch.All() {
-		for _, l := range []Layout{Sole(), {TP: 2, DP: 2, PP: 2, ExpertTP: 1, ExpertEP: 4}} {
+		for _, l := range []Layout{
+			Sole(),
+			{TP: 2, DP: 2, PP: 2, ExpertTP: 1, ExpertEP: 4},
+		} {
 			if m.Layers[0].Attention.QueryHeads()%l.TP != 0 {
 				continue
 			}
-			d, err := New(Deployment{Model: m, Layout: l, Weights: m.Weights, Cache: precision.FP8, Routing: Random})
+			d, err := New(Deployment{
+				Model:   m,
+				Layout:  l,
+				Weights: m.Weights,
+				Cache:   precision.FP8,
+				Routing: Random,
+			})
 			if err != nil {
 				t.Fatal(m.Name, err)
 			}
+
 			s := Of(&p, l.PP)
 			for _, o := range d.Ops(&s, nil) {
 				for _, v := range []float64{o.FLOPs, o.Weights, o.Cache, o.Moved, o.Side, o.Message} {
@@ -286,7 +334,14 @@ func TestLogarithmOfRanks(t *testing.T) {
 }
 
 func TestTheBusiestRankFollowsNormalOrderStatistics(t *testing.T) {
-	for n, want := range map[int]float64{1: 0, 2: 0.564, 4: 1.029, 8: 1.424, 32: 2.070, 256: 2.827} {
+	for n, want := range map[int]float64{
+		1:   0,
+		2:   0.564,
+		4:   1.029,
+		8:   1.424,
+		32:  2.070,
+		256: 2.827,
+	} {
 		if got := math.Sqrt(squaredMaximum(n)); math.Abs(got-want) > 0.025*want {
 			t.Errorf("%d ranks: %v deviations, want %v", n, got, want)
 		}
@@ -308,6 +363,7 @@ func TestMatrixFLOPsMatchActiveParameters(t *testing.T) {
 				flops += float64(o.Times) * o.FLOPs
 			}
 		}
+
 		if want := 2 * batch * float64(d.Model.Active()); math.Abs(flops/want-1) > 1e-3 {
 			t.Errorf("%s: %.5g FLOPs, want %.5g", name, flops, want)
 		}
@@ -316,6 +372,7 @@ func TestMatrixFLOPsMatchActiveParameters(t *testing.T) {
 
 // The last 19 of DeepSeek V4.1's 40 layers prefill only 128 tokens of a chunk.
 func TestReplayLayersSkipAllButTheLastWindow(t *testing.T) {
+	// As a mean over all layers, they skip (4,128 − 128) × 19 / 40 = 1,900 tokens.
 	for _, c := range []struct {
 		model        string
 		tokens, want int64

@@ -9,11 +9,19 @@ import (
 
 func TestAnErrorOfTPOTGrowsInACapacity(t *testing.T) {
 	// The throughput goes with the square of TPOT, and the real server is slower by a factor.
-	slowerBy := func(f float64) costCurve { return costCurve{{160 / f, 1024 * f}, {5 / f, f}} }
+	slowerBy := func(f float64) costCurve {
+		return costCurve{{160 / f, 1024 * f}, {5 / f, f}}
+	}
 	of := func(f float64) []sloCapacity {
 		return candidate{measuredCurve: slowerBy(f), predictedCurve: slowerBy(1)}.capacities(calibration.TPOT)
 	}
-	median, belowSlower := capacityErrors(map[string][]sloCapacity{"exact": of(1), "near": of(1.1)[:1], "far": of(1.5)[:2]})
+
+	median, belowSlower := capacityErrors(map[string][]sloCapacity{
+		"exact": of(1),
+		"near":  of(1.1)[:1],
+		"far":   of(1.5)[:2],
+	})
+
 	if want := 1 - 1/(1.1*1.1*1.1); math.Abs(median-want) > 1e-9 || math.Abs(belowSlower-1.0/3) > 1e-9 {
 		t.Errorf("median %v, want %v; below slower passes %v, want a third", median, want, belowSlower)
 	}
@@ -30,7 +38,9 @@ func TestACapacityWithinATTFTBoundFollowsTTFT(t *testing.T) {
 		}
 		return c
 	}
+
 	got := candidate{measuredCurve: loop(125), predictedCurve: loop(100)}.capacities(calibration.TTFT)
+
 	if len(got) != 1 || math.Abs(got[0].relativeError()-0.2) > 1e-9 {
 		t.Errorf("%v: want 4 clients within 500 ms instead of 5", got)
 	}

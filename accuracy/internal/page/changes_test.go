@@ -11,13 +11,35 @@ import (
 func TestChangesCountEachPairAndEachPublisherOnce(t *testing.T) {
 	speeds, ttfts := splitByMetric([]runPair{
 		{name: "exact", publisher: "x", metric: "mean_ttft_ms"},
-		{name: "exact", publisher: "x", measured: [2]float64{1, 2}, predicted: [2]float64{1, 2}},
+		{
+			name:      "exact",
+			publisher: "x",
+			measured:  [2]float64{1, 2},
+			predicted: [2]float64{1, 2},
+		},
 		{name: "exact", publisher: "x", metric: "mean_tpot_ms"},
-		{name: "unclear", publisher: "x", measured: [2]float64{1, 1.05}, predicted: [2]float64{1, 1}},
-		{name: "tie", publisher: "x", measured: [2]float64{1, 3}, predicted: [2]float64{1, 1}},
-		{name: "loss", publisher: "y", measured: [2]float64{3, 1}, predicted: [2]float64{3, 1.5}},
+		{
+			name:      "unclear",
+			publisher: "x",
+			measured:  [2]float64{1, 1.05},
+			predicted: [2]float64{1, 1},
+		},
+		{
+			name:      "tie",
+			publisher: "x",
+			measured:  [2]float64{1, 3},
+			predicted: [2]float64{1, 1},
+		},
+		{
+			name:      "loss",
+			publisher: "y",
+			measured:  [2]float64{3, 1},
+			predicted: [2]float64{3, 1.5},
+		},
 	})
+
 	s := scoreChanges(speeds)
+
 	expect.Same(t, "counts", [4]int{s.numPairs, s.numPublishers, s.numClear, len(ttfts)}, [4]int{4, 2, 3, 1})
 	expect.Near(t, "direction", s.rightFraction, (0.5+1)/2)
 	expect.Near(t, "median", s.median, 0.5)
@@ -34,6 +56,7 @@ func TestABadPairIsRefused(t *testing.T) {
 	} {
 		path := filepath.Join(t.TempDir(), "pairs.csv")
 		expect.NoError(t, os.WriteFile(path, []byte(start+c.rest), 0o666))
+
 		_, err := simulatePairs(path)
 		expect.Says(t, c.rest, err, c.want)
 	}

@@ -15,10 +15,12 @@ func TestTheMemoryPlanAgreesWithRealStarts(t *testing.T) {
 	if externaldata.Folder(externaldata.MeasurementsVariable) == "" {
 		t.Skip("needs " + externaldata.MeasurementsVariable)
 	}
+
 	for _, sizes := range []bool{false, true} {
 		s, err := scoreMemory(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "memory"), sizes)
 		expect.NoError(t, err)
 		t.Log(s.tableRow("errors"))
+
 		for _, c := range []struct {
 			name        string
 			errors      []float64
@@ -32,6 +34,7 @@ func TestTheMemoryPlanAgreesWithRealStarts(t *testing.T) {
 				t.Errorf("%s: want errors of at most %v / %v", c.name, c.median, c.p90)
 			}
 		}
+
 		if fit.Quantile(s.smallCacheErrors, 0.5) > 9 || s.falseStarts > 1 || s.falseRefusals > 0 {
 			t.Error("want small caches within 9 %, at most one false start and no false refusal")
 		}

@@ -16,7 +16,9 @@ func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
 	on := func(gpu string, measured, predicted costCurve) candidate {
 		return candidate{loadedDeployment: loadedDeployment{servingStack: servingStack{gpu: gpu}}, measuredCurve: measured, predictedCurve: predicted}
 	}
+
 	a, b := on("a", line(1), line(1)), on("b", line(1.5), line(2))
+
 	for name, c := range map[string]struct {
 		rivals []candidate
 		speed  float64
@@ -32,7 +34,7 @@ func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
 		"speed out of reach": {[]candidate{a, b}, 200, 0, false},
 	} {
 		regret, asked := deploymentChoice{gpu: true}.regret(c.rivals, c.speed)
-		if asked != c.asked || asked && regret != c.regret && math.Abs(regret-c.regret) > 1e-9 {
+		if asked != c.asked || (asked && regret != c.regret && math.Abs(regret-c.regret) > 1e-9) {
 			t.Errorf("%s: %v, %v", name, regret, asked)
 		}
 	}
@@ -47,7 +49,9 @@ func TestTheChoiceOfGPUAndLayoutGetsNoDearer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	regrets := deploymentChoice{gpu: true}.regrets(candidates(cases, all, results.Shipped))
+
 	if len(regrets) < 100 || percentile(regrets, 0.9) > 0.37 {
 		t.Errorf("%d questions, %s at P90", len(regrets), formatPercent(percentile(regrets, 0.9)))
 	}
@@ -63,7 +67,10 @@ func TestEveryPublisherCountsOnce(t *testing.T) {
 			list = append(list, r)
 		}
 	}
+
 	medians := publisherMedians(list)
+
+	// The three publishers are off by 1, 25 and 50 %.
 	if median, n := fit.Median(medians), len(medians); median != 25 || n != 3 {
 		t.Errorf("%v %% of %d publishers", median, n)
 	}
@@ -72,10 +79,12 @@ func TestEveryPublisherCountsOnce(t *testing.T) {
 func TestOnlyItsSectionOfTheReadmeChanges(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "README.md")
 	os.WriteFile(path, []byte("# A\n## B\nold\n\n## C"), 0o666)
+
 	text, err := withSection(path, []byte("## B\nnew\n"))
 	if err != nil || string(text) != "# A\n## B\nnew\n\n## C" {
 		t.Errorf("%q, %v", text, err)
 	}
+
 	if _, err := withSection(path, []byte("## D\nnew\n")); err == nil {
 		t.Error("a missing section is no error")
 	}

@@ -22,8 +22,10 @@ func TestTTFTAgreesWithRunsWhoseRequestsArePublished(t *testing.T) {
 	if folder == "" {
 		t.Skip("needs " + externaldata.TimedRunsVariable)
 	}
+
 	errors, err := timedErrors(folder)
 	expect.NoError(t, err)
+
 	for source, most := range map[string]float64{"ttft-trial": 8, "inference-lab": 22, "vllm-experiment": 18} {
 		if got := math.Round(fit.Median(errors[source])); got > most {
 			t.Errorf("%s: a median error of %v %%, want at most %v", source, got, most)

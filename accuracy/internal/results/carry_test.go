@@ -31,6 +31,7 @@ func (a *closedLoopRun) soleDifference(b *closedLoopRun) string {
 	if a.publisher != b.publisher {
 		return ""
 	}
+
 	found := ""
 	for i := range a.facts {
 		if a.facts[i] == b.facts[i] {
@@ -41,6 +42,7 @@ func (a *closedLoopRun) soleDifference(b *closedLoopRun) string {
 		}
 		found = differences[i+1]
 	}
+
 	if found == "" && a.version == b.version && a.load != b.load {
 		return differences[0]
 	}
@@ -53,7 +55,9 @@ func (a *closedLoopRun) sameTraffic(others []*closedLoopRun) []*closedLoopRun {
 	others = slices.DeleteFunc(others, func(b *closedLoopRun) bool { return b.lengths != a.lengths })
 	distance := func(b *closedLoopRun) float64 { return max(a.clients/b.clients, b.clients/a.clients) }
 	return slices.DeleteFunc(slices.Clone(others), func(b *closedLoopRun) bool {
-		return slices.ContainsFunc(others, func(c *closedLoopRun) bool { return slices.Equal(c.facts, b.facts) && distance(c) < distance(b) })
+		return slices.ContainsFunc(others, func(c *closedLoopRun) bool {
+			return slices.Equal(c.facts, b.facts) && distance(c) < distance(b)
+		})
 	})
 }
 
@@ -62,12 +66,14 @@ func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*closedLoopRun) {
 	for _, r := range HeldOutRows(rows) {
 		held[r.ID] = r
 	}
+
 	for _, c := range cases {
 		for _, v := range c.Values {
 			r := held[v.ID]
 			if r.Figure != calibration.TPOT || r.Feature != "" || c.Mode != "agg" || c.Arrival != "closed-loop" {
 				continue
 			}
+
 			loops = append(loops, &closedLoopRun{
 				publisher: r.Source, version: c.Version, load: fmt.Sprint(c.Input, c.Output, c.Concurrency),
 				facts: []string{fmt.Sprint(c.TP, c.PP, c.DP, c.ExpertEP), c.Weights + " " + c.Cache, c.Hardware, c.Engine, c.Model},
@@ -97,6 +103,7 @@ func crossCorrectRuns(loops []*closedLoopRun, difference string) (c correctionEr
 		if difference != differences[0] {
 			sources = target.sameTraffic(sources)
 		}
+
 		for _, source := range sources {
 			weight := 1 / float64(len(sources))
 			pairs = append(pairs, pair{source.ratio / target.ratio, weight})
@@ -105,6 +112,8 @@ func crossCorrectRuns(loops []*closedLoopRun, difference string) (c correctionEr
 			c.after += weight * math.Abs(target.ratio/source.ratio-1)
 		}
 	}
+
+	// The range runs from the weighted 10th to the 90th percentile.
 	slices.SortFunc(pairs, func(a, b pair) int { return cmp.Compare(a.left, b.left) })
 	below := 0.0
 	for _, p := range pairs {
@@ -116,6 +125,7 @@ func crossCorrectRuns(loops []*closedLoopRun, difference string) (c correctionEr
 		}
 		below += p.weight
 	}
+
 	c.before /= c.runs
 	c.after /= c.runs
 	return c
@@ -126,6 +136,7 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 	if externaldata.Folder(externaldata.MeasurementsVariable) == "" || testing.Short() {
 		t.Skip("needs the published runs in", externaldata.MeasurementsVariable, "and no -short")
 	}
+
 	t.Chdir("../../..")
 	rows, err := Read(File)
 	if err != nil {
@@ -135,11 +146,13 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// This table has to be made separately, and the figures must not depend on whether it is there.
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return r.Table == "inferencex-amd" })
 	if lacking := DescribeMissing(rows, cases); lacking != "" {
 		t.Skip(lacking)
 	}
+
 	page, err := os.ReadFile("accuracy/errors.md")
 	if err != nil {
 		t.Fatal(err)
@@ -151,20 +164,27 @@ func TestACorrectionCarriesAsFarAsThePageSays(t *testing.T) {
 			t.Error("errors.md lacks this: enter it in errors.md.tmpl, and run make accuracy")
 		}
 	}
+
 	loops := closedLoops(cases, rows)
 	printed := map[string]calibration.Range{
-		"load or lengths": calibration.CorrectedRange(false), "layout": calibration.CorrectedRange(true), "number format": calibration.CorrectedRange(true),
+		"load or lengths": calibration.CorrectedRange(false),
+		"layout":          calibration.CorrectedRange(true),
+		"number format":   calibration.CorrectedRange(true),
 	}
 	for _, difference := range differences {
 		c := crossCorrectRuns(loops, difference)
 		onPage("| %s | %.0f | %.0f %% | %.0f %% | %.2f to %.2f |", difference, c.runs, 100*c.before, 100*c.after, c.low, c.high)
+
 		r, isPrinted := printed[difference]
 		if tooNarrow := c.low < r.Low-0.03 || c.high > r.High+0.03; isPrinted && tooNarrow {
 			t.Errorf("%s: the summary prints %.2f to %.2f", difference, r.Low, r.High)
 		}
 	}
+
 	beyond := func(limit float64) float64 {
-		far := slices.DeleteFunc(slices.Clone(loops), func(l *closedLoopRun) bool { return max(l.ratio, 1/l.ratio) <= limit })
+		far := slices.DeleteFunc(slices.Clone(loops), func(l *closedLoopRun) bool {
+			return max(l.ratio, 1/l.ratio) <= limit
+		})
 		return 100 * float64(len(far)) / float64(len(loops))
 	}
 	onPage("Of the %d runs, %.0f %% need a factor beyond 1.4, up or down, and %.1f %% one beyond 2.", len(loops), beyond(1.4), beyond(2))

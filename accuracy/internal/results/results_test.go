@@ -23,6 +23,7 @@ func readCommittedRows(t *testing.T) []Row {
 func TestTheTableIsReadAsWritten(t *testing.T) {
 	rows, path := readCommittedRows(t), filepath.Join(t.TempDir(), "r.csv.gz")
 	os.WriteFile(path, Format(rows), 0o666)
+
 	if again, err := Read(path); err != nil || !slices.Equal(rows, again) {
 		t.Errorf("%d rows became %d others: %v", len(rows), len(again), err)
 	}
@@ -37,6 +38,7 @@ func TestRangesHoldForNewPublishers(t *testing.T) {
 		for _, n := range counts {
 			all, inside, mean = all+n[0], inside+n[1], mean+float64(n[1])/float64(n[0]*len(counts))
 		}
+
 		if all < 1000 || 10*inside < 7*all || 10*inside > 9*all || mean < 0.7 || mean > 0.9 {
 			t.Errorf("%s: %d of %d values, %.2f in the mean of the publishers", figure, inside, all, mean)
 		}
@@ -50,6 +52,7 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 		scope := calibration.Scope{Vendor: calibration.NVIDIA, Kind: calibration.MoE, Layout: layout, Source: publisher}
 		rows = append(rows, slices.Repeat([]Row{{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope}, Ratios: [NumFitVariants]float64{WithoutPublisher: ratio}}}, 10)...)
 	}
+
 	add("a", calibration.AttentionDP, 1)
 	for i, ratio := range []float64{0.5, 1, 1, 2} {
 		add(fmt.Sprint(i), calibration.Tensor, ratio)
@@ -57,6 +60,8 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 	if r := RangeOf(rows, calibration.TPOT, rows[0].Class()); r.Low != 0.5 || r.High != 2 || r.Publishers != 5 {
 		t.Errorf("%+v", r)
 	}
+
+	// With enough publishers the class has its own range, which ends at 1 / 0.8.
 	for i := range minPublishers {
 		add(fmt.Sprint(i), calibration.AttentionDP, 0.8)
 	}
@@ -68,17 +73,28 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 func TestAValueThatOnlyItsPublisherMeasuredSetsNoRange(t *testing.T) {
 	row := func(publisher, gpu string) Row {
 		scope := calibration.Scope{Engine: "vllm", Vendor: calibration.NVIDIA, GPU: gpu, Layout: calibration.Tensor, Source: publisher}
-		return Row{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope, GPUs: 1}, Ratios: [NumFitVariants]float64{WithoutPublisher: 1}}
+		return Row{
+			Figure:     calibration.TPOT,
+			Deployment: calibration.Deployment{Scope: scope, GPUs: 1},
+			Ratios:     [NumFitVariants]float64{WithoutPublisher: 1},
+		}
 	}
 	rows := []Row{row("a", "h100-sxm"), row("b", "h100-sxm"), row("b", "h20")}
+
 	if got, outside := SplitByRegion(rows); !slices.Equal(got, rows[:2]) || !slices.Equal(outside, rows[2:]) {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestMissingSourcesAreNamed(t *testing.T) {
-	rows := []Row{{ID: "1", Table: "here"}, {ID: "2", Table: "gone"}, {ID: "3", Table: "gone"}, {ID: "4", Table: "unused", LeftOut: "why"}}
+	rows := []Row{
+		{ID: "1", Table: "here"},
+		{ID: "2", Table: "gone"},
+		{ID: "3", Table: "gone"},
+		{ID: "4", Table: "unused", LeftOut: "why"},
+	}
 	cases := []*accuracy.Case{{Values: []accuracy.Value{{ID: "1"}}}}
+
 	if got := DescribeMissing(rows, cases); !strings.Contains(got, "values of gone (2), whose") || DescribeMissing(rows[:1], cases) != "" {
 		t.Error(got)
 	}

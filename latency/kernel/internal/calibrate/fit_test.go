@@ -23,10 +23,12 @@ func parseRowFromPairs(t *testing.T, parse func(*table.Row) (benchmarkRow, bool)
 		column, value, _ := strings.Cut(pair, "=")
 		cells[column] = value
 	}
+
 	var columns, values []string
 	for column, value := range cells {
 		columns, values = append(columns, column), append(values, value)
 	}
+
 	rows, err := table.Read("rows.csv", strings.NewReader(strings.Join(columns, ",")+"\n"+strings.Join(values, ",")+"\n"))
 	expect.NoError(t, err)
 	for r := range rows.Rows() {
@@ -67,6 +69,7 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
 	m, _ := parseRowFromPairs(t, parseExpertRow, expertCells)
 	expect.Same(t, "balanced experts", fmt.Sprintln(m.family, m.op.Shape.Distinct), "marlin 6\n")
+
 	// With weights of 1, 1/2 and 1/3, one choice has the chances 6/11, 3/11 and 2/11. Of two, the first is certain.
 	expect.Near(t, "top 1", powerLawDistinct(3, 1, "1", 2), 3-(25+64+81)/121.0)
 	expect.Near(t, "top 2", powerLawDistinct(3, 2, "1", 2), 3-0.16-0.36)
@@ -74,11 +77,14 @@ func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
 	// A head multiplies 576 numbers for its score and 512 for its value, or 192 and 128 when they are expanded.
 	m, _ = parseRowFromPairs(t, parseLatentDecodeRow, latentCells+"step=44")
 	expect.Same(t, "latent decode", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved}, []float64{2 * 3 * 1088 * 600, 1152 * 600, 4 * 512 * 6})
+
 	var weights []float64
 	for _, o := range m.otherOps {
 		weights = append(weights, o.Shape.N*o.Shape.K)
 	}
-	expect.Same(t, "weights of its projections", weights, []float64{2112 * 7168, 576 * 1536, 7168 * 384, 768 * 512})
+	expect.Same(t, "weights of its projections", weights,
+		[]float64{2112 * 7168, 576 * 1536, 7168 * 384, 768 * 512})
+
 	m, _ = parseRowFromPairs(t, parseLatentContextRow, latentCells+"step=10")
 	const pairs = 2 * (2560 + 32896)
 	expect.Same(t, "latent prefill", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved, m.op.Shape.Pairs, m.op.Shape.Deepest, m.otherOps[0].FLOPs, m.otherOps[3].FLOPs},
@@ -89,6 +95,7 @@ func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
 func gemmRowsFromLaw(t *testing.T, name string, l kernel.Law, n int) (rows []benchmarkRow) {
 	gpu, err := hardware.Find(name)
 	expect.NoError(t, err)
+
 	for i := range n {
 		o := work.GEMMOp(precision.BF16, float64(int(1)<<(i%12)), float64(1024*(1+i%7)), 4096)
 		rows = append(rows, benchmarkRow{op: o, ms: l.Terms(&o, &gpu).Ms()})
@@ -110,11 +117,13 @@ func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	truth := kernel.Law{LaunchMs: 0.004, Compute: 0.7, Memory: 0.9}
 	h100 := &benchmarkTable{gpu: "h100-sxm", file: "a/b.csv.gz"}
 	rows := gemmRowsFromLaw(t, h100.gpu, truth, minRows)
+
 	faulty := rows[0]
 	faulty.ms = 1e-9
 	few, err := lawList{}.addTable(h100, append(rows[1:], faulty))
 	expect.NoError(t, err)
 	expect.Same(t, "laws of 59 sound rows", len(few), 0)
+
 	f, err := lawList{}.addTable(h100, append(rows, benchmarkRow{op: rows[0].op, ms: 99, backend: "fallback"}))
 	expect.NoError(t, err)
 	wantLaw(t, f[0], truth)
@@ -137,8 +146,15 @@ func TestFixedCostsAreLimitedByTheShortestTimeAndByTheH100(t *testing.T) {
 		}
 		return l
 	}
-	f := lawList{of(lawKey{gpu: "h100-sxm"}, 9, 3), of(lawKey{gpu: "h200-sxm"}, 4), of(lawKey{gpu: "b200-sxm"}, 9), of(lawKey{work.Experts, "h100-sxm", "bf16", "triton", ""}, 1)}
+	f := lawList{
+		of(lawKey{gpu: "h100-sxm"}, 9, 3),
+		of(lawKey{gpu: "h200-sxm"}, 4),
+		of(lawKey{gpu: "b200-sxm"}, 9),
+		of(lawKey{work.Experts, "h100-sxm", "bf16", "triton", ""}, 1),
+	}
+
 	f.capLaunchTimes()
+
 	expect.Same(t, "costs", []float64{f[0].LaunchMs, f[1].LaunchMs, f[2].LaunchMs, f[3].LaunchMs}, []float64{3, 3, 5, 5})
 }
 
@@ -150,7 +166,9 @@ func TestACollectiveIsFittedToTheBytesOnItsLink(t *testing.T) {
 		text += fmt.Sprintf("all_gather,half,2,%v,%v\n", elements, 0.02+elements/225e6)
 	}
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "nccl.csv"), []byte(text), 0o666))
+
 	lines, err := (&collectiveTable{gpu: "h100-sxm", file: "nccl.csv", kernel: "nccl", classifyRow: selectNCCLHalf}).fit(dir)
+
 	expect.NoError(t, err)
 	expect.Says(t, "line", lines, "[all-gather,h100-sxm,nccl,2,20,0.500,40,0.")
 }

@@ -17,7 +17,11 @@ import (
 func TestDeepEPsTablesGiveBackTheLawOfTheirTimes(t *testing.T) {
 	gpu, err := hardware.Find("h100-sxm")
 	expect.NoError(t, err)
-	for method, names := range map[work.Exchange][2]string{work.LowLatency: {"ll", "_avg_t_us"}, work.HighThroughput: {"normal", "_transmit_us"}} {
+
+	for method, names := range map[work.Exchange][2]string{
+		work.LowLatency:     {"ll", "_avg_t_us"},
+		work.HighThroughput: {"normal", "_transmit_us"},
+	} {
 		// Each kernel starts in 20 µs and reaches half of the link. Rows with other multiprocessors are far slower.
 		text := fmt.Sprintf("num_token,hidden_size,num_experts,num_topk,dispatch_sms,dispatch%s,combine%[1]s\n", names[1])
 		for tokens := 1; tokens <= 4096; tokens *= 2 {
@@ -29,9 +33,12 @@ func TestDeepEPsTablesGiveBackTheLawOfTheirTimes(t *testing.T) {
 				text += fmt.Sprintf("%d,7168,256,8,4,1e6,1e6\n", tokens)
 			}
 		}
+
 		folder := t.TempDir()
 		expect.NoError(t, os.WriteFile(filepath.Join(folder, "h100_sxm_sglang_0.5.12_wideep_deepep_"+names[0]+".csv.gz"), []byte(text), 0o666))
+
 		lines, err := fitDeepEP(folder, "h100-sxm", method)
+
 		expect.NoError(t, err)
 		expect.Same(t, "lines", len(lines), 2)
 		for _, line := range lines {
