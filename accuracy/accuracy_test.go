@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
@@ -24,10 +25,16 @@ func TestRowsOfOneRunAreJoined(t *testing.T) {
 		t.Fatal(cases, err)
 	}
 
-	c := cases[0]
-	if len(c.Values) != 2 || c.Values[1].Name() != "tpot mean" || c.Values[1].Value != 8 || c.Extra["c"] != "2" || c.Line != 2 || !c.isClosedLoop() || c.hasRateStages() {
-		t.Errorf("%+v", c)
+	joined := cases[0]
+	if len(joined.Values) != 2 {
+		t.Fatalf("%+v, want two values", joined)
 	}
+	expect.Equal(t, "the second value's name", joined.Values[1].Name(), "tpot mean")
+	expect.Equal(t, "the second value", joined.Values[1].Value, 8)
+	expect.Equal(t, "the extra setting", joined.Extra["c"], "2")
+	expect.Equal(t, "line", joined.Line, 2)
+	expect.Equal(t, "closed loop", joined.isClosedLoop(), true)
+	expect.Equal(t, "rate stages", joined.hasRateStages(), false)
 }
 
 func TestMalformedRowsAreRejected(t *testing.T) {
@@ -37,9 +44,8 @@ func TestMalformedRowsAreRejected(t *testing.T) {
 		header + "1,g,s,A,h100_sxm,m,vllm,agg,closed-loop,many,1,1,,,ttft,mean,1,ms\n": `m.csv:2: isl must be a finite number, but is "many"`,
 		header + "1,g\n": "2 cells, but the header has 18",
 	} {
-		if _, err := Read("m.csv", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %s", err, want)
-		}
+		_, err := Read("m.csv", strings.NewReader(text))
+		expect.Says(t, text, err, want)
 	}
 }
 
@@ -100,7 +106,8 @@ func TestBlocksOfDenseModelsAreWithinTwoPercent(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if e := metricTotals(t, Summarize(outcomes), "kv_blocks value", false).Errors; e.Count != 8 || e.P90 > 2 {
+	blocks := metricTotals(t, Summarize(outcomes), "kv_blocks value", false)
+	if e := blocks.Errors; e.Count != 8 || e.P90 > 2 {
 		t.Errorf("%+v", e)
 	}
 }
@@ -112,7 +119,8 @@ func TestThePageOfErrorsIsUpToDate(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	outcomes, err := Predict(context.Background(), append(casesOf(t, "blis-kv-blocks"), casesOf(t, "trtllm-performance-v0.6")...), Options{Calibrated: true})
+	cases := append(casesOf(t, "blis-kv-blocks"), casesOf(t, "trtllm-performance-v0.6")...)
+	outcomes, err := Predict(context.Background(), cases, Options{Calibrated: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +133,8 @@ func TestThePageOfErrorsIsUpToDate(t *testing.T) {
 
 		// The page rests on rounded ratios, so its last digit may differ.
 		var mean float64
-		if _, err := fmt.Sscan(string(rest), &mean); err != nil || math.Abs(mean-e.MAPE) > 0.11 { // the page rests on rounded ratios
+		_, err := fmt.Sscan(string(rest), &mean)
+		if err != nil || math.Abs(mean-e.MAPE) > 0.11 {
 			t.Errorf("no line %s%.1f: make accuracy", line, e.MAPE)
 		}
 	}
@@ -144,13 +153,18 @@ func TestSweepsCompleteTheirRows(t *testing.T) {
 	}
 
 	c := read("aic-silicon-sample,b200_sxm,MiniMaxAI/MiniMax-M2.5,vllm,0.19.0,agg,closed-loop,fp8,2,2,4,1024,1024,64,origin=db-dump,2026-04-08")
-	if c.TP != 2 || c.DP != 1 || c.ExpertEP != 2 || c.GPUs != 2 || c.MaxTokens != 2048 || c.Cache != "fp8" || c.Spread != sweepSpread || c.Doubt != "" {
-		t.Errorf("%+v", c)
-	}
+	expect.Equal(t, "TP", c.TP, 2)
+	expect.Equal(t, "DP", c.DP, 1)
+	expect.Equal(t, "EP", c.ExpertEP, 2)
+	expect.Equal(t, "GPUs", c.GPUs, 2)
+	expect.Equal(t, "max tokens", c.MaxTokens, 2048)
+	expect.Equal(t, "cache", c.Cache, "fp8")
+	expect.Equal(t, "spread", c.Spread, sweepSpread)
+	expect.Equal(t, "doubt", c.Doubt, "")
 
-	if c := read("aic-silicon-sample,h200_sxm,meta-llama/Llama-3.1-70B,vllm,,agg,closed-loop,fp8,2,1,1,1024,1024,64,origin=2026-04-06.csv,2025-10-29"); c.presetName() != "vllm" || c.MaxSeqs != 64 {
-		t.Errorf("%s, %+v", c.presetName(), c)
-	}
+	c = read("aic-silicon-sample,h200_sxm,meta-llama/Llama-3.1-70B,vllm,,agg,closed-loop,fp8,2,1,1,1024,1024,64,origin=2026-04-06.csv,2025-10-29")
+	expect.Equal(t, "preset", c.presetName(), "vllm")
+	expect.Equal(t, "max sequences", c.MaxSeqs, 64)
 
 	const deepSeek = "aic-silicon-sample,b200_sxm,deepseek-ai/DeepSeek-R1,"
 	for row, want := range map[string]string{
@@ -161,8 +175,11 @@ func TestSweepsCompleteTheirRows(t *testing.T) {
 		"elsewhere,b200_sxm,deepseek-ai/DeepSeek-R1,trtllm,1.2.0rc6.post3,agg,closed-loop,fp8,8,1,1,1024,1024,4,,": "",
 	} {
 		outcomes, err := Predict(context.Background(), []*Case{read(row)}, Options{})
-		if err != nil || !strings.HasPrefix(outcomes[0].LeftOut, want) || want == "" && outcomes[0].LeftOut != "" {
-			t.Errorf("%s: %q, %v, want %q", row, outcomes[0].LeftOut, err, want)
+		expect.NoError(t, err)
+
+		reason := outcomes[0].LeftOut
+		if !strings.HasPrefix(reason, want) || (want == "" && reason != "") {
+			t.Errorf("%s: %q, want %q", row, reason, want)
 		}
 	}
 }
@@ -170,7 +187,8 @@ func TestSweepsCompleteTheirRows(t *testing.T) {
 // Groups separate dense from MoE models, and trust levels from each other.
 func TestGroupsAreNeverMixed(t *testing.T) {
 	v := Value{Metric: "tpot", Stat: "mean", Value: 10}
-	a, b := &Case{Source: "s", Trust: "A"}, &Case{Source: "s", Trust: "B"}
+	a := &Case{Source: "s", Trust: "A"}
+	b := &Case{Source: "s", Trust: "B"}
 
 	r := Summarize([]Outcome{
 		{Case: a, Value: v, Predicted: 11},
@@ -186,11 +204,13 @@ func TestGroupsAreNeverMixed(t *testing.T) {
 	}
 
 	// The dense runs of trust A are off by +10 % and -20 %.
-	if e := r.Totals[0].Errors; e.Count != 2 || math.Abs(e.MAPE-15) > 1e-9 || math.Abs(e.Bias+5) > 1e-9 {
-		t.Errorf("%+v", e)
+	errors := r.Totals[0].Errors
+	if errors.Count != 2 || math.Abs(errors.MAPE-15) > 1e-9 || math.Abs(errors.Bias+5) > 1e-9 {
+		t.Errorf("%+v", errors)
 	}
-	if w := r.Totals[0].Worst; len(w) != 2 || math.Abs(w[0].Error+20) > 1e-9 {
-		t.Errorf("worst %+v", w)
+	worst := r.Totals[0].Worst
+	if len(worst) != 2 || math.Abs(worst[0].Error+20) > 1e-9 {
+		t.Errorf("worst %+v", worst)
 	}
 }
 
@@ -239,11 +259,15 @@ func TestHeldOutErrorsReachTheirTargets(t *testing.T) {
 	for _, c := range []struct {
 		experts bool
 		mean    float64
-	}{{false, 9}, {true, 15}} {
+	}{
+		{experts: false, mean: 9},
+		{experts: true, mean: 15},
+	} {
 		sum, runs := 0.0, 0
 		for _, row := range roofline.Calibrations() {
 			if row.Engine != "vllm-0.12" && row.Experts == c.experts {
-				sum, runs = sum+float64(row.Runs)*row.MAPE, runs+row.Runs
+				sum += float64(row.Runs) * row.MAPE
+				runs += row.Runs
 			}
 		}
 

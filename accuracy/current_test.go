@@ -28,7 +28,9 @@ func TestCurrentSGLangIsWithinAQuarterOfItsMeasurements(t *testing.T) {
 		run.Values[0].Metric = c.metric
 		run.Values[0].Stat = c.stat
 
-		if o := predictCase(t.Context(), run, Options{Calibrated: true})[0]; !(math.Abs(o.Predicted/c.ms-1) <= 0.25) {
+		o := predictCase(t.Context(), run, Options{Calibrated: true})[0]
+
+		if !(math.Abs(o.Predicted/c.ms-1) <= 0.25) {
 			t.Errorf("%+v: %v ms %s", c, o.Predicted, o.LeftOut)
 		}
 	}

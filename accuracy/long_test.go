@@ -59,7 +59,8 @@ func TestPartsAddUpToTheSimulatedTimes(t *testing.T) {
 		}
 
 		for i, sample := range []fit.Sample{f.Token, f.First, f.Run} {
-			if sum := sample.Predict(append(s.Factors[:], s.FrontMs/roofline.FrontMs)); !(math.Abs(sum/outcomes[i].Predicted-1) < 1e-6) {
+			sum := sample.Predict(append(s.Factors[:], s.FrontMs/roofline.FrontMs))
+			if !(math.Abs(sum/outcomes[i].Predicted-1) < 1e-6) {
 				t.Errorf("%s: parts %v, simulated %+v", load, sum, outcomes[i])
 			}
 		}

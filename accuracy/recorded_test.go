@@ -74,7 +74,6 @@ func TestTablesFromARooflineAgreeWithIt(t *testing.T) {
 }
 
 func TestARecordedRunNeedsItsSettings(t *testing.T) {
-	if _, err := Recorded(t.TempDir()); err == nil || !strings.Contains(err.Error(), "run.json") {
-		t.Errorf("a folder without a run: %v", err)
-	}
+	_, err := Recorded(t.TempDir())
+	expect.Says(t, "a folder without a run", err, "run.json")
 }

@@ -58,16 +58,20 @@ func TestDividedAttentionGainsWhatWasPublished(t *testing.T) {
 		}
 		pairs++
 
-		if measured := o.Value.Value / base.Value.Value; math.Abs(measured-1) > 0.05 && (measured > 1) != (o.Predicted > base.Predicted) {
+		measured := o.Value.Value / base.Value.Value
+		sameDirection := (measured > 1) == (o.Predicted > base.Predicted)
+		if math.Abs(measured-1) > 0.05 && !sameDirection {
 			t.Errorf("%s: changes by %.2f, want %.2f", name, o.Predicted/base.Predicted, measured)
 		}
 
 		if strings.Contains(name, "rtx-dcp8-0k") { // the collectives alone
-			most := 1.6
+			maxRatio := 1.6
 			if strings.HasSuffix(name, "-c128") { // bandwidth decides, and the catalogue assumes only half of a PCIe slot
-				most = 1.9
+				maxRatio = 1.9
 			}
-			if ratio := (1/o.Predicted - 1/base.Predicted) / (1/o.Value.Value - 1/base.Value.Value); ratio > most || ratio < 1/1.6 {
+			predictedExtra := 1/o.Predicted - 1/base.Predicted
+			measuredExtra := 1/o.Value.Value - 1/base.Value.Value
+			if ratio := predictedExtra / measuredExtra; ratio > maxRatio || ratio < 1/1.6 {
 				t.Errorf("%s: adds %.2f times the measured time to a step", name, ratio)
 			}
 		}

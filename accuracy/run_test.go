@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -55,7 +56,8 @@ func TestValidationGivesTheFiguresOfASimulation(t *testing.T) {
 
 		outcomes := predictCase(t.Context(), c, Options{Calibrated: true})
 
-		for i, want := range []float64{r.Summary.Latencies.TPOT.Mean, r.Summary.Latencies.TTFT.Mean} {
+		simulated := r.Summary.Latencies
+		for i, want := range []float64{simulated.TPOT.Mean, simulated.TTFT.Mean} {
 			if o := outcomes[i]; !(math.Abs(o.Predicted/want-1) < 1e-9) {
 				t.Errorf("%s: %s is %v (%s), simulated %v", row, o.Value.Name(), o.Predicted, o.LeftOut, want)
 			}
@@ -99,9 +101,11 @@ func TestSplitsPredictOtherFactors(t *testing.T) {
 		for i, o := range before {
 			passMs := o.Split.PassMs
 			for _, p := range o.Split.Pools {
-				passMs *= math.Pow(1+0.1*p.Parts[roofline.Compute]/p.Parts.Ms(), p.Power)
+				growth := 0.1 * p.Parts[roofline.Compute] / p.Parts.Ms()
+				passMs *= math.Pow(1+growth, p.Power)
 			}
-			if got := passMs + o.Split.FrontMs + o.Split.OtherMs; math.Abs(got/after[i].Predicted-1) > 0.04 {
+			got := passMs + o.Split.FrontMs + o.Split.OtherMs
+			if math.Abs(got/after[i].Predicted-1) > 0.04 {
 				t.Errorf("%s: %s goes from %v to %v, by its split to %v", row, o.Value.Name(), o.Predicted, after[i].Predicted, got)
 			}
 		}
@@ -126,7 +130,8 @@ func TestFewRequestsHaveTheStatedMeanLength(t *testing.T) {
 			return nil
 		})
 
-		if got := [3]float64{slices.Min(prompts), math.Round(Mean(prompts)), slices.Max(prompts)}; len(prompts) != promptsPerSlot || got != want {
+		got := [3]float64{slices.Min(prompts), math.Round(Mean(prompts)), slices.Max(prompts)}
+		if len(prompts) != promptsPerSlot || got != want {
 			t.Errorf("%s: %d prompts of %v, want %v", spread, len(prompts), got, want)
 		}
 	}
@@ -153,15 +158,17 @@ func TestDescribedRunsShareTheirPrefixes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	o, _ := Predict(t.Context(), cases, Options{})
+	outcomes, _ := Predict(t.Context(), cases, Options{})
 
-	if task, cold, warm := o[0].Predicted, o[1].Predicted, o[2].Predicted; task < 1080 || task > 1250 || !(warm > 0 && warm < cold/3) {
+	task := outcomes[0].Predicted
+	cold, warm := outcomes[1].Predicted, outcomes[2].Predicted
+	if task < 1080 || task > 1250 || !(warm > 0 && warm < cold/3) {
 		t.Errorf("a task takes %v ms; TTFT is %v ms, then %v", task, cold, warm)
 	}
 }
 
 func TestMalformedDescriptionsAreRejected(t *testing.T) {
-	for _, c := range [][3]string{
+	for _, c := range []struct{ old, new, want string }{
 		{`"sessions":2`, `"sessions":0`, "runs.jsonl:1: the load must have 1 to 2097152 requests, but has 0"},
 		{`"tool_ms"`, `"tools"`, `runs.jsonl:1: json: unknown field "tools"`},
 		{`"output":2`, `"output":[3,2]`, "runs.jsonl:1: a length must be"},
@@ -169,9 +176,8 @@ func TestMalformedDescriptionsAreRejected(t *testing.T) {
 		{`"run":"stages"`, `"run":"agents"`, `runs.jsonl:2: an earlier line already describes the run "agents"`},
 		{`"run":"stages"`, `"run":"other"`, `no run "stages", which line 3`},
 	} {
-		if _, err := readDescribed(t, strings.Replace(describedRuns, c[0], c[1], 1)); err == nil || !strings.Contains(err.Error(), c[2]) {
-			t.Errorf("%s: %v, want %s", c[1], err, c[2])
-		}
+		_, err := readDescribed(t, strings.Replace(describedRuns, c.old, c.new, 1))
+		expect.Says(t, c.new, err, c.want)
 	}
 }
 
@@ -181,7 +187,8 @@ func FuzzReadDescriptions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		runs, _ := readDescriptions(runsFile, text)
 		for _, d := range runs {
-			if small := d.Load.Requests+d.Load.Sessions < 1000 && d.Load.Stages == nil; small && d.Load.generateTrace().Report().Calls == 0 {
+			small := d.Load.Requests+d.Load.Sessions < 1000 && d.Load.Stages == nil
+			if small && d.Load.generateTrace().Report().Calls == 0 {
 				t.Errorf("%+v has no calls", d)
 			}
 		}
@@ -206,7 +213,9 @@ nvidia-nim-docs,h100,llama-3.1-8b,trtllm,agg,closed-loop,500,10,,,,ttft,mean,9,m
 		t.Fatal(err)
 	}
 
-	if l, err := cases[0].loadSpec(); err != nil || l.Groups*l.PerGroup != 45 || cases[1].Cache != "fp8" {
-		t.Errorf("%+v, %v, a cache in %q: want 45 prompts and fp8", l, err, cases[1].Cache)
-	}
+	load, err := cases[0].loadSpec()
+
+	expect.NoError(t, err)
+	expect.Equal(t, "9 prompts with 5 users each", load.Groups*load.PerGroup, 45)
+	expect.Equal(t, "the inferred cache", cases[1].Cache, "fp8")
 }

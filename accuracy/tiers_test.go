@@ -49,13 +49,15 @@ func TestCacheTiersGainWhatWasMeasured(t *testing.T) {
 		}
 
 		at := slices.IndexFunc(outcomes, func(b Outcome) bool {
-			return b.Case.Run == o.Case.Baseline && b.Value.Name() == o.Value.Name() && b.Value.Stage == o.Value.Stage
+			sameValue := b.Value.Name() == o.Value.Name() && b.Value.Stage == o.Value.Stage
+			return b.Case.Run == o.Case.Baseline && sameValue
 		})
 		if at < 0 {
 			continue
 		}
 
-		measured, predicted := o.Value.Value/outcomes[at].Value.Value, o.Predicted/outcomes[at].Predicted
+		measured := o.Value.Value / outcomes[at].Value.Value
+		predicted := o.Predicted / outcomes[at].Predicted
 		if math.Abs(measured-1) <= 0.1 {
 			continue
 		}

@@ -2,7 +2,7 @@ package latency
 
 import "testing"
 
-// Prices consecutive passes of 64 decodes under the default model.
+// This prices consecutive passes of 64 decodes under the default model.
 func BenchmarkDecodes(b *testing.B) {
 	for _, c := range []struct {
 		name    string
@@ -27,7 +27,8 @@ func BenchmarkDecodes(b *testing.B) {
 				}
 			}
 
-			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(dst)), "ns/pass")
+			passes := float64(b.N * len(dst))
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/passes, "ns/pass")
 		})
 	}
 }

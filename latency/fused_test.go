@@ -31,7 +31,8 @@ func forMac(t *testing.T, verb string, rest ...string) string {
 	build.Env = append(os.Environ(), "GOOS=darwin", "GOARCH=arm64", "CGO_ENABLED=0")
 	listing, err := build.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, bytes.Join(regexp.MustCompile(`(?m)^\S+\.go:\d+:.*|^go: .*`).FindAll(listing, 20), []byte("\n")))
+		errorLines := regexp.MustCompile(`(?m)^\S+\.go:\d+:.*|^go: .*`).FindAll(listing, 20)
+		t.Fatalf("%v\n%s", err, bytes.Join(errorLines, []byte("\n")))
 	}
 	return string(listing)
 }
@@ -44,7 +45,7 @@ func TestNoProductIsFusedWithASum(t *testing.T) {
 	forMac(t, "build", "-ldflags=-s -w", "-o", os.DevNull, "../cmd/reprise")
 
 	fused := regexp.MustCompile(`([a-z_]+\.go:[0-9]+)\).*\tFN?M(ADD|SUB)D\t`)
-	wanted := 0
+	numExplicit := 0
 	for line := range strings.Lines(listing) {
 		if !strings.Contains(line, "MADDD") && !strings.Contains(line, "MSUBD") { // the regexp is slow
 			continue
@@ -52,13 +53,13 @@ func TestNoProductIsFusedWithASum(t *testing.T) {
 		switch m := fused.FindStringSubmatch(line); {
 		case m == nil:
 		case strings.HasPrefix(m[1], "nanos.go:"):
-			wanted++
+			numExplicit++
 		default:
 			t.Errorf("%s: a product is fused with a sum: want float64() around the product", m[1])
 		}
 	}
 
-	if wanted == 0 {
+	if numExplicit == 0 {
 		t.Error("the listing does not show the fused product of nanos.go")
 	}
 }

@@ -18,14 +18,14 @@ func TestAChunkPaysForItsShareOfTheImages(t *testing.T) {
 		n, before int64
 		ms        float64
 	}{
-		"all":                           {sharded, 700, 0, 150 + 75},
-		"the text":                      {sharded, 100, 0, 0},
-		"the last image, after a hit":   {sharded, 200, 500, 50 + 25},
-		"recomputed output":             {sharded, 50, 700, 0},
-		"three images take two rounds":  {whole, 700, 0, 200},
-		"half an image runs on one GPU": {whole, 100, 600, 50},
-		"launching takes longer":        {launched, 700, 0, 400},
-		"a quarter of the launch":       {launched, 50, 650, 100},
+		"all":                           {images: sharded, n: 700, before: 0, ms: 150 + 75},
+		"the text":                      {images: sharded, n: 100, before: 0, ms: 0},
+		"the last image, after a hit":   {images: sharded, n: 200, before: 500, ms: 50 + 25},
+		"recomputed output":             {images: sharded, n: 50, before: 700, ms: 0},
+		"three images take two rounds":  {images: whole, n: 700, before: 0, ms: 200},
+		"half an image runs on one GPU": {images: whole, n: 100, before: 600, ms: 50},
+		"launching takes longer":        {images: launched, n: 700, before: 0, ms: 400},
+		"a quarter of the launch":       {images: launched, n: 50, before: 650, ms: 100},
 	} {
 		var p latency.Pass
 		p.AddImages(c.n, c.before, 3, 600, 700)
@@ -37,16 +37,17 @@ func TestAChunkPaysForItsShareOfTheImages(t *testing.T) {
 
 func TestImagesAndTheirTokensFollowFromEachOther(t *testing.T) {
 	for _, c := range []struct{ size, images, tokens, wantImages, wantTokens int32 }{
-		{100, 2, 0, 2, 200},
-		{100, 20, 0, 20, 1000},
-		{100, 0, 290, 3, 290},
-		{100, 1, 290, 1, 290},
-		{0, 2, 0, 2, 0},
-		{0, 0, 280, 1, 280},
-		{0, 0, 281, 2, 281},
+		{size: 100, images: 2, tokens: 0, wantImages: 2, wantTokens: 200},
+		{size: 100, images: 20, tokens: 0, wantImages: 20, wantTokens: 1000},
+		{size: 100, images: 0, tokens: 290, wantImages: 3, wantTokens: 290},
+		{size: 100, images: 1, tokens: 290, wantImages: 1, wantTokens: 290},
+		{size: 0, images: 2, tokens: 0, wantImages: 2, wantTokens: 0},
+		{size: 0, images: 0, tokens: 280, wantImages: 1, wantTokens: 280},
+		{size: 0, images: 0, tokens: 281, wantImages: 2, wantTokens: 281},
 	} {
 		m := latency.Images{Size: c.size, Largest: 280}
-		if images, tokens := m.Complete(c.images, c.tokens, 1000); images != c.wantImages || tokens != c.wantTokens {
+		images, tokens := m.Complete(c.images, c.tokens, 1000)
+		if images != c.wantImages || tokens != c.wantTokens {
 			t.Errorf("%+v: %d images with %d tokens", c, images, tokens)
 		}
 	}

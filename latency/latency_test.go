@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // prefillPass returns a pass of batch prompts of equal length without cached tokens.
@@ -28,7 +30,7 @@ func mustPolynomialModel(t testing.TB, speedup float64) Model {
 	return mustNew(t, s)
 }
 
-// Test vectors of AISimulate 0.13.
+// These are test vectors of AISimulate 0.13.
 func TestPolynomialMatchesTheReference(t *testing.T) {
 	for _, c := range []struct {
 		pass    *Pass
@@ -78,7 +80,7 @@ func TestPolynomialMatchesTheReference(t *testing.T) {
 	}
 }
 
-// Test vectors of AISimulate 0.13: prices before any rounding.
+// These test vectors of AISimulate 0.13 are prices before any rounding.
 func TestRawPolynomialIsEvaluatedInTheReferencesOrder(t *testing.T) {
 	for _, c := range []struct {
 		pass *Pass
@@ -97,7 +99,7 @@ func TestRawPolynomialIsEvaluatedInTheReferencesOrder(t *testing.T) {
 	}
 }
 
-// Test vectors of AISimulate 0.13.
+// These are test vectors of AISimulate 0.13.
 func TestFixedChargesOnlyForActivePhases(t *testing.T) {
 	m := mustFixedModel(t, 7, 3)
 	for _, c := range []struct {
@@ -121,7 +123,8 @@ func TestFixedChargesOnlyForActivePhases(t *testing.T) {
 
 func mustFixedModel(t testing.TB, prefillMs, decodeMs float64) Model {
 	s := Defaults()
-	s.Model, s.PrefillMs, s.DecodeMs = "fixed", &prefillMs, &decodeMs
+	s.Model = "fixed"
+	s.PrefillMs, s.DecodeMs = &prefillMs, &decodeMs
 	return mustNew(t, s)
 }
 
@@ -142,7 +145,9 @@ func TestDecodeSpeedupCountsOnTopOfSpeedup(t *testing.T) {
 	s := Defaults()
 	s.Speedup, s.DecodeSpeedup = 2, 1.5
 	p := prefillPass(1, 8)
-	p.DecodeSeqs, p.DecodeContext, p.PoolTokens = 1, 18, 24
+	p.DecodeSeqs = 1
+	p.DecodeContext = 18
+	p.PoolTokens = 24
 
 	raw, _ := Polynomial{}.Cost(p)
 	want := Duration{referenceRound(raw.PrefillMs, 2), referenceRound(raw.DecodeMs, 3)}
@@ -157,11 +162,12 @@ func TestDecodesEqualCost(t *testing.T) {
 		s := Defaults()
 		s.Model = rapid.SampledFrom(Names()).Draw(t, "model")
 		if s.Model == "fixed" {
-			one, two := rapid.Float64Range(0, 1e6).Draw(t, "prefill"), rapid.Float64Range(0, 1e13).Draw(t, "decode")
-			s.PrefillMs, s.DecodeMs = &one, &two
+			s.PrefillMs = new(rapid.Float64Range(0, 1e6).Draw(t, "prefill"))
+			s.DecodeMs = new(rapid.Float64Range(0, 1e13).Draw(t, "decode"))
 		}
 		ratio := rapid.OneOf(rapid.Just(0.0), rapid.Just(1.0), rapid.Float64Range(1e-3, 100))
-		s.Speedup, s.DecodeSpeedup = ratio.Draw(t, "speedup"), ratio.Draw(t, "decode speedup")
+		s.Speedup = ratio.Draw(t, "speedup")
+		s.DecodeSpeedup = ratio.Draw(t, "decode speedup")
 		m, err := New(s)
 		if err != nil {
 			t.Fatal(err)
@@ -170,7 +176,11 @@ func TestDecodesEqualCost(t *testing.T) {
 		p := Pass{DecodeSeqs: rapid.Int64Range(0, 300).Draw(t, "seqs")}
 		p.DecodeNew = p.DecodeSeqs
 		p.DecodeContext = rapid.Int64Range(p.DecodeSeqs, 1<<21).Draw(t, "context")
-		p.PoolTokens = rapid.OneOf(rapid.Just(int64(0)), rapid.Just(int64(1<<20)), rapid.Int64Range(1, 1<<21)).Draw(t, "pool")
+		p.PoolTokens = rapid.OneOf(
+			rapid.Just(int64(0)),
+			rapid.Just(int64(1<<20)),
+			rapid.Int64Range(1, 1<<21),
+		).Draw(t, "pool")
 
 		dst := make([]float64, rapid.IntRange(0, 40).Draw(t, "passes"))
 		if err := m.Decodes(&p, dst); err != nil {
@@ -188,17 +198,23 @@ func TestDecodesEqualCost(t *testing.T) {
 }
 
 func TestPricesDoNotAllocate(t *testing.T) {
-	m, dst, p := mustPolynomialModel(t, 3), make([]float64, 16), prefillPass(2, 9)
-	p.DecodeSeqs, p.DecodeNew, p.DecodeContext, p.PoolTokens = 4, 4, 100, 1000
+	m := mustPolynomialModel(t, 3)
+	dst := make([]float64, 16)
+	p := prefillPass(2, 9)
+	p.DecodeSeqs, p.DecodeNew = 4, 4
+	p.DecodeContext = 100
+	p.PoolTokens = 1000
 
-	if n := testing.AllocsPerRun(10, func() {
+	n := testing.AllocsPerRun(10, func() {
 		if m.Decodes(p, dst) != nil {
 			t.Fatal("no price")
 		}
 		if _, err := m.Cost(p); err != nil {
 			t.Fatal(err)
 		}
-	}); n != 0 {
+	})
+
+	if n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -217,7 +233,7 @@ func (r fakeModel) Decodes(_ *Pass, dst []float64) error {
 }
 func (fakeModel) Predicts() string { return "a GPU" }
 
-// Test vectors of AISimulate 0.13, and Scale's rules for invalid prices.
+// The cases are test vectors of AISimulate 0.13, and Scale's rules for invalid prices.
 func TestInvalidPricesAreRejected(t *testing.T) {
 	inf, nan := math.Inf(1), math.NaN()
 	for _, c := range []struct {
@@ -282,9 +298,9 @@ func TestEveryModelDescribesItself(t *testing.T) {
 		{mustFixedModel(t, 7, 0.5), "fixed prefill 7 ms, decode 0.5 ms (speedup 1)", "", Sums},
 		{scaledRaw, "raw (speedup 1)", "a GPU", Rows},
 	} {
-		if c.m.Name() != c.name || Predicts(c.m) != c.predicts || c.m.Needs() != c.needs {
-			t.Errorf("%q predicts %q, needs %d; want %q, %q, %d", c.m.Name(), Predicts(c.m), c.m.Needs(), c.name, c.predicts, c.needs)
-		}
+		expect.Equal(t, "name", c.m.Name(), c.name)
+		expect.Equal(t, c.name+" predicts", Predicts(c.m), c.predicts)
+		expect.Equal(t, c.name+" needs", c.m.Needs(), c.needs)
 	}
 
 	for _, name := range Names() {
@@ -296,12 +312,18 @@ func TestEveryModelDescribesItself(t *testing.T) {
 
 // The largest allowed price at the smallest allowed speed-up does not overflow a duration.
 func TestExtremeSettingsDoNotOverflow(t *testing.T) {
-	s, longest := Defaults(), maxTime
-	s.Model, s.PrefillMs, s.DecodeMs, s.Speedup = "fixed", &longest, &longest, minSpeedup
+	longest := maxTime
+	s := Defaults()
+	s.Model = "fixed"
+	s.PrefillMs, s.DecodeMs = &longest, &longest
+	s.Speedup = minSpeedup
 	p := prefillPass(1, 4)
-	p.DecodeSeqs, p.DecodeNew, p.DecodeContext = 1, 1, 5
+	p.DecodeSeqs, p.DecodeNew = 1, 1
+	p.DecodeContext = 5
 
-	if d, err := mustNew(t, s).Cost(p); err != nil || d.PrefillMs != 1e21 || d.DecodeMs != 1e21 {
+	d, err := mustNew(t, s).Cost(p)
+
+	if err != nil || d.PrefillMs != 1e21 || d.DecodeMs != 1e21 {
 		t.Errorf("%+v, %v", d, err)
 	}
 }
@@ -314,7 +336,10 @@ func TestErrorsNameTheInvalidSetting(t *testing.T) {
 	}{
 		{func(*Settings) {}, ""},
 		{func(s *Settings) { s.Speedup, s.DecodeSpeedup = 0, 0 }, ""},
-		{func(s *Settings) { s.Model, s.PrefillMs, s.DecodeMs = "fixed", &one, &one }, ""},
+		{func(s *Settings) {
+			s.Model = "fixed"
+			s.PrefillMs, s.DecodeMs = &one, &one
+		}, ""},
 		{func(s *Settings) { s.Model = "cubic" }, "model: unknown latency model \"cubic\".\n  Use fixed or polynomial.\n  To name a language model, use model_name instead."},
 		{func(s *Settings) { s.Speedup = -1 }, "speedup must be " + wantSpeedup + ", but is -1."},
 		{func(s *Settings) { s.DecodeSpeedup = math.NaN() }, "decode_speedup must be " + wantSpeedup + ", but is NaN."},
@@ -324,7 +349,10 @@ func TestErrorsNameTheInvalidSetting(t *testing.T) {
 		{func(s *Settings) { s.Speedup, s.DecodeSpeedup = 1e-5, 1e-5 }, "the product of decode_speedup and speedup must be " + wantSpeedup + ", but is 1e-10."},
 		{func(s *Settings) { s.DecodeMs = &one }, "decode_ms does not apply to the latency model polynomial.\n  Remove the setting, or set model to fixed."},
 		{func(s *Settings) { s.Model, s.DecodeMs = "fixed", &one }, "the latency model fixed needs prefill_ms.\n  Add a time in ms, such as prefill_ms=10."},
-		{func(s *Settings) { s.Model, s.PrefillMs, s.DecodeMs = "fixed", &one, &bad }, "decode_ms must be " + wantTime + ", but is +Inf."},
+		{func(s *Settings) {
+			s.Model = "fixed"
+			s.PrefillMs, s.DecodeMs = &one, &bad
+		}, "decode_ms must be " + wantTime + ", but is +Inf."},
 		{func(s *Settings) {
 			s.Speedup, s.HostUs = -1, -2
 		}, "speedup must be " + wantSpeedup + ", but is -1.\nhost_us must be " + wantTime + ", but is -2."},
@@ -340,7 +368,8 @@ func TestErrorsNameTheInvalidSetting(t *testing.T) {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
 
-		if m, err := New(s); (err == nil) != (c.want == "") || (m == nil) != (err != nil) {
+		m, err := New(s)
+		if (err == nil) != (c.want == "") || (m == nil) != (err != nil) {
 			t.Errorf("New: %v, %v, Validate: %q", m, err, c.want)
 		}
 	}

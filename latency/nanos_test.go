@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// Test vectors of AISimulate 0.13.
+// These are test vectors of AISimulate 0.13.
 func TestSpeedupsDivide(t *testing.T) {
 	for _, c := range []struct{ ms, ratio, want float64 }{
-		{12, 3, 4},
-		{12, 0, 12},
-		{0, 3, 0},
+		{ms: 12, ratio: 3, want: 4},
+		{ms: 12, ratio: 0, want: 12},
+		{ms: 0, ratio: 3, want: 0},
 	} {
 		if got, err := divideAndRound(c.ms, c.ratio); err != nil || got != c.want {
 			t.Errorf("scaled(%v, %v): %v, %v, want %v", c.ms, c.ratio, got, err, c.want)
@@ -27,11 +27,14 @@ var billion = big.NewInt(1e9)
 func exactNanos(x float64) *big.Int {
 	fraction, exp := math.Frexp(x)
 	n := new(big.Int).Mul(big.NewInt(int64(math.Ldexp(fraction, 53))), billion)
-	if exp -= 53; exp >= 0 {
+	exp -= 53
+	if exp >= 0 {
 		return n.Lsh(n, uint(exp))
 	}
 
-	low := new(big.Int).And(n, new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), uint(-exp)), big.NewInt(1)))
+	unit := new(big.Int).Lsh(big.NewInt(1), uint(-exp))
+	mask := new(big.Int).Sub(unit, big.NewInt(1))
+	low := new(big.Int).And(n, mask)
 	half := new(big.Int).Lsh(big.NewInt(1), uint(-exp-1))
 	n.Rsh(n, uint(-exp))
 	if c := low.Cmp(half); c > 0 || (c == 0 && n.Bit(0) == 1) {
@@ -73,7 +76,8 @@ func edgePrice(r *rand.Rand) float64 {
 	case 1:
 		return math.Ldexp(1+r.Float64(), r.IntN(1120)-1050)
 	case 2: // half a nanosecond
-		return steps((float64(r.Int64N(1<<uint(1+r.IntN(50)))) + 0.5) / 1e6)
+		nanos := r.Int64N(1 << uint(1+r.IntN(50)))
+		return steps((float64(nanos) + 0.5) / 1e6)
 	case 3: // j/1024 s is a tie for odd j
 		return float64(2*r.Int64N(1<<uint(1+r.IntN(30)))+1) * 1000 / 1024
 	case 4:

@@ -1,8 +1,6 @@
 package latency
 
 import (
-	"errors"
-	"fmt"
 	"math"
 	"testing"
 
@@ -14,7 +12,8 @@ func TestAPassSumsWhatItsWindowCovers(t *testing.T) {
 	// The tokens at positions 3 to 7 attend to 3, 4, 4, 4 and 4 keys, and those at 11 and 12 to 4 of the last 5.
 	p.AddPrefill(5, 2)
 	p.AddPrefill(2, 10)
-	expect.Same(t, "pairs and keys", []int64{p.WindowPairs, p.WindowPrefill}, []int64{27, 12})
+	expect.Equal(t, "pairs", p.WindowPairs, 27)
+	expect.Equal(t, "keys", p.WindowPrefill, 12)
 
 	p = Pass{Window: 4, Sampled: 3}
 	expect.Same(t, "idle", p.Idle(), true)
@@ -24,11 +23,17 @@ func TestAPassSumsWhatItsWindowCovers(t *testing.T) {
 
 	p.AddVerify(3, 9)
 	p.Advance(2)
-	expect.Same(t, "decodes", []int64{p.DecodeSeqs, p.DecodeNew, p.DecodeContext, p.DecodeLongest, p.WindowDecodes, p.Logits()}, []int64{3, 5, 25, 11, 12, 5})
+	expect.Equal(t, "sequences", p.DecodeSeqs, 3)
+	expect.Equal(t, "new tokens", p.DecodeNew, 5)
+	expect.Equal(t, "context", p.DecodeContext, 25)
+	expect.Equal(t, "the longest context", p.DecodeLongest, 11)
+	expect.Equal(t, "keys in the windows", p.WindowDecodes, 12)
+	expect.Equal(t, "logits", p.Logits(), 5)
 
 	p = Pass{PrefillSeqs: 1}
 	p.Advance(2)
-	expect.Same(t, "without decodes", fmt.Sprint(p.Idle(), p.DecodeLongest), "false 0")
+	expect.Equal(t, "idle with a prompt", p.Idle(), false)
+	expect.Equal(t, "the longest of no decodes", p.DecodeLongest, 0)
 }
 
 // perToken takes 1 ms for each prompt token and for each token of a decode's context.
@@ -77,35 +82,76 @@ func TestAStepTakesAsLongAsItsSlowestRankUnlessTheModelKnowsBetter(t *testing.T)
 	// The last rank's contexts grow four times as fast.
 	growing := []Pass{decodes, {}, {DecodeSeqs: 4, DecodeNew: 4, DecodeContext: 16}}
 
-	for _, c := range []struct {
-		model Model
-		want  string // the step, that of a pricer, its ranks alone, its lower bound, and three steps of decodes
+	for name, c := range map[string]struct {
+		model            Model
+		step, lowerBound Duration
+		alone            []Duration // by rank
+		later            []float64  // three steps of decodes
 	}{
-		{perToken{}, "{0 20} {0 20} [{0 20} {0 0} {20 0}] {0 0} [20 21 24]"},
-		{atDoubleSpeed(t, perToken{}), "{10 0} {10 0} [{0 5} {0 0} {10 0}] {0 0} [5 5.25 6]"},
-		{rankSumModel{}, "{20 20} {20 20} [{0 20} {0 0} {20 0}] {0 8} [36 41 46]"},
-		{atDoubleSpeed(t, rankSumModel{}), "{10 5} {10 5} [{0 5} {0 0} {10 0}] {0 2} [9 10.25 11.5]"},
+		"the slowest rank": {
+			model: perToken{},
+			step:  Duration{DecodeMs: 20},
+			alone: []Duration{{DecodeMs: 20}, {}, {PrefillMs: 20}},
+			later: []float64{20, 21, 24},
+		},
+		"the slowest rank, sped up": {
+			model: atDoubleSpeed(t, perToken{}),
+			step:  Duration{PrefillMs: 10},
+			alone: []Duration{{DecodeMs: 5}, {}, {PrefillMs: 10}},
+			later: []float64{5, 5.25, 6},
+		},
+		"the sum": {
+			model:      rankSumModel{},
+			step:       Duration{PrefillMs: 20, DecodeMs: 20},
+			lowerBound: Duration{DecodeMs: 8},
+			alone:      []Duration{{DecodeMs: 20}, {}, {PrefillMs: 20}},
+			later:      []float64{36, 41, 46},
+		},
+		"the sum, sped up": {
+			model:      atDoubleSpeed(t, rankSumModel{}),
+			step:       Duration{PrefillMs: 10, DecodeMs: 5},
+			lowerBound: Duration{DecodeMs: 2},
+			alone:      []Duration{{DecodeMs: 5}, {}, {PrefillMs: 10}},
+			later:      []float64{9, 10.25, 11.5},
+		},
 	} {
 		step, err := Step(c.model, ranks)
 		expect.NoError(t, err)
-		pricer, alone, later := NewPricer(c.model), []Duration{1: {1, 1}, 2: {}}, []float64{99, 99, 99}
+		expect.Equal(t, name+": step", step, c.step)
+
+		// Both buffers start with stale values, which must be overwritten.
+		alone := []Duration{1: {1, 1}, 2: {}}
+		later := []float64{99, 99, 99}
+		pricer := NewPricer(c.model)
 		priced, err := pricer.Step(ranks, alone)
-		expect.NoError(t, errors.Join(err, StepDecodes(c.model, growing, later)))
-		expect.Same(t, c.model.Name(), fmt.Sprint(step, priced, alone, pricer.Least(ranks), later), c.want)
-		expect.Same(t, "front end and window", fmt.Sprint(FrontMs(c.model), Window(c.model)), "7 9")
+		expect.NoError(t, err)
+		expect.NoError(t, StepDecodes(c.model, growing, later))
+
+		expect.Equal(t, name+": the pricer's step", priced, c.step)
+		expect.Equal(t, name+": ranks alone", alone, c.alone)
+		expect.Equal(t, name+": lower bound", pricer.Least(ranks), c.lowerBound)
+		expect.Equal(t, name+": later steps", later, c.later)
+		expect.Equal(t, name+": front end", FrontMs(c.model), 7)
+		expect.Equal(t, name+": window", Window(c.model), 9)
 	}
 }
 
 func TestTheFrontEndGrowsWithThePrompt(t *testing.T) {
 	f := &Front{Ms: 2, TokenMs: 0.5, IDMs: 0.25}
-	expect.Same(t, "text and ids", []float64{f.For(false).At(0, 8), f.For(true).At(0, 8), (&Front{TokenMs: 1}).For(true).At(0, 8)}, []float64{6, 4, 8})
+	expect.Equal(t, "text", f.For(false).At(0, 8), 6)
+	expect.Equal(t, "ids", f.For(true).At(0, 8), 4)
+	textOnly := &Front{TokenMs: 1}
+	expect.Equal(t, "ids without a time of their own", textOnly.For(true).At(0, 8), 8)
 
 	// The golden ratio picks the quantiles 0.62, 0.24 and 0.85.
 	f.Spread = []float64{-9, 0, 1, 3}
-	expect.Same(t, "spread", []float64{f.At(0, 0), f.At(1, 0), f.At(2, 0)}, []float64{3, 0, 5})
+	spread := []float64{f.At(0, 0), f.At(1, 0), f.At(2, 0)}
+	expect.Same(t, "spread", spread, []float64{3, 0, 5})
 
 	var s Settings
-	expect.Same(t, "the model's", fmt.Sprint(s.Front(perToken{}), s.Front(Fixed{}), s.VaryingFront(perToken{}) == nil), "7 0 true")
+	expect.Equal(t, "the model's", s.Front(perToken{}), 7)
+	expect.Equal(t, "a model without one", s.Front(Fixed{}), 0)
+	expect.Equal(t, "nothing varies", s.VaryingFront(perToken{}), nil)
 
 	s.RequestUs, s.PromptTokenUs = new(3000.0), new(500.0)
 	expect.Same(t, "stated", s.VaryingFront(perToken{}), &Front{Ms: 3, TokenMs: 0.5})
@@ -117,7 +163,8 @@ func TestSharesBecomeFractions(t *testing.T) {
 
 	s.Add(&Shares{Analytic: 1}, 2)
 	s.Add(&Shares{Borrowed: 2}, 3)
-	expect.Same(t, "fractions", s.Fractions(), map[string]float64{Analytic.String(): 0.25, Borrowed.String(): 0.75})
+	want := map[string]float64{Analytic.String(): 0.25, Borrowed.String(): 0.75}
+	expect.Same(t, "fractions", s.Fractions(), want)
 }
 
 func TestPlacementsOfExpertsRefuseWhatTheyCannotUse(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -43,8 +44,11 @@ func TestConfigsMatchTheCatalogue(t *testing.T) {
 		}
 
 		// These fields may differ from the config, and most files are cut down to the decoder.
-		got.Source, got.Positions, got.Others, got.Type = want.Source, want.Positions, want.Others, want.Type // may differ from the config
-		got.Vision = want.Vision                                                                              // most files are cut down to the decoder
+		got.Source = want.Source
+		got.Positions = want.Positions
+		got.Others = want.Others
+		got.Type = want.Type
+		got.Vision = want.Vision
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\n%+v\nwant\n%+v", name, got, want)
 		}
@@ -73,60 +77,60 @@ func TestParameterCountsMatchPublishedFigures(t *testing.T) {
 		name               string
 		total, active, kib float64
 	}{
-		{"llama-3.1-8b", 8.03, 7.50, 128},
-		{"llama-3.1-70b", 70.55, 69.50, 320},
-		{"llama-3.1-405b", 405.9, 403.8, 504},
-		{"llama-2-7b", 6.74, 6.61, 512},
-		{"llama-2-70b", 68.98, 68.7, 320},
-		{"mistral-nemo-12b", 12.25, 11.58, 160},
-		{"yi-34b", 34.39, 33.9, 240},
-		{"qwen2.5-7b", 7.62, 7.07, 56},
-		{"qwen3-8b", 8.19, 7.57, 144},
-		{"qwen3-14b", 14.77, 13.99, 160},
-		{"qwen3-32b", 32.76, 31.98, 256},
-		{"qwen3-30b-a3b", 30.53, 3.04, 96},
-		{"qwen3-235b-a22b", 235.1, 21.6, 188},
-		{"qwen3.6-35b-a3b", 34.66, 2.95, 20},
-		{"qwen3.5-397b-a17b", 396.3, 16.3, 30},
-		{"deepseek-v3", 671.0, 36.6, 68.6},
-		{"kimi-k2", 1026, 31.7, 68.6},
-		{"glm-5", 743, 40, 87.8},
-		{"minimax-m2.5", 228.7, 10.4, 248},
-		{"gpt-oss-120b", 116.8, 5.13, 72},
-		{"gpt-oss-20b", 20.9, 3.6, 48},
-		{"mixtral-8x7b", 46.70, 12.75, 128},
-		{"llama-3.2-1b", 1.24, 1.24, 32},
-		{"llama-3.2-3b", 3.21, 3.21, 112},
-		{"mistral-7b", 7.25, 7.11, 128},
-		{"mistral-small-24b", 23.57, 22.9, 160},
-		{"qwen2.5-14b", 14.77, 13.99, 192},
-		{"qwen2.5-32b", 32.76, 31.98, 256},
-		{"qwen2.5-72b", 72.7, 71.46, 320},
-		{"phi-4", 14.66, 14.15, 200},
-		{"gemma-3-27b", 27.0, 27.0, 496},
-		{"kimi-linear", 49.12, 3.3, 7.875},
-		{"nemotron-3-nano", 31.58, 3.2, 6},
-		{"nemotron-3-super", 120.6, 12.1, 8},
-		{"nemotron-3-nano-4b", 3.974, 3.56, 16},
-		{"ministral-3-14b", 13.5, 12.8, 160},
-		{"mistral-small-4", 119.0, 6.1, 22.5},
-		{"qwen3-coder-next", 79.67, 3.56, 24},
-		{"gemma-4-12b", 11.96, 11.9, 336},
-		{"deepseek-v4-flash", 284, 13, 7.406},
-		{"minimax-m3", 426.2, 24.7, 120},
-		{"step-3.5-flash", 196.9, 11.4, 180},
-		{"lfm2.5-1.2b", 1.170, 1.17, 12},
-		{"lfm2.5-8b-a1b", 8.468, 1.69, 12},
-		{"gemma-4-e2b", 2.28, 2.28, 18},
-		{"laguna-xs.2", 33.44, 2.8, 160},
-		{"deepseek-v4.1-flash", 552, 16, 4.5},
-		{"mistral-large-4", 1050, 52, 70.875},
-		{"beam-1.0", 501, 23, 208},
-		{"kimi-k3.1-pro", 2780, 104, 27},
-		{"gigachat4-708b-a41b", 708, 41, 18},
-		{"longcat-flash", 560, 27, 63},
-		{"mixtral-8x22b", 140.6, 39.0, 224},
-		{"llama-4-scout", 107.8, 16.1, 192},
+		{name: "llama-3.1-8b", total: 8.03, active: 7.50, kib: 128},
+		{name: "llama-3.1-70b", total: 70.55, active: 69.50, kib: 320},
+		{name: "llama-3.1-405b", total: 405.9, active: 403.8, kib: 504},
+		{name: "llama-2-7b", total: 6.74, active: 6.61, kib: 512},
+		{name: "llama-2-70b", total: 68.98, active: 68.7, kib: 320},
+		{name: "mistral-nemo-12b", total: 12.25, active: 11.58, kib: 160},
+		{name: "yi-34b", total: 34.39, active: 33.9, kib: 240},
+		{name: "qwen2.5-7b", total: 7.62, active: 7.07, kib: 56},
+		{name: "qwen3-8b", total: 8.19, active: 7.57, kib: 144},
+		{name: "qwen3-14b", total: 14.77, active: 13.99, kib: 160},
+		{name: "qwen3-32b", total: 32.76, active: 31.98, kib: 256},
+		{name: "qwen3-30b-a3b", total: 30.53, active: 3.04, kib: 96},
+		{name: "qwen3-235b-a22b", total: 235.1, active: 21.6, kib: 188},
+		{name: "qwen3.6-35b-a3b", total: 34.66, active: 2.95, kib: 20},
+		{name: "qwen3.5-397b-a17b", total: 396.3, active: 16.3, kib: 30},
+		{name: "deepseek-v3", total: 671.0, active: 36.6, kib: 68.6},
+		{name: "kimi-k2", total: 1026, active: 31.7, kib: 68.6},
+		{name: "glm-5", total: 743, active: 40, kib: 87.8},
+		{name: "minimax-m2.5", total: 228.7, active: 10.4, kib: 248},
+		{name: "gpt-oss-120b", total: 116.8, active: 5.13, kib: 72},
+		{name: "gpt-oss-20b", total: 20.9, active: 3.6, kib: 48},
+		{name: "mixtral-8x7b", total: 46.70, active: 12.75, kib: 128},
+		{name: "llama-3.2-1b", total: 1.24, active: 1.24, kib: 32},
+		{name: "llama-3.2-3b", total: 3.21, active: 3.21, kib: 112},
+		{name: "mistral-7b", total: 7.25, active: 7.11, kib: 128},
+		{name: "mistral-small-24b", total: 23.57, active: 22.9, kib: 160},
+		{name: "qwen2.5-14b", total: 14.77, active: 13.99, kib: 192},
+		{name: "qwen2.5-32b", total: 32.76, active: 31.98, kib: 256},
+		{name: "qwen2.5-72b", total: 72.7, active: 71.46, kib: 320},
+		{name: "phi-4", total: 14.66, active: 14.15, kib: 200},
+		{name: "gemma-3-27b", total: 27.0, active: 27.0, kib: 496},
+		{name: "kimi-linear", total: 49.12, active: 3.3, kib: 7.875},
+		{name: "nemotron-3-nano", total: 31.58, active: 3.2, kib: 6},
+		{name: "nemotron-3-super", total: 120.6, active: 12.1, kib: 8},
+		{name: "nemotron-3-nano-4b", total: 3.974, active: 3.56, kib: 16},
+		{name: "ministral-3-14b", total: 13.5, active: 12.8, kib: 160},
+		{name: "mistral-small-4", total: 119.0, active: 6.1, kib: 22.5},
+		{name: "qwen3-coder-next", total: 79.67, active: 3.56, kib: 24},
+		{name: "gemma-4-12b", total: 11.96, active: 11.9, kib: 336},
+		{name: "deepseek-v4-flash", total: 284, active: 13, kib: 7.406},
+		{name: "minimax-m3", total: 426.2, active: 24.7, kib: 120},
+		{name: "step-3.5-flash", total: 196.9, active: 11.4, kib: 180},
+		{name: "lfm2.5-1.2b", total: 1.170, active: 1.17, kib: 12},
+		{name: "lfm2.5-8b-a1b", total: 8.468, active: 1.69, kib: 12},
+		{name: "gemma-4-e2b", total: 2.28, active: 2.28, kib: 18},
+		{name: "laguna-xs.2", total: 33.44, active: 2.8, kib: 160},
+		{name: "deepseek-v4.1-flash", total: 552, active: 16, kib: 4.5},
+		{name: "mistral-large-4", total: 1050, active: 52, kib: 70.875},
+		{name: "beam-1.0", total: 501, active: 23, kib: 208},
+		{name: "kimi-k3.1-pro", total: 2780, active: 104, kib: 27},
+		{name: "gigachat4-708b-a41b", total: 708, active: 41, kib: 18},
+		{name: "longcat-flash", total: 560, active: 27, kib: 63},
+		{name: "mixtral-8x22b", total: 140.6, active: 39.0, kib: 224},
+		{name: "llama-4-scout", total: 107.8, active: 16.1, kib: 192},
 	} {
 		m, err := Find(c.name)
 		if err != nil {
@@ -134,8 +138,11 @@ func TestParameterCountsMatchPublishedFigures(t *testing.T) {
 			continue
 		}
 
-		total, active, kib := float64(m.Total())/1e9, float64(m.Active())/1e9, m.KVBytesPerToken(precision.BF16)/1024
-		if math.Abs(total/c.total-1) > 0.005 || math.Abs(active/c.active-1) > 0.03 || math.Abs(kib/c.kib-1) > 0.005 {
+		total := float64(m.Total()) / 1e9
+		active := float64(m.Active()) / 1e9
+		kib := m.KVBytesPerToken(precision.BF16) / 1024
+		wrongCount := math.Abs(total/c.total-1) > 0.005 || math.Abs(active/c.active-1) > 0.03
+		if wrongCount || math.Abs(kib/c.kib-1) > 0.005 {
 			t.Errorf("%s: %.2f total, %.2f active, %.1f KiB; want %v, %v, %v", c.name, total, active, kib, c.total, c.active, c.kib)
 		}
 	}
@@ -227,7 +234,8 @@ func FuzzReadConfig(f *testing.F) {
 		}
 
 		reuses := slices.ContainsFunc(m.Layers, func(l Layer) bool { return l.Looped || l.TiedExperts })
-		if m.Depth() < 1 || m.Total() <= 0 || !reuses && m.Active() > m.Total()+int64(m.Vocab)*int64(m.Hidden) {
+		maxActive := m.Total() + int64(m.Vocab)*int64(m.Hidden)
+		if m.Depth() < 1 || m.Total() <= 0 || (!reuses && m.Active() > maxActive) {
 			t.Errorf("%d layers, %d parameters, %d active", m.Depth(), m.Total(), m.Active())
 		}
 	})
@@ -255,15 +263,22 @@ func TestRowsRoundTrip(t *testing.T) {
 	for _, m := range All() {
 		var text bytes.Buffer
 		header, rows := m.Rows()
-		if err := csv.NewWriter(&text).WriteAll(append([][]string{header}, rows...)); err != nil {
+		records := append([][]string{header}, rows...)
+		if err := csv.NewWriter(&text).WriteAll(records); err != nil {
 			t.Fatal(err)
 		}
 
 		list, err := ReadCatalogue("m.csv", text.Bytes())
-		if err != nil || !reflect.DeepEqual(list[0].Layers, m.Layers) || list[0].Weights != m.Weights || list[0].Cache != m.Cache ||
-			list[0].Bits != m.Bits || list[0].Vision != m.Vision {
-			t.Errorf("%s: %v: %s", m.Name, err, &text)
+		if err != nil {
+			t.Fatalf("%s: %v: %s", m.Name, err, &text)
 		}
+
+		again := list[0]
+		expect.Equal(t, m.Name+": layers", again.Layers, m.Layers)
+		expect.Equal(t, m.Name+": weights", again.Weights, m.Weights)
+		expect.Equal(t, m.Name+": cache", again.Cache, m.Cache)
+		expect.Equal(t, m.Name+": bits", again.Bits, m.Bits)
+		expect.Equal(t, m.Name+": encoder", again.Vision, m.Vision)
 	}
 }
 

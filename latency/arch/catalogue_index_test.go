@@ -20,8 +20,8 @@ func TestOneModelReadsAsInTheWholeCatalogue(t *testing.T) {
 	for _, m := range catalogue() {
 		for _, name := range namesOf(m) {
 			want := *m
-			name, context, own := strings.Cut(name, "@")
-			if own {
+			name, context, hasContext := strings.Cut(name, "@")
+			if hasContext {
 				want.Positions, _ = strconv.Atoi(context)
 			}
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -49,7 +50,8 @@ func TestFamiliesHaveThePublishedSizes(t *testing.T) {
 		{"zai-org/GLM-5.2", `"model_type":"glm_moe_dsa","hidden_size":6144,"intermediate_size":12288,"moe_intermediate_size":2048,"n_routed_experts":256,"n_shared_experts":1,
 			"num_experts_per_tok":8,"first_k_dense_replace":3,"num_attention_heads":64,"num_hidden_layers":78,"vocab_size":154880,"q_lora_rank":2048,"kv_lora_rank":512,
 			"qk_nope_head_dim":192,"qk_rope_head_dim":64,"v_head_dim":256,"index_topk":2048,"index_n_heads":32,"index_head_dim":128,"index_topk_freq":4,"index_skip_topk_offset":3,
-			"indexer_types":["full","full",` + layerPattern(19, `"full",`, 1, `"shared",`, 3) + `],"mlp_layer_types":[` + layerPattern(1, `"dense",`, 3, `"sparse",`, 75) + `]`, 743.4, 87.75},
+			"indexer_types":["full","full",` + layerPattern(19, `"full",`, 1, `"shared",`, 3) +
+			`],"mlp_layer_types":[` + layerPattern(1, `"dense",`, 3, `"sparse",`, 75) + `]`, 743.4, 87.75},
 	} {
 		m, err := ReadConfig(c.name, c.name, strings.NewReader("{"+c.text+"}"))
 		if err != nil {
@@ -57,7 +59,8 @@ func TestFamiliesHaveThePublishedSizes(t *testing.T) {
 			continue
 		}
 
-		total, kib := float64(m.Total())/1e9, m.KVBytesPerToken(precision.BF16)/1024
+		total := float64(m.Total()) / 1e9
+		kib := m.KVBytesPerToken(precision.BF16) / 1024
 		if math.Abs(total/c.total-1) > 0.002 || kib != c.kib {
 			t.Errorf("%s: %.3f · 10^9 parameters, %v KiB; want %v, %v", c.name, total, kib, c.total, c.kib)
 		}
@@ -76,12 +79,14 @@ func TestLayersSharingAnIndexerFormOneGroup(t *testing.T) {
 		return m
 	}
 
-	all, some := read(""), read(`,"indexer_types":["full","shared","shared","full","shared","shared"]`)
+	all := read("")
+	some := read(`,"indexer_types":["full","shared","shared","full","shared","shared"]`)
 
 	const indexer = 64*2*8 + 64*(8+2) // queries; keys and head weights
-	if saved := all.Params()[LatentDown] - some.Params()[LatentDown]; len(some.Layers) != 2 || saved != 4*indexer || some.Window() != 32 {
-		t.Errorf("%d groups, %d parameters saved, want %d", len(some.Layers), saved, 4*indexer)
-	}
+	saved := all.Params()[LatentDown] - some.Params()[LatentDown]
+	expect.Equal(t, "saved parameters", saved, 4*indexer)
+	expect.Equal(t, "groups", len(some.Layers), 2)
+	expect.Equal(t, "window", some.Window(), 32)
 
 	if _, err := ReadConfig("c.json", "c", strings.NewReader("{"+model+`,"indexer_types":["shared","full","full","full","full","full"]}`)); err == nil {
 		t.Error("a shared indexer in the first layer was accepted")
@@ -90,7 +95,8 @@ func TestLayersSharingAnIndexerFormOneGroup(t *testing.T) {
 
 // layerPattern returns JSON list items: n repetitions of a run of one followed by a run of other.
 func layerPattern(n int, one string, ones int, other string, others int) string {
-	return strings.TrimSuffix(strings.Repeat(strings.Repeat(one, ones)+strings.Repeat(other, others), n), ",")
+	period := strings.Repeat(one, ones) + strings.Repeat(other, others)
+	return strings.TrimSuffix(strings.Repeat(period, n), ",")
 }
 
 // Exclusions name modules, layers or patterns. Excluded norms and encoders have no effect.
@@ -120,7 +126,10 @@ func TestPLaMo2AlternatesMambaAndWindows(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if math.Abs(float64(m.Total())/1.291e9-1) > 0.005 || m.KVBytesPerToken(precision.BF16) != 4096 || m.Window() != 2048 {
+	if math.Abs(float64(m.Total())/1.291e9-1) > 0.005 {
 		t.Errorf("%d parameters in %+v", m.Total(), m.Layers)
 	}
+	// Eight of the 16 layers cache a key and a value of 128 elements.
+	expect.Equal(t, "KV bytes of a token", m.KVBytesPerToken(precision.BF16), 4096)
+	expect.Equal(t, "window", m.Window(), 2048)
 }

@@ -90,15 +90,19 @@ var inventedSizes = map[string]struct {
 	"lfm3":             {embedding + 2*shortConv + 2*gqa + 4*mlp, 2 * gqaCache},
 	"deepseek_v32":     {2*embedding + 4*(mla+mlaIndexer) + usualFFNs, 4 * mlaCache},
 	"mistral_large4":   {2*embedding + 4*mla - kvDown + usualFFNs, 3 * mlaCache},
-	"dots3_note":       {2*embedding + 3*(queryDown+hidden*(64+16)+4*(mlaHead-64*(48+32))) + mla + mlaIndexer + usualFFNs, 3*(64+16) + mlaCache},
-	"hy_v4_flash":      {2*embedding + 3*(mla-4*mlaHead) + mla + mlaIndexer + (3*4+8)*32*hidden + usualFFNs, 4 * mlaCache},
-	"longcat_flash":    {2*embedding + 2*(2*mla+2*mlp+routed), 4 * mlaCache},
-	"kimi_linear":      {2*embedding + 3*hidden*(5*4*32+2*4) + mla + usualFFNs, mlaCache},
-	"bailing_hybrid":   {2*embedding + 3*hidden*(6*8*32+2*8) + mla + usualFFNs, mlaCache},
-	"gigachat3_5":      {2*embedding + 3*deltaNet + mla + 8*32*hidden + usualFFNs, mlaCache},
-	"deepseek_v4":      {2*embedding + 4*(grouped+routed+expert) + 2*(4*vector+mlaIndexer) + 2*vector, 64 * (1 + 2.0/4 + 1.0/128)},
-	"deepseek_v41":     {2*embedding + 4*(grouped+routed+expert) + 2*2*vector + mlaIndexer, 64 * (1 + 2.0/2)},
-	"ernie5_5_moe":     {2*embedding + 3*(grouped+2*vector) + mla + mlaIndexer + usualFFNs, 64*3.0/128 + mlaCache},
+	"dots3_note": {
+		params: 2*embedding + 3*(queryDown+hidden*(64+16)+4*(mlaHead-64*(48+32))) +
+			mla + mlaIndexer + usualFFNs,
+		cache: 3*(64+16) + mlaCache,
+	},
+	"hy_v4_flash":    {2*embedding + 3*(mla-4*mlaHead) + mla + mlaIndexer + (3*4+8)*32*hidden + usualFFNs, 4 * mlaCache},
+	"longcat_flash":  {2*embedding + 2*(2*mla+2*mlp+routed), 4 * mlaCache},
+	"kimi_linear":    {2*embedding + 3*hidden*(5*4*32+2*4) + mla + usualFFNs, mlaCache},
+	"bailing_hybrid": {2*embedding + 3*hidden*(6*8*32+2*8) + mla + usualFFNs, mlaCache},
+	"gigachat3_5":    {2*embedding + 3*deltaNet + mla + 8*32*hidden + usualFFNs, mlaCache},
+	"deepseek_v4":    {2*embedding + 4*(grouped+routed+expert) + 2*(4*vector+mlaIndexer) + 2*vector, 64 * (1 + 2.0/4 + 1.0/128)},
+	"deepseek_v41":   {2*embedding + 4*(grouped+routed+expert) + 2*2*vector + mlaIndexer, 64 * (1 + 2.0/2)},
+	"ernie5_5_moe":   {2*embedding + 3*(grouped+2*vector) + mla + mlaIndexer + usualFFNs, 64*3.0/128 + mlaCache},
 }
 
 func TestInventedModelsHaveTheSumOfTheirBlocks(t *testing.T) {

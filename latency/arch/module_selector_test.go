@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 const (
@@ -22,22 +24,99 @@ func TestEveryToolSelectsModules(t *testing.T) {
 	)
 
 	for _, c := range []struct{ model, quantization, weights, bits, assumed string }{
-		{denseConfig, gptq + `"dynamic":{"-:.*attn.*":{}}`, "int4 attention=bf16", "", ""},
-		{denseConfig, gptq + `"dynamic":{"+:.*\\.0\\.self_attn.*":{"bits":4},"-:.*attn.*":{}}`, "int4 attention=bf16", "attention=13.05", ""},
-		{denseConfig, gptq + `"dynamic":{".*down_proj":{"bits":8}}`, "int4", "mlp=5.52", ""},
-		{denseConfig, gptq + `"lm_head":true,"group_size":32`, "int4 head=int4", "head=4.5 attention=4.5 mlp=4.5", ""},
-		{denseConfig, gptq + `"modules_in_block_to_quantize":[["mlp.up_proj","mlp.gate_proj"],["mlp.down_proj"]]`, "int4 attention=bf16", "", ""},
-		{denseConfig, `"quant_method":"bitsandbytes","load_in_4bit":true,"llm_int8_skip_modules":["model.layers.1.mlp"]`, "int4", "mlp=7.14", ""},
-		{denseConfig, ints + `{"num_bits":8,"type":"int"}}}`, "w8a8", "", ""},
-		{denseConfig, ints + `null}}`, "int8", "", ""},
-		{denseConfig, fp8 + `"ignored_layers":["o_proj"]`, "fp8", "attention=10", ""},
-		{denseConfig, fp8 + `"ignored_layers":["model.layers.0.","model.layers.4.mlp"]`, "fp8", "attention=10 mlp=10", ""},
-		{moeConfig, fp8 + `"ignore":["model.layers.0*"]`, "fp8 mlp=bf16", "attention=9.6", ""},
-		{moeConfig, fp8 + `"ignore":["re:model\\.layers\\.[0-1]\\.mlp.*"]`, "fp8 mlp=bf16", "shared-experts=10 experts=10", ""},
-		{moeConfig, `"quant_method":"compressed-tensors","config_groups":{"a":{"targets":["re:.*\\.experts\\..*"],` + w4 + `},"b":{"targets":["re:.*self_attn.*"],` + w8 + `}}`,
-			"int4 attention=fp8 mlp=bf16 shared-experts=bf16", "", ""},
-		{denseConfig, fp8 + `"ignore":["re:(?!.*mlp).*"]`, "fp8", "", `ignore ("re:(?!.*mlp).*")`},
-		{denseConfig, fp8 + `"keep_layers":["a"],"ignore":["adapter"]`, "fp8", "", `keep_layers, ignore ("adapter")`},
+		{
+			model:        denseConfig,
+			quantization: gptq + `"dynamic":{"-:.*attn.*":{}}`,
+			weights:      "int4 attention=bf16",
+			bits:         "",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: gptq + `"dynamic":{"+:.*\\.0\\.self_attn.*":{"bits":4},"-:.*attn.*":{}}`,
+			weights:      "int4 attention=bf16",
+			bits:         "attention=13.05",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: gptq + `"dynamic":{".*down_proj":{"bits":8}}`,
+			weights:      "int4",
+			bits:         "mlp=5.52",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: gptq + `"lm_head":true,"group_size":32`,
+			weights:      "int4 head=int4",
+			bits:         "head=4.5 attention=4.5 mlp=4.5",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: gptq + `"modules_in_block_to_quantize":[["mlp.up_proj","mlp.gate_proj"],["mlp.down_proj"]]`,
+			weights:      "int4 attention=bf16",
+			bits:         "",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: `"quant_method":"bitsandbytes","load_in_4bit":true,"llm_int8_skip_modules":["model.layers.1.mlp"]`,
+			weights:      "int4",
+			bits:         "mlp=7.14",
+			assumed:      "",
+		},
+		{model: denseConfig, quantization: ints + `{"num_bits":8,"type":"int"}}}`, weights: "w8a8", bits: "", assumed: ""},
+		{model: denseConfig, quantization: ints + `null}}`, weights: "int8", bits: "", assumed: ""},
+		{
+			model:        denseConfig,
+			quantization: fp8 + `"ignored_layers":["o_proj"]`,
+			weights:      "fp8",
+			bits:         "attention=10",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: fp8 + `"ignored_layers":["model.layers.0.","model.layers.4.mlp"]`,
+			weights:      "fp8",
+			bits:         "attention=10 mlp=10",
+			assumed:      "",
+		},
+		{
+			model:        moeConfig,
+			quantization: fp8 + `"ignore":["model.layers.0*"]`,
+			weights:      "fp8 mlp=bf16",
+			bits:         "attention=9.6",
+			assumed:      "",
+		},
+		{
+			model:        moeConfig,
+			quantization: fp8 + `"ignore":["re:model\\.layers\\.[0-1]\\.mlp.*"]`,
+			weights:      "fp8 mlp=bf16",
+			bits:         "shared-experts=10 experts=10",
+			assumed:      "",
+		},
+		{
+			model:        moeConfig,
+			quantization: `"quant_method":"compressed-tensors","config_groups":{"a":{"targets":["re:.*\\.experts\\..*"],` + w4 + `},"b":{"targets":["re:.*self_attn.*"],` + w8 + `}}`,
+			weights:      "int4 attention=fp8 mlp=bf16 shared-experts=bf16",
+			bits:         "",
+			assumed:      "",
+		},
+		{
+			model:        denseConfig,
+			quantization: fp8 + `"ignore":["re:(?!.*mlp).*"]`,
+			weights:      "fp8",
+			bits:         "",
+			assumed:      `ignore ("re:(?!.*mlp).*")`,
+		},
+		{
+			model:        denseConfig,
+			quantization: fp8 + `"keep_layers":["a"],"ignore":["adapter"]`,
+			weights:      "fp8",
+			bits:         "",
+			assumed:      `keep_layers, ignore ("adapter")`,
+		},
 	} {
 		m, err := ReadConfig("c.json", "c", strings.NewReader("{"+c.model+`,"quantization_config":{`+c.quantization+"}}"))
 		if err != nil {
@@ -45,8 +124,10 @@ func TestEveryToolSelectsModules(t *testing.T) {
 			continue
 		}
 
-		if m.Weights.String() != c.weights || formatBits(m.Bits) != c.bits || !strings.HasSuffix(m.Assumed, c.assumed) || (m.Assumed == "") != (c.assumed == "") {
-			t.Errorf("%s:\n%s, bits %s, %q\nwant %s, bits %s, %q", c.quantization, m.Weights, formatBits(m.Bits), m.Assumed, c.weights, c.bits, c.assumed)
+		expect.Equal(t, c.quantization+": weights", m.Weights.String(), c.weights)
+		expect.Equal(t, c.quantization+": bits", formatBits(m.Bits), c.bits)
+		if !strings.HasSuffix(m.Assumed, c.assumed) || (m.Assumed == "") != (c.assumed == "") {
+			t.Errorf("%s: assumed %q, want %q", c.quantization, m.Assumed, c.assumed)
 		}
 	}
 }
@@ -90,11 +171,11 @@ func TestAnUnknownTypeIsReadAsTheNamedFamily(t *testing.T) {
 		want, _ := ReadConfig("c.json", "c", strings.NewReader("{"+config+"}"))
 		text := "{" + strings.Replace(config, family, "house", 1) + "}"
 
-		if _, err := ReadConfig("c.json", "c", strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), "--family "+family) {
-			t.Errorf("%v, want the advice to read it as %s", err, family)
-		}
+		_, err := ReadConfig("c.json", "c", strings.NewReader(text))
+		expect.Says(t, "the advice", err, "--family "+family)
 
-		if got, err := ReadConfigAs("c.json", "c", family, strings.NewReader(text)); err != nil || !got.SameShape(want) {
+		got, err := ReadConfigAs("c.json", "c", family, strings.NewReader(text))
+		if err != nil || !got.SameShape(want) {
 			t.Errorf("%s: %+v, %v", family, got, err)
 		}
 	}

@@ -60,8 +60,8 @@ func TestARespelledModelIsNeverAnother(t *testing.T) {
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
 
 	var tried, found int
-	for _, own := range catalogue() {
-		names := namesOf(own)
+	for _, model := range catalogue() {
+		names := namesOf(model)
 		for i := range 8 * len(names) {
 			name, _, _ := strings.Cut(names[i%len(names)], "@")
 			text := pick("", "/models/", "/models/our-")
@@ -84,8 +84,8 @@ func TestARespelledModelIsNeverAnother(t *testing.T) {
 			}
 
 			found++
-			if m, err := Find(spelling); err != nil || m.Name != own.Name {
-				t.Errorf("%q: %s, %v: want %s", text, spelling, err, own.Name)
+			if m, err := Find(spelling); err != nil || m.Name != model.Name {
+				t.Errorf("%q: %s, %v: want %s", text, spelling, err, model.Name)
 			}
 		}
 	}
@@ -135,7 +135,8 @@ func TestQwen4MoEIsReadAsQwen4Exp(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	m, err := ReadConfig("config.json", "m", strings.NewReader(strings.Replace(string(text), "qwen4_exp", "qwen4_moe", 1)))
+	renamed := strings.Replace(string(text), "qwen4_exp", "qwen4_moe", 1)
+	m, err := ReadConfig("config.json", "m", strings.NewReader(renamed))
 	if err != nil || m.Type != "qwen4_exp" {
 		t.Errorf("%v, %v", m, err)
 	}

@@ -16,14 +16,16 @@ func inventedWith(t *testing.T, family, fields string) (*Model, error) {
 	text, err := os.ReadFile("testdata/invented/" + family + ".json")
 	expect.NoError(t, err)
 
-	return ReadConfig("c.json", "c", strings.NewReader(strings.TrimSuffix(strings.TrimSpace(string(text)), "}")+fields+"}"))
+	unclosed := strings.TrimSuffix(strings.TrimSpace(string(text)), "}")
+	return ReadConfig("c.json", "c", strings.NewReader(unclosed+fields+"}"))
 }
 
 // groupsOf names each group of layers by its count and by what sets its attention apart.
 func groupsOf(m *Model) string {
 	var groups []string
 	for _, l := range m.Layers {
-		a, text := l.Attention, fmt.Sprint(l.Count)
+		a := l.Attention
+		text := fmt.Sprint(l.Count)
 		if a.Window > 0 {
 			text += fmt.Sprint(" window ", a.Window)
 		}
@@ -31,18 +33,23 @@ func groupsOf(m *Model) string {
 			text += fmt.Sprint(" index ", *a.Index)
 		}
 
-		for i, has := range []bool{a.Linear != nil, a.SharedKV, a.Compression.Replay, l.Looped, l.FFN.Experts > 0} {
+		markIf := func(has bool, trait string) {
 			if has {
-				text += []string{" linear", " shared", " replay", " looped", " moe"}[i]
+				text += trait
 			}
 		}
+		markIf(a.Linear != nil, " linear")
+		markIf(a.SharedKV, " shared")
+		markIf(a.Compression.Replay, " replay")
+		markIf(l.Looped, " looped")
+		markIf(l.FFN.Experts > 0, " moe")
 		groups = append(groups, text)
 	}
 	return strings.Join(groups, ", ")
 }
 
 func TestAConfigSaysWhichLayersHaveWindowsStatesAndIndexers(t *testing.T) {
-	for _, c := range [][3]string{
+	for _, c := range []struct{ family, fields, want string }{
 		{"llama", `,"sliding_window":1`, "4 window 1"},
 		{"llama", `,"sliding_window":0`, "4"},
 		{"llama", `,"sliding_window":9,"use_sliding_window":false`, "4"},
@@ -71,14 +78,14 @@ func TestAConfigSaysWhichLayersHaveWindowsStatesAndIndexers(t *testing.T) {
 		{"deepseek_v41", ``, "1 window 128 moe, 1 index {4 32 64 2} moe, 1 index {0 0 64 0} moe, 1 index {0 0 64 0} shared replay moe"},
 		{"longcat_flash", `,"index_n_heads":4,"index_head_dim":32,"index_topk":64,"cli_factor":2`, "2 index {4 32 64 0}, 2 index {0 0 64 0} moe"},
 	} {
-		m, err := inventedWith(t, c[0], c[1])
+		m, err := inventedWith(t, c.family, c.fields)
 		expect.NoError(t, err)
-		expect.Same(t, c[:2], groupsOf(m), c[2])
+		expect.Same(t, c.family+c.fields, groupsOf(m), c.want)
 	}
 }
 
 func TestSizesAreRefusedJustBeyondTheirLimits(t *testing.T) {
-	for _, c := range [][3]string{
+	for _, c := range []struct{ family, fields, wantError string }{
 		{"llama", `,"vocab_size":16777216`, ""},
 		{"llama", `,"vocab_size":16777217`, "vocabulary 16777217"},
 		{"llama", `,"vocab_size":1`, ""},
@@ -117,8 +124,8 @@ func TestSizesAreRefusedJustBeyondTheirLimits(t *testing.T) {
 		{"interns2_mobius", `,"num_blocks":1`, ""},
 		{"longcat_flash", `,"num_layers":2049`, "from 1 to 2048"},
 	} {
-		_, err := inventedWith(t, c[0], c[1])
-		expect.Says(t, c[:2], err, c[2])
+		_, err := inventedWith(t, c.family, c.fields)
+		expect.Says(t, c.family+c.fields, err, c.wantError)
 	}
 }
 
@@ -152,22 +159,48 @@ func TestActiveParametersCountEachUseOfAWeight(t *testing.T) {
 }
 
 func TestALayerCachesItsKeysItsIndexAndItsState(t *testing.T) {
-	latent, pooled := &Latent{KVRank: 512, Rope: 64}, &Index{Heads: 2, Dim: 128, TopK: 100, Pool: 4}
+	latent := &Latent{KVRank: 512, Rope: 64}
+	pooled := &Index{Heads: 2, Dim: 128, TopK: 100, Pool: 4}
 	merged := Compression{Ratio: 4, Recent: 128}
 	for i, c := range []struct {
-		a    Attention
-		want string // reach, elements of an entry, entries, bytes of the index that are read and stored, heads
+		attention              Attention
+		reach, elements, heads int
+		entries                float64
+		indexRead, indexStored float64 // bytes
 	}{
-		{Attention{Heads: 8, KVHeads: 3, HeadDim: 10, Window: 7}, "7 60 1 0 0 8"},
-		{Attention{Heads: 8, KVHeads: 3, HeadDim: 10, Index: pooled}, "100 60 1 64 64 8"},
-		{Attention{Latent: latent, Index: &Index{Heads: 1, Dim: 128, TopK: 100}, SharedKV: true}, "100 576 0 132 132 0"},
-		{Attention{Latent: latent, Index: &Index{TopK: 100}}, "100 576 1 0 0 0"},
-		{Attention{Latent: latent, Index: pooled, Compression: merged}, "400 576 0.25 33 33 0"},
-		{Attention{Latent: latent, Index: pooled, Compression: merged, SharedKV: true}, "400 576 0 33 0 0"},
-		{Attention{Linear: &Linear{ValueHeads: 5}}, "0 0 1 0 0 5"},
+		{
+			attention: Attention{Heads: 8, KVHeads: 3, HeadDim: 10, Window: 7},
+			reach:     7, elements: 60, entries: 1, heads: 8,
+		},
+		{
+			attention: Attention{Heads: 8, KVHeads: 3, HeadDim: 10, Index: pooled},
+			reach:     100, elements: 60, entries: 1, indexRead: 64, indexStored: 64, heads: 8,
+		},
+		{
+			attention: Attention{Latent: latent, Index: &Index{Heads: 1, Dim: 128, TopK: 100}, SharedKV: true},
+			reach:     100, elements: 576, entries: 0, indexRead: 132, indexStored: 132,
+		},
+		{
+			attention: Attention{Latent: latent, Index: &Index{TopK: 100}},
+			reach:     100, elements: 576, entries: 1,
+		},
+		{
+			attention: Attention{Latent: latent, Index: pooled, Compression: merged},
+			reach:     400, elements: 576, entries: 0.25, indexRead: 33, indexStored: 33,
+		},
+		{
+			attention: Attention{Latent: latent, Index: pooled, Compression: merged, SharedKV: true},
+			reach:     400, elements: 576, entries: 0, indexRead: 33, indexStored: 0,
+		},
+		{attention: Attention{Linear: &Linear{ValueHeads: 5}}, entries: 1, heads: 5},
 	} {
-		a := &c.a
-		expect.Same(t, i, fmt.Sprint(a.Reach(), a.CachedPerToken(), a.Entries(), a.IndexBytes(), a.StoredIndexBytes(), a.QueryHeads()), c.want)
+		a := &c.attention
+		expect.Same(t, fmt.Sprint(i, ": reach"), a.Reach(), c.reach)
+		expect.Same(t, fmt.Sprint(i, ": elements of an entry"), a.CachedPerToken(), c.elements)
+		expect.Same(t, fmt.Sprint(i, ": entries"), a.Entries(), c.entries)
+		expect.Same(t, fmt.Sprint(i, ": index bytes read"), a.IndexBytes(), c.indexRead)
+		expect.Same(t, fmt.Sprint(i, ": index bytes stored"), a.StoredIndexBytes(), c.indexStored)
+		expect.Same(t, fmt.Sprint(i, ": heads"), a.QueryHeads(), c.heads)
 	}
 
 	// The state has 5 × 7 × 11 elements, and the convolution keeps 3 inputs of 2 × 3 × 7 + 5 × 11.
@@ -182,7 +215,8 @@ func TestALayerCachesItsKeysItsIndexAndItsState(t *testing.T) {
 		{Count: 3, Attention: Attention{Latent: latent, Compression: merged}, FFN: FFN{Experts: 6}},
 	}}
 	expect.Same(t, "caches", groupsOf(&Model{Layers: m.Caches()}), "2 window 300, 3 moe, 3 window 128")
-	expect.Same(t, "the widest window and the experts", []int{m.Window(), m.Routed().Experts}, "[300 6]")
+	expect.Equal(t, "the widest window", m.Window(), 300)
+	expect.Equal(t, "experts", m.Routed().Experts, 6)
 
 	for other, want := range map[*Model]bool{
 		{Hidden: 8, Vocab: 9, Layers: m.Layers, Name: "tuned"}: true,
@@ -208,7 +242,10 @@ func TestALayerCachesItsKeysItsIndexAndItsState(t *testing.T) {
 func TestAnEncoderWorksOnEachPatchOfAToken(t *testing.T) {
 	// Two layers of width 10 have 2 × (400 + 800) weights. A token has 4 patches, each of which sees a tile of 576.
 	got := Vision{Layers: 2, Hidden: 10, Family: "llama4"}.Work()
-	expect.Same(t, "FLOPs and bytes", []float64{got.FLOPs, got.PairFLOPs, got.Reduced}, []float64{4 * (2*2400 + 2*4*10*576), 0, 4 * 2 * 2 * 10 * 2})
+
+	expect.Equal(t, "FLOPs", got.FLOPs, 4*(2*2400+2*4*10*576))
+	expect.Equal(t, "FLOPs of a pair", got.PairFLOPs, 0)
+	expect.Equal(t, "reduced bytes", got.Reduced, 4*2*2*10*2)
 }
 
 func TestAttentionIsDividedIntoItsMatrices(t *testing.T) {
@@ -241,7 +278,7 @@ func TestAttentionIsDividedIntoItsMatrices(t *testing.T) {
 }
 
 func TestANameSelectsModules(t *testing.T) {
-	for _, c := range [][3]string{
+	for _, c := range []struct{ family, name, want string }{
 		{"glm4_moe", "lm_head", "head"},
 		{"glm4_moe", "output_layer", "head"},
 		{"glm4_moe", "mlp.gate", ""},
@@ -259,19 +296,23 @@ func TestANameSelectsModules(t *testing.T) {
 		{"llama", "self_attn.x_proj", "unknown"},
 		{"llama", "", "unknown"},
 	} {
-		m, err := inventedWith(t, c[0], "")
+		m, err := inventedWith(t, c.family, "")
 		expect.NoError(t, err)
 
-		found, _, understood := newModuleFormats(m, m.Weights).findByName(c[1], false)
+		modules, _, understood := newModuleFormats(m, m.Weights).findByName(c.name, false)
 
 		var got []string
-		for _, o := range found {
-			got = append(got, strings.TrimSpace(map[bool]string{true: "linear "}[o.inLinearAttention]+o.component.String()+" "+o.projection))
+		for _, module := range modules {
+			label := module.component.String() + " " + module.projection
+			if module.inLinearAttention {
+				label = "linear " + label
+			}
+			got = append(got, strings.TrimSpace(label))
 		}
 		if !understood {
 			got = append(got, "unknown")
 		}
-		expect.Same(t, c[:2], strings.Join(got, ", "), c[2])
+		expect.Same(t, c.family+" "+c.name, strings.Join(got, ", "), c.want)
 	}
 }
 
@@ -328,6 +369,7 @@ func TestLatentProjectionsKeepAFormatThatTheOtherAttentionLacks(t *testing.T) {
 	for _, text := range []string{m.Weights.String(), "fp8 latent=fp8 attention=bf16"} {
 		w, err := ParseWeights(text)
 		expect.NoError(t, err)
-		expect.Same(t, text, []string{w[AttentionProj].Name, w[LatentDown].Name}, "[bf16 fp8]")
+		expect.Equal(t, text+": attention", w[AttentionProj].Name, "bf16")
+		expect.Equal(t, text+": latent", w[LatentDown].Name, "fp8")
 	}
 }

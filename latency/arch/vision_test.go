@@ -27,7 +27,8 @@ func TestImagesHaveTheTokensOfTheRealProcessors(t *testing.T) {
 		}
 
 		for r := range sizes.Rows() {
-			width, height, want := r.Int("width"), r.Int("height"), r.Int(name)
+			width, height := r.Int("width"), r.Int("height")
+			want := r.Int(name)
 			if got := m.Vision.ImageTokens(width, height); got != want || got > m.Vision.Work().Largest {
 				t.Errorf("%s, %dx%d: %d tokens, of at most %d; want %d", name, width, height, got, m.Vision.Work().Largest, want)
 			}
@@ -68,7 +69,8 @@ func TestWindowsConfineTheEncodersAttention(t *testing.T) {
 	w := m.Vision.Work()
 
 	const want = 4000 * (32*2*1280*15380 + 4*1280*(28*64+4*4000))
-	if got := 1000 * (w.FLOPs + 1000*w.PairFLOPs); got != want || math.Abs(1000*w.Megapixels-0.784) > 1e-12 {
+	got := 1000 * (w.FLOPs + 1000*w.PairFLOPs)
+	if got != want || math.Abs(1000*w.Megapixels-0.784) > 1e-12 {
 		t.Errorf("%v FLOPs and %v megapixels, want %v and 0.784", got, 1000*w.Megapixels, float64(want))
 	}
 }

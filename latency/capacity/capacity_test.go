@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -52,14 +53,38 @@ func TestBlocksMatchWorkedExamples(t *testing.T) {
 		blockMB        float64
 		want           []int // 0: does not fit
 	}{
-		{"llama-3.1-8b", "", 1, 1.4, 2.10, []int{28195, 28152, 56090, 73857, 80080}},
-		{"llama-3.1-70b", "", 4, 1.6, 1.31, []int{30299, 30230, 74931, 103358, 113314}},
-		{"llama-3.1-70b", "fp8", 1, 1.4, 5.24, []int{483, 466, 11641, 18748, 21237}},
-		{"llama-3.1-70b", "fp8", 2, 1.5, 2.62, []int{14786, 14752, 37102, 51316, 56294}},
-		{"qwen3-14b", "", 1, 1.4, 2.62, []int{17415, 17381, 39731, 53945, 58923}},
-		{"qwen3-30b-a3b", "", 1, 2.8, 1.57, []int{8091, 8033, 45284, 68973, 77270}},
-		{"qwen3-30b-a3b", "fp8", 1, 2.8, 1.57, []int{27107, 27049, 64300, 87989, 96286}},
-		{"deepseek-v3", "", 8, 3.6, 1.12, []int{0, 0, 42139, 75279, 86885}},
+		{
+			model: "llama-3.1-8b", tp: 1, reserveGB: 1.4, blockMB: 2.10,
+			want: []int{28195, 28152, 56090, 73857, 80080},
+		},
+		{
+			model: "llama-3.1-70b", tp: 4, reserveGB: 1.6, blockMB: 1.31,
+			want: []int{30299, 30230, 74931, 103358, 113314},
+		},
+		{
+			model: "llama-3.1-70b", weights: "fp8", tp: 1, reserveGB: 1.4, blockMB: 5.24,
+			want: []int{483, 466, 11641, 18748, 21237},
+		},
+		{
+			model: "llama-3.1-70b", weights: "fp8", tp: 2, reserveGB: 1.5, blockMB: 2.62,
+			want: []int{14786, 14752, 37102, 51316, 56294},
+		},
+		{
+			model: "qwen3-14b", tp: 1, reserveGB: 1.4, blockMB: 2.62,
+			want: []int{17415, 17381, 39731, 53945, 58923},
+		},
+		{
+			model: "qwen3-30b-a3b", tp: 1, reserveGB: 2.8, blockMB: 1.57,
+			want: []int{8091, 8033, 45284, 68973, 77270},
+		},
+		{
+			model: "qwen3-30b-a3b", weights: "fp8", tp: 1, reserveGB: 2.8, blockMB: 1.57,
+			want: []int{27107, 27049, 64300, 87989, 96286},
+		},
+		{
+			model: "deepseek-v3", tp: 8, reserveGB: 3.6, blockMB: 1.12,
+			want: []int{0, 0, 42139, 75279, 86885},
+		},
 	} {
 		d := mustDeploy(t, c.model, c.weights, work.Tensor(c.tp))
 		for i, want := range c.want {
@@ -77,33 +102,39 @@ func TestBlocksMatchWorkedExamples(t *testing.T) {
 			if c.model == "deepseek-v3" { // the table shards projections that are really replicated
 				slack = 1.1e9 / b.BlockBytes
 			}
-			if err != nil || math.Abs(float64(b.Blocks-want)) > slack || math.Abs(b.BlockBytes/1e6-c.blockMB) > 0.006 {
-				t.Errorf("%s %s TP%d on %s: %d blocks of %.3f MB, want %d of %v, %v", c.model, c.weights, c.tp, gpus[i], b.Blocks, b.BlockBytes/1e6, want, c.blockMB, err)
+			blocksOff := math.Abs(float64(b.Blocks - want))
+			blockMB := b.BlockBytes / 1e6
+			if err != nil || blocksOff > slack || math.Abs(blockMB-c.blockMB) > 0.006 {
+				t.Errorf("%s %s TP%d on %s: %d blocks of %.3f MB, want %d of %v, %v",
+					c.model, c.weights, c.tp, gpus[i], b.Blocks, blockMB, want, c.blockMB, err)
 			}
 		}
 	}
 }
 
-// Counts that real vLLM servers reported.
+// Real vLLM servers reported these counts.
 func TestBlocksMatchRealServers(t *testing.T) {
 	for _, c := range []struct {
 		model, gpu       string
 		tp, tokens, seqs int
 		want             int
 	}{
-		{"llama-2-7b", "h100-sxm", 1, 2048, 128, 7463},
-		{"llama-2-70b", "h100-sxm", 4, 2048, 128, 30251},
-		{"mistral-nemo-12b", "h100-sxm", 1, 2048, 128, 19251},
-		{"mistral-nemo-12b", "h100-sxm", 2, 1024, 128, 48009},
-		{"qwen2.5-7b", "h100-sxm", 1, 2048, 128, 65352},
-		{"yi-34b", "h100-sxm", 2, 2048, 128, 20793},
-		{"llama-3.1-8b", "rtx-4090", 1, 2048, 256, 2588},
+		{model: "llama-2-7b", gpu: "h100-sxm", tp: 1, tokens: 2048, seqs: 128, want: 7463},
+		{model: "llama-2-70b", gpu: "h100-sxm", tp: 4, tokens: 2048, seqs: 128, want: 30251},
+		{model: "mistral-nemo-12b", gpu: "h100-sxm", tp: 1, tokens: 2048, seqs: 128, want: 19251},
+		{model: "mistral-nemo-12b", gpu: "h100-sxm", tp: 2, tokens: 1024, seqs: 128, want: 48009},
+		{model: "qwen2.5-7b", gpu: "h100-sxm", tp: 1, tokens: 2048, seqs: 128, want: 65352},
+		{model: "yi-34b", gpu: "h100-sxm", tp: 2, tokens: 2048, seqs: 128, want: 20793},
+		{model: "llama-3.1-8b", gpu: "rtx-4090", tp: 1, tokens: 2048, seqs: 256, want: 2588},
 	} {
 		d := mustDeploy(t, c.model, "", work.Tensor(c.tp))
-		b, err := Plan(d, mustFindGPU(t, c.gpu), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: c.tokens, MaxSeqs: c.seqs})
+		s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: c.tokens, MaxSeqs: c.seqs}
 
-		if e := float64(b.Blocks)/float64(c.want) - 1; err != nil || math.Abs(e) > 0.02 {
-			t.Errorf("%s on %s TP%d: %d blocks, want %d (%+.1f %%): %+v, %v", c.model, c.gpu, c.tp, b.Blocks, c.want, 100*e, b, err)
+		b, err := Plan(d, mustFindGPU(t, c.gpu), s)
+
+		off := float64(b.Blocks)/float64(c.want) - 1
+		if err != nil || math.Abs(off) > 0.02 {
+			t.Errorf("%+v: %d blocks (%+.1f %%): %+v, %v", c, b.Blocks, 100*off, b, err)
 		}
 	}
 }
@@ -113,17 +144,21 @@ func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 
 	_, err := Plan(mustDeploy(t, "llama-3.1-70b", "", work.Sole()), mustFindGPU(t, "h100-sxm"), s)
 
-	if short, ok := errors.AsType[*Shortage](err); !ok || (short.TP != 2 && short.TP != 4) {
+	short, ok := errors.AsType[*Shortage](err)
+	if !ok || (short.TP != 2 && short.TP != 4) {
 		t.Error(err)
 	}
 }
 
 func TestAShortageStatesTheGPUsMemoryAndAllGPUsOfItsAdvice(t *testing.T) {
-	s, g := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}, mustFindGPU(t, "gb200")
+	s := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
+	g := mustFindGPU(t, "gb200")
+	layout := work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}
 
-	b, err := Plan(mustDeploy(t, "kimi-k2.5", "", work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}), g, s)
+	b, err := Plan(mustDeploy(t, "kimi-k2.5", "", layout), g, s)
 
-	if short, ok := errors.AsType[*Shortage](err); b.Usable != g.Memory || !ok || short.GPUs != 4 || short.TP != 2 {
+	short, ok := errors.AsType[*Shortage](err)
+	if b.Usable != g.Memory || !ok || short.GPUs != 4 || short.TP != 2 {
 		t.Errorf("may use %g of %g: %v", b.Usable, g.Memory, err)
 	}
 }
@@ -137,13 +172,15 @@ func TestBreakdownAddsUp(t *testing.T) {
 		}
 		d := mustDeploy(t, m.Name, "", layout)
 
-		b, err := Plan(d, mustFindGPU(t, "b300-sxm"), Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256})
+		s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
+		b, err := Plan(d, mustFindGPU(t, "b300-sxm"), s)
 		if err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 			continue
 		}
 
-		if sum := b.Weights + b.Activations + b.Runtime + b.Positions + b.States + b.Cache; math.Abs(sum/b.Usable-1) > 1e-12 {
+		sum := b.Weights + b.Activations + b.Runtime + b.Positions + b.States + b.Cache
+		if math.Abs(sum/b.Usable-1) > 1e-12 {
 			t.Errorf("%s: %v of %v: %+v", m.Name, sum, b.Usable, b)
 		}
 		if used := float64(b.Blocks) * b.BlockBytes; used > b.Cache || used+b.BlockBytes < b.Cache {
@@ -157,19 +194,21 @@ func TestWindowsDoNotTakeMoreThanWholeContexts(t *testing.T) {
 	s := Settings{Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}
 	for _, gpus := range []int{1, 8} {
 		d := mustDeploy(t, "gemma-4-26b-a4b", "", work.Tensor(gpus))
-		b, err := Plan(d, mustFindGPU(t, "h100-sxm"), s)
+		windowed, err := Plan(d, mustFindGPU(t, "h100-sxm"), s)
+		expect.NoError(t, err)
 
-		whole := *d.Model
-		whole.Layers = slices.Clone(whole.Layers)
-		for i := range whole.Layers {
-			whole.Layers[i].Attention.Window = 0
+		fullModel := *d.Model
+		fullModel.Layers = slices.Clone(fullModel.Layers)
+		for i := range fullModel.Layers {
+			fullModel.Layers[i].Attention.Window = 0
 		}
-		all := *d
-		all.Model = &whole
-		w, wholeErr := Plan(&all, mustFindGPU(t, "h100-sxm"), s)
+		fullDeployment := *d
+		fullDeployment.Model = &fullModel
+		full, err := Plan(&fullDeployment, mustFindGPU(t, "h100-sxm"), s)
+		expect.NoError(t, err)
 
-		if err != nil || wholeErr != nil || b.Blocks < w.Blocks || gpus == 8 && b.Blocks < 2*w.Blocks {
-			t.Errorf("%d GPUs: %d blocks, %d without windows: %v, %v", gpus, b.Blocks, w.Blocks, err, wholeErr)
+		if windowed.Blocks < full.Blocks || (gpus == 8 && windowed.Blocks < 2*full.Blocks) {
+			t.Errorf("%d GPUs: %d blocks, %d without windows", gpus, windowed.Blocks, full.Blocks)
 		}
 	}
 

@@ -9,7 +9,8 @@ import (
 
 // The largest image of Qwen2.5-VL has 65,536 patches. Each has 588 pixel values, 4 states of 1,280 and 3 of 3,456.
 func TestTheImageEncoderTakesMemory(t *testing.T) {
-	d, g := mustDeploy(t, "qwen2.5-vl-72b", "", work.Tensor(4)), mustFindGPU(t, "a100-sxm-80")
+	d := mustDeploy(t, "qwen2.5-vl-72b", "", work.Tensor(4))
+	g := mustFindGPU(t, "a100-sxm-80")
 
 	for name, c := range map[string]struct {
 		rule                    Rule
@@ -17,11 +18,17 @@ func TestTheImageEncoderTakesMemory(t *testing.T) {
 		seqs                    int
 		activationsGB, copiesGB float64
 	}{
-		"sharded":                   {OfAll, false, 1, 1.088, 0},
-		"whole":                     {OfAll, true, 1, 2.107, 0.944},
-		"its cache during sampling": {OfAll, false, 1024, 0.268 + 0.067 + 4.671, 0},
-		"SGLang":                    {Static, true, 1, 0, 0.944},
-		"TensorRT-LLM":              {OfFree, false, 1, 0.225, 0},
+		"sharded": {rule: OfAll, whole: false, seqs: 1, activationsGB: 1.088, copiesGB: 0},
+		"whole":   {rule: OfAll, whole: true, seqs: 1, activationsGB: 2.107, copiesGB: 0.944},
+		"its cache during sampling": {
+			rule:          OfAll,
+			whole:         false,
+			seqs:          1024,
+			activationsGB: 0.268 + 0.067 + 4.671,
+			copiesGB:      0,
+		},
+		"SGLang":       {rule: Static, whole: true, seqs: 1, activationsGB: 0, copiesGB: 0.944},
+		"TensorRT-LLM": {rule: OfFree, whole: false, seqs: 1, activationsGB: 0.225, copiesGB: 0},
 	} {
 		b := planByScheme(d, g, Settings{
 			Rule:         c.rule,

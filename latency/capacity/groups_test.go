@@ -15,35 +15,56 @@ import (
 
 func TestGroupsAreAsWideAsTheRarestKindUnlessPaddingIsCheaper(t *testing.T) {
 	// A page of 16 tokens has 32 bytes.
-	for windows, want := range map[int][2]float64{10: {2, 320}, 14: {2, 448}, 15: {3, 320}, 50: {6, 320}} {
-		groups, bytes := splitIntoGroups([]Layers{{Kind: Full, Count: 10, Bytes: 2}, {Kind: Window, Count: windows, Bytes: 1}}, 16)
-		expect.Same(t, windows, [2]float64{float64(len(groups)), bytes}, want)
-		expect.Same(t, "tokens per block", []int{groups[0].BlockSize, groups[1].BlockSize}, []int{16, 32})
+	for _, c := range []struct {
+		windows, groups int
+		bytes           float64
+	}{
+		{windows: 10, groups: 2, bytes: 320},
+		{windows: 14, groups: 2, bytes: 448},
+		{windows: 15, groups: 3, bytes: 320},
+		{windows: 50, groups: 6, bytes: 320},
+	} {
+		groups, bytes := splitIntoGroups([]Layers{
+			{Kind: Full, Count: 10, Bytes: 2},
+			{Kind: Window, Count: c.windows, Bytes: 1},
+		}, 16)
+
+		expect.Equal(t, fmt.Sprint(c.windows, " windows: groups"), len(groups), c.groups)
+		expect.Equal(t, fmt.Sprint(c.windows, " windows: bytes"), bytes, c.bytes)
+		expect.Equal(t, "tokens per block of full attention", groups[0].BlockSize, 16)
+		expect.Equal(t, "tokens per block of a window", groups[1].BlockSize, 32)
 	}
 }
 
 // hybridDeployment has two layers with 64 bytes of KV for each token, and four with a state of 4,096 bytes.
 func hybridDeployment(l work.Layout) *work.Deployment {
-	return &work.Deployment{Layout: l, Cache: precision.BF16, Model: &arch.Model{Layers: []arch.Layer{
+	linear := &arch.Linear{KeyHeads: 2, ValueHeads: 2, KeyDim: 16, ValueDim: 32}
+	model := &arch.Model{Layers: []arch.Layer{
 		{Count: 2, Attention: arch.Attention{Heads: 2, KVHeads: 2, HeadDim: 8}},
-		{Count: 4, Attention: arch.Attention{Linear: &arch.Linear{KeyHeads: 2, ValueHeads: 2, KeyDim: 16, ValueDim: 32}}},
-	}}}
+		{Count: 4, Attention: arch.Attention{Linear: linear}},
+	}}
+	return &work.Deployment{Layout: l, Cache: precision.BF16, Model: model}
 }
 
 func TestABlockOfAHybridHoldsOneState(t *testing.T) {
 	// A state is as large as the KV of 4,096 / 64 = 64 tokens.
-	expect.Same(t, "tokens", []int{HybridBlock(hybridDeployment(work.Sole()), 16), HybridBlock(hybridDeployment(work.Sole()), 48), HybridBlock(hybridDeployment(work.Tensor(2)), 16)}, []int{64, 96, 64})
+	expect.Equal(t, "in multiples of 16", HybridBlock(hybridDeployment(work.Sole()), 16), 64)
+	expect.Equal(t, "in multiples of 48", HybridBlock(hybridDeployment(work.Sole()), 48), 96)
+	expect.Equal(t, "on two GPUs", HybridBlock(hybridDeployment(work.Tensor(2)), 16), 64)
 	expect.Same(t, "without states", HybridBlock(mustDeploy(t, "llama-3.1-8b", "", work.Sole()), 16), 16)
 
 	groups, bytes := splitIntoGroups([]Layers{
 		{Kind: Full, Count: 2, Bytes: 64},
 		{Kind: State, Count: 4, Bytes: 4100},
 	}, 32)
-	expect.Same(t, "a page is padded to the state", fmt.Sprint(len(groups), groups[0].BlockSize, bytes), "3 32 8200")
+	expect.Equal(t, "groups", len(groups), 3)
+	expect.Equal(t, "tokens per block", groups[0].BlockSize, 32)
+	expect.Equal(t, "two pages, each padded to the state", bytes, 8200)
 
 	stages := work.Sole()
 	stages.PP = 2
-	expect.Same(t, "a request on one of two stages", RequestBytes(hybridDeployment(stages), 100, 10), (2*100*64+4*4096)/2)
+	requestBytes := RequestBytes(hybridDeployment(stages), 100, 10)
+	expect.Same(t, "a request on one of two stages", requestBytes, (2*100*64+4*4096)/2)
 }
 
 func TestWindowsAndFullAttentionShareOnePool(t *testing.T) {
@@ -60,7 +81,8 @@ func TestWindowsAndFullAttentionShareOnePool(t *testing.T) {
 	})
 	expect.Same(t, "a block", b.BlockBytes, float64(18*2048*16))
 	expect.Same(t, "blocks", b.Blocks, int(b.Cache/(18*2048*16)))
-	expect.Same(t, "tokens", []int{b.Layout.Tokens(10, 99), (*Layout)(nil).Tokens(10, 99)}, []int{160, 990})
+	expect.Equal(t, "tokens", b.Layout.Tokens(10, 99), 160)
+	expect.Equal(t, "tokens without a layout", (*Layout)(nil).Tokens(10, 99), 990)
 
 	windows := &Layout{Groups: []Group{{BlockSize: 16}, {BlockSize: 48}}}
 	expect.Same(t, "tokens without full attention", windows.Tokens(4, 16), 48)
@@ -71,29 +93,34 @@ func TestWindowsAndFullAttentionShareOnePool(t *testing.T) {
 		{Kind: Window, Count: 3, Bytes: 2, Window: 10},
 		{Kind: State, Count: 2, Bytes: 50},
 	}}
-	expect.Same(t, "a transfer of two GPUs", plain.TransferBytes(100, 30, 2, 16), 4*30+12*10+200)
+	sentBytes := plain.TransferBytes(100, 30, 2, 16)
+	expect.Same(t, "a transfer of two GPUs", sentBytes, 4*30+12*10+200)
 }
 
 func TestReservesDependOnLinksAndRules(t *testing.T) {
-	linked, pcie := &hardware.GPU{Link: 2, Host: 1}, &hardware.GPU{Link: 1, Host: 1}
+	linked := &hardware.GPU{Link: 2, Host: 1}
+	pcie := &hardware.GPU{Link: 1, Host: 1}
 	for _, c := range []struct {
 		gpus     int
 		gpu      *hardware.GPU
 		settings Settings
 		wantGB   float64
 	}{
-		{1, pcie, Settings{Fused: true}, 0.25},
-		{4, linked, Settings{}, 1.45},
-		{4, pcie, Settings{Fused: true}, 0.45},
-		{4, linked, Settings{Fused: true}, 2.25},
-		{16, linked, Settings{Fused: true}, 2.65},
-		{1, linked, Settings{Rule: Measured}, 0.25},
+		{gpus: 1, gpu: pcie, settings: Settings{Fused: true}, wantGB: 0.25},
+		{gpus: 4, gpu: linked, settings: Settings{}, wantGB: 1.45},
+		{gpus: 4, gpu: pcie, settings: Settings{Fused: true}, wantGB: 0.45},
+		{gpus: 4, gpu: linked, settings: Settings{Fused: true}, wantGB: 2.25},
+		{gpus: 16, gpu: linked, settings: Settings{Fused: true}, wantGB: 2.65},
+		{gpus: 1, gpu: linked, settings: Settings{Rule: Measured}, wantGB: 0.25},
 	} {
-		expect.Near(t, c, runtimeBytes(work.Tensor(c.gpus), c.gpu, c.settings), c.wantGB*1e9)
+		got := runtimeBytes(work.Tensor(c.gpus), c.gpu, c.settings)
+		expect.Near(t, c, got, c.wantGB*1e9)
 	}
 
-	d, h100 := mustDeploy(t, "llama-3.1-8b", "", work.Sole()), mustFindGPU(t, "h100-sxm")
-	expect.Same(t, "fused sampling", peakActivationBytes(d, Settings{MaxTokens: 1, MaxSeqs: 10, Fused: true}), float64(2*2*4096+14*10*128256))
+	d := mustDeploy(t, "llama-3.1-8b", "", work.Sole())
+	h100 := mustFindGPU(t, "h100-sxm")
+	peak := peakActivationBytes(d, Settings{MaxTokens: 1, MaxSeqs: 10, Fused: true})
+	expect.Same(t, "fused sampling", peak, float64(2*2*4096+14*10*128256))
 
 	// A token of a pass has three vectors of 14,336 and four of 4,096 numbers.
 	for tokens, margin := range map[int]float64{
@@ -120,7 +147,8 @@ func TestReservesDependOnLinksAndRules(t *testing.T) {
 }
 
 func TestAModelThatDoesNotFitIsToldHowItWould(t *testing.T) {
-	d, h100 := mustDeploy(t, "llama-3.1-8b", "", work.Sole()), mustFindGPU(t, "h100-sxm")
+	d := mustDeploy(t, "llama-3.1-8b", "", work.Sole())
+	h100 := mustFindGPU(t, "h100-sxm")
 	s := Settings{Utilization: 0.1, BlockSize: 16, MaxTokens: 16, MaxSeqs: 1}
 
 	short := newShortage(d, h100, s, planByScheme(d, h100, s))
@@ -130,5 +158,6 @@ func TestAModelThatDoesNotFitIsToldHowItWould(t *testing.T) {
 
 	// Beside the runtime, 100 states of 16,384 bytes fit, and at most half of the memory may go to them.
 	small := &hardware.GPU{Memory: 1 + 100*16384}
-	expect.Same(t, "sequences", Sequences(hybridDeployment(work.Sole()), small, Settings{Scheme: Reserved, Utilization: 1, ReserveBytes: 1, BlockSize: 16, MaxSeqs: 256}), 32)
+	reserved := Settings{Scheme: Reserved, Utilization: 1, ReserveBytes: 1, BlockSize: 16, MaxSeqs: 256}
+	expect.Same(t, "sequences", Sequences(hybridDeployment(work.Sole()), small, reserved), 32)
 }

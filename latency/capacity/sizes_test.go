@@ -31,12 +31,17 @@ func TestMXFP4ExpertsArePaddedAsTheirKernelNeeds(t *testing.T) {
 		{OfAll, "hopper", "bf16", 1},
 	} {
 		d := mustDeploy(t, "gpt-oss-120b", c.weights, sharedBy(4, 1))
-		expect.Near(t, c, (&Settings{Rule: c.rule}).expertPadding(d, &hardware.GPU{Generation: c.generation}), c.want)
+		s := Settings{Rule: c.rule}
+		gpu := &hardware.GPU{Generation: c.generation}
+		expect.Near(t, c, s.expertPadding(d, gpu), c.want)
 	}
 }
 
 func TestTheFullestStageHasTheMostLayersAndAnEmbedding(t *testing.T) {
-	const layer, embedding = 2 * (2*4096*4096 + 2*4096*1024 + 3*4096*14336), 2 * 128256 * 4096 // bytes of Llama 3.1 8B
+	// These are the bytes of Llama 3.1 8B in bf16.
+	const layer = 2 * (2*4096*4096 + 2*4096*1024 + 3*4096*14336)
+	const embedding = 2 * 128256 * 4096
+
 	for stages, want := range map[int]float64{
 		1: 32*layer + 2*embedding,
 		2: 16*layer + embedding,
@@ -55,7 +60,8 @@ func TestADraftModelAddsItsLayersAndAProjection(t *testing.T) {
 	s.Drafter = d
 	both := divideMemory(d, mustFindGPU(t, "h100-sxm"), s, reserveNoWindow, 1)
 
-	expect.Near(t, "weights", both.Weights-plain.Weights, layerWeightBytes(d, 1)+2*(2*4096)*4096)
+	const projection = 2 * (2 * 4096) * 4096
+	expect.Near(t, "weights", both.Weights-plain.Weights, layerWeightBytes(d, 1)+projection)
 	expect.Near(t, "cache", both.TokenBytes, 2*plain.TokenBytes)
 }
 
@@ -66,7 +72,8 @@ func TestWindowsUpTo4096TokensAreReservedWithABlockMore(t *testing.T) {
 
 	// Twelve layers of gpt-oss have a window of 128. A GPU has half of them, and 4 of their 8 KV heads of 64.
 	const tokenBytes = 6 * 4 * 64 * 2 * 2
-	expect.Near(t, "10 sequences", reservedStateBytes(mustDeploy(t, "gpt-oss-20b", "", sharedBy(2, 2)), 16, 10, hasSmallWindow), 10*(128+16)*tokenBytes)
+	d := mustDeploy(t, "gpt-oss-20b", "", sharedBy(2, 2))
+	expect.Near(t, "10 sequences", reservedStateBytes(d, 16, 10, hasSmallWindow), 10*(128+16)*tokenBytes)
 }
 
 func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
@@ -82,7 +89,8 @@ func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
 		{Settings{Rule: OfAll, Utilization: 1, Workspace: 0.1}, 10e9 - 0.1*g.Memory},
 		{Settings{Rule: OfAll, Utilization: 0.1}, 0},
 	} {
-		c.settings.ReserveBytes, c.settings.BlockSize = 1e9, 16
+		c.settings.ReserveBytes = 1e9
+		c.settings.BlockSize = 16
 		expect.Near(t, c, divideMemory(d, g, c.settings, reserveNoWindow, 1).Cache, c.cache)
 	}
 

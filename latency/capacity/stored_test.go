@@ -17,12 +17,13 @@ func TestGroupsMoveWholeBlocksAndStoreOneWindow(t *testing.T) {
 	}
 
 	for _, c := range []struct{ prompt, sent, full, window int }{
-		{10, 10, 192, 64},
-		{1000, 1000, 1152, 192},
-		{1024, 1024, 1152, 128},
-		{1000, 64, 192, 192},
+		{prompt: 10, sent: 10, full: 192, window: 64},
+		{prompt: 1000, sent: 1000, full: 1152, window: 192},
+		{prompt: 1024, sent: 1024, full: 1152, window: 128},
+		{prompt: 1000, sent: 64, full: 192, window: 192},
 	} {
-		if got, want := l.TransferBytes(c.prompt, c.sent, 1, 4), float64(c.full+3*c.window+1000); got != want {
+		want := float64(c.full + 3*c.window + 1000) // the two states have 500 bytes each
+		if got := l.TransferBytes(c.prompt, c.sent, 1, 4); got != want {
 			t.Errorf("%d of %d tokens move %v bytes, want %v", c.sent, c.prompt, got, want)
 		}
 	}

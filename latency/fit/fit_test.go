@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -38,8 +39,12 @@ func TestAMeasuredLogIsPredictedOutOfSample(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if in, held := card.InSample, card.HeldOut.All; in.MAPE > 5.2 || math.Abs(card.Total-1) > 0.01 || held.MAPE > 6.5 || held.Count < 500 {
-		t.Errorf("in sample %+v, held out %+v", in, held)
+	inSample, heldOut := card.InSample, card.HeldOut.All
+	if inSample.MAPE > 5.2 || math.Abs(card.Total-1) > 0.01 {
+		t.Errorf("in sample %+v, total %v", inSample, card.Total)
+	}
+	if heldOut.MAPE > 6.5 || heldOut.Count < 500 {
+		t.Errorf("held out %+v", heldOut)
 	}
 	if card.HeldOut.Mixed.Count == 0 || card.HeldOut.Decode.Count == 0 {
 		t.Errorf("kinds: %+v", card.HeldOut)
@@ -54,24 +59,24 @@ func TestAMeasuredLogIsPredictedOutOfSample(t *testing.T) {
 // The fit recovers the weights of synthetic passes despite noise and stalls.
 func TestWeightsAreRecovered(t *testing.T) {
 	want := []float64{2, 0.02, 1e-6, 0.05, 2e-5}
-	r := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1, 2))
 	var log []Logged
-	at := 0.0
+	nowMs := 0.0
 	for i := range 3000 {
-		p := latency.Pass{DecodeSeqs: 1 + r.Int64N(100)}
+		p := latency.Pass{DecodeSeqs: 1 + random.Int64N(100)}
 		p.DecodeNew = p.DecodeSeqs
-		p.DecodeContext = p.DecodeSeqs * (100 + r.Int64N(4000))
+		p.DecodeContext = p.DecodeSeqs * (100 + random.Int64N(4000))
 		if i%3 == 0 {
-			p.AddPrefill(1+r.Int64N(2000), r.Int64N(4000))
+			p.AddPrefill(1+random.Int64N(2000), random.Int64N(4000))
 		}
 
 		s := Sample{Parts: SumsOf(&p)}
-		ms := s.Predict(want) * (1 + 0.02*r.NormFloat64())
+		ms := s.Predict(want) * (1 + 0.02*random.NormFloat64())
 		if i%100 == 50 {
 			ms *= 30 // a stall
 		}
-		log = append(log, Logged{Pass: p, StartMs: at, EndMs: at + ms})
-		at += ms
+		log = append(log, Logged{Pass: p, StartMs: nowMs, EndMs: nowMs + ms})
+		nowMs += ms
 	}
 
 	card, err := PassLog(log, SumsBase)
@@ -93,11 +98,11 @@ func TestWeightsAreRecovered(t *testing.T) {
 func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 5).Draw(t, "parts")
-		p := Prior{Strength: 0.05}
+		prior := Prior{Strength: 0.05}
 		for range n {
-			p.Weights = append(p.Weights, rapid.Float64Range(0, 2).Draw(t, "prior"))
-			p.Low = append(p.Low, rapid.Float64Range(0, 0.5).Draw(t, "low"))
-			p.High = append(p.High, rapid.Float64Range(0.5, 3).Draw(t, "high"))
+			prior.Weights = append(prior.Weights, rapid.Float64Range(0, 2).Draw(t, "prior"))
+			prior.Low = append(prior.Low, rapid.Float64Range(0, 0.5).Draw(t, "low"))
+			prior.High = append(prior.High, rapid.Float64Range(0.5, 3).Draw(t, "high"))
 		}
 
 		var samples []Sample
@@ -107,11 +112,12 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 			for range n {
 				s.Parts = append(s.Parts, rapid.Float64Range(0, 100).Draw(t, "part"))
 			}
-			samples, trust[i] = append(samples, s), 1
+			samples = append(samples, s)
+			trust[i] = 1
 		}
 
-		normal, right := normalEquations(samples, measuredValues(samples), trust, p)
-		w := solveBounded(normal, right, p.Low, p.High)
+		normal, right := normalEquations(samples, measuredValues(samples), trust, prior)
+		weights := solveBounded(normal, right, prior.Low, prior.High)
 
 		loss := func(v []float64) float64 {
 			sum := 0.0
@@ -124,13 +130,14 @@ func TestNoStepInsideTheBoundsIsBetter(t *testing.T) {
 			return sum
 		}
 
-		best := loss(w)
-		for j := range w {
+		best := loss(weights)
+		for j := range weights {
 			for _, h := range []float64{-1e-4, 1e-4} {
-				v := append([]float64(nil), w...)
-				v[j] = max(p.Low[j], min(p.High[j], v[j]+h))
+				v := append([]float64(nil), weights...)
+				stepped := v[j] + h
+				v[j] = max(prior.Low[j], min(prior.High[j], stepped))
 				if loss(v) < best-1e-9*(1+math.Abs(best)) {
-					t.Fatalf("weight %d of %v: %v is better than %v", j, w, loss(v), best)
+					t.Fatalf("weight %d of %v: %v is better than %v", j, weights, loss(v), best)
 				}
 			}
 		}
@@ -161,12 +168,14 @@ func TestCardsRoundTrip(t *testing.T) {
 	}
 
 	again, err := ReadCard("card.json", text)
-	if err != nil || again.Weights[0] != card.Weights[0] || again.Domain != card.Domain || again.Revision != RooflineRevision {
-		t.Errorf("%+v, %v", again, err)
-	}
+	expect.NoError(t, err)
+	expect.Equal(t, "the first weight", again.Weights[0], card.Weights[0])
+	expect.Equal(t, "domain", again.Domain, card.Domain)
+	expect.Equal(t, "revision", again.Revision, RooflineRevision)
 
 	for _, bad := range []string{`{}`, `{"schema":"reprise.latency","version":1}`, `{"schema":"reprise.latency","version":1,"parts":["a"],"weights":[-1]}`, `[`} {
-		if _, err := ReadCard("bad.json", []byte(bad)); err == nil || !strings.HasPrefix(err.Error(), "bad.json:") {
+		_, err := ReadCard("bad.json", []byte(bad))
+		if err == nil || !strings.HasPrefix(err.Error(), "bad.json:") {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
@@ -182,9 +191,7 @@ func TestOnlyKnownVersionsAndRevisionsAreRead(t *testing.T) {
 		`"version":2,"roofline_revision":-1`: "roofline_revision must be from 0 to 1, but is -1",
 	} {
 		_, err := ReadCard("a.json", []byte(`{"schema":"reprise.latency","parts":["a"],"weights":[1],`+fields+`}`))
-		if (err == nil) != (refusal == "") || err != nil && !strings.Contains(err.Error(), refusal) {
-			t.Errorf("%s: %v", fields, err)
-		}
+		expect.Says(t, fields, err, refusal)
 	}
 }
 
@@ -205,7 +212,8 @@ func TestSumsPriceStretches(t *testing.T) {
 		p.Advance(1)
 	}
 
-	if d, err := m.Cost(&latency.Pass{}); err != nil || d != (latency.Duration{}) {
+	d, err := m.Cost(&latency.Pass{})
+	if err != nil || d != (latency.Duration{}) {
 		t.Errorf("an empty pass costs %+v, %v", d, err)
 	}
 }
@@ -216,7 +224,8 @@ func TestErrorsNameTheLine(t *testing.T) {
 		`{"t_start_ns":1,"t_end_ns":4,"prefill":[[0,1]]}`, `nonsense`,
 	} {
 		text := `{"t_start_ns":1,"t_end_ns":4,"decode_reqs":1,"decode_ctx_sum":9}` + "\n" + bad
-		if _, err := ReadPassLog("log.jsonl", strings.NewReader(text)); err == nil || !strings.HasPrefix(err.Error(), "log.jsonl:2: ") {
+		_, err := ReadPassLog("log.jsonl", strings.NewReader(text))
+		if err == nil || !strings.HasPrefix(err.Error(), "log.jsonl:2: ") {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}

@@ -26,10 +26,13 @@ func TestNoiseDoesNotMoveAWeakKnob(t *testing.T) {
 		weak, noise    float64
 		want, accuracy float64
 	}{
-		{"exact", 2, 0, 2, 0.02},
-		{"noisy", 1, 0.06, 1, 0.15},
+		{name: "exact", weak: 2, noise: 0, want: 2, accuracy: 0.02},
+		{name: "noisy", weak: 1, noise: 0.06, want: 1, accuracy: 0.15},
 	} {
-		loop := Loop{Knobs: []Knob{{"strong", 1, 0.4, 2.5}, {"weak", 1, 0.4, 2.5}}, Simulate: medians}
+		loop := Loop{Simulate: medians, Knobs: []Knob{
+			{Name: "strong", Prior: 1, Low: 0.4, High: 2.5},
+			{Name: "weak", Prior: 1, Low: 0.4, High: 2.5},
+		}}
 		loop.Measured, _ = medians([]float64{1.3, c.weak})
 		for i, sign := range []float64{-1, 1, -1, 1} {
 			loop.Measured[i].TTFTMs *= 1 + sign*c.noise
@@ -37,19 +40,22 @@ func TestNoiseDoesNotMoveAWeakKnob(t *testing.T) {
 		}
 
 		found, err := loop.Solve()
-		if err != nil || math.Abs(found.Values[0]-1.3) > 0.02 || math.Abs(found.Values[1]-c.want) > c.accuracy {
-			t.Errorf("%s: %+v, %v; want 1.3 and %v", c.name, found, err, c.want)
+		expect.NoError(t, err)
+
+		strong, weak := found.Values[0], found.Values[1]
+		if math.Abs(strong-1.3) > 0.02 || math.Abs(weak-c.want) > c.accuracy {
+			t.Errorf("%s: %+v; want 1.3 and %v", c.name, found, c.want)
 		}
 	}
 }
 
 func TestAGoldenSectionNarrowsInOnAMinimum(t *testing.T) {
 	const within = 0.0213 // 0.618⁸, the distance of the best point from the ends of the last interval
-	for _, least := range []float64{0, 0.1, 0.45, 0.8, 1} {
-		f := func(x float64) (float64, error) { return math.Abs(x - least), nil }
+	for _, minimum := range []float64{0, 0.1, 0.45, 0.8, 1} {
+		f := func(x float64) (float64, error) { return math.Abs(x - minimum), nil }
 		at, value, err := goldenSection(f)
-		if err != nil || math.Abs(at-least) > within || value != math.Abs(at-least) {
-			t.Errorf("a minimum at %v: %v at %v, %v", least, value, at, err)
+		if err != nil || math.Abs(at-minimum) > within || value != math.Abs(at-minimum) {
+			t.Errorf("a minimum at %v: %v at %v, %v", minimum, value, at, err)
 		}
 	}
 }
@@ -79,7 +85,8 @@ func linearLoop(measuredMs float64, spansMs ...float64) *Loop {
 func TestOneObservationIdentifiesTheStrongestKnobIfItMovesTwoPercent(t *testing.T) {
 	found, err := linearLoop(80, 8, 40, 20).Solve()
 	expect.NoError(t, err)
-	expect.Same(t, "told and values", fmt.Sprintf("%v %.1f", found.Told, found.Values), "[false true false] [3.0 2.0 3.0]")
+	expect.Equal(t, "identified knobs", found.Told, []bool{false, true, false})
+	expect.Equal(t, "values", fmt.Sprintf("%.1f", found.Values), "[3.0 2.0 3.0]")
 	expect.Near(t, "its effect", found.Effects[1], 40.0/80)
 
 	for spanMs, want := range map[float64]error{1.9: errUnidentifiable, 2.1: nil} {
@@ -111,7 +118,8 @@ func TestAFailedSimulationEndsTheFit(t *testing.T) {
 
 	for failing := range whole.Runs {
 		l := linearLoop(80, 40)
-		simulate, runs := l.Simulate, 0
+		simulate := l.Simulate
+		runs := 0
 		l.Simulate = func(v []float64) ([]Medians, error) {
 			runs++
 			if runs == failing+1 {

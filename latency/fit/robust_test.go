@@ -6,24 +6,27 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 )
 
 func TestMistimedPassesDoNotPullAFitDown(t *testing.T) {
 	for _, c := range []struct{ noise, short, within float64 }{
-		{0, 0.025, 0.001},
-		{0.25, 0, 0.02},
-		{0.25, 0.03, 0.02},
+		{noise: 0, short: 0.025, within: 0.001},
+		{noise: 0.25, short: 0, within: 0.02},
+		{noise: 0.25, short: 0.03, within: 0.02},
 	} {
 		r := rand.New(rand.NewPCG(3, 4))
 		var log []Logged
 		for range 1500 {
 			n := 1 + r.Int64N(16)
-			ms := (40 + 3*float64(n)) * math.Exp(c.noise*r.NormFloat64()-c.noise*c.noise/2)
+			noiseFactor := math.Exp(c.noise*r.NormFloat64() - c.noise*c.noise/2) // its mean is 1
+			ms := (40 + 3*float64(n)) * noiseFactor
 			if r.Float64() < c.short {
 				ms = 1
 			}
-			log = append(log, Logged{Pass: latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: n * (100 + r.Int64N(900))}, EndMs: ms})
+			pass := latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: n * (100 + r.Int64N(900))}
+			log = append(log, Logged{Pass: pass, EndMs: ms})
 		}
 
 		card, err := PassLog(log, SumsBase)
@@ -33,7 +36,8 @@ func TestMistimedPassesDoNotPullAFitDown(t *testing.T) {
 
 		// Eight decodes take 40 + 3 × 8 = 64 ms.
 		got := (&Sums{Weights: card.Weights}).predictMs(&latency.Pass{DecodeNew: 8, DecodeContext: 4400})
-		if math.Abs(got/64-1) > c.within || (card.Dropped.Mistimed > 20) != (c.short > 0) {
+		dropsMistimed := card.Dropped.Mistimed > 20
+		if math.Abs(got/64-1) > c.within || dropsMistimed != (c.short > 0) {
 			t.Errorf("%+v: %v ms, want 64; left out %+v", c, got, card.Dropped)
 		}
 	}
@@ -44,9 +48,11 @@ func TestGapsBetweenBusyPassesCount(t *testing.T) {
 	log, err := ReadPassLog("p", strings.NewReader(`{"t_start_ns":0,"t_end_ns":10000000,`+decode+
 		`{"t_start_ns":11000000,"t_end_ns":21000000,`+decode+`{"instance":1,"t_start_ns":22000000,"t_end_ns":32000000,`+decode))
 
-	if err != nil || len(log) != 3 || log[1].Ms() != 11 || log[2].Ms() != 10 {
-		t.Errorf("%+v, %v", log, err)
+	if err != nil || len(log) != 3 {
+		t.Fatalf("%+v, %v", log, err)
 	}
+	expect.Equal(t, "after a gap of 1 ms", log[1].Ms(), 11)
+	expect.Equal(t, "on another instance", log[2].Ms(), 10)
 }
 
 func TestTheFrontEndIsRecovered(t *testing.T) {
@@ -74,7 +80,8 @@ func TestTheFrontEndIsRecovered(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p50, p90 := ttftError(measured, requests(front.At), 0.5), ttftError(measured, requests(front.At), 0.9)
+	p50 := ttftError(measured, requests(front.At), 0.5)
+	p90 := ttftError(measured, requests(front.At), 0.9)
 	if math.Abs(front.TokenMs/0.004-1) > 0.1 || p50 > 0.02 || p90 > 0.02 {
 		t.Errorf("%v ms + %v a token; P50 off by %v, P90 by %v", front.Ms, front.TokenMs, p50, p90)
 	}
@@ -91,7 +98,9 @@ func TestNoiseGivesTheFrontEndNoSlope(t *testing.T) {
 			})
 		}
 
-		if front := dropNoisySlope(fitFrontLine(rests), rests); front.TokenMs != 0 || math.Abs(front.Ms-12) > 1 {
+		front := dropNoisySlope(fitFrontLine(rests), rests)
+
+		if front.TokenMs != 0 || math.Abs(front.Ms-12) > 1 {
 			t.Errorf("%+v, want 12 ms", front)
 		}
 	}

@@ -19,7 +19,9 @@ func TestAFrontEndNeedsTenRequestsThatMetNoQueue(t *testing.T) {
 			}
 			return list
 		}
-		_, err := FrontEnd(requests(&latency.Front{Ms: 5}), func(f *latency.Front) ([]Request, error) { return requests(f), nil })
+		simulate := func(f *latency.Front) ([]Request, error) { return requests(f), nil }
+
+		_, err := FrontEnd(requests(&latency.Front{Ms: 5}), simulate)
 
 		expect.Equal(t, count, err == nil, want)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -15,14 +16,14 @@ func TestGPUsMatchPublishedFigures(t *testing.T) {
 		name                              string
 		bf16, fp8, fp4, bandwidth, memory float64
 	}{
-		{"a100-sxm-80", 312, 0, 0, 2039, 85.1e9},
-		{"NVIDIA H100 80GB HBM3", 989, 1978, 0, 3350, 85.0e9},
-		{"h100_sxm", 989, 1978, 0, 3350, 85.0e9},
-		{"H200-SXM", 989, 1978, 0, 4800, 150.1e9},
-		{"b200-sxm", 2250, 4500, 9000, 7700, 191.5e9},
-		{"rtx-4090", 165, 330, 0, 1008, 25.25e9},
-		{"NVIDIA GeForce RTX 4090", 165, 330, 0, 1008, 25.25e9},
-		{"mi300x", 1307.4, 2614.9, 0, 5300, 206e9},
+		{name: "a100-sxm-80", bf16: 312, fp8: 0, fp4: 0, bandwidth: 2039, memory: 85.1e9},
+		{name: "NVIDIA H100 80GB HBM3", bf16: 989, fp8: 1978, fp4: 0, bandwidth: 3350, memory: 85.0e9},
+		{name: "h100_sxm", bf16: 989, fp8: 1978, fp4: 0, bandwidth: 3350, memory: 85.0e9},
+		{name: "H200-SXM", bf16: 989, fp8: 1978, fp4: 0, bandwidth: 4800, memory: 150.1e9},
+		{name: "b200-sxm", bf16: 2250, fp8: 4500, fp4: 9000, bandwidth: 7700, memory: 191.5e9},
+		{name: "rtx-4090", bf16: 165, fp8: 330, fp4: 0, bandwidth: 1008, memory: 25.25e9},
+		{name: "NVIDIA GeForce RTX 4090", bf16: 165, fp8: 330, fp4: 0, bandwidth: 1008, memory: 25.25e9},
+		{name: "mi300x", bf16: 1307.4, fp8: 2614.9, fp4: 0, bandwidth: 5300, memory: 206e9},
 	} {
 		g, err := Find(c.name)
 		if err != nil {
@@ -50,8 +51,10 @@ func TestPeaksAreDense(t *testing.T) {
 		if r := g.FP8 / g.BF16; g.FP8 > 0 && (r < 0.99 || r > 2.1) {
 			t.Errorf("%s: fp8 is %v times bf16", g.Name, r)
 		}
-		if r := g.FP4 / max(g.FP8, g.BF16); g.FP4 > 0 && (r < 0.99 || r > 4.1) { // GeForce cards halve fp8 with fp32 accumulation
-			t.Errorf("%s: fp4 is %v times fp8", g.Name, r)
+		// GeForce cards halve fp8 with fp32 accumulation.
+		fp4Ratio := g.FP4 / max(g.FP8, g.BF16)
+		if g.FP4 > 0 && (fp4Ratio < 0.99 || fp4Ratio > 4.1) {
+			t.Errorf("%s: fp4 is %v times fp8", g.Name, fp4Ratio)
 		}
 	}
 }
@@ -60,9 +63,10 @@ func TestFormatsWithoutAUnitRunAtTheSpeedOfBF16(t *testing.T) {
 	a100, _ := Find("a100-sxm-80")
 	b200, _ := Find("b200-sxm")
 
-	if a100.Peak(precision.FP8Unit) != a100.BF16 || a100.Multiplies(precision.FP8) || !b200.Multiplies(precision.NVFP4) || b200.Peak(precision.FP4Unit) != b200.FP4 {
-		t.Error("wrong peaks for the A100 or B200")
-	}
+	expect.Equal(t, "the A100's peak in fp8", a100.Peak(precision.FP8Unit), a100.BF16)
+	expect.Equal(t, "the A100 multiplies fp8", a100.Multiplies(precision.FP8), false)
+	expect.Equal(t, "the B200 multiplies nvfp4", b200.Multiplies(precision.NVFP4), true)
+	expect.Equal(t, "the B200's peak in fp4", b200.Peak(precision.FP4Unit), b200.FP4)
 
 	if b200.Between(8) != b200.Link || b200.Between(16) != b200.RDMA {
 		t.Error("wrong link bandwidth for the B200")
@@ -97,9 +101,8 @@ func TestInvalidGPUsAreRejected(t *testing.T) {
 		{head + "x,,hopper,100,1000,80,8e10,0,s\n", "g.csv: GPU x: domain must be at least 1, but is 0"},
 		{"name\nx\n", "g.csv:2: the column generation is missing"},
 	} {
-		if _, err := ReadCSV("g.csv", []byte(c.text)); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%v, want %s", err, c.want)
-		}
+		_, err := ReadCSV("g.csv", []byte(c.text))
+		expect.Says(t, c.text, err, c.want)
 	}
 
 	if _, err := Find("h900"); err == nil || !strings.Contains(err.Error(), "unknown GPU \"h900\".\n  Use a known one, such as h100-") {
@@ -118,7 +121,8 @@ func FuzzReadGPUs(f *testing.F) {
 		}
 
 		for i := range gpus {
-			if g := &gpus[i]; !(g.Peak(precision.FP4Unit) > 0) || !(g.Bandwidth > 0) {
+			g := &gpus[i]
+			if !(g.Peak(precision.FP4Unit) > 0) || !(g.Bandwidth > 0) {
 				t.Errorf("%+v", g)
 			}
 		}

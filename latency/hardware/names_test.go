@@ -70,7 +70,8 @@ func TestARespelledGPUIsNeverAnother(t *testing.T) {
 			name := rapid.SampledFrom(append([]string{c.Name}, c.Aliases...)).Draw(t, "name")
 			text := rapid.SampledFrom([]string{"", "NVIDIA ", "Tesla_"}).Draw(t, "brand")
 			for word := range strings.SplitSeq(strings.TrimPrefix(name, "rtx-"), "-") {
-				text += strings.ToUpper(word) + rapid.SampledFrom([]string{"", " ", "_", "-"}).Draw(t, "separator")
+				separator := rapid.SampledFrom([]string{"", " ", "_", "-"}).Draw(t, "separator")
+				text += strings.ToUpper(word) + separator
 			}
 			if rapid.Bool().Draw(t, "sized") {
 				text += fmt.Sprintf(" (%.1fGB)", c.memoryGiB*rapid.Float64Range(0.91, 1).Draw(t, "share"))

@@ -23,10 +23,23 @@ func TestACollectiveTakesTheNextMeasuredCountOfRanksAndGrowsBeyondTheLast(t *tes
 			})
 		}
 
-		for ranks, want := range map[int]string{2: "2 false", 3: "4 false", 4: "4 false", 8: "8 false", 9: "12 true", 16: "12 true", 17: "18 true"} {
-			law, err := tables.Message(work.AllReduce, &measured, ranks, false)
+		for _, c := range []struct {
+			ranks    int
+			launchMs float64
+			borrowed bool
+		}{
+			{ranks: 2, launchMs: 2},
+			{ranks: 3, launchMs: 4},
+			{ranks: 4, launchMs: 4},
+			{ranks: 8, launchMs: 8},
+			{ranks: 9, launchMs: 12, borrowed: true},
+			{ranks: 16, launchMs: 12, borrowed: true},
+			{ranks: 17, launchMs: 18, borrowed: true},
+		} {
+			law, err := tables.Message(work.AllReduce, &measured, c.ranks, false)
 			expect.NoError(t, err)
-			expect.Same(t, fmt.Sprint(order, ranks), fmt.Sprint(law.LaunchMs, law.Borrowed), want)
+			expect.Equal(t, fmt.Sprint(order, c.ranks, ": launch"), law.LaunchMs, c.launchMs)
+			expect.Equal(t, fmt.Sprint(order, c.ranks, ": borrowed"), law.Borrowed, c.borrowed)
 		}
 	}
 }
@@ -56,15 +69,16 @@ func TestAnAllReduceOverMoreThanFourPCIeCardsCrossesTheSockets(t *testing.T) {
 		domain, ranks int
 		wantMs        float64
 	}{
-		{work.AllReduce, 10, 8, 5, 8 * 0.0035},
-		{work.AllReduce, 10, 8, 8, 14 * 0.0035},
-		{work.AllReduce, 10, 8, 4, 0.001},
-		{work.AllReduce, 11, 8, 8, 0.001},
-		{work.AllReduce, 10, 9, 8, 0.001},
-		{work.AllGather, 10, 8, 8, 0.001},
+		{class: work.AllReduce, link: 10, domain: 8, ranks: 5, wantMs: 8 * 0.0035},
+		{class: work.AllReduce, link: 10, domain: 8, ranks: 8, wantMs: 14 * 0.0035},
+		{class: work.AllReduce, link: 10, domain: 8, ranks: 4, wantMs: 0.001},
+		{class: work.AllReduce, link: 11, domain: 8, ranks: 8, wantMs: 0.001},
+		{class: work.AllReduce, link: 10, domain: 9, ranks: 8, wantMs: 0.001},
+		{class: work.AllGather, link: 10, domain: 8, ranks: 8, wantMs: 0.001},
 	} {
 		g := hardware.GPU{Link: c.link, Host: 10, Domain: c.domain}
-		tables := Tables{messages: []messageRow{{class: c.class, gpu: g, ranks: 8, law: Message{LaunchMs: 0.001}}}}
+		row := messageRow{class: c.class, gpu: g, ranks: 8, law: Message{LaunchMs: 0.001}}
+		tables := Tables{messages: []messageRow{row}}
 
 		law, _ := tables.Message(c.class, &g, c.ranks, false)
 
@@ -80,11 +94,11 @@ func TestAKernelLosesTimeInProportionToTheBytesOfEachProcessor(t *testing.T) {
 		bandwidth, peak float64 // as multiples of that GPU's
 		memory, side    float64
 	}{
-		{"h100-sxm", 0.5, 1, lost(0.5), 1},
-		{"h100-sxm", 1.5, 1, lost(1.5), 1 / 1.5},
-		{"h100-sxm", 1, 0.25, lost(2), 1},
-		{"l40s", 1, 2, lost(0.5), 1},
-		{"l40s", 2, 1, lost(1), 1},
+		{from: "h100-sxm", bandwidth: 0.5, peak: 1, memory: lost(0.5), side: 1},
+		{from: "h100-sxm", bandwidth: 1.5, peak: 1, memory: lost(1.5), side: 1 / 1.5},
+		{from: "h100-sxm", bandwidth: 1, peak: 0.25, memory: lost(2), side: 1},
+		{from: "l40s", bandwidth: 1, peak: 2, memory: lost(0.5), side: 1},
+		{from: "l40s", bandwidth: 2, peak: 1, memory: lost(1), side: 1},
 	} {
 		g := mustFindGPU(t, c.from)
 		g.Name = "another"
@@ -106,7 +120,8 @@ func TestTheINT8UnitShortensOnlyTheMultiplications(t *testing.T) {
 	// Of 5 ms, 4 multiply. At twice the peak, 2 of 3 do.
 	for format, want := range map[precision.Format]float64{w8a8: 2.0 / 3, precision.FP8: 0.8} {
 		law := Law{Compute: 0.8}
-		(&lawRow{format: "bf16"}).adaptToINT8(&law, &hardware.GPU{BF16: 1, FP8: 2, INT8: 2}, format)
+		gpu := &hardware.GPU{BF16: 1, FP8: 2, INT8: 2}
+		(&lawRow{format: "bf16"}).adaptToINT8(&law, gpu, format)
 		expect.Near(t, format.Name, law.Compute, want)
 	}
 }
@@ -118,8 +133,11 @@ func TestAnEnginesOwnKernelServesOnlyThatEngine(t *testing.T) {
 	}}
 
 	for engine, want := range map[string]string{"sglang": "own", "vllm": "common", "": "common"} {
-		expect.Same(t, engine, tables.For(engine).findRow(0, "g", "bf16", "").law.Source, want)
+		row := tables.For(engine).findRow(0, "g", "bf16", "")
+		expect.Same(t, engine, row.law.Source, want)
 	}
 
-	expect.Same(t, "head sizes", []float64{familyDistance("d64", "d256-mha"), familyDistance("d256", "d64"), familyDistance("d64", "mla")}, "[4 4 0]")
+	expect.Equal(t, "a larger head", familyDistance("d64", "d256-mha"), 4)
+	expect.Equal(t, "a smaller head", familyDistance("d256", "d64"), 4)
+	expect.Equal(t, "no head size", familyDistance("d64", "mla"), 0)
 }

@@ -31,7 +31,8 @@ func TestOnlyFlashAttention2LeavesAVerifiedSequenceUnsplit(t *testing.T) {
 		{engine: "vllm", gpu: "h100", cache: precision.BF16},
 		{engine: "sglang", gpu: "a100", cache: precision.BF16},
 	} {
-		expect.Near(t, c, 1e6*lawOn(t, BuiltIn().For(c.engine), work.DecodeAttention, c.gpu, c.cache).UnsplitMs, c.ns)
+		law := lawOn(t, BuiltIn().For(c.engine), work.DecodeAttention, c.gpu, c.cache)
+		expect.Near(t, c, 1e6*law.UnsplitMs, c.ns)
 	}
 }
 
@@ -54,6 +55,7 @@ func TestAComputeShareFollowsTheUnitThatMultiplies(t *testing.T) {
 		{class: work.GEMM, gpu: "l4", format: precision.NVFP4, want: 0.653},      // the L40S's for bf16
 		{class: work.GEMM, gpu: "rtx-4080", format: precision.BF16, want: 0.5},   // the user's
 	} {
-		expect.Near(t, c, lawOn(t, tables, c.class, c.gpu, c.format).Compute, c.want)
+		law := lawOn(t, tables, c.class, c.gpu, c.format)
+		expect.Near(t, c, law.Compute, c.want)
 	}
 }

@@ -25,13 +25,15 @@ func mustFindGPU(t testing.TB, name string) *hardware.GPU {
 // Side efficiency may exceed 1, because auxiliary kernels can read from the GPU's cache.
 func TestConstantsHaveSourcesAndStayBelowPeak(t *testing.T) {
 	for _, r := range BuiltIn().laws {
-		if r.law.Source == "" || r.law.Compute > 1 || r.law.Memory > 1 || r.law.LaunchMs < 0 {
+		law := r.law
+		if law.Source == "" || law.Compute > 1 || law.Memory > 1 || law.LaunchMs < 0 {
 			t.Errorf("%+v", r)
 		}
 	}
 
 	for _, r := range BuiltIn().messages {
-		if r.law.Source == "" || !(r.law.Efficiency > 0) || r.law.Efficiency > 1 || r.ranks < 2 {
+		law := r.law
+		if law.Source == "" || !(law.Efficiency > 0) || law.Efficiency > 1 || r.ranks < 2 {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -42,12 +44,14 @@ func TestTheLawHasNoKink(t *testing.T) {
 	g := mustFindGPU(t, "h100-sxm")
 	l := Law{Compute: 1, Memory: 1}
 	at := func(flops, bytes float64) float64 {
-		terms := l.Terms(&work.Op{Class: work.GEMM, Format: precision.BF16, FLOPs: flops, Weights: bytes}, g)
+		op := work.Op{Class: work.GEMM, Format: precision.BF16, FLOPs: flops, Weights: bytes}
+		terms := l.Terms(&op, g)
 		return terms.Ms()
 	}
 
-	if got := at(g.BF16/1e3, g.Bandwidth/1e3); math.Abs(got-math.Sqrt2) > 1e-12 {
-		t.Errorf("1 ms of each takes %v ms", got)
+	balancedMs := at(g.BF16/1e3, g.Bandwidth/1e3)
+	if math.Abs(balancedMs-math.Sqrt2) > 1e-12 {
+		t.Errorf("1 ms of each takes %v ms", balancedMs)
 	}
 	if got := at(g.BF16/1e3, g.Bandwidth/1e5); got < 1 || got > 1.0001 {
 		t.Errorf("1 ms of arithmetic takes %v ms", got)
@@ -58,34 +62,35 @@ func TestTheLawHasNoKink(t *testing.T) {
 func TestEveryOperatorHasALawBelowPeak(t *testing.T) {
 	gpus := hardware.All()
 	rapid.Check(t, func(t *rapid.T) {
-		g := &gpus[rapid.IntRange(0, len(gpus)-1).Draw(t, "gpu")]
-		f, err := precision.Find(rapid.SampledFrom(precision.Names()).Draw(t, "format"))
+		gpu := &gpus[rapid.IntRange(0, len(gpus)-1).Draw(t, "gpu")]
+		format, err := precision.Find(rapid.SampledFrom(precision.Names()).Draw(t, "format"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		o := work.GEMMOp(f, rapid.Float64Range(1, 1e5).Draw(t, "m"), rapid.Float64Range(1, 1e5).Draw(t, "n"), rapid.Float64Range(1, 1e5).Draw(t, "k"))
+		size := rapid.Float64Range(1, 1e5)
+		op := work.GEMMOp(format, size.Draw(t, "m"), size.Draw(t, "n"), size.Draw(t, "k"))
 
-		for c := range work.Classes {
-			o.Class = c
-			if c.Communicates() {
+		for class := range work.Classes {
+			op.Class = class
+			if class.Communicates() {
 				continue
 			}
-			l, err := BuiltIn().Law(c, g, f, "")
+			law, err := BuiltIn().Law(class, gpu, format, "")
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			terms := l.Terms(&o, g)
-			compute, memory := Limits(&o, g)
-			if l.Compute == 0 {
+			terms := law.Terms(&op, gpu)
+			compute, memory := Limits(&op, gpu)
+			if law.Compute == 0 {
 				compute = 0
 			}
-			if l.Memory == 0 {
+			if law.Memory == 0 {
 				memory = 0
 			}
 
 			if ms := terms.Ms(); !(ms >= max(compute, memory)*(1-1e-12)) {
-				t.Fatalf("%s in %s on %s: %v ms, at full speed %v and %v", c, f.Name, g.Name, ms, compute, memory)
+				t.Fatalf("%s in %s on %s: %v ms, at full speed %v and %v", class, format.Name, gpu.Name, ms, compute, memory)
 			}
 		}
 	})
@@ -111,13 +116,14 @@ func TestWireBytesPerCollective(t *testing.T) {
 		ranks int
 		want  float64
 	}{
-		{work.AllReduce, 4, 150},
-		{work.AllReduce, 2, 100},
-		{work.AllGather, 4, 75},
-		{work.ReduceScatter, 8, 87.5},
-		{work.Send, 2, 100},
+		{class: work.AllReduce, ranks: 4, want: 150},
+		{class: work.AllReduce, ranks: 2, want: 100},
+		{class: work.AllGather, ranks: 4, want: 75},
+		{class: work.ReduceScatter, ranks: 8, want: 87.5},
+		{class: work.Send, ranks: 2, want: 100},
 	} {
-		if got := Wire(&work.Op{Class: c.class, Ranks: c.ranks, Message: 100}); got != c.want {
+		op := work.Op{Class: c.class, Ranks: c.ranks, Message: 100}
+		if got := Wire(&op); got != c.want {
 			t.Errorf("%s over %d: %v, want %v", c.class, c.ranks, got, c.want)
 		}
 	}
@@ -139,14 +145,15 @@ func TestCollectiveLatencyGrowsWithRanks(t *testing.T) {
 func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 	gpus := hardware.All()
 	rapid.Check(t, func(t *rapid.T) {
+		classes := []work.Class{work.AllReduce, work.AllGather, work.ReduceScatter, work.AllToAll}
 		o := work.Op{
-			Class:   rapid.SampledFrom([]work.Class{work.AllReduce, work.AllGather, work.ReduceScatter, work.AllToAll}).Draw(t, "class"),
+			Class:   rapid.SampledFrom(classes).Draw(t, "class"),
 			Ranks:   rapid.SampledFrom([]int{2, 4, 8}).Draw(t, "ranks"),
 			Message: rapid.Float64Range(1, 1e9).Draw(t, "bytes"),
 		}
 		custom := rapid.Bool().Draw(t, "the engine's own kernel")
 
-		known := map[float64]float64{}
+		msByLink := map[float64]float64{}
 		for i := range gpus {
 			g := &gpus[i]
 			if g.Domain < o.Ranks || (custom && isGeForce(g)) { // it cannot run that kernel
@@ -159,10 +166,10 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 			}
 
 			ms := m.Ms(&o, g)
-			if other, ok := known[g.Link]; ok && (ms > 1.2*other || other > 1.2*ms) {
+			if other, ok := msByLink[g.Link]; ok && (ms > 1.2*other || other > 1.2*ms) {
 				t.Fatalf("%s of %v bytes over %d %s: %v ms, %v ms on others with that link", o.Class, o.Message, o.Ranks, g.Name, ms, other)
 			}
-			known[g.Link] = ms
+			msByLink[g.Link] = ms
 		}
 	})
 }
@@ -183,7 +190,8 @@ func TestEveryCollectiveOverPCIeReachesAQuarterOfTheSlot(t *testing.T) {
 				m, err := BuiltIn().Collective(&o, mustFindGPU(t, name), true)
 				expect.NoError(t, err)
 
-				expect.Near(t, []any{name, class, ranks}, Wire(&o)/1e6/(m.Ms(&o, mustFindGPU(t, name))-m.LaunchMs), gbps)
+				transferMs := m.Ms(&o, mustFindGPU(t, name)) - m.LaunchMs
+				expect.Near(t, []any{name, class, ranks}, Wire(&o)/1e6/transferMs, gbps)
 				expect.Says(t, name, m.Source, "rtx_pro_6000")
 			}
 		}
@@ -194,7 +202,7 @@ func TestEveryCollectiveOverPCIeReachesAQuarterOfTheSlot(t *testing.T) {
 // each head size, whichever GPU it was measured on.
 func TestAttentionEfficiencyIsSimilarWithinAGeneration(t *testing.T) {
 	for _, size := range []int{64, 128, 256} {
-		known := map[string]float64{}
+		byGeneration := map[string]float64{}
 		for _, g := range hardware.All() {
 			l, err := BuiltIn().Law(work.ContextAttention, &g, precision.BF16, work.HeadFamily(size))
 			if err != nil {
@@ -204,10 +212,11 @@ func TestAttentionEfficiencyIsSimilarWithinAGeneration(t *testing.T) {
 			if isGeForce(&g) { // its share is of a halved peak
 				g.Generation += " GeForce"
 			}
-			if other, ok := known[g.Generation]; ok && (l.Compute > 1.2*other || other > 1.2*l.Compute) {
+			other, ok := byGeneration[g.Generation]
+			if ok && (l.Compute > 1.2*other || other > 1.2*l.Compute) {
 				t.Errorf("heads of %d on %s: %v of the peak, %v on others of its generation", size, g.Name, l.Compute, other)
 			}
-			known[g.Generation] = l.Compute
+			byGeneration[g.Generation] = l.Compute
 		}
 	}
 }
@@ -219,13 +228,13 @@ func TestUserConstantsOverrideBuiltInOnes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if l, err := own.Law(work.GEMM, mustFindGPU(t, "h100-sxm"), precision.BF16, ""); err != nil || l.Source != "mine" || l.Memory != 0.25 {
+	l, err := own.Law(work.GEMM, mustFindGPU(t, "h100-sxm"), precision.BF16, "")
+	if err != nil || l.Source != "mine" || l.Memory != 0.25 {
 		t.Errorf("%+v, %v", l, err)
 	}
 
-	if _, err := BuiltIn().Over("own.csv", []byte(strings.Replace(text, "0.25", "1.25", 1))); err == nil || !strings.Contains(err.Error(), "own.csv:2: memory must be a fraction from 0 to 1, but is 1.25") {
-		t.Error(err)
-	}
+	_, err = BuiltIn().Over("own.csv", []byte(strings.Replace(text, "0.25", "1.25", 1)))
+	expect.Says(t, "above the peak", err, "own.csv:2: memory must be a fraction from 0 to 1, but is 1.25")
 }
 
 func FuzzReadConstants(f *testing.F) {
@@ -273,8 +282,12 @@ func TestVariantsOfDecodesFallBackOnTheGeneralLaw(t *testing.T) {
 
 func TestANegativeConstantIsReportedInItsColumn(t *testing.T) {
 	const head = "class,gpu,format,family,source,compute,memory,launch_us,side\ngemm,*,*,,mine,1,1,"
-	for cells, want := range map[string]string{"-1,0": "k.csv:2: launch_us must be a number of at least 0, but is -1", "1,-2": "k.csv:2: side must be a number of at least 0, but is -2"} {
-		if _, err := BuiltIn().Over("k.csv", []byte(head+cells)); err == nil || !strings.HasPrefix(err.Error(), want) {
+	for cells, want := range map[string]string{
+		"-1,0": "k.csv:2: launch_us must be a number of at least 0, but is -1",
+		"1,-2": "k.csv:2: side must be a number of at least 0, but is -2",
+	} {
+		_, err := BuiltIn().Over("k.csv", []byte(head+cells))
+		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}

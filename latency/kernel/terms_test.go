@@ -1,7 +1,6 @@
 package kernel
 
 import (
-	"fmt"
 	"math"
 	"testing"
 
@@ -17,7 +16,8 @@ func TestSmallAttentionPaysForAWholeWave(t *testing.T) {
 
 	l.Fill = 4
 	expect.Near(t, "and a wave as large", l.Pairs(10, 3, 6, 2), 16*math.Pow(2, 0.25))
-	expect.Same(t, "extra keys", []float64{l.ExtraKeys(15, 3, 10, 0.5), l.ExtraKeys(25, 3, 10, 0.5)}, []float64{11, 6})
+	expect.Equal(t, "extra keys of a smaller pass", l.ExtraKeys(15, 3, 10, 0.5), 11)
+	expect.Equal(t, "extra keys of a larger pass", l.ExtraKeys(25, 3, 10, 0.5), 6)
 
 	l.Fill = 0
 	g := mustFindGPU(t, "h100-sxm")
@@ -35,7 +35,8 @@ func TestADispatchWaitsForTheSlowerOfLinkAndNetwork(t *testing.T) {
 	g := &hardware.GPU{Link: 100e9, RDMA: 10e9, Domain: 8}
 	m := Message{LaunchMs: 0.01, Efficiency: 0.5}
 	for remote, wantMs := range map[float64]float64{0: 2.01, 9e6: 2.035, 27e6: 3.035} {
-		expect.Near(t, remote, m.Ms(&work.Op{Class: work.Dispatch, Ranks: 16, Message: 100e6, Remote: remote}, g), wantMs)
+		op := work.Op{Class: work.Dispatch, Ranks: 16, Message: 100e6, Remote: remote}
+		expect.Near(t, remote, m.Ms(&op, g), wantMs)
 	}
 }
 
@@ -49,12 +50,15 @@ func TestAKernelWithoutATableKeepsItsSpeedOnAFasterGPU(t *testing.T) {
 	expect.Same(t, "at home", row.portedLaw(h100, precision.BF16, Law{}), row.law)
 
 	l := row.portedLaw(b200, precision.BF16, Law{Compute: 1, Memory: 1})
-	expect.Near(t, "FLOP/s", l.Compute*b200.Peak(precision.BF16Unit), 0.5*h100.Peak(precision.BF16Unit))
+	flops := l.Compute * b200.Peak(precision.BF16Unit)
+	expect.Near(t, "FLOP/s", flops, 0.5*h100.Peak(precision.BF16Unit))
 	expect.Near(t, "bytes/s", (l.Memory+l.Side)*b200.Bandwidth, 1.2*h100.Bandwidth)
 
 	// The kernel is no faster than the GPU's usual one.
 	l = row.portedLaw(b200, precision.BF16, Law{Compute: 0.1, Memory: 0.2})
-	expect.Same(t, "no faster than the usual one", fmt.Sprint(l.Compute, l.Memory, l.Borrowed), "0.1 0.2 true")
+	expect.Equal(t, "compute", l.Compute, 0.1)
+	expect.Equal(t, "memory", l.Memory, 0.2)
+	expect.Equal(t, "borrowed", l.Borrowed, true)
 
 	for name, borrowed := range map[string]bool{"": false, "marlin": true} {
 		l, err := BuiltIn().Experts(b200, precision.NVFP4, name)

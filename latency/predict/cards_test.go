@@ -3,7 +3,6 @@ package predict
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,11 +25,15 @@ var oneGPU = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel
 // withCard returns the settings of Llama 3.1 8B on an H100 with a fit that was made for them.
 func withCard(t *testing.T, c *fit.Card) latency.Settings {
 	s := onHardware("h100-sxm", "llama-3.1-8b")
-	c.Schema, c.Version, c.Parts = fit.CardSchema, fit.CardVersion, make([]string, len(c.Weights))
+	c.Schema = fit.CardSchema
+	c.Version = fit.CardVersion
+	c.Parts = make([]string, len(c.Weights))
 	c.Revision = fit.RooflineRevision
-	c.Settings, c.Deployment = new(s), &oneGPU
+	c.Settings = new(s)
+	c.Deployment = &oneGPU
 
-	s.Model, s.Path = "fitted", filepath.Join(t.TempDir(), "fit.json")
+	s.Model = "fitted"
+	s.Path = filepath.Join(t.TempDir(), "fit.json")
 	writeCard(t, s.Path, c)
 	return s
 }
@@ -46,11 +49,15 @@ func pricesOf(t *testing.T, s latency.Settings) []float64 {
 	m, err := new(Loader).NewFor(s, oneGPU)
 	expect.NoError(t, err)
 
-	ranks, alone, ms := []latency.Pass{decodesOf(2, 100)}, make([]latency.Duration, 1), make([]float64, 2)
+	ranks := []latency.Pass{decodesOf(2, 100)}
+	alone := make([]latency.Duration, 1)
 	prompt, _ := m.Cost(new(promptOf(100, 0)))
 	step, _ := latency.Step(m, ranks)
 	priced, _ := latency.NewPricer(m).Step(ranks, alone)
-	expect.NoError(t, errors.Join(m.Decodes(&ranks[0], ms[:1]), latency.StepDecodes(m, ranks, ms[1:])))
+
+	ms := make([]float64, 2)
+	expect.NoError(t, m.Decodes(&ranks[0], ms[:1]))
+	expect.NoError(t, latency.StepDecodes(m, ranks, ms[1:]))
 	return append(ms, prompt.Ms(), step.Ms(), priced.Ms(), alone[0].Ms())
 }
 
@@ -70,20 +77,43 @@ func TestACorrectionMultipliesEveryPass(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "the front end", latency.FrontMs(m), 7)
 
-	for want, change := range map[string]func(*latency.Settings, *latency.Deployment){
-		"true false false":  func(*latency.Settings, *latency.Deployment) {},
-		"true true false":   func(s *latency.Settings, _ *latency.Deployment) { s.GPU = "h200-sxm" },
-		"true true true":    func(s *latency.Settings, _ *latency.Deployment) { s.Engine, s.Weights = "vllm-0.8", "fp8" },
-		"true false true":   func(_ *latency.Settings, d *latency.Deployment) { d.TensorParallel = 2 },
-		"false false false": func(s *latency.Settings, _ *latency.Deployment) { s.ModelName = "llama-3.1-70b" },
+	for name, c := range map[string]struct {
+		change                    func(*latency.Settings, *latency.Deployment)
+		applies, assumed, carried bool
+	}{
+		"as measured": {
+			change:  func(*latency.Settings, *latency.Deployment) {},
+			applies: true,
+		},
+		"another GPU": {
+			change:  func(s *latency.Settings, _ *latency.Deployment) { s.GPU = "h200-sxm" },
+			applies: true, assumed: true,
+		},
+		"another engine and format": {
+			change:  func(s *latency.Settings, _ *latency.Deployment) { s.Engine, s.Weights = "vllm-0.8", "fp8" },
+			applies: true, assumed: true, carried: true,
+		},
+		"another layout": {
+			change:  func(_ *latency.Settings, d *latency.Deployment) { d.TensorParallel = 2 },
+			applies: true, carried: true,
+		},
+		"another model": {
+			change: func(s *latency.Settings, _ *latency.Deployment) { s.ModelName = "llama-3.1-70b" },
+		},
 	} {
-		other, d := s, oneGPU
-		change(&other, &d)
-		c := new(Loader).Correction(other, d)
-		expect.Same(t, "applies, assumed, carried", fmt.Sprint(c.Applies, c.Assumed, c.Carried), want)
+		other := s
+		d := oneGPU
+		c.change(&other, &d)
+
+		got := new(Loader).Correction(other, d)
+
+		expect.Equal(t, name+": applies", got.Applies, c.applies)
+		expect.Equal(t, name+": assumed", got.Assumed, c.assumed)
+		expect.Equal(t, name+": carried", got.Carried, c.carried)
 	}
 
-	expect.Same(t, "files", []bool{modelname.SameFile("a/m/config.json", "b/m"), modelname.SameFile("a/config.json", "b/config.json")}, []bool{true, false})
+	expect.Equal(t, "folders of one name", modelname.SameFile("a/m/config.json", "b/m"), true)
+	expect.Equal(t, "folders of two names", modelname.SameFile("a/config.json", "b/config.json"), false)
 }
 
 func TestTermsAreMeasuredForOneUseOfGraphs(t *testing.T) {
@@ -92,10 +122,10 @@ func TestTermsAreMeasuredForOneUseOfGraphs(t *testing.T) {
 		graphs   *int
 		measured bool
 	}{
-		{[]float64{2, 3, 5, 7}, nil, true},
-		{[]float64{2, 3, 5, 7}, new(256), true},
-		{[]float64{2, 3, 5, 7}, new(0), false},
-		{[]float64{2}, new(0), true},
+		{weights: []float64{2, 3, 5, 7}, graphs: nil, measured: true},
+		{weights: []float64{2, 3, 5, 7}, graphs: new(256), measured: true},
+		{weights: []float64{2, 3, 5, 7}, graphs: new(0), measured: false},
+		{weights: []float64{2}, graphs: new(0), measured: true},
 	} {
 		s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: c.weights})
 		s.GraphTokens = c.graphs
@@ -164,7 +194,10 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 	values[2] *= 2 // decode attention
 	values[4] *= 1.5
 	f := loop.factors(values)
-	expect.Same(t, "ratios", fmt.Sprintf("%.2f %.2f %.2f", f[roofline.LatentDecode]/prior[roofline.LatentDecode], f[roofline.Compute]/prior[roofline.Compute], f[roofline.Memory]/prior[roofline.Memory]), "2.00 1.50 1.00")
+	ratio := func(g roofline.Group) string { return fmt.Sprintf("%.2f", f[g]/prior[g]) }
+	expect.Equal(t, "latent decode", ratio(roofline.LatentDecode), "2.00")
+	expect.Equal(t, "compute", ratio(roofline.Compute), "1.50")
+	expect.Equal(t, "memory", ratio(roofline.Memory), "1.00")
 
 	card := loop.Card(&fit.Found{
 		Values:  values,
@@ -178,13 +211,17 @@ func TestAFitToRequestsStartsAtTheRooflineAndIsReadBack(t *testing.T) {
 	fitted, err := loop.Model(values)
 	expect.NoError(t, err)
 
-	a, _ := read.Cost(new(promptOf(100, 0)))
-	b, _ := fitted.Cost(new(promptOf(100, 0)))
-	expect.Same(t, "read back", fmt.Sprintf("%.4f %.4f", a.Ms(), latency.FrontMs(read)), fmt.Sprintf("%.4f %.4f", b.Ms(), loop.setup.FrontMs))
+	readCost, _ := read.Cost(new(promptOf(100, 0)))
+	fittedCost, _ := fitted.Cost(new(promptOf(100, 0)))
+	rounded := func(ms float64) string { return fmt.Sprintf("%.4f", ms) }
+	expect.Equal(t, "a pass, read back", rounded(readCost.Ms()), rounded(fittedCost.Ms()))
+	expect.Equal(t, "the front end, read back", rounded(latency.FrontMs(read)), rounded(loop.setup.FrontMs))
 
 	base, err := RooflineBase(s, oneGPU)
 	expect.NoError(t, err)
-	expect.Same(t, "the parts of a pass", fmt.Sprintf("%.4f", (&fit.Sample{Parts: base.Of(new(promptOf(100, 0)))}).Predict(base.Prior.Weights)), fmt.Sprintf("%.4f", pricesOf(t, s)[2]))
+	sample := fit.Sample{Parts: base.Of(new(promptOf(100, 0)))}
+	promptMs := pricesOf(t, s)[2]
+	expect.Equal(t, "the parts of a pass", rounded(sample.Predict(base.Prior.Weights)), rounded(promptMs))
 
 	low, high := factorBounds(roofline.Factors{0.5, 2})
 	w := roofline.Widths
@@ -212,15 +249,21 @@ func TestAnAddedModelIsFoundByItsName(t *testing.T) {
 	llama, err := Model("llama-3.1-8b")
 	expect.NoError(t, err)
 
-	for _, c := range [][2]string{{"ours", ""}, {"theirs", ""}, {"Ours", "already has a model"}, {"llama-3.1-8b", "already has a model"}} {
+	for _, c := range []struct{ name, wantError string }{
+		{"ours", ""},
+		{"theirs", ""},
+		{"Ours", "already has a model"},
+		{"llama-3.1-8b", "already has a model"},
+	} {
 		m := *llama
-		m.Name = c[0]
-		expect.Says(t, c[0], AddModel(path, &m), c[1])
+		m.Name = c.name
+		expect.Says(t, c.name, AddModel(path, &m), c.wantError)
 	}
 
 	found, err := Model("OURS")
 	expect.NoError(t, err)
-	expect.Same(t, "the model", fmt.Sprint(found.Name, found.SameShape(llama)), "ourstrue")
+	expect.Equal(t, "name", found.Name, "ours")
+	expect.Equal(t, "the same shape", found.SameShape(llama), true)
 
 	_, err = os.Stat(path + ".bak")
 	expect.Same(t, "a backup without need", err == nil, false)
@@ -239,11 +282,14 @@ func TestServersSizePagesAndMemoryByTheModel(t *testing.T) {
 	expect.Near(t, "FlashMLA's entry of 656 bytes", fp8Bytes(sparse, false), 656.0/576)
 
 	for layers, want := range map[int]float64{0: 1.1, 12: 1.05, 48: 0.9, 240: 0.8} {
-		expect.Near(t, layers, visionMemoryFactor(&arch.Model{Vision: arch.Vision{Layers: layers, Hidden: 1024}}), 0.95*min(want, 1.05))
+		m := &arch.Model{Vision: arch.Vision{Layers: layers, Hidden: 1024}}
+		expect.Near(t, layers, visionMemoryFactor(m), 0.95*min(want, 1.05))
 	}
-	expect.Near(t, "Qwen's depth is not found", visionMemoryFactor(&arch.Model{Type: "qwen3_vl", Vision: arch.Vision{Layers: 48, Hidden: 1024}}), 0.95)
+	qwen := &arch.Model{Type: "qwen3_vl", Vision: arch.Vision{Layers: 48, Hidden: 1024}}
+	expect.Near(t, "Qwen's depth is not found", visionMemoryFactor(qwen), 0.95)
 
-	window, full := capacity.Group{Kind: capacity.Window, BlockSize: 64}, capacity.Group{Kind: capacity.Full, BlockSize: 128}
+	window := capacity.Group{Kind: capacity.Window, BlockSize: 64}
+	full := capacity.Group{Kind: capacity.Full, BlockSize: 128}
 	b := &capacity.Breakdown{
 		Blocks:      7,
 		BlockBytes:  2e6,

@@ -59,12 +59,12 @@ func TestACorrectionNarrowsTheRangeOfTPOTOnlyWhereItMeasuredThat(t *testing.T) {
 		gpu      string
 		narrows  bool
 	}{
-		{nil, "h100-sxm", true},
-		{&fit.RequestCard{}, "h100-sxm", true},
-		{point(fit.Medians{TPOTMs: 1}), "h100-sxm", true},
-		{point(fit.Medians{E2EMs: 1}), "h100-sxm", true},
-		{point(fit.Medians{TTFTMs: 1}), "h100-sxm", false},
-		{nil, "h200-sxm", false},
+		{requests: nil, gpu: "h100-sxm", narrows: true},
+		{requests: &fit.RequestCard{}, gpu: "h100-sxm", narrows: true},
+		{requests: point(fit.Medians{TPOTMs: 1}), gpu: "h100-sxm", narrows: true},
+		{requests: point(fit.Medians{E2EMs: 1}), gpu: "h100-sxm", narrows: true},
+		{requests: point(fit.Medians{TTFTMs: 1}), gpu: "h100-sxm", narrows: false},
+		{requests: nil, gpu: "h200-sxm", narrows: false},
 	} {
 		s := withCard(t, &fit.Card{
 			Base:     fit.BaseFactor,
@@ -74,9 +74,11 @@ func TestACorrectionNarrowsTheRangeOfTPOTOnlyWhereItMeasuredThat(t *testing.T) {
 		s.GPU = c.gpu
 		m := unscaledModel(t, &Loader{}, s).(correctedModel)
 
-		got, plain := m.Expect(1000, 10, 100), m.Model.Expect(1000, 10, 100)
+		got := m.Expect(1000, 10, 100)
+		plain := m.Model.Expect(1000, 10, 100)
 
-		expect.Same(t, i, fmt.Sprint(got[0] != plain[0], got[1:]), fmt.Sprint(c.narrows, plain[1:]))
+		expect.Equal(t, fmt.Sprint(i, ": narrows TPOT"), got[0] != plain[0], c.narrows)
+		expect.Same(t, fmt.Sprint(i, ": the other ranges"), got[1:], plain[1:])
 	}
 }
 
@@ -86,10 +88,10 @@ func TestAFittedTimePerRequestHoldsIfItWasFoundOrStated(t *testing.T) {
 		stated *float64
 		want   bool
 	}{
-		{fit.KnobCard{Name: "request", Told: true}, nil, true},
-		{fit.KnobCard{Name: "request"}, nil, false},
-		{fit.KnobCard{Name: "request"}, new(1.0), true},
-		{fit.KnobCard{Name: "memory"}, nil, true},
+		{knob: fit.KnobCard{Name: "request", Told: true}, stated: nil, want: true},
+		{knob: fit.KnobCard{Name: "request"}, stated: nil, want: false},
+		{knob: fit.KnobCard{Name: "request"}, stated: new(1.0), want: true},
+		{knob: fit.KnobCard{Name: "memory"}, stated: nil, want: true},
 	} {
 		card := &fit.Card{
 			Settings: &latency.Settings{RequestUs: c.stated},
@@ -100,18 +102,25 @@ func TestAFittedTimePerRequestHoldsIfItWasFoundOrStated(t *testing.T) {
 }
 
 func TestAFitWhoseHardwareFileHasMovedIsKnownByTheFilesName(t *testing.T) {
-	for _, c := range []struct{ gpu, model, want string }{
-		{"gone/h100-sxm", "llama-3.1-8b", "true false"}, {"h100-sxm", "gone/llama-3.1-8b/config.json", "true false"},
-		{"gone/other.csv", "llama-3.1-8b", "true true"}, {"gone/other.csv", "llama-3.1-70b", "false false"}, {"h100-sxm", "gone/other/config.json", "false false"},
+	for _, c := range []struct {
+		gpu, model       string
+		applies, assumed bool
+	}{
+		{gpu: "gone/h100-sxm", model: "llama-3.1-8b", applies: true},
+		{gpu: "h100-sxm", model: "gone/llama-3.1-8b/config.json", applies: true},
+		{gpu: "gone/other.csv", model: "llama-3.1-8b", applies: true, assumed: true},
+		{gpu: "gone/other.csv", model: "llama-3.1-70b"},
+		{gpu: "h100-sxm", model: "gone/other/config.json"},
 	} {
 		s := withCard(t, &fit.Card{Base: fit.BaseFactor, Weights: []float64{2}})
 		l := new(Loader)
-		was := l.CorrectionOf(s).Settings
-		was.GPU, was.ModelName = c.gpu, c.model
+		fittedFor := l.CorrectionOf(s).Settings
+		fittedFor.GPU, fittedFor.ModelName = c.gpu, c.model
 
 		got := l.Correction(s, oneGPU)
 
-		expect.Same(t, c, fmt.Sprint(got.Applies, got.Assumed), c.want)
+		expect.Equal(t, fmt.Sprint(c, ": applies"), got.Applies, c.applies)
+		expect.Equal(t, fmt.Sprint(c, ": assumed"), got.Assumed, c.assumed)
 	}
 }
 
@@ -123,8 +132,10 @@ func TestOnlyACorrectionTakesTheKeysOfTheRoofline(t *testing.T) {
 	})
 	l := new(Loader)
 
-	takes := []bool{l.Takes(correction, "routing"), l.Takes(onHardware("h100-sxm", "llama-3.1-8b"), "routing"), l.Takes(sums, "routing"), l.Takes(sums, "gpu")}
-	expect.Same(t, "takes", takes, "[true true false true]")
+	expect.Equal(t, "a correction takes routing", l.Takes(correction, "routing"), true)
+	expect.Equal(t, "the roofline takes routing", l.Takes(onHardware("h100-sxm", "llama-3.1-8b"), "routing"), true)
+	expect.Equal(t, "sums take routing", l.Takes(sums, "routing"), false)
+	expect.Equal(t, "sums take a GPU", l.Takes(sums, "gpu"), true)
 }
 
 func TestAFitOfTheRooflineHasAWeightForEachGroupThatItsVersionKnew(t *testing.T) {
@@ -172,7 +183,8 @@ func TestTheTermsApplyWhereverTheFactorDoes(t *testing.T) {
 	drafting := oneGPU
 	drafting.Draft = latency.Draft{Method: "eagle", Tokens: 2}
 	c := new(Loader).Correction(s, drafting)
-	expect.Same(t, "terms, measured", fmt.Sprint(c.Terms(), c.Measured()), "[3 5 7] false")
+	expect.Same(t, "with drafts", c.Terms(), "[3 5 7]")
+	expect.Equal(t, "measured with drafts", c.Measured(), false)
 
 	drafting.TensorParallel = 2
 	expect.Same(t, "another layout", new(Loader).Correction(s, drafting).Terms(), "[3 5 7]")

@@ -16,9 +16,19 @@ import (
 
 func TestAModelIsServedWithTheStatedContextAndWithoutItsEncoder(t *testing.T) {
 	m := &arch.Model{Positions: 100, Others: 1000, Vision: arch.Vision{Layers: 2, Hidden: 5}} // 12 × 2 × 5² parameters
-	for want, s := range map[string]latency.Settings{"100 1000 2": {}, "7 1000 2": {Positions: 7}, "100 400 0": {TextOnly: true}} {
-		got := withServerFlags(m, s)
-		expect.Same(t, want, fmt.Sprint(got.Positions, got.Others, got.Vision.Layers), want)
+	for name, c := range map[string]struct {
+		settings                         latency.Settings
+		positions, others, encoderLayers int
+	}{
+		"no flags":         {positions: 100, others: 1000, encoderLayers: 2},
+		"a stated context": {settings: latency.Settings{Positions: 7}, positions: 7, others: 1000, encoderLayers: 2},
+		"text only":        {settings: latency.Settings{TextOnly: true}, positions: 100, others: 400, encoderLayers: 0},
+	} {
+		got := withServerFlags(m, c.settings)
+
+		expect.Same(t, name+": positions", got.Positions, c.positions)
+		expect.Same(t, name+": other parameters", got.Others, c.others)
+		expect.Same(t, name+": encoder layers", got.Vision.Layers, c.encoderLayers)
 	}
 }
 
@@ -29,32 +39,68 @@ func TestSGLangReservesMemoryForChunksGraphsAndBuffers(t *testing.T) {
 		exchange         work.Exchange
 		reserveMiB       float64
 	}{
-		{20, 1, 100, 1000, work.Gather, 512 + 3072 + 128 + 200},
-		{60, 1, 100, 4096, work.OneSided, 512 + 6144 + 128 + 200},
-		{61, 1, 100, 4096, work.Gather, 10240},
-		{20, 2, 300, 2048, work.Gather, 512 + 3072 + 256 + 600 + 1800},
-		{20, 2, 400, 2048, work.DeepEP, 512 + 3072 + 256 + 800 + 3600 + 2048},
-		{4, 1, 100, 2048, work.Gather, 0.9 * 4096},
+		{
+			gib:        20,
+			dp:         1,
+			graph:      100,
+			chunk:      1000,
+			exchange:   work.Gather,
+			reserveMiB: 512 + 3072 + 128 + 200,
+		},
+		{
+			gib:        60,
+			dp:         1,
+			graph:      100,
+			chunk:      4096,
+			exchange:   work.OneSided,
+			reserveMiB: 512 + 6144 + 128 + 200,
+		},
+		{gib: 61, dp: 1, graph: 100, chunk: 4096, exchange: work.Gather, reserveMiB: 10240},
+		{
+			gib:        20,
+			dp:         2,
+			graph:      300,
+			chunk:      2048,
+			exchange:   work.Gather,
+			reserveMiB: 512 + 3072 + 256 + 600 + 1800,
+		},
+		{
+			gib:        20,
+			dp:         2,
+			graph:      400,
+			chunk:      2048,
+			exchange:   work.DeepEP,
+			reserveMiB: 512 + 3072 + 256 + 800 + 3600 + 2048,
+		},
+		{gib: 4, dp: 1, graph: 100, chunk: 2048, exchange: work.Gather, reserveMiB: 0.9 * 4096},
 	} {
 		d := &work.Deployment{
 			Layout:   work.Layout{TP: 1, DP: c.dp, PP: 1},
 			Exchange: c.exchange,
 		}
-		expect.Same(t, c, fmt.Sprintf("%.3f", staticFraction(&hardware.GPU{Memory: c.gib * (1 << 30)}, d, c.graph, c.chunk)), fmt.Sprintf("%.3f", 1-c.reserveMiB/1024/c.gib))
+		gpu := &hardware.GPU{Memory: c.gib * (1 << 30)}
+
+		got := staticFraction(gpu, d, c.graph, c.chunk)
+
+		want := 1 - c.reserveMiB/1024/c.gib
+		expect.Same(t, c, fmt.Sprintf("%.3f", got), fmt.Sprintf("%.3f", want))
 	}
 
 	for _, c := range []struct {
 		rules               string
 		tp, dp, seqs, graph int
 	}{
-		{"sglang-1.0", 3, 1, 9, 100},
-		{"sglang-1.0", 4, 1, 9, 500},
-		{"sglang-1.0", 1, 4, 9, 9},
-		{"sglang-1.0", 1, 4, 0, 500},
-		{"sglang-1.0", 1, 2, 999, 100},
-		{"sglang-0.5", 1, 4, 9, 500},
+		{rules: "sglang-1.0", tp: 3, dp: 1, seqs: 9, graph: 100},
+		{rules: "sglang-1.0", tp: 4, dp: 1, seqs: 9, graph: 500},
+		{rules: "sglang-1.0", tp: 1, dp: 4, seqs: 9, graph: 9},
+		{rules: "sglang-1.0", tp: 1, dp: 4, seqs: 0, graph: 500},
+		{rules: "sglang-1.0", tp: 1, dp: 2, seqs: 999, graph: 100},
+		{rules: "sglang-0.5", tp: 1, dp: 4, seqs: 9, graph: 500},
 	} {
-		expect.Same(t, c, (&serverDefaults{ruleSet: c.rules}).maxDecodeGraph(gpuTier{maxGraphSeqs: [2]int{100, 500}}, work.Layout{TP: c.tp, DP: c.dp, PP: 1}, c.seqs), c.graph)
+		defaults := serverDefaults{ruleSet: c.rules}
+		tier := gpuTier{maxGraphSeqs: [2]int{100, 500}}
+		layout := work.Layout{TP: c.tp, DP: c.dp, PP: 1}
+		expect.Same(t, c, defaults.maxDecodeGraph(tier, layout, c.seqs), c.graph)
 	}
 }
 
@@ -78,7 +124,8 @@ func TestSomeEnginesKeepASparseCacheInFP8ByDefault(t *testing.T) {
 		{"sglang", "other", "blackwell", arch.Attention{Index: sparse.Index}, false},
 	} {
 		m := &arch.Model{Type: c.model, Layers: []arch.Layer{{Attention: c.attention}}}
-		expect.Same(t, []string{c.backend, c.model, c.generation}, prefersFP8(c.backend, m, &hardware.GPU{Generation: c.generation}), c.want)
+		got := prefersFP8(c.backend, m, &hardware.GPU{Generation: c.generation})
+		expect.Same(t, []string{c.backend, c.model, c.generation}, got, c.want)
 	}
 }
 
@@ -89,17 +136,83 @@ func TestOnlyTheServersOwnMethodOrANamedOneLeavesGatheringWithinANode(t *testing
 		twoBatches        bool
 		want              work.Exchange
 	}{
-		{"trtllm", "h200", "auto", 1, 8, false, work.OneSided},
-		{"sglang", "h200", "auto", 8, 1, false, work.Gather},
-		{"sglang", "h200", "", 16, 1, false, work.Gather},
-		{"sglang", "h200", "deepep", 8, 1, false, work.DeepEP},
-		{"sglang", "h200", "", 8, 1, true, work.DeepEP},
-		{"vllm", "h200", "deepep", 8, 1, false, work.Gather},
-		{"vllm", "b200", "nvlink_one_sided", 1, 8, false, work.OneSided},
-		{"vllm", "a100", "", 1, 16, false, work.Gather},
+		{
+			backend:    "trtllm",
+			gpu:        "h200",
+			key:        "auto",
+			tp:         1,
+			dp:         8,
+			twoBatches: false,
+			want:       work.OneSided,
+		},
+		{
+			backend:    "sglang",
+			gpu:        "h200",
+			key:        "auto",
+			tp:         8,
+			dp:         1,
+			twoBatches: false,
+			want:       work.Gather,
+		},
+		{
+			backend:    "sglang",
+			gpu:        "h200",
+			key:        "",
+			tp:         16,
+			dp:         1,
+			twoBatches: false,
+			want:       work.Gather,
+		},
+		{
+			backend:    "sglang",
+			gpu:        "h200",
+			key:        "deepep",
+			tp:         8,
+			dp:         1,
+			twoBatches: false,
+			want:       work.DeepEP,
+		},
+		{
+			backend:    "sglang",
+			gpu:        "h200",
+			key:        "",
+			tp:         8,
+			dp:         1,
+			twoBatches: true,
+			want:       work.DeepEP,
+		},
+		{
+			backend:    "vllm",
+			gpu:        "h200",
+			key:        "deepep",
+			tp:         8,
+			dp:         1,
+			twoBatches: false,
+			want:       work.Gather,
+		},
+		{
+			backend:    "vllm",
+			gpu:        "b200",
+			key:        "nvlink_one_sided",
+			tp:         1,
+			dp:         8,
+			twoBatches: false,
+			want:       work.OneSided,
+		},
+		{
+			backend:    "vllm",
+			gpu:        "a100",
+			key:        "",
+			tp:         1,
+			dp:         16,
+			twoBatches: false,
+			want:       work.Gather,
+		},
 	} {
 		s := onHardware(c.gpu, "deepseek-v3")
-		s.AllExpertGPUs, s.AllToAll, s.TwoBatches = true, c.key, c.twoBatches
+		s.AllExpertGPUs = true
+		s.AllToAll = c.key
+		s.TwoBatches = c.twoBatches
 
 		w, err := Deployment(s, latency.Deployment{
 			Backend:        c.backend,
@@ -124,15 +237,18 @@ func TestAConnectorKeepsTheExtensibleCacheOnlyInARack(t *testing.T) {
 		connector  bool
 		want       capacity.Rule
 	}{
-		{"blackwell", 9, true, capacity.Measured},
-		{"blackwell", 8, true, capacity.OfAll},
-		{"hopper", 72, true, capacity.OfAll},
-		{"hopper", 8, false, capacity.Measured},
+		{generation: "blackwell", domain: 9, connector: true, want: capacity.Measured},
+		{generation: "blackwell", domain: 8, connector: true, want: capacity.OfAll},
+		{generation: "hopper", domain: 72, connector: true, want: capacity.OfAll},
+		{generation: "hopper", domain: 8, connector: false, want: capacity.Measured},
 	} {
-		expect.Same(t, c, serverDefaults{memoryRule: capacity.Measured}.forGPU(&hardware.GPU{Generation: c.generation, Domain: c.domain}, c.connector).memoryRule, c.want)
+		gpu := &hardware.GPU{Generation: c.generation, Domain: c.domain}
+		got := serverDefaults{memoryRule: capacity.Measured}.forGPU(gpu, c.connector)
+		expect.Same(t, c, got.memoryRule, c.want)
 	}
 
-	expect.Same(t, "SGLang", serverDefaults{memoryRule: capacity.Static}.forGPU(&hardware.GPU{}, true).memoryRule, capacity.Static)
+	sglang := serverDefaults{memoryRule: capacity.Static}.forGPU(&hardware.GPU{}, true)
+	expect.Same(t, "SGLang", sglang.memoryRule, capacity.Static)
 }
 
 func TestSGLangsPageFollowsTheAttention(t *testing.T) {
@@ -162,15 +278,15 @@ func TestCurrentSGLangPaysTheHostOnceForAllDraftsInAGraph(t *testing.T) {
 		serial        bool
 		want          float64
 	}{
-		{"sglang-1.0", "mtp", nil, false, 2},
-		{"sglang-1.0", "eagle", new(8), false, 2},
-		{"sglang-1.0", "ngram", nil, false, 8},
-		{"sglang-1.0", "mtp", new(0), false, 8},
-		{"sglang-1.0", "mtp", nil, true, 8},
-		{"sglang-0.5", "mtp", nil, false, 8},
+		{rules: "sglang-1.0", method: "mtp", graphs: nil, serial: false, want: 2},
+		{rules: "sglang-1.0", method: "eagle", graphs: new(8), serial: false, want: 2},
+		{rules: "sglang-1.0", method: "ngram", graphs: nil, serial: false, want: 8},
+		{rules: "sglang-1.0", method: "mtp", graphs: new(0), serial: false, want: 8},
+		{rules: "sglang-1.0", method: "mtp", graphs: nil, serial: true, want: 8},
+		{rules: "sglang-0.5", method: "mtp", graphs: nil, serial: false, want: 8},
 	} {
-		made := roofline.Setup{Engine: roofline.Engine{Name: "sglang"}}
-		made.Factors[roofline.Drafting] = 8
+		setup := roofline.Setup{Engine: roofline.Engine{Name: "sglang"}}
+		setup.Factors[roofline.Drafting] = 8
 		d := latency.Deployment{
 			Backend: "sglang",
 			Rules:   c.rules,
@@ -178,9 +294,9 @@ func TestCurrentSGLangPaysTheHostOnceForAllDraftsInAGraph(t *testing.T) {
 			Draft:   latency.Draft{Method: c.method, Tokens: 3},
 		}
 
-		applyCurrentSGLang(latency.Settings{GraphTokens: c.graphs}, d, &made)
+		applyCurrentSGLang(latency.Settings{GraphTokens: c.graphs}, d, &setup)
 
-		expect.Near(t, c, made.Factors[roofline.Drafting], c.want)
+		expect.Near(t, c, setup.Factors[roofline.Drafting], c.want)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -15,9 +16,12 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 	}
 
 	for _, model := range []string{"llama-3.1-70b", "deepseek-v3", "qwen3.5-397b-a17b", "gpt-oss-120b"} {
+		settings := rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model })
+		eightGPUs := latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1}
 		price := func(method string, tokens int) float64 {
-			s, err := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }),
-				latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1, Draft: latency.Draft{Method: method, Tokens: tokens}})
+			drafting := eightGPUs
+			drafting.Draft = latency.Draft{Method: method, Tokens: tokens}
+			s, err := Setup(settings, drafting)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -28,25 +32,30 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 
 			cost, _ := m.Cost(&p)
 			step, _ := m.Step([]latency.Pass{p})
-			bulk, lines := []float64{0}, 0.0
+			lines := 0.0
 			for _, l := range m.Explain(&p) {
 				lines += l.Ms
 			}
-			if err := m.Decodes(&p, bulk); err != nil || step != cost || bulk[0] != cost.Ms() || math.Abs(lines/cost.Ms()-1) > 1e-9 {
-				t.Errorf("%s, %s: cost %v, step %v, in bulk %v, lines %v: %v", model, method, cost, step, bulk, lines, err)
+			bulk := []float64{0}
+			expect.NoError(t, m.Decodes(&p, bulk))
+
+			linesOff := math.Abs(lines/cost.Ms() - 1)
+			if step != cost || bulk[0] != cost.Ms() || linesOff > 1e-9 {
+				t.Errorf("%s, %s: cost %v, step %v, in bulk %v, lines %v", model, method, cost, step, bulk, lines)
 			}
 			return cost.Ms()
 		}
 
 		target := price("", 0)
-		setup, _ := Setup(rooflineSettingsWith(func(s *latency.Settings) { s.ModelName = model }), latency.Deployment{Backend: "vllm", TensorParallel: 8, DataParallel: 1})
+		setup, _ := Setup(settings, eightGPUs)
 		host := setup.Engine.DraftMs * setup.Factors[roofline.Drafting]
 		if ms := price("ngram", 3); math.Abs(ms-target-host) > 1e-9 {
 			t.Errorf("%s: %v ms with n-grams, want %v and %v to verify", model, ms, target, host)
 		}
 
 		for _, method := range []string{"eagle", "mtp"} {
-			one, three := price(method, 1)-target-host, price(method, 3)-target-host
+			one := price(method, 1) - target - host
+			three := price(method, 3) - target - host
 			if one < 0.005*target || one > 0.1*target || three/one < 2.2 || three/one > 3 { // the first pass computes all verified tokens
 				t.Errorf("%s, %s: one draft %v ms, three %v, the target model %v", model, method, one, three, target)
 			}

@@ -6,13 +6,19 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 )
 
 // expertPassMs prices 8 decodes and a prompt of 300 tokens on two expert-parallel ranks.
 func expertPassMs(model string, e *latency.Experts) (decode, mixed float64, err error) {
 	s := latency.Defaults()
-	s.Model, s.GPU, s.ModelName, s.ExpertGPUs, s.Routing, s.Experts = "roofline", "h100-sxm", model, 2, "uniform", e
+	s.Model = "roofline"
+	s.GPU = "h100-sxm"
+	s.ModelName = model
+	s.ExpertGPUs = 2
+	s.Routing = "uniform"
+	s.Experts = e
 	m, err := latency.NewFor(s, latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1})
 	if err != nil {
 		return 0, 0, err
@@ -32,13 +38,15 @@ func expertPassMs(model string, e *latency.Experts) (decode, mixed float64, err 
 func TestPlacementDoesNotMatterUnderUniformRouting(t *testing.T) {
 	wantDecode, wantMixed, _ := expertPassMs("qwen3-30b-a3b", nil)
 	decode, mixed, err := expertPassMs("qwen3-30b-a3b", &latency.Experts{Placement: "round_robin"})
-	if err != nil || math.Abs(decode/wantDecode-1) > 1e-4 || math.Abs(mixed/wantMixed-1) > 1e-4 {
-		t.Errorf("%v and %v ms, want %v and %v: %v", decode, mixed, wantDecode, wantMixed, err)
+	expect.NoError(t, err)
+	if math.Abs(decode/wantDecode-1) > 1e-4 || math.Abs(mixed/wantMixed-1) > 1e-4 {
+		t.Errorf("%v and %v ms, want %v and %v", decode, mixed, wantDecode, wantMixed)
 	}
 
 	// The prompt touches all experts: a rank reads 48 layers × 64 experts × 9.4 MB at 50 GB/s.
 	_, offloaded, err := expertPassMs("qwen3-30b-a3b", &latency.Experts{Placement: "round_robin", InHost: 128, HostGBps: 50})
-	if want := 48 * 64 * (3 * 2048 * 768 * 2) / 50e6; err != nil || math.Abs((offloaded-mixed)/want-1) > 1e-3 {
+	want := 48 * 64 * (3 * 2048 * 768 * 2) / 50e6
+	if err != nil || math.Abs((offloaded-mixed)/want-1) > 1e-3 {
 		t.Errorf("host memory adds %v ms, want %v: %v", offloaded-mixed, want, err)
 	}
 }
@@ -52,11 +60,12 @@ func FuzzExpertFiles(f *testing.F) {
 			Profile:   filepath.Join(t.TempDir(), "profile.json"),
 			Placement: filepath.Join(t.TempDir(), "placement.json"),
 		}
-		if os.WriteFile(e.Profile, []byte(profile), 0o666) != nil || os.WriteFile(e.Placement, []byte(placement), 0o666) != nil {
-			t.Fatal("cannot write the files")
-		}
+		expect.NoError(t, os.WriteFile(e.Profile, []byte(profile), 0o666))
+		expect.NoError(t, os.WriteFile(e.Placement, []byte(placement), 0o666))
 
-		if decode, mixed, err := expertPassMs("mixtral-8x7b", &e); (err == nil || decode != 0) && !(mixed > decode && decode > 0) {
+		decode, mixed, err := expertPassMs("mixtral-8x7b", &e)
+
+		if (err == nil || decode != 0) && !(mixed > decode && decode > 0) {
 			t.Errorf("%v and %v ms: %v", decode, mixed, err)
 		}
 	})

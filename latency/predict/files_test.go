@@ -25,7 +25,9 @@ func TestATableOfPassesClampsRefusesOrAsksTheRooflineOutsideItsRange(t *testing.
 		if named {
 			s = onHardware("h100-sxm", "llama-3.1-8b")
 		}
-		s.Model, s.Path, s.Outside = "table", path, outside
+		s.Model = "table"
+		s.Path = path
+		s.Outside = outside
 		return s
 	}
 
@@ -40,7 +42,8 @@ func TestATableOfPassesClampsRefusesOrAsksTheRooflineOutsideItsRange(t *testing.
 		{table(true, "clamp"), clampedMs},
 	} {
 		inside, err := price(c.s, 15)
-		expect.Same(t, i, fmt.Sprint(inside, err), "75 <nil>")
+		expect.NoError(t, err)
+		expect.Equal(t, i, inside, 75) // halfway between the rows of 10 and 20 tokens
 
 		outside, _ := price(c.s, 5)
 		expect.Same(t, i, fmt.Sprintf("%.4f", outside), fmt.Sprintf("%.4f", c.ms))
@@ -57,7 +60,8 @@ func TestADownloadedModelIsAddedOnceAndFoundByItsLastNameIfThatIsUnique(t *testi
 		m, err := arch.Find(shape)
 		expect.NoError(t, err)
 		downloaded := *m
-		downloaded.Name, downloaded.Source = id, hub.Scheme+id
+		downloaded.Name = id
+		downloaded.Source = hub.Scheme + id
 		return AddModel(path, &downloaded)
 	}
 
@@ -71,10 +75,14 @@ func TestADownloadedModelIsAddedOnceAndFoundByItsLastNameIfThatIsUnique(t *testi
 		}
 		return "none"
 	}
-	expect.Same(t, "one", []string{found("us/ours"), found("OURS"), found("them/ours"), found("others")}, "[us/ours us/ours none none]")
+	expect.Equal(t, "the full name", found("us/ours"), "us/ours")
+	expect.Equal(t, "the last name", found("OURS"), "us/ours")
+	expect.Equal(t, "another owner", found("them/ours"), "none")
+	expect.Equal(t, "another name", found("others"), "none")
 
 	expect.NoError(t, add("them/ours", "qwen3-8b"))
-	expect.Same(t, "two", []string{found("them/ours"), found("ours")}, "[them/ours none]")
+	expect.Equal(t, "the second owner", found("them/ours"), "them/ours")
+	expect.Equal(t, "an ambiguous last name", found("ours"), "none")
 
 	const published = "meta-llama/Llama-3.1-8B"
 	expect.Same(t, "built in", found(published), "llama-3.1-8b")

@@ -21,19 +21,67 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 		change             func(*latency.Settings)
 		least, most        float64 // times as long
 	}{
-		{"h100", "qwen3-0.6b", "sglang", 1, eager, 3, 10},
-		{"l4", "llama-3.1-8b", "sglang", 1, eager, 1, 1.01}, // the launches hide behind the kernels
-		{"l4", "qwen2.5-7b-awq", "sglang", 1, awq, 4, 7},
-		{"l4", "qwen2.5-7b-awq", "vllm-0.8", 1, awq, 1, 1},
-		{"l4", "qwen2.5-7b-awq", "vllm-0.8", 64, awq, 1.5, 4},
-		{"l4", "qwen2.5-7b-awq", "vllm", 64, awq, 1, 1},
-		{"l4", "llama-3.1-8b", "sglang", 1, awq, 1, 1},
-		{"b200", "qwen3-30b-a3b-nvfp4", "sglang", 32, moe("cutlass"), 1.2, 2.5},
-		{"b200", "qwen3-30b-a3b-nvfp4", "sglang", 32, moe("trtllm"), 1, 1},
-		{"b200", "qwen3-30b-a3b-nvfp4", "vllm-0.12", 32, moe("trtllm"), 0.4, 0.85},
-		{"b200", "glm-4.5-air-fp8", "vllm", 32, moe("triton"), 1, 1},
-		{"b200", "qwen3-30b-a3b", "vllm", 32, moe("triton"), 1.1, 2},
-		{"h100", "qwen3-30b-a3b", "vllm", 32, moe("cutlass"), 1, 1},
+		{gpu: "h100", model: "qwen3-0.6b", engine: "sglang", decodes: 1, change: eager, least: 3, most: 10},
+		{gpu: "l4", model: "llama-3.1-8b", engine: "sglang", decodes: 1, change: eager, least: 1, most: 1.01}, // the launches hide behind the kernels
+		{gpu: "l4", model: "qwen2.5-7b-awq", engine: "sglang", decodes: 1, change: awq, least: 4, most: 7},
+		{gpu: "l4", model: "qwen2.5-7b-awq", engine: "vllm-0.8", decodes: 1, change: awq, least: 1, most: 1},
+		{gpu: "l4", model: "qwen2.5-7b-awq", engine: "vllm-0.8", decodes: 64, change: awq, least: 1.5, most: 4},
+		{gpu: "l4", model: "qwen2.5-7b-awq", engine: "vllm", decodes: 64, change: awq, least: 1, most: 1},
+		{gpu: "l4", model: "llama-3.1-8b", engine: "sglang", decodes: 1, change: awq, least: 1, most: 1},
+		{
+			gpu:     "b200",
+			model:   "qwen3-30b-a3b-nvfp4",
+			engine:  "sglang",
+			decodes: 32,
+			change:  moe("cutlass"),
+			least:   1.2,
+			most:    2.5,
+		},
+		{
+			gpu:     "b200",
+			model:   "qwen3-30b-a3b-nvfp4",
+			engine:  "sglang",
+			decodes: 32,
+			change:  moe("trtllm"),
+			least:   1,
+			most:    1,
+		},
+		{
+			gpu:     "b200",
+			model:   "qwen3-30b-a3b-nvfp4",
+			engine:  "vllm-0.12",
+			decodes: 32,
+			change:  moe("trtllm"),
+			least:   0.4,
+			most:    0.85,
+		},
+		{
+			gpu:     "b200",
+			model:   "glm-4.5-air-fp8",
+			engine:  "vllm",
+			decodes: 32,
+			change:  moe("triton"),
+			least:   1,
+			most:    1,
+		},
+		{
+			gpu:     "b200",
+			model:   "qwen3-30b-a3b",
+			engine:  "vllm",
+			decodes: 32,
+			change:  moe("triton"),
+			least:   1.1,
+			most:    2,
+		},
+		{
+			gpu:     "h100",
+			model:   "qwen3-30b-a3b",
+			engine:  "vllm",
+			decodes: 32,
+			change:  moe("cutlass"),
+			least:   1,
+			most:    1,
+		},
 	} {
 		pass := latency.Pass{Sampled: c.decodes}
 		for range c.decodes {
@@ -53,7 +101,8 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 			return cost.Ms()
 		}
 
-		s := rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName, s.Engine = c.gpu, c.model, c.engine })
+		s := onHardware(c.gpu, c.model)
+		s.Engine = c.engine
 		usual := price(s)
 		c.change(&s)
 
@@ -64,7 +113,7 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 }
 
 func TestEnginesChooseTheActivationsOfMXFP4Experts(t *testing.T) {
-	for _, c := range [][5]string{
+	for _, c := range []struct{ gpu, model, backend, moeBackend, want string }{
 		{"b200", "gpt-oss-120b", "trtllm", "", "mxfp4-fp8"},
 		{"b200", "gpt-oss-120b", "trtllm", "trtllm", "mxfp4-fp8"},
 		{"gb300", "gpt-oss-20b", "sglang", "", "mxfp4-fp8"},
@@ -75,10 +124,12 @@ func TestEnginesChooseTheActivationsOfMXFP4Experts(t *testing.T) {
 		{"b200", "deepseek-v4-flash", "vllm", "marlin", "mxfp4"},
 		{"h200", "gpt-oss-120b", "trtllm", "", "mxfp4"},
 	} {
-		s := onHardware(c[0], c[1])
-		s.MoEBackend = c[3]
-		w, err := Deployment(s, latency.Deployment{Backend: c[2], TensorParallel: 1, DataParallel: 1})
-		if err != nil || w.Weights[arch.Experts].Name != c[4] {
+		s := onHardware(c.gpu, c.model)
+		s.MoEBackend = c.moeBackend
+
+		w, err := Deployment(s, latency.Deployment{Backend: c.backend, TensorParallel: 1, DataParallel: 1})
+
+		if err != nil || w.Weights[arch.Experts].Name != c.want {
 			t.Errorf("%v: %v, %v", c, w, err)
 		}
 	}
@@ -100,6 +151,11 @@ func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
 			s.PromptGraphTokens = &tokens
 		}
 	}
+	drafts := func(_ *latency.Settings, d *latency.Deployment) { d.Draft = latency.Draft{Method: "eagle", Tokens: 3} }
+	oldRules := func(_ *latency.Settings, d *latency.Deployment) { d.Rules = "sglang-0.5" }
+	unchunked := func(_ *latency.Settings, d *latency.Deployment) { d.Unchunked = true }
+	twoStages := func(s *latency.Settings, _ *latency.Deployment) { s.Pipeline = 2 }
+	noGraphs := func(s *latency.Settings, _ *latency.Deployment) { s.GraphTokens = new(0) }
 
 	for name, c := range map[string]struct {
 		gpu, model string
@@ -126,13 +182,14 @@ func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
 		"vLLM beyond its own":    {"h200", moe, 513, limit("vllm", 4096), false},
 		"vLLM turned off":        {"h200", moe, 256, limit("vllm", 0), false},
 		"TensorRT-LLM":           {"h200", moe, 256, limit("trtllm", 4096), false},
-		"drafts":                 {"h200", moe, 256, func(_ *latency.Settings, d *latency.Deployment) { d.Draft = latency.Draft{Method: "eagle", Tokens: 3} }, true},
-		"version 0.5":            {"h200", moe, 256, func(_ *latency.Settings, d *latency.Deployment) { d.Rules = "sglang-0.5" }, false},
-		"no chunks":              {"h200", moe, 256, func(_ *latency.Settings, d *latency.Deployment) { d.Unchunked = true }, false},
-		"stages":                 {"h200", moe, 256, func(s *latency.Settings, _ *latency.Deployment) { s.Pipeline = 2 }, false},
-		"no graphs at all":       {"h200", moe, 256, func(s *latency.Settings, _ *latency.Deployment) { s.GraphTokens = new(0) }, false},
+		"drafts":                 {"h200", moe, 256, drafts, true},
+		"version 0.5":            {"h200", moe, 256, oldRules, false},
+		"no chunks":              {"h200", moe, 256, unchunked, false},
+		"stages":                 {"h200", moe, 256, twoStages, false},
+		"no graphs at all":       {"h200", moe, 256, noGraphs, false},
 	} {
-		s, d := onHardware(c.gpu, c.model), latency.Deployment{Backend: "sglang", TensorParallel: 1, DataParallel: 1}
+		s := onHardware(c.gpu, c.model)
+		d := latency.Deployment{Backend: "sglang", TensorParallel: 1, DataParallel: 1}
 		if c.change != nil {
 			c.change(&s, &d)
 		}
@@ -163,7 +220,7 @@ func TestINT8ActivationsSpeedUpPrefill(t *testing.T) {
 		"mi250x":   {0.7, 1.1},
 	} {
 		price := func(model string) float64 {
-			m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, model }), singleRankVLLM)
+			m, err := latency.NewFor(onHardware(gpu, model), singleRankVLLM)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -56,8 +56,9 @@ func noBetter(a, b *hardware.GPU) bool {
 		return false
 	}
 
-	return a.Name != b.Name && a.Generation == b.Generation && a.BF16 <= b.BF16 && a.FP8 <= b.FP8 && a.FP4 <= b.FP4 &&
-		a.Bandwidth <= b.Bandwidth && a.Link <= b.Link
+	computesNoFaster := a.BF16 <= b.BF16 && a.FP8 <= b.FP8 && a.FP4 <= b.FP4
+	movesNoFaster := a.Bandwidth <= b.Bandwidth && a.Link <= b.Link
+	return a.Name != b.Name && a.Generation == b.Generation && computesNoFaster && movesNoFaster
 }
 
 func isGeForce(g *hardware.GPU) bool {
@@ -74,7 +75,9 @@ func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 		promptOf(8192, 0),
 		promptOf(2048, 65536),
 	}
-	gpus, loader, pairs := hardware.All(), new(Loader), 0
+	gpus := hardware.All()
+	loader := new(Loader)
+	pairs := 0
 
 	for _, model := range probes {
 		for _, engine := range lawEngines {
@@ -88,7 +91,8 @@ func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 
 				for a := range gpus {
 					for b := range gpus {
-						if times[a] == nil || times[b] == nil || !noBetter(&gpus[a], &gpus[b]) {
+						bothRun := times[a] != nil && times[b] != nil
+						if !bothRun || !noBetter(&gpus[a], &gpus[b]) {
 							continue
 						}
 
@@ -111,7 +115,10 @@ func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 }
 
 // sizes lie on both sides of every limit of graphs, and of the engines' own all-reduce for the usual hidden sizes.
-var sizes = []int64{1, 2, 3, 8, 9, 32, 33, 128, 129, 256, 257, 512, 513, 585, 586, 819, 820, 1024, 1025, 1456, 1457, 2048, 2049, 4096, 4097, 8192, 8193}
+var sizes = []int64{
+	1, 2, 3, 8, 9, 32, 33, 128, 129, 256, 257, 512, 513,
+	585, 586, 819, 820, 1024, 1025, 1456, 1457, 2048, 2049, 4096, 4097, 8192, 8193,
+}
 
 // dividesQueries is the one exception between sizes: from 1,024 prompt tokens on, vLLM divides a sparse indexer's
 // work among the GPUs.
@@ -123,22 +130,25 @@ func dividesQueries(model, engine string, tp int) bool {
 func TestMoreTokensAreNeverClearlyFaster(t *testing.T) {
 	slow.Skip(t)
 	var passes []latency.Pass
-	for _, of := range []func(n int64) latency.Pass{
+	for _, passOf := range []func(n int64) latency.Pass{
 		func(n int64) latency.Pass { return promptOf(n, 0) },
 		func(n int64) latency.Pass { return promptOf(n, 16384) },
 		func(n int64) latency.Pass { return decodesOf(n, 1024) },
 		func(n int64) latency.Pass { return decodesOf(8, 16*n) },
 	} {
 		for _, n := range sizes {
-			passes = append(passes, of(n))
+			passes = append(passes, passOf(n))
 		}
 	}
 
-	gpus, loader := hardware.All(), new(Loader)
+	gpus := hardware.All()
+	loader := new(Loader)
 	check := func(gpu *hardware.GPU, model, engine string, tp int) {
 		name := fmt.Sprintf("%s, %s on %s TP%d", engine, model, gpu.Name, tp)
+		times := timesOf(loader, gpu.Name, model, engine, min(tp, gpu.Domain), passes)
+
 		series := 0
-		for ms := range slices.Chunk(timesOf(loader, gpu.Name, model, engine, min(tp, gpu.Domain), passes), len(sizes)) {
+		for ms := range slices.Chunk(times, len(sizes)) {
 			from := 0
 			for i := 1; i < len(ms); i++ {
 				if longPrompt := series == 1; longPrompt && sizes[i] == 1024 && dividesQueries(model, engine, tp) {
@@ -163,7 +173,9 @@ func TestMoreTokensAreNeverClearlyFaster(t *testing.T) {
 
 	for m, model := range arch.All() {
 		for i, engine := range lawEngines {
-			check(&gpus[(m+17*i)%len(gpus)], model.Name, engine, 1<<((m+i)%4))
+			gpu := &gpus[(m+17*i)%len(gpus)]
+			tp := 1 << ((m + i) % 4)
+			check(gpu, model.Name, engine, tp)
 		}
 	}
 }

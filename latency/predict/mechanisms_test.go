@@ -1,7 +1,6 @@
 package predict
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -9,13 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
 func onHardware(gpu, model string) latency.Settings {
 	s := latency.Defaults()
-	s.Model, s.GPU, s.ModelName = "roofline", gpu, model
+	s.Model = "roofline"
+	s.GPU = gpu
+	s.ModelName = model
 	return s
 }
 
@@ -27,24 +29,33 @@ func TestEachEngineHasItsAllToAll(t *testing.T) {
 		key, want     string
 		assumed       bool
 	}{
-		{"vllm-0.35", "h200", 8, 8, "", gather, false},
-		{"vllm-0.35", "b200", 8, 8, "", "nvlink_one_sided", false},
-		{"vllm-0.35", "gb200", 32, 32, "", "nvlink_one_sided", false},
-		{"vllm-0.32", "b200", 8, 8, "", gather, false},
-		{"vllm-0.35", "h200", 16, 16, "", "deepep", true},
-		{"vllm-0.35", "h200", 16, 16, gather, gather, false},
-		{"vllm-0.35", "h200", 16, 16, "auto", gather, false},
-		{"vllm-0.35", "h200", 16, 1, "deepep", gather, false},
-		{"sglang-1.0", "b200", 8, 8, "", gather, false},
-		{"sglang-1.0", "gb200", 32, 32, "", "deepep", true},
-		{"trtllm", "h200", 8, 8, "", "nvlink_one_sided", false},
-		{"trtllm", "h200", 16, 16, "", "deepep", false},
-		{"trtllm", "b200", 8, 4, "", gather, false},
-		{"trtllm", "rtx-pro-6000", 8, 8, "", gather, false},
-		{"vllm-0.35", "b200", 16, 16, "nvlink_one_sided", "over 16 GPUs, because the link of b200-sxm joins only 8", false},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
+		{rules: "vllm-0.35", gpu: "b200", ranks: 8, groups: 8, key: "", want: "nvlink_one_sided", assumed: false},
+		{rules: "vllm-0.35", gpu: "gb200", ranks: 32, groups: 32, key: "", want: "nvlink_one_sided", assumed: false},
+		{rules: "vllm-0.32", gpu: "b200", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: "", want: "deepep", assumed: true},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: gather, want: gather, assumed: false},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: "auto", want: gather, assumed: false},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 1, key: "deepep", want: gather, assumed: false},
+		{rules: "sglang-1.0", gpu: "b200", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
+		{rules: "sglang-1.0", gpu: "gb200", ranks: 32, groups: 32, key: "", want: "deepep", assumed: true},
+		{rules: "trtllm", gpu: "h200", ranks: 8, groups: 8, key: "", want: "nvlink_one_sided", assumed: false},
+		{rules: "trtllm", gpu: "h200", ranks: 16, groups: 16, key: "", want: "deepep", assumed: false},
+		{rules: "trtllm", gpu: "b200", ranks: 8, groups: 4, key: "", want: gather, assumed: false},
+		{rules: "trtllm", gpu: "rtx-pro-6000", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
+		{
+			rules:   "vllm-0.35",
+			gpu:     "b200",
+			ranks:   16,
+			groups:  16,
+			key:     "nvlink_one_sided",
+			want:    "over 16 GPUs, because the link of b200-sxm joins only 8",
+			assumed: false,
+		},
 	} {
 		s := onHardware(c.gpu, "deepseek-v3")
-		s.ExpertGPUs, s.AllToAll = c.groups, c.key
+		s.ExpertGPUs = c.groups
+		s.AllToAll = c.key
 		backend, _, _ := strings.Cut(c.rules, "-")
 		d := latency.Deployment{Backend: backend, Rules: c.rules, TensorParallel: 1, DataParallel: c.ranks}
 
@@ -78,8 +89,12 @@ func TestTheSchedulerTakesTimeOnlyWithoutOverlap(t *testing.T) {
 		return d.Ms()
 	}
 
-	if loss := ms(true, 0) / ms(false, 0); loss < 1.03 || loss > 1.2 || ms(true, 500) != ms(false, 0) {
-		t.Errorf("%v ms with overlap, %v without, %v before the user's own time", ms(false, 0), ms(true, 0), ms(true, 500))
+	serialMs := ms(true, 0)
+	overlappedMs := ms(false, 0)
+	statedHostMs := ms(true, 500)
+
+	if loss := serialMs / overlappedMs; loss < 1.03 || loss > 1.2 || statedHostMs != overlappedMs {
+		t.Errorf("%v ms with overlap, %v without, %v before the user's own time", overlappedMs, serialMs, statedHostMs)
 	}
 }
 
@@ -90,12 +105,12 @@ func TestEveryPromptTokenIsTokenized(t *testing.T) {
 		ids            bool
 		wantUs         float64
 	}{
-		{"b300", nil, nil, false, 1.7},
-		{"h200", nil, nil, false, 2.21},
-		{"b300", nil, nil, true, 0.3},
-		{"b300", new(5000.0), nil, false, 0},
-		{"b300", new(5000.0), new(4.0), false, 4},
-		{"b300", nil, new(0.0), true, 0},
+		{gpu: "b300", request: nil, token: nil, ids: false, wantUs: 1.7},
+		{gpu: "h200", request: nil, token: nil, ids: false, wantUs: 2.21},
+		{gpu: "b300", request: nil, token: nil, ids: true, wantUs: 0.3},
+		{gpu: "b300", request: new(5000.0), token: nil, ids: false, wantUs: 0},
+		{gpu: "b300", request: new(5000.0), token: new(4.0), ids: false, wantUs: 4},
+		{gpu: "b300", request: nil, token: new(0.0), ids: true, wantUs: 0},
 	} {
 		s := onHardware(c.gpu, "llama-3.1-8b")
 		s.RequestUs, s.PromptTokenUs = c.request, c.token
@@ -135,7 +150,9 @@ func TestSpeculationTakesMemoryAndSlots(t *testing.T) {
 	plain, seqs := plan("ngram", 8, 1)
 	drafting, _ := plan("mtp", 8, 1)
 	// DeepSeek-V3's MTP layer has 11.5 billion parameters in fp8, and is a 62nd layer with a cache.
-	if more := drafting.Weights - plain.Weights; more < 1.4e9 || more > 1.8e9 || math.Abs(drafting.TokenBytes/plain.TokenBytes-62.0/61) > 1e-9 {
+	addedBytes := drafting.Weights - plain.Weights
+	cacheRatio := drafting.TokenBytes / plain.TokenBytes
+	if addedBytes < 1.4e9 || addedBytes > 1.8e9 || math.Abs(cacheRatio-62.0/61) > 1e-9 {
 		t.Errorf("without a draft model %+v, with one %+v", plain, drafting)
 	}
 
@@ -147,9 +164,8 @@ func TestSpeculationTakesMemoryAndSlots(t *testing.T) {
 func TestTablesOfAnotherDeploymentAreRefused(t *testing.T) {
 	const example = "../../examples/recorded/profile"
 	bare := filepath.Join(t.TempDir(), "tp1")
-	if err := errors.Join(os.CopyFS(bare, os.DirFS(example)), os.Remove(filepath.Join(bare, DescriptionFile))); err != nil {
-		t.Fatal(err)
-	}
+	expect.NoError(t, os.CopyFS(bare, os.DirFS(example)))
+	expect.NoError(t, os.Remove(filepath.Join(bare, DescriptionFile)))
 
 	for _, c := range []struct {
 		folder, gpu, model, weights string
@@ -165,12 +181,13 @@ func TestTablesOfAnotherDeploymentAreRefused(t *testing.T) {
 		{bare, "rtx-4090", "llama-3.1-8b", "", 2, "according to the folder's name"},
 	} {
 		s := onHardware(c.gpu, c.model)
-		s.Model, s.Path, s.Weights = "table", c.folder, c.weights
+		s.Model = "table"
+		s.Path = c.folder
+		s.Weights = c.weights
 
 		_, err := latency.NewFor(s, latency.Deployment{Backend: "vllm", TensorParallel: c.tp, DataParallel: 1})
 
-		if !strings.Contains(fmt.Sprint(err), c.want) || Undescribed(s) != (c.folder == bare) {
-			t.Errorf("%+v: %v, undescribed %v", c, err, Undescribed(s))
-		}
+		expect.Says(t, c, fmt.Sprint(err), c.want)
+		expect.Equal(t, fmt.Sprint(c, ": undescribed"), Undescribed(s), c.folder == bare)
 	}
 }

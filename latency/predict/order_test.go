@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -14,12 +15,13 @@ import (
 // and 128k tokens.
 func timesAtLengths(t *testing.T, gpu, model, calibration string, d latency.Deployment) (ms []float64) {
 	t.Helper()
-	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) {
-		s.GPU, s.ModelName, s.Calibration, s.KVCache = gpu, model, calibration, "bf16"
-		if d.Backend == "sglang" && model == "deepseek-v3" { // on Blackwell, SGLang captures none of its prompts
-			s.PromptGraphTokens = new(0)
-		}
-	}), d)
+	s := onHardware(gpu, model)
+	s.Calibration = calibration
+	s.KVCache = "bf16"
+	if d.Backend == "sglang" && model == "deepseek-v3" { // on Blackwell, SGLang captures none of its prompts
+		s.PromptGraphTokens = new(0)
+	}
+	m, err := latency.NewFor(s, d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +41,8 @@ func timesAtLengths(t *testing.T, gpu, model, calibration string, d latency.Depl
 		ms = append(ms, prompt)
 
 		for _, n := range []int64{1, 16} {
-			ms = append(ms, cost(latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: n * length, Sampled: n}))
+			decodes := latency.Pass{DecodeSeqs: n, DecodeNew: n, DecodeContext: n * length, Sampled: n}
+			ms = append(ms, cost(decodes))
 		}
 	}
 	return ms
@@ -85,16 +88,21 @@ func TestRangesSayWhereMeasurementsEnd(t *testing.T) {
 		{"h100", 120000, "no measurements of prompts of 120000 tokens"},
 		{"a30", 2000, "no measurements of the GPU a30"},
 	} {
-		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = c.gpu }), singleRankVLLM)
-		if lines := latency.Expect(m, c.prompt, 20, 300); err != nil || !strings.Contains(lines[0], c.want) {
-			t.Errorf("%+v: %q, %v", c, lines, err)
-		}
+		m, err := latency.NewFor(onHardware(c.gpu, "llama-3.1-8b"), singleRankVLLM)
+		expect.NoError(t, err)
+
+		lines := latency.Expect(m, c.prompt, 20, 300)
+
+		expect.Says(t, c, lines[0], c.want)
 	}
 }
 
 func TestOperatorTablesRefuseWhatTheyDoNotCover(t *testing.T) {
 	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) {
-		s.Model, s.GPU, s.Path, s.Outside = "table", "rtx-4090", "../../examples/recorded/profile", "error"
+		s.Model = "table"
+		s.GPU = "rtx-4090"
+		s.Path = "../../examples/recorded/profile"
+		s.Outside = "error"
 	}), singleRankVLLM)
 	if err != nil {
 		t.Fatal(err)
@@ -104,9 +112,11 @@ func TestOperatorTablesRefuseWhatTheyDoNotCover(t *testing.T) {
 		p := latency.Pass{Sampled: 1}
 		p.AddDecode(context)
 
-		_, alone := m.Cost(&p)
-		_, step := latency.Step(m, []latency.Pass{p})
-		for _, err := range []error{alone, step, m.Decodes(&p, make([]float64, 3))} {
+		_, costErr := m.Cost(&p)
+		_, stepErr := latency.Step(m, []latency.Pass{p})
+		decodesErr := m.Decodes(&p, make([]float64, 3))
+
+		for _, err := range []error{costErr, stepErr, decodesErr} {
 			if refused != (err != nil) || (refused && !strings.Contains(err.Error(), "attention was not measured")) {
 				t.Errorf("context %d: %v", context, err)
 			}
@@ -117,7 +127,8 @@ func TestOperatorTablesRefuseWhatTheyDoNotCover(t *testing.T) {
 func TestCalibrationsAgreeAtAllLengths(t *testing.T) {
 	eachDeployment(func(model string, d latency.Deployment) {
 		for _, gpu := range []string{"h100", "b200"} {
-			auto, engine := timesAtLengths(t, gpu, model, "auto", d), timesAtLengths(t, gpu, model, "engine", d)
+			auto := timesAtLengths(t, gpu, model, "auto", d)
+			engine := timesAtLengths(t, gpu, model, "engine", d)
 			for i := range auto {
 				if max(auto[i]/engine[i], engine[i]/auto[i]) > 1.3 {
 					t.Errorf("%s, %s on %s, time %d: auto %.2f ms, engine %.2f", d.Backend, model, gpu, i, auto[i], engine[i])
@@ -141,12 +152,12 @@ func TestNoFactorSitsOnItsFloor(t *testing.T) {
 			for _, cells := range []bool{true, false} {
 				s.Calibrate(cells)
 				for g, floor := range s.Floors() {
-					least := 1.005 * floor
+					minFactor := 1.005 * floor
 					isGeForce := strings.Contains(strings.Join(s.GPU.Aliases, " "), "geforce")
 					if isGeForce && roofline.Group(g) == roofline.Compute {
-						least = 1
+						minFactor = 1
 					}
-					if s.Factors[g] < least {
+					if s.Factors[g] < minFactor {
 						t.Errorf("%s, %+v: %v is %.3f, its floor %.3f", model, s.Scope(), roofline.Group(g), s.Factors[g], floor)
 					}
 				}

@@ -16,9 +16,14 @@ import (
 // drawSetup draws a deployment from the catalogues. It returns false if the settings are refused.
 func drawSetup(t *rapid.T, models []*arch.Model) (roofline.Setup, bool) {
 	one := func(label string, values ...string) string { return rapid.SampledFrom(values).Draw(t, label) }
-	s := onHardware(rapid.SampledFrom(hardware.All()).Draw(t, "gpu").Name, models[rapid.IntRange(0, len(models)-1).Draw(t, "model")].Name)
-	s.Weights, s.KVCache = one("weights", "", "bf16", "fp8", "nvfp4", "int4", "w8a8"), one("cache", "", "fp8")
-	s.Calibration, s.Routing = one("calibration", "auto", "engine", "off"), one("routing", "recorded", "random", "uniform")
+	gpu := rapid.SampledFrom(hardware.All()).Draw(t, "gpu")
+	model := models[rapid.IntRange(0, len(models)-1).Draw(t, "model")]
+
+	s := onHardware(gpu.Name, model.Name)
+	s.Weights = one("weights", "", "bf16", "fp8", "nvfp4", "int4", "w8a8")
+	s.KVCache = one("cache", "", "fp8")
+	s.Calibration = one("calibration", "auto", "engine", "off")
+	s.Routing = one("routing", "recorded", "random", "uniform")
 	s.AllExpertGPUs = rapid.IntRange(0, 3).Draw(t, "expert parallel") > 0
 	s.AllToAll = one("all-to-all", "", "allgather_reducescatter", "deepep", "deepep_low_latency", "nvlink_one_sided")
 	d := latency.Deployment{
@@ -53,7 +58,9 @@ func TestNoPassBeatsTheHardware(t *testing.T) {
 
 		p := latency.Pass{Window: m.Window()}
 		for range rapid.IntRange(0, 2).Draw(t, "prompts") {
-			p.AddPrefill(rapid.Int64Range(1, 16384).Draw(t, "new"), rapid.Int64Range(0, 130000).Draw(t, "before"))
+			tokens := rapid.Int64Range(1, 16384).Draw(t, "new")
+			before := rapid.Int64Range(0, 130000).Draw(t, "before")
+			p.AddPrefill(tokens, before)
 		}
 		context := rapid.Int64Range(1, 130000).Draw(t, "context")
 		for range rapid.IntRange(1, 600).Draw(t, "decodes") {
@@ -62,25 +69,30 @@ func TestNoPassBeatsTheHardware(t *testing.T) {
 		p.Sampled = p.DecodeSeqs
 
 		price, _ := m.Cost(&p)
-		g, sums := &setup.GPU, work.Of(&p, 1)
+
+		g := &setup.GPU
+		sums := work.Of(&p, 1)
 		var busy, linked float64 // seconds at the peaks
 		for _, o := range setup.Deployment.Ops(&sums, nil) {
-			busy += float64(o.Times) * max(o.FLOPs/g.Peak(o.Unit()), o.Bytes()/g.Bandwidth)
+			seconds := max(o.FLOPs/g.Peak(o.Unit()), o.Bytes()/g.Bandwidth)
+			busy += float64(o.Times) * seconds
 			if o.Class.Communicates() {
 				linked += float64(o.Times) * leastSeconds(&o, g)
 			}
 		}
-		least := busy + linked
+		minSeconds := busy + linked
 		if setup.TwoBatches {
-			least = max(busy, linked)
+			minSeconds = max(busy, linked)
 		}
 
-		if price.Ms() < 1000*least*(1-1e-9) {
+		if price.Ms() < 1000*minSeconds*(1-1e-9) {
 			t.Fatalf("%s: %v ms, but computing takes %v and messages take %v", m.Name(), price.Ms(), 1000*busy, 1000*linked)
 		}
 
 		for _, l := range m.Explain(&p) {
-			if fastest := g.Link + g.RDMA; !setup.TwoBatches && l.Message/2*(1-1e-9) > fastest*l.Ms/1000 { // at least half of a message is sent
+			fastest := g.Link + g.RDMA
+			minBytes := l.Message / 2 * (1 - 1e-9) // at least half of a message is sent
+			if !setup.TwoBatches && minBytes > fastest*l.Ms/1000 {
 				t.Fatalf("%s: %s moves %v bytes in %v ms", m.Name(), l.Name, l.Message, l.Ms)
 			}
 		}

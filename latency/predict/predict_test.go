@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -16,8 +17,7 @@ import (
 var singleRankVLLM = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel: 1}
 
 func rooflineSettingsWith(change func(*latency.Settings)) latency.Settings {
-	s := latency.Defaults()
-	s.Model, s.GPU, s.ModelName = "roofline", "h100-sxm", "llama-3.1-8b"
+	s := onHardware("h100-sxm", "llama-3.1-8b")
 	change(&s)
 	return s
 }
@@ -68,7 +68,8 @@ func TestFrontEndTimeDefaultsToTheCalibration(t *testing.T) {
 		}
 
 		ms := s.Front(m)
-		if !c.want(ms) || ms != latency.FrontMs(m) || strings.Contains(latency.Predicts(m), "ms in front of the engine") != (ms > 0) {
+		mentionsFront := strings.Contains(latency.Predicts(m), "ms in front of the engine")
+		if !c.want(ms) || ms != latency.FrontMs(m) || mentionsFront != (ms > 0) {
 			t.Errorf("%v ms: %s", ms, latency.Predicts(m))
 		}
 	}
@@ -91,15 +92,14 @@ func TestGPUsAndModelsLoadFromFiles(t *testing.T) {
 		t.Error(err)
 	}
 
-	m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = gpu, dir }), singleRankVLLM)
+	m, err := latency.NewFor(onHardware(gpu, dir), singleRankVLLM)
 	if err != nil || !strings.HasPrefix(m.Name(), "roofline "+filepath.Base(dir)+" on mine") {
 		t.Error(m, err)
 	}
 
 	two := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
-	if _, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU = gpu }), two); err == nil || !strings.Contains(err.Error(), "link_gbps") {
-		t.Errorf("two GPUs without a link: %v", err)
-	}
+	_, err = latency.NewFor(onHardware(gpu, "llama-3.1-8b"), two)
+	expect.Says(t, "two GPUs without a link", err, "link_gbps")
 }
 
 func TestWrongSettingsAreNamed(t *testing.T) {
@@ -152,7 +152,7 @@ func priceConfigurations(t *testing.T, dir string) {
 
 	four := latency.Deployment{Backend: "vllm", TensorParallel: 4, DataParallel: 1}
 	for _, path := range paths {
-		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) { s.GPU, s.ModelName = "b300-sxm", path }), four)
+		m, err := latency.NewFor(onHardware("b300-sxm", path), four)
 		if err != nil {
 			t.Error(err)
 			continue
@@ -184,8 +184,10 @@ func TestFormatsAreReadFromTheirFile(t *testing.T) {
 	} {
 		write("hf_quant_config.json", text)
 		m, err := Model(dir)
-		if err == nil && m.Weights.String() != want || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, %v, want %s", text, m, err, want)
+		if err != nil {
+			expect.Says(t, text, err, want)
+		} else {
+			expect.Equal(t, text, m.Weights.String(), want)
 		}
 	}
 }
@@ -193,9 +195,10 @@ func TestFormatsAreReadFromTheirFile(t *testing.T) {
 // Under calibration=engine, a faster GPU gives shorter times and a narrower format faster decodes.
 func TestGPUsAndFormatsCompareByTheirHardware(t *testing.T) {
 	price := func(gpu, weights string) (decode, prefill, front float64) {
-		m, err := latency.NewFor(rooflineSettingsWith(func(s *latency.Settings) {
-			s.GPU, s.ModelName, s.Weights, s.Calibration = gpu, "llama-3.1-70b", weights, "engine"
-		}), latency.Deployment{Backend: "vllm", TensorParallel: 4, DataParallel: 1})
+		s := onHardware(gpu, "llama-3.1-70b")
+		s.Weights = weights
+		s.Calibration = "engine"
+		m, err := latency.NewFor(s, latency.Deployment{Backend: "vllm", TensorParallel: 4, DataParallel: 1})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -272,11 +275,11 @@ func TestFP8IsNeverMuchSlowerThanBF16(t *testing.T) {
 					wide, narrow := price(s, d, "bf16"), price(s, d, "fp8")
 
 					for i, p := range passes {
-						most := 1.2
+						maxRatio := 1.2
 						if p.PrefillNew > 0 {
-							most = 1.3
+							maxRatio = 1.3
 						}
-						if narrow[i] > most*wide[i] {
+						if narrow[i] > maxRatio*wide[i] {
 							t.Errorf("%s, %s on %d %s: %d decodes, %d prompt tokens take %.1f ms in fp8, %.1f in bf16",
 								engine, model, ranks, gpu, p.DecodeSeqs, p.PrefillNew, narrow[i], wide[i])
 						}

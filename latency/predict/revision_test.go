@@ -23,14 +23,19 @@ func stepMs(t *testing.T, s latency.Settings, d latency.Deployment, requests int
 // The measured steps are those of vLLM 0.30 in github.com/asmisawant/inference-capacity-planner.
 func TestDecodeStepsOnOneGPUAreNearTheMeasuredOnes(t *testing.T) {
 	for _, c := range []struct {
-		gpu            string
-		requests       int64
-		measured, most float64
+		gpu                  string
+		requests             int64
+		measuredMs, maxError float64
 	}{
-		{"h100-sxm", 1, 6.14, 0.03}, {"h100-sxm", 64, 7.38, 0.1}, {"h100-sxm", 128, 8.59, 0.2}, {"h100-sxm", 256, 11.59, 0.3},
-		{"a100-sxm-80", 128, 16.61, 0.1}, {"a100-sxm-80", 256, 25.90, 0.08},
+		{gpu: "h100-sxm", requests: 1, measuredMs: 6.14, maxError: 0.03},
+		{gpu: "h100-sxm", requests: 64, measuredMs: 7.38, maxError: 0.1},
+		{gpu: "h100-sxm", requests: 128, measuredMs: 8.59, maxError: 0.2},
+		{gpu: "h100-sxm", requests: 256, measuredMs: 11.59, maxError: 0.3},
+		{gpu: "a100-sxm-80", requests: 128, measuredMs: 16.61, maxError: 0.1},
+		{gpu: "a100-sxm-80", requests: 256, measuredMs: 25.90, maxError: 0.08},
 	} {
-		if ms := stepMs(t, onHardware(c.gpu, "Qwen/Qwen2.5-7B-Instruct"), oneGPU, c.requests); math.Abs(ms/c.measured-1) > c.most {
+		ms := stepMs(t, onHardware(c.gpu, "Qwen/Qwen2.5-7B-Instruct"), oneGPU, c.requests)
+		if math.Abs(ms/c.measuredMs-1) > c.maxError {
 			t.Errorf("%+v: %.2f ms", c, ms)
 		}
 	}
@@ -40,12 +45,12 @@ func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
 	plain := onHardware("h100-sxm", "llama-3.1-8b")
 	setup, err := Setup(plain, oneGPU)
 	expect.NoError(t, err)
-	longer := func(what string, by, want float64) {
+	expectLonger := func(what string, by, want float64) {
 		if math.Abs(by-want) > 2e-6 { // steps are rounded to nanoseconds
 			t.Errorf("%s: %v ms longer, want %v", what, by, want)
 		}
 	}
-	whole := 256 * setup.Engine.SequenceMs * setup.Factors[roofline.Sequences]
+	sequencesMs := 256 * setup.Engine.SequenceMs * setup.Factors[roofline.Sequences]
 
 	for _, card := range []fit.Card{
 		{Base: fit.BaseFactor, Weights: []float64{1}},
@@ -58,14 +63,15 @@ func TestAFitWithoutARevisionKeepsTheWholeTimePerSequence(t *testing.T) {
 		card.Version, card.Revision = 1, 0
 		s.Path = filepath.Join(t.TempDir(), "earlier.json")
 		writeCard(t, s.Path, &card)
-		longer(card.Base, stepMs(t, s, oneGPU, 256)-now, 0.75*whole)
+		expectLonger(card.Base, stepMs(t, s, oneGPU, 256)-now, 0.75*sequencesMs)
 
 		if card.Base == fit.BaseFactor {
 			wider := latency.Deployment{Backend: "vllm", TensorParallel: 2, DataParallel: 1}
-			longer("in another layout", stepMs(t, s, wider, 256)-stepMs(t, plain, wider, 256), 0.375*whole)
+			expectLonger("in another layout", stepMs(t, s, wider, 256)-stepMs(t, plain, wider, 256), 0.375*sequencesMs)
 
 			s.ModelName = "qwen3-8b"
-			expect.Near(t, "another model", stepMs(t, s, oneGPU, 256), stepMs(t, onHardware(s.GPU, s.ModelName), oneGPU, 256))
+			unfitted := onHardware(s.GPU, s.ModelName)
+			expect.Near(t, "another model", stepMs(t, s, oneGPU, 256), stepMs(t, unfitted, oneGPU, 256))
 		}
 	}
 }

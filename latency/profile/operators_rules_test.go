@@ -16,7 +16,8 @@ func operatorsOf(t *testing.T, tables ...string) (*Operators, error) {
 	p := newOperators(smallDeployment(t))
 	var errs []error
 	for _, text := range tables {
-		errs = append(errs, p.readTable("a.csv", strings.NewReader(strings.ReplaceAll(text, " ", "\n")+"\n"), tableFormats))
+		rows := strings.ReplaceAll(text, " ", "\n") + "\n"
+		errs = append(errs, p.readTable("a.csv", strings.NewReader(rows), tableFormats))
 	}
 	return p, errors.Join(errs...)
 }

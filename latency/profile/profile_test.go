@@ -11,6 +11,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -29,14 +30,15 @@ func TestLookupsReportProvenance(t *testing.T) {
 		at, want float64
 		from     latency.Provenance
 	}{
-		{10, 100, latency.Exact},
-		{15, 130, latency.Interpolated},
-		{20, 160, latency.Exact},
-		{30, 240, latency.Held},
-		{8, 80, latency.Held},
-		{60, 480, latency.Clamped},
+		{at: 10, want: 100, from: latency.Exact},
+		{at: 15, want: 130, from: latency.Interpolated},
+		{at: 20, want: 160, from: latency.Exact},
+		{at: 30, want: 240, from: latency.Held},
+		{at: 8, want: 80, from: latency.Held},
+		{at: 60, want: 480, from: latency.Clamped},
 	} {
-		if got, from, ok := table.At([]float64{c.at}); !ok || got != c.want || from != c.from {
+		got, from, ok := table.At([]float64{c.at})
+		if !ok || got != c.want || from != c.from {
 			t.Errorf("at %v: %v, %v, want %v, %v", c.at, got, from, c.want, c.from)
 		}
 	}
@@ -57,7 +59,9 @@ func TestSquaresAreInterpolatedAsSquares(t *testing.T) {
 	table.Add([]float64{100}, 100*100)
 	table.Add([]float64{300}, 300*300)
 
-	if got, _, _ := table.At([]float64{200}); math.Abs(got-200*200) > 1e-6 {
+	got, _, _ := table.At([]float64{200})
+
+	if math.Abs(got-200*200) > 1e-6 {
 		t.Errorf("%v", got)
 	}
 }
@@ -66,7 +70,7 @@ func TestSquaresAreInterpolatedAsSquares(t *testing.T) {
 func TestTablesReproduceTheirRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		table := NewTable(Quadratic, Linear, Exactly)
-		least := map[[3]float64]float64{}
+		shortest := map[[3]float64]float64{}
 		for range rapid.IntRange(1, 30).Draw(t, "rows") {
 			var p [3]float64
 			for i := range p {
@@ -74,15 +78,15 @@ func TestTablesReproduceTheirRows(t *testing.T) {
 			}
 			time := rapid.Float64Range(1, 1000).Draw(t, "time")
 			table.Add(p[:], time)
-			if old, ok := least[p]; !ok || time < old {
-				least[p] = time
+			if old, ok := shortest[p]; !ok || time < old {
+				shortest[p] = time
 			}
 		}
 
-		if table.Len() != len(least) {
-			t.Fatalf("%d points, want %d", table.Len(), len(least))
+		if table.Len() != len(shortest) {
+			t.Fatalf("%d points, want %d", table.Len(), len(shortest))
 		}
-		for p, want := range least {
+		for p, want := range shortest {
 			if got, from, ok := table.At(p[:]); !ok || got != want || from != latency.Exact {
 				t.Fatalf("%v: %v, %v, want %v", p, got, from, want)
 			}
@@ -137,7 +141,8 @@ func TestMeasuredPassesAreReproduced(t *testing.T) {
 	}
 
 	other := latency.Fixed{DecodeMs: 77}
-	if d, err := readPasses(t, PassOptions{Else: other}).Cost(&far); err != nil || d.DecodeMs != 77 {
+	d, err := readPasses(t, PassOptions{Else: other}).Cost(&far)
+	if err != nil || d.DecodeMs != 77 {
 		t.Errorf("outside of the table: %+v, %v", d, err)
 	}
 }
@@ -148,7 +153,8 @@ func TestInvalidPassTablesAreRejected(t *testing.T) {
 		"decode_seqs,new_tokens,kv_read,time_ms\n1,0,5,0\n": "p.csv:2: time_ms must be a time above 0, but is 0.",
 		"decode_seqs,new_tokens,kv_read,time_ms\n1,0,5,1\n": "p.csv: the table needs both kinds of forward passes, but has 1 of decodes and 0 of prompts.",
 	} {
-		if _, err := ReadPasses("p.csv", strings.NewReader(text), PassOptions{}); err == nil || err.Error() != want {
+		_, err := ReadPasses("p.csv", strings.NewReader(text), PassOptions{})
+		if err == nil || err.Error() != want {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}
 	}
@@ -191,9 +197,8 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	d, g := smallDeployment(t)
 
 	write("odd.csv", "layer,tokens,time_us\nqkv_prj,1,40\n")
-	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "odd.csv:2: layer must be one of embedding, ") {
-		t.Error(err)
-	}
+	_, err := ReadOperators(dir, d, g)
+	expect.Says(t, "an unknown layer", err, "odd.csv:2: layer must be one of embedding, ")
 
 	os.Remove(filepath.Join(dir, "odd.csv"))
 	p, err := ReadOperators(dir, d, g)
@@ -212,7 +217,8 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 		TimeUs float64 `parquet:"time_us"`
 	}
 	for _, name := range []string{"attention.parquet", "more.parquet"} { // the first counts as a copy of attention.csv
-		if err := parquet.WriteFile(filepath.Join(dir, name), []measured{{"embedding", 1, 400}}); err != nil {
+		rows := []measured{{Layer: "embedding", Tokens: 1, TimeUs: 400}}
+		if err := parquet.WriteFile(filepath.Join(dir, name), rows); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -221,13 +227,11 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	}
 
 	write("other.csv", "a,b\n1,2\n")
-	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "other.csv: the columns a,b match no kind") {
-		t.Error(err)
-	}
+	_, err = ReadOperators(dir, d, g)
+	expect.Says(t, "unknown columns", err, "other.csv: the columns a,b match no kind")
 
-	if _, err := ReadOperators(t.TempDir(), d, g); err == nil || !strings.Contains(err.Error(), "no .csv files") {
-		t.Error(err)
-	}
+	_, err = ReadOperators(t.TempDir(), d, g)
+	expect.Says(t, "an empty folder", err, "no .csv files")
 }
 
 // The skew table slows down unequal decodes only. Without it, the mean length is used.
@@ -236,7 +240,7 @@ func TestTheLongestDecodeDelaysAPass(t *testing.T) {
 	folder := t.TempDir()
 	attention := "prefill_chunk,kv_prefill,n_decode,kv_decode,time_us\n0,0,8,1000,500\n0,0,8,4000,1700\n"
 	skew := "n,pc,kp,kv_mean,kv_big,t_mean_us,t_max_us,t_skew_us\n8,0,0,1000,4000,500,1700,800\n8,0,0,3900,4000,1660,1700,1690\n"
-	pass := func(lengths ...int64) float64 {
+	attentionUs := func(lengths ...int64) float64 {
 		p, err := ReadOperators(folder, d, g)
 		if err != nil {
 			t.Fatal(err)
@@ -262,15 +266,15 @@ func TestTheLongestDecodeDelaysAPass(t *testing.T) {
 	mixed := []int64{4000, 571, 571, 571, 571, 571, 571, 574}
 
 	write("attention.csv", attention)
-	if got := pass(mixed...); math.Abs(got-500) > 1e-9 {
+	if got := attentionUs(mixed...); math.Abs(got-500) > 1e-9 {
 		t.Errorf("without a skew table: %v µs, want 500 (mean length)", got)
 	}
 
 	write("skew.csv", skew)
-	if got := pass(mixed...); math.Abs(got-800) > 1e-9 {
+	if got := attentionUs(mixed...); math.Abs(got-800) > 1e-9 {
 		t.Errorf("a mixture that was measured: %v µs, want 800", got)
 	}
-	if got := pass(1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000); got != 500 {
+	if got := attentionUs(1000, 1000, 1000, 1000, 1000, 1000, 1000, 1000); got != 500 {
 		t.Errorf("equal decodes: %v µs, want 500", got)
 	}
 }
@@ -294,7 +298,9 @@ func FuzzReadPasses(f *testing.F) {
 func FuzzReadOperators(f *testing.F) {
 	f.Add([]byte(kernelHeader + "generation_attention,1,64,0,8,2,128,bf16,0.01\ngeneration_attention,2,64,36,8,0,128,bf16,0.01\n"))
 	for _, k := range tableFormats {
-		f.Add([]byte(strings.Join(k.columns, ",") + "\n" + strings.TrimSuffix(strings.Repeat("1,", len(k.columns)), ",") + "\n"))
+		header := strings.Join(k.columns, ",")
+		row := strings.TrimSuffix(strings.Repeat("1,", len(k.columns)), ",")
+		f.Add([]byte(header + "\n" + row + "\n"))
 	}
 	d, g := smallDeployment(f)
 

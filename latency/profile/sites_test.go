@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -38,11 +39,14 @@ func TestShapesAreInterpolatedFromNeighbours(t *testing.T) {
 	}
 
 	between := Size{24000, 8192}
-	if got, from, ok := s.At(between, 64); !ok || !nearlyEqual(got, cost(between)) || from != latency.Interpolated {
+	got, from, ok := s.At(between, 64)
+	if !ok || !nearlyEqual(got, cost(between)) || from != latency.Interpolated {
 		t.Errorf("%v, %v, %v, want %v", got, from, ok, cost(between))
 	}
 
-	if got, from, ok := s.At(Size{16384, 8192}, 64); !ok || got != cost(Size{16384, 8192}) || from != latency.Exact {
+	measured := Size{16384, 8192}
+	got, from, ok = s.At(measured, 64)
+	if !ok || got != cost(measured) || from != latency.Exact {
 		t.Errorf("%v, %v, %v", got, from, ok)
 	}
 
@@ -77,11 +81,13 @@ func TestInterpolationNeverExceedsPeak(t *testing.T) {
 
 		for range rapid.IntRange(1, 12).Draw(t, "sites") {
 			at := size("sequences")
-			s.Add(at, 1024, s.peakUs(at, 1024)*rapid.Float64Range(1, 20).Draw(t, "slower"))
+			slowdown := rapid.Float64Range(1, 20).Draw(t, "slower")
+			s.Add(at, 1024, s.peakUs(at, 1024)*slowdown)
 		}
 
 		asked := size("asked")
-		if got, from, ok := s.At(asked, 1024); ok && (!(got >= s.peakUs(asked, 1024)) || from > latency.Held) {
+		got, from, ok := s.At(asked, 1024)
+		if ok && (!(got >= s.peakUs(asked, 1024)) || from > latency.Held) {
 			t.Fatalf("%v: %v µs, %v, at peak speed %v", asked, got, from, s.peakUs(asked, 1024))
 		}
 	})
@@ -103,19 +109,28 @@ func TestNeighboursRunTheSameKernel(t *testing.T) {
 
 // Prefill shapes are near if prompts × heads is equal, decode shapes if sequences × KV heads is.
 func TestAttentionNeighboursHaveSimilarOccupancy(t *testing.T) {
-	g, at := mustFindH100(t), Size{8, 32, 4}
+	g := mustFindH100(t)
+	at := Size{8, 32, 4}
 	for _, c := range []struct {
 		name       string
 		sites      *Sites
 		like, less Size
 	}{
-		{"prompts", NewPrompts(precision.BF16, 128, 0, g), Size{4, 64, 4}, Size{4, 32, 8}},
-		{"decodes", NewSequences(precision.BF16, 128, 0, g), Size{4, 32, 8}, Size{4, 64, 4}},
+		{
+			name: "prompts", sites: NewPrompts(precision.BF16, 128, 0, g),
+			like: Size{4, 64, 4}, less: Size{4, 32, 8},
+		},
+		{
+			name: "decodes", sites: NewSequences(precision.BF16, 128, 0, g),
+			like: Size{4, 32, 8}, less: Size{4, 64, 4},
+		},
 	} {
 		c.sites.Add(c.like, 512, 1000)
 		c.sites.Add(c.less, 512, 1000)
 
-		if list := c.sites.nearestSites(at, -1, 2); len(list) != 2 || c.sites.sites[list[0].siteIndex].size != c.like {
+		list := c.sites.nearestSites(at, -1, 2)
+
+		if len(list) != 2 || c.sites.sites[list[0].siteIndex].size != c.like {
 			t.Errorf("%s: %+v", c.name, list)
 		}
 	}
@@ -134,7 +149,8 @@ func TestGapsFollowNeighbouringCurves(t *testing.T) {
 
 	// At 2,048 tokens a straight line gives 500 µs. The neighbours take 300 there, where their line gives 250.
 	for length, want := range map[float64]float64{2048: 500 * 300 / 250, 1536: 350} {
-		if got, from, ok := s.At(Size{8, 32, 2}, length); !ok || !nearlyEqual(got, want) || from != latency.Interpolated {
+		got, from, ok := s.At(Size{8, 32, 2}, length)
+		if !ok || !nearlyEqual(got, want) || from != latency.Interpolated {
 			t.Errorf("%v tokens: %v, %v, %v, want %v", length, got, from, ok, want)
 		}
 	}
@@ -148,7 +164,8 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 	dir := t.TempDir()
 	d, g := smallDeployment(t) // 32 heads, 8 KV heads, head size 128
 	write := func(rows string) *Operators {
-		if err := os.WriteFile(filepath.Join(dir, "attention.csv"), []byte(kernelHeader+rows), 0o666); err != nil {
+		path := filepath.Join(dir, "attention.csv")
+		if err := os.WriteFile(path, []byte(kernelHeader+rows), 0o666); err != nil {
 			t.Fatal(err)
 		}
 		p, err := ReadOperators(dir, d, g)
@@ -157,7 +174,8 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 		}
 		return p
 	}
-	const prompts, sequences = "context_attention,1,1024,0,32,8,128,bfloat16,0.05\n", "generation_attention,4,1000,24,32,8,128,bfloat16,0.03\n"
+	const prompts = "context_attention,1,1024,0,32,8,128,bfloat16,0.05\n"
+	const sequences = "generation_attention,4,1000,24,32,8,128,bfloat16,0.03\n"
 
 	s := work.Sums{
 		PrefillSeqs:   1,
@@ -167,13 +185,16 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 		DecodeNew:     4,
 		DecodeContext: 4 * 1024,
 	}
-	if ms, from, ok := write(prompts + sequences).Attention(&s); !ok || !nearlyEqual(ms, 0.08) || from != latency.Exact {
+	ms, from, ok := write(prompts + sequences).Attention(&s)
+	if !ok || !nearlyEqual(ms, 0.08) || from != latency.Exact {
 		t.Errorf("%v, %v, %v", ms, from, ok)
 	}
 
 	// The second half of the prompt sees three quarters of the pairs.
-	s.PrefillNew, s.PrefillBefore, s.PrefillPairs = 512, 512, 512*512+512*513/2
-	if ms, from, ok := write(prompts + sequences).Attention(&s); !ok || ms < 0.03+0.05*0.7 || ms > 0.03+0.05*0.8 || from != latency.Interpolated {
+	s.PrefillNew, s.PrefillBefore = 512, 512
+	s.PrefillPairs = 512*512 + 512*513/2
+	ms, from, ok = write(prompts + sequences).Attention(&s)
+	if !ok || ms < 0.03+0.05*0.7 || ms > 0.03+0.05*0.8 || from != latency.Interpolated {
 		t.Errorf("%v, %v, %v", ms, from, ok)
 	}
 
@@ -181,9 +202,8 @@ func TestAttentionSumsItsKernels(t *testing.T) {
 		t.Error("prompts are priced without having been measured")
 	}
 
-	if _, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+"mla,1,1,0,1,1,1,bf16,1\n"), g); err == nil || !strings.Contains(err.Error(), `a.csv:2: op_name must be context_attention or generation_attention, but is mla`) {
-		t.Error(err)
-	}
+	_, err := ReadKernels("a.csv", strings.NewReader(kernelHeader+"mla,1,1,0,1,1,1,bf16,1\n"), g)
+	expect.Says(t, "an unknown operator", err, `a.csv:2: op_name must be context_attention or generation_attention, but is mla`)
 }
 
 func TestHeldOutKernelsDoNotLeak(t *testing.T) {

@@ -18,7 +18,8 @@ func contextParallelSetup(t testing.TB, model, gpu string, dcp int, x work.Index
 
 func TestADividedContextCostsAsMuchAsDividedRequests(t *testing.T) {
 	const name = "decode-attention"
-	ranks := mustNewModel(t, catalogueSetup(t, "kimi-k2.5", "h200-sxm", "", "vllm", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}))
+	eightRanks := work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}
+	ranks := mustNewModel(t, catalogueSetup(t, "kimi-k2.5", "h200-sxm", "", "vllm", eightRanks))
 	want := sumLinesMs(linesNamed(ranks.Explain(decodePass(4, 100000)), name))
 
 	for dcp, times := range map[int][2]float64{
@@ -26,7 +27,8 @@ func TestADividedContextCostsAsMuchAsDividedRequests(t *testing.T) {
 		1: {4, 8},
 	} {
 		m := mustNewModel(t, contextParallelSetup(t, "kimi-k2.5", "h200-sxm", dcp, work.Indexer{}))
-		if got := sumLinesMs(linesNamed(m.Explain(decodePass(32, 100000)), name)) / want; got < times[0] || got > times[1] {
+		attention := linesNamed(m.Explain(decodePass(32, 100000)), name)
+		if got := sumLinesMs(attention) / want; got < times[0] || got > times[1] {
 			t.Errorf("DCP%d: attention takes %.2f times as long as on eight ranks, want %v", dcp, got, times)
 		}
 	}
@@ -47,14 +49,16 @@ func TestOnlyLatentPromptsGatherTheirContext(t *testing.T) {
 		before          int64
 		bytes           float64 // of all layers
 	}{
-		{"kimi-k2.5", "gather-context", 5000, 61 * 5000 * 576 * 2},
-		{"kimi-k2.5", "gather-context", 0, 0},
-		{"kimi-k2.5", "gather-queries", 5000, 0},
-		{"qwen3-235b-a22b", "gather-context", 5000, 0},
-		{"qwen3-235b-a22b", "gather-queries", 5000, 94 * 2 * 100 * 2 * 8 * 128},
+		{model: "kimi-k2.5", operator: "gather-context", before: 5000, bytes: 61 * 5000 * 576 * 2},
+		{model: "kimi-k2.5", operator: "gather-context", before: 0, bytes: 0},
+		{model: "kimi-k2.5", operator: "gather-queries", before: 5000, bytes: 0},
+		{model: "qwen3-235b-a22b", operator: "gather-context", before: 5000, bytes: 0},
+		{model: "qwen3-235b-a22b", operator: "gather-queries", before: 5000, bytes: 94 * 2 * 100 * 2 * 8 * 128},
 	} {
+		m := mustNewModel(t, contextParallelSetup(t, c.model, "h200-sxm", 2, work.Indexer{}))
+
 		got := 0.0
-		for _, l := range linesNamed(mustNewModel(t, contextParallelSetup(t, c.model, "h200-sxm", 2, work.Indexer{})).Explain(prefillPass(100, c.before)), c.operator) {
+		for _, l := range linesNamed(m.Explain(prefillPass(100, c.before)), c.operator) {
 			got += l.Message
 		}
 
@@ -72,10 +76,10 @@ func TestLargePassesDivideTheIndexer(t *testing.T) {
 		tokens, before int64
 		shards         float64
 	}{
-		{1024, 120000, 8},
-		{1023, 120000, 1},
-		{2048, 0, 1},
-		{2049, 0, 8},
+		{tokens: 1024, before: 120000, shards: 8},
+		{tokens: 1023, before: 120000, shards: 1},
+		{tokens: 2048, before: 0, shards: 1},
+		{tokens: 2049, before: 0, shards: 8},
 	} {
 		p := prefillPass(c.tokens, c.before)
 		lines := m.Explain(p)

@@ -7,15 +7,16 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// Prices the passes of a busy server one by one. Every fourth pass includes a prefill chunk.
+// This prices the passes of a busy server one by one. Every fourth pass includes a prefill chunk.
 func BenchmarkPasses(b *testing.B) {
+	expertParallel := work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}
 	for _, c := range []struct {
 		name string
 		s    Setup
 	}{
 		{"dense", catalogueSetup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4))},
 		{"experts", catalogueSetup(b, "deepseek-v3", "h200-sxm", "", "sglang", work.Tensor(8))},
-		{"spread-experts", catalogueSetup(b, "deepseek-v3", "h200-sxm", "", "sglang", work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8})},
+		{"spread-experts", catalogueSetup(b, "deepseek-v3", "h200-sxm", "", "sglang", expertParallel)},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			m := mustNewModel(b, c.s)
@@ -39,7 +40,8 @@ func BenchmarkPasses(b *testing.B) {
 
 func BenchmarkDecodes(b *testing.B) {
 	m := mustNewModel(b, catalogueSetup(b, "llama-3.1-70b", "h100-sxm", "fp8", "vllm", work.Tensor(4)))
-	p, dst := decodePass(64, 700), make([]float64, 256)
+	p := decodePass(64, 700)
+	dst := make([]float64, 256)
 
 	for b.Loop() {
 		if err := m.Decodes(p, dst); err != nil {
@@ -47,5 +49,6 @@ func BenchmarkDecodes(b *testing.B) {
 		}
 	}
 
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*len(dst)), "ns/pass")
+	passes := float64(b.N * len(dst))
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/passes, "ns/pass")
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Hashes 10^5 prices over all kinds of deployment. The hash is the same on every processor
+// This hashes 10^5 prices over all kinds of deployment. The hash is the same on every processor
 // (latency/fused_test.go). Update it when a law or constant changes.
 func TestPricesHaveTheSameBitsEverywhere(t *testing.T) {
 	const want = 0x437abb6463da9f4
-	hash, random := fnv.New64a(), rand.New(rand.NewPCG(1, 2))
+	hash := fnv.New64a()
+	random := rand.New(rand.NewPCG(1, 2))
 	all := slices.DeleteFunc(representativeSetups(t), func(s Setup) bool { return s.Deployment.DividesTokens() })
 
 	for _, s := range all {

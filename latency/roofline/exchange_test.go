@@ -11,15 +11,20 @@ import (
 
 // wideEPSetup returns DeepSeek-V3 with one expert-parallel rank on each of n H100.
 func wideEPSetup(t testing.TB, engine string, n int, x work.Exchange, twoBatches bool) Setup {
-	s := catalogueSetup(t, "deepseek-v3", "h100-sxm", "", engine, work.Layout{TP: 1, DP: n, PP: 1, ExpertTP: 1, ExpertEP: n})
-	s.Deployment.Exchange, s.Deployment.Domain, s.TwoBatches = x, s.GPU.Domain, twoBatches
+	layout := work.Layout{TP: 1, DP: n, PP: 1, ExpertTP: 1, ExpertEP: n}
+	s := catalogueSetup(t, "deepseek-v3", "h100-sxm", "", engine, layout)
+	s.Deployment.Exchange = x
+	s.Deployment.Domain = s.GPU.Domain
+	s.TwoBatches = twoBatches
 	return s
 }
 
 // layerUs returns the time of an operator in one of DeepSeek-V3's expert layers.
 func layerUs(m *Model, p *latency.Pass, name string) float64 {
+	const expertLayers = 58
 	lines := m.Explain(p)
-	return lines[slices.IndexFunc(lines, func(l Line) bool { return l.Name == name })].Ms * 1000 / 58
+	i := slices.IndexFunc(lines, func(l Line) bool { return l.Name == name })
+	return lines[i].Ms * 1000 / expertLayers
 }
 
 // The figures are those of DeepEP's README for 128 tokens on each GPU and 50 GB/s between nodes.
@@ -33,7 +38,8 @@ func TestLowLatencyKernelsAgreeWithDeepEP(t *testing.T) {
 	} {
 		m := mustNewModel(t, wideEPSetup(t, "sglang", gpus, work.DeepEP, false))
 		for i, name := range []string{"dispatch", "combine"} {
-			if got := layerUs(m, decodePass(128, 100), name); math.Abs(got/want[i]-1) > 0.1 {
+			got := layerUs(m, decodePass(128, 100), name)
+			if math.Abs(got/want[i]-1) > 0.1 {
 				t.Errorf("%s over %d GPUs: %.0f µs, want %v", name, gpus, got, want[i])
 			}
 		}
@@ -46,14 +52,17 @@ func TestPromptsCrossTheNetworkOnceForEachNode(t *testing.T) {
 	}
 
 	// Nearly every token goes to the other node: 4,096 × 7,168 × 2 bytes at 45 GB/s. Half of its 8 experts are there.
-	if got := us(work.DeepEP); got != us(work.HighThroughput) || got < 1300 || got > 1500 || us(work.LowLatency) < 4*1300 {
+	got := us(work.DeepEP)
+	if got != us(work.HighThroughput) || got < 1300 || got > 1500 || us(work.LowLatency) < 4*1300 {
 		t.Errorf("%v µs, with one copy for each expert %v", got, us(work.LowLatency))
 	}
 }
 
 func TestTwoBatchesPayOnlyForLargeSteps(t *testing.T) {
 	gain := func(engine string, p *latency.Pass) float64 {
-		return mustPredictMs(t, mustNewModel(t, wideEPSetup(t, engine, 64, work.DeepEP, false)), p) / mustPredictMs(t, mustNewModel(t, wideEPSetup(t, engine, 64, work.DeepEP, true)), p)
+		oneBatch := mustNewModel(t, wideEPSetup(t, engine, 64, work.DeepEP, false))
+		twoBatches := mustNewModel(t, wideEPSetup(t, engine, 64, work.DeepEP, true))
+		return mustPredictMs(t, oneBatch, p) / mustPredictMs(t, twoBatches, p)
 	}
 
 	for _, p := range []*latency.Pass{prefillPass(16384, 0), decodePass(256, 2000)} {
@@ -74,23 +83,91 @@ func TestRanksArePaddedWhereTheEngineDoes(t *testing.T) {
 		large, next *latency.Pass
 		want        int64
 	}{
-		{"vllm", false, decodePass(64, 9), decodePass(3, 9), 64},
-		{"vllm", false, prefillPass(500, 0), decodePass(3, 9), 500}, // a piecewise graph
-		{"vllm", false, prefillPass(4000, 0), decodePass(3, 9), 3},
-		{"vllm", true, prefillPass(4000, 0), decodePass(3, 9), 3},
-		{"vllm", true, prefillPass(4000, 0), prefillPass(600, 0), 4000},
-		{"vllm-eager", false, decodePass(64, 9), decodePass(3, 9), 3},
-		{"sglang", false, prefillPass(500, 0), decodePass(3, 9), 3},
-		{"sglang", false, decodePass(600, 9), decodePass(400, 9), 600},
-		{"sglang", false, decodePass(600, 9), decodePass(3, 9), 3},
-		{"trtllm", false, prefillPass(500, 0), &latency.Pass{}, 0},
-		{"trtllm", false, decodePass(64, 9), &latency.Pass{}, 64},
+		{
+			engine:     "vllm",
+			twoBatches: false,
+			large:      decodePass(64, 9),
+			next:       decodePass(3, 9),
+			want:       64,
+		},
+		{
+			engine:     "vllm",
+			twoBatches: false,
+			large:      prefillPass(500, 0),
+			next:       decodePass(3, 9),
+			want:       500,
+		}, // a piecewise graph
+		{
+			engine:     "vllm",
+			twoBatches: false,
+			large:      prefillPass(4000, 0),
+			next:       decodePass(3, 9),
+			want:       3,
+		},
+		{
+			engine:     "vllm",
+			twoBatches: true,
+			large:      prefillPass(4000, 0),
+			next:       decodePass(3, 9),
+			want:       3,
+		},
+		{
+			engine:     "vllm",
+			twoBatches: true,
+			large:      prefillPass(4000, 0),
+			next:       prefillPass(600, 0),
+			want:       4000,
+		},
+		{
+			engine:     "vllm-eager",
+			twoBatches: false,
+			large:      decodePass(64, 9),
+			next:       decodePass(3, 9),
+			want:       3,
+		},
+		{
+			engine:     "sglang",
+			twoBatches: false,
+			large:      prefillPass(500, 0),
+			next:       decodePass(3, 9),
+			want:       3,
+		},
+		{
+			engine:     "sglang",
+			twoBatches: false,
+			large:      decodePass(600, 9),
+			next:       decodePass(400, 9),
+			want:       600,
+		},
+		{
+			engine:     "sglang",
+			twoBatches: false,
+			large:      decodePass(600, 9),
+			next:       decodePass(3, 9),
+			want:       3,
+		},
+		{
+			engine:     "trtllm",
+			twoBatches: false,
+			large:      prefillPass(500, 0),
+			next:       &latency.Pass{},
+			want:       0,
+		},
+		{
+			engine:     "trtllm",
+			twoBatches: false,
+			large:      decodePass(64, 9),
+			next:       &latency.Pass{},
+			want:       64,
+		},
 	} {
 		ranks := append(slices.Repeat([]latency.Pass{*c.next}, 7), *c.large)
 		for i := range ranks {
 			ranks[i].Padded = c.large.PrefillNew + c.large.DecodeNew
 		}
-		if got := mustNewModel(t, wideEPSetup(t, c.engine, 8, work.DeepEP, c.twoBatches)).PaddedTokens(ranks)[0]; got != c.want {
+		m := mustNewModel(t, wideEPSetup(t, c.engine, 8, work.DeepEP, c.twoBatches))
+
+		if got := m.PaddedTokens(ranks)[0]; got != c.want {
 			t.Errorf("%s, two batches %v, beside %d tokens: %d, want %d", c.engine, c.twoBatches, ranks[0].Padded, got, c.want)
 		}
 	}

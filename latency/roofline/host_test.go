@@ -29,6 +29,7 @@ func TestADenseModelPaysMoreForASequenceOnMoreGPUs(t *testing.T) {
 		expect.Near(t, c, m.Parts(p)[Sequences], want)
 
 		s.Factors[Sequences] = 3
-		expect.Near(t, "the calibration is linear", mustPredictMs(t, mustNewModel(t, s), p)-mustPredictMs(t, m, p), 2*want)
+		addedMs := mustPredictMs(t, mustNewModel(t, s), p) - mustPredictMs(t, m, p)
+		expect.Near(t, "the calibration is linear", addedMs, 2*want)
 	}
 }

@@ -17,7 +17,8 @@ func (m doubledTimeModel) Step(ranks []latency.Pass) (latency.Duration, error) {
 }
 
 func TestAnEmbeddingModelKeepsItsOwnPrices(t *testing.T) {
-	m, ranks := doubledTimeModel{mustNewModel(t, representativeSetups(t)[3])}, []latency.Pass{*decodePass(3, 900), {}}
+	m := doubledTimeModel{mustNewModel(t, representativeSetups(t)[3])}
+	ranks := []latency.Pass{*decodePass(3, 900), {}}
 
 	got, err := latency.NewPricer(m).Step(ranks, make([]latency.Duration, 2))
 
@@ -28,7 +29,8 @@ func TestAnEmbeddingModelKeepsItsOwnPrices(t *testing.T) {
 
 // drawStep returns a step in which rank i decodes seqs[i] sequences of drawn lengths.
 func drawStep(random *rand.Rand, window int64, seqs []int64, each int64, pads, prompts bool) []latency.Pass {
-	ranks, largest := make([]latency.Pass, len(seqs)), int64(0)
+	ranks := make([]latency.Pass, len(seqs))
+	var largest int64
 	for i, n := range seqs {
 		p := &ranks[i]
 		p.Window = window
@@ -53,7 +55,8 @@ func drawStep(random *rand.Rand, window int64, seqs []int64, each int64, pads, p
 func TestRememberedShapesChangeNoPrice(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for i, s := range append(representativeSetups(t), wideEPSetup(t, "vllm", 8, work.Gather, false)) {
-		for _, draft := range []latency.Draft{{}, {Method: []string{"eagle", "mtp"}[i%2], Tokens: 3}} {
+		method := []string{"eagle", "mtp"}[i%2]
+		for _, draft := range []latency.Draft{{}, {Method: method, Tokens: 3}} {
 			s.Draft = draft
 			raw, forgetful := mustNewModel(t, s), mustNewModel(t, s)
 			forgetful.shapeCache = nil
@@ -64,14 +67,16 @@ func TestRememberedShapesChangeNoPrice(t *testing.T) {
 			speedup := []float64{1, 1.7}[random.IntN(2)]
 			fast, _ := latency.Scale(raw, speedup, 1)
 			slow, _ := latency.Scale(forgetful, speedup, 1)
-			pricer, seqs := latency.NewPricer(fast), make([]int64, s.Deployment.Layout.DP)
+			pricer := latency.NewPricer(fast)
+			seqs := make([]int64, s.Deployment.Layout.DP)
 
 			for range 60 {
 				if random.IntN(2) == 0 {
 					seqs[random.IntN(len(seqs))] = random.Int64N(4) * random.Int64N(60)
 				}
 				prompts := random.IntN(5) == 0
-				ranks := drawStep(random, raw.Window(), seqs, int64(1+draft.Tokens), len(seqs) > 1 && random.IntN(8) > 0, prompts)
+				pads := len(seqs) > 1 && random.IntN(8) > 0
+				ranks := drawStep(random, raw.Window(), seqs, int64(1+draft.Tokens), pads, prompts)
 
 				checkStep(t, pricer, fast, slow, ranks, prompts)
 				for _, p := range ranks {
@@ -94,7 +99,8 @@ func checkStep(t *testing.T, pricer latency.Pricer, fast, slow latency.Model, ra
 	}
 
 	if !prompts {
-		if least := pricer.Least(ranks).Ms(); least > got.Ms() || least < got.Ms()/20 {
+		least := pricer.Least(ranks).Ms()
+		if least > got.Ms() || least < got.Ms()/20 {
 			t.Fatalf("%s: step %+v takes %v, and its bound is %v", slow.Name(), ranks, got, least)
 		}
 	}

@@ -86,7 +86,10 @@ func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
 		mixed.AddDecode(2048)
 	}
 	mixed.Sampled = 65
-	passes := []*latency.Pass{decodePass(1, 2048), decodePass(32, 2048), decodePass(128, 2048), prefillPass(2048, 0), prefillPass(2048, 30720), mixed}
+	passes := []*latency.Pass{
+		decodePass(1, 2048), decodePass(32, 2048), decodePass(128, 2048),
+		prefillPass(2048, 0), prefillPass(2048, 30720), mixed,
+	}
 	names := []string{"B1", "B32", "B128", "P2048", "P2048@30k", "mix"}
 
 	for _, c := range []struct {
@@ -105,13 +108,16 @@ func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
 		{"qwen3-30b-a3b", "", "h100-sxm", 1, []float64{6.9, 25.7, 36.0, 47}},
 		{"qwen3.6-35b-a3b", "", "h100-sxm", 2, []float64{6.0, 14.1, 22.1, 40, 43}}, // its prompts wait for launches
 	} {
-		m := mustNewModel(t, catalogueSetup(t, c.model, c.gpu, c.weights, "vllm", work.Tensor(c.tp)))
+		s := catalogueSetup(t, c.model, c.gpu, c.weights, "vllm", work.Tensor(c.tp))
+		m := mustNewModel(t, s)
+
 		for i, want := range c.want {
 			got := mustPredictMs(t, m, passes[i])
+			off := got/want - 1
 			if testing.Verbose() {
-				t.Logf("%s %s TP%d %s: %.1f ms, want %v (%+.0f %%)", c.model, c.gpu, c.tp, names[i], got, want, 100*(got/want-1))
+				t.Logf("%s %s TP%d %s: %.1f ms, want %v (%+.0f %%)", c.model, c.gpu, c.tp, names[i], got, want, 100*off)
 			}
-			if math.Abs(got/want-1) > 0.25 {
+			if math.Abs(off) > 0.25 {
 				t.Errorf("%s %s TP%d %s: %.1f ms, want %v", c.model, c.gpu, c.tp, names[i], got, want)
 			}
 		}
@@ -122,10 +128,13 @@ func TestEstimatesAgreeWithTheWorkedNumbers(t *testing.T) {
 func randomPass(t *rapid.T, window int64) *latency.Pass {
 	p := latency.Pass{Window: window}
 	for range rapid.IntRange(0, 3).Draw(t, "prompts") {
-		p.AddPrefill(rapid.Int64Range(1, 4096).Draw(t, "new"), rapid.Int64Range(0, 20000).Draw(t, "before"))
+		tokens := rapid.Int64Range(1, 4096).Draw(t, "new")
+		before := rapid.Int64Range(0, 20000).Draw(t, "before")
+		p.AddPrefill(tokens, before)
 	}
 
-	n, context := rapid.Int64Range(0, 300).Draw(t, "decodes"), rapid.Int64Range(1, 9000).Draw(t, "context")
+	n := rapid.Int64Range(0, 300).Draw(t, "decodes")
+	context := rapid.Int64Range(1, 9000).Draw(t, "context")
 	for range n {
 		p.AddDecode(context)
 	}
@@ -136,9 +145,10 @@ func randomPass(t *rapid.T, window int64) *latency.Pass {
 // representativeSetups covers each kind of layer and layout.
 func representativeSetups(t testing.TB) []Setup {
 	expertParallel := work.Layout{TP: 1, DP: 8, PP: 1, ExpertTP: 1, ExpertEP: 8}
+	twoStages := work.Layout{TP: 4, DP: 1, PP: 2, ExpertTP: 4, ExpertEP: 1}
 	return []Setup{
 		catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "vllm", work.Sole()),
-		catalogueSetup(t, "llama-3.1-70b", "b200-sxm", "fp8", "trtllm", work.Layout{TP: 4, DP: 1, PP: 2, ExpertTP: 4, ExpertEP: 1}),
+		catalogueSetup(t, "llama-3.1-70b", "b200-sxm", "fp8", "trtllm", twoStages),
 		catalogueSetup(t, "qwen3-30b-a3b", "a100-sxm-80", "", "plain", work.Sole()),
 		catalogueSetup(t, "deepseek-v3.2", "h200-sxm", "", "sglang", expertParallel),
 		catalogueSetup(t, "qwen3.5-397b-a17b", "b200-sxm", "nvfp4", "sglang", work.Tensor(4)),
@@ -241,7 +251,7 @@ func TestTimeIsMonotonic(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := randomPass(t, m.Window())
-		at := mustPredictMs(t, m, p)
+		baseMs := mustPredictMs(t, m, p)
 
 		more := *p
 		switch rapid.IntRange(0, 4).Draw(t, "change") {
@@ -259,7 +269,9 @@ func TestTimeIsMonotonic(t *testing.T) {
 			m, err = New(slow)
 		case 4:
 			slow := s
-			slow.GPU.BF16, slow.GPU.FP8, slow.GPU.FP4 = 0.9*s.GPU.BF16, 0.9*s.GPU.FP8, 0.9*s.GPU.FP4
+			slow.GPU.BF16 *= 0.9
+			slow.GPU.FP8 *= 0.9
+			slow.GPU.FP4 *= 0.9
 			m, err = New(slow)
 		}
 		if err != nil {
@@ -267,8 +279,9 @@ func TestTimeIsMonotonic(t *testing.T) {
 		}
 
 		// Adding a prompt disables the CUDA graph, so the decodes are no longer padded.
-		if got := mustPredictMs(t, m, &more); got < at*(1-1e-12) && (p.PrefillNew > 0 || more.PrefillNew == 0) {
-			t.Fatalf("%s: %v ms for %+v, %v for %+v", m.Name(), at, p, got, more)
+		keepsPadding := p.PrefillNew > 0 || more.PrefillNew == 0
+		if got := mustPredictMs(t, m, &more); got < baseMs*(1-1e-12) && keepsPadding {
+			t.Fatalf("%s: %v ms for %+v, %v for %+v", m.Name(), baseMs, p, got, more)
 		}
 	})
 }
@@ -313,19 +326,25 @@ func TestMixedPassesLieBetweenTheirParts(t *testing.T) {
 	unpacked := mustNewModel(t, s)
 
 	rapid.Check(t, func(t *rapid.T) {
-		n, x := rapid.Int64Range(16, 4000).Draw(t, "new"), rapid.Int64Range(0, 9000).Draw(t, "before")
-		b, k := rapid.Int64Range(1, 200).Draw(t, "decodes"), rapid.Int64Range(1, 9000).Draw(t, "context")
-		pre, dec, mixed := prefillPass(n, x), decodePass(b, k), prefillPass(n, x)
-		for range b {
-			mixed.AddDecode(k)
+		tokens := rapid.Int64Range(16, 4000).Draw(t, "new")
+		before := rapid.Int64Range(0, 9000).Draw(t, "before")
+		batch := rapid.Int64Range(1, 200).Draw(t, "decodes")
+		context := rapid.Int64Range(1, 9000).Draw(t, "context")
+		decodes := decodePass(batch, context)
+		mixed := prefillPass(tokens, before)
+		for range batch {
+			mixed.AddDecode(context)
 		}
-		mixed.Sampled = b + 1
+		mixed.Sampled = batch + 1
 
-		low, high, got := mustPredictMs(t, split, pre), mustPredictMs(t, split, dec), mustPredictMs(t, split, mixed)
-		if got < max(low, high) || got > low+high {
-			t.Fatalf("prefill %v, decode %v, mixed %v ms", low, high, got)
+		prefillMs := mustPredictMs(t, split, prefillPass(tokens, before))
+		decodeMs := mustPredictMs(t, split, decodes)
+		mixedMs := mustPredictMs(t, split, mixed)
+
+		if mixedMs < max(prefillMs, decodeMs) || mixedMs > prefillMs+decodeMs {
+			t.Fatalf("prefill %v, decode %v, mixed %v ms", prefillMs, decodeMs, mixedMs)
 		}
-		if mustPredictMs(t, unpacked, mixed) < got || mustPredictMs(t, unpacked, dec) != high {
+		if mustPredictMs(t, unpacked, mixed) < mixedMs || mustPredictMs(t, unpacked, decodes) != decodeMs {
 			t.Fatal("UnpackedDecode sped up a mixed pass or changed a decode-only pass")
 		}
 	})
@@ -342,7 +361,9 @@ func TestAnEngineCanUnpackTheDecodesOfADeployment(t *testing.T) {
 	byDeployment := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	byDeployment.Deployment.UnpackedDecode = true
 
-	expect.Near(t, "a mixed pass", mustPredictMs(t, mustNewModel(t, byEngine), mixed), mustPredictMs(t, mustNewModel(t, byDeployment), mixed))
+	got := mustPredictMs(t, mustNewModel(t, byEngine), mixed)
+	want := mustPredictMs(t, mustNewModel(t, byDeployment), mixed)
+	expect.Near(t, "a mixed pass", got, want)
 	expect.Equal(t, "the caller's deployment", byEngine.Deployment.UnpackedDecode, false)
 }
 
@@ -353,29 +374,33 @@ func TestMemoisationDoesNotChangePrices(t *testing.T) {
 			mustPredictMs(t, used, decodePass(n, 100))
 		}
 
-		if a, b := mustPredictMs(t, used, decodePass(66, 900)), mustPredictMs(t, fresh, decodePass(66, 900)); a != b {
-			t.Errorf("%s: %v and %v", used.Name(), a, b)
-		}
+		got := mustPredictMs(t, used, decodePass(66, 900))
+		want := mustPredictMs(t, fresh, decodePass(66, 900))
+		expect.Equal(t, used.Name(), got, want)
 	}
 }
 
 func TestPricesDoNotAllocate(t *testing.T) {
 	for _, s := range representativeSetups(t) {
-		m, mixed, dst := mustNewModel(t, s), prefillPass(512, 100), make([]float64, 16)
+		m := mustNewModel(t, s)
+		dst := make([]float64, 16)
+		mixed := prefillPass(512, 100)
 		mixed.AddDecode(700)
 
 		mustPredictMs(t, m, mixed)
 		mustPredictMs(t, m, decodePass(40, 700))
 		p := decodePass(40, 700)
 
-		if n := testing.AllocsPerRun(10, func() {
+		n := testing.AllocsPerRun(10, func() {
 			if _, err := m.Cost(mixed); err != nil {
 				t.Fatal(err)
 			}
 			if err := m.Decodes(p, dst); err != nil {
 				t.Fatal(err)
 			}
-		}); n != 0 {
+		})
+
+		if n != 0 {
 			t.Errorf("%s: %v allocations", m.Name(), n)
 		}
 	}
@@ -396,7 +421,9 @@ func TestSharesAreThoseOfTheLines(t *testing.T) {
 		}
 
 		got := m.Shares(p)
-		if borrowed := latency.Borrowed.String(); math.Abs(got.Fractions()[borrowed]-want.Fractions()[borrowed]) > 1e-6 {
+
+		borrowed := latency.Borrowed.String()
+		if math.Abs(got.Fractions()[borrowed]-want.Fractions()[borrowed]) > 1e-6 {
 			t.Fatalf("%s: %v, want %v", m.Name(), got, want)
 		}
 	})

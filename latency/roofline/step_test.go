@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/work"
 )
@@ -19,8 +20,10 @@ func stepMs(t *testing.T, m latency.Model, ranks ...latency.Pass) float64 {
 }
 
 func TestRanksShareTheirExperts(t *testing.T) {
-	m, busy := mustNewModel(t, representativeSetups(t)[3]), prefillPass(2048, 0)
+	m := mustNewModel(t, representativeSetups(t)[3])
+	busy := prefillPass(2048, 0)
 	all := stepMs(t, m, slices.Repeat([]latency.Pass{*busy}, 8)...)
+	expect.Equal(t, "8 busy ranks", all, mustPredictMs(t, m, busy))
 
 	ranks := make([]latency.Pass, 8)
 	ranks[5] = *busy
@@ -31,8 +34,9 @@ func TestRanksShareTheirExperts(t *testing.T) {
 	for _, l := range lines {
 		sum += l.Ms
 	}
-	if all != mustPredictMs(t, m, busy) || one > 0.9*all || slowest != 5 || math.Abs(sum/one-1) > 1e-9 {
-		t.Errorf("8 busy ranks %v ms, one %v (rank %d, lines %v)", all, one, slowest, sum)
+	expect.Equal(t, "the slowest rank", slowest, 5)
+	if one > 0.9*all || math.Abs(sum/one-1) > 1e-9 {
+		t.Errorf("8 busy ranks %v ms, one %v (lines %v)", all, one, sum)
 	}
 }
 
@@ -43,11 +47,12 @@ func TestStepDecodesEqualStep(t *testing.T) {
 		latency.Polynomial{},
 	} {
 		m, err := latency.Scale(raw, 1.7, 3)
-		ranks, dst := []latency.Pass{*decodePass(3, 900), {}, *decodePass(40, 60), {}}, make([]float64, 30)
+		expect.NoError(t, err)
+		ranks := []latency.Pass{*decodePass(3, 900), {}, *decodePass(40, 60), {}}
 		ranks[0].PoolTokens, ranks[2].PoolTokens = 9000, 9000
-		if err != nil || latency.StepDecodes(m, ranks, dst) != nil {
-			t.Fatal(err)
-		}
+
+		dst := make([]float64, 30)
+		expect.NoError(t, latency.StepDecodes(m, ranks, dst))
 
 		for i, got := range dst {
 			if want := stepMs(t, m, ranks...); got != want {
@@ -62,7 +67,8 @@ func TestStepDecodesEqualStep(t *testing.T) {
 
 func TestAStretchPricesThePaddingOfIdleRanks(t *testing.T) {
 	m := mustNewModel(t, wideEPSetup(t, "vllm", 8, work.Gather, false))
-	ranks, got := []latency.Pass{{}, {}, {Padded: 64}, {Padded: 64}}, make([]float64, 1)
+	ranks := []latency.Pass{{}, {}, {Padded: 64}, {Padded: 64}}
+	got := make([]float64, 1)
 
 	err := m.StepDecodes(ranks, got)
 
@@ -73,14 +79,19 @@ func TestAStretchPricesThePaddingOfIdleRanks(t *testing.T) {
 
 // Drafts cost as much as other tokens, but share one read of the context.
 func TestVerifiedDraftsAreTokens(t *testing.T) {
-	m, verify := mustNewModel(t, representativeSetups(t)[0]), latency.Pass{Sampled: 64}
+	m := mustNewModel(t, representativeSetups(t)[0])
+	verify := latency.Pass{Sampled: 64}
 	for range 64 {
 		verify.AddVerify(4, 4000)
 	}
 
-	got, few, many := m.Parts(&verify), m.Parts(decodePass(64, 4000)), m.Parts(decodePass(256, 4000))
+	got := m.Parts(&verify)
+	few := m.Parts(decodePass(64, 4000))
+	many := m.Parts(decodePass(256, 4000))
 
-	if got[Compute] != many[Compute] || got[Head] != many[Head] || got[Decode] <= few[Decode] || got[Decode] > 1.1*few[Decode] {
+	expect.Equal(t, "compute", got[Compute], many[Compute])
+	expect.Equal(t, "the head", got[Head], many[Head])
+	if got[Decode] <= few[Decode] || got[Decode] > 1.1*few[Decode] {
 		t.Errorf("%v\n64 decodes %v\n256 decodes %v", got, few, many)
 	}
 }

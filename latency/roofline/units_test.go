@@ -22,8 +22,14 @@ func TestPresetsAreWrittenInMicroseconds(t *testing.T) {
 	expect.NoError(t, err)
 
 	e := list[0]
-	expect.Same(t, "ms", []float64{e.StepMs, e.SequenceMs, e.EagerMs, e.LaunchMs, e.SchedulerMs, e.SchedulerSequenceMs, e.DraftMs, e.PromptTokenMs},
-		"[0.1 0.2 0.3 0.4 0.5 0.6 0.7 0.8]")
+	expect.Equal(t, "step", e.StepMs, 0.1)
+	expect.Equal(t, "sequence", e.SequenceMs, 0.2)
+	expect.Equal(t, "eager", e.EagerMs, 0.3)
+	expect.Equal(t, "launch", e.LaunchMs, 0.4)
+	expect.Equal(t, "scheduler", e.SchedulerMs, 0.5)
+	expect.Equal(t, "scheduler per sequence", e.SchedulerSequenceMs, 0.6)
+	expect.Equal(t, "draft", e.DraftMs, 0.7)
+	expect.Equal(t, "prompt token", e.PromptTokenMs, 0.8)
 }
 
 func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
@@ -35,9 +41,11 @@ func TestAnExpertInHostMemoryIsReadAtTheHostsBandwidth(t *testing.T) {
 	for i := range all {
 		all[i] = i
 	}
-	x := work.Mixture{Layers: 48, Experts: 128, TopK: 8}
-	even := slices.Repeat([][]float64{slices.Repeat([]float64{8.0 / 128}, 128)}, 48)
-	p, err := x.Place([]work.LayerPlacement{{Ranks: [][]int{all}, Host: all}}, 1, &latency.RoutingProfile{Prefill: even, Decode: even})
+	mixture := work.Mixture{Layers: 48, Experts: 128, TopK: 8}
+	evenLayer := slices.Repeat([]float64{8.0 / 128}, 128)
+	even := slices.Repeat([][]float64{evenLayer}, 48)
+	allInHost := []work.LayerPlacement{{Ranks: [][]int{all}, Host: all}}
+	p, err := mixture.Place(allInHost, 1, &latency.RoutingProfile{Prefill: even, Decode: even})
 	expect.NoError(t, err)
 	m.deployment.Placement = p
 
@@ -60,7 +68,8 @@ func (measuredTable) Attention(s *work.Sums) (float64, latency.Provenance, bool)
 func TestMeasuredOperatorsTakeThePlaceOfLaws(t *testing.T) {
 	s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 	s.Measured = measuredTable{}
-	m, p := mustNewModel(t, s), decodePass(2, 500)
+	m := mustNewModel(t, s)
+	p := decodePass(2, 500)
 
 	// A layer takes 4 × 2 ms for its GEMMs, and 1 ms for the 1,000 tokens of context.
 	shares := m.Shares(p)
@@ -72,7 +81,8 @@ func TestMeasuredOperatorsTakeThePlaceOfLaws(t *testing.T) {
 	expect.Near(t, "two passes later", later[2]-later[0], 32*0.004)
 
 	_, name := m.Unmeasured([]latency.Pass{*p})
-	expect.Same(t, "left to laws", fmt.Sprint(m.WithoutTable(p), name), "[head]head")
+	expect.Same(t, "left to laws", m.WithoutTable(p), "[head]")
+	expect.Equal(t, "the unmeasured operator", name, "head")
 	expect.Says(t, "described", m.Name()+m.Predicts(), "table, else roofline*measured operators and")
 
 	s = catalogueSetup(t, "qwen3-30b-a3b", "h100-sxm", "", "plain", work.Sole())
@@ -85,10 +95,12 @@ func TestDraftsAddThePassesOfTheirModel(t *testing.T) {
 		s := catalogueSetup(t, "llama-3.1-8b", "h100-sxm", "", "plain", work.Sole())
 		withoutMs := mustPredictMs(t, mustNewModel(t, s), decodePass(2, 500))
 		s.Draft = latency.Draft{Method: method, Tokens: 3}
-		m, p := mustNewModel(t, s), decodePass(2, 500)
+		m := mustNewModel(t, s)
+		p := decodePass(2, 500)
 
 		// The draft model is priced as a deployment of its own.
-		s.Deployment, s.Draft = s.Deployment.Drafter(s.Draft), latency.Draft{}
+		s.Deployment = s.Deployment.Drafter(s.Draft)
+		s.Draft = latency.Draft{}
 		draftMs := 3 * mustPredictMs(t, mustNewModel(t, s), p)
 		if method == "dflash" {
 			block := *p
@@ -131,7 +143,11 @@ func TestGraphsHaveTheirCapturedSizes(t *testing.T) {
 		expect.Same(t, n, e.padToGraphSize(n), want)
 	}
 
-	expect.Same(t, "with prompts", []int{e.promptGraphTokens(nil), e.promptGraphTokens(new(9)), e.promptGraphTokens(new(999)), new(Engine).promptGraphTokens(new(999)), new(Engine).promptGraphTokens(nil)}, []int{300, 9, 300, 999, 0})
+	expect.Equal(t, "prompts in piecewise graphs", e.promptGraphTokens(nil), 300)
+	expect.Equal(t, "a lower limit", e.promptGraphTokens(new(9)), 9)
+	expect.Equal(t, "a higher limit", e.promptGraphTokens(new(999)), 300)
+	expect.Equal(t, "a limit without piecewise graphs", new(Engine).promptGraphTokens(new(999)), 999)
+	expect.Equal(t, "neither", new(Engine).promptGraphTokens(nil), 0)
 
 	for generation, want := range map[string]string{"blackwell": "2.00 0.30", "hopper": "2.60 0.39"} {
 		f := Tokenizing(&Engine{PromptTokenMs: 0.002}, &hardware.GPU{Generation: generation})
@@ -157,7 +173,8 @@ func TestKernelsFollowTheEngineAndItsVersion(t *testing.T) {
 
 	// Tiles of 16 tokens read the weights again. From 256 tokens on, they are written and read in BF16.
 	for tokens, want := range map[float64]float64{16: 1, 17: 2, 255: 16, 256: 9} {
-		expect.Near(t, tokens, awqTiled.trafficFactor(&work.Op{Format: precision.INT4, Weights: 50, Shape: work.Shape{M: tokens, N: 10, K: 10}}), want)
+		op := work.Op{Format: precision.INT4, Weights: 50, Shape: work.Shape{M: tokens, N: 10, K: 10}}
+		expect.Near(t, tokens, awqTiled.trafficFactor(&op), want)
 	}
 }
 
@@ -170,7 +187,10 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 		floors := s.Floors()
 		expect.Same(t, what, s.Ceilings()[Memory], ceiling)
 		for _, g := range []Group{Compute, Memory, Context, Decode} {
-			expect.Same(t, what+" "+g.String(), 0.2 < floors[g] && floors[g] <= 1 && floors[g] <= s.Factors[g] && s.Factors[g] <= ceiling, true)
+			floor, factor := floors[g], s.Factors[g]
+			label := what + " " + g.String()
+			expect.Equal(t, label+": a plausible floor", 0.2 < floor && floor <= 1, true)
+			expect.Equal(t, label+": a factor within its bounds", floor <= factor && factor <= ceiling, true)
 		}
 		expect.Says(t, what, mustNewModel(t, s).Predicts(), "calibrated on served runs*ms in front of the engine")
 	}
@@ -181,33 +201,42 @@ func TestCalibrationStaysBetweenTheBestKernelsAndItsCeilings(t *testing.T) {
 	expect.Near(t, "the floor of reads", s.Floors()[Memory], min(law.Memory/0.97, maxFloor))
 
 	s.Weigh(nil, s.Scope())
-	expect.Same(t, "without terms", fmt.Sprint(s.Factors[Compute], s.FrontMs), fmt.Sprint(1, FrontMs))
+	expect.Equal(t, "a factor without terms", s.Factors[Compute], 1)
+	expect.Equal(t, "the front end without terms", s.FrontMs, FrontMs)
 
 	s = catalogueSetup(t, "llama-3.1-8b", "h20", "", "vllm", work.Sole())
 	s.adaptToH20()
 	floor := s.Floors()[Compute]
-	expect.Same(t, "the H20 loses a quarter as much", fmt.Sprintf("%.2f", (s.Factors[Compute]-floor)/(1-floor)), "0.25")
+	loss := (s.Factors[Compute] - floor) / (1 - floor)
+	expect.Same(t, "the H20 loses a quarter as much", fmt.Sprintf("%.2f", loss), "0.25")
 
 	for engine, want := range map[string]bool{"vllm": true, "plain": false, "unknown": false} {
 		c, ok := Common(engine, false)
-		expect.Same(t, engine, []bool{ok, c.Borrowed, c.Runs > 0}, []bool{want, want, want})
+		expect.Equal(t, engine+": found", ok, want)
+		expect.Equal(t, engine+": borrowed", c.Borrowed, want)
+		expect.Equal(t, engine+": has runs", c.Runs > 0, want)
 	}
 }
 
 func TestADeploymentIsDescribedByWhatMayNotHaveBeenMeasured(t *testing.T) {
 	s := catalogueSetup(t, "deepseek-v3.2", "h200-sxm", "", "vllm", work.Tensor(8))
-	expect.Same(t, "sparse", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Sparse, calibration.Tensor))
+	expect.Equal(t, "sparse traits", s.Describe(0).Traits, calibration.Sparse)
+	expect.Equal(t, "8 GPUs", s.layoutKind(), calibration.Tensor)
 
 	l := work.Tensor(16)
 	l.DCP = 2
 	s = catalogueSetup(t, "llama-3.1-70b", "h200-sxm", "", "vllm", l)
 	s.Draft.Tokens = 1
-	expect.Same(t, "divided", fmt.Sprint(s.Describe(0).Traits, s.layoutKind()), fmt.Sprint(calibration.Speculative|calibration.DividedContext, calibration.MultiNode))
+	expect.Equal(t, "divided traits", s.Describe(0).Traits, calibration.Speculative|calibration.DividedContext)
+	expect.Equal(t, "16 GPUs", s.layoutKind(), calibration.MultiNode)
 }
 
 func TestConvertingWeightsSlowsLargeProductsOnTheA100(t *testing.T) {
 	// Each case has the least and the most time, as a multiple of bf16's.
-	slower4, slower8, same := [2]float64{1.25, 1.45}, [2]float64{1.45, 1.75}, [2]float64{0.98, 1}
+	slower4 := [2]float64{1.25, 1.45}
+	slower8 := [2]float64{1.45, 1.75}
+	same := [2]float64{0.98, 1}
+
 	for what, want := range map[string][2]float64{
 		"a100 int4 vllm marlin": slower4, "a100 nvfp4 sglang marlin": slower4,
 		"a100 fp8-block vllm marlin": slower8, "a800 int8 vllm marlin": slower8,

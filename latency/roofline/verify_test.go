@@ -28,7 +28,8 @@ func TestAnUnsplitVerificationGrowsWithItsLongestContextOnEveryRoute(t *testing.
 		ms := mustPredictMs(t, m, p)
 
 		const layers, headSize = 32, 128
-		expect.Near(t, "10,000 more keys", ms-mustPredictMs(t, m, verifyPass(30000)), 1.2*layers*headSize*10000*0.34e-6/float64(max(1, l.DCP)))
+		addedMs := ms - mustPredictMs(t, m, verifyPass(30000))
+		expect.Near(t, "10,000 more keys", addedMs, 1.2*layers*headSize*10000*0.34e-6/float64(max(1, l.DCP)))
 		expect.Near(t, "itemised", sumLinesMs(m.Explain(p)), ms)
 
 		bulk := []float64{0}
@@ -37,7 +38,8 @@ func TestAnUnsplitVerificationGrowsWithItsLongestContextOnEveryRoute(t *testing.
 
 		plain := decodePass(1, 40000)
 		s.Engine.Name = "sglang"
-		expect.Near(t, "without drafts", mustPredictMs(t, m, plain), mustPredictMs(t, mustNewModel(t, s), plain))
+		sglang := mustNewModel(t, s)
+		expect.Near(t, "without drafts", mustPredictMs(t, m, plain), mustPredictMs(t, sglang, plain))
 		expect.Near(t, "itemised without drafts", sumLinesMs(m.Explain(plain)), mustPredictMs(t, m, plain))
 	}
 }

@@ -3,9 +3,9 @@ package work_test
 import (
 	"math"
 	"slices"
-	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/work"
 )
@@ -46,20 +46,24 @@ func slowestRank(p *work.Placement, prefill, decode int64, cost func(work.Load) 
 
 func within5Percent(t *testing.T, what string, got, want float64) {
 	t.Helper()
-	if t.Logf("%s: %.4g, published %v", what, got, want); math.Abs(got/want-1) > 0.05 {
+	t.Logf("%s: %.4g, published %v", what, got, want)
+	if math.Abs(got/want-1) > 0.05 {
 		t.Fail()
 	}
 }
 
 func TestPublishedDistinctExperts(t *testing.T) {
-	text, random := mustPlaceExperts(t, latency.Experts{}, 1, realTokens, realTokens), mustPlaceExperts(t, latency.Experts{}, 1, realTokens, randomTokens)
+	text := mustPlaceExperts(t, latency.Experts{}, 1, realTokens, realTokens)
+	random := mustPlaceExperts(t, latency.Experts{}, 1, realTokens, randomTokens)
 	distinct := func(l work.Load) float64 { return l.Distinct }
 	within5Percent(t, "real tokens", slowestRank(text, 0, 32, distinct), 117.27)
 	within5Percent(t, "random tokens", slowestRank(random, 0, 32, distinct), 94.53)
 
 	const fixed = 20 // fixed kernel time, in units of one expert read
 	for batch, want := range map[int64]float64{1: 1, 2: 1, 4: 1, 16: 0.91, 32: 0.84} {
-		within5Percent(t, "decode", (fixed+slowestRank(random, 0, batch, distinct))/(fixed+slowestRank(text, 0, batch, distinct)), want)
+		randomCost := fixed + slowestRank(random, 0, batch, distinct)
+		textCost := fixed + slowestRank(text, 0, batch, distinct)
+		within5Percent(t, "decode", randomCost/textCost, want)
 	}
 }
 
@@ -68,8 +72,10 @@ func TestPublishedDistinctExperts(t *testing.T) {
 func TestPublishedBusiestRank(t *testing.T) {
 	const prompt, slope = 1000, 2.21
 	withShare := func(first float64) float64 {
-		row := append(slices.Repeat([]float64{first}, 128), slices.Repeat([]float64{1 - first}, 128)...)
-		p := mustPlaceExperts(t, latency.Experts{}, 2, realTokens, &latency.RoutingProfile{Prefill: [][]float64{row}})
+		row := slices.Repeat([]float64{first}, 128)
+		row = append(row, slices.Repeat([]float64{1 - first}, 128)...)
+		profile := &latency.RoutingProfile{Prefill: [][]float64{row}}
+		p := mustPlaceExperts(t, latency.Experts{}, 2, realTokens, profile)
 		return slowestRank(p, 32*prompt, 0, func(l work.Load) float64 {
 			return 1 + slope*l.Pairs/(8*prompt)
 		})
@@ -80,14 +86,17 @@ func TestPublishedBusiestRank(t *testing.T) {
 
 func TestPublishedExpertsInHostMemory(t *testing.T) {
 	cost := func(l work.Load) float64 { return 4 + l.Host + (l.Distinct-l.Host)/55 } // in reads over PCIe 5
-	half, unrelated := latency.Experts{InHost: 128}, qwenExperts.Curve(work.Uniform)
-	text, random := mustPlaceExperts(t, half, 1, unrelated, realTokens), mustPlaceExperts(t, half, 1, unrelated, randomTokens)
+	half := latency.Experts{InHost: 128}
+	unrelated := qwenExperts.Curve(work.Uniform)
+	text := mustPlaceExperts(t, half, 1, unrelated, realTokens)
+	random := mustPlaceExperts(t, half, 1, unrelated, randomTokens)
 
 	for batch, want := range map[int64]float64{1: 1, 16: 0.90, 32: 0.82} {
 		within5Percent(t, "decode", slowestRank(random, 0, batch, cost)/slowestRank(text, 0, batch, cost), want)
 	}
 
-	text, random = mustPlaceExperts(t, half, 1, randomTokens, realTokens), mustPlaceExperts(t, half, 1, randomTokens, randomTokens)
+	text = mustPlaceExperts(t, half, 1, randomTokens, realTokens)
+	random = mustPlaceExperts(t, half, 1, randomTokens, randomTokens)
 	ratio := func(tokens int64) float64 {
 		return slowestRank(random, tokens, 0, cost) / slowestRank(text, tokens, 0, cost)
 	}
@@ -104,7 +113,8 @@ func TestBalancingAndCopiesRelieveTheBusiestRank(t *testing.T) {
 		{Placement: "balanced"},
 		{Placement: "balanced", Redundant: 64},
 	} {
-		pairs := slowestRank(mustPlaceExperts(t, e, 32, randomTokens, randomTokens), 1000, 1000, func(l work.Load) float64 { return l.Pairs })
+		placement := mustPlaceExperts(t, e, 32, randomTokens, randomTokens)
+		pairs := slowestRank(placement, 1000, 1000, func(l work.Load) float64 { return l.Pairs })
 		if pairs >= last || pairs < 2000*8/32 {
 			t.Errorf("%+v: %v pairs after %v", e, pairs, last)
 		}
@@ -113,15 +123,21 @@ func TestBalancingAndCopiesRelieveTheBusiestRank(t *testing.T) {
 }
 
 func TestRecordedAndEstimatedRoutingAddUp(t *testing.T) {
-	x, even := work.Mixture{Layers: 1, Experts: 4, TopK: 2}, [][]float64{{0.5, 0.5, 0.5, 0.5}}
+	mixture := work.Mixture{Layers: 1, Experts: 4, TopK: 2}
+	even := [][]float64{{0.5, 0.5, 0.5, 0.5}}
 	shares := &latency.RoutingProfile{Prefill: even, Decode: even}
-	p, err := x.Place([]work.LayerPlacement{{Ranks: [][]int{{0, 1}, {0, 2, 3}}, Host: []int{3}}}, 2, shares)
+	layer := work.LayerPlacement{Ranks: [][]int{{0, 1}, {0, 2, 3}}, Host: []int{3}}
+	p, err := mixture.Place([]work.LayerPlacement{layer}, 2, shares)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	for unrouted, want := range [][]work.Load{{{2, 1.75, 0}, {2, 1.75, 1}}, {{2.75, 1.8125, 0}, {3.25, 2.3125, 1}}} {
-		p.Loads(0, int64(unrouted), []int32{2, 1, 0, 1}, func(got []work.Load) {
+	recorded := []int32{2, 1, 0, 1}
+	for unrouted, want := range [][]work.Load{
+		0: {{Pairs: 2, Distinct: 1.75}, {Pairs: 2, Distinct: 1.75, Host: 1}},
+		1: {{Pairs: 2.75, Distinct: 1.8125}, {Pairs: 3.25, Distinct: 2.3125, Host: 1}},
+	} {
+		p.Loads(0, int64(unrouted), recorded, func(got []work.Load) {
 			if !slices.Equal(got, want) {
 				t.Errorf("%d tokens without recorded experts: %v, want %v", unrouted, got, want)
 			}
@@ -133,8 +149,7 @@ func TestRecordedAndEstimatedRoutingAddUp(t *testing.T) {
 		"from 0 to 3, but is 4":              {{0, 1}, {2, 3, 4}},
 		"expert_parallel_size, 2, but has 1": {{0, 1, 2, 3}},
 	} {
-		if _, err := x.Place([]work.LayerPlacement{{Ranks: ranks}}, 2, shares); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v: %v, want %s", ranks, err, want)
-		}
+		_, err := mixture.Place([]work.LayerPlacement{{Ranks: ranks}}, 2, shares)
+		expect.Says(t, ranks, err, want)
 	}
 }

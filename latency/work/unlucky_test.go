@@ -18,8 +18,10 @@ func TestTheUnluckyRankExceedsTheMeanButHasNoMoreExpertsThanItHolds(t *testing.T
 		{Pairs: 10, Distinct: 1, Host: 1},
 		{Pairs: 22, Distinct: 3, Host: 2},
 	})
-	expect.Same(t, "from the means", got, Load{stragglerCount(16, 0.5, math.Inf(1)), stragglerCount(2, 0.5, 4), 1.5})
+	want := Load{Pairs: stragglerCount(16, 0.5, math.Inf(1)), Distinct: stragglerCount(2, 0.5, 4), Host: 1.5}
+	expect.Same(t, "from the means", got, want)
 	expect.Same(t, "above them", got.Pairs > 16 && got.Distinct > 2, true)
 
-	expect.Near(t, "all experts", d.Unlucky([]Load{{Distinct: 4}, {Distinct: 4}}).Distinct, 4)
+	got = d.Unlucky([]Load{{Distinct: 4}, {Distinct: 4}})
+	expect.Near(t, "all experts", got.Distinct, 4)
 }

@@ -50,7 +50,8 @@ func totalsByOpKind(d *Deployment, p latency.Pass) (map[string]opTotals, float64
 		"context-attention": "prefill", "decode-attention": "decode", "head": "head",
 	}
 
-	got, message := map[string]opTotals{}, 0.0
+	got := map[string]opTotals{}
+	message := 0.0
 	for _, o := range d.Ops(&s, nil) {
 		if o.Class == AllReduce {
 			message += float64(o.Times) * o.Message
@@ -128,9 +129,11 @@ func TestWorkMatchesWorkedExamples(t *testing.T) {
 		got, message := totalsByOpKind(catalogueDeployment(t, c.model, c.layout), c.pass)
 
 		for column, want := range c.want {
-			g := got[column]
-			if !equalToFourDigits(g.flops/1e9, want.flops) && math.Abs(g.flops/1e9-want.flops) > 0.06 || math.Abs(g.bytes/1e9/want.bytes-1) > 2e-3 {
-				t.Errorf("%s %s, %s: %.5g GFLOP, %.5g GB, want %v", c.model, c.layout, column, g.flops/1e9, g.bytes/1e9, want)
+			gflop := got[column].flops / 1e9
+			gb := got[column].bytes / 1e9
+			wrongFLOPs := !equalToFourDigits(gflop, want.flops) && math.Abs(gflop-want.flops) > 0.06
+			if wrongFLOPs || math.Abs(gb/want.bytes-1) > 2e-3 {
+				t.Errorf("%s %s, %s: %.5g GFLOP, %.5g GB, want %v", c.model, c.layout, column, gflop, gb, want)
 			}
 		}
 		if !equalToFourDigits(message/1e6, c.messageMB) {
@@ -166,26 +169,28 @@ func TestDistinctExpertsMatchReferenceValues(t *testing.T) {
 // D(1) = k, D(∞) = E, and popularities are probabilities that sum to k.
 func TestDistinctExpertsStartAtTopKAndEndAtAll(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		e := rapid.IntRange(2, 300).Draw(t, "experts")
-		k := rapid.IntRange(1, e).Draw(t, "top k")
+		experts := rapid.IntRange(2, 300).Draw(t, "experts")
+		topK := rapid.IntRange(1, experts).Draw(t, "top k")
 		a := rapid.Float64Range(0, 20).Draw(t, "a")
 
 		sum := 0.0
-		for _, p := range popularityCurve(e, k, a) {
+		for _, p := range popularityCurve(experts, topK, a) {
 			if p < 0 || p > 1+1e-12 {
 				t.Fatalf("probability %v", p)
 			}
 			sum += p
 		}
 
-		d := newDistinctTable(e, k, a)
-		if math.Abs(sum-float64(k)) > 1e-9*float64(k) || math.Abs(d.interpolate(1)-float64(k)) > 1e-9*float64(k) {
-			t.Fatalf("Σπ = %v, D(1) = %v, want %d", sum, d.interpolate(1), k)
+		d := newDistinctTable(experts, topK, a)
+		want := float64(topK)
+		if math.Abs(sum-want) > 1e-9*want || math.Abs(d.interpolate(1)-want) > 1e-9*want {
+			t.Fatalf("Σπ = %v, D(1) = %v, want %d", sum, d.interpolate(1), topK)
 		}
 
 		for i := 1; i < len(d.points); i++ {
-			if d.points[i] < d.points[i-1] || d.points[i] > float64(e)+1e-9 {
-				t.Fatalf("point %d: %v after %v of %d", i, d.points[i], d.points[i-1], e)
+			previous, point := d.points[i-1], d.points[i]
+			if point < previous || point > float64(experts)+1e-9 {
+				t.Fatalf("point %d: %v after %v of %d", i, point, previous, experts)
 			}
 		}
 	})
@@ -194,17 +199,19 @@ func TestDistinctExpertsStartAtTopKAndEndAtAll(t *testing.T) {
 // The interpolated table matches the closed form.
 func TestDistinctExpertsFollowTheirDefinition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		e := rapid.IntRange(2, 400).Draw(t, "experts")
-		k := rapid.IntRange(1, e).Draw(t, "top k")
+		experts := rapid.IntRange(2, 400).Draw(t, "experts")
+		topK := rapid.IntRange(1, experts).Draw(t, "top k")
 		a := rapid.Float64Range(0, 20).Draw(t, "a")
 		tokens := rapid.OneOf(rapid.IntRange(1, 2000), rapid.IntRange(1, 32768)).Draw(t, "tokens")
 
 		want := 0.0
-		for _, p := range popularityCurve(e, k, a) {
+		for _, p := range popularityCurve(experts, topK, a) {
 			want += 1 - math.Pow(1-min(1, p), float64(tokens))
 		}
 
-		if got := newDistinctTable(e, k, a).interpolate(float64(tokens)); math.Abs(got-want) > 1e-6*float64(e)+1e-6 {
+		got := newDistinctTable(experts, topK, a).interpolate(float64(tokens))
+
+		if math.Abs(got-want) > 1e-6*float64(experts)+1e-6 {
 			t.Fatalf("D(%d) = %v, want %v", tokens, got, want)
 		}
 	})
@@ -213,8 +220,8 @@ func TestDistinctExpertsFollowTheirDefinition(t *testing.T) {
 // Chunking a prompt conserves pairs, inside a window and without one.
 func TestChunkingConservesPairs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := rapid.Int64Range(0, 3000).Draw(t, "window")
-		whole, chunked := latency.Pass{Window: w}, latency.Pass{Window: w}
+		window := rapid.Int64Range(0, 3000).Draw(t, "window")
+		whole, chunked := latency.Pass{Window: window}, latency.Pass{Window: window}
 		at := int64(0)
 		for range rapid.IntRange(1, 6).Draw(t, "chunks") {
 			n := rapid.Int64Range(1, 2000).Draw(t, "tokens")
@@ -226,8 +233,8 @@ func TestChunkingConservesPairs(t *testing.T) {
 		if whole.PrefillPairs != chunked.PrefillPairs || whole.WindowPairs != chunked.WindowPairs {
 			t.Fatalf("whole %+v, chunked %+v", whole, chunked)
 		}
-		if w >= at && whole.WindowPairs != whole.PrefillPairs {
-			t.Fatalf("a window of %d changes a prompt of %d", w, at)
+		if window >= at && whole.WindowPairs != whole.PrefillPairs {
+			t.Fatalf("a window of %d changes a prompt of %d", window, at)
 		}
 	})
 }
@@ -235,19 +242,23 @@ func TestChunkingConservesPairs(t *testing.T) {
 // For sequences of equal length, the estimate from means equals the exact window totals.
 func TestWindowsOfEqualSequencesNeedNoSums(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := rapid.Int64Range(1, 500).Draw(t, "window")
+		window := rapid.Int64Range(1, 500).Draw(t, "window")
 		n := rapid.Int64Range(1, 8).Draw(t, "sequences")
-		q, x := rapid.Int64Range(1, 600).Draw(t, "new"), rapid.Int64Range(0, 600).Draw(t, "before")
-		p := latency.Pass{Window: w}
+		tokens := rapid.Int64Range(1, 600).Draw(t, "new")
+		before := rapid.Int64Range(0, 600).Draw(t, "before")
+		p := latency.Pass{Window: window}
 		for range n {
-			p.AddPrefill(q, x)
-			p.AddDecode(x + 1)
+			p.AddPrefill(tokens, before)
+			p.AddDecode(before + 1)
 		}
 
 		s := Of(&p, 1)
-		exact := s.Within(int(w))
+		exact := s.Within(int(window))
 		s.window = 0
-		if means := s.Within(int(w)); math.Abs(means.Pairs-exact.Pairs) > 1e-6*exact.Pairs || means.Decode != exact.Decode || means.Prefill != exact.Prefill {
+		means := s.Within(int(window))
+
+		pairsDiffer := math.Abs(means.Pairs-exact.Pairs) > 1e-6*exact.Pairs
+		if pairsDiffer || means.Decode != exact.Decode || means.Prefill != exact.Prefill {
 			t.Fatalf("%+v by means, %+v by sums", means, exact)
 		}
 	})
@@ -278,7 +289,8 @@ func TestLayoutsThatDoNotFitAreRefused(t *testing.T) {
 		{TP: 1, DP: 256, PP: 1, ExpertTP: 1, ExpertEP: 256},
 		{TP: 1, DP: 1, PP: 49, ExpertTP: 1, ExpertEP: 1},
 	} {
-		if _, err := New(Deployment{Model: m, Layout: l, Weights: m.Weights, Cache: precision.BF16}); err == nil {
+		_, err := New(Deployment{Model: m, Layout: l, Weights: m.Weights, Cache: precision.BF16})
+		if err == nil {
 			t.Errorf("%+v was accepted", l)
 		}
 	}
@@ -312,7 +324,8 @@ func TestOperatorsHaveSizes(t *testing.T) {
 
 			s := Of(&p, l.PP)
 			for _, o := range d.Ops(&s, nil) {
-				for _, v := range []float64{o.FLOPs, o.Weights, o.Cache, o.Moved, o.Side, o.Message} {
+				sizes := []float64{o.FLOPs, o.Weights, o.Cache, o.Moved, o.Side, o.Message}
+				for _, v := range sizes {
 					if !(v >= 0) || math.IsInf(v, 0) {
 						t.Fatalf("%s %s: %+v", m.Name, l, o)
 					}
@@ -357,14 +370,18 @@ func TestMatrixFLOPsMatchActiveParameters(t *testing.T) {
 		"deepseek-v4.1-flash", "mistral-large-4", "hy4-flash", "longcat-2.0", "step-5", "ernie-5.5-flash",
 		"inkling-2-mini", "intern-s2-mobius", "k2-horizon-mova-36b-a4b", "ling-3.1-flash",
 	} {
-		d, s, flops := catalogueDeployment(t, name, Sole()), Of(&p, 1), 0.0
+		d := catalogueDeployment(t, name, Sole())
+		s := Of(&p, 1)
+
+		flops := 0.0
 		for _, o := range d.Ops(&s, nil) {
 			if o.Class == GEMM || o.Class == Experts {
 				flops += float64(o.Times) * o.FLOPs
 			}
 		}
 
-		if want := 2 * batch * float64(d.Model.Active()); math.Abs(flops/want-1) > 1e-3 {
+		want := 2 * batch * float64(d.Model.Active())
+		if math.Abs(flops/want-1) > 1e-3 {
 			t.Errorf("%s: %.5g FLOPs, want %.5g", name, flops, want)
 		}
 	}
@@ -376,7 +393,11 @@ func TestReplayLayersSkipAllButTheLastWindow(t *testing.T) {
 	for _, c := range []struct {
 		model        string
 		tokens, want int64
-	}{{"deepseek-v4.1-flash", 100, 0}, {"deepseek-v4.1-flash", 4128, 1900}, {"deepseek-v4-flash", 4128, 0}} {
+	}{
+		{model: "deepseek-v4.1-flash", tokens: 100, want: 0},
+		{model: "deepseek-v4.1-flash", tokens: 4128, want: 1900},
+		{model: "deepseek-v4-flash", tokens: 4128, want: 0},
+	} {
 		p := prefillPass(c.tokens, 0)
 		if got := catalogueDeployment(t, c.model, Sole()).SkippedPrefill(&p); got != c.want {
 			t.Errorf("%+v: skipped %d", c, got)

@@ -24,5 +24,6 @@ func TestALawAtItsBestHoldsUpNoOtherGPUsFactor(t *testing.T) {
 	}
 
 	ln, slopes := p.lnTime(&groupTimes{Parts: [numGroups]float64{1}}, 1)
-	expect.Same(t, "the clamped time and its slope", [2]float64{ln, slopes.byGroup[0]}, [2]float64{})
+	expect.Same(t, "the log of the clamped time", ln, 0)
+	expect.Same(t, "its slope", slopes.byGroup[0], 0)
 }

@@ -18,7 +18,8 @@ func TestATermOfOnePublisherStaysWithIt(t *testing.T) {
 		{"a", "ada", 0.001},
 		{"b", "ada", 0.5},
 	} {
-		pool := groupTimes{Cell: p.cellIndex(scopeCell{Scope: calibration.Scope{Generation: run.generation, Source: run.publisher}})}
+		scope := calibration.Scope{Generation: run.generation, Source: run.publisher}
+		pool := groupTimes{Cell: p.cellIndex(scopeCell{Scope: scope})}
 		pool.Parts[0] = run.share
 		p.usedSamples = append(p.usedSamples, &timeSample{SimulatedMs: 1, Pools: []groupTimes{pool}})
 	}

@@ -12,17 +12,18 @@ func TestAnErrorOfTPOTGrowsInACapacity(t *testing.T) {
 	slowerBy := func(f float64) costCurve {
 		return costCurve{{160 / f, 1024 * f}, {5 / f, f}}
 	}
-	of := func(f float64) []sloCapacity {
+	capacitiesAt := func(f float64) []sloCapacity {
 		return candidate{measuredCurve: slowerBy(f), predictedCurve: slowerBy(1)}.capacities(calibration.TPOT)
 	}
 
 	median, belowSlower := capacityErrors(map[string][]sloCapacity{
-		"exact": of(1),
-		"near":  of(1.1)[:1],
-		"far":   of(1.5)[:2],
+		"exact": capacitiesAt(1),
+		"near":  capacitiesAt(1.1)[:1],
+		"far":   capacitiesAt(1.5)[:2],
 	})
 
-	if want := 1 - 1/(1.1*1.1*1.1); math.Abs(median-want) > 1e-9 || math.Abs(belowSlower-1.0/3) > 1e-9 {
+	want := 1 - 1/(1.1*1.1*1.1)
+	if math.Abs(median-want) > 1e-9 || math.Abs(belowSlower-1.0/3) > 1e-9 {
 		t.Errorf("median %v, want %v; below slower passes %v, want a third", median, want, belowSlower)
 	}
 }

@@ -40,7 +40,10 @@ func TestChangesCountEachPairAndEachPublisherOnce(t *testing.T) {
 
 	s := scoreChanges(speeds)
 
-	expect.Same(t, "counts", [4]int{s.numPairs, s.numPublishers, s.numClear, len(ttfts)}, [4]int{4, 2, 3, 1})
+	expect.Equal(t, "pairs", s.numPairs, 4)
+	expect.Equal(t, "publishers", s.numPublishers, 2)
+	expect.Equal(t, "clear changes", s.numClear, 3)
+	expect.Equal(t, "pairs with a TTFT", len(ttfts), 1)
 	expect.Near(t, "direction", s.rightFraction, (0.5+1)/2)
 	expect.Near(t, "median", s.median, 0.5)
 	expect.Near(t, "P90", s.p90, 2)

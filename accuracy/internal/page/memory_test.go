@@ -17,25 +17,27 @@ func TestTheMemoryPlanAgreesWithRealStarts(t *testing.T) {
 	}
 
 	for _, sizes := range []bool{false, true} {
-		s, err := scoreMemory(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "memory"), sizes)
+		score, err := scoreMemory(filepath.Join(externaldata.Folder(externaldata.MeasurementsVariable), "memory"), sizes)
 		expect.NoError(t, err)
-		t.Log(s.tableRow("errors"))
+		t.Log(score.tableRow("errors"))
 
 		for _, c := range []struct {
 			name        string
 			errors      []float64
 			median, p90 float64
 		}{
-			{name: "weights", errors: s.weightErrors, median: 1, p90: 4.5},
-			{name: "cache", errors: s.cacheErrorsGiB, median: 0.5, p90: 2},
-			{name: "tokens", errors: s.tokenErrors, median: 2, p90: 10},
+			{name: "weights", errors: score.weightErrors, median: 1, p90: 4.5},
+			{name: "cache", errors: score.cacheErrorsGiB, median: 0.5, p90: 2},
+			{name: "tokens", errors: score.tokenErrors, median: 2, p90: 10},
 		} {
-			if fit.Quantile(c.errors, 0.5) > c.median || fit.Quantile(c.errors, 0.9) > c.p90 {
+			median := fit.Quantile(c.errors, 0.5)
+			p90 := fit.Quantile(c.errors, 0.9)
+			if median > c.median || p90 > c.p90 {
 				t.Errorf("%s: want errors of at most %v / %v", c.name, c.median, c.p90)
 			}
 		}
 
-		if fit.Quantile(s.smallCacheErrors, 0.5) > 9 || s.falseStarts > 1 || s.falseRefusals > 0 {
+		if fit.Quantile(score.smallCacheErrors, 0.5) > 9 || score.falseStarts > 1 || score.falseRefusals > 0 {
 			t.Error("want small caches within 9 %, at most one false start and no false refusal")
 		}
 	}

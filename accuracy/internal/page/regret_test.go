@@ -17,7 +17,11 @@ func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
 		return candidate{loadedDeployment: loadedDeployment{servingStack: servingStack{gpu: gpu}}, measuredCurve: measured, predictedCurve: predicted}
 	}
 
-	a, b := on("a", line(1), line(1)), on("b", line(1.5), line(2))
+	a := on("a", line(1), line(1))
+	b := on("b", line(1.5), line(2))
+	seemsCheaper := on("b", line(1.5), line(0.9))
+	otherPoints := on("b", costCurve{{50, 3}, {40, 2.5}}, line(0.9))
+	tooSlow := on("c", costCurve{{30, 1}}, line(0.1))
 
 	for name, c := range map[string]struct {
 		rivals []candidate
@@ -25,13 +29,13 @@ func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
 		regret float64
 		asked  bool
 	}{
-		"right choice":       {[]candidate{a, b}, 50, 0, true},
-		"wrong choice":       {[]candidate{a, on("b", line(1.5), line(0.9))}, 50, 0.5, true},
-		"between points":     {[]candidate{a, on("b", costCurve{{50, 3}, {40, 2.5}}, line(0.9))}, 50, 0.5, true},
-		"too slow":           {[]candidate{a, b, on("c", costCurve{{30, 1}}, line(0.1))}, 50, math.Inf(1), true},
-		"no other GPU":       {[]candidate{a, a}, 50, 0, false},
-		"speed limits none":  {[]candidate{a, b}, 20, 0, false},
-		"speed out of reach": {[]candidate{a, b}, 200, 0, false},
+		"right choice":       {rivals: []candidate{a, b}, speed: 50, regret: 0, asked: true},
+		"wrong choice":       {rivals: []candidate{a, seemsCheaper}, speed: 50, regret: 0.5, asked: true},
+		"between points":     {rivals: []candidate{a, otherPoints}, speed: 50, regret: 0.5, asked: true},
+		"too slow":           {rivals: []candidate{a, b, tooSlow}, speed: 50, regret: math.Inf(1), asked: true},
+		"no other GPU":       {rivals: []candidate{a, a}, speed: 50},
+		"speed limits none":  {rivals: []candidate{a, b}, speed: 20},
+		"speed out of reach": {rivals: []candidate{a, b}, speed: 200},
 	} {
 		regret, asked := deploymentChoice{gpu: true}.regret(c.rivals, c.speed)
 		if asked != c.asked || (asked && regret != c.regret && math.Abs(regret-c.regret) > 1e-9) {

@@ -28,8 +28,10 @@ func TestATailsRangeHoldsEightOfTenRunsAndAllWithTransfers(t *testing.T) {
 }
 
 func TestThePublishedRunsGetTheirMeanLengthsAndRate(t *testing.T) {
-	expect.Equal(t, "uniform", spacedLengths(lengthShapes["uniform"].input, 100, 4), []int32{25, 75, 125, 175})
-	expect.Equal(t, "skewed", spacedLengths([]float64{0, 2, 16}, 50, 2), []int32{10, 90})
+	uniform := spacedLengths(lengthShapes["uniform"].input, 100, 4)
+	expect.Equal(t, "uniform", uniform, []int32{25, 75, 125, 175})
+	skewed := spacedLengths([]float64{0, 2, 16}, 50, 2)
+	expect.Equal(t, "skewed", skewed, []int32{10, 90})
 
 	expect.Near(t, "the last of 50 arrivals", poissonArrivalsMs(10, 50)[49], 5000)
 	expect.Equal(t, "without a rate", poissonArrivalsMs(0, 2), []float64{0, 0})

@@ -26,9 +26,9 @@ func TestTTFTAgreesWithRunsWhoseRequestsArePublished(t *testing.T) {
 	errors, err := timedErrors(folder)
 	expect.NoError(t, err)
 
-	for source, most := range map[string]float64{"ttft-trial": 8, "inference-lab": 22, "vllm-experiment": 18} {
-		if got := math.Round(fit.Median(errors[source])); got > most {
-			t.Errorf("%s: a median error of %v %%, want at most %v", source, got, most)
+	for source, maxError := range map[string]float64{"ttft-trial": 8, "inference-lab": 22, "vllm-experiment": 18} {
+		if got := math.Round(fit.Median(errors[source])); got > maxError {
+			t.Errorf("%s: a median error of %v %%, want at most %v", source, got, maxError)
 		}
 	}
 }

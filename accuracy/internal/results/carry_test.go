@@ -62,22 +62,28 @@ func (a *closedLoopRun) sameTraffic(others []*closedLoopRun) []*closedLoopRun {
 }
 
 func closedLoops(cases []*accuracy.Case, rows []Row) (loops []*closedLoopRun) {
-	held := map[string]Row{}
+	heldOutByID := map[string]Row{}
 	for _, r := range HeldOutRows(rows) {
-		held[r.ID] = r
+		heldOutByID[r.ID] = r
 	}
 
 	for _, c := range cases {
 		for _, v := range c.Values {
-			r := held[v.ID]
+			r := heldOutByID[v.ID]
 			if r.Figure != calibration.TPOT || r.Feature != "" || c.Mode != "agg" || c.Arrival != "closed-loop" {
 				continue
 			}
 
+			layout := fmt.Sprint(c.TP, c.PP, c.DP, c.ExpertEP)
+			formats := c.Weights + " " + c.Cache
 			loops = append(loops, &closedLoopRun{
-				publisher: r.Source, version: c.Version, load: fmt.Sprint(c.Input, c.Output, c.Concurrency),
-				facts: []string{fmt.Sprint(c.TP, c.PP, c.DP, c.ExpertEP), c.Weights + " " + c.Cache, c.Hardware, c.Engine, c.Model},
-				ratio: r.Ratios[WithoutPublisher], lengths: [2]int{c.Input, c.Output}, clients: float64(c.Concurrency),
+				publisher: r.Source,
+				version:   c.Version,
+				load:      fmt.Sprint(c.Input, c.Output, c.Concurrency),
+				facts:     []string{layout, formats, c.Hardware, c.Engine, c.Model},
+				ratio:     r.Ratios[WithoutPublisher],
+				lengths:   [2]int{c.Input, c.Output},
+				clients:   float64(c.Concurrency),
 			})
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func readCommittedRows(t *testing.T) []Row {
@@ -21,7 +21,8 @@ func readCommittedRows(t *testing.T) []Row {
 }
 
 func TestTheTableIsReadAsWritten(t *testing.T) {
-	rows, path := readCommittedRows(t), filepath.Join(t.TempDir(), "r.csv.gz")
+	rows := readCommittedRows(t)
+	path := filepath.Join(t.TempDir(), "r.csv.gz")
 	os.WriteFile(path, Format(rows), 0o666)
 
 	if again, err := Read(path); err != nil || !slices.Equal(rows, again) {
@@ -32,11 +33,16 @@ func TestTheTableIsReadAsWritten(t *testing.T) {
 // One publisher has most of the values, so the test counts both by publisher and by value. The ranges weigh
 // publishers equally, and that one's errors are small, so more than eight of ten values lie inside.
 func TestRangesHoldForNewPublishers(t *testing.T) {
-	held, _ := SplitByRegion(readCommittedRows(t))
+	heldOut, _ := SplitByRegion(readCommittedRows(t))
 	for _, figure := range []string{calibration.TPOT, calibration.TTFT} {
-		counts, all, inside, mean := Coverage(held, figure), 0, 0, 0.0
+		counts := Coverage(heldOut, figure)
+
+		var all, inside int
+		var mean float64
 		for _, n := range counts {
-			all, inside, mean = all+n[0], inside+n[1], mean+float64(n[1])/float64(n[0]*len(counts))
+			all += n[0]
+			inside += n[1]
+			mean += float64(n[1]) / float64(n[0]*len(counts))
 		}
 
 		if all < 1000 || 10*inside < 7*all || 10*inside > 9*all || mean < 0.7 || mean > 0.9 {
@@ -50,23 +56,27 @@ func TestAClassWithFewPublishersGetsTheRangeOfAWiderOne(t *testing.T) {
 	var rows []Row
 	add := func(publisher, layout string, ratio float64) {
 		scope := calibration.Scope{Vendor: calibration.NVIDIA, Kind: calibration.MoE, Layout: layout, Source: publisher}
-		rows = append(rows, slices.Repeat([]Row{{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope}, Ratios: [NumFitVariants]float64{WithoutPublisher: ratio}}}, 10)...)
+		row := Row{Figure: calibration.TPOT, Deployment: calibration.Deployment{Scope: scope}}
+		row.Ratios[WithoutPublisher] = ratio
+		rows = append(rows, slices.Repeat([]Row{row}, 10)...)
 	}
 
 	add("a", calibration.AttentionDP, 1)
 	for i, ratio := range []float64{0.5, 1, 1, 2} {
 		add(fmt.Sprint(i), calibration.Tensor, ratio)
 	}
-	if r := RangeOf(rows, calibration.TPOT, rows[0].Class()); r.Low != 0.5 || r.High != 2 || r.Publishers != 5 {
-		t.Errorf("%+v", r)
+	wide := RangeOf(rows, calibration.TPOT, rows[0].Class())
+	if wide.Low != 0.5 || wide.High != 2 || wide.Publishers != 5 {
+		t.Errorf("%+v", wide)
 	}
 
 	// With enough publishers the class has its own range, which ends at 1 / 0.8.
 	for i := range minPublishers {
 		add(fmt.Sprint(i), calibration.AttentionDP, 0.8)
 	}
-	if r := RangeOf(rows, calibration.TPOT, rows[0].Class()); r.Low != 1 || r.High != 1.25 {
-		t.Errorf("%+v", r)
+	narrow := RangeOf(rows, calibration.TPOT, rows[0].Class())
+	if narrow.Low != 1 || narrow.High != 1.25 {
+		t.Errorf("%+v", narrow)
 	}
 }
 
@@ -81,9 +91,10 @@ func TestAValueThatOnlyItsPublisherMeasuredSetsNoRange(t *testing.T) {
 	}
 	rows := []Row{row("a", "h100-sxm"), row("b", "h100-sxm"), row("b", "h20")}
 
-	if got, outside := SplitByRegion(rows); !slices.Equal(got, rows[:2]) || !slices.Equal(outside, rows[2:]) {
-		t.Errorf("%+v", got)
-	}
+	inside, outside := SplitByRegion(rows)
+
+	expect.Equal(t, "inside", inside, rows[:2])
+	expect.Equal(t, "outside", outside, rows[2:])
 }
 
 func TestMissingSourcesAreNamed(t *testing.T) {
@@ -95,7 +106,6 @@ func TestMissingSourcesAreNamed(t *testing.T) {
 	}
 	cases := []*accuracy.Case{{Values: []accuracy.Value{{ID: "1"}}}}
 
-	if got := DescribeMissing(rows, cases); !strings.Contains(got, "values of gone (2), whose") || DescribeMissing(rows[:1], cases) != "" {
-		t.Error(got)
-	}
+	expect.Says(t, "all rows", DescribeMissing(rows, cases), "values of gone (2), whose")
+	expect.Equal(t, "the row with a case", DescribeMissing(rows[:1], cases), "")
 }

@@ -26,10 +26,12 @@ func parseRowFromPairs(t *testing.T, parse func(*table.Row) (benchmarkRow, bool)
 
 	var columns, values []string
 	for column, value := range cells {
-		columns, values = append(columns, column), append(values, value)
+		columns = append(columns, column)
+		values = append(values, value)
 	}
 
-	rows, err := table.Read("rows.csv", strings.NewReader(strings.Join(columns, ",")+"\n"+strings.Join(values, ",")+"\n"))
+	text := strings.Join(columns, ",") + "\n" + strings.Join(values, ",") + "\n"
+	rows, err := table.Read("rows.csv", strings.NewReader(text))
 	expect.NoError(t, err)
 	for r := range rows.Rows() {
 		return parse(r)
@@ -46,8 +48,9 @@ const (
 
 func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 	for _, c := range []struct {
-		parse            func(*table.Row) (benchmarkRow, bool)
-		cells, kept, not string
+		parse         func(*table.Row) (benchmarkRow, bool)
+		cells         string
+		kept, leftOut string // changes to the cells, separated by semicolons
 	}{
 		{parseGEMMRow, gemmCells, "latency=0.1; gemm_dtype=fp8-block latency=0.6", "n=1023; k=1023; m=16385; gemm_dtype=x; gemm_dtype=fp8-block latency=0.59"},
 		{parseContextRow, attentionCells, "", "isl=63; window_size=8"},
@@ -57,7 +60,7 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 		{parseLatentDecodeRow, latentCells, "; isl=1 step=255", "isl=255; gemm_type=fp8; kv_cache_dtype=fp8"},
 		{parseLatentContextRow, latentCells, "", "isl=255 step=9; gemm_type=fp8"},
 	} {
-		for want, changes := range map[bool]string{true: c.kept, false: c.not} {
+		for want, changes := range map[bool]string{true: c.kept, false: c.leftOut} {
 			for change := range strings.SplitSeq(changes, ";") {
 				_, ok := parseRowFromPairs(t, c.parse, c.cells+change)
 				expect.Same(t, c.cells+change, ok, want)
@@ -67,28 +70,36 @@ func TestRowsThatMeasureSomethingElseAreLeftOut(t *testing.T) {
 }
 
 func TestARowBecomesTheWorkOfItsKernel(t *testing.T) {
-	m, _ := parseRowFromPairs(t, parseExpertRow, expertCells)
-	expect.Same(t, "balanced experts", fmt.Sprintln(m.family, m.op.Shape.Distinct), "marlin 6\n")
+	row, _ := parseRowFromPairs(t, parseExpertRow, expertCells)
+	expect.Same(t, "the kernel", row.family, "marlin")
+	expect.Same(t, "balanced experts", row.op.Shape.Distinct, 6)
 
 	// With weights of 1, 1/2 and 1/3, one choice has the chances 6/11, 3/11 and 2/11. Of two, the first is certain.
 	expect.Near(t, "top 1", powerLawDistinct(3, 1, "1", 2), 3-(25+64+81)/121.0)
 	expect.Near(t, "top 2", powerLawDistinct(3, 2, "1", 2), 3-0.16-0.36)
 
 	// A head multiplies 576 numbers for its score and 512 for its value, or 192 and 128 when they are expanded.
-	m, _ = parseRowFromPairs(t, parseLatentDecodeRow, latentCells+"step=44")
-	expect.Same(t, "latent decode", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved}, []float64{2 * 3 * 1088 * 600, 1152 * 600, 4 * 512 * 6})
+	row, _ = parseRowFromPairs(t, parseLatentDecodeRow, latentCells+"step=44")
+	expect.Equal(t, "decode FLOPs", row.op.FLOPs, 2*3*1088*600)
+	expect.Equal(t, "decode cache", row.op.Cache, 1152*600)
+	expect.Equal(t, "decode moved bytes", row.op.Moved, 4*512*6)
 
 	var weights []float64
-	for _, o := range m.otherOps {
+	for _, o := range row.otherOps {
 		weights = append(weights, o.Shape.N*o.Shape.K)
 	}
 	expect.Same(t, "weights of its projections", weights,
 		[]float64{2112 * 7168, 576 * 1536, 7168 * 384, 768 * 512})
 
-	m, _ = parseRowFromPairs(t, parseLatentContextRow, latentCells+"step=10")
-	const pairs = 2 * (2560 + 32896)
-	expect.Same(t, "latent prefill", []float64{m.op.FLOPs, m.op.Cache, m.op.Moved, m.op.Shape.Pairs, m.op.Shape.Deepest, m.otherOps[0].FLOPs, m.otherOps[3].FLOPs},
-		[]float64{2 * 3 * 320 * pairs, 1152 * 532, 2 * 3 * 320 * 1044, pairs, 266, 2 * 512 * 2112 * 7168, 2 * 532 * 768 * 512})
+	row, _ = parseRowFromPairs(t, parseLatentContextRow, latentCells+"step=10")
+	const pairs = 2 * (2560 + 32896) // 256 × 10 with cached tokens, and 256 × 257 / 2 among the new ones
+	expect.Equal(t, "prefill FLOPs", row.op.FLOPs, 2*3*320*pairs)
+	expect.Equal(t, "prefill cache", row.op.Cache, 1152*532)
+	expect.Equal(t, "prefill moved bytes", row.op.Moved, 2*3*320*1044)
+	expect.Equal(t, "prefill pairs", row.op.Shape.Pairs, pairs)
+	expect.Equal(t, "the deepest context", row.op.Shape.Deepest, 266)
+	expect.Equal(t, "the first projection", row.otherOps[0].FLOPs, 2*512*2112*7168)
+	expect.Equal(t, "the last projection", row.otherOps[3].FLOPs, 2*532*768*512)
 }
 
 // gemmRowsFromLaw returns n products on a GPU that take the time of a law.
@@ -97,7 +108,9 @@ func gemmRowsFromLaw(t *testing.T, name string, l kernel.Law, n int) (rows []ben
 	expect.NoError(t, err)
 
 	for i := range n {
-		o := work.GEMMOp(precision.BF16, float64(int(1)<<(i%12)), float64(1024*(1+i%7)), 4096)
+		tokens := 1 << (i % 12)
+		width := 1024 * (1 + i%7)
+		o := work.GEMMOp(precision.BF16, float64(tokens), float64(width), 4096)
 		rows = append(rows, benchmarkRow{op: o, ms: l.Terms(&o, &gpu).Ms()})
 	}
 	return rows
@@ -106,7 +119,8 @@ func gemmRowsFromLaw(t *testing.T, name string, l kernel.Law, n int) (rows []ben
 // wantLaw allows for the 3 % by which a fit leans towards its start.
 func wantLaw(t *testing.T, got *fittedLaw, want kernel.Law) {
 	t.Helper()
-	for _, ratio := range []float64{got.LaunchMs / want.LaunchMs, got.Compute / want.Compute, got.Memory / want.Memory} {
+	ratios := []float64{got.LaunchMs / want.LaunchMs, got.Compute / want.Compute, got.Memory / want.Memory}
+	for _, ratio := range ratios {
 		if !(math.Abs(ratio-1) < 0.03) {
 			t.Errorf("%s: %+v, want %+v", got.lawKey.gpu, got.Law, want)
 		}
@@ -124,38 +138,44 @@ func TestAFitFindsTheLawOfItsRows(t *testing.T) {
 	expect.NoError(t, err)
 	expect.Same(t, "laws of 59 sound rows", len(few), 0)
 
-	f, err := lawList{}.addTable(h100, append(rows, benchmarkRow{op: rows[0].op, ms: 99, backend: "fallback"}))
+	fallback := benchmarkRow{op: rows[0].op, ms: 99, backend: "fallback"}
+	laws, err := lawList{}.addTable(h100, append(rows, fallback))
 	expect.NoError(t, err)
-	wantLaw(t, f[0], truth)
-	expect.Says(t, "its row", f, fmt.Sprintf("gemm,h100-sxm,bf16,,%.3g,*,60,0.*,b,,0,0,%.3f", 1000*f[0].LaunchMs, f[0].Compute))
+	wantLaw(t, laws[0], truth)
+	wantRow := fmt.Sprintf("gemm,h100-sxm,bf16,,%.3g,*,60,0.*,b,,0,0,%.3f", 1000*laws[0].LaunchMs, laws[0].Compute)
+	expect.Says(t, "its row", laws, wantRow)
 
 	// The H200 reads 4.8 TB/s, and never less than the H100's 0.9 of 3.35.
 	for memory, want := range map[float64]float64{0.8: 0.8, 0.5: 0.9 * 3.35 / 4.8} {
 		truth.Memory = memory
-		both, err := f[:1:1].addTable(&benchmarkTable{gpu: "h200-sxm"}, gemmRowsFromLaw(t, "h200-sxm", truth, minRows))
+		h200Rows := gemmRowsFromLaw(t, "h200-sxm", truth, minRows)
+		both, err := laws[:1:1].addTable(&benchmarkTable{gpu: "h200-sxm"}, h200Rows)
 		expect.NoError(t, err)
 		wantLaw(t, both[1], kernel.Law{LaunchMs: 0.004, Compute: 0.7, Memory: want})
 	}
 }
 
 func TestFixedCostsAreLimitedByTheShortestTimeAndByTheH100(t *testing.T) {
-	of := func(k lawKey, timesMs ...float64) *fittedLaw {
+	lawOf := func(k lawKey, timesMs ...float64) *fittedLaw {
 		l := &fittedLaw{lawKey: k, Law: kernel.Law{LaunchMs: 5}}
 		for _, ms := range timesMs {
 			l.rows = append(l.rows, benchmarkRow{totalMs: ms})
 		}
 		return l
 	}
-	f := lawList{
-		of(lawKey{gpu: "h100-sxm"}, 9, 3),
-		of(lawKey{gpu: "h200-sxm"}, 4),
-		of(lawKey{gpu: "b200-sxm"}, 9),
-		of(lawKey{work.Experts, "h100-sxm", "bf16", "triton", ""}, 1),
+	laws := lawList{
+		lawOf(lawKey{gpu: "h100-sxm"}, 9, 3),
+		lawOf(lawKey{gpu: "h200-sxm"}, 4),
+		lawOf(lawKey{gpu: "b200-sxm"}, 9),
+		lawOf(lawKey{work.Experts, "h100-sxm", "bf16", "triton", ""}, 1),
 	}
 
-	f.capLaunchTimes()
+	laws.capLaunchTimes()
 
-	expect.Same(t, "costs", []float64{f[0].LaunchMs, f[1].LaunchMs, f[2].LaunchMs, f[3].LaunchMs}, []float64{3, 3, 5, 5})
+	expect.Equal(t, "H100", laws[0].LaunchMs, 3)
+	expect.Equal(t, "H200", laws[1].LaunchMs, 3)
+	expect.Equal(t, "B200", laws[2].LaunchMs, 5)
+	expect.Equal(t, "Triton's experts", laws[3].LaunchMs, 5)
 }
 
 func TestACollectiveIsFittedToTheBytesOnItsLink(t *testing.T) {

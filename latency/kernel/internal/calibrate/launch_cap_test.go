@@ -20,7 +20,8 @@ func TestNoFixedCostExceedsTheShortestTimeOfItsTable(t *testing.T) {
 
 	excepted := map[[5]string]bool{}
 	for k := range uncappedLaunches {
-		excepted[[5]string{k.class.String(), k.gpu, k.format, k.family, k.engine}] = true
+		name := [5]string{k.class.String(), k.gpu, k.format, k.family, k.engine}
+		excepted[name] = true
 	}
 
 	for r := range laws.Rows() {

@@ -35,7 +35,8 @@ func TestDeepEPsTablesGiveBackTheLawOfTheirTimes(t *testing.T) {
 		}
 
 		folder := t.TempDir()
-		expect.NoError(t, os.WriteFile(filepath.Join(folder, "h100_sxm_sglang_0.5.12_wideep_deepep_"+names[0]+".csv.gz"), []byte(text), 0o666))
+		path := filepath.Join(folder, "h100_sxm_sglang_0.5.12_wideep_deepep_"+names[0]+".csv.gz")
+		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 
 		lines, err := fitDeepEP(folder, "h100-sxm", method)
 
