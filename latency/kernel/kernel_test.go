@@ -100,7 +100,7 @@ func TestBorrowedLawsAreFlagged(t *testing.T) {
 	for name, borrowed := range map[string]bool{"h100-sxm": false, "b300-sxm": true, "mi210": true} {
 		g, err := hardware.Find(name)
 		if err != nil {
-			t.Skipf("%s: %v", name, err)
+			t.Fatalf("%s: %v", name, err)
 		}
 
 		l, err := BuiltIn().Law(work.GEMM, &g, precision.BF16, "")

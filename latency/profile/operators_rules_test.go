@@ -48,9 +48,13 @@ func TestAnOperatorIsTheSumOfItsMeasuredParts(t *testing.T) {
 		expect.Same(t, c.op.Name, ok, c.wantMs > 0)
 	}
 
+	kernels := 0
 	p.Each(func(o *work.Op, ms float64) {
-		expect.Same(t, "the one kernel", []float64{o.Shape.M, ms}, []float64{4, 0.25})
+		kernels++
+		expect.Equal(t, "the kernel's tokens", o.Shape.M, 4)
+		expect.Equal(t, "the kernel's time", ms, 0.25)
 	})
+	expect.Equal(t, "kernels", kernels, 1)
 }
 
 func TestAChunkAfterCachedTokensHasItsOwnRows(t *testing.T) {

@@ -17,11 +17,14 @@ func TestALawAtItsBestHoldsUpNoOtherGPUsFactor(t *testing.T) {
 	}
 
 	p.findBounds()
+
+	var floors []float64
 	for _, b := range p.bounds {
 		if b.group == 0 {
-			expect.Same(t, "the shared floor", b.floor, 0.8)
+			floors = append(floors, b.floor)
 		}
 	}
+	expect.Equal(t, "the shared floor", floors, []float64{0.8})
 
 	ln, slopes := p.lnTime(&groupTimes{Parts: [numGroups]float64{1}}, 1)
 	expect.Same(t, "the log of the clamped time", ln, 0)
