@@ -39,39 +39,11 @@ func TestSGLangReservesMemoryForChunksGraphsAndBuffers(t *testing.T) {
 		exchange         work.Exchange
 		reserveMiB       float64
 	}{
-		{
-			gib:        20,
-			dp:         1,
-			graph:      100,
-			chunk:      1000,
-			exchange:   work.Gather,
-			reserveMiB: 512 + 3072 + 128 + 200,
-		},
-		{
-			gib:        60,
-			dp:         1,
-			graph:      100,
-			chunk:      4096,
-			exchange:   work.OneSided,
-			reserveMiB: 512 + 6144 + 128 + 200,
-		},
+		{gib: 20, dp: 1, graph: 100, chunk: 1000, exchange: work.Gather, reserveMiB: 512 + 3072 + 128 + 200},
+		{gib: 60, dp: 1, graph: 100, chunk: 4096, exchange: work.OneSided, reserveMiB: 512 + 6144 + 128 + 200},
 		{gib: 61, dp: 1, graph: 100, chunk: 4096, exchange: work.Gather, reserveMiB: 10240},
-		{
-			gib:        20,
-			dp:         2,
-			graph:      300,
-			chunk:      2048,
-			exchange:   work.Gather,
-			reserveMiB: 512 + 3072 + 256 + 600 + 1800,
-		},
-		{
-			gib:        20,
-			dp:         2,
-			graph:      400,
-			chunk:      2048,
-			exchange:   work.DeepEP,
-			reserveMiB: 512 + 3072 + 256 + 800 + 3600 + 2048,
-		},
+		{gib: 20, dp: 2, graph: 300, chunk: 2048, exchange: work.Gather, reserveMiB: 512 + 3072 + 256 + 600 + 1800},
+		{gib: 20, dp: 2, graph: 400, chunk: 2048, exchange: work.DeepEP, reserveMiB: 512 + 3072 + 256 + 800 + 3600 + 2048},
 		{gib: 4, dp: 1, graph: 100, chunk: 2048, exchange: work.Gather, reserveMiB: 0.9 * 4096},
 	} {
 		d := &work.Deployment{
@@ -136,78 +108,14 @@ func TestOnlyTheServersOwnMethodOrANamedOneLeavesGatheringWithinANode(t *testing
 		twoBatches        bool
 		want              work.Exchange
 	}{
-		{
-			backend:    "trtllm",
-			gpu:        "h200",
-			key:        "auto",
-			tp:         1,
-			dp:         8,
-			twoBatches: false,
-			want:       work.OneSided,
-		},
-		{
-			backend:    "sglang",
-			gpu:        "h200",
-			key:        "auto",
-			tp:         8,
-			dp:         1,
-			twoBatches: false,
-			want:       work.Gather,
-		},
-		{
-			backend:    "sglang",
-			gpu:        "h200",
-			key:        "",
-			tp:         16,
-			dp:         1,
-			twoBatches: false,
-			want:       work.Gather,
-		},
-		{
-			backend:    "sglang",
-			gpu:        "h200",
-			key:        "deepep",
-			tp:         8,
-			dp:         1,
-			twoBatches: false,
-			want:       work.DeepEP,
-		},
-		{
-			backend:    "sglang",
-			gpu:        "h200",
-			key:        "",
-			tp:         8,
-			dp:         1,
-			twoBatches: true,
-			want:       work.DeepEP,
-		},
-		{
-			backend:    "vllm",
-			gpu:        "h200",
-			key:        "deepep",
-			tp:         8,
-			dp:         1,
-			twoBatches: false,
-			want:       work.Gather,
-		},
-		{
-			backend:    "vllm",
-			gpu:        "b200",
-			key:        "nvlink_one_sided",
-			tp:         1,
-			dp:         8,
-			twoBatches: false,
-			want:       work.OneSided,
-		},
-		{
-			backend:    "vllm",
-			gpu:        "a100",
-			key:        "",
-			tp:         1,
-			dp:         16,
-			twoBatches: false,
-			want:       work.Gather,
-		},
+		{backend: "trtllm", gpu: "h200", key: "auto", tp: 1, dp: 8, want: work.OneSided},
+		{backend: "sglang", gpu: "h200", key: "auto", tp: 8, dp: 1, want: work.Gather},
+		{backend: "sglang", gpu: "h200", tp: 16, dp: 1, want: work.Gather},
+		{backend: "sglang", gpu: "h200", key: "deepep", tp: 8, dp: 1, want: work.DeepEP},
+		{backend: "sglang", gpu: "h200", tp: 8, dp: 1, twoBatches: true, want: work.DeepEP},
+		{backend: "vllm", gpu: "h200", key: "deepep", tp: 8, dp: 1, want: work.Gather},
+		{backend: "vllm", gpu: "b200", key: "nvlink_one_sided", tp: 1, dp: 8, want: work.OneSided},
+		{backend: "vllm", gpu: "a100", tp: 1, dp: 16, want: work.Gather},
 	} {
 		s := onHardware(c.gpu, "deepseek-v3")
 		s.AllExpertGPUs = true
@@ -278,12 +186,12 @@ func TestCurrentSGLangPaysTheHostOnceForAllDraftsInAGraph(t *testing.T) {
 		serial        bool
 		want          float64
 	}{
-		{rules: "sglang-1.0", method: "mtp", graphs: nil, serial: false, want: 2},
-		{rules: "sglang-1.0", method: "eagle", graphs: new(8), serial: false, want: 2},
-		{rules: "sglang-1.0", method: "ngram", graphs: nil, serial: false, want: 8},
-		{rules: "sglang-1.0", method: "mtp", graphs: new(0), serial: false, want: 8},
+		{rules: "sglang-1.0", method: "mtp", graphs: nil, want: 2},
+		{rules: "sglang-1.0", method: "eagle", graphs: new(8), want: 2},
+		{rules: "sglang-1.0", method: "ngram", graphs: nil, want: 8},
+		{rules: "sglang-1.0", method: "mtp", graphs: new(0), want: 8},
 		{rules: "sglang-1.0", method: "mtp", graphs: nil, serial: true, want: 8},
-		{rules: "sglang-0.5", method: "mtp", graphs: nil, serial: false, want: 8},
+		{rules: "sglang-0.5", method: "mtp", graphs: nil, want: 8},
 	} {
 		setup := roofline.Setup{Engine: roofline.Engine{Name: "sglang"}}
 		setup.Factors[roofline.Drafting] = 8

@@ -55,33 +55,9 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 			least:   0.4,
 			most:    0.85,
 		},
-		{
-			gpu:     "b200",
-			model:   "glm-4.5-air-fp8",
-			engine:  "vllm",
-			decodes: 32,
-			change:  moe("triton"),
-			least:   1,
-			most:    1,
-		},
-		{
-			gpu:     "b200",
-			model:   "qwen3-30b-a3b",
-			engine:  "vllm",
-			decodes: 32,
-			change:  moe("triton"),
-			least:   1.1,
-			most:    2,
-		},
-		{
-			gpu:     "h100",
-			model:   "qwen3-30b-a3b",
-			engine:  "vllm",
-			decodes: 32,
-			change:  moe("cutlass"),
-			least:   1,
-			most:    1,
-		},
+		{gpu: "b200", model: "glm-4.5-air-fp8", engine: "vllm", decodes: 32, change: moe("triton"), least: 1, most: 1},
+		{gpu: "b200", model: "qwen3-30b-a3b", engine: "vllm", decodes: 32, change: moe("triton"), least: 1.1, most: 2},
+		{gpu: "h100", model: "qwen3-30b-a3b", engine: "vllm", decodes: 32, change: moe("cutlass"), least: 1, most: 1},
 	} {
 		pass := latency.Pass{Sampled: c.decodes}
 		for range c.decodes {

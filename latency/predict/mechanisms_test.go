@@ -29,28 +29,27 @@ func TestEachEngineHasItsAllToAll(t *testing.T) {
 		key, want     string
 		assumed       bool
 	}{
-		{rules: "vllm-0.35", gpu: "h200", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
-		{rules: "vllm-0.35", gpu: "b200", ranks: 8, groups: 8, key: "", want: "nvlink_one_sided", assumed: false},
-		{rules: "vllm-0.35", gpu: "gb200", ranks: 32, groups: 32, key: "", want: "nvlink_one_sided", assumed: false},
-		{rules: "vllm-0.32", gpu: "b200", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
-		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: "", want: "deepep", assumed: true},
-		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: gather, want: gather, assumed: false},
-		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: "auto", want: gather, assumed: false},
-		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 1, key: "deepep", want: gather, assumed: false},
-		{rules: "sglang-1.0", gpu: "b200", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
-		{rules: "sglang-1.0", gpu: "gb200", ranks: 32, groups: 32, key: "", want: "deepep", assumed: true},
-		{rules: "trtllm", gpu: "h200", ranks: 8, groups: 8, key: "", want: "nvlink_one_sided", assumed: false},
-		{rules: "trtllm", gpu: "h200", ranks: 16, groups: 16, key: "", want: "deepep", assumed: false},
-		{rules: "trtllm", gpu: "b200", ranks: 8, groups: 4, key: "", want: gather, assumed: false},
-		{rules: "trtllm", gpu: "rtx-pro-6000", ranks: 8, groups: 8, key: "", want: gather, assumed: false},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 8, groups: 8, want: gather},
+		{rules: "vllm-0.35", gpu: "b200", ranks: 8, groups: 8, want: "nvlink_one_sided"},
+		{rules: "vllm-0.35", gpu: "gb200", ranks: 32, groups: 32, want: "nvlink_one_sided"},
+		{rules: "vllm-0.32", gpu: "b200", ranks: 8, groups: 8, want: gather},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, want: "deepep", assumed: true},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: gather, want: gather},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 16, key: "auto", want: gather},
+		{rules: "vllm-0.35", gpu: "h200", ranks: 16, groups: 1, key: "deepep", want: gather},
+		{rules: "sglang-1.0", gpu: "b200", ranks: 8, groups: 8, want: gather},
+		{rules: "sglang-1.0", gpu: "gb200", ranks: 32, groups: 32, want: "deepep", assumed: true},
+		{rules: "trtllm", gpu: "h200", ranks: 8, groups: 8, want: "nvlink_one_sided"},
+		{rules: "trtllm", gpu: "h200", ranks: 16, groups: 16, want: "deepep"},
+		{rules: "trtllm", gpu: "b200", ranks: 8, groups: 4, want: gather},
+		{rules: "trtllm", gpu: "rtx-pro-6000", ranks: 8, groups: 8, want: gather},
 		{
-			rules:   "vllm-0.35",
-			gpu:     "b200",
-			ranks:   16,
-			groups:  16,
-			key:     "nvlink_one_sided",
-			want:    "over 16 GPUs, because the link of b200-sxm joins only 8",
-			assumed: false,
+			rules:  "vllm-0.35",
+			gpu:    "b200",
+			ranks:  16,
+			groups: 16,
+			key:    "nvlink_one_sided",
+			want:   "over 16 GPUs, because the link of b200-sxm joins only 8",
 		},
 	} {
 		s := onHardware(c.gpu, "deepseek-v3")
@@ -105,11 +104,11 @@ func TestEveryPromptTokenIsTokenized(t *testing.T) {
 		ids            bool
 		wantUs         float64
 	}{
-		{gpu: "b300", request: nil, token: nil, ids: false, wantUs: 1.7},
-		{gpu: "h200", request: nil, token: nil, ids: false, wantUs: 2.21},
+		{gpu: "b300", request: nil, token: nil, wantUs: 1.7},
+		{gpu: "h200", request: nil, token: nil, wantUs: 2.21},
 		{gpu: "b300", request: nil, token: nil, ids: true, wantUs: 0.3},
-		{gpu: "b300", request: new(5000.0), token: nil, ids: false, wantUs: 0},
-		{gpu: "b300", request: new(5000.0), token: new(4.0), ids: false, wantUs: 4},
+		{gpu: "b300", request: new(5000.0), token: nil, wantUs: 0},
+		{gpu: "b300", request: new(5000.0), token: new(4.0), wantUs: 4},
 		{gpu: "b300", request: nil, token: new(0.0), ids: true, wantUs: 0},
 	} {
 		s := onHardware(c.gpu, "llama-3.1-8b")

@@ -14,17 +14,17 @@ func TestDefaultsFollowPlatformAndAttentionBackend(t *testing.T) {
 		block                    int
 		share                    float64
 	}{
-		{rules: "vllm-0.35", gpu: "h100-sxm", model: "llama-3.1-8b", cache: "", block: 64, share: 1},
-		{rules: "vllm-0.35", gpu: "mi300x", model: "llama-3.1-8b", cache: "", block: 16, share: 1},
-		{rules: "vllm-0.35", gpu: "mi300x", model: "gpt-oss-120b", cache: "", block: 64, share: 1},
-		{rules: "vllm-0.35", gpu: "mi300x", model: "deepseek-v3", cache: "", block: 64, share: 1},
-		{rules: "vllm-0.35", gpu: "b60", model: "llama-3.1-8b", cache: "", block: 64, share: 0.92},
-		{rules: "vllm-0.32", gpu: "b60", model: "llama-3.1-8b", cache: "", block: 64, share: 0.92},
-		{rules: "vllm-0.32", gpu: "h200", model: "deepseek-v3", cache: "", block: 16, share: 0.92},
+		{rules: "vllm-0.35", gpu: "h100-sxm", model: "llama-3.1-8b", block: 64, share: 1},
+		{rules: "vllm-0.35", gpu: "mi300x", model: "llama-3.1-8b", block: 16, share: 1},
+		{rules: "vllm-0.35", gpu: "mi300x", model: "gpt-oss-120b", block: 64, share: 1},
+		{rules: "vllm-0.35", gpu: "mi300x", model: "deepseek-v3", block: 64, share: 1},
+		{rules: "vllm-0.35", gpu: "b60", model: "llama-3.1-8b", block: 64, share: 0.92},
+		{rules: "vllm-0.32", gpu: "b60", model: "llama-3.1-8b", block: 64, share: 0.92},
+		{rules: "vllm-0.32", gpu: "h200", model: "deepseek-v3", block: 16, share: 0.92},
 		{rules: "vllm-0.32", gpu: "h200", model: "deepseek-v3", cache: "fp8", block: 64, share: 0.92},
-		{rules: "vllm-0.32", gpu: "b200", model: "deepseek-v3", cache: "", block: 32, share: 0.92},
-		{rules: "vllm-0.32", gpu: "h200", model: "deepseek-v3.2", cache: "", block: 64, share: 0.92},
-		{rules: "vllm-0.32", gpu: "mi300x", model: "deepseek-v3.2", cache: "", block: 16, share: 0.92},
+		{rules: "vllm-0.32", gpu: "b200", model: "deepseek-v3", block: 32, share: 0.92},
+		{rules: "vllm-0.32", gpu: "h200", model: "deepseek-v3.2", block: 64, share: 0.92},
+		{rules: "vllm-0.32", gpu: "mi300x", model: "deepseek-v3.2", block: 16, share: 0.92},
 	} {
 		s := latency.Defaults()
 		s.GPU = c.gpu
@@ -48,13 +48,7 @@ func TestSGLangSizesItsGraphsByTheRunningRequestsOfARank(t *testing.T) {
 		graphs, rest int // rest: MiB that are set aside
 	}{
 		{rules: "sglang-1.0", ranks: 8, seqs: 0, graphs: 512, rest: 512 + 12288 + 1024 + 1024 + 18432},
-		{
-			rules:  "sglang-1.0",
-			ranks:  32,
-			seqs:   64,
-			graphs: 64,
-			rest:   512 + 12288 + 4096 + 128 + 6144 + 2048,
-		},
+		{rules: "sglang-1.0", ranks: 32, seqs: 64, graphs: 64, rest: 512 + 12288 + 4096 + 128 + 6144 + 2048},
 		{rules: "sglang-0.5", ranks: 8, seqs: 64, graphs: 512, rest: 512 + 12288 + 1024 + 1024 + 18432},
 	} {
 		s := latency.Defaults()

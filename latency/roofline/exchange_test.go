@@ -83,83 +83,17 @@ func TestRanksArePaddedWhereTheEngineDoes(t *testing.T) {
 		large, next *latency.Pass
 		want        int64
 	}{
-		{
-			engine:     "vllm",
-			twoBatches: false,
-			large:      decodePass(64, 9),
-			next:       decodePass(3, 9),
-			want:       64,
-		},
-		{
-			engine:     "vllm",
-			twoBatches: false,
-			large:      prefillPass(500, 0),
-			next:       decodePass(3, 9),
-			want:       500,
-		}, // a piecewise graph
-		{
-			engine:     "vllm",
-			twoBatches: false,
-			large:      prefillPass(4000, 0),
-			next:       decodePass(3, 9),
-			want:       3,
-		},
-		{
-			engine:     "vllm",
-			twoBatches: true,
-			large:      prefillPass(4000, 0),
-			next:       decodePass(3, 9),
-			want:       3,
-		},
-		{
-			engine:     "vllm",
-			twoBatches: true,
-			large:      prefillPass(4000, 0),
-			next:       prefillPass(600, 0),
-			want:       4000,
-		},
-		{
-			engine:     "vllm-eager",
-			twoBatches: false,
-			large:      decodePass(64, 9),
-			next:       decodePass(3, 9),
-			want:       3,
-		},
-		{
-			engine:     "sglang",
-			twoBatches: false,
-			large:      prefillPass(500, 0),
-			next:       decodePass(3, 9),
-			want:       3,
-		},
-		{
-			engine:     "sglang",
-			twoBatches: false,
-			large:      decodePass(600, 9),
-			next:       decodePass(400, 9),
-			want:       600,
-		},
-		{
-			engine:     "sglang",
-			twoBatches: false,
-			large:      decodePass(600, 9),
-			next:       decodePass(3, 9),
-			want:       3,
-		},
-		{
-			engine:     "trtllm",
-			twoBatches: false,
-			large:      prefillPass(500, 0),
-			next:       &latency.Pass{},
-			want:       0,
-		},
-		{
-			engine:     "trtllm",
-			twoBatches: false,
-			large:      decodePass(64, 9),
-			next:       &latency.Pass{},
-			want:       64,
-		},
+		{engine: "vllm", large: decodePass(64, 9), next: decodePass(3, 9), want: 64},
+		{engine: "vllm", large: prefillPass(500, 0), next: decodePass(3, 9), want: 500}, // a piecewise graph
+		{engine: "vllm", large: prefillPass(4000, 0), next: decodePass(3, 9), want: 3},
+		{engine: "vllm", twoBatches: true, large: prefillPass(4000, 0), next: decodePass(3, 9), want: 3},
+		{engine: "vllm", twoBatches: true, large: prefillPass(4000, 0), next: prefillPass(600, 0), want: 4000},
+		{engine: "vllm-eager", large: decodePass(64, 9), next: decodePass(3, 9), want: 3},
+		{engine: "sglang", large: prefillPass(500, 0), next: decodePass(3, 9), want: 3},
+		{engine: "sglang", large: decodePass(600, 9), next: decodePass(400, 9), want: 600},
+		{engine: "sglang", large: decodePass(600, 9), next: decodePass(3, 9), want: 3},
+		{engine: "trtllm", large: prefillPass(500, 0), next: &latency.Pass{}, want: 0},
+		{engine: "trtllm", large: decodePass(64, 9), next: &latency.Pass{}, want: 64},
 	} {
 		ranks := append(slices.Repeat([]latency.Pass{*c.next}, 7), *c.large)
 		for i := range ranks {
