@@ -149,10 +149,6 @@ func (b *batch) isSteadyDecode(outcome *passOutcome, passes int32) bool {
 
 // Round implements [engine.Repeater].
 func (r *Rank) Round(work []latency.Pass, fx *engine.Effects) (continued int, mayHaveEvents bool) {
-	if r.adapterSlots.Enabled() {
-		r.batch.useAdaptersAgain(r.oldestPass(), &work[0])
-	}
-
 	if r.sumsMicroBatches() {
 		return 0, r.microBatchRound(&work[0], fx)
 	}
@@ -198,6 +194,9 @@ func (r *Rank) fullRound(outcomes []passOutcome, cost *latency.Pass, fx *engine.
 	cost.WindowDecodes = 0
 	cost.WindowOpen = 0
 	cost.Sampled = int64(len(outcomes))
+	if r.adapterSlots.Enabled() {
+		r.batch.useAdaptersAgain(outcomes, cost)
+	}
 
 	r.kv.beginStep()
 	if r.tokensOnSchedule {

@@ -65,6 +65,9 @@ func (r *Rank) microBatchRound(cost *latency.Pass, fx *engine.Effects) (tookBloc
 	}
 
 	mb.advance(cost)
+	if r.adapterSlots.Enabled() {
+		r.batch.useAdaptersAgain(mb.outcomes, cost)
+	}
 	r.rotatePast(mb.outcomes)
 	r.passesDone++
 	r.kv.pool.At(r.nextPass)
