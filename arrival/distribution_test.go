@@ -12,7 +12,15 @@ func TestLengthsAreWholeAndAtLeastOne(t *testing.T) {
 		draw float64
 		want int32
 	}{
-		{-5, 1}, {0, 1}, {0.4, 1}, {1.49, 1}, {1.5, 2}, {2.5, 3}, {1e300, math.MaxInt32}, {math.MaxInt32, math.MaxInt32}, {math.MaxInt32 + 1, math.MaxInt32},
+		{-5, 1},
+		{0, 1},
+		{0.4, 1},
+		{1.49, 1},
+		{1.5, 2},
+		{2.5, 3},
+		{1e300, math.MaxInt32},
+		{math.MaxInt32, math.MaxInt32},
+		{math.MaxInt32 + 1, math.MaxInt32},
 	} {
 		if got := Tokens(c.draw); got != c.want {
 			t.Errorf("%v: %d tokens, want %d", c.draw, got, c.want)
@@ -22,7 +30,12 @@ func TestLengthsAreWholeAndAtLeastOne(t *testing.T) {
 
 func TestPausesAreWholeMicroseconds(t *testing.T) {
 	for _, c := range []struct{ draw, want float64 }{
-		{-5, 0}, {0, 0}, {0.00049, 0}, {0.0005, 0.001}, {12.3456, 12.346}, {1e12 + 0.1234, 1e12 + 0.123},
+		{-5, 0},
+		{0, 0},
+		{0.00049, 0},
+		{0.0005, 0.001},
+		{12.3456, 12.346},
+		{1e12 + 0.1234, 1e12 + 0.123},
 	} {
 		if got := Pause(c.draw); got != c.want {
 			t.Errorf("%v: %v ms, want %v", c.draw, got, c.want)
@@ -36,6 +49,7 @@ func TestUniformIncludesItsBounds(t *testing.T) {
 	for range 60_000 {
 		count[Uniform{1, 6}.Draw(r)]++
 	}
+
 	for v := 1.0; v <= 6; v++ {
 		if n := count[v]; math.Abs(float64(n-10_000)) > 4*math.Sqrt(10_000*5./6) {
 			t.Errorf("%v came %d times of 60,000", v, n)
@@ -44,6 +58,7 @@ func TestUniformIncludesItsBounds(t *testing.T) {
 	if len(count) != 6 {
 		t.Errorf("numbers %v", count)
 	}
+
 	if got := (Uniform{math.MinInt32, math.MaxInt32}).Draw(r); got != math.Trunc(got) {
 		t.Errorf("widest range drew %v", got)
 	}
@@ -59,6 +74,7 @@ func TestZeroWeightIsNeverDrawn(t *testing.T) {
 			t.Fatalf("%v is reached", sum)
 		}
 	})
+
 	e := mustSucceed(NewEmpirical([]float64{1, 2, 3, 4}, []float64{0, 1, 0, 0}))
 	for r, i := NewRand(42, "zero"), 0; i < 1000; i++ {
 		if got := e.Draw(r); got != 2 {
@@ -72,9 +88,15 @@ func TestExpectedIsTheMean(t *testing.T) {
 		d    Distribution
 		want float64
 	}{
-		{Fixed{7}, 7}, {Uniform{3, 6}, 4.5}, {Normal{10, 5}, 10}, {Exponential{9}, 9}, {NewLogNormal(1024, 512), 1024},
-		{mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1})), 2.5}, {mustSucceed(NewEmpirical([]float64{0, 10}, nil)), 5},
-		{Clipped{Of: Fixed{7}, Max: 5}, math.NaN()}, {DistributionFunc(func(*Rand) float64 { return 1 }), math.NaN()},
+		{Fixed{7}, 7},
+		{Uniform{3, 6}, 4.5},
+		{Normal{10, 5}, 10},
+		{Exponential{9}, 9},
+		{NewLogNormal(1024, 512), 1024},
+		{mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1})), 2.5},
+		{mustSucceed(NewEmpirical([]float64{0, 10}, nil)), 5},
+		{Clipped{Of: Fixed{7}, Max: 5}, math.NaN()},
+		{DistributionFunc(func(*Rand) float64 { return 1 }), math.NaN()},
 	} {
 		if got := c.d.Expected(); math.Abs(got-c.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(c.want) {
 			t.Errorf("%+v: %v, want %v", c.d, got, c.want)
@@ -113,7 +135,8 @@ func TestDistributionErrorsNameTheSetting(t *testing.T) {
 			"the upper bound of distribution uniform must be at most 2,147,483,647, but is 3000000000."},
 		{settings{Distribution: "normal", Mean: num(-1), StdDev: num(-2)},
 			"mean must be at least 0, but is -1.\nstd must be at least 0, but is -2."},
-		{settings{Distribution: "normal", Mean: num(1), StdDev: num(2), Min: num(5), Max: num(4)}, "max must be at least 5, the value of min, but is 4."},
+		{settings{Distribution: "normal", Mean: num(1), StdDev: num(2), Min: num(5), Max: num(4)},
+			"max must be at least 5, the value of min, but is 4."},
 		{settings{Distribution: "lognormal", Mean: num(0), StdDev: num(2)},
 			"mean must be above 0, but is 0.\nstd must be from 0 to a million times the mean, but is 2."},
 		{settings{Distribution: "exponential", Mean: num(-1)}, "mean must be at least 0, but is -1."},
@@ -128,6 +151,7 @@ func TestDistributionErrorsNameTheSetting(t *testing.T) {
 				"the sum of weights must be a finite number above 0, but is NaN."},
 	} {
 		d, err := NewDistribution(c.s)
+
 		if got := errorText(err); got != c.want || (d == nil) != (err != nil) {
 			t.Errorf("got  %s, %v\nwant %s", got, d, c.want)
 		}
@@ -152,10 +176,12 @@ func TestDrawsStayWithinBounds(t *testing.T) {
 		if s.RangeRatio != nil {
 			low, high = mean*(1-ratio), mean*(1+ratio)
 		}
+
 		d, err := NewDistribution(s)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		r := NewRand(rapid.Uint64().Draw(t, "seed"), "draw")
 		for range 20 {
 			if x := d.Draw(r); !(x >= math.Round(low)-1 && x <= math.Round(high)+1) || s.Distribution != "uniform" && (x < low || x > high) {

@@ -94,6 +94,7 @@ func ExampleNewEmpirical() {
 		fmt.Println(err)
 		return
 	}
+
 	printDraws(d)
 	// Output: 20 10 10 10
 }
@@ -114,6 +115,7 @@ func ExampleNewProcess() {
 	rate := 2.0
 	_, err := arrival.NewProcess(arrival.ProcessSettings{Process: "gamma", Rate: &rate})
 	fmt.Println(err)
+
 	cv := 1.5
 	p, _ := arrival.NewProcess(arrival.ProcessSettings{Process: "gamma", Rate: &rate, CV: &cv})
 	printTimes(p)

@@ -24,6 +24,7 @@ func TestConstantRateDoesNotDrift(t *testing.T) {
 	for range 3_000_001 {
 		last = times.Next()
 	}
+
 	if last != 1e9 {
 		t.Errorf("arrival 3,000,000 at %v ms, want 1e9", last)
 	}
@@ -39,7 +40,7 @@ func TestTimesAreWholeMicrosecondsAndNeverGoBack(t *testing.T) {
 		times, before := NewTimes(p, NewRand(rapid.Uint64().Draw(t, "seed"), "times")), 0.0
 		for i := range 50 {
 			at := times.Next()
-			if i == 0 && at != 0 || at < before || at != Micros(at) || math.IsInf(at, 1) {
+			if (i == 0 && at != 0) || at < before || at != Micros(at) || math.IsInf(at, 1) {
 				t.Fatalf("arrival %d at %v after %v", i, at, before)
 			}
 			before = at
@@ -69,9 +70,11 @@ func TestProcessesKeepTheirRate(t *testing.T) {
 			squares += (at - before - mean) * (at - before - mean)
 			before = at
 		}
+
 		if got, se := before/(n-1)/mean, c.cv/math.Sqrt(n); math.Abs(got-1) > 4*se+1e-6 {
 			t.Errorf("%s: %v times the mean gap, want 1 ± %.2g", c.name, got, se)
 		}
+
 		kurtosis := 3 + 6*c.cv*c.cv // of gamma gaps, including exponential ones
 		if got, se := math.Sqrt(squares/n)/mean, c.cv*math.Sqrt((kurtosis-1)/n)/2; math.Abs(got-c.cv) > 4*se+3e-3 {
 			t.Errorf("%s: coefficient of variation %v, want %v ± %.2g", c.name, got, c.cv, se)
@@ -87,6 +90,7 @@ func TestDecreasingArrivalTimePanics(t *testing.T) {
 					t.Errorf("arrival at %v did not panic", bad)
 				}
 			}()
+
 			times := NewTimes(ProcessFunc(func(int64, float64, *Rand) float64 { return bad }), nil)
 			times.Next()
 			times.Next()
@@ -130,10 +134,12 @@ func TestProcessErrorsNameTheSetting(t *testing.T) {
 				"smoothness must be from 0.000001 to 1,000,000, but is -1."},
 	} {
 		p, err := NewProcess(c.s)
+
 		if got := errorText(err); got != c.want || (p == nil) != (err != nil) {
 			t.Errorf("got  %s, %v\nwant %s", got, p, c.want)
 		}
 	}
+
 	if p, _ := NewProcess(ProcessSettings{Process: "gamma", Rate: num(2), CV: num(2)}); p != (Gamma{PerSecond: 2, Smoothness: 0.25}) {
 		t.Errorf("cv 2 is %+v, want smoothness 1/4", p)
 	}

@@ -14,10 +14,12 @@ func TestStreamsMatchTestVectors(t *testing.T) {
 	if r.state != 5492783325388395553 {
 		t.Errorf("first state %d", r.state)
 	}
+
 	got := []uint64{r.Uint64(), r.Uint64(), r.Uint64(), r.Uint64()}
 	if want := []uint64{3046687900052909918, 7828234608112932825, 11626902399955110919, 6056206707300068007}; !slices.Equal(got, want) {
 		t.Errorf("numbers %v, want %v", got, want)
 	}
+
 	r = NewRand(42, "local_router")
 	var below []uint64
 	for range 8 {
@@ -26,6 +28,7 @@ func TestStreamsMatchTestVectors(t *testing.T) {
 	if want := []uint64{1, 3, 5, 2, 0, 2, 6, 1}; !slices.Equal(below, want) {
 		t.Errorf("below(8) %v, want %v", below, want)
 	}
+
 	r = NewRand(42, "local_router")
 	var pairs [][2]uint64
 	for range 4 {
@@ -51,6 +54,7 @@ func TestStreamsAreIndependent(t *testing.T) {
 		}
 		return out
 	}
+
 	base := draw(42, "synth.input")
 	for _, c := range []struct {
 		seed    uint64
@@ -60,6 +64,8 @@ func TestStreamsAreIndependent(t *testing.T) {
 		for i := range base {
 			sum += base[i] * other[i]
 		}
+
+		// A uniform number has a variance of 1/12.
 		if r := sum / n * 12; math.Abs(r) > 4/math.Sqrt(n) {
 			t.Errorf("seed %d, %q: correlation %.4f", c.seed, c.purpose, r)
 		}
@@ -94,9 +100,11 @@ func TestDrawsHaveTheirMomentsToFourStandardErrors(t *testing.T) {
 			sum += x
 			squares += x * x
 		}
+
 		if got, se := sum/n, math.Sqrt(c.variance/n); math.Abs(got) > 4*se {
 			t.Errorf("%s: mean %v, want %v ± %.3g", c.name, got+c.mean, c.mean, se)
 		}
+
 		if got, se := squares/n, c.variance*math.Sqrt((c.kurtosis-1)/n); math.Abs(got-c.variance) > 4*se {
 			t.Errorf("%s: variance %v, want %v ± %.3g", c.name, got, c.variance, se)
 		}
@@ -117,9 +125,16 @@ func TestDrawsHaveTheSameBitsEverywhere(t *testing.T) {
 	h := xxh3.New()
 	for range 20_000 {
 		for _, x := range []float64{
-			r.Float64(), r.Exponential(), r.Normal(), r.Gamma(0.3), r.Gamma(7.5),
-			NewLogNormal(1024, 512).Draw(r), Normal{1024, 100}.Draw(r),
-			Gamma{3, 0.5}.Next(1, 1e6, r), Poisson{0.7}.Next(1, 1e6, r), Constant{3}.Next(7, 0, r),
+			r.Float64(),
+			r.Exponential(),
+			r.Normal(),
+			r.Gamma(0.3),
+			r.Gamma(7.5),
+			NewLogNormal(1024, 512).Draw(r),
+			Normal{1024, 100}.Draw(r),
+			Gamma{3, 0.5}.Next(1, 1e6, r),
+			Poisson{0.7}.Next(1, 1e6, r),
+			Constant{3}.Next(7, 0, r),
 		} {
 			b := math.Float64bits(x)
 			for range 8 {
@@ -128,6 +143,7 @@ func TestDrawsHaveTheSameBitsEverywhere(t *testing.T) {
 			}
 		}
 	}
+
 	if got, want := h.Sum64(), uint64(2798145674743157063); got != want {
 		t.Errorf("fingerprint %d, want %d", got, want)
 	}

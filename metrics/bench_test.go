@@ -17,8 +17,10 @@ func BenchmarkTally(b *testing.B) {
 		first := r.ArrivalMs + 1000*random.Float64()
 		r.EndAt(Completed, "", first+5000, []float64{first, first + 10*random.Float64(), first + 5000*random.Float64()}, new(Gaps), false)
 	}
+
 	tally := NewTally(Setup{Buckets: []string{"default"}, TempDir: b.TempDir()})
 	defer tally.Close()
+
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if err := tally.Add(&rows[i%len(rows)]); err != nil {
@@ -35,6 +37,7 @@ func BenchmarkFold(b *testing.B) {
 		ends[i] = float64(10*i) + random.Float64()
 		continued[i] = int32(1 + i/50)
 	}
+
 	var g Gaps
 	for b.Loop() {
 		g.addPasses(0, ends, continued)

@@ -7,14 +7,28 @@ import (
 )
 
 func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
-	sla := &SLA{TTFTMs: new(10.0), Classes: &[]ClassSLA{{Name: "batch", E2EMs: new(100.0)}}}
-	tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla, Classes: map[string]int{"batch": 4, "chat": 2, "": 1}})
+	sla := &SLA{
+		TTFTMs:  new(10.0),
+		Classes: &[]ClassSLA{{Name: "batch", E2EMs: new(100.0)}},
+	}
+	tally := NewTally(Setup{
+		Buckets: []string{"default"},
+		SLA:     sla,
+		Classes: map[string]int{"batch": 4, "chat": 2, "": 1},
+	})
 	defer tally.Close()
+
 	for _, c := range []struct {
 		class  string
 		ms     float64
 		status Status
-	}{{"batch", 50, Completed}, {"batch", 200, Completed}, {"chat", 5, Completed}, {"chat", 5, Unfinished}, {"", 50, Completed}} {
+	}{
+		{"batch", 50, Completed},
+		{"batch", 200, Completed},
+		{"chat", 5, Completed},
+		{"chat", 5, Unfinished},
+		{"", 50, Completed},
+	} {
 		var r Row
 		r.reset(Label{Class: c.class}, 0, 8, 1)
 		r.Bucket, r.Instance, r.OutputTokens, r.Status = 0, 0, 1, c.status
@@ -26,10 +40,16 @@ func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s, err := tally.Summary(Run{InTrace: 7, NotReleased: map[Reason]int64{PredecessorFailed: 2}, Uses: []Use{{}}})
+
+	s, err := tally.Summary(Run{
+		InTrace:     7,
+		NotReleased: map[Reason]int64{PredecessorFailed: 2},
+		Uses:        []Use{{}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := json.Marshal(s)
 	if err != nil {
 		t.Fatal(err)
@@ -38,6 +58,7 @@ func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
 	if err := json.Unmarshal(text, &read); err != nil {
 		t.Fatal(err)
 	}
+
 	got := fmt.Sprint(read.Measured.Good, read.Goodput.Completed)
 	for _, c := range read.PerClass {
 		got += fmt.Sprintf("; %q %d of %d, %d lost, at most %v", c.Name, c.Measured.Good, c.Measured.Calls, c.Measured.Lost, c.E2E.Max)

@@ -28,12 +28,19 @@ func TestRequestsThatWereNotServedAreNamedWithARemedy(t *testing.T) {
 		{notReleased, PredecessorFailed, 0, false, true, ""},
 		{"completed", ContextClipped, 1, false, true, "clipped caution 1 of 100 outputs"},
 	} {
-		a := Accounting{InTrace: 300, Offered: 200, Completed: 100, Reasons: map[string]map[Reason]int64{c.outcome: {c.why: c.n}}}
+		a := Accounting{
+			InTrace:   300,
+			Offered:   200,
+			Completed: 100,
+			Reasons:   map[string]map[Reason]int64{c.outcome: {c.why: c.n}},
+		}
 		if c.outcome == "rejected" {
 			a.Rejected = c.n
 		}
+
 		var found Findings
 		a.addFindings(c.timed, c.target, false, &found)
+
 		expect.Says(t, c, formatFindings(found), c.want)
 	}
 }
@@ -65,7 +72,9 @@ func TestAnInstanceIsIdleBelowATenthOfABusyOne(t *testing.T) {
 			for _, n := range c.requests {
 				s.PerInstance = append(s.PerInstance, InstanceSummary{Requests: n})
 			}
+
 			s.warnOfIdleInstances(s.PerInstance, []Use{{Pool: pool}, c.second, {}})
+
 			expect.Says(t, c, formatFindings(s.Findings), c.want)
 		}
 	}
@@ -76,10 +85,23 @@ func TestABucketIsIdleBelowATenthOfABusyOne(t *testing.T) {
 		busy, other float64
 		offered     int64
 		want        string
-	}{{0.5, 0.04, 10, "Bucket b*for 4 % *for 50 %"}, {0.5, 0.05, 10, ""}, {0.49, 0, 10, ""}, {0.5, 0, 9, ""}} {
-		s := &Summary{PerBucket: []BucketSummary{{Name: "a", Utilisation: c.busy}, {Name: "b", Utilisation: c.other}}, PerInstance: make([]InstanceSummary, 2)}
+	}{
+		{0.5, 0.04, 10, "Bucket b*for 4 % *for 50 %"},
+		{0.5, 0.05, 10, ""},
+		{0.49, 0, 10, ""},
+		{0.5, 0, 9, ""},
+	} {
+		s := &Summary{
+			PerBucket: []BucketSummary{
+				{Name: "a", Utilisation: c.busy},
+				{Name: "b", Utilisation: c.other},
+			},
+			PerInstance: make([]InstanceSummary, 2),
+		}
 		s.Accounting.Offered = c.offered
+
 		s.warnOfIdleBuckets()
+
 		expect.Says(t, c, formatFindings(s.Findings), c.want)
 		expect.Same(t, "place", s.locationPhrase("b", "decode"), " in the decode pool in bucket b")
 	}
@@ -141,8 +163,10 @@ func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
 				o.add(&r)
 			}
 		}
+
 		expect.Says(t, c, toldOf(&o, c.requests), c.want)
 	}
+
 	for requests, want := range map[int64]string{100: "90 requests arrived at once", 101: "exceeded the capacity"} {
 		var o overloadDetector
 		for range 90 {
@@ -156,19 +180,27 @@ func TestTheCommonStartHoldsTheCallsBeforeItsLastFirstToken(t *testing.T) {
 	describe := func(calls, good int64, goodAtStart bool) *Summary {
 		tally := &Tally{setup: Setup{SLA: &SLA{Attain: new(0.9)}}}
 		rows := []Row{
-			{ArrivalMs: 100, FirstMs: 300, EndMs: 1500}, {ArrivalMs: 105, FirstMs: math.NaN(), EndMs: 400},
-			{ArrivalMs: 106, FirstMs: 900, EndMs: 1000}, {ArrivalMs: 400, FirstMs: 900, EndMs: 9000},
+			{ArrivalMs: 100, FirstMs: 300, EndMs: 1500},
+			{ArrivalMs: 105, FirstMs: math.NaN(), EndMs: 400},
+			{ArrivalMs: 106, FirstMs: 900, EndMs: 1000},
+			{ArrivalMs: 400, FirstMs: 900, EndMs: 9000},
 		}
 		for i := range rows {
 			tally.commonStart.observe(&rows[i])
 			tally.commonStart.countCall(&rows[i], i == 0 || goodAtStart)
 		}
-		s := &Summary{Load: &Load{PeakTasks: new(2)}, Measured: Measurement{Calls: calls, Good: good}}
+
+		s := &Summary{
+			Load:     &Load{PeakTasks: new(2)},
+			Measured: Measurement{Calls: calls, Good: good},
+		}
 		tally.DescribeStart(s)
 		return s
 	}
+
 	start := describe(13, 10, false).Load.Start
 	expect.Same(t, "until, calls, missed, later", fmt.Sprint(start.UntilS, start.Calls, start.Missed, *start.Attainment), "1.5 3 2 0.9")
+
 	for _, c := range []struct {
 		calls, good int64
 		want        string
@@ -184,6 +216,7 @@ func TestTheCommonStartHoldsTheCallsBeforeItsLastFirstToken(t *testing.T) {
 	} {
 		expect.Says(t, c, formatFindings(describe(c.calls, c.good, false).Findings), c.want)
 	}
+
 	expect.Says(t, "a good start", formatFindings(describe(13, 8, true).Findings), "")
 }
 
@@ -192,7 +225,14 @@ func TestAPoolIsLopsidedIfAnInstanceIsBothUnderusedAndQuick(t *testing.T) {
 		requests       int64
 		ttftMs, fromMs float64
 		want           bool
-	}{{49, 99, 0, true}, {50, 99, 0, false}, {49, 100, 0, false}, {49, 99, 256, false}, {1, 99, 512, false}, {0, 0, 0, false}} {
+	}{
+		{49, 99, 0, true},
+		{50, 99, 0, false},
+		{49, 100, 0, false},
+		{49, 99, 256, false},
+		{1, 99, 512, false},
+		{0, 0, 0, false},
+	} {
 		s := &Summary{DurationMs: 1024}
 		pool := []InstanceSummary{{Requests: c.requests, MeanTTFTMs: c.ttftMs}, {Requests: 100, MeanTTFTMs: 1000}}
 		expect.Same(t, c, s.isImbalanced(pool, []Use{{FromMs: c.fromMs}, {}}), c.want)
@@ -204,6 +244,7 @@ func TestFindingsOfARealServer(t *testing.T) {
 		Rejected.String(): {MaxModelLen: 1},
 		Failed.String():   {ServerRefused: 1, TimedOut: 2},
 	}}
+
 	var found Findings
 	a.addFindings(false, false, true, &found)
 

@@ -19,9 +19,11 @@ func ExampleTally() {
 		r.Bucket, r.Instance, r.SubmitMs = 0, 0, arrival
 		r.Admit(float64(10*i), 0)
 	}
+
 	for pass, continued := range []int32{0, 1, 2, 1} { // requests continued from the previous pass
 		log.Append(float64(10*(pass+1)), continued)
 	}
+
 	for i := range 2 {
 		r := ledger.Row(int32(i))
 		r.First(i, &log)
@@ -37,6 +39,7 @@ func ExampleTally() {
 			fmt.Println(err)
 		}
 	})
+
 	s, err := tally.Summary(metrics.Run{
 		LatencyModel: "fixed",
 		InTrace:      2,
@@ -46,6 +49,7 @@ func ExampleTally() {
 		fmt.Println(err)
 		return
 	}
+
 	if err := metrics.WriteTable(os.Stdout, s); err != nil {
 		fmt.Println(err)
 	}

@@ -20,7 +20,9 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 				g.Add(ms)
 			}
 		},
-		"as passes": func(g *Gaps) { g.addPasses(100, ends, []int32{1, 1, 1, 1, 1}) },
+		"as passes": func(g *Gaps) {
+			g.addPasses(100, ends, []int32{1, 1, 1, 1, 1})
+		},
 		"with weights": func(g *Gaps) {
 			g.addPasses(0, []float64{10, 10, 17, 57}, []int32{2, 1, 0, 2})
 		},
@@ -34,13 +36,16 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 	} {
 		var g Gaps
 		add(&g)
+
 		const gaps, rates = "5 20 16.7332", "4 62.5 37.5" // √(1400/5)
 		expect.Same(t, name, formatMoments(g.Totals().Moments())+", "+formatMoments(g.Totals().Rates()), gaps+", "+rates)
+
 		c := column.New(column.NewSpill(t.TempDir()))
 		expect.NoError(t, g.moveTo(c, nil))
 		m, err := columnGapMoments([]*column.Column{c})
 		expect.NoError(t, err)
 		expect.Same(t, name+", collected", formatMoments(m.gap)+", "+formatMoments(m.rate), gaps+", "+rates)
+
 		_, rate, _ := gapDistributions(m, []*column.Column{c})
 		expect.Same(t, name+", extreme rates", fmt.Sprint(rate.Min, rate.Max), "25 100")
 	}
@@ -51,15 +56,25 @@ func TestGapsOfZeroHaveNoRate(t *testing.T) {
 	g.addZeros(3, 5)
 	c := column.New(column.NewSpill(t.TempDir()))
 	expect.NoError(t, g.moveTo(c, nil))
+
 	itl, rate, err := gapDistributions(g.nonAdjacent, []*column.Column{c})
 	expect.Same(t, "gaps and rates", fmt.Sprint(itl.N, itl.Max, rate.N, rate.Max, err), "3 0 0 NaN <nil>")
 }
 
 func TestOnlyLargerStorageThatIsEmptyIsInherited(t *testing.T) {
-	for _, c := range []struct{ length, capacity, want int }{{0, 64, 64}, {1, 64, 8}, {0, 4, 8}} {
-		g := &Gaps{gapsMs: append(make([]float64, 0, 8), 7), endsMs: []float64{9}}
+	for _, c := range []struct{ length, capacity, want int }{
+		{0, 64, 64},
+		{1, 64, 8},
+		{0, 4, 8},
+	} {
+		g := &Gaps{
+			gapsMs: append(make([]float64, 0, 8), 7),
+			endsMs: []float64{9},
+		}
+
 		g.Inherit(&Gaps{gapsMs: make([]float64, c.length, c.capacity)})
 		g.Inherit(nil)
+
 		expect.Same(t, c, fmt.Sprint(cap(g.gapsMs), g.gapsMs, g.endsMs), fmt.Sprint(c.want, " [7] [9]"))
 	}
 }
@@ -67,9 +82,11 @@ func TestOnlyLargerStorageThatIsEmptyIsInherited(t *testing.T) {
 func TestAFoldedLogKeepsItsLastEndAndCountsInItsOwnChunks(t *testing.T) {
 	log := passesEvery10Ms(4*logChunkLen, 1)
 	log.Pin(logChunkLen + 5)
+
 	var g Gaps
 	log.Fold(&g, false)
 	expect.Same(t, "up to the pin", fmt.Sprint(g.Moments().N, log.End(logChunkLen-1)), fmt.Sprint(logChunkLen, 10*logChunkLen))
+
 	log.Unpin(logChunkLen + 5)
 	log.Fold(&g, false)
 	expect.Same(t, "all but two chunks", g.Moments().N, 2*logChunkLen)
@@ -80,6 +97,7 @@ func TestAFoldedLogKeepsItsLastEndAndCountsInItsOwnChunks(t *testing.T) {
 	log.addContinued(late)
 	log.Delay(late, 5)
 	expect.Same(t, "delayed", []float64{log.End(late - 1), log.End(late), log.End(log.Len() - 1)}, []float64{10 * late, 10*late + 15, 40*logChunkLen + 5})
+
 	log.Fold(&g, true)
 	expect.Same(t, "one token less", g.Moments().N, 4*logChunkLen-1)
 }
@@ -90,8 +108,11 @@ func TestTheRunsOfAnOpenRowListEachTokenOfItsBursts(t *testing.T) {
 	for _, b := range [][2]int32{{0, 1}, {1, 3}, {2, 1}, {3, 1}, {5, 2}, {7, 1}} {
 		r.Burst(int(b[0]), b[1], 0, 0, log, true)
 	}
+
 	var runs []string
-	r.Runs(func(from int, n int32) { runs = append(runs, fmt.Sprint(from, "+", n)) })
+	r.Runs(func(from int, n int32) {
+		runs = append(runs, fmt.Sprint(from, "+", n))
+	})
 	expect.Same(t, "runs", runs, "[0+2 1+1 1+1 2+2 5+1 5+1 7+1]")
 }
 
@@ -109,9 +130,11 @@ func TestOnlyAFirstBurstOfSeveralTokensHoldsTheSecondToken(t *testing.T) {
 			var r Row
 			var gaps Gaps
 			c.before(&r)
+
 			r.Burst(1, 2, 0, 0, log, false)
 			r.End(status, "", 20, log, &gaps, false)
 			log.Fold(&gaps, true)
+
 			if counts {
 				expect.Same(t, name, fmt.Sprint(r.SecondMs, gaps.Moments().N), c.want)
 			} else {
@@ -126,7 +149,9 @@ func TestACancelledRequestKeepsOnlyTheRoundsThatHadEnded(t *testing.T) {
 	var r Row
 	r.Burst(0, 1, 0, 0, log, false)
 	r.BurstsEvery(2, 2, 4, 4, 0, log)
+
 	r.End(Cancelled, "", 69, log, new(Gaps), false)
+
 	expect.Same(t, "tokens at 10, 30 and 50", fmt.Sprint(r.OutputTokens, r.SecondMs, r.LastMs, r.Bursts.Verifications), "3 30 50 0")
 }
 
@@ -137,8 +162,10 @@ func TestTheGapsOfLostTokensCountOnlyIfTheRequestResumes(t *testing.T) {
 		var r Row
 		var gaps Gaps
 		r.Tokens(0, 5)
+
 		r.Lose(0, 30, resumes, log, &gaps, false)
 		log.Fold(&gaps, true)
+
 		expect.Same(t, resumes, fmt.Sprint(r.OutputTokens, gaps.Moments().N), fmt.Sprint(3, want))
 	}
 }
@@ -149,13 +176,21 @@ func TestACrashBeforeTheAdmissionOrTheFirstTokenLeavesNothingOfThem(t *testing.T
 		want               string // blocks on the GPU, the submission, and whether the first hand-off is kept
 	}{{0, 0, "-1 NaN false"}, {1, 0, "3 5 false"}, {1, 1, "3 5 true"}} {
 		first := NewHandoff()
-		r := Row{Admissions: c.admissions, OutputTokens: c.tokens, SubmitMs: 5, Tiers: Tiers{L0: 3}, Handoff: first}
+		r := Row{
+			Admissions:   c.admissions,
+			OutputTokens: c.tokens,
+			SubmitMs:     5,
+			Tiers:        Tiers{L0: 3},
+			Handoff:      first,
+		}
+
 		for range 2 {
 			r.Lose(0, 20, true, nil, nil, false)
 			r.Retry()
 			r.Handoff = NewHandoff()
 		}
 		r.restoreHandoff()
+
 		expect.Same(t, c, fmt.Sprint(r.Tiers.L0, r.SubmitMs, r.Handoff == first), c.want)
 	}
 }
@@ -165,25 +200,33 @@ func TestARecomputationThatACrashCutsShortCountsOnce(t *testing.T) {
 	r := Row{OutputTokens: 1}
 	r.LoseParts(at(1))
 	expect.Same(t, "without measuring", r.Parts, Parts{})
+
 	r.Parts.Admit(at(0))
 	r.Parts.Computed(at(0), 8, true)
 	r.Parts.Preempt(at(10))
 	r.Parts.Computed(at(30), 9, true) // this pass is lost at 25
 	r.LoseParts(at(25))
 	r.Parts.Complete(at(50))
+
 	expect.Same(t, "own, others, decode, recompute", fmt.Sprint(r.Parts.Ms()), "0 0 10 40")
 }
 
 func TestTPOTNeedsTwoTokensWithTheirOwnTimes(t *testing.T) {
-	for want, tokens := range map[string][]float64{"NaN": {5}, "3": {5, 8}, "0": {5, 5, 5}} {
+	for want, tokens := range map[string][]float64{
+		"NaN": {5},
+		"3":   {5, 8},
+		"0":   {5, 5, 5},
+	} {
 		var r Row
 		r.EndAt(Completed, "", 8, tokens, new(Gaps), false)
 		expect.Same(t, tokens, r.TPOTMs(), want)
 	}
+
 	var r Row
 	r.reset(Label{}, 0, 8, 3)
 	r.OutputTokens, r.FirstMs, r.LastMs = 3, 5, 5
 	expect.Same(t, "one chunk", r.TPOTMs(), "NaN")
+
 	r.LastMs = 9
 	expect.Same(t, "two chunks", r.TPOTMs(), 2)
 }
@@ -196,13 +239,22 @@ func TestTokensOfOneStrideAreJoinedAndKeepTheirTimes(t *testing.T) {
 		for _, pass := range passes {
 			r.Burst(pass, 1, 0, 0, log, false)
 		}
-		expect.Equal(t, "runs", r.earlierRuns[2:], []tokenRun{{firstPass: 4, numTokens: 3, stride: 2}, {firstPass: 11, numTokens: 1}, {firstPass: 14, numTokens: 2}, {firstPass: 17, numTokens: 1}})
+		expect.Equal(t, "runs", r.earlierRuns[2:], []tokenRun{
+			{firstPass: 4, numTokens: 3, stride: 2},
+			{firstPass: 11, numTokens: 1},
+			{firstPass: 14, numTokens: 2},
+			{firstPass: 17, numTokens: 1},
+		})
+
 		r.End(Completed, "", 200, log, gaps, false)
 		log.Fold(gaps, true)
 		expect.Equal(t, "tokens", r.OutputTokens, 10)
-		expect.Equal(t, "times", []float64{r.FirstMs, r.SecondMs, r.LastMs}, []float64{10, 30, 200})
+		expect.Equal(t, "times",
+			[]float64{r.FirstMs, r.SecondMs, r.LastMs},
+			[]float64{10, 30, 200})
 		if gaps != nil {
-			expect.Equal(t, "gaps", gaps.gapsMs, []float64{20, 20, 20, 20, 30, 30, 20, 20, 10})
+			expect.Equal(t, "gaps", gaps.gapsMs,
+				[]float64{20, 20, 20, 20, 30, 30, 20, 20, 10})
 		}
 	}
 }

@@ -10,7 +10,15 @@ func TestTheSummarySaysWhichLoadRan(t *testing.T) {
 		"6 arrivals/s (scaled by 3): 30 tasks started in 5.00 s; not reached":             {Scale: 3, Speedup: 1, Rate: new(6.0), Tasks: 30, SpanS: 5},
 		"600 tasks at a time, but only 13 tasks ran; not reached":                         {Scale: 1, Speedup: 1, Concurrency: new(600), PeakTasks: new(13), Tasks: 13},
 		"100 users, repeating 13 tasks; think times are limited to 300 s; measured for 30 min after 5 min of warm-up": {
-			Scale: 1, Speedup: 1, Users: new(100), Repeats: new(13), IdleCapS: new(300.0), WarmUpS: new(300.0), WindowS: new(1800.0), Reached: true},
+			Scale:    1,
+			Speedup:  1,
+			Users:    new(100),
+			Repeats:  new(13),
+			IdleCapS: new(300.0),
+			WarmUpS:  new(300.0),
+			WindowS:  new(1800.0),
+			Reached:  true,
+		},
 	} {
 		if got := l.String(); got != want {
 			t.Errorf("got %q, want the load %q", got, want)

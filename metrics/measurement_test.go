@@ -16,10 +16,12 @@ func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]
 	tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla, Tasks: tasks})
 	defer tasks.Close()
 	defer tally.Close()
+
 	run, gaps := Run{InTrace: int64(len(requests)), NotReleased: notReleased}, new(Gaps)
 	for _, n := range notReleased {
 		run.InTrace += n
 	}
+
 	for _, q := range requests {
 		var r Row
 		r.reset(Label{}, q.arrival, 10, int32(len(q.tokens)))
@@ -28,6 +30,7 @@ func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]
 			q.status, q.end = Completed, q.tokens[len(q.tokens)-1]
 		}
 		r.EndAt(q.status, q.reason, q.end, q.tokens, gaps, false)
+
 		task := tasks.Release("t", 1, q.arrival)
 		tasks.Send(task, 0)
 		tasks.End(task, q.arrival)
@@ -35,9 +38,11 @@ func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]
 		mustSucceed(t, tally.Add(&r))
 		mustSucceed(t, tasks.Add(&r, 0))
 	}
+
 	run.Uses = []Use{{Gaps: gaps}}
 	s, err := tally.Summary(run)
 	mustSucceed(t, err)
+
 	of, err := tasks.Summary(1)
 	mustSucceed(t, err)
 	s.SetTasks(of)
@@ -59,6 +64,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 		num_ttft_samples=2 max_ttft_ms=30 tasks.max_ttft_ms=30 per_bucket.0.max_ttft_ms=30 per_instance.0.mean_ttft_ms=20
 		num_e2e_latency_samples=2 num_itl_samples=3 max_itl_ms=300 min_itl_ms=10 request_throughput_rps=1 goodput_request_throughput_rps=1
 		input_throughput_tok_s=10 median_ttft_with_failures_ms=30 p99_tpot_with_failures_ms=null completed_requests=5`
+
 	for name, c := range map[string]struct {
 		window      Window
 		notReleased map[Reason]int64
@@ -73,6 +79,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 		"cut in a window": {Window{Seconds: new(9.0)}, map[Reason]int64{TimeCap: 8}, `attainment=0.125`},
 	} {
 		text := asJSON(t, summarizeInWindow(t, c.window, slaWithBounds(100, 0, 0), c.notReleased, requests...))
+
 		for want := range strings.FieldsSeq(c.want) {
 			i := strings.LastIndex(want, "=")
 			if got := gjson.Get(text, want[:i]).Raw; got != want[i+1:] {
@@ -85,6 +92,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 func TestAWarmUpDoesNotHideTheLossesOfABurst(t *testing.T) {
 	s := summarizeInWindow(t, Window{WarmUp: &WarmUp{Seconds: new(1.0)}}, nil, nil,
 		requestSpec{status: Rejected, reason: MaxModelLen}, requestSpec{tokens: []float64{2000}}, requestSpec{status: Rejected, reason: MaxModelLen})
+
 	if m := s.Measured; m.Calls != 3 || m.Lost != 2 {
 		t.Errorf("%+v", m)
 	}
@@ -94,19 +102,29 @@ func TestThePlannedEndOfARunLosesOnlyOverdueCalls(t *testing.T) {
 	tasks := NewTasks(Window{}, nil)
 	defer tasks.Close()
 	tasks.SetProfile(&Profile{CutOffMs: 1000})
+
 	s := mustTally(t, Setup{Tasks: tasks}, Run{InTrace: 9, NotReleased: map[Reason]int64{TimeCap: 6}},
 		requestSpec{end: 1000, status: Unfinished, reason: TimeCap},
 		requestSpec{tokens: []float64{100}},
 		requestSpec{arrival: 950, end: 1000, status: Unfinished, reason: TimeCap})
+
 	if m := s.Measured; m.Calls != 2 || m.Lost != 1 {
 		t.Errorf("%+v", m)
 	}
 }
 
 func TestAWindowOverTheWholeRunChangesNoGap(t *testing.T) {
-	requests := []requestSpec{{tokens: []float64{1, 2.3, 7.1, 7.1}}, {arrival: 3, tokens: []float64{4, 9.7, 30.01}}}
+	requests := []requestSpec{
+		{tokens: []float64{1, 2.3, 7.1, 7.1}},
+		{arrival: 3, tokens: []float64{4, 9.7, 30.01}},
+	}
+
 	whole, long := summarizeInWindow(t, Window{}, nil, nil, requests...).Latencies, summarizeInWindow(t, Window{Seconds: new(1.0)}, nil, nil, requests...).Latencies
-	for _, pair := range [][2]Distribution{{whole.ITL, long.ITL}, {whole.Rate, long.Rate}} {
+
+	for _, pair := range [][2]Distribution{
+		{whole.ITL, long.ITL},
+		{whole.Rate, long.Rate},
+	} {
 		if a, b := pair[0], pair[1]; a.N != b.N || a.P90 != b.P90 || !(math.Abs(a.Mean-b.Mean)+math.Abs(a.Std-b.Std) < 1e-6) {
 			t.Errorf("%+v became %+v", a, b)
 		}
@@ -116,8 +134,11 @@ func TestAWindowOverTheWholeRunChangesNoGap(t *testing.T) {
 func TestOlderSummariesMeasureTheWholeRun(t *testing.T) {
 	s := summarizeInWindow(t, Window{}, slaWithBounds(100, 0, 0), map[Reason]int64{PredecessorFailed: 2},
 		requestSpec{tokens: []float64{5}}, requestSpec{end: 1, status: Failed, reason: Stalled})
+
 	var older Summary
 	mustSucceed(t, json.Unmarshal([]byte(strings.Replace(asJSON(t, s), `"measured"`, `"other"`, 1)), &older))
+
+	// Of four calls, one is good, one fails and two are never released.
 	if older.Measured != s.Measured || older.Attainment() != 0.25 {
 		t.Errorf("%+v, want %+v", older.Measured, s.Measured)
 	}

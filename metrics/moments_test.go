@@ -17,10 +17,12 @@ func TestMergedMomentsMatchPooledSamples(t *testing.T) {
 				all = append(all, v)
 			}
 		}
+
 		var m Moments
 		for _, p := range parts {
 			m.Merge(p)
 		}
+
 		sum, squares := 0.0, 0.0
 		for _, v := range all {
 			sum += v
@@ -29,6 +31,7 @@ func TestMergedMomentsMatchPooledSamples(t *testing.T) {
 		for _, v := range all {
 			squares += (v - mean) * (v - mean)
 		}
+
 		if m.N != int64(len(all)) {
 			rt.Fatalf("%d samples of %d", m.N, len(all))
 		}
@@ -36,6 +39,7 @@ func TestMergedMomentsMatchPooledSamples(t *testing.T) {
 			rt.Fatalf("%+v, std %v", m, m.Std())
 		}
 	})
+
 	if std := new(Moments).Std(); !math.IsNaN(std) {
 		t.Errorf("std of nothing is %v", std)
 	}
@@ -45,6 +49,7 @@ func TestAGapIsNeverNegative(t *testing.T) {
 	var g Gaps
 	g.Add(-3)
 	g.Add(4)
+
 	if m, r := g.Moments(), g.Rates(); m.N != 2 || m.Mean != 2 || r.N != 1 || r.Mean != 250 {
 		t.Errorf("gaps %+v, rates %+v", m, r)
 	}

@@ -29,7 +29,12 @@ func repeatedResponses(n int, waitsMs ...float64) []timedResponse {
 // countAnswers returns the summary of a closed loop, and the results of an [objective.Tally] that saw the same run.
 func countAnswers(t *testing.T, sla *SLA, answers []timedResponse) (*Summary, ObjectiveResults) {
 	counter := objective.NewTallyWithPercentiles(sla)
-	setup := Setup{Buckets: []string{"default"}, SLA: sla, ClosedLoop: true, Classes: map[string]int{}}
+	setup := Setup{
+		Buckets:    []string{"default"},
+		SLA:        sla,
+		ClosedLoop: true,
+		Classes:    map[string]int{},
+	}
 	setup.OnGaps = func(gapsMs, _ []float64, weight int64) { counter.AddGaps(gapsMs, weight) }
 	for _, a := range answers {
 		setup.Classes[a.class]++
@@ -56,8 +61,12 @@ func countAnswers(t *testing.T, sla *SLA, answers []timedResponse) (*Summary, Ob
 		addRowCosts(&counter, &r)
 	}
 
-	s, err := tally.Summary(Run{InTrace: int64(len(answers)), Uses: []Use{{Gaps: &gaps}}})
+	s, err := tally.Summary(Run{
+		InTrace: int64(len(answers)),
+		Uses:    []Use{{Gaps: &gaps}},
+	})
 	expect.NoError(t, err)
+
 	s.Load = &Load{PeakTasks: new(2)}
 	tally.DescribeStart(s)
 	s.Load = nil
@@ -74,10 +83,22 @@ func TestAVerdictTurnsExactlyAtTheSummarysFigure(t *testing.T) {
 			Metric:    rapid.SampledFrom([]string{"ttft", "tpot", "e2e", "itl"}).Draw(rt, "metric"),
 			Statistic: rapid.SampledFrom([]string{"mean", "median", "p90", "p99", "max"}).Draw(rt, "statistic"),
 		}
+
 		plain, _ := countAnswers(t, nil, answers)
 		l := plain.Latencies
-		d := map[string]Distribution{"ttft": l.TTFT, "tpot": l.TPOT, "e2e": l.E2E, "itl": l.ITL}[o.Metric]
-		figureMs := map[string]float64{"mean": d.Mean, "median": d.Median, "p90": d.P90, "p99": d.P99, "max": d.Max}[o.Statistic]
+		d := map[string]Distribution{
+			"ttft": l.TTFT,
+			"tpot": l.TPOT,
+			"e2e":  l.E2E,
+			"itl":  l.ITL,
+		}[o.Metric]
+		figureMs := map[string]float64{
+			"mean":   d.Mean,
+			"median": d.Median,
+			"p90":    d.P90,
+			"p99":    d.P99,
+			"max":    d.Max,
+		}[o.Statistic]
 
 		for _, factor := range []float64{1 - 1e-5, 1, 1 + 1e-5} {
 			o.LimitMs = figureMs * factor
@@ -116,10 +137,12 @@ func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 			answers: repeatedResponses(3, 10, 30, 0, 0), text: "is 30.0 ms", used: 1.5},
 		{name: "one token meets TPOT", limit: Objective{Metric: "tpot", Statistic: "p90", LimitMs: 20},
 			answers: slices.Concat(repeatedResponses(99, 50), repeatedResponses(1)), text: "is within 20 ms"},
-		{name: "one token meets ITL", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeatedResponses(9, 50), text: "is within 20 ms"},
+		{name: "one token meets ITL", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20},
+			answers: repeatedResponses(9, 50), text: "is within 20 ms"},
 		{name: "an answer in one chunk has no gap", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20},
 			answers: repeatedResponses(9, 50, 0), text: "is not measured", used: -1},
-		{name: "nor has a failed one", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20}, answers: repeatedResponses(9), text: "is not measured", used: -1},
+		{name: "nor has a failed one", limit: Objective{Metric: "itl", Statistic: "max", LimitMs: 20},
+			answers: repeatedResponses(9), text: "is not measured", used: -1},
 		{name: "a narrow miss is not rounded away", limit: Objective{Metric: "e2e", Statistic: "max", LimitMs: 20},
 			answers: repeatedResponses(1, 20.001), text: "is just over 20 ms", used: 2},
 	} {
@@ -139,7 +162,10 @@ func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
 		timedResponse{class: "batch", waitsMs: []float64{90}})
 	pooled, _ := countAnswers(t, sla, answers)
 
-	sla.Classes = &[]ClassSLA{{Name: "batch", Objectives: &[]Objective{{Metric: "e2e", Statistic: "mean", LimitMs: 100}}}}
+	sla.Classes = &[]ClassSLA{{
+		Name:       "batch",
+		Objectives: &[]Objective{{Metric: "e2e", Statistic: "mean", LimitMs: 100}},
+	}}
 	apart, counted := countAnswers(t, sla, answers)
 
 	expect.Equal(t, "one SLO", pooled.Objectives.String(), "median TTFT is 10.0 ms (limit 20 ms)")
@@ -148,7 +174,16 @@ func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
 }
 
 func TestStoredPercentilesDecideOnlyWhatTheyBracket(t *testing.T) {
-	l := Latencies{ITL: Distribution{N: 1000, Min: 1, Median: 5, P75: 6, P90: 7, P95: 10, P99: 20, Max: 90}}
+	l := Latencies{ITL: Distribution{
+		N:      1000,
+		Min:    1,
+		Median: 5,
+		P75:    6,
+		P90:    7,
+		P95:    10,
+		P99:    20,
+		Max:    90,
+	}}
 	for limitMs, want := range map[float64]string{9: "over 9 ms", 15: "not measured", 20: "within 20 ms"} {
 		expect.Equal(t, limitMs, objective.FormatValue(l.Check(Objective{Metric: "itl", Statistic: "p98", LimitMs: limitMs}, 0)), want)
 	}
@@ -178,7 +213,10 @@ func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 	// An hour has a request every 5 s, and two at its start. Those in a range of indexes are slow.
 	hour := func(slowFrom, slowTo int) (answers []timedResponse) {
 		for i := range 721 {
-			a := timedResponse{arrivalMs: float64(5000 * max(0, i-1)), waitsMs: []float64{10, 10}}
+			a := timedResponse{
+				arrivalMs: float64(5000 * max(0, i-1)),
+				waitsMs:   []float64{10, 10},
+			}
 			if i >= slowFrom && i < slowTo {
 				a.waitsMs = []float64{60, 60}
 			}
@@ -220,9 +258,14 @@ func TestInvalidObjectivesAreRefused(t *testing.T) {
 		"objectives.0.metric":    slaWith(Objective{Metric: "queue", Statistic: "p95", LimitMs: 1}),
 		"objectives.0.statistic": slaWith(Objective{Metric: "ttft", Statistic: "p101", LimitMs: 1}),
 		"objectives.0.limit_ms":  slaWith(Objective{Metric: "ttft", Statistic: "p95", LimitMs: 0}),
-		"objectives.1.statistic": slaWith(Objective{Metric: "ttft", Statistic: "p50", LimitMs: 1}, Objective{Metric: "ttft", Statistic: "median", LimitMs: 2}),
-		"sets no limit":          slaWith(),
-		"counted together":       {Classes: &[]ClassSLA{{Name: "chat", Objectives: &[]Objective{{Metric: "itl", Statistic: "p99", LimitMs: 1}}}}},
+		"objectives.1.statistic": slaWith(
+			Objective{Metric: "ttft", Statistic: "p50", LimitMs: 1},
+			Objective{Metric: "ttft", Statistic: "median", LimitMs: 2}),
+		"sets no limit": slaWith(),
+		"counted together": {Classes: &[]ClassSLA{{
+			Name:       "chat",
+			Objectives: &[]Objective{{Metric: "itl", Statistic: "p99", LimitMs: 1}},
+		}}},
 	} {
 		expect.Says(t, sla, sla.Validate(), want)
 	}

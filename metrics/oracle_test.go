@@ -49,10 +49,12 @@ func readReference(t *testing.T, name string) (c referenceCase) {
 		mustSucceed(t, json.Unmarshal(lines.Bytes(), &row))
 		c.rows = append(c.rows, row)
 	}
+
 	text, err = os.ReadFile(filepath.Join("testdata", "oracle", name+".summary.json"))
 	mustSucceed(t, err)
 	var all map[string]any
 	mustSucceed(t, json.Unmarshal(text, &all))
+
 	c.summary = map[string]*float64{}
 	for key, v := range all {
 		if v, ok := v.(float64); ok {
@@ -67,6 +69,7 @@ func (c *referenceCase) openRows(l *Ledger) {
 	for _, o := range c.rows {
 		r := l.Row(l.Open(Label{Request: "r"}, o.ArrivalMs, o.Input, int32(len(o.TokenMs))))
 		r.Bucket, r.Instance, r.Rank, r.SubmitMs, r.Preemptions = 0, 0, 0, o.ArrivalMs, o.Preempted
+
 		switch {
 		case o.Admitted != nil:
 			for _, a := range o.Admitted {
@@ -95,6 +98,8 @@ func (c *referenceCase) endRowsThroughPassLog(l *Ledger, g *Gaps) {
 	}
 	slices.Sort(ends)
 	ends = slices.Compact(ends)
+
+	// The tokens of consecutive passes form a run.
 	continued := make([]int32, len(ends))
 	runs := make([][]tokenRun, len(c.rows))
 	for i, o := range c.rows {
@@ -108,10 +113,12 @@ func (c *referenceCase) endRowsThroughPassLog(l *Ledger, g *Gaps) {
 			runs[i] = append(runs[i], tokenRun{firstPass: p, numTokens: 1})
 		}
 	}
+
 	var log PassLog
 	for p, end := range ends {
 		log.Append(end, continued[p])
 	}
+
 	for i, o := range c.rows {
 		r := l.Row(int32(i))
 		if len(runs[i]) > 0 {
@@ -138,6 +145,7 @@ func TestSummaryMatchesAISimulate(t *testing.T) {
 				var g Gaps
 				c.openRows(&l)
 				end(&l, &g)
+
 				tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla[name]})
 				defer tally.Close()
 				l.HandOut(func(_ int32, r *Row) { tally.Add(r) })
@@ -147,6 +155,7 @@ func TestSummaryMatchesAISimulate(t *testing.T) {
 					DecodeFleet: Fleet{*c.summary["decode_worker_seconds"], 1},
 				})
 				mustSucceed(t, err)
+
 				c.expectSummary(t, s)
 			})
 		}
@@ -159,6 +168,7 @@ func (c *referenceCase) expectSummary(t *testing.T, s *Summary) {
 	mustSucceed(t, err)
 	var got map[string]any
 	mustSucceed(t, json.Unmarshal(text, &got))
+
 	for key, want := range c.summary {
 		if key == "committed_prefill_tokens" { // not in summary.json
 			continue

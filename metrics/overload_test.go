@@ -3,10 +3,14 @@ package metrics
 import "testing"
 
 func TestAPartOverloadsALongerRunFromOnePercentOfItsBucket(t *testing.T) {
-	part := &Tally{buckets: []*groupTally{{}, {overload: overloadDetector{numPeriods: 1, delayedRequests: 30}}}}
+	part := &Tally{buckets: []*groupTally{
+		{},
+		{overload: overloadDetector{numPeriods: 1, delayedRequests: 30}},
+	}}
 	for requests, want := range map[int64]bool{3000: true, 3001: false} {
 		longer := &Summary{PerBucket: make([]BucketSummary, 2)}
 		longer.PerBucket[1].Requests = requests
+
 		if got := part.Overloads(longer); got != want {
 			t.Errorf("30 delayed among %d: %v", requests, got)
 		}

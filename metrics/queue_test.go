@@ -12,24 +12,32 @@ func TestAQueueStandsIfTheMeanWaitExceedsTheService(t *testing.T) {
 		return &Row{AdmitMs: admitMs, FirstMs: firstMs, EndMs: endMs, InputTokens: prompt, Status: Completed}
 	}
 	unseen := math.NaN()
+
 	for name, c := range map[string]struct {
 		rows []*Row
 		want Queue
 	}{
-		"equal times":         {rows: []*Row{served(0, 10, 100, 1), served(200, 210, 300, 1)}},
-		"a longer wait":       {[]*Row{served(0, 10, 100, 1), served(202, 212, 302, 1)}, Queue{101, 100}},
-		"tokenizing":          {rows: []*Row{{SubmitMs: 20, AdmitMs: 60, EndMs: 100}}},
-		"a router's queue":    {[]*Row{{RouterQueueMs: 15, SubmitMs: 20, AdmitMs: 60, EndMs: 100}}, Queue{55, 45}},
-		"others' images":      {[]*Row{{Images: &Images{QueueMs: 18, HostMs: 3}, SubmitMs: 20, AdmitMs: 60, EndMs: 100}}, Queue{55, 45}},
-		"a full decode pool":  {[]*Row{{Handoff: &Handoff{ReservedMs: 60}, SubmitMs: 60, AdmitMs: 60, EndMs: 100}}, Queue{60, 40}},
-		"a client's prefills": {rows: []*Row{served(unseen, 900, 910, 9000), served(unseen, 5000, 5010, 50_000)}},
-		"a client's wait":     {[]*Row{served(unseen, 100, 200, 1000), served(unseen, 900, 1000, 2000)}, Queue{350, 250}},
+		"equal times": {rows: []*Row{
+			served(0, 10, 100, 1),
+			served(200, 210, 300, 1),
+		}},
+		"a longer wait":      {[]*Row{served(0, 10, 100, 1), served(202, 212, 302, 1)}, Queue{101, 100}},
+		"tokenizing":         {rows: []*Row{{SubmitMs: 20, AdmitMs: 60, EndMs: 100}}},
+		"a router's queue":   {[]*Row{{RouterQueueMs: 15, SubmitMs: 20, AdmitMs: 60, EndMs: 100}}, Queue{55, 45}},
+		"others' images":     {[]*Row{{Images: &Images{QueueMs: 18, HostMs: 3}, SubmitMs: 20, AdmitMs: 60, EndMs: 100}}, Queue{55, 45}},
+		"a full decode pool": {[]*Row{{Handoff: &Handoff{ReservedMs: 60}, SubmitMs: 60, AdmitMs: 60, EndMs: 100}}, Queue{60, 40}},
+		"a client's prefills": {rows: []*Row{
+			served(unseen, 900, 910, 9000),
+			served(unseen, 5000, 5010, 50_000),
+		}},
+		"a client's wait": {[]*Row{served(unseen, 100, 200, 1000), served(unseen, 900, 1000, 2000)}, Queue{350, 250}},
 	} {
 		w := newWaitSums()
 		w.add(served(9000, 9010, 9100, 1), false)
 		for _, r := range c.rows {
 			w.add(r, true)
 		}
+
 		var got Queue
 		if q := w.standingQueue(); q != nil {
 			got = *q
@@ -48,9 +56,14 @@ func TestOnlyAnSLOOnTPOTAloneOrNoneLeavesTheWaitOpen(t *testing.T) {
 		class string
 		want  bool
 	}{
-		{nil, "", true}, {&SLA{ITLMs: ms}, "", true}, {&SLA{ITLMs: ms, TTFTMs: ms}, "", false},
-		{&SLA{ITLMs: ms, E2EMs: ms}, "", false}, {&SLA{ITLMs: ms, Slowdown: ms}, "", false},
-		{&SLA{Classes: classes}, "chat", false}, {&SLA{Classes: classes}, "code", true}, {&SLA{Classes: classes}, "batch", false},
+		{nil, "", true},
+		{&SLA{ITLMs: ms}, "", true},
+		{&SLA{ITLMs: ms, TTFTMs: ms}, "", false},
+		{&SLA{ITLMs: ms, E2EMs: ms}, "", false},
+		{&SLA{ITLMs: ms, Slowdown: ms}, "", false},
+		{&SLA{Classes: classes}, "chat", false},
+		{&SLA{Classes: classes}, "code", true},
+		{&SLA{Classes: classes}, "batch", false},
 	} {
 		if got := c.sla.allowsAnyWait(c.class); got != c.want {
 			t.Errorf("case %d: %v", i, got)
@@ -73,7 +86,9 @@ func TestAStandingQueueFailsALoadUnlessAllArrivesAtOnce(t *testing.T) {
 		{&Load{}, &Goodput{}, false, ""},
 	} {
 		s := &Summary{Queue: &Queue{WaitMs: 3000, ServiceMs: 2000}, Goodput: c.goodput}
+
 		s.SetLoad(c.load)
+
 		expect.Same(t, i, s.Queue != nil, c.stands)
 		expect.Says(t, i, formatFindings(s.Findings), c.finding)
 	}
@@ -90,7 +105,14 @@ func TestTheWaitForASlotCountsAsAQueue(t *testing.T) {
 	} {
 		s := &Summary{unboundedWaitMs: c.openMs}
 		s.Latencies.E2E.Mean = 100
-		s.SetLoad(&Load{Concurrency: new(2), Rate: new(1.0), SpanS: 9, SlotWaitMs: c.slotMs})
+
+		s.SetLoad(&Load{
+			Concurrency: new(2),
+			Rate:        new(1.0),
+			SpanS:       9,
+			SlotWaitMs:  c.slotMs,
+		})
+
 		expect.Equal(t, "queue", s.Queue, c.want)
 		expect.Same(t, c, s.Findings.Has("overload"), c.want != nil)
 	}
@@ -117,11 +139,13 @@ func TestAWindowsQueueStandsIfNoSLOLimitsItOrTheRunIsSaturated(t *testing.T) {
 				window = 1
 				waitMs = leastWaitMs + float64(c.growthMs*float64(i))
 			}
+
 			atMs := 1000 * float64(i)
 			admitMs := atMs + waitMs
 			row := Row{Status: Completed, ArrivalMs: atMs, AdmitMs: admitMs, FirstMs: admitMs, EndMs: admitMs + serviceMs, OutputTokens: 2}
 			q.Add(window, &row, &c.sla)
 		}
+
 		expect.Same(t, name+", the window without waits", q.Stands(0), false)
 		expect.Same(t, name+", the window with waits", q.Stands(1), c.stands)
 		expect.Same(t, name+", the window without requests", q.Stands(2), false)

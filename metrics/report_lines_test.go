@@ -27,7 +27,15 @@ func formatFindings(found Findings) (text string) {
 }
 
 func TestFiguresHaveFourDigits(t *testing.T) {
-	for v, want := range map[float64]string{9.5: "9.500", 10: "10.00", 100: "100.0", -999: "-999.0", 1000: "1000", 999_999_999: "999999999", 1e9: "1.000e+09"} {
+	for v, want := range map[float64]string{
+		9.5:         "9.500",
+		10:          "10.00",
+		100:         "100.0",
+		-999:        "-999.0",
+		1000:        "1000",
+		999_999_999: "999999999",
+		1e9:         "1.000e+09",
+	} {
 		expect.Same(t, v, formatNumber(v), want)
 	}
 }
@@ -42,10 +50,21 @@ func TestALoadIsDescribedAsItWasAskedFor(t *testing.T) {
 		"5 users, repeating 7 tasks; not steady":                                  {Users: new(5), Repeats: new(7), Level: 1},
 		"5 users, repeating 7 tasks; not reached":                                 {Users: new(5), Repeats: new(7), Level: 0.99, WindowS: new(1.0)},
 		"5 users, repeating 7 tasks; think times are limited to 60 s; measured for 2 min after 119 s of warm-up": {
-			Users: new(5), Repeats: new(7), Reached: true, IdleCapS: new(60.0), WindowS: new(120.0), WarmUpS: new(119.0)},
+			Users:    new(5),
+			Repeats:  new(7),
+			Reached:  true,
+			IdleCapS: new(60.0),
+			WindowS:  new(120.0),
+			WarmUpS:  new(119.0),
+		},
 		"5 users, assumed, with bursts: exactly 100 tokens in, 10 out, 50 % cached, think times of 3 s": {
-			Users: new(5), Reached: true, IdleCapS: new(60.0), WindowS: new(120.0), WarmUpS: new(119.0),
-			Assumed: &Assumed{Input: 100, Output: 10, Cached: 0.5, PauseS: 3, Bursts: true, EqualLengths: true}},
+			Users:    new(5),
+			Reached:  true,
+			IdleCapS: new(60.0),
+			WindowS:  new(120.0),
+			WarmUpS:  new(119.0),
+			Assumed:  &Assumed{Input: 100, Output: 10, Cached: 0.5, PauseS: 3, Bursts: true, EqualLengths: true},
+		},
 		"2 requests/s, assumed, no bursts: 100 tokens in, 10 out":                         {Rate: new(2.0), Assumed: means, Tasks: 9, SpanS: 4, Reached: true},
 		"a batch job of 9 requests, assumed: 100 tokens in, 10 out":                       {Assumed: means, Tasks: 9},
 		"a batch job of 9 requests, 3 requests at a time, assumed: 100 tokens in, 10 out": {Assumed: means, Tasks: 9, SpanS: 4, Concurrency: new(3)},
@@ -53,15 +72,20 @@ func TestALoadIsDescribedAsItWasAskedFor(t *testing.T) {
 		l.Scale, l.Speedup = 1, 1
 		expect.Same(t, "load", l.String(), want)
 	}
+
 	expect.Same(t, "scaled", (&Load{Scale: 2, Speedup: 3}).formatRequested(), "2 times the traffic at 3 times the recorded speed")
 	expect.Same(t, "scaled users", (&Load{Scale: 2, Speedup: 1, Users: new(8)}).formatRequested(), "8 users (scaled by 2)")
 	expect.Same(t, "as recorded", (&Load{Scale: 1, Speedup: 1}).String(), "")
 }
 
 func TestAJobIsAFixedAmountOfWorkThatIsThereFromTheStart(t *testing.T) {
-	for _, job := range []*Load{{Tasks: 2}, {Tasks: 2, SpanS: 1, Concurrency: new(1)}} {
+	for _, job := range []*Load{
+		{Tasks: 2},
+		{Tasks: 2, SpanS: 1, Concurrency: new(1)},
+	} {
 		expect.Same(t, *job, job.IsJob(), true)
 	}
+
 	for i, other := range []*Load{nil, {Tasks: 1}, {Tasks: 2, SpanS: 1}, {Tasks: 2, WindowS: new(1.0)}, {Tasks: 2, Repeats: new(1)}, {Concurrency: new(1), Rate: new(1.0)}} {
 		expect.Same(t, i, other.IsJob(), false)
 	}
@@ -71,13 +95,16 @@ func TestALogDiffersFromItsSimulationBeyondATenth(t *testing.T) {
 	for simulated, want := range map[float64]bool{89: true, 90: false, 110: false, 111: true} {
 		expect.Same(t, simulated, (&Logged{TPOT: &MedianPair{100, simulated}}).Differs(), want)
 	}
+
 	s := &Summary{Measured: Measurement{Calls: 10, Good: 9}}
 	l := &Logged{TTFT: &MedianPair{200, 300}, E2E: &MedianPair{400, 500}}
 	expect.Same(t, "plain", formatFacts(l.tableRows(s, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
+
 	l.TPOT = &MedianPair{600, 700}
 	l.Advice = "Fit it."
 	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.9}
 	expect.Says(t, "as the headline", formatFacts(l.tableRows(s, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
+
 	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.8, Partial: true, Class: "chat"}
 	expect.Says(t, "verbose", formatFacts(l.tableRows(s, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
 }
@@ -89,33 +116,68 @@ func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
 		"2 missed: the run had ended, or the instance did not exist":  {Missed: 2},
 		"1 slowdown, 1 missed: p99 TTFT 9.000 ms in the minute after": {Slowdowns: 1, Missed: 1, P99TTFTAfterMs: new(9.0)},
 		"2 crashes: 3 requests computed again (40 tokens), 1 request failed, p99 TTFT 9.000 ms in the minute after, 2.000 ms before": {
-			Crashes: 2, Resumed: 3, RecomputedTokens: 40, Failed: 1, P99TTFTAfterMs: new(9.0), P99TTFTBeforeMs: new(2.0)},
+			Crashes:          2,
+			Resumed:          3,
+			RecomputedTokens: 40,
+			Failed:           1,
+			P99TTFTAfterMs:   new(9.0),
+			P99TTFTBeforeMs:  new(2.0),
+		},
 	} {
 		expect.Same(t, "faults", formatFacts(fleetRows(&Summary{Faults: &f})), "faults: "+want+"|")
 	}
-	s := &Scaling{FleetUse: FleetUse{Min: 2, Max: 2, Mean: 2.5, Cost: Cost{GPUHours: 3}}}
+
+	s := &Scaling{FleetUse: FleetUse{
+		Min:  2,
+		Max:  2,
+		Mean: 2.5,
+		Cost: Cost{GPUHours: 3},
+	}}
 	expect.Same(t, "fixed", formatFacts(fleetRows(&Summary{Scaling: s})), "")
+
 	s.Max = 3
 	expect.Same(t, "scaled", formatFacts(fleetRows(&Summary{Scaling: s})), "scaling: 2 to 3 instances, 2.5 on average|")
 	expect.Same(t, "no tokens", s.formatCost(), "3.000 GPU-hours")
+
 	s.PerMillionOutputTokens = &Cost{GPUHours: 4}
 	expect.Same(t, "no price", s.formatCost(), "3.000 GPU-hours; 4.000 GPU-hours per million output tokens")
+
 	s.USD = new(6.0)
 	s.PerMillionOutputTokens.USD = new(8.0)
 	expect.Same(t, "priced", s.formatCost(), "3.000 GPU-hours, $6.000; $8.000 per million output tokens")
+
 	expect.Same(t, "paid", PoolSize{Ready: 1, Starting: 2, Draining: 4, Failed: 8}.Paid(), 15)
-	for want, u := range map[float64]Use{0: {GoneMs: 5}, 10: {FromMs: 20}, 2: {FromMs: 2, Gone: true, GoneMs: 15}, 5: {FromMs: 2, Gone: true, GoneMs: 7}} {
+
+	for want, u := range map[float64]Use{
+		0:  {GoneMs: 5},
+		10: {FromMs: 20},
+		2:  {FromMs: 2, Gone: true, GoneMs: 15},
+		5:  {FromMs: 2, Gone: true, GoneMs: 7},
+	} {
 		expect.Near(t, u, u.AbsentMs(10), want)
 	}
 }
 
 func TestTiersAndStoresAreSummedOverTheBuckets(t *testing.T) {
-	one := BucketSummary{Name: "a", Requests: 2, L0Blocks: 10, L1Blocks: 20, RemoteBlocks: 5, MissBlocks: 15, RemoteStaleBlocks: 3, LoadWaitMs: 14, LengthMatchRate: 0.25, Utilisation: 0.75}
+	one := BucketSummary{
+		Name:              "a",
+		Requests:          2,
+		L0Blocks:          10,
+		L1Blocks:          20,
+		RemoteBlocks:      5,
+		MissBlocks:        15,
+		RemoteStaleBlocks: 3,
+		LoadWaitMs:        14,
+		LengthMatchRate:   0.25,
+		Utilisation:       0.75,
+	}
 	idle := BucketSummary{MissBlocks: math.NaN()}
+
 	expect.Says(t, "tiers", tierLine([]BucketSummary{one, idle, one}, false, false), "GPU 20 %, CPU 40 %, remote 10 %; 30 % of the prompt blocks were computed; 6 were evicted*7.000 ms per request")
 	expect.Says(t, "nothing loaded", tierLine([]BucketSummary{{L0Blocks: 4, MissBlocks: 2}}, false, false), "")
 	expect.Says(t, "an idle tier", tierLine([]BucketSummary{{L0Blocks: 2, MissBlocks: 2}}, true, false), "50 % of the prompt blocks were computed")
 	expect.Says(t, "only stale blocks", tierLine([]BucketSummary{{MissBlocks: 2, RemoteStaleBlocks: 1}}, false, false), "1 were evicted")
+
 	expect.Same(t, "shares", strings.Fields(summaryView{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}.bucketPercentTable(80)[1]), "[a 20.0 40.0 10.0 30.0 25.0 75.0]")
 
 	one.Storage = &StorageSummary{Stores: 1, GiB: 8, UsedGiB: 2, WrittenGiB: 1, ReadGiB: 3}
@@ -127,18 +189,26 @@ func TestTiersAndStoresAreSummedOverTheBuckets(t *testing.T) {
 func TestPreemptionsSayHowManyRequestsTheCacheHolds(t *testing.T) {
 	s := &Summary{Preemptions: 7, InputTokens: 300, OutputTokens: 100, Accounting: Accounting{Completed: 4}}
 	expect.Same(t, "unknown", preemptionLine(s), "7")
+
 	s.Deployments = []Deployment{{Instances: 1, DataParallel: 1, CacheTokens: 480}}
 	expect.Same(t, "one rank", preemptionLine(s), "7: the KV cache holds 480 tokens, about 5 requests")
+
 	s.Deployments[0].DataParallel = 2
 	expect.Says(t, "two ranks", preemptionLine(s), "each KV cache")
+
 	s.Accounting.Completed = 0
 	expect.Same(t, "none completed", preemptionLine(s), "7")
 }
 
 func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 	labels := func(brief bool, change func(*Summary)) string {
-		s := &Summary{Load: &Load{Scale: 1, Speedup: 1, SingleCalls: true}, Measured: Measurement{Calls: 1}, DurationMs: 2000}
+		s := &Summary{
+			Load:       &Load{Scale: 1, Speedup: 1, SingleCalls: true},
+			Measured:   Measurement{Calls: 1},
+			DurationMs: 2000,
+		}
 		change(s)
+
 		v := summaryView{s, brief}
 		var names []string
 		for _, f := range slices.Concat(v.setupRows(), v.resultRows(), v.taskRows()) {
@@ -148,6 +218,7 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		}
 		return strings.Join(names, ", ")
 	}
+
 	for i, c := range []struct {
 		change      func(*Summary)
 		brief, full string
@@ -166,8 +237,12 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		{func(s *Summary) { s.Load.Tasks = 2 }, "throughput", "requests, throughput, prefix cache"},
 		{func(s *Summary) { s.Load.Tasks, s.Goodput = 2, &Goodput{} }, "throughput, job", ""},
 		{func(s *Summary) { s.Tasks, s.Load.TaskS = &TaskSummary{}, new(1.0) }, "throughput", "requests, throughput, prefix cache, tasks, task time"},
-		{func(s *Summary) { s.Tasks = &TaskSummary{Targets: &TaskTargets{}, Failed: 1} }, "throughput, tasks", ""},
-		{func(s *Summary) { s.Tasks = &TaskSummary{Targets: &TaskTargets{}, Unfinished: 1} }, "throughput, tasks", ""},
+		{func(s *Summary) {
+			s.Tasks = &TaskSummary{Targets: &TaskTargets{}, Failed: 1}
+		}, "throughput, tasks", ""},
+		{func(s *Summary) {
+			s.Tasks = &TaskSummary{Targets: &TaskTargets{}, Unfinished: 1}
+		}, "throughput, tasks", ""},
 		{func(s *Summary) { s.Tasks = &TaskSummary{Targets: &TaskTargets{}} }, "throughput", ""},
 	} {
 		expect.Same(t, i, labels(true, c.change), c.brief)
@@ -175,15 +250,22 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 			expect.Same(t, i, labels(false, c.change), c.full)
 		}
 	}
+
 	s := &Summary{FirstReuse: 0.25, ReuseRatio: 0.5, Measured: Measurement{Windowed: true, StartMs: 2000, EndMs: 5000}}
 	expect.Says(t, "reuse", formatFacts(summaryView{Summary: s}.resultRows()), "25.0 % of input tokens, 50.0 % with admissions")
 	expect.Says(t, "window", formatFacts(summaryView{Summary: s}.setupRows()), "from 2.000 to 5.000 s")
 }
 
 func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
-	s := &Summary{Goodput: &Goodput{SLA: SLA{TTFTMs: new(100.0)}}, Measured: Measurement{Calls: 10, Good: 8}, PerClass: []ClassSummary{
-		{Name: "a", Measured: Measurement{Calls: 5, Good: 5}}, {Name: "b", Measured: Measurement{Calls: 5, Good: 3}}, {Name: "unused"},
-	}}
+	s := &Summary{
+		Goodput:  &Goodput{SLA: SLA{TTFTMs: new(100.0)}},
+		Measured: Measurement{Calls: 10, Good: 8},
+		PerClass: []ClassSummary{
+			{Name: "a", Measured: Measurement{Calls: 5, Good: 5}},
+			{Name: "b", Measured: Measurement{Calls: 5, Good: 3}},
+			{Name: "unused"},
+		},
+	}
 	check := func(sentence, rows string, lowest float64) {
 		t.Helper()
 		got, others := headline(s)
@@ -191,7 +273,9 @@ func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
 		expect.Says(t, "rows", formatFacts(others), rows)
 		expect.Near(t, "lowest", s.LowestAttainment(), lowest)
 	}
+
 	check("80.0 % of 10 requests are within TTFT ≤ 100 ms.", "60.0 % of 5 requests of the lowest class, b, within", 0.8)
+
 	s.Goodput.SLA.Classes = &[]ClassSLA{{Name: "b", E2EMs: new(200.0)}}
 	check("60.0 % of 5 requests of the lowest class, b, are within E2E ≤ 200 ms.", "80.0 % of 10", 0.6)
 	expect.Same(t, "class b", strings.Fields(classTable(s, 80)[2])[7], "60")
@@ -201,22 +285,31 @@ func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
 	s.Goodput.SLA = SLA{MakespanMs: new(300.0), Slowdown: new(2.0)}
 	s.Tasks = &TaskSummary{Targets: &TaskTargets{Tasks: 4, Good: 1}}
 	check("25.0 % of 4 tasks are within task time ≤ 300 ms and slowdown ≤ 2.", "80.0 % of 10 requests served in full", 0.25)
+
 	s.Measured.Good = 10
 	s.Tasks.Targets.Slowdown = Distribution{N: 1, Median: 1, P90: 2, Max: 3}
 	check("; slowdown p50 1.00, p90 2.00, max 3.00.", "", 0.25)
+
 	s.WorstQuarter = &Quarter{Attainment: 0.5}
 	s.Findings.Add("peak_missed", "")
 	check("25.0 %", "50.0 % in the worst quarter", 0.25)
+
 	s.Goodput.SLA.TTFTMs = new(100.0)
 	expect.Same(t, "bounds", s.Goodput.SLA, "TTFT ≤ 100 ms; task time ≤ 300 ms and slowdown ≤ 2 for tasks")
 }
 
 func TestLessThanOnePercentDeservesOnlyANote(t *testing.T) {
 	expect.Same(t, "weights", []Weight{WeightOfShare(1, 100), WeightOfShare(1, 101)}, []Weight{Caution, Note})
+
 	for _, c := range [][3]Weight{{Void, Caution, Caution}, {Caution, Void, Caution}, {Caution, Note, Note}, {Note, Caution, Note}} {
 		expect.Same(t, c, Finding{Weight: c[0]}.AtMost(c[1]).Weight, c[2])
 	}
-	found := Findings{{Code: "a", Text: "x", Weight: Note}, {Code: "a", Text: "y", Weight: Note}, {Code: "b", Text: "z", Weight: Caution}}
+
+	found := Findings{
+		{Code: "a", Text: "x", Weight: Note},
+		{Code: "a", Text: "y", Weight: Note},
+		{Code: "b", Text: "z", Weight: Caution},
+	}
 	expect.Same(t, "codes", strings.Join(found.Closing(80, "-v"), "|"), "! z [b]|notes         (a); -v explains")
 	expect.Same(t, "in full", strings.Join(found.Closing(80, ""), "|"), "! z [b]|note: x [a]|note: y [a]")
 }
@@ -226,8 +319,11 @@ func TestEveryNoteHasPlainWordsBesideItsCode(t *testing.T) {
 		if words := len(strings.Fields(kind.gist)); words < 3 || words > 10 || strings.Contains(kind.gist, "_") {
 			t.Errorf("%s has the gist %q, want 3 to 10 plain words", code, kind.gist)
 		}
+
 		row := strings.Join(Findings{{Code: code, Weight: Note}}.Closing(80, "-v"), " ")
-		expect.Same(t, code, strings.Join(strings.Fields(row), " "), "notes "+kind.gist+" ("+code+"); -v explains")
+		expect.Same(t, code,
+			strings.Join(strings.Fields(row), " "),
+			"notes "+kind.gist+" ("+code+"); -v explains")
 	}
 }
 
@@ -254,6 +350,7 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 		}
 	}
 	steady := unsaturated(&Expected{})
+
 	for _, c := range []struct {
 		change        func(*Summary)
 		lost          int64
@@ -273,7 +370,12 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 		{change: unsaturated(nil), want: "The fleet served 10 requests."},
 		{change: steady, finding: "interrupted"},
 		{change: judged(0, nil), lost: 10, finding: "empty_window"},
-		{change: func(s *Summary) { s.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}} }, want: "The fleet served 10 requests, but some waited long in a queue."},
+		{
+			change: func(s *Summary) {
+				s.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}}
+			},
+			want: "The fleet served 10 requests, but some waited long in a queue.",
+		},
 		{change: steady, lost: 1, want: "The fleet did not serve 1 of 10 requests."},
 		{change: func(s *Summary) { s.Saturation.State = new(true) }, want: "The fleet cannot keep up with this load."},
 		{change: func(s *Summary) { s.Latencies.TPOT.Median = 20 }, want: "The fleet served 10 requests, at a median of 50 output tok/s each."},
@@ -285,6 +387,7 @@ func TestTheAnswerClaimsNoMoreThanTheRunShows(t *testing.T) {
 		if c.finding != "" {
 			s.Findings.Add(c.finding, "")
 		}
+
 		expect.Same(t, "answer", s.Headline(), c.want)
 	}
 }

@@ -18,8 +18,12 @@ func simulateFIFOQueue(arrivals []float64, servers int, service func() float64) 
 				first = i
 			}
 		}
+
 		free[first] = max(at, free[first]) + service()
-		requests = append(requests, requestSpec{arrival: at, tokens: []float64{free[first], free[first] + 500}})
+		requests = append(requests, requestSpec{
+			arrival: at,
+			tokens:  []float64{free[first], free[first] + 500},
+		})
 	}
 	return requests
 }
@@ -64,6 +68,7 @@ func TestSaturationIsAQueueThatGrowsToTheEnd(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				service := func() float64 { return 80 * (0.5 + random.Float64()) }
 				s := mustTally(t, Setup{}, Run{}, simulateFIFOQueue(c.stream(random), 8, service)...).Saturation
+
 				got := unknown
 				if s.State != nil {
 					got = map[bool]string{true: yes, false: no}[*s.State]
@@ -88,7 +93,9 @@ func TestRequestsThatNeverGetATokenKeepTheQueueLong(t *testing.T) {
 			break
 		}
 	}
+
 	s := mustTally(t, Setup{}, Run{}, requests...).Saturation
+
 	if s.State == nil || !*s.State || s.Growth < 0.3 || s.Growth > 0.6 {
 		t.Errorf("%+v, want yes and a growth of about a half", s)
 	}
@@ -104,13 +111,16 @@ func TestAClosedLoopIsNeverSaturated(t *testing.T) {
 
 func TestOneSaturatedBucketSaturatesTheFleet(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
+	// The two servers of a bucket can take 0.025 requests per ms.
 	light, heavy := poissonArrivals(random, 500, 0.01, 0), poissonArrivals(random, 500, 0.04, 0)
 	requests := simulateFIFOQueue(light, 2, func() float64 { return 80 })
 	for _, q := range simulateFIFOQueue(heavy, 2, func() float64 { return 80 }) {
 		q.bucket = 1
 		requests = append(requests, q)
 	}
+
 	s := mustTally(t, Setup{Buckets: []string{"light", "heavy"}}, Run{Uses: []Use{{Bucket: 0}, {Bucket: 1}}}, requests...)
+
 	if !*s.Saturation.State || *s.PerBucket[0].Saturation.State || !strings.HasPrefix(s.Saturation.Reason, "bucket heavy: ") {
 		t.Errorf("%+v", s.Saturation)
 	}
@@ -135,6 +145,7 @@ func TestServingSmallRequestsFirstHidesNoOverload(t *testing.T) {
 					startMs = max(at, freeMs)
 					freeMs = startMs + float64(1000*load)
 				}
+
 				r.ArrivalMs = at
 				r.AdmitMs = startMs
 				r.FirstMs = startMs + 1
@@ -142,9 +153,11 @@ func TestServingSmallRequestsFirstHidesNoOverload(t *testing.T) {
 				b.add(&r)
 				o.add(&r)
 			}
+
 			if s := b.saturation(); *s.State != (load > 1) {
 				t.Errorf("%s at a load of %v: saturated is %v: %s", name, load, *s.State, s.Reason)
 			}
+
 			o.endPeriod()
 			if sizes.large.OutputTokens == 0 && (o.numPeriods > 0) != (load > 1) {
 				t.Errorf("%s at a load of %v: %d periods of overload", name, load, o.numPeriods)

@@ -26,6 +26,7 @@ func TestInvalidSLABoundsAreRejected(t *testing.T) {
 		for _, e := range setting.All(c.sla.Validate()) {
 			got = append(got, e.Field)
 		}
+
 		if fmt.Sprint(got) != fmt.Sprint(c.want) {
 			t.Errorf("%v: %v, want %v", c.sla, got, c.want)
 		}
@@ -46,10 +47,12 @@ func TestARequestMustMeetAllThreeTargets(t *testing.T) {
 		var l Ledger
 		r := l.Row(l.Open(Label{}, 0, 10, 3))
 		r.EndAt(Completed, "", c.tokens[2], c.tokens, new(Gaps), false)
+
 		if got := sla.Good(r); got != c.want {
 			t.Errorf("tokens at %v: good: %v", c.tokens, got)
 		}
 	}
+
 	if silent := (&Row{EndMs: 1}); sla.Good(silent) || !slaWithBounds(0, 0, 130).Good(silent) {
 		t.Error("a request without tokens must meet an E2E target, and no other")
 	}
@@ -58,9 +61,15 @@ func TestARequestMustMeetAllThreeTargets(t *testing.T) {
 func ExampleSLA_Good() {
 	ttft, itl := 150.0, 30.0
 	sla := SLA{TTFTMs: &ttft, ITLMs: &itl}
+
 	var l Ledger
 	var g Gaps
-	for _, tokens := range [][]float64{{100, 150, 200}, {100, 120, 140}, {100}, {160}} {
+	for _, tokens := range [][]float64{
+		{100, 150, 200},
+		{100, 120, 140},
+		{100},
+		{160},
+	} {
 		r := l.Row(l.Open(Label{}, 0, 10, 3))
 		r.EndAt(Completed, "", tokens[len(tokens)-1], tokens, &g, false)
 		fmt.Println(tokens, sla.Good(r))
@@ -75,6 +84,7 @@ func ExampleSLA_Good() {
 func TestSharesClassesAndBoundsForTasksAreValidUpToTheirLimits(t *testing.T) {
 	one, huge, inf := new(1.0), new(math.MaxFloat64), new(math.Inf(1))
 	classes := func(list ...ClassSLA) SLA { return SLA{Classes: &list} }
+
 	for want, list := range map[string][]SLA{
 		"": {
 			{E2EMs: huge, Attain: one}, {MakespanMs: huge}, {Slowdown: one}, {Slowdown: huge},
@@ -101,14 +111,21 @@ func TestARequestAtItsBoundIsGood(t *testing.T) {
 		r.EndAt(Completed, "", 1130, tokens, new(Gaps), false)
 		return r
 	}
+
 	for i, c := range []struct {
 		sla  *SLA
 		row  *Row
 		want bool
 	}{
-		{slaWithBounds(0, 15, 0), row(1100, 1115, 1130), true}, {slaWithBounds(0, 14.9, 0), row(1100, 1115, 1130), false}, {slaWithBounds(0, 29, 0), row(1100, 1130), false},
-		{slaWithBounds(0, 0, 130), row(), true}, {slaWithBounds(0, 0, 129), row(), false}, {slaWithBounds(999, 0, 999), row(), false}, {slaWithBounds(0, 999, 999), row(), false},
-		{&SLA{MakespanMs: new(1.0)}, row(), true}, {&SLA{MakespanMs: new(1.0), E2EMs: new(1.0)}, row(), false},
+		{slaWithBounds(0, 15, 0), row(1100, 1115, 1130), true},
+		{slaWithBounds(0, 14.9, 0), row(1100, 1115, 1130), false},
+		{slaWithBounds(0, 29, 0), row(1100, 1130), false},
+		{slaWithBounds(0, 0, 130), row(), true},
+		{slaWithBounds(0, 0, 129), row(), false},
+		{slaWithBounds(999, 0, 999), row(), false},
+		{slaWithBounds(0, 999, 999), row(), false},
+		{&SLA{MakespanMs: new(1.0)}, row(), true},
+		{&SLA{MakespanMs: new(1.0), E2EMs: new(1.0)}, row(), false},
 	} {
 		expect.Same(t, i, c.sla.Good(c.row), c.want)
 	}

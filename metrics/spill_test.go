@@ -35,8 +35,13 @@ func TestPercentilesOfManyRequestsAreExact(t *testing.T) {
 	defer tally.Close()
 	ttft, err := manyRows(tally)
 	mustSucceed(t, err)
-	s, err := tally.Summary(Run{InTrace: int64(len(ttft)), Uses: []Use{{}}})
+
+	s, err := tally.Summary(Run{
+		InTrace: int64(len(ttft)),
+		Uses:    []Use{{}},
+	})
 	mustSucceed(t, err)
+
 	sum, squares := 0.0, 0.0
 	for _, v := range ttft {
 		sum += v
@@ -45,6 +50,7 @@ func TestPercentilesOfManyRequestsAreExact(t *testing.T) {
 	for _, v := range ttft {
 		squares += float64((v - mean) * (v - mean))
 	}
+
 	slices.Sort(ttft)
 	at := func(p float64) float64 { return ttft[column.Rank(int64(len(ttft)), p)] }
 	want := Distribution{int64(len(ttft)), mean, ttft[0], ttft[len(ttft)-1], at(50), at(75), at(90), at(95), at(99), math.Sqrt(squares / float64(len(ttft)))}
@@ -54,8 +60,12 @@ func TestPercentilesOfManyRequestsAreExact(t *testing.T) {
 }
 
 func TestLostSamplesEndTheRun(t *testing.T) {
-	tally := NewTally(Setup{Buckets: []string{"default"}, TempDir: filepath.Join(t.TempDir(), "missing")})
+	tally := NewTally(Setup{
+		Buckets: []string{"default"},
+		TempDir: filepath.Join(t.TempDir(), "missing"),
+	})
 	defer tally.Close()
+
 	if _, err := manyRows(tally); !errors.Is(err, column.ErrStorage) {
 		t.Errorf("while rows come: %v", err)
 	}

@@ -30,6 +30,7 @@ func (s *ledgerScenario) runCommand(t *testing.T, d *datadriven.TestData) string
 		d.ScanArgs(t, "id", &id)
 		return s.ledger.Row(s.rows[id])
 	}
+
 	switch d.Cmd {
 	// arrive id=a at=0 input=10 output=3
 	// A request is offered. Prints its row number.
@@ -97,8 +98,12 @@ func (s *ledgerScenario) runCommand(t *testing.T, d *datadriven.TestData) string
 
 func (s *ledgerScenario) handOut() string {
 	var b strings.Builder
-	s.ledger.HandOut(func(n int32, r *Row) { fmt.Fprintf(&b, "%d %s %s\n", n, r.Request, r.Status) })
-	s.ledger.OpenRows(func(n int32, r *Row) { fmt.Fprintf(&b, "%d %s still open\n", n, r.Request) })
+	s.ledger.HandOut(func(n int32, r *Row) {
+		fmt.Fprintf(&b, "%d %s %s\n", n, r.Request, r.Status)
+	})
+	s.ledger.OpenRows(func(n int32, r *Row) {
+		fmt.Fprintf(&b, "%d %s still open\n", n, r.Request)
+	})
 	return b.String()
 }
 
@@ -110,6 +115,7 @@ func (s *ledgerScenario) offerRequest(t *testing.T, d *datadriven.TestData) stri
 	d.ScanArgs(t, "at", &at)
 	d.ScanArgs(t, "input", &input)
 	d.ScanArgs(t, "output", &output)
+
 	n := s.ledger.Open(Label{Request: id}, at, input, output)
 	s.rows[id] = n
 	s.ledger.Row(n).SubmitMs = at
@@ -121,6 +127,7 @@ func (s *ledgerScenario) appendPasses(t *testing.T, d *datadriven.TestData) stri
 	for _, arg := range d.CmdArgs {
 		args[arg.Key] = arg.Vals
 	}
+
 	for i, end := range args["ends"] {
 		s.log.Append(mustParseFloat(t, end), int32(mustParseFloat(t, args["continued"][i])))
 	}
@@ -134,6 +141,7 @@ func (s *ledgerScenario) extendPassLog(t *testing.T, d *datadriven.TestData) str
 	d.ScanArgs(t, "by", &by)
 	d.ScanArgs(t, "n", &n)
 	d.ScanArgs(t, "continued", &continued)
+
 	ends := make([]float64, n)
 	for i := range ends {
 		ends[i] = from + by*float64(i+1)
@@ -148,6 +156,7 @@ func (s *ledgerScenario) endRow(t *testing.T, d *datadriven.TestData, r *Row) {
 	d.ScanArgs(t, "at", &at)
 	d.ScanArgs(t, "status", &name)
 	d.MaybeScanArgs(t, "reason", &reason)
+
 	status, ok := ParseStatus(name)
 	if !ok {
 		t.Fatalf("no status %s", name)
@@ -161,6 +170,7 @@ func describeRow(r *Row) string {
 	if len(r.TokenMs) > 8 {
 		times = fmt.Sprintf("%d times", len(r.TokenMs))
 	}
+
 	return fmt.Sprintf("%s at %v: %d of %d tokens %s\nqueue %v, prefill %v, ttft %v, ttst %v, tpot %v, e2e %v\n",
 		strings.TrimSpace(r.Status.String()+" "+r.Reason), r.EndMs, r.OutputTokens, r.RequestedTokens, times,
 		r.QueueMs(), r.PrefillMs(), r.TTFTMs(), r.TTSTMs(), r.TPOTMs(), r.E2EMs()) +

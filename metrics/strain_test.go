@@ -20,6 +20,7 @@ func strainCases() map[string]struct {
 			s.SetLoad(&Load{Tasks: 100, SpanS: toMs / 1000})
 		}
 	}
+
 	return map[string]struct {
 		change func(*Summary)
 		want   Strain
@@ -53,6 +54,7 @@ func roundTripSummary(t *testing.T, s *Summary, older bool) *Summary {
 	if older {
 		text = regexp.MustCompile(`,"worst_period":(null|\{[^}]*\})`).ReplaceAll(text, nil)
 	}
+
 	read := new(Summary)
 	expect.NoError(t, json.Unmarshal(text, read))
 	return read
@@ -64,9 +66,11 @@ func TestEachStrainHasOneFindingAndSurvivesStorage(t *testing.T) {
 		s.Findings.Add("rejected", "Before.")
 		c.change(s)
 		s.Findings.Add("clipped", "After.")
+
 		written := formatFindings(s.Findings)
 		s.SetLoad(s.Load)
 		expect.Equal(t, "written again", formatFindings(s.Findings), written)
+
 		found := lists.Filter(s.Findings, isOverload)
 		expect.Says(t, "finding", formatFindings(found), sentence)
 		expect.Equal(t, sentence, len(found), min(1, int(c.want)))
@@ -88,7 +92,9 @@ func TestAnOlderSummaryIsInterpretedWhenItIsRead(t *testing.T) {
 			if goodput == nil && s.Queue != nil && !s.queuesForSlots { // such a run had no finding
 				s.Findings = nil
 			}
+
 			read := roundTripSummary(t, s, true)
+
 			expect.Equal(t, sentence, read.Strain(), c.want)
 			expect.Equal(t, sentence, read.Findings, want)
 		}
@@ -101,6 +107,7 @@ func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
 		q.Add(0, &Row{Status: Completed, AdmitMs: 3000, FirstMs: 3500, EndMs: 4000}, sla)
 		q.Restate(s)
 	}
+
 	for _, older := range []bool{false, true} {
 		s := calmSummary()
 		s.Goodput = &Goodput{SLA: SLA{ITLMs: new(50.0)}}
@@ -109,6 +116,7 @@ func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
 		strainCases()["from 0 to 9 s"].change(s)
 		s = roundTripSummary(t, s, older)
 		expect.Says(t, older, formatFindings(s.Findings), "from 0 to 9 s*another router*requests wait")
+
 		under(&SLA{TTFTMs: new(9000.0)}, s)
 		expect.Equal(t, older, s.Strain(), Peaked)
 		expect.Equal(t, older, len(s.Findings), 1)
@@ -119,6 +127,7 @@ func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
 	job.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
 	job.SetLoad(&Load{Concurrency: new(2), SpanS: 9})
 	expect.Equal(t, "a job without an SLO", job.Strain(), Batched)
+
 	under(&SLA{ITLMs: new(50.0)}, job)
 	expect.Equal(t, "the job under an SLO on TPOT", job.Strain(), FellBehind)
 }

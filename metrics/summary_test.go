@@ -34,6 +34,7 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 	if setup.Buckets == nil {
 		setup.Buckets = []string{"default"}
 	}
+
 	gaps := map[[2]int32]*Gaps{}
 	if run.Uses == nil {
 		run.Uses = []Use{{}}
@@ -43,6 +44,7 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 		u.Gaps = new(Gaps)
 		gaps[[2]int32{u.Bucket, u.Instance}] = u.Gaps
 	}
+
 	var l Ledger
 	for _, q := range requests {
 		r := l.Row(l.Open(Label{Request: "q", Line: 3}, q.arrival, q.input, int32(len(q.tokens))))
@@ -51,6 +53,7 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 			r.Tiers = *q.tiers
 		}
 		r.Admit(q.arrival, q.cached)
+
 		if q.end == 0 && len(q.tokens) > 0 {
 			q.end = q.tokens[len(q.tokens)-1]
 		}
@@ -59,6 +62,7 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 		}
 		r.EndAt(q.status, q.reason, q.end, q.tokens, gaps[[2]int32{q.bucket, q.instance}], false)
 	}
+
 	tally := NewTally(setup)
 	defer tally.Close()
 	l.HandOut(func(_ int32, r *Row) { tally.Add(r) })
@@ -71,13 +75,17 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 // TestVectors checks the summaries of small runs against known values.
 func TestVectors(t *testing.T) {
 	abc := []requestSpec{
-		{tokens: []float64{100, 150, 200}}, {tokens: []float64{100, 120, 140}}, {tokens: []float64{100}},
+		{tokens: []float64{100, 150, 200}},
+		{tokens: []float64{100, 120, 140}},
+		{tokens: []float64{100}},
 	}
+
 	samples := []float64{0, 1, 1, 2.5, 4, 4, 7.25, 9.5, 15, 22, 22, 100}
 	var spread []requestSpec
 	for _, i := range []int{11, 3, 0, 7, 1, 9, 4, 2, 8, 10, 6, 5} {
 		spread = append(spread, requestSpec{tokens: []float64{samples[i]}, end: 100})
 	}
+
 	for _, c := range []struct {
 		id       string
 		sla      *SLA
@@ -105,6 +113,7 @@ func TestVectors(t *testing.T) {
 			s := mustTally(t, Setup{SLA: c.sla}, c.run, c.requests...)
 			text, err := json.Marshal(s)
 			mustSucceed(t, err)
+
 			for _, want := range strings.Fields(c.want) {
 				if !strings.Contains(string(text), want) {
 					key, _, _ := strings.Cut(want, ":")
@@ -134,6 +143,7 @@ func TestUndefinedValuesAreNull(t *testing.T) {
 			}
 		})
 	}
+
 	s := mustTally(t, Setup{}, Run{}, requestSpec{tokens: []float64{12}, input: 100})
 	l := s.Latencies
 	for _, d := range []Distribution{l.TPOT, l.ITL, l.TTST, l.Rate} {
@@ -151,13 +161,18 @@ func TestThreeRequestsFarApart(t *testing.T) {
 	var requests []requestSpec
 	var ttft [3]float64
 	for i, at := range arrivals {
-		requests = append(requests, requestSpec{arrival: at, tokens: []float64{firsts[i], firsts[i] + 1}})
+		requests = append(requests, requestSpec{
+			arrival: at,
+			tokens:  []float64{firsts[i], firsts[i] + 1},
+		})
 		ttft[i] = firsts[i] - at
 	}
+
 	d := mustTally(t, Setup{}, Run{}, requests...).Latencies.TTFT
 	if d.Min != ttft[0] || d.Median != ttft[1] || d.Max != ttft[2] || d.Mean != (ttft[0]+ttft[1]+ttft[2])/3 {
 		t.Errorf("%+v", d)
 	}
+
 	if !(d.Min <= d.Median && d.Median <= d.P75 && d.P75 <= d.P90 && d.P90 <= d.P95 && d.P95 <= d.P99 && d.P99 <= d.Max) {
 		t.Errorf("a higher percentile is smaller: %+v", d)
 	}
@@ -175,7 +190,9 @@ func TestAccountingAddsUp(t *testing.T) {
 		{status: Unfinished, reason: Interrupted},
 	}
 	run := Run{InTrace: 18, NotReleased: map[Reason]int64{Interrupted: 7, PredecessorFailed: 3}}
+
 	s := mustTally(t, Setup{}, run, requests...)
+
 	text, err := json.Marshal(s.Accounting)
 	mustSucceed(t, err)
 	want := `{"in_trace":18,"not_released":10,"offered":8,"completed":2,"rejected":3,"failed":1,"cancelled":1,"unfinished":1,"reasons":{` +
@@ -184,6 +201,7 @@ func TestAccountingAddsUp(t *testing.T) {
 	if string(text) != want {
 		t.Errorf("got  %s\nwant %s", text, want)
 	}
+
 	if b := s.PerBucket[0]; b.Requests != 7 || b.Rejected != 2 || s.PerInstance[0].Requests != 7 {
 		t.Errorf("bucket %+v, instance %+v", b, s.PerInstance[0])
 	}
@@ -201,9 +219,12 @@ func TestInconsistentAccountingIsAnError(t *testing.T) {
 		{"unknown reason", Run{}, requestSpec{status: Failed, reason: "bad luck: 3"}, `request q (line 3): its reason "bad luck"`},
 		{"unknown reason of the driver", Run{NotReleased: map[Reason]int64{"tired": 1}}, one, `reason "tired"`},
 		{"no reason", Run{}, requestSpec{status: Failed}, "it is failed without a reason"},
-		{"no such bucket", Run{Uses: []Use{{Bucket: 0}}}, requestSpec{bucket: 1, status: Failed, reason: TimeCap}, "bucket 1: there are 1"},
-		{"completed nowhere", Run{}, requestSpec{tokens: []float64{1}, bucket: -1, instance: -1}, "without a bucket or instance"},
-		{"instance not listed", Run{Uses: []Use{{Instance: 4}}}, requestSpec{status: Failed, reason: TimeCap}, "1 requests were sent to instances, 0 of them"},
+		{"no such bucket", Run{Uses: []Use{{Bucket: 0}}},
+			requestSpec{bucket: 1, status: Failed, reason: TimeCap}, "bucket 1: there are 1"},
+		{"completed nowhere", Run{},
+			requestSpec{tokens: []float64{1}, bucket: -1, instance: -1}, "without a bucket or instance"},
+		{"instance not listed", Run{Uses: []Use{{Instance: 4}}},
+			requestSpec{status: Failed, reason: TimeCap}, "1 requests were sent to instances, 0 of them"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := tryTally(Setup{}, c.run, c.request)
@@ -216,29 +237,57 @@ func TestInconsistentAccountingIsAnError(t *testing.T) {
 
 // TestBucketsSumToTheWhole has two buckets of different traffic.
 func TestBucketsSumToTheWhole(t *testing.T) {
-	run := Run{Uses: []Use{{Bucket: 0, BusyMs: 20, Passes: 2}, {Bucket: 0, Instance: 1, BusyMs: 60, Passes: 3}, {Bucket: 1, BusyMs: 50, Passes: 9}}}
+	run := Run{Uses: []Use{
+		{Bucket: 0, BusyMs: 20, Passes: 2},
+		{Bucket: 0, Instance: 1, BusyMs: 60, Passes: 3},
+		{Bucket: 1, BusyMs: 50, Passes: 9},
+	}}
+
 	s := mustTally(t, Setup{Buckets: []string{"short", "long"}}, run,
-		requestSpec{tokens: []float64{10, 20, 30}, input: 5, tiers: &Tiers{L0: 1, L1: 2, Remote: 3, Miss: 4, RemoteStale: 1, LoadWaitMs: 0.5, LengthMatch: Matched}},
-		requestSpec{tokens: []float64{12}, input: 6, instance: 1, preemptions: 2, tiers: &Tiers{L0: 2, Miss: 1, LengthMatch: Strayed}},
+		requestSpec{
+			tokens: []float64{10, 20, 30},
+			input:  5,
+			tiers: &Tiers{
+				L0:          1,
+				L1:          2,
+				Remote:      3,
+				Miss:        4,
+				RemoteStale: 1,
+				LoadWaitMs:  0.5,
+				LengthMatch: Matched,
+			},
+		},
+		requestSpec{
+			tokens:      []float64{12},
+			input:       6,
+			instance:    1,
+			preemptions: 2,
+			tiers:       &Tiers{L0: 2, Miss: 1, LengthMatch: Strayed},
+		},
 		requestSpec{tokens: []float64{40, 41, 100}, input: 7, bucket: 1, preemptions: 1},
 		requestSpec{status: Rejected, reason: NoBucket, bucket: -1, instance: -1, input: 1e6},
 		requestSpec{status: Rejected, reason: EmptyPrompt, bucket: 1},
 	)
+
 	short, long := s.PerBucket[0], s.PerBucket[1]
 	if short.Requests+long.Requests+s.Accounting.Reasons["rejected"][NoBucket] != s.Accounting.Offered ||
 		short.Completed+long.Completed != s.Accounting.Completed || short.InputTokens+long.InputTokens != s.InputTokens ||
 		short.OutputTokens+long.OutputTokens != s.OutputTokens || short.Preemptions+long.Preemptions != s.Preemptions || s.Preemptions != 3 {
 		t.Errorf("short %+v\nlong %+v\nall %+v", short, long, s)
 	}
+
 	if short.Instances != 2 || short.Utilisation != 0.4 || long.Utilisation != 0.5 || short.LengthMatchRate != 0.5 || !math.IsNaN(long.LengthMatchRate) {
 		t.Errorf("short %+v\nlong %+v", short, long)
 	}
+
 	if short.L0Blocks != 3 || short.L1Blocks != 2 || short.RemoteBlocks != 3 || short.MissBlocks != 5 || short.RemoteStaleBlocks != 1 || short.LoadWaitMs != 0.5 || !math.IsNaN(long.L0Blocks) {
 		t.Errorf("short %+v\nlong %+v", short, long)
 	}
+
 	if a := s.Latencies; a.TTFT.N != 3 || a.TTFT.Median != 12 || a.TTFT.Max != 40 || a.ITL.N != 4 || a.ITL.Max != 59 || a.ITL.Mean != 20 || long.Latencies.ITL.Mean != 30 {
 		t.Errorf("all %+v", a)
 	}
+
 	if i := s.PerInstance[2]; i.Bucket != "long" || i.Requests != 2 || i.Completed != 1 || i.BusyShare != 0.5 || i.MeanTTFTMs != 40 || i.Passes != 9 {
 		t.Errorf("instance %+v", i)
 	}
@@ -249,14 +298,17 @@ func FuzzReadSummary(f *testing.F) {
 	mustSucceed(f, err)
 	text, err := json.Marshal(s)
 	mustSucceed(f, err)
+
 	f.Add(string(text))
 	f.Add(strings.Replace(string(text), `"version":1`, `"version":2`, 1))
 	f.Add(`{"schema":"reprise.summary","version":1}`)
+
 	f.Fuzz(func(t *testing.T, text string) {
 		var s Summary
 		if json.Unmarshal([]byte(text), &s) != nil {
 			return
 		}
+
 		again := asJSON(t, &s)
 		var back Summary
 		mustSucceed(t, json.Unmarshal([]byte(again), &back))

@@ -11,8 +11,15 @@ func TestAQueueIsJudgedFrom100Requests(t *testing.T) {
 		var b backlogTracker
 		for i := range requests {
 			atMs := 1000 * float64(i)
-			b.add(&Row{ArrivalMs: atMs, FirstMs: atMs + 1, EndMs: atMs + 1, InputTokens: 1, OutputTokens: 1})
+			b.add(&Row{
+				ArrivalMs:    atMs,
+				FirstMs:      atMs + 1,
+				EndMs:        atMs + 1,
+				InputTokens:  1,
+				OutputTokens: 1,
+			})
 		}
+
 		expect.Equal(t, requests, b.saturation().State != nil, want)
 	}
 }

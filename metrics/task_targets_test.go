@@ -9,8 +9,12 @@ import (
 )
 
 func TestTasksAreJudgedIfTheyStartInsideTheWindow(t *testing.T) {
-	tasks := metrics.NewTasks(metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(1.0)}, Seconds: new(1.0)}, nil)
+	tasks := metrics.NewTasks(metrics.Window{
+		WarmUp:  &metrics.WarmUp{Seconds: new(1.0)},
+		Seconds: new(1.0),
+	}, nil)
 	defer tasks.Close()
+
 	aloneMs := map[string]float64{"slowed": 100, "unknown": math.NaN()}
 	tasks.Judge(&metrics.SLA{MakespanMs: new(3000.0), Slowdown: new(2.0)}, func(id string) float64 {
 		if ms, ok := aloneMs[id]; ok {
@@ -18,6 +22,7 @@ func TestTasksAreJudgedIfTheyStartInsideTheWindow(t *testing.T) {
 		}
 		return 2000
 	})
+
 	for _, c := range []struct {
 		id          string
 		startMs, ms float64
@@ -43,17 +48,21 @@ func TestTasksAreJudgedIfTheyStartInsideTheWindow(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	figures, err := tasks.Summary(1)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var read metrics.TaskSummary
 	if text, err := json.Marshal(figures); err != nil || json.Unmarshal(text, &read) != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
+
 	if got := read.Targets; got.Tasks != 7 || got.Good != 1 || got.Lost != 2 || got.Unfinished != 1 || got.Slowdown.Max != 2.01 || read.Makespan.Max != 3001 {
 		t.Errorf("targets %+v, makespan %+v", got, read.Makespan)
 	}
+
 	s := metrics.Summary{Measured: metrics.Measurement{Calls: 10, Good: 9}}
 	s.SetTasks(figures)
 	if s.Attainment() != 1.0/7 || !s.Findings.Has("tasks_cut_off") {

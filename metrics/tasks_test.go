@@ -15,6 +15,7 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 		return nil
 	})
 	defer tasks.Close()
+
 	task := tasks.Release("a", 3, 1000)
 	task.Tools = []Span{{3500, 1500}, {8000, 500}}
 	rows := []*Row{completedRow(1000, 3000), completedRow(2000, 4000), completedRow(6000, 7000)}
@@ -25,10 +26,27 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 		expect.NoError(t, tasks.Add(r, 100))
 	}
 	tasks.End(task, 9000)
+
 	s, err := tasks.Summary(4)
 	expect.NoError(t, err)
-	expect.Same(t, "task", written, []Task{{ID: "a", Calls: 3, Status: Completed, StartMs: 1000, EndMs: 9000, ModelMs: 300, ToolMs: 2000,
-		InModelMs: 4000, InToolsMs: 1500, WaitingMs: 2500, InputTokens: 24, OutputTokens: 3, CachedTokens: 6, Measured: true}})
+
+	// The model runs from 1 to 4 s and from 6 to 7 s. Tools alone run from 4 to 5 s and from 8 to 8.5 s.
+	expect.Same(t, "task", written, []Task{{
+		ID:           "a",
+		Calls:        3,
+		Status:       Completed,
+		StartMs:      1000,
+		EndMs:        9000,
+		ModelMs:      300,
+		ToolMs:       2000,
+		InModelMs:    4000,
+		InToolsMs:    1500,
+		WaitingMs:    2500,
+		InputTokens:  24,
+		OutputTokens: 3,
+		CachedTokens: 6,
+		Measured:     true,
+	}})
 	expect.Same(t, "lines", formatFacts(s.tableRows(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
 		"task time: mean 8.000 s (model 4.000, tools 1.500, waiting 2.500), p90 8.000 s|"+
 		"tasks/hour: 400.0; 450.0 per user, 100.0 per GPU; E2E interactivity 0.500 tokens/s|"+
@@ -50,8 +68,10 @@ func TestATaskFailsWithAnyCallAndIsUnfinishedUntilAllComplete(t *testing.T) {
 		task := OpenTask{Task: Task{Calls: 2}, isClosed: c.closed}
 		task.addCall(&Row{Status: c.second, Admissions: c.admissions}, 0)
 		task.addCall(&Row{Status: Completed, Admissions: 1, CachedTokens: 4}, 0)
+
 		task.finish()
 		expect.Same(t, c, fmt.Sprint(task.Status, task.CachedTokens), c.want)
+
 		var s TaskSummary
 		s.countTask(&task.Task)
 		expect.Same(t, c, map[Status]int64{Completed: s.Completed, Failed: s.Failed, Unfinished: s.Unfinished}[task.Status], 1)
@@ -62,13 +82,16 @@ func TestAWarmUpOfTasksEndsWithTheLastOfThemInTime(t *testing.T) {
 	v := newMeasureWindow(Window{WarmUp: &WarmUp{Tasks: new(2)}, Seconds: new(1.0)})
 	v.addTaskEnd(900)
 	expect.Same(t, "one end", v.resolveStart(1000), false)
+
 	v.addTaskEnd(300)
 	expect.Same(t, "an earlier end may still come", v.resolveStart(900), false)
+
 	v.addTaskEnd(500)
 	expect.Same(t, "known", v.resolveStart(901), true)
 	for ms, want := range map[float64]bool{500: false, 501: true, 1500: true, 1501: false} {
 		expect.Same(t, ms, v.contains(ms), want)
 	}
+
 	whole := newMeasureWindow(Window{Seconds: new(1.0)})
 	expect.Same(t, "without a warm-up", whole.contains(0), true)
 
@@ -76,6 +99,7 @@ func TestAWarmUpOfTasksEndsWithTheLastOfThemInTime(t *testing.T) {
 	defer tasks.Close()
 	tasks.Send(nil, 0)
 	expect.Same(t, "while the cache is primed", tasks.window.isStartFinal(), false)
+
 	tasks.Begin(300)
 	expect.Same(t, "after that", fmt.Sprint(tasks.window.isStartFinal(), tasks.window.startMs), "true 2300")
 }
@@ -102,12 +126,19 @@ func TestAWindowNeedsOneWarmUpAndALength(t *testing.T) {
 func TestAPopulationsTaskTimeFollowsLittlesLaw(t *testing.T) {
 	// Ten users end 20 tasks in 100 s, so a task takes 50 s.
 	for meanMs, kept := range map[float64]bool{40_000: true, 39_000: false} {
-		s := TaskSummary{Profile: &Profile{Users: 10}, StartMs: 20_000, EndMs: 120_000, Makespan: Distribution{N: 1, Mean: meanMs}}
+		s := TaskSummary{
+			Profile:  &Profile{Users: 10},
+			StartMs:  20_000,
+			EndMs:    120_000,
+			Makespan: Distribution{N: 1, Mean: meanMs},
+		}
 		for range 20 {
 			s.countTask(&Task{Status: Completed, Measured: true})
 			s.countTask(&Task{Status: Completed})
 		}
+
 		s.finish(1, 100_000, false)
+
 		expect.Same(t, meanMs, fmt.Sprint(s.TaskTimeMs(), s.PerUser, s.Makespan.N == 1), fmt.Sprint(50_000, 72, kept))
 	}
 }
@@ -128,7 +159,14 @@ func TestAWindowThatIsShortOrThinIsNamed(t *testing.T) {
 		{1000, 1000, 19, false, 0, "few_tasks*19 completed tasks"},
 		{1000, 1000, 20, false, 1, "drain_timeout"},
 	} {
-		s := TaskSummary{Windowed: true, StartMs: 500, EndMs: 500 + c.ms, Measured: c.tasks, Profile: &Profile{Unsettled: &c.unsettled}}
+		s := TaskSummary{
+			Windowed: true,
+			StartMs:  500,
+			EndMs:    500 + c.ms,
+			Measured: c.tasks,
+			Profile:  &Profile{Unsettled: &c.unsettled},
+		}
+
 		expect.Says(t, c, formatFindings(s.windowFindings(c.wantedMs, c.derived)), c.want)
 	}
 }
@@ -153,11 +191,14 @@ func TestAProfileCountsACallAsCancelledUntilItEnds(t *testing.T) {
 	p.End(Completed, 3000)
 	p.End(Failed, 8000)
 	p.End(Unfinished, 9000)
+
 	const line = "8.000 s, 2 rounds of the trace: 4 calls sent, 2 completed (0.500/s), 1 cancelled"
 	expect.Same(t, "line", p.format(), line)
 	expect.Same(t, "unsent", p.Unsent, 1)
+
 	p.OvertimeMs, p.TaskShifts.Count, p.GlobalShifts.Count = 2000, 1, 2
 	expect.Same(t, "line", p.format(), line+"; 2.000 s were added for tasks to end; the limit on think times shortened 3 pauses")
+
 	expect.Near(t, "not reached", p.loadEndMs(5000), 5000)
 	p.Reached = true
 	expect.Near(t, "reached", p.loadEndMs(5000), 9000.001)

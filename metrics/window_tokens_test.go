@@ -12,17 +12,36 @@ func TestAWindowCountsTokensWhenTheyAreProduced(t *testing.T) {
 		other         requestSpec
 		input, output float64
 	}{
-		"before it":          {other: requestSpec{tokens: []float64{500, 750}}},
-		"begins before it":   {other: requestSpec{tokens: []float64{500, 750, 1000, 1250}}, output: 1},
-		"ends after it":      {other: requestSpec{tokens: []float64{1750, 2000, 2250, 2500}}, input: 10, output: 2},
-		"speeds up after it": {other: requestSpec{tokens: []float64{1750, 2000, 2001, 2002, 2003}}, input: 10, output: 2},
-		"spans it":           {other: requestSpec{tokens: []float64{500, 1000, 1500, 2000, 2500}}, output: 2},
-		"in one piece":       {other: requestSpec{tokens: []float64{1500, 1500}}, input: 10, output: 2},
-		"cut off by the end": {other: requestSpec{tokens: []float64{1750, 2000, 2250}, end: 2300, status: Unfinished, reason: TimeCap}, input: 10, output: 2},
-		"failed":             {other: requestSpec{tokens: []float64{1500, 1750}, end: 1800, status: Failed, reason: Stalled}},
+		"before it":        {other: requestSpec{tokens: []float64{500, 750}}},
+		"begins before it": {other: requestSpec{tokens: []float64{500, 750, 1000, 1250}}, output: 1},
+		"ends after it": {
+			other:  requestSpec{tokens: []float64{1750, 2000, 2250, 2500}},
+			input:  10,
+			output: 2,
+		},
+		"speeds up after it": {
+			other:  requestSpec{tokens: []float64{1750, 2000, 2001, 2002, 2003}},
+			input:  10,
+			output: 2,
+		},
+		"spans it":     {other: requestSpec{tokens: []float64{500, 1000, 1500, 2000, 2500}}, output: 2},
+		"in one piece": {other: requestSpec{tokens: []float64{1500, 1500}}, input: 10, output: 2},
+		"cut off by the end": {
+			other:  requestSpec{tokens: []float64{1750, 2000, 2250}, end: 2300, status: Unfinished, reason: TimeCap},
+			input:  10,
+			output: 2,
+		},
+		"failed": {other: requestSpec{
+			tokens: []float64{1500, 1750},
+			end:    1800,
+			status: Failed,
+			reason: Stalled,
+		}},
 	} {
 		inside := requestSpec{arrival: 1450, tokens: []float64{1500, 1750, 2000}}
+
 		s := summarizeInWindow(t, Window{&WarmUp{Seconds: new(1.0)}, new(1.0)}, slaWithBounds(9000, 0, 0), nil, c.other, inside)
+
 		expect.Near(t, name, s.InputRate, 10+c.input)
 		expect.Near(t, name, s.OutputRate, 3+c.output)
 		expect.Near(t, name, s.Elapsed.OutputRate, s.OutputRate)

@@ -32,7 +32,9 @@ func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 				requests = append(requests, requestSpec{arrival: at, tokens: []float64{at + ttft}})
 			}
 		}
+
 		s := mustTally(t, Setup{SLA: slaWithBounds(100, 0, 0)}, Run{InTrace: int64(len(requests))}, requests...)
+
 		worst := -1
 		if q := s.WorstQuarter; q != nil {
 			worst = int((q.StartMs - firstMs) / quarterMs)
@@ -59,12 +61,18 @@ func TestOverloadThatTheTargetAllowsIsANote(t *testing.T) {
 		"missed peak": {good: 99, peak: true, want: Caution},
 		"saturated":   {good: 99, saturated: true, want: Caution},
 	} {
-		s := &Summary{Goodput: &Goodput{}, Measured: Measurement{Calls: 100, Good: c.good}, Saturation: Saturation{State: &c.saturated}}
+		s := &Summary{
+			Goodput:    &Goodput{},
+			Measured:   Measurement{Calls: 100, Good: c.good},
+			Saturation: Saturation{State: &c.saturated},
+		}
 		s.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}}
 		if c.peak {
 			s.Findings.Add("peak_missed", "It dipped.")
 		}
+
 		s.updateOverloadFindings()
+
 		if got := s.Findings[len(s.Findings)-1].Weight; got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}

@@ -12,10 +12,21 @@ func TestATraceIsWhatItsSpecSaysOrARemarkGivesTheDifference(t *testing.T) {
 	type drawn = arrival.DistributionSettings
 	for want, change := range map[string]func(*Spec){
 		`^$`: func(s *Spec) {
-			s.Input = &drawn{Distribution: "lognormal", Mean: new(6000.0), StdDev: new(2000.0), Min: new(16.0), Max: new(16000.0)}
+			s.Input = &drawn{
+				Distribution: "lognormal",
+				Mean:         new(6000.0),
+				StdDev:       new(2000.0),
+				Min:          new(16.0),
+				Max:          new(16000.0),
+			}
 		},
 		`^input has a mean of 6,\d+ and a standard deviation of 4,\d+, not 7,000 and 6,000, because [67]\S* % .* at most 16,000$`: func(s *Spec) {
-			s.Input = &drawn{Distribution: "lognormal", Mean: new(7000.0), StdDev: new(6000.0), Max: new(16000.0)}
+			s.Input = &drawn{
+				Distribution: "lognormal",
+				Mean:         new(7000.0),
+				StdDev:       new(6000.0),
+				Max:          new(16000.0),
+			}
 		},
 		`^output has a mean of 21\d.* not 200 and 200, because 1[56]\S* % of its draws were moved to be at least 1$`: func(s *Spec) {
 			s.Output = &drawn{Distribution: "normal", Mean: new(200.0), StdDev: new(200.0)}
@@ -34,10 +45,12 @@ func TestATraceIsWhatItsSpecSaysOrARemarkGivesTheDifference(t *testing.T) {
 		s := Defaults()
 		s.Tasks = 10_000
 		change(&s)
+
 		made, err := New(s)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := strings.Join(made.Report().Notes, "\n"); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%q, want %s", got, want)
 		}

@@ -14,19 +14,23 @@ func ExampleNew() {
 	spec.Tasks = 1000
 	spec.SystemPrefixTokens = 256
 	spec.Turns = &arrival.DistributionSettings{Distribution: "fixed", Value: &turns}
+
 	made, err := synth.New(spec)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
+
 	r := made.Report()
 	fmt.Println(r.Tasks, "tasks,", r.Calls, "calls,", r.InputTokens, "+", r.OutputTokens, "tokens")
+
 	src, err := made.Tasks()
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	defer src.Close()
+
 	first, _ := src.Next()
 	for _, n := range first.Nodes {
 		fmt.Println(n.ID, n.InputTokens)

@@ -32,6 +32,7 @@ func TestScenarios(t *testing.T) {
 			if err := yaml.UnmarshalWithOptions([]byte(d.Input), &s, yaml.Strict()); err != nil && d.Input != "" {
 				d.Fatalf(t, "%v", err)
 			}
+
 			made, err := New(s)
 			switch {
 			case d.Cmd == "refuse" && err != nil:
@@ -50,6 +51,7 @@ func formatTrace(t testing.TB, made *Trace) string {
 	var b strings.Builder
 	r := made.Report()
 	fmt.Fprintf(&b, "%d tasks, %d calls, %d + %d tokens, last at %v ms\n", r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.LastMs)
+
 	for _, task := range readTasks(t, made) {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
@@ -63,6 +65,7 @@ func formatTrace(t testing.TB, made *Trace) string {
 			for _, e := range n.After {
 				fmt.Fprintf(&b, " %v ms after %s", e.DelayMs, task.Nodes[e.From].ID)
 			}
+
 			fmt.Fprintf(&b, ": %d + %d tokens:", n.InputTokens, n.OutputTokens)
 			if n.Extends >= 0 {
 				fmt.Fprintf(&b, " first %d of %s,", n.Keep, task.Nodes[n.Extends].ID)
@@ -94,6 +97,7 @@ func readTasks(t testing.TB, made *Trace) []*trace.Task {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var tasks []*trace.Task
 	for {
 		task, err := src.Next()
@@ -127,12 +131,16 @@ func randomSpec(t *rapid.T) Spec {
 		{Distribution: "lognormal", Mean: floatPtr(10), StdDev: floatPtr(20)},
 		{Distribution: "empirical", Values: []float64{1, 8, 9}},
 	})
+
 	s := Spec{
 		Tasks:     rapid.IntRange(1, 20).Draw(t, "tasks"),
 		Seed:      rapid.Uint64().Draw(t, "seed"),
 		BlockSize: rapid.IntRange(1, 9).Draw(t, "block size"),
 		Arrival: rapid.SampledFrom([]*arrival.ProcessSettings{
-			{Process: "burst"}, {Process: "constant", Rate: floatPtr(3)}, {Process: "poisson", Rate: floatPtr(3)}, {Process: "gamma", Rate: floatPtr(3), CV: floatPtr(2)},
+			{Process: "burst"},
+			{Process: "constant", Rate: floatPtr(3)},
+			{Process: "poisson", Rate: floatPtr(3)},
+			{Process: "gamma", Rate: floatPtr(3), CV: floatPtr(2)},
 		}).Draw(t, "arrival"),
 		Input:      lengths.Draw(t, "input"),
 		Output:     lengths.Draw(t, "output"),
@@ -140,6 +148,7 @@ func randomSpec(t *rapid.T) Spec {
 		Think:      &arrival.DistributionSettings{Distribution: "exponential", Mean: floatPtr(100)},
 		KeepOutput: rapid.Bool().Draw(t, "keep output"),
 	}
+
 	s.SystemPrefixTokens = s.BlockSize * rapid.IntRange(0, 2).Draw(t, "system blocks")
 	if s.PrefixGroups = rapid.IntRange(0, 3).Draw(t, "groups"); s.PrefixGroups > 0 {
 		s.SharedPrefixRatio = rapid.Float64Range(0.01, 1).Draw(t, "ratio")
@@ -150,6 +159,7 @@ func randomSpec(t *rapid.T) Spec {
 func TestReportMatchesStreamedTasks(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		made := mustGenerate(t, randomSpec(rt))
+
 		var got trace.Report
 		ids := map[string]bool{}
 		for _, task := range readTasks(t, made) {
@@ -159,6 +169,7 @@ func TestReportMatchesStreamedTasks(t *testing.T) {
 				rt.Fatalf("task %s is out of order", task.ID)
 			}
 			got.LastMs = task.ReleaseMs
+
 			for i := range task.Nodes {
 				n := &task.Nodes[i]
 				got.InputTokens += int64(n.InputTokens)
@@ -172,6 +183,7 @@ func TestReportMatchesStreamedTasks(t *testing.T) {
 				}
 			}
 		}
+
 		got.Rows, got.Independent = got.Calls, got.Calls == got.Tasks
 		got.Notes = made.Report().Notes
 		if want := made.Report(); fmt.Sprint(got) != fmt.Sprint(*want) {
@@ -181,7 +193,9 @@ func TestReportMatchesStreamedTasks(t *testing.T) {
 }
 
 func TestCopiesKeepThePrefixHits(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) { copylaw.Check(t, mustGenerate(t, randomSpec(rt))) })
+	rapid.Check(t, func(rt *rapid.T) {
+		copylaw.Check(t, mustGenerate(t, randomSpec(rt)))
+	})
 }
 
 func TestASpecIsReproducible(t *testing.T) {
@@ -192,6 +206,7 @@ func TestASpecIsReproducible(t *testing.T) {
 		if told != formatTrace(t, first) || told != formatTrace(t, mustGenerate(t, s)) {
 			rt.Fatalf("the same spec gives different traces")
 		}
+
 		longer := s
 		longer.Tasks += 5
 		_, tasks, _ := strings.Cut(told, "\n")
@@ -207,11 +222,18 @@ func TestATraceHasTheSameBitsEverywhere(t *testing.T) {
 	s := Defaults()
 	s.Tasks, s.SystemPrefixTokens, s.PrefixGroups, s.SharedPrefixRatio, s.KeepOutput = 3000, 128, 7, 0.3, true
 	s.Arrival = &arrival.ProcessSettings{Process: "gamma", Rate: floatPtr(3), CV: floatPtr(1.7)}
-	s.Input = &arrival.DistributionSettings{Distribution: "lognormal", Mean: floatPtr(1024), StdDev: floatPtr(900), Max: floatPtr(8192)}
+	s.Input = &arrival.DistributionSettings{
+		Distribution: "lognormal",
+		Mean:         floatPtr(1024),
+		StdDev:       floatPtr(900),
+		Max:          floatPtr(8192),
+	}
 	s.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(200), StdDev: floatPtr(150)}
 	s.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(5)}
 	s.Think = &arrival.DistributionSettings{Distribution: "exponential", Mean: floatPtr(4000)}
+
 	made := mustGenerate(t, s)
+
 	if got, want := xxh3.HashString(formatTrace(t, made)), uint64(17696658589767498924); got != want {
 		t.Errorf("fingerprint %d, want %d", got, want)
 	}
@@ -244,6 +266,7 @@ func TestSettingsDoNotDisturbOneAnother(t *testing.T) {
 	if column(changed, inputs) == column(changed, outputs) {
 		t.Errorf("inputs and outputs are one stream")
 	}
+
 	reseeded := base
 	reseeded.Seed++
 	if column(base, times) == column(reseeded, times) || column(base, inputs) == column(reseeded, inputs) {
@@ -270,6 +293,7 @@ func TestPromptsGrowAndShareNothingElse(t *testing.T) {
 					context = n.Input.Extend(n.Input.Len(), n.Output).Words(nil, 1)
 				}
 			}
+
 			last := task.Nodes[len(task.Nodes)-1].Input
 			for i, key := range last.Keys(nil, s.BlockSize) {
 				if by, taken := owner[key]; taken && by != task.ID && i >= s.SystemPrefixTokens/s.BlockSize+groupBlocks(s, task) {
@@ -295,7 +319,12 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 	s.Tasks, s.BlockSize, s.SystemPrefixTokens, s.PrefixGroups, s.SharedPrefixRatio = 40, 8, 16, 3, 0.5
 	s.Input = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(16), Max: floatPtr(80)}
 	tasks := readTasks(t, mustGenerate(t, s))
-	group := func(task *trace.Task) uint64 { return task.Nodes[0].Input.Leaf().BlockIDs[2] >> 32 }
+
+	// The system prefix has two blocks, so the id of the third names the group.
+	group := func(task *trace.Task) uint64 {
+		return task.Nodes[0].Input.Leaf().BlockIDs[2] >> 32
+	}
+
 	pairs := map[bool]int{}
 	for i, a := range tasks {
 		for _, b := range tasks[:i] {
@@ -304,6 +333,7 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 			for shared < min(len(wordsA), len(wordsB)) && wordsA[shared] == wordsB[shared] {
 				shared++
 			}
+
 			want := 2
 			same := group(a) == group(b)
 			if same {
@@ -315,6 +345,7 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 			pairs[same]++
 		}
 	}
+
 	if pairs[true] < 100 || pairs[false] < 100 {
 		t.Errorf("pairs of the same group and not: %v", pairs)
 	}
@@ -325,6 +356,7 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 func TestTasksAreGeneratedLazily(t *testing.T) {
 	s := Defaults()
 	s.Tasks = 200_000
+
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	src, err := mustGenerate(t, s).Tasks()
@@ -335,6 +367,7 @@ func TestTasksAreGeneratedLazily(t *testing.T) {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)
+
 	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 100_000 {
 		t.Errorf("%d bytes before the second of %d tasks", bytes, s.Tasks)
 	}
@@ -343,11 +376,17 @@ func TestTasksAreGeneratedLazily(t *testing.T) {
 func BenchmarkNext(b *testing.B) {
 	s := Defaults()
 	s.Tasks = b.N
-	s.Input = &arrival.DistributionSettings{Distribution: "lognormal", Mean: floatPtr(1024), StdDev: floatPtr(900), Max: floatPtr(8192)}
+	s.Input = &arrival.DistributionSettings{
+		Distribution: "lognormal",
+		Mean:         floatPtr(1024),
+		StdDev:       floatPtr(900),
+		Max:          floatPtr(8192),
+	}
 	src, err := mustGenerate(b, s).Tasks()
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range b.N {

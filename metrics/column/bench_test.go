@@ -18,6 +18,7 @@ func BenchmarkGapSelection(b *testing.B) {
 		now += 6 + 20*random.Float64()*random.Float64()
 		gaps[i] = now - before
 	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		spill := NewSpill(b.TempDir())
@@ -27,6 +28,7 @@ func BenchmarkGapSelection(b *testing.B) {
 				b.Fatal(err)
 			}
 		}
+
 		ranks := make([]int64, 10)
 		for i := range ranks {
 			ranks[i] = c.Len() * int64(i+1) / 11
@@ -34,6 +36,7 @@ func BenchmarkGapSelection(b *testing.B) {
 		if _, err := AtRanks(ranks, c); err != nil {
 			b.Fatal(err)
 		}
+
 		if err := spill.Close(); err != nil {
 			b.Fatal(err)
 		}
@@ -49,6 +52,7 @@ func BenchmarkColumnPercentiles(b *testing.B) {
 	for i := range samples {
 		samples[i] = 1000 * random.ExpFloat64()
 	}
+
 	b.ReportAllocs()
 	for b.Loop() {
 		spill := NewSpill(b.TempDir())
@@ -58,9 +62,11 @@ func BenchmarkColumnPercentiles(b *testing.B) {
 				b.Fatal(err)
 			}
 		}
+
 		if _, err := AtRanks([]int64{n / 2, n * 3 / 4, n * 9 / 10, n * 19 / 20, n * 99 / 100}, c); err != nil {
 			b.Fatal(err)
 		}
+
 		if err := spill.Close(); err != nil {
 			b.Fatal(err)
 		}

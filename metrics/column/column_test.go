@@ -59,9 +59,12 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 		if len(all) == 0 {
 			return
 		}
+
 		slices.SortFunc(all, byKey)
 		ranks := rapid.SliceOfN(rapid.Int64Range(0, int64(len(all)-1)), 1, 12).Draw(rt, "ranks")
+
 		got, err := AtRanks(ranks, columns...)
+
 		mustSucceed(rt, err)
 		for i, r := range ranks {
 			if sortKey(got[i]) != sortKey(all[r]) {
@@ -72,13 +75,18 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 }
 
 func TestRanksAtTheEdgesOfTheKeys(t *testing.T) {
-	for _, pair := range [][2]float64{{math.Copysign(0, -1), 0}, {-math.MaxFloat64, math.MaxFloat64}} {
+	for _, pair := range [][2]float64{
+		{math.Copysign(0, -1), 0},
+		{-math.MaxFloat64, math.MaxFloat64},
+	} {
 		c := New(tinySpill(t, 1))
 		for range 3 {
 			mustSucceed(t, c.Add(pair[1]))
 			mustSucceed(t, c.Add(pair[0]))
 		}
+
 		got, err := AtRanks([]int64{0, 5}, c)
+
 		mustSucceed(t, err)
 		if sortKey(got[0]) != sortKey(pair[0]) || sortKey(got[1]) != sortKey(pair[1]) {
 			t.Errorf("got %v, want %v", got, pair)
@@ -115,6 +123,7 @@ func TestSamplesComeBackInOrder(t *testing.T) {
 		want = append(want, float64(i*i%17))
 		mustSucceed(t, c.Add(want[i]))
 	}
+
 	for range 2 {
 		var got []float64
 		mustSucceed(t, c.Values(func(values []float64, weight int64) {
@@ -127,6 +136,7 @@ func TestSamplesComeBackInOrder(t *testing.T) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	}
+
 	if c.Len() != 50 || c.Min() != 0 || c.Max() != 16 {
 		t.Errorf("%d samples from %v to %v", c.Len(), c.Min(), c.Max())
 	}
@@ -136,12 +146,14 @@ func TestNoMoreThanOnePageStaysInMemory(t *testing.T) {
 	spill := NewSpill(t.TempDir())
 	defer spill.Close()
 	c := New(spill)
+
 	for i := range 3*PageLen + 5 {
 		mustSucceed(t, c.AddEqual([]float64{float64(i)}, int64(1+i%2)))
 	}
 	if len(c.values) != 5 || cap(c.values) > 2*PageLen || len(c.runs) != 5 {
 		t.Errorf("%d samples and %d runs in memory", len(c.values), len(c.runs))
 	}
+
 	got, err := AtRanks([]int64{0, c.Len() - 1}, c)
 	mustSucceed(t, err)
 	if got[0] != 0 || got[1] != 3*PageLen+4 {
@@ -153,13 +165,16 @@ func TestSpillFileIsUnlinked(t *testing.T) {
 	dir := t.TempDir()
 	spill := NewSpill(dir)
 	spill.pageLen = 2
+
 	mustSucceed(t, New(spill).AddEqual([]float64{1, 2, 3}, 1))
+
 	if spill.file == nil {
 		t.Fatal("nothing was spilled")
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
 		t.Errorf("%v, %v", entries, err)
 	}
+
 	mustSucceed(t, spill.Close())
 	mustSucceed(t, spill.Close())
 }
@@ -170,6 +185,7 @@ func TestLostSamplesAreAnErrorNotANumber(t *testing.T) {
 	if err := New(nowhere).Add(1); !errors.Is(err, ErrStorage) {
 		t.Errorf("no file: %v", err)
 	}
+
 	spill := tinySpill(t, 1)
 	c := New(spill)
 	mustSucceed(t, c.Add(1))
@@ -178,6 +194,7 @@ func TestLostSamplesAreAnErrorNotANumber(t *testing.T) {
 	if _, err := AtRanks([]int64{1}, c); !errors.Is(err, ErrStorage) {
 		t.Errorf("file cut: %v", err)
 	}
+
 	mustSucceed(t, spill.file.Close())
 	if err := c.Add(3); !errors.Is(err, ErrStorage) {
 		t.Errorf("file closed: %v", err)
@@ -192,7 +209,15 @@ func TestRankRoundsHalfAwayFromZero(t *testing.T) {
 		percent float64
 		want    int64
 	}{
-		{12, 50, 6}, {12, 75, 8}, {12, 90, 10}, {12, 95, 10}, {12, 99, 11}, {1, 99, 0}, {2, 50, 1}, {3, 50, 1}, {3, 75, 2},
+		{12, 50, 6},
+		{12, 75, 8},
+		{12, 90, 10},
+		{12, 95, 10},
+		{12, 99, 11},
+		{1, 99, 0},
+		{2, 50, 1},
+		{3, 50, 1},
+		{3, 75, 2},
 	} {
 		if got := Rank(c.n, c.percent); got != c.want {
 			t.Errorf("p%v of %d: rank %d, want %d", c.percent, c.n, got, c.want)

@@ -14,6 +14,7 @@ func loopOf(t *testing.T, d *DrawCache, seed uint64, hasUsers bool, change func(
 	if change != nil {
 		change(&traffic)
 	}
+
 	calls, err := traffic.closedLoopTrace(1000, seed, hasUsers)
 	expect.NoError(t, err)
 	return calls
@@ -43,6 +44,7 @@ func TestTheDrawsThatWereUnusedForLongestMakeRoom(t *testing.T) {
 	second := loopOf(t, d, 2, false, nil)
 	loopOf(t, d, 1, false, nil)
 	loopOf(t, d, 3, false, nil)
+
 	expect.Same(t, "they fit", d.Bytes() <= d.MostBytes, true)
 	expect.Same(t, "the first is kept", loopOf(t, d, 1, false, nil) == first, true)
 	expect.Same(t, "the second is kept", loopOf(t, d, 2, false, nil) == second, false)

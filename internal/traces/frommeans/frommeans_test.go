@@ -22,6 +22,7 @@ func measureTrace(t *testing.T, made trace.Trace) (input, output, cached float64
 			if n.Kind != trace.LLM {
 				continue
 			}
+
 			calls++
 			input += float64(n.Input.Len())
 			output += float64(n.OutputTokens)
@@ -35,6 +36,7 @@ func measureTrace(t *testing.T, made trace.Trace) (input, output, cached float64
 		}
 		return nil
 	})
+
 	if r := made.Report(); err != nil || r.Calls != calls || float64(r.InputTokens) != input {
 		t.Errorf("%v: the report has %d calls with %d tokens, the tasks %d with %v", err, r.Calls, r.InputTokens, calls, input)
 	}
@@ -58,10 +60,12 @@ func TestCallsHaveTheStatedMeans(t *testing.T) {
 			t.Errorf("%+v: %v", traffic, err)
 			continue
 		}
+
 		input, output, cached, longest, _ := measureTrace(t, made)
 		if math.Abs(input/traffic.Input-1) > 0.01 || math.Abs(output/traffic.Output-1) > 0.01 || math.Abs(cached-traffic.Cached) > 0.01 {
 			t.Errorf("%+v: means of %.1f in, %.1f out and %.3f cached", traffic, input, output, cached)
 		}
+
 		limit := int(8 * (traffic.Input + traffic.Output))
 		if traffic.Spread == 0 {
 			limit = int(traffic.Input + traffic.Output)
@@ -80,17 +84,20 @@ func TestTheWindowHasTheStatedRateOfCalls(t *testing.T) {
 		if runs++; runs > 15 {
 			return
 		}
+
 		traffic := Traffic{Input: 300, Output: 10, Cached: rapid.Float64Range(0, 0.8).Draw(rt, "cached"), Spread: 1, PauseS: 30}
 		rate := rapid.Float64Range(0.5, 12).Draw(rt, "rate")
 		scale := rapid.Float64Range(0.5, 2).Draw(rt, "scale")
 		a := workload.Defaults()
 		a.Rate = &rate
 		a.Scale = &scale
+
 		var w metrics.Window
 		made, err := traffic.Load(&a, &w, rapid.Uint64().Draw(rt, "seed"), false)
 		if err != nil {
 			rt.Fatal(err)
 		}
+
 		calls := 0.0
 		_ = trace.Each(made, func(task *trace.Task) error {
 			atMs := task.ReleaseMs
@@ -104,6 +111,7 @@ func TestTheWindowHasTheStatedRateOfCalls(t *testing.T) {
 			}
 			return nil
 		})
+
 		if got := calls / *w.Seconds; math.Abs(got/(rate*scale)-1) > 0.06 {
 			rt.Fatalf("%.3g calls a second, want %.3g", got, rate*scale)
 		}
@@ -123,6 +131,7 @@ func TestImpossibleTrafficIsRefused(t *testing.T) {
 		if err == nil {
 			_, err = traffic.Sample(1)
 		}
+
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%+v: %v: want %s", traffic, err, want)
 		}

@@ -14,6 +14,7 @@ func TestImagesAddToTheInputAndCountInTheCachedShare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var prompts, kept float64
 		err = trace.Each(calls, func(task *trace.Task) error {
 			for _, n := range task.Nodes {
@@ -25,6 +26,7 @@ func TestImagesAddToTheInputAndCountInTheCachedShare(t *testing.T) {
 			}
 			return nil
 		})
+
 		if err != nil || math.Abs(prompts/5000-4300) > 3 || math.Abs(kept/prompts-cached) > 0.01 {
 			t.Errorf("cached %v: a mean of %v tokens, of which %v repeat; error %v", cached, prompts/5000, kept/prompts, err)
 		}

@@ -26,10 +26,12 @@ func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
 			a.Users = new(400)
 		}
 		a.Scale = new(2.0)
+
 		made, err := chatTraffic().Load(a, &metrics.Window{}, 1, true)
 		expect.NoError(t, err)
 		all, err := tasks.All(made)
 		expect.NoError(t, err)
+
 		pauses, rests := 0, 0
 		for _, task := range all {
 			last := task.Nodes[len(task.Nodes)-1]
@@ -56,6 +58,7 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 	window := func() *metrics.Window {
 		return &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(10.0)}, Seconds: new(40.0)}
 	}
+
 	calls := map[bool]int{}
 	for _, whole := range []bool{true, false} {
 		made, err := chatTraffic().Load(loadOf(steadyRate), window(), 1, whole)
@@ -77,7 +80,9 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
 	s := &callSample{calls: []sampledCall{{reusedTokens: -1}, {}, {reusedTokens: -1}, {}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {}}, numConversations: 7}
 	s.truncate(8)
+
 	ms, err := s.drawStartTimes(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
+
 	expect.NoError(t, err)
 	expect.Same(t, "four calls in each", ms, []float64{0, 5000, 10_000, 12_500, 15_000, 17_500})
 }
@@ -85,8 +90,10 @@ func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
 func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 	long := Traffic{Input: 10_000, Output: 1160, Cached: 0.5, PauseS: 7} // a call takes 1 + 29 s
 	expect.Same(t, "with pauses, and without", fmt.Sprint(long.conversationS(loadOf(steadyRate)), long.conversationS(loadOf(sevenSlots))), "74 60")
+
 	long.Cached = 0
 	expect.Same(t, "single calls", long.conversationS(loadOf(steadyRate)), 30)
+
 	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).warmUpConversationS(loadOf(steadyRate), 2), 20)
 
 	a := loadOf(func(a *workload.Settings) { a.Rate, a.Scale = new(1.0), new(2.0) })
@@ -99,8 +106,10 @@ func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {
 	a := loadOf(sevenSlots)
 	expect.Same(t, "no profile", chatTraffic().RampMs(a, &metrics.Window{}), 0)
+
 	a.Profile = &workload.Profile{DurationS: new(100.0)}
 	expect.Same(t, "tasks", chatTraffic().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}), 0)
+
 	expect.Says(t, "a process needs a rate", CheckLoad(loadOf(func(a *workload.Settings) { a.Process = "poisson" }), workload.Limits{}), "needs arrival.rate")
 }
 
@@ -110,16 +119,23 @@ func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
 		load    func(*workload.Settings)
 		want    metrics.Assumed
 	}{
-		{Traffic{Input: 100, PauseS: 9}, steadyRate, metrics.Assumed{Input: 100, EqualLengths: true}},
-		{Traffic{Input: 100, PauseS: 9, Spread: 2}, sevenUsers, metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
-		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, sevenSlots, metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together", TurnsAtOnce: true}},
-		{Traffic{Input: 100, isStaggered: true}, sevenSlots, metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
+		{Traffic{Input: 100, PauseS: 9}, steadyRate,
+			metrics.Assumed{Input: 100, EqualLengths: true}},
+		{Traffic{Input: 100, PauseS: 9, Spread: 2}, sevenUsers,
+			metrics.Assumed{Input: 100, PauseS: 9, InputRange: [2]int{1, 2}}},
+		{Traffic{Input: 100, Cached: 0.5, SystemPrompt: 10}, sevenSlots,
+			metrics.Assumed{Input: 100, Cached: 0.5, EqualLengths: true, ClientsStart: "together", TurnsAtOnce: true}},
+		{Traffic{Input: 100, isStaggered: true}, sevenSlots,
+			metrics.Assumed{Input: 100, EqualLengths: true, ClientsStart: "one after another"}},
 	} {
 		s := &metrics.Summary{Load: &metrics.Load{}}
 		c.traffic.promptRange = [2]int{1, 2}
+
 		c.traffic.Describe(loadOf(c.load), s)
+
 		expect.Same(t, c.traffic, *s.Load.Assumed, c.want)
 	}
+
 	for smoothness, want := range map[float64]bool{0.9: true, 1: false} {
 		expect.Same(t, smoothness, hasBursts(&arrival.ProcessSettings{Smoothness: &smoothness}), want)
 	}
@@ -131,22 +147,38 @@ func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesItsTTFT(t *testing.T) {
 		"no TTFT bound":   func(s *metrics.Summary) { s.Goodput.SLA.TTFTMs = nil },
 		"the target held": func(s *metrics.Summary) { s.Goodput.SLA.Attain = new(0.9) },
 	} {
-		s := &metrics.Summary{Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}}, Measured: metrics.Measurement{Calls: 10, Good: 9}}
+		s := &metrics.Summary{
+			Goodput:  &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
+			Measured: metrics.Measurement{Calls: 10, Good: 9},
+		}
 		s.Latencies.TTFT = metrics.Distribution{Median: 1, P99: 200}
 		change(s)
+
 		expect.Same(t, name, missesSLOInTail(s), false)
 	}
 }
 
 func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
-	for _, l := range []metrics.Load{{Rate: new(1.0), Level: 0.5, Reached: true}, {Rate: new(1.0)}, {Level: 0.5}, {Level: 0.5, Concurrency: new(1)}} {
+	for _, l := range []metrics.Load{
+		{Rate: new(1.0), Level: 0.5, Reached: true},
+		{Rate: new(1.0)},
+		{Level: 0.5},
+		{Level: 0.5, Concurrency: new(1)},
+	} {
 		s := &metrics.Summary{Load: &l}
 		ExplainShortfall(s)
 		expect.Same(t, l, len(s.Findings), 0)
 	}
-	s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Queue: &metrics.Queue{}, Findings: metrics.Findings{{Code: "rejected"}}}
+
+	s := &metrics.Summary{
+		Load:     &metrics.Load{Rate: new(1.0), Level: 0.5},
+		Queue:    &metrics.Queue{},
+		Findings: metrics.Findings{{Code: "rejected"}},
+	}
 	s.Latencies.TTFT.Mean = math.MaxFloat32
+
 	ExplainShortfall(s)
+
 	expect.Same(t, "other findings stay", s.Findings.Codes(), []string{"rejected", "overload"})
 }
 
@@ -155,8 +187,10 @@ func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
 		traffic := chatTraffic()
 		traffic.Input, traffic.Output = 10_000, 400
 		traffic.TurnS = 2
+
 		var w metrics.Window
 		_, err := traffic.Load(loadOf(func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, &slots }), &w, 1, true)
+
 		expect.NoError(t, err)
 		expect.Near(t, "window", *w.Seconds, want)
 	}
@@ -180,6 +214,7 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 	} {
 		var w metrics.Window
 		c.traffic.fillWindowAtRate(&w, loadOf(steadyRate), c.rate)
+
 		expect.Equal(t, name, []float64{*w.WarmUp.Seconds, *w.Seconds}, []float64{c.warmUpS, c.windowS})
 	}
 
@@ -197,7 +232,9 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 func TestCopiesKeepTheHitsOfTurnsAndOfASystemPrompt(t *testing.T) {
 	traffic := chatTraffic()
 	traffic.SystemPrompt = 200
+
 	generated, err := traffic.Job(100, 1)
+
 	expect.NoError(t, err)
 	expect.Equal(t, "it has hits", copylaw.Check(t, generated) > 0, true)
 }

@@ -14,6 +14,7 @@ func lengthsOf(t *testing.T, generated trace.Trace) (inputs, outputs []int32) {
 	t.Helper()
 	all, err := tasks.All(generated)
 	expect.NoError(t, err)
+
 	for _, task := range all {
 		for _, n := range task.Nodes {
 			inputs = append(inputs, n.InputTokens)
@@ -43,6 +44,7 @@ func TestTheSeedChoosesOnlyTheOrderOfAJob(t *testing.T) {
 		expect.Equal(t, "the longest prompt is typical", math.Abs(float64(slices.Max(inputs))/110-3.04) < 0.03, true)
 		expect.Equal(t, "the longest output is typical", math.Abs(float64(slices.Max(outputs))/184-3.04) < 0.03, true)
 	}
+
 	expect.Equal(t, "the order varies", len(firstOutputs) > 20, true)
 }
 
@@ -69,6 +71,7 @@ func TestASteadyLoadDoesNotGetTheLengthsOfAnEarlierJob(t *testing.T) {
 	expect.NoError(t, err)
 	withoutJob, err := chatTraffic().drawSample(minCalls, 1)
 	expect.NoError(t, err)
+
 	expect.Equal(t, "the same calls", slices.Equal(afterJob.calls, withoutJob.calls), true)
 }
 
@@ -79,6 +82,7 @@ func TestAMeanOfOneTokenAllowsNoOtherLength(t *testing.T) {
 	} {
 		generated, err := traffic.Sample(42)
 		expect.NoError(t, err)
+
 		inputs, outputs := lengthsOf(t, generated)
 		expect.Equal(t, "the longest prompt", slices.Max(inputs), int32(traffic.Input))
 		expect.Equal(t, "the longest output", slices.Max(outputs), 1)

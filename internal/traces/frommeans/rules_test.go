@@ -42,10 +42,12 @@ func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
 		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), DefaultsToFixedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
 	}
 	expect.Same(t, "with a window", IsBenchmark(loadOf(sevenSlots), metrics.Window{Seconds: new(1.0)}, workload.Limits{Requests: new(5)}), false)
+
 	traffic := chatTraffic()
 	traffic.AsJob()
 	job, err := traffic.Job(40, 1)
 	expect.NoError(t, err)
+
 	r := job.Report()
 	expect.Same(t, "a job", fmt.Sprint(traffic.SystemPrompt, r.Calls, r.Untimed, r.Independent), "500 40 40 true")
 }
@@ -62,17 +64,21 @@ func TestARunWarmsUpForThreeConversations(t *testing.T) {
 		warmUp, profile := cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: new(0.0)}), cmp.Or(a.Profile, &workload.Profile{})
 		expect.Same(t, "warm-up, window, duration, ramp", fmt.Sprint(*warmUp.Seconds, *w.Seconds, *cmp.Or(profile.DurationS, new(0.0)), chatTraffic().RampMs(a, &w)), want)
 	}
+
 	for durationS, wantMs := range map[float64]float64{10: 1000, 100: 2100} {
 		a := loadOf(sevenSlots)
 		a.Profile = &workload.Profile{DurationS: &durationS}
 		expect.Near(t, "a ramp without a warm-up", chatTraffic().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}), wantMs)
 	}
+
 	// The warm-up has 385.2 calls.
 	for requests, want := range map[int]bool{1540: true, 1541: false} {
 		expect.Same(t, requests, chatTraffic().WarmUpWithin(loadOf(steadyRate), metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
 	}
+
 	short := metrics.Window{Seconds: new(1.0)}
 	expect.Same(t, "a limit that is never reached", chatTraffic().WarmUpWithin(loadOf(steadyRate), short, workload.Limits{Requests: new(1540)}) != nil, false)
+
 	when := callTiming{startsMs: []float64{10}, hasPauses: true, untilMs: 15}
 	expect.Same(t, "calls that can start in time", len(when.sentCalls(0, []sampledCall{{pauseMs: 5}, {pauseMs: 1}, {}})), 2)
 }
@@ -80,8 +86,10 @@ func TestARunWarmsUpForThreeConversations(t *testing.T) {
 func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
 	traffic := chatTraffic()
 	expect.Same(t, "without a context", fmt.Sprint(traffic.maxLengths()), "8000 640")
+
 	traffic.Context, traffic.ImageTokens = 2200, 40
 	expect.Same(t, "with one", fmt.Sprint(traffic.maxLengths()), "2000 160")
+
 	for want, change := range map[string]func(*Traffic){
 		"":                            func(t *Traffic) { t.Context, t.SystemPrompt = 1080, 505 },
 		"the context length is 1,079": func(t *Traffic) { t.Context = 1079 },
@@ -98,22 +106,39 @@ func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
 
 func TestARunSaysWhatWasAssumedAndWhatThatMayHaveCaused(t *testing.T) {
 	for want, load := range map[string]func(*workload.Settings){
-		"at once": sevenSlots, "think time of 30 s": sevenUsers, "without bursts*30 to 7,000 tokens*50 % of the tokens repeat": steadyRate, "from the start": atOnce,
+		"at once":            sevenSlots,
+		"think time of 30 s": sevenUsers,
+		"without bursts*30 to 7,000 tokens*50 % of the tokens repeat": steadyRate,
+		"from the start": atOnce,
 	} {
 		traffic := chatTraffic()
 		traffic.promptRange = [2]int{30, 7000}
 		expect.Says(t, want, traffic.Finding(loadOf(load), 0.5).Text, want)
 	}
-	for ttft, want := range map[metrics.Distribution]bool{{Median: 99, P99: 101}: true, {Median: 100, P99: 101}: false, {Median: 99, P99: 100}: false} {
-		s := &metrics.Summary{Load: &metrics.Load{}, Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}}, Measured: metrics.Measurement{Calls: 10, Good: 9}}
+
+	for ttft, want := range map[metrics.Distribution]bool{
+		{Median: 99, P99: 101}:  true,
+		{Median: 100, P99: 101}: false,
+		{Median: 99, P99: 100}:  false,
+	} {
+		s := &metrics.Summary{
+			Load:     &metrics.Load{},
+			Goodput:  &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
+			Measured: metrics.Measurement{Calls: 10, Good: 9},
+		}
 		s.Latencies.TTFT = ttft
 		chatTraffic().Describe(loadOf(func(a *workload.Settings) { a.Rate, a.Scale, a.Process, a.CV = new(2.0), new(3.0), "gamma", new(2.0) }), s)
 		expect.Same(t, ttft, fmt.Sprint(s.Findings.Has("long_prompts"), *s.Load.Rate, s.Load.Assumed.Bursts, s.Load.Assumed.FromTurns), fmt.Sprint(want, 6, true, true))
 	}
+
 	for ttftMs, overloaded := range map[float64]bool{50: false, 51: true} {
-		s := &metrics.Summary{Load: &metrics.Load{Rate: new(1.0), Level: 0.5}, Findings: metrics.Findings{{Code: "load_not_reached"}}}
+		s := &metrics.Summary{
+			Load:     &metrics.Load{Rate: new(1.0), Level: 0.5},
+			Findings: metrics.Findings{{Code: "load_not_reached"}},
+		}
 		s.PerBucket = []metrics.BucketSummary{{WorstPeriod: &metrics.Period{ToMs: 1}}}
 		s.Latencies.TTFT.Mean, s.Latencies.E2E.Mean = ttftMs, 100
+
 		ExplainShortfall(s)
 		expect.Same(t, ttftMs, []bool{s.Load.Reached, strings.Contains(fmt.Sprint(s.Findings), "only 50 %"), s.Findings.Has("load_not_reached")}, []bool{overloaded, !overloaded, !overloaded})
 	}

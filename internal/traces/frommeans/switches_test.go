@@ -19,12 +19,18 @@ func TestOneClientIsMeasuredOnlyFor1500OfItsOwnTurns(t *testing.T) {
 	for _, c := range []struct {
 		clients        int
 		turnS, windowS float64
-	}{{1, 1, 1500}, {2, 1, 3000 * 30 / 2}, {1, 0, 3000 * 30}} {
+	}{
+		{1, 1, 1500},
+		{2, 1, 3000 * 30 / 2},
+		{1, 0, 3000 * 30},
+	} {
 		traffic := Traffic{Input: 10_000, Output: 1160, TurnS: c.turnS}
 		a := loadOf(sevenSlots)
 		a.Concurrency = &c.clients
+
 		var w metrics.Window
 		_, err := traffic.Load(a, &w, 1, true)
+
 		expect.NoError(t, err)
 		expect.Equal(t, c, *w.Seconds, c.windowS)
 	}
@@ -37,10 +43,19 @@ func TestAnOpenSpreadIsTheWidestThatFits(t *testing.T) {
 		_, err := traffic.drawSample(300, 1)
 		return traffic.Spread, err
 	}
-	for input, want := range map[float64]float64{805: 1, 806: 0.5, 850: 1, 851: 0.25, 854: 1, 855: 0} {
+
+	for input, want := range map[float64]float64{
+		805: 1,
+		806: 0.5,
+		850: 1,
+		851: 0.25,
+		854: 1,
+		855: 0,
+	} {
 		spread, err := drawn(input, 1, true)
 		expect.NoError(t, err)
 		expect.Equal(t, input, spread, want)
+
 		for _, given := range []float64{1, 0.5, 0.25} {
 			if given <= want {
 				break

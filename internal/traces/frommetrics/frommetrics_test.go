@@ -19,13 +19,21 @@ import (
 
 // serverOf has steps of 10 s, in which so many requests of 1,000 and 100 tokens finish.
 func serverOf(startMs int64, hitRate float64, finished ...int) Server {
-	s := Server{Ranks: 1, Seen: []Span{{startMs, startMs + 10_000*int64(len(finished))}}}
+	s := Server{
+		Ranks: 1,
+		Seen:  []Span{{startMs, startMs + 10_000*int64(len(finished))}},
+	}
 	for i, n := range finished {
 		fromMs := startMs + 10_000*int64(i)
 		prompts := 1000 * float64(n)
 		s.Steps = append(s.Steps, Step{
-			Span: Span{fromMs, fromMs + 10_000}, Finished: n, Prompts: Lengths{Sum: prompts}, Outputs: Lengths{Sum: prompts / 10},
-			Queried: prompts, Hits: hitRate * prompts, Running: 1,
+			Span:     Span{fromMs, fromMs + 10_000},
+			Finished: n,
+			Prompts:  Lengths{Sum: prompts},
+			Outputs:  Lengths{Sum: prompts / 10},
+			Queried:  prompts,
+			Hits:     hitRate * prompts,
+			Running:  1,
 		})
 	}
 	return s
@@ -37,6 +45,7 @@ func steadyTraffic(t testing.TB, hitRate float64, waiting int) *Traffic {
 	for i := range s.Steps {
 		s.Steps[i].Waiting = waiting
 	}
+
 	traffic, err := Rebuild([]Server{s, s}, 0)
 	expect.NoError(t, err)
 	return traffic
@@ -47,15 +56,22 @@ func TestArrivalsAreEndsPlusTheGrowthOfOpenRequests(t *testing.T) {
 	for i, growth := range []int{20, -5, -2, 0} {
 		s.Steps[i].Growth = growth
 	}
+
 	counts, total := arrivalCounts([]Server{s})
+
+	// The third step would have −2 arrivals, which are taken from the fourth.
 	if !slices.Equal(counts[0], []int{25, 0, 0, 3}) || total != 28 {
 		t.Error(counts, total)
 	}
 }
 
 func TestStaggeredSamplesLocateABurst(t *testing.T) {
-	traffic, err := Rebuild([]Server{serverOf(0, 0, 0, 500, 0), serverOf(8000, 0, 0, 500, 0)}, 0)
+	traffic, err := Rebuild([]Server{
+		serverOf(0, 0, 0, 500, 0),
+		serverOf(8000, 0, 0, 500, 0),
+	}, 0)
 	expect.NoError(t, err)
+
 	if ms := traffic.requests[980].arrivalMs - traffic.requests[20].arrivalMs; ms > 2000 {
 		t.Errorf("the burst lasts %d ms: want the 2 s that both steps share", ms)
 	}
@@ -75,12 +91,14 @@ func TestLengthsKeepTheirBucketsTheirSumAndTheContext(t *testing.T) {
 		}
 		return l
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		lengths := rapid.SliceOfN(rapid.Int32Range(1, context), 1, 50).Draw(t, "lengths")
 		want := describe(lengths)
 		if rapid.Bool().Draw(t, "without a histogram") {
 			want.Buckets = nil
 		}
+
 		drawn := want.sample(len(lengths), context+1, func(int) int { return context }, arrival.NewRand(1, ""))
 		got := describe(drawn)
 		if got.Sum != want.Sum || slices.Max(drawn) > context || want.Buckets != nil && !slices.Equal(got.Buckets, want.Buckets) {
@@ -97,6 +115,7 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 		l.Buckets = append(l.Buckets, Bucket{Above: bounds[i-1], UpTo: bounds[i], Count: 1})
 		l.Sum += float64(length)
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		var s Step
 		for _, prompt := range rapid.SliceOfN(rapid.IntRange(1, context-1), 1, 30).Draw(t, "prompts") {
@@ -104,6 +123,7 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 			count(&s.Prompts, prompt)
 			count(&s.Outputs, context-prompt-rapid.IntRange(0, context-prompt-1).Draw(t, "unused"))
 		}
+
 		var prompts, outputs float64
 		for _, r := range finishedRequests([]Step{s}, context, arrival.NewRand(1, "")) {
 			prompts += float64(r.inputTokens)
@@ -112,6 +132,7 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 				t.Fatalf("%+v exceeds the context", r)
 			}
 		}
+
 		if prompts != s.Prompts.Sum || outputs != s.Outputs.Sum {
 			t.Fatalf("%v and %v tokens, want those of %+v", prompts, outputs, s)
 		}
@@ -119,9 +140,16 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 }
 
 func TestAShortContextHidesNoCountedRequest(t *testing.T) {
-	long := Lengths{Sum: 1010, Buckets: []Bucket{{UpTo: 10, Count: 9}, {Above: 900, UpTo: 1000, Count: 1}}}
+	long := Lengths{
+		Sum:     1010,
+		Buckets: []Bucket{{UpTo: 10, Count: 9}, {Above: 900, UpTo: 1000, Count: 1}},
+	}
 	short := Lengths{Sum: 100}
-	for _, s := range []Step{{Finished: 10, Prompts: long, Outputs: short}, {Finished: 10, Prompts: short, Outputs: long}} {
+
+	for _, s := range []Step{
+		{Finished: 10, Prompts: long, Outputs: short},
+		{Finished: 10, Prompts: short, Outputs: long},
+	} {
 		all := finishedRequests([]Step{s}, 500, arrival.NewRand(1, ""))
 		expect.Equal(t, s, slices.ContainsFunc(all, func(r request) bool { return max(r.inputTokens, r.outputTokens) > 900 }), true)
 	}
@@ -134,8 +162,13 @@ func TestAShortContextHidesNoCountedTokens(t *testing.T) {
 }
 
 func TestAReplacedServerCountsOnce(t *testing.T) {
-	servers, _ := peakFleetSize([]Server{serverOf(0, 0, 1, 1), serverOf(0, 0, 1), serverOf(10_000, 0, 1)})
+	servers, _ := peakFleetSize([]Server{
+		serverOf(0, 0, 1, 1),
+		serverOf(0, 0, 1),
+		serverOf(10_000, 0, 1),
+	})
 	expect.Equal(t, "servers", servers, 2)
+
 	servers, _ = peakFleetSize([]Server{serverOf(10_000, 0, 1), serverOf(0, 0, 1)})
 	expect.Equal(t, "the successor is listed first", servers, 1)
 }
@@ -145,6 +178,7 @@ func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
 		traffic := steadyTraffic(t, 0.6, 0)
 		traffic.Prefixes = prefixes
 		laid := traffic.buildTrace()
+
 		blocks := blockIDAllocator{Trace: laid, nextID: 1 << 40, idsByRequest: map[int32][]uint64{}}
 		seen := map[uint64]bool{}
 		hits := 0
@@ -156,6 +190,8 @@ func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
 				seen[id] = true
 			}
 		}
+
+		// The traffic has 1,200 prompts of 1,000 tokens.
 		if rate := float64(hits) / 1_200_000; math.Abs(rate-0.6) > 0.01 {
 			t.Errorf("%d prefixes: a hit rate of %v, want 0.6", prefixes, rate)
 		}
@@ -172,6 +208,7 @@ func TestAPromptContinuesTheNearestConversationThatHasPaused(t *testing.T) {
 		{arrivalMs: 410_000, inputTokens: 1000, outputTokens: 1, hitTokens: 700},
 		{arrivalMs: 420_000, inputTokens: 1000, outputTokens: 1, hitTokens: 100}, // no longer owed
 	}}
+
 	if got := traffic.conversationLinks(16)[5:]; !slices.Equal(got, []prefixLink{{sourceIndex: 2, numBlocks: 50}, {}}) {
 		t.Error(got)
 	}
@@ -187,28 +224,49 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 		verdict   Verdict
 		prefixes  int
 	}{
-		"conversations hold":    {hitRate: 0.6, verdict: Holds},
-		"many prefixes":         {hitRate: 0.6, overloads: []int{0}, verdict: Holds, prefixes: 32},
-		"one prefix":            {hitRate: 0.6, overloads: []int{0, 32, 8, 2}, verdict: Holds, prefixes: 1},
-		"nothing holds":         {hitRate: 0.6, overloads: []int{0, 32, 8, 2, 1}, verdict: Refuted},
-		"most hits are lost":    {hitRate: 0.6, lost: map[int]int32{0: 400, 32: 200}, verdict: Holds, prefixes: 8},
-		"some hits are lost":    {hitRate: 0.6, lost: map[int]int32{0: 200}, verdict: Holds},
-		"no cache":              {hitRate: 0.6, lost: map[int]int32{0: 600, 32: 600, 8: 600, 2: 600, 1: 600}, verdict: Holds},
+		"conversations hold": {hitRate: 0.6, verdict: Holds},
+		"many prefixes":      {hitRate: 0.6, overloads: []int{0}, verdict: Holds, prefixes: 32},
+		"one prefix": {
+			hitRate:   0.6,
+			overloads: []int{0, 32, 8, 2},
+			verdict:   Holds,
+			prefixes:  1,
+		},
+		"nothing holds": {hitRate: 0.6, overloads: []int{0, 32, 8, 2, 1}, verdict: Refuted},
+		"most hits are lost": {
+			hitRate:  0.6,
+			lost:     map[int]int32{0: 400, 32: 200},
+			verdict:  Holds,
+			prefixes: 8,
+		},
+		"some hits are lost": {hitRate: 0.6, lost: map[int]int32{0: 200}, verdict: Holds},
+		"no cache": {
+			hitRate: 0.6,
+			lost:    map[int]int32{0: 600, 32: 600, 8: 600, 2: 600, 1: 600},
+			verdict: Holds,
+		},
 		"the real servers wait": {hitRate: 0.6, waiting: 2, overloads: []int{0}, verdict: Holds},
 		"no hits to blame":      {overloads: []int{0}, verdict: Slower},
 		"no simulation":         {hitRate: 0.6, err: errors.ErrUnsupported, verdict: Unchecked},
 	} {
 		traffic := steadyTraffic(t, c.hitRate, c.waiting)
+
 		err := traffic.Check(func(_ trace.Trace, row func(*metrics.Row) bool) error {
 			waitMs := int64(3000)
 			if slices.Contains(c.overloads, traffic.Prefixes) {
 				waitMs = 20_000
 			}
 			for _, r := range traffic.requests {
-				row(&metrics.Row{ArrivalMs: float64(r.arrivalMs), AdmitMs: float64(r.arrivalMs + waitMs), InputTokens: 1000, CachedTokens: 600 - c.lost[traffic.Prefixes]})
+				row(&metrics.Row{
+					ArrivalMs:    float64(r.arrivalMs),
+					AdmitMs:      float64(r.arrivalMs + waitMs),
+					InputTokens:  1000,
+					CachedTokens: 600 - c.lost[traffic.Prefixes],
+				})
 			}
 			return c.err
 		})
+
 		if err != c.err || traffic.Verdict != c.verdict || traffic.Prefixes != c.prefixes {
 			t.Errorf("%s: %s with %d prefixes, %v", name, traffic.Verdict, traffic.Prefixes, err)
 		}
@@ -222,6 +280,7 @@ func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
 	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(given.requests, isLate) {
 		t.Error("want only the opposite in the first half of each step")
 	}
+
 	shared, _ := tasks.WithOppositeAssumption(given, tasks.AssumedConversations)
 	expect.Same(t, "prefixes", []int{given.Prefixes, shared.(*Trace).Prefixes}, []int{0, 1})
 }
@@ -230,6 +289,7 @@ func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
 	for found, want := range map[float64]float64{0.2: 0.4, 0.6: 0.9, 0.95: 0.95} {
 		traffic := steadyTraffic(t, found, 0)
 		traffic.IgnoresPrefixes = true
+
 		gathered, err := tasks.WithOppositeAssumption(traffic.Trace(""), tasks.TodaysHits)
 		expect.NoError(t, err)
 		if got := gathered.(*Trace).HitRate(); math.Abs(got-want) > 0.01 || math.Abs(traffic.HitRate()-found) > 0.01 {
@@ -243,11 +303,14 @@ func TestAFileIsReadWholeOrRefused(t *testing.T) {
 	var file strings.Builder
 	expect.NoError(t, traffic.Write(&file))
 	text := file.String()
+
 	read, err := Read(strings.NewReader(text))
 	expect.NoError(t, err)
 	expect.Same(t, "traffic", *read, *traffic)
+
 	_, err = Read(strings.NewReader(text[:strings.LastIndex(text, "[")]))
 	expect.Says(t, "cut", err, "line 1201*1200 of 1200")
+
 	_, err = Read(strings.NewReader(text + text))
 	expect.Says(t, "doubled", err, "line 1202")
 }

@@ -16,7 +16,9 @@ func TestADrainedBacklogIsNoPeak(t *testing.T) {
 		server.Steps = append(server.Steps, Step{Span: minute, Finished: served})
 		gateway = append(gateway, Step{Span: minute, Waiting: held, Growth: 200 - served})
 	}
+
 	got, err := Rebuild([]Server{server}, 0, gateway...)
+
 	expect.NoError(t, err)
 	expect.Equal(t, "requests", len(got.requests), 1000)
 	for i, r := range got.requests {
@@ -25,13 +27,25 @@ func TestADrainedBacklogIsNoPeak(t *testing.T) {
 		}
 	}
 	expect.Equal(t, "the gateway's wait counts", got.WaitsMs[2] > 20_000, true)
+
 	_, err = Rebuild([]Server{server}, 0, Step{Span: gateway[0].Span, Growth: -950})
 	expect.Says(t, "only a backlog", err, "no request has arrived")
 }
 
 func TestLengthsWithoutAHistogramFollowTheOthers(t *testing.T) {
-	l := Lengths{Sum: 600, Buckets: []Bucket{{Above: 20, UpTo: 50, Count: 4}, {Above: 200, UpTo: 500, Count: 2}}}
+	l := Lengths{
+		Sum: 600,
+		Buckets: []Bucket{
+			{Above: 20, UpTo: 50, Count: 4},
+			{Above: 200, UpTo: 500, Count: 2},
+		},
+	}
+
 	l.Extend(6, 3, 150)
+
 	expect.Equal(t, "sum", l.Sum, 750)
-	expect.Equal(t, "half as long", l.Buckets[2:], []Bucket{{Above: 10, UpTo: 50, Count: 2}, {Above: 100, UpTo: 500, Count: 1}})
+	expect.Equal(t, "half as long", l.Buckets[2:], []Bucket{
+		{Above: 10, UpTo: 50, Count: 2},
+		{Above: 100, UpTo: 500, Count: 1},
+	})
 }

@@ -12,11 +12,15 @@ import (
 )
 
 func TestTheRateOfOneServerIsEvenWithinEachStep(t *testing.T) {
-	s := Server{Steps: []Step{{Span: Span{5000, 7000}}, {Span: Span{7000, 9000}}}}
+	s := Server{Steps: []Step{
+		{Span: Span{5000, 7000}},
+		{Span: Span{7000, 9000}},
+	}}
 	r := rateBySecond([]Server{s}, [][]int{{4, 10}}, Span{5000, 9000})
 	for i := range r.weights {
 		r.weights[i] = math.Round(r.weights[i])
 	}
+
 	expect.Equal(t, "all", r.weights, []float64{2, 2, 5, 5, 0})
 	expect.Equal(t, "two seconds", r.weightsDuring(Span{6000, 8000}), []float64{2, 5})
 	expect.Equal(t, "less than one", r.weightsDuring(Span{7000, 7200}), []float64{5})
@@ -28,6 +32,7 @@ func TestArrivalsFollowTheRateWithinAStep(t *testing.T) {
 	for _, atMs := range r.drawArrivals([]Step{{Span: Span{5000, 9000}}}, []int{8000}, arrival.NewRand(1, "")) {
 		byHalfSecond[(atMs-5000)/500]++
 	}
+
 	for i, want := range []float64{0, 0, 1000, 1000, 0, 0, 3000, 3000} {
 		expect.Equal(t, byHalfSecond, math.Abs(byHalfSecond[i]-want) <= want/10, true)
 	}
@@ -39,7 +44,16 @@ func TestLengthsHaveTheAssumedShape(t *testing.T) {
 		lengths          Lengths
 		quartile, median float64
 	}{
-		"log-uniform in a bucket":   {lengths: Lengths{Sum: n * 9900 / math.Log(100), Buckets: []Bucket{{Above: 99, UpTo: 10_000, Count: n}}}, quartile: 316, median: 1000},
+		// From 10² to 10⁴, the quartile is 10^2.5 and the median 10³.
+		"log-uniform in a bucket": {
+			lengths: Lengths{
+				Sum:     n * 9900 / math.Log(100),
+				Buckets: []Bucket{{Above: 99, UpTo: 10_000, Count: n}},
+			},
+			quartile: 316,
+			median:   1000,
+		},
+		// The median is 1,000/√2, and the quartile is e^(−0.674 σ) times that.
 		"log-normal with σ² = ln 2": {lengths: Lengths{Sum: n * 1000}, quartile: 403, median: 707},
 	} {
 		drawn := c.lengths.sample(n, maxTokens, func(int) int { return maxTokens }, arrival.NewRand(1, ""))
@@ -48,17 +62,24 @@ func TestLengthsHaveTheAssumedShape(t *testing.T) {
 			t.Errorf("%s: %d and %d, want about %v and %v", name, drawn[n/4], drawn[n/2], c.quartile, c.median)
 		}
 	}
+
 	tooMany := Lengths{Buckets: []Bucket{{UpTo: 10, Count: 3}}}
 	expect.Equal(t, "a histogram of another count", tooMany.shuffledBuckets(2, arrival.NewRand(1, "")), nil)
 }
 
 func stepOf(finished int, prompts, outputs float64) Step {
-	return Step{Span: Span{0, 1000}, Finished: finished, Prompts: Lengths{Sum: prompts}, Outputs: Lengths{Sum: outputs}}
+	return Step{
+		Span:     Span{0, 1000},
+		Finished: finished,
+		Prompts:  Lengths{Sum: prompts},
+		Outputs:  Lengths{Sum: outputs},
+	}
 }
 
 func TestTokensWaitForTheCountOfTheirRequest(t *testing.T) {
 	got := finishedRequests([]Step{stepOf(0, 100, 10), stepOf(1, 200, 20), stepOf(1, 50, 5)}, 1000, arrival.NewRand(1, ""))
-	expect.Equal(t, "requests", got, []request{{inputTokens: 300, outputTokens: 30}, {inputTokens: 50, outputTokens: 5}})
+	expect.Equal(t, "requests", got,
+		[]request{{inputTokens: 300, outputTokens: 30}, {inputTokens: 50, outputTokens: 5}})
 }
 
 func TestPromptAndOutputShareTheContext(t *testing.T) {
@@ -72,8 +93,18 @@ func TestPromptAndOutputShareTheContext(t *testing.T) {
 func TestARequestHasTheHitRateOfItsTokens(t *testing.T) {
 	// The first quarter of the tokens hit always, and the others one time in five.
 	got := []request{{inputTokens: 50}, {inputTokens: 100}, {inputTokens: 250}}
-	distributeHits([]Step{{Queried: 200, Hits: 300}, {}, {Queried: 600, Hits: 120}}, got)
-	expect.Equal(t, "hits", got, []request{{inputTokens: 50, hitTokens: 50}, {inputTokens: 100, hitTokens: 50 + 10}, {inputTokens: 250, hitTokens: 50}})
+
+	distributeHits([]Step{
+		{Queried: 200, Hits: 300},
+		{},
+		{Queried: 600, Hits: 120},
+	}, got)
+
+	expect.Equal(t, "hits", got, []request{
+		{inputTokens: 50, hitTokens: 50},
+		{inputTokens: 100, hitTokens: 50 + 10},
+		{inputTokens: 250, hitTokens: 50},
+	})
 }
 
 func TestArrivalsGetTheLatestLengths(t *testing.T) {
@@ -81,17 +112,24 @@ func TestArrivalsGetTheLatestLengths(t *testing.T) {
 	for i := range finished {
 		finished[i].inputTokens = int32(i)
 	}
+
 	var few, many Traffic
 	few.addRequests([]int64{7, 8}, finished, nil)
-	expect.Equal(t, "fewer arrivals", few.requests, []request{{arrivalMs: 7, inputTokens: 2998}, {arrivalMs: 8, inputTokens: 2999}})
+	expect.Equal(t, "fewer arrivals", few.requests,
+		[]request{{arrivalMs: 7, inputTokens: 2998}, {arrivalMs: 8, inputTokens: 2999}})
+
 	many.addRequests(make([]int64, 3050), finished, arrival.NewRand(1, ""))
 	expect.Equal(t, "an open request is like an old one", slices.ContainsFunc(many.requests[3000:], func(r request) bool { return r.inputTokens < 2000 }), false)
 }
 
 func TestAServerThatFinishedNothingGetsTheMeans(t *testing.T) {
 	late := Step{Span: Span{5000, 6000}, Growth: 1}
-	got, err := Rebuild([]Server{{Steps: []Step{stepOf(4, 400, 40)}}, {Steps: []Step{late}}}, 0)
+	got, err := Rebuild([]Server{
+		{Steps: []Step{stepOf(4, 400, 40)}},
+		{Steps: []Step{late}},
+	}, 0)
 	expect.NoError(t, err)
+
 	last := got.requests[4]
 	expect.Equal(t, "the open request", last, request{arrivalMs: last.arrivalMs, inputTokens: 100, outputTokens: 10})
 	expect.Equal(t, "a cache without queries", got.Queried, false)
@@ -114,13 +152,24 @@ func TestCountsOutsideTheLimitsAreRefused(t *testing.T) {
 }
 
 func TestServersAddUp(t *testing.T) {
-	servers := []Server{serverOf(20_000, 0.5, 1), serverOf(10_000, 0.25, 2, 2), serverOf(30_000, 0, 1)}
+	servers := []Server{
+		serverOf(20_000, 0.5, 1),
+		serverOf(10_000, 0.25, 2, 2),
+		serverOf(30_000, 0, 1),
+	}
 	expect.Equal(t, "total", Total(servers), Step{
-		Span: Span{10_000, 40_000}, Finished: 6, Prompts: Lengths{Sum: 6000}, Outputs: Lengths{Sum: 600}, Hits: 1500, Queried: 6000,
+		Span:     Span{10_000, 40_000},
+		Finished: 6,
+		Prompts:  Lengths{Sum: 6000},
+		Outputs:  Lengths{Sum: 600},
+		Hits:     1500,
+		Queried:  6000,
 	})
+
 	servers[0].Ranks = 4
 	_, ranks := peakFleetSize(servers)
 	expect.Equal(t, "ranks", ranks, 5)
+
 	expect.Equal(t, "the usual step", UsualStepMs([]Server{{Steps: []Step{{Span: Span{0, 9}}, {Span: Span{9, 10}}, {Span: Span{10, 15}}}}}), 5)
 }
 
@@ -129,17 +178,23 @@ func TestTimesFollowFromTheGaugesByLittlesLaw(t *testing.T) {
 	for _, minute := range []int64{0, 1, 1, 2, 3, 3} {
 		traffic.requests = append(traffic.requests, request{arrivalMs: 60_000 * minute})
 	}
+
 	traffic.measureTimes([]Server{{Steps: []Step{
 		{Span: Span{595_000, 605_000}, Running: 2, Waiting: 6}, // 60 s of waiting in minute 0
 		{Span: Span{700_000, 790_000}, Running: 1, Waiting: 3}, // a gap counts as two steps: 60 s in minute 3
 		{Span: Span{900_000, 910_000}, Waiting: 3},             // after the last arrival: 30 s more
 	}}}, 600_000, 800)
+
 	expect.Equal(t, "per token", traffic.TokenMs, 40_000/800)
-	expect.Equal(t, "waits", traffic.WaitsMs, []float64{60_000 / 3, 60_000 / 4, 90_000 / 5, 90_000 / 3})
+	expect.Equal(t, "waits", traffic.WaitsMs,
+		[]float64{60_000 / 3, 60_000 / 4, 90_000 / 5, 90_000 / 3})
 }
 
 func TestAGuessOverloadsIfOverOneRequestInTwentyWaitsLong(t *testing.T) {
-	traffic := Traffic{WaitsMs: []float64{1000, 999, 1000}, requests: slices.Repeat([]request{{inputTokens: 1}}, 40)}
+	traffic := Traffic{
+		WaitsMs:  []float64{1000, 999, 1000},
+		requests: slices.Repeat([]request{{inputTokens: 1}}, 40),
+	}
 	for _, c := range []struct {
 		requests     int
 		atMs, waitMs float64
@@ -154,10 +209,16 @@ func TestAGuessOverloadsIfOverOneRequestInTwentyWaitsLong(t *testing.T) {
 		goesOn := true
 		overloaded, hitRate, _ := traffic.simulateGuess(func(_ trace.Trace, row func(*metrics.Row) bool) error {
 			for range c.requests {
-				goesOn = row(&metrics.Row{ArrivalMs: c.atMs, AdmitMs: c.atMs + c.waitMs, InputTokens: 8, CachedTokens: 2})
+				goesOn = row(&metrics.Row{
+					ArrivalMs:    c.atMs,
+					AdmitMs:      c.atMs + c.waitMs,
+					InputTokens:  8,
+					CachedTokens: 2,
+				})
 			}
 			return nil
 		})
+
 		expect.Equal(t, c, overloaded, c.want)
 		expect.Equal(t, c, goesOn, !c.want)
 		expect.Equal(t, c, hitRate, 0.25)

@@ -22,16 +22,24 @@ func twoTurns(t *testing.T) *moe.Recording {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	err = errors.Join(os.WriteFile(path, []byte(`{"schema":"reprise.trace","version":1}
 {"id":"a","task":"t","kind":"llm","input":{"length":2},"output":{"length":2},"experts":{"key":"a","from":0}}
 {"id":"b","task":"t","kind":"llm","after":[{"id":"a"}],"input":{"extends":"a","keep":4,"length":2},"output":{"length":2},"experts":{"key":"b","from":4,"holes":[[5,6]]}}
 `), 0o666),
-		w.Add("a", &experts.Table{Rows: 3, Layers: 2, TopK: 1, IDs: []uint16{0, 0, 0, 1, 0, 2}}),
+		w.Add("a", &experts.Table{
+			Rows:   3,
+			Layers: 2,
+			TopK:   1,
+			IDs:    []uint16{0, 0, 0, 1, 0, 2},
+		}),
 		w.Add("b", &experts.Table{Rows: 3, Layers: 2, TopK: 1, IDs: []uint16{0, 1, 0, 0, 0, 3}}), w.Close())
+
 	tr, opening := formats.Open([]string{path}, formats.Options{})
 	if err != nil || opening != nil {
 		t.Fatal(err, opening)
 	}
+
 	r, err := moe.Open(tr)
 	if err != nil {
 		t.Fatal(err)
@@ -42,10 +50,14 @@ func twoTurns(t *testing.T) *moe.Recording {
 
 func TestAProfileCountsEachNewPositionOnce(t *testing.T) {
 	r := twoTurns(t)
-	want := &latency.RoutingProfile{Prefill: [][]float64{{1, 2, 0, 0}}, Decode: [][]float64{{0, 0, 1, 1}}}
+	want := &latency.RoutingProfile{
+		Prefill: [][]float64{{1, 2, 0, 0}},
+		Decode:  [][]float64{{0, 0, 1, 1}},
+	}
 	if got := r.Shares(); !reflect.DeepEqual(got, want) || r.Known != 5 || r.Holes != 1 {
 		t.Errorf("%+v, %d known, %d holes", got, r.Known, r.Holes)
 	}
+
 	if _, err := r.For(work.Mixture{Layers: 1, Experts: 3, TopK: 1}); err == nil {
 		t.Error("expert 3 fits a model of 3 experts")
 	}
@@ -53,6 +65,7 @@ func TestAProfileCountsEachNewPositionOnce(t *testing.T) {
 
 func TestARecomputedPrefixHasTheIDsOfTheEarlierCall(t *testing.T) {
 	c := twoTurns(t).Counter()
+
 	err := errors.Join(c.Add("b", 1, 6), c.Add("unknown", 0, 9))
 	if want := (latency.Routed{Prefill: 3, Decode: 1, Counts: []int32{0, 2, 1, 1}}); err != nil || !reflect.DeepEqual(c.Routed, want) {
 		t.Errorf("%+v, %v", c.Routed, err)

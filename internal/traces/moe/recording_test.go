@@ -26,18 +26,25 @@ func recordingOf(t *testing.T, calls ...callWithExperts) (*Recording, error) {
 	path := filepath.Join(t.TempDir(), "trace.jsonl")
 	w, err := experts.Create(experts.Path(path))
 	expect.NoError(t, err)
+
 	text := `{"schema":"reprise.trace","version":1}` + "\n"
 	for i, c := range calls {
 		id := fmt.Sprint("c", i)
 		text += fmt.Sprintf(`{"id":%q,"kind":"llm","input":{"length":1},"output":{"length":%d}`, id, c.output)
 		if c.layers > 0 {
 			text += fmt.Sprintf(`,"experts":{"key":%q,"from":0}`, id)
-			expect.NoError(t, w.Add(id, &experts.Table{Rows: len(c.ids) / c.layers / c.topK, Layers: c.layers, TopK: c.topK, IDs: c.ids}))
+			expect.NoError(t, w.Add(id, &experts.Table{
+				Rows:   len(c.ids) / c.layers / c.topK,
+				Layers: c.layers,
+				TopK:   c.topK,
+				IDs:    c.ids,
+			}))
 		}
 		text += "}\n"
 	}
 	expect.NoError(t, w.Close())
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+
 	opened, err := formats.Open([]string{path}, formats.Options{})
 	expect.NoError(t, err)
 	r, err := Open(opened)
@@ -50,11 +57,18 @@ func recordingOf(t *testing.T, calls ...callWithExperts) (*Recording, error) {
 func TestEachLayerCountsItsOwnExperts(t *testing.T) {
 	r, err := recordingOf(t, callWithExperts{2, 2, 2, []uint16{0, 1, 1, 2, 1, 0, 2, 0}}, callWithExperts{output: 3})
 	expect.NoError(t, err)
+
 	expect.Same(t, "shape, known positions and holes", fmt.Sprint(r.Layers, r.Experts, r.TopK, r.Known, r.Holes), "2 3 2 2 3")
-	expect.Same(t, "profile", *r.Shares(), latency.RoutingProfile{Prefill: [][]float64{{1, 1, 0}, {0, 1, 1}}, Decode: [][]float64{{1, 1, 0}, {1, 0, 1}}})
+	expect.Same(t, "profile", *r.Shares(), latency.RoutingProfile{
+		Prefill: [][]float64{{1, 1, 0}, {0, 1, 1}},
+		Decode:  [][]float64{{1, 1, 0}, {1, 0, 1}},
+	})
+
 	c := r.Counter()
 	expect.NoError(t, c.Add("c0", 0, 1))
-	expect.Same(t, "one position", c.Routed, latency.Routed{Prefill: 1, Counts: []int32{1, 1, 0, 0, 1, 1}})
+	expect.Same(t, "one position", c.Routed,
+		latency.Routed{Prefill: 1, Counts: []int32{1, 1, 0, 0, 1, 1}})
+
 	_, err = r.For(work.Mixture{Layers: 2, Experts: 3, TopK: 2})
 	expect.NoError(t, err)
 }
@@ -67,6 +81,7 @@ func TestATraceWithoutIDsHasNoRecording(t *testing.T) {
 func TestATableStaysLoadedFor64PassesAfterItsUse(t *testing.T) {
 	r, err := recordingOf(t, callWithExperts{1, 1, 1, []uint16{1}}, callWithExperts{1, 1, 1, []uint16{1}})
 	expect.NoError(t, err)
+
 	c := r.Counter()
 	for pass := range 128 {
 		if id := map[int]string{63: "c0", 64: "c1"}[pass]; id != "" {
@@ -74,6 +89,7 @@ func TestATableStaysLoadedFor64PassesAfterItsUse(t *testing.T) {
 		}
 		c.Reset()
 	}
+
 	expect.Same(t, "tables", fmt.Sprint(len(c.tables), c.tables[r.callsByID["c1"]] != nil), "1 true")
 }
 
@@ -83,8 +99,10 @@ func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
 	}
 	r, err := recordingOf(t, of(201), of(101), of(3))
 	expect.NoError(t, err)
+
 	batches, err := r.Batches(1)
 	expect.NoError(t, err)
+
 	var got []string
 	for _, b := range batches {
 		got = append(got, fmt.Sprint(b.Phase, " ", b.Calls, b.Passes))

@@ -95,13 +95,20 @@ func TestAnOffsetCountsCharacters(t *testing.T) {
 	task := breakBetween(fmt.Sprintf(message, around("1", 100)), fmt.Sprintf(message, around("2", 100)))
 
 	expect.Equal(t, "difference", OfTask(withTokenIDs, task)[1].Difference,
-		Difference{Place: User, Message: 1, Offset: 103, Before: around("1", 30), After: around("2", 30)})
+		Difference{
+			Place:   User,
+			Message: 1,
+			Offset:  103,
+			Before:  around("1", 30),
+			After:   around("2", 30),
+		})
 }
 
 func FuzzEveryBreakHasAPlace(f *testing.F) {
 	for _, c := range placeCases {
 		f.Add(c.before, c.after)
 	}
+
 	f.Fuzz(func(t *testing.T, before, after string) {
 		if place := OfTask(withTokenIDs, breakBetween(before, after))[1].Place; place.Label() == "" {
 			t.Errorf("place %q", place)

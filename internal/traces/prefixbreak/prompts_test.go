@@ -20,7 +20,13 @@ func sessionOf(prompts ...*token.Seq) *trace.Task {
 	task := &trace.Task{}
 	for i, prompt := range prompts {
 		task.Nodes = append(task.Nodes,
-			trace.Node{ID: fmt.Sprint(i), Session: "s", Input: prompt, InputTokens: int32(prompt.Len()), Extends: -1})
+			trace.Node{
+				ID:          fmt.Sprint(i),
+				Session:     "s",
+				Input:       prompt,
+				InputTokens: int32(prompt.Len()),
+				Extends:     -1,
+			})
 	}
 	return task
 }
@@ -60,18 +66,37 @@ func TestABreakIsWhatRemainsOfTheShorterPrompt(t *testing.T) {
 	first := repeatedTokens(1, 1000)
 	withBlocks := trace.Header{Depth: trace.Blocks, BlockSize: 512}
 	blocks := func(length int, ids ...uint64) *token.Seq { return token.Blocks(ids, 512, length, 0) }
+
 	for name, c := range map[string]struct {
 		header trace.Header
 		task   *trace.Task
 		tokens int64
 	}{
-		"255 tokens":          {header: withTokenIDs, task: sessionOf(first, first.Extend(745, repeatedTokens(2, 900)))},
-		"256 tokens":          {header: withTokenIDs, task: sessionOf(first, first.Extend(744, repeatedTokens(2, 900))), tokens: 256},
-		"a shorter prompt":    {header: withTokenIDs, task: sessionOf(first, first.Extend(100, repeatedTokens(2, 300))), tokens: 300},
-		"there and back":      {header: withTokenIDs, task: sessionOf(first, repeatedTokens(2, 400), first), tokens: 400},
-		"a partial block":     {header: withBlocks, task: sessionOf(blocks(1000, 1, 2), blocks(1500, 1, 3, 4))},
-		"a full block":        {header: withBlocks, task: sessionOf(blocks(1100, 1, 2, 5), blocks(1500, 1, 3, 4)), tokens: 512},
-		"one without its ids": {header: withTokenIDs, task: sessionOf(first, token.Stream(9, 2000), repeatedTokens(1, 3000))},
+		"255 tokens": {header: withTokenIDs, task: sessionOf(first, first.Extend(745, repeatedTokens(2, 900)))},
+		"256 tokens": {
+			header: withTokenIDs,
+			task:   sessionOf(first, first.Extend(744, repeatedTokens(2, 900))),
+			tokens: 256,
+		},
+		"a shorter prompt": {
+			header: withTokenIDs,
+			task:   sessionOf(first, first.Extend(100, repeatedTokens(2, 300))),
+			tokens: 300,
+		},
+		"there and back": {header: withTokenIDs, task: sessionOf(first, repeatedTokens(2, 400), first), tokens: 400},
+		"a partial block": {
+			header: withBlocks,
+			task:   sessionOf(blocks(1000, 1, 2), blocks(1500, 1, 3, 4)),
+		},
+		"a full block": {
+			header: withBlocks,
+			task:   sessionOf(blocks(1100, 1, 2, 5), blocks(1500, 1, 3, 4)),
+			tokens: 512,
+		},
+		"one without its ids": {
+			header: withTokenIDs,
+			task:   sessionOf(first, token.Stream(9, 2000), repeatedTokens(1, 3000)),
+		},
 	} {
 		summary := NewSummary(c.header)
 

@@ -11,9 +11,12 @@ func TestAnAnswerUnderByteFallbackIsKeptInTheNextPrompt(t *testing.T) {
 	template := filepath.Join(t.TempDir(), "t.jinja")
 	mustGet(0, os.WriteFile(template, []byte(`<s>{% for m in messages %}{% if m.role == 'assistant' %} {{ m.content }}</s>`+
 		`{% else %}[INST] {{ m.content }} [/INST]{% endif %}{% endfor %}`), 0o666))
+
 	for _, style := range []string{"llama2", "mistral", "gemma"} {
 		target := mustGet(Open("../../../tokenize/testdata/fallback/"+style, template, referenceDay))
+
 		task, account := target.Task(taskOf(callsByDialect["chat"][0], callsByDialect["chat"][1]))
+
 		if task == nil || account.Later != 1 || account.Rewritten > 0 {
 			t.Errorf("%s: %+v", style, account)
 		}

@@ -26,8 +26,10 @@ func TestLossesAreToldFromATenthOfTheRecordedTokens(t *testing.T) {
 		for _, one := range []changeSummary{added, added, {}} {
 			a.changes.add(one)
 		}
+
 		expect.Says(t, added, strings.Join(a.notes(), " "), want)
 	}
+
 	a := &TaskStats{Rewritten: 1, Later: 3, TargetInput: 80}
 	a.changes.add(changeSummary{rewrittenTokens: 2})
 	expect.Says(t, "rewritten", a.notes(), "1 of 3 later calls*2.5 %")
@@ -48,14 +50,18 @@ func TestLaterInstructionsStayWhereTheTemplateAllows(t *testing.T) {
 		gaps       templateGaps
 		chat, want string
 	}{
-		{templateGaps{}, later, later}, {templateGaps{laterDeveloper: droppedByTemplate}, later, "system:a user:b system:c"},
-		{templateGaps{laterSystem: movedToFront}, later, "system:a user:b user:c"}, {templateGaps{laterSystem: rejectedByTemplate}, later, "system:a\n\nc user:b"},
-		{templateGaps{laterSystem: droppedByTemplate}, "user:b system:c", "user:b user:c"}, {templateGaps{laterSystem: rejectedByTemplate}, "system:a developer:c user:b", "system:a developer:c user:b"},
+		{templateGaps{}, later, later},
+		{templateGaps{laterDeveloper: droppedByTemplate}, later, "system:a user:b system:c"},
+		{templateGaps{laterSystem: movedToFront}, later, "system:a user:b user:c"},
+		{templateGaps{laterSystem: rejectedByTemplate}, later, "system:a\n\nc user:b"},
+		{templateGaps{laterSystem: droppedByTemplate}, "user:b system:c", "user:b user:c"},
+		{templateGaps{laterSystem: rejectedByTemplate}, "system:a developer:c user:b", "system:a developer:c user:b"},
 	} {
 		var got []string
 		for _, m := range (&taskConverter{Target: &Target{templateGaps: c.gaps}, stats: TaskStats{}}).placeInstructions(chatOf(c.chat)) {
 			got = append(got, roleOf(m)+":"+textOf(m))
 		}
+
 		expect.Same(t, c.gaps, strings.Join(got, " "), c.want)
 	}
 }
@@ -69,7 +75,9 @@ func TestMadeUpReasoningReturnsOnlyToItsOwnAnswer(t *testing.T) {
 	for answer, key := range []string{"b", "another", "d", "beyond"} {
 		all = &filledReasoning{all, answer, key, "words"}
 	}
+
 	all.restore(chat)
+
 	var got []string
 	for _, m := range chat {
 		text, _ := reasoningOf(m)
@@ -90,6 +98,7 @@ func TestAnEstimateThatTheServerDidNotConfirmShowsBothHitRates(t *testing.T) {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 		recording, err := formats.Open([]string{path}, formats.Options{})
 		expect.NoError(t, err)
+
 		both := fmt.Sprintf("40.0 %%, but its server reported only %.1f %%", float64(cached)/32)
 		expect.Same(t, cached, strings.Contains(SharingNote(recording), both), want)
 	}

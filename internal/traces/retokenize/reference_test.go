@@ -42,7 +42,11 @@ func readCases(name string) (rows []gjson.Result) {
 func taskOf(messages ...string) *trace.Task {
 	task := &trace.Task{ID: "task"}
 	for i, m := range messages {
-		task.Nodes = append(task.Nodes, trace.Node{ID: fmt.Sprint(i), Extends: -1, Details: &trace.Details{Messages: []byte(m)}})
+		task.Nodes = append(task.Nodes, trace.Node{
+			ID:      fmt.Sprint(i),
+			Extends: -1,
+			Details: &trace.Details{Messages: []byte(m)},
+		})
 	}
 	return task
 }
@@ -54,6 +58,7 @@ func recordedTask(talk gjson.Result) *trace.Task {
 	for _, tool := range talk.Get("tools").Array() {
 		c.Tools = append(c.Tools, []byte(tool.Raw))
 	}
+
 	for i, m := range talk.Get("messages").Array() {
 		if m.Get("role").Str == "assistant" {
 			c.Reply = []byte(m.Raw)
@@ -82,6 +87,7 @@ func lengthAndHash(v any) string {
 func compareWithTransformers(t *testing.T, model string, target *Target) {
 	want := readCases(model)
 	target.templateGaps = templateGaps{} // transformers writes only what the template does
+
 	for i, talk := range readCases("conversations") {
 		task, account := target.Task(recordedTask(talk))
 		if why := want[i].Get("calls.refused").Str; why != "" || task == nil {
@@ -90,6 +96,7 @@ func compareWithTransformers(t *testing.T, model string, target *Target) {
 			}
 			continue
 		}
+
 		for k, w := range want[i].Get("calls").Array() {
 			n := &task.Nodes[k]
 			in, out := force.IDs(n.Input), force.IDs(n.Output)

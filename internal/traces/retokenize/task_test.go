@@ -38,6 +38,7 @@ func TestEveryAPIGivesTheSameTokens(t *testing.T) {
 		if task == nil || account.Later != 1 || account.Rewritten != 0 {
 			t.Fatalf("%s: %+v", api, account)
 		}
+
 		if got := target.decodeIDs(force.IDs(task.Nodes[1].Input)); got != "<|im_start|>system\nbe brief<|im_end|>\n"+turn+"hello<|im_end|>\n"+turn {
 			t.Errorf("%s: %q", api, got)
 		}
@@ -47,7 +48,9 @@ func TestEveryAPIGivesTheSameTokens(t *testing.T) {
 func TestAnAnswerKnownByLengthStaysInLaterPrompts(t *testing.T) {
 	source := taskOf(`[`+userMessage+`]`, `{"extends":"0","keep":1,"messages":[{"role":"assistant","content":"","output_of":"0"},`+userMessage+`]}`)
 	source.Nodes[0].OutputTokens, source.Nodes[1].OutputTokens = 100, 7
+
 	task, _ := mustGet(Open(smallModel, "", referenceDay)).Task(source)
+
 	first, second := task.Nodes[0], task.Nodes[1]
 	if second.Keep != first.InputTokens+100 || second.InputTokens != second.Keep+2+first.InputTokens || second.OutputTokens != 7 {
 		t.Errorf("%+v\n%+v", first, second)
@@ -59,7 +62,9 @@ func TestReferencesToSourceTokensAreRescaledOrDropped(t *testing.T) {
 	source.Nodes[0].OutputTokens, source.Nodes[1].After = 1000, []trace.Edge{{Trigger: trace.Output, AtOutput: 500}}
 	d := source.Nodes[0].Details
 	d.Experts, d.Sampling = &trace.Experts{}, []byte(`{"logit_bias":{"7":1},"temperature":0.5}`)
+
 	task, _ := mustGet(Open(smallModel, "", referenceDay)).Task(source)
+
 	n := task.Nodes[0]
 	if at := task.Nodes[1].After[0].AtOutput; at != (n.OutputTokens+1)/2 || n.Details.Experts != nil || string(n.Details.Sampling) != `{"temperature":0.5}` {
 		t.Errorf("edge at %d of %d tokens, %+v", at, n.OutputTokens, n.Details)
@@ -88,17 +93,22 @@ func TestStreamedConversionEqualsInMemoryConversion(t *testing.T) {
 	mustGet(0, os.WriteFile(path, []byte(`{"schema":"reprise.trace","version":1}
 {"id":"redacted",`+call+`}
 {"id":"0",`+call+`,"messages":`+callsByDialect["chat"][0]+"}\n"), 0o666))
+
 	target := mustGet(Open(smallModel, "", referenceDay))
 	target.Reject = true
 	defer func(n int) { maxCachedBytes = n }(maxCachedBytes)
+
 	var written [2]bytes.Buffer
 	for i := range written {
 		result := mustGet(Trace(mustGet(formats.Open([]string{path}, formats.Options{})), target))
 		if n := mustGet(trace.Save(mustGet(trace.NewWriter(&written[i], result.Header())), mustGet(result.Tasks()))); n != 1 || result.LeftOut != 1 {
 			t.Errorf("%d tasks written, %d left out", n, result.LeftOut)
 		}
+
+		// The second conversion may keep no task in memory.
 		maxCachedBytes = 0
 	}
+
 	if written[0].String() != written[1].String() {
 		t.Errorf("held:\n%s\nconverted again:\n%s", &written[0], &written[1])
 	}
@@ -109,6 +119,7 @@ func FuzzTask(f *testing.F) {
 		f.Add(calls[0], calls[1])
 	}
 	target := mustGet(Open(smallModel, "", referenceDay))
+
 	f.Fuzz(func(t *testing.T, first, second string) {
 		if task, _ := target.Task(taskOf(first, second)); task != nil && task.Nodes[1].Keep > task.Nodes[0].InputTokens+task.Nodes[0].OutputTokens {
 			t.Errorf("keeps more than there is: %+v", task.Nodes)
@@ -121,6 +132,7 @@ func TestAnOutputThatWasCutGetsNoEndToken(t *testing.T) {
 	for finish, want := range map[string]string{"stop": "hello<|im_end|>", "length": "hello", "max_tokens": "hello"} {
 		task := taskOf(callsByDialect["chat"]...)
 		task.Nodes[0].Details.Finish = finish
+
 		for pass := range 2 {
 			task, _ = target.Task(task)
 			if got := target.decodeIDs(force.IDs(task.Nodes[0].Output)); got != want {

@@ -36,6 +36,7 @@ func TestToolDefinitionsAreKept(t *testing.T) {
 		"responses": `{"type":"custom","name":"f","format":{"type":"grammar","definition":"a < b"}}`,
 	} {
 		task, account := target.Task(taskOf(`{"api":"` + api + `","tools":[` + tool + `],"messages":[` + userMessage + `]` + replySuffix))
+
 		if task == nil || !strings.Contains(target.decodeIDs(force.IDs(task.Nodes[0].Input)), "a < b") {
 			t.Errorf("%s: %+v", api, account)
 		}
@@ -54,6 +55,7 @@ func TestHiddenReasoningIsFilledAndStaysInItsToolLoop(t *testing.T) {
 		first := `{"api":"` + api + `","messages":[` + userMessage + `]` + calls
 		task, account := target.Task(taskOf(first, `{"api":"`+api+`","extends":"0","keep":1,"messages":[`+history+`]`+replySuffix))
 		bare, _ := target.Task(taskOf(strings.Replace(first, "1000", "0", 1)))
+
 		if added := task.Nodes[0].OutputTokens - bare.Nodes[0].OutputTokens; added < 998 || added > 1002 || account.Rewritten > 0 {
 			t.Errorf("%s: %d tokens added, %+v", api, added, account)
 		}
@@ -66,11 +68,17 @@ func TestLaterSystemMessagesStayInTheirPlace(t *testing.T) {
 	for _, c := range []struct {
 		skip, refuse, note string
 		rewritten          int
-	}{{"false", "false", "", 0}, {later, "false", "as user messages", 0}, {"false", later, "moved to the front", 1}} {
+	}{
+		{"false", "false", "", 0},
+		{later, "false", "as user messages", 0},
+		{"false", later, "moved to the front", 1},
+	} {
 		target := withTemplate(t, c.skip, c.refuse)
 		for api, role := range map[string]string{"chat": "system", "messages": "system", "responses": "developer"} {
 			second := strings.Replace(callsByDialect[api][1], userMessage+"]", fmt.Sprintf(`%s,{"role":%q,"content":"remember"}]`, userMessage, role), 1)
+
 			task, account := target.Task(taskOf(callsByDialect[api][0], second))
+
 			if task == nil || account.Rewritten != c.rewritten || !strings.Contains(target.decodeIDs(force.IDs(task.Nodes[1].Input)), "remember") {
 				t.Errorf("%s, %+v: %+v", api, c, account)
 			}
@@ -82,6 +90,8 @@ func TestLaterSystemMessagesStayInTheirPlace(t *testing.T) {
 func TestALossIsToldWithItsShare(t *testing.T) {
 	source := taskOf(callsByDialect["chat"][0])
 	source.Nodes[0].OutputTokens = 10_000
+
 	_, account := mustGet(Open(smallModel, "", referenceDay)).Task(source)
+
 	wantNote(t, account, "outputs lose 100 %")
 }

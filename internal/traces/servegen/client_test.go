@@ -34,6 +34,7 @@ func TestAWindowIsRefusedByItsFirstInvalidField(t *testing.T) {
 	} {
 		expect.Says(t, text, new(client).readWindows("c", []byte(text+"\n")), want)
 	}
+
 	refusal, _ := errors.AsType[*trace.Refusal](new(client).readWindows("c", []byte(strings.Repeat("0,-1,1,Gamma,1,1\n", 22))))
 	expect.Same(t, "listed and further faults", fmt.Sprint(len(refusal.Faults), refusal.More), "20 2")
 }
@@ -43,8 +44,11 @@ func TestANoteCountsEachClientsRequestsAndQuietWindows(t *testing.T) {
 	heard := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}","output_tokens":"{3: 1}","audio_count":"{1: 1}","image_count":"{1: 1}"},"600":{}}`)
 	seen := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}","output_tokens":"{3: 1}","image_count":"{1: 1}","image_tokens":"{1: 1}"}}`)
 	empty := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}"}}`)
+
 	drawn, err := New([]string{heard, empty, seen}, 1)
 	expect.NoError(t, err)
+
+	// A client with lengths sends 600 × (0.005 + 0.01) = 9 requests.
 	notes := drawn.Report().Notes
 	expect.Says(t, "with audio", notes[0], ": 9 requests in 3 windows of 600 s, 1 of them quiet; prompts have their text and images only")
 	expect.Says(t, "without answers", notes[1], ": 0 requests in 3 windows of 600 s, 3 of them quiet")
@@ -59,6 +63,7 @@ func TestANoteCountsEachClientsRequestsAndQuietWindows(t *testing.T) {
 
 	_, err = New([]string{empty}, 1)
 	expect.Says(t, "no requests", err, "no window has both a rate and lengths")
+
 	_, err = New([]string{clientFiles(t, rates, `{"0":{"input_tokens":"{5}"}}`)}, 1)
 	expect.Says(t, "no probability", err, "window 0: an entry must be")
 }

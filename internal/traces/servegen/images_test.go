@@ -20,16 +20,19 @@ func TestEachImageAddsItsTokensToTheText(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	drawn, err := New([]string{filepath.Join(dir, "a-trace.csv")}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	kinds := map[[3]int32]bool{}
 	err = trace.Each(drawn, func(task *trace.Task) error {
 		images, tokens := task.Nodes[0].Images()
 		kinds[[3]int32{task.Nodes[0].InputTokens, images, tokens}] = true
 		return nil
 	})
+
 	if err != nil || len(kinds) != 2 || !kinds[[3]int32{50, 0, 0}] || !kinds[[3]int32{350, 3, 300}] || strings.Contains(drawn.Report().Notes[0], "audio") {
 		t.Errorf("prompts, images and their tokens: %v; notes %q, error %v", kinds, drawn.Report().Notes, err)
 	}

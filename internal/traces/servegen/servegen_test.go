@@ -32,6 +32,8 @@ func TestWindowsHaveTheirRateBurstinessAndLengths(t *testing.T) {
 	if err = errors.Join(err, errNew); err != nil {
 		t.Fatal(err)
 	}
+
+	// Two windows of 600 s each have 1,200 requests, with a mean gap of 500 ms.
 	all, err := tasks.All(tr)
 	if err != nil || len(all) != 2400 {
 		t.Fatalf("%d tasks, %v", len(all), err)
@@ -56,7 +58,9 @@ func TestClientsHaveTheirKnownFigures(t *testing.T) {
 		checkFigures(t, externaldata.Data(t, "internal/servegen/testdata"), "testdata/published.json")
 	})
 	if dir := externaldata.Folder(externaldata.TracesVariable); dir != "" {
-		t.Run("whole", func(t *testing.T) { checkFigures(t, dir, filepath.Join(dir, "expected.json")) })
+		t.Run("whole", func(t *testing.T) {
+			checkFigures(t, dir, filepath.Join(dir, "expected.json"))
+		})
 	}
 }
 
@@ -65,14 +69,17 @@ func checkFigures(t *testing.T, dir, figures string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for name, want := range gjson.ParseBytes(expected).ForEach {
 		if want.Get("format").Str != "servegen" {
 			continue
 		}
+
 		c, err := readClient(filepath.Join(dir, name.Str), io.Discard)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := c.summaryStats()
 		got["length_windows"] = float64(len(c.lengths)) + want.Get("length_windows_without_data").Num
 		for key, v := range got {
@@ -96,6 +103,7 @@ func (c *client) summaryStats() map[string]float64 {
 			f["arrivals.Gamma"]++
 		}
 	}
+
 	for _, l := range c.lengths {
 		f[fmt.Sprint("mean_input_tokens.", l.startS)], f[fmt.Sprint("mean_output_tokens.", l.startS)] = l.input.Expected(), l.output.Expected()
 	}
@@ -109,6 +117,7 @@ func FuzzClient(f *testing.F) {
 		if c.readWindows("", rates) != nil || c.readLengths("", dataset) != nil {
 			return
 		}
+
 		for _, w := range c.windows {
 			w.rate = min(w.rate, 0.1)
 			if times := w.drawArrivals(arrival.NewRand(1, "")); !slices.IsSorted(times) || slices.ContainsFunc(times, math.IsNaN) {

@@ -34,18 +34,22 @@ func TestAConversationJoinsTheOneFromWhichItHasOverHalfOfItsPrompt(t *testing.T)
 		for i := range reuses[1:] {
 			reuses[i+1] = promptReuse{c.reused, i}
 		}
+
 		expect.Same(t, c, len(cycle.bundleCalls(reuses, make([]demandVector, c.calls))), c.bundles)
 	}
 }
 
 func TestTheCallsOfAConversationKeepTheirDistanceAndTheirCopyAcrossRounds(t *testing.T) {
 	c := cycleOf(t, blockTrace(4, []uint64{7, 8, 9, 10, 11, 12}, []uint64{1}, []uint64{2}, []uint64{3}, []uint64{4}, []uint64{1, 5}))
+
 	all := mustReadTasks(c.Stretch(1, 7, 18).Tasks())
+
 	at := map[string]int{}
 	for i, task := range all {
 		at[task.ID] = i
 	}
 	expect.Same(t, "every call is a copy of its own", len(at), 26)
+
 	pairs := 0
 	for number := range 9 {
 		first, hasFirst := at[fmt.Sprint("r1~", number)]
@@ -65,12 +69,14 @@ func TestTheWarmUpPrecedesTheSameMeasuredCalls(t *testing.T) {
 		task.Nodes[0].OutputTokens = int32(50 - i)
 	}
 	c := cycleOf(t, traceOf(all...))
+
 	lengths := func(warmUp int) (list [][2]int32) {
 		for _, task := range mustReadTasks(c.Stretch(2, warmUp, 3).Tasks()) {
 			list = append(list, [2]int32{task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens})
 		}
 		return slices.Delete(list, 2, 2+warmUp)
 	}
+
 	for _, warmUp := range []int{1, 3, 9} {
 		expect.Same(t, warmUp, lengths(warmUp), lengths(0))
 	}
@@ -79,6 +85,7 @@ func TestTheWarmUpPrecedesTheSameMeasuredCalls(t *testing.T) {
 func TestSlotsHaveWrittenSharesThatFollowTheRootOfTwo(t *testing.T) {
 	all := evenlySpacedCalls(1)
 	all[0].Nodes[0].OutputTokens = 100
+
 	expect.Same(t, "of 1.41, 2.82 and 4.24", cycleOf(t, traceOf(all...)).inFlightCalls(3, 0, 1), []inFlightCall{{0, 41}, {0, 82}, {0, 24}})
 }
 
@@ -90,14 +97,19 @@ func bundlesOf(deviations ...float64) (all []*taskBundle) {
 }
 
 func TestASampleExchangesMembersUntilItsDeviationsCancel(t *testing.T) {
-	for size, deviations := range map[int][]float64{1: {5, -9, 0, 4}, 2: {11, -7, 3, -3, -9, 5}} {
+	for size, deviations := range map[int][]float64{
+		1: {5, -9, 0, 4},
+		2: {11, -7, 3, -3, -9, 5},
+	} {
 		sum := 0.0
 		kept := mostTypicalBundles(bundlesOf(deviations...), size)
 		for _, b := range kept {
 			sum += b.deviation[0]
 		}
+
 		expect.Same(t, "members and their sum", fmt.Sprint(len(kept), sum), fmt.Sprint(size, 0))
 	}
+
 	expect.Same(t, "of equal stretches the first", mostTypicalRange([]demandVector{{0}, {1}, {0}, {1}}, 2), 0)
 	expect.Same(t, "attention grows with products", demandOf(3, 2, 5), demandVector{3, 2, 5, 9, 15})
 
@@ -112,6 +124,7 @@ func TestATraceOfTwiceTheSampleStaysWhole(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Says(t, calls, formatReleases(mustReadTasks(sample.Tasks())), want)
 	}
+
 	all := evenlySpacedCalls(5)
 	all[0].Nodes[0].Session, all[4].Nodes[0].Session = "s", "s"
 	sample, err := Sample(traceOf(all...), 2)
@@ -129,8 +142,11 @@ func TestAJoinedCallWaitsForTheAnswerUnlessTheyOverlapped(t *testing.T) {
 		100: {{Inferred: true}},
 	} {
 		task := &trace.Task{Nodes: []trace.Node{{Details: &trace.Details{Recorded: &trace.Recorded{EndMs: 100}}}}}
+
 		appendTurn(task, trace.Node{}, gapMs)
+
 		expect.Same(t, gapMs, task.Nodes[1].After, want)
 	}
+
 	expect.Same(t, "a tool has no session to join", sessionOf(&trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Session: "s"}}}), "")
 }

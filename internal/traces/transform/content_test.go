@@ -37,15 +37,26 @@ func TestAPreambleIsSizedByTheCallInWhichItWeighsMost(t *testing.T) {
 	for _, c := range []struct {
 		input       int32
 		bytes, want int
-	}{{1000, 80, 100}, {400, 16, 200}, {900, 16, 200}, {158, 0, 158 - 8}, {5, 0, 0}} {
+	}{
+		{1000, 80, 100},
+		{400, 16, 200},
+		{900, 16, 200},
+		{158, 0, 158 - 8},
+		{5, 0, 0},
+	} {
 		p.refineEstimate(&trace.Node{InputTokens: c.input}, callOpening{p.system, p.tools, c.bytes})
 		expect.Same(t, c, p.totalTokens(), c.want)
 	}
+
 	p.maxTokens, p.commonBytes = 999, 2
 	expect.Same(t, "a quarter of its bytes is common", p.commonTokens(), 50)
 	expect.Same(t, "its content", p.content().Len(), 200)
 
-	for want, other := range map[int]*preamble{7: {system: "ssssss", tools: "tx"}, 8: {system: "ssssss", tools: "ttt"}, 5: {system: "sssss", tools: "tt"}} {
+	for want, other := range map[int]*preamble{
+		7: {system: "ssssss", tools: "tx"},
+		8: {system: "ssssss", tools: "ttt"},
+		5: {system: "sssss", tools: "tt"},
+	} {
 		expect.Same(t, other, commonPrefixBytes(p, other), want)
 	}
 }
@@ -53,7 +64,16 @@ func TestAPreambleIsSizedByTheCallInWhichItWeighsMost(t *testing.T) {
 // callWithSystemPrompt returns a call of 1,008 tokens whose system prompt has nearly all of its text.
 func callWithSystemPrompt(id, system string, prompt *token.Seq) *trace.Task {
 	messages := fmt.Appendf(nil, `{"system":[%q]}`, system)
-	return &trace.Task{ID: id, Nodes: []trace.Node{{ID: id, Input: prompt, InputTokens: 1008, Extends: -1, Details: &trace.Details{Messages: messages}}}}
+	return &trace.Task{
+		ID: id,
+		Nodes: []trace.Node{{
+			ID:          id,
+			Input:       prompt,
+			InputTokens: 1008,
+			Extends:     -1,
+			Details:     &trace.Details{Messages: messages},
+		}},
+	}
 }
 
 func TestCopiesKeepWhatAPreambleHasInCommonWithItsNearestNeighbours(t *testing.T) {
@@ -63,7 +83,9 @@ func TestCopiesKeepWhatAPreambleHasInCommonWithItsNearestNeighbours(t *testing.T
 	for i, system := range systems {
 		all = append(all, callWithSystemPrompt(fmt.Sprint(i), system, nil))
 	}
+
 	p := poolOf(t, traceOf(all...))
+
 	var kept []int
 	for _, task := range p.tasks {
 		kept = append(kept, p.sharedLengths[task][0])
@@ -73,6 +95,7 @@ func TestCopiesKeepWhatAPreambleHasInCommonWithItsNearestNeighbours(t *testing.T
 	c, err := CompareCopies(traceOf(all...), true)
 	expect.NoError(t, err)
 	expect.Near(t, "each common part once", c.Explained, (500+700+1000)/5040.0)
+
 	c, err = CompareCopies(traceOf(all[0]), false)
 	expect.NoError(t, err)
 	expect.Same(t, "one user explains nothing", fmt.Sprint(c.Explained, c.HasOneUser), "0 true")
@@ -86,6 +109,7 @@ func TestSharedBlocksStandIfTheyAreNineTenthsOfTheEstimate(t *testing.T) {
 			ids[blocks] = 2 + user
 			all = append(all, callWithSystemPrompt(fmt.Sprint(user), "same", token.Blocks(ids, 100, 1008, 0)))
 		}
+
 		p := poolOf(t, trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: 100}, all...))
 		expect.Same(t, blocks, p.sharedLengths[p.tasks[0]][0], want)
 	}
@@ -105,6 +129,7 @@ func TestOnlyOneUserOrIDsBySessionHideWhatUsersShare(t *testing.T) {
 		{trace.Header{Depth: trace.Lengths, Source: trace.Origin{Format: "record"}}, 1, true},
 	} {
 		hides, err := HidesPreambles(trace.Of(c.head, evenlySpacedCalls(c.tasks)...))
+
 		expect.NoError(t, err)
 		expect.Same(t, c, hides, c.want)
 	}
@@ -125,6 +150,7 @@ func TestAMixKeepsIDsApartUnlessTheyMeanTheSame(t *testing.T) {
 	} {
 		other := plain
 		c.change(&other)
+
 		for _, heads := range [][2]trace.Header{{plain, other}, {other, plain}} {
 			m, err := Mix([]trace.Trace{trace.Of(heads[0]), trace.Of(heads[1])}, []string{"a", "b"}, MixOptions{})
 			expect.NoError(t, err)
@@ -132,6 +158,7 @@ func TestAMixKeepsIDsApartUnlessTheyMeanTheSame(t *testing.T) {
 			expect.Same(t, name, m.Header().Depth, max(trace.Blocks, other.Depth))
 		}
 	}
+
 	m, err := Mix([]trace.Trace{traceOf(), traceOf()}, []string{"a", "b"}, MixOptions{Apart: true})
 	expect.NoError(t, err)
 	expect.Same(t, "no ids to keep apart", len(m.Report().Notes), 0)
@@ -141,8 +168,10 @@ func TestAMixRenamesWhatLooksRenamedAndTheKeysOfExperts(t *testing.T) {
 	all := logOf(0)
 	all[0].ID = "b:old"
 	all[0].Nodes[0].Details = &trace.Details{Experts: &trace.Experts{Key: "k"}}
+
 	m, err := Mix([]trace.Trace{traceOf(all...), traceOf()}, []string{"a", "b"}, MixOptions{})
 	expect.NoError(t, err)
+
 	task := mustReadTasks(m.Tasks())[0]
 	expect.Same(t, "names", []string{task.ID, task.Nodes[0].ID, task.Nodes[0].Details.Experts.Key}, "[a:b:old r0 a:k]")
 }
@@ -151,10 +180,15 @@ func TestSmallerBlocksShareWhatTheLargerOnesDid(t *testing.T) {
 	m := &mixedTrace{}
 	m.Head.BlockSize = 2
 	idsOf := func(name string, file int, ids ...uint64) []uint64 {
-		n := &trace.Node{ID: name, InputTokens: 11, Input: token.Blocks(ids, 4, 8, 0).Extend(8, trace.PrivatePrompt(name, 3))}
+		n := &trace.Node{
+			ID:          name,
+			InputTokens: 11,
+			Input:       token.Blocks(ids, 4, 8, 0).Extend(8, trace.PrivatePrompt(name, 3)),
+		}
 		m.reblock(file, n)
 		return n.Input.Leaf().BlockIDs
 	}
+
 	first := idsOf("a", 0, 1, 2)
 	expect.Same(t, "distinct ids for 11 tokens", fmt.Sprint(len(first), len(slices.Compact(slices.Sorted(slices.Values(first))))), "6 6")
 	expect.Same(t, "one block, two, and another file",
@@ -167,9 +201,11 @@ func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {
 		task.Nodes[0].InputTokens = []int32{500, 500, 1000, 1500, 1500}[i]
 		task.Nodes[0].OutputTokens = []int32{100, 100, 200, 300, 300}[i]
 	}
+
 	// The standard error is √(1/20) of the mean, and e to that power is 1.2506.
 	moved, err := MoveLengths(traceOf(all...), 1, 1202)
 	expect.NoError(t, err)
+
 	got := mustReadTasks(moved.Tasks())
 	first, last := got[0].Nodes[0], got[4].Nodes[0]
 	expect.Same(t, "moved, and cut to 1,201", []int32{first.InputTokens, first.OutputTokens, last.InputTokens, last.OutputTokens}, []int32{625, 125, 1000, 200})
@@ -180,19 +216,33 @@ func TestAPromptIsContinuedBetweenTenSecondsAndAMinuteLater(t *testing.T) {
 		c := &promptLinker{tooRecent: []sentPrompt{{token.Stream(1, 64), 0}}}
 		expect.Same(t, atMs, c.takePredecessor(65, atMs).Len(), want)
 	}
-	c := &promptLinker{tooRecent: []sentPrompt{{token.Stream(1, 64), 0}, {token.Stream(2, 64), 1}}}
+
+	c := &promptLinker{tooRecent: []sentPrompt{
+		{token.Stream(1, 64), 0},
+		{token.Stream(2, 64), 1},
+	}}
 	expect.Same(t, "as long is not shorter", c.takePredecessor(64, 20_000).Len(), 0)
 	expect.Same(t, "of two alike, the later", c.takePredecessor(65, 20_000).Leaf().Stream, 2)
 
 	task := logOf(20_000)[0]
 	task.Nodes[0].InputTokens = 64 + 128
 	c.fillPrompt(task)
-	expect.Same(t, "new ids", task.Nodes[0].Input.Leaf().BlockIDs, []uint64{1, 2})
+	expect.Same(t, "new ids",
+		task.Nodes[0].Input.Leaf().BlockIDs,
+		[]uint64{1, 2})
 }
 
 func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
-	calls := []timedCall{{0, 5, 10}, {1, 9, 30}, {10, 10, 50}, {11, 35, 99}, {12, 29, 99}}
-	expect.Same(t, "within 10 ms", minAddedTokens(calls, 10), []int{math.MaxInt, math.MaxInt, 0, 5, math.MaxInt})
+	calls := []timedCall{
+		{0, 5, 10},
+		{1, 9, 30},
+		{10, 10, 50},
+		{11, 35, 99},
+		{12, 29, 99},
+	}
+	expect.Same(t, "within 10 ms",
+		minAddedTokens(calls, 10),
+		[]int{math.MaxInt, math.MaxInt, 0, 5, math.MaxInt})
 
 	// Each of n equal second turns votes for conversations, so the lead is √n standard errors.
 	for n, want := range map[int]bool{9: false, 10: true} {
@@ -201,6 +251,7 @@ func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 			task.ReleaseMs = float64(i/2*2e6 + i%2*600e3)
 			task.Nodes[0].InputTokens = int32(10 + 2*(i%2))
 		}
+
 		shows, err := ShowsConversations(traceOf(all...))
 		expect.NoError(t, err)
 		expect.Same(t, n, shows, want)
@@ -210,8 +261,15 @@ func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 func TestASaltPermutesTheTokensAndDropsWhatDependsOnThem(t *testing.T) {
 	for salt, want := range map[string]string{"": `{"ids":[1]} true true`, "salt": " false false"} {
 		ids := []uint32{0, 1, 2, 3, 4, 5, 6, 7}
-		task := &trace.Task{Nodes: []trace.Node{{Input: token.IDs(ids), InputTokens: 8, Extends: -1, Details: &trace.Details{Sampling: []byte(`{"ids":[1]}`), Experts: &trace.Experts{}}}}}
+		task := &trace.Task{Nodes: []trace.Node{{
+			Input:       token.IDs(ids),
+			InputTokens: 8,
+			Extends:     -1,
+			Details:     &trace.Details{Sampling: []byte(`{"ids":[1]}`), Experts: &trace.Experts{}},
+		}}}
+
 		n := mustReadTasks(Redact(traceOf(task), salt))[0].Nodes[0]
+
 		got := n.Input.Leaf().Tokens
 		expect.Same(t, salt, fmt.Sprintf("%s %v %v", string(n.Details.Sampling), n.Details.Experts != nil, slices.Equal(got, ids)), want)
 		expect.Same(t, salt, slices.Sorted(slices.Values(got)), ids)
@@ -222,9 +280,14 @@ func TestADeeperPromptKeepsOnlyTheIDsThatItsTokensNeed(t *testing.T) {
 	all := logOf(0, 1)
 	all[0].Nodes[0].Input = token.Blocks([]uint64{1, 2, 3}, 4, 10, 0)
 	all[1].Nodes[0].Input = token.Blocks([]uint64{1, 2}, 4, 8, 0).Extend(8, token.Stream(9, 2))
+
 	deep := mustReadTasks(Deepen(traceOf(all...), 2))
-	expect.Same(t, "20 tokens", deep[0].Nodes[0].Input.Leaf().BlockIDs, []uint64{2, 3, 4, 5, 6})
+
+	expect.Same(t, "20 tokens",
+		deep[0].Nodes[0].Input.Leaf().BlockIDs,
+		[]uint64{2, 3, 4, 5, 6})
 	expect.Same(t, "a tail that now fills a block", len(tasks.Pieces(nil, deep[1].Nodes[0].Input, 0)[0].BlockIDs), 5)
+
 	expect.Says(t, "exactly the most ids", checkDepth(mustReadTasks(blockTrace(1, []uint64{1, 2}).Tasks())[0], tasks.MaxBlockIDs/2), "")
 }
 
@@ -237,11 +300,14 @@ func TestADifferenceShowsAValueOfAnotherKindWholeAndCutsALongOne(t *testing.T) {
 
 func TestAnExcerptsPeakBeginsWithItsHourAndCountsPromptsAndAnswers(t *testing.T) {
 	all := threeHours(10)
+	// The calls of the third hour now have 22 tokens, against 20 in the second.
 	for _, task := range all[120:] {
 		task.Nodes[0].OutputTokens = 14
 	}
+
 	e, err := NewExcerpt(traceOf(all...), 10, 10)
 	expect.NoError(t, err)
+
 	peak := formatReleases(mustReadTasks(e.Peak.Trace.Tasks()))
 	expect.Same(t, "22 tokens against 20", fmt.Sprintln(len(peak), peak[0]), "60 r120@2200\n")
 }

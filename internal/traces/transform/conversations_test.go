@@ -33,6 +33,7 @@ func chatTrace(t *testing.T, row func(ms, chat int, ids []string, known int) str
 			ms += 1000 + int(r.Below(5000))
 		}
 	}
+
 	return openTraceText(t, text.String())
 }
 
@@ -66,11 +67,13 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 		if got, want := reusableFraction(tr), sharingStats(tr).HitRate; got != want {
 			t.Errorf("%s: reusable share %v, want %v as in the statistics", name, got, want)
 		}
+
 		resampled, _ := mustGet(transform.Load(tr)).Resample(1, 0)
 		for factor, src := range map[float64]trace.Source{
 			4: mustGet(mustGet(transform.Load(tr)).Scale(4, 1, 0)).Source(), 0.25: mustGet(mustGet(transform.Load(tr)).Scale(0.25, 1, 0)).Source(), 1: resampled,
 		} {
 			out := saveAndReopen(t, tr, src)
+
 			turns := map[int32]int{}
 			for _, task := range mustGet(tasks.All(out)) {
 				turns[task.Nodes[0].OutputTokens]++
@@ -80,6 +83,7 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 					t.Fatalf("%s × %v: conversation %d has %d turns", name, factor, chat, n)
 				}
 			}
+
 			load := float64(out.Report().Tasks) / float64(tr.Report().Tasks) / factor
 			if before, after := reusableFraction(tr), reusableFraction(out); math.Abs(after-before) > 0.02 || math.Abs(load-1) > 0.2 || out.Report().LastMs > 1.01*tr.Report().LastMs {
 				t.Errorf("%s × %v: reusable %.3f from %.3f, %.2f of the load, until %v ms", name, factor, after, before, load, out.Report().LastMs)
@@ -89,8 +93,10 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 }
 
 func TestOutputsThatALogReusesSurviveTransforms(t *testing.T) {
+	// The second call repeats the 100 + 60 tokens of the first, which are 10 blocks of 16.
 	log := openTraceText(t, "time_s,session_id,isl,cached_tokens,osl\n0,a,100,0,60\n1,a,200,160,9\n")
 	mixed := mustGet(transform.Mix([]trace.Trace{log, log}, []string{"a", "b"}, transform.MixOptions{}))
+
 	for name, out := range map[string]trace.Trace{
 		"scale": saveAndReopen(t, log, mustGet(mustGet(transform.Load(log)).Scale(2, 1, 0)).Source()), "mix": saveAndReopen(t, mixed, mustGet(mixed.Tasks())),
 	} {
@@ -104,6 +110,7 @@ func TestOutputsThatALogReusesSurviveTransforms(t *testing.T) {
 				t.Errorf("%s: %s repeats %d blocks, want 10", name, n.ID, common)
 			}
 		}
+
 		if len(first) != 2 {
 			t.Errorf("%s: %d sessions", name, len(first))
 		}

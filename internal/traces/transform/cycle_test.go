@@ -31,20 +31,25 @@ func TestAStretchStandsForTheWholeTraceInAnyOrder(t *testing.T) {
 		rows = append(rows, fmt.Sprintf(`{"timestamp":0,"input_length":%d,"output_length":%d}`,
 			1+int(length.Draw(r)*float64(200+i)), 1+int(length.Draw(r)*float64(450-i/10))))
 	}
+
 	given := openTraceText(t, strings.Join(rows, "\n"))
 	slices.Reverse(rows)
 	cycle, reversed := mustGet(transform.NewCycle(given)), mustGet(transform.NewCycle(openTraceText(t, strings.Join(rows, "\n"))))
 	_, input, output := lengthsOf(mustGet(tasks.All(given)))
+
 	for _, measured := range []int{250, 1000, 4000, 9000} {
 		stretch := cycle.Stretch(8, 16, measured)
 		all := mustGet(tasks.All(stretch))
+
 		own, ownInput, ownOutput := lengthsOf(all[24:])
 		if len(own) != measured || math.Abs(ownInput/input-1) > 0.01 || math.Abs(ownOutput/output-1) > 0.01 {
 			t.Errorf("%d of %d calls have %.0f and %.1f tokens, and the trace %.0f and %.1f", len(own), measured, ownInput, ownOutput, input, output)
 		}
+
 		if other, _, _ := lengthsOf(mustGet(tasks.All(reversed.Stretch(8, 16, measured)))[24:]); !slices.Equal(own, other) {
 			t.Errorf("%d calls depend on the order of the trace", measured)
 		}
+
 		if got, want := stretch.Report(), trace.Of(given.Header(), all...).Report(); got.Calls != want.Calls || got.OutputTokens != want.OutputTokens {
 			t.Errorf("the report is %+v, want %+v", got, want)
 		}
@@ -54,6 +59,7 @@ func TestAStretchStandsForTheWholeTraceInAnyOrder(t *testing.T) {
 func TestSlotsStartInTheMiddleOfTheirCalls(t *testing.T) {
 	cycle := mustGet(transform.NewCycle(openTraceText(t, `{"timestamp":0,"input_length":1,"output_length":100}
 {"timestamp":0,"input_length":2,"output_length":900}`)))
+
 	_, input, left := lengthsOf(mustGet(tasks.All(cycle.Stretch(200, 0, 400)))[:200])
 	if want := 0.1*50 + 0.9*450; math.Abs(input-1.9) > 0.02 || math.Abs(left/want-1) > 0.05 {
 		t.Errorf("%.2f of the slots have the long call, with %.0f tokens left on average; want 0.9 and %.0f", input-1, left, want)
@@ -62,6 +68,7 @@ func TestSlotsStartInTheMiddleOfTheirCalls(t *testing.T) {
 
 func TestGoroutinesShareACycle(t *testing.T) {
 	cycle := mustGet(transform.NewCycle(openTraceText(t, `{"timestamp":0,"input_length":1,"output_length":2}`)))
+
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
@@ -83,9 +90,11 @@ func TestASampleOfTasksHasTheMeansAndTheSharedPromptsOfAll(t *testing.T) {
 			if turn == 0 {
 				when = `"timestamp":0`
 			}
-			rows = append(rows, fmt.Sprintf(`{"session_id":"s%d",%s,"output_length":%d,"block_size":16,"hash_ids":[%d,%d]}`, session, when, 1+int(output), session/2, 1000+len(rows)))
+			rows = append(rows, fmt.Sprintf(`{"session_id":"s%d",%s,"output_length":%d,"block_size":16,"hash_ids":[%d,%d]}`,
+				session, when, 1+int(output), session/2, 1000+len(rows)))
 		}
 	}
+
 	means := func(t trace.Trace) (output, pauseMs float64) {
 		calls := float64(t.Report().Calls)
 		for _, task := range mustGet(tasks.All(t)) {
@@ -93,8 +102,10 @@ func TestASampleOfTasksHasTheMeansAndTheSharedPromptsOfAll(t *testing.T) {
 		}
 		return float64(t.Report().OutputTokens) / calls, pauseMs
 	}
+
 	given := openTraceText(t, strings.Join(rows, "\n"))
 	sample := mustGet(transform.Sample(given, 16))
+
 	output, pauseMs := means(given)
 	if own, ownMs := means(sample); sample.Report().Tasks != 32 || math.Abs(own/output-1) > 0.02 || math.Abs(ownMs/pauseMs-1) > 0.02 {
 		t.Errorf("%d tasks have %.1f tokens and %.0f ms for a call, and the trace %.1f and %.0f", sample.Report().Tasks, own, ownMs, output, pauseMs)
@@ -113,6 +124,7 @@ func hitsWithin(all []*trace.Task, last, distance int) float64 {
 		if i == len(all)-last {
 			hits, total = 0, 0
 		}
+
 		words := blocks.OfPrompt(task.Nodes[0].Input)
 		total += len(words)
 		lastUsers.Add(words, i, func(n int, user *int) {
@@ -131,6 +143,7 @@ func TestAStretchKeepsTheHitsOfSmallAndLargeCaches(t *testing.T) {
 	for i := range 1000 { // ten in a row about each document
 		questions = append(questions, fmt.Sprintf(row, i, 1+i%37, fmt.Sprintf("%d,1,2,3,%d", i/10, 100+i)))
 	}
+
 	for name, given := range map[string]trace.Trace{
 		"chats": chatTrace(t, func(ms, chat int, ids []string, _ int) string {
 			return fmt.Sprintf(row, ms, chat, strings.Join(ids, ","))
@@ -139,6 +152,7 @@ func TestAStretchKeepsTheHitsOfSmallAndLargeCaches(t *testing.T) {
 	} {
 		cycle := mustGet(transform.NewCycle(given))
 		all, stretch := mustGet(tasks.All(given)), mustGet(tasks.All(cycle.Stretch(4, cycle.Warming(math.Inf(1)), 500)))
+
 		for _, distance := range []int{5, 40, 1000} {
 			if got, want := hitsWithin(stretch, 500, distance), hitsWithin(all, len(all), distance); math.Abs(got-want) > 0.04 {
 				t.Errorf("%s: %.3f of the blocks hit within %d calls, and %.3f in the trace", name, got, distance, want)

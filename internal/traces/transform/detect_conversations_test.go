@@ -15,7 +15,12 @@ func TestOnlyPromptsThatGrowOutOfEarlierCallsShowConversations(t *testing.T) {
 		gapMs          float64
 		continuing     float64
 		backward, want bool
-	}{{"agents", 500, 0.8, false, true}, {"people", 10e3, 0.8, false, true}, {"unrelated", 500, 0, false, false}, {"shrinking", 500, 0.8, true, false}} {
+	}{
+		{"agents", 500, 0.8, false, true},
+		{"people", 10e3, 0.8, false, true},
+		{"unrelated", 500, 0, false, false},
+		{"shrinking", 500, 0.8, true, false},
+	} {
 		r := rand.New(rand.NewPCG(1, 1))
 		calls := make([]*trace.Task, 1000)
 		var contexts [users]int32
@@ -26,12 +31,17 @@ func TestOnlyPromptsThatGrowOutOfEarlierCallsShowConversations(t *testing.T) {
 			}
 			answer := 1 + r.Int32N(300)
 			contexts[i%users] = prompt + answer
+
 			at := i
 			if c.backward {
 				at = len(calls) - 1 - i
 			}
-			calls[at] = &trace.Task{ReleaseMs: float64(at) * c.gapMs, Nodes: []trace.Node{{Kind: trace.LLM, InputTokens: prompt, OutputTokens: answer}}}
+			calls[at] = &trace.Task{
+				ReleaseMs: float64(at) * c.gapMs,
+				Nodes:     []trace.Node{{Kind: trace.LLM, InputTokens: prompt, OutputTokens: answer}},
+			}
 		}
+
 		if got, err := transform.ShowsConversations(trace.Of(trace.Header{}, calls...)); err != nil || got != c.want {
 			t.Errorf("%s: %v, %v", c.name, got, err)
 		}

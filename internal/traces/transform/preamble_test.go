@@ -14,8 +14,20 @@ import (
 // agentRun returns a task of two calls. The first has 1,600 tokens, and the second extends it.
 func agentRun(prompt *token.Seq, messages string) *trace.Task {
 	t := &trace.Task{ID: "t", Nodes: []trace.Node{
-		{ID: "a", Input: prompt, InputTokens: 1600, OutputTokens: 16, Extends: -1, Details: &trace.Details{Messages: []byte(messages)}},
-		{ID: "b", Keep: 1600, OutputTokens: 16, Details: &trace.Details{Messages: []byte(`{"extends":"a","keep":1,"messages":[]}`)}},
+		{
+			ID:           "a",
+			Input:        prompt,
+			InputTokens:  1600,
+			OutputTokens: 16,
+			Extends:      -1,
+			Details:      &trace.Details{Messages: []byte(messages)},
+		},
+		{
+			ID:           "b",
+			Keep:         1600,
+			OutputTokens: 16,
+			Details:      &trace.Details{Messages: []byte(`{"extends":"a","keep":1,"messages":[]}`)},
+		},
 	}}
 	tasks.SetPrompt(t, &t.Nodes[1], []token.Leaf{trace.PrivatePrompt("b", 160).Leaf()})
 	return t
@@ -27,27 +39,37 @@ func TestCopiesShareTheirPreambleAndNothingElse(t *testing.T) {
 		ids[i] = uint32(i)
 		blocks[i/16] = uint64(i / 16)
 	}
+
 	message := func(role string, bytes int) string {
 		return fmt.Sprintf(`{"role":%q,"content":%q}`, role, strings.Repeat("x", bytes))
 	}
 	system, user := message("system", 30_000), message("user", 10_000)
+
 	for text, want := range map[string]int{ // three quarters of the bytes
 		`{"system":[` + system + `],"messages":[` + user + `]}`: 1200,
 		`{"tools":[` + system + `],"messages":[` + user + `]}`:  1200,
 		`[` + system + `,` + user + `]`:                         1200,
 		`{"system":[],"messages":[` + user + `]}`:               0,
 	} {
-		for depth, prompt := range map[trace.Depth]*token.Seq{trace.Lengths: nil, trace.Blocks: token.Blocks(blocks, 16, 1600, 0), trace.Tokens: token.IDs(ids)} {
+		for depth, prompt := range map[trace.Depth]*token.Seq{
+			trace.Lengths: nil,
+			trace.Blocks:  token.Blocks(blocks, 16, 1600, 0),
+			trace.Tokens:  token.IDs(ids),
+		} {
 			one := trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, agentRun(prompt, text))
 			if hides, err := HidesPreambles(one); err != nil || hides != (want == 0) {
 				t.Errorf("%v, %.12s: hides its preamble: %v, %v", depth, text, hides, err)
 			}
+
 			p, err := Load(one)
 			if err != nil {
 				t.Fatal(err)
 			}
 			p.GivePreamblesContent()
-			words := func(copy, node int) []uint64 { return p.Repeated(copy).Nodes[node].Input.Words(nil, 16) }
+
+			words := func(copy, node int) []uint64 {
+				return p.Repeated(copy).Nodes[node].Input.Words(nil, 16)
+			}
 			for _, pair := range [][2]int{{0, 1}, {1, 2}} {
 				if got := 16 * lists.CommonPrefixLen(words(pair[0], 1), words(pair[1], 1)); got > want || got < want-16 {
 					t.Errorf("%v, %.12s: copies %v share %d tokens, want %d", depth, text, pair, got, want)
@@ -73,19 +95,27 @@ func TestCopiesShareOnlyWhatTheSystemPromptsOfSeveralUsersDo(t *testing.T) {
 					}
 					blocks[i/16] = uint64(ids[i])
 				}
-				prompt := map[trace.Depth]*token.Seq{trace.Blocks: token.Blocks(blocks, 16, 1600, 0), trace.Tokens: token.IDs(ids)}[depth]
+
+				prompt := map[trace.Depth]*token.Seq{
+					trace.Blocks: token.Blocks(blocks, 16, 1600, 0),
+					trace.Tokens: token.IDs(ids),
+				}[depth]
 				system := strings.Repeat("x", 25*common) + strings.Repeat(letter, 25*(1200-common))
 				task := agentRun(prompt, fmt.Sprintf(`{"system":[%q],"messages":[%q]}`, system, strings.Repeat("x", 10_000)))
 				task.ID += letter
 				task.Nodes[0].ID += letter
 				users = append(users, task)
 			}
+
 			p, err := Load(trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, users...))
 			if err != nil {
 				t.Fatal(err)
 			}
 			p.GivePreamblesContent()
-			words := func(position int) []uint64 { return p.Repeated(position).Nodes[0].Input.Words(nil, 16) }
+
+			words := func(position int) []uint64 {
+				return p.Repeated(position).Nodes[0].Input.Words(nil, 16)
+			}
 			for _, other := range []int{0, 4, 6} { // its original, another user's copy, its next copy
 				if got := 16 * lists.CommonPrefixLen(words(3), words(other)); got > common || got < common-16 {
 					t.Errorf("%v: tasks 3 and %d share %d tokens, want %d", depth, other, got, common)

@@ -20,7 +20,9 @@ func repeatThenScale(t *testing.T, log []*trace.Task, repetitions int, factor fl
 	scaled, err := pool.Scale(factor, 1, 0)
 	expect.NoError(t, err)
 
-	all, err := tasks.All(&tasks.Derived{Open: func() (trace.Source, error) { return scaled.Source(), nil }})
+	all, err := tasks.All(&tasks.Derived{Open: func() (trace.Source, error) {
+		return scaled.Source(), nil
+	}})
 	expect.NoError(t, err)
 	return all
 }

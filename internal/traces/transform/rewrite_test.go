@@ -14,6 +14,7 @@ func TestACopyContinuesItsOwnStoredConversation(t *testing.T) {
 	}}
 
 	rewriteTask(task, func(name string) string { return name + "~2" }, nil, nil)
+
 	expect.Equal(t, "a server's id", string(task.Nodes[0].Details.Messages), `{"previous":"resp_1"}`)
 	expect.Equal(t, "a call's id", string(task.Nodes[1].Details.Messages), `{"previous":"a~2"}`)
 }

@@ -19,7 +19,11 @@ import (
 func logOf(releasesMs ...float64) (all []*trace.Task) {
 	for i, ms := range releasesMs {
 		id := fmt.Sprint("r", i)
-		all = append(all, &trace.Task{ID: id, ReleaseMs: ms, Nodes: []trace.Node{{ID: id, Extends: -1, InputTokens: 10, OutputTokens: 2}}})
+		all = append(all, &trace.Task{
+			ID:        id,
+			ReleaseMs: ms,
+			Nodes:     []trace.Node{{ID: id, Extends: -1, InputTokens: 10, OutputTokens: 2}},
+		})
 	}
 	return all
 }
@@ -65,12 +69,15 @@ func threeHours(minute150 int32) []*trace.Task {
 func TestThePartsOfAnExcerptStandForTheirShares(t *testing.T) {
 	e, err := NewExcerpt(traceOf(threeHours(31)...), 10, 10)
 	expect.NoError(t, err)
+
 	expect.Same(t, "the burst", formatReleases(mustReadTasks(e.Bursts.Trace.Tasks())), "[r149@2490 r150@2500 r151@2510 r152@2520]")
 	peak := formatReleases(mustReadTasks(e.Peak.Trace.Tasks()))
 	expect.Same(t, "the peak", fmt.Sprintln(len(peak), peak[0]), "60 r60@1600\n")
+
 	expect.Near(t, "bursts", e.Bursts.Share, 4.0/180)
 	expect.Near(t, "the sample", e.Sample.Share, 176.0/180)
 	expect.Near(t, "the peak has 1,200 of 2,360 calm tokens", e.Peak.Share, 176.0/180*1200/2360)
+
 	// The places within ten minutes follow the golden ratio: 0, 0.62, 0.24, 0.85.
 	expect.Same(t, "sampled", formatReleases(mustReadTasks(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r16@1010 r22@1020 r38@1030]")
 
@@ -93,6 +100,7 @@ func TestAFlatLogIsNearlyAllPeakAndLargeBurstsAreItsTraffic(t *testing.T) {
 	// 181 whole hours of 600 tokens begin in it, and then those of 590 down to 540.
 	_, share := busiestHour(slices.Repeat([]float64{10}, 240))
 	expect.Near(t, "share", share, (181*600+3390)/60.0/2400)
+
 	for tokens, want := range map[float64]bool{53: true, 54: false} { // the 56 calm minutes have 56 tokens
 		minutes := slices.Repeat([]float64{1}, 60)
 		minutes[30] = tokens
@@ -102,7 +110,11 @@ func TestAFlatLogIsNearlyAllPeakAndLargeBurstsAreItsTraffic(t *testing.T) {
 
 func TestAFasterTraceKeepsItsStart(t *testing.T) {
 	expect.Same(t, "twice", formatReleases(mustReadTasks(Faster(traceOf(logOf(100, 140, 300)...), 2))), "[r0@100 r1@120 r2@200]")
-	for _, ms := range [][]float64{{5, 5}, {math.NaN(), 1, 2}} {
+
+	for _, ms := range [][]float64{
+		{5, 5},
+		{math.NaN(), 1, 2},
+	} {
 		_, err := Faster(traceOf(logOf(ms...)...), 2)
 		expect.Says(t, ms, err, "arrival times")
 	}
@@ -111,11 +123,13 @@ func TestAFasterTraceKeepsItsStart(t *testing.T) {
 func TestCopiesEndToEndAreOneMeanGapApart(t *testing.T) {
 	twice, err := EndToEnd(traceOf(logOf(math.NaN(), 100, 110, 160)...), 2)
 	expect.NoError(t, err)
+
 	var ms []float64
 	for _, task := range mustReadTasks(twice.Tasks()) {
 		ms = append(ms, task.ReleaseMs)
 	}
 	expect.Same(t, "releases", ms, "[NaN NaN 100 110 160 190 200 250]")
+
 	r := twice.Report()
 	expect.Same(t, "report", fmt.Sprint(r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.Untimed, r.LastMs), "8 8 80 16 2 250")
 }
@@ -123,13 +137,19 @@ func TestCopiesEndToEndAreOneMeanGapApart(t *testing.T) {
 func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 	log := func() trace.Trace {
 		all := logOf(0, 1, 2)
-		all[1].Nodes = append(all[1].Nodes, trace.Node{ID: "tool", Kind: trace.Tool}, trace.Node{ID: "next", Session: "s", Extends: -1}, trace.Node{ID: "last", Kind: trace.Tool})
+		all[1].Nodes = append(all[1].Nodes,
+			trace.Node{ID: "tool", Kind: trace.Tool},
+			trace.Node{ID: "next", Session: "s", Extends: -1},
+			trace.Node{ID: "last", Kind: trace.Tool})
 		return traceOf(all...)
 	}
+
 	expect.Same(t, "no names", len(mustReadTasks(SelectByName(log(), nil, nil))), 3)
 	expect.Same(t, "names", formatReleases(mustReadTasks(SelectByName(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
+
 	_, err := SelectByName(log(), []string{"r2"}, []string{"x"})
 	expect.Says(t, "an unknown name", err, `--session: unknown session "x"`)
+
 	for calls, want := range []string{"[]", "[1]", "[1 1]", "[1 4]", "[1 4 1]"} {
 		var nodes []int
 		src, err := log().Tasks()
@@ -148,24 +168,34 @@ func TestDeeperPromptsKeepTheLengthsOfOutputs(t *testing.T) {
 		task.Nodes = append(task.Nodes, n)
 	}
 	task.Nodes = append(task.Nodes, trace.Node{ID: "lengths", Extends: -1, InputTokens: 7})
+
 	deep := mustReadTasks(Deepen(traceOf(task), 3))[0]
+
 	var lengths []int32
 	for _, n := range deep.Nodes {
 		lengths = append(lengths, n.Keep, n.InputTokens)
 	}
-	expect.Same(t, "kept and all tokens", lengths, []int32{0, 24, 26, 35, 36, 45, 9, 18, 0, 21})
-	expect.Same(t, "ids", deep.Nodes[0].Input.Leaf().BlockIDs, []uint64{3, 4, 5, 15, 16, 17})
-	expect.Same(t, "ids that would overflow", splitIDs([]uint64{math.MaxInt64 / 2}, 2)[1], tasks.BlockID(math.MaxInt64/2, 1))
+	expect.Same(t, "kept and all tokens", lengths,
+		[]int32{0, 24, 26, 35, 36, 45, 9, 18, 0, 21})
+	expect.Same(t, "ids",
+		deep.Nodes[0].Input.Leaf().BlockIDs,
+		[]uint64{3, 4, 5, 15, 16, 17})
+	expect.Same(t, "ids that would overflow",
+		splitIDs([]uint64{math.MaxInt64 / 2}, 2)[1],
+		tasks.BlockID(math.MaxInt64/2, 1))
 
 	blocks, tail := token.Leaf{BlockSize: 4, Length: 4, BlockIDs: []uint64{1}}, token.Leaf{Length: 8}
 	fillBlocks(&blocks, &tail)
 	expect.Same(t, "a tail becomes blocks", fmt.Sprint(len(blocks.BlockIDs), blocks.Length, tail.Length), "3 12 0")
+
 	for factor, want := range map[float64]string{1e7: "", 1e7 + 1: "limit of 100,000,000 tokens", 1.5: "a whole number"} {
 		_, err := Deepen(traceOf(logOf(0)...), factor)
 		expect.Says(t, factor, err, want)
 	}
+
 	_, err := Deepen(blockTrace(1, []uint64{1, 2}), 25e6+1)
 	expect.Says(t, "too many ids", err, "the 2 block ids")
+
 	_, err = Deepen(trace.Of(trace.Header{Depth: trace.Tokens}), 2)
 	expect.Says(t, "token ids", err, "a trace of text or token ids")
 }
@@ -175,6 +205,7 @@ func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {
 	b[1].Nodes[0].OutputTokens = 3
 	b[2].Nodes = append(b[2].Nodes, trace.Node{ID: "more", Extends: -1, InputTokens: 1})
 	b[4].ID = "new"
+
 	d, err := Diff(traceOf(a...), trace.Of(trace.Header{Model: "m", Source: trace.Origin{Format: "csv"}}, b...))
 	expect.NoError(t, err)
 	expect.Says(t, "diff", fmt.Sprint(*d), `{[{  model nothing "m"}] [r4] [new] [{r1 r1 * 2 3} {r2 more nodes 1 2}] 2}`)
@@ -187,6 +218,7 @@ func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {
 	} {
 		expect.Same(t, c[0], diffJSON("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
 	}
+
 	for ids, same := range map[string]int{trace.IDsGlobal: 0, trace.IDsFile: 1} {
 		other := blockTrace(4, []uint64{7, 8})
 		h := other.Header()
@@ -202,32 +234,43 @@ func TestAMixRenamesOnlyWhatCollides(t *testing.T) {
 		labels  []string
 		aligned bool
 		want    string
-	}{{[]string{"a", "b"}, false, "[a:r0@10 b:r0@20 r1@25]"}, {[]string{"a", "a"}, true, "[file1:r0@0 file2:r0@0 r1@5]"}} {
+	}{
+		{[]string{"a", "b"}, false, "[a:r0@10 b:r0@20 r1@25]"},
+		{[]string{"a", "a"}, true, "[file1:r0@0 file2:r0@0 r1@5]"},
+	} {
 		m, err := Mix([]trace.Trace{traceOf(logOf(10)...), traceOf(logOf(20, 25)...)}, c.labels, MixOptions{Aligned: c.aligned})
 		expect.NoError(t, err)
 		expect.Same(t, c.labels, formatReleases(mustReadTasks(m.Tasks())), c.want)
 	}
+
 	for size, want := range map[int]string{4: "4 global*equal block ids", 6: "2 file*blocks of 2 tokens"} {
 		m, err := Mix([]trace.Trace{blockTrace(4, []uint64{1}), blockTrace(size, []uint64{1})}, []string{"a", "b"}, MixOptions{})
 		expect.NoError(t, err)
 		expect.Says(t, size, fmt.Sprintln(m.Header().BlockSize, m.Header().IDs, m.Report().Notes), want)
 	}
+
 	m, err := Mix([]trace.Trace{
 		trace.Of(trace.Header{Model: "m", Tokenizer: "a", Depth: trace.Tokens}), trace.Of(trace.Header{Model: "m", Tokenizer: "b", Depth: trace.Tokens, Extended: true}),
 	}, []string{"a", "b"}, MixOptions{})
 	expect.NoError(t, err)
+
 	h := m.Header()
 	expect.Says(t, "headers", fmt.Sprintf("%q %q %v %v", h.Model, h.Tokenizer, h.Extended, m.Report().Notes), `"m" "" true*different tokenizers`)
 }
 
 func TestReuseIsTheShareOfBlocksThatAnEarlierPromptHad(t *testing.T) {
-	log := blockTrace(4, []uint64{1, 2}, []uint64{1, 3, 4}, []uint64{1, 3, 5})
+	log := blockTrace(4,
+		[]uint64{1, 2},
+		[]uint64{1, 3, 4},
+		[]uint64{1, 3, 5})
 	r := NewReuse(log.Header())
 	expect.Same(t, "nothing", fmt.Sprint(r.Share()), "NaN false")
+
 	for _, task := range mustReadTasks(log.Tasks()) {
 		r.Add(task)
 	}
 	expect.Same(t, "3 of 8", fmt.Sprint(r.Share()), "0.375 true")
+
 	c, err := CompareCopies(log, false)
 	expect.NoError(t, err)
 	expect.Same(t, "copies keep the five shared blocks", []float64{c.Recorded, c.Copied}, []float64{3.0 / 8, 5.0 / 8})
@@ -238,7 +281,12 @@ func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
 	expect.Same(t, "with ids", string(numericSettings([]byte(sampling), true, nil)), `{"a":1,"b":true,"ids":[1, 2],"bias":{"5":-1.5}}`)
 	expect.Same(t, "without", string(numericSettings([]byte(sampling), false, nil)), `{"a":1,"b":true}`)
 	expect.Same(t, "only text", numericSettings([]byte(`{"user":"me"}`), true, nil) == nil, true)
-	n := &trace.Node{ID: "b", Session: "s", Details: &trace.Details{Messages: []byte(`{"extends":"a","messages":[{"output_of":"a"},{"content":"a"}]}`)}}
+
+	n := &trace.Node{
+		ID:      "b",
+		Session: "s",
+		Details: &trace.Details{Messages: []byte(`{"extends":"a","messages":[{"output_of":"a"},{"content":"a"}]}`)},
+	}
 	renameNode(n, nil, func(name string) string { return "x:" + name })
 	expect.Same(t, "renamed", n.ID+n.Session+string(n.Details.Messages), `x:bx:s{"extends":"x:a","messages":[{"output_of":"x:a"},{"content":"a"}]}`)
 }
@@ -246,17 +294,24 @@ func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
 func TestATimelineEndsOneMeanGapAfterItsLastTask(t *testing.T) {
 	p, err := Load(traceOf(logOf(math.NaN(), 100, 110, 150, 160)...))
 	expect.NoError(t, err)
+
+	// A timeline prints its untimed conversations, its start, the length of a block, and the conversations of each block.
 	expect.Same(t, "four blocks", p.newTimeline(p.groupConversations(), 21), "{1 100 20 [[1 2] [] [3] [4]]}")
+
 	l := p.newTimeline(p.groupConversations(), 0)
 	expect.Same(t, "one block", l, "{1 100 80 [[1 2 3 4]]}")
+
 	// A conversation from 110 to 160 may start in the first 30 ms.
 	expect.Same(t, "shifts", []float64{l.shiftWithinSpan(p, conversation{2, 4}, 20), l.shiftWithinSpan(p, conversation{2, 4}, 25), l.shiftWithinSpan(p, conversation{2}, 99)}, []float64{20, -5, 99})
+
 	for _, c := range []struct {
 		counts []int
 		want   bool
 	}{
-		{[]int{8, 8, 8, 8, 12, 12, 12, 12}, true}, {[]int{17, 17, 17, 17, 23, 23, 23, 23}, false},
-		{[]int{8, 8, 12, 12, 8, 8, 12, 12}, false}, {[]int{1, 2, 3, 4, 5, 6, 7}, false},
+		{[]int{8, 8, 8, 8, 12, 12, 12, 12}, true},
+		{[]int{17, 17, 17, 17, 23, 23, 23, 23}, false},
+		{[]int{8, 8, 12, 12, 8, 8, 12, 12}, false},
+		{[]int{1, 2, 3, 4, 5, 6, 7}, false},
 	} {
 		var l timeline
 		for _, n := range c.counts {
@@ -271,15 +326,20 @@ func TestAStretchIsCutWhereChanceCannotExplainItsStarts(t *testing.T) {
 	for ms, want := range map[float64]string{11_800: "11800.001 true", 11_900: "11900.001 false", 18_200: "18200 true", 18_100: "18100 false"} {
 		expect.Same(t, ms, fmt.Sprint(steadyPeriod{fromMs: 10_000, toMs: 20_000}.findCut([]float64{ms, ms, ms, ms})), want)
 	}
+
 	expect.Same(t, "three starts", fmt.Sprint(steadyPeriod{toMs: 9999}.findCut([]float64{1, 1, 1})), "0 false")
 	expect.Same(t, "one second", fmt.Sprint(steadyPeriod{toMs: 1000}.findCut([]float64{1, 1, 1, 1})), "0 false")
+
 	expect.Same(t, "parts", steadyPeriod{0, 10_000, 1, 5}.divide([]float64{0, 9000, 9001, 9002, 9003}, nil), "[{9000 10000 1 5}]")
 }
 
 func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {
 	all := logOf(0, 1)
 	all[1].Nodes[0] = trace.Node{InputTokens: 30, Keep: 20, OutputTokens: 6}
-	all[1].Nodes = append(all[1].Nodes, trace.Node{Kind: trace.Tool, DurationMs: 5, After: []trace.Edge{{DelayMs: 7}, {DelayMs: 2}}}, trace.Node{Kind: trace.Tool, DurationMs: 1e6})
+	all[1].Nodes = append(all[1].Nodes,
+		trace.Node{Kind: trace.Tool, DurationMs: 5, After: []trace.Edge{{DelayMs: 7}, {DelayMs: 2}}},
+		trace.Node{Kind: trace.Tool, DurationMs: 1e6})
+
 	expect.Same(t, "pauses", pausesMs(all[1]), 300_012)
 	expect.Same(t, "deviation", fmt.Sprintf("%.2f", taskBundles(all)[1].deviation), "[0.50 0.00 0.50 0.20 0.20 0.00 1.00]")
 
@@ -287,11 +347,14 @@ func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {
 	for _, d := range []float64{1, -4, 3, -2, 4, -1, 2, -3} {
 		bundles = append(bundles, &taskBundle{deviation: demandVector{d}})
 	}
+
 	balanceBundles(bundles)
+
 	sum := 0.0
 	for _, b := range bundles[:4] {
 		sum += b.deviation[0]
 	}
 	expect.Same(t, "half of them cancel", sum, 0)
+
 	expect.Same(t, "the likest stretch", mostTypicalRange([]demandVector{{0}, {5}, {9}, {4}}, 2), 1)
 }

@@ -50,6 +50,7 @@ func TestMoreUsersRaiseAPeak(t *testing.T) {
 		}
 		return n
 	}
+
 	if once, more := inPeak(1), inPeak(5); once < 100 || math.Abs(more/once-5) > 0.4 {
 		t.Errorf("the peak has %v starts, and %v with 5 times the users", once, more)
 	}
@@ -71,6 +72,7 @@ func TestALargerFactorHoldsEverySmallerOne(t *testing.T) {
 	before := map[string]float64{}
 	for _, factor := range []float64{0.3, 1, 1.05, 1.5, 2, 3.7} {
 		all, report := mustScale(tr, factor)
+
 		now := map[string]float64{}
 		for i, task := range all {
 			now[task.ID] = task.ReleaseMs
@@ -78,15 +80,18 @@ func TestALargerFactorHoldsEverySmallerOne(t *testing.T) {
 				t.Fatalf("× %v: %s is out of order", factor, task.ID)
 			}
 		}
+
 		for id, ms := range before {
 			if now[id] != ms {
 				t.Fatalf("× %v: %s is at %v ms, and was at %v", factor, id, now[id], ms)
 			}
 		}
 		before = now
+
 		if got := float64(report.InputTokens) / float64(tr.Report().InputTokens); math.Abs(got-factor) > 0.02 {
 			t.Errorf("× %v gives %v times the tokens", factor, got)
 		}
+
 		totals := func(r *trace.Report) []any {
 			return []any{r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.FirstMs, r.LastMs, r.Classes}
 		}

@@ -14,7 +14,17 @@ func traceOfLengths(calls ...[2]int32) trace.Trace {
 	var all []*trace.Task
 	for i, c := range calls {
 		id := strconv.Itoa(i)
-		all = append(all, &trace.Task{ID: id, ReleaseMs: 1000 * float64(c[0]), Nodes: []trace.Node{{ID: id, Kind: trace.LLM, InputTokens: c[1], OutputTokens: 10, Extends: -1}}})
+		all = append(all, &trace.Task{
+			ID:        id,
+			ReleaseMs: 1000 * float64(c[0]),
+			Nodes: []trace.Node{{
+				ID:           id,
+				Kind:         trace.LLM,
+				InputTokens:  c[1],
+				OutputTokens: 10,
+				Extends:      -1,
+			}},
+		})
 	}
 	return trace.Of(trace.Header{Depth: trace.Lengths}, all...)
 }
@@ -24,6 +34,7 @@ func TestAPromptContinuesTheLongestShorterOneOfTheLastMinute(t *testing.T) {
 		calls [][2]int32
 		share float64
 	}{
+		// In the first two cases, 1,024 of 4,096 tokens repeat.
 		"longest":   {[][2]int32{{0, 512}, {1, 1024}, {20, 2560}}, 0.25},
 		"only once": {[][2]int32{{0, 1024}, {20, 1536}, {21, 1536}}, 0.25},
 		"too soon":  {[][2]int32{{0, 512}, {9, 1024}}, 0},
@@ -38,10 +49,12 @@ func TestAPromptContinuesTheLongestShorterOneOfTheLastMinute(t *testing.T) {
 
 func TestMovedLengthsStayWithinTheContext(t *testing.T) {
 	given := traceOfLengths([2]int32{0, 900}, [2]int32{1, 1100}) // the standard error is a tenth of the mean
+
 	got, _, _ := lengthsOf(mustGet(tasks.All(mustGet(transform.MoveLengths(given, 2, 1200)))))
 	if got[0] != [2]int32{1099, 10} || got[1][0] < 1100 || got[1][0]+got[1][1] > 1200 {
 		t.Errorf("lengths %v", got)
 	}
+
 	if kept, _, _ := lengthsOf(mustGet(tasks.All(given))); kept[0][0] != 900 {
 		t.Errorf("the given trace now has %v", kept)
 	}

@@ -16,16 +16,23 @@ func TestAJoinedSessionKeepsItsRecordedTimes(t *testing.T) {
 		}
 		return &trace.Task{ID: id, ReleaseMs: atMs, Nodes: []trace.Node{n}}
 	}
+
 	joined, err := JoinSessions(trace.Of(trace.Header{},
-		call("a", "chat", 100, 0), call("alone", "", 200, 0), call("b", "chat", 1100, 300), call("also alone", "", 1200, 0),
-		call("c", "chat", 3100, 900), call("d", "chat", 3500, 0)))
+		call("a", "chat", 100, 0),
+		call("alone", "", 200, 0),
+		call("b", "chat", 1100, 300),
+		call("also alone", "", 1200, 0),
+		call("c", "chat", 3100, 900),
+		call("d", "chat", 3500, 0)))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	all, err := tasks.All(joined)
 	if r := joined.Report(); err != nil || len(all) != 3 || r.Tasks != 3 || r.Calls != 6 || r.Independent {
 		t.Fatalf("%d tasks, report %+v, error %v", len(all), r, err)
 	}
+
 	var startsMs []float64
 	for _, span := range tasks.Schedule(all[0], true) {
 		startsMs = append(startsMs, span.StartMs)
@@ -33,6 +40,7 @@ func TestAJoinedSessionKeepsItsRecordedTimes(t *testing.T) {
 	if want := []float64{0, 1000, 3000, 3400}; !slices.Equal(startsMs, want) {
 		t.Errorf("the calls start at %v ms, want %v", startsMs, want)
 	}
+
 	if wait := all[0].Nodes[2].After; len(wait) != 1 || wait[0].Trigger != trace.Completion || wait[0].DelayMs != 1700 {
 		t.Errorf("a call follows one of a known duration by %+v", wait)
 	}

@@ -23,5 +23,6 @@ func TestEachCopySharesSyntheticTokensOnlyWithinItself(t *testing.T) {
 	expect.NoError(t, err)
 	allTasks, err := tasks.All(copies)
 	expect.NoError(t, err)
+
 	expect.Equal(t, "cached tokens", copylaw.HitTokens(allTasks), 3*60)
 }

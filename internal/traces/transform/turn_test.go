@@ -35,8 +35,10 @@ func randomAgentTrace(t *testing.T, seed uint64, count, blockSize int) trace.Tra
 				ids[i] = strconv.Itoa(100 + next)
 			}
 		}
+
 		return fmt.Sprintf(`%q:[%s],"length":%d`, [...]string{"tokens", "hash_ids"}[min(size, 1)], strings.Join(ids, ","), tokens)
 	}
+
 	text := fmt.Sprintf(`{"schema":"reprise.trace","version":1,"block_size":%d}`+"\n", cmp.Or(blockSize, 16))
 	for task := range count {
 		text += fmt.Sprintf(`{"id":"%d/0","task":"t%[1]d","kind":"llm","not_before_ms":%d,"input":{%s},"output":{%s}}`+"\n",
@@ -47,6 +49,7 @@ func randomAgentTrace(t *testing.T, seed uint64, count, blockSize int) trace.Tra
 				`"messages":{"extends":%[3]s,"messages":[{"output_of":%[3]s}]}}`+"\n", task, i+1, from, 48+r.Below(22), content(32, 0, blockSize))
 		}
 	}
+
 	return openTraceText(t, text)
 }
 
@@ -67,6 +70,7 @@ func openTraceText(t *testing.T, text string) trace.Trace {
 func saveAndReopen(t *testing.T, like trace.Trace, src trace.Source) trace.Trace {
 	var text strings.Builder
 	mustGet(trace.Save(mustGet(trace.NewWriter(&text, like.Header())), src))
+
 	back := openTraceText(t, text.String())
 	if back.Report().OutOfOrder > 0 {
 		t.Error("tasks are out of order")
@@ -74,7 +78,9 @@ func saveAndReopen(t *testing.T, like trace.Trace, src trace.Source) trace.Trace
 	return back
 }
 
-func sharingStats(t trace.Trace) *stats.Sharing { return mustGet(stats.Of(t, stats.Options{})).Sharing }
+func sharingStats(t trace.Trace) *stats.Sharing {
+	return mustGet(stats.Of(t, stats.Options{})).Sharing
+}
 
 func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 	for seed, blockSize := range []int{0, 0, 8, 16} {
@@ -87,6 +93,7 @@ func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 				t.Errorf("block size %d: %+v from %+v", blockSize, after, before)
 			}
 		}
+
 		for _, task := range mustGet(tasks.All(tr)) {
 			for _, n := range task.Nodes[1:] {
 				if strings.Count(string(n.Details.Messages), strconv.Quote(task.Nodes[n.Extends].ID)) != 2 {
@@ -103,6 +110,7 @@ func TestResamplingKeepsBurstsAndFollowsItsSeed(t *testing.T) {
 		src, _ := mustGet(transform.Load(tr)).Resample(seed, 0)
 		return saveAndReopen(t, tr, src)
 	}
+
 	one := draw(1)
 	all := mustGet(tasks.All(one))
 	for pair := range slices.Chunk(all, 2) {
@@ -110,6 +118,7 @@ func TestResamplingKeepsBurstsAndFollowsItsSeed(t *testing.T) {
 			t.Errorf("a burst of two arrives at %v and %v", pair[0].ReleaseMs, pair[1].ReleaseMs)
 		}
 	}
+
 	if same, other := mustGet(transform.Diff(one, draw(1))).Same, mustGet(transform.Diff(one, draw(2))).Same; same != len(all) || other == len(all) {
 		t.Errorf("of %d tasks the same seed repeats %d, another %d", len(all), same, other)
 	}
@@ -119,9 +128,11 @@ func TestSaltedIDsPreserveSharing(t *testing.T) {
 	for _, blockSize := range []int{0, 16} {
 		tr := randomAgentTrace(t, 1, 6, blockSize)
 		salted := saveAndReopen(t, tr, mustGet(transform.Redact(tr, "salt")))
+
 		if !reflect.DeepEqual(sharingStats(salted), sharingStats(tr)) {
 			t.Errorf("sharing %+v, want %+v", sharingStats(salted), sharingStats(tr))
 		}
+
 		if d := mustGet(transform.Diff(tr, salted)); d.Same > 0 || !strings.HasPrefix(d.Changed[0].Field, "input.") {
 			t.Errorf("ids stayed: %+v", d)
 		}
@@ -133,6 +144,7 @@ func TestMixedTracesShareBlocksOnlyOfOneSize(t *testing.T) {
 		a, b := randomAgentTrace(t, 1, 4, 8), randomAgentTrace(t, 2, 5, blockSize)
 		mixed := mustGet(transform.Mix([]trace.Trace{a, b}, []string{"a", "b"}, transform.MixOptions{}))
 		mixed = saveAndReopen(t, mixed, mustGet(mixed.Tasks()))
+
 		var ids []string
 		firstBlocks := map[token.Key]bool{}
 		for _, task := range mustGet(tasks.All(mixed)) {

@@ -35,14 +35,17 @@ func TestAllProvidersCountTheSameCall(t *testing.T) {
 			t.Errorf("no case for %s", p.name)
 		}
 	}
+
 	for name, parts := range reports {
 		var r Report
 		if got := r.Tokens(); got != (Tokens{-1, -1, -1, false}) {
 			t.Fatalf("without a report: %+v", got)
 		}
+
 		for part := range strings.Lines(parts) {
 			r.Add(gjson.Parse(part))
 		}
+
 		if got := r.Tokens(); got != (Tokens{100, 50, 30, strings.HasPrefix(name, "corrected")}) {
 			t.Errorf("%s: %+v", name, got)
 		}
