@@ -45,13 +45,16 @@ func TestPausesAreWholeMicroseconds(t *testing.T) {
 
 // Each integer, including both bounds, is about equally frequent.
 func TestUniformIncludesItsBounds(t *testing.T) {
-	r, count := NewRand(42, "uniform"), map[float64]int{}
+	r := NewRand(42, "uniform")
+	count := map[float64]int{}
 	for range 60_000 {
 		count[Uniform{1, 6}.Draw(r)]++
 	}
 
+	// Each count is binomial, with 60,000 draws and a probability of 1/6.
+	deviation := math.Sqrt(10_000 * 5. / 6)
 	for v := 1.0; v <= 6; v++ {
-		if n := count[v]; math.Abs(float64(n-10_000)) > 4*math.Sqrt(10_000*5./6) {
+		if n := count[v]; math.Abs(float64(n-10_000)) > 4*deviation {
 			t.Errorf("%v came %d times of 60,000", v, n)
 		}
 	}
@@ -75,9 +78,12 @@ func TestZeroWeightIsNeverDrawn(t *testing.T) {
 		}
 	})
 
-	e := mustSucceed(NewEmpirical([]float64{1, 2, 3, 4}, []float64{0, 1, 0, 0}))
-	for r, i := NewRand(42, "zero"), 0; i < 1000; i++ {
-		if got := e.Draw(r); got != 2 {
+	values := []float64{1, 2, 3, 4}
+	weights := []float64{0, 1, 0, 0}
+	empirical := mustSucceed(NewEmpirical(values, weights))
+	r := NewRand(42, "zero")
+	for range 1000 {
+		if got := empirical.Draw(r); got != 2 {
 			t.Fatalf("drew %v, whose weight is 0", got)
 		}
 	}
@@ -98,7 +104,9 @@ func TestExpectedIsTheMean(t *testing.T) {
 		{Clipped{Of: Fixed{7}, Max: 5}, math.NaN()},
 		{DistributionFunc(func(*Rand) float64 { return 1 }), math.NaN()},
 	} {
-		if got := c.d.Expected(); math.Abs(got-c.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(c.want) {
+		got := c.d.Expected()
+
+		if math.Abs(got-c.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(c.want) {
 			t.Errorf("%+v: %v, want %v", c.d, got, c.want)
 		}
 	}
@@ -163,7 +171,8 @@ func TestDrawsStayWithinBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		low := rapid.Float64Range(0, 1e4).Draw(t, "min")
 		high := low + rapid.Float64Range(0, 1e4).Draw(t, "width")
-		mean, std := rapid.Float64Range(1, 1e5).Draw(t, "mean"), rapid.Float64Range(0, 1e5).Draw(t, "std")
+		mean := rapid.Float64Range(1, 1e5).Draw(t, "mean")
+		std := rapid.Float64Range(0, 1e5).Draw(t, "std")
 		ratio := rapid.Float64Range(0, 1).Draw(t, "ratio")
 		s := rapid.SampledFrom([]DistributionSettings{
 			{Distribution: "normal", Mean: &mean, StdDev: &std, Min: &low, Max: &high},
@@ -184,7 +193,12 @@ func TestDrawsStayWithinBounds(t *testing.T) {
 
 		r := NewRand(rapid.Uint64().Draw(t, "seed"), "draw")
 		for range 20 {
-			if x := d.Draw(r); !(x >= math.Round(low)-1 && x <= math.Round(high)+1) || s.Distribution != "uniform" && (x < low || x > high) {
+			x := d.Draw(r)
+
+			// A uniform distribution draws whole numbers, so its bounds are rounded.
+			isNearBounds := x >= math.Round(low)-1 && x <= math.Round(high)+1
+			isOutside := x < low || x > high
+			if !isNearBounds || (s.Distribution != "uniform" && isOutside) {
 				t.Fatalf("drew %v outside [%v, %v]", x, low, high)
 			}
 		}

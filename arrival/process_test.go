@@ -20,7 +20,9 @@ func TestConstantRateIsEvenlySpaced(t *testing.T) {
 
 // Times of a constant rate are not sums of gaps: no error builds up.
 func TestConstantRateDoesNotDrift(t *testing.T) {
-	times, last := NewTimes(Constant{PerSecond: 3}, nil), 0.0
+	times := NewTimes(Constant{PerSecond: 3}, nil)
+
+	var last float64
 	for range 3_000_001 {
 		last = times.Next()
 	}
@@ -37,7 +39,10 @@ func TestTimesAreWholeMicrosecondsAndNeverGoBack(t *testing.T) {
 			Burst{}, Constant{rate}, Poisson{rate},
 			Gamma{rate, rapid.Float64Range(1e-6, 1e6).Draw(t, "smoothness")},
 		}).Draw(t, "process")
-		times, before := NewTimes(p, NewRand(rapid.Uint64().Draw(t, "seed"), "times")), 0.0
+		seed := rapid.Uint64().Draw(t, "seed")
+		times := NewTimes(p, NewRand(seed, "times"))
+
+		var before float64
 		for i := range 50 {
 			at := times.Next()
 			if (i == 0 && at != 0) || at < before || at != Micros(at) || math.IsInf(at, 1) {
@@ -71,13 +76,17 @@ func TestProcessesKeepTheirRate(t *testing.T) {
 			before = at
 		}
 
-		if got, se := before/(n-1)/mean, c.cv/math.Sqrt(n); math.Abs(got-1) > 4*se+1e-6 {
-			t.Errorf("%s: %v times the mean gap, want 1 ± %.2g", c.name, got, se)
+		relativeGap := before / (n - 1) / mean
+		gapError := c.cv / math.Sqrt(n)
+		if math.Abs(relativeGap-1) > 4*gapError+1e-6 {
+			t.Errorf("%s: %v times the mean gap, want 1 ± %.2g", c.name, relativeGap, gapError)
 		}
 
 		kurtosis := 3 + 6*c.cv*c.cv // of gamma gaps, including exponential ones
-		if got, se := math.Sqrt(squares/n)/mean, c.cv*math.Sqrt((kurtosis-1)/n)/2; math.Abs(got-c.cv) > 4*se+3e-3 {
-			t.Errorf("%s: coefficient of variation %v, want %v ± %.2g", c.name, got, c.cv, se)
+		cv := math.Sqrt(squares/n) / mean
+		cvError := c.cv * math.Sqrt((kurtosis-1)/n) / 2
+		if math.Abs(cv-c.cv) > 4*cvError+3e-3 {
+			t.Errorf("%s: coefficient of variation %v, want %v ± %.2g", c.name, cv, c.cv, cvError)
 		}
 	}
 }
@@ -140,7 +149,8 @@ func TestProcessErrorsNameTheSetting(t *testing.T) {
 		}
 	}
 
-	if p, _ := NewProcess(ProcessSettings{Process: "gamma", Rate: num(2), CV: num(2)}); p != (Gamma{PerSecond: 2, Smoothness: 0.25}) {
+	p, _ := NewProcess(ProcessSettings{Process: "gamma", Rate: num(2), CV: num(2)})
+	if p != (Gamma{PerSecond: 2, Smoothness: 0.25}) {
 		t.Errorf("cv 2 is %+v, want smoothness 1/4", p)
 	}
 }

@@ -25,8 +25,9 @@ func TestStreamsMatchTestVectors(t *testing.T) {
 	for range 8 {
 		below = append(below, r.Below(8))
 	}
-	if want := []uint64{1, 3, 5, 2, 0, 2, 6, 1}; !slices.Equal(below, want) {
-		t.Errorf("below(8) %v, want %v", below, want)
+	wantBelow := []uint64{1, 3, 5, 2, 0, 2, 6, 1}
+	if !slices.Equal(below, wantBelow) {
+		t.Errorf("below(8) %v, want %v", below, wantBelow)
 	}
 
 	r = NewRand(42, "local_router")
@@ -38,8 +39,9 @@ func TestStreamsMatchTestVectors(t *testing.T) {
 		}
 		pairs = append(pairs, [2]uint64{a, b})
 	}
-	if want := [][2]uint64{{0, 2}, {3, 1}, {0, 2}, {3, 0}}; !slices.Equal(pairs, want) {
-		t.Errorf("pairs of 5 %v, want %v", pairs, want)
+	wantPairs := [][2]uint64{{0, 2}, {3, 1}, {0, 2}, {3, 0}}
+	if !slices.Equal(pairs, wantPairs) {
+		t.Errorf("pairs of 5 %v, want %v", pairs, wantPairs)
 	}
 }
 
@@ -48,7 +50,8 @@ func TestStreamsMatchTestVectors(t *testing.T) {
 func TestStreamsAreIndependent(t *testing.T) {
 	const n = 100_000
 	draw := func(seed uint64, purpose string) []float64 {
-		r, out := NewRand(seed, purpose), make([]float64, n)
+		r := NewRand(seed, purpose)
+		out := make([]float64, n)
 		for i := range out {
 			out[i] = r.Float64() - 0.5
 		}
@@ -60,7 +63,8 @@ func TestStreamsAreIndependent(t *testing.T) {
 		seed    uint64
 		purpose string
 	}{{42, "synth.output"}, {42, "synth.inpuu"}, {43, "synth.input"}, {42 << 32, "synth.input"}} {
-		other, sum := draw(c.seed, c.purpose), 0.0
+		other := draw(c.seed, c.purpose)
+		var sum float64
 		for i := range base {
 			sum += base[i] * other[i]
 		}
@@ -74,24 +78,31 @@ func TestStreamsAreIndependent(t *testing.T) {
 
 func TestDrawsHaveTheirMomentsToFourStandardErrors(t *testing.T) {
 	const n = 200_000
+	below10 := func(r *Rand) float64 { return float64(r.Below(10)) }
+	gamma := func(shape float64) func(*Rand) float64 {
+		return func(r *Rand) float64 { return r.Gamma(shape) }
+	}
+	weighted := mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1}))
+	unweighted := mustSucceed(NewEmpirical([]float64{0, 10, 20}, nil))
+
 	for _, c := range []struct {
 		name                     string
 		draw                     func(*Rand) float64
 		mean, variance, kurtosis float64 // kurtosis: 4th central moment / variance²
 	}{
-		{"Float64", (*Rand).Float64, 0.5, 1. / 12, 1.8},
-		{"Below(10)", func(r *Rand) float64 { return float64(r.Below(10)) }, 4.5, 8.25, 1.7758},
-		{"Exponential", (*Rand).Exponential, 1, 1, 9},
-		{"Normal", (*Rand).Normal, 0, 1, 3},
-		{"Gamma(0.3)", func(r *Rand) float64 { return r.Gamma(0.3) }, 0.3, 0.3, 3 + 6/0.3},
-		{"Gamma(1)", func(r *Rand) float64 { return r.Gamma(1) }, 1, 1, 9},
-		{"Gamma(7.5)", func(r *Rand) float64 { return r.Gamma(7.5) }, 7.5, 7.5, 3 + 6/7.5},
-		{"Uniform", Uniform{3, 12}.Draw, 7.5, 8.25, 1.7758},
-		{"Normal 1024/100", Normal{1024, 100}.Draw, 1024, 1e4, 3},
-		{"LogNormal 1024/256", NewLogNormal(1024, 256).Draw, 1024, 256 * 256, 4.04},
-		{"Exponential 5000", Exponential{5000}.Draw, 5000, 25e6, 9},
-		{"Empirical", mustSucceed(NewEmpirical([]float64{0, 10}, []float64{3, 1})).Draw, 2.5, 18.75, 2.3333},
-		{"Empirical, equal", mustSucceed(NewEmpirical([]float64{0, 10, 20}, nil)).Draw, 10, 200. / 3, 1.5},
+		{name: "Float64", draw: (*Rand).Float64, mean: 0.5, variance: 1. / 12, kurtosis: 1.8},
+		{name: "Below(10)", draw: below10, mean: 4.5, variance: 8.25, kurtosis: 1.7758},
+		{name: "Exponential", draw: (*Rand).Exponential, mean: 1, variance: 1, kurtosis: 9},
+		{name: "Normal", draw: (*Rand).Normal, mean: 0, variance: 1, kurtosis: 3},
+		{name: "Gamma(0.3)", draw: gamma(0.3), mean: 0.3, variance: 0.3, kurtosis: 3 + 6/0.3},
+		{name: "Gamma(1)", draw: gamma(1), mean: 1, variance: 1, kurtosis: 9},
+		{name: "Gamma(7.5)", draw: gamma(7.5), mean: 7.5, variance: 7.5, kurtosis: 3 + 6/7.5},
+		{name: "Uniform", draw: Uniform{3, 12}.Draw, mean: 7.5, variance: 8.25, kurtosis: 1.7758},
+		{name: "Normal 1024/100", draw: Normal{1024, 100}.Draw, mean: 1024, variance: 1e4, kurtosis: 3},
+		{name: "LogNormal 1024/256", draw: NewLogNormal(1024, 256).Draw, mean: 1024, variance: 256 * 256, kurtosis: 4.04},
+		{name: "Exponential 5000", draw: Exponential{5000}.Draw, mean: 5000, variance: 25e6, kurtosis: 9},
+		{name: "Empirical", draw: weighted.Draw, mean: 2.5, variance: 18.75, kurtosis: 2.3333},
+		{name: "Empirical, equal", draw: unweighted.Draw, mean: 10, variance: 200. / 3, kurtosis: 1.5},
 	} {
 		r := NewRand(42, c.name)
 		var sum, squares float64
@@ -101,12 +112,14 @@ func TestDrawsHaveTheirMomentsToFourStandardErrors(t *testing.T) {
 			squares += x * x
 		}
 
-		if got, se := sum/n, math.Sqrt(c.variance/n); math.Abs(got) > 4*se {
-			t.Errorf("%s: mean %v, want %v ± %.3g", c.name, got+c.mean, c.mean, se)
+		meanError := math.Sqrt(c.variance / n)
+		if offset := sum / n; math.Abs(offset) > 4*meanError {
+			t.Errorf("%s: mean %v, want %v ± %.3g", c.name, offset+c.mean, c.mean, meanError)
 		}
 
-		if got, se := squares/n, c.variance*math.Sqrt((c.kurtosis-1)/n); math.Abs(got-c.variance) > 4*se {
-			t.Errorf("%s: variance %v, want %v ± %.3g", c.name, got, c.variance, se)
+		varianceError := c.variance * math.Sqrt((c.kurtosis-1)/n)
+		if got := squares / n; math.Abs(got-c.variance) > 4*varianceError {
+			t.Errorf("%s: variance %v, want %v ± %.3g", c.name, got, c.variance, varianceError)
 		}
 	}
 }

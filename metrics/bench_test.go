@@ -15,7 +15,8 @@ func BenchmarkTally(b *testing.B) {
 		r.Bucket, r.Instance = 0, int32(i%64)
 		r.Admit(r.ArrivalMs, 0)
 		first := r.ArrivalMs + 1000*random.Float64()
-		r.EndAt(Completed, "", first+5000, []float64{first, first + 10*random.Float64(), first + 5000*random.Float64()}, new(Gaps), false)
+		tokensMs := []float64{first, first + 10*random.Float64(), first + 5000*random.Float64()}
+		r.EndAt(Completed, "", first+5000, tokensMs, new(Gaps), false)
 	}
 
 	tally := NewTally(Setup{Buckets: []string{"default"}, TempDir: b.TempDir()})

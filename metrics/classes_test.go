@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
@@ -31,7 +33,9 @@ func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
 	} {
 		var r Row
 		r.reset(Label{Class: c.class}, 0, 8, 1)
-		r.Bucket, r.Instance, r.OutputTokens, r.Status = 0, 0, 1, c.status
+		r.Bucket, r.Instance = 0, 0
+		r.OutputTokens = 1
+		r.Status = c.status
 		r.FirstMs, r.LastMs, r.EndMs = c.ms, c.ms, c.ms
 		if c.status != Completed {
 			r.Reason = Interrupted
@@ -41,7 +45,7 @@ func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
 		}
 	}
 
-	s, err := tally.Summary(Run{
+	summary, err := tally.Summary(Run{
 		InTrace:     7,
 		NotReleased: map[Reason]int64{PredecessorFailed: 2},
 		Uses:        []Use{{}},
@@ -50,7 +54,7 @@ func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	text, err := json.Marshal(s)
+	text, err := json.Marshal(summary)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,11 +63,17 @@ func TestEachClassHasItsOwnTargetsAndLosses(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	got := fmt.Sprint(read.Measured.Good, read.Goodput.Completed)
+	expect.Equal(t, "good calls", read.Measured.Good, 2)
+	expect.Equal(t, "goodput", read.Goodput.Completed, 2)
+
+	var classes []string
 	for _, c := range read.PerClass {
-		got += fmt.Sprintf("; %q %d of %d, %d lost, at most %v", c.Name, c.Measured.Good, c.Measured.Calls, c.Measured.Lost, c.E2E.Max)
+		classes = append(classes, fmt.Sprintf("%q %d of %d, %d lost, at most %v",
+			c.Name, c.Measured.Good, c.Measured.Calls, c.Measured.Lost, c.E2E.Max))
 	}
-	if want := `2 2; "" 0 of 1, 0 lost, at most 50; "batch" 1 of 4, 2 lost, at most 200; "chat" 1 of 2, 1 lost, at most 5`; got != want {
-		t.Errorf("got  %s\nwant %s", got, want)
-	}
+	expect.Equal(t, "classes", classes, []string{
+		`"" 0 of 1, 0 lost, at most 50`,
+		`"batch" 1 of 4, 2 lost, at most 200`,
+		`"chat" 1 of 2, 1 lost, at most 5`,
+	})
 }

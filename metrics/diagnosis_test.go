@@ -16,32 +16,33 @@ func TestRequestsThatWereNotServedAreNamedWithARemedy(t *testing.T) {
 		timed, target bool
 		want          string
 	}{
-		{"rejected", MaxModelLen, 1, false, false, "rejected caution 1 of 200 *raise engine.max_model_len"},
-		{"rejected", MaxModelLen, 1, false, true, "rejected note"},
-		{"rejected", MaxModelLen, 2, false, true, "rejected caution"},
-		{"unfinished", TimeCap, 3, false, true, "not_completed caution 3 of 300 requests failed or did not finish (the time limit)"},
-		{"unfinished", TimeCap, 3, true, true, ""},
-		{"failed", ServerError, 3, true, true, "see the column reason"},
-		{"unfinished", Interrupted, 3, false, true, "interrupted"},
-		{notReleased, Limit, 3, false, true, ""},
-		{notReleased, BeforeSnapshot, 3, false, true, ""},
-		{notReleased, PredecessorFailed, 0, false, true, ""},
-		{"completed", ContextClipped, 1, false, true, "clipped caution 1 of 100 outputs"},
+		{outcome: "rejected", why: MaxModelLen, n: 1, want: "rejected caution 1 of 200 *raise engine.max_model_len"},
+		{outcome: "rejected", why: MaxModelLen, n: 1, target: true, want: "rejected note"},
+		{outcome: "rejected", why: MaxModelLen, n: 2, target: true, want: "rejected caution"},
+		{outcome: "unfinished", why: TimeCap, n: 3, target: true,
+			want: "not_completed caution 3 of 300 requests failed or did not finish (the time limit)"},
+		{outcome: "unfinished", why: TimeCap, n: 3, timed: true, target: true},
+		{outcome: "failed", why: ServerError, n: 3, timed: true, target: true, want: "see the column reason"},
+		{outcome: "unfinished", why: Interrupted, n: 3, target: true, want: "interrupted"},
+		{outcome: notReleased, why: Limit, n: 3, target: true},
+		{outcome: notReleased, why: BeforeSnapshot, n: 3, target: true},
+		{outcome: notReleased, why: PredecessorFailed, n: 0, target: true},
+		{outcome: "completed", why: ContextClipped, n: 1, target: true, want: "clipped caution 1 of 100 outputs"},
 	} {
-		a := Accounting{
+		accounting := Accounting{
 			InTrace:   300,
 			Offered:   200,
 			Completed: 100,
 			Reasons:   map[string]map[Reason]int64{c.outcome: {c.why: c.n}},
 		}
 		if c.outcome == "rejected" {
-			a.Rejected = c.n
+			accounting.Rejected = c.n
 		}
 
-		var found Findings
-		a.addFindings(c.timed, c.target, false, &found)
+		var findings Findings
+		accounting.addFindings(c.timed, c.target, false, &findings)
 
-		expect.Says(t, c, formatFindings(found), c.want)
+		expect.Says(t, c, formatFindings(findings), c.want)
 	}
 }
 
@@ -53,29 +54,29 @@ func TestAnInstanceIsIdleBelowATenthOfABusyOne(t *testing.T) {
 		second   Use
 		want     string
 	}{
-		{[]int64{100, 9, 11}, 20.48, Use{}, "1 of 3 instances were idle"},
-		{[]int64{100, 9}, 20, Use{}, ""},
-		{[]int64{100, 11}, 100, Use{}, ""},
-		{[]int64{100, 9}, 100, Use{FromMs: 256}, ""}, // in its life it got 12 for each 100
-		{[]int64{100, 0}, 100, Use{FromMs: 511}, "1 of 2"},
-		{[]int64{100, 0}, 100, Use{FromMs: 512}, ""},
-		{[]int64{10, 0}, 1000, Use{}, "1 of 2"},
-		{[]int64{9, 0}, 1000, Use{}, ""},
+		{requests: []int64{100, 9, 11}, stayMs: 20.48, second: Use{}, want: "1 of 3 instances were idle"},
+		{requests: []int64{100, 9}, stayMs: 20, second: Use{}, want: ""},
+		{requests: []int64{100, 11}, stayMs: 100, second: Use{}, want: ""},
+		{requests: []int64{100, 9}, stayMs: 100, second: Use{FromMs: 256}, want: ""}, // in its life it got 12 for each 100
+		{requests: []int64{100, 0}, stayMs: 100, second: Use{FromMs: 511}, want: "1 of 2"},
+		{requests: []int64{100, 0}, stayMs: 100, second: Use{FromMs: 512}, want: ""},
+		{requests: []int64{10, 0}, stayMs: 1000, second: Use{}, want: "1 of 2"},
+		{requests: []int64{9, 0}, stayMs: 1000, second: Use{}, want: ""},
 	} {
 		for _, pool := range []Pool{Aggregated, PrefillPool} {
-			s := &Summary{DurationMs: 1024, PerBucket: make([]BucketSummary, 1)}
+			summary := &Summary{DurationMs: 1024, PerBucket: make([]BucketSummary, 1)}
 			if pool == PrefillPool {
-				s.PerBucket[0].Latencies.TTFT.Mean = c.stayMs
+				summary.PerBucket[0].Latencies.TTFT.Mean = c.stayMs
 			} else {
-				s.PerBucket[0].Latencies.E2E.Mean = c.stayMs
+				summary.PerBucket[0].Latencies.E2E.Mean = c.stayMs
 			}
 			for _, n := range c.requests {
-				s.PerInstance = append(s.PerInstance, InstanceSummary{Requests: n})
+				summary.PerInstance = append(summary.PerInstance, InstanceSummary{Requests: n})
 			}
 
-			s.warnOfIdleInstances(s.PerInstance, []Use{{Pool: pool}, c.second, {}})
+			summary.warnOfIdleInstances(summary.PerInstance, []Use{{Pool: pool}, c.second, {}})
 
-			expect.Says(t, c, formatFindings(s.Findings), c.want)
+			expect.Says(t, c, formatFindings(summary.Findings), c.want)
 		}
 	}
 }
@@ -86,24 +87,24 @@ func TestABucketIsIdleBelowATenthOfABusyOne(t *testing.T) {
 		offered     int64
 		want        string
 	}{
-		{0.5, 0.04, 10, "Bucket b*for 4 % *for 50 %"},
-		{0.5, 0.05, 10, ""},
-		{0.49, 0, 10, ""},
-		{0.5, 0, 9, ""},
+		{busy: 0.5, other: 0.04, offered: 10, want: "Bucket b*for 4 % *for 50 %"},
+		{busy: 0.5, other: 0.05, offered: 10, want: ""},
+		{busy: 0.49, other: 0, offered: 10, want: ""},
+		{busy: 0.5, other: 0, offered: 9, want: ""},
 	} {
-		s := &Summary{
+		summary := &Summary{
 			PerBucket: []BucketSummary{
 				{Name: "a", Utilisation: c.busy},
 				{Name: "b", Utilisation: c.other},
 			},
 			PerInstance: make([]InstanceSummary, 2),
 		}
-		s.Accounting.Offered = c.offered
+		summary.Accounting.Offered = c.offered
 
-		s.warnOfIdleBuckets()
+		summary.warnOfIdleBuckets()
 
-		expect.Says(t, c, formatFindings(s.Findings), c.want)
-		expect.Same(t, "place", s.locationPhrase("b", "decode"), " in the decode pool in bucket b")
+		expect.Says(t, c, formatFindings(summary.Findings), c.want)
+		expect.Same(t, "place", summary.locationPhrase("b", "decode"), " in the decode pool in bucket b")
 	}
 }
 
@@ -124,55 +125,62 @@ func TestAWaitIsLongAboveTwoSecondsOrTenForAClient(t *testing.T) {
 }
 
 // toldOf returns the findings of a bucket with some periods among so many requests.
-func toldOf(o *overloadDetector, requests int64) string {
-	s := &Summary{PerBucket: []BucketSummary{{Requests: requests, WorstPeriod: o.worstPeriod(requests)}}}
+func toldOf(detector *overloadDetector, requests int64) string {
+	s := &Summary{PerBucket: []BucketSummary{{Requests: requests, WorstPeriod: detector.worstPeriod(requests)}}}
 	return formatFindings(s.bucketOverloadFindings())
 }
 
 func TestOverloadIsAStretchInWhichMostRequestsOrTokensWaitLong(t *testing.T) {
 	// A stretch has its requests 1 ms apart, the delayed ones first.
 	type stretch struct {
-		atMs             float64
-		delayed, prompt  int
-		tokensOfTheLater int32
+		atMs            float64
+		delayed, timely int
+		timelyTokens    int32 // a delayed request has 10
 	}
 	for _, c := range []struct {
 		stretches []stretch
 		requests  int64
 		want      string
 	}{
-		{[]stretch{{5000, 20, 19, 10}}, 100, "from 5 to 5.04 s, when 39 requests arrived and waited up to 3.00 s"},
-		{[]stretch{{5000, 20, 20, 10}}, 100, ""},
-		{[]stretch{{5000, 20, 20, 9}}, 100, "when 40 requests"},
-		{[]stretch{{5000, 19, 0, 10}}, 100, ""},
-		{[]stretch{{5000, 20, 0, 10}}, 2000, "exceeded the capacity"},
-		{[]stretch{{5000, 20, 0, 10}}, 2001, ""},
-		{[]stretch{{5000, 10, 0, 10}, {15_000, 10, 0, 10}}, 100, "from 5 to 15 s, when 20 "},
-		{[]stretch{{5000, 20, 0, 10}, {15_000, 0, 99, 10}, {25_000, 30, 0, 10}, {35_000, 0, 1, 10}, {45_000, 30, 0, 10}}, 8000, "at 25 s, the worst of 3 such periods, when 30 "},
-		{[]stretch{{3_600_000, 20, 0, 10}}, 100, "at 1:00"},
+		{[]stretch{{atMs: 5000, delayed: 20, timely: 19, timelyTokens: 10}}, 100,
+			"from 5 to 5.04 s, when 39 requests arrived and waited up to 3.00 s"},
+		{[]stretch{{atMs: 5000, delayed: 20, timely: 20, timelyTokens: 10}}, 100, ""},
+		{[]stretch{{atMs: 5000, delayed: 20, timely: 20, timelyTokens: 9}}, 100, "when 40 requests"},
+		{[]stretch{{atMs: 5000, delayed: 19}}, 100, ""},
+		{[]stretch{{atMs: 5000, delayed: 20}}, 2000, "exceeded the capacity"},
+		{[]stretch{{atMs: 5000, delayed: 20}}, 2001, ""},
+		{[]stretch{{atMs: 5000, delayed: 10}, {atMs: 15_000, delayed: 10}}, 100, "from 5 to 15 s, when 20 "},
+		{[]stretch{
+			{atMs: 5000, delayed: 20},
+			{atMs: 15_000, timely: 99, timelyTokens: 10},
+			{atMs: 25_000, delayed: 30},
+			{atMs: 35_000, timely: 1, timelyTokens: 10},
+			{atMs: 45_000, delayed: 30},
+		}, 8000, "at 25 s, the worst of 3 such periods, when 30 "},
+		{[]stretch{{atMs: 3_600_000, delayed: 20}}, 100, "at 1:00"},
 	} {
-		var o overloadDetector
+		var detector overloadDetector
 		for _, s := range c.stretches {
-			for i := range s.delayed + s.prompt {
-				r := Row{ArrivalMs: s.atMs + float64(i), InputTokens: s.tokensOfTheLater}
+			for i := range s.delayed + s.timely {
+				r := Row{ArrivalMs: s.atMs + float64(i), InputTokens: s.timelyTokens}
 				r.AdmitMs = r.ArrivalMs
 				if i < s.delayed {
 					r.AdmitMs += 3000
 					r.InputTokens = 10
 				}
-				o.add(&r)
+				detector.add(&r)
 			}
 		}
 
-		expect.Says(t, c, toldOf(&o, c.requests), c.want)
+		expect.Says(t, c, toldOf(&detector, c.requests), c.want)
 	}
 
 	for requests, want := range map[int64]string{100: "90 requests arrived at once", 101: "exceeded the capacity"} {
-		var o overloadDetector
+		var detector overloadDetector
 		for range 90 {
-			o.add(&Row{AdmitMs: 3000})
+			detector.add(&Row{AdmitMs: 3000})
 		}
-		expect.Says(t, requests, toldOf(&o, requests), want)
+		expect.Says(t, requests, toldOf(&detector, requests), want)
 	}
 }
 
@@ -199,20 +207,23 @@ func TestTheCommonStartHoldsTheCallsBeforeItsLastFirstToken(t *testing.T) {
 	}
 
 	start := describe(13, 10, false).Load.Start
-	expect.Same(t, "until, calls, missed, later", fmt.Sprint(start.UntilS, start.Calls, start.Missed, *start.Attainment), "1.5 3 2 0.9")
+	expect.Equal(t, "until", start.UntilS, 1.5)
+	expect.Equal(t, "calls", start.Calls, 3)
+	expect.Equal(t, "missed", start.Missed, 2)
+	expect.Equal(t, "9 of the 10 later calls are good", *start.Attainment, 0.9)
 
 	for _, c := range []struct {
 		calls, good int64
 		want        string
 	}{
-		{13, 10, "2 of the 3 requests*attainment of 90 %*seconds=2 "},
-		{13, 9, "attainment of 80 %"}, // half of the misses
-		{13, 8, ""},
-		{33, 28, "attainment of 90 %"},
-		{20, 18, ""},
-		{5, 2, "attainment of 50 %"},
-		{5, 1, ""}, // half of the misses, but the later requests do no better
-		{3, 1, "no request came later"},
+		{calls: 13, good: 10, want: "2 of the 3 requests*attainment of 90 %*seconds=2 "},
+		{calls: 13, good: 9, want: "attainment of 80 %"}, // half of the misses
+		{calls: 13, good: 8, want: ""},
+		{calls: 33, good: 28, want: "attainment of 90 %"},
+		{calls: 20, good: 18, want: ""},
+		{calls: 5, good: 2, want: "attainment of 50 %"},
+		{calls: 5, good: 1, want: ""}, // half of the misses, but the later requests do no better
+		{calls: 3, good: 1, want: "no request came later"},
 	} {
 		expect.Says(t, c, formatFindings(describe(c.calls, c.good, false).Findings), c.want)
 	}
@@ -226,28 +237,30 @@ func TestAPoolIsLopsidedIfAnInstanceIsBothUnderusedAndQuick(t *testing.T) {
 		ttftMs, fromMs float64
 		want           bool
 	}{
-		{49, 99, 0, true},
-		{50, 99, 0, false},
-		{49, 100, 0, false},
-		{49, 99, 256, false},
-		{1, 99, 512, false},
-		{0, 0, 0, false},
+		{requests: 49, ttftMs: 99, fromMs: 0, want: true},
+		{requests: 50, ttftMs: 99, fromMs: 0, want: false},
+		{requests: 49, ttftMs: 100, fromMs: 0, want: false},
+		{requests: 49, ttftMs: 99, fromMs: 256, want: false},
+		{requests: 1, ttftMs: 99, fromMs: 512, want: false},
+		{requests: 0, ttftMs: 0, fromMs: 0, want: false},
 	} {
 		s := &Summary{DurationMs: 1024}
 		pool := []InstanceSummary{{Requests: c.requests, MeanTTFTMs: c.ttftMs}, {Requests: 100, MeanTTFTMs: 1000}}
-		expect.Same(t, c, s.isImbalanced(pool, []Use{{FromMs: c.fromMs}, {}}), c.want)
+		uses := []Use{{FromMs: c.fromMs}, {}}
+
+		expect.Same(t, c, s.isImbalanced(pool, uses), c.want)
 	}
 }
 
 func TestFindingsOfARealServer(t *testing.T) {
-	a := Accounting{InTrace: 9, Offered: 9, Rejected: 1, Reasons: map[string]map[Reason]int64{
+	accounting := Accounting{InTrace: 9, Offered: 9, Rejected: 1, Reasons: map[string]map[Reason]int64{
 		Rejected.String(): {MaxModelLen: 1},
 		Failed.String():   {ServerRefused: 1, TimedOut: 2},
 	}}
 
-	var found Findings
-	a.addFindings(false, false, true, &found)
+	var findings Findings
+	accounting.addFindings(false, false, true, &findings)
 
-	expect.Says(t, "rejected", found[0].Text, "raise the server's --max-model-len")
-	expect.Says(t, "failed", found[1].Text, "(2 for a timeout, 1 for a refusal by the server)")
+	expect.Says(t, "rejected", findings[0].Text, "raise the server's --max-model-len")
+	expect.Says(t, "failed", findings[1].Text, "(2 for a timeout, 1 for a refusal by the server)")
 }

@@ -5,19 +5,32 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestTimeOfHungRequestsCounts(t *testing.T) {
 	done := requestSpec{tokens: []float64{50, 100}, input: 20}
-	s := mustTally(t, Setup{}, Run{}, done, done, done,
-		requestSpec{end: 2000, status: Failed, reason: TimedOut}, requestSpec{arrival: 9000, end: 9000, status: Rejected, reason: EmptyPrompt})
-	e, inf := s.Elapsed, math.Inf(1)
-	if s.DurationMs != 100 || s.RequestRate != 30 || e.Ms != 2000 || e.RequestRate != 1.5 || e.OutputRate != 3 || e.TTFT != (Percentiles{50, inf, inf, inf, inf}) {
-		t.Errorf("duration %v ms, %+v", s.DurationMs, e)
-	}
+	hung := requestSpec{end: 2000, status: Failed, reason: TimedOut}
+	rejected := requestSpec{arrival: 9000, end: 9000, status: Rejected, reason: EmptyPrompt}
+
+	summary := mustTally(t, Setup{}, Run{}, done, done, done, hung, rejected)
+
+	expect.Equal(t, "duration", summary.DurationMs, 100)
+	expect.Equal(t, "request rate", summary.RequestRate, 30)
+
+	// Three requests with two tokens each complete in the 2 s until the timeout.
+	elapsed := summary.Elapsed
+	inf := math.Inf(1)
+	expect.Equal(t, "elapsed time", elapsed.Ms, 2000)
+	expect.Equal(t, "elapsed request rate", elapsed.RequestRate, 1.5)
+	expect.Equal(t, "elapsed output rate", elapsed.OutputRate, 3)
+	expect.Equal(t, "TTFT", elapsed.TTFT, Percentiles{50, inf, inf, inf, inf})
+
+	rows := fmt.Sprint(summaryView{Summary: summary}.resultRows())
 	for _, want := range []string{"1.500 requests/s", "over 2.000 s", "E2E p50 100.0, p90 ∞"} {
-		if got := fmt.Sprint((summaryView{Summary: s}).resultRows()); !strings.Contains(got, want) {
-			t.Errorf("want %q in\n%s", want, got)
+		if !strings.Contains(rows, want) {
+			t.Errorf("want %q in\n%s", want, rows)
 		}
 	}
 }

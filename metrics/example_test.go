@@ -15,8 +15,10 @@ func ExampleTally() {
 		gaps   metrics.Gaps
 	)
 	for i, arrival := range []float64{0, 5} {
-		r := ledger.Row(ledger.Open(metrics.Label{Request: fmt.Sprint("r", i)}, arrival, 100, 3))
-		r.Bucket, r.Instance, r.SubmitMs = 0, 0, arrival
+		label := metrics.Label{Request: fmt.Sprint("r", i)}
+		r := ledger.Row(ledger.Open(label, arrival, 100, 3))
+		r.Bucket, r.Instance = 0, 0
+		r.SubmitMs = arrival
 		r.Admit(float64(10*i), 0)
 	}
 

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -24,7 +25,8 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 			g.addPasses(100, ends, []int32{1, 1, 1, 1, 1})
 		},
 		"with weights": func(g *Gaps) {
-			g.addPasses(0, []float64{10, 10, 17, 57}, []int32{2, 1, 0, 2})
+			continued := []int32{2, 1, 0, 2}
+			g.addPasses(0, []float64{10, 10, 17, 57}, continued)
 		},
 		"in every other pass": func(g *Gaps) {
 			log := passesEvery10Ms(1, 0)
@@ -37,35 +39,44 @@ func TestGapsAndRatesAreTheSameHoweverTheyAreAdded(t *testing.T) {
 		var g Gaps
 		add(&g)
 
-		const gaps, rates = "5 20 16.7332", "4 62.5 37.5" // √(1400/5)
-		expect.Same(t, name, formatMoments(g.Totals().Moments())+", "+formatMoments(g.Totals().Rates()), gaps+", "+rates)
+		// The standard deviation of the gaps is √(1400/5).
+		const gaps, rates = "5 20 16.7332", "4 62.5 37.5"
+		expect.Equal(t, name+", gaps", formatMoments(g.Totals().Moments()), gaps)
+		expect.Equal(t, name+", rates", formatMoments(g.Totals().Rates()), rates)
 
-		c := column.New(column.NewSpill(t.TempDir()))
-		expect.NoError(t, g.moveTo(c, nil))
-		m, err := columnGapMoments([]*column.Column{c})
+		collected := column.New(column.NewSpill(t.TempDir()))
+		expect.NoError(t, g.moveTo(collected, nil))
+		moments, err := columnGapMoments([]*column.Column{collected})
 		expect.NoError(t, err)
-		expect.Same(t, name+", collected", formatMoments(m.gap)+", "+formatMoments(m.rate), gaps+", "+rates)
+		expect.Equal(t, name+", collected gaps", formatMoments(moments.gap), gaps)
+		expect.Equal(t, name+", collected rates", formatMoments(moments.rate), rates)
 
-		_, rate, _ := gapDistributions(m, []*column.Column{c})
-		expect.Same(t, name+", extreme rates", fmt.Sprint(rate.Min, rate.Max), "25 100")
+		_, rate, _ := gapDistributions(moments, []*column.Column{collected})
+		expect.Equal(t, name+", the lowest rate", rate.Min, 25)
+		expect.Equal(t, name+", the highest rate", rate.Max, 100)
 	}
 }
 
 func TestGapsOfZeroHaveNoRate(t *testing.T) {
 	var g Gaps
 	g.addZeros(3, 5)
-	c := column.New(column.NewSpill(t.TempDir()))
-	expect.NoError(t, g.moveTo(c, nil))
+	collected := column.New(column.NewSpill(t.TempDir()))
+	expect.NoError(t, g.moveTo(collected, nil))
 
-	itl, rate, err := gapDistributions(g.nonAdjacent, []*column.Column{c})
-	expect.Same(t, "gaps and rates", fmt.Sprint(itl.N, itl.Max, rate.N, rate.Max, err), "3 0 0 NaN <nil>")
+	itl, rate, err := gapDistributions(g.nonAdjacent, []*column.Column{collected})
+
+	expect.NoError(t, err)
+	expect.Equal(t, "gaps", itl.N, 3)
+	expect.Equal(t, "the longest gap", itl.Max, 0)
+	expect.Equal(t, "rates", rate.N, 0)
+	expect.Same(t, "the highest rate", rate.Max, "NaN")
 }
 
 func TestOnlyLargerStorageThatIsEmptyIsInherited(t *testing.T) {
 	for _, c := range []struct{ length, capacity, want int }{
-		{0, 64, 64},
-		{1, 64, 8},
-		{0, 4, 8},
+		{length: 0, capacity: 64, want: 64},
+		{length: 1, capacity: 64, want: 8},
+		{length: 0, capacity: 4, want: 8},
 	} {
 		g := &Gaps{
 			gapsMs: append(make([]float64, 0, 8), 7),
@@ -75,7 +86,9 @@ func TestOnlyLargerStorageThatIsEmptyIsInherited(t *testing.T) {
 		g.Inherit(&Gaps{gapsMs: make([]float64, c.length, c.capacity)})
 		g.Inherit(nil)
 
-		expect.Same(t, c, fmt.Sprint(cap(g.gapsMs), g.gapsMs, g.endsMs), fmt.Sprint(c.want, " [7] [9]"))
+		expect.Equal(t, c, cap(g.gapsMs), c.want)
+		expect.Equal(t, c, g.gapsMs, []float64{7})
+		expect.Equal(t, c, g.endsMs, []float64{9})
 	}
 }
 
@@ -85,7 +98,8 @@ func TestAFoldedLogKeepsItsLastEndAndCountsInItsOwnChunks(t *testing.T) {
 
 	var g Gaps
 	log.Fold(&g, false)
-	expect.Same(t, "up to the pin", fmt.Sprint(g.Moments().N, log.End(logChunkLen-1)), fmt.Sprint(logChunkLen, 10*logChunkLen))
+	expect.Equal(t, "up to the pin", g.Moments().N, logChunkLen)
+	expect.Equal(t, "the last folded end", log.End(logChunkLen-1), 10*logChunkLen)
 
 	log.Unpin(logChunkLen + 5)
 	log.Fold(&g, false)
@@ -96,7 +110,9 @@ func TestAFoldedLogKeepsItsLastEndAndCountsInItsOwnChunks(t *testing.T) {
 	log.Discard(late + 1)
 	log.addContinued(late)
 	log.Delay(late, 5)
-	expect.Same(t, "delayed", []float64{log.End(late - 1), log.End(late), log.End(log.Len() - 1)}, []float64{10 * late, 10*late + 15, 40*logChunkLen + 5})
+	expect.Equal(t, "the pass before the delay", log.End(late-1), 10*late)
+	expect.Equal(t, "the delayed pass", log.End(late), 10*late+15)
+	expect.Equal(t, "the last pass", log.End(log.Len()-1), 40*logChunkLen+5)
 
 	log.Fold(&g, true)
 	expect.Same(t, "one token less", g.Moments().N, 4*logChunkLen-1)
@@ -105,8 +121,11 @@ func TestAFoldedLogKeepsItsLastEndAndCountsInItsOwnChunks(t *testing.T) {
 func TestTheRunsOfAnOpenRowListEachTokenOfItsBursts(t *testing.T) {
 	log := passesEvery10Ms(9, 0)
 	var r Row
-	for _, b := range [][2]int32{{0, 1}, {1, 3}, {2, 1}, {3, 1}, {5, 2}, {7, 1}} {
-		r.Burst(int(b[0]), b[1], 0, 0, log, true)
+	for _, burst := range []struct{ pass, tokens int32 }{
+		{0, 1}, {1, 3}, {2, 1},
+		{3, 1}, {5, 2}, {7, 1},
+	} {
+		r.Burst(int(burst.pass), burst.tokens, 0, 0, log, true)
 	}
 
 	var runs []string
@@ -119,11 +138,17 @@ func TestTheRunsOfAnOpenRowListEachTokenOfItsBursts(t *testing.T) {
 func TestOnlyAFirstBurstOfSeveralTokensHoldsTheSecondToken(t *testing.T) {
 	for name, c := range map[string]struct {
 		before func(*Row)
-		want   string // the second token's time, and the gaps
+		gaps   int64
 	}{
-		"the first":     {func(*Row) {}, "20 1"},
-		"after a token": {func(r *Row) { r.Tokens(0, 1) }, "20 2"},
-		"after a crash": {func(r *Row) { r.OutputTokens, r.FirstMs, r.LastMs = 1, 5, 5 }, "20 2"},
+		"the first":     {before: func(*Row) {}, gaps: 1},
+		"after a token": {before: func(r *Row) { r.Tokens(0, 1) }, gaps: 2},
+		"after a crash": {
+			before: func(r *Row) {
+				r.OutputTokens = 1
+				r.FirstMs, r.LastMs = 5, 5
+			},
+			gaps: 2,
+		},
 	} {
 		for status, counts := range map[Status]bool{Completed: true, Cancelled: false} {
 			log := passesEvery10Ms(2, 0)
@@ -136,7 +161,8 @@ func TestOnlyAFirstBurstOfSeveralTokensHoldsTheSecondToken(t *testing.T) {
 			log.Fold(&gaps, true)
 
 			if counts {
-				expect.Same(t, name, fmt.Sprint(r.SecondMs, gaps.Moments().N), c.want)
+				expect.Equal(t, name+": the second token", r.SecondMs, 20)
+				expect.Equal(t, name+": gaps", gaps.Moments().N, c.gaps)
 			} else {
 				expect.Same(t, "a cancelled request has no gaps", gaps.Moments().N, 0)
 			}
@@ -152,7 +178,10 @@ func TestACancelledRequestKeepsOnlyTheRoundsThatHadEnded(t *testing.T) {
 
 	r.End(Cancelled, "", 69, log, new(Gaps), false)
 
-	expect.Same(t, "tokens at 10, 30 and 50", fmt.Sprint(r.OutputTokens, r.SecondMs, r.LastMs, r.Bursts.Verifications), "3 30 50 0")
+	expect.Equal(t, "tokens at 10, 30 and 50", r.OutputTokens, 3)
+	expect.Equal(t, "the second token", r.SecondMs, 30)
+	expect.Equal(t, "the last token", r.LastMs, 50)
+	expect.Equal(t, "verifications", r.Bursts.Verifications, 0)
 }
 
 func TestTheGapsOfLostTokensCountOnlyIfTheRequestResumes(t *testing.T) {
@@ -166,15 +195,22 @@ func TestTheGapsOfLostTokensCountOnlyIfTheRequestResumes(t *testing.T) {
 		r.Lose(0, 30, resumes, log, &gaps, false)
 		log.Fold(&gaps, true)
 
-		expect.Same(t, resumes, fmt.Sprint(r.OutputTokens, gaps.Moments().N), fmt.Sprint(3, want))
+		expect.Equal(t, "tokens until 30 ms", r.OutputTokens, 3)
+		expect.Equal(t, resumes, gaps.Moments().N, want)
 	}
 }
 
 func TestACrashBeforeTheAdmissionOrTheFirstTokenLeavesNothingOfThem(t *testing.T) {
 	for _, c := range []struct {
 		admissions, tokens int32
-		want               string // blocks on the GPU, the submission, and whether the first hand-off is kept
-	}{{0, 0, "-1 NaN false"}, {1, 0, "3 5 false"}, {1, 1, "3 5 true"}} {
+		gpuBlocks          int
+		submitMs           float64
+		keepsHandoff       bool
+	}{
+		{admissions: 0, tokens: 0, gpuBlocks: -1, submitMs: math.NaN()},
+		{admissions: 1, tokens: 0, gpuBlocks: 3, submitMs: 5},
+		{admissions: 1, tokens: 1, gpuBlocks: 3, submitMs: 5, keepsHandoff: true},
+	} {
 		first := NewHandoff()
 		r := Row{
 			Admissions:   c.admissions,
@@ -191,7 +227,9 @@ func TestACrashBeforeTheAdmissionOrTheFirstTokenLeavesNothingOfThem(t *testing.T
 		}
 		r.restoreHandoff()
 
-		expect.Same(t, c, fmt.Sprint(r.Tiers.L0, r.SubmitMs, r.Handoff == first), c.want)
+		expect.Same(t, c, r.Tiers.L0, c.gpuBlocks)
+		expect.Same(t, c, r.SubmitMs, c.submitMs)
+		expect.Equal(t, c, r.Handoff == first, c.keepsHandoff)
 	}
 }
 
@@ -224,7 +262,8 @@ func TestTPOTNeedsTwoTokensWithTheirOwnTimes(t *testing.T) {
 
 	var r Row
 	r.reset(Label{}, 0, 8, 3)
-	r.OutputTokens, r.FirstMs, r.LastMs = 3, 5, 5
+	r.OutputTokens = 3
+	r.FirstMs, r.LastMs = 5, 5
 	expect.Same(t, "one chunk", r.TPOTMs(), "NaN")
 
 	r.LastMs = 9

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // instanceHistory is one instance's history: when its passes end and which requests get a token in which of them.
@@ -29,43 +31,46 @@ type worldRequest struct {
 // are cancelled, possibly with tokens in flight.
 func newWorld(seed uint64, passes, requests int) *instanceHistory {
 	random := rand.New(rand.NewPCG(seed, 0))
-	w := &instanceHistory{}
+	history := &instanceHistory{}
 
 	now := 0.0
 	for range passes {
 		if random.IntN(20) > 0 { // else a pass without duration
 			now += 1 + 10*random.Float64()
 		}
-		w.ends = append(w.ends, now)
+		history.ends = append(history.ends, now)
 	}
 
 	for range requests {
-		var q worldRequest
-		for p, n := random.IntN(passes), 1+random.IntN(200); p < passes && n > 0; n-- {
-			q.passes = append(q.passes, p)
+		var request worldRequest
+		p := random.IntN(passes)
+		for n := 1 + random.IntN(200); p < passes && n > 0; n-- {
+			request.passes = append(request.passes, p)
 			p++
 			if random.IntN(50) == 0 {
 				p += random.IntN(300)
 			}
 		}
 
-		q.status, q.after = Completed, q.passes[len(q.passes)-1]
-		q.endMs = w.ends[q.after]
+		request.status = Completed
+		request.after = request.passes[len(request.passes)-1]
+		request.endMs = history.ends[request.after]
 		if random.IntN(4) == 0 {
-			q.status = Cancelled
-			q.endMs = w.ends[q.passes[0]] + (q.endMs-w.ends[q.passes[0]])*random.Float64()
+			request.status = Cancelled
+			firstMs := history.ends[request.passes[0]]
+			request.endMs = firstMs + (request.endMs-firstMs)*random.Float64()
 		}
-		w.requests = append(w.requests, q)
+		history.requests = append(history.requests, request)
 	}
-	return w
+	return history
 }
 
 // continuedPerPass counts, for each pass, the requests that also got a token in the previous pass.
-func (w *instanceHistory) continuedPerPass() []int32 {
-	n := make([]int32, len(w.ends))
-	for _, q := range w.requests {
-		for i, p := range q.passes {
-			if i > 0 && q.passes[i-1] == p-1 {
+func (h *instanceHistory) continuedPerPass() []int32 {
+	n := make([]int32, len(h.ends))
+	for _, request := range h.requests {
+		for i, p := range request.passes {
+			if i > 0 && request.passes[i-1] == p-1 {
 				n[p]++
 			}
 		}
@@ -75,62 +80,66 @@ func (w *instanceHistory) continuedPerPass() []int32 {
 
 // playPasses plays the world through a pass log. After each pass, often decides whether to fold the log
 // and collect the ended rows.
-func (w *instanceHistory) playPasses(t interface{ Fatal(...any) }, often func() bool) (*Summary, []Row) {
-	l, g, log := Ledger{KeepTokens: true}, new(Gaps), new(PassLog)
+func (h *instanceHistory) playPasses(t interface{ Fatal(...any) }, often func() bool) (*Summary, []Row) {
+	ledger := Ledger{KeepTokens: true}
+	gaps := new(Gaps)
+	log := new(PassLog)
 	tally := NewTally(Setup{Buckets: []string{"default"}})
 	defer tally.Close()
 
 	var rows []Row
 	handOut := func() {
-		l.HandOut(func(_ int32, r *Row) {
+		ledger.HandOut(func(_ int32, r *Row) {
 			tally.Add(r)
 			rows = append(rows, *r)
 		})
-		tally.Take(0, g)
+		tally.Take(0, gaps)
 	}
 
-	for range w.requests {
-		l.Row(l.Open(Label{}, 0, 100, 100)).Bucket = 0
+	for range h.requests {
+		ledger.Row(ledger.Open(Label{}, 0, 100, 100)).Bucket = 0
 	}
 
-	for p, n := range w.continuedPerPass() {
-		log.Append(w.ends[p], n)
-		for i, q := range w.requests {
-			w.recordPass(l.Row, int32(i), q, p, log, g)
+	for p, n := range h.continuedPerPass() {
+		log.Append(h.ends[p], n)
+		for i, request := range h.requests {
+			h.recordPass(ledger.Row, int32(i), request, p, log, gaps)
 		}
 		if often() {
-			log.Fold(g, false)
+			log.Fold(gaps, false)
 			handOut()
 		}
 	}
-	log.Fold(g, true)
+	log.Fold(gaps, true)
 	handOut()
 
 	s, err := tally.Summary(Run{
-		InTrace: int64(len(w.requests)),
-		Uses:    []Use{{Gaps: g}},
+		InTrace: int64(len(h.requests)),
+		Uses:    []Use{{Gaps: gaps}},
 	})
 	mustSucceed(t, err)
 	return s, rows
 }
 
 // recordPass applies the events of pass p to a request's row.
-func (w *instanceHistory) recordPass(row func(int32) *Row, i int32, q worldRequest, p int, log *PassLog, g *Gaps) {
-	if p == q.passes[0] {
+func (h *instanceHistory) recordPass(row func(int32) *Row, i int32, request worldRequest, p int, log *PassLog, gaps *Gaps) {
+	if p == request.passes[0] {
 		row(i).Instance = 0
 		row(i).First(p, log)
 	}
 
-	if at, ok := slices.BinarySearch(q.passes, p); ok && (at == len(q.passes)-1 || q.passes[at+1] != p+1) {
+	// The tokens of consecutive passes are recorded together, in the last of these passes.
+	at, hasToken := slices.BinarySearch(request.passes, p)
+	if hasToken && (at == len(request.passes)-1 || request.passes[at+1] != p+1) {
 		from := at
-		for from > 0 && q.passes[from-1] == q.passes[from]-1 {
+		for from > 0 && request.passes[from-1] == request.passes[from]-1 {
 			from--
 		}
-		row(i).Tokens(q.passes[from], int32(at-from+1))
+		row(i).Tokens(request.passes[from], int32(at-from+1))
 	}
 
-	if p == q.after {
-		row(i).End(q.status, reasonOf(q.status), q.endMs, log, g, true)
+	if p == request.after {
+		row(i).End(request.status, reasonOf(request.status), request.endMs, log, gaps, true)
 	}
 }
 
@@ -142,30 +151,31 @@ func reasonOf(s Status) Reason {
 }
 
 // runAt plays the world with explicit token times.
-func (w *instanceHistory) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) {
-	l, g := Ledger{KeepTokens: true}, new(Gaps)
+func (h *instanceHistory) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) {
+	ledger := Ledger{KeepTokens: true}
+	gaps := new(Gaps)
 	tally := NewTally(Setup{Buckets: []string{"default"}})
 	defer tally.Close()
 
-	for _, q := range w.requests {
-		r := l.Row(l.Open(Label{}, 0, 100, 100))
+	for _, request := range h.requests {
+		r := ledger.Row(ledger.Open(Label{}, 0, 100, 100))
 		r.Bucket, r.Instance = 0, 0
 		var times []float64
-		for _, p := range q.passes {
-			times = append(times, w.ends[p])
+		for _, p := range request.passes {
+			times = append(times, h.ends[p])
 		}
-		r.EndAt(q.status, reasonOf(q.status), q.endMs, times, g, true)
+		r.EndAt(request.status, reasonOf(request.status), request.endMs, times, gaps, true)
 	}
 
 	var rows []Row
-	l.HandOut(func(_ int32, r *Row) {
+	ledger.HandOut(func(_ int32, r *Row) {
 		tally.Add(r)
 		rows = append(rows, *r)
 	})
 
 	s, err := tally.Summary(Run{
-		InTrace: int64(len(w.requests)),
-		Uses:    []Use{{Gaps: g}},
+		InTrace: int64(len(h.requests)),
+		Uses:    []Use{{Gaps: gaps}},
 	})
 	mustSucceed(t, err)
 	return s, rows
@@ -174,12 +184,12 @@ func (w *instanceHistory) runAt(t interface{ Fatal(...any) }) (*Summary, []Row) 
 func TestResultsDoNotDependOnWhenRowsAndGapsAreTaken(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		seed := rapid.Uint64().Draw(rt, "seed")
-		w := newWorld(seed, 5000, 30)
+		history := newWorld(seed, 5000, 30)
 		random := rand.New(rand.NewPCG(seed, 1))
-		one := 1 + rapid.IntRange(0, 300).Draw(rt, "every")
+		interval := 1 + rapid.IntRange(0, 300).Draw(rt, "every")
 
-		never, _ := w.playPasses(rt, func() bool { return false })
-		sometimes, _ := w.playPasses(rt, func() bool { return random.IntN(one) == 0 })
+		never, _ := history.playPasses(rt, func() bool { return false })
+		sometimes, _ := history.playPasses(rt, func() bool { return random.IntN(interval) == 0 })
 
 		if a, b := firstDifference(asJSON(rt, never), asJSON(rt, sometimes)); a != b {
 			rt.Fatalf("at the end %s, in portions %s", a, b)
@@ -189,15 +199,18 @@ func TestResultsDoNotDependOnWhenRowsAndGapsAreTaken(t *testing.T) {
 
 func TestPassLogMatchesExplicitTokenTimes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		w := newWorld(rapid.Uint64().Draw(rt, "seed"), 3500, 20)
+		history := newWorld(rapid.Uint64().Draw(rt, "seed"), 3500, 20)
 
-		got, gotRows := w.playPasses(rt, func() bool { return true })
-		want, wantRows := w.runAt(rt)
+		got, gotRows := history.playPasses(rt, func() bool { return true })
+		want, wantRows := history.runAt(rt)
 
 		for i := range wantRows {
 			a, b := &gotRows[i], &wantRows[i]
-			if a.OutputTokens != b.OutputTokens || !equalOrBothNaN(a.FirstMs, b.FirstMs) || !equalOrBothNaN(a.SecondMs, b.SecondMs) ||
-				!equalOrBothNaN(a.LastMs, b.LastMs) || !slices.Equal(a.TokenMs, b.TokenMs) {
+			sameTimes := equalOrBothNaN(a.FirstMs, b.FirstMs) &&
+				equalOrBothNaN(a.SecondMs, b.SecondMs) &&
+				equalOrBothNaN(a.LastMs, b.LastMs) &&
+				slices.Equal(a.TokenMs, b.TokenMs)
+			if a.OutputTokens != b.OutputTokens || !sameTimes {
 				rt.Fatalf("request %d:\n%+v\nwant\n%+v", i, *a, *b)
 			}
 		}
@@ -223,8 +236,8 @@ func TestPassLogMatchesExplicitTokenTimes(t *testing.T) {
 
 // The rate distribution derived from the gaps equals one computed sample by sample.
 func TestRatesAreReciprocalsOfGaps(t *testing.T) {
-	w := newWorld(7, 3500, 40)
-	s, rows := w.playPasses(t, func() bool { return true })
+	history := newWorld(7, 3500, 40)
+	s, rows := history.playPasses(t, func() bool { return true })
 
 	var rates []float64
 	for _, r := range rows {
@@ -236,20 +249,24 @@ func TestRatesAreReciprocalsOfGaps(t *testing.T) {
 	}
 	slices.Sort(rates)
 
-	d := s.Latencies.Rate
+	got := s.Latencies.Rate
 	at := func(p float64) float64 {
 		return rates[int(math.Round(float64(len(rates)-1)*p/100))]
 	}
-	if d.N != int64(len(rates)) || d.N == s.Latencies.ITL.N ||
-		d.Min != rates[0] || d.Max != rates[len(rates)-1] || d.Median != at(50) || d.P75 != at(75) || d.P99 != at(99) {
-		t.Errorf("%+v of %d rates from %v to %v", d, len(rates), rates[0], rates[len(rates)-1])
-	}
+	expect.Equal(t, "samples", got.N, int64(len(rates)))
+	expect.Equal(t, "some gaps have no rate", got.N != s.Latencies.ITL.N, true)
+	expect.Equal(t, "min", got.Min, rates[0])
+	expect.Equal(t, "max", got.Max, rates[len(rates)-1])
+	expect.Equal(t, "median", got.Median, at(50))
+	expect.Equal(t, "p75", got.P75, at(75))
+	expect.Equal(t, "p99", got.P99, at(99))
 }
 
 func equalOrBothNaN(a, b float64) bool { return a == b || (math.IsNaN(a) && math.IsNaN(b)) }
 
 func nearlyEqual(a, b float64) bool {
-	return equalOrBothNaN(a, b) || math.Abs(a-b) <= 1e-11*max(math.Abs(a), math.Abs(b))
+	magnitude := max(math.Abs(a), math.Abs(b))
+	return equalOrBothNaN(a, b) || math.Abs(a-b) <= 1e-11*magnitude
 }
 
 func asJSON(t interface{ Fatal(...any) }, s *Summary) string {

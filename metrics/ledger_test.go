@@ -9,39 +9,40 @@ import (
 
 func TestLedgerReleasesRowsInOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var l Ledger
+	var ledger Ledger
 	var open []int32
-	out, most := int32(0), 0
+	var handedOut int32
+	var maxChunks int
 
 	for range 20_000 {
 		if len(open) == 0 || (len(open) < 600 && random.IntN(2) == 0) {
-			n := l.Open(Label{}, float64(l.Len()), 1, 1)
+			n := ledger.Open(Label{}, float64(ledger.Len()), 1, 1)
 			open = append(open, n)
 			continue
 		}
 
 		i := random.IntN(min(len(open), 300))
-		l.Row(open[i]).EndAt(Cancelled, ClientCancelled, 0, nil, nil, false)
+		ledger.Row(open[i]).EndAt(Cancelled, ClientCancelled, 0, nil, nil, false)
 		open = append(open[:i], open[i+1:]...)
 
-		l.HandOut(func(n int32, r *Row) {
-			if n != out || r.ArrivalMs != float64(n) {
-				t.Fatalf("row %d arrived at %v came out instead of %d", n, r.ArrivalMs, out)
+		ledger.HandOut(func(n int32, r *Row) {
+			if n != handedOut || r.ArrivalMs != float64(n) {
+				t.Fatalf("row %d arrived at %v came out instead of %d", n, r.ArrivalMs, handedOut)
 			}
-			out++
+			handedOut++
 		})
-		most = max(most, len(l.chunks)+len(l.freeChunks))
+		maxChunks = max(maxChunks, len(ledger.chunks)+len(ledger.freeChunks))
 	}
 
-	if len(open) > 0 && out > open[0] {
+	if len(open) > 0 && handedOut > open[0] {
 		t.Errorf("row %d came out though it is open", open[0])
 	}
-	if live := l.Len() - int(out); live > 4000 || most > 20 {
-		t.Errorf("%d rows live, %d chunks held", live, most)
+	if live := ledger.Len() - int(handedOut); live > 4000 || maxChunks > 20 {
+		t.Errorf("%d rows live, %d chunks held", live, maxChunks)
 	}
 
 	seen := 0
-	l.OpenRows(func(n int32, r *Row) {
+	ledger.OpenRows(func(n int32, r *Row) {
 		if n != open[seen] {
 			t.Errorf("open row %d, want %d", n, open[seen])
 		}
@@ -53,16 +54,16 @@ func TestLedgerReleasesRowsInOrder(t *testing.T) {
 }
 
 func TestARowWithAPendingHandOffIsHeldUntilTheRunEnds(t *testing.T) {
-	var l Ledger
+	var ledger Ledger
 	for n := range int32(3) {
-		l.Row(l.Open(Label{Line: n}, 0, 1, 1)).Status = Completed
+		ledger.Row(ledger.Open(Label{Line: n}, 0, 1, 1)).Status = Completed
 	}
-	l.Row(1).Handoff = &Handoff{Pending: true}
-	l.Row(2).Status = Open
+	ledger.Row(1).Handoff = &Handoff{Pending: true}
+	ledger.Row(2).Status = Open
 
 	held := func() (lines []int32) {
-		l.HandOut(func(int32, *Row) {})
-		l.Held(func(r *Row) bool {
+		ledger.HandOut(func(int32, *Row) {})
+		ledger.Held(func(r *Row) bool {
 			lines = append(lines, r.Line)
 			return true
 		})
@@ -70,10 +71,11 @@ func TestARowWithAPendingHandOffIsHeldUntilTheRunEnds(t *testing.T) {
 	}
 	expect.Same(t, "pending", held(), "[1 2]")
 
-	l.EndHandoffs()
+	ledger.EndHandoffs()
 	expect.Same(t, "ended", held(), "[2]")
-	expect.Same(t, "open", []bool{l.IsOpen(1), l.IsOpen(2)}, "[false true]")
+	expect.Equal(t, "row 1 is open", ledger.IsOpen(1), false)
+	expect.Equal(t, "row 2 is open", ledger.IsOpen(2), true)
 
-	l.Row(2).Status = Failed
-	expect.Same(t, "failed", l.IsOpen(2), false)
+	ledger.Row(2).Status = Failed
+	expect.Same(t, "failed", ledger.IsOpen(2), false)
 }

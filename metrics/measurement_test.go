@@ -9,6 +9,11 @@ import (
 	"github.com/tidwall/gjson"
 )
 
+// windowAfter returns a window that follows a warm-up of some seconds.
+func windowAfter(warmUpS, windowS float64) Window {
+	return Window{WarmUp: &WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
+}
+
 // summarizeInWindow summarises requests that are a task each.
 func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]int64, requests ...requestSpec) *Summary {
 	t.Helper()
@@ -17,36 +22,38 @@ func summarizeInWindow(t *testing.T, w Window, sla *SLA, notReleased map[Reason]
 	defer tasks.Close()
 	defer tally.Close()
 
-	run, gaps := Run{InTrace: int64(len(requests)), NotReleased: notReleased}, new(Gaps)
+	gaps := new(Gaps)
+	run := Run{InTrace: int64(len(requests)), NotReleased: notReleased}
 	for _, n := range notReleased {
 		run.InTrace += n
 	}
 
-	for _, q := range requests {
+	for _, request := range requests {
 		var r Row
-		r.reset(Label{}, q.arrival, 10, int32(len(q.tokens)))
+		r.reset(Label{}, request.arrival, 10, int32(len(request.tokens)))
 		r.Bucket, r.Instance = 0, 0
-		if q.status == Open {
-			q.status, q.end = Completed, q.tokens[len(q.tokens)-1]
+		if request.status == Open {
+			request.status = Completed
+			request.end = request.tokens[len(request.tokens)-1]
 		}
-		r.EndAt(q.status, q.reason, q.end, q.tokens, gaps, false)
+		r.EndAt(request.status, request.reason, request.end, request.tokens, gaps, false)
 
-		task := tasks.Release("t", 1, q.arrival)
+		task := tasks.Release("t", 1, request.arrival)
 		tasks.Send(task, 0)
-		tasks.End(task, q.arrival)
+		tasks.End(task, request.arrival)
 		mustSucceed(t, tally.Take(0, gaps))
 		mustSucceed(t, tally.Add(&r))
 		mustSucceed(t, tasks.Add(&r, 0))
 	}
 
 	run.Uses = []Use{{Gaps: gaps}}
-	s, err := tally.Summary(run)
+	summary, err := tally.Summary(run)
 	mustSucceed(t, err)
 
-	of, err := tasks.Summary(1)
+	taskSummary, err := tasks.Summary(1)
 	mustSucceed(t, err)
-	s.SetTasks(of)
-	return s
+	summary.SetTasks(taskSummary)
+	return summary
 }
 
 func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
@@ -70,7 +77,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 		notReleased map[Reason]int64
 		want        string
 	}{
-		"seconds":         {Window{&WarmUp{Seconds: new(1.0)}, new(2.0)}, map[Reason]int64{TimeCap: 9}, inside},
+		"seconds":         {windowAfter(1.0, 2.0), map[Reason]int64{TimeCap: 9}, inside},
 		"tasks":           {Window{&WarmUp{Tasks: new(2)}, new(2.0)}, nil, inside},
 		"too few tasks":   {Window{WarmUp: &WarmUp{Tasks: new(99)}}, nil, `measured.calls=0 attainment=null p99_ttft_ms=null mean_itl_ms=null findings.#(code=="empty_window").code="empty_window"`},
 		"whole run":       {Window{}, nil, `measured.windowed=false measured.calls=8 measured.lost=3 measured.clipped=1 attainment=0.25 goodput_completed_requests=3`},
@@ -78,7 +85,8 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 		"never released":  {Window{}, map[Reason]int64{PredecessorFailed: 4, TimeCap: 2, Interrupted: 2}, `measured.lost=11 attainment=0.125`},
 		"cut in a window": {Window{Seconds: new(9.0)}, map[Reason]int64{TimeCap: 8}, `attainment=0.125`},
 	} {
-		text := asJSON(t, summarizeInWindow(t, c.window, slaWithBounds(100, 0, 0), c.notReleased, requests...))
+		summary := summarizeInWindow(t, c.window, slaWithBounds(100, 0, 0), c.notReleased, requests...)
+		text := asJSON(t, summary)
 
 		for want := range strings.FieldsSeq(c.want) {
 			i := strings.LastIndex(want, "=")
@@ -90,10 +98,13 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 }
 
 func TestAWarmUpDoesNotHideTheLossesOfABurst(t *testing.T) {
-	s := summarizeInWindow(t, Window{WarmUp: &WarmUp{Seconds: new(1.0)}}, nil, nil,
-		requestSpec{status: Rejected, reason: MaxModelLen}, requestSpec{tokens: []float64{2000}}, requestSpec{status: Rejected, reason: MaxModelLen})
+	window := Window{WarmUp: &WarmUp{Seconds: new(1.0)}}
+	rejected := requestSpec{status: Rejected, reason: MaxModelLen}
+	served := requestSpec{tokens: []float64{2000}}
 
-	if m := s.Measured; m.Calls != 3 || m.Lost != 2 {
+	summary := summarizeInWindow(t, window, nil, nil, rejected, served, rejected)
+
+	if m := summary.Measured; m.Calls != 3 || m.Lost != 2 {
 		t.Errorf("%+v", m)
 	}
 }
@@ -102,13 +113,14 @@ func TestThePlannedEndOfARunLosesOnlyOverdueCalls(t *testing.T) {
 	tasks := NewTasks(Window{}, nil)
 	defer tasks.Close()
 	tasks.SetProfile(&Profile{CutOffMs: 1000})
+	run := Run{InTrace: 9, NotReleased: map[Reason]int64{TimeCap: 6}}
 
-	s := mustTally(t, Setup{Tasks: tasks}, Run{InTrace: 9, NotReleased: map[Reason]int64{TimeCap: 6}},
+	summary := mustTally(t, Setup{Tasks: tasks}, run,
 		requestSpec{end: 1000, status: Unfinished, reason: TimeCap},
 		requestSpec{tokens: []float64{100}},
 		requestSpec{arrival: 950, end: 1000, status: Unfinished, reason: TimeCap})
 
-	if m := s.Measured; m.Calls != 2 || m.Lost != 1 {
+	if m := summary.Measured; m.Calls != 2 || m.Lost != 1 {
 		t.Errorf("%+v", m)
 	}
 }
@@ -119,27 +131,31 @@ func TestAWindowOverTheWholeRunChangesNoGap(t *testing.T) {
 		{arrival: 3, tokens: []float64{4, 9.7, 30.01}},
 	}
 
-	whole, long := summarizeInWindow(t, Window{}, nil, nil, requests...).Latencies, summarizeInWindow(t, Window{Seconds: new(1.0)}, nil, nil, requests...).Latencies
+	whole := summarizeInWindow(t, Window{}, nil, nil, requests...).Latencies
+	long := summarizeInWindow(t, Window{Seconds: new(1.0)}, nil, nil, requests...).Latencies
 
 	for _, pair := range [][2]Distribution{
 		{whole.ITL, long.ITL},
 		{whole.Rate, long.Rate},
 	} {
-		if a, b := pair[0], pair[1]; a.N != b.N || a.P90 != b.P90 || !(math.Abs(a.Mean-b.Mean)+math.Abs(a.Std-b.Std) < 1e-6) {
+		a, b := pair[0], pair[1]
+		sameMoments := math.Abs(a.Mean-b.Mean)+math.Abs(a.Std-b.Std) < 1e-6
+		if a.N != b.N || a.P90 != b.P90 || !sameMoments {
 			t.Errorf("%+v became %+v", a, b)
 		}
 	}
 }
 
 func TestOlderSummariesMeasureTheWholeRun(t *testing.T) {
-	s := summarizeInWindow(t, Window{}, slaWithBounds(100, 0, 0), map[Reason]int64{PredecessorFailed: 2},
+	summary := summarizeInWindow(t, Window{}, slaWithBounds(100, 0, 0), map[Reason]int64{PredecessorFailed: 2},
 		requestSpec{tokens: []float64{5}}, requestSpec{end: 1, status: Failed, reason: Stalled})
 
+	olderText := strings.Replace(asJSON(t, summary), `"measured"`, `"other"`, 1)
 	var older Summary
-	mustSucceed(t, json.Unmarshal([]byte(strings.Replace(asJSON(t, s), `"measured"`, `"other"`, 1)), &older))
+	mustSucceed(t, json.Unmarshal([]byte(olderText), &older))
 
 	// Of four calls, one is good, one fails and two are never released.
-	if older.Measured != s.Measured || older.Attainment() != 0.25 {
-		t.Errorf("%+v, want %+v", older.Measured, s.Measured)
+	if older.Measured != summary.Measured || older.Attainment() != 0.25 {
+		t.Errorf("%+v, want %+v", older.Measured, summary.Measured)
 	}
 }

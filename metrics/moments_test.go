@@ -12,15 +12,16 @@ func TestMergedMomentsMatchPooledSamples(t *testing.T) {
 		var parts [3]Moments
 		var all []float64
 		for i := range parts {
-			for _, v := range rapid.SliceOfN(rapid.Float64Range(-50, 1000), 0, 20).Draw(rt, "samples") {
+			samples := rapid.SliceOfN(rapid.Float64Range(-50, 1000), 0, 20).Draw(rt, "samples")
+			for _, v := range samples {
 				parts[i].Add(v)
 				all = append(all, v)
 			}
 		}
 
-		var m Moments
+		var merged Moments
 		for _, p := range parts {
-			m.Merge(p)
+			merged.Merge(p)
 		}
 
 		sum, squares := 0.0, 0.0
@@ -31,12 +32,14 @@ func TestMergedMomentsMatchPooledSamples(t *testing.T) {
 		for _, v := range all {
 			squares += (v - mean) * (v - mean)
 		}
+		std := math.Sqrt(squares / float64(len(all)))
 
-		if m.N != int64(len(all)) {
-			rt.Fatalf("%d samples of %d", m.N, len(all))
+		if merged.N != int64(len(all)) {
+			rt.Fatalf("%d samples of %d", merged.N, len(all))
 		}
-		if len(all) > 0 && (math.Abs(m.Mean-mean) > 1e-9 || math.Abs(m.Std()-math.Sqrt(squares/float64(len(all)))) > 1e-6) {
-			rt.Fatalf("%+v, std %v", m, m.Std())
+		differs := math.Abs(merged.Mean-mean) > 1e-9 || math.Abs(merged.Std()-std) > 1e-6
+		if len(all) > 0 && differs {
+			rt.Fatalf("%+v, std %v", merged, merged.Std())
 		}
 	})
 
@@ -50,7 +53,9 @@ func TestAGapIsNeverNegative(t *testing.T) {
 	g.Add(-3)
 	g.Add(4)
 
-	if m, r := g.Moments(), g.Rates(); m.N != 2 || m.Mean != 2 || r.N != 1 || r.Mean != 250 {
-		t.Errorf("gaps %+v, rates %+v", m, r)
+	// The gaps are 0 and 4 ms, and only the second has a rate.
+	gaps, rates := g.Moments(), g.Rates()
+	if gaps.N != 2 || gaps.Mean != 2 || rates.N != 1 || rates.Mean != 250 {
+		t.Errorf("gaps %+v, rates %+v", gaps, rates)
 	}
 }

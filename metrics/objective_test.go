@@ -61,56 +61,58 @@ func countAnswers(t *testing.T, sla *SLA, answers []timedResponse) (*Summary, Ob
 		addRowCosts(&counter, &r)
 	}
 
-	s, err := tally.Summary(Run{
+	summary, err := tally.Summary(Run{
 		InTrace: int64(len(answers)),
 		Uses:    []Use{{Gaps: &gaps}},
 	})
 	expect.NoError(t, err)
 
-	s.Load = &Load{PeakTasks: new(2)}
-	tally.DescribeStart(s)
-	s.Load = nil
-	return s, counter.Results()
+	summary.Load = &Load{PeakTasks: new(2)}
+	tally.DescribeStart(summary)
+	summary.Load = nil
+	return summary, counter.Results()
 }
 
 func TestAVerdictTurnsExactlyAtTheSummarysFigure(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
+		waitsOfOne := rapid.SliceOfN(rapid.Float64Range(1, 900), 2, 5)
 		var answers []timedResponse
-		for _, waitsMs := range rapid.SliceOfN(rapid.SliceOfN(rapid.Float64Range(1, 900), 2, 5), 1, 150).Draw(rt, "waits") {
+		for _, waitsMs := range rapid.SliceOfN(waitsOfOne, 1, 150).Draw(rt, "waits") {
 			answers = append(answers, timedResponse{waitsMs: waitsMs})
 		}
-		o := Objective{
+		limit := Objective{
 			Metric:    rapid.SampledFrom([]string{"ttft", "tpot", "e2e", "itl"}).Draw(rt, "metric"),
 			Statistic: rapid.SampledFrom([]string{"mean", "median", "p90", "p99", "max"}).Draw(rt, "statistic"),
 		}
 
 		plain, _ := countAnswers(t, nil, answers)
-		l := plain.Latencies
+		latencies := plain.Latencies
 		d := map[string]Distribution{
-			"ttft": l.TTFT,
-			"tpot": l.TPOT,
-			"e2e":  l.E2E,
-			"itl":  l.ITL,
-		}[o.Metric]
+			"ttft": latencies.TTFT,
+			"tpot": latencies.TPOT,
+			"e2e":  latencies.E2E,
+			"itl":  latencies.ITL,
+		}[limit.Metric]
 		figureMs := map[string]float64{
 			"mean":   d.Mean,
 			"median": d.Median,
 			"p90":    d.P90,
 			"p99":    d.P99,
 			"max":    d.Max,
-		}[o.Statistic]
+		}[limit.Statistic]
 
 		for _, factor := range []float64{1 - 1e-5, 1, 1 + 1e-5} {
-			o.LimitMs = figureMs * factor
-			s, counted := countAnswers(t, slaWith(o), answers)
+			limit.LimitMs = figureMs * factor
+			summary, counted := countAnswers(t, slaWith(limit), answers)
 
-			if s.Objectives.Missed() != (factor < 1) || *s.Objectives[0].ValueMs != figureMs {
-				rt.Fatalf("the summary has %v at a figure of %v", s.Objectives, figureMs)
+			if summary.Objectives.Missed() != (factor < 1) || *summary.Objectives[0].ValueMs != figureMs {
+				rt.Fatalf("the summary has %v at a figure of %v", summary.Objectives, figureMs)
 			}
-			if stored := l.Check(o, 0); stored.BudgetUsed == nil || stored.Missed() != (factor < 1) {
+			if stored := latencies.Check(limit, 0); stored.BudgetUsed == nil || stored.Missed() != (factor < 1) {
 				rt.Fatalf("the stored percentiles give %v", stored)
 			}
-			if (factor != 1 && counted.Missed() != (factor < 1)) || math.Abs(*counted[0].ValueMs/figureMs-1) > 0.001 {
+			wrongVerdict := factor != 1 && counted.Missed() != (factor < 1)
+			if wrongVerdict || math.Abs(*counted[0].ValueMs/figureMs-1) > 0.001 {
 				rt.Fatalf("the counter has %v at a figure of %v", counted, figureMs)
 			}
 		}
@@ -128,7 +130,8 @@ func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 		{name: "lost requests exceed a percentile", limit: Objective{Metric: "ttft", Statistic: "p90", LimitMs: 20},
 			answers: slices.Concat(repeatedResponses(8, 10), repeatedResponses(2)), text: "is over 20 ms (20 % of the requests", used: 2 / 1.5},
 		{name: "they move its rank", limit: Objective{Metric: "ttft", Statistic: "median", LimitMs: 20},
-			answers: slices.Concat(repeatedResponses(2, 10), repeatedResponses(1, 15), repeatedResponses(2)), text: "is 15.0 ms", used: 2 / 2.5},
+			answers: slices.Concat(repeatedResponses(2, 10), repeatedResponses(1, 15), repeatedResponses(2)),
+			text:    "is 15.0 ms", used: 2 / 2.5},
 		{name: "a mean leaves them out", limit: Objective{Metric: "ttft", Statistic: "mean", LimitMs: 20},
 			answers: slices.Concat(repeatedResponses(8, 10), repeatedResponses(2)), text: "is 10.0 ms", used: 0.5},
 		{name: "a median skips gaps of zero", limit: Objective{Metric: "itl", Statistic: "median", LimitMs: 20},
@@ -146,9 +149,9 @@ func TestWhichSamplesAnObjectiveCounts(t *testing.T) {
 		{name: "a narrow miss is not rounded away", limit: Objective{Metric: "e2e", Statistic: "max", LimitMs: 20},
 			answers: repeatedResponses(1, 20.001), text: "is just over 20 ms", used: 2},
 	} {
-		s, counted := countAnswers(t, slaWith(c.limit), c.answers)
+		summary, counted := countAnswers(t, slaWith(c.limit), c.answers)
 
-		for _, results := range []ObjectiveResults{s.Objectives, counted} {
+		for _, results := range []ObjectiveResults{summary.Objectives, counted} {
 			expect.Says(t, c.name, results, c.text)
 			expect.Near(t, c.name, optional.Or(results[0].BudgetUsed, -1), c.used)
 		}
@@ -174,7 +177,7 @@ func TestClassesWithTheirOwnSLOHaveTheirOwnBudgets(t *testing.T) {
 }
 
 func TestStoredPercentilesDecideOnlyWhatTheyBracket(t *testing.T) {
-	l := Latencies{ITL: Distribution{
+	latencies := Latencies{ITL: Distribution{
 		N:      1000,
 		Min:    1,
 		Median: 5,
@@ -185,7 +188,8 @@ func TestStoredPercentilesDecideOnlyWhatTheyBracket(t *testing.T) {
 		Max:    90,
 	}}
 	for limitMs, want := range map[float64]string{9: "over 9 ms", 15: "not measured", 20: "within 20 ms"} {
-		expect.Equal(t, limitMs, objective.FormatValue(l.Check(Objective{Metric: "itl", Statistic: "p98", LimitMs: limitMs}, 0)), want)
+		result := latencies.Check(Objective{Metric: "itl", Statistic: "p98", LimitMs: limitMs}, 0)
+		expect.Equal(t, limitMs, objective.FormatValue(result), want)
 	}
 }
 
@@ -197,15 +201,21 @@ func TestAPassOnTooFewSamplesIsMetSoFar(t *testing.T) {
 	}{
 		{sla: slaWith(Objective{Metric: "ttft", Statistic: "p99", LimitMs: 20}), requests: 99, want: "A p99 needs at least 100 requests, and this run has 99."},
 		{sla: slaWith(Objective{Metric: "ttft", Statistic: "p99", LimitMs: 20}), requests: 100, want: "The SLO is met: p99"},
-		{sla: slaWith(Objective{Metric: "ttft", Statistic: "max", LimitMs: 20}, Objective{Metric: "ttft", Statistic: "mean", LimitMs: 20}), requests: 1, want: "The SLO is met: mean"},
+		{
+			sla: slaWith(
+				Objective{Metric: "ttft", Statistic: "max", LimitMs: 20},
+				Objective{Metric: "ttft", Statistic: "mean", LimitMs: 20}),
+			requests: 1,
+			want:     "The SLO is met: mean",
+		},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 9, want: "The SLO is met so far: "},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(0.9)}, requests: 10, want: "The SLO is met: "},
 		{sla: &SLA{TTFTMs: new(20.0), Attain: new(1.0)}, requests: 1, want: "The SLO is met: "},
 	} {
-		s, _ := countAnswers(t, c.sla, repeatedResponses(c.requests, 10))
-		s.Meets = new(true)
+		summary, _ := countAnswers(t, c.sla, repeatedResponses(c.requests, 10))
+		summary.Meets = new(true)
 
-		expect.Says(t, c.sla, s.Headline(), c.want)
+		expect.Says(t, c.sla, summary.Headline(), c.want)
 	}
 }
 
@@ -237,20 +247,23 @@ func TestAPeakOrACommonStartThatDecidesAnObjectiveIsNamed(t *testing.T) {
 			{statistic: "max", slowTo: 2, start: true},
 			{statistic: "max", slowTo: 3},
 		} {
-			s, _ := countAnswers(t, slaWith(Objective{Metric: metric, Statistic: c.statistic, LimitMs: 20}), hour(c.slowFrom, c.slowTo))
+			sla := slaWith(Objective{Metric: metric, Statistic: c.statistic, LimitMs: 20})
 
-			got := []bool{s.Findings.Has("peak_missed"), s.Findings.Has("common_start")}
+			summary, _ := countAnswers(t, sla, hour(c.slowFrom, c.slowTo))
+
+			got := []bool{summary.Findings.Has("peak_missed"), summary.Findings.Has("common_start")}
 			expect.Equal(t, fmt.Sprint(metric, c), got, []bool{c.peak, c.start})
 		}
 	}
 }
 
 func TestAStartIsNotBlamedWithoutGapsAfterIt(t *testing.T) {
-	answers := append(repeatedResponses(2, 10, 30), timedResponse{arrivalMs: 40, waitsMs: []float64{10, 30}})
+	later := timedResponse{arrivalMs: 40, waitsMs: []float64{10, 30}}
+	answers := append(repeatedResponses(2, 10, 30), later)
 
-	s, _ := countAnswers(t, slaWith(Objective{Metric: "itl", Statistic: "max", LimitMs: 20}), answers)
+	summary, _ := countAnswers(t, slaWith(Objective{Metric: "itl", Statistic: "max", LimitMs: 20}), answers)
 
-	expect.Equal(t, "common_start", s.Findings.Has("common_start"), false)
+	expect.Equal(t, "common_start", summary.Findings.Has("common_start"), false)
 }
 
 func TestInvalidObjectivesAreRefused(t *testing.T) {

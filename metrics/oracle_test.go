@@ -65,36 +65,40 @@ func readReference(t *testing.T, name string) (c referenceCase) {
 }
 
 // openRows opens a row for every request and notes its admissions.
-func (c *referenceCase) openRows(l *Ledger) {
-	for _, o := range c.rows {
-		r := l.Row(l.Open(Label{Request: "r"}, o.ArrivalMs, o.Input, int32(len(o.TokenMs))))
-		r.Bucket, r.Instance, r.Rank, r.SubmitMs, r.Preemptions = 0, 0, 0, o.ArrivalMs, o.Preempted
+func (c *referenceCase) openRows(ledger *Ledger) {
+	for _, oracle := range c.rows {
+		outputTokens := int32(len(oracle.TokenMs))
+		r := ledger.Row(ledger.Open(Label{Request: "r"}, oracle.ArrivalMs, oracle.Input, outputTokens))
+		r.Bucket, r.Instance = 0, 0
+		r.Rank = 0
+		r.SubmitMs = oracle.ArrivalMs
+		r.Preemptions = oracle.Preempted
 
 		switch {
-		case o.Admitted != nil:
-			for _, a := range o.Admitted {
+		case oracle.Admitted != nil:
+			for _, a := range oracle.Admitted {
 				r.Admit(a[1].(float64), int32(a[2].(float64)))
 			}
-		case o.AdmitMs != nil:
-			r.Admit(*o.AdmitMs, o.Reused)
+		case oracle.AdmitMs != nil:
+			r.Admit(*oracle.AdmitMs, oracle.Reused)
 		}
 	}
 }
 
 // endAt ends the rows with the times of their tokens.
-func (c *referenceCase) endAt(l *Ledger, g *Gaps) {
-	for i, o := range c.rows {
-		status, reason := o.statusAndReason()
-		l.Row(int32(i)).EndAt(status, reason, o.EndMs, o.TokenMs, g, l.KeepTokens)
+func (c *referenceCase) endAt(ledger *Ledger, gaps *Gaps) {
+	for i, oracle := range c.rows {
+		status, reason := oracle.statusAndReason()
+		ledger.Row(int32(i)).EndAt(status, reason, oracle.EndMs, oracle.TokenMs, gaps, ledger.KeepTokens)
 	}
 }
 
 // endRowsThroughPassLog ends the rows through a pass log with a pass for each time at which
 // there are tokens.
-func (c *referenceCase) endRowsThroughPassLog(l *Ledger, g *Gaps) {
+func (c *referenceCase) endRowsThroughPassLog(ledger *Ledger, gaps *Gaps) {
 	var ends []float64
-	for _, o := range c.rows {
-		ends = append(ends, o.TokenMs...)
+	for _, oracle := range c.rows {
+		ends = append(ends, oracle.TokenMs...)
 	}
 	slices.Sort(ends)
 	ends = slices.Compact(ends)
@@ -102,10 +106,11 @@ func (c *referenceCase) endRowsThroughPassLog(l *Ledger, g *Gaps) {
 	// The tokens of consecutive passes form a run.
 	continued := make([]int32, len(ends))
 	runs := make([][]tokenRun, len(c.rows))
-	for i, o := range c.rows {
-		for k, at := range o.TokenMs {
+	for i, oracle := range c.rows {
+		for k, at := range oracle.TokenMs {
 			p, _ := slices.BinarySearch(ends, at)
-			if last := len(runs[i]) - 1; k > 0 && runs[i][last].firstPass+int(runs[i][last].numTokens) == p {
+			last := len(runs[i]) - 1
+			if k > 0 && runs[i][last].firstPass+int(runs[i][last].numTokens) == p {
 				runs[i][last].numTokens++
 				continued[p]++
 				continue
@@ -119,18 +124,18 @@ func (c *referenceCase) endRowsThroughPassLog(l *Ledger, g *Gaps) {
 		log.Append(end, continued[p])
 	}
 
-	for i, o := range c.rows {
-		r := l.Row(int32(i))
+	for i, oracle := range c.rows {
+		r := ledger.Row(int32(i))
 		if len(runs[i]) > 0 {
 			r.First(runs[i][0].firstPass, &log)
 		}
 		for _, n := range runs[i] {
 			r.Tokens(n.firstPass, n.numTokens)
 		}
-		status, reason := o.statusAndReason()
-		r.End(status, reason, o.EndMs, &log, g, l.KeepTokens)
+		status, reason := oracle.statusAndReason()
+		r.End(status, reason, oracle.EndMs, &log, gaps, ledger.KeepTokens)
 	}
-	log.Fold(g, true)
+	log.Fold(gaps, true)
 }
 
 // Every number in the reference's report matches, whether rows end with explicit token times or
@@ -139,20 +144,23 @@ func TestSummaryMatchesAISimulate(t *testing.T) {
 	sla := map[string]*SLA{"b-sla-vllm": slaWithBounds(25, 6, 0)}
 	for _, name := range []string{"a-mixed-poly-vllm", "a-tight-vllm", "a-edge-vllm", "a-reject-vllm", "b-sla-vllm", "b-sess-vllm"} {
 		c := readReference(t, name)
-		for how, end := range map[string]func(*Ledger, *Gaps){"token times": c.endAt, "pass log": c.endRowsThroughPassLog} {
+		for how, end := range map[string]func(*Ledger, *Gaps){
+			"token times": c.endAt,
+			"pass log":    c.endRowsThroughPassLog,
+		} {
 			t.Run(name+"/"+how, func(t *testing.T) {
-				var l Ledger
-				var g Gaps
-				c.openRows(&l)
-				end(&l, &g)
+				var ledger Ledger
+				var gaps Gaps
+				c.openRows(&ledger)
+				end(&ledger, &gaps)
 
 				tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla[name]})
 				defer tally.Close()
-				l.HandOut(func(_ int32, r *Row) { tally.Add(r) })
+				ledger.HandOut(func(_ int32, r *Row) { tally.Add(r) })
 				s, err := tally.Summary(Run{
 					InTrace:     int64(len(c.rows)),
-					Uses:        []Use{{Gaps: &g}},
-					DecodeFleet: Fleet{*c.summary["decode_worker_seconds"], 1},
+					Uses:        []Use{{Gaps: &gaps}},
+					DecodeFleet: Fleet{WorkerSeconds: *c.summary["decode_worker_seconds"], GPUs: 1},
 				})
 				mustSucceed(t, err)
 
@@ -185,8 +193,7 @@ func (c *referenceCase) expectSummary(t *testing.T, s *Summary) {
 	}
 }
 
-// relativeTolerance is relative. The reference's percentiles of gaps and rates come from a
-// sketch, ours are exact.
+// relativeTolerance is wider for the percentiles of gaps and rates, which the reference takes from a sketch.
 func relativeTolerance(key string) float64 {
 	name, figure, _ := strings.Cut(key, "_")
 	if slices.Contains([]string{"median", "p75", "p90", "p95", "p99"}, name) &&

@@ -53,113 +53,159 @@ func TestTheGoodputOfAClassIsPerSecond(t *testing.T) {
 	for _, r := range rows {
 		r.Class = "chat"
 	}
-	sla := &SLA{TTFTMs: new(10.0), Classes: &[]ClassSLA{{Name: "batch", E2EMs: new(1.0)}}}
+	sla := &SLA{
+		TTFTMs:  new(10.0),
+		Classes: &[]ClassSLA{{Name: "batch", E2EMs: new(1.0)}},
+	}
+	setup := Setup{SLA: sla, Classes: map[string]int{"chat": 4, "batch": 0}}
 
-	s := summaryOf(t, Setup{SLA: sla, Classes: map[string]int{"chat": 4, "batch": 0}}, []Use{{}}, rows...)
+	summary := summaryOf(t, setup, []Use{{}}, rows...)
 
-	chat := s.PerClass[1]
-	expect.Same(t, "classes, requests, completed", fmt.Sprint(len(s.PerClass), chat.Requests, chat.Completed), "2 4 4")
+	chat := summary.PerClass[1]
+	expect.Equal(t, "classes", len(summary.PerClass), 2)
+	expect.Equal(t, "requests", chat.Requests, 4)
+	expect.Equal(t, "completed", chat.Completed, 4)
 	expect.Near(t, "three in 4 s", chat.GoodRate, 0.75)
-	expect.Says(t, "findings", formatFindings(s.Findings), `The SLO of the class "batch" has no effect`)
+	expect.Says(t, "findings", formatFindings(summary.Findings), `The SLO of the class "batch" has no effect`)
 }
 
 func TestThePartsOfTTFTFollowAHandOff(t *testing.T) {
-	// The times are powers of two, so that each part has its own length.
+	// With the late reservation, each stage ends at the next power of two, so all parts differ.
 	handedOff := func(reservedMs float64, preemptions int32) *Row {
 		r := completedRow(1, 128)
-		r.SubmitMs, r.AdmitMs, r.EndMs = 2, 4, 1000
+		r.SubmitMs = 2
+		r.AdmitMs = 4
+		r.EndMs = 1000
 		r.Preemptions = 3 * preemptions
 
 		r.Handoff = NewHandoff()
-		h := r.Handoff
+		handoff := r.Handoff
 		instance, _ := r.Seat(PrefillPool)
 		*instance = 1
-		h.HeldMs, h.ReservedMs, h.ActivatedMs, h.PrefillPreemptions = 8, reservedMs, 32, preemptions
-		h.Admit(PrefillPool, 4, 7)
-		h.Admit(PrefillPool, 5, 6)
-		h.Admit(DecodePool, 64, 5)
-		h.Admit(DecodePool, 99, 4)
+		handoff.HeldMs = 8
+		handoff.ReservedMs = reservedMs
+		handoff.ActivatedMs = 32
+		handoff.PrefillPreemptions = preemptions
+		handoff.Admit(PrefillPool, 4, 7)
+		handoff.Admit(PrefillPool, 5, 6)
+		handoff.Admit(DecodePool, 64, 5)
+		handoff.Admit(DecodePool, 99, 4)
 		return r
 	}
 
 	late, early := handedOff(16, 1), handedOff(3, 0)
-	expect.Same(t, "reserved late", late.TTFTParts(), TTFTParts{1, 2, 4, 8, 16, 32, 64})
-	expect.Same(t, "reserved early", early.TTFTParts(), TTFTParts{1, 2, 4, 0, 24, 32, 64})
-	expect.Same(t, "hits and pools", fmt.Sprint(late.Handoff.PrefillCachedMax, late.Handoff.DecodeCachedMax, late.Pool(), completedRow(0, 1).Pool()), "7 5 decode aggregated")
+	expect.Same(t, "reserved late", late.TTFTParts(), TTFTParts{
+		Routing: 1, Queue: 2, Prefill: 4, Reserve: 8, Transfer: 16, DecodeQueue: 32, FirstStep: 64,
+	})
+	expect.Same(t, "reserved early", early.TTFTParts(), TTFTParts{
+		Routing: 1, Queue: 2, Prefill: 4, Reserve: 0, Transfer: 24, DecodeQueue: 32, FirstStep: 64,
+	})
+	expect.Equal(t, "the most hits in the prefill pool", late.Handoff.PrefillCachedMax, 7)
+	expect.Equal(t, "the most hits in the decode pool", late.Handoff.DecodeCachedMax, 5)
+	expect.Same(t, "the pool after a hand-off", late.Pool(), "decode")
+	expect.Same(t, "the pool without one", completedRow(0, 1).Pool(), "aggregated")
 
-	s := summaryOf(t, Setup{}, []Use{
+	summary := summaryOf(t, Setup{}, []Use{
 		{Pool: PrefillPool, Passes: 1, BusyMs: 100, GPUSeconds: 900},
 		{Pool: PrefillPool, Instance: 1, Passes: 2, BusyMs: 200, GPUSeconds: 900, FromMs: 500},
 		{Pool: DecodePool, Passes: 4, BusyMs: 750, GPUSeconds: 7200},
 	}, late, early)
-	expect.Same(t, "mean parts", *s.MeanTTFTParts, TTFTParts{1, 2, 4, 4, 20, 32, 64})
+	expect.Same(t, "mean parts", *summary.MeanTTFTParts, TTFTParts{
+		Routing: 1, Queue: 2, Prefill: 4, Reserve: 4, Transfer: 20, DecodeQueue: 32, FirstStep: 64,
+	})
 
-	for i, want := range []string{"prefill 2 2 1 3 0.2 0.5 2 4", "decode 1 2 2 4 0.75 2 32 936"} {
-		p := s.PerPool[i]
-		expect.Same(t, i, fmt.Sprint(p.Pool, " ", p.Instances, p.Requests, p.Preemptions, p.Passes, p.BusyShare, p.GPUHours, p.Queue.Mean, p.Service.Mean), want)
+	for i, want := range []PoolSummary{
+		{
+			Pool: "prefill", Instances: 2, Requests: 2, Preemptions: 1, Passes: 3, BusyShare: 0.2, GPUHours: 0.5,
+			Queue: Distribution{Mean: 2}, Service: Distribution{Mean: 4},
+		},
+		{
+			Pool: "decode", Instances: 1, Requests: 2, Preemptions: 2, Passes: 4, BusyShare: 0.75, GPUHours: 2,
+			Queue: Distribution{Mean: 32}, Service: Distribution{Mean: 936},
+		},
+	} {
+		got := summary.PerPool[i]
+		expect.Equal(t, "pool", got.Pool, want.Pool)
+		expect.Equal(t, want.Pool+": instances", got.Instances, want.Instances)
+		expect.Equal(t, want.Pool+": requests", got.Requests, want.Requests)
+		expect.Equal(t, want.Pool+": preemptions", got.Preemptions, want.Preemptions)
+		expect.Equal(t, want.Pool+": passes", got.Passes, want.Passes)
+		expect.Equal(t, want.Pool+": busy share", got.BusyShare, want.BusyShare)
+		expect.Equal(t, want.Pool+": GPU-hours", got.GPUHours, want.GPUHours)
+		expect.Equal(t, want.Pool+": mean queue time", got.Queue.Mean, want.Queue.Mean)
+		expect.Equal(t, want.Pool+": mean service time", got.Service.Mean, want.Service.Mean)
 	}
 
-	in := s.PerInstance[1]
-	expect.Same(t, "prefill instance", fmt.Sprint(in.Completed, in.InputTokens, in.MeanTTFTMs, in.BusyShare), "2 16 127 0.4")
+	prefill := summary.PerInstance[1]
+	expect.Equal(t, "prefill instance: completed", prefill.Completed, 2)
+	expect.Equal(t, "prefill instance: input tokens", prefill.InputTokens, 16)
+	expect.Equal(t, "prefill instance: mean TTFT", prefill.MeanTTFTMs, 127)
+	expect.Equal(t, "prefill instance: busy for 200 of 500 ms", prefill.BusyShare, 0.4)
 
-	expect.Same(t, "bucket", fmt.Sprint(s.PerBucket[0].Preemptions, s.PerBucket[0].Utilisation), "3 0.42")
-	expect.Same(t, "table", strings.Fields(poolTable(s, 80)[2]), "[decode 1 2 75.0 % 32.00 ms 2.000]")
+	expect.Equal(t, "bucket: preemptions", summary.PerBucket[0].Preemptions, 3)
+	expect.Equal(t, "bucket: busy for 1,050 of 2,500 ms", summary.PerBucket[0].Utilisation, 0.42)
+	expect.Same(t, "table", strings.Fields(poolTable(summary, 80)[2]), "[decode 1 2 75.0 % 32.00 ms 2.000]")
 }
 
 func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
 	r := completedRow(0, 1000)
 	r.Bursts = &Bursts{Verifications: 4, Drafted: 12, Accepted: 6}
-	s := summaryOf(t, Setup{}, []Use{
+	summary := summaryOf(t, Setup{}, []Use{
 		{Ranks: 4, BusyMs: 2000, RankWaitMs: 2000},
 		{Instance: 1, Ranks: 1, BusyMs: 999},
 	}, r, r)
 
-	expect.Same(t, "facts", formatFacts(engineRows(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
+	expect.Same(t, "facts", formatFacts(engineRows(summary)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
 		"DP ranks: waited 2.000 s for the slowest one, 25.0 % of their time in steps|")
 
 	for code, want := range map[string]string{"assumed_acceptance": "is assumed", "acceptance_missing": "is assumed where none was recorded"} {
-		s.Findings = Findings{{Code: code}}
-		expect.Same(t, code, engineRows(s)[0][1], "mean acceptance length 2.500; the acceptance rate "+want)
+		summary.Findings = Findings{{Code: code}}
+		expect.Same(t, code, engineRows(summary)[0][1], "mean acceptance length 2.500; the acceptance rate "+want)
 	}
 }
 
 func TestAClientSeesOnlyWhatServersReport(t *testing.T) {
-	s := summaryOf(t, Setup{}, []Use{{}, {Instance: 1}}, completedRow(0, 1))
+	uses := []Use{{}, {Instance: 1}}
+	summary := summaryOf(t, Setup{}, uses, completedRow(0, 1))
 
-	s.Outside([]int64{2, 3})
-	expect.Same(t, "known", fmt.Sprint(s.Preemptions, s.PerBucket[0].Preemptions, s.PerBucket[0].Passes, s.PerInstance[1].Passes, s.DecodeFleet.GPUs), "5 5 -1 -1 -1")
+	summary.Outside([]int64{2, 3})
+	expect.Equal(t, "known preemptions", summary.Preemptions, 5)
+	expect.Equal(t, "the bucket's preemptions", summary.PerBucket[0].Preemptions, 5)
+	expect.Equal(t, "the bucket's passes", summary.PerBucket[0].Passes, -1)
+	expect.Equal(t, "an instance's passes", summary.PerInstance[1].Passes, -1)
+	expect.Equal(t, "GPUs", summary.DecodeFleet.GPUs, -1)
 
-	s.Outside([]int64{2, -1})
-	expect.Same(t, "unknown", s.Preemptions, -1)
+	summary.Outside([]int64{2, -1})
+	expect.Same(t, "unknown", summary.Preemptions, -1)
 
-	expect.NoError(t, s.SetUserRates([]float64{10, 30}))
-	expect.Near(t, "rate", s.Latencies.Rate.Mean, 20)
+	expect.NoError(t, summary.SetUserRates([]float64{10, 30}))
+	expect.Near(t, "rate", summary.Latencies.Rate.Mean, 20)
 }
 
 func TestTheTimeInAnEngineIsSplitByPhase(t *testing.T) {
 	at := func(ms, prefillsMs float64) Mark { return Mark{Nanoseconds(ms), Nanoseconds(prefillsMs)} }
-	var p Parts
-	p.Complete(at(0, 0))
-	expect.Same(t, "never admitted", fmt.Sprint(p.Ms()), "NaN NaN NaN NaN")
+	var parts Parts
+	parts.Complete(at(0, 0))
+	expect.Same(t, "never admitted", fmt.Sprint(parts.Ms()), "NaN NaN NaN NaN")
 
-	p.Admit(at(0, 0))
-	p.Prefill(3e6, 1e6)
-	p.Computed(at(4, 0), 50, false)
-	p.Preempt(at(4, 0))
-	p.Computed(at(9, 0), 49, false)
-	expect.Same(t, "behind its peak", p.Prefilling(), false)
+	parts.Admit(at(0, 0))
+	parts.Prefill(3e6, 1e6)
+	parts.Computed(at(4, 0), 50, false)
+	parts.Preempt(at(4, 0))
+	parts.Computed(at(9, 0), 49, false)
+	expect.Same(t, "behind its peak", parts.Prefilling(), false)
 
-	p.Computed(at(10, 0), 50, false) // 6 ms of recomputing
-	expect.Same(t, "at its peak", p.Prefilling(), true)
+	parts.Computed(at(10, 0), 50, false) // 6 ms of recomputing
+	expect.Same(t, "at its peak", parts.Prefilling(), true)
 
-	p.Prefill(2e6, 0)
-	p.Computed(at(12, 5), 100, true)
-	p.Admit(at(20, 5))    // in the decode pool
-	p.Preempt(at(50, 12)) // 30 ms, of which others' prefills took 7
-	p.Computed(at(55, 12), 200, false)
-	p.Computed(at(60, 12), 201, true) // 10 ms of recomputing
-	p.Complete(at(62, 99))            // 2 ms, which is all that others can have taken
-	expect.Same(t, "own, others, decode, recompute", fmt.Sprint(p.Ms()), "5 10 23 16")
+	parts.Prefill(2e6, 0)
+	parts.Computed(at(12, 5), 100, true)
+	parts.Admit(at(20, 5))    // in the decode pool
+	parts.Preempt(at(50, 12)) // 30 ms, of which others' prefills took 7
+	parts.Computed(at(55, 12), 200, false)
+	parts.Computed(at(60, 12), 201, true) // 10 ms of recomputing
+	parts.Complete(at(62, 99))            // 2 ms, which is all that others can have taken
+	expect.Same(t, "own, others, decode, recompute", fmt.Sprint(parts.Ms()), "5 10 23 16")
 }
 
 // passesEvery10Ms returns a log whose passes end at 10, 20 and so on.
@@ -185,13 +231,20 @@ func TestABurstsTokensShareTheEndOfTheirPass(t *testing.T) {
 
 	expect.Same(t, "times", r.TokenMs,
 		[]float64{10, 10, 20, 30, 30, 30, 50})
-	b := r.Bursts
-	expect.Same(t, "counts", fmt.Sprint(r.OutputTokens, r.SecondMs, b.Sizes, b.Verifications, b.Drafted, b.Accepted), "7 10 [2 1 3 1] 3 9 2")
+	expect.Equal(t, "tokens", r.OutputTokens, 7)
+	expect.Equal(t, "the second token", r.SecondMs, 10)
+	expect.Same(t, "sizes", r.Bursts.Sizes, "[2 1 3 1]")
+	expect.Equal(t, "verifications", r.Bursts.Verifications, 3)
+	expect.Equal(t, "drafted", r.Bursts.Drafted, 9)
+	expect.Equal(t, "accepted", r.Bursts.Accepted, 2)
 }
 
 func TestSteadyRoundsEqualTheirSingleBursts(t *testing.T) {
-	for _, c := range [][2]int32{{1, 1}, {1, 4}, {3, 1}, {3, 2}, {3, 3}, {2, 5}} {
-		stride, passes := c[0], c[1]
+	for _, c := range []struct{ stride, passes int32 }{
+		{1, 1}, {1, 4}, {3, 1},
+		{3, 2}, {3, 3}, {2, 5},
+	} {
+		stride, passes := c.stride, c.passes
 		ended := func(record func(*Row, *PassLog)) string {
 			log := passesEvery10Ms(12, 0)
 			var r Row
@@ -204,19 +257,27 @@ func TestSteadyRoundsEqualTheirSingleBursts(t *testing.T) {
 			r.End(Completed, "", 120, log, &gaps, false)
 			log.Fold(&gaps, true)
 
-			b, m := r.Bursts, gaps.Moments()
-			return fmt.Sprintf("%v %v %v %v %v %v, %d gaps of %.6f", r.OutputTokens, r.SecondMs, r.LastMs, b.Verifications, b.Drafted, b.Accepted, m.N, m.Mean)
+			moments := gaps.Moments()
+			return fmt.Sprintf("%v %v %v %v %v %v, %d gaps of %.6f",
+				r.OutputTokens, r.SecondMs, r.LastMs,
+				r.Bursts.Verifications, r.Bursts.Drafted, r.Bursts.Accepted,
+				moments.N, moments.Mean)
 		}
 
 		atOnce := ended(func(r *Row, log *PassLog) {
 			r.BurstsEvery(2, stride, passes, 3*passes, 4, log)
 		})
-		expect.Same(t, c, atOnce, ended(func(r *Row, log *PassLog) {
+		singly := ended(func(r *Row, log *PassLog) {
 			for i := range passes {
 				r.Burst(int(2+i*stride), 3, 4, 2, log, false)
 			}
-		}))
-		expect.Says(t, c, atOnce, fmt.Sprint(2+3*passes, 20, 30+10*(passes-1)*stride, passes, 4*passes, 2*passes))
+		})
+		expect.Same(t, c, atOnce, singly)
+
+		// After two single tokens, each pass gives 3 tokens, and accepts 2 of 4 drafts.
+		tokens := 2 + 3*passes
+		lastMs := 30 + 10*(passes-1)*stride
+		expect.Says(t, c, atOnce, fmt.Sprint(tokens, 20, lastMs, passes, 4*passes, 2*passes))
 	}
 }
 
@@ -230,7 +291,10 @@ func TestACrashKeepsTheDeliveredTokensAndCountsTheLoss(t *testing.T) {
 
 	r.Lose(3, 20, true, log, &gaps, true)
 	r.Retry()
-	expect.Same(t, "after the crash", fmt.Sprint(r.TokenMs, r.Instance, r.Loss.Tokens, r.Resumed()), "[10 20] -1 102 true")
+	expect.Equal(t, "delivered tokens", r.TokenMs, []float64{10, 20})
+	expect.Equal(t, "no instance", r.Instance, -1)
+	expect.Equal(t, "the prompt and two tokens are lost", r.Loss.Tokens, 102)
+	expect.Equal(t, "resumed", r.Resumed(), true)
 
 	r.Reason = NoInstance
 	expect.Same(t, "stranded", r.Resumed(), false)
@@ -243,8 +307,12 @@ func TestACrashKeepsTheDeliveredTokensAndCountsTheLoss(t *testing.T) {
 	r.Tokens(5, 2)
 	r.End(Completed, "", 75, log, &gaps, true)
 
-	l := r.Loss
-	expect.Same(t, "at the end", fmt.Sprint(r.TokenMs, l.Retries, l.Tokens, l.Ms, l.AtMs, l.Instance), "[10 20 60 75] 2 102 40 20 3")
+	expect.Equal(t, "all tokens", r.TokenMs, []float64{10, 20, 60, 75})
+	expect.Equal(t, "retries", r.Loss.Retries, 2)
+	expect.Equal(t, "lost tokens", r.Loss.Tokens, 102)
+	expect.Equal(t, "lost time, from 20 to 60 ms", r.Loss.Ms, 40)
+	expect.Equal(t, "the time of the first loss", r.Loss.AtMs, 20)
+	expect.Equal(t, "the instance of the first loss", r.Loss.Instance, 3)
 
 	expect.Same(t, "never lost", completedRow(0, 1).Resumed(), false)
 }

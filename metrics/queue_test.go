@@ -21,25 +21,40 @@ func TestAQueueStandsIfTheMeanWaitExceedsTheService(t *testing.T) {
 			served(0, 10, 100, 1),
 			served(200, 210, 300, 1),
 		}},
-		"a longer wait":      {[]*Row{served(0, 10, 100, 1), served(202, 212, 302, 1)}, Queue{101, 100}},
-		"tokenizing":         {rows: []*Row{{SubmitMs: 20, AdmitMs: 60, EndMs: 100}}},
-		"a router's queue":   {[]*Row{{RouterQueueMs: 15, SubmitMs: 20, AdmitMs: 60, EndMs: 100}}, Queue{55, 45}},
-		"others' images":     {[]*Row{{Images: &Images{QueueMs: 18, HostMs: 3}, SubmitMs: 20, AdmitMs: 60, EndMs: 100}}, Queue{55, 45}},
-		"a full decode pool": {[]*Row{{Handoff: &Handoff{ReservedMs: 60}, SubmitMs: 60, AdmitMs: 60, EndMs: 100}}, Queue{60, 40}},
+		"a longer wait": {
+			rows: []*Row{served(0, 10, 100, 1), served(202, 212, 302, 1)},
+			want: Queue{WaitMs: 101, ServiceMs: 100},
+		},
+		"tokenizing": {rows: []*Row{{SubmitMs: 20, AdmitMs: 60, EndMs: 100}}},
+		"a router's queue": {
+			rows: []*Row{{RouterQueueMs: 15, SubmitMs: 20, AdmitMs: 60, EndMs: 100}},
+			want: Queue{WaitMs: 55, ServiceMs: 45},
+		},
+		"others' images": {
+			rows: []*Row{{Images: &Images{QueueMs: 18, HostMs: 3}, SubmitMs: 20, AdmitMs: 60, EndMs: 100}},
+			want: Queue{WaitMs: 55, ServiceMs: 45},
+		},
+		"a full decode pool": {
+			rows: []*Row{{Handoff: &Handoff{ReservedMs: 60}, SubmitMs: 60, AdmitMs: 60, EndMs: 100}},
+			want: Queue{WaitMs: 60, ServiceMs: 40},
+		},
 		"a client's prefills": {rows: []*Row{
 			served(unseen, 900, 910, 9000),
 			served(unseen, 5000, 5010, 50_000),
 		}},
-		"a client's wait": {[]*Row{served(unseen, 100, 200, 1000), served(unseen, 900, 1000, 2000)}, Queue{350, 250}},
+		"a client's wait": {
+			rows: []*Row{served(unseen, 100, 200, 1000), served(unseen, 900, 1000, 2000)},
+			want: Queue{WaitMs: 350, ServiceMs: 250},
+		},
 	} {
-		w := newWaitSums()
-		w.add(served(9000, 9010, 9100, 1), false)
+		waits := newWaitSums()
+		waits.add(served(9000, 9010, 9100, 1), false)
 		for _, r := range c.rows {
-			w.add(r, true)
+			waits.add(r, true)
 		}
 
 		var got Queue
-		if q := w.standingQueue(); q != nil {
+		if q := waits.standingQueue(); q != nil {
 			got = *q
 		}
 		if got != c.want {
@@ -78,12 +93,22 @@ func TestAStandingQueueFailsALoadUnlessAllArrivesAtOnce(t *testing.T) {
 		stands  bool
 		finding string
 	}{
-		{&Load{SpanS: 1}, &Goodput{}, true, "overload*wait 3.00 s on average and are served for only 2.00 s"},
-		{&Load{Concurrency: new(2)}, &Goodput{}, true, "overload"},
-		{nil, nil, true, "overload"},
-		{&Load{Concurrency: new(2), WindowS: new(60.0)}, nil, true, "overload"},
-		{&Load{Concurrency: new(2)}, nil, true, ""}, // a job without an SLO
-		{&Load{}, &Goodput{}, false, ""},
+		{
+			load:    &Load{SpanS: 1},
+			goodput: &Goodput{},
+			stands:  true,
+			finding: "overload*wait 3.00 s on average and are served for only 2.00 s",
+		},
+		{load: &Load{Concurrency: new(2)}, goodput: &Goodput{}, stands: true, finding: "overload"},
+		{load: nil, goodput: nil, stands: true, finding: "overload"},
+		{
+			load:    &Load{Concurrency: new(2), WindowS: new(60.0)},
+			goodput: nil,
+			stands:  true,
+			finding: "overload",
+		},
+		{load: &Load{Concurrency: new(2)}, goodput: nil, stands: true, finding: ""}, // a job without an SLO
+		{load: &Load{}, goodput: &Goodput{}, stands: false, finding: ""},
 	} {
 		s := &Summary{Queue: &Queue{WaitMs: 3000, ServiceMs: 2000}, Goodput: c.goodput}
 
@@ -130,11 +155,12 @@ func TestAWindowsQueueStandsIfNoSLOLimitsItOrTheRunIsSaturated(t *testing.T) {
 		"an allowed wait": {sla: SLA{TTFTMs: new(1e9)}},
 		"a growing wait":  {sla: SLA{TTFTMs: new(1e9)}, growthMs: 1000, stands: true},
 	} {
-		var q Queues
+		var queues Queues
 		const requests, unqueued = 400, 20
 		const serviceMs, leastWaitMs = 10_000, 11_000
 		for i := range requests {
-			window, waitMs := 0, 0.0
+			var window int
+			var waitMs float64
 			if i >= unqueued {
 				window = 1
 				waitMs = leastWaitMs + float64(c.growthMs*float64(i))
@@ -143,11 +169,11 @@ func TestAWindowsQueueStandsIfNoSLOLimitsItOrTheRunIsSaturated(t *testing.T) {
 			atMs := 1000 * float64(i)
 			admitMs := atMs + waitMs
 			row := Row{Status: Completed, ArrivalMs: atMs, AdmitMs: admitMs, FirstMs: admitMs, EndMs: admitMs + serviceMs, OutputTokens: 2}
-			q.Add(window, &row, &c.sla)
+			queues.Add(window, &row, &c.sla)
 		}
 
-		expect.Same(t, name+", the window without waits", q.Stands(0), false)
-		expect.Same(t, name+", the window with waits", q.Stands(1), c.stands)
-		expect.Same(t, name+", the window without requests", q.Stands(2), false)
+		expect.Same(t, name+", the window without waits", queues.Stands(0), false)
+		expect.Same(t, name+", the window with waits", queues.Stands(1), c.stands)
+		expect.Same(t, name+", the window without requests", queues.Stands(2), false)
 	}
 }

@@ -74,7 +74,8 @@ func TestALoadIsDescribedAsItWasAskedFor(t *testing.T) {
 	}
 
 	expect.Same(t, "scaled", (&Load{Scale: 2, Speedup: 3}).formatRequested(), "2 times the traffic at 3 times the recorded speed")
-	expect.Same(t, "scaled users", (&Load{Scale: 2, Speedup: 1, Users: new(8)}).formatRequested(), "8 users (scaled by 2)")
+	scaledUsers := &Load{Scale: 2, Speedup: 1, Users: new(8)}
+	expect.Same(t, "scaled users", scaledUsers.formatRequested(), "8 users (scaled by 2)")
 	expect.Same(t, "as recorded", (&Load{Scale: 1, Speedup: 1}).String(), "")
 }
 
@@ -86,7 +87,14 @@ func TestAJobIsAFixedAmountOfWorkThatIsThereFromTheStart(t *testing.T) {
 		expect.Same(t, *job, job.IsJob(), true)
 	}
 
-	for i, other := range []*Load{nil, {Tasks: 1}, {Tasks: 2, SpanS: 1}, {Tasks: 2, WindowS: new(1.0)}, {Tasks: 2, Repeats: new(1)}, {Concurrency: new(1), Rate: new(1.0)}} {
+	for i, other := range []*Load{
+		nil,
+		{Tasks: 1},
+		{Tasks: 2, SpanS: 1},
+		{Tasks: 2, WindowS: new(1.0)},
+		{Tasks: 2, Repeats: new(1)},
+		{Concurrency: new(1), Rate: new(1.0)},
+	} {
 		expect.Same(t, i, other.IsJob(), false)
 	}
 }
@@ -96,17 +104,17 @@ func TestALogDiffersFromItsSimulationBeyondATenth(t *testing.T) {
 		expect.Same(t, simulated, (&Logged{TPOT: &MedianPair{100, simulated}}).Differs(), want)
 	}
 
-	s := &Summary{Measured: Measurement{Calls: 10, Good: 9}}
-	l := &Logged{TTFT: &MedianPair{200, 300}, E2E: &MedianPair{400, 500}}
-	expect.Same(t, "plain", formatFacts(l.tableRows(s, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
+	summary := &Summary{Measured: Measurement{Calls: 10, Good: 9}}
+	logged := &Logged{TTFT: &MedianPair{200, 300}, E2E: &MedianPair{400, 500}}
+	expect.Same(t, "plain", formatFacts(logged.tableRows(summary, false)), "your log: measured: median TTFT 200 ms and E2E 400 ms|")
 
-	l.TPOT = &MedianPair{600, 700}
-	l.Advice = "Fit it."
-	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.9}
-	expect.Says(t, "as the headline", formatFacts(l.tableRows(s, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
+	logged.TPOT = &MedianPair{600, 700}
+	logged.Advice = "Fit it."
+	logged.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.9}
+	expect.Says(t, "as the headline", formatFacts(logged.tableRows(summary, false)), `SLO attainment 50.0 %, median TTFT 200 ms and TPOT 600 ms|`)
 
-	l.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.8, Partial: true, Class: "chat"}
-	expect.Says(t, "verbose", formatFacts(l.tableRows(s, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
+	logged.Attainment = &AttainmentPair{Measured: 0.5, Simulated: 0.8, Partial: true, Class: "chat"}
+	expect.Says(t, "verbose", formatFacts(logged.tableRows(summary, true)), "chat on the limits that it measured (simulated: 80.0 %); in all classes*TTFT of 300 ms and TPOT of 700 ms.|: Fit it.|")
 }
 
 func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
@@ -127,26 +135,27 @@ func TestTheFleetsChangesAndCostAreListed(t *testing.T) {
 		expect.Same(t, "faults", formatFacts(fleetRows(&Summary{Faults: &f})), "faults: "+want+"|")
 	}
 
-	s := &Scaling{FleetUse: FleetUse{
+	scaling := &Scaling{FleetUse: FleetUse{
 		Min:  2,
 		Max:  2,
 		Mean: 2.5,
 		Cost: Cost{GPUHours: 3},
 	}}
-	expect.Same(t, "fixed", formatFacts(fleetRows(&Summary{Scaling: s})), "")
+	expect.Same(t, "fixed", formatFacts(fleetRows(&Summary{Scaling: scaling})), "")
 
-	s.Max = 3
-	expect.Same(t, "scaled", formatFacts(fleetRows(&Summary{Scaling: s})), "scaling: 2 to 3 instances, 2.5 on average|")
-	expect.Same(t, "no tokens", s.formatCost(), "3.000 GPU-hours")
+	scaling.Max = 3
+	expect.Same(t, "scaled", formatFacts(fleetRows(&Summary{Scaling: scaling})), "scaling: 2 to 3 instances, 2.5 on average|")
+	expect.Same(t, "no tokens", scaling.formatCost(), "3.000 GPU-hours")
 
-	s.PerMillionOutputTokens = &Cost{GPUHours: 4}
-	expect.Same(t, "no price", s.formatCost(), "3.000 GPU-hours; 4.000 GPU-hours per million output tokens")
+	scaling.PerMillionOutputTokens = &Cost{GPUHours: 4}
+	expect.Same(t, "no price", scaling.formatCost(), "3.000 GPU-hours; 4.000 GPU-hours per million output tokens")
 
-	s.USD = new(6.0)
-	s.PerMillionOutputTokens.USD = new(8.0)
-	expect.Same(t, "priced", s.formatCost(), "3.000 GPU-hours, $6.000; $8.000 per million output tokens")
+	scaling.USD = new(6.0)
+	scaling.PerMillionOutputTokens.USD = new(8.0)
+	expect.Same(t, "priced", scaling.formatCost(), "3.000 GPU-hours, $6.000; $8.000 per million output tokens")
 
-	expect.Same(t, "paid", PoolSize{Ready: 1, Starting: 2, Draining: 4, Failed: 8}.Paid(), 15)
+	size := PoolSize{Ready: 1, Starting: 2, Draining: 4, Failed: 8}
+	expect.Same(t, "paid", size.Paid(), 15)
 
 	for want, u := range map[float64]Use{
 		0:  {GoneMs: 5},
@@ -174,11 +183,16 @@ func TestTiersAndStoresAreSummedOverTheBuckets(t *testing.T) {
 	idle := BucketSummary{MissBlocks: math.NaN()}
 
 	expect.Says(t, "tiers", tierLine([]BucketSummary{one, idle, one}, false, false), "GPU 20 %, CPU 40 %, remote 10 %; 30 % of the prompt blocks were computed; 6 were evicted*7.000 ms per request")
-	expect.Says(t, "nothing loaded", tierLine([]BucketSummary{{L0Blocks: 4, MissBlocks: 2}}, false, false), "")
-	expect.Says(t, "an idle tier", tierLine([]BucketSummary{{L0Blocks: 2, MissBlocks: 2}}, true, false), "50 % of the prompt blocks were computed")
-	expect.Says(t, "only stale blocks", tierLine([]BucketSummary{{MissBlocks: 2, RemoteStaleBlocks: 1}}, false, false), "1 were evicted")
 
-	expect.Same(t, "shares", strings.Fields(summaryView{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}.bucketPercentTable(80)[1]), "[a 20.0 40.0 10.0 30.0 25.0 75.0]")
+	onlyGPU := []BucketSummary{{L0Blocks: 4, MissBlocks: 2}}
+	halfMissed := []BucketSummary{{L0Blocks: 2, MissBlocks: 2}}
+	onlyStale := []BucketSummary{{MissBlocks: 2, RemoteStaleBlocks: 1}}
+	expect.Says(t, "nothing loaded", tierLine(onlyGPU, false, false), "")
+	expect.Says(t, "an idle tier", tierLine(halfMissed, true, false), "50 % of the prompt blocks were computed")
+	expect.Says(t, "only stale blocks", tierLine(onlyStale, false, false), "1 were evicted")
+
+	view := summaryView{Summary: &Summary{PerBucket: []BucketSummary{one, one}}}
+	expect.Same(t, "shares", strings.Fields(view.bucketPercentTable(80)[1]), "[a 20.0 40.0 10.0 30.0 25.0 75.0]")
 
 	one.Storage = &StorageSummary{Stores: 1, GiB: 8, UsedGiB: 2, WrittenGiB: 1, ReadGiB: 3}
 	const msPerGiB = float64(1<<30) / 1e6 // at 1 GB/s
@@ -187,17 +201,17 @@ func TestTiersAndStoresAreSummedOverTheBuckets(t *testing.T) {
 }
 
 func TestPreemptionsSayHowManyRequestsTheCacheHolds(t *testing.T) {
-	s := &Summary{Preemptions: 7, InputTokens: 300, OutputTokens: 100, Accounting: Accounting{Completed: 4}}
-	expect.Same(t, "unknown", preemptionLine(s), "7")
+	summary := &Summary{Preemptions: 7, InputTokens: 300, OutputTokens: 100, Accounting: Accounting{Completed: 4}}
+	expect.Same(t, "unknown", preemptionLine(summary), "7")
 
-	s.Deployments = []Deployment{{Instances: 1, DataParallel: 1, CacheTokens: 480}}
-	expect.Same(t, "one rank", preemptionLine(s), "7: the KV cache holds 480 tokens, about 5 requests")
+	summary.Deployments = []Deployment{{Instances: 1, DataParallel: 1, CacheTokens: 480}}
+	expect.Same(t, "one rank", preemptionLine(summary), "7: the KV cache holds 480 tokens, about 5 requests")
 
-	s.Deployments[0].DataParallel = 2
-	expect.Says(t, "two ranks", preemptionLine(s), "each KV cache")
+	summary.Deployments[0].DataParallel = 2
+	expect.Says(t, "two ranks", preemptionLine(summary), "each KV cache")
 
-	s.Accounting.Completed = 0
-	expect.Same(t, "none completed", preemptionLine(s), "7")
+	summary.Accounting.Completed = 0
+	expect.Same(t, "none completed", preemptionLine(summary), "7")
 }
 
 func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
@@ -221,7 +235,7 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 
 	for i, c := range []struct {
 		change      func(*Summary)
-		brief, full string
+		brief, full string // the labels of the rows; an empty full is not checked
 	}{
 		{func(*Summary) {}, "throughput", "requests, throughput, prefix cache"},
 		{func(s *Summary) { s.Measured.Calls = 0 }, "requests, throughput", ""},
@@ -229,14 +243,34 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		{func(s *Summary) { s.Measured.Lost, s.Accounting.Failed = 1, 1 }, "requests, throughput", ""},
 		{func(s *Summary) { s.FirstReuse = 0.1 }, "throughput, prefix cache", ""},
 		{func(s *Summary) { s.KnowsPrefixes = true }, "throughput, prefix cache", ""},
-		{func(s *Summary) { s.KnowsPrefixes, s.Load.Assumed = true, &Assumed{} }, "throughput", ""},
+		{func(s *Summary) {
+			s.KnowsPrefixes = true
+			s.Load.Assumed = &Assumed{}
+		}, "throughput", ""},
 		{func(s *Summary) { s.Trace = "a log" }, "throughput", "requests, throughput, prefix cache, trace"},
-		{func(s *Summary) { s.Trace, s.TraceFilled, s.NotRead = "a log", true, []string{"x"} }, "throughput, trace, not read", ""},
-		{func(s *Summary) { s.Preemptions, s.System, s.Scaling = 1, "x", &Scaling{} }, "fleet, cost, throughput, preemptions", ""},
-		{func(s *Summary) { s.Measured.Windowed, s.Goodput = true, &Goodput{} }, "throughput", "measured, requests, throughput, goodput, prefix cache"},
+		{func(s *Summary) {
+			s.Trace = "a log"
+			s.TraceFilled = true
+			s.NotRead = []string{"x"}
+		}, "throughput, trace, not read", ""},
+		{func(s *Summary) {
+			s.Preemptions = 1
+			s.System = "x"
+			s.Scaling = &Scaling{}
+		}, "fleet, cost, throughput, preemptions", ""},
+		{func(s *Summary) {
+			s.Measured.Windowed = true
+			s.Goodput = &Goodput{}
+		}, "throughput", "measured, requests, throughput, goodput, prefix cache"},
 		{func(s *Summary) { s.Load.Tasks = 2 }, "throughput", "requests, throughput, prefix cache"},
-		{func(s *Summary) { s.Load.Tasks, s.Goodput = 2, &Goodput{} }, "throughput, job", ""},
-		{func(s *Summary) { s.Tasks, s.Load.TaskS = &TaskSummary{}, new(1.0) }, "throughput", "requests, throughput, prefix cache, tasks, task time"},
+		{func(s *Summary) {
+			s.Load.Tasks = 2
+			s.Goodput = &Goodput{}
+		}, "throughput, job", ""},
+		{func(s *Summary) {
+			s.Tasks = &TaskSummary{}
+			s.Load.TaskS = new(1.0)
+		}, "throughput", "requests, throughput, prefix cache, tasks, task time"},
 		{func(s *Summary) {
 			s.Tasks = &TaskSummary{Targets: &TaskTargets{}, Failed: 1}
 		}, "throughput, tasks", ""},
@@ -251,13 +285,13 @@ func TestABriefScreenShowsARowOnlyIfItIsNews(t *testing.T) {
 		}
 	}
 
-	s := &Summary{FirstReuse: 0.25, ReuseRatio: 0.5, Measured: Measurement{Windowed: true, StartMs: 2000, EndMs: 5000}}
-	expect.Says(t, "reuse", formatFacts(summaryView{Summary: s}.resultRows()), "25.0 % of input tokens, 50.0 % with admissions")
-	expect.Says(t, "window", formatFacts(summaryView{Summary: s}.setupRows()), "from 2.000 to 5.000 s")
+	summary := &Summary{FirstReuse: 0.25, ReuseRatio: 0.5, Measured: Measurement{Windowed: true, StartMs: 2000, EndMs: 5000}}
+	expect.Says(t, "reuse", formatFacts(summaryView{Summary: summary}.resultRows()), "25.0 % of input tokens, 50.0 % with admissions")
+	expect.Says(t, "window", formatFacts(summaryView{Summary: summary}.setupRows()), "from 2.000 to 5.000 s")
 }
 
 func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
-	s := &Summary{
+	summary := &Summary{
 		Goodput:  &Goodput{SLA: SLA{TTFTMs: new(100.0)}},
 		Measured: Measurement{Calls: 10, Good: 8},
 		PerClass: []ClassSummary{
@@ -268,41 +302,47 @@ func TestTheHeadlineIsTheLowestAttainmentThatDecides(t *testing.T) {
 	}
 	check := func(sentence, rows string, lowest float64) {
 		t.Helper()
-		got, others := headline(s)
+		got, others := headline(summary)
 		expect.Says(t, "headline", got, sentence)
 		expect.Says(t, "rows", formatFacts(others), rows)
-		expect.Near(t, "lowest", s.LowestAttainment(), lowest)
+		expect.Near(t, "lowest", summary.LowestAttainment(), lowest)
 	}
 
 	check("80.0 % of 10 requests are within TTFT ≤ 100 ms.", "60.0 % of 5 requests of the lowest class, b, within", 0.8)
 
-	s.Goodput.SLA.Classes = &[]ClassSLA{{Name: "b", E2EMs: new(200.0)}}
+	summary.Goodput.SLA.Classes = &[]ClassSLA{{Name: "b", E2EMs: new(200.0)}}
 	check("60.0 % of 5 requests of the lowest class, b, are within E2E ≤ 200 ms.", "80.0 % of 10", 0.6)
-	expect.Same(t, "class b", strings.Fields(classTable(s, 80)[2])[7], "60")
-	expect.Same(t, "unused class", strings.Fields(classTable(s, 80)[3])[7], "–")
+	expect.Same(t, "class b", strings.Fields(classTable(summary, 80)[2])[7], "60")
+	expect.Same(t, "unused class", strings.Fields(classTable(summary, 80)[3])[7], "–")
 
-	s.PerClass = nil
-	s.Goodput.SLA = SLA{MakespanMs: new(300.0), Slowdown: new(2.0)}
-	s.Tasks = &TaskSummary{Targets: &TaskTargets{Tasks: 4, Good: 1}}
+	summary.PerClass = nil
+	summary.Goodput.SLA = SLA{MakespanMs: new(300.0), Slowdown: new(2.0)}
+	summary.Tasks = &TaskSummary{Targets: &TaskTargets{Tasks: 4, Good: 1}}
 	check("25.0 % of 4 tasks are within task time ≤ 300 ms and slowdown ≤ 2.", "80.0 % of 10 requests served in full", 0.25)
 
-	s.Measured.Good = 10
-	s.Tasks.Targets.Slowdown = Distribution{N: 1, Median: 1, P90: 2, Max: 3}
+	summary.Measured.Good = 10
+	summary.Tasks.Targets.Slowdown = Distribution{N: 1, Median: 1, P90: 2, Max: 3}
 	check("; slowdown p50 1.00, p90 2.00, max 3.00.", "", 0.25)
 
-	s.WorstQuarter = &Quarter{Attainment: 0.5}
-	s.Findings.Add("peak_missed", "")
+	summary.WorstQuarter = &Quarter{Attainment: 0.5}
+	summary.Findings.Add("peak_missed", "")
 	check("25.0 %", "50.0 % in the worst quarter", 0.25)
 
-	s.Goodput.SLA.TTFTMs = new(100.0)
-	expect.Same(t, "bounds", s.Goodput.SLA, "TTFT ≤ 100 ms; task time ≤ 300 ms and slowdown ≤ 2 for tasks")
+	summary.Goodput.SLA.TTFTMs = new(100.0)
+	expect.Same(t, "bounds", summary.Goodput.SLA, "TTFT ≤ 100 ms; task time ≤ 300 ms and slowdown ≤ 2 for tasks")
 }
 
 func TestLessThanOnePercentDeservesOnlyANote(t *testing.T) {
-	expect.Same(t, "weights", []Weight{WeightOfShare(1, 100), WeightOfShare(1, 101)}, []Weight{Caution, Note})
+	expect.Equal(t, "one percent", WeightOfShare(1, 100), Caution)
+	expect.Equal(t, "less", WeightOfShare(1, 101), Note)
 
-	for _, c := range [][3]Weight{{Void, Caution, Caution}, {Caution, Void, Caution}, {Caution, Note, Note}, {Note, Caution, Note}} {
-		expect.Same(t, c, Finding{Weight: c[0]}.AtMost(c[1]).Weight, c[2])
+	for _, c := range []struct{ weight, limit, want Weight }{
+		{weight: Void, limit: Caution, want: Caution},
+		{weight: Caution, limit: Void, want: Caution},
+		{weight: Caution, limit: Note, want: Note},
+		{weight: Note, limit: Caution, want: Note},
+	} {
+		expect.Same(t, c, Finding{Weight: c.weight}.AtMost(c.limit).Weight, c.want)
 	}
 
 	found := Findings{
@@ -316,7 +356,8 @@ func TestLessThanOnePercentDeservesOnlyANote(t *testing.T) {
 
 func TestEveryNoteHasPlainWordsBesideItsCode(t *testing.T) {
 	for code, kind := range findingKinds {
-		if words := len(strings.Fields(kind.gist)); words < 3 || words > 10 || strings.Contains(kind.gist, "_") {
+		words := len(strings.Fields(kind.gist))
+		if words < 3 || words > 10 || strings.Contains(kind.gist, "_") {
 			t.Errorf("%s has the gist %q, want 3 to 10 plain words", code, kind.gist)
 		}
 

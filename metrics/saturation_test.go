@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -41,16 +42,20 @@ func poissonArrivals(random *rand.Rand, n int, rate, at float64) []float64 {
 // Eight servers take 80 ms per request, so their capacity is 0.1 requests per ms.
 func TestSaturationIsAQueueThatGrowsToTheEnd(t *testing.T) {
 	const yes, no, unknown = "yes", "no", "unknown"
+	steady := func(n int, rate float64) func(*rand.Rand) []float64 {
+		return func(r *rand.Rand) []float64 { return poissonArrivals(r, n, rate, 0) }
+	}
+
 	for _, c := range []struct {
 		name   string
 		stream func(r *rand.Rand) []float64
 		want   string
 	}{
-		{"half the load", func(r *rand.Rand) []float64 { return poissonArrivals(r, 3000, 0.05, 0) }, no},
-		{"80 % of the load", func(r *rand.Rand) []float64 { return poissonArrivals(r, 3000, 0.08, 0) }, no},
-		{"20 % too much", func(r *rand.Rand) []float64 { return poissonArrivals(r, 3000, 0.12, 0) }, yes},
-		{"twice the load", func(r *rand.Rand) []float64 { return poissonArrivals(r, 300, 0.2, 0) }, yes},
-		{"a thousand times the load", func(r *rand.Rand) []float64 { return poissonArrivals(r, 3000, 100, 0) }, yes},
+		{"half the load", steady(3000, 0.05), no},
+		{"80 % of the load", steady(3000, 0.08), no},
+		{"20 % too much", steady(3000, 0.12), yes},
+		{"twice the load", steady(300, 0.2), yes},
+		{"a thousand times the load", steady(3000, 100), yes},
 		{"too much from the middle on", func(r *rand.Rand) []float64 {
 			return append(poissonArrivals(r, 1000, 0.05, 0), poissonArrivals(r, 3000, 0.15, 2e4)...)
 		}, yes},
@@ -58,23 +63,28 @@ func TestSaturationIsAQueueThatGrowsToTheEnd(t *testing.T) {
 			return append(make([]float64, 1000), poissonArrivals(r, 1000, 0.05, 0)...)
 		}, no},
 		{"a burst in the middle that drains", func(r *rand.Rand) []float64 {
-			return append(append(poissonArrivals(r, 1000, 0.05, 0), poissonArrivals(r, 600, 10, 2e4)...), poissonArrivals(r, 1000, 0.05, 2.1e4)...)
+			before := poissonArrivals(r, 1000, 0.05, 0)
+			burst := poissonArrivals(r, 600, 10, 2e4)
+			after := poissonArrivals(r, 1000, 0.05, 2.1e4)
+			return slices.Concat(before, burst, after)
 		}, no},
 		{"everything at once", func(*rand.Rand) []float64 { return make([]float64, 1000) }, unknown},
-		{"too few to say", func(r *rand.Rand) []float64 { return poissonArrivals(r, 99, 0.2, 0) }, unknown},
+		{"too few to say", steady(99, 0.2), unknown},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(10) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				service := func() float64 { return 80 * (0.5 + random.Float64()) }
-				s := mustTally(t, Setup{}, Run{}, simulateFIFOQueue(c.stream(random), 8, service)...).Saturation
+				requests := simulateFIFOQueue(c.stream(random), 8, service)
+
+				saturation := mustTally(t, Setup{}, Run{}, requests...).Saturation
 
 				got := unknown
-				if s.State != nil {
-					got = map[bool]string{true: yes, false: no}[*s.State]
+				if saturation.State != nil {
+					got = map[bool]string{true: yes, false: no}[*saturation.State]
 				}
 				if got != c.want {
-					t.Errorf("seed %d: %s (%s), want %s", seed, got, s.Reason, c.want)
+					t.Errorf("seed %d: %s (%s), want %s", seed, got, saturation.Reason, c.want)
 				}
 			}
 		})
@@ -94,18 +104,21 @@ func TestRequestsThatNeverGetATokenKeepTheQueueLong(t *testing.T) {
 		}
 	}
 
-	s := mustTally(t, Setup{}, Run{}, requests...).Saturation
+	saturation := mustTally(t, Setup{}, Run{}, requests...).Saturation
 
-	if s.State == nil || !*s.State || s.Growth < 0.3 || s.Growth > 0.6 {
-		t.Errorf("%+v, want yes and a growth of about a half", s)
+	if saturation.State == nil || !*saturation.State || saturation.Growth < 0.3 || saturation.Growth > 0.6 {
+		t.Errorf("%+v, want yes and a growth of about a half", saturation)
 	}
 }
 
 func TestAClosedLoopIsNeverSaturated(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
-	s := mustTally(t, Setup{ClosedLoop: true}, Run{}, simulateFIFOQueue(poissonArrivals(random, 1000, 1, 0), 8, func() float64 { return 80 })...).Saturation
-	if s.State != nil || !strings.HasPrefix(s.Reason, "closed loop") {
-		t.Errorf("%+v", s)
+	requests := simulateFIFOQueue(poissonArrivals(random, 1000, 1, 0), 8, func() float64 { return 80 })
+
+	saturation := mustTally(t, Setup{ClosedLoop: true}, Run{}, requests...).Saturation
+
+	if saturation.State != nil || !strings.HasPrefix(saturation.Reason, "closed loop") {
+		t.Errorf("%+v", saturation)
 	}
 }
 
@@ -119,10 +132,13 @@ func TestOneSaturatedBucketSaturatesTheFleet(t *testing.T) {
 		requests = append(requests, q)
 	}
 
-	s := mustTally(t, Setup{Buckets: []string{"light", "heavy"}}, Run{Uses: []Use{{Bucket: 0}, {Bucket: 1}}}, requests...)
+	setup := Setup{Buckets: []string{"light", "heavy"}}
+	run := Run{Uses: []Use{{Bucket: 0}, {Bucket: 1}}}
+	summary := mustTally(t, setup, run, requests...)
 
-	if !*s.Saturation.State || *s.PerBucket[0].Saturation.State || !strings.HasPrefix(s.Saturation.Reason, "bucket heavy: ") {
-		t.Errorf("%+v", s.Saturation)
+	fleet, lightBucket := summary.Saturation, summary.PerBucket[0].Saturation
+	if !*fleet.State || *lightBucket.State || !strings.HasPrefix(fleet.Reason, "bucket heavy: ") {
+		t.Errorf("%+v", fleet)
 	}
 }
 
@@ -134,8 +150,8 @@ func TestServingSmallRequestsFirstHidesNoOverload(t *testing.T) {
 		"short outputs":  {Row{InputTokens: 100, OutputTokens: 10}, Row{InputTokens: 100, OutputTokens: 800}},
 	} {
 		for _, load := range []float64{0.9, 1.2} {
-			var b backlogTracker
-			var o overloadDetector
+			var backlog backlogTracker
+			var overload overloadDetector
 			freeMs := 0.0
 			for i, at := range poissonArrivals(rand.New(rand.NewPCG(1, 0)), 10_000, 0.01, 0) {
 				r := sizes.small
@@ -150,17 +166,17 @@ func TestServingSmallRequestsFirstHidesNoOverload(t *testing.T) {
 				r.AdmitMs = startMs
 				r.FirstMs = startMs + 1
 				r.EndMs = r.FirstMs
-				b.add(&r)
-				o.add(&r)
+				backlog.add(&r)
+				overload.add(&r)
 			}
 
-			if s := b.saturation(); *s.State != (load > 1) {
+			if s := backlog.saturation(); *s.State != (load > 1) {
 				t.Errorf("%s at a load of %v: saturated is %v: %s", name, load, *s.State, s.Reason)
 			}
 
-			o.endPeriod()
-			if sizes.large.OutputTokens == 0 && (o.numPeriods > 0) != (load > 1) {
-				t.Errorf("%s at a load of %v: %d periods of overload", name, load, o.numPeriods)
+			overload.endPeriod()
+			if sizes.large.OutputTokens == 0 && (overload.numPeriods > 0) != (load > 1) {
+				t.Errorf("%s at a load of %v: %d periods of overload", name, load, overload.numPeriods)
 			}
 		}
 	}

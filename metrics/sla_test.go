@@ -53,7 +53,8 @@ func TestARequestMustMeetAllThreeTargets(t *testing.T) {
 		}
 	}
 
-	if silent := (&Row{EndMs: 1}); sla.Good(silent) || !slaWithBounds(0, 0, 130).Good(silent) {
+	silent := &Row{EndMs: 1}
+	if sla.Good(silent) || !slaWithBounds(0, 0, 130).Good(silent) {
 		t.Error("a request without tokens must meet an E2E target, and no other")
 	}
 }
@@ -82,7 +83,9 @@ func ExampleSLA_Good() {
 }
 
 func TestSharesClassesAndBoundsForTasksAreValidUpToTheirLimits(t *testing.T) {
-	one, huge, inf := new(1.0), new(math.MaxFloat64), new(math.Inf(1))
+	one := new(1.0)
+	huge := new(math.MaxFloat64)
+	inf := new(math.Inf(1))
 	classes := func(list ...ClassSLA) SLA { return SLA{Classes: &list} }
 
 	for want, list := range map[string][]SLA{

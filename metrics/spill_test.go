@@ -53,7 +53,18 @@ func TestPercentilesOfManyRequestsAreExact(t *testing.T) {
 
 	slices.Sort(ttft)
 	at := func(p float64) float64 { return ttft[column.Rank(int64(len(ttft)), p)] }
-	want := Distribution{int64(len(ttft)), mean, ttft[0], ttft[len(ttft)-1], at(50), at(75), at(90), at(95), at(99), math.Sqrt(squares / float64(len(ttft)))}
+	want := Distribution{
+		N:      int64(len(ttft)),
+		Mean:   mean,
+		Min:    ttft[0],
+		Max:    ttft[len(ttft)-1],
+		Median: at(50),
+		P75:    at(75),
+		P90:    at(90),
+		P95:    at(95),
+		P99:    at(99),
+		Std:    math.Sqrt(squares / float64(len(ttft))),
+	}
 	if s.Latencies.TTFT != want {
 		t.Errorf("%+v\nwant\n%+v", s.Latencies.TTFT, want)
 	}

@@ -83,7 +83,8 @@ func (s *ledgerScenario) runCommand(t *testing.T, d *datadriven.TestData) string
 	// counted.
 	case "fold":
 		s.log.Fold(&s.gaps, d.HasArg("all"))
-		return fmt.Sprintf("log %d..%d, %d gaps of %v ms on average\n", s.log.basePass, s.log.numPasses, s.gaps.Moments().N, s.gaps.Moments().Mean)
+		gaps := s.gaps.Moments()
+		return fmt.Sprintf("log %d..%d, %d gaps of %v ms on average\n", s.log.basePass, s.log.numPasses, gaps.N, gaps.Mean)
 
 	// hand-out
 	// Prints the rows that come out, and those that are open.
@@ -171,10 +172,12 @@ func describeRow(r *Row) string {
 		times = fmt.Sprintf("%d times", len(r.TokenMs))
 	}
 
-	return fmt.Sprintf("%s at %v: %d of %d tokens %s\nqueue %v, prefill %v, ttft %v, ttst %v, tpot %v, e2e %v\n",
-		strings.TrimSpace(r.Status.String()+" "+r.Reason), r.EndMs, r.OutputTokens, r.RequestedTokens, times,
-		r.QueueMs(), r.PrefillMs(), r.TTFTMs(), r.TTSTMs(), r.TPOTMs(), r.E2EMs()) +
-		fmt.Sprintf("cached %d at first, %d at most, %d admissions\n", r.CachedTokens, r.CachedMax, r.Admissions)
+	outcome := strings.TrimSpace(r.Status.String() + " " + r.Reason)
+	text := fmt.Sprintf("%s at %v: %d of %d tokens %s\n", outcome, r.EndMs, r.OutputTokens, r.RequestedTokens, times)
+	text += fmt.Sprintf("queue %v, prefill %v, ttft %v, ", r.QueueMs(), r.PrefillMs(), r.TTFTMs())
+	text += fmt.Sprintf("ttst %v, tpot %v, e2e %v\n", r.TTSTMs(), r.TPOTMs(), r.E2EMs())
+	text += fmt.Sprintf("cached %d at first, %d at most, %d admissions\n", r.CachedTokens, r.CachedMax, r.Admissions)
+	return text
 }
 
 func mustParseFloat(t *testing.T, text string) (v float64) {

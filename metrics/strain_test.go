@@ -9,11 +9,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
-// strainCases has a summary of each kind, by the sentence of its finding.
-func strainCases() map[string]struct {
+type strainCase struct {
 	change func(*Summary)
 	want   Strain
-} {
+}
+
+// strainCases has a summary of each kind, by the sentence of its finding.
+func strainCases() map[string]strainCase {
 	period := func(toMs float64) func(*Summary) {
 		return func(s *Summary) {
 			s.PerBucket[0].WorstPeriod = &Period{ToMs: toMs, Requests: 100, LongestWaitMs: 3000, Periods: 1}
@@ -21,10 +23,7 @@ func strainCases() map[string]struct {
 		}
 	}
 
-	return map[string]struct {
-		change func(*Summary)
-		want   Strain
-	}{
+	return map[string]strainCase{
 		"":                             {func(s *Summary) { s.SetLoad(&Load{SpanS: 9}) }, KeptUp},
 		"100 requests arrived at once": {period(0), Batched},
 		"from 0 to 9 s":                {period(9000), Peaked},
@@ -62,38 +61,39 @@ func roundTripSummary(t *testing.T, s *Summary, older bool) *Summary {
 
 func TestEachStrainHasOneFindingAndSurvivesStorage(t *testing.T) {
 	for sentence, c := range strainCases() {
-		s := calmSummary()
-		s.Findings.Add("rejected", "Before.")
-		c.change(s)
-		s.Findings.Add("clipped", "After.")
+		summary := calmSummary()
+		summary.Findings.Add("rejected", "Before.")
+		c.change(summary)
+		summary.Findings.Add("clipped", "After.")
 
-		written := formatFindings(s.Findings)
-		s.SetLoad(s.Load)
-		expect.Equal(t, "written again", formatFindings(s.Findings), written)
+		written := formatFindings(summary.Findings)
+		summary.SetLoad(summary.Load)
+		expect.Equal(t, "written again", formatFindings(summary.Findings), written)
 
-		found := lists.Filter(s.Findings, isOverload)
-		expect.Says(t, "finding", formatFindings(found), sentence)
-		expect.Equal(t, sentence, len(found), min(1, int(c.want)))
-		expect.Equal(t, sentence, s.Overloaded(), c.want == FellBehind)
+		overloads := lists.Filter(summary.Findings, isOverload)
+		expect.Says(t, "finding", formatFindings(overloads), sentence)
+		expect.Equal(t, sentence, len(overloads), min(1, int(c.want)))
+		expect.Equal(t, sentence, summary.Overloaded(), c.want == FellBehind)
 
-		read := roundTripSummary(t, s, false)
-		expect.Equal(t, sentence, []Strain{s.Strain(), read.Strain()}, []Strain{c.want, c.want})
-		expect.Equal(t, sentence, read.Findings, s.Findings)
+		read := roundTripSummary(t, summary, false)
+		expect.Equal(t, sentence, summary.Strain(), c.want)
+		expect.Equal(t, sentence, read.Strain(), c.want)
+		expect.Equal(t, sentence, read.Findings, summary.Findings)
 	}
 }
 
 func TestAnOlderSummaryIsInterpretedWhenItIsRead(t *testing.T) {
 	for sentence, c := range strainCases() {
 		for _, goodput := range []*Goodput{nil, {}} {
-			s := calmSummary()
-			s.Goodput = goodput
-			c.change(s)
-			want := s.Findings
-			if goodput == nil && s.Queue != nil && !s.queuesForSlots { // such a run had no finding
-				s.Findings = nil
+			summary := calmSummary()
+			summary.Goodput = goodput
+			c.change(summary)
+			want := summary.Findings
+			if goodput == nil && summary.Queue != nil && !summary.queuesForSlots { // such a run had no finding
+				summary.Findings = nil
 			}
 
-			read := roundTripSummary(t, s, true)
+			read := roundTripSummary(t, summary, true)
 
 			expect.Equal(t, sentence, read.Strain(), c.want)
 			expect.Equal(t, sentence, read.Findings, want)
@@ -102,25 +102,25 @@ func TestAnOlderSummaryIsInterpretedWhenItIsRead(t *testing.T) {
 }
 
 func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
-	under := func(sla *SLA, s *Summary) {
+	restateUnder := func(sla *SLA, summary *Summary) {
 		var q Queues
 		q.Add(0, &Row{Status: Completed, AdmitMs: 3000, FirstMs: 3500, EndMs: 4000}, sla)
-		q.Restate(s)
+		q.Restate(summary)
 	}
 
 	for _, older := range []bool{false, true} {
-		s := calmSummary()
-		s.Goodput = &Goodput{SLA: SLA{ITLMs: new(50.0)}}
-		s.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
-		s.PerBucket[0].isImbalanced = true
-		strainCases()["from 0 to 9 s"].change(s)
-		s = roundTripSummary(t, s, older)
-		expect.Says(t, older, formatFindings(s.Findings), "from 0 to 9 s*another router*requests wait")
+		summary := calmSummary()
+		summary.Goodput = &Goodput{SLA: SLA{ITLMs: new(50.0)}}
+		summary.Queue = &Queue{WaitMs: 3000, ServiceMs: 1000}
+		summary.PerBucket[0].isImbalanced = true
+		strainCases()["from 0 to 9 s"].change(summary)
+		summary = roundTripSummary(t, summary, older)
+		expect.Says(t, older, formatFindings(summary.Findings), "from 0 to 9 s*another router*requests wait")
 
-		under(&SLA{TTFTMs: new(9000.0)}, s)
-		expect.Equal(t, older, s.Strain(), Peaked)
-		expect.Equal(t, older, len(s.Findings), 1)
-		expect.Says(t, older, formatFindings(s.Findings), "from 0 to 9 s*another router")
+		restateUnder(&SLA{TTFTMs: new(9000.0)}, summary)
+		expect.Equal(t, older, summary.Strain(), Peaked)
+		expect.Equal(t, older, len(summary.Findings), 1)
+		expect.Says(t, older, formatFindings(summary.Findings), "from 0 to 9 s*another router")
 	}
 
 	job := calmSummary()
@@ -128,6 +128,6 @@ func TestAnotherSLOChangesTheQueueAndLeavesThePeak(t *testing.T) {
 	job.SetLoad(&Load{Concurrency: new(2), SpanS: 9})
 	expect.Equal(t, "a job without an SLO", job.Strain(), Batched)
 
-	under(&SLA{ITLMs: new(50.0)}, job)
+	restateUnder(&SLA{ITLMs: new(50.0)}, job)
 	expect.Equal(t, "the job under an SLO on TPOT", job.Strain(), FellBehind)
 }

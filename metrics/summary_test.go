@@ -3,8 +3,11 @@ package metrics
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // requestSpec is shorthand for a row that is admitted on arrival.
@@ -45,27 +48,30 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 		gaps[[2]int32{u.Bucket, u.Instance}] = u.Gaps
 	}
 
-	var l Ledger
-	for _, q := range requests {
-		r := l.Row(l.Open(Label{Request: "q", Line: 3}, q.arrival, q.input, int32(len(q.tokens))))
-		r.Bucket, r.Instance, r.Preemptions = q.bucket, q.instance, q.preemptions
-		if q.tiers != nil {
-			r.Tiers = *q.tiers
+	var ledger Ledger
+	for _, request := range requests {
+		label := Label{Request: "q", Line: 3}
+		r := ledger.Row(ledger.Open(label, request.arrival, request.input, int32(len(request.tokens))))
+		r.Bucket, r.Instance = request.bucket, request.instance
+		r.Preemptions = request.preemptions
+		if request.tiers != nil {
+			r.Tiers = *request.tiers
 		}
-		r.Admit(q.arrival, q.cached)
+		r.Admit(request.arrival, request.cached)
 
-		if q.end == 0 && len(q.tokens) > 0 {
-			q.end = q.tokens[len(q.tokens)-1]
+		if request.end == 0 && len(request.tokens) > 0 {
+			request.end = request.tokens[len(request.tokens)-1]
 		}
-		if q.status == Open {
-			q.status = Completed
+		if request.status == Open {
+			request.status = Completed
 		}
-		r.EndAt(q.status, q.reason, q.end, q.tokens, gaps[[2]int32{q.bucket, q.instance}], false)
+		instanceGaps := gaps[[2]int32{request.bucket, request.instance}]
+		r.EndAt(request.status, request.reason, request.end, request.tokens, instanceGaps, false)
 	}
 
 	tally := NewTally(setup)
 	defer tally.Close()
-	l.HandOut(func(_ int32, r *Row) { tally.Add(r) })
+	ledger.HandOut(func(_ int32, r *Row) { tally.Add(r) })
 	if run.InTrace == 0 {
 		run.InTrace = int64(len(requests))
 	}
@@ -74,7 +80,8 @@ func tryTally(setup Setup, run Run, requests ...requestSpec) (*Summary, error) {
 
 // TestVectors checks the summaries of small runs against known values.
 func TestVectors(t *testing.T) {
-	abc := []requestSpec{
+	oneRequest := func(tokensMs ...float64) []requestSpec { return []requestSpec{{tokens: tokensMs}} }
+	oneSlowOfThree := []requestSpec{
 		{tokens: []float64{100, 150, 200}},
 		{tokens: []float64{100, 120, 140}},
 		{tokens: []float64{100}},
@@ -82,7 +89,8 @@ func TestVectors(t *testing.T) {
 
 	samples := []float64{0, 1, 1, 2.5, 4, 4, 7.25, 9.5, 15, 22, 22, 100}
 	var spread []requestSpec
-	for _, i := range []int{11, 3, 0, 7, 1, 9, 4, 2, 8, 10, 6, 5} {
+	order := []int{11, 3, 0, 7, 1, 9, 4, 2, 8, 10, 6, 5}
+	for _, i := range order {
 		spread = append(spread, requestSpec{tokens: []float64{samples[i]}, end: 100})
 	}
 
@@ -93,25 +101,74 @@ func TestVectors(t *testing.T) {
 		requests []requestSpec
 		want     string // expected JSON fields
 	}{
-		{"no output", nil, Run{DecodeFleet: Fleet{0.025, 4}}, []requestSpec{{input: 32, cached: 8, end: 25}},
-			`"duration_ms":25 "decode_worker_seconds":0.025 "gpu_hours":0.00002777777777777778 "num_ttft_samples":0 "mean_e2e_latency_ms":null "num_itl_samples":0 "completed_requests":1`},
-		{"unfinished", nil, Run{}, []requestSpec{{tokens: []float64{5, 6}, status: Unfinished, reason: TimeCap}}, `"num_requests":1 "completed_requests":0 "duration_ms":null "num_ttft_samples":0`},
-		{"token times", nil, Run{}, []requestSpec{{tokens: []float64{50, 60, 75, 95}}}, `"mean_ttft_ms":50 "mean_ttst_ms":10 "mean_tpot_ms":15 "mean_e2e_latency_ms":95`},
-		{"goodput", slaWithBounds(150, 30, 0), Run{}, abc, `"goodput_completed_requests":2 "goodput_request_throughput_rps":10 "goodput_output_throughput_tok_s":20`},
-		{"at the bound", slaWithBounds(0, 50, 0), Run{}, []requestSpec{{tokens: []float64{100, 160, 200}}}, `"goodput_completed_requests":1`},
-		{"above it", slaWithBounds(0, 50, 0), Run{}, []requestSpec{{tokens: []float64{100, 160, 201}}}, `"goodput_completed_requests":0`},
-		{"late", slaWithBounds(0, 0, 150), Run{}, []requestSpec{{tokens: []float64{1, 200}}}, `"goodput_completed_requests":0`},
-		{"within E2E", slaWithBounds(0, 0, 150), Run{}, []requestSpec{{tokens: []float64{1, 120}}}, `"goodput_completed_requests":1`},
-		{"end to end", slaWithBounds(0, 0, 100), Run{}, []requestSpec{{end: 100}}, `"goodput_completed_requests":1 "num_e2e_latency_samples":0`},
-		{"first token", slaWithBounds(100, 0, 0), Run{}, []requestSpec{{end: 100}}, `"goodput_completed_requests":0`},
-		{"reuse", nil, Run{}, []requestSpec{{input: 60, cached: 20, end: 1}, {input: 40, end: 1}}, `"prefix_cache_reused_ratio":0.2 "first_admission_prefix_cache_reused_ratio":0.2`},
-		{"GPU hours", nil, Run{PrefillFleet: Fleet{10, 2}, DecodeFleet: Fleet{5, 4}}, nil, `"gpu_hours":0.011111111111111112`},
-		{"percentiles", nil, Run{}, spread, `"mean_ttft_ms":15.6875 "median_ttft_ms":7.25 "p75_ttft_ms":15 "p90_ttft_ms":22 "p95_ttft_ms":22 "p99_ttft_ms":100 "std_ttft_ms":26.49353793`},
-		{"TPOT and ITL", nil, Run{}, []requestSpec{{tokens: []float64{5, 15}}, {tokens: []float64{5, 35, 65, 95}}}, `"mean_tpot_ms":20 "mean_itl_ms":25`},
+		{
+			id:       "no output",
+			run:      Run{DecodeFleet: Fleet{WorkerSeconds: 0.025, GPUs: 4}},
+			requests: []requestSpec{{input: 32, cached: 8, end: 25}},
+			want:     `"duration_ms":25 "decode_worker_seconds":0.025 "gpu_hours":0.00002777777777777778 "num_ttft_samples":0 "mean_e2e_latency_ms":null "num_itl_samples":0 "completed_requests":1`,
+		},
+		{
+			id:       "unfinished",
+			requests: []requestSpec{{tokens: []float64{5, 6}, status: Unfinished, reason: TimeCap}},
+			want:     `"num_requests":1 "completed_requests":0 "duration_ms":null "num_ttft_samples":0`,
+		},
+		{
+			id:       "token times",
+			requests: oneRequest(50, 60, 75, 95),
+			want:     `"mean_ttft_ms":50 "mean_ttst_ms":10 "mean_tpot_ms":15 "mean_e2e_latency_ms":95`,
+		},
+		{
+			id:       "goodput", // two good requests with four tokens, in 0.2 s
+			sla:      slaWithBounds(150, 30, 0),
+			requests: oneSlowOfThree,
+			want:     `"goodput_completed_requests":2 "goodput_request_throughput_rps":10 "goodput_output_throughput_tok_s":20`,
+		},
+		{id: "at the bound", sla: slaWithBounds(0, 50, 0), requests: oneRequest(100, 160, 200), want: `"goodput_completed_requests":1`},
+		{id: "above it", sla: slaWithBounds(0, 50, 0), requests: oneRequest(100, 160, 201), want: `"goodput_completed_requests":0`},
+		{id: "late", sla: slaWithBounds(0, 0, 150), requests: oneRequest(1, 200), want: `"goodput_completed_requests":0`},
+		{id: "within E2E", sla: slaWithBounds(0, 0, 150), requests: oneRequest(1, 120), want: `"goodput_completed_requests":1`},
+		{
+			id:       "end to end",
+			sla:      slaWithBounds(0, 0, 100),
+			requests: []requestSpec{{end: 100}},
+			want:     `"goodput_completed_requests":1 "num_e2e_latency_samples":0`,
+		},
+		{
+			id:       "first token",
+			sla:      slaWithBounds(100, 0, 0),
+			requests: []requestSpec{{end: 100}},
+			want:     `"goodput_completed_requests":0`,
+		},
+		{
+			id:       "reuse",
+			requests: []requestSpec{{input: 60, cached: 20, end: 1}, {input: 40, end: 1}},
+			want:     `"prefix_cache_reused_ratio":0.2 "first_admission_prefix_cache_reused_ratio":0.2`,
+		},
+		{
+			id: "GPU hours", // 40 GPU-seconds
+			run: Run{
+				PrefillFleet: Fleet{WorkerSeconds: 10, GPUs: 2},
+				DecodeFleet:  Fleet{WorkerSeconds: 5, GPUs: 4},
+			},
+			want: `"gpu_hours":0.011111111111111112`,
+		},
+		{
+			id:       "percentiles",
+			requests: spread,
+			want:     `"mean_ttft_ms":15.6875 "median_ttft_ms":7.25 "p75_ttft_ms":15 "p90_ttft_ms":22 "p95_ttft_ms":22 "p99_ttft_ms":100 "std_ttft_ms":26.49353793`,
+		},
+		{
+			id: "TPOT and ITL", // the mean of 10 and 30, and that of 10, 30, 30 and 30
+			requests: []requestSpec{
+				{tokens: []float64{5, 15}},
+				{tokens: []float64{5, 35, 65, 95}},
+			},
+			want: `"mean_tpot_ms":20 "mean_itl_ms":25`,
+		},
 	} {
 		t.Run(c.id, func(t *testing.T) {
-			s := mustTally(t, Setup{SLA: c.sla}, c.run, c.requests...)
-			text, err := json.Marshal(s)
+			summary := mustTally(t, Setup{SLA: c.sla}, c.run, c.requests...)
+			text, err := json.Marshal(summary)
 			mustSucceed(t, err)
 
 			for _, want := range strings.Fields(c.want) {
@@ -144,20 +201,27 @@ func TestUndefinedValuesAreNull(t *testing.T) {
 		})
 	}
 
-	s := mustTally(t, Setup{}, Run{}, requestSpec{tokens: []float64{12}, input: 100})
-	l := s.Latencies
-	for _, d := range []Distribution{l.TPOT, l.ITL, l.TTST, l.Rate} {
-		if d.N != 0 || !math.IsNaN(d.Mean) || !math.IsNaN(d.P99) || !math.IsNaN(d.Std) || !math.IsNaN(d.Min) {
+	summary := mustTally(t, Setup{}, Run{}, requestSpec{tokens: []float64{12}, input: 100})
+	latencies := summary.Latencies
+	for _, d := range []Distribution{latencies.TPOT, latencies.ITL, latencies.TTST, latencies.Rate} {
+		isUndefined := math.IsNaN(d.Mean) && math.IsNaN(d.P99) &&
+			math.IsNaN(d.Std) && math.IsNaN(d.Min)
+		if d.N != 0 || !isUndefined {
 			t.Errorf("no second token: %+v", d)
 		}
 	}
-	if l.TTFT != l.E2E || l.TTFT != (Distribution{1, 12, 12, 12, 12, 12, 12, 12, 12, 0}) {
-		t.Errorf("TTFT %+v, E2E %+v", l.TTFT, l.E2E)
+
+	oneSample := Distribution{
+		N: 1, Mean: 12, Min: 12, Max: 12, Std: 0,
+		Median: 12, P75: 12, P90: 12, P95: 12, P99: 12,
 	}
+	expect.Equal(t, "TTFT", latencies.TTFT, oneSample)
+	expect.Equal(t, "E2E", latencies.E2E, oneSample)
 }
 
 func TestThreeRequestsFarApart(t *testing.T) {
-	arrivals, firsts := []float64{0, 1e5, 2e5}, []float64{10.1, 1e5 + 20.2, 2e5 + 40.4}
+	arrivals := []float64{0, 1e5, 2e5}
+	firsts := []float64{10.1, 1e5 + 20.2, 2e5 + 40.4}
 	var requests []requestSpec
 	var ttft [3]float64
 	for i, at := range arrivals {
@@ -169,11 +233,14 @@ func TestThreeRequestsFarApart(t *testing.T) {
 	}
 
 	d := mustTally(t, Setup{}, Run{}, requests...).Latencies.TTFT
-	if d.Min != ttft[0] || d.Median != ttft[1] || d.Max != ttft[2] || d.Mean != (ttft[0]+ttft[1]+ttft[2])/3 {
-		t.Errorf("%+v", d)
-	}
 
-	if !(d.Min <= d.Median && d.Median <= d.P75 && d.P75 <= d.P90 && d.P90 <= d.P95 && d.P95 <= d.P99 && d.P99 <= d.Max) {
+	expect.Equal(t, "min", d.Min, ttft[0])
+	expect.Equal(t, "median", d.Median, ttft[1])
+	expect.Equal(t, "max", d.Max, ttft[2])
+	expect.Equal(t, "mean", d.Mean, (ttft[0]+ttft[1]+ttft[2])/3)
+
+	percentiles := []float64{d.Min, d.Median, d.P75, d.P90, d.P95, d.P99, d.Max}
+	if !slices.IsSorted(percentiles) {
 		t.Errorf("a higher percentile is smaller: %+v", d)
 	}
 }
@@ -191,9 +258,9 @@ func TestAccountingAddsUp(t *testing.T) {
 	}
 	run := Run{InTrace: 18, NotReleased: map[Reason]int64{Interrupted: 7, PredecessorFailed: 3}}
 
-	s := mustTally(t, Setup{}, run, requests...)
+	summary := mustTally(t, Setup{}, run, requests...)
 
-	text, err := json.Marshal(s.Accounting)
+	text, err := json.Marshal(summary.Accounting)
 	mustSucceed(t, err)
 	want := `{"in_trace":18,"not_released":10,"offered":8,"completed":2,"rejected":3,"failed":1,"cancelled":1,"unfinished":1,"reasons":{` +
 		`"cancelled":{"client_cancelled":1},"completed":{"context_clipped":1},"failed":{"predecessor_failed":1},` +
@@ -202,9 +269,10 @@ func TestAccountingAddsUp(t *testing.T) {
 		t.Errorf("got  %s\nwant %s", text, want)
 	}
 
-	if b := s.PerBucket[0]; b.Requests != 7 || b.Rejected != 2 || s.PerInstance[0].Requests != 7 {
-		t.Errorf("bucket %+v, instance %+v", b, s.PerInstance[0])
-	}
+	// One of the eight requests was rejected before it reached a bucket.
+	expect.Equal(t, "the bucket's requests", summary.PerBucket[0].Requests, 7)
+	expect.Equal(t, "the bucket's rejections", summary.PerBucket[0].Rejected, 2)
+	expect.Equal(t, "the instance's requests", summary.PerInstance[0].Requests, 7)
 }
 
 func TestInconsistentAccountingIsAnError(t *testing.T) {
@@ -235,7 +303,7 @@ func TestInconsistentAccountingIsAnError(t *testing.T) {
 	}
 }
 
-// TestBucketsSumToTheWhole has two buckets of different traffic.
+// The run lasts 100 ms, and has two buckets of different traffic.
 func TestBucketsSumToTheWhole(t *testing.T) {
 	run := Run{Uses: []Use{
 		{Bucket: 0, BusyMs: 20, Passes: 2},
@@ -243,7 +311,7 @@ func TestBucketsSumToTheWhole(t *testing.T) {
 		{Bucket: 1, BusyMs: 50, Passes: 9},
 	}}
 
-	s := mustTally(t, Setup{Buckets: []string{"short", "long"}}, run,
+	summary := mustTally(t, Setup{Buckets: []string{"short", "long"}}, run,
 		requestSpec{
 			tokens: []float64{10, 20, 30},
 			input:  5,
@@ -269,34 +337,53 @@ func TestBucketsSumToTheWhole(t *testing.T) {
 		requestSpec{status: Rejected, reason: EmptyPrompt, bucket: 1},
 	)
 
-	short, long := s.PerBucket[0], s.PerBucket[1]
-	if short.Requests+long.Requests+s.Accounting.Reasons["rejected"][NoBucket] != s.Accounting.Offered ||
-		short.Completed+long.Completed != s.Accounting.Completed || short.InputTokens+long.InputTokens != s.InputTokens ||
-		short.OutputTokens+long.OutputTokens != s.OutputTokens || short.Preemptions+long.Preemptions != s.Preemptions || s.Preemptions != 3 {
-		t.Errorf("short %+v\nlong %+v\nall %+v", short, long, s)
-	}
+	short, long := summary.PerBucket[0], summary.PerBucket[1]
+	withoutBucket := summary.Accounting.Reasons["rejected"][NoBucket]
+	expect.Equal(t, "requests", short.Requests+long.Requests+withoutBucket, summary.Accounting.Offered)
+	expect.Equal(t, "completed", short.Completed+long.Completed, summary.Accounting.Completed)
+	expect.Equal(t, "input tokens", short.InputTokens+long.InputTokens, summary.InputTokens)
+	expect.Equal(t, "output tokens", short.OutputTokens+long.OutputTokens, summary.OutputTokens)
+	expect.Equal(t, "preemptions", short.Preemptions+long.Preemptions, summary.Preemptions)
+	expect.Equal(t, "all preemptions", summary.Preemptions, 3)
 
-	if short.Instances != 2 || short.Utilisation != 0.4 || long.Utilisation != 0.5 || short.LengthMatchRate != 0.5 || !math.IsNaN(long.LengthMatchRate) {
-		t.Errorf("short %+v\nlong %+v", short, long)
-	}
+	expect.Equal(t, "short: instances", short.Instances, 2)
+	expect.Equal(t, "short: utilisation", short.Utilisation, 0.4)
+	expect.Equal(t, "short: length matches", short.LengthMatchRate, 0.5)
+	expect.Equal(t, "short: L0 blocks", short.L0Blocks, 3)
+	expect.Equal(t, "short: L1 blocks", short.L1Blocks, 2)
+	expect.Equal(t, "short: remote blocks", short.RemoteBlocks, 3)
+	expect.Equal(t, "short: missed blocks", short.MissBlocks, 5)
+	expect.Equal(t, "short: stale blocks", short.RemoteStaleBlocks, 1)
+	expect.Equal(t, "short: wait for loads", short.LoadWaitMs, 0.5)
 
-	if short.L0Blocks != 3 || short.L1Blocks != 2 || short.RemoteBlocks != 3 || short.MissBlocks != 5 || short.RemoteStaleBlocks != 1 || short.LoadWaitMs != 0.5 || !math.IsNaN(long.L0Blocks) {
-		t.Errorf("short %+v\nlong %+v", short, long)
-	}
+	expect.Equal(t, "long: utilisation", long.Utilisation, 0.5)
+	expect.Same(t, "long: length matches", long.LengthMatchRate, math.NaN())
+	expect.Same(t, "long: L0 blocks", long.L0Blocks, math.NaN())
+	expect.Equal(t, "long: mean ITL", long.Latencies.ITL.Mean, 30)
 
-	if a := s.Latencies; a.TTFT.N != 3 || a.TTFT.Median != 12 || a.TTFT.Max != 40 || a.ITL.N != 4 || a.ITL.Max != 59 || a.ITL.Mean != 20 || long.Latencies.ITL.Mean != 30 {
-		t.Errorf("all %+v", a)
-	}
+	// The TTFTs are 10, 12 and 40 ms, and the gaps 10, 10, 1 and 59 ms.
+	ttft, itl := summary.Latencies.TTFT, summary.Latencies.ITL
+	expect.Equal(t, "TTFT samples", ttft.N, 3)
+	expect.Equal(t, "median TTFT", ttft.Median, 12)
+	expect.Equal(t, "max TTFT", ttft.Max, 40)
+	expect.Equal(t, "ITL samples", itl.N, 4)
+	expect.Equal(t, "max ITL", itl.Max, 59)
+	expect.Equal(t, "mean ITL", itl.Mean, 20)
 
-	if i := s.PerInstance[2]; i.Bucket != "long" || i.Requests != 2 || i.Completed != 1 || i.BusyShare != 0.5 || i.MeanTTFTMs != 40 || i.Passes != 9 {
-		t.Errorf("instance %+v", i)
-	}
+	instance := summary.PerInstance[2]
+	expect.Equal(t, "instance: bucket", instance.Bucket, "long")
+	expect.Equal(t, "instance: requests", instance.Requests, 2)
+	expect.Equal(t, "instance: completed", instance.Completed, 1)
+	expect.Equal(t, "instance: busy share", instance.BusyShare, 0.5)
+	expect.Equal(t, "instance: mean TTFT", instance.MeanTTFTMs, 40)
+	expect.Equal(t, "instance: passes", instance.Passes, 9)
 }
 
 func FuzzReadSummary(f *testing.F) {
-	s, err := tryTally(Setup{SLA: slaWithBounds(3, 4, 0)}, Run{}, requestSpec{tokens: []float64{1, 2, 4}})
+	request := requestSpec{tokens: []float64{1, 2, 4}}
+	summary, err := tryTally(Setup{SLA: slaWithBounds(3, 4, 0)}, Run{}, request)
 	mustSucceed(f, err)
-	text, err := json.Marshal(s)
+	text, err := json.Marshal(summary)
 	mustSucceed(f, err)
 
 	f.Add(string(text))

@@ -8,10 +8,10 @@ import (
 
 func TestAQueueIsJudgedFrom100Requests(t *testing.T) {
 	for requests, want := range map[int]bool{99: false, 100: true} {
-		var b backlogTracker
+		var backlog backlogTracker
 		for i := range requests {
 			atMs := 1000 * float64(i)
-			b.add(&Row{
+			backlog.add(&Row{
 				ArrivalMs:    atMs,
 				FirstMs:      atMs + 1,
 				EndMs:        atMs + 1,
@@ -20,6 +20,6 @@ func TestAQueueIsJudgedFrom100Requests(t *testing.T) {
 			})
 		}
 
-		expect.Equal(t, requests, b.saturation().State != nil, want)
+		expect.Equal(t, requests, backlog.saturation().State != nil, want)
 	}
 }

@@ -14,8 +14,10 @@ var rewrite = flag.Bool("rewrite-tables", false, "rewrite the golden tables")
 
 func TestTables(t *testing.T) {
 	yes, no := true, false
+	empty := emptyDistribution()
+	noLatencies := Latencies{TTFT: empty, TTST: empty, TPOT: empty, ITL: empty, E2E: empty, Rate: empty}
 
-	for name, s := range map[string]*Summary{
+	for name, summary := range map[string]*Summary{
 		"full": {
 			LatencyModel: "polynomial (not a hardware prediction)",
 			Accounting: Accounting{
@@ -49,7 +51,7 @@ func TestTables(t *testing.T) {
 			LatencyModel: "polynomial (speedup 1)",
 			Accounting: Accounting{InTrace: 12031, Offered: 12031, Completed: 11967, Rejected: 64,
 				Reasons: map[string]map[Reason]int64{"rejected": {NoBucket: 63, EmptyPrompt: 1}}},
-			Latencies: Latencies{emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution()},
+			Latencies: noLatencies,
 			PerBucket: []BucketSummary{
 				{
 					Name: "short", Requests: 12345678, Completed: 123456789, Rejected: 12345678,
@@ -71,7 +73,8 @@ func TestTables(t *testing.T) {
 					MissBlocks: 1000, LengthMatchRate: 0.75, Utilisation: 0.5,
 				},
 				{
-					Name: "nobody", Latencies: Latencies{emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution()},
+					Name:              "nobody",
+					Latencies:         noLatencies,
 					L0Blocks:          math.NaN(),
 					L1Blocks:          math.NaN(),
 					RemoteBlocks:      math.NaN(),
@@ -85,14 +88,14 @@ func TestTables(t *testing.T) {
 		},
 		"overload": {
 			Saturation: Saturation{State: &yes, Growth: 0.2345, Reason: "bucket a-bucket-with-quite-a-long-name: the queue was 100.1, 2000.2 and 40000.3 requests long in the last three quarters"},
-			Latencies:  Latencies{emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution(), emptyDistribution()},
+			Latencies:  noLatencies,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var b strings.Builder
-			mustSucceed(t, WriteTableWith(&b, s, nil, name == "overload"))
+			var table strings.Builder
+			mustSucceed(t, WriteTableWith(&table, summary, nil, name == "overload"))
 
-			for _, line := range strings.Split(b.String(), "\n") {
+			for _, line := range strings.Split(table.String(), "\n") {
 				if n := utf8.RuneCountInString(line); n > TableWidth {
 					t.Errorf("%d columns: %s", n, line)
 				}
@@ -100,12 +103,12 @@ func TestTables(t *testing.T) {
 
 			path := filepath.Join("testdata", "table", name+".txt")
 			if *rewrite {
-				mustSucceed(t, os.WriteFile(path, []byte(b.String()), 0o644))
+				mustSucceed(t, os.WriteFile(path, []byte(table.String()), 0o644))
 			}
 			want, err := os.ReadFile(path)
 			mustSucceed(t, err)
-			if b.String() != string(want) {
-				t.Errorf("got\n%s\nwant\n%s", b.String(), want)
+			if table.String() != string(want) {
+				t.Errorf("got\n%s\nwant\n%s", table.String(), want)
 			}
 		})
 	}

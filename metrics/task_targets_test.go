@@ -5,6 +5,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -16,7 +17,8 @@ func TestTasksAreJudgedIfTheyStartInsideTheWindow(t *testing.T) {
 	defer tasks.Close()
 
 	aloneMs := map[string]float64{"slowed": 100, "unknown": math.NaN()}
-	tasks.Judge(&metrics.SLA{MakespanMs: new(3000.0), Slowdown: new(2.0)}, func(id string) float64 {
+	sla := &metrics.SLA{MakespanMs: new(3000.0), Slowdown: new(2.0)}
+	tasks.Judge(sla, func(id string) float64 {
 		if ms, ok := aloneMs[id]; ok {
 			return ms
 		}
@@ -29,22 +31,23 @@ func TestTasksAreJudgedIfTheyStartInsideTheWindow(t *testing.T) {
 		status      metrics.Status
 		reason      metrics.Reason
 	}{
-		{"in the warm-up", 900, 500, metrics.Completed, ""},
-		{"resumed", 1000, 100, metrics.Completed, ""},
-		{"outlasts the window", 1100, 3000, metrics.Completed, ""},
-		{"too long", 1200, 3001, metrics.Completed, ""},
-		{"slowed", 1300, 201, metrics.Completed, ""},
-		{"unknown", 1350, 10, metrics.Completed, ""},
-		{"rejected", 1400, 0, metrics.Rejected, metrics.MaxModelLen},
-		{"clipped", 1500, 10, metrics.Completed, metrics.ContextClipped},
-		{"cut off", 1600, 10, metrics.Unfinished, metrics.TimeCap},
-		{"too late", 2000, 10, metrics.Completed, ""},
+		{id: "in the warm-up", startMs: 900, ms: 500, status: metrics.Completed},
+		{id: "resumed", startMs: 1000, ms: 100, status: metrics.Completed},
+		{id: "outlasts the window", startMs: 1100, ms: 3000, status: metrics.Completed},
+		{id: "too long", startMs: 1200, ms: 3001, status: metrics.Completed},
+		{id: "slowed", startMs: 1300, ms: 201, status: metrics.Completed},
+		{id: "unknown", startMs: 1350, ms: 10, status: metrics.Completed},
+		{id: "rejected", startMs: 1400, ms: 0, status: metrics.Rejected, reason: metrics.MaxModelLen},
+		{id: "clipped", startMs: 1500, ms: 10, status: metrics.Completed, reason: metrics.ContextClipped},
+		{id: "cut off", startMs: 1600, ms: 10, status: metrics.Unfinished, reason: metrics.TimeCap},
+		{id: "too late", startMs: 2000, ms: 10, status: metrics.Completed},
 	} {
 		task := tasks.Release(c.id, 1, c.startMs)
 		task.Resumed = c.id == "resumed"
 		tasks.Send(task, math.NaN())
 		tasks.End(task, c.startMs)
-		if err := tasks.Add(&metrics.Row{ArrivalMs: c.startMs, EndMs: c.startMs + c.ms, Status: c.status, Reason: c.reason}, 0); err != nil {
+		row := metrics.Row{ArrivalMs: c.startMs, EndMs: c.startMs + c.ms, Status: c.status, Reason: c.reason}
+		if err := tasks.Add(&row, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -59,9 +62,13 @@ func TestTasksAreJudgedIfTheyStartInsideTheWindow(t *testing.T) {
 		t.Fatalf("%s: %v", text, err)
 	}
 
-	if got := read.Targets; got.Tasks != 7 || got.Good != 1 || got.Lost != 2 || got.Unfinished != 1 || got.Slowdown.Max != 2.01 || read.Makespan.Max != 3001 {
-		t.Errorf("targets %+v, makespan %+v", got, read.Makespan)
-	}
+	// All tasks count except the first two and the last.
+	expect.Equal(t, "judged", read.Targets.Tasks, 7)
+	expect.Equal(t, "good", read.Targets.Good, 1)
+	expect.Equal(t, "lost", read.Targets.Lost, 2)
+	expect.Equal(t, "unfinished", read.Targets.Unfinished, 1)
+	expect.Equal(t, "the worst slowdown", read.Targets.Slowdown.Max, 2.01)
+	expect.Equal(t, "the longest task", read.Makespan.Max, 3001)
 
 	s := metrics.Summary{Measured: metrics.Measurement{Calls: 10, Good: 9}}
 	s.SetTasks(figures)

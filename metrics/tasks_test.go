@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"fmt"
 	"math"
 	"testing"
 
@@ -17,7 +16,7 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 	defer tasks.Close()
 
 	task := tasks.Release("a", 3, 1000)
-	task.Tools = []Span{{3500, 1500}, {8000, 500}}
+	task.Tools = []Span{{StartMs: 3500, Ms: 1500}, {StartMs: 8000, Ms: 500}}
 	rows := []*Row{completedRow(1000, 3000), completedRow(2000, 4000), completedRow(6000, 7000)}
 	for i, r := range rows {
 		r.Turn = []int32{0, 19, 50}[i]
@@ -27,7 +26,7 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 	}
 	tasks.End(task, 9000)
 
-	s, err := tasks.Summary(4)
+	summary, err := tasks.Summary(4)
 	expect.NoError(t, err)
 
 	// The model runs from 1 to 4 s and from 6 to 7 s. Tools alone run from 4 to 5 s and from 8 to 8.5 s.
@@ -47,49 +46,56 @@ func TestAMakespanIsSplitIntoModelToolsAndWaiting(t *testing.T) {
 		CachedTokens: 6,
 		Measured:     true,
 	}})
-	expect.Same(t, "lines", formatFacts(s.tableRows(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
+	expect.Same(t, "lines", formatFacts(summary.tableRows(nil, false)), "tasks: 1 started: 1 completed, 0 failed, 0 unfinished|"+
 		"task time: mean 8.000 s (model 4.000, tools 1.500, waiting 2.500), p90 8.000 s|"+
 		"tasks/hour: 400.0; 450.0 per user, 100.0 per GPU; E2E interactivity 0.500 tokens/s|"+
 		"calls moved: against the recording: min 7.000, p50 7.000, p95 7.000, p99 7.000, max 7.000 ms|"+
 		"turn reuse: turn 0: 0 %, 10-19: 25 %, 50+: 50 %|")
-	expect.Near(t, "3 tokens in 9 s", s.OutputRate, 1.0/3)
+	expect.Near(t, "3 tokens in 9 s", summary.OutputRate, 1.0/3)
 }
 
 func TestATaskFailsWithAnyCallAndIsUnfinishedUntilAllComplete(t *testing.T) {
 	for _, c := range []struct {
-		second     Status
-		admissions int32
-		closed     bool
-		want       string
+		second       Status
+		admissions   int32
+		closed       bool
+		status       string
+		cachedTokens int
 	}{
-		{Completed, 1, true, "completed 4"}, {Completed, 0, true, "completed -1"}, {Completed, 1, false, "unfinished 4"},
-		{Unfinished, 1, true, "unfinished 4"}, {Rejected, 0, true, "failed 4"}, {Cancelled, 1, false, "failed 4"},
+		{second: Completed, admissions: 1, closed: true, status: "completed", cachedTokens: 4},
+		{second: Completed, admissions: 0, closed: true, status: "completed", cachedTokens: -1},
+		{second: Completed, admissions: 1, closed: false, status: "unfinished", cachedTokens: 4},
+		{second: Unfinished, admissions: 1, closed: true, status: "unfinished", cachedTokens: 4},
+		{second: Rejected, admissions: 0, closed: true, status: "failed", cachedTokens: 4},
+		{second: Cancelled, admissions: 1, closed: false, status: "failed", cachedTokens: 4},
 	} {
 		task := OpenTask{Task: Task{Calls: 2}, isClosed: c.closed}
 		task.addCall(&Row{Status: c.second, Admissions: c.admissions}, 0)
 		task.addCall(&Row{Status: Completed, Admissions: 1, CachedTokens: 4}, 0)
 
 		task.finish()
-		expect.Same(t, c, fmt.Sprint(task.Status, task.CachedTokens), c.want)
+		expect.Same(t, c, task.Status, c.status)
+		expect.Same(t, c, task.CachedTokens, c.cachedTokens)
 
-		var s TaskSummary
-		s.countTask(&task.Task)
-		expect.Same(t, c, map[Status]int64{Completed: s.Completed, Failed: s.Failed, Unfinished: s.Unfinished}[task.Status], 1)
+		var summary TaskSummary
+		summary.countTask(&task.Task)
+		counts := map[Status]int64{Completed: summary.Completed, Failed: summary.Failed, Unfinished: summary.Unfinished}
+		expect.Same(t, c, counts[task.Status], 1)
 	}
 }
 
 func TestAWarmUpOfTasksEndsWithTheLastOfThemInTime(t *testing.T) {
-	v := newMeasureWindow(Window{WarmUp: &WarmUp{Tasks: new(2)}, Seconds: new(1.0)})
-	v.addTaskEnd(900)
-	expect.Same(t, "one end", v.resolveStart(1000), false)
+	window := newMeasureWindow(Window{WarmUp: &WarmUp{Tasks: new(2)}, Seconds: new(1.0)})
+	window.addTaskEnd(900)
+	expect.Same(t, "one end", window.resolveStart(1000), false)
 
-	v.addTaskEnd(300)
-	expect.Same(t, "an earlier end may still come", v.resolveStart(900), false)
+	window.addTaskEnd(300)
+	expect.Same(t, "an earlier end may still come", window.resolveStart(900), false)
 
-	v.addTaskEnd(500)
-	expect.Same(t, "known", v.resolveStart(901), true)
+	window.addTaskEnd(500)
+	expect.Same(t, "known", window.resolveStart(901), true)
 	for ms, want := range map[float64]bool{500: false, 501: true, 1500: true, 1501: false} {
-		expect.Same(t, ms, v.contains(ms), want)
+		expect.Same(t, ms, window.contains(ms), want)
 	}
 
 	whole := newMeasureWindow(Window{Seconds: new(1.0)})
@@ -101,7 +107,8 @@ func TestAWarmUpOfTasksEndsWithTheLastOfThemInTime(t *testing.T) {
 	expect.Same(t, "while the cache is primed", tasks.window.isStartFinal(), false)
 
 	tasks.Begin(300)
-	expect.Same(t, "after that", fmt.Sprint(tasks.window.isStartFinal(), tasks.window.startMs), "true 2300")
+	expect.Equal(t, "after that", tasks.window.isStartFinal(), true)
+	expect.Equal(t, "the start", tasks.window.startMs, 2300)
 }
 
 func TestAWindowNeedsOneWarmUpAndALength(t *testing.T) {
@@ -126,20 +133,22 @@ func TestAWindowNeedsOneWarmUpAndALength(t *testing.T) {
 func TestAPopulationsTaskTimeFollowsLittlesLaw(t *testing.T) {
 	// Ten users end 20 tasks in 100 s, so a task takes 50 s.
 	for meanMs, kept := range map[float64]bool{40_000: true, 39_000: false} {
-		s := TaskSummary{
+		summary := TaskSummary{
 			Profile:  &Profile{Users: 10},
 			StartMs:  20_000,
 			EndMs:    120_000,
 			Makespan: Distribution{N: 1, Mean: meanMs},
 		}
 		for range 20 {
-			s.countTask(&Task{Status: Completed, Measured: true})
-			s.countTask(&Task{Status: Completed})
+			summary.countTask(&Task{Status: Completed, Measured: true})
+			summary.countTask(&Task{Status: Completed})
 		}
 
-		s.finish(1, 100_000, false)
+		summary.finish(1, 100_000, false)
 
-		expect.Same(t, meanMs, fmt.Sprint(s.TaskTimeMs(), s.PerUser, s.Makespan.N == 1), fmt.Sprint(50_000, 72, kept))
+		expect.Equal(t, "task time", summary.TaskTimeMs(), 50_000)
+		expect.Equal(t, "tasks per user and hour", summary.PerUser, 72)
+		expect.Equal(t, meanMs, summary.Makespan.N == 1, kept)
 	}
 }
 
@@ -151,15 +160,15 @@ func TestAWindowThatIsShortOrThinIsNamed(t *testing.T) {
 		unsettled    int64
 		want         string
 	}{
-		{990, 1000, 20, false, 0, ""},
-		{990, math.Inf(1), 20, false, 0, ""},
-		{0, 1000, 0, false, 0, "empty_window"},
-		{989, 1000, 20, false, 0, "short_window*989 ms into a window"},
-		{989, 1000, 20, true, 0, "short_window*cut short after 989 ms"},
-		{1000, 1000, 19, false, 0, "few_tasks*19 completed tasks"},
-		{1000, 1000, 20, false, 1, "drain_timeout"},
+		{ms: 990, wantedMs: 1000, tasks: 20},
+		{ms: 990, wantedMs: math.Inf(1), tasks: 20},
+		{ms: 0, wantedMs: 1000, tasks: 0, want: "empty_window"},
+		{ms: 989, wantedMs: 1000, tasks: 20, want: "short_window*989 ms into a window"},
+		{ms: 989, wantedMs: 1000, tasks: 20, derived: true, want: "short_window*cut short after 989 ms"},
+		{ms: 1000, wantedMs: 1000, tasks: 19, want: "few_tasks*19 completed tasks"},
+		{ms: 1000, wantedMs: 1000, tasks: 20, unsettled: 1, want: "drain_timeout"},
 	} {
-		s := TaskSummary{
+		summary := TaskSummary{
 			Windowed: true,
 			StartMs:  500,
 			EndMs:    500 + c.ms,
@@ -167,7 +176,7 @@ func TestAWindowThatIsShortOrThinIsNamed(t *testing.T) {
 			Profile:  &Profile{Unsettled: &c.unsettled},
 		}
 
-		expect.Says(t, c, formatFindings(s.windowFindings(c.wantedMs, c.derived)), c.want)
+		expect.Says(t, c, formatFindings(summary.windowFindings(c.wantedMs, c.derived)), c.want)
 	}
 }
 
@@ -176,31 +185,37 @@ func TestAFewMissedTasksWithMostOfTheCallsAreNamed(t *testing.T) {
 		good   int64
 		missed int
 		want   string
-	}{{18, 60, "only 2 tasks*60 % of the calls"}, {18, 50, ""}, {17, 60, ""}} {
-		s := TaskSummary{Targets: &TaskTargets{Tasks: 20, Good: c.good}, sloTaskCalls: 100, missedTaskCalls: c.missed}
-		expect.Says(t, c, formatFindings(s.longTaskFindings()), c.want)
+	}{
+		{good: 18, missed: 60, want: "only 2 tasks*60 % of the calls"},
+		{good: 18, missed: 50, want: ""},
+		{good: 17, missed: 60, want: ""},
+	} {
+		summary := TaskSummary{Targets: &TaskTargets{Tasks: 20, Good: c.good}, sloTaskCalls: 100, missedTaskCalls: c.missed}
+		expect.Says(t, c, formatFindings(summary.longTaskFindings()), c.want)
 	}
 }
 
 func TestAProfileCountsACallAsCancelledUntilItEnds(t *testing.T) {
-	p := &Profile{StartMs: 1000, CutOffMs: 9000, Unsent: 5, Rounds: 2}
+	profile := &Profile{StartMs: 1000, CutOffMs: 9000, Unsent: 5, Rounds: 2}
 	for i := range 4 {
-		p.Send(1000 + float64(i))
+		profile.Send(1000 + float64(i))
 	}
-	p.End(Completed, 5000)
-	p.End(Completed, 3000)
-	p.End(Failed, 8000)
-	p.End(Unfinished, 9000)
+	profile.End(Completed, 5000)
+	profile.End(Completed, 3000)
+	profile.End(Failed, 8000)
+	profile.End(Unfinished, 9000)
 
 	const line = "8.000 s, 2 rounds of the trace: 4 calls sent, 2 completed (0.500/s), 1 cancelled"
-	expect.Same(t, "line", p.format(), line)
-	expect.Same(t, "unsent", p.Unsent, 1)
+	expect.Same(t, "line", profile.format(), line)
+	expect.Same(t, "unsent", profile.Unsent, 1)
 
-	p.OvertimeMs, p.TaskShifts.Count, p.GlobalShifts.Count = 2000, 1, 2
-	expect.Same(t, "line", p.format(), line+"; 2.000 s were added for tasks to end; the limit on think times shortened 3 pauses")
+	profile.OvertimeMs = 2000
+	profile.TaskShifts.Count = 1
+	profile.GlobalShifts.Count = 2
+	expect.Same(t, "line", profile.format(), line+"; 2.000 s were added for tasks to end; the limit on think times shortened 3 pauses")
 
-	expect.Near(t, "not reached", p.loadEndMs(5000), 5000)
-	p.Reached = true
-	expect.Near(t, "reached", p.loadEndMs(5000), 9000.001)
-	expect.Near(t, "drained", p.loadEndMs(9500), 9500)
+	expect.Near(t, "not reached", profile.loadEndMs(5000), 5000)
+	profile.Reached = true
+	expect.Near(t, "reached", profile.loadEndMs(5000), 9000.001)
+	expect.Near(t, "drained", profile.loadEndMs(9500), 9500)
 }

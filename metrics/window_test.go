@@ -11,8 +11,13 @@ import (
 
 func TestAMeasurementHoldsItsEndButNotItsStart(t *testing.T) {
 	m := Measurement{Windowed: true, StartMs: 10, EndMs: 20}
-	expect.Same(t, "inside", []bool{m.Contains(10), m.Contains(11), m.Contains(20), m.Contains(21), new(Measurement).Contains(21)}, "[false true true false true]")
-	expect.Same(t, "attainments", fmt.Sprint((&Measurement{Calls: 2}).Attainment(), (&Measurement{Calls: 2, Good: -1}).Attainment()), "0 NaN")
+	for ms, want := range map[float64]bool{10: false, 11: true, 20: true, 21: false} {
+		expect.Equal(t, ms, m.Contains(ms), want)
+	}
+	expect.Equal(t, "without a window", new(Measurement).Contains(21), true)
+
+	expect.Equal(t, "attainment without a good call", (&Measurement{Calls: 2}).Attainment(), 0)
+	expect.Same(t, "attainment without an SLO", (&Measurement{Calls: 2, Good: -1}).Attainment(), "NaN")
 }
 
 func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
@@ -23,45 +28,51 @@ func TestACallIsLostByWhenItArrivedAndEnded(t *testing.T) {
 		cutOffMs         float64 // of a timed run; 0: none
 		lost             int64
 	}{
-		{499, 1000, Stalled, 0, 0},
-		{500, 1000, Stalled, 0, 1},
-		{0, 1001, Stalled, 0, 1},
-		{3000, 3100, Stalled, 0, 1},
-		{3001, 3100, Stalled, 0, 0},
-		{2600, 3000, TimeCap, 0, 0},
-		{2599, 3000, TimeCap, 0, 1},
-		{2900, 2999, TimeCap, 0, 1},
-		{1900, 2000, TimeCap, 2000, 0},
-		{1900, 1999, TimeCap, 2000, 1},
+		{arrivalMs: 499, endMs: 1000, reason: Stalled, cutOffMs: 0, lost: 0},
+		{arrivalMs: 500, endMs: 1000, reason: Stalled, cutOffMs: 0, lost: 1},
+		{arrivalMs: 0, endMs: 1001, reason: Stalled, cutOffMs: 0, lost: 1},
+		{arrivalMs: 3000, endMs: 3100, reason: Stalled, cutOffMs: 0, lost: 1},
+		{arrivalMs: 3001, endMs: 3100, reason: Stalled, cutOffMs: 0, lost: 0},
+		{arrivalMs: 2600, endMs: 3000, reason: TimeCap, cutOffMs: 0, lost: 0},
+		{arrivalMs: 2599, endMs: 3000, reason: TimeCap, cutOffMs: 0, lost: 1},
+		{arrivalMs: 2900, endMs: 2999, reason: TimeCap, cutOffMs: 0, lost: 1},
+		{arrivalMs: 1900, endMs: 2000, reason: TimeCap, cutOffMs: 2000, lost: 0},
+		{arrivalMs: 1900, endMs: 1999, reason: TimeCap, cutOffMs: 2000, lost: 1},
 	} {
-		m := windowTally{window: new(newMeasureWindow(Window{&WarmUp{Seconds: new(1.0)}, new(2.0)})), oldestArrivalMs: 500, maxE2EMs: 400}
+		window := newMeasureWindow(windowAfter(1.0, 2.0))
+		tally := windowTally{window: &window, oldestArrivalMs: 500, maxE2EMs: 400}
 		if c.cutOffMs > 0 {
-			m.profile = &Profile{CutOffMs: c.cutOffMs}
+			tally.profile = &Profile{CutOffMs: c.cutOffMs}
 		}
 
-		m.countIncomplete(&Row{ArrivalMs: c.arrivalMs, EndMs: c.endMs, Reason: c.reason})
+		tally.countIncomplete(&Row{ArrivalMs: c.arrivalMs, EndMs: c.endMs, Reason: c.reason})
 
-		expect.Same(t, c, m.finish(&m, nil).Lost, c.lost)
+		expect.Same(t, c, tally.finish(&tally, nil).Lost, c.lost)
 	}
 }
 
 func TestCallsBeyondATimeCapWereDueUnlessTheWindowHadEnded(t *testing.T) {
 	for lastMs, want := range map[float64]int64{999: 4, 1000: 0} {
-		s := summarizeInWindow(t, Window{Seconds: new(1.0)}, nil, map[Reason]int64{TimeCap: 4}, requestSpec{tokens: []float64{lastMs}})
-		expect.Same(t, lastMs, s.Measured.Lost, want)
+		window := Window{Seconds: new(1.0)}
+		request := requestSpec{tokens: []float64{lastMs}}
+		summary := summarizeInWindow(t, window, nil, map[Reason]int64{TimeCap: 4}, request)
+		expect.Same(t, lastMs, summary.Measured.Lost, want)
 	}
 
-	a := Accounting{
+	accounting := Accounting{
 		Offered:     10,
 		Completed:   7,
 		NotReleased: 15,
 		Reasons:     map[string]map[Reason]int64{notReleased: {Limit: 1, BeforeSnapshot: 2, TimeCap: 4}},
 	}
-	expect.Same(t, "whole runs", []int64{a.WholeRun(0, 1, false).Lost, a.WholeRun(0, 1, true).Calls}, []int64{3 + 12, 7 + 3 + 8})
+
+	// Three offered calls are lost. Of the 15 unreleased ones, 3 were left out on purpose, and a timed run omits 4 more.
+	expect.Equal(t, "lost in a whole run", accounting.WholeRun(0, 1, false).Lost, 3+12)
+	expect.Equal(t, "calls of a timed run", accounting.WholeRun(0, 1, true).Calls, 7+3+8)
 }
 
 func TestATaskIsJudgedIfItStartsFromTheWindowsStartUntilItsEndOrTheOvertime(t *testing.T) {
-	tasks := NewTasks(Window{&WarmUp{Seconds: new(1.0)}, new(2.0)}, nil)
+	tasks := NewTasks(windowAfter(1.0, 2.0), nil)
 	defer tasks.Close()
 
 	for startMs, want := range map[float64]bool{999: false, 1000: true, 2999: true, 3000: false} {
@@ -91,17 +102,21 @@ func TestATaskMeetsItsBoundsUpToRounding(t *testing.T) {
 			tasks.countAgainstSLO(&OpenTask{Task: Task{Status: Completed, EndMs: ms, Calls: 1 << i}})
 		}
 
-		expect.Same(t, sla, fmt.Sprint(judged, tasks.summary.sloTaskCalls, tasks.summary.missedTaskCalls), "[true true false] 7 4")
+		// The tasks have 1, 2 and 4 calls.
+		expect.Equal(t, sla, judged, []bool{true, true, false})
+		expect.Equal(t, sla, tasks.summary.sloTaskCalls, 7)
+		expect.Equal(t, sla, tasks.summary.missedTaskCalls, 4)
 	}
 
-	var found Findings
-	(&TaskTargets{Tasks: 1}).addFindings(&found)
-	new(TaskTargets).addFindings(&found)
-	expect.Same(t, "findings", fmt.Sprint(len(found), found.Has("no_task_judged")), "1 true")
+	var findings Findings
+	(&TaskTargets{Tasks: 1}).addFindings(&findings)
+	new(TaskTargets).addFindings(&findings)
+	expect.Equal(t, "findings", len(findings), 1)
+	expect.Equal(t, "no task is judged", findings.Has("no_task_judged"), true)
 }
 
 func TestTheLinesOnTasksGiveSecondsAndOnlyWhatWasMeasured(t *testing.T) {
-	s := &TaskSummary{
+	summary := &TaskSummary{
 		Windowed: true,
 		StartMs:  2000,
 		EndMs:    5000,
@@ -111,29 +126,29 @@ func TestTheLinesOnTasksGiveSecondsAndOnlyWhatWasMeasured(t *testing.T) {
 	}
 
 	var labels []string
-	for _, f := range s.tableRows(nil, false) {
+	for _, f := range summary.tableRows(nil, false) {
 		labels = append(labels, f[0])
 	}
 	expect.Same(t, "labels", labels, "[tasks profile window]")
-	expect.Says(t, "window", formatFacts(s.tableRows(nil, false)), "2.000 to 5.000 s")
+	expect.Says(t, "window", formatFacts(summary.tableRows(nil, false)), "2.000 to 5.000 s")
 	expect.Same(t, "nothing moved", len(new(TaskSummary).tableRows(nil, false)), 1)
 }
 
 func TestReuseIsGroupedByTurnWhereItIsKnown(t *testing.T) {
-	s := TaskSummary{Reuse: newTurnGroups(), EndMs: 1}
+	summary := TaskSummary{Reuse: newTurnGroups(), EndMs: 1}
 	for _, turn := range []int32{8, 9, 10, 19, 20, 49, 50} {
-		s.countCall(&callResult{turn: turn, inputTokens: 10, cachedTokens: 5})
-		s.countCall(&callResult{turn: turn, inputTokens: 10, cachedTokens: -1})
+		summary.countCall(&callResult{turn: turn, inputTokens: 10, cachedTokens: 5})
+		summary.countCall(&callResult{turn: turn, inputTokens: 10, cachedTokens: -1})
 	}
 
-	s.finish(1, math.Inf(1), false)
+	summary.finish(1, math.Inf(1), false)
 
-	expect.Same(t, "groups", s.Reuse, []TurnReuse{
-		{"8", 1, 10, 5, 0.5},
-		{"9", 1, 10, 5, 0.5},
-		{"10-19", 2, 20, 10, 0.5},
-		{"20-49", 2, 20, 10, 0.5},
-		{"50+", 1, 10, 5, 0.5},
+	expect.Same(t, "groups", summary.Reuse, []TurnReuse{
+		{Turns: "8", Calls: 1, InputTokens: 10, CachedTokens: 5, Ratio: 0.5},
+		{Turns: "9", Calls: 1, InputTokens: 10, CachedTokens: 5, Ratio: 0.5},
+		{Turns: "10-19", Calls: 2, InputTokens: 20, CachedTokens: 10, Ratio: 0.5},
+		{Turns: "20-49", Calls: 2, InputTokens: 20, CachedTokens: 10, Ratio: 0.5},
+		{Turns: "50+", Calls: 1, InputTokens: 10, CachedTokens: 5, Ratio: 0.5},
 	})
 }
 
@@ -155,7 +170,10 @@ func TestAssumedTrafficNamesItsImagesTurnsAndDrawnLengths(t *testing.T) {
 		{Scale: 2, Speedup: 1},
 		{Scale: 1, Speedup: 2},
 	} {
-		l.IdleCapS, l.WindowS, l.WarmUpS, l.Level = new(1.0), new(1.0), new(1.0), 1
+		l.IdleCapS = new(1.0)
+		l.WindowS = new(1.0)
+		l.WarmUpS = new(1.0)
+		l.Level = 1
 		expect.Same(t, "without users", l.String(), l.formatRequested()+": 0 tasks started at once; not reached")
 	}
 }
@@ -191,11 +209,12 @@ func TestLostRequestsRankAfterAllOthers(t *testing.T) {
 		requests = append(requests, requestSpec{tokens: []float64{float64(ms + 1)}})
 	}
 
-	e := mustTally(t, Setup{}, Run{}, requests...).Elapsed
-	expect.Same(t, "TTFT", e.TTFT, "[6 8 +Inf +Inf +Inf]")
-	expect.Same(t, "no request had two tokens", e.TPOT, "[NaN NaN NaN NaN NaN]")
+	elapsed := mustTally(t, Setup{}, Run{}, requests...).Elapsed
+	expect.Same(t, "TTFT", elapsed.TTFT, "[6 8 +Inf +Inf +Inf]")
+	expect.Same(t, "no request had two tokens", elapsed.TPOT, "[NaN NaN NaN NaN NaN]")
 
-	expect.Same(t, "all are lost", mustTally(t, Setup{}, Run{}, requests[:2]...).Elapsed.TPOT, "[+Inf +Inf +Inf +Inf +Inf]")
+	allLost := mustTally(t, Setup{}, Run{}, requests[:2]...).Elapsed
+	expect.Same(t, "all are lost", allLost.TPOT, "[+Inf +Inf +Inf +Inf +Inf]")
 }
 
 func TestOnlyAServerShowsAllRowsWithoutVerbose(t *testing.T) {
@@ -209,29 +228,37 @@ func TestOnlyAServerShowsAllRowsWithoutVerbose(t *testing.T) {
 		}
 	}
 
-	replay, noSLO := simulation(), simulation()
+	replay := simulation()
 	replay.Scaling = nil
 	served := simulation()
 	served.Load = nil
+	noSLO := simulation()
 	noSLO.Goodput = nil
 	noSLO.Measured.Good = -1
 
-	for i, c := range []struct {
-		summary *Summary
-		verbose bool
-		want    string // whether it counts samples, lists the requests, and has notes as a row
-	}{{simulation(), false, "false false true"}, {simulation(), true, "true true false"}, {replay, false, "false false true"}, {noSLO, false, "false false true"}, {served, false, "true true false"}} {
+	for name, c := range map[string]struct {
+		summary           *Summary
+		verbose, showsAll bool
+	}{
+		"a simulation": {summary: simulation()},
+		"verbose":      {summary: simulation(), verbose: true, showsAll: true},
+		"a replay":     {summary: replay},
+		"no SLO":       {summary: noSLO},
+		"a server":     {summary: served, showsAll: true},
+	} {
 		var text strings.Builder
 		expect.NoError(t, WriteTableWith(&text, c.summary, nil, c.verbose))
 
 		has := func(part string) bool { return strings.Contains(text.String(), part) }
-		expect.Same(t, i, fmt.Sprint(has("samples"), has("in the trace"), has("\nnotes") && !has("\n\nnotes")), c.want)
+		expect.Equal(t, name+": counts samples", has("samples"), c.showsAll)
+		expect.Equal(t, name+": lists the requests", has("in the trace"), c.showsAll)
+		expect.Equal(t, name+": has notes as a row", has("\nnotes") && !has("\n\nnotes"), !c.showsAll)
 	}
 }
 
 func TestUnderBoundsForTasksTheMeasuredOnesAreThoseThatAreJudged(t *testing.T) {
 	var measured []bool
-	tasks := NewTasks(Window{&WarmUp{Seconds: new(1.0)}, new(2.0)}, func(task *Task) error {
+	tasks := NewTasks(windowAfter(1.0, 2.0), func(task *Task) error {
 		measured = append(measured, task.Measured)
 		return nil
 	})

@@ -40,11 +40,11 @@ func TestAWindowCountsTokensWhenTheyAreProduced(t *testing.T) {
 	} {
 		inside := requestSpec{arrival: 1450, tokens: []float64{1500, 1750, 2000}}
 
-		s := summarizeInWindow(t, Window{&WarmUp{Seconds: new(1.0)}, new(1.0)}, slaWithBounds(9000, 0, 0), nil, c.other, inside)
+		summary := summarizeInWindow(t, windowAfter(1.0, 1.0), slaWithBounds(9000, 0, 0), nil, c.other, inside)
 
-		expect.Near(t, name, s.InputRate, 10+c.input)
-		expect.Near(t, name, s.OutputRate, 3+c.output)
-		expect.Near(t, name, s.Elapsed.OutputRate, s.OutputRate)
-		expect.Near(t, name, s.Goodput.OutputRate, s.OutputRate)
+		expect.Near(t, name, summary.InputRate, 10+c.input)
+		expect.Near(t, name, summary.OutputRate, 3+c.output)
+		expect.Near(t, name, summary.Elapsed.OutputRate, summary.OutputRate)
+		expect.Near(t, name, summary.Goodput.OutputRate, summary.OutputRate)
 	}
 }

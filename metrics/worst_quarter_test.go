@@ -14,18 +14,35 @@ func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 		worst    int // its number, or −1
 		finding  bool
 	}{
-		"ten points below":     {[]quarter{{100, 0}, {100, 20}}, 1, true},
-		"nine points below":    {[]quarter{{100, 0}, {100, 18}}, 1, false},
-		"too few requests":     {[]quarter{sound, {99, 99}, sound}, 0, false},
-		"after an idle window": {[]quarter{sound, {}, {100, 90}, {100, 50}}, 2, true},
-		"a mean below 80 %":    {[]quarter{{100, 0}, {100, 41}}, 1, false},
-		"a single window":      {[]quarter{{1000, 100}}, -1, false},
+		"ten points below": {
+			quarters: []quarter{{100, 0}, {100, 20}},
+			worst:    1,
+			finding:  true,
+		},
+		"nine points below": {
+			quarters: []quarter{{100, 0}, {100, 18}},
+			worst:    1,
+			finding:  false,
+		},
+		"too few requests": {quarters: []quarter{sound, {99, 99}, sound}, worst: 0, finding: false},
+		"after an idle window": {
+			quarters: []quarter{sound, {}, {100, 90}, {100, 50}},
+			worst:    2,
+			finding:  true,
+		},
+		"a mean below 80 %": {
+			quarters: []quarter{{100, 0}, {100, 41}},
+			worst:    1,
+			finding:  false,
+		},
+		"a single window": {quarters: []quarter{{1000, 100}}, worst: -1, finding: false},
 	} {
 		const firstMs = 400_000 // the windows begin with the first arrival
 		var requests []requestSpec
 		for number, q := range c.quarters {
 			for i := range q.requests {
-				at, ttft := float64(firstMs+number*quarterMs+i*quarterMs/q.requests), 10.0
+				at := float64(firstMs + number*quarterMs + i*quarterMs/q.requests)
+				ttft := 10.0
 				if i < q.missed {
 					ttft = 1000
 				}
@@ -33,18 +50,22 @@ func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 			}
 		}
 
-		s := mustTally(t, Setup{SLA: slaWithBounds(100, 0, 0)}, Run{InTrace: int64(len(requests))}, requests...)
+		sla := slaWithBounds(100, 0, 0)
+		run := Run{InTrace: int64(len(requests))}
+		summary := mustTally(t, Setup{SLA: sla}, run, requests...)
 
 		worst := -1
-		if q := s.WorstQuarter; q != nil {
+		if q := summary.WorstQuarter; q != nil {
 			worst = int((q.StartMs - firstMs) / quarterMs)
 		}
-		closed := mustTally(t, Setup{SLA: slaWithBounds(100, 0, 0), ClosedLoop: true}, Run{InTrace: int64(len(requests))}, requests...)
-		if falls := c.finding && c.worst == len(c.quarters)-1; strings.Contains(fmt.Sprint(closed.Findings), "may not be sustainable") != falls {
-			t.Errorf("%s, in a closed loop: %v", name, closed.Findings)
+		if worst != c.worst || summary.Findings.Has("peak_missed") != c.finding {
+			t.Errorf("%s: worst quarter %d, findings %v", name, worst, summary.Findings)
 		}
-		if worst != c.worst || s.Findings.Has("peak_missed") != c.finding {
-			t.Errorf("%s: worst quarter %d, findings %v", name, worst, s.Findings)
+
+		closed := mustTally(t, Setup{SLA: sla, ClosedLoop: true}, run, requests...)
+		fallsAtEnd := c.finding && c.worst == len(c.quarters)-1
+		if strings.Contains(fmt.Sprint(closed.Findings), "may not be sustainable") != fallsAtEnd {
+			t.Errorf("%s, in a closed loop: %v", name, closed.Findings)
 		}
 	}
 }
@@ -61,19 +82,19 @@ func TestOverloadThatTheTargetAllowsIsANote(t *testing.T) {
 		"missed peak": {good: 99, peak: true, want: Caution},
 		"saturated":   {good: 99, saturated: true, want: Caution},
 	} {
-		s := &Summary{
+		summary := &Summary{
 			Goodput:    &Goodput{},
 			Measured:   Measurement{Calls: 100, Good: c.good},
 			Saturation: Saturation{State: &c.saturated},
 		}
-		s.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}}
+		summary.PerBucket = []BucketSummary{{WorstPeriod: &Period{ToMs: 1}}}
 		if c.peak {
-			s.Findings.Add("peak_missed", "It dipped.")
+			summary.Findings.Add("peak_missed", "It dipped.")
 		}
 
-		s.updateOverloadFindings()
+		summary.updateOverloadFindings()
 
-		if got := s.Findings[len(s.Findings)-1].Weight; got != c.want {
+		if got := summary.Findings[len(summary.Findings)-1].Weight; got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}

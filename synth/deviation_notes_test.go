@@ -42,16 +42,17 @@ func TestATraceIsWhatItsSpecSaysOrARemarkGivesTheDifference(t *testing.T) {
 			s.SharedPrefixRatio = 0.5
 		},
 	} {
-		s := Defaults()
-		s.Tasks = 10_000
-		change(&s)
+		spec := Defaults()
+		spec.Tasks = 10_000
+		change(&spec)
 
-		made, err := New(s)
+		generated, err := New(spec)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if got := strings.Join(made.Report().Notes, "\n"); !regexp.MustCompile(want).MatchString(got) {
+		got := strings.Join(generated.Report().Notes, "\n")
+		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%q, want %s", got, want)
 		}
 	}

@@ -15,16 +15,16 @@ func ExampleNew() {
 	spec.SystemPrefixTokens = 256
 	spec.Turns = &arrival.DistributionSettings{Distribution: "fixed", Value: &turns}
 
-	made, err := synth.New(spec)
+	generated, err := synth.New(spec)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 
-	r := made.Report()
-	fmt.Println(r.Tasks, "tasks,", r.Calls, "calls,", r.InputTokens, "+", r.OutputTokens, "tokens")
+	report := generated.Report()
+	fmt.Println(report.Tasks, "tasks,", report.Calls, "calls,", report.InputTokens, "+", report.OutputTokens, "tokens")
 
-	src, err := made.Tasks()
+	src, err := generated.Tasks()
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -28,17 +28,18 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			s := Defaults()
-			if err := yaml.UnmarshalWithOptions([]byte(d.Input), &s, yaml.Strict()); err != nil && d.Input != "" {
+			spec := Defaults()
+			err := yaml.UnmarshalWithOptions([]byte(d.Input), &spec, yaml.Strict())
+			if err != nil && d.Input != "" {
 				d.Fatalf(t, "%v", err)
 			}
 
-			made, err := New(s)
+			generated, err := New(spec)
 			switch {
 			case d.Cmd == "refuse" && err != nil:
 				return err.Error()
 			case d.Cmd == "generate" && err == nil:
-				return formatTrace(t, made)
+				return formatTrace(t, generated)
 			}
 			d.Fatalf(t, "%s: %v", d.Cmd, err)
 			return ""
@@ -47,12 +48,12 @@ func TestScenarios(t *testing.T) {
 }
 
 // formatTrace formats a trace as text.
-func formatTrace(t testing.TB, made *Trace) string {
+func formatTrace(t testing.TB, generated *Trace) string {
 	var b strings.Builder
-	r := made.Report()
+	r := generated.Report()
 	fmt.Fprintf(&b, "%d tasks, %d calls, %d + %d tokens, last at %v ms\n", r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.LastMs)
 
-	for _, task := range readTasks(t, made) {
+	for _, task := range readTasks(t, generated) {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
 			fmt.Fprintf(&b, "%s", n.ID)
@@ -91,9 +92,9 @@ func formatID(id uint64) string {
 }
 
 // readTasks returns all tasks of a trace.
-func readTasks(t testing.TB, made *Trace) []*trace.Task {
+func readTasks(t testing.TB, generated *Trace) []*trace.Task {
 	t.Helper()
-	src, err := made.Tasks()
+	src, err := generated.Tasks()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,13 +112,13 @@ func readTasks(t testing.TB, made *Trace) []*trace.Task {
 	}
 }
 
-func mustGenerate(t testing.TB, s Spec) *Trace {
+func mustGenerate(t testing.TB, spec Spec) *Trace {
 	t.Helper()
-	made, err := New(s)
+	generated, err := New(spec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return made
+	return generated
 }
 
 func floatPtr(v float64) *float64 { return &v }
@@ -132,7 +133,7 @@ func randomSpec(t *rapid.T) Spec {
 		{Distribution: "empirical", Values: []float64{1, 8, 9}},
 	})
 
-	s := Spec{
+	spec := Spec{
 		Tasks:     rapid.IntRange(1, 20).Draw(t, "tasks"),
 		Seed:      rapid.Uint64().Draw(t, "seed"),
 		BlockSize: rapid.IntRange(1, 9).Draw(t, "block size"),
@@ -149,20 +150,21 @@ func randomSpec(t *rapid.T) Spec {
 		KeepOutput: rapid.Bool().Draw(t, "keep output"),
 	}
 
-	s.SystemPrefixTokens = s.BlockSize * rapid.IntRange(0, 2).Draw(t, "system blocks")
-	if s.PrefixGroups = rapid.IntRange(0, 3).Draw(t, "groups"); s.PrefixGroups > 0 {
-		s.SharedPrefixRatio = rapid.Float64Range(0.01, 1).Draw(t, "ratio")
+	spec.SystemPrefixTokens = spec.BlockSize * rapid.IntRange(0, 2).Draw(t, "system blocks")
+	spec.PrefixGroups = rapid.IntRange(0, 3).Draw(t, "groups")
+	if spec.PrefixGroups > 0 {
+		spec.SharedPrefixRatio = rapid.Float64Range(0.01, 1).Draw(t, "ratio")
 	}
-	return s
+	return spec
 }
 
 func TestReportMatchesStreamedTasks(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		made := mustGenerate(t, randomSpec(rt))
+		generated := mustGenerate(t, randomSpec(rt))
 
 		var got trace.Report
 		ids := map[string]bool{}
-		for _, task := range readTasks(t, made) {
+		for _, task := range readTasks(t, generated) {
 			got.Tasks++
 			got.Calls += task.Calls()
 			if task.ReleaseMs < got.LastMs {
@@ -184,9 +186,10 @@ func TestReportMatchesStreamedTasks(t *testing.T) {
 			}
 		}
 
-		got.Rows, got.Independent = got.Calls, got.Calls == got.Tasks
-		got.Notes = made.Report().Notes
-		if want := made.Report(); fmt.Sprint(got) != fmt.Sprint(*want) {
+		got.Rows = got.Calls
+		got.Independent = got.Calls == got.Tasks
+		got.Notes = generated.Report().Notes
+		if want := generated.Report(); fmt.Sprint(got) != fmt.Sprint(*want) {
 			rt.Fatalf("streamed %+v, reported %+v", got, *want)
 		}
 	})
@@ -200,16 +203,16 @@ func TestCopiesKeepThePrefixHits(t *testing.T) {
 
 func TestASpecIsReproducible(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s := randomSpec(rt)
-		first := mustGenerate(t, s)
-		told := formatTrace(t, first)
-		if told != formatTrace(t, first) || told != formatTrace(t, mustGenerate(t, s)) {
+		spec := randomSpec(rt)
+		first := mustGenerate(t, spec)
+		text := formatTrace(t, first)
+		if text != formatTrace(t, first) || text != formatTrace(t, mustGenerate(t, spec)) {
 			rt.Fatalf("the same spec gives different traces")
 		}
 
-		longer := s
+		longer := spec
 		longer.Tasks += 5
-		_, tasks, _ := strings.Cut(told, "\n")
+		_, tasks, _ := strings.Cut(text, "\n")
 		_, longerTasks, _ := strings.Cut(formatTrace(t, mustGenerate(t, longer)), "\n")
 		if !strings.HasPrefix(longerTasks, tasks) {
 			rt.Fatalf("more tasks change the first ones")
@@ -219,25 +222,29 @@ func TestASpecIsReproducible(t *testing.T) {
 
 // The fingerprint of a large trace is the same on every machine.
 func TestATraceHasTheSameBitsEverywhere(t *testing.T) {
-	s := Defaults()
-	s.Tasks, s.SystemPrefixTokens, s.PrefixGroups, s.SharedPrefixRatio, s.KeepOutput = 3000, 128, 7, 0.3, true
-	s.Arrival = &arrival.ProcessSettings{Process: "gamma", Rate: floatPtr(3), CV: floatPtr(1.7)}
-	s.Input = &arrival.DistributionSettings{
+	spec := Defaults()
+	spec.Tasks = 3000
+	spec.SystemPrefixTokens = 128
+	spec.PrefixGroups = 7
+	spec.SharedPrefixRatio = 0.3
+	spec.KeepOutput = true
+	spec.Arrival = &arrival.ProcessSettings{Process: "gamma", Rate: floatPtr(3), CV: floatPtr(1.7)}
+	spec.Input = &arrival.DistributionSettings{
 		Distribution: "lognormal",
 		Mean:         floatPtr(1024),
 		StdDev:       floatPtr(900),
 		Max:          floatPtr(8192),
 	}
-	s.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(200), StdDev: floatPtr(150)}
-	s.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(5)}
-	s.Think = &arrival.DistributionSettings{Distribution: "exponential", Mean: floatPtr(4000)}
+	spec.Output = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(200), StdDev: floatPtr(150)}
+	spec.Turns = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(1), Max: floatPtr(5)}
+	spec.Think = &arrival.DistributionSettings{Distribution: "exponential", Mean: floatPtr(4000)}
 
-	made := mustGenerate(t, s)
+	generated := mustGenerate(t, spec)
 
-	if got, want := xxh3.HashString(formatTrace(t, made)), uint64(17696658589767498924); got != want {
+	if got, want := xxh3.HashString(formatTrace(t, generated)), uint64(17696658589767498924); got != want {
 		t.Errorf("fingerprint %d, want %d", got, want)
 	}
-	if got, want := made.Header().Source.Digest, "sha256:c093bf8be2e47eca4d92d88c4bccbe3747fef420e998f9bde7d820220d51ca6b"; got != want {
+	if got, want := generated.Header().Source.Digest, "sha256:c093bf8be2e47eca4d92d88c4bccbe3747fef420e998f9bde7d820220d51ca6b"; got != want {
 		t.Errorf("digest %s, want %s", got, want)
 	}
 }
@@ -246,9 +253,9 @@ func TestATraceHasTheSameBitsEverywhere(t *testing.T) {
 func TestSettingsDoNotDisturbOneAnother(t *testing.T) {
 	base := Defaults()
 	base.Input = &arrival.DistributionSettings{Distribution: "normal", Mean: floatPtr(100), StdDev: floatPtr(50)}
-	column := func(s Spec, of func(*trace.Task) any) string {
+	column := func(spec Spec, of func(*trace.Task) any) string {
 		var b strings.Builder
-		for _, task := range readTasks(t, mustGenerate(t, s)) {
+		for _, task := range readTasks(t, mustGenerate(t, spec)) {
 			fmt.Fprintln(&b, of(task))
 		}
 		return b.String()
@@ -278,9 +285,9 @@ func TestSettingsDoNotDisturbOneAnother(t *testing.T) {
 // the system and group prefixes.
 func TestPromptsGrowAndShareNothingElse(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		s := randomSpec(rt)
+		spec := randomSpec(rt)
 		owner := map[token.Key]string{}
-		for _, task := range readTasks(t, mustGenerate(t, s)) {
+		for _, task := range readTasks(t, mustGenerate(t, spec)) {
 			var context []uint64
 			for i := range task.Nodes {
 				n := &task.Nodes[i]
@@ -289,14 +296,15 @@ func TestPromptsGrowAndShareNothingElse(t *testing.T) {
 					rt.Fatalf("%s does not begin with the context before it", n.ID)
 				}
 				context = words
-				if s.KeepOutput {
+				if spec.KeepOutput {
 					context = n.Input.Extend(n.Input.Len(), n.Output).Words(nil, 1)
 				}
 			}
 
 			last := task.Nodes[len(task.Nodes)-1].Input
-			for i, key := range last.Keys(nil, s.BlockSize) {
-				if by, taken := owner[key]; taken && by != task.ID && i >= s.SystemPrefixTokens/s.BlockSize+groupBlocks(s, task) {
+			sharedBlocks := spec.SystemPrefixTokens/spec.BlockSize + groupBlocks(spec, task)
+			for i, key := range last.Keys(nil, spec.BlockSize) {
+				if by, taken := owner[key]; taken && by != task.ID && i >= sharedBlocks {
 					rt.Fatalf("block %d of %s is also in %s", i, task.ID, by)
 				}
 				owner[key] = task.ID
@@ -306,19 +314,23 @@ func TestPromptsGrowAndShareNothingElse(t *testing.T) {
 }
 
 // groupBlocks returns the number of full blocks that a task's first prompt shares with its group.
-func groupBlocks(s Spec, task *trace.Task) int {
-	input := int(task.Nodes[0].InputTokens) - s.SystemPrefixTokens
-	blocks := (input + s.BlockSize - 1) / s.BlockSize
-	return min(int(math.Round(float64(blocks)*s.SharedPrefixRatio)), input/s.BlockSize)
+func groupBlocks(spec Spec, task *trace.Task) int {
+	input := int(task.Nodes[0].InputTokens) - spec.SystemPrefixTokens
+	blocks := (input + spec.BlockSize - 1) / spec.BlockSize
+	return min(int(math.Round(float64(blocks)*spec.SharedPrefixRatio)), input/spec.BlockSize)
 }
 
 // Two tasks of a group share the system prefix and the shorter of their group
 // prefixes; two tasks of different groups the system prefix only.
 func TestGroupsShareTheirPrefix(t *testing.T) {
-	s := Defaults()
-	s.Tasks, s.BlockSize, s.SystemPrefixTokens, s.PrefixGroups, s.SharedPrefixRatio = 40, 8, 16, 3, 0.5
-	s.Input = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(16), Max: floatPtr(80)}
-	tasks := readTasks(t, mustGenerate(t, s))
+	spec := Defaults()
+	spec.Tasks = 40
+	spec.BlockSize = 8
+	spec.SystemPrefixTokens = 16
+	spec.PrefixGroups = 3
+	spec.SharedPrefixRatio = 0.5
+	spec.Input = &arrival.DistributionSettings{Distribution: "uniform", Min: floatPtr(16), Max: floatPtr(80)}
+	tasks := readTasks(t, mustGenerate(t, spec))
 
 	// The system prefix has two blocks, so the id of the third names the group.
 	group := func(task *trace.Task) uint64 {
@@ -328,7 +340,8 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 	pairs := map[bool]int{}
 	for i, a := range tasks {
 		for _, b := range tasks[:i] {
-			wordsA, wordsB := a.Nodes[0].Input.Words(nil, 8), b.Nodes[0].Input.Words(nil, 8)
+			wordsA := a.Nodes[0].Input.Words(nil, 8)
+			wordsB := b.Nodes[0].Input.Words(nil, 8)
 			shared := 0
 			for shared < min(len(wordsA), len(wordsB)) && wordsA[shared] == wordsB[shared] {
 				shared++
@@ -337,7 +350,7 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 			want := 2
 			same := group(a) == group(b)
 			if same {
-				want += min(groupBlocks(s, a), groupBlocks(s, b))
+				want += min(groupBlocks(spec, a), groupBlocks(spec, b))
 			}
 			if shared != want {
 				t.Fatalf("%s and %s share %d blocks, want %d", a.ID, b.ID, shared, want)
@@ -354,12 +367,12 @@ func TestGroupsShareTheirPrefix(t *testing.T) {
 // Checking a spec and starting to stream it costs the same memory for one task as
 // for many.
 func TestTasksAreGeneratedLazily(t *testing.T) {
-	s := Defaults()
-	s.Tasks = 200_000
+	spec := Defaults()
+	spec.Tasks = 200_000
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	src, err := mustGenerate(t, s).Tasks()
+	src, err := mustGenerate(t, spec).Tasks()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -369,20 +382,20 @@ func TestTasksAreGeneratedLazily(t *testing.T) {
 	runtime.ReadMemStats(&after)
 
 	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 100_000 {
-		t.Errorf("%d bytes before the second of %d tasks", bytes, s.Tasks)
+		t.Errorf("%d bytes before the second of %d tasks", bytes, spec.Tasks)
 	}
 }
 
 func BenchmarkNext(b *testing.B) {
-	s := Defaults()
-	s.Tasks = b.N
-	s.Input = &arrival.DistributionSettings{
+	spec := Defaults()
+	spec.Tasks = b.N
+	spec.Input = &arrival.DistributionSettings{
 		Distribution: "lognormal",
 		Mean:         floatPtr(1024),
 		StdDev:       floatPtr(900),
 		Max:          floatPtr(8192),
 	}
-	src, err := mustGenerate(b, s).Tasks()
+	src, err := mustGenerate(b, spec).Tasks()
 	if err != nil {
 		b.Fatal(err)
 	}

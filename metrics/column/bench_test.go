@@ -63,7 +63,8 @@ func BenchmarkColumnPercentiles(b *testing.B) {
 			}
 		}
 
-		if _, err := AtRanks([]int64{n / 2, n * 3 / 4, n * 9 / 10, n * 19 / 20, n * 99 / 100}, c); err != nil {
+		ranks := []int64{n / 2, n * 3 / 4, n * 9 / 10, n * 19 / 20, n * 99 / 100}
+		if _, err := AtRanks(ranks, c); err != nil {
 			b.Fatal(err)
 		}
 

@@ -27,7 +27,10 @@ func tinySpill(t testing.TB, n int) *Spill {
 // sampleGen draws samples of widely varying magnitude, often equal or adjacent.
 func sampleGen() *rapid.Generator[float64] {
 	return rapid.OneOf(
-		rapid.SampledFrom([]float64{0, 2, math.Nextafter(2, 3), math.Nextafter(2, 1), 30, -1, 5e-324, math.MaxFloat64}),
+		rapid.SampledFrom([]float64{
+			0, 2, math.Nextafter(2, 3), math.Nextafter(2, 1),
+			30, -1, 5e-324, math.MaxFloat64,
+		}),
 		rapid.Float64Range(1, 2),
 		rapid.Float64(),
 	).Filter(func(v float64) bool { return !math.IsNaN(v) })
@@ -61,7 +64,8 @@ func TestRanksMatchSortedSamples(t *testing.T) {
 		}
 
 		slices.SortFunc(all, byKey)
-		ranks := rapid.SliceOfN(rapid.Int64Range(0, int64(len(all)-1)), 1, 12).Draw(rt, "ranks")
+		lastRank := int64(len(all) - 1)
+		ranks := rapid.SliceOfN(rapid.Int64Range(0, lastRank), 1, 12).Draw(rt, "ranks")
 
 		got, err := AtRanks(ranks, columns...)
 
@@ -88,7 +92,7 @@ func TestRanksAtTheEdgesOfTheKeys(t *testing.T) {
 		got, err := AtRanks([]int64{0, 5}, c)
 
 		mustSucceed(t, err)
-		if sortKey(got[0]) != sortKey(pair[0]) || sortKey(got[1]) != sortKey(pair[1]) {
+		if slices.CompareFunc(got[:2], pair[:], byKey) != 0 {
 			t.Errorf("got %v, want %v", got, pair)
 		}
 	}
@@ -202,22 +206,22 @@ func TestLostSamplesAreAnErrorNotANumber(t *testing.T) {
 	spill.file = nil
 }
 
-// TestRankRoundsHalfAwayFromZero checks the rank of percentiles on 12 samples and at a half.
+// A rank is (n − 1) × percent / 100, rounded.
 func TestRankRoundsHalfAwayFromZero(t *testing.T) {
 	for _, c := range []struct {
 		n       int64
 		percent float64
 		want    int64
 	}{
-		{12, 50, 6},
-		{12, 75, 8},
-		{12, 90, 10},
-		{12, 95, 10},
-		{12, 99, 11},
-		{1, 99, 0},
-		{2, 50, 1},
-		{3, 50, 1},
-		{3, 75, 2},
+		{n: 12, percent: 50, want: 6},
+		{n: 12, percent: 75, want: 8},
+		{n: 12, percent: 90, want: 10},
+		{n: 12, percent: 95, want: 10},
+		{n: 12, percent: 99, want: 11},
+		{n: 1, percent: 99, want: 0},
+		{n: 2, percent: 50, want: 1},
+		{n: 3, percent: 50, want: 1},
+		{n: 3, percent: 75, want: 2},
 	} {
 		if got := Rank(c.n, c.percent); got != c.want {
 			t.Errorf("p%v of %d: rank %d, want %d", c.percent, c.n, got, c.want)

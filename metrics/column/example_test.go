@@ -14,7 +14,9 @@ func ExampleAtRanks() {
 	gaps.Add(30)                         // one gap of 30 ms
 	gaps.AddEqual([]float64{20, 21}, 50) // two passes that continue 50 requests each
 
-	at, err := column.AtRanks([]int64{column.Rank(gaps.Len(), 50), column.Rank(gaps.Len(), 99), gaps.Len() - 1}, gaps)
+	n := gaps.Len()
+	ranks := []int64{column.Rank(n, 50), column.Rank(n, 99), n - 1}
+	at, err := column.AtRanks(ranks, gaps)
 	fmt.Println(gaps.Len(), at, err)
 	// Output: 101 [21 21 30] <nil>
 }

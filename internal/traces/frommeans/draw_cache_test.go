@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-func loopOf(t *testing.T, d *DrawCache, seed uint64, hasUsers bool, change func(*Traffic)) trace.Trace {
+func loopOf(t *testing.T, cache *DrawCache, seed uint64, hasUsers bool, change func(*Traffic)) trace.Trace {
 	t.Helper()
-	traffic := Traffic{Input: 300, Output: 20, Cached: 0.5, Spread: 1, PauseS: 30, Draws: d}
+	traffic := Traffic{Input: 300, Output: 20, Cached: 0.5, Spread: 1, PauseS: 30, Draws: cache}
 	if change != nil {
 		change(&traffic)
 	}
@@ -21,7 +21,7 @@ func loopOf(t *testing.T, d *DrawCache, seed uint64, hasUsers bool, change func(
 }
 
 func TestRunsShareALoopOnlyIfItsTrafficIsTheSame(t *testing.T) {
-	d := &DrawCache{}
+	cache := &DrawCache{}
 	for name, c := range map[string]struct {
 		seed             uint64
 		hasUsers, shares bool
@@ -33,27 +33,29 @@ func TestRunsShareALoopOnlyIfItsTrafficIsTheSame(t *testing.T) {
 		"a shorter context": {change: func(t *Traffic) { t.Context = 2000 }},
 		"a system prompt":   {change: func(t *Traffic) { t.SystemPrompt = 32 }},
 	} {
-		first := loopOf(t, d, 0, false, nil)
-		expect.Same(t, name, loopOf(t, d, c.seed, c.hasUsers, c.change) == first, c.shares)
+		first := loopOf(t, cache, 0, false, nil)
+		second := loopOf(t, cache, c.seed, c.hasUsers, c.change)
+
+		expect.Same(t, name, second == first, c.shares)
 	}
 }
 
 func TestTheDrawsThatWereUnusedForLongestMakeRoom(t *testing.T) {
-	d := &DrawCache{MostBytes: 2.5 * transform.KeptRoundsBytes}
-	first := loopOf(t, d, 1, false, nil)
-	second := loopOf(t, d, 2, false, nil)
-	loopOf(t, d, 1, false, nil)
-	loopOf(t, d, 3, false, nil)
+	cache := &DrawCache{MostBytes: 2.5 * transform.KeptRoundsBytes}
+	first := loopOf(t, cache, 1, false, nil)
+	second := loopOf(t, cache, 2, false, nil)
+	loopOf(t, cache, 1, false, nil)
+	loopOf(t, cache, 3, false, nil)
 
-	expect.Same(t, "they fit", d.Bytes() <= d.MostBytes, true)
-	expect.Same(t, "the first is kept", loopOf(t, d, 1, false, nil) == first, true)
-	expect.Same(t, "the second is kept", loopOf(t, d, 2, false, nil) == second, false)
+	expect.Same(t, "they fit", cache.Bytes() <= cache.MostBytes, true)
+	expect.Same(t, "the first is kept", loopOf(t, cache, 1, false, nil) == first, true)
+	expect.Same(t, "the second is kept", loopOf(t, cache, 2, false, nil) == second, false)
 
-	d = &DrawCache{}
+	cache = &DrawCache{}
 	for seed := range uint64(10) {
-		loopOf(t, d, seed, false, nil)
+		loopOf(t, cache, seed, false, nil)
 	}
-	expect.Same(t, "without a limit on memory", len(d.entries), maxCachedDraws)
+	expect.Same(t, "without a limit on memory", len(cache.entries), maxCachedDraws)
 }
 
 func TestSpreadsThatDoNotFitEvictNoOtherDraw(t *testing.T) {

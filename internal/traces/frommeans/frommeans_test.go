@@ -14,10 +14,10 @@ import (
 )
 
 // measureTrace reads a trace as a cache without limit would.
-func measureTrace(t *testing.T, made trace.Trace) (input, output, cached float64, longest, calls int) {
+func measureTrace(t *testing.T, generated trace.Trace) (input, output, cached float64, longest, calls int) {
 	seen := map[token.Key]bool{}
-	size := made.Header().BlockSize
-	err := trace.Each(made, func(task *trace.Task) error {
+	size := generated.Header().BlockSize
+	err := trace.Each(generated, func(task *trace.Task) error {
 		for _, n := range task.Nodes {
 			if n.Kind != trace.LLM {
 				continue
@@ -37,7 +37,7 @@ func measureTrace(t *testing.T, made trace.Trace) (input, output, cached float64
 		return nil
 	})
 
-	if r := made.Report(); err != nil || r.Calls != calls || float64(r.InputTokens) != input {
+	if r := generated.Report(); err != nil || r.Calls != calls || float64(r.InputTokens) != input {
 		t.Errorf("%v: the report has %d calls with %d tokens, the tasks %d with %v", err, r.Calls, r.InputTokens, calls, input)
 	}
 	return input / float64(calls), output / float64(calls), cached / input, longest, calls
@@ -55,14 +55,16 @@ func TestCallsHaveTheStatedMeans(t *testing.T) {
 		{Input: 1000, Output: 100, Cached: 0.6, Context: 1100},
 		{Input: 1000, Output: 100},
 	} {
-		made, err := traffic.Sample(1)
+		generated, err := traffic.Sample(1)
 		if err != nil {
 			t.Errorf("%+v: %v", traffic, err)
 			continue
 		}
 
-		input, output, cached, longest, _ := measureTrace(t, made)
-		if math.Abs(input/traffic.Input-1) > 0.01 || math.Abs(output/traffic.Output-1) > 0.01 || math.Abs(cached-traffic.Cached) > 0.01 {
+		input, output, cached, longest, _ := measureTrace(t, generated)
+		missesInput := math.Abs(input/traffic.Input-1) > 0.01
+		missesOutput := math.Abs(output/traffic.Output-1) > 0.01
+		if missesInput || missesOutput || math.Abs(cached-traffic.Cached) > 0.01 {
 			t.Errorf("%+v: means of %.1f in, %.1f out and %.3f cached", traffic, input, output, cached)
 		}
 
@@ -85,34 +87,35 @@ func TestTheWindowHasTheStatedRateOfCalls(t *testing.T) {
 			return
 		}
 
-		traffic := Traffic{Input: 300, Output: 10, Cached: rapid.Float64Range(0, 0.8).Draw(rt, "cached"), Spread: 1, PauseS: 30}
+		cached := rapid.Float64Range(0, 0.8).Draw(rt, "cached")
+		traffic := Traffic{Input: 300, Output: 10, Cached: cached, Spread: 1, PauseS: 30}
 		rate := rapid.Float64Range(0.5, 12).Draw(rt, "rate")
 		scale := rapid.Float64Range(0.5, 2).Draw(rt, "scale")
-		a := workload.Defaults()
-		a.Rate = &rate
-		a.Scale = &scale
+		arrivals := workload.Defaults()
+		arrivals.Rate = &rate
+		arrivals.Scale = &scale
 
-		var w metrics.Window
-		made, err := traffic.Load(&a, &w, rapid.Uint64().Draw(rt, "seed"), false)
+		var window metrics.Window
+		generated, err := traffic.Load(&arrivals, &window, rapid.Uint64().Draw(rt, "seed"), false)
 		if err != nil {
 			rt.Fatal(err)
 		}
 
 		calls := 0.0
-		_ = trace.Each(made, func(task *trace.Task) error {
+		_ = trace.Each(generated, func(task *trace.Task) error {
 			atMs := task.ReleaseMs
 			for _, n := range task.Nodes {
 				for _, e := range n.After {
 					atMs += e.DelayMs
 				}
-				if s := atMs/1000 - *w.WarmUp.Seconds; s >= 0 && s < *w.Seconds {
+				if s := atMs/1000 - *window.WarmUp.Seconds; s >= 0 && s < *window.Seconds {
 					calls++
 				}
 			}
 			return nil
 		})
 
-		if got := calls / *w.Seconds; math.Abs(got/(rate*scale)-1) > 0.06 {
+		if got := calls / *window.Seconds; math.Abs(got/(rate*scale)-1) > 0.06 {
 			rt.Fatalf("%.3g calls a second, want %.3g", got, rate*scale)
 		}
 	})

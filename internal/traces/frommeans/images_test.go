@@ -15,20 +15,23 @@ func TestImagesAddToTheInputAndCountInTheCachedShare(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		var prompts, kept float64
+		var promptTokens, keptTokens float64
 		err = trace.Each(calls, func(task *trace.Task) error {
 			for _, n := range task.Nodes {
 				if images, tokens := n.Images(); images != 2 || tokens != 4000 {
 					t.Fatalf("%s has %d images with %d tokens", n.ID, images, tokens)
 				}
-				prompts += float64(n.InputTokens)
-				kept += float64(n.Keep)
+				promptTokens += float64(n.InputTokens)
+				keptTokens += float64(n.Keep)
 			}
 			return nil
 		})
 
-		if err != nil || math.Abs(prompts/5000-4300) > 3 || math.Abs(kept/prompts-cached) > 0.01 {
-			t.Errorf("cached %v: a mean of %v tokens, of which %v repeat; error %v", cached, prompts/5000, kept/prompts, err)
+		// A mean prompt has 300 tokens of text and 4,000 of images.
+		meanPrompt := promptTokens / 5000
+		repeated := keptTokens / promptTokens
+		if err != nil || math.Abs(meanPrompt-4300) > 3 || math.Abs(repeated-cached) > 0.01 {
+			t.Errorf("cached %v: a mean of %v tokens, of which %v repeat; error %v", cached, meanPrompt, repeated, err)
 		}
 	}
 }

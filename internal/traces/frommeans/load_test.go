@@ -1,7 +1,6 @@
 package frommeans
 
 import (
-	"fmt"
 	"math"
 	"testing"
 
@@ -15,41 +14,54 @@ import (
 )
 
 func TestADrawHas3000CallsAnd300Conversations(t *testing.T) {
-	long := Traffic{Input: 1024, Cached: 15.0 / 16}
-	expect.Same(t, "calls", []int{chatTraffic().sampleSize(1), chatTraffic().sampleSize(3000.5), long.sampleSize(1)}, []int{3000, 3001, 300 * 16})
+	expect.Equal(t, "the fewest calls", chatTraffic().sampleSize(1), 3000)
+	expect.Equal(t, "rounded up", chatTraffic().sampleSize(3000.5), 3001)
+
+	sixteenTurns := Traffic{Input: 1024, Cached: 15.0 / 16}
+	expect.Equal(t, "long conversations", sixteenTurns.sampleSize(1), 300*16)
 }
 
 func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
-	for population, want := range map[bool]string{false: "3200 0 0", true: "3200 1 1"} {
-		a := loadOf(func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, new(400) })
-		if population {
-			a.Users = new(400)
+	for _, hasUsers := range []bool{false, true} {
+		arrivals := loadOf(func(a *workload.Settings) {
+			a.Mode = workload.ModeConcurrency
+			a.Concurrency = new(400)
+		})
+		if hasUsers {
+			arrivals.Users = new(400)
 		}
-		a.Scale = new(2.0)
+		arrivals.Scale = new(2.0)
 
-		made, err := chatTraffic().Load(a, &metrics.Window{}, 1, true)
+		generated, err := chatTraffic().Load(arrivals, &metrics.Window{}, 1, true)
 		expect.NoError(t, err)
-		all, err := tasks.All(made)
+		all, err := tasks.All(generated)
 		expect.NoError(t, err)
 
-		pauses, rests := 0, 0
+		var pausesWithin, pausesAfter bool
 		for _, task := range all {
 			last := task.Nodes[len(task.Nodes)-1]
 			if last.Kind == trace.Think && int(last.After[0].From) == len(task.Nodes)-2 {
-				rests = 1
+				pausesAfter = true
 			}
 			if len(task.Nodes) > 1 && task.Nodes[1].After[0].DelayMs > 0 {
-				pauses = 1
+				pausesWithin = true
 			}
 		}
-		expect.Same(t, "calls, and whether there are pauses within and after", fmt.Sprint(made.Report().Calls, pauses, rests), want)
+
+		// Each of the 2 × 400 slots has two conversations of two calls.
+		expect.Equal(t, "calls", generated.Report().Calls, 3200)
+		expect.Equal(t, "pauses within conversations", pausesWithin, hasUsers)
+		expect.Equal(t, "pauses after conversations", pausesAfter, hasUsers)
 	}
 }
 
 func TestARateIsRefusedBeyondFiveMillionCallsOrTheLongestTrace(t *testing.T) {
 	single := Traffic{Input: 100, Output: 1}
 	for rate, want := range map[float64]string{20_000: "7,200,000 requests (20000 a second for 360 s)", 1e-9: "the run would last"} {
-		_, err := single.Load(loadOf(func(a *workload.Settings) { a.Rate = &rate }), &metrics.Window{}, 1, true)
+		arrivals := loadOf(func(a *workload.Settings) { a.Rate = &rate })
+
+		_, err := single.Load(arrivals, &metrics.Window{}, 1, true)
+
 		expect.Says(t, rate, err, want)
 	}
 }
@@ -61,27 +73,35 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 
 	calls := map[bool]int{}
 	for _, whole := range []bool{true, false} {
-		made, err := chatTraffic().Load(loadOf(steadyRate), window(), 1, whole)
+		generated, err := chatTraffic().Load(loadOf(steadyRate), window(), 1, whole)
 		expect.NoError(t, err)
-		calls[whole] = made.Report().Calls
-		all, err := tasks.All(made)
+		calls[whole] = generated.Report().Calls
+		all, err := tasks.All(generated)
 		expect.NoError(t, err)
-		expect.Same(t, "the last release", made.Report().LastMs, all[len(all)-1].ReleaseMs)
+		expect.Same(t, "the last release", generated.Report().LastMs, all[len(all)-1].ReleaseMs)
 	}
-	expect.Same(t, "2 a second for 50 s, and fewer if the end cuts them", fmt.Sprint(calls[true], calls[false] < 100), "100 true")
+	expect.Equal(t, "2 a second for 50 s", calls[true], 100)
+	expect.Equal(t, "fewer if the end cuts them", calls[false] < 100, true)
 
-	a := loadOf(func(a *workload.Settings) { sevenSlots(a); steadyRate(a) })
-	made, err := chatTraffic().Load(a, window(), 1, true)
+	arrivals := loadOf(sevenSlots)
+	steadyRate(arrivals)
+	generated, err := chatTraffic().Load(arrivals, window(), 1, true)
 	expect.NoError(t, err)
-	expect.Near(t, "conversations a second", *a.Rate, float64(made.Report().Tasks)/50)
-	expect.Same(t, "untimed under a cap", made.Report().Untimed, 0)
+	expect.Near(t, "conversations a second", *arrivals.Rate, float64(generated.Report().Tasks)/50)
+	expect.Same(t, "untimed under a cap", generated.Report().Untimed, 0)
 }
 
 func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
-	s := &callSample{calls: []sampledCall{{reusedTokens: -1}, {}, {reusedTokens: -1}, {}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {reusedTokens: -1}, {}}, numConversations: 7}
-	s.truncate(8)
+	start := sampledCall{reusedTokens: -1}
+	followUp := sampledCall{}
+	sample := &callSample{
+		calls:            []sampledCall{start, followUp, start, followUp, start, start, start, start, start, followUp},
+		numConversations: 7,
+	}
+	sample.truncate(8)
+	process := &arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}
 
-	ms, err := s.drawStartTimes(&arrival.ProcessSettings{Process: "constant", Rate: new(1.0)}, 10, 20, 1)
+	ms, err := sample.drawStartTimes(process, 10, 20, 1)
 
 	expect.NoError(t, err)
 	expect.Same(t, "four calls in each", ms, []float64{0, 5000, 10_000, 12_500, 15_000, 17_500})
@@ -89,28 +109,38 @@ func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
 
 func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 	long := Traffic{Input: 10_000, Output: 1160, Cached: 0.5, PauseS: 7} // a call takes 1 + 29 s
-	expect.Same(t, "with pauses, and without", fmt.Sprint(long.conversationS(loadOf(steadyRate)), long.conversationS(loadOf(sevenSlots))), "74 60")
+	expect.Equal(t, "two calls with pauses", long.conversationS(loadOf(steadyRate)), 74)
+	expect.Equal(t, "two calls without", long.conversationS(loadOf(sevenSlots)), 60)
 
 	long.Cached = 0
 	expect.Same(t, "single calls", long.conversationS(loadOf(steadyRate)), 30)
 
 	expect.Same(t, "at least a third of a minute", (&Traffic{Input: 1}).warmUpConversationS(loadOf(steadyRate), 2), 20)
 
-	a := loadOf(func(a *workload.Settings) { a.Rate, a.Scale = new(1.0), new(2.0) })
+	arrivals := loadOf(func(a *workload.Settings) {
+		a.Rate = new(1.0)
+		a.Scale = new(2.0)
+	})
 	for requests, want := range map[int]bool{4 * 180: false, 4*180 - 1: true} { // 2 a second for 3 × 30 s
-		expect.Same(t, requests, long.WarmUpWithin(a, metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
+		warmUp := long.WarmUpWithin(arrivals, metrics.Window{}, workload.Limits{Requests: &requests})
+		expect.Same(t, requests, warmUp != nil, want)
 	}
-	expect.Same(t, "no limit, or no rate", long.WarmUpWithin(a, metrics.Window{}, workload.Limits{}) == nil && long.WarmUpWithin(loadOf(sevenSlots), metrics.Window{}, workload.Limits{Requests: new(1)}) == nil, true)
+
+	oneRequest := workload.Limits{Requests: new(1)}
+	expect.Equal(t, "no limit", long.WarmUpWithin(arrivals, metrics.Window{}, workload.Limits{}), nil)
+	expect.Equal(t, "no rate", long.WarmUpWithin(loadOf(sevenSlots), metrics.Window{}, oneRequest), nil)
 }
 
 func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {
-	a := loadOf(sevenSlots)
-	expect.Same(t, "no profile", chatTraffic().RampMs(a, &metrics.Window{}), 0)
+	arrivals := loadOf(sevenSlots)
+	expect.Same(t, "no profile", chatTraffic().RampMs(arrivals, &metrics.Window{}), 0)
 
-	a.Profile = &workload.Profile{DurationS: new(100.0)}
-	expect.Same(t, "tasks", chatTraffic().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}), 0)
+	arrivals.Profile = &workload.Profile{DurationS: new(100.0)}
+	window := &metrics.Window{WarmUp: &metrics.WarmUp{Tasks: new(5)}}
+	expect.Same(t, "tasks", chatTraffic().RampMs(arrivals, window), 0)
 
-	expect.Says(t, "a process needs a rate", CheckLoad(loadOf(func(a *workload.Settings) { a.Process = "poisson" }), workload.Limits{}), "needs arrival.rate")
+	withoutRate := loadOf(func(a *workload.Settings) { a.Process = "poisson" })
+	expect.Says(t, "a process needs a rate", CheckLoad(withoutRate, workload.Limits{}), "needs arrival.rate")
 }
 
 func TestASummaryStatesTheAssumptionsThatApply(t *testing.T) {
@@ -185,11 +215,16 @@ func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
 func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
 	for slots, want := range map[int]float64{1: 1500 * 2, 2: 3000 * 11 / 2} { // a call is assumed to take 11 s, and takes 2 s
 		traffic := chatTraffic()
-		traffic.Input, traffic.Output = 10_000, 400
+		traffic.Input = 10_000
+		traffic.Output = 400
 		traffic.TurnS = 2
+		arrivals := loadOf(func(a *workload.Settings) {
+			a.Mode = workload.ModeConcurrency
+			a.Concurrency = &slots
+		})
 
 		var w metrics.Window
-		_, err := traffic.Load(loadOf(func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, &slots }), &w, 1, true)
+		_, err := traffic.Load(arrivals, &w, 1, true)
 
 		expect.NoError(t, err)
 		expect.Near(t, "window", *w.Seconds, want)
@@ -203,19 +238,35 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 		rate             float64
 		warmUpS, windowS float64
 	}{
-		"300 calls end to end":  {classifier, 1000, 8, 38},
-		"12,000 calls":          {classifier, 100, 24, 120},
-		"just over 40 a second": {classifier, 40.2, 60, 299},
-		"40 a second":           {classifier, 40, 60, 300},
-		"just under a second":   {Traffic{Input: 9700, Output: 1, MayRunBriefly: true}, 1000, 60, 299},
-		"chat":                  {Traffic{Input: 1000, Output: 200, MayRunBriefly: true}, 1000, 60, 300},
-		"turns with pauses":     {Traffic{Input: 1000, Output: 1, Cached: 0.5, PauseS: 1, MayRunBriefly: true}, 1000, 60, 300},
-		"a limit or a fault":    {Traffic{Input: 1000, Output: 1}, 1000, 60, 300},
+		"300 calls end to end":  {traffic: classifier, rate: 1000, warmUpS: 8, windowS: 38},
+		"12,000 calls":          {traffic: classifier, rate: 100, warmUpS: 24, windowS: 120},
+		"just over 40 a second": {traffic: classifier, rate: 40.2, warmUpS: 60, windowS: 299},
+		"40 a second":           {traffic: classifier, rate: 40, warmUpS: 60, windowS: 300},
+		"just under a second": {
+			traffic: Traffic{Input: 9700, Output: 1, MayRunBriefly: true},
+			rate:    1000,
+			warmUpS: 60,
+			windowS: 299,
+		},
+		"chat": {
+			traffic: Traffic{Input: 1000, Output: 200, MayRunBriefly: true},
+			rate:    1000,
+			warmUpS: 60,
+			windowS: 300,
+		},
+		"turns with pauses": {
+			traffic: Traffic{Input: 1000, Output: 1, Cached: 0.5, PauseS: 1, MayRunBriefly: true},
+			rate:    1000,
+			warmUpS: 60,
+			windowS: 300,
+		},
+		"a limit or a fault": {traffic: Traffic{Input: 1000, Output: 1}, rate: 1000, warmUpS: 60, windowS: 300},
 	} {
 		var w metrics.Window
 		c.traffic.fillWindowAtRate(&w, loadOf(steadyRate), c.rate)
 
-		expect.Equal(t, name, []float64{*w.WarmUp.Seconds, *w.Seconds}, []float64{c.warmUpS, c.windowS})
+		expect.Equal(t, name+": warm-up", *w.WarmUp.Seconds, c.warmUpS)
+		expect.Equal(t, name+": window", *w.Seconds, c.windowS)
 	}
 
 	expect.Equal(t, "users pause", classifier.minWindowS(loadOf(sevenUsers), 1000), 300)

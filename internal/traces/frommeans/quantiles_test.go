@@ -41,8 +41,10 @@ func TestTheSeedChoosesOnlyTheOrderOfAJob(t *testing.T) {
 		firstOutputs[outputs[0]] = true
 
 		// The last quantile lies 2.418 deviations high. With σ = 0.514, that is e^(2.418 σ − σ²/2) = 3.04 means.
-		expect.Equal(t, "the longest prompt is typical", math.Abs(float64(slices.Max(inputs))/110-3.04) < 0.03, true)
-		expect.Equal(t, "the longest output is typical", math.Abs(float64(slices.Max(outputs))/184-3.04) < 0.03, true)
+		longestInput := float64(slices.Max(inputs)) / 110
+		longestOutput := float64(slices.Max(outputs)) / 184
+		expect.Equal(t, "the longest prompt is typical", math.Abs(longestInput-3.04) < 0.03, true)
+		expect.Equal(t, "the longest output is typical", math.Abs(longestOutput-3.04) < 0.03, true)
 	}
 
 	expect.Equal(t, "the order varies", len(firstOutputs) > 20, true)

@@ -28,66 +28,105 @@ func steadyRate(a *workload.Settings) { a.Rate = new(2.0) }
 func atOnce(a *workload.Settings)     { a.Process = "burst" }
 
 func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
-	for _, c := range []struct {
-		load     func(*workload.Settings)
-		requests int
-		want     string // a benchmark, stated lengths, refused
+	noLoad := func(*workload.Settings) {}
+	for i, c := range []struct {
+		load                             func(*workload.Settings)
+		requests                         int
+		benchmark, fixedLengths, refused bool
 	}{
-		{sevenSlots, 1, "true true false"}, {sevenSlots, 1000, "true true false"}, {sevenSlots, 1001, "true true false"}, {sevenSlots, maxCalls, "true true false"},
-		{sevenSlots, maxCalls + 1, "false true false"},
-		{sevenSlots, 0, "false false false"}, {sevenUsers, 5, "false false false"}, {steadyRate, 5, "false false false"}, {func(*workload.Settings) {}, 5, "false false true"},
-		{atOnce, 1, "false true false"}, {atOnce, maxCalls, "false true false"}, {atOnce, maxCalls + 1, "false true true"},
+		{load: sevenSlots, requests: 1, benchmark: true, fixedLengths: true},
+		{load: sevenSlots, requests: 1000, benchmark: true, fixedLengths: true},
+		{load: sevenSlots, requests: 1001, benchmark: true, fixedLengths: true},
+		{load: sevenSlots, requests: maxCalls, benchmark: true, fixedLengths: true},
+		{load: sevenSlots, requests: maxCalls + 1, fixedLengths: true},
+		{load: sevenSlots, requests: 0},
+		{load: sevenUsers, requests: 5},
+		{load: steadyRate, requests: 5},
+		{load: noLoad, requests: 5, refused: true},
+		{load: atOnce, requests: 1, fixedLengths: true},
+		{load: atOnce, requests: maxCalls, fixedLengths: true},
+		{load: atOnce, requests: maxCalls + 1, fixedLengths: true, refused: true},
 	} {
-		a, limits := loadOf(c.load), workload.Limits{Requests: &c.requests}
-		expect.Same(t, c.requests, fmt.Sprint(IsBenchmark(a, metrics.Window{}, limits), DefaultsToFixedLengths(a, metrics.Window{}, limits), CheckLoad(a, limits) != nil), c.want)
+		name := fmt.Sprint("case ", i)
+		arrivals := loadOf(c.load)
+		limits := workload.Limits{Requests: &c.requests}
+
+		expect.Equal(t, name+": a benchmark", IsBenchmark(arrivals, metrics.Window{}, limits), c.benchmark)
+		expect.Equal(t, name+": fixed lengths", DefaultsToFixedLengths(arrivals, metrics.Window{}, limits), c.fixedLengths)
+		expect.Equal(t, name+": refused", CheckLoad(arrivals, limits) != nil, c.refused)
 	}
-	expect.Same(t, "with a window", IsBenchmark(loadOf(sevenSlots), metrics.Window{Seconds: new(1.0)}, workload.Limits{Requests: new(5)}), false)
+
+	window := metrics.Window{Seconds: new(1.0)}
+	fiveRequests := workload.Limits{Requests: new(5)}
+	expect.Same(t, "with a window", IsBenchmark(loadOf(sevenSlots), window, fiveRequests), false)
 
 	traffic := chatTraffic()
 	traffic.AsJob()
 	job, err := traffic.Job(40, 1)
 	expect.NoError(t, err)
 
-	r := job.Report()
-	expect.Same(t, "a job", fmt.Sprint(traffic.SystemPrompt, r.Calls, r.Untimed, r.Independent), "500 40 40 true")
+	report := job.Report()
+	expect.Equal(t, "the cached half is a system prompt", traffic.SystemPrompt, 500)
+	expect.Equal(t, "calls", report.Calls, 40)
+	expect.Equal(t, "untimed", report.Untimed, 40)
+	expect.Equal(t, "independent", report.Independent, true)
 }
 
 func TestARunWarmsUpForThreeConversations(t *testing.T) {
-	for want, load := range map[string]func(*workload.Settings){
-		"51 900 951 25500": sevenSlots, // four times as slow: 3 × 4 × 4.2 s, and 3,000 calls of 2.1 s in 7 slots
-		"0 13758 0 0":      sevenUsers,
-		"193 1500 0 0":     steadyRate,
+	for name, c := range map[string]struct {
+		load                                func(*workload.Settings)
+		warmUpS, windowS, durationS, rampMs float64
+	}{
+		// Slots warm up as if four times as slow, 3 × 4 × 4.2 s. The window has 3,000 calls of 2.1 s in 7 slots.
+		"slots": {load: sevenSlots, warmUpS: 51, windowS: 900, durationS: 951, rampMs: 25500},
+		// Seven users make 3,000 calls, each of 32.1 s with its pause.
+		"users": {load: sevenUsers, windowS: 13758},
+		// The warm-up is 3 × 64.2 s, and the window has 3,000 calls at 2 a second.
+		"a rate": {load: steadyRate, warmUpS: 193, windowS: 1500},
 	} {
-		a, w := loadOf(load), metrics.Window{}
-		_, err := chatTraffic().Load(a, &w, 1, true)
+		arrivals := loadOf(c.load)
+		var window metrics.Window
+		_, err := chatTraffic().Load(arrivals, &window, 1, true)
 		expect.NoError(t, err)
-		warmUp, profile := cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: new(0.0)}), cmp.Or(a.Profile, &workload.Profile{})
-		expect.Same(t, "warm-up, window, duration, ramp", fmt.Sprint(*warmUp.Seconds, *w.Seconds, *cmp.Or(profile.DurationS, new(0.0)), chatTraffic().RampMs(a, &w)), want)
+
+		warmUp := cmp.Or(window.WarmUp, &metrics.WarmUp{Seconds: new(0.0)})
+		profile := cmp.Or(arrivals.Profile, &workload.Profile{})
+		expect.Equal(t, name+": warm-up", *warmUp.Seconds, c.warmUpS)
+		expect.Equal(t, name+": window", *window.Seconds, c.windowS)
+		expect.Equal(t, name+": duration", *cmp.Or(profile.DurationS, new(0.0)), c.durationS)
+		expect.Equal(t, name+": ramp", chatTraffic().RampMs(arrivals, &window), c.rampMs)
 	}
 
 	for durationS, wantMs := range map[float64]float64{10: 1000, 100: 2100} {
-		a := loadOf(sevenSlots)
-		a.Profile = &workload.Profile{DurationS: &durationS}
-		expect.Near(t, "a ramp without a warm-up", chatTraffic().RampMs(a, &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}), wantMs)
+		arrivals := loadOf(sevenSlots)
+		arrivals.Profile = &workload.Profile{DurationS: &durationS}
+		window := &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
+		expect.Near(t, "a ramp without a warm-up", chatTraffic().RampMs(arrivals, window), wantMs)
 	}
 
 	// The warm-up has 385.2 calls.
 	for requests, want := range map[int]bool{1540: true, 1541: false} {
-		expect.Same(t, requests, chatTraffic().WarmUpWithin(loadOf(steadyRate), metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
+		limits := workload.Limits{Requests: &requests}
+		warmUp := chatTraffic().WarmUpWithin(loadOf(steadyRate), metrics.Window{}, limits)
+		expect.Same(t, requests, warmUp != nil, want)
 	}
 
 	short := metrics.Window{Seconds: new(1.0)}
-	expect.Same(t, "a limit that is never reached", chatTraffic().WarmUpWithin(loadOf(steadyRate), short, workload.Limits{Requests: new(1540)}) != nil, false)
+	warmUp := chatTraffic().WarmUpWithin(loadOf(steadyRate), short, workload.Limits{Requests: new(1540)})
+	expect.Equal(t, "a limit that is never reached", warmUp, nil)
 
-	when := callTiming{startsMs: []float64{10}, hasPauses: true, untilMs: 15}
-	expect.Same(t, "calls that can start in time", len(when.sentCalls(0, []sampledCall{{pauseMs: 5}, {pauseMs: 1}, {}})), 2)
+	timing := callTiming{startsMs: []float64{10}, hasPauses: true, untilMs: 15}
+	sent := timing.sentCalls(0, []sampledCall{{pauseMs: 5}, {pauseMs: 1}, {}})
+	expect.Same(t, "calls that can start in time", len(sent), 2)
 }
 
 func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
 	traffic := chatTraffic()
 	expect.Same(t, "without a context", fmt.Sprint(traffic.maxLengths()), "8000 640")
 
-	traffic.Context, traffic.ImageTokens = 2200, 40
+	// The images leave 2,160 tokens, which is twice the mean call.
+	traffic.Context = 2200
+	traffic.ImageTokens = 40
 	expect.Same(t, "with one", fmt.Sprint(traffic.maxLengths()), "2000 160")
 
 	for want, change := range map[string]func(*Traffic){
@@ -121,25 +160,42 @@ func TestARunSaysWhatWasAssumedAndWhatThatMayHaveCaused(t *testing.T) {
 		{Median: 100, P99: 101}: false,
 		{Median: 99, P99: 100}:  false,
 	} {
-		s := &metrics.Summary{
+		summary := &metrics.Summary{
 			Load:     &metrics.Load{},
 			Goodput:  &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}},
 			Measured: metrics.Measurement{Calls: 10, Good: 9},
 		}
-		s.Latencies.TTFT = ttft
-		chatTraffic().Describe(loadOf(func(a *workload.Settings) { a.Rate, a.Scale, a.Process, a.CV = new(2.0), new(3.0), "gamma", new(2.0) }), s)
-		expect.Same(t, ttft, fmt.Sprint(s.Findings.Has("long_prompts"), *s.Load.Rate, s.Load.Assumed.Bursts, s.Load.Assumed.FromTurns), fmt.Sprint(want, 6, true, true))
+		summary.Latencies.TTFT = ttft
+		bursty := loadOf(func(a *workload.Settings) {
+			a.Rate = new(2.0)
+			a.Scale = new(3.0)
+			a.Process = "gamma"
+			a.CV = new(2.0)
+		})
+
+		chatTraffic().Describe(bursty, summary)
+
+		expect.Equal(t, ttft, summary.Findings.Has("long_prompts"), want)
+		expect.Equal(t, "the scaled rate", *summary.Load.Rate, 6)
+		expect.Equal(t, "bursts", summary.Load.Assumed.Bursts, true)
+		expect.Equal(t, "hits from turns", summary.Load.Assumed.FromTurns, true)
 	}
 
 	for ttftMs, overloaded := range map[float64]bool{50: false, 51: true} {
-		s := &metrics.Summary{
+		summary := &metrics.Summary{
 			Load:     &metrics.Load{Rate: new(1.0), Level: 0.5},
 			Findings: metrics.Findings{{Code: "load_not_reached"}},
 		}
-		s.PerBucket = []metrics.BucketSummary{{WorstPeriod: &metrics.Period{ToMs: 1}}}
-		s.Latencies.TTFT.Mean, s.Latencies.E2E.Mean = ttftMs, 100
+		summary.PerBucket = []metrics.BucketSummary{{WorstPeriod: &metrics.Period{ToMs: 1}}}
+		summary.Latencies.TTFT.Mean = ttftMs
+		summary.Latencies.E2E.Mean = 100
 
-		ExplainShortfall(s)
-		expect.Same(t, ttftMs, []bool{s.Load.Reached, strings.Contains(fmt.Sprint(s.Findings), "only 50 %"), s.Findings.Has("load_not_reached")}, []bool{overloaded, !overloaded, !overloaded})
+		ExplainShortfall(summary)
+
+		name := fmt.Sprint("a TTFT of ", ttftMs)
+		statesLevel := strings.Contains(fmt.Sprint(summary.Findings), "only 50 %")
+		expect.Equal(t, name+": reached", summary.Load.Reached, overloaded)
+		expect.Equal(t, name+": the level is stated", statesLevel, !overloaded)
+		expect.Equal(t, name+": the finding stays", summary.Findings.Has("load_not_reached"), !overloaded)
 	}
 }

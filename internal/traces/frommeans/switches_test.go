@@ -10,7 +10,8 @@ import (
 
 func TestABenchmarkHasAtMostFiveMillionRequests(t *testing.T) {
 	for requests, want := range map[int]bool{5_000_000: true, 5_000_001: false} {
-		expect.Equal(t, requests, IsBenchmark(loadOf(sevenSlots), metrics.Window{}, workload.Limits{Requests: &requests}), want)
+		limits := workload.Limits{Requests: &requests}
+		expect.Equal(t, requests, IsBenchmark(loadOf(sevenSlots), metrics.Window{}, limits), want)
 	}
 }
 
@@ -20,16 +21,16 @@ func TestOneClientIsMeasuredOnlyFor1500OfItsOwnTurns(t *testing.T) {
 		clients        int
 		turnS, windowS float64
 	}{
-		{1, 1, 1500},
-		{2, 1, 3000 * 30 / 2},
-		{1, 0, 3000 * 30},
+		{clients: 1, turnS: 1, windowS: 1500},
+		{clients: 2, turnS: 1, windowS: 3000 * 30 / 2},
+		{clients: 1, turnS: 0, windowS: 3000 * 30},
 	} {
 		traffic := Traffic{Input: 10_000, Output: 1160, TurnS: c.turnS}
-		a := loadOf(sevenSlots)
-		a.Concurrency = &c.clients
+		arrivals := loadOf(sevenSlots)
+		arrivals.Concurrency = &c.clients
 
 		var w metrics.Window
-		_, err := traffic.Load(a, &w, 1, true)
+		_, err := traffic.Load(arrivals, &w, 1, true)
 
 		expect.NoError(t, err)
 		expect.Equal(t, c, *w.Seconds, c.windowS)
@@ -38,7 +39,7 @@ func TestOneClientIsMeasuredOnlyFor1500OfItsOwnTurns(t *testing.T) {
 
 // Whether a spread fits depends on the draw. These prompts lie on both sides of three such places.
 func TestAnOpenSpreadIsTheWidestThatFits(t *testing.T) {
-	drawn := func(input, spread float64, isOpen bool) (float64, error) {
+	drawSpread := func(input, spread float64, isOpen bool) (float64, error) {
 		traffic := Traffic{Input: input, Output: 20, Cached: 0.8, Context: 1024, Spread: spread, OpenSpread: isOpen}
 		_, err := traffic.drawSample(300, 1)
 		return traffic.Spread, err
@@ -52,16 +53,16 @@ func TestAnOpenSpreadIsTheWidestThatFits(t *testing.T) {
 		854: 1,
 		855: 0,
 	} {
-		spread, err := drawn(input, 1, true)
+		spread, err := drawSpread(input, 1, true)
 		expect.NoError(t, err)
 		expect.Equal(t, input, spread, want)
 
-		for _, given := range []float64{1, 0.5, 0.25} {
-			if given <= want {
+		for _, wider := range []float64{1, 0.5, 0.25} {
+			if wider <= want {
 				break
 			}
-			if _, err := drawn(input, given, false); err == nil {
-				t.Errorf("%v tokens got a spread of %v, although %v fits", input, spread, given)
+			if _, err := drawSpread(input, wider, false); err == nil {
+				t.Errorf("%v tokens got a spread of %v, although %v fits", input, spread, wider)
 			}
 		}
 	}

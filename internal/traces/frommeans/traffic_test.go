@@ -22,15 +22,19 @@ func TestEachMeanMayLieOnItsLimits(t *testing.T) {
 	}
 
 	const keys = "input*output*cached*spread*pause_s"
-	expect.Says(t, "below", (&Traffic{Input: 0.9, Output: 0.9, Cached: -0.1, Spread: -1, PauseS: -1}).Validate(), keys)
-	expect.Says(t, "above", (&Traffic{Input: 1<<21 + 1, Output: 1<<21 + 1, Cached: 0.991, Spread: 11, PauseS: 3601}).Validate(), keys)
+	below := Traffic{Input: 0.9, Output: 0.9, Cached: -0.1, Spread: -1, PauseS: -1}
+	above := Traffic{Input: 1<<21 + 1, Output: 1<<21 + 1, Cached: 0.991, Spread: 11, PauseS: 3601}
+	expect.Says(t, "below", below.Validate(), keys)
+	expect.Says(t, "above", above.Validate(), keys)
 }
 
 func TestLongPromptsHaveLongerBlocksAndAJobCachesAPrefix(t *testing.T) {
-	expect.Same(t, "blocks", fmt.Sprint((&Traffic{Input: 3999}).blockSize(), (&Traffic{Input: 4000}).blockSize()), "16 64")
+	expect.Equal(t, "blocks of short prompts", (&Traffic{Input: 3999}).blockSize(), 16)
+	expect.Equal(t, "blocks of long prompts", (&Traffic{Input: 4000}).blockSize(), 64)
 
 	for cached, want := range map[float64]float64{64.5 / 128: 0, 65.0 / 128: 1.0 / 64} {
-		expect.Same(t, "repeats count from one token", (&Traffic{Input: 128, SystemPrompt: 64, Cached: cached}).repeatedFraction(), want)
+		traffic := Traffic{Input: 128, SystemPrompt: 64, Cached: cached}
+		expect.Same(t, "repeats count from one token", traffic.repeatedFraction(), want)
 	}
 
 	// Half of the 64 tokens behind the system prompt are new in each call.
@@ -55,12 +59,13 @@ func TestTheFindingDividesTheCachedTokensByTheirSource(t *testing.T) {
 		expect.Says(t, c.traffic, c.traffic.Finding(loadOf(steadyRate), c.reused).Text, want)
 	}
 
-	expect.Same(t, "slots make no pause", strings.Contains(chatTraffic().Finding(loadOf(sevenSlots), 0).Text, "s before"), false)
+	finding := chatTraffic().Finding(loadOf(sevenSlots), 0)
+	expect.Same(t, "slots make no pause", strings.Contains(finding.Text, "s before"), false)
 }
 
 func TestAPromptRepeatsTheWholeBlocksOfThePreviousOne(t *testing.T) {
 	// The longest prompt has 8 × 20 tokens, of which 16 are the system prompt.
-	s := &callSample{
+	sample := &callSample{
 		Traffic: &Traffic{Input: 20, Spread: 1, SystemPrompt: 16},
 		calls: []sampledCall{
 			{relativeAdded: 4},
@@ -70,10 +75,10 @@ func TestAPromptRepeatsTheWholeBlocksOfThePreviousOne(t *testing.T) {
 		},
 	}
 
-	mean, share := s.formConversations(0.5, 10)
+	mean, share := sample.formConversations(0.5, 10)
 
 	var got [][2]int32
-	for _, c := range s.calls {
+	for _, c := range sample.calls {
 		got = append(got, [2]int32{c.inputTokens, c.reusedTokens})
 	}
 	// The third would pass the limit, so it keeps at most 160 − 100 tokens.
@@ -83,7 +88,7 @@ func TestAPromptRepeatsTheWholeBlocksOfThePreviousOne(t *testing.T) {
 		{160, 48},
 		{160, -1},
 	})
-	expect.Same(t, "conversations", s.numConversations, 2)
+	expect.Same(t, "conversations", sample.numConversations, 2)
 	expect.Near(t, "mean", mean, (40+90+144+144)/4.0)
 	expect.Near(t, "share", share, (32+32)/418.0)
 }
@@ -93,25 +98,28 @@ func TestAConversationEndsAfterThreeTimesItsMeanTurnsOrSixWithFixedLengths(t *te
 		1: 3*2 + 1,
 		0: 2 * (3*2 + 1),
 	} {
-		s := &callSample{
+		sample := &callSample{
 			Traffic: &Traffic{Input: 1000, Cached: 0.5, Spread: spread},
 			calls:   make([]sampledCall, 20),
 		}
-		s.formConversations(0.5, 1)
-		expect.Same(t, spread, 1+slices.IndexFunc(s.calls[1:], func(c sampledCall) bool { return c.reusedTokens < 0 }), want)
+		sample.formConversations(0.5, 1)
+
+		startsConversation := func(c sampledCall) bool { return c.reusedTokens < 0 }
+		turns := 1 + slices.IndexFunc(sample.calls[1:], startsConversation)
+		expect.Same(t, spread, turns, want)
 	}
 }
 
 func TestAnswersMayMissTheirMeanByOnePercent(t *testing.T) {
 	for mean, want := range map[float64]string{10.05: "", 10.2: "output cannot have a mean of 10.2"} { // a single answer is a whole number
-		s := &callSample{
+		sample := &callSample{
 			Traffic: &Traffic{Input: 1, Output: mean, Spread: 1},
 			calls:   []sampledCall{{relativeOutput: 1}},
 		}
-		expect.Says(t, mean, s.fitOutputs(), want)
+		expect.Says(t, mean, sample.fitOutputs(), want)
 
-		s.Spread = 0
-		expect.Says(t, "fixed lengths are rounded", s.fitOutputs(), "")
+		sample.Spread = 0
+		expect.Says(t, "fixed lengths are rounded", sample.fitOutputs(), "")
 	}
 }
 
@@ -120,37 +128,68 @@ func TestAnOpenSpreadIsLoweredOnlyIfTheContextLeavesItNoRoom(t *testing.T) {
 		traffic       Traffic
 		lowered, fits bool
 	}{
-		{Traffic{Input: 3800, Output: 1, Cached: 0.9, Context: 4096, OpenSpread: true}, true, true},
-		{Traffic{Input: 3800, Output: 100, OpenSpread: true}, false, true},
-		{Traffic{Input: 20, Output: 1, Cached: 0.9, OpenSpread: true}, false, false},
+		{
+			traffic: Traffic{Input: 3800, Output: 1, Cached: 0.9, Context: 4096, OpenSpread: true},
+			lowered: true,
+			fits:    true,
+		},
+		{traffic: Traffic{Input: 3800, Output: 100, OpenSpread: true}, lowered: false, fits: true},
+		{
+			traffic: Traffic{Input: 20, Output: 1, Cached: 0.9, OpenSpread: true},
+			lowered: false,
+			fits:    false,
+		},
 	} {
 		c.traffic.Spread = 1
 
 		_, err := c.traffic.drawSample(300, 1)
-		expect.Same(t, c, fmt.Sprint(c.traffic.Spread < 1, err == nil), fmt.Sprint(c.lowered, c.fits))
+
+		expect.Equal(t, fmt.Sprint("lowered: ", c), c.traffic.Spread < 1, c.lowered)
+		expect.Equal(t, fmt.Sprint("fits: ", c), err == nil, c.fits)
 	}
 }
 
 func TestTasksAreBuiltFromTheirCallsWithNewBlocksAfterTheSystemPrompt(t *testing.T) {
-	s := &callSample{Traffic: &Traffic{Input: 100, SystemPrompt: 40}, calls: []sampledCall{
+	sample := &callSample{Traffic: &Traffic{Input: 100, SystemPrompt: 40}, calls: []sampledCall{
 		{inputTokens: 49, outputTokens: 3, reusedTokens: -1, pauseMs: 7},
 		{inputTokens: 80, outputTokens: 1, reusedTokens: 48, pauseMs: 9},
 		{inputTokens: 48, outputTokens: 5, reusedTokens: -1},
 	}}
 
-	made := s.toTrace(callTiming{hasPauses: true, hasFinalPause: true})
-	all, err := tasks.All(made)
+	generated := sample.toTrace(callTiming{hasPauses: true, hasFinalPause: true})
+	all, err := tasks.All(generated)
 	expect.NoError(t, err)
-	first, second, rest := all[0].Nodes[0], all[0].Nodes[1], all[0].Nodes[2]
-	expect.Same(t, "ids", fmt.Sprint(first.Input.Leaf().BlockIDs, second.Input.Leaf().BlockIDs, all[1].Nodes[0].Input.Leaf().BlockIDs), "[1 2 3 4] [5 6] [1 2 7]")
-	expect.Same(t, "links", fmt.Sprint(first.Extends, second.Extends, second.After[0].From, second.After[0].DelayMs, rest.DurationMs, all[1].ID, first.Details == nil), "-1 0 0 7 9t1true")
-	r := made.Report()
-	expect.Same(t, "report", fmt.Sprint(r.Tasks, r.OutputTokens, r.ImageCalls, r.Independent, made.Header().Extended), "2 9 0 false true")
-	expect.Same(t, "ranges", fmt.Sprint(s.promptRange, s.outputRange), "[48 80] [1 5]")
 
-	s.calls = s.calls[2:]
-	s.Images = 2
-	single := s.toTrace(callTiming{hasFinalPause: true})
-	expect.Same(t, "one call with images", fmt.Sprint(single.Report().ImageCalls, single.Report().Independent, single.Header().Extended), "1 false false")
-	expect.Same(t, "images change the digest", single.Header().Source.Digest != made.Header().Source.Digest, true)
+	first, second := all[0].Nodes[0], all[0].Nodes[1]
+	expect.Same(t, "the first call's ids", first.Input.Leaf().BlockIDs, "[1 2 3 4]")
+	expect.Equal(t, "the first call extends", first.Extends, -1)
+	expect.Equal(t, "the first call's details", first.Details, nil)
+
+	expect.Same(t, "the second call's ids", second.Input.Leaf().BlockIDs, "[5 6]")
+	expect.Equal(t, "the second call extends", second.Extends, 0)
+	expect.Equal(t, "the second call follows", second.After[0].From, 0)
+	expect.Equal(t, "the pause between them", second.After[0].DelayMs, 7)
+	expect.Equal(t, "the final pause", all[0].Nodes[2].DurationMs, 9)
+
+	// The system prompt fills two blocks of 16 tokens.
+	nextTask := all[1]
+	expect.Equal(t, "the next task", nextTask.ID, "t1")
+	expect.Same(t, "the next task's ids", nextTask.Nodes[0].Input.Leaf().BlockIDs, "[1 2 7]")
+
+	report := generated.Report()
+	expect.Equal(t, "tasks", report.Tasks, 2)
+	expect.Equal(t, "output tokens", report.OutputTokens, 9)
+	expect.Equal(t, "calls with images", report.ImageCalls, 0)
+	expect.Equal(t, "independent", report.Independent, false)
+	expect.Equal(t, "extended", generated.Header().Extended, true)
+	expect.Equal(t, "range of prompts", sample.promptRange, [2]int{48, 80})
+	expect.Equal(t, "range of outputs", sample.outputRange, [2]int{1, 5})
+
+	sample.calls = sample.calls[2:]
+	sample.Images = 2
+	single := sample.toTrace(callTiming{hasFinalPause: true})
+	expect.Equal(t, "one call with images", single.Report().ImageCalls, 1)
+	expect.Equal(t, "one call: independent", single.Report().Independent, false)
+	expect.Equal(t, "one call: extended", single.Header().Extended, false)
+	expect.Same(t, "images change the digest", single.Header().Source.Digest != generated.Header().Source.Digest, true)
 }

@@ -99,9 +99,12 @@ func TestLengthsKeepTheirBucketsTheirSumAndTheContext(t *testing.T) {
 			want.Buckets = nil
 		}
 
-		drawn := want.sample(len(lengths), context+1, func(int) int { return context }, arrival.NewRand(1, ""))
+		drawn := want.sample(len(lengths), context+1,
+			func(int) int { return context }, arrival.NewRand(1, ""))
+
 		got := describe(drawn)
-		if got.Sum != want.Sum || slices.Max(drawn) > context || want.Buckets != nil && !slices.Equal(got.Buckets, want.Buckets) {
+		bucketsDiffer := want.Buckets != nil && !slices.Equal(got.Buckets, want.Buckets)
+		if got.Sum != want.Sum || slices.Max(drawn) > context || bucketsDiffer {
 			t.Fatalf("%v: %v, want %v", drawn, got, want)
 		}
 	})
@@ -112,20 +115,23 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 	count := func(l *Lengths, length int) {
 		bounds := []float64{0, 10, 200, 1000, 2000, 5000}
 		i, _ := slices.BinarySearch(bounds, float64(length))
-		l.Buckets = append(l.Buckets, Bucket{Above: bounds[i-1], UpTo: bounds[i], Count: 1})
+		bucket := Bucket{Above: bounds[i-1], UpTo: bounds[i], Count: 1}
+		l.Buckets = append(l.Buckets, bucket)
 		l.Sum += float64(length)
 	}
 
 	rapid.Check(t, func(t *rapid.T) {
-		var s Step
-		for _, prompt := range rapid.SliceOfN(rapid.IntRange(1, context-1), 1, 30).Draw(t, "prompts") {
-			s.Finished++
-			count(&s.Prompts, prompt)
-			count(&s.Outputs, context-prompt-rapid.IntRange(0, context-prompt-1).Draw(t, "unused"))
+		var step Step
+		promptLengths := rapid.SliceOfN(rapid.IntRange(1, context-1), 1, 30).Draw(t, "prompts")
+		for _, prompt := range promptLengths {
+			unused := rapid.IntRange(0, context-prompt-1).Draw(t, "unused")
+			step.Finished++
+			count(&step.Prompts, prompt)
+			count(&step.Outputs, context-prompt-unused)
 		}
 
 		var prompts, outputs float64
-		for _, r := range finishedRequests([]Step{s}, context, arrival.NewRand(1, "")) {
+		for _, r := range finishedRequests([]Step{step}, context, arrival.NewRand(1, "")) {
 			prompts += float64(r.inputTokens)
 			outputs += float64(r.outputTokens)
 			if r.inputTokens+r.outputTokens > context {
@@ -133,8 +139,8 @@ func TestRequestsFitTheContextInWhichTheyWereServed(t *testing.T) {
 			}
 		}
 
-		if prompts != s.Prompts.Sum || outputs != s.Outputs.Sum {
-			t.Fatalf("%v and %v tokens, want those of %+v", prompts, outputs, s)
+		if prompts != step.Prompts.Sum || outputs != step.Outputs.Sum {
+			t.Fatalf("%v and %v tokens, want those of %+v", prompts, outputs, step)
 		}
 	})
 }
@@ -145,13 +151,14 @@ func TestAShortContextHidesNoCountedRequest(t *testing.T) {
 		Buckets: []Bucket{{UpTo: 10, Count: 9}, {Above: 900, UpTo: 1000, Count: 1}},
 	}
 	short := Lengths{Sum: 100}
+	isLong := func(r request) bool { return max(r.inputTokens, r.outputTokens) > 900 }
 
-	for _, s := range []Step{
+	for _, step := range []Step{
 		{Finished: 10, Prompts: long, Outputs: short},
 		{Finished: 10, Prompts: short, Outputs: long},
 	} {
-		all := finishedRequests([]Step{s}, 500, arrival.NewRand(1, ""))
-		expect.Equal(t, s, slices.ContainsFunc(all, func(r request) bool { return max(r.inputTokens, r.outputTokens) > 900 }), true)
+		all := finishedRequests([]Step{step}, 500, arrival.NewRand(1, ""))
+		expect.Equal(t, step, slices.ContainsFunc(all, isLong), true)
 	}
 }
 
@@ -177,15 +184,15 @@ func TestAnEndlessCacheHasTheCountedHits(t *testing.T) {
 	for _, prefixes := range []int{0, 1, 2} {
 		traffic := steadyTraffic(t, 0.6, 0)
 		traffic.Prefixes = prefixes
-		laid := traffic.buildTrace()
+		rebuilt := traffic.buildTrace()
 
-		blocks := blockIDAllocator{Trace: laid, nextID: 1 << 40, idsByRequest: map[int32][]uint64{}}
+		blocks := blockIDAllocator{Trace: rebuilt, nextID: 1 << 40, idsByRequest: map[int32][]uint64{}}
 		seen := map[uint64]bool{}
 		hits := 0
-		for i := range laid.requests {
+		for i := range rebuilt.requests {
 			for _, id := range blocks.assignIDs(i) {
 				if seen[id] {
-					hits += laid.Head.BlockSize
+					hits += rebuilt.Head.BlockSize
 				}
 				seen[id] = true
 			}
@@ -209,7 +216,10 @@ func TestAPromptContinuesTheNearestConversationThatHasPaused(t *testing.T) {
 		{arrivalMs: 420_000, inputTokens: 1000, outputTokens: 1, hitTokens: 100}, // no longer owed
 	}}
 
-	if got := traffic.conversationLinks(16)[5:]; !slices.Equal(got, []prefixLink{{sourceIndex: 2, numBlocks: 50}, {}}) {
+	got := traffic.conversationLinks(16)[5:]
+
+	// The prompt of 800 tokens has 50 blocks.
+	if !slices.Equal(got, []prefixLink{{sourceIndex: 2, numBlocks: 50}, {}}) {
 		t.Error(got)
 	}
 }
@@ -274,15 +284,16 @@ func TestAGuessIsRefutedByAQueueThatTheServersDidNotHave(t *testing.T) {
 }
 
 func TestOppositesLeaveTheTraceAsItIs(t *testing.T) {
-	given := steadyTraffic(t, 0.6, 0).Trace("")
-	crowded, _ := tasks.WithOppositeAssumption(given, tasks.WholeSteps)
+	original := steadyTraffic(t, 0.6, 0).Trace("")
+	crowded, _ := tasks.WithOppositeAssumption(original, tasks.WholeSteps)
 	isLate := func(r request) bool { return r.arrivalMs%10_000 > 5000 }
-	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(given.requests, isLate) {
+	if slices.ContainsFunc(crowded.(*Trace).requests, isLate) || !slices.ContainsFunc(original.requests, isLate) {
 		t.Error("want only the opposite in the first half of each step")
 	}
 
-	shared, _ := tasks.WithOppositeAssumption(given, tasks.AssumedConversations)
-	expect.Same(t, "prefixes", []int{given.Prefixes, shared.(*Trace).Prefixes}, []int{0, 1})
+	shared, _ := tasks.WithOppositeAssumption(original, tasks.AssumedConversations)
+	expect.Equal(t, "prefixes of the original", original.Prefixes, 0)
+	expect.Equal(t, "prefixes of the opposite", shared.(*Trace).Prefixes, 1)
 }
 
 func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
@@ -292,7 +303,9 @@ func TestEachOfTwoServersMayHaveFoundHalfOfTheRepeats(t *testing.T) {
 
 		gathered, err := tasks.WithOppositeAssumption(traffic.Trace(""), tasks.TodaysHits)
 		expect.NoError(t, err)
-		if got := gathered.(*Trace).HitRate(); math.Abs(got-want) > 0.01 || math.Abs(traffic.HitRate()-found) > 0.01 {
+
+		got := gathered.(*Trace).HitRate()
+		if math.Abs(got-want) > 0.01 || math.Abs(traffic.HitRate()-found) > 0.01 {
 			t.Errorf("%v: the opposite has %v, and the traffic %v", found, got, traffic.HitRate())
 		}
 	}

@@ -9,12 +9,12 @@ import (
 func TestADrainedBacklogIsNoPeak(t *testing.T) {
 	var server Server
 	var gateway []Step
-	held := 0
+	backlog := 0
 	for i, served := range []int{200, 100, 100, 400, 150} { // of 200 a minute
 		minute := Span{FromMs: int64(i) * minuteMs, ToMs: int64(i+1) * minuteMs}
-		held += 200 - served
+		backlog += 200 - served
 		server.Steps = append(server.Steps, Step{Span: minute, Finished: served})
-		gateway = append(gateway, Step{Span: minute, Waiting: held, Growth: 200 - served})
+		gateway = append(gateway, Step{Span: minute, Waiting: backlog, Growth: 200 - served})
 	}
 
 	got, err := Rebuild([]Server{server}, 0, gateway...)
@@ -28,7 +28,9 @@ func TestADrainedBacklogIsNoPeak(t *testing.T) {
 	}
 	expect.Equal(t, "the gateway's wait counts", got.WaitsMs[2] > 20_000, true)
 
-	_, err = Rebuild([]Server{server}, 0, Step{Span: gateway[0].Span, Growth: -950})
+	// All 950 requests that the server finished were waiting before the first step.
+	drained := Step{Span: gateway[0].Span, Growth: -950}
+	_, err = Rebuild([]Server{server}, 0, drained)
 	expect.Says(t, "only a backlog", err, "no request has arrived")
 }
 

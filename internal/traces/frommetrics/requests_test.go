@@ -12,24 +12,28 @@ import (
 )
 
 func TestTheRateOfOneServerIsEvenWithinEachStep(t *testing.T) {
-	s := Server{Steps: []Step{
+	server := Server{Steps: []Step{
 		{Span: Span{5000, 7000}},
 		{Span: Span{7000, 9000}},
 	}}
-	r := rateBySecond([]Server{s}, [][]int{{4, 10}}, Span{5000, 9000})
-	for i := range r.weights {
-		r.weights[i] = math.Round(r.weights[i])
+	arrivalsByStep := [][]int{{4, 10}}
+
+	curve := rateBySecond([]Server{server}, arrivalsByStep, Span{5000, 9000})
+	for i := range curve.weights {
+		curve.weights[i] = math.Round(curve.weights[i])
 	}
 
-	expect.Equal(t, "all", r.weights, []float64{2, 2, 5, 5, 0})
-	expect.Equal(t, "two seconds", r.weightsDuring(Span{6000, 8000}), []float64{2, 5})
-	expect.Equal(t, "less than one", r.weightsDuring(Span{7000, 7200}), []float64{5})
+	expect.Equal(t, "all", curve.weights, []float64{2, 2, 5, 5, 0})
+	expect.Equal(t, "two seconds", curve.weightsDuring(Span{6000, 8000}), []float64{2, 5})
+	expect.Equal(t, "less than one", curve.weightsDuring(Span{7000, 7200}), []float64{5})
 }
 
 func TestArrivalsFollowTheRateWithinAStep(t *testing.T) {
-	r := rateCurve{originMs: 5000, weights: []float64{0, 1, 0, 3}}
+	curve := rateCurve{originMs: 5000, weights: []float64{0, 1, 0, 3}}
+	steps := []Step{{Span: Span{5000, 9000}}}
+
 	var byHalfSecond [8]float64
-	for _, atMs := range r.drawArrivals([]Step{{Span: Span{5000, 9000}}}, []int{8000}, arrival.NewRand(1, "")) {
+	for _, atMs := range curve.drawArrivals(steps, []int{8000}, arrival.NewRand(1, "")) {
 		byHalfSecond[(atMs-5000)/500]++
 	}
 
@@ -56,10 +60,13 @@ func TestLengthsHaveTheAssumedShape(t *testing.T) {
 		// The median is 1,000/√2, and the quartile is e^(−0.674 σ) times that.
 		"log-normal with σ² = ln 2": {lengths: Lengths{Sum: n * 1000}, quartile: 403, median: 707},
 	} {
-		drawn := c.lengths.sample(n, maxTokens, func(int) int { return maxTokens }, arrival.NewRand(1, ""))
+		noLimit := func(int) int { return maxTokens }
+		drawn := c.lengths.sample(n, maxTokens, noLimit, arrival.NewRand(1, ""))
+
 		slices.Sort(drawn)
-		if math.Abs(float64(drawn[n/4])-c.quartile) > 100 || math.Abs(float64(drawn[n/2])-c.median) > 100 {
-			t.Errorf("%s: %d and %d, want about %v and %v", name, drawn[n/4], drawn[n/2], c.quartile, c.median)
+		quartile, median := float64(drawn[n/4]), float64(drawn[n/2])
+		if math.Abs(quartile-c.quartile) > 100 || math.Abs(median-c.median) > 100 {
+			t.Errorf("%s: %v and %v, want about %v and %v", name, quartile, median, c.quartile, c.median)
 		}
 	}
 
@@ -77,13 +84,22 @@ func stepOf(finished int, prompts, outputs float64) Step {
 }
 
 func TestTokensWaitForTheCountOfTheirRequest(t *testing.T) {
-	got := finishedRequests([]Step{stepOf(0, 100, 10), stepOf(1, 200, 20), stepOf(1, 50, 5)}, 1000, arrival.NewRand(1, ""))
+	steps := []Step{
+		stepOf(0, 100, 10),
+		stepOf(1, 200, 20),
+		stepOf(1, 50, 5),
+	}
+
+	got := finishedRequests(steps, 1000, arrival.NewRand(1, ""))
+
 	expect.Equal(t, "requests", got,
 		[]request{{inputTokens: 300, outputTokens: 30}, {inputTokens: 50, outputTokens: 5}})
 }
 
 func TestPromptAndOutputShareTheContext(t *testing.T) {
-	for _, r := range finishedRequests([]Step{stepOf(200, 200*400, 200*100)}, 700, arrival.NewRand(1, "")) {
+	steps := []Step{stepOf(200, 200*400, 200*100)}
+
+	for _, r := range finishedRequests(steps, 700, arrival.NewRand(1, "")) {
 		if r.inputTokens+r.outputTokens > 700 || r.outputTokens > 700-400 {
 			t.Fatalf("%+v: want 700 tokens at most, and room for the mean prompt", r)
 		}
@@ -119,7 +135,8 @@ func TestArrivalsGetTheLatestLengths(t *testing.T) {
 		[]request{{arrivalMs: 7, inputTokens: 2998}, {arrivalMs: 8, inputTokens: 2999}})
 
 	many.addRequests(make([]int64, 3050), finished, arrival.NewRand(1, ""))
-	expect.Equal(t, "an open request is like an old one", slices.ContainsFunc(many.requests[3000:], func(r request) bool { return r.inputTokens < 2000 }), false)
+	isOld := func(r request) bool { return r.inputTokens < 2000 }
+	expect.Equal(t, "an open request is like an old one", slices.ContainsFunc(many.requests[3000:], isOld), false)
 }
 
 func TestAServerThatFinishedNothingGetsTheMeans(t *testing.T) {
@@ -170,7 +187,12 @@ func TestServersAddUp(t *testing.T) {
 	_, ranks := peakFleetSize(servers)
 	expect.Equal(t, "ranks", ranks, 5)
 
-	expect.Equal(t, "the usual step", UsualStepMs([]Server{{Steps: []Step{{Span: Span{0, 9}}, {Span: Span{9, 10}}, {Span: Span{10, 15}}}}}), 5)
+	uneven := Server{Steps: []Step{
+		{Span: Span{0, 9}},
+		{Span: Span{9, 10}},
+		{Span: Span{10, 15}},
+	}}
+	expect.Equal(t, "the usual step", UsualStepMs([]Server{uneven}), 5)
 }
 
 func TestTimesFollowFromTheGaugesByLittlesLaw(t *testing.T) {

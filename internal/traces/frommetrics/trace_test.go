@@ -54,7 +54,12 @@ func TestHitsThatFillNoBlockStayOwed(t *testing.T) {
 			{inputTokens: 64, hitTokens: 1},
 		},
 	}
-	expect.Equal(t, "links", traffic.sharedPrefixLinks(16), []prefixLink{{numBlocks: 1}, {numBlocks: 2}, {}, {numBlocks: 1}}) // a last token is no hit
+
+	links := traffic.sharedPrefixLinks(16)
+
+	// The last token of a prompt is no hit, so the first request has only one block.
+	want := []prefixLink{{numBlocks: 1}, {numBlocks: 2}, {}, {numBlocks: 1}}
+	expect.Equal(t, "links", links, want)
 }
 
 func TestOnlyTheBlocksOfOnePrefixAreEqual(t *testing.T) {
@@ -62,14 +67,14 @@ func TestOnlyTheBlocksOfOnePrefixAreEqual(t *testing.T) {
 		Prefixes: 2,
 		requests: slices.Repeat([]request{{inputTokens: 48, hitTokens: 32}}, 3),
 	}
-	laid := traffic.buildTrace()
-	laid.links = []prefixLink{
+	rebuilt := traffic.buildTrace()
+	rebuilt.links = []prefixLink{
 		{sourceIndex: 0, numBlocks: 2},
 		{sourceIndex: 1, numBlocks: 2},
 		{sourceIndex: 1, numBlocks: 1},
 	}
 
-	all, err := tasks.All(laid)
+	all, err := tasks.All(rebuilt)
 	expect.NoError(t, err)
 
 	const second, own = 1 << 20, 2 << 20 // each prefix has ids for 2²⁴ tokens
@@ -78,7 +83,8 @@ func TestOnlyTheBlocksOfOnePrefixAreEqual(t *testing.T) {
 		{second, second + 1, own + 1},
 		{second, own + 2, own + 3},
 	} {
-		expect.Equal(t, i, all[i].Nodes[0].Input, token.Blocks(ids, 16, 48, 0))
+		prompt := all[i].Nodes[0].Input
+		expect.Equal(t, i, prompt, token.Blocks(ids, 16, 48, 0))
 	}
 }
 

@@ -9,19 +9,23 @@ func TestSizesAreReadAsPeopleWriteThem(t *testing.T) {
 		}
 	}
 
-	for _, text := range []string{"", "0", "-5", "1.5", "0x0", "1280x", "1280x720x3", "8x8", "16x3201", "20000x20000", "131073", "large"} {
+	for _, text := range []string{
+		"", "0", "-5", "1.5", "0x0", "1280x", "1280x720x3", "8x8", "16x3201", "20000x20000", "131073", "large",
+	} {
 		if got, valid := Parse(text); valid {
 			t.Errorf("%q: %+v, want a refusal", text, got)
 		}
 	}
 }
 
+func countPixels(width, height int) int { return width * height }
+
 func FuzzParse(f *testing.F) {
 	f.Add("1280x720")
 	f.Add("882")
 
 	f.Fuzz(func(t *testing.T, text string) {
-		if size, valid := Parse(text); valid && size.In(func(width, height int) int { return width * height }) < 1 {
+		if size, valid := Parse(text); valid && size.In(countPixels) < 1 {
 			t.Errorf("%q: %+v is empty", text, size)
 		}
 	})
@@ -35,7 +39,7 @@ func TestASizeMayLieOnItsLimits(t *testing.T) {
 		"16384x100": 16384 * 100,
 	} {
 		size, valid := Parse(text)
-		if got := size.In(func(width, height int) int { return width * height }); !valid || got != want {
+		if got := size.In(countPixels); !valid || got != want {
 			t.Errorf("%q: %d, %v: want %d", text, got, valid, want)
 		}
 	}

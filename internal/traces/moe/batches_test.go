@@ -33,11 +33,11 @@ func TestBatchesTouchTheExpertsOfTheirCalls(t *testing.T) {
 }
 
 func TestCopiesAndRoundsHaveTheExpertsOfTheirOriginal(t *testing.T) {
-	c := twoTurns(t).Counter()
+	counter := twoTurns(t).Counter()
 	for _, id := range []string{"a~2", "a~round3"} {
-		c.Reset()
-		expect.NoError(t, c.Add(id, 1, 3))
-		expect.Same(t, id, c.Routed,
+		counter.Reset()
+		expect.NoError(t, counter.Add(id, 1, 3))
+		expect.Same(t, id, counter.Routed,
 			latency.Routed{Prefill: 1, Decode: 1, Counts: []int32{0, 1, 1, 0}})
 	}
 
@@ -69,7 +69,9 @@ func TestRoutesGoToTheCallsWithTheSameTokens(t *testing.T) {
 	table := func(ids ...uint16) *experts.Table {
 		return &experts.Table{Rows: len(ids), Layers: 1, TopK: 1, IDs: ids}
 	}
-	expect.NoError(t, errors.Join(w.Add("x", table(1, 2)), w.Add("y", table(1, 2, 3, 4)), w.Close()))
+	expect.NoError(t, w.Add("x", table(1, 2)))
+	expect.NoError(t, w.Add("y", table(1, 2, 3, 4)))
+	expect.NoError(t, w.Close())
 	replay := open("replay.jsonl", `{"id":"x","kind":"llm","input":{"tokens":[5,6]},"output":{"tokens":[7]},"experts":{"key":"x","from":0}}
 {"id":"y","kind":"llm","input":{"tokens":[5,6,7,8]},"output":{"tokens":[9]},"experts":{"key":"y","from":0}}
 `)
@@ -96,10 +98,10 @@ func TestRoutesGoToTheCallsWithTheSameTokens(t *testing.T) {
 		return nil
 	}))
 
-	r, err := moe.Open(routed)
+	recording, err := moe.Open(routed)
 	expect.NoError(t, err)
-	defer r.Close()
-	c := r.Counter()
-	expect.NoError(t, c.Add("b", 0, 4))
-	expect.Same(t, "experts of b", c.Counts, []int32{0, 1, 1, 1, 1})
+	defer recording.Close()
+	counter := recording.Counter()
+	expect.NoError(t, counter.Add("b", 0, 4))
+	expect.Same(t, "experts of b", counter.Counts, []int32{0, 1, 1, 1, 1})
 }

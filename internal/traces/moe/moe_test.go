@@ -33,41 +33,51 @@ func twoTurns(t *testing.T) *moe.Recording {
 			TopK:   1,
 			IDs:    []uint16{0, 0, 0, 1, 0, 2},
 		}),
-		w.Add("b", &experts.Table{Rows: 3, Layers: 2, TopK: 1, IDs: []uint16{0, 1, 0, 0, 0, 3}}), w.Close())
+		w.Add("b", &experts.Table{
+			Rows:   3,
+			Layers: 2,
+			TopK:   1,
+			IDs:    []uint16{0, 1, 0, 0, 0, 3},
+		}),
+		w.Close())
 
-	tr, opening := formats.Open([]string{path}, formats.Options{})
-	if err != nil || opening != nil {
-		t.Fatal(err, opening)
+	source, openErr := formats.Open([]string{path}, formats.Options{})
+	if err != nil || openErr != nil {
+		t.Fatal(err, openErr)
 	}
 
-	r, err := moe.Open(tr)
+	recording, err := moe.Open(source)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { r.Close() })
-	return r
+	t.Cleanup(func() { recording.Close() })
+	return recording
 }
 
 func TestAProfileCountsEachNewPositionOnce(t *testing.T) {
-	r := twoTurns(t)
+	recording := twoTurns(t)
 	want := &latency.RoutingProfile{
 		Prefill: [][]float64{{1, 2, 0, 0}},
 		Decode:  [][]float64{{0, 0, 1, 1}},
 	}
-	if got := r.Shares(); !reflect.DeepEqual(got, want) || r.Known != 5 || r.Holes != 1 {
-		t.Errorf("%+v, %d known, %d holes", got, r.Known, r.Holes)
+	got := recording.Shares()
+	if !reflect.DeepEqual(got, want) || recording.Known != 5 || recording.Holes != 1 {
+		t.Errorf("%+v, %d known, %d holes", got, recording.Known, recording.Holes)
 	}
 
-	if _, err := r.For(work.Mixture{Layers: 1, Experts: 3, TopK: 1}); err == nil {
+	threeExperts := work.Mixture{Layers: 1, Experts: 3, TopK: 1}
+	if _, err := recording.For(threeExperts); err == nil {
 		t.Error("expert 3 fits a model of 3 experts")
 	}
 }
 
 func TestARecomputedPrefixHasTheIDsOfTheEarlierCall(t *testing.T) {
-	c := twoTurns(t).Counter()
+	counter := twoTurns(t).Counter()
 
-	err := errors.Join(c.Add("b", 1, 6), c.Add("unknown", 0, 9))
-	if want := (latency.Routed{Prefill: 3, Decode: 1, Counts: []int32{0, 2, 1, 1}}); err != nil || !reflect.DeepEqual(c.Routed, want) {
-		t.Errorf("%+v, %v", c.Routed, err)
+	err := errors.Join(counter.Add("b", 1, 6), counter.Add("unknown", 0, 9))
+
+	want := latency.Routed{Prefill: 3, Decode: 1, Counts: []int32{0, 2, 1, 1}}
+	if err != nil || !reflect.DeepEqual(counter.Routed, want) {
+		t.Errorf("%+v, %v", counter.Routed, err)
 	}
 }

@@ -55,52 +55,67 @@ func recordingOf(t *testing.T, calls ...callWithExperts) (*Recording, error) {
 }
 
 func TestEachLayerCountsItsOwnExperts(t *testing.T) {
-	r, err := recordingOf(t, callWithExperts{2, 2, 2, []uint16{0, 1, 1, 2, 1, 0, 2, 0}}, callWithExperts{output: 3})
+	ids := []uint16{0, 1, 1, 2, 1, 0, 2, 0}
+	routed := callWithExperts{output: 2, layers: 2, topK: 2, ids: ids}
+	recording, err := recordingOf(t, routed, callWithExperts{output: 3})
 	expect.NoError(t, err)
 
-	expect.Same(t, "shape, known positions and holes", fmt.Sprint(r.Layers, r.Experts, r.TopK, r.Known, r.Holes), "2 3 2 2 3")
-	expect.Same(t, "profile", *r.Shares(), latency.RoutingProfile{
+	expect.Equal(t, "layers", recording.Layers, 2)
+	expect.Equal(t, "experts", recording.Experts, 3)
+	expect.Equal(t, "top k", recording.TopK, 2)
+	expect.Equal(t, "known positions", recording.Known, 2)
+	expect.Equal(t, "holes", recording.Holes, 3)
+	expect.Same(t, "profile", *recording.Shares(), latency.RoutingProfile{
 		Prefill: [][]float64{{1, 1, 0}, {0, 1, 1}},
 		Decode:  [][]float64{{1, 1, 0}, {1, 0, 1}},
 	})
 
-	c := r.Counter()
-	expect.NoError(t, c.Add("c0", 0, 1))
-	expect.Same(t, "one position", c.Routed,
+	counter := recording.Counter()
+	expect.NoError(t, counter.Add("c0", 0, 1))
+	expect.Same(t, "one position", counter.Routed,
 		latency.Routed{Prefill: 1, Counts: []int32{1, 1, 0, 0, 1, 1}})
 
-	_, err = r.For(work.Mixture{Layers: 2, Experts: 3, TopK: 2})
+	_, err = recording.For(work.Mixture{Layers: 2, Experts: 3, TopK: 2})
 	expect.NoError(t, err)
 }
 
 func TestATraceWithoutIDsHasNoRecording(t *testing.T) {
-	r, err := recordingOf(t, callWithExperts{output: 1})
-	expect.Same(t, "no ids at all", fmt.Sprint(r == nil, err), "true <nil>")
+	recording, err := recordingOf(t, callWithExperts{output: 1})
+
+	expect.NoError(t, err)
+	expect.Equal(t, "no ids at all", recording, nil)
 }
 
 func TestATableStaysLoadedFor64PassesAfterItsUse(t *testing.T) {
-	r, err := recordingOf(t, callWithExperts{1, 1, 1, []uint16{1}}, callWithExperts{1, 1, 1, []uint16{1}})
+	call := callWithExperts{output: 1, layers: 1, topK: 1, ids: []uint16{1}}
+	recording, err := recordingOf(t, call, call)
 	expect.NoError(t, err)
 
-	c := r.Counter()
+	counter := recording.Counter()
 	for pass := range 128 {
 		if id := map[int]string{63: "c0", 64: "c1"}[pass]; id != "" {
-			expect.NoError(t, c.Add(id, 0, 1))
+			expect.NoError(t, counter.Add(id, 0, 1))
 		}
-		c.Reset()
+		counter.Reset()
 	}
 
-	expect.Same(t, "tables", fmt.Sprint(len(c.tables), c.tables[r.callsByID["c1"]] != nil), "1 true")
+	expect.Equal(t, "tables", len(counter.tables), 1)
+	expect.Equal(t, "the later table is loaded", counter.tables[recording.callsByID["c1"]] != nil, true)
 }
 
 func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
-	of := func(output int) callWithExperts {
-		return callWithExperts{output, 1, 1, slices.Repeat([]uint16{1}, output)}
+	callOf := func(output int) callWithExperts {
+		return callWithExperts{
+			output: output,
+			layers: 1,
+			topK:   1,
+			ids:    slices.Repeat([]uint16{1}, output),
+		}
 	}
-	r, err := recordingOf(t, of(201), of(101), of(3))
+	recording, err := recordingOf(t, callOf(201), callOf(101), callOf(3))
 	expect.NoError(t, err)
 
-	batches, err := r.Batches(1)
+	batches, err := recording.Batches(1)
 	expect.NoError(t, err)
 
 	var got []string
@@ -110,10 +125,11 @@ func TestBatchesAreWholeAndSampleAtMost256Passes(t *testing.T) {
 	// A pair decodes until its shorter call ends, and the third call has no partner.
 	expect.Same(t, "calls and passes", got, "[prefill 1 3 prefill 2 1 decode 1 256 decode 2 100]")
 
-	r, err = recordingOf(t, of(1))
+	recording, err = recordingOf(t, callOf(1))
 	expect.NoError(t, err)
-	batches, err = r.Batches(1)
-	expect.Same(t, "nothing is decoded", fmt.Sprint(len(batches), err), "1 <nil>")
+	batches, err = recording.Batches(1)
+	expect.NoError(t, err)
+	expect.Equal(t, "nothing is decoded", len(batches), 1)
 
 	mean := LayerLoad{2, 1}
 	mean.addToMean(LayerLoad{8, 4}, 3)

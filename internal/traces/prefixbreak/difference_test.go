@@ -92,7 +92,9 @@ func TestAnOffsetCountsCharacters(t *testing.T) {
 		return strings.Repeat("é", count) + digit + strings.Repeat("z", count-1)
 	}
 	const message = `[{"role":"user","content":[{"text":"abc"},{"text":%q}]}]`
-	task := breakBetween(fmt.Sprintf(message, around("1", 100)), fmt.Sprintf(message, around("2", 100)))
+	before := fmt.Sprintf(message, around("1", 100))
+	after := fmt.Sprintf(message, around("2", 100))
+	task := breakBetween(before, after)
 
 	expect.Equal(t, "difference", OfTask(withTokenIDs, task)[1].Difference,
 		Difference{

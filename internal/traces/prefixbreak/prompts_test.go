@@ -38,7 +38,8 @@ func repeatedTokens(id uint32, count int) *token.Seq {
 func TestTheUnchangedPrefixIsTheLongestThatAnEarlierCallOfTheSessionHas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		tokens := rapid.SliceOfN(rapid.Uint32Range(1, 2), 1, 6)
-		task, contextsBySession := &trace.Task{}, map[string][][]uint32{}
+		task := &trace.Task{}
+		contextsBySession := map[string][][]uint32{}
 		var expected []Prompt
 		for i := range 30 {
 			prompt, output := tokens.Draw(t, "prompt"), tokens.Draw(t, "output")

@@ -15,10 +15,10 @@ func TestAnAnswerUnderByteFallbackIsKeptInTheNextPrompt(t *testing.T) {
 	for _, style := range []string{"llama2", "mistral", "gemma"} {
 		target := mustGet(Open("../../../tokenize/testdata/fallback/"+style, template, referenceDay))
 
-		task, account := target.Task(taskOf(callsByDialect["chat"][0], callsByDialect["chat"][1]))
+		task, stats := target.Task(taskOf(callsByDialect["chat"][0], callsByDialect["chat"][1]))
 
-		if task == nil || account.Later != 1 || account.Rewritten > 0 {
-			t.Errorf("%s: %+v", style, account)
+		if task == nil || stats.Later != 1 || stats.Rewritten > 0 {
+			t.Errorf("%s: %+v", style, stats)
 		}
 	}
 }

@@ -22,17 +22,17 @@ func TestLossesAreToldFromATenthOfTheRecordedTokens(t *testing.T) {
 		"<tools>*<think>":        {toolsAsText: true, reasoningAsText: true},
 		"user messages*a server": {systemMoved: true, systemAsUser: true},
 	} {
-		a := &TaskStats{SourceInput: 100, SourceOutput: 200, TargetOutput: 50}
+		stats := &TaskStats{SourceInput: 100, SourceOutput: 200, TargetOutput: 50}
 		for _, one := range []changeSummary{added, added, {}} {
-			a.changes.add(one)
+			stats.changes.add(one)
 		}
 
-		expect.Says(t, added, strings.Join(a.notes(), " "), want)
+		expect.Says(t, added, strings.Join(stats.notes(), " "), want)
 	}
 
-	a := &TaskStats{Rewritten: 1, Later: 3, TargetInput: 80}
-	a.changes.add(changeSummary{rewrittenTokens: 2})
-	expect.Says(t, "rewritten", a.notes(), "1 of 3 later calls*2.5 %")
+	stats := &TaskStats{Rewritten: 1, Later: 3, TargetInput: 80}
+	stats.changes.add(changeSummary{rewrittenTokens: 2})
+	expect.Says(t, "rewritten", stats.notes(), "1 of 3 later calls*2.5 %")
 }
 
 // chatOf returns messages that are given as ROLE:TEXT.
@@ -57,8 +57,10 @@ func TestLaterInstructionsStayWhereTheTemplateAllows(t *testing.T) {
 		{templateGaps{laterSystem: droppedByTemplate}, "user:b system:c", "user:b user:c"},
 		{templateGaps{laterSystem: rejectedByTemplate}, "system:a developer:c user:b", "system:a developer:c user:b"},
 	} {
+		converter := &taskConverter{Target: &Target{templateGaps: c.gaps}, stats: TaskStats{}}
+
 		var got []string
-		for _, m := range (&taskConverter{Target: &Target{templateGaps: c.gaps}, stats: TaskStats{}}).placeInstructions(chatOf(c.chat)) {
+		for _, m := range converter.placeInstructions(chatOf(c.chat)) {
 			got = append(got, roleOf(m)+":"+textOf(m))
 		}
 
@@ -73,7 +75,7 @@ func TestMadeUpReasoningReturnsOnlyToItsOwnAnswer(t *testing.T) {
 	}
 	var all *filledReasoning
 	for answer, key := range []string{"b", "another", "d", "beyond"} {
-		all = &filledReasoning{all, answer, key, "words"}
+		all = &filledReasoning{earlier: all, answerIndex: answer, key: key, reasoning: "words"}
 	}
 
 	all.restore(chat)

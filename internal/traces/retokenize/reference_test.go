@@ -52,14 +52,14 @@ func taskOf(messages ...string) *trace.Task {
 }
 
 // recordedTask converts a conversation to the recorder's format.
-func recordedTask(talk gjson.Result) *trace.Task {
+func recordedTask(chat gjson.Result) *trace.Task {
 	var calls []string
 	var c conversation
-	for _, tool := range talk.Get("tools").Array() {
+	for _, tool := range chat.Get("tools").Array() {
 		c.Tools = append(c.Tools, []byte(tool.Raw))
 	}
 
-	for i, m := range talk.Get("messages").Array() {
+	for i, m := range chat.Get("messages").Array() {
 		if m.Get("role").Str == "assistant" {
 			c.Reply = []byte(m.Raw)
 			calls = append(calls, string(mustGet(json.Marshal(c))))
@@ -88,23 +88,29 @@ func compareWithTransformers(t *testing.T, model string, target *Target) {
 	want := readCases(model)
 	target.templateGaps = templateGaps{} // transformers writes only what the template does
 
-	for i, talk := range readCases("conversations") {
-		task, account := target.Task(recordedTask(talk))
+	for i, chat := range readCases("conversations") {
+		task, stats := target.Task(recordedTask(chat))
 		if why := want[i].Get("calls.refused").Str; why != "" || task == nil {
-			if why == "" || task != nil || account.Refused[0].Reason != ReasonTemplate || !strings.Contains(account.Refused[0].Detail, why) {
-				t.Errorf("%s: refused %v, want %q", talk.Get("id"), account.Refused, why)
+			bothRefuse := why != "" && task == nil && stats.Refused[0].Reason == ReasonTemplate
+			if !bothRefuse || !strings.Contains(stats.Refused[0].Detail, why) {
+				t.Errorf("%s: refused %v, want %q", chat.Get("id"), stats.Refused, why)
 			}
 			continue
 		}
 
-		for k, w := range want[i].Get("calls").Array() {
-			n := &task.Nodes[k]
-			in, out := force.IDs(n.Input), force.IDs(n.Output)
-			if lengthAndHash(target.decodeIDs(in)) != w.Get("prompt").Str || lengthAndHash(target.decodeIDs(out)) != w.Get("reply").Str {
-				t.Errorf("%s, call %d:\n got %q %q\nwant %s", talk.Get("id"), k, target.decodeIDs(in), target.decodeIDs(out), w.Raw)
+		for k, wantCall := range want[i].Get("calls").Array() {
+			differs := func(got any, key string) bool { return lengthAndHash(got) != wantCall.Get(key).Str }
+			node := &task.Nodes[k]
+			in, out := force.IDs(node.Input), force.IDs(node.Output)
+
+			prompt, reply := target.decodeIDs(in), target.decodeIDs(out)
+			if differs(prompt, "prompt") || differs(reply, "reply") {
+				t.Errorf("%s, call %d:\n got %q %q\nwant %s", chat.Get("id"), k, prompt, reply, wantCall.Raw)
 			}
-			if w.Get("ids").Exists() && (lengthAndHash(in[n.Keep:]) != w.Get("ids").Str || lengthAndHash(out) != w.Get("reply_ids").Str) {
-				t.Errorf("%s, call %d: got %v %v after %d kept, want %s", talk.Get("id"), k, in[n.Keep:], out, n.Keep, w.Raw)
+
+			newIDs := in[node.Keep:]
+			if wantCall.Get("ids").Exists() && (differs(newIDs, "ids") || differs(out, "reply_ids")) {
+				t.Errorf("%s, call %d: got %v %v after %d kept, want %s", chat.Get("id"), k, newIDs, out, node.Keep, wantCall.Raw)
 			}
 		}
 	}
@@ -124,7 +130,10 @@ func TestTextsMatchTransformers(t *testing.T) {
 			dir := t.TempDir()
 			mustGet(0, os.CopyFS(dir, os.DirFS(smallModel)))
 			mustGet(0, os.WriteFile(filepath.Join(dir, "tokenizer_config.json"), []byte(c.words), 0o666))
-			compareWithTransformers(t, c.model, mustGet(Open(dir, filepath.Join(string(module), "testdata", "templates", c.template+".jinja"), referenceDay)))
+			template := filepath.Join(string(module), "testdata", "templates", c.template+".jinja")
+			target := mustGet(Open(dir, template, referenceDay))
+
+			compareWithTransformers(t, c.model, target)
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -34,12 +35,13 @@ func TestEveryAPIGivesTheSameTokens(t *testing.T) {
 	const turn = "<|im_start|>user\nhi<|im_end|>\n<|im_start|>assistant\n"
 	target := mustGet(Open(smallModel, "", referenceDay))
 	for api, calls := range callsByDialect {
-		task, account := target.Task(taskOf(calls...))
-		if task == nil || account.Later != 1 || account.Rewritten != 0 {
-			t.Fatalf("%s: %+v", api, account)
+		task, stats := target.Task(taskOf(calls...))
+		if task == nil || stats.Later != 1 || stats.Rewritten != 0 {
+			t.Fatalf("%s: %+v", api, stats)
 		}
 
-		if got := target.decodeIDs(force.IDs(task.Nodes[1].Input)); got != "<|im_start|>system\nbe brief<|im_end|>\n"+turn+"hello<|im_end|>\n"+turn {
+		got := target.decodeIDs(force.IDs(task.Nodes[1].Input))
+		if got != "<|im_start|>system\nbe brief<|im_end|>\n"+turn+"hello<|im_end|>\n"+turn {
 			t.Errorf("%s: %q", api, got)
 		}
 	}
@@ -47,28 +49,31 @@ func TestEveryAPIGivesTheSameTokens(t *testing.T) {
 
 func TestAnAnswerKnownByLengthStaysInLaterPrompts(t *testing.T) {
 	source := taskOf(`[`+userMessage+`]`, `{"extends":"0","keep":1,"messages":[{"role":"assistant","content":"","output_of":"0"},`+userMessage+`]}`)
-	source.Nodes[0].OutputTokens, source.Nodes[1].OutputTokens = 100, 7
+	source.Nodes[0].OutputTokens = 100
+	source.Nodes[1].OutputTokens = 7
 
 	task, _ := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 
 	first, second := task.Nodes[0], task.Nodes[1]
-	if second.Keep != first.InputTokens+100 || second.InputTokens != second.Keep+2+first.InputTokens || second.OutputTokens != 7 {
-		t.Errorf("%+v\n%+v", first, second)
-	}
+	expect.Equal(t, "kept tokens", second.Keep, first.InputTokens+100)
+	expect.Equal(t, "input tokens", second.InputTokens, second.Keep+2+first.InputTokens)
+	expect.Equal(t, "output tokens", second.OutputTokens, 7)
 }
 
 func TestReferencesToSourceTokensAreRescaledOrDropped(t *testing.T) {
 	source := taskOf(callsByDialect["chat"]...)
-	source.Nodes[0].OutputTokens, source.Nodes[1].After = 1000, []trace.Edge{{Trigger: trace.Output, AtOutput: 500}}
-	d := source.Nodes[0].Details
-	d.Experts, d.Sampling = &trace.Experts{}, []byte(`{"logit_bias":{"7":1},"temperature":0.5}`)
+	source.Nodes[0].OutputTokens = 1000
+	source.Nodes[1].After = []trace.Edge{{Trigger: trace.Output, AtOutput: 500}}
+	details := source.Nodes[0].Details
+	details.Experts = &trace.Experts{}
+	details.Sampling = []byte(`{"logit_bias":{"7":1},"temperature":0.5}`)
 
 	task, _ := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 
-	n := task.Nodes[0]
-	if at := task.Nodes[1].After[0].AtOutput; at != (n.OutputTokens+1)/2 || n.Details.Experts != nil || string(n.Details.Sampling) != `{"temperature":0.5}` {
-		t.Errorf("edge at %d of %d tokens, %+v", at, n.OutputTokens, n.Details)
-	}
+	first, second := task.Nodes[0], task.Nodes[1]
+	expect.Equal(t, "the edge stays at half of the output", second.After[0].AtOutput, (first.OutputTokens+1)/2)
+	expect.Equal(t, "experts", first.Details.Experts, nil)
+	expect.Equal(t, "sampling", string(first.Details.Sampling), `{"temperature":0.5}`)
 }
 
 func TestRefusalsHaveTheirReason(t *testing.T) {
@@ -81,8 +86,8 @@ func TestRefusalsHaveTheirReason(t *testing.T) {
 		`{"messages":[{"role":7}]` + replySuffix: ReasonTemplate,
 		`{"prompt":"` + strings.Repeat("a ", 200) + `"` + replySuffix: ReasonContext,
 	} {
-		if task, account := target.Task(taskOf(messages)); task != nil || account.Refused[0].Reason != want {
-			t.Errorf("%s: %+v, want %s", messages, account.Refused, want)
+		if task, stats := target.Task(taskOf(messages)); task != nil || stats.Refused[0].Reason != want {
+			t.Errorf("%s: %+v, want %s", messages, stats.Refused, want)
 		}
 	}
 }
@@ -100,8 +105,11 @@ func TestStreamedConversionEqualsInMemoryConversion(t *testing.T) {
 
 	var written [2]bytes.Buffer
 	for i := range written {
-		result := mustGet(Trace(mustGet(formats.Open([]string{path}, formats.Options{})), target))
-		if n := mustGet(trace.Save(mustGet(trace.NewWriter(&written[i], result.Header())), mustGet(result.Tasks()))); n != 1 || result.LeftOut != 1 {
+		source := mustGet(formats.Open([]string{path}, formats.Options{}))
+		result := mustGet(Trace(source, target))
+		writer := mustGet(trace.NewWriter(&written[i], result.Header()))
+		n := mustGet(trace.Save(writer, mustGet(result.Tasks())))
+		if n != 1 || result.LeftOut != 1 {
 			t.Errorf("%d tasks written, %d left out", n, result.LeftOut)
 		}
 
@@ -121,7 +129,13 @@ func FuzzTask(f *testing.F) {
 	target := mustGet(Open(smallModel, "", referenceDay))
 
 	f.Fuzz(func(t *testing.T, first, second string) {
-		if task, _ := target.Task(taskOf(first, second)); task != nil && task.Nodes[1].Keep > task.Nodes[0].InputTokens+task.Nodes[0].OutputTokens {
+		task, _ := target.Task(taskOf(first, second))
+		if task == nil {
+			return
+		}
+
+		context := task.Nodes[0].InputTokens + task.Nodes[0].OutputTokens
+		if task.Nodes[1].Keep > context {
 			t.Errorf("keeps more than there is: %+v", task.Nodes)
 		}
 	})

@@ -19,9 +19,9 @@ import (
 )
 
 func TestTotalsCoverTheTasksThatAreKept(t *testing.T) {
-	r := &Result{}
+	result := &Result{}
 	for _, ms := range []float64{math.NaN(), 5, 9} {
-		r.addTask(&trace.Task{ReleaseMs: ms}, TaskStats{
+		result.addTask(&trace.Task{ReleaseMs: ms}, TaskStats{
 			Calls:        1,
 			SourceInput:  2,
 			SourceOutput: 3,
@@ -32,9 +32,9 @@ func TestTotalsCoverTheTasksThatAreKept(t *testing.T) {
 			hasToolCalls: ms == 5,
 		})
 	}
-	r.addTask(nil, TaskStats{Calls: 99})
+	result.addTask(nil, TaskStats{Calls: 99})
 
-	expect.Same(t, "total", r.Total, TaskStats{
+	expect.Same(t, "total", result.Total, TaskStats{
 		Calls:        3,
 		SourceInput:  6,
 		SourceOutput: 9,
@@ -44,13 +44,17 @@ func TestTotalsCoverTheTasksThatAreKept(t *testing.T) {
 		Rewritten:    21,
 		hasToolCalls: true,
 	})
-	expect.Same(t, "report", fmt.Sprint(r.report.Tasks, r.report.Untimed, r.report.FirstMs, r.report.LastMs, r.LeftOut), "3 1 5 9 1")
+	expect.Equal(t, "tasks", result.report.Tasks, 3)
+	expect.Equal(t, "untimed", result.report.Untimed, 1)
+	expect.Equal(t, "the first release", result.report.FirstMs, 5)
+	expect.Equal(t, "the last release", result.report.LastMs, 9)
+	expect.Equal(t, "left out", result.LeftOut, 1)
 
 	defer func(n int) { maxCachedBytes = n }(maxCachedBytes)
 	maxCachedBytes = 4
 	for _, want := range []int{4, 5, 0} {
-		r.addTask(taskOf("[]"), TaskStats{})
-		expect.Same(t, "tasks in memory", len(r.cachedTasks), want)
+		result.addTask(taskOf("[]"), TaskStats{})
+		expect.Same(t, "tasks in memory", len(result.cachedTasks), want)
 	}
 }
 
@@ -60,20 +64,28 @@ func TestARefusedTaskEndsTheConversionUnlessOthersMayRemain(t *testing.T) {
 	for _, c := range []struct {
 		tasks  []*trace.Task
 		reject bool
-		want   string
+		want   string // the error, or whether the result is extended and its notes
 	}{
-		{[]*trace.Task{good}, false, "true []"},
-		{[]*trace.Task{taskOf(callsByDialect["chat"][0])}, false, "false []"},
-		{[]*trace.Task{good, bad}, true, "true [1 of 2 tasks left out: they have refused calls]"},
-		{[]*trace.Task{good, bad}, false, "line 0: call 0: the call has no messages*1 call in 1 of 2 tasks*with --on-refused reject"},
-		{[]*trace.Task{bad}, true, "no task is left"},
+		{tasks: []*trace.Task{good}, reject: false, want: "true []"},
+		{
+			tasks:  []*trace.Task{taskOf(callsByDialect["chat"][0])},
+			reject: false,
+			want:   "false []",
+		},
+		{tasks: []*trace.Task{good, bad}, reject: true, want: "true [1 of 2 tasks left out: they have refused calls]"},
+		{
+			tasks:  []*trace.Task{good, bad},
+			reject: false,
+			want:   "line 0: call 0: the call has no messages*1 call in 1 of 2 tasks*with --on-refused reject",
+		},
+		{tasks: []*trace.Task{bad}, reject: true, want: "no task is left"},
 	} {
 		target.Reject = c.reject
-		r, err := Trace(trace.Of(trace.Header{}, c.tasks...), target)
+		result, err := Trace(trace.Of(trace.Header{}, c.tasks...), target)
 
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprint(r.Header().Extended, r.Report().Notes)
+			got = fmt.Sprint(result.Header().Extended, result.Report().Notes)
 		}
 		expect.Says(t, len(c.tasks), got, c.want)
 	}
@@ -82,12 +94,14 @@ func TestARefusedTaskEndsTheConversionUnlessOthersMayRemain(t *testing.T) {
 func TestARefusalListsEveryCallBeyondTheContextAnd20Others(t *testing.T) {
 	long := []RejectedCall{{Reason: ReasonContext, message: usererr.New("context")}}
 	other := []RejectedCall{{Reason: ReasonTemplate, message: usererr.New("template")}}
-	r := &Result{Accounts: []TaskStats{{Refused: slices.Concat(long, slices.Repeat(other, 21), long)}}}
-	r.report.Files = []trace.File{{Path: "log"}}
+	refused := slices.Concat(long, slices.Repeat(other, 21), long)
+	result := &Result{Accounts: []TaskStats{{Refused: refused}}}
+	result.report.Files = []trace.File{{Path: "log"}}
 
-	text := r.rejectedCallsError().Error()
+	text := result.rejectedCallsError().Error()
 
-	expect.Same(t, "lines", fmt.Sprint(strings.Count(text, "log:0: call : context"), strings.Count(text, ": template")), "2 20")
+	expect.Equal(t, "lines about the context", strings.Count(text, "log:0: call : context"), 2)
+	expect.Equal(t, "other lines", strings.Count(text, ": template"), 20)
 	expect.Says(t, "all", text, "23 calls in*and 1 more")
 }
 
@@ -115,14 +129,15 @@ func TestOnlyARecordingOfSeveralTasksWithoutTokensHasASharingNote(t *testing.T) 
 func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
 	target := mustGet(Open(smallModel, "", referenceDay))
 	source := taskOf(callsByDialect["chat"][0])
-	source.Nodes[0].InputTokens, source.Nodes[0].OutputTokens = 1000, 100
+	source.Nodes[0].InputTokens = 1000
+	source.Nodes[0].OutputTokens = 100
 	source.Nodes[0].Details.Sampling = []byte(`{"max_tokens":1,"max_output_tokens":999}`)
 
-	task, a := target.Task(source)
+	task, stats := target.Task(source)
 
-	n := task.Nodes[0]
-	input, output := int64(n.InputTokens), int64(n.OutputTokens)
-	expect.Same(t, "account", a, TaskStats{
+	call := task.Nodes[0]
+	input, output := int64(call.InputTokens), int64(call.OutputTokens)
+	expect.Same(t, "account", stats, TaskStats{
 		Task:         "task",
 		Calls:        1,
 		SourceInput:  1000,
@@ -131,8 +146,8 @@ func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
 		TargetOutput: output,
 		changes:      changeSummary{lostInput: 1000 - input, lostOutput: 100 - output},
 	})
-	expect.Same(t, "no call is extended", n.Extends, -1)
-	expect.Same(t, "limits leave room for the answer", string(n.Details.Sampling), fmt.Sprintf(`{"max_tokens":%d,"max_output_tokens":999}`, output))
+	expect.Same(t, "no call is extended", call.Extends, -1)
+	expect.Same(t, "limits leave room for the answer", string(call.Details.Sampling), fmt.Sprintf(`{"max_tokens":%d,"max_output_tokens":999}`, output))
 
 	for spare, fits := range map[int]bool{0: true, -1: false} {
 		target.Context = int(input+output) + spare
@@ -142,29 +157,38 @@ func TestACallMayFillTheContextAndIsAccountedForOnBothSides(t *testing.T) {
 }
 
 func TestALaterCallThatDropsTheAnswerRewritesItsTokens(t *testing.T) {
-	source := taskOf(callsByDialect["chat"][0], strings.Replace(callsByDialect["chat"][0], "hello", "other", 1))
+	messages := callsByDialect["chat"][0]
+	source := taskOf(messages, strings.Replace(messages, "hello", "other", 1))
 	source.Nodes[1].Extends = 0
 
-	task, a := mustGet(Open(smallModel, "", referenceDay)).Task(source)
+	task, stats := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 
 	first := task.Nodes[0]
-	expect.Same(t, "kept, and rewritten", fmt.Sprint(task.Nodes[1].Keep, a.Rewritten, a.changes.rewrittenTokens), fmt.Sprint(first.InputTokens, 1, first.OutputTokens))
+	expect.Equal(t, "kept tokens", task.Nodes[1].Keep, first.InputTokens)
+	expect.Equal(t, "rewritten calls", stats.Rewritten, 1)
+	expect.Same(t, "rewritten tokens", stats.changes.rewrittenTokens, first.OutputTokens)
 
-	context := token.IDs([]uint32{1, 2}).Extend(2, token.IDs([]uint32{3, 4}))
-	expect.Same(t, "common prefixes", []int{commonPrefixLen(context, []uint32{1, 9, 3}), commonPrefixLen(context, []uint32{1, 2, 3, 9})}, []int{1, 3})
+	firstPiece := token.IDs([]uint32{1, 2})
+	context := firstPiece.Extend(2, token.IDs([]uint32{3, 4}))
+	expect.Equal(t, "a prefix within the first piece", commonPrefixLen(context, []uint32{1, 9, 3}), 1)
+	expect.Equal(t, "a prefix across both pieces", commonPrefixLen(context, []uint32{1, 2, 3, 9}), 3)
 }
 
 func TestAnOutputTriggerKeepsItsShareRoundedUp(t *testing.T) {
-	for at, want := range map[int32]int32{0: 1, 10: 1, 11: 2, 100: 10, 200: 10} { // from 100 tokens to 10
-		c := &taskConverter{task: &trace.Task{Nodes: []trace.Node{{OutputTokens: 10}}}}
-		n := &trace.Node{After: []trace.Edge{{Trigger: trace.Output, AtOutput: at}, {}}}
+	// The output shrinks from 100 tokens to 10.
+	for at, want := range map[int32]int32{0: 1, 10: 1, 11: 2, 100: 10, 200: 10} {
+		converter := &taskConverter{task: &trace.Task{Nodes: []trace.Node{{OutputTokens: 10}}}}
+		onOutput := trace.Edge{Trigger: trace.Output, AtOutput: at}
+		n := &trace.Node{After: []trace.Edge{onOutput, {}}}
 
-		c.rescaleEdges(n, &trace.Task{Nodes: []trace.Node{{OutputTokens: 100}}})
-		expect.Same(t, at, fmt.Sprint(n.After[0].AtOutput, n.After[1].AtOutput), fmt.Sprint(want, 0))
+		converter.rescaleEdges(n, &trace.Task{Nodes: []trace.Node{{OutputTokens: 100}}})
+
+		expect.Equal(t, at, n.After[0].AtOutput, want)
+		expect.Equal(t, "an edge with another trigger", n.After[1].AtOutput, 0)
 	}
 }
 
-// talkOf returns the last of some calls as ROLE:TEXT, and its tools.
+// talkOf returns the messages of the last of some calls as ROLE:TEXT, and whether it has tools.
 func talkOf(calls ...string) (string, error) {
 	earlier := map[string]*conversation{}
 	var last *conversation
@@ -209,21 +233,25 @@ func TestAConversationInheritsWhatItsAPIKeeps(t *testing.T) {
 func TestToolsAsTextGoBeforeTheFirstInstructions(t *testing.T) {
 	tools := json.RawMessage(`[{"function":{"name":"f"}}]`)
 	for chat, want := range map[string]int{"system:a user:b": 2, "user:b": 2, "": 1} {
-		c := &taskConverter{Target: &Target{templateGaps: templateGaps{dropsTools: true}}}
+		converter := &taskConverter{Target: &Target{templateGaps: templateGaps{dropsTools: true}}}
 
-		got, functions, err := c.arrangePrompt(&conversation{chat: chatOf(chat), chatTools: tools})
+		got, functions, err := converter.arrangePrompt(&conversation{chat: chatOf(chat), chatTools: tools})
 
 		expect.NoError(t, err)
-		expect.Same(t, chat, fmt.Sprint(len(got), functions == nil, roleOf(got[0]), strings.Contains(textOf(got[0]), "<tools>")), fmt.Sprint(want, true, "system", true))
+		expect.Equal(t, chat+": messages", len(got), want)
+		expect.Equal(t, chat+": no functions", functions == nil, true)
+		expect.Equal(t, chat+": the first role", roleOf(got[0]), "system")
+		expect.Says(t, chat+": the first text", textOf(got[0]), "<tools>")
 	}
 
-	c := &taskConverter{Target: &Target{templateGaps: templateGaps{laterSystem: rejectedByTemplate}}}
-	_, _, err := c.arrangePrompt(&conversation{
+	converter := &taskConverter{Target: &Target{templateGaps: templateGaps{laterSystem: rejectedByTemplate}}}
+	_, _, err := converter.arrangePrompt(&conversation{
 		API:      "messages",
 		chat:     chatOf("user:a"),
 		Messages: chatOf("user:a"),
 	})
-	expect.Same(t, "no later instructions, so none moved", fmt.Sprint(c.stats.changes.systemMoved, err), "false <nil>")
+	expect.NoError(t, err)
+	expect.Equal(t, "no later instructions, so none moved", converter.stats.changes.systemMoved, false)
 }
 
 func TestReasoningAsTextIsKeptOnlySinceTheLastUserMessage(t *testing.T) {
@@ -232,7 +260,9 @@ func TestReasoningAsTextIsKeptOnlySinceTheLastUserMessage(t *testing.T) {
 		for i := range chat {
 			chat[i] = withField(chat[i], "reasoning", "why")
 		}
-		arranged, _, err := (&taskConverter{Target: &Target{templateGaps: templateGaps{dropsReasoning: true}}}).arrangePrompt(&conversation{chat: chat})
+		converter := &taskConverter{Target: &Target{templateGaps: templateGaps{dropsReasoning: true}}}
+
+		arranged, _, err := converter.arrangePrompt(&conversation{chat: chat})
 		expect.NoError(t, err)
 
 		var tagged []bool
@@ -244,21 +274,26 @@ func TestReasoningAsTextIsKeptOnlySinceTheLastUserMessage(t *testing.T) {
 }
 
 func TestFillerHasExactlyItsTokensAndFitsTheContext(t *testing.T) {
-	c := &taskConverter{Target: withTemplate(t, "false", "false"), task: &trace.Task{}}
+	converter := &taskConverter{Target: withTemplate(t, "false", "false"), task: &trace.Task{}}
 	for tokens := range 12 {
-		expect.Same(t, "tokens", len(mustGet(c.model.EncodeContinuation(c.fillerText(1, tokens)))), tokens)
+		ids := mustGet(converter.model.EncodeContinuation(converter.fillerText(1, tokens)))
+		expect.Same(t, "tokens", len(ids), tokens)
 	}
 
 	filled := func(hidden int32, context int) int64 {
-		c.stats, c.Context = TaskStats{}, context
-		mustGet(c.renderOutput("a", &conversation{Reply: []byte(assistantMessage), Hidden: hidden}))
-		return c.stats.changes.fillerTokens
+		converter.stats = TaskStats{}
+		converter.Context = context
+		mustGet(converter.renderOutput("a", &conversation{Reply: []byte(assistantMessage), Hidden: hidden}))
+		return converter.stats.changes.fillerTokens
 	}
 	expect.Same(t, "a context of 100", filled(500, 100), filled(100, 0))
 	expect.Same(t, "less than its tags", filled(1, 0), 0)
 
-	expect.Same(t, "a template without gaps writes no tags", mustGet((&taskConverter{Target: &Target{transcript: c.transcript}}).renderReply(withField([]byte(assistantMessage), "reasoning", "why"), nil)),
-		mustGet(c.renderReply([]byte(assistantMessage), nil)))
+	withoutGaps := &taskConverter{Target: &Target{transcript: converter.transcript}}
+	withReasoning := withField([]byte(assistantMessage), "reasoning", "why")
+	got := mustGet(withoutGaps.renderReply(withReasoning, nil))
+	want := mustGet(converter.renderReply([]byte(assistantMessage), nil))
+	expect.Same(t, "a template without gaps writes no tags", got, want)
 }
 
 func TestATemplateIsProbedForWhatItDoesWithLaterInstructions(t *testing.T) {
@@ -283,6 +318,8 @@ func TestCopiesOfARetokenizedTraceKeepItsHits(t *testing.T) {
 	first.ID = "first"
 	second.ID = "second"
 
-	converted := mustGet(Trace(trace.Of(trace.Header{}, first, second), mustGet(Open(smallModel, "", referenceDay))))
+	target := mustGet(Open(smallModel, "", referenceDay))
+	converted := mustGet(Trace(trace.Of(trace.Header{}, first, second), target))
+
 	expect.Equal(t, "it has hits", copylaw.Check(t, converted) > 0, true)
 }

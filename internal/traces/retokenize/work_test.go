@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // withTemplate returns a target whose template writes each message unless skip holds, and refuses one if refuse does.
@@ -21,12 +22,16 @@ func withTemplate(t *testing.T, skip, refuse string) *Target {
 	return mustGet(Open(smallModel, path, referenceDay))
 }
 
-func wantNote(t *testing.T, a TaskStats, want string) {
+func wantNote(t *testing.T, stats TaskStats, want string) {
 	t.Helper()
-	if notes := strings.Join(a.notes(), "\n"); !strings.Contains(notes, want) || want == "" && notes != "" {
+	notes := strings.Join(stats.notes(), "\n")
+	if !strings.Contains(notes, want) || (want == "" && notes != "") {
 		t.Errorf("notes %q, want %q", notes, want)
 	}
 }
+
+// promptText decodes the prompt of a converted call.
+func (t *Target) promptText(call trace.Node) string { return t.decodeIDs(force.IDs(call.Input)) }
 
 func TestToolDefinitionsAreKept(t *testing.T) {
 	target := withTemplate(t, "false", "false")
@@ -35,12 +40,12 @@ func TestToolDefinitionsAreKept(t *testing.T) {
 		"messages":  `{"name":"f","description":"a < b"}`,
 		"responses": `{"type":"custom","name":"f","format":{"type":"grammar","definition":"a < b"}}`,
 	} {
-		task, account := target.Task(taskOf(`{"api":"` + api + `","tools":[` + tool + `],"messages":[` + userMessage + `]` + replySuffix))
+		task, stats := target.Task(taskOf(`{"api":"` + api + `","tools":[` + tool + `],"messages":[` + userMessage + `]` + replySuffix))
 
-		if task == nil || !strings.Contains(target.decodeIDs(force.IDs(task.Nodes[0].Input)), "a < b") {
-			t.Errorf("%s: %+v", api, account)
+		if task == nil || !strings.Contains(target.promptText(task.Nodes[0]), "a < b") {
+			t.Errorf("%s: %+v", api, stats)
 		}
-		wantNote(t, account, "<tools> text")
+		wantNote(t, stats, "<tools> text")
 	}
 }
 
@@ -53,13 +58,14 @@ func TestHiddenReasoningIsFilledAndStaysInItsToolLoop(t *testing.T) {
 			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"1"}]}`,
 	} {
 		first := `{"api":"` + api + `","messages":[` + userMessage + `]` + calls
-		task, account := target.Task(taskOf(first, `{"api":"`+api+`","extends":"0","keep":1,"messages":[`+history+`]`+replySuffix))
+		task, stats := target.Task(taskOf(first, `{"api":"`+api+`","extends":"0","keep":1,"messages":[`+history+`]`+replySuffix))
 		bare, _ := target.Task(taskOf(strings.Replace(first, "1000", "0", 1)))
 
-		if added := task.Nodes[0].OutputTokens - bare.Nodes[0].OutputTokens; added < 998 || added > 1002 || account.Rewritten > 0 {
-			t.Errorf("%s: %d tokens added, %+v", api, added, account)
+		added := task.Nodes[0].OutputTokens - bare.Nodes[0].OutputTokens
+		if added < 998 || added > 1002 || stats.Rewritten > 0 {
+			t.Errorf("%s: %d tokens added, %+v", api, added, stats)
 		}
-		wantNote(t, account, "made-up words")
+		wantNote(t, stats, "made-up words")
 	}
 }
 
@@ -69,20 +75,22 @@ func TestLaterSystemMessagesStayInTheirPlace(t *testing.T) {
 		skip, refuse, note string
 		rewritten          int
 	}{
-		{"false", "false", "", 0},
-		{later, "false", "as user messages", 0},
-		{"false", later, "moved to the front", 1},
+		{skip: "false", refuse: "false", note: "", rewritten: 0},
+		{skip: later, refuse: "false", note: "as user messages", rewritten: 0},
+		{skip: "false", refuse: later, note: "moved to the front", rewritten: 1},
 	} {
 		target := withTemplate(t, c.skip, c.refuse)
 		for api, role := range map[string]string{"chat": "system", "messages": "system", "responses": "developer"} {
-			second := strings.Replace(callsByDialect[api][1], userMessage+"]", fmt.Sprintf(`%s,{"role":%q,"content":"remember"}]`, userMessage, role), 1)
+			withInstruction := fmt.Sprintf(`%s,{"role":%q,"content":"remember"}]`, userMessage, role)
+			second := strings.Replace(callsByDialect[api][1], userMessage+"]", withInstruction, 1)
 
-			task, account := target.Task(taskOf(callsByDialect[api][0], second))
+			task, stats := target.Task(taskOf(callsByDialect[api][0], second))
 
-			if task == nil || account.Rewritten != c.rewritten || !strings.Contains(target.decodeIDs(force.IDs(task.Nodes[1].Input)), "remember") {
-				t.Errorf("%s, %+v: %+v", api, c, account)
+			hasInstruction := task != nil && strings.Contains(target.promptText(task.Nodes[1]), "remember")
+			if !hasInstruction || stats.Rewritten != c.rewritten {
+				t.Errorf("%s, %+v: %+v", api, c, stats)
 			}
-			wantNote(t, account, c.note)
+			wantNote(t, stats, c.note)
 		}
 	}
 }
@@ -91,7 +99,7 @@ func TestALossIsToldWithItsShare(t *testing.T) {
 	source := taskOf(callsByDialect["chat"][0])
 	source.Nodes[0].OutputTokens = 10_000
 
-	_, account := mustGet(Open(smallModel, "", referenceDay)).Task(source)
+	_, stats := mustGet(Open(smallModel, "", referenceDay)).Task(source)
 
-	wantNote(t, account, "outputs lose 100 %")
+	wantNote(t, stats, "outputs lose 100 %")
 }

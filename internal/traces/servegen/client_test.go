@@ -2,7 +2,6 @@ package servegen
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +16,8 @@ import (
 func clientFiles(t *testing.T, rates, dataset string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "c-")
-	expect.NoError(t, errors.Join(os.WriteFile(name+"trace.csv", []byte(rates), 0o666), os.WriteFile(name+"dataset.json", []byte(dataset), 0o666)))
+	expect.NoError(t, os.WriteFile(name+"trace.csv", []byte(rates), 0o666))
+	expect.NoError(t, os.WriteFile(name+"dataset.json", []byte(dataset), 0o666))
 	return name + "trace.csv"
 }
 
@@ -35,17 +35,20 @@ func TestAWindowIsRefusedByItsFirstInvalidField(t *testing.T) {
 		expect.Says(t, text, new(client).readWindows("c", []byte(text+"\n")), want)
 	}
 
-	refusal, _ := errors.AsType[*trace.Refusal](new(client).readWindows("c", []byte(strings.Repeat("0,-1,1,Gamma,1,1\n", 22))))
-	expect.Same(t, "listed and further faults", fmt.Sprint(len(refusal.Faults), refusal.More), "20 2")
+	invalidRows := strings.Repeat("0,-1,1,Gamma,1,1\n", 22)
+	err := new(client).readWindows("c", []byte(invalidRows))
+	refusal, _ := errors.AsType[*trace.Refusal](err)
+	expect.Equal(t, "listed faults", len(refusal.Faults), 20)
+	expect.Equal(t, "further faults", refusal.More, 2)
 }
 
 func TestANoteCountsEachClientsRequestsAndQuietWindows(t *testing.T) {
 	const rates = "0,0.005,1,,0,0\n600,0,0,,0,0\n1200,0.01,1,,0,0\n"
-	heard := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}","output_tokens":"{3: 1}","audio_count":"{1: 1}","image_count":"{1: 1}"},"600":{}}`)
-	seen := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}","output_tokens":"{3: 1}","image_count":"{1: 1}","image_tokens":"{1: 1}"}}`)
+	withAudio := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}","output_tokens":"{3: 1}","audio_count":"{1: 1}","image_count":"{1: 1}"},"600":{}}`)
+	withImage := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}","output_tokens":"{3: 1}","image_count":"{1: 1}","image_tokens":"{1: 1}"}}`)
 	empty := clientFiles(t, rates, `{"0":{"input_tokens":"{5: 1}"}}`)
 
-	drawn, err := New([]string{heard, empty, seen}, 1)
+	drawn, err := New([]string{withAudio, empty, withImage}, 1)
 	expect.NoError(t, err)
 
 	// A client with lengths sends 600 × (0.005 + 0.01) = 9 requests.
@@ -59,7 +62,10 @@ func TestANoteCountsEachClientsRequestsAndQuietWindows(t *testing.T) {
 	for _, task := range all {
 		prompts[task.ID] = task.Nodes[0].InputTokens
 	}
-	expect.Same(t, "requests, and prompts without and with an image", fmt.Sprint(len(all), prompts["client1:9"], prompts["client3:1"], all[0].Nodes[0].Extends), "18 5 6 -1")
+	expect.Equal(t, "requests", len(all), 18)
+	expect.Equal(t, "a prompt without an image", prompts["client1:9"], 5)
+	expect.Equal(t, "a prompt with an image", prompts["client3:1"], 6)
+	expect.Equal(t, "no call is extended", all[0].Nodes[0].Extends, -1)
 
 	_, err = New([]string{empty}, 1)
 	expect.Says(t, "no requests", err, "no window has both a rate and lengths")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -26,14 +27,20 @@ func TestEachImageAddsItsTokensToTheText(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	kinds := map[[3]int32]bool{}
+	type promptKind struct{ inputTokens, images, imageTokens int32 }
+	kinds := map[promptKind]bool{}
 	err = trace.Each(drawn, func(task *trace.Task) error {
 		images, tokens := task.Nodes[0].Images()
-		kinds[[3]int32{task.Nodes[0].InputTokens, images, tokens}] = true
+		kinds[promptKind{task.Nodes[0].InputTokens, images, tokens}] = true
 		return nil
 	})
 
-	if err != nil || len(kinds) != 2 || !kinds[[3]int32{50, 0, 0}] || !kinds[[3]int32{350, 3, 300}] || strings.Contains(drawn.Report().Notes[0], "audio") {
-		t.Errorf("prompts, images and their tokens: %v; notes %q, error %v", kinds, drawn.Report().Notes, err)
+	expect.NoError(t, err)
+	expect.Equal(t, "kinds of prompts", kinds, map[promptKind]bool{
+		{inputTokens: 50}: true,
+		{inputTokens: 350, images: 3, imageTokens: 300}: true,
+	})
+	if note := drawn.Report().Notes[0]; strings.Contains(note, "audio") {
+		t.Errorf("the note mentions audio: %q", note)
 	}
 }

@@ -1,7 +1,6 @@
 package servegen
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -26,27 +25,30 @@ const (
 )
 
 func TestWindowsHaveTheirRateBurstinessAndLengths(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "c-")
-	err := errors.Join(os.WriteFile(name+"trace.csv", []byte(rates), 0o666), os.WriteFile(name+"dataset.json", []byte(dataset), 0o666))
-	tr, errNew := New([]string{name + "trace.csv"}, 1)
-	if err = errors.Join(err, errNew); err != nil {
-		t.Fatal(err)
-	}
+	drawn, err := New([]string{clientFiles(t, rates, dataset)}, 1)
+	expect.NoError(t, err)
 
 	// Two windows of 600 s each have 1,200 requests, with a mean gap of 500 ms.
-	all, err := tasks.All(tr)
+	all, err := tasks.All(drawn)
 	if err != nil || len(all) != 2400 {
 		t.Fatalf("%d tasks, %v", len(all), err)
 	}
-	expect.Equal(t, "cached tokens of unrelated prompts", copylaw.Check(t, tr), 0)
+	expect.Equal(t, "cached tokens of unrelated prompts", copylaw.Check(t, drawn), 0)
 
-	for i, want := range []struct{ cv, input float64 }{{2, 11}, {0.52, 99}} {
-		last, squares, input := float64(i+1)*600_000, 0.0, 0.0
+	for i, want := range []struct{ cv, input float64 }{
+		{cv: 2, input: 11},
+		{cv: 0.52, input: 99},
+	} {
+		lastMs := float64(i+1) * 600_000
+		var variance, input float64
 		for _, task := range all[i*1200:][:1200] {
-			squares += math.Pow(task.ReleaseMs-last-500, 2) / 1200
-			last, input = task.ReleaseMs, input+float64(task.Nodes[0].InputTokens)/1200
+			variance += math.Pow(task.ReleaseMs-lastMs-500, 2) / 1200
+			input += float64(task.Nodes[0].InputTokens) / 1200
+			lastMs = task.ReleaseMs
 		}
-		if cv := math.Sqrt(squares) / 500; math.Abs(cv/want.cv-1) > 0.15 || math.Abs(input-want.input) > 0.1 {
+
+		cv := math.Sqrt(variance) / 500
+		if math.Abs(cv/want.cv-1) > 0.15 || math.Abs(input-want.input) > 0.1 {
 			t.Errorf("window %d: CV %v and mean input %v, want %+v", i+1, cv, input, want)
 		}
 	}
@@ -91,23 +93,25 @@ func checkFigures(t *testing.T, dir, figures string) {
 }
 
 func (c *client) summaryStats() map[string]float64 {
-	f := map[string]float64{"windows": float64(len(c.windows)), "window_s": windowSeconds}
+	stats := map[string]float64{"windows": float64(len(c.windows)), "window_s": windowSeconds}
 	for _, w := range c.windows {
-		switch f["expected_requests"] += float64(w.numRequests()); {
+		stats["expected_requests"] += float64(w.numRequests())
+		switch {
 		case w.rate == 0:
-			f["quiet_windows"]++
-			f["arrivals.none"]++
+			stats["quiet_windows"]++
+			stats["arrivals.none"]++
 		case w.isWeibull:
-			f["arrivals.Weibull"]++
+			stats["arrivals.Weibull"]++
 		default:
-			f["arrivals.Gamma"]++
+			stats["arrivals.Gamma"]++
 		}
 	}
 
 	for _, l := range c.lengths {
-		f[fmt.Sprint("mean_input_tokens.", l.startS)], f[fmt.Sprint("mean_output_tokens.", l.startS)] = l.input.Expected(), l.output.Expected()
+		stats[fmt.Sprint("mean_input_tokens.", l.startS)] = l.input.Expected()
+		stats[fmt.Sprint("mean_output_tokens.", l.startS)] = l.output.Expected()
 	}
-	return f
+	return stats
 }
 
 func FuzzClient(f *testing.F) {
@@ -120,7 +124,8 @@ func FuzzClient(f *testing.F) {
 
 		for _, w := range c.windows {
 			w.rate = min(w.rate, 0.1)
-			if times := w.drawArrivals(arrival.NewRand(1, "")); !slices.IsSorted(times) || slices.ContainsFunc(times, math.IsNaN) {
+			times := w.drawArrivals(arrival.NewRand(1, ""))
+			if !slices.IsSorted(times) || slices.ContainsFunc(times, math.IsNaN) {
 				t.Errorf("%+v: arrivals %v", w, times)
 			}
 		}

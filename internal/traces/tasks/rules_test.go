@@ -59,7 +59,9 @@ func TestANodeStartsAsEarlyAsItsEdgesAllow(t *testing.T) {
 	expect.Same(t, "without", Schedule(task, false), "[{0 100} {100 107} {75 75} {107 107} {0 8} {8 8}]")
 	expect.Same(t, "at 20 ms a token", ScheduleAt(task, false, 20)[2:4], "[{75 135} {135 135}]")
 
-	expect.Same(t, "an end before the start", fmt.Sprint(Duration(&trace.Node{Details: recordedDetails(5, 0, 4)})), "0 false")
+	ms, known := Duration(&trace.Node{Details: recordedDetails(5, 0, 4)})
+	expect.Equal(t, "an end before the start: duration", ms, 0)
+	expect.Equal(t, "an end before the start: known", known, false)
 }
 
 func TestMovedTimesAreWholeMicrosecondsAndNotNegative(t *testing.T) {
@@ -69,7 +71,8 @@ func TestMovedTimesAreWholeMicrosecondsAndNotNegative(t *testing.T) {
 	}
 
 	ShiftTimes(task, -11)
-	expect.Same(t, "moved", fmt.Sprint(task.ReleaseMs, " ", timesOf(&task.Nodes[0])), "0 1 NaN 9.001")
+	expect.Same(t, "the moved release", task.ReleaseMs, 0)
+	expect.Equal(t, "the moved times", timesOf(&task.Nodes[0]), "1 NaN 9.001")
 	expect.Same(t, "unmoved", ShiftedMs(0.0001, 0), 0.0001)
 
 	ClearMeasurements(task)
@@ -108,10 +111,12 @@ func TestAPromptIsItsKeptContextAndItsPieces(t *testing.T) {
 	expect.Same(t, "within the first piece", idsOf(whole, 1), "[2 [2 3] [] 2 [4 5] []]")
 	expect.Same(t, "after it", idsOf(whole, 3), "[2 [4 5] []]")
 
-	expect.Same(t, "blocks", idsOf(token.Blocks([]uint64{6, 7, 8, 9}, 4, 16, 0).Extend(9, nil), 4), "[5 [] [7 8]]")
+	blocks := token.Blocks([]uint64{6, 7, 8, 9}, 4, 16, 0)
+	expect.Same(t, "blocks", idsOf(blocks.Extend(9, nil), 4), "[5 [] [7 8]]")
 
 	lengths := &trace.Node{ID: "a", InputTokens: 3, OutputTokens: 2}
-	expect.Same(t, "only lengths", []int{Context(lengths, 3).Len(), Context(lengths, 4).Len()}, []int{3, 5})
+	expect.Equal(t, "only lengths, within the prompt", Context(lengths, 3).Len(), 3)
+	expect.Equal(t, "only lengths, into the output", Context(lengths, 4).Len(), 5)
 }
 
 func TestTheBlocksOfATaskAreThoseOfItsPromptsCutAfresh(t *testing.T) {
@@ -121,8 +126,11 @@ func TestTheBlocksOfATaskAreThoseOfItsPromptsCutAfresh(t *testing.T) {
 			{Kind: trace.Tool},
 		}}
 		Context(&task.Nodes[0], 10)
-		for i, c := range [][2]int32{{0, 9}, {0, 5}, {2, 14}, {0, 1}, {4, 12}, {3, 10}} {
-			n := trace.Node{ID: fmt.Sprint(i), Extends: c[0], Keep: c[1]}
+		for i, c := range []struct{ extends, keep int32 }{
+			{0, 9}, {0, 5}, {2, 14},
+			{0, 1}, {4, 12}, {3, 10},
+		} {
+			n := trace.Node{ID: fmt.Sprint(i), Extends: c.extends, Keep: c.keep}
 			SetPrompt(task, &n, []token.Leaf{
 				token.Stream(uint64(i+5), 2).Leaf(),
 				token.Stream(uint64(i+50), 3).Leaf(),
@@ -133,14 +141,15 @@ func TestTheBlocksOfATaskAreThoseOfItsPromptsCutAfresh(t *testing.T) {
 		calls := 0
 		for i, words := range (&Blocks{Size: size}).Of(task) {
 			calls++
-			expect.Same(t, fmt.Sprint(size, i), words, task.Nodes[i].Input.Words(nil, size))
+			want := task.Nodes[i].Input.Words(nil, size)
+			expect.Same(t, fmt.Sprint(size, i), words, want)
 		}
 		expect.Same(t, "calls", calls, 7)
 	}
 }
 
 func TestAPartialBlockAndAnOutputCountOnlyWithIDs(t *testing.T) {
-	b := &Blocks{Size: 4, WithOutput: true}
+	blocks := &Blocks{Size: 4, WithOutput: true}
 	hashed := token.Blocks([]uint64{1, 2}, 4, 5, 0)
 	for want, prompts := range map[int][]*token.Seq{
 		0: {nil},
@@ -153,14 +162,19 @@ func TestAPartialBlockAndAnOutputCountOnlyWithIDs(t *testing.T) {
 		2: {hashed},
 		3: {token.Stream(1, 4).Extend(4, hashed)},
 	} {
-		for i, s := range prompts {
-			expect.Same(t, i, len(b.OfPrompt(s)), want)
+		for i, prompt := range prompts {
+			expect.Same(t, i, len(blocks.OfPrompt(prompt)), want)
 		}
 	}
 
 	prompt := token.IDs([]uint32{1, 2, 3})
+	task := &trace.Task{Nodes: []trace.Node{
+		{Input: prompt, Output: prompt},
+		{Input: prompt, Output: token.Stream(1, 3)},
+		{Input: prompt},
+	}}
 	var counts []int
-	for _, words := range b.Of(&trace.Task{Nodes: []trace.Node{{Input: prompt, Output: prompt}, {Input: prompt, Output: token.Stream(1, 3)}, {Input: prompt}}}) {
+	for _, words := range blocks.Of(task) {
 		counts = append(counts, len(words))
 	}
 	expect.Same(t, "with outputs", counts, []int{1, 0, 0})
@@ -202,7 +216,12 @@ func TestMergedTasksAreInOrderOfReleaseAndThenOfSource(t *testing.T) {
 		return src
 	}
 
-	merged := Map(Merge([]trace.Source{source("a", 2, 3, 9), source("b"), source("c", 1, 2, 4)}), func(t *trace.Task) bool { return t.ReleaseMs != 3 })
+	sources := []trace.Source{
+		source("a", 2, 3, 9),
+		source("b"),
+		source("c", 1, 2, 4),
+	}
+	merged := Map(Merge(sources), func(t *trace.Task) bool { return t.ReleaseMs != 3 })
 	all, err := All(&Derived{Open: func() (trace.Source, error) { return merged, nil }})
 	expect.NoError(t, err)
 
@@ -212,7 +231,8 @@ func TestMergedTasksAreInOrderOfReleaseAndThenOfSource(t *testing.T) {
 	}
 	expect.Same(t, "order", got, "c1a2c2c4a9")
 
-	_, err = Merge([]trace.Source{Func(func() (*trace.Task, error) { return nil, errors.New("torn") })}).Next()
+	torn := Func(func() (*trace.Task, error) { return nil, errors.New("torn") })
+	_, err = Merge([]trace.Source{torn}).Next()
 	expect.Says(t, "an error", err, "torn")
 }
 
@@ -228,15 +248,18 @@ func TestOnlyAnAssumptionThatWasMadeHasAnOpposite(t *testing.T) {
 	}
 
 	log.Counts.AddNote(trace.Note{Code: StampedAtEnd, Text: "late"})
-	expect.Same(t, "notes", fmt.Sprint(HasNote(log, StampedAtEnd), HasNote(log, "other")), "true false")
+	expect.Equal(t, "the added note", HasNote(log, StampedAtEnd), true)
+	expect.Equal(t, "another note", HasNote(log, "other"), false)
 }
 
 func TestAChildMayKeepAnyPartOfAPromptThatSeveralExtend(t *testing.T) {
 	ids := token.IDs([]uint32{1, 2, 3, 4})
-	task := &trace.Task{Nodes: []trace.Node{{Extends: -1, Input: ids, InputTokens: 4}}}
+	parent := trace.Node{Extends: -1, Input: ids, InputTokens: 4}
+	task := &trace.Task{Nodes: []trace.Node{parent}}
 	for _, keep := range []int32{2, 4, 3} {
 		n := trace.Node{Keep: keep}
-		SetPrompt(task, &n, []token.Leaf{token.IDs([]uint32{uint32(10 * keep)}).Leaf()})
+		added := token.IDs([]uint32{uint32(10 * keep)})
+		SetPrompt(task, &n, []token.Leaf{added.Leaf()})
 		task.Nodes = append(task.Nodes, n)
 	}
 
@@ -244,13 +267,17 @@ func TestAChildMayKeepAnyPartOfAPromptThatSeveralExtend(t *testing.T) {
 		expect.Same(t, i, words, task.Nodes[i].Input.Words(nil, 1))
 	}
 
-	expect.Same(t, "a piece that ends where the next is cut", idsOf(ids.Extend(4, ids).Extend(4, token.IDs([]uint32{9})), 0), "[4 [1 2 3 4] [] 1 [9] []]")
+	prompt := ids.Extend(4, ids).Extend(4, token.IDs([]uint32{9}))
+	expect.Same(t, "a piece that ends where the next is cut", idsOf(prompt, 0), "[4 [1 2 3 4] [] 1 [9] []]")
 }
 
 func TestAToolIsNeverUnmeasured(t *testing.T) {
-	task := &trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Details: recordedDetails(1, 2, 3)}}}
+	tool := trace.Node{Kind: trace.Tool, Details: recordedDetails(1, 2, 3)}
+	task := &trace.Task{Nodes: []trace.Node{tool}}
 	ClearMeasurements(task)
 	expect.Same(t, "times", timesOf(&task.Nodes[0]), "1 2 3")
 
-	expect.Same(t, "a call that took no time", fmt.Sprint(Duration(&trace.Node{Details: recordedDetails(5, 5, 5)})), "0 true")
+	ms, known := Duration(&trace.Node{Details: recordedDetails(5, 5, 5)})
+	expect.Equal(t, "a call that took no time: duration", ms, 0)
+	expect.Equal(t, "a call that took no time: known", known, true)
 }

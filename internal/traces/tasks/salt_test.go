@@ -47,13 +47,15 @@ func TestOnlyCallsWithTheSameSaltShareTheirCommonPrefix(t *testing.T) {
 				want = lists.CommonPrefixLen(blocksOfA, blocksOfB)
 			}
 
-			byPrompt := lists.CommonPrefixLen(tasks.SaltedPrompt(a).Keys(nil, size), tasks.SaltedPrompt(b).Keys(nil, size))
+			promptOfA, promptOfB := tasks.SaltedPrompt(a), tasks.SaltedPrompt(b)
+			byPrompt := lists.CommonPrefixLen(promptOfA.Keys(nil, size), promptOfB.Keys(nil, size))
 			byBlocks := lists.CommonPrefixLen(tasks.SaltedBlocks(a, blocksOfA), tasks.SaltedBlocks(b, blocksOfB))
 
 			if byPrompt != want || byBlocks != want {
 				t.Fatalf("the prompts share %d blocks and the lists %d, want %d", byPrompt, byBlocks, want)
 			}
-			if tasks.SaltedPrompt(b).Len() != b.Input.Len() || !slices.Equal(blocksOfB, b.Input.Words(nil, size)) {
+			keepsBlocks := slices.Equal(blocksOfB, b.Input.Words(nil, size))
+			if promptOfB.Len() != b.Input.Len() || !keepsBlocks {
 				t.Fatal("the salt changed the prompt's length or the caller's blocks")
 			}
 		}

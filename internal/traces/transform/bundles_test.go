@@ -18,42 +18,61 @@ func cycleOf(t *testing.T, log trace.Trace) *Cycle {
 
 func TestACacheIsWarmWhenItIsFullOrNearlyAllReuseIsInReach(t *testing.T) {
 	// The last prompt repeats the first, three calls earlier. So 4 × 6 of the tokens of four calls are new.
-	c := cycleOf(t, blockTrace(4, []uint64{1, 2}, []uint64{3, 4}, []uint64{5, 6}, []uint64{1, 2}))
-	expect.Same(t, "new tokens of a call, and the reach", fmt.Sprint(c.meanNewTokens, c.reuseDistance), "6 3")
-	expect.Same(t, "calls", []int{c.Warming(6), c.Warming(7), c.Warming(999)}, []int{1, 2, 3})
-	expect.Same(t, "content stays", c.pool.tasks[0].Nodes[0].Input != nil, true)
+	prompts := [][]uint64{{1, 2}, {3, 4}, {5, 6}, {1, 2}}
+	cycle := cycleOf(t, blockTrace(4, prompts...))
 
-	c = cycleOf(t, blockTrace(4, []uint64{1}, []uint64{2}))
-	expect.Same(t, "without reuse it is dropped", fmt.Sprint(c.reuseDistance, c.pool.tasks[0].Nodes[0].Input == nil), "0 true")
+	expect.Equal(t, "new tokens of a call", cycle.meanNewTokens, 6)
+	expect.Equal(t, "the reach", cycle.reuseDistance, 3)
+	expect.Equal(t, "calls that fill 6 tokens", cycle.Warming(6), 1)
+	expect.Equal(t, "calls that fill 7 tokens", cycle.Warming(7), 2)
+	expect.Equal(t, "calls for a large cache", cycle.Warming(999), 3)
+	expect.Same(t, "content stays", cycle.pool.tasks[0].Nodes[0].Input != nil, true)
+
+	cycle = cycleOf(t, blockTrace(4, []uint64{1}, []uint64{2}))
+	expect.Equal(t, "the reach without reuse", cycle.reuseDistance, 0)
+	expect.Equal(t, "without reuse, content is dropped", cycle.pool.tasks[0].Nodes[0].Input, nil)
 }
 
 func TestAConversationJoinsTheOneFromWhichItHasOverHalfOfItsPrompt(t *testing.T) {
-	for _, c := range []struct{ calls, reused, bundles int }{{2, 5, 2}, {2, 6, 1}, {32, 6, 1}, {33, 6, 2}} { // of 10 tokens
+	// Each prompt has 10 tokens.
+	for _, c := range []struct{ calls, reused, bundles int }{
+		{calls: 2, reused: 5, bundles: 2},
+		{calls: 2, reused: 6, bundles: 1},
+		{calls: 32, reused: 6, bundles: 1},
+		{calls: 33, reused: 6, bundles: 2},
+	} {
 		cycle := &Cycle{pool: poolOf(t, traceOf(evenlySpacedCalls(c.calls)...)), reuseDistance: 1}
 		reuses := make([]promptReuse, c.calls)
 		for i := range reuses[1:] {
 			reuses[i+1] = promptReuse{c.reused, i}
 		}
 
-		expect.Same(t, c, len(cycle.bundleCalls(reuses, make([]demandVector, c.calls))), c.bundles)
+		bundles := cycle.bundleCalls(reuses, make([]demandVector, c.calls))
+
+		expect.Same(t, c, len(bundles), c.bundles)
 	}
 }
 
 func TestTheCallsOfAConversationKeepTheirDistanceAndTheirCopyAcrossRounds(t *testing.T) {
-	c := cycleOf(t, blockTrace(4, []uint64{7, 8, 9, 10, 11, 12}, []uint64{1}, []uint64{2}, []uint64{3}, []uint64{4}, []uint64{1, 5}))
-
-	all := mustReadTasks(c.Stretch(1, 7, 18).Tasks())
-
-	at := map[string]int{}
-	for i, task := range all {
-		at[task.ID] = i
+	prompts := [][]uint64{
+		{7, 8, 9, 10, 11, 12},
+		{1}, {2}, {3}, {4},
+		{1, 5}, // r5 continues r1
 	}
-	expect.Same(t, "every call is a copy of its own", len(at), 26)
+	cycle := cycleOf(t, blockTrace(4, prompts...))
+
+	all := mustReadTasks(cycle.Stretch(1, 7, 18).Tasks())
+
+	positions := map[string]int{}
+	for i, task := range all {
+		positions[task.ID] = i
+	}
+	expect.Same(t, "every call is a copy of its own", len(positions), 26)
 
 	pairs := 0
 	for number := range 9 {
-		first, hasFirst := at[fmt.Sprint("r1~", number)]
-		second, hasSecond := at[fmt.Sprint("r5~", number)]
+		first, hasFirst := positions[fmt.Sprint("r1~", number)]
+		second, hasSecond := positions[fmt.Sprint("r5~", number)]
 		if hasFirst && hasSecond {
 			pairs++
 			expect.Same(t, "four apart, give or take a call that shares a place", second-first >= 3 && second-first <= 5, true)
@@ -68,10 +87,10 @@ func TestTheWarmUpPrecedesTheSameMeasuredCalls(t *testing.T) {
 		task.Nodes[0].InputTokens = int32(1 + i*i)
 		task.Nodes[0].OutputTokens = int32(50 - i)
 	}
-	c := cycleOf(t, traceOf(all...))
+	cycle := cycleOf(t, traceOf(all...))
 
 	lengths := func(warmUp int) (list [][2]int32) {
-		for _, task := range mustReadTasks(c.Stretch(2, warmUp, 3).Tasks()) {
+		for _, task := range mustReadTasks(cycle.Stretch(2, warmUp, 3).Tasks()) {
 			list = append(list, [2]int32{task.Nodes[0].InputTokens, task.Nodes[0].OutputTokens})
 		}
 		return slices.Delete(list, 2, 2+warmUp)
@@ -86,7 +105,10 @@ func TestSlotsHaveWrittenSharesThatFollowTheRootOfTwo(t *testing.T) {
 	all := evenlySpacedCalls(1)
 	all[0].Nodes[0].OutputTokens = 100
 
-	expect.Same(t, "of 1.41, 2.82 and 4.24", cycleOf(t, traceOf(all...)).inFlightCalls(3, 0, 1), []inFlightCall{{0, 41}, {0, 82}, {0, 24}})
+	inFlight := cycleOf(t, traceOf(all...)).inFlightCalls(3, 0, 1)
+
+	expect.Same(t, "of 1.41, 2.82 and 4.24", inFlight,
+		[]inFlightCall{{generatedTokens: 41}, {generatedTokens: 82}, {generatedTokens: 24}})
 }
 
 func bundlesOf(deviations ...float64) (all []*taskBundle) {
@@ -107,10 +129,12 @@ func TestASampleExchangesMembersUntilItsDeviationsCancel(t *testing.T) {
 			sum += b.deviation[0]
 		}
 
-		expect.Same(t, "members and their sum", fmt.Sprint(len(kept), sum), fmt.Sprint(size, 0))
+		expect.Equal(t, "members", len(kept), size)
+		expect.Equal(t, "their sum", sum, 0)
 	}
 
-	expect.Same(t, "of equal stretches the first", mostTypicalRange([]demandVector{{0}, {1}, {0}, {1}}, 2), 0)
+	alternating := []demandVector{{0}, {1}, {0}, {1}}
+	expect.Same(t, "of equal stretches the first", mostTypicalRange(alternating, 2), 0)
 	expect.Same(t, "attention grows with products", demandOf(3, 2, 5), demandVector{3, 2, 5, 9, 15})
 
 	calls := []demandVector{{1}, {3}}
@@ -129,7 +153,8 @@ func TestATraceOfTwiceTheSampleStaysWhole(t *testing.T) {
 	all[0].Nodes[0].Session, all[4].Nodes[0].Session = "s", "s"
 	sample, err := Sample(traceOf(all...), 2)
 	expect.NoError(t, err)
-	expect.Same(t, "sessions count once", fmt.Sprint(formatReleases(mustReadTasks(sample.Tasks())), sample.Report().Calls), "[r0@0 r1@1 r2@2 r3@3] 5")
+	expect.Same(t, "sessions count once", formatReleases(mustReadTasks(sample.Tasks())), "[r0@0 r1@1 r2@2 r3@3]")
+	expect.Equal(t, "all calls remain", sample.Report().Calls, 5)
 
 	all[1].Nodes = []trace.Node{{Kind: trace.Tool}}
 	expect.Same(t, "a task without calls has no bundle", len(taskBundles(all[:2])), 1)
@@ -141,12 +166,14 @@ func TestAJoinedCallWaitsForTheAnswerUnlessTheyOverlapped(t *testing.T) {
 		99:  {{Trigger: trace.Dispatch, DelayMs: 99, Inferred: true}},
 		100: {{Inferred: true}},
 	} {
-		task := &trace.Task{Nodes: []trace.Node{{Details: &trace.Details{Recorded: &trace.Recorded{EndMs: 100}}}}}
+		details := &trace.Details{Recorded: &trace.Recorded{EndMs: 100}}
+		task := &trace.Task{Nodes: []trace.Node{{Details: details}}}
 
 		appendTurn(task, trace.Node{}, gapMs)
 
 		expect.Same(t, gapMs, task.Nodes[1].After, want)
 	}
 
-	expect.Same(t, "a tool has no session to join", sessionOf(&trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Session: "s"}}}), "")
+	tool := &trace.Task{Nodes: []trace.Node{{Kind: trace.Tool, Session: "s"}}}
+	expect.Same(t, "a tool has no session to join", sessionOf(tool), "")
 }

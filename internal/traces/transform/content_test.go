@@ -28,7 +28,8 @@ func TestACallOpensWithItsOwnOrAnEarlierCallsPreamble(t *testing.T) {
 		`{"system":["s"],"messages":[` + developer + `]}`:           {`["s"]`, "", 5 + len(developer) + 2},
 		`[` + developer + `,` + developer + `,1,` + developer + `]`: {developer + developer, "", 3*len(developer) + 6},
 	} {
-		expect.Same(t, messages, readOpening(&trace.Node{Details: &trace.Details{Messages: []byte(messages)}}, earlier), want)
+		call := &trace.Node{Details: &trace.Details{Messages: []byte(messages)}}
+		expect.Same(t, messages, readOpening(call, earlier), want)
 	}
 }
 
@@ -38,17 +39,19 @@ func TestAPreambleIsSizedByTheCallInWhichItWeighsMost(t *testing.T) {
 		input       int32
 		bytes, want int
 	}{
-		{1000, 80, 100},
-		{400, 16, 200},
-		{900, 16, 200},
-		{158, 0, 158 - 8},
-		{5, 0, 0},
+		{input: 1000, bytes: 80, want: 100},
+		{input: 400, bytes: 16, want: 200},
+		{input: 900, bytes: 16, want: 200},
+		{input: 158, bytes: 0, want: 158 - 8},
+		{input: 5, bytes: 0, want: 0},
 	} {
-		p.refineEstimate(&trace.Node{InputTokens: c.input}, callOpening{p.system, p.tools, c.bytes})
+		opening := callOpening{system: p.system, tools: p.tools, totalBytes: c.bytes}
+		p.refineEstimate(&trace.Node{InputTokens: c.input}, opening)
 		expect.Same(t, c, p.totalTokens(), c.want)
 	}
 
-	p.maxTokens, p.commonBytes = 999, 2
+	p.maxTokens = 999
+	p.commonBytes = 2
 	expect.Same(t, "a quarter of its bytes is common", p.commonTokens(), 50)
 	expect.Same(t, "its content", p.content().Len(), 200)
 
@@ -84,21 +87,22 @@ func TestCopiesKeepWhatAPreambleHasInCommonWithItsNearestNeighbours(t *testing.T
 		all = append(all, callWithSystemPrompt(fmt.Sprint(i), system, nil))
 	}
 
-	p := poolOf(t, traceOf(all...))
+	pool := poolOf(t, traceOf(all...))
 
 	var kept []int
-	for _, task := range p.tasks {
-		kept = append(kept, p.sharedLengths[task][0])
+	for _, task := range pool.tasks {
+		kept = append(kept, pool.sharedLengths[task][0])
 	}
 	expect.Same(t, "tokens", kept, []int{500, 700, 700, 1000, 1000})
 
-	c, err := CompareCopies(traceOf(all...), true)
+	comparison, err := CompareCopies(traceOf(all...), true)
 	expect.NoError(t, err)
-	expect.Near(t, "each common part once", c.Explained, (500+700+1000)/5040.0)
+	expect.Near(t, "each common part once", comparison.Explained, (500+700+1000)/5040.0)
 
-	c, err = CompareCopies(traceOf(all[0]), false)
+	comparison, err = CompareCopies(traceOf(all[0]), false)
 	expect.NoError(t, err)
-	expect.Same(t, "one user explains nothing", fmt.Sprint(c.Explained, c.HasOneUser), "0 true")
+	expect.Equal(t, "one user explains nothing", comparison.Explained, 0)
+	expect.Equal(t, "it has one user", comparison.HasOneUser, true)
 }
 
 func TestSharedBlocksStandIfTheyAreNineTenthsOfTheEstimate(t *testing.T) {
@@ -107,11 +111,12 @@ func TestSharedBlocksStandIfTheyAreNineTenthsOfTheEstimate(t *testing.T) {
 		for user := range uint64(2) {
 			ids := slices.Repeat([]uint64{1}, 11)
 			ids[blocks] = 2 + user
-			all = append(all, callWithSystemPrompt(fmt.Sprint(user), "same", token.Blocks(ids, 100, 1008, 0)))
+			prompt := token.Blocks(ids, 100, 1008, 0)
+			all = append(all, callWithSystemPrompt(fmt.Sprint(user), "same", prompt))
 		}
 
-		p := poolOf(t, trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: 100}, all...))
-		expect.Same(t, blocks, p.sharedLengths[p.tasks[0]][0], want)
+		pool := poolOf(t, trace.Of(trace.Header{Depth: trace.Blocks, BlockSize: 100}, all...))
+		expect.Same(t, blocks, pool.sharedLengths[pool.tasks[0]][0], want)
 	}
 }
 
@@ -121,18 +126,30 @@ func TestOnlyOneUserOrIDsBySessionHideWhatUsersShare(t *testing.T) {
 		tasks int
 		want  bool
 	}{
-		{trace.Header{Depth: trace.Blocks, IDs: trace.IDsSession}, 2, true},
-		{trace.Header{Depth: trace.Blocks, IDs: trace.IDsGlobal}, 2, false},
-		{trace.Header{Depth: trace.Tokens, IDs: trace.IDsSession}, 2, false},
-		{trace.Header{Depth: trace.Blocks, IDs: trace.IDsGlobal}, 1, true},
-		{trace.Header{Depth: trace.Lengths}, 1, false},
-		{trace.Header{Depth: trace.Lengths, Source: trace.Origin{Format: "record"}}, 1, true},
+		{head: trace.Header{Depth: trace.Blocks, IDs: trace.IDsSession}, tasks: 2, want: true},
+		{head: trace.Header{Depth: trace.Blocks, IDs: trace.IDsGlobal}, tasks: 2, want: false},
+		{head: trace.Header{Depth: trace.Tokens, IDs: trace.IDsSession}, tasks: 2, want: false},
+		{head: trace.Header{Depth: trace.Blocks, IDs: trace.IDsGlobal}, tasks: 1, want: true},
+		{head: trace.Header{Depth: trace.Lengths}, tasks: 1, want: false},
+		{
+			head:  trace.Header{Depth: trace.Lengths, Source: trace.Origin{Format: "record"}},
+			tasks: 1,
+			want:  true,
+		},
 	} {
 		hides, err := HidesPreambles(trace.Of(c.head, evenlySpacedCalls(c.tasks)...))
 
 		expect.NoError(t, err)
 		expect.Same(t, c, hides, c.want)
 	}
+}
+
+// mustMix mixes two traces under the labels a and b.
+func mustMix(t *testing.T, a, b trace.Trace, options MixOptions) trace.Trace {
+	t.Helper()
+	mixed, err := Mix([]trace.Trace{a, b}, []string{"a", "b"}, options)
+	expect.NoError(t, err)
+	return mixed
 }
 
 func TestAMixKeepsIDsApartUnlessTheyMeanTheSame(t *testing.T) {
@@ -152,16 +169,16 @@ func TestAMixKeepsIDsApartUnlessTheyMeanTheSame(t *testing.T) {
 		c.change(&other)
 
 		for _, heads := range [][2]trace.Header{{plain, other}, {other, plain}} {
-			m, err := Mix([]trace.Trace{trace.Of(heads[0]), trace.Of(heads[1])}, []string{"a", "b"}, MixOptions{})
-			expect.NoError(t, err)
-			expect.Says(t, name, m.Header().IDs+fmt.Sprint(m.Report().Notes), c.want)
-			expect.Same(t, name, m.Header().Depth, max(trace.Blocks, other.Depth))
+			mixed := mustMix(t, trace.Of(heads[0]), trace.Of(heads[1]), MixOptions{})
+
+			scopeAndNotes := mixed.Header().IDs + fmt.Sprint(mixed.Report().Notes)
+			expect.Says(t, name, scopeAndNotes, c.want)
+			expect.Same(t, name, mixed.Header().Depth, max(trace.Blocks, other.Depth))
 		}
 	}
 
-	m, err := Mix([]trace.Trace{traceOf(), traceOf()}, []string{"a", "b"}, MixOptions{Apart: true})
-	expect.NoError(t, err)
-	expect.Same(t, "no ids to keep apart", len(m.Report().Notes), 0)
+	mixed := mustMix(t, traceOf(), traceOf(), MixOptions{Apart: true})
+	expect.Same(t, "no ids to keep apart", len(mixed.Report().Notes), 0)
 }
 
 func TestAMixRenamesWhatLooksRenamedAndTheKeysOfExperts(t *testing.T) {
@@ -169,30 +186,35 @@ func TestAMixRenamesWhatLooksRenamedAndTheKeysOfExperts(t *testing.T) {
 	all[0].ID = "b:old"
 	all[0].Nodes[0].Details = &trace.Details{Experts: &trace.Experts{Key: "k"}}
 
-	m, err := Mix([]trace.Trace{traceOf(all...), traceOf()}, []string{"a", "b"}, MixOptions{})
-	expect.NoError(t, err)
+	mixed := mustMix(t, traceOf(all...), traceOf(), MixOptions{})
 
-	task := mustReadTasks(m.Tasks())[0]
-	expect.Same(t, "names", []string{task.ID, task.Nodes[0].ID, task.Nodes[0].Details.Experts.Key}, "[a:b:old r0 a:k]")
+	task := mustReadTasks(mixed.Tasks())[0]
+	expect.Equal(t, "the task", task.ID, "a:b:old")
+	expect.Equal(t, "its call", task.Nodes[0].ID, "r0")
+	expect.Equal(t, "the key of its experts", task.Nodes[0].Details.Experts.Key, "a:k")
 }
 
 func TestSmallerBlocksShareWhatTheLargerOnesDid(t *testing.T) {
-	m := &mixedTrace{}
-	m.Head.BlockSize = 2
+	mixed := &mixedTrace{}
+	mixed.Head.BlockSize = 2
 	idsOf := func(name string, file int, ids ...uint64) []uint64 {
 		n := &trace.Node{
 			ID:          name,
 			InputTokens: 11,
 			Input:       token.Blocks(ids, 4, 8, 0).Extend(8, trace.PrivatePrompt(name, 3)),
 		}
-		m.reblock(file, n)
+		mixed.reblock(file, n)
 		return n.Input.Leaf().BlockIDs
 	}
 
 	first := idsOf("a", 0, 1, 2)
-	expect.Same(t, "distinct ids for 11 tokens", fmt.Sprint(len(first), len(slices.Compact(slices.Sorted(slices.Values(first))))), "6 6")
-	expect.Same(t, "one block, two, and another file",
-		[]int{lists.CommonPrefixLen(first, idsOf("b", 0, 1, 3)), lists.CommonPrefixLen(first, idsOf("b", 0, 1, 2)), lists.CommonPrefixLen(first, idsOf("a", 1, 1, 2))}, []int{2, 4, 0})
+	distinct := slices.Compact(slices.Sorted(slices.Values(first)))
+	expect.Equal(t, "ids for 11 tokens", len(first), 6)
+	expect.Equal(t, "distinct ids", len(distinct), 6)
+
+	expect.Equal(t, "one common block", lists.CommonPrefixLen(first, idsOf("b", 0, 1, 3)), 2)
+	expect.Equal(t, "two common blocks", lists.CommonPrefixLen(first, idsOf("b", 0, 1, 2)), 4)
+	expect.Equal(t, "another file", lists.CommonPrefixLen(first, idsOf("a", 1, 1, 2)), 0)
 }
 
 func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {
@@ -208,25 +230,28 @@ func TestLengthsMoveByTheirStandardErrorAndFitTheContext(t *testing.T) {
 
 	got := mustReadTasks(moved.Tasks())
 	first, last := got[0].Nodes[0], got[4].Nodes[0]
-	expect.Same(t, "moved, and cut to 1,201", []int32{first.InputTokens, first.OutputTokens, last.InputTokens, last.OutputTokens}, []int32{625, 125, 1000, 200})
+	expect.Equal(t, "a moved prompt", first.InputTokens, 625)
+	expect.Equal(t, "a moved output", first.OutputTokens, 125)
+	expect.Equal(t, "the prompt of a call that is cut to 1,201", last.InputTokens, 1000)
+	expect.Equal(t, "its output", last.OutputTokens, 200)
 }
 
 func TestAPromptIsContinuedBetweenTenSecondsAndAMinuteLater(t *testing.T) {
 	for atMs, want := range map[float64]int{10_000: 0, 10_001: 64, 59_999: 64, 60_000: 0} {
-		c := &promptLinker{tooRecent: []sentPrompt{{token.Stream(1, 64), 0}}}
-		expect.Same(t, atMs, c.takePredecessor(65, atMs).Len(), want)
+		linker := &promptLinker{tooRecent: []sentPrompt{{token.Stream(1, 64), 0}}}
+		expect.Same(t, atMs, linker.takePredecessor(65, atMs).Len(), want)
 	}
 
-	c := &promptLinker{tooRecent: []sentPrompt{
+	linker := &promptLinker{tooRecent: []sentPrompt{
 		{token.Stream(1, 64), 0},
 		{token.Stream(2, 64), 1},
 	}}
-	expect.Same(t, "as long is not shorter", c.takePredecessor(64, 20_000).Len(), 0)
-	expect.Same(t, "of two alike, the later", c.takePredecessor(65, 20_000).Leaf().Stream, 2)
+	expect.Same(t, "as long is not shorter", linker.takePredecessor(64, 20_000).Len(), 0)
+	expect.Same(t, "of two alike, the later", linker.takePredecessor(65, 20_000).Leaf().Stream, 2)
 
 	task := logOf(20_000)[0]
 	task.Nodes[0].InputTokens = 64 + 128
-	c.fillPrompt(task)
+	linker.fillPrompt(task)
 	expect.Same(t, "new ids",
 		task.Nodes[0].Input.Leaf().BlockIDs,
 		[]uint64{1, 2})
@@ -234,11 +259,11 @@ func TestAPromptIsContinuedBetweenTenSecondsAndAMinuteLater(t *testing.T) {
 
 func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 	calls := []timedCall{
-		{0, 5, 10},
-		{1, 9, 30},
-		{10, 10, 50},
-		{11, 35, 99},
-		{12, 29, 99},
+		{atMs: 0, prompt: 5, context: 10},
+		{atMs: 1, prompt: 9, context: 30},
+		{atMs: 10, prompt: 10, context: 50},
+		{atMs: 11, prompt: 35, context: 99},
+		{atMs: 12, prompt: 29, context: 99},
 	}
 	expect.Same(t, "within 10 ms",
 		minAddedTokens(calls, 10),
@@ -259,7 +284,7 @@ func TestAPromptAddsToTheLongestContextThatFitsIntoIt(t *testing.T) {
 }
 
 func TestASaltPermutesTheTokensAndDropsWhatDependsOnThem(t *testing.T) {
-	for salt, want := range map[string]string{"": `{"ids":[1]} true true`, "salt": " false false"} {
+	for _, salt := range []string{"", "salt"} {
 		ids := []uint32{0, 1, 2, 3, 4, 5, 6, 7}
 		task := &trace.Task{Nodes: []trace.Node{{
 			Input:       token.IDs(ids),
@@ -271,30 +296,46 @@ func TestASaltPermutesTheTokensAndDropsWhatDependsOnThem(t *testing.T) {
 		n := mustReadTasks(Redact(traceOf(task), salt))[0].Nodes[0]
 
 		got := n.Input.Leaf().Tokens
-		expect.Same(t, salt, fmt.Sprintf("%s %v %v", string(n.Details.Sampling), n.Details.Experts != nil, slices.Equal(got, ids)), want)
+		isUnsalted := salt == ""
+		wantSampling := ""
+		if isUnsalted {
+			wantSampling = `{"ids":[1]}`
+		}
+		expect.Equal(t, salt+": sampling", string(n.Details.Sampling), wantSampling)
+		expect.Equal(t, salt+": experts stay", n.Details.Experts != nil, isUnsalted)
+		expect.Equal(t, salt+": ids stay", slices.Equal(got, ids), isUnsalted)
 		expect.Same(t, salt, slices.Sorted(slices.Values(got)), ids)
 	}
 }
 
 func TestADeeperPromptKeepsOnlyTheIDsThatItsTokensNeed(t *testing.T) {
+	threeBlocks := token.Blocks([]uint64{1, 2, 3}, 4, 10, 0)
+	twoBlocks := token.Blocks([]uint64{1, 2}, 4, 8, 0)
 	all := logOf(0, 1)
-	all[0].Nodes[0].Input = token.Blocks([]uint64{1, 2, 3}, 4, 10, 0)
-	all[1].Nodes[0].Input = token.Blocks([]uint64{1, 2}, 4, 8, 0).Extend(8, token.Stream(9, 2))
+	all[0].Nodes[0].Input = threeBlocks
+	all[1].Nodes[0].Input = twoBlocks.Extend(8, token.Stream(9, 2))
 
 	deep := mustReadTasks(Deepen(traceOf(all...), 2))
 
 	expect.Same(t, "20 tokens",
 		deep[0].Nodes[0].Input.Leaf().BlockIDs,
 		[]uint64{2, 3, 4, 5, 6})
-	expect.Same(t, "a tail that now fills a block", len(tasks.Pieces(nil, deep[1].Nodes[0].Input, 0)[0].BlockIDs), 5)
+	pieces := tasks.Pieces(nil, deep[1].Nodes[0].Input, 0)
+	expect.Same(t, "a tail that now fills a block", len(pieces[0].BlockIDs), 5)
 
-	expect.Says(t, "exactly the most ids", checkDepth(mustReadTasks(blockTrace(1, []uint64{1, 2}).Tasks())[0], tasks.MaxBlockIDs/2), "")
+	withTwoIDs := mustReadTasks(blockTrace(1, []uint64{1, 2}).Tasks())[0]
+	expect.Says(t, "exactly the most ids", checkDepth(withTwoIDs, tasks.MaxBlockIDs/2), "")
 }
 
 func TestADifferenceShowsAValueOfAnotherKindWholeAndCutsALongOne(t *testing.T) {
 	long := `"` + strings.Repeat("x", 46) + `"`
-	for _, c := range [][3]string{{`{"a":1}`, "[1]", `[{   {"a":1} [1]}]`}, {"[1]", "1", "[{   [1] 1}]"}, {long, "1", "[{   " + long + " 1}]"}} {
-		expect.Same(t, c[0], diffJSON("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
+	for _, c := range []struct{ before, after, want string }{
+		{`{"a":1}`, "[1]", `[{   {"a":1} [1]}]`},
+		{"[1]", "1", "[{   [1] 1}]"},
+		{long, "1", "[{   " + long + " 1}]"},
+	} {
+		changes := diffJSON("", gjson.Parse(c.before), gjson.Parse(c.after))
+		expect.Same(t, c.before, changes, c.want)
 	}
 }
 
@@ -305,9 +346,10 @@ func TestAnExcerptsPeakBeginsWithItsHourAndCountsPromptsAndAnswers(t *testing.T)
 		task.Nodes[0].OutputTokens = 14
 	}
 
-	e, err := NewExcerpt(traceOf(all...), 10, 10)
+	excerpt, err := NewExcerpt(traceOf(all...), 10, 10)
 	expect.NoError(t, err)
 
-	peak := formatReleases(mustReadTasks(e.Peak.Trace.Tasks()))
-	expect.Same(t, "22 tokens against 20", fmt.Sprintln(len(peak), peak[0]), "60 r120@2200\n")
+	peak := formatReleases(mustReadTasks(excerpt.Peak.Trace.Tasks()))
+	expect.Equal(t, "calls in the peak", len(peak), 60)
+	expect.Equal(t, "its first call", peak[0], "r120@2200")
 }

@@ -20,14 +20,18 @@ const chatTurns = 5
 // numbers the conversation. row formats a request from its time, conversation, blocks of 16 tokens,
 // and the number of them that were sent before.
 func chatTrace(t *testing.T, row func(ms, chat int, ids []string, known int) string) trace.Trace {
-	r, next := arrival.NewRand(1, "chats"), 10
+	r := arrival.NewRand(1, "chats")
+	nextID := 10
+
 	var text strings.Builder
 	for chat := 1; chat <= 200; chat++ {
-		ids, ms := []string{"1", "2"}, int(r.Below(80_000))
+		ids := []string{"1", "2"}
+		ms := int(r.Below(80_000))
 		for range chatTurns {
 			known := len(ids)
 			for range 1 + r.Below(6) {
-				ids, next = append(ids, fmt.Sprint(next)), next+1
+				ids = append(ids, fmt.Sprint(nextID))
+				nextID++
 			}
 			text.WriteString(row(ms, chat, ids, known) + "\n")
 			ms += 1000 + int(r.Below(5000))
@@ -44,6 +48,12 @@ func reusableFraction(t trace.Trace) float64 {
 	}
 	share, _ := reuse.Share()
 	return share
+}
+
+// scaledSource returns the tasks of a trace with so many times its users.
+func scaledSource(t trace.Trace, factor float64) trace.Source {
+	pool := mustGet(transform.Load(t))
+	return mustGet(pool.Scale(factor, 1, 0)).Source()
 }
 
 func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
@@ -63,16 +73,18 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 			return fmt.Sprintf(`{"time_ms":%d,"session_id":"s%d","completion_tokens":%[2]d,"prompt_tokens":%d,"cached_tokens":%d}`, ms, chat, 16*len(ids), 16*known)
 		},
 	} {
-		tr := chatTrace(t, row)
-		if got, want := reusableFraction(tr), sharingStats(tr).HitRate; got != want {
+		original := chatTrace(t, row)
+		if got, want := reusableFraction(original), sharingStats(original).HitRate; got != want {
 			t.Errorf("%s: reusable share %v, want %v as in the statistics", name, got, want)
 		}
 
-		resampled, _ := mustGet(transform.Load(tr)).Resample(1, 0)
+		resampled, _ := mustGet(transform.Load(original)).Resample(1, 0)
 		for factor, src := range map[float64]trace.Source{
-			4: mustGet(mustGet(transform.Load(tr)).Scale(4, 1, 0)).Source(), 0.25: mustGet(mustGet(transform.Load(tr)).Scale(0.25, 1, 0)).Source(), 1: resampled,
+			4:    scaledSource(original, 4),
+			0.25: scaledSource(original, 0.25),
+			1:    resampled,
 		} {
-			out := saveAndReopen(t, tr, src)
+			out := saveAndReopen(t, original, src)
 
 			turns := map[int32]int{}
 			for _, task := range mustGet(tasks.All(out)) {
@@ -84,8 +96,10 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 				}
 			}
 
-			load := float64(out.Report().Tasks) / float64(tr.Report().Tasks) / factor
-			if before, after := reusableFraction(tr), reusableFraction(out); math.Abs(after-before) > 0.02 || math.Abs(load-1) > 0.2 || out.Report().LastMs > 1.01*tr.Report().LastMs {
+			load := float64(out.Report().Tasks) / float64(original.Report().Tasks) / factor
+			before, after := reusableFraction(original), reusableFraction(out)
+			endsLate := out.Report().LastMs > 1.01*original.Report().LastMs
+			if math.Abs(after-before) > 0.02 || math.Abs(load-1) > 0.2 || endsLate {
 				t.Errorf("%s × %v: reusable %.3f from %.3f, %.2f of the load, until %v ms", name, factor, after, before, load, out.Report().LastMs)
 			}
 		}
@@ -95,10 +109,12 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 func TestOutputsThatALogReusesSurviveTransforms(t *testing.T) {
 	// The second call repeats the 100 + 60 tokens of the first, which are 10 blocks of 16.
 	log := openTraceText(t, "time_s,session_id,isl,cached_tokens,osl\n0,a,100,0,60\n1,a,200,160,9\n")
-	mixed := mustGet(transform.Mix([]trace.Trace{log, log}, []string{"a", "b"}, transform.MixOptions{}))
+	labels := []string{"a", "b"}
+	mixed := mustGet(transform.Mix([]trace.Trace{log, log}, labels, transform.MixOptions{}))
 
 	for name, out := range map[string]trace.Trace{
-		"scale": saveAndReopen(t, log, mustGet(mustGet(transform.Load(log)).Scale(2, 1, 0)).Source()), "mix": saveAndReopen(t, mixed, mustGet(mixed.Tasks())),
+		"scale": saveAndReopen(t, log, scaledSource(log, 2)),
+		"mix":   saveAndReopen(t, mixed, mustGet(mixed.Tasks())),
 	} {
 		first := map[string][]uint64{}
 		for _, task := range mustGet(tasks.All(out)) {

@@ -29,6 +29,8 @@ func TestCallsFormAConversationIfTheyContinueWhatFewHaveUsed(t *testing.T) {
 		}
 		return prompts
 	}
+	afterTurns := func(turns int, ids ...uint64) [][]uint64 { return append(growingPrompts(turns), ids) }
+	halfOfTwenty := append(growingPrompts(10)[9], slices.Repeat([]uint64{99}, 11)...)
 
 	for name, c := range map[string]struct {
 		prompts [][]uint64
@@ -39,13 +41,14 @@ func TestCallsFormAConversationIfTheyContinueWhatFewHaveUsed(t *testing.T) {
 		"four make it a system prompt":    {forks(5), 5},
 		"four repeats make it common too": {same(5, 1), 5},
 		// Nine growing turns have used the first block.
-		"a longer prompt with half of the last": {append(growingPrompts(9), []uint64{1, 2, 3, 4, 5, 91, 92, 93, 94, 95, 96}), 1},
-		"a short prompt after eight uses":       {append(growingPrompts(8), []uint64{1, 99}), 1},
-		"after nine":                            {append(growingPrompts(9), []uint64{1, 99}), 2},
-		"a longer one with little of the last":  {append(growingPrompts(9), []uint64{1, 91, 92, 93, 94, 95, 96, 97, 98, 99, 100}), 2},
-		"exactly half of a much used prompt":    {append(append(growingPrompts(10), growingPrompts(20)[10:]...), append(growingPrompts(10)[9], slices.Repeat([]uint64{99}, 11)...)), 1},
+		"a longer prompt with half of the last": {afterTurns(9, 1, 2, 3, 4, 5, 91, 92, 93, 94, 95, 96), 1},
+		"a short prompt after eight uses":       {afterTurns(8, 1, 99), 1},
+		"after nine":                            {afterTurns(9, 1, 99), 2},
+		"a longer one with little of the last":  {afterTurns(9, 1, 91, 92, 93, 94, 95, 96, 97, 98, 99, 100), 2},
+		"exactly half of a much used prompt":    {afterTurns(20, halfOfTwenty...), 1},
 	} {
-		expect.Same(t, name, len(poolOf(t, blockTrace(4, c.prompts...)).groupConversations()), c.want)
+		pool := poolOf(t, blockTrace(4, c.prompts...))
+		expect.Same(t, name, len(pool.groupConversations()), c.want)
 	}
 }
 
@@ -65,9 +68,12 @@ func TestSessionsJoinOnlySingleCallsAndOverruleTheirPrompts(t *testing.T) {
 	for i, session := range []string{"a", "b", "a", "a", ""} {
 		all[i].Nodes[0].Session = session
 	}
-	all[3].Nodes = append(all[3].Nodes, trace.Node{ID: "tool", Kind: trace.Tool, Extends: -1})
+	tool := trace.Node{ID: "tool", Kind: trace.Tool, Extends: -1}
+	all[3].Nodes = append(all[3].Nodes, tool)
 
-	expect.Same(t, "conversations", poolOf(t, trace.Of(log.Header(), all...)).groupConversations(), "[[0 2 4] [1] [3]]")
+	pool := poolOf(t, trace.Of(log.Header(), all...))
+
+	expect.Same(t, "conversations", pool.groupConversations(), "[[0 2 4] [1] [3]]")
 }
 
 func TestACopyChangesTheFirstTokenThatItsConversationOwns(t *testing.T) {
@@ -86,14 +92,16 @@ func TestACopyChangesTheFirstTokenThatItsConversationOwns(t *testing.T) {
 		}
 	}
 
-	p, err := LoadForCopies(trace.Of(trace.Header{Depth: trace.Tokens}, all...))
+	pool, err := LoadForCopies(trace.Of(trace.Header{Depth: trace.Tokens}, all...))
 	expect.NoError(t, err)
 	tokens := func(task, number int) []uint32 {
-		return p.copyTask(task, p.copyMark, number).Nodes[0].Input.Leaf().Tokens
+		return pool.copyTask(task, pool.copyMark, number).Nodes[0].Input.Leaf().Tokens
 	}
 
 	// The first conversation has the ids 1, 2, 7 and 9, so its fourth copy moves on by three of them.
-	expect.Same(t, "both turns alike", fmt.Sprint(tokens(0, 4), tokens(1, 4), tokens(2, 2)), "[7 9 2] [7 9 2 9] [7 7]")
+	expect.Equal(t, "the first turn", tokens(0, 4), []uint32{7, 9, 2})
+	expect.Equal(t, "the second turn alike", tokens(1, 4), []uint32{7, 9, 2, 9})
+	expect.Equal(t, "the other conversation", tokens(2, 2), []uint32{7, 7})
 
 	ids := []uint32{0, 1, 2}
 	expect.Same(t, "5 is 2 and a carry",
@@ -105,24 +113,32 @@ func TestACopyChangesTheFirstTokenThatItsConversationOwns(t *testing.T) {
 	expect.Same(t, "beyond the piece",
 		stampCopyNumber([]uint32{0}, 1, 5, ids),
 		[]uint32{0})
-	expect.Same(t, "one id gets a partner", vocabulary(&trace.Task{Nodes: []trace.Node{{Input: token.IDs([]uint32{5, 5})}}}), []uint32{4, 5})
+
+	prompt := token.IDs([]uint32{5, 5})
+	withOneID := &trace.Task{Nodes: []trace.Node{{Input: prompt}}}
+	expect.Same(t, "one id gets a partner", vocabulary(withOneID), []uint32{4, 5})
 }
 
 func TestRoundsAreNumberedAndDrawsKeepTheirOrder(t *testing.T) {
-	p := poolOf(t, traceOf(logOf(10, 10)...))
-	expect.Same(t, "names", []string{p.Repeated(1).ID, p.Repeated(2).ID, p.Repeated(5).ID}, []string{"r1", "r0" + tasks.RoundMark + "2", "r1" + tasks.RoundMark + "3"})
+	pool := poolOf(t, traceOf(logOf(10, 10)...))
+	expect.Equal(t, "the first round", pool.Repeated(1).ID, "r1")
+	expect.Equal(t, "the second round", pool.Repeated(2).ID, "r0"+tasks.RoundMark+"2")
+	expect.Equal(t, "the third round", pool.Repeated(5).ID, "r1"+tasks.RoundMark+"3")
 
-	draws := p.appendCopies(p.appendCopies(p.appendCopies(nil, conversation{1}, 1, 0), conversation{0}, 1, 0), conversation{0}, 2, -5)
-	expect.Same(t, "by release, then as drawn", formatReleases(mustReadTasks(p.sourceOf(draws), nil)), "[r0~2@5 r1@10 r0@10]")
+	draws := pool.appendCopies(nil, conversation{1}, 1, 0)
+	draws = pool.appendCopies(draws, conversation{0}, 1, 0)
+	draws = pool.appendCopies(draws, conversation{0}, 2, -5)
+	expect.Same(t, "by release, then as drawn", formatReleases(mustReadTasks(pool.sourceOf(draws), nil)), "[r0~2@5 r1@10 r0@10]")
 }
 
 func TestACopyCostsItsNodesAndItsIDs(t *testing.T) {
-	all := mustReadTasks(blockTrace(4, []uint64{1, 2, 3}, []uint64{4}).Tasks())
+	log := blockTrace(4, []uint64{1, 2, 3}, []uint64{4})
+	all := mustReadTasks(log.Tasks())
 	all[1].Nodes[0].Output = token.IDs([]uint32{1, 2})
-	p := &Pool{tasks: all}
+	pool := &Pool{tasks: all}
 
 	// The pool has two nodes, four block ids and two token ids.
-	expect.Same(t, "bytes", p.CopyBytes(), 2*600+4*8+2*4)
+	expect.Same(t, "bytes", pool.CopyBytes(), 2*600+4*8+2*4)
 
 	shared, err := LoadForRounds(Pooled(traceOf(logOf(0, 1)...)), nil)
 	expect.NoError(t, err)
@@ -140,18 +156,33 @@ func TestAReportCountsTheCallsOfEveryCopy(t *testing.T) {
 		{Kind: trace.Tool},
 	}}
 
-	var r trace.Report
-	addToReport(&r, task, 0)
-	expect.Same(t, "no copy, no class", r.Classes == nil, true)
+	var report trace.Report
+	addToReport(&report, task, 0)
+	expect.Same(t, "no copy, no class", report.Classes == nil, true)
 
-	addToReport(&r, task, 3)
-	expect.Same(t, "three", fmt.Sprint(r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.ImageCalls, r.Classes), "3 6 33 12 3 map[a:3]")
+	addToReport(&report, task, 3)
+	expect.Equal(t, "tasks of three copies", report.Tasks, 3)
+	expect.Equal(t, "calls", report.Calls, 6)
+	expect.Equal(t, "input tokens", report.InputTokens, 33)
+	expect.Equal(t, "output tokens", report.OutputTokens, 12)
+	expect.Equal(t, "calls with images", report.ImageCalls, 3)
+	expect.Same(t, "classes", report.Classes, "map[a:3]")
 
-	for want, log := range map[string]trace.Trace{"4 4 0": traceOf(logOf(math.NaN(), math.NaN())...), "4 2 7": traceOf(logOf(math.NaN(), 7)...)} {
-		s, err := poolOf(t, log).Scale(2, 1, 0)
+	for name, c := range map[string]struct {
+		secondMs, firstReleaseMs float64
+		untimed                  int
+	}{
+		"no timed task":  {secondMs: math.NaN(), firstReleaseMs: 0, untimed: 4},
+		"one timed task": {secondMs: 7, firstReleaseMs: 7, untimed: 2},
+	} {
+		log := traceOf(logOf(math.NaN(), c.secondMs)...)
+		scaled, err := poolOf(t, log).Scale(2, 1, 0)
 		expect.NoError(t, err)
-		r := s.Report(log.Report())
-		expect.Same(t, "tasks, untimed ones, the first release", fmt.Sprint(r.Tasks, r.Untimed, r.FirstMs), want)
+
+		report := scaled.Report(log.Report())
+		expect.Equal(t, name+": tasks", report.Tasks, 4)
+		expect.Equal(t, name+": untimed", report.Untimed, c.untimed)
+		expect.Equal(t, name+": the first release", report.FirstMs, c.firstReleaseMs)
 	}
 
 	thrice, err := EndToEnd(traceOf(logOf(7)...), 3)
@@ -160,7 +191,8 @@ func TestAReportCountsTheCallsOfEveryCopy(t *testing.T) {
 
 	thrice, err = EndToEnd(traceOf(logOf(0, 10)...), 3)
 	expect.NoError(t, err)
-	expect.Same(t, "two have", fmt.Sprint(formatReleases(mustReadTasks(thrice.Tasks()))[4:], thrice.Report().LastMs), "[r0~3@40 r1~3@50] 50")
+	expect.Same(t, "two have", formatReleases(mustReadTasks(thrice.Tasks()))[4:], "[r0~3@40 r1~3@50]")
+	expect.Equal(t, "the last release", thrice.Report().LastMs, 50)
 }
 
 // evenlySpacedCalls returns single calls that are 1 ms apart.
@@ -173,32 +205,33 @@ func evenlySpacedCalls(n int) []*trace.Task {
 }
 
 func TestAFactorIsAboveZeroAndKeepsSomeTasksButNotTooMany(t *testing.T) {
-	p := poolOf(t, traceOf(evenlySpacedCalls(2)...))
+	pool := poolOf(t, traceOf(evenlySpacedCalls(2)...))
 	for factor, want := range map[float64]string{
 		0:        "above 0",
 		1e-9:     "keep one of the 2",
 		10e6:     "",
 		10e6 + 1: "at most 1e+07",
 	} {
-		_, err := p.Scale(factor, 1, 0)
+		_, err := pool.Scale(factor, 1, 0)
 		expect.Says(t, factor, err, want)
 
-		_, err = p.Interleave(factor, 1, false)
+		_, err = pool.Interleave(factor, 1, false)
 		expect.Says(t, factor, err, want)
 	}
 
 	all := evenlySpacedCalls(3)
 	all[1].Nodes[0].OutputTokens = 9
 	all[2].Nodes[0].InputTokens = 15
-	expect.Same(t, "ranks of 12, 19 and 17 tokens", (&Pool{tasks: all}).ranksByTokens([]conversation{{0}, {1}, {2}}), []int{2, 0, 1})
+	ranks := (&Pool{tasks: all}).ranksByTokens([]conversation{{0}, {1}, {2}})
+	expect.Same(t, "ranks of 12, 19 and 17 tokens", ranks, []int{2, 0, 1})
 }
 
 func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
-	s, err := poolOf(t, traceOf(evenlySpacedCalls(4)...)).Interleave(3, 1, true)
+	scaled, err := poolOf(t, traceOf(evenlySpacedCalls(4)...)).Interleave(3, 1, true)
 	expect.NoError(t, err)
 
 	var order []string
-	for next := s.Origins(); len(order) < 12; {
+	for next := scaled.Origins(); len(order) < 12; {
 		task, number := next()
 		order = append(order, fmt.Sprint(task, "/", number))
 	}
@@ -210,34 +243,42 @@ func TestInterleavedCopiesAreRotatedByTheGoldenRatio(t *testing.T) {
 		tasks      int
 		keepsDrift bool
 		stretches  int
-	}{{399, true, 1}, {400, true, 2}, {400, false, 1}} {
+	}{
+		{tasks: 399, keepsDrift: true, stretches: 1},
+		{tasks: 400, keepsDrift: true, stretches: 2},
+		{tasks: 400, keepsDrift: false, stretches: 1},
+	} {
 		all := evenlySpacedCalls(c.tasks + 500)[500:]
-		s, err := poolOf(t, traceOf(all...)).Interleave(2, 1, c.keepsDrift)
+		scaled, err := poolOf(t, traceOf(all...)).Interleave(2, 1, c.keepsDrift)
 		expect.NoError(t, err)
-		expect.Same(t, c, len(s.periods), c.stretches)
+		expect.Same(t, c, len(scaled.periods), c.stretches)
 	}
 }
 
 func TestARotatedConversationStillEndsWithinTheSpan(t *testing.T) {
-	s := &Scaled{pool: &Pool{tasks: logOf(110, 160)}, endMs: 200}
-	both, in := conversation{0, 1}, &steadyPeriod{fromMs: 100, toMs: 200}
+	scaled := &Scaled{pool: &Pool{tasks: logOf(110, 160)}, endMs: 200}
+	both := conversation{0, 1}
+	period := &steadyPeriod{fromMs: 100, toMs: 200}
 
 	// It lasts 50 ms, so it may start from 100 to 150.
-	expect.Same(t, "turns of 0.5 and 0.9", []float64{s.shiftMs(in, both, 0.5), s.shiftMs(in, both, 0.9)}, []float64{25, -5})
-	expect.Same(t, "a single call in a shorter stretch", s.shiftMs(&steadyPeriod{fromMs: 100, toMs: 140}, both[:1], 0.5), 20)
+	expect.Equal(t, "a turn of 0.5", scaled.shiftMs(period, both, 0.5), 25)
+	expect.Equal(t, "a turn of 0.9", scaled.shiftMs(period, both, 0.9), -5)
 
-	s.endMs = 150
-	expect.Same(t, "no room", s.shiftMs(in, both, 0.5), 0)
+	shorter := &steadyPeriod{fromMs: 100, toMs: 140}
+	expect.Same(t, "a single call in a shorter stretch", scaled.shiftMs(shorter, both[:1], 0.5), 20)
+
+	scaled.endMs = 150
+	expect.Same(t, "no room", scaled.shiftMs(period, both, 0.5), 0)
 }
 
 func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
-	p := poolOf(t, traceOf(logOf(0, 0, 5000, 5000)...))
-	s, err := p.Scale(1, 1, 0)
+	pool := poolOf(t, traceOf(logOf(0, 0, 5000, 5000)...))
+	scaled, err := pool.Scale(1, 1, 0)
 	expect.NoError(t, err)
-	expect.Same(t, "originals stay", formatReleases(mustReadTasks(s.Source(), nil)), "[r0@0 r1@0 r2@5000 r3@5000]")
+	expect.Same(t, "originals stay", formatReleases(mustReadTasks(scaled.Source(), nil)), "[r0@0 r1@0 r2@5000 r3@5000]")
 
-	l := p.newTimeline(p.groupConversations(), 2000)
-	expect.Same(t, "a block without starts has no stretch", len(l.steadyPeriods(p, p.groupConversations())), 2)
+	timeline := pool.newTimeline(pool.groupConversations(), 2000)
+	expect.Same(t, "a block without starts has no stretch", len(timeline.steadyPeriods(pool, pool.groupConversations())), 2)
 
 	atMs, _ := steadyPeriod{toMs: 4000}.findCut([]float64{0, 100, 3000, 3900})
 	expect.Same(t, "the largest gap, 2/4 − 1/40", atMs, 100.001)
@@ -245,20 +286,26 @@ func TestCopiesOfATaskWithinAStretchComeInOrder(t *testing.T) {
 	_, uneven := steadyPeriod{toMs: 4000}.findCut([]float64{4000, 4000, 4000, 4000})
 	expect.Same(t, "no cut on its end", uneven, false)
 
-	expect.Same(t, "both halves", steadyPeriod{0, 10_000, 0, 9}.divide([]float64{0, 1, 2, 3, 4, 5, 6, 7, 9000}, nil), "[{0 7.001 0 8} {7.001 10000 8 9}]")
+	startsMs := []float64{0, 1, 2, 3, 4, 5, 6, 7, 9000}
+	halves := steadyPeriod{toMs: 10_000, end: 9}.divide(startsMs, nil)
+	expect.Equal(t, "both halves", halves, []steadyPeriod{
+		{fromMs: 0, toMs: 7.001, first: 0, end: 8},
+		{fromMs: 7.001, toMs: 10000, first: 8, end: 9},
+	})
 }
 
 func TestATimelineHasABlockForTenTasksUpToTwenty(t *testing.T) {
 	for n, want := range map[int]int{29: 2, 30: 3, 300: 20} {
-		p := poolOf(t, traceOf(evenlySpacedCalls(n)...))
-		expect.Same(t, n, len(p.newTimeline(p.groupConversations(), 0).blocks), want)
+		pool := poolOf(t, traceOf(evenlySpacedCalls(n)...))
+		expect.Same(t, n, len(pool.newTimeline(pool.groupConversations(), 0).blocks), want)
 	}
 
-	p := poolOf(t, traceOf(logOf(5, 5)...))
-	expect.Same(t, "no span", p.newTimeline(p.groupConversations(), 0).numUnplaced, 2)
+	pool := poolOf(t, traceOf(logOf(5, 5)...))
+	expect.Same(t, "no span", pool.newTimeline(pool.groupConversations(), 0).numUnplaced, 2)
 
-	src, how := p.Resample(1, 0)
-	expect.Same(t, "single draws", fmt.Sprint(len(mustReadTasks(src, nil)), how), "2 {0 false}")
+	src, how := pool.Resample(1, 0)
+	expect.Equal(t, "single draws", len(mustReadTasks(src, nil)), 2)
+	expect.Equal(t, "no blocks", how, Resampled{})
 
 	_, how = poolOf(t, traceOf(evenlySpacedCalls(30)...)).Resample(1, 5)
 	expect.Same(t, "a chosen length", how, Resampled{Blocks: 6})
@@ -275,21 +322,22 @@ func TestALoadCurveIsResampledFromTwoNeighboursOnEachSide(t *testing.T) {
 	for i, task := range all {
 		task.Nodes[0].InputTokens = int32(i)
 	}
-	p := poolOf(t, traceOf(all...))
+	pool := poolOf(t, traceOf(all...))
 	blockMs := ms[399] * 400 / 399 / 40
 
 	var moves []float64
 	for seed := range uint64(3) {
-		src, how := p.Resample(seed, 0)
+		src, how := pool.Resample(seed, 0)
 		expect.Same(t, "a block for ten tasks", how, Resampled{Blocks: 40, Local: true})
 		for _, task := range mustReadTasks(src, nil) {
-			moves = append(moves, math.Round((task.ReleaseMs-ms[task.Nodes[0].InputTokens])/blockMs))
+			originalMs := ms[task.Nodes[0].InputTokens]
+			moves = append(moves, math.Round((task.ReleaseMs-originalMs)/blockMs))
 		}
 	}
 	expect.Same(t, "moves in blocks",
 		slices.Compact(slices.Sorted(slices.Values(moves))),
 		[]float64{-2, -1, 0, 1, 2})
 
-	_, how := p.Resample(1, 2*blockMs)
+	_, how := pool.Resample(1, 2*blockMs)
 	expect.Same(t, "a chosen length stays", how.Blocks, 20)
 }

@@ -25,32 +25,39 @@ func lengthsOf(all []*trace.Task) (list [][2]int32, input, output float64) {
 }
 
 func TestAStretchStandsForTheWholeTraceInAnyOrder(t *testing.T) {
-	r, length := arrival.NewRand(1, "lengths"), arrival.NewLogNormal(1, 1.5)
+	r := arrival.NewRand(1, "lengths")
+	length := arrival.NewLogNormal(1, 1.5)
 	var rows []string
 	for i := range 4000 { // prompts grow and answers shrink
-		rows = append(rows, fmt.Sprintf(`{"timestamp":0,"input_length":%d,"output_length":%d}`,
-			1+int(length.Draw(r)*float64(200+i)), 1+int(length.Draw(r)*float64(450-i/10))))
+		input := 1 + int(length.Draw(r)*float64(200+i))
+		output := 1 + int(length.Draw(r)*float64(450-i/10))
+		rows = append(rows, fmt.Sprintf(`{"timestamp":0,"input_length":%d,"output_length":%d}`, input, output))
 	}
 
-	given := openTraceText(t, strings.Join(rows, "\n"))
+	original := openTraceText(t, strings.Join(rows, "\n"))
 	slices.Reverse(rows)
-	cycle, reversed := mustGet(transform.NewCycle(given)), mustGet(transform.NewCycle(openTraceText(t, strings.Join(rows, "\n"))))
-	_, input, output := lengthsOf(mustGet(tasks.All(given)))
+	cycle := mustGet(transform.NewCycle(original))
+	reversed := mustGet(transform.NewCycle(openTraceText(t, strings.Join(rows, "\n"))))
+	_, input, output := lengthsOf(mustGet(tasks.All(original)))
 
 	for _, measured := range []int{250, 1000, 4000, 9000} {
 		stretch := cycle.Stretch(8, 16, measured)
 		all := mustGet(tasks.All(stretch))
 
-		own, ownInput, ownOutput := lengthsOf(all[24:])
-		if len(own) != measured || math.Abs(ownInput/input-1) > 0.01 || math.Abs(ownOutput/output-1) > 0.01 {
-			t.Errorf("%d of %d calls have %.0f and %.1f tokens, and the trace %.0f and %.1f", len(own), measured, ownInput, ownOutput, input, output)
+		// The measured calls follow those of 8 slots and 16 of the warm-up.
+		lengths, gotInput, gotOutput := lengthsOf(all[24:])
+		missesMeans := math.Abs(gotInput/input-1) > 0.01 || math.Abs(gotOutput/output-1) > 0.01
+		if len(lengths) != measured || missesMeans {
+			t.Errorf("%d of %d calls have %.0f and %.1f tokens, and the trace %.0f and %.1f", len(lengths), measured, gotInput, gotOutput, input, output)
 		}
 
-		if other, _, _ := lengthsOf(mustGet(tasks.All(reversed.Stretch(8, 16, measured)))[24:]); !slices.Equal(own, other) {
+		allReversed := mustGet(tasks.All(reversed.Stretch(8, 16, measured)))
+		if other, _, _ := lengthsOf(allReversed[24:]); !slices.Equal(lengths, other) {
 			t.Errorf("%d calls depend on the order of the trace", measured)
 		}
 
-		if got, want := stretch.Report(), trace.Of(given.Header(), all...).Report(); got.Calls != want.Calls || got.OutputTokens != want.OutputTokens {
+		got, want := stretch.Report(), trace.Of(original.Header(), all...).Report()
+		if got.Calls != want.Calls || got.OutputTokens != want.OutputTokens {
 			t.Errorf("the report is %+v, want %+v", got, want)
 		}
 	}
@@ -60,8 +67,12 @@ func TestSlotsStartInTheMiddleOfTheirCalls(t *testing.T) {
 	cycle := mustGet(transform.NewCycle(openTraceText(t, `{"timestamp":0,"input_length":1,"output_length":100}
 {"timestamp":0,"input_length":2,"output_length":900}`)))
 
-	_, input, left := lengthsOf(mustGet(tasks.All(cycle.Stretch(200, 0, 400)))[:200])
-	if want := 0.1*50 + 0.9*450; math.Abs(input-1.9) > 0.02 || math.Abs(left/want-1) > 0.05 {
+	all := mustGet(tasks.All(cycle.Stretch(200, 0, 400)))
+
+	// A slot spends nine tenths of its time in the long call, and half of a call is left on average.
+	want := 0.1*50 + 0.9*450
+	_, input, left := lengthsOf(all[:200])
+	if math.Abs(input-1.9) > 0.02 || math.Abs(left/want-1) > 0.05 {
 		t.Errorf("%.2f of the slots have the long call, with %.0f tokens left on average; want 0.9 and %.0f", input-1, left, want)
 	}
 }
@@ -81,10 +92,12 @@ func TestGoroutinesShareACycle(t *testing.T) {
 }
 
 func TestASampleOfTasksHasTheMeansAndTheSharedPromptsOfAll(t *testing.T) {
-	r, size := arrival.NewRand(1, "sessions"), arrival.NewLogNormal(1, 1)
+	r := arrival.NewRand(1, "sessions")
+	size := arrival.NewLogNormal(1, 1)
 	var rows []string
 	for session := range 300 { // each system prompt has two sessions
-		output, pause := size.Draw(r)*float64(50+session), size.Draw(r)*9000
+		output := size.Draw(r) * float64(50+session)
+		pause := size.Draw(r) * 9000
 		for turn := range 2 + r.Below(9) {
 			when := fmt.Sprintf(`"delay":%.0f`, pause)
 			if turn == 0 {
@@ -103,19 +116,21 @@ func TestASampleOfTasksHasTheMeansAndTheSharedPromptsOfAll(t *testing.T) {
 		return float64(t.Report().OutputTokens) / calls, pauseMs
 	}
 
-	given := openTraceText(t, strings.Join(rows, "\n"))
-	sample := mustGet(transform.Sample(given, 16))
+	original := openTraceText(t, strings.Join(rows, "\n"))
+	sample := mustGet(transform.Sample(original, 16))
 
-	output, pauseMs := means(given)
-	if own, ownMs := means(sample); sample.Report().Tasks != 32 || math.Abs(own/output-1) > 0.02 || math.Abs(ownMs/pauseMs-1) > 0.02 {
-		t.Errorf("%d tasks have %.1f tokens and %.0f ms for a call, and the trace %.1f and %.0f", sample.Report().Tasks, own, ownMs, output, pauseMs)
+	output, pauseMs := means(original)
+	gotOutput, gotPauseMs := means(sample)
+	missesMeans := math.Abs(gotOutput/output-1) > 0.02 || math.Abs(gotPauseMs/pauseMs-1) > 0.02
+	if sample.Report().Tasks != 32 || missesMeans {
+		t.Errorf("%d tasks have %.1f tokens and %.0f ms for a call, and the trace %.1f and %.0f", sample.Report().Tasks, gotOutput, gotPauseMs, output, pauseMs)
 	}
-	if got, want := reusableFraction(sample), reusableFraction(given); math.Abs(got-want) > 0.02 {
+	if got, want := reusableFraction(sample), reusableFraction(original); math.Abs(got-want) > 0.02 {
 		t.Errorf("%.3f of the sample can be reused, and %.3f of the trace", got, want)
 	}
 }
 
-// hitsWithin returns the share of the blocks of the last calls that one of so many calls before had.
+// hitsWithin returns the hit rate of the last calls, in a cache that keeps a block for distance calls after its use.
 func hitsWithin(all []*trace.Task, last, distance int) float64 {
 	var lastUsers tasks.Trie[int]
 	blocks := tasks.Blocks{Size: 16}
@@ -141,20 +156,25 @@ func TestAStretchKeepsTheHitsOfSmallAndLargeCaches(t *testing.T) {
 	const row = `{"timestamp":%d,"output_length":%d,"block_size":16,"hash_ids":[%s]}`
 	var questions []string
 	for i := range 1000 { // ten in a row about each document
-		questions = append(questions, fmt.Sprintf(row, i, 1+i%37, fmt.Sprintf("%d,1,2,3,%d", i/10, 100+i)))
+		ids := fmt.Sprintf("%d,1,2,3,%d", i/10, 100+i)
+		questions = append(questions, fmt.Sprintf(row, i, 1+i%37, ids))
 	}
 
-	for name, given := range map[string]trace.Trace{
+	for name, original := range map[string]trace.Trace{
 		"chats": chatTrace(t, func(ms, chat int, ids []string, _ int) string {
 			return fmt.Sprintf(row, ms, chat, strings.Join(ids, ","))
 		}),
 		"documents": openTraceText(t, strings.Join(questions, "\n")),
 	} {
-		cycle := mustGet(transform.NewCycle(given))
-		all, stretch := mustGet(tasks.All(given)), mustGet(tasks.All(cycle.Stretch(4, cycle.Warming(math.Inf(1)), 500)))
+		cycle := mustGet(transform.NewCycle(original))
+		all := mustGet(tasks.All(original))
+		warmUp := cycle.Warming(math.Inf(1))
+		stretch := mustGet(tasks.All(cycle.Stretch(4, warmUp, 500)))
 
 		for _, distance := range []int{5, 40, 1000} {
-			if got, want := hitsWithin(stretch, 500, distance), hitsWithin(all, len(all), distance); math.Abs(got-want) > 0.04 {
+			got := hitsWithin(stretch, 500, distance)
+			want := hitsWithin(all, len(all), distance)
+			if math.Abs(got-want) > 0.04 {
 				t.Errorf("%s: %.3f of the blocks hit within %d calls, and %.3f in the trace", name, got, distance, want)
 			}
 		}

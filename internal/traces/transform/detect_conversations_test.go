@@ -16,10 +16,10 @@ func TestOnlyPromptsThatGrowOutOfEarlierCallsShowConversations(t *testing.T) {
 		continuing     float64
 		backward, want bool
 	}{
-		{"agents", 500, 0.8, false, true},
-		{"people", 10e3, 0.8, false, true},
-		{"unrelated", 500, 0, false, false},
-		{"shrinking", 500, 0.8, true, false},
+		{name: "agents", gapMs: 500, continuing: 0.8, backward: false, want: true},
+		{name: "people", gapMs: 10e3, continuing: 0.8, backward: false, want: true},
+		{name: "unrelated", gapMs: 500, continuing: 0, backward: false, want: false},
+		{name: "shrinking", gapMs: 500, continuing: 0.8, backward: true, want: false},
 	} {
 		r := rand.New(rand.NewPCG(1, 1))
 		calls := make([]*trace.Task, 1000)
@@ -42,7 +42,9 @@ func TestOnlyPromptsThatGrowOutOfEarlierCallsShowConversations(t *testing.T) {
 			}
 		}
 
-		if got, err := transform.ShowsConversations(trace.Of(trace.Header{}, calls...)); err != nil || got != c.want {
+		got, err := transform.ShowsConversations(trace.Of(trace.Header{}, calls...))
+
+		if err != nil || got != c.want {
 			t.Errorf("%s: %v, %v", c.name, got, err)
 		}
 	}

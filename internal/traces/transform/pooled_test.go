@@ -30,8 +30,8 @@ func TestRunsShareWhatTheyDeriveButOwnTheirTasks(t *testing.T) {
 		return p
 	}
 
-	plain := trace.Of(trace.Header{}, all...)
-	log := Pooled(plain)
+	unpooled := trace.Of(trace.Header{}, all...)
+	log := Pooled(unpooled)
 	shared := load(log, "one", nil)
 	if load(log, "one", nil) != shared || load(log, "other", nil) == shared {
 		t.Error("want one pool for each variant")
@@ -44,10 +44,10 @@ func TestRunsShareWhatTheyDeriveButOwnTheirTasks(t *testing.T) {
 		t.Errorf("the sorted pool begins with %s", id)
 	}
 
-	own := load(plain, "one", nil)
+	unshared := load(unpooled, "one", nil)
 	for _, position := range []int{0, 4, 4, len(shared.cachedRounds)} {
 		got := shared.Repeated(position)
-		if want := own.Repeated(position); !reflect.DeepEqual(got, want) {
+		if want := unshared.Repeated(position); !reflect.DeepEqual(got, want) {
 			t.Errorf("position %d: got %+v, want %+v", position, got, want)
 		}
 

@@ -29,7 +29,8 @@ func agentRun(prompt *token.Seq, messages string) *trace.Task {
 			Details:      &trace.Details{Messages: []byte(`{"extends":"a","keep":1,"messages":[]}`)},
 		},
 	}}
-	tasks.SetPrompt(t, &t.Nodes[1], []token.Leaf{trace.PrivatePrompt("b", 160).Leaf()})
+	added := trace.PrivatePrompt("b", 160)
+	tasks.SetPrompt(t, &t.Nodes[1], []token.Leaf{added.Leaf()})
 	return t
 }
 
@@ -56,22 +57,23 @@ func TestCopiesShareTheirPreambleAndNothingElse(t *testing.T) {
 			trace.Blocks:  token.Blocks(blocks, 16, 1600, 0),
 			trace.Tokens:  token.IDs(ids),
 		} {
-			one := trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, agentRun(prompt, text))
-			if hides, err := HidesPreambles(one); err != nil || hides != (want == 0) {
+			oneUser := trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, agentRun(prompt, text))
+			if hides, err := HidesPreambles(oneUser); err != nil || hides != (want == 0) {
 				t.Errorf("%v, %.12s: hides its preamble: %v, %v", depth, text, hides, err)
 			}
 
-			p, err := Load(one)
+			pool, err := Load(oneUser)
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.GivePreamblesContent()
+			pool.GivePreamblesContent()
 
 			words := func(copy, node int) []uint64 {
-				return p.Repeated(copy).Nodes[node].Input.Words(nil, 16)
+				return pool.Repeated(copy).Nodes[node].Input.Words(nil, 16)
 			}
 			for _, pair := range [][2]int{{0, 1}, {1, 2}} {
-				if got := 16 * lists.CommonPrefixLen(words(pair[0], 1), words(pair[1], 1)); got > want || got < want-16 {
+				got := 16 * lists.CommonPrefixLen(words(pair[0], 1), words(pair[1], 1))
+				if got > want || got < want-16 {
 					t.Errorf("%v, %.12s: copies %v share %d tokens, want %d", depth, text, pair, got, want)
 				}
 			}
@@ -107,14 +109,15 @@ func TestCopiesShareOnlyWhatTheSystemPromptsOfSeveralUsersDo(t *testing.T) {
 				users = append(users, task)
 			}
 
-			p, err := Load(trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, users...))
+			header := trace.Header{Depth: depth, BlockSize: 16, Extended: true}
+			pool, err := Load(trace.Of(header, users...))
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.GivePreamblesContent()
+			pool.GivePreamblesContent()
 
 			words := func(position int) []uint64 {
-				return p.Repeated(position).Nodes[0].Input.Words(nil, 16)
+				return pool.Repeated(position).Nodes[0].Input.Words(nil, 16)
 			}
 			for _, other := range []int{0, 4, 6} { // its original, another user's copy, its next copy
 				if got := 16 * lists.CommonPrefixLen(words(3), words(other)); got > common || got < common-16 {

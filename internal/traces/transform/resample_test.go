@@ -24,7 +24,9 @@ func TestResamplingKeepsALoadCurve(t *testing.T) {
 				Nodes:     []trace.Node{node},
 			})
 		}
-		src, how := mustGet(transform.Load(trace.Of(trace.Header{}, tasks...))).Resample(1, 0)
+		pool := mustGet(transform.Load(trace.Of(trace.Header{}, tasks...)))
+
+		src, how := pool.Resample(1, 0)
 
 		early := 0
 		for task, err := src.Next(); err == nil; task, err = src.Next() {

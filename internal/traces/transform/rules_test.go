@@ -41,7 +41,8 @@ func blockTrace(size int, prompts ...[]uint64) trace.Trace {
 }
 
 func mustReadTasks(src trace.Source, err error) []*trace.Task {
-	all, err := tasks.All(&tasks.Derived{Open: func() (trace.Source, error) { return src, err }})
+	open := func() (trace.Source, error) { return src, err }
+	all, err := tasks.All(&tasks.Derived{Open: open})
 	if err != nil {
 		panic(err)
 	}
@@ -55,7 +56,8 @@ func formatReleases(all []*trace.Task) (list []string) {
 	return list
 }
 
-// threeHours has a call in each minute of 10 ms. Those of the second hour have 20 tokens, the others 10.
+// threeHours has a call in each minute, and a minute lasts 10 ms. The calls of the second hour have 20 tokens,
+// that of minute 150 has the given number, and the others have 10.
 func threeHours(minute150 int32) []*trace.Task {
 	all := logOf(make([]float64, 180)...)
 	for i, task := range all {
@@ -67,33 +69,35 @@ func threeHours(minute150 int32) []*trace.Task {
 }
 
 func TestThePartsOfAnExcerptStandForTheirShares(t *testing.T) {
-	e, err := NewExcerpt(traceOf(threeHours(31)...), 10, 10)
+	excerpt, err := NewExcerpt(traceOf(threeHours(31)...), 10, 10)
 	expect.NoError(t, err)
 
-	expect.Same(t, "the burst", formatReleases(mustReadTasks(e.Bursts.Trace.Tasks())), "[r149@2490 r150@2500 r151@2510 r152@2520]")
-	peak := formatReleases(mustReadTasks(e.Peak.Trace.Tasks()))
-	expect.Same(t, "the peak", fmt.Sprintln(len(peak), peak[0]), "60 r60@1600\n")
+	expect.Same(t, "the burst", formatReleases(mustReadTasks(excerpt.Bursts.Trace.Tasks())), "[r149@2490 r150@2500 r151@2510 r152@2520]")
+	peak := formatReleases(mustReadTasks(excerpt.Peak.Trace.Tasks()))
+	expect.Equal(t, "calls in the peak", len(peak), 60)
+	expect.Equal(t, "its first call", peak[0], "r60@1600")
 
-	expect.Near(t, "bursts", e.Bursts.Share, 4.0/180)
-	expect.Near(t, "the sample", e.Sample.Share, 176.0/180)
-	expect.Near(t, "the peak has 1,200 of 2,360 calm tokens", e.Peak.Share, 176.0/180*1200/2360)
+	expect.Near(t, "bursts", excerpt.Bursts.Share, 4.0/180)
+	expect.Near(t, "the sample", excerpt.Sample.Share, 176.0/180)
+	expect.Near(t, "the peak has 1,200 of 2,360 calm tokens", excerpt.Peak.Share, 176.0/180*1200/2360)
 
 	// The places within ten minutes follow the golden ratio: 0, 0.62, 0.24, 0.85.
-	expect.Same(t, "sampled", formatReleases(mustReadTasks(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r16@1010 r22@1020 r38@1030]")
+	expect.Same(t, "sampled", formatReleases(mustReadTasks(excerpt.Sample.Trace.Tasks()))[:4], "[r0@1000 r16@1010 r22@1020 r38@1030]")
 
 	all := threeHours(30)
 	for _, i := range []int{0, 3} {
 		all[i].Nodes[0].Session = "kept"
 		all[i+13].Nodes[0].Session = "left out"
 	}
-	e, err = NewExcerpt(traceOf(all...), 10, 10)
+	excerpt, err = NewExcerpt(traceOf(all...), 10, 10)
 	expect.NoError(t, err)
-	expect.Same(t, "1.5 times the mean is no burst", e.Bursts.Share, 0)
-	expect.Same(t, "sessions stay whole", formatReleases(mustReadTasks(e.Sample.Trace.Tasks()))[:4], "[r0@1000 r22@1020 r3@1030 r38@1030]")
+	expect.Same(t, "1.5 times the mean is no burst", excerpt.Bursts.Share, 0)
+	expect.Same(t, "sessions stay whole", formatReleases(mustReadTasks(excerpt.Sample.Trace.Tasks()))[:4], "[r0@1000 r22@1020 r3@1030 r38@1030]")
 
-	e, err = JobExcerpt(traceOf(all[:30]...), 10)
+	excerpt, err = JobExcerpt(traceOf(all[:30]...), 10)
 	expect.NoError(t, err)
-	expect.Same(t, "a job", fmt.Sprint(formatReleases(mustReadTasks(e.Sample.Trace.Tasks())), e.Sample.Share), "[r0@1000 r16@1160 r22@1220] 1")
+	expect.Same(t, "a job", formatReleases(mustReadTasks(excerpt.Sample.Trace.Tasks())), "[r0@1000 r16@1160 r22@1220]")
+	expect.Equal(t, "the share of its sample", excerpt.Sample.Share, 1)
 }
 
 func TestAFlatLogIsNearlyAllPeakAndLargeBurstsAreItsTraffic(t *testing.T) {
@@ -109,7 +113,8 @@ func TestAFlatLogIsNearlyAllPeakAndLargeBurstsAreItsTraffic(t *testing.T) {
 }
 
 func TestAFasterTraceKeepsItsStart(t *testing.T) {
-	expect.Same(t, "twice", formatReleases(mustReadTasks(Faster(traceOf(logOf(100, 140, 300)...), 2))), "[r0@100 r1@120 r2@200]")
+	faster := mustReadTasks(Faster(traceOf(logOf(100, 140, 300)...), 2))
+	expect.Same(t, "twice", formatReleases(faster), "[r0@100 r1@120 r2@200]")
 
 	for _, ms := range [][]float64{
 		{5, 5},
@@ -130,8 +135,13 @@ func TestCopiesEndToEndAreOneMeanGapApart(t *testing.T) {
 	}
 	expect.Same(t, "releases", ms, "[NaN NaN 100 110 160 190 200 250]")
 
-	r := twice.Report()
-	expect.Same(t, "report", fmt.Sprint(r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.Untimed, r.LastMs), "8 8 80 16 2 250")
+	report := twice.Report()
+	expect.Equal(t, "tasks", report.Tasks, 8)
+	expect.Equal(t, "calls", report.Calls, 8)
+	expect.Equal(t, "input tokens", report.InputTokens, 80)
+	expect.Equal(t, "output tokens", report.OutputTokens, 16)
+	expect.Equal(t, "untimed", report.Untimed, 2)
+	expect.Equal(t, "the last release", report.LastMs, 250)
 }
 
 func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
@@ -145,7 +155,8 @@ func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 	}
 
 	expect.Same(t, "no names", len(mustReadTasks(SelectByName(log(), nil, nil))), 3)
-	expect.Same(t, "names", formatReleases(mustReadTasks(SelectByName(log(), []string{"r2"}, []string{"s"}))), "[r1@1 r2@2]")
+	selected := mustReadTasks(SelectByName(log(), []string{"r2"}, []string{"s"}))
+	expect.Same(t, "names", formatReleases(selected), "[r1@1 r2@2]")
 
 	_, err := SelectByName(log(), []string{"r2"}, []string{"x"})
 	expect.Says(t, "an unknown name", err, `--session: unknown session "x"`)
@@ -162,8 +173,9 @@ func TestASliceKeepsNamedTasksOrTheFirstCalls(t *testing.T) {
 
 func TestDeeperPromptsKeepTheLengthsOfOutputs(t *testing.T) {
 	task := mustReadTasks(blockTrace(4, []uint64{1, 5}).Tasks())[0]
-	for i, c := range [][2]int32{{0, 10}, {1, 14}, {2, 3}} {
-		n := trace.Node{ID: fmt.Sprint(i), Extends: c[0], Keep: c[1], OutputTokens: 2}
+	// Each call extends the one before it.
+	for i, keep := range []int32{10, 14, 3} {
+		n := trace.Node{ID: fmt.Sprint(i), Extends: int32(i), Keep: keep, OutputTokens: 2}
 		tasks.SetPrompt(task, &n, []token.Leaf{token.Stream(7, 3).Leaf()})
 		task.Nodes = append(task.Nodes, n)
 	}
@@ -184,9 +196,12 @@ func TestDeeperPromptsKeepTheLengthsOfOutputs(t *testing.T) {
 		splitIDs([]uint64{math.MaxInt64 / 2}, 2)[1],
 		tasks.BlockID(math.MaxInt64/2, 1))
 
-	blocks, tail := token.Leaf{BlockSize: 4, Length: 4, BlockIDs: []uint64{1}}, token.Leaf{Length: 8}
+	blocks := token.Leaf{BlockSize: 4, Length: 4, BlockIDs: []uint64{1}}
+	tail := token.Leaf{Length: 8}
 	fillBlocks(&blocks, &tail)
-	expect.Same(t, "a tail becomes blocks", fmt.Sprint(len(blocks.BlockIDs), blocks.Length, tail.Length), "3 12 0")
+	expect.Equal(t, "a tail becomes blocks", len(blocks.BlockIDs), 3)
+	expect.Equal(t, "tokens in blocks", blocks.Length, 12)
+	expect.Equal(t, "tokens left in the tail", tail.Length, 0)
 
 	for factor, want := range map[float64]string{1e7: "", 1e7 + 1: "limit of 100,000,000 tokens", 1.5: "a whole number"} {
 		_, err := Deepen(traceOf(logOf(0)...), factor)
@@ -203,29 +218,39 @@ func TestDeeperPromptsKeepTheLengthsOfOutputs(t *testing.T) {
 func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {
 	a, b := logOf(0, 1, 2, 3, 4), logOf(0, 1, 2, 3, 4)
 	b[1].Nodes[0].OutputTokens = 3
-	b[2].Nodes = append(b[2].Nodes, trace.Node{ID: "more", Extends: -1, InputTokens: 1})
+	more := trace.Node{ID: "more", Extends: -1, InputTokens: 1}
+	b[2].Nodes = append(b[2].Nodes, more)
 	b[4].ID = "new"
+	headerOfB := trace.Header{Model: "m", Source: trace.Origin{Format: "csv"}}
 
-	d, err := Diff(traceOf(a...), trace.Of(trace.Header{Model: "m", Source: trace.Origin{Format: "csv"}}, b...))
+	diff, err := Diff(traceOf(a...), trace.Of(headerOfB, b...))
 	expect.NoError(t, err)
-	expect.Says(t, "diff", fmt.Sprint(*d), `{[{  model nothing "m"}] [r4] [new] [{r1 r1 * 2 3} {r2 more nodes 1 2}] 2}`)
+	expect.Says(t, "diff", fmt.Sprint(*diff), `{[{  model nothing "m"}] [r4] [new] [{r1 r1 * 2 3} {r2 more nodes 1 2}] 2}`)
 
 	long := strings.Repeat("x", 30)
-	for _, c := range [][3]string{
+	for _, c := range []struct{ before, after, want string }{
 		{`{"a":{"b":[1,2,3]},"c":1}`, `{"a":{"b":[1,4,5]},"d":2}`, "[{  a.b[1] 2 4} {  c 1 nothing} {  d nothing 2}]"},
 		{`[1]`, `[1,2]`, "[{  [1] nothing 2}]"},
-		{`"` + long + "a" + long + `"`, `"` + long + "b" + long[:22] + `"`, "[{   …" + long[:24] + "a" + long[:23] + "… …" + long[:24] + "b" + long[:22] + `"}]`},
+		{
+			before: `"` + long + "a" + long + `"`,
+			after:  `"` + long + "b" + long[:22] + `"`,
+			want:   "[{   …" + long[:24] + "a" + long[:23] + "… …" + long[:24] + "b" + long[:22] + `"}]`,
+		},
 	} {
-		expect.Same(t, c[0], diffJSON("", gjson.Parse(c[0]), gjson.Parse(c[1])), c[2])
+		changes := diffJSON("", gjson.Parse(c.before), gjson.Parse(c.after))
+		expect.Same(t, c.before, changes, c.want)
 	}
 
 	for ids, same := range map[string]int{trace.IDsGlobal: 0, trace.IDsFile: 1} {
 		other := blockTrace(4, []uint64{7, 8})
-		h := other.Header()
-		h.IDs = ids
-		d, err := Diff(blockTrace(4, []uint64{1, 2}), trace.Of(h, mustReadTasks(other.Tasks())...))
+		header := other.Header()
+		header.IDs = ids
+		other = trace.Of(header, mustReadTasks(other.Tasks())...)
+
+		diff, err := Diff(blockTrace(4, []uint64{1, 2}), other)
+
 		expect.NoError(t, err)
-		expect.Same(t, ids, d.Same, same)
+		expect.Same(t, ids, diff.Same, same)
 	}
 }
 
@@ -235,27 +260,32 @@ func TestAMixRenamesOnlyWhatCollides(t *testing.T) {
 		aligned bool
 		want    string
 	}{
-		{[]string{"a", "b"}, false, "[a:r0@10 b:r0@20 r1@25]"},
-		{[]string{"a", "a"}, true, "[file1:r0@0 file2:r0@0 r1@5]"},
+		{labels: []string{"a", "b"}, aligned: false, want: "[a:r0@10 b:r0@20 r1@25]"},
+		{labels: []string{"a", "a"}, aligned: true, want: "[file1:r0@0 file2:r0@0 r1@5]"},
 	} {
-		m, err := Mix([]trace.Trace{traceOf(logOf(10)...), traceOf(logOf(20, 25)...)}, c.labels, MixOptions{Aligned: c.aligned})
+		logs := []trace.Trace{traceOf(logOf(10)...), traceOf(logOf(20, 25)...)}
+		mixed, err := Mix(logs, c.labels, MixOptions{Aligned: c.aligned})
 		expect.NoError(t, err)
-		expect.Same(t, c.labels, formatReleases(mustReadTasks(m.Tasks())), c.want)
+		expect.Same(t, c.labels, formatReleases(mustReadTasks(mixed.Tasks())), c.want)
 	}
 
 	for size, want := range map[int]string{4: "4 global*equal block ids", 6: "2 file*blocks of 2 tokens"} {
-		m, err := Mix([]trace.Trace{blockTrace(4, []uint64{1}), blockTrace(size, []uint64{1})}, []string{"a", "b"}, MixOptions{})
-		expect.NoError(t, err)
-		expect.Says(t, size, fmt.Sprintln(m.Header().BlockSize, m.Header().IDs, m.Report().Notes), want)
+		ids := []uint64{1}
+		mixed := mustMix(t, blockTrace(4, ids), blockTrace(size, ids), MixOptions{})
+
+		header := mixed.Header()
+		expect.Says(t, size, fmt.Sprintln(header.BlockSize, header.IDs, mixed.Report().Notes), want)
 	}
 
-	m, err := Mix([]trace.Trace{
-		trace.Of(trace.Header{Model: "m", Tokenizer: "a", Depth: trace.Tokens}), trace.Of(trace.Header{Model: "m", Tokenizer: "b", Depth: trace.Tokens, Extended: true}),
-	}, []string{"a", "b"}, MixOptions{})
-	expect.NoError(t, err)
+	a := trace.Of(trace.Header{Model: "m", Tokenizer: "a", Depth: trace.Tokens})
+	b := trace.Of(trace.Header{Model: "m", Tokenizer: "b", Depth: trace.Tokens, Extended: true})
+	mixed := mustMix(t, a, b, MixOptions{})
 
-	h := m.Header()
-	expect.Says(t, "headers", fmt.Sprintf("%q %q %v %v", h.Model, h.Tokenizer, h.Extended, m.Report().Notes), `"m" "" true*different tokenizers`)
+	header := mixed.Header()
+	expect.Equal(t, "the common model", header.Model, "m")
+	expect.Equal(t, "no common tokenizer", header.Tokenizer, "")
+	expect.Equal(t, "extended", header.Extended, true)
+	expect.Says(t, "notes", mixed.Report().Notes, "different tokenizers")
 }
 
 func TestReuseIsTheShareOfBlocksThatAnEarlierPromptHad(t *testing.T) {
@@ -263,17 +293,18 @@ func TestReuseIsTheShareOfBlocksThatAnEarlierPromptHad(t *testing.T) {
 		[]uint64{1, 2},
 		[]uint64{1, 3, 4},
 		[]uint64{1, 3, 5})
-	r := NewReuse(log.Header())
-	expect.Same(t, "nothing", fmt.Sprint(r.Share()), "NaN false")
+	reuse := NewReuse(log.Header())
+	expect.Same(t, "nothing", fmt.Sprint(reuse.Share()), "NaN false")
 
 	for _, task := range mustReadTasks(log.Tasks()) {
-		r.Add(task)
+		reuse.Add(task)
 	}
-	expect.Same(t, "3 of 8", fmt.Sprint(r.Share()), "0.375 true")
+	expect.Same(t, "3 of 8", fmt.Sprint(reuse.Share()), "0.375 true")
 
-	c, err := CompareCopies(log, false)
+	comparison, err := CompareCopies(log, false)
 	expect.NoError(t, err)
-	expect.Same(t, "copies keep the five shared blocks", []float64{c.Recorded, c.Copied}, []float64{3.0 / 8, 5.0 / 8})
+	expect.Equal(t, "recorded", comparison.Recorded, 3.0/8)
+	expect.Equal(t, "copies keep the five shared blocks", comparison.Copied, 5.0/8)
 }
 
 func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
@@ -288,21 +319,25 @@ func TestRedactedSettingsKeepOnlyNumbers(t *testing.T) {
 		Details: &trace.Details{Messages: []byte(`{"extends":"a","messages":[{"output_of":"a"},{"content":"a"}]}`)},
 	}
 	renameNode(n, nil, func(name string) string { return "x:" + name })
-	expect.Same(t, "renamed", n.ID+n.Session+string(n.Details.Messages), `x:bx:s{"extends":"x:a","messages":[{"output_of":"x:a"},{"content":"a"}]}`)
+	expect.Equal(t, "the renamed call", n.ID, "x:b")
+	expect.Equal(t, "its session", n.Session, "x:s")
+	expect.Equal(t, "its messages", string(n.Details.Messages), `{"extends":"x:a","messages":[{"output_of":"x:a"},{"content":"a"}]}`)
 }
 
 func TestATimelineEndsOneMeanGapAfterItsLastTask(t *testing.T) {
-	p, err := Load(traceOf(logOf(math.NaN(), 100, 110, 150, 160)...))
+	pool, err := Load(traceOf(logOf(math.NaN(), 100, 110, 150, 160)...))
 	expect.NoError(t, err)
 
 	// A timeline prints its untimed conversations, its start, the length of a block, and the conversations of each block.
-	expect.Same(t, "four blocks", p.newTimeline(p.groupConversations(), 21), "{1 100 20 [[1 2] [] [3] [4]]}")
+	expect.Same(t, "four blocks", pool.newTimeline(pool.groupConversations(), 21), "{1 100 20 [[1 2] [] [3] [4]]}")
 
-	l := p.newTimeline(p.groupConversations(), 0)
-	expect.Same(t, "one block", l, "{1 100 80 [[1 2 3 4]]}")
+	oneBlock := pool.newTimeline(pool.groupConversations(), 0)
+	expect.Same(t, "one block", oneBlock, "{1 100 80 [[1 2 3 4]]}")
 
 	// A conversation from 110 to 160 may start in the first 30 ms.
-	expect.Same(t, "shifts", []float64{l.shiftWithinSpan(p, conversation{2, 4}, 20), l.shiftWithinSpan(p, conversation{2, 4}, 25), l.shiftWithinSpan(p, conversation{2}, 99)}, []float64{20, -5, 99})
+	expect.Equal(t, "a shift that fits", oneBlock.shiftWithinSpan(pool, conversation{2, 4}, 20), 20)
+	expect.Equal(t, "a shift that wraps", oneBlock.shiftWithinSpan(pool, conversation{2, 4}, 25), -5)
+	expect.Equal(t, "a single call", oneBlock.shiftWithinSpan(pool, conversation{2}, 99), 99)
 
 	for _, c := range []struct {
 		counts []int
@@ -324,13 +359,19 @@ func TestATimelineEndsOneMeanGapAfterItsLastTask(t *testing.T) {
 func TestAStretchIsCutWhereChanceCannotExplainItsStarts(t *testing.T) {
 	// With four starts, the gap must exceed 1.63 / 2.
 	for ms, want := range map[float64]string{11_800: "11800.001 true", 11_900: "11900.001 false", 18_200: "18200 true", 18_100: "18100 false"} {
-		expect.Same(t, ms, fmt.Sprint(steadyPeriod{fromMs: 10_000, toMs: 20_000}.findCut([]float64{ms, ms, ms, ms})), want)
+		period := steadyPeriod{fromMs: 10_000, toMs: 20_000}
+		startsMs := []float64{ms, ms, ms, ms}
+		expect.Same(t, ms, fmt.Sprint(period.findCut(startsMs)), want)
 	}
 
-	expect.Same(t, "three starts", fmt.Sprint(steadyPeriod{toMs: 9999}.findCut([]float64{1, 1, 1})), "0 false")
-	expect.Same(t, "one second", fmt.Sprint(steadyPeriod{toMs: 1000}.findCut([]float64{1, 1, 1, 1})), "0 false")
+	fourStarts := []float64{1, 1, 1, 1}
+	long, oneSecond := steadyPeriod{toMs: 9999}, steadyPeriod{toMs: 1000}
+	expect.Same(t, "three starts", fmt.Sprint(long.findCut(fourStarts[:3])), "0 false")
+	expect.Same(t, "one second", fmt.Sprint(oneSecond.findCut(fourStarts)), "0 false")
 
-	expect.Same(t, "parts", steadyPeriod{0, 10_000, 1, 5}.divide([]float64{0, 9000, 9001, 9002, 9003}, nil), "[{9000 10000 1 5}]")
+	period := steadyPeriod{toMs: 10_000, first: 1, end: 5}
+	parts := period.divide([]float64{0, 9000, 9001, 9002, 9003}, nil)
+	expect.Equal(t, "parts", parts, []steadyPeriod{{fromMs: 9000, toMs: 10000, first: 1, end: 5}})
 }
 
 func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {
@@ -343,10 +384,7 @@ func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {
 	expect.Same(t, "pauses", pausesMs(all[1]), 300_012)
 	expect.Same(t, "deviation", fmt.Sprintf("%.2f", taskBundles(all)[1].deviation), "[0.50 0.00 0.50 0.20 0.20 0.00 1.00]")
 
-	var bundles []*taskBundle
-	for _, d := range []float64{1, -4, 3, -2, 4, -1, 2, -3} {
-		bundles = append(bundles, &taskBundle{deviation: demandVector{d}})
-	}
+	bundles := bundlesOf(1, -4, 3, -2, 4, -1, 2, -3)
 
 	balanceBundles(bundles)
 
@@ -356,5 +394,6 @@ func TestDemandsDeviateByTheirShareOfTheMean(t *testing.T) {
 	}
 	expect.Same(t, "half of them cancel", sum, 0)
 
-	expect.Same(t, "the likest stretch", mostTypicalRange([]demandVector{{0}, {5}, {9}, {4}}, 2), 1)
+	demands := []demandVector{{0}, {5}, {9}, {4}}
+	expect.Same(t, "the most typical stretch", mostTypicalRange(demands, 2), 1)
 }

@@ -19,7 +19,8 @@ func peakedTrace(t *testing.T) trace.Trace {
 	r := arrival.NewRand(3, "peaked")
 	text := []string{"time_ms,session_id,class,input_tokens,output_tokens"}
 	for i := range 400 {
-		ms, tokens := r.Below(3_600_000), 10<<r.Below(8)
+		ms := r.Below(3_600_000)
+		tokens := 10 << r.Below(8)
 		if i%4 == 0 {
 			ms = peakMs + r.Below(5000)
 		}
@@ -34,15 +35,16 @@ const peakMs = 1_000_000
 
 // mustScale returns the tasks of a scaled trace, and its report.
 func mustScale(t trace.Trace, factor float64) ([]*trace.Task, trace.Report) {
-	s := mustGet(mustGet(transform.Load(t)).Scale(factor, 7, 0))
-	return mustGet(tasks.All(&tasks.Derived{Open: func() (trace.Source, error) { return s.Source(), nil }})), s.Report(t.Report())
+	scaled := mustGet(mustGet(transform.Load(t)).Scale(factor, 7, 0))
+	open := func() (trace.Source, error) { return scaled.Source(), nil }
+	return mustGet(tasks.All(&tasks.Derived{Open: open})), scaled.Report(t.Report())
 }
 
 func TestMoreUsersRaiseAPeak(t *testing.T) {
-	tr := peakedTrace(t)
-	fromMs := peakOf(tr)
+	original := peakedTrace(t)
+	fromMs := peakOf(original)
 	inPeak := func(factor float64) (n float64) {
-		all, _ := mustScale(tr, factor)
+		all, _ := mustScale(original, factor)
 		for _, task := range all {
 			if sinceMs := task.ReleaseMs - fromMs; sinceMs >= -100 && sinceMs <= 5100 {
 				n++
@@ -51,7 +53,8 @@ func TestMoreUsersRaiseAPeak(t *testing.T) {
 		return n
 	}
 
-	if once, more := inPeak(1), inPeak(5); once < 100 || math.Abs(more/once-5) > 0.4 {
+	once, more := inPeak(1), inPeak(5)
+	if once < 100 || math.Abs(more/once-5) > 0.4 {
 		t.Errorf("the peak has %v starts, and %v with 5 times the users", once, more)
 	}
 }
@@ -60,7 +63,8 @@ func TestMoreUsersRaiseAPeak(t *testing.T) {
 func peakOf(t trace.Trace) float64 {
 	all := mustGet(tasks.All(t))
 	for i, task := range all {
-		if all[i+50].ReleaseMs-task.ReleaseMs < 5000 && all[i+1].ReleaseMs-task.ReleaseMs < 500 {
+		isDense := all[i+50].ReleaseMs-task.ReleaseMs < 5000
+		if isDense && all[i+1].ReleaseMs-task.ReleaseMs < 500 {
 			return task.ReleaseMs
 		}
 	}
@@ -68,10 +72,10 @@ func peakOf(t trace.Trace) float64 {
 }
 
 func TestALargerFactorHoldsEverySmallerOne(t *testing.T) {
-	tr := peakedTrace(t)
+	original := peakedTrace(t)
 	before := map[string]float64{}
 	for _, factor := range []float64{0.3, 1, 1.05, 1.5, 2, 3.7} {
-		all, report := mustScale(tr, factor)
+		all, report := mustScale(original, factor)
 
 		now := map[string]float64{}
 		for i, task := range all {
@@ -88,14 +92,16 @@ func TestALargerFactorHoldsEverySmallerOne(t *testing.T) {
 		}
 		before = now
 
-		if got := float64(report.InputTokens) / float64(tr.Report().InputTokens); math.Abs(got-factor) > 0.02 {
-			t.Errorf("× %v gives %v times the tokens", factor, got)
+		tokenRatio := float64(report.InputTokens) / float64(original.Report().InputTokens)
+		if math.Abs(tokenRatio-factor) > 0.02 {
+			t.Errorf("× %v gives %v times the tokens", factor, tokenRatio)
 		}
 
 		totals := func(r *trace.Report) []any {
 			return []any{r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.FirstMs, r.LastMs, r.Classes}
 		}
-		if got, want := totals(&report), totals(trace.Of(tr.Header(), all...).Report()); !reflect.DeepEqual(got, want) {
+		want := totals(trace.Of(original.Header(), all...).Report())
+		if got := totals(&report); !reflect.DeepEqual(got, want) {
 			t.Errorf("× %v: the report says %v, and the tasks %v", factor, got, want)
 		}
 	}

@@ -48,14 +48,18 @@ func TestAPromptContinuesTheLongestShorterOneOfTheLastMinute(t *testing.T) {
 }
 
 func TestMovedLengthsStayWithinTheContext(t *testing.T) {
-	given := traceOfLengths([2]int32{0, 900}, [2]int32{1, 1100}) // the standard error is a tenth of the mean
+	original := traceOfLengths([2]int32{0, 900}, [2]int32{1, 1100}) // the standard error is a tenth of the mean
 
-	got, _, _ := lengthsOf(mustGet(tasks.All(mustGet(transform.MoveLengths(given, 2, 1200)))))
-	if got[0] != [2]int32{1099, 10} || got[1][0] < 1100 || got[1][0]+got[1][1] > 1200 {
+	moved := mustGet(transform.MoveLengths(original, 2, 1200))
+
+	// Two standard errors make the short prompt 900 × e^0.2 = 1,099 tokens.
+	got, _, _ := lengthsOf(mustGet(tasks.All(moved)))
+	longInput, longOutput := got[1][0], got[1][1]
+	if got[0] != [2]int32{1099, 10} || longInput < 1100 || longInput+longOutput > 1200 {
 		t.Errorf("lengths %v", got)
 	}
 
-	if kept, _, _ := lengthsOf(mustGet(tasks.All(given))); kept[0][0] != 900 {
+	if kept, _, _ := lengthsOf(mustGet(tasks.All(original))); kept[0][0] != 900 {
 		t.Errorf("the given trace now has %v", kept)
 	}
 }

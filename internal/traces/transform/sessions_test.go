@@ -29,8 +29,9 @@ func TestAJoinedSessionKeepsItsRecordedTimes(t *testing.T) {
 	}
 
 	all, err := tasks.All(joined)
-	if r := joined.Report(); err != nil || len(all) != 3 || r.Tasks != 3 || r.Calls != 6 || r.Independent {
-		t.Fatalf("%d tasks, report %+v, error %v", len(all), r, err)
+	report := joined.Report()
+	if err != nil || len(all) != 3 || report.Tasks != 3 || report.Calls != 6 || report.Independent {
+		t.Fatalf("%d tasks, report %+v, error %v", len(all), report, err)
 	}
 
 	var startsMs []float64
@@ -41,7 +42,9 @@ func TestAJoinedSessionKeepsItsRecordedTimes(t *testing.T) {
 		t.Errorf("the calls start at %v ms, want %v", startsMs, want)
 	}
 
-	if wait := all[0].Nodes[2].After; len(wait) != 1 || wait[0].Trigger != trace.Completion || wait[0].DelayMs != 1700 {
+	// Call b ends at 1,400 ms, and c starts at 3,100.
+	wait := all[0].Nodes[2].After
+	if len(wait) != 1 || wait[0].Trigger != trace.Completion || wait[0].DelayMs != 1700 {
 		t.Errorf("a call follows one of a known duration by %+v", wait)
 	}
 }

@@ -25,18 +25,24 @@ const systemPrompt = 32 // tokens that all tasks start with
 // randomAgentTrace makes a random trace of tasks whose calls extend earlier ones. With a block size of
 // 0 it has token ids.
 func randomAgentTrace(t *testing.T, seed uint64, count, blockSize int) trace.Trace {
-	r, next := arrival.NewRand(seed, "test"), 0
+	r := arrival.NewRand(seed, "test")
+	next := 0
 	content := func(tokens, shared, size int) string {
 		ids := make([]string, tokens/max(size, 1))
 		for i := range ids {
-			if next++; i*max(size, 1) < shared {
+			next++
+			if i*max(size, 1) < shared {
 				ids[i] = strconv.Itoa(i)
 			} else {
 				ids[i] = strconv.Itoa(100 + next)
 			}
 		}
 
-		return fmt.Sprintf(`%q:[%s],"length":%d`, [...]string{"tokens", "hash_ids"}[min(size, 1)], strings.Join(ids, ","), tokens)
+		key := "tokens"
+		if size > 0 {
+			key = "hash_ids"
+		}
+		return fmt.Sprintf(`%q:[%s],"length":%d`, key, strings.Join(ids, ","), tokens)
 	}
 
 	text := fmt.Sprintf(`{"schema":"reprise.trace","version":1,"block_size":%d}`+"\n", cmp.Or(blockSize, 16))
@@ -84,19 +90,24 @@ func sharingStats(t trace.Trace) *stats.Sharing {
 
 func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 	for seed, blockSize := range []int{0, 0, 8, 16} {
-		tr := randomAgentTrace(t, uint64(seed), 6, blockSize)
+		agents := randomAgentTrace(t, uint64(seed), 6, blockSize)
 		for range 2 { // the second time it copies copies
-			before := sharingStats(tr)
-			tr = saveAndReopen(t, tr, mustGet(mustGet(transform.Load(tr)).Scale(3, 1, 0)).Source())
-			after, shared := sharingStats(tr), systemPrompt/before.BlockSize
-			if after.Blocks != 3*before.Blocks || after.Shared != shared || after.Distinct-shared != 3*(before.Distinct-shared) {
+			before := sharingStats(agents)
+			agents = saveAndReopen(t, agents, scaledSource(agents, 3))
+
+			after := sharingStats(agents)
+			shared := systemPrompt / before.BlockSize
+			privateBefore, privateAfter := before.Distinct-shared, after.Distinct-shared
+			if after.Blocks != 3*before.Blocks || after.Shared != shared || privateAfter != 3*privateBefore {
 				t.Errorf("block size %d: %+v from %+v", blockSize, after, before)
 			}
 		}
 
-		for _, task := range mustGet(tasks.All(tr)) {
+		for _, task := range mustGet(tasks.All(agents)) {
 			for _, n := range task.Nodes[1:] {
-				if strings.Count(string(n.Details.Messages), strconv.Quote(task.Nodes[n.Extends].ID)) != 2 {
+				// The messages name the extended call in "extends" and in "output_of".
+				extendedID := strconv.Quote(task.Nodes[n.Extends].ID)
+				if strings.Count(string(n.Details.Messages), extendedID) != 2 {
 					t.Fatalf("%s refers to another task: %s", n.ID, n.Details.Messages)
 				}
 			}
@@ -105,10 +116,10 @@ func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 }
 
 func TestResamplingKeepsBurstsAndFollowsItsSeed(t *testing.T) {
-	tr := randomAgentTrace(t, 1, 60, 16)
+	agents := randomAgentTrace(t, 1, 60, 16)
 	draw := func(seed uint64) trace.Trace {
-		src, _ := mustGet(transform.Load(tr)).Resample(seed, 0)
-		return saveAndReopen(t, tr, src)
+		src, _ := mustGet(transform.Load(agents)).Resample(seed, 0)
+		return saveAndReopen(t, agents, src)
 	}
 
 	one := draw(1)
@@ -119,22 +130,25 @@ func TestResamplingKeepsBurstsAndFollowsItsSeed(t *testing.T) {
 		}
 	}
 
-	if same, other := mustGet(transform.Diff(one, draw(1))).Same, mustGet(transform.Diff(one, draw(2))).Same; same != len(all) || other == len(all) {
+	same := mustGet(transform.Diff(one, draw(1))).Same
+	other := mustGet(transform.Diff(one, draw(2))).Same
+	if same != len(all) || other == len(all) {
 		t.Errorf("of %d tasks the same seed repeats %d, another %d", len(all), same, other)
 	}
 }
 
 func TestSaltedIDsPreserveSharing(t *testing.T) {
 	for _, blockSize := range []int{0, 16} {
-		tr := randomAgentTrace(t, 1, 6, blockSize)
-		salted := saveAndReopen(t, tr, mustGet(transform.Redact(tr, "salt")))
+		agents := randomAgentTrace(t, 1, 6, blockSize)
+		salted := saveAndReopen(t, agents, mustGet(transform.Redact(agents, "salt")))
 
-		if !reflect.DeepEqual(sharingStats(salted), sharingStats(tr)) {
-			t.Errorf("sharing %+v, want %+v", sharingStats(salted), sharingStats(tr))
+		if !reflect.DeepEqual(sharingStats(salted), sharingStats(agents)) {
+			t.Errorf("sharing %+v, want %+v", sharingStats(salted), sharingStats(agents))
 		}
 
-		if d := mustGet(transform.Diff(tr, salted)); d.Same > 0 || !strings.HasPrefix(d.Changed[0].Field, "input.") {
-			t.Errorf("ids stayed: %+v", d)
+		diff := mustGet(transform.Diff(agents, salted))
+		if diff.Same > 0 || !strings.HasPrefix(diff.Changed[0].Field, "input.") {
+			t.Errorf("ids stayed: %+v", diff)
 		}
 	}
 }
@@ -142,13 +156,17 @@ func TestSaltedIDsPreserveSharing(t *testing.T) {
 func TestMixedTracesShareBlocksOnlyOfOneSize(t *testing.T) {
 	for blockSize, prompts := range map[int]int{8: 1, 16: 2} {
 		a, b := randomAgentTrace(t, 1, 4, 8), randomAgentTrace(t, 2, 5, blockSize)
-		mixed := mustGet(transform.Mix([]trace.Trace{a, b}, []string{"a", "b"}, transform.MixOptions{}))
+		labels := []string{"a", "b"}
+
+		mixed := mustGet(transform.Mix([]trace.Trace{a, b}, labels, transform.MixOptions{}))
 		mixed = saveAndReopen(t, mixed, mustGet(mixed.Tasks()))
 
 		var ids []string
 		firstBlocks := map[token.Key]bool{}
 		for _, task := range mustGet(tasks.All(mixed)) {
-			ids, firstBlocks[task.Nodes[0].Input.Keys(nil, systemPrompt)[0]] = append(ids, task.ID), true
+			ids = append(ids, task.ID)
+			keys := task.Nodes[0].Input.Keys(nil, systemPrompt)
+			firstBlocks[keys[0]] = true
 		}
 		if got := strings.Join(ids, " "); got != "a:t0 a:t1 b:t0 b:t1 a:t2 a:t3 b:t2 b:t3 t4" || len(firstBlocks) != prompts {
 			t.Errorf("block size %d: %s with %d system prompts", blockSize, got, len(firstBlocks))

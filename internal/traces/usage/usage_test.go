@@ -38,7 +38,7 @@ func TestAllProvidersCountTheSameCall(t *testing.T) {
 
 	for name, parts := range reports {
 		var r Report
-		if got := r.Tokens(); got != (Tokens{-1, -1, -1, false}) {
+		if got := r.Tokens(); got != (Tokens{Prompt: -1, Output: -1, Cached: -1, Corrected: false}) {
 			t.Fatalf("without a report: %+v", got)
 		}
 
@@ -46,7 +46,8 @@ func TestAllProvidersCountTheSameCall(t *testing.T) {
 			r.Add(gjson.Parse(part))
 		}
 
-		if got := r.Tokens(); got != (Tokens{100, 50, 30, strings.HasPrefix(name, "corrected")}) {
+		want := Tokens{Prompt: 100, Output: 50, Cached: 30, Corrected: strings.HasPrefix(name, "corrected")}
+		if got := r.Tokens(); got != want {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
