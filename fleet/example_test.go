@@ -29,7 +29,9 @@ func (p PerRate) Tick(s *fleet.Snapshot, targets []int) float64 {
 func init() {
 	fleet.Register(fleet.Builder{
 		Name: "per_rate", Doc: "one instance for policy.rate requests/s", Keys: []string{"interval_ms"}, Parameters: Keys{Rate: 5},
-		New: func(s fleet.Setup) (fleet.Policy, error) { return PerRate{s.IntervalMs, s.Parameters.(Keys)}, nil },
+		New: func(s fleet.Setup) (fleet.Policy, error) {
+			return PerRate{s.IntervalMs, s.Parameters.(Keys)}, nil
+		},
 	})
 }
 

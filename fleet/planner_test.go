@@ -15,16 +15,29 @@ import (
 
 // runPlannerTick runs one decision for a pair with 2 GPUs for each instance. queued is the prompt tokens at each prefill instance.
 func runPlannerTick(t *testing.T, change func(*Planner), prefill, decode int, queued int64) (targets []int, found metrics.Findings) {
-	setup := Setup{Settings: Defaults(), All: []PoolInfo{{Job: Prefill, GPUs: 2, ContextTokens: 100}, {Job: Decode, GPUs: 2}}}
+	setup := Setup{
+		Settings: Defaults(),
+		All:      []PoolInfo{{Job: Prefill, GPUs: 2, ContextTokens: 100}, {Job: Decode, GPUs: 2}},
+	}
 	change(&setup.Planner)
 	policy, err := New("planner", setup)
 	expect.NoError(t, err)
+
 	profile := &Profile{KVTokens: 100}
 	targets = []int{prefill, decode}
 	policy.Tick(&Snapshot{Pools: []Pool{
-		{PoolInfo: setup.All[0], Profile: profile, Instances: slices.Repeat([]Instance{{WaitingTokens: queued}}, prefill)},
-		{PoolInfo: setup.All[1], Profile: profile, Instances: slices.Repeat([]Instance{{ReservedTokens: 80}}, decode)},
+		{
+			PoolInfo:  setup.All[0],
+			Profile:   profile,
+			Instances: slices.Repeat([]Instance{{WaitingTokens: queued}}, prefill),
+		},
+		{
+			PoolInfo:  setup.All[1],
+			Profile:   profile,
+			Instances: slices.Repeat([]Instance{{ReservedTokens: 80}}, decode),
+		},
 	}}, targets)
+
 	return targets, policy.(Reporter).Findings()
 }
 
@@ -40,6 +53,7 @@ func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
 		{4, 4, 50, "[2 2]", "policy_bounded*initial fleet of 16 GPUs*max_gpu_budget"},
 	} {
 		targets, found := runPlannerTick(t, func(*Planner) {}, c.prefill, c.decode, c.queued)
+
 		expect.Same(t, c, targets, c.want)
 		text := ""
 		for _, f := range found {
@@ -52,6 +66,7 @@ func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
 func TestThePlannerRestoresAPoolThatFaultsHaveTakenBelowItsFloor(t *testing.T) {
 	targets, _ := runPlannerTick(t, func(*Planner) {}, 1, 0, 50)
 	expect.Same(t, "an empty pool", targets, "[1 1]")
+
 	targets, _ = runPlannerTick(t, func(p *Planner) { p.DecodeMinEndpoint = new(2) }, 3, 1, 50)
 	expect.Same(t, "at the other pool's cost", targets, "[2 2]")
 }
@@ -69,10 +84,16 @@ func (m *lastPass) Cost(p *latency.Pass) (latency.Duration, error) {
 
 func TestThePlannerPricesPromptTokensAsPromptsOfTheMeanLength(t *testing.T) {
 	m := new(lastPass)
-	p := plannedPool{Pool: &Pool{Profile: &Profile{Model: m, Ranks: 1}}, traffic: &trafficMeans{inputTokens: 1000, hitRate: 0.5}}
+	p := plannedPool{
+		Pool:    &Pool{Profile: &Profile{Model: m, Ranks: 1}},
+		traffic: &trafficMeans{inputTokens: 1000, hitRate: 0.5},
+	}
+
+	// Half of each prompt is cached, so 1,500 new tokens are three prompts.
 	p.passMs(1500, decodeLoad{2, 301})
 	expect.Same(t, "three prompts behind their cached halves", []int64{m.pass.PrefillSeqs, m.pass.PrefillNew, m.pass.PrefillBefore}, "[3 1500 1500]")
 	expect.Same(t, "beside the decodes", []int64{m.pass.DecodeSeqs, m.pass.DecodeContext, m.pass.Sampled}, "[2 301 5]")
+
 	p.passMs(100, decodeLoad{})
 	expect.Same(t, "a chunk in the middle of the other half", m.pass.PrefillBefore, 700)
 }
@@ -86,7 +107,10 @@ func (*steadyPass) Cost(*latency.Pass) (latency.Duration, error) {
 
 func TestThePlannerNamesALimitThatItIgnores(t *testing.T) {
 	for limitMs, want := range map[float64]string{19: "ignored*itl_ms of 19 in 1 forecast", 20: ""} {
-		setup := Setup{Settings: Defaults(), All: []PoolInfo{{Job: Aggregated, GPUs: 1, MaxSeqs: 4}}}
+		setup := Setup{
+			Settings: Defaults(),
+			All:      []PoolInfo{{Job: Aggregated, GPUs: 1, MaxSeqs: 4}},
+		}
 		setup.Planner.OptimizationTarget = "sla"
 		setup.Planner.LoadPredictor = new("constant")
 		setup.Planner.ThroughputAdjustmentIntervalSeconds = 5
@@ -97,7 +121,11 @@ func TestThePlannerNamesALimitThatItIgnores(t *testing.T) {
 		profile := &Profile{Model: new(steadyPass), Ranks: 1, Stages: 1, BatchTokens: 1000, KVTokens: 1000}
 		policy.Tick(&Snapshot{
 			Traffic: Traffic{Offered: 1, Completed: []Completion{{InputTokens: 10, OutputTokens: 10}}},
-			Pools:   []Pool{{PoolInfo: setup.All[0], Profile: profile, Instances: []Instance{{}}}},
+			Pools: []Pool{{
+				PoolInfo:  setup.All[0],
+				Profile:   profile,
+				Instances: []Instance{{}},
+			}},
 		}, []int{1})
 
 		text := ""

@@ -33,10 +33,14 @@ func (o runLatencies) attainment() float64 {
 
 func mustSimulate(t *testing.T, trace string, set ...string) (o runLatencies) {
 	t.Helper()
-	c, err := config.Load(config.Sources{Trace: []string{trace}, Set: strings.Fields(strings.Join(set, " "))})
+	c, err := config.Load(config.Sources{
+		Trace: []string{trace},
+		Set:   strings.Fields(strings.Join(set, " ")),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, err := config.Prepare(context.Background(), c, config.Options{Workers: 1, Row: func(r *metrics.Row) {
 		o.ttfts, o.tpots = append(o.ttfts, r.TTFTMs()), append(o.tpots, r.TPOTMs())
 	}})
@@ -60,7 +64,9 @@ type constantLoad struct {
 	tpot          string // a target that only slo answers for
 }
 
-func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+func oneOf[T any](r *rand.Rand, choices ...T) T {
+	return choices[r.IntN(len(choices))]
+}
 
 func (l *constantLoad) writeTrace(t *testing.T, n int) string {
 	b := []byte("timestamp_ms,input_tokens,output_tokens\n")
@@ -72,6 +78,7 @@ func (l *constantLoad) writeTrace(t *testing.T, n int) string {
 		b = fmt.Appendf(b, "%.3f,%.0f,%.0f\n", atMs, in*l.input, out*l.output)
 		atMs += float64(gap * l.gapMs)
 	}
+
 	path := filepath.Join(t.TempDir(), "load.csv")
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
@@ -99,13 +106,17 @@ func drawLoad(t *testing.T, seed int) *constantLoad {
 	if seed%4 == 1 || seed%4 == 2 {
 		l.pools = []string{"cluster.prefill.num_instances", "cluster.decode.num_instances"}
 	}
+
 	shape := oneOf(r, [2]float64{8000, 20}, [2]float64{16000, 100}, [2]float64{4000, 500}, [2]float64{1000, 1000}, [2]float64{300, 2000})
 	l.input, l.output = shape[0], shape[1]
 	alone := mustSimulate(t, l.writeTrace(t, 1), l.settingsWithSizes(1, 1))
 	l.system += fmt.Sprintf(" sla.ttft_ms=%.0f", max(1000, alone.ttfts[0]*oneOf(r, 4., 10)))
+
+	// A burst shows the rate that the smallest fleet can serve. The load is a multiple of that rate.
 	l.random = r.IntN(3) > 0
 	const burst = 400
 	l.gapMs = mustSimulate(t, l.writeTrace(t, burst), l.settingsWithSizes(1, 1)).Summary.DurationMs / burst / oneOf(r, 0.6, 1.5, 2.5, 4, 7)
+
 	if r.IntN(2) == 0 {
 		l.tpot = fmt.Sprintf(" sla.tpot_ms=%.1f", alone.tpots[0]*oneOf(r, 2., 5))
 	}
@@ -130,17 +141,21 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 			trace := l.writeTrace(t, n)
 			start := l.settingsWithSizes(oneOf(l.Rand, 1, 2, 4, 16), oneOf(l.Rand, 1, 2, 4, 16)) + fmt.Sprint(" cluster.scaling.startup_ms=", oneOf(l.Rand, 0, 30_000, 90_000, 180_000))
 			t.Logf("%.0f in, %.0f out, every %.0f ms, random %v: %s", l.input, l.output, l.gapMs, l.random, start+l.tpot)
+
 			suffices := map[string]bool{}
 			for _, policy := range []string{"utilization", "queue", "slo"} {
 				tpot := map[string]string{"slo": l.tpot}[policy]
 				o := mustSimulate(t, trace, start, tpot, "cluster.scaling.policy="+policy)
+
 				before, last := meanOf(o.ttfts[n*6/10:n*8/10]), meanOf(o.ttfts[n*8/10:])
 				if !(last < 1.1*before || last < 10*slices.Min(o.ttfts)+2000) {
 					t.Errorf("%s: mean TTFT grows from %.0f to %.0f ms", policy, before, last)
 				}
+
 				for i, pool := range o.Summary.Scaling.Pools {
 					size := fleet.Sizes(pool.Sizes).InstanceMs(func(s metrics.PoolSize) int { return s.Ready + s.Starting }, 0.75*runMs, runMs) / (0.25 * runMs)
 					t.Logf("%s, %s pool: %.1f instances in the end, %d at most, %d started; attainment %.2f, TTFT %.0f then %.0f ms", policy, pool.Pool, size, pool.Max, pool.Started, o.attainment(), before, last)
+
 					sizes := []int{24, 24}
 					sizes[i] = int(math.Ceil((size-1)/1.5-1e-9)) - 1 // the largest size that must not suffice
 					fixed := l.settingsWithSizes(sizes...) + tpot
@@ -167,6 +182,7 @@ func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
 		alone := mustSimulate(t, trace, set, "limits.requests=1")
 		for share, reached := range map[float64]bool{1.01: true, 0.97: false} {
 			o := mustSimulate(t, trace, set, fmt.Sprint("cluster.scaling.policy=slo sla.ttft_ms=", share*alone.ttfts[0], " sla.tpot_ms=", share*alone.tpots[0]))
+
 			if n := o.Summary.Scaling.Started; n > 0 || o.Findings.Has("target_out_of_reach") == reached {
 				t.Errorf("%s, targets of %v times the idle latencies: %d instances started, and %v", set, share, n, o.Findings)
 			}
@@ -180,6 +196,7 @@ func TestTheFullPoolGrows(t *testing.T) {
 	for _, set := range []string{"engine.backend=vllm cluster.scaling.policy=queue", "engine.backend=vllm cluster.scaling.policy=slo", "engine.backend=sglang cluster.scaling.policy=slo"} {
 		o := mustSimulate(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
 			"cluster.prefill.num_instances=3 cluster.decode.num_instances=1 cluster.scaling.startup_ms=60000")
+
 		prefill, decode := o.Summary.Scaling.Pools[0], o.Summary.Scaling.Pools[1]
 		if last := meanOf(o.ttfts[1100:]); prefill.Max > 3 || decode.Max < 2 || decode.Max > 5 || last > meanOf(o.ttfts[300:400]) {
 			t.Errorf("%s: up to %d prefill and %d decode instances, and a TTFT of %.0f ms in the end", set, prefill.Max, decode.Max, last)
@@ -195,6 +212,7 @@ func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 		t.Skipf("needs Azure's trace of 2023: set %s", externaldata.TracesVariable)
 	}
 	trace := filepath.Join(dir, "azure-llm-2023", "AzureLLMInferenceTrace_conv.csv")
+
 	for _, c := range []struct {
 		system           string
 		least, startupMs int
@@ -208,7 +226,9 @@ func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 			n++
 			fixed = mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
 		}
+
 		o := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
+
 		if o.Summary.Scaling.GPUHours > 1.01*fixed.Summary.Scaling.GPUHours || o.attainment() < fixed.attainment()-0.03 {
 			t.Errorf("%s: %.3f on %.2f GPU-hours; %d fixed instances: %.3f on %.2f", c.system, o.attainment(), o.Summary.Scaling.GPUHours, n, fixed.attainment(), fixed.Summary.Scaling.GPUHours)
 		}

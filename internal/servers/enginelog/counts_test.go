@@ -17,12 +17,24 @@ func TestCountsSumUpSamplesAndServers(t *testing.T) {
 	} {
 		one.addSample(&s)
 	}
+
 	var two Counts
 	two.add(&one)
 	two.add(&one)
+
 	expect.Equal(t, "counts", two, Counts{
-		Sources: 2, Seconds: 30, Samples: 8, Busy: 6, DecodeOnly: 2, Queued: 4, Posts: 18, Finished: 8,
-		MostRunning: 7, MostWaiting: 5, QueuedRunning: 6, QueuedUsage: 1.5,
+		Sources:       2,
+		Seconds:       30,
+		Samples:       8,
+		Busy:          6,
+		DecodeOnly:    2,
+		Queued:        4,
+		Posts:         18,
+		Finished:      8,
+		MostRunning:   7,
+		MostWaiting:   5,
+		QueuedRunning: 6,
+		QueuedUsage:   1.5,
 	})
 }
 
@@ -35,7 +47,10 @@ func TestALongGapIsCoveredOnlyIfItRepeats(t *testing.T) {
 		{gap: 0, tokens: 1, want: 5},
 		{gap: 20, want: 5}, // it was idle
 	} {
-		from := Source{lastGapSeconds: c.before, lastSample: Sample{At: 1000, Seconds: 5, Output: c.tokens, loggedPromptRate: c.tokens}}
+		from := Source{
+			lastGapSeconds: c.before,
+			lastSample:     Sample{At: 1000, Seconds: 5, Output: c.tokens, loggedPromptRate: c.tokens},
+		}
 		expect.Equal(t, c, from.measureInterval(1000+c.gap), c.want)
 	}
 }
@@ -59,7 +74,13 @@ func TestTheClockKnowsLeapYearsAndSkipsOtherText(t *testing.T) {
 }
 
 func TestAFieldIsANumberBelowTenBillion(t *testing.T) {
-	for text, want := range map[string]float64{"a=9.5.": 9.5, "a=x b=0": 0, "a=1.2.3": -1, "a=10000000000": -1, "": -1} {
+	for text, want := range map[string]float64{
+		"a=9.5.":        9.5,
+		"a=x b=0":       0,
+		"a=1.2.3":       -1,
+		"a=10000000000": -1,
+		"":              -1,
+	} {
 		expect.Equal(t, text, numberAfter(text, "a=", "b="), want)
 	}
 }
@@ -68,20 +89,34 @@ func TestOnlyWholeLinesOfARunningBatchAreSteady(t *testing.T) {
 	line := vllmStatsLine("03-01 09:00:10", 0, 2)
 	withoutHits, _, _ := strings.Cut(line, ", Prefix")
 	type counts struct{ samples, steady int }
+
 	for name, c := range map[string]struct {
 		text string
 		want counts
 	}{
-		"no hit rate":       {text: line + withoutHits, want: counts{samples: 2, steady: 1}},
-		"more fields":       {text: line + strings.TrimSpace(line) + ", more", want: counts{samples: 2, steady: 1}},
-		"a prompt":          {text: line + vllmStatsLine("03-01 09:00:20", 5, 2), want: counts{samples: 2}},
-		"a lost field":      {text: line + strings.Replace(line, "Waiting", "", 1) + line, want: counts{samples: 2}},
-		"no output":         {text: line + strings.Replace(line, "100.0", "0.0", 1), want: counts{samples: 2}},
-		"no request":        {text: sglangDecodeLine(0, 0, 1) + sglangDecodeLine(0, 0, 2), want: counts{samples: 2}},
-		"no growth":         {text: sglangDecodeLine(0, 2, 1) + sglangDecodeLine(0, 2, 1), want: counts{samples: 2}},
-		"too many requests": {text: sglangDecodeLine(0, 65536, 1) + sglangDecodeLine(0, 65537, 2), want: counts{samples: 1}},
+		"no hit rate": {text: line + withoutHits, want: counts{samples: 2, steady: 1}},
+		"more fields": {text: line + strings.TrimSpace(line) + ", more", want: counts{samples: 2, steady: 1}},
+		"a prompt":    {text: line + vllmStatsLine("03-01 09:00:20", 5, 2), want: counts{samples: 2}},
+		"a lost field": {
+			text: line + strings.Replace(line, "Waiting", "", 1) + line,
+			want: counts{samples: 2},
+		},
+		"no output": {text: line + strings.Replace(line, "100.0", "0.0", 1), want: counts{samples: 2}},
+		"no request": {
+			text: sglangDecodeLine(0, 0, 1) + sglangDecodeLine(0, 0, 2),
+			want: counts{samples: 2},
+		},
+		"no growth": {
+			text: sglangDecodeLine(0, 2, 1) + sglangDecodeLine(0, 2, 1),
+			want: counts{samples: 2},
+		},
+		"too many requests": {
+			text: sglangDecodeLine(0, 65536, 1) + sglangDecodeLine(0, 65537, 2),
+			want: counts{samples: 1},
+		},
 	} {
 		l := mustReadLog(t, c.text)
+
 		expect.Equal(t, name, counts{l.Samples, l.DecodeOnly}, c.want)
 		expect.Equal(t, name, l.Sources, 1)
 	}

@@ -76,6 +76,7 @@ func TestNoServerOfADownloadIsLostForItsName(t *testing.T) {
 func TestTheOutputStreamIsNoPartOfAName(t *testing.T) {
 	layout := downloadLayouts["Grafana"]
 	text := layout.render(periodicLinesAt(0), "a/stdout") + layout.render(periodicLinesAt(10), "a/stderr")
+
 	expect.Same(t, "samples", samplesByServer(t, text), map[string]int{"a": 2})
 }
 
@@ -83,6 +84,7 @@ func TestAnApostropheInAPrefixOpensNoQuotation(t *testing.T) {
 	for _, name := range []string{"lab's", "james'", "b's"} {
 		expect.Same(t, name, samplesByServer(t, prefixLines(name+" | ", periodicLinesAt(0, 10))), map[string]int{name: 2})
 	}
+
 	for _, quotation := range []string{"'", "prompt: '", "body=b'", "INFO it's "} {
 		expect.Equal(t, quotation, Is([]byte(prefixLines(quotation, periodicLinesAt(0, 10)))), false)
 	}
@@ -98,6 +100,7 @@ func TestLokisStreamsAreMergedByTime(t *testing.T) {
 			lines += r["line"]
 			return nil
 		})
+
 		expect.NoError(t, err)
 		expect.Equal(t, text, lines, "abcde")
 	}
@@ -106,7 +109,11 @@ func TestLokisStreamsAreMergedByTime(t *testing.T) {
 func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	folder := t.TempDir()
-	for _, c := range []struct{ isReversed, canSpill bool }{{false, true}, {true, true}, {true, false}} {
+	for _, c := range []struct{ isReversed, canSpill bool }{
+		{false, true},
+		{true, true},
+		{true, false},
+	} {
 		t.Setenv("TMPDIR", folder)
 		if !c.canSpill {
 			t.Setenv("TMPDIR", filepath.Join(folder, "missing"))
@@ -122,12 +129,16 @@ func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 		if c.isReversed {
 			slices.Reverse(want)
 		}
-		slices.SortStableFunc(want, func(a, b [2]int64) int { return cmp.Compare(a[0], b[0]) })
+		slices.SortStableFunc(want, func(a, b [2]int64) int {
+			return cmp.Compare(a[0], b[0])
+		})
 
 		expect.NoError(t, lines.each(func(line [2]int64) error {
 			got = append(got, line)
 			return nil
 		}))
+
+		// A run holds 64 of the 500 lines.
 		expect.Equal(t, "runs", len(lines.runs), 8)
 		expect.Equal(t, "spilled", lines.spilledBytes > 0, c.canSpill)
 		expect.Equal(t, "lines", got, want)
@@ -138,11 +149,13 @@ func TestADownloadIsReadAsItArrivesUpToAnError(t *testing.T) {
 	errBroken := errors.New("broken")
 	for _, name := range []string{"Grafana", "Kibana"} {
 		text := downloadLayouts[name].render(strings.Repeat(periodicLinesAt(0), 2000), "a") + "\n"
+
 		numLines := 0
 		err := eachLine(io.MultiReader(strings.NewReader(text), iotest.ErrReader(errBroken)), func(serverLine) error {
 			numLines++
 			return nil
 		})
+
 		expect.Says(t, name, err, "broken")
 		expect.Equal(t, name, numLines, 2000)
 	}
@@ -162,7 +175,8 @@ func TestOnlyADownloadIsRefusedForItsSize(t *testing.T) {
 
 func TestOverlappingPagesOfLokiCountEachLineOnce(t *testing.T) {
 	layout := downloadLayouts["Loki"]
-	pages := layout.render(periodicLinesAt(0, 10), "a", "b") + layout.render(periodicLinesAt(0, 10, 20), "a", "b")
+	pages := layout.render(periodicLinesAt(0, 10), "a", "b") +
+		layout.render(periodicLinesAt(0, 10, 20), "a", "b")
 	expect.Equal(t, "samples", samplesByServer(t, pages), map[string]int{"a": 3, "b": 3})
 
 	const sameMoment = `[{"values": [["1", "x"], ["1", "y"]], "stream": {"pod": "a"}},

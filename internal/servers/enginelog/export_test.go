@@ -41,6 +41,7 @@ func TestANameRecurs(t *testing.T) {
 		}
 		return text
 	}
+
 	for name, c := range map[string]struct {
 		text    string
 		servers int
@@ -62,8 +63,10 @@ func TestTheEnginesOwnTimesGiveTheOrder(t *testing.T) {
 	for _, text := range []string{periodicLinesAt(10, 20), periodicLinesAt(100, 110, 120, 50, 60, 10, 20), startupLines(8) + failure, vllmStatsLine("12-31 23:59:55", 1, 1) + periodicLinesAt(0, 10, 20)} {
 		expect.Same(t, len(text), mustReadLog(t, reverseLines(text)), mustReadLog(t, text))
 	}
+
 	inAnotherZone := prefixLines("2026-03-01T19:00:00Z ", postLine+periodicLinesAt(10))
 	expect.Equal(t, "a collector's time", mustReadLog(t, inAnotherZone).Recent[0].Requests, 1)
+
 	expect.Same(t, "both orders", mustReadLog(t, prefixLines("a ", periodicLinesAt(0, 10, 20, 30, 40))+prefixLines("b ", periodicLinesAt(30, 20, 10))).Refusal, errPartlyReversed)
 }
 
@@ -71,9 +74,15 @@ func TestAnExportHoldsBeyondTheLinesThatShowIt(t *testing.T) {
 	slow.Skip(t)
 	noise := strings.Repeat(strings.Repeat(".", 1<<16)+"\n", lookAheadBytes>>16)
 	text := periodicLinesAt(0, 10, 20) + noise + periodicLinesAt(30, 40, 50)
-	for name, export := range map[string]string{"plain": text, "numbered": numberLines("%6d\t", text), "reversed": reverseLines(text)} {
+
+	for name, export := range map[string]string{
+		"plain":    text,
+		"numbered": numberLines("%6d\t", text),
+		"reversed": reverseLines(text),
+	} {
 		expect.Same(t, name, mustReadLog(t, export), mustReadLog(t, periodicLinesAt(0, 10, 20, 30, 40, 50)))
 	}
+
 	expect.Same(t, "a second server", mustReadLog(t, text+periodicLinesAt(53, 60, 63, 70, 73, 80)).Refusal, errMixedServers)
 }
 
@@ -86,15 +95,29 @@ func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
 		engines int
 		seconds float64 // that the 24 lines cover
 	}{
-		"one server":                {gaps: []int{10, 11, 9, 70}, engines: 1, seconds: 6 * (10 + 11 + 9 + 9)},
+		"one server": {
+			gaps:    []int{10, 11, 9, 70},
+			engines: 1,
+			seconds: 6 * (10 + 11 + 9 + 9),
+		},
 		"a short interval":          {starts: 1, gaps: []int{5}, engines: 1, seconds: 120},
 		"a fraction of a second":    {gaps: []int{2, 3}, engines: 1, seconds: 60},
 		"a second attempt to start": {starts: 2, gaps: []int{10}, engines: 1, seconds: 240},
 		"two, 3 s apart":            {gaps: []int{3, 7}, engines: 2, seconds: 240},
-		"two in step":               {gaps: []int{10, 0}, hits: []string{"75.0", "75.1"}, engines: 2, seconds: 240},
+		"two in step": {
+			gaps:    []int{10, 0},
+			hits:    []string{"75.0", "75.1"},
+			engines: 2,
+			seconds: 240,
+		},
 		"two that started together": {starts: 2, gaps: []int{5}, engines: 2, seconds: 240},
 		"two API servers":           {gaps: []int{5}, process: "ApiServer_1", engines: 2, seconds: 240},
-		"four with their hit rates": {gaps: []int{2, 3}, hits: []string{"10.0", "50.0", "30.0", "70.0"}, engines: 4, seconds: 240},
+		"four with their hit rates": {
+			gaps:    []int{2, 3},
+			hits:    []string{"10.0", "50.0", "30.0", "70.0"},
+			engines: 4,
+			seconds: 240,
+		},
 	} {
 		text := strings.Repeat(startupLines(8), c.starts)
 		second := 0
@@ -109,13 +132,16 @@ func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
 			}
 			text += line
 		}
+
 		l := mustReadLog(t, text)
+
 		seconds := 0.0
 		for _, s := range l.Recent {
 			seconds += s.Seconds
 		}
 		expect.Same(t, name, []any{l.Refusal, l.Mixed, l.Sources, int(seconds)}, []any{nil, c.engines > 1, c.engines, int(c.seconds)})
 	}
+
 	expect.Same(t, "each line twice", mustReadLog(t, periodicLinesAt(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errDuplicateLines)
 }
 
@@ -128,8 +154,10 @@ func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
 	} {
 		table := fmt.Sprintf("id,message\n1,%q\n2,%q\n3,%q\n", cells[0], cells[1], cells[2])
 		document := fmt.Sprintf(`{"rows": [{"line": %q}, {"line": %q}, {"line": %q}]}`, cells[0], cells[1], cells[2])
+
 		expect.Equal(t, cells, []bool{Is([]byte(table)), Is([]byte(document))}, []bool{want, want})
 	}
+
 	expect.Same(t, "after a printed file", mustReadLog(t, "{\n  \"architectures\": [{\"a\": 1}]\n}\n"+plainLog), mustReadLog(t, plainLog))
 }
 
@@ -142,15 +170,19 @@ func TestADownloadMayBeEdited(t *testing.T) {
 			objects = append(objects, string(object))
 		}
 	}
+
 	want := mustReadLog(t, "@message,@logStream\n"+strings.Join(rows, "\n"))
 	expect.Equal(t, "servers", want.Servers, 2)
+
 	for _, header := range []string{"@MESSAGE,@LOGSTREAM", "@message, @logStream", "@message,@Log Stream,", "Logs of 2 March\n\n@message,@logStream"} {
 		expect.Same(t, header, mustReadLog(t, header+"\n"+strings.Join(rows, "\n")), want)
 	}
+
 	document := "[\n" + strings.Join(objects, ",\n") + "\n]\n"
 	for _, pasted := range []string{document, "```json\n" + document + "```\n", "// from Grafana\n" + document} {
 		expect.Same(t, pasted[:7], mustReadLog(t, pasted), want)
 	}
+
 	for _, first := range []string{"Starting, please wait", "    message,"} {
 		expect.Same(t, first, mustReadLog(t, first+"\n"+plainLog), mustReadLog(t, plainLog))
 	}

@@ -25,9 +25,11 @@ func logOfIntervals(all ...intervalStats) string {
 		if i.rank == 0 {
 			second += 10
 		}
+
 		fmt.Fprintf(&text, "%sINFO %s Engine %03d: Avg prompt throughput: %.1f tokens/s, Avg generation throughput: %.1f tokens/s, Running: %d reqs, Waiting: %d reqs, "+
 			"Deferred: %d reqs, Finished: %d reqs, GPU KV cache usage: %.1f%%, Prefix cache hit rate: %.1f%%, External prefix cache hit rate: %.1f%%\n",
-			strings.Repeat(postLine, i.posts), timestampAt(second), i.rank, i.computed/10, i.output/10, i.running, i.waiting, i.deferred, i.finished, i.usage, i.hits, i.external)
+			strings.Repeat(postLine, i.posts), timestampAt(second), i.rank, i.computed/10, i.output/10,
+			i.running, i.waiting, i.deferred, i.finished, i.usage, i.hits, i.external)
 	}
 	return text.String()
 }
@@ -38,6 +40,7 @@ func TestALineBecomesTheCountsOfItsInterval(t *testing.T) {
 	warm := intervalStats{finished: 500, computed: 1000, hits: 50}
 	const twoEngines = "non-default args: {'data_parallel_size': 2}\n"
 	second := intervalStats{rank: 1, finished: 10, running: 1, output: 9}
+
 	for name, c := range map[string]struct {
 		text string
 		want counts // of the last line
@@ -54,6 +57,7 @@ func TestALineBecomesTheCountsOfItsInterval(t *testing.T) {
 		"two engines share access lines": {twoEngines + logOfIntervals(intervalStats{posts: 21, finished: 10, output: 9}, second, intervalStats{posts: 24, finished: 10}, second), counts{ended: 13}},
 	} {
 		all := mustReadLog(t, c.text).Recent
+
 		s := all[len(all)-1]
 		expect.Equal(t, name, counts{s.Requests, s.Unserved, math.Round(10 * s.Prompt), math.Round(10 * s.Cached)}, c.want)
 	}
@@ -65,7 +69,11 @@ func TestDecodingExplainsOnlySoMuchGrowth(t *testing.T) {
 		usage               float64
 		finished            int
 		steady, interrupted bool
-	}{{usage: 2.2, steady: true}, {usage: 2.3, interrupted: true}, {usage: 1, finished: 1}} {
+	}{
+		{usage: 2.2, steady: true},
+		{usage: 2.3, interrupted: true},
+		{usage: 1, finished: 1},
+	} {
 		s := mustReadLog(t, newStart+logOfIntervals(intervalStats{running: 2}, intervalStats{running: 2, output: 1000, usage: c.usage, finished: c.finished})).Recent[1]
 		expect.Equal(t, c, []bool{s.DecodeOnly, s.Interrupted}, []bool{c.steady, c.interrupted})
 	}
@@ -79,7 +87,10 @@ func TestAQueueIsALongWaitOfEnoughRequests(t *testing.T) {
 	lasting := func(lines, waiting, deferred int) []intervalStats {
 		return slices.Repeat([]intervalStats{{waiting: waiting, deferred: deferred, finished: 100}}, lines)
 	}
-	withQueue := func(name string) string { return strings.Replace(sglangDecodeLine(0, 1, 1), "gen", name+": 9, gen", 1) }
+	withQueue := func(name string) string {
+		return strings.Replace(sglangDecodeLine(0, 1, 1), "gen", name+": 9, gen", 1)
+	}
+
 	for name, c := range map[string]struct {
 		text string
 		want bool
@@ -102,6 +113,7 @@ func TestAQueueIsALongWaitOfEnoughRequests(t *testing.T) {
 		"transfer":              {withQueue("#transfer-req"), false},
 	} {
 		l, err := Read("", strings.NewReader(c.text), nil)
+
 		expect.NoError(t, err)
 		expect.Equal(t, name, l.HasQueue(), c.want)
 	}

@@ -14,10 +14,12 @@ import (
 func TestAResultAnywhereInALogDecidesItsKind(t *testing.T) {
 	const start = "INFO 03-02 09:00:00 [utils.py:1] non-default args: {'model': 'a/b'}\n"
 	const result = "==== Serving Benchmark Result ===="
+
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
 	w.Write([]byte(start + result))
 	w.Close()
+
 	path := filepath.Join(t.TempDir(), "a.log")
 	for name, c := range map[string]struct {
 		text string

@@ -39,6 +39,7 @@ func TestMarksMatchOnlyTheKnownPlacesOfTheEnginesSource(t *testing.T) {
 			if _, err := os.Stat(root); err != nil {
 				t.Skip("make reference installs the source")
 			}
+
 			found := map[string]int{}
 			expect.NoError(t, filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 				if err != nil || filepath.Ext(path) != ".py" {
@@ -48,6 +49,7 @@ func TestMarksMatchOnlyTheKnownPlacesOfTheEnginesSource(t *testing.T) {
 				countMarks(strings.ReplaceAll(string(source), "${r}", ""), found) // a colour in vLLM's logo
 				return err
 			}))
+
 			expect.Equal(t, "places", found, places[engine])
 		})
 	}
@@ -59,6 +61,7 @@ func countMarks(source string, found map[string]int) {
 		if !strings.Contains(source, mark) {
 			continue
 		}
+
 		for line := range strings.Lines(source) {
 			before, _, has := strings.Cut(line, mark)
 			if has && strings.Count(before, `"`)%2 == 1 && !strings.Contains(line, `"""`) {

@@ -32,6 +32,7 @@ func TestAServerIsNamedByTheTextBeforeTheEnginesOwn(t *testing.T) {
 			expect.Equal(t, prefix+own, r.serverFor(r.serverName("", prefix+own)).Name, want)
 		}
 	}
+
 	expect.Equal(t, "a collector's time and level", newReader("").serverName("", "[2026-07-07 01:02:03] INFO a-1 INFO: "), "a-1")
 }
 
@@ -40,5 +41,6 @@ func TestLinesThatDifferInAnIDShareTheirLayout(t *testing.T) {
 	for _, id := range []string{"3f2a91bc-0d4e", "a00000c7-ffff"} {
 		expect.Equal(t, "name", r.serverName("", id+" INFO "), id)
 	}
+
 	expect.Equal(t, "layouts", len(r.layoutsByShape), 1)
 }

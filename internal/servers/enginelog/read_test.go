@@ -45,6 +45,7 @@ func mustReadLog(t *testing.T, text string) *Log {
 	t.Helper()
 	l, err := Read("a.log", strings.NewReader(text), nil)
 	expect.NoError(t, err)
+
 	for i := range l.Recent {
 		l.Recent[i].Server = nil
 		l.Recent[i].Source = nil
@@ -62,7 +63,10 @@ func prefixLines(prefix, text string) (all string) {
 
 func TestFieldsAreTakenByName(t *testing.T) {
 	l := mustReadLog(t, plainLog+strings.Replace(vllmStatsLine("03-01 09:00:25", 0, 1), "GPU KV", "Finished: 7 reqs, Preemptions: 1, CPU KV", 1))
+
 	expect.Same(t, "start", []any{l.Engine, l.Version, l.CacheTokens, l.CheckpointBytes}, []any{VLLM, "0.12.0", 1030384.0, 2.5 * gib})
+
+	// The log begins on 1 March at 09:00, when 59 days of the year have passed.
 	const march = 59*86400 + 9*3600
 	type fields struct {
 		at, seconds, running, output, requests float64
@@ -77,7 +81,15 @@ func TestFieldsAreTakenByName(t *testing.T) {
 		expect.Equal(t, i, fields{s.At, s.Seconds, s.Running, s.Output, s.Requests, s.DecodeOnly, s.Blocked, s.Finished}, want)
 		expect.Equal(t, i, []float64{s.Waiting, s.Usage, s.Hits}, []float64{3, 0.125, 0.75})
 	}
-	for version, want := range map[string][2]float64{"0.9.2": {100, 75}, "0.15.1": {100, 75}, "0.16.0": {400, 300}, "0.1.dev7": {400, 300}, "": {400, 300}} {
+
+	// The line has 100 prompt tokens/s at a hit rate of 75 %. From vLLM 0.16 on, these are only the computed tokens.
+	for version, want := range map[string][2]float64{
+		"0.9.2":    {100, 75},
+		"0.15.1":   {100, 75},
+		"0.16.0":   {400, 300},
+		"0.1.dev7": {400, 300},
+		"":         {400, 300},
+	} {
 		s := mustReadLog(t, strings.Replace(plainLog, "0.12.0", version, 1)).Recent[0]
 		expect.Equal(t, version, [2]float64{s.Prompt, s.Cached}, want)
 	}
@@ -88,17 +100,25 @@ func TestWrappingsAndNoiseChangeNothing(t *testing.T) {
 	w := gzip.NewWriter(&packed)
 	w.Write([]byte(plainLog))
 	w.Close()
+
 	for line := range bytes.Lines([]byte(plainLog)) {
 		for part := range slices.Chunk(line, dockerPartBytes) {
 			json.NewEncoder(&docker).Encode(map[string]string{"log": string(part), "time": "2026-07-07T01:02:03Z"})
 		}
 	}
+
 	last := vllmStatsLine("03-01 09:00:30", 0, 2)
 	for name, text := range map[string]string{
-		"CRLF": strings.ReplaceAll(plainLog, "\n", "\r\n"), "gzip": packed.String(), "Docker": docker.String(),
-		"timestamps": prefixLines("2026-07-07T01:02:03.123456789Z ", plainLog), "journald": prefixLines("Jul 07 01:02:03 host vllm[12]: ", plainLog),
-		"pod": prefixLines("[pod/chat-0/vllm] ", plainLog), "compose": prefixLines("chat-1  | ", plainLog), "Ray": prefixLines("(Replica pid=7, ip=192.0.2.1) ", plainLog),
-		"a cut line": plainLog + last[:len(last)-5], "a long line": strings.Repeat("x", 3*maxLineBytes) + "\n" + plainLog,
+		"CRLF":            strings.ReplaceAll(plainLog, "\n", "\r\n"),
+		"gzip":            packed.String(),
+		"Docker":          docker.String(),
+		"timestamps":      prefixLines("2026-07-07T01:02:03.123456789Z ", plainLog),
+		"journald":        prefixLines("Jul 07 01:02:03 host vllm[12]: ", plainLog),
+		"pod":             prefixLines("[pod/chat-0/vllm] ", plainLog),
+		"compose":         prefixLines("chat-1  | ", plainLog),
+		"Ray":             prefixLines("(Replica pid=7, ip=192.0.2.1) ", plainLog),
+		"a cut line":      plainLog + last[:len(last)-5],
+		"a long line":     strings.Repeat("x", 3*maxLineBytes) + "\n" + plainLog,
 		"no-break spaces": strings.ReplaceAll(plainLog, " ", "\u00a0"),
 		"a prompt":        plainLog + prefixLines(info+"Received request 1: prompt: '", plainLog),
 		"a traceback":     plainLog + "    server_args=server_args,\n    logger.info(\"non-default args: %s\", args)\n",
@@ -119,10 +139,16 @@ func TestFilesThatQuoteALogAreNone(t *testing.T) {
 
 func TestTheLastStartCounts(t *testing.T) {
 	again := startupLines(16) + vllmStatsLine("03-01 10:00:00", 5, 1)
-	text := prefixLines("a | ", plainLog) + prefixLines("b | ", plainLog+again) + prefixLines("c | ", again) + prefixLines("router | ", postLine)
+	text := prefixLines("a | ", plainLog) +
+		prefixLines("b | ", plainLog+again) +
+		prefixLines("c | ", again) +
+		prefixLines("router | ", postLine)
+
 	l := mustReadLog(t, text)
+
 	expect.Same(t, "sequences", gjson.Get(l.Arguments, "max_num_seqs").Raw, "16")
 	expect.Same(t, "servers, others, earlier, samples, kept, posts", []int{l.Servers, l.Others, l.Earlier, l.Samples, len(l.Recent), l.Posts}, []int{2, 1, 2, 2, 2, 0})
+
 	names := ""
 	Read("", strings.NewReader(text), func(s Sample) error { names += s.Server.Name; return nil })
 	expect.Same(t, "all samples", names, "aabbbc")
@@ -146,7 +172,12 @@ func TestOnlyUndisturbedDecodesAreSteady(t *testing.T) {
 }
 
 func TestTimeRunsOnWithoutAYear(t *testing.T) {
-	for _, days := range [][2]string{{"12-31", "01-01"}, {"02-28", "03-01"}, {"02-28", "02-29"}, {"02-29", "03-01"}} {
+	for _, days := range [][2]string{
+		{"12-31", "01-01"},
+		{"02-28", "03-01"},
+		{"02-28", "02-29"},
+		{"02-29", "03-01"},
+	} {
 		l := mustReadLog(t, vllmStatsLine(days[0]+" 23:59:55", 0, 0)+vllmStatsLine(days[1]+" 00:00:35", 1, 1))
 		expect.Same(t, days, []float64{l.Seconds, l.Recent[1].Seconds}, []float64{40, 10})
 	}
@@ -197,6 +228,7 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 	dir := externaldata.ServerLogs(t)
 	expected, err := os.ReadFile(filepath.Join(dir, "expected.json"))
 	expect.NoError(t, err)
+
 	for name, want := range gjson.ParseBytes(expected).Map() {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		expect.NoError(t, err)
@@ -204,10 +236,12 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 		if !Is(text) {
 			continue
 		}
+
 		l := mustReadLog(t, string(text))
 		counts, _ := json.Marshal(l.Counts)
 		const fields = "[sources,samples,steady_samples,answered_posts,most_running,most_waiting]"
 		expect.Same(t, name, gjson.GetBytes(counts, fields).Raw, want.Get(fields).Raw)
+
 		expect.Same(t, name, []any{l.Engine, l.Version, l.CacheTokens, l.Drafts}, []any{want.Get("engine").Str, want.Get("version").Str, want.Get("kv_cache_tokens").Num, want.Get("drafts").Bool()})
 		for argument, value := range want.Get("arguments").Map() {
 			expect.Same(t, name+" "+argument, strings.ToLower(gjson.Get(l.Arguments, argument).String()), strings.ToLower(value.Str))
@@ -218,7 +252,9 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	f.Add(strings.ReplaceAll(plainLog, "xx", ""))
 	f.Add("[1] server_args=ServerArgs(a=<B.C: 'd'>, e={1: [None]})\n" + sglangDecodeLine(1, 2, 3))
-	f.Add(prefixLines("a \r", newStart+logOfIntervals(intervalStats{posts: 2, computed: 9, hits: 5}, intervalStats{running: 1, external: 100})))
+	f.Add(prefixLines("a \r", newStart+logOfIntervals(
+		intervalStats{posts: 2, computed: 9, hits: 5},
+		intervalStats{running: 1, external: 100})))
 	f.Add(`{"levelname": "ERROR", "message": "EngineCore encountered a fatal error."}`)
 	f.Add(reverseLines(numberLines("%d h v[1]: ", periodicLinesAt(0, 3, 10, 13, 20, 23))))
 	f.Add("Time,Line,labels\n1,INFO Application startup complete,\"{\"\"pod\"\":\"\"a\"\"}\"\n")
@@ -226,6 +262,7 @@ func FuzzRead(f *testing.F) {
 	for _, layout := range downloadLayouts {
 		f.Add(layout.render(periodicLinesAt(10, 0), "a", "b"))
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := Read("", strings.NewReader(text), nil)
 		if err == nil && l.Arguments != "" && !json.Valid([]byte(l.Arguments)) {

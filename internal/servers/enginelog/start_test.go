@@ -21,7 +21,15 @@ func TestEachMessageAddsItsFacts(t *testing.T) {
 		"LLM engine (v0.9.0)\nAvailable KV cache memory: 1":                                            {Engine: VLLM, Version: "0.9.0"},
 		"Exception: CUDA out of memory (1/2)":                                                          {Memory: Memory{Lacking: true}},
 		"RuntimeError: Not enough memory. Set --mem-fraction-static above 0.75":                        {Engine: SGLang, Memory: Memory{Lacking: true, InCache: true, LeastShare: 0.75}},
-		tooLong: {Engine: VLLM, Memory: Memory{Lacking: true, InCache: true, NeededBytes: 4 << 30, CacheBytes: new(1.5 * (1 << 30))}},
+		tooLong: {
+			Engine: VLLM,
+			Memory: Memory{
+				Lacking:     true,
+				InCache:     true,
+				NeededBytes: 4 << 30,
+				CacheBytes:  new(1.5 * (1 << 30)),
+			},
+		},
 	} {
 		expect.Equal(t, text, mustReadLog(t, text).Start, want)
 		expect.Equal(t, text, Is([]byte(text)), want.Engine != "" || want.Memory.Lacking)
@@ -36,17 +44,38 @@ func TestALogStandsForTheServersLikeItsLastStart(t *testing.T) {
 	}
 	line := vllmStatsLine("03-01 09:00:10", 0, 2)
 	const failure, modelA, modelB = "Error: out of memory\n", "Initializing a V1 LLM engine (v0.12.0) model='a',\n", "Initializing a V1 LLM engine (v0.12.0) model='b',\n"
+
 	for name, c := range map[string]struct {
 		a, b string
 		want facts
 	}{
-		"a starting replica":      {a: plainLog, b: startupLines(8), want: facts{sequences: 8, servers: 2, ready: true}},
-		"a failing replica":       {a: plainLog, b: startupLines(8) + failure, want: facts{sequences: 8, servers: 2, ready: true}},
-		"other settings":          {a: plainLog, b: startupLines(9), want: facts{sequences: 9, servers: 1, others: 1}},
-		"no start-up lines":       {a: plainLog, b: line + "SpecDecoding metrics", want: facts{sequences: 8, servers: 2, ready: true, drafts: true}},
-		"no arguments":            {a: plainLog, b: modelA, want: facts{sequences: 8, servers: 2, ready: true}},
-		"another program fails":   {a: line, b: failure, want: facts{servers: 1, ready: true}},
-		"another engine":          {a: plainLog, b: sglangDecodeLine(0, 1, 1), want: facts{sequences: 8, servers: 1, others: 1, ready: true}},
+		"a starting replica": {
+			a:    plainLog,
+			b:    startupLines(8),
+			want: facts{sequences: 8, servers: 2, ready: true},
+		},
+		"a failing replica": {
+			a:    plainLog,
+			b:    startupLines(8) + failure,
+			want: facts{sequences: 8, servers: 2, ready: true},
+		},
+		"other settings": {
+			a:    plainLog,
+			b:    startupLines(9),
+			want: facts{sequences: 9, servers: 1, others: 1},
+		},
+		"no start-up lines": {
+			a:    plainLog,
+			b:    line + "SpecDecoding metrics",
+			want: facts{sequences: 8, servers: 2, ready: true, drafts: true},
+		},
+		"no arguments":          {a: plainLog, b: modelA, want: facts{sequences: 8, servers: 2, ready: true}},
+		"another program fails": {a: line, b: failure, want: facts{servers: 1, ready: true}},
+		"another engine": {
+			a:    plainLog,
+			b:    sglangDecodeLine(0, 1, 1),
+			want: facts{sequences: 8, servers: 1, others: 1, ready: true},
+		},
 		"the same stated model":   {a: modelA, b: modelA, want: facts{servers: 2}},
 		"another stated model":    {a: modelA, b: modelB, want: facts{servers: 1, others: 1}},
 		"only one states a model": {a: line, b: modelB, want: facts{servers: 2, ready: true}},
@@ -62,6 +91,7 @@ func TestAFileWithoutALineOfAnEngineIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.log")
 	_, err := Open(path)
 	expect.Says(t, "no file", err, "a.log")
+
 	for text, want := range map[string]string{plainLog: "", "Error: out of memory": "", postLine: "a.log: the log has no start-up or throughput lines"} {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := Open(path)
@@ -75,6 +105,7 @@ func TestALogHasAtMost2048Servers(t *testing.T) {
 		fmt.Fprint(&text, i, " | ", postLine)
 	}
 	mustReadLog(t, text.String())
+
 	_, err := Read("a.log", strings.NewReader(text.String()+postLine), nil)
 	expect.Says(t, "one more", err, "more than 2,048")
 }
@@ -94,6 +125,7 @@ func TestOnlyAFatalLineEndsAStart(t *testing.T) {
 	const full = "torch.OutOfMemoryError: CUDA out of memory.\n"
 	died := []Death{{Server: "a", Served: true}}
 	lacked := []Death{{Server: "a", Served: true, Memory: Memory{Lacking: true}}}
+
 	for end, want := range map[string][]Death{
 		dump + dead: died,
 		dump + full: lacked,
@@ -133,7 +165,11 @@ func TestAnExceptionMayBeBrokenAtAnySpace(t *testing.T) {
 func TestALogStatesItsCacheAndItsAcceptance(t *testing.T) {
 	const drafts = "SpecDecoding metrics: Drafted: %d tokens, Per-position acceptance rate: %s, Avg Draft acceptance rate: 1%%\n"
 	l := mustReadLog(t, plainLog+"Available KV cache memory: 1.00 GiB\nExtended KV cache to 9 blocks (2.00 GiB).\n"+
-		fmt.Sprintf(drafts, 300, "1.000, 0.500")+fmt.Sprintf(drafts, 100, "0.000, 0.000")+fmt.Sprintf(drafts, 9, "nan, nan"))
+		fmt.Sprintf(drafts, 300, "1.000, 0.500")+
+		fmt.Sprintf(drafts, 100, "0.000, 0.000")+
+		fmt.Sprintf(drafts, 9, "nan, nan"))
+
 	expect.Equal(t, "cache", *l.Memory.CacheBytes, 2*gib)
+	// The first position is accepted in 300 of 400 cases, and the second in half of those.
 	expect.Equal(t, "acceptance", l.Acceptance(), []float64{0.75, 0.5})
 }

@@ -18,6 +18,7 @@ func describeFleet(f *Fleet) string {
 		if p.Uncounted {
 			text += "?"
 		}
+
 		if f.Router != nil {
 			t, gap := f.Router.Translate(p.Role)
 			for _, s := range t.Settings {
@@ -29,6 +30,7 @@ func describeFleet(f *Fleet) string {
 		}
 		pools = append(pools, strings.TrimSpace(text))
 	}
+
 	return strings.Join(pools, "; ")
 }
 
@@ -37,6 +39,7 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 		producer = ` --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_producer","kv_port":'$PORT'}'`
 		consumer = ` --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}'`
 	)
+
 	for _, c := range [][2]string{
 		{"vllm serve M -tp 2", "0×2"},
 		{"vllm serve M -tp 2 --node-rank 1", "0×2"},
@@ -73,6 +76,7 @@ func TestAPolicyThatIsNotModelledIsNamedWithTheNearestRouter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const want = `"prefixaware" is a policy that Reprise does not model (the nearest is cache_aware)`
 	if _, gap := f.Router.Translate(""); gap == nil || gap.Cause != want {
 		t.Errorf("%+v, want %s", gap, want)
@@ -100,7 +104,9 @@ func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	made, _ := f.Router.Translate("")
+
 	var got []string
 	for _, s := range made.Settings[1:] {
 		got = append(got, strings.TrimPrefix(s.Key, "cluster.router.")+"="+s.Value)

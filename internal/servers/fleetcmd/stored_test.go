@@ -14,14 +14,17 @@ func TestAStoredFleetHasItsFlagsButNoSecrets(t *testing.T) {
 		sglang-router --policy power_of_two --api-key secret-5 --worker-urls http://a http://me:secret-7@b`
 	f, err := ParseFleet(text, func(string) ([]byte, error) { return []byte("api-key: secret-8"), nil })
 	expect.NoError(t, err)
+
 	stored, err := json.Marshal(f)
 	expect.NoError(t, err)
 	var restored Fleet
 	expect.NoError(t, json.Unmarshal(stored, &restored))
 	again, _ := json.Marshal(&restored)
+
 	if strings.Contains(string(stored), "secret-") || string(again) != string(stored) {
 		t.Errorf("stored as %s, and then as %s", stored, again)
 	}
+
 	pool := restored.Pools[0]
 	if template := pool.Command().Argument("chat-template").Value.Text(); template != "${x} $" || pool.Servers != 2 {
 		t.Errorf("%d servers with the template %q", pool.Servers, template)

@@ -29,7 +29,15 @@ func formatDeployment(d *Deployment) string {
 				fmt.Fprintf(&b, " %s=%s", setting.Key[strings.LastIndexByte(setting.Key, '.')+1:], setting.Value)
 			}
 		}
-		facts := [][2]any{{"gpu", s.GPU}, {"version", p.Command().Version}, {"per pod", s.GPUsPerPod}, {"more pods", s.Pods - 1}, {"autoscaled", s.Autoscaled}, {"uncounted", p.Uncounted}}
+
+		facts := [][2]any{
+			{"gpu", s.GPU},
+			{"version", p.Command().Version},
+			{"per pod", s.GPUsPerPod},
+			{"more pods", s.Pods - 1},
+			{"autoscaled", s.Autoscaled},
+			{"uncounted", p.Uncounted},
+		}
 		if d.Router != nil {
 			t, gap := d.Router.Translate(p.Role)
 			facts = append(facts, [2]any{"router not modelled", gap != nil})
@@ -40,12 +48,14 @@ func formatDeployment(d *Deployment) string {
 		for _, g := range c.Gaps() {
 			facts = append(facts, [2]any{g.Subject + " needs", servercmd.NameVariables(g.Variables) + " at " + d.Where(g.Word)})
 		}
+
 		for _, f := range facts {
 			if f[1] != "" && f[1] != 0 && f[1] != false {
 				fmt.Fprintf(&b, "; %s %v", f[0], f[1])
 			}
 		}
 		b.WriteString("\n")
+
 		for _, note := range s.Notes {
 			b.WriteString("! " + note + "\n")
 		}
@@ -67,7 +77,11 @@ func parseTargets(d *Deployment, args []datadriven.CmdArg) (all []Target) {
 			case len(a.Vals) == 0:
 				t.Changes = append(t.Changes, servercmd.Change{Name: a.Key})
 			default:
-				t.Changes = append(t.Changes, servercmd.Change{Name: a.Key, Option: "--" + a.Key, Value: a.Vals[0]})
+				t.Changes = append(t.Changes, servercmd.Change{
+					Name:   a.Key,
+					Option: "--" + a.Key,
+					Value:  a.Vals[0],
+				})
 			}
 		}
 		all = append(all, t)
@@ -84,6 +98,7 @@ func TestScenarios(t *testing.T) {
 		if filepath.Ext(path) != ".txt" {
 			return
 		}
+
 		var input string
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) (out string) {
 			if c.Input != "" {
@@ -95,6 +110,7 @@ func TestScenarios(t *testing.T) {
 			}
 			workload := ""
 			c.MaybeScanArgs(t, "workload", &workload)
+
 			switch d, err := Read(files, workload); {
 			case err != nil:
 				out = "refused: " + err.Error()
@@ -103,6 +119,7 @@ func TestScenarios(t *testing.T) {
 			default:
 				out = showEdit(d, parseTargets(d, c.CmdArgs))
 			}
+
 			if strings.Contains(out, "SECRET") {
 				t.Errorf("%s: a secret in %s", c.Pos, out)
 			}
@@ -120,6 +137,7 @@ func showEdit(d *Deployment, all []Target) string {
 	if err != nil {
 		return strings.Join(append(lines, err.Error()), "\n")
 	}
+
 	for sign, texts := range [][2]string{{d.source.text, string(edit.Text)}, {string(edit.Text), d.source.text}} {
 		for _, line := range unrelatedChangedLines(texts[0], texts[1]) {
 			lines = append(lines, "-+"[sign:sign+1]+line)
@@ -148,12 +166,14 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 		for _, unit := range utf16.Encode([]rune(windows)) {
 			wide = append(wide, byte(unit), byte(unit>>8))
 		}
+
 		var want string
 		for i, saved := range []string{clean, windows, "\ufeff" + clean, string(wide), strings.TrimSpace(clean), strings.ReplaceAll(clean, "\n  ", "\n\u00a0\u00a0")} {
 			path := filepath.Join(t.TempDir(), name)
 			if err := os.WriteFile(path, []byte(saved), 0o600); err != nil {
 				t.Fatal(err)
 			}
+
 			f, err := Open(path)
 			if err != nil {
 				t.Fatal(err)
@@ -162,11 +182,13 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s, form %d: %v", name, i, err)
 			}
+
 			edit, err := d.Edit(twoByFour)
 			text, marked := strings.CutPrefix(string(edit.Text), byteOrderMark)
 			if marked != strings.HasPrefix(saved, byteOrderMark) {
 				t.Errorf("%s, form %d: the result begins with %.8q", name, i, edit.Text)
 			}
+
 			got := formatDeployment(d) + strings.TrimSpace(strings.ReplaceAll(text, "\r", ""))
 			if i == 0 {
 				want = got
@@ -198,6 +220,7 @@ func TestTheScriptNamesVariablesThatWereNotRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		line := new(servercmd.Variables).Line(servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()})
 		if strings.Contains(fmt.Sprint(line.Notes), "env_file") != want {
 			t.Errorf("%s: %q", text, line.Notes)
@@ -209,12 +232,15 @@ func TestLargeFilesAndExpansionsAreRefused(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it expands megabytes")
 	}
+
+	// Each of the 40 levels doubles the one before it.
 	anchors := "kind: A\na0: &a0 [vllm, serve]\n"
 	variables := "kind: A\ncommand: [vllm, serve, M]\nenv:\n- {name: V0, value: x}\n"
 	for i := range 40 {
 		anchors += fmt.Sprintf("a%d: &a%[1]d [*a%d, *a%[2]d]\n", i+1, i)
 		variables += fmt.Sprintf("- {name: V%d, value: $(V%d)$(V%[2]d)}\n", i+1, i)
 	}
+
 	for _, c := range [][2]string{
 		{strings.Repeat("#", MaxSize+1), "exceed the limit of 4 MiB"},
 		{anchors, "anchors expand beyond the limit"},
@@ -233,11 +259,13 @@ func TestEveryLetterOfAScalarIsFoundInTheText(t *testing.T) {
 		value := rapid.StringOfN(rapid.RuneFrom([]rune("ab1 \n\t'\"\\é:#-\u2028")), 1, 200, -1).Draw(t, "value")
 		style := rapid.SampledFrom([]yaml.Style{0, yaml.SingleQuotedStyle, yaml.DoubleQuotedStyle, yaml.LiteralStyle, yaml.FoldedStyle}).Draw(t, "style")
 		text, _ := yaml.Marshal(map[string]*yaml.Node{"é": {Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Style: style, Anchor: "x"}})
+
 		s, _ := newSource([]File{{"a.yaml", text}})
 		roots, _ := s.parseDocuments(s.files[0])
 		if len(roots) != 1 {
 			t.Skip("the library does not read its own text")
 		}
+
 		w := roots[0].get("é").word()
 		for i, b := range []byte(w.Text()) {
 			if at := w.Slice(i, i+1).Written(); strings.IndexByte("ab1", b) >= 0 && s.text[at.From:at.To] != string(b) {
@@ -258,10 +286,12 @@ func FuzzManifest(f *testing.F) {
 			f.Add([]byte(input))
 		}
 	}
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if bytes.Contains(text, []byte("volumes")) && bytes.Contains(text, []byte("services")) {
 			t.Skip("it may name a file of this machine")
 		}
+
 		d, err := Read([]File{{"a.yaml", text}}, "")
 		if err != nil {
 			if !strings.Contains(err.Error(), "a.yaml") {
@@ -269,11 +299,13 @@ func FuzzManifest(f *testing.F) {
 			}
 			return
 		}
+
 		all := []Target{twoByFour[0], twoByFour[0]}[:len(d.Pools)]
 		edit, err := d.Edit(all)
 		if errors.Is(err, ErrNotEditable) {
 			return
 		}
+
 		if back, err := Read([]File{{"b.yaml", edit.Text}}, ""); err != nil || back.Pools[0].Command().Argument("max-num-seqs").Value.Text() != "8" {
 			t.Errorf("%v in\n%s", err, edit.Text)
 		}
@@ -289,6 +321,7 @@ env: [{name: TP, value: "1"}, {name: AIBRIX_LLM_KV_CACHE, value: "1"}, {name: HO
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	line := new(servercmd.Variables).Line(servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()})
 	if environment, _ := line.At(servercmd.Place{}); strings.Join(environment, " ") != "AIBRIX_LLM_KV_CACHE=1" {
 		t.Errorf("%q", environment)

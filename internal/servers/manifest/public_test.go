@@ -30,6 +30,7 @@ func publicFiles(t *testing.T) (files []*publicFile) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, row := range rows[1:] {
 		if len(files) == 0 || files[len(files)-1].Name != row[0] {
 			f, err := Open(filepath.Join(dir, row[0]))
@@ -38,6 +39,7 @@ func publicFiles(t *testing.T) (files []*publicFile) {
 			}
 			files = append(files, &publicFile{File: File{row[0], f.Text}})
 		}
+
 		facts := map[string]string{}
 		for i, column := range rows[0] {
 			facts[column] = row[i]
@@ -59,10 +61,18 @@ func factsOf(p *servercmd.Pool, s *Site) map[string]string {
 		}
 		return "1"
 	}
+
 	return map[string]string{
-		"engine": c.Engine(), "role": p.Role, "model": c.Value("model"), "replicas": fmt.Sprint(p.Servers),
-		"tensor_parallel": size("tensor-parallel-size", "tp-size"), "pipeline_parallel": size("pipeline-parallel-size", "pp-size"),
-		"data_parallel": size("data-parallel-size", "dp-size"), "gpus_per_pod": strings.TrimPrefix(fmt.Sprint(s.GPUsPerPod), "0"), "gpu": s.GPU, "version": p.Command().Version,
+		"engine":            c.Engine(),
+		"role":              p.Role,
+		"model":             c.Value("model"),
+		"replicas":          fmt.Sprint(p.Servers),
+		"tensor_parallel":   size("tensor-parallel-size", "tp-size"),
+		"pipeline_parallel": size("pipeline-parallel-size", "pp-size"),
+		"data_parallel":     size("data-parallel-size", "dp-size"),
+		"gpus_per_pod":      strings.TrimPrefix(fmt.Sprint(s.GPUsPerPod), "0"),
+		"gpu":               s.GPU,
+		"version":           p.Command().Version,
 	}
 }
 
@@ -70,6 +80,7 @@ func TestPublicFilesGiveTheirFactsOrAreRefused(t *testing.T) {
 	advice := map[string]string{"no_command": "kubectl get", "values": "helm template", "template": "helm template", "not_yaml": "not valid YAML"}
 	for _, f := range publicFiles(t) {
 		d, err := Read([]File{f.File}, "")
+
 		outcome := f.facts[0]["outcome"]
 		if want := advice[outcome]; want != "" {
 			if err == nil || !strings.Contains(err.Error(), want) || !strings.HasPrefix(err.Error(), f.Name+":") {
@@ -77,10 +88,12 @@ func TestPublicFilesGiveTheirFactsOrAreRefused(t *testing.T) {
 			}
 			continue
 		}
+
 		if err != nil || len(d.Pools) != len(f.facts) {
 			t.Errorf("%s: %v; want %d pools", f.Name, err, len(f.facts))
 			continue
 		}
+
 		for i, facts := range f.facts {
 			c := d.Pools[i].Command()
 			for column, got := range factsOf(&d.Pools[i], d.Sites[i]) {
@@ -88,9 +101,11 @@ func TestPublicFilesGiveTheirFactsOrAreRefused(t *testing.T) {
 					t.Errorf("%s: %s: %q, want %q", f.Name, column, got, facts[column])
 				}
 			}
+
 			if refused := c.Gaps() != nil; refused != (outcome == "variable") {
 				t.Errorf("%s: gaps %v, want the outcome %s", f.Name, c.Gaps(), outcome)
 			}
+
 			named := fmt.Sprint(c.Value("model"), c.Gaps(), d.Sites[i].Notes)
 			for name := range strings.FieldsSeq(facts["unknown_variables"]) {
 				if assigned := name == "SAMPLER_ARGS"; !strings.Contains(named, name) && !assigned { // the script itself sets that one
@@ -113,6 +128,7 @@ func unrelatedChangedLines(before, after string, words ...string) (lost []string
 		if concerned {
 			continue
 		}
+
 		if i := slices.Index(remaining, line); i >= 0 {
 			remaining = remaining[i+1:]
 		} else {
@@ -124,13 +140,15 @@ func unrelatedChangedLines(before, after string, words ...string) (lost []string
 
 func TestPublicFilesSurviveAnEdit(t *testing.T) {
 	for n, f := range publicFiles(t) {
-		if f.facts[0]["outcome"] != "read" || testing.Short() && n%8 != 0 {
+		if f.facts[0]["outcome"] != "read" || (testing.Short() && n%8 != 0) {
 			continue
 		}
 		d, err := Read([]File{f.File}, "")
 		if err != nil {
 			continue // the other test reports it
 		}
+
+		// The edit doubles the tensor parallel size, sets the token budget and adds two servers.
 		budget := map[string]string{"vllm": "engine.max_num_batched_tokens", "sglang": "engine.sglang.chunked_prefill_size"}[d.Pools[0].Command().Engine()]
 		var targets, removals []Target
 		for _, p := range d.Pools {
@@ -140,14 +158,20 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 			if err != nil || len(r.Changes) != 2 {
 				t.Fatalf("%s: %v, %v", f.Name, r, err)
 			}
+
 			targets = append(targets, Target{Changes: r.Changes, Servers: p.Servers + 2})
-			removals = append(removals, Target{Changes: []servercmd.Change{{Name: r.Changes[0].Name}}, Servers: p.Servers + 2})
+			removals = append(removals, Target{
+				Changes: []servercmd.Change{{Name: r.Changes[0].Name}},
+				Servers: p.Servers + 2,
+			})
 		}
+
 		edit, err := d.Edit(targets)
 		if err != nil {
 			t.Errorf("%s: %v: %q", f.Name, err, edit.Changes)
 			continue
 		}
+
 		back, _ := Read([]File{{f.Name, edit.Text}}, "")
 		for i, p := range back.Pools {
 			counted := p.Servers == targets[i].Servers || strings.Contains(fmt.Sprint(edit.ByHand), pluralServers(targets[i].Servers, p.Role))
@@ -156,11 +180,13 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 				t.Errorf("%s: %d servers of %d GPUs, %+v; by hand: %q", f.Name, p.Servers, p.Command().GPUs(), back.Sites[i], edit.ByHand)
 			}
 		}
+
 		// A new flag joins the line of the first one, unless that begins its line.
 		words := []string{"replicas", "gpu", "-size", "_size", "--tp", "--max-num-batched-tokens", "api_server --", "launch_server --", "dynamo.sglang --", "command: \"--"}
 		if lost := unrelatedChangedLines(string(f.Text), string(edit.Text), words...); lost != nil {
 			t.Errorf("%s: changed %q", f.Name, lost)
 		}
+
 		checkRemovals(t, f.Name, d, back, removals)
 	}
 }
@@ -179,6 +205,7 @@ func checkRemovals(t *testing.T, name string, original, edited *Deployment, budg
 	if edit, err := edited.Edit(budget); err != nil || strings.Contains(string(edit.Text), "1536") {
 		t.Errorf("%s: removing the budget: %v", name, err)
 	}
+
 	c := original.Pools[0].Command()
 	arguments := c.Arguments()
 	for _, a := range []servercmd.Argument{arguments[0], arguments[len(arguments)-1]} {
@@ -186,9 +213,13 @@ func checkRemovals(t *testing.T, name string, original, edited *Deployment, budg
 		if defining || strings.HasSuffix(a.Name, "-size") {
 			continue
 		}
+
 		var targets []Target
 		for _, p := range original.Pools {
-			targets = append(targets, Target{Changes: []servercmd.Change{{Name: a.Name}}, Servers: p.Servers})
+			targets = append(targets, Target{
+				Changes: []servercmd.Change{{Name: a.Name}},
+				Servers: p.Servers,
+			})
 		}
 		if _, err := original.Edit(targets); err != nil {
 			t.Errorf("%s: removing --%s: %v", name, a.Name, err)

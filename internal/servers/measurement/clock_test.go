@@ -32,8 +32,14 @@ func TestAClocksStepDividesNineInTenOfItsTimes(t *testing.T) {
 		set  *timeSet
 		want float64
 	}{
-		{timesWith(1000, 18), 1000}, {timesWith(100, 18), 100}, {timesWith(10, 20), 10}, {timesWith(100, 17), 0},
-		{equal(10, 0, 1000), 1000}, {equal(9, 0, 1000), 0}, {equal(10, 0, 100), 0}, {equal(10, 0, 0), 0},
+		{timesWith(1000, 18), 1000},
+		{timesWith(100, 18), 100},
+		{timesWith(10, 20), 10},
+		{timesWith(100, 17), 0},
+		{equal(10, 0, 1000), 1000},
+		{equal(9, 0, 1000), 0},
+		{equal(10, 0, 100), 0},
+		{equal(10, 0, 0), 0},
 		{equal(9, 1, 100), 100}, // the tenth was logged as 0
 	} {
 		expect.Near(t, i, c.set.clockStepMs(func(t Times) float64 { return t.TTFTMs }), c.want)
@@ -46,16 +52,22 @@ func TestATimeNeedsEnoughStepsOfItsClock(t *testing.T) {
 		streamed    int // of 10
 		want        clockCoarseness
 	}{
-		{4, 20, 10, clockCoarseness{}}, {3, 20, 5, clockCoarseness{ttft: true}}, {3, 20, 4, clockCoarseness{ttft: true, tpot: true}}, {4, 20, 4, clockCoarseness{}},
-		{9, 19, 10, clockCoarseness{e2e: true}}, {11, 20, 10, clockCoarseness{tpot: true}},
+		{4, 20, 10, clockCoarseness{}},
+		{3, 20, 5, clockCoarseness{ttft: true}},
+		{3, 20, 4, clockCoarseness{ttft: true, tpot: true}},
+		{4, 20, 4, clockCoarseness{}},
+		{9, 19, 10, clockCoarseness{e2e: true}},
+		{11, 20, 10, clockCoarseness{tpot: true}},
 	} {
 		set := timeSet{times: slices.Repeat([]Times{{1000 * c.ttftS, 0, 1000 * c.e2eS}}, 10)}
 		for i := range c.streamed {
 			set.times[i].TPOTMs = 50
 		}
 		c.want.stepMs = 1000
+
 		expect.Same(t, c, set.coarseness(), c.want)
 	}
+
 	nan := math.NaN()
 	for i, c := range []struct {
 		coarse  clockCoarseness
@@ -79,9 +91,11 @@ func TestReversedTimesAreImpossibleIfTheyAreMost(t *testing.T) {
 		c.add(unknownTimes(), reasonReversed, 3)
 		expect.Says(t, c.numReversed, c.warning().Text, want)
 	}
+
 	c = timeSet{}
 	c.add(Times{5000, math.NaN(), 5000}, "", 1)
 	expect.Says(t, "a single token has no time per token", c.warning().Text, "")
+
 	expect.Near(t, "to a microsecond", func() float64 {
 		times, _ := timesOf(&loggedCall("a", 0, func(d *trace.Details) { d.Recorded.FirstTokenMs = 21.0014 }).Nodes[0])
 		return times.TTFTMs
@@ -90,18 +104,25 @@ func TestReversedTimesAreImpossibleIfTheyAreMost(t *testing.T) {
 
 func TestTheCallsOfTasksAreVisitedByTheirRecordedStarts(t *testing.T) {
 	task := loggedCall("late", 900, nil)
-	task.Nodes = append(task.Nodes, loggedCall("early", 100, nil).Nodes[0], trace.Node{ID: "unrecorded"}, loggedCall("tool", 0, nil).Nodes[0])
+	task.Nodes = append(task.Nodes,
+		loggedCall("early", 100, nil).Nodes[0],
+		trace.Node{ID: "unrecorded"},
+		loggedCall("tool", 0, nil).Nodes[0])
 	task.Nodes[3].Kind = trace.Tool
 	log := trace.Of(trace.Header{}, task)
+
 	var order []string
 	expect.NoError(t, eachCall(log, func(c timedCall) error {
 		order = append(order, fmt.Sprint(c.ID, c.startMs))
 		return nil
 	}))
 	expect.Same(t, "order", order, []string{"early100", "late900"})
+
 	a := workload.Defaults()
 	expect.Same(t, "turns that wait", Comparable(log, a), false)
+
 	a.Turns = workload.TurnsRecorded
 	expect.Same(t, "recorded turns", Comparable(log, a), true)
+
 	expect.Same(t, "no times", Comparable(trace.Of(trace.Header{}), a), false)
 }

@@ -23,6 +23,7 @@ func TestCopiesOfABenchmarkKeepItsHits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			requests := slices.Repeat([]request{{inputTokens: 100, outputTokens: 5, cachedTokens: c.listedHit}}, 10)
 			benchmark := traceOf(requests, c.reuse, Images{})
+
 			expect.Equal(t, "cached tokens", copylaw.Check(t, benchmark), c.wantHitTokens)
 		})
 	}

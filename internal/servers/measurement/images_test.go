@@ -15,6 +15,7 @@ func printedWithImages(flags string, input, statedTokens int) (*Load, error) {
 }
 
 func TestAPastedCommandTellsTheImages(t *testing.T) {
+	// An image has 0.75*100 + 0.25*500 = 200 tokens on average, and a request has two images.
 	const random = "--dataset-name random-mm --random-mm-base-items-per-request 2 \\\n--random-mm-bucket-config '{(100, 100, 1): 0.75, (100, 500, 1): 0.25}'"
 	for _, c := range []struct {
 		flags       string
@@ -32,6 +33,7 @@ func TestAPastedCommandTellsTheImages(t *testing.T) {
 		if err != nil {
 			t.Fatal(c, err)
 		}
+
 		if !l.Findings.Has("images") {
 			got = int(l.Parts[0].Trace.Report().InputTokens)
 		}
@@ -45,10 +47,12 @@ func TestStatedImagesDoNotSlipIntoAResultOfText(t *testing.T) {
 	short, _ := printedWithImages("", 70, 1000)
 	silent, _ := printedWithImages("", 8000, 1000)
 	text, _ := printedWithImages("--dataset-name random", 8000, 1000)
+
 	var found metrics.Findings
 	if CheckStatedImages([]*Load{short, silent}, &found) == nil {
 		t.Error("two ways to count the input were accepted")
 	}
+
 	if err := CheckStatedImages([]*Load{short, text}, &found); err != nil || text.HasImages() || !found.Has("images") {
 		t.Errorf("%v, %v: want images only in the first, and its name", err, found)
 	}

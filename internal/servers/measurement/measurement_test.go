@@ -20,6 +20,7 @@ func readLoadsFromText(t *testing.T, text string, o Options) ([]*Load, error) {
 	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	o.Open = func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }
 	return Read(path, o)
 }
@@ -29,10 +30,12 @@ func formatLoads(loads []*Load, err error) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var texts []string
 	for _, l := range loads {
 		a, r := l.Parts[0].Arrival, l.Parts[0].Trace.Report()
 		text := fmt.Sprintf("%.0f %.0f %.0f of %d; %d/%d", l.Medians.TTFTMs, l.Medians.TPOTMs, l.Medians.E2EMs, l.Compared, r.InputTokens/int64(r.Calls), r.OutputTokens/int64(r.Calls))
+
 		if a.Concurrency != nil {
 			text += fmt.Sprint("; clients ", *a.Concurrency)
 		}
@@ -42,6 +45,7 @@ func formatLoads(loads []*Load, err error) string {
 		if r.Untimed == 0 {
 			text += fmt.Sprintf("; last start %.0f", r.LastMs)
 		}
+
 		texts = append(texts, strings.TrimSpace(text+" "+a.Process+" "+FormatReasons(l.LeftOut)))
 	}
 	return strings.Join(texts, " | ")
@@ -91,9 +95,12 @@ func TestRebuiltAnswersKeepTheirMeanAndMedianLength(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		all, _ := tasks.All(loads[0].Parts[0].Trace)
 		mean := float64(loads[0].Parts[0].Trace.Report().OutputTokens) / 1000
-		median := quantile(all, 0.5, func(t *trace.Task) float64 { return float64(t.Nodes[0].OutputTokens) })
+		median := quantile(all, 0.5, func(t *trace.Task) float64 {
+			return float64(t.Nodes[0].OutputTokens)
+		})
 		if math.Abs(mean/want[0]-1) > 0.015 || math.Abs(median/want[1]-1) > 0.015 {
 			t.Errorf("%s: mean %v, median %v", text, mean, median)
 		}
@@ -105,6 +112,7 @@ func TestRequestsThatWereCutOffAreOnlyLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	_, last := loads[0].Compares("request_10")
 	_, next := loads[0].Compares("request_11")
 	if calls := loads[0].Parts[0].Trace.Report().Calls; calls != 40 || !last || next {
@@ -120,7 +128,9 @@ func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	loads, err := Read(dir, Options{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
+
 	if err != nil || len(loads) != 2 || loads[1].Server.Engine != "sglang" || string(loads[1].Server.Args["model_path"]) != `"m"` || loads[1].Server.Prefills != 1 {
 		t.Error(formatLoads(loads, err))
 	}
@@ -144,6 +154,7 @@ func TestWhatAResultLacksIsAskedFor(t *testing.T) {
 			t.Errorf("%s: %s", text, got)
 		}
 	}
+
 	if got := formatLoads(readLoadsFromText(t, `{`+summaryFields+`}`, Options{Pace: Pace{Concurrency: 2}})); got != "80 20 NaN of 10; 500/101; clients 2" {
 		t.Error(got)
 	}
@@ -170,7 +181,9 @@ func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 		for i := range n {
 			o.startsMs = append(o.startsMs, float64(i)*gapMs)
 		}
+
 		roles := o.chooseRoles(trace.Of(trace.Header{}))
+
 		simulated, count, sum := 0, 0, 0
 		for i, r := range roles {
 			if r != roleSkipped {
@@ -181,6 +194,8 @@ func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 				sum += i
 			}
 		}
+
+		// A segment has a lead of three durations of a request, which are 15 s.
 		leadMs := o.startsMs[slices.Index(roles, roleCompared)] - o.startsMs[slices.Index(roles, roleLoadOnly)]
 		if middle := sum / count; count < segmentCalls || simulated > (1+maxPaddingFactor)*budgetCalls || middle < n*49/100 || middle > n*51/100 || leadMs < 15000 {
 			t.Errorf("gaps of %v ms: %d of %d compared around row %d, after %v ms", gapMs, count, simulated, middle, leadMs)
@@ -192,6 +207,7 @@ func FuzzResults(f *testing.F) {
 	for _, c := range slices.Concat(results, printedResults) {
 		f.Add(c[0])
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, result := range readResults([]byte(text)) {
 			s := Source{result: result}
@@ -199,6 +215,7 @@ func FuzzResults(f *testing.F) {
 			if err != nil {
 				continue
 			}
+
 			if r := l.Parts[0].Trace.Report(); r.Calls == 0 || r.InputTokens < int64(r.Calls) || r.OutputTokens < int64(r.Calls) {
 				t.Errorf("%+v", r)
 			}

@@ -85,7 +85,9 @@ func TestAPrintedResultHasTheModelThatItsBenchmarkAskedFor(t *testing.T) {
 		if c.model != "" {
 			saved = `{"model_id":"` + c.model + `",` + summaryFields + "}"
 		}
+
 		all := readResults([]byte(c.before + "\n" + printedByVLLM + "python next.py --model org/later\n"))
+
 		expect.Same(t, c.before, string(all[len(all)-1].server.Args["model"]), string(readResults([]byte(saved))[0].server.Args["model"]))
 	}
 }
@@ -93,10 +95,16 @@ func TestAPrintedResultHasTheModelThatItsBenchmarkAskedFor(t *testing.T) {
 func TestASummaryHasNoFigureThatItLacks(t *testing.T) {
 	s := Source{result: readResults([]byte(printedByVLLM))[0]}
 	f := s.Figures()
+
 	if f.OutputRate != 200 || f.TTFT.P99 != 300 || !math.IsNaN(f.TTFT.P90) || !math.IsNaN(f.E2E.Median) {
 		t.Errorf("%+v", f)
 	}
-	got := f.Judge(&metrics.SLA{TTFTMs: new(100.0), ITLMs: new(10.0), E2EMs: new(1.0)})
+
+	got := f.Judge(&metrics.SLA{
+		TTFTMs: new(100.0),
+		ITLMs:  new(10.0),
+		E2EMs:  new(1.0),
+	})
 	for i, want := range []string{"for 50 % to 99 % of", "for 0 % to 50 % of", "for an unknown share of"} {
 		if !strings.Contains(got[i], want) {
 			t.Errorf("got %q, want %q", got[i], want)
@@ -108,12 +116,17 @@ func TestAResultWithinALogHasTheServerThatStartedBeforeIt(t *testing.T) {
 	start := func(model string) string {
 		return "INFO 03-02 09:00:00 [utils.py:1] non-default args: {'model': 'org/" + model + "'}\n"
 	}
+
 	for name, c := range map[string]struct{ text, models string }{
-		"restarted":     {text: start("a") + printedByVLLM + printedByVLLM + start("b") + printedByVLLM + start("c"), models: "org/a org/a org/b"},
+		"restarted": {
+			text:   start("a") + printedByVLLM + printedByVLLM + start("b") + printedByVLLM + start("c"),
+			models: "org/a org/a org/b",
+		},
 		"pasted after":  {text: printedByVLLM + start("a"), models: "org/a"},
 		"other servers": {text: "x | " + start("a") + "y | " + start("b") + printedByVLLM},
 	} {
 		loads, err := readLoadsFromText(t, c.text, Options{})
+
 		var models []string
 		for _, l := range loads {
 			if l.Server.Log != nil {

@@ -24,13 +24,16 @@ func TestAShortBenchmarkIsDrawnUntilItHas1000Requests(t *testing.T) {
 	for completed, draws := range map[int]int{10: 10, 250: 4, 333: 4, 1000: 1} {
 		fields := fmt.Sprintf(`"request_rate":1,"completed":%d,"total_input_tokens":%d,"total_output_tokens":%[1]d,"median_ttft_ms":9`, completed, 100*completed)
 		l := loadFromSummary(t, fields, Options{Spread: new(0.5)})
+
 		expect.Same(t, completed, len(l.Parts), draws)
 		if draws > 1 {
 			expect.Same(t, "each draw has other lengths", l.Parts[0].Trace.Report().InputTokens != l.Parts[1].Trace.Report().InputTokens, true)
 		}
 		expect.Same(t, "nothing is idle or left out", fmt.Sprint(l.Findings, l.LeftOut, l.Cached), "[] map[] NaN")
 	}
+
 	expect.Says(t, "a window", loadFromSummary(t, `"request_rate":1,`+summaryFields, Options{Window: metrics.Window{Seconds: new(1.0)}}).Findings, "does not say when")
+
 	x, y := evenQuantiles(1)
 	expect.Same(t, "the second point of R2", fmt.Sprintf("%.4f %.4f", x, y), "0.2549 0.0698")
 }
@@ -58,10 +61,14 @@ func TestASummaryUsesAMeanOnlyWhereItHasNoMedian(t *testing.T) {
 		`"median_ttft_ms":990,"median_e2el_ms":1000,"median_tpot_ms":1`: "{990 1 1000} median median median false",
 	} {
 		l := loadFromSummary(t, head+fields, Options{})
-		expect.Same(t, fields, fmt.Sprintln(l.Medians, l.StatisticOf("TTFT"), l.StatisticOf("TPOT"), l.Statistic(), l.DerivedTPOT), want+"\n")
+		expect.Same(t, fields,
+			fmt.Sprintln(l.Medians, l.StatisticOf("TTFT"), l.StatisticOf("TPOT"), l.Statistic(), l.DerivedTPOT),
+			want+"\n")
 	}
+
 	l := &Load{meanNames: []string{"TPOT"}}
 	expect.Same(t, "simulated times", l.Summarize([]Times{{1, 1, 1}, {2, 2, 2}, {9, 9, 9}}), Times{2, 4, 2})
+
 	expect.Same(t, "as printed", loadFromSummary(t, head+`"median_ttft_ms":80.126`, Options{Rerun: true}).Medians.TTFTMs, 80.13)
 }
 
@@ -81,30 +88,38 @@ func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
 		l := loadFromSummary(t, `"request_rate":1,`+summaryFields+","+c.fields, Options{Images: c.stated})
 		all, err := tasks.All(l.Parts[0].Trace)
 		expect.NoError(t, err)
+
 		n := all[0].Nodes[0]
 		d := cmp.Or(n.Details, &trace.Details{})
 		expect.Says(t, i, fmt.Sprint(n.InputTokens, d.Images, d.ImageTokens, l.Findings), c.want)
 		expect.Same(t, i, l.HasImages(), d.ImageTokens > 0)
 	}
+
 	r := benchmarkResult{requests: []request{{inputTokens: 5}}}
 	expect.Says(t, "no size", r.resolveImages(Images{Count: 1}, new(Load)), "Add their size*--image-size")
+
 	expect.NoError(t, r.resolveImages(Images{Tokens: 100}, new(Load)))
 	expect.Same(t, "listed requests", r.requests[0].inputTokens, 105)
 }
 
 func TestALongLogOfLongPromptsHasASmallerBudget(t *testing.T) {
 	// Prompts of 25,000 tokens allow for 3,999 calls: three segments of 999, with six calls before and one after each.
-	log := &tasks.Derived{Head: trace.Header{Depth: trace.Blocks}, Counts: trace.Report{Calls: 8000, InputTokens: 8000 * 25_000}}
+	log := &tasks.Derived{
+		Head:   trace.Header{Depth: trace.Blocks},
+		Counts: trace.Report{Calls: 8000, InputTokens: 8000 * 25_000},
+	}
 	counts := map[callRole]int{}
 	for _, r := range everySecond(8000).chooseRoles(log) {
 		counts[r]++
 	}
+
 	expect.Same(t, "compared, and only load", []int{counts[roleCompared], counts[roleLoadOnly]}, []int{3 * 999, 3 * 7})
 
 	// If requests outlast the log, three budgets of calls surround the one segment: three quarters before it.
 	o := everySecond(100_000)
 	o.durationsMs = append(slices.Repeat([]float32{1}, 9), 1e9)
 	roles := o.chooseRoles(trace.Of(trace.Header{Depth: trace.Lengths}))
+
 	first := slices.Index(roles, roleCompared)
 	expect.Same(t, "the segment", []int{first, first - slices.Index(roles, roleLoadOnly), slices.Index(roles[first:], roleSkipped)}, []int{49_500, 36_000, 13_000})
 }
@@ -125,6 +140,7 @@ func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {
 		"a stated spread": {loads: []*Load{load(100, 100, Options{Spread: new(0.0)}), uneven}},
 	} {
 		expect.NoError(t, ShareSpread(c.loads))
+
 		calls, err := tasks.All(c.loads[0].Parts[0].Trace)
 		expect.NoError(t, err)
 		expect.Same(t, name, calls[0].Nodes[0].OutputTokens != calls[1].Nodes[0].OutputTokens, c.varies)

@@ -22,6 +22,7 @@ func TestAResultWithoutTextIsRefused(t *testing.T) {
 	const lists = `{"request_rate":2,"input_lens":[9,9,9],"output_lens":[3,3,3],"itls":[[],[],[0.02,0.02]],`
 	const record = `{"metadata":{"request_start_ns":1700000000000000000,"request_end_ns":1700000001000000000,"x_request_id":"a","benchmark_phase":"profiling"},` +
 		`"metrics":{"request_latency":{"value":1000,"unit":"ms"},"input_sequence_length":{"value":9},"output_sequence_length":{"value":0}}}`
+
 	for text, refused := range map[string]bool{
 		serving(0, `,"total_output_tokens_retokenized":0`):   true,
 		serving(80, `,"total_output_tokens_retokenized":99`): true,
@@ -64,6 +65,7 @@ func TestOnlyRequestsThatWereSentCanHaveFailed(t *testing.T) {
 }
 
 func TestAMissingTPOTFollowsFromTheOtherFigures(t *testing.T) {
+	// An answer has 101 tokens, so the derived TPOT is (E2E - TTFT) / 100.
 	const head = `{"max_concurrency":2,"completed":10,"total_input_tokens":5000,"total_output_tokens":1010,`
 	for figures, want := range map[string]float64{
 		`"median_ttft_ms":900,"median_e2el_ms":2900`:                                         20,
@@ -76,6 +78,7 @@ func TestAMissingTPOTFollowsFromTheOtherFigures(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := loads[0].Medians.TPOTMs; fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%s: a TPOT of %v, want %v", figures, got, want)
 		}
@@ -97,6 +100,7 @@ func TestAnOverloadNeedsABacklogAndAWait(t *testing.T) {
 	} {
 		f := Figures{Completed: 400, OutputTokens: 100, OutputRate: 100 * c.served}
 		f.TTFT.Median = c.ttftMs
+
 		if got := f.Overload(c.pace, 200); (got != nil) != c.want || c.want && *got != (Overload{9, 5.5}) {
 			t.Errorf("%s: %+v", c.name, got)
 		}

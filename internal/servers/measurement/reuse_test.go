@@ -9,6 +9,7 @@ import (
 
 func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 	const aiperfLoad, guideLLMLoad = `"phases":[{"concurrency":2}]`, `"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `}]`
+
 	for _, c := range []struct {
 		fields string
 		reuse  prefixReuse
@@ -37,6 +38,7 @@ func TestSharingOfUnknownExtentIsAskedFor(t *testing.T) {
 	if _, err := readLoadsFromText(t, text, Options{}); err == nil || !strings.Contains(err.Error(), "--shared-prefix") {
 		t.Error(err)
 	}
+
 	if loads, err := readLoadsFromText(t, text, Options{SharedPrefix: 100}); err != nil || !loads[0].Shares {
 		t.Error(err)
 	}
@@ -47,18 +49,29 @@ func TestTimesAreUsedAsFarAsTheirClockAllows(t *testing.T) {
 		stepMs, ttftMs, e2eMs int
 		want                  string
 	}{
-		{1, 120, 2000, "TTFT TPOT E2E"}, {10, 120, 2000, "TTFT TPOT E2E"}, {100, 120, 4000, "TPOT E2E"}, {100, 30, 1500, "refused"},
-		{1000, 500, 30000, "E2E"}, {1000, 500, 4000, "refused"}, {1000, 100, 580, "refused"}, {1000, 9000, 30000, "TTFT TPOT E2E"},
+		{1, 120, 2000, "TTFT TPOT E2E"},
+		{10, 120, 2000, "TTFT TPOT E2E"},
+		{100, 120, 4000, "TPOT E2E"},
+		{100, 30, 1500, "refused"},
+		{1000, 500, 30000, "E2E"},
+		{1000, 500, 4000, "refused"},
+		{1000, 100, 580, "refused"},
+		{1000, 9000, 30000, "TTFT TPOT E2E"},
 	} {
 		text := "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n"
 		for i := range 40 {
-			cut := func(ms int) int { return ms * (50 + 3*i + i*i%7) / 95 / c.stepMs * c.stepMs }
+			// The times scatter, and are rounded down to a step of the clock.
+			cut := func(ms int) int {
+				return ms * (50 + 3*i + i*i%7) / 95 / c.stepMs * c.stepMs
+			}
 			text += fmt.Sprintf("%d,500,101,%d,%d\n", 700*i, cut(c.ttftMs), cut(c.e2eMs))
 		}
+
 		loads, err := readLoadsFromText(t, text, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var got []string
 		m := loads[0].Medians
 		for i, ms := range []float64{m.TTFTMs, m.TPOTMs, m.E2EMs} {

@@ -28,6 +28,7 @@ func (f filesByName) readAsFolder(t *testing.T, stated Images) ([]*Load, error) 
 		expect.NoError(t, os.MkdirAll(filepath.Dir(path), 0o777))
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 	}
+
 	stated.Rule = func(width, height int) int { return width * height / 100 }
 	return Read(dir, Options{Images: stated, Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
 }
@@ -49,6 +50,7 @@ func promptsOf(l *Load) rebuiltPrompts {
 		if n.Input == nil {
 			return nil
 		}
+
 		for _, key := range n.Input.Keys(nil, 1) {
 			if seen[key] {
 				p.reused++
@@ -57,6 +59,7 @@ func promptsOf(l *Load) rebuiltPrompts {
 		}
 		return nil
 	})
+
 	for _, f := range l.Findings {
 		if f.Code != "rows_left_out" {
 			p.finding += f.Code
@@ -96,9 +99,11 @@ func TestEachSettingOfABenchmarksPromptsIsUsedOrNamed(t *testing.T) {
 		report := strings.Replace(inferencePerf, `"prompt_len"`, figures+`"prompt_len"`, 1)
 		return filesByName{"stage_0_lifecycle_metrics.json": report, stage + "_lifecycle_metrics.json": report, "config.yaml": config}
 	}
+
 	const twoImages = `"images":{"batch_size":2,"width":{"mean":100},"height":50}`
 	const groups = "data:\n  type: shared_prefix\n  shared_prefix: {num_unique_system_prompts: 1, num_users_per_system_prompt: 4, system_prompt_len: 100}\n"
 	const gsp = "--dataset-name generated-shared-prefix --gsp-system-prompt-len 100 "
+
 	for name, c := range map[string]struct {
 		files   filesByName
 		stated  Images
@@ -118,10 +123,14 @@ func TestEachSettingOfABenchmarksPromptsIsUsedOrNamed(t *testing.T) {
 		"a trace":                {files: aiperf(`"type":"file","format":"mooncake_trace"`), want: rebuiltPrompts{finding: "reuse_differs"}},
 		"AIPerf's images":        {files: aiperf(twoImages), want: rebuiltPrompts{added: 1000, images: 1000}},
 		"listed requests":        {files: aiperf(twoImages).withRecords("abcdefghij"), want: rebuiltPrompts{added: 1000, images: 1000}},
-		"the user's size":        {files: aiperf(twoImages), stated: Images{Tokens: 70}, want: rebuiltPrompts{added: 1400, images: 1400}},
-		"the server's counts":    {files: aiperfWith(twoImages, `,"endpoint":{"use_server_token_count":true}`, ""), want: rebuiltPrompts{images: 1000}},
-		"images of a file":       {files: aiperfWith(`"type":"file"`, "", `,"num_images":{"avg":1}`), want: rebuiltPrompts{finding: "images"}},
-		"audio":                  {files: aiperf(`"audio":{"batch_size":1}`), want: rebuiltPrompts{finding: "description_in_doubt"}},
+		"the user's size": {
+			files:  aiperf(twoImages),
+			stated: Images{Tokens: 70},
+			want:   rebuiltPrompts{added: 1400, images: 1400},
+		},
+		"the server's counts": {files: aiperfWith(twoImages, `,"endpoint":{"use_server_token_count":true}`, ""), want: rebuiltPrompts{images: 1000}},
+		"images of a file":    {files: aiperfWith(`"type":"file"`, "", `,"num_images":{"avg":1}`), want: rebuiltPrompts{finding: "images"}},
+		"audio":               {files: aiperf(`"audio":{"batch_size":1}`), want: rebuiltPrompts{finding: "description_in_doubt"}},
 		"an older AIPerf": {files: filesByName{"a.json": `{` + aiperfRun + `,"input_config":{"loadgen":{"concurrency":2},"input":{"conversation":{"num_dataset_entries":4},"image":{"width":{"mean":100},"height":{"mean":100}}}}}`},
 			want: rebuiltPrompts{added: 1000, images: 1000, reused: 6 * 600}},
 
@@ -184,8 +193,11 @@ func TestEvalScopesChunksAreReadUnderBothNames(t *testing.T) {
 func TestAHitOnAWholePromptCoversItsImages(t *testing.T) {
 	f := aiperfWith(`"images":{"batch_size":1,"width":100,"height":100}`, "", "").withRecords("aa")
 	f[aiperfRequests] = strings.Replace(f[aiperfRequests], `"metrics":{`, `"metrics":{"usage_prompt_cache_read_tokens":{"value":600},`, 1)
+
 	loads, err := f.readAsFolder(t, Images{})
 	expect.NoError(t, err)
+
+	// Each prompt has 500 tokens of text and 100 of an image, and one of the two is a hit.
 	expect.Near(t, "cached", loads[0].Cached, 0.5)
 	expect.Same(t, "tokens", loads[0].Parts[0].Trace.Report().InputTokens, 1200)
 }

@@ -20,9 +20,18 @@ func TestALogDiffersOnlyByTwiceTheMissesAndEnoughOfThem(t *testing.T) {
 		{800, 9, 0, true, false},
 		{2000, 19, 0, true, false},
 	} {
-		v := sloComparison{sla: &metrics.SLA{TTFTMs: new(1.0)}, countsByClass: map[string]*missCounts{"": {requests: c.requests, loggedMisses: c.measured, simulatedMisses: c.simulated}}}
+		v := sloComparison{
+			sla: &metrics.SLA{TTFTMs: new(1.0)},
+			countsByClass: map[string]*missCounts{"": {
+				requests:        c.requests,
+				loggedMisses:    c.measured,
+				simulatedMisses: c.simulated,
+			}},
+		}
 		s := &metrics.Summary{Logged: &metrics.Logged{}}
+
 		v.addToSummary(s, c.sameFleet)
+
 		if s.Findings.Has("log_differs") != c.want || s.Logged.Attainment.Differs != c.want {
 			t.Errorf("%+v: %v", c, s.Findings)
 		}
@@ -30,13 +39,25 @@ func TestALogDiffersOnlyByTwiceTheMissesAndEnoughOfThem(t *testing.T) {
 }
 
 func TestBothSidesAreJudgedOnlyByTheBoundsThatTheLogHasTimesFor(t *testing.T) {
-	v := sloComparison{sla: &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(1000.0)}, countsByClass: map[string]*missCounts{}}
-	lateFirstToken := &metrics.Row{Status: metrics.Completed, OutputTokens: 2, RequestedTokens: 2, FirstMs: 500, LastMs: 600, EndMs: 600}
+	v := sloComparison{
+		sla:           &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(1000.0)},
+		countsByClass: map[string]*missCounts{},
+	}
+	lateFirstToken := &metrics.Row{
+		Status:          metrics.Completed,
+		OutputTokens:    2,
+		RequestedTokens: 2,
+		FirstMs:         500,
+		LastMs:          600,
+		EndMs:           600,
+	}
 	nan := math.NaN()
+
 	v.add(Times{nan, nan, 2000}, lateFirstToken)
 	if *v.countsByClass[""] != (missCounts{requests: 1, partlyTimed: 1, loggedMisses: 1}) {
 		t.Errorf("with only the time to the last token: %+v", v)
 	}
+
 	v = sloComparison{sla: &metrics.SLA{TTFTMs: new(100.0)}, countsByClass: map[string]*missCounts{}}
 	v.add(Times{nan, nan, 2000}, lateFirstToken)
 	if len(v.countsByClass) != 0 {
@@ -45,7 +66,10 @@ func TestBothSidesAreJudgedOnlyByTheBoundsThatTheLogHasTimesFor(t *testing.T) {
 }
 
 func TestWithTargetsForClassesALogIsJudgedByItsLowestClass(t *testing.T) {
-	sla := &metrics.SLA{Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(100.0)}, {Name: "batch", TTFTMs: new(1000.0)}}}
+	sla := &metrics.SLA{Classes: &[]metrics.ClassSLA{
+		{Name: "chat", TTFTMs: new(100.0)},
+		{Name: "batch", TTFTMs: new(1000.0)},
+	}}
 	v := sloComparison{sla: sla, countsByClass: map[string]*missCounts{}}
 	for i := range 8 {
 		ms := []float64{50, 500}[i/4]
@@ -53,8 +77,10 @@ func TestWithTargetsForClassesALogIsJudgedByItsLowestClass(t *testing.T) {
 		row.Class = []string{"chat", "batch"}[i%2]
 		v.add(Times{ms, 1, ms}, row)
 	}
+
 	s := &metrics.Summary{Logged: &metrics.Logged{}}
 	v.addToSummary(s, true)
+
 	if got, want := *s.Logged.Attainment, (metrics.AttainmentPair{Class: "chat", Measured: 0.5, Simulated: 0.5, Requests: 4}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -22,8 +22,10 @@ func TestARecordedTaskLastsFromItsFirstNodeToItsLast(t *testing.T) {
 	expect.NoError(t, err)
 	recording, err := trace.OpenNative(inputs)
 	expect.NoError(t, err)
+
 	dir := filepath.Join(t.TempDir(), "run")
 	expect.NoError(t, (&Source{Trace: recording}).WriteRun(dir, rundir.Tool{}))
+
 	text, err := os.ReadFile(filepath.Join(dir, rundir.TasksFile))
 	expect.NoError(t, err)
 	if want := "a,1,true,0,6700,6700,500,200,700,9,4,,500,200,6000,"; !strings.Contains(string(text), want) {

@@ -24,14 +24,19 @@ func TestEachToolsFiguresAreReadInTheirUnits(t *testing.T) {
 	scope := parseEvalScope(gjson.Parse(strings.Replace(evalScopeNew, "{", `{"KV Cache Hit Rate (%)":25,`, 1)))
 	expect.Near(t, "evalscope's throughput", scope.outputRate, 1010/5.05)
 	expect.Near(t, "evalscope's hits", scope.reuse.cachedFraction, 0.25)
+
 	expect.Near(t, "a throughput from the duration", resultOf(summaryFields+`,"duration":5`).outputRate, 202)
 	for unit, ms := range map[string]float64{"s": 2000, "sec": 2000, "us": 0.002, "ns": 2e-6} {
 		expect.Near(t, unit, resultOf(`"request_latency":{"avg":2,"unit":"`+unit+`"}`).latencies.E2E.Mean, ms)
 	}
+
 	aiperf := resultOf(`"aiperf_version":"1","overall_usage_prompt_cache_read_pct":{"avg":30},"inter_chunk_latency":{"avg":30},"inter_token_latency":{"avg":10}`)
 	expect.Same(t, "AIPerf's hits and chunks", fmt.Sprint(aiperf.reuse.cachedFraction, aiperf.drafts.ChunkTokens), "0.3 3")
+
+	// Of the four requests, the first has an empty answer, and the last has no prompt.
 	listed := resultOf(`"input_lens":[9,9,9,0],"output_lens":[3,3,3,3],"ttfts":[0,0.1,0.1,0.1],"latencies":[1,2,3,4],"generated_texts":["","a","a","a"],"output_throughput":90`)
 	expect.Same(t, "without the empty answer", fmt.Sprint(listed.numCompleted, listed.numFailed, listed.outputRate, listed.requests[0].e2eMs), "2 2 60 2000")
+
 	expect.Same(t, "a printed line after JSON that is no result", len(readJSON([]byte("{\"a\":1}\n{"+summaryFields+"}"))), 0)
 }
 
@@ -39,6 +44,7 @@ func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
 	guide := func(limits string) string {
 		return `"benchmarks":[{"config":{"constraints":{` + limits + `}},` + guideLLM + `}]`
 	}
+
 	for fields, counted := range map[string]bool{
 		summaryFields: true, guide(`"max_requests":9`): true, guide(""): false,
 		guide(`"max_requests":9,"max_seconds":9`): false, guide(`"max_requests":9,"max_duration":9`): false,
@@ -47,7 +53,11 @@ func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
 	} {
 		expect.Same(t, fields, (&Source{result: resultOf(fields)}).coversPeriod(), !counted)
 	}
-	for want, log := range map[bool]trace.Trace{true: trace.Of(trace.Header{}, loggedCall("a", 0, nil)), false: &tasks.Derived{}} {
+
+	for want, log := range map[bool]trace.Trace{
+		true:  trace.Of(trace.Header{}, loggedCall("a", 0, nil)),
+		false: &tasks.Derived{},
+	} {
 		expect.Same(t, "single calls", (&Source{Trace: log, result: benchmarkResult{hasFixedCount: true}}).coversPeriod(), want)
 	}
 }
@@ -60,7 +70,11 @@ func TestWhichDataSetsSendRandomTokens(t *testing.T) {
 	} {
 		expect.Same(t, fields, resultOf(fields+summaryFields).usesRandomTokens, want)
 	}
-	for attention, want := range map[bool]trace.Parallel{false: {Tensor: 8, Data: 4}, true: {Tensor: 2, Data: 4}} {
+
+	for attention, want := range map[bool]trace.Parallel{
+		false: {Tensor: 8, Data: 4},
+		true:  {Tensor: 2, Data: 4},
+	} {
 		expect.Same(t, attention, resultOf(fmt.Sprintf(`%s,"server_info":{"tp_size":8,"dp_size":4,"enable_dp_attention":%v}`, summaryFields, attention)).server.Parallel, want)
 	}
 }
@@ -75,10 +89,12 @@ func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 		path := filepath.Join(dir, name)
 		expect.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o777), os.WriteFile(path, []byte(text), 0o666)))
 	}
+
 	r := Reader{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }}
 	defer r.Close()
 	sources, err := r.Sources(dir)
 	expect.NoError(t, err)
+
 	var names []string
 	for _, s := range sources {
 		names = append(names, filepath.Base(s.Name))
@@ -88,6 +104,7 @@ func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 	sources, err = r.sourcesOfStream("pipe", strings.NewReader(saved+"\n"+saved))
 	expect.NoError(t, err)
 	expect.Same(t, "a stream", sources[1].Name, "pipe #2")
+
 	_, err = r.sourcesOfStream("pipe", strings.NewReader("Serving Benchmark Result"))
 	expect.Says(t, "its fault", err, "pipe: a part")
 }
@@ -96,17 +113,24 @@ func TestTheRunsOfAFileAreOneLoadUnlessTheyAreRerun(t *testing.T) {
 	stage := func(rate, start int) string {
 		return fmt.Sprintf(`{"request_rate":%d,"input_lens":[500,500],"output_lens":[3,3],"start_times":[%d,%d.5],"ttfts":[0.08,0.08],"itls":[[0.02,0.02],[0.02,0.02]]}`+"\n", rate, start, start)
 	}
+
 	for want, c := range map[string]struct {
 		text  string
 		rerun bool
-	}{"2 at 3;": {stage(3, 1), false}, "4 at 0;": {stage(3, 1) + stage(4, 9), false}, "2 at 3;2 at 4;": {stage(3, 1) + stage(4, 9), true}} {
+	}{
+		"2 at 3;":        {stage(3, 1), false},
+		"4 at 0;":        {stage(3, 1) + stage(4, 9), false},
+		"2 at 3;2 at 4;": {stage(3, 1) + stage(4, 9), true},
+	} {
 		loads, err := readLoadsFromText(t, c.text, Options{Rerun: c.rerun})
+
 		got := ""
 		for _, l := range loads {
 			got += fmt.Sprint(l.Compared, " at ", l.Pace.Rate, ";")
 		}
 		expect.Same(t, err, got, want)
 	}
+
 	expect.Same(t, "slots without a rate", fmt.Sprint(Pace{math.Inf(1), 2, 0}.Load().Rate, Pace{math.Inf(1), 0, 0}.Load().Rate, Pace{3, 2, 0}.Load().Rate), "0 +Inf 3")
 }
 
@@ -115,9 +139,16 @@ func TestAnOverloadNeedsAWaitAsLongAsTheServiceAndMoreThanChance(t *testing.T) {
 	for _, c := range []struct {
 		served, ttftMs, serviceMs float64
 		want                      bool
-	}{{4.9, 2501, 500, true}, {4.9, 2500, 500, false}, {4.9, 6001, 3000, true}, {4.9, 6000, 3000, false}, {5, 9000, 500, false}} {
+	}{
+		{4.9, 2501, 500, true},
+		{4.9, 2500, 500, false},
+		{4.9, 6001, 3000, true},
+		{4.9, 6000, 3000, false},
+		{5, 9000, 500, false},
+	} {
 		f := Figures{Completed: 100, OutputTokens: 1, OutputRate: c.served}
 		f.TTFT = metrics.Distribution{Median: math.NaN(), Mean: c.ttftMs}
+
 		expect.Same(t, c, f.Overload(Pace{Rate: 6}, c.serviceMs) != nil, c.want)
 	}
 }

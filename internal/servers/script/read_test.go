@@ -145,12 +145,14 @@ func TestOfExclusiveBranchesTheLargestRuns(t *testing.T) {
 		{`case $1 in one) a;; 0) b;; 1) c;; esac`, "b; c"}, // Each node runs the branch of its number.
 	} {
 		calls := mustRead(t, c[0])
+
 		var running []Call
 		for i, runs := range RunTogether(calls) {
 			if runs {
 				running = append(running, calls[i])
 			}
 		}
+
 		if got := showCalls(running); got != c[1] {
 			t.Errorf("%s: %s: want %s", c[0], got, c[1])
 		}
@@ -160,7 +162,11 @@ func TestOfExclusiveBranchesTheLargestRuns(t *testing.T) {
 func TestADefaultHoldsOnlyIfTheEnvironmentIsKnown(t *testing.T) {
 	words := []Word{Plain("sh"), Plain("-c"), Plain("p ${A:-1} ${B:-2}")}
 	for open, want := range map[bool]string{false: "p|8|2", true: "p|8|${B}"} {
-		calls, err := Run(words, Environment{Values: map[string]Word{"A": Plain("8")}, Open: open})
+		calls, err := Run(words, Environment{
+			Values: map[string]Word{"A": Plain("8")},
+			Open:   open,
+		})
+
 		if got := showCalls(calls); err != nil || got != want {
 			t.Errorf("open %v: %s, %v: want %s", open, got, err, want)
 		}
@@ -172,6 +178,7 @@ func TestACallKeepsTheVariablesOfItsMoment(t *testing.T) {
 	for _, c := range mustRead(t, `A=1; p; A=2 q; A=3; r`) {
 		got = append(got, formatWords(c.Variables["A"]))
 	}
+
 	if fmt.Sprint(got) != "[1 2 3]" {
 		t.Errorf("A is %v: want 1, 2 and 3", got)
 	}
@@ -193,6 +200,7 @@ func TestScriptsThatGrowWithoutBoundAreRefused(t *testing.T) {
 
 func TestASyntaxErrorNamesItsPlace(t *testing.T) {
 	_, err := Run([]Word{Plain("sh"), Plain("-c"), wordWithSpans(`p a "b`)}, Environment{})
+
 	got, ok := errors.AsType[*SyntaxError](err)
 	if !ok || got.At != (Span{4, 5}) {
 		t.Errorf("%#v: want a syntax error at the open quote", err)

@@ -30,9 +30,15 @@ func TestAWordKnowsWhereItCanBeReplaced(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		w := calls[0].Words[len(calls[0].Words)-1]
 		at := func(s Span) string { return c.script[s.From:s.To] }
-		got := []string{w.Text(), at(w.Written()), at(w.Used()), at(w.Home)}
+		got := []string{
+			w.Text(),
+			at(w.Written()),
+			at(w.Used()),
+			at(w.Home),
+		}
 		if want := []string{"48", c.written, c.used, c.home}; !slices.Equal(got, want) {
 			t.Errorf("%s: text, written, used and home are %q: want %q", c.script, got, want)
 		}
@@ -50,6 +56,7 @@ func TestSplitFollowsQuotesAndExpandsNothing(t *testing.T) {
 		{`p "a`, "p|a", false},
 	} {
 		words, closed := Split(Plain(c.text))
+
 		if got := formatWords(words); got != c.want || closed != c.closed {
 			t.Errorf("%s: %s, %v: want %s, %v", c.text, got, closed, c.want, c.closed)
 		}
@@ -73,6 +80,7 @@ func TestUnknownPartsAreToldFromTextThatLooksLikeThem(t *testing.T) {
 			t.Errorf("%q: %v, %q, %v: want %+v", c.text, Parts(c.text), Variables(c.text), IsUnknown(c.text), c)
 		}
 	}
+
 	const want = `{"port": "${A}", "host": "${A}"}`
 	if got := Show(QuoteUnknown(`{"port": ` + a + `, "host": "` + a + `"}`)); got != want {
 		t.Errorf("%s: want %s", got, want)

@@ -13,6 +13,7 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 		tp, dp, ep = "engine.tensor_parallel_size=", " engine.dp_size=", " latency.expert_parallel_size="
 		dense, moe = "llama-3.1-8b", "deepseek-v3"
 	)
+
 	for _, c := range []struct {
 		engine, model, flags, set string
 		engines                   int
@@ -44,12 +45,14 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		settings := map[string]json.RawMessage{}
 		for assignment := range strings.FieldsSeq(c.set) {
 			key, value, _ := strings.Cut(assignment, "=")
 			settings[key] = json.RawMessage(value)
 		}
 		model, _ := arch.Find(c.model)
+
 		r, err := command.Changes(model, settings, c.engines)
 		if err == nil {
 			command, err = command.With(r.Changes...)
@@ -58,6 +61,7 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 			t.Errorf("%s: %v", c.flags, err)
 			continue
 		}
+
 		var words []string
 		for _, a := range command.Arguments()[1:] {
 			for _, w := range a.Words {
@@ -77,12 +81,15 @@ func TestAChangeOfTheLayoutKeepsLMCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	model, _ := arch.Find(name)
+
 	for _, c := range []struct {
 		gib    string
 		byHand bool
 	}{{"40", true}, {"80", false}} {
 		settings := map[string]json.RawMessage{"engine.tensor_parallel_size": json.RawMessage("4"), hostSizeKey: json.RawMessage(c.gib)}
+
 		r, err := command.Changes(model, settings, 1)
+
 		if byHand := err != nil; byHand != c.byHand {
 			t.Errorf("%s GiB on four GPUs: got the error %v, want one: %t", c.gib, err, c.byHand)
 		}

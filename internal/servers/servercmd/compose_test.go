@@ -24,6 +24,7 @@ func everyRow(s *engineSyntax) string {
 			settings[f.configKey] = 2
 		}
 	}
+
 	text, _ := json.Marshal(settings)
 	return string(text)
 }
@@ -50,17 +51,20 @@ func TestComposedCommands(t *testing.T) {
 			if err := json.Unmarshal([]byte(settings), &values); err != nil {
 				t.Fatal(err)
 			}
+
 			line := new(Variables).Line(Server{Engine: s.name, Settings: values})
 			_, command := line.At(Place{Host: "127.0.0.1", Port: "8000"})
 			if _, err := parseOne(command, readFile); err != nil {
 				t.Errorf("%s: %v", command, err)
 			}
+
 			for _, note := range slices.Concat(line.Notes, line.Missing) {
 				got.WriteString("# " + note + "\n")
 			}
 			got.WriteString(command + "\n\n")
 		}
 	}
+
 	const file = "testdata/composed.sh"
 	if os.Getenv("REPRISE_UPDATE_SCRIPTS") != "" {
 		if err := os.WriteFile(file, []byte(got.String()), 0o666); err != nil {

@@ -25,6 +25,7 @@ func TestANewServerGetsTheEnvironmentOfTheOld(t *testing.T) {
 		expect.NoError(t, err)
 		restored, err := new(Variables).Store(given).Restore()
 		expect.NoError(t, err)
+
 		for _, c := range []*Command{given, restored} {
 			environment, _ := new(Variables).Line(Server{Engine: c.Engine(), Own: c}).At(Place{})
 			expect.Same(t, text, strings.Join(environment, " "), want)
@@ -35,10 +36,13 @@ func TestANewServerGetsTheEnvironmentOfTheOld(t *testing.T) {
 func TestLMCacheGetsTheSimulatedSize(t *testing.T) {
 	c, err := parseOne(`LMCACHE_MAX_LOCAL_CPU_SIZE=64 vllm serve M -tp 2 --kv-transfer-config '{"kv_connector":"LMCacheConnectorV1","kv_role":"kv_both"}'`, readFile)
 	expect.NoError(t, err)
+
+	// LMCache's size is for each GPU, so the 512 GiB are divided by the tensor parallel size.
 	for tp, want := range map[string]string{"2": "256", "4": "128", "8": "64"} {
 		settings := map[string]json.RawMessage{hostSizeKey: []byte("512"), "engine.tensor_parallel_size": []byte(tp)}
 		line := new(Variables).Line(Server{Engine: c.Engine(), Own: c, Settings: settings})
 		environment, _ := line.At(Place{})
+
 		expect.Same(t, tp, strings.Join(append(environment, line.Missing...), " "), "LMCACHE_MAX_LOCAL_CPU_SIZE="+want)
 	}
 }

@@ -11,7 +11,12 @@ func RowsOf(engine string) (rows []Row) {
 	for _, f := range syntaxOf(engine).flags {
 		isRetired := f.needsFullName && engine == "vllm"
 		if !f.harmless && !isRetired && f.name() != syntaxOf(engine).modelFlag {
-			rows = append(rows, Row{Name: f.name(), Values: f.choices, IsToggle: f.kind == kindToggle, IsNumber: f.kind == kindNumber})
+			rows = append(rows, Row{
+				Name:     f.name(),
+				Values:   f.choices,
+				IsToggle: f.kind == kindToggle,
+				IsNumber: f.kind == kindNumber,
+			})
 		}
 	}
 	return rows

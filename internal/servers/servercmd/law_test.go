@@ -75,6 +75,7 @@ func flagsOf(engine string, row servercmd.Row) string {
 	case len(choices) > 0:
 		value = choices[len(choices)-1]
 	}
+
 	return row.Name + "=" + cmp.Or(samples[engine+" "+row.Name], samples[row.Name], value)
 }
 
@@ -110,6 +111,7 @@ func pageOf(engine, flags string) string {
 		}
 		arguments[strings.ReplaceAll(name, "-", "_")] = value
 	}
+
 	text, _ := json.Marshal(arguments)
 	if engine == "vllm" {
 		return fmt.Sprintf(`{"vllm_config": {"model_config": %s}}`, text)
@@ -139,6 +141,7 @@ func resolvedServerLines(t *testing.T, b *config.Base) (lines []string) {
 	t.Helper()
 	point, err := b.Resolve()
 	expect.NoError(t, err)
+
 	plan := point.Plan()
 	for _, p := range plan.Pools {
 		p.Latency.Model = ""
@@ -150,6 +153,7 @@ func resolvedServerLines(t *testing.T, b *config.Base) (lines []string) {
 			lines = append(lines, p.Name+" "+field)
 		}
 	}
+
 	for _, f := range plan.Findings {
 		if f.Code == "unmodelled_flag" {
 			lines = append(lines, f.Text)
@@ -167,20 +171,29 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 	if strings.Contains(command, "attention-backend") { // only there does it change the memory
 		given[0] = "latency.gpu=mi300x"
 	}
+
 	dir := t.TempDir()
 	direct := mustLoadBase(t, config.Sources{ServerCommand: command, Out: filepath.Join(dir, "run")}, given...)
 	want = resolvedServerLines(t, direct)
 
+	// Store the servers in a correction, and then in the run.json of a simulation.
 	point, _ := direct.Resolve()
 	pool := &point.Plan().Pools[0]
 	card := &fit.Card{
-		Schema: fit.CardSchema, Version: fit.CardVersion, Base: fit.BaseFactor, Parts: []string{"passes"}, Weights: []float64{1},
-		Settings: &pool.Latency, Deployment: new(pool.Server()), Server: &fit.ServerCard{},
+		Schema:     fit.CardSchema,
+		Version:    fit.CardVersion,
+		Base:       fit.BaseFactor,
+		Parts:      []string{"passes"},
+		Weights:    []float64{1},
+		Settings:   &pool.Latency,
+		Deployment: new(pool.Server()),
+		Server:     &fit.ServerCard{},
 	}
 	expect.NoError(t, direct.StoreIn(card))
 	text, _ := json.Marshal(card)
 	correction := filepath.Join(dir, "mine.json")
 	expect.NoError(t, os.WriteFile(correction, text, 0o666))
+
 	simulation, err := config.Prepare(t.Context(), point.Config, config.Options{})
 	expect.NoError(t, err)
 	_, err = simulation.Run(t.Context())
@@ -197,6 +210,7 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 		routes["a report"], err = mustLoadBase(t, config.Sources{}, given...).WithReport(new(serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})))
 		expect.NoError(t, err)
 	}
+
 	if page != "" && !gjson.Get(page, "prefill").Exists() {
 		path := filepath.Join(dir, "server.log")
 		expect.NoError(t, os.WriteFile(path, []byte(logOf(page)), 0o666))
@@ -206,6 +220,7 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 		routes["a log as a report"], err = mustLoadBase(t, config.Sources{}, given...).WithReport(serverinfo.OfLog(log))
 		expect.NoError(t, err)
 	}
+
 	only := func(a, b []string) []string {
 		return slices.DeleteFunc(slices.Clone(a), func(line string) bool { return slices.Contains(b, line) })
 	}
@@ -225,6 +240,7 @@ func TestEveryInputGivesTheSameServers(t *testing.T) {
 			if slices.Contains(unmodelled, row.Name) || row.Name == decodeCacheFlag {
 				continue
 			}
+
 			t.Run(engine+" "+row.Name, func(t *testing.T) {
 				t.Parallel()
 				flags := flagsOf(engine, row)
@@ -234,6 +250,7 @@ func TestEveryInputGivesTheSameServers(t *testing.T) {
 				} else if !slices.Contains(dialect.Settings, strings.ReplaceAll(row.Name, "-", "_")) {
 					t.Error("dialect.Settings lacks it")
 				}
+
 				if slices.Equal(holdLaw(t, commandOf(engine, flags), page), plain) {
 					t.Errorf("%s changes nothing: want another sample", flags)
 				}
@@ -279,8 +296,10 @@ func TestLoggedArgumentsBecomeTheUsersFlags(t *testing.T) {
 	} {
 		log, err := enginelog.Read("a.log", strings.NewReader(line), nil)
 		expect.NoError(t, err)
+
 		command, _, err := servercmd.FromLog(serverinfo.OfLog(log))
 		expect.NoError(t, err)
+
 		expect.Same(t, line, strings.Join(new(servercmd.Variables).Store(command).Arguments, " "), want)
 	}
 }
@@ -289,15 +308,18 @@ func TestLoggedArgumentsBecomeTheUsersFlags(t *testing.T) {
 func FuzzReportedCommandsCanBeStored(f *testing.F) {
 	f.Add(pageOf("sglang", "tp-size=2 attn-dp-size=2 chunked-prefill-size=-1 speculative-draft-model-path=$a${b}$$"))
 	f.Add(pageOf("vllm", "kv-transfer-config="+samples["kv-transfer-config"]))
+
 	f.Fuzz(func(t *testing.T, page string) {
 		report := serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})
 		command, _, err := servercmd.FromReport(&report.Server)
 		if err != nil {
 			return
 		}
+
 		stored := new(servercmd.Variables).Store(command)
 		restored, err := stored.Restore()
 		expect.NoError(t, err)
+
 		hidesValue := strings.Contains(strings.ReplaceAll(strings.Join(stored.Arguments, " "), "$$", ""), "$")
 		if !hidesValue && !restored.SameFlags(command) {
 			t.Errorf("%q was read back as other flags", stored.Arguments)

@@ -9,8 +9,10 @@ import (
 )
 
 func TestLimitsAreReadAsTheServerReadsThem(t *testing.T) {
+	// YaRN stretches the context to 4 * 32,768 = 131,072 positions.
 	const yarn = `{"rope_type":"yarn","factor":4.0,"original_max_position_embeddings":32768}`
 	m, _ := arch.Find("qwen3-8b")
+
 	for command, want := range map[string]string{
 		`vllm serve m --max-model-len auto`:                                                      autoFitKey + "=true",
 		`vllm serve m --max-model-len -1`:                                                        autoFitKey + "=true",
@@ -31,10 +33,12 @@ func TestLimitsAreReadAsTheServerReadsThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(command, err)
 		}
+
 		read, err := c.Translate(m)
 		if err != nil {
 			t.Fatal(command, err)
 		}
+
 		var got []string
 		for _, s := range read.Settings {
 			if s.Key != "engine.backend" && s.Key != "latency.model_name" {
@@ -69,10 +73,12 @@ func TestALimitOnImagesIsReadOrNamed(t *testing.T) {
 		if err != nil {
 			t.Fatal(c.command, err)
 		}
+
 		read, err := command.Translate(nil)
 		if err != nil {
 			t.Fatal(c.command, err)
 		}
+
 		if got := optional.Or(command.MaxImages(), none); got != c.want || (len(read.Unmodelled) > 0) != c.named {
 			t.Errorf("%s: %d images, unmodelled %v: want %d", c.command, got, read.Unmodelled, c.want)
 		}

@@ -34,6 +34,7 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 		{mount: "/home/me/llm-awq/models:/models", below: "/Qwen3-8B", want: "qwen3-8b"},
 		{mount: "/srv/Qwen3-8B-kv-fp8-test:/models/Qwen3-8B-AWQ", want: "qwen3-8b-awq"},
 		{mount: "/srv/Qwen3-14B:/m/Qwen3-8B", below: "-FP8", want: "qwen3-8b-fp8"},
+
 		// It adds the format.
 		{mount: "/srv/Qwen3-8B-FP8:/models/Qwen3-8B", want: "qwen3-8b-fp8", isDoubted: true},
 		{mount: "/data/Qwen3-32B/fp8:/models/Qwen3-32B", want: "qwen3-32b-fp8", isDoubted: true},
@@ -43,6 +44,7 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 		{mount: "fp8_weights:/models/Qwen3-8B", want: "qwen3-8b-fp8", isDoubted: true},
 		{mount: "/srv/tuned-gptq-int8:/models/Qwen3-8B", want: "qwen3-8b-gptq-int8", isDoubted: true},
 		{mount: "/srv/llama-3-70b-fp8:/models/Llama-3.3-70B-Instruct", want: "llama-3.3-70b-instruct-fp8", isDoubted: true},
+
 		// It adds the model, or the rest of its name.
 		{mount: "$HOME/Qwen3-8B-FP8:/model", want: "qwen3-8b-fp8", isDoubted: true},
 		{mount: "/srv/Qwen3-8B:/models/chat-awq", want: "qwen3-8b-awq", isDoubted: true},
@@ -51,6 +53,7 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 		{mount: "/data/Qwen3-32B:/model", below: "/fp8", want: "qwen3-32b-fp8", isDoubted: true},
 		{mount: "/srv/Qwen3-4B-Instruct-2507:/models/Qwen3-4B", want: "qwen3-4b-instruct-2507", isDoubted: true},
 		{mount: "/srv/DeepSeek-R1-Distill-Qwen-32B:/models/deepseek-r1", want: "deepseek-r1-distill-qwen-32b", isDoubted: true},
+
 		// It says something else.
 		{mount: "/srv/deepseek-r1/model:/models/DeepSeek-R1-Distill-Qwen-32B", want: "deepseek-r1-distill-qwen-32b", isDoubted: true},
 		{mount: "/srv/Qwen3-14B-FP8:/models/Qwen3-8B", want: "qwen3-8b", isDoubted: true},
@@ -59,6 +62,7 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 	} {
 		command := commandWithMount(t, c.mount, c.below)
 		got, _ := arch.Match(command.Model())
+
 		expect.Same(t, c.mount, got, c.want)
 		expect.Same(t, c.mount+" is doubted", command.MountDoubt() != "", c.isDoubted)
 		if source, target, _ := strings.Cut(strings.TrimPrefix(c.mount, "$HOME"), ":"); c.isDoubted {
@@ -72,7 +76,9 @@ func TestAMountAddsWhatThePathLeavesOpenAndTakesNothingAway(t *testing.T) {
 func TestAConfigOnThisMachineDecides(t *testing.T) {
 	dir := t.TempDir()
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte("{}"), 0o600))
+
 	command := commandWithMount(t, dir+":/models/Qwen3-8B-FP8", "")
+
 	expect.Same(t, "model and doubt", command.Model()+command.MountDoubt(), dir)
 }
 
@@ -92,10 +98,13 @@ func TestBothFormsOfDockersMountsAreRead(t *testing.T) {
 func FuzzFollowMounts(f *testing.F) {
 	f.Add("/srv/awq/Qwen3-8B", "/models/Qwen3-8B-FP8")
 	f.Add("x/fp8_e4m3", "/m/llama-3.1-8b")
+
 	f.Fuzz(func(t *testing.T, source, target string) {
 		c := &Command{syntax: vllm, flagValues: map[string]string{vllm.modelFlag: target}}
 		before, _ := arch.Match(c.Model())
+
 		c.FollowMounts([]Mount{{Source: "/nowhere/" + source, Target: target}})
+
 		if after, _ := arch.Match(c.Model()); before != "" && after == "" {
 			t.Errorf("%s is lost for %s", before, c.Model())
 		}

@@ -17,6 +17,7 @@ func TestAnotherEnginesCommandGivesItsFileAndItsCacheTypes(t *testing.T) {
 		"export LLAMA_ARG_CACHE_TYPE_K=q4_0\nllama-server -m b.gguf -ctk q8_0\necho done": {"b.gguf", "q8_0", ""},
 	} {
 		_, err := ParsePools(text, noFile, func(script.Call) bool { return false })
+
 		other, ok := errors.AsType[*OtherEngineError](err)
 		if !ok {
 			t.Fatal(text, err)

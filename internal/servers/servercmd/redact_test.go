@@ -27,6 +27,7 @@ func TestAShownLineHasNoSecretAndIsOtherwiseTheSame(t *testing.T) {
 func FuzzAShownLineNeverHasItsKey(f *testing.F) {
 	f.Add("K=1; ", " -tp 2")
 	f.Add("ssh host '", "'")
+
 	f.Fuzz(func(t *testing.T, before, after string) {
 		const key = "made-up-value"
 		if shown, _ := WithoutSecrets(before + " vllm serve m --api-key " + key + " " + after); strings.Contains(shown, "--api-key "+key) {

@@ -35,6 +35,7 @@ func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
 			if err != nil {
 				t.Skip("make reference writes what the parser reads")
 			}
+
 			var parser struct {
 				Version string
 				Flags   []realFlag
@@ -42,12 +43,14 @@ func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
 			if err := json.Unmarshal(text, &parser); err != nil {
 				t.Fatal(err)
 			}
+
 			absent, pinned := notInParser[s.name+" "+parser.Version]
 			var options []string
 			for _, real := range parser.Flags {
 				options = append(options, real.Options...)
 				compareFlag(t, s, real, pinned)
 			}
+
 			for _, f := range s.flags {
 				for name := range strings.FieldsSeq(f.names) {
 					found := slices.Contains(options, name) || slices.Contains(options, "--"+name)
@@ -68,19 +71,22 @@ func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 	if i := slices.IndexFunc(real.Options, func(option string) bool { return spellings[option].flagSpec != nil }); i >= 0 {
 		f = spellings[real.Options[i]].flagSpec
 	}
+
 	if f != nil && len(real.Read) > 0 && ((f.kind == kindToggle) != (real.Nargs == "0") || (f.kind == kindList) != strings.ContainsAny(real.Nargs, "+*")) {
 		t.Errorf("%s: kind %d, but the parser takes %s values", f.name(), f.kind, real.Nargs)
 	}
 	if f != nil && f.neutralValues != "" && len(real.Read) > 0 && real.Default != nil && !slices.Contains(strings.Fields(f.neutralValues), formatScalar(real.Default)) {
 		t.Errorf("%s: the default %v is not among the neutral values", f.name(), real.Default)
 	}
+
 	for _, read := range real.Read {
 		c := &Command{syntax: s, flagValues: map[string]string{s.modelFlag: "M"}}
 		err := c.applyArgs(spellings, plainWords(read.Arguments...))
+
 		option, _, _ := strings.Cut(strings.ReplaceAll(read.Arguments[0], "_", "-"), "=")
 		abbreviated := !slices.Contains(real.Options, option)
 		switch {
-		case abbreviated && (!pinned || f != nil && f.configKey == "" && len(c.unknownNames) > 0):
+		case abbreviated && (!pinned || (f != nil && f.configKey == "" && len(c.unknownNames) > 0)):
 		case f != nil && f.kind == kindObject: // the server refuses other JSON only after parsing
 			if _, isObject := read.Value.(map[string]any); isObject && c.flagValues[f.name()+".method"] != "ngram" {
 				t.Errorf("%q: read as %v, %v", read.Arguments, c.flagValues, err)

@@ -14,12 +14,14 @@ func lineOf(text string) (string, *Variables, error) {
 	if err != nil {
 		return "", nil, err
 	}
+
 	v := new(Variables)
 	l := v.Line(Server{Engine: c.Engine(), Own: c})
 	environment, command := l.At(Place{Host: "h", Port: "1"})
 	for _, c := range v.Checkpoints() {
 		command = strings.Replace(command, `"$`+c.Name+`"`, c.Default, 1)
 	}
+
 	return strings.Join(slices.Concat(environment, []string{command, "#"}, l.Notes, l.Missing), " "), v, nil
 }
 
@@ -53,6 +55,7 @@ func TestSecretsBecomeVariables(t *testing.T) {
 			t.Errorf("%s\ngives %s, %v\n want %s", text, line, err, want)
 			continue
 		}
+
 		for _, m := range regexp.MustCompile(`"\$(\w+)"`).FindAllStringSubmatch(line, -1) {
 			if !slices.ContainsFunc(v.Required(), func(r Variable) bool { return r.Name == m[1] }) {
 				t.Errorf("%s does not require %s", line, m[1])
@@ -65,11 +68,13 @@ func TestAShellGetsEveryWordAsText(t *testing.T) {
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip("there is no sh")
 	}
+
 	texts := []string{"", "a b", "it's", `"$(false)"`, "`false`", "$HOME", "~", "*", "a\nb", `\`, "#", "a;b&c|d", "é\x1b", "{a,b}", "!"}
 	command := `printf '%s\0'`
 	for _, text := range texts {
 		command += " " + new(Variables).Word(text)
 	}
+
 	got, err := exec.Command("sh", "-c", command).Output()
 	if want := strings.Join(texts, "\x00") + "\x00"; err != nil || string(got) != want {
 		t.Errorf("%q, %v", got, err)
@@ -80,6 +85,7 @@ func TestAShellGetsEveryWordAsText(t *testing.T) {
 func FuzzLine(f *testing.F) {
 	f.Add(`--x '{"token": "a", "b": [1]}' --y.z=$A`)
 	f.Add(`--kv-transfer-config '{"kv_connector": "C", "secret": {' ~/x`)
+
 	f.Fuzz(func(t *testing.T, more string) {
 		const key = "sk-0f3a9c71"
 		line, _, err := lineOf("vllm serve M --api-key " + key + " " + more)

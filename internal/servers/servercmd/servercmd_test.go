@@ -46,11 +46,13 @@ func formatTranslation(text string, read func(string) ([]byte, error)) (string, 
 	if err != nil {
 		return "", err
 	}
+
 	m, _ := arch.Find(c.Model())
 	t, err := c.Translate(m)
 	if err != nil {
 		return "", err
 	}
+
 	var words []string
 	for _, s := range t.Settings[1:] {
 		if name := s.Key[strings.LastIndexByte(s.Key, '.')+1:]; name != "model_name" && (s.Value != "0" || s.Key == graphKey || s.Key == prefillGraphKey) {
@@ -58,6 +60,7 @@ func formatTranslation(text string, read func(string) ([]byte, error)) (string, 
 		}
 	}
 	slices.Sort(words)
+
 	if t.Replicas > 1 {
 		words = append(words, fmt.Sprint("×", t.Replicas))
 	}
@@ -215,6 +218,7 @@ func TestBadCommandsAreRefusedWithoutTheirSecrets(t *testing.T) {
 		{"vllm serve " + strings.Repeat("M", script.MaxText), "more than the limit of 131,072"},
 	} {
 		_, err := formatTranslation(c[0], readFile)
+
 		if err == nil || !strings.Contains(err.Error(), c[1]) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%.80s: %v; want %s", c[0], err, c[1])
 		}
@@ -241,16 +245,21 @@ func FuzzCommand(f *testing.F) {
 	}
 	f.Add("vllm serve --config v.yaml -sc.method=ngram", files["v.yaml"])
 	f.Add("sglang serve M --tp 8 --dp 4 --enable-dp-attention --enable-hicache --config s.yaml", "hicache-size: 3\nspeculative-algorithm: NGRAM")
+
 	name := regexp.MustCompile(`^[\w-]+$`)
 	f.Fuzz(func(t *testing.T, text, file string) {
-		c, err := parseOne(text, func(string) ([]byte, error) { return []byte(file), nil })
+		c, err := parseOne(text, func(string) ([]byte, error) {
+			return []byte(file), nil
+		})
 		if err != nil {
 			return
 		}
+
 		made, err := c.Translate(nil)
 		if err != nil {
 			return
 		}
+
 		for _, flag := range made.Unmodelled {
 			if !name.MatchString(flag) {
 				t.Errorf("unmodelled: %q", flag)

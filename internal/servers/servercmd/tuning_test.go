@@ -17,6 +17,7 @@ func translationOf(t *testing.T, text string) *Translation {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	made, err := c.Translate(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -33,10 +34,12 @@ func TestOnlyFlagsOfCapacityOrSchedulingAreNamed(t *testing.T) {
 			"--radix-cache-backend SGLANG_REQ_WAITING_TIMEOUT", "--disable-cuda-graph-padding"},
 	} {
 		made := translationOf(t, c.command)
+
 		if named, tuning := strings.Join(made.Unmodelled, " "), strings.Join(made.Tuning, " "); named != c.named || tuning != c.tuning {
 			t.Errorf("%s: names %q and counts %q, want %q and %q", c.command, named, tuning, c.named, c.tuning)
 		}
 	}
+
 	for pattern := range strings.FieldsSeq(significantNames + " " + inertNames + " " + kernelNames) {
 		if _, err := path.Match(pattern, ""); err != nil {
 			t.Errorf("%s: %v", pattern, err)
@@ -54,6 +57,7 @@ func TestBlockDraftersAndSyntheticAcceptanceAreRead(t *testing.T) {
 		"SGLANG_SIMULATE_ACC_LEN=2.5 " + sgl + "DSPARK --speculative-dspark-block-size 5":                                                        "dspark 5 [1,0.5]",
 	} {
 		made := translationOf(t, command)
+
 		var got []string
 		for _, s := range made.Settings {
 			if strings.HasPrefix(s.Key, speculationSection) {
@@ -74,11 +78,13 @@ func TestEveryKeyOfAnEngineHasItsFlag(t *testing.T) {
 		if name != vllm.name && name != sglang.name {
 			continue
 		}
+
 		for field := range fields.Type().Fields() {
 			own, _, _ := strings.Cut(field.Tag.Get("yaml"), ",")
 			if own == "" || own == "-" || slices.Contains(ofRequests, own) {
 				continue
 			}
+
 			key := "engine." + name + "." + own
 			value := map[reflect.Kind]string{reflect.Bool: "true", reflect.String: `"priority"`}[field.Type.Kind()]
 			if own == "schedule_policy" {
@@ -86,9 +92,14 @@ func TestEveryKeyOfAnEngineHasItsFlag(t *testing.T) {
 			} else if value == "" {
 				value = "3"
 			}
-			line := new(Variables).Line(Server{Engine: name, Settings: map[string]json.RawMessage{key: json.RawMessage(value)}})
+
+			line := new(Variables).Line(Server{
+				Engine:   name,
+				Settings: map[string]json.RawMessage{key: json.RawMessage(value)},
+			})
 			environment, command := line.At(Place{Host: "127.0.0.1", Port: "8000"})
 			made := translationOf(t, strings.Join(append(environment, command), " "))
+
 			if !slices.ContainsFunc(made.Settings, func(s Setting) bool { return s.Key == key && s.Value == value }) {
 				t.Errorf("%s=%s is not read back from %v %s", key, value, environment, command)
 			}

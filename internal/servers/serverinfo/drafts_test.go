@@ -8,6 +8,7 @@ import (
 
 func TestAcceptedDraftsAreReadFromTheCounters(t *testing.T) {
 	const vllm, sglang = "vllm:generation_tokens_total 100\n", "sglang:generation_tokens_total 100\nsglang:num_requests_total 10\n"
+
 	for text, want := range map[string]string{
 		vllm + "vllm:spec_decode_num_accepted_tokens_total{engine=\"0\"} 20\nvllm:spec_decode_num_accepted_tokens_total{engine=\"1\"} 5\n": "&{25 100}",
 		vllm: "<nil>",
@@ -21,8 +22,11 @@ func TestAcceptedDraftsAreReadFromTheCounters(t *testing.T) {
 
 func TestARestartedServerIsAnotherOne(t *testing.T) {
 	identity := func(address, path, text string) string {
-		return Identity(address, func(page string) []byte { return map[string][]byte{path: []byte(text)}[page] })
+		return Identity(address, func(page string) []byte {
+			return map[string][]byte{path: []byte(text)}[page]
+		})
 	}
+
 	for _, c := range [][3]string{
 		{"/props", `{"media_marker":"<__media_a__>"}`, `{"media_marker":"<__media_b__>"}`},
 		{"/metrics", "process_start_time_seconds 1.79860001e+09\n", "process_start_time_seconds 1.79860002e+09\n"},
@@ -32,6 +36,7 @@ func TestARestartedServerIsAnotherOne(t *testing.T) {
 		expect.Same(t, "under another name: "+c[1], identity("a", c[0], c[1]) == identity("b", c[0], c[1]), true)
 		expect.Same(t, "after a restart: "+c[1], identity("a", c[0], c[1]) == identity("a", c[0], c[2]), false)
 	}
+
 	const fixed = `{"media_marker":"<__media__>"}`
 	expect.Same(t, "two addresses", identity("a", "/props", fixed) == identity("b", "/props", fixed), false)
 }

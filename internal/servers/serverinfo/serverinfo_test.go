@@ -21,6 +21,7 @@ func TestServersAreDescribedWithoutTheirKeys(t *testing.T) {
 	for _, c := range servers {
 		var info Info
 		info.Read(c.page, []byte(c.text))
+
 		s := info.Server()
 		got := fmt.Sprintln(s.Engine, s.Version, s.BlockSize, s.NumBlocks, s.GPU, s.GPUs, s.Parallel, s.Missing)
 		if args := fmt.Sprintf("%s", s.Args); got != c.want+"\n" || strings.Contains(args, "secret") {
@@ -33,6 +34,7 @@ func FuzzRead(f *testing.F) {
 	for _, c := range servers {
 		f.Add(c.page, c.text)
 	}
+
 	f.Fuzz(func(t *testing.T, page, text string) {
 		var info Info
 		info.Read(page, []byte(text))

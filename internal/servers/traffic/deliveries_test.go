@@ -50,7 +50,10 @@ func viaRelay(relay model.LabelValue, label model.LabelName) seriesEdit {
 func insertSample(afterMs model.Time, value func(before float64) float64) seriesEdit {
 	return func(s *model.SampleStream) {
 		if i := len(s.Values) - 3; i >= 0 {
-			added := model.SamplePair{Timestamp: s.Values[i].Timestamp + afterMs, Value: model.SampleValue(value(float64(s.Values[i].Value)))}
+			added := model.SamplePair{
+				Timestamp: s.Values[i].Timestamp + afterMs,
+				Value:     model.SampleValue(value(float64(s.Values[i].Value))),
+			}
 			s.Values = slices.Insert(s.Values, i+1, added)
 		}
 	}
@@ -60,7 +63,10 @@ func insertSample(afterMs model.Time, value func(before float64) float64) series
 func scrapeHalfway(s *model.SampleStream) {
 	s.Metric["monitor"] = "b"
 	for i, next := range s.Values[1:] {
-		s.Values[i] = model.SamplePair{Timestamp: (s.Values[i].Timestamp + next.Timestamp) / 2, Value: (s.Values[i].Value + next.Value) / 2}
+		s.Values[i] = model.SamplePair{
+			Timestamp: (s.Values[i].Timestamp + next.Timestamp) / 2,
+			Value:     (s.Values[i].Value + next.Value) / 2,
+		}
 	}
 	s.Values = s.Values[:len(s.Values)-1]
 }
@@ -85,7 +91,10 @@ var metricDeliveries = map[string][]seriesEdit{
 func editedCopies(all model.Matrix, changes []seriesEdit) (m model.Matrix) {
 	for _, apply := range changes {
 		for _, s := range all {
-			m = append(m, &model.SampleStream{Metric: s.Metric.Clone(), Values: slices.Clone(s.Values)})
+			m = append(m, &model.SampleStream{
+				Metric: s.Metric.Clone(),
+				Values: slices.Clone(s.Values),
+			})
 			apply(m[len(m)-1])
 		}
 	}
@@ -96,13 +105,16 @@ func editedCopies(all model.Matrix, changes []seriesEdit) (m model.Matrix) {
 func fetchFromFakePrometheus(m model.Matrix) (*frommetrics.Traffic, error) {
 	server := httptest.NewServer(fakeQueryHandler(m))
 	defer server.Close()
+
 	end := m[0].Values[len(m[0].Values)-1].Timestamp.Time()
 	return Fetch(server.URL, Selection{end: end, length: time.Hour}, 0)
 }
 
 // scenariosNamed returns the recorded scenarios of all engines that have one of the names.
 func scenariosNamed(t *testing.T, names ...string) []loggers.Scenario {
-	return slices.DeleteFunc(loggers.All(t), func(s loggers.Scenario) bool { return !slices.Contains(names, s.Name) })
+	return slices.DeleteFunc(loggers.All(t), func(s loggers.Scenario) bool {
+		return !slices.Contains(names, s.Name)
+	})
 }
 
 // expectSameTraffic fails unless a delivery of a scenario was read, and gave the very same requests as the original.
@@ -113,6 +125,7 @@ func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, w
 		t.Errorf("%s: %v", name, err)
 		return
 	}
+
 	got.Notes = want.Notes
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: other requests, with %+v for %+v", name, totalsOf(got), totalsOf(want))
@@ -125,6 +138,7 @@ func originalMetrics(t *testing.T, s loggers.Scenario) (model.Matrix, *frommetri
 	answer := contentOf(t, s.Metrics)
 	all, err := readAnswers(strings.NewReader(answer))
 	expect.NoError(t, err)
+
 	traffic, err := readTexts(t, "", "", answer)
 	expect.NoError(t, err)
 	return all, traffic
@@ -155,9 +169,11 @@ func TestEveryDeliveryOfALogGivesTheSameTraffic(t *testing.T) {
 		if s.Engine != "vllm" { // SGLang's log gives no traffic
 			continue
 		}
+
 		log := contentOf(t, s.Log)
 		want, err := readTexts(t, "", "", log)
 		expect.NoError(t, err)
+
 		for name, carry := range logCarriers {
 			got, err := readTexts(t, "", "", wrapLines(log, carry))
 			expectSameTraffic(t, s, name, got, want, err)

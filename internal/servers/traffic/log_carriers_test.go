@@ -50,18 +50,20 @@ func ownRecord(line string) string {
 }
 
 var logCarriers = map[string]lineWrapper{
-	"CRLF":              func(_ int, pod, line string) string { return pod + " " + line + "\r" },
-	"stern":             withPrefix("POD vllm "),
-	"compose":           withPrefix("POD  | 2026-07-07T01:02:NN.123456789Z "),
-	"Ray":               withPrefix("\x1b[36m(Replica:POD pid=7)\x1b[0m "),
-	"syslog":            withPrefix("Jul 07 01:02:NN POD vllm[NN]: "),
-	"grep on a node":    withPrefix("POD/0.log:2026-07-07T01:02:NN.1+02:00 STREAM F "),
-	"Loki":              withPrefix(`2026-07-07T01:02:NNZ {pod="POD", stream="STREAM"} `),
-	"a progress bar":    withPrefix("POD | \r NN%|#   | NN/900 [00:NN<02:37]"),
-	"a client's bar":    withPrefix("\r NN%|#   | NN/900 [00:NN<02:37]POD | "),
-	"vLLM's records":    func(_ int, pod, line string) string { return pod + " " + ownRecord(line) },
-	"records in a list": func(_ int, pod, line string) string { return jsonRecord(jsonObject{"pod": pod, "log": line}) + "," },
-	"stern's records":   func(_ int, pod, line string) string { return jsonRecord(jsonObject{"podName": pod, "message": line}) },
+	"CRLF":           func(_ int, pod, line string) string { return pod + " " + line + "\r" },
+	"stern":          withPrefix("POD vllm "),
+	"compose":        withPrefix("POD  | 2026-07-07T01:02:NN.123456789Z "),
+	"Ray":            withPrefix("\x1b[36m(Replica:POD pid=7)\x1b[0m "),
+	"syslog":         withPrefix("Jul 07 01:02:NN POD vllm[NN]: "),
+	"grep on a node": withPrefix("POD/0.log:2026-07-07T01:02:NN.1+02:00 STREAM F "),
+	"Loki":           withPrefix(`2026-07-07T01:02:NNZ {pod="POD", stream="STREAM"} `),
+	"a progress bar": withPrefix("POD | \r NN%|#   | NN/900 [00:NN<02:37]"),
+	"a client's bar": withPrefix("\r NN%|#   | NN/900 [00:NN<02:37]POD | "),
+	"vLLM's records": func(_ int, pod, line string) string { return pod + " " + ownRecord(line) },
+	"records in a list": func(_ int, pod, line string) string {
+		return jsonRecord(jsonObject{"pod": pod, "log": line}) + ","
+	},
+	"stern's records": func(_ int, pod, line string) string { return jsonRecord(jsonObject{"podName": pod, "message": line}) },
 	"records in records": func(_ int, pod, line string) string {
 		return jsonRecord(jsonObject{"kubernetes": jsonObject{"pod_name": pod}, "log": ownRecord(line) + "\n"})
 	},
@@ -69,6 +71,8 @@ var logCarriers = map[string]lineWrapper{
 
 func TestADecodeServersLogNeedsTheSizeOfItsCache(t *testing.T) {
 	text := strings.ReplaceAll(burstLog("0.36.0", true), "50.0%", "0.0%, External prefix cache hit rate: 100.0%")
+
 	_, err := readTexts(t, "", "", text)
+
 	expect.Says(t, "error", err, "needs its start-up lines")
 }

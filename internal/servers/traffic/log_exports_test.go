@@ -42,6 +42,7 @@ func eventsOf(t *testing.T, log string, delay int) (all []logEvent) {
 			e.pod = int(rest[0] - '0')
 			_, e.text, _ = strings.Cut(rest, "] ")
 		}
+
 		own := ownTime.FindString(e.text)
 		if own != "" {
 			var err error
@@ -54,6 +55,7 @@ func eventsOf(t *testing.T, log string, delay int) (all []logEvent) {
 		}
 		all = append(all, e)
 	}
+
 	slices.SortStableFunc(all, func(a, b logEvent) int { return a.at.Compare(b.at) })
 	for i := range all {
 		all[i].n = i + 1
@@ -77,7 +79,8 @@ func asText(line func(logEvent) string) logExporter {
 // asLines takes a form for the number, the pod's name, its number, three kinds of time, and the text.
 func asLines(form string) logExporter {
 	return asText(func(e logEvent) string {
-		return fmt.Sprintf(form, e.n, e.sourcePodName(), e.pod, e.isoTime(), e.at.UnixMilli(), e.at.Format(time.Stamp), e.text)
+		return fmt.Sprintf(form, e.n, e.sourcePodName(), e.pod,
+			e.isoTime(), e.at.UnixMilli(), e.at.Format(time.Stamp), e.text)
 	})
 }
 
@@ -89,6 +92,7 @@ func asTable(separator rune, header string, row func(logEvent) []string) logExpo
 	return func(all []logEvent) string {
 		var text strings.Builder
 		text.WriteString(header + "\r\n")
+
 		w := csv.NewWriter(&text)
 		w.Comma = separator
 		for _, e := range all {
@@ -106,6 +110,7 @@ func asDocument(form, indent string, of func(logEvent) jsonObject) logExporter {
 		for _, e := range all {
 			records = append(records, of(e))
 		}
+
 		text, _ := json.Marshal(records)
 		if indent != "" {
 			text, _ = json.MarshalIndent(records, "", indent)
@@ -143,7 +148,10 @@ func asLoki(all []logEvent) string {
 func asQueryResults(all []logEvent) string {
 	var rows [][]jsonObject
 	for _, e := range all {
-		rows = append(rows, []jsonObject{{"field": "@message", "value": e.text}, {"field": "@logStream", "value": e.sourcePodName()}})
+		rows = append(rows, []jsonObject{
+			{"field": "@message", "value": e.text},
+			{"field": "@logStream", "value": e.sourcePodName()},
+		})
 	}
 	return jsonRecord(jsonObject{"results": rows, "status": "Complete"})
 }
@@ -166,31 +174,52 @@ var namedExports = map[string]logExporter{
 		return jsonObject{"_HOSTNAME": "gpu1", "_PID": fmt.Sprint(pid), "MESSAGE": e.text}
 	}),
 	"Filebeat": asRecords(func(e logEvent) jsonObject {
-		return jsonObject{"@timestamp": e.isoTime(), "message": e.text, "log": jsonObject{"offset": e.n}, "host": jsonObject{"name": "node"}, "kubernetes": jsonObject{"pod": jsonObject{"name": e.sourcePodName()}}}
+		return jsonObject{
+			"@timestamp": e.isoTime(),
+			"message":    e.text,
+			"log":        jsonObject{"offset": e.n},
+			"host":       jsonObject{"name": "node"},
+			"kubernetes": jsonObject{"pod": jsonObject{"name": e.sourcePodName()}},
+		}
 	}),
 	"logcli": newestFirst(asRecords(func(e logEvent) jsonObject {
 		return jsonObject{"labels": jsonObject{"pod": e.sourcePodName()}, "line": e.text, "timestamp": e.isoTime()}
 	})),
-	"Grafana's CSV": newestFirst(asTable(',', "Time,Line,pod", func(e logEvent) []string { return []string{e.isoTime(), e.text, e.sourcePodName()} })),
+	"Grafana's CSV": newestFirst(asTable(',', "Time,Line,pod", func(e logEvent) []string {
+		return []string{e.isoTime(), e.text, e.sourcePodName()}
+	})),
 	"Grafana's CSV for Excel": asTable(';', "sep=;\r\n"+`"labels";"Time";"Line"`, func(e logEvent) []string {
 		return []string{jsonRecord(jsonObject{"pod": e.sourcePodName()}), e.isoTime(), e.text}
 	}),
 	"CloudWatch's CSV": asTable(',', "timestamp,message,logStreamName", func(e logEvent) []string {
 		return []string{fmt.Sprint(e.at.UnixMilli()), e.text, e.sourcePodName()}
 	}),
-	"Logs Insights": newestFirst(asTable(',', "@timestamp,@message,@logStream", func(e logEvent) []string { return []string{e.isoTime(), e.text, e.sourcePodName()} })),
+	"Logs Insights": newestFirst(asTable(',', "@timestamp,@message,@logStream", func(e logEvent) []string {
+		return []string{e.isoTime(), e.text, e.sourcePodName()}
+	})),
 	"Kibana": newestFirst(asTable(',', `"@timestamp","_id","kubernetes.pod.name",message`, func(e logEvent) []string {
 		return []string{e.at.Format("Jan 2, 2006 @ 15:04:05.000"), fmt.Sprint("x", e.n), e.sourcePodName(), e.text}
 	})),
-	"other columns": asTable('\t', "when\tlevel\tbody\tpod", func(e logEvent) []string { return []string{e.isoTime(), "INFO", e.text, e.sourcePodName()} }),
+	"other columns": asTable('\t', "when\tlevel\tbody\tpod", func(e logEvent) []string {
+		return []string{e.isoTime(), "INFO", e.text, e.sourcePodName()}
+	}),
 	"Grafana's JSON": newestFirst(asDocument("%s", "", func(e logEvent) jsonObject {
-		return jsonObject{"line": e.text, "timestamp": fmt.Sprint(e.at.UnixNano()), "fields": jsonObject{"pod": e.sourcePodName()}}
+		return jsonObject{
+			"line":      e.text,
+			"timestamp": fmt.Sprint(e.at.UnixNano()),
+			"fields":    jsonObject{"pod": e.sourcePodName()},
+		}
 	})),
 	"CloudWatch's JSON": asDocument("{\n\"events\": %s,\n\"searchedLogStreams\": []}", "    ", func(e logEvent) jsonObject {
 		return jsonObject{"logStreamName": e.sourcePodName(), "timestamp": e.at.UnixMilli(), "message": e.text}
 	}),
 	"gcloud": newestFirst(asDocument("%s\n", "  ", func(e logEvent) jsonObject {
-		return jsonObject{"insertId": fmt.Sprint("x", e.n), "resource": jsonObject{"labels": jsonObject{"container_name": "vllm", "pod_name": e.sourcePodName()}}, "severity": "ERROR", "textPayload": e.text}
+		return jsonObject{
+			"insertId":    fmt.Sprint("x", e.n),
+			"resource":    jsonObject{"labels": jsonObject{"container_name": "vllm", "pod_name": e.sourcePodName()}},
+			"severity":    "ERROR",
+			"textPayload": e.text,
+		}
 	})),
 	"Loki":              newestFirst(asLoki),
 	"get-query-results": newestFirst(asQueryResults),
@@ -212,8 +241,10 @@ var unnamedExports = map[string]logExporter{
 func saidBy(t *testing.T, text string) *enginelog.Log {
 	t.Helper()
 	expect.Equal(t, "is a log", enginelog.Is([]byte(text[:min(len(text), 1<<14)])), true)
+
 	l, err := enginelog.Read("", strings.NewReader(text), nil)
 	expect.NoError(t, err)
+
 	l.Engines = nil
 	for i := range l.Recent {
 		l.Recent[i].Server = nil
@@ -230,11 +261,13 @@ func TestLoggersLogsSayTheSameInEveryExport(t *testing.T) {
 			events := eventsOf(t, contentOf(t, s.Log), 0)
 			events = events[:min(len(events), mostLines*max(1, len(s.Factors)))]
 			want := saidBy(t, withNames(events))
+
 			for name, write := range namedExports {
 				if got := saidBy(t, write(events)); !reflect.DeepEqual(got, want) {
 					t.Errorf("%s: %+v of %d servers, want %+v", name, got.Counts, got.Servers, want.Counts)
 				}
 			}
+
 			for name, write := range unnamedExports {
 				if len(s.Factors) > 1 {
 					wantSameTotals(t, name, contentOf(t, s.Log), write)
@@ -255,6 +288,7 @@ func wantSameTotals(t *testing.T, name, log string, write logExporter) {
 		named, err := readTexts(t, "", "", withNames(events))
 		mixed, failure := readTexts(t, "", "", write(events))
 		expect.NoError(t, cmp.Or(err, failure))
+
 		got, want := totalsOf(mixed), totalsOf(named)
 		off := func(a, b int) float64 { return math.Abs(float64(a)/float64(b) - 1) }
 		if max(off(got.requests, want.requests), off(got.input, want.input), off(got.output, want.output)) > 0.02 || got.ranks != want.ranks {
@@ -270,6 +304,7 @@ func TestAnAnswerOfAnySizeMayHaveComments(t *testing.T) {
 	answer := prometheusJSON(vllmSeries("pod=a", 0, 10, 20))
 	want, err := readTexts(t, "", "", answer)
 	expect.NoError(t, err)
+
 	for _, padding := range []int{0, 17 << 20} {
 		got, err := readTexts(t, "", "", answer+strings.Repeat("\n", padding)+"// the peak\n")
 		expect.NoError(t, err)

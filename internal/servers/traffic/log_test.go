@@ -23,6 +23,7 @@ func burstLog(version string, streamed bool) string {
 		return fmt.Sprintf("INFO 03-02 09:00:%d [loggers.py:1] Engine 000: Avg prompt throughput: %d.0 tokens/s, Avg generation throughput: 100.0 tokens/s, "+
 			"Running: %d reqs, Waiting: 0 reqs, GPU KV cache usage: 1.0%%, Prefix cache hit rate: 50.0%%\n", second, prompt, running)
 	}
+
 	start := "INFO 03-02 08:59:00 [core.py:1] Initializing a V1 LLM engine (v" + version + ") with config\n"
 	busy := line(10, 200, 20) + line(20, 0, 20) + line(30, 0, 20)
 	if streamed {
@@ -53,6 +54,7 @@ func TestALogGivesItsRequestsWhenTheyArrived(t *testing.T) {
 		},
 	} {
 		got, err := readTexts(t, "", "", c.text)
+
 		expect.NoError(t, err)
 		expect.Same(t, name, totalsOf(got), c.want)
 		if ms := got.Trace("").Report().LastMs; ms > 10_000 {
@@ -64,6 +66,7 @@ func TestALogGivesItsRequestsWhenTheyArrived(t *testing.T) {
 func TestLogsThatWouldGiveOtherTrafficAreRefused(t *testing.T) {
 	whole := burstLog("0.15.1", true)
 	uncounted := strings.ReplaceAll(whole, post, "")
+
 	for _, c := range []struct {
 		texts       []string
 		match, want string
@@ -86,11 +89,17 @@ func TestRealLogsGiveWhatTheirClientsSent(t *testing.T) {
 		return string(text)
 	}
 	expected := gjson.Parse(read("expected.json")).Map()
+
 	for _, name := range []string{"vllm-healthy.log", "vllm-queue.log", "vllm-gpt-oss.log", "vllm-moe.log"} {
 		traffic, err := readTexts(t, "", "", read(name))
 		expect.NoError(t, err)
+
 		got := totalsOf(traffic)
-		for field, n := range map[string]int{"requests": got.requests, "input_tokens": got.input, "output_tokens": got.output} {
+		for field, n := range map[string]int{
+			"requests":      got.requests,
+			"input_tokens":  got.input,
+			"output_tokens": got.output,
+		} {
 			sent := 0.0
 			for _, run := range expected[name].Get("benchmarks").Array() {
 				sent += run.Get(field).Num
@@ -106,6 +115,7 @@ func TestRequestsFitTheLoggedContextAndKeepTheirTokens(t *testing.T) {
 	const engine = "Initializing a V1 LLM engine (v0.15.1) with config: model='a/b'"
 	const line = "INFO 03-02 09:00:%d0 Engine 000: Avg prompt throughput: %d.0 tokens/s, Avg generation throughput: 50.0 tokens/s, " +
 		"Running: 0 reqs, Waiting: 0 reqs, Finished: 10 reqs, GPU KV cache usage: 1.0%%\n"
+
 	for _, text := range []string{
 		"non-default args: {'max_model_len': 1000}\n" + engine + "\n",
 		"non-default args: {'model': 'a/b'}\n" + engine + ", max_seq_len=1000,\n",
@@ -113,9 +123,11 @@ func TestRequestsFitTheLoggedContextAndKeepTheirTokens(t *testing.T) {
 		for i, meanPrompt := range []int{1100, 500, 700, 1200} {
 			text += fmt.Sprintf(line, i, meanPrompt)
 		}
+
 		got, err := readTexts(t, "", "", text)
 		expect.NoError(t, err)
 		expect.Same(t, "totals", totalsOf(got), trafficTotals{servers: 1, ranks: 1, requests: 40, input: 35_000, output: 2000})
+
 		all, err := tasks.All(got.Trace(""))
 		expect.NoError(t, err)
 		var longest int32

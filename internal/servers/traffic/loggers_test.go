@@ -29,12 +29,14 @@ func wantTraffic(t *testing.T, got *frommetrics.Traffic, want []loggers.Request,
 		all.Output += r.Output
 		all.Hits += r.Hits
 	}
+
 	read := totalsOf(got)
 	requests := float64(read.requests)/float64(len(want)) - 1
 	prompts := float64(read.input)/all.Prompt - 1
 	outputs := float64(read.output)/all.Output - 1
 	hits := got.HitRate() - all.Hits/all.Prompt
 	t.Logf("requests %+.1f %%, prompts %+.1f %%, outputs %+.1f %%, hits %+.1f points", 100*requests, 100*prompts, 100*outputs, 100*hits)
+
 	if math.Abs(requests) > 0.02 || max(math.Abs(prompts), math.Abs(outputs)) > share || math.Abs(hits) > 0.05 {
 		t.Fail()
 	}
@@ -53,12 +55,14 @@ func wantLongEnough(t *testing.T, got *frommetrics.Traffic, log string) {
 		expect.NoError(t, err)
 		return n
 	}
+
 	var running, used float64
 	for _, m := range loggedUse.FindAllStringSubmatch(log, -1) {
 		running += number(m[1])
 		used += number(m[2] + strings.Replace(m[3], "%", "e-2", 1))
 	}
 	held := used * number(loggedSize.FindStringSubmatch(log)[1]) / running
+
 	read := totalsOf(got)
 	if context := float64(read.input+read.output/2) / float64(read.requests); !(held <= 1.5*context) {
 		t.Errorf("a running request holds %.0f tokens: want at most 1.5 times the rebuilt %.0f", held, context)
@@ -75,6 +79,7 @@ func TestLoggersMetricsGiveTheTrueTraffic(t *testing.T) {
 		t.Run(s.Engine+"/"+s.Name, func(t *testing.T) {
 			got, err := readTexts(t, "", "", contentOf(t, s.Metrics))
 			expect.NoError(t, err)
+
 			expect.Equal(t, "servers", got.Servers, max(1, len(s.Factors)))
 			expect.Equal(t, "notes", got.Notes, nil)
 			wantTraffic(t, got, requestsThatStayed(s), 0.05)
@@ -88,6 +93,7 @@ func TestLoggersLogsGiveTheTrueTraffic(t *testing.T) {
 		t.Run(s.Name, func(t *testing.T) {
 			got, err := readTexts(t, "", "", contentOf(t, s.Log))
 			expect.NoError(t, err)
+
 			expect.Equal(t, "servers", got.Servers, max(1, len(s.Factors)))
 			share := 0.05
 			if s.Name == "impatient" || s.Connector == "decode" { // the log does not count these tokens

@@ -30,9 +30,13 @@ func matrixOf(stepS int, text string) (m model.Matrix) {
 			name, value, _ := strings.Cut(label, "=")
 			s.Metric[model.LabelName(name)] = model.LabelValue(value)
 		}
+
 		for i, field := range fields[1:] {
 			if v, err := strconv.ParseFloat(field, 64); err == nil {
-				s.Values = append(s.Values, model.SamplePair{Timestamp: model.Time(1000 * stepS * i), Value: model.SampleValue(v)})
+				s.Values = append(s.Values, model.SamplePair{
+					Timestamp: model.Time(1000 * stepS * i),
+					Value:     model.SampleValue(v),
+				})
 			}
 		}
 		m = append(m, s)
@@ -74,6 +78,7 @@ func readTexts(t testing.TB, match, period string, texts ...string) (*frommetric
 		paths = append(paths, filepath.Join(t.TempDir(), "file"))
 		expect.NoError(t, os.WriteFile(paths[len(paths)-1], []byte(text), 0o600))
 	}
+
 	inputs, err := trace.OpenInputs(paths...)
 	if err != nil {
 		return nil, err
@@ -94,25 +99,49 @@ func totalsOf(t *frommetrics.Traffic) trafficTotals {
 
 func TestSamplesGiveTheirRequests(t *testing.T) {
 	ten := trafficTotals{servers: 1, ranks: 1, requests: 10, input: 1000, output: 100, hitPercent: 50}
+
 	for name, c := range map[string]struct {
 		text, match, period, note string
 		want                      trafficTotals
 	}{
-		"the first sample is a base":            {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 80)), want: ten},
-		"a restart":                             {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 2, 5)), want: ten},
-		"underscores":                           {text: strings.ReplaceAll(prometheusJSON(vllmSeries("pod=a", 0, 10)), "vllm:", "vllm_"), want: ten},
-		"overlapping answers":                   {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 2, 5)) + prometheusJSON(vllmSeries("pod=a", 70, 75, 2)), want: ten},
-		"a match":                               {text: prometheusJSON(vllmSeries("job=a", 0, 10) + vllmSeries("job=ab", 0, 7) + vllmSeries("job=c", 0, 7)), match: `{job=~"a|c", job!=c}`, want: ten},
-		"a duration":                            {text: prometheusJSON(vllmSeries("pod=a", 0, 7, 12, 17)), period: "30s", want: ten},
-		"a range":                               {text: prometheusJSON(vllmSeries("pod=a", 0, 7, 17, 30)), period: "1970-01-01T00:00:15Z..1970-01-01T01:00:30+01:00", want: ten},
-		"a short retention":                     {text: prometheusJSON(vllmSeries("pod=a", 0, 10)), period: "1h", want: ten, note: "cover only 15"},
-		"a dip":                                 {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 74, 80)), want: ten},
-		"a dip in the last scrape":              {text: prometheusJSON(vllmSeries("pod=a", 70, 80, 79)), want: ten},
-		"a restart soon after the start":        {text: prometheusJSON(vllmSeries("pod=a", 0, 6, 4, 4, 4, 4)), want: ten},
-		"a changed label":                       {text: prometheusJSON(vllmSeries("pod=a,v=1", 70, 75) + skipFirstScrapes(2, vllmSeries("pod=a,v=2", 75, 80))), want: ten},
-		"a new pod":                             {text: prometheusJSON(vllmSeries("pod=a", 70, 75) + skipFirstScrapes(2, vllmSeries("pod=b", 3, 5))), want: ten},
-		"a scraper that takes over":             {text: prometheusJSON(vllmSeries("x=a", 0, 2, 4) + skipFirstScrapes(1, vllmSeries("x=b", 2, 4, 10))), want: ten, note: `one server*x="a", x="b"`},
-		"external hits":                         {text: strings.Replace(prometheusJSON(vllmSeries("pod=a", 0, 10)), ":prefix_cache_hits", ":external_prefix_cache_hits", 1), want: ten},
+		"the first sample is a base": {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 80)), want: ten},
+		"a restart":                  {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 2, 5)), want: ten},
+		"underscores": {
+			text: strings.ReplaceAll(prometheusJSON(vllmSeries("pod=a", 0, 10)), "vllm:", "vllm_"),
+			want: ten,
+		},
+		"overlapping answers": {
+			text: prometheusJSON(vllmSeries("pod=a", 70, 75, 2, 5)) + prometheusJSON(vllmSeries("pod=a", 70, 75, 2)),
+			want: ten,
+		},
+		"a match": {
+			text:  prometheusJSON(vllmSeries("job=a", 0, 10) + vllmSeries("job=ab", 0, 7) + vllmSeries("job=c", 0, 7)),
+			match: `{job=~"a|c", job!=c}`,
+			want:  ten,
+		},
+		"a duration":                     {text: prometheusJSON(vllmSeries("pod=a", 0, 7, 12, 17)), period: "30s", want: ten},
+		"a range":                        {text: prometheusJSON(vllmSeries("pod=a", 0, 7, 17, 30)), period: "1970-01-01T00:00:15Z..1970-01-01T01:00:30+01:00", want: ten},
+		"a short retention":              {text: prometheusJSON(vllmSeries("pod=a", 0, 10)), period: "1h", want: ten, note: "cover only 15"},
+		"a dip":                          {text: prometheusJSON(vllmSeries("pod=a", 70, 75, 74, 80)), want: ten},
+		"a dip in the last scrape":       {text: prometheusJSON(vllmSeries("pod=a", 70, 80, 79)), want: ten},
+		"a restart soon after the start": {text: prometheusJSON(vllmSeries("pod=a", 0, 6, 4, 4, 4, 4)), want: ten},
+		"a changed label": {
+			text: prometheusJSON(vllmSeries("pod=a,v=1", 70, 75) + skipFirstScrapes(2, vllmSeries("pod=a,v=2", 75, 80))),
+			want: ten,
+		},
+		"a new pod": {
+			text: prometheusJSON(vllmSeries("pod=a", 70, 75) + skipFirstScrapes(2, vllmSeries("pod=b", 3, 5))),
+			want: ten,
+		},
+		"a scraper that takes over": {
+			text: prometheusJSON(vllmSeries("x=a", 0, 2, 4) + skipFirstScrapes(1, vllmSeries("x=b", 2, 4, 10))),
+			want: ten,
+			note: `one server*x="a", x="b"`,
+		},
+		"external hits": {
+			text: strings.Replace(prometheusJSON(vllmSeries("pod=a", 0, 10)), ":prefix_cache_hits", ":external_prefix_cache_hits", 1),
+			want: ten,
+		},
 		"a hand-over of all but the last token": {text: prometheusJSON(vllmSeries("pod=a", 0, 10) + "vllm:external_prefix_cache_hits_total,pod=a 0 490"), want: ten},
 		"pods under an even load": {
 			text: prometheusJSON(vllmSeries("pod=a", 0, 2, 5) + vllmSeries("pod=b", 0, 2, 5)),
@@ -137,7 +166,9 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 			want: ten,
 		},
 		"engines and pods": {
-			text: prometheusJSON(vllmSeries("pod=a,engine=0", 0, 4) + vllmSeries("pod=a,engine=1", 0, 4) + vllmSeries("pod=b,engine=0", 0, 2)),
+			text: prometheusJSON(vllmSeries("pod=a,engine=0", 0, 4) +
+				vllmSeries("pod=a,engine=1", 0, 4) +
+				vllmSeries("pod=b,engine=0", 0, 2)),
 			want: trafficTotals{servers: 2, ranks: 3, requests: 10, input: 1000, output: 100, hitPercent: 50},
 		},
 		"a restart that only one counter shows": {
@@ -160,6 +191,7 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := readTexts(t, c.match, c.period, c.text)
+
 			expect.NoError(t, err)
 			expect.Same(t, "totals", totalsOf(got), c.want)
 			expect.Says(t, "notes", strings.Join(got.Notes, ";"), c.note)
@@ -168,12 +200,25 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 }
 
 func TestHistogramsOfSeveralEnginesAddUp(t *testing.T) {
-	h := histogram{{UpTo: 50, Count: 3}, {UpTo: 10, Count: 1}, {UpTo: 20, Count: 1}, {UpTo: 10, Count: 2}, {UpTo: 20, Count: 2}, {UpTo: 50, Count: 4}}
-	expect.Same(t, "buckets", h.buckets(), []frommetrics.Bucket{{UpTo: 10, Count: 3}, {Above: 20, UpTo: 50, Count: 4}})
+	h := histogram{
+		{UpTo: 50, Count: 3},
+		{UpTo: 10, Count: 1},
+		{UpTo: 20, Count: 1},
+		{UpTo: 10, Count: 2},
+		{UpTo: 20, Count: 2},
+		{UpTo: 50, Count: 4},
+	}
+
+	// The counts are cumulative, and add up to 3, 3 and 7 at the bounds 10, 20 and 50.
+	expect.Same(t, "buckets", h.buckets(), []frommetrics.Bucket{
+		{UpTo: 10, Count: 3},
+		{Above: 20, UpTo: 50, Count: 4},
+	})
 }
 
 func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
 	one := prometheusJSON(vllmSeries("job=a", 0, 10))
+
 	for _, c := range []struct{ text, match, period, want string }{
 		{text: prometheusJSON(vllmSeries("model_name=a", 0, 1) + vllmSeries("model_name=b", 0, 1)), want: `model_name="a", model_name="b"*--match`},
 		{text: prometheusJSON(vllmSeries("job=a", 0, 1) + vllmSeries("job=b", 0, 1)), want: `job="a", job="b"*--match`},
@@ -181,7 +226,10 @@ func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
 		{text: prometheusJSON(vllmSeries("pod=a", 900, 30, 960, 90, 990, 120)), want: "cannot be assigned*fall 3 times"},
 		{text: prometheusJSON(vllmSeries("pod=a", 9e6, 30, 9e6, 90, 9e6, 120)), want: "cannot be assigned*fall 3 times"},
 		{text: prometheusJSON(vllmSeries("pod=a", 900, 899, 900, 899, 900, 899)), want: "cannot be assigned*fall 3 times"},
-		{text: prometheusJSON(vllmSeries("x=a", 0, 5, 10, 15) + vllmSeries("x=b", 0, 5, 11, 15)), want: `cannot be assigned*x="a", x="b"*--match`},
+		{
+			text: prometheusJSON(vllmSeries("x=a", 0, 5, 10, 15) + vllmSeries("x=b", 0, 5, 11, 15)),
+			want: `cannot be assigned*x="a", x="b"*--match`,
+		},
 		{text: one + prometheusJSON(pickerQueue+",inference_pool=a 0 0\n"+pickerQueue+",inference_pool=b 0 3"), want: `several pools*inference_pool="b"`},
 		{text: one, match: "job=b", want: `job="a"*--match`},
 		{text: one, match: `job="a"} or up{`, want: "label matchers"},
@@ -192,7 +240,10 @@ func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
 		{text: prometheusJSON("vllm:request_prompt_tokens_count 0 1"), want: "lacks*vllm:request_prompt_tokens_sum"},
 		{text: prometheusJSON("vllm:request_prompt_tokens_count 0 -1"), want: "is -1 at 1970-01-01T00:00:15Z"},
 		{text: prometheusJSON("vllm:request_prompt_tokens_count 0 9007199254740992"), want: "must be a count"},
-		{text: prometheusJSON(vllmSeries("pod=d", 0, 30) + strings.Replace(vllmSeries("pod=p", 0, 30), " 300\n", " 30\n", 1)), want: "decode pool"},
+		{
+			text: prometheusJSON(vllmSeries("pod=d", 0, 30) + strings.Replace(vllmSeries("pod=p", 0, 30), " 300\n", " 30\n", 1)),
+			want: "decode pool",
+		},
 		{text: answerOf(matrixOf(300, vllmSeries("job=a", 0, 300, 900))), want: "--input 100 --output 10 --cached 50.0% --rate 2"},
 		{text: one[:len(one)-9], want: "a whole answer"},
 		{text: strings.Replace(one, `"data"`, `"warnings":["partial"],"data"`, 1), want: "may lack samples*partial"},
@@ -227,10 +278,13 @@ func fakeQueryHandler(all model.Matrix) http.HandlerFunc {
 			name := strconv.Quote(string(s.Metric[model.MetricNameLabel]))
 			names = append(names, name)
 			if strings.HasPrefix(r.FormValue("query"), "{__name__="+name) {
-				values := lists.Filter(s.Values, func(v model.SamplePair) bool { return v.Timestamp.Unix() >= endS-3600 && v.Timestamp.Unix() <= endS })
+				values := lists.Filter(s.Values, func(v model.SamplePair) bool {
+					return v.Timestamp.Unix() >= endS-3600 && v.Timestamp.Unix() <= endS
+				})
 				found = append(found, &model.SampleStream{Metric: s.Metric, Values: values})
 			}
 		}
+
 		if r.URL.Path == "/api/v1/label/__name__/values" {
 			fmt.Fprintf(w, `{"status":"success","data":[%s]}`, strings.Join(names, ","))
 		} else {
@@ -263,6 +317,7 @@ func (p fakePrometheus) start(t *testing.T) (address string, s Selection) {
 		}
 	}))
 	t.Cleanup(server.Close)
+
 	t.Setenv(tokenVariable, "SECRET-token")
 	s, _ = ParseSelection("", "1970-01-01T00:00:00Z..1970-01-01T03:00:00Z")
 	return strings.Replace(server.URL, "//", "//SECRET-user:SECRET-word@", 1) + "?key=SECRET", s
@@ -270,10 +325,13 @@ func (p fakePrometheus) start(t *testing.T) (address string, s Selection) {
 
 func TestAPrometheusAndItsSavedAnswerAgree(t *testing.T) {
 	address, s := fakePrometheus{requestsPerMinute: 2}.start(t)
+
 	fetched, err := Fetch(address, s, 0)
 	expect.NoError(t, err)
 	read, err := readTexts(t, "", "", answerOf(threeHours(2)))
 	expect.NoError(t, err)
+
+	// The server gets 2 requests in each of 180 minutes.
 	expect.Same(t, "requests", totalsOf(fetched).requests, 360)
 	expect.Same(t, "traffic", *fetched, *read)
 }
@@ -300,7 +358,9 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 			fmt.Fprint(w, c.body)
 		}
 		address, s := fakePrometheus{requestsPerMinute: 2, override: fail, overrideFromHour: 2}.start(t)
+
 		_, err := Fetch(address, s, 0)
+
 		expect.Says(t, c.status, err, "the hour up to 1970-01-01T02:00:00Z*"+c.want)
 		if strings.Contains(fmt.Sprint(err), "SECRET") {
 			t.Error(err)
@@ -311,13 +371,17 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 func TestASilentPrometheusTimesOut(t *testing.T) {
 	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 	address, s := fakePrometheus{requestsPerMinute: 2, override: hang}.start(t)
+
 	_, err := fetch(address, s, 20*time.Millisecond)
+
 	expect.Says(t, "error", err, "timed out")
 }
 
 func TestTooManyRequestsAreRefusedByTheFirstCounts(t *testing.T) {
 	address, s := fakePrometheus{requestsPerMinute: 100_000, override: http.NotFound, overrideFromHour: 2}.start(t)
+
 	_, err := Fetch(address, s, 0)
+
 	expect.Says(t, "error", err, "more than the 5,000,000 requests")
 }
 
@@ -326,6 +390,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(prometheusJSON(seriesWithCancellations+pickerQueue+" 0 9 2"), "")
 	f.Add("vllm:request_prompt_tokens_count 1\n", "")
 	f.Add(burstLog("0.17.0", true), "")
+
 	f.Fuzz(func(t *testing.T, text, match string) {
 		if got, err := readTexts(t, match, "", text); err == nil {
 			var file strings.Builder
@@ -341,6 +406,7 @@ func TestAConfinedProcessAsksNoPrometheus(t *testing.T) {
 	address, s := fakePrometheus{requestsPerMinute: 2, override: failTest}.start(t)
 	name, value, _ := strings.Cut(input.Confine("."), "=")
 	t.Setenv(name, value)
+
 	if _, err := Fetch(address, s, 0); err == nil || strings.Contains(err.Error(), "SECRET") {
 		t.Errorf("want a refusal without secrets: %v", err)
 	}

@@ -86,7 +86,8 @@ func TestProgressCountsTheHoursOfTheSecondReading(t *testing.T) {
 	selection.length = 61 * time.Minute
 	_, err := Fetch(address, selection, 0)
 	expect.NoError(t, err)
-	expect.Equal(t, "61 minutes", reports, []progressReport{{0, 2}, {0, 2}, {1, 2}, {2, 2}})
+	expect.Equal(t, "61 minutes", reports,
+		[]progressReport{{0, 2}, {0, 2}, {1, 2}, {2, 2}})
 
 	// The default period is the last day. It has no samples, so Fetch stops after the counts.
 	_, err = Fetch(address, Selection{}, 0)
