@@ -38,7 +38,11 @@ func init() {
 func ExamplePolicy() {
 	policy, _ := fleet.New("per_rate", fleet.Setup{Settings: fleet.Defaults()})
 	targets := []int{1}
-	next := policy.Tick(&fleet.Snapshot{AtMs: 10_000, WindowMs: 10_000, Traffic: fleet.Traffic{Offered: 120}}, targets)
+
+	// 120 requests in 10 s are 12 a second, and an instance takes 5.
+	snapshot := &fleet.Snapshot{AtMs: 10_000, WindowMs: 10_000, Traffic: fleet.Traffic{Offered: 120}}
+	next := policy.Tick(snapshot, targets)
+
 	fmt.Println(targets, next)
 	// Output: [3] 20000
 }

@@ -14,7 +14,9 @@ import (
 // recordings lack.
 
 // runPlannerTick runs one decision for a pair with 2 GPUs for each instance. queued is the prompt tokens at each prefill instance.
-func runPlannerTick(t *testing.T, change func(*Planner), prefill, decode int, queued int64) (targets []int, found metrics.Findings) {
+func runPlannerTick(
+	t *testing.T, change func(*Planner), prefill, decode int, queued int64,
+) (targets []int, found metrics.Findings) {
 	setup := Setup{
 		Settings: Defaults(),
 		All:      []PoolInfo{{Job: Prefill, GPUs: 2, ContextTokens: 100}, {Job: Decode, GPUs: 2}},
@@ -47,10 +49,22 @@ func TestThePlannerSaysWhenItsBudgetDecided(t *testing.T) {
 		queued          int64
 		want, finding   string
 	}{
-		{2, 1, 100, "[3 1]", ""},
-		{3, 1, 50, "[3 1]", ""},
-		{3, 1, 100, "[3 1]", "policy_bounded*wanted 10 GPUs*budget is 8*max_gpu_budget"},
-		{4, 4, 50, "[2 2]", "policy_bounded*initial fleet of 16 GPUs*max_gpu_budget"},
+		{prefill: 2, decode: 1, queued: 100, want: "[3 1]", finding: ""},
+		{prefill: 3, decode: 1, queued: 50, want: "[3 1]", finding: ""},
+		{
+			prefill: 3,
+			decode:  1,
+			queued:  100,
+			want:    "[3 1]",
+			finding: "policy_bounded*wanted 10 GPUs*budget is 8*max_gpu_budget",
+		},
+		{
+			prefill: 4,
+			decode:  4,
+			queued:  50,
+			want:    "[2 2]",
+			finding: "policy_bounded*initial fleet of 16 GPUs*max_gpu_budget",
+		},
 	} {
 		targets, found := runPlannerTick(t, func(*Planner) {}, c.prefill, c.decode, c.queued)
 
@@ -67,7 +81,8 @@ func TestThePlannerRestoresAPoolThatFaultsHaveTakenBelowItsFloor(t *testing.T) {
 	targets, _ := runPlannerTick(t, func(*Planner) {}, 1, 0, 50)
 	expect.Same(t, "an empty pool", targets, "[1 1]")
 
-	targets, _ = runPlannerTick(t, func(p *Planner) { p.DecodeMinEndpoint = new(2) }, 3, 1, 50)
+	needsTwoDecoders := func(p *Planner) { p.DecodeMinEndpoint = new(2) }
+	targets, _ = runPlannerTick(t, needsTwoDecoders, 3, 1, 50)
 	expect.Same(t, "at the other pool's cost", targets, "[2 2]")
 }
 
@@ -91,8 +106,12 @@ func TestThePlannerPricesPromptTokensAsPromptsOfTheMeanLength(t *testing.T) {
 
 	// Half of each prompt is cached, so 1,500 new tokens are three prompts.
 	p.passMs(1500, decodeLoad{2, 301})
-	expect.Same(t, "three prompts behind their cached halves", []int64{m.pass.PrefillSeqs, m.pass.PrefillNew, m.pass.PrefillBefore}, "[3 1500 1500]")
-	expect.Same(t, "beside the decodes", []int64{m.pass.DecodeSeqs, m.pass.DecodeContext, m.pass.Sampled}, "[2 301 5]")
+	expect.Equal(t, "prompts", m.pass.PrefillSeqs, 3)
+	expect.Equal(t, "new tokens", m.pass.PrefillNew, 1500)
+	expect.Equal(t, "cached tokens", m.pass.PrefillBefore, 1500)
+	expect.Equal(t, "decodes", m.pass.DecodeSeqs, 2)
+	expect.Equal(t, "context of the decodes", m.pass.DecodeContext, 301)
+	expect.Equal(t, "sampled tokens", m.pass.Sampled, 5)
 
 	p.passMs(100, decodeLoad{})
 	expect.Same(t, "a chunk in the middle of the other half", m.pass.PrefillBefore, 700)

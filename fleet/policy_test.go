@@ -21,7 +21,9 @@ type tickCase struct {
 }
 
 func (k *tickCase) snapshot(info PoolInfo, atMs, windowMs float64) *Snapshot {
-	instances := append(slices.Repeat([]Instance{k.each}, k.ready), slices.Repeat([]Instance{{State: Starting}}, k.starting)...)
+	ready := slices.Repeat([]Instance{k.each}, k.ready)
+	starting := slices.Repeat([]Instance{{State: Starting}}, k.starting)
+	instances := append(ready, starting...)
 	for i := range instances {
 		instances[i].ID = int32(i)
 	}
@@ -35,7 +37,8 @@ func (k *tickCase) snapshot(info PoolInfo, atMs, windowMs float64) *Snapshot {
 	if k.done != nil {
 		c := *k.done
 		c.ArrivalMs = atMs - 1
-		s.Traffic.Offered, s.Traffic.Completed = 100, slices.Repeat([]Completion{c}, 100)
+		s.Traffic.Offered = 100
+		s.Traffic.Completed = slices.Repeat([]Completion{c}, 100)
 	}
 	return s
 }
@@ -51,7 +54,9 @@ func checkTicks(t *testing.T, name, policy string, s Setup, ticks []tickCase) {
 	lastMs, atMs := 0.0, p.FirstMs()
 	for i, k := range ticks {
 		targets := []int{k.ready + k.starting}
-		lastMs, atMs = atMs, p.Tick(k.snapshot(s.Pool, atMs, atMs-lastMs), targets)
+		snapshot := k.snapshot(s.Pool, atMs, atMs-lastMs)
+		lastMs = atMs
+		atMs = p.Tick(snapshot, targets)
 		if targets[0] != k.want {
 			t.Errorf("%s, %s: tick %d asks for %d, want %d", policy, name, i, targets[0], k.want)
 		}
@@ -80,8 +85,12 @@ func TestPoliciesFollowTheirRules(t *testing.T) {
 			{ready: 4, each: kv(1), want: 6},
 			{ready: 4, starting: 2, each: kv(1), want: 6},
 		}},
-		{"batch slots", "utilization occupancy", Decode, []tickCase{{ready: 2, each: Instance{Running: 10, Waiting: 4}, want: 4}}},
-		{"busy time", "utilization busy", Prefill, []tickCase{{ready: 7, each: Instance{Busy: .9}, want: 9}}},
+		{"batch slots", "utilization occupancy", Decode, []tickCase{
+			{ready: 2, each: Instance{Running: 10, Waiting: 4}, want: 4},
+		}},
+		{"busy time", "utilization busy", Prefill, []tickCase{
+			{ready: 7, each: Instance{Busy: .9}, want: 9},
+		}},
 		{"shrinks to the recent peak", "utilization", Aggregated, []tickCase{
 			{ready: 8, demand: 2.8, want: 8},
 			{ready: 8, demand: 1, want: 4},
@@ -95,9 +104,15 @@ func TestPoliciesFollowTheirRules(t *testing.T) {
 			{ready: 2, demand: 2.4, each: jam, want: 4},
 			{ready: 2, starting: 2, demand: 2.4, queued: 999, want: 4},
 		}},
-		{"a lasting queue lowers the load", "queue", Aggregated, append(slices.Repeat([]tickCase{{ready: 4, demand: 3, offered: 999, each: Instance{Waiting: 8}, want: 4}}, 5),
-			tickCase{ready: 4, demand: 3, offered: 999, each: Instance{Waiting: 8}, want: 5})},
-		{"prompts in the prefill pool are no queue", "queue", Decode, []tickCase{{ready: 2, demand: 1.99, each: Instance{Waiting: 50, Incoming: 50}, want: 2}}},
+		{"a lasting queue lowers the load", "queue", Aggregated, append(
+			slices.Repeat([]tickCase{
+				{ready: 4, demand: 3, offered: 999, each: Instance{Waiting: 8}, want: 4},
+			}, 5),
+			tickCase{ready: 4, demand: 3, offered: 999, each: Instance{Waiting: 8}, want: 5},
+		)},
+		{"prompts in the prefill pool are no queue", "queue", Decode, []tickCase{
+			{ready: 2, demand: 1.99, each: Instance{Waiting: 50, Incoming: 50}, want: 2},
+		}},
 		{"shrinks in one step", "queue", Aggregated, []tickCase{
 			{ready: 9, demand: 1, want: 9},
 			{ready: 9, demand: 1, want: 2},
@@ -116,12 +131,24 @@ func TestPoliciesFollowTheirRules(t *testing.T) {
 			{ready: 4, demand: 2, done: ttft(100, 9999, 0), want: 6},
 			{ready: 4, starting: 2, demand: 2, done: ttft(100, 9999, 0), want: 6},
 		}},
-		{"out of reach", "slo", Aggregated, []tickCase{{ready: 4, demand: 2, done: ttft(1001, 9999, 0), want: 4}}},
-		{"headroom is no miss", "slo", Aggregated, []tickCase{{ready: 4, demand: 2, done: ttft(990, 0, 0), want: 4}}},
-		{"waits for decode blocks", "slo", Decode, []tickCase{{ready: 4, demand: 2, done: ttft(100, 0, 9999), want: 6}}},
-		{"waits for decode blocks", "slo", Prefill, []tickCase{{ready: 4, demand: 2, done: ttft(100, 2000, 9999), want: 4}}},
-		{"TPOT", "slo", Decode, []tickCase{{ready: 4, demand: 2, done: slowTokens, want: 6}}},
-		{"TPOT", "slo", Prefill, []tickCase{{ready: 4, demand: 2, done: slowTokens, want: 4}}},
+		{"out of reach", "slo", Aggregated, []tickCase{
+			{ready: 4, demand: 2, done: ttft(1001, 9999, 0), want: 4},
+		}},
+		{"headroom is no miss", "slo", Aggregated, []tickCase{
+			{ready: 4, demand: 2, done: ttft(990, 0, 0), want: 4},
+		}},
+		{"waits for decode blocks", "slo", Decode, []tickCase{
+			{ready: 4, demand: 2, done: ttft(100, 0, 9999), want: 6},
+		}},
+		{"waits for decode blocks", "slo", Prefill, []tickCase{
+			{ready: 4, demand: 2, done: ttft(100, 2000, 9999), want: 4},
+		}},
+		{"TPOT", "slo", Decode, []tickCase{
+			{ready: 4, demand: 2, done: slowTokens, want: 6},
+		}},
+		{"TPOT", "slo", Prefill, []tickCase{
+			{ready: 4, demand: 2, done: slowTokens, want: 4},
+		}},
 		{"keeps instances between bursts", "slo", Aggregated, append([]tickCase{
 			{ready: 4, offered: 99, demand: 3, want: 4},
 			{ready: 4, want: 4},
@@ -140,7 +167,8 @@ func TestPoliciesFollowTheirRules(t *testing.T) {
 			Pool:     PoolInfo{Job: c.job, MaxSeqs: 10},
 			SLA:      &metrics.SLA{TTFTMs: new(1000.), ITLMs: new(50.)},
 		}
-		s.Min, s.Max, s.CooldownMs = 0, new(10), 2*s.IntervalMs
+		s.Min, s.Max = 0, new(10)
+		s.CooldownMs = 2 * s.IntervalMs
 		policy, metric, ok := strings.Cut(c.policy, " ")
 		if ok {
 			s.Metric = metric
@@ -165,7 +193,10 @@ func TestHPAFollowsKubernetes(t *testing.T) {
 	triggers := func(list ...Trigger) func(*Settings) {
 		return func(s *Settings) { s.HPA.Triggers = &list }
 	}
-	limits := &[]RateLimit{{"Pods", 4, 60}, {"Percent", 10, 60}}
+	limits := &[]RateLimit{
+		{Type: "Pods", Value: 4, PeriodSeconds: 60},
+		{Type: "Percent", Value: 10, PeriodSeconds: 60},
+	}
 
 	for _, c := range []struct {
 		name  string
@@ -182,7 +213,9 @@ func TestHPAFollowsKubernetes(t *testing.T) {
 		}},
 		{"at most 100", nil, []tickCase{{ready: 60, queued: 9999, want: 100}}},
 		{"shrinks after 5 minutes", nil, append(idle(6, 19), tickCase{ready: 6, want: 1})},
-		{"unready pods share the sum", nil, []tickCase{{ready: 2, starting: 2, each: waiting(10), want: 4}}},
+		{"unready pods share the sum", nil, []tickCase{
+			{ready: 2, starting: 2, each: waiting(10), want: 4},
+		}},
 		{"Value counts ready pods", triggers(Trigger{Metric: "waiting", Threshold: 5, MetricType: new("Value")}),
 			[]tickCase{{ready: 10, starting: 1, each: waiting(6), want: 12}}},
 		{"the largest trigger wins", triggers(Trigger{Metric: "running", Threshold: 8}, Trigger{Metric: "kv_usage", Threshold: .5}),
@@ -210,8 +243,11 @@ func TestHPAFollowsKubernetes(t *testing.T) {
 		}},
 		{"own tolerance", up(ScalingRules{Tolerance: new(.01)}),
 			[]tickCase{{ready: 10, queued: 51, want: 11}}},
-		{"limits count from the start of the period", down(ScalingRules{Policies: limits}),
-			slices.Concat([]tickCase{{ready: 80, want: 72}}, idle(72, 3), []tickCase{{ready: 72, want: 64}})},
+		{"limits count from the start of the period", down(ScalingRules{Policies: limits}), slices.Concat(
+			[]tickCase{{ready: 80, want: 72}},
+			idle(72, 3),
+			[]tickCase{{ready: 72, want: 64}},
+		)},
 		{"Min", down(ScalingRules{Policies: limits, SelectPolicy: new("Min")}),
 			[]tickCase{{ready: 80, want: 76}}},
 		{"Disabled", down(ScalingRules{SelectPolicy: new("Disabled")}), idle(9, 2)},
@@ -249,7 +285,7 @@ func TestDemandIsTheWorkOfTheArrivals(t *testing.T) {
 		{name: "refused requests", job: Prefill, refused: 50, want: .5},
 		{name: "growing queues refute the estimate", job: Prefill, each: Instance{Busy: 1}, growth: 10, want: 3},
 	} {
-		g := Gauge{Profile: &Profile{
+		gauge := Gauge{Profile: &Profile{
 			Model:       latency.Fixed{PrefillMs: 100, DecodeMs: 10},
 			Ranks:       1,
 			Stages:      1,
@@ -260,9 +296,12 @@ func TestDemandIsTheWorkOfTheArrivals(t *testing.T) {
 		got := 0.0
 		for i := range 7 {
 			c.each.Waiting += c.growth
-			s := (&tickCase{ready: 3, each: c.each, done: done}).snapshot(PoolInfo{Job: c.job, MaxSeqs: 10}, float64(i+1)*10_000, 10_000)
-			s.Traffic.OfferedTokens, s.Traffic.Refused, s.Traffic.RefusedTokens = 100_000, c.refused, int64(1000*c.refused)
-			got = g.Demand(s, &s.Pools[0], 1)
+			tick := tickCase{ready: 3, each: c.each, done: done}
+			s := tick.snapshot(PoolInfo{Job: c.job, MaxSeqs: 10}, float64(i+1)*10_000, 10_000)
+			s.Traffic.OfferedTokens = 100_000
+			s.Traffic.Refused = c.refused
+			s.Traffic.RefusedTokens = int64(1000 * c.refused)
+			got = gauge.Demand(s, &s.Pools[0], 1)
 		}
 
 		if math.Abs(got-c.want) > 1e-9 {

@@ -41,9 +41,11 @@ func mustSimulate(t *testing.T, trace string, set ...string) (o runLatencies) {
 		t.Fatal(err)
 	}
 
-	s, err := config.Prepare(context.Background(), c, config.Options{Workers: 1, Row: func(r *metrics.Row) {
-		o.ttfts, o.tpots = append(o.ttfts, r.TTFTMs()), append(o.tpots, r.TPOTMs())
-	}})
+	addLatencies := func(r *metrics.Row) {
+		o.ttfts = append(o.ttfts, r.TTFTMs())
+		o.tpots = append(o.tpots, r.TPOTMs())
+	}
+	s, err := config.Prepare(context.Background(), c, config.Options{Workers: 1, Row: addLatencies})
 	if err == nil {
 		o.Result, err = s.Run(context.Background())
 	}
@@ -107,15 +109,20 @@ func drawLoad(t *testing.T, seed int) *constantLoad {
 		l.pools = []string{"cluster.prefill.num_instances", "cluster.decode.num_instances"}
 	}
 
-	shape := oneOf(r, [2]float64{8000, 20}, [2]float64{16000, 100}, [2]float64{4000, 500}, [2]float64{1000, 1000}, [2]float64{300, 2000})
+	shapes := [][2]float64{
+		{8000, 20}, {16000, 100}, {4000, 500}, {1000, 1000}, {300, 2000},
+	}
+	shape := oneOf(r, shapes...)
 	l.input, l.output = shape[0], shape[1]
 	alone := mustSimulate(t, l.writeTrace(t, 1), l.settingsWithSizes(1, 1))
-	l.system += fmt.Sprintf(" sla.ttft_ms=%.0f", max(1000, alone.ttfts[0]*oneOf(r, 4., 10)))
+	ttftMs := max(1000, alone.ttfts[0]*oneOf(r, 4., 10))
+	l.system += fmt.Sprintf(" sla.ttft_ms=%.0f", ttftMs)
 
 	// A burst shows the rate that the smallest fleet can serve. The load is a multiple of that rate.
 	l.random = r.IntN(3) > 0
 	const burst = 400
-	l.gapMs = mustSimulate(t, l.writeTrace(t, burst), l.settingsWithSizes(1, 1)).Summary.DurationMs / burst / oneOf(r, 0.6, 1.5, 2.5, 4, 7)
+	saturated := mustSimulate(t, l.writeTrace(t, burst), l.settingsWithSizes(1, 1))
+	l.gapMs = saturated.Summary.DurationMs / burst / oneOf(r, 0.6, 1.5, 2.5, 4, 7)
 
 	if r.IntN(2) == 0 {
 		l.tpot = fmt.Sprintf(" sla.tpot_ms=%.1f", alone.tpots[0]*oneOf(r, 2., 5))
@@ -136,29 +143,34 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 	const runMs = 1_200_000
 	for seed := range *loads {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			l := drawLoad(t, seed)
-			n := int(runMs / l.gapMs)
-			trace := l.writeTrace(t, n)
-			start := l.settingsWithSizes(oneOf(l.Rand, 1, 2, 4, 16), oneOf(l.Rand, 1, 2, 4, 16)) + fmt.Sprint(" cluster.scaling.startup_ms=", oneOf(l.Rand, 0, 30_000, 90_000, 180_000))
-			t.Logf("%.0f in, %.0f out, every %.0f ms, random %v: %s", l.input, l.output, l.gapMs, l.random, start+l.tpot)
+			load := drawLoad(t, seed)
+			n := int(runMs / load.gapMs)
+			trace := load.writeTrace(t, n)
+			drawSize := func() int { return oneOf(load.Rand, 1, 2, 4, 16) }
+			start := load.settingsWithSizes(drawSize(), drawSize())
+			start += fmt.Sprint(" cluster.scaling.startup_ms=", oneOf(load.Rand, 0, 30_000, 90_000, 180_000))
+			t.Logf("%.0f in, %.0f out, every %.0f ms, random %v: %s", load.input, load.output, load.gapMs, load.random, start+load.tpot)
 
 			suffices := map[string]bool{}
 			for _, policy := range []string{"utilization", "queue", "slo"} {
-				tpot := map[string]string{"slo": l.tpot}[policy]
-				o := mustSimulate(t, trace, start, tpot, "cluster.scaling.policy="+policy)
+				tpot := map[string]string{"slo": load.tpot}[policy]
+				run := mustSimulate(t, trace, start, tpot, "cluster.scaling.policy="+policy)
 
-				before, last := meanOf(o.ttfts[n*6/10:n*8/10]), meanOf(o.ttfts[n*8/10:])
-				if !(last < 1.1*before || last < 10*slices.Min(o.ttfts)+2000) {
+				before := meanOf(run.ttfts[n*6/10 : n*8/10])
+				last := meanOf(run.ttfts[n*8/10:])
+				if !(last < 1.1*before || last < 10*slices.Min(run.ttfts)+2000) {
 					t.Errorf("%s: mean TTFT grows from %.0f to %.0f ms", policy, before, last)
 				}
 
-				for i, pool := range o.Summary.Scaling.Pools {
-					size := fleet.Sizes(pool.Sizes).InstanceMs(func(s metrics.PoolSize) int { return s.Ready + s.Starting }, 0.75*runMs, runMs) / (0.25 * runMs)
-					t.Logf("%s, %s pool: %.1f instances in the end, %d at most, %d started; attainment %.2f, TTFT %.0f then %.0f ms", policy, pool.Pool, size, pool.Max, pool.Started, o.attainment(), before, last)
+				for i, pool := range run.Summary.Scaling.Pools {
+					readyOrStarting := func(s metrics.PoolSize) int { return s.Ready + s.Starting }
+					size := fleet.Sizes(pool.Sizes).InstanceMs(readyOrStarting, 0.75*runMs, runMs) / (0.25 * runMs)
+					t.Logf("%s, %s pool: %.1f instances in the end, %d at most, %d started; attainment %.2f, TTFT %.0f then %.0f ms",
+						policy, pool.Pool, size, pool.Max, pool.Started, run.attainment(), before, last)
 
 					sizes := []int{24, 24}
 					sizes[i] = int(math.Ceil((size-1)/1.5-1e-9)) - 1 // the largest size that must not suffice
-					fixed := l.settingsWithSizes(sizes...) + tpot
+					fixed := load.settingsWithSizes(sizes...) + tpot
 					if _, tried := suffices[fixed]; !tried && sizes[i] > 0 {
 						suffices[fixed] = mustSimulate(t, trace, fixed, fmt.Sprint("limits.requests=", n/2)).attainment() >= 0.99
 					}
@@ -181,10 +193,11 @@ func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
 	} {
 		alone := mustSimulate(t, trace, set, "limits.requests=1")
 		for share, reached := range map[float64]bool{1.01: true, 0.97: false} {
-			o := mustSimulate(t, trace, set, fmt.Sprint("cluster.scaling.policy=slo sla.ttft_ms=", share*alone.ttfts[0], " sla.tpot_ms=", share*alone.tpots[0]))
+			targets := fmt.Sprint("sla.ttft_ms=", share*alone.ttfts[0], " sla.tpot_ms=", share*alone.tpots[0])
+			run := mustSimulate(t, trace, set, "cluster.scaling.policy=slo", targets)
 
-			if n := o.Summary.Scaling.Started; n > 0 || o.Findings.Has("target_out_of_reach") == reached {
-				t.Errorf("%s, targets of %v times the idle latencies: %d instances started, and %v", set, share, n, o.Findings)
+			if n := run.Summary.Scaling.Started; n > 0 || run.Findings.Has("target_out_of_reach") == reached {
+				t.Errorf("%s, targets of %v times the idle latencies: %d instances started, and %v", set, share, n, run.Findings)
 			}
 		}
 	}
@@ -194,11 +207,12 @@ func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
 func TestTheFullPoolGrows(t *testing.T) {
 	trace := (&constantLoad{input: 4000, output: 500, gapMs: 250}).writeTrace(t, 1200)
 	for _, set := range []string{"engine.backend=vllm cluster.scaling.policy=queue", "engine.backend=vllm cluster.scaling.policy=slo", "engine.backend=sglang cluster.scaling.policy=slo"} {
-		o := mustSimulate(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
+		run := mustSimulate(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
 			"cluster.prefill.num_instances=3 cluster.decode.num_instances=1 cluster.scaling.startup_ms=60000")
 
-		prefill, decode := o.Summary.Scaling.Pools[0], o.Summary.Scaling.Pools[1]
-		if last := meanOf(o.ttfts[1100:]); prefill.Max > 3 || decode.Max < 2 || decode.Max > 5 || last > meanOf(o.ttfts[300:400]) {
+		prefill, decode := run.Summary.Scaling.Pools[0], run.Summary.Scaling.Pools[1]
+		early, last := meanOf(run.ttfts[300:400]), meanOf(run.ttfts[1100:])
+		if prefill.Max > 3 || decode.Max < 2 || decode.Max > 5 || last > early {
 			t.Errorf("%s: up to %d prefill and %d decode instances, and a TTFT of %.0f ms in the end", set, prefill.Max, decode.Max, last)
 		}
 	}
@@ -217,8 +231,12 @@ func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 		system           string
 		least, startupMs int
 	}{
-		{"latency.gpu=h100-sxm latency.model_name=qwen3-32b sla.ttft_ms=2000 sla.tpot_ms=60", 3, 60_000},
-		{"latency.gpu=l4 latency.model_name=llama-3.1-8b sla.ttft_ms=5000", 5, 180_000},
+		{
+			system:    "latency.gpu=h100-sxm latency.model_name=qwen3-32b sla.ttft_ms=2000 sla.tpot_ms=60",
+			least:     3,
+			startupMs: 60_000,
+		},
+		{system: "latency.gpu=l4 latency.model_name=llama-3.1-8b sla.ttft_ms=5000", least: 5, startupMs: 180_000},
 	} {
 		n := c.least
 		fixed := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
@@ -227,10 +245,12 @@ func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 			fixed = mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
 		}
 
-		o := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
+		scaled := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
 
-		if o.Summary.Scaling.GPUHours > 1.01*fixed.Summary.Scaling.GPUHours || o.attainment() < fixed.attainment()-0.03 {
-			t.Errorf("%s: %.3f on %.2f GPU-hours; %d fixed instances: %.3f on %.2f", c.system, o.attainment(), o.Summary.Scaling.GPUHours, n, fixed.attainment(), fixed.Summary.Scaling.GPUHours)
+		scaledHours, fixedHours := scaled.Summary.Scaling.GPUHours, fixed.Summary.Scaling.GPUHours
+		if scaledHours > 1.01*fixedHours || scaled.attainment() < fixed.attainment()-0.03 {
+			t.Errorf("%s: %.3f on %.2f GPU-hours; %d fixed instances: %.3f on %.2f",
+				c.system, scaled.attainment(), scaledHours, n, fixed.attainment(), fixedHours)
 		}
 	}
 }

@@ -64,7 +64,9 @@ func TestOnlyTheUpstreamIsRedirected(t *testing.T) {
 		},
 		"an argument": {upstream: "http://gpu:8000", given: "OPENAI_BASE_URL=http://other/v1", argument: "--url={url}/v1"},
 	} {
-		overrides, err := environmentOf(c.given).ForRecorder(recorderURL, parseBaseURL(c.upstream), []string{c.argument})
+		env := environmentOf(c.given)
+
+		overrides, err := env.ForRecorder(recorderURL, parseBaseURL(c.upstream), []string{c.argument})
 
 		expect.NoError(t, err)
 		expect.Equal(t, name, overrides, parseAssignments(c.want+ownVariables))

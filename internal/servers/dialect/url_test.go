@@ -19,7 +19,10 @@ func TestAURLIsTakenAsPeopleTypeIt(t *testing.T) {
 		}
 	}
 
-	for _, same := range []string{"", "8000", ":8000", "/v1", "./run", "http:/a", "http//a", "ftp://a", "a:", "http://v1", "http://a/v10", "http://a?to=/v1"} {
+	for _, same := range []string{
+		"", "8000", ":8000", "/v1", "./run", "http:/a", "http//a", "ftp://a", "a:",
+		"http://v1", "http://a/v10", "http://a?to=/v1",
+	} {
 		if got := Root(same); got != same {
 			t.Errorf("%q became %q", same, got)
 		}

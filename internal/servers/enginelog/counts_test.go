@@ -115,9 +115,9 @@ func TestOnlyWholeLinesOfARunningBatchAreSteady(t *testing.T) {
 			want: counts{samples: 1},
 		},
 	} {
-		l := mustReadLog(t, c.text)
+		log := mustReadLog(t, c.text)
 
-		expect.Equal(t, name, counts{l.Samples, l.DecodeOnly}, c.want)
-		expect.Equal(t, name, l.Sources, 1)
+		expect.Equal(t, name, counts{log.Samples, log.DecodeOnly}, c.want)
+		expect.Equal(t, name, log.Sources, 1)
 	}
 }

@@ -68,8 +68,11 @@ func TestNoServerOfADownloadIsLostForItsName(t *testing.T) {
 	}
 
 	for name, layout := range downloadLayouts {
-		expect.Same(t, name, samplesByServer(t, layout.render(periodicLinesAt(0, 10, 20), names...)), want)
-		expect.Same(t, name+", reversed", samplesByServer(t, layout.render(periodicLinesAt(20, 10, 0), names...)), want)
+		oldestFirst := layout.render(periodicLinesAt(0, 10, 20), names...)
+		expect.Same(t, name, samplesByServer(t, oldestFirst), want)
+
+		newestFirst := layout.render(periodicLinesAt(20, 10, 0), names...)
+		expect.Same(t, name+", reversed", samplesByServer(t, newestFirst), want)
 	}
 }
 
@@ -82,7 +85,8 @@ func TestTheOutputStreamIsNoPartOfAName(t *testing.T) {
 
 func TestAnApostropheInAPrefixOpensNoQuotation(t *testing.T) {
 	for _, name := range []string{"lab's", "james'", "b's"} {
-		expect.Same(t, name, samplesByServer(t, prefixLines(name+" | ", periodicLinesAt(0, 10))), map[string]int{name: 2})
+		text := prefixLines(name+" | ", periodicLinesAt(0, 10))
+		expect.Same(t, name, samplesByServer(t, text), map[string]int{name: 2})
 	}
 
 	for _, quotation := range []string{"'", "prompt: '", "body=b'", "INFO it's "} {
@@ -110,9 +114,9 @@ func TestCompressedRunsGiveTheOrderOfAStableSort(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	folder := t.TempDir()
 	for _, c := range []struct{ isReversed, canSpill bool }{
-		{false, true},
-		{true, true},
-		{true, false},
+		{isReversed: false, canSpill: true},
+		{isReversed: true, canSpill: true},
+		{isReversed: true, canSpill: false},
 	} {
 		t.Setenv("TMPDIR", folder)
 		if !c.canSpill {
@@ -164,7 +168,9 @@ func TestADownloadIsReadAsItArrivesUpToAnError(t *testing.T) {
 func TestOnlyADownloadIsRefusedForItsSize(t *testing.T) {
 	for name, layout := range downloadLayouts {
 		path := filepath.Join(t.TempDir(), "sparse")
-		expect.NoError(t, os.WriteFile(path, []byte(layout.render(periodicLinesAt(0, 10, 20), "a")), 0o666))
+		text := layout.render(periodicLinesAt(0, 10, 20), "a")
+		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+
 		expect.NoError(t, os.Truncate(path, maxDownloadBytes))
 		expect.NoError(t, CheckSize(path))
 
@@ -200,8 +206,9 @@ func TestAPartialAnswerOfCloudWatchIsReadAndNamed(t *testing.T) {
 	} {
 		layout := downloadLayouts["get-query-results"]
 		layout.document = `{"results": [%s], ` + c.fields + "}"
+		text := layout.render(periodicLinesAt(0, 10, 20), "a")
 
-		log, err := Read("", strings.NewReader(layout.render(periodicLinesAt(0, 10, 20), "a")), nil)
+		log, err := Read("", strings.NewReader(text), nil)
 
 		expect.NoError(t, err)
 		expect.Equal(t, "samples", len(log.Recent), 3)

@@ -60,14 +60,21 @@ func TestANameRecurs(t *testing.T) {
 
 func TestTheEnginesOwnTimesGiveTheOrder(t *testing.T) {
 	const failure = "INFO 03-01 09:00:01 [a.py:1] Checkpoint size: 1 GiB\nValueError: To serve at least one request, the estimated\nmaximum model length is 512.\n"
-	for _, text := range []string{periodicLinesAt(10, 20), periodicLinesAt(100, 110, 120, 50, 60, 10, 20), startupLines(8) + failure, vllmStatsLine("12-31 23:59:55", 1, 1) + periodicLinesAt(0, 10, 20)} {
+	for _, text := range []string{
+		periodicLinesAt(10, 20),
+		periodicLinesAt(100, 110, 120, 50, 60, 10, 20),
+		startupLines(8) + failure,
+		vllmStatsLine("12-31 23:59:55", 1, 1) + periodicLinesAt(0, 10, 20),
+	} {
 		expect.Same(t, len(text), mustReadLog(t, reverseLines(text)), mustReadLog(t, text))
 	}
 
 	inAnotherZone := prefixLines("2026-03-01T19:00:00Z ", postLine+periodicLinesAt(10))
 	expect.Equal(t, "a collector's time", mustReadLog(t, inAnotherZone).Recent[0].Requests, 1)
 
-	expect.Same(t, "both orders", mustReadLog(t, prefixLines("a ", periodicLinesAt(0, 10, 20, 30, 40))+prefixLines("b ", periodicLinesAt(30, 20, 10))).Refusal, errPartlyReversed)
+	oldestFirst := prefixLines("a ", periodicLinesAt(0, 10, 20, 30, 40))
+	newestFirst := prefixLines("b ", periodicLinesAt(30, 20, 10))
+	expect.Same(t, "both orders", mustReadLog(t, oldestFirst+newestFirst).Refusal, errPartlyReversed)
 }
 
 func TestAnExportHoldsBeyondTheLinesThatShowIt(t *testing.T) {
@@ -80,10 +87,12 @@ func TestAnExportHoldsBeyondTheLinesThatShowIt(t *testing.T) {
 		"numbered": numberLines("%6d\t", text),
 		"reversed": reverseLines(text),
 	} {
-		expect.Same(t, name, mustReadLog(t, export), mustReadLog(t, periodicLinesAt(0, 10, 20, 30, 40, 50)))
+		want := mustReadLog(t, periodicLinesAt(0, 10, 20, 30, 40, 50))
+		expect.Same(t, name, mustReadLog(t, export), want)
 	}
 
-	expect.Same(t, "a second server", mustReadLog(t, text+periodicLinesAt(53, 60, 63, 70, 73, 80)).Refusal, errMixedServers)
+	mixed := mustReadLog(t, text+periodicLinesAt(53, 60, 63, 70, 73, 80))
+	expect.Same(t, "a second server", mixed.Refusal, errMixedServers)
 }
 
 func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
@@ -133,16 +142,20 @@ func TestLinesThatCannotBeToldApartAddUp(t *testing.T) {
 			text += line
 		}
 
-		l := mustReadLog(t, text)
+		log := mustReadLog(t, text)
 
 		seconds := 0.0
-		for _, s := range l.Recent {
+		for _, s := range log.Recent {
 			seconds += s.Seconds
 		}
-		expect.Same(t, name, []any{l.Refusal, l.Mixed, l.Sources, int(seconds)}, []any{nil, c.engines > 1, c.engines, int(c.seconds)})
+		expect.Equal(t, name+": refusal", log.Refusal, nil)
+		expect.Equal(t, name+": mixed", log.Mixed, c.engines > 1)
+		expect.Equal(t, name+": sources", log.Sources, c.engines)
+		expect.Equal(t, name+": seconds", int(seconds), int(c.seconds))
 	}
 
-	expect.Same(t, "each line twice", mustReadLog(t, periodicLinesAt(0, 0, 10, 10, 20, 20, 30, 30)).Refusal, errDuplicateLines)
+	doubled := mustReadLog(t, periodicLinesAt(0, 0, 10, 10, 20, 20, 30, 30))
+	expect.Same(t, "each line twice", doubled.Refusal, errDuplicateLines)
 }
 
 func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
@@ -155,7 +168,8 @@ func TestADownloadIsALogIfItsRecordsAreMostlyAnEngines(t *testing.T) {
 		table := fmt.Sprintf("id,message\n1,%q\n2,%q\n3,%q\n", cells[0], cells[1], cells[2])
 		document := fmt.Sprintf(`{"rows": [{"line": %q}, {"line": %q}, {"line": %q}]}`, cells[0], cells[1], cells[2])
 
-		expect.Equal(t, cells, []bool{Is([]byte(table)), Is([]byte(document))}, []bool{want, want})
+		expect.Equal(t, table, Is([]byte(table)), want)
+		expect.Equal(t, document, Is([]byte(document)), want)
 	}
 
 	expect.Same(t, "after a printed file", mustReadLog(t, "{\n  \"architectures\": [{\"a\": 1}]\n}\n"+plainLog), mustReadLog(t, plainLog))

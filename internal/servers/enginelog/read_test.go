@@ -62,9 +62,12 @@ func prefixLines(prefix, text string) (all string) {
 }
 
 func TestFieldsAreTakenByName(t *testing.T) {
-	l := mustReadLog(t, plainLog+strings.Replace(vllmStatsLine("03-01 09:00:25", 0, 1), "GPU KV", "Finished: 7 reqs, Preemptions: 1, CPU KV", 1))
+	log := mustReadLog(t, plainLog+strings.Replace(vllmStatsLine("03-01 09:00:25", 0, 1), "GPU KV", "Finished: 7 reqs, Preemptions: 1, CPU KV", 1))
 
-	expect.Same(t, "start", []any{l.Engine, l.Version, l.CacheTokens, l.CheckpointBytes}, []any{VLLM, "0.12.0", 1030384.0, 2.5 * gib})
+	expect.Equal(t, "engine", log.Engine, VLLM)
+	expect.Equal(t, "version", log.Version, "0.12.0")
+	expect.Equal(t, "cache tokens", log.CacheTokens, 1030384.0)
+	expect.Equal(t, "checkpoint bytes", log.CheckpointBytes, 2.5*gib)
 
 	// The log begins on 1 March at 09:00, when 59 days of the year have passed.
 	const march = 59*86400 + 9*3600
@@ -77,9 +80,15 @@ func TestFieldsAreTakenByName(t *testing.T) {
 		{at: march + 20, seconds: 10, running: 2, output: 100, steady: true, blocked: true},
 		{at: march + 25, seconds: 5, running: 1, output: 50, requests: 7, finished: true},
 	} {
-		s := l.Recent[i]
-		expect.Equal(t, i, fields{s.At, s.Seconds, s.Running, s.Output, s.Requests, s.DecodeOnly, s.Blocked, s.Finished}, want)
-		expect.Equal(t, i, []float64{s.Waiting, s.Usage, s.Hits}, []float64{3, 0.125, 0.75})
+		s := log.Recent[i]
+		got := fields{
+			at: s.At, seconds: s.Seconds, running: s.Running, output: s.Output, requests: s.Requests,
+			steady: s.DecodeOnly, blocked: s.Blocked, finished: s.Finished,
+		}
+		expect.Equal(t, i, got, want)
+		expect.Equal(t, fmt.Sprint(i, ": waiting"), s.Waiting, 3)
+		expect.Equal(t, fmt.Sprint(i, ": usage"), s.Usage, 0.125)
+		expect.Equal(t, fmt.Sprint(i, ": hits"), s.Hits, 0.75)
 	}
 
 	// The line has 100 prompt tokens/s at a hit rate of 75 %. From vLLM 0.16 on, these are only the computed tokens.
@@ -132,7 +141,13 @@ func TestWrappingsAndNoiseChangeNothing(t *testing.T) {
 
 func TestFilesThatQuoteALogAreNone(t *testing.T) {
 	row, _ := json.Marshal(map[string]string{"prompt": plainLog})
-	for _, text := range []string{"", "a,b\n1,\"why?\n" + plainLog + `"`, string(row), prefixLines("# ", plainLog) + "services: {}", `192.0.2.1 - - [07/Jul/2026] "POST /v1/completions HTTP/1.1" 200 5`} {
+	for _, text := range []string{
+		"",
+		"a,b\n1,\"why?\n" + plainLog + `"`,
+		string(row),
+		prefixLines("# ", plainLog) + "services: {}",
+		`192.0.2.1 - - [07/Jul/2026] "POST /v1/completions HTTP/1.1" 200 5`,
+	} {
 		expect.Same(t, text, Is([]byte(text)), false)
 	}
 }
@@ -144,10 +159,15 @@ func TestTheLastStartCounts(t *testing.T) {
 		prefixLines("c | ", again) +
 		prefixLines("router | ", postLine)
 
-	l := mustReadLog(t, text)
+	log := mustReadLog(t, text)
 
-	expect.Same(t, "sequences", gjson.Get(l.Arguments, "max_num_seqs").Raw, "16")
-	expect.Same(t, "servers, others, earlier, samples, kept, posts", []int{l.Servers, l.Others, l.Earlier, l.Samples, len(l.Recent), l.Posts}, []int{2, 1, 2, 2, 2, 0})
+	expect.Same(t, "sequences", gjson.Get(log.Arguments, "max_num_seqs").Raw, "16")
+	expect.Equal(t, "servers", log.Servers, 2)
+	expect.Equal(t, "others", log.Others, 1)
+	expect.Equal(t, "earlier", log.Earlier, 2)
+	expect.Equal(t, "samples", log.Samples, 2)
+	expect.Equal(t, "kept samples", len(log.Recent), 2)
+	expect.Equal(t, "posts", log.Posts, 0)
 
 	names := ""
 	Read("", strings.NewReader(text), func(s Sample) error { names += s.Server.Name; return nil })
@@ -167,7 +187,8 @@ func TestOnlyUndisturbedDecodesAreSteady(t *testing.T) {
 		{"another rank's prompt", "[ DP1] Prefill batch, #new-seq: 1\n" + sglangDecodeLine(0, 2, 180), 1},
 		{"Ray's mark", "Decode batch [repeated 3x across cluster]\n" + sglangDecodeLine(0, 2, 180) + sglangDecodeLine(0, 2, 260), 0},
 	} {
-		expect.Same(t, c.name, mustReadLog(t, sglangDecodeLine(0, 2, 100)+c.then).DecodeOnly, c.want)
+		log := mustReadLog(t, sglangDecodeLine(0, 2, 100)+c.then)
+		expect.Same(t, c.name, log.DecodeOnly, c.want)
 	}
 }
 
@@ -178,14 +199,24 @@ func TestTimeRunsOnWithoutAYear(t *testing.T) {
 		{"02-28", "02-29"},
 		{"02-29", "03-01"},
 	} {
-		l := mustReadLog(t, vllmStatsLine(days[0]+" 23:59:55", 0, 0)+vllmStatsLine(days[1]+" 00:00:35", 1, 1))
-		expect.Same(t, days, []float64{l.Seconds, l.Recent[1].Seconds}, []float64{40, 10})
+		beforeMidnight := vllmStatsLine(days[0]+" 23:59:55", 0, 0)
+		afterMidnight := vllmStatsLine(days[1]+" 00:00:35", 1, 1)
+
+		log := mustReadLog(t, beforeMidnight+afterMidnight)
+
+		expect.Equal(t, fmt.Sprint(days, ": the log's seconds"), log.Seconds, 40)
+		expect.Equal(t, fmt.Sprint(days, ": the last line's seconds"), log.Recent[1].Seconds, 10)
 	}
 }
 
 func TestALongLogIsCountedWholeAndKeptInPart(t *testing.T) {
-	l := mustReadLog(t, sglangDecodeLine(0, 9, 1)+strings.Repeat(sglangDecodeLine(0, 2, 1), 2*maxRecent+5))
-	expect.Same(t, "samples, kept, most", []int{l.Samples, len(l.Recent), int(l.MostRunning)}, []int{2*maxRecent + 6, maxRecent, 9})
+	laterLines := strings.Repeat(sglangDecodeLine(0, 2, 1), 2*maxRecent+5)
+
+	log := mustReadLog(t, sglangDecodeLine(0, 9, 1)+laterLines)
+
+	expect.Equal(t, "samples", log.Samples, 2*maxRecent+6)
+	expect.Equal(t, "kept samples", len(log.Recent), maxRecent)
+	expect.Equal(t, "most running", int(log.MostRunning), 9)
 }
 
 func TestALackOfMemoryKeepsItsFigures(t *testing.T) {
@@ -237,14 +268,18 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 			continue
 		}
 
-		l := mustReadLog(t, string(text))
-		counts, _ := json.Marshal(l.Counts)
+		log := mustReadLog(t, string(text))
+		counts, _ := json.Marshal(log.Counts)
 		const fields = "[sources,samples,steady_samples,answered_posts,most_running,most_waiting]"
 		expect.Same(t, name, gjson.GetBytes(counts, fields).Raw, want.Get(fields).Raw)
 
-		expect.Same(t, name, []any{l.Engine, l.Version, l.CacheTokens, l.Drafts}, []any{want.Get("engine").Str, want.Get("version").Str, want.Get("kv_cache_tokens").Num, want.Get("drafts").Bool()})
+		expect.Same(t, name+": engine", log.Engine, want.Get("engine").Str)
+		expect.Same(t, name+": version", log.Version, want.Get("version").Str)
+		expect.Same(t, name+": cache tokens", log.CacheTokens, want.Get("kv_cache_tokens").Num)
+		expect.Same(t, name+": drafts", log.Drafts, want.Get("drafts").Bool())
 		for argument, value := range want.Get("arguments").Map() {
-			expect.Same(t, name+" "+argument, strings.ToLower(gjson.Get(l.Arguments, argument).String()), strings.ToLower(value.Str))
+			got := gjson.Get(log.Arguments, argument).String()
+			expect.Same(t, name+" "+argument, strings.ToLower(got), strings.ToLower(value.Str))
 		}
 	}
 }

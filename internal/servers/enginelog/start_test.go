@@ -12,15 +12,17 @@ import (
 
 func TestEachMessageAddsItsFacts(t *testing.T) {
 	const tooLong = "ValueError: To serve at least one request (4.00 GiB KV cache is needed, which is larger than the available KV cache memory (1.50 GiB)."
+	withAcceptLength := strings.TrimSpace(sglangDecodeLine(0, 1, 1)) + ", accept len: 2\n"
+
 	for text, want := range map[string]Start{
 		"Prefill batch, #new-seq: 1\nmax_total_num_tokens=900, max_running_requests=48,": {Engine: SGLang, Ready: true, CacheTokens: 900, Sequences: 48},
 		"Prefill batch": {},
-		strings.TrimSpace(sglangDecodeLine(0, 1, 1)) + ", accept len: 2\n" + sglangDecodeLine(0, 1, 1): {Engine: SGLang, Ready: true, Drafts: true},
-		"LLM engine (v0.9.0) SpeculativeConfig(":                                                       {Engine: VLLM, Version: "0.9.0", Drafts: true},
-		"LLM engine (v0.9.0)\nAvailable KV cache memory: 0.00 GiB":                                     {Engine: VLLM, Version: "0.9.0", Memory: Memory{CacheBytes: new(0.0)}},
-		"LLM engine (v0.9.0)\nAvailable KV cache memory: 1":                                            {Engine: VLLM, Version: "0.9.0"},
-		"Exception: CUDA out of memory (1/2)":                                                          {Memory: Memory{Lacking: true}},
-		"RuntimeError: Not enough memory. Set --mem-fraction-static above 0.75":                        {Engine: SGLang, Memory: Memory{Lacking: true, InCache: true, LeastShare: 0.75}},
+		withAcceptLength + sglangDecodeLine(0, 1, 1):                            {Engine: SGLang, Ready: true, Drafts: true},
+		"LLM engine (v0.9.0) SpeculativeConfig(":                                {Engine: VLLM, Version: "0.9.0", Drafts: true},
+		"LLM engine (v0.9.0)\nAvailable KV cache memory: 0.00 GiB":              {Engine: VLLM, Version: "0.9.0", Memory: Memory{CacheBytes: new(0.0)}},
+		"LLM engine (v0.9.0)\nAvailable KV cache memory: 1":                     {Engine: VLLM, Version: "0.9.0"},
+		"Exception: CUDA out of memory (1/2)":                                   {Memory: Memory{Lacking: true}},
+		"RuntimeError: Not enough memory. Set --mem-fraction-static above 0.75": {Engine: SGLang, Memory: Memory{Lacking: true, InCache: true, LeastShare: 0.75}},
 		tooLong: {
 			Engine: VLLM,
 			Memory: Memory{
@@ -43,7 +45,11 @@ func TestALogStandsForTheServersLikeItsLastStart(t *testing.T) {
 		ready, lacking, drafts bool
 	}
 	line := vllmStatsLine("03-01 09:00:10", 0, 2)
-	const failure, modelA, modelB = "Error: out of memory\n", "Initializing a V1 LLM engine (v0.12.0) model='a',\n", "Initializing a V1 LLM engine (v0.12.0) model='b',\n"
+	const (
+		failure = "Error: out of memory\n"
+		modelA  = "Initializing a V1 LLM engine (v0.12.0) model='a',\n"
+		modelB  = "Initializing a V1 LLM engine (v0.12.0) model='b',\n"
+	)
 
 	for name, c := range map[string]struct {
 		a, b string
@@ -82,8 +88,17 @@ func TestALogStandsForTheServersLikeItsLastStart(t *testing.T) {
 		"an embedded restart":     {a: line + modelA, want: facts{servers: 1}},
 		"arguments, then version": {a: startupLines(8) + modelA, want: facts{sequences: 8, servers: 1}},
 	} {
-		l := mustReadLog(t, prefixLines("a | ", c.a)+prefixLines("b | ", c.b))
-		expect.Equal(t, name, facts{l.Argument("max_num_seqs").Int(), l.Servers, l.Others, l.Ready, l.Memory.Lacking, l.Drafts}, c.want)
+		log := mustReadLog(t, prefixLines("a | ", c.a)+prefixLines("b | ", c.b))
+
+		got := facts{
+			sequences: log.Argument("max_num_seqs").Int(),
+			servers:   log.Servers,
+			others:    log.Others,
+			ready:     log.Ready,
+			lacking:   log.Memory.Lacking,
+			drafts:    log.Drafts,
+		}
+		expect.Equal(t, name, got, c.want)
 	}
 }
 
@@ -113,7 +128,10 @@ func TestALogHasAtMost2048Servers(t *testing.T) {
 func TestPythonLiteralsNest32Deep(t *testing.T) {
 	for _, level := range [][2]string{{"[", "]"}, {"{1:", "}"}} {
 		for depth, want := range map[int]bool{32: true, 33: false} {
-			text := "{1:" + strings.Repeat(level[0], depth-1) + "2" + strings.Repeat(level[1], depth-1) + "}"
+			opening := strings.Repeat(level[0], depth-1)
+			closing := strings.Repeat(level[1], depth-1)
+			text := "{1:" + opening + "2" + closing + "}"
+
 			expect.Equal(t, text, pythonObject(text) != "", want)
 		}
 	}
@@ -145,19 +163,21 @@ func TestOnlyAFatalLineEndsAStart(t *testing.T) {
 	} {
 		a, b := prefixLines("a | ", plainLog+end), prefixLines("b | ", plainLog)
 		for _, text := range []string{a + b, b + a} {
-			l := mustReadLog(t, text)
-			expect.Equal(t, end, l.Deaths, want)
-			expect.Equal(t, end+"keeps its lines", l.Ready && l.Samples >= 4, true)
+			log := mustReadLog(t, text)
+			expect.Equal(t, end, log.Deaths, want)
+			expect.Equal(t, end+"keeps its lines", log.Ready && log.Samples >= 4, true)
 		}
 	}
 }
 
 func TestAnExceptionMayBeBrokenAtAnySpace(t *testing.T) {
 	const rest = " with the model's max seq len (9000), 4.00 GiB KV cache is needed, larger than available 1.50 GiB. So the estimated maximum model length is 512."
+	want := Memory{Lacking: true, InCache: true, NeededBytes: 4 * gib, CacheBytes: new(1.5 * gib), Context: 512}
+
 	for i, c := range rest {
 		if c == ' ' {
 			text := "ValueError: To serve at least one request" + rest[:i] + "\n" + rest[i+1:]
-			expect.Equal(t, text, mustReadLog(t, text).Memory, Memory{Lacking: true, InCache: true, NeededBytes: 4 * gib, CacheBytes: new(1.5 * gib), Context: 512})
+			expect.Equal(t, text, mustReadLog(t, text).Memory, want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 		consumer = ` --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}'`
 	)
 
-	for _, c := range [][2]string{
+	for _, c := range []struct{ script, want string }{
 		{"vllm serve M -tp 2", "0×2"},
 		{"vllm serve M -tp 2 --node-rank 1", "0×2"},
 		{"vllm serve M --port 1 & vllm serve M --port 2 & wait", "2×1"},
@@ -62,11 +62,11 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 		{"vllm serve M -tp 4" + consumer + " & vllm serve M" + producer + " & vllm-router --prefill http://a 9 --prefill http://b --decode http://c " +
 			"--prefill-policy random --decode-policy round_robin", "prefill 2×1 random; decode 1×4 round_robin"},
 	} {
-		f, err := ParseFleet(c[0], nil)
+		f, err := ParseFleet(c.script, nil)
 		if err != nil {
-			t.Errorf("%s: %v", c[0], err)
-		} else if got := describeFleet(f); got != c[1] {
-			t.Errorf("%s:\n got %s\nwant %s", c[0], got, c[1])
+			t.Errorf("%s: %v", c.script, err)
+		} else if got := describeFleet(f); got != c.want {
+			t.Errorf("%s:\n got %s\nwant %s", c.script, got, c.want)
 		}
 	}
 }
@@ -105,14 +105,14 @@ func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	made, _ := f.Router.Translate("")
+	translation, _ := f.Router.Translate("")
 
 	var got []string
-	for _, s := range made.Settings[1:] {
+	for _, s := range translation.Settings[1:] {
 		got = append(got, strings.TrimPrefix(s.Key, "cluster.router.")+"="+s.Value)
 	}
 	want := []string{"assume_kv_reuse=false", "overlap_score_credit=0.5", `queue_policy="wspt"`, "--router-prefill-load-model"}
-	if got = append(got, made.Unmodelled...); !slices.Equal(got, want) {
+	if got = append(got, translation.Unmodelled...); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }

@@ -22,20 +22,22 @@ import (
 func formatDeployment(d *Deployment) string {
 	var b strings.Builder
 	for i, p := range d.Pools {
-		s, c := d.Sites[i], p.Command()
-		fmt.Fprintf(&b, "%s: %s", pluralServers(p.Servers, p.Role), c.Engine())
+		site := d.Sites[i]
+		command := p.Command()
+		fmt.Fprintf(&b, "%s: %s", pluralServers(p.Servers, p.Role), command.Engine())
 		if t, err := p.Translate(nil); err == nil {
 			for _, setting := range t.Settings[1:] {
-				fmt.Fprintf(&b, " %s=%s", setting.Key[strings.LastIndexByte(setting.Key, '.')+1:], setting.Value)
+				shortKey := setting.Key[strings.LastIndexByte(setting.Key, '.')+1:]
+				fmt.Fprintf(&b, " %s=%s", shortKey, setting.Value)
 			}
 		}
 
 		facts := [][2]any{
-			{"gpu", s.GPU},
+			{"gpu", site.GPU},
 			{"version", p.Command().Version},
-			{"per pod", s.GPUsPerPod},
-			{"more pods", s.Pods - 1},
-			{"autoscaled", s.Autoscaled},
+			{"per pod", site.GPUsPerPod},
+			{"more pods", site.Pods - 1},
+			{"autoscaled", site.Autoscaled},
 			{"uncounted", p.Uncounted},
 		}
 		if d.Router != nil {
@@ -45,8 +47,9 @@ func formatDeployment(d *Deployment) string {
 				facts = append(facts, [2]any{strings.TrimPrefix(setting.Key, "cluster.router."), setting.Value})
 			}
 		}
-		for _, g := range c.Gaps() {
-			facts = append(facts, [2]any{g.Subject + " needs", servercmd.NameVariables(g.Variables) + " at " + d.Where(g.Word)})
+		for _, g := range command.Gaps() {
+			needs := servercmd.NameVariables(g.Variables) + " at " + d.Where(g.Word)
+			facts = append(facts, [2]any{g.Subject + " needs", needs})
 		}
 
 		for _, f := range facts {
@@ -56,7 +59,7 @@ func formatDeployment(d *Deployment) string {
 		}
 		b.WriteString("\n")
 
-		for _, note := range s.Notes {
+		for _, note := range site.Notes {
 			b.WriteString("! " + note + "\n")
 		}
 	}
@@ -66,25 +69,25 @@ func formatDeployment(d *Deployment) string {
 // parseTargets reads the arguments servers=N, gpu=NAME and FLAG=VALUE; a flag without a value is removed.
 func parseTargets(d *Deployment, args []datadriven.CmdArg) (all []Target) {
 	for _, p := range d.Pools {
-		t := Target{Servers: p.Servers}
+		target := Target{Servers: p.Servers}
 		for _, a := range args {
 			switch {
 			case a.Key == "servers":
-				fmt.Sscan(a.Vals[0], &t.Servers)
+				fmt.Sscan(a.Vals[0], &target.Servers)
 			case a.Key == "gpu":
-				t.GPU = a.Vals[0]
+				target.GPU = a.Vals[0]
 			case a.Key == "workload":
 			case len(a.Vals) == 0:
-				t.Changes = append(t.Changes, servercmd.Change{Name: a.Key})
+				target.Changes = append(target.Changes, servercmd.Change{Name: a.Key})
 			default:
-				t.Changes = append(t.Changes, servercmd.Change{
+				target.Changes = append(target.Changes, servercmd.Change{
 					Name:   a.Key,
 					Option: "--" + a.Key,
 					Value:  a.Vals[0],
 				})
 			}
 		}
-		all = append(all, t)
+		all = append(all, target)
 	}
 	return all
 }
@@ -138,10 +141,12 @@ func showEdit(d *Deployment, all []Target) string {
 		return strings.Join(append(lines, err.Error()), "\n")
 	}
 
-	for sign, texts := range [][2]string{{d.source.text, string(edit.Text)}, {string(edit.Text), d.source.text}} {
-		for _, line := range unrelatedChangedLines(texts[0], texts[1]) {
-			lines = append(lines, "-+"[sign:sign+1]+line)
-		}
+	before, after := d.source.text, string(edit.Text)
+	for _, line := range unrelatedChangedLines(before, after) {
+		lines = append(lines, "-"+line)
+	}
+	for _, line := range unrelatedChangedLines(after, before) {
+		lines = append(lines, "+"+line)
 	}
 	return strings.Join(lines, "\n")
 }
@@ -168,7 +173,14 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 		}
 
 		var want string
-		for i, saved := range []string{clean, windows, "\ufeff" + clean, string(wide), strings.TrimSpace(clean), strings.ReplaceAll(clean, "\n  ", "\n\u00a0\u00a0")} {
+		for i, saved := range []string{
+			clean,
+			windows,
+			"\ufeff" + clean,
+			string(wide),
+			strings.TrimSpace(clean),
+			strings.ReplaceAll(clean, "\n  ", "\n\u00a0\u00a0"),
+		} {
 			path := filepath.Join(t.TempDir(), name)
 			if err := os.WriteFile(path, []byte(saved), 0o600); err != nil {
 				t.Fatal(err)
@@ -193,7 +205,8 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 			if i == 0 {
 				want = got
 			}
-			if keepsEnds := bytes.Contains(edit.Text, []byte("\r\n")) == strings.Contains(saved, "\r"); err != nil || got != want || !keepsEnds {
+			keepsEnds := bytes.Contains(edit.Text, []byte("\r\n")) == strings.Contains(saved, "\r")
+			if err != nil || got != want || !keepsEnds {
 				t.Errorf("%s, form %d: %v\n%q", name, i, err, edit.Text)
 			}
 		}
@@ -203,7 +216,9 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 func TestAPodHoldsTheGPUsOfOneNode(t *testing.T) {
 	for name, most := range map[string]int{"h100-sxm": 8, "gb200": 4, "mi210": 4, "gh200-96": 1} {
 		gpu, err := predict.GPU(name)
-		if s := (&Site{Pods: 1, GPUsPerPod: 1}); err != nil || !s.Holds(&gpu, most) || s.Holds(&gpu, most+1) {
+		site := &Site{Pods: 1, GPUsPerPod: 1}
+
+		if err != nil || !site.Holds(&gpu, most) || site.Holds(&gpu, most+1) {
 			t.Errorf("%s: %v; want at most %d GPUs", name, err, most)
 		}
 	}
@@ -221,7 +236,9 @@ func TestTheScriptNamesVariablesThatWereNotRead(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		line := new(servercmd.Variables).Line(servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()})
+		server := servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()}
+		line := new(servercmd.Variables).Line(server)
+
 		if strings.Contains(fmt.Sprint(line.Notes), "env_file") != want {
 			t.Errorf("%s: %q", text, line.Notes)
 		}
@@ -241,24 +258,29 @@ func TestLargeFilesAndExpansionsAreRefused(t *testing.T) {
 		variables += fmt.Sprintf("- {name: V%d, value: $(V%d)$(V%[2]d)}\n", i+1, i)
 	}
 
-	for _, c := range [][2]string{
+	for _, c := range []struct{ text, want string }{
 		{strings.Repeat("#", MaxSize+1), "exceed the limit of 4 MiB"},
 		{anchors, "anchors expand beyond the limit"},
 		{"kind: A\na: &a {b: *a}", "anchors expand beyond the limit"},
 		{variables, "variables expand beyond the limit"},
 		{"kind: A\nc:\n" + strings.Repeat("- args: [vllm]\n", maxContainers+1), "more than 512 containers"},
 	} {
-		if _, err := Read([]File{{"a.yaml", []byte(c[0])}}, ""); err == nil || !strings.Contains(err.Error(), c[1]) {
-			t.Errorf("%.40q: %v; want %s", c[0], err, c[1])
+		_, err := Read([]File{{"a.yaml", []byte(c.text)}}, "")
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%.40q: %v; want %s", c.text, err, c.want)
 		}
 	}
 }
 
 func TestEveryLetterOfAScalarIsFoundInTheText(t *testing.T) {
+	letters := rapid.RuneFrom([]rune("ab1 \n\t'\"\\é:#-\u2028"))
+	styles := []yaml.Style{0, yaml.SingleQuotedStyle, yaml.DoubleQuotedStyle, yaml.LiteralStyle, yaml.FoldedStyle}
+
 	rapid.Check(t, func(t *rapid.T) {
-		value := rapid.StringOfN(rapid.RuneFrom([]rune("ab1 \n\t'\"\\é:#-\u2028")), 1, 200, -1).Draw(t, "value")
-		style := rapid.SampledFrom([]yaml.Style{0, yaml.SingleQuotedStyle, yaml.DoubleQuotedStyle, yaml.LiteralStyle, yaml.FoldedStyle}).Draw(t, "style")
-		text, _ := yaml.Marshal(map[string]*yaml.Node{"é": {Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Style: style, Anchor: "x"}})
+		value := rapid.StringOfN(letters, 1, 200, -1).Draw(t, "value")
+		style := rapid.SampledFrom(styles).Draw(t, "style")
+		scalar := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value, Style: style, Anchor: "x"}
+		text, _ := yaml.Marshal(map[string]*yaml.Node{"é": scalar})
 
 		s, _ := newSource([]File{{"a.yaml", text}})
 		roots, _ := s.parseDocuments(s.files[0])
@@ -268,7 +290,8 @@ func TestEveryLetterOfAScalarIsFoundInTheText(t *testing.T) {
 
 		w := roots[0].get("é").word()
 		for i, b := range []byte(w.Text()) {
-			if at := w.Slice(i, i+1).Written(); strings.IndexByte("ab1", b) >= 0 && s.text[at.From:at.To] != string(b) {
+			at := w.Slice(i, i+1).Written()
+			if strings.IndexByte("ab1", b) >= 0 && s.text[at.From:at.To] != string(b) {
 				t.Fatalf("byte %d of %q is at %v of %q", i, w.Text(), at, s.text)
 			}
 		}
@@ -306,7 +329,8 @@ func FuzzManifest(f *testing.F) {
 			return
 		}
 
-		if back, err := Read([]File{{"b.yaml", edit.Text}}, ""); err != nil || back.Pools[0].Command().Argument("max-num-seqs").Value.Text() != "8" {
+		back, err := Read([]File{{"b.yaml", edit.Text}}, "")
+		if err != nil || back.Pools[0].Command().Argument("max-num-seqs").Value.Text() != "8" {
 			t.Errorf("%v in\n%s", err, edit.Text)
 		}
 	})
@@ -322,7 +346,9 @@ env: [{name: TP, value: "1"}, {name: AIBRIX_LLM_KV_CACHE, value: "1"}, {name: HO
 		t.Fatal(err)
 	}
 
-	line := new(servercmd.Variables).Line(servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()})
+	server := servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()}
+	line := new(servercmd.Variables).Line(server)
+
 	if environment, _ := line.At(servercmd.Place{}); strings.Join(environment, " ") != "AIBRIX_LLM_KV_CACHE=1" {
 		t.Errorf("%q", environment)
 	}

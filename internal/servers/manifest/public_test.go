@@ -83,7 +83,8 @@ func TestPublicFilesGiveTheirFactsOrAreRefused(t *testing.T) {
 
 		outcome := f.facts[0]["outcome"]
 		if want := advice[outcome]; want != "" {
-			if err == nil || !strings.Contains(err.Error(), want) || !strings.HasPrefix(err.Error(), f.Name+":") {
+			isAdvised := err != nil && strings.Contains(err.Error(), want)
+			if !isAdvised || !strings.HasPrefix(err.Error(), f.Name+":") {
 				t.Errorf("%s: %v; want a refusal with %q", f.Name, err, want)
 			}
 			continue
@@ -149,12 +150,17 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 		}
 
 		// The edit doubles the tensor parallel size, sets the token budget and adds two servers.
-		budget := map[string]string{"vllm": "engine.max_num_batched_tokens", "sglang": "engine.sglang.chunked_prefill_size"}[d.Pools[0].Command().Engine()]
+		budgetKeys := map[string]string{"vllm": "engine.max_num_batched_tokens", "sglang": "engine.sglang.chunked_prefill_size"}
+		budget := budgetKeys[d.Pools[0].Command().Engine()]
 		var targets, removals []Target
 		for _, p := range d.Pools {
 			var tp int
 			fmt.Sscan(factsOf(&p, &Site{})["tensor_parallel"], &tp)
-			r, err := p.Command().Changes(nil, map[string]json.RawMessage{"engine.tensor_parallel_size": fmt.Append(nil, 2*tp), budget: []byte("1536")}, countEngines(t, &p))
+			settings := map[string]json.RawMessage{
+				"engine.tensor_parallel_size": fmt.Append(nil, 2*tp),
+				budget:                        []byte("1536"),
+			}
+			r, err := p.Command().Changes(nil, settings, countEngines(t, &p))
 			if err != nil || len(r.Changes) != 2 {
 				t.Fatalf("%s: %v, %v", f.Name, r, err)
 			}
@@ -173,11 +179,14 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 		}
 
 		back, _ := Read([]File{{f.Name, edit.Text}}, "")
+		byHand := fmt.Sprint(edit.ByHand)
 		for i, p := range back.Pools {
-			counted := p.Servers == targets[i].Servers || strings.Contains(fmt.Sprint(edit.ByHand), pluralServers(targets[i].Servers, p.Role))
-			placed := back.Sites[i].GPUsPerPod*d.Sites[i].Pods == p.Command().GPUs() || strings.Contains(fmt.Sprint(edit.ByHand), "give each")
-			if !counted || p.Command().GPUs() != 2*d.Pools[i].Command().GPUs() || !placed {
-				t.Errorf("%s: %d servers of %d GPUs, %+v; by hand: %q", f.Name, p.Servers, p.Command().GPUs(), back.Sites[i], edit.ByHand)
+			gpus := p.Command().GPUs()
+			wantServers := targets[i].Servers
+			counted := p.Servers == wantServers || strings.Contains(byHand, pluralServers(wantServers, p.Role))
+			placed := back.Sites[i].GPUsPerPod*d.Sites[i].Pods == gpus || strings.Contains(byHand, "give each")
+			if !counted || gpus != 2*d.Pools[i].Command().GPUs() || !placed {
+				t.Errorf("%s: %d servers of %d GPUs, %+v; by hand: %q", f.Name, p.Servers, gpus, back.Sites[i], edit.ByHand)
 			}
 		}
 
@@ -193,11 +202,11 @@ func TestPublicFilesSurviveAnEdit(t *testing.T) {
 
 // countEngines returns the number of independent engines that a pool's command starts.
 func countEngines(t *testing.T, p *servercmd.Pool) int {
-	made, err := p.Translate(nil)
+	translation, err := p.Translate(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return made.Replicas
+	return translation.Replicas
 }
 
 // checkRemovals removes the token budget from an edited file, and the first and the last flag from the original.

@@ -12,25 +12,27 @@ func TestASuffixMeansWhatItsFormatSays(t *testing.T) {
 		compose bool
 		want    float64
 	}{
-		{"34574486732800m", false, 34574486732.8},
-		{"3.2e+10", false, 32e9},
-		{"5E-1", false, 0.5},
-		{"+32Gi", false, 32 << 30},
-		{"1E", false, 1e18},
-		{"1Ei", false, 1 << 60},
-		{"512M", false, 512e6},
-		{"2k", false, 2000},
-		{"250000u", false, 0.25},
-		{"512m", true, 512 << 20},
-		{"1.5GB", true, 3 << 29},
-		{"2048b", true, 2048},
-		{"5n", true, refused},
-		{"1.2.3", false, refused},
-		{"-1", false, refused},
-		{"1e308Ei", false, refused},
-		{"", false, refused},
+		{text: "34574486732800m", compose: false, want: 34574486732.8},
+		{text: "3.2e+10", compose: false, want: 32e9},
+		{text: "5E-1", compose: false, want: 0.5},
+		{text: "+32Gi", compose: false, want: 32 << 30},
+		{text: "1E", compose: false, want: 1e18},
+		{text: "1Ei", compose: false, want: 1 << 60},
+		{text: "512M", compose: false, want: 512e6},
+		{text: "2k", compose: false, want: 2000},
+		{text: "250000u", compose: false, want: 0.25},
+		{text: "512m", compose: true, want: 512 << 20},
+		{text: "1.5GB", compose: true, want: 3 << 29},
+		{text: "2048b", compose: true, want: 2048},
+		{text: "5n", compose: true, want: refused},
+		{text: "1.2.3", compose: false, want: refused},
+		{text: "-1", compose: false, want: refused},
+		{text: "1e308Ei", compose: false, want: refused},
+		{text: "", compose: false, want: refused},
 	} {
-		if got, ok := parseQuantity(c.text, c.compose); ok != (c.want != refused) || ok && got != c.want {
+		got, ok := parseQuantity(c.text, c.compose)
+
+		if ok != (c.want != refused) || (ok && got != c.want) {
 			t.Errorf("%q, compose %t: %v, %t: want %v", c.text, c.compose, got, ok, c.want)
 		}
 	}

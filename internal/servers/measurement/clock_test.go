@@ -28,6 +28,8 @@ func TestAClocksStepDividesNineInTenOfItsTimes(t *testing.T) {
 	equal := func(n, untimed int, ms float64) *timeSet {
 		return &timeSet{times: slices.Repeat([]Times{{TTFTMs: ms}}, n), numUntimed: untimed}
 	}
+	ttftOf := func(t Times) float64 { return t.TTFTMs }
+
 	for i, c := range []struct {
 		set  *timeSet
 		want float64
@@ -42,7 +44,7 @@ func TestAClocksStepDividesNineInTenOfItsTimes(t *testing.T) {
 		{equal(10, 0, 0), 0},
 		{equal(9, 1, 100), 100}, // the tenth was logged as 0
 	} {
-		expect.Near(t, i, c.set.clockStepMs(func(t Times) float64 { return t.TTFTMs }), c.want)
+		expect.Near(t, i, c.set.clockStepMs(ttftOf), c.want)
 	}
 }
 
@@ -52,14 +54,15 @@ func TestATimeNeedsEnoughStepsOfItsClock(t *testing.T) {
 		streamed    int // of 10
 		want        clockCoarseness
 	}{
-		{4, 20, 10, clockCoarseness{}},
-		{3, 20, 5, clockCoarseness{ttft: true}},
-		{3, 20, 4, clockCoarseness{ttft: true, tpot: true}},
-		{4, 20, 4, clockCoarseness{}},
-		{9, 19, 10, clockCoarseness{e2e: true}},
-		{11, 20, 10, clockCoarseness{tpot: true}},
+		{ttftS: 4, e2eS: 20, streamed: 10, want: clockCoarseness{}},
+		{ttftS: 3, e2eS: 20, streamed: 5, want: clockCoarseness{ttft: true}},
+		{ttftS: 3, e2eS: 20, streamed: 4, want: clockCoarseness{ttft: true, tpot: true}},
+		{ttftS: 4, e2eS: 20, streamed: 4, want: clockCoarseness{}},
+		{ttftS: 9, e2eS: 19, streamed: 10, want: clockCoarseness{e2e: true}},
+		{ttftS: 11, e2eS: 20, streamed: 10, want: clockCoarseness{tpot: true}},
 	} {
-		set := timeSet{times: slices.Repeat([]Times{{1000 * c.ttftS, 0, 1000 * c.e2eS}}, 10)}
+		times := Times{TTFTMs: 1000 * c.ttftS, E2EMs: 1000 * c.e2eS}
+		set := timeSet{times: slices.Repeat([]Times{times}, 10)}
 		for i := range c.streamed {
 			set.times[i].TPOTMs = 50
 		}
@@ -85,21 +88,20 @@ func TestATimeNeedsEnoughStepsOfItsClock(t *testing.T) {
 }
 
 func TestReversedTimesAreImpossibleIfTheyAreMost(t *testing.T) {
-	var c timeSet
-	c.add(Times{11, 11, 33}, "", 3)
+	var set timeSet
+	set.add(Times{11, 11, 33}, "", 3)
 	for _, want := range []string{"", "first token after their last"} {
-		c.add(unknownTimes(), reasonReversed, 3)
-		expect.Says(t, c.numReversed, c.warning().Text, want)
+		set.add(unknownTimes(), reasonReversed, 3)
+		expect.Says(t, set.numReversed, set.warning().Text, want)
 	}
 
-	c = timeSet{}
-	c.add(Times{5000, math.NaN(), 5000}, "", 1)
-	expect.Says(t, "a single token has no time per token", c.warning().Text, "")
+	set = timeSet{}
+	set.add(Times{5000, math.NaN(), 5000}, "", 1)
+	expect.Says(t, "a single token has no time per token", set.warning().Text, "")
 
-	expect.Near(t, "to a microsecond", func() float64 {
-		times, _ := timesOf(&loggedCall("a", 0, func(d *trace.Details) { d.Recorded.FirstTokenMs = 21.0014 }).Nodes[0])
-		return times.TTFTMs
-	}(), 21.001)
+	call := loggedCall("a", 0, func(d *trace.Details) { d.Recorded.FirstTokenMs = 21.0014 })
+	times, _ := timesOf(&call.Nodes[0])
+	expect.Near(t, "to a microsecond", times.TTFTMs, 21.001)
 }
 
 func TestTheCallsOfTasksAreVisitedByTheirRecordedStarts(t *testing.T) {
@@ -118,11 +120,11 @@ func TestTheCallsOfTasksAreVisitedByTheirRecordedStarts(t *testing.T) {
 	}))
 	expect.Same(t, "order", order, []string{"early100", "late900"})
 
-	a := workload.Defaults()
-	expect.Same(t, "turns that wait", Comparable(log, a), false)
+	arrival := workload.Defaults()
+	expect.Same(t, "turns that wait", Comparable(log, arrival), false)
 
-	a.Turns = workload.TurnsRecorded
-	expect.Same(t, "recorded turns", Comparable(log, a), true)
+	arrival.Turns = workload.TurnsRecorded
+	expect.Same(t, "recorded turns", Comparable(log, arrival), true)
 
-	expect.Same(t, "no times", Comparable(trace.Of(trace.Header{}), a), false)
+	expect.Same(t, "no times", Comparable(trace.Of(trace.Header{}), arrival), false)
 }

@@ -12,20 +12,23 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 // withFailures returns a log of four requests, a second apart from 1 s on, and of eight that failed without output. Two of those
 // have a start.
 func withFailures() trace.Trace {
+	asChat := func(d *trace.Details) { d.Class = "chat" }
 	var calls []*trace.Task
 	for i := range 4 {
-		calls = append(calls, loggedCall(fmt.Sprint(i), 1000*float64(i+1), func(d *trace.Details) { d.Class = "chat" }))
+		calls = append(calls, loggedCall(fmt.Sprint(i), 1000*float64(i+1), asChat))
 	}
 	log := trace.Of(trace.Header{Depth: trace.Lengths}, calls...)
 
 	r := log.Report()
-	r.Failed = []trace.Node{loggedCall("x", 400, nil).Nodes[0], loggedCall("y", 2000, nil).Nodes[0]}
+	r.Failed = []trace.Node{
+		loggedCall("x", 400, nil).Nodes[0],
+		loggedCall("y", 2000, nil).Nodes[0],
+	}
 	r.LeftOut = []trace.LeftOut{
 		{Reason: tasks.FailedRequest, Rows: 8},
 		{Reason: trace.Duplicate, Rows: 1},
@@ -36,18 +39,26 @@ func withFailures() trace.Trace {
 
 func TestFailedRequestsCountInTheRunOfALog(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	expect.NoError(t, (&Source{Name: "log.csv", Trace: withFailures()}).WriteRun(dir, rundir.Tool{}))
+	source := &Source{Name: "log.csv", Trace: withFailures()}
+	expect.NoError(t, source.WriteRun(dir, rundir.Tool{}))
 
-	r, err := rundir.Open(dir)
+	run, err := rundir.Open(dir)
 	expect.NoError(t, err)
 
-	a, about := r.Summary.Accounting, r.Info.Traces[0]
-	expect.Same(t, "requests", []int64{a.InTrace, a.Completed, a.Failed}, []int64{12, 4, 8})
-	expect.Same(t, "rows used, and failures left out", []int64{about.Used, about.LeftOut[tasks.FailedRequest]}, []int64{6, 6})
-	expect.Near(t, "from the first failure", r.Summary.DurationMs, 4063-400)
-	expect.Same(t, "no server reported hits", math.IsNaN(r.Summary.ReuseRatio), true)
+	accounting := run.Summary.Accounting
+	expect.Equal(t, "requests in the trace", accounting.InTrace, 12)
+	expect.Equal(t, "completed", accounting.Completed, 4)
+	expect.Equal(t, "failed", accounting.Failed, 8)
 
-	expect.Same(t, "left out", withoutFailures(withFailures()).Report().LeftOut, withFailures().Report().LeftOut[1:])
+	// Of the eight failures, only the two with a start are used.
+	traceInfo := run.Info.Traces[0]
+	expect.Equal(t, "rows used", traceInfo.Used, 6)
+	expect.Equal(t, "failures left out", traceInfo.LeftOut[tasks.FailedRequest], 6)
+	expect.Near(t, "from the first failure", run.Summary.DurationMs, 4063-400)
+	expect.Same(t, "no server reported hits", math.IsNaN(run.Summary.ReuseRatio), true)
+
+	leftOut := withoutFailures(withFailures()).Report().LeftOut
+	expect.Same(t, "left out", leftOut, withFailures().Report().LeftOut[1:])
 }
 
 func TestFailuresCountForThePartOfALogThatWasSimulated(t *testing.T) {
@@ -57,10 +68,10 @@ func TestFailuresCountForThePartOfALogThatWasSimulated(t *testing.T) {
 		3 + 1 + 4: {"1", "2", "3"},
 		2 + 0 + 3: {"2", "3"},
 	} {
-		s, err := NewSample(withFailures(), &metrics.SLA{TTFTMs: new(100.0)})
+		sample, err := NewSample(withFailures(), &metrics.SLA{TTFTMs: new(100.0)})
 		expect.NoError(t, err)
 		for _, id := range simulated {
-			s.Add(&metrics.Row{
+			sample.Add(&metrics.Row{
 				Label:           metrics.Label{Request: id},
 				Status:          metrics.Completed,
 				FirstMs:         21,
@@ -72,10 +83,14 @@ func TestFailuresCountForThePartOfALogThatWasSimulated(t *testing.T) {
 		}
 
 		var summary metrics.Summary
-		s.Describe(&summary, false)
+		sample.Describe(&summary, false)
 
 		got := summary.Logged.Attainment
-		expect.Same(t, simulated, fmt.Sprint(got.Requests, got.Measured, got.Simulated, got.Partial), fmt.Sprint(want, float64(len(simulated))/float64(want), 1, false))
+		name := fmt.Sprint(simulated)
+		expect.Same(t, name+": requests", got.Requests, want)
+		expect.Equal(t, name+": measured", got.Measured, float64(len(simulated))/float64(want))
+		expect.Equal(t, name+": simulated", got.Simulated, 1)
+		expect.Equal(t, name+": partial", got.Partial, false)
 	}
 }
 
@@ -102,12 +117,16 @@ func TestAVerdictOnOneRequestFollowsItsRowAndItsBounds(t *testing.T) {
 			metrics.Row{Status: metrics.Completed, RequestedTokens: 2, OutputTokens: 2, LastMs: 11},
 			missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1},
 		},
-		{failedTimes, metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped}, missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1, loggedFailures: 1}},
+		{
+			failedTimes,
+			metrics.Row{Status: metrics.Completed, OutputTokens: 1, Reason: metrics.ContextClipped},
+			missCounts{requests: 1, loggedMisses: 1, simulatedMisses: 1, loggedFailures: 1},
+		},
 		{failedTimes, metrics.Row{Status: metrics.Unfinished}, missCounts{}},
 	} {
-		v := sloComparison{sla: &metrics.SLA{ITLMs: new(10.0)}, countsByClass: map[string]*missCounts{}}
-		v.add(c.times, &c.row)
-		expect.Same(t, i, *v.countsFor(""), c.want)
+		comparison := sloComparison{sla: &metrics.SLA{ITLMs: new(10.0)}, countsByClass: map[string]*missCounts{}}
+		comparison.add(c.times, &c.row)
+		expect.Same(t, i, *comparison.countsFor(""), c.want)
 	}
 
 	for n, want := range map[missCounts]string{
@@ -115,7 +134,13 @@ func TestAVerdictOnOneRequestFollowsItsRowAndItsBounds(t *testing.T) {
 		{requests: 1000, simulatedMisses: 10, partlyTimed: 501}: "true*too pessimistic",
 	} {
 		s := &metrics.Summary{Logged: &metrics.Logged{}}
-		(&sloComparison{sla: &metrics.SLA{ITLMs: new(10.0)}, countsByClass: map[string]*missCounts{"": &n}}).addToSummary(s, true)
+		comparison := sloComparison{
+			sla:           &metrics.SLA{ITLMs: new(10.0)},
+			countsByClass: map[string]*missCounts{"": &n},
+		}
+
+		comparison.addToSummary(s, true)
+
 		expect.Says(t, n, fmt.Sprint(s.Logged.Attainment.Partial, s.Findings), want)
 	}
 }
@@ -142,15 +167,20 @@ func TestRowsThatCannotBeSimulatedAreNamedAboveFivePercent(t *testing.T) {
 func TestARunOfALogIsReadBackAsABenchmark(t *testing.T) {
 	for format, doubted := range map[string]bool{"burstgpt": false, "mooncake": true} {
 		dir := filepath.Join(t.TempDir(), "run")
-		log := trace.Of(trace.Header{Depth: trace.Lengths, Format: format}, loggedCall("a", 0, nil), loggedCall("b", 937, nil))
+		header := trace.Header{Depth: trace.Lengths, Format: format}
+		log := trace.Of(header, loggedCall("a", 0, nil), loggedCall("b", 937, nil))
 		expect.NoError(t, (&Source{Trace: log}).WriteRun(dir, rundir.Tool{}))
 
-		loads, err := Read(dir, Options{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
+		loads, err := Read(dir, Options{Open: openAnyFormat})
 		expect.NoError(t, err)
 
-		l := loads[0]
-		expect.Same(t, format, fmt.Sprint(l.Benchmark, l.Shares, l.Findings.Has("reuse_differs"), l.Medians, l.Figures.Failed), fmt.Sprint(true, false, doubted, Times{21, 21, 63}, 0))
-		expect.Same(t, "no cached tokens were reported", l.Cached, math.NaN())
-		expect.Near(t, "six tokens in a second", l.Figures.OutputRate, 6)
+		load := loads[0]
+		expect.Equal(t, format+": benchmark", load.Benchmark, true)
+		expect.Equal(t, format+": shares prefixes", load.Shares, false)
+		expect.Equal(t, format+": warns of reuse", load.Findings.Has("reuse_differs"), doubted)
+		expect.Equal(t, format+": medians", load.Medians, Times{21, 21, 63})
+		expect.Equal(t, format+": failed", load.Figures.Failed, 0)
+		expect.Same(t, "no cached tokens were reported", load.Cached, math.NaN())
+		expect.Near(t, "six tokens in a second", load.Figures.OutputRate, 6)
 	}
 }

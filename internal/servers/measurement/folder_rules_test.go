@@ -68,13 +68,18 @@ func TestALogBecomesARunThatCountsEachRequestOnce(t *testing.T) {
 	})
 
 	dir := filepath.Join(t.TempDir(), "run")
-	expect.NoError(t, (&Source{Name: "log.csv", Trace: log}).WriteRun(dir, rundir.Tool{}))
+	source := &Source{Name: "log.csv", Trace: log}
+	expect.NoError(t, source.WriteRun(dir, rundir.Tool{}))
 	r, err := rundir.Open(dir)
 	expect.NoError(t, err)
 
-	s := &r.Summary
-	expect.Same(t, "summary", fmt.Sprint(s.Accounting.Offered, s.Accounting.Completed, s.Accounting.Failed, len(s.PerInstance), s.ReuseRatio > 0), "5 3 1 2 true")
-	expect.Says(t, "findings", s.Findings, "1 of the log's 5 requests have no measured time*cut off 1 of its 6 requests")
+	summary := &r.Summary
+	expect.Equal(t, "offered", summary.Accounting.Offered, 5)
+	expect.Equal(t, "completed", summary.Accounting.Completed, 3)
+	expect.Equal(t, "failed", summary.Accounting.Failed, 1)
+	expect.Equal(t, "instances", len(summary.PerInstance), 2)
+	expect.Equal(t, "has reuse", summary.ReuseRatio > 0, true)
+	expect.Says(t, "findings", summary.Findings, "1 of the log's 5 requests have no measured time*cut off 1 of its 6 requests")
 }
 
 func TestASummaryBecomesARunWithTheRatesThatFollowFromIt(t *testing.T) {
@@ -87,11 +92,20 @@ func TestASummaryBecomesARunWithTheRatesThatFollowFromIt(t *testing.T) {
 		reuse:        prefixReuse{cachedFraction: 0.25},
 	}}
 
-	s, err := source.summaryFromResult()
+	summary, err := source.summaryFromResult()
 	expect.NoError(t, err)
 
-	expect.Same(t, "counts", []int64{s.Accounting.Offered, s.Measured.Lost, s.InputTokens, s.OutputTokens}, []int64{12, 2, 300, 50})
-	expect.Same(t, "rates", []float64{s.RequestRate, s.InputRate, s.TotalRate, s.DurationMs, s.ReuseRatio}, []float64{4, 120, 140, 2500, 0.25})
+	expect.Equal(t, "offered", summary.Accounting.Offered, 12)
+	expect.Equal(t, "lost", summary.Measured.Lost, 2)
+	expect.Equal(t, "input tokens", summary.InputTokens, 300)
+	expect.Equal(t, "output tokens", summary.OutputTokens, 50)
+	expect.Equal(t, "reuse ratio", summary.ReuseRatio, 0.25)
+
+	// The 50 output tokens take 2.5 s at 20 tokens/s.
+	expect.Equal(t, "duration", summary.DurationMs, 2500)
+	expect.Equal(t, "request rate", summary.RequestRate, 4)
+	expect.Equal(t, "input rate", summary.InputRate, 120)
+	expect.Equal(t, "total rate", summary.TotalRate, 140)
 
 	for want, r := range map[string]benchmarkResult{
 		"no measured times": {numCompleted: 1, numFailed: 1},
@@ -108,35 +122,44 @@ func TestInstancesAreSimulatedApartOnlyIfTheirNamesAreServers(t *testing.T) {
 		options         Options
 		want            string
 	}{
-		{18, 20, Options{}, "true []"},
-		{10, 10, Options{Fleet: 2}, "true []"},
-		{17, 20, Options{}, "false*more than a tenth"},
-		{9, 9, Options{}, "false*too many"},
-		{10, 10, Options{Fleet: 3}, "false*--instances 2"},
-		{10, 10, Options{Pooled: true}, "false*as a whole"},
-		{10, 10, Options{Pooled: true, isRunLog: true}, "false []"},
+		{named: 18, measured: 20, options: Options{}, want: "true []"},
+		{named: 10, measured: 10, options: Options{Fleet: 2}, want: "true []"},
+		{named: 17, measured: 20, options: Options{}, want: "false*more than a tenth"},
+		{named: 9, measured: 9, options: Options{}, want: "false*too many"},
+		{named: 10, measured: 10, options: Options{Fleet: 3}, want: "false*--instances 2"},
+		{named: 10, measured: 10, options: Options{Pooled: true}, want: "false*as a whole"},
+		{named: 10, measured: 10, options: Options{Pooled: true, isRunLog: true}, want: "false []"},
 	} {
-		var l Load
-		apart := l.decideInstanceSplit(&logIndex{
+		var load Load
+		apart := load.decideInstanceSplit(&logIndex{
 			instances:       map[string]bool{"x": true, "y": true},
 			numWithInstance: c.named,
 			numMeasured:     c.measured,
 		}, c.options)
-		expect.Says(t, c, fmt.Sprint(apart, l.Findings), c.want)
+		expect.Says(t, c, fmt.Sprint(apart, load.Findings), c.want)
 	}
 
 	var calls []*trace.Task
 	for i, name := range []string{"y", "", "x", "y", "y", "y"} {
-		calls = append(calls, loggedCall(fmt.Sprint(i), float64(min(i, 4)), func(d *trace.Details) { d.Recorded.Instance, d.Recorded.CachedTokens = name, 10 }))
+		call := loggedCall(fmt.Sprint(i), float64(min(i, 4)), func(d *trace.Details) {
+			d.Recorded.Instance = name
+			d.Recorded.CachedTokens = 10
+		})
+		calls = append(calls, call)
 	}
 
-	l := Load{timesByID: map[string]Times{}}
-	kept, err := l.collectCalls(trace.Of(trace.Header{}, calls...), []callRole{roleSkipped, roleLoadOnly, roleCompared, roleLoadOnly, roleCompared, roleCompared})
+	load := Load{timesByID: map[string]Times{}}
+	roles := []callRole{roleSkipped, roleLoadOnly, roleCompared, roleLoadOnly, roleCompared, roleCompared}
+	kept, err := load.collectCalls(trace.Of(trace.Header{}, calls...), roles)
 	expect.NoError(t, err)
-	l.divideIntoParts(trace.Header{}, kept, true)
+	load.divideIntoParts(trace.Header{}, kept, true)
 
-	expect.Same(t, "compared, duplicates, cached, parts", fmt.Sprint(l.Compared, l.Duplicates, l.Cached, len(l.Parts), l.Parts[1].Trace.Report().Calls), "3 2 0.1 2 3")
-	expect.Same(t, "figures", fmt.Sprint(l.computeFigures().TPOT.Median), 21)
+	expect.Equal(t, "compared", load.Compared, 3)
+	expect.Equal(t, "duplicates", load.Duplicates, 2)
+	expect.Equal(t, "cached", load.Cached, 0.1)
+	expect.Equal(t, "parts", len(load.Parts), 2)
+	expect.Equal(t, "calls of the second part", load.Parts[1].Trace.Report().Calls, 3)
+	expect.Same(t, "figures", fmt.Sprint(load.computeFigures().TPOT.Median), 21)
 }
 
 func TestCachedTokensBecomeACommonPrefix(t *testing.T) {
@@ -150,7 +173,10 @@ func TestCachedTokensBecomeACommonPrefix(t *testing.T) {
 	} {
 		calls := []*trace.Task{loggedCall("a", 0, nil), loggedCall("b", 0, nil)}
 		c.reuse.assignPrompts(calls, c.cached)
-		expect.Same(t, c, lists.CommonPrefixLen(calls[0].Nodes[0].Input.Words(nil, 1), calls[1].Nodes[0].Input.Words(nil, 1)), want)
+
+		first := calls[0].Nodes[0].Input.Words(nil, 1)
+		second := calls[1].Nodes[0].Input.Words(nil, 1)
+		expect.Same(t, c, lists.CommonPrefixLen(first, second), want)
 	}
 
 	r := reuseOfGuideLLM(gjson.Parse(`{"requests":{"successful":[{"cached_tokens":1,"prompt_tokens":4},{"cached_tokens":2,"prompt_tokens":8}]}}`), gjson.Result{})

@@ -11,7 +11,9 @@ import (
 func printedWithImages(flags string, input, statedTokens int) (*Load, error) {
 	text := fmt.Sprintf("vllm bench serve --port 1 %s\nSuccessful requests: 1\nTotal input tokens: %d\nTotal generated tokens: 50\nMedian TTFT (ms): 99\nMedian TPOT (ms): 9", flags, input)
 	stated := Images{Tokens: statedTokens, Rule: func(width, height int) int { return width * height / 100 }}
-	return readPrinted([]byte(text))[0].rebuildLoad("result", Options{Images: stated, Rerun: true, Pace: Pace{Concurrency: 1}})
+	options := Options{Images: stated, Rerun: true, Pace: Pace{Concurrency: 1}}
+
+	return readPrinted([]byte(text))[0].rebuildLoad("result", options)
 }
 
 func TestAPastedCommandTellsTheImages(t *testing.T) {
@@ -21,12 +23,12 @@ func TestAPastedCommandTellsTheImages(t *testing.T) {
 		flags       string
 		input, want int // want is 0 if the images stay unknown
 	}{
-		{random, 70, 470},
-		{random + " --random-input-len 1000", 1000, 1400},
-		{random + " --random-input-len 1000", 1400, 1400},
-		{"--dataset-name random-mm --random-mm-bucket-config '{(100, 100, 8): 1}'", 70, 0},
-		{"--dataset-name hf --dataset-path lmarena-ai/VisionArena-Chat", 70, 0},
-		{"--dataset-name hf --dataset-path openai/gsm8k", 70, 70},
+		{flags: random, input: 70, want: 470},
+		{flags: random + " --random-input-len 1000", input: 1000, want: 1400},
+		{flags: random + " --random-input-len 1000", input: 1400, want: 1400},
+		{flags: "--dataset-name random-mm --random-mm-bucket-config '{(100, 100, 8): 1}'", input: 70, want: 0},
+		{flags: "--dataset-name hf --dataset-path lmarena-ai/VisionArena-Chat", input: 70, want: 0},
+		{flags: "--dataset-name hf --dataset-path openai/gsm8k", input: 70, want: 70},
 	} {
 		got := 0
 		l, err := printedWithImages(c.flags, c.input, 0)
@@ -53,7 +55,8 @@ func TestStatedImagesDoNotSlipIntoAResultOfText(t *testing.T) {
 		t.Error("two ways to count the input were accepted")
 	}
 
-	if err := CheckStatedImages([]*Load{short, text}, &found); err != nil || text.HasImages() || !found.Has("images") {
+	err := CheckStatedImages([]*Load{short, text}, &found)
+	if err != nil || text.HasImages() || !found.Has("images") {
 		t.Errorf("%v, %v: want images only in the first, and its name", err, found)
 	}
 }

@@ -9,10 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
+
+func openAnyFormat(path string, _ bool) (trace.Trace, error) {
+	return formats.Open([]string{path}, formats.Options{})
+}
 
 func readLoadsFromText(t *testing.T, text string, o Options) ([]*Load, error) {
 	t.Helper()
@@ -21,11 +26,12 @@ func readLoadsFromText(t *testing.T, text string, o Options) ([]*Load, error) {
 		t.Fatal(err)
 	}
 
-	o.Open = func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }
+	o.Open = openAnyFormat
 	return Read(path, o)
 }
 
-// formatLoads formats the medians of loads, and how their first part is sent.
+// formatLoads formats the medians of loads, and how their first part is sent. The text of each load begins with
+// "TTFT TPOT E2E of REQUESTS; INPUT/OUTPUT".
 func formatLoads(loads []*Load, err error) string {
 	if err != nil {
 		return err.Error()
@@ -33,20 +39,24 @@ func formatLoads(loads []*Load, err error) string {
 
 	var texts []string
 	for _, l := range loads {
-		a, r := l.Parts[0].Arrival, l.Parts[0].Trace.Report()
-		text := fmt.Sprintf("%.0f %.0f %.0f of %d; %d/%d", l.Medians.TTFTMs, l.Medians.TPOTMs, l.Medians.E2EMs, l.Compared, r.InputTokens/int64(r.Calls), r.OutputTokens/int64(r.Calls))
+		arrival := l.Parts[0].Arrival
+		report := l.Parts[0].Trace.Report()
+		meanInput := report.InputTokens / int64(report.Calls)
+		meanOutput := report.OutputTokens / int64(report.Calls)
+		text := fmt.Sprintf("%.0f %.0f %.0f of %d; %d/%d",
+			l.Medians.TTFTMs, l.Medians.TPOTMs, l.Medians.E2EMs, l.Compared, meanInput, meanOutput)
 
-		if a.Concurrency != nil {
-			text += fmt.Sprint("; clients ", *a.Concurrency)
+		if arrival.Concurrency != nil {
+			text += fmt.Sprint("; clients ", *arrival.Concurrency)
 		}
-		if a.Rate != nil {
-			text += fmt.Sprint("; rate ", *a.Rate)
+		if arrival.Rate != nil {
+			text += fmt.Sprint("; rate ", *arrival.Rate)
 		}
-		if r.Untimed == 0 {
-			text += fmt.Sprintf("; last start %.0f", r.LastMs)
+		if report.Untimed == 0 {
+			text += fmt.Sprintf("; last start %.0f", report.LastMs)
 		}
 
-		texts = append(texts, strings.TrimSpace(text+" "+a.Process+" "+FormatReasons(l.LeftOut)))
+		texts = append(texts, strings.TrimSpace(text+" "+arrival.Process+" "+FormatReasons(l.LeftOut)))
 	}
 	return strings.Join(texts, " | ")
 }
@@ -57,7 +67,10 @@ const (
 	aiperfRun     = `"aiperf_version":"0.13.0","request_count":{"avg":10},"input_sequence_length":{"avg":500},"output_sequence_length":{"avg":101},"time_to_first_token":{"unit":"ms","p50":80},"inter_token_latency":{"unit":"ms","p50":20},"request_latency":{"unit":"ms","p50":2080}`
 )
 
-var results = [][2]string{
+// resultCase has the text of a benchmark's result, and what formatLoads makes of it.
+type resultCase struct{ text, want string }
+
+var results = []resultCase{
 	{evalScopeNew, "80 21 2080 of 10; 500/101; clients 4  failed: 2"},
 	{inferencePerf, "80 20 2080 of 10; 500/101; rate 5  failed: 1"},
 	{strings.Replace(inferencePerf, `"count":11`, `"concurrency":4`, 1), "80 20 2080 of 10; 500/101; clients 4  failed: 1"},
@@ -78,15 +91,15 @@ var results = [][2]string{
 
 func TestResultsGiveTheirTimesAndTheirLoad(t *testing.T) {
 	for _, c := range results {
-		if got := formatLoads(readLoadsFromText(t, c[0], Options{})); got != c[1] {
-			t.Errorf("%s\ngot  %s\nwant %s", c[0], got, c[1])
+		if got := formatLoads(readLoadsFromText(t, c.text, Options{})); got != c.want {
+			t.Errorf("%s\ngot  %s\nwant %s", c.text, got, c.want)
 		}
 	}
 }
 
 func TestRebuiltAnswersKeepTheirMeanAndMedianLength(t *testing.T) {
 	aiperf := `{"input_config":{"loadgen":{"concurrency":4}},"request_count":{"avg":1000},"input_sequence_length":{"avg":500},"request_latency":{"avg":1,"p50":2000},"output_sequence_length":`
-	for text, want := range map[string][2]float64{
+	for text, want := range map[string]struct{ mean, median float64 }{
 		aiperf + `{"avg":440,"p50":270,"std":455}}`: {440, 270},
 		aiperf + `{"avg":200,"p50":256,"std":70}}`:  {200, 256},
 		`{"request_rate":1,"completed":1000,"total_input_tokens":500000,"total_output_tokens":200000,"median_ttft_ms":100,"median_e2e_latency_ms":2100,"mean_e2e_latency_ms":4100}`: {200, 100},
@@ -101,7 +114,7 @@ func TestRebuiltAnswersKeepTheirMeanAndMedianLength(t *testing.T) {
 		median := quantile(all, 0.5, func(t *trace.Task) float64 {
 			return float64(t.Nodes[0].OutputTokens)
 		})
-		if math.Abs(mean/want[0]-1) > 0.015 || math.Abs(median/want[1]-1) > 0.015 {
+		if math.Abs(mean/want.mean-1) > 0.015 || math.Abs(median/want.median-1) > 0.015 {
 			t.Errorf("%s: mean %v, median %v", text, mean, median)
 		}
 	}
@@ -115,9 +128,9 @@ func TestRequestsThatWereCutOffAreOnlyLoad(t *testing.T) {
 
 	_, last := loads[0].Compares("request_10")
 	_, next := loads[0].Compares("request_11")
-	if calls := loads[0].Parts[0].Trace.Report().Calls; calls != 40 || !last || next {
-		t.Error(calls, last, next)
-	}
+	expect.Equal(t, "10 completed and 30 incomplete calls", loads[0].Parts[0].Trace.Report().Calls, 40)
+	expect.Equal(t, "the last completed call is compared", last, true)
+	expect.Equal(t, "the first incomplete call is compared", next, false)
 }
 
 func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
@@ -129,11 +142,15 @@ func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 		}
 	}
 
-	loads, err := Read(dir, Options{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
+	loads, err := Read(dir, Options{Open: openAnyFormat})
 
-	if err != nil || len(loads) != 2 || loads[1].Server.Engine != "sglang" || string(loads[1].Server.Args["model_path"]) != `"m"` || loads[1].Server.Prefills != 1 {
-		t.Error(formatLoads(loads, err))
+	if err != nil || len(loads) != 2 {
+		t.Fatal(formatLoads(loads, err))
 	}
+	server := loads[1].Server
+	expect.Equal(t, "engine", server.Engine, "sglang")
+	expect.Equal(t, "model", string(server.Args["model_path"]), `"m"`)
+	expect.Equal(t, "prefill servers", server.Prefills, 1)
 }
 
 func TestWhatAResultLacksIsAskedFor(t *testing.T) {
@@ -155,9 +172,9 @@ func TestWhatAResultLacksIsAskedFor(t *testing.T) {
 		}
 	}
 
-	if got := formatLoads(readLoadsFromText(t, `{`+summaryFields+`}`, Options{Pace: Pace{Concurrency: 2}})); got != "80 20 NaN of 10; 500/101; clients 2" {
-		t.Error(got)
-	}
+	twoClients := Options{Pace: Pace{Concurrency: 2}}
+	got := formatLoads(readLoadsFromText(t, `{`+summaryFields+`}`, twoClients))
+	expect.Equal(t, "with the user's pace", got, "80 20 NaN of 10; 500/101; clients 2")
 }
 
 func TestOnlyStreamedAnswersThatCompletedGiveATTFT(t *testing.T) {
@@ -177,12 +194,12 @@ func TestOnlyStreamedAnswersThatCompletedGiveATTFT(t *testing.T) {
 func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 	const n = 200_000
 	for _, gapMs := range []float64{0.5, 10, 1000} {
-		o := &logIndex{durationsMs: []float32{5000}, sessions: make([]uint64, n)}
+		index := &logIndex{durationsMs: []float32{5000}, sessions: make([]uint64, n)}
 		for i := range n {
-			o.startsMs = append(o.startsMs, float64(i)*gapMs)
+			index.startsMs = append(index.startsMs, float64(i)*gapMs)
 		}
 
-		roles := o.chooseRoles(trace.Of(trace.Header{}))
+		roles := index.chooseRoles(trace.Of(trace.Header{}))
 
 		simulated, count, sum := 0, 0, 0
 		for i, r := range roles {
@@ -196,8 +213,11 @@ func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 		}
 
 		// A segment has a lead of three durations of a request, which are 15 s.
-		leadMs := o.startsMs[slices.Index(roles, roleCompared)] - o.startsMs[slices.Index(roles, roleLoadOnly)]
-		if middle := sum / count; count < segmentCalls || simulated > (1+maxPaddingFactor)*budgetCalls || middle < n*49/100 || middle > n*51/100 || leadMs < 15000 {
+		leadMs := index.startsMs[slices.Index(roles, roleCompared)] - index.startsMs[slices.Index(roles, roleLoadOnly)]
+		middle := sum / count
+		isOffCentre := middle < n*49/100 || middle > n*51/100
+		isOverBudget := simulated > (1+maxPaddingFactor)*budgetCalls
+		if count < segmentCalls || isOverBudget || isOffCentre || leadMs < 15000 {
 			t.Errorf("gaps of %v ms: %d of %d compared around row %d, after %v ms", gapMs, count, simulated, middle, leadMs)
 		}
 	}
@@ -205,7 +225,7 @@ func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 
 func FuzzResults(f *testing.F) {
 	for _, c := range slices.Concat(results, printedResults) {
-		f.Add(c[0])
+		f.Add(c.text)
 	}
 
 	f.Fuzz(func(t *testing.T, text string) {
@@ -216,7 +236,8 @@ func FuzzResults(f *testing.F) {
 				continue
 			}
 
-			if r := l.Parts[0].Trace.Report(); r.Calls == 0 || r.InputTokens < int64(r.Calls) || r.OutputTokens < int64(r.Calls) {
+			r := l.Parts[0].Trace.Report()
+			if r.Calls == 0 || r.InputTokens < int64(r.Calls) || r.OutputTokens < int64(r.Calls) {
 				t.Errorf("%+v", r)
 			}
 		}

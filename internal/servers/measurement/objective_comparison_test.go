@@ -9,7 +9,9 @@ import (
 )
 
 func TestALogContradictsAnObjectiveOnlyIfTheSidesAreFarApart(t *testing.T) {
-	sla := &metrics.SLA{Objectives: &[]metrics.Objective{{Metric: "ttft", Statistic: "mean", LimitMs: 100}}}
+	meanTTFT := metrics.Objective{Metric: "ttft", Statistic: "mean", LimitMs: 100}
+	sla := &metrics.SLA{Objectives: &[]metrics.Objective{meanTTFT}}
+
 	for _, c := range []struct {
 		loggedMs, simulatedMs float64
 		want                  bool
@@ -21,7 +23,8 @@ func TestALogContradictsAnObjectiveOnlyIfTheSidesAreFarApart(t *testing.T) {
 	} {
 		comparison := newObjectiveComparison(sla)
 		for range 500 {
-			comparison.add(Times{TTFTMs: c.loggedMs}, &metrics.Row{Status: metrics.Completed, FirstMs: c.simulatedMs})
+			row := &metrics.Row{Status: metrics.Completed, FirstMs: c.simulatedMs}
+			comparison.add(Times{TTFTMs: c.loggedMs}, row)
 		}
 
 		clause, _ := comparison.contradiction()

@@ -24,7 +24,7 @@ Median TPOT (ms):                        20.00
 var (
 	printedByVLLM = "============ Serving Benchmark Result ============\n" + strings.Replace(printedTotals, "Benchmark", "Maximum request concurrency:   8\nBenchmark", 1)
 
-	printedResults = [][2]string{
+	printedResults = []resultCase{
 		{printedByVLLM, "80 20 NaN of 10; 500/101; clients 8"},
 		{"INFO: starting\n 50%|██ | 5/10\r100%|████|\n" + printedByVLLM + "$ exit\n", "80 20 NaN of 10; 500/101; clients 8"},
 		{strings.ReplaceAll(printedByVLLM, "\n", "\x1b[0m\r\nbench-1 | 12:00:01 INFO "), "80 20 NaN of 10; 500/101; clients 8"},
@@ -51,8 +51,9 @@ const askForLoad = "Add the benchmark's --rate N, its --concurrency N, or both. 
 
 func TestAPrintedResultIsReadLikeItsJSON(t *testing.T) {
 	for _, c := range printedResults {
-		if got := formatLoads(readLoadsFromText(t, c[0], Options{})); !strings.HasSuffix(got, c[1]) {
-			t.Errorf("%s\ngot  %s\nwant %s", c[0], got, c[1])
+		got := formatLoads(readLoadsFromText(t, c.text, Options{}))
+		if !strings.HasSuffix(got, c.want) {
+			t.Errorf("%s\ngot  %s\nwant %s", c.text, got, c.want)
 		}
 	}
 }
@@ -88,19 +89,22 @@ func TestAPrintedResultHasTheModelThatItsBenchmarkAskedFor(t *testing.T) {
 
 		all := readResults([]byte(c.before + "\n" + printedByVLLM + "python next.py --model org/later\n"))
 
-		expect.Same(t, c.before, string(all[len(all)-1].server.Args["model"]), string(readResults([]byte(saved))[0].server.Args["model"]))
+		got := all[len(all)-1].server.Args["model"]
+		want := readResults([]byte(saved))[0].server.Args["model"]
+		expect.Same(t, c.before, string(got), string(want))
 	}
 }
 
 func TestASummaryHasNoFigureThatItLacks(t *testing.T) {
 	s := Source{result: readResults([]byte(printedByVLLM))[0]}
-	f := s.Figures()
+	figures := s.Figures()
 
-	if f.OutputRate != 200 || f.TTFT.P99 != 300 || !math.IsNaN(f.TTFT.P90) || !math.IsNaN(f.E2E.Median) {
-		t.Errorf("%+v", f)
-	}
+	expect.Equal(t, "output rate", figures.OutputRate, 200)
+	expect.Equal(t, "p99 TTFT", figures.TTFT.P99, 300)
+	expect.Equal(t, "p90 TTFT is unknown", math.IsNaN(figures.TTFT.P90), true)
+	expect.Equal(t, "median E2E is unknown", math.IsNaN(figures.E2E.Median), true)
 
-	got := f.Judge(&metrics.SLA{
+	got := figures.Judge(&metrics.SLA{
 		TTFTMs: new(100.0),
 		ITLMs:  new(10.0),
 		E2EMs:  new(1.0),

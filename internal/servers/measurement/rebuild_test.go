@@ -23,16 +23,22 @@ func loadFromSummary(t *testing.T, fields string, o Options) *Load {
 func TestAShortBenchmarkIsDrawnUntilItHas1000Requests(t *testing.T) {
 	for completed, draws := range map[int]int{10: 10, 250: 4, 333: 4, 1000: 1} {
 		fields := fmt.Sprintf(`"request_rate":1,"completed":%d,"total_input_tokens":%d,"total_output_tokens":%[1]d,"median_ttft_ms":9`, completed, 100*completed)
-		l := loadFromSummary(t, fields, Options{Spread: new(0.5)})
+		load := loadFromSummary(t, fields, Options{Spread: new(0.5)})
 
-		expect.Same(t, completed, len(l.Parts), draws)
+		expect.Same(t, completed, len(load.Parts), draws)
 		if draws > 1 {
-			expect.Same(t, "each draw has other lengths", l.Parts[0].Trace.Report().InputTokens != l.Parts[1].Trace.Report().InputTokens, true)
+			first := load.Parts[0].Trace.Report()
+			second := load.Parts[1].Trace.Report()
+			expect.Same(t, "each draw has other lengths", first.InputTokens != second.InputTokens, true)
 		}
-		expect.Same(t, "nothing is idle or left out", fmt.Sprint(l.Findings, l.LeftOut, l.Cached), "[] map[] NaN")
+		expect.Same(t, "findings", load.Findings, "[]")
+		expect.Same(t, "left out", load.LeftOut, "map[]")
+		expect.Same(t, "cached", load.Cached, "NaN")
 	}
 
-	expect.Says(t, "a window", loadFromSummary(t, `"request_rate":1,`+summaryFields, Options{Window: metrics.Window{Seconds: new(1.0)}}).Findings, "does not say when")
+	window := metrics.Window{Seconds: new(1.0)}
+	load := loadFromSummary(t, `"request_rate":1,`+summaryFields, Options{Window: window})
+	expect.Says(t, "a window", load.Findings, "does not say when")
 
 	x, y := evenQuantiles(1)
 	expect.Same(t, "the second point of R2", fmt.Sprintf("%.4f %.4f", x, y), "0.2549 0.0698")
@@ -45,7 +51,11 @@ func TestLengthsLieEvenlyOnBothSidesOfTheirMedian(t *testing.T) {
 		{mean: 90, median: 100}:                {60, 80, 100, 100},
 		{mean: 100.25}:                         {100, 100, 101, 101},
 	} {
-		expect.Same(t, l, []int32{l.atQuantile(0), l.atQuantile(0.25), l.atQuantile(0.75), l.atQuantile(1)}, want)
+		var got []int32
+		for _, q := range []float64{0, 0.25, 0.75, 1} {
+			got = append(got, l.atQuantile(q))
+		}
+		expect.Same(t, l, got, want)
 	}
 }
 
@@ -67,7 +77,8 @@ func TestASummaryUsesAMeanOnlyWhereItHasNoMedian(t *testing.T) {
 	}
 
 	l := &Load{meanNames: []string{"TPOT"}}
-	expect.Same(t, "simulated times", l.Summarize([]Times{{1, 1, 1}, {2, 2, 2}, {9, 9, 9}}), Times{2, 4, 2})
+	simulated := []Times{{1, 1, 1}, {2, 2, 2}, {9, 9, 9}}
+	expect.Same(t, "simulated times", l.Summarize(simulated), Times{TTFTMs: 2, TPOTMs: 4, E2EMs: 2})
 
 	expect.Same(t, "as printed", loadFromSummary(t, head+`"median_ttft_ms":80.126`, Options{Rerun: true}).Medians.TTFTMs, 80.13)
 }
@@ -85,14 +96,15 @@ func TestImagesComeFromTheResultOrFromTheUser(t *testing.T) {
 		{`"image_count":2`, Images{Count: 4, Tokens: 500}, "1000 4 500 []"},
 		{`"dataset_name":"random-mm"`, Images{}, "500 0 0 *count as text"},
 	} {
-		l := loadFromSummary(t, `"request_rate":1,`+summaryFields+","+c.fields, Options{Images: c.stated})
-		all, err := tasks.All(l.Parts[0].Trace)
+		load := loadFromSummary(t, `"request_rate":1,`+summaryFields+","+c.fields, Options{Images: c.stated})
+		all, err := tasks.All(load.Parts[0].Trace)
 		expect.NoError(t, err)
 
-		n := all[0].Nodes[0]
-		d := cmp.Or(n.Details, &trace.Details{})
-		expect.Says(t, i, fmt.Sprint(n.InputTokens, d.Images, d.ImageTokens, l.Findings), c.want)
-		expect.Same(t, i, l.HasImages(), d.ImageTokens > 0)
+		node := all[0].Nodes[0]
+		details := cmp.Or(node.Details, &trace.Details{})
+		got := fmt.Sprint(node.InputTokens, details.Images, details.ImageTokens, load.Findings)
+		expect.Says(t, i, got, c.want)
+		expect.Same(t, i, load.HasImages(), details.ImageTokens > 0)
 	}
 
 	r := benchmarkResult{requests: []request{{inputTokens: 5}}}
@@ -113,15 +125,18 @@ func TestALongLogOfLongPromptsHasASmallerBudget(t *testing.T) {
 		counts[r]++
 	}
 
-	expect.Same(t, "compared, and only load", []int{counts[roleCompared], counts[roleLoadOnly]}, []int{3 * 999, 3 * 7})
+	expect.Equal(t, "compared", counts[roleCompared], 3*999)
+	expect.Equal(t, "only load", counts[roleLoadOnly], 3*7)
 
 	// If requests outlast the log, three budgets of calls surround the one segment: three quarters before it.
-	o := everySecond(100_000)
-	o.durationsMs = append(slices.Repeat([]float32{1}, 9), 1e9)
-	roles := o.chooseRoles(trace.Of(trace.Header{Depth: trace.Lengths}))
+	index := everySecond(100_000)
+	index.durationsMs = append(slices.Repeat([]float32{1}, 9), 1e9)
+	roles := index.chooseRoles(trace.Of(trace.Header{Depth: trace.Lengths}))
 
 	first := slices.Index(roles, roleCompared)
-	expect.Same(t, "the segment", []int{first, first - slices.Index(roles, roleLoadOnly), slices.Index(roles[first:], roleSkipped)}, []int{49_500, 36_000, 13_000})
+	expect.Equal(t, "the segment's start", first, 49_500)
+	expect.Equal(t, "calls before it", first-slices.Index(roles, roleLoadOnly), 36_000)
+	expect.Equal(t, "calls in it and after it", slices.Index(roles[first:], roleSkipped), 13_000)
 }
 
 func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {
@@ -130,19 +145,23 @@ func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {
 			"mean_ttft_ms":10,"p99_ttft_ms":10,"mean_tpot_ms":10,"p99_tpot_ms":10,"p99_e2el_ms":%d`, 100*output, 10*longest), o)
 	}
 	uneven := load(100, 135, Options{})
+	even := func() *Load { return load(100, 100, Options{}) }
+	noSpread := Options{Spread: new(0.0)}
+
 	for name, c := range map[string]struct {
 		loads  []*Load
 		varies bool
 	}{
-		"a sweep":         {loads: []*Load{load(100, 100, Options{}), uneven}, varies: true},
+		"a sweep":         {loads: []*Load{even(), uneven}, varies: true},
 		"other lengths":   {loads: []*Load{load(110, 110, Options{}), uneven}},
-		"mostly equal":    {loads: []*Load{load(100, 100, Options{}), load(100, 100, Options{}), uneven}},
-		"a stated spread": {loads: []*Load{load(100, 100, Options{Spread: new(0.0)}), uneven}},
+		"mostly equal":    {loads: []*Load{even(), even(), uneven}},
+		"a stated spread": {loads: []*Load{load(100, 100, noSpread), uneven}},
 	} {
 		expect.NoError(t, ShareSpread(c.loads))
 
 		calls, err := tasks.All(c.loads[0].Parts[0].Trace)
 		expect.NoError(t, err)
-		expect.Same(t, name, calls[0].Nodes[0].OutputTokens != calls[1].Nodes[0].OutputTokens, c.varies)
+		varies := calls[0].Nodes[0].OutputTokens != calls[1].Nodes[0].OutputTokens
+		expect.Same(t, name, varies, c.varies)
 	}
 }

@@ -92,16 +92,30 @@ func TestAnOverloadNeedsABacklogAndAWait(t *testing.T) {
 		served, ttftMs float64
 		want           bool
 	}{
-		{"both", Pace{Rate: 9}, 5.5, 15_000, true},
-		{"long answers stretch the run", Pace{Rate: 9}, 5.5, 900, false},
-		{"a slow gateway", Pace{Rate: 9}, 8.5, 15_000, false},
-		{"clients that wait", Pace{Rate: 9, Concurrency: 50}, 5.5, 15_000, false},
-		{"all at once", Pace{Rate: math.Inf(1)}, 5.5, 15_000, false},
+		{name: "both", pace: Pace{Rate: 9}, served: 5.5, ttftMs: 15_000, want: true},
+		{name: "long answers stretch the run", pace: Pace{Rate: 9}, served: 5.5, ttftMs: 900, want: false},
+		{name: "a slow gateway", pace: Pace{Rate: 9}, served: 8.5, ttftMs: 15_000, want: false},
+		{
+			name:   "clients that wait",
+			pace:   Pace{Rate: 9, Concurrency: 50},
+			served: 5.5,
+			ttftMs: 15_000,
+			want:   false,
+		},
+		{
+			name:   "all at once",
+			pace:   Pace{Rate: math.Inf(1)},
+			served: 5.5,
+			ttftMs: 15_000,
+			want:   false,
+		},
 	} {
 		f := Figures{Completed: 400, OutputTokens: 100, OutputRate: 100 * c.served}
 		f.TTFT.Median = c.ttftMs
 
-		if got := f.Overload(c.pace, 200); (got != nil) != c.want || c.want && *got != (Overload{9, 5.5}) {
+		got := f.Overload(c.pace, 200)
+
+		if (got != nil) != c.want || (c.want && *got != (Overload{9, 5.5})) {
 			t.Errorf("%s: %+v", c.name, got)
 		}
 	}

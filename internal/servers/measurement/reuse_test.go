@@ -5,10 +5,13 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
-	const aiperfLoad, guideLLMLoad = `"phases":[{"concurrency":2}]`, `"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `}]`
+	const aiperfLoad = `"phases":[{"concurrency":2}]`
+	const guideLLMLoad = `"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `}]`
 
 	for _, c := range []struct {
 		fields string
@@ -19,7 +22,7 @@ func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 		{summaryFields + `,"gsp_num_groups":4,"gsp_system_prompt_len":400,"cache_report":{"total_cached_tokens":2500}`, prefixReuse{cachedFraction: 0.5, numPrefixes: 4, prefixTokens: 400}, Drafts{}},
 		{summaryFields + `,"gsp_system_prompt_len":400,"server_info":{"disable_radix_cache":true,"speculative_algorithm":"EAGLE"}`, prefixReuse{}, Drafts{Used: true}},
 		{summaryFields + `,"dataset_name":"mooncake","accept_length":2.5`, prefixReuse{sharingDataSet: "the data set mooncake"}, Drafts{Used: true, AcceptanceLength: 2.5}},
-		{summaryFields + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, prefixReuse{prefixTokens: 300}, Drafts{true, 2, 2, 0}},
+		{summaryFields + `,"random-prefix-len":"300","spec_decode_acceptance_length":2,"spec_decode_per_position_acceptance_rates":[0.7,0.3]`, prefixReuse{prefixTokens: 300}, Drafts{Used: true, Tokens: 2, AcceptanceLength: 2}},
 		{summaryFields + `,"mean_tpot_ms":20,"mean_itl_ms":50`, prefixReuse{}, Drafts{ChunkTokens: 2.5}},
 		{aiperfRun + `,"usage_prompt_cache_read_tokens":{"avg":125},"input_config":{` + aiperfLoad + `}`, prefixReuse{cachedFraction: 0.25}, Drafts{}},
 		{aiperfRun + `,"input_config":{"datasets":[{"prefix_prompts":{"pool_size":3,"length":200},"turns":{"mean":4}}]}`, prefixReuse{numPrefixes: 3, prefixTokens: 200, sharingDataSet: multiTurnDataSet}, Drafts{}},
@@ -27,7 +30,9 @@ func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 		{guideLLMLoad + `,"args":{"data":["prompt_tokens=100,prefix_tokens=400,prefix_count=2"]}`, prefixReuse{numPrefixes: 2, prefixTokens: 400}, Drafts{}},
 		{guideLLMLoad + `,"args":{"data":["{\"prefix_tokens\": 400, \"turns\": 1}"]}`, prefixReuse{prefixTokens: 400}, Drafts{}},
 	} {
-		if r := readResults([]byte("{" + c.fields + "}"))[0]; !reflect.DeepEqual(r.reuse, c.reuse) || r.drafts != c.drafts {
+		r := resultOf(c.fields)
+
+		if !reflect.DeepEqual(r.reuse, c.reuse) || r.drafts != c.drafts {
 			t.Errorf("%s: %+v, %+v", c.fields, r.reuse, r.drafts)
 		}
 	}
@@ -35,13 +40,13 @@ func TestWhatAResultStatesOfLessWorkIsRead(t *testing.T) {
 
 func TestSharingOfUnknownExtentIsAskedFor(t *testing.T) {
 	text := `{"max_concurrency":2,"dataset_name":"agentic-trace",` + summaryFields + `}`
-	if _, err := readLoadsFromText(t, text, Options{}); err == nil || !strings.Contains(err.Error(), "--shared-prefix") {
-		t.Error(err)
-	}
 
-	if loads, err := readLoadsFromText(t, text, Options{SharedPrefix: 100}); err != nil || !loads[0].Shares {
-		t.Error(err)
-	}
+	_, err := readLoadsFromText(t, text, Options{})
+	expect.Says(t, "without a prefix", err, "--shared-prefix")
+
+	loads, err := readLoadsFromText(t, text, Options{SharedPrefix: 100})
+	expect.NoError(t, err)
+	expect.Equal(t, "shares the user's prefix", loads[0].Shares, true)
 }
 
 func TestTimesAreUsedAsFarAsTheirClockAllows(t *testing.T) {
@@ -49,14 +54,14 @@ func TestTimesAreUsedAsFarAsTheirClockAllows(t *testing.T) {
 		stepMs, ttftMs, e2eMs int
 		want                  string
 	}{
-		{1, 120, 2000, "TTFT TPOT E2E"},
-		{10, 120, 2000, "TTFT TPOT E2E"},
-		{100, 120, 4000, "TPOT E2E"},
-		{100, 30, 1500, "refused"},
-		{1000, 500, 30000, "E2E"},
-		{1000, 500, 4000, "refused"},
-		{1000, 100, 580, "refused"},
-		{1000, 9000, 30000, "TTFT TPOT E2E"},
+		{stepMs: 1, ttftMs: 120, e2eMs: 2000, want: "TTFT TPOT E2E"},
+		{stepMs: 10, ttftMs: 120, e2eMs: 2000, want: "TTFT TPOT E2E"},
+		{stepMs: 100, ttftMs: 120, e2eMs: 4000, want: "TPOT E2E"},
+		{stepMs: 100, ttftMs: 30, e2eMs: 1500, want: "refused"},
+		{stepMs: 1000, ttftMs: 500, e2eMs: 30000, want: "E2E"},
+		{stepMs: 1000, ttftMs: 500, e2eMs: 4000, want: "refused"},
+		{stepMs: 1000, ttftMs: 100, e2eMs: 580, want: "refused"},
+		{stepMs: 1000, ttftMs: 9000, e2eMs: 30000, want: "TTFT TPOT E2E"},
 	} {
 		text := "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n"
 		for i := range 40 {

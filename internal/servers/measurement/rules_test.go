@@ -21,8 +21,14 @@ func TestFiguresSayWhichShareMetABound(t *testing.T) {
 		{inputTokens: 30, outputTokens: 5, ttftMs: 300, e2eMs: 340},
 	})
 
-	expect.Same(t, "figures", []float64{f.InputTokens, f.OutputTokens, f.TTFT.Mean, f.TPOT.Min, f.TPOT.Max, f.E2E.Min}, []float64{20, 4, 200, 10, 20, 140})
-	expect.Says(t, "requests", f.Judge(&metrics.SLA{TTFTMs: new(100.0), E2EMs: new(340.0)}), "TTFT is within 100 ms for 50*E2E is within 340 ms for 100")
+	expect.Equal(t, "input tokens", f.InputTokens, 20)
+	expect.Equal(t, "output tokens", f.OutputTokens, 4)
+	expect.Equal(t, "mean TTFT", f.TTFT.Mean, 200)
+	expect.Equal(t, "min TPOT", f.TPOT.Min, 10) // 40 ms for 4 further tokens
+	expect.Equal(t, "max TPOT", f.TPOT.Max, 20) // 40 ms for 2
+	expect.Equal(t, "min E2E", f.E2E.Min, 140)
+	sla := &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(340.0)}
+	expect.Says(t, "requests", f.Judge(sla), "TTFT is within 100 ms for 50*E2E is within 340 ms for 100")
 
 	f = Figures{Completed: 9, Failed: 1}
 	f.TTFT = metrics.Distribution{Min: 1, Median: 10, P90: 30, P99: 50}
@@ -33,9 +39,11 @@ func TestFiguresSayWhichShareMetABound(t *testing.T) {
 		49:  "0.9 0.99",
 		50:  "0.99 1",
 	} {
-		expect.Same(t, ms, fmt.Sprint(f.attainmentRange(f.latencies()[0], ms)), want)
+		low, high := f.attainmentRange(f.latencies()[0], ms)
+		expect.Same(t, ms, fmt.Sprint(low, high), want)
 	}
-	expect.Says(t, "a summary", f.Judge(&metrics.SLA{TTFTMs: new(10.0), ITLMs: new(1.0)}), "50 % to 90 %*an unknown share")
+	sla = &metrics.SLA{TTFTMs: new(10.0), ITLMs: new(1.0)}
+	expect.Says(t, "a summary", f.Judge(sla), "50 % to 90 %*an unknown share")
 	expect.Says(t, "failures", f.Findings(), "1 of 10 requests failed")
 	expect.Same(t, "none", len(new(Figures).Findings()), 0)
 
@@ -49,11 +57,11 @@ func TestFiguresSayWhichShareMetABound(t *testing.T) {
 
 // everySecond indexes calls that start one second apart and take two.
 func everySecond(n int) *logIndex {
-	o := &logIndex{sessions: make([]uint64, n), durationsMs: []float32{2000}}
+	index := &logIndex{sessions: make([]uint64, n), durationsMs: []float32{2000}}
 	for i := range n {
-		o.startsMs = append(o.startsMs, float64(5000+1000*i))
+		index.startsMs = append(index.startsMs, float64(5000+1000*i))
 	}
-	return o
+	return index
 }
 
 func TestAWindowLeavesOutEarlyAndLateCalls(t *testing.T) {
@@ -63,17 +71,17 @@ func TestAWindowLeavesOutEarlyAndLateCalls(t *testing.T) {
 		"4 4 <nil>":                  {WarmUp: &metrics.WarmUp{Tasks: new(4)}, Seconds: new(1.5)},
 		"10 requests*start within 9": {WarmUp: &metrics.WarmUp{Tasks: new(10)}},
 	} {
-		o := everySecond(10)
-		err := o.applyWindow(w)
-		expect.Says(t, want, fmt.Sprint(o.numBeforeWindow, o.numAfterWindow, err), want)
+		index := everySecond(10)
+		err := index.applyWindow(w)
+		expect.Says(t, want, fmt.Sprint(index.numBeforeWindow, index.numAfterWindow, err), want)
 	}
 }
 
 func TestASegmentHasThreeDurationsBeforeItAndOneAfter(t *testing.T) {
 	lengths := trace.Of(trace.Header{Depth: trace.Lengths})
-	o := everySecond(4)
-	o.numBeforeWindow, o.numAfterWindow = 1, 1
-	expect.Same(t, "a short log", o.chooseRoles(lengths), []callRole{roleLoadOnly, roleCompared, roleCompared, roleLoadOnly})
+	index := everySecond(4)
+	index.numBeforeWindow, index.numAfterWindow = 1, 1
+	expect.Same(t, "a short log", index.chooseRoles(lengths), []callRole{roleLoadOnly, roleCompared, roleCompared, roleLoadOnly})
 
 	// Eight segments of 1,000 begin at the odd sixteenths of 16,000 calls.
 	roles := everySecond(17_000).chooseRoles(lengths)
@@ -83,13 +91,17 @@ func TestASegmentHasThreeDurationsBeforeItAndOneAfter(t *testing.T) {
 	expect.Same(t, "after the last", roles[15_999:16_002], []callRole{roleCompared, roleLoadOnly, roleSkipped})
 
 	for segment, want := range map[int]string{2: "[0 0 0 0 0 1 0 1]", 6: "[0 0 1 1 0 1 0 1]"} {
-		o := &logIndex{sessions: []uint64{1, 1, 1, 1, 0, 1, 2, 1, 1, 0, 0, 0, 0, 0}}
+		index := &logIndex{sessions: []uint64{
+			1, 1, 1, 1, 0, 1, 2, 1, // before the segment
+			1, 0, 0, 0, 0, 0,
+		}}
 		roles := make([]callRole, 14)
-		o.addEarlierTurns(roles, 8, 8+segment)
+		index.addEarlierTurns(roles, 8, 8+segment)
 		expect.Same(t, segment, roles[:8], want)
 	}
 
-	expect.Same(t, "reasons", FormatReasons(map[string]int{"b": 1, "a": 1, "c": 5}), "c: 5; a: 1; b: 1")
+	reasons := map[string]int{"b": 1, "a": 1, "c": 5}
+	expect.Same(t, "reasons", FormatReasons(reasons), "c: 5; a: 1; b: 1")
 }
 
 func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
@@ -98,17 +110,18 @@ func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
 		tokens        int32
 		want          string
 	}{
-		{10, 100, 4, "{10 30 100}"},
-		{10, 100, 1, "{10 NaN 100}"},
-		{0, 100, 4, "{NaN NaN 100}"},
-		{0, 0, 4, "{NaN NaN NaN}" + reasonUntimed},
-		{99, 100, 3, "{NaN NaN 100}"},
-		{99, 100, 2, "{99 1 100}"},
-		{98, 100, 5, "{98 0.5 100}"},
-		{101, 100, 3, "{NaN NaN 100}"},
-		{102, 100, 3, "{NaN NaN NaN}" + reasonReversed},
+		{ttftMs: 10, e2eMs: 100, tokens: 4, want: "{10 30 100}"},
+		{ttftMs: 10, e2eMs: 100, tokens: 1, want: "{10 NaN 100}"},
+		{ttftMs: 0, e2eMs: 100, tokens: 4, want: "{NaN NaN 100}"},
+		{ttftMs: 0, e2eMs: 0, tokens: 4, want: "{NaN NaN NaN}" + reasonUntimed},
+		{ttftMs: 99, e2eMs: 100, tokens: 3, want: "{NaN NaN 100}"},
+		{ttftMs: 99, e2eMs: 100, tokens: 2, want: "{99 1 100}"},
+		{ttftMs: 98, e2eMs: 100, tokens: 5, want: "{98 0.5 100}"},
+		{ttftMs: 101, e2eMs: 100, tokens: 3, want: "{NaN NaN 100}"},
+		{ttftMs: 102, e2eMs: 100, tokens: 3, want: "{NaN NaN NaN}" + reasonReversed},
 	} {
-		expect.Same(t, c, fmt.Sprint(deriveTimes(c.ttftMs, c.e2eMs, c.tokens)), c.want)
+		times, reason := deriveTimes(c.ttftMs, c.e2eMs, c.tokens)
+		expect.Same(t, c, fmt.Sprint(times, reason), c.want)
 	}
 
 	for want, all := range map[string][]Times{
@@ -127,14 +140,15 @@ func TestTimesFollowFromTheFirstAndTheLastToken(t *testing.T) {
 		for _, times := range all {
 			var c timeSet
 			c.add(times, "", 4)
-			expect.Says(t, times, strings.TrimPrefix(fmt.Sprint(c.warning()), fmt.Sprint(TimingWarning{})), want)
+			warning := strings.TrimPrefix(fmt.Sprint(c.warning()), fmt.Sprint(TimingWarning{}))
+			expect.Says(t, times, warning, want)
 		}
 	}
 }
 
 func TestDraftsAreReadOnlyWhereTheyCanBeTrue(t *testing.T) {
 	for text, want := range map[string]Drafts{
-		`{"accept_length":1,"spec_decode_per_position_acceptance_rates":[1,1]}`:                        {true, 2, 1, 0},
+		`{"accept_length":1,"spec_decode_per_position_acceptance_rates":[1,1]}`:                        {Used: true, Tokens: 2, AcceptanceLength: 1},
 		`{"accept_length":0.9,"mean_itl_ms":24,"mean_tpot_ms":10,"server_info":{"stream_interval":2}}`: {},
 		`{"mean_itl_ms":25,"mean_tpot_ms":10,"server_info":{"stream_interval":2}}`:                     {ChunkTokens: 2.5},
 		`{"mean_itl_ms":10,"mean_tpot_ms":10,"server_info":{"stream_interval":1}}`:                     {ChunkTokens: 1},
@@ -146,21 +160,34 @@ func TestDraftsAreReadOnlyWhereTheyCanBeTrue(t *testing.T) {
 	expect.Same(t, "records", draftsOfAIPerfRecords([]byte(
 		`{"metrics":{"spec_decode_acceptance_length":{"value":2},"inter_chunk_latency":{"value":[1,1]},"output_sequence_length":{"value":7}}}
 {"metrics":{"inter_chunk_latency":{"value":[]},"output_sequence_length":{"value":50}}}
-{"metrics":{"spec_decode_acceptance_length":{"value":3},"inter_chunk_latency":{"value":[1]},"output_sequence_length":{"value":4}}}`)), Drafts{true, 0, 2.5, 3})
+{"metrics":{"spec_decode_acceptance_length":{"value":3},"inter_chunk_latency":{"value":[1]},"output_sequence_length":{"value":4}}}`)), Drafts{Used: true, AcceptanceLength: 2.5, ChunkTokens: 3})
 }
 
 func TestAPaceBecomesArrivals(t *testing.T) {
-	inf, usual := math.Inf(1), workload.Defaults().Process
+	inf := math.Inf(1)
+	usual := workload.Defaults().Process
 	for pace, want := range map[Pace]string{
-		{inf, 0, 0}: "burst trace false", {inf, 2, 0}: usual + " concurrency false", {3, 0, inf}: "constant trace true",
-		{3, 0, 0.5}: "gamma trace true", {3, 2, 1}: usual + " concurrency true", {3, 0, 0}: usual + " trace true",
+		{Rate: inf}:                              "burst trace false",
+		{Rate: inf, Concurrency: 2}:              usual + " concurrency false",
+		{Rate: 3, Smoothness: inf}:               "constant trace true",
+		{Rate: 3, Smoothness: 0.5}:               "gamma trace true",
+		{Rate: 3, Concurrency: 2, Smoothness: 1}: usual + " concurrency true",
+		{Rate: 3}:                                usual + " trace true",
 	} {
 		s := pace.arrival()
-		expect.Same(t, pace, fmt.Sprint(s.Process, " ", s.Mode, " ", s.Rate != nil), want)
+		got := fmt.Sprint(s.Process, " ", s.Mode, " ", s.Rate != nil)
+		expect.Same(t, pace, got, want)
 	}
 
-	pace, requests := Pace{Concurrency: 2}, []request{{inputTokens: 1, outputTokens: 2, e2eMs: 50}, {inputTokens: 1, outputTokens: 2, e2eMs: 20}, {inputTokens: 1, outputTokens: 1, ttftMs: 40, e2eMs: 40}, {inputTokens: 1, outputTokens: 2, e2eMs: 5}}
-	part, err := pace.withStarts(Part{traceOf(requests, prefixReuse{}, Images{}), pace.arrival()}, requests, 0)
+	pace := Pace{Concurrency: 2}
+	requests := []request{
+		{inputTokens: 1, outputTokens: 2, e2eMs: 50},
+		{inputTokens: 1, outputTokens: 2, e2eMs: 20},
+		{inputTokens: 1, outputTokens: 1, ttftMs: 40, e2eMs: 40},
+		{inputTokens: 1, outputTokens: 2, e2eMs: 5},
+	}
+	untimed := Part{traceOf(requests, prefixReuse{}, Images{}), pace.arrival()}
+	part, err := pace.withStarts(untimed, requests, 0)
 	expect.NoError(t, err)
 
 	var startsMs []float64
@@ -176,13 +203,13 @@ func TestOutputsVaryIfTheTailOrIdleClientsShowIt(t *testing.T) {
 	nan := math.NaN()
 	// Two clients send four requests of 1 s each. Over 4.4 s, they were idle for 0.4 of a request.
 	for _, c := range []struct{ mean, seconds, meanTTFT, p99TTFT, p99E2E, want float64 }{
-		{100, 4.4, 10, 20, 1020, 0},
-		{100, 4.4, 10, 20, 2742, 100},
-		{100.5, 4.4, 10, 20, 1020, 10},
-		{100.5, 9, 10, 20, 1020, 13},
-		{100, 4.4, 10, nan, nan, 10},
-		{100, 4.05, 10, nan, nan, 0},
-		{100, 4.4, 500, nan, nan, 0},
+		{mean: 100, seconds: 4.4, meanTTFT: 10, p99TTFT: 20, p99E2E: 1020, want: 0},
+		{mean: 100, seconds: 4.4, meanTTFT: 10, p99TTFT: 20, p99E2E: 2742, want: 100},
+		{mean: 100.5, seconds: 4.4, meanTTFT: 10, p99TTFT: 20, p99E2E: 1020, want: 10},
+		{mean: 100.5, seconds: 9, meanTTFT: 10, p99TTFT: 20, p99E2E: 1020, want: 13},
+		{mean: 100, seconds: 4.4, meanTTFT: 10, p99TTFT: nan, p99E2E: nan, want: 10},
+		{mean: 100, seconds: 4.05, meanTTFT: 10, p99TTFT: nan, p99E2E: nan, want: 0},
+		{mean: 100, seconds: 4.4, meanTTFT: 500, p99TTFT: nan, p99E2E: nan, want: 0},
 	} {
 		r := benchmarkResult{
 			numCompleted: 8,
@@ -201,7 +228,8 @@ func TestOutputsVaryIfTheTailOrIdleClientsShowIt(t *testing.T) {
 
 	r := benchmarkResult{inputLen: lengthStats{mean: 10}, outputLen: lengthStats{mean: 30}}
 	r.setLengthSpread(new(0.5), Pace{})
-	expect.Same(t, "a stated spread", []float64{r.inputLen.stdDev, r.outputLen.stdDev}, []float64{5, 15})
+	expect.Equal(t, "a stated spread of inputs", r.inputLen.stdDev, 5)
+	expect.Equal(t, "a stated spread of outputs", r.outputLen.stdDev, 15)
 
 	skewed := lengthStats{mean: 110, median: 100}
 	expect.Same(t, "the ends of skewed lengths",
@@ -212,7 +240,8 @@ func TestOutputsVaryIfTheTailOrIdleClientsShowIt(t *testing.T) {
 func TestASamplePairsTheTimesOfTheSameRequests(t *testing.T) {
 	var calls []*trace.Task
 	for i, finish := range []string{"", "", "", trace.FinishFailed, trace.FinishCancelled} {
-		id, ms := fmt.Sprint(i), float64(i)*1000
+		id := fmt.Sprint(i)
+		ms := float64(i) * 1000
 		recorded := &trace.Recorded{
 			StartMs:      ms,
 			FirstTokenMs: ms + 11 + float64(i),
@@ -233,9 +262,10 @@ func TestASamplePairsTheTimesOfTheSameRequests(t *testing.T) {
 
 	faster := workload.Defaults()
 	faster.Speedup = 2
-	expect.Same(t, "comparable", []bool{Comparable(log, workload.Defaults()), Comparable(log, faster)}, []bool{true, false})
+	expect.Equal(t, "comparable as recorded", Comparable(log, workload.Defaults()), true)
+	expect.Equal(t, "comparable when faster", Comparable(log, faster), false)
 
-	s, err := NewSample(log, &metrics.SLA{TTFTMs: new(12.0)})
+	sample, err := NewSample(log, &metrics.SLA{TTFTMs: new(12.0)})
 	expect.NoError(t, err)
 	for _, id := range []string{"0", "1", "2", "3", "4", "unknown"} {
 		r := &metrics.Row{
@@ -247,16 +277,23 @@ func TestASamplePairsTheTimesOfTheSameRequests(t *testing.T) {
 			RequestedTokens: 3,
 		}
 		r.Request = id
-		s.Add(r)
+		sample.Add(r)
 	}
 
 	var summary metrics.Summary
-	s.Describe(&summary, true)
+	sample.Describe(&summary, true)
 
-	l := summary.Logged
-	expect.Same(t, "medians", fmt.Sprint(l.Requests, *l.TTFT, *l.TPOT, *l.E2E), "3 {12 10} {20 30} {52 70}")
-	expect.Same(t, "attainment", fmt.Sprint(l.Attainment.Requests, l.Attainment.Measured, l.Attainment.Simulated), "4 0.5 1")
-	expect.Says(t, "advice", l.Advice, "reprise fit")
+	logged := summary.Logged
+	expect.Equal(t, "completed requests", logged.Requests, 3)
+	expect.Same(t, "measured and simulated TTFT", *logged.TTFT, "{12 10}")
+	expect.Same(t, "measured and simulated TPOT", *logged.TPOT, "{20 30}")
+	expect.Same(t, "measured and simulated E2E", *logged.E2E, "{52 70}")
+
+	// The failed request counts too. It misses the SLA, as does the request with a TTFT of 13 ms.
+	expect.Equal(t, "judged requests", logged.Attainment.Requests, 4)
+	expect.Equal(t, "measured attainment", logged.Attainment.Measured, 0.5)
+	expect.Equal(t, "simulated attainment", logged.Attainment.Simulated, 1)
+	expect.Says(t, "advice", logged.Advice, "reprise fit")
 
 	shiftEndsToStarts(calls[:2])
 	expect.Same(t, "stamps at the end",
@@ -265,17 +302,34 @@ func TestASamplePairsTheTimesOfTheSameRequests(t *testing.T) {
 }
 
 func TestAFitIsAdvisedOnlyWhereItWouldChangeTheMedianThatMisses(t *testing.T) {
-	misses, agrees := &metrics.MedianPair{MeasuredMs: 100, SimulatedMs: 111}, &metrics.MedianPair{MeasuredMs: 100, SimulatedMs: 109}
+	misses := &metrics.MedianPair{MeasuredMs: 100, SimulatedMs: 111}
+	agrees := &metrics.MedianPair{MeasuredMs: 100, SimulatedMs: 109}
+
 	for name, c := range map[string]struct {
 		pool       metrics.Deployment
 		ttft, tpot *metrics.MedianPair
 		want       bool
 	}{
-		"both agree":                         {metrics.Deployment{}, agrees, agrees, false},
-		"TTFT misses":                        {metrics.Deployment{}, misses, agrees, true},
-		"TTFT misses after a fit":            {metrics.Deployment{Correction: 1.2}, misses, agrees, false},
-		"TTFT misses after another's fit":    {metrics.Deployment{Correction: 1.2, CorrectionAssumed: true}, misses, agrees, true},
-		"TPOT misses, although it is fitted": {metrics.Deployment{Correction: 1.2}, agrees, misses, true},
+		"both agree":  {pool: metrics.Deployment{}, ttft: agrees, tpot: agrees, want: false},
+		"TTFT misses": {pool: metrics.Deployment{}, ttft: misses, tpot: agrees, want: true},
+		"TTFT misses after a fit": {
+			pool: metrics.Deployment{Correction: 1.2},
+			ttft: misses,
+			tpot: agrees,
+			want: false,
+		},
+		"TTFT misses after another's fit": {
+			pool: metrics.Deployment{Correction: 1.2, CorrectionAssumed: true},
+			ttft: misses,
+			tpot: agrees,
+			want: true,
+		},
+		"TPOT misses, although it is fitted": {
+			pool: metrics.Deployment{Correction: 1.2},
+			ttft: agrees,
+			tpot: misses,
+			want: true,
+		},
 	} {
 		summary := &metrics.Summary{
 			Deployments: []metrics.Deployment{c.pool},

@@ -5,14 +5,12 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 const inferencePerf = `{"load_summary":{"count":11,"requested_rate":5},"failures":{"count":1},"successes":{"count":10,"prompt_len":{"mean":500},"output_len":{"mean":101},` +
@@ -30,7 +28,7 @@ func (f filesByName) readAsFolder(t *testing.T, stated Images) ([]*Load, error) 
 	}
 
 	stated.Rule = func(width, height int) int { return width * height / 100 }
-	return Read(dir, Options{Images: stated, Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
+	return Read(dir, Options{Images: stated, Open: openAnyFormat})
 }
 
 // rebuiltPrompts describes ten rebuilt requests, whose stated input is 500 tokens each.
@@ -172,9 +170,10 @@ func TestEachSettingOfABenchmarksPromptsIsUsedOrNamed(t *testing.T) {
 
 func TestAIPerfRepeatsAHundredPromptsByDefault(t *testing.T) {
 	r := resultOf(aiperfRun + `,"input_config":{"datasets":[{"type":"synthetic"}]}`)
-	if got := r.reuse.repeats.order(102)[98:]; !slices.Equal(got, []int{98, 99, 0, 1}) {
-		t.Error(got)
-	}
+
+	order := r.reuse.repeats.order(102)
+
+	expect.Equal(t, "the last prompts", order[98:], []int{98, 99, 0, 1})
 }
 
 func TestTheMeanLengthTellsWhatARangeRatioMeans(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -12,15 +13,15 @@ func TestALogDiffersOnlyByTwiceTheMissesAndEnoughOfThem(t *testing.T) {
 		requests, measured, simulated int
 		sameFleet, want               bool
 	}{
-		{800, 40, 0, true, true},
-		{800, 0, 40, true, true},
-		{800, 40, 0, false, false},
-		{800, 40, 20, true, true},
-		{800, 40, 21, true, false},
-		{800, 9, 0, true, false},
-		{2000, 19, 0, true, false},
+		{requests: 800, measured: 40, simulated: 0, sameFleet: true, want: true},
+		{requests: 800, measured: 0, simulated: 40, sameFleet: true, want: true},
+		{requests: 800, measured: 40, simulated: 0, sameFleet: false, want: false},
+		{requests: 800, measured: 40, simulated: 20, sameFleet: true, want: true},
+		{requests: 800, measured: 40, simulated: 21, sameFleet: true, want: false},
+		{requests: 800, measured: 9, simulated: 0, sameFleet: true, want: false},
+		{requests: 2000, measured: 19, simulated: 0, sameFleet: true, want: false},
 	} {
-		v := sloComparison{
+		comparison := sloComparison{
 			sla: &metrics.SLA{TTFTMs: new(1.0)},
 			countsByClass: map[string]*missCounts{"": {
 				requests:        c.requests,
@@ -28,18 +29,18 @@ func TestALogDiffersOnlyByTwiceTheMissesAndEnoughOfThem(t *testing.T) {
 				simulatedMisses: c.simulated,
 			}},
 		}
-		s := &metrics.Summary{Logged: &metrics.Logged{}}
+		summary := &metrics.Summary{Logged: &metrics.Logged{}}
 
-		v.addToSummary(s, c.sameFleet)
+		comparison.addToSummary(summary, c.sameFleet)
 
-		if s.Findings.Has("log_differs") != c.want || s.Logged.Attainment.Differs != c.want {
-			t.Errorf("%+v: %v", c, s.Findings)
+		if summary.Findings.Has("log_differs") != c.want || summary.Logged.Attainment.Differs != c.want {
+			t.Errorf("%+v: %v", c, summary.Findings)
 		}
 	}
 }
 
 func TestBothSidesAreJudgedOnlyByTheBoundsThatTheLogHasTimesFor(t *testing.T) {
-	v := sloComparison{
+	comparison := sloComparison{
 		sla:           &metrics.SLA{TTFTMs: new(100.0), E2EMs: new(1000.0)},
 		countsByClass: map[string]*missCounts{},
 	}
@@ -53,15 +54,15 @@ func TestBothSidesAreJudgedOnlyByTheBoundsThatTheLogHasTimesFor(t *testing.T) {
 	}
 	nan := math.NaN()
 
-	v.add(Times{nan, nan, 2000}, lateFirstToken)
-	if *v.countsByClass[""] != (missCounts{requests: 1, partlyTimed: 1, loggedMisses: 1}) {
-		t.Errorf("with only the time to the last token: %+v", v)
+	comparison.add(Times{nan, nan, 2000}, lateFirstToken)
+	if *comparison.countsByClass[""] != (missCounts{requests: 1, partlyTimed: 1, loggedMisses: 1}) {
+		t.Errorf("with only the time to the last token: %+v", comparison)
 	}
 
-	v = sloComparison{sla: &metrics.SLA{TTFTMs: new(100.0)}, countsByClass: map[string]*missCounts{}}
-	v.add(Times{nan, nan, 2000}, lateFirstToken)
-	if len(v.countsByClass) != 0 {
-		t.Errorf("without a time for any bound: %+v", v)
+	comparison = sloComparison{sla: &metrics.SLA{TTFTMs: new(100.0)}, countsByClass: map[string]*missCounts{}}
+	comparison.add(Times{nan, nan, 2000}, lateFirstToken)
+	if len(comparison.countsByClass) != 0 {
+		t.Errorf("without a time for any bound: %+v", comparison)
 	}
 }
 
@@ -70,18 +71,17 @@ func TestWithTargetsForClassesALogIsJudgedByItsLowestClass(t *testing.T) {
 		{Name: "chat", TTFTMs: new(100.0)},
 		{Name: "batch", TTFTMs: new(1000.0)},
 	}}
-	v := sloComparison{sla: sla, countsByClass: map[string]*missCounts{}}
+	comparison := sloComparison{sla: sla, countsByClass: map[string]*missCounts{}}
 	for i := range 8 {
 		ms := []float64{50, 500}[i/4]
 		row := &metrics.Row{Status: metrics.Completed, OutputTokens: 1, FirstMs: ms, LastMs: ms, EndMs: ms}
 		row.Class = []string{"chat", "batch"}[i%2]
-		v.add(Times{ms, 1, ms}, row)
+		comparison.add(Times{ms, 1, ms}, row)
 	}
 
-	s := &metrics.Summary{Logged: &metrics.Logged{}}
-	v.addToSummary(s, true)
+	summary := &metrics.Summary{Logged: &metrics.Logged{}}
+	comparison.addToSummary(summary, true)
 
-	if got, want := *s.Logged.Attainment, (metrics.AttainmentPair{Class: "chat", Measured: 0.5, Simulated: 0.5, Requests: 4}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
+	want := metrics.AttainmentPair{Class: "chat", Measured: 0.5, Simulated: 0.5, Requests: 4}
+	expect.Equal(t, "attainment", *summary.Logged.Attainment, want)
 }

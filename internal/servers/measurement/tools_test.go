@@ -1,7 +1,6 @@
 package measurement
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -15,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 func resultOf(fields string) benchmarkResult { return readResults([]byte("{" + fields + "}"))[0] }
@@ -31,11 +29,15 @@ func TestEachToolsFiguresAreReadInTheirUnits(t *testing.T) {
 	}
 
 	aiperf := resultOf(`"aiperf_version":"1","overall_usage_prompt_cache_read_pct":{"avg":30},"inter_chunk_latency":{"avg":30},"inter_token_latency":{"avg":10}`)
-	expect.Same(t, "AIPerf's hits and chunks", fmt.Sprint(aiperf.reuse.cachedFraction, aiperf.drafts.ChunkTokens), "0.3 3")
+	expect.Equal(t, "AIPerf's hits", aiperf.reuse.cachedFraction, 0.3)
+	expect.Equal(t, "AIPerf's chunks", aiperf.drafts.ChunkTokens, 3)
 
 	// Of the four requests, the first has an empty answer, and the last has no prompt.
 	listed := resultOf(`"input_lens":[9,9,9,0],"output_lens":[3,3,3,3],"ttfts":[0,0.1,0.1,0.1],"latencies":[1,2,3,4],"generated_texts":["","a","a","a"],"output_throughput":90`)
-	expect.Same(t, "without the empty answer", fmt.Sprint(listed.numCompleted, listed.numFailed, listed.outputRate, listed.requests[0].e2eMs), "2 2 60 2000")
+	expect.Equal(t, "completed", listed.numCompleted, 2)
+	expect.Equal(t, "failed", listed.numFailed, 2)
+	expect.Equal(t, "throughput without the empty answer", listed.outputRate, 60)
+	expect.Equal(t, "the first E2E", listed.requests[0].e2eMs, 2000)
 
 	expect.Same(t, "a printed line after JSON that is no result", len(readJSON([]byte("{\"a\":1}\n{"+summaryFields+"}"))), 0)
 }
@@ -58,7 +60,8 @@ func TestOnlyAFixedNumberOfRequestsIsCountedWork(t *testing.T) {
 		true:  trace.Of(trace.Header{}, loggedCall("a", 0, nil)),
 		false: &tasks.Derived{},
 	} {
-		expect.Same(t, "single calls", (&Source{Trace: log, result: benchmarkResult{hasFixedCount: true}}).coversPeriod(), want)
+		source := &Source{Trace: log, result: benchmarkResult{hasFixedCount: true}}
+		expect.Same(t, "single calls", source.coversPeriod(), want)
 	}
 }
 
@@ -87,12 +90,13 @@ func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 		"same.txt": printedByVLLM, "other.txt": strings.Replace(printedByVLLM, "80.00", "80.02", 1), "summary.json": saved,
 	} {
 		path := filepath.Join(dir, name)
-		expect.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o777), os.WriteFile(path, []byte(text), 0o666)))
+		expect.NoError(t, os.MkdirAll(filepath.Dir(path), 0o777))
+		expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 	}
 
-	r := Reader{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }}
-	defer r.Close()
-	sources, err := r.Sources(dir)
+	reader := Reader{Open: openAnyFormat}
+	defer reader.Close()
+	sources, err := reader.Sources(dir)
 	expect.NoError(t, err)
 
 	var names []string
@@ -101,11 +105,11 @@ func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 	}
 	expect.Same(t, "sources", names, []string{"saved.json", "other.txt", "summary.json"})
 
-	sources, err = r.sourcesOfStream("pipe", strings.NewReader(saved+"\n"+saved))
+	sources, err = reader.sourcesOfStream("pipe", strings.NewReader(saved+"\n"+saved))
 	expect.NoError(t, err)
 	expect.Same(t, "a stream", sources[1].Name, "pipe #2")
 
-	_, err = r.sourcesOfStream("pipe", strings.NewReader("Serving Benchmark Result"))
+	_, err = reader.sourcesOfStream("pipe", strings.NewReader("Serving Benchmark Result"))
 	expect.Says(t, "its fault", err, "pipe: a part")
 }
 
@@ -118,9 +122,9 @@ func TestTheRunsOfAFileAreOneLoadUnlessTheyAreRerun(t *testing.T) {
 		text  string
 		rerun bool
 	}{
-		"2 at 3;":        {stage(3, 1), false},
-		"4 at 0;":        {stage(3, 1) + stage(4, 9), false},
-		"2 at 3;2 at 4;": {stage(3, 1) + stage(4, 9), true},
+		"2 at 3;":        {text: stage(3, 1), rerun: false},
+		"4 at 0;":        {text: stage(3, 1) + stage(4, 9), rerun: false},
+		"2 at 3;2 at 4;": {text: stage(3, 1) + stage(4, 9), rerun: true},
 	} {
 		loads, err := readLoadsFromText(t, c.text, Options{Rerun: c.rerun})
 
@@ -131,7 +135,10 @@ func TestTheRunsOfAFileAreOneLoadUnlessTheyAreRerun(t *testing.T) {
 		expect.Same(t, err, got, want)
 	}
 
-	expect.Same(t, "slots without a rate", fmt.Sprint(Pace{math.Inf(1), 2, 0}.Load().Rate, Pace{math.Inf(1), 0, 0}.Load().Rate, Pace{3, 2, 0}.Load().Rate), "0 +Inf 3")
+	inf := math.Inf(1)
+	expect.Equal(t, "slots without a rate", Pace{Rate: inf, Concurrency: 2}.Load().Rate, 0)
+	expect.Equal(t, "all at once", Pace{Rate: inf}.Load().Rate, inf)
+	expect.Equal(t, "slots with a rate", Pace{Rate: 3, Concurrency: 2}.Load().Rate, 3)
 }
 
 func TestAnOverloadNeedsAWaitAsLongAsTheServiceAndMoreThanChance(t *testing.T) {
@@ -140,11 +147,11 @@ func TestAnOverloadNeedsAWaitAsLongAsTheServiceAndMoreThanChance(t *testing.T) {
 		served, ttftMs, serviceMs float64
 		want                      bool
 	}{
-		{4.9, 2501, 500, true},
-		{4.9, 2500, 500, false},
-		{4.9, 6001, 3000, true},
-		{4.9, 6000, 3000, false},
-		{5, 9000, 500, false},
+		{served: 4.9, ttftMs: 2501, serviceMs: 500, want: true},
+		{served: 4.9, ttftMs: 2500, serviceMs: 500, want: false},
+		{served: 4.9, ttftMs: 6001, serviceMs: 3000, want: true},
+		{served: 4.9, ttftMs: 6000, serviceMs: 3000, want: false},
+		{served: 5, ttftMs: 9000, serviceMs: 500, want: false},
 	} {
 		f := Figures{Completed: 100, OutputTokens: 1, OutputRate: c.served}
 		f.TTFT = metrics.Distribution{Median: math.NaN(), Mean: c.ttftMs}

@@ -23,7 +23,10 @@ func TestSyntheticTrafficResemblesTheBenchmark(t *testing.T) {
 		{fields: `"request_rate":2`, cached: 0.4, want: "trace.shared_prefix:200 "},
 		{fields: `"request_rate":2,"total_input_vision_tokens":3000,"image_count":2`, want: "trace.image_size:150 trace.images:2 trace.input:200 "},
 	} {
-		l := loadFromSummary(t, summaryFields+","+c.fields, Options{})
-		expect.Says(t, c.fields, fmt.Sprint(l.Traffic(c.cached, c.random)), c.want)
+		load := loadFromSummary(t, summaryFields+","+c.fields, Options{})
+
+		got := fmt.Sprint(load.Traffic(c.cached, c.random))
+
+		expect.Says(t, c.fields, got, c.want)
 	}
 }

@@ -134,7 +134,7 @@ func TestOnlyALoopOverAKnownListIsUnrolled(t *testing.T) {
 }
 
 func TestOfExclusiveBranchesTheLargestRuns(t *testing.T) {
-	for _, c := range [][2]string{
+	for _, c := range []struct{ script, want string }{
 		{`a & b`, "a; b"},
 		{`a || b`, "a"},
 		{`a && b`, "a; b"},
@@ -144,7 +144,7 @@ func TestOfExclusiveBranchesTheLargestRuns(t *testing.T) {
 		{`case $X in 0) a;; 1) b;; esac`, "a"},
 		{`case $1 in one) a;; 0) b;; 1) c;; esac`, "b; c"}, // Each node runs the branch of its number.
 	} {
-		calls := mustRead(t, c[0])
+		calls := mustRead(t, c.script)
 
 		var running []Call
 		for i, runs := range RunTogether(calls) {
@@ -153,8 +153,8 @@ func TestOfExclusiveBranchesTheLargestRuns(t *testing.T) {
 			}
 		}
 
-		if got := showCalls(running); got != c[1] {
-			t.Errorf("%s: %s: want %s", c[0], got, c[1])
+		if got := showCalls(running); got != c.want {
+			t.Errorf("%s: %s: want %s", c.script, got, c.want)
 		}
 	}
 }
@@ -185,15 +185,16 @@ func TestACallKeepsTheVariablesOfItsMoment(t *testing.T) {
 }
 
 func TestScriptsThatGrowWithoutBoundAreRefused(t *testing.T) {
-	for _, c := range [][2]string{
+	for _, c := range []struct{ script, want string }{
 		{"f() { f; }; f", "expand beyond the limit"},
 		{`A='eval $A'; eval $A`, "expand beyond the limit"},
 		{"A=x" + strings.Repeat("; A=$A$A", 30), "expand beyond the limit"},
 		{strings.Repeat("x", MaxText+1), "more than the limit of 131,072"},
 	} {
-		_, err := Read(c[0])
-		if err == nil || !strings.Contains(err.Error(), c[1]) {
-			t.Errorf("%.30s: %v: want %q", c[0], err, c[1])
+		_, err := Read(c.script)
+
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%.30s: %v: want %q", c.script, err, c.want)
 		}
 	}
 }

@@ -16,17 +16,18 @@ func wordWithSpans(text string) Word {
 
 func TestAWordKnowsWhereItCanBeReplaced(t *testing.T) {
 	for _, c := range []struct{ script, written, used, home string }{
-		{`p 48`, "48", "48", "48"},
-		{`p "48"`, "48", "48", `"48"`},
-		{`N=48; p "$N"`, "48", "$N", `"$N"`},
-		{`p ${N:-48}`, "48", "${N:-48}", "${N:-48}"},
-		{`A="-n 48"; p $A`, "48", "$A", "48"},
-		{`A=(-n '48'); p "${A[@]}"`, "48", "48", "'48'"},
-		{`N=4; p ${N}8`, "", "${N}8", "${N}8"},
-		{`p $((6*8))`, "", "$((6*8))", "$((6*8))"},
-		{`sh -c 'p "48"'`, "48", "48", `"48"`},
+		{script: `p 48`, written: "48", used: "48", home: "48"},
+		{script: `p "48"`, written: "48", used: "48", home: `"48"`},
+		{script: `N=48; p "$N"`, written: "48", used: "$N", home: `"$N"`},
+		{script: `p ${N:-48}`, written: "48", used: "${N:-48}", home: "${N:-48}"},
+		{script: `A="-n 48"; p $A`, written: "48", used: "$A", home: "48"},
+		{script: `A=(-n '48'); p "${A[@]}"`, written: "48", used: "48", home: "'48'"},
+		{script: `N=4; p ${N}8`, written: "", used: "${N}8", home: "${N}8"},
+		{script: `p $((6*8))`, written: "", used: "$((6*8))", home: "$((6*8))"},
+		{script: `sh -c 'p "48"'`, written: "48", used: "48", home: `"48"`},
 	} {
-		calls, err := Run([]Word{Plain("sh"), Plain("-c"), wordWithSpans(c.script)}, Environment{})
+		words := []Word{Plain("sh"), Plain("-c"), wordWithSpans(c.script)}
+		calls, err := Run(words, Environment{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +40,8 @@ func TestAWordKnowsWhereItCanBeReplaced(t *testing.T) {
 			at(w.Used()),
 			at(w.Home),
 		}
-		if want := []string{"48", c.written, c.used, c.home}; !slices.Equal(got, want) {
+		want := []string{"48", c.written, c.used, c.home}
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: text, written, used and home are %q: want %q", c.script, got, want)
 		}
 	}
@@ -71,13 +73,28 @@ func TestUnknownPartsAreToldFromTextThatLooksLikeThem(t *testing.T) {
 		variables []string
 		unknown   bool
 	}{
-		{"", nil, nil, false},
-		{"${A}", []Part{{"${A}", false}}, nil, false},
-		{"x" + a + "y", []Part{{"x", false}, {"A", true}, {"y", false}}, []string{"A"}, false},
-		{a + Unknown("no name").Text(), []Part{{"A", true}, {"", true}}, []string{"A", ""}, true},
+		{text: ""},
+		{text: "${A}", parts: []Part{{"${A}", false}}},
+		{
+			text:      "x" + a + "y",
+			parts:     []Part{{"x", false}, {"A", true}, {"y", false}},
+			variables: []string{"A"},
+		},
+		{
+			text:      a + Unknown("no name").Text(),
+			parts:     []Part{{"A", true}, {"", true}},
+			variables: []string{"A", ""},
+			unknown:   true,
+		},
 	} {
-		if !slices.Equal(Parts(c.text), c.parts) || !slices.Equal(Variables(c.text), c.variables) || IsUnknown(c.text) != c.unknown {
-			t.Errorf("%q: %v, %q, %v: want %+v", c.text, Parts(c.text), Variables(c.text), IsUnknown(c.text), c)
+		if got := Parts(c.text); !slices.Equal(got, c.parts) {
+			t.Errorf("%q has the parts %v: want %v", c.text, got, c.parts)
+		}
+		if got := Variables(c.text); !slices.Equal(got, c.variables) {
+			t.Errorf("%q has the variables %q: want %q", c.text, got, c.variables)
+		}
+		if got := IsUnknown(c.text); got != c.unknown {
+			t.Errorf("%q is unknown: %v: want %v", c.text, got, c.unknown)
 		}
 	}
 

@@ -27,7 +27,8 @@ func TestANewServerGetsTheEnvironmentOfTheOld(t *testing.T) {
 		expect.NoError(t, err)
 
 		for _, c := range []*Command{given, restored} {
-			environment, _ := new(Variables).Line(Server{Engine: c.Engine(), Own: c}).At(Place{})
+			line := new(Variables).Line(Server{Engine: c.Engine(), Own: c})
+			environment, _ := line.At(Place{})
 			expect.Same(t, text, strings.Join(environment, " "), want)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// unmodelled lists the rows that set nothing. Every other row is held to the law.
+// unmodelled lists the rows that set nothing. Every other row must give the same servers through every input.
 var unmodelled = strings.Fields(`dtype runner model-impl prefill-context-parallel-size cpu-offload-gb stream-interval optimization-level
 	performance-mode enable-lora enable-eplb dbo-decode-token-threshold dbo-prefill-token-threshold disable-custom-all-reduce compilation-config
 	attention-config diffusion-config swa-bounded-replay device attn-cp-size load-balance-method disaggregation-mode backend max-beam-width cp-size`)
@@ -76,7 +76,8 @@ func flagsOf(engine string, row servercmd.Row) string {
 		value = choices[len(choices)-1]
 	}
 
-	return row.Name + "=" + cmp.Or(samples[engine+" "+row.Name], samples[row.Name], value)
+	value = cmp.Or(samples[engine+" "+row.Name], samples[row.Name], value)
+	return row.Name + "=" + value
 }
 
 const checkpoint = "Qwen/Qwen3-30B-A3B"
@@ -147,7 +148,8 @@ func resolvedServerLines(t *testing.T, b *config.Base) (lines []string) {
 		p.Latency.Model = ""
 		p.Latency.Path = ""
 		p.Latency.ModelName = p.Sharded.Model.Name
-		text, err := json.Marshal([]any{p.Instances, p.Engine, p.Latency, p.Facts, plan.Cache})
+		parts := []any{p.Instances, p.Engine, p.Latency, p.Facts, plan.Cache}
+		text, err := json.Marshal(parts)
 		expect.NoError(t, err)
 		for field := range strings.SplitSeq(string(text), ",") {
 			lines = append(lines, p.Name+" "+field)
@@ -162,7 +164,8 @@ func resolvedServerLines(t *testing.T, b *config.Base) (lines []string) {
 	return lines
 }
 
-// holdLaw passes some servers through each input. page is their report, or "".
+// holdLaw checks that every input gives the same servers as their command, and returns those servers.
+// page is their report, or "".
 func holdLaw(t *testing.T, command, page string) (want []string) {
 	given := []string{"latency.gpu=b200"}
 	if strings.Contains(command, "storage") || strings.Contains(command, "lmcache") { // no server states the size of its store
@@ -207,7 +210,8 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 		"run.json, derived again":    mustLoadBase(t, stored, "latency.speedup=1"),
 	}
 	if page != "" {
-		routes["a report"], err = mustLoadBase(t, config.Sources{}, given...).WithReport(new(serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})))
+		report := serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})
+		routes["a report"], err = mustLoadBase(t, config.Sources{}, given...).WithReport(&report)
 		expect.NoError(t, err)
 	}
 
@@ -266,7 +270,9 @@ func TestEveryInputGivesTheSamePools(t *testing.T) {
 		fmt.Sprintf(`{"prefill": [%s, %[1]s], "decode": [%s]}`, pageOf("sglang", prefill), pageOf("sglang", decode)))
 
 	const connector = `kv-transfer-config={"kv_connector":"NixlConnector","kv_role":"kv_%s"} %s`
-	holdLaw(t, commandOf("vllm", fmt.Sprintf(connector, "producer", "enforce-eager"))+" &\n"+commandOf("vllm", fmt.Sprintf(connector, "consumer", "max-num-seqs=8")), "")
+	producer := commandOf("vllm", fmt.Sprintf(connector, "producer", "enforce-eager"))
+	consumer := commandOf("vllm", fmt.Sprintf(connector, "consumer", "max-num-seqs=8"))
+	holdLaw(t, producer+" &\n"+consumer, "")
 }
 
 // decodeCacheFlag has an effect only in a decode pool, so a single server cannot show it.
@@ -300,7 +306,8 @@ func TestLoggedArgumentsBecomeTheUsersFlags(t *testing.T) {
 		command, _, err := servercmd.FromLog(serverinfo.OfLog(log))
 		expect.NoError(t, err)
 
-		expect.Same(t, line, strings.Join(new(servercmd.Variables).Store(command).Arguments, " "), want)
+		stored := new(servercmd.Variables).Store(command)
+		expect.Same(t, line, strings.Join(stored.Arguments, " "), want)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 func TestLimitsAreReadAsTheServerReadsThem(t *testing.T) {
 	// YaRN stretches the context to 4 * 32,768 = 131,072 positions.
 	const yarn = `{"rope_type":"yarn","factor":4.0,"original_max_position_embeddings":32768}`
-	m, _ := arch.Find("qwen3-8b")
+	model, _ := arch.Find("qwen3-8b")
 
 	for command, want := range map[string]string{
 		`vllm serve m --max-model-len auto`:                                                      autoFitKey + "=true",
@@ -34,25 +34,27 @@ func TestLimitsAreReadAsTheServerReadsThem(t *testing.T) {
 			t.Fatal(command, err)
 		}
 
-		read, err := c.Translate(m)
+		translation, err := c.Translate(model)
 		if err != nil {
 			t.Fatal(command, err)
 		}
 
 		var got []string
-		for _, s := range read.Settings {
+		for _, s := range translation.Settings {
 			if s.Key != "engine.backend" && s.Key != "latency.model_name" {
 				got = append(got, s.Key+"="+s.Value)
 			}
 		}
-		if text := strings.Join(append(got, read.Unmodelled...), " "); text != want {
+		if text := strings.Join(append(got, translation.Unmodelled...), " "); text != want {
 			t.Errorf("%s:\n%s, want %s", command, text, want)
 		}
 	}
 }
 
 func TestALimitOnImagesIsReadOrNamed(t *testing.T) {
-	const vllm, none = "vllm serve m --limit-mm-per-prompt", -1
+	const vllm = "vllm serve m --limit-mm-per-prompt"
+	const none = -1
+
 	for _, c := range []struct {
 		command string
 		want    int32
@@ -74,13 +76,15 @@ func TestALimitOnImagesIsReadOrNamed(t *testing.T) {
 			t.Fatal(c.command, err)
 		}
 
-		read, err := command.Translate(nil)
+		translation, err := command.Translate(nil)
 		if err != nil {
 			t.Fatal(c.command, err)
 		}
 
-		if got := optional.Or(command.MaxImages(), none); got != c.want || (len(read.Unmodelled) > 0) != c.named {
-			t.Errorf("%s: %d images, unmodelled %v: want %d", c.command, got, read.Unmodelled, c.want)
+		got := optional.Or(command.MaxImages(), none)
+		isNamed := len(translation.Unmodelled) > 0
+		if got != c.want || isNamed != c.named {
+			t.Errorf("%s: %d images, unmodelled %v: want %d", c.command, got, translation.Unmodelled, c.want)
 		}
 	}
 }

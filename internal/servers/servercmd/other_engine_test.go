@@ -9,7 +9,7 @@ import (
 )
 
 func TestAnotherEnginesCommandGivesItsFileAndItsCacheTypes(t *testing.T) {
-	for text, want := range map[string][3]string{
+	for text, want := range map[string]struct{ model, keyType, valueType string }{
 		"llama-server -hf a/b:Q4_K_M -ctk q8_0 -ctv q4_0":                                 {"a/b:Q4_K_M", "q8_0", "q4_0"},
 		"llama-server -hff b-Q8_0.gguf -hf a/b --cache-type-v=q8_0":                       {"b-Q8_0.gguf", "", "q8_0"},
 		"LLAMA_ARG_CACHE_TYPE_K=q4_0 llama-server -m b.gguf":                              {"b.gguf", "q4_0", ""},
@@ -22,6 +22,8 @@ func TestAnotherEnginesCommandGivesItsFileAndItsCacheTypes(t *testing.T) {
 		if !ok {
 			t.Fatal(text, err)
 		}
-		expect.Same(t, text, [3]string{other.Model, other.CacheTypes[0], other.CacheTypes[1]}, want)
+		expect.Equal(t, text+": model", other.Model, want.model)
+		expect.Equal(t, text+": type of the keys", other.CacheTypes[0], want.keyType)
+		expect.Equal(t, text+": type of the values", other.CacheTypes[1], want.valueType)
 	}
 }

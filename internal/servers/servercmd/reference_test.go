@@ -68,15 +68,22 @@ func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {
 func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 	spellings := s.spellings()
 	var f *flagSpec
-	if i := slices.IndexFunc(real.Options, func(option string) bool { return spellings[option].flagSpec != nil }); i >= 0 {
+	hasRow := func(option string) bool { return spellings[option].flagSpec != nil }
+	if i := slices.IndexFunc(real.Options, hasRow); i >= 0 {
 		f = spellings[real.Options[i]].flagSpec
 	}
 
-	if f != nil && len(real.Read) > 0 && ((f.kind == kindToggle) != (real.Nargs == "0") || (f.kind == kindList) != strings.ContainsAny(real.Nargs, "+*")) {
-		t.Errorf("%s: kind %d, but the parser takes %s values", f.name(), f.kind, real.Nargs)
-	}
-	if f != nil && f.neutralValues != "" && len(real.Read) > 0 && real.Default != nil && !slices.Contains(strings.Fields(f.neutralValues), formatScalar(real.Default)) {
-		t.Errorf("%s: the default %v is not among the neutral values", f.name(), real.Default)
+	if f != nil && len(real.Read) > 0 {
+		takesNoValue := real.Nargs == "0"
+		takesList := strings.ContainsAny(real.Nargs, "+*")
+		if (f.kind == kindToggle) != takesNoValue || (f.kind == kindList) != takesList {
+			t.Errorf("%s: kind %d, but the parser takes %s values", f.name(), f.kind, real.Nargs)
+		}
+
+		isDefaultNeutral := slices.Contains(strings.Fields(f.neutralValues), formatScalar(real.Default))
+		if f.neutralValues != "" && real.Default != nil && !isDefaultNeutral {
+			t.Errorf("%s: the default %v is not among the neutral values", f.name(), real.Default)
+		}
 	}
 
 	for _, read := range real.Read {
@@ -88,7 +95,8 @@ func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 		switch {
 		case abbreviated && (!pinned || (f != nil && f.configKey == "" && len(c.unknownNames) > 0)):
 		case f != nil && f.kind == kindObject: // the server refuses other JSON only after parsing
-			if _, isObject := read.Value.(map[string]any); isObject && c.flagValues[f.name()+".method"] != "ngram" {
+			_, isObject := read.Value.(map[string]any)
+			if isObject && c.flagValues[f.name()+".method"] != "ngram" {
 				t.Errorf("%q: read as %v, %v", read.Arguments, c.flagValues, err)
 			}
 		case err != nil:

@@ -15,14 +15,15 @@ func lineOf(text string) (string, *Variables, error) {
 		return "", nil, err
 	}
 
-	v := new(Variables)
-	l := v.Line(Server{Engine: c.Engine(), Own: c})
-	environment, command := l.At(Place{Host: "h", Port: "1"})
-	for _, c := range v.Checkpoints() {
+	variables := new(Variables)
+	line := variables.Line(Server{Engine: c.Engine(), Own: c})
+	environment, command := line.At(Place{Host: "h", Port: "1"})
+	for _, c := range variables.Checkpoints() {
 		command = strings.Replace(command, `"$`+c.Name+`"`, c.Default, 1)
 	}
 
-	return strings.Join(slices.Concat(environment, []string{command, "#"}, l.Notes, l.Missing), " "), v, nil
+	words := slices.Concat(environment, []string{command, "#"}, line.Notes, line.Missing)
+	return strings.Join(words, " "), variables, nil
 }
 
 func TestSecretsBecomeVariables(t *testing.T) {
@@ -50,14 +51,15 @@ func TestSecretsBecomeVariables(t *testing.T) {
 		`vllm serve M --x-extra-config '{"a": "PLANTED", "b": "h:1", "type": "fs"}'`: `'{"a": "'"$X_EXTRA_CONFIG_A"'", "b": "h:1", "type": "fs"}'`,
 		`vllm serve M --x-extra-config.a PLANTED --y '{"sas": "PLANTED"}'`:           `"$X_EXTRA_CONFIG_A" --y '{"sas": "'"$Y_SAS"'"}'`,
 	} {
-		line, v, err := lineOf(text)
+		line, variables, err := lineOf(text)
 		if err != nil || !strings.Contains(line, want) || strings.Contains(line, "PLANTED") {
 			t.Errorf("%s\ngives %s, %v\n want %s", text, line, err, want)
 			continue
 		}
 
 		for _, m := range regexp.MustCompile(`"\$(\w+)"`).FindAllStringSubmatch(line, -1) {
-			if !slices.ContainsFunc(v.Required(), func(r Variable) bool { return r.Name == m[1] }) {
+			hasName := func(r Variable) bool { return r.Name == m[1] }
+			if !slices.ContainsFunc(variables.Required(), hasName) {
 				t.Errorf("%s does not require %s", line, m[1])
 			}
 		}

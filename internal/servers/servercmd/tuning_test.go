@@ -18,11 +18,11 @@ func translationOf(t *testing.T, text string) *Translation {
 		t.Fatal(err)
 	}
 
-	made, err := c.Translate(nil)
+	translation, err := c.Translate(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return made
+	return translation
 }
 
 func TestOnlyFlagsOfCapacityOrSchedulingAreNamed(t *testing.T) {
@@ -33,9 +33,11 @@ func TestOnlyFlagsOfCapacityOrSchedulingAreNamed(t *testing.T) {
 		{"SGLANG_REQ_WAITING_TIMEOUT=5 SGLANG_HEALTH_STARTING_OK=1 sglang serve --model-path M --disable-cuda-graph-padding --radix-cache-backend x",
 			"--radix-cache-backend SGLANG_REQ_WAITING_TIMEOUT", "--disable-cuda-graph-padding"},
 	} {
-		made := translationOf(t, c.command)
+		translation := translationOf(t, c.command)
 
-		if named, tuning := strings.Join(made.Unmodelled, " "), strings.Join(made.Tuning, " "); named != c.named || tuning != c.tuning {
+		named := strings.Join(translation.Unmodelled, " ")
+		tuning := strings.Join(translation.Tuning, " ")
+		if named != c.named || tuning != c.tuning {
 			t.Errorf("%s: names %q and counts %q, want %q and %q", c.command, named, tuning, c.named, c.tuning)
 		}
 	}
@@ -56,16 +58,16 @@ func TestBlockDraftersAndSyntheticAcceptanceAreRead(t *testing.T) {
 		sgl + "DFLASH --speculative-draft-model-path D --speculative-dflash-block-size 8":                                                        "dflash 7",
 		"SGLANG_SIMULATE_ACC_LEN=2.5 " + sgl + "DSPARK --speculative-dspark-block-size 5":                                                        "dspark 5 [1,0.5]",
 	} {
-		made := translationOf(t, command)
+		translation := translationOf(t, command)
 
 		var got []string
-		for _, s := range made.Settings {
+		for _, s := range translation.Settings {
 			if strings.HasPrefix(s.Key, speculationSection) {
 				got = append(got, s.Value)
 			}
 		}
-		if strings.Join(got, " ") != want || made.Unmodelled != nil {
-			t.Errorf("%s: %v without %v, want %s", command, got, made.Unmodelled, want)
+		if strings.Join(got, " ") != want || translation.Unmodelled != nil {
+			t.Errorf("%s: %v without %v, want %s", command, got, translation.Unmodelled, want)
 		}
 	}
 }
@@ -86,11 +88,14 @@ func TestEveryKeyOfAnEngineHasItsFlag(t *testing.T) {
 			}
 
 			key := "engine." + name + "." + own
-			value := map[reflect.Kind]string{reflect.Bool: "true", reflect.String: `"priority"`}[field.Type.Kind()]
-			if own == "schedule_policy" {
+			value := "3"
+			switch {
+			case own == "schedule_policy":
 				value = `"lpm"`
-			} else if value == "" {
-				value = "3"
+			case field.Type.Kind() == reflect.Bool:
+				value = "true"
+			case field.Type.Kind() == reflect.String:
+				value = `"priority"`
 			}
 
 			line := new(Variables).Line(Server{
@@ -98,9 +103,10 @@ func TestEveryKeyOfAnEngineHasItsFlag(t *testing.T) {
 				Settings: map[string]json.RawMessage{key: json.RawMessage(value)},
 			})
 			environment, command := line.At(Place{Host: "127.0.0.1", Port: "8000"})
-			made := translationOf(t, strings.Join(append(environment, command), " "))
+			translation := translationOf(t, strings.Join(append(environment, command), " "))
 
-			if !slices.ContainsFunc(made.Settings, func(s Setting) bool { return s.Key == key && s.Value == value }) {
+			isWanted := func(s Setting) bool { return s.Key == key && s.Value == value }
+			if !slices.ContainsFunc(translation.Settings, isWanted) {
 				t.Errorf("%s=%s is not read back from %v %s", key, value, environment, command)
 			}
 		}

@@ -7,7 +7,8 @@ import (
 )
 
 func TestAcceptedDraftsAreReadFromTheCounters(t *testing.T) {
-	const vllm, sglang = "vllm:generation_tokens_total 100\n", "sglang:generation_tokens_total 100\nsglang:num_requests_total 10\n"
+	const vllm = "vllm:generation_tokens_total 100\n"
+	const sglang = "sglang:generation_tokens_total 100\nsglang:num_requests_total 10\n"
 
 	for text, want := range map[string]string{
 		vllm + "vllm:spec_decode_num_accepted_tokens_total{engine=\"0\"} 20\nvllm:spec_decode_num_accepted_tokens_total{engine=\"1\"} 5\n": "&{25 100}",
@@ -27,14 +28,18 @@ func TestARestartedServerIsAnotherOne(t *testing.T) {
 		})
 	}
 
-	for _, c := range [][3]string{
+	for _, c := range []struct{ path, before, after string }{
 		{"/props", `{"media_marker":"<__media_a__>"}`, `{"media_marker":"<__media_b__>"}`},
 		{"/metrics", "process_start_time_seconds 1.79860001e+09\n", "process_start_time_seconds 1.79860002e+09\n"},
 		{"/server_info", `{"random_seed":1}`, `{"random_seed":2}`},
 		{"/server_info", `{"random_seed":1,"speculative_algorithm":null}`, `{"random_seed":1,"speculative_algorithm":"EAGLE"}`},
 	} {
-		expect.Same(t, "under another name: "+c[1], identity("a", c[0], c[1]) == identity("b", c[0], c[1]), true)
-		expect.Same(t, "after a restart: "+c[1], identity("a", c[0], c[1]) == identity("a", c[0], c[2]), false)
+		original := identity("a", c.path, c.before)
+		renamed := identity("b", c.path, c.before)
+		restarted := identity("a", c.path, c.after)
+
+		expect.Same(t, "under another name: "+c.before, renamed == original, true)
+		expect.Same(t, "after a restart: "+c.before, restarted == original, false)
 	}
 
 	const fixed = `{"media_marker":"<__media__>"}`

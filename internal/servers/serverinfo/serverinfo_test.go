@@ -24,7 +24,8 @@ func TestServersAreDescribedWithoutTheirKeys(t *testing.T) {
 
 		s := info.Server()
 		got := fmt.Sprintln(s.Engine, s.Version, s.BlockSize, s.NumBlocks, s.GPU, s.GPUs, s.Parallel, s.Missing)
-		if args := fmt.Sprintf("%s", s.Args); got != c.want+"\n" || strings.Contains(args, "secret") {
+		args := fmt.Sprintf("%s", s.Args)
+		if got != c.want+"\n" || strings.Contains(args, "secret") {
 			t.Errorf("%s: %s%s", c.page, got, args)
 		}
 	}

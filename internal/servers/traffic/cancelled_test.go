@@ -20,19 +20,25 @@ const seriesWithCancellations = `vllm:request_prompt_tokens_count 50 60 70
 `
 
 func TestCancelledRequestsAreCountedWithTheirTokens(t *testing.T) {
-	all := [3]float64{30, 4000, 250}
+	type totals struct{ requests, prompts, outputs float64 }
+	all := totals{requests: 30, prompts: 4000, outputs: 250} // 20 finished and 10 cancelled
+
 	for name, c := range map[string]struct {
 		old, changed string
-		want         [3]float64 // requests, prompts and outputs
+		want         totals
 	}{
 		"whole scrapes":         {want: all},
 		"a missing count":       {old: "50 60 70", changed: "50 NaN 70", want: all},
-		"a missing base":        {old: "82 96", changed: "NaN 96", want: [3]float64{26, 3200, 230}},
-		"no totals of tokens":   {old: "_tokens_total", changed: "_other", want: [3]float64{30, 3000, 300}},
+		"a missing base":        {old: "82 96", changed: "NaN 96", want: totals{requests: 26, prompts: 3200, outputs: 230}},
+		"no totals of tokens":   {old: "_tokens_total", changed: "_other", want: totals{requests: 30, prompts: 3000, outputs: 300}},
 		"a queue":               {old: "2 2 2", changed: "2 2 2\nvllm:num_requests_waiting 0 9 9", want: all},
 		"a preempted one waits": {old: "2 2 2", changed: "2 2 1\nvllm:num_requests_waiting 0 0 9\nvllm:num_preemptions_total 0 0 1", want: all},
 	} {
-		got := frommetrics.Total(mustObserve(t, 15, strings.ReplaceAll(seriesWithCancellations, c.old, c.changed)).servers)
-		expect.Equal(t, name, [3]float64{float64(got.Finished), got.Prompts.Sum, got.Outputs.Sum}, c.want)
+		series := strings.ReplaceAll(seriesWithCancellations, c.old, c.changed)
+
+		sum := frommetrics.Total(mustObserve(t, 15, series).servers)
+
+		got := totals{float64(sum.Finished), sum.Prompts.Sum, sum.Outputs.Sum}
+		expect.Equal(t, name, got, c.want)
 	}
 }

@@ -24,7 +24,8 @@ func keepSeries(*model.SampleStream) {}
 
 func renameMetric(prefix string, pairs ...string) seriesEdit {
 	return func(s *model.SampleStream) {
-		s.Metric["__name__"] = model.LabelValue(prefix + strings.NewReplacer(pairs...).Replace(string(s.Metric["__name__"])))
+		name := strings.NewReplacer(pairs...).Replace(string(s.Metric["__name__"]))
+		s.Metric["__name__"] = model.LabelValue(prefix + name)
 	}
 }
 

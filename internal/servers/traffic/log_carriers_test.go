@@ -28,7 +28,9 @@ func wrapLines(log string, carry lineWrapper) string {
 
 func withPrefix(form string) lineWrapper {
 	return func(n int, pod, line string) string {
-		return strings.NewReplacer("POD", pod, "NN", fmt.Sprint(10+n%50), "STREAM", []string{"stdout", "stderr"}[n%2]).Replace(form) + line
+		stream := []string{"stdout", "stderr"}[n%2]
+		placeholders := strings.NewReplacer("POD", pod, "NN", fmt.Sprint(10+n%50), "STREAM", stream)
+		return placeholders.Replace(form) + line
 	}
 }
 

@@ -139,7 +139,8 @@ func asLoki(all []logEvent) string {
 		}
 
 		stream := streams[positions[jsonRecord(labels)]]
-		stream["values"] = append(stream["values"].([][]string), []string{fmt.Sprint(e.n), e.text})
+		entry := []string{fmt.Sprint(e.n), e.text}
+		stream["values"] = append(stream["values"].([][]string), entry)
 	}
 	return jsonRecord(jsonObject{"status": "success", "data": jsonObject{"resultType": "streams", "result": streams}})
 }
@@ -198,7 +199,8 @@ var namedExports = map[string]logExporter{
 		return []string{e.isoTime(), e.text, e.sourcePodName()}
 	})),
 	"Kibana": newestFirst(asTable(',', `"@timestamp","_id","kubernetes.pod.name",message`, func(e logEvent) []string {
-		return []string{e.at.Format("Jan 2, 2006 @ 15:04:05.000"), fmt.Sprint("x", e.n), e.sourcePodName(), e.text}
+		timestamp := e.at.Format("Jan 2, 2006 @ 15:04:05.000")
+		return []string{timestamp, fmt.Sprint("x", e.n), e.sourcePodName(), e.text}
 	})),
 	"other columns": asTable('\t', "when\tlevel\tbody\tpod", func(e logEvent) []string {
 		return []string{e.isoTime(), "INFO", e.text, e.sourcePodName()}
@@ -240,17 +242,18 @@ var unnamedExports = map[string]logExporter{
 // saidBy returns all that a log says, without the names of its servers.
 func saidBy(t *testing.T, text string) *enginelog.Log {
 	t.Helper()
-	expect.Equal(t, "is a log", enginelog.Is([]byte(text[:min(len(text), 1<<14)])), true)
+	head := text[:min(len(text), 1<<14)]
+	expect.Equal(t, "is a log", enginelog.Is([]byte(head)), true)
 
-	l, err := enginelog.Read("", strings.NewReader(text), nil)
+	log, err := enginelog.Read("", strings.NewReader(text), nil)
 	expect.NoError(t, err)
 
-	l.Engines = nil
-	for i := range l.Recent {
-		l.Recent[i].Server = nil
-		l.Recent[i].Source = nil
+	log.Engines = nil
+	for i := range log.Recent {
+		log.Recent[i].Server = nil
+		log.Recent[i].Source = nil
 	}
-	return l
+	return log
 }
 
 func TestLoggersLogsSayTheSameInEveryExport(t *testing.T) {
@@ -291,7 +294,12 @@ func wantSameTotals(t *testing.T, name, log string, write logExporter) {
 
 		got, want := totalsOf(mixed), totalsOf(named)
 		off := func(a, b int) float64 { return math.Abs(float64(a)/float64(b) - 1) }
-		if max(off(got.requests, want.requests), off(got.input, want.input), off(got.output, want.output)) > 0.02 || got.ranks != want.ranks {
+		worst := max(
+			off(got.requests, want.requests),
+			off(got.input, want.input),
+			off(got.output, want.output),
+		)
+		if worst > 0.02 || got.ranks != want.ranks {
 			t.Errorf("%s, %d s apart: %+v, want %+v", name, delay, got, want)
 		}
 		expect.Equal(t, name+" is of one server", got.servers == 1, name == "API servers")

@@ -126,7 +126,10 @@ func TestRequestsFitTheLoggedContextAndKeepTheirTokens(t *testing.T) {
 
 		got, err := readTexts(t, "", "", text)
 		expect.NoError(t, err)
-		expect.Same(t, "totals", totalsOf(got), trafficTotals{servers: 1, ranks: 1, requests: 40, input: 35_000, output: 2000})
+
+		// Four lines of 10 s have 3,500 prompt tokens/s and 200 output tokens/s in sum.
+		want := trafficTotals{servers: 1, ranks: 1, requests: 40, input: 35_000, output: 2000}
+		expect.Same(t, "totals", totalsOf(got), want)
 
 		all, err := tasks.All(got.Trace(""))
 		expect.NoError(t, err)

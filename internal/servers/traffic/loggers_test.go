@@ -37,7 +37,8 @@ func wantTraffic(t *testing.T, got *frommetrics.Traffic, want []loggers.Request,
 	hits := got.HitRate() - all.Hits/all.Prompt
 	t.Logf("requests %+.1f %%, prompts %+.1f %%, outputs %+.1f %%, hits %+.1f points", 100*requests, 100*prompts, 100*outputs, 100*hits)
 
-	if math.Abs(requests) > 0.02 || max(math.Abs(prompts), math.Abs(outputs)) > share || math.Abs(hits) > 0.05 {
+	tokens := max(math.Abs(prompts), math.Abs(outputs))
+	if math.Abs(requests) > 0.02 || tokens > share || math.Abs(hits) > 0.05 {
 		t.Fail()
 	}
 }
@@ -64,7 +65,8 @@ func wantLongEnough(t *testing.T, got *frommetrics.Traffic, log string) {
 	held := used * number(loggedSize.FindStringSubmatch(log)[1]) / running
 
 	read := totalsOf(got)
-	if context := float64(read.input+read.output/2) / float64(read.requests); !(held <= 1.5*context) {
+	context := float64(read.input+read.output/2) / float64(read.requests)
+	if !(held <= 1.5*context) {
 		t.Errorf("a running request holds %.0f tokens: want at most 1.5 times the rebuilt %.0f", held, context)
 	}
 }
@@ -89,7 +91,8 @@ func TestLoggersMetricsGiveTheTrueTraffic(t *testing.T) {
 }
 
 func TestLoggersLogsGiveTheTrueTraffic(t *testing.T) {
-	for _, s := range lists.Filter(loggers.All(t), func(s loggers.Scenario) bool { return s.Engine == "vllm" }) {
+	isVLLM := func(s loggers.Scenario) bool { return s.Engine == "vllm" }
+	for _, s := range lists.Filter(loggers.All(t), isVLLM) {
 		t.Run(s.Name, func(t *testing.T) {
 			got, err := readTexts(t, "", "", contentOf(t, s.Log))
 			expect.NoError(t, err)

@@ -94,7 +94,14 @@ type trafficTotals struct{ servers, ranks, requests, input, output, hitPercent i
 
 func totalsOf(t *frommetrics.Traffic) trafficTotals {
 	r := t.Trace("").Report()
-	return trafficTotals{t.Servers, t.Ranks, r.Calls, int(r.InputTokens), int(r.OutputTokens), int(100*t.HitRate() + 0.5)}
+	return trafficTotals{
+		servers:    t.Servers,
+		ranks:      t.Ranks,
+		requests:   r.Calls,
+		input:      int(r.InputTokens),
+		output:     int(r.OutputTokens),
+		hitPercent: int(100*t.HitRate() + 0.5),
+	}
 }
 
 func TestSamplesGiveTheirRequests(t *testing.T) {
@@ -324,9 +331,9 @@ func (p fakePrometheus) start(t *testing.T) (address string, s Selection) {
 }
 
 func TestAPrometheusAndItsSavedAnswerAgree(t *testing.T) {
-	address, s := fakePrometheus{requestsPerMinute: 2}.start(t)
+	address, selection := fakePrometheus{requestsPerMinute: 2}.start(t)
 
-	fetched, err := Fetch(address, s, 0)
+	fetched, err := Fetch(address, selection, 0)
 	expect.NoError(t, err)
 	read, err := readTexts(t, "", "", answerOf(threeHours(2)))
 	expect.NoError(t, err)
@@ -357,9 +364,9 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
 		}
-		address, s := fakePrometheus{requestsPerMinute: 2, override: fail, overrideFromHour: 2}.start(t)
+		address, selection := fakePrometheus{requestsPerMinute: 2, override: fail, overrideFromHour: 2}.start(t)
 
-		_, err := Fetch(address, s, 0)
+		_, err := Fetch(address, selection, 0)
 
 		expect.Says(t, c.status, err, "the hour up to 1970-01-01T02:00:00Z*"+c.want)
 		if strings.Contains(fmt.Sprint(err), "SECRET") {
@@ -370,17 +377,17 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 
 func TestASilentPrometheusTimesOut(t *testing.T) {
 	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
-	address, s := fakePrometheus{requestsPerMinute: 2, override: hang}.start(t)
+	address, selection := fakePrometheus{requestsPerMinute: 2, override: hang}.start(t)
 
-	_, err := fetch(address, s, 20*time.Millisecond)
+	_, err := fetch(address, selection, 20*time.Millisecond)
 
 	expect.Says(t, "error", err, "timed out")
 }
 
 func TestTooManyRequestsAreRefusedByTheFirstCounts(t *testing.T) {
-	address, s := fakePrometheus{requestsPerMinute: 100_000, override: http.NotFound, overrideFromHour: 2}.start(t)
+	address, selection := fakePrometheus{requestsPerMinute: 100_000, override: http.NotFound, overrideFromHour: 2}.start(t)
 
-	_, err := Fetch(address, s, 0)
+	_, err := Fetch(address, selection, 0)
 
 	expect.Says(t, "error", err, "more than the 5,000,000 requests")
 }
@@ -403,11 +410,13 @@ func FuzzRead(f *testing.F) {
 
 func TestAConfinedProcessAsksNoPrometheus(t *testing.T) {
 	failTest := func(http.ResponseWriter, *http.Request) { t.Error("it was asked") }
-	address, s := fakePrometheus{requestsPerMinute: 2, override: failTest}.start(t)
+	address, selection := fakePrometheus{requestsPerMinute: 2, override: failTest}.start(t)
 	name, value, _ := strings.Cut(input.Confine("."), "=")
 	t.Setenv(name, value)
 
-	if _, err := Fetch(address, s, 0); err == nil || strings.Contains(err.Error(), "SECRET") {
+	_, err := Fetch(address, selection, 0)
+
+	if err == nil || strings.Contains(err.Error(), "SECRET") {
 		t.Errorf("want a refusal without secrets: %v", err)
 	}
 }

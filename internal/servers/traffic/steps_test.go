@@ -192,7 +192,7 @@ func TestALogNamesItsContextAndItsOtherServers(t *testing.T) {
 }
 
 func TestAccessLinesAtTheStartBecomeEnds(t *testing.T) {
-	l := serverLog{
+	log := serverLog{
 		usesAccessLines: true,
 		steps: []frommetrics.Step{
 			{Finished: 5, Growth: 3},
@@ -200,7 +200,7 @@ func TestAccessLinesAtTheStartBecomeEnds(t *testing.T) {
 			{Finished: 1, Growth: -4},
 		},
 	}
-	expect.Equal(t, "steps", l.buildServer().Steps, []frommetrics.Step{
+	expect.Equal(t, "steps", log.buildServer().Steps, []frommetrics.Step{
 		{Finished: 2, Growth: 3},
 		{Growth: 1},
 		{Finished: 4, Growth: -3},
@@ -211,18 +211,18 @@ func TestAccessLinesAtTheStartBecomeEnds(t *testing.T) {
 		{4, -3}: false,
 		{3, -4}: true,
 	} {
-		l.steps = []frommetrics.Step{
+		log.steps = []frommetrics.Step{
 			{Finished: 2, Growth: growth[0]},
 			{Finished: 2, Growth: growth[1]},
 		}
-		expect.Equal(t, growth, l.countsArrivals(), want)
+		expect.Equal(t, growth, log.countsArrivals(), want)
 	}
 }
 
 func TestOneUncountedRequestIsTolerated(t *testing.T) {
 	for growth, want := range map[int]bool{0: false, -1: false, -2: true} {
-		l := serverLog{steps: []frommetrics.Step{{Growth: growth}}}
-		expect.Equal(t, growth, l.lacksCounts(), want)
+		log := serverLog{steps: []frommetrics.Step{{Growth: growth}}}
+		expect.Equal(t, growth, log.lacksCounts(), want)
 	}
 
 	idle := observation{servers: make([]frommetrics.Server, 2)}
@@ -230,7 +230,7 @@ func TestOneUncountedRequestIsTolerated(t *testing.T) {
 }
 
 func TestRequestsShareTheTokensOfAStretchOfSteps(t *testing.T) {
-	l := serverLog{steps: []frommetrics.Step{
+	log := serverLog{steps: []frommetrics.Step{
 		// 42 prompts of 100 tokens, and the equal of 41 outputs of 10
 		{Finished: 10, Running: 2, Prompts: lengthsWithSum(200), Outputs: lengthsWithSum(10)},
 		{Finished: 30, Running: 4, Prompts: lengthsWithSum(4000), Outputs: lengthsWithSum(400)},
@@ -240,10 +240,10 @@ func TestRequestsShareTheTokensOfAStretchOfSteps(t *testing.T) {
 		{Finished: 8},
 	}}
 
-	l.averageLengths()
+	log.averageLengths()
 
 	for i, prompts := range []float64{1000, 3000, 6400, 1600, 1600} {
-		expect.Equal(t, i, l.steps[i].Prompts.Sum, prompts)
-		expect.Equal(t, i, l.steps[i].Outputs.Sum, prompts/10)
+		expect.Equal(t, i, log.steps[i].Prompts.Sum, prompts)
+		expect.Equal(t, i, log.steps[i].Outputs.Sum, prompts/10)
 	}
 }
