@@ -48,6 +48,9 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 		return err
 	}
 
+	if r.work.Adapters.ExplainsModels() { // each call goes to the model that it names
+		clear(r.scan.models)
+	}
 	r.addNotes(r.scan.notes(r.servers[0].Model)...)
 	if n := r.scan.numSyntheticPrompts; n > 0 {
 		r.noteDetails("", fmt.Sprintf(
@@ -55,7 +58,7 @@ func (r *Replay) checkTrace(ctx context.Context, servers []*probe.Capabilities) 
 			n, formatCalls(r.scan.numCalls)))
 	}
 	if len(r.scan.models) > 1 {
-		r.addFinding("several_models",
+		r.addFinding(severalModels,
 			"The calls were recorded from the models %s and all go to %s, so the results describe only that model; ids are only right if the tokenizers are the same.",
 			strings.Join(slices.Sorted(maps.Keys(r.scan.models)), ", "), r.servers[0].Model)
 	}

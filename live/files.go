@@ -19,7 +19,9 @@ type outputFiles struct {
 }
 
 // newOutputFiles creates the output files in draft, the folder of a run in progress. It returns nil if draft is nil.
-func newOutputFiles(draft *rundir.Draft, router string, logsRouting, hasClasses bool) (*outputFiles, error) {
+func newOutputFiles(
+	draft *rundir.Draft, router string, logsRouting, hasClasses, hasAdapters bool,
+) (*outputFiles, error) {
 	if draft == nil {
 		return nil, nil
 	}
@@ -28,6 +30,7 @@ func newOutputFiles(draft *rundir.Draft, router string, logsRouting, hasClasses 
 	var errs [6]error
 	f.requests, errs[0] = draft.LiveRequests(rundir.Routing{
 		Buckets: []string{defaultBucket}, LocalPolicy: router, Classes: hasClasses, Fleet: router == routing.Program,
+		Adapters: hasAdapters,
 	})
 	f.calls, errs[1] = rundir.NewLines(draft, rundir.CallsFile, appendLine[callLine])
 	f.tools, errs[2] = rundir.NewLines(draft, rundir.ToolsFile, appendLine[toolLine])

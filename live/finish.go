@@ -122,7 +122,8 @@ func (h *journalHistory) write(dir string) (*Repetition, error) {
 	defer draft.Abort()
 
 	// The journal has no routing decisions, so no routing log is written.
-	files, err := newOutputFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil)
+	hasAdapters := len(h.plan.Info.Live.Models) > 0
+	files, err := newOutputFiles(draft, h.settings.Router.Mode, false, h.plan.Classes != nil, hasAdapters)
 	if err != nil {
 		return nil, err
 	}

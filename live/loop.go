@@ -227,6 +227,7 @@ func (l *eventLoop) startCall(released workload.Call) {
 			Turn:    node.Turn,
 			Line:    node.Line,
 			Class:   node.Class(),
+			Adapter: node.Adapter(),
 		},
 		DueMs: released.ReadyMs, Input: node.InputTokens, Output: node.OutputTokens, RecordedCached: recordedCached(node),
 	}
@@ -249,7 +250,8 @@ func (l *eventLoop) startCall(released workload.Call) {
 	ref := nodeRef{released.Task, released.Node}
 	call.payload = l.encoder.take(ref)
 	if l.reusesAnswersIn(call.payload) {
-		call.quotes, call.ownAnswer = l.answers.Release(l.idSalter.saltOf(ref), node)
+		scope := tasks.ScopeOf(l.idSalter.saltOf(ref), node.Adapter())
+		call.quotes, call.ownAnswer = l.answers.Release(scope, node)
 	}
 	l.route(call)
 }

@@ -59,7 +59,7 @@ func (r *Replay) newLoopWith(
 	}
 
 	logsRouting := len(r.servers) > 1 || r.policy != nil
-	files, err := newOutputFiles(draft, s.Router.Mode, logsRouting, r.classes != nil)
+	files, err := newOutputFiles(draft, s.Router.Mode, logsRouting, r.classes != nil, len(r.sentModels()) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -119,13 +119,14 @@ func (r *Replay) buildCall(l *eventLoop, ref nodeRef, payload *payload) error {
 	}
 
 	call := &force.Call{
-		Model:    r.servers[0].Model,
 		N:        int(node.OutputTokens),
 		Sampling: sampling,
 		Salt:     l.fieldSalter.saltOf(ref),
 		Stream:   l.Stream,
 		MadeUp:   !force.Known(node.Input),
 	}
+	r.addressCall(call, node)
+
 	filler := r.filler.Salted(l.idSalter.saltOf(ref))
 	call.Prompt = filler.Append(make([]uint32, 0, node.InputTokens), node)
 	if force.Known(node.Output) {

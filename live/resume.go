@@ -86,6 +86,7 @@ func (r *Replay) checkSameWork(earlier *Repetition) error {
 	// facts returns the values that must be equal in both runs, keyed by their names in the error message.
 	facts := func(info *rundir.Info) map[string]string {
 		byName := map[string]string{"forcing": info.Live.Force}
+		byName["adapters and models"] = strings.Join(info.Live.Models, ", ")
 		for name, v := range gjson.GetBytes(info.Config, "@ugly").ForEach {
 			byName[name.Str] = v.Raw
 		}

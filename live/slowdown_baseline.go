@@ -44,7 +44,8 @@ func (r *Replay) measureAlone(ctx context.Context) (err error) {
 	s.Limits = workload.Limits{}
 	s.SLA = nil
 
-	l, err := r.newLoopWith(&s, s.Arrival, played, 0, nil, workload.Seed(uint64(s.Seed)), alone)
+	l, err := r.newLoopWith(&s, s.Arrival, played, 0, nil,
+		workload.Seed(uint64(s.Seed)), workload.Adapters(r.work.Adapters.Choose), alone)
 	if err != nil {
 		return err
 	}

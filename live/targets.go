@@ -74,6 +74,7 @@ func (t *targetPool) place(call *activeCall, nowMs float64) (choice routing.Choi
 		Rank:        -1,
 		Priority:    node.Priority,
 		Class:       node.Class(),
+		Adapter:     node.Adapter(),
 		Task:        call.Task.ID,
 		LastOfTask:  call.Last,
 	}

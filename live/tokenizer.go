@@ -81,6 +81,9 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 	for i, server := range r.servers {
 		for _, sample := range r.scan.samples {
 			recordedModel := cmp.Or(sample.node.Details.Model, r.source.Header().Model)
+			if r.work.Adapters.ExplainsModels() { // an adapter has the tokenizer of its base model
+				recordedModel = server.Model
+			}
 			matches, checked := sample.matchesTokenizer(
 				ctx, r.newProber(r.settings.Targets[i]), server, recordedModel != server.Model)
 

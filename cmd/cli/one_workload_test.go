@@ -78,22 +78,22 @@ func TestSimulationsAndReplaysDoTheSameWork(t *testing.T) {
 	for _, mix := range slices.Concat(workloadMixes, drawnMixes()) {
 		slots <- struct{}{}
 		running.Go(func() {
-			t.Run(mix, func(t *testing.T) { checkMix(t, dir, mix) })
+			t.Run(mix, func(t *testing.T) { checkMix(t, dir, mix, mixFleet) })
 			<-slots
 		})
 	}
 	running.Wait()
 }
 
-func checkMix(t *testing.T, inputDir, mix string) {
+func checkMix(t *testing.T, inputDir, mix, fleet string) {
 	dir, err := os.MkdirTemp(inputDir, "mix")
 	expect.NoError(t, err)
 	name := filepath.Base(dir)
-	target := startServeWith(t, strings.Fields(mixFleet)...)
+	target := startServeWith(t, strings.Fields(fleet)...)
 
-	inDir(t, inputDir, "simulate "+mix+mixFleet+" --out "+name+"/simulated")
+	inDir(t, inputDir, "simulate "+mix+fleet+" --out "+name+"/simulated")
 	inDir(t, dir, "replay simulated --out live --target "+target)
-	inDir(t, dir, "simulate live --out again"+mixFleet)
+	inDir(t, dir, "simulate live --out again"+fleet)
 
 	rowsOf := func(run string) string { return textIn(t, filepath.Join(dir, run, "per_request.csv")) }
 	hasWorkers := mix == "workers.jsonl"
@@ -177,6 +177,7 @@ func checkTokens(t *testing.T, pairs []requestPair) {
 	for _, p := range pairs {
 		expect.Equal(t, p.measured.Request+": input", p.measured.InputTokens, p.predicted.InputTokens)
 		expect.Equal(t, p.measured.Request+": output", p.measured.RequestedTokens, p.predicted.RequestedTokens)
+		expect.Equal(t, p.measured.Request+": adapter", p.measured.Adapter, p.predicted.Adapter)
 		predictedHits += p.predicted.CachedTokens
 		measuredHits += p.measured.CachedTokens
 	}

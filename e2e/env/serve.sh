@@ -2,7 +2,8 @@
 # serve.sh FOLDER dense|moe|moe-v2|sglang PORT: one of the servers of the end-to-end tests, in the foreground.
 #
 #   dense    V1 runner, a KV pool for about one long request and a half, so that requests are preempted;
-#            it schedules by priority, and by arrival among equal ones
+#            it schedules by priority, and by arrival among equal ones; it has one slot for LoRA adapters,
+#            which a test loads and unloads
 #   moe      V1 runner that schedules ahead as on a GPU (async_cpu), a dense layer and 3 with 16 experts, top 4;
 #            a KV pool for four long requests
 #   moe-v2   the same model on Model Runner V2 in Triton's interpreter, with vLLM's own trace replay and
@@ -28,7 +29,10 @@ export HF_HUB_OFFLINE=1 VLLM_NO_USAGE_STATS=1 DO_NOT_TRACK=1 TORCHDYNAMO_DISABLE
 unset PYTHONDONTWRITEBYTECODE # nearly all of the time to ready is Python compiling what it imports
 model=tiny-moe blocks=256 more=()
 case $kind in
-dense) model=tiny-dense blocks=24 more=(--scheduling-policy priority) ;;
+dense)
+	model=tiny-dense blocks=24 more=(--scheduling-policy priority --enable-lora)
+	export VLLM_ALLOW_RUNTIME_LORA_UPDATING=1
+	;;
 moe)
 	blocks=32
 	export PYTHONPATH=$here/async_cpu

@@ -59,6 +59,8 @@ type Call struct {
 	MadeUp, Experts bool
 	// Encoded, if set, is sent in place of Prompt. It comes from [Style.EncodePrompt].
 	Encoded *promptjson.Prompt
+	// LoRAPath is the name of an adapter on SGLang, or "". Other servers take that name as the Model.
+	LoRAPath string
 }
 
 // Most returns the maximum number of output tokens of a call. That is the recorded output length, or, if m forces

@@ -100,6 +100,9 @@ func (w *requestWriter) write(dst []byte) []byte {
 	endpoint := w.Endpoint
 
 	body.addString("model", call.Model)
+	if call.LoRAPath != "" {
+		body.addString("lora_path", call.LoRAPath)
+	}
 	w.writePrompt(&body)
 
 	for _, option := range endpoint.Options {

@@ -38,6 +38,9 @@ type Capabilities struct {
 	// RoutesAsText is set for a simulated server that chooses experts as for text, whatever its prompts are.
 	RoutesAsText bool
 
+	Listed         []ListedModel // all that the server lists
+	ModelIsAdapter bool          // Model is a LoRA adapter
+
 	mayOfferCompletions bool       // /v1/completions has answered a trial with none of notOfferedStatuses
 	missingList         *pageError // why /v1/models was not read; nil if it was
 	hasByteTokens       bool       // the vocabulary has tokens for single bytes, which forcing by grammar needs

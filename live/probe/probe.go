@@ -27,6 +27,8 @@ type Prober struct {
 	// Preference, if set, rates a model by its id and its root: above 0 if it is the expected one, and below 0 if it
 	// is known to be another. It chooses among the listed models if Model is empty, or another name for the expected one.
 	Preference func(id, root string) int
+	// Default, if set, chooses among several listed models if nothing else does. It may return "".
+	Default func(listed []ListedModel) string
 	// Salt keeps probe prompts out of the replay's prefix cache.
 	Salt string
 	// Workers describe the servers behind a gateway, if the user has named them.
@@ -142,6 +144,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 			ContextWindow json.RawMessage `json:"context_window"` // Dynamo's name; 0 if unknown
 			Owner         string          `json:"owned_by"`
 			Root          any             `json:"root"`
+			Parent        any             `json:"parent"`
 			Meta          json.RawMessage `json:"meta"`
 		} `json:"data"`
 	}
@@ -158,6 +161,9 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 	var served []string
 	for _, m := range list.Data {
 		served = append(served, m.ID)
+		root, _ := m.Root.(string)
+		parent, _ := m.Parent.(string)
+		c.Listed = append(c.Listed, ListedModel{ID: m.ID, Root: root, Parent: parent})
 	}
 
 	// Some gateways list only a placeholder instead of their workers' model.
@@ -171,15 +177,27 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 
 	// Without a match, the server's only model is used, unless the user has asked for another.
 	index := slices.Index(served, cmp.Or(p.Model, p.Recorded))
+	if index >= 0 && p.Model == "" && !p.ResumesOldRun {
+		// A recorded adapter is probed through its base model, whose entry states the context.
+		if base := slices.Index(served, c.Listed[index].Parent); base >= 0 {
+			index = base
+		}
+	}
 	if index < 0 && p.Preference != nil && (p.Model == "" || p.Preference(p.Model, "") > 0) {
 		maxRating := 0
-		for i, m := range list.Data {
-			root, _ := m.Root.(string)
-			rating := p.Preference(m.ID, root)
+		for i, m := range c.Listed {
+			if m.Parent != "" && len(served) > 1 && !p.ResumesOldRun { // an adapter is often named after its model
+				continue
+			}
+			rating := p.Preference(m.ID, m.Root)
 			if isOnlyAlias := rating == 0 && len(served) == 1; isOnlyAlias || rating > maxRating {
 				index, maxRating = i, rating
 			}
 		}
+	}
+
+	if index < 0 && p.Model == "" && len(served) > 1 && p.Default != nil {
+		index = slices.Index(served, p.Default(c.Listed))
 	}
 
 	switch {
@@ -192,6 +210,7 @@ func (p *Prober) selectModel(ctx context.Context, c *Capabilities) (about dialec
 
 	entry := list.Data[max(index, 0)]
 	c.Model = entry.ID
+	c.ModelIsAdapter = c.Listed[max(index, 0)].Parent != ""
 	c.Root, _ = entry.Root.(string)
 	c.Dialect = dialect.OwnedBy(entry.Owner)
 	about.Context = entry.MaxModelLen

@@ -155,6 +155,7 @@ func settingFacts(s live.Settings, axis string) factSet {
 // serverFacts returns what the probes of a replay have found or decided.
 func serverFacts(info *rundir.Info) factSet {
 	f := factSet{"force": info.Live.Force, "cache_salt": gjson.GetBytes(info.Config, "cache_salt").Str}
+	f["adapters and models"] = strings.Join(info.Live.Models, ", ")
 	for _, t := range info.Live.Targets {
 		f["targets"] += fmt.Sprintf("[model %s, version %s, context %d]", t.Model, t.Server, t.MaxModelLen)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -18,8 +19,9 @@ const MaxCount = 100_000
 
 // Settings holds what a run knows about adapters, apart from its trace.
 type Settings struct {
-	Enabled bool     // the servers run adapters; otherwise all calls use the base model
-	Listed  []string // the names that the servers have for their adapters, if they are known
+	Enabled   bool     // the servers run adapters; otherwise all calls use the base model
+	IsLeftOut bool     // the real servers run adapters, but the simulated ones cannot
+	Listed    []string // the names that the servers have for their adapters, if they are known
 	// Count is the number of adapters to draw from if the trace names none. By default it is the length of Listed, or 1.
 	// With 0, all calls use the base model, whatever the trace names.
 	Count *int
@@ -31,12 +33,14 @@ type Assignment struct {
 	IsDrawn      bool     // the trace names none of them
 	HasBaseCalls bool     // some calls use no adapter
 
+	// These two are set only by [Settings.Named].
+	BaseModels          []string // the models that the calls name, except adapters
+	HasAdaptersAsModels bool     // some calls name an adapter as their model
+
 	// Choose returns the adapter of a call. It is nil if no call of the trace has or gets one.
 	Choose func(t *trace.Task, call *trace.Node) string
 
 	settings Settings
-	// explainsModels is set if all the trace's models but one have turned out to be adapters.
-	explainsModels bool
 }
 
 // Assign returns the adapters for a trace. A call uses the adapter that it names, or else its model if that is a listed
@@ -50,6 +54,9 @@ func (s Settings) Assign(t trace.Trace, seed int64) (*Assignment, error) {
 		return assignment, nil
 	}
 
+	if !t.Report().HasAdapters && len(s.Listed) == 0 { // spares a pass over the trace
+		return s.draw(t, seed)
+	}
 	named, err := s.Named(t)
 	if err != nil || len(named.Names) > 0 {
 		return named, err
@@ -59,21 +66,21 @@ func (s Settings) Assign(t trace.Trace, seed int64) (*Assignment, error) {
 
 // Named returns the adapters that the calls of a trace name, and draws none.
 func (s Settings) Named(t trace.Trace) (*Assignment, error) {
-	if !t.Report().HasAdapters && len(s.Listed) == 0 {
-		return &Assignment{HasBaseCalls: true, settings: s}, nil
-	}
-	targets, err := TargetsOf(t)
+	targets, err := targetsOf(t)
 	if err != nil {
 		return nil, err
 	}
 
 	assignment := &Assignment{settings: s}
-	adapterByTarget := map[Target]string{}
-	isBaseModel := map[string]bool{}
+	adapterByTarget := map[callTarget]string{}
 	for _, target := range targets {
 		adapterOfModel := s.adapterNamedBy(target.Model)
-		if adapterOfModel == "" && target.Model != "" {
-			isBaseModel[target.Model] = true
+		switch {
+		case target.Model == "":
+		case adapterOfModel != "" || target.Model == target.Adapter:
+			assignment.HasAdaptersAsModels = true
+		default:
+			assignment.BaseModels = lists.AppendMissing(assignment.BaseModels, target.Model)
 		}
 
 		if adapter := cmp.Or(target.Adapter, adapterOfModel); adapter != "" {
@@ -84,7 +91,6 @@ func (s Settings) Named(t trace.Trace) (*Assignment, error) {
 	}
 
 	assignment.Names = slices.Compact(slices.Sorted(maps.Values(adapterByTarget)))
-	assignment.explainsModels = len(isBaseModel) <= 1
 	defaultModel := defaultModelOf(t)
 	assignment.Choose = func(_ *trace.Task, call *trace.Node) string {
 		return adapterByTarget[targetOf(call, defaultModel)]
@@ -103,23 +109,23 @@ func (s Settings) adapterNamedBy(model string) string {
 	return ""
 }
 
-// Target is the model and the adapter that a call names. Either may be empty.
-type Target struct{ Model, Adapter string }
+// callTarget is the model and the adapter that a call names. Either may be empty.
+type callTarget struct{ Model, Adapter string }
 
-func targetOf(call *trace.Node, defaultModel string) Target {
+func targetOf(call *trace.Node, defaultModel string) callTarget {
 	if call.Details == nil {
-		return Target{Model: defaultModel}
+		return callTarget{Model: defaultModel}
 	}
-	return Target{Model: cmp.Or(call.Details.Model, defaultModel), Adapter: call.Details.Adapter}
+	return callTarget{Model: cmp.Or(call.Details.Model, defaultModel), Adapter: call.Details.Adapter}
 }
 
 func defaultModelOf(t trace.Trace) string { return cmp.Or(t.Header().Model, t.Report().Model) }
 
-// TargetsOf returns the distinct targets of a trace's calls, in the order of their first use.
-func TargetsOf(t trace.Trace) ([]Target, error) {
-	return transform.Memoize(t, "the models and adapters", func() (targets []Target, err error) {
+// targetsOf returns the distinct targets of a trace's calls, in the order of their first use.
+func targetsOf(t trace.Trace) ([]callTarget, error) {
+	return transform.Memoize(t, "the models and adapters", func() (targets []callTarget, err error) {
 		defaultModel := defaultModelOf(t)
-		isSeen := map[Target]bool{}
+		isSeen := map[callTarget]bool{}
 
 		err = trace.Each(t, func(task *trace.Task) error {
 			for i := range task.Nodes {

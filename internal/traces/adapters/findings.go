@@ -26,6 +26,9 @@ func (a *Assignment) Findings(report *trace.Report) (findings metrics.Findings) 
 
 	switch {
 	case asksForBase:
+	case s.IsLeftOut && (report.HasAdapters || s.Count != nil):
+		findings.Add("no_effect",
+			"The traffic's LoRA adapters have no effect, because this run does not model the servers' slots: reprise replay can measure their cost.")
 	case !s.Enabled && report.HasAdapters:
 		findings.Add("no_effect",
 			"The trace's LoRA adapters are not simulated, because the simulated servers have no slots for them, so real servers may be far slower: %s.",
@@ -52,9 +55,12 @@ func (a *Assignment) Findings(report *trace.Report) (findings metrics.Findings) 
 	return findings
 }
 
+// ExplainsModels reports whether the models that the calls name have turned out to be one model and its adapters.
+func (a *Assignment) ExplainsModels() bool { return a.HasAdaptersAsModels && len(a.BaseModels) <= 1 }
+
 // WithoutModelNote returns t without its reader's warning about several models, if those are one model's adapters.
 func (a *Assignment) WithoutModelNote(t trace.Trace) trace.Trace {
-	if !a.explainsModels || !tasks.HasNote(t, tasks.SeveralModels) {
+	if !a.ExplainsModels() || !tasks.HasNote(t, tasks.SeveralModels) {
 		return t
 	}
 
