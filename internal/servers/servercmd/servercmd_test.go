@@ -44,7 +44,7 @@ func parseOne(text string, read func(string) ([]byte, error)) (*Command, error) 
 
 // formatTranslation describes a command in one line: its keys by their last part, then "×" and the
 // replicas, and "!" before each unmodelled flag. The engine and the model are left out, and so is
-// a value of 0, unless it turns CUDA graphs off. An example is "max_num_seqs=64 ×4 !--enable-lora".
+// a value of 0, unless it turns CUDA graphs off. An example is "max_num_seqs=64 ×4 !--new-flag".
 func formatTranslation(text string, read func(string) ([]byte, error)) (string, error) {
 	c, err := parseOne(text, read)
 	if err != nil {
