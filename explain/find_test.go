@@ -15,13 +15,21 @@ func TestADecisionIsFoundByItsName(t *testing.T) {
 {"request_id":"line:10","time_ms":10}
 {"request_id":"a \"b\" <c>","time_ms":11}
 { "time_ms": 12, "request_id": "spaced" }`
-	for request, ms := range map[string]float64{"line:1": 1, "line:10": 10, "request_11": 10, `a "b" <c>`: 11, "spaced": 12} {
+
+	for request, ms := range map[string]float64{
+		"line:1":     1,
+		"line:10":    10,
+		"request_11": 10,
+		`a "b" <c>`:  11,
+		"spaced":     12,
+	} {
 		var d routing.Decision
 		line, err := searchLog(strings.NewReader(log), request, &d)
 		if err != nil || d.TimeMs != ms || !strings.Contains(log, string(line)) {
 			t.Errorf("%s: %s, %+v, %v", request, line, d, err)
 		}
 	}
+
 	for request, want := range map[string]string{
 		"line:11": `the run has no request "line:11". Did you mean line:1, line:10 or spaced?`,
 		"line":    `the run has no request "line". Did you mean line:1, line:10 or spaced?`,
@@ -30,9 +38,11 @@ func TestADecisionIsFoundByItsName(t *testing.T) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
+
 	if _, err := searchLog(strings.NewReader("\n"), "x", &routing.Decision{}); err == nil || err.Error() != `the run has no request "x", because no request was routed.` {
 		t.Error(err)
 	}
+
 	if _, err := searchLog(strings.NewReader("{}\n{\"request_id\":3}\n"), "x", &routing.Decision{}); err == nil || !strings.HasPrefix(err.Error(), "2: ") {
 		t.Error(err)
 	}
@@ -44,9 +54,11 @@ func FuzzLogs(f *testing.F) {
 		`"bucket_candidates":[{"bucket_id":0,"score":1},{"bucket_id":1}],"instance_candidates":[{"id":1,"score":0.5},{"id":2,"probed":3}],"regret_blocks":2}`, "a")
 	f.Add("{}\n\n[1]", "a")
 	f.Add(`{"request_id":"","chosen_bucket":7,"global_reason":"lowest_load","local_mode":"x"}`, "")
+
 	f.Fuzz(func(t *testing.T, log, request string) {
 		s := &Story{}
 		line, err := searchLog(strings.NewReader(log), request, &s.Decision)
+
 		var none *notFoundError
 		switch {
 		case errors.As(err, &none):
@@ -57,9 +69,11 @@ func FuzzLogs(f *testing.F) {
 			}
 			return
 		}
+
 		if s.Decision.RequestID != request || !json.Valid(line) {
 			t.Fatalf("%q is not about %q", line, request)
 		}
+
 		s.decisionLine = line
 		var text strings.Builder
 		if err := s.WriteText(&text); err != nil || text.Len() == 0 {

@@ -25,6 +25,8 @@ func TestEveryLocalReasonHasAWording(t *testing.T) {
 	for name := range instanceReasons {
 		unused[name] = true
 	}
+
+	// Each policy runs twice, at the temperatures 0 and 1.
 	all := routing.Policies()
 	for n, p := range append(all, all...) {
 		settings := routing.Defaults()
@@ -37,10 +39,12 @@ func TestEveryLocalReasonHasAWording(t *testing.T) {
 		for i := range view.Loads {
 			placement.Topology(routing.Change{Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
 		}
+
 		for _, r := range requestsOf(view) {
 			if r.InputTokens < int32(view.BlockSize()) {
 				view.BlockKeys = nil
 			}
+
 			choice, _, err := placement.Place(&r, view, 0)
 			if err != nil {
 				t.Fatal(p.Mode, err)
@@ -51,12 +55,14 @@ func TestEveryLocalReasonHasAWording(t *testing.T) {
 			delete(unused, choice.Reason)
 		}
 	}
+
 	for _, name := range gatewayReasons(t) {
 		if _, ok := instanceReasons[name]; !ok {
 			t.Errorf("no wording for reason %s", name)
 		}
 		delete(unused, name)
 	}
+
 	for name := range unused {
 		t.Errorf("no policy gives reason %s", name)
 	}
@@ -69,6 +75,7 @@ func gatewayReasons(t *testing.T) (reasons []string) {
 	} {
 		s := routing.Defaults()
 		s.Mode, s.Gateway, s.Profile, s.BalanceAbsThreshold = c[0], c[1], c[2], 2
+
 		for _, s.MaxTTFTPenaltyMs = range []float64{0, 1} {
 			placement, view := routing.New(s, 1), &routingtest.View{Loads: make([]engine.Load, 3)}
 			for row := range int32(9) {
@@ -90,15 +97,24 @@ func TestEveryGlobalReasonHasAWording(t *testing.T) {
 	for name := range bucketReasons {
 		unused[name] = true
 	}
+
 	for _, p := range routing.GlobalPolicies() {
 		settings := routing.GlobalDefaults()
 		settings.Mode = p.Mode
 		router := p.New(settings)
+
 		for _, active := range []int32{0, 1000} {
 			buckets := []routing.BucketView{
-				&routingtest.Bucket{Is: routing.Bucket{ID: 0, Max: 99, BlockSize: 4}, Has: routing.Counts{Instances: 1, Active: active}},
-				&routingtest.Bucket{Is: routing.Bucket{ID: 1, Min: 100, Max: routing.Unlimited, BlockSize: 4}, Has: routing.Counts{Instances: 1}},
+				&routingtest.Bucket{
+					Is:  routing.Bucket{ID: 0, Max: 99, BlockSize: 4},
+					Has: routing.Counts{Instances: 1, Active: active},
+				},
+				&routingtest.Bucket{
+					Is:  routing.Bucket{ID: 1, Min: 100, Max: routing.Unlimited, BlockSize: 4},
+					Has: routing.Counts{Instances: 1},
+				},
 			}
+
 			choice, err := router.RouteBucket(&routing.Request{InputTokens: 50}, buckets)
 			if err != nil {
 				t.Fatal(p.Mode, err)
@@ -109,6 +125,7 @@ func TestEveryGlobalReasonHasAWording(t *testing.T) {
 			delete(unused, choice.Reason)
 		}
 	}
+
 	for name := range unused {
 		t.Errorf("no policy gives reason %s", name)
 	}
@@ -130,6 +147,7 @@ func TestMargins(t *testing.T) {
 		return all
 	}
 	unscored := instanceCandidate{ID: 9}
+
 	for _, c := range []struct {
 		by   rankingMetric[instanceCandidate]
 		all  []instanceCandidate // the first one won

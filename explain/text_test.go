@@ -31,12 +31,14 @@ func TestStories(t *testing.T) {
 				s := &Story{settings: now}
 				decodeInput(t, d, &s.Decision)
 				s.Decision.Outside = d.HasArg("outside")
+
 				var text strings.Builder
 				if err := s.WriteText(&text); err != nil {
 					t.Fatal(err)
 				}
 				return text.String()
 			}
+
 			d.Fatalf(t, "unknown command")
 			return ""
 		})
@@ -59,8 +61,23 @@ func TestOutcomes(t *testing.T) {
 		want   string
 	}{
 		{"completed", rundir.Record{
-			Row: metrics.Row{Status: metrics.Completed, ArrivalMs: 100, SubmitMs: 100.04, EndMs: 450, OutputTokens: 17, Preemptions: 1,
-				Tiers: metrics.Tiers{L0: 1, L1: 2, Remote: 3, Miss: 4, RemoteStale: 2, LoadWaitMs: 2, ReloadWaitMs: 0.5}},
+			Row: metrics.Row{
+				Status:       metrics.Completed,
+				ArrivalMs:    100,
+				SubmitMs:     100.04,
+				EndMs:        450,
+				OutputTokens: 17,
+				Preemptions:  1,
+				Tiers: metrics.Tiers{
+					L0:           1,
+					L1:           2,
+					Remote:       3,
+					Miss:         4,
+					RemoteStale:  2,
+					LoadWaitMs:   2,
+					ReloadWaitMs: 0.5,
+				},
+			},
 			QueueMs: 2, PrefillMs: 90, TTFTMs: 92.04, TPOTMs: 12.5,
 		}, `
 Of its 10 full blocks 1 came from GPU memory, 2 from CPU offload, 3 from other instances, and 4 had
@@ -80,14 +97,29 @@ It ended as completed 350 ms after arrival, with 17 tokens, one every 12.5 ms, a
 It ended as rejected (needs_blocks: 75 of 63) 0 ms after arrival, with 0 tokens.
 `},
 		{"on a server that does not say how long it waited", rundir.Record{
-			Row:     metrics.Row{Status: metrics.Completed, ArrivalMs: 5, SubmitMs: 5.5, EndMs: 12, OutputTokens: 2, Tiers: unknown},
+			Row: metrics.Row{
+				Status:       metrics.Completed,
+				ArrivalMs:    5,
+				SubmitMs:     5.5,
+				EndMs:        12,
+				OutputTokens: 2,
+				Tiers:        unknown,
+			},
 			QueueMs: nan, PrefillMs: nan, TTFTMs: 3, TPOTMs: 4,
 		}, `
 First token after 3 ms, 0.5 of them routing.
 It ended as completed 7 ms after arrival, with 2 tokens, one every 4 ms.
 `},
 		{"interrupted", rundir.Record{
-			Row:     metrics.Row{Status: metrics.Unfinished, Reason: metrics.Interrupted, ArrivalMs: 5, SubmitMs: 5, EndMs: 12, OutputTokens: 1, Tiers: metrics.Tiers{Miss: 10}},
+			Row: metrics.Row{
+				Status:       metrics.Unfinished,
+				Reason:       metrics.Interrupted,
+				ArrivalMs:    5,
+				SubmitMs:     5,
+				EndMs:        12,
+				OutputTokens: 1,
+				Tiers:        metrics.Tiers{Miss: 10},
+			},
 			QueueMs: 1, PrefillMs: 2, TTFTMs: 3, TPOTMs: nan,
 		}, `
 Of its 10 full blocks 0 came from GPU memory, 0 from CPU offload, 0 from other instances, and 10 had
@@ -99,8 +131,10 @@ It ended as unfinished (interrupted) 7 ms after arrival, with 1 token.
 	} {
 		s := &Story{Record: &c.record}
 		s.Decision.InputLength, s.settings.Engine.BlockSize = 43, 4
+
 		got := textBuilder{width: maxParagraphWidth}
 		s.writeOutcome(&got)
+
 		if got.String() != c.want {
 			t.Errorf("%s: got%swant%s", c.name, got.String(), c.want)
 		}

@@ -15,6 +15,7 @@ const (
 func TestAThinlyMeasuredModelGetsAFindingInsideTheMeasuredRegion(t *testing.T) {
 	single := SingleBucketPlan(rooflinePool(t, sparseMoE))
 	pair := SingleBucketPlan(rooflinePool(t, sparseMoE, asPrefill), rooflinePool(t, sparseMoE, asDecode))
+
 	for name, c := range map[string]struct {
 		plan     *Plan
 		prompt   int64

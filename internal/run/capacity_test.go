@@ -44,7 +44,9 @@ func TestARateLastsUpTo98PercentOfTheFullFleet(t *testing.T) {
 			p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
 			o.Variation = Variation{}
 		}
+
 		expect.Same(t, c, isSaturated(mustSimulate(t, p, calls, o).Summary), false)
+
 		o.CapacityCheck = IfBusy
 		s := mustSimulate(t, p, calls, o).Summary
 		expect.Same(t, c, isSaturated(s), c.saturated)
@@ -73,7 +75,9 @@ func TestWorkThatIsPutOffLowersTheServedShare(t *testing.T) {
 			call.arrivalMs = 1
 			calls = append(calls, call)
 		}
+
 		share, arrivals := servedFraction(calls, 2, 0, 3)
+
 		expect.Near(t, name, share, c.want)
 		expect.Same(t, name, arrivals, 3000)
 	}
@@ -85,6 +89,7 @@ func TestARateIsCheckedUnlessALimitEndsTheRun(t *testing.T) {
 		p.Arrival.Rate = new(1.01)
 		p.Arrival.Process = "constant"
 		p.Limits.Requests = &limit
+
 		expect.Same(t, limit, isSaturated(mustSimulate(t, p, logOf(evenCalls(100, 1)...), Options{}).Summary), saturated)
 	}
 }
@@ -95,5 +100,6 @@ func TestARunThatItsLimitEndsIsMeasuredToItsEnd(t *testing.T) {
 	p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
 	p.Arrival.Rate = new(10.0)
 	p.Limits.Requests = new(400)
+
 	expect.Same(t, "measured", mustSimulate(t, p, logOf(evenCalls(1, 1)...), Options{}).Summary.Measured.Calls, 400)
 }

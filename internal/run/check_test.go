@@ -35,6 +35,7 @@ func TestRecordedAcceptanceNeedsRecords(t *testing.T) {
 	recorded.Engine.Speculative.Acceptance.Recorded = true
 	with := withDetails(callAt("a", 0, 1, 1), trace.Details{Accepted: []int32{1}})
 	without := withDetails(callAt("b", 0, 1, 1), trace.Details{})
+
 	for i, c := range []struct {
 		pool             Pool
 		calls            trace.Trace
@@ -59,9 +60,14 @@ func TestRecordedAcceptanceNeedsRecords(t *testing.T) {
 
 func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
-	plan.Buckets = []routing.Bucket{{Min: 0, Max: 9}, {Min: 10, Max: 19}, {Min: 30, Max: 39}}
+	plan.Buckets = []routing.Bucket{
+		{Min: 0, Max: 9},
+		{Min: 10, Max: 19},
+		{Min: 30, Max: 39},
+	}
 	expect.Same(t, "gaps", gapsBetween(plan.Buckets), []routing.Bucket{{Min: 20, Max: 29}, {Min: 40, Max: routing.Unlimited}})
 	expect.Same(t, "no gaps", len(gapsBetween([]routing.Bucket{{Max: routing.Unlimited}})), 0)
+
 	refusal := func(lengths ...int32) error {
 		var list []*trace.Task
 		for i, n := range lengths {
@@ -77,9 +83,11 @@ func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
 
 func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	pool := rooflinePool(t, llamaOnH100, withRanks(2), func(p *Pool) { p.Instances, p.Engine.MaxNumSeqs, p.Latency.Speedup = 5, 10, 1 })
+
 	// In 1 s, 100 slots yield at most 100,000 tokens, which is a quarter of those asked for.
 	r := trace.Report{Tasks: 4e6, Calls: 4e6, FirstMs: 500, LastMs: 1500, InputTokens: 8e9, OutputTokens: 400_000}
 	expect.Near(t, "backlog", minBacklog(SingleBucketPlan(pool), &r), 3e6)
+
 	for name, change := range map[string]func(*Plan){
 		"closed loop": func(p *Plan) { p.Arrival.Mode = workload.ModeConcurrency },
 		"speed-up":    func(p *Plan) { p.Arrival.Speedup = 2 },
@@ -95,11 +103,15 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	}
 
 	// A waiting call takes 600 bytes, and half a byte for each of 2,000 tokens that may be shared.
-	for depth, need := range map[trace.Depth]float64{trace.Lengths: 3e6 * 600, trace.Blocks: 3e6 * 1600} {
+	for depth, need := range map[trace.Depth]float64{
+		trace.Lengths: 3e6 * 600,
+		trace.Blocks:  3e6 * 1600,
+	} {
 		calls := &tasks.Derived{Head: trace.Header{Depth: depth}, Counts: r}
 		expect.NoError(t, checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need}))
 		expect.Says(t, depth, checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need - 1}), fmt.Sprintf("3,000,000 requests*more than %.1f GiB", need/(1<<30)))
 	}
+
 	users := SingleBucketPlan(pool)
 	users.Arrival.Users = new(1000)
 	calls := &tasks.Derived{Head: trace.Header{Depth: trace.Lengths}, Counts: r}
@@ -107,13 +119,16 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	expect.Says(t, "users", checkMemory(users, calls, memory.Limit{Bytes: 2.09e6}), "each of 1,000 users")
 }
 
+// A call takes 600 bytes.
 func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	expect.Near(t, "as given", plan.LikelyBytes(calls, Variation{}), 10*600)
+
 	plan.Arrival.Scale = new(2.0)
 	plan.Limits.Requests = new(1000)
 	expect.Near(t, "copies", plan.LikelyBytes(calls, Variation{Copies: 3}), 60*600)
+
 	plan.Limits.Requests = new(7)
 	expect.Near(t, "limited", plan.LikelyBytes(calls, Variation{Copies: 3}), 7*600)
 }
@@ -126,12 +141,19 @@ func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
 	}
 	c.add(&metrics.Row{InputTokens: 1025, OutputTokens: 4000})
 	expect.Same(t, "9 of 10", c.p90Prompt(), 1024)
+
 	c.add(&metrics.Row{InputTokens: 2048, OutputTokens: 2049})
 	expect.Same(t, "9 of 11", c.p90Prompt(), 2048)
 	expect.Same(t, "sessions", c.hasSessions, false)
-	c.add(&metrics.Row{InputTokens: 9000, Status: metrics.Rejected, Label: metrics.Label{Session: "s"}})
+
+	c.add(&metrics.Row{
+		InputTokens: 9000,
+		Status:      metrics.Rejected,
+		Label:       metrics.Label{Session: "s"},
+	})
 	c.add(&metrics.Row{InputTokens: 9000, Bucket: -1})
 	expect.Same(t, "sessions", c.hasSessions, true)
+
 	var found metrics.Findings
 	contextFindings(c, &found)
 	expect.Says(t, "context", textOf(found), "2 of 13 requests (up to 5025 tokens)*--max-model-len 4096 to refuse")
@@ -145,13 +167,19 @@ func TestABucketThatGetsUnderATenthOfItsRangeIsCold(t *testing.T) {
 		inRange, kept int64
 		want          string
 	}{
-		{scoring, 10, 0, "got 0 of the 10"}, {scoring, 9, 0, ""}, {scoring, 20, 2, ""}, {scoring, 21, 2, "got 2 of the 21"},
+		{scoring, 10, 0, "got 0 of the 10"},
+		{scoring, 9, 0, ""},
+		{scoring, 20, 2, ""},
+		{scoring, 21, 2, "got 2 of the 21"},
 		{routing.GlobalSettings{Mode: "spill", CacheWeight: 1, LengthPenaltyWeight: 1}, 10, 0, ""},
 		{routing.GlobalSettings{Mode: "bucket_score", CacheWeight: 1}, 10, 0, ""},
 		{routing.GlobalSettings{Mode: "bucket_score", LengthPenaltyWeight: 1}, 10, 0, ""},
 	} {
 		var found metrics.Findings
-		counted := callStats{buckets: []bucketCalls{{numInRange: c.inRange, numRoutedHere: c.kept}}, ranges: make([]routing.Bucket, 1)}
+		counted := callStats{
+			buckets: []bucketCalls{{numInRange: c.inRange, numRoutedHere: c.kept}},
+			ranges:  make([]routing.Bucket, 1),
+		}
 		counted.coldBucketFindings(&c.router, &found)
 		expect.Says(t, c, textOf(found), c.want)
 	}

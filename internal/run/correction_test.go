@@ -17,15 +17,22 @@ import (
 // fittedOn writes the correction of a pool by some weights, and returns the change that gives it to another.
 func fittedOn(t *testing.T, measured Pool, change func(*fit.Card), weights ...float64) func(*Pool) {
 	card := fit.Card{
-		Schema: fit.CardSchema, Version: fit.CardVersion, Base: fit.BaseFactor, Settings: &measured.Latency, Deployment: new(measured.Server()),
-		Weights: weights, Parts: make([]string, len(weights)),
+		Schema:     fit.CardSchema,
+		Version:    fit.CardVersion,
+		Base:       fit.BaseFactor,
+		Settings:   &measured.Latency,
+		Deployment: new(measured.Server()),
+		Weights:    weights,
+		Parts:      make([]string, len(weights)),
 	}
 	if change != nil {
 		change(&card)
 	}
+
 	text, err := json.Marshal(card)
 	path := filepath.Join(t.TempDir(), "mine.json")
 	expect.NoError(t, errors.Join(err, os.WriteFile(path, text, 0o666)))
+
 	return func(p *Pool) { p.Latency.Model, p.Latency.Path = "fitted", path }
 }
 
@@ -48,6 +55,7 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 	slower := fittedOn(t, one, nil, 1.5)
 	withTerms := fittedOn(t, one, nil, 1.5, 1.2, 1, 1)
 	hastened := rooflinePool(t, llamaOnH100, func(p *Pool) { p.Latency.Speedup = 2 })
+
 	for _, c := range []struct {
 		pool               Pool
 		described, finding string
@@ -66,18 +74,27 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 	} {
 		expect.Same(t, c.described, c.pool.describeCorrection(), c.described)
 		expect.Says(t, c.described, textOf(c.pool.CorrectionFindings()), c.finding)
+
 		d := SingleBucketPlan(c.pool).Deployments()[0]
 		expect.Same(t, c.described, fmt.Sprint(d.Correction, d.CorrectionAssumed), fmt.Sprint(c.factor, c.assumed))
 	}
+
 	expect.Says(t, "system", DescribeSystem(SingleBucketPlan(rooflinePool(t, llamaOnH100, slower))), "; corrected by mine.json")
 }
 
 func TestEveryDoubtIsRepeatedUnderOneOpening(t *testing.T) {
 	doubts := func(c *fit.Card) {
-		c.Findings = []fit.Finding{{Code: "thin_evidence", Text: "First."}, {Code: "rows_left_out", Text: "Third."}, {Code: "thin_evidence", Text: "Second."}, {Code: "no_effect", Text: "Other."}}
+		c.Findings = []fit.Finding{
+			{Code: "thin_evidence", Text: "First."},
+			{Code: "rows_left_out", Text: "Third."},
+			{Code: "thin_evidence", Text: "Second."},
+			{Code: "no_effect", Text: "Other."},
+		}
 	}
 	pool := rooflinePool(t, llamaOnH100, fittedOn(t, rooflinePool(t, llamaOnH100), doubts, 1.25))
+
 	found := pool.CorrectionFindings()
+
 	expect.Same(t, "findings", len(found), 2)
 	expect.Says(t, "doubt", found[0].Text, "factor of 1.25, is in doubt. First. Second.")
 	expect.Same(t, "another kind", found[1].Text, "Also for mine.json: Third.")
@@ -85,7 +102,10 @@ func TestEveryDoubtIsRepeatedUnderOneOpening(t *testing.T) {
 
 func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {
 	fitted := fittedOn(t, rooflinePool(t, llamaOnH100), nil, 1.5)
-	onlyTTFT := fittedOn(t, rooflinePool(t, llamaOnH100), func(c *fit.Card) { c.Requests = &fit.RequestCard{Points: []fit.PointCard{{}}} }, 1.5)
+	onlyTTFT := fittedOn(t, rooflinePool(t, llamaOnH100), func(c *fit.Card) {
+		c.Requests = &fit.RequestCard{Points: []fit.PointCard{{}}}
+	}, 1.5)
+
 	for want, pools := range map[string][]Pool{
 		"true false":  {rooflinePool(t, llamaOnH100, fitted)},
 		"true true":   {rooflinePool(t, "vllm h100 llama-3.1-8b 2", fitted), rooflinePool(t, llamaOnH100, fitted, asDecode)},
@@ -96,9 +116,12 @@ func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {
 			expect.Same(t, i, fmt.Sprint(d.hasCorrection, d.isCarriedOver), want)
 		}
 	}
+
 	expect.Says(t, "huge prompts on a measured server", textOf(Unmeasured(SingleBucketPlan(rooflinePool(t, llamaOnH100, fitted)), 1e6)), "")
+
 	beyond := calibratedPools(SingleBucketPlan(rooflinePool(t, "vllm h100 llama-3.1-8b 2", fitted)), 1e6)[0]
 	expect.Same(t, "huge prompts in another layout", beyond.rangeOf(calibration.TPOT), beyond.Range(calibration.TPOT))
+
 	short := SingleBucketPlan(rooflinePool(t, llamaOnH100))
 	short.Buckets[0].Max = 1000
 	expect.Says(t, "huge prompts in another bucket", textOf(Unmeasured(short, 1e6)), "")
@@ -113,6 +136,7 @@ func TestACorrectionOfRandomTokensSaysWhatTextChanges(t *testing.T) {
 			{Predicted: fit.Medians{TPOTMs: 30}},
 		}}
 	}, 1)
+
 	for routing, want := range map[string]string{"": "of text (TPOT +5.0 % to +20.0 %", "random": "of random tokens", "recorded": ""} {
 		p := rooflinePool(t, moe, fitted, func(p *Pool) { p.Latency.Routing = routing })
 		expect.Says(t, routing, p.DescribeRouting(), want)

@@ -31,6 +31,7 @@ func TestEvennessIsJudgedOnTheFirst100To500Arrivals(t *testing.T) {
 		}
 		return trace.Of(trace.Header{Format: format}, list...)
 	}
+
 	expect.Same(t, "100", len(evenArrivalFindings(timer(100, "", 9, 11))), 1)
 	expect.Same(t, "99", len(evenArrivalFindings(timer(99, "", 9, 11))), 0)
 	expect.Same(t, "a native trace", len(evenArrivalFindings(timer(100, trace.Native, 9, 11))), 0)
@@ -47,10 +48,12 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 		}
 		return s.Close()
 	}
+
 	lengths := logOf(callAt(0, 0, 50, 1))
 	short := SingleBucketPlan(fixedLatencyPool(t, 1))
 	short.Buckets[0].Max = 49
 	expect.Says(t, "too long", refusal(short, lengths), "1 request fits no bucket")
+
 	short.RejectUnroutable = true
 	expect.NoError(t, refusal(short, lengths))
 
@@ -60,9 +63,15 @@ func TestRoutersAreRefusedWhatARunLacks(t *testing.T) {
 }
 
 func TestMisfitsOfSeveralFilesAreNamedByTheirRequests(t *testing.T) {
-	u := &unroutableReport{files: []string{"a"}, numRequests: 1, examples: []unroutableRequest{{"r7", 3, 25}}, gaps: []routing.Bucket{{Min: 20, Max: 29}}}
+	u := &unroutableReport{
+		files:       []string{"a"},
+		numRequests: 1,
+		examples:    []unroutableRequest{{"r7", 3, 25}},
+		gaps:        []routing.Bucket{{Min: 20, Max: 29}},
+	}
 	expect.Says(t, "one file", u.toError(), "a: 1 request fits no bucket:\n  line 3: 25 input")
 	expect.Same(t, "all listed", strings.Contains(u.toError().Error(), "more"), false)
+
 	u.files = []string{"a", "b"}
 	expect.Says(t, "two files", u.toError(), "a, b: 1 request*\n  request r7, line 3: 25 input")
 }
@@ -71,10 +80,15 @@ func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
 	for mode, want := range map[string]string{kvrouter.Mode: `The class "silver"`, "round_robin": ""} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		plan.Pools[0].Router.Mode = mode
-		plan.Pools[0].Router.PolicyClasses = &[]routing.Class{{Name: "gold"}, {Name: "silver"}, {Name: routing.DefaultClass}}
+		plan.Pools[0].Router.PolicyClasses = &[]routing.Class{
+			{Name: "gold"},
+			{Name: "silver"},
+			{Name: routing.DefaultClass},
+		}
 		var found metrics.Findings
 		calls := trace.Of(trace.Header{Extended: true}, withDetails(callAt(0, 0, 1, 1), trace.Details{Class: "gold"}))
 		expect.NoError(t, traceFindings(plan, calls, &found))
+
 		expect.Says(t, mode, textOf(found), want)
 		expect.Same(t, mode, len(found), min(1, len(want)))
 	}
@@ -85,8 +99,10 @@ func TestTheSettingsOfAnotherEngineAreNotJudged(t *testing.T) {
 	vllm.Engine.SGLang = engine.SGLang{Priorities: true, EvictionPolicy: "priority", RetractionPolicy: "priority", SchedulePolicy: "lpm"}
 	sglang := fixedLatencyPool(t, 1, underSGLang)
 	sglang.Engine.VLLM.Policy = "priority"
+
 	var found metrics.Findings
 	expect.NoError(t, missingFieldFindings(SingleBucketPlan(vllm, sglang), logOf(evenCalls(2, 1)...), &found))
+
 	expect.Says(t, "findings", textOf(found), "")
 }
 
@@ -95,10 +111,18 @@ func TestCachesAndSessionsThatATraceCanUseAreNotCalledIdle(t *testing.T) {
 	plan.Pools[0].Router.Mode = "session_affinity"
 	plan.Cache.L1Blocks = 10
 	plan.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)}
-	plan.Faults = []fleet.Fault{{AtMs: new(1.0), Kind: fleet.Slow, Instance: new(0), Factor: new(2.0), ForMs: new(1.0)}}
+	plan.Faults = []fleet.Fault{{
+		AtMs:     new(1.0),
+		Kind:     fleet.Slow,
+		Instance: new(0),
+		Factor:   new(2.0),
+		ForMs:    new(1.0),
+	}}
+
 	task := callAt(0, 0, 32, 4)
 	task.Nodes[0].Session = "s"
 	r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, task), Options{})
+
 	expect.Says(t, "findings", textOf(r.Summary.Findings, "no_effect"), "")
 }
 
@@ -109,29 +133,36 @@ func TestASmallStoreSaysWhatItEvictedAndSGLangWhatTookTooLong(t *testing.T) {
 		plan.Pools[0].Router.Mode = "round_robin"
 		plan.Cache.Store = &store
 		plan.Cache.L1Blocks = 40
+
 		var list []*trace.Task
 		for i, letter := range prompts {
 			list = append(list, callAt(i, 10_000*float64(i), 513, 1))
 			list[i].Nodes[0].Input = token.IDs(slices.Repeat([]uint32{uint32(letter)}, 513))
 		}
+
 		r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, list...), Options{})
 		return textOf(r.Summary.Findings, "store_evicts", "store_timeout")
 	}
+
 	onePrompt := cluster.StoreSettings{GiB: new(32.5 * 16e6 / gib)}
 	expect.Says(t, "evicted", findings(fixedLatencyPool(t, 2), onePrompt, "ABCA"), "evicted at least 512 tokens")
+
 	slow := cluster.StoreSettings{GiB: new(9.0), GBps: new(setting.Rate(0.1))} // a read takes 5 s
 	expect.Says(t, "vLLM waits", findings(fixedLatencyPool(t, 2), slow, "AA"), "")
 	expect.Says(t, "SGLang does not", findings(fixedLatencyPool(t, 2, underSGLang), slow, "AA"), "1 read of the shared store outlasted")
 }
 
+// A call takes 600 bytes, and 2,100 in a slot.
 func TestAJobHoldsAllItsCallsInSlots(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Arrival.Process = "burst"
 	plan.Limits.Requests = new(50)
 	expect.Near(t, "a log has no more", plan.LikelyBytes(calls, Variation{}), 10*2100)
+
 	plan.Assumed = &frommeans.Traffic{}
 	expect.Near(t, "assumed traffic fills the limit", plan.LikelyBytes(calls, Variation{}), 50*2100)
+
 	plan.Arrival.Process = ""
 	expect.Near(t, "but only in a job", plan.LikelyBytes(calls, Variation{}), 10*600)
 }
@@ -141,10 +172,16 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 		plan    Plan
 		refused bool
 	}{
-		"slots for a set time":   {Plan{Arrival: workload.Settings{Concurrency: new(9), Profile: &workload.Profile{}}}, true},
+		"slots for a set time": {Plan{Arrival: workload.Settings{
+			Concurrency: new(9),
+			Profile:     &workload.Profile{},
+		}}, true},
 		"slots that may be idle": {Plan{Arrival: workload.Settings{Concurrency: new(9)}}, false},
-		"a limit":                {Plan{Arrival: workload.Settings{Users: new(9)}, Limits: workload.Limits{Requests: new(1)}}, false},
-		"refused elsewhere":      {Plan{Arrival: workload.Settings{Users: new(maxSlots + 1)}}, false},
+		"a limit": {Plan{
+			Arrival: workload.Settings{Users: new(9)},
+			Limits:  workload.Limits{Requests: new(1)},
+		}, false},
+		"refused elsewhere": {Plan{Arrival: workload.Settings{Users: new(maxSlots + 1)}}, false},
 	} {
 		expect.Same(t, name, checkMemory(&c.plan, logOf(evenCalls(2, 1)...), memory.Limit{Bytes: 1}) != nil, c.refused)
 	}
@@ -153,6 +190,7 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 func TestAPrefillIsPricedInChunksOfTheBudget(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumBatchedTokens = 512 }))
 	expect.NoError(t, plan.BuildModels())
+
 	ms, _ := plan.Pools[0].prefillPredictor()(3 * 512)
 	expect.Near(t, "three passes", ms, 300)
 }
@@ -161,5 +199,6 @@ func TestAFleetOfTwoBucketsNamesItsGlobalRouter(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Name = "short" }))
 	plan.Pools = append(plan.Pools, fixedLatencyPool(t, 1, withSpeculation("mtp", 1), func(p *Pool) { p.Name, p.Bucket = "long", 1 }))
 	plan.Buckets = make([]routing.Bucket, 2)
+
 	expect.Says(t, "system", DescribeSystem(plan), ", buckets by "+plan.GlobalRouter.Mode+"; long: 1 MTP draft token")
 }

@@ -24,22 +24,28 @@ func traceWithExperts(t *testing.T, holes, used int) trace.Trace {
 	text := fmt.Sprintf(`{"schema":"reprise.trace","version":1}
 {"id":"a","kind":"llm","not_before_ms":0,"input":{"length":19},"output":{"length":2},"experts":{"key":"a","from":0,"holes":[[0,%d]]}}
 `, holes)
+
 	ids := &experts.Table{Rows: 20, Layers: 32, TopK: 2}
 	for i := range 20 * 32 * 2 {
 		ids.IDs = append(ids.IDs, uint16((i/64*2+i%2)%used))
 	}
+
 	w, err := experts.Create(experts.Path(path))
 	expect.NoError(t, err)
 	expect.NoError(t, errors.Join(os.WriteFile(path, []byte(text), 0o666), w.Add("a", ids), w.Close()))
+
 	calls, err := formats.Open([]string{path}, formats.Options{})
 	expect.NoError(t, err)
 	return calls
 }
 
 func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
-	ids := func(on bool) func(*Pool) { return func(p *Pool) { p.Latency.Experts = &latency.Experts{IDs: &on} } }
+	ids := func(on bool) func(*Pool) {
+		return func(p *Pool) { p.Latency.Experts = &latency.Experts{IDs: &on} }
+	}
 	stages := func(n int) func(*Pool) { return func(p *Pool) { p.Latency.Pipeline = n } }
 	tenth := traceWithExperts(t, 2, 8)
+
 	for i, c := range []struct {
 		pool             Pool
 		calls            trace.Trace
@@ -86,14 +92,17 @@ func TestEachPassCarriesTheIDsOfItsOwnTokens(t *testing.T) {
 	seen := &activationRecorder{Model: s.plan.Pools[0].Model}
 	s.plan.Pools[0].Model = seen
 	expect.NoError(t, s.newBuckets())
+
 	_, err = s.Run(t.Context())
 	expect.NoError(t, err)
+
 	expect.Same(t, "18 known prompt tokens, then one", seen.reached, []int32{18 * 32 * 2, 32 * 2})
 }
 
 func TestAPromptThatUsesFewerExpertsReadsFewerWeights(t *testing.T) {
 	few, _ := timesOf(t, SingleBucketPlan(rooflinePool(t, mixtral)), traceWithExperts(t, 1, 2))
 	all, _ := timesOf(t, SingleBucketPlan(rooflinePool(t, mixtral)), traceWithExperts(t, 1, 8))
+
 	if few[0][0] > 0.8*all[0][0] {
 		t.Errorf("TTFT of %v ms with 2 experts, and of %v ms with 8", few[0][0], all[0][0])
 	}

@@ -20,9 +20,14 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 	const windows = "vllm h100 gpt-oss-20b 1"
 	older := func(p *Pool) { p.Engine.Rules = "vllm-0.32" }
 	serial := func(p *Pool) { p.Engine.VLLM.AsyncScheduling = false }
-	chunk := func(n int) func(*Pool) { return func(p *Pool) { p.Engine.SGLang.ChunkedPrefillSize = n } }
+	chunk := func(n int) func(*Pool) {
+		return func(p *Pool) { p.Engine.SGLang.ChunkedPrefillSize = n }
+	}
 	awq := func(p *Pool) { p.Latency.LinearBackend = "awq" }
-	stages := func(n int) func(*Pool) { return func(p *Pool) { p.Latency.Pipeline, p.Engine.Rules = n, "aisimulate" } }
+	stages := func(n int) func(*Pool) {
+		return func(p *Pool) { p.Latency.Pipeline, p.Engine.Rules = n, "aisimulate" }
+	}
+
 	for i, c := range []struct {
 		pool       Pool
 		code, want string
@@ -56,10 +61,12 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 		expect.NoError(t, plan.BuildModels())
 		expect.Says(t, i, textOf(planFindings(plan), c.code), c.want)
 	}
+
 	for what, want := range map[string]string{windows: "the remote hit rate may be too high", "vllm h100 mistral-7b-v0.1 1": "has no full attention", llamaOnH100: ""} {
 		var found metrics.Findings
 		plan := SingleBucketPlan(rooflinePool(t, what))
 		plan.Cache.RemoteGBps = 1
+
 		layoutFindings(plan, &plan.Pools[0], &found)
 		expect.Says(t, what, textOf(found), want)
 	}
@@ -71,6 +78,7 @@ func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 		var found metrics.Findings
 		missingPeakFindings(&p, &found)
 		expect.Says(t, "of the catalogue", textOf(found), "")
+
 		p.Latency.GPU = "mine.csv"
 		p.GPU = new(*p.GPU)
 		p.GPU.FP8 = 0
@@ -81,16 +89,19 @@ func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 
 func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 	single := logOf(evenCalls(2, 1)...)
+
 	urgent := withDetails(callAt("u", 0, 1, 1), trace.Details{Class: "gold"})
 	urgent.Nodes[0].Priority = 1
 	urgent.Nodes = append(urgent.Nodes, trace.Node{ID: "t", Kind: trace.Tool, Extends: -1}, trace.Node{ID: "w", Kind: trace.Think, Extends: -1})
 	rich := trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, urgent, callAt("v", 1, 1, 1))
+
 	sglang := func(change func(*engine.SGLang)) func(*Plan) {
 		return func(p *Plan) {
 			underSGLang(&p.Pools[0])
 			change(&p.Pools[0].Engine.SGLang)
 		}
 	}
+
 	for want, change := range map[string]func(*Plan){
 		"":                           func(*Plan) {},
 		"arrival.tools":              func(p *Plan) { p.Arrival.Tools = "none" },
@@ -106,9 +117,11 @@ func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 	} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
+
 		var idle, used metrics.Findings
 		expect.NoError(t, traceFindings(plan, single, &idle))
 		expect.NoError(t, traceFindings(plan, rich, &used))
+
 		expect.Says(t, want, textOf(idle), want)
 		expect.Same(t, want, len(idle), min(1, len(want)))
 		expect.Says(t, want+" on a trace with all that", textOf(used), "")
@@ -118,13 +131,18 @@ func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 func TestNotesOnArrivalsMatterOnlyAtTheLoggedTimes(t *testing.T) {
 	calls := logOf(evenCalls(2, 1)...)
 	calls.Report().AddNote(trace.Note{Text: "odd times", OnArrivals: true})
+
 	for want, change := range map[string][]func(*workload.Settings){
 		"odd times": {func(*workload.Settings) {}},
-		"":          {func(a *workload.Settings) { a.Rate = new(1.0) }, func(a *workload.Settings) { a.Mode = workload.ModeConcurrency }},
+		"": {
+			func(a *workload.Settings) { a.Rate = new(1.0) },
+			func(a *workload.Settings) { a.Mode = workload.ModeConcurrency },
+		},
 	} {
 		for i := range change {
 			plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 			change[i](&plan.Arrival)
+
 			var found metrics.Findings
 			expect.NoError(t, traceFindings(plan, calls, &found))
 			expect.Says(t, i, textOf(found), want)
@@ -134,14 +152,21 @@ func TestNotesOnArrivalsMatterOnlyAtTheLoggedTimes(t *testing.T) {
 
 func TestSettingsThatARunDidNotUseAreNamed(t *testing.T) {
 	for want, change := range map[string]func(*Plan){
-		"":                         func(*Plan) {},
-		"session_affinity":         func(p *Plan) { p.Pools[0].Router.Mode = "session_affinity" },
-		"The CPU offload cache":    func(p *Plan) { p.Cache.L1Blocks = 10 },
-		"cluster.cache.storage":    func(p *Plan) { p.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)} },
-		"1 item of cluster.faults": func(p *Plan) { p.Faults = []fleet.Fault{{AtMs: new(1e9), Kind: fleet.Crash, Instance: new(0)}} },
+		"":                      func(*Plan) {},
+		"session_affinity":      func(p *Plan) { p.Pools[0].Router.Mode = "session_affinity" },
+		"The CPU offload cache": func(p *Plan) { p.Cache.L1Blocks = 10 },
+		"cluster.cache.storage": func(p *Plan) { p.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)} },
+		"1 item of cluster.faults": func(p *Plan) {
+			p.Faults = []fleet.Fault{{
+				AtMs:     new(1e9),
+				Kind:     fleet.Crash,
+				Instance: new(0),
+			}}
+		},
 	} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
+
 		expect.Says(t, want, textOf(mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Findings, "no_effect"), want)
 	}
 }
@@ -152,16 +177,19 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 	states.Engine.SGLang.MaxStates = nil
 	most := float64(radix.StateCap(&states.Engine))
 	windows := rooflinePool(t, "sglang h100 gpt-oss-20b 1")
+
 	with := func(p Pool, change func(*Pool)) Pool {
 		change(&p)
 		return p
 	}
+
 	// By Little's law, E2E times the rate is in flight.
 	inFlight := func(n float64) (s metrics.Summary) {
 		s.Latencies.E2E.Mean = 4000
 		s.RequestRate = n / 4
 		return s
 	}
+
 	for i, c := range []struct {
 		pool    Pool
 		summary metrics.Summary
@@ -189,8 +217,10 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 	if !ok || r.Low >= 1 || r.High <= 1 {
 		t.Errorf("%v, %v", r, ok)
 	}
+
 	_, ok = RangeOf(SingleBucketPlan(one, fixedLatencyPool(t, 1)), calibration.TPOT, 1000, false)
 	expect.Same(t, "beside a fixed model", ok, false)
+
 	expect.Says(t, "a usual run", textOf(Unmeasured(SingleBucketPlan(one), 1000)), "")
 	expect.Says(t, "a pair", textOf(Unmeasured(SingleBucketPlan(rooflinePool(t, llamaOnH100, asPrefill), rooflinePool(t, llamaOnH100, asDecode)), 1000)), "P/D disaggregation")
 	expect.Says(t, "huge prompts", textOf(Unmeasured(SingleBucketPlan(one), 1e6)), "This run has")
@@ -205,15 +235,18 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 	own.hasCorrection = true
 	expect.Same(t, "measured by the user", own.rangeOf(calibration.TPOT), calibration.CorrectedRange(false))
 	expect.Same(t, "but not its TTFT", own.rangeOf(calibration.TTFT), published.rangeOf(calibration.TTFT))
+
 	for _, list := range [][]calibratedPool{{own, published}, {published, own}} {
 		expect.Same(t, "the wider one", widestRange(list, calibration.TPOT), r)
 	}
+
 	for _, withImages := range []bool{false, true} {
 		list := []calibratedPool{own}
 		list[0].measuredWithImages = withImages
 		widenForImages(list)
 		expect.Same(t, "narrow for images", widestRange(list, calibration.TPOT) == calibration.CorrectedRange(false), withImages)
 	}
+
 	own.isCarriedOver = true
 	expect.Same(t, "in another layout", own.rangeOf(calibration.TPOT), calibration.CorrectedRange(true))
 
@@ -225,8 +258,10 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 func TestOnlyALinkOverPCIeIsNamedAsAssumed(t *testing.T) {
 	f := Unmeasured(SingleBucketPlan(rooflinePool(t, "vllm 3090 llama-3.1-8b 2")), 1000)[0]
 	expect.Says(t, "two cards", f.Text, "PCIe at 16 GB/s*link_gbps*reprise fit")
+
 	_, end, _ := strings.Cut(f.Advice.RemoveFrom(f.Text), "less certain. ")
 	expect.Same(t, "without advice", end, "PCIe at 16 GB/s is assumed between the GPUs, and your host may be faster or slower.")
+
 	for _, other := range []string{"vllm 3090 llama-3.1-8b 1", "vllm h100-sxm llama-3.1-8b 2"} {
 		link, _ := new(rooflinePool(t, other)).AssumedLink()
 		expect.Same(t, other, link, "")

@@ -23,7 +23,13 @@ func TestThePrefillPoolIsFullOnlyIfCallsWaitForItAlone(t *testing.T) {
 		"reserved at once, and then wait": {20, 9000, 9100, 20, 9120, metrics.PrefillPool},
 		"no call is decoded":              {0, 9000, 9100, never, never, metrics.Aggregated},
 	} {
-		h := &metrics.Handoff{HeldMs: c.heldMs, ReservedMs: c.reservedMs, ActivatedMs: max(c.heldMs, c.reservedMs) + 10, DecodeAdmitMs: c.decodeAdmitMs}
+		h := &metrics.Handoff{
+			HeldMs:        c.heldMs,
+			ReservedMs:    c.reservedMs,
+			ActivatedMs:   max(c.heldMs, c.reservedMs) + 10,
+			DecodeAdmitMs: c.decodeAdmitMs,
+		}
+
 		prefillMs, decodeMs := poolWaitsMs(&metrics.Row{SubmitMs: c.submitMs, AdmitMs: c.admitMs, Handoff: h})
 		expect.Same(t, name, fullPool([]requestSpan{{prefillWaitMs: float32(prefillMs), decodeWaitMs: float32(decodeMs)}}), c.want)
 	}

@@ -27,9 +27,11 @@ func rooflinePool(t *testing.T, what string, changes ...func(*Pool)) Pool {
 	p.Latency.Model = "roofline"
 	_, err := fmt.Sscan(what, &p.Engine.Backend, &p.Latency.GPU, &p.Latency.ModelName, &p.Engine.TensorParallelSize)
 	expect.NoError(t, err)
+
 	for _, change := range changes {
 		change(&p)
 	}
+
 	p.Deployment, _, err = deploy.Resolve(nil, p.Engine, p.Latency, p.Role, func(string) bool { return false })
 	expect.NoError(t, err)
 	return p
@@ -46,9 +48,11 @@ func fixedLatencyPool(t *testing.T, n int, changes ...func(*Pool)) Pool {
 	p.Latency.PrefillMs = new(100.0)
 	p.Latency.DecodeMs = new(10.0)
 	p.Engine.KVCacheBytesPerToken = new(1e6)
+
 	for _, change := range changes {
 		change(&p)
 	}
+
 	expect.NoError(t, engine.Resolve(&p.Engine))
 	return p
 }
@@ -85,6 +89,7 @@ func mustSimulate(t *testing.T, p *Plan, calls trace.Trace, o Options) *Result {
 	t.Helper()
 	s, err := New(p, calls, o)
 	expect.NoError(t, err)
+
 	r, err := s.Run(t.Context())
 	expect.NoError(t, err)
 	return r

@@ -22,13 +22,18 @@ func TestOlderHistoriesHitAsOftenAsReusesThatWereAtLeastAsOld(t *testing.T) {
 		{trace.History{BeforeLog: true, AgeMs: 21}, 0},
 		{trace.History{AgeMs: 10}, 0},
 	} {
-		hits := historyHitRule([]historyReuse{{ageMs: 20, lookupRate: 4, hitRate: 1}, {ageMs: 10, lookupRate: 4, hitRate: 4}})
+		hits := historyHitRule([]historyReuse{
+			{ageMs: 20, lookupRate: 4, hitRate: 1},
+			{ageMs: 10, lookupRate: 4, hitRate: 4},
+		})
+
 		n := 0
 		for range 8 {
 			if hits(&trace.Node{Details: &trace.Details{History: &c.history}}) {
 				n++
 			}
 		}
+
 		expect.Same(t, c.history, n, c.want)
 	}
 }
@@ -47,6 +52,7 @@ func TestHistoriesFromBeforeTheLogHitIfLaterTurnsDo(t *testing.T) {
 		}
 		return task
 	}
+
 	for _, c := range []struct {
 		name        string
 		secondTurn  int // the first token of its prompt
@@ -60,25 +66,31 @@ func TestHistoriesFromBeforeTheLogHitIfLaterTurnsDo(t *testing.T) {
 		{"a longer pause counts as a miss", 0, 1, false, 2},
 		{"drawn arrivals", 0, 0, true, 0},
 	} {
-		tasks := []*trace.Task{turn("first", 0, 0, nil), turn("second", 2000, c.secondTurn, &trace.History{Tokens: 64, AgeMs: 2000})}
+		tasks := []*trace.Task{
+			turn("first", 0, 0, nil),
+			turn("second", 2000, c.secondTurn, &trace.History{Tokens: 64, AgeMs: 2000}),
+		}
 		for i := range 6 {
 			tasks = append(tasks, turn(fmt.Sprint("old", i), 2000, 1000*(i+1), &trace.History{Tokens: 64, BeforeLog: true, AgeMs: 2000}))
 		}
 		for range c.longPauses {
 			tasks = append(tasks, turn("late", 6000, 9000, &trace.History{Tokens: 64, BeforeLog: true, AgeMs: 6000}))
 		}
+
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, tasks...)
 		calls.Report().OpeningMs = 10_000
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		if c.drawn {
 			plan.Arrival.Rate = new(1.0)
 		}
+
 		hits := 0
 		mustSimulate(t, plan, calls, Options{Row: func(r *metrics.Row) {
 			if strings.HasPrefix(r.Request, "old") && r.CachedTokens == 64 {
 				hits++
 			}
 		}})
+
 		expect.Same(t, c.name, hits, c.wantedOfSix)
 	}
 }
@@ -88,7 +100,9 @@ func TestAnOpeningShowsThinkTimesUpToItsLongest(t *testing.T) {
 	appears := func(atMs float64) historyLookup {
 		return historyLookup{&trace.History{Tokens: 60, AgeMs: atMs, BeforeLog: true}, 60}
 	}
+
 	// A think time of 70 can show in 30 of the 100 ms, and sessions can appear later in as many.
 	got := reusesOf([]historyLookup{appears(70), turn(70), appears(80), turn(91)}, 100)
+
 	expect.Equal(t, "reuses", got, []historyReuse{{ageMs: 70, lookupRate: 2, hitRate: 1}, {ageMs: 80, lookupRate: 2}})
 }

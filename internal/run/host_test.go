@@ -14,6 +14,7 @@ func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 	const blocksPerGiB = (1 << 30) / (16 * llamaTokenBytes) // 512
 	one := rooflinePool(t, llamaOnH100)
 	replicated := rooflinePool(t, "vllm h100 llama-3.1-8b 16") // two GPUs for each KV head
+
 	for name, c := range map[string]struct {
 		pool  Pool
 		cache cluster.CacheSettings
@@ -31,6 +32,8 @@ func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 	} {
 		expect.Same(t, name, HostBlocks(&c.pool.Deployment, &c.cache, c.ranks), c.want)
 	}
+
+	// Each of 3 ranks has a cache of 1 GiB, which the host holds twice.
 	replicated.Engine.DPSize = 3
 	replicated.Engine.NumGPUBlocks = blocksPerGiB
 	expect.Near(t, "GiB for 5 times the cache", replicated.HostGiB(&cluster.CacheSettings{L1Ratio: 5}), 5*3*2)
@@ -45,7 +48,12 @@ func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 	} {
 		for i, p := range pools {
 			plan := SingleBucketPlan(p)
-			plan.Cache = cluster.CacheSettings{L1Blocks: 10, L1GBps: 1, Store: &cluster.StoreSettings{GiB: new(1.0)}}
+			plan.Cache = cluster.CacheSettings{
+				L1Blocks: 10,
+				L1GBps:   1,
+				Store:    &cluster.StoreSettings{GiB: new(1.0)},
+			}
+
 			cache := p.cacheSettings(plan)
 			expect.Same(t, i, fmt.Sprint(cache.Host(), cache.Store.On()), want)
 		}
@@ -58,17 +66,25 @@ func TestTheHostsLinkSetsTheTimeOfLoadsAndStores(t *testing.T) {
 	plan.Cache.L1GBps = 10
 	plan.Cache.L1StoreGBps = 4
 	expect.Near(t, "a store without host memory", p.StoreMs(plan), 0)
+
 	plan.Cache.L1Blocks = 10
 	expect.Near(t, "a store", p.StoreMs(plan), 1000*llamaTokenBytes/4e9)
 	expect.Near(t, "vLLM loads outside the batch", p.LoadMs(plan), 0)
+
 	plan.Cache.L1StoreGBps = 0
 	expect.Near(t, "a store at the rate of loads", p.StoreMs(plan), 1000*llamaTokenBytes/10e9)
-	for name, other := range map[string]Pool{"no GPU": fixedLatencyPool(t, 1), "windows": rooflinePool(t, "vllm h100 gpt-oss-20b 1")} {
+
+	for name, other := range map[string]Pool{
+		"no GPU":  fixedLatencyPool(t, 1),
+		"windows": rooflinePool(t, "vllm h100 gpt-oss-20b 1"),
+	} {
 		expect.Near(t, name, other.StoreMs(plan), 0)
 	}
+
 	sglang := fixedLatencyPool(t, 1, underSGLang)
 	expect.Near(t, "16 MB at 10 GB/s", sglang.LoadMs(plan), 1.6)
 	expect.Near(t, "no host memory", sglang.LoadMs(SingleBucketPlan(sglang)), 0)
+
 	plan.DerivesHostGBps = true
 	expect.Near(t, "75 % of 64 GB/s", float64(p.cacheSettings(plan).L1GBps), 48)
 }
@@ -86,6 +102,7 @@ func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 		expect.Same(t, c, fmt.Sprint(tiers.HostBlocks, tiers.DeviceBlocks), c.want)
 		expect.Same(t, "no windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "0 0")
 	}
+
 	// A window of 128 tokens fills 8 blocks, in as many layers as have full attention.
 	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1")
 	tiers := windows.tierSettings(plan)
@@ -96,28 +113,39 @@ func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 	expect.Same(t, "6.4 GB for four replicas", p.tierSettings(plan).HostBlocks, 100)
 }
 
+// A GiB holds 512 blocks of 2 MiB.
 func TestAStoreHoldsOneCopyOfEachBlock(t *testing.T) {
 	p := rooflinePool(t, "vllm h100 llama-3.1-8b 2")
 	cache := cluster.CacheSettings{Store: &cluster.StoreSettings{GiB: new(3.0)}}
 	s := p.storeSetup(&cache)
 	expect.Same(t, "defaults", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy, s.GBps, s.TotalGBps, s.LatencyMs, s.MinBlocks), "1536 0 0 100 +Inf 1 0")
+
 	cache.Store = &cluster.StoreSettings{GiBPerGPU: new(5.0), SharedBy: new(3)}
 	expect.Same(t, "unsplit", p.storeSetup(&cache).SharedBy, 3)
+
 	p.replicasPerInstance = 2
 	s = p.storeSetup(&cache)
 	expect.Same(t, "for each GPU", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy), "0 5120 6")
 
-	for page, want := range map[int]int32{1: 256, 64: 4, 85: 4, 255: 2, 256: 1} {
+	for page, want := range map[int]int32{
+		1:   256,
+		64:  4,
+		85:  4,
+		255: 2,
+		256: 1,
+	} {
 		sglang := fixedLatencyPool(t, 1, underSGLang)
 		sglang.Engine.BlockSize = page
 		cache.L1Blocks = 0
 		expect.Same(t, "without host memory", sglang.storeSetup(&cache).MinBlocks, 0)
+
 		cache.L1Blocks = 1
 		cache.L1GBps = 1
 		expect.Same(t, "pages for 256 tokens", sglang.storeSetup(&cache).MinBlocks, want)
 	}
 }
 
+// The run lasts 2 s, and the store's link carries 2 GB/s.
 func TestAStoreThatIsBusyForMostOfARunIsNamed(t *testing.T) {
 	for _, c := range []struct {
 		use  cluster.StoreUse
@@ -138,6 +166,7 @@ func TestAStoreThatIsBusyForMostOfARunIsNamed(t *testing.T) {
 func TestApproximatedStoresAreNamed(t *testing.T) {
 	fixed := &cluster.StoreSettings{GiB: new(1.0)}
 	pooled := &cluster.StoreSettings{GiBPerGPU: new(1.0)}
+
 	for i, c := range []struct {
 		pool    Pool
 		cache   cluster.CacheSettings
@@ -166,9 +195,11 @@ func TestOnlyTiersThatWereComparedCountAsChecked(t *testing.T) {
 	back := host(func(c *cluster.CacheSettings) { c.L1Write = "back" })
 	backToStore := back
 	backToStore.Store = &cluster.StoreSettings{GiB: new(1.0)}
+
 	rules := func(name string) func(*Pool) { return func(p *Pool) { p.Engine.Rules = name } }
 	vllm := fixedLatencyPool(t, 1, rules("vllm-0.35"))
 	sglang := fixedLatencyPool(t, 1, underSGLang, rules("sglang-1.0"))
+
 	const timing, all = "the timing of cache tiers", "cache tiers"
 	for i, c := range []struct {
 		pool  Pool
@@ -213,6 +244,7 @@ func TestTransfersShareTheLinksOfTheirPool(t *testing.T) {
 		{fixedLatencyPool(t, 1, asDecode), cluster.TransferSettings{}, "", ""},
 	} {
 		expect.Says(t, i, c.pool.DescribeLink(&c.transfer), c.link)
+
 		var found metrics.Findings
 		transferFindings(&c.pool, &c.transfer, &found)
 		expect.Says(t, i, textOf(found), c.finding)

@@ -23,24 +23,39 @@ func TestHostTimeOfImagesCountsWhereThePromptWasComputed(t *testing.T) {
 	c.Add(imageRow(0, 1, 0, 0))
 	c.Add(imageRow(0, 2, 600, 0))
 	expect.Same(t, "priced", c.Priced(), false)
+
 	handedOff := imageRow(7, 1, 100, 5)
 	handedOff.Handoff = &metrics.Handoff{PrefillInstance: 1}
 	c.Add(handedOff)
 	c.Add(imageRow(1, 1, 100, 3))
 	c.Add(imageRow(2, 1, 100, 4))
+
 	expect.Same(t, "priced", c.Priced(), true)
-	expect.Same(t, "counts", c, ImageCalls{calls: 5, unsizedCalls: 1, images: 5, tokens: 900, hostMsByInstance: map[int32]float64{1: 8, 2: 4}})
+	expect.Same(t, "counts", c, ImageCalls{
+		calls:            5,
+		unsizedCalls:     1,
+		images:           5,
+		tokens:           900,
+		hostMsByInstance: map[int32]float64{1: 8, 2: 4},
+	})
 }
 
+// The run has 8 requests and lasts 2 s.
 func TestARunSaysHowItPricedImages(t *testing.T) {
 	busy := func(ms float64) ImageCalls {
-		return ImageCalls{calls: 2, images: 4, tokens: 2000, hostMsByInstance: map[int32]float64{0: 10, 1: ms}}
+		return ImageCalls{
+			calls:            2,
+			images:           4,
+			tokens:           2000,
+			hostMsByInstance: map[int32]float64{0: 10, 1: ms},
+		}
 	}
 	pool := rooflinePool(t, vision)
 	unknown := rooflinePool(t, vision)
 	unknown.Sharded = new(*unknown.Sharded)
 	unknown.Sharded.Model = new(*unknown.Sharded.Model)
 	unknown.Sharded.Model.Vision.Family = ""
+
 	for i, c := range []struct {
 		pool  Pool
 		calls ImageCalls
@@ -60,6 +75,7 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 	} {
 		var found metrics.Findings
 		c.calls.Findings(&c.pool, 8, 2000, &found)
+
 		expect.Says(t, i, textOf(found), c.want)
 		expect.Same(t, i, len(found) > 1, c.want == "cuts images into patches")
 	}
@@ -78,6 +94,7 @@ func TestTheHostTimeOfAnImageIsStatedWithItsSource(t *testing.T) {
 		(&ImageCalls{calls: 1, images: 1, tokens: 1000}).Findings(&pool, 1, 1, &found)
 		expect.Says(t, "one image", textOf(found), want)
 	}
+
 	decode := rooflinePool(t, vision, asDecode)
 	expect.Same(t, "a decode pool encodes none", decode.imageModel() == nil, true)
 }
@@ -89,20 +106,26 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 	flags := func(list ...string) func(*Plan) {
 		return func(p *Plan) { p.Info.ServerCommand = &rundir.ServerCommand{OfImages: list} }
 	}
+
 	for i, c := range []struct {
 		change func(*Plan)
 		images int
 		want   string
 	}{
-		{imageMs, 0, "latency.image_ms has no effect"}, {imageMs, 1, ""},
-		{size, 0, "The image size has no effect"}, {size, 1, ""},
+		{imageMs, 0, "latency.image_ms has no effect"},
+		{imageMs, 1, ""},
+		{size, 0, "The image size has no effect"},
+		{size, 1, ""},
 		{func(p *Plan) { p.Pools[0].ImageTokens, p.Assumed = 1, &frommeans.Traffic{} }, 0, ""},
 		{transport, 1, "only SGLang has it"},
 		{func(p *Plan) { p.Pools[0].Latency.FeatureTransport, p.Pools[0].Engine.Backend = "cpu", "sglang" }, 1, ""},
-		{flags("--a", "--b"), 1, "does not model --a, --b"}, {flags("--a"), 0, ""}, {flags(), 1, ""},
+		{flags("--a", "--b"), 1, "does not model --a, --b"},
+		{flags("--a"), 0, ""},
+		{flags(), 1, ""},
 	} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		c.change(plan)
+
 		var found metrics.Findings
 		imageSettingFindings(plan, &trace.Report{ImageCalls: c.images}, &found)
 		expect.Says(t, i, textOf(found), c.want)
@@ -118,5 +141,6 @@ func TestImagesGetTheRangesOfUnmeasuredDeployments(t *testing.T) {
 		expect.Same(t, images, mustSimulate(t, plan, calls, Options{}).passError, want)
 		ranges = append(ranges, want)
 	}
+
 	expect.Same(t, "wider", ranges[1].High > ranges[0].High, true)
 }

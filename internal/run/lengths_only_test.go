@@ -16,6 +16,7 @@ func TestEveryRouterTakesLengthsForPromptsThatShareNothing(t *testing.T) {
 	for i := range int32(60) {
 		task := callAt(i, float64(15*i), 64*(1+i*i%23), 5+i%40)
 		lengths = append(lengths, task.Clone())
+
 		n := &task.Nodes[0]
 		n.Input = trace.PrivatePrompt(n.ID, int(n.InputTokens))
 		unrelatedPrompts = append(unrelatedPrompts, task)

@@ -17,10 +17,13 @@ func TestTaskFiguresAppearWhereTasksMatter(t *testing.T) {
 	for name, change := range map[string]func(*Plan){
 		"a window":  func(p *Plan) { p.Window.Seconds = new(10.0) },
 		"asked for": func(p *Plan) { p.Tasks = setting.On },
-		"a bound":   func(p *Plan) { p.SLA, p.Tasks = &metrics.SLA{MakespanMs: new(1e6)}, setting.Off },
+		"a bound": func(p *Plan) {
+			p.SLA, p.Tasks = &metrics.SLA{MakespanMs: new(1e6)}, setting.Off
+		},
 	} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
+
 		expect.Same(t, name, mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Tasks != nil, true)
 	}
 }
@@ -31,6 +34,7 @@ func TestARunOfSetDurationIsPlayedToLearnItsRounds(t *testing.T) {
 	plan.Arrival.Concurrency = new(1)
 	plan.Arrival.Profile = &workload.Profile{DurationS: new(2.0)}
 	calls := logOf(evenCalls(2, 0)...)
+
 	played, err := Play(t.Context(), plan, calls)
 	expect.NoError(t, err)
 	expect.Same(t, "runs", played.Runs, 1)
@@ -41,8 +45,10 @@ func TestARunOfSetDurationIsPlayedToLearnItsRounds(t *testing.T) {
 		window := ""
 		s, err = New(plan, calls, Options{Row: func(*metrics.Row) { window = fmt.Sprint(s.Window()) }})
 		expect.NoError(t, err)
+
 		_, err = s.Run(t.Context())
 		expect.NoError(t, err)
+
 		expect.Same(t, "the window ends with the load", window, want)
 	}
 }
@@ -52,11 +58,13 @@ func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 	for i := range int32(40) {
 		list = append(list, callAt(i, 100*float64(i), 1+i, 1))
 	}
+
 	isRepeated := func(v Variation, scale float64) bool {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		plan.Arrival.Scale = &scale
 		varied, err := v.scaleAndApply(logOf(list...), plan)
 		expect.NoError(t, err)
+
 		var lengths []int32
 		expect.NoError(t, trace.Each(varied, func(task *trace.Task) error {
 			lengths = append(lengths, task.Nodes[0].InputTokens)
@@ -64,6 +72,7 @@ func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 		}))
 		return slices.Equal(lengths[:len(lengths)/2], lengths[len(lengths)/2:])
 	}
+
 	expect.Same(t, "half of the log", isRepeated(Variation{Copies: 2}, 0.5), false)
 	expect.Same(t, "the log and half of it", isRepeated(Variation{Copies: 2}, 1.5), false)
 	expect.Same(t, "twice the log", isRepeated(Variation{Copies: 2}, 2), false)
@@ -75,6 +84,7 @@ func TestEachCopyOfAScaledLogHasItsOwnSample(t *testing.T) {
 func TestArrivalsEndWithTheLimitOnTime(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Limits.MaxSimTimeMs = new(700.0)
+
 	s, err := New(plan, logOf(evenCalls(3, 1000)...), Options{})
 	expect.NoError(t, err)
 	expect.Near(t, "span", s.ArrivalSpanMs(), 700)
@@ -90,6 +100,7 @@ func TestARunNearItsCapacityHasNoRange(t *testing.T) {
 		return list
 	}
 	alone, _ := timesOf(t, plan, logOf(calls(1, 0)...))
+
 	for _, c := range []struct {
 		load         float64
 		margin, open bool
@@ -104,7 +115,15 @@ func TestTheEarliestOfEquallyBusyStretchesIsRepeated(t *testing.T) {
 	// By their fourth powers, 0.8 weighs 0.41, and seven times 0.45 weigh 0.29. By their cubes it would be the reverse.
 	copy(shares, slices.Repeat([]float64{0.45}, 7))
 	shares[20] = 0.8
-	s := &Simulation{service: &service{plan: SingleBucketPlan(fixedLatencyPool(t, 1)), observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
+	s := &Simulation{
+		service: &service{
+			plan:     SingleBucketPlan(fixedLatencyPool(t, 1)),
+			observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}},
+		},
+		trace: logOf(evenCalls(2, 1)...),
+	}
+
 	v := s.busiestPeriods()[0]
+
 	expect.Same(t, "windows 14 to 20", fmt.Sprint(v.FromMs, v.SpanMs), fmt.Sprint(14*30_000, 21*30_000))
 }

@@ -25,12 +25,20 @@ func twoRankPool(t *testing.T, changes ...func(*Pool)) Pool {
 
 func servedRow(arrivalMs, waitMs, prefillMs, decodeMs float64) *metrics.Row {
 	admitMs := arrivalMs + waitMs
-	return &metrics.Row{ArrivalMs: arrivalMs, AdmitMs: admitMs, FirstMs: admitMs + prefillMs, EndMs: admitMs + prefillMs + decodeMs, InputTokens: 80, OutputTokens: 20}
+	return &metrics.Row{
+		ArrivalMs:    arrivalMs,
+		AdmitMs:      admitMs,
+		FirstMs:      admitMs + prefillMs,
+		EndMs:        admitMs + prefillMs + decodeMs,
+		InputTokens:  80,
+		OutputTokens: 20,
+	}
 }
 
 func TestPressureCountsWhatEachPoolProvides(t *testing.T) {
 	decode := twoRankPool(t, asDecode, withRanks(3))
 	expect.Same(t, "a pair", newLoadPressure(SingleBucketPlan(twoRankPool(t, asPrefill), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
+
 	decode.Instances = 0
 	decode.Role = metrics.Aggregated
 	expect.Same(t, "scaled from none", newLoadPressure(SingleBucketPlan(decode)).buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
@@ -38,9 +46,11 @@ func TestPressureCountsWhatEachPoolProvides(t *testing.T) {
 
 func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
 	p := newLoadPressure(SingleBucketPlan(twoRankPool(t)))
+
 	// Each takes one of two ranks for 2 s, and a tenth of the sequences and of the cache for 10 s: 3 s of the bucket.
 	p.add(servedRow(5_000, 500, 2000, 8000))
 	expect.Near(t, "a short window counts as 10 s", p.buckets[0].windowUtilization(), 0.3)
+
 	p.add(servedRow(20_000, 0, 2000, 8000))
 	expect.Near(t, "two in 20 s", p.buckets[0].windowUtilization(), 0.3)
 	expect.Same(t, "light below 0.6", fmt.Sprint(p.isLight(1.9), p.isLight(2)), "true false")
@@ -49,6 +59,7 @@ func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
 	p.add(&metrics.Row{ArrivalMs: 22_000, AdmitMs: 22_000, FirstMs: math.NaN()})
 	p.add(servedRow(30_000, 0, 0, 0))
 	expect.Near(t, "the closed window", p.peakUtilization, 0.2)
+
 	p.add(servedRow(66_000, 0, 2000, 8000))
 	p.add(servedRow(86_000, 0, 0, 0))
 	expect.Near(t, "the open window", p.buckets[0].windowUtilization(), 0.15)
@@ -62,7 +73,14 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 		prompt, late int
 		admitMs      float64
 		want         bool
-	}{{1, 20, 45_000, true}, {1, 19, 45_000, false}, {1, 20, 43_000, false}, {1, 20, 1e9, true}, {400, 20, 45_000, false}, {400, 21, 45_000, true}} {
+	}{
+		{1, 20, 45_000, true},
+		{1, 19, 45_000, false},
+		{1, 20, 43_000, false},
+		{1, 20, 1e9, true},
+		{400, 20, 45_000, false},
+		{400, 21, 45_000, true},
+	} {
 		p := newLoadPressure(SingleBucketPlan(twoRankPool(t)))
 		for range c.prompt {
 			p.add(servedRow(7000, 0, 1, 1))
@@ -70,6 +88,7 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 		for range c.late {
 			p.add(servedRow(17_000, c.admitMs-10_000, 1, 1))
 		}
+
 		expect.Same(t, c, p.staysOverloaded(0.5), c.want)
 		expect.Same(t, "a hundred times the speed", p.staysOverloaded(0.01), false)
 	}
@@ -82,15 +101,21 @@ func TestTheBusiestStretchIsASixthOfALongFixedRun(t *testing.T) {
 			shares[3+i] = 0.5 // more in sum, but lower
 		}
 		shares[windows-1] = 0.9
+
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
-		s := &Simulation{service: &service{plan: plan, observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}}, trace: logOf(evenCalls(2, 1)...)}
+		s := &Simulation{
+			service: &service{plan: plan, observer: &observer{pressure: &loadPressure{utilizationByWindow: shares}}},
+			trace:   logOf(evenCalls(2, 1)...),
+		}
+
 		var seconds []float64
 		for _, v := range s.busiestPeriods() {
 			seconds = append(seconds, v.FromMs/1000, v.SpanMs/1000)
 		}
 		return fmt.Sprint(seconds)
 	}
+
 	expect.Same(t, "18 minutes", stretch(36, func(*Plan) {}), "[900 1080 90 270]")
 	expect.Same(t, "too short", stretch(35, func(*Plan) {}), "[]")
 	for name, change := range map[string]func(*Plan){
@@ -119,11 +144,15 @@ func TestAVerdictIsOpenOnlyIfItFlipsWithinTheModelsError(t *testing.T) {
 		{1000, 1100, "would be overloaded"},
 		{1000, 1600, ""},
 	} {
-		pool := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
+		pool := fixedLatencyPool(t, 1, func(p *Pool) {
+			p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0)
+		})
 		s, err := New(SingleBucketPlan(pool), logOf(evenCalls(c.calls, c.gapMs)...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
+
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)
+
 		expect.Says(t, c, s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}), c.want)
 	}
 }
@@ -134,7 +163,12 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 	for _, c := range []struct {
 		first, second int // requests of the peaks
 		holds         bool
-	}{{0, 0, true}, {36, 0, true}, {90, 0, false}, {36, 36, false}} {
+	}{
+		{0, 0, true},
+		{36, 0, true},
+		{90, 0, false},
+		{36, 36, false},
+	} {
 		var calls []*trace.Task
 		atMs := 0.0
 		for i := range 5000 {
@@ -144,12 +178,17 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 				atMs += 4000
 			}
 		}
-		pool := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0) })
+
+		pool := fixedLatencyPool(t, 1, func(p *Pool) {
+			p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0)
+		})
 		s, err := New(SingleBucketPlan(pool), logOf(calls...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)
+
 		expect.Same(t, c, s.peaksKeepUp(t.Context(), r.Summary, 1.5), c.holds)
+
 		whole, err := s.rerun(t.Context(), r.Summary, 1.5, Variation{})
 		expect.NoError(t, err)
 		expect.Same(t, "the whole run", whole == keepsUp, c.holds)
@@ -161,6 +200,7 @@ func TestARangeIsWordedInTheUnitOfItsUpperEnd(t *testing.T) {
 	for ms, want := range map[float64]string{0: "0.50 to 2.00 times the prediction", 40: "20 to 80 ms", 500: "0.25 to 1.0 s", 6000: "3.0 to 12 s"} {
 		expect.Same(t, ms, r.FormatTimes(ms), want)
 	}
+
 	expect.Near(t, "milliseconds", milliseconds(1500*time.Microsecond), 1.5)
 }
 
@@ -180,12 +220,19 @@ func TestSlackCountsPromptsThatShareAPassOnce(t *testing.T) {
 		p := loadPressure{buckets: []bucketPressure{{prefillRanks: 1, maxSeqs: 100, cacheTokens: 1e9}}, tracksBacklogs: true}
 		for i := range int32(400) { // four requests at each second
 			atMs := 1000 * float64(i/4)
-			r := metrics.Row{Instance: i / 4 % c.instances, ArrivalMs: atMs, AdmitMs: atMs, FirstMs: atMs + c.ttftMs, EndMs: atMs + c.e2eMs}
+			r := metrics.Row{
+				Instance:  i / 4 % c.instances,
+				ArrivalMs: atMs,
+				AdmitMs:   atMs,
+				FirstMs:   atMs + c.ttftMs,
+				EndMs:     atMs + c.e2eMs,
+			}
 			if c.handsOver {
 				r.Handoff = &metrics.Handoff{}
 			}
 			p.add(&r)
 		}
+
 		expect.Equal(t, c.name, p.hasSlack(), c.isFree)
 	}
 }

@@ -24,6 +24,7 @@ func byProgram(p *Pool) { p.Router.Mode = routing.Program }
 
 func TestAnEngineMustObeyThePrioritiesOfAProgram(t *testing.T) {
 	program := fakePolicyProgram(t, `"priority"`, "")
+
 	for i, c := range []struct {
 		pool Pool
 		want string
@@ -37,6 +38,7 @@ func TestAnEngineMustObeyThePrioritiesOfAProgram(t *testing.T) {
 	} {
 		expect.Says(t, i, (&Plan{Program: program}).checkPriorities(&c.pool), c.want)
 	}
+
 	pool := fixedLatencyPool(t, 1, byProgram)
 	expect.NoError(t, (&Plan{Program: fakePolicyProgram(t, "", "")}).checkPriorities(&pool))
 }
@@ -47,6 +49,7 @@ func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
 	pool := &plan.Pools[0]
 	expect.Same(t, "it only scales", plan.RoutesByProgram(), false)
 	expect.NoError(t, plan.checkProgram(pool, routing.Prices))
+
 	for _, mode := range []*string{&pool.Router.Mode, &plan.GlobalRouter.Mode} {
 		before := *mode
 		*mode = routing.Program
@@ -59,13 +62,18 @@ func TestAProgramIsRefusedWhatARunLacksOnlyWhereItRoutes(t *testing.T) {
 
 func TestAProgramDecidesOnlyWhereItIsNamed(t *testing.T) {
 	program := fakePolicyProgram(t, "", `{"instance":1}`)
-	for mode, want := range map[string][]int32{routing.Program: {1, 1}, "round_robin": {0, 1}} {
+	for mode, want := range map[string][]int32{
+		routing.Program: {1, 1},
+		"round_robin":   {0, 1},
+	} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 2))
 		plan.Pools[0].Router.Mode = mode
 		plan.Program = program
 		plan.ProgramKeys = program.DefaultKeys()
+
 		var chosen []int32
 		mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{Row: func(r *metrics.Row) { chosen = append(chosen, r.Instance) }})
+
 		expect.Same(t, mode, chosen, want)
 	}
 }

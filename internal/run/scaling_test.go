@@ -17,6 +17,7 @@ import (
 func withSchedule(t *testing.T, rows string) func(*Pool) {
 	path := filepath.Join(t.TempDir(), "schedule.csv")
 	expect.NoError(t, os.WriteFile(path, []byte("time_ms,target\n"+rows+"\n"), 0o666))
+
 	return func(p *Pool) {
 		p.Scaling = fleet.Scaling{Policy: "schedule", Settings: fleet.Defaults()}
 		p.Scaling.Path = path
@@ -30,6 +31,7 @@ func TestSchedulesMayGrowAllPoolsToTheLimitOfRanks(t *testing.T) {
 		p.Engine.DPSize = perInstance
 		return p
 	}
+
 	for i, c := range []struct {
 		pools []Pool
 		want  string
@@ -63,7 +65,9 @@ func TestAStartInNoTimeIsNamedOnlyForRealHardware(t *testing.T) {
 func TestEachPoolIsBilledForItsOwnInstances(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 2, asDecode))
 	plan.Tasks = setting.On
+
 	r := mustSimulate(t, plan, logOf(callAt(0, 0, 32, 4)), Options{})
+
 	s := r.Summary
 	expect.Near(t, "GPU-hours", s.Scaling.GPUHours, 3*r.ClockMs/3.6e6)
 	expect.Near(t, "tasks for each GPU", s.Tasks.PerGPU, s.Tasks.PerHour/3)
@@ -72,9 +76,14 @@ func TestEachPoolIsBilledForItsOwnInstances(t *testing.T) {
 
 func TestAServerWithAScheduleChanges(t *testing.T) {
 	faulty := SingleBucketPlan(fixedLatencyPool(t, 1))
-	faulty.Faults = []fleet.Fault{{AtMs: new(1.0), Kind: fleet.Crash, Instance: new(0)}}
+	faulty.Faults = []fleet.Fault{{
+		AtMs:     new(1.0),
+		Kind:     fleet.Crash,
+		Instance: new(0),
+	}}
 	both := SingleBucketPlan(fixedLatencyPool(t, 1, withSchedule(t, "10,2")))
 	both.Faults = faulty.Faults
+
 	for i, plan := range []*Plan{faulty, both, SingleBucketPlan(both.Pools...)} {
 		s, err := NewServer(plan, Options{})
 		expect.NoError(t, err)
@@ -87,7 +96,9 @@ func TestOnlyTasksWithinTheLimitRunAlone(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.SLA = &metrics.SLA{Slowdown: new(2.0)}
 	plan.Limits.Requests = new(2)
+
 	played, err := Play(t.Context(), plan, logOf(evenCalls(5, 1000)...))
+
 	expect.NoError(t, err)
 	expect.Same(t, "tasks within the limit", tasksAlone(t, played), 2)
 }

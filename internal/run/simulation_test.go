@@ -25,8 +25,10 @@ func TestHostAndFrontEndTimesAddToThePasses(t *testing.T) {
 	one := logOf(callAt(0, 0, 32, 4))
 	base, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1)), one)
 	expect.Near(t, "three more tokens", base[0][1]-base[0][0], 30)
+
 	front, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Latency.RequestUs = new(7000.0) })), one)
 	expect.Near(t, "the front end", front[0][0]-base[0][0], 7)
+
 	host, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Latency.HostUs, p.Engine.VLLM.AsyncScheduling = 2000, false })), one)
 	expect.Near(t, "three passes with host time", host[0][1]-host[0][0], 36)
 }
@@ -36,6 +38,7 @@ func TestALinkThatCarriesKVForMostOfARunIsNamed(t *testing.T) {
 	for gbps, want := range map[float64]string{0.01: "prefill pool carried KV for 96 % *decode pool", 1: ""} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 1, asDecode))
 		plan.Transfer.GBps = &gbps
+
 		expect.Says(t, gbps, textOf(mustSimulate(t, plan, logOf(callAt(0, 0, 32, 4)), Options{}).Summary.Findings, "link_bound"), want)
 	}
 }
@@ -43,7 +46,11 @@ func TestALinkThatCarriesKVForMostOfARunIsNamed(t *testing.T) {
 func TestAStoreIsSummarizedInGiB(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 2, func(p *Pool) { p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) })) // four blocks fill a GiB
 	plan.Pools[0].Router.Mode = "round_robin"
-	plan.Cache.Store = &cluster.StoreSettings{GiB: new(3.0), TotalGBps: new(setting.Rate(1 << 30 / 1e9))}
+	plan.Cache.Store = &cluster.StoreSettings{
+		GiB:       new(3.0),
+		TotalGBps: new(setting.Rate(1 << 30 / 1e9)),
+	}
+
 	ids := make([]uint32, 33)
 	var tasks []*trace.Task
 	for i := range 2 {
@@ -51,6 +58,8 @@ func TestAStoreIsSummarizedInGiB(t *testing.T) {
 		tasks[i].Nodes[0].Input = token.IDs(ids)
 	}
 	r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, tasks...), Options{})
+
+	// One instance writes the prompt's two full blocks, and the other reads them.
 	s := r.Summary.PerBucket[0].Storage
 	expect.Same(t, "stores, size, used, written, read", fmt.Sprint(s.Stores, s.GiB, s.UsedGiB, s.WrittenGiB, s.ReadGiB), "1 3 0.5 0.5 0.5")
 	expect.Near(t, "half a GiB at one a second", s.LinkBusyShare, 500/r.ClockMs)
@@ -60,9 +69,13 @@ func TestAStoreIsSummarizedInGiB(t *testing.T) {
 func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 	// One at a time, three equal calls take one, two and three times as long as alone.
 	for slowdown, want := range map[float64]int{1: 1, 2: 2, 3: 3} {
-		plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false }))
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) {
+			p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false
+		}))
 		plan.SLA = &metrics.SLA{Slowdown: &slowdown}
 		calls := logOf(evenCalls(3, 0)...)
+
+		// Both the simulation and Rows report each task.
 		good := 0
 		o := Options{Task: func(_ float64, isGood bool) {
 			if isGood {
@@ -73,10 +86,12 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 		_, err := Rows(t.Context(), plan, calls, o)
 		expect.NoError(t, err)
 		expect.Same(t, slowdown, good, 2*want)
+
 		played, err := Play(t.Context(), plan, calls)
 		expect.NoError(t, err)
 		expect.Same(t, "runs and tasks alone", fmt.Sprint(played.Runs, tasksAlone(t, played)), "1 3")
 	}
+
 	played, err := Play(t.Context(), SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(3, 0)...))
 	expect.NoError(t, err)
 	expect.Same(t, "runs without a slowdown", played.Runs, 0)
@@ -85,15 +100,19 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 func TestProgressComesEvery512CallsAndAtTheEnd(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Limits.Requests = new(600)
+
 	var told [][2]int
 	r := mustSimulate(t, plan, logOf(evenCalls(700, 100)...), Options{Progress: func(ended, calls int) { told = append(told, [2]int{ended, calls}) }})
+
 	expect.Same(t, "progress", told, [][2]int{{512, 600}, {600, 600}})
 	expect.Same(t, "no task figures, no range", fmt.Sprint(r.Summary.Tasks == nil, r.Info.Expected == nil, r.Info.Interrupted, r.Summary.KnowsPrefixes), "true true false false")
 }
 
 func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
 	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100))
+
 	r := mustSimulate(t, plan, logOf(evenCalls(2, 1000)...), Options{})
+
 	ttft, _ := RangeOf(plan, calibration.TTFT, 1024, false)
 	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+ttft.FormatTimes(r.Summary.Latencies.TTFT.Mean)+",")
 	expect.Says(t, "source", r.Info.LatencySource, "; 100 % of the forward-pass time")
@@ -105,7 +124,9 @@ func TestAssumedTrafficReplacesTheTrace(t *testing.T) {
 	plan.Assumed = &frommeans.Traffic{Input: 64, Output: 4}
 	plan.Arrival.Rate = new(1.0)
 	plan.Limits.Requests = new(30)
+
 	s := mustSimulate(t, plan, logOf(callAt(0, 0, 1, 1)), Options{}).Summary
+
 	expect.Same(t, "offered and described", fmt.Sprint(s.Accounting.Offered, s.Load.Assumed.Input), "30 64")
 }
 

@@ -26,11 +26,18 @@ func runOnPartlyMeasured(t *testing.T, m partlyMeasured, o Options) *Result {
 	expect.NoError(t, plan.BuildModels())
 	m.Model = plan.Pools[0].Model
 	plan.Pools[0].Model = m
+
 	return mustSimulate(t, plan, logOf(evenCalls(2, 1)...), o)
 }
 
 func TestTimeOutsideTheMeasurementsWeighsByItsShare(t *testing.T) {
-	for percent, want := range map[float64]string{4: "", 5: "note About 10 % ", 19: "note About 20 % ", 20: "caution About 20 % ", 61: "caution About 70 % "} {
+	for percent, want := range map[float64]string{
+		4:  "",
+		5:  "note About 10 % ",
+		19: "note About 20 % ",
+		20: "caution About 20 % ",
+		61: "caution About 70 % ",
+	} {
 		r := runOnPartlyMeasured(t, partlyMeasured{clamped: percent}, Options{NoSources: true})
 		expect.Says(t, percent, textOf(r.Summary.Findings, "outside_measurements"), want)
 	}
@@ -50,10 +57,15 @@ func TestSourcesCountForTheirOwnModel(t *testing.T) {
 	expect.NoError(t, plan.BuildModels())
 	m := plan.Pools[0].Model
 	all := []*sourceCounter{
-		{modelName: m.Name(), shares: latency.Shares{latency.Exact: 3}, operatorsWithoutTable: []string{"norm"}},
+		{
+			modelName:             m.Name(),
+			shares:                latency.Shares{latency.Exact: 3},
+			operatorsWithoutTable: []string{"norm"},
+		},
 		{modelName: m.Name(), shares: latency.Shares{latency.Held: 1}},
 		{modelName: "another", shares: latency.Shares{latency.Clamped: 9}, operatorsWithoutTable: []string{"moe"}},
 	}
+
 	expect.Same(t, "shares", sourceFractions(m, all), map[string]float64{"exact": 0.75, "held": 0.25})
 	expect.Same(t, "operators", operatorsWithoutTable(m, all), []string{"norm"})
 	expect.Same(t, "no hardware", describeSource(m, sourceFractions(m, all)), "")

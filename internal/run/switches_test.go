@@ -14,7 +14,12 @@ func TestAPilotRunNeedsALimitOf1500AndEightForEachUser(t *testing.T) {
 	for _, c := range []struct {
 		users, limit int
 		want         bool
-	}{{10, 1499, false}, {10, 1500, true}, {200, 1599, false}, {200, 1600, true}} {
+	}{
+		{10, 1499, false},
+		{10, 1500, true},
+		{200, 1599, false},
+		{200, 1600, true},
+	} {
 		p := onePerSecond(t)
 		p.Assumed = &frommeans.Traffic{Input: 32, Output: 2, PauseS: 1}
 		p.Arrival.Mode = workload.ModeConcurrency
@@ -22,7 +27,9 @@ func TestAPilotRunNeedsALimitOf1500AndEightForEachUser(t *testing.T) {
 		p.Limits.Requests = &c.limit
 		s, err := New(p, logOf(evenCalls(1, 0)...), Options{Workers: 1})
 		expect.NoError(t, err)
+
 		turnS, _ := s.measureTurn(t.Context())
+
 		expect.Equal(t, c, turnS > 0, c.want)
 		expect.NoError(t, s.Close())
 	}
@@ -34,6 +41,7 @@ func TestOnlyARunOfUpTo250000CallsIsRepeatedToCheckItsRange(t *testing.T) {
 	expect.NoError(t, err)
 	r, err := s.Run(t.Context())
 	expect.NoError(t, err)
+
 	load := s.observer.pressure
 	for _, c := range []struct {
 		calls int

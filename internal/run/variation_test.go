@@ -21,6 +21,7 @@ func releaseTimes(t *testing.T, calls trace.Trace) (ms []float64) {
 
 func TestAVariationKeepsThePartThatItNames(t *testing.T) {
 	calls := logOf(callAt(0, 100, 8, 2), callAt(1, 200, 8, 9), callAt(2, 300, 8, 5), callAt(3, 400, 8, 9))
+
 	for _, c := range []struct {
 		v       Variation
 		speedup float64
@@ -38,6 +39,7 @@ func TestAVariationKeepsThePartThatItNames(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Same(t, fmt.Sprintf("%+v", c.v), releaseTimes(t, varied), c.want)
 	}
+
 	cut, err := Variation{AnswerTokens: 5}.apply(calls, &workload.Settings{}, 1)
 	expect.NoError(t, err)
 	var answers []int32
@@ -52,8 +54,10 @@ func TestCopiesOfDrawnArrivalsHaveExactlyTheirRate(t *testing.T) {
 	a := workload.Defaults()
 	a.Rate = new(4.0)
 	a.Scale = new(2.0)
+
 	copies, err := Variation{Copies: 3}.apply(logOf(evenCalls(7, 1)...), &a, 1)
 	expect.NoError(t, err)
+
 	ms := releaseTimes(t, copies)
 	expect.Same(t, "tasks", len(ms), 21)
 	expect.Near(t, "20 gaps at 8 a second", ms[20]-ms[0], 2500)
@@ -70,6 +74,7 @@ func TestTheWindowFollowsTheWarmUp(t *testing.T) {
 		plan.Arrival.Speedup = 2
 		s, err := New(plan, logOf(callAt(0, 1000, 1, 1), callAt(1, 17_000, 1, 1)), Options{})
 		expect.NoError(t, err)
+
 		expect.Same(t, "window", fmt.Sprint(s.Window()), want)
 		expect.Near(t, "span", s.ArrivalSpanMs(), 8000)
 		expect.NoError(t, s.Close())

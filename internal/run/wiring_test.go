@@ -28,13 +28,23 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 		"[prefill_instance]": func(p *Plan, _ *trace.Report) {
 			*p = *SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 1, asDecode))
 		},
-		"[verifications]": func(p *Plan, _ *trace.Report) { p.Pools[0] = fixedLatencyPool(t, 1, withSpeculation("mtp", 1)) },
-		"[lost_at_ms]": func(p *Plan, _ *trace.Report) {
-			p.Faults = []fleet.Fault{{AtMs: new(1e9), Kind: fleet.Crash, Instance: new(0)}}
+		"[verifications]": func(p *Plan, _ *trace.Report) {
+			p.Pools[0] = fixedLatencyPool(t, 1, withSpeculation("mtp", 1))
 		},
-		"[reload_wait_ms prefetch_ms]": func(p *Plan, _ *trace.Report) { p.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)} },
-		"[image_queue_ms]":             func(_ *Plan, r *trace.Report) { r.ImageCalls = 1 },
-		"[class]":                      func(_ *Plan, r *trace.Report) { r.Classes = map[string]int{"a": 0} },
+		"[lost_at_ms]": func(p *Plan, _ *trace.Report) {
+			p.Faults = []fleet.Fault{{
+				AtMs:     new(1e9),
+				Kind:     fleet.Crash,
+				Instance: new(0),
+			}}
+		},
+		"[reload_wait_ms prefetch_ms]": func(p *Plan, _ *trace.Report) {
+			p.Cache.Store = &cluster.StoreSettings{GiB: new(1.0)}
+		},
+		"[image_queue_ms]": func(_ *Plan, r *trace.Report) { r.ImageCalls = 1 },
+		"[class]": func(_ *Plan, r *trace.Report) {
+			r.Classes = map[string]int{"a": 0}
+		},
 	} {
 		plan, calls := SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(1, 0)...)
 		change(plan, calls.Report())
@@ -42,14 +52,20 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "run")
 		draft, err := rundir.Create(dir, false)
 		expect.NoError(t, err)
-		r := mustSimulate(t, plan, calls, Options{Draft: draft, Started: time.Now().Add(-time.Hour)})
+
+		r := mustSimulate(t, plan, calls, Options{
+			Draft:   draft,
+			Started: time.Now().Add(-time.Hour),
+		})
 		expect.NoError(t, r.Save())
+
 		text, err := os.ReadFile(filepath.Join(dir, rundir.RequestsFile))
 		expect.NoError(t, err)
 		head, _, _ := strings.Cut(string(text), "\n")
 		has := slices.DeleteFunc(slices.Clone(optional), func(name string) bool { return !slices.Contains(strings.Split(head, ","), name) })
 		expect.Same(t, "columns", has, want)
 		expect.Same(t, "the command began an hour ago", r.Info.Wall.TotalMs >= 3600e3, true)
+
 		_, err = os.Stat(filepath.Join(dir, rundir.FleetFile))
 		expect.Same(t, "orders are written only for a fleet that changes", err == nil, plan.Faults != nil)
 	}
@@ -61,9 +77,11 @@ func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 		mustSimulate(t, SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: func(r *metrics.Row) { kept = len(r.TokenMs) }})
 		expect.Same(t, asked, kept, want)
 	}
+
 	s, err := NewServer(SingleBucketPlan(fixedLatencyPool(t, 1)), Options{})
 	expect.NoError(t, err)
 	expect.Same(t, "a server keeps them, and may be scaled", s.ledger.KeepTokens && s.fleet.controller != nil, true)
+
 	r, err := s.Finish(simulate.End{ClockMs: 1})
 	expect.NoError(t, err)
 	expect.Same(t, "traces and ranges", fmt.Sprint(r.Info.Traces, r.Info.Expected), "[] []")
@@ -75,13 +93,21 @@ func TestARequestPassesTheFrontEndOfAPairOnce(t *testing.T) {
 		times, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill, front), fixedLatencyPool(t, 1, asDecode, front)), logOf(callAt(0, 0, 32, 4)))
 		return times[0][1]
 	}
+
 	expect.Near(t, "7 ms", ttftMs(7000)-ttftMs(0), 7)
 }
 
 func TestAFailedInstanceIsStillBilled(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 2))
-	plan.Faults = []fleet.Fault{{AtMs: new(1000.0), Kind: fleet.Crash, Instance: new(1), ForMs: new(2000.0)}}
+	plan.Faults = []fleet.Fault{{
+		AtMs:     new(1000.0),
+		Kind:     fleet.Crash,
+		Instance: new(1),
+		ForMs:    new(2000.0),
+	}}
+
 	r := mustSimulate(t, plan, logOf(evenCalls(2, 9000)...), Options{})
+
 	expect.Near(t, "two GPUs for the whole run", r.Summary.GPUHours(), 2*r.ClockMs/3.6e6)
 }
 
@@ -99,6 +125,7 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		task.Nodes[0].Input = input
 		return task
 	}
+
 	for longPause, want := range map[bool]int{false: 6, true: 3} { // a pause that misses wants as much again
 		first := callAt("first", 0, 80, 1)
 		first.Nodes[0].Input = prompt(1, 1, 2, 3, 4)
@@ -111,14 +138,17 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		}
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, list...)
 		calls.Report().OpeningMs = 10_000
+
 		hits := 0
 		mustSimulate(t, SingleBucketPlan(fixedLatencyPool(t, 1)), calls, Options{Row: func(r *metrics.Row) {
 			if strings.HasPrefix(r.Request, "old") && r.CachedTokens == 64 {
 				hits++
 			}
 		}})
+
 		expect.Same(t, longPause, hits, want)
 	}
+
 	half := historyHitRule([]historyReuse{{ageMs: 1, lookupRate: 2, hitRate: 1}})
 	expect.Same(t, "half a hit is rounded up", half(&trace.Node{Details: &trace.Details{History: &trace.History{BeforeLog: true}}}), true)
 }
@@ -130,12 +160,15 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 		reservedFinding(&p, &found)
 		return textOf(found)
 	}
+
 	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1", older)
 	windows.Memory = new(*windows.Memory)
 	windows.Memory.States = 2.5e9
 	expect.Says(t, "states", words(windows), "2.5 GB are set aside for *(engine.max_num_seqs), and a prefix")
+
 	windows.Memory.States = 0
 	expect.Says(t, "none", words(windows), "all layers keep every token, and a prefix")
+
 	hybrid := rooflinePool(t, "vllm h100 qwen3.5-9b 1", older)
 	hybrid.Engine.Rules = "aisimulate"
 	hybrid.Engine.Backend = "sglang"
@@ -143,6 +176,7 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 
 	plan := SingleBucketPlan(rooflinePool(t, "vllm h100 gpt-oss-20b 1", asPrefill))
 	expect.Says(t, "a pair", plan.Pools[0].uncheckedCache(plan), "in KV transfers")
+
 	for mode, want := range map[string]string{"round_robin": "", "ttl_aware": "has no full attention"} {
 		plan = SingleBucketPlan(rooflinePool(t, "vllm h100 mistral-7b-v0.1 1"))
 		plan.Pools[0].Router.Mode = mode
@@ -158,8 +192,13 @@ func TestALongRunIsRepeatedInPartOnlyForAWeekOfSingleCalls(t *testing.T) {
 	p.add(servedRow(0, 0, 1, 1))
 	p.add(servedRow(1e12, 0, 1, 1))
 	expect.Same(t, "all that is later shares one window", len(p.utilizationByWindow), week+1)
-	s := &Simulation{service: &service{plan: SingleBucketPlan(fixedLatencyPool(t, 1)), observer: &observer{pressure: p}}, trace: logOf(evenCalls(2, 1)...)}
+
+	s := &Simulation{
+		service: &service{plan: SingleBucketPlan(fixedLatencyPool(t, 1)), observer: &observer{pressure: p}},
+		trace:   logOf(evenCalls(2, 1)...),
+	}
 	expect.Same(t, "longer than a week", len(s.busiestPeriods()), 0)
+
 	p.utilizationByWindow = slices.Repeat([]float64{1}, 36)
 	s.trace = &tasks.Derived{}
 	expect.Same(t, "calls that wait for others", len(s.busiestPeriods()), 0)

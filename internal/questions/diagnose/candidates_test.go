@@ -23,10 +23,16 @@ func baseOf(t *testing.T, keys string) *config.Base {
 
 // diagnoserOf has found some causes in a run whose longest call has 5,000 tokens.
 func diagnoserOf(t *testing.T, keys string, causes ...misses.Cause) *diagnoser {
-	d := &diagnoser{Diagnosis: &Diagnosis{Explanation: &misses.Explanation{}}, run: &misses.Run{Run: &rundir.Run{}}, maxTokensByBucket: []int{5000}, trialBuilder: &sweep.TrialBuilder{}}
+	d := &diagnoser{
+		Diagnosis:         &Diagnosis{Explanation: &misses.Explanation{}},
+		run:               &misses.Run{Run: &rundir.Run{}},
+		maxTokensByBucket: []int{5000},
+		trialBuilder:      &sweep.TrialBuilder{},
+	}
 	for _, c := range causes {
 		d.Causes = append(d.Causes, misses.Reason{Cause: c})
 	}
+
 	var err error
 	d.runPoint, err = d.trialBuilder.Point(baseOf(t, keys))
 	mustSucceed(t, err)
@@ -79,25 +85,32 @@ func TestAPoolIsOfferedTheChangesThatApplyToIt(t *testing.T) {
 
 func TestAFleetIsOfferedTheChangesThatItsCausesCallFor(t *testing.T) {
 	contexts := func(d *diagnoser) []candidate { return d.contextCandidates(d.pools()) }
-	rebalance := func(d *diagnoser) []candidate { return d.pools()[0].rebalanceCandidates(d.pools()[1:]) }
+	rebalance := func(d *diagnoser) []candidate {
+		return d.pools()[0].rebalanceCandidates(d.pools()[1:])
+	}
 	const host = "cluster.cache.l1_store_gbps=.inf;cluster.cache.l1_gib=200;cluster.cache.l1_gbps="
+
 	for _, c := range []struct {
 		of         func(*diagnoser) []candidate
 		keys, want string
 		cause      misses.Cause
 	}{
-		{contexts, "engine.max_model_len=5000", "", ""}, {contexts, "engine.max_model_len=4999", "max_model_len=null", ""},
+		{contexts, "engine.max_model_len=5000", "", ""},
+		{contexts, "engine.max_model_len=4999", "max_model_len=null", ""},
 		{contexts, "engine.max_model_len=100;latency.max_position_embeddings=4999", "max_model_len=4999", ""},
-		{rebalance, disaggregatedKeys(5, 9), "num_instances=7,num_instances=7 num_instances=10,num_instances=4", ""}, {rebalance, disaggregatedKeys(5, 1), "", ""},
+		{rebalance, disaggregatedKeys(5, 9), "num_instances=7,num_instances=7 num_instances=10,num_instances=4", ""},
+		{rebalance, disaggregatedKeys(5, 1), "", ""},
 		{rebalance, disaggregatedKeys(8, 2) + ";cluster.decode.engine.tensor_parallel_size=2", "num_instances=9,num_instances=1 num_instances=10,num_instances=1", ""},
 		{(*diagnoser).transferCandidates, "cluster.num_instances=1", "", ""},
 		{(*diagnoser).transferCandidates, disaggregatedKeys(1, 1) + ";cluster.transfer.gbps=2", "kv_cache_dtype=fp8,kv_cache_dtype=fp8 gbps=8 gbps=null", misses.SlowTransfer},
 		{(*diagnoser).tierCandidates, "cluster.num_instances=1", "l1_ratio=3,l1_store_gbps=.inf", misses.SlowStore},
-		{(*diagnoser).tierCandidates, host + "2", "l1_gib=400", ""}, {(*diagnoser).tierCandidates, host + "2", "l1_gib=400 l1_gib=0 l1_gbps=8", misses.SlowStore},
+		{(*diagnoser).tierCandidates, host + "2", "l1_gib=400", ""},
+		{(*diagnoser).tierCandidates, host + "2", "l1_gib=400 l1_gib=0 l1_gbps=8", misses.SlowStore},
 		{(*diagnoser).tierCandidates, host + "30", "l1_gib=400 l1_gib=0", misses.SlowStore},
 	} {
 		expect.Same(t, c.keys, formatCandidates(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
 	}
+
 	pools := []*tunablePool{{missFraction: 0.09}, {missFraction: 0.1}, {missFraction: 0.8}}
 	expect.Same(t, "bottlenecks", slices.Equal(diagnoserOf(t, "seed=1").bottlenecks(pools), []*tunablePool{pools[2], pools[1]}), true)
 }
@@ -105,8 +118,12 @@ func TestAFleetIsOfferedTheChangesThatItsCausesCallFor(t *testing.T) {
 func TestChangesThatMeetTheSLOAreRankedByCostAndTheOthersByAttainment(t *testing.T) {
 	var got []string
 	for _, c := range rankChanges([]*Change{
-		{Flags: "f", GPUs: 1, Lowest: 0.5, hasOutcome: true}, {Flags: "untried"}, {Flags: "e", GPUs: 2, Lowest: 0.6, hasOutcome: true}, {Flags: "d", GPUs: 1, Lowest: 0.6, hasOutcome: true},
-		{Flags: "c", GPUs: 9, Lowest: 1, Meets: true, hasOutcome: true}, {Flags: "b", GPUs: 8, Lowest: 1, Meets: true, Price: "accuracy", hasOutcome: true},
+		{Flags: "f", GPUs: 1, Lowest: 0.5, hasOutcome: true},
+		{Flags: "untried"},
+		{Flags: "e", GPUs: 2, Lowest: 0.6, hasOutcome: true},
+		{Flags: "d", GPUs: 1, Lowest: 0.6, hasOutcome: true},
+		{Flags: "c", GPUs: 9, Lowest: 1, Meets: true, hasOutcome: true},
+		{Flags: "b", GPUs: 8, Lowest: 1, Meets: true, Price: "accuracy", hasOutcome: true},
 		{Flags: "a", GPUs: 8, Lowest: 0.99, Meets: true, hasOutcome: true},
 	}) {
 		got = append(got, c.Flags)
@@ -114,10 +131,24 @@ func TestChangesThatMeetTheSLOAreRankedByCostAndTheOthersByAttainment(t *testing
 	expect.Same(t, "order", got, "[a b c d e f]")
 
 	changed := func(name string, gpus, e2eMs float64, lost int64) *Change {
-		return &Change{Flags: name, GPUs: gpus, Outcome: Outcome{E2EMs: e2eMs, OutputRate: 1e4 / e2eMs, numLost: lost}}
+		return &Change{
+			Flags:   name,
+			GPUs:    gpus,
+			Outcome: Outcome{E2EMs: e2eMs, OutputRate: 1e4 / e2eMs, numLost: lost},
+		}
 	}
-	d := &Diagnosis{Explanation: &misses.Explanation{Cause: new(misses.Alone)}, unchangedTrial: changed("", 2, 100, 1)}
-	d.Changes = []*Change{changed("larger", 4, 10, 0), changed("slight", 2, 95, 0), changed("lossy", 2, 10, 2), changed("smaller", 1, 94, 1), changed("same", 2, 50, 0)}
+	d := &Diagnosis{
+		Explanation:    &misses.Explanation{Cause: new(misses.Alone)},
+		unchangedTrial: changed("", 2, 100, 1),
+	}
+	d.Changes = []*Change{
+		changed("larger", 4, 10, 0),
+		changed("slight", 2, 95, 0),
+		changed("lossy", 2, 10, 2),
+		changed("smaller", 1, 94, 1),
+		changed("same", 2, 50, 0),
+	}
+
 	got = nil
 	for _, c := range d.Limits().Changes {
 		got = append(got, c.Flags)
@@ -129,11 +160,18 @@ func TestASetupWithoutAnSLOIsAskedWhatLimitsIt(t *testing.T) {
 	var calls []*trace.Task
 	for i := range 3 {
 		id := fmt.Sprint(i)
-		calls = append(calls, &trace.Task{ID: id, ReleaseMs: 5000 * float64(i), Nodes: []trace.Node{{ID: id, InputTokens: 10, OutputTokens: 50, Extends: -1}}})
+		calls = append(calls, &trace.Task{
+			ID:        id,
+			ReleaseMs: 5000 * float64(i),
+			Nodes:     []trace.Node{{ID: id, InputTokens: 10, OutputTokens: 50, Extends: -1}},
+		})
 	}
+
 	d, err := Setup(t.Context(), baseOf(t, "seed=1"), trace.Of(trace.Header{Depth: trace.Lengths}, calls...), Options{})
 	mustSucceed(t, err)
+
 	expect.Near(t, "its target", *d.Target.E2EMs, d.Simulated.Latencies.E2E.Median*2/3)
+
 	var text strings.Builder
 	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Says(t, "limits", text.String(), "The limit is the time of a forward pass*--tp 2*+")

@@ -14,13 +14,16 @@ import (
 func TestAnInterruptKeepsTheCause(t *testing.T) {
 	p := plantedCase{rows: sessionTraffic(10, 10, 100), keys: "engine.enable_prefix_caching=false" + sloKeys(200, 30)}
 	dir := p.simulateRun(t, 0)
+
 	for _, after := range []int{-1, 0} { // trials
 		ctx, interrupt := context.WithCancel(context.Background())
 		if after < 0 {
 			interrupt()
 		}
+
 		d, err := Run(ctx, dir, Options{Progress: func(int, int) { interrupt() }})
 		interrupt()
+
 		mustSucceed(t, err)
 		if !d.Interrupted || *d.Cause != misses.CacheTooSmall || len(d.Changes) > 0 {
 			t.Errorf("interrupted %v, %s, %d changes", d.Interrupted, d.Text, len(d.Changes))
@@ -39,6 +42,7 @@ func TestMissesAreThoseOfTheSummary(t *testing.T) {
 		dir := (&plantedCase{rows: rows, keys: keys}).simulateRun(t, 0)
 		d, err := Run(context.Background(), dir, Options{MostCalls: 1})
 		mustSucceed(t, err)
+
 		stored, err := rundir.Open(dir)
 		mustSucceed(t, err)
 		if want := stored.Summary.Attainment(); d.Missed == 0 || *d.Attainment != want || len(d.Notes) != 1 {
@@ -60,6 +64,7 @@ func TestTheAdviceCanBeFollowed(t *testing.T) {
 	} {
 		d, err := Run(context.Background(), (&plantedCase{rows: agentTraffic(2, 1), keys: c.keys}).simulateRun(t, 0), c.options)
 		mustSucceed(t, err)
+
 		advice, command := d.Advice("run")
 		got := strings.Join(append(d.Notes, d.Text, advice, command), " ")
 		for _, want := range c.want {
@@ -93,13 +98,16 @@ func TestTargetsForClassesNameTheLowestAndTryPriorities(t *testing.T) {
 		}
 		keys := "sla={attain: 0.99, classes: [{name: chat, ttft_ms: 800}, {name: batch, e2e_ms: 60000}]}"
 		dir := (&plantedCase{rows: rows, keys: keys}).simulateRun(t, 0)
+
 		d, err := Run(context.Background(), dir, Options{})
 		mustSucceed(t, err)
+
 		stored, err := rundir.Open(dir)
 		mustSucceed(t, err)
 		if lowest := stored.Summary.LowestAttainment(); *d.Lowest != lowest || d.baselineAttainment != lowest {
 			t.Errorf("lowest attainment %v, baseline %v: want %v", *d.Lowest, d.baselineAttainment, lowest)
 		}
+
 		var text strings.Builder
 		mustSucceed(t, d.WriteText(&text))
 		if !strings.Contains(d.Text, "The lowest class, chat,") || !strings.Contains(text.String(), want) {
@@ -115,7 +123,9 @@ func TestAFixOnTheSameGPUsComesBeforeTheAdviceToGrow(t *testing.T) {
 			GPUs:        new(2.0),
 			Changes:     []*Change{{Flags: "--fix", GPUs: gpus, Meets: true}},
 		}}
+
 		d.preferSameGPUs()
+
 		if strings.HasPrefix(d.Text, "The SLO can be met without more GPUs, with --fix.") != want {
 			t.Errorf("a fix on %v GPUs: %s", gpus, d.Text)
 		}

@@ -13,12 +13,24 @@ import (
 )
 
 func changeWithAttainment(flags string, lowest float64, meets bool) *Change {
-	return &Change{Flags: flags, Lowest: lowest, Meets: meets, GPUs: 2, hasOutcome: true, candidate: newCandidate(newSetting(flags, 1))}
+	return &Change{
+		Flags:      flags,
+		Lowest:     lowest,
+		Meets:      meets,
+		GPUs:       2,
+		hasOutcome: true,
+		candidate:  newCandidate(newSetting(flags, 1)),
+	}
 }
 
 // halfMissed returns the diagnosis of a run that attains 50 % of 100 calls, where 75 % are wanted.
 func halfMissed(changes ...*Change) *Diagnosis {
-	return &Diagnosis{Explanation: &misses.Explanation{Cause: new(misses.Load), Measured: 100, Text: "It missed."}, Attain: 0.75, baselineAttainment: 0.5, Changes: changes}
+	return &Diagnosis{
+		Explanation:        &misses.Explanation{Cause: new(misses.Load), Measured: 100, Text: "It missed."},
+		Attain:             0.75,
+		baselineAttainment: 0.5,
+		Changes:            changes,
+	}
 }
 
 func flagsIn(tables []Table) (text string) {
@@ -34,13 +46,29 @@ func flagsIn(tables []Table) (text string) {
 func TestTablesShowThreeHelpfulChangesAndTwoBetterPairs(t *testing.T) {
 	meets := func(flags string) *Change { return changeWithAttainment(flags, 1, true) }
 	short := func(flags string, lowest float64) *Change { return changeWithAttainment(flags, lowest, false) }
+
 	for want, c := range map[string]struct{ changes, pairs []*Change }{
 		"": {changes: []*Change{short("a", 0.5009)}},
-		"a[2 changes were simulated; the others cost more or help less (--json lists all).]":   {changes: []*Change{short("a", 0.501), short("b", 0.5)}},
-		"abc[5 changes were simulated; the others cost more or help less (--json lists all).]": {changes: []*Change{meets("a"), meets("b"), meets("c"), meets("d"), short("e", 0)}},
-		"a[]xy[]": {[]*Change{short("a", 0.6)}, []*Change{short("x", 0.7), short("y", 0.62), short("z", 0.62)}},
-		"b[]x[]":  {[]*Change{short("b", 0.6)}, []*Change{short("x", 0.61), short("y", 0.609)}},
-		"c[]x[]":  {[]*Change{short("c", 0.6)}, []*Change{meets("x"), short("y", 0.7)}},
+		"a[2 changes were simulated; the others cost more or help less (--json lists all).]": {changes: []*Change{short("a", 0.501), short("b", 0.5)}},
+		"abc[5 changes were simulated; the others cost more or help less (--json lists all).]": {changes: []*Change{
+			meets("a"),
+			meets("b"),
+			meets("c"),
+			meets("d"),
+			short("e", 0),
+		}},
+		"a[]xy[]": {
+			[]*Change{short("a", 0.6)},
+			[]*Change{short("x", 0.7), short("y", 0.62), short("z", 0.62)},
+		},
+		"b[]x[]": {
+			[]*Change{short("b", 0.6)},
+			[]*Change{short("x", 0.61), short("y", 0.609)},
+		},
+		"c[]x[]": {
+			[]*Change{short("c", 0.6)},
+			[]*Change{meets("x"), short("y", 0.7)},
+		},
 		"d[A change also misses if the fleet cannot keep up with the load.]": {changes: []*Change{short("d", 0.75)}},
 	} {
 		d := halfMissed(c.changes...)
@@ -52,8 +80,10 @@ func TestTablesShowThreeHelpfulChangesAndTwoBetterPairs(t *testing.T) {
 func TestATableHasPricesOnlyIfEveryChangeHasOne(t *testing.T) {
 	priced := changeWithAttainment("a", 0.8765, true)
 	priced.USDPerHour = new(4.5)
+
 	table := halfMissed().table("change", []*Change{priced})
 	expect.Same(t, "priced", fmt.Sprintf("%q", append(table.Head, table.Rows[0].Cells...)), `["change" "GPUs" "$/h" "attainment" "meets 75 %" "2" "4.50" "87.6 %" "yes"]`)
+
 	table = halfMissed().table("change", []*Change{changeWithAttainment("b", 0.6, false), priced})
 	expect.Same(t, "unpriced", fmt.Sprintf("%q", table.Rows[0].Cells), `["2" "60.0 %" "no"]`)
 }
@@ -78,9 +108,11 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 	} {
 		d := halfMissed(changeWithAttainment("a", 0.5, false))
 		change(d)
+
 		text, command := d.Advice("run")
 		expect.Says(t, "advice", text+"|"+command, want)
 		expect.Same(t, "without a folder", fmt.Sprint(d.Advice("")), "")
+
 		d.Interrupted = true
 		expect.Same(t, "interrupted", fmt.Sprint(d.Advice("run")), "")
 	}
@@ -90,8 +122,10 @@ func TestACommandThatDoesNotFitItsLineGetsItsOwn(t *testing.T) {
 	for dir, want := range map[string]string{"run": "to: reprise simulate run\n", strings.Repeat("r", 60): "to:\n  reprise simulate rrr"} {
 		d := halfMissed(changeWithAttainment("a", 1, true))
 		d.runDir = dir
+
 		var text strings.Builder
 		mustSucceed(t, d.WriteText(&text))
+
 		expect.Says(t, dir, text.String(), "It missed.\n\none change*yes\n\nTo run*"+want)
 	}
 }
@@ -103,8 +137,10 @@ func TestPairsCombineTheRemediesAndTheFourBestChanges(t *testing.T) {
 		return strings.ReplaceAll(formatCandidates(d.pairCandidates()), "=1", "")
 	}
 	helps := func(key string) *Change { return changeWithAttainment(key, 0.6, false) }
+
 	expect.Same(t, "four", pairsOf(nil, helps("a"), helps("b"), helps("c"), helps("d"), helps("e")), "a,b a,c b,c a,d b,d c,d")
 	expect.Same(t, "one key", pairsOf(nil, helps("a"), helps("a")), "")
+
 	uneven := []misses.Reason{{Cause: misses.Uneven}}
 	expect.Same(t, "a remedy comes first, in eight pairs", pairsOf(uneven, helps("a"), helps("b"), helps("c"), helps("d"), changeWithAttainment("mode", 0, false)),
 		"mode,a mode,b a,b mode,c a,c b,c mode,d a,d")
@@ -121,15 +157,23 @@ func TestChangesCompareWithTheRunAsItIsRepeatedNow(t *testing.T) {
 	for now, want := range map[float64]string{0.504: "", 0.494: "SLO attainment of 49.4 %"} {
 		d := &diagnoser{Diagnosis: halfMissed()}
 		d.Lowest = new(0.5)
+
 		d.setBaseline(changeWithAttainment("", now, true))
+
 		expect.Says(t, now, strings.Join(d.Notes, ""), want)
 		expect.Same(t, now, fmt.Sprint(d.baselineAttainment, d.baselineMeets), fmt.Sprint(now, true))
 	}
-	for _, trial := range []study.Trial{{Status: study.Refused, GPUs: new(1.0), Score: study.Score{Attainment: new(1.0)}}, {Status: study.OK, GPUs: new(1.0)}} {
+
+	for _, trial := range []study.Trial{
+		{Status: study.Refused, GPUs: new(1.0), Score: study.Score{Attainment: new(1.0)}},
+		{Status: study.OK, GPUs: new(1.0)},
+	} {
 		var c Change
 		c.recordTrial(&trial, &study.Target{})
 		expect.Same(t, "tried", c.hasOutcome, false)
 	}
+
+	// The 2 clipped calls count with the 5 lost ones.
 	expect.Same(t, "lost", outcomeOf([]byte(`{"measured": {"windowed": false, "start_ms": 0, "end_ms": 1, "calls": 9, "lost": 5, "clipped": 2, "good": 2}}`)).numLost, 7)
 }
 
@@ -137,6 +181,7 @@ func TestLimitsCompareTheThroughputWithTheUnchangedRun(t *testing.T) {
 	d := halfMissed()
 	d.unchangedTrial = &Change{GPUs: 1, Outcome: Outcome{E2EMs: 100, OutputRate: 200}}
 	d.Simulated = &metrics.Summary{Findings: metrics.Findings{{Code: "overload", Text: "It is swamped."}}}
+
 	var text strings.Builder
 	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Same(t, "nothing helps", text.String(), "It is swamped.\n\nNo single change that was tried makes requests 5 % faster.\n")

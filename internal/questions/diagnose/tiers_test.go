@@ -15,6 +15,7 @@ import (
 func TestSlowOrSmallTiersAreOfferedTheirChanges(t *testing.T) {
 	const noWait, store = "cluster.cache.l1_store_gbps=.inf;", "cluster.cache.storage="
 	tiers, stores := (*diagnoser).tierCandidates, (*diagnoser).storeCandidates
+
 	for _, c := range []struct {
 		of         func(*diagnoser) []candidate
 		keys, want string
@@ -40,6 +41,7 @@ func TestACacheIsEnlargedOnlyIfATenthMoreFits(t *testing.T) {
 	const fp8 = ";latency.kv_cache_dtype=fp8"
 	fits := func(keys string) int { return diagnoserOf(t, keys).pools()[0].Memory.Blocks }
 	vllm, radix := fits("seed=1"+fp8), fits("engine.block_size=16"+sglangKey+fp8)
+
 	for keys, want := range map[string]string{
 		fmt.Sprint("engine.num_gpu_blocks=", vllm*89/100):                       fmt.Sprint("num_gpu_blocks=", vllm),
 		fmt.Sprint("engine.num_gpu_blocks=", vllm*91/100):                       "",
@@ -66,6 +68,7 @@ func TestAnAutoscaledPoolIsSizedFromItsPeak(t *testing.T) {
 		d.run.Summary.Scaling.Pools[0].Max = peak
 		expect.Same(t, peak, formatCandidates(d.pools()[0].sizeCandidates()), want)
 	}
+
 	expect.Same(t, "layouts", formatCandidates(d.pools()[0].tpCandidates()), "")
 }
 
@@ -75,7 +78,8 @@ func TestOnlyAPoolWithoutMissesGivesGPUsOfTheSameType(t *testing.T) {
 		share float64
 		want  string
 	}{
-		{disaggregatedKeys(4, 2), 0.09, "num_instances=5,num_instances=1"}, {disaggregatedKeys(4, 2), 0.1, ""},
+		{disaggregatedKeys(4, 2), 0.09, "num_instances=5,num_instances=1"},
+		{disaggregatedKeys(4, 2), 0.1, ""},
 		{disaggregatedKeys(4, 2) + ";cluster.decode.latency.gpu=h200", 0, ""},
 		{disaggregatedKeys(4, 4) + ";cluster.prefill.engine.tensor_parallel_size=2", 0, "num_instances=5,num_instances=2"},
 	} {
@@ -93,6 +97,7 @@ func TestPrioritiesAreTriedIfTheCallsHaveSeveral(t *testing.T) {
 		d := diagnoserOf(t, keys)
 		d.priorities = map[int32]bool{0: true}
 		expect.Same(t, "one priority", formatCandidates(d.priorityCandidates(d.pools())), "")
+
 		d.priorities[1] = true
 		expect.Same(t, keys, formatCandidates(d.priorityCandidates(d.pools())), want)
 	}
@@ -102,8 +107,10 @@ func TestOnlyACallBeyondTheModelsContextGetsANote(t *testing.T) {
 	for output, want := range map[int32]string{1000: "", 1001: "has 5,001 tokens*context of 5,000"} {
 		d := diagnoserOf(t, "latency.max_position_embeddings=5000;engine.max_model_len=100")
 		d.playedTrace = trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{{InputTokens: 4000, OutputTokens: output}, {InputTokens: 9}, {Kind: trace.Tool, Priority: 3}}})
+
 		mustSucceed(t, d.measureCalls())
 		d.noteOverlongCall()
+
 		expect.Says(t, output, strings.Join(d.Notes, ""), want)
 		expect.Same(t, "priorities", len(d.priorities), 1)
 		expect.Same(t, "the limit is removed if the model holds the call", formatCandidates(d.contextCandidates(d.pools())) == "max_model_len=null", want == "")
@@ -118,6 +125,7 @@ func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 	for _, c := range d.deployableChanges([]candidate{small, newCandidate(newSetting("engine.num_gpu_blocks", 75)), small, newCandidate(newSetting(tunable.TensorParallel, 2))}) {
 		flags = append(flags, c.Flags)
 	}
+
 	// 75 blocks of 64 tokens cannot hold the longest call of 5,000 tokens.
 	expect.Same(t, "flags", flags, []string{"--set engine.num_gpu_blocks=100 --max-model-len 5120", "--tp 2"})
 

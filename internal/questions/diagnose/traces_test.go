@@ -30,6 +30,7 @@ func tinyRun(t *testing.T, set ...string) (dir, log string) {
 	log = filepath.Join(t.TempDir(), "log.csv")
 	dir = filepath.Join(filepath.Dir(log), "run")
 	mustSucceed(t, os.WriteFile(log, []byte("timestamp_ms,input_tokens,output_tokens\n"+strings.Repeat("0,32,1\n", 10)), 0o666))
+
 	set = append(set, "latency.model=fixed", "latency.prefill_ms=1.5", "latency.decode_ms=0", "engine.max_num_seqs=1")
 	mustSimulate(t, config.Sources{Trace: []string{log}, Out: dir, Set: set})
 	return dir, log
@@ -39,11 +40,13 @@ func TestARunIsDiagnosedOnlyOnItsOwnTrace(t *testing.T) {
 	dir, log := tinyRun(t, "sla.ttft_ms=14")
 	expect.Says(t, "in place", notesOf(t, dir, Options{}), "more than 1 requests")
 	expect.Says(t, "a lower share", notesOf(t, dir, Options{Attain: 0.9}), " --attain 90%")
+
 	moved := log + ".moved.csv"
 	mustSucceed(t, os.Rename(log, moved))
 	expect.Says(t, "gone", notesOf(t, dir, Options{}), "Without the trace")
 	expect.Says(t, "given", notesOf(t, dir, Options{Trace: []string{moved}}), "more than 1 requests* --trace ")
 	expect.Says(t, "absent", notesOf(t, dir, Options{Trace: []string{log}}), "no such file")
+
 	mustSucceed(t, os.WriteFile(moved, []byte("timestamp_ms,input_tokens,output_tokens\n0,1,1\n"), 0o666))
 	expect.Says(t, "another", notesOf(t, dir, Options{Trace: []string{moved}}), "its digest differs from that in")
 }
@@ -55,18 +58,22 @@ func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 		mustSucceed(t, err)
 		r.Info.Live = live
 		d := &diagnoser{Diagnosis: &Diagnosis{runDir: dir}, run: r, options: o}
+
 		found, err := d.storedTrace()
 		return fmt.Sprint(found != nil, err != nil, len(d.Notes))
 	}
+
 	for _, live := range []*rundir.Live{nil, {}} {
 		expect.Same(t, "found, error, notes", stored(live, Options{}), "true false 0")
 	}
+
 	mustSucceed(t, os.Rename(log, log+".csv"))
 	for _, live := range []*rundir.Live{nil, {}} {
 		expect.Same(t, "gone", stored(live, Options{}), "false false 1")
 		expect.Same(t, "given", stored(live, Options{Trace: []string{log + ".csv"}}), "true false 0")
 		expect.Same(t, "given, but absent", stored(live, Options{Trace: []string{log}}), "false true 0")
 	}
+
 	expect.Same(t, "a log is its own trace", stored(nil, Options{Log: trace.Of(trace.Header{})}), "true false 0")
 	expect.Same(t, "a folder is no trace", len(findFileIn("run", filepath.Dir(dir))), 0)
 }
@@ -78,6 +85,7 @@ func TestChangesAreSimulatedOnlyForAnSLO(t *testing.T) {
 	mustSucceed(t, err)
 	expect.Equal(t, "cause", d.Cause, nil)
 	expect.Equal(t, "simulations", d.Simulations, 0)
+	// The nth request takes n × 1.5 ms, and the mean of 1 to 10 is 5.5.
 	expect.Near(t, "mean TTFT", d.TTFT.MeanMs, 1.5*5.5)
 
 	d, err = Run(t.Context(), dir, Options{Target: &metrics.SLA{TTFTMs: new(14.0)}})
@@ -90,6 +98,7 @@ func TestProgressCountsSingleChangesAndThenPairs(t *testing.T) {
 	var told [][2]int
 	d, err := Run(t.Context(), dir, Options{Progress: func(done, all int) { told = append(told, [2]int{done, all}) }})
 	mustSucceed(t, err)
+
 	singles, all := 1+len(d.Changes), 1+len(d.Changes)+len(d.Pairs)
 	expect.Same(t, "first and last", [][2]int{told[0], told[singles], told[len(told)-1]}, [][2]int{{0, singles}, {singles, singles}, {all, all}})
 
@@ -99,6 +108,7 @@ func TestProgressCountsSingleChangesAndThenPairs(t *testing.T) {
 }
 
 func TestADiagnosisOpensWithItsVerdict(t *testing.T) {
+	// Only the tenth request misses, with 15 ms.
 	dir, _ := tinyRun(t, "sla.ttft_ms=14")
 	for target, want := range map[float64]string{0.9: "meets its target of 90 %", 0.91: "misses its target of 91 %"} {
 		d, err := Run(t.Context(), dir, Options{Attain: target, MostCalls: 1})

@@ -32,6 +32,7 @@ func explainLog(t *testing.T, text string, set ...string) (*Health, error) {
 	if set == nil {
 		return OfEngineLog(t.Context(), nil, log)
 	}
+
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
 	expect.NoError(t, err)
 	return OfEngineLog(t.Context(), base, log)
@@ -53,7 +54,8 @@ func TestAQueueIsPutDownToItsLimit(t *testing.T) {
 		{"a cache that fills up first", periodicLines(2, 2, 8, 31) + periodicLines(5, 5, 5, 87), "kv_cache"},
 		{"a batch that fills up first", periodicLines(2, 4, 30, 2) + periodicLines(5, 20, 14, 9), "max_num_seqs"},
 		{"neither", periodicLines(1, 17, 5, 90), "load"},
-		{"a quarter of the busy lines", periodicLines(1, 20, 5, 9) + periodicLines(3, 1, 0, 9) + periodicLines(5, 0, 0, 0), "max_num_seqs"},
+		{"a quarter of the busy lines",
+			periodicLines(1, 20, 5, 9) + periodicLines(3, 1, 0, 9) + periodicLines(5, 0, 0, 0), "max_num_seqs"},
 		{"a fifth", periodicLines(1, 20, 5, 9) + periodicLines(4, 1, 0, 9), ""},
 		{"a crash", periodicLines(1, 1, 0, 9) + "torch.OutOfMemoryError: CUDA out of memory.", "memory"},
 	} {
@@ -84,6 +86,7 @@ func TestAFailedStartGetsWhatWouldFit(t *testing.T) {
 	const server = "'model': 'Qwen/Qwen3-8B', 'max_model_len': 32768, 'gpu_memory_utilization': 0.9"
 	const everyEstimate = "--gpu-memory-utilization 0.95; --kv-cache-dtype fp8_e4m3; --quantization fp8; --tensor-parallel-size 2"
 	const short = "Available KV cache memory: %v GiB\nValueError: To serve at least one request, the estimated maximum model length is %d."
+
 	for _, c := range []struct{ arguments, lines, want string }{
 		{server, fmt.Sprintf(short, 4, 29120), "--max-model-len 29120; --gpu-memory-utilization 0.95; --kv-cache-dtype fp8_e4m3; --quantization fp8; --tensor-parallel-size 2"},
 		{server, fmt.Sprintf(short, 2, 14560), "--max-model-len 14560; --quantization fp8; --tensor-parallel-size 2"},
@@ -121,6 +124,7 @@ func TestWhatALogAloneShowsIsAlwaysSaid(t *testing.T) {
 		h, err := explainLog(t, c.lines)
 		expect.NoError(t, err)
 		_, err = explainLog(t, c.lines, "latency.gpu=rtx-4090")
+
 		for _, text := range []string{h.Text, fmt.Sprint(err)} {
 			expect.Says(t, c.lines, text, c.want)
 			expect.Says(t, c.lines, text, "--server-command")
@@ -131,7 +135,9 @@ func TestWhatALogAloneShowsIsAlwaysSaid(t *testing.T) {
 func TestTheEnginesConfigStandsInForTheArguments(t *testing.T) {
 	lines := periodicLines(12, 8, 0, 9)
 	want := healthOf(t, "'model': 'Qwen/Qwen3-8B', 'tensor_parallel_size': 2, 'enforce_eager': True", lines)
+
 	got, err := explainLog(t, "LLM engine with config: model='Qwen/Qwen3-8B', tensor_parallel_size=2, enforce_eager=True,\n"+lines, "latency.gpu=rtx-4090")
+
 	expect.NoError(t, err)
 	expect.Same(t, "server", got.Server, want.Server)
 	expect.Same(t, "factor", got.Log.Speed.Factor, want.Log.Speed.Factor)
@@ -154,6 +160,7 @@ func TestAWaitWithFreeSlotsAndNoPrefillIsForTheCache(t *testing.T) {
 		return fmt.Sprintf("non-default args: {'max_num_seqs': 32, 'max_model_len': %d}\nGPU KV cache size: 100,000 tokens\n", context)
 	}
 	steady := decodeLines(70, 70, 70)
+
 	for _, c := range []struct{ name, lines, want string }{
 		{"a request may exceed the rest", start(31000) + steady, "kv_cache"},
 		{"any request fits", start(29000) + steady, "load"},
@@ -174,6 +181,7 @@ func TestAdviceAgreesWithWhatIsKnown(t *testing.T) {
 	full := periodicLines(1, 4, 5, 95)
 	const sglang = "Prefill batch, #new-seq: 1, #new-token: 95, #cached-token: 5,\n" +
 		"Decode batch, #running-req: 4, #token: 9, token usage: 0.95, gen throughput (token/s): 9, #queue-req: 5\n"
+
 	for _, c := range []struct{ lines, set, want string }{
 		{withHits(loaded, "2.0%"), "engine.max_num_seqs=32", "hit rate is only 2 %."},
 		{withHits(loaded, "2.0%, External prefix cache hit rate: 50.0%"), "engine.max_num_seqs=32", "9 % full with 4 requests."},
@@ -185,6 +193,7 @@ func TestAdviceAgreesWithWhatIsKnown(t *testing.T) {
 		_, err := explainLog(t, c.lines, c.set) // it lacks the GPU
 		expect.Says(t, c.lines, fmt.Sprint(err), c.want)
 	}
+
 	expect.Says(t, "described", healthOf(t, smallServer+", 'kv_cache_dtype': 'fp8'", full).Text, "The cause is not tested")
 }
 
@@ -200,6 +209,7 @@ func TestTheWorstPodIsNamedFirstInAnyOrder(t *testing.T) {
 	const full = "torch.OutOfMemoryError: CUDA out of memory.\n"
 	calm := start + periodicLines(12, 8, 0, 9)
 	stalled := strings.ReplaceAll(decodeLines(50, 52, 54), "400.0", "3.2")
+
 	for _, c := range []struct {
 		lines, want, limit string
 		normal             bool
@@ -222,6 +232,7 @@ func TestTheWorstPodIsNamedFirstInAnyOrder(t *testing.T) {
 			expect.Equal(t, c.want, h.Normal, &c.normal)
 		}
 	}
+
 	expect.Equal(t, "the speed of stalled lines", healthOf(t, smallServer, stalled).Log.Speed, nil)
 }
 
@@ -233,11 +244,13 @@ func TestLoggersShowThePlantedLimitAndSpeed(t *testing.T) {
 			expect.NoError(t, err)
 			h, err := explainLog(t, string(text), "latency.gpu=h100-sxm")
 			expect.NoError(t, err)
+
 			expect.Equal(t, h.Text, h.Log.Limit, s.Cause)
 			planted := slices.Max(append(s.Factors, 1))
 			if s.Cause != "" || planted >= 1.5 || planted <= 1.1 { // others are near the end of the range
 				expect.Equal(t, h.Text, *cmp.Or(h.Normal, new(true)), s.Cause == "" && planted < 1.5)
 			}
+
 			tolerance := 0.12
 			if s.Name == "impatient" || os.Getenv("REPRISE_LOGGERS") != "" { // 30 lines are a small sample
 				tolerance = 0.2
@@ -257,6 +270,7 @@ func loggedAt(t *testing.T, model string, factor float64) (text string, set []st
 		lines := strings.ReplaceAll(periodicLines(20, 20, 0, 5), "400.0", fmt.Sprintf("%.1f", output))
 		return "non-default args: {'model': '" + model + "', 'max_model_len': 8192}\n" + lines
 	}
+
 	h, err := explainLog(t, at(400), set...)
 	expect.NoError(t, err)
 	return at(400 * h.Log.Speed.Factor / factor), set
@@ -268,6 +282,7 @@ func TestAServerThatComputesNothingIsNotAsFastAsExpected(t *testing.T) {
 		return strings.NewReplacer("9.0 tokens", "0.0 tokens", "400.0", "0.0").Replace(periodicLines(lines, running, 0, usage))
 	}
 	_, resumed, _ := strings.Cut(healthy, "\n")
+
 	for name, c := range map[string]struct {
 		then, want string
 		normal     *bool
@@ -315,18 +330,22 @@ func TestFitDoubtsNoSpeedThatIsNormal(t *testing.T) {
 		h, err := explainLog(t, text, set...)
 		expect.NoError(t, err)
 		o := fitLog(t, text, set)
+
 		expect.Equal(t, model, []bool{*h.Normal, o.Findings.Has("description_in_doubt")}, []bool{isNormal, !isNormal})
 	}
 }
 
 func TestUnnamedServersGetACautionAndNoSimulation(t *testing.T) {
+	// Two servers of one name each log every 10 s, 3 s apart.
 	var lines strings.Builder
 	for i := range 30 {
 		fmt.Fprintf(&lines, "(ApiServer_0 pid=1) INFO 03-01 09:%02d:%d%d %s", i/12, i/2%6, 3*(i%2), periodicLines(1, 20, 50, 9))
 	}
+
 	h := healthOf(t, smallServer, lines.String())
 	expect.Says(t, "pods", h.Text, "on 2 of 2 engines, most on an unnamed server*not tested*traffic apart*The forward passes")
 	expect.Equal(t, "caution", h.Findings.Has("deployment_reading"), true)
+
 	h = healthOf(t, smallServer, strings.Replace(lines.String(), "ApiServer_0", "ApiServer_1", 1))
 	expect.Says(t, "API servers", h.Text, "--api-server-count hides")
 }

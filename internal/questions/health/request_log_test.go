@@ -18,9 +18,12 @@ func TestASummaryShowsItsMediansOrElseItsMeans(t *testing.T) {
 	m := measurement.Figures{Completed: 100, Failed: 20, OutputTokens: 10, OutputRate: 20}
 	m.TTFT = metrics.Distribution{Median: 11_000, Mean: 1}
 	m.TPOT.Mean = 12
+
+	// 20 tokens a second in answers of 10 tokens are 2 requests a second.
 	want := []string{"Overloaded: 9 requests a second were sent, and it serves 2.", "100 of 120 requests completed.", "The median TTFT is 11.0 s.", "The mean TPOT is 12.0 ms."}
 	expect.Same(t, "too many", summarize(m, runs.Load{Rate: 9}, nil), want)
 	expect.Same(t, "few enough", summarize(m, runs.Load{Rate: 2}, nil), want[1:])
+
 	expect.Same(t, "with an SLO", len(summarize(m, runs.Load{}, &metrics.SLA{TTFTMs: new(1.0)})), 4)
 }
 
@@ -34,19 +37,26 @@ func TestOnlyALoadWithItsRequestsIsDiagnosed(t *testing.T) {
 		expect.NoError(t, err)
 		return l
 	}
+
 	l := explained(writeTempFile(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n0,9,9,50,150\n900,9,9,50,150\n"))
 	expect.Same(t, "a log", l.Name+printedText(t, l.WriteText), "2 diagnosed.")
+
 	l = explained(writeTempFile(t, "results.jsonl", benchmarkSummary+"\n"+strings.Replace(benchmarkSummary, `"max_concurrency": 1`, `"max_concurrency": 2`, 1)+"\n"))
 	expect.Says(t, "two summaries", printedText(t, l.WriteText), " at concurrency 1: 4 of 4 requests completed.* at concurrency 2: 4 of 4*add --gpu")
 }
 
 func TestANoteOfSeveralLoadsAppearsAtTheLast(t *testing.T) {
 	load := func(name string, notes ...string) *Log {
-		return &Log{Name: name, Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "Text."}, Notes: notes}}
+		return &Log{
+			Name:      name,
+			Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "Text."}, Notes: notes},
+		}
 	}
 	l := load("a", "Common.", "Own.")
 	l.Others = []*Log{load("b", "Common.")}
+
 	var text strings.Builder
 	expect.NoError(t, l.WriteText(&text))
+
 	expect.Same(t, "text", text.String(), "a:\nText.\n\nOwn.\n\nb:\nText.\n\nCommon.\n")
 }

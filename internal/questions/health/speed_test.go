@@ -24,8 +24,18 @@ func expectationAt(position fitting.Position, measured, expected float64) *fitti
 
 // normalSpeed returns a run of 100 requests that has the expected TTFT of 1 s, TPOT of 10 ms and 500 tokens a second.
 func normalSpeed(name string) *fitting.Speed {
-	l := &measurement.Load{Medians: measurement.Times{TPOTMs: 10}, Figures: measurement.Figures{Completed: 100, InputTokens: 64, OutputTokens: 11, OutputRate: 500}}
-	return &fitting.Speed{Name: name, Load: l, Normal: true, TTFT: expectationAt(fitting.Within, 1000, 1000), TPOT: expectationAt(fitting.Within, 10, 10), Throughput: expectationAt(fitting.Within, 500, 500)}
+	l := &measurement.Load{
+		Medians: measurement.Times{TPOTMs: 10},
+		Figures: measurement.Figures{Completed: 100, InputTokens: 64, OutputTokens: 11, OutputRate: 500},
+	}
+	return &fitting.Speed{
+		Name:       name,
+		Load:       l,
+		Normal:     true,
+		TTFT:       expectationAt(fitting.Within, 1000, 1000),
+		TPOT:       expectationAt(fitting.Within, 10, 10),
+		Throughput: expectationAt(fitting.Within, 500, 500),
+	}
 }
 
 // abnormalSpeed returns a run that is not normal.
@@ -49,23 +59,32 @@ func markStalled(s *fitting.Speed) {
 func TestAVerdictNamesTheFigureThatDecidesIt(t *testing.T) {
 	const within, above = "the measured TPOT is within the range expected of real servers", "the measured TPOT is above the range expected of real servers"
 	const lasted = " times as long as its requests explain: a few of them stalled or were very long, or the client paused."
+	// 500 tokens a second at 10 ms a token take 5 requests at a time.
 	const decoded = ". On average, 5.0 requests were decoded at a time."
 	swamped := normalSpeed("c")
 	swamped.Overload = &measurement.Overload{Sent: 9, Served: 4}
+
 	for want, loads := range map[string][]*fitting.Speed{
-		"Normal: " + within + ".":                                                                                            {normalSpeed("a")},
-		"Normal: " + within + " in all 2 runs.":                                                                              {normalSpeed("a"), normalSpeed("b")},
-		"Slow: " + above + " in b. It is 1.50 times the prediction.":                                                         {abnormalSpeed(slowPasses), normalSpeed("a")},
-		"Slow: " + within + ", but the run lasted 10" + lasted:                                                               {abnormalSpeed(markStalled)},
-		"Fast: " + within + ", but the TTFT is 0.10 times the prediction.":                                                   {abnormalSpeed(func(s *fitting.Speed) { s.TTFT.Measured = 100 })},
-		"Fast: " + within + ", but the throughput is 2.00 times the prediction.":                                             {abnormalSpeed(func(s *fitting.Speed) { s.Throughput.Measured = 1000 })},
-		"Slow: " + within + ", but requests wait 8 times as long as expected for their first token" + decoded:                {abnormalSpeed(markQueued)},
-		"Slow: " + above + ". It is 1.50 times the prediction" + decoded:                                                     {abnormalSpeed(func(s *fitting.Speed) { markQueued(s); slowPasses(s) })},
-		"Slow: " + above + ". It is 1.50 times the prediction. The run lasted 10" + lasted:                                   {abnormalSpeed(func(s *fitting.Speed) { markStalled(s); slowPasses(s) })},
+		"Normal: " + within + ".":                                                                             {normalSpeed("a")},
+		"Normal: " + within + " in all 2 runs.":                                                               {normalSpeed("a"), normalSpeed("b")},
+		"Slow: " + above + " in b. It is 1.50 times the prediction.":                                          {abnormalSpeed(slowPasses), normalSpeed("a")},
+		"Slow: " + within + ", but the run lasted 10" + lasted:                                                {abnormalSpeed(markStalled)},
+		"Fast: " + within + ", but the TTFT is 0.10 times the prediction.":                                    {abnormalSpeed(func(s *fitting.Speed) { s.TTFT.Measured = 100 })},
+		"Fast: " + within + ", but the throughput is 2.00 times the prediction.":                              {abnormalSpeed(func(s *fitting.Speed) { s.Throughput.Measured = 1000 })},
+		"Slow: " + within + ", but requests wait 8 times as long as expected for their first token" + decoded: {abnormalSpeed(markQueued)},
+		"Slow: " + above + ". It is 1.50 times the prediction" + decoded: {abnormalSpeed(func(s *fitting.Speed) {
+			markQueued(s)
+			slowPasses(s)
+		})},
+		"Slow: " + above + ". It is 1.50 times the prediction. The run lasted 10" + lasted: {abnormalSpeed(func(s *fitting.Speed) {
+			markStalled(s)
+			slowPasses(s)
+		})},
 		"Overloaded: 9 requests a second were sent, and it serves 4. The server is as fast as it should be: " + within + ".": {swamped},
 	} {
 		expect.Same(t, "verdict", speedVerdict(checkOf(loads...)), want)
 	}
+
 	expect.Says(t, "two runs", speedVerdict(checkOf(swamped, abnormalSpeed(slowPasses))), "Overloaded in c: *is also slow")
 }
 
@@ -73,11 +92,18 @@ func TestASimulationIsUnlikeTheMeasurementBeyond30PercentAnd100Ms(t *testing.T) 
 	for _, c := range []struct {
 		measuredMs, simulatedMs float64
 		unlike                  bool
-	}{{1000, 1300, false}, {1000, 1310, true}, {1310, 1000, true}, {100, 200, false}, {100, 201, true}} {
+	}{
+		{1000, 1300, false},
+		{1000, 1310, true},
+		{1310, 1000, true},
+		{100, 200, false},
+		{100, 201, true},
+	} {
 		s := normalSpeed("a")
 		s.TTFT.Measured = c.measuredMs
 		x := &Speed{Check: checkOf(s), likeness: &fitting.Likeness{}, simulatedSummary: &metrics.Summary{}}
 		x.simulatedSummary.Latencies.TTFT.Median = c.simulatedMs
+
 		expect.Same(t, c, strings.Contains(x.likenessText(), "but its TTFT is"), c.unlike)
 	}
 }
@@ -93,6 +119,7 @@ func TestAnAnswerEndsWithWhatCouldBeTried(t *testing.T) {
 	const table = "100 requests, 64 tokens in and 11 out measured expected real servers median TTFT "
 	fits := checkOf(abnormalSpeed(markQueued))
 	fits.Alternatives = []fitting.Alternative{{Name: "TP1", Speed: normalSpeed("a")}}
+
 	for i, c := range []struct {
 		speed      Speed
 		has, lacks string
@@ -123,12 +150,15 @@ func TestAnSLOGivesADiagnosisInPlaceOfTheLimits(t *testing.T) {
 	slow.Skip(t)
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: []string{"latency.gpu=h100", "latency.model_name=llama-3.1-8b"}})
 	expect.NoError(t, err)
+
 	for _, slo := range []*metrics.SLA{nil, {ITLMs: new(50.0)}} {
 		x, err := OfSpeed(t.Context(), base, []string{writeTempFile(t, "result.json", benchmarkSummary)}, measurement.Pace{}, diagnose.Options{Target: slo})
+
 		expect.NoError(t, err)
 		expect.Says(t, "verdict", x.Text, "Normal: ")
 		expect.Same(t, slo, []bool{x.Limits == nil, x.Diagnosis != nil, x.SLO != nil, x.simulatedSummary != nil}, []bool{slo != nil, slo != nil, slo != nil, true})
 	}
+
 	_, err = OfSpeed(t.Context(), base, []string{"absent.json"}, measurement.Pace{}, diagnose.Options{})
 	expect.Says(t, "no file", err, "absent.json")
 }

@@ -35,6 +35,7 @@ func fleetOf(t *testing.T, keys string) Fleet {
 	mustSucceed(t, err)
 	point, err := base.Resolve()
 	mustSucceed(t, err)
+
 	f := Fleet{Title: "a fleet", Plan: point.Plan()}
 	for range f.Plan.Pools {
 		f.Pools = append(f.Pools, Pool{Settings: map[string]json.RawMessage{}})
@@ -48,14 +49,19 @@ func deployedAs(t *testing.T, f Fleet, script string) Fleet {
 	if script == "" {
 		return f
 	}
+
 	own, err := fleetcmd.ParseFleet(script, nil)
 	mustSucceed(t, err)
 	f.Router = own.Router
-	f.Pools[0].Own = UserServer{Command: own.Pools[0].Command(), Alone: own.Router == nil}
+	f.Pools[0].Own = UserServer{
+		Command: own.Pools[0].Command(),
+		Alone:   own.Router == nil,
+	}
 	return f
 }
 
 func TestInstancesFillNodesInOrder(t *testing.T) {
+	// Each instance is written as its nodes, a colon, and its GPUs on each node.
 	for _, c := range []struct{ keys, own, want string }{
 		{"engine.tensor_parallel_size=4;cluster.num_instances=3", "", "0:0,1,2,3 0:4,5,6,7 1:0,1,2,3"},
 		{"engine.pipeline_parallel_size=3;cluster.num_instances=3", "", "0:0,1,2 0:3,4,5 1:0,1,2"},
@@ -66,7 +72,9 @@ func TestInstancesFillNodesInOrder(t *testing.T) {
 		{"engine.tensor_parallel_size=4", "vllm serve M -tp 4 --nnodes 2", "0-1:0,1"},
 	} {
 		f := deployedAs(t, fleetOf(t, c.keys), c.own)
+
 		instances, nodes := placeInstances(&f)
+
 		var places []string
 		for _, in := range instances {
 			where := fmt.Sprint(in.firstNode)
@@ -86,6 +94,7 @@ func TestTheFleetKeepsItsPortAndOthersMakeWay(t *testing.T) {
 		keys, own string
 		want      basePorts
 	}{
+		// The ports are those of the fleet, its metrics, the instances, the side channel and the bootstrap.
 		{"", "", basePorts{8000, 29000, 8100, 5600, 8998}},
 		{sglangKey, "", basePorts{30000, 29000, 8100, 5600, 8998}},
 		{"", "vllm serve M --port $P", basePorts{8000, 29000, 8100, 5600, 8998}},
@@ -116,6 +125,7 @@ func TestTheScriptStartsTheSimulatedFleet(t *testing.T) {
 		script := Write(fleetOf(t, c.keys))
 		read, err := fleetcmd.ParseFleet(string(script.Text), nil)
 		mustSucceed(t, err)
+
 		var pools []string
 		for _, p := range read.Pools {
 			pools = append(pools, strings.TrimSpace(fmt.Sprintf("%s %d×%d", p.Role, max(1, p.Servers), p.Command().GPUs())))
@@ -136,9 +146,10 @@ func TestWhatTheScriptCannotStartIsNamed(t *testing.T) {
 		{"", "vllm serve M & vllm-router --api-key-validation-urls $URL", "it may admit clients that yours refuses"},
 	} {
 		script := Write(deployedAs(t, fleetOf(t, c.keys), c.own))
+
 		missing := strings.Join(script.Missing, " ")
 		named := strings.Contains(missing, c.want) && strings.Contains(string(script.Text), c.want)
-		if !script.Starts || !named || c.want == "" && missing != "" {
+		if !script.Starts || !named || (c.want == "" && missing != "") {
 			t.Errorf("%s %s: starts %v, but misses %q: want %q", c.keys, c.own, script.Starts, missing, c.want)
 		}
 	}
@@ -168,10 +179,12 @@ func TestAWrongInvocationStartsNothing(t *testing.T) {
 	if err != nil {
 		t.Skip("no shell")
 	}
+
 	script := Write(fleetOf(t, disaggregatedKeys+"engine.tensor_parallel_size=4"))
 	for argument, want := range map[string]string{"2": "[0..1|one|prefill|decode]", "1": "NODES must list the hosts of 2 nodes"} {
 		cmd := exec.Command(shell, "-c", string(script.Text), "launch.sh", argument)
 		cmd.Env = []string{"PATH=" + t.TempDir(), "NODES=127.0.0.1"} // No server can be found.
+
 		text, _ := cmd.CombinedOutput()
 		if code := cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(string(text), want) {
 			t.Errorf("launch.sh %s: exit %d, %s: want 2, %q", argument, code, text, want)
@@ -193,7 +206,9 @@ func TestSettingsBecomeThoseThatFlagsCanState(t *testing.T) {
 		plan := fleetOf(t, c.keys).Plan
 		var settings map[string]json.RawMessage
 		mustSucceed(t, json.Unmarshal([]byte(c.given), &settings))
+
 		AdaptToEngineFlags(plan, &plan.Pools[len(plan.Pools)-1], c.ownRole, settings)
+
 		got, err := json.Marshal(settings)
 		if err != nil || string(got) != c.want {
 			t.Errorf("%s: %s, %v: want %s", c.keys, got, err, c.want)
@@ -225,6 +240,7 @@ func TestASingleInstanceOfEachPoolHasACommandOfItsOwn(t *testing.T) {
 		single := Write(fleetOf(t, keys)).Single
 		read, err := fleetcmd.ParseFleet(single, nil)
 		mustSucceed(t, err)
+
 		var gpus []int
 		for _, p := range read.Pools {
 			gpus = append(gpus, p.Command().GPUs())
@@ -233,10 +249,12 @@ func TestASingleInstanceOfEachPoolHasACommandOfItsOwn(t *testing.T) {
 			t.Errorf("%s: %v GPUs in %s", keys, gpus, single)
 		}
 	}
+
 	keyed := Write(deployedAs(t, fleetOf(t, ""), "vllm serve meta-llama/Llama-3.1-8B-Instruct --api-key sk-1234567890")).Single
 	if strings.Contains(keyed, "sk-123") || !strings.Contains(keyed, "${API_KEY:?") {
 		t.Errorf("want a command that asks for its key: %s", keyed)
 	}
+
 	if single := Write(fleetOf(t, "engine.tensor_parallel_size=16")).Single; single != "" {
 		t.Errorf("an instance on two nodes has the command %s", single)
 	}
@@ -272,7 +290,9 @@ func TestToolCallsGetTheirFlagsUnlessTheServerIsDescribed(t *testing.T) {
 			f.Pools[0].Own.Command = reported
 		}
 		f.CallsTools = !c.noTools
+
 		text := string(Write(f).Text)
+
 		if n := strings.Count(text, "\n# The trace has tool calls, so "+c.want); n != min(1, len(c.want)) {
 			t.Errorf("%+v: %d comments in\n%s", c, n, text)
 		}

@@ -15,15 +15,19 @@ func TestTheShortScriptAndThePrintedCommandStartTheSameServer(t *testing.T) {
 	if err != nil {
 		t.Skip("no shell")
 	}
+
+	// The mock server prints a variable and its arguments, and exits with 7.
 	bin := t.TempDir()
 	mustSucceed(t, os.WriteFile(filepath.Join(bin, "vllm"), []byte("#!/bin/sh\nprintf '[%s]' \"$VLLM_USE_V1\" \"$@\"\nexit 7\n"), 0o777))
 	f := deployedAs(t, fleetOf(t, ""), `VLLM_USE_V1=1 vllm serve M --api-key sk-PLANTED --served-model-name "it's  --a *"`)
 	f.HoldsAtUsualShare = true
+
 	s := Write(f)
 	script, printed := string(s.Text), strings.Join(screen.Command(s.Server, 20), "\n")
 	if strings.Count(script, "\n") > 15 || strings.Contains(script+printed, "PLANTED") {
 		t.Errorf("%s\n%s", script, printed)
 	}
+
 	const started = "[1][serve][M][--api-key][k][--served-model-name][it's  --a *][--host][127.0.0.1][--port][8000]"
 	for _, c := range []struct {
 		text, argument, variables, want string
@@ -42,7 +46,9 @@ func TestTheShortScriptAndThePrintedCommandStartTheSameServer(t *testing.T) {
 	} {
 		cmd := exec.Command(shell, append([]string{"-c", c.text, "launch.sh"}, strings.Fields(c.argument)...)...)
 		cmd.Env = append(strings.Fields(c.variables), "PATH="+bin)
+
 		said, _ := cmd.CombinedOutput()
+
 		if starts := cmd.ProcessState.ExitCode() == 7; starts != c.starts || !strings.Contains(string(said), c.want) {
 			t.Errorf("%+v: %s", c, said)
 		}

@@ -22,6 +22,7 @@ func TestEachInstanceHasItsOwnPortsAndEachBucketItsOwnRouter(t *testing.T) {
 	expect.Says(t, "buckets", string(Write(fleetOf(t, bucketKeys)).Text),
 		`prompts of 0 to 999 tokens*--port "$PORT" --prom*prompts from 1000 tokens*--port "$((PORT + 1))"*$((METRICS_PORT + 1))`)
 	expect.Says(t, "only prefill servers have a bootstrap port", string(Write(fleetOf(t, sglangKey+disaggregatedKeys)).Text), `:$(port 0)" 8998`)
+
 	for given, want := range map[int]int{8099: 8100, 8100: 9100, 8179: 9100, 8180: 8100} {
 		f := deployedAs(t, fleetOf(t, ""), fmt.Sprint("vllm serve M --port ", given))
 		expect.Same(t, "eight instances share the router's node", choosePorts(&f, 99).instances, want)
@@ -33,6 +34,7 @@ func TestTheUsageNamesOnlyWhatTheFleetHas(t *testing.T) {
 		"nodes": "launch.sh NODE ", "pools": "launch.sh POOL ", "hosts": "NODES lists the hosts", "ports": "PORTS is the first",
 		"ranks": "A single instance on several nodes", "router": "The router is", "buckets": "The bucket ", "hand": "By hand",
 	}
+
 	for keys, want := range map[string]string{
 		"":                        "[]",
 		"cluster.num_instances=2": "[ports router]",
@@ -44,15 +46,24 @@ func TestTheUsageNamesOnlyWhatTheFleetHas(t *testing.T) {
 		has := slices.DeleteFunc(slices.Sorted(maps.Keys(parts)), func(name string) bool { return !strings.Contains(text, parts[name]) })
 		expect.Same(t, keys, has, want)
 	}
+
 	expect.Says(t, "three nodes", string(Write(fleetOf(t, "engine.tensor_parallel_size=8;engine.pipeline_parallel_size=3")).Text), "from 0 to 2;*usage: $0 $1 [0..2]*[0..2|one]")
 }
 
 func TestANoteOfAllPoolsAppearsOnce(t *testing.T) {
 	f := fleetOf(t, disaggregatedKeys)
-	w := scriptWriter{Fleet: &f, poolCommands: []*servercmd.Line{{Notes: []string{"Both.", "Missing."}}, {Notes: []string{"Both.", "Own."}}}}
+	w := scriptWriter{
+		Fleet: &f,
+		poolCommands: []*servercmd.Line{
+			{Notes: []string{"Both.", "Missing."}},
+			{Notes: []string{"Both.", "Own."}},
+		},
+	}
 	w.Missing = []string{"Missing."}
+
 	var p scriptBuffer
 	w.writeNotes(&p)
+
 	expect.Says(t, "notes", "^"+p.String(), "^# Both.\n# decode: Own.\n\n# By hand:\nprintf")
 }
 
@@ -63,7 +74,9 @@ func TestServersThatClaimOneThingAreNamed(t *testing.T) {
 		want       int
 	}{{0, false, 1}, {1, false, 0}, {1, true, 1}} {
 		w := scriptWriter{poolCommands: []*servercmd.Line{{Claims: []servercmd.Claim{{What: "a port", FleetWide: c.fleetWide}}}}, instances: []instance{{}, {firstNode: c.secondNode}}}
+
 		w.noteSharedClaims()
+
 		expect.Same(t, c, len(w.Missing), c.want)
 	}
 }
@@ -72,7 +85,9 @@ func TestHostMemoryIsRoundedUpForEachRank(t *testing.T) {
 	// Each of two ranks needs 4.3 GiB.
 	plan := fleetOf(t, "cluster.cache.l1_ratio=2;engine.dp_size=2;engine.block_size=16;engine.num_gpu_blocks=1100;engine.max_model_len=4096").Plan
 	settings := map[string]json.RawMessage{}
+
 	AdaptToEngineFlags(plan, &plan.Pools[0], "", settings)
+
 	expect.Same(t, "GiB", string(settings[tunable.HostGiB]), "10")
 }
 

@@ -32,9 +32,13 @@ func replayOf(t *testing.T, w *Work, load string) *rundir.Run {
 	s.Arrival.Concurrency = new(int(sweep.ParseLoad(load)))
 	settings, err := json.Marshal(s)
 	mustSucceed(t, err)
+
 	return &rundir.Run{Info: rundir.Info{
 		Kind: rundir.KindLive, Config: settings, Traces: []rundir.Trace{w.trace},
-		Live: &rundir.Live{Run: s.Run, Targets: []rundir.Target{{URL: storedAddress, Model: "m"}}},
+		Live: &rundir.Live{
+			Run:     s.Run,
+			Targets: []rundir.Target{{URL: storedAddress, Model: "m"}},
+		},
 	}}
 }
 
@@ -44,6 +48,7 @@ func storeRun(t *testing.T, f *Folder, load string, run *rundir.Run) {
 	dir, _, err := f.Vacate(load)
 	mustSucceed(t, err)
 	mustSucceed(t, f.Begin(run.Info.Live.Run))
+
 	draft, err := rundir.Create(dir, false)
 	mustSucceed(t, err)
 	mustSucceed(t, draft.Close(&run.Info, &run.Summary))
@@ -63,8 +68,18 @@ func folderWithLoads(t *testing.T, dir string, overwrite bool, loads ...string) 
 // sweepResults returns those of a sweep whose first load had 10 calls.
 func sweepResults(unfinished bool, failed int) *study.Sweep {
 	summary := fmt.Appendf(nil, `{"accounting": {"completed": %d, "failed": %d}}`, 10-failed, failed)
-	row := study.Row{Trial: &study.Trial{Digest: strings.Repeat("a", 64), Status: study.OK, Summary: summary}}
-	return &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Live: true, Unfinished: unfinished, Rows: study.Results{Rows: []study.Row{row}}}
+	row := study.Row{Trial: &study.Trial{
+		Digest:  strings.Repeat("a", 64),
+		Status:  study.OK,
+		Summary: summary,
+	}}
+	return &study.Sweep{
+		Schema:     study.SweepSchema,
+		Version:    study.Version,
+		Live:       true,
+		Unfinished: unfinished,
+		Rows:       study.Results{Rows: []study.Row{row}},
+	}
 }
 
 // finishedSweepDir returns the folder of a sweep over the loads 2 and 10 that ended an hour ago.
@@ -73,6 +88,7 @@ func finishedSweepDir(t *testing.T) string {
 	dir := filepath.Join(t.TempDir(), "out")
 	_, err := folderWithLoads(t, dir, false, "10", "2").Conclude(sweepResults(false, 0))
 	mustSucceed(t, err)
+
 	then := time.Now().Add(-time.Hour)
 	for _, run := range RunsIn(dir) {
 		mustSucceed(t, os.Chtimes(filepath.Join(run, rundir.InfoFile), then, then))
@@ -91,6 +107,7 @@ func loadsOf(dir string) string {
 func TestOnlyTheSameWorkIsResumed(t *testing.T) {
 	withRecord, withoutRecord := finishedSweepDir(t), finishedSweepDir(t)
 	mustSucceed(t, os.Remove(filepath.Join(withoutRecord, recordFile))) // Earlier versions wrote none.
+
 	for _, c := range []struct {
 		name   string
 		change func(*Work)
@@ -112,7 +129,9 @@ func TestOnlyTheSameWorkIsResumed(t *testing.T) {
 		for _, dir := range []string{withRecord, withoutRecord} {
 			w := newWork()
 			c.change(w)
+
 			f, err := Open(dir, w, true, false)
+
 			mismatch, differs := errors.AsType[*Mismatch](err)
 			resumed := err == nil && f.Resumes() && f.Kept("2.0") != nil && f.Kept("3") == nil
 			if c.want == "" && !resumed || c.want != "" && !(differs && strings.HasPrefix(mismatch.Key, c.want)) {
@@ -132,10 +151,12 @@ func TestASpoiledLoadIsMeasuredAgain(t *testing.T) {
 		run := replayOf(t, newWork(), "4")
 		spoil(run)
 		storeRun(t, folderWithLoads(t, dir, false, "2"), "4", run)
+
 		f, err := Open(dir, newWork(), true, false)
 		mustSucceed(t, err)
 		_, again, err := f.Vacate("4")
 		mustSucceed(t, err)
+
 		if f.Kept("4") != nil || !again || loadsOf(dir) != "2" {
 			t.Errorf("%s: again %v, with the loads %s left: want only 2", name, again, loadsOf(dir))
 		}
@@ -159,6 +180,7 @@ func TestAllLoadsMeetTheSameServers(t *testing.T) {
 		mustSucceed(t, err)
 		next := replayOf(t, newWork(), "20")
 		next.Info.Live.Targets[0] = c.target
+
 		checkError(t, fmt.Sprint(c.target), f.Admit(&next.Info, ""), c.refusal)
 		if found := f.Findings(); found.Has("other_address") != c.moved || f.MeasuredAt([]string{storedAddress + "/"}) == c.moved {
 			t.Errorf("%v: findings %v: want one of another address: %v", c.target, found, c.moved)
@@ -198,10 +220,12 @@ func TestOnlyAFinishedSweepOverwritesAnother(t *testing.T) {
 		dir := finishedSweepDir(t)
 		f := folderWithLoads(t, dir, true, "4")
 		beside := f.Dir()
+
 		_, err := f.Conclude(c.results)
 		mustSucceed(t, err)
 		f.Close()
 		_, err = Open(dir, newWork(), true, false)
+
 		got := [3]string{loadsOf(dir), loadsOf(beside), f.Unreplaced()}
 		want, refusal := [3]string{"2 10", "4", dir}, "holds a later sweep"
 		if c.replaces {
@@ -219,9 +243,11 @@ func TestOfTwoSweepsThatOverwriteTheFirstWins(t *testing.T) {
 	dir := finishedSweepDir(t)
 	first := folderWithLoads(t, dir, true, "4")
 	second := folderWithLoads(t, dir, true, "8")
+
 	_, err := first.Conclude(sweepResults(false, 0))
 	mustSucceed(t, err)
 	_, err = second.Conclude(sweepResults(false, 0))
+
 	checkError(t, "the second", err, "another sweep has written to")
 	if loadsOf(dir) != "4" || loadsOf(second.Dir()) != "8" {
 		t.Errorf("the loads are %q, and %q beside: want 4 and 8", loadsOf(dir), loadsOf(second.Dir()))
@@ -232,7 +258,9 @@ func TestAnInterruptedResumeKeepsTheFinishedResults(t *testing.T) {
 	dir := finishedSweepDir(t)
 	f, err := Open(dir, newWork(), true, false)
 	mustSucceed(t, err)
+
 	written, err := f.Conclude(sweepResults(true, 0))
+
 	if err != nil || written || resultsIn(dir).Unfinished {
 		t.Errorf("written %v, %v: want the earlier results", written, err)
 	}
@@ -245,6 +273,7 @@ func TestTheShortAnswersOfAnOlderLoadStillMiss(t *testing.T) {
 		run.Summary.PerBucket = []metrics.BucketSummary{{Name: "default"}}
 		run.Summary.Measured = metrics.Measurement{Calls: 1, Good: 1}
 		run.Summary.Accounting = metrics.Accounting{InTrace: 1, Offered: 1, Completed: 1}
+
 		draft, err := rundir.Create(load.dir, false)
 		mustSucceed(t, err)
 		requests, err := draft.Requests(rundir.Routing{Buckets: []string{"default"}})

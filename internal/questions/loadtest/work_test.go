@@ -28,6 +28,7 @@ func newWork() *Work {
 	s.Run = "run"
 	s.Arrival.Concurrency = new(1)
 	s.SLA = &metrics.SLA{TTFTMs: new(100.0)}
+
 	return &Work{
 		Axis: sweep.Concurrency, Settings: s, Reading: config.Defaults().Trace,
 		Files: []trace.File{{Digest: "sha256:1"}}, trace: rundir.Trace{Digest: "sha256:1"},

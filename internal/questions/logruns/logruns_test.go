@@ -24,10 +24,15 @@ func writeTempFile(t *testing.T, name, text string) string {
 
 // simulatedRunDir returns the folder of a run of a log.
 func simulatedRunDir(t *testing.T, log string, set ...string) string {
-	c, err := config.Load(config.Sources{Trace: []string{log}, Out: filepath.Join(t.TempDir(), "run"), Set: append(set, "latency={model: fixed, prefill_ms: 1, decode_ms: 1}")})
+	c, err := config.Load(config.Sources{
+		Trace: []string{log},
+		Out:   filepath.Join(t.TempDir(), "run"),
+		Set:   append(set, "latency={model: fixed, prefill_ms: 1, decode_ms: 1}"),
+	})
 	expect.NoError(t, err)
 	s, err := config.Prepare(t.Context(), c, config.Options{})
 	expect.NoError(t, err)
+
 	r, err := s.Run(t.Context())
 	expect.NoError(t, err)
 	return r.Dir
@@ -37,7 +42,16 @@ func TestALogIsAnyFileOrFolderOfResultsThatIsNoRun(t *testing.T) {
 	log := writeTempFile(t, "log.csv", twoRequests)
 	run := simulatedRunDir(t, log)
 	results := filepath.Dir(writeTempFile(t, "result.json", `{"completed": 4, "total_input_tokens": 8, "total_output_tokens": 8, "median_ttft_ms": 20}`))
-	for path, want := range map[string]bool{log: true, "-": true, results: true, "absent": false, run: false, filepath.Join(run, rundir.SummaryFile): false, t.TempDir(): false} {
+
+	for path, want := range map[string]bool{
+		log:                                    true,
+		"-":                                    true,
+		results:                                true,
+		"absent":                               false,
+		run:                                    false,
+		filepath.Join(run, rundir.SummaryFile): false,
+		t.TempDir():                            false,
+	} {
 		expect.Same(t, path, IsLog(path), want)
 	}
 }
@@ -47,8 +61,10 @@ func TestLogsStandAmongRunsUnderTheirShortestNames(t *testing.T) {
 	other := writeTempFile(t, "other.csv", twoRequests)
 	var logs Set
 	defer logs.Close()
+
 	groups, err := logs.Open([][]string{{a, simulatedRunDir(t, other)}, {b, other, other + record.CallsSuffix}}, runs.Columns{})
 	expect.NoError(t, err)
+
 	var names []string
 	for _, r := range slices.Concat(groups...) {
 		names = append(names, r.Name)
@@ -64,11 +80,15 @@ func TestALogIsReadAsItsRunReadIt(t *testing.T) {
 	log := writeTempFile(t, "log.csv", "timestamp_ms,model,input_tokens,output_tokens,latency_ms\n0,a,9,9,150\n900,b,9,9,150\n950,b,9,9,150\n")
 	own := simulatedRunDir(t, log, "trace.only_model=b")
 	foreign := simulatedRunDir(t, writeTempFile(t, "other.csv", twoRequests))
+
 	for _, c := range []struct {
 		others []string
 		calls  int
 		stages bool
-	}{{[]string{log, foreign, own}, 2, false}, {[]string{foreign}, 3, true}} {
+	}{
+		{[]string{log, foreign, own}, 2, false},
+		{[]string{foreign}, 3, true},
+	} {
 		var logs Set
 		sources, err := logs.Sources(log, c.others)
 		expect.NoError(t, err)

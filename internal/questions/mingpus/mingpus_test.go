@@ -34,6 +34,7 @@ func simulateShortRun(t *testing.T, set string) *metrics.Summary {
 	if err != nil {
 		return nil
 	}
+
 	summary, err := (&startAttempt{point: config.Point{Config: c}}).simulate(t.Context())
 	expect.NoError(t, err)
 	if summary.Findings.Has("would_not_start") {
@@ -51,6 +52,7 @@ func checkInstance(t *testing.T, set string, in study.Instance) string {
 			t.Errorf("%s starts on fewer than %d GPUs", smaller, in.GPUs)
 		}
 	}
+
 	for key, value := range in.Settings {
 		set += fmt.Sprintf(" %s=%d", key, value)
 	}
@@ -69,6 +71,7 @@ func TestEachRowStartsAndTheNextSmallerLayoutDoesNot(t *testing.T) {
 			for format, in := range row.Quantized {
 				checkInstance(t, common+" latency.weights="+format, in)
 			}
+
 			own := checkInstance(t, common, row.Instance) + " engine.max_model_len="
 			longest := simulateShortRun(t, fmt.Sprint(own, row.LongestContext))
 			if longest == nil || simulateShortRun(t, fmt.Sprint(own, row.LongestContext+1024)) != nil {
@@ -78,6 +81,7 @@ func TestEachRowStartsAndTheNextSmallerLayoutDoesNot(t *testing.T) {
 				t.Errorf("%s: %v tokens/s at a TPOT of %v ms", common, row.TokensPerS, tpot)
 			}
 		}
+
 		lines := Lines(r, 80)
 		if len(lines) > 15 || slices.ContainsFunc(lines, func(line string) bool { return screen.TextWidth(line) > 80 }) {
 			t.Errorf("want 15 lines of 80 columns:\n%s", strings.Join(lines, "\n"))

@@ -48,9 +48,11 @@ func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
 		{command: "sglang serve --model-path llama-3.1-70b --tp 1", gpu: "b200", layout: "TP1"},
 	} {
 		r := findForCommand(t, c.command, c.owned, c.gpu)
+
 		row := r.Smallest[0]
 		expect.Equal(t, c, row.Layout, c.layout)
 		expect.Equal(t, c, Fits(r), c.refused == "")
+
 		if row.Refused == nil {
 			expect.Says(t, c, Lines(r, 1000)[0], fmt.Sprint(" fits on ", row.GPUs, " × "))
 			continue
@@ -62,6 +64,7 @@ func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
 
 func TestAGivenLayoutHasItsSettings(t *testing.T) {
 	row := findForCommand(t, "vllm serve Qwen/Qwen3-8B -tp 2", 0, "h100").Smallest[0]
+
 	want := map[string]int{tunable.TensorParallel: 2, tunable.PipelineParallel: 1}
 	expect.Equal(t, "as served", row.Settings, want)
 	expect.Equal(t, "quantized", row.Quantized["fp8"].Settings, want)
@@ -98,6 +101,7 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 	} {
 		r := mustFind(t, fmt.Sprint(c.set, " ", tunable.MaxModelLen, "=", c.context), c.owned, c.gpu)
 		shorter := r.Smallest[0].Shorter
+
 		set := c.set + " latency.gpu=" + c.gpu
 		for key, value := range shorter.Settings {
 			set += fmt.Sprint(" ", key, "=", value)
@@ -105,13 +109,16 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 		startsWith := func(context int) bool {
 			return simulateShortRun(t, fmt.Sprint(set, " ", tunable.MaxModelLen, "=", context)) != nil
 		}
+
 		expect.Equal(t, c, []bool{Fits(r), startsWith(shorter.LongestContext), startsWith(shorter.LongestContext + 1024)}, []bool{false, true, false})
 		expect.Says(t, c, screenOf(r), fmt.Sprint("The weights fit on ", c.owned, " × "))
 		expect.Equal(t, c, strings.Contains(screenOf(r), c.fp8), true)
 		expect.Equal(t, c, strings.Contains(screenOf(r), "FP8 KV"), c.fp8 != "")
 	}
+
 	expect.Equal(t, "a server keeps its layout", findForCommand(t, "vllm serve llama-3.1-70b -tp 2", 4, "h100").Smallest[0].Shorter.Layout, "TP2")
 	expect.Equal(t, "all GPUs are used", mustFind(t, "llama-3.1-8b engine.max_model_len=131072", 2, "3060").Smallest[0].Shorter.GPUs, 2)
+
 	for _, set := range []string{"llama-3.1-70b", "qwen3-8b"} { // the weights are too large, or all fits
 		row := mustFind(t, set, 1, "h100").Smallest[0]
 		expect.Equal(t, set, row.Shorter == nil && row.FP8Cache == nil, true)
@@ -133,7 +140,13 @@ func TestTheOfferedLayoutHoldsTheLongestRequest(t *testing.T) {
 	for _, c := range []struct {
 		gpu         string
 		request, tp int
-	}{{"h200", 5000, 1}, {"h200", 20000, 2}, {"h100", 20000, 2}, {"h100", 100000, 4}, {"h100", 5e6, 4}} {
+	}{
+		{"h200", 5000, 1},
+		{"h200", 20000, 2},
+		{"h100", 20000, 2},
+		{"h100", 100000, 4},
+		{"h100", 5e6, 4},
+	} {
 		b, err := config.LoadBase(config.Sources{Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=llama-3.1-70b"}})
 		expect.NoError(t, err)
 		expect.Equal(t, c, Layout(b, c.request).Settings, map[string]int{tunable.TensorParallel: c.tp})
@@ -143,7 +156,9 @@ func TestTheOfferedLayoutHoldsTheLongestRequest(t *testing.T) {
 func TestARefusedModelIsSizedForTheUsualContext(t *testing.T) {
 	b, err := config.LoadBase(config.Sources{Set: []string{"latency.model_name=qwen3:32b"}})
 	expect.NoError(t, err)
+
 	_, err = Find(t.Context(), b, CommonGPUs, 0)
+
 	refusal, ok := errors.AsType[*footprint.Refusal](err)
 	if !ok {
 		t.Fatal(err)

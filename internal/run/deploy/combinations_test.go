@@ -18,6 +18,7 @@ func resolveForUse(t *testing.T, what string, use deploy.Use) deploy.Deployment 
 			key, value, _ := strings.Cut(word, "=")
 			var n int
 			fmt.Sscan(value, &n)
+
 			switch key {
 			case "pp":
 				s.latency.Pipeline = n
@@ -62,7 +63,7 @@ var (
 // checkRefusal wants a refusal that names a function of the engine, or none for "".
 func checkRefusal(t *testing.T, name string, refusals []deploy.Refusal, function string) {
 	t.Helper()
-	if got := fmt.Sprint(refusals); !strings.Contains(got, function) || function == "" && refusals != nil {
+	if got := fmt.Sprint(refusals); !strings.Contains(got, function) || (function == "" && refusals != nil) {
 		t.Errorf("%s: %s, want %q", name, got, function)
 	}
 }

@@ -66,6 +66,7 @@ func TestTheLargestDCPDividesOnlyWhatGPUsWouldCopy(t *testing.T) {
 		d := resolveForUse(t, c.what, standaloneUse)
 		expect.Same(t, c, d.LargestDCP(c.use), c.want)
 	}
+
 	doubted := resolveForUse(t, "sglang h200 deepseek-v3.2 8 dcp=8", prefillUse)
 	checkRefusal(t, "a doubt", doubted.Refusals(), "does not combine decode context parallelism with sparse attention")
 }
@@ -88,6 +89,7 @@ func TestPoolsExchangeKVOnlyBetweenDCPSizesThatFit(t *testing.T) {
 		to := from
 		from.Engine.DecodeContextParallelSize = &c.from
 		to.Engine.DecodeContextParallelSize = &c.to
+
 		expect.Says(t, c, from.CheckHandOff(&to), c.want)
 	}
 }
@@ -95,9 +97,13 @@ func TestPoolsExchangeKVOnlyBetweenDCPSizesThatFit(t *testing.T) {
 func TestABlockSpansAllShardsOfTheContext(t *testing.T) {
 	d := resolveForUse(t, "vllm h200 deepseek-v3 8 dcp=4", standaloneUse)
 	expect.Same(t, "block", d.Engine.BlockSize, 4*d.Stated().BlockSize)
-	changed, err := d.With(func(e *engine.Settings, _ *latency.Settings) { e.DecodeContextParallelSize = new(2) })
+
+	changed, err := d.With(func(e *engine.Settings, _ *latency.Settings) {
+		e.DecodeContextParallelSize = new(2)
+	})
 	expect.NoError(t, err)
 	expect.Same(t, "changed", changed.Engine.BlockSize, d.Engine.BlockSize/2)
+
 	stored := d.Stated()
 	stored.NumGPUBlocks = 77
 	again, err := d.Repeat(stored)
@@ -109,6 +115,7 @@ func TestABlockSpansAllShardsOfTheContext(t *testing.T) {
 		d.Latency.Model = model
 		expect.Same(t, model, d.DCPFindings().Codes(), want)
 	}
+
 	states := resolveForUse(t, "vllm h200 kimi-linear-48b-a3b 8 dcp=4", standaloneUse)
 	expect.Same(t, "states", states.DCPFindings().Codes(), "[approximate_cache]")
 }

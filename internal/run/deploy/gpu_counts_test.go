@@ -22,7 +22,7 @@ func TestCountsAreToldFromNames(t *testing.T) {
 func FuzzCutCount(f *testing.F) {
 	f.Add("2 nodes x 8 NVIDIA A100-SXM4-80GB")
 	f.Fuzz(func(t *testing.T, text string) {
-		if name, count := CutGPUCount(text); count < 0 || count == 0 && name != text {
+		if name, count := CutGPUCount(text); count < 0 || (count == 0 && name != text) {
 			t.Errorf("%d of %q", count, name)
 		}
 	})

@@ -24,8 +24,10 @@ func TestATokensBytesCoverAllLayers(t *testing.T) {
 	expect.Near(t, "Llama", llama.TokenBytes(), llamaBytes)
 	expect.Near(t, "a prompt", llama.PromptBytes(100), 100*llamaBytes)
 	expect.Same(t, "stored", fmt.Sprint(llama.StoredBytes()), fmt.Sprint(llamaBytes, 0))
+
 	latent := resolveForUse(t, "vllm h200 deepseek-v3 8", standaloneUse)
 	expect.Near(t, "DeepSeek", latent.TokenBytes(), deepSeekBytes)
+
 	// Each layer's indexer adds a key of 128 bytes and its scale of 4.
 	sparse := resolveForUse(t, "vllm h200 deepseek-v3.2 8 cache=bf16", standaloneUse)
 	expect.Near(t, "sparse attention", sparse.TokenBytes(), deepSeekBytes+61*132)
@@ -37,8 +39,10 @@ func TestATokensBytesCoverAllLayers(t *testing.T) {
 	expect.Near(t, "full layers", token, half)
 	expect.Near(t, "windows", resume, 128*half)
 	expect.Same(t, "exact", windows.Approximated() || llama.Approximated(), false)
+
 	older := mustResolve(t, "vllm h100 gpt-oss-20b 1", func(s *serverSpec) { s.Rules = "vllm-0.32" })
 	expect.Same(t, "approximated", older.Approximated(), true)
+
 	onlyWindows := resolveForUse(t, "vllm h100 mistral-7b-v0.1 1", standaloneUse)
 	expect.Same(t, "only windows", fmt.Sprint(onlyWindows.StoredBytes()), fmt.Sprint(llamaBytes, 0))
 }
@@ -61,20 +65,32 @@ func TestWhatGPUsReplicateIsStoredAndMovedAgain(t *testing.T) {
 		d := resolveForUse(t, c.what, standaloneUse)
 		expect.Same(t, c.what, fmt.Sprint(d.HostCopies(false), d.HostCopies(true), d.HostGBps(), d.NetworkGBps()), fmt.Sprint(c.copies, c.perGPU, 48*c.links, 50*c.links))
 	}
+
 	var none deploy.Deployment
 	expect.Same(t, "no hardware", fmt.Sprint(none.HostCopies(false), none.HostGBps(), none.NetworkGBps(), none.TokenBytes()), "1 0 0 0")
 }
 
 func TestNodesAndIndicesFollowTheGPU(t *testing.T) {
 	for gpu, want := range map[*hardware.GPU]int{
-		nil: 8, {Node: 2, Domain: 72}: 2, {Domain: 72, Generation: "blackwell"}: 4, {Domain: 8, Generation: "blackwell"}: 8, {Domain: 72}: 8, {Domain: 2}: 2,
+		nil:                                   8,
+		{Node: 2, Domain: 72}:                 2,
+		{Domain: 72, Generation: "blackwell"}: 4,
+		{Domain: 8, Generation: "blackwell"}:  8,
+		{Domain: 72}:                          8,
+		{Domain: 2}:                           2,
 	} {
 		expect.Same(t, gpu, deploy.NodeGPUs(gpu), want)
 	}
+
 	for generation, want := range map[string]bool{"volta": true, "cdna3": true, "gaudi": false} {
 		expect.Same(t, generation, deploy.HasCUDAIndices(&hardware.GPU{Generation: generation}), want)
 	}
-	for model, want := range map[*arch.Model]bool{{Type: "qwen3_5_text"}: true, {Type: "deepseek_v3", Name: "Kimi-K2"}: false, {Type: "llama"}: false} {
+
+	for model, want := range map[*arch.Model]bool{
+		{Type: "qwen3_5_text"}:                 true,
+		{Type: "deepseek_v3", Name: "Kimi-K2"}: false,
+		{Type: "llama"}:                        false,
+	} {
 		expect.Same(t, model.Type, checkpoint.HasMTPLayers(model), want)
 	}
 }
@@ -89,6 +105,7 @@ func TestADeploymentNamesWhatTheUserChose(t *testing.T) {
 		d := resolveForUse(t, what, standaloneUse)
 		expect.Same(t, what, d.Describe(), want)
 	}
+
 	overlapped := func(_ *engine.Settings, l *latency.Settings) { l.TwoBatches, l.Weights = true, "fp8" }
 	d, err := resolveForUse(t, "sglang h200 deepseek-v3 1 dp=16", standaloneUse).With(overlapped)
 	expect.NoError(t, err)
@@ -119,7 +136,9 @@ func TestALatencyModelLearnsHowTheEngineSchedules(t *testing.T) {
 		e := engine.Defaults()
 		e.Backend = c.backend
 		c.change(&e)
+
 		s := deploy.Server(e)
+
 		expect.Same(t, c.backend, fmt.Sprint(s.Serial, s.Unchunked, s.DecodeContextParallel), c.want)
 	}
 }

@@ -26,6 +26,7 @@ func TestALayoutIsListedOnlyIfItHoldsTheContext(t *testing.T) {
 		if c.engine == "sglang" { // one such GPU holds the weights, so the server starts
 			gpu, sizes = "b200-sxm", sizes[:4]
 		}
+
 		search := deploy.LayoutSearch[int]{Context: c.context, Resolve: func(tp int) (*deploy.Deployment, error) {
 			e, l := engine.Defaults(), latency.Defaults()
 			e.Backend = c.engine
@@ -34,9 +35,11 @@ func TestALayoutIsListedOnlyIfItHoldsTheContext(t *testing.T) {
 			l.Model = "roofline"
 			l.GPU = gpu
 			l.ModelName = "llama-3.1-70b"
+
 			d, _, err := deploy.Resolve(nil, e, l, metrics.Aggregated, func(string) bool { return false })
 			return &d, err
 		}}
+
 		expect.Equal(t, c, slices.Collect(search.Starting(sizes)), c.starting)
 		expect.Equal(t, c, search.Refused, c.refused)
 		expect.Equal(t, "TP3 is invalid", len(search.Errors), 1)

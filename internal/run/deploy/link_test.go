@@ -20,6 +20,7 @@ func TestAPCIeLinkIsAssumedUntilAFileChangesIt(t *testing.T) {
 	} {
 		d := mustResolve(t, "vllm "+c.gpu+" llama-3.1-8b 2", nil)
 		d.GPU.Link = c.link
+
 		link, _ := d.AssumedLink()
 		expect.Same(t, c, link != "", c.assumed)
 		expect.Same(t, c, d.StatesLink(), c.stated)

@@ -21,6 +21,7 @@ func tryResolve(what string, change func(*serverSpec)) (deploy.Deployment, deplo
 		s.latency.Model = "roofline"
 	}
 	change(&s)
+
 	return deploy.Resolve(nil, s.Settings, s.latency, s.job, func(key string) bool { return slices.Contains(s.set, key) })
 }
 
@@ -55,6 +56,7 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 	} {
 		d := withCache(mustResolve(t, c.what, withMaxModelLen(c.context)), c.gb)
 		expect.Same(t, c, fmt.Sprint(d.TightCache()), c.want)
+
 		finding := ""
 		for _, f := range d.StartUp("") {
 			if f.Code == "tight_memory" {
@@ -63,6 +65,7 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 		}
 		expect.Says(t, c, finding, c.finding)
 	}
+
 	stated := withCache(mustResolve(t, llama, nil), 2)
 	stated.Engine.NumGPUBlocks = 101
 	expect.Same(t, "stated blocks", fmt.Sprint(stated.TightCache()), "0 false")
@@ -75,13 +78,16 @@ func TestStatedBlocksMayExceedTheEstimateByItsError(t *testing.T) {
 		d := withCache(resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse), gb)
 		d.Engine.NumGPUBlocks = most
 		checkRefusal(t, "at the limit", d.Refusals(), "")
+
 		d.Engine.NumGPUBlocks++
 		checkRefusal(t, "above it", d.Refusals(), "leave the key out")
 	}
+
 	d := resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse)
 	d.Memory = &capacity.Breakdown{Total: 80e9, Weights: 16e9, Runtime: 2e9}
 	d.Engine.KVCacheMemoryBytes = 62e9
 	checkRefusal(t, "all the room", d.Refusals(), "")
+
 	d.Engine.KVCacheMemoryBytes = 63e9
 	checkRefusal(t, "more", d.Refusals(), "is 63.0 GB, but the weights leave 62.0")
 	expect.Says(t, "finding", d.StartUp("decode"), "The real server of decode would not start")
@@ -106,11 +112,13 @@ func TestVLLMRefusesLimitsThatContradictEachOther(t *testing.T) {
 		e.MaxNumBatchedTokens, e.MaxNumSeqs = c.budget, c.sequences
 		e.MaxModelLen, e.NumGPUBlocks = &c.context, c.blocks
 		e.EnableChunkedPrefill = c.chunked
+
 		checkRefusal(t, fmt.Sprint(c), d.Refusals(), c.want)
 		if got, want := d.ContextThatFits(), map[int]int{1601: 1024}[c.context]; got != want {
 			t.Errorf("%v: the context that fits is %d, want %d", c, got, want)
 		}
 	}
+
 	for budget, want := range map[int]string{255: "from 255 to 256", 256: ""} {
 		d := resolveForUse(t, fmt.Sprint("vllm h100 gemma-3-4b 1 seqs=8 budget=", budget), standaloneUse)
 		checkRefusal(t, "an image of 256 tokens", d.Refusals(), want)
@@ -121,7 +129,9 @@ func TestTheContextThatFitsLeavesAGigabyteSpare(t *testing.T) {
 	const tokenBytes = 2 * 32 * 8 * 128 * 2 // keys and values of 32 layers with 8 heads, in bf16
 	d := resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse)
 	d.Engine.MaxModelLen = new(1 << 20)
+
 	fits := d.ContextThatFits()
+
 	if spare := (d.Longest() - fits) * tokenBytes; fits%1024 != 0 || spare < 0.999e9 || spare > 1e9+1024*tokenBytes {
 		t.Errorf("a context of %d leaves %d bytes", fits, spare)
 	}
@@ -131,9 +141,11 @@ func TestThePoolStatesTheLimitsThatItRunsWith(t *testing.T) {
 	d := resolveForUse(t, "vllm h100 llama-3.1-8b 1 seqs=8 budget=512", standaloneUse)
 	d.Engine.GPUMemoryUtilization = 0.8
 	d.Engine.MaxModelLen = nil
+
 	var got metrics.Deployment
 	d.DescribeLimits(&got)
 	expect.Same(t, "limits", got, metrics.Deployment{MaxModelLen: 131072, MaxNumSeqs: 8, TokenBudget: 512, MemoryShare: 0.8, KVCacheDtype: "bf16"})
+
 	d.Engine.KVCacheMemoryBytes = 1e9
 	got = metrics.Deployment{}
 	d.DescribeLimits(&got)
@@ -164,7 +176,9 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 		{"vllm no-such-gpu llama-3.1-8b 1", func(*serverSpec) {}, 0, "latency.gpu"},
 		{"sglang mi300x llama-3.1-8b 1", func(*serverSpec) {}, 0, "15 % of --mem-fraction-static"},
 		{"sglang b200 deepseek-v3.2 8", func(*serverSpec) {}, 0, "kv_cache_dtype fp8"},
-		{"sglang h200 deepseek-v3 8", func(s *serverSpec) { s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 1} }, 0, "speculative_batch*48 requests"},
+		{"sglang h200 deepseek-v3 8", func(s *serverSpec) {
+			s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 1}
+		}, 0, "speculative_batch*48 requests"},
 		// Without a GPU, every backend has the memory of the default blocks of 64 tokens.
 		{"trtllm", func(*serverSpec) {}, defaults.NumGPUBlocks * 2, "{[] []}"},
 		{"trtllm", func(s *serverSpec) { s.NumGPUBlocks, s.set = 10, []string{"engine.num_gpu_blocks"} }, 10, "The 10 KV blocks hold 320 tokens*32 tokens"},
@@ -206,6 +220,7 @@ func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 			s.MaxNumSeqs, s.set = n, []string{"engine.max_num_seqs"}
 		})
 	}
+
 	few := sequences(10)
 	each := few.Memory.States / 10
 	expect.Same(t, "few", few.Engine.MaxNumSeqs, 10)
@@ -218,11 +233,16 @@ func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 
 	// A block of vLLM holds the states of 16 of the 48 Mamba layers.
 	blocks := int(room / (each / 3))
-	for n, want := range map[int]string{blocks: "", blocks + 1: fmt.Sprint("and has ", blocks, ";")} {
+	for n, want := range map[int]string{
+		blocks:     "",
+		blocks + 1: fmt.Sprint("and has ", blocks, ";"),
+	} {
 		d := sequences(n)
 		checkRefusal(t, "states in blocks", d.Refusals(), want)
+
 		d = d.For(deploy.Use{NoFullGraphs: true})
 		checkRefusal(t, "without full graphs", d.Refusals(), "")
+
 		d = d.For(standaloneUse)
 		d.Latency.GraphTokens = new(0)
 		checkRefusal(t, "eager", d.Refusals(), "")
@@ -239,7 +259,9 @@ func TestADecodeServerOfSGLangKeepsNoPrefixes(t *testing.T) {
 }
 
 func TestTheRanksOfSGLangDivideItsStates(t *testing.T) {
-	d := mustResolve(t, "sglang h200 qwen3.5-122b-a10b 2", func(s *serverSpec) { s.DPSize, s.SGLang.MaxStates = 2, new(100) })
+	d := mustResolve(t, "sglang h200 qwen3.5-122b-a10b 2", func(s *serverSpec) {
+		s.DPSize, s.SGLang.MaxStates = 2, new(100)
+	})
 	expect.Same(t, "states of a rank", d.Engine.Layout.States, 50)
 }
 
@@ -251,16 +273,20 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 		d := resolveForUse(t, what, standaloneUse)
 		expect.Same(t, what, d.SequenceLimit(), want)
 	}
+
 	d := resolveForUse(t, wide, standaloneUse)
 	for _, c := range [][3]int{{128, 0, 0}, {129, 0, 129}, {999, 7, 128}} { // sequences, drafts, limit
 		d.Engine.MaxNumSeqs = c[0]
 		d.Engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: c[1]}
 		expect.Same(t, c, d.SequenceLimit(), c[2])
 	}
+
 	d.Engine.Speculative = nil
 	expect.Says(t, "the largest default graph", d.Needs(), " 512 ")
+
 	d.Latency.GraphTokens = new(200)
 	expect.Says(t, "a stated graph", d.Needs(), " 200 ")
+
 	d = d.For(deploy.Use{NamesAllToAll: true})
 	expect.Same(t, "another all-to-all", d.Needs(), "[]")
 
@@ -278,6 +304,7 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 	larger, err := low.MemoryUnder(e)
 	expect.NoError(t, err)
 	expect.Near(t, "buffers", low.Memory.Usable-larger.Usable, 256*4*7168*2*256*65/64)
+
 	for budget, want := range map[int]string{511: "[]", 512: "[{NVSHMEM_QP_DEPTH 1026 }]"} {
 		low.Engine.MaxNumBatchedTokens = budget
 		expect.Same(t, budget, low.Needs(), want)
@@ -293,6 +320,7 @@ func TestWeightsAreRefusedWhereAShardSplitsTheirGroups(t *testing.T) {
 	format := func(name string) func(*serverSpec) {
 		return func(s *serverSpec) { s.MaxModelLen, s.latency.Weights = new(4096), name }
 	}
+
 	for i, c := range []struct {
 		what   string
 		change func(*serverSpec)

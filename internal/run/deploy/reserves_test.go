@@ -16,6 +16,7 @@ func TestTheReservesFollowTheVersionOfVLLM(t *testing.T) {
 		compiled              = 2 * vocab * hidden
 		graphs                = layers * 16e6 / 2
 	)
+
 	for _, c := range []struct {
 		rules, version string
 		eager          bool
@@ -37,6 +38,7 @@ func TestTheReservesFollowTheVersionOfVLLM(t *testing.T) {
 				s.latency.GraphTokens = new(0)
 			}
 		}).Memory
+
 		expect.Near(t, c, m.Activations, c.peak)
 		expect.Near(t, c, m.Runtime, 0.25e9+c.graphs)
 	}
@@ -46,12 +48,14 @@ func TestVLLMKeepsAMarginAWorkspaceAndASecondRotaryTable(t *testing.T) {
 	m := mustResolve(t, "vllm a100 qwen3-30b-a3b 1", nil).Memory
 	expect.Near(t, "usable", m.Usable, 85.1e9-0.5e9-1<<30)
 	expect.Near(t, "runtime", m.Runtime, 0.25e9+48*16e6+2*2048*8*(2048+2048))
+
 	expect.Near(t, "rotary tables", mustResolve(t, "vllm a100 gemma-3-12b 1", nil).Memory.Positions, 64<<20+512<<20)
 }
 
 func TestFewerReservedStatesLeaveTheServersPeak(t *testing.T) {
 	const what = "vllm h100 qwen3.5-27b 1"
 	want := mustResolve(t, what, nil).Memory.Activations
+
 	for _, stated := range []bool{false, true} {
 		d := mustResolve(t, what, func(s *serverSpec) {
 			s.Rules = "vllm-0.32"
@@ -60,6 +64,7 @@ func TestFewerReservedStatesLeaveTheServersPeak(t *testing.T) {
 				s.set = []string{"engine.max_num_seqs"}
 			}
 		})
+
 		if d.Engine.MaxNumSeqs >= 1024 || d.Memory.Activations != want {
 			t.Errorf("stated %v: a peak of %g with %d sequences, want %g", stated, d.Memory.Activations, d.Engine.MaxNumSeqs, want)
 		}
@@ -110,6 +115,7 @@ func TestTheSizeOfACheckpointIsUsedOrRefused(t *testing.T) {
 			s.latency.CheckpointBytes = c.size
 			s.latency.TextOnly = c.textOnly
 		})
+
 		expect.Says(t, c, fmt.Sprint(notes, err), c.says)
 		if c.want > 0 {
 			expect.Near(t, c, d.Memory.Weights, c.want)

@@ -27,6 +27,7 @@ func (o editsByOutcome) check(t *testing.T, result func(*Deployment) any) {
 func contextOf(tokens int) deploymentEdit {
 	return func(d *Deployment) { d.Sharded.Model.Positions = tokens }
 }
+
 func noModel(d *Deployment) { d.Sharded = nil }
 
 // cacheOf gives the engine a derived cache of so many blocks of 16 tokens, beside the reserved one.
@@ -40,6 +41,7 @@ func cacheOf(blocks int) deploymentEdit {
 func TestASafeContextIsWholeStepsBelowTheModelsOwn(t *testing.T) {
 	const third = 3 * 1024 / 16 // blocks of which a third is one step
 	long := contextOf(100_000)
+
 	editsByOutcome{
 		"1024": {{long, cacheOf(1)}, {long, cacheOf(2*third - 1)}},
 		"2048": {{long, cacheOf(2 * third)}, {contextOf(2049), cacheOf(2 * third)}},
@@ -49,27 +51,36 @@ func TestASafeContextIsWholeStepsBelowTheModelsOwn(t *testing.T) {
 			{long, cacheOf(1), func(d *Deployment) { d.Engine.EnableChunkedPrefill = false }},
 		},
 	}.check(t, func(d *Deployment) any { return d.SafeContext(1024) })
+
 	expect.Same(t, "a longer call", baseDeployment(long, cacheOf(1)).SafeContext(1025), 2048)
 }
 
 func TestAMemoryShareIsPinnedOnlyWhereItSizesVLLMsCache(t *testing.T) {
 	share := func(v float64) deploymentEdit { return func(d *Deployment) { d.Engine.GPUMemoryUtilization = v } }
 	budget := func(n int) deploymentEdit { return func(d *Deployment) { d.Engine.MaxNumBatchedTokens = n } }
+
 	editsByOutcome{
-		"0":     {{share(0.5)}, {share(0.5), cacheOf(9), underSGLang}},
-		"0.5":   {{share(0.5), cacheOf(9)}},
-		"0.987": {{share(1), cacheOf(9)}, {share(1), cacheOf(9), withExchange(work.LowLatency), withExpertTopK(1), budget(256)}},
-		"1":     {{share(1), cacheOf(9), withExchange(work.LowLatency), withExpertTopK(1), budget(257)}},
+		"0":   {{share(0.5)}, {share(0.5), cacheOf(9), underSGLang}},
+		"0.5": {{share(0.5), cacheOf(9)}},
+		"0.987": {
+			{share(1), cacheOf(9)},
+			{share(1), cacheOf(9), withExchange(work.LowLatency), withExpertTopK(1), budget(256)},
+		},
+		"1": {{share(1), cacheOf(9), withExchange(work.LowLatency), withExpertTopK(1), budget(257)}},
 	}.check(t, func(d *Deployment) any { return d.MemoryShare() })
 }
 
 func TestSafeSequencesLeaveHalfOfTheStateBlocks(t *testing.T) {
 	mamba := withAttention(arch.Attention{Linear: &arch.Linear{}})
 	grouped := stateBlocksOf(16)
+
 	editsByOutcome{
 		"0":  {{mamba, grouped}, {cacheOf(99)}, {mamba, grouped, cacheOf(99), underSGLang}},
 		"50": {{mamba, grouped, cacheOf(99), withMaxSeqs(64)}},
-		"8":  {{mamba, grouped, cacheOf(99), withMaxSeqs(8)}, {mamba, grouped, cacheOf(0), withMaxSeqs(8)}},
+		"8": {
+			{mamba, grouped, cacheOf(99), withMaxSeqs(8)},
+			{mamba, grouped, cacheOf(0), withMaxSeqs(8)},
+		},
 	}.check(t, func(d *Deployment) any { return d.SafeSequences() })
 }
 
@@ -78,11 +89,24 @@ func TestAITERTakesItsWorkspaceForLongContextsThatItServes(t *testing.T) {
 	mla := func(heads int) deploymentEdit {
 		return withAttention(arch.Attention{Heads: heads, Latent: &arch.Latent{}})
 	}
+
 	editsByOutcome{
-		"0.15": {{underSGLang, amd, long}, {underSGLang, amd, long, mla(128), withTP(8)}, {underSGLang, amd, long, mla(128)}},
+		"0.15": {
+			{underSGLang, amd, long},
+			{underSGLang, amd, long, mla(128), withTP(8)},
+			{underSGLang, amd, long, mla(128)},
+		},
 		"0": {
-			{amd, long}, {underSGLang, long}, {underSGLang, amd, contextOf(8192)}, {underSGLang, amd, noModel}, {underSGLang, amd, long, mla(128), withTP(4)},
-			{underSGLang, amd, long, withAttention(arch.Attention{Heads: 128, Latent: &arch.Latent{}, Index: &arch.Index{}})},
+			{amd, long},
+			{underSGLang, long},
+			{underSGLang, amd, contextOf(8192)},
+			{underSGLang, amd, noModel},
+			{underSGLang, amd, long, mla(128), withTP(4)},
+			{underSGLang, amd, long, withAttention(arch.Attention{
+				Heads:  128,
+				Latent: &arch.Latent{},
+				Index:  &arch.Index{},
+			})},
 		},
 	}.check(t, func(d *Deployment) any { return d.aiterWorkspaceFraction() })
 }
@@ -96,22 +120,37 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 	}
 	blocks, ints := weights(precision.FP8Block, 256), weights(precision.INT4, 256)
 	trtllm := func(d *Deployment) { d.Engine.Backend = "trtllm" }
+
 	editsByOutcome{ // the groups of an expert and of an MLP
 		"0 0":     {{weights(precision.BF16, 256)}},
 		"32 128":  {{blocks}, {ints}, {weights(precision.INT4, 29568), withModelType("qwen2")}},
 		"128 128": {{blocks, underSGLang}, {blocks, trtllm, onGeneration("cdna3")}},
 		"0 128":   {{blocks, underSGLang, onGeneration("cdna3")}},
-		"32 32":   {{weights(precision.INT4, 288)}, {ints, func(d *Deployment) { d.Sharded.Model.Bits[arch.MLP] = 4.5 }}},
-		"32 0":    {{withExpertTopK(1), ints}},
+		"32 32": {
+			{weights(precision.INT4, 288)},
+			{ints, func(d *Deployment) { d.Sharded.Model.Bits[arch.MLP] = 4.5 }},
+		},
+		"32 0": {{withExpertTopK(1), ints}},
 	}.check(t, func(d *Deployment) any {
 		return fmt.Sprint(d.expertGroupSize(), d.denseGroupSize(&d.Sharded.Model.Layers[0].FFN))
 	})
+
 	editsByOutcome{
 		"29696": {{weights(precision.INT4, 29568), withModelType("qwen2")}},
-		"29568": {{weights(precision.INT4, 29568)}, {weights(precision.BF16, 29568), withModelType("qwen2")}},
-	}.check(t, func(d *Deployment) any { return d.storedWidth(&d.Sharded.Model.Layers[0].FFN) })
+		"29568": {
+			{weights(precision.INT4, 29568)},
+			{weights(precision.BF16, 29568), withModelType("qwen2")},
+		},
+	}.check(t, func(d *Deployment) any {
+		return d.storedWidth(&d.Sharded.Model.Layers[0].FFN)
+	})
+
 	editsByOutcome{
-		"0": {{weights(precision.FP8Block, 200)}, {withTP(3), withAttention(arch.Attention{KVHeads: 8, Latent: &arch.Latent{}})}, {withTP(3), withAttention(arch.Attention{KVHeads: 8, Linear: &arch.Linear{}})}},
+		"0": {
+			{weights(precision.FP8Block, 200)},
+			{withTP(3), withAttention(arch.Attention{KVHeads: 8, Latent: &arch.Latent{}})},
+			{withTP(3), withAttention(arch.Attention{KVHeads: 8, Linear: &arch.Linear{}})},
+		},
 		"1": {{weights(precision.FP8Block, 200), withTP(2)}, {withTP(3)}},
 	}.check(t, func(d *Deployment) any {
 		var list refusalList
@@ -123,9 +162,15 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 func TestOnlySomeModelsAndGPUsHaveSpecialKernelsBeforeHopper(t *testing.T) {
 	named := func(name string) deploymentEdit { return func(d *Deployment) { d.GPU.Name = name } }
 	v41, a100 := withModelType("deepseek_v41"), named("a100-sxm")
+
 	editsByOutcome{
-		"true":  {{v41, a100}, {v41, named("a800")}, {v41, named("a30")}},
-		"false": {{a100}, {v41, named("a40")}, {v41, a100, underSGLang}, {v41, a100, func(d *Deployment) { d.Engine.Rules = "vllm-0.32" }}},
+		"true": {{v41, a100}, {v41, named("a800")}, {v41, named("a30")}},
+		"false": {
+			{a100},
+			{v41, named("a40")},
+			{v41, a100, underSGLang},
+			{v41, a100, func(d *Deployment) { d.Engine.Rules = "vllm-0.32" }},
+		},
 	}.check(t, func(d *Deployment) any { return d.hasAmpereKernels() })
 
 	mla := withAttention(arch.Attention{Latent: &arch.Latent{}})
@@ -144,7 +189,11 @@ func TestOnlyAContextBeyondAKnownOneIsRefused(t *testing.T) {
 	asked := func(d *Deployment) { d.Engine.MaxModelLen = new(100) }
 	editsByOutcome{
 		"1": {{asked, contextOf(99)}},
-		"0": {{asked, contextOf(100)}, {asked}, {asked, contextOf(99), func(d *Deployment) { d.Engine.Backend = "trtllm" }}},
+		"0": {
+			{asked, contextOf(100)},
+			{asked},
+			{asked, contextOf(99), func(d *Deployment) { d.Engine.Backend = "trtllm" }},
+		},
 	}.check(t, func(d *Deployment) any {
 		var list refusalList
 		d.checkContext(&list)
@@ -156,7 +205,11 @@ func TestADecodeChunkIsRoundedOnlyInADecodePoolOfSGLang(t *testing.T) {
 	decodes := func(d *Deployment) { d.poolRole = metrics.DecodePool }
 	page := func(tokens int) deploymentEdit { return func(d *Deployment) { d.Engine.BlockSize = tokens } }
 	editsByOutcome{
-		"200": {{decodes, page(64)}, {underSGLang, page(64)}, {underSGLang, decodes, page(0)}},
+		"200": {
+			{decodes, page(64)},
+			{underSGLang, page(64)},
+			{underSGLang, decodes, page(0)},
+		},
 		"128": {{underSGLang, decodes, page(64), withContextParallel}},
 	}.check(t, func(d *Deployment) any {
 		r := resolver{Deployment: *d}
@@ -167,7 +220,18 @@ func TestADecodeChunkIsRoundedOnlyInADecodePoolOfSGLang(t *testing.T) {
 }
 
 func TestTheMemoryThatNothingElseTakesIsRoomOrFree(t *testing.T) {
-	b := &capacity.Breakdown{Total: 1000, Usable: 900, Weights: 1, Activations: 2, Runtime: 4, Positions: 8, States: 16, BlockBytes: 10}
+	b := &capacity.Breakdown{
+		Total:       1000,
+		Usable:      900,
+		Weights:     1,
+		Activations: 2,
+		Runtime:     4,
+		Positions:   8,
+		States:      16,
+		BlockBytes:  10,
+	}
+
+	// Weights, activations, runtime and positions take 15 bytes, and 31 with the states.
 	expect.Near(t, "for blocks and states", (&Deployment{Memory: b}).cacheRoomBytes(), 900-15)
 	expect.Same(t, "beside 50 blocks, and beside too many", []float64{MemoryOf(b, 50).Free, MemoryOf(b, 100).Free}, []float64{1000 - 31 - 500, 0})
 	expect.Same(t, "without a plan", new(Deployment).MemoryUse() == nil, true)

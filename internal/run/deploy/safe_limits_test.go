@@ -14,11 +14,14 @@ func TestAContextTakesAtMostAThirdOfTheCache(t *testing.T) {
 	if roomy.SafeContext(1000) != 0 || stated.SafeContext(1000) != 0 || sglang.SafeContext(1000) != 0 {
 		t.Error("a context is lowered without need")
 	}
+
 	tight := mustResolve(t, "vllm l40s llama-3.1-8b 1", nil)
 	third := tight.Memory.Cache / 3 / tokenBytes
 	if got := float64(tight.SafeContext(1000)); got > third || got < third-1100 {
 		t.Errorf("%v tokens, and a third holds %v", got, third)
 	}
+
+	// A longer call is rounded up to a multiple of 1,024 tokens.
 	if got := tight.SafeContext(100_000); got != 98*1024 {
 		t.Errorf("%d tokens for a call of 100,000", got)
 	}
@@ -27,6 +30,7 @@ func TestAContextTakesAtMostAThirdOfTheCache(t *testing.T) {
 func TestTheMemoryShareIsTheSimulatedOne(t *testing.T) {
 	measured := mustResolve(t, "vllm h100 llama-3.1-8b 1", nil)
 	earlier := mustResolve(t, "vllm h100 llama-3.1-8b 1", func(s *serverSpec) { s.Rules = "vllm-0.32" })
+
 	if got := measured.MemoryShare(); got < 0.97 || got > 1-(1<<30)/measured.Memory.Total { // it keeps a margin of at least 1 GiB
 		t.Errorf("vLLM 0.35: %v", got)
 	}
@@ -43,6 +47,7 @@ func TestTheStartIsJudgedByTheServersOwnSequences(t *testing.T) {
 			s.Rules = rules
 			s.GPUMemoryUtilization = 0.95
 		})
+
 		if r := d.Refusals(); len(r) != 1 || !strings.Contains(r[0].Text, "from 1024") {
 			t.Errorf("%s: %v", rules, r)
 		}

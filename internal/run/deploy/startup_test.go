@@ -35,6 +35,7 @@ func mustResolve(t *testing.T, what string, change func(*serverSpec)) deploy.Dep
 	if change != nil {
 		change(&s)
 	}
+
 	d, _, err := s.facts.Resolve(nil, s.Settings, s.latency, s.job, func(key string) bool { return slices.Contains(s.set, key) })
 	if err != nil {
 		t.Fatal(what, err)
@@ -49,6 +50,7 @@ func withMaxModelLen(tokens int) func(*serverSpec) {
 func TestRefusalsFollowTheEngines(t *testing.T) {
 	const starts = deploy.RefusalKind(255)
 	short, fp8Cache := withMaxModelLen(4096), func(s *serverSpec) { s.MaxModelLen, s.latency.KVCache = new(4096), "fp8" }
+
 	for _, c := range []struct {
 		what   string
 		change func(*serverSpec)
@@ -79,7 +81,9 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 
 		{"vllm h100 qwen3-8b 1", withMaxModelLen(131072), deploy.BeyondContext},
 		{"sglang h100 qwen3-8b 1", withMaxModelLen(40961), deploy.BeyondContext},
-		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.MaxModelLen, s.latency.Positions = new(131072), 131072 }, starts},
+		{"vllm h100 qwen3-8b 1", func(s *serverSpec) {
+			s.MaxModelLen, s.latency.Positions = new(131072), 131072
+		}, starts},
 		{"vllm h100 qwen3-coder-30b-a3b 1", nil, deploy.NoMemory},
 		{"vllm h100 qwen3-coder-30b-a3b 1", func(s *serverSpec) { s.VLLM.AutoFit = true }, starts},
 		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.KVCacheMemoryBytes, s.GPUMemoryUtilization = 60e9, 0.1 }, starts},
@@ -105,6 +109,7 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 		s.DPSize, s.latency.AllExpertGPUs, s.latency.AllToAll = 8, true, "deepep_low_latency"
 	}
 	prefill := func(s *serverSpec) { s.job = metrics.PrefillPool }
+
 	for _, c := range []struct {
 		what   string
 		change func(*serverSpec)
@@ -127,6 +132,7 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 		{"vllm gb200 qwen3-32b 1", prefill, "share 0.985"},
 	} {
 		d := mustResolve(t, c.what, c.change)
+
 		got := fmt.Sprintf("%s block %d tokens %d seqs %d share %.3f", d.Sharded.Cache.Name, d.Engine.BlockSize, d.TokenBudget(), d.Engine.MaxNumSeqs, d.Memory.Usable/d.Memory.Total)
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.what, got, c.want)
@@ -160,6 +166,7 @@ func TestDoubtsAboutTheMemoryAreNamed(t *testing.T) {
 		{"sglang h200 deepseek-v4-pro 8", func(s *serverSpec) { s.GPUMemoryUtilization = 0.88 }, "tight_memory"},
 	} {
 		d := mustResolve(t, c.what, c.change)
+
 		var codes []string
 		for _, f := range d.StartUp("") {
 			codes = append(codes, f.Code)
@@ -173,6 +180,7 @@ func TestDoubtsAboutTheMemoryAreNamed(t *testing.T) {
 func TestATightCacheSaysIfTheServerMayNotStart(t *testing.T) {
 	d := mustResolve(t, "vllm l4 gemma-2-9b 1", withMaxModelLen(2048))
 	longest := d.Longest()
+
 	for tokens, want := range map[int]bool{16: false, min(longest, 8192): true} {
 		d = mustResolve(t, "vllm l4 gemma-2-9b 1", withMaxModelLen(tokens))
 		found := d.StartUp("")
@@ -189,13 +197,16 @@ llama-3.1-8b 1,0.95,14.99,58.11
 qwen2.5-72b 2,0.95,67.80,3.04
 mixtral-8x7b 2,0.95,43.51,28.44
 gpt-oss-20b 2,0.9,7.01,59.32`)).ReadAll()
+
 	for _, row := range rows {
 		var share, weights, cache float64
 		fmt.Sscan(strings.Join(row[1:], " "), &share, &weights, &cache)
+
 		m := mustResolve(t, "vllm h100 "+row[0], func(s *serverSpec) {
 			s.facts.Version = "0.19.0"
 			s.Rules, s.GPUMemoryUtilization, s.set = "vllm-0.32", share, []string{"engine.gpu_memory_utilization"}
 		}).Memory
+
 		if w, c := m.Weights/(1<<30), (m.Cache+m.States)/(1<<30); math.Abs(w-weights) > 0.2 || math.Abs(c-cache) > 0.8 {
 			t.Errorf("%s: weights %.2f and cache %.2f, want %v and %v", row[0], w, c, weights, cache)
 		}

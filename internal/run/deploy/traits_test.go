@@ -17,10 +17,20 @@ type deploymentEdit func(*Deployment)
 
 // baseDeployment returns a dense model of one layer with 8 KV heads on one Hopper GPU under vLLM, after some edits.
 func baseDeployment(edits ...deploymentEdit) *Deployment {
-	d := &Deployment{Engine: engine.Defaults(), GPU: &hardware.GPU{Generation: "hopper", Node: 8}, Sharded: &work.Deployment{
-		Model:  &arch.Model{Hidden: 64, Layers: []arch.Layer{{Attention: arch.Attention{Heads: 32, KVHeads: 8}}}},
-		Layout: work.Layout{TP: 1, DP: 1, PP: 1, ExpertEP: 1}, Exchange: work.Gather, Cache: precision.BF16,
-	}}
+	d := &Deployment{
+		Engine: engine.Defaults(),
+		GPU:    &hardware.GPU{Generation: "hopper", Node: 8},
+		Sharded: &work.Deployment{
+			Model: &arch.Model{
+				Hidden: 64,
+				Layers: []arch.Layer{{Attention: arch.Attention{Heads: 32, KVHeads: 8}}},
+			},
+			Layout:   work.Layout{TP: 1, DP: 1, PP: 1, ExpertEP: 1},
+			Exchange: work.Gather,
+			Cache:    precision.BF16,
+		},
+	}
+
 	for _, e := range edits {
 		e(d)
 	}
@@ -32,12 +42,15 @@ func withDP(n int) deploymentEdit             { return func(d *Deployment) { d.S
 func withPP(n int) deploymentEdit             { return func(d *Deployment) { d.Sharded.Layout.PP = n } }
 func withUse(u Use) deploymentEdit            { return func(d *Deployment) { d.use = u } }
 func onGeneration(gpus string) deploymentEdit { return func(d *Deployment) { d.GPU.Generation = gpus } }
+
 func withModelType(name string) deploymentEdit {
 	return func(d *Deployment) { d.Sharded.Model.Type = name }
 }
+
 func withExchange(x work.Exchange) deploymentEdit {
 	return func(d *Deployment) { d.Sharded.Exchange = x }
 }
+
 func withPrefillPeer(e ...deploymentEdit) deploymentEdit {
 	return func(d *Deployment) { d.prefillPeer = baseDeployment(e...) }
 }
@@ -56,12 +69,17 @@ func withMaxSeqs(n int) deploymentEdit {
 
 func stateBlocksOf(tokens int) deploymentEdit {
 	return func(d *Deployment) {
-		d.Engine.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.State}}, Groups: []capacity.Group{{BlockSize: tokens}}}
+		d.Engine.Layout = &capacity.Layout{
+			Layers: []capacity.Layers{{Kind: capacity.State}},
+			Groups: []capacity.Group{{BlockSize: tokens}},
+		}
 	}
 }
 
 func withExpertTopK(topK int) deploymentEdit {
-	return func(d *Deployment) { d.Sharded.Model.Layers[0].FFN = arch.FFN{Experts: 64, TopK: topK} }
+	return func(d *Deployment) {
+		d.Sharded.Model.Layers[0].FFN = arch.FFN{Experts: 64, TopK: topK}
+	}
 }
 
 func underSGLang(d *Deployment)          { d.Engine.Backend = "sglang" }
@@ -77,9 +95,11 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 	cache := func(name string, f precision.Format) deploymentEdit {
 		return func(d *Deployment) { d.Latency.KVCache, d.Sharded.Cache = name, f }
 	}
+
 	// A token takes four buffers of 16 bits for 64 experts of width 64, and a 64th more: 33,280 bytes.
 	const mostTokens = 1 << 35 / 33280
 	budget := func(n int) deploymentEdit { return func(d *Deployment) { d.Engine.MaxNumBatchedTokens = n } }
+
 	for _, c := range []struct {
 		trait      trait
 		holds, not cases

@@ -26,22 +26,31 @@ func TestTheCacheIsThatOfOneRequest(t *testing.T) {
 	const token = 64 * 2 * 8 * 128 * 2 // layers, keys and values, heads, their width, bytes
 	q := questionFor("qwen2.5-32b")
 	expect.Equal(t, "by default", q.Size().Cache, 8192*token)
+
 	q.Context = new(1000)
 	q.Latency.KVCache = "fp8"
 	q.Latency.Pipeline = 2
 	expect.Equal(t, "as stated, in all stages", q.Size().Cache, 1000*token/2)
+
 	expect.Equal(t, "a short context", questionFor("llama-2-7b").Size().Context, 4096)
 }
 
 func TestStatesOf16BitsTakeHalf(t *testing.T) {
 	q := questionFor("qwen3.5-27b")
 	wide := q.Size().Cache
+
 	q.Latency.StateCache = "float16"
 	expect.Equal(t, "saved", wide-q.Size().Cache, 48*48*128*128*2) // layers, heads, their matrix, bytes
 }
 
 func TestOnlySmallerFormatsAreListed(t *testing.T) {
-	for model, want := range map[string]int{"qwen3-8b": 2, "qwen3-8b-fp8": 1, "qwen3-8b-int8": 1, "qwen3-8b-nvfp4": 0, "gpt-oss-20b": 0} {
+	for model, want := range map[string]int{
+		"qwen3-8b":       2,
+		"qwen3-8b-fp8":   1,
+		"qwen3-8b-int8":  1,
+		"qwen3-8b-nvfp4": 0,
+		"gpt-oss-20b":    0,
+	} {
 		expect.Equal(t, model, len(questionFor(model).Size().Quantized), want)
 	}
 }
@@ -53,6 +62,7 @@ func TestTheWeightsAreThoseOfTheMemoryPlan(t *testing.T) {
 		l.GPU = "b300-sxm"
 		l.ModelName = m.Name
 		d, _, _ := deploy.Resolve(nil, engine.Defaults(), l, metrics.Aggregated, func(string) bool { return false }) // it need not fit
+
 		if got := questionFor(m.Name).Size().Weights; math.Abs(got/d.Memory.Weights-1) > 0.01 {
 			t.Errorf("%s: %v, want %v", m.Name, got, d.Memory.Weights)
 		}
@@ -66,9 +76,11 @@ func TestAGGUFHasASpeedOnlyWhereItFitsNVIDIAsGPUs(t *testing.T) {
 	if speed := one.Speeds["rtx-3090"]; speed < 30 || speed > 40 || len(one.Speeds) != 1 {
 		t.Errorf("%v: want 30 to 40 on the RTX 3090 alone", one.Speeds)
 	}
+
 	q.Count = 2
 	expect.Equal(t, "two cards add memory", len(q.Size().Speeds), 2)
 	expect.Equal(t, "but no speed", q.Size().Speeds["rtx-3090"], one.Speeds["rtx-3090"])
+
 	q.Latency.ModelName = "qwen3.6-27b-Q6_K.gguf"
 	if wider := q.Size().Speeds["rtx-3090"]; wider > 0.75*one.Speeds["rtx-3090"] {
 		t.Errorf("%v: want Q6 to be timed in 8 bits", wider)
@@ -115,6 +127,7 @@ func TestTheCacheOfAGGUFHasItsTypes(t *testing.T) {
 		expect.Equal(t, c, q.Size().Cache, keys/32*c.bytes)
 		expect.Says(t, c, q.Size().Text, c.words)
 	}
+
 	hybrid := questionFor("qwen3.5-27b-Q4_K_M.gguf")
 	wide := hybrid.Size().Cache
 	hybrid.CacheTypes = [2]string{"q8_0", "q8_0"}
@@ -127,32 +140,38 @@ func TestGGUFSpeedsAreNearPublishedOnes(t *testing.T) {
 	if dir == "" {
 		t.Skip("needs published speeds of llama.cpp: set REPRISE_GGUF to their folder")
 	}
+
 	file, err := os.Open(filepath.Join(dir, "gguf.csv"))
 	expect.NoError(t, err)
 	defer file.Close()
 	rows, err := csv.NewReader(file).ReadAll()
 	expect.NoError(t, err)
+
 	bySource := map[string][]float64{}
 	for _, row := range rows[1:] {
 		cell := func(column string) string { return row[slices.Index(rows[0], column)] }
 		if cell("in_catalogue") != "yes" {
 			continue
 		}
+
 		name := cell("model") + "-" + cell("format") + ".gguf"
 		q := questionFor(name)
 		q.GPUs = []string{cell("gpu")}
 		q.Count, _ = strconv.Atoi(cell("gpus"))
 		measured, _ := strconv.ParseFloat(cell("measured_tokens_per_s"), 64)
+
 		size := q.Size()
 		if size == nil {
 			t.Fatal(name, " has no size")
 		}
+
 		miss := math.Inf(1) // without a speed
 		for _, speed := range size.Speeds {
 			miss = math.Abs(speed/measured - 1)
 		}
 		bySource[cell("source")] = append(bySource[cell("source")], miss)
 	}
+
 	for source, misses := range bySource {
 		slices.Sort(misses)
 		median := misses[len(misses)/2]

@@ -33,19 +33,35 @@ func filesOf(t *testing.T, change func(*run.Plan)) string {
 	pool.Engine.MaxNumBatchedTokens = 32
 	pool.Engine.VLLM.AsyncScheduling = false
 	expect.NoError(t, engine.Resolve(&pool.Engine))
+
 	plan := run.SingleBucketPlan(pool)
 	plan.Output = output.Settings{}
 	change(plan)
+
 	task := &trace.Task{ID: "t", ReleaseMs: 500, Nodes: []trace.Node{
 		{ID: "a", InputTokens: 32, OutputTokens: 2, Extends: -1},
-		{ID: "tool", Kind: trace.Tool, DurationMs: 40, Extends: -1, After: []trace.Edge{{From: 0, Trigger: trace.Completion, DelayMs: 20}}},
-		{ID: "b", InputTokens: 33, OutputTokens: 1, Extends: -1, After: []trace.Edge{{From: 1, Trigger: trace.Completion}}},
+		{
+			ID:         "tool",
+			Kind:       trace.Tool,
+			DurationMs: 40,
+			Extends:    -1,
+			After:      []trace.Edge{{From: 0, Trigger: trace.Completion, DelayMs: 20}},
+		},
+		{
+			ID:           "b",
+			InputTokens:  33,
+			OutputTokens: 1,
+			Extends:      -1,
+			After:        []trace.Edge{{From: 1, Trigger: trace.Completion}},
+		},
 	}}
+
 	dir := filepath.Join(t.TempDir(), "run")
 	draft, err := rundir.Create(dir, false)
 	expect.NoError(t, err)
 	s, err := run.New(plan, trace.Of(trace.Header{Depth: trace.Lengths}, task), run.Options{Draft: draft})
 	expect.NoError(t, err)
+
 	result, err := s.Run(t.Context())
 	expect.NoError(t, err)
 	expect.NoError(t, result.Save())
@@ -60,10 +76,12 @@ func textOf(t *testing.T, dir, name string) string {
 
 func TestThePassLogListsChunksDecodesAndNanoseconds(t *testing.T) {
 	dir := filesOf(t, func(p *run.Plan) { p.Output.Passes = true })
+
 	var passes []string
 	for line := range strings.Lines(textOf(t, dir, "passes.jsonl")) {
 		passes = append(passes, gjson.Get(line, "[step,t_sched_ns,t_sched_end_ns,t_start_ns,t_end_ns,prefill,decode_reqs,tokens,kv_usage,pool]").Raw)
 	}
+
 	expect.Same(t, "passes", passes, []string{
 		"[0,0,0,0,100000000,[[32,0]],0,32,0.2]",
 		"[1,100000000,100000000,100000000,110000000,[],1,1,0.3]",
@@ -73,6 +91,8 @@ func TestThePassLogListsChunksDecodesAndNanoseconds(t *testing.T) {
 }
 
 func TestATraceIsWrittenWithItsSimulatedTimes(t *testing.T) {
+	// A key has the task's release, the first call's start, first token and end, the tool's delay and duration,
+	// and the second call's start.
 	for want, change := range map[string]func(*workload.Settings){
 		"0: 0 100 110, 10+20, 140":     func(a *workload.Settings) { a.Speedup = 2 },
 		"250: 250 350 360, 10+20, 390": func(a *workload.Settings) { a.Speedup, a.Origin = 2, workload.OriginRecorded },
@@ -82,10 +102,12 @@ func TestATraceIsWrittenWithItsSimulatedTimes(t *testing.T) {
 			p.Output.Trace = true
 			change(&p.Arrival)
 		})
+
 		written, err := formats.Open([]string{filepath.Join(dir, "trace.jsonl")}, formats.Options{})
 		expect.NoError(t, err)
 		all, err := tasks.All(written)
 		expect.NoError(t, err)
+
 		n := all[0].Nodes
 		a, b := tasks.Recorded(&n[0]), tasks.Recorded(&n[2])
 		expect.Same(t, "times", fmt.Sprint(all[0].ReleaseMs, ": ", a.StartMs, a.FirstTokenMs, a.EndMs, ", ", n[1].After[0].DelayMs, "+", n[1].DurationMs, ", ", b.StartMs), want)
@@ -102,6 +124,7 @@ func TestOnlyTheChosenFilesAreWritten(t *testing.T) {
 			p.Output.Settings = settings
 			p.Pools[0].Router.Mode = "round_robin"
 		})
+
 		entries, err := os.ReadDir(dir)
 		expect.NoError(t, err)
 		var names []string
@@ -111,6 +134,7 @@ func TestOnlyTheChosenFilesAreWritten(t *testing.T) {
 			}
 		}
 		expect.Same(t, "files with rows", names, want)
+
 		if settings.Timeline {
 			unpacked, err := gzip.NewReader(strings.NewReader(textOf(t, dir, rundir.TimelineFile)))
 			expect.NoError(t, err)

@@ -41,25 +41,37 @@ func TestTasksOfAClosedLoopKeepTheirOrder(t *testing.T) {
 	for _, id := range strings.Split("abcdef", "") {
 		tasks = append(tasks, callTask(id, 0))
 	}
-	r := &traceWriter{input: trace.Of(trace.Header{Depth: trace.Lengths}, tasks...), timesByCall: map[uint64]callTimes{}}
+	r := &traceWriter{
+		input:       trace.Of(trace.Header{Depth: trace.Lengths}, tasks...),
+		timesByCall: map[uint64]callTimes{},
+	}
 	for id, arrivalMs := range map[string]float64{"a": 4, "b": 90, "d": 60, "e": 110} {
 		r.observe(rowOf(id, arrivalMs))
 	}
+
 	starts, err := r.estimateStarts()
+
 	expect.NoError(t, err)
 	expect.Same(t, "starts", starts, "[0 50 50 50 100 100]")
 }
 
 func TestOnlyOfferedTasksAreWrittenFromTheRunsStart(t *testing.T) {
-	tool := &trace.Task{ID: "tool", ReleaseMs: 900, Nodes: []trace.Node{{ID: "tool", Kind: trace.Tool, Extends: -1}}}
+	tool := &trace.Task{
+		ID:        "tool",
+		ReleaseMs: 900,
+		Nodes:     []trace.Node{{ID: "tool", Kind: trace.Tool, Extends: -1}},
+	}
 	var out bytes.Buffer
 	r := &traceWriter{
 		input: trace.Of(trace.Header{Depth: trace.Lengths}, callTask("unoffered", 100), callTask("offered", 500), tool),
 		out:   &out, speedup: 2, originMs: 100, timesByCall: map[uint64]callTimes{},
 	}
+
 	r.observe(rowOf("offered", 205))
 	expect.NoError(t, r.write())
+
 	expect.Same(t, "the task that was not offered", strings.Contains(out.String(), "unoffered"), false)
+	// Times count from 100 ms, and are halved: (500 + 10 - 100) / 2 and (900 - 100) / 2.
 	expect.Same(t, "starts", gjson.Get(out.String(), "..#.not_before_ms").Raw, "[205,400]")
 
 	task := callTask("offered", 0)
@@ -67,6 +79,7 @@ func TestOnlyOfferedTasksAreWrittenFromTheRunsStart(t *testing.T) {
 	r.retime(task)
 	n := &task.Nodes[0]
 	expect.Same(t, "its delay and details", []any{n.NotBeforeMs, n.Details.Model, n.Details.Accepted, n.Details.Recorded.StartMs}, "[5 m [1] 205]")
+
 	task = callTask("unoffered", 0)
 	r.retime(task)
 	expect.Same(t, "no details", task.Nodes[0].Details == nil, true)
@@ -79,8 +92,10 @@ func TestBurstsThatAreOneTokenShortGetAnother(t *testing.T) {
 		row.OutputTokens = 5
 		row.RequestedTokens = requested
 		row.Bursts = &metrics.Bursts{Sizes: []int32{1, 4}}
+
 		r.observe(row)
 		r.observe(rowOf("b", 0))
+
 		expect.Same(t, requested, r.timesByCall[token.Identity("a")].acceptedTokens, want)
 		expect.Same(t, "no first token", math.IsNaN(r.timesByCall[token.Identity("b")].firstTokenMs), true)
 	}
@@ -88,7 +103,9 @@ func TestBurstsThatAreOneTokenShortGetAnother(t *testing.T) {
 
 func TestATimelineHasThePassesThatTouchItsWindow(t *testing.T) {
 	track := (&runTimeline{window: timeline.Window{From: 15, To: 25}}).newObserver()
+
 	track.Passes(nil, &latency.Pass{DecodeSeqs: 3}, 0, []float64{10, 20, 30, 40})
+
 	var got []string
 	for _, p := range track.passes {
 		got = append(got, fmt.Sprint(p.StartMs, p.EndMs, p.Decodes))
@@ -101,6 +118,7 @@ func openRunFiles(t *testing.T, s Setup) (*Files, *rundir.Draft) {
 	d, err := rundir.Create(filepath.Join(t.TempDir(), "run"), false)
 	expect.NoError(t, err)
 	t.Cleanup(func() { _ = d.Abort() })
+
 	s.Routing.Buckets = []string{"all"}
 	s.Arrival = workload.Settings{Mode: workload.ModeConcurrency}
 	f, err := Open(d, s)
@@ -128,7 +146,9 @@ func TestARunCollectsOnlyWhatItsFilesNeed(t *testing.T) {
 		s.RoutingLog = setting.Auto
 		s.SampleIntervalMs = 7
 		c.change(&s)
+
 		f, _ := openRunFiles(t, s)
+
 		var got []string
 		for i, needs := range []bool{f.NeedsTokens(), f.NeedsParts(), f.LogsPasses(), len(f.Watch()) == 1, f.SampleMs() == 7, f.RoutingLog() != nil} {
 			if needs {
@@ -141,9 +161,11 @@ func TestARunCollectsOnlyWhatItsFilesNeed(t *testing.T) {
 
 func TestOrdersFollowOneHeader(t *testing.T) {
 	f, d := openRunFiles(t, Setup{Pools: []fleet.PoolInfo{{Bucket: "all"}}})
+
 	expect.NoError(t, f.Order(&fleet.Order{AtMs: 5}))
 	expect.NoError(t, f.Order(&fleet.Order{AtMs: 8}))
 	expect.NoError(t, d.Close(&rundir.Info{}, &metrics.Summary{}))
+
 	text, err := os.ReadFile(filepath.Join(d.Dir(), rundir.FleetFile))
 	expect.NoError(t, err)
 	var firstCells []string

@@ -85,6 +85,7 @@ func TestAFailureNamesTheDecisionAndItsCause(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := program.NewProcess(program.DefaultKeys(), 1, nil)
+
 		if got := fmt.Sprint(decisions[c.role](p), p.Close()); !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.command, got, c.want)
 		}
@@ -100,6 +101,7 @@ func TestAHangEndsTheProgram(t *testing.T) {
 	if err := p.start(); err != nil {
 		t.Fatal(err)
 	}
+
 	p.connection.timeout = time.Millisecond
 	if err := decisions[Router](p); err == nil || !strings.Contains(err.Error(), "routing r7: the policy program did not answer within 1ms") {
 		t.Error(err)
@@ -112,6 +114,7 @@ func TestTheDigestFollowsTheNamedFiles(t *testing.T) {
 	if err := os.Mkdir("in", 0o777); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range []struct {
 		command, file string
 		covered       bool
@@ -139,6 +142,7 @@ func TestTheDigestFollowsTheNamedFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if changed := digests[0] != digests[1]; changed != c.covered {
 			t.Errorf("%s: a change of %s changes the digest: %v", c.command, c.file, changed)
 		}
@@ -153,6 +157,7 @@ func FuzzDeclaration(f *testing.F) {
 		if json.Unmarshal([]byte(line), &p.declaration) != nil || p.validateDeclaration() != nil {
 			return
 		}
+
 		var sent map[string]any
 		text, err := json.Marshal(p.DefaultKeys())
 		if err != nil || json.Unmarshal(text, &sent) != nil || len(sent) != len(p.Keys) {

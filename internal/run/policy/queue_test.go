@@ -26,6 +26,7 @@ func queueWithHeldRows(t *testing.T, pool Pool, answer string) *holdingPlacement
 	}
 	p := program.NewProcess(program.DefaultKeys(), 1, nil)
 	t.Cleanup(func() { p.Close() })
+
 	q := p.Placement(pool).(*holdingPlacement)
 	for row := range int32(2) {
 		if _, held, err := q.Place(&routing.Request{Row: row}, twoInstances, 5); err != nil || !held || q.NextMs() != 5 {
@@ -38,10 +39,12 @@ func queueWithHeldRows(t *testing.T, pool Pool, answer string) *holdingPlacement
 func TestRequestsLeaveInTheProgramsOrderWithEachEnginesPriority(t *testing.T) {
 	pool := Pool{LargestFirst: func(target int) bool { return target == 1 }}
 	q := queueWithHeldRows(t, pool, `{"release":[{"row":1,"instance":0,"priority":7},{"row":0,"instance":1,"priority":7}],"wake_ms":9}`)
+
 	choices, err := q.Release(twoInstances, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	got := ""
 	for _, c := range choices {
 		got += fmt.Sprintf("row %d to %d with %d; ", c.Row, c.Target, *c.Priority)
@@ -59,6 +62,7 @@ func TestAProgramIsWokenAtItsTimeOrByAnEvent(t *testing.T) {
 		if _, err := q.Release(twoInstances, 5); err != nil || q.NextMs() != want {
 			t.Errorf("%s: due at %v, want %v: %v", answer, q.NextMs(), want, err)
 		}
+
 		if q.Tell(routing.Notice{Kind: engine.First, Row: 9}, 5.5, nil); q.NextMs() != 5.5 {
 			t.Errorf("%s: due at %v after an event at 5.5", answer, q.NextMs())
 		}
@@ -87,6 +91,7 @@ func TestACancelledRequestEndsWithoutAnInstance(t *testing.T) {
 	if !q.Cancel(1) || q.Cancel(1) || q.Pending() != 1 {
 		t.Fatalf("%d are held", q.Pending())
 	}
+
 	if e := q.events.takeUnsent(8); len(e) != 1 || e[0].Kind != "end" || e[0].Row != 1 || e[0].Instance != nil || e[0].TimeMs != 8 {
 		t.Errorf("%+v", e)
 	}
@@ -95,12 +100,14 @@ func TestACancelledRequestEndsWithoutAnInstance(t *testing.T) {
 func TestATaskIsDoneWhenAllOfItsCallsHaveEnded(t *testing.T) {
 	g := newEventLog("")
 	end := func(row int32) { g.add(routing.Notice{Kind: engine.Finished, Row: row}, 0) }
+
 	g.addRequest(&routing.Request{Row: 0, Task: "a"})
 	end(0)
 	g.addRequest(&routing.Request{Row: 1, Task: "a"})
 	g.addRequest(&routing.Request{Row: 2, Task: "a", LastOfTask: true})
 	end(2) // the last to arrive overtakes its sibling
 	end(1)
+
 	e := g.takeUnsent(0)
 	if e[0].TaskDone || e[1].TaskDone || !e[2].TaskDone || len(g.tasks)+len(g.requestsByRow) > 0 {
 		t.Errorf("%+v", e)
@@ -113,7 +120,14 @@ func TestTheWatchdogAllowsAMinuteWithoutProgress(t *testing.T) {
 		stalled int
 		atMs    float64
 		fails   bool
-	}{{0, 0, false}, {0, 9e5, false}, {2, 1e6, false}, {2, 1.06e6, false}, {1, 2e6, false}, {1, 2.061e6, true}} {
+	}{
+		{0, 0, false},
+		{0, 9e5, false},
+		{2, 1e6, false},
+		{2, 1.06e6, false},
+		{1, 2e6, false},
+		{1, 2.061e6, true},
+	} {
 		if err := w.Check(step.stalled, step.atMs); (err != nil) != step.fails {
 			t.Errorf("%+v: %v", step, err)
 		}
@@ -128,10 +142,12 @@ func FuzzRelease(f *testing.F) {
 		q := program.NewProcess(nil, 1, nil).Placement(Pool{}).(*holdingPlacement)
 		q.heldByRow = map[int32]*routing.Decision{0: {}, 1: nil}
 		q.fillCandidates(twoInstances, nil, nil)
+
 		var a releaseAnswer
 		if json.Unmarshal([]byte(line), &a) != nil {
 			return
 		}
+
 		if choices, err := q.applyRelease(&a); err == nil && (len(choices)+q.Pending() != 2 || q.NextMs() <= 0) {
 			t.Errorf("%+v leave %d, due at %v", choices, q.Pending(), q.NextMs())
 		}

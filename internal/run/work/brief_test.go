@@ -14,6 +14,7 @@ func TestABriefRunStatesItsWindowForOtherFleets(t *testing.T) {
 		spec := Spec{Generated: &frommeans.Traffic{Input: 300, Output: 1}, Arrival: workload.Defaults()}
 		spec.Arrival.Rate = &rate
 		prepared := Prepared{spec: spec, Window: metrics.Window{Seconds: new(17.0)}}
+
 		expect.Equal(t, rate, prepared.Repeatable().Window.Seconds != nil, wantsWindow)
 	}
 }

@@ -34,16 +34,28 @@ func logOf(bursts ...requestBurst) trace.Trace {
 	for _, b := range bursts {
 		for i := range b.requests {
 			id := fmt.Sprint(len(requests))
-			call := trace.Node{ID: id, Kind: trace.LLM, InputTokens: b.promptTokens, OutputTokens: b.outputTokens, Extends: -1}
+			call := trace.Node{
+				ID:           id,
+				Kind:         trace.LLM,
+				InputTokens:  b.promptTokens,
+				OutputTokens: b.outputTokens,
+				Extends:      -1,
+			}
 			if b.sharesPrompt {
 				call.Input = trace.PrivatePrompt("shared", int(b.promptTokens))
 			}
 			releaseMs := firstMs + float64(1000*(b.atS+float64(i)))
-			requests = append(requests, &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{call}})
+			requests = append(requests, &trace.Task{
+				ID:        id,
+				ReleaseMs: releaseMs,
+				Nodes:     []trace.Node{call},
+			})
 		}
 	}
 
-	slices.SortStableFunc(requests, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	slices.SortStableFunc(requests, func(a, b *trace.Task) int {
+		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
+	})
 	return trace.Of(trace.Header{}, requests...)
 }
 
@@ -153,8 +165,18 @@ func TestTheClockOrThePaceGivesTheTimeLeft(t *testing.T) {
 		{name: "a timed loop that is over", length: Length{Ms: 500}, leftMs: 0},
 		{name: "a closed loop", length: Length{Requests: 100, Bound: AtLeast}, leftMs: 9000},
 		{name: "long pauses", length: Length{Ms: 20_000, Requests: 100, Bound: AtLeast}, leftMs: 19_000},
-		{name: "a limit on time", length: Length{Bound: AtLeast}, limits: workload.Limits{MaxSimTimeMs: new(3000.0)}, leftMs: 2000},
-		{name: "a limit on requests", length: Length{Ms: 60_000, Bound: AtMost}, limits: workload.Limits{Requests: new(30)}, leftMs: 2000},
+		{
+			name:   "a limit on time",
+			length: Length{Bound: AtLeast},
+			limits: workload.Limits{MaxSimTimeMs: new(3000.0)},
+			leftMs: 2000,
+		},
+		{
+			name:   "a limit on requests",
+			length: Length{Ms: 60_000, Bound: AtMost},
+			limits: workload.Limits{Requests: new(30)},
+			leftMs: 2000,
+		},
 	} {
 		const elapsedMs, numEnded, numCalls = 1000, 10, 100
 		expect.Equal(t, c.name, c.length.LeftMs(c.limits, elapsedMs, numEnded, numCalls), c.leftMs)

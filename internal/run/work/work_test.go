@@ -20,11 +20,21 @@ import (
 func conversationTrace() trace.Trace {
 	var all []*trace.Task
 	for i := range 10 {
-		first := trace.Node{ID: fmt.Sprint(i, "/0"), Kind: trace.LLM, InputTokens: 10, OutputTokens: 2, Extends: -1}
+		first := trace.Node{
+			ID:           fmt.Sprint(i, "/0"),
+			Kind:         trace.LLM,
+			InputTokens:  10,
+			OutputTokens: 2,
+			Extends:      -1,
+		}
 		second := first
 		second.ID = fmt.Sprint(i, "/1")
 		second.After = []trace.Edge{{From: 0, Trigger: trace.Completion, DelayMs: 5000}}
-		all = append(all, &trace.Task{ID: fmt.Sprint(i), ReleaseMs: float64(7000 + 1000*i), Nodes: []trace.Node{first, second}})
+		all = append(all, &trace.Task{
+			ID:        fmt.Sprint(i),
+			ReleaseMs: float64(7000 + 1000*i),
+			Nodes:     []trace.Node{first, second},
+		})
 	}
 	return trace.Of(trace.Header{}, all...)
 }
@@ -37,6 +47,7 @@ func specWith(t *testing.T, settings string) Spec {
 }
 
 func TestTheLoadDecidesWhatIsSentAndForHowLong(t *testing.T) {
+	// A Length has the milliseconds, the requests and the kind of bound.
 	for settings, want := range map[string]Length{
 		`{}`:                          {14000, 20, AtLeast},
 		`{"limits": {"requests": 3}}`: {2000, 3, AtLeast},
@@ -51,7 +62,9 @@ func TestTheLoadDecidesWhatIsSentAndForHowLong(t *testing.T) {
 	} {
 		prepared, err := Prepare(specWith(t, settings))
 		expect.NoError(t, err)
+
 		length, err := prepared.Length()
+
 		expect.NoError(t, err)
 		expect.Equal(t, settings, length, want)
 	}
@@ -73,6 +86,7 @@ func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
 		spec.Arrival.ImplyMode()
 		spec, err := origin.Complete(spec, 0)
 		expect.NoError(t, err)
+
 		prepared, err := Prepare(spec)
 		expect.NoError(t, err)
 		expect.Equal(t, settings, [2]float64{*prepared.Window.WarmUp.Seconds, *prepared.Window.Seconds}, wantS)
@@ -106,11 +120,24 @@ func FuzzFindBegun(f *testing.F) {
 func TestARecordedClosedLoopLastsAtLeastForItsPauses(t *testing.T) {
 	var calls []*trace.Task
 	for _, startMs := range []float64{0, 1020, 2040} {
-		call := trace.Node{ID: fmt.Sprint(startMs), Kind: trace.LLM, InputTokens: 10, OutputTokens: 2, Extends: -1}
+		call := trace.Node{
+			ID:           fmt.Sprint(startMs),
+			Kind:         trace.LLM,
+			InputTokens:  10,
+			OutputTokens: 2,
+			Extends:      -1,
+		}
 		call.Details = &trace.Details{Recorded: &trace.Recorded{StartMs: startMs, EndMs: startMs + 1000}}
-		calls = append(calls, &trace.Task{ID: call.ID, ReleaseMs: startMs, Nodes: []trace.Node{call}})
+		calls = append(calls, &trace.Task{
+			ID:        call.ID,
+			ReleaseMs: startMs,
+			Nodes:     []trace.Node{call},
+		})
 	}
-	prepared, err := Prepare(Spec{Trace: trace.Of(trace.Header{Doubt: "single calls"}, calls...), Arrival: workload.Defaults()})
+	prepared, err := Prepare(Spec{
+		Trace:   trace.Of(trace.Header{Doubt: "single calls"}, calls...),
+		Arrival: workload.Defaults(),
+	})
 	expect.NoError(t, err)
 
 	length, err := prepared.Length()
