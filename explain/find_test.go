@@ -34,16 +34,19 @@ func TestADecisionIsFoundByItsName(t *testing.T) {
 		"line:11": `the run has no request "line:11". Did you mean line:1, line:10 or spaced?`,
 		"line":    `the run has no request "line". Did you mean line:1, line:10 or spaced?`,
 	} {
-		if _, err := searchLog(strings.NewReader(log), request, &routing.Decision{}); err == nil || err.Error() != want {
+		_, err := searchLog(strings.NewReader(log), request, &routing.Decision{})
+		if err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
 
-	if _, err := searchLog(strings.NewReader("\n"), "x", &routing.Decision{}); err == nil || err.Error() != `the run has no request "x", because no request was routed.` {
+	_, err := searchLog(strings.NewReader("\n"), "x", &routing.Decision{})
+	if err == nil || err.Error() != `the run has no request "x", because no request was routed.` {
 		t.Error(err)
 	}
 
-	if _, err := searchLog(strings.NewReader("{}\n{\"request_id\":3}\n"), "x", &routing.Decision{}); err == nil || !strings.HasPrefix(err.Error(), "2: ") {
+	_, err = searchLog(strings.NewReader("{}\n{\"request_id\":3}\n"), "x", &routing.Decision{})
+	if err == nil || !strings.HasPrefix(err.Error(), "2: ") {
 		t.Error(err)
 	}
 }
@@ -56,12 +59,12 @@ func FuzzLogs(f *testing.F) {
 	f.Add(`{"request_id":"","chosen_bucket":7,"global_reason":"lowest_load","local_mode":"x"}`, "")
 
 	f.Fuzz(func(t *testing.T, log, request string) {
-		s := &Story{}
-		line, err := searchLog(strings.NewReader(log), request, &s.Decision)
+		story := &Story{}
+		line, err := searchLog(strings.NewReader(log), request, &story.Decision)
 
-		var none *notFoundError
+		var notFound *notFoundError
 		switch {
-		case errors.As(err, &none):
+		case errors.As(err, &notFound):
 			return
 		case err != nil:
 			if err.Error()[0] < '1' || err.Error()[0] > '9' {
@@ -70,16 +73,16 @@ func FuzzLogs(f *testing.F) {
 			return
 		}
 
-		if s.Decision.RequestID != request || !json.Valid(line) {
+		if story.Decision.RequestID != request || !json.Valid(line) {
 			t.Fatalf("%q is not about %q", line, request)
 		}
 
-		s.decisionLine = line
+		story.decisionLine = line
 		var text strings.Builder
-		if err := s.WriteText(&text); err != nil || text.Len() == 0 {
+		if err := story.WriteText(&text); err != nil || text.Len() == 0 {
 			t.Fatal(err)
 		}
-		if _, err := json.Marshal(s); err != nil {
+		if _, err := json.Marshal(story); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -16,7 +16,8 @@ import (
 func requestsOf(view *routingtest.View) []routing.Request {
 	long := routing.Request{InputTokens: 200, Session: "s", Prompt: token.Stream(1, 200), Rank: -1}
 	view.BlockKeys = long.Prompt.Keys(nil, view.BlockSize())
-	return []routing.Request{long, {InputTokens: 10, Session: "s", Prompt: token.Stream(1, 10), Rank: -1}}
+	short := routing.Request{InputTokens: 10, Session: "s", Prompt: token.Stream(1, 10), Rank: -1}
+	return []routing.Request{long, short}
 }
 
 // Every reason of a local policy has a wording, and every wording is used.
@@ -30,14 +31,16 @@ func TestEveryLocalReasonHasAWording(t *testing.T) {
 	all := routing.Policies()
 	for n, p := range append(all, all...) {
 		settings := routing.Defaults()
-		settings.Mode, settings.Temperature = p.Mode, float64(n/len(all))
+		settings.Mode = p.Mode
+		settings.Temperature = float64(n / len(all))
 		placement := p.New(settings, arrival.NewRand(1, "test"))
 		view := &routingtest.View{
 			Loads: []engine.Load{{BlocksTotal: 9}, {BlocksTotal: 9}, {BlocksTotal: 9}},
 			Price: func(tokens int64) float64 { return float64(tokens) },
 		}
 		for i := range view.Loads {
-			placement.Topology(routing.Change{Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
+			added := routing.Change{Worker: int32(i), Targets: []int32{int32(i)}}
+			placement.Topology(added, 0, nil)
 		}
 
 		for _, r := range requestsOf(view) {
@@ -70,16 +73,24 @@ func TestEveryLocalReasonHasAWording(t *testing.T) {
 
 // gatewayReasons sends one prompt again and again to the routers whose reasons depend on the past.
 func gatewayReasons(t *testing.T) (reasons []string) {
-	for _, c := range [][3]string{
-		{"cache_aware", routing.VLLMRouter}, {"cache_aware", routing.SGLangRouter}, {"cache_aware", routing.SMG}, {"llm_d", "", routing.OptimizedBaseline},
+	for _, c := range []struct{ mode, gateway, profile string }{
+		{mode: "cache_aware", gateway: routing.VLLMRouter},
+		{mode: "cache_aware", gateway: routing.SGLangRouter},
+		{mode: "cache_aware", gateway: routing.SMG},
+		{mode: "llm_d", profile: routing.OptimizedBaseline},
 	} {
-		s := routing.Defaults()
-		s.Mode, s.Gateway, s.Profile, s.BalanceAbsThreshold = c[0], c[1], c[2], 2
+		settings := routing.Defaults()
+		settings.Mode = c.mode
+		settings.Gateway = c.gateway
+		settings.Profile = c.profile
+		settings.BalanceAbsThreshold = 2
 
-		for _, s.MaxTTFTPenaltyMs = range []float64{0, 1} {
-			placement, view := routing.New(s, 1), &routingtest.View{Loads: make([]engine.Load, 3)}
+		for _, settings.MaxTTFTPenaltyMs = range []float64{0, 1} {
+			placement := routing.New(settings, 1)
+			view := &routingtest.View{Loads: make([]engine.Load, 3)}
 			for row := range int32(9) {
-				choice, _, err := placement.Place(&routing.Request{Row: row, InputTokens: 200, Prompt: token.Stream(1, 200)}, view, 0)
+				request := &routing.Request{Row: row, InputTokens: 200, Prompt: token.Stream(1, 200)}
+				choice, _, err := placement.Place(request, view, 0)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -91,7 +102,7 @@ func gatewayReasons(t *testing.T) (reasons []string) {
 	return reasons
 }
 
-// The same holds for global policies.
+// Every reason of a global policy has a wording, and every wording is used.
 func TestEveryGlobalReasonHasAWording(t *testing.T) {
 	unused := map[string]bool{}
 	for name := range bucketReasons {
@@ -131,7 +142,6 @@ func TestEveryGlobalReasonHasAWording(t *testing.T) {
 	}
 }
 
-// An unknown reason is printed by its name.
 func TestUnknownReasonIsPrintedByName(t *testing.T) {
 	if r := lookupReason(instanceReasons, "most_free", "most_free_blocks"); r.clause != "of most_free_blocks" || r.metric != nil {
 		t.Errorf("%+v", r)
@@ -162,13 +172,14 @@ func TestMargins(t *testing.T) {
 		{probedPrefix, scored(7, 2), ""},
 	} {
 		r := choiceReason[instanceCandidate]{metric: &c.by, tieBreak: "tie"}
-		if got := r.formatMargin(&c.all[0], c.all[1:], name); got != c.want {
+		got := r.formatMargin(&c.all[0], c.all[1:], name)
+		if got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 	}
 }
 
-// Of cache_aware's gateways, only smg draws.
+// Of cache_aware's gateways, only smg breaks ties at random.
 func TestTheGatewayDecidesTheTiesOfCacheAware(t *testing.T) {
 	label := func(*instanceCandidate) string { return "the other" }
 	for _, name := range []string{"prefix_hit", "prefix_miss", "load_imbalance"} {

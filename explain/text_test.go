@@ -20,15 +20,15 @@ import (
 //	tell         explains a log line, which may be wrapped; outside marks a live run
 func TestStories(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		var now runSettings
+		var current runSettings
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "settings":
-				now = runSettings{}
-				decodeInput(t, d, &now)
+				current = runSettings{}
+				decodeInput(t, d, &current)
 				return ""
 			case "tell":
-				s := &Story{settings: now}
+				s := &Story{settings: current}
 				decodeInput(t, d, &s.Decision)
 				s.Decision.Outside = d.HasArg("outside")
 
@@ -130,7 +130,8 @@ It ended as unfinished (interrupted) 7 ms after arrival, with 1 token.
 `},
 	} {
 		s := &Story{Record: &c.record}
-		s.Decision.InputLength, s.settings.Engine.BlockSize = 43, 4
+		s.Decision.InputLength = 43
+		s.settings.Engine.BlockSize = 4
 
 		got := textBuilder{width: maxParagraphWidth}
 		s.writeOutcome(&got)

@@ -45,7 +45,9 @@ func TestOnlyImplausiblyEvenArrivalsGetACaution(t *testing.T) {
 			})
 		}
 
-		if found := evenArrivalFindings(trace.Of(trace.Header{}, tasks...)); (len(found) > 0) != c.even {
+		found := evenArrivalFindings(trace.Of(trace.Header{}, tasks...))
+
+		if (len(found) > 0) != c.even {
 			t.Errorf("%s: %v", c.name, found)
 		}
 	}
@@ -62,7 +64,9 @@ func TestTheTurnsOfASessionAreNoIndependentArrivals(t *testing.T) {
 			})
 		}
 
-		if found := evenArrivalFindings(trace.Of(trace.Header{}, tasks...)); (len(found) > 0) != even {
+		found := evenArrivalFindings(trace.Of(trace.Header{}, tasks...))
+
+		if (len(found) > 0) != even {
 			t.Errorf("sessions of %d turns: %v", turns, found)
 		}
 	}

@@ -34,27 +34,28 @@ func TestARateLastsUpTo98PercentOfTheFullFleet(t *testing.T) {
 		{traffic: "assumed", rate: 0.97},
 		{traffic: "assumed", rate: 0.99, saturated: true},
 	} {
-		p := onePerSecond(t)
+		plan := onePerSecond(t)
 		calls := logOf(evenCalls(100, 1000/c.rate)...)
-		o := Options{Workers: 1, CapacityCheck: Never, Variation: Variation{Copies: 3}}
+		options := Options{Workers: 1, CapacityCheck: Never, Variation: Variation{Copies: 3}}
 		if c.traffic != "log" {
-			p.Arrival.Rate = &c.rate
+			plan.Arrival.Rate = &c.rate
 		}
 		if c.traffic == "assumed" {
-			p.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
-			o.Variation = Variation{}
+			plan.Assumed = &frommeans.Traffic{Input: 32, Output: 1}
+			options.Variation = Variation{}
 		}
 
-		expect.Same(t, c, isSaturated(mustSimulate(t, p, calls, o).Summary), false)
+		expect.Same(t, c, isSaturated(mustSimulate(t, plan, calls, options).Summary), false)
 
-		o.CapacityCheck = IfBusy
-		s := mustSimulate(t, p, calls, o).Summary
-		expect.Same(t, c, isSaturated(s), c.saturated)
-		expect.Same(t, c, *s.Meets, !c.saturated)
+		options.CapacityCheck = IfBusy
+		summary := mustSimulate(t, plan, calls, options).Summary
+		expect.Same(t, c, isSaturated(summary), c.saturated)
+		expect.Same(t, c, *summary.Meets, !c.saturated)
 	}
 }
 
-// One call of ten never ends.
+// One call of ten ends after the window. The served share is the lowest of any bucket: 9 of 10 or of 18 prompt tokens,
+// or 9 of 36 output tokens.
 func TestWorkThatIsPutOffLowersTheServedShare(t *testing.T) {
 	for name, c := range map[string]struct {
 		late requestSpan
@@ -90,7 +91,9 @@ func TestARateIsCheckedUnlessALimitEndsTheRun(t *testing.T) {
 		p.Arrival.Process = "constant"
 		p.Limits.Requests = &limit
 
-		expect.Same(t, limit, isSaturated(mustSimulate(t, p, logOf(evenCalls(100, 1)...), Options{}).Summary), saturated)
+		result := mustSimulate(t, p, logOf(evenCalls(100, 1)...), Options{})
+
+		expect.Same(t, limit, isSaturated(result.Summary), saturated)
 	}
 }
 
@@ -101,5 +104,7 @@ func TestARunThatItsLimitEndsIsMeasuredToItsEnd(t *testing.T) {
 	p.Arrival.Rate = new(10.0)
 	p.Limits.Requests = new(400)
 
-	expect.Same(t, "measured", mustSimulate(t, p, logOf(evenCalls(1, 1)...), Options{}).Summary.Measured.Calls, 400)
+	result := mustSimulate(t, p, logOf(evenCalls(1, 1)...), Options{})
+
+	expect.Same(t, "measured", result.Summary.Measured.Calls, 400)
 }

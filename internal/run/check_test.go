@@ -65,8 +65,11 @@ func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
 		{Min: 10, Max: 19},
 		{Min: 30, Max: 39},
 	}
-	expect.Same(t, "gaps", gapsBetween(plan.Buckets), []routing.Bucket{{Min: 20, Max: 29}, {Min: 40, Max: routing.Unlimited}})
-	expect.Same(t, "no gaps", len(gapsBetween([]routing.Bucket{{Max: routing.Unlimited}})), 0)
+	wantGaps := []routing.Bucket{{Min: 20, Max: 29}, {Min: 40, Max: routing.Unlimited}}
+	expect.Same(t, "gaps", gapsBetween(plan.Buckets), wantGaps)
+
+	unlimited := []routing.Bucket{{Max: routing.Unlimited}}
+	expect.Same(t, "no gaps", len(gapsBetween(unlimited)), 0)
 
 	refusal := func(lengths ...int32) error {
 		var list []*trace.Task
@@ -82,11 +85,15 @@ func TestRequestsBetweenBucketsAreListedByLine(t *testing.T) {
 }
 
 func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
-	pool := rooflinePool(t, llamaOnH100, withRanks(2), func(p *Pool) { p.Instances, p.Engine.MaxNumSeqs, p.Latency.Speedup = 5, 10, 1 })
+	pool := rooflinePool(t, llamaOnH100, withRanks(2), func(p *Pool) {
+		p.Instances = 5
+		p.Engine.MaxNumSeqs = 10
+		p.Latency.Speedup = 1
+	})
 
 	// In 1 s, 100 slots yield at most 100,000 tokens, which is a quarter of those asked for.
-	r := trace.Report{Tasks: 4e6, Calls: 4e6, FirstMs: 500, LastMs: 1500, InputTokens: 8e9, OutputTokens: 400_000}
-	expect.Near(t, "backlog", minBacklog(SingleBucketPlan(pool), &r), 3e6)
+	report := trace.Report{Tasks: 4e6, Calls: 4e6, FirstMs: 500, LastMs: 1500, InputTokens: 8e9, OutputTokens: 400_000}
+	expect.Near(t, "backlog", minBacklog(SingleBucketPlan(pool), &report), 3e6)
 
 	for name, change := range map[string]func(*Plan){
 		"closed loop": func(p *Plan) { p.Arrival.Mode = workload.ModeConcurrency },
@@ -99,7 +106,7 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 	} {
 		plan := SingleBucketPlan(pool)
 		change(plan)
-		expect.Near(t, name, minBacklog(plan, &r), 0)
+		expect.Near(t, name, minBacklog(plan, &report), 0)
 	}
 
 	// A waiting call takes 600 bytes, and half a byte for each of 2,000 tokens that may be shared.
@@ -107,14 +114,15 @@ func TestTheBacklogIsWhatTheFastestPassesCouldNotServe(t *testing.T) {
 		trace.Lengths: 3e6 * 600,
 		trace.Blocks:  3e6 * 1600,
 	} {
-		calls := &tasks.Derived{Head: trace.Header{Depth: depth}, Counts: r}
+		calls := &tasks.Derived{Head: trace.Header{Depth: depth}, Counts: report}
 		expect.NoError(t, checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need}))
-		expect.Says(t, depth, checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need - 1}), fmt.Sprintf("3,000,000 requests*more than %.1f GiB", need/(1<<30)))
+		err := checkMemory(SingleBucketPlan(pool), calls, memory.Limit{Bytes: need - 1})
+		expect.Says(t, depth, err, fmt.Sprintf("3,000,000 requests*more than %.1f GiB", need/(1<<30)))
 	}
 
 	users := SingleBucketPlan(pool)
 	users.Arrival.Users = new(1000)
-	calls := &tasks.Derived{Head: trace.Header{Depth: trace.Lengths}, Counts: r}
+	calls := &tasks.Derived{Head: trace.Header{Depth: trace.Lengths}, Counts: report}
 	expect.NoError(t, checkMemory(users, calls, memory.Limit{Bytes: 2.1e6}))
 	expect.Says(t, "users", checkMemory(users, calls, memory.Limit{Bytes: 2.09e6}), "each of 1,000 users")
 }
@@ -135,29 +143,30 @@ func TestLikelyMemoryFollowsTheCallsThatRun(t *testing.T) {
 
 func TestCallsAreCountedByLengthAndBucket(t *testing.T) {
 	plan := SingleBucketPlan(rooflinePool(t, "vllm h100 llama-2-7b 1")) // a context of 4,096 tokens
-	c := newCallStats(plan)
+	stats := newCallStats(plan)
 	for range 9 {
-		c.add(&metrics.Row{InputTokens: 1024, OutputTokens: 3072})
+		stats.add(&metrics.Row{InputTokens: 1024, OutputTokens: 3072})
 	}
-	c.add(&metrics.Row{InputTokens: 1025, OutputTokens: 4000})
-	expect.Same(t, "9 of 10", c.p90Prompt(), 1024)
+	stats.add(&metrics.Row{InputTokens: 1025, OutputTokens: 4000})
+	expect.Same(t, "9 of 10", stats.p90Prompt(), 1024)
 
-	c.add(&metrics.Row{InputTokens: 2048, OutputTokens: 2049})
-	expect.Same(t, "9 of 11", c.p90Prompt(), 2048)
-	expect.Same(t, "sessions", c.hasSessions, false)
+	stats.add(&metrics.Row{InputTokens: 2048, OutputTokens: 2049})
+	expect.Same(t, "9 of 11", stats.p90Prompt(), 2048)
+	expect.Same(t, "sessions", stats.hasSessions, false)
 
-	c.add(&metrics.Row{
+	stats.add(&metrics.Row{
 		InputTokens: 9000,
 		Status:      metrics.Rejected,
 		Label:       metrics.Label{Session: "s"},
 	})
-	c.add(&metrics.Row{InputTokens: 9000, Bucket: -1})
-	expect.Same(t, "sessions", c.hasSessions, true)
+	stats.add(&metrics.Row{InputTokens: 9000, Bucket: -1})
+	expect.Same(t, "sessions", stats.hasSessions, true)
 
 	var found metrics.Findings
-	contextFindings(c, &found)
+	contextFindings(stats, &found)
 	expect.Says(t, "context", textOf(found), "2 of 13 requests (up to 5025 tokens)*--max-model-len 4096 to refuse")
-	expect.Same(t, "in range and kept", fmt.Sprint(c.buckets[0].numInRange, c.buckets[0].numRoutedHere), "13 12")
+	expect.Equal(t, "in range", stats.buckets[0].numInRange, 13)
+	expect.Equal(t, "routed here", stats.buckets[0].numRoutedHere, 12)
 }
 
 func TestABucketThatGetsUnderATenthOfItsRangeIsCold(t *testing.T) {
@@ -167,13 +176,18 @@ func TestABucketThatGetsUnderATenthOfItsRangeIsCold(t *testing.T) {
 		inRange, kept int64
 		want          string
 	}{
-		{scoring, 10, 0, "got 0 of the 10"},
-		{scoring, 9, 0, ""},
-		{scoring, 20, 2, ""},
-		{scoring, 21, 2, "got 2 of the 21"},
-		{routing.GlobalSettings{Mode: "spill", CacheWeight: 1, LengthPenaltyWeight: 1}, 10, 0, ""},
-		{routing.GlobalSettings{Mode: "bucket_score", CacheWeight: 1}, 10, 0, ""},
-		{routing.GlobalSettings{Mode: "bucket_score", LengthPenaltyWeight: 1}, 10, 0, ""},
+		{router: scoring, inRange: 10, kept: 0, want: "got 0 of the 10"},
+		{router: scoring, inRange: 9, kept: 0, want: ""},
+		{router: scoring, inRange: 20, kept: 2, want: ""},
+		{router: scoring, inRange: 21, kept: 2, want: "got 2 of the 21"},
+		{
+			router:  routing.GlobalSettings{Mode: "spill", CacheWeight: 1, LengthPenaltyWeight: 1},
+			inRange: 10,
+			kept:    0,
+			want:    "",
+		},
+		{router: routing.GlobalSettings{Mode: "bucket_score", CacheWeight: 1}, inRange: 10, kept: 0, want: ""},
+		{router: routing.GlobalSettings{Mode: "bucket_score", LengthPenaltyWeight: 1}, inRange: 10, kept: 0, want: ""},
 	} {
 		var found metrics.Findings
 		counted := callStats{
@@ -186,6 +200,7 @@ func TestABucketThatGetsUnderATenthOfItsRangeIsCold(t *testing.T) {
 }
 
 func TestLocalVariationComparesNeighbouringGaps(t *testing.T) {
-	expect.Near(t, "gaps of 1, 3, 3", localVariation([]float64{10, 11, 14, 17}), (1+0)/2.0)
+	got := localVariation([]float64{10, 11, 14, 17})
+	expect.Near(t, "gaps of 1, 3, 3", got, (1+0)/2.0)
 	expect.Near(t, "gaps of 0, 0, 5", localVariation([]float64{10, 10, 10, 15}), 2)
 }

@@ -3,7 +3,6 @@ package run
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -33,7 +32,10 @@ func fittedOn(t *testing.T, measured Pool, change func(*fit.Card), weights ...fl
 	path := filepath.Join(t.TempDir(), "mine.json")
 	expect.NoError(t, errors.Join(err, os.WriteFile(path, text, 0o666)))
 
-	return func(p *Pool) { p.Latency.Model, p.Latency.Path = "fitted", path }
+	return func(p *Pool) {
+		p.Latency.Model = "fitted"
+		p.Latency.Path = path
+	}
 }
 
 func TestADoubtOfAFitKeepsItsAdvice(t *testing.T) {
@@ -62,21 +64,37 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 		factor             float64
 		assumed            bool
 	}{
-		{one, "", "", 0, false},
-		{rooflinePool(t, llamaOnH100, slower), "corrected by mine.json", "", 1.5, false},
-		{rooflinePool(t, llamaOnH100, withTerms), "corrected by mine.json", "", 1.5, false},
-		{rooflinePool(t, otherLayout, slower), "corrected by mine.json", "", 1.5, false},
-		{rooflinePool(t, otherLayout, withTerms), "corrected by mine.json", "", 1.5, false},
-		{rooflinePool(t, "vllm h100 qwen3-8b 1", slower), "not corrected", "fit_not_applied*of qwen3-8b on h100-sxm under vllm", 0, false},
-		{rooflinePool(t, otherGPU, slower), "assumed to be as much slower as in mine.json", "fit_assumed*as much slower", 1.5, true},
-		{rooflinePool(t, otherGPU, fittedOn(t, one, nil, 1)), "assumed to be as much slower as in mine.json", "fit_assumed", 1, true},
-		{rooflinePool(t, otherGPU, fittedOn(t, hastened, nil, 1.5)), "assumed to be as much faster as in mine.json", "as much faster", 1.5, true},
+		{pool: one},
+		{pool: rooflinePool(t, llamaOnH100, slower), described: "corrected by mine.json", factor: 1.5},
+		{pool: rooflinePool(t, llamaOnH100, withTerms), described: "corrected by mine.json", factor: 1.5},
+		{pool: rooflinePool(t, otherLayout, slower), described: "corrected by mine.json", factor: 1.5},
+		{pool: rooflinePool(t, otherLayout, withTerms), described: "corrected by mine.json", factor: 1.5},
+		{
+			pool:      rooflinePool(t, "vllm h100 qwen3-8b 1", slower),
+			described: "not corrected", finding: "fit_not_applied*of qwen3-8b on h100-sxm under vllm",
+		},
+		{
+			pool:      rooflinePool(t, otherGPU, slower),
+			described: "assumed to be as much slower as in mine.json", finding: "fit_assumed*as much slower",
+			factor: 1.5, assumed: true,
+		},
+		{
+			pool:      rooflinePool(t, otherGPU, fittedOn(t, one, nil, 1)),
+			described: "assumed to be as much slower as in mine.json", finding: "fit_assumed",
+			factor: 1, assumed: true,
+		},
+		{
+			pool:      rooflinePool(t, otherGPU, fittedOn(t, hastened, nil, 1.5)),
+			described: "assumed to be as much faster as in mine.json", finding: "as much faster",
+			factor: 1.5, assumed: true,
+		},
 	} {
 		expect.Same(t, c.described, c.pool.describeCorrection(), c.described)
 		expect.Says(t, c.described, textOf(c.pool.CorrectionFindings()), c.finding)
 
 		d := SingleBucketPlan(c.pool).Deployments()[0]
-		expect.Same(t, c.described, fmt.Sprint(d.Correction, d.CorrectionAssumed), fmt.Sprint(c.factor, c.assumed))
+		expect.Equal(t, c.described+": factor", d.Correction, c.factor)
+		expect.Equal(t, c.described+": assumed", d.CorrectionAssumed, c.assumed)
 	}
 
 	expect.Says(t, "system", DescribeSystem(SingleBucketPlan(rooflinePool(t, llamaOnH100, slower))), "; corrected by mine.json")
@@ -106,14 +124,22 @@ func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {
 		c.Requests = &fit.RequestCard{Points: []fit.PointCard{{}}}
 	}, 1.5)
 
-	for want, pools := range map[string][]Pool{
-		"true false":  {rooflinePool(t, llamaOnH100, fitted)},
-		"true true":   {rooflinePool(t, "vllm h100 llama-3.1-8b 2", fitted), rooflinePool(t, llamaOnH100, fitted, asDecode)},
-		"false false": {rooflinePool(t, "vllm h200 llama-3.1-8b 1", fitted), rooflinePool(t, "vllm h100 qwen3-8b 1", fitted), rooflinePool(t, llamaOnH100, onlyTTFT)},
+	type status struct{ corrected, carriedOver bool }
+	for want, pools := range map[status][]Pool{
+		{corrected: true}: {rooflinePool(t, llamaOnH100, fitted)},
+		{corrected: true, carriedOver: true}: {
+			rooflinePool(t, "vllm h100 llama-3.1-8b 2", fitted),
+			rooflinePool(t, llamaOnH100, fitted, asDecode),
+		},
+		{corrected: false}: {
+			rooflinePool(t, "vllm h200 llama-3.1-8b 1", fitted),
+			rooflinePool(t, "vllm h100 qwen3-8b 1", fitted),
+			rooflinePool(t, llamaOnH100, onlyTTFT),
+		},
 	} {
 		for i, pool := range pools {
 			d := calibratedPools(SingleBucketPlan(pool), 1000)[0]
-			expect.Same(t, i, fmt.Sprint(d.hasCorrection, d.isCarriedOver), want)
+			expect.Equal(t, i, status{d.hasCorrection, d.isCarriedOver}, want)
 		}
 	}
 

@@ -85,8 +85,10 @@ func TestOnlyAClassThatNoRequestHasIsNamed(t *testing.T) {
 			{Name: "silver"},
 			{Name: routing.DefaultClass},
 		}
+		gold := withDetails(callAt(0, 0, 1, 1), trace.Details{Class: "gold"})
+		calls := trace.Of(trace.Header{Extended: true}, gold)
+
 		var found metrics.Findings
-		calls := trace.Of(trace.Header{Extended: true}, withDetails(callAt(0, 0, 1, 1), trace.Details{Class: "gold"}))
 		expect.NoError(t, traceFindings(plan, calls, &found))
 
 		expect.Says(t, mode, textOf(found), want)
@@ -121,7 +123,9 @@ func TestCachesAndSessionsThatATraceCanUseAreNotCalledIdle(t *testing.T) {
 
 	task := callAt(0, 0, 32, 4)
 	task.Nodes[0].Session = "s"
-	r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, task), Options{})
+	calls := trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, task)
+
+	r := mustSimulate(t, plan, calls, Options{})
 
 	expect.Says(t, "findings", textOf(r.Summary.Findings, "no_effect"), "")
 }
@@ -137,10 +141,12 @@ func TestASmallStoreSaysWhatItEvictedAndSGLangWhatTookTooLong(t *testing.T) {
 		var list []*trace.Task
 		for i, letter := range prompts {
 			list = append(list, callAt(i, 10_000*float64(i), 513, 1))
-			list[i].Nodes[0].Input = token.IDs(slices.Repeat([]uint32{uint32(letter)}, 513))
+			prompt := slices.Repeat([]uint32{uint32(letter)}, 513)
+			list[i].Nodes[0].Input = token.IDs(prompt)
 		}
 
-		r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, list...), Options{})
+		calls := trace.Of(trace.Header{Depth: trace.Tokens}, list...)
+		r := mustSimulate(t, plan, calls, Options{})
 		return textOf(r.Summary.Findings, "store_evicts", "store_timeout")
 	}
 
@@ -183,7 +189,9 @@ func TestOnlySlotsThatStayFullAreHeldAgainstTheMemory(t *testing.T) {
 		}, false},
 		"refused elsewhere": {Plan{Arrival: workload.Settings{Users: new(maxSlots + 1)}}, false},
 	} {
-		expect.Same(t, name, checkMemory(&c.plan, logOf(evenCalls(2, 1)...), memory.Limit{Bytes: 1}) != nil, c.refused)
+		calls := logOf(evenCalls(2, 1)...)
+		err := checkMemory(&c.plan, calls, memory.Limit{Bytes: 1})
+		expect.Same(t, name, err != nil, c.refused)
 	}
 }
 
@@ -197,7 +205,11 @@ func TestAPrefillIsPricedInChunksOfTheBudget(t *testing.T) {
 
 func TestAFleetOfTwoBucketsNamesItsGlobalRouter(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Name = "short" }))
-	plan.Pools = append(plan.Pools, fixedLatencyPool(t, 1, withSpeculation("mtp", 1), func(p *Pool) { p.Name, p.Bucket = "long", 1 }))
+	long := fixedLatencyPool(t, 1, withSpeculation("mtp", 1), func(p *Pool) {
+		p.Name = "long"
+		p.Bucket = 1
+	})
+	plan.Pools = append(plan.Pools, long)
 	plan.Buckets = make([]routing.Bucket, 2)
 
 	expect.Says(t, "system", DescribeSystem(plan), ", buckets by "+plan.GlobalRouter.Mode+"; long: 1 MTP draft token")

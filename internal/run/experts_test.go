@@ -32,7 +32,8 @@ func traceWithExperts(t *testing.T, holes, used int) trace.Trace {
 
 	w, err := experts.Create(experts.Path(path))
 	expect.NoError(t, err)
-	expect.NoError(t, errors.Join(os.WriteFile(path, []byte(text), 0o666), w.Add("a", ids), w.Close()))
+	writeErr := os.WriteFile(path, []byte(text), 0o666)
+	expect.NoError(t, errors.Join(writeErr, w.Add("a", ids), w.Close()))
 
 	calls, err := formats.Open([]string{path}, formats.Options{})
 	expect.NoError(t, err)
@@ -44,7 +45,9 @@ func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 		return func(p *Pool) { p.Latency.Experts = &latency.Experts{IDs: &on} }
 	}
 	stages := func(n int) func(*Pool) { return func(p *Pool) { p.Latency.Pipeline = n } }
-	tenth := traceWithExperts(t, 2, 8)
+	uniform := func(p *Pool) { p.Latency.Routing = "uniform" }
+	tenth := traceWithExperts(t, 2, 8) // A tenth of its tokens has no ids.
+	withoutIDs := logOf(callAt(0, 0, 1, 1))
 
 	for i, c := range []struct {
 		pool             Pool
@@ -52,16 +55,16 @@ func TestExpertIDsAreUsedRefusedOrNamed(t *testing.T) {
 		used             bool
 		finding, refusal string
 	}{
-		{rooflinePool(t, mixtral, stages(1)), tenth, true, "", ""},
-		{rooflinePool(t, mixtral), traceWithExperts(t, 3, 8), true, "3 of 20 token positions", ""},
-		{rooflinePool(t, mixtral, ids(false)), tenth, false, "", ""},
-		{rooflinePool(t, mixtral, func(p *Pool) { p.Latency.Routing = "uniform" }), tenth, false, "", ""},
-		{fixedLatencyPool(t, 1), tenth, false, "", ""},
-		{rooflinePool(t, mixtral, stages(2)), tenth, false, "pipeline stages count no ids", ""},
-		{rooflinePool(t, llamaOnH100), tenth, false, "the recorded ids have", ""},
-		{rooflinePool(t, llamaOnH100, ids(true)), tenth, false, "", "the recorded ids have"},
-		{fixedLatencyPool(t, 1, ids(true)), tenth, false, "", "only latency.model roofline"},
-		{rooflinePool(t, mixtral, ids(true)), logOf(callAt(0, 0, 1, 1)), false, "", "no expert ids were found"},
+		{pool: rooflinePool(t, mixtral, stages(1)), calls: tenth, used: true},
+		{pool: rooflinePool(t, mixtral), calls: traceWithExperts(t, 3, 8), used: true, finding: "3 of 20 token positions"},
+		{pool: rooflinePool(t, mixtral, ids(false)), calls: tenth},
+		{pool: rooflinePool(t, mixtral, uniform), calls: tenth},
+		{pool: fixedLatencyPool(t, 1), calls: tenth},
+		{pool: rooflinePool(t, mixtral, stages(2)), calls: tenth, finding: "pipeline stages count no ids"},
+		{pool: rooflinePool(t, llamaOnH100), calls: tenth, finding: "the recorded ids have"},
+		{pool: rooflinePool(t, llamaOnH100, ids(true)), calls: tenth, refusal: "the recorded ids have"},
+		{pool: fixedLatencyPool(t, 1, ids(true)), calls: tenth, refusal: "only latency.model roofline"},
+		{pool: rooflinePool(t, mixtral, ids(true)), calls: withoutIDs, refusal: "no expert ids were found"},
 	} {
 		s := &service{plan: SingleBucketPlan(c.pool), expertIDsByPool: map[*Pool]*moe.Recording{}}
 		expect.Says(t, i, s.countExperts(c.calls), c.refusal)

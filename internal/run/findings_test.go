@@ -24,8 +24,13 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 		return func(p *Pool) { p.Engine.SGLang.ChunkedPrefillSize = n }
 	}
 	awq := func(p *Pool) { p.Latency.LinearBackend = "awq" }
+	hostTime := func(p *Pool) { p.Latency.HostUs = 1 }
+	oldKernels := func(p *Pool) { p.Latency.Engine = "vllm-0.8" }
 	stages := func(n int) func(*Pool) {
-		return func(p *Pool) { p.Latency.Pipeline, p.Engine.Rules = n, "aisimulate" }
+		return func(p *Pool) {
+			p.Latency.Pipeline = n
+			p.Engine.Rules = "aisimulate"
+		}
 	}
 
 	for i, c := range []struct {
@@ -35,7 +40,7 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 		{fixedLatencyPool(t, 1), "no_hardware", "model fixed"},
 		{rooflinePool(t, llamaOnH100), "no_hardware", ""},
 		{rooflinePool(t, llamaOnH100, serial), "no_host_time", "Without async or overlap"},
-		{rooflinePool(t, llamaOnH100, serial, func(p *Pool) { p.Latency.HostUs = 1 }), "no_host_time", ""},
+		{rooflinePool(t, llamaOnH100, serial, hostTime), "no_host_time", ""},
 		{rooflinePool(t, llamaOnH100, withRanks(2)), "lock_step", "use 2 times"},
 		{rooflinePool(t, "vllm "+moe, withRanks(2)), "lock_step", ""},
 		{rooflinePool(t, "sglang "+moe, stages(2)), "lock_step", "2 pipeline stages"},
@@ -51,7 +56,7 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1"), "slow_kernel", ""},
 		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1", awq), "slow_kernel", "those of Marlin"},
 		{rooflinePool(t, "sglang h100 qwen3-8b-awq 1", awq), "slow_kernel", "these times include that"},
-		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1", awq, func(p *Pool) { p.Latency.Engine = "vllm-0.8" }), "slow_kernel", "these times include that"},
+		{rooflinePool(t, "vllm h100 qwen3-8b-awq 1", awq, oldKernels), "slow_kernel", "these times include that"},
 		{rooflinePool(t, windows), "approximate_cache", ""},
 		{rooflinePool(t, windows, older), "approximate_cache", "GB are set aside*The newest vLLM's cache is modelled"},
 		{rooflinePool(t, "vllm h100 qwen3.5-9b 1", older), "approximate_cache", "blocks have 16 tokens instead of vLLM's"},
@@ -73,8 +78,14 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 }
 
 func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
-	for _, c := range [][3]string{{"h100", "fp8", "has no fp8_tflops"}, {"h100", "bf16", ""}, {"a100", "fp8", ""}} {
-		p := rooflinePool(t, "vllm "+c[0]+" llama-3.1-8b 1", func(p *Pool) { p.Latency.Weights = c[1] })
+	for _, c := range []struct{ gpu, weights, want string }{
+		{"h100", "fp8", "has no fp8_tflops"},
+		{"h100", "bf16", ""},
+		{"a100", "fp8", ""},
+	} {
+		p := rooflinePool(t, "vllm "+c.gpu+" llama-3.1-8b 1", func(p *Pool) {
+			p.Latency.Weights = c.weights
+		})
 		var found metrics.Findings
 		missingPeakFindings(&p, &found)
 		expect.Says(t, "of the catalogue", textOf(found), "")
@@ -83,7 +94,7 @@ func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 		p.GPU = new(*p.GPU)
 		p.GPU.FP8 = 0
 		missingPeakFindings(&p, &found)
-		expect.Says(t, c, textOf(found), c[2])
+		expect.Says(t, c, textOf(found), c.want)
 	}
 }
 
@@ -92,8 +103,11 @@ func TestSettingsThatATraceGivesNothingToActOnAreNamed(t *testing.T) {
 
 	urgent := withDetails(callAt("u", 0, 1, 1), trace.Details{Class: "gold"})
 	urgent.Nodes[0].Priority = 1
-	urgent.Nodes = append(urgent.Nodes, trace.Node{ID: "t", Kind: trace.Tool, Extends: -1}, trace.Node{ID: "w", Kind: trace.Think, Extends: -1})
-	rich := trace.Of(trace.Header{Depth: trace.Lengths, Extended: true}, urgent, callAt("v", 1, 1, 1))
+	tool := trace.Node{ID: "t", Kind: trace.Tool, Extends: -1}
+	think := trace.Node{ID: "w", Kind: trace.Think, Extends: -1}
+	urgent.Nodes = append(urgent.Nodes, tool, think)
+	extended := trace.Header{Depth: trace.Lengths, Extended: true}
+	rich := trace.Of(extended, urgent, callAt("v", 1, 1, 1))
 
 	sglang := func(change func(*engine.SGLang)) func(*Plan) {
 		return func(p *Plan) {
@@ -167,7 +181,9 @@ func TestSettingsThatARunDidNotUseAreNamed(t *testing.T) {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
 
-		expect.Says(t, want, textOf(mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Findings, "no_effect"), want)
+		result := mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{})
+
+		expect.Says(t, want, textOf(result.Summary.Findings, "no_effect"), want)
 	}
 }
 
@@ -175,13 +191,16 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 	states := rooflinePool(t, "sglang h100 qwen3.5-9b 1")
 	states.Instances = 2
 	states.Engine.SGLang.MaxStates = nil
-	most := float64(radix.StateCap(&states.Engine))
+	stateCap := float64(radix.StateCap(&states.Engine))
 	windows := rooflinePool(t, "sglang h100 gpt-oss-20b 1")
 
 	with := func(p Pool, change func(*Pool)) Pool {
 		change(&p)
 		return p
 	}
+	fewSequences := func(p *Pool) { p.Engine.MaxNumSeqs = int(stateCap) }
+	statedRatio := func(p *Pool) { p.Engine.SGLang.WindowRatio = 0.5 }
+	uncached := func(p *Pool) { p.Engine.EnablePrefixCaching = false }
 
 	// By Little's law, E2E times the rate is in flight.
 	inFlight := func(n float64) (s metrics.Summary) {
@@ -196,15 +215,15 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 		want    string
 	}{
 		{rooflinePool(t, "sglang h100 llama-3.1-8b 1"), metrics.Summary{Preemptions: 1}, ""},
-		{states, inFlight(most), ""},
-		{states, inFlight(most + 1), "state_cap"},
-		{with(states, func(p *Pool) { p.Engine.MaxNumSeqs = int(most) }), inFlight(2 * most), ""},
+		{states, inFlight(stateCap), ""},
+		{states, inFlight(stateCap + 1), "state_cap"},
+		{with(states, fewSequences), inFlight(2 * stateCap), ""},
 		{with(states, withSpeculation("mtp", 1)), metrics.Summary{}, "aside for draft tokens"},
 		{with(windows, withSpeculation("eagle", 1)), metrics.Summary{}, ""},
 		{windows, metrics.Summary{Preemptions: 1}, "window_pool*80 % "},
 		{windows, metrics.Summary{Queue: &metrics.Queue{}}, "window_pool"},
-		{with(windows, func(p *Pool) { p.Engine.SGLang.WindowRatio = 0.5 }), metrics.Summary{Preemptions: 1}, ""},
-		{with(windows, func(p *Pool) { p.Engine.EnablePrefixCaching = false }), metrics.Summary{}, "sized by its ratio"},
+		{with(windows, statedRatio), metrics.Summary{Preemptions: 1}, ""},
+		{with(windows, uncached), metrics.Summary{}, "sized by its ratio"},
 	} {
 		(&service{plan: SingleBucketPlan(c.pool)}).separatePoolFindings(&c.pool, &c.summary)
 		expect.Says(t, i, textOf(c.summary.Findings), c.want)
@@ -213,16 +232,17 @@ func TestSeparatePoolsOfSGLangAreNamedWhereTheyDecide(t *testing.T) {
 
 func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 	one := rooflinePool(t, llamaOnH100)
-	r, ok := RangeOf(SingleBucketPlan(one), calibration.TPOT, 1000, false)
-	if !ok || r.Low >= 1 || r.High <= 1 {
-		t.Errorf("%v, %v", r, ok)
+	publishedRange, ok := RangeOf(SingleBucketPlan(one), calibration.TPOT, 1000, false)
+	if !ok || publishedRange.Low >= 1 || publishedRange.High <= 1 {
+		t.Errorf("%v, %v", publishedRange, ok)
 	}
 
 	_, ok = RangeOf(SingleBucketPlan(one, fixedLatencyPool(t, 1)), calibration.TPOT, 1000, false)
 	expect.Same(t, "beside a fixed model", ok, false)
 
 	expect.Says(t, "a usual run", textOf(Unmeasured(SingleBucketPlan(one), 1000)), "")
-	expect.Says(t, "a pair", textOf(Unmeasured(SingleBucketPlan(rooflinePool(t, llamaOnH100, asPrefill), rooflinePool(t, llamaOnH100, asDecode)), 1000)), "P/D disaggregation")
+	pair := SingleBucketPlan(rooflinePool(t, llamaOnH100, asPrefill), rooflinePool(t, llamaOnH100, asDecode))
+	expect.Says(t, "a pair", textOf(Unmeasured(pair, 1000)), "P/D disaggregation")
 	expect.Says(t, "huge prompts", textOf(Unmeasured(SingleBucketPlan(one), 1e6)), "This run has")
 
 	plan := SingleBucketPlan(one)
@@ -231,24 +251,24 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 	expect.Same(t, "traits", plan.Traits(&one), calibration.Offload)
 
 	published := calibratedPools(SingleBucketPlan(one), 1000)[0]
-	own := published
-	own.hasCorrection = true
-	expect.Same(t, "measured by the user", own.rangeOf(calibration.TPOT), calibration.CorrectedRange(false))
-	expect.Same(t, "but not its TTFT", own.rangeOf(calibration.TTFT), published.rangeOf(calibration.TTFT))
+	corrected := published
+	corrected.hasCorrection = true
+	expect.Same(t, "measured by the user", corrected.rangeOf(calibration.TPOT), calibration.CorrectedRange(false))
+	expect.Same(t, "but not its TTFT", corrected.rangeOf(calibration.TTFT), published.rangeOf(calibration.TTFT))
 
-	for _, list := range [][]calibratedPool{{own, published}, {published, own}} {
-		expect.Same(t, "the wider one", widestRange(list, calibration.TPOT), r)
+	for _, list := range [][]calibratedPool{{corrected, published}, {published, corrected}} {
+		expect.Same(t, "the wider one", widestRange(list, calibration.TPOT), publishedRange)
 	}
 
 	for _, withImages := range []bool{false, true} {
-		list := []calibratedPool{own}
+		list := []calibratedPool{corrected}
 		list[0].measuredWithImages = withImages
 		widenForImages(list)
 		expect.Same(t, "narrow for images", widestRange(list, calibration.TPOT) == calibration.CorrectedRange(false), withImages)
 	}
 
-	own.isCarriedOver = true
-	expect.Same(t, "in another layout", own.rangeOf(calibration.TPOT), calibration.CorrectedRange(true))
+	corrected.isCarriedOver = true
+	expect.Same(t, "in another layout", corrected.rangeOf(calibration.TPOT), calibration.CorrectedRange(true))
 
 	expect.Same(t, "calibrated as", one.calibratedAs(), "vllm")
 	one.Latency.Calibration = "off"

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -33,12 +32,12 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 		size, wanted, want int
 		finding            string
 	}{
-		{3, 4, 4, ""},
-		{3, 0, 2, ""},
-		{3, -1, -1, ""},
-		{3, 5, 5, ""},
-		{8, 7, 5, ""},
-		{3, 6, 5, "more than 5 instances in 1 of 1 decisions"},
+		{size: 3, wanted: 4, want: 4, finding: ""},
+		{size: 3, wanted: 0, want: 2, finding: ""},
+		{size: 3, wanted: -1, want: -1, finding: ""},
+		{size: 3, wanted: 5, want: 5, finding: ""},
+		{size: 8, wanted: 7, want: 5, finding: ""},
+		{size: 3, wanted: 6, want: 5, finding: "more than 5 instances in 1 of 1 decisions"},
 	} {
 		b := withBounds(constantScaler(c.wanted), pool).(*boundedPolicy)
 		targets := []int{c.size}
@@ -51,7 +50,9 @@ func TestAPolicyStaysWithinTheBoundsOfItsPool(t *testing.T) {
 
 func TestGPUTimeCoversOnlyTheLifeOfEachInstance(t *testing.T) {
 	gpus := func(n int) func(*Pool) { return func(p *Pool) { p.Engine.TensorParallelSize = n } }
-	f, err := newFleet(SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill, gpus(4)), fixedLatencyPool(t, 2, asDecode, gpus(2))), fleet.New)
+	prefill := fixedLatencyPool(t, 1, asPrefill, gpus(4))
+	decode := fixedLatencyPool(t, 2, asDecode, gpus(2))
+	f, err := newFleet(SingleBucketPlan(prefill, decode), fleet.New)
 	expect.NoError(t, err)
 	facts := metrics.Run{Uses: []metrics.Use{
 		{Pool: metrics.PrefillPool},
@@ -61,11 +62,15 @@ func TestGPUTimeCoversOnlyTheLifeOfEachInstance(t *testing.T) {
 
 	f.addGPUTime(&facts, 10_000)
 
-	expect.Same(t, "GPU seconds", []float64{facts.Uses[0].GPUSeconds, facts.Uses[1].GPUSeconds, facts.Uses[2].GPUSeconds}, []float64{40, 12, 6})
+	expect.Equal(t, "4 GPUs for 10 s", facts.Uses[0].GPUSeconds, 40)
+	expect.Equal(t, "2 GPUs for the last 6 s", facts.Uses[1].GPUSeconds, 12)
+	expect.Equal(t, "2 GPUs for the first 3 s", facts.Uses[2].GPUSeconds, 6)
 	expect.Same(t, "prefill", facts.PrefillFleet, metrics.Fleet{WorkerSeconds: 10, GPUs: 4})
 	expect.Same(t, "decode", facts.DecodeFleet, metrics.Fleet{WorkerSeconds: 9, GPUs: 2})
 
-	expect.Same(t, "unequal instances", roleUsage{workers: 2, gpus: 3, absentGPUMs: 5000}.toFleet(10_000), metrics.Fleet{WorkerSeconds: 25, GPUs: 1})
+	// Unequal instances count as single GPUs: 3 × 10 s, less the 5 s of absence.
+	unequal := roleUsage{workers: 2, gpus: 3, absentGPUMs: 5000}
+	expect.Same(t, "unequal instances", unequal.toFleet(10_000), metrics.Fleet{WorkerSeconds: 25, GPUs: 1})
 	expect.Same(t, "none", roleUsage{}.toFleet(10_000), metrics.Fleet{})
 }
 
@@ -93,7 +98,9 @@ func TestASteadyLoadIsPricedByItsMeasuredRates(t *testing.T) {
 		{Assumed: &metrics.Assumed{}},
 	} {
 		s := summary(load, 1).Scaling
-		expect.Same(t, "steady", fmt.Sprint(s.PerMillionOutputTokens.GPUHours, *s.PerMillionOutputTokens.USD, s.PerMillionTokens.GPUHours), "4 8 0.5")
+		expect.Equal(t, "GPU-hours for the output", s.PerMillionOutputTokens.GPUHours, 4)
+		expect.Equal(t, "dollars for the output", *s.PerMillionOutputTokens.USD, 8)
+		expect.Equal(t, "GPU-hours for all tokens", s.PerMillionTokens.GPUHours, 0.5)
 		expect.Same(t, "ended in the warm-up", summary(load, 0).Scaling.PerMillionTokens == nil, true)
 	}
 
@@ -112,8 +119,13 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 	expect.NoError(t, err)
 
 	p := &split.Pools[0]
-	expect.Same(t, "split", fmt.Sprint(p.Instances, p.Engine.DPSize, p.Scaling.Min, *p.Scaling.Max, p.Router.InstancesPerServer), "8 1 4 12 4")
-	expect.Same(t, "sequences of an instance", fmt.Sprint(split.Buckets[0].MaxSeqs, plan.Buckets[0].MaxSeqs), fmt.Sprint(pool.Engine.MaxNumSeqs, 4*pool.Engine.MaxNumSeqs))
+	expect.Equal(t, "instances", p.Instances, 8)
+	expect.Equal(t, "ranks", p.Engine.DPSize, 1)
+	expect.Equal(t, "minimum", p.Scaling.Min, 4)
+	expect.Equal(t, "maximum", *p.Scaling.Max, 12)
+	expect.Equal(t, "instances per server", p.Router.InstancesPerServer, 4)
+	expect.Same(t, "sequences of a split instance", split.Buckets[0].MaxSeqs, pool.Engine.MaxNumSeqs)
+	expect.Same(t, "sequences of a whole instance", plan.Buckets[0].MaxSeqs, 4*pool.Engine.MaxNumSeqs)
 
 	second := fleet.Fault{AtMs: new(1.0), Kind: fleet.Crash, Instance: new(1)}
 	var hit []int
@@ -122,8 +134,12 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 	}
 	expect.Same(t, "a fault of the second instance", hit, []int{4, 5, 6, 7})
 
-	expect.Same(t, "a rolling restart", len(faultsOnReplicas([]fleet.Fault{{AtMs: new(1.0), Kind: fleet.Restart, EveryMs: new(1.0)}}, split.Pools, split.PoolInfos())), 1)
-	expect.Same(t, "unsplit", len(faultsOnReplicas([]fleet.Fault{second}, plan.Pools, plan.PoolInfos())), 1)
+	rolling := fleet.Fault{AtMs: new(1.0), Kind: fleet.Restart, EveryMs: new(1.0)}
+	faults := faultsOnReplicas([]fleet.Fault{rolling}, split.Pools, split.PoolInfos())
+	expect.Same(t, "a rolling restart", len(faults), 1)
+
+	faults = faultsOnReplicas([]fleet.Fault{second}, plan.Pools, plan.PoolInfos())
+	expect.Same(t, "unsplit", len(faults), 1)
 
 	onRank := callAt(0, 0, 1, 1)
 	onRank.Nodes[0].Details = &trace.Details{DPRank: new(int32(1))}
@@ -138,7 +154,12 @@ func TestIndependentRanksRunAsInstances(t *testing.T) {
 }
 
 func TestPoolsWithEqualSettingsShareAModel(t *testing.T) {
-	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100), rooflinePool(t, "vllm h100 llama-3.1-8b 2"), rooflinePool(t, "vllm h200 llama-3.1-8b 1"), rooflinePool(t, llamaOnH100))
+	plan := SingleBucketPlan(
+		rooflinePool(t, llamaOnH100),
+		rooflinePool(t, "vllm h100 llama-3.1-8b 2"),
+		rooflinePool(t, "vllm h200 llama-3.1-8b 1"),
+		rooflinePool(t, llamaOnH100),
+	)
 
 	expect.NoError(t, plan.BuildModels())
 
@@ -149,15 +170,22 @@ func TestPoolsWithEqualSettingsShareAModel(t *testing.T) {
 
 func TestAPairHasThePrefillsBlocksAndTheDecodesSequences(t *testing.T) {
 	decode := fixedLatencyPool(t, 5, asDecode, withRanks(2), func(p *Pool) {
-		p.Engine.MaxNumSeqs, p.Engine.BlockSize, p.Scaling.Policy = 7, 64, "queue"
+		p.Engine.MaxNumSeqs = 7
+		p.Engine.BlockSize = 64
+		p.Scaling.Policy = "queue"
 	})
 	decode.Router.Mode = "least_tokens"
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), decode)
 
-	expect.Same(t, "bucket", fmt.Sprint(plan.Buckets[0].MaxSeqs, plan.Buckets[0].BlockSize), "14 16")
+	expect.Equal(t, "7 sequences on each of 2 ranks", plan.Buckets[0].MaxSeqs, 14)
+	expect.Equal(t, "the bucket's block", plan.Buckets[0].BlockSize, 16)
 
 	infos := plan.PoolInfos()
-	expect.Same(t, "infos", fmt.Sprint(infos[0].Scaled, infos[1].Scaled, infos[1].Initial, infos[1].MaxSeqs, infos[1].GPUs), "false true 5 14 2")
+	expect.Equal(t, "prefill is scaled", infos[0].Scaled, false)
+	expect.Equal(t, "decode is scaled", infos[1].Scaled, true)
+	expect.Equal(t, "decode instances", infos[1].Initial, 5)
+	expect.Equal(t, "decode sequences", infos[1].MaxSeqs, 14)
+	expect.Equal(t, "decode GPUs", infos[1].GPUs, 2)
 	expect.Same(t, "routers", plan.localPolicies(), []string{routing.Defaults().Mode + "+least_tokens"})
 
 	stored := &cluster.CacheSettings{Store: &cluster.StoreSettings{GiB: new(1.0)}}
@@ -195,7 +223,9 @@ func TestAFleetIsDescribedByWhatItsPoolsShare(t *testing.T) {
 	}
 	expect.Says(t, "pair", DescribeSystem(plan), "prefill: 1 × llama*; decode: 2 × llama*, 5 GPUs;*; CPU offload; shared KV store; KV transfers: prefill: 50 GB/s per instance; decode: 100 GB/s")
 
-	expect.Same(t, "names", fmt.Sprintf("%q %q", plan.Deployments()[0].Name, SingleBucketPlan(plan.Pools[0]).Deployments()[0].Name), `"prefill" ""`)
+	alone := SingleBucketPlan(plan.Pools[0])
+	expect.Equal(t, "the name in a pair", plan.Deployments()[0].Name, "prefill")
+	expect.Equal(t, "the name of a single pool", alone.Deployments()[0].Name, "")
 }
 
 func TestTheCacheOfARankHoldsEachTokenOnce(t *testing.T) {
@@ -239,15 +269,19 @@ func TestAServerTakesWhatItsLargestDecodingPoolHolds(t *testing.T) {
 		expect.NoError(t, s.close())
 	}
 
-	expect.Same(t, "classes", servedClasses(&metrics.SLA{Classes: &[]metrics.ClassSLA{{Name: "a"}, {Name: "b"}}}), map[string]int{"a": 0, "b": 0})
+	classes := []metrics.ClassSLA{{Name: "a"}, {Name: "b"}}
+	served := servedClasses(&metrics.SLA{Classes: &classes})
+	expect.Same(t, "classes", served, map[string]int{"a": 0, "b": 0})
 }
 
 func TestTheCostOfAUsersTaskAgreesWithTheRateOfTasks(t *testing.T) {
 	costAt := func(tasksPerHour float64) *metrics.Cost {
 		s := &metrics.Summary{
-			Load:    &metrics.Load{Users: new(8)},
-			Tasks:   &metrics.TaskSummary{Released: 40, PerHour: tasksPerHour},
-			Scaling: &metrics.Scaling{PerTask: &metrics.Cost{GPUHours: 1.0 / 40, USD: new(3.0 / 40)}},
+			Load:  &metrics.Load{Users: new(8)},
+			Tasks: &metrics.TaskSummary{Released: 40, PerHour: tasksPerHour},
+			Scaling: &metrics.Scaling{
+				PerTask: &metrics.Cost{GPUHours: 1.0 / 40, USD: new(3.0 / 40)},
+			},
 		}
 		priceSteadyLoad(s, 1_800_000)
 		return s.Scaling.PerTask

@@ -14,14 +14,70 @@ func TestThePrefillPoolIsFullOnlyIfCallsWaitForItAlone(t *testing.T) {
 		submitMs, admitMs, heldMs, reservedMs, decodeAdmitMs float64
 		want                                                 metrics.Pool
 	}{
-		"prompts wait":                    {0, 9000, 9100, 9120, 9140, metrics.PrefillPool},
-		"computed prompts wait":           {0, 10, 100, 9000, 9020, metrics.DecodePool},
-		"and hold up the others":          {0, 30000, 30100, 35000, 35020, metrics.DecodePool},
-		"calls wait for a sequence":       {0, 5000, 5100, 5120, 9000, metrics.DecodePool},
-		"only the batches grow":           {0, 10, 100, 120, 140, metrics.DecodePool},
-		"blocks are reserved first":       {9000, 11000, 11100, 9000, 11120, metrics.DecodePool},
-		"reserved at once, and then wait": {20, 9000, 9100, 20, 9120, metrics.PrefillPool},
-		"no call is decoded":              {0, 9000, 9100, never, never, metrics.Aggregated},
+		"prompts wait": {
+			submitMs:      0,
+			admitMs:       9000,
+			heldMs:        9100,
+			reservedMs:    9120,
+			decodeAdmitMs: 9140,
+			want:          metrics.PrefillPool,
+		},
+		"computed prompts wait": {
+			submitMs:      0,
+			admitMs:       10,
+			heldMs:        100,
+			reservedMs:    9000,
+			decodeAdmitMs: 9020,
+			want:          metrics.DecodePool,
+		},
+		"and hold up the others": {
+			submitMs:      0,
+			admitMs:       30000,
+			heldMs:        30100,
+			reservedMs:    35000,
+			decodeAdmitMs: 35020,
+			want:          metrics.DecodePool,
+		},
+		"calls wait for a sequence": {
+			submitMs:      0,
+			admitMs:       5000,
+			heldMs:        5100,
+			reservedMs:    5120,
+			decodeAdmitMs: 9000,
+			want:          metrics.DecodePool,
+		},
+		"only the batches grow": {
+			submitMs:      0,
+			admitMs:       10,
+			heldMs:        100,
+			reservedMs:    120,
+			decodeAdmitMs: 140,
+			want:          metrics.DecodePool,
+		},
+		"blocks are reserved first": {
+			submitMs:      9000,
+			admitMs:       11000,
+			heldMs:        11100,
+			reservedMs:    9000,
+			decodeAdmitMs: 11120,
+			want:          metrics.DecodePool,
+		},
+		"reserved at once, and then wait": {
+			submitMs:      20,
+			admitMs:       9000,
+			heldMs:        9100,
+			reservedMs:    20,
+			decodeAdmitMs: 9120,
+			want:          metrics.PrefillPool,
+		},
+		"no call is decoded": {
+			submitMs:      0,
+			admitMs:       9000,
+			heldMs:        9100,
+			reservedMs:    never,
+			decodeAdmitMs: never,
+			want:          metrics.Aggregated,
+		},
 	} {
 		h := &metrics.Handoff{
 			HeldMs:        c.heldMs,
@@ -31,6 +87,8 @@ func TestThePrefillPoolIsFullOnlyIfCallsWaitForItAlone(t *testing.T) {
 		}
 
 		prefillMs, decodeMs := poolWaitsMs(&metrics.Row{SubmitMs: c.submitMs, AdmitMs: c.admitMs, Handoff: h})
-		expect.Same(t, name, fullPool([]requestSpan{{prefillWaitMs: float32(prefillMs), decodeWaitMs: float32(decodeMs)}}), c.want)
+		span := requestSpan{prefillWaitMs: float32(prefillMs), decodeWaitMs: float32(decodeMs)}
+
+		expect.Same(t, name, fullPool([]requestSpan{span}), c.want)
 	}
 }

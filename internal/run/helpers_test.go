@@ -32,7 +32,8 @@ func rooflinePool(t *testing.T, what string, changes ...func(*Pool)) Pool {
 		change(&p)
 	}
 
-	p.Deployment, _, err = deploy.Resolve(nil, p.Engine, p.Latency, p.Role, func(string) bool { return false })
+	noneSet := func(string) bool { return false }
+	p.Deployment, _, err = deploy.Resolve(nil, p.Engine, p.Latency, p.Role, noneSet)
 	expect.NoError(t, err)
 	return p
 }
@@ -70,7 +71,8 @@ func withSpeculation(method string, tokens int) func(*Pool) {
 // callAt returns a task of one call that is known by its lengths.
 func callAt(id any, atMs float64, input, output int32) *trace.Task {
 	name := fmt.Sprint(id)
-	return &trace.Task{ID: name, ReleaseMs: atMs, Nodes: []trace.Node{{ID: name, Kind: trace.LLM, InputTokens: input, OutputTokens: output, Extends: -1}}}
+	call := trace.Node{ID: name, Kind: trace.LLM, InputTokens: input, OutputTokens: output, Extends: -1}
+	return &trace.Task{ID: name, ReleaseMs: atMs, Nodes: []trace.Node{call}}
 }
 
 // evenCalls returns n calls of 32 prompt tokens and 4 output tokens.

@@ -60,21 +60,23 @@ func TestHistoriesFromBeforeTheLogHitIfLaterTurnsDo(t *testing.T) {
 		drawn       bool
 		wantedOfSix int
 	}{
-		{"later turns hit", 0, 0, false, 6},
-		{"later turns miss", 500, 0, false, 0},
+		{name: "later turns hit", secondTurn: 0, longPauses: 0, drawn: false, wantedOfSix: 6},
+		{name: "later turns miss", secondTurn: 500, longPauses: 0, drawn: false, wantedOfSix: 0},
 		// The hit counts 64 tokens in 8 s, and the long pause 64 in 5 s: 5/13 of six.
-		{"a longer pause counts as a miss", 0, 1, false, 2},
-		{"drawn arrivals", 0, 0, true, 0},
+		{name: "a longer pause counts as a miss", secondTurn: 0, longPauses: 1, drawn: false, wantedOfSix: 2},
+		{name: "drawn arrivals", secondTurn: 0, longPauses: 0, drawn: true, wantedOfSix: 0},
 	} {
 		tasks := []*trace.Task{
 			turn("first", 0, 0, nil),
 			turn("second", 2000, c.secondTurn, &trace.History{Tokens: 64, AgeMs: 2000}),
 		}
 		for i := range 6 {
-			tasks = append(tasks, turn(fmt.Sprint("old", i), 2000, 1000*(i+1), &trace.History{Tokens: 64, BeforeLog: true, AgeMs: 2000}))
+			history := &trace.History{Tokens: 64, BeforeLog: true, AgeMs: 2000}
+			tasks = append(tasks, turn(fmt.Sprint("old", i), 2000, 1000*(i+1), history))
 		}
 		for range c.longPauses {
-			tasks = append(tasks, turn("late", 6000, 9000, &trace.History{Tokens: 64, BeforeLog: true, AgeMs: 6000}))
+			history := &trace.History{Tokens: 64, BeforeLog: true, AgeMs: 6000}
+			tasks = append(tasks, turn("late", 6000, 9000, history))
 		}
 
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, tasks...)
@@ -102,7 +104,11 @@ func TestAnOpeningShowsThinkTimesUpToItsLongest(t *testing.T) {
 	}
 
 	// A think time of 70 can show in 30 of the 100 ms, and sessions can appear later in as many.
-	got := reusesOf([]historyLookup{appears(70), turn(70), appears(80), turn(91)}, 100)
+	lookups := []historyLookup{appears(70), turn(70), appears(80), turn(91)}
+	got := reusesOf(lookups, 100)
 
-	expect.Equal(t, "reuses", got, []historyReuse{{ageMs: 70, lookupRate: 2, hitRate: 1}, {ageMs: 80, lookupRate: 2}})
+	expect.Equal(t, "reuses", got, []historyReuse{
+		{ageMs: 70, lookupRate: 2, hitRate: 1},
+		{ageMs: 80, lookupRate: 2},
+	})
 }

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"fmt"
 	"math"
 	"testing"
 
@@ -30,7 +29,8 @@ func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 		// Half of its layers have windows, which the host keeps only at resume points.
 		"windows": {rooflinePool(t, "vllm h100 gpt-oss-20b 1"), cluster.CacheSettings{L1Blocks: 100}, 1, 200},
 	} {
-		expect.Same(t, name, HostBlocks(&c.pool.Deployment, &c.cache, c.ranks), c.want)
+		got := HostBlocks(&c.pool.Deployment, &c.cache, c.ranks)
+		expect.Same(t, name, got, c.want)
 	}
 
 	// Each of 3 ranks has a cache of 1 GiB, which the host holds twice.
@@ -41,10 +41,18 @@ func TestHostMemoryIsCountedInBlocksOfOneRank(t *testing.T) {
 
 func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 	uncached := func(p *Pool) { p.Engine.EnablePrefixCaching = false }
-	for want, pools := range map[string][]Pool{
-		"true true":   {fixedLatencyPool(t, 1), fixedLatencyPool(t, 1, asPrefill, underSGLang), fixedLatencyPool(t, 1, uncached)},
-		"true false":  {fixedLatencyPool(t, 1, asDecode)},
-		"false false": {fixedLatencyPool(t, 1, asDecode, underSGLang), fixedLatencyPool(t, 1, asDecode, uncached)},
+	type tiers struct{ host, store bool }
+	for want, pools := range map[tiers][]Pool{
+		{host: true, store: true}: {
+			fixedLatencyPool(t, 1),
+			fixedLatencyPool(t, 1, asPrefill, underSGLang),
+			fixedLatencyPool(t, 1, uncached),
+		},
+		{host: true, store: false}: {fixedLatencyPool(t, 1, asDecode)},
+		{host: false, store: false}: {
+			fixedLatencyPool(t, 1, asDecode, underSGLang),
+			fixedLatencyPool(t, 1, asDecode, uncached),
+		},
 	} {
 		for i, p := range pools {
 			plan := SingleBucketPlan(p)
@@ -55,7 +63,7 @@ func TestOnlyPoolsThatReusePrefixesHaveLowerTiers(t *testing.T) {
 			}
 
 			cache := p.cacheSettings(plan)
-			expect.Same(t, i, fmt.Sprint(cache.Host(), cache.Store.On()), want)
+			expect.Equal(t, i, tiers{cache.Host(), cache.Store.On()}, want)
 		}
 	}
 }
@@ -93,20 +101,27 @@ func TestAWriteBackCacheAddsToThatOfTheGPU(t *testing.T) {
 	p := fixedLatencyPool(t, 1, func(p *Pool) { p.Engine.NumGPUBlocks = 30 })
 	plan := SingleBucketPlan(p)
 	for _, c := range []struct {
-		blocks int
-		write  string
-		want   string
-	}{{100, "through", "100 0"}, {100, "back", "130 30"}, {0, "back", "0 0"}} {
+		blocks               int
+		write                string
+		wantHost, wantDevice int
+	}{
+		{blocks: 100, write: "through", wantHost: 100, wantDevice: 0},
+		{blocks: 100, write: "back", wantHost: 130, wantDevice: 30},
+		{blocks: 0, write: "back", wantHost: 0, wantDevice: 0},
+	} {
 		plan.Cache = cluster.CacheSettings{L1Blocks: c.blocks, L1GBps: 1, L1Write: c.write}
 		tiers := p.tierSettings(plan)
-		expect.Same(t, c, fmt.Sprint(tiers.HostBlocks, tiers.DeviceBlocks), c.want)
-		expect.Same(t, "no windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "0 0")
+		expect.Same(t, c, tiers.HostBlocks, c.wantHost)
+		expect.Same(t, c, tiers.DeviceBlocks, c.wantDevice)
+		expect.Equal(t, "resume blocks without windows", tiers.Wires.ResumeBlocks, 0)
+		expect.Equal(t, "split without windows", tiers.Split, 0)
 	}
 
 	// A window of 128 tokens fills 8 blocks, in as many layers as have full attention.
 	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1")
 	tiers := windows.tierSettings(plan)
-	expect.Same(t, "windows", fmt.Sprint(tiers.Wires.ResumeBlocks, tiers.Split), "8 2")
+	expect.Equal(t, "resume blocks", tiers.Wires.ResumeBlocks, 8)
+	expect.Equal(t, "split", tiers.Split, 2)
 
 	p.replicasPerInstance = 4
 	plan.Cache = cluster.CacheSettings{L1GiB: 64e8 / (1 << 30), L1GBps: 1}
@@ -118,14 +133,22 @@ func TestAStoreHoldsOneCopyOfEachBlock(t *testing.T) {
 	p := rooflinePool(t, "vllm h100 llama-3.1-8b 2")
 	cache := cluster.CacheSettings{Store: &cluster.StoreSettings{GiB: new(3.0)}}
 	s := p.storeSetup(&cache)
-	expect.Same(t, "defaults", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy, s.GBps, s.TotalGBps, s.LatencyMs, s.MinBlocks), "1536 0 0 100 +Inf 1 0")
+	expect.Equal(t, "blocks", s.Blocks, 1536)
+	expect.Equal(t, "blocks per instance", s.BlocksPerInstance, 0)
+	expect.Equal(t, "shared by", s.SharedBy, 0)
+	expect.Equal(t, "GB/s", s.GBps, 100)
+	expect.Equal(t, "total GB/s", s.TotalGBps, math.Inf(1))
+	expect.Equal(t, "latency", s.LatencyMs, 1)
+	expect.Equal(t, "smallest read", s.MinBlocks, 0)
 
 	cache.Store = &cluster.StoreSettings{GiBPerGPU: new(5.0), SharedBy: new(3)}
 	expect.Same(t, "unsplit", p.storeSetup(&cache).SharedBy, 3)
 
 	p.replicasPerInstance = 2
 	s = p.storeSetup(&cache)
-	expect.Same(t, "for each GPU", fmt.Sprint(s.Blocks, s.BlocksPerInstance, s.SharedBy), "0 5120 6")
+	expect.Equal(t, "for each GPU: blocks", s.Blocks, 0)
+	expect.Equal(t, "for each GPU: blocks per instance", s.BlocksPerInstance, 5120)
+	expect.Equal(t, "for each GPU: shared by", s.SharedBy, 6)
 
 	for page, want := range map[int]int32{
 		1:   256,
@@ -173,11 +196,18 @@ func TestApproximatedStoresAreNamed(t *testing.T) {
 		stopped bool
 		want    string
 	}{
-		{fixedLatencyPool(t, 1), cluster.CacheSettings{Store: fixed, L1Write: "back"}, true, ""},
-		{fixedLatencyPool(t, 1), cluster.CacheSettings{Store: fixed, L1Write: "back", L1Blocks: 1, L1GBps: 1}, false, "write-back"},
-		{fixedLatencyPool(t, 1, underSGLang), cluster.CacheSettings{Store: pooled, L1Blocks: 1, L1GBps: 1}, false, ""},
-		{fixedLatencyPool(t, 1, underSGLang), cluster.CacheSettings{Store: fixed}, false, "only through its CPU offload"},
-		{fixedLatencyPool(t, 1), cluster.CacheSettings{Store: pooled}, true, "when instances leave"},
+		{pool: fixedLatencyPool(t, 1), cache: cluster.CacheSettings{Store: fixed, L1Write: "back"}, stopped: true},
+		{
+			pool:  fixedLatencyPool(t, 1),
+			cache: cluster.CacheSettings{Store: fixed, L1Write: "back", L1Blocks: 1, L1GBps: 1},
+			want:  "write-back",
+		},
+		{
+			pool:  fixedLatencyPool(t, 1, underSGLang),
+			cache: cluster.CacheSettings{Store: pooled, L1Blocks: 1, L1GBps: 1},
+		},
+		{pool: fixedLatencyPool(t, 1, underSGLang), cache: cluster.CacheSettings{Store: fixed}, want: "only through its CPU offload"},
+		{pool: fixedLatencyPool(t, 1), cache: cluster.CacheSettings{Store: pooled}, stopped: true, want: "when instances leave"},
 	} {
 		var found metrics.Findings
 		c.pool.approximateStoreFindings(&c.cache, c.stopped, &found)

@@ -50,6 +50,7 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 			hostMsByInstance: map[int32]float64{0: 10, 1: ms},
 		}
 	}
+	textOnly := func(p *Pool) { p.Latency.TextOnly = true }
 	pool := rooflinePool(t, vision)
 	unknown := rooflinePool(t, vision)
 	unknown.Sharded = new(*unknown.Sharded)
@@ -65,7 +66,7 @@ func TestARunSaysHowItPricedImages(t *testing.T) {
 		{rooflinePool(t, vision, asDecode), busy(100), ""},
 		{fixedLatencyPool(t, 1), busy(100), "in 25 % of the requests*names no hardware"},
 		{rooflinePool(t, llamaOnH100), busy(100), "no image encoder of llama-3.1-8b is known"},
-		{rooflinePool(t, vision, func(p *Pool) { p.Latency.TextOnly = true }), busy(100), "turns the encoder off"},
+		{rooflinePool(t, vision, textOnly), busy(100), "turns the encoder off"},
 		{pool, ImageCalls{calls: 4, unsizedCalls: 4}, "in 50 % of the requests*give --image-size"},
 		{pool, busy(1400), "images note An image of 500 tokens*for 70 % of the run"},
 		{pool, busy(1600), "images caution The CPU limits*for 80 % of the run"},
@@ -102,7 +103,15 @@ func TestTheHostTimeOfAnImageIsStatedWithItsSource(t *testing.T) {
 func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 	imageMs := func(p *Plan) { p.Pools[0].Latency.ImageMs = new(1.0) }
 	size := func(p *Plan) { p.Pools[0].ImageTokens = 1 }
+	assumedSize := func(p *Plan) {
+		size(p)
+		p.Assumed = &frommeans.Traffic{}
+	}
 	transport := func(p *Plan) { p.Pools[0].Latency.FeatureTransport = "cpu" }
+	sglangTransport := func(p *Plan) {
+		transport(p)
+		p.Pools[0].Engine.Backend = "sglang"
+	}
 	flags := func(list ...string) func(*Plan) {
 		return func(p *Plan) { p.Info.ServerCommand = &rundir.ServerCommand{OfImages: list} }
 	}
@@ -116,9 +125,9 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 		{imageMs, 1, ""},
 		{size, 0, "The image size has no effect"},
 		{size, 1, ""},
-		{func(p *Plan) { p.Pools[0].ImageTokens, p.Assumed = 1, &frommeans.Traffic{} }, 0, ""},
+		{assumedSize, 0, ""},
 		{transport, 1, "only SGLang has it"},
-		{func(p *Plan) { p.Pools[0].Latency.FeatureTransport, p.Pools[0].Engine.Backend = "cpu", "sglang" }, 1, ""},
+		{sglangTransport, 1, ""},
 		{flags("--a", "--b"), 1, "does not model --a, --b"},
 		{flags("--a"), 0, ""},
 		{flags(), 1, ""},
@@ -135,7 +144,8 @@ func TestIdleSettingsForImagesAreNamed(t *testing.T) {
 func TestImagesGetTheRangesOfUnmeasuredDeployments(t *testing.T) {
 	plan := SingleBucketPlan(rooflinePool(t, vision))
 	var ranges []calibration.Range
-	for images, calls := range []trace.Trace{logOf(callAt(0, 0, 900, 4)), logOf(callAt(0, 0, 900, 4))} {
+	for images := range 2 {
+		calls := logOf(callAt(0, 0, 900, 4))
 		calls.Report().ImageCalls = images
 		want, _ := RangeOf(plan, calibration.TPOT, 1024, images > 0)
 		expect.Same(t, images, mustSimulate(t, plan, calls, Options{}).passError, want)

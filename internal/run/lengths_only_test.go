@@ -14,7 +14,8 @@ import (
 func TestEveryRouterTakesLengthsForPromptsThatShareNothing(t *testing.T) {
 	var lengths, unrelatedPrompts []*trace.Task
 	for i := range int32(60) {
-		task := callAt(i, float64(15*i), 64*(1+i*i%23), 5+i%40)
+		input := 64 * (1 + i*i%23)
+		task := callAt(i, float64(15*i), input, 5+i%40)
 		lengths = append(lengths, task.Clone())
 
 		n := &task.Nodes[0]

@@ -18,13 +18,16 @@ func TestTaskFiguresAppearWhereTasksMatter(t *testing.T) {
 		"a window":  func(p *Plan) { p.Window.Seconds = new(10.0) },
 		"asked for": func(p *Plan) { p.Tasks = setting.On },
 		"a bound": func(p *Plan) {
-			p.SLA, p.Tasks = &metrics.SLA{MakespanMs: new(1e6)}, setting.Off
+			p.SLA = &metrics.SLA{MakespanMs: new(1e6)}
+			p.Tasks = setting.Off
 		},
 	} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		change(plan)
 
-		expect.Same(t, name, mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{}).Summary.Tasks != nil, true)
+		result := mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{})
+
+		expect.Same(t, name, result.Summary.Tasks != nil, true)
 	}
 }
 
@@ -43,7 +46,8 @@ func TestARunOfSetDurationIsPlayedToLearnItsRounds(t *testing.T) {
 		plan.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.5)}, Seconds: &seconds}
 		var s *Simulation
 		window := ""
-		s, err = New(plan, calls, Options{Row: func(*metrics.Row) { window = fmt.Sprint(s.Window()) }})
+		noteWindow := func(*metrics.Row) { window = fmt.Sprint(s.Window()) }
+		s, err = New(plan, calls, Options{Row: noteWindow})
 		expect.NoError(t, err)
 
 		_, err = s.Run(t.Context())
@@ -104,8 +108,13 @@ func TestARunNearItsCapacityHasNoRange(t *testing.T) {
 	for _, c := range []struct {
 		load         float64
 		margin, open bool
-	}{{0.98, true, true}, {0.98, false, false}, {0.1, true, false}} {
-		r := mustSimulate(t, plan, logOf(calls(100, alone[0][1]/c.load)...), Options{RangeCheck: c.margin})
+	}{
+		{load: 0.98, margin: true, open: true},
+		{load: 0.98, margin: false, open: false},
+		{load: 0.1, margin: true, open: false},
+	} {
+		gapMs := alone[0][1] / c.load
+		r := mustSimulate(t, plan, logOf(calls(100, gapMs)...), Options{RangeCheck: c.margin})
 		expect.Same(t, c, strings.HasSuffix(r.Info.ExpectedInBrief, "than predicted"), c.open)
 	}
 }
@@ -125,5 +134,6 @@ func TestTheEarliestOfEquallyBusyStretchesIsRepeated(t *testing.T) {
 
 	v := s.busiestPeriods()[0]
 
-	expect.Same(t, "windows 14 to 20", fmt.Sprint(v.FromMs, v.SpanMs), fmt.Sprint(14*30_000, 21*30_000))
+	expect.Equal(t, "the start of window 14", v.FromMs, 14*30_000)
+	expect.Equal(t, "the end of window 20", v.SpanMs, 21*30_000)
 }

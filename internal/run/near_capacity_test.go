@@ -37,11 +37,13 @@ func servedRow(arrivalMs, waitMs, prefillMs, decodeMs float64) *metrics.Row {
 
 func TestPressureCountsWhatEachPoolProvides(t *testing.T) {
 	decode := twoRankPool(t, asDecode, withRanks(3))
-	expect.Same(t, "a pair", newLoadPressure(SingleBucketPlan(twoRankPool(t, asPrefill), decode)).buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
+	pair := newLoadPressure(SingleBucketPlan(twoRankPool(t, asPrefill), decode))
+	expect.Same(t, "a pair", pair.buckets[0], bucketPressure{prefillRanks: 2, maxSeqs: 30, cacheTokens: 3000})
 
 	decode.Instances = 0
 	decode.Role = metrics.Aggregated
-	expect.Same(t, "scaled from none", newLoadPressure(SingleBucketPlan(decode)).buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
+	empty := newLoadPressure(SingleBucketPlan(decode))
+	expect.Same(t, "scaled from none", empty.buckets[0], bucketPressure{prefillRanks: 3, maxSeqs: 15, cacheTokens: 1500})
 }
 
 func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
@@ -53,7 +55,8 @@ func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
 
 	p.add(servedRow(20_000, 0, 2000, 8000))
 	expect.Near(t, "two in 20 s", p.buckets[0].windowUtilization(), 0.3)
-	expect.Same(t, "light below 0.6", fmt.Sprint(p.isLight(1.9), p.isLight(2)), "true false")
+	expect.Equal(t, "light below 0.6", p.isLight(1.9), true)
+	expect.Equal(t, "light at 0.6", p.isLight(2), false)
 
 	p.add(&metrics.Row{ArrivalMs: 21_000, Bucket: -1})
 	p.add(&metrics.Row{ArrivalMs: 22_000, AdmitMs: 22_000, FirstMs: math.NaN()})
@@ -63,8 +66,10 @@ func TestPressureIsTheShareOfTheBucketThatRequestsTake(t *testing.T) {
 	p.add(servedRow(66_000, 0, 2000, 8000))
 	p.add(servedRow(86_000, 0, 0, 0))
 	expect.Near(t, "the open window", p.buckets[0].windowUtilization(), 0.15)
-	expect.Same(t, "light by the peak", fmt.Sprint(p.isLight(2.9), p.isLight(3.1)), "true false")
-	expect.Same(t, "calls and windows", fmt.Sprintf("%d %.3f", p.numCalls, p.utilizationByWindow), "7 [0.200 0.000 0.100]")
+	expect.Equal(t, "light with a peak below 0.6", p.isLight(2.9), true)
+	expect.Equal(t, "light with a peak above 0.6", p.isLight(3.1), false)
+	expect.Equal(t, "calls", p.numCalls, 7)
+	expect.Equal(t, "windows", fmt.Sprintf("%.3f", p.utilizationByWindow), "[0.200 0.000 0.100]")
 }
 
 func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
@@ -74,12 +79,12 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 		admitMs      float64
 		want         bool
 	}{
-		{1, 20, 45_000, true},
-		{1, 19, 45_000, false},
-		{1, 20, 43_000, false},
-		{1, 20, 1e9, true},
-		{400, 20, 45_000, false},
-		{400, 21, 45_000, true},
+		{prompt: 1, late: 20, admitMs: 45_000, want: true},
+		{prompt: 1, late: 19, admitMs: 45_000, want: false},
+		{prompt: 1, late: 20, admitMs: 43_000, want: false},
+		{prompt: 1, late: 20, admitMs: 1e9, want: true},
+		{prompt: 400, late: 20, admitMs: 45_000, want: false},
+		{prompt: 400, late: 21, admitMs: 45_000, want: true},
 	} {
 		p := newLoadPressure(SingleBucketPlan(twoRankPool(t)))
 		for range c.prompt {
@@ -95,7 +100,7 @@ func TestARunIsHopelessIfManyWouldStillWaitOnFasterServers(t *testing.T) {
 }
 
 func TestTheBusiestStretchIsASixthOfALongFixedRun(t *testing.T) {
-	stretch := func(windows int, change func(*Plan)) string {
+	busiestPeriods := func(windows int, change func(*Plan)) string {
 		shares := make([]float64, windows)
 		for i := range 6 {
 			shares[3+i] = 0.5 // more in sum, but lower
@@ -116,15 +121,15 @@ func TestTheBusiestStretchIsASixthOfALongFixedRun(t *testing.T) {
 		return fmt.Sprint(seconds)
 	}
 
-	expect.Same(t, "18 minutes", stretch(36, func(*Plan) {}), "[900 1080 90 270]")
-	expect.Same(t, "too short", stretch(35, func(*Plan) {}), "[]")
+	expect.Same(t, "18 minutes", busiestPeriods(36, func(*Plan) {}), "[900 1080 90 270]")
+	expect.Same(t, "too short", busiestPeriods(35, func(*Plan) {}), "[]")
 	for name, change := range map[string]func(*Plan){
 		"faults":  func(p *Plan) { p.Faults = []fleet.Fault{{}} },
 		"scaling": func(p *Plan) { p.Pools[0].Scaling.Policy = "queue" },
 		"profile": func(p *Plan) { p.Arrival.Profile = &workload.Profile{} },
 		"window":  func(p *Plan) { p.Window.Seconds = new(1.0) },
 	} {
-		expect.Same(t, name, stretch(36, change), "[]")
+		expect.Same(t, name, busiestPeriods(36, change), "[]")
 	}
 }
 
@@ -145,15 +150,19 @@ func TestAVerdictIsOpenOnlyIfItFlipsWithinTheModelsError(t *testing.T) {
 		{1000, 1600, ""},
 	} {
 		pool := fixedLatencyPool(t, 1, func(p *Pool) {
-			p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0)
+			p.Engine.MaxNumSeqs = 1
+			p.Latency.PrefillMs = new(1000.0)
+			p.Latency.DecodeMs = new(0.0)
 		})
-		s, err := New(SingleBucketPlan(pool), logOf(evenCalls(c.calls, c.gapMs)...), Options{RangeCheck: true, Workers: 1})
+		calls := logOf(evenCalls(c.calls, c.gapMs)...)
+		s, err := New(SingleBucketPlan(pool), calls, Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)
 
 		r, err := s.Run(t.Context())
 		expect.NoError(t, err)
 
-		expect.Says(t, c, s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}), c.want)
+		line := s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5})
+		expect.Says(t, c, line, c.want)
 	}
 }
 
@@ -164,23 +173,27 @@ func TestOneSmallPeakDoesNotRepeatTheWholeRun(t *testing.T) {
 		first, second int // requests of the peaks
 		holds         bool
 	}{
-		{0, 0, true},
-		{36, 0, true},
-		{90, 0, false},
-		{36, 36, false},
+		{first: 0, second: 0, holds: true},
+		{first: 36, second: 0, holds: true},
+		{first: 90, second: 0, holds: false},
+		{first: 36, second: 36, holds: false},
 	} {
 		var calls []*trace.Task
 		atMs := 0.0
 		for i := range 5000 {
 			calls = append(calls, callAt(i, atMs, 32, 4))
 			atMs += 1100
-			if inPeak := 1000 <= i && i < 1000+c.first || 4000 <= i && i < 4000+c.second; !inPeak {
+			inFirstPeak := 1000 <= i && i < 1000+c.first
+			inSecondPeak := 4000 <= i && i < 4000+c.second
+			if !inFirstPeak && !inSecondPeak {
 				atMs += 4000
 			}
 		}
 
 		pool := fixedLatencyPool(t, 1, func(p *Pool) {
-			p.Engine.MaxNumSeqs, p.Latency.PrefillMs, p.Latency.DecodeMs = 1, new(1000.0), new(0.0)
+			p.Engine.MaxNumSeqs = 1
+			p.Latency.PrefillMs = new(1000.0)
+			p.Latency.DecodeMs = new(0.0)
 		})
 		s, err := New(SingleBucketPlan(pool), logOf(calls...), Options{RangeCheck: true, Workers: 1})
 		expect.NoError(t, err)

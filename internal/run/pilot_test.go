@@ -42,8 +42,9 @@ func TestASlowClosedLoopIsMeasuredForManyTurns(t *testing.T) {
 		s := mustSimulate(t, p, logOf(evenCalls(1, 0)...), Options{Workers: 1}).Summary
 
 		isNear := func(got, want float64) bool { return math.Abs(got/want-1) < 0.03 }
-		if !isNear(*s.Load.WarmUpS, c.warmUpS) || !isNear(*s.Load.WindowS, c.windowS) || !isNear(s.OutputRate, 2) {
-			t.Errorf("%s: %v tokens/s for %v s after %v s: want 2 for %v after %v", name, s.OutputRate, *s.Load.WindowS, *s.Load.WarmUpS, c.windowS, c.warmUpS)
+		warmUpS, windowS := *s.Load.WarmUpS, *s.Load.WindowS
+		if !isNear(warmUpS, c.warmUpS) || !isNear(windowS, c.windowS) || !isNear(s.OutputRate, 2) {
+			t.Errorf("%s: %v tokens/s for %v s after %v s: want 2 for %v after %v", name, s.OutputRate, windowS, warmUpS, c.windowS, c.warmUpS)
 		}
 	}
 }

@@ -24,11 +24,11 @@ func TestThePlannerSeesOnlyTheHitsThatTheKVRouterCounts(t *testing.T) {
 		policy, router string
 		credit, want   float64
 	}{
-		{plannerPolicy, "kv_router", 1, 0.75},
-		{plannerPolicy, "kv_router", 0, 0},
-		{plannerPolicy, "round_robin", 1, 0},
-		{plannerPolicy, "cache_aware", 1, 0},
-		{"slo", "round_robin", 1, 0.75},
+		{policy: plannerPolicy, router: "kv_router", credit: 1, want: 0.75},
+		{policy: plannerPolicy, router: "kv_router", credit: 0, want: 0},
+		{policy: plannerPolicy, router: "round_robin", credit: 1, want: 0},
+		{policy: plannerPolicy, router: "cache_aware", credit: 1, want: 0},
+		{policy: "slo", router: "round_robin", credit: 1, want: 0.75},
 	} {
 		pool := Pool{Instances: 1, Scaling: fleet.Scaling{Policy: c.policy}}
 		pool.Router.Mode = c.router

@@ -24,6 +24,8 @@ func byProgram(p *Pool) { p.Router.Mode = routing.Program }
 
 func TestAnEngineMustObeyThePrioritiesOfAProgram(t *testing.T) {
 	program := fakePolicyProgram(t, `"priority"`, "")
+	vllmPriorities := func(p *Pool) { p.Engine.VLLM.Policy = "priority" }
+	sglangPriorities := func(p *Pool) { p.Engine.SGLang.Priorities = true }
 
 	for i, c := range []struct {
 		pool Pool
@@ -31,9 +33,9 @@ func TestAnEngineMustObeyThePrioritiesOfAProgram(t *testing.T) {
 	}{
 		{fixedLatencyPool(t, 1), ""},
 		{fixedLatencyPool(t, 1, byProgram), "vllm.policy"},
-		{fixedLatencyPool(t, 1, byProgram, func(p *Pool) { p.Engine.VLLM.Policy = "priority" }), ""},
+		{fixedLatencyPool(t, 1, byProgram, vllmPriorities), ""},
 		{fixedLatencyPool(t, 1, byProgram, underSGLang), "sglang.enable_priority_scheduling"},
-		{fixedLatencyPool(t, 1, byProgram, underSGLang, func(p *Pool) { p.Engine.SGLang.Priorities = true }), ""},
+		{fixedLatencyPool(t, 1, byProgram, underSGLang, sglangPriorities), ""},
 		{fixedLatencyPool(t, 1, byProgram, func(p *Pool) { p.Engine.Backend = "trtllm" }), "vllm or sglang"},
 	} {
 		expect.Says(t, i, (&Plan{Program: program}).checkPriorities(&c.pool), c.want)
@@ -72,7 +74,8 @@ func TestAProgramDecidesOnlyWhereItIsNamed(t *testing.T) {
 		plan.ProgramKeys = program.DefaultKeys()
 
 		var chosen []int32
-		mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{Row: func(r *metrics.Row) { chosen = append(chosen, r.Instance) }})
+		noteInstance := func(r *metrics.Row) { chosen = append(chosen, r.Instance) }
+		mustSimulate(t, plan, logOf(evenCalls(2, 1)...), Options{Row: noteInstance})
 
 		expect.Same(t, mode, chosen, want)
 	}

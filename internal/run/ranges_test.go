@@ -24,12 +24,32 @@ func TestTheThroughputHasARangeOnlyWhereThePassesSetIt(t *testing.T) {
 		tasks     *metrics.TaskSummary
 		want      string
 	}{
-		"an open loop":        {arrivals, false, nil, "<nil>"},
-		"a cap on a rate":     {metrics.Load{Concurrency: new(1), Rate: new(1.0)}, false, nil, "<nil>"},
-		"an overload":         {arrivals, true, halfInModel, "&{600 300 1200}"},
-		"a job":               {metrics.Load{Tasks: 9}, false, &metrics.TaskSummary{}, "&{600 300 1200}"},
-		"slots":               {metrics.Load{Concurrency: new(1), WindowS: new(1.0)}, false, nil, "&{600 300 1200}"},
-		"users who also wait": {metrics.Load{Users: new(1)}, true, halfInModel, "&{600 400 800}"}, // a task takes 1.5 or 0.75 times as long
+		"an open loop": {load: arrivals, saturated: false, tasks: nil, want: "<nil>"},
+		"a cap on a rate": {
+			load:      metrics.Load{Concurrency: new(1), Rate: new(1.0)},
+			saturated: false,
+			tasks:     nil,
+			want:      "<nil>",
+		},
+		"an overload": {load: arrivals, saturated: true, tasks: halfInModel, want: "&{600 300 1200}"},
+		"a job": {
+			load:      metrics.Load{Tasks: 9},
+			saturated: false,
+			tasks:     &metrics.TaskSummary{},
+			want:      "&{600 300 1200}",
+		},
+		"slots": {
+			load:      metrics.Load{Concurrency: new(1), WindowS: new(1.0)},
+			saturated: false,
+			tasks:     nil,
+			want:      "&{600 300 1200}",
+		},
+		"users who also wait": {
+			load:      metrics.Load{Users: new(1)},
+			saturated: true,
+			tasks:     halfInModel,
+			want:      "&{600 400 800}",
+		}, // a task takes 1.5 or 0.75 times as long
 	} {
 		s := &metrics.Summary{
 			Load:       &c.load,
@@ -40,7 +60,9 @@ func TestTheThroughputHasARangeOnlyWhereThePassesSetIt(t *testing.T) {
 		expect.Same(t, name, outputRange(s, passes), c.want)
 	}
 
-	expect.Same(t, "figures that a run lacks", fmt.Sprint(scaledInterval(0, 1, 2), scaledInterval(math.NaN(), 1, 2), scaledInterval(math.Inf(1), 1, 2)), "<nil> <nil> <nil>")
+	for _, missing := range []float64{0, math.NaN(), math.Inf(1)} {
+		expect.Equal(t, fmt.Sprint("the range of ", missing), scaledInterval(missing, 1, 2), nil)
+	}
 }
 
 func TestARunMeetsItsSLOWithItsShareItsLoadAndNoQueue(t *testing.T) {
@@ -69,8 +91,10 @@ func TestARunMeetsItsSLOWithItsShareItsLoadAndNoQueue(t *testing.T) {
 				Measured: metrics.Measurement{Calls: 100, Good: 99},
 			}
 			change(s)
-			got := "unknown"
+
 			slo.Record(s)
+
+			got := "unknown"
 			if verdict := s.Meets; verdict != nil {
 				got = fmt.Sprint(*verdict)
 			}
@@ -82,7 +106,9 @@ func TestARunMeetsItsSLOWithItsShareItsLoadAndNoQueue(t *testing.T) {
 func TestACacheHoldsSoManyRequestsOfTheMeanLength(t *testing.T) {
 	// Each rank has 100 blocks of 16 tokens, and one that is reserved.
 	small := func(p *Pool) {
-		p.Instances, p.Engine.DPSize, p.Engine.NumGPUBlocks = 3, 2, 101
+		p.Instances = 3
+		p.Engine.DPSize = 2
+		p.Engine.NumGPUBlocks = 101
 	}
 	pools := []Pool{
 		rooflinePool(t, llamaOnH100, asPrefill),
@@ -102,11 +128,16 @@ func TestACacheHoldsSoManyRequestsOfTheMeanLength(t *testing.T) {
 	b.Completed = 2
 	b.InputTokens, b.OutputTokens = 320, 320
 	describeCaches(plan, s)
-	expect.Same(t, "prefill, decode, no GPU", fmt.Sprint(s.Deployments[0].Holds, s.Deployments[1].Holds, s.Deployments[2].Holds), "&{160 10 60} &{320 5 30} <nil>")
+
+	// The figures are the tokens of a request, and the requests on one rank and on all six. Prefill holds no output.
+	expect.Same(t, "prefill", s.Deployments[0].Holds, "&{160 10 60}")
+	expect.Same(t, "decode", s.Deployments[1].Holds, "&{320 5 30}")
+	expect.Equal(t, "no GPU", s.Deployments[2].Holds, nil)
 }
 
 func TestOnlyAnOpenLoopOfTwentyCallsNearItsCapacityMayFlip(t *testing.T) {
-	overload, batch := &metrics.Period{ToMs: 1}, &metrics.Period{}
+	overload := &metrics.Period{ToMs: 1}
+	batch := &metrics.Period{}
 	swamped := loadPressure{numCalls: 20}
 	swamped.lateHistogram[lateSteps-1] = 20
 
@@ -116,13 +147,13 @@ func TestOnlyAnOpenLoopOfTwentyCallsNearItsCapacityMayFlip(t *testing.T) {
 		worst *metrics.Period
 		want  bool
 	}{
-		{loadPressure{numCalls: 20, peakUtilization: 0.3}, workload.ModeTrace, nil, true},
-		{loadPressure{numCalls: 19, peakUtilization: 0.3}, workload.ModeTrace, nil, false},
-		{loadPressure{numCalls: 20, peakUtilization: 0.29}, workload.ModeTrace, nil, false},
-		{loadPressure{numCalls: 20, peakUtilization: 0.3}, workload.ModeConcurrency, nil, false},
-		{loadPressure{numCalls: 20}, workload.ModeTrace, overload, true},
-		{swamped, workload.ModeTrace, overload, false},
-		{loadPressure{numCalls: 20}, workload.ModeTrace, batch, false},
+		{load: loadPressure{numCalls: 20, peakUtilization: 0.3}, mode: workload.ModeTrace, worst: nil, want: true},
+		{load: loadPressure{numCalls: 19, peakUtilization: 0.3}, mode: workload.ModeTrace, worst: nil, want: false},
+		{load: loadPressure{numCalls: 20, peakUtilization: 0.29}, mode: workload.ModeTrace, worst: nil, want: false},
+		{load: loadPressure{numCalls: 20, peakUtilization: 0.3}, mode: workload.ModeConcurrency, worst: nil, want: false},
+		{load: loadPressure{numCalls: 20}, mode: workload.ModeTrace, worst: overload, want: true},
+		{load: swamped, mode: workload.ModeTrace, worst: overload, want: false},
+		{load: loadPressure{numCalls: 20}, mode: workload.ModeTrace, worst: batch, want: false},
 	} {
 		s := &Simulation{service: &service{
 			plan:     &Plan{Arrival: workload.Settings{Mode: c.mode}},
@@ -132,15 +163,19 @@ func TestOnlyAnOpenLoopOfTwentyCallsNearItsCapacityMayFlip(t *testing.T) {
 			Summary: &metrics.Summary{PerBucket: []metrics.BucketSummary{{WorstPeriod: c.worst}}},
 			Info:    &rundir.Info{Expected: []string{}},
 		}
-		r.passError, r.ttftError = calibration.Range{Low: 0.5, High: 2}, calibration.Range{Low: 0.25, High: 4}
+		r.passError = calibration.Range{Low: 0.5, High: 2}
+		r.ttftError = calibration.Range{Low: 0.25, High: 4}
 
 		s.addExpectedRanges(t.Context(), r)
 		expect.Same(t, "no request completed", r.Summary.Expected == nil, true)
 
 		r.Summary.Accounting.Completed = 1
-		r.Summary.Latencies.TTFT.Mean, r.Summary.Latencies.TPOT.Mean = 100, 10
+		r.Summary.Latencies.TTFT.Mean = 100
+		r.Summary.Latencies.TPOT.Mean = 10
 		s.addExpectedRanges(t.Context(), r)
 		e := r.Summary.Expected
-		expect.Same(t, i, fmt.Sprint(e.TTFT, e.TPOT, e.Unchecked), fmt.Sprint("&{100 25 400} &{10 5 20} ", c.want))
+		expect.Same(t, "TTFT", e.TTFT, "&{100 25 400}")
+		expect.Same(t, "TPOT", e.TPOT, "&{10 5 20}")
+		expect.Equal(t, i, e.Unchecked, c.want)
 	}
 }

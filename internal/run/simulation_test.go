@@ -2,7 +2,6 @@ package run
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/cluster"
@@ -17,20 +16,31 @@ import (
 
 // timesOf returns the TTFT and the E2E of each call.
 func timesOf(t *testing.T, p *Plan, calls trace.Trace) (times [][2]float64, r *Result) {
-	r = mustSimulate(t, p, calls, Options{Row: func(r *metrics.Row) { times = append(times, [2]float64{r.TTFTMs(), r.E2EMs()}) }})
+	noteTimes := func(row *metrics.Row) {
+		times = append(times, [2]float64{row.TTFTMs(), row.E2EMs()})
+	}
+	r = mustSimulate(t, p, calls, Options{Row: noteTimes})
 	return times, r
 }
 
 func TestHostAndFrontEndTimesAddToThePasses(t *testing.T) {
 	one := logOf(callAt(0, 0, 32, 4))
-	base, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1)), one)
-	expect.Near(t, "three more tokens", base[0][1]-base[0][0], 30)
+	latencies := func(changes ...func(*Pool)) (ttftMs, e2eMs float64) {
+		times, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, changes...)), one)
+		return times[0][0], times[0][1]
+	}
 
-	front, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Latency.RequestUs = new(7000.0) })), one)
-	expect.Near(t, "the front end", front[0][0]-base[0][0], 7)
+	baseTTFT, baseE2E := latencies()
+	expect.Near(t, "three more tokens", baseE2E-baseTTFT, 30)
 
-	host, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) { p.Latency.HostUs, p.Engine.VLLM.AsyncScheduling = 2000, false })), one)
-	expect.Near(t, "three passes with host time", host[0][1]-host[0][0], 36)
+	frontTTFT, _ := latencies(func(p *Pool) { p.Latency.RequestUs = new(7000.0) })
+	expect.Near(t, "the front end", frontTTFT-baseTTFT, 7)
+
+	hostTTFT, hostE2E := latencies(func(p *Pool) {
+		p.Latency.HostUs = 2000
+		p.Engine.VLLM.AsyncScheduling = false
+	})
+	expect.Near(t, "three passes with host time", hostE2E-hostTTFT, 36)
 }
 
 func TestALinkThatCarriesKVForMostOfARunIsNamed(t *testing.T) {
@@ -39,12 +49,16 @@ func TestALinkThatCarriesKVForMostOfARunIsNamed(t *testing.T) {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill), fixedLatencyPool(t, 1, asDecode))
 		plan.Transfer.GBps = &gbps
 
-		expect.Says(t, gbps, textOf(mustSimulate(t, plan, logOf(callAt(0, 0, 32, 4)), Options{}).Summary.Findings, "link_bound"), want)
+		result := mustSimulate(t, plan, logOf(callAt(0, 0, 32, 4)), Options{})
+
+		expect.Says(t, gbps, textOf(result.Summary.Findings, "link_bound"), want)
 	}
 }
 
 func TestAStoreIsSummarizedInGiB(t *testing.T) {
-	plan := SingleBucketPlan(fixedLatencyPool(t, 2, func(p *Pool) { p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) })) // four blocks fill a GiB
+	plan := SingleBucketPlan(fixedLatencyPool(t, 2, func(p *Pool) {
+		p.Engine.KVCacheBytesPerToken = new(float64(1<<30) / 64) // Four blocks fill a GiB.
+	}))
 	plan.Pools[0].Router.Mode = "round_robin"
 	plan.Cache.Store = &cluster.StoreSettings{
 		GiB:       new(3.0),
@@ -57,11 +71,17 @@ func TestAStoreIsSummarizedInGiB(t *testing.T) {
 		tasks = append(tasks, callAt(i, 1000*float64(i), 33, 1))
 		tasks[i].Nodes[0].Input = token.IDs(ids)
 	}
-	r := mustSimulate(t, plan, trace.Of(trace.Header{Depth: trace.Tokens}, tasks...), Options{})
+	calls := trace.Of(trace.Header{Depth: trace.Tokens}, tasks...)
+
+	r := mustSimulate(t, plan, calls, Options{})
 
 	// One instance writes the prompt's two full blocks, and the other reads them.
 	s := r.Summary.PerBucket[0].Storage
-	expect.Same(t, "stores, size, used, written, read", fmt.Sprint(s.Stores, s.GiB, s.UsedGiB, s.WrittenGiB, s.ReadGiB), "1 3 0.5 0.5 0.5")
+	expect.Equal(t, "stores", s.Stores, 1)
+	expect.Equal(t, "size", s.GiB, 3)
+	expect.Equal(t, "used", s.UsedGiB, 0.5)
+	expect.Equal(t, "written", s.WrittenGiB, 0.5)
+	expect.Equal(t, "read", s.ReadGiB, 0.5)
 	expect.Near(t, "half a GiB at one a second", s.LinkBusyShare, 500/r.ClockMs)
 	expect.Says(t, "findings", textOf(r.Summary.Findings, "store_evicts", "store_timeout", "approximate_store"), "")
 }
@@ -70,7 +90,8 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 	// One at a time, three equal calls take one, two and three times as long as alone.
 	for slowdown, want := range map[float64]int{1: 1, 2: 2, 3: 3} {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1, func(p *Pool) {
-			p.Engine.MaxNumSeqs, p.Engine.VLLM.AsyncScheduling = 1, false
+			p.Engine.MaxNumSeqs = 1
+			p.Engine.VLLM.AsyncScheduling = false
 		}))
 		plan.SLA = &metrics.SLA{Slowdown: &slowdown}
 		calls := logOf(evenCalls(3, 0)...)
@@ -89,10 +110,12 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 
 		played, err := Play(t.Context(), plan, calls)
 		expect.NoError(t, err)
-		expect.Same(t, "runs and tasks alone", fmt.Sprint(played.Runs, tasksAlone(t, played)), "1 3")
+		expect.Equal(t, "runs", played.Runs, 1)
+		expect.Equal(t, "tasks alone", tasksAlone(t, played), 3)
 	}
 
-	played, err := Play(t.Context(), SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(3, 0)...))
+	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
+	played, err := Play(t.Context(), plan, logOf(evenCalls(3, 0)...))
 	expect.NoError(t, err)
 	expect.Same(t, "runs without a slowdown", played.Runs, 0)
 }
@@ -101,11 +124,15 @@ func TestProgressComesEvery512CallsAndAtTheEnd(t *testing.T) {
 	plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 	plan.Limits.Requests = new(600)
 
-	var told [][2]int
-	r := mustSimulate(t, plan, logOf(evenCalls(700, 100)...), Options{Progress: func(ended, calls int) { told = append(told, [2]int{ended, calls}) }})
+	var reports [][2]int
+	report := func(ended, calls int) { reports = append(reports, [2]int{ended, calls}) }
+	r := mustSimulate(t, plan, logOf(evenCalls(700, 100)...), Options{Progress: report})
 
-	expect.Same(t, "progress", told, [][2]int{{512, 600}, {600, 600}})
-	expect.Same(t, "no task figures, no range", fmt.Sprint(r.Summary.Tasks == nil, r.Info.Expected == nil, r.Info.Interrupted, r.Summary.KnowsPrefixes), "true true false false")
+	expect.Same(t, "progress", reports, [][2]int{{512, 600}, {600, 600}})
+	expect.Equal(t, "task figures", r.Summary.Tasks, nil)
+	expect.Equal(t, "ranges", r.Info.Expected, nil)
+	expect.Equal(t, "interrupted", r.Info.Interrupted, false)
+	expect.Equal(t, "knows prefixes", r.Summary.KnowsPrefixes, false)
 }
 
 func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
@@ -114,7 +141,8 @@ func TestARunOnANamedGPUStatesItsRanges(t *testing.T) {
 	r := mustSimulate(t, plan, logOf(evenCalls(2, 1000)...), Options{})
 
 	ttft, _ := RangeOf(plan, calibration.TTFT, 1024, false)
-	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+ttft.FormatTimes(r.Summary.Latencies.TTFT.Mean)+",")
+	ttftRange := ttft.FormatTimes(r.Summary.Latencies.TTFT.Mean)
+	expect.Says(t, "in brief", r.Info.ExpectedInBrief, "TTFT of "+ttftRange+",")
 	expect.Says(t, "source", r.Info.LatencySource, "; 100 % of the forward-pass time")
 	expect.Says(t, "findings", textOf(r.Summary.Findings, "outside_measurements", "without_table", "instant_startup"), "")
 }
@@ -127,13 +155,21 @@ func TestAssumedTrafficReplacesTheTrace(t *testing.T) {
 
 	s := mustSimulate(t, plan, logOf(callAt(0, 0, 1, 1)), Options{}).Summary
 
-	expect.Same(t, "offered and described", fmt.Sprint(s.Accounting.Offered, s.Load.Assumed.Input), "30 64")
+	expect.Equal(t, "offered", s.Accounting.Offered, 30)
+	expect.Equal(t, "described", s.Load.Assumed.Input, 64)
 }
 
 func TestErrorsNameTheirPools(t *testing.T) {
 	cause := errors.New("no")
-	all := PoolErrors(errors.Join(inPool(0, "engine", nil), inPool(2, "engine", cause), cause, errors.Join(inPool(1, "latency", cause))))
-	if len(all) != 2 || all[0].Pool != 2 || all[1].Pool != 1 || !errors.Is(all[0], cause) {
-		t.Error(all)
+	nested := errors.Join(inPool(1, "latency", cause))
+	joined := errors.Join(inPool(0, "engine", nil), inPool(2, "engine", cause), cause, nested)
+
+	all := PoolErrors(joined)
+
+	if len(all) != 2 {
+		t.Fatalf("%v, want two errors", all)
 	}
+	expect.Equal(t, "the first pool", all[0].Pool, 2)
+	expect.Equal(t, "the second pool", all[1].Pool, 1)
+	expect.Equal(t, "wraps its cause", errors.Is(all[0], cause), true)
 }

@@ -48,7 +48,8 @@ func TestARunStatesWhereItsPricesComeFrom(t *testing.T) {
 	expect.Same(t, "source", r.Info.LatencySource, "a GPU; 75 % of the forward-pass time is measured; 25 % of the forward-pass time lies beyond what was measured")
 	expect.Says(t, "operators", textOf(r.Summary.Findings, "without_table"), "do not cover attention, norm in")
 
-	r = mustSimulate(t, SingleBucketPlan(rooflinePool(t, llamaOnH100)), logOf(evenCalls(1, 1)...), Options{NoSources: true})
+	plan := SingleBucketPlan(rooflinePool(t, llamaOnH100))
+	r = mustSimulate(t, plan, logOf(evenCalls(1, 1)...), Options{NoSources: true})
 	expect.Same(t, "uncounted", strings.Contains(r.Info.LatencySource, "forward-pass time"), false)
 }
 

@@ -15,10 +15,10 @@ func TestAPilotRunNeedsALimitOf1500AndEightForEachUser(t *testing.T) {
 		users, limit int
 		want         bool
 	}{
-		{10, 1499, false},
-		{10, 1500, true},
-		{200, 1599, false},
-		{200, 1600, true},
+		{users: 10, limit: 1499, want: false},
+		{users: 10, limit: 1500, want: true},
+		{users: 200, limit: 1599, want: false},
+		{users: 200, limit: 1600, want: true},
 	} {
 		p := onePerSecond(t)
 		p.Assumed = &frommeans.Traffic{Input: 32, Output: 2, PauseS: 1}
@@ -37,7 +37,8 @@ func TestAPilotRunNeedsALimitOf1500AndEightForEachUser(t *testing.T) {
 
 // The fleet keeps up with these 200 calls, but not with passes that take 1.5 times as long.
 func TestOnlyARunOfUpTo250000CallsIsRepeatedToCheckItsRange(t *testing.T) {
-	s, err := New(onePerSecond(t), logOf(evenCalls(200, 1100)...), Options{RangeCheck: true, Workers: 1})
+	calls := logOf(evenCalls(200, 1100)...)
+	s, err := New(onePerSecond(t), calls, Options{RangeCheck: true, Workers: 1})
 	expect.NoError(t, err)
 	r, err := s.Run(t.Context())
 	expect.NoError(t, err)
@@ -48,15 +49,19 @@ func TestOnlyARunOfUpTo250000CallsIsRepeatedToCheckItsRange(t *testing.T) {
 		want  bool
 	}{{250_000, true}, {250_001, false}} {
 		load.numCalls = c.calls
-		expect.Equal(t, c, s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5}) != "", c.want)
+		line := s.nearCapacityLine(t.Context(), r.Summary, calibration.Range{Low: 0.6, High: 1.5})
+		expect.Equal(t, c, line != "", c.want)
 	}
 }
 
 // No call of the second bucket ends in the period.
 func TestABucketsServedShareCountsFrom200Calls(t *testing.T) {
-	served := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 2, inputTokens: 1, outputTokens: 1}}, 1000)
+	servedCall := requestSpan{arrivalMs: 1, endMs: 2, inputTokens: 1, outputTokens: 1}
+	lateCall := requestSpan{arrivalMs: 1, endMs: 9, bucket: 1, inputTokens: 1, outputTokens: 1}
+	served := slices.Repeat([]requestSpan{servedCall}, 1000)
+
 	for calls, want := range map[int]float64{199: 1, 200: 0} {
-		late := slices.Repeat([]requestSpan{{arrivalMs: 1, endMs: 9, bucket: 1, inputTokens: 1, outputTokens: 1}}, calls)
+		late := slices.Repeat([]requestSpan{lateCall}, calls)
 		share, _ := servedFraction(slices.Concat(served, late), 2, 0, 3)
 		expect.Equal(t, calls, share, want)
 	}

@@ -20,7 +20,12 @@ func releaseTimes(t *testing.T, calls trace.Trace) (ms []float64) {
 }
 
 func TestAVariationKeepsThePartThatItNames(t *testing.T) {
-	calls := logOf(callAt(0, 100, 8, 2), callAt(1, 200, 8, 9), callAt(2, 300, 8, 5), callAt(3, 400, 8, 9))
+	calls := logOf(
+		callAt(0, 100, 8, 2),
+		callAt(1, 200, 8, 9),
+		callAt(2, 300, 8, 5),
+		callAt(3, 400, 8, 9),
+	)
 
 	for _, c := range []struct {
 		v       Variation
@@ -72,7 +77,9 @@ func TestTheWindowFollowsTheWarmUp(t *testing.T) {
 		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		plan.Window = w
 		plan.Arrival.Speedup = 2
-		s, err := New(plan, logOf(callAt(0, 1000, 1, 1), callAt(1, 17_000, 1, 1)), Options{})
+		calls := logOf(callAt(0, 1000, 1, 1), callAt(1, 17_000, 1, 1))
+
+		s, err := New(plan, calls, Options{})
 		expect.NoError(t, err)
 
 		expect.Same(t, "window", fmt.Sprint(s.Window()), want)

@@ -46,7 +46,8 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 			r.Classes = map[string]int{"a": 0}
 		},
 	} {
-		plan, calls := SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(1, 0)...)
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
+		calls := logOf(evenCalls(1, 0)...)
 		change(plan, calls.Report())
 		plan.Output.PerRequest = true
 		dir := filepath.Join(t.TempDir(), "run")
@@ -62,7 +63,9 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(dir, rundir.RequestsFile))
 		expect.NoError(t, err)
 		head, _, _ := strings.Cut(string(text), "\n")
-		has := slices.DeleteFunc(slices.Clone(optional), func(name string) bool { return !slices.Contains(strings.Split(head, ","), name) })
+		columns := strings.Split(head, ",")
+		isAbsent := func(name string) bool { return !slices.Contains(columns, name) }
+		has := slices.DeleteFunc(slices.Clone(optional), isAbsent)
 		expect.Same(t, "columns", has, want)
 		expect.Same(t, "the command began an hour ago", r.Info.Wall.TotalMs >= 3600e3, true)
 
@@ -73,28 +76,35 @@ func TestTheRequestsFileHasTheColumnsOfWhatARunUses(t *testing.T) {
 
 func TestTheTimesOfTokensAreKeptOnlyOnRequestAndForServers(t *testing.T) {
 	for asked, want := range map[bool]int{false: 0, true: 4} {
+		plan := SingleBucketPlan(fixedLatencyPool(t, 1))
 		kept := -1
-		mustSimulate(t, SingleBucketPlan(fixedLatencyPool(t, 1)), logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: func(r *metrics.Row) { kept = len(r.TokenMs) }})
+		countTimes := func(r *metrics.Row) { kept = len(r.TokenMs) }
+
+		mustSimulate(t, plan, logOf(evenCalls(1, 0)...), Options{TokenMs: asked, Row: countTimes})
+
 		expect.Same(t, asked, kept, want)
 	}
 
 	s, err := NewServer(SingleBucketPlan(fixedLatencyPool(t, 1)), Options{})
 	expect.NoError(t, err)
-	expect.Same(t, "a server keeps them, and may be scaled", s.ledger.KeepTokens && s.fleet.controller != nil, true)
+	expect.Equal(t, "a server keeps them", s.ledger.KeepTokens, true)
+	expect.Equal(t, "a server may be scaled", s.fleet.controller != nil, true)
 
 	r, err := s.Finish(simulate.End{ClockMs: 1})
 	expect.NoError(t, err)
-	expect.Same(t, "traces and ranges", fmt.Sprint(r.Info.Traces, r.Info.Expected), "[] []")
+	expect.Equal(t, "traces", len(r.Info.Traces), 0)
+	expect.Equal(t, "ranges", len(r.Info.Expected), 0)
 }
 
 func TestARequestPassesTheFrontEndOfAPairOnce(t *testing.T) {
-	ttftMs := func(us float64) float64 {
+	e2eMs := func(us float64) float64 {
 		front := func(p *Pool) { p.Latency.RequestUs = &us }
-		times, _ := timesOf(t, SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill, front), fixedLatencyPool(t, 1, asDecode, front)), logOf(callAt(0, 0, 32, 4)))
+		pair := SingleBucketPlan(fixedLatencyPool(t, 1, asPrefill, front), fixedLatencyPool(t, 1, asDecode, front))
+		times, _ := timesOf(t, pair, logOf(callAt(0, 0, 32, 4)))
 		return times[0][1]
 	}
 
-	expect.Near(t, "7 ms", ttftMs(7000)-ttftMs(0), 7)
+	expect.Near(t, "7 ms", e2eMs(7000)-e2eMs(0), 7)
 }
 
 func TestAFailedInstanceIsStillBilled(t *testing.T) {
@@ -126,15 +136,20 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 		return task
 	}
 
-	for longPause, want := range map[bool]int{false: 6, true: 3} { // a pause that misses wants as much again
+	// So half of the 12 old histories hit. A long pause that misses doubles the lookups, which leaves a quarter.
+	for longPause, want := range map[bool]int{false: 6, true: 3} {
 		first := callAt("first", 0, 80, 1)
 		first.Nodes[0].Input = prompt(1, 1, 2, 3, 4)
-		list := []*trace.Task{first, turn("second", 5000, prompt(1, 1, 2, 5, 5), trace.History{Tokens: 64, Common: 32, AgeMs: 5000})}
+		inLog := trace.History{Tokens: 64, Common: 32, AgeMs: 5000}
+		list := []*trace.Task{first, turn("second", 5000, prompt(1, 1, 2, 5, 5), inLog)}
 		for i := range uint32(12) {
-			list = append(list, turn(fmt.Sprint("old", i), 5000, prompt(10+i, 1, 1, 1, 1), trace.History{Tokens: 64, BeforeLog: true, AgeMs: 5000}))
+			history := trace.History{Tokens: 64, BeforeLog: true, AgeMs: 5000}
+			input := prompt(10+i, 1, 1, 1, 1)
+			list = append(list, turn(fmt.Sprint("old", i), 5000, input, history))
 		}
 		if longPause {
-			list = append(list, turn("late", 6000, prompt(9, 9, 9, 9, 9), trace.History{Tokens: 64, Common: 32, BeforeLog: true, AgeMs: 6000}))
+			history := trace.History{Tokens: 64, Common: 32, BeforeLog: true, AgeMs: 6000}
+			list = append(list, turn("late", 6000, prompt(9, 9, 9, 9, 9), history))
 		}
 		calls := trace.Of(trace.Header{Depth: trace.Tokens}, list...)
 		calls.Report().OpeningMs = 10_000
@@ -150,12 +165,13 @@ func TestASharedBeginningIsNoEvidenceThatHistoriesHit(t *testing.T) {
 	}
 
 	half := historyHitRule([]historyReuse{{ageMs: 1, lookupRate: 2, hitRate: 1}})
-	expect.Same(t, "half a hit is rounded up", half(&trace.Node{Details: &trace.Details{History: &trace.History{BeforeLog: true}}}), true)
+	old := &trace.Node{Details: &trace.Details{History: &trace.History{BeforeLog: true}}}
+	expect.Same(t, "half a hit is rounded up", half(old), true)
 }
 
 func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 	older := func(p *Pool) { p.Engine.Rules = "vllm-0.32" }
-	words := func(p Pool) string {
+	findingOf := func(p Pool) string {
 		var found metrics.Findings
 		reservedFinding(&p, &found)
 		return textOf(found)
@@ -164,15 +180,15 @@ func TestAnApproximatedCacheStatesWhatIsSetAside(t *testing.T) {
 	windows := rooflinePool(t, "vllm h100 gpt-oss-20b 1", older)
 	windows.Memory = new(*windows.Memory)
 	windows.Memory.States = 2.5e9
-	expect.Says(t, "states", words(windows), "2.5 GB are set aside for *(engine.max_num_seqs), and a prefix")
+	expect.Says(t, "states", findingOf(windows), "2.5 GB are set aside for *(engine.max_num_seqs), and a prefix")
 
 	windows.Memory.States = 0
-	expect.Says(t, "none", words(windows), "all layers keep every token, and a prefix")
+	expect.Says(t, "none", findingOf(windows), "all layers keep every token, and a prefix")
 
 	hybrid := rooflinePool(t, "vllm h100 qwen3.5-9b 1", older)
 	hybrid.Engine.Rules = "aisimulate"
 	hybrid.Engine.Backend = "sglang"
-	expect.Same(t, "vLLM's blocks and its newer rules concern only vLLM", strings.Contains(words(hybrid), "vLLM"), false)
+	expect.Same(t, "vLLM's blocks and its newer rules concern only vLLM", strings.Contains(findingOf(hybrid), "vLLM"), false)
 
 	plan := SingleBucketPlan(rooflinePool(t, "vllm h100 gpt-oss-20b 1", asPrefill))
 	expect.Says(t, "a pair", plan.Pools[0].uncheckedCache(plan), "in KV transfers")
@@ -208,11 +224,13 @@ func TestAVariationSamplesContinuesAndCutsInThatOrder(t *testing.T) {
 	calls := logOf(evenCalls(10, 1)...)
 	varied, err := Variation{Sample: 2, Continued: true}.apply(calls, &workload.Settings{}, 1)
 	expect.NoError(t, err)
-	expect.Same(t, "two tasks twice, with content", fmt.Sprint(varied.Report().Tasks, LengthsOnly(varied)), "4 false")
+	expect.Equal(t, "two tasks twice", varied.Report().Tasks, 4)
+	expect.Equal(t, "only lengths", LengthsOnly(varied), false)
 
 	exact := callAt(0, 0, 1, 2)
 	exact.Nodes[0].Output = token.IDs([]uint32{1, 2})
-	all, err := tasks.All(cutAnswers(trace.Of(trace.Header{Depth: trace.Tokens}, exact), 2))
+	withTokens := trace.Of(trace.Header{Depth: trace.Tokens}, exact)
+	all, err := tasks.All(cutAnswers(withTokens, 2))
 	expect.NoError(t, err)
 	expect.Same(t, "an answer that is not cut keeps its tokens", all[0].Nodes[0].Output != nil, true)
 }

@@ -45,7 +45,8 @@ func formatCandidates(list []candidate) string {
 	for _, c := range list {
 		var settings []string
 		for _, s := range c.settings {
-			settings = append(settings, s.key[strings.LastIndex(s.key, ".")+1:]+"="+s.value)
+			name := s.key[strings.LastIndex(s.key, ".")+1:]
+			settings = append(settings, name+"="+s.value)
 		}
 		changes = append(changes, strings.Join(settings, ","))
 	}
@@ -79,7 +80,8 @@ func TestAPoolIsOfferedTheChangesThatApplyToIt(t *testing.T) {
 		{(*tunablePool).sizeCandidates, "cluster.num_instances=4;cluster.scaling={policy: hpa, min: 2, max: 5}", "num_instances=5,min=5 num_instances=8,min=8,max=8 num_instances=4,min=4", ""},
 	} {
 		pools := diagnoserOf(t, c.keys, c.cause).pools()
-		expect.Same(t, c.keys, formatCandidates(c.of(pools[len(pools)-1])), c.want)
+		lastPool := pools[len(pools)-1]
+		expect.Same(t, c.keys, formatCandidates(c.of(lastPool)), c.want)
 	}
 }
 
@@ -108,11 +110,14 @@ func TestAFleetIsOfferedTheChangesThatItsCausesCallFor(t *testing.T) {
 		{(*diagnoser).tierCandidates, host + "2", "l1_gib=400 l1_gib=0 l1_gbps=8", misses.SlowStore},
 		{(*diagnoser).tierCandidates, host + "30", "l1_gib=400 l1_gib=0", misses.SlowStore},
 	} {
-		expect.Same(t, c.keys, formatCandidates(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
+		d := diagnoserOf(t, c.keys, c.cause)
+		expect.Same(t, c.keys, formatCandidates(c.of(d)), c.want)
 	}
 
 	pools := []*tunablePool{{missFraction: 0.09}, {missFraction: 0.1}, {missFraction: 0.8}}
-	expect.Same(t, "bottlenecks", slices.Equal(diagnoserOf(t, "seed=1").bottlenecks(pools), []*tunablePool{pools[2], pools[1]}), true)
+	got := diagnoserOf(t, "seed=1").bottlenecks(pools)
+	want := []*tunablePool{pools[2], pools[1]}
+	expect.Same(t, "bottlenecks", slices.Equal(got, want), true)
 }
 
 func TestChangesThatMeetTheSLOAreRankedByCostAndTheOthersByAttainment(t *testing.T) {
@@ -167,7 +172,9 @@ func TestASetupWithoutAnSLOIsAskedWhatLimitsIt(t *testing.T) {
 		})
 	}
 
-	d, err := Setup(t.Context(), baseOf(t, "seed=1"), trace.Of(trace.Header{Depth: trace.Lengths}, calls...), Options{})
+	base := baseOf(t, "seed=1")
+	source := trace.Of(trace.Header{Depth: trace.Lengths}, calls...)
+	d, err := Setup(t.Context(), base, source, Options{})
 	mustSucceed(t, err)
 
 	expect.Near(t, "its target", *d.Target.E2EMs, d.Simulated.Latencies.E2E.Median*2/3)

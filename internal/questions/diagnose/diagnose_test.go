@@ -15,9 +15,9 @@ func TestAnInterruptKeepsTheCause(t *testing.T) {
 	p := plantedCase{rows: sessionTraffic(10, 10, 100), keys: "engine.enable_prefix_caching=false" + sloKeys(200, 30)}
 	dir := p.simulateRun(t, 0)
 
-	for _, after := range []int{-1, 0} { // trials
+	for _, beforeStart := range []bool{true, false} {
 		ctx, interrupt := context.WithCancel(context.Background())
-		if after < 0 {
+		if beforeStart {
 			interrupt()
 		}
 
@@ -45,7 +45,8 @@ func TestMissesAreThoseOfTheSummary(t *testing.T) {
 
 		stored, err := rundir.Open(dir)
 		mustSucceed(t, err)
-		if want := stored.Summary.Attainment(); d.Missed == 0 || *d.Attainment != want || len(d.Notes) != 1 {
+		want := stored.Summary.Attainment()
+		if d.Missed == 0 || *d.Attainment != want || len(d.Notes) != 1 {
 			t.Errorf("%s: %d missed, attainment %v, notes %q: want %v", keys, d.Missed, *d.Attainment, d.Notes, want)
 		}
 	}
@@ -62,7 +63,8 @@ func TestTheAdviceCanBeFollowed(t *testing.T) {
 		{"limits.requests=9;sla={makespan_ms: 900000}", Options{}, []string{"because the run ended before they did", "repeat it without a limit"}},
 		{"latency.max_position_embeddings=12000" + sloKeys(1, 99), Options{}, []string{"beyond the model's context of 12,000"}},
 	} {
-		d, err := Run(context.Background(), (&plantedCase{rows: agentTraffic(2, 1), keys: c.keys}).simulateRun(t, 0), c.options)
+		planted := plantedCase{rows: agentTraffic(2, 1), keys: c.keys}
+		d, err := Run(context.Background(), planted.simulateRun(t, 0), c.options)
 		mustSucceed(t, err)
 
 		advice, command := d.Advice("run")
@@ -78,7 +80,8 @@ func TestTheAdviceCanBeFollowed(t *testing.T) {
 func TestAMissDespiteItsAttainmentIsExplained(t *testing.T) {
 	d := &Diagnosis{Attain: 0.99}
 	for attainment, want := range map[float64]int{1: 1, 0.5: 0} {
-		if notes := d.table("one change", []*Change{{Lowest: attainment}}).Notes; len(notes) != want {
+		notes := d.table("one change", []*Change{{Lowest: attainment}}).Notes
+		if len(notes) != want {
 			t.Errorf("attainment %v: notes %q", attainment, notes)
 		}
 	}

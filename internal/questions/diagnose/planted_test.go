@@ -48,13 +48,13 @@ func (c chatTraffic) sampleRows(r *rand.Rand) (rows []mooncakeRow) {
 		now += r.ExpFloat64() / rate
 
 		// Prompts are log-normal, up to four times the nominal length. Subtracting 0.6²/2 gives the factor a mean of 1.
-		n := int(min(4, math.Exp(0.6*r.NormFloat64()-0.18)) * float64(prompt))
+		input := int(min(4, math.Exp(0.6*r.NormFloat64()-0.18)) * float64(prompt))
 		if r.Float64() < c.giants {
-			n = 60000 + r.IntN(30000)
+			input = 60000 + r.IntN(30000)
 		}
 		rows = append(rows, mooncakeRow{
 			Ms:     math.Round(now * 1000),
-			Input:  n,
+			Input:  input,
 			Output: answer/3 + r.IntN(answer*4/3),
 		})
 	}
@@ -64,17 +64,17 @@ func (c chatTraffic) sampleRows(r *rand.Rand) (rows []mooncakeRow) {
 // sessionTraffic are conversations that grow by three blocks a turn.
 func sessionTraffic(users int, pauseS, seconds float64) func(*rand.Rand) []mooncakeRow {
 	return func(r *rand.Rand) (rows []mooncakeRow) {
-		for u := range users {
+		for session := range users {
 			for now, blocks := r.Float64()*pauseS, 2+r.IntN(9); now < seconds; blocks += 3 {
-				one := mooncakeRow{
+				row := mooncakeRow{
 					Ms:     math.Round(now * 1000),
 					Input:  512 * blocks,
 					Output: 40 + r.IntN(120),
 				}
 				for b := range blocks {
-					one.Blocks = append(one.Blocks, 1000*u+b)
+					row.Blocks = append(row.Blocks, 1000*session+b)
 				}
-				rows = append(rows, one)
+				rows = append(rows, row)
 				now += 3 + r.ExpFloat64()*pauseS
 			}
 		}
@@ -94,19 +94,19 @@ func longOutputs(r *rand.Rand) []mooncakeRow {
 // agentTraffic are tasks of eight calls, with a tool's pause between them.
 func agentTraffic(tasks int, seconds float64) func(*rand.Rand) []mooncakeRow {
 	return func(r *rand.Rand) (rows []mooncakeRow) {
-		for u := range tasks {
+		for session := range tasks {
 			now := r.Float64() * seconds
 			for turn := range 8 {
-				one := mooncakeRow{
+				row := mooncakeRow{
 					Ms:      math.Round(now*1000) + 2000*float64(turn),
 					Input:   512 * (20 + 2*turn),
 					Output:  40 + r.IntN(40),
-					Session: fmt.Sprint("agent", u),
+					Session: fmt.Sprint("agent", session),
 				}
-				for b := range one.Input / 512 {
-					one.Blocks = append(one.Blocks, 1000*u+b)
+				for b := range row.Input / 512 {
+					row.Blocks = append(row.Blocks, 1000*session+b)
 				}
-				rows = append(rows, one)
+				rows = append(rows, row)
 			}
 		}
 		return rows
@@ -117,14 +117,14 @@ func agentTraffic(tasks int, seconds float64) func(*rand.Rand) []mooncakeRow {
 func skewedTenantRows(r *rand.Rand) []mooncakeRow {
 	rows := chatTraffic{rate: 24, prompt: 3000, seconds: 40}.sampleRows(r)
 	for i := range rows {
-		one := &rows[i]
-		one.Input += 512
-		one.Blocks = []int{0}
+		row := &rows[i]
+		row.Input += 512
+		row.Blocks = []int{0}
 		if r.Float64() > 0.66 {
-			one.Blocks[0] = 1 + r.IntN(50)
+			row.Blocks[0] = 1 + r.IntN(50)
 		}
-		for b := range (one.Input+511)/512 - 1 {
-			one.Blocks = append(one.Blocks, 100*(i+1)+b)
+		for b := range (row.Input+511)/512 - 1 {
+			row.Blocks = append(row.Blocks, 100*(i+1)+b)
 		}
 	}
 	return rows
@@ -420,11 +420,12 @@ func (p *plantedCase) simulateRun(t testing.TB, seed uint64) string {
 	slices.SortStableFunc(rows, func(a, b mooncakeRow) int { return cmp.Compare(a.Ms, b.Ms) })
 
 	var text bytes.Buffer
-	for _, one := range rows {
-		mustSucceed(t, json.NewEncoder(&text).Encode(one))
+	for _, row := range rows {
+		mustSucceed(t, json.NewEncoder(&text).Encode(row))
 	}
 
-	path, dir := filepath.Join(t.TempDir(), "planted.jsonl"), filepath.Join(t.TempDir(), "run")
+	path := filepath.Join(t.TempDir(), "planted.jsonl")
+	dir := filepath.Join(t.TempDir(), "run")
 	mustSucceed(t, os.WriteFile(path, text.Bytes(), 0o666))
 
 	keys := "latency.gpu=h100-sxm;latency.model_name=llama-3.1-8b;output.routing_log=false;output.samples=false;" + p.keys
@@ -466,12 +467,13 @@ func TestPlantedCausesAreNamed(t *testing.T) {
 			continue
 		}
 		t.Run(p.name, func(t *testing.T) {
-			dir, o := p.simulateRun(t, seed), Options{Attain: 0.95, MostCalls: 1}
+			dir := p.simulateRun(t, seed)
+			options := Options{Attain: 0.95, MostCalls: 1}
 			if p.quickly || thorough {
-				o.MostCalls = 0
+				options.MostCalls = 0
 			}
 
-			d, err := Run(context.Background(), dir, o)
+			d, err := Run(context.Background(), dir, options)
 			mustSucceed(t, err)
 			var text strings.Builder
 			mustSucceed(t, d.WriteText(&text))
@@ -482,7 +484,7 @@ func TestPlantedCausesAreNamed(t *testing.T) {
 			if !strings.Contains(d.Text, p.says) {
 				t.Errorf("%q, want %q in it", d.Text, p.says)
 			}
-			if o.MostCalls == 0 && p.remedy != "" {
+			if options.MostCalls == 0 && p.remedy != "" {
 				checkRemedy(t, d, dir, p.remedy)
 			}
 		})
@@ -501,7 +503,8 @@ func checkCauses(t *testing.T, d *Diagnosis, causes string) {
 
 	want := strings.Fields(causes)
 	first := named[:min(len(named), len(want))]
-	if !slices.Equal(slices.Sorted(slices.Values(first)), slices.Sorted(slices.Values(want))) {
+	sorted := func(names []string) []string { return slices.Sorted(slices.Values(names)) }
+	if !slices.Equal(sorted(first), sorted(want)) {
 		t.Errorf("named %q, want %q", named, want)
 	}
 }
@@ -527,7 +530,8 @@ func checkRemedy(t *testing.T, d *Diagnosis, dir, remedies string) {
 	}
 
 	best := all[i]
-	if !slices.ContainsFunc(strings.Split(remedies, "|"), func(part string) bool { return strings.Contains(best.Flags, part) }) {
+	inFlags := func(part string) bool { return strings.Contains(best.Flags, part) }
+	if !slices.ContainsFunc(strings.Split(remedies, "|"), inFlags) {
 		t.Errorf("the best change is %q, want %q", best.Flags, remedies)
 	}
 

@@ -58,16 +58,16 @@ func TestTablesShowThreeHelpfulChangesAndTwoBetterPairs(t *testing.T) {
 			short("e", 0),
 		}},
 		"a[]xy[]": {
-			[]*Change{short("a", 0.6)},
-			[]*Change{short("x", 0.7), short("y", 0.62), short("z", 0.62)},
+			changes: []*Change{short("a", 0.6)},
+			pairs:   []*Change{short("x", 0.7), short("y", 0.62), short("z", 0.62)},
 		},
 		"b[]x[]": {
-			[]*Change{short("b", 0.6)},
-			[]*Change{short("x", 0.61), short("y", 0.609)},
+			changes: []*Change{short("b", 0.6)},
+			pairs:   []*Change{short("x", 0.61), short("y", 0.609)},
 		},
 		"c[]x[]": {
-			[]*Change{short("c", 0.6)},
-			[]*Change{meets("x"), short("y", 0.7)},
+			changes: []*Change{short("c", 0.6)},
+			pairs:   []*Change{meets("x"), short("y", 0.7)},
 		},
 		"d[A change also misses if the fleet cannot keep up with the load.]": {changes: []*Change{short("d", 0.75)}},
 	} {
@@ -82,7 +82,8 @@ func TestATableHasPricesOnlyIfEveryChangeHasOne(t *testing.T) {
 	priced.USDPerHour = new(4.5)
 
 	table := halfMissed().table("change", []*Change{priced})
-	expect.Same(t, "priced", fmt.Sprintf("%q", append(table.Head, table.Rows[0].Cells...)), `["change" "GPUs" "$/h" "attainment" "meets 75 %" "2" "4.50" "87.6 %" "yes"]`)
+	cells := append(table.Head, table.Rows[0].Cells...)
+	expect.Same(t, "priced", fmt.Sprintf("%q", cells), `["change" "GPUs" "$/h" "attainment" "meets 75 %" "2" "4.50" "87.6 %" "yes"]`)
 
 	table = halfMissed().table("change", []*Change{changeWithAttainment("b", 0.6, false), priced})
 	expect.Same(t, "unpriced", fmt.Sprintf("%q", table.Rows[0].Cells), `["2" "60.0 %" "no"]`)
@@ -92,8 +93,17 @@ func TestFlagsThatLeaveNoRoomGoAboveTheirFigures(t *testing.T) {
 	// Of 40 columns, the figures take 8 and 10, and two more each.
 	for length, lines := range map[int]int{18: 3, 19: 4} {
 		c := &Change{Flags: strings.Repeat("x", length), Price: "care"}
-		got := (&Table{Head: []string{"change", "GPUs", "attainment"}, Rows: []Row{{c, []string{"2", "1 %"}}}}).lines(40)
-		expect.Same(t, length, fmt.Sprint(len(got), strings.Count(strings.Join(got, ""), c.Flags), got[len(got)-1]), fmt.Sprint(lines, 1, "  Trade-off: care."))
+		table := Table{
+			Head: []string{"change", "GPUs", "attainment"},
+			Rows: []Row{{c, []string{"2", "1 %"}}},
+		}
+
+		got := table.lines(40)
+
+		expect.Equal(t, c.Flags+": lines", len(got), lines)
+		copies := strings.Count(strings.Join(got, ""), c.Flags)
+		expect.Equal(t, c.Flags+": copies of the flags", copies, 1)
+		expect.Equal(t, c.Flags+": last line", got[len(got)-1], "  Trade-off: care.")
 	}
 }
 
@@ -104,7 +114,10 @@ func TestTheAdviceFollowsFromWhatTheChangesDid(t *testing.T) {
 		"add its flags to:|reprise simulate run":                           func(d *Diagnosis) { d.Changes[0].Meets = true },
 		"repeat it without a limit":                                        func(d *Diagnosis) { d.CutOff = 26 },
 		"shorten the tools":                                                func(d *Diagnosis) { d.Cause = new(misses.Tools) },
-		"None of 1 change helps.|":                                         func(d *Diagnosis) { d.baselineMeets, d.Changes[0].Meets = true, true },
+		"None of 1 change helps.|": func(d *Diagnosis) {
+			d.baselineMeets = true
+			d.Changes[0].Meets = true
+		},
 	} {
 		d := halfMissed(changeWithAttainment("a", 0.5, false))
 		change(d)
@@ -138,17 +151,20 @@ func TestPairsCombineTheRemediesAndTheFourBestChanges(t *testing.T) {
 	}
 	helps := func(key string) *Change { return changeWithAttainment(key, 0.6, false) }
 
-	expect.Same(t, "four", pairsOf(nil, helps("a"), helps("b"), helps("c"), helps("d"), helps("e")), "a,b a,c b,c a,d b,d c,d")
+	pairs := pairsOf(nil, helps("a"), helps("b"), helps("c"), helps("d"), helps("e"))
+	expect.Same(t, "four", pairs, "a,b a,c b,c a,d b,d c,d")
 	expect.Same(t, "one key", pairsOf(nil, helps("a"), helps("a")), "")
 
 	uneven := []misses.Reason{{Cause: misses.Uneven}}
-	expect.Same(t, "a remedy comes first, in eight pairs", pairsOf(uneven, helps("a"), helps("b"), helps("c"), helps("d"), changeWithAttainment("mode", 0, false)),
-		"mode,a mode,b a,b mode,c a,c b,c mode,d a,d")
+	remedy := changeWithAttainment("mode", 0, false)
+	pairs = pairsOf(uneven, helps("a"), helps("b"), helps("c"), helps("d"), remedy)
+	expect.Same(t, "a remedy comes first, in eight pairs", pairs, "mode,a mode,b a,b mode,c a,c b,c mode,d a,d")
 	expect.Same(t, "a remedy that helps counts once", pairsOf(uneven, helps("mode"), helps("a")), "mode,a")
 
 	for pool, want := range map[string]bool{"": true, "long decode": true, "long prefill": false, "short decode": false} {
 		c := candidate{settings: []setting{newSetting("cluster.num_instances", 2)}, poolName: pool}
-		expect.Same(t, pool, c.addresses(&misses.Reason{Cause: misses.Load, Bucket: "long", Pool: "decode"}), want)
+		overload := &misses.Reason{Cause: misses.Load, Bucket: "long", Pool: "decode"}
+		expect.Same(t, pool, c.addresses(overload), want)
 		expect.Same(t, pool, c.addresses(&misses.Reason{Cause: misses.Alone}), false)
 	}
 }
@@ -161,7 +177,8 @@ func TestChangesCompareWithTheRunAsItIsRepeatedNow(t *testing.T) {
 		d.setBaseline(changeWithAttainment("", now, true))
 
 		expect.Says(t, now, strings.Join(d.Notes, ""), want)
-		expect.Same(t, now, fmt.Sprint(d.baselineAttainment, d.baselineMeets), fmt.Sprint(now, true))
+		expect.Equal(t, "the baseline's attainment", d.baselineAttainment, now)
+		expect.Equal(t, "the baseline meets the SLO", d.baselineMeets, true)
 	}
 
 	for _, trial := range []study.Trial{
@@ -187,7 +204,8 @@ func TestLimitsCompareTheThroughputWithTheUnchangedRun(t *testing.T) {
 	expect.Same(t, "nothing helps", text.String(), "It is swamped.\n\nNo single change that was tried makes requests 5 % faster.\n")
 
 	d.Simulated.Findings[0].Code = "other"
-	d.Changes = slices.Repeat([]*Change{{Flags: "--fix", GPUs: 1, Outcome: Outcome{E2EMs: 50, OutputRate: 300}}}, 5)
+	fix := &Change{Flags: "--fix", GPUs: 1, Outcome: Outcome{E2EMs: 50, OutputRate: 300}}
+	d.Changes = slices.Repeat([]*Change{fix}, 5)
 	mustSucceed(t, d.Limits().WriteText(&text))
 	expect.Says(t, "five help", text.String(), "The limit is the load")
 	expect.Same(t, "four are shown", strings.Count(text.String(), "+50.0 %"), 4)

@@ -14,7 +14,8 @@ import (
 
 func TestSlowOrSmallTiersAreOfferedTheirChanges(t *testing.T) {
 	const noWait, store = "cluster.cache.l1_store_gbps=.inf;", "cluster.cache.storage="
-	tiers, stores := (*diagnoser).tierCandidates, (*diagnoser).storeCandidates
+	tiers := (*diagnoser).tierCandidates
+	stores := (*diagnoser).storeCandidates
 
 	for _, c := range []struct {
 		of         func(*diagnoser) []candidate
@@ -33,21 +34,24 @@ func TestSlowOrSmallTiersAreOfferedTheirChanges(t *testing.T) {
 		{stores, store + "{gib: 10, gbps: 2, total_gbps: 3, latency_ms: 20}",
 			"gbps=8,total_gbps=12,latency_ms=5 gbps=null,total_gbps=null,latency_ms=null storage=null", misses.SlowStore},
 	} {
-		expect.Same(t, c.keys, formatCandidates(c.of(diagnoserOf(t, c.keys, c.cause))), c.want)
+		d := diagnoserOf(t, c.keys, c.cause)
+		expect.Same(t, c.keys, formatCandidates(c.of(d)), c.want)
 	}
 }
 
 func TestACacheIsEnlargedOnlyIfATenthMoreFits(t *testing.T) {
 	const fp8 = ";latency.kv_cache_dtype=fp8"
 	fits := func(keys string) int { return diagnoserOf(t, keys).pools()[0].Memory.Blocks }
-	vllm, radix := fits("seed=1"+fp8), fits("engine.block_size=16"+sglangKey+fp8)
+	vllm := fits("seed=1" + fp8)
+	radix := fits("engine.block_size=16" + sglangKey + fp8)
 
 	for keys, want := range map[string]string{
 		fmt.Sprint("engine.num_gpu_blocks=", vllm*89/100):                       fmt.Sprint("num_gpu_blocks=", vllm),
 		fmt.Sprint("engine.num_gpu_blocks=", vllm*91/100):                       "",
 		"engine.block_size=16;engine.sglang.max_total_tokens=16000" + sglangKey: fmt.Sprint("max_total_tokens=", 16*radix),
 	} {
-		expect.Same(t, keys, formatCandidates(diagnoserOf(t, keys+fp8).pools()[0].kvCacheCandidates()), want)
+		pool := diagnoserOf(t, keys+fp8).pools()[0]
+		expect.Same(t, keys, formatCandidates(pool.kvCacheCandidates()), want)
 	}
 }
 
@@ -57,15 +61,17 @@ func TestBudgetsAreOfferedForEachRank(t *testing.T) {
 		seqs + "engine.dp_size=2;engine.sglang.chunked_prefill_size=4096;engine.sglang.enable_mixed_chunk=true" + sglangKey: "chunked_prefill_size=1024 chunked_prefill_size=16384",
 		seqs + "engine.max_num_batched_tokens=256": "max_num_batched_tokens=512 max_num_batched_tokens=2048 max_num_batched_tokens=8192",
 	} {
-		expect.Same(t, keys, formatCandidates(diagnoserOf(t, keys).pools()[0].schedulerCandidates()), want)
+		pool := diagnoserOf(t, keys).pools()[0]
+		expect.Same(t, keys, formatCandidates(pool.schedulerCandidates()), want)
 	}
 }
 
 func TestAnAutoscaledPoolIsSizedFromItsPeak(t *testing.T) {
 	d := diagnoserOf(t, "cluster.num_instances=2;cluster.scaling={policy: hpa, min: 2, max: 20}")
 	for peak, want := range map[int]string{8: "num_instances=10,min=10 num_instances=16,min=16 num_instances=8,min=8", 2: "num_instances=3,min=3 num_instances=4,min=4"} {
-		d.run.Summary = metrics.Summary{Scaling: &metrics.Scaling{Pools: make([]metrics.PoolUse, 1)}}
-		d.run.Summary.Scaling.Pools[0].Max = peak
+		pools := make([]metrics.PoolUse, 1)
+		pools[0].Max = peak
+		d.run.Summary = metrics.Summary{Scaling: &metrics.Scaling{Pools: pools}}
 		expect.Same(t, peak, formatCandidates(d.pools()[0].sizeCandidates()), want)
 	}
 
@@ -106,7 +112,12 @@ func TestPrioritiesAreTriedIfTheCallsHaveSeveral(t *testing.T) {
 func TestOnlyACallBeyondTheModelsContextGetsANote(t *testing.T) {
 	for output, want := range map[int32]string{1000: "", 1001: "has 5,001 tokens*context of 5,000"} {
 		d := diagnoserOf(t, "latency.max_position_embeddings=5000;engine.max_model_len=100")
-		d.playedTrace = trace.Of(trace.Header{}, &trace.Task{Nodes: []trace.Node{{InputTokens: 4000, OutputTokens: output}, {InputTokens: 9}, {Kind: trace.Tool, Priority: 3}}})
+		nodes := []trace.Node{
+			{InputTokens: 4000, OutputTokens: output},
+			{InputTokens: 9},
+			{Kind: trace.Tool, Priority: 3},
+		}
+		d.playedTrace = trace.Of(trace.Header{}, &trace.Task{Nodes: nodes})
 
 		mustSucceed(t, d.measureCalls())
 		d.noteOverlongCall()
@@ -120,9 +131,12 @@ func TestOnlyACallBeyondTheModelsContextGetsANote(t *testing.T) {
 func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 	d := diagnoserOf(t, "seed=1")
 	d.run.Info.Derived = []string{}
-	var flags []string
 	small := newCandidate(newSetting("engine.num_gpu_blocks", 100))
-	for _, c := range d.deployableChanges([]candidate{small, newCandidate(newSetting("engine.num_gpu_blocks", 75)), small, newCandidate(newSetting(tunable.TensorParallel, 2))}) {
+	tooSmall := newCandidate(newSetting("engine.num_gpu_blocks", 75))
+	tp2 := func() candidate { return newCandidate(newSetting(tunable.TensorParallel, 2)) }
+
+	var flags []string
+	for _, c := range d.deployableChanges([]candidate{small, tooSmall, small, tp2()}) {
 		flags = append(flags, c.Flags)
 	}
 
@@ -130,5 +144,6 @@ func TestAChangeGetsTheContextWithWhichItsServerStarts(t *testing.T) {
 	expect.Same(t, "flags", flags, []string{"--set engine.num_gpu_blocks=100 --max-model-len 5120", "--tp 2"})
 
 	d.run.Info.Derived = nil // as older versions wrote it
-	expect.Says(t, "blocks that fit", d.deployableChanges([]candidate{newCandidate(newSetting(tunable.TensorParallel, 2))})[0].Flags, "--tp 2 --set engine.num_gpu_blocks=")
+	changes := d.deployableChanges([]candidate{tp2()})
+	expect.Says(t, "blocks that fit", changes[0].Flags, "--tp 2 --set engine.num_gpu_blocks=")
 }

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -53,28 +52,35 @@ func TestARunIsDiagnosedOnlyOnItsOwnTrace(t *testing.T) {
 
 func TestAStoredTraceIsFoundBesideAReplay(t *testing.T) {
 	dir, log := tinyRun(t, "sla.ttft_ms=14")
-	stored := func(live *rundir.Live, o Options) string {
+	type lookup struct {
+		found, failed bool
+		notes         int
+	}
+	stored := func(live *rundir.Live, o Options) lookup {
 		r, err := misses.Read(dir, nil)
 		mustSucceed(t, err)
 		r.Info.Live = live
 		d := &diagnoser{Diagnosis: &Diagnosis{runDir: dir}, run: r, options: o}
 
 		found, err := d.storedTrace()
-		return fmt.Sprint(found != nil, err != nil, len(d.Notes))
+		return lookup{found: found != nil, failed: err != nil, notes: len(d.Notes)}
 	}
 
 	for _, live := range []*rundir.Live{nil, {}} {
-		expect.Same(t, "found, error, notes", stored(live, Options{}), "true false 0")
+		expect.Equal(t, "in place", stored(live, Options{}), lookup{found: true})
 	}
 
 	mustSucceed(t, os.Rename(log, log+".csv"))
+	newPath := Options{Trace: []string{log + ".csv"}}
+	oldPath := Options{Trace: []string{log}}
 	for _, live := range []*rundir.Live{nil, {}} {
-		expect.Same(t, "gone", stored(live, Options{}), "false false 1")
-		expect.Same(t, "given", stored(live, Options{Trace: []string{log + ".csv"}}), "true false 0")
-		expect.Same(t, "given, but absent", stored(live, Options{Trace: []string{log}}), "false true 0")
+		expect.Equal(t, "gone", stored(live, Options{}), lookup{notes: 1})
+		expect.Equal(t, "given", stored(live, newPath), lookup{found: true})
+		expect.Equal(t, "given, but absent", stored(live, oldPath), lookup{failed: true})
 	}
 
-	expect.Same(t, "a log is its own trace", stored(nil, Options{Log: trace.Of(trace.Header{})}), "true false 0")
+	ofLog := Options{Log: trace.Of(trace.Header{})}
+	expect.Equal(t, "a log is its own trace", stored(nil, ofLog), lookup{found: true})
 	expect.Same(t, "a folder is no trace", len(findFileIn("run", filepath.Dir(dir))), 0)
 }
 
@@ -88,23 +94,33 @@ func TestChangesAreSimulatedOnlyForAnSLO(t *testing.T) {
 	// The nth request takes n × 1.5 ms, and the mean of 1 to 10 is 5.5.
 	expect.Near(t, "mean TTFT", d.TTFT.MeanMs, 1.5*5.5)
 
-	d, err = Run(t.Context(), dir, Options{Target: &metrics.SLA{TTFTMs: new(14.0)}})
+	slo := &metrics.SLA{TTFTMs: new(14.0)}
+	d, err = Run(t.Context(), dir, Options{Target: slo})
 	mustSucceed(t, err)
 	expect.Same(t, "each miss alone, the run and its changes", d.Simulations, 2+len(d.Changes)+len(d.Pairs))
 }
 
 func TestProgressCountsSingleChangesAndThenPairs(t *testing.T) {
 	dir, _ := tinyRun(t, "sla.ttft_ms=1")
-	var told [][2]int
-	d, err := Run(t.Context(), dir, Options{Progress: func(done, all int) { told = append(told, [2]int{done, all}) }})
+	type progress struct{ done, all int }
+	var reports []progress
+	report := func(done, all int) { reports = append(reports, progress{done, all}) }
+
+	d, err := Run(t.Context(), dir, Options{Progress: report})
 	mustSucceed(t, err)
 
-	singles, all := 1+len(d.Changes), 1+len(d.Changes)+len(d.Pairs)
-	expect.Same(t, "first and last", [][2]int{told[0], told[singles], told[len(told)-1]}, [][2]int{{0, singles}, {singles, singles}, {all, all}})
+	singles := 1 + len(d.Changes)
+	all := singles + len(d.Pairs)
+	expect.Equal(t, "first", reports[0], progress{0, singles})
+	expect.Equal(t, "after the single changes", reports[singles], progress{singles, singles})
+	expect.Equal(t, "last", reports[len(reports)-1], progress{all, all})
 
-	d, err = Run(t.Context(), dir, Options{Target: &metrics.SLA{TTFTMs: new(99.0)}})
+	looseSLO := &metrics.SLA{TTFTMs: new(99.0)}
+	d, err = Run(t.Context(), dir, Options{Target: looseSLO})
 	mustSucceed(t, err)
-	expect.Same(t, "nothing missed", fmt.Sprint(d.Cause, d.Simulations, d.Notes), "<nil> 0 []")
+	expect.Equal(t, "nothing missed: cause", d.Cause, nil)
+	expect.Equal(t, "nothing missed: simulations", d.Simulations, 0)
+	expect.Equal(t, "nothing missed: notes", len(d.Notes), 0)
 }
 
 func TestADiagnosisOpensWithItsVerdict(t *testing.T) {

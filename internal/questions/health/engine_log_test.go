@@ -248,7 +248,8 @@ func TestLoggersShowThePlantedLimitAndSpeed(t *testing.T) {
 			expect.Equal(t, h.Text, h.Log.Limit, s.Cause)
 			planted := slices.Max(append(s.Factors, 1))
 			if s.Cause != "" || planted >= 1.5 || planted <= 1.1 { // others are near the end of the range
-				expect.Equal(t, h.Text, *cmp.Or(h.Normal, new(true)), s.Cause == "" && planted < 1.5)
+				normalOrUnknown := *cmp.Or(h.Normal, new(true))
+				expect.Equal(t, h.Text, normalOrUnknown, s.Cause == "" && planted < 1.5)
 			}
 
 			tolerance := 0.12
@@ -266,14 +267,14 @@ func TestLoggersShowThePlantedLimitAndSpeed(t *testing.T) {
 func loggedAt(t *testing.T, model string, factor float64) (text string, set []string) {
 	t.Helper()
 	set = []string{"latency.gpu=h200-sxm"}
-	at := func(output float64) string {
+	logAt := func(output float64) string {
 		lines := strings.ReplaceAll(periodicLines(20, 20, 0, 5), "400.0", fmt.Sprintf("%.1f", output))
 		return "non-default args: {'model': '" + model + "', 'max_model_len': 8192}\n" + lines
 	}
 
-	h, err := explainLog(t, at(400), set...)
+	h, err := explainLog(t, logAt(400), set...)
 	expect.NoError(t, err)
-	return at(400 * h.Log.Speed.Factor / factor), set
+	return logAt(400 * h.Log.Speed.Factor / factor), set
 }
 
 func TestAServerThatComputesNothingIsNotAsFastAsExpected(t *testing.T) {
@@ -329,9 +330,10 @@ func TestFitDoubtsNoSpeedThatIsNormal(t *testing.T) {
 		text, set := loggedAt(t, model, 1.48)
 		h, err := explainLog(t, text, set...)
 		expect.NoError(t, err)
-		o := fitLog(t, text, set)
+		outcome := fitLog(t, text, set)
 
-		expect.Equal(t, model, []bool{*h.Normal, o.Findings.Has("description_in_doubt")}, []bool{isNormal, !isNormal})
+		expect.Equal(t, model+": normal", *h.Normal, isNormal)
+		expect.Equal(t, model+": in doubt", outcome.Findings.Has("description_in_doubt"), !isNormal)
 	}
 }
 
@@ -339,7 +341,8 @@ func TestUnnamedServersGetACautionAndNoSimulation(t *testing.T) {
 	// Two servers of one name each log every 10 s, 3 s apart.
 	var lines strings.Builder
 	for i := range 30 {
-		fmt.Fprintf(&lines, "(ApiServer_0 pid=1) INFO 03-01 09:%02d:%d%d %s", i/12, i/2%6, 3*(i%2), periodicLines(1, 20, 50, 9))
+		clock := fmt.Sprintf("09:%02d:%d%d", i/12, i/2%6, 3*(i%2))
+		fmt.Fprintf(&lines, "(ApiServer_0 pid=1) INFO 03-01 %s %s", clock, periodicLines(1, 20, 50, 9))
 	}
 
 	h := healthOf(t, smallServer, lines.String())

@@ -24,16 +24,19 @@ func TestASummaryShowsItsMediansOrElseItsMeans(t *testing.T) {
 	expect.Same(t, "too many", summarize(m, runs.Load{Rate: 9}, nil), want)
 	expect.Same(t, "few enough", summarize(m, runs.Load{Rate: 2}, nil), want[1:])
 
-	expect.Same(t, "with an SLO", len(summarize(m, runs.Load{}, &metrics.SLA{TTFTMs: new(1.0)})), 4)
+	slo := &metrics.SLA{TTFTMs: new(1.0)}
+	expect.Same(t, "with an SLO", len(summarize(m, runs.Load{}, slo)), 4)
 }
 
 func TestOnlyALoadWithItsRequestsIsDiagnosed(t *testing.T) {
+	countCalls := func(_ string, o diagnose.Options) (*diagnose.Diagnosis, error) {
+		text := fmt.Sprint(o.Log.Report().Calls, " diagnosed.")
+		return &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: text}}, nil
+	}
 	explained := func(path string) *Log {
 		var logs logruns.Set
 		defer logs.Close()
-		l, err := OfLog(&logs, path, diagnose.Options{}, func(_ string, o diagnose.Options) (*diagnose.Diagnosis, error) {
-			return &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: fmt.Sprint(o.Log.Report().Calls, " diagnosed.")}}, nil
-		})
+		l, err := OfLog(&logs, path, diagnose.Options{}, countCalls)
 		expect.NoError(t, err)
 		return l
 	}

@@ -47,17 +47,25 @@ func abnormalSpeed(change func(*fitting.Speed)) *fitting.Speed {
 }
 
 func checkOf(loads ...*fitting.Speed) *fitting.Check {
-	return &fitting.Check{Loads: loads, Server: "a GPU", Normal: !slices.ContainsFunc(loads, func(s *fitting.Speed) bool { return !s.Normal })}
+	anyAbnormal := slices.ContainsFunc(loads, func(s *fitting.Speed) bool { return !s.Normal })
+	return &fitting.Check{Loads: loads, Server: "a GPU", Normal: !anyAbnormal}
 }
 
 func slowPasses(s *fitting.Speed) { s.TPOT = expectationAt(fitting.Above, 15, 10) }
-func markQueued(s *fitting.Speed) { s.Queued, s.TTFT = true, expectationAt(fitting.Above, 8000, 1000) }
+
+func markQueued(s *fitting.Speed) {
+	s.Queued = true
+	s.TTFT = expectationAt(fitting.Above, 8000, 1000)
+}
+
 func markStalled(s *fitting.Speed) {
-	s.Stalled, s.Throughput = true, expectationAt(fitting.Below, 50, 500)
+	s.Stalled = true
+	s.Throughput = expectationAt(fitting.Below, 50, 500)
 }
 
 func TestAVerdictNamesTheFigureThatDecidesIt(t *testing.T) {
-	const within, above = "the measured TPOT is within the range expected of real servers", "the measured TPOT is above the range expected of real servers"
+	const within = "the measured TPOT is within the range expected of real servers"
+	const above = "the measured TPOT is above the range expected of real servers"
 	const lasted = " times as long as its requests explain: a few of them stalled or were very long, or the client paused."
 	// 500 tokens a second at 10 ms a token take 5 requests at a time.
 	const decoded = ". On average, 5.0 requests were decoded at a time."
@@ -93,11 +101,11 @@ func TestASimulationIsUnlikeTheMeasurementBeyond30PercentAnd100Ms(t *testing.T) 
 		measuredMs, simulatedMs float64
 		unlike                  bool
 	}{
-		{1000, 1300, false},
-		{1000, 1310, true},
-		{1310, 1000, true},
-		{100, 200, false},
-		{100, 201, true},
+		{measuredMs: 1000, simulatedMs: 1300, unlike: false},
+		{measuredMs: 1000, simulatedMs: 1310, unlike: true},
+		{measuredMs: 1310, simulatedMs: 1000, unlike: true},
+		{measuredMs: 100, simulatedMs: 200, unlike: false},
+		{measuredMs: 100, simulatedMs: 201, unlike: true},
 	} {
 		s := normalSpeed("a")
 		s.TTFT.Measured = c.measuredMs
@@ -124,11 +132,35 @@ func TestAnAnswerEndsWithWhatCouldBeTried(t *testing.T) {
 		speed      Speed
 		has, lacks string
 	}{
-		{Speed{Check: checkOf(abnormalSpeed(markStalled))}, table + "*Expected of a GPU. The requests were generated*Look at its slowest requests", "as you stated"},
-		{Speed{Check: checkOf(abnormalSpeed(markQueued))}, "No similar configuration matches*No simulation reproduces the wait", "The rest is about"},
-		{Speed{Check: fits}, "These settings match the measurement:*TP1 1.00 s 10.0 ms 500", "No similar"},
-		{Speed{Check: checkOf(normalSpeed("a"), normalSpeed("b")), likeness: &fitting.Likeness{}, Limits: &diagnose.Limits{Text: "The load limits it."}}, "The rest is about b. This setup*The load limits it.", "as you stated"},
-		{Speed{Check: checkOf(normalSpeed("a")), likeness: &fitting.Likeness{}, Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "None missed."}}}, "There, none missed.", "follows from the E2E"},
+		{
+			speed: Speed{Check: checkOf(abnormalSpeed(markStalled))},
+			has:   table + "*Expected of a GPU. The requests were generated*Look at its slowest requests",
+			lacks: "as you stated",
+		},
+		{
+			speed: Speed{Check: checkOf(abnormalSpeed(markQueued))},
+			has:   "No similar configuration matches*No simulation reproduces the wait",
+			lacks: "The rest is about",
+		},
+		{speed: Speed{Check: fits}, has: "These settings match the measurement:*TP1 1.00 s 10.0 ms 500", lacks: "No similar"},
+		{
+			speed: Speed{
+				Check:    checkOf(normalSpeed("a"), normalSpeed("b")),
+				likeness: &fitting.Likeness{},
+				Limits:   &diagnose.Limits{Text: "The load limits it."},
+			},
+			has:   "The rest is about b. This setup*The load limits it.",
+			lacks: "as you stated",
+		},
+		{
+			speed: Speed{
+				Check:     checkOf(normalSpeed("a")),
+				likeness:  &fitting.Likeness{},
+				Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "None missed."}},
+			},
+			has:   "There, none missed.",
+			lacks: "follows from the E2E",
+		},
 	} {
 		c.speed.simulatedSummary = &metrics.Summary{}
 		text := printedText(t, c.speed.WriteText)
@@ -152,13 +184,19 @@ func TestAnSLOGivesADiagnosisInPlaceOfTheLimits(t *testing.T) {
 	expect.NoError(t, err)
 
 	for _, slo := range []*metrics.SLA{nil, {ITLMs: new(50.0)}} {
-		x, err := OfSpeed(t.Context(), base, []string{writeTempFile(t, "result.json", benchmarkSummary)}, measurement.Pace{}, diagnose.Options{Target: slo})
+		files := []string{writeTempFile(t, "result.json", benchmarkSummary)}
+
+		speed, err := OfSpeed(t.Context(), base, files, measurement.Pace{}, diagnose.Options{Target: slo})
 
 		expect.NoError(t, err)
-		expect.Says(t, "verdict", x.Text, "Normal: ")
-		expect.Same(t, slo, []bool{x.Limits == nil, x.Diagnosis != nil, x.SLO != nil, x.simulatedSummary != nil}, []bool{slo != nil, slo != nil, slo != nil, true})
+		expect.Says(t, "verdict", speed.Text, "Normal: ")
+		expect.Equal(t, "has no limits", speed.Limits == nil, slo != nil)
+		expect.Equal(t, "has a diagnosis", speed.Diagnosis != nil, slo != nil)
+		expect.Equal(t, "has an SLO", speed.SLO != nil, slo != nil)
+		expect.Equal(t, "was simulated", speed.simulatedSummary != nil, true)
 	}
 
-	_, err = OfSpeed(t.Context(), base, []string{"absent.json"}, measurement.Pace{}, diagnose.Options{})
+	absent := []string{"absent.json"}
+	_, err = OfSpeed(t.Context(), base, absent, measurement.Pace{}, diagnose.Options{})
 	expect.Says(t, "no file", err, "absent.json")
 }

@@ -128,10 +128,12 @@ func TestTheScriptStartsTheSimulatedFleet(t *testing.T) {
 
 		var pools []string
 		for _, p := range read.Pools {
-			pools = append(pools, strings.TrimSpace(fmt.Sprintf("%s %d×%d", p.Role, max(1, p.Servers), p.Command().GPUs())))
+			pool := fmt.Sprintf("%s %d×%d", p.Role, max(1, p.Servers), p.Command().GPUs())
+			pools = append(pools, strings.TrimSpace(pool))
 		}
 		routed := read.Router != nil
-		if got := strings.Join(pools, " "); got != c.want || routed != c.routed || routed != (script.Router != "") {
+		got := strings.Join(pools, " ")
+		if got != c.want || routed != c.routed || routed != (script.Router != "") {
 			t.Errorf("%s: %s, routed %v by %q: want %s, %v", c.keys, got, routed, script.Router, c.want, c.routed)
 		}
 	}

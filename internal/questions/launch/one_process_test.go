@@ -18,12 +18,14 @@ func TestTheShortScriptAndThePrintedCommandStartTheSameServer(t *testing.T) {
 
 	// The mock server prints a variable and its arguments, and exits with 7.
 	bin := t.TempDir()
-	mustSucceed(t, os.WriteFile(filepath.Join(bin, "vllm"), []byte("#!/bin/sh\nprintf '[%s]' \"$VLLM_USE_V1\" \"$@\"\nexit 7\n"), 0o777))
+	const mockServer = "#!/bin/sh\nprintf '[%s]' \"$VLLM_USE_V1\" \"$@\"\nexit 7\n"
+	mustSucceed(t, os.WriteFile(filepath.Join(bin, "vllm"), []byte(mockServer), 0o777))
 	f := deployedAs(t, fleetOf(t, ""), `VLLM_USE_V1=1 vllm serve M --api-key sk-PLANTED --served-model-name "it's  --a *"`)
 	f.HoldsAtUsualShare = true
 
 	s := Write(f)
-	script, printed := string(s.Text), strings.Join(screen.Command(s.Server, 20), "\n")
+	script := string(s.Text)
+	printed := strings.Join(screen.Command(s.Server, 20), "\n")
 	if strings.Count(script, "\n") > 15 || strings.Contains(script+printed, "PLANTED") {
 		t.Errorf("%s\n%s", script, printed)
 	}
@@ -44,12 +46,14 @@ func TestTheShortScriptAndThePrintedCommandStartTheSameServer(t *testing.T) {
 		{text: script, want: "API_KEY"},
 		{text: printed, want: "API_KEY"},
 	} {
-		cmd := exec.Command(shell, append([]string{"-c", c.text, "launch.sh"}, strings.Fields(c.argument)...)...)
+		args := append([]string{"-c", c.text, "launch.sh"}, strings.Fields(c.argument)...)
+		cmd := exec.Command(shell, args...)
 		cmd.Env = append(strings.Fields(c.variables), "PATH="+bin)
 
 		said, _ := cmd.CombinedOutput()
 
-		if starts := cmd.ProcessState.ExitCode() == 7; starts != c.starts || !strings.Contains(string(said), c.want) {
+		starts := cmd.ProcessState.ExitCode() == 7
+		if starts != c.starts || !strings.Contains(string(said), c.want) {
 			t.Errorf("%+v: %s", c, said)
 		}
 	}

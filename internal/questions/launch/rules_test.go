@@ -15,8 +15,12 @@ import (
 
 func TestEachInstanceHasItsOwnPortsAndEachBucketItsOwnRouter(t *testing.T) {
 	p := basePorts{sideChannel: 5600, bootstrap: 8998}
-	vllm, radix := &fleetOf(t, "").Plan.Pools[0], &fleetOf(t, sglangKey).Plan.Pools[0]
-	expect.Same(t, "side ports", []int{p.sidePort(vllm, 3), p.sidePort(vllm, 2003), p.sidePort(radix, 3), p.sidePort(radix, 2003)}, []int{5630, 5630, 9001, 9001})
+	vllm := &fleetOf(t, "").Plan.Pools[0]
+	radix := &fleetOf(t, sglangKey).Plan.Pools[0]
+	for _, index := range []int{3, 2003} {
+		expect.Equal(t, fmt.Sprint("vLLM's side port ", index), p.sidePort(vllm, index), 5630)
+		expect.Equal(t, fmt.Sprint("SGLang's side port ", index), p.sidePort(radix, index), 9001)
+	}
 	expect.Same(t, "ports repeat", portExpr(2003), "$(port 3)")
 
 	expect.Says(t, "buckets", string(Write(fleetOf(t, bucketKeys)).Text),
@@ -43,7 +47,8 @@ func TestTheUsageNamesOnlyWhatTheFleetHas(t *testing.T) {
 		"engine.tensor_parallel_size=16":                        "[hosts nodes ranks]",
 	} {
 		text := string(Write(fleetOf(t, keys)).Text)
-		has := slices.DeleteFunc(slices.Sorted(maps.Keys(parts)), func(name string) bool { return !strings.Contains(text, parts[name]) })
+		isAbsent := func(name string) bool { return !strings.Contains(text, parts[name]) }
+		has := slices.DeleteFunc(slices.Sorted(maps.Keys(parts)), isAbsent)
 		expect.Same(t, keys, has, want)
 	}
 
@@ -72,8 +77,16 @@ func TestServersThatClaimOneThingAreNamed(t *testing.T) {
 		secondNode int
 		fleetWide  bool
 		want       int
-	}{{0, false, 1}, {1, false, 0}, {1, true, 1}} {
-		w := scriptWriter{poolCommands: []*servercmd.Line{{Claims: []servercmd.Claim{{What: "a port", FleetWide: c.fleetWide}}}}, instances: []instance{{}, {firstNode: c.secondNode}}}
+	}{
+		{secondNode: 0, fleetWide: false, want: 1},
+		{secondNode: 1, fleetWide: false, want: 0},
+		{secondNode: 1, fleetWide: true, want: 1},
+	} {
+		claims := []servercmd.Claim{{What: "a port", FleetWide: c.fleetWide}}
+		w := scriptWriter{
+			poolCommands: []*servercmd.Line{{Claims: claims}},
+			instances:    []instance{{}, {firstNode: c.secondNode}},
+		}
 
 		w.noteSharedClaims()
 

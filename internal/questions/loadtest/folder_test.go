@@ -134,7 +134,8 @@ func TestOnlyTheSameWorkIsResumed(t *testing.T) {
 
 			mismatch, differs := errors.AsType[*Mismatch](err)
 			resumed := err == nil && f.Resumes() && f.Kept("2.0") != nil && f.Kept("3") == nil
-			if c.want == "" && !resumed || c.want != "" && !(differs && strings.HasPrefix(mismatch.Key, c.want)) {
+			namesKey := differs && strings.HasPrefix(mismatch.Key, c.want)
+			if (c.want == "" && !resumed) || (c.want != "" && !namesKey) {
 				t.Errorf("%s, with a record %v: %v: want a mismatch in %q", c.name, dir == withRecord, err, c.want)
 			}
 		}
@@ -170,11 +171,11 @@ func TestAllLoadsMeetTheSameServers(t *testing.T) {
 		refusal string
 		moved   bool
 	}{
-		{rundir.Target{URL: storedAddress, Model: "m"}, "", false},
-		{rundir.Target{URL: "http://127.0.0.1:8001", Model: "m"}, "", true},
-		{rundir.Target{URL: storedAddress, Model: "other"}, "model other", false},
-		{rundir.Target{URL: storedAddress, Model: "m", Server: "0.2"}, "version 0.2", false},
-		{rundir.Target{URL: storedAddress, Model: "m", MaxModelLen: 9}, "context 9", false},
+		{target: rundir.Target{URL: storedAddress, Model: "m"}, refusal: "", moved: false},
+		{target: rundir.Target{URL: "http://127.0.0.1:8001", Model: "m"}, refusal: "", moved: true},
+		{target: rundir.Target{URL: storedAddress, Model: "other"}, refusal: "model other", moved: false},
+		{target: rundir.Target{URL: storedAddress, Model: "m", Server: "0.2"}, refusal: "version 0.2", moved: false},
+		{target: rundir.Target{URL: storedAddress, Model: "m", MaxModelLen: 9}, refusal: "context 9", moved: false},
 	} {
 		f, err := Open(dir, newWork(), true, false)
 		mustSucceed(t, err)
@@ -182,7 +183,8 @@ func TestAllLoadsMeetTheSameServers(t *testing.T) {
 		next.Info.Live.Targets[0] = c.target
 
 		checkError(t, fmt.Sprint(c.target), f.Admit(&next.Info, ""), c.refusal)
-		if found := f.Findings(); found.Has("other_address") != c.moved || f.MeasuredAt([]string{storedAddress + "/"}) == c.moved {
+		found := f.Findings()
+		if found.Has("other_address") != c.moved || f.MeasuredAt([]string{storedAddress + "/"}) == c.moved {
 			t.Errorf("%v: findings %v: want one of another address: %v", c.target, found, c.moved)
 		}
 	}
@@ -227,7 +229,8 @@ func TestOnlyAFinishedSweepOverwritesAnother(t *testing.T) {
 		_, err = Open(dir, newWork(), true, false)
 
 		got := [3]string{loadsOf(dir), loadsOf(beside), f.Unreplaced()}
-		want, refusal := [3]string{"2 10", "4", dir}, "holds a later sweep"
+		want := [3]string{"2 10", "4", dir}
+		refusal := "holds a later sweep"
 		if c.replaces {
 			want = [3]string{"4", "", ""}
 			refusal = ""

@@ -1,7 +1,6 @@
 package logruns
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -62,7 +61,11 @@ func TestLogsStandAmongRunsUnderTheirShortestNames(t *testing.T) {
 	var logs Set
 	defer logs.Close()
 
-	groups, err := logs.Open([][]string{{a, simulatedRunDir(t, other)}, {b, other, other + record.CallsSuffix}}, runs.Columns{})
+	sides := [][]string{
+		{a, simulatedRunDir(t, other)},
+		{b, other, other + record.CallsSuffix},
+	}
+	groups, err := logs.Open(sides, runs.Columns{})
 	expect.NoError(t, err)
 
 	var names []string
@@ -72,7 +75,8 @@ func TestLogsStandAmongRunsUnderTheirShortestNames(t *testing.T) {
 	expect.Same(t, "names", names, []string{a, "run", b, "other.csv"})
 	expect.Same(t, "the calls of another side", IsCallLog(a+record.CallsSuffix, []string{b}), false)
 
-	_, err = logs.Open([][]string{{writeTempFile(t, "empty.csv", "")}}, runs.Columns{})
+	empty := writeTempFile(t, "empty.csv", "")
+	_, err = logs.Open([][]string{{empty}}, runs.Columns{})
 	expect.Says(t, "no log", err, "Or give the folder of a run")
 }
 
@@ -86,13 +90,14 @@ func TestALogIsReadAsItsRunReadIt(t *testing.T) {
 		calls  int
 		stages bool
 	}{
-		{[]string{log, foreign, own}, 2, false},
-		{[]string{foreign}, 3, true},
+		{others: []string{log, foreign, own}, calls: 2, stages: false},
+		{others: []string{foreign}, calls: 3, stages: true},
 	} {
 		var logs Set
 		sources, err := logs.Sources(log, c.others)
 		expect.NoError(t, err)
-		expect.Same(t, c, fmt.Sprint(sources[0].Trace.Report().Calls, logs.reader.Stages), fmt.Sprint(c.calls, c.stages))
+		expect.Equal(t, "calls", int(sources[0].Trace.Report().Calls), c.calls)
+		expect.Equal(t, "stages", logs.reader.Stages, c.stages)
 		logs.Close()
 	}
 }

@@ -72,10 +72,10 @@ func TestEachRowStartsAndTheNextSmallerLayoutDoesNot(t *testing.T) {
 				checkInstance(t, common+" latency.weights="+format, in)
 			}
 
-			own := checkInstance(t, common, row.Instance) + " engine.max_model_len="
-			longest := simulateShortRun(t, fmt.Sprint(own, row.LongestContext))
-			if longest == nil || simulateShortRun(t, fmt.Sprint(own, row.LongestContext+1024)) != nil {
-				t.Fatalf("%s%d is not the longest context", own, row.LongestContext)
+			withContext := checkInstance(t, common, row.Instance) + " engine.max_model_len="
+			longest := simulateShortRun(t, fmt.Sprint(withContext, row.LongestContext))
+			if longest == nil || simulateShortRun(t, fmt.Sprint(withContext, row.LongestContext+1024)) != nil {
+				t.Fatalf("%s%d is not the longest context", withContext, row.LongestContext)
 			}
 			if tpot := longest.Latencies.TPOT.Mean; math.Abs(row.TokensPerS*tpot-1000) > 10 {
 				t.Errorf("%s: %v tokens/s at a TPOT of %v ms", common, row.TokensPerS, tpot)
@@ -83,7 +83,8 @@ func TestEachRowStartsAndTheNextSmallerLayoutDoesNot(t *testing.T) {
 		}
 
 		lines := Lines(r, 80)
-		if len(lines) > 15 || slices.ContainsFunc(lines, func(line string) bool { return screen.TextWidth(line) > 80 }) {
+		tooWide := func(line string) bool { return screen.TextWidth(line) > 80 }
+		if len(lines) > 15 || slices.ContainsFunc(lines, tooWide) {
 			t.Errorf("want 15 lines of 80 columns:\n%s", strings.Join(lines, "\n"))
 		}
 	}

@@ -53,11 +53,12 @@ func TestAServersLayoutIsJudgedAsItStands(t *testing.T) {
 		expect.Equal(t, c, row.Layout, c.layout)
 		expect.Equal(t, c, Fits(r), c.refused == "")
 
+		headline := Lines(r, 1000)[0]
 		if row.Refused == nil {
-			expect.Says(t, c, Lines(r, 1000)[0], fmt.Sprint(" fits on ", row.GPUs, " × "))
+			expect.Says(t, c, headline, fmt.Sprint(" fits on ", row.GPUs, " × "))
 			continue
 		}
-		expect.Says(t, c, Lines(r, 1000)[0], c.refused+") does not start")
+		expect.Says(t, c, headline, c.refused+") does not start")
 		expect.Says(t, c, row.Refused.Reason, c.reason)
 	}
 }
@@ -85,7 +86,10 @@ func TestTheFiguresOnAllGPUsAreThoseOfTheirLayout(t *testing.T) {
 	expect.Says(t, "screen", screenOf(r), "memory is tight on 2 × "+gpu)
 
 	pasted := findForCommand(t, "vllm serve Qwen/Qwen3.6-35B-A3B -tp 4 --max-model-len 65536 --max-num-seqs 2 --gpu-memory-utilization 0.90", 4, gpu).Smallest[0]
-	expect.Equal(t, "a command", fmt.Sprint(pasted.Layout, " ", pasted.LongestContext, pasted.Tight), "TP4 262144 false")
+	expect.Equal(t, "a command's layout", pasted.Layout, "TP4")
+	expect.Equal(t, "a command's context", pasted.LongestContext, 262144)
+	expect.Equal(t, "a command's memory is tight", pasted.Tight, false)
+
 	expect.Equal(t, "three GPUs", mustFind(t, "qwen3-8b", 3, "h100").Smallest[0].AllGPUs.Layout, "PP3")
 }
 
@@ -99,7 +103,8 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 		{set: "llama-3.1-70b", gpu: "h100", owned: 2, context: 131072, fp8: "An FP8 KV cache is not enough."},
 		{set: "llama-3.1-8b latency.kv_cache_dtype=fp8", gpu: "4090", owned: 1, context: 131072},
 	} {
-		r := mustFind(t, fmt.Sprint(c.set, " ", tunable.MaxModelLen, "=", c.context), c.owned, c.gpu)
+		withContext := fmt.Sprint(c.set, " ", tunable.MaxModelLen, "=", c.context)
+		r := mustFind(t, withContext, c.owned, c.gpu)
 		shorter := r.Smallest[0].Shorter
 
 		set := c.set + " latency.gpu=" + c.gpu
@@ -110,7 +115,9 @@ func TestIfOnlyTheContextDoesNotFitTheAnswerSaysWhatDoes(t *testing.T) {
 			return simulateShortRun(t, fmt.Sprint(set, " ", tunable.MaxModelLen, "=", context)) != nil
 		}
 
-		expect.Equal(t, c, []bool{Fits(r), startsWith(shorter.LongestContext), startsWith(shorter.LongestContext + 1024)}, []bool{false, true, false})
+		expect.Equal(t, c.set+": fits", Fits(r), false)
+		expect.Equal(t, c.set+": starts with the shorter context", startsWith(shorter.LongestContext), true)
+		expect.Equal(t, c.set+": starts with more", startsWith(shorter.LongestContext+1024), false)
 		expect.Says(t, c, screenOf(r), fmt.Sprint("The weights fit on ", c.owned, " × "))
 		expect.Equal(t, c, strings.Contains(screenOf(r), c.fp8), true)
 		expect.Equal(t, c, strings.Contains(screenOf(r), "FP8 KV"), c.fp8 != "")
@@ -141,15 +148,16 @@ func TestTheOfferedLayoutHoldsTheLongestRequest(t *testing.T) {
 		gpu         string
 		request, tp int
 	}{
-		{"h200", 5000, 1},
-		{"h200", 20000, 2},
-		{"h100", 20000, 2},
-		{"h100", 100000, 4},
-		{"h100", 5e6, 4},
+		{gpu: "h200", request: 5000, tp: 1},
+		{gpu: "h200", request: 20000, tp: 2},
+		{gpu: "h100", request: 20000, tp: 2},
+		{gpu: "h100", request: 100000, tp: 4},
+		{gpu: "h100", request: 5e6, tp: 4},
 	} {
 		b, err := config.LoadBase(config.Sources{Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=llama-3.1-70b"}})
 		expect.NoError(t, err)
-		expect.Equal(t, c, Layout(b, c.request).Settings, map[string]int{tunable.TensorParallel: c.tp})
+		want := map[string]int{tunable.TensorParallel: c.tp}
+		expect.Equal(t, c, Layout(b, c.request).Settings, want)
 	}
 }
 

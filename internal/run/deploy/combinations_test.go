@@ -113,7 +113,7 @@ func TestServersRefuseWhatTheirEnginesDoNotCombine(t *testing.T) {
 }
 
 func TestPairsRefuseWhatTheirConnectorsCannotMove(t *testing.T) {
-	for _, c := range [][4]string{
+	for _, c := range []struct{ server, prefill, decode, want string }{
 		{"vllm h200 kimi-k2.5", "8 pp=4", "8 dcp=8", "check_remote_pp_supported"},
 		{"vllm h200 kimi-k2.5", "8 pp=4", "8", ""},
 		{"vllm h200 kimi-k2.5", "8", "8 dcp=8", ""},
@@ -133,9 +133,13 @@ func TestPairsRefuseWhatTheirConnectorsCannotMove(t *testing.T) {
 		{"sglang h200 gpt-oss-120b", "1 pp=2", "2", "_get_mha_head_slice_blocks"},
 		{"sglang h200 qwen3-8b", "1", "1 cache=fp8", "try_ensure_parallel_info"},
 	} {
-		d := resolveForUse(t, c[0]+" "+c[2], decode).After(resolveForUse(t, c[0]+" "+c[1], prefillUse))
-		checkRefusal(t, fmt.Sprint(c[:3]), d.PairRefusals(), c[3])
-		if found := d.StartUp("decode"); found.Has("would_not_start") != (c[3] != "") {
+		decoder := resolveForUse(t, c.server+" "+c.decode, decode)
+		prefiller := resolveForUse(t, c.server+" "+c.prefill, prefillUse)
+
+		d := decoder.After(prefiller)
+
+		checkRefusal(t, fmt.Sprint(c), d.PairRefusals(), c.want)
+		if found := d.StartUp("decode"); found.Has("would_not_start") != (c.want != "") {
 			t.Errorf("%v: %v", c, found)
 		}
 	}

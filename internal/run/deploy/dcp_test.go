@@ -1,7 +1,6 @@
 package deploy_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
@@ -108,7 +107,9 @@ func TestABlockSpansAllShardsOfTheContext(t *testing.T) {
 	stored.NumGPUBlocks = 77
 	again, err := d.Repeat(stored)
 	expect.NoError(t, err)
-	expect.Same(t, "repeated", fmt.Sprint(again.Engine.BlockSize, again.Longest(), again.Memory.Blocks), fmt.Sprint(d.Engine.BlockSize, 76*d.Engine.BlockSize, d.Memory.Blocks))
+	expect.Equal(t, "repeated: block", again.Engine.BlockSize, d.Engine.BlockSize)
+	expect.Equal(t, "repeated: longest request", again.Longest(), 76*d.Engine.BlockSize) // One block is reserved.
+	expect.Equal(t, "repeated: blocks that fit", again.Memory.Blocks, d.Memory.Blocks)
 
 	expect.Same(t, "priced", d.DCPFindings().Codes(), "[]")
 	for model, want := range map[string]string{"fixed": "[unpriced_dcp]", "table": "[]", "fitted": "[]"} {

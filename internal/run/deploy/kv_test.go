@@ -53,21 +53,27 @@ func TestWhatGPUsReplicateIsStoredAndMovedAgain(t *testing.T) {
 		what                  string
 		copies, perGPU, links float64
 	}{
-		{"vllm h200 llama-3.1-8b 4", 1, 1, 4},
-		{"vllm h200 llama-3.1-8b 16", 2, 2, 8},
-		{"vllm h200 deepseek-v3 8", 1, 8, 1},
-		{"vllm h200 deepseek-v3 16", 2, 16, 1},
-		{"vllm h200 deepseek-v3 8 pp=2", 8, 8, 2},
-		{"vllm h200 deepseek-v3 8 dcp=2", 4, 4, 2},
-		{"sglang h200 deepseek-v3 8", 8, 8, 1},
-		{"vllm mi300x deepseek-v3 8", 8, 8, 1},
+		{what: "vllm h200 llama-3.1-8b 4", copies: 1, perGPU: 1, links: 4},
+		{what: "vllm h200 llama-3.1-8b 16", copies: 2, perGPU: 2, links: 8},
+		{what: "vllm h200 deepseek-v3 8", copies: 1, perGPU: 8, links: 1},
+		{what: "vllm h200 deepseek-v3 16", copies: 2, perGPU: 16, links: 1},
+		{what: "vllm h200 deepseek-v3 8 pp=2", copies: 8, perGPU: 8, links: 2},
+		{what: "vllm h200 deepseek-v3 8 dcp=2", copies: 4, perGPU: 4, links: 2},
+		{what: "sglang h200 deepseek-v3 8", copies: 8, perGPU: 8, links: 1},
+		{what: "vllm mi300x deepseek-v3 8", copies: 8, perGPU: 8, links: 1},
 	} {
 		d := resolveForUse(t, c.what, standaloneUse)
-		expect.Same(t, c.what, fmt.Sprint(d.HostCopies(false), d.HostCopies(true), d.HostGBps(), d.NetworkGBps()), fmt.Sprint(c.copies, c.perGPU, 48*c.links, 50*c.links))
+		expect.Same(t, c.what+": copies", d.HostCopies(false), c.copies)
+		expect.Same(t, c.what+": copies if each GPU stores", d.HostCopies(true), c.perGPU)
+		expect.Equal(t, c.what+": GB/s to the host", d.HostGBps(), 48*c.links)
+		expect.Equal(t, c.what+": GB/s to the network", d.NetworkGBps(), 50*c.links)
 	}
 
 	var none deploy.Deployment
-	expect.Same(t, "no hardware", fmt.Sprint(none.HostCopies(false), none.HostGBps(), none.NetworkGBps(), none.TokenBytes()), "1 0 0 0")
+	expect.Equal(t, "no hardware: copies", none.HostCopies(false), 1)
+	expect.Equal(t, "no hardware: GB/s to the host", none.HostGBps(), 0)
+	expect.Equal(t, "no hardware: GB/s to the network", none.NetworkGBps(), 0)
+	expect.Equal(t, "no hardware: bytes of a token", none.TokenBytes(), 0)
 }
 
 func TestNodesAndIndicesFollowTheGPU(t *testing.T) {
@@ -106,32 +112,54 @@ func TestADeploymentNamesWhatTheUserChose(t *testing.T) {
 		expect.Same(t, what, d.Describe(), want)
 	}
 
-	overlapped := func(_ *engine.Settings, l *latency.Settings) { l.TwoBatches, l.Weights = true, "fp8" }
+	overlapped := func(_ *engine.Settings, l *latency.Settings) {
+		l.TwoBatches = true
+		l.Weights = "fp8"
+	}
 	d, err := resolveForUse(t, "sglang h200 deepseek-v3 1 dp=16", standaloneUse).With(overlapped)
 	expect.NoError(t, err)
 	expect.Says(t, "overlap", d.Describe(), " with two-batch overlap, fp8* weights")
-	expect.Same(t, "GPUs, GPU, checkpoint, DeepEP", fmt.Sprintln(d.GPUs(), d.GPUName(), d.Checkpoint().Name, d.AssumesDeepEP(), d.UsesRoofline(), d.Corrected()), "16 h200-sxm deepseek-v3 false true false\n")
+	expect.Equal(t, "GPUs", d.GPUs(), 16)
+	expect.Equal(t, "GPU", d.GPUName(), "h200-sxm")
+	expect.Equal(t, "checkpoint", d.Checkpoint().Name, "deepseek-v3")
+	expect.Equal(t, "assumes DeepEP", d.AssumesDeepEP(), false)
+	expect.Equal(t, "uses the roofline", d.UsesRoofline(), true)
+	expect.Equal(t, "corrected", d.Corrected(), false)
 
 	wide := resolveForUse(t, "vllm h200 deepseek-v3 1 dp=16", standaloneUse)
 	expect.Same(t, "vLLM needs a flag for DeepEP", wide.AssumesDeepEP(), true)
 
 	none := deploy.Deployment{Engine: engine.Settings{TensorParallelSize: 2, DPSize: 3}}
-	expect.Same(t, "no hardware", fmt.Sprintf("%d %q %v %v", none.GPUs(), none.Describe()+none.GPUName()+none.ModelName(), none.Checkpoint(), none.AssumesDeepEP()), `6 "" <nil> false`)
+	expect.Equal(t, "no hardware: GPUs", none.GPUs(), 6)
+	expect.Equal(t, "no hardware: names", none.Describe()+none.GPUName()+none.ModelName(), "")
+	expect.Equal(t, "no hardware: checkpoint", none.Checkpoint(), nil)
+	expect.Equal(t, "no hardware: assumes DeepEP", none.AssumesDeepEP(), false)
 	expect.Same(t, "no context", none.LongestRequest(), math.MaxInt32)
 	expect.Same(t, "a context", d.LongestRequest(), 4096)
 }
 
 func TestALatencyModelLearnsHowTheEngineSchedules(t *testing.T) {
+	serialVLLM := func(e *engine.Settings) { e.VLLM.AsyncScheduling = false }
+	serialUnchunkedSGLang := func(e *engine.Settings) {
+		e.SGLang.DisableOverlap = true
+		e.SGLang.ChunkedPrefillSize = -1
+	}
+	dividedContext := func(e *engine.Settings) {
+		e.TensorParallelSize = 2
+		e.DecodeContextParallelSize = new(2)
+	}
+
 	for _, c := range []struct {
-		backend string
-		change  func(*engine.Settings)
-		want    string // serial, unchunked, DCP
+		backend           string
+		change            func(*engine.Settings)
+		serial, unchunked bool
+		dcp               int
 	}{
-		{"vllm", func(e *engine.Settings) { e.SGLang.DisableOverlap, e.SGLang.ChunkedPrefillSize = true, -1 }, "false false 0"},
-		{"vllm", func(e *engine.Settings) { e.VLLM.AsyncScheduling = false }, "true false 0"},
-		{"sglang", func(e *engine.Settings) { e.VLLM.AsyncScheduling = false }, "false false 0"},
-		{"sglang", func(e *engine.Settings) { e.SGLang.DisableOverlap, e.SGLang.ChunkedPrefillSize = true, -1 }, "true true 0"},
-		{"vllm", func(e *engine.Settings) { e.TensorParallelSize, e.DecodeContextParallelSize = 2, new(2) }, "false false 2"},
+		{backend: "vllm", change: serialUnchunkedSGLang},
+		{backend: "vllm", change: serialVLLM, serial: true},
+		{backend: "sglang", change: serialVLLM},
+		{backend: "sglang", change: serialUnchunkedSGLang, serial: true, unchunked: true},
+		{backend: "vllm", change: dividedContext, dcp: 2},
 	} {
 		e := engine.Defaults()
 		e.Backend = c.backend
@@ -139,6 +167,8 @@ func TestALatencyModelLearnsHowTheEngineSchedules(t *testing.T) {
 
 		s := deploy.Server(e)
 
-		expect.Same(t, c.backend, fmt.Sprint(s.Serial, s.Unchunked, s.DecodeContextParallel), c.want)
+		expect.Equal(t, c.backend+": serial", s.Serial, c.serial)
+		expect.Equal(t, c.backend+": unchunked", s.Unchunked, c.unchunked)
+		expect.Equal(t, c.backend+": DCP", s.DecodeContextParallel, c.dcp)
 	}
 }

@@ -22,23 +22,28 @@ func TestALayoutIsListedOnlyIfItHoldsTheContext(t *testing.T) {
 		{engine: "vllm", context: 131072, starting: []int{4, 8}, refused: []int{1, 2}},
 		{engine: "sglang", context: 131072, starting: []int{2, 4}, refused: []int{1}},
 	} {
-		gpu, sizes := "h100-sxm", []int{1, 2, 3, 4, 8}
+		gpu := "h100-sxm"
+		sizes := []int{1, 2, 3, 4, 8}
 		if c.engine == "sglang" { // one such GPU holds the weights, so the server starts
-			gpu, sizes = "b200-sxm", sizes[:4]
+			gpu = "b200-sxm"
+			sizes = sizes[:4]
 		}
 
-		search := deploy.LayoutSearch[int]{Context: c.context, Resolve: func(tp int) (*deploy.Deployment, error) {
-			e, l := engine.Defaults(), latency.Defaults()
+		resolve := func(tp int) (*deploy.Deployment, error) {
+			e := engine.Defaults()
 			e.Backend = c.engine
 			e.TensorParallelSize = tp
 			e.MaxModelLen = &c.context
+
+			l := latency.Defaults()
 			l.Model = "roofline"
 			l.GPU = gpu
 			l.ModelName = "llama-3.1-70b"
 
 			d, _, err := deploy.Resolve(nil, e, l, metrics.Aggregated, func(string) bool { return false })
 			return &d, err
-		}}
+		}
+		search := deploy.LayoutSearch[int]{Context: c.context, Resolve: resolve}
 
 		expect.Equal(t, c, slices.Collect(search.Starting(sizes)), c.starting)
 		expect.Equal(t, c, search.Refused, c.refused)

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// tryResolve is like start, but returns the notes and the error. Without a GPU it has no hardware.
+// tryResolve is like mustResolve, but returns the notes and the error. Without a GPU it has no hardware.
 func tryResolve(what string, change func(*serverSpec)) (deploy.Deployment, deploy.Notes, error) {
 	s := serverSpec{Settings: engine.Defaults(), latency: latency.Defaults()}
 	fmt.Sscan(what, &s.Backend, &s.latency.GPU, &s.latency.ModelName, &s.TensorParallelSize)
@@ -22,7 +22,8 @@ func tryResolve(what string, change func(*serverSpec)) (deploy.Deployment, deplo
 	}
 	change(&s)
 
-	return deploy.Resolve(nil, s.Settings, s.latency, s.job, func(key string) bool { return slices.Contains(s.set, key) })
+	isSet := func(key string) bool { return slices.Contains(s.set, key) }
+	return deploy.Resolve(nil, s.Settings, s.latency, s.job, isSet)
 }
 
 // withCache returns the deployment with a derived cache of so many GB, in blocks of 1 MB and 16 tokens.
@@ -41,18 +42,30 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 		context       int
 		want, finding string
 	}{
-		{llama, 4.5, 4096, "0 false", ""},
-		{llama, 4, 4096, "3e+09 false", "Only 4.0 GB*by 25 %: *Available KV cache"},
-		{llama, 2, 15_992, "1e+09 false", "by 50 %: "}, // half of 1,999 blocks
-		{llama, 2, 15_993, "1e+09 true", "by 50 %, and with less the server may not start"},
-		{"sglang h100 llama-3.1-8b 1", 2, 30_000, "1e+09 false", "KV Cache is allocated"},
-		{"trtllm h100 llama-3.1-8b 1", 1, 16, "0 true", "paged KV cache"},
-		{"trtllm h100 llama-3.1-8b 1", 0.5, 16, "0 true", "by 200 %"},
+		{what: llama, gb: 4.5, context: 4096, want: "0 false", finding: ""},
+		{what: llama, gb: 4, context: 4096, want: "3e+09 false", finding: "Only 4.0 GB*by 25 %: *Available KV cache"},
+		{what: llama, gb: 2, context: 15_992, want: "1e+09 false", finding: "by 50 %: "}, // half of 1,999 blocks
+		{
+			what:    llama,
+			gb:      2,
+			context: 15_993,
+			want:    "1e+09 true",
+			finding: "by 50 %, and with less the server may not start",
+		},
+		{what: "sglang h100 llama-3.1-8b 1", gb: 2, context: 30_000, want: "1e+09 false", finding: "KV Cache is allocated"},
+		{what: "trtllm h100 llama-3.1-8b 1", gb: 1, context: 16, want: "0 true", finding: "paged KV cache"},
+		{what: "trtllm h100 llama-3.1-8b 1", gb: 0.5, context: 16, want: "0 true", finding: "by 200 %"},
 		// Hopper has no FP4, so the server repacks these experts. Their 16 GB outweigh a cache up to that size.
-		{"sglang h200 deepseek-v4-flash 4", 16, 16, "0 true", "Only 16.0 GB*such weights (16.0 GB)"},
-		{"sglang h200 deepseek-v4-flash 4", 17, 16, "0 false", ""},
-		{"sglang b200 deepseek-v4-flash 4", 16, 16, "0 false", ""},
-		{"sglang h200 gpt-oss-120b 4", 16, 16, "0 false", ""},
+		{
+			what:    "sglang h200 deepseek-v4-flash 4",
+			gb:      16,
+			context: 16,
+			want:    "0 true",
+			finding: "Only 16.0 GB*such weights (16.0 GB)",
+		},
+		{what: "sglang h200 deepseek-v4-flash 4", gb: 17, context: 16, want: "0 false", finding: ""},
+		{what: "sglang b200 deepseek-v4-flash 4", gb: 16, context: 16, want: "0 false", finding: ""},
+		{what: "sglang h200 gpt-oss-120b 4", gb: 16, context: 16, want: "0 false", finding: ""},
 	} {
 		d := withCache(mustResolve(t, c.what, withMaxModelLen(c.context)), c.gb)
 		expect.Same(t, c, fmt.Sprint(d.TightCache()), c.want)
@@ -74,9 +87,9 @@ func TestTheOppositeOfATightCacheIsOneGBSmaller(t *testing.T) {
 
 func TestStatedBlocksMayExceedTheEstimateByItsError(t *testing.T) {
 	// The error is 1 GB, or a twentieth if that is more.
-	for gb, most := range map[float64]int{10: 11_000, 40: 42_000} {
+	for gb, maxBlocks := range map[float64]int{10: 11_000, 40: 42_000} {
 		d := withCache(resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse), gb)
-		d.Engine.NumGPUBlocks = most
+		d.Engine.NumGPUBlocks = maxBlocks
 		checkRefusal(t, "at the limit", d.Refusals(), "")
 
 		d.Engine.NumGPUBlocks++
@@ -99,22 +112,28 @@ func TestVLLMRefusesLimitsThatContradictEachOther(t *testing.T) {
 		chunked                            bool
 		want                               string
 	}{
-		{256, 256, 1600, 101, true, ""},
-		{255, 256, 1600, 101, true, "a token for each sequence"},
-		{256, 256, 1601, 101, true, "has room for 1600"},
-		{1600, 256, 1600, 101, false, ""},
-		{1599, 256, 1600, 101, false, "without chunked prefill"},
-		{256, 256, 131072, 9000, true, ""},
+		{budget: 256, sequences: 256, context: 1600, blocks: 101, chunked: true, want: ""},
+		{budget: 255, sequences: 256, context: 1600, blocks: 101, chunked: true, want: "a token for each sequence"},
+		{budget: 256, sequences: 256, context: 1601, blocks: 101, chunked: true, want: "has room for 1600"},
+		{budget: 1600, sequences: 256, context: 1600, blocks: 101, chunked: false, want: ""},
+		{budget: 1599, sequences: 256, context: 1600, blocks: 101, chunked: false, want: "without chunked prefill"},
+		{budget: 256, sequences: 256, context: 131072, blocks: 9000, chunked: true, want: ""},
 	} {
 		d := resolveForUse(t, "vllm h100 llama-3.1-8b 1", standaloneUse)
 		d = withCache(d, 10)
 		e := &d.Engine
-		e.MaxNumBatchedTokens, e.MaxNumSeqs = c.budget, c.sequences
-		e.MaxModelLen, e.NumGPUBlocks = &c.context, c.blocks
+		e.MaxNumBatchedTokens = c.budget
+		e.MaxNumSeqs = c.sequences
+		e.MaxModelLen = &c.context
+		e.NumGPUBlocks = c.blocks
 		e.EnableChunkedPrefill = c.chunked
 
 		checkRefusal(t, fmt.Sprint(c), d.Refusals(), c.want)
-		if got, want := d.ContextThatFits(), map[int]int{1601: 1024}[c.context]; got != want {
+		want := 0
+		if c.context == 1601 { // Only this context exceeds its cache.
+			want = 1024
+		}
+		if got := d.ContextThatFits(); got != want {
 			t.Errorf("%v: the context that fits is %d, want %d", c, got, want)
 		}
 	}
@@ -132,7 +151,8 @@ func TestTheContextThatFitsLeavesAGigabyteSpare(t *testing.T) {
 
 	fits := d.ContextThatFits()
 
-	if spare := (d.Longest() - fits) * tokenBytes; fits%1024 != 0 || spare < 0.999e9 || spare > 1e9+1024*tokenBytes {
+	spare := (d.Longest() - fits) * tokenBytes
+	if fits%1024 != 0 || spare < 0.999e9 || spare > 1e9+1024*tokenBytes {
 		t.Errorf("a context of %d leaves %d bytes", fits, spare)
 	}
 }
@@ -144,7 +164,8 @@ func TestThePoolStatesTheLimitsThatItRunsWith(t *testing.T) {
 
 	var got metrics.Deployment
 	d.DescribeLimits(&got)
-	expect.Same(t, "limits", got, metrics.Deployment{MaxModelLen: 131072, MaxNumSeqs: 8, TokenBudget: 512, MemoryShare: 0.8, KVCacheDtype: "bf16"})
+	want := metrics.Deployment{MaxModelLen: 131072, MaxNumSeqs: 8, TokenBudget: 512, MemoryShare: 0.8, KVCacheDtype: "bf16"}
+	expect.Same(t, "limits", got, want)
 
 	d.Engine.KVCacheMemoryBytes = 1e9
 	got = metrics.Deployment{}
@@ -153,8 +174,23 @@ func TestThePoolStatesTheLimitsThatItRunsWith(t *testing.T) {
 }
 
 func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
-	const llama, blockBytes = "vllm h100 llama-3.1-8b 1", 64 * llamaBytes
+	const llama = "vllm h100 llama-3.1-8b 1"
+	const blockBytes = 64 * llamaBytes
 	defaults := engine.Defaults()
+	statedBlocks := func(n int) func(*serverSpec) {
+		return func(s *serverSpec) {
+			s.NumGPUBlocks = n
+			s.set = []string{"engine.num_gpu_blocks"}
+		}
+	}
+	tokensInBlocksOfFour := func(n int) func(*serverSpec) {
+		return func(s *serverSpec) {
+			s.BlockSize = 4
+			s.set = []string{"engine.block_size"}
+			s.SGLang.MaxTotalTokens = &n
+		}
+	}
+
 	for i, c := range []struct {
 		what   string
 		change func(*serverSpec)
@@ -164,14 +200,17 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes = 10*blockBytes + 1 }, 10, "10 blocks of 64 tokens"},
 		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes = 2 * blockBytes }, 2, "2 blocks"},
 		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes = 2*blockBytes - 1 }, 0, "at least 16,777,216 bytes"},
-		{llama, func(s *serverSpec) { s.KVCacheMemoryBytes, s.VLLM.AutoFit = 10*blockBytes, true }, 10, "context: 576 tokens instead of 131072"},
+		{llama, func(s *serverSpec) {
+			s.KVCacheMemoryBytes = 10 * blockBytes
+			s.VLLM.AutoFit = true
+		}, 10, "context: 576 tokens instead of 131072"},
 		{llama, func(s *serverSpec) { s.GPUMemoryUtilization = 1 }, 0, "engine.num_gpu_blocks"},
 		{llama, func(s *serverSpec) { s.GPUMemoryUtilization = 1.01 }, 0, "at most 1"},
 		{llama, func(s *serverSpec) { s.GPUMemoryUtilization = 0 }, 0, "above 0"},
 		{llama, func(s *serverSpec) { s.EnableChunkedPrefill = false }, 0, "max_num_batched_tokens 131072"},
 		{"vllm l4 llama-3.1-8b 1", func(s *serverSpec) { s.EnableChunkedPrefill = false }, 0, "does not fit*holds the whole context, 131072 tokens"},
 		{"vllm l4 llama-3.1-70b 1", func(s *serverSpec) { s.KVCacheMemoryBytes = 1e9 }, 0, "does not fit"},
-		{"vllm l4 llama-3.1-70b 1", func(s *serverSpec) { s.NumGPUBlocks, s.set = 7, []string{"engine.num_gpu_blocks"} }, 7, "defaults of"},
+		{"vllm l4 llama-3.1-70b 1", statedBlocks(7), 7, "defaults of"},
 		{"vllm h100 llama-3.1-8b 3", func(*serverSpec) {}, 0, "tensor_parallel_size"},
 		{"vllm no-such-gpu llama-3.1-8b 1", func(*serverSpec) {}, 0, "latency.gpu"},
 		{"sglang mi300x llama-3.1-8b 1", func(*serverSpec) {}, 0, "15 % of --mem-fraction-static"},
@@ -181,14 +220,13 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 		}, 0, "speculative_batch*48 requests"},
 		// Without a GPU, every backend has the memory of the default blocks of 64 tokens.
 		{"trtllm", func(*serverSpec) {}, defaults.NumGPUBlocks * 2, "{[] []}"},
-		{"trtllm", func(s *serverSpec) { s.NumGPUBlocks, s.set = 10, []string{"engine.num_gpu_blocks"} }, 10, "The 10 KV blocks hold 320 tokens*32 tokens"},
-		{"vllm", func(s *serverSpec) { s.EnableChunkedPrefill, s.MaxModelLen = false, new(99_999) }, defaults.NumGPUBlocks, "max_num_batched_tokens: 99999"},
-		{"sglang", func(s *serverSpec) {
-			s.BlockSize, s.set, s.SGLang.MaxTotalTokens = 4, []string{"engine.block_size"}, new(8)
-		}, 2, "2, by engine.sglang.max_total_tokens"},
-		{"sglang", func(s *serverSpec) {
-			s.BlockSize, s.set, s.SGLang.MaxTotalTokens = 4, []string{"engine.block_size"}, new(7)
-		}, 0, "at least 8"},
+		{"trtllm", statedBlocks(10), 10, "The 10 KV blocks hold 320 tokens*32 tokens"},
+		{"vllm", func(s *serverSpec) {
+			s.EnableChunkedPrefill = false
+			s.MaxModelLen = new(99_999)
+		}, defaults.NumGPUBlocks, "max_num_batched_tokens: 99999"},
+		{"sglang", tokensInBlocksOfFour(8), 2, "2, by engine.sglang.max_total_tokens"},
+		{"sglang", tokensInBlocksOfFour(7), 0, "at least 8"},
 	} {
 		d, notes, err := tryResolve(c.what, c.change)
 		expect.Says(t, i, fmt.Sprint(notes, err), c.says)
@@ -200,14 +238,21 @@ func TestTheCacheFollowsFromWhatTheUserStates(t *testing.T) {
 }
 
 func TestADecodeServersChunkIsRoundedToItsPages(t *testing.T) {
-	for _, c := range [][3]int{{200, 1, 192}, {100, 4, 256}, {-1, 1, -1}} { // chunk, ranks, rounded
+	for _, c := range []struct{ chunk, ranks, rounded int }{
+		{chunk: 200, ranks: 1, rounded: 192},
+		{chunk: 100, ranks: 4, rounded: 256},
+		{chunk: -1, ranks: 1, rounded: -1},
+	} {
 		d, _, err := tryResolve("sglang", func(s *serverSpec) {
-			s.job, s.set = metrics.DecodePool, []string{"engine.block_size"}
+			s.job = metrics.DecodePool
+			s.set = []string{"engine.block_size"}
 			s.BlockSize = 64
-			s.SGLang.ChunkedPrefillSize, s.DPSize = c[0], c[1]
+			s.SGLang.ChunkedPrefillSize = c.chunk
+			s.DPSize = c.ranks
 		})
+
 		expect.NoError(t, err)
-		expect.Same(t, c, d.TokenBudget(), c[2])
+		expect.Same(t, c, d.TokenBudget(), c.rounded)
 	}
 }
 
@@ -215,24 +260,28 @@ func TestReservedStatesThatLeaveNoCacheTakeHalfOfTheRoom(t *testing.T) {
 	const what, room = "vllm h100 qwen3.5-27b 1", 10e9
 	sequences := func(n int) deploy.Deployment {
 		return mustResolve(t, what, func(s *serverSpec) {
-			s.Rules, s.MaxModelLen = "vllm-0.32", new(4096)
+			s.Rules = "vllm-0.32"
+			s.MaxModelLen = new(4096)
 			s.KVCacheMemoryBytes = room
-			s.MaxNumSeqs, s.set = n, []string{"engine.max_num_seqs"}
+			s.MaxNumSeqs = n
+			s.set = []string{"engine.max_num_seqs"}
 		})
 	}
 
 	few := sequences(10)
-	each := few.Memory.States / 10
+	stateBytes := few.Memory.States / 10
 	expect.Same(t, "few", few.Engine.MaxNumSeqs, 10)
 	checkRefusal(t, "few", few.Refusals(), "")
 
 	many := sequences(100)
-	expect.Same(t, "lowered and stated", fmt.Sprint(many.Engine.MaxNumSeqs, many.Stated().MaxNumSeqs), fmt.Sprint(int(room/2/each), 100))
-	expect.Same(t, "blocks", many.Engine.NumGPUBlocks, int((room-each*float64(many.Engine.MaxNumSeqs))/many.Memory.BlockBytes))
+	expect.Equal(t, "lowered", many.Engine.MaxNumSeqs, int(room/2/stateBytes))
+	expect.Equal(t, "stated", many.Stated().MaxNumSeqs, 100)
+	bytesLeft := room - stateBytes*float64(many.Engine.MaxNumSeqs)
+	expect.Same(t, "blocks", many.Engine.NumGPUBlocks, int(bytesLeft/many.Memory.BlockBytes))
 	expect.Same(t, "findings", many.StartUp("").Codes(), "[approximate_cache]")
 
 	// A block of vLLM holds the states of 16 of the 48 Mamba layers.
-	blocks := int(room / (each / 3))
+	blocks := int(room / (stateBytes / 3))
 	for n, want := range map[int]string{
 		blocks:     "",
 		blocks + 1: fmt.Sprint("and has ", blocks, ";"),
@@ -260,7 +309,8 @@ func TestADecodeServerOfSGLangKeepsNoPrefixes(t *testing.T) {
 
 func TestTheRanksOfSGLangDivideItsStates(t *testing.T) {
 	d := mustResolve(t, "sglang h200 qwen3.5-122b-a10b 2", func(s *serverSpec) {
-		s.DPSize, s.SGLang.MaxStates = 2, new(100)
+		s.DPSize = 2
+		s.SGLang.MaxStates = new(100)
 	})
 	expect.Same(t, "states of a rank", d.Engine.Layout.States, 50)
 }
@@ -275,10 +325,14 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 	}
 
 	d := resolveForUse(t, wide, standaloneUse)
-	for _, c := range [][3]int{{128, 0, 0}, {129, 0, 129}, {999, 7, 128}} { // sequences, drafts, limit
-		d.Engine.MaxNumSeqs = c[0]
-		d.Engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: c[1]}
-		expect.Same(t, c, d.SequenceLimit(), c[2])
+	for _, c := range []struct{ sequences, drafts, limit int }{
+		{sequences: 128, drafts: 0, limit: 0},
+		{sequences: 129, drafts: 0, limit: 129},
+		{sequences: 999, drafts: 7, limit: 128},
+	} {
+		d.Engine.MaxNumSeqs = c.sequences
+		d.Engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: c.drafts}
+		expect.Same(t, c, d.SequenceLimit(), c.limit)
 	}
 
 	d.Engine.Speculative = nil
@@ -303,7 +357,8 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 	e.MaxNumBatchedTokens = 512
 	larger, err := low.MemoryUnder(e)
 	expect.NoError(t, err)
-	expect.Near(t, "buffers", low.Memory.Usable-larger.Usable, 256*4*7168*2*256*65/64)
+	const bufferBytes = 256 * 4 * 7168 * 2 * 256 * 65 / 64
+	expect.Near(t, "buffers", low.Memory.Usable-larger.Usable, bufferBytes)
 
 	for budget, want := range map[int]string{511: "[]", 512: "[{NVSHMEM_QP_DEPTH 1026 }]"} {
 		low.Engine.MaxNumBatchedTokens = budget
@@ -314,11 +369,16 @@ func TestDeepEPsBuffersLimitABatchAndTakeMemory(t *testing.T) {
 func TestWeightsAreRefusedWhereAShardSplitsTheirGroups(t *testing.T) {
 	redundant := func(n int) func(*serverSpec) {
 		return func(s *serverSpec) {
-			s.MaxModelLen, s.latency.ExpertGPUs, s.latency.Experts = new(4096), 8, &latency.Experts{Redundant: n, Placement: "balanced"}
+			s.MaxModelLen = new(4096)
+			s.latency.ExpertGPUs = 8
+			s.latency.Experts = &latency.Experts{Redundant: n, Placement: "balanced"}
 		}
 	}
 	format := func(name string) func(*serverSpec) {
-		return func(s *serverSpec) { s.MaxModelLen, s.latency.Weights = new(4096), name }
+		return func(s *serverSpec) {
+			s.MaxModelLen = new(4096)
+			s.latency.Weights = name
+		}
 	}
 
 	for i, c := range []struct {

@@ -33,7 +33,8 @@ func noModel(d *Deployment) { d.Sharded = nil }
 // cacheOf gives the engine a derived cache of so many blocks of 16 tokens, beside the reserved one.
 func cacheOf(blocks int) deploymentEdit {
 	return func(d *Deployment) {
-		d.Engine.BlockSize, d.Engine.NumGPUBlocks = 16, blocks+1
+		d.Engine.BlockSize = 16
+		d.Engine.NumGPUBlocks = blocks + 1
 		d.Memory = &capacity.Breakdown{Total: 1e4, Usable: 9876, BlockBytes: 1, Blocks: blocks + 1}
 	}
 }
@@ -85,7 +86,8 @@ func TestSafeSequencesLeaveHalfOfTheStateBlocks(t *testing.T) {
 }
 
 func TestAITERTakesItsWorkspaceForLongContextsThatItServes(t *testing.T) {
-	amd, long := onGeneration("cdna3"), contextOf(8193)
+	amd := onGeneration("cdna3")
+	long := contextOf(8193)
 	mla := func(heads int) deploymentEdit {
 		return withAttention(arch.Attention{Heads: heads, Latent: &arch.Latent{}})
 	}
@@ -114,11 +116,13 @@ func TestAITERTakesItsWorkspaceForLongContextsThatItServes(t *testing.T) {
 func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 	weights := func(f precision.Format, width int) deploymentEdit {
 		return func(d *Deployment) {
-			d.Sharded.Weights[arch.Experts], d.Sharded.Weights[arch.MLP] = f, f
+			d.Sharded.Weights[arch.Experts] = f
+			d.Sharded.Weights[arch.MLP] = f
 			d.Sharded.Model.Layers[0].FFN.Width = width
 		}
 	}
-	blocks, ints := weights(precision.FP8Block, 256), weights(precision.INT4, 256)
+	blocks := weights(precision.FP8Block, 256)
+	ints := weights(precision.INT4, 256)
 	trtllm := func(d *Deployment) { d.Engine.Backend = "trtllm" }
 
 	editsByOutcome{ // the groups of an expert and of an MLP
@@ -132,7 +136,8 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 		},
 		"32 0": {{withExpertTopK(1), ints}},
 	}.check(t, func(d *Deployment) any {
-		return fmt.Sprint(d.expertGroupSize(), d.denseGroupSize(&d.Sharded.Model.Layers[0].FFN))
+		ffn := &d.Sharded.Model.Layers[0].FFN
+		return fmt.Sprint(d.expertGroupSize(), d.denseGroupSize(ffn))
 	})
 
 	editsByOutcome{
@@ -161,7 +166,8 @@ func TestAShardMustHoldWholeGroupsOfItsFormat(t *testing.T) {
 
 func TestOnlySomeModelsAndGPUsHaveSpecialKernelsBeforeHopper(t *testing.T) {
 	named := func(name string) deploymentEdit { return func(d *Deployment) { d.GPU.Name = name } }
-	v41, a100 := withModelType("deepseek_v41"), named("a100-sxm")
+	v41 := withModelType("deepseek_v41")
+	a100 := named("a100-sxm")
 
 	editsByOutcome{
 		"true": {{v41, a100}, {v41, named("a800")}, {v41, named("a30")}},
@@ -175,14 +181,21 @@ func TestOnlySomeModelsAndGPUsHaveSpecialKernelsBeforeHopper(t *testing.T) {
 
 	mla := withAttention(arch.Attention{Latent: &arch.Latent{}})
 	sparseToo := func(d *Deployment) {
-		d.Sharded.Model.Layers = append(d.Sharded.Model.Layers, arch.Layer{Attention: arch.Attention{Latent: &arch.Latent{}, Index: &arch.Index{}}})
+		sparse := arch.Attention{Latent: &arch.Latent{}, Index: &arch.Index{}}
+		d.Sharded.Model.Layers = append(d.Sharded.Model.Layers, arch.Layer{Attention: sparse})
 	}
-	editsByOutcome{"true": {{mla}, {withModelType("gemma4_text")}, {onGeneration("volta")}}, "false": {{}, {mla, sparseToo}}}.check(t, func(d *Deployment) any { return d.onlyTriton() })
+	editsByOutcome{
+		"true":  {{mla}, {withModelType("gemma4_text")}, {onGeneration("volta")}},
+		"false": {{}, {mla, sparseToo}},
+	}.check(t, func(d *Deployment) any { return d.onlyTriton() })
 }
 
 func TestVLLMsRanksAreIndependentOnlyForADenseModel(t *testing.T) {
 	ranks := func(d *Deployment) { d.Engine.DPSize = 2 }
-	editsByOutcome{"true": {{ranks}}, "false": {{}, {ranks, withExpertTopK(1)}, {ranks, underSGLang}, {ranks, noModel}}}.check(t, func(d *Deployment) any { return d.IndependentRanks() })
+	editsByOutcome{
+		"true":  {{ranks}},
+		"false": {{}, {ranks, withExpertTopK(1)}, {ranks, underSGLang}, {ranks, noModel}},
+	}.check(t, func(d *Deployment) any { return d.IndependentRanks() })
 }
 
 func TestOnlyAContextBeyondAKnownOneIsRefused(t *testing.T) {
@@ -233,7 +246,8 @@ func TestTheMemoryThatNothingElseTakesIsRoomOrFree(t *testing.T) {
 
 	// Weights, activations, runtime and positions take 15 bytes, and 31 with the states.
 	expect.Near(t, "for blocks and states", (&Deployment{Memory: b}).cacheRoomBytes(), 900-15)
-	expect.Same(t, "beside 50 blocks, and beside too many", []float64{MemoryOf(b, 50).Free, MemoryOf(b, 100).Free}, []float64{1000 - 31 - 500, 0})
+	expect.Equal(t, "beside 50 blocks", MemoryOf(b, 50).Free, 1000-31-500)
+	expect.Equal(t, "beside too many", MemoryOf(b, 100).Free, 0)
 	expect.Same(t, "without a plan", new(Deployment).MemoryUse() == nil, true)
 }
 
@@ -241,6 +255,8 @@ func TestACacheHoldsRequestsUpToTheirLastComputedToken(t *testing.T) {
 	reserved := func(d *Deployment) { d.Memory.States = 1 }
 	for output, want := range map[int]int{3: 6, 4: 4} { // 32 tokens are two blocks, and 33 are three
 		expect.Same(t, output, baseDeployment(cacheOf(12), withMaxSeqs(5)).Holds(30, output), want)
-		expect.Same(t, "with reserved states", baseDeployment(cacheOf(12), withMaxSeqs(5), reserved).Holds(30, output), min(want, 5))
+
+		withStates := baseDeployment(cacheOf(12), withMaxSeqs(5), reserved)
+		expect.Same(t, "with reserved states", withStates.Holds(30, output), min(want, 5))
 	}
 }

@@ -42,16 +42,17 @@ func TestTheMemoryShareIsTheSimulatedOne(t *testing.T) {
 // The server of vllm-project/recipes#831 had 556 blocks, and did not start with its default of 1,024 sequences.
 func TestTheStartIsJudgedByTheServersOwnSequences(t *testing.T) {
 	// The older rules reserve the states, and those of 128 sequences would take more than half of the room.
-	for rules, least := range map[string]int{"vllm-0.32": 64, "vllm-0.35": 128} {
+	for rules, minSequences := range map[string]int{"vllm-0.32": 64, "vllm-0.35": 128} {
 		d := mustResolve(t, "vllm rtx-pro-6000 Qwen/Qwen3.8-27B 1", func(s *serverSpec) {
 			s.Rules = rules
 			s.GPUMemoryUtilization = 0.95
 		})
 
-		if r := d.Refusals(); len(r) != 1 || !strings.Contains(r[0].Text, "from 1024") {
-			t.Errorf("%s: %v", rules, r)
+		refusals := d.Refusals()
+		if len(refusals) != 1 || !strings.Contains(refusals[0].Text, "from 1024") {
+			t.Errorf("%s: %v", rules, refusals)
 		}
-		if n := d.SafeSequences(); n < least || n > 556 {
+		if n := d.SafeSequences(); n < minSequences || n > 556 {
 			t.Errorf("%s: %d sequences", rules, n)
 		}
 	}

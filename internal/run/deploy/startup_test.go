@@ -29,14 +29,16 @@ func mustResolve(t *testing.T, what string, change func(*serverSpec)) deploy.Dep
 	t.Helper()
 	s := serverSpec{Settings: engine.Defaults(), latency: latency.Defaults()}
 	s.latency.Model = "roofline"
-	if _, err := fmt.Sscan(what, &s.Backend, &s.latency.GPU, &s.latency.ModelName, &s.TensorParallelSize); err != nil {
+	_, err := fmt.Sscan(what, &s.Backend, &s.latency.GPU, &s.latency.ModelName, &s.TensorParallelSize)
+	if err != nil {
 		t.Fatal(what, err)
 	}
 	if change != nil {
 		change(&s)
 	}
 
-	d, _, err := s.facts.Resolve(nil, s.Settings, s.latency, s.job, func(key string) bool { return slices.Contains(s.set, key) })
+	isSet := func(key string) bool { return slices.Contains(s.set, key) }
+	d, _, err := s.facts.Resolve(nil, s.Settings, s.latency, s.job, isSet)
 	if err != nil {
 		t.Fatal(what, err)
 	}
@@ -49,7 +51,11 @@ func withMaxModelLen(tokens int) func(*serverSpec) {
 
 func TestRefusalsFollowTheEngines(t *testing.T) {
 	const starts = deploy.RefusalKind(255)
-	short, fp8Cache := withMaxModelLen(4096), func(s *serverSpec) { s.MaxModelLen, s.latency.KVCache = new(4096), "fp8" }
+	short := withMaxModelLen(4096)
+	fp8Cache := func(s *serverSpec) {
+		s.MaxModelLen = new(4096)
+		s.latency.KVCache = "fp8"
+	}
 
 	for _, c := range []struct {
 		what   string
@@ -82,19 +88,28 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 		{"vllm h100 qwen3-8b 1", withMaxModelLen(131072), deploy.BeyondContext},
 		{"sglang h100 qwen3-8b 1", withMaxModelLen(40961), deploy.BeyondContext},
 		{"vllm h100 qwen3-8b 1", func(s *serverSpec) {
-			s.MaxModelLen, s.latency.Positions = new(131072), 131072
+			s.MaxModelLen = new(131072)
+			s.latency.Positions = 131072
 		}, starts},
 		{"vllm h100 qwen3-coder-30b-a3b 1", nil, deploy.NoMemory},
 		{"vllm h100 qwen3-coder-30b-a3b 1", func(s *serverSpec) { s.VLLM.AutoFit = true }, starts},
-		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.KVCacheMemoryBytes, s.GPUMemoryUtilization = 60e9, 0.1 }, starts},
+		{"vllm h100 qwen3-8b 1", func(s *serverSpec) {
+			s.KVCacheMemoryBytes = 60e9
+			s.GPUMemoryUtilization = 0.1
+		}, starts},
 		{"vllm h100 qwen3-8b 1", func(s *serverSpec) { s.KVCacheMemoryBytes = 70e9 }, deploy.NoMemory},
 
 		{"vllm a100 gemma-4-31b 2", short, starts},
 		{"vllm h200 gemma-4-31b 2", func(s *serverSpec) { s.MaxNumBatchedTokens = 2048 }, deploy.SmallBudget},
-		{"vllm h200 gemma-4-31b 2", func(s *serverSpec) { s.MaxNumBatchedTokens, s.latency.TextOnly = 2048, true }, starts},
+		{"vllm h200 gemma-4-31b 2", func(s *serverSpec) {
+			s.MaxNumBatchedTokens = 2048
+			s.latency.TextOnly = true
+		}, starts},
 	} {
-		d, got := mustResolve(t, c.what, c.change), starts
+		d := mustResolve(t, c.what, c.change)
 		list := d.Refusals()
+
+		got := starts
 		if list != nil {
 			got = list[0].Kind
 		}
@@ -106,7 +121,9 @@ func TestRefusalsFollowTheEngines(t *testing.T) {
 
 func TestDefaultsFollowTheEngines(t *testing.T) {
 	lowLatency := func(s *serverSpec) {
-		s.DPSize, s.latency.AllExpertGPUs, s.latency.AllToAll = 8, true, "deepep_low_latency"
+		s.DPSize = 8
+		s.latency.AllExpertGPUs = true
+		s.latency.AllToAll = "deepep_low_latency"
 	}
 	prefill := func(s *serverSpec) { s.job = metrics.PrefillPool }
 
@@ -133,7 +150,9 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 	} {
 		d := mustResolve(t, c.what, c.change)
 
-		got := fmt.Sprintf("%s block %d tokens %d seqs %d share %.3f", d.Sharded.Cache.Name, d.Engine.BlockSize, d.TokenBudget(), d.Engine.MaxNumSeqs, d.Memory.Usable/d.Memory.Total)
+		share := d.Memory.Usable / d.Memory.Total
+		got := fmt.Sprintf("%s block %d tokens %d seqs %d share %.3f",
+			d.Sharded.Cache.Name, d.Engine.BlockSize, d.TokenBudget(), d.Engine.MaxNumSeqs, share)
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.what, got, c.want)
 		}
@@ -162,7 +181,10 @@ func TestDoubtsAboutTheMemoryAreNamed(t *testing.T) {
 		{"vllm h100 qwen3-8b-bnb-4bit 1", nil, "assumed_weights"},
 		{"vllm h100 qwen3-8b-awq 1", func(s *serverSpec) { s.latency.Weights = "int4" }, ""},
 		{"vllm l4 gemma-2-9b 1", withMaxModelLen(2048), "tight_memory"},
-		{"vllm l4 gemma-2-9b 1", func(s *serverSpec) { s.MaxModelLen, s.KVCacheMemoryBytes = new(2048), 4e9 }, ""},
+		{"vllm l4 gemma-2-9b 1", func(s *serverSpec) {
+			s.MaxModelLen = new(2048)
+			s.KVCacheMemoryBytes = 4e9
+		}, ""},
 		{"sglang h200 deepseek-v4-pro 8", func(s *serverSpec) { s.GPUMemoryUtilization = 0.88 }, "tight_memory"},
 	} {
 		d := mustResolve(t, c.what, c.change)
@@ -204,11 +226,15 @@ gpt-oss-20b 2,0.9,7.01,59.32`)).ReadAll()
 
 		m := mustResolve(t, "vllm h100 "+row[0], func(s *serverSpec) {
 			s.facts.Version = "0.19.0"
-			s.Rules, s.GPUMemoryUtilization, s.set = "vllm-0.32", share, []string{"engine.gpu_memory_utilization"}
+			s.Rules = "vllm-0.32"
+			s.GPUMemoryUtilization = share
+			s.set = []string{"engine.gpu_memory_utilization"}
 		}).Memory
 
-		if w, c := m.Weights/(1<<30), (m.Cache+m.States)/(1<<30); math.Abs(w-weights) > 0.2 || math.Abs(c-cache) > 0.8 {
-			t.Errorf("%s: weights %.2f and cache %.2f, want %v and %v", row[0], w, c, weights, cache)
+		gotWeights := m.Weights / (1 << 30)
+		gotCache := (m.Cache + m.States) / (1 << 30)
+		if math.Abs(gotWeights-weights) > 0.2 || math.Abs(gotCache-cache) > 0.8 {
+			t.Errorf("%s: weights %.2f and cache %.2f, want %v and %v", row[0], gotWeights, gotCache, weights, cache)
 		}
 	}
 }

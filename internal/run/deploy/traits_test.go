@@ -12,7 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// An edit is one way in which a deployment differs from the plainest.
+// A deploymentEdit is one way in which a deployment differs from the plainest.
 type deploymentEdit func(*Deployment)
 
 // baseDeployment returns a dense model of one layer with 8 KV heads on one Hopper GPU under vLLM, after some edits.
@@ -64,7 +64,10 @@ func withSpeculation(method string) deploymentEdit {
 }
 
 func withMaxSeqs(n int) deploymentEdit {
-	return func(d *Deployment) { d.Engine.MaxNumSeqs, d.hasExplicitMaxSeqs = n, true }
+	return func(d *Deployment) {
+		d.Engine.MaxNumSeqs = n
+		d.hasExplicitMaxSeqs = true
+	}
 }
 
 func stateBlocksOf(tokens int) deploymentEdit {
@@ -93,11 +96,14 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 	prefills := withUse(Use{HandOff: true})
 	mla := &arch.Latent{}
 	cache := func(name string, f precision.Format) deploymentEdit {
-		return func(d *Deployment) { d.Latency.KVCache, d.Sharded.Cache = name, f }
+		return func(d *Deployment) {
+			d.Latency.KVCache = name
+			d.Sharded.Cache = f
+		}
 	}
 
 	// A token takes four buffers of 16 bits for 64 experts of width 64, and a 64th more: 33,280 bytes.
-	const mostTokens = 1 << 35 / 33280
+	const maxTokens = 1 << 35 / 33280
 	budget := func(n int) deploymentEdit { return func(d *Deployment) { d.Engine.MaxNumBatchedTokens = n } }
 
 	for _, c := range []struct {
@@ -108,35 +114,116 @@ func TestEachTraitHoldsFromItsThresholdOn(t *testing.T) {
 		{noAttentionDP, cases{{}}, cases{{withDP(2)}}},
 		{severalNodes, cases{{withTP(9)}}, cases{{withTP(8), withPP(2)}}},
 		{allToAll, cases{{withExchange(work.DeepEP)}}, cases{{}}},
-		{oneSided, cases{{withExchange(work.OneSided)}}, cases{{}, {withExchange(work.OneSided), withUse(Use{ShardsTokens: true})}}},
-		{deepEP, cases{{withExchange(work.HighThroughput)}, {withExchange(work.LowLatency)}}, cases{{withExchange(work.OneSided)}}},
-		{twoBatchOverlap, cases{{withTwoBatchOverlap, withExchange(work.DeepEP)}}, cases{{withTwoBatchOverlap}, {withExchange(work.DeepEP)}}},
-		{lowLatencyKernels, cases{{withExchange(work.LowLatency), prefills}, {withExchange(work.DeepEP)}}, cases{{}, {withExchange(work.DeepEP), prefills}}},
+		{
+			trait: oneSided,
+			holds: cases{{withExchange(work.OneSided)}},
+			not:   cases{{}, {withExchange(work.OneSided), withUse(Use{ShardsTokens: true})}},
+		},
+		{
+			trait: deepEP,
+			holds: cases{{withExchange(work.HighThroughput)}, {withExchange(work.LowLatency)}},
+			not:   cases{{withExchange(work.OneSided)}},
+		},
+		{
+			trait: twoBatchOverlap,
+			holds: cases{{withTwoBatchOverlap, withExchange(work.DeepEP)}},
+			not:   cases{{withTwoBatchOverlap}, {withExchange(work.DeepEP)}},
+		},
+		{
+			trait: lowLatencyKernels,
+			holds: cases{{withExchange(work.LowLatency), prefills}, {withExchange(work.DeepEP)}},
+			not:   cases{{}, {withExchange(work.DeepEP), prefills}},
+		},
 		{anyDrafts, cases{{withSpeculation("ngram")}}, cases{{}}},
-		{delayedPrefills, cases{{func(d *Deployment) { d.Engine.SGLang.MinFreeSlotsDelay = new(1) }}}, cases{{}}},
-		{cappedRequests, cases{{func(d *Deployment) { d.Engine.SGLang.MaxRunningCap = new(1) }}}, cases{{}}},
-		{quantizedCache, cases{{cache("fp8", precision.FP8)}}, cases{{cache("", precision.FP8)}, {cache("bf16", precision.BF16)}}},
+		{
+			trait: delayedPrefills,
+			holds: cases{{func(d *Deployment) { d.Engine.SGLang.MinFreeSlotsDelay = new(1) }}},
+			not:   cases{{}},
+		},
+		{
+			trait: cappedRequests,
+			holds: cases{{func(d *Deployment) { d.Engine.SGLang.MaxRunningCap = new(1) }}},
+			not:   cases{{}},
+		},
+		{
+			trait: quantizedCache,
+			holds: cases{{cache("fp8", precision.FP8)}},
+			not:   cases{{cache("", precision.FP8)}, {cache("bf16", precision.BF16)}},
+		},
 		{dividedContext, cases{{withContextParallel}, {withPrefillPeer(withContextParallel)}}, cases{{}, {withPrefillPeer()}}},
 		{beforeHopper, cases{{onGeneration("ada")}}, cases{{}, {onGeneration("cdna3")}, {noGPU}}},
-		{oversizedDispatch, cases{{underSGLang, withExchange(work.DeepEP), withTP(2), withMaxSeqs(2049)}}, cases{{underSGLang, withExchange(work.DeepEP), withTP(2), withMaxSeqs(2048)}}},
-		{oversizedDispatchBuffer, cases{{withExchange(work.LowLatency), withExpertTopK(1), budget(mostTokens + 1)}}, cases{{withExchange(work.LowLatency), withExpertTopK(1), budget(mostTokens)}}},
+		{
+			trait: oversizedDispatch,
+			holds: cases{{underSGLang, withExchange(work.DeepEP), withTP(2), withMaxSeqs(2049)}},
+			not:   cases{{underSGLang, withExchange(work.DeepEP), withTP(2), withMaxSeqs(2048)}},
+		},
+		{
+			trait: oversizedDispatchBuffer,
+			holds: cases{{withExchange(work.LowLatency), withExpertTopK(1), budget(maxTokens + 1)}},
+			not:   cases{{withExchange(work.LowLatency), withExpertTopK(1), budget(maxTokens)}},
+		},
 		{slidingWindows, cases{{withAttention(arch.Attention{Window: 1, Latent: mla})}}, cases{{}}},
-		{gqaWindows, cases{{withAttention(arch.Attention{Window: 1})}}, cases{{}, {withAttention(arch.Attention{Window: 1, Latent: mla})}}},
+		{
+			trait: gqaWindows,
+			holds: cases{{withAttention(arch.Attention{Window: 1})}},
+			not:   cases{{}, {withAttention(arch.Attention{Window: 1, Latent: mla})}},
+		},
 		{manyActiveExperts, cases{{withExpertTopK(17)}}, cases{{}, {withExpertTopK(16)}}},
 		{modelOtherThan("a b"), cases{{withModelType("c")}}, cases{{withModelType("b_text")}}},
-		{rulesIn("vllm-0.32"), cases{{func(d *Deployment) { d.Engine.Rules = "vllm-0.32" }}}, cases{{}}},
+		{
+			trait: rulesIn("vllm-0.32"),
+			holds: cases{{func(d *Deployment) { d.Engine.Rules = "vllm-0.32" }}},
+			not:   cases{{}},
+		},
 
 		{prefillStages, cases{{withPrefillPeer(withPP(2))}}, cases{{withPrefillPeer(), withPP(2)}}},
-		{narrowerDecode, cases{{withPrefillPeer(withTP(2))}}, cases{{withPrefillPeer()}, {withPrefillPeer(), withTP(2)}}},
-		{indivisibleTP, cases{{withPrefillPeer(withTP(4)), withTP(6)}}, cases{{withPrefillPeer(withTP(4)), withTP(2)}, {withPrefillPeer(withTP(4)), withTP(8)}}},
-		{replicatedPrefillHeads, cases{{withPrefillPeer(withTP(16))}}, cases{{withPrefillPeer(withTP(8))}, {withPrefillPeer(withTP(16), withAttention(arch.Attention{Latent: mla}))}, {withPrefillPeer(withTP(16), withAttention(arch.Attention{Linear: &arch.Linear{}}))}}},
-		{unequalDrafts("mtp"), cases{{withPrefillPeer(), withSpeculation("mtp")}, {withPrefillPeer(withSpeculation("mtp"))}}, cases{{withPrefillPeer(withSpeculation("mtp")), withSpeculation("mtp")}, {withPrefillPeer(), withSpeculation("ngram")}}},
-		{unequalStateBlocks, cases{{withPrefillPeer(stateBlocksOf(16)), stateBlocksOf(32)}, {withPrefillPeer(stateBlocksOf(32)), stateBlocksOf(48), withoutPrefixCaching}},
-			cases{{withPrefillPeer(), stateBlocksOf(32)}, {withPrefillPeer(stateBlocksOf(16)), stateBlocksOf(16)}, {withPrefillPeer(stateBlocksOf(16)), stateBlocksOf(32), withoutPrefixCaching}}},
+		{
+			trait: narrowerDecode,
+			holds: cases{{withPrefillPeer(withTP(2))}},
+			not:   cases{{withPrefillPeer()}, {withPrefillPeer(), withTP(2)}},
+		},
+		{
+			trait: indivisibleTP,
+			holds: cases{{withPrefillPeer(withTP(4)), withTP(6)}},
+			not: cases{
+				{withPrefillPeer(withTP(4)), withTP(2)},
+				{withPrefillPeer(withTP(4)), withTP(8)},
+			},
+		},
+		{
+			trait: replicatedPrefillHeads,
+			holds: cases{{withPrefillPeer(withTP(16))}},
+			not: cases{
+				{withPrefillPeer(withTP(8))},
+				{withPrefillPeer(withTP(16), withAttention(arch.Attention{Latent: mla}))},
+				{withPrefillPeer(withTP(16), withAttention(arch.Attention{Linear: &arch.Linear{}}))},
+			},
+		},
+		{
+			trait: unequalDrafts("mtp"),
+			holds: cases{{withPrefillPeer(), withSpeculation("mtp")}, {withPrefillPeer(withSpeculation("mtp"))}},
+			not: cases{
+				{withPrefillPeer(withSpeculation("mtp")), withSpeculation("mtp")},
+				{withPrefillPeer(), withSpeculation("ngram")},
+			},
+		},
+		{
+			trait: unequalStateBlocks,
+			holds: cases{
+				{withPrefillPeer(stateBlocksOf(16)), stateBlocksOf(32)},
+				{withPrefillPeer(stateBlocksOf(32)), stateBlocksOf(48), withoutPrefixCaching},
+			},
+			not: cases{
+				{withPrefillPeer(), stateBlocksOf(32)},
+				{withPrefillPeer(stateBlocksOf(16)), stateBlocksOf(16)},
+				{withPrefillPeer(stateBlocksOf(16)), stateBlocksOf(32), withoutPrefixCaching},
+			},
+		},
 	} {
 		for want, list := range map[bool]cases{true: c.holds, false: c.not} {
 			for i, edits := range list {
-				expect.Same(t, []any{c.trait.text, i}, c.trait.appliesTo(baseDeployment(edits...)), want)
+				got := c.trait.appliesTo(baseDeployment(edits...))
+				expect.Same(t, []any{c.trait.text, i}, got, want)
 			}
 		}
 	}

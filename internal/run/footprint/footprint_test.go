@@ -61,9 +61,11 @@ func TestTheWeightsAreThoseOfTheMemoryPlan(t *testing.T) {
 		l.Model = "roofline"
 		l.GPU = "b300-sxm"
 		l.ModelName = m.Name
-		d, _, _ := deploy.Resolve(nil, engine.Defaults(), l, metrics.Aggregated, func(string) bool { return false }) // it need not fit
+		noneSet := func(string) bool { return false }
+		d, _, _ := deploy.Resolve(nil, engine.Defaults(), l, metrics.Aggregated, noneSet) // It need not fit.
 
-		if got := questionFor(m.Name).Size().Weights; math.Abs(got/d.Memory.Weights-1) > 0.01 {
+		got := questionFor(m.Name).Size().Weights
+		if math.Abs(got/d.Memory.Weights-1) > 0.01 {
 			t.Errorf("%s: %v, want %v", m.Name, got, d.Memory.Weights)
 		}
 	}
@@ -104,7 +106,8 @@ func TestAGGUFHasItsPublishedSize(t *testing.T) {
 		"unsloth/gpt-oss-120b-GGUF:Q8_0": 63.4, "unsloth/gpt-oss-120b-GGUF:F16": 63.4, "unsloth/gpt-oss-120b-GGUF:Q2_K": 63.4,
 		"gpt-oss-120b-MXFP4_MOE.gguf": 63.4, "DeepSeek-V4-Flash-Q2_K.gguf": 107, "qwen3-coder:30b": 18, "mistral-nemo:latest": 7.1,
 	} {
-		if size := questionFor(name).Size(); size == nil || math.Abs(size.Weights/1e9/gb-1) > 0.06 {
+		size := questionFor(name).Size()
+		if size == nil || math.Abs(size.Weights/1e9/gb-1) > 0.06 {
 			t.Errorf("%s: %+v, want %v GB", name, size, gb)
 		}
 	}
@@ -131,7 +134,8 @@ func TestTheCacheOfAGGUFHasItsTypes(t *testing.T) {
 	hybrid := questionFor("qwen3.5-27b-Q4_K_M.gguf")
 	wide := hybrid.Size().Cache
 	hybrid.CacheTypes = [2]string{"q8_0", "q8_0"}
-	expect.Equal(t, "states stay", wide-hybrid.Size().Cache, 8192*16*4*256/32*(128-68))
+	const hybridKeys = 8192 * 16 * 4 * 256 // tokens, layers with attention, heads, their width
+	expect.Equal(t, "states stay", wide-hybrid.Size().Cache, hybridKeys/32*(128-68))
 }
 
 func TestGGUFSpeedsAreNearPublishedOnes(t *testing.T) {

@@ -59,7 +59,8 @@ func filesOf(t *testing.T, change func(*run.Plan)) string {
 	dir := filepath.Join(t.TempDir(), "run")
 	draft, err := rundir.Create(dir, false)
 	expect.NoError(t, err)
-	s, err := run.New(plan, trace.Of(trace.Header{Depth: trace.Lengths}, task), run.Options{Draft: draft})
+	calls := trace.Of(trace.Header{Depth: trace.Lengths}, task)
+	s, err := run.New(plan, calls, run.Options{Draft: draft})
 	expect.NoError(t, err)
 
 	result, err := s.Run(t.Context())
@@ -94,9 +95,15 @@ func TestATraceIsWrittenWithItsSimulatedTimes(t *testing.T) {
 	// A key has the task's release, the first call's start, first token and end, the tool's delay and duration,
 	// and the second call's start.
 	for want, change := range map[string]func(*workload.Settings){
-		"0: 0 100 110, 10+20, 140":     func(a *workload.Settings) { a.Speedup = 2 },
-		"250: 250 350 360, 10+20, 390": func(a *workload.Settings) { a.Speedup, a.Origin = 2, workload.OriginRecorded },
-		"0: 0 100 110, 20+40, 170":     func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, new(1) },
+		"0: 0 100 110, 10+20, 140": func(a *workload.Settings) { a.Speedup = 2 },
+		"250: 250 350 360, 10+20, 390": func(a *workload.Settings) {
+			a.Speedup = 2
+			a.Origin = workload.OriginRecorded
+		},
+		"0: 0 100 110, 20+40, 170": func(a *workload.Settings) {
+			a.Mode = workload.ModeConcurrency
+			a.Concurrency = new(1)
+		},
 	} {
 		dir := filesOf(t, func(p *run.Plan) {
 			p.Output.Trace = true
@@ -108,9 +115,12 @@ func TestATraceIsWrittenWithItsSimulatedTimes(t *testing.T) {
 		all, err := tasks.All(written)
 		expect.NoError(t, err)
 
-		n := all[0].Nodes
-		a, b := tasks.Recorded(&n[0]), tasks.Recorded(&n[2])
-		expect.Same(t, "times", fmt.Sprint(all[0].ReleaseMs, ": ", a.StartMs, a.FirstTokenMs, a.EndMs, ", ", n[1].After[0].DelayMs, "+", n[1].DurationMs, ", ", b.StartMs), want)
+		nodes := all[0].Nodes
+		a, b := tasks.Recorded(&nodes[0]), tasks.Recorded(&nodes[2])
+		firstCall := fmt.Sprint(a.StartMs, a.FirstTokenMs, a.EndMs)
+		tool := fmt.Sprint(nodes[1].After[0].DelayMs, "+", nodes[1].DurationMs)
+		got := fmt.Sprintf("%v: %s, %s, %v", all[0].ReleaseMs, firstCall, tool, b.StartMs)
+		expect.Same(t, "times", got, want)
 	}
 }
 
@@ -127,9 +137,12 @@ func TestOnlyTheChosenFilesAreWritten(t *testing.T) {
 
 		entries, err := os.ReadDir(dir)
 		expect.NoError(t, err)
+		alwaysWritten := []string{rundir.InfoFile, rundir.SummaryFile, rundir.TasksFile}
 		var names []string
 		for _, e := range entries {
-			if text := textOf(t, dir, e.Name()); !slices.Contains([]string{rundir.InfoFile, rundir.SummaryFile, rundir.TasksFile}, e.Name()) && strings.Count(text, "\n") > 1 || e.Name() == rundir.TimelineFile {
+			hasRows := strings.Count(textOf(t, dir, e.Name()), "\n") > 1
+			isOptional := !slices.Contains(alwaysWritten, e.Name())
+			if (isOptional && hasRows) || e.Name() == rundir.TimelineFile {
 				names = append(names, e.Name())
 			}
 		}

@@ -25,7 +25,8 @@ import (
 
 // callTask returns a task of one call with the same id, which may start 10 ms after the task.
 func callTask(id string, releaseMs float64) *trace.Task {
-	return &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{{ID: id, InputTokens: 1, OutputTokens: 1, Extends: -1, NotBeforeMs: 10}}}
+	call := trace.Node{ID: id, InputTokens: 1, OutputTokens: 1, Extends: -1, NotBeforeMs: 10}
+	return &trace.Task{ID: id, ReleaseMs: releaseMs, Nodes: []trace.Node{call}}
 }
 
 // rowOf returns the row of a call that arrived at a time, and has no output yet.
@@ -41,15 +42,15 @@ func TestTasksOfAClosedLoopKeepTheirOrder(t *testing.T) {
 	for _, id := range strings.Split("abcdef", "") {
 		tasks = append(tasks, callTask(id, 0))
 	}
-	r := &traceWriter{
+	writer := &traceWriter{
 		input:       trace.Of(trace.Header{Depth: trace.Lengths}, tasks...),
 		timesByCall: map[uint64]callTimes{},
 	}
 	for id, arrivalMs := range map[string]float64{"a": 4, "b": 90, "d": 60, "e": 110} {
-		r.observe(rowOf(id, arrivalMs))
+		writer.observe(rowOf(id, arrivalMs))
 	}
 
-	starts, err := r.estimateStarts()
+	starts, err := writer.estimateStarts()
 
 	expect.NoError(t, err)
 	expect.Same(t, "starts", starts, "[0 50 50 50 100 100]")
@@ -61,14 +62,15 @@ func TestOnlyOfferedTasksAreWrittenFromTheRunsStart(t *testing.T) {
 		ReleaseMs: 900,
 		Nodes:     []trace.Node{{ID: "tool", Kind: trace.Tool, Extends: -1}},
 	}
+	tasks := []*trace.Task{callTask("unoffered", 100), callTask("offered", 500), tool}
 	var out bytes.Buffer
-	r := &traceWriter{
-		input: trace.Of(trace.Header{Depth: trace.Lengths}, callTask("unoffered", 100), callTask("offered", 500), tool),
+	writer := &traceWriter{
+		input: trace.Of(trace.Header{Depth: trace.Lengths}, tasks...),
 		out:   &out, speedup: 2, originMs: 100, timesByCall: map[uint64]callTimes{},
 	}
 
-	r.observe(rowOf("offered", 205))
-	expect.NoError(t, r.write())
+	writer.observe(rowOf("offered", 205))
+	expect.NoError(t, writer.write())
 
 	expect.Same(t, "the task that was not offered", strings.Contains(out.String(), "unoffered"), false)
 	// Times count from 100 ms, and are halved: (500 + 10 - 100) / 2 and (900 - 100) / 2.
@@ -76,35 +78,39 @@ func TestOnlyOfferedTasksAreWrittenFromTheRunsStart(t *testing.T) {
 
 	task := callTask("offered", 0)
 	task.Nodes[0].Details = &trace.Details{Model: "m", Accepted: []int32{1}}
-	r.retime(task)
+	writer.retime(task)
 	n := &task.Nodes[0]
-	expect.Same(t, "its delay and details", []any{n.NotBeforeMs, n.Details.Model, n.Details.Accepted, n.Details.Recorded.StartMs}, "[5 m [1] 205]")
+	expect.Equal(t, "its delay", n.NotBeforeMs, 5)
+	expect.Equal(t, "its model", n.Details.Model, "m")
+	expect.Equal(t, "its accepted tokens", n.Details.Accepted, []int32{1})
+	expect.Equal(t, "its start", n.Details.Recorded.StartMs, 205)
 
 	task = callTask("unoffered", 0)
-	r.retime(task)
+	writer.retime(task)
 	expect.Same(t, "no details", task.Nodes[0].Details == nil, true)
 }
 
 func TestBurstsThatAreOneTokenShortGetAnother(t *testing.T) {
 	for requested, want := range map[int32]string{5: "[1 4]", 6: "[1 4 1]", 7: "[1 4]"} {
-		r := &traceWriter{timesByCall: map[uint64]callTimes{}}
+		writer := &traceWriter{timesByCall: map[uint64]callTimes{}}
 		row := rowOf("a", 0)
 		row.OutputTokens = 5
 		row.RequestedTokens = requested
 		row.Bursts = &metrics.Bursts{Sizes: []int32{1, 4}}
 
-		r.observe(row)
-		r.observe(rowOf("b", 0))
+		writer.observe(row)
+		writer.observe(rowOf("b", 0))
 
-		expect.Same(t, requested, r.timesByCall[token.Identity("a")].acceptedTokens, want)
-		expect.Same(t, "no first token", math.IsNaN(r.timesByCall[token.Identity("b")].firstTokenMs), true)
+		expect.Same(t, requested, writer.timesByCall[token.Identity("a")].acceptedTokens, want)
+		expect.Same(t, "no first token", math.IsNaN(writer.timesByCall[token.Identity("b")].firstTokenMs), true)
 	}
 }
 
 func TestATimelineHasThePassesThatTouchItsWindow(t *testing.T) {
 	track := (&runTimeline{window: timeline.Window{From: 15, To: 25}}).newObserver()
 
-	track.Passes(nil, &latency.Pass{DecodeSeqs: 3}, 0, []float64{10, 20, 30, 40})
+	endsMs := []float64{10, 20, 30, 40}
+	track.Passes(nil, &latency.Pass{DecodeSeqs: 3}, 0, endsMs)
 
 	var got []string
 	for _, p := range track.passes {
@@ -135,7 +141,10 @@ func TestARunCollectsOnlyWhatItsFilesNeed(t *testing.T) {
 		{func(s *Setup) { s.Tokens = true }, "tokens"},
 		{func(s *Setup) { s.Settings.Trace = true }, ""},
 		{func(s *Setup) { s.Routing.Speculation = true }, ""},
-		{func(s *Setup) { s.Settings.Trace, s.Routing.Speculation = true, true }, "tokens"},
+		{func(s *Setup) {
+			s.Settings.Trace = true
+			s.Routing.Speculation = true
+		}, "tokens"},
 		{func(s *Setup) { s.PerRequest = true }, "parts"},
 		{func(s *Setup) { s.Passes = true }, "passes observer"},
 		{func(s *Setup) { s.Timeline = true }, "observer"},
@@ -150,11 +159,17 @@ func TestARunCollectsOnlyWhatItsFilesNeed(t *testing.T) {
 		f, _ := openRunFiles(t, s)
 
 		var got []string
-		for i, needs := range []bool{f.NeedsTokens(), f.NeedsParts(), f.LogsPasses(), len(f.Watch()) == 1, f.SampleMs() == 7, f.RoutingLog() != nil} {
-			if needs {
-				got = append(got, []string{"tokens", "parts", "passes", "observer", "samples", "decisions"}[i])
+		note := func(name string, isNeeded bool) {
+			if isNeeded {
+				got = append(got, name)
 			}
 		}
+		note("tokens", f.NeedsTokens())
+		note("parts", f.NeedsParts())
+		note("passes", f.LogsPasses())
+		note("observer", len(f.Watch()) == 1)
+		note("samples", f.SampleMs() == 7)
+		note("decisions", f.RoutingLog() != nil)
 		expect.Same(t, c.want, strings.Join(got, " "), c.want)
 	}
 }

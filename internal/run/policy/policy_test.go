@@ -47,16 +47,19 @@ func TestADeclarationIsChecked(t *testing.T) {
 // decisions asks a process for one decision of each role.
 var decisions = map[string]func(*Process) error{
 	Router: func(p *Process) error {
-		_, _, err := p.Placement(Pool{}).Place(&routing.Request{ID: "r7"}, &routingtest.View{Loads: make([]engine.Load, 3), Away: []int{1}}, 5)
+		view := &routingtest.View{Loads: make([]engine.Load, 3), Away: []int{1}}
+		_, _, err := p.Placement(Pool{}).Place(&routing.Request{ID: "r7"}, view, 5)
 		return err
 	},
 	BucketRouter: func(p *Process) error {
-		_, err := p.GlobalRouter().RouteBucket(&routing.Request{ID: "r7"}, []routing.BucketView{&routingtest.Bucket{}})
+		buckets := []routing.BucketView{&routingtest.Bucket{}}
+		_, err := p.GlobalRouter().RouteBucket(&routing.Request{ID: "r7"}, buckets)
 		return err
 	},
 	Scaler: func(p *Process) error {
 		s := p.Scaler(fleet.Setup{Settings: fleet.Defaults()})
-		s.Tick(&fleet.Snapshot{AtMs: 5, Pools: make([]fleet.Pool, 1)}, []int{1})
+		snapshot := &fleet.Snapshot{AtMs: 5, Pools: make([]fleet.Pool, 1)}
+		s.Tick(snapshot, []int{1})
 		_, err := s.(fleet.Fallible).Outcome()
 		return err
 	},
@@ -86,7 +89,10 @@ func TestAFailureNamesTheDecisionAndItsCause(t *testing.T) {
 		}
 		p := program.NewProcess(program.DefaultKeys(), 1, nil)
 
-		if got := fmt.Sprint(decisions[c.role](p), p.Close()); !strings.Contains(got, c.want) {
+		decisionErr := decisions[c.role](p)
+		closeErr := p.Close()
+
+		if got := fmt.Sprint(decisionErr, closeErr); !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.command, got, c.want)
 		}
 	}
@@ -136,7 +142,8 @@ func TestTheDigestFollowsTheNamedFiles(t *testing.T) {
 		for i := range digests {
 			err := os.WriteFile(filepath.FromSlash(c.file), []byte{byte(i)}, 0o777)
 			if err == nil {
-				digests[i], err = (&Program{command: c.command, files: filesOf(c.command)}).Digest()
+				program := &Program{command: c.command, files: filesOf(c.command)}
+				digests[i], err = program.Digest()
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/routingtest"
 )
@@ -29,7 +30,8 @@ func queueWithHeldRows(t *testing.T, pool Pool, answer string) *holdingPlacement
 
 	q := p.Placement(pool).(*holdingPlacement)
 	for row := range int32(2) {
-		if _, held, err := q.Place(&routing.Request{Row: row}, twoInstances, 5); err != nil || !held || q.NextMs() != 5 {
+		_, held, err := q.Place(&routing.Request{Row: row}, twoInstances, 5)
+		if err != nil || !held || q.NextMs() != 5 {
 			t.Fatalf("held %v, due at %v: %v", held, q.NextMs(), err)
 		}
 	}
@@ -63,7 +65,8 @@ func TestAProgramIsWokenAtItsTimeOrByAnEvent(t *testing.T) {
 			t.Errorf("%s: due at %v, want %v: %v", answer, q.NextMs(), want, err)
 		}
 
-		if q.Tell(routing.Notice{Kind: engine.First, Row: 9}, 5.5, nil); q.NextMs() != 5.5 {
+		q.Tell(routing.Notice{Kind: engine.First, Row: 9}, 5.5, nil)
+		if q.NextMs() != 5.5 {
 			t.Errorf("%s: due at %v after an event at 5.5", answer, q.NextMs())
 		}
 	}
@@ -80,7 +83,8 @@ func TestAnInvalidReleaseIsNamed(t *testing.T) {
 		`{"release":[{"row":0,"instance":0,"priority":0.5}]}`:         "priority has the wrong type",
 		`{"release":[],"wake_ms":1.7e12}`:                             "more than a day ahead",
 	} {
-		if _, err := queueWithHeldRows(t, Pool{}, answer).Release(twoInstances, 5); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := queueWithHeldRows(t, Pool{}, answer).Release(twoInstances, 5)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", answer, err, want)
 		}
 	}
@@ -92,26 +96,33 @@ func TestACancelledRequestEndsWithoutAnInstance(t *testing.T) {
 		t.Fatalf("%d are held", q.Pending())
 	}
 
-	if e := q.events.takeUnsent(8); len(e) != 1 || e[0].Kind != "end" || e[0].Row != 1 || e[0].Instance != nil || e[0].TimeMs != 8 {
-		t.Errorf("%+v", e)
+	events := q.events.takeUnsent(8)
+	if len(events) != 1 {
+		t.Fatalf("%+v, want one event", events)
 	}
+	expect.Equal(t, "kind", events[0].Kind, "end")
+	expect.Equal(t, "row", events[0].Row, 1)
+	expect.Equal(t, "instance", events[0].Instance, nil)
+	expect.Equal(t, "time", events[0].TimeMs, 8)
 }
 
 func TestATaskIsDoneWhenAllOfItsCallsHaveEnded(t *testing.T) {
-	g := newEventLog("")
-	end := func(row int32) { g.add(routing.Notice{Kind: engine.Finished, Row: row}, 0) }
+	log := newEventLog("")
+	end := func(row int32) { log.add(routing.Notice{Kind: engine.Finished, Row: row}, 0) }
 
-	g.addRequest(&routing.Request{Row: 0, Task: "a"})
+	log.addRequest(&routing.Request{Row: 0, Task: "a"})
 	end(0)
-	g.addRequest(&routing.Request{Row: 1, Task: "a"})
-	g.addRequest(&routing.Request{Row: 2, Task: "a", LastOfTask: true})
+	log.addRequest(&routing.Request{Row: 1, Task: "a"})
+	log.addRequest(&routing.Request{Row: 2, Task: "a", LastOfTask: true})
 	end(2) // the last to arrive overtakes its sibling
 	end(1)
 
-	e := g.takeUnsent(0)
-	if e[0].TaskDone || e[1].TaskDone || !e[2].TaskDone || len(g.tasks)+len(g.requestsByRow) > 0 {
-		t.Errorf("%+v", e)
-	}
+	events := log.takeUnsent(0)
+	expect.Equal(t, "done after the first call", events[0].TaskDone, false)
+	expect.Equal(t, "done after the last to arrive", events[1].TaskDone, false)
+	expect.Equal(t, "done after its sibling", events[2].TaskDone, true)
+	expect.Equal(t, "tasks left", len(log.tasks), 0)
+	expect.Equal(t, "requests left", len(log.requestsByRow), 0)
 }
 
 func TestTheWatchdogAllowsAMinuteWithoutProgress(t *testing.T) {
@@ -121,12 +132,12 @@ func TestTheWatchdogAllowsAMinuteWithoutProgress(t *testing.T) {
 		atMs    float64
 		fails   bool
 	}{
-		{0, 0, false},
-		{0, 9e5, false},
-		{2, 1e6, false},
-		{2, 1.06e6, false},
-		{1, 2e6, false},
-		{1, 2.061e6, true},
+		{stalled: 0, atMs: 0, fails: false},
+		{stalled: 0, atMs: 9e5, fails: false},
+		{stalled: 2, atMs: 1e6, fails: false},
+		{stalled: 2, atMs: 1.06e6, fails: false},
+		{stalled: 1, atMs: 2e6, fails: false},
+		{stalled: 1, atMs: 2.061e6, fails: true},
 	} {
 		if err := w.Check(step.stalled, step.atMs); (err != nil) != step.fails {
 			t.Errorf("%+v: %v", step, err)
@@ -148,7 +159,8 @@ func FuzzRelease(f *testing.F) {
 			return
 		}
 
-		if choices, err := q.applyRelease(&a); err == nil && (len(choices)+q.Pending() != 2 || q.NextMs() <= 0) {
+		choices, err := q.applyRelease(&a)
+		if err == nil && (len(choices)+q.Pending() != 2 || q.NextMs() <= 0) {
 			t.Errorf("%+v leave %d, due at %v", choices, q.Pending(), q.NextMs())
 		}
 	})

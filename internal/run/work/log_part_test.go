@@ -85,7 +85,8 @@ func TestThePeakHasTheMostNewPromptAndOutputTokens(t *testing.T) {
 
 		_, part := preparePart(t, logOf(rival, peak), peakOf40S)
 
-		expect.Equal(t, name, part, &metrics.LogPart{FromS: 490, ToS: 530, LogS: 1000, AtPeak: true})
+		want := &metrics.LogPart{FromS: 490, ToS: 530, LogS: 1000, AtPeak: true}
+		expect.Equal(t, name, part, want)
 	}
 }
 
@@ -139,19 +140,23 @@ func TestABurstIsMeasuredWhereverItLies(t *testing.T) {
 		if warmUp := prepared.Window.WarmUp; warmUp != nil {
 			measuredFromS += *warmUp.Seconds
 		}
-		if measuredFromS > atS+1e-9 || prepared.Played.Report().Calls < 20 || math.Abs(part.ToS-part.FromS-40) > 0.01 {
+		lengthS := part.ToS - part.FromS
+		numCalls := prepared.Played.Report().Calls
+		if measuredFromS > atS+1e-9 || numCalls < 20 || math.Abs(lengthS-40) > 0.01 {
 			r.Fatalf("%+v is measured from %v s", *part, measuredFromS)
 		}
 	})
 }
 
 func TestARunThatEndsEarlyIsNotAtThePeak(t *testing.T) {
-	prepared, part := preparePart(t, logOf(requestBurst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9}), peakOf40S)
+	log := logOf(requestBurst{atS: 500, requests: 10, promptTokens: 9, outputTokens: 9})
+	prepared, part := preparePart(t, log, peakOf40S)
 	summary := &metrics.Summary{Load: &metrics.Load{Tasks: 3, SpanS: 2}}
 
 	prepared.DescribePart(part, summary)
 
-	expect.Equal(t, "part", summary.Load.Part, &metrics.LogPart{FromS: 490, ToS: 502, LogS: 1000})
+	want := &metrics.LogPart{FromS: 490, ToS: 502, LogS: 1000}
+	expect.Equal(t, "part", summary.Load.Part, want)
 }
 
 func TestTheClockOrThePaceGivesTheTimeLeft(t *testing.T) {
@@ -179,7 +184,8 @@ func TestTheClockOrThePaceGivesTheTimeLeft(t *testing.T) {
 		},
 	} {
 		const elapsedMs, numEnded, numCalls = 1000, 10, 100
-		expect.Equal(t, c.name, c.length.LeftMs(c.limits, elapsedMs, numEnded, numCalls), c.leftMs)
+		got := c.length.LeftMs(c.limits, elapsedMs, numEnded, numCalls)
+		expect.Equal(t, c.name, got, c.leftMs)
 	}
 }
 

@@ -72,7 +72,7 @@ func TestTheLoadDecidesWhatIsSentAndForHowLong(t *testing.T) {
 
 func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
 	origin := ReplayOptions{Quick: true, Generated: &frommeans.Traffic{Input: 1000, Output: 100}}
-	for settings, wantS := range map[string][2]float64{
+	for settings, want := range map[string]struct{ warmUpS, windowS float64 }{
 		`{"arrival": {"rate": 2}}`:                                  {60, 300},
 		`{"arrival": {"rate": 0.01}}`:                               {60, 3000},
 		`{"arrival": {"users": 10}}`:                                {300, 300},
@@ -89,7 +89,8 @@ func TestAQuickRunKeepsItsWarmUpAndMeasuresFiveMinutes(t *testing.T) {
 
 		prepared, err := Prepare(spec)
 		expect.NoError(t, err)
-		expect.Equal(t, settings, [2]float64{*prepared.Window.WarmUp.Seconds, *prepared.Window.Seconds}, wantS)
+		expect.Equal(t, settings+" warm-up", *prepared.Window.WarmUp.Seconds, want.warmUpS)
+		expect.Equal(t, settings+" window", *prepared.Window.Seconds, want.windowS)
 
 		// A much slower fleet would choose another window by itself.
 		stored := prepared.Repeatable()
@@ -104,10 +105,13 @@ func FuzzFindBegun(f *testing.F) {
 	f.Add(`{"live": {}, "config": {"cache_salt": "task"}}`)
 	f.Add(`{"live": {"workload": {}}, "config": {"cache_salt": "run", "arrival": {"think_spread": 0.2}}}`)
 	f.Fuzz(func(t *testing.T, info string) {
-		finishedDir := t.TempDir()
-		killedDir := t.TempDir()
-		expect.NoError(t, os.WriteFile(filepath.Join(finishedDir, rundir.InfoFile), []byte(info), 0o666))
-		expect.NoError(t, os.WriteFile(filepath.Join(killedDir, rundir.JournalFile), []byte(`{"plan":{"Info":`+info+"}}\n"), 0o666))
+		dirWith := func(name, text string) string {
+			dir := t.TempDir()
+			expect.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o666))
+			return dir
+		}
+		finishedDir := dirWith(rundir.InfoFile, info)
+		killedDir := dirWith(rundir.JournalFile, `{"plan":{"Info":`+info+"}}\n")
 
 		finished := FindResumeState(finishedDir)
 		killed := FindResumeState(killedDir)
@@ -143,5 +147,5 @@ func TestARecordedClosedLoopLastsAtLeastForItsPauses(t *testing.T) {
 	length, err := prepared.Length()
 
 	expect.NoError(t, err)
-	expect.Equal(t, "length", length, Length{40, 3, AtLeast})
+	expect.Equal(t, "two pauses of 20 ms", length, Length{Ms: 40, Requests: 3, Bound: AtLeast})
 }
