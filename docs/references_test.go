@@ -194,11 +194,13 @@ func TestBrokenReferencesAreFound(t *testing.T) {
 	}
 }
 
-func TestTheReadmeLinksEveryPage(t *testing.T) {
+func TestTheIndexLinksEveryPage(t *testing.T) {
+	index := readPage(t, "README.md")
+
 	for _, file := range repositoryFiles(t) {
 		isPage, _ := path.Match("docs/*.md", file)
-		if isPage && !strings.Contains(readPage(t, "../README.md"), "("+file) {
-			t.Errorf("README.md does not link %s", file)
+		if isPage && file != "docs/README.md" && !strings.Contains(index, "("+path.Base(file)) {
+			t.Errorf("docs/README.md does not link %s", file)
 		}
 	}
 }

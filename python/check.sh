@@ -60,6 +60,7 @@ grep -Eq '^gpu_hours( +[0-9.]+){4}$' log && grep -q '<svg' study.svg || { cat lo
 echo "packages: the study of five seeds has its intervals and its figure"
 tar -xzf dist/*.tar.gz
 simulates ./reprise-*/reprise
+ls ./reprise-*/manual/docs/{README.md,tutorial.md,pictures/fleet.png,design/words.md} >/dev/null
 
 if said=$(GO=no-such-go "$pip" wheel --no-deps "$root" 2>&1) || [[ $said != *"Building Reprise needs Go"* || $said == *Traceback* ]]; then
 	echo "$said"

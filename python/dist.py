@@ -5,6 +5,7 @@
 
 import io
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,7 @@ from pathlib import Path, PurePath
 
 ROOT = Path(__file__).resolve().parents[1]
 ARCHIVED = ("reprise", "LICENSE", "NOTICE", "THIRD-PARTY-LICENSES")
+LOCAL_LINK = re.compile(r"\]\(([\w./-]+)[)#]")
 
 
 def build_wheel(folder: Path, target: str) -> Path:
@@ -26,15 +28,38 @@ def build_wheel(folder: Path, target: str) -> Path:
         return Path(shutil.move(built, folder / built.name))
 
 
+def manual_files() -> list[Path]:
+    """Returns the manual's index and every file to which its links lead, directly or through other pages."""
+    files: set[Path] = set()
+    pending = [ROOT / "docs" / "README.md"]
+    while pending:
+        path = pending.pop().resolve()
+        if path.is_dir():
+            pending += [child for child in path.iterdir() if child.is_file()]
+        elif path not in files:
+            files.add(path)
+            page = path.read_text(encoding="utf-8") if path.suffix == ".md" else ""
+            pending += [path.parent / link for link in LOCAL_LINK.findall(page)]
+    return sorted(files)
+
+
 def archive(wheel: Path, target: str) -> Path:
-    """Packs the program of a wheel and its licences for people without Python."""
+    """Packs the program of a wheel, its licences and the manual for people without Python."""
     name = f"reprise-{wheel.name.split('-')[1]}-{target.replace('/', '-')}"
     path = wheel.with_name(name + ".tar.gz")
-    with zipfile.ZipFile(wheel) as source, tarfile.open(path, "w:gz", compresslevel=6) as tar:
+
+    with zipfile.ZipFile(wheel) as source:
         members = {PurePath(member).name: member for member in source.namelist()}
-        for file in ARCHIVED:
-            content, entry = source.read(members[file]), tarfile.TarInfo(f"{name}/{file}")
-            entry.size, entry.mode, entry.mtime = len(content), 0o755 if file == "reprise" else 0o644, int(wheel.stat().st_mtime)
+        contents = {file: source.read(members[file]) for file in ARCHIVED}
+    for page in manual_files():
+        contents[f"manual/{page.relative_to(ROOT).as_posix()}"] = page.read_bytes()
+
+    with tarfile.open(path, "w:gz", compresslevel=6) as tar:
+        for file, content in contents.items():
+            entry = tarfile.TarInfo(f"{name}/{file}")
+            entry.size = len(content)
+            entry.mode = 0o755 if file == "reprise" else 0o644
+            entry.mtime = int(wheel.stat().st_mtime)
             tar.addfile(entry, io.BytesIO(content))
     return path
 

@@ -4,8 +4,10 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	"github.com/spf13/cobra"
 
@@ -97,5 +99,26 @@ func writeExamples(folder string) error {
 	if err := os.CopyFS(folder, examples.Files); err != nil {
 		return err
 	}
+	if err := unlinkManual(folder); err != nil {
+		return err
+	}
 	return os.WriteFile(filepath.Join(folder, "live", "reprise_agent.py"), agent.Source, 0o666)
+}
+
+// manualLink matches a Markdown link from an example to the manual. Its groups are the text and the page.
+var manualLink = regexp.MustCompile(`\[([^]]+)\]\((?:\.\./)+([^)#]+)[^)]*\)`)
+
+// unlinkManual replaces the links to the manual in a folder's pages by plain references, since init writes no manual.
+func unlinkManual(folder string) error {
+	return filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".md" {
+			return err
+		}
+
+		page, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(path, manualLink.ReplaceAll(page, []byte("$1 (manual: $2)")), 0o666)
+	})
 }

@@ -15,7 +15,9 @@ func newRoot() *cobra.Command {
 		Short: "Plan capacity and replay traces for LLM serving",
 		Long: `Reprise is a capacity planner and trace replayer for LLM serving. It records traffic and replays it
 exactly, on a discrete-event simulator or on real servers. The same trace, configuration and seed
-always give the same simulation.`,
+always give the same simulation.
+
+The manual begins at docs/README.md, in the repository and in the folder "manual" of a release archive.`,
 		Example: `  reprise init demo
   reprise trace info demo/requests.csv
   reprise simulate demo/requests.csv --gpu h100-sxm --model llama-3.1-8b --instances 2
