@@ -54,6 +54,7 @@ func readingOf(t *testing.T, b *Base, err error, weight metrics.Weight) (Point, 
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var texts []string
 	for _, f := range p.findings() {
 		if f.Code == "no_effect" {
@@ -71,6 +72,7 @@ func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 	annotated := func(entry string) string {
 		return strings.Replace(kedaManifest(running, ""), "name: chat", "name: chat, annotations: {autoscaling.keda.sh/"+entry+"}", 1)
 	}
+
 	for _, c := range []struct {
 		name, file string
 		set        []string
@@ -110,6 +112,7 @@ func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 	} {
 		b, err := deployedBase(t, chatServer+c.file, c.set...)
 		p, cautions := readingOf(t, b, err, metrics.Caution)
+
 		scaling, _ := json.Marshal(p.Cluster.Scaling)
 		if !strings.Contains(string(scaling), c.want) || (c.want == "") != (p.Cluster.Scaling.Policy == fleet.None) {
 			t.Errorf("%s: %s: want %q", c.name, scaling, c.want)
@@ -125,10 +128,12 @@ func TestAnAxisOfSizesTakesThePlaceOfTheAutoscaler(t *testing.T) {
 	if p, _ := readingOf(t, b, err, metrics.Caution); *p.Cluster.NumInstances != 2 {
 		t.Errorf("it starts with %d instances: want the autoscaler's minimum", *p.Cluster.NumInstances)
 	}
+
 	sized, err := b.With(keys.Assign("--vary", numInstancesKey, "3"))
 	if p, cautions := readingOf(t, sized, err, metrics.Caution); p.Cluster.Scaling.Policy != fleet.None || cautions == "" {
 		t.Errorf("policy %s, cautions %q", p.Cluster.Scaling.Policy, cautions)
 	}
+
 	if _, cautions := readingOf(t, b.Without("cluster.scaling"), nil, metrics.Caution); cautions != "" {
 		t.Errorf("the candidate of a search has the caution %q", cautions)
 	}
@@ -141,11 +146,13 @@ func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
 		label   = "NVIDIA-H100-80GB-HBM3"
 		refusal = metrics.Weight("refusal")
 	)
+
 	with := func(old, new string) string { return strings.Replace(chatServer, old, new, 1) }
 	service := func(name, ids string) string {
 		return "  " + name + ": {image: 'vllm/vllm-openai:v0.35.0', command: [Qwen/Qwen3-8B], deploy: {resources: {reservations: {devices: [{device_ids: [" + ids + "]}]}}}}\n"
 	}
 	configMap := "---\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {A: b}\n"
+
 	for _, c := range []struct {
 		file   string
 		weight metrics.Weight
@@ -189,6 +196,7 @@ func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
 		} else if err != nil {
 			got = err.Error()
 		}
+
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%s\n%q: want a %s with %q", c.file, got, c.weight, c.want)
 		}
@@ -212,6 +220,7 @@ func TestAFileThatDescribesAPartOfAGPUIsAccepted(t *testing.T) {
 }
 
 func TestAShellsArithmeticIsRead(t *testing.T) {
+	// A single digit is the expected value. Anything longer is part of the expected error.
 	for expression, want := range map[string]string{
 		"LWS_GROUP_SIZE * LOCAL": "8", "(${LOCAL} + 3) / 2 - -1": "4", "${MISSING:-6} % 4": "2", "HALF": "2",
 		"MISSING * 2": "$MISSING", "4 / 0": "no value", "LOCAL++": "no value",
@@ -219,6 +228,7 @@ func TestAShellsArithmeticIsRead(t *testing.T) {
 		b, err := deployedBase(t, `kind: LeaderWorkerSet
 spec: {leaderWorkerTemplate: {size: 2, workerTemplate: {spec: {containers: [{env: [{name: LOCAL, value: "4"}],
   command: [sh, -c, 'HALF=$((LOCAL / 2)); vllm serve Qwen/Qwen3-8B --max-num-seqs $((`+expression+`))']}]}}}}`, "latency.gpu=h100-sxm")
+
 		if err != nil {
 			if len(want) == 1 || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v: want %s", expression, err, want)
@@ -241,6 +251,7 @@ func TestAPoolWithoutASizeStartsAtItsMinimum(t *testing.T) {
 		}
 		return b
 	}
+
 	for name, c := range map[string]struct {
 		base *Base
 		want int
@@ -255,10 +266,12 @@ func TestAPoolWithoutASizeStartsAtItsMinimum(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
+
 		p, err := b.Resolve()
 		if err != nil {
 			t.Fatal(name, err)
 		}
+
 		if got := p.pools()[0].numInstances; got != c.want {
 			t.Errorf("%s: it starts with %d instances, want %d", name, got, c.want)
 		}
@@ -283,6 +296,7 @@ func TestOnlyTheAffinityFilterChoosesTheBaselineProfile(t *testing.T) {
 	picker := func(file string) string {
 		return "---\nkind: Pod\nmetadata: {name: epp}\nspec: {containers: [{image: endpoint-picker, args: [--config-file, /config/" + file + "]}]}\n"
 	}
+
 	for _, c := range []struct {
 		name, files, want string
 		set               []string

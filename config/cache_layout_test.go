@@ -23,6 +23,7 @@ func rowsOf(t *testing.T, trace string, set []string) (rows []metrics.Row) {
 }
 
 func TestASharedDocumentMissesTwiceOnAHybridModel(t *testing.T) {
+	// Three prompts share 32 blocks of 512 tokens, which are 16,384 tokens.
 	trace := writeUniformTrace(t, 3, 10_000, 18_000, 10, 32)
 	for _, c := range []struct {
 		set  []string
@@ -39,6 +40,7 @@ func TestASharedDocumentMissesTwiceOnAHybridModel(t *testing.T) {
 		for _, r := range rowsOf(t, trace, c.set) {
 			cached = append(cached, r.CachedTokens)
 		}
+
 		if got := fmt.Sprint(cached); got != c.want {
 			t.Errorf("%v: %s cached tokens, want %s", c.set, got, c.want)
 		}
@@ -47,9 +49,13 @@ func TestASharedDocumentMissesTwiceOnAHybridModel(t *testing.T) {
 
 func TestWindowsAreNotReservedForRequestsThatDoNotExist(t *testing.T) {
 	ttft := func(set ...string) float64 {
-		sources := config.Sources{Trace: []string{writeUniformTrace(t, 16, 1, 16_000, 500, 0)}, Set: onH200("gemma-3-27b", set...)}
+		sources := config.Sources{
+			Trace: []string{writeUniformTrace(t, 16, 1, 16_000, 500, 0)},
+			Set:   onH200("gemma-3-27b", set...),
+		}
 		return mustSimulate(t, sources, config.Options{}).Summary.Latencies.TTFT.Mean
 	}
+
 	if many, few := ttft(), ttft("engine.max_num_seqs=16"); many != few {
 		t.Errorf("a mean TTFT of %v ms, but of %v with a lower limit that never binds", many, few)
 	}
@@ -57,6 +63,7 @@ func TestWindowsAreNotReservedForRequestsThatDoNotExist(t *testing.T) {
 
 func TestTransfersCarryTheLastWindowAndTheStates(t *testing.T) {
 	const prompt = 10_000
+	// The keys and values take layers × bytes per token and layer × blocks × tokens per block.
 	for model, bytes := range map[string]float64{
 		"llama-3.1-8b":    32 * 4096 * 157 * 64,
 		"gpt-oss-120b":    18*2048*157*64 + 18*2048*3*64,  // whole blocks of 64 tokens
@@ -66,6 +73,7 @@ func TestTransfersCarryTheLastWindowAndTheStates(t *testing.T) {
 			set = append(set, "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1", "engine.tensor_parallel_size=2")
 			return mustSimulate(t, config.Sources{Trace: []string{writeUniformTrace(t, 1, 1, prompt, 2, 0)}, Set: onH200(model, set...)}, config.Options{}).Summary.Latencies.E2E.Mean
 		}
+
 		if got := (e2e("cluster.transfer.gbps=1") - e2e("cluster.transfer.gbps=1e15")) * 1e6; math.Abs(got-bytes) > 1 {
 			t.Errorf("%s: %.0f bytes, want %.0f", model, got, bytes)
 		}
@@ -83,17 +91,25 @@ func TestOlderBlockCountsKeepTheirBytes(t *testing.T) {
 				said += f.Code + " " + f.Text
 			}
 		}
+
 		if got := mustLoad(t, s).Engine.NumGPUBlocks; got != blocks || !strings.HasPrefix(said, code) || !strings.Contains(said, text) || code == "" && said != "" {
 			t.Errorf("%s: %d blocks, %q; want %d, %s with %q", name, got, said, blocks, code, text)
 		}
 	}
+
 	older := func(derived ...string) string {
-		text, _ := json.Marshal(map[string]any{"schema": "reprise.run", "version": 1, "derived": derived, "config": map[string]any{
-			"engine":  map[string]any{"rules": "vllm-0.35", "num_gpu_blocks": 1259, "max_num_seqs": 1024, "gpu_memory_utilization": 1},
-			"latency": map[string]any{"model": "roofline", "gpu": "h200-sxm", "model_name": "gemma-4-31b"},
-		}})
+		text, _ := json.Marshal(map[string]any{
+			"schema":  "reprise.run",
+			"version": 1,
+			"derived": derived,
+			"config": map[string]any{
+				"engine":  map[string]any{"rules": "vllm-0.35", "num_gpu_blocks": 1259, "max_num_seqs": 1024, "gpu_memory_utilization": 1},
+				"latency": map[string]any{"model": "roofline", "gpu": "h200-sxm", "model_name": "gemma-4-31b"},
+			},
+		})
 		return writeFile(t, t.TempDir(), "run.json", string(text))
 	}
+
 	out := filepath.Join(t.TempDir(), "run")
 	check("opaque run", config.Sources{File: older(), Out: out}, 6924, "converted_blocks", "72.6 GB")
 	check("its repetition", config.Sources{File: filepath.Join(out, "run.json")}, 6924, "", "")

@@ -19,18 +19,21 @@ func TestAFactorOfOneKeepsEveryFlagOfTheServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	fitted := []string{"latency.model=fitted", "latency.path=" + path}
+
 	for _, command := range []string{
 		"vllm serve qwen3-vl-8b -tp 2 --mm-encoder-tp-mode data --enforce-eager --kv-cache-dtype fp8",
 		`vllm serve qwen3-vl-8b --language-model-only --hf-overrides '{"max_position_embeddings":300000}'`,
 		"sglang serve --model-path qwen3-vl-8b --tp 2 --mm-enable-dp-encoder --mm-feature-transport cpu",
 	} {
 		plain, got := loadRecipe(t, recipeSources("h200-sxm", command)), loadRecipe(t, recipeSources("h200-sxm", command, fitted...))
+
 		got.Latency.Model = plain.Latency.Model
 		got.Latency.Path = ""
 		if !reflect.DeepEqual(got.Latency, plain.Latency) || !reflect.DeepEqual(got.Engine, plain.Engine) {
 			t.Errorf("%s: %v differ", command, keys.Diff(plain, got))
 		}
 	}
+
 	if mode := loadRecipe(t, Sources{Traceless: true, Set: fitted}).Latency.EncoderMode; mode != "data" {
 		t.Errorf("mode %q from the fit alone, want that of its servers", mode)
 	}
@@ -49,11 +52,13 @@ func TestOnlyTheUsersCountOfReplicasIsQuestioned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for from, want := range map[keys.Kind]bool{keys.Argument: true, keys.Searched: false} {
 		changed, err := base.With(keys.Assign("a test", tunable.Instances, "3").As(from))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if point, err := changed.Resolve(); err != nil || point.Plan().Findings.Has("server_replicas") != want {
 			t.Errorf("%v: %v, want the finding: %v", from, err, want)
 		}

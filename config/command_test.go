@@ -35,8 +35,13 @@ func TestAServerCommandEqualsItsKeys(t *testing.T) {
 			"engine.backend=sglang latency.model_name=qwen3-30b-a3b engine.tensor_parallel_size=2 engine.dp_size=2 engine.max_num_seqs=2"},
 	} {
 		const gpu = "latency.gpu=h200-sxm "
-		got := mustLoad(t, config.Sources{Trace: trace, ServerCommand: c.command, Set: strings.Fields(gpu + c.set)})
+		got := mustLoad(t, config.Sources{
+			Trace:         trace,
+			ServerCommand: c.command,
+			Set:           strings.Fields(gpu + c.set),
+		})
 		want := mustLoad(t, config.Sources{Trace: trace, Set: strings.Fields(gpu + c.keys)})
+
 		sameOutcome(t, c.command, simulateToText(t, got, nil), simulateToText(t, want, nil))
 	}
 }
@@ -51,8 +56,14 @@ func TestTheImageOfADockerLineChoosesTheRules(t *testing.T) {
 		{"v0.11.0", "engine.rules=vllm-0.35", "vllm-0.35", ""},
 		{"latest", "", "", "does not give the version"},
 	} {
-		s := config.Sources{Trace: trace, ServerCommand: "docker run vllm/vllm-openai:" + c.tag + " --model qwen3-8b", Set: strings.Fields("latency.gpu=h100 " + c.set)}
+		s := config.Sources{
+			Trace:         trace,
+			ServerCommand: "docker run vllm/vllm-openai:" + c.tag + " --model qwen3-8b",
+			Set:           strings.Fields("latency.gpu=h100 " + c.set),
+		}
+
 		loaded := mustLoad(t, s)
+
 		found := fmt.Sprint(loaded.Plan().Findings)
 		if c.rules != "" && loaded.Engine.Rules != c.rules {
 			t.Errorf("%s %s: rules %q: want %q", c.tag, c.set, loaded.Engine.Rules, c.rules)
@@ -78,9 +89,14 @@ func TestAnOldImageHasItsOwnMemoryShare(t *testing.T) {
 		{"v0.11.0 --num-gpu-blocks-override 9000", "", 0}, // no share counts
 	} {
 		command := "docker run vllm/vllm-openai:" + c.line + " --model qwen3-8b"
-		loaded := mustLoad(t, config.Sources{Trace: trace, ServerCommand: command, Set: strings.Fields("latency.gpu=h100 " + c.set)})
+		loaded := mustLoad(t, config.Sources{
+			Trace:         trace,
+			ServerCommand: command,
+			Set:           strings.Fields("latency.gpu=h100 " + c.set),
+		})
+
 		got, found := loaded.Engine.GPUMemoryUtilization, loaded.Plan().Findings
-		if c.want > 0 && got != c.want || found.Has("no_effect") {
+		if (c.want > 0 && got != c.want) || found.Has("no_effect") {
 			t.Errorf("%v: a share of %v, and %v", c, got, found)
 		}
 	}
@@ -89,23 +105,29 @@ func TestAnOldImageHasItsOwnMemoryShare(t *testing.T) {
 func TestARunKeepsItsServerCommandUntilAnotherReplacesIt(t *testing.T) {
 	dir := t.TempDir()
 	first := config.Sources{
-		Trace: []string{writeFile(t, dir, "few.csv", fewRequests)}, Set: []string{"latency.gpu=h200-sxm"}, Out: filepath.Join(dir, "first"),
+		Trace: []string{writeFile(t, dir, "few.csv", fewRequests)},
+		Set:   []string{"latency.gpu=h200-sxm"},
+		Out:   filepath.Join(dir, "first"),
 		ServerCommand: "vllm serve qwen3-30b-a3b -tp 2 -ep --kv-offloading-size 8 --no-async-scheduling --expert-placement-strategy round_robin " +
 			"-sc.method=ngram --api-key SECRET-KEY --lora-modules a=SECRET-KEY",
 	}
+
 	was := mustSimulate(t, first, config.Options{})
 	file := filepath.Join(first.Out, "run.json")
 	if text, _ := os.ReadFile(file); strings.Contains(string(text), "SECRET") || !was.Summary.Findings.Has("unmodelled_flag") {
 		t.Errorf("findings %v, run.json %s", was.Summary.Findings, text)
 	}
+
 	again := mustSimulate(t, config.Sources{File: file}, config.Options{})
 	if !slices.Equal(again.Summary.Findings, was.Summary.Findings) || !slices.Equal(again.Info.ServerCommand.Keys, was.Info.ServerCommand.Keys) {
 		t.Errorf("repeated: %v, %v; want %v, %v", again.Summary.Findings, again.Info.ServerCommand, was.Summary.Findings, was.Info.ServerCommand)
 	}
+
 	wider := mustSimulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}}, config.Options{})
 	if !strings.Contains(wider.Summary.System, "EP4") {
 		t.Errorf("expert parallelism does not follow the GPUs: %s", wider.Summary.System)
 	}
+
 	const second = "sglang serve llama-3.1-8b"
 	replaced := mustLoad(t, config.Sources{File: file, ServerCommand: second})
 	direct := mustLoad(t, config.Sources{Trace: first.Trace, Set: first.Set, ServerCommand: second})
@@ -129,7 +151,12 @@ func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
 		{"sglang serve deepseek-v3 --tp 8 --attn-dp-size 8 --enable-hicache --hicache-size 500", "", 8 * 500_000_000_000 / latent},
 		{"sglang serve llama-3.1-8b --enable-hicache --max-total-tokens 100k", "", 200_000},
 	} {
-		made := mustLoad(t, config.Sources{Traceless: true, ServerCommand: c.command, Set: strings.Fields("latency.gpu=h200-sxm " + c.set)})
+		made := mustLoad(t, config.Sources{
+			Traceless:     true,
+			ServerCommand: c.command,
+			Set:           strings.Fields("latency.gpu=h200-sxm " + c.set),
+		})
+
 		tiers, _ := made.CacheTiers()
 		if got := tiers[len(tiers)-1].Tokens; got > c.tokens || got < c.tokens-64 {
 			t.Errorf("%s %s: %d tokens, want %d in whole blocks", c.command, c.set, got, c.tokens)
@@ -139,7 +166,9 @@ func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
 
 func TestAKVCacheInBytesFollowsTheLayout(t *testing.T) {
 	c := mustLoad(t, config.Sources{Traceless: true, ServerCommand: "vllm serve llama-3.1-8b --kv-cache-memory-bytes 8G", Set: []string{"latency.gpu=h100-sxm"}})
+
 	wider, err := c.With("engine.tensor_parallel_size=2")
+
 	const tokenBytes = 128 << 10
 	if err != nil || c.Engine.NumGPUBlocks*c.Engine.BlockSize != 8<<30/tokenBytes || wider.Engine.NumGPUBlocks != 2*c.Engine.NumGPUBlocks {
 		t.Errorf("%d blocks, and with two GPUs %+v, %v", c.Engine.NumGPUBlocks, wider, err)
@@ -156,6 +185,7 @@ func TestEveryAliasNamesAKeyAndHidesNone(t *testing.T) {
 		}
 	}
 	visit(keys.Walk(config.Defaults()))
+
 	for alias, key := range new(config.Config).Aliases() {
 		if paths[alias] || !paths[key] {
 			t.Errorf("%s stands for %s", alias, key)
@@ -175,10 +205,16 @@ func TestWithoutChunksTheDefaultBudgetHoldsTheContext(t *testing.T) {
 		{"", gpu, 131072},
 		{"--max-model-len 16384 --max-num-batched-tokens 20000", gpu, 20000},
 	} {
-		made := mustLoad(t, config.Sources{Traceless: true, ServerCommand: command + c.flags, Set: strings.Fields(c.set)})
+		made := mustLoad(t, config.Sources{
+			Traceless:     true,
+			ServerCommand: command + c.flags,
+			Set:           strings.Fields(c.set),
+		})
+
 		if got := made.Engine.MaxNumBatchedTokens; got != c.budget {
 			t.Errorf("%s %s: a budget of %d, want %d", c.flags, c.set, got, c.budget)
 		}
+
 		if _, err := made.With("engine.max_model_len=16384", "engine.max_num_batched_tokens=8192"); err == nil {
 			t.Errorf("%s %s: the user's own budget was raised", c.flags, c.set)
 		}
@@ -192,7 +228,12 @@ func TestAServersFlagThatASearchSupersedesIsNoMistake(t *testing.T) {
 		pools:                                "cluster.prefill.engine.tensor_parallel_size=1 cluster.decode.engine.tensor_parallel_size=4",
 		"vllm serve qwen3-30b-a3b -tp 4 -ep": "latency.expert_parallel_size=2",
 	} {
-		c := mustLoad(t, config.Sources{Trace: []string{trace}, ServerCommand: command, Set: strings.Fields("latency.gpu=h200-sxm " + set)})
+		c := mustLoad(t, config.Sources{
+			Trace:         []string{trace},
+			ServerCommand: command,
+			Set:           strings.Fields("latency.gpu=h200-sxm " + set),
+		})
+
 		if found := config.FindingsOf(c); found.Has("no_effect") {
 			t.Errorf("%s: %v", command, found)
 		}
@@ -201,12 +242,20 @@ func TestAServersFlagThatASearchSupersedesIsNoMistake(t *testing.T) {
 
 func TestAStoredRunKeepsItsDistance(t *testing.T) {
 	dir := t.TempDir()
-	first := config.Sources{Trace: []string{writeFile(t, dir, "few.csv", fewRequests)}, Out: filepath.Join(dir, "first"), Set: []string{
-		"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router={mode: bucket_score, cache_weight: 0}",
-	}}
+	first := config.Sources{
+		Trace: []string{writeFile(t, dir, "few.csv", fewRequests)},
+		Out:   filepath.Join(dir, "first"),
+		Set: []string{
+			"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router={mode: bucket_score, cache_weight: 0}",
+		},
+	}
 	mustSimulate(t, first, config.Options{})
 	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
-	for want, text := range map[string]string{"ratio": string(text), "width": strings.Replace(string(text), `"distance": "ratio",`, "", 1)} {
+
+	for want, text := range map[string]string{
+		"ratio": string(text),
+		"width": strings.Replace(string(text), `"distance": "ratio",`, "", 1),
+	} {
 		c := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", text)})
 		if got := c.Cluster.GlobalRouter.Distance; got != want {
 			t.Errorf("distance %s, want %s", got, want)
@@ -217,10 +266,18 @@ func TestAStoredRunKeepsItsDistance(t *testing.T) {
 func TestARunFromBeforeTheSaturationFilterRepeatsWithoutIt(t *testing.T) {
 	dir := t.TempDir()
 	requests := writeFile(t, dir, "one.jsonl", `{"timestamp": 0, "input_length": 512, "output_length": 2, "hash_ids": [1]}`+"\n")
-	first := config.Sources{Trace: []string{requests}, Out: filepath.Join(dir, "first"), Set: []string{"cluster.router.mode=llm_d"}}
+	first := config.Sources{
+		Trace: []string{requests},
+		Out:   filepath.Join(dir, "first"),
+		Set:   []string{"cluster.router.mode=llm_d"},
+	}
 	mustSimulate(t, first, config.Options{})
 	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
-	for want, text := range map[int]string{5: string(text), 0: strings.Replace(string(text), `"queue_depth_threshold": 5,`, "", 1)} {
+
+	for want, text := range map[int]string{
+		5: string(text),
+		0: strings.Replace(string(text), `"queue_depth_threshold": 5,`, "", 1),
+	} {
 		c := mustLoad(t, config.Sources{File: writeFile(t, first.Out, "run.json", text)})
 		if got := c.Cluster.Router.QueueDepthThreshold; got != want {
 			t.Errorf("queue_depth_threshold %d, want %d", got, want)
@@ -237,7 +294,12 @@ func TestAnUnknownCheckpointKeepsTheFormatInItsName(t *testing.T) {
 		{"/m/fp8/ours-bf16-kv-fp8", "qwen3-8b", ""},
 		{"qwen3-8b-awq", "qwen3-8b", ""},
 	} {
-		got := mustLoad(t, config.Sources{Trace: trace, ServerCommand: "vllm serve " + c.checkpoint, Set: []string{"latency.gpu=a40", "latency.model_name=" + c.model}})
+		got := mustLoad(t, config.Sources{
+			Trace:         trace,
+			ServerCommand: "vllm serve " + c.checkpoint,
+			Set:           []string{"latency.gpu=a40", "latency.model_name=" + c.model},
+		})
+
 		if got.Latency.Weights != c.want {
 			t.Errorf("%s as %s: weights %q, want %q", c.checkpoint, c.model, got.Latency.Weights, c.want)
 		}

@@ -52,6 +52,7 @@ func TestADividedContextKeepsTheBlocksAndWidensThem(t *testing.T) {
 		if growth := float64(tiers[0].Tokens) / float64(earlier[0].Tokens); math.Abs(growth/c.growth-1) > 0.001 || math.Abs(was/is/c.growth-1) > 0.001 {
 			t.Errorf("%+v: the cache grows %.3f times, and its copies fall from %v to %v", c, growth, was, is)
 		}
+
 		again, err := divided.With("seed=5")
 		if err != nil || again.Plan().Pools[0].Engine.BlockSize != after.Engine.BlockSize {
 			t.Errorf("%+v: resolving again changes the blocks: %v", c, err)
@@ -86,6 +87,7 @@ func TestOnlySizesThatStartAreAccepted(t *testing.T) {
 	} {
 		_, err := config.Load(onEight(c.backend, c.model, c.set))
 		expect.Says(t, c, err, c.want)
+
 		plan := mustLoad(t, onEight(c.backend, c.model, c.set[:strings.LastIndex(c.set, " ")+1])).Plan()
 		if p := &plan.Pools[0]; p.LargestDCP(run.Use(p.Role, &plan.Cache)) != c.largest {
 			t.Errorf("%+v: the largest size is %d", c, p.LargestDCP(run.Use(p.Role, &plan.Cache)))
@@ -116,7 +118,9 @@ func TestWhatADividedContextDoesNotModelIsAFinding(t *testing.T) {
 	} {
 		s.Traceless = false
 		s.Trace = []string{writeSteadyTrace(t, 3)}
+
 		found := mustSimulate(t, s, config.Options{}).Summary.Findings
+
 		if !slices.ContainsFunc(found, func(f metrics.Finding) bool {
 			return f.Code == code && strings.Contains(f.Text, "context parallelism")
 		}) {

@@ -49,7 +49,11 @@ func TestAnSGLangDecodePoolCachesPrefixesOnlyOnRequest(t *testing.T) {
 			wantCache: true, wantPolicy: "lpm", wantTransfer: "missing",
 		},
 	} {
-		plan := mustLoad(t, config.Sources{ServerCommand: c.command, Set: strings.Fields(c.set), Traceless: true}).Plan()
+		plan := mustLoad(t, config.Sources{
+			ServerCommand: c.command,
+			Set:           strings.Fields(c.set),
+			Traceless:     true,
+		}).Plan()
 
 		prefill, decode := plan.Pools[0].Engine, plan.Pools[1].Engine
 		expect.Equal(t, c.name+": prefill cache", prefill.EnablePrefixCaching, true)
@@ -67,6 +71,7 @@ func TestAnSGLangDecodePoolRunsNoMoreTokensThanItsCacheHolds(t *testing.T) {
 	peakTokens := func(set string) (peak int32) {
 		set += fmt.Sprint(" cluster.decode.engine.num_gpu_blocks=", cacheTokens)
 		requests := rowsOf(t, sharingPrefix, strings.Fields(sglangPair+set))
+
 		for _, starting := range requests {
 			var running int32
 			for _, r := range requests {
@@ -79,6 +84,7 @@ func TestAnSGLangDecodePoolRunsNoMoreTokensThanItsCacheHolds(t *testing.T) {
 		return peak
 	}
 
+	// Four prompts of 4,200 tokens fit the cache, and five do not.
 	expect.Equal(t, "by default", peakTokens(""), 4*4200)
 	expect.Equal(t, "with a shared prefix", peakTokens(decodeCaching+"=true") > cacheTokens, true)
 }

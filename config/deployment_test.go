@@ -18,11 +18,13 @@ func pipeFile(t *testing.T, file string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Close() })
+
 	go func() {
 		w.Write(text)
 		w.Close()
@@ -32,16 +34,21 @@ func pipeFile(t *testing.T, file string) string {
 
 func TestAllPointsOfASearchShareOneReadingOfTheModel(t *testing.T) {
 	systems := func(model string) (list []string) {
-		b, err := config.LoadBase(config.Sources{Trace: []string{"../examples/gateway.csv"}, Set: []string{"latency.model_name=" + model, "limits.requests=5"}})
+		b, err := config.LoadBase(config.Sources{
+			Trace: []string{"../examples/gateway.csv"},
+			Set:   []string{"latency.model_name=" + model, "limits.requests=5"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, gpu := range []string{"h100-sxm", "b200-sxm"} {
 			varied, _ := b.With(keys.Assign("test", "latency.gpu", gpu), keys.Assign("test", "engine.dp_size", "2"))
 			p, err := varied.Resolve()
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			s, err := config.Prepare(t.Context(), p.Config, config.Options{})
 			if err != nil {
 				t.Fatal(err)
@@ -50,11 +57,13 @@ func TestAllPointsOfASearchShareOneReadingOfTheModel(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			d := r.Summary.Deployments[0]
 			list = append(list, fmt.Sprint(d.GPU, d.Instances, d.Blocks, r.Summary.Latencies.E2E.Mean))
 		}
 		return list
 	}
+
 	const file = "../examples/config.json"
 	if got, want := fmt.Sprint(systems(pipeFile(t, file))), fmt.Sprint(systems(file)); got != want {
 		t.Errorf("from a pipe: %s, want %s", got, want)
@@ -68,6 +77,7 @@ func TestALackOfMemoryKeepsItsTypeInEveryPool(t *testing.T) {
 		"cluster.buckets=[{name: all, num_instances: 1, engine: {max_num_seqs: 8}}]",
 	} {
 		_, err := config.Load(config.Sources{Traceless: true, Set: []string{"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", fleet}})
+
 		short, ok := errors.AsType[*capacity.Shortage](err)
 		if !ok || !strings.Contains(err.Error(), short.Text) {
 			t.Errorf("%s: %v: want a shortage", fleet, err)
@@ -85,7 +95,12 @@ func TestFlagsWithoutKeysAreNamedWhereTheyDecide(t *testing.T) {
 		{"t4", "qwen2.5-3b --dtype bfloat16", "does not start with --dtype bfloat16"},
 		{"h100-sxm", "gemma-3-4b --dtype half", "does not start gemma-3-4b"},
 	} {
-		loaded, err := config.Load(config.Sources{Traceless: true, ServerCommand: "vllm serve " + c.command, Set: []string{"latency.gpu=" + c.gpu}})
+		loaded, err := config.Load(config.Sources{
+			Traceless:     true,
+			ServerCommand: "vllm serve " + c.command,
+			Set:           []string{"latency.gpu=" + c.gpu},
+		})
+
 		got := fmt.Sprint(err)
 		if shortage, ok := errors.AsType[*capacity.Shortage](err); ok {
 			got += " Fits in " + shortage.Weights
@@ -104,6 +119,7 @@ func TestTheTransferModeFollowsTheEngine(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for set, want := range map[string]string{
 		"cluster.transfer.latency_ms=1":     "missing",
 		"cluster.transfer.mode=full_prompt": "full_prompt",
@@ -149,7 +165,12 @@ func TestALayoutThatCannotShardBlamesItsOwnFlag(t *testing.T) {
 		"-tp 8":  "--tensor-parallel-size must divide the 28 attention heads of qwen2.5-7b",
 		"-pp 32": "--pipeline-parallel-size must be at most the 28 layers of qwen2.5-7b",
 	} {
-		_, err := config.Load(config.Sources{Traceless: true, ServerCommand: "vllm serve qwen2.5-7b " + flags, Set: []string{"latency.gpu=h100-sxm"}})
+		_, err := config.Load(config.Sources{
+			Traceless:     true,
+			ServerCommand: "vllm serve qwen2.5-7b " + flags,
+			Set:           []string{"latency.gpu=h100-sxm"},
+		})
+
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", flags, err, want)
 		}

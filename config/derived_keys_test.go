@@ -29,10 +29,12 @@ func simulateToText(t rapid.TB, c *config.Config, err error) string {
 		t.Log(err)
 		return "refused"
 	}
+
 	r, err := s.Run(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	text, err := json.MarshalIndent([]any{r.Info.Config, r.Summary}, "", "")
 	if err != nil {
 		t.Fatal(err)
@@ -69,10 +71,17 @@ func TestEveryWayToChangeASettingEqualsLoadingItDirectly(t *testing.T) {
 		if rapid.IntRange(0, 3).Draw(rt, "unnamed") == 3 {
 			hardware = drawUnnamedHardware
 		}
-		base := config.Sources{Set: drawSettingsOn(rt, hardware(rt)), Trace: []string{writeFile(t, dir, "trace.jsonl", drawTrace(rt))}}
+		base := config.Sources{
+			Set:   drawSettingsOn(rt, hardware(rt)),
+			Trace: []string{writeFile(t, dir, "trace.jsonl", drawTrace(rt))},
+		}
 		change := rapid.SliceOfNDistinct(rapid.SampledFrom(changes), 0, 2, rapid.ID).Draw(rt, "change")
 		rt.Log(base.Set, change)
-		direct, err := config.Load(config.Sources{Set: slices.Concat(base.Set, change), Trace: base.Trace})
+
+		direct, err := config.Load(config.Sources{
+			Set:   slices.Concat(base.Set, change),
+			Trace: base.Trace,
+		})
 		want := simulateToText(rt, direct, err)
 
 		c := mustLoad(t, base)
@@ -103,13 +112,16 @@ func copyWithField(c, from *config.Config, setting string) *config.Config {
 	if !ok || !value.IsValid() {
 		return nil
 	}
+
 	if text == "null" {
 		value = reflect.Zero(field.Type())
 	}
+
 	unset, has := keys.Lookup(new(config.Defaults()), key)
 	if reflect.DeepEqual(field.Interface(), value.Interface()) || has && reflect.DeepEqual(unset.Interface(), value.Interface()) {
 		return nil
 	}
+
 	field.Set(value)
 	return copied
 }
@@ -124,6 +136,7 @@ func blocksOf(t *testing.T, set ...string) int {
 func TestALoopOverAFieldDerivesAgain(t *testing.T) {
 	built := config.Defaults()
 	built.Trace.Path, built.Latency.GPU, built.Latency.ModelName = []string{"t.jsonl"}, "h100-sxm", "qwen3-32b"
+
 	for name, c := range map[string]*config.Config{"built": &built, "loaded": mustLoad(t, config.Sources{Traceless: true, Set: qwen})} {
 		for _, tp := range []string{"1", "4", "2", "1"} {
 			c.Engine.TensorParallelSize = int(tp[0] - '0')
@@ -134,6 +147,7 @@ func TestALoopOverAFieldDerivesAgain(t *testing.T) {
 				t.Errorf("%s, TP %s: %d blocks, want %d", name, tp, c.Engine.NumGPUBlocks, want)
 			}
 		}
+
 		c.Engine.NumGPUBlocks = 77
 		for tp := 1; tp <= 2; tp++ {
 			c.Engine.TensorParallelSize = tp
@@ -148,9 +162,11 @@ func TestAPoolCopiedFromTheCommonEngineDerivesItsOwnBlocks(t *testing.T) {
 	c := mustLoad(t, config.Sources{Traceless: true, Set: append(qwen, "cluster={prefill: {}, decode: {}}")})
 	c.Cluster.Decode.Engine = new(c.Engine)
 	c.Cluster.Decode.Engine.TensorParallelSize = 4
+
 	if err := c.Resolve(); err != nil {
 		t.Fatal(err)
 	}
+
 	if got, want := c.Cluster.Decode.Engine.NumGPUBlocks, blocksOf(t, "engine.tensor_parallel_size=4", "cluster={prefill: {}, decode: {}}"); got != want {
 		t.Errorf("%d blocks, want %d", got, want)
 	}
@@ -159,6 +175,7 @@ func TestAPoolCopiedFromTheCommonEngineDerivesItsOwnBlocks(t *testing.T) {
 func TestAPoolThatCodeBuiltInheritsNothing(t *testing.T) {
 	c := mustLoad(t, config.Sources{Traceless: true, Set: []string{"engine.max_num_seqs=8", "cluster={prefill: {}, decode: {}}"}})
 	c.Cluster.Decode.Engine = new(engine.Defaults())
+
 	if err := c.Resolve(); err != nil || c.Cluster.Decode.Engine.MaxNumSeqs != 256 {
 		t.Errorf("%d sequences, %v: want 256", c.Cluster.Decode.Engine.MaxNumSeqs, err)
 	}
@@ -168,6 +185,7 @@ func TestAPoolThatCodeBuiltInheritsNothing(t *testing.T) {
 func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 	dir := filepath.Join(t.TempDir(), "run")
 	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: append(qwen, "engine.max_model_len=4096"), Out: dir}, config.Options{})
+
 	var info map[string]any
 	text, err := os.ReadFile(filepath.Join(dir, "run.json"))
 	if err == nil {
@@ -176,6 +194,7 @@ func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	edit(info)
 	if text, err = json.Marshal(info); err != nil {
 		t.Fatal(err)
@@ -188,9 +207,11 @@ func TestStoredValuesStandUntilTheEngineChanges(t *testing.T) {
 		e := info["config"].(map[string]any)["engine"].(map[string]any)
 		e["num_gpu_blocks"], e["rules"] = 600, "vllm-0.32"
 	})
+
 	if c := mustLoad(t, config.Sources{File: file, Set: []string{"cluster.num_instances=3"}}); c.Engine.NumGPUBlocks != 600 || c.Rederived() != nil {
 		t.Errorf("%d blocks, %q: want the stored 600", c.Engine.NumGPUBlocks, c.Rederived())
 	}
+
 	c := mustLoad(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}})
 	if want := blocksOf(t, "engine.tensor_parallel_size=4", "engine.rules=vllm-0.32"); c.Engine.NumGPUBlocks != want || c.Engine.Rules != "vllm-0.32" {
 		t.Errorf("%d blocks under %s, want %d under the stored rules", c.Engine.NumGPUBlocks, c.Engine.Rules, want)
@@ -205,11 +226,13 @@ func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
 	if r := mustSimulate(t, config.Sources{File: file}, config.Options{}); len(r.Findings) > 0 {
 		t.Errorf("unchanged: %v", r.Findings)
 	}
+
 	out := filepath.Join(t.TempDir(), "changed")
 	changed := mustSimulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}, config.Options{})
 	if len(changed.Findings) != 1 || changed.Findings[0].Code != "kept_blocks" || !strings.Contains(changed.Findings[0].Text, "the 809 KV blocks") {
 		t.Errorf("changed: %v", changed.Findings)
 	}
+
 	if again := mustSimulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{}); !slices.Equal(again.Findings, changed.Findings) {
 		t.Errorf("repeated: %v", again.Findings)
 	}
@@ -220,9 +243,11 @@ func TestARunOfSGLang05FromBeforeItsPoolsRepeatsWithoutThem(t *testing.T) {
 	set := []string{"latency.gpu=h200", "latency.model_name=gpt-oss-20b", "engine.backend=sglang", "engine.rules=sglang-0.5"}
 	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set, Out: out}, config.Options{})
 	now := mustLoad(t, config.Sources{File: filepath.Join(out, "run.json")}).Plan().Pools[0].Engine
+
 	text, _ := os.ReadFile(filepath.Join(out, "run.json"))
 	earlier := writeFile(t, out, "run.json", strings.Replace(string(text), `"cache_groups": true`, `"cache_groups": false`, 1))
 	then := mustLoad(t, config.Sources{File: earlier}).Plan().Pools[0].Engine
+
 	if now.Layout == nil || then.Layout != nil || then.NumGPUBlocks != now.NumGPUBlocks {
 		t.Errorf("%d blocks in %v, want %d without the pools %v", then.NumGPUBlocks, then.Layout, now.NumGPUBlocks, now.Layout)
 	}

@@ -79,6 +79,7 @@ func (g dynamoGraph) manifest() string {
 		pod := jsonObject{"mainContainer": main, "containers": []jsonObject{sidecar}}
 		services[kind] = jsonObject{"componentType": kind, "replicas": replicas, "envs": envList(serviceVariables...), "extraPodSpec": pod}
 	}
+
 	container := func(module string, args ...string) jsonObject {
 		if g.omitsCommands && module != "vllm" {
 			return jsonObject{"args": args}
@@ -136,7 +137,10 @@ func deployedRun(t *testing.T, file string, set ...string) string {
 
 func TestEverySpellingOfADeploymentGivesTheSameRun(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		plain := dynamoGraph{frontends: rapid.IntRange(1, 2).Draw(rt, "frontends"), hasPlanner: rapid.Bool().Draw(rt, "planner")}
+		plain := dynamoGraph{
+			frontends:  rapid.IntRange(1, 2).Draw(rt, "frontends"),
+			hasPlanner: rapid.Bool().Draw(rt, "planner"),
+		}
 		respelled := plain
 		respelled.isBeta = rapid.Bool().Draw(rt, "v1beta1")
 		respelled.omitsCommands = rapid.Bool().Draw(rt, "no commands")

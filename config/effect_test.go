@@ -183,6 +183,7 @@ func allKeyProbes() (all []keyProbe) {
 				continue
 			}
 			walk(k.Keys)
+
 			values, beside, _ := strings.Cut(probeHints[k.Path], "|")
 			p := keyProbe{k.Path, strings.Fields(values), strings.Fields(beside)}
 			if len(p.values) == 0 {
@@ -193,6 +194,7 @@ func allKeyProbes() (all []keyProbe) {
 			}
 		}
 	}
+
 	walk(keys.Walk(config.Defaults()))
 	return all
 }
@@ -204,6 +206,7 @@ func valuesOf(k *keys.Key) []string {
 	if k.Optional() {
 		kind = k.Type.Elem().Kind()
 	}
+
 	switch kind {
 	case reflect.Bool:
 		values = []string{"true", "false"}
@@ -212,7 +215,9 @@ func valuesOf(k *keys.Key) []string {
 	case reflect.Float64:
 		values = []string{"0.01", "0.5", "0.95", "4", "100"}
 	}
-	return slices.DeleteFunc(values, func(v string) bool { return v == "" || v == fmt.Sprint(reflect.Indirect(k.Default)) })
+	return slices.DeleteFunc(values, func(v string) bool {
+		return v == "" || v == fmt.Sprint(reflect.Indirect(k.Default))
+	})
 }
 
 // runSnapshot is a run as text. It is empty if the settings are refused.
@@ -230,10 +235,12 @@ func figuresOf(t rapid.TB, trace string, set []string) runSnapshot {
 	if err != nil {
 		return runSnapshot{}
 	}
+
 	r, err := s.Run(context.Background())
 	if err != nil {
 		t.Fatalf("%q: %v", set, err)
 	}
+
 	r.Summary.Findings = nil
 	text, err := json.Marshal(r.Summary)
 	if err != nil {
@@ -243,7 +250,9 @@ func figuresOf(t rapid.TB, trace string, set []string) runSnapshot {
 }
 
 func (r runSnapshot) saysNoEffect(key string) bool {
-	return slices.ContainsFunc(r.findings, func(f metrics.Finding) bool { return f.Code == "no_effect" && strings.HasPrefix(f.Text, key+" ") })
+	return slices.ContainsFunc(r.findings, func(f metrics.Finding) bool {
+		return f.Code == "no_effect" && strings.HasPrefix(f.Text, key+" ")
+	})
 }
 
 // partOf returns what the drawn settings must hold for a key to be read.
@@ -254,11 +263,13 @@ func partOf(key string) string {
 			return "cluster.router.mode=" + p.Mode
 		}
 	}
+
 	for _, b := range fleet.Builders() {
 		if section == "cluster.scaling" && slices.Contains(b.Keys, name) || strings.HasPrefix(key, "cluster.scaling."+b.Name+".") {
 			return "cluster.scaling.policy=" + b.Name
 		}
 	}
+
 	return map[string]string{
 		"engine.sglang": "num_reserved_decode_tokens", "engine.trtllm": "backend=trtllm", "engine.trtllm.attention_dp_config": "backend=trtllm", "engine.aisimulate": "rules=aisimulate",
 		"engine.speculative": "method:", "latency.experts": "qwen3-30b-a3b", "cluster.global_router": "cluster.buckets",
@@ -273,12 +284,14 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 		t.Skip("takes a thousand runs")
 	}
 	t.Parallel()
+
 	const drawn, tries = 3000, 400
 	dir := t.TempDir()
 	settings, traces := make([][]string, drawn), rapid.Custom(drawTrace)
 	for i := range settings {
 		settings[i] = rapid.Custom(drawSettings).Example(i)
 	}
+
 	for _, p := range allKeyProbes() {
 		silent, refused, part := 0, 0, partOf(p.key)
 		own := p.hasOwnTrace()
@@ -290,6 +303,7 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 			} else if !strings.Contains(strings.Join(set, " "), part) {
 				continue
 			}
+
 			trace := writeFile(t, dir, "trace.jsonl", traces.Example(i))
 			got := figuresOf(t, trace, append(slices.Clip(set), p.key+"="+p.values[(silent+refused)%len(p.values)]))
 			if got.summary == "" || got.saysNoEffect(p.key) {
@@ -302,10 +316,12 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 			} else {
 				silent++
 			}
+
 			if own && silent == len(p.values) {
 				break
 			}
 		}
+
 		switch reason := unseenKeys[p.key]; {
 		case sawEffect && reason != "":
 			t.Errorf("%s has an effect: want it out of unseenKeys", p.key)
@@ -323,6 +339,7 @@ func TestAKeyWithoutEffectChangesNothing(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		set, trace := drawSettings(rt), writeFile(t, dir, "trace.jsonl", drawTrace(rt))
 		plain := figuresOf(rt, trace, set)
+
 		for _, p := range rapid.SliceOfN(rapid.SampledFrom(all), 8, 8).Draw(rt, "keys") {
 			setting := p.key + "=" + rapid.SampledFrom(p.values).Draw(rt, "value")
 			if got := figuresOf(rt, trace, append(slices.Clip(set), setting)); got.saysNoEffect(p.key) && got.summary != plain.summary {

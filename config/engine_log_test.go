@@ -26,6 +26,7 @@ func (l startLog) asDeploymentAndReport(t *testing.T, set string) []*Base {
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
 	log, err := enginelog.Open(path)
 	expect.NoError(t, err)
+
 	given := strings.Fields("latency.gpu=h100-sxm " + set)
 	reported, err := baseFrom(t, Sources{Set: given}).WithReport(serverinfo.OfLog(log))
 	expect.NoError(t, err)
@@ -42,7 +43,10 @@ func TestAFlagBeatsALogsStatementWhichBeatsTheDefault(t *testing.T) {
 		{model: "Qwen/Qwen3-8B", resolved: "enforce_eager=True,", key: cudaGraphKey, stated: "0", flag: "64"},
 	} {
 		log := startLog{model: c.model, version: "0.25.1", resolved: c.resolved}
-		for set, want := range map[string]string{"": c.stated, c.key + "=" + c.flag: c.flag} {
+		for set, want := range map[string]string{
+			"":                   c.stated,
+			c.key + "=" + c.flag: c.flag,
+		} {
 			for _, b := range log.asDeploymentAndReport(t, set) {
 				point, err := b.Resolve()
 				expect.NoError(t, err)
@@ -66,6 +70,7 @@ func TestTheLoggedBytesOfACacheHoldForEveryModel(t *testing.T) {
 }
 
 func TestLoggedAcceptanceRatesFollowTheDrafts(t *testing.T) {
+	// The log's rates are cumulative, so the second draft's own rate is 0.4 / 0.8 = 0.5.
 	for _, c := range []struct{ method, change, want string }{
 		{method: "eagle", change: "seed=1", want: "[0.8 0.5]"},
 		{method: "eagle", change: "num_speculative_tokens=1", want: "[0.8]"},
@@ -81,6 +86,7 @@ func TestLoggedAcceptanceRatesFollowTheDrafts(t *testing.T) {
 		key, value, _ := strings.Cut("engine.speculative."+c.change, "=")
 		varied, err := log.asDeploymentAndReport(t, "")[0].With(keys.Assign("a sweep", key, value))
 		expect.NoError(t, err)
+
 		for _, b := range append(log.asDeploymentAndReport(t, key+"="+value), varied) {
 			expect.Same(t, c.method+" "+c.change, fmt.Sprint(lastPool(t, b).Engine.Speculative.Acceptance.Rates), c.want)
 		}

@@ -51,8 +51,10 @@ type drawnCall struct {
 func drawCalls(t *rapid.T) []drawnCall {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) drawnCall {
 		return drawnCall{
-			GapMs: rapid.IntRange(0, 12).Draw(t, "gap"), Input: rapid.IntRange(1, 40).Draw(t, "input"),
-			Output: rapid.IntRange(1, 30).Draw(t, "output"), Family: rapid.IntRange(0, 5).Draw(t, "family"),
+			GapMs:   rapid.IntRange(0, 12).Draw(t, "gap"),
+			Input:   rapid.IntRange(1, 40).Draw(t, "input"),
+			Output:  rapid.IntRange(1, 30).Draw(t, "output"),
+			Family:  rapid.IntRange(0, 5).Draw(t, "family"),
 			Cancels: rapid.IntRange(-8, 4).Draw(t, "cancels"),
 		}
 	}), 12, 40).Draw(t, "calls")
@@ -66,10 +68,12 @@ func stepThrough(t *rapid.T, calls []drawnCall, cancels bool, set ...string) map
 			t.Fatal(err)
 		}
 	}
+
 	c, err := config.Load(config.Sources{Served: true, Set: set})
 	must(err)
 	v, err := config.PrepareServing(c, config.Options{})
 	must(err)
+
 	rows, streamed := map[int32]metrics.Row{}, map[int32][]float64{}
 	s := v.Stepper(func(n loop.News) {
 		if streamed[n.Row] = append(streamed[n.Row], n.TokenMs...); n.State.Status == metrics.Open {
@@ -80,23 +84,29 @@ func stepThrough(t *rapid.T, calls []drawnCall, cancels bool, set ...string) map
 		}
 		rows[n.Row] = *n.State
 	})
+
 	for i, call := range calls {
 		must(s.Advance(s.NowMs() + float64(call.GapMs)))
 		_, err := s.Submit(&loop.Offer{
-			Label: metrics.Label{Request: fmt.Sprint(call.Family, "-", call.Input)}, MaxTokens: int32(call.Output), Priority: int32(call.Output % 3),
-			Prompt: token.Stream(uint64(2*call.Family), call.Input), Output: token.Stream(100, call.Output),
+			Label:     metrics.Label{Request: fmt.Sprint(call.Family, "-", call.Input)},
+			MaxTokens: int32(call.Output),
+			Priority:  int32(call.Output % 3),
+			Prompt:    token.Stream(uint64(2*call.Family), call.Input),
+			Output:    token.Stream(100, call.Output),
 		})
 		if must(err); cancels && call.Cancels > 0 {
 			must(s.Cancel(int32(i + 1 - call.Cancels)))
 		}
 		must(s.Decide())
 	}
+
 	must(s.Advance(1e6))
 	for _, in := range s.Instances() {
 		if l := in.Load(1e6); l.BlocksUsed != 0 || l.Waiting != 0 || l.Running != 0 || l.PrefillTokens != 0 || s.Open() > 0 {
 			t.Fatalf("%s instance %d is left with %+v; %d calls are open", in.Pool(), in.ID(), l, s.Open())
 		}
 	}
+
 	end, err := s.Close("")
 	must(err)
 	result, err := v.Finish(end)
@@ -118,6 +128,7 @@ func TestEveryFleetYieldsAllTokensWithoutLeaks(t *testing.T) {
 			if r.Handoff == nil {
 				continue
 			}
+
 			p := r.TTFTParts()
 			sum := p.Routing + p.Queue + p.Prefill + p.Reserve + p.Transfer + p.DecodeQueue + p.FirstStep
 			if !(math.Abs(sum-r.TTFTMs()) < 1e-6 && r.Handoff.ReleasedMs >= r.Handoff.ActivatedMs) || min(p.Routing, p.Queue, p.Prefill, p.Transfer, p.DecodeQueue, p.FirstStep) < 0 {
@@ -142,12 +153,14 @@ func TestSpeculationThatAcceptsNothingYieldsOneTokenAPass(t *testing.T) {
 func TestSlowerLinkNeverShortensTransfers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		set, calls := append(slices.Concat(drawScheduler(t), drawScarceMemory(t)), tokenBytes, onePair, "latency={model: fixed, prefill_ms: 4, decode_ms: 2}"), drawCalls(t)
+
 		var sums [2]float64
 		for i, gbps := range []string{"1", "0.01"} {
 			for _, r := range stepThrough(t, calls, false, append(set, "cluster.transfer.gbps="+gbps)...) {
 				sums[i] += r.TTFTParts().Transfer
 			}
 		}
+
 		if !(sums[1] > sums[0]) {
 			t.Fatalf("transfers take %v ms on the fast and the slow wire", sums)
 		}
@@ -158,11 +171,14 @@ func TestPairsInBucketsAreIsolated(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		set, calls := drawFleet(t, twoPairs), drawCalls(t)
 		want := stepThrough(t, calls, false, set...)
+
+		// Mirror the long bucket's lengths within their ranges: 17 to 40 for inputs, and 1 to 30 for outputs.
 		for i := range calls {
 			if calls[i].Input > 16 {
 				calls[i].Input, calls[i].Output = 57-calls[i].Input, 31-calls[i].Output
 			}
 		}
+
 		for n, r := range stepThrough(t, calls, false, set...) {
 			if r.Bucket == 0 && (!slices.Equal(r.TokenMs, want[n].TokenMs) || *r.Handoff != *want[n].Handoff) {
 				t.Fatalf("row %d of the short bucket changed with the long one: %+v, was %+v", n, r.Handoff, want[n].Handoff)
@@ -181,11 +197,18 @@ func TestEveryFleetGivesTheSameBytesHoweverItRuns(t *testing.T) {
 			fmt.Fprintf(&text, `{"timestamp":%d,"input_length":%d,"output_length":%d,"hash_ids":[%d]}`+"\n", atMs, c.Input, c.Output, c.Family)
 		}
 		sources := config.Sources{
-			Trace: []string{writeFile(t, dir, "trace.jsonl", text.String())}, Out: filepath.Join(dir, "run"),
-			Set: append(drawFleet(rt, onePool, onePair, twoPairs), "output.sample_interval_ms=50"),
+			Trace: []string{writeFile(t, dir, "trace.jsonl", text.String())},
+			Out:   filepath.Join(dir, "run"),
+			Set:   append(drawFleet(rt, onePool, onePair, twoPairs), "output.sample_interval_ms=50"),
 		}
+
 		ahead := filesOfRun(rt, sources, config.Options{Workers: 4})
-		sources = config.Sources{File: filepath.Join(sources.Out, rundir.InfoFile), Out: filepath.Join(dir, "again"), Set: []string{"output.passes=true"}}
+
+		sources = config.Sources{
+			File: filepath.Join(sources.Out, rundir.InfoFile),
+			Out:  filepath.Join(dir, "again"),
+			Set:  []string{"output.passes=true"},
+		}
 		for i, line := range filesOfRun(rt, sources, config.Options{Workers: 1, Stepwise: true}) {
 			if line != ahead[i] {
 				rt.Fatalf("pass by pass from run.json:\n%s\nrunning ahead:\n%s", line, ahead[i])
@@ -200,6 +223,7 @@ func filesOfRun(t *rapid.T, sources config.Sources, o config.Options) (lines []s
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o.Overwrite = true
 	s, err := config.Prepare(context.Background(), c, o)
 	if err == nil {
@@ -208,6 +232,7 @@ func filesOfRun(t *rapid.T, sources config.Sources, o config.Options) (lines []s
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, name := range []string{rundir.RequestsFile, rundir.SamplesFile, rundir.SummaryFile} {
 		text, err := os.ReadFile(filepath.Join(sources.Out, name))
 		if err != nil {

@@ -125,7 +125,9 @@ func checkErrorForm(t *testing.T, err error, path string) {
 func checkSettingErrorFields(t *testing.T, arguments []string) {
 	t.Helper()
 	c := config.Defaults()
-	reading := keys.Read(&c, func(key string) bool { return slices.Contains(config.Planned(), key) })
+	reading := keys.Read(&c, func(key string) bool {
+		return slices.Contains(config.Planned(), key)
+	})
 	for _, argument := range arguments {
 		reading.Set(argument)
 	}

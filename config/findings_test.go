@@ -34,6 +34,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 	llama, pair := on("h100-sxm", "llama-3.1-8b"), "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
 	chat, heavy, alike := writeUniformTrace(t, 200, 250, 1000, 100, 0), writeUniformTrace(t, 400, 100, 8000, 10, 0), writeUniformTrace(t, 200, 100, 2000, 100, 2)
 	long := writeUniformTrace(t, 2, 60_000, 100_000, 10, 0)
+
 	for _, c := range []struct{ trace, set, codes, text string }{
 		{chat, llama, "", ""},
 		{chat, llama + "cluster.num_instances=4 cluster.router.mode=least_tokens sla.ttft_ms=500", "", ""},
@@ -89,6 +90,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "output.timeline=true", "no_effect", "--out"},
 		{chat, llama + "engine.vllm.async_scheduling=false", "no_host_time", "latency.host_us"},
 	} {
+		// A space separates settings, and a tab stands for a space within one.
 		var set []string
 		for s := range strings.SplitSeq(c.set, " ") {
 			if s != "" {
@@ -96,6 +98,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 			}
 		}
 		found := mustSimulate(t, config.Sources{Trace: []string{c.trace}, Set: set}, config.Options{}).Findings
+
 		var codes []string
 		for _, f := range found {
 			codes = append(codes, f.Code)

@@ -26,8 +26,18 @@ func TestKeysOfAConfigurationBesideADeploymentAreNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		b, err := LoadBase(Sources{File: filepath.Join(dir, "old.yaml"), Deployments: []string{filepath.Join(dir, "chat.yaml")}, Traceless: true, Set: c.set})
-		for weight, want := range map[metrics.Weight]string{metrics.Caution: c.caution, metrics.Note: c.note} {
+
+		b, err := LoadBase(Sources{
+			File:        filepath.Join(dir, "old.yaml"),
+			Deployments: []string{filepath.Join(dir, "chat.yaml")},
+			Traceless:   true,
+			Set:         c.set,
+		})
+
+		for weight, want := range map[metrics.Weight]string{
+			metrics.Caution: c.caution,
+			metrics.Note:    c.note,
+		} {
 			if _, got := readingOf(t, b, err, weight); !strings.Contains(got, want) || (got == "") != (want == "") {
 				t.Errorf("%s: %q: want a %s with %q", c.file, got, weight, want)
 			}

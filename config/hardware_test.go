@@ -17,7 +17,9 @@ func TestTheFrontEndDelaysEveryRequest(t *testing.T) {
 	at := func(us string) *config.Result {
 		return mustSimulate(t, config.Sources{Trace: []string{path}, Set: []string{"latency.request_us=" + us, "engine.max_num_seqs=4"}}, config.Options{})
 	}
+
 	off, on := at("0").Summary, at("15600").Summary
+
 	if d := on.Latencies.TTFT.Mean - off.Latencies.TTFT.Mean; math.Abs(d-15.6) > 1e-6 {
 		t.Errorf("first tokens %v ms later, want 15.6", d)
 	}
@@ -32,6 +34,7 @@ func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 	if m := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: named}).Latency.Model; m != "roofline" {
 		t.Errorf("model %s", m)
 	}
+
 	for _, c := range []struct {
 		set  []string
 		want string
@@ -56,16 +59,19 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 	if b := c.Engine.KVCacheBytesPerToken; b == nil || *b != 131072 {
 		t.Errorf("bytes of a token: %v, want 128 KiB", b)
 	}
+
 	c = mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks=16384")})
 	if n := c.Engine.NumGPUBlocks; n != 16384 {
 		t.Errorf("%d blocks, 16384 were pinned", n)
 	}
+
 	for blocks, told := range map[string]bool{"28500": false, "100000": true} {
 		c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks="+blocks)})
 		s, err := config.Prepare(t.Context(), c, config.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if notes := strings.Join(s.Notes(), "\n"); strings.Contains(notes, "is "+blocks+", but 27976 fit") != told {
 			t.Errorf("%s blocks: %s", blocks, notes)
 		}
@@ -73,6 +79,7 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	_, err := config.Load(config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "latency.model_name=llama-3.1-405b")})
 	if err == nil || !strings.Contains(err.Error(), "latency.gpu: llama-3.1-405b does not fit on one h100-sxm: it needs") {
 		t.Errorf("a model that does not fit: %v", err)
@@ -105,6 +112,7 @@ func TestUnsetEngineSettingsFollowTheServerOnTheGPU(t *testing.T) {
 func TestGPUHoursCountPipelineStages(t *testing.T) {
 	set := []string{"latency.gpu=h100", "latency.model_name=llama-3.1-8b", "engine.tensor_parallel_size=2", "latency.pipeline_parallel_size=2"}
 	s := mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set}, config.Options{}).Summary
+
 	if gpus := s.GPUHours() * 3.6e6 / s.DurationMs; math.Round(gpus) != 4 {
 		t.Errorf("%v GPUs, want 4", gpus)
 	}

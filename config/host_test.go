@@ -86,8 +86,11 @@ func TestABurstLoadsItsPrefixOnce(t *testing.T) {
 		calls = append(calls, [2]int{20000, 1})
 	}
 	trace := writePromptTrace(t, calls...)
+
+	// At 1 GB/s, the load takes 102.4 ms. The prefill of 100 ms follows it in vLLM, and overlaps it in SGLang.
 	for backend, ttft := range map[string]float64{"vllm": 102.4 + 100, "sglang": 102.4} {
 		rows, moved, _ := simulateWithTransfers(t, trace, smallCache+"engine.num_gpu_blocks=150 cluster.cache.l1_blocks=999 cluster.cache.l1_gbps=1 engine.backend="+backend)
+
 		if moved != 16 {
 			t.Errorf("%s: %d blocks were loaded; want 16", backend, moved)
 		}
@@ -111,13 +114,16 @@ func TestAStoredRunKeepsTheRatesOfItsHostMemory(t *testing.T) {
 	trace, out := writePromptTrace(t, [2]int{0, 1}), filepath.Join(t.TempDir(), "run")
 	former := mustSimulate(t, config.Sources{Trace: []string{trace}, Out: out,
 		Set: strings.Fields(llamaOnH100 + "cluster.cache.l1_gib=8 cluster.cache.l1_gbps=32 cluster.cache.l1_store_gbps=0")}, config.Options{})
+
 	file := filepath.Join(out, "run.json")
 	text, err := os.ReadFile(file)
 	if err != nil || !json.Valid(text) || strings.Contains(string(text), "l1_store_gbps") {
 		t.Fatalf("want a run.json without l1_store_gbps: %v", err)
 	}
+
 	again := mustSimulate(t, config.Sources{File: file}, config.Options{}).Summary.Latencies.TTFT.Mean
 	today := summaryOf(t, trace, llamaOnH100+"cluster.cache.l1_gib=8").Latencies.TTFT.Mean
+
 	if want := former.Summary.Latencies.TTFT.Mean; again != want || !nearlyEqual(again-today, 1025*131072/32e6) {
 		t.Errorf("TTFT %v; want %v, and %v with today's rates", again, want, today)
 	}

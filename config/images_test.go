@@ -62,6 +62,7 @@ func TestAnImageAddsItsHostTimeAndTheEncoderToTheTTFT(t *testing.T) {
 	const sendMs = 8 * 27 * patches * 1152 / 2 / (0.6 * 450e6)
 	const large = 27 * 0.4 // the launch, above what two GPUs need
 	const sglang = "engine.backend=sglang latency.mm_feature_transport="
+
 	for set, want := range map[string]float64{
 		"":                              70*megapixels + computeMs,
 		"engine.tensor_parallel_size=2": 70*megapixels + max(large, computeMs/2+sendMs),
@@ -85,6 +86,7 @@ func TestAPrefixHitSparesTheEncoderButNotTheHost(t *testing.T) {
 			rows := rowsOfLines(t, visionOnH200+set, fmt.Sprintf(line, 0, 1024, "[1,2]", n, n*1024), fmt.Sprintf(line, 5000, 2048, "[1,2,3,4]", 2*n, n*2048))
 			return [2]float64{rows[0].TTFTMs(), rows[1].TTFTMs()}
 		}
+
 		with, without := ttfts(1), ttfts(0)
 		if got, want := (with[1]-without[1])-(with[0]-without[0]), 70*1.048576; math.Abs(got-want) > 1e-3 {
 			t.Errorf("%q: the cached image costs %v ms, want %v", set, got, want)
@@ -106,8 +108,13 @@ func TestImagesCombineWithEverything(t *testing.T) {
 		}
 		window := drawWindow(rt)
 		rt.Logf("%q %q\n%s", set, window, calls)
-		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: slices.Concat(set, window)}
+
+		s := config.Sources{
+			Trace: []string{writeFile(t, dir, "trace.jsonl", calls)},
+			Set:   slices.Concat(set, window),
+		}
 		sameHoweverObserved(rt, dir, s, drawObservation(rt, window), drawObservation(rt, window))
+
 		s.Set, s.Out = slices.Concat(set, leastFiles), filepath.Join(dir, "parts")
 		for _, r := range checkParts(rt, t, s) {
 			if m := r.Images; m != nil && r.Loss == nil && (m.HostMs > m.QueueMs+1e-5 || r.SubmitMs-r.ArrivalMs < m.QueueMs-1e-5) {

@@ -23,7 +23,12 @@ func TestALayoutIsAskedForOnlyIfThereIsAChoice(t *testing.T) {
 		{model: "qwen3-32b", gpu: "rtx-4090", count: 2, refusal: "(32.8 for weights)"},
 		{model: "qwen3:32b", gpu: "rtx-4090", count: 2, refusal: "Ollama"},
 	} {
-		loaded, err := Load(Sources{Traceless: true, GPUs: c.count, Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=" + c.model}})
+		loaded, err := Load(Sources{
+			Traceless: true,
+			GPUs:      c.count,
+			Set:       []string{"latency.gpu=" + c.gpu, "latency.model_name=" + c.model},
+		})
+
 		var offers []string
 		switch open, asks := errors.AsType[*deploy.NoLayoutError](err); {
 		case asks:

@@ -27,6 +27,7 @@ func (s sizeTemplate) checkStep(t *testing.T, size int) {
 	t.Helper()
 	const little = 0.1
 	a, b := s.simulateAt(t, size), s.simulateAt(t, size+1)
+
 	lastRound := 0.0
 	if a.Load.IsJob() {
 		lastRound = a.Latencies.E2E.Max / a.DurationMs
@@ -34,6 +35,7 @@ func (s sizeTemplate) checkStep(t *testing.T, size int) {
 			lastRound = a.Load.Assumed.Output * a.Latencies.TPOT.Max / a.DurationMs
 		}
 	}
+
 	longest := func(s *metrics.Summary) float64 {
 		return max(s.Load.Assumed.Output, float64(s.Load.Assumed.OutputRange[1]))
 	}
@@ -62,6 +64,7 @@ func (s sizeTemplate) findSteepestSize(t *testing.T, low, high int) int {
 		e2e := s.simulateAt(t, size).Latencies.E2E
 		return math.Log(e2e.P99 / e2e.Mean)
 	}
+
 	atLow, atHigh := tail(low), tail(high)
 	for high-low > 1 {
 		middle := (low + high) / 2
@@ -79,6 +82,7 @@ func TestNoJumpsAtTheKnownSwitches(t *testing.T) {
 	slow.Skip(t)
 	const short = "trace.input=200 trace.output=40 "
 	const tight = "trace.input=%d trace.output=20 trace.cached=0.8 engine.max_model_len=1024 arrival.rate=2"
+
 	for _, c := range []struct {
 		name string
 		run  sizeTemplate
@@ -97,7 +101,9 @@ func TestNoJumpsAtTheKnownSwitches(t *testing.T) {
 		{"a context with room for a quarter", tight, 820},
 		{"a context without room for a spread", tight, 826},
 	} {
-		t.Run(c.name, func(t *testing.T) { c.run.checkStep(t, c.size) })
+		t.Run(c.name, func(t *testing.T) {
+			c.run.checkStep(t, c.size)
+		})
 	}
 }
 
@@ -109,10 +115,12 @@ func TestNoJumpsWithOneMoreRequestClientTokenOrSecond(t *testing.T) {
 	lengths := fmt.Sprintf("seed=%d trace.input=%d trace.output=%d ", r.IntN(1000), input, output)
 	clients := fmt.Sprintf("arrival.concurrency=%d ", between(20, 100))
 	rate := fmt.Sprintf("arrival.rate=%d ", between(2, 10))
+
 	for _, load := range []string{clients, "arrival.process=burst "} {
 		job := sizeTemplate(lengths + load + "limits.requests=%d")
 		job.checkStep(t, job.findSteepestSize(t, between(300, 900), between(2000, 4000)))
 	}
+
 	sizeTemplate(lengths+"limits.requests=2000 arrival.concurrency=%d").checkStep(t, between(30, 100))
 	sizeTemplate(lengths+"metrics.window_s=30 arrival.concurrency=%d").checkStep(t, between(30, 100))
 	sizeTemplate(lengths+"arrival.users=%d").checkStep(t, between(30, 300))

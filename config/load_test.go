@@ -33,6 +33,7 @@ func TestPathsAreRelativeToTheirSource(t *testing.T) {
 	dir := t.TempDir()
 	file := writeFile(t, dir, "c.yaml", "trace: {path: [a.jsonl, ../b.jsonl]}\noutput: {dir: run}\n")
 	join := func(name string) string { return filepath.Join(dir, name) }
+
 	for _, c := range []struct {
 		sources config.Sources
 		path    []string
@@ -58,6 +59,7 @@ func TestTraceAloneUsesDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := config.Defaults()
 	want.Trace.Path = []string{"t.jsonl"}
 	want.Engine.Rules = "vllm-0.36"
@@ -89,11 +91,13 @@ func TestResolvedConfigurationsReadBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		file := writeFile(t, t.TempDir(), "c.json", asJSON(t, first))
 		again, err := config.Load(config.Sources{File: file, Trace: []string{"t.jsonl"}})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if a, b := asJSON(t, again), asJSON(t, first); a != b {
 			t.Errorf("%s\nwant %s", a, b)
 		}
@@ -119,6 +123,7 @@ func TestInvalidEnumValuesAreRefused(t *testing.T) {
 		if k.Enum == nil {
 			return
 		}
+
 		k.Path = strings.ReplaceAll(k.Path, "[]", "[0]")
 		load := func(word string) error {
 			set := []string{k.Path + "='" + word + "'"}
@@ -166,12 +171,19 @@ func TestOnlyACommandWithTrafficFlagsOffersThem(t *testing.T) {
 
 func TestReservedKeysAreRefused(t *testing.T) {
 	known := map[string]bool{}
-	walkKeys(keys.Walk(config.Defaults()), func(k keys.Key) { known[k.Path] = true })
+	walkKeys(keys.Walk(config.Defaults()), func(k keys.Key) {
+		known[k.Path] = true
+	})
+
 	for _, path := range config.Planned() {
 		if known[path] {
 			t.Errorf("%s is built and still among the planned keys", path)
 		}
-		_, err := config.Load(config.Sources{Trace: []string{"t.jsonl"}, Set: []string{path + "=1"}})
+
+		_, err := config.Load(config.Sources{
+			Trace: []string{"t.jsonl"},
+			Set:   []string{path + "=1"},
+		})
 		if err == nil || !strings.Contains(err.Error(), path+" is not supported yet") {
 			t.Errorf("%s: %v", path, err)
 		}
@@ -216,6 +228,7 @@ func compileSchema(t *testing.T) *jsonschema.Schema {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := jsonschema.NewCompiler()
 	c.DefaultDraft(jsonschema.Draft2020)
 	if err := c.AddResource("schema.json", parsed); err != nil {
@@ -236,6 +249,7 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 	if examples = append(examples, nested...); err != nil || len(examples) == 0 {
 		t.Fatal("no examples", err)
 	}
+
 	validate := func(text []byte) error {
 		asJSON, err := yaml.YAMLToJSON(text)
 		if err != nil {
@@ -247,11 +261,13 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 		}
 		return s.Validate(v)
 	}
+
 	for _, path := range examples {
 		name := filepath.Base(path)
 		if strings.HasSuffix(name, "space.yaml") || name == "job.yaml" || filepath.Base(filepath.Dir(path)) == "deployments" { // a sweep's axes, and files for Kubernetes and compose
 			continue
 		}
+
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -266,6 +282,7 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
+
 	defaults, err := json.Marshal(config.Defaults())
 	if err != nil {
 		t.Fatal(err)
@@ -273,6 +290,7 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 	if err := validate(defaults); err != nil {
 		t.Errorf("defaults: %v", err)
 	}
+
 	for _, wrong := range []string{"engine: {blok_size: 5}", "seed: 1.5", "arrival: {mode: bogus}", "trace: {path: 5}", "sla: 7", "engine: {max_model_len: x}"} {
 		if validate([]byte(wrong)) == nil {
 			t.Errorf("the schema accepts %s", wrong)
@@ -282,6 +300,7 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 
 func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "s.yaml", "tasks: 5\ninput: {distribution: fixed, valu: 3}\nrate: 5\n")
+
 	_, err := config.LoadSpec(file, nil, []string{"turns.distribution=fixd"})
 	want := `4 problems in the configuration:
   F:2:30: unknown key "input.valu". Did you mean input.value?
@@ -294,6 +313,7 @@ func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
 	if got := strings.ReplaceAll(err.Error(), file, "F"); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
+
 	spec, err := config.LoadSpec("", nil, []string{"tasks=7", "arrival={process: constant, rate: 2}", "arrival.rate=3"})
 	if err != nil || spec.Tasks != 7 || spec.Seed != 42 || *spec.Arrival.Rate != 3 {
 		t.Errorf("%+v, %v", spec, err)
@@ -309,10 +329,14 @@ func TestOversizedConfigurationIsRefused(t *testing.T) {
 
 // Changing one copy of the defaults changes no other.
 func TestDefaultsAreFresh(t *testing.T) {
-	c, err := config.Load(config.Sources{Trace: []string{"t.jsonl"}, Set: []string{"sla.ttft_ms=5", "cluster.num_instances=9"}})
+	c, err := config.Load(config.Sources{
+		Trace: []string{"t.jsonl"},
+		Set:   []string{"sla.ttft_ms=5", "cluster.num_instances=9"},
+	})
 	if err != nil || *c.Cluster.NumInstances != 9 {
 		t.Fatal(c, err)
 	}
+
 	if d := config.Defaults(); d.SLA != nil || !reflect.DeepEqual(d.Cluster, config.Defaults().Cluster) || d.Cluster.NumInstances != nil {
 		t.Fatalf("%+v", d)
 	}
@@ -324,6 +348,7 @@ func FuzzLoad(f *testing.F) {
 		"arrival: {mode: concurrency, concurrency: 2}\nsla: {e2e_ms: 1}\n", "trace: {path: [a, b]}\noutput: {dir: ''}"} {
 		f.Add(seed)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		c, err := config.Load(config.Sources{File: writeFile(t, t.TempDir(), "c.yaml", text)})
 		if err != nil {

@@ -44,6 +44,7 @@ func runTo(t *testing.T, c *Config, m latency.Model) string {
 		t.Fatal(err)
 	}
 	plan.Pools[0].Model = cmp.Or(m, plan.Pools[0].Model)
+
 	input, err := c.openTrace()
 	if err := errors.Join(err, c.fillRunInfo(plan, rundir.Tool{})); err != nil {
 		t.Fatal(err)
@@ -52,6 +53,7 @@ func runTo(t *testing.T, c *Config, m latency.Model) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ended, err := s.Run(context.Background())
 	r, err := f.save(ended, err)
 	if err != nil {
@@ -75,10 +77,12 @@ func TestLoadPointReproducesItsRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got, cached, err := p.Simulate(context.Background(), m, 1000*c.Latency.Front(m))
 		if err != nil || len(got) != len(p.Requests) || cached != p.Cached {
 			t.Fatalf("%d of %d requests, cached %v of %v: %v", len(got), len(p.Requests), cached, p.Cached, err)
 		}
+
 		for i, want := range p.Requests {
 			if math.Abs(got[i].TTFTMs-want.TTFTMs) > 1e-6*want.TTFTMs || math.Abs(got[i].E2EMs-want.E2EMs) > 1e-6*want.E2EMs {
 				t.Fatalf("%v: request %d: %+v, want %+v", set, i, got[i], want)
@@ -104,12 +108,14 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		p, err := OpenLoadPoint(runTo(t, c, priced), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		points = append(points, p)
 	}
+
 	s := points[0].Config().Latency
 	s.RequestUs = new(0.0)
 	m, err := predict.NewInLoop(s, points[0].Deployment())
@@ -120,6 +126,7 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for k, tolerance := range []float64{0.2, 1, 0.12, 0.2} { // sequences: 1 is 4 µs
 		if !found.Told[k] && k != 1 {
 			t.Errorf("%s is not identified, effect %v", m.Knobs()[k].Name, found.Effects[k])
@@ -131,6 +138,7 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 	if found.InSample.MAPE > 1 || found.HeldOut.Count != 8 {
 		t.Errorf("in sample %+v, held out %+v", found.InSample, found.HeldOut)
 	}
+
 	card := m.Card(found)
 	if again, err := predict.Fitted(card, "card.json"); err != nil || !strings.Contains(latency.Predicts(again), "held out") {
 		t.Errorf("%v, %v", again, err)
@@ -147,6 +155,7 @@ func TestRequestsOfOneRunPredictAnotherLoad(t *testing.T) {
 		}
 		points = append(points, p)
 	}
+
 	s := points[0].Config().Latency
 	s.Calibration, s.RequestUs = "auto", nil
 	m, err := predict.NewInLoop(s, points[0].Deployment())
@@ -157,9 +166,11 @@ func TestRequestsOfOneRunPredictAnotherLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	priced, _ := m.Model(found.Values)
 	requests, _, err := points[1].Simulate(context.Background(), priced, m.RequestUs(found.Values))
 	got, want := fit.MediansOf(requests), fit.MediansOf(points[1].Requests)
+
 	// The starting point is off by 18 % in TTFT and 5 % in TPOT.
 	if err != nil || math.Abs(got.TTFTMs/want.TTFTMs-1) > 0.025 || math.Abs(got.E2EMs/want.E2EMs-1) > 0.02 || math.Abs(got.TPOTMs/want.TPOTMs-1) > 0.015 {
 		t.Errorf("%+v, want %+v: %v", got, want, err)
@@ -172,6 +183,7 @@ func fitLoadPoints(points []*LoadPoint, m *predict.InLoop) (*fit.Found, error) {
 	for _, p := range points {
 		loop.Measured = append(loop.Measured, fit.MediansOf(p.Requests))
 	}
+
 	loop.Simulate = func(values []float64) (list []fit.Medians, err error) {
 		priced, err := m.Model(values)
 		if err != nil {
@@ -195,6 +207,7 @@ func TestLoadPointsThatCannotBeSimulatedAreRefused(t *testing.T) {
 	if _, err := OpenLoadPoint(dir, nil); err == nil {
 		t.Error("an empty folder is a load point")
 	}
+
 	run := runTo(t, rooflineConfig(t, dir, "run"), nil)
 	other, err := Load(Sources{Trace: []string{"../examples/agents.jsonl"}})
 	if err != nil {
@@ -203,6 +216,7 @@ func TestLoadPointsThatCannotBeSimulatedAreRefused(t *testing.T) {
 	if _, err := OpenLoadPoint(run, other); err == nil || !strings.Contains(err.Error(), "completed 250 requests, but 0 calls of the trace match") {
 		t.Error(err)
 	}
+
 	file := filepath.Join(run, rundir.InfoFile)
 	text, err := os.ReadFile(file)
 	if err != nil {

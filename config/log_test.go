@@ -33,10 +33,12 @@ func serveOn(t *testing.T, router string, input trace.Trace, path ...string) (s 
 	if input != nil {
 		path = []string{"unused"}
 	}
+
 	mustSimulate(t, config.Sources{Trace: path, Set: set}, config.Options{Trace: input, Row: func(r *metrics.Row) {
 		fmt.Fprintf(&log, "%v,%s,%d,%d,%d\n", r.ArrivalMs, r.Session, r.InputTokens, r.CachedTokens, r.OutputTokens)
 		cached, prompts, ttfts = cached+float64(r.CachedTokens), prompts+float64(r.InputTokens), append(ttfts, r.FirstMs-r.ArrivalMs)
 	}})
+
 	slices.Sort(ttfts)
 	return gatewayRun{log.String(), cached / prompts, ttfts[len(ttfts)/2]}
 }
@@ -46,12 +48,23 @@ func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
 	around := func(mean float64) *arrival.DistributionSettings {
 		return &arrival.DistributionSettings{Distribution: "uniform", Min: new(mean / 2), Max: new(mean * 3 / 2)}
 	}
-	agents, err := synth.New(synth.Spec{Tasks: 240, Seed: 1, BlockSize: 64, SystemPrefixTokens: 1024, KeepOutput: true,
-		Input: around(2000), TurnInput: around(600), Output: around(300), Turns: around(8), Think: around(3000)})
+	agents, err := synth.New(synth.Spec{
+		Tasks:              240,
+		Seed:               1,
+		BlockSize:          64,
+		SystemPrefixTokens: 1024,
+		KeepOutput:         true,
+		Input:              around(2000),
+		TurnInput:          around(600),
+		Output:             around(300),
+		Turns:              around(8),
+		Think:              around(3000),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	logged := serveOn(t, "session_affinity", agents)
+
 	both := writeFile(t, t.TempDir(), "both.csv", "timestamp_ms,session_id,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
 	for _, router := range []string{"session_affinity", "kv_router", "round_robin"} {
 		want, got := serveOn(t, router, agents), serveOn(t, router, nil, both)
@@ -59,6 +72,7 @@ func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
 			t.Errorf("%s: reuse %.3f and TTFT %.1f ms, want %.3f and %.1f", router, got.reuse, got.medianTTFT, want.reuse, want.medianTTFT)
 		}
 	}
+
 	alone := writeFile(t, t.TempDir(), "alone.csv", "timestamp_ms,other,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
 	if got := serveOn(t, "session_affinity", nil, alone); math.Abs(got.reuse-logged.reuse) > 0.02 {
 		t.Errorf("cached tokens alone: reuse %.3f, want %.3f", got.reuse, logged.reuse)
@@ -74,6 +88,7 @@ func TestAnOlderRunKeepsItsReadingOfALog(t *testing.T) {
 		return s.Out
 	}
 	from := func(dir string) config.Sources { return config.Sources{File: filepath.Join(dir, rundir.InfoFile)} }
+
 	plain, meant := run("plain", config.Sources{Trace: []string{log}, Set: []string{"trace.rows=plain"}}), run("meant", config.Sources{Trace: []string{log}})
 	sameFiles(t, meant, run("again", from(meant)), "per_request.csv")
 

@@ -16,14 +16,20 @@ func TestAPeakNearTheCapacityIsFoundAnywhereInALongRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var tasks []*trace.Task
 		for ms := 0.0; ms < 1800e3; ms += gapMs {
 			node := trace.Node{ID: "n", Kind: trace.LLM, InputTokens: 8000, OutputTokens: 2, Extends: -1}
-			tasks = append(tasks, &trace.Task{ID: fmt.Sprint(len(tasks)), ReleaseMs: ms, Nodes: []trace.Node{node}})
+			tasks = append(tasks, &trace.Task{
+				ID:        fmt.Sprint(len(tasks)),
+				ReleaseMs: ms,
+				Nodes:     []trace.Node{node},
+			})
 			if ms < peakMs || ms > peakMs+120e3 {
 				ms += 10e3
 			}
 		}
+
 		s, err := Prepare(t.Context(), c, Options{Trace: trace.Of(trace.Header{}, tasks...)})
 		if err != nil {
 			t.Fatal(err)
@@ -34,11 +40,14 @@ func TestAPeakNearTheCapacityIsFoundAnywhereInALongRun(t *testing.T) {
 		}
 		return r.Findings.Has("overload"), strings.Contains(strings.Join(r.Info.Expected, " "), "near the capacity")
 	}
+
+	// Thin out the peak until it no longer overloads the server.
 	gapMs := 100.0
 	for overloaded := true; overloaded; {
 		gapMs *= 1.1
 		overloaded, _ = run(0, gapMs)
 	}
+
 	for _, peakMs := range []float64{0, 700e3, 1675e3} {
 		if overloaded, open := run(peakMs, gapMs); overloaded || !open {
 			t.Errorf("a peak at %v ms: overloaded %v, near the capacity %v", peakMs, overloaded, open)

@@ -50,6 +50,7 @@ func burstOf(t *rapid.T, tt *testing.T, n, input int, set ...string) (rows []met
 	if err != nil {
 		t.Skip(err)
 	}
+
 	if _, err := s.Run(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -63,11 +64,13 @@ func TestMoreStagesNeverSpeedUpALoneChunk(tt *testing.T) {
 	rapid.Check(tt, func(t *rapid.T) {
 		_, set := drawCatalogued(t)
 		input, fewer := rapid.IntRange(1, 250).Draw(t, "input"), rapid.IntRange(1, 4).Draw(t, "stages")
+
 		var lone [2]metrics.Row
 		for i, stages := range []int{fewer, fewer + rapid.IntRange(1, 4).Draw(t, "more")} {
 			rows, _ := burstOf(t, tt, 1, input, append(set, fmt.Sprint("latency.pipeline_parallel_size=", stages))...)
 			lone[i] = rows[0]
 		}
+
 		if lone[1].TTFTMs() < lone[0].TTFTMs() || lone[1].EndMs < lone[0].EndMs {
 			t.Fatalf("TTFT %v and end %v with more stages, %v and %v with fewer", lone[1].TTFTMs(), lone[1].EndMs, lone[0].TTFTMs(), lone[0].EndMs)
 		}
@@ -76,7 +79,10 @@ func TestMoreStagesNeverSpeedUpALoneChunk(tt *testing.T) {
 
 func TestStagesOverlapDifferentBatches(t *testing.T) {
 	for _, backend := range []string{"vllm", "sglang", "trtllm"} {
-		for name, trace := range map[string]string{"prompts": writeUniformTrace(t, 64, 0, 8000, 1, 0), "decodes": writeUniformTrace(t, 32, 0, 8000, 300, 0)} {
+		for name, trace := range map[string]string{
+			"prompts": writeUniformTrace(t, 64, 0, 8000, 1, 0),
+			"decodes": writeUniformTrace(t, 32, 0, 8000, 300, 0),
+		} {
 			set := llamaOnH100 + "engine.backend=" + backend
 			gain := summaryOf(t, trace, set+" latency.pipeline_parallel_size=4").RequestRate / summaryOf(t, trace, set).RequestRate
 			if gain < 2 || gain > 4 {
@@ -97,13 +103,16 @@ func TestNoLinkCarriesMoreThanItsBandwidth(tt *testing.T) {
 		if rapid.Bool().Draw(t, "given") {
 			gbps, set = 0.01, append(set, "cluster.transfer.gbps=0.01", fmt.Sprint("engine.dp_size=", rapid.IntRange(1, 2).Draw(t, "ranks")))
 		}
+
 		const input = 200
 		rows, c := burstOf(t, tt, 8, input, append(set, "engine.kv_cache_bytes_per_token=1e8")...)
+
 		bytes := input * 1e8
 		if l := c.Engine.Layout; l != nil {
 			bytes = l.TransferBytes(input, input, 1, 1e8)
 		}
 		begin := func(r *metrics.Row) float64 { return max(r.Handoff.HeldMs, r.Handoff.ReservedMs) }
+
 		for _, pool := range []metrics.Pool{metrics.PrefillPool, metrics.DecodePool} {
 			link := func(r *metrics.Row) int32 { id, _ := r.Seat(pool); return *id }
 			for _, first := range rows {
@@ -148,6 +157,7 @@ func TestRanksOfADenseModelAreInstancesUnderVLLM(t *testing.T) {
 		}
 		return " cluster.faults=[" + strings.Join(faults, ",") + "]"
 	}
+
 	for ranks, instances := range map[string]string{
 		"engine.dp_size=4": "cluster.num_instances=4",
 		"engine.dp_size=2 cluster.num_instances=2 cluster.cache.l1_gib=8" + crash(1): "cluster.num_instances=4 cluster.cache.l1_gib=4" + crash(2, 3),
@@ -163,7 +173,10 @@ func TestAStudyCountsIndependentRanksAsInstances(t *testing.T) {
 	trace := writeUniformTrace(t, 60, 40, 4000, 20, 0)
 	var ideals [2]*fleet.Ideal
 	for i, set := range []string{"engine.dp_size=2", "cluster.num_instances=2"} {
-		c := mustLoad(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(llamaOnH100 + "sla.ttft_ms=400 " + set)})
+		c := mustLoad(t, config.Sources{
+			Trace: []string{trace},
+			Set:   strings.Fields(llamaOnH100 + "sla.ttft_ms=400 " + set),
+		})
 		study, err := config.PrepareStudy(context.Background(), c, config.Sizing{Instances: []int{2, 4, 8}, WindowMs: 1e4, Attain: 0.9}, config.Options{})
 		if err == nil {
 			ideals[i], err = study.Run(context.Background())
@@ -172,6 +185,7 @@ func TestAStudyCountsIndependentRanksAsInstances(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if got, want := string(ideals[0].CSV()), string(ideals[1].CSV()); got != want || ideals[0].NeededGPUHours != ideals[1].NeededGPUHours {
 		t.Errorf("with ranks:\n%swith instances:\n%s", got, want)
 	}
@@ -181,10 +195,12 @@ func TestBalancedRanksShareTheStepsWithPrompts(t *testing.T) {
 	const set = "latency.model=fixed latency.prefill_ms=100 latency.decode_ms=10 engine.backend=trtllm engine.dp_size=4 "
 	const balance = "engine.trtllm.attention_dp_config.enable_balance=true "
 	trace := writeUniformTrace(t, 200, 150, 500, 400, 0)
+
 	plain, held := summaryOf(t, trace, set).Latencies, summaryOf(t, trace, set+balance).Latencies
 	if held.TPOT.Mean > 0.7*plain.TPOT.Mean || held.TTFT.Mean < plain.TTFT.Mean {
 		t.Errorf("TPOT %v and TTFT %v with balancing, %v and %v without", held.TPOT.Mean, held.TTFT.Mean, plain.TPOT.Mean, plain.TTFT.Mean)
 	}
+
 	// The fifth call finds all ranks decoding, and no other prompt joins it.
 	late := writeFile(t, t.TempDir(), "late.jsonl", strings.Repeat(`{"timestamp":0,"input_length":9,"output_length":99}`+"\n", 4)+
 		`{"timestamp":100,"input_length":9,"output_length":1}`+"\n")
@@ -197,6 +213,7 @@ func TestBalancedRanksShareTheStepsWithPrompts(t *testing.T) {
 func TestAPassWaitsForItsStoresToTheHost(t *testing.T) {
 	trace := writeUniformTrace(t, 1, 0, 2000, 2, 0)
 	plain := summaryOf(t, trace, llamaOnH100).Latencies
+
 	for set, gbps := range map[string]float64{"": 1e99, "cluster.cache.l1_gbps=50 cluster.cache.l1_store_gbps=0": 50, "cluster.cache.l1_store_gbps=8": 8} {
 		got := summaryOf(t, trace, llamaOnH100+"cluster.cache.l1_gib=8 "+set).Latencies
 		if off := got.TTFT.Mean - plain.TTFT.Mean - 2000*131072/gbps/1e6; max(off, -off) > 1e-6 {
@@ -213,6 +230,7 @@ func TestKVRouterCreditsBlocksInHostMemory(t *testing.T) {
 	}
 	trace := writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 	const set = tokenBytes + " cluster.num_instances=2 engine.num_gpu_blocks=18 cluster.cache.l1_blocks=100 cluster.router.mode=kv_router cluster.router.ties=lowest_id "
+
 	for weight, want := range map[string]int32{"": 1, "cluster.router.host_cache_hit_weight=0": 0} {
 		var last int32
 		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set + weight)}, config.Options{Row: func(r *metrics.Row) { last = r.Instance }})
@@ -231,6 +249,7 @@ func TestShortRequestsDoNotFillTheirWindowsBesideALongOne(t *testing.T) {
 			trace := writeFile(t, t.TempDir(), "t.jsonl", fmt.Sprintf(line, longest)+strings.Repeat(fmt.Sprintf(line, 100), 31))
 			return summaryOf(t, trace, "latency.gpu=h200-sxm latency.model_name=gemma-3-27b engine.backend="+backend).Latencies.ITL.Median
 		}
+
 		if more := gapMs(33000) - gapMs(1024); more <= 0 || more > 1.5 {
 			t.Errorf("%s: the long request adds %.2f ms to a pass", backend, more)
 		}

@@ -82,6 +82,7 @@ func TestACheckpointBesideAComposeFileIsRead(t *testing.T) {
 	}
 	dir := filepath.Dir(writeFile(t, t.TempDir(), "config.json", string(text)))
 	service := strings.ReplaceAll(fmt.Sprintf(mountingService, `".:MODEL"`), "MODEL", "/Qwen3-0.6B")
+
 	expect.Same(t, "model", mustLoad(t, serverSources(t, dir, service)).Latency.ModelName, dir)
 }
 
@@ -89,16 +90,23 @@ func TestAMountPointHidesNoDifference(t *testing.T) {
 	line := func(source string) string {
 		return "docker run -d -v " + source + ":/model vllm/vllm-openai --model /model --served-model-name qwen3-8b\n"
 	}
+
 	mustLoad(t, serverSources(t, "", line("/a/Qwen3-8B")+line("/b/Qwen3-8B")))
+
 	_, err := config.Load(serverSources(t, "", line("/a/Qwen3-8B")+line("/a/Qwen3-8B-FP8")))
 	expect.Says(t, "another format", err, "two servers that differ")
+
 	expect.Same(t, "a format beside a served name", mustLoad(t, serverSources(t, "", line("/a/tuned-awq"))).Latency.Weights, "int4")
 }
 
 func TestACautionNamesBothModelsOfAMountUnlessTheUserNamesOne(t *testing.T) {
 	s := serverSources(t, "", "docker run -v /srv/Qwen3-14B:/models/Qwen3-8B vllm/vllm-openai --model /models/Qwen3-8B")
-	cautions := func() string { return fmt.Sprint(mustLoad(t, s).Plan().Findings.Of(metrics.Caution)) }
+	cautions := func() string {
+		return fmt.Sprint(mustLoad(t, s).Plan().Findings.Of(metrics.Caution))
+	}
+
 	expect.Says(t, "the caution", cautions(), "/srv/Qwen3-14B is not on this machine, and is mounted as /models/Qwen3-8B, so the run takes qwen3-8b")
+
 	s.Set = append(s.Set, "latency.model_name=qwen3-14b")
 	expect.Same(t, "with a model", strings.Contains(cautions(), "mounted"), false)
 }

@@ -45,6 +45,7 @@ func drawObservation(t *rapid.T, window []string) observationMode {
 	if len(window) > 0 { // it needs task figures
 		tasks = ""
 	}
+
 	return observationMode{
 		Output: slices.Concat(leastFiles,
 			keysOf(t, "log", "", "output.routing_log=true"), keysOf(t, "passes", "", "", "output.passes=true"),
@@ -52,8 +53,9 @@ func drawObservation(t *rapid.T, window []string) observationMode {
 			keysOf(t, "other files", "", "", "output.timeline=true", "output.trace=true", "output.parquet=true", "output.tasks=true", tasks,
 				"output.tokens=false output.per_request=false")),
 		Procs:    rapid.SampledFrom([]int{1, 4}).Draw(t, "procs"),
-		Stepwise: rapid.IntRange(0, 3).Draw(t, "stepwise") == 3, Hooks: rapid.IntRange(0, 2).Draw(t, "hooks") == 2,
-		Listens: rapid.Bool().Draw(t, "listens"),
+		Stepwise: rapid.IntRange(0, 3).Draw(t, "stepwise") == 3,
+		Hooks:    rapid.IntRange(0, 2).Draw(t, "hooks") == 2,
+		Listens:  rapid.Bool().Draw(t, "listens"),
 	}
 }
 
@@ -67,6 +69,7 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 			t.Fatalf("%+v: %v", o, err)
 		}
 	}
+
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(o.Procs))
 	if o.Output != nil {
 		s.Out, s.Set = filepath.Join(dir, "run"), slices.Concat(s.Set, o.Output)
@@ -81,6 +84,7 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 			}
 		}
 	}
+
 	c, err := config.Load(s)
 	must(err)
 	sim, err := config.Prepare(context.Background(), c, options)
@@ -102,12 +106,14 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 	if o.Output == nil {
 		return all
 	}
+
 	for _, name := range []string{rundir.RequestsFile, rundir.TokensFile, rundir.TasksFile, rundir.FleetFile, rundir.RoutingFile, rundir.SamplesFile, "passes.jsonl"} {
 		text, err := os.ReadFile(filepath.Join(s.Out, name))
 		if os.IsNotExist(err) {
 			continue
 		}
 		must(err)
+
 		lines := strings.Split(string(text), "\n")
 		switch name {
 		case rundir.RequestsFile: // this column is empty if nothing tracks prefixes
@@ -132,6 +138,7 @@ func passSpans(t rapid.TB, path string) []string {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
+
 	var timeline struct{ TraceEvents []map[string]any }
 	text, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
@@ -140,6 +147,7 @@ func passSpans(t rapid.TB, path string) []string {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
+
 	var spans []string
 	for _, e := range timeline.TraceEvents {
 		if e["ph"] == "X" {
@@ -177,6 +185,7 @@ func sameInAllWays(t rapid.TB, dir string, s config.Sources, ways ...observation
 				if b == nil || slices.Equal(a, b) {
 					continue
 				}
+
 				i := 0
 				for i < min(len(a), len(b))-1 && a[i] == b[i] {
 					i++
@@ -198,7 +207,11 @@ func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", c.calls)}, Set: strings.Fields("latency.model=fixed " + c.set)}
+			s := config.Sources{
+				Trace: []string{writeFile(t, dir, "trace.jsonl", c.calls)},
+				Set:   strings.Fields("latency.model=fixed " + c.set),
+			}
+
 			sameHoweverObserved(t, dir, s, observationMode{Output: []string{"output.routing_log=true"}, Procs: 1}, observationMode{Output: leastFiles, Procs: 1, Hooks: true})
 		})
 	}
@@ -211,6 +224,7 @@ func TestARetryFindsItsPromptOfUnknownContent(t *testing.T) {
 		"engine.block_size=4", "latency={model: fixed, prefill_ms: 4, decode_ms: 2}", "cluster={prefill: {}, decode: {}, transfer: {latency_ms: 10}}",
 		"cluster.faults=[{at_ms: 8, pool: decode, instance: 0, kind: crash, for_ms: 2}]",
 	}}
+
 	sameHoweverObserved(t, dir, s, observationMode{Output: []string{"output.routing_log=true"}, Procs: 1})
 	if reused := mustSimulate(t, s, config.Options{}).Summary.ReuseRatio; reused != 8.0/9 {
 		t.Errorf("%v of the prompt is reused, want its two full blocks", reused)
@@ -228,7 +242,11 @@ func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 		}
 		window := drawWindow(rt)
 		rt.Logf("%q %q\n%s", set, window, calls)
-		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: append(set, window...)}
+
+		s := config.Sources{
+			Trace: []string{writeFile(t, dir, "trace.jsonl", calls)},
+			Set:   append(set, window...),
+		}
 		sameHoweverObserved(rt, dir, s, drawObservation(rt, window), drawObservation(rt, window))
 	})
 }
@@ -241,7 +259,11 @@ func TestInstancesThatOnlyDecodeNeedNotBeRead(t *testing.T) {
 		set := slices.Concat(drawUnnamedHardware(rt), drawScheduler(rt), drawTiers(rt), drawFaults(rt, []string{""}),
 			keysOf(rt, "size", "cluster.num_instances=3", "cluster.num_instances=2", "cluster.num_instances=5", "cluster.num_instances=66"),
 			keysOf(rt, "router", "cluster.router.mode=least_tokens", "cluster.router.mode=least_loaded", "cluster.router.mode=cache_score", ""))
-		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", drawTraceOf(rt, 8, 24))}, Set: set}
+		s := config.Sources{
+			Trace: []string{writeFile(t, dir, "trace.jsonl", drawTraceOf(rt, 8, 24))},
+			Set:   set,
+		}
+
 		logged := []string{"output.samples=false", "output.routing_log=true"}
 		sameHoweverObserved(rt, dir, s, observationMode{Output: append(logged, "output.passes=true"), Procs: 1, Stepwise: true},
 			observationMode{Output: append(logged[:1:1], keysOf(rt, "log", "output.routing_log=true", "output.routing_log=false")...), Procs: 1})

@@ -47,6 +47,7 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	steps, ends := map[int]int64{}, map[int]int64{}
 	preempted := int64(0)
@@ -62,6 +63,7 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 		if got := slices.Sorted(maps.Keys(fields)); !slices.Equal(got, passFields) {
 			t.Fatalf("fields %v, want %v", got, passFields)
 		}
+
 		tokens := p.DecodeReqs
 		for _, chunk := range p.Prefill {
 			tokens += chunk[0]
@@ -69,15 +71,18 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 		if tokens != p.Tokens || int64(len(p.Prefill))+p.DecodeReqs > p.Running {
 			t.Fatalf("sums: %s", line)
 		}
+
 		if p.Step != steps[p.Instance] || p.Start < ends[p.Instance] || p.End < p.Start || p.Sched > p.Start || p.SchedEnd < p.Sched {
 			t.Fatalf("order: %s", line)
 		}
 		if p.KVUsage <= 0 || p.KVUsage > 1 {
 			t.Fatalf("blocks: %s", line)
 		}
+
 		steps[p.Instance], ends[p.Instance] = p.Step+1, p.End
 		preempted += p.Preempted
 	}
+
 	if len(steps) != 2 || preempted == 0 {
 		t.Errorf("%d passes on %d instances, %d preemptions: want some of each", len(lines), len(steps), preempted)
 	}

@@ -49,6 +49,7 @@ func TestThePlannerOfADeploymentIsJudgedAfterAllArguments(t *testing.T) {
 	} {
 		sources := plannedSources(t, dynamoPair+plannerWith(c.config), c.set)
 		sources.GPUs = c.ownedGPUs
+
 		loaded, err := Load(sources)
 		if err == nil {
 			_, err = Prepare(context.Background(), loaded, Options{})
@@ -106,7 +107,11 @@ func TestEachPointOfASweepJudgesThePlannerAnew(t *testing.T) {
 	base, err := LoadBase(plannedSources(t, dynamoPair+plannerWith(""), ""))
 	expect.NoError(t, err)
 
-	for _, c := range []struct{ tp, policy, warning string }{{"8", fleet.None, "at least 16"}, {"4", "planner", ""}, {"8", fleet.None, "at least 16"}} {
+	for _, c := range []struct{ tp, policy, warning string }{
+		{"8", fleet.None, "at least 16"},
+		{"4", "planner", ""},
+		{"8", fleet.None, "at least 16"},
+	} {
 		varied, err := base.With(keys.Assign("--vary", "engine.tensor_parallel_size", c.tp))
 		point, cautions := readingOf(t, varied, err, metrics.Caution)
 		expect.Equal(t, c, point.Cluster.Scaling.Policy, c.policy)

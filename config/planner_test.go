@@ -44,6 +44,7 @@ data: {planner: ` + strconv.Quote(file) + "}\n"
 func TestAFleetRunsWithItsPlanner(t *testing.T) {
 	generated, err := os.ReadFile("testdata/planner_config.json")
 	expect.NoError(t, err)
+
 	const sla = `"optimization_target": "sla", `
 	for _, c := range []struct {
 		file string
@@ -61,6 +62,7 @@ func TestAFleetRunsWithItsPlanner(t *testing.T) {
 	} {
 		b, err := deployedBase(t, c.file, append(c.set, "latency.gpu=h100-sxm")...)
 		p, cautions := readingOf(t, b, err, metrics.Caution)
+
 		expect.Says(t, c.file, cautions, "")
 		for _, pool := range p.pools() {
 			scaling, _ := json.Marshal(pool.Cluster.Scaling)
@@ -73,6 +75,7 @@ func TestASizeOrAPolicyForOnePoolTakesThePlannerFromBoth(t *testing.T) {
 	for set, want := range map[string]string{"cluster.prefill.num_instances=2": "none", "cluster.prefill.scaling.policy=queue": "queue"} {
 		b, err := deployedBase(t, dynamoPair+plannerWith(`"max_gpu_budget": 16`), "latency.gpu=h100-sxm", set)
 		p, cautions := readingOf(t, b, err, metrics.Caution)
+
 		expect.Equal(t, set, []string{p.pools()[0].Cluster.Scaling.Policy, p.pools()[1].Cluster.Scaling.Policy}, []string{want, fleet.None})
 		expect.Says(t, set, cautions, "fixed number")
 	}
@@ -82,8 +85,10 @@ func TestTheAdviceForArimaCanBeFollowed(t *testing.T) {
 	file := dynamoPair + plannerWith(`"optimization_target": "sla", "max_gpu_budget": 24, "itl_ms": 20`)
 	b, err := deployedBase(t, file, "latency.gpu=h100-sxm")
 	_, cautions := readingOf(t, b, err, metrics.Caution)
+
 	b, err = deployedBase(t, file, "latency.gpu=h100-sxm", regexp.MustCompile(`cluster.scaling=\{.*\}`).FindString(cautions))
 	p, cautions := readingOf(t, b, err, metrics.Caution)
+
 	scaling, _ := json.Marshal(p.Cluster.Scaling)
 	expect.Says(t, "settings", string(scaling), `"policy":"planner"*"sla","max_gpu_budget":24*"ttft_ms":500,"itl_ms":20*"constant"`)
 	expect.Says(t, "cautions", cautions, "")
@@ -94,6 +99,7 @@ func TestAKeyThatThePlannerIgnoresIsNamed(t *testing.T) {
 		expect.NoError(t, err)
 		p, err := b.Resolve()
 		expect.NoError(t, err)
+
 		for _, f := range p.findings() {
 			if f.Code == "no_effect" {
 				text += f.Text
@@ -101,6 +107,7 @@ func TestAKeyThatThePlannerIgnoresIsNamed(t *testing.T) {
 		}
 		return text
 	}
+
 	for set, want := range map[string]string{
 		"planner.ttft_ms=500": "ttft_ms*the Planner ignores it", "planner.itl_ms=20": "itl_ms", "planner.decode_min_endpoint=2": "not disaggregated",
 		"planner.load_predictor=kalman": "sla", "planner.decode_scale_up_kv_rate=50": "is load", "max=3": "max_gpu_budget", "cooldown_ms=5": "cooldown_ms",
@@ -108,6 +115,7 @@ func TestAKeyThatThePlannerIgnoresIsNamed(t *testing.T) {
 	} {
 		expect.Says(t, set, noEffect(LoadBase(Sources{Traceless: true, Set: []string{"cluster.scaling.policy=planner", "cluster.scaling." + set}})), want)
 	}
+
 	expect.Says(t, "a manifest", noEffect(deployedBase(t, dynamoWorker+plannerWith(`"ttft_ms": 200`), "latency.gpu=h100-sxm")), "ttft_ms*the Planner ignores it")
 }
 
@@ -115,6 +123,7 @@ func TestAPoolStartsWithAtLeastItsFloor(t *testing.T) {
 	b, err := LoadBase(Sources{Traceless: true, Set: []string{"cluster.prefill.num_instances=1", "cluster.decode={}",
 		"cluster.scaling={policy: planner, planner: {min_endpoint: 2, decode_min_endpoint: 3}}"}})
 	p, _ := readingOf(t, b, err, metrics.Caution)
+
 	expect.Equal(t, "sizes", []int{p.pools()[0].numInstances, p.pools()[1].numInstances}, []int{2, 3})
 }
 
@@ -151,6 +160,7 @@ func TestAPlannerThatIsLeftOutIsNamed(t *testing.T) {
 	} {
 		b, err := deployedBase(t, file, "latency.gpu=h100-sxm")
 		p, cautions := readingOf(t, b, err, metrics.Caution)
+
 		expect.Says(t, file, cautions, want)
 		expect.Equal(t, file, p.Cluster.Scaling.Policy, fleet.None)
 		if strings.Count(cautions, "autoscaler") > 1 || strings.Contains(cautions, "SECRET") {

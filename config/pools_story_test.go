@@ -29,7 +29,9 @@ func TestPoolStories(t *testing.T) {
 				common = strings.Split(td.Input, "\n")
 				return ""
 			}
-			t.Run(td.Cmd, func(t *testing.T) { answer = playPools(t, td, slices.Clone(common)) })
+			t.Run(td.Cmd, func(t *testing.T) {
+				answer = playPools(t, td, slices.Clone(common))
+			})
 			return answer
 		})
 	})
@@ -44,8 +46,10 @@ func playPools(t *testing.T, td *datadriven.TestData, set []string) string {
 			requests += fmt.Sprintf(`{"timestamp":%s,"input_length":%s,"output_length":%s,"hash_ids":[%s]}`+"\n", f[0], f[1], f[2], f[3])
 		}
 	}
+
 	out := filepath.Join(dir, "run")
 	mustSimulate(t, config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", requests)}, Out: out, Set: set}, config.Options{})
+
 	var columns []string
 	for _, arg := range td.CmdArgs {
 		columns = append(columns, arg.Key)
@@ -67,6 +71,7 @@ func showColumns(t *testing.T, path string, columns ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, row := range table {

@@ -106,6 +106,7 @@ func drawLayout(t *rapid.T) drawnLayout {
 		own := rapid.SampledFrom([]string{"", ", engine: {max_num_seqs: 4}", ", router: {mode: cache_score}"}).Draw(t, "own keys")
 		return drawnLayout{drawBuckets(t, size(), fmt.Sprint("num_instances: ", size(), own)), []string{"bucket: short, ", "bucket: long, "}}
 	}
+
 	set := drawBuckets(t, size(), fmt.Sprintf("prefill: {num_instances: %d}, decode: {num_instances: %d}", size(), size()))
 	return drawnLayout{append(set, drawWire(t)...), []string{"bucket: short, ", "bucket: long, pool: prefill, ", "bucket: long, pool: decode, "}}
 }
@@ -117,9 +118,11 @@ func drawBuckets(t *rapid.T, short int, long string) []string {
 	for _, p := range routing.GlobalPolicies() {
 		routers = append(routers, "cluster.global_router.mode="+p.Mode)
 	}
+
 	return slices.Concat(
 		[]string{fmt.Sprintf("cluster.buckets=[{name: short, input_length_max: 20, num_instances: %d}, {name: long, input_length_min: 21, %s}]", short, long)},
-		keysOf(t, "global router", append([]string{""}, routers...)...), keysOf(t, "view delay", "", "", "cluster.global_router.view_delay_ms=3"))
+		keysOf(t, "global router", append([]string{""}, routers...)...),
+		keysOf(t, "view delay", "", "", "cluster.global_router.view_delay_ms=3"))
 }
 
 func drawWire(t *rapid.T) []string {
@@ -150,6 +153,7 @@ func drawScaling(t *rapid.T) []string {
 	if rapid.IntRange(0, 2).Draw(t, "scales") < 2 {
 		return keysOf(t, "sla", "", sla)
 	}
+
 	return slices.Concat(strings.Fields(sla+" cluster.scaling.max=4 cluster.scaling.cooldown_ms=20"),
 		keysOf(t, "policy", "cluster.scaling.policy=queue cluster.scaling.waiting_per_instance=1", "cluster.scaling.policy=utilization", "cluster.scaling.policy=slo",
 			"cluster.scaling.policy=hpa cluster.scaling.hpa.sync_period_seconds=0.02"),
@@ -172,8 +176,10 @@ func drawFaults(t *rapid.T, pools []string) []string {
 		if !strings.Contains(fault, "for_ms") { // permanent, so any later fault could overlap
 			break
 		}
+		// The longest for_ms is 12.
 		atMs += 13
 	}
+
 	if faults == nil {
 		return nil
 	}
@@ -196,6 +202,7 @@ func drawTraceOf(t *rapid.T, least, most int) string {
 	const block = 4
 	var text strings.Builder
 	fmt.Fprintf(&text, `{"schema":"reprise.trace","version":1,"block_size":%d,"ids":"global"}`+"\n", block)
+
 	fresh := 1000
 	call := func(task int, id, when string, c tracedCall) {
 		var ids []string
@@ -210,6 +217,7 @@ func drawTraceOf(t *rapid.T, least, most int) string {
 		fmt.Fprintf(&text, `{"id":"t%d/%s","task":"t%[1]d","kind":"llm",%[3]s,"input":{"hash_ids":[%s],"length":%d},"output":{"length":%d},"priority":%d%s}`+"\n",
 			task, id, when, strings.Join(ids, ","), c.Input, c.Output, c.Output%3*20, c.imageFields())
 	}
+
 	atMs, chains := 0, rapid.Bool().Draw(t, "chains")
 	for i, c := range rapid.SliceOfN(rapid.Custom(drawTracedCall), least, most).Draw(t, "calls") {
 		atMs += c.GapMs

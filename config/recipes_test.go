@@ -27,6 +27,7 @@ func refusalOf(s Sources) (why string) {
 	if err != nil {
 		return err.Error()
 	}
+
 	for _, p := range c.Plan().Pools {
 		for _, r := range p.Refusals() {
 			why += r.Text
@@ -48,6 +49,7 @@ func TestARefusalIsNoWiderThanTheEnginesRule(t *testing.T) {
 		dflash   = "--speculative-algorithm DFLASH"
 		hiCache  = "--enable-hierarchical-cache "
 	)
+
 	for _, c := range []struct{ command, want string }{
 		{batch + "deepep", "1,024 tokens"},
 		{batch + "megamoe", ""},
@@ -99,6 +101,7 @@ func TestOnlyTheSimpleConnectorNeedsPrefixCaching(t *testing.T) {
 	if !slices.ContainsFunc(c.Plan().Findings, func(f metrics.Finding) bool { return strings.Contains(f.Text, "keeps prefixes in GPU memory") }) {
 		t.Error("no finding says what is assumed instead")
 	}
+
 	c = loadRecipe(t, recipeSources("l40s", strings.Replace(lmCacheServer, "LMCacheConnectorV1", "SimpleCPUOffloadConnector", 1)+flag))
 	if c.Cluster.Cache.Host() || c.Engine.EnablePrefixCaching {
 		t.Error("the simple connector offloads without prefix caching")
@@ -123,6 +126,7 @@ func TestDeepEPIsAssumedOnlyForModelsThatItTakes(t *testing.T) {
 
 func TestAHostCacheForEachGPUFollowsTheLayout(t *testing.T) {
 	const tp = "engine.tensor_parallel_size"
+	// Each of the four GPUs gets 40 GiB from LMCache, or 30 GB from HiCache. The other sizes are for a whole instance.
 	for _, c := range []struct {
 		command string
 		set     []string
@@ -141,6 +145,7 @@ func TestAHostCacheForEachGPUFollowsTheLayout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, route := range []*Config{b.Written(), loadRecipe(t, recipeSources("h100", c.command, append(c.set, tp+"=4")...))} {
 			if got := route.Cluster.Cache.L1GiB; math.Abs(got-c.gib) > 1e-9 {
 				t.Errorf("%s %v: %v GiB at TP4: want %v", c.command, c.set, got, c.gib)
@@ -173,6 +178,7 @@ func TestAStoreInAFolderIsAsFastAsADiskUnlessItsSpeedIsStated(t *testing.T) {
 		tiers   = `vllm serve llama-3.1-8b --kv-transfer-config '{"kv_connector":"OffloadingConnector","kv_role":"kv_both",` +
 			`"kv_connector_extra_config":{"cpu_bytes_to_use":1e11,"secondary_tiers":[{"type":"%s"}]}}'`
 	)
+
 	for _, c := range []struct {
 		command, set string
 		want         float64
@@ -189,6 +195,7 @@ func TestAStoreInAFolderIsAsFastAsADiskUnlessItsSpeedIsStated(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got := 0.0
 		if rate := loaded.Plan().Cache.Store.GBps; rate != nil {
 			got = float64(*rate)

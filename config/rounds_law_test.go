@@ -24,6 +24,7 @@ func drawSteadyHardware(t *rapid.T) []string {
 	} else {
 		set = append(set, drafts)
 	}
+
 	return slices.Concat(set, []string{"latency.gpu=h200-sxm"},
 		keysOf(t, "model", "latency.model_name=llama-3.1-8b", "latency.model_name=qwen3-30b-a3b", "latency.model_name=gpt-oss-20b", "latency.model_name=qwen3.5-9b"),
 		keysOf(t, "blocks", "engine.block_size=4 engine.num_gpu_blocks=130", "engine.block_size=4 engine.num_gpu_blocks=300", "engine.block_size=16 engine.num_gpu_blocks=60", ""),
@@ -38,10 +39,12 @@ func drawLongOutputs(t *rapid.T) string {
 	length := func(label string) int {
 		return rapid.IntRange(1, 7).Draw(t, label) * rapid.IntRange(5, 30).Draw(t, label)
 	}
+
 	atMs := 0
 	for task := range rapid.IntRange(2, 14).Draw(t, "tasks") {
 		atMs += rapid.SampledFrom([]int{0, 3, 20, 90, 300}).Draw(t, "gap")
 		blocks, output, family := rapid.IntRange(1, 20).Draw(t, "blocks"), length("output"), rapid.IntRange(0, 5).Draw(t, "family")
+
 		var ids []string
 		for i := range blocks {
 			ids = append(ids, fmt.Sprint(100*family+i))
@@ -52,6 +55,7 @@ func drawLongOutputs(t *rapid.T) string {
 		}
 		fmt.Fprintf(&text, `{"id":"t%d/0","task":"t%[1]d","kind":"llm","not_before_ms":%d,"input":{"hash_ids":[%s],"length":%d},"output":{"length":%d}%s}`+"\n",
 			task, atMs, strings.Join(ids, ","), 4*blocks, output, record)
+
 		if when := rapid.SampledFrom([]string{"", "", fmt.Sprintf(`"after":[{"id":"t%d/0"}]`, task), fmt.Sprint(`"not_before_ms":`, atMs+60)}).Draw(t, "turn"); when != "" {
 			fmt.Fprintf(&text, `{"id":"t%d/1","task":"t%[1]d","kind":"llm",%s,"input":{"extends":"t%[1]d/0","keep":%[3]d,"length":5},"output":{"length":%d}}`+"\n",
 				task, when, 4*blocks+output, length("output")/2)
@@ -69,6 +73,7 @@ func TestSteadyRoundsEqualPassesRunSingly(t *testing.T) {
 		if testing.Short() && rapid.IntRange(0, 3).Draw(rt, "cut") > 0 {
 			return
 		}
+
 		set := slices.DeleteFunc(drawSettingsOn(rt, nil), func(s string) bool {
 			return strings.HasPrefix(s, "engine.speculative=") || strings.HasPrefix(s, "limits.")
 		})
@@ -79,12 +84,14 @@ func TestSteadyRoundsEqualPassesRunSingly(t *testing.T) {
 		if slices.Contains(set, "engine.backend=sglang") && slices.Contains(set, "engine.rules=aisimulate") {
 			rt.Skip("these rules have no rounds")
 		}
+
 		calls := drawLongOutputs(rt)
 		rt.Logf("%q\n%s", set, calls)
 		s := config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", calls)}, Set: set}
 		if _, err := config.Load(s); err != nil {
 			rt.Skip(err)
 		}
+
 		files := append(keysOf(rt, "log", "output.routing_log=false", "output.routing_log=true"), "output.timeline=true", "output.sample_interval_ms=170")
 		sameInAllWays(rt, dir, s, observationMode{Output: slices.Concat(files, []string{"output.passes=true"}), Procs: 1, Stepwise: true},
 			observationMode{Output: files, Procs: 1}, observationMode{Procs: 1, Stepwise: rapid.Bool().Draw(rt, "stepwise")})

@@ -44,13 +44,20 @@ func correctionFor(t *testing.T, command string, set ...string) string {
 func correctionOf(t *testing.T, b *Base) string {
 	p := lastPool(t, b)
 	card := &fit.Card{
-		Schema: fit.CardSchema, Version: fit.CardVersion, Base: fit.BaseFactor, Parts: []string{"passes"}, Weights: []float64{1},
-		Settings: &p.Latency, Deployment: new(p.Server()), Server: &fit.ServerCard{},
+		Schema:     fit.CardSchema,
+		Version:    fit.CardVersion,
+		Base:       fit.BaseFactor,
+		Parts:      []string{"passes"},
+		Weights:    []float64{1},
+		Settings:   &p.Latency,
+		Deployment: new(p.Server()),
+		Server:     &fit.ServerCard{},
 	}
 	if seen := p.ObservedCache(); seen != nil {
 		*card.Server = seen.ServerCard
 	}
 	expect.NoError(t, b.StoreIn(card))
+
 	text, _ := json.Marshal(card)
 	path := filepath.Join(t.TempDir(), "mine.json")
 	expect.NoError(t, os.WriteFile(path, text, 0o666))
@@ -70,6 +77,7 @@ func TestLaterDescriptionsWin(t *testing.T) {
 	}
 	path := correctionFor(t, "docker run vllm/vllm-openai:v0.19.0 Qwen/Qwen3-8B --max-num-seqs 4 --kv-cache-dtype fp8 --api-key abc", "latency.speedup=2", cudaGraphKey+"=0")
 	measured := server{sequences: 4, version: "0.19.0", cache: "fp8", eager: true, keyed: true, speedup: 2}
+
 	for name, c := range map[string]struct {
 		report, file, command, set string
 		change                     func(*server)
@@ -77,32 +85,48 @@ func TestLaterDescriptionsWin(t *testing.T) {
 		"nothing":            {change: func(*server) {}},
 		"the measured model": {set: "latency.model_name=qwen3-8b", change: func(*server) {}},
 		"another checkpoint": {set: "latency.model_name=Qwen/Qwen3-8B-FP8", change: func(s *server) { s.cache = "" }},
-		"another shape":      {set: "latency.model_name=qwen3-14b", change: func(s *server) { *s = server{sequences: 1024, speedup: 1} }},
+		"another shape": {
+			set:    "latency.model_name=qwen3-14b",
+			change: func(s *server) { *s = server{sequences: 1024, speedup: 1} },
+		},
 		"another engine":     {set: "engine.backend=sglang", change: func(s *server) { s.version = "" }},
 		"other rules":        {set: "engine.rules=vllm-0.36", change: func(s *server) { s.version = "" }},
 		"a report":           {report: `"max_num_seqs": 5`, change: func(s *server) { s.sequences = 5 }},
 		"a reported default": {report: `"max_num_seqs": 1024`, change: func(s *server) { s.sequences = 1024 }},
 		"a report of all arguments": {
 			report: `"tensor_parallel_size": 1, "enforce_eager": false`,
-			change: func(s *server) { *s = server{sequences: 1024, version: "0.19.0", keyed: true, speedup: 2} },
+			change: func(s *server) {
+				*s = server{sequences: 1024, version: "0.19.0", keyed: true, speedup: 2}
+			},
 		},
-		"a file":           {report: `"max_num_seqs": 5`, file: "engine: {max_num_seqs: 6}", change: func(s *server) { s.sequences = 6 }},
-		"a flag":           {file: "engine: {max_num_seqs: 6}", set: "engine.max_num_seqs=7", change: func(s *server) { s.sequences = 7 }},
-		"a silent command": {command: "vllm serve Qwen/Qwen3-8B", change: func(s *server) { *s = server{sequences: 1024, version: "0.19.0", speedup: 2} }},
+		"a file": {report: `"max_num_seqs": 5`, file: "engine: {max_num_seqs: 6}", change: func(s *server) { s.sequences = 6 }},
+		"a flag": {file: "engine: {max_num_seqs: 6}", set: "engine.max_num_seqs=7", change: func(s *server) { s.sequences = 7 }},
+		"a silent command": {
+			command: "vllm serve Qwen/Qwen3-8B",
+			change:  func(s *server) { *s = server{sequences: 1024, version: "0.19.0", speedup: 2} },
+		},
 	} {
 		want := measured
 		c.change(&want)
-		s := Sources{File: filepath.Join(t.TempDir(), "a.yaml"), ServerCommand: c.command, Set: []string{"latency.model=fitted", "latency.path=" + path}}
+		s := Sources{
+			File:          filepath.Join(t.TempDir(), "a.yaml"),
+			ServerCommand: c.command,
+			Set:           []string{"latency.model=fitted", "latency.path=" + path},
+		}
 		expect.NoError(t, os.WriteFile(s.File, []byte(c.file), 0o666))
+
+		// The setting arrives by two routes: on an axis, and as an argument.
 		key, value, _ := strings.Cut(cmp.Or(c.set, "seed=1"), "=")
 		onAxis, err := baseFrom(t, s).With(keys.Assign("--vary", key, value))
 		expect.NoError(t, err)
 		s.Set = append(s.Set, key+"="+value)
+
 		for route, b := range map[string]*Base{"given": baseFrom(t, s), "varied": onAxis} {
 			if c.report != "" {
 				b, err = b.WithReport(reportOf(c.report))
 				expect.NoError(t, err)
 			}
+
 			p := lastPool(t, b)
 			got := server{
 				sequences: p.Engine.MaxNumSeqs, version: p.Facts.Version, cache: p.Latency.KVCache, eager: p.Latency.GraphTokens != nil,
@@ -141,10 +165,17 @@ func TestReportedDefaultsAndCachesStayWithTheirDeployment(t *testing.T) {
 	b, err := baseFrom(t, given).WithReport(reportOf(`"tensor_parallel_size": 1, "max_num_seqs": 1024, "block_size": 64, "num_gpu_blocks": 3000,
 		"async_scheduling_depth": 2, "max_cudagraph_capture_size": 512, "all2all_backend": "allgather_reducescatter", "dtype": "torch.bfloat16"`))
 	expect.NoError(t, err)
+
 	if p := lastPool(t, b); p.Engine.NumGPUBlocks != 3000 || len(b.Fleet().Pools[0].Command().Arguments()) != 1 {
 		t.Errorf("%d blocks and the arguments %v, want 3000 and only the model", p.Engine.NumGPUBlocks, b.Fleet().Pools[0].Command().Arguments())
 	}
-	for key, value := range map[string]string{tunable.GPU: "l40s", tunable.TensorParallel: "2", tunable.KVCache: "fp8", rulesKey: "vllm-0.32"} {
+
+	for key, value := range map[string]string{
+		tunable.GPU:            "l40s",
+		tunable.TensorParallel: "2",
+		tunable.KVCache:        "fp8",
+		rulesKey:               "vllm-0.32",
+	} {
 		reported, _ := b.With(keys.Assign("--vary", key, value))
 		plain, _ := baseFrom(t, given).With(keys.Assign("--vary", key, value))
 		if differing := keys.Diff(lastPool(t, plain).Engine, lastPool(t, reported).Engine); differing != nil {
@@ -156,6 +187,7 @@ func TestReportedDefaultsAndCachesStayWithTheirDeployment(t *testing.T) {
 func TestAReportedCacheThatCannotFitIsNamed(t *testing.T) {
 	b, err := baseFrom(t, Sources{Set: []string{"latency.gpu=l40s"}}).WithReport(reportOf(`"block_size": 64, "num_gpu_blocks": 6000`)) // 57 GB
 	expect.NoError(t, err)
+
 	if point, err := b.Resolve(); err != nil || !point.Plan().Findings.Has("description_in_doubt") {
 		t.Errorf("%v, want a finding", err)
 	}
@@ -166,12 +198,15 @@ func TestASmallCacheIsNotSubtractedFromAShare(t *testing.T) {
 		b, _ = b.With(keys.Assign("--set", tunable.GPUMemoryUtilization, share))
 		return lastPool(t, b).Engine.NumGPUBlocks
 	}
+
 	plain := baseFrom(t, Sources{Set: []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-8b"}})
 	blocks := atShare(plain, "0.3")
+
 	for told, pinned := range map[string]float64{"": 0, `"gpu_memory_utilization": 0.3, `: 0.3} {
 		reported, err := plain.WithReport(reportOf(fmt.Sprint(told, `"block_size": 64, "num_gpu_blocks": `, blocks)))
 		expect.NoError(t, err)
 		corrected := baseFrom(t, Sources{Set: []string{"latency.model=fitted", "latency.path=" + correctionOf(t, reported)}})
+
 		for route, b := range map[string]*Base{"report": reported, "correction": corrected} {
 			p := lastPool(t, b)
 			expect.Same(t, told+route+": blocks", p.Engine.NumGPUBlocks, blocks)
@@ -185,6 +220,7 @@ func TestASmallCacheIsNotSubtractedFromAShare(t *testing.T) {
 func TestADamagedDescriptionIsRefused(t *testing.T) {
 	path := correctionFor(t, "vllm serve Qwen/Qwen3-8B --max-num-seqs 4")
 	text, _ := os.ReadFile(path)
+
 	for _, c := range []struct{ old, damaged, want string }{
 		{old: `"engine.max_num_seqs":4`, damaged: `"output.dir":"x"`, want: `mine.json is invalid (the key "output.dir" does not describe a server)`},
 		{old: `"engine.max_num_seqs":4`, damaged: `"engine.max_num_seqs":"x"`, want: `mine.json: engine.max_num_seqs must be a whole number, but is "x"`},
@@ -203,6 +239,7 @@ func TestARevisionStaysWithItsCheckpointAndAVersionWithItsEngine(t *testing.T) {
 		b := baseFrom(t, Sources{Set: append(fitted, "latency.model_name="+model)})
 		expect.Same(t, model, b.Fleet().Pools[0].Command().Value("revision"), want)
 	}
+
 	other := baseFrom(t, Sources{Set: fitted, ServerCommand: "sglang serve --model-path Qwen/Qwen3-8B"})
 	expect.Same(t, "SGLang's version", other.config.userServers.Version, "")
 }

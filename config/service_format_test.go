@@ -44,10 +44,18 @@ func writeRows(t testing.TB, dir, name string, rows []mooncakeRow, size int) (pa
 		for i := 0; i < r.in; i += size {
 			ids = append(ids, r.content[min(i+size, r.in)-1])
 		}
-		said := map[string]any{"request_id": r.id, "timestamp": r.atMs, "input_length": r.in, "output_length": r.out, "hash_ids": ids}
+
+		said := map[string]any{
+			"request_id":    r.id,
+			"timestamp":     r.atMs,
+			"input_length":  r.in,
+			"output_length": r.out,
+			"hash_ids":      ids,
+		}
 		if r.session != "" {
 			said["session_id"] = r.session
 		}
+
 		line, err := json.Marshal(said)
 		if err != nil {
 			t.Fatal(err)
@@ -65,6 +73,7 @@ func readRequestRecords(t testing.TB, run *rundir.Run) []rundir.Record {
 		t.Fatal(err)
 	}
 	defer in.Close()
+
 	var all []rundir.Record
 	for {
 		var r rundir.Record
@@ -87,6 +96,7 @@ func readRoutingLog(t testing.TB, run *rundir.Run) []routing.Decision {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	var all []routing.Decision
 	for lines := json.NewDecoder(bufio.NewReader(f)); lines.More(); {
 		var d routing.Decision
@@ -110,6 +120,7 @@ func formatRequests(t *testing.T, run *rundir.Run) string {
 			fmt.Fprintf(&b, "%v, %s\n", r.Status, r.Reason)
 			continue
 		}
+
 		fmt.Fprintf(&b, "blocks:%s; ", formatTiers(&r.Tiers))
 		if r.SubmitMs > r.ArrivalMs {
 			fmt.Fprintf(&b, "submitted %v, ", r.SubmitMs)
@@ -135,7 +146,13 @@ func formatTiers(tiers *metrics.Tiers) string {
 	for _, part := range []struct {
 		blocks int32
 		tier   string
-	}{{tiers.L0, "L0"}, {tiers.L1, "L1"}, {tiers.Remote, "remote"}, {tiers.RemoteStale, "stale"}, {tiers.Miss, "computed"}} {
+	}{
+		{tiers.L0, "L0"},
+		{tiers.L1, "L1"},
+		{tiers.Remote, "remote"},
+		{tiers.RemoteStale, "stale"},
+		{tiers.Miss, "computed"},
+	} {
 		if part.blocks > 0 {
 			text += fmt.Sprintf(" %d %s", part.blocks, part.tier)
 		}
@@ -168,21 +185,25 @@ func formatDecision(d *routing.Decision) string {
 		}
 		return fmt.Sprintf(", score %v", *v)
 	}
+
 	fmt.Fprintf(&b, "%s: %s\n", d.GlobalMode, d.GlobalReason)
 	for _, c := range d.Buckets {
 		fmt.Fprintf(&b, "%s %s: penalty %v, load %v, miss %v, prefix %d%s\n",
-			arrow(c.ID, d.ChosenBucket), c.Name, c.LengthPenalty, c.Load, c.Miss, c.PredictedPrefix, score(c.Score))
+			arrow(c.ID, d.ChosenBucket), c.Name,
+			c.LengthPenalty, c.Load, c.Miss, c.PredictedPrefix, score(c.Score))
 	}
 	if d.LocalReason == nil {
 		return b.String()
 	}
+
 	fmt.Fprintf(&b, "%s: %s", d.LocalMode, *d.LocalReason)
 	if d.ProbeMs > 0 {
 		fmt.Fprintf(&b, ", probed for %v", d.ProbeMs)
 	}
 	fmt.Fprintf(&b, ", regret %d of %d\n", *d.Regret, d.BestAvailable)
 	for _, c := range d.Instances {
-		fmt.Fprintf(&b, "%s %d: queue %d, running %d, prefix %d%s", arrow(c.ID, d.ChosenInstance), c.ID, c.Queue, c.Running, c.Prefix, score(c.Score))
+		fmt.Fprintf(&b, "%s %d: queue %d, running %d, prefix %d%s",
+			arrow(c.ID, d.ChosenInstance), c.ID, c.Queue, c.Running, c.Prefix, score(c.Score))
 		if c.Probed != nil {
 			fmt.Fprintf(&b, ", probed %d", *c.Probed)
 		}

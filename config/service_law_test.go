@@ -54,23 +54,33 @@ func drawService(t *rapid.T) *drawnService {
 		Trace:   configSection{"block_size": size, "ids": "global"},
 		Arrival: configSection{"origin": "recorded", "turns": "recorded"},
 		Engine: configSection{
-			"block_size": size, "num_gpu_blocks": rapid.IntRange(4, 24).Draw(t, "blocks"),
-			"max_num_seqs": rapid.IntRange(1, 4).Draw(t, "seqs"), "max_num_batched_tokens": rapid.IntRange(4, 40).Draw(t, "budget"),
-			"kv_cache_bytes_per_token": 1e6 / float64(size), "rules": rapid.SampledFrom([]string{"vllm", "vllm", "aisimulate"}).Draw(t, "rules"),
+			"block_size":               size,
+			"num_gpu_blocks":           rapid.IntRange(4, 24).Draw(t, "blocks"),
+			"max_num_seqs":             rapid.IntRange(1, 4).Draw(t, "seqs"),
+			"max_num_batched_tokens":   rapid.IntRange(4, 40).Draw(t, "budget"),
+			"kv_cache_bytes_per_token": 1e6 / float64(size),
+			"rules":                    rapid.SampledFrom([]string{"vllm", "vllm", "aisimulate"}).Draw(t, "rules"),
 		},
-		Latency: configSection{"model": "fixed", "prefill_ms": rapid.SampledFrom([]float64{0, 1, 1.7}).Draw(t, "prefill"), "decode_ms": 1},
-		Output:  configSection{"routing_log": true, "sample_interval_ms": 5},
-		Seed:    rapid.IntRange(0, 3).Draw(t, "seed"),
+		Latency: configSection{
+			"model":      "fixed",
+			"prefill_ms": rapid.SampledFrom([]float64{0, 1, 1.7}).Draw(t, "prefill"),
+			"decode_ms":  1,
+		},
+		Output: configSection{"routing_log": true, "sample_interval_ms": 5},
+		Seed:   rapid.IntRange(0, 3).Draw(t, "seed"),
 	}
 	if s.Engine["rules"] == "vllm" {
 		s.Engine["vllm"] = configSection{"async_scheduling": rapid.Bool().Draw(t, "async")}
 	}
+
 	s.Cluster = configSection{"router": drawRouter(t), "cache": drawCache(t), "on_unroutable": "reject", "meta_store": configSection{
-		"ttl_seconds": rapid.SampledFrom([]float64{0.01, 1000}).Draw(t, "ttl"), "withdraw_delay_ms": rapid.SampledFrom([]any{0, 3, nil}).Draw(t, "withdraw"),
+		"ttl_seconds":       rapid.SampledFrom([]float64{0.01, 1000}).Draw(t, "ttl"),
+		"withdraw_delay_ms": rapid.SampledFrom([]any{0, 3, nil}).Draw(t, "withdraw"),
 	}}
 	if c := s.Cluster["cache"].(configSection); c["l1_blocks"] == 0 && c["remote_gbps"] == 0.0 {
 		s.Engine["enable_prefix_caching"] = rapid.Bool().Draw(t, "caching")
 	}
+
 	s.drawBuckets(t)
 	s.drawRows(t)
 	return s
@@ -86,10 +96,14 @@ func drawRouter(t *rapid.T) configSection {
 }
 
 func drawCache(t *rapid.T) configSection {
-	c := configSection{"l1_blocks": rapid.SampledFrom([]int{0, 3, 12}).Draw(t, "l1 blocks"), "l1_gbps": rapid.SampledFrom([]any{0.5, "inf"}).Draw(t, "l1")}
+	c := configSection{
+		"l1_blocks": rapid.SampledFrom([]int{0, 3, 12}).Draw(t, "l1 blocks"),
+		"l1_gbps":   rapid.SampledFrom([]any{0.5, "inf"}).Draw(t, "l1"),
+	}
 	if c["l1_gbps"] == "inf" {
 		c["l1_gbps"] = 1e9
 	}
+
 	c["remote_gbps"] = rapid.SampledFrom([]float64{0, 0.5, 1e9}).Draw(t, "remote")
 	c["remote_latency_us"] = rapid.SampledFrom([]float64{0, 10, 500}).Draw(t, "remote latency")
 	c["load_policy"] = rapid.SampledFrom([]string{"always", "cheaper"}).Draw(t, "load policy")
@@ -102,10 +116,14 @@ func (s *drawnService) drawBuckets(t *rapid.T) {
 		low += rapid.IntRange(0, 2).Draw(t, "gap")
 		high := low + rapid.IntRange(3, 20).Draw(t, "width")
 		s.buckets = append(s.buckets, cluster.BucketSettings{
-			Name: fmt.Sprint("b", i), InputLengthMin: low, InputLengthMax: &high, NumInstances: rapid.IntRange(1, 4).Draw(t, "instances"),
+			Name:           fmt.Sprint("b", i),
+			InputLengthMin: low,
+			InputLengthMax: &high,
+			NumInstances:   rapid.IntRange(1, 4).Draw(t, "instances"),
 		})
 		low = high + 1
 	}
+
 	if rapid.Bool().Draw(t, "unlimited") {
 		s.buckets[len(s.buckets)-1].InputLengthMax = nil
 	}
@@ -115,11 +133,14 @@ func (s *drawnService) drawBuckets(t *rapid.T) {
 func (s *drawnService) drawRows(t *rapid.T) {
 	drawn := rapid.Custom(func(t *rapid.T) mooncakeRow {
 		return mooncakeRow{
-			atMs: rapid.SampledFrom([]float64{0, 0, 1, 3, 10}).Draw(t, "gap"), in: rapid.IntRange(0, 50).Draw(t, "in"), out: rapid.IntRange(1, 6).Draw(t, "out"),
+			atMs:    rapid.SampledFrom([]float64{0, 0, 1, 3, 10}).Draw(t, "gap"),
+			in:      rapid.IntRange(0, 50).Draw(t, "in"),
+			out:     rapid.IntRange(1, 6).Draw(t, "out"),
 			session: rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "session"),
 			content: make([]int, rapid.IntRange(0, 50).Draw(t, "like others")),
 		}
 	})
+
 	at := 0.0
 	for i, r := range rapid.SliceOfN(drawn, 1, 20).Draw(t, "rows") {
 		at += r.atMs
@@ -160,11 +181,13 @@ func (s *drawnService) simulate(t *rapid.T, tb testing.TB, o config.Options) *ru
 		t.Fatal(err)
 	}
 	t.Logf("%s", text)
+
 	dir := tb.TempDir()
 	result := mustSimulate(tb, config.Sources{
 		File: writeFile(tb, dir, "service.yaml", string(text)), Out: filepath.Join(dir, "run"),
 		Trace: []string{writeRows(tb, dir, "rows.jsonl", s.rows, s.Trace["block_size"].(int))},
 	}, o)
+
 	run, err := rundir.Open(result.Dir)
 	if err != nil {
 		t.Fatal(err)
@@ -182,6 +205,7 @@ func recordJSONByID(tb testing.TB, run *rundir.Run, without ...string) map[strin
 		if err == nil {
 			err = json.Unmarshal(text, &columns)
 		}
+
 		if err == nil {
 			for _, name := range without {
 				delete(columns, name)
@@ -217,16 +241,18 @@ func TestBucketsAreIsolated(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
 		whole := recordJSONByID(t, s.simulate(rt, t, config.Options{}), elsewhere...)
+
 		parts := map[string]string{}
 		for _, b := range s.buckets {
 			one := s.withClusterKeys(configSection{"buckets": nil, "num_instances": b.NumInstances})
 			one.rows = slices.DeleteFunc(slices.Clone(s.rows), func(r mooncakeRow) bool {
-				return r.in < b.InputLengthMin || b.InputLengthMax != nil && r.in > *b.InputLengthMax
+				return r.in < b.InputLengthMin || (b.InputLengthMax != nil && r.in > *b.InputLengthMax)
 			})
 			if len(one.rows) > 0 {
 				maps.Copy(parts, recordJSONByID(t, one.simulate(rt, t, config.Options{}), elsewhere...))
 			}
 		}
+
 		maps.DeleteFunc(whole, func(id, line string) bool {
 			_, routed := parts[id]
 			return !routed && strings.Contains(line, `"no_bucket"`)
@@ -252,6 +278,7 @@ func sameResults(t *testing.T, a, b *rundir.Run) {
 	t.Helper()
 	sameFiles(t, a.Dir, b.Dir, allFiles[1:]...)
 	a.Summary.Findings, b.Summary.Findings = nil, nil
+
 	x, _ := json.Marshal(&a.Summary)
 	if y, err := json.Marshal(&b.Summary); err != nil || string(x) != string(y) {
 		t.Errorf("the summaries of %s and %s differ: %v", a.Dir, b.Dir, err)
@@ -268,6 +295,7 @@ func TestRangeOnlyScoringEqualsStrictRouting(t *testing.T) {
 		s := drawService(rt)
 		s.closeBucketGaps()
 		strict := recordJSONByID(t, s.simulate(rt, t, config.Options{}), "bucket_policy")
+
 		for _, policy := range []configSection{
 			{"mode": "bucket_score", "length_penalty_weight": 1, "load_weight": 0, "cache_weight": 0},
 			{"mode": "spill", "spill_load": 1e9},
@@ -298,6 +326,7 @@ func TestAServiceDoesNotDependOnHowItIsRun(t *testing.T) {
 			"mode":          all[rapid.IntRange(0, len(all)-1).Draw(rt, "global router")].Mode,
 			"view_delay_ms": rapid.SampledFrom([]float64{0, 2.5}).Draw(rt, "view delay"),
 		}})
+
 		want := s.simulate(rt, t, config.Options{Workers: 1})
 		for _, o := range []config.Options{{Workers: 4}, {Stepwise: true}} {
 			sameFiles(t, s.simulate(rt, t, o).Dir, want.Dir, allFiles...)
@@ -313,7 +342,9 @@ func TestAServiceAddsUp(t *testing.T) {
 		s := drawService(rt)
 		var transfers []cluster.Transfer
 		run := s.simulate(rt, t, config.Options{Transfers: func(tr *cluster.Transfer) { transfers = append(transfers, *tr) }})
+
 		checkSums(rt, &run.Summary, len(s.rows))
+
 		size, all := int32(s.Trace["block_size"].(int)), readRequestRecords(t, run)
 		for _, r := range all {
 			tiers := &r.Tiers
@@ -321,6 +352,7 @@ func TestAServiceAddsUp(t *testing.T) {
 				rt.Errorf("%s: %d blocks from all tiers, want %d", r.Request, sum, r.InputTokens/size)
 			}
 		}
+
 		checkTransfers(rt, s, transfers, all)
 		checkHosts(rt, t, run, s.Cluster["cache"].(configSection)["l1_blocks"].(int))
 	})
@@ -331,6 +363,7 @@ func checkSums(t *rapid.T, s *metrics.Summary, rows int) {
 	if a.Offered != int64(rows) || a.Offered != a.Completed+a.Rejected+a.Failed+a.Cancelled+a.Unfinished {
 		t.Errorf("%d rows: %+v", rows, *a)
 	}
+
 	var requests, completed, input, output int64
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
@@ -354,6 +387,7 @@ func checkTransfers(t *rapid.T, s *drawnService, transfers []cluster.Transfer, a
 		}
 		stale[tr.Row] += tr.Source.Blocks - tr.Moved
 	}
+
 	for i, r := range all {
 		if r.Tiers.RemoteStale != stale[i] {
 			t.Errorf("%s has %d stale blocks, its transfers %d", r.Request, r.Tiers.RemoteStale, stale[i])
@@ -372,6 +406,7 @@ func checkHosts(t *rapid.T, tb testing.TB, run *rundir.Run, size int) {
 	if err != nil {
 		tb.Fatal(err)
 	}
+
 	column := slices.Index(cells[0], "l1_blocks_used")
 	for _, line := range cells[1:] {
 		if used, _ := strconv.Atoi(line[column]); used > size {

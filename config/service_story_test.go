@@ -96,6 +96,7 @@ func (s *serviceStory) configureService(t *testing.T, td *datadriven.TestData) s
 	if err := yaml.Unmarshal([]byte(td.Input), &said); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	s.set = slices.DeleteFunc(slices.Clone(usual), func(set string) bool {
 		key, _, _ := strings.Cut(set, "=")
 		path := strings.Split(key, ".")
@@ -132,6 +133,7 @@ func (s *serviceStory) formatPools() string {
 	if len(c.Cluster.Buckets) == 0 {
 		return fmt.Sprintf("one pool × %d\n", *c.Cluster.NumInstances)
 	}
+
 	var b strings.Builder
 	for _, bucket := range c.Cluster.Buckets {
 		fmt.Fprintf(&b, "%s %d..", bucket.Name, bucket.InputLengthMin)
@@ -179,6 +181,7 @@ func (s *serviceStory) parseRequests(t *testing.T, td *datadriven.TestData) stri
 				td.Fatalf(t, "%v", err)
 			}
 		}
+
 		s.rows = append(s.rows, r.withUniqueSuffix(len(s.rows)+1))
 	}
 	return ""
@@ -191,6 +194,7 @@ func (s *serviceStory) playRequests(t *testing.T, td *datadriven.TestData) strin
 	}
 	sources := s.configSources(writeRows(t, s.dir, "rows.jsonl", s.rows, *c.Trace.BlockSize))
 	td.MaybeScanArgs(t, "on-unroutable", &sources.OnUnroutable)
+
 	if refused := s.simulate(t, sources); refused != "" {
 		return refused
 	}
@@ -203,6 +207,7 @@ func (s *serviceStory) simulate(t *testing.T, sources config.Sources) (refused s
 	if err != nil {
 		return s.formatError(err)
 	}
+
 	result, err := sim.Run(context.Background())
 	if err == nil {
 		s.run, err = rundir.Open(result.Dir)
@@ -218,6 +223,7 @@ func (s *serviceStory) playExampleTrace(t *testing.T, td *datadriven.TestData) s
 	td.ScanArgs(t, "first", &first)
 	sources := s.configSources(filepath.Join("..", "examples", "mooncake.jsonl.gz"))
 	sources.Set = append(sources.Set, "limits.requests="+first)
+
 	if refused := s.simulate(t, sources); refused != "" {
 		return refused
 	}

@@ -41,6 +41,7 @@ func mustSimulate(t testing.TB, s config.Sources, o config.Options) *config.Resu
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := sim.Run(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -73,6 +74,7 @@ func listFolder(t testing.TB, dir string) []string {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
+
 	var names []string
 	for _, e := range list {
 		names = append(names, e.Name())
@@ -107,6 +109,7 @@ func TestARunIsRepeatedToTheByte(t *testing.T) {
 	mustSimulate(t, config.Sources{Trace: []string{path}, Out: a, Set: []string{
 		"cluster.num_instances=3", "output.tokens=true", "arrival.speedup=3", "sla.e2e_ms=900", "engine.rules=aisimulate",
 	}}, config.Options{})
+
 	again := config.Sources{File: filepath.Join(a, rundir.InfoFile), Out: b}
 	mustSimulate(t, again, config.Options{})
 	sameFiles(t, a, b, results...)
@@ -122,6 +125,8 @@ func TestARunIsRepeatedToTheByte(t *testing.T) {
 	if left := listFolder(t, again.Out); left != nil {
 		t.Errorf("a run that was refused left %q", left)
 	}
+
+	// The changed trace is accepted if the user names it.
 	again.Trace = []string{path}
 	mustSimulate(t, again, config.Options{})
 }
@@ -135,15 +140,19 @@ func TestAnInterruptedRunIsCompleteAndSaysSo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := sim.Run(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Each of the four clients has one request in flight.
 	a := r.Summary.Accounting
 	if !r.Info.Interrupted || a.Unfinished != 4 || a.Reasons["unfinished"]["interrupted"] != 4 || a.NotReleased == 0 ||
 		a.Completed < 500 || a.InTrace != a.Offered+a.NotReleased {
 		t.Fatalf("%+v", a)
 	}
+
 	if run, err := rundir.Open(dir); err != nil || !run.Info.Interrupted {
 		t.Fatal(run, err)
 	}
@@ -161,6 +170,7 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if r, err := sim.Run(context.Background()); err == nil {
 		t.Fatalf("a result: %+v", r)
 	}
@@ -203,6 +213,8 @@ func TestARunThatIsWrittenAsATraceReplays(t *testing.T) {
 			if c.second == nil {
 				c.second = c.set
 			}
+
+			// Each run after the first replays the trace that the run before it wrote.
 			path, set := c.trace, c.set
 			var runs []string
 			for i := range 3 {
@@ -211,6 +223,7 @@ func TestARunThatIsWrittenAsATraceReplays(t *testing.T) {
 				path, set = filepath.Join(out, "trace.jsonl"), c.second
 				runs = append(runs, out)
 			}
+
 			if a, b := withoutLines(t, runs[0]), withoutLines(t, runs[1]); a != b {
 				t.Errorf("the table of requests differs:\n%s\n%s", a, b)
 			}
@@ -244,6 +257,7 @@ func withoutLines(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	defer requests.Close()
+
 	var b strings.Builder
 	for {
 		var r rundir.Record
@@ -265,10 +279,12 @@ func TestTraceErrorsLocateTheSetting(t *testing.T) {
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
+
 	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{"missing.jsonl"}}), config.Options{})
 	if !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
+
 	far := writeFile(t, t.TempDir(), "far.jsonl", `{"timestamp":0,"input_length":5,"output_length":5}`+"\n"+`{"timestamp":1e11,"input_length":5,"output_length":5}`+"\n")
 	out := filepath.Join(t.TempDir(), "run")
 	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{far}, Out: out, Set: []string{"cluster.num_instances=2"}}), config.Options{})
@@ -277,6 +293,7 @@ func TestTraceErrorsLocateTheSetting(t *testing.T) {
 	if err == nil || err.Error() != want || len(listFolder(t, out)) > 0 {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
+
 	bad := writeFile(t, t.TempDir(), "bad.jsonl", `{"timestamp":0,"input_length":-5,"output_length":5}`+"\n")
 	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{bad}}), config.Options{})
 	if refusal := (*trace.Refusal)(nil); !errors.As(err, &refusal) {

@@ -18,15 +18,24 @@ func ExampleServing_Stepper() {
 			panic(err)
 		}
 	}
+
 	c, err := config.Load(config.Sources{Served: true, Set: []string{
 		"latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.scaling.startup_ms=500",
 	}})
 	check(err)
 	service, err := config.PrepareServing(c, config.Options{})
 	check(err)
-	s := service.Stepper(func(n sim.News) { fmt.Println("instance", n.State.Instance, "tokens at", n.TokenMs) })
-	_, err = s.Submit(&sim.Offer{Label: metrics.Label{Request: "a"}, Prompt: token.Stream(1, 100), MaxTokens: 4})
+
+	s := service.Stepper(func(n sim.News) {
+		fmt.Println("instance", n.State.Instance, "tokens at", n.TokenMs)
+	})
+	_, err = s.Submit(&sim.Offer{
+		Label:     metrics.Label{Request: "a"},
+		Prompt:    token.Stream(1, 100),
+		MaxTokens: 4,
+	})
 	check(err)
+
 	for ms := 0.0; s.Open() > 0; ms += 250 {
 		check(s.Advance(ms))
 		if len(s.Instances()) == 0 {
@@ -37,6 +46,7 @@ func ExampleServing_Stepper() {
 		}
 		check(s.Decide())
 	}
+
 	end, err := s.Close("")
 	check(err)
 	result, err := service.Finish(end)

@@ -26,6 +26,7 @@ func hasFinding(s *metrics.Summary, code string) bool {
 
 func TestAnInstanceReadsWhatAnotherHasStored(t *testing.T) {
 	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 1})
+	// A TTFT of 111.24 ms is the store's latency of 1 ms, the read of 10.24 ms and the prefill of 100 ms.
 	for _, c := range []struct {
 		set          string
 		blocks       int32
@@ -45,6 +46,7 @@ func TestAnInstanceReadsWhatAnotherHasStored(t *testing.T) {
 		{"cluster.cache.storage.gib=null cluster.cache.storage.gib_per_gpu=25.6MB", 8, 0, 106.12},
 	} {
 		rows, _, _ := simulateWithTransfers(t, trace, withStore+c.set)
+
 		r := rows[1]
 		if r.Tiers.Storage != c.blocks || r.Tiers.Found() != c.blocks || !nearlyEqual(r.SubmitMs-r.ArrivalMs, c.submit) || !nearlyEqual(r.TTFTMs(), c.ttft) {
 			t.Errorf("%s: %+v, submitted at %v, TTFT %v; want %+v", c.set, r.Tiers, r.SubmitMs, r.TTFTMs(), c)
@@ -54,8 +56,10 @@ func TestAnInstanceReadsWhatAnotherHasStored(t *testing.T) {
 
 func TestABurstReadsOnceOnEachRankAndSharesTheStoresLink(t *testing.T) {
 	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1})
+
 	for _, host := range []string{"", hostOf10} {
 		rows, _, s := simulateWithTransfers(t, trace, withStore+"cluster.num_instances=3 engine.num_gpu_blocks=99 cluster.cache.storage.total_gbps=1"+host)
+
 		if read := s.PerBucket[0].Storage.ReadGiB * (1 << 30); math.Round(read) != 2*102.4e6 {
 			t.Errorf("%q: %v bytes were read; want one prompt for each of two instances", host, read)
 		}
@@ -72,11 +76,17 @@ func TestAStoreHasTheWindowsThatTheHostLacks(t *testing.T) {
 	for _, c := range []struct {
 		ms, tokens int
 		ids        string
-	}{{0, 1025, "1,2,3"}, {0, 2049, "1,2,4,5,6"}, {9000, 2049, "7,8,9,10,11"}, {9000, 1025, "1,2,12"}} {
+	}{
+		{0, 1025, "1,2,3"},
+		{0, 2049, "1,2,4,5,6"},
+		{9000, 2049, "7,8,9,10,11"},
+		{9000, 1025, "1,2,12"},
+	} {
 		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":%d,"output_length":2,"hash_ids":[%s]}`+"\n", c.ms, c.tokens, c.ids)
 	}
 	trace := writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 	const set = "latency.gpu=h200-sxm latency.model_name=gpt-oss-20b cluster.num_instances=2 cluster.router.mode=round_robin cluster.cache.storage.gib=9 "
+
 	for _, host := range []string{"", "cluster.cache.l1_gib=9"} {
 		if rows, _, _ := simulateWithTransfers(t, trace, set+host); rows[3].CachedTokens != 1024 {
 			t.Errorf("%q: %d cached tokens, %+v; want 1024", host, rows[3].CachedTokens, rows[3].Tiers)
@@ -91,6 +101,7 @@ func TestAStoreTakesAnOutputThatHasBecomeAPrompt(t *testing.T) {
 {"id":"b","task":"t","kind":"llm","after":[{"id":"a"}],"input":{"extends":"a","keep":513,"length":255},"output":{"length":1}}
 {"id":"c","task":"t","kind":"llm","after":[{"id":"b","delay_ms":2000}],"input":{"extends":"b","keep":768,"length":1},"output":{"length":1}}
 `)
+
 	for _, backend := range []string{"vllm", "sglang"} {
 		var last metrics.Row
 		set := append(strings.Fields(withStore+"cluster.num_instances=1 engine.backend="+backend), "cluster.faults=[{at_ms: 1500, kind: crash, instance: 0, for_ms: 100}]")
@@ -147,6 +158,7 @@ func TestAStoreGoesWithEverything(t *testing.T) {
 		if figuresOf(rt, trace, set).summary == "" {
 			rt.Skip("refused")
 		}
+
 		outs := []string{filepath.Join(dir, "ahead"), filepath.Join(dir, "stepwise")}
 		for i, out := range outs {
 			mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set, Out: out}, config.Options{Overwrite: true, Stepwise: i == 1, Row: func(r *metrics.Row) {
@@ -156,6 +168,7 @@ func TestAStoreGoesWithEverything(t *testing.T) {
 				}
 			}})
 		}
+
 		sameFiles(rapidT{t, rt}, outs[0], outs[1], "per_request.csv", "summary.json")
 	})
 }

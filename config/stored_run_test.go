@@ -14,12 +14,17 @@ import (
 )
 
 func TestAStoredRunKeepsItsLoadBasisAndThinkTimes(t *testing.T) {
-	first := config.Sources{Trace: []string{"testdata/paused.jsonl"}, Out: filepath.Join(t.TempDir(), "first"), Set: []string{
-		"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router.mode=spill", "arrival.users=2", "metrics.window_s=10",
-	}}
+	first := config.Sources{
+		Trace: []string{"testdata/paused.jsonl"},
+		Out:   filepath.Join(t.TempDir(), "first"),
+		Set: []string{
+			"cluster.buckets=[{name: all, num_instances: 1}]", "cluster.global_router.mode=spill", "arrival.users=2", "metrics.window_s=10",
+		},
+	}
 	mustSimulate(t, first, config.Options{})
 	text, err := os.ReadFile(filepath.Join(first.Out, "run.json"))
 	expect.NoError(t, err)
+
 	newKeys := regexp.MustCompile(`"load_basis": "capacity",|,\s*"think_spread": 0.5|"arrival.think_spread",`)
 	for _, c := range []struct {
 		text, basis string
@@ -50,10 +55,12 @@ func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		mustSimulate(t, config.Sources{Set: strings.Fields(c.set), Out: dir}, config.Options{})
+
 		for repetition := range 2 {
 			text, err := os.ReadFile(filepath.Join(dir, "run.json"))
 			expect.NoError(t, err)
 			expect.Same(t, c.set, gjson.GetBytes(text, "config.trace.spread").Raw, c.spread)
+
 			if c.isEarlier && repetition == 0 {
 				text = stored.ReplaceAll(text, nil)
 			}
@@ -68,6 +75,11 @@ func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 func TestAStoredSpreadThatNobodyChoseFollowsTheLoad(t *testing.T) {
 	dir := t.TempDir()
 	mustSimulate(t, config.Sources{Set: strings.Fields("trace.input=100 trace.output=4 arrival.concurrency=8 limits.requests=10"), Out: dir}, config.Options{})
-	steady := mustLoad(t, config.Sources{File: filepath.Join(dir, "run.json"), Set: []string{"limits.requests=null"}})
+
+	steady := mustLoad(t, config.Sources{
+		File: filepath.Join(dir, "run.json"),
+		Set:  []string{"limits.requests=null"},
+	})
+
 	expect.Same(t, "the spread of a steady load", steady.Plan().Assumed.Spread, 1)
 }

@@ -35,10 +35,12 @@ func TestRunsOutsideTheMeasuredRegionGetAFinding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		before := run.Unmeasured(config.Plan(), int64(c.prompt))
 		if (c.want == "") != (len(before) == 0) || c.want != "" && !strings.Contains(before[0].Text, c.want) {
 			t.Errorf("%s: %v, want %q", c.set, before, c.want)
 		}
+
 		task := &trace.Task{ID: "t", Nodes: []trace.Node{{ID: "n", Kind: trace.LLM, InputTokens: c.prompt, OutputTokens: 3, Extends: -1}}}
 		s, err := Prepare(t.Context(), config, Options{Trace: trace.Of(trace.Header{}, task)})
 		if err != nil {
@@ -48,6 +50,7 @@ func TestRunsOutsideTheMeasuredRegionGetAFinding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if outside := c.want != ""; r.Findings.Has("unmeasured") != outside || r.Info.Expected == nil {
 			t.Errorf("%s: findings %v, expected %q", c.set, r.Findings, r.Info.Expected)
 		}
@@ -61,7 +64,9 @@ func TestPoolsShareOneFindingThatNamesEachGapOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	found := run.Unmeasured(config.Plan(), 1_000_000)
+
 	if len(found) != 1 || strings.Count(found[0].Text, "prompts of") != 1 || !strings.Contains(found[0].Text, "pipeline parallelism") {
 		t.Error(found)
 	}

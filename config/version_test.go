@@ -17,6 +17,7 @@ func TestTheVersionOfVLLMDecidesItsScheduling(t *testing.T) {
 		fitted = "latency.model=fitted latency.path="
 	)
 	asyncFit := fitted + correctionFor(t, plain)
+
 	for name, c := range map[string]struct {
 		command, set string
 		async        bool

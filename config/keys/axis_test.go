@@ -30,6 +30,7 @@ func TestAnAxisListsValuesAndRanges(t *testing.T) {
 		"a":                      "Write KEY=A,B,C",
 	} {
 		axis, err := ParseAxis("--vary", argument)
+
 		if got := formatAxes(axis); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %s, %v; want %s", argument, got, err, want)
 		}
@@ -56,7 +57,9 @@ func TestASpaceMapsAxesToValuesOrVariants(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		axes, err := d.Axes()
+
 		if got := formatAxes(axes...); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)
 		}
@@ -67,6 +70,7 @@ func FuzzAxes(f *testing.F) {
 	for text := range spaces {
 		f.Add(text)
 	}
+
 	f.Fuzz(func(t *testing.T, text string) {
 		one, err := ParseAxis("--vary", text)
 		axes := []Axis{one}
@@ -76,6 +80,7 @@ func FuzzAxes(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		for _, a := range axes {
 			if len(a.Values) == 0 {
 				t.Fatalf("%s has no values", a.Name)

@@ -47,8 +47,16 @@ type Roof struct {
 }
 
 func defaultHouse() houseSettings {
-	return houseSettings{Name: "home", Floors: 2, Height: 7.5, Lift: true, Rooms: []string{"hall", "bath"}, Sizes: []float64{1, 2},
-		Garden: gardenSettings{Trees: 3, Fence: fenceSettings{1.5}, Kind: "flat"}, Roof: Roof{400}}
+	return houseSettings{
+		Name:   "home",
+		Floors: 2,
+		Height: 7.5,
+		Lift:   true,
+		Rooms:  []string{"hall", "bath"},
+		Sizes:  []float64{1, 2},
+		Garden: gardenSettings{Trees: 3, Fence: fenceSettings{1.5}, Kind: "flat"},
+		Roof:   Roof{400},
+	}
 }
 
 // validate validates the house.
@@ -74,6 +82,7 @@ func TestReading(t *testing.T) {
 					file.WriteString(line)
 				}
 			}
+
 			h, err := readHouse(file.String(), arguments...)
 			if err != nil {
 				return err.Error()
@@ -90,6 +99,7 @@ func readHouse(file string, arguments ...string) (*houseSettings, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.Document(d)
 	for _, a := range arguments {
 		r.Set(a)
@@ -113,6 +123,7 @@ func formatChangedKeys(h *houseSettings) string {
 			return err.Error()
 		}
 	}
+
 	var b strings.Builder
 	for _, k := range keys.Walk(defaultHouse()) {
 		if string(now[k.Path]) != string(before[k.Path]) {
@@ -132,6 +143,7 @@ func TestNumbersKeepEveryBit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, how := range []func() (*houseSettings, error){
 			func() (*houseSettings, error) { return readHouse(fmt.Sprintf("height: %s", text)) },
 			func() (*houseSettings, error) { return readHouse(fmt.Sprintf(`{"height": %s}`, text)) },
@@ -159,8 +171,10 @@ func TestOriginsLeadToTheLastWriter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r.Document(d)
 	r.Give("--rooms", "rooms", []string{"c", "d"})
+
 	for path, want := range map[string]keys.Origin{
 		"rooms.1":             {At: "--rooms", Kind: keys.Flag},
 		"garden.trees":        {At: "dir/house.yaml:3:10", Dir: "dir", Kind: keys.File},
@@ -174,7 +188,13 @@ func TestOriginsLeadToTheLastWriter(t *testing.T) {
 }
 
 func TestFilesAndDescriptionsOverrideNothing(t *testing.T) {
-	for origin, want := range map[keys.Origin]int{{Kind: keys.File}: 0, {Dir: "dir"}: 0, {Kind: keys.Described}: 0, {Kind: keys.Flag}: 1, {}: 1} {
+	for origin, want := range map[keys.Origin]int{
+		{Kind: keys.File}:      0,
+		{Dir: "dir"}:           0,
+		{Kind: keys.Described}: 0,
+		{Kind: keys.Flag}:      1,
+		{}:                     1,
+	} {
 		r := keys.Read(new(defaultHouse()), nil)
 		r.Mark("floors", origin)
 		expect.Equal(t, origin, len(r.Overrides()), want)
@@ -186,7 +206,9 @@ func TestALongListOfProblemsIsCut(t *testing.T) {
 	for i := range 30 {
 		fmt.Fprintf(&file, "key%d: 1\n", i)
 	}
+
 	_, err := readHouse(file.String())
+
 	if text := err.Error(); !strings.Contains(text, "30 problems") || !strings.Contains(text, `"key19"`) ||
 		strings.Contains(text, `"key20"`) || !strings.HasSuffix(text, "and 10 more") {
 		t.Fatal(text)
@@ -239,6 +261,7 @@ func FuzzReading(f *testing.F) {
 		"a: *a", "x: &x [*x]", "? a", "name: |\n  text\n", "--- \n...\n---", "{\"number\": 18446744073709551615}", "shed:\n"} {
 		f.Add(seed, "garden.trees=4")
 	}
+
 	f.Fuzz(func(t *testing.T, file, argument string) {
 		h, err := readHouse(file, argument)
 		if err != nil {
@@ -247,6 +270,7 @@ func FuzzReading(f *testing.F) {
 			}
 			return
 		}
+
 		text, err := json.Marshal(h)
 		if err != nil {
 			return // JSON has no infinity
@@ -255,6 +279,7 @@ func FuzzReading(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
+
 		if back, _ := json.Marshal(again); string(back) != string(text) {
 			t.Fatalf("%s came back as %s", text, back)
 		}
