@@ -114,7 +114,8 @@ func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 		p, cautions := readingOf(t, b, err, metrics.Caution)
 
 		scaling, _ := json.Marshal(p.Cluster.Scaling)
-		if !strings.Contains(string(scaling), c.want) || (c.want == "") != (p.Cluster.Scaling.Policy == fleet.None) {
+		isFixed := p.Cluster.Scaling.Policy == fleet.None
+		if !strings.Contains(string(scaling), c.want) || isFixed != (c.want == "") {
 			t.Errorf("%s: %s: want %q", c.name, scaling, c.want)
 		}
 		if !strings.Contains(cautions, c.caution) || (cautions == "") != (c.caution == "") {
@@ -130,7 +131,8 @@ func TestAnAxisOfSizesTakesThePlaceOfTheAutoscaler(t *testing.T) {
 	}
 
 	sized, err := b.With(keys.Assign("--vary", numInstancesKey, "3"))
-	if p, cautions := readingOf(t, sized, err, metrics.Caution); p.Cluster.Scaling.Policy != fleet.None || cautions == "" {
+	p, cautions := readingOf(t, sized, err, metrics.Caution)
+	if p.Cluster.Scaling.Policy != fleet.None || cautions == "" {
 		t.Errorf("policy %s, cautions %q", p.Cluster.Scaling.Policy, cautions)
 	}
 
@@ -233,7 +235,13 @@ spec: {leaderWorkerTemplate: {size: 2, workerTemplate: {spec: {containers: [{env
 			if len(want) == 1 || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v: want %s", expression, err, want)
 			}
-		} else if !slices.ContainsFunc(b.Leaves(), func(l keys.Leaf) bool { return l.Path == "engine.max_num_seqs" && string(l.Value) == want }) {
+			continue
+		}
+
+		hasWantedValue := func(l keys.Leaf) bool {
+			return l.Path == "engine.max_num_seqs" && string(l.Value) == want
+		}
+		if !slices.ContainsFunc(b.Leaves(), hasWantedValue) {
 			t.Errorf("%s: %d: want %s", expression, b.Written().Engine.MaxNumSeqs, want)
 		}
 	}
@@ -244,7 +252,7 @@ func TestAPoolWithoutASizeStartsAtItsMinimum(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain := func(set string) *Base {
+	baseFromKeys := func(set string) *Base {
 		b, err := LoadBase(Sources{Traceless: true, Set: strings.Fields(set)})
 		if err != nil {
 			t.Fatal(err)
@@ -257,10 +265,10 @@ func TestAPoolWithoutASizeStartsAtItsMinimum(t *testing.T) {
 		want int
 	}{
 		"replicas of a deployment": {deployed, 3},
-		"no size":                  {plain("cluster.scaling.policy=queue"), 3},
-		"own size":                 {plain("cluster.scaling.policy=queue cluster.num_instances=1"), 1},
-		"no policy":                {plain(""), 1},
-		"prefill pool":             {plain("cluster.scaling.policy=queue cluster.prefill={} cluster.decode.num_instances=1"), 3},
+		"no size":                  {baseFromKeys("cluster.scaling.policy=queue"), 3},
+		"own size":                 {baseFromKeys("cluster.scaling.policy=queue cluster.num_instances=1"), 1},
+		"no policy":                {baseFromKeys(""), 1},
+		"prefill pool":             {baseFromKeys("cluster.scaling.policy=queue cluster.prefill={} cluster.decode.num_instances=1"), 3},
 	} {
 		b, err := c.base.With(keys.Assign("--vary", "cluster.scaling.min", "3"))
 		if err != nil {

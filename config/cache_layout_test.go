@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -18,7 +19,9 @@ func onH200(model string, more ...string) []string {
 
 // rowsOf simulates a trace and returns its rows in order of their end.
 func rowsOf(t *testing.T, trace string, set []string) (rows []metrics.Row) {
-	mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { rows = append(rows, *r) }})
+	sources := config.Sources{Trace: []string{trace}, Set: set}
+	collect := func(r *metrics.Row) { rows = append(rows, *r) }
+	mustSimulate(t, sources, config.Options{Row: collect})
 	return rows
 }
 
@@ -71,10 +74,14 @@ func TestTransfersCarryTheLastWindowAndTheStates(t *testing.T) {
 	} {
 		e2e := func(set ...string) float64 {
 			set = append(set, "cluster.prefill.num_instances=1", "cluster.decode.num_instances=1", "engine.tensor_parallel_size=2")
-			return mustSimulate(t, config.Sources{Trace: []string{writeUniformTrace(t, 1, 1, prompt, 2, 0)}, Set: onH200(model, set...)}, config.Options{}).Summary.Latencies.E2E.Mean
+			trace := writeUniformTrace(t, 1, 1, prompt, 2, 0)
+			sources := config.Sources{Trace: []string{trace}, Set: onH200(model, set...)}
+			return mustSimulate(t, sources, config.Options{}).Summary.Latencies.E2E.Mean
 		}
 
-		if got := (e2e("cluster.transfer.gbps=1") - e2e("cluster.transfer.gbps=1e15")) * 1e6; math.Abs(got-bytes) > 1 {
+		// At 1 GB/s, each millisecond of the transfer is a million bytes.
+		transferMs := e2e("cluster.transfer.gbps=1") - e2e("cluster.transfer.gbps=1e15")
+		if got := transferMs * 1e6; math.Abs(got-bytes) > 1 {
 			t.Errorf("%s: %.0f bytes, want %.0f", model, got, bytes)
 		}
 	}
@@ -92,8 +99,9 @@ func TestOlderBlockCountsKeepTheirBytes(t *testing.T) {
 			}
 		}
 
-		if got := mustLoad(t, s).Engine.NumGPUBlocks; got != blocks || !strings.HasPrefix(said, code) || !strings.Contains(said, text) || code == "" && said != "" {
-			t.Errorf("%s: %d blocks, %q; want %d, %s with %q", name, got, said, blocks, code, text)
+		expect.Equal(t, name+": blocks", mustLoad(t, s).Engine.NumGPUBlocks, blocks)
+		if !strings.HasPrefix(said, code) || !strings.Contains(said, text) || (code == "" && said != "") {
+			t.Errorf("%s: %q; want %s with %q", name, said, code, text)
 		}
 	}
 
@@ -114,7 +122,8 @@ func TestOlderBlockCountsKeepTheirBytes(t *testing.T) {
 	check("opaque run", config.Sources{File: older(), Out: out}, 6924, "converted_blocks", "72.6 GB")
 	check("its repetition", config.Sources{File: filepath.Join(out, "run.json")}, 6924, "", "")
 	check("derived count", config.Sources{File: older("engine.num_gpu_blocks")}, 6924, "converted_blocks", "72.6 GB")
-	check("written count", config.Sources{File: older("latency.model"), Set: []string{"engine.enable_prefix_caching=false"}}, 6924, "converted_blocks", "72.6 GB")
+	written := config.Sources{File: older("latency.model"), Set: []string{"engine.enable_prefix_caching=false"}}
+	check("written count", written, 6924, "converted_blocks", "72.6 GB")
 	check("overridden count", config.Sources{File: older(), Set: []string{"engine.num_gpu_blocks=1259"}}, 1259, "hybrid_blocks", "13.2 GB")
 	check("configuration", config.Sources{Set: onH200("gemma-4-31b", "engine.num_gpu_blocks=1259")}, 1259, "hybrid_blocks", "engine.num_gpu_blocks=6924")
 	check("full attention", config.Sources{Set: onH200("llama-3.1-8b", "engine.num_gpu_blocks=1259")}, 1259, "", "")

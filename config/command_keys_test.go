@@ -25,7 +25,8 @@ func TestAFactorOfOneKeepsEveryFlagOfTheServer(t *testing.T) {
 		`vllm serve qwen3-vl-8b --language-model-only --hf-overrides '{"max_position_embeddings":300000}'`,
 		"sglang serve --model-path qwen3-vl-8b --tp 2 --mm-enable-dp-encoder --mm-feature-transport cpu",
 	} {
-		plain, got := loadRecipe(t, recipeSources("h200-sxm", command)), loadRecipe(t, recipeSources("h200-sxm", command, fitted...))
+		plain := loadRecipe(t, recipeSources("h200-sxm", command))
+		got := loadRecipe(t, recipeSources("h200-sxm", command, fitted...))
 
 		got.Latency.Model = plain.Latency.Model
 		got.Latency.Path = ""

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 const fewRequests = "timestamp_s,input_tokens,output_tokens\n0,900,20\n0.1,300,9\n0.15,2000,30\n"
@@ -95,7 +96,8 @@ func TestAnOldImageHasItsOwnMemoryShare(t *testing.T) {
 			Set:           strings.Fields("latency.gpu=h100 " + c.set),
 		})
 
-		got, found := loaded.Engine.GPUMemoryUtilization, loaded.Plan().Findings
+		got := loaded.Engine.GPUMemoryUtilization
+		found := loaded.Plan().Findings
 		if (c.want > 0 && got != c.want) || found.Has("no_effect") {
 			t.Errorf("%v: a share of %v, and %v", c, got, found)
 		}
@@ -114,13 +116,17 @@ func TestARunKeepsItsServerCommandUntilAnotherReplacesIt(t *testing.T) {
 
 	was := mustSimulate(t, first, config.Options{})
 	file := filepath.Join(first.Out, "run.json")
-	if text, _ := os.ReadFile(file); strings.Contains(string(text), "SECRET") || !was.Summary.Findings.Has("unmodelled_flag") {
+	text, _ := os.ReadFile(file)
+	if strings.Contains(string(text), "SECRET") || !was.Summary.Findings.Has("unmodelled_flag") {
 		t.Errorf("findings %v, run.json %s", was.Summary.Findings, text)
 	}
 
 	again := mustSimulate(t, config.Sources{File: file}, config.Options{})
-	if !slices.Equal(again.Summary.Findings, was.Summary.Findings) || !slices.Equal(again.Info.ServerCommand.Keys, was.Info.ServerCommand.Keys) {
-		t.Errorf("repeated: %v, %v; want %v, %v", again.Summary.Findings, again.Info.ServerCommand, was.Summary.Findings, was.Info.ServerCommand)
+	if !slices.Equal(again.Summary.Findings, was.Summary.Findings) {
+		t.Errorf("repeated findings: %v, want %v", again.Summary.Findings, was.Summary.Findings)
+	}
+	if !slices.Equal(again.Info.ServerCommand.Keys, was.Info.ServerCommand.Keys) {
+		t.Errorf("repeated command: %v, want %v", again.Info.ServerCommand, was.Info.ServerCommand)
 	}
 
 	wider := mustSimulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}}, config.Options{})
@@ -135,7 +141,13 @@ func TestARunKeepsItsServerCommandUntilAnotherReplacesIt(t *testing.T) {
 }
 
 func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
-	const gib, llama, latent = 1 << 30, 80 * 8 * 128 * 2 * 2, 61 * 576 * 2 // bytes per token
+	const gib = 1 << 30
+	// These are the bytes of one token.
+	const (
+		llama  = 80 * 8 * 128 * 2 * 2 // layers × KV heads × head size × key and value × bytes
+		latent = 61 * 576 * 2         // layers × latent width × bytes
+	)
+
 	for _, c := range []struct {
 		command, set string
 		tokens       int
@@ -169,10 +181,10 @@ func TestAKVCacheInBytesFollowsTheLayout(t *testing.T) {
 
 	wider, err := c.With("engine.tensor_parallel_size=2")
 
-	const tokenBytes = 128 << 10
-	if err != nil || c.Engine.NumGPUBlocks*c.Engine.BlockSize != 8<<30/tokenBytes || wider.Engine.NumGPUBlocks != 2*c.Engine.NumGPUBlocks {
-		t.Errorf("%d blocks, and with two GPUs %+v, %v", c.Engine.NumGPUBlocks, wider, err)
-	}
+	const tokenBytes = 128 << 10 // 32 layers of 4 KiB
+	expect.NoError(t, err)
+	expect.Equal(t, "tokens on one GPU", c.Engine.NumGPUBlocks*c.Engine.BlockSize, 8<<30/tokenBytes)
+	expect.Equal(t, "blocks on two GPUs", wider.Engine.NumGPUBlocks, 2*c.Engine.NumGPUBlocks)
 }
 
 func TestEveryAliasNamesAKeyAndHidesNone(t *testing.T) {
@@ -194,7 +206,8 @@ func TestEveryAliasNamesAKeyAndHidesNone(t *testing.T) {
 }
 
 func TestWithoutChunksTheDefaultBudgetHoldsTheContext(t *testing.T) {
-	const command, gpu = "vllm serve llama-3.1-8b --no-enable-chunked-prefill ", "latency.gpu=h100-sxm"
+	const command = "vllm serve llama-3.1-8b --no-enable-chunked-prefill "
+	const gpu = "latency.gpu=h100-sxm"
 	for _, c := range []struct {
 		flags, set string
 		budget     int

@@ -20,7 +20,8 @@ import (
 // onEight returns the settings of a model on eight GPUs. In more, DCP stands for the key.
 func onEight(backend, model, more string) config.Sources {
 	set := []string{"latency.gpu=b300-sxm", "engine.tensor_parallel_size=8", "engine.backend=" + backend, "latency.model_name=" + model}
-	return config.Sources{Traceless: true, Set: append(set, strings.Fields(strings.ReplaceAll(more, "DCP", deploy.DCPKey))...)}
+	set = append(set, strings.Fields(strings.ReplaceAll(more, "DCP", deploy.DCPKey))...)
+	return config.Sources{Traceless: true, Set: set}
 }
 
 func TestADividedContextKeepsTheBlocksAndWidensThem(t *testing.T) {
@@ -29,28 +30,37 @@ func TestADividedContextKeepsTheBlocksAndWidensThem(t *testing.T) {
 		dcp            int
 		growth         float64 // of the tokens in the cache
 	}{
-		{"vllm", "kimi-k2.5", 8, 8},
-		{"vllm", "kimi-k2.5", 2, 2},
-		{"sglang", "kimi-k2.5", 8, 8},
-		{"vllm", "qwen3-235b-a22b", 2, 2},
-		{"sglang", "llama-3.1-70b", 2, 1}, // each GPU gets two KV heads instead
-		{"vllm", "deepseek-v3.2", 8, 8},
-		{"sglang", "deepseek-v3.2", 8, (576 + 132) / (576/8 + 132.0)}, // its cache is fp8
-		{"vllm", "kimi-linear-48b-a3b", 8, 8},
-		{"sglang", "kimi-linear-48b-a3b", 8, 8},
-		{"vllm", "kimi-k3", 8, 8},
+		{backend: "vllm", model: "kimi-k2.5", dcp: 8, growth: 8},
+		{backend: "vllm", model: "kimi-k2.5", dcp: 2, growth: 2},
+		{backend: "sglang", model: "kimi-k2.5", dcp: 8, growth: 8},
+		{backend: "vllm", model: "qwen3-235b-a22b", dcp: 2, growth: 2},
+		{backend: "sglang", model: "llama-3.1-70b", dcp: 2, growth: 1}, // each GPU gets two KV heads instead
+		{backend: "vllm", model: "deepseek-v3.2", dcp: 8, growth: 8},
+		{backend: "sglang", model: "deepseek-v3.2", dcp: 8, growth: (576 + 132) / (576/8 + 132.0)}, // its cache is fp8
+		{backend: "vllm", model: "kimi-linear-48b-a3b", dcp: 8, growth: 8},
+		{backend: "sglang", model: "kimi-linear-48b-a3b", dcp: 8, growth: 8},
+		{backend: "vllm", model: "kimi-k3", dcp: 8, growth: 8},
 	} {
-		whole, divided := mustLoad(t, onEight(c.backend, c.model, "")), mustLoad(t, onEight(c.backend, c.model, fmt.Sprint("DCP=", c.dcp)))
+		whole := mustLoad(t, onEight(c.backend, c.model, ""))
+		divided := mustLoad(t, onEight(c.backend, c.model, fmt.Sprint("DCP=", c.dcp)))
+
+		name := fmt.Sprintf("%+v", c)
 		before, after := whole.Plan().Pools[0], divided.Plan().Pools[0]
-		if divided.Engine.BlockSize != whole.Engine.BlockSize || after.Engine.BlockSize != c.dcp*before.Engine.BlockSize || after.GPUs() != 8 {
-			t.Errorf("%+v: blocks of %d tokens, stated as %d, on %d GPUs", c, after.Engine.BlockSize, divided.Engine.BlockSize, after.GPUs())
+		expect.Equal(t, name+": configured block size", divided.Engine.BlockSize, whole.Engine.BlockSize)
+		expect.Equal(t, name+": planned block size", after.Engine.BlockSize, c.dcp*before.Engine.BlockSize)
+		expect.Equal(t, name+": GPUs", after.GPUs(), 8)
+
+		tiersAfter, _ := divided.CacheTiers()
+		tiersBefore, _ := whole.CacheTiers()
+		growth := float64(tiersAfter[0].Tokens) / float64(tiersBefore[0].Tokens)
+		if math.Abs(growth/c.growth-1) > 0.001 {
+			t.Errorf("%+v: the cache grows %.3f times", c, growth)
 		}
-		tiers, _ := divided.CacheTiers()
-		earlier, _ := whole.CacheTiers()
-		was, _ := capacity.Copies(before.Sharded)
-		is, _ := capacity.Copies(after.Sharded)
-		if growth := float64(tiers[0].Tokens) / float64(earlier[0].Tokens); math.Abs(growth/c.growth-1) > 0.001 || math.Abs(was/is/c.growth-1) > 0.001 {
-			t.Errorf("%+v: the cache grows %.3f times, and its copies fall from %v to %v", c, growth, was, is)
+
+		copiesBefore, _ := capacity.Copies(before.Sharded)
+		copiesAfter, _ := capacity.Copies(after.Sharded)
+		if math.Abs(copiesBefore/copiesAfter/c.growth-1) > 0.001 {
+			t.Errorf("%+v: the cache's copies fall from %v to %v", c, copiesBefore, copiesAfter)
 		}
 
 		again, err := divided.With("seed=5")
@@ -61,7 +71,8 @@ func TestADividedContextKeepsTheBlocksAndWidensThem(t *testing.T) {
 }
 
 func TestOnlySizesThatStartAreAccepted(t *testing.T) {
-	const pools, host = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 ", "cluster.cache.l1_ratio=2 "
+	const pools = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
+	const host = "cluster.cache.l1_ratio=2 "
 	for _, c := range []struct {
 		backend, model, set string
 		largest             int    // without the key
@@ -88,9 +99,11 @@ func TestOnlySizesThatStartAreAccepted(t *testing.T) {
 		_, err := config.Load(onEight(c.backend, c.model, c.set))
 		expect.Says(t, c, err, c.want)
 
-		plan := mustLoad(t, onEight(c.backend, c.model, c.set[:strings.LastIndex(c.set, " ")+1])).Plan()
-		if p := &plan.Pools[0]; p.LargestDCP(run.Use(p.Role, &plan.Cache)) != c.largest {
-			t.Errorf("%+v: the largest size is %d", c, p.LargestDCP(run.Use(p.Role, &plan.Cache)))
+		withoutLastKey := c.set[:strings.LastIndex(c.set, " ")+1]
+		plan := mustLoad(t, onEight(c.backend, c.model, withoutLastKey)).Plan()
+		pool := &plan.Pools[0]
+		if got := pool.LargestDCP(run.Use(pool.Role, &plan.Cache)); got != c.largest {
+			t.Errorf("%+v: the largest size is %d", c, got)
 		}
 	}
 }

@@ -107,14 +107,17 @@ func TestAnOlderRunKeepsTheDecodeCacheThatItHad(t *testing.T) {
 	for model, hadCache := range map[string]bool{"qwen3-8b": true, "qwen3.5-9b": false} {
 		older, repeated := filepath.Join(t.TempDir(), "older"), filepath.Join(t.TempDir(), "repeated")
 		set := strings.Fields(sglangPair + "latency.gpu=h100-sxm latency.model_name=" + model)
-		mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: set, Out: older}, config.Options{})
+		sources := config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: set, Out: older}
+		mustSimulate(t, sources, config.Options{})
 		hasCache := func(dir string, set ...string) bool {
-			return mustLoad(t, config.Sources{File: filepath.Join(dir, rundir.InfoFile), Set: set}).Plan().Pools[1].Engine.EnablePrefixCaching
+			stored := mustLoad(t, config.Sources{File: filepath.Join(dir, rundir.InfoFile), Set: set})
+			return stored.Plan().Pools[1].Engine.EnablePrefixCaching
 		}
 		expect.Equal(t, model+": a new run", hasCache(older), false)
 
 		asEarlierVersion(t, older)
-		mustSimulate(t, config.Sources{File: filepath.Join(older, rundir.InfoFile), Out: repeated}, config.Options{})
+		repetition := config.Sources{File: filepath.Join(older, rundir.InfoFile), Out: repeated}
+		mustSimulate(t, repetition, config.Options{})
 
 		expect.Equal(t, model+": the older run", hasCache(older), hadCache)
 		expect.Equal(t, model+": its repetition", hasCache(repeated), hadCache)
@@ -135,7 +138,8 @@ func TestSGLangReservesMemoryOnlyForTheWorkOfItsRole(t *testing.T) {
 	pools := mustLoad(t, config.Sources{Set: strings.Fields(set), Traceless: true}).Plan().Pools
 
 	for i, reserveMiB := range []float64{prefillMiB, decodeMiB} {
-		want := math.Round(1000*(1-reserveMiB*(1<<20)/pools[i].GPU.Memory)) / 1000
+		reservedFraction := reserveMiB * (1 << 20) / pools[i].GPU.Memory
+		want := math.Round(1000*(1-reservedFraction)) / 1000
 		expect.Equal(t, pools[i].Name, pools[i].Engine.GPUMemoryUtilization, want)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
@@ -34,7 +35,7 @@ func pipeFile(t *testing.T, file string) string {
 
 func TestAllPointsOfASearchShareOneReadingOfTheModel(t *testing.T) {
 	systems := func(model string) (list []string) {
-		b, err := config.LoadBase(config.Sources{
+		base, err := config.LoadBase(config.Sources{
 			Trace: []string{"../examples/gateway.csv"},
 			Set:   []string{"latency.model_name=" + model, "limits.requests=5"},
 		})
@@ -43,31 +44,30 @@ func TestAllPointsOfASearchShareOneReadingOfTheModel(t *testing.T) {
 		}
 
 		for _, gpu := range []string{"h100-sxm", "b200-sxm"} {
-			varied, _ := b.With(keys.Assign("test", "latency.gpu", gpu), keys.Assign("test", "engine.dp_size", "2"))
-			p, err := varied.Resolve()
+			varied, _ := base.With(keys.Assign("test", "latency.gpu", gpu), keys.Assign("test", "engine.dp_size", "2"))
+			point, err := varied.Resolve()
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			s, err := config.Prepare(t.Context(), p.Config, config.Options{})
+			simulation, err := config.Prepare(t.Context(), point.Config, config.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			r, err := s.Run(t.Context())
+			result, err := simulation.Run(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 
-			d := r.Summary.Deployments[0]
-			list = append(list, fmt.Sprint(d.GPU, d.Instances, d.Blocks, r.Summary.Latencies.E2E.Mean))
+			pool := result.Summary.Deployments[0]
+			meanE2E := result.Summary.Latencies.E2E.Mean
+			list = append(list, fmt.Sprint(pool.GPU, pool.Instances, pool.Blocks, meanE2E))
 		}
 		return list
 	}
 
 	const file = "../examples/config.json"
-	if got, want := fmt.Sprint(systems(pipeFile(t, file))), fmt.Sprint(systems(file)); got != want {
-		t.Errorf("from a pipe: %s, want %s", got, want)
-	}
+	expect.Equal(t, "from a pipe", systems(pipeFile(t, file)), systems(file))
 }
 
 func TestALackOfMemoryKeepsItsTypeInEveryPool(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
 // simulateToText runs a configuration and returns its run.json settings and its summary as text. It returns
@@ -118,7 +119,10 @@ func copyWithField(c, from *config.Config, setting string) *config.Config {
 	}
 
 	unset, has := keys.Lookup(new(config.Defaults()), key)
-	if reflect.DeepEqual(field.Interface(), value.Interface()) || has && reflect.DeepEqual(unset.Interface(), value.Interface()) {
+	hasValue := func(v reflect.Value) bool {
+		return reflect.DeepEqual(v.Interface(), value.Interface())
+	}
+	if hasValue(field) || (has && hasValue(unset)) {
 		return nil
 	}
 
@@ -135,9 +139,12 @@ func blocksOf(t *testing.T, set ...string) int {
 
 func TestALoopOverAFieldDerivesAgain(t *testing.T) {
 	built := config.Defaults()
-	built.Trace.Path, built.Latency.GPU, built.Latency.ModelName = []string{"t.jsonl"}, "h100-sxm", "qwen3-32b"
+	built.Trace.Path = []string{"t.jsonl"}
+	built.Latency.GPU = "h100-sxm"
+	built.Latency.ModelName = "qwen3-32b"
+	loaded := mustLoad(t, config.Sources{Traceless: true, Set: qwen})
 
-	for name, c := range map[string]*config.Config{"built": &built, "loaded": mustLoad(t, config.Sources{Traceless: true, Set: qwen})} {
+	for name, c := range map[string]*config.Config{"built": &built, "loaded": loaded} {
 		for _, tp := range []string{"1", "4", "2", "1"} {
 			c.Engine.TensorParallelSize = int(tp[0] - '0')
 			if err := c.Resolve(); err != nil {
@@ -184,7 +191,12 @@ func TestAPoolThatCodeBuiltInheritsNothing(t *testing.T) {
 // writeEditedRunJSON runs qwen and returns the path of its run.json after an edit.
 func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 	dir := filepath.Join(t.TempDir(), "run")
-	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Set: append(qwen, "engine.max_model_len=4096"), Out: dir}, config.Options{})
+	sources := config.Sources{
+		Trace: []string{writeSteadyTrace(t, 3)},
+		Set:   append(qwen, "engine.max_model_len=4096"),
+		Out:   dir,
+	}
+	mustSimulate(t, sources, config.Options{})
 
 	var info map[string]any
 	text, err := os.ReadFile(filepath.Join(dir, "run.json"))
@@ -205,11 +217,13 @@ func writeEditedRunJSON(t *testing.T, edit func(info map[string]any)) string {
 func TestStoredValuesStandUntilTheEngineChanges(t *testing.T) {
 	file := writeEditedRunJSON(t, func(info map[string]any) { // as if another version had derived them
 		e := info["config"].(map[string]any)["engine"].(map[string]any)
-		e["num_gpu_blocks"], e["rules"] = 600, "vllm-0.32"
+		e["num_gpu_blocks"] = 600
+		e["rules"] = "vllm-0.32"
 	})
 
-	if c := mustLoad(t, config.Sources{File: file, Set: []string{"cluster.num_instances=3"}}); c.Engine.NumGPUBlocks != 600 || c.Rederived() != nil {
-		t.Errorf("%d blocks, %q: want the stored 600", c.Engine.NumGPUBlocks, c.Rederived())
+	resized := mustLoad(t, config.Sources{File: file, Set: []string{"cluster.num_instances=3"}})
+	if resized.Engine.NumGPUBlocks != 600 || resized.Rederived() != nil {
+		t.Errorf("%d blocks, %q: want the stored 600", resized.Engine.NumGPUBlocks, resized.Rederived())
 	}
 
 	c := mustLoad(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}})
@@ -223,17 +237,22 @@ func TestStoredValuesStandUntilTheEngineChanges(t *testing.T) {
 
 func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
 	file := writeEditedRunJSON(t, func(info map[string]any) { delete(info, "derived") })
-	if r := mustSimulate(t, config.Sources{File: file}, config.Options{}); len(r.Findings) > 0 {
-		t.Errorf("unchanged: %v", r.Findings)
+	unchanged := mustSimulate(t, config.Sources{File: file}, config.Options{})
+	if len(unchanged.Findings) > 0 {
+		t.Errorf("unchanged: %v", unchanged.Findings)
 	}
 
 	out := filepath.Join(t.TempDir(), "changed")
-	changed := mustSimulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}, config.Options{})
-	if len(changed.Findings) != 1 || changed.Findings[0].Code != "kept_blocks" || !strings.Contains(changed.Findings[0].Text, "the 809 KV blocks") {
-		t.Errorf("changed: %v", changed.Findings)
+	wider := config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}
+	findings := mustSimulate(t, wider, config.Options{}).Findings
+	if len(findings) != 1 {
+		t.Fatalf("changed: %v, want one finding", findings)
 	}
+	expect.Equal(t, "the finding's code", findings[0].Code, "kept_blocks")
+	expect.Says(t, "the finding's text", findings[0].Text, "the 809 KV blocks")
 
-	if again := mustSimulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{}); !slices.Equal(again.Findings, changed.Findings) {
+	again := mustSimulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{})
+	if !slices.Equal(again.Findings, findings) {
 		t.Errorf("repeated: %v", again.Findings)
 	}
 }
@@ -241,10 +260,12 @@ func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
 func TestARunOfSGLang05FromBeforeItsPoolsRepeatsWithoutThem(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "run")
 	set := []string{"latency.gpu=h200", "latency.model_name=gpt-oss-20b", "engine.backend=sglang", "engine.rules=sglang-0.5"}
-	mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set, Out: out}, config.Options{})
-	now := mustLoad(t, config.Sources{File: filepath.Join(out, "run.json")}).Plan().Pools[0].Engine
+	sources := config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set, Out: out}
+	mustSimulate(t, sources, config.Options{})
+	file := filepath.Join(out, "run.json")
+	now := mustLoad(t, config.Sources{File: file}).Plan().Pools[0].Engine
 
-	text, _ := os.ReadFile(filepath.Join(out, "run.json"))
+	text, _ := os.ReadFile(file)
 	earlier := writeFile(t, out, "run.json", strings.Replace(string(text), `"cache_groups": true`, `"cache_groups": false`, 1))
 	then := mustLoad(t, config.Sources{File: earlier}).Plan().Pools[0].Engine
 

@@ -23,24 +23,47 @@ type routerOption struct {
 }
 
 var routerOptions = []routerOption{
-	{[]string{"--router-mode kv", "--router-mode=kv"}, []string{"DYN_ROUTER_MODE=kv"}, "DYN_ROUTER_MODE=random", `"mode":"kv_router"`},
-	{[]string{"--router-temperature 0.5"}, []string{"DYN_ROUTER_TEMPERATURE=.50"}, "DYN_ROUTER_TEMPERATURE=2", `"temperature":0.5`},
-	{[]string{"--router-queue-threshold 1"}, []string{"DYN_ROUTER_QUEUE_THRESHOLD=1"}, "DYN_ROUTER_QUEUE_THRESHOLD=0", `"queue_threshold":1,`},
 	{
-		[]string{"--no-router-assume-kv-reuse", "--no-assume-kv-reuse", "--router-assume-kv-reuse --no-assume-kv-reuse"},
-		[]string{"DYN_ROUTER_ASSUME_KV_REUSE=False", "DYN_ROUTER_ASSUME_KV_REUSE=0"}, "DYN_ROUTER_ASSUME_KV_REUSE=1", `"assume_kv_reuse":false`,
+		flags:            []string{"--router-mode kv", "--router-mode=kv"},
+		variables:        []string{"DYN_ROUTER_MODE=kv"},
+		contraryVariable: "DYN_ROUTER_MODE=random",
+		wantInRun:        `"mode":"kv_router"`,
 	},
 	{
-		[]string{"--router-track-active-blocks", "--track-active-blocks"},
-		[]string{"DYN_ROUTER_TRACK_ACTIVE_BLOCKS=Yes"}, "DYN_ROUTER_TRACK_ACTIVE_BLOCKS=off", `"track_active_blocks":true`,
+		flags:            []string{"--router-temperature 0.5"},
+		variables:        []string{"DYN_ROUTER_TEMPERATURE=.50"},
+		contraryVariable: "DYN_ROUTER_TEMPERATURE=2",
+		wantInRun:        `"temperature":0.5`,
 	},
 	{
-		[]string{"--no-router-kv-events", "--no-kv-events"},
-		[]string{"DYN_ROUTER_USE_KV_EVENTS=false"}, "DYN_ROUTER_USE_KV_EVENTS=on", "does not model*--no-router-kv-events",
+		flags:            []string{"--router-queue-threshold 1"},
+		variables:        []string{"DYN_ROUTER_QUEUE_THRESHOLD=1"},
+		contraryVariable: "DYN_ROUTER_QUEUE_THRESHOLD=0",
+		wantInRun:        `"queue_threshold":1,`,
 	},
 	{
-		[]string{"--admission-control token-capacity"},
-		[]string{"DYN_ADMISSION_CONTROL=token-capacity"}, "DYN_ADMISSION_CONTROL=none", "does not model*--admission-control",
+		flags:            []string{"--no-router-assume-kv-reuse", "--no-assume-kv-reuse", "--router-assume-kv-reuse --no-assume-kv-reuse"},
+		variables:        []string{"DYN_ROUTER_ASSUME_KV_REUSE=False", "DYN_ROUTER_ASSUME_KV_REUSE=0"},
+		contraryVariable: "DYN_ROUTER_ASSUME_KV_REUSE=1",
+		wantInRun:        `"assume_kv_reuse":false`,
+	},
+	{
+		flags:            []string{"--router-track-active-blocks", "--track-active-blocks"},
+		variables:        []string{"DYN_ROUTER_TRACK_ACTIVE_BLOCKS=Yes"},
+		contraryVariable: "DYN_ROUTER_TRACK_ACTIVE_BLOCKS=off",
+		wantInRun:        `"track_active_blocks":true`,
+	},
+	{
+		flags:            []string{"--no-router-kv-events", "--no-kv-events"},
+		variables:        []string{"DYN_ROUTER_USE_KV_EVENTS=false"},
+		contraryVariable: "DYN_ROUTER_USE_KV_EVENTS=on",
+		wantInRun:        "does not model*--no-router-kv-events",
+	},
+	{
+		flags:            []string{"--admission-control token-capacity"},
+		variables:        []string{"DYN_ADMISSION_CONTROL=token-capacity"},
+		contraryVariable: "DYN_ADMISSION_CONTROL=none",
+		wantInRun:        "does not model*--admission-control",
 	},
 }
 

@@ -257,7 +257,10 @@ func (r runSnapshot) saysNoEffect(key string) bool {
 
 // partOf returns what the drawn settings must hold for a key to be read.
 func partOf(key string) string {
-	section, name := key[:max(0, strings.LastIndexByte(key, '.'))], key[strings.LastIndexByte(key, '.')+1:]
+	lastDot := strings.LastIndexByte(key, '.')
+	section := key[:max(0, lastDot)]
+	name := key[lastDot+1:]
+
 	for _, p := range routing.Policies() {
 		if section == "cluster.router" && slices.Contains(p.Keys, name) {
 			return "cluster.router.mode=" + p.Mode
@@ -265,7 +268,8 @@ func partOf(key string) string {
 	}
 
 	for _, b := range fleet.Builders() {
-		if section == "cluster.scaling" && slices.Contains(b.Keys, name) || strings.HasPrefix(key, "cluster.scaling."+b.Name+".") {
+		readsKey := section == "cluster.scaling" && slices.Contains(b.Keys, name)
+		if readsKey || strings.HasPrefix(key, "cluster.scaling."+b.Name+".") {
 			return "cluster.scaling.policy=" + b.Name
 		}
 	}
@@ -287,25 +291,29 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 
 	const drawn, tries = 3000, 400
 	dir := t.TempDir()
-	settings, traces := make([][]string, drawn), rapid.Custom(drawTrace)
+	traces := rapid.Custom(drawTrace)
+	settings := make([][]string, drawn)
 	for i := range settings {
 		settings[i] = rapid.Custom(drawSettings).Example(i)
 	}
 
 	for _, p := range allKeyProbes() {
-		silent, refused, part := 0, 0, partOf(p.key)
-		own := p.hasOwnTrace()
+		// A run is silent if it accepts the key and gives the same result as without it.
+		silent, refused := 0, 0
+		part := partOf(p.key)
+		hasOwnTrace := p.hasOwnTrace()
 		sawEffect := false
 		for i := 0; i < drawn && silent < tries && refused < 30+30*silent; i++ {
 			set := slices.Concat(settings[i], p.beside)
-			if own {
+			if hasOwnTrace {
 				set = p.beside
 			} else if !strings.Contains(strings.Join(set, " "), part) {
 				continue
 			}
 
 			trace := writeFile(t, dir, "trace.jsonl", traces.Example(i))
-			got := figuresOf(t, trace, append(slices.Clip(set), p.key+"="+p.values[(silent+refused)%len(p.values)]))
+			value := p.values[(silent+refused)%len(p.values)]
+			got := figuresOf(t, trace, append(slices.Clip(set), p.key+"="+value))
 			if got.summary == "" || got.saysNoEffect(p.key) {
 				refused++
 			} else if plain := figuresOf(t, trace, set); plain.config == got.config { // it had that value
@@ -317,7 +325,7 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 				silent++
 			}
 
-			if own && silent == len(p.values) {
+			if hasOwnTrace && silent == len(p.values) {
 				break
 			}
 		}
@@ -335,14 +343,17 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 }
 
 func TestAKeyWithoutEffectChangesNothing(t *testing.T) {
-	dir, all := t.TempDir(), slices.DeleteFunc(allKeyProbes(), keyProbe.hasOwnTrace)
+	dir := t.TempDir()
+	probes := slices.DeleteFunc(allKeyProbes(), keyProbe.hasOwnTrace)
 	rapid.Check(t, func(rt *rapid.T) {
-		set, trace := drawSettings(rt), writeFile(t, dir, "trace.jsonl", drawTrace(rt))
+		set := drawSettings(rt)
+		trace := writeFile(t, dir, "trace.jsonl", drawTrace(rt))
 		plain := figuresOf(rt, trace, set)
 
-		for _, p := range rapid.SliceOfN(rapid.SampledFrom(all), 8, 8).Draw(rt, "keys") {
+		for _, p := range rapid.SliceOfN(rapid.SampledFrom(probes), 8, 8).Draw(rt, "keys") {
 			setting := p.key + "=" + rapid.SampledFrom(p.values).Draw(rt, "value")
-			if got := figuresOf(rt, trace, append(slices.Clip(set), setting)); got.saysNoEffect(p.key) && got.summary != plain.summary {
+			got := figuresOf(rt, trace, append(slices.Clip(set), setting))
+			if got.saysNoEffect(p.key) && got.summary != plain.summary {
 				rt.Fatalf("%s changes the result of %q, although %v", setting, set, got.findings)
 			}
 		}

@@ -18,7 +18,8 @@ func sourcesWithFlags(line string) Sources {
 		if flag == "--set" {
 			sources.Set = append(sources.Set, value)
 		} else {
-			sources.Short = append(sources.Short, Short{Flag: flag, Set: tunable.FlagNamed(flag).Key + "=" + value})
+			setting := tunable.FlagNamed(flag).Key + "=" + value
+			sources.Short = append(sources.Short, Short{Flag: flag, Set: setting})
 		}
 	}
 	return sources

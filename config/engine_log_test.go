@@ -16,7 +16,7 @@ import (
 
 const mambaModel = "Qwen/Qwen3.6-35B-A3B-FP8"
 
-// startLog is the start of a vLLM.
+// startLog holds the variable parts of the log that vLLM writes when it starts.
 type startLog struct{ model, version, arguments, resolved, more string }
 
 // asDeploymentAndReport returns its server on an H100, with the log as a deployment and as a report.
@@ -59,9 +59,11 @@ func TestAFlagBeatsALogsStatementWhichBeatsTheDefault(t *testing.T) {
 func TestTheLoggedBytesOfACacheHoldForEveryModel(t *testing.T) {
 	for _, model := range []string{"Qwen/Qwen3-8B", "openai/gpt-oss-20b", mambaModel} {
 		for _, version := range []string{"0.25.1", "0.36.0"} {
-			for _, b := range (startLog{model: model, version: version, more: "Available KV cache memory: 30.00 GiB"}).asDeploymentAndReport(t, "") {
+			log := startLog{model: model, version: version, more: "Available KV cache memory: 30.00 GiB"}
+			for _, b := range log.asDeploymentAndReport(t, "") {
 				p := lastPool(t, b)
-				if got := p.Memory.Bytes(p.Engine.NumGPUBlocks); math.Abs(got-30<<30) > p.Memory.BlockBytes || p.CacheOrigin() != "measured" {
+				got := p.Memory.Bytes(p.Engine.NumGPUBlocks)
+				if math.Abs(got-30<<30) > p.Memory.BlockBytes || p.CacheOrigin() != "measured" {
 					t.Errorf("%s under %s: %.2f GiB, %q", model, version, got/(1<<30), p.CacheOrigin())
 				}
 			}
@@ -88,7 +90,8 @@ func TestLoggedAcceptanceRatesFollowTheDrafts(t *testing.T) {
 		expect.NoError(t, err)
 
 		for _, b := range append(log.asDeploymentAndReport(t, key+"="+value), varied) {
-			expect.Same(t, c.method+" "+c.change, fmt.Sprint(lastPool(t, b).Engine.Speculative.Acceptance.Rates), c.want)
+			rates := lastPool(t, b).Engine.Speculative.Acceptance.Rates
+			expect.Same(t, c.method+" "+c.change, rates, c.want)
 		}
 	}
 }
@@ -110,7 +113,8 @@ func TestAnOldVLLMCachesNoPrefixOfAMambaModel(t *testing.T) {
 		{command: image + "v0.27.1 openai/gpt-oss-20b", caches: true},
 	} {
 		b := baseFrom(t, Sources{ServerCommand: c.command, Set: strings.Fields("latency.gpu=h100-sxm " + c.set)})
-		expect.Same(t, c.command+" "+c.set, lastPool(t, b).Engine.EnablePrefixCaching, c.caches)
+		caches := lastPool(t, b).Engine.EnablePrefixCaching
+		expect.Same(t, c.command+" "+c.set, caches, c.caches)
 	}
 }
 

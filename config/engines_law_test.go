@@ -71,45 +71,52 @@ func stepThrough(t *rapid.T, calls []drawnCall, cancels bool, set ...string) map
 
 	c, err := config.Load(config.Sources{Served: true, Set: set})
 	must(err)
-	v, err := config.PrepareServing(c, config.Options{})
+	serving, err := config.PrepareServing(c, config.Options{})
 	must(err)
 
-	rows, streamed := map[int32]metrics.Row{}, map[int32][]float64{}
-	s := v.Stepper(func(n loop.News) {
-		if streamed[n.Row] = append(streamed[n.Row], n.TokenMs...); n.State.Status == metrics.Open {
+	rows := map[int32]metrics.Row{}
+	streamed := map[int32][]float64{}
+	stepper := serving.Stepper(func(n loop.News) {
+		streamed[n.Row] = append(streamed[n.Row], n.TokenMs...)
+		if n.State.Status == metrics.Open {
 			return
 		}
-		if _, twice := rows[n.Row]; twice || !slices.Equal(streamed[n.Row], n.State.TokenMs) {
+
+		_, twice := rows[n.Row]
+		if twice || !slices.Equal(streamed[n.Row], n.State.TokenMs) {
 			t.Fatalf("row %d: ended twice: %v; streamed %v of %v", n.Row, twice, streamed[n.Row], n.State.TokenMs)
 		}
 		rows[n.Row] = *n.State
 	})
 
 	for i, call := range calls {
-		must(s.Advance(s.NowMs() + float64(call.GapMs)))
-		_, err := s.Submit(&loop.Offer{
+		must(stepper.Advance(stepper.NowMs() + float64(call.GapMs)))
+		_, err := stepper.Submit(&loop.Offer{
 			Label:     metrics.Label{Request: fmt.Sprint(call.Family, "-", call.Input)},
 			MaxTokens: int32(call.Output),
 			Priority:  int32(call.Output % 3),
 			Prompt:    token.Stream(uint64(2*call.Family), call.Input),
 			Output:    token.Stream(100, call.Output),
 		})
-		if must(err); cancels && call.Cancels > 0 {
-			must(s.Cancel(int32(i + 1 - call.Cancels)))
+		must(err)
+		if cancels && call.Cancels > 0 {
+			must(stepper.Cancel(int32(i + 1 - call.Cancels)))
 		}
-		must(s.Decide())
+		must(stepper.Decide())
 	}
 
-	must(s.Advance(1e6))
-	for _, in := range s.Instances() {
-		if l := in.Load(1e6); l.BlocksUsed != 0 || l.Waiting != 0 || l.Running != 0 || l.PrefillTokens != 0 || s.Open() > 0 {
-			t.Fatalf("%s instance %d is left with %+v; %d calls are open", in.Pool(), in.ID(), l, s.Open())
+	must(stepper.Advance(1e6))
+	for _, in := range stepper.Instances() {
+		load := in.Load(1e6)
+		hasWork := load.Waiting != 0 || load.Running != 0 || load.PrefillTokens != 0
+		if load.BlocksUsed != 0 || hasWork || stepper.Open() > 0 {
+			t.Fatalf("%s instance %d is left with %+v; %d calls are open", in.Pool(), in.ID(), load, stepper.Open())
 		}
 	}
 
-	end, err := s.Close("")
+	end, err := stepper.Close("")
 	must(err)
-	result, err := v.Finish(end)
+	result, err := serving.Finish(end)
 	must(err)
 	if sum := result.Summary; sum.Latencies.ITL.N != sum.OutputTokens-sum.Accounting.Completed {
 		t.Fatalf("%d gaps between the %d tokens of %d calls", sum.Latencies.ITL.N, sum.OutputTokens, sum.Accounting.Completed)
@@ -121,7 +128,10 @@ func stepThrough(t *rapid.T, calls []drawnCall, cancels bool, set ...string) map
 func TestEveryFleetYieldsAllTokensWithoutLeaks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		set := drawFleet(t, onePool, onePair, twoPairs)
-		for n, r := range stepThrough(t, drawCalls(t), rapid.Bool().Draw(t, "cancels"), set...) {
+		calls := drawCalls(t)
+		cancels := rapid.Bool().Draw(t, "cancels")
+
+		for n, r := range stepThrough(t, calls, cancels, set...) {
 			if r.Status != metrics.Completed || r.OutputTokens != r.RequestedTokens {
 				t.Fatalf("row %d: %s %s with %d of %d tokens", n, r.Status, r.Reason, r.OutputTokens, r.RequestedTokens)
 			}
@@ -131,7 +141,10 @@ func TestEveryFleetYieldsAllTokensWithoutLeaks(t *testing.T) {
 
 			p := r.TTFTParts()
 			sum := p.Routing + p.Queue + p.Prefill + p.Reserve + p.Transfer + p.DecodeQueue + p.FirstStep
-			if !(math.Abs(sum-r.TTFTMs()) < 1e-6 && r.Handoff.ReleasedMs >= r.Handoff.ActivatedMs) || min(p.Routing, p.Queue, p.Prefill, p.Transfer, p.DecodeQueue, p.FirstStep) < 0 {
+			addsUp := math.Abs(sum-r.TTFTMs()) < 1e-6
+			releasedInOrder := r.Handoff.ReleasedMs >= r.Handoff.ActivatedMs
+			shortest := min(p.Routing, p.Queue, p.Prefill, p.Transfer, p.DecodeQueue, p.FirstStep)
+			if !addsUp || !releasedInOrder || shortest < 0 {
 				t.Fatalf("row %d: TTFT %v has the parts %+v; %+v", n, r.TTFTMs(), p, r.Handoff)
 			}
 		}
@@ -140,7 +153,10 @@ func TestEveryFleetYieldsAllTokensWithoutLeaks(t *testing.T) {
 
 func TestSpeculationThatAcceptsNothingYieldsOneTokenAPass(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		for n, r := range stepThrough(t, drawCalls(t), false, append(drawEngine(t), speculativeSetting("mtp", "[0]"))...) {
+		calls := drawCalls(t)
+		set := append(drawEngine(t), speculativeSetting("mtp", "[0]"))
+
+		for n, r := range stepThrough(t, calls, false, set...) {
 			if passes := len(slices.Compact(r.TokenMs)); passes != int(r.RequestedTokens) {
 				t.Fatalf("row %d: %d passes for %d tokens", n, passes, r.RequestedTokens)
 			}
@@ -152,7 +168,9 @@ func TestSpeculationThatAcceptsNothingYieldsOneTokenAPass(t *testing.T) {
 // pass.
 func TestSlowerLinkNeverShortensTransfers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		set, calls := append(slices.Concat(drawScheduler(t), drawScarceMemory(t)), tokenBytes, onePair, "latency={model: fixed, prefill_ms: 4, decode_ms: 2}"), drawCalls(t)
+		set := slices.Concat(drawScheduler(t), drawScarceMemory(t))
+		set = append(set, tokenBytes, onePair, "latency={model: fixed, prefill_ms: 4, decode_ms: 2}")
+		calls := drawCalls(t)
 
 		var sums [2]float64
 		for i, gbps := range []string{"1", "0.01"} {
@@ -169,19 +187,22 @@ func TestSlowerLinkNeverShortensTransfers(t *testing.T) {
 
 func TestPairsInBucketsAreIsolated(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		set, calls := drawFleet(t, twoPairs), drawCalls(t)
+		set := drawFleet(t, twoPairs)
+		calls := drawCalls(t)
 		want := stepThrough(t, calls, false, set...)
 
 		// Mirror the long bucket's lengths within their ranges: 17 to 40 for inputs, and 1 to 30 for outputs.
 		for i := range calls {
 			if calls[i].Input > 16 {
-				calls[i].Input, calls[i].Output = 57-calls[i].Input, 31-calls[i].Output
+				calls[i].Input = 57 - calls[i].Input
+				calls[i].Output = 31 - calls[i].Output
 			}
 		}
 
 		for n, r := range stepThrough(t, calls, false, set...) {
-			if r.Bucket == 0 && (!slices.Equal(r.TokenMs, want[n].TokenMs) || *r.Handoff != *want[n].Handoff) {
-				t.Fatalf("row %d of the short bucket changed with the long one: %+v, was %+v", n, r.Handoff, want[n].Handoff)
+			was := want[n]
+			if r.Bucket == 0 && (!slices.Equal(r.TokenMs, was.TokenMs) || *r.Handoff != *was.Handoff) {
+				t.Fatalf("row %d of the short bucket changed with the long one: %+v, was %+v", n, r.Handoff, was.Handoff)
 			}
 		}
 	})

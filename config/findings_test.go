@@ -31,8 +31,12 @@ func writeUniformTrace(t *testing.T, n, gapMs, input, output, shared int) string
 
 func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 	on := func(gpu, model string) string { return "latency.gpu=" + gpu + " latency.model_name=" + model + " " }
-	llama, pair := on("h100-sxm", "llama-3.1-8b"), "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
-	chat, heavy, alike := writeUniformTrace(t, 200, 250, 1000, 100, 0), writeUniformTrace(t, 400, 100, 8000, 10, 0), writeUniformTrace(t, 200, 100, 2000, 100, 2)
+	llama := on("h100-sxm", "llama-3.1-8b")
+	pair := "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
+
+	chat := writeUniformTrace(t, 200, 250, 1000, 100, 0)
+	heavy := writeUniformTrace(t, 400, 100, 8000, 10, 0)
+	alike := writeUniformTrace(t, 200, 100, 2000, 100, 2)
 	long := writeUniformTrace(t, 2, 60_000, 100_000, 10, 0)
 
 	for _, c := range []struct{ trace, set, codes, text string }{
@@ -97,14 +101,17 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 				set = append(set, strings.ReplaceAll(s, "\t", " "))
 			}
 		}
-		found := mustSimulate(t, config.Sources{Trace: []string{c.trace}, Set: set}, config.Options{}).Findings
+		sources := config.Sources{Trace: []string{c.trace}, Set: set}
+
+		findings := mustSimulate(t, sources, config.Options{}).Findings
 
 		var codes []string
-		for _, f := range found {
+		for _, f := range findings {
 			codes = append(codes, f.Code)
 		}
-		if strings.Join(slices.Compact(codes), " ") != c.codes || !strings.Contains(fmt.Sprint(found), c.text) {
-			t.Errorf("%s:\n got %v\nwant %s with %q", c.set, found, c.codes, c.text)
+		gotCodes := strings.Join(slices.Compact(codes), " ")
+		if gotCodes != c.codes || !strings.Contains(fmt.Sprint(findings), c.text) {
+			t.Errorf("%s:\n got %v\nwant %s with %q", c.set, findings, c.codes, c.text)
 		}
 	}
 }

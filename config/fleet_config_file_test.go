@@ -38,7 +38,8 @@ func TestKeysOfAConfigurationBesideADeploymentAreNamed(t *testing.T) {
 			metrics.Caution: c.caution,
 			metrics.Note:    c.note,
 		} {
-			if _, got := readingOf(t, b, err, weight); !strings.Contains(got, want) || (got == "") != (want == "") {
+			_, got := readingOf(t, b, err, weight)
+			if !strings.Contains(got, want) || (got == "") != (want == "") {
 				t.Errorf("%s: %q: want a %s with %q", c.file, got, weight, want)
 			}
 		}

@@ -2,12 +2,12 @@ package config_test
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
@@ -15,7 +15,8 @@ import (
 func TestTheFrontEndDelaysEveryRequest(t *testing.T) {
 	path := writeSteadyTrace(t, 40)
 	at := func(us string) *config.Result {
-		return mustSimulate(t, config.Sources{Trace: []string{path}, Set: []string{"latency.request_us=" + us, "engine.max_num_seqs=4"}}, config.Options{})
+		set := []string{"latency.request_us=" + us, "engine.max_num_seqs=4"}
+		return mustSimulate(t, config.Sources{Trace: []string{path}, Set: set}, config.Options{})
 	}
 
 	off, on := at("0").Summary, at("15600").Summary
@@ -31,7 +32,8 @@ func TestTheFrontEndDelaysEveryRequest(t *testing.T) {
 // Naming hardware selects the roofline, unless the user chose a latency model.
 func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 	named := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b"}
-	if m := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: named}).Latency.Model; m != "roofline" {
+	trace := []string{writeSteadyTrace(t, 1)}
+	if m := mustLoad(t, config.Sources{Trace: trace, Set: named}).Latency.Model; m != "roofline" {
 		t.Errorf("model %s", m)
 	}
 
@@ -43,7 +45,8 @@ func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 		{append(named, "latency.model=polynomial"), "latency.gpu does not apply to the latency model polynomial.\n" +
 			"    Remove the setting, or set latency.model to fitted, roofline or table."},
 	} {
-		if _, err := config.Load(config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: c.set}); err == nil || !strings.Contains(err.Error(), c.want) {
+		_, err := config.Load(config.Sources{Trace: trace, Set: c.set})
+		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: %v", c.set, err)
 		}
 	}
@@ -52,7 +55,9 @@ func TestHardwareChoosesTheLatencyModel(t *testing.T) {
 // The block count is derived from the GPU and model unless the user sets it.
 func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 	hardware := []string{"latency.model=roofline", "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "engine.block_size=16", "engine.gpu_memory_utilization=0.9", "engine.max_num_seqs=256"}
-	c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: hardware})
+	trace := []string{writeSteadyTrace(t, 1)}
+
+	c := mustLoad(t, config.Sources{Trace: trace, Set: hardware})
 	if n := c.Engine.NumGPUBlocks; n < 27000 || n > 29000 {
 		t.Errorf("%d blocks, want about 28152", n)
 	}
@@ -60,19 +65,20 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 		t.Errorf("bytes of a token: %v, want 128 KiB", b)
 	}
 
-	c = mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks=16384")})
+	c = mustLoad(t, config.Sources{Trace: trace, Set: append(hardware, "engine.num_gpu_blocks=16384")})
 	if n := c.Engine.NumGPUBlocks; n != 16384 {
 		t.Errorf("%d blocks, 16384 were pinned", n)
 	}
 
-	for blocks, told := range map[string]bool{"28500": false, "100000": true} {
-		c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "engine.num_gpu_blocks="+blocks)})
+	for blocks, wantNote := range map[string]bool{"28500": false, "100000": true} {
+		c := mustLoad(t, config.Sources{Trace: trace, Set: append(hardware, "engine.num_gpu_blocks="+blocks)})
 		s, err := config.Prepare(t.Context(), c, config.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		if notes := strings.Join(s.Notes(), "\n"); strings.Contains(notes, "is "+blocks+", but 27976 fit") != told {
+		notes := strings.Join(s.Notes(), "\n")
+		if strings.Contains(notes, "is "+blocks+", but 27976 fit") != wantNote {
 			t.Errorf("%s blocks: %s", blocks, notes)
 		}
 		if err := s.Abort(); err != nil {
@@ -80,7 +86,7 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 		}
 	}
 
-	_, err := config.Load(config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: append(hardware, "latency.model_name=llama-3.1-405b")})
+	_, err := config.Load(config.Sources{Trace: trace, Set: append(hardware, "latency.model_name=llama-3.1-405b")})
 	if err == nil || !strings.Contains(err.Error(), "latency.gpu: llama-3.1-405b does not fit on one h100-sxm: it needs") {
 		t.Errorf("a model that does not fit: %v", err)
 	}
@@ -90,28 +96,55 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 }
 
 func TestUnsetEngineSettingsFollowTheServerOnTheGPU(t *testing.T) {
-	for _, c := range []struct{ gpu, model, set, want string }{ // block size, memory share, batch tokens, sequences, bytes of a token
-		{"h100", "llama-3.1-8b", "rules=vllm-0.32", "16 0.92 8192 1024 131072"},
-		{"h100", "llama-3.1-8b", "rules=vllm-0.35", "64 1 8192 1024 131072"},
-		{"a100", "llama-3.1-8b", "rules=vllm-0.32", "16 0.92 2048 256 131072"},
-		{"b200", "llama-3.1-8b", "max_num_seqs=256", "64 1 16384 256 131072"},
-		{"b200", "llama-3.1-8b", "rules=aisimulate", "64 0.9 8192 256 131072"},
-		{"h100", "llama-3.1-8b", "backend=sglang", "1 0.834 8192 2048 131072"},
-		{"h200", "qwen3.6-35b-a3b", "rules=vllm-0.32", "1056 0.92 8192 256 20480"},
-		{"b300", "qwen3-next-80b-a3b", "rules=vllm-0.32", "544 0.92 16384 1024 24576"},
-		{"b200", "glm-5-fp8", "tensor_parallel_size=8", "64 1 16384 1024 55224"}, // with 132 bytes of indexer keys in each layer
-		{"h200", "deepseek-v3.2-nvfp4", "tensor_parallel_size=8", "64 1 8192 1024 48068"},
+	type settings struct {
+		blockSize, batchTokens, seqs int
+		memoryShare, tokenBytes      float64
+	}
+	for _, c := range []struct {
+		gpu, model, set string
+		want            settings
+	}{
+		{"h100", "llama-3.1-8b", "rules=vllm-0.32",
+			settings{blockSize: 16, memoryShare: 0.92, batchTokens: 8192, seqs: 1024, tokenBytes: 131072}},
+		{"h100", "llama-3.1-8b", "rules=vllm-0.35",
+			settings{blockSize: 64, memoryShare: 1, batchTokens: 8192, seqs: 1024, tokenBytes: 131072}},
+		{"a100", "llama-3.1-8b", "rules=vllm-0.32",
+			settings{blockSize: 16, memoryShare: 0.92, batchTokens: 2048, seqs: 256, tokenBytes: 131072}},
+		{"b200", "llama-3.1-8b", "max_num_seqs=256",
+			settings{blockSize: 64, memoryShare: 1, batchTokens: 16384, seqs: 256, tokenBytes: 131072}},
+		{"b200", "llama-3.1-8b", "rules=aisimulate",
+			settings{blockSize: 64, memoryShare: 0.9, batchTokens: 8192, seqs: 256, tokenBytes: 131072}},
+		{"h100", "llama-3.1-8b", "backend=sglang",
+			settings{blockSize: 1, memoryShare: 0.834, batchTokens: 8192, seqs: 2048, tokenBytes: 131072}},
+		{"h200", "qwen3.6-35b-a3b", "rules=vllm-0.32",
+			settings{blockSize: 1056, memoryShare: 0.92, batchTokens: 8192, seqs: 256, tokenBytes: 20480}},
+		{"b300", "qwen3-next-80b-a3b", "rules=vllm-0.32",
+			settings{blockSize: 544, memoryShare: 0.92, batchTokens: 16384, seqs: 1024, tokenBytes: 24576}},
+		{"b200", "glm-5-fp8", "tensor_parallel_size=8", // with 132 bytes of indexer keys in each layer
+			settings{blockSize: 64, memoryShare: 1, batchTokens: 16384, seqs: 1024, tokenBytes: 55224}},
+		{"h200", "deepseek-v3.2-nvfp4", "tensor_parallel_size=8",
+			settings{blockSize: 64, memoryShare: 1, batchTokens: 8192, seqs: 1024, tokenBytes: 48068}},
 	} {
-		e := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: []string{"latency.gpu=" + c.gpu, "latency.model_name=" + c.model, "engine." + c.set}}).Engine
-		if got := fmt.Sprint(e.BlockSize, e.GPUMemoryUtilization, e.MaxNumBatchedTokens, e.MaxNumSeqs, math.Round(*e.KVCacheBytesPerToken)); got != c.want {
-			t.Errorf("%+v: %s", c, got)
+		set := []string{"latency.gpu=" + c.gpu, "latency.model_name=" + c.model, "engine." + c.set}
+
+		e := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set}).Engine
+
+		got := settings{
+			blockSize:   e.BlockSize,
+			memoryShare: e.GPUMemoryUtilization,
+			batchTokens: e.MaxNumBatchedTokens,
+			seqs:        e.MaxNumSeqs,
+			tokenBytes:  math.Round(*e.KVCacheBytesPerToken),
 		}
+		expect.Equal(t, set, got, c.want)
 	}
 }
 
 func TestGPUHoursCountPipelineStages(t *testing.T) {
 	set := []string{"latency.gpu=h100", "latency.model_name=llama-3.1-8b", "engine.tensor_parallel_size=2", "latency.pipeline_parallel_size=2"}
-	s := mustSimulate(t, config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set}, config.Options{}).Summary
+	sources := config.Sources{Trace: []string{writeSteadyTrace(t, 1)}, Set: set}
+
+	s := mustSimulate(t, sources, config.Options{}).Summary
 
 	if gpus := s.GPUHours() * 3.6e6 / s.DurationMs; math.Round(gpus) != 4 {
 		t.Errorf("%v GPUs, want 4", gpus)

@@ -18,10 +18,14 @@ import (
 func writePromptTrace(t *testing.T, calls ...[2]int) string {
 	var text strings.Builder
 	for i, c := range calls {
-		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":1025,"output_length":2,"hash_ids":[%d,%d,%d]}`+"\n", c[0], 100+c[1], 200+c[1], 1000+i)
+		atMs, content := c[0], c[1]
+		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":1025,"output_length":2,"hash_ids":[%d,%d,%d]}`+"\n", atMs, 100+content, 200+content, 1000+i)
 	}
 	return writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 }
+
+// returningPrompt is a prompt, another that evicts it from smallCache, and the first one again.
+var returningPrompt = [][2]int{{0, 1}, {1000, 2}, {2000, 1}}
 
 // smallCache holds the 16 full blocks of one such prompt, and little more. These take 102.4 MB, and a
 // prefill takes 100 ms.
@@ -30,7 +34,8 @@ const smallCache = tokenBytes + " engine.block_size=64 engine.num_gpu_blocks=20 
 // simulateWithTransfers returns the rows of a run, and the blocks that its transfers have moved.
 func simulateWithTransfers(t *testing.T, trace, set string) (rows []metrics.Row, moved int32, s *metrics.Summary) {
 	t.Helper()
-	s = mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{
+	sources := config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}
+	s = mustSimulate(t, sources, config.Options{
 		Row:       func(r *metrics.Row) { rows = append(rows, *r) },
 		Transfers: func(tr *cluster.Transfer) { moved += tr.Moved },
 	}).Summary
@@ -40,7 +45,7 @@ func simulateWithTransfers(t *testing.T, trace, set string) (rows []metrics.Row,
 func nearlyEqual(a, b float64) bool { return math.Abs(a-b) < 1e-6 }
 
 func TestUnderWriteBackTheCapacitiesAddUp(t *testing.T) {
-	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 2}, [2]int{2000, 1})
+	trace := writePromptTrace(t, returningPrompt...)
 	for policy, want := range map[string]int32{"through": 0, "back": 1024} {
 		rows, _, _ := simulateWithTransfers(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=16 cluster.cache.l1_write="+policy)
 		if got := rows[2].CachedTokens; got != want {
@@ -70,8 +75,12 @@ func TestALatentCacheIsOffloadedOnceOnlyWhereVLLMCan(t *testing.T) {
 		"latency.gpu=h200-sxm": 1, "latency.gpu=mi325x": 8, "latency.gpu=h200-sxm cluster.cache.l1_per_gpu=true": 8,
 		"latency.gpu=h200-sxm engine.backend=sglang": 8, "latency.gpu=h200-sxm engine.tensor_parallel_size=16": 2,
 	} {
-		tiers, tokenBytes := mustLoad(t, config.Sources{Traceless: true, Set: strings.Fields(deepSeek + set)}).CacheTiers()
-		if got := math.Round(1000 * (1 << 30) / tokenBytes / float64(tiers[2].Tokens)); got != want {
+		sources := config.Sources{Traceless: true, Set: strings.Fields(deepSeek + set)}
+
+		tiers, tokenBytes := mustLoad(t, sources).CacheTiers()
+
+		tokensWithOneCopy := 1000 * (1 << 30) / tokenBytes
+		if got := math.Round(tokensWithOneCopy / float64(tiers[2].Tokens)); got != want {
 			t.Errorf("%s: %v copies; want %v", set, got, want)
 		}
 	}
@@ -95,7 +104,9 @@ func TestABurstLoadsItsPrefixOnce(t *testing.T) {
 			t.Errorf("%s: %d blocks were loaded; want 16", backend, moved)
 		}
 		for i, r := range rows[11:] {
-			if fromGPU := int32(16 * min(i, 1)); r.Tiers.L0 != fromGPU || r.Tiers.L1 != 16-fromGPU || !nearlyEqual(r.TTFTMs(), ttft) {
+			fromGPU := int32(16 * min(i, 1))
+			tiersMatch := r.Tiers.L0 == fromGPU && r.Tiers.L1 == 16-fromGPU
+			if !tiersMatch || !nearlyEqual(r.TTFTMs(), ttft) {
 				t.Errorf("%s: request %d: %+v, TTFT %v; want %v", backend, i, r.Tiers, r.TTFTMs(), ttft)
 			}
 		}
@@ -103,7 +114,7 @@ func TestABurstLoadsItsPrefixOnce(t *testing.T) {
 }
 
 func TestSGLangsLoadsHideBehindALongerPass(t *testing.T) {
-	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 2}, [2]int{2000, 1})
+	trace := writePromptTrace(t, returningPrompt...)
 	rows, _, _ := simulateWithTransfers(t, trace, smallCache+"engine.backend=sglang cluster.cache.l1_blocks=99 cluster.cache.l1_gbps=2")
 	if r := rows[2]; r.Tiers.L1 != 16 || !nearlyEqual(r.TTFTMs(), 100) {
 		t.Errorf("%+v, TTFT %v; want 16 blocks from the host in 100 ms", r.Tiers, r.TTFTMs())
@@ -111,9 +122,10 @@ func TestSGLangsLoadsHideBehindALongerPass(t *testing.T) {
 }
 
 func TestAStoredRunKeepsTheRatesOfItsHostMemory(t *testing.T) {
-	trace, out := writePromptTrace(t, [2]int{0, 1}), filepath.Join(t.TempDir(), "run")
-	former := mustSimulate(t, config.Sources{Trace: []string{trace}, Out: out,
-		Set: strings.Fields(llamaOnH100 + "cluster.cache.l1_gib=8 cluster.cache.l1_gbps=32 cluster.cache.l1_store_gbps=0")}, config.Options{})
+	trace := writePromptTrace(t, [2]int{0, 1})
+	out := filepath.Join(t.TempDir(), "run")
+	set := strings.Fields(llamaOnH100 + "cluster.cache.l1_gib=8 cluster.cache.l1_gbps=32 cluster.cache.l1_store_gbps=0")
+	former := mustSimulate(t, config.Sources{Trace: []string{trace}, Out: out, Set: set}, config.Options{})
 
 	file := filepath.Join(out, "run.json")
 	text, err := os.ReadFile(file)
@@ -124,7 +136,8 @@ func TestAStoredRunKeepsTheRatesOfItsHostMemory(t *testing.T) {
 	again := mustSimulate(t, config.Sources{File: file}, config.Options{}).Summary.Latencies.TTFT.Mean
 	today := summaryOf(t, trace, llamaOnH100+"cluster.cache.l1_gib=8").Latencies.TTFT.Mean
 
-	if want := former.Summary.Latencies.TTFT.Mean; again != want || !nearlyEqual(again-today, 1025*131072/32e6) {
+	const storeMs = 1025 * 131072 / 32e6 // 1,025 tokens of 128 KiB at 32 GB/s
+	if want := former.Summary.Latencies.TTFT.Mean; again != want || !nearlyEqual(again-today, storeMs) {
 		t.Errorf("TTFT %v; want %v, and %v with today's rates", again, want, today)
 	}
 }

@@ -30,9 +30,9 @@ func TestALayoutIsAskedForOnlyIfThereIsAChoice(t *testing.T) {
 		})
 
 		var offers []string
-		switch open, asks := errors.AsType[*deploy.NoLayoutError](err); {
+		switch noLayout, asks := errors.AsType[*deploy.NoLayoutError](err); {
 		case asks:
-			for _, offer := range open.Offers {
+			for _, offer := range noLayout.Offers {
 				offers = append(offers, offer.Flags)
 			}
 		case c.refusal != "":

@@ -50,7 +50,8 @@ func (s sizeTemplate) checkStep(t *testing.T, size int) {
 		{"mean TPOT", a.Latencies.TPOT.Mean, b.Latencies.TPOT.Mean, little},
 		{"mean E2E", a.Latencies.E2E.Mean, b.Latencies.E2E.Mean, little},
 	} {
-		if !(math.Abs(f.a-f.b) <= f.allowed*max(f.a, f.b)) {
+		tolerance := f.allowed * max(f.a, f.b)
+		if !(math.Abs(f.a-f.b) <= tolerance) {
 			t.Errorf("%s: from %d to %d, the %s jumps from %.4g to %.4g", s, size, size+1, f.name, f.a, f.b)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -39,18 +39,34 @@ func TestPathsAreRelativeToTheirSource(t *testing.T) {
 		path    []string
 		out     string
 	}{
-		{config.Sources{File: file}, []string{join("a.jsonl"), join("../b.jsonl")}, join("run")},
-		{config.Sources{File: file, Trace: []string{"c.jsonl"}, Out: "here"}, []string{"c.jsonl"}, "here"},
-		{config.Sources{File: file, Set: []string{"trace.path.1=d.jsonl"}}, []string{join("a.jsonl"), "d.jsonl"}, join("run")},
-		{config.Sources{File: file, Trace: []string{"-"}, Set: []string{"output.dir=there"}}, []string{"-"}, "there"},
+		{
+			sources: config.Sources{File: file},
+			path:    []string{join("a.jsonl"), join("../b.jsonl")},
+			out:     join("run"),
+		},
+		{
+			sources: config.Sources{File: file, Trace: []string{"c.jsonl"}, Out: "here"},
+			path:    []string{"c.jsonl"},
+			out:     "here",
+		},
+		{
+			sources: config.Sources{File: file, Set: []string{"trace.path.1=d.jsonl"}},
+			path:    []string{join("a.jsonl"), "d.jsonl"},
+			out:     join("run"),
+		},
+		{
+			sources: config.Sources{File: file, Trace: []string{"-"}, Set: []string{"output.dir=there"}},
+			path:    []string{"-"},
+			out:     "there",
+		},
 	} {
 		got, err := config.Load(c.sources)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.Equal(got.Trace.Path, c.path) || *got.Output.Dir != c.out {
-			t.Errorf("%+v: %q, %q; want %q, %q", c.sources, got.Trace.Path, *got.Output.Dir, c.path, c.out)
-		}
+
+		expect.Equal(t, c.sources, got.Trace.Path, c.path)
+		expect.Equal(t, c.sources, *got.Output.Dir, c.out)
 	}
 }
 
@@ -163,9 +179,8 @@ func TestOnlyACommandWithTrafficFlagsOffersThem(t *testing.T) {
 		"Name a trace file.":                 {"seed": "--seed"},
 		"describe the traffic: --input 1000": {"trace.input": "--input"},
 	} {
-		if _, err := config.Load(config.Sources{Flags: flags}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v: %v, want %s", flags, err, want)
-		}
+		_, err := config.Load(config.Sources{Flags: flags})
+		expect.Says(t, flags, err, want)
 	}
 }
 
@@ -246,7 +261,8 @@ func TestTheSchemaDescribesConfigurations(t *testing.T) {
 	s := compileSchema(t)
 	examples, err := filepath.Glob("../examples/*.yaml")
 	nested, _ := filepath.Glob("../examples/*/*.yaml")
-	if examples = append(examples, nested...); err != nil || len(examples) == 0 {
+	examples = append(examples, nested...)
+	if err != nil || len(examples) == 0 {
 		t.Fatal("no examples", err)
 	}
 
@@ -322,9 +338,10 @@ func TestTraceSpecsAreDecodedStrictly(t *testing.T) {
 
 func TestOversizedConfigurationIsRefused(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "trace.jsonl", strings.Repeat(`{"timestamp": 0}`+"\n", 1<<17))
-	if _, err := config.Load(config.Sources{File: file}); err == nil || !strings.Contains(err.Error(), "--trace") {
-		t.Fatal(err)
-	}
+
+	_, err := config.Load(config.Sources{File: file})
+
+	expect.Says(t, "the refusal", err, "--trace")
 }
 
 // Changing one copy of the defaults changes no other.

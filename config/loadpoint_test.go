@@ -35,7 +35,7 @@ func rooflineConfig(t *testing.T, dir, out string, set ...string) *Config {
 	return c
 }
 
-// runTo runs a configuration, priced by a model.
+// runTo runs a configuration and returns the run's folder. A model that is not nil replaces the configured one.
 func runTo(t *testing.T, c *Config, m latency.Model) string {
 	t.Helper()
 	var f runFolder
@@ -69,22 +69,24 @@ func TestLoadPointReproducesItsRun(t *testing.T) {
 		{"arrival.mode=concurrency", "arrival.concurrency=12", "cluster.router.mode=least_loaded"},
 	} {
 		c := rooflineConfig(t, t.TempDir(), "run", set...)
-		p, err := OpenLoadPoint(runTo(t, c, nil), nil)
+		point, err := OpenLoadPoint(runTo(t, c, nil), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := latency.NewFor(c.Latency, c.Plan().Pools[0].Server())
+		model, err := latency.NewFor(c.Latency, c.Plan().Pools[0].Server())
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		got, cached, err := p.Simulate(context.Background(), m, 1000*c.Latency.Front(m))
-		if err != nil || len(got) != len(p.Requests) || cached != p.Cached {
-			t.Fatalf("%d of %d requests, cached %v of %v: %v", len(got), len(p.Requests), cached, p.Cached, err)
+		got, cached, err := point.Simulate(context.Background(), model, 1000*c.Latency.Front(model))
+		if err != nil || len(got) != len(point.Requests) || cached != point.Cached {
+			t.Fatalf("%d of %d requests, cached %v of %v: %v", len(got), len(point.Requests), cached, point.Cached, err)
 		}
 
-		for i, want := range p.Requests {
-			if math.Abs(got[i].TTFTMs-want.TTFTMs) > 1e-6*want.TTFTMs || math.Abs(got[i].E2EMs-want.E2EMs) > 1e-6*want.E2EMs {
+		for i, want := range point.Requests {
+			ttftDiffers := math.Abs(got[i].TTFTMs-want.TTFTMs) > 1e-6*want.TTFTMs
+			e2eDiffers := math.Abs(got[i].E2EMs-want.E2EMs) > 1e-6*want.E2EMs
+			if ttftDiffers || e2eDiffers {
 				t.Fatalf("%v: request %d: %+v, want %+v", set, i, got[i], want)
 			}
 		}
@@ -100,47 +102,48 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 	truth := []float64{2, 1, 1.2, 1.5} // step, sequences, decode attention, request (15 ms)
 	for i, speedup := range []float64{0.5, 1, 2, 3} {
 		c := rooflineConfig(t, dir, fmt.Sprint(i), fmt.Sprint("arrival.speedup=", speedup), "latency.request_us=15000", "latency.calibration=off")
-		m, err := predict.NewInLoop(c.Latency, c.Plan().Pools[0].Server())
+		inLoop, err := predict.NewInLoop(c.Latency, c.Plan().Pools[0].Server())
 		if err != nil {
 			t.Fatal(err)
 		}
-		priced, err := m.Model(truth)
+		model, err := inLoop.Model(truth)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		p, err := OpenLoadPoint(runTo(t, c, priced), nil)
+		p, err := OpenLoadPoint(runTo(t, c, model), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		points = append(points, p)
 	}
 
-	s := points[0].Config().Latency
-	s.RequestUs = new(0.0)
-	m, err := predict.NewInLoop(s, points[0].Deployment())
+	settings := points[0].Config().Latency
+	settings.RequestUs = new(0.0)
+	inLoop, err := predict.NewInLoop(settings, points[0].Deployment())
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := fitLoadPoints(points, m)
+	solution, err := fitLoadPoints(points, inLoop)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	for k, tolerance := range []float64{0.2, 1, 0.12, 0.2} { // sequences: 1 is 4 µs
-		if !found.Told[k] && k != 1 {
-			t.Errorf("%s is not identified, effect %v", m.Knobs()[k].Name, found.Effects[k])
+		if !solution.Told[k] && k != 1 {
+			t.Errorf("%s is not identified, effect %v", inLoop.Knobs()[k].Name, solution.Effects[k])
 		}
-		if math.Abs(found.Values[k]-truth[k]) > tolerance {
-			t.Errorf("%s: %v, want %v", m.Knobs()[k].Name, found.Values[k], truth[k])
+		if math.Abs(solution.Values[k]-truth[k]) > tolerance {
+			t.Errorf("%s: %v, want %v", inLoop.Knobs()[k].Name, solution.Values[k], truth[k])
 		}
 	}
-	if found.InSample.MAPE > 1 || found.HeldOut.Count != 8 {
-		t.Errorf("in sample %+v, held out %+v", found.InSample, found.HeldOut)
+	if solution.InSample.MAPE > 1 || solution.HeldOut.Count != 8 {
+		t.Errorf("in sample %+v, held out %+v", solution.InSample, solution.HeldOut)
 	}
 
-	card := m.Card(found)
-	if again, err := predict.Fitted(card, "card.json"); err != nil || !strings.Contains(latency.Predicts(again), "held out") {
+	card := inLoop.Card(solution)
+	again, err := predict.Fitted(card, "card.json")
+	if err != nil || !strings.Contains(latency.Predicts(again), "held out") {
 		t.Errorf("%v, %v", again, err)
 	}
 }
@@ -149,35 +152,40 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 func TestRequestsOfOneRunPredictAnotherLoad(t *testing.T) {
 	var points []*LoadPoint
 	for _, speedup := range []string{"1", "0.5"} {
-		p, err := OpenLoadPoint(runTo(t, rooflineConfig(t, t.TempDir(), "run", "arrival.speedup="+speedup, "latency.calibration=off"), nil), nil)
+		c := rooflineConfig(t, t.TempDir(), "run", "arrival.speedup="+speedup, "latency.calibration=off")
+		p, err := OpenLoadPoint(runTo(t, c, nil), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		points = append(points, p)
 	}
 
-	s := points[0].Config().Latency
-	s.Calibration, s.RequestUs = "auto", nil
-	m, err := predict.NewInLoop(s, points[0].Deployment())
+	settings := points[0].Config().Latency
+	settings.Calibration = "auto"
+	settings.RequestUs = nil
+	inLoop, err := predict.NewInLoop(settings, points[0].Deployment())
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := fitLoadPoints(points[:1], m)
+	solution, err := fitLoadPoints(points[:1], inLoop)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	priced, _ := m.Model(found.Values)
-	requests, _, err := points[1].Simulate(context.Background(), priced, m.RequestUs(found.Values))
+	model, _ := inLoop.Model(solution.Values)
+	requests, _, err := points[1].Simulate(context.Background(), model, inLoop.RequestUs(solution.Values))
 	got, want := fit.MediansOf(requests), fit.MediansOf(points[1].Requests)
 
 	// The starting point is off by 18 % in TTFT and 5 % in TPOT.
-	if err != nil || math.Abs(got.TTFTMs/want.TTFTMs-1) > 0.025 || math.Abs(got.E2EMs/want.E2EMs-1) > 0.02 || math.Abs(got.TPOTMs/want.TPOTMs-1) > 0.015 {
+	ttftError := math.Abs(got.TTFTMs/want.TTFTMs - 1)
+	e2eError := math.Abs(got.E2EMs/want.E2EMs - 1)
+	tpotError := math.Abs(got.TPOTMs/want.TPOTMs - 1)
+	if err != nil || ttftError > 0.025 || e2eError > 0.02 || tpotError > 0.015 {
 		t.Errorf("%+v, want %+v: %v", got, want, err)
 	}
 }
 
-// fitLoadPoints fits load points.
+// fitLoadPoints fits the knobs of a model to the median latencies of the points.
 func fitLoadPoints(points []*LoadPoint, m *predict.InLoop) (*fit.Found, error) {
 	loop := fit.Loop{Knobs: m.Knobs()}
 	for _, p := range points {

@@ -34,10 +34,13 @@ func serveOn(t *testing.T, router string, input trace.Trace, path ...string) (s 
 		path = []string{"unused"}
 	}
 
-	mustSimulate(t, config.Sources{Trace: path, Set: set}, config.Options{Trace: input, Row: func(r *metrics.Row) {
+	logRow := func(r *metrics.Row) {
 		fmt.Fprintf(&log, "%v,%s,%d,%d,%d\n", r.ArrivalMs, r.Session, r.InputTokens, r.CachedTokens, r.OutputTokens)
-		cached, prompts, ttfts = cached+float64(r.CachedTokens), prompts+float64(r.InputTokens), append(ttfts, r.FirstMs-r.ArrivalMs)
-	}})
+		cached += float64(r.CachedTokens)
+		prompts += float64(r.InputTokens)
+		ttfts = append(ttfts, r.FirstMs-r.ArrivalMs)
+	}
+	mustSimulate(t, config.Sources{Trace: path, Set: set}, config.Options{Trace: input, Row: logRow})
 
 	slices.Sort(ttfts)
 	return gatewayRun{log.String(), cached / prompts, ttfts[len(ttfts)/2]}
@@ -68,7 +71,8 @@ func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
 	both := writeFile(t, t.TempDir(), "both.csv", "timestamp_ms,session_id,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
 	for _, router := range []string{"session_affinity", "kv_router", "round_robin"} {
 		want, got := serveOn(t, router, agents), serveOn(t, router, nil, both)
-		if math.Abs(got.reuse-want.reuse) > 0.02 || math.Abs(got.medianTTFT/want.medianTTFT-1) > 0.1 {
+		ttftError := math.Abs(got.medianTTFT/want.medianTTFT - 1)
+		if math.Abs(got.reuse-want.reuse) > 0.02 || ttftError > 0.1 {
 			t.Errorf("%s: reuse %.3f and TTFT %.1f ms, want %.3f and %.1f", router, got.reuse, got.medianTTFT, want.reuse, want.medianTTFT)
 		}
 	}
@@ -89,7 +93,8 @@ func TestAnOlderRunKeepsItsReadingOfALog(t *testing.T) {
 	}
 	from := func(dir string) config.Sources { return config.Sources{File: filepath.Join(dir, rundir.InfoFile)} }
 
-	plain, meant := run("plain", config.Sources{Trace: []string{log}, Set: []string{"trace.rows=plain"}}), run("meant", config.Sources{Trace: []string{log}})
+	plain := run("plain", config.Sources{Trace: []string{log}, Set: []string{"trace.rows=plain"}})
+	meant := run("meant", config.Sources{Trace: []string{log}})
 	sameFiles(t, meant, run("again", from(meant)), "per_request.csv")
 
 	var info map[string]any

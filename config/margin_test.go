@@ -11,7 +11,7 @@ import (
 // Half an hour of few calls has a peak of two minutes. Only its busiest stretch is repeated at first, so a
 // verdict that flips must be found wherever the peak lies.
 func TestAPeakNearTheCapacityIsFoundAnywhereInALongRun(t *testing.T) {
-	run := func(peakMs, gapMs float64) (overloaded, open bool) {
+	run := func(peakMs, gapMs float64) (overloaded, nearCapacity bool) {
 		c, err := Load(Sources{Set: []string{"latency={gpu: h100-sxm, model_name: llama-3.1-8b}"}, Traceless: true})
 		if err != nil {
 			t.Fatal(err)
@@ -30,7 +30,8 @@ func TestAPeakNearTheCapacityIsFoundAnywhereInALongRun(t *testing.T) {
 			}
 		}
 
-		s, err := Prepare(t.Context(), c, Options{Trace: trace.Of(trace.Header{}, tasks...)})
+		input := trace.Of(trace.Header{}, tasks...)
+		s, err := Prepare(t.Context(), c, Options{Trace: input})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,10 +50,10 @@ func TestAPeakNearTheCapacityIsFoundAnywhereInALongRun(t *testing.T) {
 	}
 
 	for _, peakMs := range []float64{0, 700e3, 1675e3} {
-		if overloaded, open := run(peakMs, gapMs); overloaded || !open {
-			t.Errorf("a peak at %v ms: overloaded %v, near the capacity %v", peakMs, overloaded, open)
+		if overloaded, nearCapacity := run(peakMs, gapMs); overloaded || !nearCapacity {
+			t.Errorf("a peak at %v ms: overloaded %v, near the capacity %v", peakMs, overloaded, nearCapacity)
 		}
-		if _, open := run(peakMs, 2*gapMs); open {
+		if _, nearCapacity := run(peakMs, 2*gapMs); nearCapacity {
 			t.Errorf("half that peak at %v ms is near the capacity", peakMs)
 		}
 	}

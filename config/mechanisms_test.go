@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/metrics"
@@ -23,29 +24,33 @@ const llamaOnH100 = "latency.gpu=h100-sxm latency.model_name=llama-3.1-8b "
 // summaryOf simulates a trace under space-separated settings.
 func summaryOf(t *testing.T, trace, set string) *metrics.Summary {
 	t.Helper()
-	return mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}, config.Options{}).Summary
+	sources := config.Sources{Trace: []string{trace}, Set: strings.Fields(set)}
+	return mustSimulate(t, sources, config.Options{}).Summary
 }
 
 // drawCatalogued draws a GPU, a model and a backend. The KV cache is given, so that the model need not fit.
 func drawCatalogued(t *rapid.T) (hardware.GPU, []string) {
-	gpu, model := rapid.SampledFrom(hardware.All()).Draw(t, "gpu"), rapid.SampledFrom(arch.All()).Draw(t, "model")
+	gpu := rapid.SampledFrom(hardware.All()).Draw(t, "gpu")
+	model := rapid.SampledFrom(arch.All()).Draw(t, "model")
 	return gpu, append(keysOf(t, "backend", "engine.max_num_batched_tokens=2048", "engine.backend=sglang", "engine.backend=trtllm"),
 		"latency.gpu="+gpu.Name, "latency.model_name="+model.Name, "engine.num_gpu_blocks=40000", "engine.max_num_seqs=16")
 }
 
 // burstOf serves n prompts of unknown content that arrive at once. It skips settings that are refused.
 func burstOf(t *rapid.T, tt *testing.T, n, input int, set ...string) (rows []metrics.Row, c *config.Config) {
+	collect := func(r *metrics.Row) {
+		copied := *r
+		if r.Handoff != nil {
+			copied.Handoff = new(*r.Handoff)
+		}
+		rows = append(rows, copied)
+	}
+
 	trace := writeUniformTrace(tt, n, 0, input, 2, 0)
 	c, err := config.Load(config.Sources{Trace: []string{trace}, Set: set})
 	var s *config.Simulation
 	if err == nil {
-		s, err = config.Prepare(context.Background(), c, config.Options{Row: func(r *metrics.Row) {
-			kept := *r
-			if r.Handoff != nil {
-				kept.Handoff = new(*r.Handoff)
-			}
-			rows = append(rows, kept)
-		}})
+		s, err = config.Prepare(context.Background(), c, config.Options{Row: collect})
 	}
 	if err != nil {
 		t.Skip(err)
@@ -54,7 +59,8 @@ func burstOf(t *rapid.T, tt *testing.T, n, input int, set ...string) (rows []met
 	if _, err := s.Run(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if len(rows) != n || slices.ContainsFunc(rows, func(r metrics.Row) bool { return r.Status != metrics.Completed }) {
+	isIncomplete := func(r metrics.Row) bool { return r.Status != metrics.Completed }
+	if len(rows) != n || slices.ContainsFunc(rows, isIncomplete) {
 		t.Skip("the engine refuses the prompt")
 	}
 	return rows, c
@@ -63,16 +69,18 @@ func burstOf(t *rapid.T, tt *testing.T, n, input int, set ...string) (rows []met
 func TestMoreStagesNeverSpeedUpALoneChunk(tt *testing.T) {
 	rapid.Check(tt, func(t *rapid.T) {
 		_, set := drawCatalogued(t)
-		input, fewer := rapid.IntRange(1, 250).Draw(t, "input"), rapid.IntRange(1, 4).Draw(t, "stages")
-
-		var lone [2]metrics.Row
-		for i, stages := range []int{fewer, fewer + rapid.IntRange(1, 4).Draw(t, "more")} {
+		input := rapid.IntRange(1, 250).Draw(t, "input")
+		stages := rapid.IntRange(1, 4).Draw(t, "stages")
+		addedStages := rapid.IntRange(1, 4).Draw(t, "more")
+		loneRequest := func(stages int) metrics.Row {
 			rows, _ := burstOf(t, tt, 1, input, append(set, fmt.Sprint("latency.pipeline_parallel_size=", stages))...)
-			lone[i] = rows[0]
+			return rows[0]
 		}
 
-		if lone[1].TTFTMs() < lone[0].TTFTMs() || lone[1].EndMs < lone[0].EndMs {
-			t.Fatalf("TTFT %v and end %v with more stages, %v and %v with fewer", lone[1].TTFTMs(), lone[1].EndMs, lone[0].TTFTMs(), lone[0].EndMs)
+		fewer, more := loneRequest(stages), loneRequest(stages+addedStages)
+
+		if more.TTFTMs() < fewer.TTFTMs() || more.EndMs < fewer.EndMs {
+			t.Fatalf("TTFT %v and end %v with more stages, %v and %v with fewer", more.TTFTMs(), more.EndMs, fewer.TTFTMs(), fewer.EndMs)
 		}
 	})
 }
@@ -101,7 +109,9 @@ func TestNoLinkCarriesMoreThanItsBandwidth(tt *testing.T) {
 			fmt.Sprint("cluster.decode.num_instances=", rapid.IntRange(1, 3).Draw(t, "decode")))
 		gbps := cmp.Or(gpu.RDMA, gpu.Host, gpu.Link) / 1e9
 		if rapid.Bool().Draw(t, "given") {
-			gbps, set = 0.01, append(set, "cluster.transfer.gbps=0.01", fmt.Sprint("engine.dp_size=", rapid.IntRange(1, 2).Draw(t, "ranks")))
+			gbps = 0.01
+			ranks := rapid.IntRange(1, 2).Draw(t, "ranks")
+			set = append(set, "cluster.transfer.gbps=0.01", fmt.Sprint("engine.dp_size=", ranks))
 		}
 
 		const input = 200
@@ -114,10 +124,14 @@ func TestNoLinkCarriesMoreThanItsBandwidth(tt *testing.T) {
 		begin := func(r *metrics.Row) float64 { return max(r.Handoff.HeldMs, r.Handoff.ReservedMs) }
 
 		for _, pool := range []metrics.Pool{metrics.PrefillPool, metrics.DecodePool} {
-			link := func(r *metrics.Row) int32 { id, _ := r.Seat(pool); return *id }
+			link := func(r *metrics.Row) int32 {
+				id, _ := r.Seat(pool)
+				return *id
+			}
 			for _, first := range rows {
 				for _, last := range rows {
-					from, to, moved := begin(&first), last.Handoff.ActivatedMs, 0.0
+					from, to := begin(&first), last.Handoff.ActivatedMs
+					moved := 0.0
 					for _, r := range rows {
 						if link(&r) == link(&first) && begin(&r) >= from && r.Handoff.ActivatedMs <= to {
 							moved += bytes
@@ -142,14 +156,16 @@ func TestTheSummaryNamesTheBandwidthOfTransfers(t *testing.T) {
 		"latency.gpu=h200 latency.model_name=deepseek-v3 engine.tensor_parallel_size=8": "50 GB/s per instance", // each GPU needs all of a latent cache
 		tokenBytes + " cluster.transfer.gbps=3 engine.rules=aisimulate":                 "3 GB/s per transfer",
 	} {
-		if got := summaryOf(t, writeUniformTrace(t, 1, 0, 100, 2, 0), pair+set).System; !strings.HasSuffix(got, want) {
+		trace := writeUniformTrace(t, 1, 0, 100, 2, 0)
+		if got := summaryOf(t, trace, pair+set).System; !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %q; want it to end in %q", set, got, want)
 		}
 	}
 }
 
 func TestRanksOfADenseModelAreInstancesUnderVLLM(t *testing.T) {
-	const trace, common = "../examples/mooncake.jsonl.gz", llamaOnH100 + "limits.requests=100 cluster.router.mode=least_loaded "
+	const trace = "../examples/mooncake.jsonl.gz"
+	const common = llamaOnH100 + "limits.requests=100 cluster.router.mode=least_loaded "
 	crash := func(ids ...int) string {
 		var faults []string
 		for _, id := range ids {
@@ -177,7 +193,8 @@ func TestAStudyCountsIndependentRanksAsInstances(t *testing.T) {
 			Trace: []string{trace},
 			Set:   strings.Fields(llamaOnH100 + "sla.ttft_ms=400 " + set),
 		})
-		study, err := config.PrepareStudy(context.Background(), c, config.Sizing{Instances: []int{2, 4, 8}, WindowMs: 1e4, Attain: 0.9}, config.Options{})
+		sizing := config.Sizing{Instances: []int{2, 4, 8}, WindowMs: 1e4, Attain: 0.9}
+		study, err := config.PrepareStudy(context.Background(), c, sizing, config.Options{})
 		if err == nil {
 			ideals[i], err = study.Run(context.Background())
 		}
@@ -186,9 +203,9 @@ func TestAStudyCountsIndependentRanksAsInstances(t *testing.T) {
 		}
 	}
 
-	if got, want := string(ideals[0].CSV()), string(ideals[1].CSV()); got != want || ideals[0].NeededGPUHours != ideals[1].NeededGPUHours {
-		t.Errorf("with ranks:\n%swith instances:\n%s", got, want)
-	}
+	withRanks, withInstances := ideals[0], ideals[1]
+	expect.Equal(t, "the table", string(withRanks.CSV()), string(withInstances.CSV()))
+	expect.Equal(t, "needed GPU hours", withRanks.NeededGPUHours, withInstances.NeededGPUHours)
 }
 
 func TestBalancedRanksShareTheStepsWithPrompts(t *testing.T) {
@@ -196,9 +213,9 @@ func TestBalancedRanksShareTheStepsWithPrompts(t *testing.T) {
 	const balance = "engine.trtllm.attention_dp_config.enable_balance=true "
 	trace := writeUniformTrace(t, 200, 150, 500, 400, 0)
 
-	plain, held := summaryOf(t, trace, set).Latencies, summaryOf(t, trace, set+balance).Latencies
-	if held.TPOT.Mean > 0.7*plain.TPOT.Mean || held.TTFT.Mean < plain.TTFT.Mean {
-		t.Errorf("TPOT %v and TTFT %v with balancing, %v and %v without", held.TPOT.Mean, held.TTFT.Mean, plain.TPOT.Mean, plain.TTFT.Mean)
+	plain, balanced := summaryOf(t, trace, set).Latencies, summaryOf(t, trace, set+balance).Latencies
+	if balanced.TPOT.Mean > 0.7*plain.TPOT.Mean || balanced.TTFT.Mean < plain.TTFT.Mean {
+		t.Errorf("TPOT %v and TTFT %v with balancing, %v and %v without", balanced.TPOT.Mean, balanced.TTFT.Mean, plain.TPOT.Mean, plain.TTFT.Mean)
 	}
 
 	// The fifth call finds all ranks decoding, and no other prompt joins it.
@@ -216,7 +233,8 @@ func TestAPassWaitsForItsStoresToTheHost(t *testing.T) {
 
 	for set, gbps := range map[string]float64{"": 1e99, "cluster.cache.l1_gbps=50 cluster.cache.l1_store_gbps=0": 50, "cluster.cache.l1_store_gbps=8": 8} {
 		got := summaryOf(t, trace, llamaOnH100+"cluster.cache.l1_gib=8 "+set).Latencies
-		if off := got.TTFT.Mean - plain.TTFT.Mean - 2000*131072/gbps/1e6; max(off, -off) > 1e-6 {
+		storeMs := 2000 * 131072 / gbps / 1e6 // 2,000 tokens of 128 KiB
+		if off := got.TTFT.Mean - plain.TTFT.Mean - storeMs; max(off, -off) > 1e-6 {
 			t.Errorf("%q: TTFT %v, and %v without host memory", set, got.TTFT.Mean, plain.TTFT.Mean)
 		}
 	}
@@ -225,16 +243,19 @@ func TestAPassWaitsForItsStoresToTheHost(t *testing.T) {
 // Two prompts go to different instances and are evicted to the host there. Then the second returns.
 func TestKVRouterCreditsBlocksInHostMemory(t *testing.T) {
 	var text strings.Builder
-	for _, c := range [][2]int{{0, 1}, {0, 2}, {1000, 3}, {1000, 4}, {2000, 2}} {
-		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":1024,"output_length":2,"hash_ids":[%d,1%[2]d]}`+"\n", c[0], c[1])
+	for _, c := range []struct{ atMs, content int }{
+		{0, 1}, {0, 2},
+		{1000, 3}, {1000, 4},
+		{2000, 2},
+	} {
+		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":1024,"output_length":2,"hash_ids":[%d,1%[2]d]}`+"\n", c.atMs, c.content)
 	}
 	trace := writeFile(t, t.TempDir(), "trace.jsonl", text.String())
 	const set = tokenBytes + " cluster.num_instances=2 engine.num_gpu_blocks=18 cluster.cache.l1_blocks=100 cluster.router.mode=kv_router cluster.router.ties=lowest_id "
 
 	for weight, want := range map[string]int32{"": 1, "cluster.router.host_cache_hit_weight=0": 0} {
-		var last int32
-		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: strings.Fields(set + weight)}, config.Options{Row: func(r *metrics.Row) { last = r.Instance }})
-		if last != want {
+		rows := rowsOf(t, trace, strings.Fields(set+weight))
+		if last := rows[len(rows)-1].Instance; last != want {
 			t.Errorf("%q: the prompt returns to instance %d; want %d", weight, last, want)
 		}
 	}
@@ -246,7 +267,8 @@ func TestShortRequestsDoNotFillTheirWindowsBesideALongOne(t *testing.T) {
 	const line = `{"timestamp":0,"input_length":%d,"output_length":200}` + "\n"
 	for _, backend := range []string{"vllm", "sglang"} {
 		gapMs := func(longest int) float64 {
-			trace := writeFile(t, t.TempDir(), "t.jsonl", fmt.Sprintf(line, longest)+strings.Repeat(fmt.Sprintf(line, 100), 31))
+			calls := fmt.Sprintf(line, longest) + strings.Repeat(fmt.Sprintf(line, 100), 31)
+			trace := writeFile(t, t.TempDir(), "t.jsonl", calls)
 			return summaryOf(t, trace, "latency.gpu=h200-sxm latency.model_name=gemma-3-27b engine.backend="+backend).Latencies.ITL.Median
 		}
 

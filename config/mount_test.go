@@ -58,8 +58,9 @@ func TestEveryWayToMountGivesTheSameCheckpoint(t *testing.T) {
 		{source: "srv/Qwen3-14B", target: "/m/Qwen3-8B", below: "-FP8", want: "qwen3-8b-fp8"},
 	} {
 		want := checkpointOf(t, serverSources(t, "", "vllm serve "+c.want))
+		placeholders := strings.NewReplacer("SOURCE", c.source, "TARGET", c.target, "MODEL", c.target+c.below)
 		for _, way := range waysToMount {
-			text := strings.NewReplacer("SOURCE", c.source, "TARGET", c.target, "MODEL", c.target+c.below).Replace(way)
+			text := placeholders.Replace(way)
 			s := serverSources(t, t.TempDir(), text)
 			expect.Same(t, text, checkpointOf(t, s), want)
 
@@ -96,7 +97,8 @@ func TestAMountPointHidesNoDifference(t *testing.T) {
 	_, err := config.Load(serverSources(t, "", line("/a/Qwen3-8B")+line("/a/Qwen3-8B-FP8")))
 	expect.Says(t, "another format", err, "two servers that differ")
 
-	expect.Same(t, "a format beside a served name", mustLoad(t, serverSources(t, "", line("/a/tuned-awq"))).Latency.Weights, "int4")
+	tuned := mustLoad(t, serverSources(t, "", line("/a/tuned-awq")))
+	expect.Same(t, "a format beside a served name", tuned.Latency.Weights, "int4")
 }
 
 func TestACautionNamesBothModelsOfAMountUnlessTheUserNamesOne(t *testing.T) {

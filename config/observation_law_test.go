@@ -72,7 +72,8 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(o.Procs))
 	if o.Output != nil {
-		s.Out, s.Set = filepath.Join(dir, "run"), slices.Concat(s.Set, o.Output)
+		s.Out = filepath.Join(dir, "run")
+		s.Set = slices.Concat(s.Set, o.Output)
 		must(os.RemoveAll(s.Out))
 	}
 	options := config.Options{Stepwise: o.Stepwise}
@@ -92,11 +93,11 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 	result, err := sim.Run(context.Background())
 	must(err)
 
-	all := resultLines{}
+	results := resultLines{}
 	addSummary := func(name string) {
 		text, err := result.Summary.MarshalJSON()
 		must(err)
-		all[name] = strings.Split(string(text), ",")
+		results[name] = strings.Split(string(text), ",")
 	}
 	if result.Summary.Tasks != nil { // output.tasks decides whether there are task figures
 		addSummary("summary with tasks")
@@ -104,10 +105,13 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 	}
 	addSummary(rundir.SummaryFile)
 	if o.Output == nil {
-		return all
+		return results
 	}
 
-	for _, name := range []string{rundir.RequestsFile, rundir.TokensFile, rundir.TasksFile, rundir.FleetFile, rundir.RoutingFile, rundir.SamplesFile, "passes.jsonl"} {
+	for _, name := range []string{
+		rundir.RequestsFile, rundir.TokensFile, rundir.TasksFile, rundir.FleetFile,
+		rundir.RoutingFile, rundir.SamplesFile, "passes.jsonl",
+	} {
 		text, err := os.ReadFile(filepath.Join(s.Out, name))
 		if os.IsNotExist(err) {
 			continue
@@ -117,19 +121,19 @@ func observeRun(t rapid.TB, dir string, s config.Sources, o observationMode) res
 		lines := strings.Split(string(text), "\n")
 		switch name {
 		case rundir.RequestsFile: // this column is empty if nothing tracks prefixes
-			all[name] = withoutColumn(lines, "bucket_predicted_prefix")
+			results[name] = withoutColumn(lines, "bucket_predicted_prefix")
 		case rundir.SamplesFile:
-			all[fmt.Sprint(name, " every ", c.Output.SampleIntervalMs)] = lines
+			results[fmt.Sprint(name, " every ", c.Output.SampleIntervalMs)] = lines
 		case "passes.jsonl": // ordered within each instance only
-			all[name] = slices.Sorted(slices.Values(lines))
+			results[name] = slices.Sorted(slices.Values(lines))
 		default:
-			all[name] = lines
+			results[name] = lines
 		}
 	}
 	if c.Output.Timeline {
-		all[rundir.TimelineFile] = passSpans(t, filepath.Join(s.Out, rundir.TimelineFile))
+		results[rundir.TimelineFile] = passSpans(t, filepath.Join(s.Out, rundir.TimelineFile))
 	}
-	return all
+	return results
 }
 
 // passSpans returns the spans of a timeline, sorted.
@@ -151,7 +155,8 @@ func passSpans(t rapid.TB, path string) []string {
 	var spans []string
 	for _, e := range timeline.TraceEvents {
 		if e["ph"] == "X" {
-			spans = append(spans, fmt.Sprint(e["ts"], e["dur"], e["name"], e["args"]))
+			span := fmt.Sprint(e["ts"], e["dur"], e["name"], e["args"])
+			spans = append(spans, span)
 		}
 	}
 	slices.Sort(spans)
@@ -171,7 +176,8 @@ func withoutColumn(lines []string, name string) []string {
 
 // sameHoweverObserved fails if two observations of a configuration disagree in a result that both have.
 func sameHoweverObserved(t rapid.TB, dir string, s config.Sources, ways ...observationMode) {
-	sameInAllWays(t, dir, s, append([]observationMode{{Output: leastFiles, Procs: 1}, {Procs: 1}}, ways...)...)
+	plainest := []observationMode{{Output: leastFiles, Procs: 1}, {Procs: 1}}
+	sameInAllWays(t, dir, s, append(plainest, ways...)...)
 }
 
 // sameInAllWays is sameHoweverObserved without the two plainest observations.
@@ -197,7 +203,7 @@ func sameInAllWays(t rapid.TB, dir string, s config.Sources, ways ...observation
 	}
 }
 
-// In each tie a call arrives just as a pass ends, and used to be served earlier if blocks were watched.
+// In each tie, a call arrives just as a pass ends.
 func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
 	const row = `{"timestamp":%d,"input_length":%d,"output_length":%d,"hash_ids":[1]}` + "\n"
 	for name, c := range map[string]struct{ set, calls string }{
@@ -212,7 +218,9 @@ func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
 				Set:   strings.Fields("latency.model=fixed " + c.set),
 			}
 
-			sameHoweverObserved(t, dir, s, observationMode{Output: []string{"output.routing_log=true"}, Procs: 1}, observationMode{Output: leastFiles, Procs: 1, Hooks: true})
+			logged := observationMode{Output: []string{"output.routing_log=true"}, Procs: 1}
+			hooked := observationMode{Output: leastFiles, Procs: 1, Hooks: true}
+			sameHoweverObserved(t, dir, s, logged, hooked)
 		})
 	}
 }
@@ -236,7 +244,8 @@ var blockIDs = regexp.MustCompile(`"hash_ids":\[[0-9,]*\],`)
 func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
-		set, calls := drawSettings(rt), drawTrace(rt)
+		set := drawSettings(rt)
+		calls := drawTrace(rt)
 		if rapid.IntRange(0, 3).Draw(rt, "lengths only") == 3 {
 			calls = blockIDs.ReplaceAllString(calls, "")
 		}
@@ -256,7 +265,8 @@ func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 func TestInstancesThatOnlyDecodeNeedNotBeRead(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
-		set := slices.Concat(drawUnnamedHardware(rt), drawScheduler(rt), drawTiers(rt), drawFaults(rt, []string{""}),
+		set := slices.Concat(drawUnnamedHardware(rt), drawScheduler(rt), drawTiers(rt),
+			drawFaults(rt, []string{""}),
 			keysOf(rt, "size", "cluster.num_instances=3", "cluster.num_instances=2", "cluster.num_instances=5", "cluster.num_instances=66"),
 			keysOf(rt, "router", "cluster.router.mode=least_tokens", "cluster.router.mode=least_loaded", "cluster.router.mode=cache_score", ""))
 		s := config.Sources{
@@ -264,8 +274,13 @@ func TestInstancesThatOnlyDecodeNeedNotBeRead(t *testing.T) {
 			Set:   set,
 		}
 
-		logged := []string{"output.samples=false", "output.routing_log=true"}
-		sameHoweverObserved(rt, dir, s, observationMode{Output: append(logged, "output.passes=true"), Procs: 1, Stepwise: true},
-			observationMode{Output: append(logged[:1:1], keysOf(rt, "log", "output.routing_log=true", "output.routing_log=false")...), Procs: 1})
+		everyPass := observationMode{
+			Output:   []string{"output.samples=false", "output.routing_log=true", "output.passes=true"},
+			Procs:    1,
+			Stepwise: true,
+		}
+		routingLog := keysOf(rt, "log", "output.routing_log=true", "output.routing_log=false")
+		inStretches := observationMode{Output: append([]string{"output.samples=false"}, routingLog...), Procs: 1}
+		sameHoweverObserved(rt, dir, s, everyPass, inStretches)
 	})
 }

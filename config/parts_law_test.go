@@ -25,8 +25,8 @@ func checkParts(t rapid.TB, tb testing.TB, s config.Sources) []rundir.Record {
 		t.Fatalf("%v", err)
 	}
 
-	all := readRequestRecords(tb, folder)
-	for i, r := range all {
+	records := readRequestRecords(tb, folder)
+	for i, r := range records {
 		if loads := r.Tiers.LoadWaitMs - r.Tiers.ReloadWaitMs; loads < 0 || loads > r.QueueMs+rounding {
 			t.Fatalf("%s: %v ms of its wait of %v ms are loads", r.Request, loads, r.QueueMs)
 		}
@@ -41,13 +41,14 @@ func checkParts(t rapid.TB, tb testing.TB, s config.Sources) []rundir.Record {
 			}
 		}
 	}
-	return all
+	return records
 }
 
 func TestNoPartExceedsItsWhole(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
-		set, calls := append(drawSettings(rt), leastFiles...), drawTraceOf(rt, 10, 40)
+		set := append(drawSettings(rt), leastFiles...)
+		calls := drawTraceOf(rt, 10, 40)
 		rt.Logf("%q\n%s", set, calls)
 
 		checkParts(rt, t, config.Sources{
@@ -61,7 +62,7 @@ func TestNoPartExceedsItsWhole(t *testing.T) {
 // Both requests start at once. The second is preempted, loses its blocks to the first, and loads them again.
 func TestALoadAfterAPreemptionIsNotPartOfTheQueueTime(t *testing.T) {
 	dir := t.TempDir()
-	all := checkParts(t, t, config.Sources{
+	records := checkParts(t, t, config.Sources{
 		Out: filepath.Join(dir, "run"),
 		Trace: []string{writeFile(t, dir, "trace.jsonl", `
 {"timestamp":0,"input_length":16,"output_length":40,"hash_ids":[1]}
@@ -69,7 +70,8 @@ func TestALoadAfterAPreemptionIsNotPartOfTheQueueTime(t *testing.T) {
 		Set: []string{"engine.block_size=4", "engine.num_gpu_blocks=15", tokenBytes, "cluster.cache.l1_blocks=32", "cluster.cache.l1_gbps=0.4"},
 	})
 
-	if r := all[1]; r.QueueMs != 0 || r.Tiers.LoadWaitMs < 1 || r.Tiers.ReloadWaitMs != r.Tiers.LoadWaitMs {
+	r := records[1]
+	if r.QueueMs != 0 || r.Tiers.LoadWaitMs < 1 || r.Tiers.ReloadWaitMs != r.Tiers.LoadWaitMs {
 		t.Errorf("queue %v ms, %+v", r.QueueMs, r.Tiers)
 	}
 }
@@ -77,7 +79,7 @@ func TestALoadAfterAPreemptionIsNotPartOfTheQueueTime(t *testing.T) {
 // The second request is preempted while its last token is in flight, behind a further pass.
 func TestARequestThatEndsBeforeItsPreemptionCountsNoLaterPass(t *testing.T) {
 	dir := t.TempDir()
-	all := checkParts(t, t, config.Sources{
+	records := checkParts(t, t, config.Sources{
 		Out: filepath.Join(dir, "run"),
 		Trace: []string{writeFile(t, dir, "trace.jsonl", `
 {"timestamp":0,"input_length":8,"output_length":16}
@@ -86,7 +88,7 @@ func TestARequestThatEndsBeforeItsPreemptionCountsNoLaterPass(t *testing.T) {
 	})
 
 	// The three tokens after the first take 2 ms each.
-	if r := all[1]; r.Preemptions != 1 || r.Split.DecodeMs != 6 || r.Split.RecomputeMs != 0 {
+	if r := records[1]; r.Preemptions != 1 || r.Split.DecodeMs != 6 || r.Split.RecomputeMs != 0 {
 		t.Errorf("%d preemptions, %+v", r.Preemptions, r.Split)
 	}
 }

@@ -72,14 +72,17 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 			t.Fatalf("sums: %s", line)
 		}
 
-		if p.Step != steps[p.Instance] || p.Start < ends[p.Instance] || p.End < p.Start || p.Sched > p.Start || p.SchedEnd < p.Sched {
+		followsPrevious := p.Step == steps[p.Instance] && p.Start >= ends[p.Instance]
+		timesInOrder := p.Sched <= p.SchedEnd && p.Sched <= p.Start && p.Start <= p.End
+		if !followsPrevious || !timesInOrder {
 			t.Fatalf("order: %s", line)
 		}
 		if p.KVUsage <= 0 || p.KVUsage > 1 {
 			t.Fatalf("blocks: %s", line)
 		}
 
-		steps[p.Instance], ends[p.Instance] = p.Step+1, p.End
+		steps[p.Instance] = p.Step + 1
+		ends[p.Instance] = p.End
 		preempted += p.Preempted
 	}
 
@@ -88,7 +91,6 @@ func TestPassesAreLoggedAsAServerDoes(t *testing.T) {
 	}
 }
 
-// Logging passes changes no result.
 func TestPassLogDoesNotChangeResults(t *testing.T) {
 	sameFiles(t, simulateKVShortage(t), simulateKVShortage(t, "output.passes=true"), "summary.json", "per_request.csv", "instances.csv")
 }

@@ -76,7 +76,9 @@ func TestASizeOrAPolicyForOnePoolTakesThePlannerFromBoth(t *testing.T) {
 		b, err := deployedBase(t, dynamoPair+plannerWith(`"max_gpu_budget": 16`), "latency.gpu=h100-sxm", set)
 		p, cautions := readingOf(t, b, err, metrics.Caution)
 
-		expect.Equal(t, set, []string{p.pools()[0].Cluster.Scaling.Policy, p.pools()[1].Cluster.Scaling.Policy}, []string{want, fleet.None})
+		pools := p.pools()
+		expect.Equal(t, set+": prefill policy", pools[0].Cluster.Scaling.Policy, want)
+		expect.Equal(t, set+": decode policy", pools[1].Cluster.Scaling.Policy, fleet.None)
 		expect.Says(t, set, cautions, "fixed number")
 	}
 }
@@ -86,7 +88,8 @@ func TestTheAdviceForArimaCanBeFollowed(t *testing.T) {
 	b, err := deployedBase(t, file, "latency.gpu=h100-sxm")
 	_, cautions := readingOf(t, b, err, metrics.Caution)
 
-	b, err = deployedBase(t, file, "latency.gpu=h100-sxm", regexp.MustCompile(`cluster.scaling=\{.*\}`).FindString(cautions))
+	advisedSetting := regexp.MustCompile(`cluster.scaling=\{.*\}`).FindString(cautions)
+	b, err = deployedBase(t, file, "latency.gpu=h100-sxm", advisedSetting)
 	p, cautions := readingOf(t, b, err, metrics.Caution)
 
 	scaling, _ := json.Marshal(p.Cluster.Scaling)
@@ -113,7 +116,8 @@ func TestAKeyThatThePlannerIgnoresIsNamed(t *testing.T) {
 		"planner.load_predictor=kalman": "sla", "planner.decode_scale_up_kv_rate=50": "is load", "max=3": "max_gpu_budget", "cooldown_ms=5": "cooldown_ms",
 		"startup_ms=5": "", "planner.min_endpoint=2": "",
 	} {
-		expect.Says(t, set, noEffect(LoadBase(Sources{Traceless: true, Set: []string{"cluster.scaling.policy=planner", "cluster.scaling." + set}})), want)
+		sources := Sources{Traceless: true, Set: []string{"cluster.scaling.policy=planner", "cluster.scaling." + set}}
+		expect.Says(t, set, noEffect(LoadBase(sources)), want)
 	}
 
 	expect.Says(t, "a manifest", noEffect(deployedBase(t, dynamoWorker+plannerWith(`"ttft_ms": 200`), "latency.gpu=h100-sxm")), "ttft_ms*the Planner ignores it")
@@ -124,7 +128,8 @@ func TestAPoolStartsWithAtLeastItsFloor(t *testing.T) {
 		"cluster.scaling={policy: planner, planner: {min_endpoint: 2, decode_min_endpoint: 3}}"}})
 	p, _ := readingOf(t, b, err, metrics.Caution)
 
-	expect.Equal(t, "sizes", []int{p.pools()[0].numInstances, p.pools()[1].numInstances}, []int{2, 3})
+	expect.Equal(t, "prefill instances", p.pools()[0].numInstances, 2)
+	expect.Equal(t, "decode instances", p.pools()[1].numInstances, 3)
 }
 
 func TestAPlannerThatIsLeftOutIsNamed(t *testing.T) {

@@ -38,7 +38,7 @@ func TestPoolStories(t *testing.T) {
 }
 
 func playPools(t *testing.T, td *datadriven.TestData, set []string) string {
-	dir, requests := t.TempDir(), ""
+	requests := ""
 	for _, line := range strings.Split(td.Input, "\n") {
 		if f := strings.Fields(line); strings.Contains(line, "=") {
 			set = append(set, line)
@@ -47,8 +47,10 @@ func playPools(t *testing.T, td *datadriven.TestData, set []string) string {
 		}
 	}
 
+	dir := t.TempDir()
 	out := filepath.Join(dir, "run")
-	mustSimulate(t, config.Sources{Trace: []string{writeFile(t, dir, "trace.jsonl", requests)}, Out: out, Set: set}, config.Options{})
+	trace := writeFile(t, dir, "trace.jsonl", requests)
+	mustSimulate(t, config.Sources{Trace: []string{trace}, Out: out, Set: set}, config.Options{})
 
 	var columns []string
 	for _, arg := range td.CmdArgs {

@@ -26,7 +26,9 @@ func drawSettings(t *rapid.T) []string {
 // drawSettingsOn is [drawSettings] on the given hardware.
 func drawSettingsOn(t *rapid.T, hardware []string) []string {
 	layout := drawLayout(t)
-	return slices.Concat(hardware, drawScheduler(t), []string{drawDrafts(t)}, layout.set, drawLocalRouter(t), drawTiers(t),
+	return slices.Concat(
+		hardware, drawScheduler(t), []string{drawDrafts(t)},
+		layout.set, drawLocalRouter(t), drawTiers(t),
 		drawScaling(t), drawFaults(t, layout.pools), drawLoad(t))
 }
 
@@ -84,7 +86,8 @@ func speculativeSetting(method, acceptance string) string {
 
 func drawDrafts(t *rapid.T) string {
 	const off = "engine.speculative=null"
-	return rapid.SampledFrom([]string{off, off, speculativeSetting("eagle", "[0.8, 0.5]"), speculativeSetting("ngram", "[0.6]")}).Draw(t, "drafts")
+	choices := []string{off, off, speculativeSetting("eagle", "[0.8, 0.5]"), speculativeSetting("ngram", "[0.6]")}
+	return rapid.SampledFrom(choices).Draw(t, "drafts")
 }
 
 // drawnLayout is a set of buckets and pools.
@@ -104,7 +107,8 @@ func drawLayout(t *rapid.T) drawnLayout {
 		return drawnLayout{slices.Concat(set, own, drawWire(t)), []string{"pool: prefill, ", "pool: decode, "}}
 	case "buckets":
 		own := rapid.SampledFrom([]string{"", ", engine: {max_num_seqs: 4}", ", router: {mode: cache_score}"}).Draw(t, "own keys")
-		return drawnLayout{drawBuckets(t, size(), fmt.Sprint("num_instances: ", size(), own)), []string{"bucket: short, ", "bucket: long, "}}
+		set := drawBuckets(t, size(), fmt.Sprint("num_instances: ", size(), own))
+		return drawnLayout{set, []string{"bucket: short, ", "bucket: long, "}}
 	}
 
 	set := drawBuckets(t, size(), fmt.Sprintf("prefill: {num_instances: %d}, decode: {num_instances: %d}", size(), size()))
@@ -140,7 +144,8 @@ func drawLocalRouter(t *rapid.T) []string {
 
 // drawTiers draws cache tiers and the meta store. At 0.4 GB/s, a block of [tokenBytes] takes 1 ms.
 func drawTiers(t *rapid.T) []string {
-	const host, remote = "cluster.cache.l1_blocks=32 ", "cluster.cache.remote_gbps=0.4 cluster.cache.remote_latency_us=0 "
+	const host = "cluster.cache.l1_blocks=32 "
+	const remote = "cluster.cache.remote_gbps=0.4 cluster.cache.remote_latency_us=0 "
 	return slices.Concat(
 		keysOf(t, "tiers", "", "", "", host, remote, host+remote+"cluster.cache.l1_gbps=0.4", host+remote+"cluster.cache.load_policy=cheaper",
 			host+"cluster.cache.l1_gbps=.inf cluster.cache.remote_gbps=.inf"),
@@ -172,7 +177,9 @@ func drawFaults(t *rapid.T, pools []string) []string {
 			"instance: 0, kind: hang, for_ms: 9", "instance: 0, kind: hang, for_ms: 12, detect_ms: 2", "instance: 0, kind: slow, factor: 2, for_ms: 12",
 			"instance: 0, kind: restart, for_ms: 6", "kind: restart, every_ms: 4, for_ms: 3",
 		}).Draw(t, "fault")
-		faults = append(faults, fmt.Sprintf("{at_ms: %d, %s%s}", atMs, rapid.SampledFrom(pools).Draw(t, "pool"), fault))
+		pool := rapid.SampledFrom(pools).Draw(t, "pool")
+		faults = append(faults, fmt.Sprintf("{at_ms: %d, %s%s}", atMs, pool, fault))
+
 		if !strings.Contains(fault, "for_ms") { // permanent, so any later fault could overlap
 			break
 		}
@@ -203,28 +210,31 @@ func drawTraceOf(t *rapid.T, least, most int) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, `{"schema":"reprise.trace","version":1,"block_size":%d,"ids":"global"}`+"\n", block)
 
-	fresh := 1000
-	call := func(task int, id, when string, c tracedCall) {
+	unsharedID := 1000
+	writeCall := func(task int, id, when string, c tracedCall) {
 		var ids []string
 		for i := range (c.Input + block - 1) / block {
-			fresh++
-			id := fresh
+			unsharedID++
+			id := unsharedID
 			if i < min(c.Shared, c.Input/block) {
 				id = 100*c.Family + i
 			}
 			ids = append(ids, fmt.Sprint(id))
 		}
+
+		priority := c.Output % 3 * 20
 		fmt.Fprintf(&text, `{"id":"t%d/%s","task":"t%[1]d","kind":"llm",%[3]s,"input":{"hash_ids":[%s],"length":%d},"output":{"length":%d},"priority":%d%s}`+"\n",
-			task, id, when, strings.Join(ids, ","), c.Input, c.Output, c.Output%3*20, c.imageFields())
+			task, id, when, strings.Join(ids, ","), c.Input, c.Output, priority, c.imageFields())
 	}
 
-	atMs, chains := 0, rapid.Bool().Draw(t, "chains")
+	atMs := 0
+	chains := rapid.Bool().Draw(t, "chains")
 	for i, c := range rapid.SliceOfN(rapid.Custom(drawTracedCall), least, most).Draw(t, "calls") {
 		atMs += c.GapMs
-		call(i, "0", fmt.Sprint(`"not_before_ms":`, atMs), c)
+		writeCall(i, "0", fmt.Sprint(`"not_before_ms":`, atMs), c)
 		if chains && c.Added > 0 {
 			c.Input += c.Added
-			call(i, "1", fmt.Sprintf(`"after":[{"id":"t%d/0"}]`, i), c)
+			writeCall(i, "1", fmt.Sprintf(`"after":[{"id":"t%d/0"}]`, i), c)
 		}
 	}
 	return text.String()
@@ -251,10 +261,15 @@ func (c tracedCall) imageFields() string {
 }
 
 func drawTracedCall(t *rapid.T) tracedCall {
+	oneOf := func(label string, values ...int) int {
+		return rapid.SampledFrom(values).Draw(t, label)
+	}
 	return tracedCall{
-		GapMs: rapid.SampledFrom([]int{0, 1, 2, 4, 6, 10, 30}).Draw(t, "gap"),
-		Input: rapid.SampledFrom([]int{33, 16, 24, 9, 40, 48, 21, 1}).Draw(t, "input"), Output: rapid.SampledFrom([]int{12, 30, 5, 20, 2, 40, 1}).Draw(t, "output"),
-		Family: rapid.IntRange(0, 2).Draw(t, "family"), Shared: rapid.SampledFrom([]int{12, 3, 6, 0}).Draw(t, "shared"),
-		Added: rapid.SampledFrom([]int{0, 3, 8}).Draw(t, "added"),
+		GapMs:  oneOf("gap", 0, 1, 2, 4, 6, 10, 30),
+		Input:  oneOf("input", 33, 16, 24, 9, 40, 48, 21, 1),
+		Output: oneOf("output", 12, 30, 5, 20, 2, 40, 1),
+		Family: rapid.IntRange(0, 2).Draw(t, "family"),
+		Shared: oneOf("shared", 12, 3, 6, 0),
+		Added:  oneOf("added", 0, 3, 8),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -77,9 +78,7 @@ func TestARefusalIsNoWiderThanTheEnginesRule(t *testing.T) {
 		{experts + "deepep_high_throughput", ""},
 		{lmCacheServer + "--no-enable-prefix-caching", ""},
 	} {
-		if got := refusalOf(recipeSources("gb200", c.command)); !strings.Contains(got, c.want) || c.want == "" && got != "" {
-			t.Errorf("%s: %q: want %q", c.command, got, c.want)
-		}
+		expect.Says(t, c.command, refusalOf(recipeSources("gb200", c.command)), c.want)
 	}
 }
 
@@ -95,10 +94,12 @@ func loadRecipe(t *testing.T, s Sources) *Config {
 func TestOnlyTheSimpleConnectorNeedsPrefixCaching(t *testing.T) {
 	const flag = "--no-enable-prefix-caching"
 	c := loadRecipe(t, recipeSources("l40s", lmCacheServer+flag))
-	if named := c.userServers.commandRecord.Unmodelled; !c.Cluster.Cache.Host() || !slices.Contains(named, flag) {
-		t.Errorf("LMCache: %v GiB, unmodelled %v", c.Cluster.Cache.L1GiB, named)
+	unmodelled := c.userServers.commandRecord.Unmodelled
+	if !c.Cluster.Cache.Host() || !slices.Contains(unmodelled, flag) {
+		t.Errorf("LMCache: %v GiB, unmodelled %v", c.Cluster.Cache.L1GiB, unmodelled)
 	}
-	if !slices.ContainsFunc(c.Plan().Findings, func(f metrics.Finding) bool { return strings.Contains(f.Text, "keeps prefixes in GPU memory") }) {
+	namesAssumption := func(f metrics.Finding) bool { return strings.Contains(f.Text, "keeps prefixes in GPU memory") }
+	if !slices.ContainsFunc(c.Plan().Findings, namesAssumption) {
 		t.Error("no finding says what is assumed instead")
 	}
 
@@ -146,7 +147,9 @@ func TestAHostCacheForEachGPUFollowsTheLayout(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		for _, route := range []*Config{b.Written(), loadRecipe(t, recipeSources("h100", c.command, append(c.set, tp+"=4")...))} {
+		varied := b.Written()
+		direct := loadRecipe(t, recipeSources("h100", c.command, append(c.set, tp+"=4")...))
+		for _, route := range []*Config{varied, direct} {
 			if got := route.Cluster.Cache.L1GiB; math.Abs(got-c.gib) > 1e-9 {
 				t.Errorf("%s %v: %v GiB at TP4: want %v", c.command, c.set, got, c.gib)
 			}

@@ -37,13 +37,16 @@ func drawLongOutputs(t *rapid.T) string {
 	var text strings.Builder
 	text.WriteString(`{"schema":"reprise.trace","version":1,"block_size":4,"ids":"global"}` + "\n")
 	length := func(label string) int {
-		return rapid.IntRange(1, 7).Draw(t, label) * rapid.IntRange(5, 30).Draw(t, label)
+		factor := rapid.IntRange(1, 7).Draw(t, label)
+		return factor * rapid.IntRange(5, 30).Draw(t, label)
 	}
 
 	atMs := 0
 	for task := range rapid.IntRange(2, 14).Draw(t, "tasks") {
 		atMs += rapid.SampledFrom([]int{0, 3, 20, 90, 300}).Draw(t, "gap")
-		blocks, output, family := rapid.IntRange(1, 20).Draw(t, "blocks"), length("output"), rapid.IntRange(0, 5).Draw(t, "family")
+		blocks := rapid.IntRange(1, 20).Draw(t, "blocks")
+		output := length("output")
+		family := rapid.IntRange(0, 5).Draw(t, "family")
 
 		var ids []string
 		for i := range blocks {
@@ -56,7 +59,10 @@ func drawLongOutputs(t *rapid.T) string {
 		fmt.Fprintf(&text, `{"id":"t%d/0","task":"t%[1]d","kind":"llm","not_before_ms":%d,"input":{"hash_ids":[%s],"length":%d},"output":{"length":%d}%s}`+"\n",
 			task, atMs, strings.Join(ids, ","), 4*blocks, output, record)
 
-		if when := rapid.SampledFrom([]string{"", "", fmt.Sprintf(`"after":[{"id":"t%d/0"}]`, task), fmt.Sprint(`"not_before_ms":`, atMs+60)}).Draw(t, "turn"); when != "" {
+		afterFirstTurn := fmt.Sprintf(`"after":[{"id":"t%d/0"}]`, task)
+		atFixedTime := fmt.Sprint(`"not_before_ms":`, atMs+60)
+		when := rapid.SampledFrom([]string{"", "", afterFirstTurn, atFixedTime}).Draw(t, "turn")
+		if when != "" {
 			fmt.Fprintf(&text, `{"id":"t%d/1","task":"t%[1]d","kind":"llm",%s,"input":{"extends":"t%[1]d/0","keep":%[3]d,"length":5},"output":{"length":%d}}`+"\n",
 				task, when, 4*blocks+output, length("output")/2)
 		}
@@ -77,7 +83,9 @@ func TestSteadyRoundsEqualPassesRunSingly(t *testing.T) {
 		set := slices.DeleteFunc(drawSettingsOn(rt, nil), func(s string) bool {
 			return strings.HasPrefix(s, "engine.speculative=") || strings.HasPrefix(s, "limits.")
 		})
-		set = slices.Concat(set, drawSteadyHardware(rt), keysOf(rt, "end", "", "", fmt.Sprint("limits.max_sim_time_ms=", rapid.IntRange(50, 700).Draw(rt, "cap"))))
+		hardware := drawSteadyHardware(rt)
+		timeLimit := fmt.Sprint("limits.max_sim_time_ms=", rapid.IntRange(50, 700).Draw(rt, "cap"))
+		set = slices.Concat(set, hardware, keysOf(rt, "end", "", "", timeLimit))
 		for i, s := range set { // faults come while requests decode
 			set[i] = faultTimes.ReplaceAllString(s, "${0}0")
 		}
@@ -93,7 +101,9 @@ func TestSteadyRoundsEqualPassesRunSingly(t *testing.T) {
 		}
 
 		files := append(keysOf(rt, "log", "output.routing_log=false", "output.routing_log=true"), "output.timeline=true", "output.sample_interval_ms=170")
-		sameInAllWays(rt, dir, s, observationMode{Output: slices.Concat(files, []string{"output.passes=true"}), Procs: 1, Stepwise: true},
-			observationMode{Output: files, Procs: 1}, observationMode{Procs: 1, Stepwise: rapid.Bool().Draw(rt, "stepwise")})
+		passByPass := observationMode{Output: slices.Concat(files, []string{"output.passes=true"}), Procs: 1, Stepwise: true}
+		inRounds := observationMode{Output: files, Procs: 1}
+		withoutFiles := observationMode{Procs: 1, Stepwise: rapid.Bool().Draw(rt, "stepwise")}
+		sameInAllWays(rt, dir, s, passByPass, inRounds, withoutFiles)
 	})
 }

@@ -128,9 +128,14 @@ func TestLaterDescriptionsWin(t *testing.T) {
 			}
 
 			p := lastPool(t, b)
+			hasKey := b.Fleet() != nil && b.Fleet().Pools[0].Command().Value("api-key") == "${API_KEY}"
 			got := server{
-				sequences: p.Engine.MaxNumSeqs, version: p.Facts.Version, cache: p.Latency.KVCache, eager: p.Latency.GraphTokens != nil,
-				keyed: b.Fleet() != nil && b.Fleet().Pools[0].Command().Value("api-key") == "${API_KEY}", speedup: p.Latency.Speedup,
+				sequences: p.Engine.MaxNumSeqs,
+				version:   p.Facts.Version,
+				cache:     p.Latency.KVCache,
+				eager:     p.Latency.GraphTokens != nil,
+				keyed:     hasKey,
+				speedup:   p.Latency.Speedup,
 			}
 			if got != want {
 				t.Errorf("%s, %s: %+v, want %+v", name, route, got, want)
@@ -154,9 +159,11 @@ func TestACorrectionReachesOtherTopologies(t *testing.T) {
 		},
 	} {
 		set := strings.Fields(c.set + textIf(c.role != metrics.Aggregated, " cluster.prefill.num_instances=1 cluster.decode.num_instances=1"))
-		if p := lastPool(t, baseFrom(t, Sources{Set: set})); p.Engine.MaxNumSeqs != 4 || p.Role != c.role {
-			t.Errorf("%s: %d sequences in the pool %v", name, p.Engine.MaxNumSeqs, p.Role)
-		}
+
+		p := lastPool(t, baseFrom(t, Sources{Set: set}))
+
+		expect.Equal(t, name+": sequences", p.Engine.MaxNumSeqs, 4)
+		expect.Equal(t, name+": role", p.Role, c.role)
 	}
 }
 
@@ -166,8 +173,9 @@ func TestReportedDefaultsAndCachesStayWithTheirDeployment(t *testing.T) {
 		"async_scheduling_depth": 2, "max_cudagraph_capture_size": 512, "all2all_backend": "allgather_reducescatter", "dtype": "torch.bfloat16"`))
 	expect.NoError(t, err)
 
-	if p := lastPool(t, b); p.Engine.NumGPUBlocks != 3000 || len(b.Fleet().Pools[0].Command().Arguments()) != 1 {
-		t.Errorf("%d blocks and the arguments %v, want 3000 and only the model", p.Engine.NumGPUBlocks, b.Fleet().Pools[0].Command().Arguments())
+	expect.Equal(t, "blocks", lastPool(t, b).Engine.NumGPUBlocks, 3000)
+	if arguments := b.Fleet().Pools[0].Command().Arguments(); len(arguments) != 1 {
+		t.Errorf("the arguments are %v, want only the model", arguments)
 	}
 
 	for key, value := range map[string]string{
@@ -202,17 +210,17 @@ func TestASmallCacheIsNotSubtractedFromAShare(t *testing.T) {
 	plain := baseFrom(t, Sources{Set: []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-8b"}})
 	blocks := atShare(plain, "0.3")
 
-	for told, pinned := range map[string]float64{"": 0, `"gpu_memory_utilization": 0.3, `: 0.3} {
-		reported, err := plain.WithReport(reportOf(fmt.Sprint(told, `"block_size": 64, "num_gpu_blocks": `, blocks)))
+	for reportedShare, pinned := range map[string]float64{"": 0, `"gpu_memory_utilization": 0.3, `: 0.3} {
+		reported, err := plain.WithReport(reportOf(fmt.Sprint(reportedShare, `"block_size": 64, "num_gpu_blocks": `, blocks)))
 		expect.NoError(t, err)
 		corrected := baseFrom(t, Sources{Set: []string{"latency.model=fitted", "latency.path=" + correctionOf(t, reported)}})
 
 		for route, b := range map[string]*Base{"report": reported, "correction": corrected} {
 			p := lastPool(t, b)
-			expect.Same(t, told+route+": blocks", p.Engine.NumGPUBlocks, blocks)
-			expect.Same(t, told+route+": share to write", p.MemoryShare(), pinned)
-			expect.Same(t, told+route+": at the server's share", atShare(b, "0.3"), blocks)
-			expect.Same(t, told+route+": at another", atShare(b, "0.9"), atShare(plain, "0.9"))
+			expect.Same(t, reportedShare+route+": blocks", p.Engine.NumGPUBlocks, blocks)
+			expect.Same(t, reportedShare+route+": share to write", p.MemoryShare(), pinned)
+			expect.Same(t, reportedShare+route+": at the server's share", atShare(b, "0.3"), blocks)
+			expect.Same(t, reportedShare+route+": at another", atShare(b, "0.9"), atShare(plain, "0.9"))
 		}
 	}
 }
@@ -227,7 +235,9 @@ func TestADamagedDescriptionIsRefused(t *testing.T) {
 		{old: `"4"]`, damaged: `"x"]`, want: `--max-num-seqs must be a whole number, but is "x"`},
 		{old: `"pools"`, damaged: `"other"`, want: "must hold one pool"},
 	} {
-		expect.NoError(t, os.WriteFile(path, []byte(strings.Replace(string(text), c.old, c.damaged, 1)), 0o666))
+		damaged := strings.Replace(string(text), c.old, c.damaged, 1)
+		expect.NoError(t, os.WriteFile(path, []byte(damaged), 0o666))
+
 		_, err := LoadBase(Sources{Set: []string{"latency.model=fitted", "latency.path=" + path}})
 		expect.Says(t, c.damaged, err, c.want)
 	}
@@ -251,7 +261,10 @@ func TestTheAcceptanceOfACorrectionFollowsTheDrafts(t *testing.T) {
 		"num_speculative_tokens=1": {0.5}, "num_speculative_tokens=3": {0.5, 0.4, 0.4},
 	} {
 		key, value, _ := strings.Cut("engine.speculative."+set, "=")
-		b, err := baseFrom(t, Sources{Set: []string{"latency.model=fitted", "latency.path=" + path}}).With(keys.Assign("--vary", key, value))
+		fitted := baseFrom(t, Sources{Set: []string{"latency.model=fitted", "latency.path=" + path}})
+
+		b, err := fitted.With(keys.Assign("--vary", key, value))
+
 		expect.NoError(t, err)
 		expect.Same(t, set, lastPool(t, b).Engine.Speculative.Acceptance.Rates, want)
 	}

@@ -45,7 +45,7 @@ func writeRows(t testing.TB, dir, name string, rows []mooncakeRow, size int) (pa
 			ids = append(ids, r.content[min(i+size, r.in)-1])
 		}
 
-		said := map[string]any{
+		fields := map[string]any{
 			"request_id":    r.id,
 			"timestamp":     r.atMs,
 			"input_length":  r.in,
@@ -53,10 +53,10 @@ func writeRows(t testing.TB, dir, name string, rows []mooncakeRow, size int) (pa
 			"hash_ids":      ids,
 		}
 		if r.session != "" {
-			said["session_id"] = r.session
+			fields["session_id"] = r.session
 		}
 
-		line, err := json.Marshal(said)
+		line, err := json.Marshal(fields)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -88,7 +88,8 @@ func drawService(t *rapid.T) *drawnService {
 
 func drawRouter(t *rapid.T) configSection {
 	all := routing.Policies()
-	r := configSection{"mode": all[rapid.IntRange(0, len(all)-1).Draw(t, "router")].Mode}
+	policy := all[rapid.IntRange(0, len(all)-1).Draw(t, "router")]
+	r := configSection{"mode": policy.Mode}
 	if r["mode"] == "prefix_affinity" || r["mode"] == "cache_affinity" {
 		r["prefix_k"] = rapid.IntRange(1, 3).Draw(t, "prefix k")
 	}
@@ -144,7 +145,8 @@ func (s *drawnService) drawRows(t *rapid.T) {
 	at := 0.0
 	for i, r := range rapid.SliceOfN(drawn, 1, 20).Draw(t, "rows") {
 		at += r.atMs
-		r.id, r.atMs = fmt.Sprint("r", i), at
+		r.id = fmt.Sprint("r", i)
+		r.atMs = at
 		if r.session == "" {
 			r.session = r.id // else a session is named by its place in the file
 		}
@@ -183,9 +185,11 @@ func (s *drawnService) simulate(t *rapid.T, tb testing.TB, o config.Options) *ru
 	t.Logf("%s", text)
 
 	dir := tb.TempDir()
+	blockSize := s.Trace["block_size"].(int)
 	result := mustSimulate(tb, config.Sources{
-		File: writeFile(tb, dir, "service.yaml", string(text)), Out: filepath.Join(dir, "run"),
-		Trace: []string{writeRows(tb, dir, "rows.jsonl", s.rows, s.Trace["block_size"].(int))},
+		File:  writeFile(tb, dir, "service.yaml", string(text)),
+		Out:   filepath.Join(dir, "run"),
+		Trace: []string{writeRows(tb, dir, "rows.jsonl", s.rows, blockSize)},
 	}, o)
 
 	run, err := rundir.Open(result.Dir)
@@ -222,7 +226,8 @@ func recordJSONByID(tb testing.TB, run *rundir.Run, without ...string) map[strin
 
 // expectSameRecords fails the test if two runs differ.
 func expectSameRecords(t *rapid.T, got, want map[string]string) {
-	for _, id := range slices.SortedFunc(maps.Keys(want), func(a, b string) int { return cmp.Compare(len(a), len(b)) }) {
+	byLength := func(a, b string) int { return cmp.Compare(len(a), len(b)) }
+	for _, id := range slices.SortedFunc(maps.Keys(want), byLength) {
 		if got[id] != want[id] {
 			t.Fatalf("%s\ngot  %s\nwant %s", id, got[id], want[id])
 		}
@@ -267,9 +272,14 @@ func TestOneBucketOverEverythingIsAPool(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
 		n := s.buckets[0].NumInstances
-		bucket := s.withClusterKeys(configSection{"buckets": []configSection{{"name": "default", "input_length_min": 0, "input_length_max": nil, "num_instances": n}}})
-		a, b := bucket.simulate(rt, t, config.Options{}), s.withClusterKeys(configSection{"buckets": nil, "num_instances": n}).simulate(rt, t, config.Options{})
-		sameResults(t, a, b)
+		allLengths := configSection{"name": "default", "input_length_min": 0, "input_length_max": nil, "num_instances": n}
+		bucket := s.withClusterKeys(configSection{"buckets": []configSection{allLengths}})
+		pool := s.withClusterKeys(configSection{"buckets": nil, "num_instances": n})
+
+		bucketRun := bucket.simulate(rt, t, config.Options{})
+		poolRun := pool.simulate(rt, t, config.Options{})
+
+		sameResults(t, bucketRun, poolRun)
 	})
 }
 
@@ -300,7 +310,8 @@ func TestRangeOnlyScoringEqualsStrictRouting(t *testing.T) {
 			{"mode": "bucket_score", "length_penalty_weight": 1, "load_weight": 0, "cache_weight": 0},
 			{"mode": "spill", "spill_load": 1e9},
 		} {
-			expectSameRecords(rt, recordJSONByID(t, s.withClusterKeys(configSection{"global_router": policy}).simulate(rt, t, config.Options{}), "bucket_policy"), strict)
+			run := s.withClusterKeys(configSection{"global_router": policy}).simulate(rt, t, config.Options{})
+			expectSameRecords(rt, recordJSONByID(t, run, "bucket_policy"), strict)
 		}
 	})
 }
@@ -311,8 +322,12 @@ func TestDisabledTiersHaveNoEffect(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
 		off := s.withClusterKeys(configSection{"cache": configSection{"l1_blocks": 0, "remote_gbps": 0, "load_policy": "cheaper", "remote_latency_us": 3}})
-		a, b := off.simulate(rt, t, config.Options{}), s.withClusterKeys(configSection{"cache": nil}).simulate(rt, t, config.Options{})
-		sameResults(t, a, b)
+		absent := s.withClusterKeys(configSection{"cache": nil})
+
+		offRun := off.simulate(rt, t, config.Options{})
+		absentRun := absent.simulate(rt, t, config.Options{})
+
+		sameResults(t, offRun, absentRun)
 	})
 }
 
@@ -341,33 +356,41 @@ func TestAServiceAddsUp(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := drawService(rt)
 		var transfers []cluster.Transfer
-		run := s.simulate(rt, t, config.Options{Transfers: func(tr *cluster.Transfer) { transfers = append(transfers, *tr) }})
+		collect := func(tr *cluster.Transfer) { transfers = append(transfers, *tr) }
+
+		run := s.simulate(rt, t, config.Options{Transfers: collect})
 
 		checkSums(rt, &run.Summary, len(s.rows))
 
-		size, all := int32(s.Trace["block_size"].(int)), readRequestRecords(t, run)
-		for _, r := range all {
+		blockSize := int32(s.Trace["block_size"].(int))
+		records := readRequestRecords(t, run)
+		for _, r := range records {
 			tiers := &r.Tiers
-			if sum := tiers.L0 + tiers.L1 + tiers.Remote + tiers.Miss; tiers.L0 >= 0 && sum != r.InputTokens/size {
-				rt.Errorf("%s: %d blocks from all tiers, want %d", r.Request, sum, r.InputTokens/size)
+			sum := tiers.L0 + tiers.L1 + tiers.Remote + tiers.Miss
+			if tiers.L0 >= 0 && sum != r.InputTokens/blockSize {
+				rt.Errorf("%s: %d blocks from all tiers, want %d", r.Request, sum, r.InputTokens/blockSize)
 			}
 		}
 
-		checkTransfers(rt, s, transfers, all)
+		checkTransfers(rt, s, transfers, records)
 		checkHosts(rt, t, run, s.Cluster["cache"].(configSection)["l1_blocks"].(int))
 	})
 }
 
 func checkSums(t *rapid.T, s *metrics.Summary, rows int) {
 	a := &s.Accounting
-	if a.Offered != int64(rows) || a.Offered != a.Completed+a.Rejected+a.Failed+a.Cancelled+a.Unfinished {
+	outcomes := a.Completed + a.Rejected + a.Failed + a.Cancelled + a.Unfinished
+	if a.Offered != int64(rows) || a.Offered != outcomes {
 		t.Errorf("%d rows: %+v", rows, *a)
 	}
 
 	var requests, completed, input, output int64
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
-		requests, completed, input, output = requests+b.Requests, completed+b.Completed, input+b.InputTokens, output+b.OutputTokens
+		requests += b.Requests
+		completed += b.Completed
+		input += b.InputTokens
+		output += b.OutputTokens
 	}
 	if nowhere := a.Reasons["rejected"][metrics.NoBucket]; requests+nowhere != a.Offered ||
 		completed != a.Completed || input != s.InputTokens || output != s.OutputTokens {
@@ -377,18 +400,20 @@ func checkSums(t *rapid.T, s *metrics.Summary, rows int) {
 
 // checkTransfers compares transfers with the requests' rows. All come from the request's bucket,
 // and missing blocks count as stale.
-func checkTransfers(t *rapid.T, s *drawnService, transfers []cluster.Transfer, all []rundir.Record) {
-	stale := make([]int32, len(all))
+func checkTransfers(t *rapid.T, s *drawnService, transfers []cluster.Transfer, records []rundir.Record) {
+	stale := make([]int32, len(records))
 	for _, tr := range transfers {
-		r := &all[tr.Row]
-		in := slices.IndexFunc(s.buckets, func(b cluster.BucketSettings) bool { return b.Name == r.BucketName })
-		if tr.Instance != r.Instance || tr.Source.Owner < 0 || int(tr.Source.Owner) >= s.buckets[in].NumInstances {
-			t.Errorf("%s of bucket %s, which has %d instances: %+v", r.Request, r.BucketName, s.buckets[in].NumInstances, tr)
+		r := &records[tr.Row]
+		bucket := slices.IndexFunc(s.buckets, func(b cluster.BucketSettings) bool { return b.Name == r.BucketName })
+		instances := s.buckets[bucket].NumInstances
+		ownerInBucket := tr.Source.Owner >= 0 && int(tr.Source.Owner) < instances
+		if tr.Instance != r.Instance || !ownerInBucket {
+			t.Errorf("%s of bucket %s, which has %d instances: %+v", r.Request, r.BucketName, instances, tr)
 		}
 		stale[tr.Row] += tr.Source.Blocks - tr.Moved
 	}
 
-	for i, r := range all {
+	for i, r := range records {
 		if r.Tiers.RemoteStale != stale[i] {
 			t.Errorf("%s has %d stale blocks, its transfers %d", r.Request, r.Tiers.RemoteStale, stale[i])
 		}

@@ -92,8 +92,8 @@ var serviceLanguage = scenario.Language[*serviceStory]{
 
 func (s *serviceStory) configureService(t *testing.T, td *datadriven.TestData) string {
 	s.file = writeFile(t, s.dir, "story.yaml", td.Input)
-	var said map[string]any
-	if err := yaml.Unmarshal([]byte(td.Input), &said); err != nil {
+	var configured map[string]any
+	if err := yaml.Unmarshal([]byte(td.Input), &configured); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
 
@@ -103,7 +103,7 @@ func (s *serviceStory) configureService(t *testing.T, td *datadriven.TestData) s
 		if path[0] == "latency" { // a latency section replaces the default entirely
 			path = path[:1]
 		}
-		return hasKey(said, path)
+		return hasKey(configured, path)
 	})
 	return s.formatPools()
 }

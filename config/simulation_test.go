@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -67,7 +68,7 @@ func sameFiles(t testing.TB, a, b string, names ...string) {
 	}
 }
 
-// listFolder lists a folder.
+// listFolder returns the names in a folder, or nil if the folder is empty or missing.
 func listFolder(t testing.TB, dir string) []string {
 	t.Helper()
 	list, err := os.ReadDir(dir)
@@ -85,7 +86,9 @@ func listFolder(t testing.TB, dir string) []string {
 var results = []string{rundir.SummaryFile, rundir.RequestsFile, rundir.SamplesFile, rundir.TokensFile}
 
 func TestResultsDoNotDependOnTheNumberOfThreads(t *testing.T) {
-	dir, path := t.TempDir(), writeSteadyTrace(t, 2000)
+	dir := t.TempDir()
+	path := writeSteadyTrace(t, 2000)
+
 	for _, set := range [][]string{
 		{"cluster.num_instances=5"},
 		{"cluster.num_instances=3", "arrival.mode=concurrency", "arrival.concurrency=17"},
@@ -93,8 +96,13 @@ func TestResultsDoNotDependOnTheNumberOfThreads(t *testing.T) {
 		var first string
 		for _, workers := range []int{1, 2, 8} {
 			out := filepath.Join(dir, fmt.Sprint(len(set), "-", workers))
-			mustSimulate(t, config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.tokens=true", "output.sample_interval_ms=100")},
-				config.Options{Workers: workers})
+			sources := config.Sources{
+				Trace: []string{path},
+				Out:   out,
+				Set:   append(set, "output.tokens=true", "output.sample_interval_ms=100"),
+			}
+			mustSimulate(t, sources, config.Options{Workers: workers})
+
 			if first == "" {
 				first = out
 			}
@@ -104,7 +112,8 @@ func TestResultsDoNotDependOnTheNumberOfThreads(t *testing.T) {
 }
 
 func TestARunIsRepeatedToTheByte(t *testing.T) {
-	dir, path := t.TempDir(), writeSteadyTrace(t, 300)
+	dir := t.TempDir()
+	path := writeSteadyTrace(t, 300)
 	a, b := filepath.Join(dir, "a"), filepath.Join(dir, "b")
 	mustSimulate(t, config.Sources{Trace: []string{path}, Out: a, Set: []string{
 		"cluster.num_instances=3", "output.tokens=true", "arrival.speedup=3", "sla.e2e_ms=900", "engine.rules=aisimulate",
@@ -134,9 +143,12 @@ func TestARunIsRepeatedToTheByte(t *testing.T) {
 func TestAnInterruptedRunIsCompleteAndSaysSo(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	ctx, cancel := context.WithCancel(context.Background())
-	sim, err := config.Prepare(ctx, mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3000)}, Out: dir, Set: []string{
-		"arrival.mode=concurrency", "arrival.concurrency=4",
-	}}), config.Options{Progress: func(int, int) { cancel() }})
+	c := mustLoad(t, config.Sources{
+		Trace: []string{writeSteadyTrace(t, 3000)},
+		Out:   dir,
+		Set:   []string{"arrival.mode=concurrency", "arrival.concurrency=4"},
+	})
+	sim, err := config.Prepare(ctx, c, config.Options{Progress: func(int, int) { cancel() }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,9 +160,12 @@ func TestAnInterruptedRunIsCompleteAndSaysSo(t *testing.T) {
 
 	// Each of the four clients has one request in flight.
 	a := r.Summary.Accounting
-	if !r.Info.Interrupted || a.Unfinished != 4 || a.Reasons["unfinished"]["interrupted"] != 4 || a.NotReleased == 0 ||
-		a.Completed < 500 || a.InTrace != a.Offered+a.NotReleased {
-		t.Fatalf("%+v", a)
+	expect.Equal(t, "interrupted", r.Info.Interrupted, true)
+	expect.Equal(t, "unfinished requests", a.Unfinished, 4)
+	expect.Equal(t, "interrupted requests", a.Reasons["unfinished"]["interrupted"], 4)
+	expect.Equal(t, "requests in the trace", a.InTrace, a.Offered+a.NotReleased)
+	if a.NotReleased == 0 || a.Completed < 500 {
+		t.Fatalf("%+v, want an interruption after at least 500 requests and before the last", a)
 	}
 
 	if run, err := rundir.Open(dir); err != nil || !run.Info.Interrupted {
@@ -160,13 +175,14 @@ func TestAnInterruptedRunIsCompleteAndSaysSo(t *testing.T) {
 
 func TestAnAbortedRunLeavesNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
+	c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3000)}, Out: dir})
 	var sim *config.Simulation
-	sim, err := config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3000)}, Out: dir}),
-		config.Options{Progress: func(int, int) {
-			if err := sim.Abort(); err != nil {
-				t.Error(err)
-			}
-		}})
+	abort := func(int, int) {
+		if err := sim.Abort(); err != nil {
+			t.Error(err)
+		}
+	}
+	sim, err := config.Prepare(context.Background(), c, config.Options{Progress: abort})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -183,7 +199,10 @@ func TestEarlyInterruptLeavesNoFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err := config.Prepare(ctx, mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Out: dir}), config.Options{})
+	c := mustLoad(t, config.Sources{Trace: []string{writeSteadyTrace(t, 3)}, Out: dir})
+
+	_, err := config.Prepare(ctx, c, config.Options{})
+
 	if !errors.Is(err, context.Canceled) || listFolder(t, dir) != nil {
 		t.Fatal(err, listFolder(t, dir))
 	}
@@ -219,8 +238,10 @@ func TestARunThatIsWrittenAsATraceReplays(t *testing.T) {
 			var runs []string
 			for i := range 3 {
 				out := filepath.Join(dir, fmt.Sprint(i))
-				mustSimulate(t, config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.trace=true")}, config.Options{})
-				path, set = filepath.Join(out, "trace.jsonl"), c.second
+				sources := config.Sources{Trace: []string{path}, Out: out, Set: append(set, "output.trace=true")}
+				mustSimulate(t, sources, config.Options{})
+				path = filepath.Join(out, "trace.jsonl")
+				set = c.second
 				runs = append(runs, out)
 			}
 
@@ -271,8 +292,13 @@ func withoutLines(t *testing.T, dir string) string {
 
 // Errors that only show once the trace is read still name the setting's location.
 func TestTraceErrorsLocateTheSetting(t *testing.T) {
+	prepare := func(sources config.Sources) error {
+		_, err := config.Prepare(context.Background(), mustLoad(t, sources), config.Options{})
+		return err
+	}
+
 	path := writeFile(t, t.TempDir(), "t.jsonl", strings.Repeat(`{"input_length":5,"output_length":5}`+"\n", 2))
-	_, err := config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{path}, Set: []string{"arrival.mode=trace"}}), config.Options{})
+	err := prepare(config.Sources{Trace: []string{path}, Set: []string{"arrival.mode=trace"}})
 	want := `arrival.mode: the trace has no arrival time for 2 of its 2 requests (the first is "request_1", line 1).
   Set the load with --set arrival.rate=2 or --set arrival.concurrency=8, or run a batch job with --set arrival.process=burst.
   If each row stands for many requests, leave out the file, and give trace.input, trace.output and arrival.rate.`
@@ -280,14 +306,14 @@ func TestTraceErrorsLocateTheSetting(t *testing.T) {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
 
-	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{"missing.jsonl"}}), config.Options{})
+	err = prepare(config.Sources{Trace: []string{"missing.jsonl"}})
 	if !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
 
 	far := writeFile(t, t.TempDir(), "far.jsonl", `{"timestamp":0,"input_length":5,"output_length":5}`+"\n"+`{"timestamp":1e11,"input_length":5,"output_length":5}`+"\n")
 	out := filepath.Join(t.TempDir(), "run")
-	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{far}, Out: out, Set: []string{"cluster.num_instances=2"}}), config.Options{})
+	err = prepare(config.Sources{Trace: []string{far}, Out: out, Set: []string{"cluster.num_instances=2"}})
 	want = `output.sample_interval_ms is 1000, which gives 2e+08 lines of instances.csv over 1e+11 ms, but the limit is 10,000,000.
   Use --set output.sample_interval_ms=20001 or more, or write no samples with --set output.samples=false.`
 	if err == nil || err.Error() != want || len(listFolder(t, out)) > 0 {
@@ -295,7 +321,7 @@ func TestTraceErrorsLocateTheSetting(t *testing.T) {
 	}
 
 	bad := writeFile(t, t.TempDir(), "bad.jsonl", `{"timestamp":0,"input_length":-5,"output_length":5}`+"\n")
-	_, err = config.Prepare(context.Background(), mustLoad(t, config.Sources{Trace: []string{bad}}), config.Options{})
+	err = prepare(config.Sources{Trace: []string{bad}})
 	if refusal := (*trace.Refusal)(nil); !errors.As(err, &refusal) {
 		t.Error(err)
 	}

@@ -17,7 +17,7 @@ import (
 // withStore has two instances, and a store from which the 16 blocks of a prompt take 10.24 ms after 1 ms.
 const withStore = smallCache + "cluster.num_instances=2 cluster.router.mode=round_robin cluster.cache.storage.gib=1 cluster.cache.storage.gbps=10 "
 
-// hostOf10 takes as long for them.
+// hostOf10 is host memory from which those blocks also take 10.24 ms.
 const hostOf10 = " cluster.cache.l1_blocks=99 cluster.cache.l1_gbps=10 "
 
 func hasFinding(s *metrics.Summary, code string) bool {
@@ -32,39 +32,54 @@ func TestAnInstanceReadsWhatAnotherHasStored(t *testing.T) {
 		blocks       int32
 		submit, ttft float64
 	}{
-		{"", 16, 0, 111.24},
-		{"engine.backend=sglang", 16, 0, 111.24},
-		{hostOf10, 16, 11.24, 121.48},
-		{hostOf10 + "engine.backend=sglang", 16, 11.24, 111.24},
-		{"cluster.cache.storage.total_gbps=1", 16, 0, 203.4},
-		{"cluster.cache.storage.latency_ms=5", 16, 0, 115.24},
-		{"cluster.cache.remote_gbps=100", 16, 0, 111.24},
-		{"cluster.cache.storage.total_gbps=1 cluster.cache.load_policy=cheaper", 0, 0, 100},
-		{hostOf10 + "cluster.cache.storage.total_gbps=1 cluster.cache.load_policy=cheaper", 0, 0, 100},
-		{"cluster.cache.storage.shared_by=1", 0, 0, 100},
-		{"cluster.cache.storage.gib=0", 0, 0, 100},
-		{"cluster.cache.storage.gib=null cluster.cache.storage.gib_per_gpu=25.6MB", 8, 0, 106.12},
+		{set: "", blocks: 16, submit: 0, ttft: 111.24},
+		{set: "engine.backend=sglang", blocks: 16, submit: 0, ttft: 111.24},
+		{set: hostOf10, blocks: 16, submit: 11.24, ttft: 121.48},
+		{set: hostOf10 + "engine.backend=sglang", blocks: 16, submit: 11.24, ttft: 111.24},
+		{set: "cluster.cache.storage.total_gbps=1", blocks: 16, submit: 0, ttft: 203.4},
+		{set: "cluster.cache.storage.latency_ms=5", blocks: 16, submit: 0, ttft: 115.24},
+		{set: "cluster.cache.remote_gbps=100", blocks: 16, submit: 0, ttft: 111.24},
+		{set: "cluster.cache.storage.total_gbps=1 cluster.cache.load_policy=cheaper", blocks: 0, submit: 0, ttft: 100},
+		{
+			set:    hostOf10 + "cluster.cache.storage.total_gbps=1 cluster.cache.load_policy=cheaper",
+			blocks: 0,
+			submit: 0,
+			ttft:   100,
+		},
+		{set: "cluster.cache.storage.shared_by=1", blocks: 0, submit: 0, ttft: 100},
+		{set: "cluster.cache.storage.gib=0", blocks: 0, submit: 0, ttft: 100},
+		{set: "cluster.cache.storage.gib=null cluster.cache.storage.gib_per_gpu=25.6MB", blocks: 8, submit: 0, ttft: 106.12},
 	} {
 		rows, _, _ := simulateWithTransfers(t, trace, withStore+c.set)
 
 		r := rows[1]
-		if r.Tiers.Storage != c.blocks || r.Tiers.Found() != c.blocks || !nearlyEqual(r.SubmitMs-r.ArrivalMs, c.submit) || !nearlyEqual(r.TTFTMs(), c.ttft) {
+		blocksMatch := r.Tiers.Storage == c.blocks && r.Tiers.Found() == c.blocks
+		timesMatch := nearlyEqual(r.SubmitMs-r.ArrivalMs, c.submit) && nearlyEqual(r.TTFTMs(), c.ttft)
+		if !blocksMatch || !timesMatch {
 			t.Errorf("%s: %+v, submitted at %v, TTFT %v; want %+v", c.set, r.Tiers, r.SubmitMs, r.TTFTMs(), c)
 		}
 	}
 }
 
 func TestABurstReadsOnceOnEachRankAndSharesTheStoresLink(t *testing.T) {
-	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1}, [2]int{1000, 1})
+	calls := [][2]int{{0, 1}}
+	for range 6 {
+		calls = append(calls, [2]int{1000, 1})
+	}
+	trace := writePromptTrace(t, calls...)
 
 	for _, host := range []string{"", hostOf10} {
 		rows, _, s := simulateWithTransfers(t, trace, withStore+"cluster.num_instances=3 engine.num_gpu_blocks=99 cluster.cache.storage.total_gbps=1"+host)
 
-		if read := s.PerBucket[0].Storage.ReadGiB * (1 << 30); math.Round(read) != 2*102.4e6 {
+		read := s.PerBucket[0].Storage.ReadGiB * (1 << 30)
+		if math.Round(read) != 2*102.4e6 {
 			t.Errorf("%q: %v bytes were read; want one prompt for each of two instances", host, read)
 		}
-		if !nearlyEqual(rows[2].TTFTMs()-rows[1].TTFTMs(), 102.4) || rows[4].TTFTMs() != rows[1].TTFTMs() {
-			t.Errorf("%q: TTFTs %v, %v and %v", host, rows[1].TTFTMs(), rows[2].TTFTMs(), rows[4].TTFTMs())
+
+		// Request 2 waits for the read of request 1, which takes 102.4 ms at 1 GB/s. Request 4 shares that read.
+		ttft := func(request int) float64 { return rows[request].TTFTMs() }
+		if !nearlyEqual(ttft(2)-ttft(1), 102.4) || ttft(4) != ttft(1) {
+			t.Errorf("%q: TTFTs %v, %v and %v", host, ttft(1), ttft(2), ttft(4))
 		}
 	}
 }
@@ -77,10 +92,10 @@ func TestAStoreHasTheWindowsThatTheHostLacks(t *testing.T) {
 		ms, tokens int
 		ids        string
 	}{
-		{0, 1025, "1,2,3"},
-		{0, 2049, "1,2,4,5,6"},
-		{9000, 2049, "7,8,9,10,11"},
-		{9000, 1025, "1,2,12"},
+		{ms: 0, tokens: 1025, ids: "1,2,3"},
+		{ms: 0, tokens: 2049, ids: "1,2,4,5,6"},
+		{ms: 9000, tokens: 2049, ids: "7,8,9,10,11"},
+		{ms: 9000, tokens: 1025, ids: "1,2,12"},
 	} {
 		fmt.Fprintf(&text, `{"timestamp":%d,"input_length":%d,"output_length":2,"hash_ids":[%s]}`+"\n", c.ms, c.tokens, c.ids)
 	}
@@ -103,10 +118,12 @@ func TestAStoreTakesAnOutputThatHasBecomeAPrompt(t *testing.T) {
 `)
 
 	for _, backend := range []string{"vllm", "sglang"} {
-		var last metrics.Row
 		set := append(strings.Fields(withStore+"cluster.num_instances=1 engine.backend="+backend), "cluster.faults=[{at_ms: 1500, kind: crash, instance: 0, for_ms: 100}]")
-		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { last = *r }})
-		if last.Tiers.Storage != 12 {
+
+		rows := rowsOf(t, trace, set)
+
+		// The third turn keeps 768 tokens, in blocks of 64.
+		if last := rows[len(rows)-1]; last.Tiers.Storage != 12 {
 			t.Errorf("%s: %+v; want 12 blocks from the store", backend, last.Tiers)
 		}
 	}
@@ -118,19 +135,22 @@ func TestAStoreOutlivesItsInstances(t *testing.T) {
 		"{at_ms: 500, kind: crash, instance: 0, for_ms: 100}",
 		"{at_ms: 500, kind: restart, instance: 0, for_ms: 100}",
 	} {
-		var last metrics.Row
 		set := append(strings.Fields(withStore+hostOf10+"cluster.num_instances=1 cluster.cache.storage.shared_by=1"), "cluster.faults=["+fault+"]")
-		mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set}, config.Options{Row: func(r *metrics.Row) { last = *r }})
-		if last.Tiers.Storage != 16 {
+
+		rows := rowsOf(t, trace, set)
+
+		if last := rows[len(rows)-1]; last.Tiers.Storage != 16 {
 			t.Errorf("%s: %+v; want 16 blocks from the store", fault, last.Tiers)
 		}
 	}
 }
 
 func TestFindingsNameTheLimitsOfAStore(t *testing.T) {
-	trace := writePromptTrace(t, [2]int{0, 1}, [2]int{200, 1}, [2]int{400, 2}, [2]int{600, 3}, [2]int{800, 1})
+	calls := [][2]int{{0, 1}, {200, 1}, {400, 2}, {600, 3}, {800, 1}}
+	trace := writePromptTrace(t, calls...)
 	const slow = "cluster.cache.storage.total_gbps=0.05"
-	for _, c := range [][2]string{
+
+	for _, c := range []struct{ code, set string }{
 		{"store_evicts", "cluster.cache.storage.gib=0.1"},
 		{"store_bound", slow},
 		{"store_bound", "cluster.cache.storage.gbps=0.05"},
@@ -138,8 +158,10 @@ func TestFindingsNameTheLimitsOfAStore(t *testing.T) {
 		{"store_timeout", slow + hostOf10 + "engine.backend=sglang"},
 		{"approximate_store", hostOf10 + "cluster.cache.l1_write=back"},
 	} {
-		if !hasFinding(summaryOf(t, trace, withStore+c[1]), c[0]) || hasFinding(summaryOf(t, trace, withStore), c[0]) {
-			t.Errorf("want %s with %s, and not without", c[0], c[1])
+		limited := summaryOf(t, trace, withStore+c.set)
+		plain := summaryOf(t, trace, withStore)
+		if !hasFinding(limited, c.code) || hasFinding(plain, c.code) {
+			t.Errorf("want %s with %s, and not without", c.code, c.set)
 		}
 	}
 }
@@ -159,14 +181,18 @@ func TestAStoreGoesWithEverything(t *testing.T) {
 			rt.Skip("refused")
 		}
 
+		checkTiers := func(r *metrics.Row) {
+			tiers := &r.Tiers
+			fewestBlocks := min(tiers.L0, tiers.L1, tiers.Storage, tiers.Remote, tiers.Miss)
+			partsExceedWait := tiers.PrefetchMs+tiers.ReloadWaitMs > tiers.LoadWaitMs+1e-6
+			if (r.Admissions > 0 && fewestBlocks < 0) || partsExceedWait {
+				rt.Fatalf("%s: %+v", r.Request, *tiers)
+			}
+		}
 		outs := []string{filepath.Join(dir, "ahead"), filepath.Join(dir, "stepwise")}
 		for i, out := range outs {
-			mustSimulate(t, config.Sources{Trace: []string{trace}, Set: set, Out: out}, config.Options{Overwrite: true, Stepwise: i == 1, Row: func(r *metrics.Row) {
-				n := &r.Tiers
-				if r.Admissions > 0 && min(n.L0, n.L1, n.Storage, n.Remote, n.Miss) < 0 || n.PrefetchMs+n.ReloadWaitMs > n.LoadWaitMs+1e-6 {
-					rt.Fatalf("%s: %+v", r.Request, *n)
-				}
-			}})
+			sources := config.Sources{Trace: []string{trace}, Set: set, Out: out}
+			mustSimulate(t, sources, config.Options{Overwrite: true, Stepwise: i == 1, Row: checkTiers})
 		}
 
 		sameFiles(rapidT{t, rt}, outs[0], outs[1], "per_request.csv", "summary.json")

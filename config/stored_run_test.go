@@ -41,7 +41,7 @@ func TestAStoredRunKeepsItsLoadBasisAndThinkTimes(t *testing.T) {
 
 func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 	const job = "trace.input=100 trace.output=4 arrival.process=burst "
-	stored := regexp.MustCompile(`,\s*"spread": [\d.]+|,\s*"trace.spread"`)
+	spreadKeys := regexp.MustCompile(`,\s*"spread": [\d.]+|,\s*"trace.spread"`)
 	for _, c := range []struct {
 		set, spread string
 		isEarlier   bool // its run.json has no spread, and the default of its version was that one
@@ -62,10 +62,11 @@ func TestARunStoresItsSpreadAndAnEarlierOneKeepsItsLengths(t *testing.T) {
 			expect.Same(t, c.set, gjson.GetBytes(text, "config.trace.spread").Raw, c.spread)
 
 			if c.isEarlier && repetition == 0 {
-				text = stored.ReplaceAll(text, nil)
+				text = spreadKeys.ReplaceAll(text, nil)
 			}
 			again := t.TempDir()
-			mustSimulate(t, config.Sources{File: writeFile(t, dir, "run.json", string(text)), Out: again}, config.Options{})
+			file := writeFile(t, dir, "run.json", string(text))
+			mustSimulate(t, config.Sources{File: file, Out: again}, config.Options{})
 			sameFiles(t, dir, again, "per_request.csv")
 			dir = again
 		}

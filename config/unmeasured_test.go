@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Every run has a range. A finding says what is new about it, and its plan alone tells whether it has one.
+// Every run states its expected error. A finding names what no measurement covers, and the plan alone predicts that finding.
 func TestRunsOutsideTheMeasuredRegionGetAFinding(t *testing.T) {
-	const llama, deepSeek = "latency.model_name=llama-3.1-8b ", "latency.model_name=deepseek-v3 latency.enable_expert_parallel=true "
+	const llama = "latency.model_name=llama-3.1-8b "
+	const deepSeek = "latency.model_name=deepseek-v3 latency.enable_expert_parallel=true "
 	const pair = "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
 	for _, c := range []struct {
 		set    string
@@ -37,12 +39,14 @@ func TestRunsOutsideTheMeasuredRegionGetAFinding(t *testing.T) {
 		}
 
 		before := run.Unmeasured(config.Plan(), int64(c.prompt))
-		if (c.want == "") != (len(before) == 0) || c.want != "" && !strings.Contains(before[0].Text, c.want) {
+		isOutside := c.want != ""
+		if isOutside != (len(before) > 0) || (isOutside && !strings.Contains(before[0].Text, c.want)) {
 			t.Errorf("%s: %v, want %q", c.set, before, c.want)
 		}
 
-		task := &trace.Task{ID: "t", Nodes: []trace.Node{{ID: "n", Kind: trace.LLM, InputTokens: c.prompt, OutputTokens: 3, Extends: -1}}}
-		s, err := Prepare(t.Context(), config, Options{Trace: trace.Of(trace.Header{}, task)})
+		call := trace.Node{ID: "n", Kind: trace.LLM, InputTokens: c.prompt, OutputTokens: 3, Extends: -1}
+		input := trace.Of(trace.Header{}, &trace.Task{ID: "t", Nodes: []trace.Node{call}})
+		s, err := Prepare(t.Context(), config, Options{Trace: input})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +55,7 @@ func TestRunsOutsideTheMeasuredRegionGetAFinding(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if outside := c.want != ""; r.Findings.Has("unmeasured") != outside || r.Info.Expected == nil {
+		if r.Findings.Has("unmeasured") != isOutside || r.Info.Expected == nil {
 			t.Errorf("%s: findings %v, expected %q", c.set, r.Findings, r.Info.Expected)
 		}
 	}
@@ -65,9 +69,11 @@ func TestPoolsShareOneFindingThatNamesEachGapOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	found := run.Unmeasured(config.Plan(), 1_000_000)
+	findings := run.Unmeasured(config.Plan(), 1_000_000)
 
-	if len(found) != 1 || strings.Count(found[0].Text, "prompts of") != 1 || !strings.Contains(found[0].Text, "pipeline parallelism") {
-		t.Error(found)
+	if len(findings) != 1 {
+		t.Fatalf("%v, want one finding", findings)
 	}
+	expect.Equal(t, "mentions of the prompts", strings.Count(findings[0].Text, "prompts of"), 1)
+	expect.Says(t, "the finding", findings[0].Text, "pipeline parallelism")
 }

@@ -18,6 +18,14 @@ func formatAxes(axes ...Axis) string {
 	return strings.Join(parts, " ")
 }
 
+// matchesResultOrError reports whether want is a part of the error or, without one, the whole result.
+func matchesResultOrError(result string, err error, want string) bool {
+	if err != nil {
+		return strings.Contains(err.Error(), want)
+	}
+	return result == want
+}
+
 func TestAnAxisListsValuesAndRanges(t *testing.T) {
 	for argument, want := range map[string]string{
 		"a.b=1, 2.5 ,4..6":       "a.b=1|2.5|4|5|6",
@@ -31,7 +39,8 @@ func TestAnAxisListsValuesAndRanges(t *testing.T) {
 	} {
 		axis, err := ParseAxis("--vary", argument)
 
-		if got := formatAxes(axis); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
+		got := formatAxes(axis)
+		if !matchesResultOrError(got, err, want) {
 			t.Errorf("%s: %s, %v; want %s", argument, got, err, want)
 		}
 	}
@@ -60,7 +69,8 @@ func TestASpaceMapsAxesToValuesOrVariants(t *testing.T) {
 
 		axes, err := d.Axes()
 
-		if got := formatAxes(axes...); err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
+		got := formatAxes(axes...)
+		if !matchesResultOrError(got, err, want) {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)
 		}
 	}

@@ -59,7 +59,7 @@ func defaultHouse() houseSettings {
 	}
 }
 
-// validate validates the house.
+// validate checks one key at each depth.
 func (h *houseSettings) validate() error {
 	var p setting.Problems
 	p.Check(h.Floors > 0, "floors", h.Floors, "at least 1")
@@ -217,7 +217,9 @@ func TestALongListOfProblemsIsCut(t *testing.T) {
 
 func TestALongKeyIsCut(t *testing.T) {
 	_, err := readHouse(strings.Repeat("k", 1<<16) + ": 1")
-	if err == nil || len(err.Error()) > 300 || !strings.Contains(err.Error(), `unknown key "`+strings.Repeat("k", 40)+"…") {
+
+	want := `unknown key "` + strings.Repeat("k", 40) + "…"
+	if err == nil || len(err.Error()) > 300 || !strings.Contains(err.Error(), want) {
 		t.Fatalf("%.400v", err)
 	}
 }
@@ -248,7 +250,10 @@ func TestTextThatIsNotUTF8IsRefused(t *testing.T) {
 }
 
 func TestDeepNestingIsRefused(t *testing.T) {
-	for _, deep := range []string{"a: " + strings.Repeat("[", 1<<20), "a:\n  " + strings.Repeat("- ", 1<<20)} {
+	brackets := "a: " + strings.Repeat("[", 1<<20)
+	lists := "a:\n  " + strings.Repeat("- ", 1<<20)
+
+	for _, deep := range []string{brackets, lists} {
 		if _, err := readHouse(deep); err == nil || !strings.Contains(err.Error(), "more than 256 brackets or lists are open") {
 			t.Errorf("%.20s…: %v", deep, err)
 		}

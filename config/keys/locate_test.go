@@ -28,20 +28,114 @@ func TestASettingHasTheNameUnderWhichItWasGiven(t *testing.T) {
 
 		asSubject, asOther, beforeFreeSentence, setter string
 	}{
-		{keys.Flag, "--trees", "garden.trees=1", "--trees", "--trees", "", "--trees 2"},
-		{keys.Flag, "--lift", "lift=true", "--trees", "--trees", "", "--trees 2"},
-		{keys.Flag, "--lawn", "garden.trees=0", "--trees", "--trees", "", "--trees 2"},
-		{keys.Flag, "--wood", "garden.trees=9", "--wood: garden.trees", "garden.trees (--wood)", "", "--trees 2"},
-		{keys.Argument, "--set garden.trees=1", "garden.trees=1", "garden.trees", "garden.trees", "garden.trees: ", "--set garden.trees=2"},
-		{keys.Argument, "--set garden.oaks=1", "garden.oaks=1", "garden.oaks", "garden.oaks", "garden.oaks: ", "--set garden.oaks=2"},
-		{keys.File, "h:1:2", "garden.trees=1", "h:1:2: garden.trees", "garden.trees (h:1:2)", "h:1:2: garden.trees: ", "--trees 2"},
-		{keys.Varied, "--vary trees=1,3", "garden.trees=1", "--vary trees", "--vary trees", "", "--vary trees=2"},
-		{keys.Server, "--deployment p:3 --n", "garden.trees=1", "p:3: --n", "--n (p:3)", "p:3: --n: ", "--trees 2"},
-		{keys.Server, "s.sh --n", "garden.trees=1", "s.sh: --n", "--n (s.sh)", "s.sh: --n: ", "--trees 2"},
-		{keys.Server, "--server-command --n", "garden.trees=1",
-			"--server-command: --n", "--n (--server-command)", "--server-command: --n: ", "--trees 2"},
-		{keys.Server, "--deployment p:3 --no-n", "garden.trees=1",
-			"p:3: --no-n: garden.trees", "garden.trees (p:3: --no-n)", "p:3: --no-n: garden.trees: ", "--trees 2"},
+		{
+			kind:               keys.Flag,
+			at:                 "--trees",
+			assignment:         "garden.trees=1",
+			asSubject:          "--trees",
+			asOther:            "--trees",
+			beforeFreeSentence: "",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Flag,
+			at:                 "--lift",
+			assignment:         "lift=true",
+			asSubject:          "--trees",
+			asOther:            "--trees",
+			beforeFreeSentence: "",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Flag,
+			at:                 "--lawn",
+			assignment:         "garden.trees=0",
+			asSubject:          "--trees",
+			asOther:            "--trees",
+			beforeFreeSentence: "",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Flag,
+			at:                 "--wood",
+			assignment:         "garden.trees=9",
+			asSubject:          "--wood: garden.trees",
+			asOther:            "garden.trees (--wood)",
+			beforeFreeSentence: "",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Argument,
+			at:                 "--set garden.trees=1",
+			assignment:         "garden.trees=1",
+			asSubject:          "garden.trees",
+			asOther:            "garden.trees",
+			beforeFreeSentence: "garden.trees: ",
+			setter:             "--set garden.trees=2",
+		},
+		{
+			kind:               keys.Argument,
+			at:                 "--set garden.oaks=1",
+			assignment:         "garden.oaks=1",
+			asSubject:          "garden.oaks",
+			asOther:            "garden.oaks",
+			beforeFreeSentence: "garden.oaks: ",
+			setter:             "--set garden.oaks=2",
+		},
+		{
+			kind:               keys.File,
+			at:                 "h:1:2",
+			assignment:         "garden.trees=1",
+			asSubject:          "h:1:2: garden.trees",
+			asOther:            "garden.trees (h:1:2)",
+			beforeFreeSentence: "h:1:2: garden.trees: ",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Varied,
+			at:                 "--vary trees=1,3",
+			assignment:         "garden.trees=1",
+			asSubject:          "--vary trees",
+			asOther:            "--vary trees",
+			beforeFreeSentence: "",
+			setter:             "--vary trees=2",
+		},
+		{
+			kind:               keys.Server,
+			at:                 "--deployment p:3 --n",
+			assignment:         "garden.trees=1",
+			asSubject:          "p:3: --n",
+			asOther:            "--n (p:3)",
+			beforeFreeSentence: "p:3: --n: ",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Server,
+			at:                 "s.sh --n",
+			assignment:         "garden.trees=1",
+			asSubject:          "s.sh: --n",
+			asOther:            "--n (s.sh)",
+			beforeFreeSentence: "s.sh: --n: ",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Server,
+			at:                 "--server-command --n",
+			assignment:         "garden.trees=1",
+			asSubject:          "--server-command: --n",
+			asOther:            "--n (--server-command)",
+			beforeFreeSentence: "--server-command: --n: ",
+			setter:             "--trees 2",
+		},
+		{
+			kind:               keys.Server,
+			at:                 "--deployment p:3 --no-n",
+			assignment:         "garden.trees=1",
+			asSubject:          "p:3: --no-n: garden.trees",
+			asOther:            "garden.trees (p:3: --no-n)",
+			beforeFreeSentence: "p:3: --no-n: garden.trees: ",
+			setter:             "--trees 2",
+		},
 	} {
 		reading := readingWithFlags()
 		reading.SetAs(c.kind, c.at, c.assignment)
@@ -49,8 +143,11 @@ func TestASettingHasTheNameUnderWhichItWasGiven(t *testing.T) {
 			return reading.Locate(invalid.Setting(string(key), 1, message)).Error()
 		}
 
-		expect.Equal(t, c.at, locate(trees, usererr.Needs(usererr.This, "water")), c.asSubject+" needs water.")
-		expect.Equal(t, c.at, locate("floors", usererr.Needs(usererr.This, trees)), "floors needs "+c.asOther+".")
+		aboutTrees := locate(trees, usererr.Needs(usererr.This, "water"))
+		expect.Equal(t, c.at, aboutTrees, c.asSubject+" needs water.")
+
+		aboutFloors := locate("floors", usererr.Needs(usererr.This, trees))
+		expect.Equal(t, c.at, aboutFloors, "floors needs "+c.asOther+".")
 
 		freeSentence := usererr.New("it is dry").Remedy("Use %s", usererr.This.To(2))
 		expect.Equal(t, c.at, locate(trees, freeSentence), c.beforeFreeSentence+"it is dry.\n  Use "+c.setter)
@@ -73,7 +170,8 @@ func TestAssignmentsCanBePasted(t *testing.T) {
 		"--name 'a<b'":         usererr.Key("name").To("a<b"),
 		"--set sizes='[1, 2]'": usererr.Key("sizes").To("[1, 2]"),
 	} {
-		problem := readingWithFlags().Locate(invalid.Setting("floors", 1, usererr.New("no").Remedy("%s", assignment)))
+		message := usererr.New("no").Remedy("%s", assignment)
+		problem := readingWithFlags().Locate(invalid.Setting("floors", 1, message))
 		expect.Equal(t, "text", problem.Text, "no.\n  "+want)
 	}
 }
@@ -84,11 +182,15 @@ func TestAPoolNamesItsOwnKeysAndThoseThatItInherits(t *testing.T) {
 	reading.SetBy("--trees", "garden.trees=1")
 	keysInShed := map[string]string{"garden.kind": "shed.kind", "garden.trees": "garden.trees"}
 
-	for _, c := range [][3]string{{"kind", "trees", "shed.kind needs --trees."}, {"trees", "kind", "--trees needs shed.kind."}} {
-		err := invalid.Setting(c[0], 1, usererr.Needs(usererr.This, usererr.Sibling(c[1])))
+	for _, c := range []struct{ key, sibling, want string }{
+		{"kind", "trees", "shed.kind needs --trees."},
+		{"trees", "kind", "--trees needs shed.kind."},
+	} {
+		err := invalid.Setting(c.key, 1, usererr.Needs(usererr.This, usererr.Sibling(c.sibling)))
 		err.Field = "garden." + err.Field
 		err.Wording = err.Message().InPool(func(key string) string { return keysInShed[key] })
 		err.Field = keysInShed[err.Field]
-		expect.Equal(t, c[0], reading.Locate(err).Error(), c[2])
+
+		expect.Equal(t, c.key, reading.Locate(err).Error(), c.want)
 	}
 }
