@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -346,6 +345,8 @@ func TestOversizedConfigurationIsRefused(t *testing.T) {
 
 // Changing one copy of the defaults changes no other.
 func TestDefaultsAreFresh(t *testing.T) {
+	before := asJSON(t, config.Defaults())
+
 	c, err := config.Load(config.Sources{
 		Trace: []string{"t.jsonl"},
 		Set:   []string{"sla.ttft_ms=5", "cluster.num_instances=9"},
@@ -354,7 +355,8 @@ func TestDefaultsAreFresh(t *testing.T) {
 		t.Fatal(c, err)
 	}
 
-	if d := config.Defaults(); d.SLA != nil || !reflect.DeepEqual(d.Cluster, config.Defaults().Cluster) || d.Cluster.NumInstances != nil {
+	expect.Equal(t, "the defaults", asJSON(t, config.Defaults()), before)
+	if d := config.Defaults(); d.SLA != nil || d.Cluster.NumInstances != nil {
 		t.Fatalf("%+v", d)
 	}
 }

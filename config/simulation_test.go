@@ -273,21 +273,13 @@ func withoutLines(t *testing.T, dir string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	requests, err := run.Requests()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer requests.Close()
 
 	var b strings.Builder
-	for {
-		var r rundir.Record
-		if requests.Next(&r) != nil {
-			return b.String()
-		}
+	for _, r := range readRequestRecords(t, run) {
 		r.Line = 0
 		fmt.Fprintf(&b, "%+v\n", r)
 	}
+	return b.String()
 }
 
 // Errors that only show once the trace is read still name the setting's location.
