@@ -15,8 +15,9 @@ import (
 type eventIndex struct {
 	dir             *kvcache.Directory // by target
 	lagMs           float64
-	overlap         []int32 // by target: the last result of Overlap
-	overlapWithHost []int32 // the same for OverlapWithHost
+	boundTracker    staleTracker // the instances that OverlapBounds must visit
+	overlap         []int32      // by target: the last result of Overlap
+	overlapWithHost []int32      // the same for OverlapWithHost
 }
 
 // indexedAtMs is the time that the index records for every block. The real time is not needed, because entries never
@@ -27,6 +28,8 @@ const indexedAtMs = 0
 type eventOutbox struct {
 	events  []kvEvent
 	numSent int // number of leading events whose pass has ended
+
+	passesAtLastEnd int // passes that had been scheduled when the placement last heard of a request's end
 }
 
 type kvEvent struct {
@@ -164,6 +167,12 @@ func (v *poolView) Overlap() []int32 {
 	}
 
 	t.syncAllBlocks(v.nowMs, nil)
+	return v.indexedOverlap()
+}
+
+// indexedOverlap returns the overlaps by the events that the index has got so far.
+func (v *poolView) indexedOverlap() []int32 {
+	t := v.pool.tiers
 	v.err = cmp.Or(v.err, t.err)
 
 	index := t.eventIndex

@@ -102,6 +102,10 @@ func (c *Cluster) deliverNotices(i int, nowMs float64) error {
 	for k := 0; k < len(in.notices); k++ { // a released request may end at once and add a notice
 		n := in.notices[k]
 		n.Last = n.Kind == engine.First && !c.ledger.IsOpen(n.Row) // the first token was also the last
+		if n.Kind == engine.Finished {
+			in.blockFeed.outbox.passesAtLastEnd = in.timeline.numScheduled
+			c.invalidateIndexes(i)
+		}
 		if err := c.dispatchReleased(c.placement.Tell(n, nowMs, c.choiceBuffer[:0]), nowMs); err != nil {
 			return err
 		}

@@ -109,6 +109,9 @@ func (t *cacheTiers) syncPromptBlocks(nowMs float64, asker *Instance) {
 func (t *cacheTiers) markStale(i int) {
 	t.blockTracker.changedIDs.add(i)
 	t.promptTracker.changedIDs.add(i)
+	if t.eventIndex != nil {
+		t.eventIndex.boundTracker.changedIDs.add(i)
+	}
 	if t.stores != nil {
 		t.stores.writeTracker.changedIDs.add(i)
 	}

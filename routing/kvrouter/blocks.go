@@ -34,6 +34,7 @@ type blockNode struct {
 type holder struct {
 	load        *rankLoad
 	numRequests int32
+	numEnding   int32 // those whose full prompt blocks end with the node
 }
 
 func newBlockTree() blockTree { return blockTree{children: map[childKey]*blockNode{}} }
@@ -49,7 +50,8 @@ func (t *blockTree) child(parent *blockNode, hashes token.Packed, block int) (no
 }
 
 // countSharedBlocks sets each rank's sharedBlocks to the number of the prompt's leading blocks that the rank holds. It
-// does not touch ranks that hold none, so the caller must zero the counts first.
+// does not touch ranks that hold none, so the caller must zero the counts first. It also sets mayHitOutput where the
+// prompt contains all blocks of a request.
 func (t *blockTree) countSharedBlocks(hashes token.Packed) {
 	var node *blockNode
 	for depth := 0; depth < hashes.Len(); {
@@ -59,6 +61,9 @@ func (t *blockTree) countSharedBlocks(hashes token.Packed) {
 		}
 		for _, h := range node.holders {
 			h.load.sharedBlocks = int64(depth)
+			if h.numEnding > 0 && depth == node.hi {
+				h.load.mayHitOutput = true
+			}
 		}
 		if depth < node.hi {
 			return
@@ -79,16 +84,28 @@ func (t *blockTree) addPrompt(hashes token.Packed, load *rankLoad) (last *blockN
 		if i := node.holderIndex(load); i >= 0 {
 			node.holders[i].numRequests++
 		} else {
-			node.holders = append(node.holders, holder{load, 1})
+			node.holders = append(node.holders, holder{load: load, numRequests: 1})
 			load.activeBlocks += int64(node.hi - node.lo)
 		}
 		last = node
 	}
+
+	load.countPromptEnd(last, 1)
 	return last
+}
+
+// countPromptEnd changes the number of the rank's prompts that end with a node, which is nil for the root.
+func (l *rankLoad) countPromptEnd(node *blockNode, change int32) {
+	if node == nil {
+		l.blocklessRequests += change
+		return
+	}
+	node.holders[node.holderIndex(l)].numEnding += change
 }
 
 // removePrompt undoes the call of addPrompt that returned node.
 func (t *blockTree) removePrompt(node *blockNode, load *rankLoad) {
+	load.countPromptEnd(node, -1)
 	for ; node != nil; node = node.parent {
 		i := node.holderIndex(load)
 		node.holders[i].numRequests--
@@ -120,7 +137,9 @@ func (t *blockTree) addNode(parent *blockNode, hashes token.Packed, lo, hi int) 
 // to the end of node stay valid.
 func (t *blockTree) split(node *blockNode, block int) *blockNode {
 	head := t.addNode(node.parent, node.hashes, node.lo, block)
-	head.holders = append(head.holders, node.holders...)
+	for _, h := range node.holders {
+		head.holders = append(head.holders, holder{load: h.load, numRequests: h.numRequests})
+	}
 	node.parent, node.lo = head, block
 	t.children[childKey{head, node.hashes.At(block)}] = node
 	return head

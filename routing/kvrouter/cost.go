@@ -13,28 +13,52 @@ import (
 //
 //	cost = prefill_load_scale × max(prefill blocks − credit, 0) + decode blocks
 //	       + decode_active_request_weight × active requests
-func (k *router) chooseTarget(req *request, nowMs float64) (*rankLoad, string) {
+//
+// With bounds, only a rank that leads or ties at its place in the scan is sure to get its exact cost. The others may get a
+// lower bound that loses too, so the choice and the draws for ties are those of exact costs.
+func (k *router) chooseTarget(req *request, bounds boundingView, nowMs float64) (*rankLoad, string) {
 	candidates := k.candidates(req.rank)
 	minPrefillTokens := int64(math.MaxInt64)
 	for _, load := range candidates {
 		load.sharedBlocks = 0 // countSharedBlocks sets the count only where blocks are shared
+		load.mayHitOutput = load.blocklessRequests > 0 && len(k.blockHashes) > 0
 		minPrefillTokens = min(minPrefillTokens, load.prefillTokensAt(nowMs))
 	}
 	k.blockTree.countSharedBlocks(k.blockHashes)
 
 	k.costs = k.costs[:0]
+	minCost := math.Inf(1)
+	fullBlocks := req.promptTokens / int64(k.env.BlockSize)
 	for _, load := range candidates {
-		t := k.costTerms(req, load, load.prefillTokensAt(nowMs), minPrefillTokens)
-		cost := float64(k.PrefillLoadScale*max(t.PrefillBlocks-t.Credit, 0)) + float64(t.DecodeBlocks)
-		cost += float64(k.DecodeActiveRequestWeight * float64(t.Requests))
+		// Most ranks of a large fleet lose by their decode blocks alone.
+		if floor := float64(load.decodeBlocksWith(fullBlocks)); bounds != nil && floor > minCost {
+			k.costs = append(k.costs, floor)
+			continue
+		}
+
+		cost := k.weighRank(req, load, minPrefillTokens, nowMs)
+		mayLoseLead := cost <= minCost && req.overlapOn(load) > 0 // by an eviction
+		if bounds != nil && (mayLoseLead || load.mayHitOutput) {
+			bounds.RefreshOverlap(load.target)
+			cost = k.weighRank(req, load, minPrefillTokens, nowMs)
+		}
 		k.costs = append(k.costs, cost)
-		req.decision.Weigh(int(load.target), cost, t)
+		minCost = min(minCost, cost)
 	}
 
 	if k.Temperature > 0 {
 		return candidates[k.sampleByCost()], "sampled_by_cost"
 	}
 	return candidates[k.lowestCostIndex()], "lowest_cost"
+}
+
+// weighRank returns the cost of placing req on a rank, and records it for the routing log.
+func (k *router) weighRank(req *request, load *rankLoad, minPrefillTokens int64, nowMs float64) float64 {
+	t := k.costTerms(req, load, load.prefillTokensAt(nowMs), minPrefillTokens)
+	cost := float64(k.PrefillLoadScale*max(t.PrefillBlocks-t.Credit, 0)) + float64(t.DecodeBlocks)
+	cost += float64(k.DecodeActiveRequestWeight * float64(t.Requests))
+	req.decision.Weigh(int(load.target), cost, t)
+	return cost
 }
 
 // costTerms returns the parts of the cost of placing req on a rank. prefillTokens is the rank's prefill load, and
@@ -46,8 +70,7 @@ func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefi
 		terms.PrefillBlocks = float64(prefillTokens+req.promptTokens) / float64(blockSize)
 	}
 	if k.TrackActiveBlocks {
-		// Count the rank's active blocks, plus the blocks that the prompt would add.
-		terms.DecodeBlocks = load.activeBlocks + req.promptTokens/blockSize - load.sharedBlocks
+		terms.DecodeBlocks = load.decodeBlocksWith(req.promptTokens / blockSize)
 	}
 	if k.OverlapScoreCredit > 0 {
 		terms.Overlap = req.overlapOn(load)

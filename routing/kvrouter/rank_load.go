@@ -15,6 +15,9 @@ type rankLoad struct {
 	prefillTokens  int64 // uncached prompt tokens of requests without a first token
 	sharedBlocks   int64 // scratch: leading blocks of a prompt that active requests hold
 
+	blocklessRequests int32 // active requests that have no block in the tree
+	mayHitOutput      bool  // scratch: a prompt contains all full prompt blocks of an active request
+
 	// With prefill_load_model latency: the prefills with an estimate, oldest first, and
 	// the time at which the oldest began.
 	timedPrefills []*request
@@ -66,7 +69,14 @@ func (k *router) removeLoad(req *request, nowMs float64) {
 	load.endPrefill(req, nowMs)
 	load.activeRequests--
 	load.activeBlocks -= req.privateBlocks
-	k.blockTree.removePrompt(req.lastNode, load)
+	if k.TrackActiveBlocks {
+		k.blockTree.removePrompt(req.lastNode, load)
+	}
+}
+
+// decodeBlocksWith counts the rank's active blocks, plus those that a prompt of so many full blocks would add.
+func (l *rankLoad) decodeBlocksWith(promptBlocks int64) int64 {
+	return l.activeBlocks + promptBlocks - l.sharedBlocks
 }
 
 // endPrefill takes a request's prompt tokens off the rank. A second call changes nothing.

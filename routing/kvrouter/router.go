@@ -147,10 +147,12 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 		r.Decision.Classify(class.Name)
 	}
 
-	switch {
-	case len(class.waiting) == 0 && k.hasRoom(class, req, nowMs): // an arrival must not overtake its class's queue
-		return k.admit(req, nowMs), false, nil
-	case class.isFull(len(k.readyRanks)):
+	if len(class.waiting) == 0 && k.hasRoom(class, req, nowMs) { // an arrival must not overtake its class's queue
+		return k.admitOnArrival(req, v, nowMs), false, nil
+	}
+
+	k.readOverlap(req, v)
+	if class.isFull(len(k.readyRanks)) {
 		k.removeRequest(req, nowMs)
 		return routing.Choice{Row: r.Row, Target: -1, Reason: metrics.QueueFull, Rejected: true}, false, nil
 	}
@@ -164,8 +166,7 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 	return routing.Choice{}, true, nil
 }
 
-// newRequest records an arriving request with its overlap on each target.
-// The overlap is not refreshed while the request waits.
+// newRequest records an arriving request.
 func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	if k.env.BlockSize == 0 {
 		k.env.BlockSize = max(v.BlockSize(), 1)
@@ -177,13 +178,6 @@ func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	req.promptTokens = int64(r.InputTokens)
 	req.prompt = r.Prompt
 	req.decision = r.Decision
-
-	if o, ok := v.(routing.Overlapping); ok {
-		req.overlap = append(req.overlap, o.Overlap()...)
-	}
-	if o, ok := v.(routing.Offloading); ok && k.HostCacheHitWeight > 0 {
-		req.overlapWithHost = append(req.overlapWithHost, o.OverlapWithHost()...)
-	}
 
 	k.requestsByRow[req.row] = req
 	return req
@@ -241,14 +235,14 @@ func (k *router) hasRoom(c *classQueue, req *request, nowMs float64) bool {
 	})
 }
 
-// admit chooses the target of a request and adds its load there.
-func (k *router) admit(req *request, nowMs float64) routing.Choice {
+// admit chooses the target of a request and adds its load there. bounds is nil if the request's overlaps are exact.
+func (k *router) admit(req *request, bounds boundingView, nowMs float64) routing.Choice {
 	k.blockHashes = k.blockHashes[:0]
 	if k.sharesBlocks() && req.prompt != nil {
 		k.blockHashes = req.prompt.Pack(&k.scratch, k.blockHashes, k.env.BlockSize)
 	}
 
-	load, reason := k.chooseTarget(req, nowMs)
+	load, reason := k.chooseTarget(req, bounds, nowMs)
 	if req.decision != nil {
 		req.decision.Overlaps(req.overlapOn(load), k.bestOverlap(req))
 	}
@@ -307,7 +301,7 @@ func (k *router) Settled(nowMs float64, released []routing.Choice) []routing.Cho
 		if req == nil {
 			break
 		}
-		released = append(released, k.admit(req, nowMs))
+		released = append(released, k.admit(req, nil, nowMs))
 	}
 	return released
 }
