@@ -17,6 +17,8 @@ type leastLoaded struct {
 	// tree is a tournament in an array. Its second half holds the targets' keys, and every other node n holds the lower
 	// key of nodes 2n and 2n+1. The root is tree[1].
 	tree []loadKey
+	// openRequests counts each ready target's waiting and running requests. Unlike the keys, the counts are exact.
+	openRequests []int32
 }
 
 // loadKey is a target's sort key under a [routing.Order].
@@ -38,21 +40,13 @@ func (k *loadKey) before(other *loadKey) bool {
 
 // Lowest implements [routing.Ordered].
 func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
-	pool := v.pool
 	index := &v.pool.leastLoaded
 	logReadAllLoads := v.request.Decision != nil && len(v.request.Decision.Instances) > 0
 	if v.request.Rank >= 0 || logReadAllLoads { // only one rank is eligible, or all loads have been read anyway
 		return 0, false
 	}
 
-	outgrown := 2*v.Len() > len(index.tree)
-	if index.order != order || outgrown {
-		index.reset(order, v.Len())
-		for _, in := range pool.liveInstances {
-			index.changedIDs.add(int(in.id))
-		}
-	}
-	index.refreshStale(v.nowMs, v.updateLoadKeys)
+	v.refreshLoadKeys(order)
 
 	// The root holds the lowest bound. Replace it by its target's current load, until the same target stays at the
 	// root.
@@ -64,6 +58,27 @@ func (v *poolView) Lowest(order routing.Order) (target int, ok bool) {
 	return index.tree[1].target, index.tree[1].target >= 0
 }
 
+// OpenRequests returns the waiting and running requests of each ready target, for cache_aware. Unlike Load, it does not
+// advance an instance that only decodes.
+func (v *poolView) OpenRequests() []int32 {
+	index := &v.pool.leastLoaded
+	v.refreshLoadKeys(index.order)
+	return index.openRequests
+}
+
+// refreshLoadKeys reads the instances whose keys may no longer be lower bounds under an order.
+func (v *poolView) refreshLoadKeys(order routing.Order) {
+	index := &v.pool.leastLoaded
+	outgrown := 2*v.Len() > len(index.tree)
+	if index.order != order || outgrown {
+		index.reset(order, v.Len())
+		for _, in := range v.pool.liveInstances {
+			index.changedIDs.add(int(in.id))
+		}
+	}
+	index.refreshStale(v.nowMs, v.updateLoadKeys)
+}
+
 // updateLoadKeys records the current loads of instance i. They remain lower bounds until the returned time.
 func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 	c := v.pool
@@ -73,6 +88,7 @@ func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 		if c.isReady(i) {
 			l := v.Load(target)
 			key = loadKey{index.order.Count(l), routing.Load(l, index.order.LoadAlpha), target}
+			index.openRequests[target] = int32(l.Waiting + l.Running)
 		}
 		index.set(target, key)
 	}
@@ -87,6 +103,7 @@ func (v *poolView) updateLoadKeys(i int) (untilMs float64) {
 func (l *leastLoaded) reset(order routing.Order, numTargets int) {
 	l.order = order
 	l.tree = make([]loadKey, 2<<bits.Len(uint(max(numTargets, 1)-1))) // twice the next power of two
+	l.openRequests = make([]int32, len(l.tree)/2)
 	for n := range l.tree {
 		l.tree[n] = notReady
 	}

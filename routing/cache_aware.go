@@ -43,6 +43,7 @@ type cacheAware struct {
 
 	// Scratch space for one decision.
 	leastLoadedTargets, holders, leastLoadedHolders minTargets
+	requestCounts                                   []int32 // by target
 }
 
 // Characters per token in the gateways' trees. vllm-router writes a token id as 8 characters. The others
@@ -81,20 +82,21 @@ func (p *cacheAware) Worker(c Change) { p.index.dropRemovedWorker(c) }
 func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.evictIfDue(nowMs)
 	p.index.match(r.Prompt, math.MaxInt, v.Len())
+	openRequests := p.countOpenRequests(v)
 
 	p.leastLoadedTargets.reset()
 	p.holders.reset()
-	maxLoad := 0.0
-	loadSum := 0.0
-	numTargets := 0.0
+	var maxRequests, totalRequests, numTargets int
 	for i := range Candidates(v) {
-		load := openRequests(v, i)
-		maxLoad = max(maxLoad, load)
-		loadSum = loadSum + load
-		numTargets = numTargets + 1
-		p.leastLoadedTargets.offer(i, load)
-		p.holders.offer(i, -p.index.matchFraction(i)) // negated, because the lowest offer wins
-		r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i)})
+		requests := int(openRequests[i])
+		maxRequests = max(maxRequests, requests)
+		totalRequests += requests
+		numTargets++
+		p.leastLoadedTargets.offer(i, float64(requests))
+		p.holders.offer(i, -float64(p.index.matchByTarget[i].tokens)) // negated, because the lowest offer wins
+		if r.Decision != nil {                                        // saves a division for each target
+			r.Decision.Observe(i, Observed{Match: p.index.matchFraction(i)})
+		}
 	}
 	if numTargets == 0 {
 		return Choice{}, noTargetError(r)
@@ -102,7 +104,9 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 
 	c := Choice{Row: r.Row}
 	minLoad := p.leastLoadedTargets.minValue
-	bestMatch := -p.holders.minValue
+	maxLoad := float64(maxRequests)
+	meanLoad := float64(totalRequests) / float64(numTargets)
+	bestMatch := p.index.matchFraction(int(p.holders.targets[0]))
 	imbalanced := maxLoad-minLoad > float64(p.BalanceAbsThreshold) && maxLoad > p.BalanceRelThreshold*minLoad
 	switch {
 	case p.Gateway != SMG && imbalanced:
@@ -113,8 +117,8 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 		c.Target, c.Reason = p.firstHolder(), "first_holder"
 		r.Decision.Consider(p.holders.targets)
 	default:
-		c.Target, c.Reason = p.leastLoadedHolder(v), "prefix_hit"
-		if p.Gateway == SMG && p.isOverloaded(openRequests(v, int(c.Target)), loadSum/numTargets) {
+		c.Target, c.Reason = p.leastLoadedHolder(openRequests), "prefix_hit"
+		if p.Gateway == SMG && p.isOverloaded(float64(openRequests[c.Target]), meanLoad) {
 			c.Target, c.Reason = p.leastLoaded(), "holder_overloaded"
 		} else {
 			r.Decision.Consider(p.holders.targets)
@@ -125,10 +129,23 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 	return c, nil
 }
 
-// openRequests returns the requests that were sent to a target and have not ended.
-func openRequests(v View, target int) float64 {
-	l := v.Load(target)
-	return float64(l.Waiting + l.Running)
+// countingView is a view that can count open requests faster than it gives whole loads, as that of a simulated pool can.
+type countingView interface {
+	OpenRequests() []int32
+}
+
+// countOpenRequests returns, for each candidate, the requests that were sent to it and have not ended.
+func (p *cacheAware) countOpenRequests(v View) (byTarget []int32) {
+	if counting, ok := v.(countingView); ok {
+		return counting.OpenRequests()
+	}
+
+	p.requestCounts = slices.Grow(p.requestCounts[:0], v.Len())[:v.Len()]
+	for i := range Candidates(v) {
+		load := v.Load(i)
+		p.requestCounts[i] = int32(load.Waiting + load.Running)
+	}
+	return p.requestCounts
 }
 
 func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.leastLoadedTargets.targets) }
@@ -150,10 +167,10 @@ func (p *cacheAware) firstHolder() int32 {
 	})
 }
 
-func (p *cacheAware) leastLoadedHolder(v View) int32 {
+func (p *cacheAware) leastLoadedHolder(openRequests []int32) int32 {
 	p.leastLoadedHolders.reset()
 	for _, i := range p.holders.targets {
-		p.leastLoadedHolders.offer(int(i), openRequests(v, int(i)))
+		p.leastLoadedHolders.offer(int(i), float64(openRequests[i]))
 	}
 	return p.breakTie(p.leastLoadedHolders.targets)
 }
