@@ -33,6 +33,9 @@ type CacheAffinity struct {
 	order                rendezvousRanking
 }
 
+// congestionMargin is how far a queue may exceed twice the mean before its target is congested.
+const congestionMargin = 4
+
 // NewCacheAffinity returns a router that hashes the first k blocks and starts with fanOut candidates. If fanOut is 0,
 // it starts with two.
 func NewCacheAffinity(k, fanOut int, score CacheScore) *CacheAffinity {
@@ -49,7 +52,12 @@ func (p *CacheAffinity) RouteInstance(r *Request, v View, nowMs float64) (Choice
 		return p.routeAmongAll(r, v, nowMs)
 	}
 
-	owners := p.owners(v, p.order.rankTargets(v, prefixKey(keys)))
+	// Unless the first owners all have long queues, neither the rest of the ranking nor the mean queue matters.
+	key := prefixKey(keys)
+	owners := p.order.firstTargets(v, key, p.fanOut)
+	if allCongested(v, owners, congestionMargin) {
+		owners = p.owners(v, p.order.rankTargets(v, key))
+	}
 	if len(owners) == 0 {
 		return Choice{}, noTargetError(r)
 	}
@@ -83,7 +91,7 @@ func (p *CacheAffinity) owners(v View, ranked []int32) []int32 {
 		queued += v.Load(int(i)).Waiting
 	}
 	mean := float64(queued) / float64(len(ranked))
-	limit := float64(2*mean) + 4
+	limit := float64(2*mean) + congestionMargin
 
 	n := min(p.fanOut, len(ranked))
 	for from := 0; n < len(ranked) && allCongested(v, ranked[from:n], limit); {

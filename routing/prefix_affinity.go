@@ -41,12 +41,7 @@ func (p *PrefixAffinity) RouteInstance(r *Request, v View, _ float64) (Choice, e
 		return best.Choice(r, noFullBlock)
 	}
 
-	ranked := p.order.rankTargets(v, prefixKey(keys))
-	if len(ranked) == 0 {
-		return Choice{}, noTargetError(r)
-	}
-	r.Decision.Consider(ranked)
-	return Choice{Row: r.Row, Target: ranked[0], Reason: "prefix_owner"}, nil
+	return p.order.chooseOwner(r, v, prefixKey(keys), "prefix_owner")
 }
 
 // noFullBlock is the reason that affinity routers give for a prompt that has no key.

@@ -19,13 +19,19 @@ type rankedTarget[K cmp.Ordered] struct {
 
 // rankTargets ranks the targets that take requests. The result is valid until the next call.
 func (r *ranking[K]) rankTargets(v View, key func(target int) K) []int32 {
-	r.entries, r.ids = r.entries[:0], r.ids[:0]
+	r.entries = r.entries[:0]
 	for i := range Candidates(v) {
 		r.entries = append(r.entries, rankedTarget[K]{key(i), int32(i)})
 	}
 	slices.SortFunc(r.entries, func(a, b rankedTarget[K]) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.id, b.id))
 	})
+	return r.rankedIDs()
+}
+
+// rankedIDs returns the targets of the entries, in their order.
+func (r *ranking[K]) rankedIDs() []int32 {
+	r.ids = r.ids[:0]
 	for _, entry := range r.entries {
 		r.ids = append(r.ids, entry.id)
 	}

@@ -2,6 +2,7 @@ package routing
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/zeebo/xxh3"
 
@@ -20,6 +21,38 @@ type rendezvousRanking struct{ ranking[uint64] }
 func (r *rendezvousRanking) rankTargets(v View, key uint64) []int32 {
 	// The weight is inverted, so that the largest sorts first.
 	return r.ranking.rankTargets(v, func(i int) uint64 { return ^rendezvousWeight(key, i) })
+}
+
+// firstTargets returns the first n targets of rankTargets, without sorting the others. n must be at least 1.
+func (r *rendezvousRanking) firstTargets(v View, key uint64, n int) []int32 {
+	best := r.entries[:0]
+	for target := range Candidates(v) {
+		weight := rendezvousWeight(key, target)
+		place := len(best)
+		for place > 0 && weight > best[place-1].key {
+			place--
+		}
+		if place < n {
+			best = slices.Insert(best, place, rankedTarget[uint64]{weight, int32(target)})
+			best = best[:min(n, len(best))]
+		}
+	}
+
+	r.entries = best
+	return r.rankedIDs()
+}
+
+// chooseOwner routes a request to the owner of a key. Only the routing log needs the rest of the ranking.
+func (r *rendezvousRanking) chooseOwner(request *Request, v View, key uint64, reason string) (Choice, error) {
+	if request.Decision != nil {
+		request.Decision.Consider(r.rankTargets(v, key))
+	}
+
+	owner := r.firstTargets(v, key, 1)
+	if len(owner) == 0 {
+		return Choice{}, noTargetError(request)
+	}
+	return Choice{Row: request.Row, Target: owner[0], Reason: reason}, nil
 }
 
 func rendezvousWeight(key uint64, target int) uint64 {

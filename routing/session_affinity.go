@@ -24,10 +24,5 @@ type SessionAffinity struct{ order rendezvousRanking }
 
 // RouteInstance implements [LocalRouter].
 func (p *SessionAffinity) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
-	ranked := p.order.rankTargets(v, sessionKey(r.Session))
-	if len(ranked) == 0 {
-		return Choice{}, noTargetError(r)
-	}
-	r.Decision.Consider(ranked)
-	return Choice{Row: r.Row, Target: ranked[0], Reason: "session_owner"}, nil
+	return p.order.chooseOwner(r, v, sessionKey(r.Session), "session_owner")
 }
