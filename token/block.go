@@ -53,6 +53,10 @@ func (s *Seq) Words(dst []uint64, blockSize int) []uint64 {
 func (s *Seq) WordsWith(scratch *Scratch, dst []uint64, blockSize int) []uint64 {
 	if ids, blocksPerID, ok := s.alignedBlockIDs(blockSize); ok {
 		n := s.Len() / blockSize
+		if blocksPerID == 1 {
+			return append(dst, ids[:n]...)
+		}
+
 		dst = slices.Grow(dst, n)[:len(dst)+n]
 		for unfilled := dst[len(dst)-n:]; len(unfilled) > 0; ids = ids[1:] {
 			run, id := unfilled[:min(blocksPerID, len(unfilled))], ids[0]

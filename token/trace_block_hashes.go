@@ -29,6 +29,19 @@ func (sc *Scratch) hashFullBlocks(leaf *Leaf, from, to int) int {
 			tokensLeft = leaf.BlockSize
 		}
 
+		// A prompt that is rebuilt from a log repeats one id for a whole turn. The blocks within such a run are equal.
+		if len(ids) > 1 && ids[1] == ids[0] {
+			runTokens := tokensLeft + (countLeadingEqual(ids)-1)*leaf.BlockSize
+			if n := min(runTokens, to-from) / blockSize; n > 0 {
+				sc.addRepeated(constantHash(leaf.Scope, ids[0]), n)
+				from += n * blockSize
+				lastUsed := (from - 1) / leaf.BlockSize
+				ids = leaf.BlockIDs[lastUsed:]
+				tokensLeft = (lastUsed+1)*leaf.BlockSize - from
+				continue
+			}
+		}
+
 		if tokensLeft < blockSize {
 			var hash uint64
 			hash, ids, tokensLeft = sc.straddlingHash(leaf, ids, tokensLeft)
@@ -49,8 +62,24 @@ func (sc *Scratch) hashFullBlocks(leaf *Leaf, from, to int) int {
 	return from
 }
 
+// countLeadingEqual counts the leading ids that equal the first one. Runs are long, so it compares four at a time.
+func countLeadingEqual(ids []uint64) int {
+	first, rest := ids[0], ids
+	for len(rest) >= 4 && rest[0] == first && rest[1] == first && rest[2] == first && rest[3] == first {
+		rest = rest[4:]
+	}
+	for len(rest) > 0 && rest[0] == first {
+		rest = rest[1:]
+	}
+	return len(ids) - len(rest)
+}
+
 // appendAlignedHashes appends the hashes of complete trace blocks, each of which holds blocksPerID blocks.
 func appendAlignedHashes(hashes []uint64, scope uint64, ids []uint64, blocksPerID int) []uint64 {
+	if scope == 0 && blocksPerID == 1 {
+		return append(hashes, ids...)
+	}
+
 	offset := len(hashes)
 	hashes = slices.Grow(hashes, len(ids)*blocksPerID)[:offset+len(ids)*blocksPerID]
 	for _, id := range ids {
