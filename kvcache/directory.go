@@ -92,6 +92,10 @@ func (d *Directory) Apply(c Change) {
 // Store records that an instance has blocks [from, to) of hashes on its device, computed or loaded at
 // atMs, and publishes them. It has nothing to do with [Stores]; [Directory.Keep] adds blocks to the host.
 func (d *Directory) Store(instance int32, hashes []uint64, from, to int32, atMs float64) {
+	if d.growTail(instance, hashes, from, to, atMs) {
+		return
+	}
+
 	for _, n := range d.coverRange(hashes, from, to, true) {
 		state := d.ensureEntry(n, instance)
 		state.onDevice = true
@@ -135,7 +139,14 @@ func (d *Directory) Use(instance int32, hashes []uint64, deviceBlocks, localBloc
 
 // Evict records that an instance evicted its last device copy of blocks [lo, hi) of hashes at atMs.
 func (d *Directory) Evict(instance int32, hashes []uint64, lo, hi int32, atMs float64) {
+	if d.shrinkTail(instance, hashes, lo, hi) {
+		return
+	}
+
 	nodes := d.coverRange(hashes, lo, hi, false)
+	if len(nodes) > 0 { // the next eviction will probably end where this one begins
+		d.rememberTail(d.nodes[nodes[0]].parent)
+	}
 	for i := len(nodes) - 1; i >= 0; i-- {
 		e := d.findEntry(nodes[i], instance)
 		if e == noIndex {

@@ -426,6 +426,13 @@ func (p *Pool) unmarkGrowing(l *Lease, n int32) {
 	}
 }
 
+// commonPrefixLen compares whole arrays first, which is several times faster on a long system prompt.
 func commonPrefixLen(a, b []uint64) int32 {
-	return int32(lists.CommonPrefixLen(a, b))
+	const chunk = 32
+	n := 0
+	limit := min(len(a), len(b)) - chunk
+	for n <= limit && *(*[chunk]uint64)(a[n:]) == *(*[chunk]uint64)(b[n:]) {
+		n += chunk
+	}
+	return int32(n + lists.CommonPrefixLen(a[n:], b[n:]))
 }

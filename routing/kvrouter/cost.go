@@ -28,10 +28,9 @@ func (k *router) chooseTarget(req *request, bounds boundingView, nowMs float64) 
 
 	k.costs = k.costs[:0]
 	minCost := math.Inf(1)
-	fullBlocks := req.promptTokens / int64(k.env.BlockSize)
 	for _, load := range candidates {
 		// Most ranks of a large fleet lose by their decode blocks alone.
-		if floor := float64(load.decodeBlocksWith(fullBlocks)); bounds != nil && floor > minCost {
+		if floor := float64(load.decodeBlocksWith(req.fullBlocks)); bounds != nil && floor > minCost {
 			k.costs = append(k.costs, floor)
 			continue
 		}
@@ -43,7 +42,9 @@ func (k *router) chooseTarget(req *request, bounds boundingView, nowMs float64) 
 			cost = k.weighRank(req, load, minPrefillTokens, nowMs)
 		}
 		k.costs = append(k.costs, cost)
-		minCost = min(minCost, cost)
+		if cost < minCost {
+			minCost = cost
+		}
 	}
 
 	if k.Temperature > 0 {
@@ -52,25 +53,17 @@ func (k *router) chooseTarget(req *request, bounds boundingView, nowMs float64) 
 	return candidates[k.lowestCostIndex()], "lowest_cost"
 }
 
-// weighRank returns the cost of placing req on a rank, and records it for the routing log.
+// weighRank returns the cost of placing req on a rank, and records its terms for the routing log. minPrefillTokens is
+// the lowest prefill load of any candidate.
 func (k *router) weighRank(req *request, load *rankLoad, minPrefillTokens int64, nowMs float64) float64 {
-	t := k.costTerms(req, load, load.prefillTokensAt(nowMs), minPrefillTokens)
-	cost := float64(k.PrefillLoadScale*max(t.PrefillBlocks-t.Credit, 0)) + float64(t.DecodeBlocks)
-	cost += float64(k.DecodeActiveRequestWeight * float64(t.Requests))
-	req.decision.Weigh(int(load.target), cost, t)
-	return cost
-}
-
-// costTerms returns the parts of the cost of placing req on a rank. prefillTokens is the rank's prefill load, and
-// minPrefillTokens is the lowest prefill load of any candidate.
-func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefillTokens int64) routing.Terms {
 	blockSize := int64(k.env.BlockSize)
+	prefillTokens := load.prefillTokensAt(nowMs)
 	terms := routing.Terms{PrefillTokens: prefillTokens, Requests: load.activeRequests}
 	if k.TrackPrefillTokens {
 		terms.PrefillBlocks = float64(prefillTokens+req.promptTokens) / float64(blockSize)
 	}
 	if k.TrackActiveBlocks {
-		terms.DecodeBlocks = load.decodeBlocksWith(req.promptTokens / blockSize)
+		terms.DecodeBlocks = load.decodeBlocksWith(req.fullBlocks)
 	}
 	if k.OverlapScoreCredit > 0 {
 		terms.Overlap = req.overlapOn(load)
@@ -87,7 +80,13 @@ func (k *router) costTerms(req *request, load *rankLoad, prefillTokens, minPrefi
 	terms.HostOverlap = req.hostOverlapOn(load)
 	terms.Credit = float64(k.OverlapScoreCredit*decay*float64(terms.Overlap)) +
 		float64(k.HostCacheHitWeight*float64(terms.HostOverlap))
-	return terms
+
+	cost := float64(k.PrefillLoadScale*max(terms.PrefillBlocks-terms.Credit, 0)) + float64(terms.DecodeBlocks)
+	cost += float64(k.DecodeActiveRequestWeight * float64(terms.Requests))
+	if req.decision != nil { // saves a copy of the terms
+		req.decision.Weigh(int(load.target), cost, terms)
+	}
+	return cost
 }
 
 // lowestCostIndex returns the index of the lowest cost. Unless ties go to the lowest id, the n-th equal cost replaces

@@ -39,7 +39,7 @@ func (k *router) addLoad(req *request, load *rankLoad, nowMs float64) {
 	load.activeRequests++
 	if k.TrackActiveBlocks {
 		req.lastNode = k.blockTree.addPrompt(k.blockHashes, load)
-		req.privateBlocks = max(req.promptTokens/int64(k.env.BlockSize)-int64(k.blockHashes.Len()), 0)
+		req.privateBlocks = max(req.fullBlocks-int64(k.blockHashes.Len()), 0)
 		load.activeBlocks += req.privateBlocks
 	}
 

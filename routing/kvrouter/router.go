@@ -69,6 +69,7 @@ type router struct {
 type request struct {
 	row, rank       int32
 	promptTokens    int64
+	fullBlocks      int64 // of the prompt
 	prompt          *token.Seq
 	overlap         []int32 // by target: the prompt's leading blocks in its GPU cache, at arrival
 	overlapWithHost []int32 // overlap plus the blocks that follow in host memory; empty if that is not counted
@@ -176,6 +177,7 @@ func (k *router) newRequest(r *routing.Request, v routing.View) *request {
 	req.row = r.Row
 	req.rank = r.Rank
 	req.promptTokens = int64(r.InputTokens)
+	req.fullBlocks = req.promptTokens / int64(k.env.BlockSize)
 	req.prompt = r.Prompt
 	req.decision = r.Decision
 
