@@ -60,7 +60,12 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 		if err != nil {
 			return err
 		}
-		comparisons, err := timeInRounds(j.name, versions, max(1, o.numRuns), func(version string) (float64, error) {
+
+		rounds := max(1, o.numRuns)
+		if j.comparesOnce {
+			rounds = 1
+		}
+		comparisons, err := timeInRounds(j.name, versions, rounds, func(version string) (float64, error) {
 			j.program = programs[version]
 			r, err := j.run(trace, filepath.Join(o.outDir, "run"))
 			return r.CPUS, err

@@ -1,12 +1,11 @@
-"""dynamo_replay.py TRACE INSTANCES FOLDER [RANKS [RATES]]: replays a Mooncake trace with NVIDIA's ai-dynamo-runtime.
+"""Replays a Mooncake trace with NVIDIA's ai-dynamo-runtime.
 
-It does the work of `reprise simulate --out` under the settings of `pool` in workloads.go: it reads the
-trace, simulates it, and writes a summary and a line for each request. RATES are those at which
-drafts are accepted, separated by commas.
+It does the work of `reprise simulate --out` under the settings of `poolSettings` in workloads.go: it reads the
+trace, simulates it, and writes a summary and a line for each request.
 """
 
+import argparse
 import json
-import sys
 from pathlib import Path
 
 from dynamo._core import run_mocker_trace_replay
@@ -14,15 +13,34 @@ from dynamo._core import run_mocker_trace_replay
 ENGINE = {"backend": "vllm", "block_size": 64, "num_gpu_blocks": 16384, "max_num_seqs": 256, "max_num_batched_tokens": 8192}
 
 
-def main(trace: str, instances: int, folder: Path, ranks: str = "1", rates: str = "") -> None:
-    folder.mkdir(exist_ok=True)
+def parse_args() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("trace")
+    parser.add_argument("instances", type=int)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("ranks", type=int, nargs="?", default=1, help="data-parallel ranks of an instance")
+    parser.add_argument("rates", nargs="?", default="", help="acceptance rates of draft tokens, separated by commas")
+    parser.add_argument("--router", default="round_robin")
+    parser.add_argument("--speedup", type=float, default=1.0, help="factor by which the requests arrive faster")
+    return parser.parse_args()
+
+
+def main(args: argparse.Namespace) -> None:
+    args.folder.mkdir(exist_ok=True)
+    rates = args.rates
     drafts = {"aic_nextn": len(rates.split(",")), "aic_nextn_accept_rates": rates, "aic_mtp_seed": 42} if rates else {}
+
     result = run_mocker_trace_replay(
-        [trace], extra_engine_args={"engine": ENGINE | drafts, "num_gpu_blocks_is_explicit": True, "dp_size": int(ranks)},
-        num_workers=instances, trace_block_size=512, report_jsonl_path=folder / "per_request.jsonl",
-    )  # fmt: skip
-    (folder / "summary.json").write_text(json.dumps(result.summary))
+        [args.trace],
+        extra_engine_args={"engine": ENGINE | drafts, "num_gpu_blocks_is_explicit": True, "dp_size": args.ranks},
+        num_workers=args.instances,
+        router_mode=args.router,
+        arrival_speedup_ratio=args.speedup,
+        trace_block_size=512,
+        report_jsonl_path=args.folder / "per_request.jsonl",
+    )
+    (args.folder / "summary.json").write_text(json.dumps(result.summary))
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], int(sys.argv[2]), Path(sys.argv[3]), *sys.argv[4:])
+    main(parse_args())

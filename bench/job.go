@@ -172,7 +172,7 @@ func (w *workload) checkSummary(dir string) error {
 		}
 	case summary.Completed != w.numRequests():
 		return fmt.Errorf("%d requests completed, want %d", summary.Completed, w.numRequests())
-	case !w.want.matches(got):
+	case !w.want.matches(got, w.tolerance):
 		return fmt.Errorf("the results are %+v, want %+v", got, w.want)
 	}
 	return nil

@@ -20,8 +20,8 @@ func speculativeSetting(method, rates string) string {
 		tokens + ", acceptance: [" + rates + "], seed: 42}"
 }
 
-// nvidiaWorkloads lists runs with speculation and data-parallel ranks that NVIDIA's replay can run too. The wanted
-// metrics are its results on Mooncake's trace.
+// nvidiaWorkloads lists runs with speculation, data-parallel ranks and the KV router that NVIDIA's replay can run too.
+// The wanted metrics are its results on Mooncake's trace.
 func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 	mtp, ranks := speculativeSetting("mtp", eagleRates), "engine.dp_size=8"
 	list := []workload{
@@ -41,6 +41,20 @@ func nvidiaWorkloads(chat traceSource, isMooncake bool) []workload {
 			settings:   poolSettings(referenceRules, 1, ranks, mtp),
 			replayArgs: []string{"1", "{out}", "8", eagleRates},
 			want:       summaryMetrics{3538841.2518939935, 393.1690374727668, 0.07623043422232176},
+		},
+		{
+			name:       "chat-kv-router",
+			settings:   poolSettings(referenceRules, 8, kvRouter, noLog),
+			replayArgs: []string{"8", "{out}", "--router=kv_router"},
+			want:       summaryMetrics{3541000, 277, 0.204},
+			tolerance:  0.05,
+		},
+		{
+			name:       "chat-kv-router-200", // each instance has the same load as one of 8
+			settings:   poolSettings(referenceRules, 200, kvRouter, noLog, "arrival.speedup=25"),
+			replayArgs: []string{"200", "{out}", "--router=kv_router", "--speedup=25"},
+			want:       summaryMetrics{155700, 182, 0.308},
+			tolerance:  0.05,
 		},
 	}
 
@@ -121,6 +135,20 @@ func largeWorkloads(chat traceSource) (list []workload) {
 		}
 	}
 	return list
+}
+
+// routedFleets are large fleets behind the routers that look at every instance for each request.
+func routedFleets() []workload {
+	const simulate = "simulate examples/gateway.csv --model qwen3-32b --gpu h200 "
+	newWorkload := func(name, flags string) workload {
+		return workload{name: name, command: commandArgs(simulate + flags), comparesOnce: true}
+	}
+	return []workload{
+		newWorkload("large-1000-kv-router", "--scale 200 --limit 32960 --instances 1000 --router kv_router"),
+		newWorkload("large-200-kv-router", "--scale 40 --instances 200 --router kv_router"),
+		newWorkload("large-200-cache-aware", "--scale 40 --instances 200 --router cache_aware"),
+		newWorkload("large-200-session-affinity", "--scale 40 --instances 200 --router session_affinity"),
+	}
 }
 
 // searchWorkloads are questions to `reprise recommend`.

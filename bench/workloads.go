@@ -28,6 +28,10 @@ type workload struct {
 	// command, if set, is the whole command line, which prints its result and writes no folder. {trace}
 	// stands for the trace, if the workload has one.
 	command []string
+	// tolerance, if set, is the relative error that want allows. NVIDIA's KV router gives other results in each run.
+	tolerance float64
+	// comparesOnce marks a long workload, which gets one round against an earlier build unless it seems slower.
+	comparesOnce bool
 	// mayFindNone accepts a search in which no fleet meets the SLO.
 	mayFindNone bool
 	// printsScreen makes the command print its normal text instead of JSON. stopsAtAnswer kills the command as soon as
@@ -39,11 +43,15 @@ type workload struct {
 // expected value of 0 is not checked.
 type summaryMetrics struct{ durationMs, meanTTFTMs, prefixReuse float64 }
 
-// matches reports whether got has the expected values. The tolerance allows for another order of summation.
-func (m summaryMetrics) matches(got summaryMetrics) bool {
-	near := func(want, got float64) bool { return want == 0 || math.Abs(got-want) <= 1e-12*want }
-	sameDuration := m.durationMs == 0 || got.durationMs == m.durationMs
-	return sameDuration && near(m.meanTTFTMs, got.meanTTFTMs) && near(m.prefixReuse, got.prefixReuse)
+// matches reports whether got has the expected values. The tolerance is relative.
+func (m summaryMetrics) matches(got summaryMetrics, tolerance float64) bool {
+	near := func(want, got, maxError float64) bool {
+		return want == 0 || math.Abs(got-want) <= maxError*want
+	}
+	sumTolerance := max(tolerance, 1e-12) // allows for another order of summation
+	return near(m.durationMs, got.durationMs, tolerance) &&
+		near(m.meanTTFTMs, got.meanTTFTMs, sumTolerance) &&
+		near(m.prefixReuse, got.prefixReuse, sumTolerance)
 }
 
 const (
@@ -103,6 +111,7 @@ func allWorkloads() []workload {
 		nvidiaWorkloads(chat, chatMetrics != summaryMetrics{}),
 		deploymentWorkloads(chat),
 		largeWorkloads(chat),
+		routedFleets(),
 		searchWorkloads(chat),
 		defaultSearches(),
 		agentSizing(),
