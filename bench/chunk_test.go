@@ -24,6 +24,7 @@ func BenchmarkChunk(b *testing.B) {
 		head   = `{"id":"cmpl-9f1c2b7e4a8d4c05","object":"text_completion","created":1798237247,"model":"Qwen/Qwen3-32B","choices":[{"index":0,"text":" word","logprobs":null,`
 		meta   = `"meta_info":{"id":"9f1c2b7e4a8d4c05","finish_reason":%s,"prompt_tokens":900,"weight_version":"default","num_retractions":0,"completion_tokens":%d,"cached_tokens":0}}`
 	)
+
 	completion := func(rest string) func(int, bool) string {
 		return func(_ int, last bool) string {
 			return head + `"finish_reason":` + map[bool]string{false: "null", true: `"length"`}[last] + rest
@@ -36,6 +37,7 @@ func BenchmarkChunk(b *testing.B) {
 				map[bool]string{false: "null", true: `{"type":"length"}`}[last], n)
 		}
 	}
+
 	for _, format := range []struct {
 		name  string
 		chunk func(n int, last bool) string
@@ -50,20 +52,27 @@ func BenchmarkChunk(b *testing.B) {
 		for n := 1; n <= chunks; n++ {
 			fmt.Fprintf(&stream, "data: %s\n\n", format.chunk(n, n == chunks))
 		}
+
 		b.Run(format.name, func(b *testing.B) {
 			network := livetest.NewNetwork()
 			defer network.Serve("server", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "text/event-stream")
 				io.WriteString(w, stream.String())
 			}))()
+
 			began := time.Now()
-			client := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return time.Since(began).Seconds() * 1000 }})
+			client := wire.NewClient(wire.Options{
+				Dial: network.Dial,
+				Now:  func() float64 { return time.Since(began).Seconds() * 1000 },
+			})
 			defer client.Close()
+
 			for b.Loop() {
 				if a := client.Do(b.Context(), &wire.Request{URL: "http://server/"}); a.Failure != nil || a.Tokens() != chunks {
 					b.Fatalf("%d tokens, %v", a.Tokens(), a.Failure)
 				}
 			}
+
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*chunks), "ns/chunk")
 		})
 	}

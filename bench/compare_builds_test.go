@@ -14,18 +14,26 @@ func TestOnlyALastingSlowdownFails(t *testing.T) {
 		first, later float64 // the current build's times; the faster of the earlier builds takes 1 s
 		rounds       int
 		fails        bool
-	}{{1, 1, 1, false}, {2, 1, 9, false}, {1.14, 1.14, 9, false}, {1.16, 1.16, 25, true}, {1.11, 1.5, 25, true}} {
+	}{
+		{1, 1, 1, false},
+		{2, 1, 9, false},
+		{1.14, 1.14, 9, false},
+		{1.16, 1.16, 25, true},
+		{1.11, 1.5, 25, true},
+	} {
 		rounds := 0
 		changes, err := timeInRounds("chat", []string{"slow", "fast"}, 1, func(version string) (float64, error) {
 			if version != currentBuild {
 				return map[string]float64{"slow": 3, "fast": 1}[version], nil
 			}
+
 			rounds++
 			if rounds == 1 {
 				return c.first, nil
 			}
 			return c.later, nil
 		})
+
 		expect.NoError(t, err)
 		expect.Same(t, c, rounds, c.rounds)
 		expect.Same(t, c, checkRegressions(changes) != nil, c.fails)
@@ -41,11 +49,13 @@ func TestOnlyARefusalOfAnEarlierBuildIsPassedOver(t *testing.T) {
 			return 1, nil
 		})
 	}
+
 	changes, err := failing("old", "2")
 	expect.NoError(t, err)
 	expect.Says(t, "the row", changes[0].String(), "not compared with old")
 	expect.Same(t, "nothing compared fails", checkRegressions(changes) != nil, true)
 	expect.NoError(t, checkRegressions(append(changes, cpuComparison{Ratio: 1})))
+
 	for failed, status := range map[string]string{"old": "1", currentBuild: "2"} {
 		_, err := failing(failed, status)
 		expect.Same(t, "exit "+status, err != nil, true)

@@ -16,11 +16,19 @@ import (
 func endlessAgents() trace.Trace {
 	task := &trace.Task{Nodes: make([]trace.Node, 60)}
 	for i := 1; i < len(task.Nodes); i++ {
-		task.Nodes[i] = trace.Node{Kind: trace.Kind(i % 2), DurationMs: float64(i * 37 % 101), After: []trace.Edge{{From: int32(i - 1)}}}
+		task.Nodes[i] = trace.Node{
+			Kind:       trace.Kind(i % 2),
+			DurationMs: float64(i * 37 % 101),
+			After:      []trace.Edge{{From: int32(i - 1)}},
+		}
 	}
-	return &tasks.Derived{Counts: trace.Report{Calls: math.MaxInt32}, Open: func() (trace.Source, error) {
-		return tasks.Func(func() (*trace.Task, error) { return task, nil }), nil
-	}}
+
+	return &tasks.Derived{
+		Counts: trace.Report{Calls: math.MaxInt32},
+		Open: func() (trace.Source, error) {
+			return tasks.Func(func() (*trace.Task, error) { return task, nil }), nil
+		},
+	}
 }
 
 // BenchmarkDriver is the cost of releasing and ending one call among 256 agents, alone and
@@ -38,6 +46,7 @@ func driveAgents(b *testing.B, results *metrics.Tasks) {
 	s := workload.Defaults()
 	s.Mode, s.Concurrency = workload.ModeConcurrency, new(256)
 	d, err := workload.New(endlessAgents(), s, workload.Limits{}, workload.ReportTasks(results), workload.RampSlots(997))
+
 	var calls []workload.Call
 	row := metrics.Row{Status: metrics.Completed, OutputTokens: 10}
 	for done := 0; done < b.N && err == nil; done += len(calls) {
@@ -50,6 +59,7 @@ func driveAgents(b *testing.B, results *metrics.Tasks) {
 			}
 		}
 	}
+
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -15,6 +15,7 @@ func TestASearchMayFindNoFleetOnlyIfItsWorkloadSaysSo(t *testing.T) {
 		{script: "exit 1", mayFindNone: true, fails: true},
 	} {
 		j := job{workload: workload{mayFindNone: c.mayFindNone}}
+
 		if _, err := j.timeProcess([]string{"sh", "-c", c.script}, t.TempDir(), false); (err != nil) != c.fails {
 			t.Errorf("%+v: the error is %v", c, err)
 		}

@@ -37,7 +37,10 @@ func BenchmarkRecorder(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.Run(fmt.Sprintf("chunks=%d/direct", chunks), func(b *testing.B) { streamCalls(b, server.URL) })
+
+		b.Run(fmt.Sprintf("chunks=%d/direct", chunks), func(b *testing.B) {
+			streamCalls(b, server.URL)
+		})
 		b.Run(fmt.Sprintf("chunks=%d/passed", chunks), func(b *testing.B) {
 			bare := httputil.NewSingleHostReverseProxy(root)
 			bare.Transport = &http.Transport{MaxIdleConnsPerHost: recordStreams}
@@ -46,6 +49,7 @@ func BenchmarkRecorder(b *testing.B) {
 				bare.ServeHTTP(w, req)
 			}))
 			defer proxy.Close()
+
 			streamCalls(b, proxy.URL)
 		})
 		b.Run(fmt.Sprintf("chunks=%d/recorded", chunks), func(b *testing.B) { recordCalls(b, root) })
@@ -54,14 +58,21 @@ func BenchmarkRecorder(b *testing.B) {
 
 // recordCalls makes b.N calls through a recorder.
 func recordCalls(b *testing.B, root *url.URL) {
-	r, err := record.New(record.Options{Upstream: root, Journal: filepath.Join(b.TempDir(), "j"), Ask: record.AskAlways, IDs: record.IDsAnswer})
+	r, err := record.New(record.Options{
+		Upstream: root,
+		Journal:  filepath.Join(b.TempDir(), "j"),
+		Ask:      record.AskAlways,
+		IDs:      record.IDsAnswer,
+	})
 	if err != nil {
 		b.Fatal(err)
 	}
 	proxy := httptest.NewServer(r)
 	defer proxy.Close()
+
 	streamCalls(b, proxy.URL)
 	b.StopTimer()
+
 	if err := r.Close(b.Context()); err != nil {
 		b.Fatal(err)
 	}
@@ -77,6 +88,7 @@ func streamTokens(chunks int) http.HandlerFunc {
 		_, _ = io.Copy(io.Discard, req.Body)
 		w.Header().Set("Content-Type", "text/event-stream")
 		fmt.Fprintf(w, `data: {"id":"chatcmpl-1","choices":[{"index":0,"delta":{"role":"assistant"}}],"prompt_token_ids":[%s]}`+"\n\n", ids)
+
 		flush := w.(http.Flusher)
 		for i := range chunks {
 			fmt.Fprintf(w, `data: {"id":"chatcmpl-1","object":"chat.completion.chunk","created":1,"model":"m","choices":[{"index":0,"delta":{"content":" word"},"token_ids":[%d]}]}`+"\n\n", i)
@@ -91,6 +103,7 @@ func streamCalls(b *testing.B, address string) {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: recordStreams}}
 	body := []byte(`{"model":"m","stream":true,"messages":[{"role":"user","content":"` + strings.Repeat("word ", recordPrompt) + `"}]}`)
 	slots := make(chan struct{}, recordStreams)
+
 	before := cpuTime(b)
 	b.ResetTimer()
 	for range b.N {
@@ -108,9 +121,12 @@ func streamCalls(b *testing.B, address string) {
 			}
 		}()
 	}
+
+	// Taking every slot waits for the last calls.
 	for range recordStreams {
 		slots <- struct{}{}
 	}
+
 	b.ReportMetric(float64((cpuTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 

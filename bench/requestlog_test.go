@@ -14,9 +14,14 @@ import (
 
 // BenchmarkRequestLog checks a table at two sizes. The time per row should not grow.
 func BenchmarkRequestLog(b *testing.B) {
-	date := func(s int) any { return time.Unix(1.7e9+int64(s), 0).UTC().Format(time.DateTime) }
+	date := func(s int) any {
+		return time.Unix(1.7e9+int64(s), 0).UTC().Format(time.DateTime)
+	}
+
 	for name, at := range map[string]func(row int) any{
-		"seconds": func(row int) any { return float64(row) / 8 }, "dates": date, "newest-first": func(row int) any { return date(-row) },
+		"seconds":      func(row int) any { return float64(row) / 8 },
+		"dates":        date,
+		"newest-first": func(row int) any { return date(-row) },
 	} {
 		for _, rows := range []int{50_000, 500_000} {
 			b.Run(fmt.Sprint(name, "/", rows), func(b *testing.B) {
@@ -27,11 +32,13 @@ func BenchmarkRequestLog(b *testing.B) {
 				if err := os.WriteFile(path, text, 0o666); err != nil {
 					b.Fatal(err)
 				}
+
 				for b.Loop() {
 					if _, err := formats.Open([]string{path}, formats.Options{}); err != nil {
 						b.Fatal(err)
 					}
 				}
+
 				b.ReportMetric(float64(b.Elapsed())/float64(b.N*rows), "ns/row")
 			})
 		}

@@ -24,10 +24,17 @@ func BenchmarkKVRouter(b *testing.B) {
 			for i := range n {
 				router.Topology(routing.Change{Worker: i, Targets: []int32{i}}, 0, nil)
 			}
+
 			var requests []routing.Request
 			for row := range 8 * n {
-				requests = append(requests, routing.Request{Row: row, Rank: -1, InputTokens: 8192, Prompt: token.Blocks([]uint64{0, uint64(row)}, 4096, 8192, 0)})
+				requests = append(requests, routing.Request{
+					Row:         row,
+					Rank:        -1,
+					InputTokens: 8192,
+					Prompt:      token.Blocks([]uint64{0, uint64(row)}, 4096, 8192, 0),
+				})
 			}
+
 			for i := 0; b.Loop(); i++ {
 				r := &requests[i%len(requests)]
 				router.Tell(routing.Notice{Kind: engine.Finished, Row: r.Row}, 0, nil)

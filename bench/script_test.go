@@ -23,6 +23,7 @@ func BenchmarkScript(b *testing.B) {
 			for i := range lines {
 				fmt.Fprintf(&text, kind.line, i)
 			}
+
 			b.Run(fmt.Sprint(kind.name, "-", lines), func(b *testing.B) {
 				for b.Loop() {
 					fleet, err := fleetcmd.ParseFleet(text.String()+"vllm serve Qwen/Qwen3-8B", nil)
@@ -30,6 +31,7 @@ func BenchmarkScript(b *testing.B) {
 					_, err = json.Marshal(fleet)
 					expect.NoError(b, err)
 				}
+
 				b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*lines), "µs/line")
 			})
 		}

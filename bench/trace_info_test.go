@@ -28,6 +28,7 @@ func BenchmarkTraceInfo(b *testing.B) {
 func describeTrace(b *testing.B, path string) {
 	var before, after syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before) // RUSAGE_SELF cannot fail
+
 	for b.Loop() {
 		t, err := formats.Open([]string{path}, formats.Options{})
 		if err != nil {
@@ -39,9 +40,11 @@ func describeTrace(b *testing.B, path string) {
 		}
 		s.Sharing.Curve.Bends(0.0001)
 	}
+
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &after)
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
+
 	b.ReportMetric(float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano())/1e9/float64(b.N), "cpu-s/op")
 	b.ReportMetric(float64(memory.Sys)/1e6, "peak-MB")
 }
@@ -57,6 +60,7 @@ func agentCorpus(b *testing.B, size int) string {
 		}
 		turns = append(turns, fmt.Sprintf(`{"t":%d,"type":"n","in":%d,"out":300,"hash_ids":[%s],"input_types":["tool_result"],"api_time":5}`, 20*turn, 64*blocks+9, ids))
 	}
+
 	dir, requests := b.TempDir(), strings.Join(turns, ",")
 	for i := range size/len(requests) + 1 {
 		text := fmt.Appendf(nil, `{"id":"c%d","block_size":64,"hash_id_scope":"local","requests":[%s]}`, i, requests)

@@ -11,6 +11,7 @@ func TestWholeNanosecondsAreWrittenLikeOtherNumbers(t *testing.T) {
 	draws := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
 		v := float64(draws.Uint64()>>(10+draws.IntN(54))) / 1e6
+
 		if got, want := string(appendFloat(nil, v)), strconv.FormatFloat(v, 'f', -1, 64); got != want {
 			t.Fatalf("%s, want %s", got, want)
 		}
@@ -27,6 +28,7 @@ func TestFractionsAreWrittenAsStrconvDoes(t *testing.T) {
 		case 2: // beside a short decimal
 			v = math.Nextafter(math.Round(v*1000)/1000+1, float64(r.IntN(2))*math.MaxFloat64)
 		}
+
 		if got, want := string(appendFloat(nil, v)), strconv.FormatFloat(v, 'f', -1, 64); got != want {
 			t.Fatalf("%x is written as %s, want %s", v, got, want)
 		}

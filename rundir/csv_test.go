@@ -23,6 +23,7 @@ func writeRunAndReadFile(t interface{ Fatal(...any) }, dir, name string, write f
 	mustSucceed(t, err)
 	write(d)
 	mustSucceed(t, d.Close(&Info{}, &metrics.Summary{}))
+
 	text, err := os.ReadFile(filepath.Join(dir, name))
 	mustSucceed(t, err)
 	return string(text)
@@ -44,13 +45,23 @@ func writeRequests(t interface{ Fatal(...any) }, dir string, rows []metrics.Row)
 func exampleRows() []metrics.Row {
 	var l metrics.Ledger
 	var g metrics.Gaps
+
 	r := l.Row(l.Open(metrics.Label{Request: "r1", Task: "t,1", Session: `s"1"`, Turn: 2, Line: 7}, 1.5, 100, 4))
 	r.Bucket, r.Instance, r.Rank, r.SubmitMs = 1, 3, 0, 1.54
 	r.Admit(2, 16)
 	r.Admit(9, 32)
 	r.Preemptions = 1
-	r.Tiers = metrics.Tiers{PredictedPrefix: 1, L0: 1, L1: 0, Remote: 2, Miss: 3, LengthMatch: metrics.Strayed, LoadWaitMs: 0.13582912}
+	r.Tiers = metrics.Tiers{
+		PredictedPrefix: 1,
+		L0:              1,
+		L1:              0,
+		Remote:          2,
+		Miss:            3,
+		LengthMatch:     metrics.Strayed,
+		LoadWaitMs:      0.13582912,
+	}
 	r.EndAt(metrics.Completed, metrics.ContextClipped, 20.25, []float64{10.1, 12.3, 20.25}, &g, true)
+
 	refused := l.Row(l.Open(metrics.Label{Request: "r2", Task: "r2", Session: "r2", Line: 8}, 3, 200000, 1))
 	refused.EndAt(metrics.Rejected, metrics.NoBucket+": 200000 tokens", 3, nil, &g, true)
 	return []metrics.Row{*r, *refused}
@@ -58,6 +69,7 @@ func exampleRows() []metrics.Row {
 
 func TestPerRequestColumns(t *testing.T) {
 	got := writeRequests(t, t.TempDir(), exampleRows())
+
 	want := `request_id,task_id,session_id,turn,source_line,status,reason,bucket,instance,rank,arrival_ms,submit_ms,first_admit_ms,first_token_ms,second_token_ms,` +
 		`last_token_ms,end_ms,input_tokens,output_tokens,requested_output_tokens,cached_tokens,cached_tokens_max,preemptions,queue_ms,prefill_ms,ttft_ms,tpot_ms,e2e_ms,` +
 		`bucket_policy,local_policy,length_bucket_match,bucket_predicted_prefix,l0_blocks,l1_blocks,remote_blocks,miss_blocks,remote_stale_blocks,load_wait_ms
@@ -74,15 +86,34 @@ func TestSamplesAndTokenTimes(t *testing.T) {
 	got := writeRunAndReadFile(t, t.TempDir(), SamplesFile, func(d *Draft) {
 		w, err := d.Samples(twoBucketRouting.Buckets)
 		mustSucceed(t, err)
-		w.Add(metrics.Sample{TimeMs: 1000, Bucket: 1, Instance: 4, Queue: 2, Running: 256, KVUsed: 10, KVTotal: 16384, BusyFraction: 0.75})
+		w.Add(metrics.Sample{
+			TimeMs:       1000,
+			Bucket:       1,
+			Instance:     4,
+			Queue:        2,
+			Running:      256,
+			KVUsed:       10,
+			KVTotal:      16384,
+			BusyFraction: 0.75,
+		})
 		w.Add(metrics.Sample{TimeMs: 2000.5, Instance: 0, L1Used: 3, BusyFraction: 1})
-		w.Add(metrics.Sample{TimeMs: 3000, Instance: 1, Queue: -1, Running: -1, KVUsed: -1, KVTotal: -1, L1Used: -1, BusyFraction: math.NaN()})
+		w.Add(metrics.Sample{
+			TimeMs:       3000,
+			Instance:     1,
+			Queue:        -1,
+			Running:      -1,
+			KVUsed:       -1,
+			KVTotal:      -1,
+			L1Used:       -1,
+			BusyFraction: math.NaN(),
+		})
 	})
 	want := "time_ms,bucket,instance,queue_len,running,kv_blocks_used,kv_blocks_total,l1_blocks_used,busy_fraction,pool,state\n" +
 		"1000,long,4,2,256,10,16384,0,0.75,aggregated,\n2000.5,short,0,0,0,0,0,3,1,aggregated,\n3000,short,1,,,,,,,aggregated,\n"
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
+
 	got = writeRunAndReadFile(t, t.TempDir(), TokensFile, func(d *Draft) {
 		w, err := d.Tokens()
 		mustSucceed(t, err)
@@ -102,9 +133,15 @@ func TestTokensOfLiveRuns(t *testing.T) {
 	got := writeRunAndReadFile(t, t.TempDir(), TokensFile, func(d *Draft) {
 		w, err := d.LiveTokens()
 		mustSucceed(t, err)
-		mustSucceed(t, w.Add(CallTokens{Request: "a\n", AtMs: []float64{1.5, 1.5}, Forced: []uint32{7, 4294967295}, Received: []int32{7, 8}}))
+		mustSucceed(t, w.Add(CallTokens{
+			Request:  "a\n",
+			AtMs:     []float64{1.5, 1.5},
+			Forced:   []uint32{7, 4294967295},
+			Received: []int32{7, 8},
+		}))
 		mustSucceed(t, w.Add(CallTokens{Request: "b"}))
 	})
+
 	want := `{"request_id":"a\n","token_ms":[1.5,1.5],"forced_ids":[7,4294967295],"received_ids":[7,8]}` + "\n" +
 		`{"request_id":"b","token_ms":[],"forced_ids":[],"received_ids":[]}` + "\n"
 	if got != want {
@@ -120,17 +157,44 @@ func rowGen() *rapid.Generator[metrics.Row] {
 			rapid.Float64Range(0, 1e7), rapid.Custom(func(t *rapid.T) float64 { return float64(rapid.IntRange(0, 9).Draw(t, "n")) }))
 		count := rapid.Int32Range(0, math.MaxInt32)
 		known := rapid.Int32Range(-1, 3)
+
 		r := metrics.Row{
-			Label:  metrics.Label{Request: text.Draw(t, "id"), Task: text.Draw(t, "task"), Session: text.Draw(t, "session"), Turn: count.Draw(t, "turn"), Line: count.Draw(t, "line")},
-			Status: metrics.Status(rapid.IntRange(0, 5).Draw(t, "status")), Reason: text.Draw(t, "reason"),
-			Bucket: rapid.Int32Range(-1, 1).Draw(t, "bucket"), Instance: known.Draw(t, "instance"), Rank: known.Draw(t, "rank"),
-			ArrivalMs: number.Draw(t, "arrival"), SubmitMs: number.Draw(t, "submit"), AdmitMs: number.Draw(t, "admit"), FirstMs: number.Draw(t, "first"),
-			SecondMs: number.Draw(t, "second"), LastMs: number.Draw(t, "last"), EndMs: number.Draw(t, "end"),
-			InputTokens: count.Draw(t, "input"), OutputTokens: count.Draw(t, "output"), RequestedTokens: count.Draw(t, "requested"), Preemptions: count.Draw(t, "preemptions"),
-			Admissions: rapid.Int32Range(0, 1).Draw(t, "admissions"),
-			Tiers: metrics.Tiers{PredictedPrefix: known.Draw(t, "prefix"), L0: known.Draw(t, "l0"), L1: known.Draw(t, "l1"), Remote: known.Draw(t, "remote"),
-				Miss: known.Draw(t, "miss"), RemoteStale: known.Draw(t, "stale"), LengthMatch: metrics.Match(rapid.IntRange(0, 2).Draw(t, "match")), LoadWaitMs: number.Draw(t, "wait")},
+			Label: metrics.Label{
+				Request: text.Draw(t, "id"),
+				Task:    text.Draw(t, "task"),
+				Session: text.Draw(t, "session"),
+				Turn:    count.Draw(t, "turn"),
+				Line:    count.Draw(t, "line"),
+			},
+			Status:          metrics.Status(rapid.IntRange(0, 5).Draw(t, "status")),
+			Reason:          text.Draw(t, "reason"),
+			Bucket:          rapid.Int32Range(-1, 1).Draw(t, "bucket"),
+			Instance:        known.Draw(t, "instance"),
+			Rank:            known.Draw(t, "rank"),
+			ArrivalMs:       number.Draw(t, "arrival"),
+			SubmitMs:        number.Draw(t, "submit"),
+			AdmitMs:         number.Draw(t, "admit"),
+			FirstMs:         number.Draw(t, "first"),
+			SecondMs:        number.Draw(t, "second"),
+			LastMs:          number.Draw(t, "last"),
+			EndMs:           number.Draw(t, "end"),
+			InputTokens:     count.Draw(t, "input"),
+			OutputTokens:    count.Draw(t, "output"),
+			RequestedTokens: count.Draw(t, "requested"),
+			Preemptions:     count.Draw(t, "preemptions"),
+			Admissions:      rapid.Int32Range(0, 1).Draw(t, "admissions"),
+			Tiers: metrics.Tiers{
+				PredictedPrefix: known.Draw(t, "prefix"),
+				L0:              known.Draw(t, "l0"),
+				L1:              known.Draw(t, "l1"),
+				Remote:          known.Draw(t, "remote"),
+				Miss:            known.Draw(t, "miss"),
+				RemoteStale:     known.Draw(t, "stale"),
+				LengthMatch:     metrics.Match(rapid.IntRange(0, 2).Draw(t, "match")),
+				LoadWaitMs:      number.Draw(t, "wait"),
+			},
 		}
+
 		if r.Instance < 0 {
 			r.Rank = -1
 		}
@@ -145,9 +209,11 @@ func TestRowsReadBackToTheSameNumbers(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		rows := rapid.SliceOfN(rowGen(), 0, 5).Draw(rt, "rows")
+
 		text := writeRequests(rt, dir, rows)
 		in, err := NewRequestReader(strings.NewReader(text), "f", twoBucketRouting.Buckets)
 		mustSucceed(rt, err)
+
 		var r Record
 		for i := range rows {
 			mustSucceed(rt, in.Next(&r))
@@ -169,6 +235,7 @@ func TestLinesKeepTheirOrderOnAnyNumberOfProcessors(t *testing.T) {
 		rows[i].Line = int32(i)
 		rows[i].ArrivalMs = 1.5 / float64(i+1)
 	}
+
 	var first string
 	for _, n := range []int{1, 2, 8} {
 		before := runtime.GOMAXPROCS(n)
@@ -181,6 +248,7 @@ func TestLinesKeepTheirOrderOnAnyNumberOfProcessors(t *testing.T) {
 			t.Errorf("another file with %d processors", n)
 		}
 	}
+
 	in, err := NewRequestReader(strings.NewReader(first), "f", twoBucketRouting.Buckets)
 	mustSucceed(t, err)
 	var r Record
@@ -207,10 +275,12 @@ func TestInvalidCellIsLocated(t *testing.T) {
 		{good, "", "f: the file is empty, but must begin with a line of column names."},
 	} {
 		text := strings.Replace(good, c.old, c.new, 1)
+
 		in, err := NewRequestReader(strings.NewReader(text), "f", twoBucketRouting.Buckets)
 		for r := new(Record); err == nil; {
 			err = in.Next(r)
 		}
+
 		if err.Error() != c.want {
 			t.Errorf("%v, want %s", err, c.want)
 		}
@@ -219,6 +289,7 @@ func TestInvalidCellIsLocated(t *testing.T) {
 
 func TestUnknownColumnsAreIgnored(t *testing.T) {
 	text := strings.ReplaceAll(writeRequests(t, t.TempDir(), exampleRows()), "\nr", "\n5,r")
+
 	in, err := NewRequestReader(strings.NewReader("mood,"+text), "f", twoBucketRouting.Buckets)
 	mustSucceed(t, err)
 	var r Record
@@ -233,6 +304,7 @@ func TestARunReadsItsRequests(t *testing.T) {
 	defer tally.Close()
 	summary, err := tally.Summary(metrics.Run{})
 	mustSucceed(t, err)
+
 	d, err := Create(dir, false)
 	mustSucceed(t, err)
 	w, err := d.Requests(twoBucketRouting)
@@ -241,6 +313,7 @@ func TestARunReadsItsRequests(t *testing.T) {
 		w.Add(&r)
 	}
 	mustSucceed(t, d.Close(&Info{}, summary))
+
 	run, err := Open(dir)
 	mustSucceed(t, err)
 	in, err := run.Requests()
@@ -255,11 +328,13 @@ func TestARunReadsItsRequests(t *testing.T) {
 func FuzzReadRequests(f *testing.F) {
 	f.Add([]byte(writeRequests(f, f.TempDir(), exampleRows())))
 	f.Add([]byte("request_id\nx\n"))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		in, err := NewRequestReader(bytes.NewReader(text), "f", twoBucketRouting.Buckets)
 		if err != nil {
 			return
 		}
+
 		var first []byte
 		var records []Record
 		for r := (Record{}); ; {
@@ -271,6 +346,7 @@ func FuzzReadRequests(f *testing.F) {
 			records = append(records, r)
 			first = appendRecord(first, r)
 		}
+
 		// A second round trip changes nothing.
 		in, err = NewRequestReader(io.MultiReader(strings.NewReader(headerLine(commonColumns)), bytes.NewReader(first)), "again", twoBucketRouting.Buckets)
 		mustSucceed(t, err)
@@ -299,10 +375,12 @@ func FuzzOpen(f *testing.F) {
 	summary = string(text)
 	f.Add(info, summary)
 	f.Add(`{"schema":"reprise.run","version":1,"traces":[{}],"config":[]}`, "{}")
+
 	f.Fuzz(func(t *testing.T, info, summary string) {
 		dir := t.TempDir()
 		mustSucceed(t, os.WriteFile(filepath.Join(dir, InfoFile), []byte(info), 0o666))
 		mustSucceed(t, os.WriteFile(filepath.Join(dir, SummaryFile), []byte(summary), 0o666))
+
 		run, err := Open(dir)
 		if err != nil {
 			return

@@ -26,6 +26,7 @@ func dirWithOldFiles(t *testing.T, names ...string) string {
 func describeDir(t *testing.T, dir string) string {
 	entries, err := os.ReadDir(dir)
 	mustSucceed(t, err)
+
 	var names []string
 	for _, e := range entries {
 		name := e.Name()
@@ -56,13 +57,16 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := dirWithOldFiles(t, c.holds...)
 			before := describeDir(t, dir)
+
 			d, err := Create(dir, c.overwrite)
+
 			switch {
 			case c.want == "" && err != nil:
 				t.Error(err)
 			case c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)):
 				t.Errorf("%v, want %s", err, c.want)
 			}
+
 			if err == nil {
 				mustSucceed(t, d.Abort())
 			}
@@ -71,11 +75,13 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 			}
 		})
 	}
+
 	dir := t.TempDir()
 	mustSucceed(t, os.Mkdir(filepath.Join(dir, InfoFile), 0o777))
 	if _, err := Create(dir, true); err == nil {
 		t.Error("a folder was taken for a file of a run")
 	}
+
 	file := filepath.Join(dirWithOldFiles(t, "f"), "f")
 	if _, err := Create(file, true); err == nil {
 		t.Error("a file was taken for a folder")
@@ -91,14 +97,17 @@ func TestFilesArePublishedTogether(t *testing.T) {
 	requests.Add(&metrics.Row{Status: metrics.Completed})
 	_, err = d.Samples([]string{"default"})
 	mustSucceed(t, err)
+
 	const old = ".instances.csv.0.tmp, .per_request.csv.0.tmp, .run.json.0.tmp (old), passes.jsonl (old), per_request.csv (old), run.json (old), summary.json (old)"
 	if got := describeDir(t, dir); got != old {
 		t.Errorf("while the run goes on: %s", got)
 	}
+
 	mustSucceed(t, d.Close(&Info{}, &metrics.Summary{}))
 	if got := describeDir(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
 		t.Errorf("after it: %s", got)
 	}
+
 	mustSucceed(t, d.Abort())
 	if got := describeDir(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
 		t.Errorf("after a late abort: %s", got)
@@ -112,6 +121,7 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 		if !made {
 			mustSucceed(t, os.Mkdir(run, 0o777))
 		}
+
 		d, err := Create(run, false)
 		mustSucceed(t, err)
 		requests, err := d.Requests(Routing{Buckets: []string{"default"}})
@@ -119,8 +129,10 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 		for range 3000 {
 			requests.Add(&metrics.Row{Status: metrics.Completed})
 		}
+
 		mustSucceed(t, d.Abort())
 		mustSucceed(t, d.Abort())
+
 		requests.Add(&metrics.Row{Status: metrics.Completed})
 		if _, err := d.Tokens(); !errors.Is(err, ErrAborted) {
 			t.Errorf("a new file: %v", err)
@@ -128,6 +140,7 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 		if err := d.Close(&Info{}, &metrics.Summary{}); !errors.Is(err, ErrAborted) {
 			t.Errorf("close: %v", err)
 		}
+
 		want := ""
 		if !made {
 			want = "run"
@@ -150,7 +163,9 @@ func TestAnAbortedRunLeavesNoFolderThatItMade(t *testing.T) {
 		d, err := Create(filepath.Join(top, "sweep", "first", "run"), false)
 		mustSucceed(t, err)
 		mustSucceed(t, os.MkdirAll(filepath.Join(top, c.put), 0o777))
+
 		mustSucceed(t, d.Abort())
+
 		if got := describeDir(t, top); got != c.want {
 			t.Errorf("%q there, %q put: %q is left, want %q", c.there, c.put, got, c.want)
 		}
@@ -166,6 +181,7 @@ func TestOnlyRunsAreRemoved(t *testing.T) {
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the folder is still there: %v", err)
 	}
+
 	dir = dirWithOldFiles(t, InfoFile, "notes.txt")
 	before := describeDir(t, dir)
 	if err := Remove(dir); err == nil || describeDir(t, dir) != before {
@@ -180,6 +196,7 @@ func TestAbortRacingCloseLeavesAllOrNothing(t *testing.T) {
 		mustSucceed(t, err)
 		requests, err := d.Requests(Routing{Buckets: []string{"default"}})
 		mustSucceed(t, err)
+
 		aborted := make(chan error)
 		go func() { aborted <- d.Abort() }()
 		for range 600 {
@@ -187,6 +204,7 @@ func TestAbortRacingCloseLeavesAllOrNothing(t *testing.T) {
 		}
 		err = d.Close(&Info{}, &metrics.Summary{})
 		mustSucceed(t, <-aborted)
+
 		want := "per_request.csv, run.json, summary.json"
 		if err != nil {
 			want = ""
@@ -204,10 +222,12 @@ func TestWriteErrorNamesTheFile(t *testing.T) {
 	mustSucceed(t, err)
 	requests, err := d.Requests(Routing{Buckets: []string{"default"}})
 	mustSucceed(t, err)
+
 	mustSucceed(t, d.files[0].file.Close())
 	for range 3000 {
 		err = requests.Add(&metrics.Row{Status: metrics.Completed})
 	}
+
 	want := filepath.Join(dir, RequestsFile) + " cannot be written: file already closed."
 	if err == nil || err.Error() != want {
 		t.Errorf("while it is written: %v, want %s", err, want)
@@ -229,9 +249,11 @@ func TestAFullDiskIsAnError(t *testing.T) {
 	mustSucceed(t, err)
 	f, err := d.File("passes.jsonl")
 	mustSucceed(t, err)
+
 	mustSucceed(t, f.file.Close())
 	f.file = full
 	f.buffer.Reset(full)
+
 	f.Write([]byte("a line\n"))
 	if err := d.Close(&Info{}, &metrics.Summary{}); err == nil || !strings.Contains(err.Error(), "passes.jsonl cannot be written: no space left on device") {
 		t.Error(err)
@@ -241,6 +263,7 @@ func TestAFullDiskIsAnError(t *testing.T) {
 func TestUnknownFileNamesAreRefused(t *testing.T) {
 	d, err := Create(t.TempDir(), false)
 	mustSucceed(t, err)
+
 	if _, err := d.File("notes.txt"); err == nil {
 		t.Error("notes.txt was made")
 	}
@@ -253,16 +276,25 @@ func TestRunRoundTrips(t *testing.T) {
 	mustSucceed(t, err)
 	info := &Info{
 		Tool: Tool{"0.1.0", "abc"}, Seed: 42, Rules: "vllm-0.32", LatencyModel: "polynomial",
-		Traces: []Trace{{Path: "t.jsonl", Format: "mooncake", Digest: "sha256:00", Rows: 5, Used: 3, LeftOut: map[string]int64{"no output": 2}}},
+		Traces: []Trace{{
+			Path:    "t.jsonl",
+			Format:  "mooncake",
+			Digest:  "sha256:00",
+			Rows:    5,
+			Used:    3,
+			LeftOut: map[string]int64{"no output": 2},
+		}},
 		Config: json.RawMessage(`{"seed": 42}`), Wall: Wall{LoopMs: 61.5},
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	defer tally.Close()
 	summary, err := tally.Summary(metrics.Run{LatencyModel: "polynomial"})
 	mustSucceed(t, err)
+
 	mustSucceed(t, d.Close(info, summary))
 	r, err := Open(dir)
 	mustSucceed(t, err)
+
 	again, err := json.Marshal(r.Info)
 	mustSucceed(t, err)
 	want, err := json.Marshal(info)
@@ -291,7 +323,9 @@ func TestInvalidRunFolderIsRefused(t *testing.T) {
 			if c.info != "" {
 				mustSucceed(t, os.WriteFile(filepath.Join(dir, InfoFile), []byte(c.info), 0o666))
 			}
+
 			_, err := Open(dir)
+
 			if err == nil || slices.ContainsFunc(c.want, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
@@ -316,13 +350,16 @@ func TestTheFirstOfTwoRunsInOneFolderStays(t *testing.T) {
 			return d
 		}
 		first, second := start(), start()
+
 		mustSucceed(t, first.Close(&Info{Seed: 1}, &metrics.Summary{}))
 		before, err := os.ReadFile(filepath.Join(dir, InfoFile))
 		mustSucceed(t, err)
+
 		err = second.Close(&Info{Seed: 2}, &metrics.Summary{})
 		if err == nil || !strings.Contains(err.Error(), "another run has written") {
 			t.Errorf("the second run ends with %v", err)
 		}
+
 		after, err := os.ReadFile(filepath.Join(dir, InfoFile))
 		mustSucceed(t, err)
 		if string(before) != string(after) || describeDir(t, dir) != "per_request.csv, run.json, summary.json" {

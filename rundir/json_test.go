@@ -24,7 +24,9 @@ func TestARecordInJSONHasTheColumnsOfItsLine(t *testing.T) {
 		if r.Bucket >= 0 {
 			r.BucketName = twoBucketRouting.Buckets[r.Bucket]
 		}
+
 		got, err := json.Marshal(&r)
+
 		mustSucceed(t, err)
 		if string(got) != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

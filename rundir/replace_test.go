@@ -20,6 +20,7 @@ func writeClosedRun(t *testing.T, dir string, info Info, offered int64) string {
 func TestOnlyAFinishedRunReplacesAResult(t *testing.T) {
 	top := t.TempDir()
 	dir := filepath.Join(top, "run")
+
 	for seed, c := range []struct {
 		interrupted bool
 		offered     int64
@@ -33,12 +34,17 @@ func TestOnlyAFinishedRunReplacesAResult(t *testing.T) {
 		{false, 0, "run.unfinished-2", 3},
 	} {
 		got := writeClosedRun(t, dir, Info{Seed: int64(seed), Interrupted: c.interrupted, Traces: []Trace{{}}}, c.offered)
-		for dir, want := range map[string]int64{dir: c.runHolds, filepath.Join(top, c.goesTo): int64(seed)} {
+
+		for dir, want := range map[string]int64{
+			dir:                          c.runHolds,
+			filepath.Join(top, c.goesTo): int64(seed),
+		} {
 			if r, err := Open(dir); err != nil || r.Info.Seed != want || filepath.Base(got) != c.goesTo {
 				t.Errorf("run %d went to %s; %s: %v, want run %d", seed, got, dir, err, want)
 			}
 		}
 	}
+
 	if got := describeDir(t, top) + "; " + describeDir(t, dir); got != "run, run.unfinished, run.unfinished-2; run.json, summary.json" {
 		t.Error(got)
 	}
@@ -49,9 +55,11 @@ func TestTheWorkingFolderIsReplacedInPlace(t *testing.T) {
 	writeClosedRun(t, dir, Info{}, 1)
 	t.Chdir(dir)
 	mustSucceed(t, os.Mkdir("unfinished", 0o777)) // as below a read-only parent
+
 	if got := writeClosedRun(t, ".", Info{}, 0); filepath.Base(got) != "run.unfinished-2" {
 		t.Error(got)
 	}
+
 	writeClosedRun(t, ".", Info{Seed: 7, Interrupted: true}, 1) // as a server ends
 	if r, err := Open("."); err != nil || r.Info.Seed != 7 || describeDir(t, ".") != "run.json, summary.json, unfinished" {
 		t.Error(err, describeDir(t, "."))

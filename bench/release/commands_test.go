@@ -34,6 +34,7 @@ func TestOnlyASessionsOwnServersAreUsed(t *testing.T) {
 func TestAPageYieldsOnlyTheProgramsCompleteCommands(t *testing.T) {
 	page := "With `G='--gpu h100'`:\n\n    reprise simulate $G \\\n      --slo 'ttft<=1s' | head > out; touch x\n" +
 		"    reprise simulate $UNSET\n    reprise simulate $(touch x)\n    touch x\nOr `reprise version`.\n"
+
 	var got []string
 	for _, c := range commandsOf(page) {
 		if c.skipReason != "" {
@@ -41,6 +42,7 @@ func TestAPageYieldsOnlyTheProgramsCompleteCommands(t *testing.T) {
 		}
 		got = append(got, strings.Join(c.args, "|"))
 	}
+
 	expect.Equal(t, "commands", got, []string{"simulate|--gpu|h100|--slo|ttft<=1s", "skipped", "skipped", "version"})
 }
 

@@ -32,6 +32,7 @@ func TestOnlyAMissingOrRetypedFieldIsLost(t *testing.T) {
 		for _, f := range lostFields(indexOutput(outputsWithStdout(c.before)), indexOutput(outputsWithStdout(c.after))) {
 			lost = append(lost, f.String())
 		}
+
 		if got := strings.Join(lost, " "); got != c.want {
 			t.Errorf("%s → %s: lost %q, want %q", c.before, c.after, got, c.want)
 		}
@@ -39,13 +40,22 @@ func TestOnlyAMissingOrRetypedFieldIsLost(t *testing.T) {
 }
 
 func TestFilesAndColumnsCanBeLostButNotDigests(t *testing.T) {
-	before := map[string]json.RawMessage{"run/launch.sh": nil, "run/rows.csv": columnsOf([]byte("a,b\n1,2\n")), "trials/0123456789abcdef.json": []byte(`{}`)}
-	after := map[string]json.RawMessage{"run/rows.csv": columnsOf([]byte("c,a\n")), "trials/fedcba9876543210.json": []byte(`{}`)}
+	before := map[string]json.RawMessage{
+		"run/launch.sh":                nil,
+		"run/rows.csv":                 columnsOf([]byte("a,b\n1,2\n")),
+		"trials/0123456789abcdef.json": []byte(`{}`),
+	}
+	after := map[string]json.RawMessage{
+		"run/rows.csv":                 columnsOf([]byte("c,a\n")),
+		"trials/fedcba9876543210.json": []byte(`{}`),
+	}
+
 	var lost []string
 	for _, f := range lostFields(indexOutput(before), indexOutput(after)) {
 		lost = append(lost, f.String())
 	}
 	slices.Sort(lost)
+
 	expect.Equal(t, "lost", lost, []string{"launch.sh", "rows.csv.b"})
 }
 
@@ -73,16 +83,24 @@ func TestTheReportClaimsNothingAboutWhatDidNotRun(t *testing.T) {
 	for _, c := range []commandRecord{
 		{Source: "s", Skipped: "a reason", After: buildResult{Status: 1}},
 		{Source: "s"},
-		{Source: "s", Live: true, Before: buildResult{Documents: outputsWithStdout(`{"a":1}`)}, After: buildResult{Documents: outputsWithStdout(`{"a":2}`)}},
+		{
+			Source: "s",
+			Live:   true,
+			Before: buildResult{Documents: outputsWithStdout(`{"a":1}`)},
+			After:  buildResult{Documents: outputsWithStdout(`{"a":2}`)},
+		},
 		{Source: "s", Before: buildResult{Documents: outputsWithStdout(`{"a":1}`)}, After: buildResult{Status: statusBadInput}},
 	} {
 		expect.NoError(t, json.NewEncoder(&records).Encode(c))
 	}
+
 	r, err := readReport(&records, 1)
+
 	expect.NoError(t, err)
 	expect.Equal(t, "counts", r.counts, map[string]int{"s: not compared: a reason": 1, "s: compared by status alone": 2, "s: compared by status and fields": 1})
 	expect.Equal(t, "differences", []int{len(r.statusChanges), len(r.statusChanges["0 → 2"]), len(r.lostFields), len(r.movesByGroup)}, []int{1, 1, 0, 0})
 	expect.Equal(t, "breaks", r.hasBreakingChanges(), true)
+
 	r.print(&text)
 	expect.Equal(t, "warns", strings.Contains(text.String(), "has not ended"), true)
 }

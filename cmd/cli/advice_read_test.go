@@ -35,6 +35,7 @@ var (
 func adviceOn(screen string, isOperand func(string) bool) (found []advisedCommand) {
 	screen = problemStart.ReplaceAllString(screen, "$1$2")
 	screen = remedyStart.ReplaceAllString(screen, "\n$1")
+
 	for line := range strings.Lines(indented.ReplaceAllString(screen, " ")) {
 		for _, rest := range mention.Split(line, -1)[1:] {
 			if a := readAdvice(firstClauseWords(rest), isOperand); a.line != "" {
@@ -61,6 +62,8 @@ func firstClauseWords(text string) (words []string) {
 func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) {
 	root := newRoot()
 	root.InitDefaultHelpCmd()
+
+	// The first words name the subcommand.
 	cmd, n := root, 0
 	for ; n < len(words); n++ {
 		sub, rest, err := cmd.Find(words[n : n+1])
@@ -72,6 +75,8 @@ func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) 
 	if cmd == root {
 		return a
 	}
+
+	// Flags and operands follow, until the sentence goes on.
 	a.shape = cmd.CommandPath()
 	var operands, flags int
 	for ; n < len(words); n++ {
@@ -89,6 +94,7 @@ func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) 
 		}
 	}
 	a.line = "reprise " + strings.Join(words[:n], " ")
+
 	onlyShows := words[0] == "help" || strings.HasPrefix(a.line, "reprise catalog ") || strings.HasSuffix(a.line, " --help")
 	switch {
 	case slices.ContainsFunc(strings.Fields(filled.ReplaceAllString(a.line, "")), placeholder.MatchString):
@@ -97,7 +103,7 @@ func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) 
 		a.leftOut = "only names a command or a flag"
 	case n < len(words) && words[n] == "with":
 		a.leftOut = "goes on in words"
-	case strings.Contains(a.line, "://") || cmd.Name() == "add" && operands > 0:
+	case strings.Contains(a.line, "://") || (cmd.Name() == "add" && operands > 0):
 		a.leftOut = "needs another host"
 	case cmd.Flag("listen") != nil && !onlyShows && !slices.Contains(words[:n], "--listen"):
 		a.leftOut = "listens on a fixed port"
@@ -123,6 +129,7 @@ func TestCommandsAreToldFromTheirSentences(t *testing.T) {
 		for _, a := range adviceOn(screen, func(word string) bool { return word == "run" }) {
 			got += a.line + "|" + a.leftOut
 		}
+
 		expect.Equal(t, screen, got, want)
 	}
 }

@@ -32,11 +32,13 @@ func followAdvice(env *testscript.Env) {
 	if testing.Short() {
 		return
 	}
+
 	file := env.WorkDir + ".advice"
 	env.Setenv(adviceLog, file)
 	env.Defer(func() {
 		log, _ := os.ReadFile(file) // there is none if no command was printed
 		_ = os.Remove(file)
+
 		if strings.Contains(string(log), adviceFailed) {
 			env.T().Fatal("\n" + string(log))
 		}
@@ -48,12 +50,17 @@ func followAdvice(env *testscript.Env) {
 // first, except that each measurement has a server of its own.
 func mainWithAdvice() {
 	file, args := os.Getenv(adviceLog), os.Args[1:]
-	isReference := slices.ContainsFunc(args, func(arg string) bool { return slices.Contains([]string{"help", "--help", "--json", "completion"}, arg) })
+	isReference := slices.ContainsFunc(args, func(arg string) bool {
+		return slices.Contains([]string{"help", "--help", "--json", "completion"}, arg)
+	})
 	if file == "" || isReference {
 		Main()
 	}
+
 	var stdout, stderr lockedText
-	code := run(args, os.Stdin, io.MultiWriter(os.Stdout, &stdout), io.MultiWriter(os.Stderr, &stderr))
+	code := run(args, os.Stdin,
+		io.MultiWriter(os.Stdout, &stdout), io.MultiWriter(os.Stderr, &stderr))
+
 	isOperand := func(word string) bool { return pathExists(word) || slices.Contains(args[1:], word) }
 	for _, a := range adviceOn(stdout.String()+"\n"+stderr.String(), isOperand) {
 		if strings.HasPrefix(a.line, "reprise fit --target") {
@@ -63,6 +70,7 @@ func mainWithAdvice() {
 			strings.Contains(stdout.String(), " --out "+strings.Fields(fitted)[0]) {
 			a.leftOut = "needs the fit before it"
 		}
+
 		log, _ := os.ReadFile(file) // the first command finds none
 		outcome := "advice run [" + a.shape + "]"
 		if a.leftOut != "" {
@@ -72,6 +80,7 @@ func mainWithAdvice() {
 		} else if err := tryLine(a.line); err != nil {
 			outcome = fmt.Sprintf("%s after %q: %v\n", adviceFailed, args, err)
 		}
+
 		f, err := os.OpenFile(file, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o666)
 		if err != nil {
 			panic(err)
@@ -117,6 +126,7 @@ func tryAdvisedCommand(args []string) error {
 	if said, err := exec.Command("cp", "-a", work+"/.", dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, said)
 	}
+
 	here, _ := os.Getwd()
 	self, _ := os.Executable() // a script may have changed its PATH
 	program := filepath.Join(filepath.Dir(self), "reprise")
@@ -129,6 +139,8 @@ func tryAdvisedCommand(args []string) error {
 		cmd.Env = append(cmd.Environ(), adviceLog+"=")
 		return cmd
 	}
+
+	// A command with a target gets a simulated server in its place.
 	limit := patience
 	if i := slices.Index(args, "--target"); i >= 0 {
 		limit = time.Minute
@@ -140,6 +152,7 @@ func tryAdvisedCommand(args []string) error {
 		}
 		args[i+1] = up[1]
 	}
+
 	cmd := command(args...)
 	defer killAndWait(cmd)
 	_, err = startAndAwaitStderr(cmd, loadIsUnderWay, limit)
@@ -157,10 +170,12 @@ func serverFor(args []string) []string {
 		}
 		return ""
 	}
+
 	serve := []string{"serve", "--listen", "127.0.0.1:0", "--speed", "0"}
 	if args[0] == "replay" {
 		return append(serve, setupFilesOf(args[1:2])...)
 	}
+
 	serve = append(serve, "--instances", "1")
 	if file := value("--config"); file != "" {
 		return append(serve, file)
@@ -177,8 +192,10 @@ func startAndAwaitStderr(cmd *exec.Cmd, sign *regexp.Regexp, limit time.Duration
 	if err != nil {
 		return nil, err
 	}
+
 	timer := time.AfterFunc(limit, func() { _ = cmd.Process.Kill() })
 	defer timer.Stop()
+
 	var said string
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
 		if match = sign.FindStringSubmatch(lines.Text()); match != nil {
@@ -186,6 +203,7 @@ func startAndAwaitStderr(cmd *exec.Cmd, sign *regexp.Regexp, limit time.Duration
 		}
 		said += "\n" + lines.Text()
 	}
+
 	const missed = 3
 	switch err := cmd.Wait(); {
 	case err == nil || cmd.ProcessState.ExitCode() == missed:

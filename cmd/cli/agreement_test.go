@@ -26,6 +26,7 @@ func answerTo(t *testing.T, parts ...string) (output string, passes bool) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	line := strings.Join(parts, " ")
+
 	status := run(strings.Fields(line), strings.NewReader(""), &stdout, &stderr)
 	if status != 0 && status != exitRegression {
 		t.Fatalf("%s: status %d: %s", line, status, &stderr)
@@ -46,6 +47,7 @@ func requestLog(t *testing.T, rows int, lengths func(row int) (prompt, output in
 		prompt, output := lengths(i)
 		text = fmt.Appendf(text, "%d,%d,%d\n", i, prompt, output)
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	expect.NoError(t, os.WriteFile(path, text, 0o600))
 	return path
@@ -65,6 +67,7 @@ func cardOf(t *testing.T, sweep, rate string) string {
 	expect.NoError(t, err)
 	defer server.Close()
 	defer stop()
+
 	go server.Serve(ctx)
 	return postTo(t, server, "answer", "load="+rate)
 }
@@ -84,18 +87,22 @@ func (q sameQuestion) expectCommandsAgree(t *testing.T) {
 			t.Errorf("%s says %v, want %v", command, meets, q.meets)
 		}
 	}
+
 	gate, explainsPass := "--fail-on attainment<99%,overload,would_not_start", "None of"
 	if hasObjectives := strings.Contains(q.slo, "_"); hasObjectives {
 		gate, explainsPass = "--fail-on slo", "The SLO is met"
 	}
 	setup := q.setup + " --slo " + q.slo
+
 	dir := filepath.Join(t.TempDir(), "run")
 	screen, passes := answerTo(t, "simulate", setup, "--rate", q.rate, gate, "--out", dir)
 	says("simulate", gjson.Get(textIn(t, filepath.Join(dir, "summary.json")), "meets").Value())
 	says("the first line of simulate", strings.HasPrefix(screen, "The SLO is met"))
 	says("the gate of simulate", passes)
+
 	screen, _ = answerTo(t, "report", dir)
 	says("report", strings.HasPrefix(screen, "The SLO is met"))
+
 	explained := jsonAnswer(t, "explain", dir)
 	says("explain", explained.Get("meets").Value())
 	says("the first sentence of explain", strings.HasPrefix(explained.Get("text").Str, explainsPass))
@@ -111,7 +118,9 @@ func (q sameQuestion) expectCommandsAgree(t *testing.T) {
 	if !q.keepsUp {
 		says("the findings of a sweep", !strings.Contains(listed.Get("findings.#.code").Raw, "overload") && !listed.Get("knees.0.would_not_start").Bool())
 	}
+
 	says("a sweep of the fleet", jsonAnswer(t, "sweep", setup, "--rate", q.rate, "--vary instances=1").Get("rows.0.meets").Value())
+
 	searched := jsonAnswer(t, "sweep", setup, "--vary rate="+q.rate+",max")
 	for _, meets := range searched.Get(`points.#(purpose=="given")#.meets`).Array() {
 		says("a sweep with max", meets.Value())
@@ -134,15 +143,26 @@ func TestAllCommandsAgree(t *testing.T) {
 	slow.Skip(t)
 	const means = "--input 16 --output 3 --set trace.spread=0 --set metrics.window_s=60"
 	log := requestLog(t, 600, func(int) (int, int) { return 16, 3 })
+
 	for i, load := range []struct{ name, flags string }{
-		{name: "log", flags: log}, {name: "means", flags: means}, {name: "cap", flags: log + " --concurrency 30"}, {name: "idle limit", flags: means + " --limit 100000"},
+		{name: "log", flags: log},
+		{name: "means", flags: means},
+		{name: "cap", flags: log + " --concurrency 30"},
+		{name: "idle limit", flags: means + " --limit 100000"},
 	} {
 		for j, slo := range []string{"tpot<=1s", "ttft<=1h", "ttft<=5s"} {
 			for k, rate := range []string{"8", "10.15", "20"} {
 				if (i+j)%3 != k && os.Getenv("REPRISE_ALL_VERDICTS") == "" {
 					continue
 				}
-				q := sameQuestion{setup: load.flags + " " + fixedServer, rate: rate, slo: slo, byWindows: load.name == "log", meets: rate == "8"}
+
+				q := sameQuestion{
+					setup:     load.flags + " " + fixedServer,
+					rate:      rate,
+					slo:       slo,
+					byWindows: load.name == "log",
+					meets:     rate == "8",
+				}
 				t.Run(load.name+" "+slo+" "+rate, q.expectCommandsAgree)
 			}
 		}

@@ -21,6 +21,7 @@ func TestScreensKeepTheirBudgets(t *testing.T) {
 		assumed = "--input 1500 --output 350 --model Qwen/Qwen3-32B-AWQ --gpu rtx-4090 --set engine.max_model_len=8192 --slo ttft<=3s,tpot<=50ms "
 		logged  = "../../examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 4 --router session_affinity --slo ttft<=3s,tpot<=60ms "
 	)
+
 	for _, c := range []struct {
 		command string
 		lines   int
@@ -36,9 +37,11 @@ func TestScreensKeepTheirBudgets(t *testing.T) {
 		root := newRoot()
 		root.SetOut(&out)
 		root.SetArgs(append(strings.Fields(c.command), "--quiet"))
+
 		if err := root.Execute(); err != nil {
 			t.Fatalf("%s: %v", c.command, err)
 		}
+
 		screen := out.String()
 		lines := strings.Count(cautionLines.ReplaceAllString(screen, ""), "\n")
 		if lines > c.lines || !strings.Contains(screen, c.want) || agentsWords.MatchString(screen) {
@@ -51,6 +54,7 @@ func TestARecommendationFitsOneScreen(t *testing.T) {
 	slow.Skip(t)
 	t.Setenv("COLUMNS", "80")
 	const question = "recommend ../../examples/gateway.csv --model llama-3.1-70b --slo ttft<=3s,tpot<=60ms --attain 95% --quiet "
+
 	for _, c := range []struct {
 		gpus    string
 		counted string
@@ -63,9 +67,11 @@ func TestARecommendationFitsOneScreen(t *testing.T) {
 		root := newRoot()
 		root.SetOut(&out)
 		root.SetArgs(strings.Fields(question + c.gpus))
+
 		if err := root.Execute(); err != nil {
 			t.Fatal(err)
 		}
+
 		screen := out.String()
 		n := len(regexp.MustCompile(c.counted).FindAllString(screen, -1))
 		if n > c.most || !strings.Contains(screen, "p95 TPOT") {

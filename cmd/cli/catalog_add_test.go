@@ -25,12 +25,14 @@ func startHub(t *testing.T) *atomic.Int32 {
 		io.WriteString(w, hubConfig)
 	}))
 	t.Cleanup(storage.Close)
+
 	var requests atomic.Int32
 	hub := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		requests.Add(1)
 		if r.Header.Get("Authorization") != "Bearer "+hubToken {
 			t.Errorf("%s: no token", r.URL)
 		}
+
 		switch strings.Replace(strings.TrimPrefix(r.URL.Path, "/acme/"), "/resolve/main", "", 1) {
 		case "Qwen3-8B/config.json", "opt/config.json", "old/config.json", "half/config.json", "cut/config.json", "sized/config.json", "unsized/config.json":
 			http.Redirect(w, r, storage.URL, http.StatusFound)
@@ -62,6 +64,7 @@ func startHub(t *testing.T) *atomic.Int32 {
 		}
 	}))
 	t.Cleanup(hub.Close)
+
 	t.Setenv("HF_ENDPOINT", hub.URL+"/")
 	t.Setenv("HF_HOME", t.TempDir())
 	t.Setenv("HF_TOKEN", hubToken)
@@ -75,6 +78,7 @@ func expectOfHub(t *testing.T, command string, code int, want string) {
 	t.Helper()
 	var out strings.Builder
 	got := run(strings.Fields(command), strings.NewReader(""), &out, &out)
+
 	if got != code || !strings.Contains(out.String(), want) || strings.Contains(strings.ToUpper(out.String()), "PLANTED") {
 		t.Errorf("%s: exit %d, %s: want %d, %s", command, got, &out, code, want)
 	}
@@ -84,11 +88,13 @@ func TestOnlyCatalogAddContactsTheHub(t *testing.T) {
 	requests := startHub(t)
 	const simulate = "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model "
 	dir := t.TempDir()
+
 	expectOfHub(t, simulate+"acme/opt", exitBadInput, "run: reprise catalog add acme/opt")
 	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/before", exitOK, "× Qwen3-8B on")
 	if n := requests.Load(); n > 0 {
 		t.Errorf("simulate sent %d requests", n)
 	}
+
 	expectOfHub(t, "catalog add acme/opt", exitOK, "weights fp8")
 	expectOfHub(t, "catalog add acme/opt", exitOK, "weights fp8")
 	expectOfHub(t, "catalog add acme/old --name mine", exitOK, "weights int4")
@@ -99,12 +105,14 @@ func TestOnlyCatalogAddContactsTheHub(t *testing.T) {
 	expectOfHub(t, "catalog add acme/Qwen3-8B", exitOK, "2 layers")
 	expectOfHub(t, simulate+"acme/Qwen3-8B --out "+dir+"/after", exitOK, "× acme/Qwen3-8B on")
 	expectOfHub(t, "simulate "+dir+"/before", exitBadInput, "Add --model Qwen3-8B to repeat")
+
 	t.Setenv("REPRISE_MODELS", filepath.Join(dir, "none.csv"))
 	expectOfHub(t, "simulate "+dir+"/after", exitBadInput, "needs the config.json of acme/Qwen3-8B")
 }
 
 func TestAFailedDownloadChangesNothing(t *testing.T) {
 	startHub(t)
+
 	expectOfHub(t, "catalog add acme/gated", exitBadInput, "Accept its terms")
 	expectOfHub(t, "catalog add acme/private", exitBadInput, "no such model")
 	expectOfHub(t, "catalog add acme/absent", exitBadInput, "does not exist")
@@ -112,10 +120,13 @@ func TestAFailedDownloadChangesNothing(t *testing.T) {
 	expectOfHub(t, "catalog add acme/echo", exitBadInput, "catalog add acme/echo --family")
 	expectOfHub(t, "catalog add acme/cut", exitBadInput, "quantize_config.json")
 	expectOfHub(t, "catalog add acme/half", exitFailed, "status 502")
+
 	t.Setenv("HF_HUB_DOWNLOAD_TIMEOUT", "0.01")
 	expectOfHub(t, "catalog add acme/slow", exitFailed, "timed out")
+
 	t.Setenv("HF_HUB_OFFLINE", "yes")
 	expectOfHub(t, "catalog add acme/opt", exitBadInput, "offline mode")
+
 	for _, dir := range []string{os.Getenv("HF_HOME"), filepath.Dir(os.Getenv("REPRISE_MODELS"))} {
 		if entries, _ := os.ReadDir(dir); len(entries) > 0 {
 			t.Errorf("%s holds %v", dir, entries)
@@ -138,17 +149,21 @@ func TestARejectedTokenIsNamedAndCanBeWithheld(t *testing.T) {
 	}))
 	defer mirror.Close()
 	t.Setenv("HF_ENDPOINT", mirror.URL)
+
 	expectOfHub(t, "catalog add acme/open", exitBadInput, "your token was rejected")
+
 	t.Setenv("HF_HUB_DISABLE_IMPLICIT_TOKEN", "1")
 	expectOfHub(t, "catalog add acme/open", exitOK, "2 layers")
 }
 
 func TestADownloadKeepsTheSizeOfTheCheckpoint(t *testing.T) {
 	startHub(t)
+	// A catalog that an earlier release wrote has no column of sizes.
 	const row = "name,model_type,layers,hidden,heads,kv_heads,head_dim,mlp,vocab,weights,source\nacme/sized,llama,2,512,8,8,64,1024,1000,bf16,hf://acme/sized\n"
 	if err := os.WriteFile(os.Getenv("REPRISE_MODELS"), []byte(row), 0o666); err != nil { // from before sizes were kept
 		t.Fatal(err)
 	}
+
 	expectOfHub(t, "catalog add acme/unsized", exitOK, "size is unknown")
 	expectOfHub(t, "catalog add acme/sized", exitOK, "added")
 	expectOfHub(t, "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model acme/sized --json", exitOK, `"weights": 20000000`)

@@ -163,6 +163,7 @@ func TestThePageOfCommandsIsCurrent(t *testing.T) {
 	if textIn(t, file) != want {
 		t.Error("docs/commands.md is out of date: run go generate -run PageOfCommands ./cmd/cli, or make docs")
 	}
+
 	for _, cmd := range allCommands(newRoot()) {
 		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
 			isNamed := strings.Contains(want, flagInCode(flag.Name)) || strings.Contains(want, "`--"+flag.Name+" ")

@@ -26,8 +26,10 @@ func TestEveryWinnerCanBeMeasured(t *testing.T) {
 				" --router MODE --vary seed=1 -q --out MODE\nstdout 'fit --target URL --config MODE/'\n", "MODE", policy.Mode)
 		}
 	}
+
 	file := filepath.Join(t.TempDir(), "winners.txtar")
 	expect.NoError(t, os.WriteFile(file, []byte(script), 0o666))
+
 	testscript.Run(t, testscript.Params{Files: []string{file}, Setup: setUpScript})
 }
 
@@ -43,6 +45,7 @@ func TestBlocksThatNeedAServerRun(t *testing.T) {
 		if len(served) == 0 {
 			continue
 		}
+
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
 			script := strings.Join(served, "\n")
@@ -51,6 +54,7 @@ func TestBlocksThatNeedAServerRun(t *testing.T) {
 					t.Skip(err)
 				}
 			}
+
 			servers := map[string]string{}
 			script = address.ReplaceAllStringFunc(script, func(shown string) string {
 				if servers[shown] == "" {
@@ -58,6 +62,7 @@ func TestBlocksThatNeedAServerRun(t *testing.T) {
 				}
 				return servers[shown]
 			})
+
 			cmd := exec.Command("bash", "-ec", "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT\nreprise init\n"+script)
 			cmd.Dir = t.TempDir()
 			said, err := cmd.CombinedOutput()

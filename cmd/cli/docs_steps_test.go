@@ -34,6 +34,7 @@ func stepsOf(t *testing.T, page, text string) (steps []docCommand) {
 				t.Errorf("%s: cannot run %q", page, line)
 			}
 		}
+
 		if shown, ok := strings.CutPrefix(rest, "\n```text\n"); ok && len(steps) > 0 {
 			last := &steps[len(steps)-1]
 			last.prints, _, last.shown = strings.Cut(shown, "\n```\n")
@@ -70,6 +71,7 @@ func buildTestScript(steps []docCommand) *txtar.Archive {
 		if strings.Contains(line, " | ") {
 			line = "sh -c '" + strings.ReplaceAll(line, "'", "''") + "'"
 		}
+
 		fmt.Fprintf(&commands, "exec %s\n", line)
 		if s.shown {
 			name := fmt.Sprint("want-", i)
@@ -78,6 +80,7 @@ func buildTestScript(steps []docCommand) *txtar.Archive {
 			a.Files = append(a.Files, txtar.File{Name: name, Data: []byte(s.prints + "\n")})
 		}
 	}
+
 	a.Comment = []byte(commands.String())
 	return a
 }
@@ -90,6 +93,7 @@ func runAll(t *testing.T, name string, steps []docCommand) (prints []string) {
 	if err := os.WriteFile(file, txtar.Format(buildTestScript(steps)), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	setup := func(env *testscript.Env) error {
 		if !slices.ContainsFunc(steps, func(s docCommand) bool { return s.line == "reprise init" }) {
 			if err := writeStarter(env.Cd, true); err != nil {
@@ -108,10 +112,12 @@ func runAll(t *testing.T, name string, steps []docCommand) (prints []string) {
 			UpdateScripts:       *updateGenerated,
 		})
 	})
+
 	a, err := txtar.ParseFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	prints = make([]string, len(steps))
 	for i := range steps {
 		for _, f := range a.Files {

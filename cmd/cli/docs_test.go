@@ -38,6 +38,7 @@ func fencedBlocks(t *testing.T, page, language string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var found []string
 	for _, part := range strings.Split(string(text), "\n```"+language+"\n")[1:] {
 		block, _, _ := strings.Cut(part, "\n```")
@@ -52,6 +53,7 @@ func TestCommandsOfThePagesRun(t *testing.T) {
 	if slow.RaceDetector() {
 		t.Skip("too slow under the race detector")
 	}
+
 	for _, page := range manualPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -61,6 +63,7 @@ func TestCommandsOfThePagesRun(t *testing.T) {
 		if steps == nil {
 			continue
 		}
+
 		t.Run(filepath.Base(filepath.Dir(page))+"-"+filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
 			prints := runAll(t, "page", steps)
@@ -83,11 +86,13 @@ func TestConfigurationsOfThePagesLoad(t *testing.T) {
 			if err := os.WriteFile(file, []byte(block), 0o666); err != nil {
 				t.Fatal(err)
 			}
+
 			if _, err := config.Load(config.Sources{File: file}); err != nil {
 				t.Errorf("%s: %v\n%s", page, err, block)
 			}
 		}
 	}
+
 	if seen == 0 {
 		t.Error("the pages show no configuration")
 	}
@@ -105,10 +110,12 @@ func TestExamplesOfTheHelpRun(t *testing.T) {
 		if steps != nil {
 			runAll(t, strings.ReplaceAll(cmd.CommandPath(), " ", "-"), steps)
 		}
+
 		for _, sub := range cmd.Commands() {
 			visit(sub)
 		}
 	}
+
 	visit(newRoot())
 }
 
@@ -118,11 +125,13 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 	command := regexp.MustCompile("(?m)(?:^ *|`)reprise ([^`|#\n]+)")
 	serverCommand := regexp.MustCompile(`(--server-command) '[^']*'`) // holds the flags of a server
 	root, tracked, seen := newRoot(), trackedFiles(t), 0
+
 	for _, page := range manualPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, m := range command.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", ""), -1) {
 			seen++
 			args := strings.Fields(serverCommand.ReplaceAllString(m[1], "$1"))
@@ -131,12 +140,14 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 				t.Errorf("%s: %s: %v", page, m[1], err)
 				continue
 			}
+
 			cmd.InitDefaultHelpFlag()
 			for i, arg := range args {
 				name, _, _ := strings.Cut(arg, "=")
 				if name, ok := strings.CutPrefix(name, "--"); ok && name != "" && cmd.Flag(name) == nil {
 					t.Errorf("%s: %s has no flag --%s", page, cmd.CommandPath(), name)
 				}
+
 				taken := func(file string) bool { return strings.HasPrefix(file+"/", filepath.Clean(arg)+"/") }
 				if i > 0 && (args[i-1] == "--out" || args[i-1] == "-o") && slices.ContainsFunc(tracked, taken) {
 					t.Errorf("%s: %s: the repository has %s", page, m[1], arg)
@@ -144,6 +155,7 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 			}
 		}
 	}
+
 	if seen < 100 {
 		t.Errorf("found only %d commands", seen)
 	}
@@ -155,6 +167,7 @@ func trackedFiles(t *testing.T) (names []string) {
 	if list, err := exec.Command("git", "-C", "../..", "ls-files", "-z").Output(); err == nil && len(list) > 0 {
 		return strings.Split(strings.TrimSuffix(string(list), "\x00"), "\x00")
 	}
+
 	err := fs.WalkDir(os.DirFS("../.."), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, ".git/") {
 			names = append(names, name)

@@ -68,16 +68,19 @@ var baseCommands = []baseCommand{
 
 // flagValues holds a value for each flag, or for the flag of one base. A switch has none.
 var flagValues = map[string]string{
-	"--json": "", "--verbose": "", "--md": "", "--csv": "", "--out": "o/out", "--html": "o/page.html", "--svg": "o/plots", "--parquet": "o/tables",
+	"--json": "", "--verbose": "", "--md": "", "--csv": "",
+	"--out": "o/out", "--html": "o/page.html", "--svg": "o/plots", "--parquet": "o/tables",
 	"--timeline": "o/timeline.json.gz", "--cache-curve": "o/curve.csv", "--deployment-out": "o/new.yaml", "--timeline-window": "2s..4s",
 
-	"--gpu": "h200-sxm", "--model": "qwen3-8b", "--tp": "2", "--dp": "2", "--ep": "2", "--engine": "sglang", "--weights": "fp8", "--kv-cache-dtype": "fp8",
+	"--gpu": "h200-sxm", "--model": "qwen3-8b", "--tp": "2", "--dp": "2", "--ep": "2",
+	"--engine": "sglang", "--weights": "fp8", "--kv-cache-dtype": "fp8",
 	"--instances": "3", "--router": "session_affinity", "--price": "3", "--usd-per-gpu-hour": "3", "--seed": "7", "--fitted": "fit.json",
 	"--server-command": "vllm serve meta-llama/Llama-3.1-8B-Instruct --max-num-seqs 1", "--deployment": "pods.yaml", "--workload": "chat",
 	"--max-model-len": "3000", "--prefill-instances": "1", "--decode-instances": "2", "--prefill-tp": "2", "--decode-tp": "2",
 	"--config": "seqs.yaml", "--set": "latency.speedup=0.7", "--like-server": "", "--on-unroutable": "reject", "--policy-timeout": "9s",
 
-	"--trace": "u.csv", "--arrival": "constant", "--concurrency": "4", "--cv": "3", "--limit": "20", "--rate": "3", "--scale": "1.5", "--speedup": "1.5",
+	"--trace": "u.csv", "--arrival": "constant", "--concurrency": "4", "--cv": "3",
+	"--limit": "20", "--rate": "3", "--scale": "1.5", "--speedup": "1.5",
 	"--users": "3", "--input": "1900", "--output": "9", "--cached": "60%", "--images": "3", "--image-size": "640x480",
 	"--adapters": "3",
 	"--tools":    "none", "--think": "none", "--snapshot-seed": "1", "--duration": "4s", "--grace": "1s", "--drain": "1s", "--ramp": "2s",
@@ -88,13 +91,15 @@ var flagValues = map[string]string{
 	"--sharing": "none", "--match": "job=chat", "--period": "1h", "--time-unit": "ms", "--tokenizer": "examples/tokenizer",
 
 	"--slo": "ttft<=90ms", "--attain": "50%", "--window": "2s", "--fail-on": "p99_ttft>1ms", "--vary": "engine.max_num_seqs=1,2", "--space": "space.yaml",
-	"--also": "fp8", "--borders": "3000", "--frontier": "", "--max-gpus": "1", "--max-trials": "0", "--model-error": "90%", "--margin": "15%", "--shard": "0/2",
+	"--also": "fp8", "--borders": "3000", "--frontier": "", "--max-gpus": "1",
+	"--max-trials": "0", "--model-error": "90%", "--margin": "15%", "--shard": "0/2",
 	"--bucket": "long", "--pool": "decode", "--pass-log": "b/passes.jsonl", "--requests": "",
 
 	"--all": "", "--by": "prompt-length=3000", "--fail-on-regression": "p90_ttft=1%", "--failures": "ignore", "--primary": "p99_tpot", "--show": "20%",
 	"--strict": "", "--variation": "", "--gpus": "8", "--plot": "tpot",
 
-	"--cache-blocks": "10,500", "--order": "time", "--redact": "", "--to": "aiperf", "--calls": "20", "--from-ms": "6000", "--to-ms": "6000", "--offset": "5",
+	"--cache-blocks": "10,500", "--order": "time", "--redact": "", "--to": "aiperf",
+	"--calls": "20", "--from-ms": "6000", "--to-ms": "6000", "--offset": "5",
 	"--session": "s3", "--task": "request_8", "--tasks": "10", "--block": "2s", "--origin": "recorded", "--salt": "b", "--servegen": "t.csv",
 	"--spec": "examples/chat.yaml", "--think-ms": "5000", "--turns": "3",
 
@@ -103,7 +108,8 @@ var flagValues = map[string]string{
 	"--gpu-memory-utilization": "0.5", "--max-num-batched-tokens": "1024", "--max-num-seqs": "1", "--no-padding": "", "--pp": "2", "--prefill": "512@0",
 	"--rank": "prefill=512@0", "--routing": "uniform", "--family": "mixtral", "--name": "other", "catalog add --to": "o/own.csv", "latency show --tp": "4",
 
-	"--thorough": "", "--experts-from": "examples/moe/text.jsonl", "--two-batch-overlap": "", "recommend --users": "1", "recommend --max-gpus": "2", "simulate blocks --format": "csv", "fit summary --concurrency": "8",
+	"--thorough": "", "--experts-from": "examples/moe/text.jsonl", "--two-batch-overlap": "",
+	"recommend --users": "1", "recommend --max-gpus": "2", "simulate blocks --format": "csv", "fit summary --concurrency": "8",
 	"fleet --instances": "2..3", "report --format": "md", "report log --format": "md", "report two --format": "md", "trace scale --by": "rate",
 	"trace mix --ids": "file", "trace generate --set": "tasks=9", "trace info --set": "cluster.num_instances=9",
 }

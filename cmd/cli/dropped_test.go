@@ -50,6 +50,7 @@ func (c *oneChange) runCached(args []string) commandEffect {
 	if e, ok := c.seen[line]; ok {
 		return e
 	}
+
 	if err := os.MkdirAll("o", 0o700); err != nil {
 		c.Fatal(err)
 	}
@@ -57,6 +58,7 @@ func (c *oneChange) runCached(args []string) commandEffect {
 	e := commandEffect{status: run(args, strings.NewReader(""), &stdout, &stderr)}
 	e.stdout = volatile.ReplaceAllString(stdout.String(), "")
 	e.stderr = volatile.ReplaceAllString(stderr.String(), "")
+
 	err := filepath.WalkDir("o", func(name string, d fs.DirEntry, err error) error {
 		if info, _ := os.Stat(name); err == nil && !d.IsDir() && d.Name() != "run.json" { // that one holds wall-clock times
 			e.files += fmt.Sprintln(volatile.ReplaceAllString(name, ""), info.Size())
@@ -66,6 +68,7 @@ func (c *oneChange) runCached(args []string) commandEffect {
 	if err != nil || os.RemoveAll("o") != nil {
 		c.Fatal(err)
 	}
+
 	c.seen[line] = e
 	return e
 }
@@ -81,6 +84,7 @@ func (e *commandEffect) printedResults() string {
 	if gjson.Get(e.stdout, "schema").Str == "reprise.error" { // it names the flag or the key as it was given
 		return ""
 	}
+
 	var b strings.Builder
 	var walk func(at string, v gjson.Result)
 	walk = func(at string, v gjson.Result) {
@@ -94,6 +98,7 @@ func (e *commandEffect) printedResults() string {
 			fmt.Fprintln(&b, at, v.Raw)
 		}
 	}
+
 	walk("", gjson.Parse(e.stdout))
 	return b.String()
 }
@@ -111,6 +116,7 @@ func (c *oneChange) textOutput(args []string) string {
 // expectEffect fails unless a changed command differs from its base, or an exception gives the reason.
 func (c *oneChange) expectEffect(b baseCommand, change string, args []string) {
 	before, after := c.runCached(b.args()), c.runCached(args)
+
 	outcome := "silent"
 	switch {
 	case before.status != exitOK && before.status != exitRegression:
@@ -121,13 +127,15 @@ func (c *oneChange) expectEffect(b baseCommand, change string, args []string) {
 		outcome = "refused"
 	case after.status != before.status, after.printedResults() != before.printedResults(), after.files != before.files:
 		outcome = "used"
-	case after.stderrAndFindings() != before.stderrAndFindings(), c.textOutput(args) != c.textOutput(b.args()):
+	case after.stderrAndFindings() != before.stderrAndFindings(),
+		c.textOutput(args) != c.textOutput(b.args()):
 		outcome = "named"
 	case isExcepted(silentChanges, b.name, change):
 		outcome = "excepted"
 	default:
 		c.Errorf("%s, %s: nothing shows it: use it, refuse it, name it, or give the reason in silences\n%q", b.name, change, args)
 	}
+
 	c.counts[outcome]++
 	if testing.Verbose() && outcome == "refused" {
 		c.Logf("%s, %s: %.110s", b.name, change, strings.TrimSpace(after.stderr))
@@ -144,6 +152,7 @@ func isExcepted(list []changeException, command, change string) bool {
 			return ok
 		})
 	}
+
 	return slices.ContainsFunc(list, func(e changeException) bool {
 		return e.why != "" && matches(e.commands, command) && matches(e.changes, change)
 	})
@@ -185,6 +194,7 @@ func (c *oneChange) checkFlag(b baseCommand, f *pflag.Flag, hasSet bool) {
 	if !ok {
 		value, ok = flagValues[name]
 	}
+
 	var args []string
 	switch isSwitch := f.NoOptDefVal != ""; {
 	case !ok:
@@ -198,6 +208,7 @@ func (c *oneChange) checkFlag(b baseCommand, f *pflag.Flag, hasSet bool) {
 		args = append(b.argsWithout(name), name, value)
 	}
 	c.expectEffect(b, name, args)
+
 	key := "trace." + strings.ReplaceAll(f.Name, "-", "_")
 	if m := keyInUsage.FindStringSubmatch(f.Usage); m != nil {
 		key = m[1]
@@ -205,9 +216,11 @@ func (c *oneChange) checkFlag(b baseCommand, f *pflag.Flag, hasSet bool) {
 	if _, isKey := keys.Lookup(new(config.Defaults()), key); !isKey || !hasSet || value == "" || isExcepted(unlikeKeys, b.name, name) {
 		return
 	}
+
 	byFlag, byKey := c.runCached(args), c.runCached(append(b.argsWithout(name), "--set", key+"="+value))
 	if byFlag.status != byKey.status || byFlag.printedResults() != byKey.printedResults() {
-		c.Errorf("%s: %s %s and --set %s differ: status %d and %d; %s%s", b.name, name, value, key, byFlag.status, byKey.status, byFlag.stderr, byKey.stderr)
+		c.Errorf("%s: %s %s and --set %s differ: status %d and %d; %s%s",
+			b.name, name, value, key, byFlag.status, byKey.status, byFlag.stderr, byKey.stderr)
 	}
 }
 
@@ -216,12 +229,14 @@ func (c *oneChange) changeAll(b baseCommand) {
 	replay, recommend := newReplay().Flags(), newRecommend().Flags()
 	flags := b.findCommand(c.T).LocalFlags()
 	hasSet := flags.Lookup("set") != nil && b.name != "trace generate" // that one has keys of its own
+
 	flags.VisitAll(func(f *pflag.Flag) {
 		needsServer := b.name == "sweep" && replay.Lookup(f.Name) != nil && recommend.Lookup(f.Name) == nil
 		if b.coversChange("--"+f.Name) && !needsServer && !isOtherToolsFlag(f) { // those have laws of their own
 			c.checkFlag(b, f, hasSet)
 		}
 	})
+
 	for _, assignments := range keyValues {
 		key, _, _ := strings.Cut(assignments, "=")
 		args := b.args()
@@ -238,6 +253,7 @@ func TestNothingThatIsGivenIsDropped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it runs more than a thousand commands")
 	}
+
 	// A process has one working directory, so each base runs this test again in a process and a folder of its own.
 	const baseVariable = "REPRISE_TEST_BASE"
 	if i, err := strconv.Atoi(os.Getenv(baseVariable)); err == nil {
@@ -246,11 +262,13 @@ func TestNothingThatIsGivenIsDropped(t *testing.T) {
 		t.Logf("%d commands: %v", len(c.seen), c.counts)
 		return
 	}
+
 	program, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	newOneChange(t)
+
 	var running sync.WaitGroup
 	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
 	for i, b := range baseCommands {
@@ -264,6 +282,7 @@ func TestNothingThatIsGivenIsDropped(t *testing.T) {
 				if err := os.CopyFS(child.Dir, os.DirFS(".")); err != nil {
 					t.Fatal(err)
 				}
+
 				text, err := child.CombinedOutput()
 				t.Logf("%s", text)
 				if err != nil {
@@ -281,13 +300,17 @@ func TestEveryCommandAndSectionIsChanged(t *testing.T) {
 		for _, inner := range cmd.Commands() {
 			walk(inner)
 		}
+
 		name := strings.TrimPrefix(cmd.CommandPath(), "reprise ")
-		hasBase := slices.ContainsFunc(baseCommands, func(b baseCommand) bool { return b.only == "" && strings.HasPrefix(b.line+" ", name+" ") })
+		hasBase := slices.ContainsFunc(baseCommands, func(b baseCommand) bool {
+			return b.only == "" && strings.HasPrefix(b.line+" ", name+" ")
+		})
 		if cmd.HasLocalFlags() && cmd.HasParent() && !hasBase && !isExcepted(untriedChanges, name, "*") {
 			t.Errorf("%s: want a row in bases, or a reason in untried", name)
 		}
 	}
 	walk(newRoot())
+
 	for _, k := range keys.Walk(config.Defaults()) {
 		isSection := !strings.Contains(strings.TrimPrefix(k.Path, "cluster."), ".")
 		changes := func(assignments string) bool {
@@ -307,6 +330,7 @@ func TestEveryCommandNamesTheColumnsThatItDoesNotRead(t *testing.T) {
 		if !readsLog || b.only != "" {
 			continue
 		}
+
 		if text := c.textOutput(args); !regexp.MustCompile(`not read:? +tenant, other`).MatchString(text) {
 			t.Errorf("%s: want the row \"not read\":\n%s", b.name, text)
 		}
@@ -324,6 +348,7 @@ func newOneChange(t *testing.T) *oneChange {
 	if err := os.CopyFS("examples", os.DirFS(examples)); err != nil {
 		t.Fatal(err)
 	}
+
 	files := map[string]string{}
 	const header = "timestamp,input_tokens,output_tokens,session_id,tenant,other"
 	random, atS := rand.New(rand.NewPCG(1, 2)), 3.0
@@ -335,6 +360,7 @@ func newOneChange(t *testing.T) *oneChange {
 	files["t.csv"] = strings.Join(rows[:41], "\n")
 	files["u.csv"] = strings.Join(append([]string{header}, rows[41:70]...), "\n")
 	files["long.csv"] = strings.Join(rows, "\n")
+
 	c := &oneChange{T: t, seen: map[string]commandEffect{}, counts: map[string]int{}}
 	c.writeFiles(files)
 	c.writeFiles(smallFiles)
@@ -363,6 +389,7 @@ func withTimes(t *testing.T, rows []string, perRequest string) string {
 	}
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	names := strings.Split(lines[0], ",")
+
 	timed := []string{rows[0] + ",ttft_ms,latency_ms"}
 	for i, line := range lines[1:] {
 		cells := strings.Split(line, ",")

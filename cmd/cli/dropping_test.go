@@ -33,6 +33,7 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 			t.Fatal(stderr)
 		}
 	}
+
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, drop := range []struct {
 		format      string
@@ -47,7 +48,10 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 			simulate := slices.Concat([]string{"simulate", pickRandom(random, traces), "--instances", "2", "--slo", "ttft<=100ms", "--json", "-q"}, strings.Fields(load))
 			setting := fmt.Sprintf(drop.format, drop.least+random.IntN(drop.most-drop.least))
 			dropping := slices.Concat(simulate, []string{"--set", setting, "--set", fmt.Sprint("latency.speedup=", 1+random.IntN(3))})
-			t.Run(setting+" "+load, func(t *testing.T) { checkDropping(t, random, simulate, dropping) })
+
+			t.Run(setting+" "+load, func(t *testing.T) {
+				checkDropping(t, random, simulate, dropping)
+			})
 		}
 	}
 }
@@ -63,18 +67,22 @@ func checkDropping(t *testing.T, random *rand.Rand, full, dropping []string) {
 	if whole.Get("measured.lost").Raw != "0" || !part.IsObject() || part.Get("total_output_tokens").Num >= whole.Get("total_output_tokens").Num {
 		t.Fatalf("want only the new side to drop work: %s, %s %s", whole.Get("measured"), part.Get("measured"), stderr)
 	}
+
 	figure := pickRandom(random, []string{"p50_ttft", "p90_ttft", "p99_tpot", "p90_e2e", "mean_e2e", "p99_itl", "output_throughput", "goodput", "attainment", "gpu_hours"})
 	code, result, _ := runInProcess("compare", base, new, "--json", "--fail-on-regression", figure+"=1000%")
 	if verdicts := result.Get("figures.#.verdict").Raw; code != exitRegression || strings.Contains(verdicts, "faster") || strings.Contains(verdicts, "higher") {
 		t.Errorf("%s: exit code %d, verdicts %s", figure, code, verdicts)
 	}
+
 	_, result, _ = runInProcess("compare", new, base, "--json", "--primary", figure)
 	if verdicts := result.Get("figures.#.verdict").Raw; verdicts == "" || strings.Contains(verdicts, "lower") { // or slower
 		t.Errorf("%s with the sides swapped: verdicts %s", figure, verdicts)
 	}
+
 	if part.Get("accounting.reasons.not_released.limit").Exists() { // a single run cannot know that it should have been longer
 		return
 	}
+
 	// No completed call comes near these limits.
 	conditions := []string{"mean_e2e>1000s", "p99_itl>1000s", "output_throughput<0.001", "goodput<0", "attainment<100%", "lost>0"}
 	if part.Get("measured.lost").Num > 0.11*part.Get("measured.calls").Num {

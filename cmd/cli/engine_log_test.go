@@ -34,9 +34,11 @@ type loggedRun struct {
 func simulateForLog(t *testing.T, flags string, factor float64) (r loggedRun) {
 	dir := filepath.Join(t.TempDir(), "run")
 	mustRunWithoutLeak(t, fmt.Sprintf("simulate --gpu h100-sxm --model qwen3-8b --set output.passes=true --set latency.speedup=%v --out %s %s", 1/factor, dir, flags))
+
 	r.summary = gjson.Parse(textIn(t, dir+"/summary.json"))
 	engine := gjson.Get(textIn(t, dir+"/run.json"), "config.engine")
 	r.cache = engine.Get("num_gpu_blocks").Num * engine.Get("block_size").Num
+
 	for line := range strings.Lines(textIn(t, dir+"/passes.jsonl")) {
 		r.passes = append(r.passes, gjson.Parse(line))
 	}
@@ -66,9 +68,11 @@ func (r loggedRun) vllmLog(version, arguments string) string {
 	info := func(seconds float64, format string, args ...any) {
 		fmt.Fprintf(&log, "INFO %s %s\n", logTime(seconds), fmt.Sprintf(format, args...))
 	}
+
 	info(0, "non-default args: {'model': 'Qwen/Qwen3-8B'%s}", arguments)
 	info(0, "Initializing a V1 LLM engine (v%s)", version)
 	info(0, "GPU KV cache size: %d,%03d tokens", int(r.cache)/1000, int(r.cache)%1000)
+
 	var decoded, allPrompts, allHits float64
 	var last gjson.Result
 	now := 10.0
@@ -77,20 +81,24 @@ func (r loggedRun) vllmLog(version, arguments string) string {
 			if pass.Get("t_start_ns").Num > now*1e9+1e7 { // the engine is idle
 				last = gjson.Result{}
 			}
+
 			begun, prompts := r.windowTotals(now, "first_token_ms", "input_tokens")
 			_, hits := r.windowTotals(now, "first_token_ms", "cached_tokens")
 			ended, _ := r.windowTotals(now, "end_ms", "end_ms")
 			allPrompts += prompts
 			allHits += hits
+
 			finished := fmt.Sprintf("Finished: %d reqs, ", ended)
 			if version == "0.12.0" {
 				log.WriteString(strings.Repeat(`INFO:     192.0.2.1:5 - "POST /v1/completions HTTP/1.1" 200 OK`+"\n", ended))
 				finished, hits = "", 0
 			}
+
 			info(now, "Engine 000: Avg prompt throughput: %.1f tokens/s, Avg generation throughput: %.1f tokens/s, Running: %d reqs, Waiting: %d reqs, %sGPU KV cache usage: %.1f%%, Prefix cache hit rate: %.1f%%",
 				(prompts-hits)/10, (decoded+float64(begun))/10, last.Get("running").Int(), last.Get("waiting").Int(), finished, 100*last.Get("kv_usage").Num, 100*allHits/allPrompts)
 			decoded = 0
 		}
+
 		decoded += pass.Get("decode_reqs").Num
 		last = pass
 	}
@@ -100,6 +108,7 @@ func (r loggedRun) vllmLog(version, arguments string) string {
 func (r loggedRun) sglangLog() string {
 	var log strings.Builder
 	fmt.Fprintf(&log, "[2026-%s] server_args={'model_path': 'Qwen/Qwen3-8B', 'tp_size': 1}\n", logTime(0))
+
 	var steps, decoded, since float64
 	for _, pass := range r.passes {
 		now := pass.Get("t_end_ns").Num / 1e9
@@ -108,6 +117,7 @@ func (r loggedRun) sglangLog() string {
 			fmt.Fprintf(&log, "[2026-%s] Prefill batch, #new-seq: 1\n", logTime(now))
 			continue
 		}
+
 		decoded += running
 		if steps++; math.Mod(steps, 40) == 0 {
 			fmt.Fprintf(&log, "[2026-%s] Decode batch, #running-req: %v, #token: %.0f, token usage: %.2f, gen throughput (token/s): %.2f, #queue-req: %v\n",
@@ -127,6 +137,7 @@ func logFile(t *testing.T, text string) string {
 func TestAPlantedFactorIsFoundInEachFormOfLog(t *testing.T) {
 	slow.Skip(t)
 	shared := simulateForLog(t, "--input 6000 --shared-prefix 4800 --output 300 --rate 4 --limit 2400", plantedFactor)
+
 	for form, text := range map[string]string{
 		"vLLM 0.12": shared.vllmLog("0.12.0", ""),
 		"vLLM 0.36": shared.vllmLog("0.36.0", ""),
@@ -198,6 +209,7 @@ func TestTheSampleLogQueuesBehindItsLimit(t *testing.T) {
 		r := simulateForLog(t, "--set engine.max_num_seqs=16 --input 1000 --output 300 --rate 4.8 --limit 1500", 1.1)
 		expect.NoError(t, os.WriteFile(sample, []byte(r.vllmLog("0.36.0", ", 'max_num_seqs': 16")), 0o666))
 	}
+
 	answer := mustRunWithoutLeak(t, "explain --gpu h100-sxm --json "+sample)
 	expect.Same(t, "verdict", answer.Get("[normal,log.limit,loads.0.queued,loads.0.tpot_ms.position]").Raw, `[false,"max_num_seqs",true,"within"]`)
 }
@@ -236,6 +248,7 @@ func TestNoCommandQuotesALog(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const server = " --gpu h100-sxm --model qwen3-8b"
 	const load = server + " --input 10 --output 2 --rate 1 --limit 5"
+
 	for _, line := range []string{
 		"INFO 03-02 09:00:00 [a.py:1] non-default args: {'api_key': ['" + plantedSecret + "'], 'model': 'Qwen/Qwen3-8B'}",
 		"[2026-03-02 09:00:00] server_args=ServerArgs(api_key='" + plantedSecret + "', model_path='Qwen/Qwen3-8B')",
@@ -251,6 +264,7 @@ func TestNoCommandQuotesALog(t *testing.T) {
 		} {
 			var shown bytes.Buffer
 			run(strings.Fields(strings.ReplaceAll(command, "LOG", path)), strings.NewReader(line), &shown, &shown)
+
 			for _, part := range []string{plantedSecret, "09:00", "unknown flag", "unknown command"} {
 				if strings.Contains(shown.String(), part) {
 					t.Errorf("%s: %s", command, &shown)

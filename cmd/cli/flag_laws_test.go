@@ -122,6 +122,7 @@ func TestAnEnginesFlagGivesTheRunOfItsServerCommand(t *testing.T) {
 			if row.Name == "ep-size" && model == "qwen3-8b" { // it has no experts
 				continue
 			}
+
 			sample := sampleOf(t, row)
 			engine := cmp.Or(row.Engine, "vllm")
 			command := "simulate --json --gpu h200-sxm --model " + model + lawRequests
@@ -145,6 +146,7 @@ func TestAListGivesTheSweepOfVaryAndTheRunsOfItsValues(t *testing.T) {
 		if sample.other == "" {
 			continue
 		}
+
 		flag := "--" + row.Name
 		setup := " --json --engine " + cmp.Or(row.Engine, "vllm") + lawFleet + lawRequests + sample.beside
 		setup = regexp.MustCompile(flag+` \S+`).ReplaceAllString(setup, "")

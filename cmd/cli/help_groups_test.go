@@ -31,6 +31,7 @@ func headingsInHelp(t *testing.T, cmd *cobra.Command) map[string]string {
 	var out strings.Builder
 	run(append(strings.Fields(cmd.CommandPath())[1:], "--help"), nil, &out, io.Discard)
 	_, usage, _ := strings.Cut(out.String(), "\nUsage:\n")
+
 	headings, heading := map[string]string{}, ""
 	for _, m := range regexp.MustCompile(`(?m)^(\w.*):$|^  (?:-\w, |    )--([\w-]+)`).FindAllStringSubmatch(usage, -1) {
 		switch {
@@ -48,6 +49,7 @@ func headingsInHelp(t *testing.T, cmd *cobra.Command) map[string]string {
 func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 	var reading cobra.Command
 	new(traceFlags).add(&reading)
+
 	for _, cmd := range documentedCommands(newRoot()) {
 		headings := headingsInHelp(t, cmd)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
@@ -75,6 +77,7 @@ func TestFlagsNameExistingKeys(t *testing.T) {
 			}
 		})
 	}
+
 	if seen == 0 {
 		t.Error("no flag names a key")
 	}

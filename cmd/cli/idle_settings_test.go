@@ -29,7 +29,9 @@ const twoBuckets = `cluster:
     - {name: long, input_length_min: 131, input_length_max: null, num_instances: 1}
 `
 
-func oneAmong[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+func oneAmong[T any](r *rand.Rand, values ...T) T {
+	return values[r.IntN(len(values))]
+}
 
 // drawQuestion pins the KV cache, which max_num_seqs would otherwise change by the memory of its activations. The
 // cache holds at most 48 requests, and bucket routers read max_num_seqs only below that.
@@ -40,6 +42,7 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 	q.gpu = gpus[order[0]]
 	q.otherGPU = gpus[order[1]]
 	q.server = fmt.Sprint("--model llama-3.1-8b --set engine.num_gpu_blocks=48 --set engine.max_model_len=700 --set latency.speedup=0.005 --seed ", r.IntN(100))
+
 	const means = "--input 100 --output 4 --set trace.spread=0.3 --set metrics.window_s=900"
 	switch r.IntN(20) {
 	case 0:
@@ -48,14 +51,19 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 		q.traffic = means + " --cached 40%"
 		q.hasTurns = true
 	default:
-		q.traffic = requestLog(t, 110+r.IntN(60), func(int) (int, int) { return 20 + r.IntN(160), 2 + r.IntN(5) })
+		q.traffic = requestLog(t, 110+r.IntN(60), func(int) (int, int) {
+			return 20 + r.IntN(160), 2 + r.IntN(5)
+		})
 	}
+
 	q.fleet = fmt.Sprint("--instances ", 1+r.IntN(2))
 	if r.IntN(4) == 0 {
 		path := filepath.Join(t.TempDir(), "buckets.yaml")
 		expect.NoError(t, os.WriteFile(path, []byte(twoBuckets), 0o600))
 		q.fleet = path + " --set cluster.global_router.mode=" + oneAmong(r, "bucket_score --set cluster.global_router.cache_weight=0", "least_loaded", "spill")
 	}
+
+	// A burst measures the fleet's capacity. The rate is 50 to 120 % of that.
 	job := jsonAnswer(t, "simulate --input 100 --output 4 --arrival burst --limit 60 --gpu", q.gpu, q.server, q.fleet)
 	q.rate = job.Get("request_throughput_rps").Num * (0.5 + 0.7*r.Float64())
 	q.slo = "--attain 90% --slo " + oneAmong(r, "ttft<=20s", "ttft<=40s,tpot<=10s", "ttft<=1h", "e2e<=60s")
@@ -66,6 +74,7 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 func exportedGPU(t *testing.T, gpu string) string {
 	var table bytes.Buffer
 	expect.Same(t, "status", run([]string{"catalog", "gpus", gpu, "--csv"}, nil, &table, io.Discard), 0)
+
 	path := filepath.Join(t.TempDir(), "mine.csv")
 	expect.NoError(t, os.WriteFile(path, table.Bytes(), 0o600))
 	return path
@@ -85,14 +94,17 @@ func (q *drawnQuestion) checkVerdicts(t *testing.T, r *rand.Rand) {
 	rate := fmt.Sprintf("%.3g", q.rate)
 	want := jsonAnswer(t, "simulate", setup, "--rate", rate, "--gpu", q.gpu).Get("meets").Value()
 	t.Logf("%s --rate %s --gpu %s: %v", setup, rate, q.gpu, want)
+
 	idle := q.idleSettings(t, r)
 	expect.Same(t, idle, jsonAnswer(t, "simulate", setup, "--rate", rate, idle).Get("meets").Value(), want)
+
 	axes := []string{"--vary rate=" + rate, "--vary rate=" + rate + ",0.01", "--rate " + rate + " --vary tp=1", "--rate " + rate + " --vary tp=1,2"}
 	if !q.hasTurns {
 		axes = append(axes, "--rate "+rate+" --vary concurrency=100000")
 	}
 	axis := oneAmong(r, axes...)
 	expect.Same(t, axis, jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, axis).Get("rows.0.meets").Value(), want)
+
 	// Beside max, a rate that is unreached or passes above the highest load also gets a longer run with another
 	// seed. That is further evidence in a row of its own, so only the run on the given traffic must agree.
 	if want != nil && r.IntN(5) == 0 {
@@ -116,6 +128,7 @@ func (q *drawnQuestion) checkSize(t *testing.T, r *rand.Rand) {
 	size := func(flags string) float64 {
 		return jsonAnswer(t, "recommend --max-gpus 3", q.traffic, q.server, q.slo, fmt.Sprintf("--rate %.3g", q.rate), flags).Get("best.gpus").Num
 	}
+
 	pair := oneAmong(r, pairs...)
 	want := size(pair[0])
 	t.Logf("%s: %v GPUs", pair[0], want)
@@ -128,6 +141,7 @@ func TestASettingThatCannotMatterChangesNoAnswer(t *testing.T) {
 	slow.Skip(t)
 	draws, err := strconv.Atoi(cmp.Or(os.Getenv("REPRISE_IDLE_DRAWS"), "3"))
 	expect.NoError(t, err)
+
 	for seed := range uint64(draws) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))

@@ -15,13 +15,19 @@ func TestRepeatedSignalsAreDebounced(t *testing.T) {
 		signals := make(chan os.Signal)
 		var got []string
 		go watchSignals(signals, make(chan struct{}), func() { got = append(got, "first") }, func() { got = append(got, "again") })
+
 		for _, c := range []struct {
 			after time.Duration
 			want  []string
-		}{{0, []string{"first"}}, {signalDebounce / 2, []string{"first"}}, {signalDebounce, []string{"first", "again"}}} {
+		}{
+			{0, []string{"first"}},
+			{signalDebounce / 2, []string{"first"}},
+			{signalDebounce, []string{"first", "again"}},
+		} {
 			time.Sleep(c.after)
 			signals <- os.Interrupt
 			synctest.Wait()
+
 			if !slices.Equal(got, c.want) {
 				t.Fatalf("%v later: got %v, want %v", c.after, got, c.want)
 			}
@@ -32,6 +38,7 @@ func TestRepeatedSignalsAreDebounced(t *testing.T) {
 func TestWatchReturnsWhenDone(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
+
 	watchSignals(make(chan os.Signal), done, func() { t.Error("first") }, func() { t.Error("again") })
 }
 
@@ -41,6 +48,7 @@ func TestAnEarlyInterruptionNamesTheTrialsOfAnEarlierRun(t *testing.T) {
 	if got := f.preparingMessage(); got != "" {
 		t.Errorf("an empty folder: %q", got)
 	}
+
 	if err := os.Mkdir(filepath.Join(f.outDir, "trials"), 0o777); err != nil {
 		t.Fatal(err)
 	}

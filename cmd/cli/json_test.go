@@ -25,6 +25,7 @@ func askJSON[T any](t *testing.T, line, stdin string) (result *T, events []study
 	if err := json.Unmarshal(stdout.Bytes(), &result); err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, &stderr)
 	}
+
 	for text := range strings.Lines(stderr.String()) {
 		if strings.HasPrefix(text, "{") {
 			var e study.Event
@@ -50,6 +51,7 @@ func evenLog(t *testing.T, requests int, gapS float64, input, output int) string
 	for i := range requests {
 		text += fmt.Sprintf("%g,%d,%d\n", float64(i)*gapS, input, output)
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path + " --time-unit s "
@@ -61,7 +63,9 @@ const fourPlaces = " --set latency.model=fixed --set latency.prefill_ms=10 --set
 func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 	slow.Skip(t)
 	sweep := "sweep " + evenLog(t, 200, 0.5, 8, 25) + fourPlaces
+
 	s, events, _ := askJSON[study.Sweep](t, sweep+"--vary scale=1.5,30,max --model-error 50% --progress json", "")
+
 	knee := s.Knees[0]
 	alone := printedBy[study.Sweep](t, sweep+"--vary scale=max").Knees[0]
 	slower := printedBy[study.Sweep](t, sweep+"--vary scale=max --set latency.speedup=0.6666666666666666").Knees[0]
@@ -71,9 +75,11 @@ func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 		t.Errorf("knees %+v and %+v", knee, knee.Slower)
 	}
 
+	// The given loads come first.
 	first, second := events[0].Point, events[1].Point
 	expect.Same(t, "the given loads come first", fmt.Sprintln(*first.Load, first.Purpose, *first.Meets, *second.Load, *second.Meets), "1.5 given true 30 false\n")
 	expect.Same(t, "the first event's pools", len(events[0].Deployments), 1)
+
 	var knees []*study.Knee
 	for _, e := range events {
 		if e.Event == study.EventKnee {
@@ -81,7 +87,9 @@ func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 			continue
 		}
 		isSame := func(p study.Point) bool {
-			return *p.Load == *e.Point.Load && p.Slower == e.Point.Slower && *p.TTFTMs == *e.Point.TTFTMs
+			return *p.Load == *e.Point.Load &&
+				p.Slower == e.Point.Slower &&
+				*p.TTFTMs == *e.Point.TTFTMs
 		}
 		if e.Point.Purpose != study.Assuming && !slices.ContainsFunc(s.Points, isSame) {
 			t.Errorf("the result lacks the point of the event %+v", e.Point)
@@ -90,6 +98,7 @@ func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 	if len(knees) != 2 || knees[0].Slower != nil || *knees[0].Meets != *knee.Meets || *knees[1].Slower.Meets != *knee.Slower.Meets {
 		t.Errorf("events of the knees: %+v", knees)
 	}
+
 	for _, isSlower := range []bool{false, true} {
 		for _, share := range []float64{0.25, 0.5} {
 			isAdded := func(p study.Point) bool {
@@ -105,12 +114,14 @@ func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 func TestAGridOfLoadsHasASlowerKneeToo(t *testing.T) {
 	// Four places serve 16 requests a second, or 8 at half the speed.
 	s := printedBy[study.Sweep](t, "sweep "+evenLog(t, 400, 1, 8, 25)+fourPlaces+"--vary speedup=5,10,20 --model-error 100%")
+
 	knee := s.Knees[0]
 	expect.Same(t, "knees and points", fmt.Sprint(*knee.Meets, *knee.Fails, *knee.Slower.Meets, *knee.Slower.Fails, len(s.Points)), "10 20 5 10 6")
 }
 
 func TestARecommendationTellsOfItsTrialsAndFleets(t *testing.T) {
 	r, events, _ := askJSON[study.Recommendation](t, "recommend "+evenLog(t, 300, 0.04, 8, 25)+fourPlaces+"--vary router=round_robin --progress json", "")
+
 	var best *study.Fleet
 	purposes := map[study.Purpose]bool{}
 	trials := 0
@@ -124,6 +135,8 @@ func TestARecommendationTellsOfItsTrialsAndFleets(t *testing.T) {
 		}
 		expect.Same(t, "trials so far", e.Trials, trials)
 	}
+
+	// An instance serves 16 requests a second, so the log's 25 need two.
 	expect.Same(t, "25 requests a second need two instances", fmt.Sprint(best.GPUs, r.Best.GPUs), "2 2")
 	for _, p := range []study.Purpose{study.Searching, study.Confirming, study.OfHeadroom, study.Checking} {
 		expect.Same(t, p, purposes[p], true)
@@ -136,6 +149,7 @@ func TestARunMeetsItsSLOAsASweepsRowDoes(t *testing.T) {
 		expect.Same(t, "simulate "+speedup, *printedBy[metrics.Summary](t, "simulate "+log+"--speedup "+speedup).Meets, want)
 		expect.Same(t, "sweep "+speedup, *printedBy[study.Sweep](t, "sweep "+log+"--vary speedup="+speedup).Points[0].Meets, want)
 	}
+
 	if s := printedBy[metrics.Summary](t, "simulate "+evenLog(t, 3, 1, 8, 25)+smallSystem); s.Meets != nil {
 		t.Error("a verdict without an SLO")
 	}
@@ -157,6 +171,7 @@ func TestErrorsNameTheirKeyAndFlag(t *testing.T) {
 		{"trace validate missing.csv", "", " "},
 	} {
 		f, _, code := askJSON[study.Failure](t, c.line, c.stdin)
+
 		if f.Schema != study.FailureSchema || code != exitBadInput || f.ExitCode != code || len(f.Problems) != 1 {
 			t.Fatalf("%s: exit code %d, %+v", c.line, code, f)
 		}
@@ -166,6 +181,7 @@ func TestErrorsNameTheirKeyAndFlag(t *testing.T) {
 
 func TestAResultIsNotFollowedByAnError(t *testing.T) {
 	s, _, code := askJSON[metrics.Summary](t, "simulate "+evenLog(t, 3, 1, 8, 25)+smallSystem+"--fail-on p99_ttft>1ms", "")
+
 	expect.Same(t, "requests and exit code", fmt.Sprint(s.Accounting.Completed, code), "3 3")
 }
 
@@ -173,10 +189,12 @@ func TestEachSettingThatAShortageNamesMakesTheModelFit(t *testing.T) {
 	for system, want := range map[string]int{"--model llama-3.1-70b": 2, "--model gpt-oss-120b --engine sglang": 1} {
 		line := "simulate " + evenLog(t, 1, 1, 8, 2) + "--gpu h100-sxm " + system
 		f, _, _ := askJSON[study.Failure](t, line, "")
+
 		short := f.Shortage
 		usableGB := (short.Needs - short.Excess) / 1e9
 		neededGB := usableGB + max(0.1, short.Excess/1e9)
 		expect.Says(t, system, f.Message, fmt.Sprintf("it needs %.1f GB*%.1f GB are usable", neededGB, usableGB))
+
 		expect.Same(t, system, len(short.Fits), want)
 		for _, fit := range short.Fits {
 			m := printedBy[metrics.Summary](t, fmt.Sprintf("%s --set %s=%s", line, fit.Key, fit.Value)).Deployments[0].Memory
@@ -187,8 +205,10 @@ func TestEachSettingThatAShortageNamesMakesTheModelFit(t *testing.T) {
 
 func TestALaunchLineOnStandardInputIsTheSameAsItsFlags(t *testing.T) {
 	line := "simulate " + evenLog(t, 2, 1, 8, 2) + "--gpu h100-sxm "
+
 	piped, _, _ := askJSON[metrics.Summary](t, line+"--server-command -", "\ufeffvllm serve meta-llama/Llama-3.1-8B-Instruct \\\r\n  -tp 2 --api-key secret\r\n")
 	flags := printedBy[metrics.Summary](t, line+"--model llama-3.1-8b --tp 2")
+
 	expect.Same(t, "model", piped.Deployments[0].Model, "Llama-3.1-8B-Instruct")
 	expect.Same(t, "memory", *piped.Deployments[0].Memory, *flags.Deployments[0].Memory)
 }
@@ -210,7 +230,10 @@ func TestTheCacheHoldsWhatASimulationRunsAtOnce(t *testing.T) {
 		simulate := func(requests int) *metrics.Summary {
 			return printedBy[metrics.Summary](t, "simulate "+evenLog(t, requests, 0, 6000, 2000)+"--gpu h100-sxm "+system)
 		}
-		atOnce := func(s *metrics.Summary) bool { return s.Preemptions == 0 && s.Latencies.TTFT.Max < s.Latencies.E2E.Min }
+		atOnce := func(s *metrics.Summary) bool {
+			return s.Preemptions == 0 && s.Latencies.TTFT.Max < s.Latencies.E2E.Min
+		}
+
 		holds := simulate(1).Deployments[0].Holds
 		if holds.Tokens != 8000 || !atOnce(simulate(holds.PerRank)) || atOnce(simulate(holds.PerRank+1)) {
 			t.Errorf("%s: %+v", system, holds)
@@ -221,9 +244,14 @@ func TestTheCacheHoldsWhatASimulationRunsAtOnce(t *testing.T) {
 func TestTheRangeOfAClosedLoopsThroughputIsThatOfItsPasses(t *testing.T) {
 	line := "simulate " + evenLog(t, 64, 0, 500, 400) + smallSystem + "--concurrency 8 "
 	s := printedBy[metrics.Summary](t, line)
+
 	e := s.Expected
 	expect.Same(t, "predicted", fmt.Sprint(e.TTFT.Predicted, e.TPOT.Predicted, e.Output.Predicted), fmt.Sprint(s.Latencies.TTFT.Mean, s.Latencies.TPOT.Mean, s.OutputRate))
-	for tpotMs, rate := range map[float64]float64{e.TPOT.High: e.Output.Low, e.TPOT.Low: e.Output.High} {
+
+	for tpotMs, rate := range map[float64]float64{
+		e.TPOT.High: e.Output.Low,
+		e.TPOT.Low:  e.Output.High,
+	} {
 		other := printedBy[metrics.Summary](t, fmt.Sprint(line, "--set latency.speedup=", e.TPOT.Predicted/tpotMs))
 		if math.Abs(other.OutputRate/rate-1) > 0.01 {
 			t.Errorf("at a TPOT of %v ms: %v tokens/s, want %v", tpotMs, other.OutputRate, rate)
@@ -234,6 +262,7 @@ func TestTheRangeOfAClosedLoopsThroughputIsThatOfItsPasses(t *testing.T) {
 func TestNoRangeIsGivenNearTheCapacity(t *testing.T) {
 	log := evenLog(t, 400, 1, 1000, 20) + "--gpu l4 --model llama-3.1-8b "
 	s := printedBy[study.Sweep](t, "sweep "+log+"--vary speedup=0.5,2.5,3,4,4.5")
+
 	var got []string
 	for _, p := range s.Points {
 		alone := printedBy[metrics.Summary](t, fmt.Sprint("simulate ", log, "--speedup ", *p.Load)).Expected
@@ -242,6 +271,7 @@ func TestNoRangeIsGivenNearTheCapacity(t *testing.T) {
 		}
 		got = append(got, fmt.Sprint(p.Expected.TPOT != nil, p.Expected.Unchecked, alone.NearCapacity))
 	}
+
 	expect.Same(t, "ranged, unchecked, near", strings.Join(got, ", "), "true false false, true false false, true false false, false true true, false true true")
 }
 
@@ -249,6 +279,7 @@ func TestTheCatalogueHasNumbers(t *testing.T) {
 	// From the config.json of Qwen3-VL-30B-A3B, and NVIDIA's data sheet.
 	m := (*printedBy[[]study.ModelFacts](t, "catalog models qwen3-vl-30b-a3b"))[0]
 	expect.Same(t, "model", fmt.Sprint(m.Layers, m.MoE, m.Experts, m.Images, m.Context, m.Parameters/1e9, m.KVBytes), "48 true 128 true 262144 30 98304")
+
 	g := (*printedBy[[]study.GPUFacts](t, "catalog gpus h100-sxm"))[0]
 	expect.Same(t, "GPU", fmt.Sprint(g.Generation, " ", g.Bandwidth, g.NodeGPUs), "hopper 3.35e+12 8")
 }

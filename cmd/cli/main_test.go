@@ -81,6 +81,7 @@ func withExamples(env *testscript.Env) error {
 	if err != nil {
 		return err
 	}
+
 	env.Setenv("PYTHONPATH", filepath.Join(examples, "..", "python"))
 	env.Setenv("GOGC", os.Getenv("GOGC"))
 	env.Setenv("PYTHONDONTWRITEBYTECODE", "1")

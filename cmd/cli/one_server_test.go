@@ -106,6 +106,7 @@ func (s unusualServer) measureInto(t *testing.T, dir string) {
 	expect.NoError(t, err)
 	v, err := config.PrepareServing(c, config.Options{})
 	expect.NoError(t, err)
+
 	backend := serve.NewBackend(1, v.Stepper)
 	ctx, halt := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -114,38 +115,56 @@ func (s unusualServer) measureInto(t *testing.T, dir string) {
 	defer halt()
 
 	pages := http.NewServeMux()
-	pages.Handle("/", serve.NewServer(backend, serve.Options{Model: "chat", ContextTokens: 400, OutputTokens: 5, BlockSize: v.Engine().BlockSize, Blocks: v.Engine().NumGPUBlocks}))
+	pages.Handle("/", serve.NewServer(backend, serve.Options{
+		Model:         "chat",
+		ContextTokens: 400,
+		OutputTokens:  5,
+		BlockSize:     v.Engine().BlockSize,
+		Blocks:        v.Engine().NumGPUBlocks,
+	}))
 	pages.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"version": "0.32.0"}`) })
-	pages.HandleFunc("/server_info", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, s.page) })
+	pages.HandleFunc("/server_info", func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, s.page)
+	})
 	network := livetest.NewNetwork()
 	defer network.Serve("server", pages)()
 
-	o := livefit.Options{Live: live.Options{Dial: network.Dial, Key: plantedSecret}, Say: func(string) {}}
+	o := livefit.Options{
+		Live: live.Options{Dial: network.Dial, Key: plantedSecret},
+		Say:  func(string) {},
+	}
 	server, err := livefit.QueryServer(ctx, "http://server", &o.Live)
 	expect.NoError(t, err)
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: gpu})
 	expect.NoError(t, err)
 	p, err := livefit.New(base, server, dir, 0)
 	expect.NoError(t, err)
+
 	expect.NoError(t, p.Measure(ctx, o))
 }
 
 // writeInputs writes every input that can describe the server, and returns the argument of each. Those that
 // Reprise writes lie in out.
 func (s unusualServer) writeInputs(t *testing.T) (commanded, reported []string) {
-	write := func(name, text string) { expect.NoError(t, os.WriteFile(name, []byte(text), 0o666)) }
+	write := func(name, text string) {
+		expect.NoError(t, os.WriteFile(name, []byte(text), 0o666))
+	}
 	expect.NoError(t, os.Mkdir("out", 0o777))
+
 	header, _ := json.Marshal(serverinfo.ReadReport(gjson.Parse(s.page), gjson.Result{}).Server)
 	calls := `{"schema":"reprise.trace","version":1,"server":` + string(header) + "}\n"
 	for i := range 20 {
 		calls += fmt.Sprintf(`{"id":"%d","task":"%[1]d","kind":"llm","not_before_ms":%d,"input":{"length":100},"output":{"length":10}}`+"\n", i, 1000*i)
 	}
 	write("out/calls.jsonl", calls)
+
 	write("compose.yaml", fmt.Sprintf("services:\n  chat:\n    image: %s\n    command: %s\n    environment: [AWS_SECRET_ACCESS_KEY=%s3]\n", s.image, s.programWithFlags(), plantedSecret))
+
 	command := "--server-command=" + s.dockerCommand()
 	mustRunWithoutLeak(t, "simulate out/calls.jsonl --gpu b200 --out out/today -v", command)
 	mustRunWithoutLeak(t, "report out/today --html out/today.html")
 	mustRunWithoutLeak(t, "fit --requests out/today --gpu b200 --out out/load.json", command)
+
 	summary := gjson.Parse(textIn(t, "out/today/summary.json"))
 	log := s.start + "Received request 1: prompt: '" + plantedSecret + "4'\n"
 	for i := range 3 {
@@ -154,6 +173,7 @@ func (s unusualServer) writeInputs(t *testing.T) (commanded, reported []string) 
 	write("server.log", log)
 	mustRunWithoutLeak(t, "fit server.log --gpu b200 --out out/log.json")
 	commanded = []string{command, "--deployment=compose.yaml", "out/today", "--fitted=out/load.json", "--deployment=server.log", "--fitted=out/log.json"}
+
 	if strings.HasPrefix(s.rules, "vllm") {
 		synctest.Test(t, func(t *testing.T) { s.measureInto(t, "out/mine.json.runs") })
 		mustRunWithoutLeak(t, "fit out/mine.json.runs --gpu b200 --out out/mine.json")
@@ -175,14 +195,20 @@ func collectCommandAnswers(t *testing.T, input, dir string) (servers map[string]
 		return gjson.Get(textIn(t, dir+"/run.json"), "config.[engine,latency.max_cudagraph_capture_size,latency.moe_backend,latency.kv_cache_dtype]|@ugly").Raw
 	}
 	const limits = "deployments.0.[rules,tensor_parallel_size,num_gpu_blocks,max_num_seqs,token_budget,max_model_len,kv_cache_dtype]"
+
 	mustRunWithoutLeak(t, "simulate"+question+dir+"run", input)
 	swept := mustRunWithoutLeak(t, "sweep --vary seed=1"+question+dir+"sweep", input)
 	best := mustRunWithoutLeak(t, "recommend --instances 1 --tp 2 --vary router=round_robin"+question+dir+"best", input)
 	mustRunWithoutLeak(t, "simulate "+dir+"best --out "+dir+"again")
+
 	servers = map[string]string{
-		"simulate": ofRun(dir + "run"), "config.yaml": ofRun(dir + "again"),
-		"sweep": swept.Get(limits).Raw, "today": best.Get("baseline." + limits).Raw, "recommend": best.Get("best." + limits).Raw,
+		"simulate":    ofRun(dir + "run"),
+		"config.yaml": ofRun(dir + "again"),
+		"sweep":       swept.Get(limits).Raw,
+		"today":       best.Get("baseline." + limits).Raw,
+		"recommend":   best.Get("best." + limits).Raw,
 	}
+
 	if input != "--like-server" { // these commands lack that flag
 		mustRunWithoutLeak(t, "fleet --instances 1..2"+question+dir+"fleet", input)
 		servers["fleet"] = ofRun(dir + "fleet")
@@ -198,17 +224,20 @@ func TestEveryInputReachesEveryAnswerWithoutItsSecret(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			commanded, reported := s.writeInputs(t)
+
 			var want map[string]string
 			for i, input := range slices.Concat(commanded, reported) {
 				servers, launch, configuration := collectCommandAnswers(t, input, fmt.Sprint("out/", i))
 				if i == 0 {
 					want = servers
 				}
+
 				for command, got := range servers {
 					if got != want[command] || !strings.Contains(got, s.rules) {
 						t.Errorf("%s gives %s\n%s, want\n%s", input, command, got, want[command])
 					}
 				}
+
 				flags := s.flags
 				if i < len(commanded) {
 					flags = slices.Concat(flags, []string{"--tool-call-parser hermes", `--api-key "$API_KEY"`})
@@ -218,6 +247,7 @@ func TestEveryInputReachesEveryAnswerWithoutItsSecret(t *testing.T) {
 				}
 				expect.Says(t, "config.yaml after "+input, configuration, "rules: "+s.rules)
 			}
+
 			expect.NoError(t, filepath.WalkDir("out", func(path string, d fs.DirEntry, err error) error {
 				if err == nil && !d.IsDir() && strings.Contains(textIn(t, path), plantedSecret) {
 					t.Errorf("%s has the secret", path)
@@ -232,7 +262,9 @@ func TestARunKeepsTheDefaultsThatReplacedItsFlags(t *testing.T) {
 	t.Chdir(t.TempDir())
 	mustRunWithoutLeak(t, "simulate --input 50 --output 5 --rate 1 --limit 20 --gpu b200 --out today --set engine.enable_prefix_caching=true --set engine.speculative=null --set latency.kv_cache_dtype=''",
 		"--server-command=vllm serve Qwen/Qwen3-8B --no-enable-prefix-caching -sc.method=ngram --kv-cache-dtype fp8")
+
 	mustRunWithoutLeak(t, "recommend today --slo ttft<=5s --vary tp=1 --out best")
+
 	for _, flag := range []string{"--no-enable-prefix-caching", "ngram", "fp8"} {
 		if launch := textIn(t, "best/launch.sh"); strings.Contains(launch, flag) {
 			t.Errorf("%s is back: %s", flag, launch)

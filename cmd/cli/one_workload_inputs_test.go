@@ -84,6 +84,7 @@ func sessionLog() string {
 			rows = append(rows, fmt.Sprintf("2026-03-02T14:00:%06.3fZ,s%d,%d,%d,10\n", seconds, session, promptTokens, cachedTokens))
 		}
 	}
+
 	slices.Sort(rows)
 	return "timestamp,session_id,prompt_tokens,cached_tokens,completion_tokens\n" + strings.Join(rows, "")
 }

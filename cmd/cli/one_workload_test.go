@@ -139,7 +139,9 @@ func checkWorkers(t *testing.T, run string, requests map[string]*rundir.Record) 
 
 	followedCalls := 0
 	for _, request := range requests {
-		i := slices.IndexFunc(dueMs, func(ms float64) bool { return math.Abs(ms-request.EndMs-workerPauseMs) < 0.01 })
+		i := slices.IndexFunc(dueMs, func(ms float64) bool {
+			return math.Abs(ms-request.EndMs-workerPauseMs) < 0.01
+		})
 		if i >= 0 {
 			dueMs = slices.Delete(dueMs, i, i+1)
 			followedCalls++
@@ -236,7 +238,9 @@ func TestAFlagOfTheWorkloadHasOneDefinition(t *testing.T) {
 			case name == "fleet" && generatesTraffic:
 			case got == nil:
 				t.Errorf("%s lacks --%s", name, want.Name)
-			case !strings.HasPrefix(got.Usage, want.Usage) || got.Value.Type() != want.Value.Type() || got.DefValue != want.DefValue:
+			case !strings.HasPrefix(got.Usage, want.Usage) ||
+				got.Value.Type() != want.Value.Type() ||
+				got.DefValue != want.DefValue:
 				t.Errorf("%s defines --%s itself: %s", name, want.Name, got.Usage)
 			}
 		})

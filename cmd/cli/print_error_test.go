@@ -30,13 +30,17 @@ func runForError(line string) (code int, message string) {
 func TestEachErrorHasItsOwnUnwrappedLineInALog(t *testing.T) {
 	t.Setenv("COLUMNS", "20")
 	var log strings.Builder
+
 	printError(&log, errors.Join(usererr.New("the first thing is wrong").Remedy("Mend it."), usererr.New("so is the second")))
+
 	expect.Equal(t, "log", log.String(), "reprise: the first thing is wrong.\n  Mend it.\nreprise: so is the second.\n")
 }
 
 func TestWrappingLeavesCommandsWhole(t *testing.T) {
 	const commands = "\n  Add one, such as --slo 'ttft<=2s, tpot<=50ms'.\n  Run reprise catalog models.\n  Run: pip install a package"
+
 	got := layOutError("the first thing is wrong.\n  Mend it as soon as you can."+commands, 24)
+
 	expect.Equal(t, "lines", got, "reprise: the first thing\n         is wrong.\n  Mend it as soon as you\n  can."+commands)
 }
 
@@ -46,6 +50,7 @@ func TestSystemErrorsAreRewordedByTheirType(t *testing.T) {
 	_, misspelt := os.Open("testdata/scirpt")
 	_, beforeInit := os.Open("examples/gateway.csv")
 	_, folder := os.ReadFile("testdata")
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -73,6 +78,7 @@ func TestAProblemKeepsItsFlagAndGainsOuterRemedies(t *testing.T) {
 		Remedy("Add %s %s.", usererr.Sibling("process").To("gamma"), usererr.Key("arrival.smoothness").To(2))
 	flags := newSimulate().Flags()
 	named := withFlagNames(flags, withFlagNames(flags, invalid.InSection("arrival", invalid.Setting("rate", 3, conflict))))
+
 	got := describeFailure(usererr.Of(named).Advise("seed", "Or wait."), exitBadInput)
 
 	const text = "--rate cannot be used with --users.\n  Add --arrival gamma --set arrival.smoothness=2.\n  Or wait."
@@ -119,7 +125,9 @@ func TestACounterpartNamesOnlyFlagsOfItsCommand(t *testing.T) {
 	}
 
 	for _, row := range foreignFlags {
-		owners := slices.DeleteFunc(slices.Clone(commands), func(cmd *cobra.Command) bool { return cmd.Flag(row.ours) == nil })
+		owners := slices.DeleteFunc(slices.Clone(commands), func(cmd *cobra.Command) bool {
+			return cmd.Flag(row.ours) == nil
+		})
 		if len(owners) == 0 {
 			t.Errorf("no command has --%s", row.ours)
 		}

@@ -38,12 +38,14 @@ func startPrometheus(t *testing.T, dir, configuration string) (host string, stop
 	cmd.Dir = dir
 	pipe, err := cmd.StderrPipe()
 	expect.NoError(t, err)
+
 	expect.NoError(t, cmd.Start())
 	stop = func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
 	}
 	t.Cleanup(stop)
+
 	listening := regexp.MustCompile(`127\.0\.0\.1:[1-9]\d*`)
 	log := ""
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
@@ -65,6 +67,7 @@ func outputsOf(t *testing.T, dir, line string) (stdout, stderr string) {
 	var said strings.Builder
 	cmd.Dir = dir
 	cmd.Stderr = &said
+
 	text, err := cmd.Output()
 	if err != nil {
 		t.Fatal(line, err, string(text), said.String())
@@ -103,6 +106,7 @@ func TestABackfilledPrometheusGivesItsRequestsAcrossARestart(t *testing.T) {
 	host, stop := startPrometheus(t, dir, "")
 	source := " http://SECRET:SECRET@" + host + "/?key=SECRET --match model_name=chat --period 2025-03-01T00:00:00Z..2025-03-02T12:00:00Z --json"
 
+	// Each of the two servers of "chat" finished 150 requests of 300 and 7 tokens.
 	read, progress := outputsOf(t, dir, "reprise trace validate"+source)
 	expect.Same(t, "traffic", gjson.Get(read, callsAndTokens), "[300,90000,2100]")
 	expect.Says(t, "notes", read, "metrics of 2 servers*cover only")
@@ -112,11 +116,13 @@ func TestABackfilledPrometheusGivesItsRequestsAcrossARestart(t *testing.T) {
 	outputsOf(t, dir, "reprise recommend --out o/fleet --slo ttft<=1s --vary tp=1 --max-gpus 1"+source+smallSystem)
 	outputsOf(t, dir, "reprise replay --out o/live --concurrency 1 --limit 2 --tokens length --target "+startServe(t)+source)
 	outputsOf(t, dir, "reprise trace mix --out o/mix.jsonl o/live/rebuilt.jsonl"+strings.TrimSuffix(source, "--json"))
+
 	stop()
 	again, _ := outputsOf(t, dir, "reprise simulate o/run --json")
 	expect.Same(t, "the run, repeated offline", again, first)
 	outputsOf(t, dir, "reprise simulate o/fleet")
 	outputsOf(t, dir, "reprise trace validate o/live/rebuilt.jsonl")
+
 	expect.NoError(t, filepath.WalkDir(filepath.Join(dir, "o"), func(path string, _ fs.DirEntry, err error) error {
 		if text, _ := os.ReadFile(path); strings.Contains(string(text)+read+first, "SECRET") {
 			t.Errorf("%s or an output has the URL's user or query", path)
@@ -145,10 +151,13 @@ func TestAPrometheusThatScrapesAServerGivesTheRequestsThatWereSent(t *testing.T)
 	server := startServe(t)
 	host, _ := startPrometheus(t, dir, fmt.Sprintf("scrape_configs: [{job_name: chat, scrape_interval: 1s, static_configs: [{targets: [%q]}]}]", strings.TrimPrefix(server, "http://")))
 	awaitSeries(t, host, "vllm:request_prompt_tokens_count")
+
 	for i := 1; i <= 20; i++ {
 		mustPost(t, server+"/v1/completions", fmt.Sprintf(`{"prompt":[%s7],"max_tokens":%d,"ignore_eos":true}`, strings.Repeat("7,", 10*i-1), i))
 	}
 	awaitSeries(t, host, "sum(vllm:request_prompt_tokens_count offset 1s) == 20 and sum(vllm:num_requests_running) == 0")
+
+	// Request i has 10i input and i output tokens, and 1 + 2 + … + 20 is 210.
 	read, _ := outputsOf(t, dir, "reprise trace validate --json http://"+host)
 	expect.Same(t, "traffic", gjson.Get(read, callsAndTokens), "[20,2100,210]")
 }

@@ -17,5 +17,6 @@ func TestALaterAnswerSaysHowItDiffers(t *testing.T) {
 	} {
 		expect.Same(t, before, answerLine(best, before), "answer: a fleet"+want)
 	}
+
 	expect.Equal(t, "the same line", answerLine(best, new(*best)), "")
 }

@@ -19,6 +19,7 @@ func TestAnInterruptedRecommendationShowsItsBestFleet(t *testing.T) {
 	if err != nil || cmd.Start() != nil {
 		t.Fatal("the program did not start", err)
 	}
+
 	signalled := false
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
 		if !signalled && strings.Contains(lines.Text(), "best so far:") {
@@ -26,6 +27,7 @@ func TestAnInterruptedRecommendationShowsItsBestFleet(t *testing.T) {
 		}
 	}
 	_ = cmd.Wait() // the exit code is checked below
+
 	shown := strings.Contains(screen.String(), "is not confirmed") && strings.Contains(screen.String(), "× qwen3-32b on h200-sxm")
 	if code := cmd.ProcessState.ExitCode(); code != exitInterrupted || !shown {
 		t.Errorf("exit %d:\n%s", code, &screen)

@@ -42,8 +42,10 @@ func TestCallsLostToAFullDiskAreCounted(t *testing.T) {
 		for i := range calls {
 			postCompletion(t, address, fmt.Sprint(i))
 		}
+
 		code := signalAndWait(cmd, end, ended)
 		output, err := exec.Command("reprise", "record", "finish", out+".journal", "--out", out, "--overwrite", "-q").CombinedOutput()
+
 		text, _ := os.ReadFile(out)
 		want := fmt.Sprint(" ", calls-bytes.Count(text, []byte(`"llm"`)), " calls could not be written")
 		if err == nil || !strings.Contains(string(output), want) || end == syscall.SIGTERM && (code != exitFailed || !strings.Contains(stderr.String(), want)) {
@@ -57,6 +59,7 @@ func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 	for range 3 {
 		out, killAt := filepath.Join(t.TempDir(), "t.jsonl"), 1+random.Int64N(60)
 		cmd, address, _, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
+
 		var answered atomic.Int64
 		var clients sync.WaitGroup
 		for range 4 {
@@ -75,7 +78,9 @@ func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 		}
 		clients.Wait()
 		signalAndWait(cmd, syscall.SIGKILL, ended)
+
 		output, err := exec.Command("reprise", "record", "finish", out+".journal", "--out", out).CombinedOutput()
+
 		text, _ := os.ReadFile(out)
 		if kept := int64(bytes.Count(text, []byte(`"llm"`))); err != nil || kept < max(killAt, answered.Load()) {
 			t.Errorf("%d calls were answered: %v: %s", answered.Load(), err, output)
@@ -88,10 +93,13 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 	out := filepath.Join(dir, "t.jsonl")
 	cmd, address, _, ended := startRecorder(t, "--upstream", server, "--out", out)
 	postCompletion(t, address, "one")
+
 	if output, _ := exec.Command("reprise", "record", "--listen", "127.0.0.1:0", "--upstream", server, "--out", out).CombinedOutput(); !bytes.Contains(output, []byte("another recorder is writing")) {
 		t.Errorf("a second recorder: %s", output)
 	}
 	signalAndWait(cmd, syscall.SIGTERM, ended)
+
+	// What is derived from the recording is private too.
 	derive := exec.Command("sh", "-ec", "umask 022; reprise trace convert t.jsonl -o c.jsonl; reprise simulate --trace c.jsonl --out run; find ./* -perm -040 -o -perm -004 > public")
 	derive.Dir = dir
 	if output, err := derive.CombinedOutput(); err != nil {
@@ -100,6 +108,7 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 	if public, _ := os.ReadFile(filepath.Join(dir, "public")); len(public) > 0 {
 		t.Errorf("others can read\n%s", public)
 	}
+
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
 	postCompletion(t, address, "one")
 	postCompletion(t, address, "two")
@@ -115,8 +124,10 @@ func TestThePlayerNamesTheFirstCallThatWasNotPlayed(t *testing.T) {
 		postCompletion(t, address, prompt)
 	}
 	signalAndWait(cmd, syscall.SIGTERM, ended)
+
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
 	postCompletion(t, address, "one")
+
 	const want = "2 recorded calls not played; the first is call s2/0"
 	if code := signalAndWait(cmd, os.Interrupt, ended); code != 0 || !strings.Contains(stderr.String(), want) {
 		t.Errorf("exit %d: %s", code, stderr)
@@ -130,8 +141,10 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	postCompletion(t, address, "two")
 	postCompletion(t, address, "three")
 	signalAndWait(cmd, syscall.SIGTERM, ended)
+
 	finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite", "-q"}
 	wantExit(t, commandWithUlimit("-f 0", finish...), exitFailed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
+
 	text, _ := os.ReadFile(out + ".journal")
 	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
 	wantExit(t, exec.Command("reprise", finish...), exitFailed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)
@@ -150,14 +163,17 @@ func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) 
 	}))
 	defer server.Close()
 	t.Setenv(apiKeyVariable, "invented")
+
 	for _, source := range [][]string{{"--upstream", server.URL}, {"--tokenizer", "../../tokenize/testdata"}} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.Listener.Addr().String()+"/v1", "--out", out)
 		postCompletion(t, address, "one")
 		postCompletion(t, address, "two")
+
 		if code := signalAndWait(cmd, os.Interrupt, ended); code != exitOK || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
 			t.Errorf("exit %d: %s", code, stderr)
 		}
+
 		finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite"}
 		wantExit(t, exec.Command("reprise", append(finish, source...)...), exitOK, `t.jsonl: 2 tasks, 2 calls \(2 with token ids\), 0 tool runs\n[^\n]*in doubt[^\n]*\nreprise: next: [^\n]*\n$`)
 	}

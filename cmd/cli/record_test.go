@@ -47,6 +47,7 @@ func startListening(t *testing.T, cmd *exec.Cmd) (_ *exec.Cmd, address string, s
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill() })
+
 	stderr, ended = &stderrLines{}, make(chan struct{})
 	found := make(chan string, 1)
 	go func() {
@@ -61,6 +62,7 @@ func startListening(t *testing.T, cmd *exec.Cmd) (_ *exec.Cmd, address string, s
 			}
 		}
 	}()
+
 	select {
 	case address = <-found:
 	case <-ended:
@@ -105,6 +107,7 @@ func TestARecordingEndsWithCtrlC(t *testing.T) {
 	cmd, address, stderr, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
 	postCompletion(t, address, "one")
 	postCompletion(t, address, "two")
+
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
@@ -112,12 +115,14 @@ func TestARecordingEndsWithCtrlC(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Fatal(err, stderr)
 	}
+
 	if !strings.Contains(stderr.String(), "2 tasks, 2 calls (2 with token ids), 0 tool runs") {
 		t.Error(stderr)
 	}
 	if _, err := os.Stat(out + ".journal"); !os.IsNotExist(err) {
 		t.Error("the journal was not removed: ", err)
 	}
+
 	var stdout, complaints strings.Builder
 	if code := run([]string{"trace", "validate", out}, nil, &stdout, &complaints); code != exitOK {
 		t.Error(code, complaints.String())
@@ -137,10 +142,16 @@ func TestARecorderRefusesItselfAsUpstream(t *testing.T) {
 	if err := free.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ listen, host string }{{"127.0.0.1:", "localhost"}, {":", "127.0.0.1"}, {"127.0.0.1:", "0.0.0.0"}} {
+
+	for _, c := range []struct{ listen, host string }{
+		{"127.0.0.1:", "localhost"},
+		{":", "127.0.0.1"},
+		{"127.0.0.1:", "0.0.0.0"},
+	} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		var stdout, output strings.Builder
 		code := run([]string{"record", "--upstream", "http://" + c.host + ":" + port, "--listen", c.listen + port, "--out", out}, nil, &stdout, &output)
+
 		if code != exitBadInput || !strings.Contains(output.String(), " is where the recorder itself listens") {
 			t.Errorf("%+v: %d %s", c, code, output.String())
 		}
@@ -154,11 +165,13 @@ func TestARecordingWithoutATraceNamesTheJournal(t *testing.T) {
 	if err := os.Mkdir(out, 0o700); err != nil { // blocks the trace's path
 		t.Fatal(err)
 	}
+
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 	<-ended
 	_ = cmd.Wait() // the exit code is checked below
+
 	want := "Recover what was recorded: reprise record finish " + out + ".journal --out FILE\n"
 	if code := cmd.ProcessState.ExitCode(); code != exitFailed || !strings.Contains(stderr.String(), want) {
 		t.Errorf("code %d, %s; want %d and %s", code, stderr, exitFailed, want)
@@ -176,6 +189,8 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 	for i := range calls {
 		postCompletion(t, address, fmt.Sprint("call ", i))
 	}
+
+	// One more call stalls at the server. Wait until the journal has its beginning.
 	go func() {
 		resp, err := http.Post(address+"/v1/completions", "application/json", strings.NewReader(`{"prompt":"slow"}`))
 		if err == nil {
@@ -190,6 +205,7 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 		}
 		begun = strings.Count(string(text), `{"begin":`)
 	}
+
 	if err := cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
@@ -198,10 +214,12 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 	if _, err := os.Stat(out); !os.IsNotExist(err) {
 		t.Fatal("there is a trace already: ", err)
 	}
+
 	var stdout, output strings.Builder
 	if code := run([]string{"record", "--upstream", "http://localhost:1", "--out", out}, nil, &stdout, &output); code != exitBadInput || !strings.Contains(output.String(), "record finish") {
 		t.Errorf("a new recording over the journal: %d %s", code, output.String())
 	}
+
 	output.Reset()
 	if code := run([]string{"record", "finish", journal, "--out", out}, nil, &stdout, &output); code != exitOK {
 		t.Fatal(code, output.String(), stderr)
@@ -221,6 +239,8 @@ func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
 	cmd, address, stderr, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
 	postCompletion(t, address, "one")
+
+	// A second call stalls at the server. Wait until the journal has its beginning.
 	go func() {
 		resp, err := http.Post(address+"/v1/completions", "application/json", strings.NewReader(`{"prompt":"slow"}`))
 		if err == nil {
@@ -235,6 +255,7 @@ func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 		}
 		begun = strings.Count(string(text), `{"begin":`)
 	}
+
 	// Send the signals one at a time, because two pending ones are merged.
 	for over := false; !over; {
 		if err := cmd.Process.Signal(os.Interrupt); err != nil {
@@ -250,6 +271,7 @@ func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitInterrupted {
 		t.Fatal(err, stderr)
 	}
+
 	finish := "record finish " + journal + " --out " + out
 	if !strings.Contains(stderr.String(), "waiting for 1 call in flight, 10s at most; Ctrl-C stops waiting") {
 		t.Error(stderr)
@@ -257,6 +279,7 @@ func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 	if !strings.Contains(stderr.String(), "reprise "+finish) || strings.Contains(stderr.String(), noFileMessage) {
 		t.Error(stderr)
 	}
+
 	var stdout, output strings.Builder
 	if code := run(strings.Fields(finish), nil, &stdout, &output); code != exitOK || !strings.Contains(output.String(), "1 task, 1 call ") {
 		t.Error(code, output.String())

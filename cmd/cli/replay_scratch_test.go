@@ -21,6 +21,7 @@ func TestOnlyTheScratchFolderOfAKilledReplayIsSweptUp(t *testing.T) {
 	expect.NoError(t, os.WriteFile(filepath.Join(killedDir, scratchLock), nil, 0o666))
 
 	removeAbandonedScratch()
+
 	for dir, want := range map[string]bool{runningDir: true, userDir: true, killedDir: false} {
 		expect.Equal(t, dir, input.Exists(dir), want)
 	}

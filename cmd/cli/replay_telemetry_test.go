@@ -23,6 +23,7 @@ func TestTheSpansOfAReplayReadBackAsTheSameWork(t *testing.T) {
 		os.WriteFile(filepath.Join(dir, rand.Text()+".pb"), body, 0o666)
 	}))
 	defer collector.Close()
+
 	server, stop, err := livetest.Start(livetest.New(livetest.Options{Plugin: true}))
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +35,9 @@ func TestTheSpansOfAReplayReadBackAsTheSameWork(t *testing.T) {
 			t.Fatal(&stderr)
 		}
 	}
+
 	reprise("replay", recording, "--target", server, "--speedup", "100", "--otlp", collector.URL)
+
 	batches, _ := filepath.Glob(filepath.Join(dir, "*.pb"))
 	batch, _ := os.ReadFile(batches[0])
 	traces, _ := new(ptrace.ProtoUnmarshaler).UnmarshalTraces(batch)
@@ -42,8 +45,10 @@ func TestTheSpansOfAReplayReadBackAsTheSameWork(t *testing.T) {
 	if provider := call.Attributes().AsRaw()["gen_ai.provider.name"]; provider != "vllm" {
 		t.Errorf("%s: provider %v", call.Name(), provider)
 	}
+
 	back := filepath.Join(dir, "back.jsonl")
 	reprise(append([]string{"record", "otlp", "--out", back}, batches...)...)
+
 	work := func(path string) [4]float64 {
 		totals, err := readTotals(path)
 		if err != nil {

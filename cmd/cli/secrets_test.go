@@ -65,6 +65,7 @@ func placesOfAFile(target string) []string {
 		"trace generate --spec FILE", "trace generate --servegen FILE", "trace diff FILE FILE", "trace mix FILE FILE", "trace scale 2 FILE",
 		"trace retokenize FILE --tokenizer FILE", "trace info FILE --column input=a --column output=b",
 	}
+
 	for _, verb := range strings.Fields("convert experts info redact resample slice validate") {
 		lines = append(lines, "trace "+verb+" FILE")
 	}
@@ -83,15 +84,18 @@ func TestNoCommandShowsASecretOfAnyFile(t *testing.T) {
 	}
 	target := httptest.NewServer(http.NotFoundHandler())
 	defer target.Close()
+
 	for _, line := range placesOfAFile(target.URL) {
 		for name := range files {
 			if strings.Contains(line, "--format") && !slices.Contains([]string{"start.sh", "keys.env", "Dockerfile"}, name) {
 				continue // these three pass for tables and for JSON
 			}
+
 			expect.NoError(t, os.Mkdir("out", 0o777))
 			args := strings.Fields(strings.ReplaceAll(line, "FILE", name))
 			var stdout, stderr bytes.Buffer
 			run(args, strings.NewReader(""), &stdout, &stderr)
+
 			shown := stdout.String() + stderr.String()
 			expect.NoError(t, filepath.WalkDir("out", func(path string, d fs.DirEntry, err error) error {
 				if err == nil && !d.IsDir() {
@@ -99,6 +103,7 @@ func TestNoCommandShowsASecretOfAnyFile(t *testing.T) {
 				}
 				return err
 			}))
+
 			for _, unwanted := range []string{plantedSecret[:6], plantedNumber, "unknown flag"} { // a message may cut the secret short
 				if at := strings.Index(shown, unwanted); at >= 0 {
 					t.Errorf("%v shows %q", args, shown[max(0, at-200):at+len(unwanted)])
@@ -117,6 +122,7 @@ func TestEveryCommandThatReadsAFileIsTriedWithSecrets(t *testing.T) {
 			if slices.Contains(withoutFiles, c.Name()) {
 				continue
 			}
+
 			name := strings.TrimPrefix(c.CommandPath(), "reprise ")
 			if !slices.ContainsFunc(placesOfAFile(""), func(line string) bool { return strings.HasPrefix(line, name+" ") }) {
 				t.Errorf("placesOfAFile lacks %s", name)
@@ -124,6 +130,7 @@ func TestEveryCommandThatReadsAFileIsTriedWithSecrets(t *testing.T) {
 			visit(c)
 		}
 	}
+
 	visit(newRoot())
 }
 
@@ -131,9 +138,11 @@ func TestAResultWithinAServersLogNeedsOnlyTheGPU(t *testing.T) {
 	both := textIn(t, "../../examples/server.log") + textIn(t, "../../examples/benchmark.txt")
 	t.Chdir(t.TempDir())
 	expect.NoError(t, os.WriteFile("both.log", []byte(both), 0o666))
+
 	answer := mustRunWithoutLeak(t, "explain both.log --gpu h100-sxm --json")
 	expect.Says(t, "server", answer.Get("server").Str, "Qwen3-8B")
 	expect.Equal(t, "TTFT", answer.Get("loads.0.ttft_ms.measured").Num, 2787.13)
+
 	card := mustRunWithoutLeak(t, "fit both.log --gpu h100-sxm --model qwen3-8b --json")
 	expect.Equal(t, "max_num_seqs", card.Get(`description.keys.engine\.max_num_seqs`).Num, 16.0)
 }

@@ -33,6 +33,7 @@ func startServeWith(t *testing.T, args ...string) (address string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // it was killed
 	})
+
 	serving := regexp.MustCompile(`on (http://\S+) `)
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
 		if m := serving.FindStringSubmatch(lines.Text()); m != nil {
@@ -68,6 +69,7 @@ func TestTextSentToASimulatedServerCanBeReplayed(t *testing.T) {
 			mustPost(t, address+"/v1/completions", `{"prompt":"the quick dog","max_tokens":7}`)
 			mustPost(t, address+"/v1/chat/completions", `{"messages":[{"role":"user","content":[{"type":"text","text":"hi there"}]}]}`)
 			mustPost(t, address+"/v1/chat/completions", `{"messages":[{"role":"user","content":"hi"},{"role":"assistant","content":" so"},{"role":"user","content":"on"}],"stream":true,"stream_options":{"include_usage":true}}`)
+
 			if err := cmd.Process.Signal(os.Interrupt); err != nil {
 				t.Fatal(err)
 			}
@@ -75,10 +77,13 @@ func TestTextSentToASimulatedServerCanBeReplayed(t *testing.T) {
 			if err := cmd.Wait(); err != nil || !strings.Contains(stderr.String(), "3 calls (3 with token ids)") {
 				t.Fatal(err, stderr)
 			}
+
 			var stdout, output strings.Builder
 			if code := run([]string{"replay", out, "--target", strings.TrimPrefix(server, "http://") + "/v1", "--tokens", "exact", "--quiet"}, nil, &stdout, &output); code != exitOK {
 				t.Error(code, stdout.String(), output.String())
 			}
+
+			// The completion has 7 tokens, and each of the two chats has the server's 20.
 			if !strings.Contains(stdout.String(), "47 forced and 47 verified of 47 planned") {
 				t.Error(stdout.String())
 			}
@@ -96,6 +101,7 @@ func TestSimulatedServersReplayRecordedLengths(t *testing.T) {
 			t.Error(code, stdout.String(), output.String())
 		}
 	}
+
 	t.Run("reprise", func(t *testing.T) { replay(t, startServe(t)) })
 	t.Run("llm-d", func(t *testing.T) {
 		url := os.Getenv("REPRISE_LLM_D_SIM")
@@ -108,6 +114,7 @@ func TestSimulatedServersReplayRecordedLengths(t *testing.T) {
 
 func TestServeReportsItsShareAndCheckpoint(t *testing.T) {
 	address := startServeWith(t, "--gpu", "h100-sxm", "--server-command", "vllm serve Qwen/Qwen3-8B --served-model-name chat --gpu-memory-utilization 0.3")
+
 	for page, want := range map[string]string{"/metrics": `gpu_memory_utilization="0.3"`, "/v1/models": `"root":"Qwen/Qwen3-8B"`} {
 		resp, err := http.Get(address + page)
 		if err != nil {
@@ -115,6 +122,7 @@ func TestServeReportsItsShareAndCheckpoint(t *testing.T) {
 		}
 		text, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
+
 		if !strings.Contains(string(text), want) {
 			t.Errorf("%s lacks %s:\n%s", page, want, text)
 		}

@@ -40,6 +40,7 @@ func startScriptServer(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: server NAME [WORD...]")
 	}
+
 	var o livetest.Options
 	var f livetest.Faults
 	for _, arg := range args[1:] {
@@ -76,12 +77,14 @@ func startScriptServer(ts *testscript.TestScript, neg bool, args []string) {
 			ts.Fatalf("server: unknown word %q", arg)
 		}
 	}
+
 	o.Faults = func(r *livetest.Received) livetest.Faults {
 		if r.ID == "" {
 			return livetest.Faults{} // the probe
 		}
 		return f
 	}
+
 	url, stop, err := livetest.Start(livetest.New(o))
 	ts.Check(err)
 	ts.Setenv(args[0], url)

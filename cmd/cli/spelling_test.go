@@ -30,16 +30,21 @@ func TestEveryFormatGivesTheSameResultInAnySpelling(t *testing.T) {
 		t.Fatal(err)
 	}
 	resultOf(t, "simulate csv.csv --limit 2 --set output.passes=true --set output.routing_log=true --out run")
+
 	for line := range strings.Lines(string(samples.Comment)) {
 		file, command, _ := strings.Cut(line, ":")
 		clean, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		spellings := rapid.Custom(func(t *rapid.T) []byte { return randomSpeller{t}.respellFile(file, string(clean)) })
+		spellings := rapid.Custom(func(t *rapid.T) []byte {
+			return randomSpeller{t}.respellFile(file, string(clean))
+		})
+
 		t.Run(file, func(t *testing.T) {
 			defer os.WriteFile(file, clean, 0o666)
 			want := resultOf(t, command)
+
 			for seed := range 8 {
 				text := spellings.Example(seed + len(clean))
 				if err := os.WriteFile(file, text, 0o666); err != nil {
@@ -83,10 +88,15 @@ func (s randomSpeller) respellFile(name, text string) []byte {
 		text = regexp.MustCompile(`([^\\]": ?\d{1,9})([,}])`).ReplaceAllString(text, "${1}"+s.pickSpelling("", ".0", " ")+"${2}")
 		text = s.pickSpelling("", "// exported today\n") + strings.ReplaceAll(text, "\n", s.pickSpelling("\n", " \n", "\n\n"))
 	}
+
 	text = s.pickSpelling(text, strings.TrimRight(text, "\n"), "\n"+text, "```\n"+text+"```\n")
 	text = strings.ReplaceAll(text, "\n", s.pickSpelling("\n", "\r\n", "\r"))
+
 	e := rapid.SampledFrom([]encoding.Encoding{
-		unicode.UTF8, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+		unicode.UTF8,
+		unicode.UTF8BOM,
+		unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
 	}).Draw(s.T, "encoding")
 	stored, _ := e.NewEncoder().Bytes([]byte(text))
 	return stored
@@ -98,9 +108,11 @@ func (s randomSpeller) respellCSV(clean string) string {
 	if err != nil {
 		s.Fatal(err)
 	}
+
 	style := s.pickSpelling(",.", ";,", "\t.", "\t,")
 	separator, fraction := style[:1], regexp.MustCompile(`^(\d+)\.(\d+)$`)
 	text, reverse := s.pickSpelling("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n"), rapid.Bool().Draw(s.T, "reverse")
+
 	for row, cells := range records {
 		for i, cell := range cells {
 			if cell = fraction.ReplaceAllString(cell, "${1}"+style[1:]+"${2}"); row == 0 || cell == "true" {
@@ -110,6 +122,7 @@ func (s randomSpeller) respellCSV(clean string) string {
 				cells[i] = s.pickSpelling(cell, cells[i])
 			}
 		}
+
 		if reverse {
 			slices.Reverse(cells)
 		}

@@ -37,6 +37,7 @@ type stopMethod struct {
 func randomStopMethods(name string, takes time.Duration, size int) (all []stopMethod) {
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_STOP_SEED"), 10, 64)
 	random := rand.New(rand.NewPCG(seed, uint64(len(name))))
+
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
 		all = append(all, stopMethod{signal: s, after: time.Duration((0.2 + random.Float64()) * float64(takes))})
 	}
@@ -117,6 +118,7 @@ func wholeRuns(dirs ...string) bool {
 		if err != nil {
 			return false
 		}
+
 		rows, _ := os.ReadFile(filepath.Join(dir, rundir.RequestsFile))
 		if a := r.Summary.Accounting; a.Completed == 0 || a.Completed != a.InTrace || int64(bytes.Count(rows, []byte("\n"))) != a.InTrace+1 {
 			return false
@@ -134,6 +136,7 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 	inDir(t, inputs, "trace generate --tasks 600 --rate 20 --out t.jsonl")
 	inDir(t, inputs, "simulate t.jsonl --out base")
 	trace, base := filepath.Join(inputs, "t.jsonl"), filepath.Join(inputs, "base")
+
 	for _, c := range []struct {
 		name, old, new string
 		runs           []string // folders below out whose runs differ from time to time
@@ -152,10 +155,12 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 			dir := t.TempDir()
 			takes := inDir(t, dir, c.new+" --out out")
 			fresh := filesOf(dir, result)
+
 			for _, h := range randomStopMethods(c.name, takes, maxFileSize(fresh)) {
 				dir := t.TempDir()
 				inDir(t, dir, c.old+" --out out")
 				old := filesOf(dir, result)
+
 				var said bytes.Buffer
 				cmd := h.commandIn(dir, strings.Fields(c.new+" --out out --overwrite")...)
 				cmd.Stderr = &said
@@ -164,13 +169,14 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 				}
 				h.scheduleSignal(cmd)
 				err := cmd.Wait()
+
 				now := filesOf(dir, result)
 				isNew := func(out string) bool {
 					var runs []string
 					for _, run := range c.runs {
 						runs = append(runs, filepath.Join(dir, out, run))
 					}
-					return maps.Equal(now, fresh) || runs != nil && !maps.Equal(now, old) && wholeRuns(runs...)
+					return maps.Equal(now, fresh) || (runs != nil && !maps.Equal(now, old) && wholeRuns(runs...))
 				}
 				_, missing := os.Stat(filepath.Join(dir, "out.unfinished"))
 				switch killed := h.signal == syscall.SIGKILL && err != nil; {
@@ -206,6 +212,7 @@ func sendTraffic(address string, enough int64) int {
 			}
 		})
 	}
+
 	clients.Wait()
 	return int(answered.Load())
 }
@@ -214,11 +221,13 @@ func sendTraffic(address string, enough int64) int {
 // answered calls, its exit status and its messages.
 func stopServing(t *testing.T, h stopMethod, dir string, args ...string) (answered, code int, said string) {
 	cmd, address, stderr, ended := startListening(t, h.commandIn(dir, append(args, "--listen", "127.0.0.1:0", "--out", "out", "--overwrite")...))
+
 	h.scheduleSignal(cmd)
 	answered = sendTraffic(address, 300)
 	if h.signal == 0 {
 		cmd.Process.Signal(syscall.SIGTERM)
 	}
+
 	<-ended
 	cmd.Wait()
 	return answered, cmd.ProcessState.ExitCode(), stderr.String()
@@ -232,12 +241,16 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 		os.Mkdir(dir, 0o777)
 		inDir(t, dir, "trace generate --tasks 5 --out out")
 		old := filesOf(dir, "^out$")
+
 		answered, code, said := stopServing(t, h, dir, "record", "--upstream", server)
+
 		now, kept := filesOf(dir, "^out$"), filesOf(dir, `^out(\.unfinished)?$`)
 		replaced := len(now) > 0 && !maps.Equal(now, old) // a kill may leave only out.unfinished
-		if replaced && strings.Contains(now["out"], `"incomplete"`) || !replaced && code == exitOK {
+		if (replaced && strings.Contains(now["out"], `"incomplete"`)) || (!replaced && code == exitOK) {
 			t.Errorf("%+v: exit %d, replaced: %t\n%s", h, code, replaced, said)
 		}
+
+		// Find the new trace, or recover it from the journal.
 		text := kept["out.unfinished"]
 		if replaced {
 			text = now["out"]
@@ -250,13 +263,15 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 				text = filesOf(dir, "^out$")["out"]
 			}
 		}
+
 		lost := 0
 		if m := regexp.MustCompile(`(\d+) calls? could not be written`).FindStringSubmatch(text); m != nil {
 			lost, _ = strconv.Atoi(m[1])
 		}
+
 		// A call is journaled before its client has the answer, so a kill may keep one more for each.
 		surplus := strings.Count(text, `"llm"`) + lost - answered
-		if surplus < 0 || surplus > 3 || surplus > 0 && h.signal != syscall.SIGKILL || lost > 0 && code != exitFailed {
+		if surplus < 0 || surplus > 3 || (surplus > 0 && h.signal != syscall.SIGKILL) || (lost > 0 && code != exitFailed) {
 			t.Errorf("%+v: %d answered, %d lost, %d too many, exit %d\n%s", h, answered, lost, surplus, code, said)
 		}
 	}
@@ -268,10 +283,12 @@ func TestAStoppedServerLeavesTheOldRunOrTheNew(t *testing.T) {
 		inDir(t, dir, "trace generate --tasks 5 --out t.jsonl")
 		inDir(t, dir, "simulate t.jsonl --out out")
 		old := filesOf(dir, "^out/")
+
 		answered, code, said := stopServing(t, h, dir, "serve", "--speed", "0")
 		if maps.Equal(filesOf(dir, "^out/"), old) && code != exitOK {
 			continue
 		}
+
 		r, err := rundir.Open(filepath.Join(dir, "out"))
 		if err != nil || !wholeRuns(r.Dir) || r.Summary.Accounting.Completed != int64(answered) {
 			t.Errorf("%+v: %d answered, exit %d, %v\n%s", h, answered, code, err, said)

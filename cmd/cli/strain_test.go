@@ -25,6 +25,7 @@ func logAtRates(t *testing.T, seconds, prompt, output int, perSecond func(second
 			text = fmt.Appendf(text, "%d,%d,%d\n", 1000*second+1000*i/n, prompt, output)
 		}
 	}
+
 	path := filepath.Join(t.TempDir(), "log.csv")
 	expect.NoError(t, os.WriteFile(path, text, 0o600))
 	return path
@@ -40,6 +41,7 @@ func drawnLoad(t *testing.T, kind int, random *rand.Rand) string {
 		}
 		return 3
 	})
+
 	loads := []string{
 		log,
 		fmt.Sprintf("%s --set metrics.window_s=60 --rate %d", means, rate),
@@ -64,12 +66,14 @@ func TestTheFirstLineTheVerdictTheFindingAndTheGateAgree(t *testing.T) {
 	slow.Skip(t)
 	random := rand.New(rand.NewPCG(1, 0))
 	seen := map[string]bool{}
+
 	for kind := range 24 {
 		load := drawnLoad(t, kind, random)
 		for _, slo := range []string{"", "--slo tpot<=1s", "--slo ttft<=1h"} {
 			what := load + " " + slo
 			dir := filepath.Join(t.TempDir(), "run")
 			screen, passes := answerTo(t, "simulate", what, fixedServer, "--fail-on overload --out", dir)
+
 			var s metrics.Summary
 			expect.NoError(t, json.Unmarshal([]byte(textIn(t, filepath.Join(dir, "summary.json"))), &s))
 			strain, found := s.Strain(), s.Findings.Has("overload")
@@ -82,10 +86,12 @@ func TestTheFirstLineTheVerdictTheFindingAndTheGateAgree(t *testing.T) {
 			if s.Findings.Of(metrics.Void) != nil {
 				continue
 			}
+
 			expect.Equal(t, what+": the first line", strings.HasPrefix(screen, "The fleet cannot keep up"), strain == metrics.FellBehind)
 			if slo != "" { // every request is within it
 				expect.Equal(t, what+": meets", s.Meets, new(strain != metrics.FellBehind))
 			}
+
 			line := s.Headline()
 			report, _ := answerTo(t, "report", dir)
 			if line == "" || !strings.HasPrefix(screen, line) || !strings.HasPrefix(report, line) {
@@ -93,6 +99,7 @@ func TestTheFirstLineTheVerdictTheFindingAndTheGateAgree(t *testing.T) {
 			}
 		}
 	}
+
 	expect.Equal(t, fmt.Sprint("each strain occurs with and without an SLO: ", seen), len(seen), 8)
 }
 
@@ -106,10 +113,13 @@ func TestAPeakThatHasPassedDoesNotPutKeepingUpInDoubt(t *testing.T) {
 	})
 	const setup = "--gpu h100-sxm --model llama-3.1-8b --slo ttft<=30s"
 	dir := filepath.Join(t.TempDir(), "run")
+
 	brief, _ := answerTo(t, "simulate", log, setup, "--out", dir)
 	expect.Says(t, "brief", brief, "The SLO is met: 100.0 %*real servers may avoid the queue at the peak")
+
 	verbose, _ := answerTo(t, "simulate -v", log, setup)
 	expect.Says(t, "verbose", verbose, "would avoid the queue at its peak if forward passes took 0.")
+
 	report, _ := answerTo(t, "report", dir)
 	if all := brief + verbose + report; strings.Contains(all, "keep up") {
 		t.Errorf("it doubts that the fleet keeps up: %s", all)
@@ -122,11 +132,13 @@ func TestTheScreenAndTheReportSayThatTheLogMissesTheSLO(t *testing.T) {
 	const today = "../../examples/gateway.csv --gpu h100-sxm --model llama-3.3-70b --tp 4 --instances 4 --router session_affinity --slo ttft<=2s,tpot<=40ms"
 	const missedInLog = "The SLO is met in the simulation, but missed in your log: "
 	dir := filepath.Join(t.TempDir(), "today")
+
 	screen, _ := answerTo(t, "simulate", today, "--attain 98.5% --out", dir)
 	line := firstLineOfPage(t, dir)
 	if !strings.HasPrefix(line, missedInLog) || !strings.HasPrefix(screen, line) {
 		t.Errorf("the page opens with %q, and the screen with %.200q", line, screen)
 	}
+
 	for attain, want := range map[string]string{"95%": "The SLO is met: ", "98.5%": missedInLog, "100%": "The SLO is missed: "} {
 		if report, _ := answerTo(t, "report", dir, "--attain", attain); !strings.HasPrefix(report, want) {
 			t.Errorf("at %s: %.200q, want %q", attain, report, want)
@@ -141,9 +153,11 @@ func TestSimulateAndRecommendAgreeOnWhetherALogNeedsAFit(t *testing.T) {
 	const question = "--limit 200 --slo ttft<=2s,tpot<=40ms --attain 95%"
 	correction := filepath.Join(t.TempDir(), "fit.json")
 	answerTo(t, "fit", today, "--out", correction)
+
 	for fitted, needsFit := range map[string]bool{"": true, "--fitted " + correction: false} {
 		simulated, _ := answerTo(t, "simulate", today, question, fitted, "-v")
 		searched, _ := answerTo(t, "recommend", today, question, fitted, "--vary tp=4")
+
 		got := []bool{strings.Contains(simulated, "reprise fit --requests"), strings.Contains(searched, `"reprise fit" first`)}
 		expect.Same(t, "advice with "+fitted, got, []bool{needsFit, needsFit})
 	}

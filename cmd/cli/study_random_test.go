@@ -48,6 +48,7 @@ func startIn(t *testing.T, dir string, args ...string) *backgroundCommand {
 	s.Env = append(os.Environ(), "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	s.Stdout = &s.stdout
 	s.Stderr = &s.stderr
+
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,9 @@ var studyCommands = []struct{ args, inputs string }{
 }
 
 var studyOptions = [][]string{
-	nil, nil, nil, {"--overwrite"}, {"--limit", "15"}, {"--attain", "50%"}, {"--set", "engine.max_num_seqs=2"}, {"--fail-on", "findings>1"},
+	nil, nil, nil,
+	{"--overwrite"}, {"--limit", "15"}, {"--attain", "50%"},
+	{"--set", "engine.max_num_seqs=2"}, {"--fail-on", "findings>1"},
 	{"--server-command", "vllm serve m"}, {"--server-command", "vllm serve m --enable-lora"},
 }
 
@@ -135,6 +138,7 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(studyInputs)) {
 		edit(name, 0)
 	}
+
 	for step := range steps {
 		c := studyCommands[r.IntN(len(studyCommands))]
 		var args []string
@@ -144,6 +148,8 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		args = append(args, studyOptions[r.IntN(len(studyOptions))]...)
 		file := []string{c.inputs, c.inputs, "log.csv", "config.json"}[r.IntN(4)]
 		edit(file, r.IntN(2))
+
+		// A run into an empty folder gives the expected answer.
 		empty := startIn(t, dir, append(args, "--out", fmt.Sprint("empty-", step))...)
 		if status := empty.awaitExitCode(); status != exitOK && status != exitRegression {
 			t.Fatalf("%q: exit %d: %s", args, status, &empty.stderr)
@@ -153,6 +159,7 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 			return s.awaitExitCode() == empty.awaitExitCode() && s.stdout.String() == empty.stdout.String()
 		}
 
+		// A run into the used folder is disturbed by a signal, or by an edit of an input.
 		trials := filepath.Join(dir, args[0], "trials")
 		before := modTimeOf(trials)
 		version := versions[file]
@@ -164,19 +171,21 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		} else {
 			edit(file, version+1)
 		}
+
 		stopped := signal != nil && (disturbed.awaitExitCode() == exitInterrupted || disturbed.awaitExitCode() < 0)
 		named := disturbed.awaitExitCode() == exitFailed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
 		if !same(disturbed) && !stopped && !named {
 			t.Fatalf("step %d, %q, with %v or an edit of %s: exit %d: %s%s", step, args, signal, file, disturbed.awaitExitCode(), &disturbed.stderr, &disturbed.stdout)
 		}
 
+		// With the input restored, the next run gives the expected answer.
 		edit(file, version)
 		again := startIn(t, dir, args...)
 		if !same(again) {
 			t.Fatalf("step %d, %q, after %v or an edit of %s: exit %d: %s%s", step, args, signal, file, again.awaitExitCode(), &again.stderr, &again.stdout)
 		}
 		reuses := strings.Contains(again.stderr.String(), "reused ")
-		if overwrites := slices.Contains(args, "--overwrite"); overwrites && reuses || !overwrites && same(disturbed) && !reuses {
+		if overwrites := slices.Contains(args, "--overwrite"); (overwrites && reuses) || (!overwrites && same(disturbed) && !reuses) {
 			t.Errorf("step %d, %q: %s", step, args, &again.stderr)
 		}
 	}
@@ -202,10 +211,12 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stop()
+
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "log.csv"), []byte("timestamp_ms,input_tokens,output_tokens\n0,8,400\n1,8,400\n2,8,400\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	length.Store(400)
 	limit := 3
 	for step := range steps {
@@ -218,7 +229,10 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 			limit = 5 - limit
 		}
 		flags := []string{mode, "--target=" + url, "--slo=ttft<=1m", "--out=m", "--json", fmt.Sprint("--limit=", limit), fmt.Sprint("--vary=speedup=1..", 2+r.IntN(2))}
-		r.Shuffle(len(flags), func(i, j int) { flags[i], flags[j] = flags[j], flags[i] })
+		r.Shuffle(len(flags), func(i, j int) {
+			flags[i], flags[j] = flags[j], flags[i]
+		})
+
 		earlier, _ := os.ReadFile(filepath.Join(dir, "m", "sweep.json")) // there may be none
 		callsLeft.Store(int32(r.IntN(16)))
 		signal := []os.Signal{os.Interrupt, os.Kill}[r.IntN(2)]
@@ -229,6 +243,7 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 		case <-s.ended:
 		}
 		status := s.awaitExitCode()
+
 		now, _ := os.ReadFile(filepath.Join(dir, "m", "sweep.json"))
 		var right bool
 		switch status {

@@ -29,6 +29,7 @@ func TestALiveSweepBracketsTheCapacityOfAServer(t *testing.T) {
 		return stdout.String()
 	}
 	reprise(exitOK, "trace", "generate", "--tasks", "8", "--input", "8", "--output", "40", "--out", trace)
+
 	sweep := []string{"sweep", trace, "--target", server, "--tokens", "length", "--arrival", "constant", "--vary", "rate=40,2,20,80", "--slo", "ttft<=1800ms", "--out", out, "--json"}
 	first := reprise(exitOK, sweep...)
 	if got := gjson.Get(first, "[knees.0.meets,knees.0.fails,rows.#.status]").Raw; got != `[2,20,["ok","ok","ok","skipped"]]` {
@@ -37,6 +38,7 @@ func TestALiveSweepBracketsTheCapacityOfAServer(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(out, "rate-20", "per_request.csv")); err != nil {
 		t.Error(err)
 	}
+
 	reprise(exitBadInput, sweep...)
 	if again := reprise(exitOK, append(sweep, "--resume")...); again != first {
 		t.Errorf("--resume gives other figures:\n%s\n%s", first, again)
@@ -51,6 +53,7 @@ func TestAnInterruptedSweepKeepsItsTrials(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	stored := func() []string {
 		files, _ := filepath.Glob(filepath.Join(out, "trials", "*.json"))
 		return files
@@ -60,6 +63,7 @@ func TestAnInterruptedSweepKeepsItsTrials(t *testing.T) {
 	}
 	_ = cmd.Process.Signal(os.Interrupt)
 	_ = cmd.Wait() // the exit code is checked below
+
 	if code := cmd.ProcessState.ExitCode(); code != exitInterrupted || !strings.Contains(stderr.String(), "repeat the command to go on") || stored() == nil {
 		t.Errorf("exit %d with %d trials: %s", code, len(stored()), &stderr)
 	}

@@ -22,6 +22,7 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for call := range 2 {
 			id := fmt.Sprintf("s%d/0", call)
 			text += fmt.Sprintf("\n"+`{"id":%q,"kind":"llm","not_before_ms":%d,"input":{"length":1},"output":{"length":1},"experts":{"key":%[1]q}}`, id, call)
@@ -29,6 +30,7 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -37,6 +39,7 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 		}
 		traces = append(traces, path)
 	}
+
 	both, part := filepath.Join(dir, "both.jsonl.zst"), filepath.Join(dir, "part.jsonl")
 	for _, args := range [][]string{
 		{"trace", "convert", traces[0], traces[1], "--out", both},
@@ -47,6 +50,7 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 			t.Fatal(args, output.String())
 		}
 	}
+
 	f, err := experts.Open(experts.Path(part))
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +59,8 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 	if got := f.Keys(); !slices.Equal(got, []string{"file1:s0/0", "file2:s0/0"}) {
 		t.Errorf("%q", got)
 	}
+
+	// Standard output cannot hold the file of expert ids, and a message says so.
 	var stdout, output strings.Builder
 	if code := run([]string{"trace", "slice", part}, nil, &stdout, &output); code != exitOK || !strings.Contains(output.String(), "stay behind") {
 		t.Error(code, output.String())

@@ -13,6 +13,7 @@ func TestUnstampedBuildsReportTheCheckout(t *testing.T) {
 	if got := checkoutCommitOf("github.com/reprise-sim/reprise/cmd/cli/checkout.go"); got != "" {
 		t.Errorf("a trimmed path gives the commit %s of the working folder", got)
 	}
+
 	file, err := filepath.Abs("checkout.go")
 	if err != nil {
 		t.Fatal(err)
@@ -21,6 +22,7 @@ func TestUnstampedBuildsReportTheCheckout(t *testing.T) {
 	if err != nil {
 		t.Skip("needs git and a checkout: ", err)
 	}
+
 	if got := checkoutCommitOf(file); got != strings.TrimSpace(string(want)) {
 		t.Errorf("commit %s, git says %s", got, want)
 	}
@@ -41,6 +43,7 @@ func TestCommitsAreFoundWhereverGitKeepsThem(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("needs git: ", err)
 	}
+
 	git("init", "-q", "-b", "main")
 	git("commit", "-q", "--allow-empty", "-m", "one")
 	commit := git("rev-parse", "HEAD")
@@ -50,21 +53,35 @@ func TestCommitsAreFoundWhereverGitKeepsThem(t *testing.T) {
 			t.Errorf("%s: commit %q, want %s", state, got, commit)
 		}
 	}
+
 	check("a loose ref", dir)
+
 	git("worktree", "add", "-q", filepath.Join(dir, "linked"), "-b", "other")
 	check("a worktree", filepath.Join(dir, "linked"))
+
 	git("pack-refs", "--all")
 	check("a packed ref", dir)
+
 	git("checkout", "-q", "--detach")
 	check("a detached head", dir)
 }
 
 func TestStampsNameTheCommit(t *testing.T) {
-	info := &debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}, {Key: "vcs.modified", Value: "true"}}}
+	info := &debug.BuildInfo{Settings: []debug.BuildSetting{
+		{Key: "vcs.revision", Value: "abc"},
+		{Key: "vcs.modified", Value: "true"},
+	}}
 	if got := embeddedCommit(info); got != "abc-dirty" {
 		t.Error(got)
 	}
-	for version, want := range map[string]string{"": "", "(devel)": "", "v1.2.3": "", "v0.0.0-20260101120000-0123456789ab": "0123456789ab", "v1.2.4-0.20260101120000-0123456789ab": "0123456789ab"} {
+
+	for version, want := range map[string]string{
+		"":                                     "",
+		"(devel)":                              "",
+		"v1.2.3":                               "",
+		"v0.0.0-20260101120000-0123456789ab":   "0123456789ab",
+		"v1.2.4-0.20260101120000-0123456789ab": "0123456789ab",
+	} {
 		if got := embeddedCommit(&debug.BuildInfo{Main: debug.Module{Version: version}}); got != want {
 			t.Errorf("%s: commit %q, want %q", version, got, want)
 		}

@@ -53,7 +53,10 @@ const correctionFile = "fit.json"
 
 func drawComparison(random *rand.Rand, change knownChange) drawnComparison {
 	// Each weight is far enough from 1 to show wherever it applies to only one side.
-	weight := func() float64 { return math.Pow(1.2+0.4*random.Float64(), float64(2*random.IntN(2)-1)) }
+	weight := func() float64 {
+		return math.Pow(1.2+0.4*random.Float64(), float64(2*random.IntN(2)-1))
+	}
+
 	return drawnComparison{change, 1000 + random.IntN(1500), 10 + random.IntN(20), [4]float64{weight(), weight(), weight(), weight()}}
 }
 
@@ -97,9 +100,11 @@ func (d drawnComparison) checkCompare(t *testing.T, ratio float64) {
 	if !strings.HasPrefix(screen, headline+".") {
 		t.Errorf("the report opens with %q, and the terminal with %.100q", headline, screen)
 	}
+
 	if strings.Contains(headline, "better") && d.direction != -1 || strings.Contains(headline, "worse") && d.direction != +1 {
 		t.Errorf("%q: want the direction %+d", headline, d.direction)
 	}
+
 	for sides, change := range map[string]float64{"base new": ratio, "new base": 1 / ratio} {
 		_, passes := answerTo(t, "compare", sides, fmt.Sprintf("--fail-on-regression mean_e2e=%v%%", 100*negligible))
 		expect.Same(t, "the gate passes for "+sides, passes, change <= 1+negligible)
@@ -134,19 +139,28 @@ func (d drawnComparison) ratioOnPage(t *testing.T) float64 {
 	defer server.Close()
 	defer stop()
 	go server.Serve(ctx)
+
 	file := gjson.Parse(postTo(t, server, "upload?name="+correctionFile, d.correctionJSON()))
-	form := url.Values{"fitted": {file.Get("id").Str}, "model": {"llama-3.1-8b"}, "axis": {"batch"}, "count": {"100"},
-		"input": {fmt.Sprint(d.input)}, "output": {fmt.Sprint(d.output)}}
+	form := url.Values{
+		"fitted": {file.Get("id").Str},
+		"model":  {"llama-3.1-8b"},
+		"axis":   {"batch"},
+		"count":  {"100"},
+		"input":  {fmt.Sprint(d.input)},
+		"output": {fmt.Sprint(d.output)},
+	}
 	for letter, value := range map[string]string{"a.": d.from, "b.": d.to} {
 		form.Set(letter+"gpu", "h100-sxm")
 		form.Set(letter+"tp", "1")
 		form.Set(letter+d.field, value)
 	}
+
 	parts := map[string]string{}
 	for lines := json.NewDecoder(strings.NewReader(postTo(t, server, "answer", form.Encode()))); lines.More(); {
 		expect.NoError(t, lines.Decode(&parts))
 	}
 	expect.Same(t, "setups with the correction", strings.Count(parts["commands"], "--fitted") >= 2, true)
+
 	seconds := func(card string) float64 {
 		found := durationOnCard.FindStringSubmatch(card)
 		if found == nil {
@@ -166,6 +180,7 @@ func postTo(t *testing.T, server *ui.Server, path, body string) string {
 	expect.NoError(t, err)
 	request.Header.Set("X-Token", token)
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+
 	response, err := http.DefaultClient.Do(request)
 	expect.NoError(t, err)
 	defer response.Body.Close()
@@ -180,12 +195,14 @@ func TestNoCommandNamesAFalseWinner(t *testing.T) {
 	slow.Skip(t)
 	random, draws := studySteps(len(knownChanges))
 	explained := 0
+
 	for i := range draws {
 		d := drawComparison(random, knownChanges[i%len(knownChanges)])
 		t.Run(d.field+"="+d.to, func(t *testing.T) {
 			t.Logf("%+v", d)
 			t.Chdir(t.TempDir())
 			expect.NoError(t, os.WriteFile(correctionFile, []byte(d.correctionJSON()), 0o666))
+
 			base, changed := d.simulateBothSides(t, "")
 			d.wantDirection(t, "without the correction", changed/base)
 
@@ -193,15 +210,18 @@ func TestNoCommandNamesAFalseWinner(t *testing.T) {
 			base, changed = d.simulateBothSides(t, corrected)
 			d.wantDirection(t, "simulate", changed/base)
 			d.checkCompare(t, changed/base)
+
 			rows := jsonAnswer(t, "sweep", d.commonFlags(), corrected, "--vary", d.key+"="+d.from+","+d.to).Get("rows.#.mean_e2e_latency_ms").Array()
 			expect.Near(t, "the base in a sweep", rows[0].Num, base)
 			expect.Near(t, "the change in a sweep", rows[1].Num, changed)
+
 			if d.checkExplain(t, base, changed) {
 				explained++
 			}
 			d.wantDirection(t, "the page", d.ratioOnPage(t))
 		})
 	}
+
 	if explained == 0 && draws >= len(knownChanges) {
 		t.Error("explain has tried none of the changes")
 	}
