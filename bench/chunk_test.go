@@ -27,14 +27,27 @@ func BenchmarkChunk(b *testing.B) {
 
 	completion := func(rest string) func(int, bool) string {
 		return func(_ int, last bool) string {
-			return head + `"finish_reason":` + map[bool]string{false: "null", true: `"length"`}[last] + rest
+			reason := "null"
+			if last {
+				reason = `"length"`
+			}
+			return head + `"finish_reason":` + reason + rest
 		}
 	}
 	generate := func(cumulative bool) func(int, bool) string {
 		return func(n int, last bool) string {
-			shown := map[bool]int{false: 1, true: n}[cumulative]
-			return fmt.Sprintf(`{"text":"%s","output_ids":[%s12345],`+meta, strings.Repeat(" word", shown), strings.Repeat("12345,", shown-1),
-				map[bool]string{false: "null", true: `{"type":"length"}`}[last], n)
+			shown := 1
+			if cumulative {
+				shown = n
+			}
+			reason := "null"
+			if last {
+				reason = `{"type":"length"}`
+			}
+
+			text := strings.Repeat(" word", shown)
+			earlierIDs := strings.Repeat("12345,", shown-1)
+			return fmt.Sprintf(`{"text":"%s","output_ids":[%s12345],`+meta, text, earlierIDs, reason, n)
 		}
 	}
 
@@ -68,8 +81,9 @@ func BenchmarkChunk(b *testing.B) {
 			defer client.Close()
 
 			for b.Loop() {
-				if a := client.Do(b.Context(), &wire.Request{URL: "http://server/"}); a.Failure != nil || a.Tokens() != chunks {
-					b.Fatalf("%d tokens, %v", a.Tokens(), a.Failure)
+				answer := client.Do(b.Context(), &wire.Request{URL: "http://server/"})
+				if answer.Failure != nil || answer.Tokens() != chunks {
+					b.Fatalf("%d tokens, %v", answer.Tokens(), answer.Failure)
 				}
 			}
 

@@ -15,11 +15,11 @@ func TestOnlyALastingSlowdownFails(t *testing.T) {
 		rounds       int
 		fails        bool
 	}{
-		{1, 1, 1, false},
-		{2, 1, 9, false},
-		{1.14, 1.14, 9, false},
-		{1.16, 1.16, 25, true},
-		{1.11, 1.5, 25, true},
+		{first: 1, later: 1, rounds: 1, fails: false},
+		{first: 2, later: 1, rounds: 9, fails: false},
+		{first: 1.14, later: 1.14, rounds: 9, fails: false},
+		{first: 1.16, later: 1.16, rounds: 25, fails: true},
+		{first: 1.11, later: 1.5, rounds: 25, fails: true},
 	} {
 		rounds := 0
 		changes, err := timeInRounds("chat", []string{"slow", "fast"}, 1, func(version string) (float64, error) {

@@ -43,18 +43,21 @@ func BenchmarkDriver(b *testing.B) {
 }
 
 func driveAgents(b *testing.B, results *metrics.Tasks) {
-	s := workload.Defaults()
-	s.Mode, s.Concurrency = workload.ModeConcurrency, new(256)
-	d, err := workload.New(endlessAgents(), s, workload.Limits{}, workload.ReportTasks(results), workload.RampSlots(997))
+	settings := workload.Defaults()
+	settings.Mode = workload.ModeConcurrency
+	settings.Concurrency = new(256)
+	driver, err := workload.New(endlessAgents(), settings, workload.Limits{},
+		workload.ReportTasks(results), workload.RampSlots(997))
 
 	var calls []workload.Call
 	row := metrics.Row{Status: metrics.Completed, OutputTokens: 10}
 	for done := 0; done < b.N && err == nil; done += len(calls) {
-		now := d.Next()
-		calls = d.Release(now, calls[:0])
+		now := driver.Next()
+		calls = driver.Release(now, calls[:0])
 		for _, c := range calls {
-			d.Done(c.Row, workload.Outcome{Status: metrics.Completed}, now)
-			if row.ArrivalMs, row.EndMs = now, now; results != nil {
+			driver.Done(c.Row, workload.Outcome{Status: metrics.Completed}, now)
+			row.ArrivalMs, row.EndMs = now, now
+			if results != nil {
 				err = results.Add(&row, 0)
 			}
 		}

@@ -16,7 +16,9 @@ func TestASearchMayFindNoFleetOnlyIfItsWorkloadSaysSo(t *testing.T) {
 	} {
 		j := job{workload: workload{mayFindNone: c.mayFindNone}}
 
-		if _, err := j.timeProcess([]string{"sh", "-c", c.script}, t.TempDir(), false); (err != nil) != c.fails {
+		_, err := j.timeProcess([]string{"sh", "-c", c.script}, t.TempDir(), false)
+
+		if (err != nil) != c.fails {
 			t.Errorf("%+v: the error is %v", c, err)
 		}
 	}

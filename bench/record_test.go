@@ -58,7 +58,7 @@ func BenchmarkRecorder(b *testing.B) {
 
 // recordCalls makes b.N calls through a recorder.
 func recordCalls(b *testing.B, root *url.URL) {
-	r, err := record.New(record.Options{
+	recorder, err := record.New(record.Options{
 		Upstream: root,
 		Journal:  filepath.Join(b.TempDir(), "j"),
 		Ask:      record.AskAlways,
@@ -67,17 +67,17 @@ func recordCalls(b *testing.B, root *url.URL) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	proxy := httptest.NewServer(r)
+	proxy := httptest.NewServer(recorder)
 	defer proxy.Close()
 
 	streamCalls(b, proxy.URL)
 	b.StopTimer()
 
-	if err := r.Close(b.Context()); err != nil {
+	if err := recorder.Close(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	if c := r.Counts(); c.WithIDs != c.Calls || c.Calls < b.N {
-		b.Fatalf("%+v", c)
+	if counts := recorder.Counts(); counts.WithIDs != counts.Calls || counts.Calls < b.N {
+		b.Fatalf("%+v", counts)
 	}
 }
 

@@ -18,16 +18,17 @@ func BenchmarkRequestLog(b *testing.B) {
 		return time.Unix(1.7e9+int64(s), 0).UTC().Format(time.DateTime)
 	}
 
-	for name, at := range map[string]func(row int) any{
+	for name, timestampOf := range map[string]func(row int) any{
 		"seconds":      func(row int) any { return float64(row) / 8 },
 		"dates":        date,
 		"newest-first": func(row int) any { return date(-row) },
 	} {
 		for _, rows := range []int{50_000, 500_000} {
 			b.Run(fmt.Sprint(name, "/", rows), func(b *testing.B) {
-				path, text := filepath.Join(b.TempDir(), "log.csv"), []byte("timestamp,input_tokens,output_tokens\n")
+				path := filepath.Join(b.TempDir(), "log.csv")
+				text := []byte("timestamp,input_tokens,output_tokens\n")
 				for row := range rows {
-					text = fmt.Appendf(text, "%v,%d,%d\n", at(row), 1+row%3000, 1+row%200)
+					text = fmt.Appendf(text, "%v,%d,%d\n", timestampOf(row), 1+row%3000, 1+row%200)
 				}
 				if err := os.WriteFile(path, text, 0o666); err != nil {
 					b.Fatal(err)

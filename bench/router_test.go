@@ -20,7 +20,8 @@ func BenchmarkKVRouter(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			s := routing.Defaults()
 			s.Mode = kvrouter.Mode
-			router, view := routing.New(s, 42), &routingtest.View{Prefixes: make([]int32, n)}
+			router := routing.New(s, 42)
+			view := &routingtest.View{Prefixes: make([]int32, n)}
 			for i := range n {
 				router.Topology(routing.Change{Worker: i, Targets: []int32{i}}, 0, nil)
 			}

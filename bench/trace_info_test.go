@@ -45,7 +45,9 @@ func describeTrace(b *testing.B, path string) {
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 
-	b.ReportMetric(float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano())/1e9/float64(b.N), "cpu-s/op")
+	cpuNs := after.Utime.Nano() + after.Stime.Nano()
+	cpuNs -= before.Utime.Nano() + before.Stime.Nano()
+	b.ReportMetric(float64(cpuNs)/1e9/float64(b.N), "cpu-s/op")
 	b.ReportMetric(float64(memory.Sys)/1e6, "peak-MB")
 }
 
@@ -61,10 +63,12 @@ func agentCorpus(b *testing.B, size int) string {
 		turns = append(turns, fmt.Sprintf(`{"t":%d,"type":"n","in":%d,"out":300,"hash_ids":[%s],"input_types":["tool_result"],"api_time":5}`, 20*turn, 64*blocks+9, ids))
 	}
 
-	dir, requests := b.TempDir(), strings.Join(turns, ",")
+	dir := b.TempDir()
+	requests := strings.Join(turns, ",")
 	for i := range size/len(requests) + 1 {
 		text := fmt.Appendf(nil, `{"id":"c%d","block_size":64,"hash_id_scope":"local","requests":[%s]}`, i, requests)
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("%d.json", i)), text, 0o666); err != nil {
+		path := filepath.Join(dir, fmt.Sprintf("%d.json", i))
+		if err := os.WriteFile(path, text, 0o666); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -12,25 +12,30 @@ import (
 // with more CPUs, only the caller's share.
 func BenchmarkPerRequestCSV(b *testing.B) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var l metrics.Ledger
-	var g metrics.Gaps
+	var ledger metrics.Ledger
+	var gaps metrics.Gaps
 	rows := make([]*metrics.Row, 1000)
 	for i := range rows {
 		at := 1000 * random.Float64()
-		r := l.Row(l.Open(metrics.Label{Request: fmt.Sprint("r", i), Task: fmt.Sprint("r", i), Session: fmt.Sprint("r", i), Line: int32(i)}, at, 512, 512))
-		r.Bucket, r.Instance, r.Rank, r.SubmitMs = 0, int32(i%64), 0, at
+		id := fmt.Sprint("r", i)
+		label := metrics.Label{Request: id, Task: id, Session: id, Line: int32(i)}
+		r := ledger.Row(ledger.Open(label, at, 512, 512))
+		r.Bucket = 0
+		r.Instance, r.Rank = int32(i%64), 0
+		r.SubmitMs = at
 
 		r.Admit(at+random.Float64(), 128)
 		first := at + 1 + 1000*random.Float64()
-		r.EndAt(metrics.Completed, "", first+5000, []float64{first, first + 10, first + 5000}, &g, false)
+		tokenMs := []float64{first, first + 10, first + 5000}
+		r.EndAt(metrics.Completed, "", first+5000, tokenMs, &gaps, false)
 		rows[i] = r
 	}
 
-	d, err := Create(b.TempDir(), true)
+	draft, err := Create(b.TempDir(), true)
 	if err != nil {
 		b.Fatal(err)
 	}
-	w, err := d.Requests(Routing{Buckets: []string{"default"}, LocalPolicy: "round_robin"})
+	w, err := draft.Requests(Routing{Buckets: []string{"default"}, LocalPolicy: "round_robin"})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -41,7 +46,7 @@ func BenchmarkPerRequestCSV(b *testing.B) {
 	}
 
 	b.StopTimer()
-	if err := d.Abort(); err != nil {
+	if err := draft.Abort(); err != nil {
 		b.Fatal(err)
 	}
 }

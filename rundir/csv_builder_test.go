@@ -12,7 +12,9 @@ func TestWholeNanosecondsAreWrittenLikeOtherNumbers(t *testing.T) {
 	for range 20_000 {
 		v := float64(draws.Uint64()>>(10+draws.IntN(54))) / 1e6
 
-		if got, want := string(appendFloat(nil, v)), strconv.FormatFloat(v, 'f', -1, 64); got != want {
+		got := string(appendFloat(nil, v))
+
+		if want := strconv.FormatFloat(v, 'f', -1, 64); got != want {
 			t.Fatalf("%s, want %s", got, want)
 		}
 	}
@@ -26,10 +28,13 @@ func TestFractionsAreWrittenAsStrconvDoes(t *testing.T) {
 		case 1: // few bits, so that digits can tie
 			v = math.Float64frombits(math.Float64bits(v) &^ (1<<r.IntN(53) - 1))
 		case 2: // beside a short decimal
-			v = math.Nextafter(math.Round(v*1000)/1000+1, float64(r.IntN(2))*math.MaxFloat64)
+			towards := float64(r.IntN(2)) * math.MaxFloat64
+			v = math.Nextafter(math.Round(v*1000)/1000+1, towards)
 		}
 
-		if got, want := string(appendFloat(nil, v)), strconv.FormatFloat(v, 'f', -1, 64); got != want {
+		got := string(appendFloat(nil, v))
+
+		if want := strconv.FormatFloat(v, 'f', -1, 64); got != want {
 			t.Fatalf("%x is written as %s, want %s", v, got, want)
 		}
 	}

@@ -43,15 +43,18 @@ func writeRequests(t interface{ Fatal(...any) }, dir string, rows []metrics.Row)
 
 // exampleRows returns a completed and an unroutable request.
 func exampleRows() []metrics.Row {
-	var l metrics.Ledger
-	var g metrics.Gaps
+	var ledger metrics.Ledger
+	var gaps metrics.Gaps
 
-	r := l.Row(l.Open(metrics.Label{Request: "r1", Task: "t,1", Session: `s"1"`, Turn: 2, Line: 7}, 1.5, 100, 4))
-	r.Bucket, r.Instance, r.Rank, r.SubmitMs = 1, 3, 0, 1.54
-	r.Admit(2, 16)
-	r.Admit(9, 32)
-	r.Preemptions = 1
-	r.Tiers = metrics.Tiers{
+	label := metrics.Label{Request: "r1", Task: "t,1", Session: `s"1"`, Turn: 2, Line: 7}
+	completed := ledger.Row(ledger.Open(label, 1.5, 100, 4))
+	completed.Bucket = 1
+	completed.Instance, completed.Rank = 3, 0
+	completed.SubmitMs = 1.54
+	completed.Admit(2, 16)
+	completed.Admit(9, 32)
+	completed.Preemptions = 1
+	completed.Tiers = metrics.Tiers{
 		PredictedPrefix: 1,
 		L0:              1,
 		L1:              0,
@@ -60,11 +63,12 @@ func exampleRows() []metrics.Row {
 		LengthMatch:     metrics.Strayed,
 		LoadWaitMs:      0.13582912,
 	}
-	r.EndAt(metrics.Completed, metrics.ContextClipped, 20.25, []float64{10.1, 12.3, 20.25}, &g, true)
+	completed.EndAt(metrics.Completed, metrics.ContextClipped, 20.25, []float64{10.1, 12.3, 20.25}, &gaps, true)
 
-	refused := l.Row(l.Open(metrics.Label{Request: "r2", Task: "r2", Session: "r2", Line: 8}, 3, 200000, 1))
-	refused.EndAt(metrics.Rejected, metrics.NoBucket+": 200000 tokens", 3, nil, &g, true)
-	return []metrics.Row{*r, *refused}
+	label = metrics.Label{Request: "r2", Task: "r2", Session: "r2", Line: 8}
+	refused := ledger.Row(ledger.Open(label, 3, 200000, 1))
+	refused.EndAt(metrics.Rejected, metrics.NoBucket+": 200000 tokens", 3, nil, &gaps, true)
+	return []metrics.Row{*completed, *refused}
 }
 
 func TestPerRequestColumns(t *testing.T) {
@@ -152,9 +156,13 @@ func TestTokensOfLiveRuns(t *testing.T) {
 // rowGen generates rows with arbitrary strings and numbers.
 func rowGen() *rapid.Generator[metrics.Row] {
 	return rapid.Custom(func(t *rapid.T) metrics.Row {
-		text := rapid.OneOf(rapid.SampledFrom([]string{"", "a", `a"b`, "a,b", " a", "ä\n"}), rapid.StringMatching(`[ -~]{0,12}`))
-		number := rapid.OneOf(rapid.SampledFrom([]float64{math.NaN(), 0, 1, 0.1, 1e-7, 5e-324, 1e21, 1e22, math.MaxFloat64, 1 << 53, -2.5}),
-			rapid.Float64Range(0, 1e7), rapid.Custom(func(t *rapid.T) float64 { return float64(rapid.IntRange(0, 9).Draw(t, "n")) }))
+		awkwardTexts := []string{"", "a", `a"b`, "a,b", " a", "ä\n"}
+		text := rapid.OneOf(rapid.SampledFrom(awkwardTexts), rapid.StringMatching(`[ -~]{0,12}`))
+		awkwardNumbers := []float64{math.NaN(), 0, 1, 0.1, 1e-7, 5e-324, 1e21, 1e22, math.MaxFloat64, 1 << 53, -2.5}
+		digit := rapid.Custom(func(t *rapid.T) float64 {
+			return float64(rapid.IntRange(0, 9).Draw(t, "n"))
+		})
+		number := rapid.OneOf(rapid.SampledFrom(awkwardNumbers), rapid.Float64Range(0, 1e7), digit)
 		count := rapid.Int32Range(0, math.MaxInt32)
 		known := rapid.Int32Range(-1, 3)
 
@@ -218,7 +226,8 @@ func TestRowsReadBackToTheSameNumbers(t *testing.T) {
 		for i := range rows {
 			mustSucceed(rt, in.Next(&r))
 			// %+v distinguishes NaN from 0 and prints floats exactly.
-			if got, want := fmt.Sprintf("%+v", r.Row), fmt.Sprintf("%+v", rows[i]); got != want {
+			got := fmt.Sprintf("%+v", r.Row)
+			if want := fmt.Sprintf("%+v", rows[i]); got != want {
 				rt.Fatalf("row %d\n%s\nwant\n%s\nin\n%s", i, got, want, text)
 			}
 		}
@@ -253,7 +262,8 @@ func TestLinesKeepTheirOrderOnAnyNumberOfProcessors(t *testing.T) {
 	mustSucceed(t, err)
 	var r Record
 	for i := range rows {
-		if mustSucceed(t, in.Next(&r)); r.Line != int32(i) {
+		mustSucceed(t, in.Next(&r))
+		if r.Line != int32(i) {
 			t.Fatalf("line %d is that of row %d", i, r.Line)
 		}
 	}
@@ -293,7 +303,9 @@ func TestUnknownColumnsAreIgnored(t *testing.T) {
 	in, err := NewRequestReader(strings.NewReader("mood,"+text), "f", twoBucketRouting.Buckets)
 	mustSucceed(t, err)
 	var r Record
-	if mustSucceed(t, in.Next(&r)); r.Request != "r1" || r.Tiers.LoadWaitMs != 0.13582912 || r.BucketPolicy != "strict_input_length" {
+	mustSucceed(t, in.Next(&r))
+
+	if r.Request != "r1" || r.Tiers.LoadWaitMs != 0.13582912 || r.BucketPolicy != "strict_input_length" {
 		t.Errorf("%+v", r)
 	}
 }
@@ -319,7 +331,9 @@ func TestARunReadsItsRequests(t *testing.T) {
 	in, err := run.Requests()
 	mustSucceed(t, err)
 	var r Record
-	if mustSucceed(t, in.Next(&r)); r.Bucket != 1 || r.TTFTMs != r.FirstMs-r.ArrivalMs {
+	mustSucceed(t, in.Next(&r))
+
+	if r.Bucket != 1 || r.TTFTMs != r.FirstMs-r.ArrivalMs {
 		t.Errorf("%+v", r)
 	}
 	mustSucceed(t, in.Close())
@@ -348,12 +362,14 @@ func FuzzReadRequests(f *testing.F) {
 		}
 
 		// A second round trip changes nothing.
-		in, err = NewRequestReader(io.MultiReader(strings.NewReader(headerLine(commonColumns)), bytes.NewReader(first)), "again", twoBucketRouting.Buckets)
+		rewritten := io.MultiReader(strings.NewReader(headerLine(commonColumns)), bytes.NewReader(first))
+		in, err = NewRequestReader(rewritten, "again", twoBucketRouting.Buckets)
 		mustSucceed(t, err)
 		for i := range records {
 			var r Record
 			mustSucceed(t, in.Next(&r))
-			if got, want := appendRecord(nil, r), appendRecord(nil, records[i]); string(got) != string(want) {
+			got, want := appendRecord(nil, r), appendRecord(nil, records[i])
+			if string(got) != string(want) {
 				t.Fatalf("%s\nwant\n%s", got, want)
 			}
 		}
@@ -367,13 +383,11 @@ func appendRecord(text []byte, r Record) []byte {
 }
 
 func FuzzOpen(f *testing.F) {
-	info, summary := "", ""
 	dir := f.TempDir()
-	info = writeRunAndReadFile(f, dir, InfoFile, func(*Draft) {})
-	text, err := os.ReadFile(filepath.Join(dir, SummaryFile))
+	info := writeRunAndReadFile(f, dir, InfoFile, func(*Draft) {})
+	summary, err := os.ReadFile(filepath.Join(dir, SummaryFile))
 	mustSucceed(f, err)
-	summary = string(text)
-	f.Add(info, summary)
+	f.Add(info, string(summary))
 	f.Add(`{"schema":"reprise.run","version":1,"traces":[{}],"config":[]}`, "{}")
 
 	f.Fuzz(func(t *testing.T, info, summary string) {

@@ -22,7 +22,7 @@ func dirWithOldFiles(t *testing.T, names ...string) string {
 	return dir
 }
 
-// describeDir lists a folder's files, with the content of those unchanged since written.
+// describeDir lists a folder's files, and marks those that are still as dirWithOldFiles wrote them.
 func describeDir(t *testing.T, dir string) string {
 	entries, err := os.ReadDir(dir)
 	mustSucceed(t, err)
@@ -45,14 +45,29 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 		overwrite bool
 		want      string // in the error; "": none
 	}{
-		{"empty", nil, false, ""},
-		{"a run", []string{InfoFile, RequestsFile}, false, "already holds a run."},
-		{"a run, overwrite", []string{InfoFile, RequestsFile}, true, ""},
-		{"what a killed run left", []string{".run.json.0.tmp"}, false, "already holds a run, which is unfinished (.run.json.0.tmp)"},
-		{"what a killed run left, overwrite", []string{".run.json.0.tmp"}, true, ""},
-		{"something else", []string{"thesis.tex"}, false, "not part of a run (thesis.tex)"},
-		{"something else beside a run", []string{InfoFile, "a", "b", "c", "d"}, true, "not part of a run (a, b, c and 1 more)"},
-		{"something hidden", []string{".notes.0.tmp"}, true, "not part of a run (.notes.0.tmp)"},
+		{name: "empty", holds: nil, overwrite: false, want: ""},
+		{name: "a run", holds: []string{InfoFile, RequestsFile}, overwrite: false, want: "already holds a run."},
+		{name: "a run, overwrite", holds: []string{InfoFile, RequestsFile}, overwrite: true, want: ""},
+		{
+			name:      "what a killed run left",
+			holds:     []string{".run.json.0.tmp"},
+			overwrite: false,
+			want:      "already holds a run, which is unfinished (.run.json.0.tmp)",
+		},
+		{name: "what a killed run left, overwrite", holds: []string{".run.json.0.tmp"}, overwrite: true, want: ""},
+		{name: "something else", holds: []string{"thesis.tex"}, overwrite: false, want: "not part of a run (thesis.tex)"},
+		{
+			name:      "something else beside a run",
+			holds:     []string{InfoFile, "a", "b", "c", "d"},
+			overwrite: true,
+			want:      "not part of a run (a, b, c and 1 more)",
+		},
+		{
+			name:      "something hidden",
+			holds:     []string{".notes.0.tmp"},
+			overwrite: true,
+			want:      "not part of a run (.notes.0.tmp)",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := dirWithOldFiles(t, c.holds...)
@@ -90,12 +105,12 @@ func TestAFolderIsNeverOverwrittenByMistake(t *testing.T) {
 
 func TestFilesArePublishedTogether(t *testing.T) {
 	dir := dirWithOldFiles(t, InfoFile, SummaryFile, RequestsFile, "passes.jsonl", ".run.json.0.tmp")
-	d, err := Create(dir, true)
+	draft, err := Create(dir, true)
 	mustSucceed(t, err)
-	requests, err := d.Requests(Routing{Buckets: []string{"default"}})
+	requests, err := draft.Requests(Routing{Buckets: []string{"default"}})
 	mustSucceed(t, err)
 	requests.Add(&metrics.Row{Status: metrics.Completed})
-	_, err = d.Samples([]string{"default"})
+	_, err = draft.Samples([]string{"default"})
 	mustSucceed(t, err)
 
 	const old = ".instances.csv.0.tmp, .per_request.csv.0.tmp, .run.json.0.tmp (old), passes.jsonl (old), per_request.csv (old), run.json (old), summary.json (old)"
@@ -103,46 +118,46 @@ func TestFilesArePublishedTogether(t *testing.T) {
 		t.Errorf("while the run goes on: %s", got)
 	}
 
-	mustSucceed(t, d.Close(&Info{}, &metrics.Summary{}))
+	mustSucceed(t, draft.Close(&Info{}, &metrics.Summary{}))
 	if got := describeDir(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
 		t.Errorf("after it: %s", got)
 	}
 
-	mustSucceed(t, d.Abort())
+	mustSucceed(t, draft.Abort())
 	if got := describeDir(t, dir); got != "instances.csv, per_request.csv, run.json, summary.json" {
 		t.Errorf("after a late abort: %s", got)
 	}
 }
 
 func TestAnAbortedRunLeavesNothing(t *testing.T) {
-	for _, made := range []bool{true, false} {
+	for _, makesFolder := range []bool{true, false} {
 		dir := t.TempDir()
 		run := filepath.Join(dir, "run")
-		if !made {
+		if !makesFolder {
 			mustSucceed(t, os.Mkdir(run, 0o777))
 		}
 
-		d, err := Create(run, false)
+		draft, err := Create(run, false)
 		mustSucceed(t, err)
-		requests, err := d.Requests(Routing{Buckets: []string{"default"}})
+		requests, err := draft.Requests(Routing{Buckets: []string{"default"}})
 		mustSucceed(t, err)
 		for range 3000 {
 			requests.Add(&metrics.Row{Status: metrics.Completed})
 		}
 
-		mustSucceed(t, d.Abort())
-		mustSucceed(t, d.Abort())
+		mustSucceed(t, draft.Abort())
+		mustSucceed(t, draft.Abort())
 
 		requests.Add(&metrics.Row{Status: metrics.Completed})
-		if _, err := d.Tokens(); !errors.Is(err, ErrAborted) {
+		if _, err := draft.Tokens(); !errors.Is(err, ErrAborted) {
 			t.Errorf("a new file: %v", err)
 		}
-		if err := d.Close(&Info{}, &metrics.Summary{}); !errors.Is(err, ErrAborted) {
+		if err := draft.Close(&Info{}, &metrics.Summary{}); !errors.Is(err, ErrAborted) {
 			t.Errorf("close: %v", err)
 		}
 
 		want := ""
-		if !made {
+		if !makesFolder {
 			want = "run"
 		}
 		if got := describeDir(t, dir); got != want {
@@ -153,10 +168,10 @@ func TestAnAbortedRunLeavesNothing(t *testing.T) {
 
 func TestAnAbortedRunLeavesNoFolderThatItMade(t *testing.T) {
 	for _, c := range []struct{ there, put, want string }{
-		{"", "", ""},
-		{"sweep", "", "sweep"},
-		{"sweep", "sweep/other", "sweep"},
-		{"", "sweep/other", "sweep"}, // another run created a sibling folder
+		{there: "", put: "", want: ""},
+		{there: "sweep", put: "", want: "sweep"},
+		{there: "sweep", put: "sweep/other", want: "sweep"},
+		{there: "", put: "sweep/other", want: "sweep"}, // another run created a sibling folder
 	} {
 		top := t.TempDir()
 		mustSucceed(t, os.MkdirAll(filepath.Join(top, c.there), 0o777))
@@ -192,17 +207,17 @@ func TestOnlyRunsAreRemoved(t *testing.T) {
 func TestAbortRacingCloseLeavesAllOrNothing(t *testing.T) {
 	for range 50 {
 		dir := t.TempDir()
-		d, err := Create(dir, false)
+		draft, err := Create(dir, false)
 		mustSucceed(t, err)
-		requests, err := d.Requests(Routing{Buckets: []string{"default"}})
+		requests, err := draft.Requests(Routing{Buckets: []string{"default"}})
 		mustSucceed(t, err)
 
 		aborted := make(chan error)
-		go func() { aborted <- d.Abort() }()
+		go func() { aborted <- draft.Abort() }()
 		for range 600 {
 			requests.Add(&metrics.Row{Status: metrics.Completed})
 		}
-		err = d.Close(&Info{}, &metrics.Summary{})
+		err = draft.Close(&Info{}, &metrics.Summary{})
 		mustSucceed(t, <-aborted)
 
 		want := "per_request.csv, run.json, summary.json"
@@ -218,12 +233,12 @@ func TestAbortRacingCloseLeavesAllOrNothing(t *testing.T) {
 // A write fails in the middle of a run.
 func TestWriteErrorNamesTheFile(t *testing.T) {
 	dir := dirWithOldFiles(t, InfoFile)
-	d, err := Create(dir, true)
+	draft, err := Create(dir, true)
 	mustSucceed(t, err)
-	requests, err := d.Requests(Routing{Buckets: []string{"default"}})
+	requests, err := draft.Requests(Routing{Buckets: []string{"default"}})
 	mustSucceed(t, err)
 
-	mustSucceed(t, d.files[0].file.Close())
+	mustSucceed(t, draft.files[0].file.Close())
 	for range 3000 {
 		err = requests.Add(&metrics.Row{Status: metrics.Completed})
 	}
@@ -232,7 +247,8 @@ func TestWriteErrorNamesTheFile(t *testing.T) {
 	if err == nil || err.Error() != want {
 		t.Errorf("while it is written: %v, want %s", err, want)
 	}
-	if err := d.Close(&Info{}, &metrics.Summary{}); err == nil || !strings.HasPrefix(err.Error(), want) {
+	err = draft.Close(&Info{}, &metrics.Summary{})
+	if err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("at the end: %v, want %s", err, want)
 	}
 	if got := describeDir(t, dir); got != "run.json (old)" {
@@ -245,9 +261,9 @@ func TestAFullDiskIsAnError(t *testing.T) {
 	if err != nil {
 		t.Skip("no /dev/full on this system")
 	}
-	d, err := Create(t.TempDir(), false)
+	draft, err := Create(t.TempDir(), false)
 	mustSucceed(t, err)
-	f, err := d.File("passes.jsonl")
+	f, err := draft.File("passes.jsonl")
 	mustSucceed(t, err)
 
 	mustSucceed(t, f.file.Close())
@@ -255,24 +271,26 @@ func TestAFullDiskIsAnError(t *testing.T) {
 	f.buffer.Reset(full)
 
 	f.Write([]byte("a line\n"))
-	if err := d.Close(&Info{}, &metrics.Summary{}); err == nil || !strings.Contains(err.Error(), "passes.jsonl cannot be written: no space left on device") {
+	err = draft.Close(&Info{}, &metrics.Summary{})
+
+	if err == nil || !strings.Contains(err.Error(), "passes.jsonl cannot be written: no space left on device") {
 		t.Error(err)
 	}
 }
 
 func TestUnknownFileNamesAreRefused(t *testing.T) {
-	d, err := Create(t.TempDir(), false)
+	draft, err := Create(t.TempDir(), false)
 	mustSucceed(t, err)
 
-	if _, err := d.File("notes.txt"); err == nil {
+	if _, err := draft.File("notes.txt"); err == nil {
 		t.Error("notes.txt was made")
 	}
-	mustSucceed(t, d.Abort())
+	mustSucceed(t, draft.Abort())
 }
 
 func TestRunRoundTrips(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "run")
-	d, err := Create(dir, false)
+	draft, err := Create(dir, false)
 	mustSucceed(t, err)
 	info := &Info{
 		Tool: Tool{"0.1.0", "abc"}, Seed: 42, Rules: "vllm-0.32", LatencyModel: "polynomial",
@@ -291,7 +309,7 @@ func TestRunRoundTrips(t *testing.T) {
 	summary, err := tally.Summary(metrics.Run{LatencyModel: "polynomial"})
 	mustSucceed(t, err)
 
-	mustSucceed(t, d.Close(info, summary))
+	mustSucceed(t, draft.Close(info, summary))
 	r, err := Open(dir)
 	mustSucceed(t, err)
 
@@ -326,7 +344,8 @@ func TestInvalidRunFolderIsRefused(t *testing.T) {
 
 			_, err := Open(dir)
 
-			if err == nil || slices.ContainsFunc(c.want, func(s string) bool { return !strings.Contains(err.Error(), s) }) {
+			isMissing := func(part string) bool { return !strings.Contains(err.Error(), part) }
+			if err == nil || slices.ContainsFunc(c.want, isMissing) {
 				t.Errorf("%v, want %q", err, c.want)
 			}
 		})

@@ -27,19 +27,22 @@ func TestOnlyAFinishedRunReplacesAResult(t *testing.T) {
 		goesTo      string
 		runHolds    int64
 	}{
-		{false, 0, "run", 0},
-		{true, 5, "run", 1}, // an empty run is no result
-		{true, 9, "run.unfinished", 1},
-		{false, 5, "run", 3},
-		{false, 0, "run.unfinished-2", 3},
+		{interrupted: false, offered: 0, goesTo: "run", runHolds: 0},
+		{interrupted: true, offered: 5, goesTo: "run", runHolds: 1}, // an empty run is no result
+		{interrupted: true, offered: 9, goesTo: "run.unfinished", runHolds: 1},
+		{interrupted: false, offered: 5, goesTo: "run", runHolds: 3},
+		{interrupted: false, offered: 0, goesTo: "run.unfinished-2", runHolds: 3},
 	} {
-		got := writeClosedRun(t, dir, Info{Seed: int64(seed), Interrupted: c.interrupted, Traces: []Trace{{}}}, c.offered)
+		info := Info{Seed: int64(seed), Interrupted: c.interrupted, Traces: []Trace{{}}}
+
+		got := writeClosedRun(t, dir, info, c.offered)
 
 		for dir, want := range map[string]int64{
 			dir:                          c.runHolds,
 			filepath.Join(top, c.goesTo): int64(seed),
 		} {
-			if r, err := Open(dir); err != nil || r.Info.Seed != want || filepath.Base(got) != c.goesTo {
+			run, err := Open(dir)
+			if err != nil || run.Info.Seed != want || filepath.Base(got) != c.goesTo {
 				t.Errorf("run %d went to %s; %s: %v, want run %d", seed, got, dir, err, want)
 			}
 		}
@@ -61,7 +64,8 @@ func TestTheWorkingFolderIsReplacedInPlace(t *testing.T) {
 	}
 
 	writeClosedRun(t, ".", Info{Seed: 7, Interrupted: true}, 1) // as a server ends
-	if r, err := Open("."); err != nil || r.Info.Seed != 7 || describeDir(t, ".") != "run.json, summary.json, unfinished" {
+	run, err := Open(".")
+	if err != nil || run.Info.Seed != 7 || describeDir(t, ".") != "run.json, summary.json, unfinished" {
 		t.Error(err, describeDir(t, "."))
 	}
 }

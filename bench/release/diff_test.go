@@ -69,7 +69,9 @@ func TestAFigureMovesByOverFifteenPercent(t *testing.T) {
 		{`{"wall":{"total_ms":1}}`, `{"wall":{"total_ms":9}}`, ""},
 		{`{"a":[1,2]}`, `{"a":[1]}`, "stdout.a: 2 → 1"},
 	} {
-		expect.Equal(t, c.after, strings.Join(movedValues(indexOutput(outputsWithStdout(c.before)), indexOutput(outputsWithStdout(c.after))), "; "), c.want)
+		before := indexOutput(outputsWithStdout(c.before))
+		after := indexOutput(outputsWithStdout(c.after))
+		expect.Equal(t, c.after, strings.Join(movedValues(before, after), "; "), c.want)
 	}
 }
 
@@ -97,8 +99,15 @@ func TestTheReportClaimsNothingAboutWhatDidNotRun(t *testing.T) {
 	r, err := readReport(&records, 1)
 
 	expect.NoError(t, err)
-	expect.Equal(t, "counts", r.counts, map[string]int{"s: not compared: a reason": 1, "s: compared by status alone": 2, "s: compared by status and fields": 1})
-	expect.Equal(t, "differences", []int{len(r.statusChanges), len(r.statusChanges["0 → 2"]), len(r.lostFields), len(r.movesByGroup)}, []int{1, 1, 0, 0})
+	expect.Equal(t, "counts", r.counts, map[string]int{
+		"s: not compared: a reason":        1,
+		"s: compared by status alone":      2,
+		"s: compared by status and fields": 1,
+	})
+	expect.Equal(t, "kinds of status changes", len(r.statusChanges), 1)
+	expect.Equal(t, "new refusals", len(r.statusChanges["0 → 2"]), 1)
+	expect.Equal(t, "lost fields", len(r.lostFields), 0)
+	expect.Equal(t, "groups that moved", len(r.movesByGroup), 0)
 	expect.Equal(t, "breaks", r.hasBreakingChanges(), true)
 
 	r.print(&text)

@@ -59,12 +59,13 @@ func firstClauseWords(text string) (words []string) {
 }
 
 // readAdvice reads the command with which some words begin.
-func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) {
+func readAdvice(words []string, isOperand func(string) bool) (advice advisedCommand) {
 	root := newRoot()
 	root.InitDefaultHelpCmd()
 
 	// The first words name the subcommand.
-	cmd, n := root, 0
+	cmd := root
+	n := 0
 	for ; n < len(words); n++ {
 		sub, rest, err := cmd.Find(words[n : n+1])
 		if err != nil || len(rest) > 0 {
@@ -73,17 +74,17 @@ func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) 
 		cmd = sub
 	}
 	if cmd == root {
-		return a
+		return advice
 	}
 
 	// Flags and operands follow, until the sentence goes on.
-	a.shape = cmd.CommandPath()
+	advice.shape = cmd.CommandPath()
 	var operands, flags int
 	for ; n < len(words); n++ {
 		word := words[n]
 		if name, isFlag := strings.CutPrefix(word, "--"); isFlag {
 			flags++
-			a.shape += " " + word
+			advice.shape += " " + word
 			if f := cmd.Flag(name); f != nil && f.NoOptDefVal == "" && n+1 < len(words) {
 				n++
 			}
@@ -93,22 +94,22 @@ func readAdvice(words []string, isOperand func(string) bool) (a advisedCommand) 
 			break
 		}
 	}
-	a.line = "reprise " + strings.Join(words[:n], " ")
+	advice.line = "reprise " + strings.Join(words[:n], " ")
 
-	onlyShows := words[0] == "help" || strings.HasPrefix(a.line, "reprise catalog ") || strings.HasSuffix(a.line, " --help")
+	onlyShows := words[0] == "help" || strings.HasPrefix(advice.line, "reprise catalog ") || strings.HasSuffix(advice.line, " --help")
 	switch {
-	case slices.ContainsFunc(strings.Fields(filled.ReplaceAllString(a.line, "")), placeholder.MatchString):
-		a.leftOut = "has a placeholder"
+	case slices.ContainsFunc(strings.Fields(filled.ReplaceAllString(advice.line, "")), placeholder.MatchString):
+		advice.leftOut = "has a placeholder"
 	case operands == 0 && flags < 2 && !onlyShows:
-		a.leftOut = "only names a command or a flag"
+		advice.leftOut = "only names a command or a flag"
 	case n < len(words) && words[n] == "with":
-		a.leftOut = "goes on in words"
-	case strings.Contains(a.line, "://") || (cmd.Name() == "add" && operands > 0):
-		a.leftOut = "needs another host"
+		advice.leftOut = "goes on in words"
+	case strings.Contains(advice.line, "://") || (cmd.Name() == "add" && operands > 0):
+		advice.leftOut = "needs another host"
 	case cmd.Flag("listen") != nil && !onlyShows && !slices.Contains(words[:n], "--listen"):
-		a.leftOut = "listens on a fixed port"
+		advice.leftOut = "listens on a fixed port"
 	}
-	return a
+	return advice
 }
 
 func TestCommandsAreToldFromTheirSentences(t *testing.T) {

@@ -49,7 +49,8 @@ func followAdvice(env *testscript.Env) {
 // mainWithAdvice is [Main], after which the printed commands are tried. Of those with one shape, a script tries the
 // first, except that each measurement has a server of its own.
 func mainWithAdvice() {
-	file, args := os.Getenv(adviceLog), os.Args[1:]
+	file := os.Getenv(adviceLog)
+	args := os.Args[1:]
 	isReference := slices.ContainsFunc(args, func(arg string) bool {
 		return slices.Contains([]string{"help", "--help", "--json", "completion"}, arg)
 	})
@@ -62,22 +63,24 @@ func mainWithAdvice() {
 		io.MultiWriter(os.Stdout, &stdout), io.MultiWriter(os.Stderr, &stderr))
 
 	isOperand := func(word string) bool { return pathExists(word) || slices.Contains(args[1:], word) }
-	for _, a := range adviceOn(stdout.String()+"\n"+stderr.String(), isOperand) {
-		if strings.HasPrefix(a.line, "reprise fit --target") {
-			a.shape = a.line
+	for _, advice := range adviceOn(stdout.String()+"\n"+stderr.String(), isOperand) {
+		if strings.HasPrefix(advice.line, "reprise fit --target") {
+			advice.shape = advice.line
 		}
-		if _, fitted, _ := strings.Cut(a.line, " --fitted "); fitted != "" && !pathExists(strings.Fields(fitted)[0]) &&
-			strings.Contains(stdout.String(), " --out "+strings.Fields(fitted)[0]) {
-			a.leftOut = "needs the fit before it"
+		if _, fitted, _ := strings.Cut(advice.line, " --fitted "); fitted != "" {
+			fitFile := strings.Fields(fitted)[0]
+			if !pathExists(fitFile) && strings.Contains(stdout.String(), " --out "+fitFile) {
+				advice.leftOut = "needs the fit before it"
+			}
 		}
 
 		log, _ := os.ReadFile(file) // the first command finds none
-		outcome := "advice run [" + a.shape + "]"
-		if a.leftOut != "" {
-			outcome = "advice left out, " + a.leftOut
+		outcome := "advice run [" + advice.shape + "]"
+		if advice.leftOut != "" {
+			outcome = "advice left out, " + advice.leftOut
 		} else if strings.Contains(string(log), outcome) {
 			outcome = "advice of a shape that has run"
-		} else if err := tryLine(a.line); err != nil {
+		} else if err := tryLine(advice.line); err != nil {
 			outcome = fmt.Sprintf("%s after %q: %v\n", adviceFailed, args, err)
 		}
 
@@ -85,7 +88,7 @@ func mainWithAdvice() {
 		if err != nil {
 			panic(err)
 		}
-		fmt.Fprintf(f, "%s: %s\n", outcome, a.line)
+		fmt.Fprintf(f, "%s: %s\n", outcome, advice.line)
 		f.Close()
 	}
 	os.Exit(code)
@@ -180,7 +183,9 @@ func serverFor(args []string) []string {
 	if file := value("--config"); file != "" {
 		return append(serve, file)
 	}
-	return append(serve, "--gpu", value("--gpu"), "--tp", cmp.Or(value("--tp"), "1"), "--model", cmp.Or(value("--model"), "llama-3.1-8b"))
+	tp := cmp.Or(value("--tp"), "1")
+	model := cmp.Or(value("--model"), "llama-3.1-8b")
+	return append(serve, "--gpu", value("--gpu"), "--tp", tp, "--model", model)
 }
 
 // startAndAwaitStderr starts a command, and returns when its standard error has a sign, when it ends, or at a limit.
@@ -204,9 +209,9 @@ func startAndAwaitStderr(cmd *exec.Cmd, sign *regexp.Regexp, limit time.Duration
 		said += "\n" + lines.Text()
 	}
 
-	const missed = 3
+	const exitMissedSLO = 3
 	switch err := cmd.Wait(); {
-	case err == nil || cmd.ProcessState.ExitCode() == missed:
+	case err == nil || cmd.ProcessState.ExitCode() == exitMissedSLO:
 		return nil, nil
 	case !timer.Stop():
 		return nil, fmt.Errorf("%w%s", os.ErrDeadlineExceeded, said)

@@ -55,15 +55,17 @@ func requestLog(t *testing.T, rows int, lengths func(row int) (prompt, output in
 
 // cardOf returns what the page of "reprise ui" makes of the sweep behind a card.
 func cardOf(t *testing.T, sweep, rate string) string {
-	ctx, stop := context.WithCancel(t.Context())
-	server, err := ui.Listen(ctx, ui.Options{Run: func(_ context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (err error) {
+	runCommand := func(_ context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (err error) {
 		if args[0] == "sweep" {
 			_, err = io.WriteString(stdout, sweep)
 		} else {
 			run(args, stdin, stdout, stderr)
 		}
 		return err
-	}})
+	}
+
+	ctx, stop := context.WithCancel(t.Context())
+	server, err := ui.Listen(ctx, ui.Options{Run: runCommand})
 	expect.NoError(t, err)
 	defer server.Close()
 	defer stop()
@@ -116,7 +118,8 @@ func (q sameQuestion) expectCommandsAgree(t *testing.T) {
 	listed := jsonAnswer(t, "sweep", setup, "--vary rate="+q.rate)
 	says("a sweep of the rate", listed.Get("rows.0.meets").Value())
 	if !q.keepsUp {
-		says("the findings of a sweep", !strings.Contains(listed.Get("findings.#.code").Raw, "overload") && !listed.Get("knees.0.would_not_start").Bool())
+		isOverloaded := strings.Contains(listed.Get("findings.#.code").Raw, "overload")
+		says("the findings of a sweep", !isOverloaded && !listed.Get("knees.0.would_not_start").Bool())
 	}
 
 	says("a sweep of the fleet", jsonAnswer(t, "sweep", setup, "--rate", q.rate, "--vary instances=1").Get("rows.0.meets").Value())
@@ -128,7 +131,8 @@ func (q sameQuestion) expectCommandsAgree(t *testing.T) {
 	says("the card", strings.Contains(cardOf(t, searched.Raw, q.rate), "Meets the SLO"))
 
 	if strings.Contains(q.slo, "ttft") {
-		says("today", jsonAnswer(t, "recommend", setup, "--rate", q.rate, "--instances 1 --max-gpus 1 --vary router=round_robin").Get("baseline.meets").Value())
+		recommended := jsonAnswer(t, "recommend", setup, "--rate", q.rate, "--instances 1 --max-gpus 1 --vary router=round_robin")
+		says("today", recommended.Get("baseline.meets").Value())
 	}
 	if q.byWindows {
 		screen, passes = answerTo(t, "fleet", setup, "--rate", q.rate, "--instances 1,3 --window 30s", gate)
@@ -175,11 +179,13 @@ func TestAllCommandsAgree(t *testing.T) {
 		{slo: "mean_ttft<=400ms"},
 		{slo: "ttft<=5s,p99_itl<=400ms"},
 	} {
-		q.setup, q.rate = log+" "+fixedServer, "8"
+		q.setup = log + " " + fixedServer
+		q.rate = "8"
 		q.byWindows, q.keepsUp = true, true
 		t.Run(q.slo, q.expectCommandsAgree)
 	}
 
 	const tooLongAContext = " --gpu l4 --model llama-3.1-8b --set engine.max_model_len=131072"
-	t.Run("would not start", sameQuestion{setup: log + tooLongAContext, rate: "1", slo: "ttft<=5s", byWindows: true}.expectCommandsAgree)
+	q := sameQuestion{setup: log + tooLongAContext, rate: "1", slo: "ttft<=5s", byWindows: true}
+	t.Run("would not start", q.expectCommandsAgree)
 }

@@ -27,11 +27,19 @@ func TestScreensKeepTheirBudgets(t *testing.T) {
 		lines   int
 		want    string
 	}{
-		{"simulate " + assumed + "--users 20", 21, "20 users, assumed, no bursts"},
-		{"simulate " + assumed + "--rate 0.1 --cached 60% --arrival gamma --cv 3 --gpu h100-sxm", 21, "assumed, with bursts"},
-		{"simulate " + logged + "--instances 4", 18, "your log      SLO attainment 99.7 %"},
-		{"sweep " + logged + "--attain 95% --vary instances=1,2 --vary scale=max", 10 + 2, "fails at"},
-		{"sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max", 13 + 2, "assumed, no bursts"},
+		{command: "simulate " + assumed + "--users 20", lines: 21, want: "20 users, assumed, no bursts"},
+		{
+			command: "simulate " + assumed + "--rate 0.1 --cached 60% --arrival gamma --cv 3 --gpu h100-sxm",
+			lines:   21,
+			want:    "assumed, with bursts",
+		},
+		{command: "simulate " + logged + "--instances 4", lines: 18, want: "your log      SLO attainment 99.7 %"},
+		{command: "sweep " + logged + "--attain 95% --vary instances=1,2 --vary scale=max", lines: 10 + 2, want: "fails at"},
+		{
+			command: "sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max",
+			lines:   13 + 2,
+			want:    "assumed, no bursts",
+		},
 	} {
 		var out strings.Builder
 		root := newRoot()
@@ -58,10 +66,12 @@ func TestARecommendationFitsOneScreen(t *testing.T) {
 	for _, c := range []struct {
 		gpus    string
 		counted string
-		most    int
+		maxRows int
 	}{
-		{"--gpu h200-sxm --price 3.20", `\n\S`, 11 + 1},                               // the rows below the headline, and the server command
-		{"--gpu h200-sxm,h100-sxm --price h200-sxm=3.20,h100-sxm=2.50", `\n`, 24 - 2}, // --out adds two lines
+		// The rows below the headline are counted, and the server command.
+		{gpus: "--gpu h200-sxm --price 3.20", counted: `\n\S`, maxRows: 11 + 1},
+		// With --out, the screen has two more lines.
+		{gpus: "--gpu h200-sxm,h100-sxm --price h200-sxm=3.20,h100-sxm=2.50", counted: `\n`, maxRows: 24 - 2},
 	} {
 		var out strings.Builder
 		root := newRoot()
@@ -74,8 +84,8 @@ func TestARecommendationFitsOneScreen(t *testing.T) {
 
 		screen := out.String()
 		n := len(regexp.MustCompile(c.counted).FindAllString(screen, -1))
-		if n > c.most || !strings.Contains(screen, "p95 TPOT") {
-			t.Errorf("%s: %d rows: want at most %d, with the latencies:\n%s", c.gpus, n, c.most, screen)
+		if n > c.maxRows || !strings.Contains(screen, "p95 TPOT") {
+			t.Errorf("%s: %d rows: want at most %d, with the latencies:\n%s", c.gpus, n, c.maxRows, screen)
 		}
 	}
 }

@@ -79,7 +79,8 @@ func expectOfHub(t *testing.T, command string, code int, want string) {
 	var out strings.Builder
 	got := run(strings.Fields(command), strings.NewReader(""), &out, &out)
 
-	if got != code || !strings.Contains(out.String(), want) || strings.Contains(strings.ToUpper(out.String()), "PLANTED") {
+	showsToken := strings.Contains(strings.ToUpper(out.String()), "PLANTED")
+	if got != code || !strings.Contains(out.String(), want) || showsToken {
 		t.Errorf("%s: exit %d, %s: want %d, %s", command, got, &out, code, want)
 	}
 }
@@ -160,7 +161,7 @@ func TestADownloadKeepsTheSizeOfTheCheckpoint(t *testing.T) {
 	startHub(t)
 	// A catalog that an earlier release wrote has no column of sizes.
 	const row = "name,model_type,layers,hidden,heads,kv_heads,head_dim,mlp,vocab,weights,source\nacme/sized,llama,2,512,8,8,64,1024,1000,bf16,hf://acme/sized\n"
-	if err := os.WriteFile(os.Getenv("REPRISE_MODELS"), []byte(row), 0o666); err != nil { // from before sizes were kept
+	if err := os.WriteFile(os.Getenv("REPRISE_MODELS"), []byte(row), 0o666); err != nil {
 		t.Fatal(err)
 	}
 

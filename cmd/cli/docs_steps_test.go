@@ -59,9 +59,9 @@ var replayOfFleet = regexp.MustCompile(`^reprise replay \w+ --target \S+( --out 
 // buildTestScript turns steps into a test script with a file for each expected output.
 func buildTestScript(steps []docCommand) *txtar.Archive {
 	var commands strings.Builder
-	a := &txtar.Archive{}
-	for i, s := range steps {
-		line, _, _ := strings.Cut(strings.ReplaceAll(s.line, shownServer, "$SERVER"), " > ")
+	archive := &txtar.Archive{}
+	for i, step := range steps {
+		line, _, _ := strings.Cut(strings.ReplaceAll(step.line, shownServer, "$SERVER"), " > ")
 		if strings.HasPrefix(line+" ", "reprise ui ") { // it runs until Ctrl-C, so only its flags are checked
 			line += " --help"
 		}
@@ -73,16 +73,16 @@ func buildTestScript(steps []docCommand) *txtar.Archive {
 		}
 
 		fmt.Fprintf(&commands, "exec %s\n", line)
-		if s.shown {
+		if step.shown {
 			name := fmt.Sprint("want-", i)
 			fmt.Fprintf(&commands, "excerpt $WORK/%s\n", name)
 			fmt.Fprintf(&commands, "cmp stdout $WORK/%s\n", name)
-			a.Files = append(a.Files, txtar.File{Name: name, Data: []byte(s.prints + "\n")})
+			archive.Files = append(archive.Files, txtar.File{Name: name, Data: []byte(step.prints + "\n")})
 		}
 	}
 
-	a.Comment = []byte(commands.String())
-	return a
+	archive.Comment = []byte(commands.String())
+	return archive
 }
 
 // runAll runs steps in order in a new folder, after "reprise init" unless they do that themselves.
@@ -113,14 +113,14 @@ func runAll(t *testing.T, name string, steps []docCommand) (prints []string) {
 		})
 	})
 
-	a, err := txtar.ParseFile(file)
+	archive, err := txtar.ParseFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	prints = make([]string, len(steps))
 	for i := range steps {
-		for _, f := range a.Files {
+		for _, f := range archive.Files {
 			if f.Name == fmt.Sprint("want-", i) {
 				prints[i] = strings.TrimSuffix(string(f.Data), "\n")
 			}

@@ -64,11 +64,12 @@ func TestCommandsOfThePagesRun(t *testing.T) {
 			continue
 		}
 
-		t.Run(filepath.Base(filepath.Dir(page))+"-"+filepath.Base(page), func(t *testing.T) {
+		name := filepath.Base(filepath.Dir(page)) + "-" + filepath.Base(page)
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			prints := runAll(t, "page", steps)
-			if now := withPrints(string(text), steps, prints); *updateGenerated && now != string(text) {
-				if err := os.WriteFile(page, []byte(now), 0o666); err != nil {
+			if updated := withPrints(string(text), steps, prints); *updateGenerated && updated != string(text) {
+				if err := os.WriteFile(page, []byte(updated), 0o666); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -124,7 +125,9 @@ func TestExamplesOfTheHelpRun(t *testing.T) {
 func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 	command := regexp.MustCompile("(?m)(?:^ *|`)reprise ([^`|#\n]+)")
 	serverCommand := regexp.MustCompile(`(--server-command) '[^']*'`) // holds the flags of a server
-	root, tracked, seen := newRoot(), trackedFiles(t), 0
+	root := newRoot()
+	tracked := trackedFiles(t)
+	seen := 0
 
 	for _, page := range manualPages(t) {
 		text, err := os.ReadFile(page)
@@ -149,7 +152,8 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 				}
 
 				taken := func(file string) bool { return strings.HasPrefix(file+"/", filepath.Clean(arg)+"/") }
-				if i > 0 && (args[i-1] == "--out" || args[i-1] == "-o") && slices.ContainsFunc(tracked, taken) {
+				isOutput := i > 0 && (args[i-1] == "--out" || args[i-1] == "-o")
+				if isOutput && slices.ContainsFunc(tracked, taken) {
 					t.Errorf("%s: %s: the repository has %s", page, m[1], arg)
 				}
 			}
@@ -164,7 +168,8 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 // trackedFiles lists the files in git's index or, in a source archive, all files.
 func trackedFiles(t *testing.T) (names []string) {
 	t.Helper()
-	if list, err := exec.Command("git", "-C", "../..", "ls-files", "-z").Output(); err == nil && len(list) > 0 {
+	list, gitErr := exec.Command("git", "-C", "../..", "ls-files", "-z").Output()
+	if gitErr == nil && len(list) > 0 {
 		return strings.Split(strings.TrimSuffix(string(list), "\x00"), "\x00")
 	}
 

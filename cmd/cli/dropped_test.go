@@ -47,21 +47,22 @@ var volatile = regexp.MustCompile(`(?m)sha256:\w+|\b[0-9a-f]{32}\b|^reprise: (be
 
 func (c *oneChange) runCached(args []string) commandEffect {
 	line := strings.Join(args, "\x00")
-	if e, ok := c.seen[line]; ok {
-		return e
+	if effect, ok := c.seen[line]; ok {
+		return effect
 	}
 
 	if err := os.MkdirAll("o", 0o700); err != nil {
 		c.Fatal(err)
 	}
 	var stdout, stderr bytes.Buffer
-	e := commandEffect{status: run(args, strings.NewReader(""), &stdout, &stderr)}
-	e.stdout = volatile.ReplaceAllString(stdout.String(), "")
-	e.stderr = volatile.ReplaceAllString(stderr.String(), "")
+	effect := commandEffect{status: run(args, strings.NewReader(""), &stdout, &stderr)}
+	effect.stdout = volatile.ReplaceAllString(stdout.String(), "")
+	effect.stderr = volatile.ReplaceAllString(stderr.String(), "")
 
 	err := filepath.WalkDir("o", func(name string, d fs.DirEntry, err error) error {
-		if info, _ := os.Stat(name); err == nil && !d.IsDir() && d.Name() != "run.json" { // that one holds wall-clock times
-			e.files += fmt.Sprintln(volatile.ReplaceAllString(name, ""), info.Size())
+		info, _ := os.Stat(name)
+		if err == nil && !d.IsDir() && d.Name() != "run.json" { // that one holds wall-clock times
+			effect.files += fmt.Sprintln(volatile.ReplaceAllString(name, ""), info.Size())
 		}
 		return err
 	})
@@ -69,8 +70,8 @@ func (c *oneChange) runCached(args []string) commandEffect {
 		c.Fatal(err)
 	}
 
-	c.seen[line] = e
-	return e
+	c.seen[line] = effect
+	return effect
 }
 
 // echoed matches the places in JSON where a value may come back without having done anything.
@@ -109,8 +110,9 @@ func (e *commandEffect) stderrAndFindings() string {
 
 // textOutput returns what a command prints without --json.
 func (c *oneChange) textOutput(args []string) string {
-	e := c.runCached(slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "--json" }))
-	return e.stdout + e.stderr
+	withoutJSON := slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "--json" })
+	effect := c.runCached(withoutJSON)
+	return effect.stdout + effect.stderr
 }
 
 // expectEffect fails unless a changed command differs from its base, or an exception gives the reason.
@@ -133,7 +135,7 @@ func (c *oneChange) expectEffect(b baseCommand, change string, args []string) {
 	case isExcepted(silentChanges, b.name, change):
 		outcome = "excepted"
 	default:
-		c.Errorf("%s, %s: nothing shows it: use it, refuse it, name it, or give the reason in silences\n%q", b.name, change, args)
+		c.Errorf("%s, %s: nothing shows it: use it, refuse it, name it, or give the reason in silentChanges\n%q", b.name, change, args)
 	}
 
 	c.counts[outcome]++
@@ -164,7 +166,9 @@ type baseCommand struct{ name, line, only string }
 func (b baseCommand) args() []string { return strings.Fields(b.line) }
 
 func (b baseCommand) coversChange(change string) bool {
-	return (b.only == "" || isExcepted([]changeException{{"*", b.only, "listed"}}, b.name, change)) && !isExcepted(untriedChanges, b.name, change)
+	listed := []changeException{{commands: "*", changes: b.only, why: "listed"}}
+	isListed := b.only == "" || isExcepted(listed, b.name, change)
+	return isListed && !isExcepted(untriedChanges, b.name, change)
 }
 
 // argsWithout returns the base's arguments without a flag and its value.
@@ -198,7 +202,7 @@ func (c *oneChange) checkFlag(b baseCommand, f *pflag.Flag, hasSet bool) {
 	var args []string
 	switch isSwitch := f.NoOptDefVal != ""; {
 	case !ok:
-		c.Errorf("%s, %s: the flag has no row: want a value in flagValues, or a reason in untried", b.name, name)
+		c.Errorf("%s, %s: the flag has no row: want a value in flagValues, or a reason in untriedChanges", b.name, name)
 		return
 	case isSwitch && slices.Contains(b.args(), name):
 		args = slices.DeleteFunc(b.args(), func(word string) bool { return word == name })
@@ -213,11 +217,13 @@ func (c *oneChange) checkFlag(b baseCommand, f *pflag.Flag, hasSet bool) {
 	if m := keyInUsage.FindStringSubmatch(f.Usage); m != nil {
 		key = m[1]
 	}
-	if _, isKey := keys.Lookup(new(config.Defaults()), key); !isKey || !hasSet || value == "" || isExcepted(unlikeKeys, b.name, name) {
+	_, isKey := keys.Lookup(new(config.Defaults()), key)
+	if !isKey || !hasSet || value == "" || isExcepted(unlikeKeys, b.name, name) {
 		return
 	}
 
-	byFlag, byKey := c.runCached(args), c.runCached(append(b.argsWithout(name), "--set", key+"="+value))
+	byFlag := c.runCached(args)
+	byKey := c.runCached(append(b.argsWithout(name), "--set", key+"="+value))
 	if byFlag.status != byKey.status || byFlag.printedResults() != byKey.printedResults() {
 		c.Errorf("%s: %s %s and --set %s differ: status %d and %d; %s%s",
 			b.name, name, value, key, byFlag.status, byKey.status, byFlag.stderr, byKey.stderr)
@@ -272,7 +278,8 @@ func TestNothingThatIsGivenIsDropped(t *testing.T) {
 	var running sync.WaitGroup
 	cores := make(chan struct{}, runtime.GOMAXPROCS(0))
 	for i, b := range baseCommands {
-		child := exec.Command(program, fmt.Sprint("-test.v=", testing.Verbose()), "-test.run=^"+t.Name()+"$")
+		verbose := fmt.Sprint("-test.v=", testing.Verbose())
+		child := exec.Command(program, verbose, "-test.run=^"+t.Name()+"$")
 		cores <- struct{}{}
 		running.Go(func() {
 			defer func() { <-cores }()
@@ -306,7 +313,7 @@ func TestEveryCommandAndSectionIsChanged(t *testing.T) {
 			return b.only == "" && strings.HasPrefix(b.line+" ", name+" ")
 		})
 		if cmd.HasLocalFlags() && cmd.HasParent() && !hasBase && !isExcepted(untriedChanges, name, "*") {
-			t.Errorf("%s: want a row in bases, or a reason in untried", name)
+			t.Errorf("%s: want a row in baseCommands, or a reason in untriedChanges", name)
 		}
 	}
 	walk(newRoot())
@@ -351,11 +358,14 @@ func newOneChange(t *testing.T) *oneChange {
 
 	files := map[string]string{}
 	const header = "timestamp,input_tokens,output_tokens,session_id,tenant,other"
-	random, atS := rand.New(rand.NewPCG(1, 2)), 3.0
+	random := rand.New(rand.NewPCG(1, 2))
+	atS := 3.0
 	rows := []string{header}
 	for i := range 120 {
 		atS += random.ExpFloat64() / 7
-		rows = append(rows, fmt.Sprintf("%.3f,%d,%d,s%d,%c,9", atS, 1500+random.IntN(3000), 8+random.IntN(16), i%12, "ab"[i%2]))
+		input := 1500 + random.IntN(3000)
+		output := 8 + random.IntN(16)
+		rows = append(rows, fmt.Sprintf("%.3f,%d,%d,s%d,%c,9", atS, input, output, i%12, "ab"[i%2]))
 	}
 	files["t.csv"] = strings.Join(rows[:41], "\n")
 	files["u.csv"] = strings.Join(append([]string{header}, rows[41:70]...), "\n")
@@ -393,7 +403,9 @@ func withTimes(t *testing.T, rows []string, perRequest string) string {
 	timed := []string{rows[0] + ",ttft_ms,latency_ms"}
 	for i, line := range lines[1:] {
 		cells := strings.Split(line, ",")
-		timed = append(timed, rows[i+1]+","+cells[slices.Index(names, "ttft_ms")]+","+cells[slices.Index(names, "e2e_ms")])
+		ttft := cells[slices.Index(names, "ttft_ms")]
+		e2e := cells[slices.Index(names, "e2e_ms")]
+		timed = append(timed, rows[i+1]+","+ttft+","+e2e)
 	}
 	return strings.Join(timed, "\n")
 }

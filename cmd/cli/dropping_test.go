@@ -39,15 +39,21 @@ func TestDroppingWorkNeverWins(t *testing.T) {
 		format      string
 		least, most int
 	}{
-		{"engine.max_model_len=%d", 200, 1000},
-		{"limits.requests=%d", 100, 299},
-		{"limits.max_sim_time_ms=%d", 6000, 12000},
-		{"cluster.faults=[{at_ms: %d, instance: 0, kind: crash}, {at_ms: %[1]d, instance: 1, kind: crash}]", 6000, 12000},
+		{format: "engine.max_model_len=%d", least: 200, most: 1000},
+		{format: "limits.requests=%d", least: 100, most: 299},
+		{format: "limits.max_sim_time_ms=%d", least: 6000, most: 12000},
+		{
+			format: "cluster.faults=[{at_ms: %d, instance: 0, kind: crash}, {at_ms: %[1]d, instance: 1, kind: crash}]",
+			least:  6000,
+			most:   12000,
+		},
 	} {
 		for _, load := range []string{"", "--concurrency 1", "--set metrics.warm_up.seconds=3", "--set metrics.warm_up.tasks=5"} {
-			simulate := slices.Concat([]string{"simulate", pickRandom(random, traces), "--instances", "2", "--slo", "ttft<=100ms", "--json", "-q"}, strings.Fields(load))
+			simulate := []string{"simulate", pickRandom(random, traces), "--instances", "2", "--slo", "ttft<=100ms", "--json", "-q"}
+			simulate = slices.Concat(simulate, strings.Fields(load))
 			setting := fmt.Sprintf(drop.format, drop.least+random.IntN(drop.most-drop.least))
-			dropping := slices.Concat(simulate, []string{"--set", setting, "--set", fmt.Sprint("latency.speedup=", 1+random.IntN(3))})
+			speedup := fmt.Sprint("latency.speedup=", 1+random.IntN(3))
+			dropping := slices.Concat(simulate, []string{"--set", setting, "--set", speedup})
 
 			t.Run(setting+" "+load, func(t *testing.T) {
 				checkDropping(t, random, simulate, dropping)
@@ -64,18 +70,24 @@ func checkDropping(t *testing.T, random *rand.Rand, full, dropping []string) {
 	base, new := filepath.Join(dir, "base"), filepath.Join(dir, "new")
 	_, whole, _ := runInProcess(append(full, "--out", base)...)
 	_, part, stderr := runInProcess(append(dropping, "--out", new)...)
-	if whole.Get("measured.lost").Raw != "0" || !part.IsObject() || part.Get("total_output_tokens").Num >= whole.Get("total_output_tokens").Num {
+	hasFewerTokens := part.Get("total_output_tokens").Num < whole.Get("total_output_tokens").Num
+	if whole.Get("measured.lost").Raw != "0" || !part.IsObject() || !hasFewerTokens {
 		t.Fatalf("want only the new side to drop work: %s, %s %s", whole.Get("measured"), part.Get("measured"), stderr)
 	}
 
-	figure := pickRandom(random, []string{"p50_ttft", "p90_ttft", "p99_tpot", "p90_e2e", "mean_e2e", "p99_itl", "output_throughput", "goodput", "attainment", "gpu_hours"})
+	figure := pickRandom(random, []string{
+		"p50_ttft", "p90_ttft", "p99_tpot", "p90_e2e", "mean_e2e", "p99_itl",
+		"output_throughput", "goodput", "attainment", "gpu_hours",
+	})
 	code, result, _ := runInProcess("compare", base, new, "--json", "--fail-on-regression", figure+"=1000%")
-	if verdicts := result.Get("figures.#.verdict").Raw; code != exitRegression || strings.Contains(verdicts, "faster") || strings.Contains(verdicts, "higher") {
+	verdicts := result.Get("figures.#.verdict").Raw
+	if code != exitRegression || strings.Contains(verdicts, "faster") || strings.Contains(verdicts, "higher") {
 		t.Errorf("%s: exit code %d, verdicts %s", figure, code, verdicts)
 	}
 
 	_, result, _ = runInProcess("compare", new, base, "--json", "--primary", figure)
-	if verdicts := result.Get("figures.#.verdict").Raw; verdicts == "" || strings.Contains(verdicts, "lower") { // or slower
+	verdicts = result.Get("figures.#.verdict").Raw
+	if verdicts == "" || strings.Contains(verdicts, "lower") { // "slower" contains it too
 		t.Errorf("%s with the sides swapped: verdicts %s", figure, verdicts)
 	}
 

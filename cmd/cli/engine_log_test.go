@@ -50,7 +50,8 @@ func simulateForLog(t *testing.T, flags string, factor float64) (r loggedRun) {
 func (r loggedRun) windowTotals(seconds float64, event, column string) (count int, sum float64) {
 	for _, row := range r.requests[1:] {
 		ms, _ := strconv.ParseFloat(row[slices.Index(r.requests[0], event)], 64)
-		if v, _ := strconv.ParseFloat(row[slices.Index(r.requests[0], column)], 64); math.Ceil(ms/10000) == seconds/10 {
+		v, _ := strconv.ParseFloat(row[slices.Index(r.requests[0], column)], 64)
+		if math.Ceil(ms/10000) == seconds/10 {
 			count++
 			sum += v
 		}
@@ -59,7 +60,8 @@ func (r loggedRun) windowTotals(seconds float64, event, column string) (count in
 }
 
 func logTime(seconds float64) string {
-	return time.Date(2026, 3, 2, 9, 0, int(seconds), 0, time.UTC).Format("01-02 15:04:05")
+	at := time.Date(2026, 3, 2, 9, 0, int(seconds), 0, time.UTC)
+	return at.Format("01-02 15:04:05")
 }
 
 // vllmLog has the lines of vLLM 0.12.0 or 0.36.0.
@@ -263,7 +265,8 @@ func TestNoCommandQuotesALog(t *testing.T) {
 			"latency validate --data LOG", "latency show --gpu h100-sxm --model LOG", "simulate --server-command -" + load,
 		} {
 			var shown bytes.Buffer
-			run(strings.Fields(strings.ReplaceAll(command, "LOG", path)), strings.NewReader(line), &shown, &shown)
+			args := strings.Fields(strings.ReplaceAll(command, "LOG", path))
+			run(args, strings.NewReader(line), &shown, &shown)
 
 			for _, part := range []string{plantedSecret, "09:00", "unknown flag", "unknown command"} {
 				if strings.Contains(shown.String(), part) {

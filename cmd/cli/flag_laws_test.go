@@ -157,8 +157,9 @@ func TestAListGivesTheSweepOfVaryAndTheRunsOfItsValues(t *testing.T) {
 		expectSameRun(t, flag, byList, mustRunWithoutLeak(t, "sweep"+setup, "--vary", row.Name+"="+list))
 		for i, value := range []string{sample.value, sample.other} {
 			single := mustRunWithoutLeak(t, "simulate"+setup, flag, value)
+			swept := byList.Get("rows").Array()[i]
 			for _, metric := range []string{"mean_ttft_ms", "p99_tpot_ms"} {
-				expect.Near(t, flag+" "+value, byList.Get("rows").Array()[i].Get(metric).Num, single.Get(metric).Num)
+				expect.Near(t, flag+" "+value, swept.Get(metric).Num, single.Get(metric).Num)
 			}
 		}
 	}

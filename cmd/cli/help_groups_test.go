@@ -29,10 +29,12 @@ func documentedCommands(cmd *cobra.Command) (all []*cobra.Command) {
 // headingsInHelp returns the heading under which the help of a command lists each flag.
 func headingsInHelp(t *testing.T, cmd *cobra.Command) map[string]string {
 	var out strings.Builder
-	run(append(strings.Fields(cmd.CommandPath())[1:], "--help"), nil, &out, io.Discard)
+	args := strings.Fields(cmd.CommandPath())[1:]
+	run(append(args, "--help"), nil, &out, io.Discard)
 	_, usage, _ := strings.Cut(out.String(), "\nUsage:\n")
 
-	headings, heading := map[string]string{}, ""
+	headings := map[string]string{}
+	heading := ""
 	for _, m := range regexp.MustCompile(`(?m)^(\w.*):$|^  (?:-\w, |    )--([\w-]+)`).FindAllStringSubmatch(usage, -1) {
 		switch {
 		case m[1] != "":
@@ -53,11 +55,11 @@ func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 	for _, cmd := range documentedCommands(newRoot()) {
 		headings := headingsInHelp(t, cmd)
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-			same := reading.Flag(flag.Name)
-			reads := same != nil && same.Usage == flag.Usage
+			readingFlag := reading.Flag(flag.Name)
+			isForReading := readingFlag != nil && readingFlag.Usage == flag.Usage
 			switch heading := headings[flag.Name]; {
 			case flag.Hidden:
-			case heading == "", reads != (heading == readingGroup), heading == defaultGroup && cmd.Name() == "replay":
+			case heading == "", isForReading != (heading == readingGroup), heading == defaultGroup && cmd.Name() == "replay":
 				t.Errorf("%s lists --%s under %q", cmd.CommandPath(), flag.Name, heading)
 			}
 		})
@@ -65,11 +67,11 @@ func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 }
 
 func TestFlagsNameExistingKeys(t *testing.T) {
-	named := regexp.MustCompile(`\b(?:arrival|cluster|engine|latency|limits|metrics|output|sla|trace)(?:\.\w+)+`)
+	keyPattern := regexp.MustCompile(`\b(?:arrival|cluster|engine|latency|limits|metrics|output|sla|trace)(?:\.\w+)+`)
 	seen := 0
 	for _, cmd := range documentedCommands(newRoot()) {
 		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-			for _, key := range named.FindAllString(flag.Usage, -1) {
+			for _, key := range keyPattern.FindAllString(flag.Usage, -1) {
 				seen++
 				if _, err := config.Help(key); err != nil {
 					t.Errorf("%s --%s: %v", cmd.CommandPath(), flag.Name, err)

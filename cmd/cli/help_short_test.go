@@ -23,7 +23,8 @@ func TestTheShortHelpFitsAScreen(t *testing.T) {
 		}
 		expect.Says(t, path, lines[len(lines)-1], path+" --help")
 		if cmd.HasExample() {
-			expect.Says(t, path, out.String(), wrapCommand(strings.Split(cmd.Example, "\n")[0])[0])
+			firstExample := strings.Split(cmd.Example, "\n")[0]
+			expect.Says(t, path, out.String(), wrapCommand(firstExample)[0])
 		}
 	}
 }

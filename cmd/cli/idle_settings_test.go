@@ -73,7 +73,8 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 // exportedGPU writes a GPU of the catalogue to a file, and returns its path.
 func exportedGPU(t *testing.T, gpu string) string {
 	var table bytes.Buffer
-	expect.Same(t, "status", run([]string{"catalog", "gpus", gpu, "--csv"}, nil, &table, io.Discard), 0)
+	status := run([]string{"catalog", "gpus", gpu, "--csv"}, nil, &table, io.Discard)
+	expect.Same(t, "status", status, 0)
 
 	path := filepath.Join(t.TempDir(), "mine.csv")
 	expect.NoError(t, os.WriteFile(path, table.Bytes(), 0o600))
@@ -96,14 +97,16 @@ func (q *drawnQuestion) checkVerdicts(t *testing.T, r *rand.Rand) {
 	t.Logf("%s --rate %s --gpu %s: %v", setup, rate, q.gpu, want)
 
 	idle := q.idleSettings(t, r)
-	expect.Same(t, idle, jsonAnswer(t, "simulate", setup, "--rate", rate, idle).Get("meets").Value(), want)
+	simulated := jsonAnswer(t, "simulate", setup, "--rate", rate, idle)
+	expect.Same(t, idle, simulated.Get("meets").Value(), want)
 
 	axes := []string{"--vary rate=" + rate, "--vary rate=" + rate + ",0.01", "--rate " + rate + " --vary tp=1", "--rate " + rate + " --vary tp=1,2"}
 	if !q.hasTurns {
 		axes = append(axes, "--rate "+rate+" --vary concurrency=100000")
 	}
 	axis := oneAmong(r, axes...)
-	expect.Same(t, axis, jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, axis).Get("rows.0.meets").Value(), want)
+	swept := jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, axis)
+	expect.Same(t, axis, swept.Get("rows.0.meets").Value(), want)
 
 	// Beside max, a rate that is unreached or passes above the highest load also gets a longer run with another
 	// seed. That is further evidence in a row of its own, so only the run on the given traffic must agree.
@@ -126,7 +129,9 @@ func (q *drawnQuestion) checkSize(t *testing.T, r *rand.Rand) {
 		{gpu + narrow, q.idleSettings(t, r) + narrow},
 	}
 	size := func(flags string) float64 {
-		return jsonAnswer(t, "recommend --max-gpus 3", q.traffic, q.server, q.slo, fmt.Sprintf("--rate %.3g", q.rate), flags).Get("best.gpus").Num
+		rate := fmt.Sprintf("--rate %.3g", q.rate)
+		answer := jsonAnswer(t, "recommend --max-gpus 3", q.traffic, q.server, q.slo, rate, flags)
+		return answer.Get("best.gpus").Num
 	}
 
 	pair := oneAmong(r, pairs...)

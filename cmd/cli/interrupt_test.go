@@ -14,7 +14,9 @@ func TestRepeatedSignalsAreDebounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signals := make(chan os.Signal)
 		var got []string
-		go watchSignals(signals, make(chan struct{}), func() { got = append(got, "first") }, func() { got = append(got, "again") })
+		onFirst := func() { got = append(got, "first") }
+		onRepeat := func() { got = append(got, "again") }
+		go watchSignals(signals, make(chan struct{}), onFirst, onRepeat)
 
 		for _, c := range []struct {
 			after time.Duration
@@ -39,7 +41,9 @@ func TestWatchReturnsWhenDone(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
 
-	watchSignals(make(chan os.Signal), done, func() { t.Error("first") }, func() { t.Error("again") })
+	onFirst := func() { t.Error("first") }
+	onRepeat := func() { t.Error("again") }
+	watchSignals(make(chan os.Signal), done, onFirst, onRepeat)
 }
 
 func TestAnEarlyInterruptionNamesTheTrialsOfAnEarlierRun(t *testing.T) {

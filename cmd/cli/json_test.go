@@ -64,20 +64,27 @@ func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 	slow.Skip(t)
 	sweep := "sweep " + evenLog(t, 200, 0.5, 8, 25) + fourPlaces
 
-	s, events, _ := askJSON[study.Sweep](t, sweep+"--vary scale=1.5,30,max --model-error 50% --progress json", "")
+	result, events, _ := askJSON[study.Sweep](t, sweep+"--vary scale=1.5,30,max --model-error 50% --progress json", "")
 
-	knee := s.Knees[0]
+	knee := result.Knees[0]
 	alone := printedBy[study.Sweep](t, sweep+"--vary scale=max").Knees[0]
 	slower := printedBy[study.Sweep](t, sweep+"--vary scale=max --set latency.speedup=0.6666666666666666").Knees[0]
 	expect.Same(t, "the knee of max alone", *knee.Meets, *alone.Meets)
 	expect.Same(t, "the knee of slower passes", *knee.Slower.Meets, *slower.Meets)
-	if *knee.Slower.Meets >= *knee.Meets || *knee.At.Load != *knee.Meets || !knee.Slower.At.Slower || s.SlowerFactor != 1.5 {
+	if *knee.Slower.Meets >= *knee.Meets {
 		t.Errorf("knees %+v and %+v", knee, knee.Slower)
 	}
+	expect.Equal(t, "the load of the knee's point", *knee.At.Load, *knee.Meets)
+	expect.Equal(t, "the slower knee's point is slower", knee.Slower.At.Slower, true)
+	expect.Equal(t, "the factor of slower passes", result.SlowerFactor, 1.5)
 
 	// The given loads come first.
 	first, second := events[0].Point, events[1].Point
-	expect.Same(t, "the given loads come first", fmt.Sprintln(*first.Load, first.Purpose, *first.Meets, *second.Load, *second.Meets), "1.5 given true 30 false\n")
+	expect.Equal(t, "the first load", *first.Load, 1.5)
+	expect.Same(t, "the first load's purpose", first.Purpose, "given")
+	expect.Equal(t, "the first load meets the SLO", *first.Meets, true)
+	expect.Equal(t, "the second load", *second.Load, 30)
+	expect.Equal(t, "the second load meets the SLO", *second.Meets, false)
 	expect.Same(t, "the first event's pools", len(events[0].Deployments), 1)
 
 	var knees []*study.Knee
@@ -91,20 +98,23 @@ func TestOneSweepGivesTheVerdictAndBothKnees(t *testing.T) {
 				p.Slower == e.Point.Slower &&
 				*p.TTFTMs == *e.Point.TTFTMs
 		}
-		if e.Point.Purpose != study.Assuming && !slices.ContainsFunc(s.Points, isSame) {
+		if e.Point.Purpose != study.Assuming && !slices.ContainsFunc(result.Points, isSame) {
 			t.Errorf("the result lacks the point of the event %+v", e.Point)
 		}
 	}
-	if len(knees) != 2 || knees[0].Slower != nil || *knees[0].Meets != *knee.Meets || *knees[1].Slower.Meets != *knee.Slower.Meets {
-		t.Errorf("events of the knees: %+v", knees)
+	if len(knees) != 2 {
+		t.Fatalf("events of the knees: %+v", knees)
 	}
+	expect.Equal(t, "the first event's slower knee", knees[0].Slower, nil)
+	expect.Equal(t, "the first event's knee", *knees[0].Meets, *knee.Meets)
+	expect.Equal(t, "the second event's slower knee", *knees[1].Slower.Meets, *knee.Slower.Meets)
 
 	for _, isSlower := range []bool{false, true} {
 		for _, share := range []float64{0.25, 0.5} {
 			isAdded := func(p study.Point) bool {
 				return p.Slower == isSlower && math.Abs(*p.Load / *knee.Meets - share) < 0.01
 			}
-			if !slices.ContainsFunc(s.Points, isAdded) {
+			if !slices.ContainsFunc(result.Points, isAdded) {
 				t.Errorf("slower %v: no point at %v of the knee", isSlower, share)
 			}
 		}
@@ -116,11 +126,17 @@ func TestAGridOfLoadsHasASlowerKneeToo(t *testing.T) {
 	s := printedBy[study.Sweep](t, "sweep "+evenLog(t, 400, 1, 8, 25)+fourPlaces+"--vary speedup=5,10,20 --model-error 100%")
 
 	knee := s.Knees[0]
-	expect.Same(t, "knees and points", fmt.Sprint(*knee.Meets, *knee.Fails, *knee.Slower.Meets, *knee.Slower.Fails, len(s.Points)), "10 20 5 10 6")
+	expect.Equal(t, "the load that meets the SLO", *knee.Meets, 10)
+	expect.Equal(t, "the load that fails", *knee.Fails, 20)
+	expect.Equal(t, "the load that slower passes meet", *knee.Slower.Meets, 5)
+	expect.Equal(t, "the load that slower passes fail", *knee.Slower.Fails, 10)
+	expect.Equal(t, "points", len(s.Points), 6)
 }
 
 func TestARecommendationTellsOfItsTrialsAndFleets(t *testing.T) {
-	r, events, _ := askJSON[study.Recommendation](t, "recommend "+evenLog(t, 300, 0.04, 8, 25)+fourPlaces+"--vary router=round_robin --progress json", "")
+	line := "recommend " + evenLog(t, 300, 0.04, 8, 25) + fourPlaces + "--vary router=round_robin --progress json"
+
+	result, events, _ := askJSON[study.Recommendation](t, line, "")
 
 	var best *study.Fleet
 	purposes := map[study.Purpose]bool{}
@@ -137,7 +153,8 @@ func TestARecommendationTellsOfItsTrialsAndFleets(t *testing.T) {
 	}
 
 	// An instance serves 16 requests a second, so the log's 25 need two.
-	expect.Same(t, "25 requests a second need two instances", fmt.Sprint(best.GPUs, r.Best.GPUs), "2 2")
+	expect.Equal(t, "GPUs in the last event", best.GPUs, 2)
+	expect.Equal(t, "GPUs in the result", result.Best.GPUs, 2)
 	for _, p := range []study.Purpose{study.Searching, study.Confirming, study.OfHeadroom, study.Checking} {
 		expect.Same(t, p, purposes[p], true)
 	}
@@ -146,11 +163,15 @@ func TestARecommendationTellsOfItsTrialsAndFleets(t *testing.T) {
 func TestARunMeetsItsSLOAsASweepsRowDoes(t *testing.T) {
 	log := evenLog(t, 400, 1, 8, 25) + fourPlaces
 	for speedup, want := range map[string]bool{"10": true, "20": false} {
-		expect.Same(t, "simulate "+speedup, *printedBy[metrics.Summary](t, "simulate "+log+"--speedup "+speedup).Meets, want)
-		expect.Same(t, "sweep "+speedup, *printedBy[study.Sweep](t, "sweep "+log+"--vary speedup="+speedup).Points[0].Meets, want)
+		simulated := printedBy[metrics.Summary](t, "simulate "+log+"--speedup "+speedup)
+		expect.Same(t, "simulate "+speedup, *simulated.Meets, want)
+
+		swept := printedBy[study.Sweep](t, "sweep "+log+"--vary speedup="+speedup)
+		expect.Same(t, "sweep "+speedup, *swept.Points[0].Meets, want)
 	}
 
-	if s := printedBy[metrics.Summary](t, "simulate "+evenLog(t, 3, 1, 8, 25)+smallSystem); s.Meets != nil {
+	withoutSLO := printedBy[metrics.Summary](t, "simulate "+evenLog(t, 3, 1, 8, 25)+smallSystem)
+	if withoutSLO.Meets != nil {
 		t.Error("a verdict without an SLO")
 	}
 }
@@ -170,35 +191,41 @@ func TestErrorsNameTheirKeyAndFlag(t *testing.T) {
 		{"latency show --gpu h100-sxm --model none", "", " --model"},
 		{"trace validate missing.csv", "", " "},
 	} {
-		f, _, code := askJSON[study.Failure](t, c.line, c.stdin)
+		failure, _, code := askJSON[study.Failure](t, c.line, c.stdin)
 
-		if f.Schema != study.FailureSchema || code != exitBadInput || f.ExitCode != code || len(f.Problems) != 1 {
-			t.Fatalf("%s: exit code %d, %+v", c.line, code, f)
+		if failure.Schema != study.FailureSchema || code != exitBadInput || failure.ExitCode != code || len(failure.Problems) != 1 {
+			t.Fatalf("%s: exit code %d, %+v", c.line, code, failure)
 		}
-		expect.Same(t, c.line, f.Problems[0].Key+" "+f.Problems[0].Flag, c.want)
+		problem := failure.Problems[0]
+		expect.Same(t, c.line, problem.Key+" "+problem.Flag, c.want)
 	}
 }
 
 func TestAResultIsNotFollowedByAnError(t *testing.T) {
-	s, _, code := askJSON[metrics.Summary](t, "simulate "+evenLog(t, 3, 1, 8, 25)+smallSystem+"--fail-on p99_ttft>1ms", "")
+	line := "simulate " + evenLog(t, 3, 1, 8, 25) + smallSystem + "--fail-on p99_ttft>1ms"
 
-	expect.Same(t, "requests and exit code", fmt.Sprint(s.Accounting.Completed, code), "3 3")
+	summary, _, code := askJSON[metrics.Summary](t, line, "")
+
+	expect.Equal(t, "requests", summary.Accounting.Completed, 3)
+	expect.Equal(t, "exit code", code, 3)
 }
 
 func TestEachSettingThatAShortageNamesMakesTheModelFit(t *testing.T) {
 	for system, want := range map[string]int{"--model llama-3.1-70b": 2, "--model gpt-oss-120b --engine sglang": 1} {
 		line := "simulate " + evenLog(t, 1, 1, 8, 2) + "--gpu h100-sxm " + system
-		f, _, _ := askJSON[study.Failure](t, line, "")
+		failure, _, _ := askJSON[study.Failure](t, line, "")
 
-		short := f.Shortage
-		usableGB := (short.Needs - short.Excess) / 1e9
-		neededGB := usableGB + max(0.1, short.Excess/1e9)
-		expect.Says(t, system, f.Message, fmt.Sprintf("it needs %.1f GB*%.1f GB are usable", neededGB, usableGB))
+		shortage := failure.Shortage
+		usableGB := (shortage.Needs - shortage.Excess) / 1e9
+		neededGB := usableGB + max(0.1, shortage.Excess/1e9)
+		expect.Says(t, system, failure.Message, fmt.Sprintf("it needs %.1f GB*%.1f GB are usable", neededGB, usableGB))
 
-		expect.Same(t, system, len(short.Fits), want)
-		for _, fit := range short.Fits {
-			m := printedBy[metrics.Summary](t, fmt.Sprintf("%s --set %s=%s", line, fit.Key, fit.Value)).Deployments[0].Memory
-			expect.Near(t, fit.Key, (m.Weights+m.Activations+m.Runtime+m.Positions+m.States+m.Cache+m.Free)/m.Total, 1)
+		expect.Same(t, system, len(shortage.Fits), want)
+		for _, fit := range shortage.Fits {
+			remedied := fmt.Sprintf("%s --set %s=%s", line, fit.Key, fit.Value)
+			m := printedBy[metrics.Summary](t, remedied).Deployments[0].Memory
+			sumOfParts := m.Weights + m.Activations + m.Runtime + m.Positions + m.States + m.Cache + m.Free
+			expect.Near(t, fit.Key, sumOfParts/m.Total, 1)
 		}
 	}
 }
@@ -213,7 +240,7 @@ func TestALaunchLineOnStandardInputIsTheSameAsItsFlags(t *testing.T) {
 	expect.Same(t, "memory", *piped.Deployments[0].Memory, *flags.Deployments[0].Memory)
 }
 
-// So many requests run side by side to their end, and one more does not.
+// As many requests as the summary says that the cache holds run side by side to their end. One more does not.
 func TestTheCacheHoldsWhatASimulationRunsAtOnce(t *testing.T) {
 	slow.Skip(t)
 	const states = "--model qwen3-next-80b-a3b --tp 4 --set engine.kv_cache_memory_bytes=4000000000 "
@@ -243,16 +270,18 @@ func TestTheCacheHoldsWhatASimulationRunsAtOnce(t *testing.T) {
 
 func TestTheRangeOfAClosedLoopsThroughputIsThatOfItsPasses(t *testing.T) {
 	line := "simulate " + evenLog(t, 64, 0, 500, 400) + smallSystem + "--concurrency 8 "
-	s := printedBy[metrics.Summary](t, line)
+	summary := printedBy[metrics.Summary](t, line)
 
-	e := s.Expected
-	expect.Same(t, "predicted", fmt.Sprint(e.TTFT.Predicted, e.TPOT.Predicted, e.Output.Predicted), fmt.Sprint(s.Latencies.TTFT.Mean, s.Latencies.TPOT.Mean, s.OutputRate))
+	ranges := summary.Expected
+	expect.Equal(t, "predicted TTFT", ranges.TTFT.Predicted, summary.Latencies.TTFT.Mean)
+	expect.Equal(t, "predicted TPOT", ranges.TPOT.Predicted, summary.Latencies.TPOT.Mean)
+	expect.Equal(t, "predicted output", ranges.Output.Predicted, summary.OutputRate)
 
 	for tpotMs, rate := range map[float64]float64{
-		e.TPOT.High: e.Output.Low,
-		e.TPOT.Low:  e.Output.High,
+		ranges.TPOT.High: ranges.Output.Low,
+		ranges.TPOT.Low:  ranges.Output.High,
 	} {
-		other := printedBy[metrics.Summary](t, fmt.Sprint(line, "--set latency.speedup=", e.TPOT.Predicted/tpotMs))
+		other := printedBy[metrics.Summary](t, fmt.Sprint(line, "--set latency.speedup=", ranges.TPOT.Predicted/tpotMs))
 		if math.Abs(other.OutputRate/rate-1) > 0.01 {
 			t.Errorf("at a TPOT of %v ms: %v tokens/s, want %v", tpotMs, other.OutputRate, rate)
 		}
@@ -266,8 +295,9 @@ func TestNoRangeIsGivenNearTheCapacity(t *testing.T) {
 	var got []string
 	for _, p := range s.Points {
 		alone := printedBy[metrics.Summary](t, fmt.Sprint("simulate ", log, "--speedup ", *p.Load)).Expected
-		if e := p.Expected; e.TPOT != nil && (alone.TPOT == nil || *e.TPOT != *alone.TPOT) {
-			t.Errorf("speedup %v: the sweep has %+v, and the run %+v", *p.Load, e.TPOT, alone)
+		swept := p.Expected
+		if swept.TPOT != nil && (alone.TPOT == nil || *swept.TPOT != *alone.TPOT) {
+			t.Errorf("speedup %v: the sweep has %+v, and the run %+v", *p.Load, swept.TPOT, alone)
 		}
 		got = append(got, fmt.Sprint(p.Expected.TPOT != nil, p.Expected.Unchecked, alone.NearCapacity))
 	}
@@ -276,10 +306,18 @@ func TestNoRangeIsGivenNearTheCapacity(t *testing.T) {
 }
 
 func TestTheCatalogueHasNumbers(t *testing.T) {
-	// From the config.json of Qwen3-VL-30B-A3B, and NVIDIA's data sheet.
-	m := (*printedBy[[]study.ModelFacts](t, "catalog models qwen3-vl-30b-a3b"))[0]
-	expect.Same(t, "model", fmt.Sprint(m.Layers, m.MoE, m.Experts, m.Images, m.Context, m.Parameters/1e9, m.KVBytes), "48 true 128 true 262144 30 98304")
+	// The numbers are from the config.json of Qwen3-VL-30B-A3B, and NVIDIA's data sheet.
+	model := (*printedBy[[]study.ModelFacts](t, "catalog models qwen3-vl-30b-a3b"))[0]
+	expect.Equal(t, "layers", model.Layers, 48)
+	expect.Equal(t, "is MoE", model.MoE, true)
+	expect.Equal(t, "experts", model.Experts, 128)
+	expect.Equal(t, "reads images", model.Images, true)
+	expect.Equal(t, "context", model.Context, 262144)
+	expect.Equal(t, "billions of parameters", model.Parameters/1e9, 30)
+	expect.Equal(t, "KV bytes of a token", model.KVBytes, 98304)
 
-	g := (*printedBy[[]study.GPUFacts](t, "catalog gpus h100-sxm"))[0]
-	expect.Same(t, "GPU", fmt.Sprint(g.Generation, " ", g.Bandwidth, g.NodeGPUs), "hopper 3.35e+12 8")
+	gpu := (*printedBy[[]study.GPUFacts](t, "catalog gpus h100-sxm"))[0]
+	expect.Same(t, "generation", gpu.Generation, "hopper")
+	expect.Equal(t, "bandwidth", gpu.Bandwidth, 3.35e+12)
+	expect.Equal(t, "GPUs of a node", gpu.NodeGPUs, 8)
 }

@@ -104,10 +104,10 @@ func (s unusualServer) measureInto(t *testing.T, dir string) {
 	gpu := []string{"latency.gpu=b200"}
 	c, err := config.Load(config.Sources{ServerCommand: s.dockerCommand(), Set: gpu, Served: true})
 	expect.NoError(t, err)
-	v, err := config.PrepareServing(c, config.Options{})
+	serving, err := config.PrepareServing(c, config.Options{})
 	expect.NoError(t, err)
 
-	backend := serve.NewBackend(1, v.Stepper)
+	backend := serve.NewBackend(1, serving.Stepper)
 	ctx, halt := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { backend.Run(ctx) })
@@ -119,8 +119,8 @@ func (s unusualServer) measureInto(t *testing.T, dir string) {
 		Model:         "chat",
 		ContextTokens: 400,
 		OutputTokens:  5,
-		BlockSize:     v.Engine().BlockSize,
-		Blocks:        v.Engine().NumGPUBlocks,
+		BlockSize:     serving.Engine().BlockSize,
+		Blocks:        serving.Engine().NumGPUBlocks,
 	}))
 	pages.HandleFunc("/version", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"version": "0.32.0"}`) })
 	pages.HandleFunc("/server_info", func(w http.ResponseWriter, _ *http.Request) {
@@ -129,18 +129,18 @@ func (s unusualServer) measureInto(t *testing.T, dir string) {
 	network := livetest.NewNetwork()
 	defer network.Serve("server", pages)()
 
-	o := livefit.Options{
+	options := livefit.Options{
 		Live: live.Options{Dial: network.Dial, Key: plantedSecret},
 		Say:  func(string) {},
 	}
-	server, err := livefit.QueryServer(ctx, "http://server", &o.Live)
+	server, err := livefit.QueryServer(ctx, "http://server", &options.Live)
 	expect.NoError(t, err)
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: gpu})
 	expect.NoError(t, err)
-	p, err := livefit.New(base, server, dir, 0)
+	probe, err := livefit.New(base, server, dir, 0)
 	expect.NoError(t, err)
 
-	expect.NoError(t, p.Measure(ctx, o))
+	expect.NoError(t, probe.Measure(ctx, options))
 }
 
 // writeInputs writes every input that can describe the server, and returns the argument of each. Those that

@@ -112,7 +112,8 @@ func agentsWithOneSystemPrompt(t *testing.T, tenants int) string {
 			if turn == 0 {
 				call["not_before_ms"] = 300 * task
 			} else {
-				call["after"] = []any{map[string]any{"id": fmt.Sprint(task, "/", turn-1), "delay_ms": 100}}
+				previousID := fmt.Sprint(task, "/", turn-1)
+				call["after"] = []any{map[string]any{"id": previousID, "delay_ms": 100}}
 			}
 			if tenants > 0 {
 				call["sampling"] = map[string]any{"cache_salt": fmt.Sprint("tenant-", task%tenants)}

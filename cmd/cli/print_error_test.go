@@ -83,7 +83,8 @@ func TestAProblemKeepsItsFlagAndGainsOuterRemedies(t *testing.T) {
 
 	const text = "--rate cannot be used with --users.\n  Add --arrival gamma --set arrival.smoothness=2.\n  Or wait."
 	expect.Equal(t, "message", got.Message, text)
-	expect.Equal(t, "problems", got.Problems, []study.Problem{{Flag: "--rate", Text: text, Advice: advice.On("seed", "Or wait.")}})
+	wantProblem := study.Problem{Flag: "--rate", Text: text, Advice: advice.On("seed", "Or wait.")}
+	expect.Equal(t, "problems", got.Problems, []study.Problem{wantProblem})
 }
 
 func TestMistakesOfSyntaxAreSentences(t *testing.T) {
@@ -135,7 +136,8 @@ func TestACounterpartNamesOnlyFlagsOfItsCommand(t *testing.T) {
 		remedy := regexp.MustCompile(`'sglang serve.*'|reprise \w+ --\S+`).ReplaceAllString(row.remedy, "") // other commands
 		for _, cmd := range owners {
 			for word := range strings.FieldsSeq(remedy) {
-				if name, isFlag := strings.CutPrefix(strings.TrimRight(word, ",."), "--"); isFlag && cmd.Flag(name) == nil {
+				name, isFlag := strings.CutPrefix(strings.TrimRight(word, ",."), "--")
+				if isFlag && cmd.Flag(name) == nil {
 					t.Errorf("%s lacks --%s: %s", cmd.CommandPath(), name, row.remedy)
 				}
 			}

@@ -91,7 +91,8 @@ func backfillMetrics(start time.Time) []byte {
 				if pod == 1 && i > 70 {
 					count = i - 70
 				}
-				text = fmt.Appendf(text, "vllm:%sinstance=\"%d\",model_name=%q} %d %d\n", name, pod, model, count*each, start.Unix()+int64(60*i+7*pod))
+				scrapedAt := start.Unix() + int64(60*i+7*pod)
+				text = fmt.Appendf(text, "vllm:%sinstance=\"%d\",model_name=%q} %d %d\n", name, pod, model, count*each, scrapedAt)
 			}
 		}
 	}
@@ -101,7 +102,8 @@ func backfillMetrics(start time.Time) []byte {
 func TestABackfilledPrometheusGivesItsRequestsAcrossARestart(t *testing.T) {
 	needPrometheus(t)
 	dir := t.TempDir()
-	expect.NoError(t, os.WriteFile(filepath.Join(dir, "samples"), backfillMetrics(time.Date(2025, 3, 2, 9, 0, 0, 0, time.UTC)), 0o600))
+	samples := backfillMetrics(time.Date(2025, 3, 2, 9, 0, 0, 0, time.UTC))
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, "samples"), samples, 0o600))
 	outputsOf(t, dir, "promtool tsdb create-blocks-from openmetrics samples data")
 	host, stop := startPrometheus(t, dir, "")
 	source := " http://SECRET:SECRET@" + host + "/?key=SECRET --match model_name=chat --period 2025-03-01T00:00:00Z..2025-03-02T12:00:00Z --json"
@@ -123,17 +125,19 @@ func TestABackfilledPrometheusGivesItsRequestsAcrossARestart(t *testing.T) {
 	outputsOf(t, dir, "reprise simulate o/fleet")
 	outputsOf(t, dir, "reprise trace validate o/live/rebuilt.jsonl")
 
-	expect.NoError(t, filepath.WalkDir(filepath.Join(dir, "o"), func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(dir, "o"), func(path string, _ fs.DirEntry, err error) error {
 		if text, _ := os.ReadFile(path); strings.Contains(string(text)+read+first, "SECRET") {
 			t.Errorf("%s or an output has the URL's user or query", path)
 		}
 		return err
-	}))
+	})
+	expect.NoError(t, err)
 }
 
 // awaitSeries returns once a query has a result.
 func awaitSeries(t *testing.T, host, query string) {
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	deadline := time.Now().Add(2 * time.Minute)
+	for ; time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		response, err := http.PostForm("http://"+host+"/api/v1/query", url.Values{"query": {query}})
 		expect.NoError(t, err)
 		text, _ := io.ReadAll(response.Body)

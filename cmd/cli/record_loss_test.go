@@ -38,7 +38,9 @@ func TestCallsLostToAFullDiskAreCounted(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, end := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM, syscall.SIGKILL} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
-		cmd, address, stderr, ended := startListening(t, commandWithUlimit(fmt.Sprint("-f ", 3+random.IntN(20)), "record", "--listen", "127.0.0.1:0", "--upstream", startFakeUpstream(t), "--out", out))
+		sizeLimit := fmt.Sprint("-f ", 3+random.IntN(20))
+		recorder := commandWithUlimit(sizeLimit, "record", "--listen", "127.0.0.1:0", "--upstream", startFakeUpstream(t), "--out", out)
+		cmd, address, stderr, ended := startListening(t, recorder)
 		for i := range calls {
 			postCompletion(t, address, fmt.Sprint(i))
 		}
@@ -48,7 +50,9 @@ func TestCallsLostToAFullDiskAreCounted(t *testing.T) {
 
 		text, _ := os.ReadFile(out)
 		want := fmt.Sprint(" ", calls-bytes.Count(text, []byte(`"llm"`)), " calls could not be written")
-		if err == nil || !strings.Contains(string(output), want) || end == syscall.SIGTERM && (code != exitFailed || !strings.Contains(stderr.String(), want)) {
+		finishReportsLoss := err != nil && strings.Contains(string(output), want)
+		recorderReportsLoss := code == exitFailed && strings.Contains(stderr.String(), want)
+		if !finishReportsLoss || (end == syscall.SIGTERM && !recorderReportsLoss) {
 			t.Errorf("%v: want%s; exit %d\n%s%s", end, want, code, stderr, output)
 		}
 	}
@@ -57,7 +61,8 @@ func TestCallsLostToAFullDiskAreCounted(t *testing.T) {
 func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 3 {
-		out, killAt := filepath.Join(t.TempDir(), "t.jsonl"), 1+random.Int64N(60)
+		out := filepath.Join(t.TempDir(), "t.jsonl")
+		killAt := 1 + random.Int64N(60)
 		cmd, address, _, ended := startRecorder(t, "--upstream", startFakeUpstream(t), "--out", out)
 
 		var answered atomic.Int64
@@ -82,19 +87,22 @@ func TestAKillAmidTrafficLosesNoAnsweredCall(t *testing.T) {
 		output, err := exec.Command("reprise", "record", "finish", out+".journal", "--out", out).CombinedOutput()
 
 		text, _ := os.ReadFile(out)
-		if kept := int64(bytes.Count(text, []byte(`"llm"`))); err != nil || kept < max(killAt, answered.Load()) {
+		keptCalls := int64(bytes.Count(text, []byte(`"llm"`)))
+		if err != nil || keptCalls < max(killAt, answered.Load()) {
 			t.Errorf("%d calls were answered: %v: %s", answered.Load(), err, output)
 		}
 	}
 }
 
 func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
-	dir, server := t.TempDir(), startFakeUpstream(t)
+	dir := t.TempDir()
+	server := startFakeUpstream(t)
 	out := filepath.Join(dir, "t.jsonl")
 	cmd, address, _, ended := startRecorder(t, "--upstream", server, "--out", out)
 	postCompletion(t, address, "one")
 
-	if output, _ := exec.Command("reprise", "record", "--listen", "127.0.0.1:0", "--upstream", server, "--out", out).CombinedOutput(); !bytes.Contains(output, []byte("another recorder is writing")) {
+	second := exec.Command("reprise", "record", "--listen", "127.0.0.1:0", "--upstream", server, "--out", out)
+	if output, _ := second.CombinedOutput(); !bytes.Contains(output, []byte("another recorder is writing")) {
 		t.Errorf("a second recorder: %s", output)
 	}
 	signalAndWait(cmd, syscall.SIGTERM, ended)
@@ -112,7 +120,8 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
 	postCompletion(t, address, "one")
 	postCompletion(t, address, "two")
-	if code := signalAndWait(cmd, os.Interrupt, ended); code != exitFailed || !strings.Contains(stderr.String(), "prompt: got two, recorded one\nreprise: 1 of 1 response played") {
+	code := signalAndWait(cmd, os.Interrupt, ended)
+	if code != exitFailed || !strings.Contains(stderr.String(), "prompt: got two, recorded one\nreprise: 1 of 1 response played") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
@@ -127,9 +136,10 @@ func TestThePlayerNamesTheFirstCallThatWasNotPlayed(t *testing.T) {
 
 	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
 	postCompletion(t, address, "one")
+	code := signalAndWait(cmd, os.Interrupt, ended)
 
 	const want = "2 recorded calls not played; the first is call s2/0"
-	if code := signalAndWait(cmd, os.Interrupt, ended); code != 0 || !strings.Contains(stderr.String(), want) {
+	if code != 0 || !strings.Contains(stderr.String(), want) {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
@@ -146,7 +156,8 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	wantExit(t, commandWithUlimit("-f 0", finish...), exitFailed, `^reprise: [^\n]*/t.jsonl cannot be written \(file too large\)\.\n$`)
 
 	text, _ := os.ReadFile(out + ".journal")
-	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
+	damaged := bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1)
+	os.WriteFile(out+".journal", damaged, 0o600)
 	wantExit(t, exec.Command("reprise", finish...), exitFailed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\.\n$`)
 }
 
@@ -166,11 +177,14 @@ func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) 
 
 	for _, source := range [][]string{{"--upstream", server.URL}, {"--tokenizer", "../../tokenize/testdata"}} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
-		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.Listener.Addr().String()+"/v1", "--out", out)
+		upstream := server.Listener.Addr().String() + "/v1"
+		cmd, address, stderr, ended := startRecorder(t, "--upstream", upstream, "--out", out)
 		postCompletion(t, address, "one")
 		postCompletion(t, address, "two")
 
-		if code := signalAndWait(cmd, os.Interrupt, ended); code != exitOK || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
+		code := signalAndWait(cmd, os.Interrupt, ended)
+		messages := stderr.String()
+		if code != exitOK || strings.Contains(messages, " lost") || !strings.Contains(messages, "2 calls can still get token ids") {
 			t.Errorf("exit %d: %s", code, stderr)
 		}
 

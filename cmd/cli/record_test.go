@@ -48,7 +48,8 @@ func startListening(t *testing.T, cmd *exec.Cmd) (_ *exec.Cmd, address string, s
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill() })
 
-	stderr, ended = &stderrLines{}, make(chan struct{})
+	stderr = &stderrLines{}
+	ended = make(chan struct{})
 	found := make(chan string, 1)
 	go func() {
 		defer close(ended)
@@ -150,7 +151,9 @@ func TestARecorderRefusesItselfAsUpstream(t *testing.T) {
 	} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
 		var stdout, output strings.Builder
-		code := run([]string{"record", "--upstream", "http://" + c.host + ":" + port, "--listen", c.listen + port, "--out", out}, nil, &stdout, &output)
+		args := []string{"record", "--upstream", "http://" + c.host + ":" + port, "--listen", c.listen + port, "--out", out}
+
+		code := run(args, nil, &stdout, &output)
 
 		if code != exitBadInput || !strings.Contains(output.String(), " is where the recorder itself listens") {
 			t.Errorf("%+v: %d %s", c, code, output.String())
@@ -216,12 +219,14 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 	}
 
 	var stdout, output strings.Builder
-	if code := run([]string{"record", "--upstream", "http://localhost:1", "--out", out}, nil, &stdout, &output); code != exitBadInput || !strings.Contains(output.String(), "record finish") {
+	code := run([]string{"record", "--upstream", "http://localhost:1", "--out", out}, nil, &stdout, &output)
+	if code != exitBadInput || !strings.Contains(output.String(), "record finish") {
 		t.Errorf("a new recording over the journal: %d %s", code, output.String())
 	}
 
 	output.Reset()
-	if code := run([]string{"record", "finish", journal, "--out", out}, nil, &stdout, &output); code != exitOK {
+	code = run([]string{"record", "finish", journal, "--out", out}, nil, &stdout, &output)
+	if code != exitOK {
 		t.Fatal(code, output.String(), stderr)
 	}
 	for _, want := range []string{
@@ -281,7 +286,8 @@ func TestTheSecondCtrlCOfARecordingNamesTheJournal(t *testing.T) {
 	}
 
 	var stdout, output strings.Builder
-	if code := run(strings.Fields(finish), nil, &stdout, &output); code != exitOK || !strings.Contains(output.String(), "1 task, 1 call ") {
+	code := run(strings.Fields(finish), nil, &stdout, &output)
+	if code != exitOK || !strings.Contains(output.String(), "1 task, 1 call ") {
 		t.Error(code, output.String())
 	}
 }

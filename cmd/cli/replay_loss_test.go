@@ -42,7 +42,8 @@ func startReplayTarget(t *testing.T, seen func(n int, server *httptest.Server)) 
 
 func wantExit(t *testing.T, cmd *exec.Cmd, code int, pattern string) {
 	t.Helper()
-	if output, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !regexp.MustCompile("(?s)"+pattern).Match(output) {
+	output, _ := cmd.CombinedOutput()
+	if cmd.ProcessState.ExitCode() != code || !regexp.MustCompile("(?s)"+pattern).Match(output) {
 		t.Errorf("%v: exit %d, want %d and %s\n%s", cmd.Args, cmd.ProcessState.ExitCode(), code, pattern, output)
 	}
 }
@@ -52,7 +53,8 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 2 {
 		// The server answers the first repetition's 60 calls and some of the second's, and then stalls until the kill.
-		done, reached, killed := 1+random.IntN(58), make(chan bool), make(chan bool)
+		done := 1 + random.IntN(58)
+		reached, killed := make(chan bool), make(chan bool)
 		args, out := startReplayTarget(t, func(n int, _ *httptest.Server) {
 			if n == 60+done+1 {
 				close(reached)
@@ -76,13 +78,14 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 		close(killed)
 
 		wantExit(t, exec.Command("reprise", args...), exitBadInput, "replay finish")
-		const named = `1 of 3 repetitions is complete\..*finish.*repetition-2.*--resume`
-		wantExit(t, exec.Command("reprise", "report", out), exitOK, strings.ReplaceAll(named, " ", `\s+`))
-		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), exitOK, named)
+		const incompleteNotice = `1 of 3 repetitions is complete\..*finish.*repetition-2.*--resume`
+		wantExit(t, exec.Command("reprise", "report", out), exitOK, strings.ReplaceAll(incompleteNotice, " ", `\s+`))
+		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), exitOK, incompleteNotice)
 		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), exitBadInput, `unfinished replay\.\n  Run "reprise replay finish`)
 
 		wantExit(t, exec.Command("reprise", "replay", "finish", out), exitOK, fmt.Sprint(" ", done, " completed, 1 unfinished"))
-		if info, err := os.Stat(filepath.Join(out, "repetition-2", rundir.CallsFile)); err != nil || info.Mode() != 0o600 {
+		info, err := os.Stat(filepath.Join(out, "repetition-2", rundir.CallsFile))
+		if err != nil || info.Mode() != 0o600 {
 			t.Errorf("the run of a private trace: %v, %v", info, err)
 		}
 		wantExit(t, exec.Command("reprise", "compare", out, out, "--strict"), exitBadInput, "refuses repetition-2, because it was interrupted")

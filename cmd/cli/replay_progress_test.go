@@ -18,7 +18,9 @@ func TestProgressFitsEightyColumns(t *testing.T) {
 		Recent: live.Recent{Calls: 3000, TTFTMs: 12.34, TPOTMs: 45.67, TokensPerS: 123_456},
 	}}
 
-	for _, line := range []string{status.countsLine(), status.speedLine(), messagePrefix + status.logLine()} {
+	lines := []string{status.countsLine(), status.speedLine(), messagePrefix + status.logLine()}
+
+	for _, line := range lines {
 		expect.Equal(t, line, utf8.RuneCountInString(line) <= 80, true)
 	}
 }

@@ -54,7 +54,8 @@ func TestTheSpansOfAReplayReadBackAsTheSameWork(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return [4]float64{totals[0].Turns, totals[0].InputTokens, totals[0].OutputTokens, totals[0].ToolCalls}
+		total := totals[0]
+		return [4]float64{total.Turns, total.InputTokens, total.OutputTokens, total.ToolCalls}
 	}
 	if got, want := work(back), work(recording); got != want {
 		t.Errorf("calls, input tokens, output tokens and tool calls: %v, want %v", got, want)

@@ -124,7 +124,8 @@ func TestEveryCommandThatReadsAFileIsTriedWithSecrets(t *testing.T) {
 			}
 
 			name := strings.TrimPrefix(c.CommandPath(), "reprise ")
-			if !slices.ContainsFunc(placesOfAFile(""), func(line string) bool { return strings.HasPrefix(line, name+" ") }) {
+			usesCommand := func(line string) bool { return strings.HasPrefix(line, name+" ") }
+			if !slices.ContainsFunc(placesOfAFile(""), usesCommand) {
 				t.Errorf("placesOfAFile lacks %s", name)
 			}
 			visit(c)

@@ -79,7 +79,9 @@ func TestTextSentToASimulatedServerCanBeReplayed(t *testing.T) {
 			}
 
 			var stdout, output strings.Builder
-			if code := run([]string{"replay", out, "--target", strings.TrimPrefix(server, "http://") + "/v1", "--tokens", "exact", "--quiet"}, nil, &stdout, &output); code != exitOK {
+			target := strings.TrimPrefix(server, "http://") + "/v1"
+			args := []string{"replay", out, "--target", target, "--tokens", "exact", "--quiet"}
+			if code := run(args, nil, &stdout, &output); code != exitOK {
 				t.Error(code, stdout.String(), output.String())
 			}
 

@@ -41,51 +41,51 @@ func startScriptServer(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: server NAME [WORD...]")
 	}
 
-	var o livetest.Options
-	var f livetest.Faults
+	var options livetest.Options
+	var faults livetest.Faults
 	for _, arg := range args[1:] {
 		word, value, _ := strings.Cut(arg, "=")
 		number, _ := strconv.Atoi(value) // 0 if not a number
 		switch word {
 		case "plugin":
-			o.Plugin = true
+			options.Plugin = true
 		case "native":
-			o.ScaleOut, o.TraceReplay = true, true
+			options.ScaleOut, options.TraceReplay = true, true
 		case "cached":
-			o.CachedCount = true
+			options.CachedCount = true
 		case "context":
-			o.MaxModelLen = number
+			options.MaxModelLen = number
 		case "wrong":
-			f.WrongToken = number
+			faults.WrongToken = number
 		case "cut":
-			f.CutTo = number
+			faults.CutTo = number
 		case "model":
-			o.Model = value
+			options.Model = value
 		case "chunk":
-			f.IDsPerChunk = number
+			faults.IDsPerChunk = number
 		case "refuse":
-			f.Refuse = value
+			faults.Refuse = value
 		case "stall":
-			f.StallAfter = number
+			faults.StallAfter = number
 		case "unavailable":
-			f.Unavailable = number
+			faults.Unavailable = number
 		case "per_output":
 			d, err := time.ParseDuration(value)
 			ts.Check(err)
-			o.PerOutput = d
+			options.PerOutput = d
 		default:
 			ts.Fatalf("server: unknown word %q", arg)
 		}
 	}
 
-	o.Faults = func(r *livetest.Received) livetest.Faults {
+	options.Faults = func(r *livetest.Received) livetest.Faults {
 		if r.ID == "" {
 			return livetest.Faults{} // the probe
 		}
-		return f
+		return faults
 	}
 
-	url, stop, err := livetest.Start(livetest.New(o))
+	url, stop, err := livetest.Start(livetest.New(options))
 	ts.Check(err)
 	ts.Setenv(args[0], url)
 	ts.Defer(stop)

@@ -64,7 +64,8 @@ var incidental = regexp.MustCompile(`.*(sha256|wall).*|"file_crc32c":"\w+"`)
 func resultOf(t *testing.T, command string) string {
 	t.Helper()
 	var out, messages bytes.Buffer
-	if code := run(strings.Fields(command), nil, &out, &messages); code != 0 || out.Len() == 0 {
+	code := run(strings.Fields(command), nil, &out, &messages)
+	if code != 0 || out.Len() == 0 {
 		t.Errorf("%s: exit %d: %s", command, code, &messages)
 	}
 	return incidental.ReplaceAllString(out.String(), "")
@@ -82,7 +83,9 @@ func (s randomSpeller) respellFile(name, text string) []byte {
 	case ".csv":
 		text = s.respellCSV(text)
 	case ".yaml":
-		text = strings.NewReplacer("  ", s.pickSpelling("  ", "    ", "\u00a0\u00a0"), "\n", s.pickSpelling("\n", " # note\n", "  \n\n")).Replace(text)
+		indent := s.pickSpelling("  ", "    ", "\u00a0\u00a0")
+		lineEnd := s.pickSpelling("\n", " # note\n", "  \n\n")
+		text = strings.NewReplacer("  ", indent, "\n", lineEnd).Replace(text)
 		text = s.pickSpelling("", "---\n", "# settings\n") + text
 	default:
 		text = regexp.MustCompile(`([^\\]": ?\d{1,9})([,}])`).ReplaceAllString(text, "${1}"+s.pickSpelling("", ".0", " ")+"${2}")
@@ -110,15 +113,19 @@ func (s randomSpeller) respellCSV(clean string) string {
 	}
 
 	style := s.pickSpelling(",.", ";,", "\t.", "\t,")
-	separator, fraction := style[:1], regexp.MustCompile(`^(\d+)\.(\d+)$`)
-	text, reverse := s.pickSpelling("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n"), rapid.Bool().Draw(s.T, "reverse")
+	separator, decimalMark := style[:1], style[1:]
+	fraction := regexp.MustCompile(`^(\d+)\.(\d+)$`)
+	text := s.pickSpelling("", "sep="+separator+"\n", "Usage report\n\n", "# exported today\n")
+	reverse := rapid.Bool().Draw(s.T, "reverse")
 
 	for row, cells := range records {
 		for i, cell := range cells {
-			if cell = fraction.ReplaceAllString(cell, "${1}"+style[1:]+"${2}"); row == 0 || cell == "true" {
+			cell = fraction.ReplaceAllString(cell, "${1}"+decimalMark+"${2}")
+			if row == 0 || cell == "true" {
 				cell = s.pickSpelling(cell, strings.ToUpper(cell))
 			}
-			if cells[i] = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`; !strings.ContainsAny(cell, separator+`"`) {
+			cells[i] = `"` + strings.ReplaceAll(cell, `"`, `""`) + `"`
+			if !strings.ContainsAny(cell, separator+`"`) {
 				cells[i] = s.pickSpelling(cell, cells[i])
 			}
 		}
@@ -126,7 +133,8 @@ func (s randomSpeller) respellCSV(clean string) string {
 		if reverse {
 			slices.Reverse(cells)
 		}
-		text += strings.Join(cells, separator) + s.pickSpelling("\n", "\n\n", "\n"+strings.Repeat(separator, len(cells)-1)+"\n")
+		emptyRow := strings.Repeat(separator, len(cells)-1)
+		text += strings.Join(cells, separator) + s.pickSpelling("\n", "\n\n", "\n"+emptyRow+"\n")
 	}
 	return text
 }

@@ -32,38 +32,40 @@ type stopMethod struct {
 	blocks int
 }
 
-// randomStopMethods draws one halt of each kind for a command that takes a time and whose largest file has a size.
+// randomStopMethods draws one stop of each kind, given a command's duration and the size of its largest file.
 // REPRISE_STOP_SEED draws others.
 func randomStopMethods(name string, takes time.Duration, size int) (all []stopMethod) {
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_STOP_SEED"), 10, 64)
 	random := rand.New(rand.NewPCG(seed, uint64(len(name))))
 
 	for _, s := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGKILL} {
-		all = append(all, stopMethod{signal: s, after: time.Duration((0.2 + random.Float64()) * float64(takes))})
+		delay := time.Duration((0.2 + random.Float64()) * float64(takes))
+		all = append(all, stopMethod{signal: s, after: delay})
 	}
 	return append(all, stopMethod{blocks: random.IntN(1 + size/1024)})
 }
 
-// commandIn returns a command that runs in dir under the halt's limit.
-func (h stopMethod) commandIn(dir string, args ...string) *exec.Cmd {
+// commandIn returns a command that runs in dir, under the limit on the size of files if there is no signal.
+func (m stopMethod) commandIn(dir string, args ...string) *exec.Cmd {
 	cmd := exec.Command("reprise", args...)
-	if h.signal == 0 {
-		cmd = commandWithUlimit(fmt.Sprint("-f ", h.blocks), args...)
+	if m.signal == 0 {
+		cmd = commandWithUlimit(fmt.Sprint("-f ", m.blocks), args...)
 	}
 	cmd.Dir = dir
 	return cmd
 }
 
-// scheduleSignal sends the halt's signal to a started command when it is due.
-func (h stopMethod) scheduleSignal(cmd *exec.Cmd) {
-	if h.signal != 0 {
-		time.AfterFunc(h.after, func() { cmd.Process.Signal(h.signal) })
+// scheduleSignal sends the signal, if there is one, to a started command when it is due.
+func (m stopMethod) scheduleSignal(cmd *exec.Cmd) {
+	if m.signal != 0 {
+		time.AfterFunc(m.after, func() { cmd.Process.Signal(m.signal) })
 	}
 }
 
 // filesOf returns the files in dir whose paths match, without hidden ones.
 func filesOf(dir, pattern string) map[string]string {
-	files, matches := map[string]string{}, regexp.MustCompile(pattern).MatchString
+	files := map[string]string{}
+	matches := regexp.MustCompile(pattern).MatchString
 	fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, _ error) error {
 		if !e.IsDir() && !strings.Contains("/"+path, "/.") && matches(path) {
 			text, _ := os.ReadFile(filepath.Join(dir, path))
@@ -103,7 +105,8 @@ func maxFileSize(files map[string]string) (size int) {
 // inDir runs a command that must succeed, and returns its duration.
 func inDir(t *testing.T, dir, line string) time.Duration {
 	t.Helper()
-	cmd, began := exec.Command("reprise", strings.Fields(line)...), time.Now()
+	began := time.Now()
+	cmd := exec.Command("reprise", strings.Fields(line)...)
 	cmd.Dir = dir
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", line, err, output)
@@ -120,7 +123,9 @@ func wholeRuns(dirs ...string) bool {
 		}
 
 		rows, _ := os.ReadFile(filepath.Join(dir, rundir.RequestsFile))
-		if a := r.Summary.Accounting; a.Completed == 0 || a.Completed != a.InTrace || int64(bytes.Count(rows, []byte("\n"))) != a.InTrace+1 {
+		numLines := int64(bytes.Count(rows, []byte("\n")))
+		counts := r.Summary.Accounting
+		if counts.Completed == 0 || counts.Completed != counts.InTrace || numLines != counts.InTrace+1 {
 			return false
 		}
 	}
@@ -130,7 +135,8 @@ func wholeRuns(dirs ...string) bool {
 // However a command with --overwrite is stopped, the old result is whole or the new one is, and
 // exit status 0 means the new one.
 func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
-	replay, _ := startReplayTarget(t, nil)
+	replayArgs, _ := startReplayTarget(t, nil)
+	replay := strings.Join(replayArgs[:4], " ")
 	spans, _ := filepath.Abs("../../examples/spans.json")
 	inputs := t.TempDir()
 	inDir(t, inputs, "trace generate --tasks 600 --rate 20 --out t.jsonl")
@@ -143,7 +149,7 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 	}{
 		{"simulate", "simulate " + trace + " --instances 2", "simulate " + trace, []string{"."}},
 		{"fleet", "simulate " + trace, "fleet " + trace + " --instances 1,2 --set sla.ttft_ms=1000", []string{"."}},
-		{"replay", strings.Join(replay[:4], " ") + " -n 3", strings.Join(replay[:4], " ") + " -n 2", []string{"repetition-1", "repetition-2"}},
+		{"replay", replay + " -n 3", replay + " -n 2", []string{"repetition-1", "repetition-2"}},
 		{"trace generate", "trace generate --tasks 5", "trace generate --tasks 2000", nil},
 		{"trace convert", "trace generate --tasks 5", "trace convert " + trace, nil},
 		{"record otlp", "record otlp --redact " + spans, "record otlp " + spans, nil},
@@ -156,18 +162,18 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 			takes := inDir(t, dir, c.new+" --out out")
 			fresh := filesOf(dir, result)
 
-			for _, h := range randomStopMethods(c.name, takes, maxFileSize(fresh)) {
+			for _, stop := range randomStopMethods(c.name, takes, maxFileSize(fresh)) {
 				dir := t.TempDir()
 				inDir(t, dir, c.old+" --out out")
 				old := filesOf(dir, result)
 
 				var said bytes.Buffer
-				cmd := h.commandIn(dir, strings.Fields(c.new+" --out out --overwrite")...)
+				cmd := stop.commandIn(dir, strings.Fields(c.new+" --out out --overwrite")...)
 				cmd.Stderr = &said
 				if err := cmd.Start(); err != nil {
 					t.Fatal(err)
 				}
-				h.scheduleSignal(cmd)
+				stop.scheduleSignal(cmd)
 				err := cmd.Wait()
 
 				now := filesOf(dir, result)
@@ -178,15 +184,15 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 					}
 					return maps.Equal(now, fresh) || (runs != nil && !maps.Equal(now, old) && wholeRuns(runs...))
 				}
-				_, missing := os.Stat(filepath.Join(dir, "out.unfinished"))
-				switch killed := h.signal == syscall.SIGKILL && err != nil; {
+				_, unfinishedErr := os.Stat(filepath.Join(dir, "out.unfinished"))
+				switch killed := stop.signal == syscall.SIGKILL && err != nil; {
 				case isNew("out") && len(now) == len(fresh), killed && isNew("out.unfinished"):
 				case killed && now["out"] == "" && maps.Equal(spareFiles(dir), fresh):
 				case killed && c.name == "report" && eachIsWhole(now, old, fresh): // its two files cannot be renamed at once
 				case !maps.Equal(now, old) || err == nil:
-					t.Errorf("%+v: %v: neither result is whole\n%s", h, err, &said)
-				case !killed && missing == nil && !regexp.MustCompile(`out is unchanged.*\n.* out.unfinished\.\n$`).Match(said.Bytes()):
-					t.Errorf("%+v: the last message does not name both results\n%s", h, &said)
+					t.Errorf("%+v: %v: neither result is whole\n%s", stop, err, &said)
+				case !killed && unfinishedErr == nil && !regexp.MustCompile(`out is unchanged.*\n.* out.unfinished\.\n$`).Match(said.Bytes()):
+					t.Errorf("%+v: the last message does not name both results\n%s", stop, &said)
 				}
 			}
 		})
@@ -217,14 +223,15 @@ func sendTraffic(address string, enough int64) int {
 	return int(answered.Load())
 }
 
-// stopServing runs a command that listens under traffic until a halt, and returns the number of
+// stopServing runs a command that listens under traffic until it is stopped, and returns the number of
 // answered calls, its exit status and its messages.
-func stopServing(t *testing.T, h stopMethod, dir string, args ...string) (answered, code int, said string) {
-	cmd, address, stderr, ended := startListening(t, h.commandIn(dir, append(args, "--listen", "127.0.0.1:0", "--out", "out", "--overwrite")...))
+func stopServing(t *testing.T, stop stopMethod, dir string, args ...string) (answered, code int, said string) {
+	args = append(args, "--listen", "127.0.0.1:0", "--out", "out", "--overwrite")
+	cmd, address, stderr, ended := startListening(t, stop.commandIn(dir, args...))
 
-	h.scheduleSignal(cmd)
+	stop.scheduleSignal(cmd)
 	answered = sendTraffic(address, 300)
-	if h.signal == 0 {
+	if stop.signal == 0 {
 		cmd.Process.Signal(syscall.SIGTERM)
 	}
 
@@ -234,20 +241,21 @@ func stopServing(t *testing.T, h stopMethod, dir string, args ...string) (answer
 }
 
 func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
-	server, dir := startFakeUpstream(t), t.TempDir()
-	for _, h := range randomStopMethods("record", 100*time.Millisecond, 100<<10) {
-		h.blocks += 4 // for the journal's first lines
+	server := startFakeUpstream(t)
+	dir := t.TempDir()
+	for _, stop := range randomStopMethods("record", 100*time.Millisecond, 100<<10) {
+		stop.blocks += 4 // for the journal's first lines
 		os.RemoveAll(dir)
 		os.Mkdir(dir, 0o777)
 		inDir(t, dir, "trace generate --tasks 5 --out out")
 		old := filesOf(dir, "^out$")
 
-		answered, code, said := stopServing(t, h, dir, "record", "--upstream", server)
+		answered, code, said := stopServing(t, stop, dir, "record", "--upstream", server)
 
 		now, kept := filesOf(dir, "^out$"), filesOf(dir, `^out(\.unfinished)?$`)
 		replaced := len(now) > 0 && !maps.Equal(now, old) // a kill may leave only out.unfinished
 		if (replaced && strings.Contains(now["out"], `"incomplete"`)) || (!replaced && code == exitOK) {
-			t.Errorf("%+v: exit %d, replaced: %t\n%s", h, code, replaced, said)
+			t.Errorf("%+v: exit %d, replaced: %t\n%s", stop, code, replaced, said)
 		}
 
 		// Find the new trace, or recover it from the journal.
@@ -258,7 +266,8 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 			finish := exec.Command("reprise", "record", "finish", "out.journal", "--out", "out", "--overwrite")
 			finish.Dir = dir
 			output, _ := finish.CombinedOutput()
-			text, said = filesOf(dir, `^out\.unfinished$`)["out.unfinished"], said+string(output)
+			text = filesOf(dir, `^out\.unfinished$`)["out.unfinished"]
+			said += string(output)
 			if text == "" { // killed after a clean end
 				text = filesOf(dir, "^out$")["out"]
 			}
@@ -271,27 +280,27 @@ func TestAStoppedRecorderAccountsForEveryCall(t *testing.T) {
 
 		// A call is journaled before its client has the answer, so a kill may keep one more for each.
 		surplus := strings.Count(text, `"llm"`) + lost - answered
-		if surplus < 0 || surplus > 3 || (surplus > 0 && h.signal != syscall.SIGKILL) || (lost > 0 && code != exitFailed) {
-			t.Errorf("%+v: %d answered, %d lost, %d too many, exit %d\n%s", h, answered, lost, surplus, code, said)
+		if surplus < 0 || surplus > 3 || (surplus > 0 && stop.signal != syscall.SIGKILL) || (lost > 0 && code != exitFailed) {
+			t.Errorf("%+v: %d answered, %d lost, %d too many, exit %d\n%s", stop, answered, lost, surplus, code, said)
 		}
 	}
 }
 
 func TestAStoppedServerLeavesTheOldRunOrTheNew(t *testing.T) {
-	for _, h := range randomStopMethods("serve", 100*time.Millisecond, 30<<10) {
+	for _, stop := range randomStopMethods("serve", 100*time.Millisecond, 30<<10) {
 		dir := t.TempDir()
 		inDir(t, dir, "trace generate --tasks 5 --out t.jsonl")
 		inDir(t, dir, "simulate t.jsonl --out out")
 		old := filesOf(dir, "^out/")
 
-		answered, code, said := stopServing(t, h, dir, "serve", "--speed", "0")
+		answered, code, said := stopServing(t, stop, dir, "serve", "--speed", "0")
 		if maps.Equal(filesOf(dir, "^out/"), old) && code != exitOK {
 			continue
 		}
 
 		r, err := rundir.Open(filepath.Join(dir, "out"))
 		if err != nil || !wholeRuns(r.Dir) || r.Summary.Accounting.Completed != int64(answered) {
-			t.Errorf("%+v: %d answered, exit %d, %v\n%s", h, answered, code, err, said)
+			t.Errorf("%+v: %d answered, exit %d, %v\n%s", stop, answered, code, err, said)
 		}
 	}
 }

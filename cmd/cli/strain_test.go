@@ -34,7 +34,9 @@ func logAtRates(t *testing.T, seconds, prompt, output int, perSecond func(second
 // drawnLoad returns the flags of a load on either side of the 10 requests a second that a fixedServer can take.
 func drawnLoad(t *testing.T, kind int, random *rand.Rand) string {
 	const means = "--input 16 --output 3 --set trace.spread=0"
-	rate, clients, peak := 2+random.IntN(16), 5+random.IntN(80), 10+random.IntN(8)
+	rate := 2 + random.IntN(16)
+	clients := 5 + random.IntN(80)
+	peak := 10 + random.IntN(8)
 	log := logAtRates(t, 300, 16, 3, func(second int) int {
 		if 20 <= second && second < 40 {
 			return peak
@@ -59,7 +61,9 @@ var headlineOfPage = regexp.MustCompile(`(?s)id="answer"[^>]*><strong>(.*?)</str
 func firstLineOfPage(t *testing.T, dir string) string {
 	path := filepath.Join(t.TempDir(), "run.html")
 	answerTo(t, "report", dir, "--html", path)
-	return strings.Join(strings.Fields(html.UnescapeString(headlineOfPage.FindStringSubmatch(textIn(t, path))[1])), " ")
+
+	headline := headlineOfPage.FindStringSubmatch(textIn(t, path))[1]
+	return strings.Join(strings.Fields(html.UnescapeString(headline)), " ")
 }
 
 func TestTheFirstLineTheVerdictTheFindingAndTheGateAgree(t *testing.T) {
@@ -74,25 +78,27 @@ func TestTheFirstLineTheVerdictTheFindingAndTheGateAgree(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "run")
 			screen, passes := answerTo(t, "simulate", what, fixedServer, "--fail-on overload --out", dir)
 
-			var s metrics.Summary
-			expect.NoError(t, json.Unmarshal([]byte(textIn(t, filepath.Join(dir, "summary.json"))), &s))
-			strain, found := s.Strain(), s.Findings.Has("overload")
+			var summary metrics.Summary
+			summaryJSON := textIn(t, filepath.Join(dir, "summary.json"))
+			expect.NoError(t, json.Unmarshal([]byte(summaryJSON), &summary))
+			strain := summary.Strain()
+			found := summary.Findings.Has("overload")
 			seen[fmt.Sprint(strain, slo != "")] = true
 
 			expect.Equal(t, what+": the gate fails with the finding", !passes, found)
-			if strain != metrics.Batched { // which is told only if it arrives at once
+			if strain != metrics.Batched { // a batch has the finding only if it arrives at once
 				expect.Equal(t, what+": the finding", found, strain != metrics.KeptUp)
 			}
-			if s.Findings.Of(metrics.Void) != nil {
+			if summary.Findings.Of(metrics.Void) != nil {
 				continue
 			}
 
 			expect.Equal(t, what+": the first line", strings.HasPrefix(screen, "The fleet cannot keep up"), strain == metrics.FellBehind)
 			if slo != "" { // every request is within it
-				expect.Equal(t, what+": meets", s.Meets, new(strain != metrics.FellBehind))
+				expect.Equal(t, what+": meets", summary.Meets, new(strain != metrics.FellBehind))
 			}
 
-			line := s.Headline()
+			line := summary.Headline()
 			report, _ := answerTo(t, "report", dir)
 			if line == "" || !strings.HasPrefix(screen, line) || !strings.HasPrefix(report, line) {
 				t.Errorf("%s: the screen opens with %.150q and the report with %.150q, want %q", what, screen, report, line)
@@ -158,7 +164,7 @@ func TestSimulateAndRecommendAgreeOnWhetherALogNeedsAFit(t *testing.T) {
 		simulated, _ := answerTo(t, "simulate", today, question, fitted, "-v")
 		searched, _ := answerTo(t, "recommend", today, question, fitted, "--vary tp=4")
 
-		got := []bool{strings.Contains(simulated, "reprise fit --requests"), strings.Contains(searched, `"reprise fit" first`)}
-		expect.Same(t, "advice with "+fitted, got, []bool{needsFit, needsFit})
+		expect.Equal(t, "advice of simulate with "+fitted, strings.Contains(simulated, "reprise fit --requests"), needsFit)
+		expect.Equal(t, "advice of recommend with "+fitted, strings.Contains(searched, `"reprise fit" first`), needsFit)
 	}
 }

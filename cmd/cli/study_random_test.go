@@ -125,13 +125,14 @@ var studyOptions = [][]string{
 func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 	slow.Skip(t)
 	t.Parallel()
-	r, steps := studySteps(14)
+	random, steps := studySteps(14)
 	dir := t.TempDir()
 	versions := map[string]int{}
 	edit := func(name string, version int) {
 		versions[name] = version
 		path := filepath.Join(dir, name)
-		if os.WriteFile(path+".new", []byte(studyInputs[name](version)), 0o777) != nil || os.Rename(path+".new", path) != nil {
+		text := studyInputs[name](version)
+		if os.WriteFile(path+".new", []byte(text), 0o777) != nil || os.Rename(path+".new", path) != nil {
 			t.Fatal("cannot write", path)
 		}
 	}
@@ -140,14 +141,14 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 	}
 
 	for step := range steps {
-		c := studyCommands[r.IntN(len(studyCommands))]
+		c := studyCommands[random.IntN(len(studyCommands))]
 		var args []string
 		for _, word := range strings.Fields(c.args + " log.csv --gpu h100-sxm --model config.json --slo ttft<=20ms --jobs 1 --json") {
 			args = append(args, strings.NewReplacer(":_", ": ", ",_", ", ").Replace(word))
 		}
-		args = append(args, studyOptions[r.IntN(len(studyOptions))]...)
-		file := []string{c.inputs, c.inputs, "log.csv", "config.json"}[r.IntN(4)]
-		edit(file, r.IntN(2))
+		args = append(args, studyOptions[random.IntN(len(studyOptions))]...)
+		file := []string{c.inputs, c.inputs, "log.csv", "config.json"}[random.IntN(4)]
+		edit(file, random.IntN(2))
 
 		// A run into an empty folder gives the expected answer.
 		empty := startIn(t, dir, append(args, "--out", fmt.Sprint("empty-", step))...)
@@ -155,7 +156,7 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 			t.Fatalf("%q: exit %d: %s", args, status, &empty.stderr)
 		}
 		args = append(args, "--out", args[0])
-		same := func(s *backgroundCommand) bool {
+		matchesEmpty := func(s *backgroundCommand) bool {
 			return s.awaitExitCode() == empty.awaitExitCode() && s.stdout.String() == empty.stdout.String()
 		}
 
@@ -165,7 +166,7 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		version := versions[file]
 		disturbed := startIn(t, dir, args...)
 		disturbed.awaitChange(trials, before) // so it has read its inputs
-		signal := []os.Signal{nil, nil, os.Interrupt, os.Kill}[r.IntN(4)]
+		signal := []os.Signal{nil, nil, os.Interrupt, os.Kill}[random.IntN(4)]
 		if signal != nil {
 			_ = disturbed.Process.Signal(signal) // it may have ended
 		} else {
@@ -173,19 +174,19 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 		}
 
 		stopped := signal != nil && (disturbed.awaitExitCode() == exitInterrupted || disturbed.awaitExitCode() < 0)
-		named := disturbed.awaitExitCode() == exitFailed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
-		if !same(disturbed) && !stopped && !named {
+		namesChangedFile := disturbed.awaitExitCode() == exitFailed && file == "my-router" && strings.Contains(disturbed.stderr.String(), "my-router: the file has changed")
+		if !matchesEmpty(disturbed) && !stopped && !namesChangedFile {
 			t.Fatalf("step %d, %q, with %v or an edit of %s: exit %d: %s%s", step, args, signal, file, disturbed.awaitExitCode(), &disturbed.stderr, &disturbed.stdout)
 		}
 
 		// With the input restored, the next run gives the expected answer.
 		edit(file, version)
 		again := startIn(t, dir, args...)
-		if !same(again) {
+		if !matchesEmpty(again) {
 			t.Fatalf("step %d, %q, after %v or an edit of %s: exit %d: %s%s", step, args, signal, file, again.awaitExitCode(), &again.stderr, &again.stdout)
 		}
 		reuses := strings.Contains(again.stderr.String(), "reused ")
-		if overwrites := slices.Contains(args, "--overwrite"); (overwrites && reuses) || (!overwrites && same(disturbed) && !reuses) {
+		if overwrites := slices.Contains(args, "--overwrite"); (overwrites && reuses) || (!overwrites && matchesEmpty(disturbed) && !reuses) {
 			t.Errorf("step %d, %q: %s", step, args, &again.stderr)
 		}
 	}
@@ -194,10 +195,10 @@ func TestAStudyGivesWhatItGivesOnAnEmptyFolder(t *testing.T) {
 // Each --overwrite measures a new server, which shows in the lengths of its answers.
 func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 	t.Parallel()
-	r, steps := studySteps(14)
+	random, steps := studySteps(14)
 	var length, callsLeft atomic.Int32
 	due := make(chan struct{})
-	url, stop, err := livetest.Start(livetest.New(livetest.Options{Faults: func(call *livetest.Received) livetest.Faults {
+	faults := func(call *livetest.Received) livetest.Faults {
 		if call.ID == "" { // a probe
 			return livetest.Faults{}
 		}
@@ -206,7 +207,8 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 			return livetest.Faults{StallAfter: 1}
 		}
 		return livetest.Faults{CutTo: int(length.Load())}
-	}}))
+	}
+	url, stop, err := livetest.Start(livetest.New(livetest.Options{Faults: faults}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,44 +223,50 @@ func TestALiveSweepNeverMixesOrLosesMeasurements(t *testing.T) {
 	limit := 3
 	for step := range steps {
 		mode := "--resume"
-		if r.IntN(3) == 0 {
+		if random.IntN(3) == 0 {
 			mode = "--overwrite"
 			length.Add(-1)
 		}
-		if r.IntN(6) == 0 {
-			limit = 5 - limit
+		if random.IntN(6) == 0 {
+			limit = 5 - limit // it alternates between 3 and 2
 		}
-		flags := []string{mode, "--target=" + url, "--slo=ttft<=1m", "--out=m", "--json", fmt.Sprint("--limit=", limit), fmt.Sprint("--vary=speedup=1..", 2+r.IntN(2))}
-		r.Shuffle(len(flags), func(i, j int) {
+		flags := []string{
+			mode, "--target=" + url, "--slo=ttft<=1m", "--out=m", "--json",
+			fmt.Sprint("--limit=", limit),
+			fmt.Sprint("--vary=speedup=1..", 2+random.IntN(2)),
+		}
+		random.Shuffle(len(flags), func(i, j int) {
 			flags[i], flags[j] = flags[j], flags[i]
 		})
 
 		earlier, _ := os.ReadFile(filepath.Join(dir, "m", "sweep.json")) // there may be none
-		callsLeft.Store(int32(r.IntN(16)))
-		signal := []os.Signal{os.Interrupt, os.Kill}[r.IntN(2)]
-		s := startIn(t, dir, append([]string{"sweep", "log.csv"}, flags...)...)
+		callsLeft.Store(int32(random.IntN(16)))
+		signal := []os.Signal{os.Interrupt, os.Kill}[random.IntN(2)]
+		sweep := startIn(t, dir, append([]string{"sweep", "log.csv"}, flags...)...)
 		select {
 		case <-due:
-			_ = s.Process.Signal(signal)
-		case <-s.ended:
+			_ = sweep.Process.Signal(signal)
+		case <-sweep.ended:
 		}
-		status := s.awaitExitCode()
+		status := sweep.awaitExitCode()
 
 		now, _ := os.ReadFile(filepath.Join(dir, "m", "sweep.json"))
 		var right bool
 		switch status {
 		case exitOK:
-			right = bytes.Equal(now, s.stdout.Bytes())
+			right = bytes.Equal(now, sweep.stdout.Bytes())
 			for _, row := range gjson.GetBytes(now, "rows").Array() {
 				right = right && row.Get("total_output_tokens").Int() == int64(limit)*int64(length.Load())
 			}
 		case exitBadInput:
-			right = bytes.Equal(now, earlier) && mode == "--resume" && (strings.Contains(s.stderr.String(), "--limit") || strings.Contains(s.stderr.String(), "holds a later sweep"))
+			message := sweep.stderr.String()
+			givesReason := strings.Contains(message, "--limit") || strings.Contains(message, "holds a later sweep")
+			right = bytes.Equal(now, earlier) && mode == "--resume" && givesReason
 		case exitInterrupted, -1:
 			right = bytes.Equal(now, earlier) || earlier == nil || gjson.GetBytes(earlier, "unfinished").Bool()
 		}
 		if !right {
-			t.Fatalf("step %d, %q: exit %d with answers of %d tokens: %s%s", step, flags, status, length.Load(), &s.stderr, now)
+			t.Fatalf("step %d, %q: exit %d with answers of %d tokens: %s%s", step, flags, status, length.Load(), &sweep.stderr, now)
 		}
 	}
 }

@@ -30,7 +30,10 @@ func TestALiveSweepBracketsTheCapacityOfAServer(t *testing.T) {
 	}
 	reprise(exitOK, "trace", "generate", "--tasks", "8", "--input", "8", "--output", "40", "--out", trace)
 
-	sweep := []string{"sweep", trace, "--target", server, "--tokens", "length", "--arrival", "constant", "--vary", "rate=40,2,20,80", "--slo", "ttft<=1800ms", "--out", out, "--json"}
+	sweep := []string{
+		"sweep", trace, "--target", server, "--tokens", "length", "--arrival", "constant",
+		"--vary", "rate=40,2,20,80", "--slo", "ttft<=1800ms", "--out", out, "--json",
+	}
 	first := reprise(exitOK, sweep...)
 	if got := gjson.Get(first, "[knees.0.meets,knees.0.fails,rows.#.status]").Raw; got != `[2,20,["ok","ok","ok","skipped"]]` {
 		t.Errorf("knee and rows: %s", got)
@@ -58,17 +61,21 @@ func TestAnInterruptedSweepKeepsItsTrials(t *testing.T) {
 		files, _ := filepath.Glob(filepath.Join(out, "trials", "*.json"))
 		return files
 	}
-	for deadline := time.Now().Add(time.Minute); stored() == nil && time.Now().Before(deadline); {
+	deadline := time.Now().Add(time.Minute)
+	for stored() == nil && time.Now().Before(deadline) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	_ = cmd.Process.Signal(os.Interrupt)
 	_ = cmd.Wait() // the exit code is checked below
 
-	if code := cmd.ProcessState.ExitCode(); code != exitInterrupted || !strings.Contains(stderr.String(), "repeat the command to go on") || stored() == nil {
+	code := cmd.ProcessState.ExitCode()
+	if code != exitInterrupted || !strings.Contains(stderr.String(), "repeat the command to go on") || stored() == nil {
 		t.Errorf("exit %d with %d trials: %s", code, len(stored()), &stderr)
 	}
 	for _, file := range stored() {
-		if text, _ := os.ReadFile(file); gjson.GetBytes(text, "trial.status").Str != "ok" || gjson.GetBytes(text, "trial.summary.accounting.unfinished").Int() > 0 {
+		text, _ := os.ReadFile(file)
+		unfinished := gjson.GetBytes(text, "trial.summary.accounting.unfinished").Int()
+		if gjson.GetBytes(text, "trial.status").Str != "ok" || unfinished > 0 {
 			t.Errorf("%s holds a part of a run: %s", file, text)
 		}
 	}

@@ -62,7 +62,8 @@ func TestSlicesKeepTheirExpertIDs(t *testing.T) {
 
 	// Standard output cannot hold the file of expert ids, and a message says so.
 	var stdout, output strings.Builder
-	if code := run([]string{"trace", "slice", part}, nil, &stdout, &output); code != exitOK || !strings.Contains(output.String(), "stay behind") {
+	code := run([]string{"trace", "slice", part}, nil, &stdout, &output)
+	if code != exitOK || !strings.Contains(output.String(), "stay behind") {
 		t.Error(code, output.String())
 	}
 }

@@ -25,7 +25,8 @@ func longAnswersLog() string {
 func TestSimulationsAndUnforcedReplaysDoTheSameWork(t *testing.T) {
 	slow.Skip(t)
 	dir := writeMixInputs(t)
-	expect.NoError(t, os.WriteFile(filepath.Join(dir, "answers.csv"), []byte(longAnswersLog()), 0o666))
+	answersPath := filepath.Join(dir, "answers.csv")
+	expect.NoError(t, os.WriteFile(answersPath, []byte(longAnswersLog()), 0o666))
 	inDir(t, dir, "trace generate --tasks 3 --turns 3 --input 50 --output 100 --set keep_output=true --out turns.jsonl")
 	server := startServeWith(t, strings.Fields(mixFleet+" --speed 0")...)
 

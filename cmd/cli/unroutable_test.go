@@ -14,11 +14,11 @@ import (
 func TestALongTraceIsRefusedForOneRequest(t *testing.T) {
 	var rows bytes.Buffer
 	for i := range 100_000 {
-		length, last := 1025+i%512, ""
+		length, fourthID := 1025+i%512, ""
 		if i == 99_990 {
-			length, last = 1537, ",0"
+			length, fourthID = 1537, ",0"
 		}
-		fmt.Fprintf(&rows, `{"timestamp":%d,"input_length":%d,"output_length":100,"hash_ids":[0,%d,%d%s]}`+"\n", i, length, 2*i+1, 2*i+2, last)
+		fmt.Fprintf(&rows, `{"timestamp":%d,"input_length":%d,"output_length":100,"hash_ids":[0,%d,%d%s]}`+"\n", i, length, 2*i+1, 2*i+2, fourthID)
 	}
 
 	dir := t.TempDir()
@@ -31,7 +31,9 @@ func TestALongTraceIsRefusedForOneRequest(t *testing.T) {
 	code := run([]string{"simulate", "--trace", trace, "--out", out, "--set", "cluster.buckets=[{name: short, input_length_max: 1536, num_instances: 1}]"},
 		nil, &stdout, &stderr)
 
-	if want := "1 request fits no bucket:\n  line 99991: 1537 input tokens, in the uncovered range 1537.. (the largest input_length_max is 1536)"; code != exitBadInput || !strings.Contains(stderr.String(), want) {
+	const want = "1 request fits no bucket:\n" +
+		"  line 99991: 1537 input tokens, in the uncovered range 1537.. (the largest input_length_max is 1536)"
+	if code != exitBadInput || !strings.Contains(stderr.String(), want) {
 		t.Errorf("exit code %d, want %d; %s\nwant %s", code, exitBadInput, stderr.String(), want)
 	}
 	if _, err := os.Stat(out); err == nil || stdout.Len() > 0 {

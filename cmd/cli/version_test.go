@@ -33,7 +33,8 @@ func TestCommitsAreFoundWhereverGitKeepsThem(t *testing.T) {
 	dir := t.TempDir()
 	git := func(args ...string) string {
 		t.Helper()
-		cmd := exec.Command("git", append([]string{"-C", dir, "-c", "user.name=n", "-c", "user.email=e@example.org"}, args...)...)
+		options := []string{"-C", dir, "-c", "user.name=n", "-c", "user.email=e@example.org"}
+		cmd := exec.Command("git", append(options, args...)...)
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("git %q: %s", args, out)

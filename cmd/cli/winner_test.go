@@ -57,7 +57,12 @@ func drawComparison(random *rand.Rand, change knownChange) drawnComparison {
 		return math.Pow(1.2+0.4*random.Float64(), float64(2*random.IntN(2)-1))
 	}
 
-	return drawnComparison{change, 1000 + random.IntN(1500), 10 + random.IntN(20), [4]float64{weight(), weight(), weight(), weight()}}
+	return drawnComparison{
+		knownChange: change,
+		input:       1000 + random.IntN(1500),
+		output:      10 + random.IntN(20),
+		weights:     [4]float64{weight(), weight(), weight(), weight()},
+	}
 }
 
 func (d drawnComparison) correctionJSON() string {
@@ -74,7 +79,8 @@ func (d drawnComparison) commonFlags() string {
 // simulateBothSides runs both sides into the folders base and new, and returns their mean E2E.
 func (d drawnComparison) simulateBothSides(t *testing.T, more string) (base, changed float64) {
 	meanE2E := func(value, dir string) float64 {
-		return jsonAnswer(t, "simulate", d.commonFlags(), more, "--set", d.key+"="+value, "--overwrite --out", dir).Get("mean_e2e_latency_ms").Num
+		summary := jsonAnswer(t, "simulate", d.commonFlags(), more, "--set", d.key+"="+value, "--overwrite --out", dir)
+		return summary.Get("mean_e2e_latency_ms").Num
 	}
 	return meanE2E(d.from, "base"), meanE2E(d.to, "new")
 }
@@ -85,7 +91,12 @@ const negligible = 0.05
 // wantDirection checks the ratio of the new side's time to that of the base.
 func (d drawnComparison) wantDirection(t *testing.T, where string, ratio float64) {
 	t.Helper()
-	if d.direction == 0 && !(math.Abs(ratio-1) < negligible) || d.direction != 0 && cmp.Compare(ratio, 1) != d.direction {
+	isExpected := cmp.Compare(ratio, 1) == d.direction
+	if d.direction == 0 {
+		isExpected = math.Abs(ratio-1) < negligible
+	}
+
+	if !isExpected {
 		t.Errorf("%s: the time changes by a factor of %.3f: want the direction %+d", where, ratio, d.direction)
 	}
 }
@@ -101,7 +112,9 @@ func (d drawnComparison) checkCompare(t *testing.T, ratio float64) {
 		t.Errorf("the report opens with %q, and the terminal with %.100q", headline, screen)
 	}
 
-	if strings.Contains(headline, "better") && d.direction != -1 || strings.Contains(headline, "worse") && d.direction != +1 {
+	isFalselyBetter := strings.Contains(headline, "better") && d.direction != -1
+	isFalselyWorse := strings.Contains(headline, "worse") && d.direction != +1
+	if isFalselyBetter || isFalselyWorse {
 		t.Errorf("%q: want the direction %+d", headline, d.direction)
 	}
 
@@ -115,7 +128,8 @@ func (d drawnComparison) checkCompare(t *testing.T, ratio float64) {
 func (d drawnComparison) checkExplain(t *testing.T, baseMs, changedMs float64) (tried bool) {
 	slo := fmt.Sprintf("--slo ttft<=%.0fms", baseMs/4)
 	for _, c := range jsonAnswer(t, "explain base", slo).Get("changes").Array() {
-		if settings := c.Get("settings").Array(); len(settings) == 1 && settings[0].Str == d.key+"="+d.to {
+		settings := c.Get("settings").Array()
+		if len(settings) == 1 && settings[0].Str == d.key+"="+d.to {
 			expect.Near(t, "explain", c.Get("mean_e2e_latency_ms").Num, changedMs)
 			tried = true
 		}
@@ -127,14 +141,16 @@ var durationOnCard = regexp.MustCompile(`Duration</span><b>([\d.]+)\W+(m?s)`)
 
 // ratioOnPage returns the ratio of the durations that the page of "reprise ui" gives a batch on the two setups.
 func (d drawnComparison) ratioOnPage(t *testing.T) float64 {
-	ctx, stop := context.WithCancel(t.Context())
 	var running sync.Mutex
-	server, err := ui.Listen(ctx, ui.Options{Run: func(_ context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+	runCommand := func(_ context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
 		running.Lock()
 		defer running.Unlock()
 		run(args, stdin, stdout, stderr)
 		return nil
-	}})
+	}
+
+	ctx, stop := context.WithCancel(t.Context())
+	server, err := ui.Listen(ctx, ui.Options{Run: runCommand})
 	expect.NoError(t, err)
 	defer server.Close()
 	defer stop()
@@ -155,8 +171,9 @@ func (d drawnComparison) ratioOnPage(t *testing.T) float64 {
 		form.Set(letter+d.field, value)
 	}
 
+	answer := postTo(t, server, "answer", form.Encode())
 	parts := map[string]string{}
-	for lines := json.NewDecoder(strings.NewReader(postTo(t, server, "answer", form.Encode()))); lines.More(); {
+	for lines := json.NewDecoder(strings.NewReader(answer)); lines.More(); {
 		expect.NoError(t, lines.Decode(&parts))
 	}
 	expect.Same(t, "setups with the correction", strings.Count(parts["commands"], "--fitted") >= 2, true)
@@ -211,7 +228,8 @@ func TestNoCommandNamesAFalseWinner(t *testing.T) {
 			d.wantDirection(t, "simulate", changed/base)
 			d.checkCompare(t, changed/base)
 
-			rows := jsonAnswer(t, "sweep", d.commonFlags(), corrected, "--vary", d.key+"="+d.from+","+d.to).Get("rows.#.mean_e2e_latency_ms").Array()
+			swept := jsonAnswer(t, "sweep", d.commonFlags(), corrected, "--vary", d.key+"="+d.from+","+d.to)
+			rows := swept.Get("rows.#.mean_e2e_latency_ms").Array()
 			expect.Near(t, "the base in a sweep", rows[0].Num, base)
 			expect.Near(t, "the change in a sweep", rows[1].Num, changed)
 
