@@ -132,7 +132,7 @@ var untriedChanges = []changeException{
 	{"sweep", "--target, --resume", "It makes the sweep a replay, which needs a server."},
 	{"fit*", "--target, --while-busy", "It measures a server, and has a script of its own."},
 	{"recommend", answerFlags, "That base finds no fleet, which is quick. The next one changes these."},
-	{"latency validate", "*", "It simulates hundreds of measured runs. The script latency tests it."},
+	{"latency validate", "*", "It simulates hundreds of measured runs. The script latency-validate tests it."},
 	{"catalog engines, catalog formats, catalog latency, catalog models, catalog routers, catalog scaling", "*", "One loop defines the flags of these lists and of catalog gpus."},
 	{"completion, completion *", "*", "It is cobra's own."},
 	{"*", "--help, --quiet, --progress, --jobs, --overwrite", "It must not change a result."},

@@ -37,7 +37,7 @@ var scriptCommands = map[string]func(*testscript.TestScript, bool, []string){
 // slowScripts are those that "make test" leaves out. The others still run the main path of each command.
 var slowScripts = []string{
 	"again", "assumed", "benchmark-failures", "buckets-rules", "classes", "commands", "context_parallel", "deciding", "deployment", "desktop",
-	"does-it-fit", "engine-log", "findings", "firm", "fit-experts", "fit-log", "fit-requests", "fit-target", "fit-terms", "flag_names",
+	"does-it-fit", "engine-log", "findings", "firm", "fit-experts", "fit-log", "fit-passes", "fit-requests", "fit-target", "fit-terms", "flag_names",
 	"frontier", "gateways", "given", "hidden-changes", "images", "lasting", "launch", "like-server", "like-tasks", "loads", "logs", "margin", "max-load", "mistakes", "moe",
 	"normal", "num-prompts", "old_image", "one-verdict", "one-workload", "own-files", "own-words", "peak", "policy", "policy-queue", "pools", "profile", "ranges",
 	"rebuilt", "recipes", "refusals", "replay-against", "same-work", "screen-length", "screen-rows", "seeds", "server-defaults", "servers-own",
