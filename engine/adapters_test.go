@@ -87,3 +87,17 @@ func TestSkippedRequestsDoNotPreventAStretch(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesWithoutAdapterSlotsRefuseThem(t *testing.T) {
+	for _, backend := range []string{"vllm", "sglang", "trtllm"} {
+		s := engine.Defaults()
+		s.Backend, s.Rules = backend, "aisimulate"
+		s.MaxLoRAs = 2
+
+		err := engine.Resolve(&s)
+
+		if err == nil || !strings.Contains(err.Error(), "max_loras") {
+			t.Errorf("%s: %v", backend, err)
+		}
+	}
+}

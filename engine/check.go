@@ -65,6 +65,13 @@ func (s *Settings) appliesOnlyTo(backend string) *usererr.Error {
 // checkSections rejects settings that belong to another backend or rule set.
 func (s *Settings) checkSections(set RuleSet) error {
 	var problems setting.Problems
+	if s.MaxLoRAs > 0 && set.family() == "aisimulate" {
+		noSlots := usererr.New("%s applies only to the vllm and sglang scheduler rules, but the rules are %s",
+			usererr.This, set.family()).
+			Remedy("Remove the setting.")
+		problems.Add(invalid.Setting("max_loras", s.MaxLoRAs, noSlots))
+	}
+
 	defaults := Defaults()
 	for _, section := range []struct {
 		key, backend, family string // family "": all rule sets of the backend
