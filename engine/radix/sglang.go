@@ -282,7 +282,7 @@ func (p *sglangPlanner) decodeDemand(n int) int {
 
 func (p *sglangPlanner) afterPasses(n int) {
 	if p.skipsWholeQueue() {
-		p.sorter.numRefreshes += n
+		p.sorter.skipSorts(n)
 	}
 
 	if p.requests.countByState[stateRunning] == 0 {

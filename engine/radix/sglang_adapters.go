@@ -63,7 +63,7 @@ func (p *sglangPlanner) rememberSkipped(n int) {
 func (p *sglangPlanner) numStillSkipped() int {
 	n := p.skipped.length
 	keptPlaces := n > 0 && n <= len(p.waiting) && p.waiting[n-1] == p.skipped.last
-	if !keptPlaces || !p.sorter.keepsOrder() {
+	if !keptPlaces || !p.sorter.keepsOrder(len(p.waiting)) {
 		return 0
 	}
 
@@ -76,7 +76,7 @@ func (p *sglangPlanner) numStillSkipped() int {
 }
 
 // skipsWholeQueue reports whether each of the next decode passes tries admission once, and skips every waiting request.
-// Such passes change nothing but the sorter's count of refreshes. countHeldSlots must have run.
+// Such passes change nothing but the sorter's counts. countHeldSlots must have run.
 func (p *sglangPlanner) skipsWholeQueue() bool {
 	if p.skipped.length == 0 || p.admissionClosed() || p.intervalLeft > 0 {
 		return false
@@ -100,7 +100,7 @@ func (p *sglangPlanner) passesWithoutAdmission() int {
 	case p.admissionClosed():
 		return unlimited
 	case p.skipsWholeQueue():
-		return p.sorter.sortsBeforeRefresh()
+		return p.sorter.sortsBeforeRecheck()
 	}
 	return 0
 }

@@ -15,6 +15,8 @@ type schedulePolicy struct {
 	sort                func(s *queueSorter, queue []*request) int
 	needsCache          bool
 	followsArrival      bool // without priorities, it leaves the queue as it is
+	leavesLongQueue     bool // likewise, for a queue of more than maxSortedQueue
+	opensWindows        bool // see lpmWindow
 	favorsShortPrefills bool // short prompts may take budget from a partially prefilled one
 }
 
@@ -22,9 +24,9 @@ var policyByName = map[string]schedulePolicy{
 	"fcfs":                   {sort: (*queueSorter).sortFirstCome, followsArrival: true},
 	"fifo":                   {sort: (*queueSorter).sortFirstCome, followsArrival: true},
 	"lof":                    {sort: (*queueSorter).sortLongestOutput},
-	"lpm":                    {sort: (*queueSorter).sortLongestPrefix, needsCache: true},
+	"lpm":                    {sort: (*queueSorter).sortLongestPrefix, needsCache: true, leavesLongQueue: true, opensWindows: true},
 	"dfs-weight":             {sort: (*queueSorter).sortDFSWeight, needsCache: true},
-	"hrrn":                   {sort: (*queueSorter).sortResponseRatio, needsCache: true},
+	"hrrn":                   {sort: (*queueSorter).sortResponseRatio, needsCache: true, leavesLongQueue: true},
 	"shortest-prefill-first": {sort: (*queueSorter).sortShortestPrefill, needsCache: true, favorsShortPrefills: true},
 }
 
@@ -58,17 +60,32 @@ const recheckInterval = 32
 
 func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue) }
 
-// keepsOrder reports whether a sort would neither move nor look up any request, apart from refreshPrefixes.
-func (s *queueSorter) keepsOrder() bool {
-	return s.isSorted || (s.policy.followsArrival && !s.settings.Priorities)
+// keepsOrder reports whether a sort of a queue would neither move nor look up any request, apart from the periodic
+// checks: refreshPrefixes, and lpmWindow.
+func (s *queueSorter) keepsOrder(queueLen int) bool {
+	isTooLong := s.policy.leavesLongQueue && queueLen > maxSortedQueue && !s.hasOpenWindow
+	followsArrival := s.policy.followsArrival || isTooLong
+	return s.isSorted || (followsArrival && !s.settings.Priorities)
 }
 
-// sortsBeforeRefresh returns how many calls of refreshPrefixes have no effect before the next one has.
-func (s *queueSorter) sortsBeforeRefresh() int {
-	if !s.refreshesPrefixes() {
-		return unlimited
+// sortsBeforeRecheck returns how many such sorts pass before one makes a periodic check.
+func (s *queueSorter) sortsBeforeRecheck() int {
+	untilRecheck := func(count int) int { return (recheckInterval - count%recheckInterval) % recheckInterval }
+
+	sorts := unlimited
+	if s.refreshesPrefixes() {
+		sorts = untilRecheck(s.numRefreshes)
 	}
-	return (recheckInterval - s.numRefreshes%recheckInterval) % recheckInterval
+	if s.policy.opensWindows && s.version.hasLPMWindow {
+		sorts = min(sorts, untilRecheck(s.numLongSorts))
+	}
+	return sorts
+}
+
+// skipSorts has the effect of n such sorts, at most sortsBeforeRecheck.
+func (s *queueSorter) skipSorts(n int) {
+	s.numRefreshes += n
+	s.numLongSorts += n
 }
 
 // missingPriority returns the priority of a request that was sent without one. Whether low or high values go first, it

@@ -36,6 +36,10 @@ type prefillAdder struct {
 func (p *sglangPlanner) planPrefill(b *batch, fx *engine.Effects) {
 	numStillSkipped := p.numStillSkipped()
 	numCandidates := p.sorter.sort(p.waiting)
+	if p.sorter.hasOpenWindow { // which the sort has ranked
+		numStillSkipped = 0
+	}
+
 	numDecodes := 0
 	if p.mixedChunk { // enable_mixed_chunk: each running request takes a token of the budgets
 		numDecodes = len(p.running)
