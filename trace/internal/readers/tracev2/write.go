@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -19,12 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 	"github.com/reprise-sim/reprise/trace/internal/readerkit"
 )
-
-// outputColumns are in the order that BLIS requires: it reads all but the last two by position.
-const outputColumns = "request_id,client_id,tenant_id,slo_class,session_id,round_index,prefix_group,prefix_length,streaming," +
-	"input_tokens,output_tokens,text_tokens,image_tokens,audio_tokens,video_tokens,reason_ratio,model,deadline_us," +
-	"server_input_tokens,arrival_time_us,send_time_us,first_chunk_time_us,last_chunk_time_us,num_chunks,status," +
-	"error_message,finish_reason,think_time_us,input_tokens_reset"
 
 type writer struct {
 	flat.Writer
@@ -50,7 +43,12 @@ func newWriter(out flat.Output, h trace.Header) *writer {
 	if h.Depth != trace.Lengths {
 		w.blockSize = cmp.Or(h.BlockSize, defaultBlockSize)
 	}
-	_ = w.csvWriter.Write(strings.Split(outputColumns, ",")) // buffered: Close reports errors
+
+	var columns []string
+	for _, cell := range w.cellsOf(&outputRow{}) {
+		columns = append(columns, cell.column)
+	}
+	_ = w.csvWriter.Write(columns) // buffered: Close reports errors
 	return w
 }
 
@@ -131,12 +129,13 @@ func (w *writer) shareableBlocks(n *trace.Node) []uint64 {
 
 // convertTurn converts a turn and counts the dropped fields.
 func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
-	n, d := turn.Node, cmp.Or(turn.Node.Details, &trace.Details{})
+	n := turn.Node
+	details := cmp.Or(n.Details, &trace.Details{})
 	row := &outputRow{
 		session:      turn.Session,
-		class:        d.Class,
-		model:        d.Model,
-		finish:       d.Finish,
+		class:        details.Class,
+		model:        details.Model,
+		finish:       details.Finish,
 		round:        turn.Number,
 		inputTokens:  int(n.InputTokens),
 		outputTokens: int(n.OutputTokens),
@@ -148,45 +147,81 @@ func (w *writer) convertTurn(turn *flat.Turn) *outputRow {
 
 	// If the context accumulates, a row holds only the added tokens.
 	// A prompt that is shorter than the context causes a context reset.
-	keep := 0
+	keptTokens := 0
 	if w.accumulatesContext && turn.Context() <= row.inputTokens {
-		keep = turn.Context()
-		row.inputTokens -= keep
+		keptTokens = turn.Context()
+		row.inputTokens -= keptTokens
 	} else if w.accumulatesContext {
-		row.inputTokens, row.resetTokens = 0, strconv.Itoa(row.inputTokens)
+		row.resetTokens = strconv.Itoa(row.inputTokens)
+		row.inputTokens = 0
 	}
 
 	row.sentMs = row.arrivalMs
-	if r := d.Recorded; r != nil {
+	if r := details.Recorded; r != nil {
 		row.sentMs = r.StartMs
 		row.firstTokenMs = r.FirstTokenMs
 		row.endMs = r.EndMs
 	}
 
-	w.Lose(keep != int(n.Keep), "input.keep")
-	w.Lose(
-		slices.ContainsFunc(tasks.Pieces(nil, n.Input, int(n.Keep)), func(l token.Leaf) bool {
-			return l.Stream == 0
-		}),
-		"input ids",
-	)
+	addedPieces := tasks.Pieces(nil, n.Input, int(n.Keep))
+	hasRecordedIDs := slices.ContainsFunc(addedPieces, func(piece token.Leaf) bool { return piece.Stream == 0 })
+	w.Lose(keptTokens != int(n.Keep), "input.keep")
+	w.Lose(hasRecordedIDs, "input ids")
 	w.Lose(n.Output != nil && n.Output.Leaf().Tokens != nil, "output.tokens")
 	return row
 }
 
-// writeRow writes the cells in the order of outputColumns. The input lengths exclude the group's prefix.
+type outputCell struct{ column, value string }
+
+// cellsOf returns the cells of the next row in the order that BLIS requires: it reads all but the last two by position.
+// The input lengths exclude the group's prefix.
+func (w *writer) cellsOf(row *outputRow) []outputCell {
+	member := cmp.Or(row.member, &groupMember{})
+	prefixTokens := member.prefixBlocks * w.blockSize
+	inputTokens := strconv.Itoa(row.inputTokens - prefixTokens)
+
+	return []outputCell{
+		{"request_id", strconv.Itoa(w.numRows)},
+		{"client_id", ""},
+		{"tenant_id", ""},
+		{"slo_class", table.EscapeFormula(row.class)},
+		{"session_id", table.EscapeFormula(row.session)},
+		{"round_index", strconv.Itoa(row.round)},
+		{"prefix_group", member.group},
+		{"prefix_length", strconv.Itoa(prefixTokens)},
+		{"streaming", "true"},
+		{"input_tokens", inputTokens},
+		{"output_tokens", strconv.Itoa(row.outputTokens)},
+		{"text_tokens", inputTokens},
+		{"image_tokens", "0"},
+		{"audio_tokens", "0"},
+		{"video_tokens", "0"},
+		{"reason_ratio", "0"},
+		{"model", table.EscapeFormula(row.model)},
+		{"deadline_us", "0"},
+		{"server_input_tokens", "0"},
+		{"arrival_time_us", formatMicros(row.arrivalMs)},
+		{"send_time_us", formatMicros(row.sentMs)},
+		{"first_chunk_time_us", formatMicros(row.firstTokenMs)},
+		{"last_chunk_time_us", formatMicros(row.endMs)},
+		{"num_chunks", "0"},
+		{"status", "ok"},
+		{"error_message", ""},
+		{"finish_reason", table.EscapeFormula(row.finish)},
+		{"think_time_us", row.thinkUs},
+		{"input_tokens_reset", row.resetTokens},
+	}
+}
+
 func (w *writer) writeRow(row *outputRow) error {
-	m := cmp.Or(row.member, &groupMember{})
-	prefix := m.prefixBlocks * w.blockSize
-	escape, number := table.EscapeFormula, strconv.Itoa
+	cells := w.cellsOf(row)
+	values := make([]string, len(cells))
+	for i, cell := range cells {
+		values[i] = cell.value
+	}
+
 	w.numRows++
-	return w.csvWriter.Write([]string{number(w.numRows - 1), "", "", escape(row.class),
-		escape(row.session), number(row.round), m.group, number(prefix), "true",
-		number(row.inputTokens - prefix), number(row.outputTokens),
-		number(row.inputTokens - prefix), "0", "0", "0", "0", escape(row.model), "0",
-		"0", formatMicros(row.arrivalMs), formatMicros(row.sentMs),
-		formatMicros(row.firstTokenMs), formatMicros(row.endMs), "0", "ok",
-		"", escape(row.finish), row.thinkUs, row.resetTokens})
+	return w.csvWriter.Write(values)
 }
 
 func formatMicros(ms float64) string {
@@ -205,6 +240,7 @@ func (w *writer) Close() error {
 	if w.csvWriter.Error() != nil {
 		return errors.Join(w.csvWriter.Error(), w.Abort())
 	}
+
 	switch err := w.Output.Close(); {
 	case w.headerFile == nil:
 		return err
