@@ -40,7 +40,7 @@ type loadSpec struct {
 	PerGroup int          `json:"per_group"`
 	Prefix   int          `json:"prefix"`
 	Question int          `json:"question"`
-	Stages   [][2]float64 `json:"stages"`
+	Stages   [][2]float64 `json:"stages"` // each is a rate in requests/s and a duration in seconds
 
 	Sessions int     `json:"sessions"`
 	First    int     `json:"first"`
@@ -63,20 +63,25 @@ const (
 // It is long enough for a stage's requests to finish.
 const stageMs = 1e7
 
+// maxStageSeconds lets a stage fill half of stageMs, which leaves time to drain.
+const maxStageSeconds = stageMs / 2000
+
 // validate returns an error if the load cannot be generated.
 func (l *loadSpec) validate() error {
-	calls, shortest := 0.0, 0.0
+	var calls float64
+	shortestInput := l.Input.lowOrMean()
 	switch l.Kind {
 	case kindIndependent, kindSteadyDecodes:
-		calls, shortest = float64(l.Requests), l.Input.lowOrMean()
+		calls = float64(l.Requests)
 	case kindSharedPrefix:
-		// A stage is a rate and a duration in seconds. It may fill half of stageMs, which leaves time to drain.
-		for _, s := range l.Stages {
-			if !(s[0] > 0 && s[0]*s[1] >= 1 && s[1] <= stageMs/2000) {
-				return usererr.Invalid("a stage", s,
-					fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", stageMs/2000))
+		for _, stage := range l.Stages {
+			rate, seconds := stage[0], stage[1]
+			isValid := rate > 0 && rate*seconds >= 1 && seconds <= maxStageSeconds
+			if !isValid {
+				return usererr.Invalid("a stage", stage,
+					fmt.Sprintf("a rate and at most %.0f seconds that give at least one request", maxStageSeconds))
 			}
-			calls += float64(s[0] * s[1])
+			calls += float64(rate * seconds)
 		}
 		if l.Stages == nil {
 			calls = float64(l.Requests)
@@ -89,10 +94,10 @@ func (l *loadSpec) validate() error {
 			return usererr.New("the load must have 1 to %d prompts, but has %d groups of %d",
 				maxCalls, l.Groups, l.PerGroup)
 		}
-		shortest = float64(l.Question)
+		shortestInput = float64(l.Question)
 	case kindSessions:
 		calls = float64(l.Sessions) * float64(1+len(l.Added))
-		shortest = float64(slices.Min(append([]int{l.First}, l.Added...)))
+		shortestInput = float64(slices.Min(append([]int{l.First}, l.Added...)))
 	case kindRounds:
 		if l.Parallel < 1 {
 			return usererr.Invalid("the number of calls at once", l.Parallel, "at least 1")
@@ -100,7 +105,7 @@ func (l *loadSpec) validate() error {
 		if float64(l.Rounds)*l.Input.lowOrMean() > maxTokens {
 			return usererr.New("%d rounds make a history longer than the limit of %d tokens", l.Rounds, maxTokens)
 		}
-		calls, shortest = float64(max(0, l.Sessions))*float64(l.Rounds), l.Input.lowOrMean()
+		calls = float64(max(0, l.Sessions)) * float64(l.Rounds)
 	case kindRepeats:
 		if l.Hits < 0 || l.Hits > 1 {
 			return usererr.Invalid("hits", l.Hits, "a fraction from 0 to 1")
@@ -108,7 +113,7 @@ func (l *loadSpec) validate() error {
 		if l.Evict < 0 || l.Evict > maxTokens {
 			return usererr.Invalid("evict", l.Evict, fmt.Sprintf("from 0 to %d tokens", maxTokens))
 		}
-		calls, shortest = float64(l.Requests), l.Input.lowOrMean()
+		calls = float64(l.Requests)
 	default:
 		return usererr.Unknown("", "kind", l.Kind, []string{
 			kindIndependent, kindSharedPrefix, kindRounds, kindRepeats, kindSessions, kindSteadyDecodes,
@@ -118,7 +123,7 @@ func (l *loadSpec) validate() error {
 	switch {
 	case calls < 1 || calls > maxCalls:
 		return usererr.New("the load must have 1 to %d requests, but has %.0f", maxCalls, calls)
-	case shortest < 1 || l.Output.lowOrMean() < 1 || l.longestRequest() > maxTokens:
+	case shortestInput < 1 || l.Output.lowOrMean() < 1 || l.longestRequest() > maxTokens:
 		return usererr.New("the lengths of prompts and outputs must be from 1 to %d tokens", maxTokens)
 	case l.Rate < 0:
 		return usererr.Invalid("rate", l.Rate, "at least 0")
@@ -174,7 +179,8 @@ func (d *lengthDistribution) lowOrMean() float64 { return max(d.Low, d.Mean) }
 // sample returns n lengths in random order, whose mean is close to the distribution's even for a small n. They are
 // evenly spaced quantiles of a uniform distribution, or lognormal samples that are scaled to the mean and then capped.
 func (d *lengthDistribution) sample(n int, r *arrival.Rand) []int32 {
-	values, sum := make([]float64, n), 0.0
+	values := make([]float64, n)
+	sum := 0.0
 	for i := range values {
 		values[i] = d.Low + float64((float64(i)+0.5)/float64(n)*(d.High-d.Low))
 		if d.Mean > 0 {
@@ -256,27 +262,34 @@ func (l *loadSpec) stagedTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		stages = [][2]float64{{1, float64(l.Requests)}}
 	}
 
-	for stage, s := range stages {
-		n := int(s[0] * s[1])
-		outputs := l.Output.sample(n, r)
-		for i, ms := range l.arrivalTimes(n, s[0], r) {
-			task := singleCallTask(len(tasks), float64(stageMs*float64(stage))+ms,
-				int32(l.Prefix+l.Question), outputs[i])
+	for stageIndex, stage := range stages {
+		rate, seconds := stage[0], stage[1]
+		startMs := float64(stageMs * float64(stageIndex))
+		numRequests := int(rate * seconds)
 
-			// A prompt is its group's shared prefix, followed by its question. Equal names give equal tokens.
-			prompt, question := order[i%len(order)], task.ID
-			if l.PerGroup > 0 {
-				question = strconv.Itoa(prompt)
-			}
-			task.Nodes[0].Input = trace.PrivatePrompt(question, l.Question)
-			if l.Prefix > 0 {
-				task.Nodes[0].Input = trace.PrivatePrompt(fmt.Sprint("group ", prompt%l.Groups), l.Prefix).
-					Extend(l.Prefix, task.Nodes[0].Input)
-			}
+		outputs := l.Output.sample(numRequests, r)
+		for i, ms := range l.arrivalTimes(numRequests, rate, r) {
+			task := singleCallTask(len(tasks), startMs+ms, int32(l.Prefix+l.Question), outputs[i])
+			task.Nodes[0].Input = l.groupedPrompt(order[i%len(order)], task.ID)
 			tasks = append(tasks, task)
 		}
 	}
 	return tasks
+}
+
+// groupedPrompt returns a group's shared prefix, followed by a question. Equal names give equal tokens.
+func (l *loadSpec) groupedPrompt(promptIndex int, taskID string) *token.Seq {
+	questionName := taskID
+	if l.PerGroup > 0 {
+		questionName = strconv.Itoa(promptIndex)
+	}
+	question := trace.PrivatePrompt(questionName, l.Question)
+	if l.Prefix <= 0 {
+		return question
+	}
+
+	groupName := fmt.Sprint("group ", promptIndex%l.Groups)
+	return trace.PrivatePrompt(groupName, l.Prefix).Extend(l.Prefix, question)
 }
 
 // sessionTasks returns one task for each session. Each session adds the tool outputs in its own random order.
@@ -284,21 +297,30 @@ func (l *loadSpec) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 	for session, ms := range l.arrivalTimes(l.Sessions, l.Rate, r) {
 		task := &trace.Task{ID: strconv.Itoa(session), ReleaseMs: ms}
 		outputs := l.Output.sample(1+len(l.Added), r)
+		toolOutputs := shuffle(slices.Clone(l.Added), r)
+
 		var context *token.Seq
-		for turn, added := range append([]int{l.First}, shuffle(slices.Clone(l.Added), r)...) {
+		for turn, added := range append([]int{l.First}, toolOutputs...) {
 			node := trace.Node{
-				ID: fmt.Sprint(session, "/", turn), Session: task.ID, Kind: trace.LLM,
-				Turn: int32(turn), Extends: int32(turn - 1), OutputTokens: outputs[turn],
+				ID:           fmt.Sprint(session, "/", turn),
+				Session:      task.ID,
+				Kind:         trace.LLM,
+				Turn:         int32(turn),
+				Extends:      int32(turn - 1),
+				OutputTokens: outputs[turn],
 			}
 
 			// A later turn extends the previous turn's prompt and output, and is sent once the tool has run.
 			node.Input = trace.PrivatePrompt(node.ID, added)
 			node.Output = trace.Generated(node.ID, int(node.OutputTokens))
 			if turn > 0 {
-				node.Input, node.Keep = context.Extend(context.Len(), node.Input), int32(context.Len())
+				node.Input = context.Extend(context.Len(), node.Input)
+				node.Keep = int32(context.Len())
 				node.After = []trace.Edge{{From: node.Extends, Trigger: trace.Completion, DelayMs: l.ToolMs}}
 			}
-			node.InputTokens, context = int32(node.Input.Len()), node.Input.Extend(node.Input.Len(), node.Output)
+			node.InputTokens = int32(node.Input.Len())
+
+			context = node.Input.Extend(node.Input.Len(), node.Output)
 			task.Nodes = append(task.Nodes, node)
 		}
 		tasks = append(tasks, task)

@@ -8,21 +8,27 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
+// A group is a part of a forward pass's time, such as attention ([roofline.Group]). Calibration multiplies each group by
+// a factor, which is a product of fitted terms. A cell is a set of deployments with the same terms and bounds. A floor
+// keeps a group from being faster than the best measured kernel, and a ceiling from being far slower than its kernels.
+
 // factorBound holds the tightest floor and ceiling of a group among the cells that share all its terms.
 type factorBound struct {
-	cell, group    int
+	cell, group    int // indexes into jointFit.factors
 	floor, ceiling float64
 }
 
-// addUnmeasuredCells adds a cell for each probe on each GPU,
-// so that bounds also hold where nothing was measured.
+// addUnmeasuredCells adds a cell for each sample deployment on each GPU, so that
+// bounds also hold where nothing was measured.
 func (d *fitData) addUnmeasuredCells() error {
+	deployments := append([]probeDeployment{
+		{model: "llama-3.1-70b", weights: "nvfp4"},
+		{model: "deepseek-v3", weights: "nvfp4 attention=bf16"},
+	}, probes...)
+
 	for _, engine := range calibratedPresets() {
 		for _, gpu := range hardware.All() {
-			for _, p := range append([]probeDeployment{
-				{"llama-3.1-70b", "nvfp4", 1},
-				{"deepseek-v3", "nvfp4 attention=bf16", 1},
-			}, probes...) {
+			for _, p := range deployments {
 				p.tp = 1
 				s, err := p.setup(engine, gpu.Name)
 				if err != nil {
@@ -48,7 +54,7 @@ func calibratedPresets() (names []string) {
 	return names
 }
 
-// clampsAtOne reports whether a group's law already has the efficiency of the best kernel. The group's factor is then
+// clampsAtOne reports whether a group is as fast as the best kernel even before calibration. Its factor is then
 // clamped at 1 in this cell alone. A barrier would instead raise the factor of every GPU that shares the same terms.
 func (c *scopeCell) clampsAtOne(group int) bool { return c.Floors[group] == 1 }
 
@@ -57,29 +63,37 @@ func (f *jointFit) findBounds() {
 	f.bounds = nil
 	indexByKey := map[string]int{}
 	var key []byte
-	for c := range f.Cells {
-		for g, floor := range f.Cells[c].Floors {
-			if f.Cells[c].clampsAtOne(g) {
+
+	for cellIndex := range f.Cells {
+		cell := &f.Cells[cellIndex]
+		for group, floor := range cell.Floors {
+			if cell.clampsAtOne(group) {
 				continue
 			}
 
-			// Cells in which the same unknowns scale a group have the same factor, and so share one bound.
-			ceiling := cmp.Or(f.Cells[c].Ceilings[g], math.Inf(1))
-			key = append(key[:0], byte(g))
-			for _, i := range f.cellUnknowns[c] {
-				if f.unknowns[i].group == g {
-					key = append(key, byte(i), byte(i>>8))
-				}
-			}
-
+			ceiling := cmp.Or(cell.Ceilings[group], math.Inf(1))
+			key = f.appendFactorKey(key[:0], cellIndex, group)
 			if i, ok := indexByKey[string(key)]; ok {
 				f.bounds[i].floor = max(f.bounds[i].floor, floor)
 				f.bounds[i].ceiling = min(f.bounds[i].ceiling, ceiling)
-			} else {
-				indexByKey[string(key)], f.bounds = len(f.bounds), append(f.bounds, factorBound{c, g, floor, ceiling})
+				continue
 			}
+
+			indexByKey[string(key)] = len(f.bounds)
+			f.bounds = append(f.bounds, factorBound{cell: cellIndex, group: group, floor: floor, ceiling: ceiling})
 		}
 	}
+}
+
+// appendFactorKey appends a group and the unknowns that scale it in a cell. Cells with equal keys have the same factor.
+func (f *jointFit) appendFactorKey(key []byte, cell, group int) []byte {
+	key = append(key, byte(group))
+	for _, i := range f.cellUnknowns[cell] {
+		if f.unknowns[i].group == group {
+			key = append(key, byte(i), byte(i>>8))
+		}
+	}
+	return key
 }
 
 // A server runs kernels of many shapes, so its mean efficiency stays below the best kernel's. The loss therefore
@@ -99,9 +113,8 @@ func (f *jointFit) addBarrier(e *normalEquations, b *factorBound, limit, sign fl
 	alone := groupTimes{Cell: b.cell}
 	alone.Parts[b.group] = 1 / limit
 	inside, slopes := f.lnTime(&alone, sign)
-	e.add(
-		min(inside, 0)-barrierWidth,
-		barrierHeight*math.Exp(-max(inside, 0)/barrierWidth)/(barrierWidth*barrierWidth),
-		slopes,
-	)
+
+	residual := min(inside, 0) - barrierWidth
+	weight := barrierHeight * math.Exp(-max(inside, 0)/barrierWidth) / (barrierWidth * barrierWidth)
+	e.add(residual, weight, slopes)
 }
