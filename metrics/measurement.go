@@ -208,7 +208,7 @@ func (t *Tally) sampleRow(r *Row) error {
 		inWindow.oldestArrivalMs = min(inWindow.oldestArrivalMs, r.ArrivalMs)
 	}
 
-	if t.setup.SLA.allowsAnyWait(r.Class) {
+	if t.setup.SLA.overlooksWait(r.Class) {
 		t.waits.add(r, inWindow.contains(r.EndMs))
 	}
 

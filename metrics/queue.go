@@ -24,41 +24,54 @@ func (q *Queue) String() string {
 // SetLoad adds the load of a run. Requests that all arrive at once are meant to wait, so they have no [Queue].
 func (s *Summary) SetLoad(l *Load) {
 	s.Load = l
-	if allAtOnce := l != nil && l.Concurrency == nil && l.SpanS == 0; allAtOnce {
-		s.Queue = nil
-	}
-	if s.Queue == nil && l != nil && l.SlotWaitMs > 0 {
-		s.countSlotWait()
+	s.settleQueue()
+	s.updateOverloadFindings()
+}
+
+// settleQueue completes the check for a standing [Queue], which began with the waits in the servers and needs the load.
+func (s *Summary) settleQueue() {
+	// The servers' wait was kept only for this step. A finished summary lacks it, as does one that is read from JSON.
+	serverWaitMs := s.unboundedWaitMs
+	s.unboundedWaitMs = 0
+	if s.Load == nil {
+		return
 	}
 
-	s.unboundedWaitMs = 0
-	s.updateOverloadFindings()
+	if allAtOnce := s.Load.Concurrency == nil && s.Load.SpanS == 0; allAtOnce {
+		s.Queue = nil
+	}
+	if s.Queue == nil && s.Load.SlotWaitMs > 0 {
+		s.countSlotWait(serverWaitMs)
+	}
 }
 
 // countSlotWait checks again for a standing [Queue], now including the wait for a concurrency slot,
 // which no SLO limits.
-func (s *Summary) countSlotWait() {
+func (s *Summary) countSlotWait(serverWaitMs float64) {
 	w := waitSums{
 		calls:  1,
-		waitMs: s.Load.SlotWaitMs + s.unboundedWaitMs,
+		waitMs: s.Load.SlotWaitMs + serverWaitMs,
 		e2eMs:  s.Load.SlotWaitMs + s.Latencies.E2E.Mean,
 	}
 	if !s.Load.SingleCalls && s.Tasks != nil && s.Tasks.Makespan.N > 0 { // a task keeps its slot between its calls
 		w.e2eMs = s.Load.SlotWaitMs + s.Tasks.Makespan.Mean
 	}
+
 	s.Queue = w.standingQueue()
 	s.queuesForSlots = s.Queue != nil
 }
 
-// allowsAnyWait reports whether a request of the class would meet its SLO however long it waited: s is nil, or bounds
-// only TPOT. It is false for a class without any bound under an SLO for other classes,
-// because such requests are meant to wait.
-func (s *SLA) allowsAnyWait(class string) bool {
+// overlooksWait reports whether the wait of a class counts towards a standing [Queue], because nothing else would
+// reveal it: there is no SLO, or it bounds only the class's TPOT. A class that an SLO leaves without any bound is meant
+// to wait, so its wait does not count.
+func (s *SLA) overlooksWait(class string) bool {
 	if s == nil {
 		return true
 	}
-	b := s.Limits(class)
-	return b.ITLMs != nil && b.TTFTMs == nil && b.E2EMs == nil && !s.BoundsTasks()
+
+	limits := s.Limits(class)
+	boundsWait := limits.TTFTMs != nil || limits.E2EMs != nil || s.BoundsTasks()
+	return limits.ITLMs != nil && !boundsWait
 }
 
 // waitSums sums the waits and latencies of completed requests, to detect a standing [Queue].

@@ -80,7 +80,7 @@ func TestOnlyAnSLOOnTPOTAloneOrNoneLeavesTheWaitOpen(t *testing.T) {
 		{&SLA{Classes: classes}, "code", true},
 		{&SLA{Classes: classes}, "batch", false},
 	} {
-		if got := c.sla.allowsAnyWait(c.class); got != c.want {
+		if got := c.sla.overlooksWait(c.class); got != c.want {
 			t.Errorf("case %d: %v", i, got)
 		}
 	}

@@ -30,7 +30,7 @@ func (q *Queues) Add(window int, r *Row, sla *SLA) {
 	}
 	if r.Status == Completed {
 		q.allWaits[window].add(r, true)
-		q.unboundedWaits[window].add(r, sla.allowsAnyWait(r.Class))
+		q.unboundedWaits[window].add(r, sla.overlooksWait(r.Class))
 	}
 }
 
