@@ -23,18 +23,38 @@ const (
 	PlannerITLMs  = 50
 )
 
-// defaultOnlySettings holds the keys of Dynamo 1.6.1's PlannerConfig of which only the default is simulated, as
-// KEY=DEFAULT with the default in JSON.
-var defaultOnlySettings = strings.Fields(`min_gpu_budget=-1 enable_power_awareness=false total_gpu_power_limit=null
-	scheduling.external_plugins=[] scheduling.gateway.enabled=false plugin_registration.in_process_plugins=[]
-	load_predictor_warmup_trace=null load_predictor_log1p=false kalman_q_level=1 kalman_q_trend=0.1 kalman_r=10 kalman_min_points=5
-	max_num_fpm_samples=64 fpm_sample_bucket_size=16 load_min_observations=5`)
+// defaultOnlySettings holds the keys of Dynamo 1.6.1's PlannerConfig of which only the default is simulated.
+var defaultOnlySettings = []struct{ key, defaultJSON string }{
+	{"min_gpu_budget", "-1"},
+	{"enable_power_awareness", "false"},
+	{"total_gpu_power_limit", "null"},
+	{"scheduling.external_plugins", "[]"},
+	{"scheduling.gateway.enabled", "false"},
+	{"plugin_registration.in_process_plugins", "[]"},
+	{"load_predictor_warmup_trace", "null"},
+	{"load_predictor_log1p", "false"},
+	{"kalman_q_level", "1"},
+	{"kalman_q_trend", "0.1"},
+	{"kalman_r", "10"},
+	{"kalman_min_points", "5"},
+	{"max_num_fpm_samples", "64"},
+	{"fpm_sample_bucket_size", "16"},
+	{"load_min_observations", "5"},
+}
 
-// plannerConfig returns a Planner's configuration.
-// Its --config is either inline JSON, or the path of a JSON or YAML file.
-func (c *container) plannerConfig() (config gjson.Result, err error) {
+// unitByOldKey holds the older names of some keys, with the suffix that their present names add.
+var unitByOldKey = map[string]string{
+	"ttft":                           "_ms",
+	"itl":                            "_ms",
+	"load_adjustment_interval":       "_seconds",
+	"throughput_adjustment_interval": "_seconds",
+}
+
+// plannerArgs returns the arguments after the Planner's module, with --config=VALUE as two.
+func (c *container) plannerArgs() []string {
 	words, _ := c.commandWords()
 	calls, _ := script.Run(words, c.env.Environment) // a command that cannot be read has no flags
+
 	var args []string
 	for _, call := range calls {
 		for _, w := range call.Words {
@@ -45,34 +65,37 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 			}
 		}
 	}
+	return args[slices.IndexFunc(args, PlannerProgram.MatchString)+1:]
+}
 
-	// Only the arguments after the Planner's module are the Planner's own.
-	args = args[slices.IndexFunc(args, PlannerProgram.MatchString)+1:]
+// plannerConfig returns a Planner's configuration.
+// Its --config is either inline JSON, or the path of a JSON or YAML file.
+func (c *container) plannerConfig() (config gjson.Result, err error) {
+	args := c.plannerArgs()
 	flagIndex := slices.Index(args, "--config")
 	if flagIndex < 0 || flagIndex+1 == len(args) {
 		return config, errors.New("it has no --config, and the flags of older versions are not read")
 	}
 
-	text := []byte(args[flagIndex+1])
-	if !strings.HasPrefix(strings.TrimSpace(args[flagIndex+1]), "{") {
-		text, err = c.readMountedFile(args[flagIndex+1])
+	flagValue := args[flagIndex+1]
+	text := []byte(flagValue)
+	if !strings.HasPrefix(strings.TrimSpace(flagValue), "{") {
+		text, err = c.readMountedFile(flagValue)
 		if err != nil {
 			return config, errors.New("the files do not hold its --config")
 		}
 	}
 
 	var fields map[string]any
-	if json.Unmarshal(text, &fields) != nil && yaml.Unmarshal(text, &fields) != nil {
-		fields = nil
+	err = json.Unmarshal(text, &fields)
+	if err != nil {
+		err = yaml.Unmarshal(text, &fields)
+	}
+	if err != nil {
+		fields = nil // it may be partly filled
 	}
 
-	// Accept the older names of these keys, which lack the unit.
-	for old, unit := range map[string]string{
-		"ttft":                           "_ms",
-		"itl":                            "_ms",
-		"load_adjustment_interval":       "_seconds",
-		"throughput_adjustment_interval": "_seconds",
-	} {
+	for old, unit := range unitByOldKey {
 		if fields[old] != nil && fields[old+unit] == nil {
 			fields[old+unit] = fields[old]
 		}
@@ -89,35 +112,29 @@ func (c *container) plannerConfig() (config gjson.Result, err error) {
 // the keys cannot express it. An invalid value only sets NeedsOverrides, since the user's arguments may replace it.
 // Keys with default values are left out, because generated configurations list every key.
 func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
-	for _, fixed := range defaultOnlySettings {
-		key, value, _ := strings.Cut(fixed, "=")
-		if configured := config.Get(key); configured.Exists() && configured.Raw != value {
-			return fmt.Errorf("its %s is not simulated", key)
-		}
-	}
-	mode := map[int]string{1: "agg", 2: "disagg"}[numPools]
-	if configured := config.Get("mode"); configured.Exists() && configured.Str != mode {
-		return fmt.Errorf("its mode is not %s, the only one that is simulated for these servers", mode)
-	}
-	if config.Get("environment").Str == "global-planner" {
-		return errors.New("its environment global-planner is not simulated")
+	if err := checkPlannerIsSimulated(config, numPools); err != nil {
+		return err
 	}
 
 	scaling := fleet.Defaults()
 	planner := &scaling.Planner
 	defaults, _ := json.Marshal(planner)
 	planner.TTFTMs, planner.ITLMs = new(float64(PlannerTTFTMs)), new(float64(PlannerITLMs))
-	if e, ok := errors.AsType[*json.UnmarshalTypeError](json.Unmarshal([]byte(config.Raw), planner)); ok {
-		return fmt.Errorf("its %s has a value of the wrong type", e.Field)
+
+	err := json.Unmarshal([]byte(config.Raw), planner)
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("its %s has a value of the wrong type", typeErr.Field)
 	}
 
 	if planner.OptimizationTarget != "sla" { // Dynamo overwrites both
-		planner.EnableThroughputScaling, planner.EnableLoadScaling = true, false
+		planner.EnableThroughputScaling = true
+		planner.EnableLoadScaling = false
 	}
 
 	// A Planner that makes no forecasts never uses its predictor, so an unsimulated one can be dropped.
 	forecasts := planner.OptimizationTarget == "sla" && planner.EnableThroughputScaling
-	if predictor := optional.Or(planner.LoadPredictor, "arima"); forecasts {
+	predictor := optional.Or(planner.LoadPredictor, "arima")
+	if forecasts {
 		planner.LoadPredictor = &predictor
 	} else if IsUnsimulatedPredictor(predictor) {
 		planner.LoadPredictor = nil
@@ -134,6 +151,31 @@ func (a *Autoscaler) translatePlanner(config gjson.Result, numPools int) error {
 				Value: value.Raw,
 			})
 		}
+	}
+	return nil
+}
+
+// checkPlannerIsSimulated returns an error for the first setting that the simulated Planner cannot follow.
+func checkPlannerIsSimulated(config gjson.Result, numPools int) error {
+	for _, fixed := range defaultOnlySettings {
+		if configured := config.Get(fixed.key); configured.Exists() && configured.Raw != fixed.defaultJSON {
+			return fmt.Errorf("its %s is not simulated", fixed.key)
+		}
+	}
+
+	var mode string
+	switch numPools {
+	case 1:
+		mode = "agg"
+	case 2:
+		mode = "disagg"
+	}
+	if configured := config.Get("mode"); configured.Exists() && configured.Str != mode {
+		return fmt.Errorf("its mode is not %s, the only one that is simulated for these servers", mode)
+	}
+
+	if config.Get("environment").Str == "global-planner" {
+		return errors.New("its environment global-planner is not simulated")
 	}
 	return nil
 }
