@@ -1,11 +1,9 @@
 package deploy
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/text/advice"
@@ -74,8 +72,8 @@ func (f Facts) Resolve(
 		problems.Add(r.validate())
 	}
 
-	if context, _ := r.contextLimit(); problems.Err() == nil &&
-		r.autoFitsContext() && r.Memory != nil && context > r.Longest() {
+	context, _ := r.contextLimit()
+	if problems.Err() == nil && r.autoFitsContext() && r.Memory != nil && context > r.Longest() {
 		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
 			"context: %d tokens instead of %d, which is what the KV cache holds",
 			r.Longest(), context))
@@ -121,7 +119,8 @@ func (d *Deployment) validate() error {
 
 // deriveCache fills in the size and the number of KV blocks, and the limits that go with them.
 func (r *resolver) deriveCache() error {
-	e, defaults := &r.Engine, engine.Defaults()
+	e := &r.Engine
+	defaults := engine.Defaults()
 	e.Layout = nil
 	backend, _ := e.Builder() // validate reports it
 	usesBackendBlockSize := backend.BlockSize > 0 && !r.isUserSet("engine.block_size")
@@ -153,7 +152,8 @@ func (r *resolver) deriveCache() error {
 // unless the user set them.
 func (r *resolver) fitMemory() error {
 	// Without chunked prefill, the default token budget rises to the context, so validate a copy with that budget.
-	e, probe := &r.Engine, r.Deployment
+	e := &r.Engine
+	probe := r.Deployment
 	if r.tokenBudgetSetting().userValue == 0 {
 		probe.Engine.MaxNumBatchedTokens = max(e.MaxNumBatchedTokens, r.unchunkedBudget())
 	}
@@ -168,10 +168,10 @@ func (r *resolver) fitMemory() error {
 			"engine.max_num_batched_tokens: %d, so that a forward pass holds a whole prompt",
 			raised))
 	}
-	if u := e.GPUMemoryUtilization; predict.Hardware(r.Latency) && !(u > 0 && u <= 1) {
-		var p setting.Problems
-		invalid.CheckFraction(&p, false, "engine.gpu_memory_utilization", u, "above 0 and at most 1")
-		return p.Err()
+	if predict.Hardware(r.Latency) {
+		if err := checkMemoryUtilization(e.GPUMemoryUtilization); err != nil {
+			return err
+		}
 	}
 
 	if err := r.loadGPUAndModel(); err != nil || !predict.Hardware(r.Latency) {
@@ -199,9 +199,17 @@ func (r *resolver) fitMemory() error {
 	return r.deriveNumBlocks()
 }
 
+func checkMemoryUtilization(fraction float64) error {
+	var problems setting.Problems
+	isValid := fraction > 0 && fraction <= 1
+	invalid.CheckFraction(&problems, isValid, "engine.gpu_memory_utilization", fraction, "above 0 and at most 1")
+	return problems.Err()
+}
+
 // deriveNumBlocks gives the engine the KV blocks that its memory holds.
 func (r *resolver) deriveNumBlocks() error {
-	e, memory := &r.Engine, r.Memory
+	e := &r.Engine
+	memory := r.Memory
 
 	// An explicit kv_cache_memory_bytes overrides a shortage, as long as the weights fit on the GPU.
 	overridesShortage := e.KVCacheMemoryBytes > 0 && memory.Weights < memory.Total
@@ -238,148 +246,5 @@ func (r *resolver) deriveNumBlocks() error {
 	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf(
 		"engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes",
 		blocks, e.BlockSize*e.DCP()))
-	return nil
-}
-
-// gpuSetting is an engine setting whose default depends on the GPU.
-type gpuSetting[T comparable] struct {
-	key       string
-	value     *T
-	userValue T // zero if unset
-}
-
-func newGPUSetting[T comparable](r *resolver, key string, value *T, defaultValue T) gpuSetting[T] {
-	s := gpuSetting[T]{key: key, value: value}
-	if r.isUserSet("engine."+key) || *value != defaultValue {
-		s.userValue = *value
-	}
-	return s
-}
-
-// applyDefault applies the server's choice unless the user set the key, and appends it to notes.
-func (s gpuSetting[T]) applyDefault(chosen T, notes []string) []string {
-	var zero T
-	if s.userValue != zero || chosen == zero {
-		return notes
-	}
-	*s.value = chosen
-	return append(notes, fmt.Sprint(s.key, " ", chosen))
-}
-
-// tokenBudgetSetting returns the setting that limits the tokens per pass.
-func (r *resolver) tokenBudgetSetting() gpuSetting[int] {
-	e, defaults := &r.Engine, engine.Defaults()
-	if e.Backend == "sglang" {
-		return newGPUSetting(r, "sglang.chunked_prefill_size",
-			&e.SGLang.ChunkedPrefillSize, defaults.SGLang.ChunkedPrefillSize)
-	}
-	return newGPUSetting(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
-}
-
-// chooseDefaults returns the values that the server would choose for the zero fields of explicit,
-// given the role of its pool.
-func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.Settings) (predict.Choice, error) {
-	l := r.Latency
-	l.TextOnly = l.TextOnly || r.poolRole == metrics.DecodePool // a decode pool encodes no images
-	explicit.Workspace = r.aiterWorkspaceFraction()
-	explicit.Connector = r.poolRole != metrics.Aggregated
-	explicit.OnlyPrefills = r.poolRole == metrics.PrefillPool
-	explicit.OnlyDecodes = r.poolRole == metrics.DecodePool
-	server.Version = r.Facts.Version
-
-	chosen, err := r.loader.Choose(l, server, explicit)
-	if explicit.MaxTokens == 0 && chosen.MaxTokens > 0 {
-		chosen.MaxTokens = max(chosen.MaxTokens, r.unsplittableItemTokens())
-	}
-
-	// Keep the present page size if the chosen one does not divide the user's chunk size. SGLang would refuse that
-	// combination, but stored configurations have it.
-	unevenChunks := r.Engine.Backend == "sglang" && (r.poolRole != metrics.DecodePool || r.Facts.InheritsEngine) &&
-		explicit.MaxTokens > 0 && explicit.MaxTokens%max(1, chosen.BlockSize) != 0
-	if explicit.BlockSize == 0 && (r.hasUserBlockCount() || unevenChunks) {
-		chosen.BlockSize = r.Engine.BlockSize
-	}
-	return chosen, err
-}
-
-// applyGPUDefaults gives unset engine settings the values that the simulated server chooses on
-// the named GPU, and notes them.
-func (r *resolver) applyGPUDefaults() error {
-	e := &r.Engine
-	defaults := engine.Defaults()
-	maxTokens := r.tokenBudgetSetting()
-	blockSize := newGPUSetting(r, "block_size", &e.BlockSize, defaults.BlockSize)
-	maxSeqs := newGPUSetting(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
-	utilization := newGPUSetting(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
-
-	// The utilization of a measured server counts as the user's, unless the user has set one.
-	if measured := r.ObservedCache(); measured != nil && utilization.userValue == 0 {
-		utilization.applyDefault(measured.MemoryShare, nil)
-		utilization.userValue = measured.MemoryShare
-	}
-
-	server := r.Server()
-	if e.Backend == "sglang" && !r.isUserSet("engine.block_size") { // deriveCache has set the backend's default
-		blockSize.userValue = 0
-	}
-	chosen, err := r.chooseDefaults(server, capacity.Settings{
-		BlockSize:   blockSize.userValue,
-		MaxTokens:   maxTokens.userValue,
-		MaxSeqs:     maxSeqs.userValue,
-		Utilization: utilization.userValue,
-	})
-	if err != nil {
-		return err
-	}
-
-	if !e.EnableChunkedPrefill && e.Backend == "vllm" && chosen.MaxTokens > 0 { // a whole prompt must fit into a pass
-		chosen.MaxTokens = max(chosen.MaxTokens,
-			cmp.Or(r.unchunkedBudget(), *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens)))
-	}
-	if e.Backend == "sglang" && chosen.BlockSize == e.BlockSize {
-		chosen.BlockSize = 0 // nothing to note
-	}
-
-	// Each applied default gets a note. A remark in parentheses extends the latest note.
-	notes := blockSize.applyDefault(chosen.BlockSize, nil)
-	notes = utilization.applyDefault(chosen.Utilization, notes)
-	if utilization.userValue == 0 && chosen.Rule == capacity.Measured {
-		notes[len(notes)-1] += " (less a safety margin)"
-	}
-	if n := chosen.RankGraphs; n > 0 {
-		notes[len(notes)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each DP rank)", n)
-		r.memoryNote = r.explainGraphs(&chosen)
-	}
-
-	if maxTokens.userValue == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
-		r.memoryNote = fmt.Sprintf("Without chunked prefill a forward pass holds the whole context, %d tokens, so a shorter context frees memory",
-			chosen.MaxTokens)
-	}
-	notes = maxTokens.applyDefault(chosen.MaxTokens, notes)
-	notes = maxSeqs.applyDefault(chosen.MaxSeqs, notes)
-	if chosen.ServerSeqs > 0 {
-		r.serverMaxSeqs = chosen.ServerSeqs
-		notes[len(notes)-1] += fmt.Sprintf(
-			" (the server allows %d, but their linear-attention states would fill the memory)",
-			chosen.ServerSeqs)
-	}
-
-	if chosen.Speculative {
-		r.notes.Findings.Add("speculative_batch",
-			"With speculative decoding SGLang runs at most %s at once on a DP rank, unless it is told otherwise: %s.",
-			human.Plural(chosen.MaxSeqs, "request"),
-			advice.On("engine.max_num_seqs", "set engine.max_num_seqs if your server has --max-running-requests"))
-	}
-	if w := r.aiterWorkspaceFraction(); w > 0 {
-		notes = append(notes, fmt.Sprintf("%.0f %% of --mem-fraction-static for AITER's attention", 100*w))
-	}
-	if r.Latency.KVCache == "" && r.Sharded.Cache.Name != "bf16" {
-		notes = append(notes, "kv_cache_dtype "+r.Sharded.Cache.Name)
-	}
-
-	if len(notes) > 0 {
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s",
-			server.Rules, r.Latency.GPU, strings.Join(notes, ", ")))
-	}
 	return nil
 }
