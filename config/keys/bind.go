@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/token"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/numberhint"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
@@ -280,12 +281,9 @@ func describeNode(n ast.Node) string {
 }
 
 func excerpt(text string) string {
-	const maxBytes = 40
-	text, _, _ = strings.Cut(text, "\n")
-	if len(text) > maxBytes {
-		return strings.ToValidUTF8(text[:maxBytes], "") + "…"
-	}
-	return text
+	const maxRunes = 40
+	firstLine, _, _ := strings.Cut(text, "\n")
+	return human.Truncate(firstLine, maxRunes)
 }
 
 func (s *valueSource) followAliases(n ast.Node) (ast.Node, *usererr.Error) {

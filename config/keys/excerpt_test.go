@@ -9,5 +9,5 @@ import (
 
 func TestAnExcerptEndsBetweenCharacters(t *testing.T) {
 	start := strings.Repeat("a", 39)
-	expect.Equal(t, "excerpt", excerpt(start+"é"), start+"…")
+	expect.Equal(t, "excerpt", excerpt(start+"éé"), start+"é…")
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -256,11 +257,10 @@ func (c *hfConfig) nestedConfig(field string) *hfConfig {
 }
 
 func excerpt(raw json.RawMessage) string {
+	const maxRunes = 40
 	var line bytes.Buffer
-	if err := json.Compact(&line, raw); err != nil || line.Len() <= 40 {
-		return line.String()
-	}
-	return strings.ToValidUTF8(string(line.Bytes()[:40]), "") + "…"
+	_ = json.Compact(&line, raw) // invalid JSON leaves the line empty
+	return human.Truncate(line.String(), maxRunes)
 }
 
 // looseInt is an integer written as 8, 8.0, "8", or a per-layer list of equal values.

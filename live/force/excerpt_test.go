@@ -9,5 +9,5 @@ import (
 
 func TestAnExcerptEndsBetweenCharacters(t *testing.T) {
 	start := strings.Repeat("a", 59)
-	expect.Equal(t, "excerpt", excerpt([]byte(start+"é")), start+"…")
+	expect.Equal(t, "excerpt", excerpt([]byte(start+"éé")), start+"é…")
 }

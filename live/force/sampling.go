@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // paramKind classifies a recorded parameter, which determines the modes that send it.
@@ -222,9 +224,6 @@ func isNumeric(name string, value json.RawMessage) bool {
 }
 
 func excerpt(value json.RawMessage) string {
-	const maxBytes = 60
-	if len(value) > maxBytes {
-		return strings.ToValidUTF8(string(value[:maxBytes]), "") + "…"
-	}
-	return string(value)
+	const maxRunes = 60
+	return human.Truncate(string(value), maxRunes)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/wire"
 )
@@ -227,10 +228,7 @@ func shortenMessage(message string) string {
 
 	const maxRunes = 160
 	message, _, _ = strings.Cut(message, ", expected one of")
-	if runes := []rune(message); len(runes) > maxRunes {
-		return string(runes[:maxRunes]) + "…"
-	}
-	return message
+	return human.Truncate(message, maxRunes)
 }
 
 // negotiateFields sends a call, and leaves out the optional fields that the server refuses. Servers word their refusals

@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/keepalive"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -42,10 +43,7 @@ func Line(text string) string {
 		strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }),
 		" ",
 	)
-	if runes := []rune(text); len(runes) > maxRunes {
-		return string(runes[:maxRunes]) + "…"
-	}
-	return text
+	return human.Truncate(text, maxRunes)
 }
 
 // maxErrorBytes limits how much of an error body is read.

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Decode unmarshals a server's response. Its errors name JSON types rather than Go types.
@@ -50,9 +51,6 @@ func typeMismatchError(field, got, want string) error {
 
 // excerpt quotes the start of text for an error message.
 func excerpt(text []byte) string {
-	const maxBytes = 200
-	if len(text) > maxBytes {
-		return fmt.Sprintf("%q…", text[:maxBytes])
-	}
-	return fmt.Sprintf("%q", text)
+	const maxRunes = 200
+	return fmt.Sprintf("%q", human.Truncate(string(text), maxRunes))
 }

@@ -180,12 +180,9 @@ func (c *connection) release() {
 
 // excerpt quotes the beginning of a line for an error message.
 func excerpt(line []byte) string {
-	const maxBytes = 200
-	line = bytes.TrimSpace(line)
-	if len(line) > maxBytes {
-		line = append(line[:maxBytes:maxBytes], "…"...)
-	}
-	return "'" + strings.ToValidUTF8(string(line), "?") + "'"
+	const maxRunes = 200
+	start := human.Truncate(string(bytes.TrimSpace(line)), maxRunes)
+	return "'" + strings.ToValidUTF8(start, "?") + "'"
 }
 
 type tailBuffer struct{ last []byte }

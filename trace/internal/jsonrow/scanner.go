@@ -7,6 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
@@ -262,23 +263,12 @@ func (s *Scanner) safeExcerpt(part []byte) string {
 
 // Excerpt formats text for an error message. It truncates long text and replaces control characters.
 func Excerpt(text []byte) string {
-	const maxBytes = 40
-	prefix := text
-	if len(text) > maxBytes {
-		prefix = text[:maxBytes]
-		for len(prefix) > 0 && !utf8.RuneStart(text[len(prefix)]) {
-			prefix = prefix[:len(prefix)-1]
-		}
-	}
-
-	shown := string(bytes.Map(func(r rune) rune {
+	const maxRunes = 40
+	replaceControl := func(r rune) rune {
 		if r < ' ' || r == 0x7f || r == utf8.RuneError {
 			return '?'
 		}
 		return r
-	}, prefix))
-	if len(prefix) < len(text) {
-		shown += "…"
 	}
-	return shown
+	return strings.Map(replaceControl, human.Truncate(string(text), maxRunes))
 }

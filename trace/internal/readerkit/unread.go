@@ -171,11 +171,8 @@ const SeveralModels = "the rows of several models are taken as one workload: "
 // JoinTruncated joins names for a message, and cuts the result if it is long.
 func JoinTruncated(names []string, separator string) string {
 	const maxRunes = 300
-	text := []rune(strings.Join(names, separator))
-	if len(text) > maxRunes {
-		text = append(text[:maxRunes], '…')
-	}
-	return human.Printable(string(text))
+	text := strings.ToValidUTF8(strings.Join(names, separator), "\uFFFD")
+	return human.Printable(human.Truncate(text, maxRunes))
 }
 
 // UnreadFields collects the fields that a format with fixed names skips, although they look as if they
