@@ -45,7 +45,7 @@ func Help(key string) (string, error) {
 	visit(keys.Walk(Defaults()), key == "")
 
 	if b.Len() == 0 {
-		return "", usererr.New("unknown key %q. Did you mean %s?", key, nearestKey(key, paths)).
+		return "", usererr.New("unknown key %q. %s", key, usererr.DidYouMean(nearestKey(key, paths))).
 			Remedy("List all keys: reprise help config")
 	}
 	return b.String(), nil

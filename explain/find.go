@@ -185,7 +185,7 @@ func (e *notFoundError) Error() string {
 	if len(e.similarIDs) == 0 {
 		return fmt.Sprintf("the run has no request %q, because no request was routed.", e.request)
 	}
-	return fmt.Sprintf("the run has no request %q. Did you mean %s?", e.request, usererr.Or(e.similarIDs))
+	return fmt.Sprintf("the run has no request %q. %s", e.request, usererr.DidYouMean(e.similarIDs...))
 }
 
 // searchLog decodes a request's first decision into d and returns the raw line. For speed, its first pass parses only

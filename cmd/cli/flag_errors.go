@@ -71,7 +71,7 @@ func unknownFlagError(cmd *cobra.Command, e *pflag.NotExistError) *usererr.Error
 	}
 
 	if closest := closestFlag(cmd, name); closest != nil {
-		return usererr.New("unknown flag %s%s", typedFlag, didYouMean("--"+closest.Name)).
+		return usererr.New("unknown flag %s. %s", typedFlag, usererr.DidYouMean("--"+closest.Name)).
 			Remedy("%s", strings.TrimSpace(helpLineOf(closest)))
 	}
 
@@ -144,8 +144,8 @@ func withOtherUnknownFlags(message *usererr.Error, cmd *cobra.Command, args []st
 			}
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else if closest := closestFlag(cmd, name); closest != nil {
-			message = message.Remedy("%s is unknown too%s%s",
-				typedFlag, didYouMean("--"+closest.Name), helpLineOf(closest))
+			message = message.Remedy("%s is unknown too%s. %s",
+				typedFlag, usererr.DidYouMean("--"+closest.Name), helpLineOf(closest))
 		} else if remedy := relatedFlagsRemedy(cmd, name); remedy != "" {
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else {

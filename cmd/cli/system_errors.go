@@ -124,7 +124,7 @@ func suggestPath(missing *usererr.Error, path string) *usererr.Error {
 	}
 
 	if closest := spelling.Suggest(name, neighbours); closest != "" {
-		return missing.Remedy("Did you mean %s?", human.Printable(folder+closest))
+		return missing.Remedy("%s", usererr.DidYouMean(human.Printable(folder+closest)))
 	}
 	return missing
 }

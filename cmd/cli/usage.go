@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -77,7 +78,12 @@ func unknownCommand(parent *cobra.Command, arg string) *usererr.Error {
 	}
 
 	closest := cmp.Or(usererr.Or(nestedMatches), spelling.Suggest(strings.ToLower(arg), names))
-	return usererr.New("unknown command %q for %q%s", arg, parent.CommandPath(), didYouMean(closest)).
+
+	statement := fmt.Sprintf("unknown command %q for %q", arg, parent.CommandPath())
+	if closest != "" {
+		statement += ". " + usererr.DidYouMean(closest)
+	}
+	return usererr.New("%s", statement).
 		Remedy("Use %s.", usererr.Or(names))
 }
 
@@ -95,14 +101,6 @@ func suggestCommand(message *usererr.Error, arg string) *usererr.Error {
 			`To measure a running server, use "reprise replay --target URL". Without one, use "reprise simulate".`)
 	}
 	return message
-}
-
-// didYouMean continues a statement with a guess, if there is one.
-func didYouMean(guess string) string {
-	if guess == "" {
-		return ""
-	}
-	return ". Did you mean " + guess + "?"
 }
 
 // explainUsage rewords the error about an unknown command. If a command failed without arguments, it adds an example.

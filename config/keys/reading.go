@@ -298,7 +298,7 @@ func (r *Reading) addUnknownKey(origin Origin, section reflect.Value, path, key 
 	default:
 		near := r.suggestKey(section, path, key)
 		if near != "" {
-			message = usererr.New("%w. Did you mean %s?", message, near)
+			message = usererr.New("%w. %s", message, usererr.DidYouMean(near))
 		}
 		help = r.keysRemedy(section, path, near != "")
 		message = message.Remedy("%s", help)

@@ -102,7 +102,7 @@ func unknownModelError(name string) *usererr.Error {
 
 	unknown := usererr.Unknown("", "model", name, nil)
 	if nearest != nil {
-		unknown = usererr.New("%w. Did you mean %s?", unknown, nearest[0])
+		unknown = usererr.New("%w. %s", unknown, usererr.DidYouMean(nearest[0]))
 	}
 	if len(nearest) > 1 {
 		unknown = unknown.Remedy("The catalogue also has %s.", usererr.And(nearest[1:]))

@@ -189,7 +189,7 @@ func unknownGPUError(name, product string) *usererr.Error {
 			Remedy("Use %s.", usererr.Or(variants)).
 			Remedy("Or give a .csv file of your own, edited from the output of: %s", exportCommand)
 	case related != nil:
-		return usererr.New("%w. Did you mean %s?", unknown, usererr.Or(related)).Remedy(listGPUs)
+		return usererr.New("%w. %s", unknown, usererr.DidYouMean(related...)).Remedy(listGPUs)
 	case digits.MatchString(product) && product[0] <= '9':
 		// A bare model number is compared with the names of the RTX cards.
 		product = "rtx-" + product

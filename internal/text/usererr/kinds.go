@@ -45,7 +45,7 @@ func Unknown(subject any, noun, name string, knownNames []string) *Error {
 	statement := fmt.Sprintf("unknown %s %q", noun, name)
 	lowerName := strings.ToLower(name)
 	if suggestion := suggestName(lowerName, knownNames); suggestion != "" && suggestion != name {
-		statement += fmt.Sprintf(". Did you mean %s?", suggestion)
+		statement += ". " + DidYouMean(suggestion)
 	}
 
 	e := New("%s", statement)
@@ -154,3 +154,6 @@ func plainNumber(number float64) string {
 	}
 	return strconv.FormatFloat(number, 'f', -1, 64)
 }
+
+// DidYouMean returns the question that offers one or more guesses at a mistyped name.
+func DidYouMean(guesses ...string) string { return "Did you mean " + Or(guesses) + "?" }
