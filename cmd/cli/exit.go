@@ -19,7 +19,7 @@ const (
 	exitInterrupted = 130 // as shells report a SIGINT
 )
 
-// exitError is an error with its own exit code. [reportError] treats most other errors as bad input.
+// exitError is an error with its own exit code. [exitCode] treats most other errors as bad input.
 type exitError struct {
 	code int
 	err  error
@@ -54,7 +54,7 @@ func appendError(first, later error) error {
 	case errors.Is(first, errInterrupted):
 		return &exitError{exitInterrupted, later}
 	}
-	return &exitError{reportError(first, io.Discard), errors.New(messageOf(first) + "\n" + messageOf(later))}
+	return &exitError{exitCode(first), errors.New(messageOf(first) + "\n" + messageOf(later))}
 }
 
 // errInterrupted ends an interrupted command that has already printed its message.
@@ -62,22 +62,27 @@ var errInterrupted = &exitError{exitInterrupted, errors.New("interrupted")}
 
 // reportError prints an error and returns the exit code.
 func reportError(err error, w io.Writer) int {
+	switch {
+	case err == nil, errors.Is(err, errInterrupted): // nothing is left to say
+	case errors.Is(err, context.Canceled):
+		printRemark(w, noFileMessage)
+	default:
+		printError(w, err)
+	}
+	return exitCode(err)
+}
+
+func exitCode(err error) int {
 	var exitErr *exitError
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.Is(err, errInterrupted):
-		return exitInterrupted
-	case errors.Is(err, context.Canceled):
-		printRemark(w, noFileMessage)
+	case errors.Is(err, errInterrupted), errors.Is(err, context.Canceled):
 		return exitInterrupted
 	case errors.As(err, &exitErr):
-		printError(w, err)
 		return exitErr.code
 	case errors.As(err, new(logruns.TempError)):
-		printError(w, err)
 		return exitFailed
 	}
-	printError(w, err)
 	return exitBadInput
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"encoding/json"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -94,7 +93,7 @@ func hasOnlyKeys(text []byte, knownKeys []keys.Key) bool {
 // explainMisplacedFile rewords the error about a file that belongs elsewhere on the command line. It only looks at
 // files after an error, so that its guesses never keep an input from being read.
 func explainMisplacedFile(cmd *cobra.Command, err error) error {
-	if reportError(err, io.Discard) != exitBadInput {
+	if exitCode(err) != exitBadInput {
 		return err
 	}
 
@@ -234,7 +233,7 @@ func offerUpload(cmd *cobra.Command, err error) error {
 		return headOfFile(path) != nil && strings.Contains(err.Error(), filepath.Base(path))
 	}
 	if commandName(cmd) != "ui" ||
-		reportError(err, io.Discard) != exitBadInput ||
+		exitCode(err) != exitBadInput ||
 		!slices.ContainsFunc(cmd.Flags().Args(), isRejectedFile) {
 		return err
 	}

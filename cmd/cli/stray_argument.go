@@ -3,7 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -36,7 +35,7 @@ func (e surplusArgumentError) Error() string { return "surplus argument " + stri
 
 // explainStrayArgument guesses what was meant by an argument that is not a file, or is one too many.
 func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) error {
-	if reportError(err, io.Discard) != exitBadInput {
+	if exitCode(err) != exitBadInput {
 		return err
 	}
 	if program, _ := cmd.Flags().GetString("server-command"); serverProgram.MatchString(program) {
