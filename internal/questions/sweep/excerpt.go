@@ -53,13 +53,13 @@ func (tb *TrialBuilder) Thinning(t trace.Trace, cfg *config.Config) int {
 
 	playsWholeTrace := limits == workload.Limits{} && cfg.Metrics == metrics.Window{} &&
 		arrival.Profile == nil && arrival.FromS == nil
-	isOpenLoop := arrival.Mode == workload.ModeTrace && arrival.Users == nil && !arrival.Capped()
+	isUncappedOpenLoop := arrival.Mode == workload.ModeTrace && arrival.Users == nil && !arrival.Capped()
 	spanMs := (report.LastMs - report.FirstMs) / arrival.Speedup
 
 	// Thin the traffic as far as both the minimum duration and the minimum calls of an excerpt allow.
 	thinning := 0.0
 	switch {
-	case !tb.Excerpts, !playsWholeTrace || !isOpenLoop || cfg.SLA == nil:
+	case !tb.Excerpts, !playsWholeTrace || !isUncappedOpenLoop || cfg.SLA == nil:
 	case frommeans.IsJob(&arrival):
 		if ms := cmp.Or(cfg.SLA.MakespanMs, cfg.SLA.Limits("").E2EMs); ms != nil && cfg.SLA.OwnTargets() == nil {
 			thinning = *ms / jobExcerptMs
