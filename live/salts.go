@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/token"
@@ -67,11 +70,11 @@ func (sides Sides) urlWithoutSalts() string {
 	return ""
 }
 
-func (r *Replay) giveUpSalts(url string) {
+func (r *Replay) giveUpSalts(serverURL string) {
 	if s := &r.settings; s.CacheSalt != SaltNone || s.Repetitions > 1 || s.WarmupTasks > 0 {
 		r.addFinding(saltUnsupported,
 			"A cache salt has no effect on %s, so none is sent, and tasks, repetitions and earlier runs share the prefix cache; restart the server for a cold one.",
-			url)
+			serverURL)
 	}
 	r.settings.CacheSalt = SaltNone
 }
@@ -131,12 +134,21 @@ func (sides Sides) mayShareCache(ctx context.Context, fieldWorks bool) bool {
 	return false
 }
 
-var loopbackAliases = strings.NewReplacer("//localhost", "//127.0.0.1", "//[::1]", "//127.0.0.1", "//0.0.0.0", "//127.0.0.1")
+// canonicalURL spells a server's URL so that the names of the loopback address compare equal.
+func canonicalURL(text string) string {
+	address, err := url.Parse(text)
+	if err != nil {
+		return text
+	}
+
+	address.Host = net.JoinHostPort(dialect.CanonicalHost(address.Hostname()), address.Port())
+	return address.String()
+}
 
 func (r *Replay) sharesAddressWith(other *Replay) bool {
 	for _, server := range slices.Concat(r.servers, r.workers) {
 		for _, otherServer := range slices.Concat(other.servers, other.workers) {
-			if strings.EqualFold(loopbackAliases.Replace(server.URL), loopbackAliases.Replace(otherServer.URL)) {
+			if strings.EqualFold(canonicalURL(server.URL), canonicalURL(otherServer.URL)) {
 				return true
 			}
 		}

@@ -26,12 +26,7 @@ func parseBaseURL(text string) *url.URL {
 
 // origin returns the scheme, host and port of a URL, in one spelling.
 func origin(address *url.URL) string {
-	host := strings.ToLower(address.Hostname())
-	switch host {
-	case "127.0.0.1", "::1", "0.0.0.0", "::":
-		host = "localhost"
-	}
-
+	host := dialect.CanonicalHost(address.Hostname())
 	port := cmp.Or(address.Port(), defaultPortByScheme[address.Scheme])
 	return address.Scheme + "://" + net.JoinHostPort(host, port)
 }

@@ -36,3 +36,12 @@ func WithScheme(address string) string {
 
 // Root returns the URL to which the paths of a server's API are appended, given that URL as people type it.
 func Root(address string) string { return apiPath.ReplaceAllString(WithScheme(address), "$1") }
+
+// CanonicalHost returns a host name in lower case, and localhost for the addresses by which a client reaches it.
+func CanonicalHost(host string) string {
+	switch host {
+	case "127.0.0.1", "::1", "0.0.0.0", "::":
+		return "localhost"
+	}
+	return strings.ToLower(host)
+}
