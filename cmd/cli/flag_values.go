@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/latency/predict"
-	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace/sheet"
 )
@@ -107,10 +106,10 @@ func columnSection(text string) (string, error) {
 
 // sloSection converts a value of --slo to the section sla.
 func sloSection(text string) (string, error) {
-	var cmd cobra.Command
-	var slo *metrics.SLA
-	addSLO(&cmd, &slo)
-	if err := cmd.Flag("slo").Value.Set(text); err != nil {
+	targetsByClass := map[string][]string{}
+	addSLOTargets(targetsByClass, text)
+	slo, err := parseSLOTargets(targetsByClass)
+	if err != nil {
 		return "", err
 	}
 

@@ -21,8 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// addSLO adds --slo, which sets *sla. A repeated flag adds targets. A class applies to the targets
-// after it in the same flag.
+// addSLO adds --slo, which sets *sla. A repeated flag adds targets.
 func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	defer beginGroup(cmd, resultGroup)()
 
@@ -30,17 +29,14 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	cmd.Flags().Func("slo",
 		"latency `SLO`, such as \"ttft<=800ms,tpot<=40ms\" for each request, \"p95_ttft<=2s,p99_itl<=50ms,mean_tps>=25\" for statistics, \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks",
 		func(list string) (err error) {
-			class := ""
 			for _, target := range gate.SplitTargets(list) {
-				namedClass, rest := gate.CutClass(target)
-				class = cmp.Or(namedClass, class)
-				targetsByClass[class] = append(targetsByClass[class], rest)
-				if gate.NamesITL(rest) {
+				if _, rest := gate.CutClass(target); gate.NamesITL(rest) {
 					// This cannot fail, because the flag exists.
 					_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)})
 				}
 			}
 
+			addSLOTargets(targetsByClass, list)
 			*sla, err = parseSLOTargets(targetsByClass)
 			return err
 		})
@@ -57,6 +53,16 @@ func sloFindings(flags *pflag.FlagSet) (findings metrics.Findings) {
 			target)
 	}
 	return findings
+}
+
+// addSLOTargets adds the targets in one value of --slo. A class applies to the targets after it in that value.
+func addSLOTargets(targetsByClass map[string][]string, list string) {
+	class := ""
+	for _, target := range gate.SplitTargets(list) {
+		namedClass, rest := gate.CutClass(target)
+		class = cmp.Or(namedClass, class)
+		targetsByClass[class] = append(targetsByClass[class], rest)
+	}
 }
 
 // parseSLOTargets parses the targets of each class. The class "" holds the targets of all requests.
