@@ -3,4 +3,18 @@
 //
 // Each command has its own file with its flags, help text and call into the library. Results go to
 // standard output and messages to standard error. Only this package prints or exits.
+//
+// A command line passes through these files: main.go runs it, root.go lists the commands, and flag_aliases.go accepts
+// other spellings of their flags. key_flags.go defines the flags that are short for configuration keys, from the table
+// in internal/base/tunable, and flag_values.go converts their values. run_flags.go gathers them into the sources of a
+// configuration. The command's file, such as simulate.go, then calls the library and prints the result. A large command
+// has more files that begin with its name, such as replay_flags.go. overwrite.go decides which files a command may
+// replace, and interrupt.go handles Ctrl-C. The files that begin with help lay out the help.
+//
+// The files that begin with error_ turn an error into a statement and its remedies. error_flags.go words a flag that
+// cannot be parsed, with suggestions from error_foreign_flags.go and error_related_flags.go. error_flag_names.go names a
+// setting by the flag that the user typed. main.go passes a command's error through error_value_hints.go,
+// error_misplaced_file.go, error_stray_argument.go and error_usage.go, each of which rewords the mistakes that it
+// recognises. At the end, error_system.go rewords the operating system's errors, error_print.go prints the message,
+// error_exit.go chooses the exit code, and error_json.go describes the failure for --json.
 package cli
