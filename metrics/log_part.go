@@ -38,8 +38,8 @@ func (p *LogPart) formatStart() string {
 	return start.Round(time.Second).String()
 }
 
-// LogPart returns the part of its log that a run sent, or nil if it was not limited to a part.
-func (s *Summary) LogPart() *LogPart {
+// logPart returns the part of its log that a run sent, or nil if it was not limited to a part.
+func (s *Summary) logPart() *LogPart {
 	if s.Load == nil {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (s *Summary) LogPart() *LogPart {
 
 // peakClause returns the words that limit a headline's claim to the log's peak, or "".
 func (s *Summary) peakClause() string {
-	if part := s.LogPart(); part != nil && part.AtPeak {
+	if part := s.logPart(); part != nil && part.AtPeak {
 		return " at the peak"
 	}
 	return ""
@@ -56,7 +56,7 @@ func (s *Summary) peakClause() string {
 
 // withPartCaveat adds to a headline that the run may have left out the log's peak.
 func (s *Summary) withPartCaveat(headline string) string {
-	switch part := s.LogPart(); {
+	switch part := s.logPart(); {
 	case headline == "" || part == nil || part.AtPeak:
 		return headline
 	case part.FromS == 0:

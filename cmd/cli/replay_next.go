@@ -28,7 +28,7 @@ func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []str
 	switch dir := folderOfReplay(r); {
 	case hasPrediction && f.suitsFit(r):
 		steps = append(steps, f.fitAdvice(dir))
-		if part := summary.LogPart(); part != nil && f.config.Arrival.FromS != nil {
+		if sentPartOfLog(summary) && f.config.Arrival.FromS != nil {
 			steps = append(steps, f.wholeLogAdvice(dir))
 		}
 		return steps
@@ -49,10 +49,16 @@ func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []str
 	return steps
 }
 
+func sentPartOfLog(s *metrics.Summary) bool { return s.Load != nil && s.Load.Part != nil }
+
 // peakHint suggests the peak of a log of which only the start ran. Otherwise it returns "".
 func peakHint(s *metrics.Summary) string {
-	part := s.LogPart()
-	if part == nil || part.FromS > 0 || part.AtPeak || !s.Load.SingleCalls || s.Accounting.NotReleased > 0 {
+	if !sentPartOfLog(s) {
+		return ""
+	}
+
+	part := s.Load.Part
+	if part.FromS > 0 || part.AtPeak || !s.Load.SingleCalls || s.Accounting.NotReleased > 0 {
 		return ""
 	}
 	return "add --from peak to test the log's busiest part"

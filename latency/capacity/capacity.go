@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/lora"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -152,7 +153,7 @@ func divideMemory(
 		TokenBytes: tokenBytes(d, reservesWindow),
 	}
 	memory.Weights += s.extraEncoderBytes(d)
-	memory.Weights += AdapterBytes(d, s.AdapterRanks) / float64(d.Layout.PP)
+	memory.Weights += lora.AdapterBytes(d, s.AdapterRanks) / float64(d.Layout.PP)
 	if memory.TokenBytes > 0 {
 		memory.TokenBytes += s.draftTokenBytes()
 	}

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/models/lora"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
-	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
 // DefaultLoRARank is vLLM's default for --max-lora-rank. SGLang takes the largest rank in its adapters' files.
@@ -67,10 +67,10 @@ func (d *Deployment) AdapterTimes() *latency.Adapters {
 	const pcie4Bandwidth = 32e9 // for a GPU file that states none
 	rank := slotRank(&d.Engine)
 	layers := float64(d.Sharded.Model.Depth())
-	copyMs := 1000 * capacity.AdapterBytes(d.Sharded, rank) / cmp.Or(d.GPU.Host, pcie4Bandwidth)
+	copyMs := 1000 * lora.AdapterBytes(d.Sharded, rank) / cmp.Or(d.GPU.Host, pcie4Bandwidth)
 
 	// A token's inputs and outputs of all projections are as large as an adapter of rank 1.
-	tokenMs := 1000 * capacity.AdapterBytes(d.Sharded, 1) / d.GPU.Bandwidth
+	tokenMs := 1000 * lora.AdapterBytes(d.Sharded, 1) / d.GPU.Bandwidth
 	return &latency.Adapters{
 		LaunchMs:  adapterLayerMs * layers,
 		TokenMs:   tokenMs,
@@ -81,7 +81,7 @@ func (d *Deployment) AdapterTimes() *latency.Adapters {
 
 // slotBytes returns the memory on one GPU of LoRA slots with the given sum of ranks.
 func (d *Deployment) slotBytes(totalRank int) float64 {
-	return capacity.AdapterBytes(d.Sharded, totalRank) / float64(d.Sharded.Layout.PP)
+	return lora.AdapterBytes(d.Sharded, totalRank) / float64(d.Sharded.Layout.PP)
 }
 
 // noteAdapterSlots says how much of the weights' memory the LoRA slots take.

@@ -1,6 +1,9 @@
-package capacity
+// Package lora computes the size of LoRA adapters.
+package lora
 
 import "github.com/reprise-sim/reprise/latency/work"
+
+const bytesPerWeight = 2
 
 // AdapterBytes returns the bytes of a LoRA adapter on one GPU of each pipeline stage together. For each projection, the
 // adapter has rank × (input size + output size) weights of 16 bits. Tensor parallelism never divides the side that has
@@ -25,5 +28,5 @@ func AdapterBytes(d *work.Deployment, rank int) float64 {
 		mlp := layer.FFN.Matrices * (hidden + layer.FFN.Width/tp)
 		width += layer.Count * (queryAndOutput + keyAndValue + mlp)
 	}
-	return float64(bf16Bytes * width * rank)
+	return float64(bytesPerWeight * width * rank)
 }
