@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run/work"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
@@ -114,7 +115,7 @@ func (f *replayFlags) predictionRemarks(replay *live.Replay, t trace.Trace) (rem
 	info, err := replay.Info()
 	difference := f.differenceFromInput()
 	switch {
-	case err == nil && info.Live.RoutesAtRandom() && plan.Pools[0].AssumesTextRouting():
+	case err == nil && measurement.RoutesAtRandom(info.Live) && plan.Pools[0].AssumesTextRouting():
 		remarks = append(remarks, "the prompts are made up, so the prediction routes random tokens to the experts")
 	case plan.StartsWarm(t):
 		remarks = append(remarks, "unlike simulate, the prediction starts cold, as the servers do")

@@ -229,7 +229,7 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 
 	if r.Info.Live != nil {
 		load.Replay = ReplayIn(dir, r.Info.Live, r.Summary.Findings)
-		load.RandomTokens = r.Info.Live.RoutesAtRandom()
+		load.RandomTokens = RoutesAtRandom(r.Info.Live)
 	}
 
 	// If the run reports its cached tokens, the reuse is known.

@@ -355,3 +355,9 @@ func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.R
 	}
 	return row
 }
+
+// RoutesAtRandom reports whether an MoE model on a replay's servers chose its experts as it does for random tokens.
+func RoutesAtRandom(replay *rundir.Live) bool {
+	routesAsText := slices.ContainsFunc(replay.Targets, func(t rundir.Target) bool { return t.RoutesAsText })
+	return replay.MadeUpPrompts && !routesAsText
+}
