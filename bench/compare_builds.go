@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/bench/internal/builds"
@@ -20,6 +21,8 @@ const (
 	suspectRatio  = 1.10
 	furtherRounds = 8
 	finalRounds   = 16
+
+	numSearchSeeds = 3
 )
 
 // cpuComparison is the CPU time of a workload against that of an earlier build. The values are medians.
@@ -65,9 +68,19 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 		if j.comparesOnce {
 			rounds = 1
 		}
+
+		rounds := max(1, o.numRuns)
+		if j.isSearch() {
+			rounds = max(rounds, numSearchSeeds)
+		}
+
+		runsByVersion := map[string]int{}
 		comparisons, err := timeInRounds(j.name, versions, rounds, func(version string) (float64, error) {
-			j.program = programs[version]
-			r, err := j.run(trace, filepath.Join(o.outDir, "run"))
+			roundJob := j.inRound(runsByVersion[version])
+			roundJob.program = programs[version]
+			runsByVersion[version]++
+
+			r, err := roundJob.run(trace, filepath.Join(o.outDir, "run"))
 			return r.CPUS, err
 		})
 		if err != nil {
@@ -79,6 +92,19 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 		allComparisons = append(allComparisons, comparisons...)
 	}
 	return errors.Join(o.writeJSON("commits.json", allComparisons), checkRegressions(allComparisons))
+}
+
+func (j *job) isSearch() bool { return len(j.command) > 0 && j.command[0] == "recommend" }
+
+// inRound returns the job for a round, counted from 0. A search takes its seeds in turn, because a seed decides how
+// many trials it needs.
+func (j *job) inRound(round int) job {
+	roundJob := *j
+	if j.isSearch() {
+		seed := strconv.Itoa(1 + round%numSearchSeeds)
+		roundJob.command = slices.Concat(j.command, []string{"--seed", seed})
+	}
+	return roundJob
 }
 
 // currentBuild is the version name of the build under test.

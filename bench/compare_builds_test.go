@@ -61,3 +61,13 @@ func TestOnlyARefusalOfAnEarlierBuildIsPassedOver(t *testing.T) {
 		expect.Same(t, "exit "+status, err != nil, true)
 	}
 }
+
+func TestOnlyASearchTakesThreeSeedsInTurn(t *testing.T) {
+	search := job{workload: workload{command: []string{"recommend"}}}
+	simulation := job{workload: workload{command: []string{"simulate"}}}
+
+	for round, seed := range []string{"1", "2", "3", "1"} {
+		expect.Equal(t, "a search", search.inRound(round).command, []string{"recommend", "--seed", seed})
+		expect.Equal(t, "a simulation", simulation.inRound(round).command, []string{"simulate"})
+	}
+}
