@@ -172,7 +172,7 @@ func TestVectors(t *testing.T) {
 			mustSucceed(t, err)
 
 			for _, want := range strings.Fields(c.want) {
-				if !strings.Contains(string(text), want) {
+				if !strings.Contains(string(text), want+",") && !strings.Contains(string(text), want+"}") {
 					key, _, _ := strings.Cut(want, ":")
 					_, found, _ := strings.Cut(string(text), key)
 					t.Errorf("want %s, got %s%.30s", want, key, found)
