@@ -68,8 +68,6 @@ func (o *options) compareBuilds(jobs []job) (err error) {
 		if j.comparesOnce {
 			rounds = 1
 		}
-
-		rounds := max(1, o.numRuns)
 		if j.isSearch() {
 			rounds = max(rounds, numSearchSeeds)
 		}

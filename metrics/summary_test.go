@@ -155,7 +155,7 @@ func TestVectors(t *testing.T) {
 		{
 			id:       "percentiles",
 			requests: spread,
-			want:     `"mean_ttft_ms":15.6875 "median_ttft_ms":7.25 "p75_ttft_ms":15 "p90_ttft_ms":22 "p95_ttft_ms":22 "p99_ttft_ms":100 "std_ttft_ms":26.49353793`,
+			want:     `"mean_ttft_ms":15.6875 "median_ttft_ms":7.25 "p75_ttft_ms":15 "p90_ttft_ms":22 "p95_ttft_ms":22 "p99_ttft_ms":100 "std_ttft_ms":26.49353793066025`,
 		},
 		{
 			id: "TPOT and ITL", // the mean of 10 and 30, and that of 10, 30, 30 and 30
