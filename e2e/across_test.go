@@ -24,19 +24,26 @@ func recordCrowd(t *testing.T, s *Server, carrier string, calls []routedCall, fl
 	for i, c := range calls {
 		said[fmt.Sprint(i)] = c.output
 	}
+
 	runConcurrently(t, len(calls), len(calls), func(i int) error {
 		c, name := calls[i], fmt.Sprint("across", i)
 		if err := writeRouteTable(s, name, c.randomRoutes()); err != nil {
 			return err
 		}
+
 		limit := len(c.output)
 		if s == SGLang {
 			limit = crowdLimit
 		}
-		_, err := r.postChecked(fmt.Sprintf("/s/s%d%s", i, completionsPath), jsonObject{"prompt": c.prompt, "max_tokens": limit, "stream": i%2 == 0,
-			carrier: jsonObject{"reprise_tokens": c.output, "reprise_routes": name}})
+		_, err := r.postChecked(fmt.Sprintf("/s/s%d%s", i, completionsPath), jsonObject{
+			"prompt":     c.prompt,
+			"max_tokens": limit,
+			"stream":     i%2 == 0,
+			carrier:      jsonObject{"reprise_tokens": c.output, "reprise_routes": name},
+		})
 		return err
 	})
+
 	r.signalAndWait(t, syscall.SIGINT)
 	return r.out, said
 }
@@ -45,7 +52,9 @@ func recordCrowd(t *testing.T, s *Server, carrier string, calls []routedCall, fl
 func replayCrowd(t *testing.T, path string, said map[string][]int, s *Server, evictions string) replayResult {
 	t.Helper()
 	before := s.sumMetric(t, evictions)
+
 	run := replayOf(t, path, s, "--experts", "exact", "--routes-dir", s.Routes)
+
 	checkSaid(t, run, said)
 	f := run.Fidelity
 	if want := expertsOf(t, path, run); run.Force != "plugin" || f.VerifiedTokens != f.PlannedTokens || f.ForcedExperts != want {
@@ -76,6 +85,7 @@ func tablesOf(t *testing.T, path string) (tables []*experts.Table) {
 		t.Fatal(err)
 	}
 	defer file.Close()
+
 	for _, key := range file.Keys() {
 		table, err := file.Table(key)
 		if err != nil {
@@ -90,6 +100,7 @@ func TestRecordedOnVLLMForcedOnSGLang(t *testing.T) {
 	calls := callsOverflowingKV(200)
 	path, said := recordCrowd(t, startServer(t, MoEV1), "vllm_xargs", calls, "--routes-dir", MoEV1.Routes)
 	checkTables(t, "of the recording", calls, tablesOf(t, path))
+
 	f := replayCrowd(t, path, said, startServer(t, SGLang), retractionsMetric).Fidelity
 	if f.VerifiedExperts != f.PlannedExperts {
 		t.Errorf("SGLang returned %d of the %d recorded choices of experts", f.VerifiedExperts, f.PlannedExperts)
@@ -102,17 +113,27 @@ func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
 	vllm := startServer(t, MoEV1)
 	prompt := newSampler(41).tokenIDs(40)
 	free := vllm.mustPost(t, completionsPath, jsonObject{"prompt": prompt, "max_tokens": 6, "temperature": 0, "cache_salt": "early-trial"})
+
 	r := startRecorder(t, vllm, "--routes-dir", vllm.Routes)
 	first := r.mustPost(t, "/s/a"+completionsPath, jsonObject{"prompt": prompt, "max_tokens": 30, "temperature": 0, "cache_salt": "early",
 		"stop_token_ids": free.ids[len(free.ids)-1:]})
-	next := routedCall{slices.Concat(prompt, first.ids, newSampler(42).tokenIDs(10)), newSampler(43).outputIDs(4)}
+
+	next := routedCall{
+		slices.Concat(prompt, first.ids, newSampler(42).tokenIDs(10)),
+		newSampler(43).outputIDs(4),
+	}
 	expect.NoError(t, writeRouteTable(vllm, "early", next.randomRoutes()))
-	r.mustPost(t, "/s/a"+completionsPath, jsonObject{"prompt": next.prompt, "max_tokens": len(next.output), "cache_salt": "early",
-		"vllm_xargs": jsonObject{"reprise_tokens": next.output, "reprise_routes": "early"}})
+	r.mustPost(t, "/s/a"+completionsPath, jsonObject{
+		"prompt":     next.prompt,
+		"max_tokens": len(next.output),
+		"cache_salt": "early",
+		"vllm_xargs": jsonObject{"reprise_tokens": next.output, "reprise_routes": "early"},
+	})
 	r.signalAndWait(t, syscall.SIGINT)
 
 	s := startServer(t, SGLang)
 	run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
+
 	expect.Equal(t, "cached tokens", run.calls["a/1"].Cached, len(prompt)+len(first.ids))
 	f, want := run.Fidelity, (next.numPositions()-1)*moeLayers
 	expect.Equal(t, "planned, forced, verified, and counted by the plug-in",
@@ -123,14 +144,17 @@ func TestRecordedOnSGLangForcedOnVLLM(t *testing.T) {
 	calls := callsOverflowingKV(300)
 	path, said := recordCrowd(t, startServer(t, SGLang), "custom_params", calls)
 	checkTables(t, "of the recording", calls, tablesOf(t, path))
+
 	s := startServer(t, MoEV1)
 	replayCrowd(t, path, said, s, "vllm:num_preemptions_total")
+
 	// This server returns no experts, but keeps those of each call under its id, before it runs the next.
 	s.mustPost(t, completionsPath, jsonObject{"prompt": []int{5}, "max_tokens": 1})
 	kept, err := filepath.Glob(filepath.Join(s.Routes, "cmpl-*.npy"))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var used []*experts.Table
 	for _, name := range kept {
 		raw, err := os.ReadFile(name)
@@ -151,8 +175,11 @@ func TestVLLMAgainstSGLangIsTheSameWork(t *testing.T) {
 	r := startRecorder(t, sglang)
 	said := agentTurns(t, r, 2, true)
 	r.signalAndWait(t, syscall.SIGINT)
+
 	out := filepath.Join(t.TempDir(), "ab")
-	o := mustRunReprise(t, "replay", r.out, "--target", vllm.URL, "--against", sglang.URL, "-n", "2", "--out", out)
+	o := mustRunReprise(t, "replay", r.out, "--target", vllm.URL, "--against", sglang.URL,
+		"-n", "2", "--out", out)
+
 	if !strings.Contains(o.stdout, "same work") {
 		t.Errorf("the comparison says\n%s\n%s", o.stdout, o.stderr)
 	}

@@ -89,11 +89,13 @@ func (s *Server) post(path string, body jsonObject) (*callResult, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	resp, err := http.Post(s.URL+path, "application/json", bytes.NewReader(raw))
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
+
 	r := &callResult{status: resp.StatusCode}
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
 		return r, r.readStream(resp.Body)
@@ -130,18 +132,21 @@ func (r *callResult) mergeChunk(raw []byte) error {
 		r.code, r.message = f.Code, f.Message
 		return nil
 	}
+
 	if a.SGLang.Routes != "" {
 		var err error
 		if r.routes, err = decodeFlat(a.SGLang.Routes); err != nil {
 			return err
 		}
 	}
+
 	r.prompt = append(r.prompt, a.PromptIDs...)
 	if len(a.Usage) > 0 && string(a.Usage) != "null" {
 		if err := json.Unmarshal(a.Usage, &r.usage); err != nil {
 			return err
 		}
 	}
+
 	for _, c := range a.Choices {
 		r.prompt = append(r.prompt, c.PromptIDs...)
 		r.ids = append(r.ids, c.IDs...)
@@ -200,6 +205,7 @@ func (s *Server) fetchStatus(t *testing.T) pluginStatus {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	var st pluginStatus
 	if err := json.NewDecoder(resp.Body).Decode(&st); err != nil {
 		t.Fatalf("status %d: %v", resp.StatusCode, err)
@@ -215,11 +221,13 @@ func (s *Server) sumMetric(t *testing.T, name string) float64 {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	var sum float64
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
 		if !strings.HasPrefix(lines.Text(), name+"{") {
 			continue
 		}
+
 		var v float64
 		if _, err := fmt.Sscan(lines.Text()[strings.LastIndexByte(lines.Text(), ' ')+1:], &v); err != nil {
 			t.Fatal(err)

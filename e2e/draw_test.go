@@ -46,6 +46,7 @@ func (d callSampler) routeTable(positions, layers, topK, count int, native float
 			one[i] = uint16(expert)
 		}
 	}
+
 	for p := range positions {
 		clear(expertsAt(t, p, 0))
 	}

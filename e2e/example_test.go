@@ -19,8 +19,10 @@ func TestTheExampleReplaysInThreeWays(t *testing.T) {
 	expect.NoError(t, err)
 	cmd := exec.Command("python3.11", "-B", "../examples/repeatability/experts.py", s.URL, s.Routes, "-n", "1", "--conversations", "2")
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(at)+":"+os.Getenv("PATH"))
+
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
+
 	rows := regexp.MustCompile(`(?m)^\| [a-z ]+ \| ([1-9]\S+) % \| (\S+) \| \S+ s `).FindAllStringSubmatch(string(out), -1)
 	if err != nil || len(rows) != 3 {
 		t.Fatalf("%d rows, %v", len(rows), err)

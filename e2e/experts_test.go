@@ -25,7 +25,10 @@ func routedCalls(n int) []routedCall {
 	calls := make([]routedCall, n)
 	for i := range calls {
 		d := newSampler(uint64(500 + i))
-		calls[i] = routedCall{d.tokenIDs(10 + d.IntN(200)), d.outputIDs(1 + d.IntN(16))}
+		calls[i] = routedCall{
+			d.tokenIDs(10 + d.IntN(200)),
+			d.outputIDs(1 + d.IntN(16)),
+		}
 	}
 	return calls
 }
@@ -43,11 +46,19 @@ func byPlugin(s *Server, c routedCall, routes, label string) (*callResult, *expe
 	if routes != "" {
 		xargs["reprise_routes"] = routes
 	}
-	r, err := s.postChecked(completionsPath, jsonObject{"prompt": c.prompt, "max_tokens": len(c.output), "temperature": 0.8,
-		"logprobs": 0, "cache_salt": label, "vllm_xargs": xargs})
+
+	r, err := s.postChecked(completionsPath, jsonObject{
+		"prompt":      c.prompt,
+		"max_tokens":  len(c.output),
+		"temperature": 0.8,
+		"logprobs":    0,
+		"cache_salt":  label,
+		"vllm_xargs":  xargs,
+	})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	used, err := awaitRouteTable(s, label)
 	return r, used, err
 }
@@ -59,11 +70,13 @@ func byServer(s *Server, c routedCall, routes, label string) (*callResult, *expe
 	if routes != "" {
 		xargs["reprise_routes"] = routes
 	}
+
 	r, err := s.postChecked(generatePath, jsonObject{"token_ids": c.prompt, "cache_salt": label, "sampling_params": jsonObject{
 		"max_tokens": len(c.output), "temperature": 0.8, "logprobs": 0, "trace_decode_token_ids": c.output, "extra_args": xargs}})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	own, err := awaitRouteTable(s, label)
 	if err == nil && (r.routes == nil || !tablesEqual(own, r.routes)) {
 		err = fmt.Errorf("%s: the routes returned are not those recorded", label)
@@ -79,6 +92,7 @@ func TestExpertsOnV2(t *testing.T) { testExperts(t, MoEV2, byServer) }
 func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 	startServer(t, s)
 	calls := routedCalls(6)
+
 	native := make([]*experts.Table, len(calls))
 	plain := make([]*callResult, len(calls))
 	runConcurrently(t, len(calls), 1, func(i int) (err error) {
@@ -103,11 +117,13 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 			forced[i] = newSampler(uint64(i)).punchHoles(native[i], 0.3*float64(i%2))
 			want += countFilledCells(forced[i])
 		}
+
 		runConcurrently(t, len(calls), 1, func(i int) error {
 			name := fmt.Sprintf("recorded%d", i)
 			if err := writeRouteTable(s, name, forced[i]); err != nil {
 				return err
 			}
+
 			r, used, err := ask(s, calls[i], name, fmt.Sprintf("same%d", i))
 			if err != nil {
 				return err
@@ -120,6 +136,7 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 			}
 			return nil
 		})
+
 		checkGrowth(t, before, s.fetchStatus(t), map[string]int{
 			"calls_routed": len(calls), "experts_forced": want, "experts_unrouted": 0, "calls_lost": 0,
 		})
@@ -144,6 +161,7 @@ func forceRandom(s *Server, ask routedCallSender, c routedCall, name string) (*c
 	if err := writeRouteTable(s, name, forced); err != nil {
 		return nil, err
 	}
+
 	r, used, err := ask(s, c, name, "used-"+name)
 	if err == nil && !slices.Equal(r.ids, c.output) {
 		err = fmt.Errorf("%s: got %v, want %v", name, r.ids, c.output)
@@ -159,6 +177,7 @@ func compareForced(name string, forced, used *experts.Table) error {
 	if tableShape(used) != tableShape(forced) {
 		return fmt.Errorf("%s: routes of shape %v, want %v", name, tableShape(used), tableShape(forced))
 	}
+
 	for p := range forced.Rows {
 		for l := range forced.Layers {
 			want, got := expertsAt(forced, p, l), expertsAt(used, p, l)
@@ -174,11 +193,13 @@ func compareForced(name string, forced, used *experts.Table) error {
 func TestExpertsOfPreemptedCalls(t *testing.T) {
 	s := startServer(t, MoEV1)
 	preempted := s.sumMetric(t, "vllm:num_preemptions_total")
+
 	runConcurrently(t, 8, 8, func(i int) error {
 		d := newSampler(uint64(700 + i))
 		_, err := forceRandom(s, byPlugin, routedCall{d.tokenIDs(60 + i), d.outputIDs(100)}, fmt.Sprintf("preempted%d", i))
 		return err
 	})
+
 	if s.sumMetric(t, "vllm:num_preemptions_total") == preempted {
 		t.Error("nothing was preempted")
 	}
@@ -189,18 +210,26 @@ func TestCachedPositionsAreHolesInARecording(t *testing.T) {
 	s := startServer(t, MoEV1)
 	d := newSampler(77)
 	prefix := d.tokenIDs(128)
+
 	ask := func(c routedCall, label string, xargs jsonObject) (*callResult, *experts.Table) {
 		xargs["reprise_tokens"], xargs["reprise_record"] = c.output, label
-		r := s.mustPost(t, completionsPath, jsonObject{"prompt": c.prompt, "max_tokens": len(c.output), "cache_salt": "holes", "vllm_xargs": xargs})
+		r := s.mustPost(t, completionsPath, jsonObject{
+			"prompt":     c.prompt,
+			"max_tokens": len(c.output),
+			"cache_salt": "holes",
+			"vllm_xargs": xargs,
+		})
 		used, err := awaitRouteTable(s, label)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r, used
 	}
+
 	ask(routedCall{prefix, d.outputIDs(2)}, "holes-first", jsonObject{})
 	next := routedCall{slices.Concat(prefix, d.tokenIDs(30)), d.outputIDs(6)}
 	r, holed := ask(next, "holes-second", jsonObject{})
+
 	if r.usage.Details.Cached == 0 {
 		t.Fatal("nothing was cached: the call does not test holes")
 	}
@@ -209,6 +238,7 @@ func TestCachedPositionsAreHolesInARecording(t *testing.T) {
 			t.Fatalf("position %d of %d cached: experts %v", p, r.usage.Details.Cached, holed.Row(p))
 		}
 	}
+
 	_, again := ask(next, "holes-third", jsonObject{"reprise_routes": "holes-second"})
 	if !tablesEqual(again, holed) {
 		t.Error("the forced run used other experts")
@@ -220,16 +250,24 @@ func TestNativeAndPluginForceTheSameIDs(t *testing.T) {
 	runConcurrently(t, 4, 4, func(i int) error {
 		c := routedCalls(4)[i]
 		salt := fmt.Sprintf("both%d", i)
-		plugin, err := v1.postChecked(completionsPath, jsonObject{"prompt": c.prompt, "max_tokens": len(c.output), "stream": i%2 == 0,
-			"cache_salt": salt, "vllm_xargs": jsonObject{"reprise_tokens": c.output}})
+
+		plugin, err := v1.postChecked(completionsPath, jsonObject{
+			"prompt":     c.prompt,
+			"max_tokens": len(c.output),
+			"stream":     i%2 == 0,
+			"cache_salt": salt,
+			"vllm_xargs": jsonObject{"reprise_tokens": c.output},
+		})
 		if err != nil {
 			return err
 		}
+
 		native, err := v2.postChecked(generatePath, jsonObject{"token_ids": c.prompt, "stream": i%2 == 0, "cache_salt": salt,
 			"sampling_params": jsonObject{"max_tokens": len(c.output), "trace_decode_token_ids": c.output}})
 		if err != nil {
 			return err
 		}
+
 		if !slices.Equal(plugin.ids, c.output) || !slices.Equal(native.ids, c.output) {
 			return fmt.Errorf("call %d: plug-in %v, native %v, want %v", i, plugin.ids, native.ids, c.output)
 		}

@@ -27,6 +27,7 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 		{name: "qwen3_next", topK: 4},
 		{name: "llama4_text", refusal: "a routing function of its own"},
 	}
+
 	s := &Server{Routes: t.TempDir()}
 	cmd := exec.Command(filepath.Join(installDir, "venv/bin/python"), "testdata/families.py", filepath.Join(installDir, "models/tiny-dense"))
 	for _, f := range families {
@@ -35,10 +36,12 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 	cmd.Env = append(os.Environ(), "REPRISE_ROUTES_DIR="+s.Routes, "REPRISE_RECORD_ROUTES=1", "VLLM_PLUGINS=reprise",
 		"HF_HUB_OFFLINE=1", "VLLM_NO_USAGE_STATS=1", "DO_NOT_TRACK=1", "VLLM_HOST_IP=127.0.0.1", "GLOO_SOCKET_IFNAME=lo",
 		"TORCHDYNAMO_DISABLE=1", "OMP_NUM_THREADS=1", "PYTHONDONTWRITEBYTECODE=", "VLLM_CPU_KVCACHE_SPACE=1", "VLLM_ENABLE_V1_MULTIPROCESSING=0")
+
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, lastLines(string(out), 40))
 	}
 	t.Log("CPU time:", cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
+
 	for _, f := range families {
 		t.Run(f.name, func(t *testing.T) {
 			reason, err := os.ReadFile(filepath.Join(s.Routes, f.name+".refused"))
@@ -48,6 +51,7 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 			} else if err == nil {
 				t.Fatalf("refused: %s", reason)
 			}
+
 			table := func(kind string) *experts.Table {
 				table, err := awaitRouteTable(s, f.name+"-"+kind)
 				expect.NoError(t, err)
@@ -60,6 +64,7 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 			for layer := range own.Layers {
 				expect.Equal(t, "a layer is dense", slices.Max(expertsAt(own, 0, layer)) == 0, layer < f.dense)
 			}
+
 			own.DropImpossible()
 			expect.Equal(t, "known positions, layers and top-k", [3]int{own.Known(), own.Layers, own.TopK}, [3]int{22, 4, f.topK})
 		})

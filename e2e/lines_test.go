@@ -58,6 +58,7 @@ func drawQuestion(r *rand.Rand, engine string, folders map[string]string) []stri
 	if !strings.HasPrefix(model, "qwen3-") {
 		levers = append(levers, "engine.speculative.method=mtp engine.speculative.num_speculative_tokens=2")
 	}
+
 	var set []string
 	for _, pool := range [][]string{{""}, {"cluster.prefill.", "cluster.decode."}}[r.IntN(2)] {
 		l := layouts[r.IntN(len(layouts))]
@@ -66,11 +67,13 @@ func drawQuestion(r *rand.Rand, engine string, folders map[string]string) []stri
 		}
 		set = append(set, fmt.Sprint(pool, "latency.enable_expert_parallel=", l[1] > 1))
 	}
+
 	for _, lever := range levers {
 		if r.IntN(3) == 0 {
 			set = append(set, strings.Fields(lever)...)
 		}
 	}
+
 	arguments := []string{"--engine", engine, "--model", folders[model], "--gpu", "h200-sxm", "--slo", "ttft<=60s", "--vary", "seed=42"}
 	for _, assignment := range set {
 		arguments = append(arguments, "--set", assignment)
@@ -98,6 +101,7 @@ func linesOf(t *testing.T, script, origin string) (lines []launchLine) {
 	if model := regexp.MustCompile(`(?m)^MODEL=\$\{MODEL:-(.*)\}$`).FindStringSubmatch(script); model != nil {
 		fleet = strings.ReplaceAll(fleet, `"$MODEL"`, model[1])
 	}
+
 	all := serverLine.FindAllStringSubmatch(fleet, -1)
 	for _, m := range slices.CompactFunc([][]string{all[0], all[len(all)-1]}, slices.Equal) {
 		l := launchLine{Environment: map[string]string{}, Arguments: shellWords(t, m[2]), origin: origin}
@@ -114,6 +118,7 @@ func linesOf(t *testing.T, script, origin string) (lines []launchLine) {
 func recommendedLines(t *testing.T, engine string, fleets int, trace string, folders map[string]string) (lines []launchLine) {
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_LINES_SEED"), 10, 64)
 	r := rand.New(rand.NewPCG(seed, uint64(len(engine))))
+
 	for refusals := 0; fleets > 0; {
 		out := t.TempDir()
 		question := drawQuestion(r, engine, folders)
@@ -124,6 +129,7 @@ func recommendedLines(t *testing.T, engine string, fleets int, trace string, fol
 			}
 			continue
 		}
+
 		script, err := os.ReadFile(filepath.Join(out, "launch.sh"))
 		if err != nil {
 			t.Fatal(err)
@@ -166,6 +172,7 @@ func checkRefusedLines(t *testing.T, engine, trace string, folders map[string]st
 		if strings.Contains(text, "kv_consumer") {
 			command += " --port 1 &\n" + strings.Replace(command, "kv_consumer", "kv_producer", 1) + " --port 2"
 		}
+
 		if o := runReprise(t, "simulate", trace, "--gpu", "h200-sxm", "--json", "--server-command", command); !strings.Contains(o.stdout, c[1]) {
 			t.Errorf("%s: Reprise does not name %s: %s", command, c[1], o.stderr)
 		}
@@ -185,12 +192,14 @@ func validateWithEngine(t *testing.T, engine string, lines []launchLine) (answer
 		}
 		path += ":" + packages
 	}
+
 	question, _ := json.Marshal(lines) // they hold only texts
 	var log bytes.Buffer
 	cmd := exec.Command(python, "ask_engine.py", engine)
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+path, "PYTHONDONTWRITEBYTECODE=", "VLLM_CACHE_ROOT="+filepath.Join(installDir, "vllm-cache"))
 	cmd.Stdin = bytes.NewReader(question)
 	cmd.Stderr = &log
+
 	out, err := cmd.Output()
 	if err != nil || json.Unmarshal(out, &answers) != nil || len(answers) != len(lines) {
 		t.Fatalf("%v: %s\n%s", err, out, &log)
@@ -203,13 +212,14 @@ func TestTheEnginesAcceptTheLinesOfRecommendations(t *testing.T) {
 	const fleets = 20 // of each engine
 	folders := writeWeightlessModels(t, models...)
 	trace := writeTempFile(t, "calls.csv", "timestamp_s,input_tokens,output_tokens,session_id\n0,1000,20,a\n600,1100,20,a\n")
+
 	for _, engine := range []string{"vllm", "sglang"} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
 			lines := append(recommendedLines(t, engine, fleets, trace, folders), checkRefusedLines(t, engine, trace, folders)...)
 			for i, answer := range validateWithEngine(t, engine, lines) {
 				// The answer begins with the functions that were running.
-				if l := lines[i]; !strings.Contains(answer, l.refusal) || l.refusal == "" && answer != "" {
+				if l := lines[i]; !strings.Contains(answer, l.refusal) || (l.refusal == "" && answer != "") {
 					t.Errorf("%s\n%q\ngives %q, want %q", l.origin, l.Arguments, answer, l.refusal)
 				}
 			}

@@ -33,6 +33,7 @@ func runSuite(m *testing.M) int {
 		fmt.Printf("e2e: skipped: %s\n", missing)
 		return 0
 	}
+
 	var err error
 	installDir, err = installServer()
 	switch {
@@ -43,6 +44,7 @@ func runSuite(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		return 1
 	}
+
 	if scratchDir, err = os.MkdirTemp("", "reprise-e2e-"); err != nil {
 		fmt.Fprintln(os.Stderr, "e2e:", err)
 		return 1
@@ -59,6 +61,7 @@ func missingPrerequisite() string {
 			return program + " is not on the PATH"
 		}
 	}
+
 	// A version manager's shim is on the PATH even when no such version is chosen.
 	if err := exec.Command("python3.11", "-c", "import venv, ensurepip").Run(); err != nil {
 		return "python3.11 has no venv"
@@ -80,6 +83,7 @@ func installServer() (string, error) {
 		}
 		at = filepath.Join(cache, "reprise", "e2e")
 	}
+
 	out, err := exec.Command("bash", filepath.Join("env", "install.sh"), at).CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 3 {

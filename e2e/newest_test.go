@@ -20,6 +20,7 @@ var newestPackage = sync.OnceValues(func() (string, error) {
 	if _, err := os.Stat(packages); err == nil {
 		return packages, nil
 	}
+
 	partial := packages + ".partial"
 	if err := os.RemoveAll(partial); err != nil {
 		return "", err
@@ -29,6 +30,7 @@ var newestPackage = sync.OnceValues(func() (string, error) {
 	if out, err := install.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("vLLM %s cannot be installed: %w\n%s", newestVLLM, err, out)
 	}
+
 	if err := os.Rename(partial, packages); err != nil {
 		return "", err
 	}

@@ -36,6 +36,7 @@ func TestThePluginsPassTheirOwnTests(t *testing.T) {
 			cmd := exec.Command(filepath.Join(installDir, "venv", "bin", "python"), "-m", "pytest", "-q", "-p", "no:cacheprovider")
 			cmd.Dir = filepath.Join("..", "integrations", name)
 			cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=", "TORCHDYNAMO_DISABLE=1")
+
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}

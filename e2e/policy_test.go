@@ -40,12 +40,14 @@ func TestVLLMServesInTheOrderOfAPolicy(t *testing.T) {
 		}
 		text += fmt.Sprintf(`{"id":"%d","task":"%[1]d","kind":"llm","not_before_ms":0,"input":{"length":400},"output":{"length":%d}}`+"\n", id, output)
 	}
+
 	python, err := filepath.Abs("../python")
 	if err != nil {
 		t.Fatal(err)
 	}
 	policy := fmt.Sprintf("PYTHONPATH='%s' '%s/venv/bin/python' -B '%s'", python, installDir, writeTempFile(t, "by_name.py", byName))
 	out := filepath.Join(t.TempDir(), "run")
+
 	mustRunReprise(t, "replay", writeTempFile(t, "trace.jsonl", text), "--target", startServer(t, DenseV1).URL, "--policy", policy, "--priority", "--out", out, "-q")
 
 	f, err := os.Open(filepath.Join(out, rundir.RequestsFile))
@@ -57,6 +59,7 @@ func TestVLLMServesInTheOrderOfAPolicy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	firstTokenMs := func(row []string) float64 {
 		ms, _ := strconv.ParseFloat(row[slices.Index(rows[0], "first_token_ms")], 64)
 		return ms

@@ -26,7 +26,8 @@ func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
 	recorder.signalAndWait(t, syscall.SIGINT)
 
 	// The fit needs passes of several sizes, even if no other test has used the server.
-	mustRunReprise(t, "replay", "--input", "100", "--output", "8", "--set", "trace.spread=1", "--concurrency", "3", "--limit", "12", "--target", s.URL)
+	mustRunReprise(t, "replay", "--input", "100", "--output", "8", "--set", "trace.spread=1",
+		"--concurrency", "3", "--limit", "12", "--target", s.URL)
 	fitted := filepath.Join(t.TempDir(), "times.json")
 	mustRunReprise(t, "fit", "--pass-log", s.Passes, "--out", fitted)
 
@@ -38,6 +39,7 @@ func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
 			simulationDir := filepath.Join(t.TempDir(), "simulated")
 			replayDir := filepath.Join(t.TempDir(), "measured")
 			simulate := []string{"simulate", writeTempFile(t, "server.yaml", denseConfig), "--fitted", fitted, "--concurrency", "1", "--out", simulationDir}
+
 			mustRunReprise(t, append(simulate, traffic...)...)
 			replay := mustRunReprise(t, "replay", simulationDir, "--target", s.URL, "--out", replayDir, "--json")
 
@@ -56,7 +58,8 @@ func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
 }
 
 func TestSGLangServesGeneratedTraffic(t *testing.T) {
-	replay := mustRunReprise(t, "replay", "--input", "100", "--output", "5", "--concurrency", "2", "--limit", "6", "--target", startServer(t, SGLang).URL, "--json")
+	replay := mustRunReprise(t, "replay", "--input", "100", "--output", "5", "--concurrency", "2", "--limit", "6",
+		"--target", startServer(t, SGLang).URL, "--json")
 
 	run := gjson.Get(replay.stdout, "repetitions.0")
 	counts := run.Get("[fidelity.calls_faithful,summary.total_input_tokens,summary.total_output_tokens]")

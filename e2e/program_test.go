@@ -35,6 +35,7 @@ func runReprise(t *testing.T, args ...string) commandResult {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(at, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

@@ -36,6 +36,7 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderPro
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	r := &recorderProcess{out: filepath.Join(t.TempDir(), "t.jsonl.zst")}
 	listen := "127.0.0.1:" + strconv.Itoa(port)
 	r.URL = "http://" + listen
@@ -45,6 +46,7 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderPro
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.cmd.Process.Kill(); _ = r.cmd.Wait() }) // it may have ended
+
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	if err := awaitURL(ctx, r.URL+"/reprise/v1/status"); err != nil {
@@ -95,8 +97,14 @@ func agentTurns(t *testing.T, r *recorderProcess, turns int, stream bool) map[st
 		prompt := d.tokenIDs(40)
 		for turn := range turns {
 			path := fmt.Sprintf("/s/s%d%s", k, completionsPath)
-			a, err := r.postChecked(path, jsonObject{"prompt": prompt, "max_tokens": 10, "temperature": 0.9, "ignore_eos": true, "stream": stream,
-				"cache_salt": filepath.Base(t.Name())}) // cache hits from another test would leave holes in the routes
+			a, err := r.postChecked(path, jsonObject{
+				"prompt":      prompt,
+				"max_tokens":  10,
+				"temperature": 0.9,
+				"ignore_eos":  true,
+				"stream":      stream,
+				"cache_salt":  filepath.Base(t.Name()),
+			}) // cache hits from another test would leave holes in the routes
 			if err != nil {
 				return err
 			}
@@ -105,6 +113,7 @@ func agentTurns(t *testing.T, r *recorderProcess, turns int, stream bool) map[st
 		}
 		return nil
 	})
+
 	all := said[0]
 	for name, ids := range said[1] {
 		all[name] = ids
@@ -117,16 +126,25 @@ func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 	r := startRecorder(t, s)
 	said := agentTurns(t, r, 3, true)
 	r.awaitInFlight(t, 0)
+
 	open := make(chan error, 1)
 	go func() {
-		_, err := r.post("/s/s9"+completionsPath, jsonObject{"prompt": newSampler(1).tokenIDs(20), "max_tokens": 400, "ignore_eos": true, "stream": true})
+		_, err := r.post("/s/s9"+completionsPath, jsonObject{
+			"prompt":     newSampler(1).tokenIDs(20),
+			"max_tokens": 400,
+			"ignore_eos": true,
+			"stream":     true,
+		})
 		open <- err
 	}()
 	r.awaitInFlight(t, 1)
+
 	r.signalAndWait(t, syscall.SIGKILL)
 	if err := <-open; err == nil {
 		t.Fatal("the last call had ended: nothing was interrupted")
 	}
+
+	// Two sessions of three turns had ended.
 	made := mustRunReprise(t, "record", "finish", r.out+".journal", "--out", r.out)
 	if !strings.Contains(made.stderr, "6 calls (6 with token ids)") || !strings.Contains(made.stderr, "incomplete") {
 		t.Errorf("the trace is made of\n%s", made.stderr)
@@ -150,6 +168,7 @@ func checkSaid(t *testing.T, r replayResult, said map[string][]int) {
 		want = append(want, fmt.Sprint(ids))
 	}
 	slices.Sort(want)
+
 	if !r.Faithful || !slices.Equal(got, want) {
 		t.Errorf("faithful %v, outputs\n%v\nthe clients saw\n%v", r.Faithful, got, want)
 	}
@@ -182,8 +201,10 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 			r := startRecorder(t, s, "--routes-dir", s.Routes)
 			said := agentTurns(t, r, 2, c.stream)
 			r.signalAndWait(t, syscall.SIGINT)
+
 			run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
 			checkSaid(t, run, said)
+
 			f := run.Fidelity
 			verified := 0
 			if c.verified {
@@ -217,6 +238,7 @@ func expertsOf(t *testing.T, path string, run replayResult) int {
 	if err := json.Unmarshal([]byte(mustRunReprise(t, "trace", "info", path, "--json").stdout), &about); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, call := range run.calls {
 		about.Input -= call.Cached
 	}

@@ -28,6 +28,7 @@ func forcedTokensBody(tokens any, with jsonObject) jsonObject {
 func pluginRefusals() []refusalCase {
 	three := []int{8, 9, 10}
 	routes := func(xargs jsonObject) jsonObject { return jsonObject{"vllm_xargs": xargs} }
+
 	return []refusalCase{
 		{"id past the vocabulary", completionsPath, forcedTokensBody([]int{8, 9, vocabSize}, nil), "outside the vocabulary of 1024"},
 		{"negative id", completionsPath, forcedTokensBody([]int{8, -1, 9}, nil), "outside the vocabulary"},
@@ -52,9 +53,12 @@ func TestRefusalsAreClean(t *testing.T) {
 	s := startServer(t, DenseV1)
 	cases := pluginRefusals()
 	before := s.fetchStatus(t)
+
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) { checkRefused(t, s, c) })
 	}
+
+	// Each case is sent with and without streaming.
 	if n := s.fetchStatus(t).Admission.Refused - before.Admission.Refused; n != 2*len(cases) {
 		t.Errorf("the plug-in counted %d refusals, want %d", n, 2*len(cases))
 	}
@@ -69,6 +73,7 @@ func checkRefused(t *testing.T, s *Server, c refusalCase) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		// Inside a stream of completions the status line has already gone out as 200.
 		if r.code != 400 || r.status != 400 && !stream || !strings.Contains(r.message, c.reason) || len(r.ids) > 0 {
 			t.Errorf("stream %v: status %d, code %d, %d ids: %q; want 400 for %q",
@@ -91,6 +96,7 @@ func TestRoutesThatDoNotFitAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, c := range []refusalCase{
 		{"positions", generatePath, nativeTraceBody(c, "unfit-short"), "this call computes"},
 		{"layers", generatePath, nativeTraceBody(c, "unfit-layers"), "5 layers of top 4, but the model has 4 of top 4"},
@@ -116,11 +122,14 @@ func TestNativeTracesAreReplayedOrRefused(t *testing.T) {
 	params := func(p jsonObject) jsonObject {
 		return jsonObject{"token_ids": newSampler(4).tokenIDs(500), "sampling_params": p}
 	}
+
 	for _, c := range []refusalCase{
 		{"max_tokens", generatePath, params(jsonObject{"max_tokens": 3, "trace_decode_token_ids": newSampler(5).tokenIDs(8)}), "leave room for 3"},
+		// The prompt takes 500 of the context's 512 tokens.
 		{"context", generatePath, params(jsonObject{"max_tokens": 40, "trace_decode_token_ids": newSampler(5).tokenIDs(40)}), "leave room for 12"},
 		{"no ids", generatePath, params(jsonObject{"max_tokens": 3, "trace_decode_token_ids": []int{}}), "non-empty list"},
-		{"several outputs", generatePath, params(jsonObject{"max_tokens": 1, "n": 2, "trace_decode_token_ids": []int{5}}), "requires n=1"},
+		{"several outputs", generatePath, params(jsonObject{"max_tokens": 1, "n": 2, "trace_decode_token_ids": []int{5}}),
+			"requires n=1"},
 		{"logprobs of the prompt", generatePath, params(jsonObject{"max_tokens": 1, "prompt_logprobs": 1, "trace_decode_token_ids": []int{5}}),
 			"not supported with prompt_logprobs"},
 		{"plug-in tokens on V2", completionsPath, forcedTokensBody([]int{8, 9, 10}, nil), "for the V1 runner"},

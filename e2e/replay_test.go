@@ -54,11 +54,13 @@ func readRun(t *testing.T, dir string) replayResult {
 	if err := json.Unmarshal(raw, &r); err != nil {
 		t.Fatal(err)
 	}
+
 	f, err := os.Open(filepath.Join(dir, "calls.jsonl"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	r.calls = map[string]replayedCall{}
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<24)
@@ -91,6 +93,7 @@ func TestReplayForcesEveryToken(t *testing.T) {
 	}
 	// Triton's interpreter lacks top-p, which would crash MoEV2.
 	plain := writeTempFile(t, "plain.jsonl", strings.ReplaceAll(string(text), `"top_p":0.95,`, ""))
+
 	for _, c := range []struct {
 		server *Server
 		mode   string
@@ -99,6 +102,7 @@ func TestReplayForcesEveryToken(t *testing.T) {
 		t.Run(c.mode, func(t *testing.T) {
 			out := filepath.Join(t.TempDir(), "run")
 			mustRunReprise(t, "replay", c.trace, "--target", startServer(t, c.server).URL, "--tokens", "exact", "--tools", "scaled:0.1", "--out", out, "-q")
+
 			r := readRun(t, out)
 			f := r.Fidelity
 			if !r.Faithful || r.Force != c.mode || f.PlannedTokens == 0 || f.ForcedTokens != f.PlannedTokens || f.VerifiedTokens != f.PlannedTokens {
@@ -107,6 +111,7 @@ func TestReplayForcesEveryToken(t *testing.T) {
 			if len(r.calls) != f.PlannedCalls {
 				t.Errorf("%d calls of %d came back", len(r.calls), f.PlannedCalls)
 			}
+
 			got := r.Servers[0].Counters
 			if c.mode == "plugin" && (got["calls_forced"] != f.PlannedCalls || got["tokens_verified"] != f.PlannedTokens || got["tokens_wrong"] != 0) {
 				t.Errorf("the plug-in counted %v, want %d calls and %d tokens", got, f.PlannedCalls, f.PlannedTokens)
@@ -120,8 +125,10 @@ func TestReplayForcesEveryToken(t *testing.T) {
 func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 	const n = 5
 	out := filepath.Join(t.TempDir(), "run")
+
 	o := mustRunReprise(t, "replay", agents, "--target", startServer(t, DenseV1).URL, "--concurrency", "2", "--cache-salt", "task",
 		"--tools", "none", "-n", fmt.Sprint(n), "--out", out, "-q")
+
 	first := readRun(t, filepath.Join(out, "repetition-1"))
 	hits := 0
 	for _, call := range first.calls {
@@ -130,6 +137,7 @@ func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 	if len(first.calls) == 0 || hits == 0 {
 		t.Fatalf("%d calls with %d cached tokens: there is nothing to compare", len(first.calls), hits)
 	}
+
 	for i := 2; i <= n; i++ {
 		r := readRun(t, filepath.Join(out, fmt.Sprintf("repetition-%d", i)))
 		if !r.Faithful || !reflect.DeepEqual(r.calls, first.calls) {
@@ -144,8 +152,11 @@ func TestForcedRepetitionsAreTheSameWork(t *testing.T) {
 // Control for the tests above: without forcing, repetitions differ.
 func TestUnforcedRepetitionsAreNot(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "run")
-	mustRunReprise(t, "replay", agents, "--target", startServer(t, DenseV1).URL, "--tokens", "length", "--force", "length", "--cache-salt", "task",
+
+	mustRunReprise(t, "replay", agents, "--target", startServer(t, DenseV1).URL,
+		"--tokens", "length", "--force", "length", "--cache-salt", "task",
 		"--tools", "none", "-n", "2", "--out", out, "-q")
+
 	one, two := readRun(t, filepath.Join(out, "repetition-1")), readRun(t, filepath.Join(out, "repetition-2"))
 	if one.Fidelity.ForcedTokens != 0 || reflect.DeepEqual(one.calls, two.calls) {
 		t.Errorf("%d tokens forced, both repetitions %v", one.Fidelity.ForcedTokens, one.calls)
@@ -167,9 +178,11 @@ func TestSilentCutsAreCaughtBeforeSending(t *testing.T) {
 		}
 		return fmt.Sprintf(`{"id":"cut","task":"t","kind":"llm","not_before_ms":0,"input":{"tokens":%s},"output":{"tokens":%s}}`, p, o)
 	}
+
 	for name, c := range map[string]struct{ node, reason string }{
-		"context":    {node(500, 40), "max_model_len"},
-		"vocabulary": {strings.Replace(node(10, 3), "[", fmt.Sprintf("[%d,", vocabSize), 1), "vocabulary"},
+		"context": {node(500, 40), "max_model_len"},
+		"vocabulary": {strings.Replace(node(10, 3), "[", fmt.Sprintf("[%d,", vocabSize), 1),
+			"vocabulary"},
 		"grammar": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"structured_outputs":{"regex":"a+"}},"input"`, 1),
 			"structured_outputs"},
 		"choices": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"n":2},"input"`, 1), "n"},
@@ -177,12 +190,15 @@ func TestSilentCutsAreCaughtBeforeSending(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := writeTempFile(t, "cut.jsonl", `{"schema":"reprise.trace","version":1,"ids":"global"}`+"\n"+c.node+"\n")
+
 			o := runReprise(t, "replay", path, "--target", s.URL, "-q")
+
 			if o.code != 2 || !strings.Contains(o.stderr, "invocation cut") || !strings.Contains(o.stderr, c.reason) {
 				t.Errorf("exit code %d, want 2 for %s:\n%s", o.code, c.reason, o.stderr)
 			}
 		})
 	}
+
 	if n := s.fetchStatus(t).Admission.Refused - refused; n != 0 {
 		t.Errorf("%d of them were sent: the server refused them", n)
 	}

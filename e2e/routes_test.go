@@ -47,7 +47,9 @@ func countFilledCells(t *experts.Table) (n int) {
 	return n
 }
 
-func tableShape(t *experts.Table) [3]int { return [3]int{t.Rows, t.Layers, t.TopK} }
+func tableShape(t *experts.Table) [3]int {
+	return [3]int{t.Rows, t.Layers, t.TopK}
+}
 
 // tablesEqual compares shape and ids.
 func tablesEqual(a, b *experts.Table) bool {

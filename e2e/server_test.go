@@ -73,11 +73,13 @@ func (s *Server) launch() error {
 	if err := os.MkdirAll(s.Routes, 0o755); err != nil {
 		return err
 	}
+
 	port, err := freePort()
 	if err != nil {
 		return err
 	}
 	s.URL = "http://127.0.0.1:" + strconv.Itoa(port)
+
 	if err := s.spawnProcess(port); err != nil {
 		return err
 	}
@@ -91,6 +93,7 @@ func (s *Server) spawnProcess(port int) error {
 		return err
 	}
 	defer log.Close()
+
 	s.cmd = exec.Command("bash", filepath.Join("env", "serve.sh"), installDir, s.kind, strconv.Itoa(port))
 	s.cmd.Env = append(os.Environ(), "REPRISE_ROUTES_DIR="+s.Routes, "REPRISE_PASS_LOG="+s.Passes)
 	if s != SGLang {
@@ -106,6 +109,7 @@ func (s *Server) spawnProcess(port int) error {
 	s.cmd.Stdout, s.cmd.Stderr = log, log
 	// The process group covers the server's children. Pdeathsig stops it if the tests are killed.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+
 	if err := s.cmd.Start(); err != nil {
 		return err
 	}
@@ -120,6 +124,7 @@ func (s *Server) awaitReady() error {
 	defer cancel()
 	served := make(chan error, 1)
 	go func() { served <- s.warmUp(ctx) }()
+
 	select {
 	case err := <-served:
 		if err != nil {
@@ -141,6 +146,7 @@ func (s *Server) warmUp(ctx context.Context) error {
 	if err := awaitURL(ctx, s.URL+"/openapi.json"); err != nil {
 		return err
 	}
+
 	for path, body := range map[string]jsonObject{
 		completionsPath: {"prompt": []int{5, 6, 7}},
 		chatPath:        {"messages": []jsonObject{{"role": "user", "content": "ready?"}}},
@@ -163,6 +169,7 @@ func awaitURL(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
+
 	for ctx.Err() == nil {
 		if r, err := http.DefaultClient.Do(request); err == nil {
 			r.Body.Close()
@@ -188,6 +195,7 @@ func (s *Server) stop() {
 	if s.cmd == nil || s.cmd.Process == nil {
 		return
 	}
+
 	// The group may have exited already.
 	_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGTERM)
 	select {

@@ -47,6 +47,7 @@ func decodeFlat(text string) (*experts.Table, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	table := experts.NewTable(len(raw)/4/moeLayers/moeTopK, moeLayers, moeTopK)
 	for i := range table.IDs {
 		table.IDs[i] = uint16(binary.LittleEndian.Uint32(raw[4*i:]))
@@ -72,11 +73,13 @@ func forceOnSGLang(s *Server, c routedCall, routes *experts.Table, name string, 
 	}
 	body := jsonObject{"custom_params": params}
 	maps.Copy(body, with)
+
 	r, err := onSGLang(s, c.prompt, crowdLimit, name, body)
 	switch {
 	case err != nil:
 		return nil, err
-	case !slices.Equal(r.ids, c.output) || r.finish != "length" || r.usage.Completion != len(c.output):
+	case !slices.Equal(r.ids, c.output) ||
+		r.finish != "length" || r.usage.Completion != len(c.output):
 		return nil, fmt.Errorf("%s: %v (%s, usage %+v), want %v", name, r.ids, r.finish, r.usage, c.output)
 	case r.routes == nil:
 		return nil, fmt.Errorf("%s: no experts were returned", name)
@@ -95,11 +98,13 @@ func TestSGLangForcesACrowdAndLeavesItsNeighbours(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	calls, tokens := callsOverflowingKV(100), 0
 	for _, c := range calls {
 		tokens += len(c.output)
 	}
 	before, retracted, seen := s.fetchStatus(t), s.sumMetric(t, retractionsMetric), len(readPassLog(t, s))
+
 	runConcurrently(t, len(calls)+2, len(calls)+2, func(i int) error {
 		if i >= len(calls) {
 			r, err := free(fmt.Sprint("neighbour", i))
@@ -108,15 +113,20 @@ func TestSGLangForcesACrowdAndLeavesItsNeighbours(t *testing.T) {
 			}
 			return err
 		}
+
 		with := jsonObject{"stream": i%2 == 0}
 		maps.Copy(with, samplingVariants[i%(len(samplingVariants)-1)]) // the last one asks for logprobs
 		_, err := forceOnSGLang(s, calls[i], calls[i].randomRoutes(), fmt.Sprint("crowd", i), with)
 		return err
 	})
+
 	after := s.fetchStatus(t)
 	checkGrowth(t, before, after, map[string]int{"calls_forced": len(calls), "calls_routed": len(calls),
 		"tokens_verified": tokens, "tokens_wrong": 0, "experts_unrouted": 0, "calls_lost": 0})
-	mixed := slices.ContainsFunc(readPassLog(t, s)[seen:], func(p passLogLine) bool { return p.Decodes > 0 && len(p.Prefill) > 0 })
+
+	mixed := slices.ContainsFunc(readPassLog(t, s)[seen:], func(p passLogLine) bool {
+		return p.Decodes > 0 && len(p.Prefill) > 0
+	})
 	if n := s.sumMetric(t, retractionsMetric) - retracted; n == 0 || !mixed || !after.Overlap {
 		t.Errorf("%v retractions, mixed chunks %v, overlap %v: want all three", n, mixed, after.Overlap)
 	}
@@ -133,14 +143,17 @@ func TestSGLangComputesWithWhatIsForced(t *testing.T) {
 		return r.routes
 	}
 	own := force(nil, "own")
+
 	next, err := onSGLang(s, slices.Concat(c.prompt, c.output, []int{5}), 1, "own", nil)
 	if err != nil || next.usage.Details.Cached < c.numPositions() {
 		t.Fatalf("the next turn: %+v, %v; want %d cached tokens", next, err, c.numPositions())
 	}
+
 	prefilled, err := onSGLang(s, slices.Concat(c.prompt, c.output)[:c.numPositions()], 1, "prefilled", nil)
 	if err != nil || !tablesEqual(own, prefilled.routes) {
 		t.Errorf("the experts differ from those of the same tokens as a prompt: %v", err)
 	}
+
 	// Only layer 1 is forced: to its own experts, and then to others.
 	for shift := range uint16(2) {
 		first := experts.NewTable(own.Rows, moeLayers, moeTopK)
@@ -149,13 +162,14 @@ func TestSGLangComputesWithWhatIsForced(t *testing.T) {
 				expertsAt(first, p, 1)[k] = (expert + shift) % moeCount
 			}
 		}
+
 		used, changed := force(first, fmt.Sprint("shift", shift)), 0
 		for p := range own.Rows {
 			if !slices.Equal(used.Row(p)[2*moeTopK:], own.Row(p)[2*moeTopK:]) {
 				changed++
 			}
 		}
-		if shift == 0 && changed > 0 || shift == 1 && changed < own.Rows/2 {
+		if (shift == 0 && changed > 0) || (shift == 1 && changed < own.Rows/2) {
 			t.Errorf("layer 1 shifted by %d: later layers changed at %d of %d positions", shift, changed, own.Rows)
 		}
 	}
@@ -173,6 +187,7 @@ func TestSGLangRefusesAndKeepsServing(t *testing.T) {
 	routes := func(name any) jsonObject {
 		return body(jsonObject{"reprise_tokens": three, "reprise_routes": name}, nil)
 	}
+
 	for name, content := range map[string][]byte{
 		"empty":   nil,
 		"short":   newSampler(1).routeTable(4, moeLayers, moeTopK, moeCount, 0).AppendNPY(nil),
@@ -182,6 +197,7 @@ func TestSGLangRefusesAndKeepsServing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for reason, body := range map[string]jsonObject{
 		"outside the vocabulary of 1024": body(tokens([]int{8, vocabSize}), nil),
 		"[-1] are outside":               body(tokens([]int{-1}), nil),
@@ -203,8 +219,11 @@ func TestSGLangRefusesAndKeepsServing(t *testing.T) {
 		"covers 4 positions":             routes("short"),
 		"ids outside -1..15":             routes("foreign"),
 	} {
-		t.Run(reason, func(t *testing.T) { checkRefused(t, s, refusalCase{path: completionsPath, body: body, reason: reason}) })
+		t.Run(reason, func(t *testing.T) {
+			checkRefused(t, s, refusalCase{path: completionsPath, body: body, reason: reason})
+		})
 	}
+
 	checkGenerate(t, s, jsonObject{"reprise_tokens": []int{vocabSize}}, http.StatusBadRequest, "outside the vocabulary")
 	checkGenerate(t, s, tokens(three), http.StatusOK, `"output_ids":[8,9,10]`)
 }
@@ -212,7 +231,10 @@ func TestSGLangRefusesAndKeepsServing(t *testing.T) {
 // checkGenerate sends custom_params to SGLang's own endpoint, which its gateways forward.
 func checkGenerate(t *testing.T, s *Server, params jsonObject, status int, part string) {
 	t.Helper()
-	raw, err := json.Marshal(jsonObject{"input_ids": []int{5, 6, 7}, "sampling_params": jsonObject{"custom_params": params}})
+	raw, err := json.Marshal(jsonObject{
+		"input_ids":       []int{5, 6, 7},
+		"sampling_params": jsonObject{"custom_params": params},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,6 +243,7 @@ func checkGenerate(t *testing.T, s *Server, params jsonObject, status int, part 
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
+
 	var answer json.RawMessage
 	err = json.NewDecoder(resp.Body).Decode(&answer)
 	if err != nil || resp.StatusCode != status || !strings.Contains(string(answer), part) {

@@ -32,6 +32,7 @@ func TestARetokenizedTaskReplaysWithEveryTokenForced(t *testing.T) {
 func interleavedTrace(t *testing.T, sessions, calls int) string {
 	draw, random := newSampler(3), rand.New(rand.NewPCG(3, 4))
 	system, contexts := draw.tokenIDs(70), make([][]int, sessions)
+
 	var text strings.Builder
 	text.WriteString(`{"schema":"reprise.trace","version":1}` + "\n")
 	for i := range calls {
@@ -41,8 +42,16 @@ func interleavedTrace(t *testing.T, sessions, calls int) string {
 		}
 		prompt, output := append(contexts[s], draw.tokenIDs(20+random.IntN(60))...), draw.tokenIDs(1+random.IntN(8))
 		contexts[s] = append(prompt, output...)
-		node := map[string]any{"id": fmt.Sprint(i), "task": "all", "session": fmt.Sprint(s), "kind": "llm", "not_before_ms": 0,
-			"input": map[string]any{"tokens": prompt}, "output": map[string]any{"tokens": output}}
+
+		node := map[string]any{
+			"id":            fmt.Sprint(i),
+			"task":          "all",
+			"session":       fmt.Sprint(s),
+			"kind":          "llm",
+			"not_before_ms": 0,
+			"input":         map[string]any{"tokens": prompt},
+			"output":        map[string]any{"tokens": output},
+		}
 		if i > 0 {
 			node["after"] = []any{map[string]any{"id": fmt.Sprint(i - 1)}}
 		}
@@ -68,8 +77,11 @@ func TestSimulatedPrefixReuseIsThatOfTheServer(t *testing.T) {
 		return reuse("simulate", "--trace", path, "--set", "engine.block_size=32", "--set", fmt.Sprint("engine.num_gpu_blocks=", blocks),
 			"--set", "engine.max_num_seqs=8", "--set", fmt.Sprint("engine.max_num_batched_tokens=", maxBatched))
 	}
+
 	served := reuse("replay", path, "--target", startServer(t, DenseV1).URL, "--tokens", "exact")
+	// The server has 24 blocks.
 	same, roomy := simulated(24), simulated(1000)
+
 	t.Logf("reuse: server %.3f %%, simulated %.3f %%, without eviction %.3f %%", served, same, roomy)
 	if math.Abs(served-same) > 0.3 || roomy < served+5 {
 		t.Error("want the first two within 0.3 points, and the third at least 5 points higher")
@@ -81,11 +93,14 @@ func TestARetokenizedTaskGetsTheExpertsOfItsNewModel(t *testing.T) {
 	s, dir := startServer(t, MoEV1), t.TempDir()
 	small, routed := filepath.Join(dir, "small.jsonl"), filepath.Join(dir, "routed.jsonl")
 	mustRunReprise(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(installDir, "models", "tiny-moe"), "--out", small)
+
 	r := startRecorder(t, s, "--routes-dir", s.Routes)
 	first := replayOf(t, small, &r.Server, "--concurrency", "2", "--cache-salt", "task") // so that each task computes its whole prompt
 	r.signalAndWait(t, syscall.SIGINT)
 	mustRunReprise(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
+
 	second := replayOf(t, routed, s, "--concurrency", "2", "--experts", "exact", "--routes-dir", s.Routes)
+
 	f, want := second.Fidelity, expertsOf(t, small, second)
 	if !second.Faithful || want == 0 || f.ForcedExperts != want || !slices.Equal(sortedOutputIDs(first), sortedOutputIDs(second)) {
 		t.Errorf("faithful %v, %+v, want %d choices of experts", second.Faithful, f, want)

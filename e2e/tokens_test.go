@@ -37,6 +37,7 @@ func mixedLoadCall(i int) (body jsonObject, want []int) {
 		body["ignore_eos"] = true
 		return body, nil
 	}
+
 	maps.Copy(body, samplingVariants[i%len(samplingVariants)])
 	if i%len(samplingVariants) == 4 {
 		body["stop_token_ids"] = []int{want[0]}
@@ -57,6 +58,7 @@ func TestForcedTokensAreExactUnderLoad(t *testing.T) {
 			tokens, forced = tokens+len(want), forced+1
 		}
 	}
+
 	runConcurrently(t, calls, 12, func(i int) error {
 		body, want := mixedLoadCall(i)
 		r, err := s.post(completionsPath, body)
@@ -74,6 +76,7 @@ func TestForcedTokensAreExactUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
+
 	if n := s.sumMetric(t, "vllm:num_preemptions_total") - preempted; n == 0 {
 		t.Error("nothing was preempted: the load does not test preemption")
 	}
@@ -100,6 +103,7 @@ func TestEveryEndpointForces(t *testing.T) {
 	want := newSampler(3).outputIDs(12)
 	xargs := jsonObject{"reprise_tokens": want}
 	said := []jsonObject{{"role": "user", "content": "fix the bug"}}
+
 	for name, c := range map[string]struct {
 		path   string
 		body   jsonObject
@@ -130,10 +134,12 @@ func TestLogprobsOfForcedTokensAreTheModelsOwn(t *testing.T) {
 		return jsonObject{"prompt": newSampler(8).tokenIDs(50), "max_tokens": 20, "temperature": 0, "ignore_eos": true,
 			"logprobs": 0, "cache_salt": "own"}
 	}
+
 	free := s.mustPost(t, completionsPath, body())
 	again := body()
 	again["vllm_xargs"] = jsonObject{"reprise_tokens": free.ids}
 	forced := s.mustPost(t, completionsPath, again)
+
 	if len(free.logprobs) != 20 || !slices.Equal(free.logprobs, forced.logprobs) {
 		t.Errorf("free run %v\nforced   %v", free.logprobs, forced.logprobs)
 	}
@@ -165,6 +171,7 @@ func checkPassLog(t *testing.T, s *Server, carrier string) {
 	prompt, want := newSampler(21).tokenIDs(300), newSampler(22).outputIDs(30)
 	s.mustPost(t, completionsPath, jsonObject{"prompt": prompt, "max_tokens": len(want), "cache_salt": "alone",
 		carrier: jsonObject{"reprise_tokens": want}})
+
 	// The last output token is sampled and never computed.
 	computed := len(prompt) + len(want) - 1
 	log := awaitTokens(t, s, seen, computed)
@@ -172,6 +179,7 @@ func checkPassLog(t *testing.T, s *Server, carrier string) {
 	if earlier := slices.IndexFunc(log, func(p passLogLine) bool { return len(p.Prefill) > 0 }); earlier > 0 {
 		log = awaitTokens(t, s, seen+earlier, computed)
 	}
+
 	var sum, prefill, context int
 	for i, p := range log {
 		if p.Step != log[0].Step+i || p.Start < p.Sched || p.End <= p.Start {
@@ -187,9 +195,11 @@ func checkPassLog(t *testing.T, s *Server, carrier string) {
 		}
 		sum, context = sum+n, context+p.Context
 	}
+
 	if sum != computed || prefill != len(prompt) {
 		t.Errorf("%d tokens in the log, %d of them prefill; want %d and %d", sum, prefill, computed, len(prompt))
 	}
+
 	// The context grows by one token per decode.
 	if n := len(want) - 1; context != n*len(prompt)+n*(n+1)/2 {
 		t.Errorf("decodes had %d tokens of context, want %d", context, n*len(prompt)+n*(n+1)/2)
@@ -208,6 +218,7 @@ func checkPassFields(t *testing.T, s *Server) {
 	if err := json.Unmarshal(first, &line); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := slices.Sorted(maps.Keys(line)); !slices.Equal(got, passFields) {
 		t.Errorf("a pass has the fields %v, want %v", got, passFields)
 	}
@@ -220,6 +231,7 @@ func readPassLog(t *testing.T, s *Server) []passLogLine {
 		t.Fatal(err)
 	}
 	defer file.Close()
+
 	var log []passLogLine
 	for lines := bufio.NewScanner(file); lines.Scan(); {
 		var p passLogLine

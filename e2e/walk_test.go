@@ -20,10 +20,12 @@ import (
 // of lengths does not, and the simulation finds the same cached tokens.
 func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
 	dir, said := runLivePageCommands(t, startServer(t, DenseV1))
+
 	seen := readCalls(t, filepath.Join(dir, "agents.jsonl.zst.calls.jsonl"))
 	if len(seen) != 12 {
 		t.Fatalf("%d calls were recorded, want 12", len(seen))
 	}
+
 	first := readRun(t, filepath.Join(dir, "forced", "repetition-1"))
 	for i := 1; i <= 5; i++ {
 		r := readRun(t, filepath.Join(dir, "forced", "repetition-"+strconv.Itoa(i)))
@@ -34,12 +36,14 @@ func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
 			t.Errorf("repetition %d: cached tokens %v, recorded were %v", i, got, seen)
 		}
 	}
+
 	if reflect.DeepEqual(readRun(t, filepath.Join(dir, "lengths")).calls, first.calls) {
 		t.Error("by lengths the server wrote what was recorded: the test sees nothing")
 	}
 	if got := readCachedTokens(t, filepath.Join(dir, "simulated", "per_request.csv")); !reflect.DeepEqual(got, seen) {
 		t.Errorf("simulated cached tokens %v, recorded were %v", got, seen)
 	}
+
 	// The last command compares three runs. Only the two live ones have token ids.
 	for name, cached := range seen {
 		row := regexp.MustCompile(`(?m)^` + name + ` +\d+ +(\d+) +\d+ +\d+ +\d+ +\d+ +– +(\d+) +\d+$`).FindStringSubmatch(said)
@@ -65,6 +69,7 @@ func runLivePageCommands(t *testing.T, s *Server) (dir, said string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir = t.TempDir()
 	passLog, err := filepath.Abs(s.Passes)
 	if err != nil {
@@ -73,6 +78,7 @@ func runLivePageCommands(t *testing.T, s *Server) (dir, said string) {
 	if err := os.Symlink(passLog, filepath.Join(dir, "passes.jsonl")); err != nil {
 		t.Fatal(err)
 	}
+
 	script := strings.NewReplacer("http://localhost:8000", s.URL,
 		"localhost:8080", "127.0.0.1:"+strconv.Itoa(port), "127.0.0.1:8080", "127.0.0.1:"+strconv.Itoa(port)).
 		Replace("set -euo pipefail\nreprise init\n" + commandsOf(string(page)))
@@ -104,6 +110,7 @@ func readCalls(t *testing.T, path string) map[string]int {
 		t.Fatal(err)
 	}
 	defer f.Close()
+
 	cached := map[string]int{}
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		var call struct {
@@ -145,6 +152,7 @@ func readCachedTokens(t *testing.T, path string) map[string]int {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	column := map[string]int{}
 	for i, name := range rows[0] {
 		column[name] = i

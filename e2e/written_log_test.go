@@ -18,6 +18,7 @@ import (
 func awaitSample(t *testing.T, s *Server) *enginelog.Log {
 	ctx, cancel := context.WithTimeout(t.Context(), readyWithin)
 	defer cancel()
+
 	for ; ctx.Err() == nil; time.Sleep(time.Second) {
 		log, err := enginelog.Open(s.log)
 		expect.NoError(t, err)
@@ -25,7 +26,12 @@ func awaitSample(t *testing.T, s *Server) *enginelog.Log {
 			return log
 		}
 		if s == SGLang {
-			r, err := s.post(completionsPath, jsonObject{"prompt": []int{5, 6, 7}, "max_tokens": 42, "ignore_eos": true, "cache_salt": "log"})
+			r, err := s.post(completionsPath, jsonObject{
+				"prompt":     []int{5, 6, 7},
+				"max_tokens": 42,
+				"ignore_eos": true,
+				"cache_salt": "log",
+			})
 			expect.NoError(t, err)
 			expect.Same(t, "status", r.status, http.StatusOK)
 		}
@@ -40,19 +46,25 @@ func TestTheLogOfARealServerDescribesIt(t *testing.T) {
 		server *Server
 		engine string
 		cache  float64
-	}{{DenseV1, "vllm", 24 * 32}, {MoEV2, "vllm", 256 * 32}, {SGLang, "sglang", 1024}} {
+	}{
+		{DenseV1, "vllm", 24 * 32},
+		{MoEV2, "vllm", 256 * 32},
+		{SGLang, "sglang", 1024},
+	} {
 		t.Run(c.server.kind, func(t *testing.T) {
 			s := startServer(t, c.server)
 			log := awaitSample(t, s)
-			if log.Posts < 2 || log.Recent[0].At == 0 || c.engine == "vllm" && log.Version == "" {
+			if log.Posts < 2 || log.Recent[0].At == 0 || (c.engine == "vllm" && log.Version == "") {
 				t.Errorf("version %q, %+v, %+v: want a version, times and the warm-up's requests", log.Version, log.Counts, log.Recent[0])
 			}
+
 			facts := gjson.Get(mustRunReprise(t, "explain", s.log, "--gpu", "h100-sxm", "--json").stdout, "log")
 			expect.Same(t, "engine", facts.Get("engine").Str, c.engine)
 			expect.Same(t, "sources", facts.Get("sources").Int(), 1)
 			expect.Same(t, "cache", facts.Get("kv_cache_tokens").Num, c.cache)
 
-			summary := mustRunReprise(t, "simulate", "--deployment", s.log, "--gpu", "h100-sxm", "--input", "20", "--output", "2", "--rate", "1", "--limit", "5", "--json").stdout
+			summary := mustRunReprise(t, "simulate", "--deployment", s.log, "--gpu", "h100-sxm",
+				"--input", "20", "--output", "2", "--rate", "1", "--limit", "5", "--json").stdout
 			expect.Same(t, "limits", gjson.Get(summary, "deployments.0.[max_num_seqs,token_budget,max_model_len]").Raw, "[8,128,512]")
 		})
 	}

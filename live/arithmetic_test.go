@@ -47,9 +47,16 @@ func TestRowsAndSummaryFollowFromTheCalls(t *testing.T) {
 			limit := float64(rapid.IntRange(1, 300).Draw(rt, "limit"))
 			p.Limits.MaxSimTimeMs = &limit
 		}
+
 		perChunk := rapid.IntRange(1, 3).Draw(rt, "ids per chunk")
 		faults := rapid.MapOf(rapid.StringMatching(`r-1-t[0-4]\.[0-5]-1`), rapid.SampledFrom([]livetest.Faults{
-			{BreakAfter: 1}, {Unavailable: 1}, {Unavailable: 2}, {ErrorAfter: 2}, {Refuse: "no"}, {CutTo: 1}})).Draw(rt, "faults")
+			{BreakAfter: 1},
+			{Unavailable: 1},
+			{Unavailable: 2},
+			{ErrorAfter: 2},
+			{Refuse: "no"},
+			{CutTo: 1},
+		})).Draw(rt, "faults")
 		o := livetest.Options{Plugin: true, CachedCount: true, PerOutput: perToken * time.Millisecond, PerInput: time.Millisecond}
 		o.Faults = func(r *livetest.Received) livetest.Faults {
 			f := faults[r.ID]
@@ -57,10 +64,12 @@ func TestRowsAndSummaryFollowFromTheCalls(t *testing.T) {
 			return f
 		}
 		dir := filepath.Join(t.TempDir(), "run")
+
 		result, err := replayOnFakeServer(t, o, p, m, live.Options{Out: dir})
 		if err != nil {
 			rt.Fatal(err)
 		}
+
 		calls := map[string]loggedCall{}
 		for _, c := range readJSONLines[loggedCall](t, filepath.Join(dir, rundir.CallsFile)) {
 			calls[c.Request] = c
@@ -82,6 +91,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 		t.Fatal(err)
 	}
 	defer in.Close()
+
 	n := 0
 	for {
 		var row rundir.Record
@@ -92,6 +102,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 		}
 		n++
 		c := calls[row.Request]
+
 		nan := math.NaN()
 		first, second, last := nan, nan, nan
 		if k := len(c.Chunks); k > 0 {
@@ -104,11 +115,19 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 		if tokens := len(c.IDs); len(c.Chunks) > 1 {
 			tpot = (last - first) / float64(tokens-1)
 		}
+
 		for what, pair := range map[string][2]float64{
-			"arrival": {row.ArrivalMs, c.DueMs}, "submit": {row.SubmitMs, c.SendMs}, "end": {row.EndMs, c.LastMs},
-			"first": {row.FirstMs, first}, "second": {row.SecondMs, second}, "last": {row.LastMs, last},
-			"ttft": {row.TTFTMs, first - c.DueMs}, "tpot": {row.TPOTMs, tpot}, "e2e": {row.E2EMs, last - c.DueMs},
-			"output": {float64(row.OutputTokens), float64(len(c.IDs))}, "chunks": {float64(row.Live.Chunks), float64(len(c.Chunks))},
+			"arrival":  {row.ArrivalMs, c.DueMs},
+			"submit":   {row.SubmitMs, c.SendMs},
+			"end":      {row.EndMs, c.LastMs},
+			"first":    {row.FirstMs, first},
+			"second":   {row.SecondMs, second},
+			"last":     {row.LastMs, last},
+			"ttft":     {row.TTFTMs, first - c.DueMs},
+			"tpot":     {row.TPOTMs, tpot},
+			"e2e":      {row.E2EMs, last - c.DueMs},
+			"output":   {float64(row.OutputTokens), float64(len(c.IDs))},
+			"chunks":   {float64(row.Live.Chunks), float64(len(c.Chunks))},
 			"attempts": {float64(row.Live.Attempts), float64(c.Attempts)},
 		} {
 			if !nearlyEqual(pair[0], pair[1]) {
@@ -127,6 +146,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 			t.Fatalf("%s has %d prompt tokens, %d cached, calls.jsonl has %+v", row.Request, row.InputTokens, row.CachedTokens, c.Usage)
 		}
 	}
+
 	if n != len(calls) {
 		t.Fatalf("%d rows and %d calls", n, len(calls))
 	}
@@ -147,6 +167,7 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall)
 		if c.Status != "completed" {
 			continue
 		}
+
 		k := len(c.Chunks) - 1
 		ttft, e2e = append(ttft, c.Chunks[0][0]-c.DueMs), append(e2e, c.Chunks[k][0]-c.DueMs)
 		if k > 0 {
@@ -158,6 +179,7 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall)
 		duration = max(duration, c.LastMs)
 		input, output, cached = input+c.Usage.Input, output+int64(len(c.IDs)), cached+c.Usage.Details.Cached
 	}
+
 	a := &s.Accounting
 	if a.Completed != ends["completed"] || a.Failed != ends["failed"] || a.Unfinished != ends["unfinished"] || a.Offered != int64(len(calls)) || s.InputTokens != input || s.OutputTokens != output {
 		t.Fatalf("%+v with %d + %d tokens, calls.jsonl has %v with %d + %d", a, s.InputTokens, s.OutputTokens, ends, input, output)
@@ -169,17 +191,24 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall)
 			}
 		}
 	}
+
 	for _, d := range []struct {
 		what    string
 		got     metrics.Distribution
 		samples []float64
-	}{{"ttft", s.Latencies.TTFT, ttft}, {"tpot", s.Latencies.TPOT, tpot}, {"itl", s.Latencies.ITL, itl}, {"e2e", s.Latencies.E2E, e2e}} {
+	}{
+		{"ttft", s.Latencies.TTFT, ttft},
+		{"tpot", s.Latencies.TPOT, tpot},
+		{"itl", s.Latencies.ITL, itl},
+		{"e2e", s.Latencies.E2E, e2e},
+	} {
 		if d.got.N != int64(len(d.samples)) {
 			t.Fatalf("%s has %d samples, calls.jsonl has %d", d.what, d.got.N, len(d.samples))
 		}
 		if len(d.samples) == 0 {
 			continue
 		}
+
 		slices.Sort(d.samples)
 		sum := 0.0
 		for _, v := range d.samples {
@@ -187,10 +216,13 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall)
 		}
 		n := len(d.samples)
 		median := d.samples[int(math.Floor(float64(n-1)*0.5+0.5))]
-		if !nearlyEqual(d.got.Mean, sum/float64(n)) || !nearlyEqual(d.got.Median, median) || !nearlyEqual(d.got.Max, d.samples[n-1]) {
+		if !nearlyEqual(d.got.Mean, sum/float64(n)) ||
+			!nearlyEqual(d.got.Median, median) ||
+			!nearlyEqual(d.got.Max, d.samples[n-1]) {
 			t.Fatalf("%s is %+v, calls.jsonl has %v", d.what, d.got, d.samples)
 		}
 	}
+
 	if len(ttft) > 0 && (!nearlyEqual(s.DurationMs, duration) || !nearlyEqual(s.OutputRate, float64(output)/duration*1000) || !nearlyEqual(s.ReuseRatio, float64(cached)/float64(input))) {
 		t.Fatalf("duration %v, %v tokens/s, reuse %v, calls.jsonl has %v, %v, %v", s.DurationMs, s.OutputRate, s.ReuseRatio, duration, float64(output)/duration*1000, float64(cached)/float64(input))
 	}
@@ -212,6 +244,7 @@ func compareTasks(t *rapid.T, tasks []*live.Task, calls map[string]loggedCall) {
 		if !known {
 			cached = -1
 		}
+
 		if task.CachedTokens != cached || task.OutputTokens != received {
 			t.Fatalf("task %s has %d cached and %d output tokens, calls.jsonl has %d and %d", task.ID, task.CachedTokens, task.OutputTokens, cached, received)
 		}

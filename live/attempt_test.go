@@ -17,6 +17,7 @@ func TestHeaderSafeNamesAreDistinct(t *testing.T) {
 		}
 		seen[name] = id
 	}
+
 	if got := headerSafeID("fix-parser/0"); got != "fix-parser_0" {
 		t.Errorf("an ordinary name becomes %s", got)
 	}

@@ -18,7 +18,11 @@ func TestAWaitThatHasAnotherCauseShowsNoBuffer(t *testing.T) {
 		{name: "the client stalled", stallMs: 480},
 		{name: "a fast server's queue", serverTimes: &wire.ServerTimes{QueueMs: new(400.0), PrefillMs: new(80.0)}},
 	} {
-		answer := &wire.Answer{IDs: make([]int32, 50), Chunks: []wire.Chunk{{AtMs: 500, N: 50}}, Times: c.serverTimes}
+		answer := &wire.Answer{
+			IDs:    make([]int32, 50),
+			Chunks: []wire.Chunk{{AtMs: 500, N: 50}},
+			Times:  c.serverTimes,
+		}
 		var check bufferCheck
 
 		check.add(answer, c.stallMs)

@@ -24,31 +24,43 @@ func replayCached(t *testing.T, wrong int, oldAndNew ...string) *live.Repetition
 	expect.NoError(t, os.WriteFile(path, []byte(strings.NewReplacer(oldAndNew...).Replace(string(text))), 0o600))
 	tr, err := formats.Open([]string{path}, formats.Options{})
 	expect.NoError(t, err)
+
 	p := live.Defaults()
 	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
-	o := livetest.Options{Plugin: true, CachedCount: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir}}
+	o := livetest.Options{
+		Plugin:      true,
+		CachedCount: true,
+		Experts:     &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir},
+	}
 	o.Faults = func(r *livetest.Received) (f livetest.Faults) {
 		if strings.Contains(r.ID, "a_1") {
 			f.WrongExpert = wrong
 		}
 		return f
 	}
+
 	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{ids}})
 	expect.NoError(t, err)
 	return result.Repetitions[0]
 }
 
 func TestCachedPositionsAreNeitherCountedNorJudged(t *testing.T) {
+	// The three calls have 23, 39 and 7 positions, of which 16 are cached, and the model has two layers.
 	const planned, holes = 2 * (23 + 39 - 16 + 7), 2
 	for position, wrong := range map[int]int64{16: 0, 17: 1} {
 		f := replayCached(t, position).Fidelity
+
 		expect.Equal(t, "planned, forced, verified, unfaithful", []int64{f.PlannedExperts, f.ForcedExperts, f.VerifiedExperts, int64(f.Unfaithful)},
 			[]int64{planned, planned - holes, planned - holes - wrong, wrong})
 	}
 }
 
 func TestAReplayThatForcedNoExpertIsUnfaithful(t *testing.T) {
-	r := replayCached(t, 0, `"a/0","from":0`, `"a/0","from":0,"holes":[[0,23]]`, `"from":24`, `"from":24,"holes":[[24,39]]`, `,"experts":{"key":"b/0","from":0}`, "")
+	r := replayCached(t, 0,
+		`"a/0","from":0`, `"a/0","from":0,"holes":[[0,23]]`,
+		`"from":24`, `"from":24,"holes":[[24,39]]`,
+		`,"experts":{"key":"b/0","from":0}`, "")
+
 	if r.Fidelity.ForcedExperts != 0 || r.Faithful() || !r.Summary.Findings.Has("unfaithful") {
 		t.Errorf("%+v, %v", r.Fidelity, r.Summary.Findings)
 	}
@@ -57,8 +69,10 @@ func TestAReplayThatForcedNoExpertIsUnfaithful(t *testing.T) {
 func TestReuseIsComparedOverTheSameCalls(t *testing.T) {
 	var table strings.Builder
 	expect.NoError(t, metrics.WriteTable(&table, replayCached(t, 0, `"end_ms":1000`, `"end_ms":1000,"cached_tokens":17`).Summary))
+
 	// 16 of 59 tokens in all; 17 and 16 of 34 in a/1.
 	expect.Says(t, "one call", table.String(), "27.1 % of input tokens; 50*in the recording and*47.1 % here")
+
 	if s := replayCached(t, 0, `"end_ms"`, `"cached_tokens":1,"end_ms"`).Summary; s.RecordedReuse == nil || s.ReplayedReuse != nil {
 		t.Errorf("all calls: recorded %v, replayed %v", s.RecordedReuse, s.ReplayedReuse)
 	}

@@ -21,7 +21,9 @@ func TestABusyClientIsReported(t *testing.T) {
 		{0, 1000, ""},  // the system does not report CPU time
 	} {
 		r := Repetition{Summary: &metrics.Summary{}, Client: clientOf(msToDuration(c.cpuMs)*time.Duration(runtime.GOMAXPROCS(0)), c.wallMs)}
+
 		r.addFindings()
+
 		if got, _, _ := strings.Cut(strings.Join(r.warnings(), "\n"), " of its "); got != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}

@@ -26,7 +26,14 @@ import (
 // fakeServersByHost returns servers and gateways by host name.
 func fakeServersByHost() map[string]http.Handler {
 	vllm := func(native bool) http.Handler {
-		return livetest.New(livetest.Options{Plugin: !native, TraceReplay: native, ScaleOut: native, CachedCount: true, Preempts: 1, PerOutput: 10 * time.Millisecond})
+		return livetest.New(livetest.Options{
+			Plugin:      !native,
+			TraceReplay: native,
+			ScaleOut:    native,
+			CachedCount: true,
+			Preempts:    1,
+			PerOutput:   10 * time.Millisecond,
+		})
 	}
 	all := map[string]http.Handler{
 		"vllm": vllm(false), "vllm2": vllm(false), "vllm-native": vllm(true),
@@ -35,9 +42,15 @@ func fakeServersByHost() map[string]http.Handler {
 		"llamacpp":      &fakeEngine{kind: "llamacpp"}, "plain": &fakeEngine{kind: "plain"},
 		"strict": &fakeEngine{kind: "strict", known: strings.Fields("model prompt max_tokens min_tokens ignore_eos stream stream_options temperature add_special_tokens")},
 	}
+
 	two := []http.Handler{all["vllm"], all["vllm2"]}
 	all["smg"] = &fakeRouter{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true}
-	all["sglang-router"] = &fakeRouter{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true, drops: "custom_params"}
+	all["sglang-router"] = &fakeRouter{
+		workers:  []http.Handler{all["sglang"]},
+		listed:   true,
+		textOnly: true,
+		drops:    "custom_params",
+	}
 	all["text-only"] = &fakeRouter{workers: []http.Handler{all["plain"]}, textOnly: true}
 	all["vllm-router"] = &fakeRouter{workers: two, listed: true, blinding: []string{"cache_salt", "return_token_ids"}}
 	all["balancer"] = &fakeRouter{workers: two}
@@ -69,6 +82,7 @@ func sidesOf(td *datadriven.TestData, dir string, network *livetest.Network) (se
 		}
 		return all
 	}
+
 	for _, side := range []string{"target", "against"} {
 		s := live.Defaults()
 		s.Targets, s.Workers, s.Run = urls(side), urls("workers"), side[:1]
@@ -94,6 +108,7 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 			h.ServeHTTP(w, r)
 		}))()
 	}
+
 	name := "sampled.jsonl"
 	td.MaybeScanArgs(t, "trace", &name)
 	settings, options := sidesOf(td, dir, network)
@@ -101,6 +116,7 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 	if err != nil {
 		return err.Error()
 	}
+
 	var lines []string
 	if len(sides) > 1 {
 		lines = append(lines, sides.Agreement())
@@ -113,6 +129,7 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		request, _ := sent.Load(settings[i].Run)
 		lines = slices.Concat(lines, r.Plan(), []string{fmt.Sprint(request)}, describeRepetition(t, result.Repetitions[len(result.Repetitions)-1]))
 	}
@@ -125,13 +142,16 @@ func describeRepetition(t *testing.T, r *live.Repetition) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	first := regexp.MustCompile(`(?m)^0[.0]*,default,(\d+),\d*,\d*,(\d*,\d*)`).FindAllStringSubmatch(string(samples), -1)
 	var blocks []string
 	for _, m := range first {
 		blocks = append(blocks, m[1]+": "+m[2])
 	}
 	slices.Sort(blocks)
-	lines := []string{fmt.Sprintf("faithful %v, %d tokens verified, %d preemptions, KV blocks %v", r.Faithful(), r.Fidelity.VerifiedTokens, r.Summary.Preemptions, blocks)}
+
+	lines := []string{fmt.Sprintf("faithful %v, %d tokens verified, %d preemptions, KV blocks %v",
+		r.Faithful(), r.Fidelity.VerifiedTokens, r.Summary.Preemptions, blocks)}
 	for _, f := range r.Summary.Findings {
 		lines = append(lines, f.Code+": "+f.Text)
 	}
@@ -147,6 +167,7 @@ func TestExpertsWithoutAShapeAreVerified(t *testing.T) {
 		defer network.Serve("sglang", fakeServersByHost()["sglang"])()
 		s := live.Defaults()
 		s.Targets, s.Run, s.Experts, s.RoutesDir = []string{"http://sglang"}, "r", live.ExpertsExact, dir
+
 		r, err := live.Prepare(t.Context(), s, tr, live.Options{Dial: network.Dial, Experts: []string{path}})
 		if err != nil {
 			t.Fatal(err)
@@ -155,8 +176,10 @@ func TestExpertsWithoutAShapeAreVerified(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		v := result.Repetitions[0].Fidelity
-		if v.Unfaithful == 0 || v.VerifiedTokens != v.PlannedTokens || v.First[0].Differences[0].Got != "[1 3]" {
+		if v.Unfaithful == 0 || v.VerifiedTokens != v.PlannedTokens ||
+			v.First[0].Differences[0].Got != "[1 3]" {
 			t.Errorf("%+v", v)
 		}
 	})

@@ -33,12 +33,18 @@ type fakeDraftingServer struct {
 }
 
 func newDrafter(onNew, onSeen float64) *fakeDraftingServer {
-	return &fakeDraftingServer{Handler: livetest.New(livetest.Options{}), onNew: onNew, onSeen: onSeen, seen: map[string]bool{}}
+	return &fakeDraftingServer{
+		Handler: livetest.New(livetest.Options{}),
+		onNew:   onNew,
+		onSeen:  onSeen,
+		seen:    map[string]bool{},
+	}
 }
 
 func (d *fakeDraftingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
+
 	d.mu.Lock()
 	prompt, tokens := gjson.GetBytes(body, "prompt").Raw, gjson.GetBytes(body, "max_tokens").Num
 	d.accepted += tokens * map[bool]float64{false: d.onNew, true: d.onSeen}[d.seen[prompt]]
@@ -46,6 +52,7 @@ func (d *fakeDraftingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.seen[prompt] = true
 	page := fmt.Sprintf("vllm:generation_tokens_total %.0f\nvllm:spec_decode_num_accepted_tokens_total %.0f\n", d.outputs, d.accepted)
 	d.mu.Unlock()
+
 	if r.URL.Path == "/metrics" {
 		io.WriteString(w, page)
 	} else {
@@ -61,10 +68,12 @@ func replayDrafts(t *testing.T, server http.Handler, s live.Settings, tr trace.T
 		o.Dial = network.Dial
 		s.Targets = []string{"http://server"}
 		s.Run = "r"
+
 		r, err := live.Prepare(t.Context(), s, tr, o)
 		expect.NoError(t, err)
 		result, err := r.Run(t.Context())
 		expect.NoError(t, err)
+
 		for _, one := range result.Repetitions {
 			warm = append(warm, one.Summary.Findings.Has("warm_cache"))
 		}
@@ -76,9 +85,13 @@ func TestAServerThatHasLearntTheOutputsIsNoticed(t *testing.T) {
 	agents := openTestTrace(t, "agents.jsonl")
 	recordedOn := func(address string) trace.Trace {
 		h := agents.Header()
-		h.Drafts = &trace.Drafts{Server: serverinfo.Identity(address, func(string) []byte { return nil }), Outputs: agents.Report().OutputTokens}
+		h.Drafts = &trace.Drafts{
+			Server:  serverinfo.Identity(address, func(string) []byte { return nil }),
+			Outputs: agents.Report().OutputTokens,
+		}
 		return &tasks.Derived{Head: h, Counts: *agents.Report(), Open: agents.Tasks}
 	}
+
 	for name, c := range map[string]struct {
 		server *fakeDraftingServer
 		trace  trace.Trace
@@ -93,6 +106,7 @@ func TestAServerThatHasLearntTheOutputsIsNoticed(t *testing.T) {
 	} {
 		s := live.Defaults()
 		s.Repetitions, s.WarmupTasks = 2, c.warmUp
+
 		expect.Same(t, name, replayDrafts(t, c.server, s, c.trace, live.Options{}), c.want)
 	}
 }
@@ -103,8 +117,10 @@ func TestAResumedReplayKnowsTheDraftsOfItsFirstRepetition(t *testing.T) {
 	s.Repetitions = 2
 	agents := openTestTrace(t, "agents.jsonl")
 	replayDrafts(t, server, s, agents, o)
+
 	s.Repetitions = 3
 	expect.Same(t, "findings", replayDrafts(t, server, s, agents, o), "[false true true]")
+
 	text, err := os.ReadFile(filepath.Join(rundir.RepetitionDir(o.Out, 3), rundir.LiveFile))
 	expect.NoError(t, err)
 	expect.Same(t, "stored", gjson.GetBytes(text, "drafts.accepted_tokens").Int(), agents.Report().OutputTokens)

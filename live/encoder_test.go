@@ -28,6 +28,7 @@ func TestBodiesAreEncodedBeforeTheyAreDue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("server", livetest.New(livetest.Options{Plugin: true}))()
@@ -43,10 +44,12 @@ func TestBodiesAreEncodedBeforeTheyAreDue(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer l.close()
+
 		l.encodeFirst()
 		if got := l.encoder.encodedCallIDs(); got != "abc" {
 			t.Errorf("encoded before the run: %s, want the calls of the first second", got)
 		}
+
 		r.clock.restart()
 		ctx, stop := context.WithTimeout(context.Background(), 8500*time.Millisecond)
 		defer stop()

@@ -36,6 +36,7 @@ func (e *fakeEngine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	switch page := e.kind + r.URL.Path; {
 	case e.crashed:
 		panic(http.ErrAbortHandler)
@@ -104,10 +105,12 @@ func (e *fakeEngine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
 	} else if text := q.Get("prompt"); text.Type == gjson.String {
 		prompt = tokenizeWords(text.Str)
 	}
+
 	if why := e.rejectReason(q, params); why != "" {
 		http.Error(w, fmt.Sprintf(`{"error":{"message":%q}}`, why), http.StatusBadRequest)
 		return
 	}
+
 	e.crashed = e.kind == "sglang" && slices.Max(prompt) >= 1000
 	output := slices.Repeat([]int{7}, int(params.Get(limit).Int()))
 	if forced := params.Get("custom_params.reprise_tokens"); forced.Exists() && e.plugin {
@@ -115,6 +118,7 @@ func (e *fakeEngine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
 	} else if forced := params.Get("trace_decode_token_ids"); forced.Exists() {
 		output = intsFromJSON(forced)
 	}
+
 	salt := q.Get("cache_salt").Str
 	if e.kind == "llamacpp" {
 		salt = ""
@@ -130,6 +134,7 @@ func (e *fakeEngine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
 	if len(output) > 3 { // longer than a probe
 		e.retractions++
 	}
+
 	e.streamResponse(w, own, q, len(prompt), cached, output)
 }
 
@@ -140,11 +145,13 @@ func (e *fakeEngine) streamResponse(w http.ResponseWriter, own bool, q gjson.Res
 		text, _ := json.Marshal(event)
 		fmt.Fprintf(w, "data: %s\n\n", text)
 	}
+
 	var routed any
 	if q.Get("return_routed_experts").Bool() && e.plugin {
 		ids, _ := binary.Append(nil, binary.LittleEndian, slices.Repeat([]int32{1, 3, 1, 3}, prompt+len(output)-1))
 		routed = base64.StdEncoding.EncodeToString(ids)
 	}
+
 	for i := range output {
 		choice, meta := object{"text": "a"}, object{"prompt_tokens": prompt, "completion_tokens": i + 1, "cached_tokens": cached, "finish_reason": nil}
 		if i == len(output)-1 {
@@ -159,11 +166,15 @@ func (e *fakeEngine) streamResponse(w http.ResponseWriter, own bool, q gjson.Res
 			send(object{"choices": []any{choice}})
 		}
 	}
+
 	usage := object{"prompt_tokens": prompt, "completion_tokens": len(output)}
 	switch {
 	case own:
 	case e.kind == "llamacpp":
-		send(object{"choices": []any{}, "timings": object{"cache_n": cached, "prompt_n": prompt - cached, "predicted_n": len(output), "prompt_ms": 0, "predicted_ms": 0}})
+		send(object{
+			"choices": []any{},
+			"timings": object{"cache_n": cached, "prompt_n": prompt - cached, "predicted_n": len(output), "prompt_ms": 0, "predicted_ms": 0},
+		})
 	case e.kind == "sglang":
 		usage["prompt_tokens_details"] = object{"cached_tokens": cached}
 		send(object{"choices": []any{}, "sglext": object{"routed_experts": routed}})
@@ -194,6 +205,7 @@ func (g *fakeRouter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		body = bytes.ReplaceAll(body, []byte(g.drops), []byte("dropped"))
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
+
 	q := gjson.ParseBytes(body)
 	switch {
 	case r.URL.Path == "/workers" && g.listed:
@@ -217,12 +229,14 @@ func (g *fakeRouter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (g *fakeRouter) pickWorker(q gjson.Result) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	prompt := intsFromJSON(q.Get("prompt"))
 	start := fmt.Sprint(prompt[:min(len(prompt), 16)])
 	at, held := g.holders[start]
 	if !held || slices.ContainsFunc(g.blinding, func(field string) bool { return q.Get(field).Exists() }) {
 		at = slices.Index(g.load[:], slices.Min(g.load[:len(g.workers)]))
 	}
+
 	if g.holders == nil {
 		g.holders = map[string]int{}
 	}

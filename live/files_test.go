@@ -34,6 +34,7 @@ func onServers(t *testing.T, p live.Settings, servers ...livetest.Options) (resu
 			defer network.Serve(name, livetest.New(o))()
 			p.Targets = append(p.Targets, "http://"+name)
 		}
+
 		r, err := live.Prepare(context.Background(), p, openTestTrace(t, "agents.jsonl"), live.Options{Dial: network.Dial, Out: dir})
 		if err != nil {
 			t.Fatal(err)
@@ -80,6 +81,7 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 		}
 		return livetest.Faults{WrongToken: 2, IDsPerChunk: 2}
 	}
+
 	for _, c := range []struct {
 		what string
 		p    live.Settings
@@ -96,10 +98,13 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 			{"b/0", []float64{15, 25}, []int32{70, 71, 72}, []int32{70, 71}},
 		}},
 		{"not streamed, not forced, no ids", plain, livetest.Options{NoTokenIDs: true}, []tokenLine{
-			{"a/0", []float64{}, []int32{}, []int32{}}, {"b/0", []float64{}, []int32{}, []int32{}}, {"a/1", []float64{}, []int32{}, []int32{}},
+			{"a/0", []float64{}, []int32{}, []int32{}},
+			{"b/0", []float64{}, []int32{}, []int32{}},
+			{"a/1", []float64{}, []int32{}, []int32{}},
 		}},
 	} {
 		_, dir := onServers(t, c.p, c.o)
+
 		got := readJSONLines[tokenLine](t, filepath.Join(dir, rundir.TokensFile))
 		if len(got) != len(c.want) {
 			t.Fatalf("%s: %+v, want %+v", c.what, got, c.want)
@@ -122,17 +127,21 @@ func TestUnreportedServerValuesAreNull(t *testing.T) {
 	}{{1000, "2: 0 2"}, {0, "-1: -1 -1"}} {
 		p := live.Defaults()
 		p.Tools.Kind, p.ScrapeMs = live.PaceNone, c.scrapeMs
+
 		result, dir := onServers(t, p, calm, busy)
+
 		s := result.Repetitions[0].Summary
 		if got := fmt.Sprintf("%d: %d %d", s.Preemptions, s.PerInstance[0].Preemptions, s.PerInstance[1].Preemptions); got != c.want {
 			t.Errorf("every %v ms: %s preemptions, want %s", c.scrapeMs, got, c.want)
 		}
+
 		text, err := os.ReadFile(filepath.Join(dir, rundir.SummaryFile))
 		for _, key := range []string{"gpu_hours", "decode_gpus_per_worker", "passes", "busy_ms", "utilisation", "load_wait_ms"} {
 			if !strings.Contains(string(text), `"`+key+`": null`) {
 				t.Errorf("%s is not null in summary.json, %v", key, err)
 			}
 		}
+
 		r, err := rundir.Open(dir)
 		if err != nil {
 			t.Fatal(err)
@@ -155,11 +164,14 @@ func TestDecisionsAmongServersAreLogged(t *testing.T) {
 	p := live.Defaults()
 	p.Tools.Kind, p.Router.Mode = live.PaceNone, "least_loaded"
 	slow := livetest.Options{Plugin: true, PerOutput: 10 * time.Millisecond}
+
 	_, dir := onServers(t, p, slow, slow)
+
 	text, err := os.ReadFile(filepath.Join(dir, rundir.RoutingFile))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	decision := func(ms int, request, session string, length, chosen int32, running [2]int, load [2]string) string {
 		return fmt.Sprintf(`{"time_ms":%d,"request_id":%q,"session_id":%q,"input_length":%d,"global_mode":"","local_mode":"least_loaded","chosen_bucket":0,"chosen_bucket_name":"default","chosen_instance":%d,`+
 			`"bucket_candidates":[{"bucket_id":0,"name":"default","input_length_min":0,"input_length_max":null,"num_instances":2,"queue_len_sum":null,"queue_len_max":null,"kv_blocks_used_sum":null,"kv_blocks_total_sum":null,`+
@@ -175,6 +187,7 @@ func TestDecisionsAmongServersAreLogged(t *testing.T) {
 	if string(text) != want {
 		t.Errorf("got\n%swant\n%s", text, want)
 	}
+
 	if _, dir := onServers(t, p, slow); fileExists(filepath.Join(dir, rundir.RoutingFile)) {
 		t.Error("a run on one server has a log of decisions")
 	}
@@ -190,7 +203,9 @@ func TestInstancesAreSampledFromTheServers(t *testing.T) {
 	p := live.Defaults()
 	p.Tools.Kind = live.PaceNone
 	slow := livetest.Options{Plugin: true, PerOutput: 700 * time.Millisecond}
+
 	_, dir := onServers(t, p, slow, slow) // a/0 until 2800, a/1 from 2810 to 7010; b/0 until 2100
+
 	samples := map[string]bool{}
 	forEachLine(t, filepath.Join(dir, rundir.SamplesFile), func(text []byte) {
 		first, rest, _ := strings.Cut(string(text), ",")
@@ -202,6 +217,7 @@ func TestInstancesAreSampledFromTheServers(t *testing.T) {
 			samples[strconv.Itoa(int(ms))+","+rest] = true
 		}
 	})
+
 	want := []string{"time_ms,bucket,instance,queue_len,running,kv_blocks_used,kv_blocks_total,l1_blocks_used,busy_fraction,pool,state"}
 	for s := 1; s <= 7; s++ {
 		for i, until := range []float64{7.01, 2.1} {
@@ -212,6 +228,7 @@ func TestInstancesAreSampledFromTheServers(t *testing.T) {
 			want = append(want, fmt.Sprintf("%d000,default,%d,3,%d,25,100,,,aggregated,", s, i, running))
 		}
 	}
+
 	for _, line := range want {
 		if !samples[line] {
 			t.Errorf("no line %s", line)
@@ -227,13 +244,20 @@ func TestARunStopsOnAWriteError(t *testing.T) {
 	slow.Skip(t)
 	task := &trace.Task{ID: "t"}
 	for k := range 4000 {
-		n := trace.Node{ID: fmt.Sprintf("t/%d", k), Kind: trace.LLM, Extends: -1, Input: token.IDs([]uint32{1, 2, 3}), InputTokens: 3}
+		n := trace.Node{
+			ID:          fmt.Sprintf("t/%d", k),
+			Kind:        trace.LLM,
+			Extends:     -1,
+			Input:       token.IDs([]uint32{1, 2, 3}),
+			InputTokens: 3,
+		}
 		n.Output, n.OutputTokens = token.IDs([]uint32{4, 5, 6, 7, 8}), 5
 		if k > 0 {
 			n.After = []trace.Edge{{From: int32(k - 1)}}
 		}
 		task.Nodes = append(task.Nodes, n)
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		server := livetest.New(livetest.Options{Plugin: true, PerOutput: time.Millisecond})
@@ -245,6 +269,7 @@ func TestARunStopsOnAWriteError(t *testing.T) {
 			t.Fatal(err)
 		}
 		server.Forget()
+
 		time.AfterFunc(100*time.Millisecond, func() { // from now on the files are closed
 			if err := r.Abort(); err != nil {
 				t.Error(err)
@@ -253,6 +278,7 @@ func TestARunStopsOnAWriteError(t *testing.T) {
 		if _, err := r.Run(context.Background()); err == nil {
 			t.Error("no error")
 		}
+
 		if n := len(server.Received()); n < 20 || n > 3000 {
 			t.Errorf("%d of 4000 calls were sent, want fewer", n)
 		}

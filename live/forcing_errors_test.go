@@ -25,6 +25,7 @@ func TestOnlyAWeakerForcingThatWorksIsOffered(t *testing.T) {
 		s := Defaults()
 		s.Tokens = TokensExact
 		_, err := s.strongestModes([]*probe.Capabilities{server}, force.Tokens)
+
 		if !errors.As(err, new(*Unable)) || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("with the mode %q: %v, want %q", workingMode, err, want)
 		}
@@ -39,6 +40,7 @@ func TestAServerThatGeneratesNothingIsNotBlamedForItsForcing(t *testing.T) {
 
 	s := Defaults()
 	_, err := s.strongestModes([]*probe.Capabilities{server}, force.Tokens)
+
 	if want := "the server at http://server fails even a trial call"; !strings.HasPrefix(fmt.Sprint(err), want) {
 		t.Errorf("%v, want %q", err, want)
 	}

@@ -72,8 +72,18 @@ func (g *distortingGateway) replayFourCalls(
 ) (repetition *live.Repetition) {
 	var calls []*trace.Task
 	for i := range 4 {
-		call := trace.Node{ID: fmt.Sprint(i), Kind: trace.LLM, InputTokens: 10, OutputTokens: outputTokens, Extends: -1}
-		calls = append(calls, &trace.Task{ID: call.ID, ReleaseMs: float64(20_000 * i), Nodes: []trace.Node{call}})
+		call := trace.Node{
+			ID:           fmt.Sprint(i),
+			Kind:         trace.LLM,
+			InputTokens:  10,
+			OutputTokens: outputTokens,
+			Extends:      -1,
+		}
+		calls = append(calls, &trace.Task{
+			ID:        call.ID,
+			ReleaseMs: float64(20_000 * i),
+			Nodes:     []trace.Node{call},
+		})
 	}
 	settings.Targets = []string{"http://gateway"}
 	settings.Run = "r"
@@ -104,11 +114,29 @@ func TestShortAnswersMissHoweverFastTheyCame(t *testing.T) {
 	}{
 		{name: "one is cut", outputTokens: []int{100, 20, 100, 100}, attainment: 0.75, hasFinding: true},
 		{name: "a free model catches up", refusesIgnoreEOS: true, outputTokens: []int{20, 100, 100, 100}, attainment: 1},
-		{name: "a free model writes half", refusesIgnoreEOS: true, outputTokens: []int{50, 50, 50, 50}, attainment: 1, hasFinding: true},
-		{name: "a free model falls behind", refusesIgnoreEOS: true, outputTokens: []int{100, 20, 20, 20}, attainment: 0.25, hasFinding: true},
+		{
+			name:             "a free model writes half",
+			refusesIgnoreEOS: true,
+			outputTokens:     []int{50, 50, 50, 50},
+			attainment:       1,
+			hasFinding:       true,
+		},
+		{
+			name:             "a free model falls behind",
+			refusesIgnoreEOS: true,
+			outputTokens:     []int{100, 20, 20, 20},
+			attainment:       0.25,
+			hasFinding:       true,
+		},
 		{name: "their tasks miss too", refusesIgnoreEOS: true, outputTokens: []int{20, 20, 100, 20},
 			sla: &metrics.SLA{MakespanMs: new(1e6)}, attainment: 0.25, hasFinding: true},
-		{name: "the user accepts them", force: "none", outputTokens: []int{20, 20, 20, 20}, attainment: 1, hasFinding: true},
+		{
+			name:         "the user accepts them",
+			force:        "none",
+			outputTokens: []int{20, 20, 20, 20},
+			attainment:   1,
+			hasFinding:   true,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			gateway := distortingGateway{refusesIgnoreEOS: c.refusesIgnoreEOS, outputTokens: c.outputTokens}

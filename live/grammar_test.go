@@ -35,6 +35,7 @@ func (l *fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodPost && l.unloaded {
 		l.unloaded = false
 	}
+
 	switch path := r.URL.Path; {
 	case path == "/v1/models" && l.unloaded:
 		fmt.Fprint(w, `{"data":[{"id":"tiny","owned_by":"llamacpp","status":{"value":"unloaded"}}]}`)
@@ -64,8 +65,15 @@ func (l *fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // replayTwoTurns sends two turns with one output, and returns the printed result or the error.
 func (l *fakeLlamaCpp) replayTwoTurns(t *testing.T, tokens string, output ...uint32) (said string) {
-	first := trace.Node{ID: "a", Extends: -1, Input: token.IDs([]uint32{5, 6, 7, 8}), InputTokens: 4, Output: token.IDs(output), OutputTokens: int32(len(output)),
-		Details: &trace.Details{Sampling: []byte(`{"repeat_penalty":1.1,"logit_bias":{"97":-100}}`), Recorded: &trace.Recorded{CachedTokens: 3}}}
+	first := trace.Node{
+		ID:           "a",
+		Extends:      -1,
+		Input:        token.IDs([]uint32{5, 6, 7, 8}),
+		InputTokens:  4,
+		Output:       token.IDs(output),
+		OutputTokens: int32(len(output)),
+		Details:      &trace.Details{Sampling: []byte(`{"repeat_penalty":1.1,"logit_bias":{"97":-100}}`), Recorded: &trace.Recorded{CachedTokens: 3}},
+	}
 	second := first
 	second.ID, second.After = "b", []trace.Edge{{From: 0}}
 	return l.replayCalls(t, tokens, live.Auto, first, second)
@@ -74,12 +82,14 @@ func (l *fakeLlamaCpp) replayTwoTurns(t *testing.T, tokens string, output ...uin
 func (l *fakeLlamaCpp) replayCalls(t *testing.T, tokens, mode string, nodes ...trace.Node) (said string) {
 	l.kind = "llamacpp"
 	calls := trace.Of(trace.Header{Depth: trace.Tokens}, &trace.Task{ID: "t", Nodes: nodes})
+
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("llama", l)()
 		s := live.Defaults()
 		s.Targets, s.Run, s.Tokens = []string{"http://llama"}, "r", tokens
 		s.Force = mode
+
 		r, err := live.Prepare(t.Context(), s, calls, live.Options{Dial: network.Dial})
 		if err != nil {
 			said = err.Error()
@@ -87,6 +97,7 @@ func (l *fakeLlamaCpp) replayCalls(t *testing.T, tokens, mode string, nodes ...t
 		}
 		result, err := r.Run(t.Context())
 		expect.NoError(t, err)
+
 		var text strings.Builder
 		expect.NoError(t, result.WriteText(&text))
 		said = text.String()
@@ -103,10 +114,17 @@ func TestLlamaCppGetsAGrammarOnlyOnDemand(t *testing.T) {
 		{tokens: "auto", vocabularyType: 2, output: []uint32{'a'}, want: "% in the recording"},
 		{tokens: "exact", vocabularyType: 4, output: []uint32{'a'}, want: "neither a BPE nor a SentencePiece"},
 		{tokens: "exact", vocabularyType: 2, output: []uint32{2, 'a'}, grammars: 1, want: "invocation a (unsupported)"},
-		{tokens: "exact", vocabularyType: 1, output: []uint32{'_', 'a', 2}, grammars: 4, want: "2 faithful, 0 unfaithful, 0 failed of 2\ntokens        6 forced and 4 verified of 6 planned"},
+		{
+			tokens:         "exact",
+			vocabularyType: 1,
+			output:         []uint32{'_', 'a', 2},
+			grammars:       4,
+			want:           "2 faithful, 0 unfaithful, 0 failed of 2\ntokens        6 forced and 4 verified of 6 planned",
+		},
 		{tokens: "exact", vocabularyType: 2, output: []uint32{'_', 'x'}, grammars: 4, want: "output token 1: expected 120, got 121"},
 	} {
 		server := &fakeLlamaCpp{vocabularyType: c.vocabularyType}
+
 		if said := server.replayTwoTurns(t, c.tokens, c.output...); !strings.Contains(said, c.want) || len(server.grammars) != c.grammars {
 			t.Errorf("%+v: %d grammars\n%s", c, len(server.grammars), said)
 		}
@@ -115,7 +133,9 @@ func TestLlamaCppGetsAGrammarOnlyOnDemand(t *testing.T) {
 
 func TestOnlyTheFirstCallOfASaltBypassesTheCache(t *testing.T) {
 	server := &fakeLlamaCpp{vocabularyType: 2}
+	// In the recording, 3 of each prompt's 4 tokens were cached.
 	expect.Says(t, "reuse", server.replayTwoTurns(t, "exact", 'a'), "of input tokens; 75")
+
 	for i, want := range []string{`[false,1.1,{"97":100}]`, `[1.1,{"97":100}]`} {
 		if got := server.grammars[2+i].Get("[cache_prompt,cache_salt,repeat_penalty,logit_bias]").Raw; got != want {
 			t.Errorf("turn %d: %s, want %s", i, got, want)
@@ -124,9 +144,24 @@ func TestOnlyTheFirstCallOfASaltBypassesTheCache(t *testing.T) {
 }
 
 func TestACallWithoutIDsLeavesTheOthersTheirGrammar(t *testing.T) {
-	known := trace.Node{ID: "a", Extends: -1, Input: token.IDs([]uint32{5, 6}), InputTokens: 2, Output: token.IDs([]uint32{'a', 'b'}), OutputTokens: 2}
-	unknown := trace.Node{ID: "b", Extends: -1, Input: known.Input, InputTokens: 2, OutputTokens: 3, After: []trace.Edge{{From: 0}}}
+	known := trace.Node{
+		ID:           "a",
+		Extends:      -1,
+		Input:        token.IDs([]uint32{5, 6}),
+		InputTokens:  2,
+		Output:       token.IDs([]uint32{'a', 'b'}),
+		OutputTokens: 2,
+	}
+	unknown := trace.Node{
+		ID:           "b",
+		Extends:      -1,
+		Input:        known.Input,
+		InputTokens:  2,
+		OutputTokens: 3,
+		After:        []trace.Edge{{From: 0}},
+	}
 	server := &fakeLlamaCpp{vocabularyType: 2}
+
 	expect.Says(t, "the refusal", server.replayCalls(t, "exact", live.Auto, known, unknown), "--tokens auto --force native")
 	expect.Says(t, "its remedy", server.replayCalls(t, "auto", "native", known, unknown), "2 matched in length*2 forced and 2 verified of 5 planned")
 }

@@ -12,14 +12,24 @@ import (
 
 func TestACallWhosePixelsWereNotSentIsUnfaithful(t *testing.T) {
 	call := func(id string, details *trace.Details) *trace.Task {
-		n := trace.Node{ID: id, Input: token.IDs([]uint32{5, 6, 7}), InputTokens: 3, Output: token.IDs([]uint32{8}), OutputTokens: 1, Extends: -1, Details: details}
+		n := trace.Node{
+			ID:           id,
+			Input:        token.IDs([]uint32{5, 6, 7}),
+			InputTokens:  3,
+			Output:       token.IDs([]uint32{8}),
+			OutputTokens: 1,
+			Extends:      -1,
+			Details:      details,
+		}
 		return &trace.Task{ID: id, Nodes: []trace.Node{n}}
 	}
 	calls := trace.Of(trace.Header{Depth: trace.Tokens}, call("text", nil), call("image", &trace.Details{Images: 1, ImageTokens: 2}))
+
 	notes, err := replayForPrepareNotes(t, livetest.Options{}, live.Defaults(), calls)
 	if err != nil || !strings.Contains(strings.Join(notes, "\n"), "1 of 2 calls have images") {
 		t.Fatalf("notes %q, error %v", notes, err)
 	}
+
 	result, err := replayOnFakeServer(t, livetest.Options{}, live.Defaults(), calls, live.Options{})
 	if err != nil {
 		t.Fatal(err)

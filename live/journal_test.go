@@ -31,7 +31,13 @@ func (journalKeeper) Call(*trace.Task, *metrics.Row, *rundir.LiveCall) {}
 func (journalKeeper) Tool(*trace.Task, string, float64, float64)       {}
 func (journalKeeper) End()                                             {}
 
-var timedServerOptions = livetest.Options{Plugin: true, CachedCount: true, Times: true, PerInput: time.Millisecond, PerOutput: 10 * time.Millisecond}
+var timedServerOptions = livetest.Options{
+	Plugin:      true,
+	CachedCount: true,
+	Times:       true,
+	PerInput:    time.Millisecond,
+	PerOutput:   10 * time.Millisecond,
+}
 
 func mustReadFile(t *testing.T, path ...string) []byte {
 	t.Helper()
@@ -50,6 +56,7 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}}); err != nil {
 		t.Fatal(err)
 	}
+
 	finish := func(journal []byte) *live.Repetition {
 		dir := t.TempDir()
 		os.WriteFile(filepath.Join(dir, rundir.JournalFile), journal, 0o600)
@@ -59,6 +66,7 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 		}
 		return r.Repetitions[0]
 	}
+
 	whole := mustReadFile(t, w.link)
 	again := finish(whole)
 	for _, name := range []string{rundir.SummaryFile, rundir.RequestsFile, rundir.TasksFile, rundir.CallsFile, rundir.TokensFile} {
@@ -66,6 +74,8 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 	}
+
+	// Cut the journal somewhere after the start of its first release, and flip one bit.
 	random, start := rand.New(rand.NewPCG(1, 2)), bytes.Index(whole, []byte(`{"release"`))
 	for range 50 {
 		text := bytes.Clone(whole[:start+random.IntN(len(whole)-start)])
@@ -76,6 +86,7 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 				intact++
 			}
 		}
+
 		if a := finish(text).Summary.Accounting; a.Completed != intact || a.InTrace != again.Summary.Accounting.InTrace {
 			t.Fatalf("%+v, want %d completed\n%s", a, intact, text)
 		}
@@ -90,6 +101,7 @@ func TestAKilledReplaySaysWhichLoadRan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	dir := t.TempDir()
 	cut, _, _ := bytes.Cut(mustReadFile(t, w.link), []byte(`{"load"`))
 	os.WriteFile(filepath.Join(dir, rundir.JournalFile), cut, 0o600)
@@ -97,10 +109,12 @@ func TestAKilledReplaySaysWhichLoadRan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s, want := r.Repetitions[0].Summary, whole.Repetitions[0].Summary.Load
 	if l := s.Load; l.Tasks != want.Tasks || math.Abs(l.SpanS-want.SpanS) > 1e-6 || l.Reached || !s.Findings.Has("load_not_reached") {
 		t.Errorf("%+v with the findings %v, want the tasks of %+v", l, s.Findings, want)
 	}
+
 	var text strings.Builder
 	if err := r.WriteText(&text); err != nil || !strings.Contains(text.String(), " 2 tasks at a time: ") {
 		t.Error(err, text.String())
@@ -114,6 +128,7 @@ func FuzzFinish(f *testing.F) {
 		const plan = `{"plan":{"Version":1,"Info":{"live":{},"config":{"targets":["a"]}}}}`
 		dir := t.TempDir()
 		os.WriteFile(filepath.Join(dir, rundir.JournalFile), append(linelog.Seal([]byte(plan)), linelog.Seal([]byte(event))...), 0o600)
+
 		if _, err := live.Finish(dir); err == nil {
 			if _, err := rundir.Open(dir); err != nil {
 				t.Fatal(err)
@@ -129,6 +144,7 @@ func TestResumeRunsOnlyWhatIsMissing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	os.Remove(filepath.Join(dir, "repetition-2", rundir.InfoFile))
 	o := timedServerOptions
 	o.Faults = func(r *livetest.Received) livetest.Faults {
@@ -137,11 +153,13 @@ func TestResumeRunsOnlyWhatIsMissing(t *testing.T) {
 		}
 		return livetest.Faults{}
 	}
+
 	second, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir, Resume: true})
 	if err != nil || *second.Variation() != *first.Variation() {
 		t.Fatal(err, second.Variation())
 	}
 	mustReadFile(t, dir, "repetition-2", rundir.InfoFile)
+
 	p.Seed = 7
 	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "had seed = 42, but this one has 7") {
 		t.Error(err)
@@ -157,10 +175,12 @@ func killedOverwrite(t *testing.T, into string, edit func(line []byte) []byte) (
 	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
+
 	p.Seed = 7
 	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: filepath.Dir(w.dir), Observers: []live.Observer{w}}); err != nil {
 		t.Fatal(err)
 	}
+
 	var journal []byte
 	for line := range bytes.Lines(mustReadFile(t, w.link)) {
 		journal = append(journal, linelog.Seal(edit(append(bytes.Clone(line[:len(line)-linelog.Overhead-1]), '}')))...)
@@ -174,18 +194,23 @@ func TestAKilledOverwriteIsFinishedBesideTheOldRun(t *testing.T) {
 	asBefore := func(line []byte) []byte { // earlier versions wrote into the old run's folder
 		return bytes.Replace(line, []byte(`{"plan":{`), []byte(`{"plan":{"Replaces":true,`), 1)
 	}
+
 	for into, edit := range map[string]func([]byte) []byte{"repetition-1": asBefore, "../run.unfinished/repetition-1": bytes.Clone} {
 		dir, p := killedOverwrite(t, into, edit)
+
 		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 1 || r.Repetitions[0].Info.Seed != 7 || r.Beside != dir+".unfinished" {
 			t.Fatalf("%s: %+v, %v", into, r, err)
 		}
+
 		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 2 || r.Repetitions[0].Info.Seed == 7 {
 			t.Errorf("%s: the old run: %+v, %v", into, r, err)
 		}
+
 		if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "run.unfinished holds a later run") {
 			t.Errorf("%s: resume: %v", into, err)
 		}
 	}
+
 	dir, p := killedOverwrite(t, "repetition-1", asBefore)
 	if r, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
 		t.Errorf("resume: %+v, %v", r, err)

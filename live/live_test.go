@@ -29,6 +29,7 @@ func replayOnFakeServer(t *testing.T, o livetest.Options, p live.Settings, tr tr
 		defer network.Serve("server", livetest.New(o))()
 		options.Dial = network.Dial
 		p.Targets, p.Run = []string{"http://server"}, "r"
+
 		var r *live.Replay
 		if r, err = live.Prepare(context.Background(), p, tr, options); err != nil {
 			return
@@ -45,11 +46,13 @@ func replayForPrepareNotes(t *testing.T, o livetest.Options, p live.Settings, tr
 		network := livetest.NewNetwork()
 		defer network.Serve("server", livetest.New(o))()
 		p.Targets, p.Run = []string{"http://server"}, "r"
+
 		r, wrong := live.Prepare(context.Background(), p, tr, live.Options{Dial: network.Dial})
 		if err = wrong; err != nil {
 			return
 		}
 		notes = r.Notes()
+
 		if _, wrong := r.Run(context.Background()); wrong != nil {
 			t.Error(wrong)
 		}
@@ -66,6 +69,7 @@ func traceWithExpertIDs(t *testing.T) (tr trace.Trace, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rows := map[string]int{"a/0": 23, "a/1": 15, "b/0": 7} // a/1 begins at position 24, which a/0 never computed
 	for key, n := range rows {
 		table := experts.NewTable(n, 2, 2)
@@ -97,14 +101,19 @@ func TestRecordedExpertsAreForcedAndVerified(t *testing.T) {
 		{"one differs in each call", true, 3, 2 * (23 + 38 + 7), 2*(23+38+7) - 3, 2 * (23 + 39 + 7), false},
 	} {
 		dir := t.TempDir()
-		o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: c.returns, RoutesDir: dir}}
+		o := livetest.Options{
+			Plugin:  true,
+			Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: c.returns, RoutesDir: dir},
+		}
 		o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{WrongExpert: c.wrong} }
 		p := live.Defaults()
 		p.Experts, p.RoutesDir = live.ExpertsExact, dir
+
 		result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}})
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)
 		}
+
 		f := result.Repetitions[0].Fidelity
 		if f.ForcedExperts != c.forced || f.VerifiedExperts != c.verified || f.PlannedExperts != c.planned || result.Faithful() != c.faithful {
 			t.Errorf("%s: faithful %v, %+v", c.what, result.Faithful(), f)
@@ -135,13 +144,20 @@ func TestTwoRecordingsAreOneTrace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	p := live.Defaults()
 	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
-	o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir}}
+	o := livetest.Options{
+		Plugin:  true,
+		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir},
+	}
+
 	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path, path}})
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// Each recording has three calls, with 23, 38 and 7 known positions of 2 layers.
 	if f := result.Repetitions[0].Fidelity; !result.Faithful() || f.Faithful != 6 || f.VerifiedExperts != 2*2*(23+38+7) {
 		t.Errorf("faithful %v, %+v", result.Faithful(), f)
 	}
@@ -152,12 +168,17 @@ func TestUnforcedExpertsAreReported(t *testing.T) {
 	tr, path := traceWithExpertIDs(t)
 	p := live.Defaults()
 	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
-	o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: p.RoutesDir}}
+	o := livetest.Options{
+		Plugin:  true,
+		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: p.RoutesDir},
+	}
 	o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{LostTable: true} }
+
 	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if said := result.Repetitions[0].Astray; result.Faithful() || len(said) != 1 || !strings.HasSuffix(said[0], "3 calls ran without their experts, whose tables were gone") {
 		t.Errorf("faithful %v, said %q", result.Faithful(), said)
 	}
@@ -171,10 +192,15 @@ func TestTablesOfUnsentCallsAreRemoved(t *testing.T) {
 	p.Experts, p.RoutesDir = live.ExpertsExact, dir
 	during := 100.0 // during the tool after a/0
 	p.Limits.MaxSimTimeMs = &during
-	o := livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: dir}}
+	o := livetest.Options{
+		Plugin:  true,
+		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: dir},
+	}
+
 	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}}); err != nil {
 		t.Fatal(err)
 	}
+
 	if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
 		t.Errorf("tables left behind: %v, %v", left, err)
 	}
@@ -183,21 +209,29 @@ func TestTablesOfUnsentCallsAreRemoved(t *testing.T) {
 func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
 	tr, path := traceWithExpertIDs(t)
 	armed := func(layers int) livetest.Options {
-		return livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: layers, TopK: 2, Count: 8, RoutesDir: "x"}}
+		return livetest.Options{
+			Plugin:  true,
+			Experts: &livetest.Experts{Layers: layers, TopK: 2, Count: 8, RoutesDir: "x"},
+		}
 	}
+
 	for _, c := range []struct {
 		what, path, tokens, want string
 		server                   livetest.Options
 	}{
 		{"a dense model", path, live.Auto, "--experts exact needs a mixture-of-experts model, but the model at http://server has no experts.\n  Remove --experts.", livetest.Options{Plugin: true}},
 		{"no package", path, live.Auto, "--experts exact needs Reprise's plug-in, but the server at http://server reports none.\n  Install the plug-in from integrations/vllm. If the server is behind a gateway, name it with --worker URL.", livetest.Options{ScaleOut: true, TraceReplay: true}},
-		{"no folder", path, live.Auto, "the plug-in of the server at http://server is not set up for --experts exact.\n  Start the server with REPRISE_ROUTES_DIR set to the folder of --routes-dir.", livetest.Options{Plugin: true, Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8}}},
+		{"no folder", path, live.Auto, "the plug-in of the server at http://server is not set up for --experts exact.\n  Start the server with REPRISE_ROUTES_DIR set to the folder of --routes-dir.", livetest.Options{
+			Plugin:  true,
+			Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8},
+		}},
 		{"lengths only", path, live.TokensLength, "--experts exact needs every token to be forced, but the mode length forces only prompts and output lengths.\n  Use --tokens exact, or remove --experts.", armed(2)},
 		{"another model", path, live.Auto, "the recording has 2 experts per token in each of 2 layers, but the model at http://server has 2 in 3.\n  Use a recording of this model, or remove --experts.", armed(3)},
 		{"no recording", "nowhere", live.Auto, "--experts exact needs the trace's recorded experts, but nowhere does not exist.\n  Put that file of the recording beside the trace, or remove --experts.", armed(2)},
 	} {
 		p := live.Defaults()
 		p.Experts, p.RoutesDir, p.Tokens = live.ExpertsExact, t.TempDir(), c.tokens
+
 		if _, err := replayOnFakeServer(t, c.server, p, tr, live.Options{Experts: []string{c.path}}); err == nil || err.Error() != c.want {
 			t.Errorf("%s: %v, want %s", c.what, err, c.want)
 		}
@@ -211,6 +245,7 @@ func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 	if _, err := replayOnFakeServer(t, o, live.Defaults(), openTestTrace(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
+
 	r, err := rundir.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -218,11 +253,15 @@ func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 	if r.Info.Kind != rundir.KindLive || r.Info.Live.Force != "plugin" || r.Info.Live.Level != 3 || r.Summary.Accounting.Completed != 3 {
 		t.Errorf("%+v, %+v", r.Info.Live, r.Summary.Accounting)
 	}
+
 	in, err := r.Requests()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer in.Close()
+
+	// An uncached prompt token takes 1 ms, and an output token 10 ms. The prompts have 20, 5 and 34 tokens, and the
+	// outputs 4, 3 and 6. The call a/1 is due 10 ms after the tool of 800 ms that follows a/0.
 	var row rundir.Record
 	for _, want := range []struct {
 		id              string
@@ -233,6 +272,7 @@ func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 		if err := in.Next(&row); err != nil {
 			t.Fatal(err)
 		}
+
 		l := row.Live
 		if row.Request != want.id || row.ArrivalMs != want.arrival || row.FirstMs != want.first || row.CachedTokens != want.cached ||
 			l.ServerPrefillMs != want.server || l.ModelMs != want.modelMs || l.LagMs != 0 || l.Faithful != rundir.Faithful || row.TTFTMs != want.first-want.arrival {
@@ -250,10 +290,12 @@ func TestKeysNeverReachTheFiles(t *testing.T) {
 		}
 		return livetest.Faults{Refuse: r.Header.Get("Authorization") + " and " + r.Header.Get("X-Gate") + " are unknown"}
 	}}
+
 	result, err := replayOnFakeServer(t, o, live.Defaults(), openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Key: key, Header: http.Header{"X-Gate": {gate}}})
 	if err != nil || result.Repetitions[0].Failures.Calls == 0 {
 		t.Fatalf("%+v, %v: want calls that failed", result, err)
 	}
+
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -282,10 +324,12 @@ func TestATraceOfBlocksIsReplayedByLengths(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	result, err := replayOnFakeServer(t, livetest.Options{CachedCount: true}, live.Defaults(), tr, live.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	one := result.Repetitions[0]
 	if !result.Faithful() || one.Fidelity.Faithful != 2 || one.Fidelity.ForcedTokens != 0 {
 		t.Errorf("%+v, %+v", one.Fidelity, one.Failures)
@@ -297,6 +341,7 @@ func TestATraceOfBlocksIsReplayedByLengths(t *testing.T) {
 
 func TestAnUnreportedVocabularySizeIsProbed(t *testing.T) {
 	_, err := replayForPrepareNotes(t, livetest.Options{Vocabulary: 303}, live.Defaults(), openTestTrace(t, "singles.jsonl"))
+
 	if want := "line 3: invocation s1 (outside_vocabulary): token id 303 is outside the server's vocabulary of 303"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("%v, want %s", err, want)
 	}
@@ -316,18 +361,21 @@ func TestARunEndsThoughItsServerHangs(t *testing.T) {
 			}
 			good.ServeHTTP(w, r)
 		}))()
+
 		p := live.Defaults()
 		p.Targets, p.Run, p.Tools.Kind = []string{"http://server"}, "r", live.PaceNone
 		r, err := live.Prepare(context.Background(), p, openTestTrace(t, "agents.jsonl"), live.Options{Dial: network.Dial})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		began := time.Now()
 		result, err := r.Run(context.Background())
 		if took = time.Since(began); err != nil || !result.Faithful() || result.Repetitions[0].Summary.Preemptions != -1 {
 			t.Errorf("%+v, %v", result, err)
 		}
 	})
+
 	if took > 10*time.Second {
 		t.Errorf("the run took %v", took)
 	}
@@ -341,11 +389,13 @@ func TestProgressReachesItsTotal(t *testing.T) {
 	for want, limit := range map[string]*int{"0: 2 of 2, 1: 3 of 3, 2: 3 of 3": nil, "0: 2 of 2, 1: 2 of 2, 2: 2 of 2": &two} {
 		p.Limits.Requests = limit
 		last := map[int]string{}
+
 		_, err := replayOnFakeServer(t, livetest.Options{Plugin: true, PerOutput: 300 * time.Millisecond}, p, openTestTrace(t, "agents.jsonl"), live.Options{
 			Progress: func(now live.Progress) { last[now.Repetition] = fmt.Sprintf("%d of %d", now.Ended, now.Calls) }})
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := fmt.Sprintf("0: %s, 1: %s, 2: %s", last[0], last[1], last[2]); got != want {
 			t.Errorf("%s, want %s", got, want)
 		}

@@ -48,14 +48,18 @@ sglang:token_usage{dp_rank="0",tp_rank="0"} 0.5
 sglang:token_usage{dp_rank="0",tp_rank="1"} 0.5
 sglang:token_usage{dp_rank="1",tp_rank="0"} 0.1
 `, metrics.Sample{Queue: -1, Running: 4, KVUsed: 60, KVTotal: 200}, true},
-		{"llama.cpp", "llamacpp:requests_processing 4\nllamacpp:requests_deferred 1\n", metrics.Sample{Queue: 1, Running: 4, KVUsed: -1, KVTotal: -1}, true},
-		{"something else", "up 1\n", metrics.Sample{Queue: -1, Running: -1, KVUsed: -1, KVTotal: -1}, false},
+		{"llama.cpp", "llamacpp:requests_processing 4\nllamacpp:requests_deferred 1\n",
+			metrics.Sample{Queue: 1, Running: 4, KVUsed: -1, KVTotal: -1}, true},
+		{"something else", "up 1\n",
+			metrics.Sample{Queue: -1, Running: -1, KVUsed: -1, KVTotal: -1}, false},
 	} {
 		families, err := parseMetrics([]byte(c.text))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got, ok := sampleOf(families)
+
 		if !math.IsNaN(got.BusyFraction) {
 			t.Errorf("%s: busy %v, want unknown", c.what, got.BusyFraction)
 		}

@@ -39,14 +39,20 @@ const perToken = 10
 // output edges.
 func drawGraphs(t *rapid.T) memoryTrace {
 	ms := rapid.SampledFrom([]float64{0, 0, 1, 7, 25, 100})
+
 	var m memoryTrace
 	at := 0.0
 	for i := range rapid.IntRange(1, 5).Draw(t, "tasks") {
 		at += ms.Draw(t, "gap")
 		task := &trace.Task{ID: fmt.Sprintf("t%d", i), ReleaseMs: at}
 		for k := range rapid.IntRange(1, 6).Draw(t, "nodes") {
-			n := trace.Node{ID: fmt.Sprintf("t%d.%d", i, k), Extends: -1, Line: int32(10*i + k + 1), NotBeforeMs: ms.Draw(t, "not before"), DurationMs: ms.Draw(t, "duration"),
-				Kind: rapid.SampledFrom([]trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}).Draw(t, "kind")}
+			n := trace.Node{
+				ID:          fmt.Sprintf("t%d.%d", i, k),
+				Extends:     -1,
+				Line:        int32(10*i + k + 1),
+				NotBeforeMs: ms.Draw(t, "not before"),
+				DurationMs:  ms.Draw(t, "duration"),
+				Kind:        rapid.SampledFrom([]trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}).Draw(t, "kind")}
 			if n.Kind == trace.LLM {
 				ids := make([]uint32, rapid.IntRange(1, 5).Draw(t, "output"))
 				for j := range ids {
@@ -55,10 +61,14 @@ func drawGraphs(t *rapid.T) memoryTrace {
 				n.Input, n.InputTokens = token.IDs([]uint32{uint32(i), uint32(k), 5}), 3
 				n.Output, n.OutputTokens = token.IDs(ids), int32(len(ids))
 			}
+
 			for from := range k {
 				if rapid.IntRange(0, 2).Draw(t, "edge") == 0 {
-					n.After = append(n.After, trace.Edge{From: int32(from), DelayMs: ms.Draw(t, "delay"), AtOutput: rapid.Int32Range(1, 6).Draw(t, "position"),
-						Trigger: rapid.SampledFrom([]trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}).Draw(t, "trigger")})
+					n.After = append(n.After, trace.Edge{
+						From:     int32(from),
+						DelayMs:  ms.Draw(t, "delay"),
+						AtOutput: rapid.Int32Range(1, 6).Draw(t, "position"),
+						Trigger:  rapid.SampledFrom([]trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}).Draw(t, "trigger")})
 				}
 			}
 			task.Nodes = append(task.Nodes, n)
@@ -74,6 +84,7 @@ func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[strin
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	starts := map[string]float64{}
 	type open struct {
 		workload.Call
@@ -81,6 +92,7 @@ func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[strin
 	}
 	busy := map[int32]open{}
 	for !d.Drained() {
+		// The next event is a release, the end of a call, or a token that another node waits for.
 		now := d.Next()
 		for _, o := range busy {
 			n := &o.Task.Nodes[o.Node]
@@ -89,6 +101,7 @@ func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[strin
 				now = min(now, o.begun+float64(at)*perToken)
 			}
 		}
+
 		for row, o := range busy {
 			n := &o.Task.Nodes[o.Node]
 			if done := (now - o.begun) / perToken; done >= float64(n.OutputTokens) {
@@ -98,6 +111,7 @@ func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[strin
 				d.Progress(row, int32(done), now)
 			}
 		}
+
 		for _, c := range d.Release(now, nil) {
 			starts[c.Task.Nodes[c.Node].ID] = now
 			busy[c.Row] = open{c, now}
@@ -118,12 +132,14 @@ func TestLiveAndVirtualSchedulesMatch(t *testing.T) {
 			p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, &n
 		}
 		want := virtualStartTimes(rt, m, p.Arrival)
+
 		dir := filepath.Join(t.TempDir(), "run")
 		o := livetest.Options{Plugin: true, PerOutput: perToken * time.Millisecond}
 		result, err := replayOnFakeServer(t, o, p, m, live.Options{Out: dir})
 		if err != nil {
 			rt.Fatal(err)
 		}
+
 		if !result.Faithful() {
 			rt.Fatalf("%+v, %+v", result.Repetitions[0].Fidelity, result.Repetitions[0].Failures)
 		}
@@ -150,6 +166,7 @@ func readDueAndSendTimes(t *rapid.T, dir string) map[string][2]float64 {
 		t.Fatal(err)
 	}
 	defer in.Close()
+
 	all := map[string][2]float64{}
 	var row rundir.Record
 	for {
@@ -179,10 +196,12 @@ func TestNoMoreTokensAreForcedThanPlanned(t *testing.T) {
 			n := extra[len(r.ID)*7%len(extra)]
 			return livetest.Faults{ExtraTokens: max(n, 0), CutTo: max(-n, 0), ExtraCached: 100 * n}
 		}
+
 		result, err := replayOnFakeServer(t, o, p, m, live.Options{})
 		if err != nil {
 			rt.Fatal(err)
 		}
+
 		one := result.Repetitions[0]
 		f, s := one.Fidelity, one.Summary
 		if f.VerifiedTokens > f.ForcedTokens || f.ForcedTokens > f.PlannedTokens {

@@ -21,7 +21,9 @@ func TestResumeReadsResavedTasks(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, rundir.TasksFile), []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		tasks, err := loadTasks(dir)
+
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprintln(len(tasks), tasks[0].ID, tasks[0].Complete, tasks[0].EndMs, tasks[0].CachedTokens)

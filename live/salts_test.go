@@ -83,6 +83,7 @@ func TestAFolderResumesWithThePromptsOfItsVersion(t *testing.T) {
 		}.mustRun(t, server)
 		return server
 	}
+
 	resume(2)
 	expect.Equal(t, "hits in a new folder", resume(3).cachedTokens(), hitsWithAnswers)
 

@@ -22,10 +22,12 @@ func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
 	} {
 		s := Defaults()
 		s.Run, s.Targets = "r", []string{target}
+
 		got := ""
 		if err := s.Validate(); err != nil {
 			got = err.Error()
 		}
+
 		if got != want {
 			t.Errorf("%s: %q, want %q", target, got, want)
 		}
@@ -47,10 +49,12 @@ func TestPacesAreRejectedWithRecordedTurns(t *testing.T) {
 		if c.tools == PaceExecute {
 			s.ToolCommands = map[string]string{anyTool: "cat"}
 		}
+
 		got := ""
 		if err := s.Validate(); err != nil {
 			got = err.Error()
 		}
+
 		if got != c.want {
 			t.Errorf("%s, %s, %s: %q, want %q", c.tools, c.think, c.turns, got, c.want)
 		}

@@ -70,7 +70,11 @@ type callFaults struct {
 }
 
 func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string {
-	o := livetest.Options{Plugin: td.HasArg("plugin"), CachedCount: td.HasArg("cached"), Times: td.HasArg("times")}
+	o := livetest.Options{
+		Plugin:      td.HasArg("plugin"),
+		CachedCount: td.HasArg("cached"),
+		Times:       td.HasArg("times"),
+	}
 	o.ScaleOut, o.TraceReplay = td.HasArg("native"), td.HasArg("native")
 	td.MaybeScanArgs(t, "context", &o.MaxModelLen)
 	for key, d := range map[string]*time.Duration{"per_input": &o.PerInput, "per_output": &o.PerOutput} {
@@ -81,6 +85,7 @@ func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string
 			}
 		}
 	}
+
 	if td.Input != "" {
 		var f callFaults
 		if err := json.Unmarshal([]byte(td.Input), &f); err != nil {
@@ -93,6 +98,7 @@ func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string
 			return f.Faults
 		}
 	}
+
 	name := td.CmdArgs[0].Key
 	if _, known := s.options[name]; !known {
 		s.names = append(s.names, name)
@@ -108,6 +114,7 @@ func (s *replayScenario) parseSettings(t *testing.T, td *datadriven.TestData) (l
 	for _, name := range s.names {
 		p.Targets = append(p.Targets, "http://"+name)
 	}
+
 	path := "agents.jsonl"
 	for _, arg := range td.CmdArgs {
 		value := strings.Join(arg.Vals, ",")
@@ -176,6 +183,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 			td.Fatalf(t, "%v", err)
 		}
 	}
+
 	synctest.Test(t, func(t *testing.T) {
 		tr := openTestTrace(t, path)
 		network := livetest.NewNetwork()
@@ -184,6 +192,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 			servers[name] = livetest.New(s.options[name])
 			defer network.Serve(name, servers[name])()
 		}
+
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		r, err := live.Prepare(ctx, p, tr, live.Options{Dial: network.Dial, Out: dir})
@@ -195,6 +204,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 			out += err.Error()
 			return
 		}
+
 		for _, note := range r.Notes() {
 			out += note + "\n"
 		}
@@ -204,16 +214,19 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 		if interrupt > 0 {
 			time.AfterFunc(interrupt, cancel)
 		}
+
 		result, err := r.Run(ctx)
 		if err != nil {
 			out = err.Error()
 			return
 		}
+
 		var text strings.Builder
 		if err := result.WriteText(&text); err != nil {
 			t.Fatal(err)
 		}
 		checkOutcomeCounts(t, text.String())
+
 		_, rest, _ := strings.Cut(text.String(), "\nprefix cache ")
 		_, rest, _ = strings.Cut(rest, "\n")
 		for _, line := range result.Repetitions[0].Summary.Findings.Opening(80) {
@@ -226,6 +239,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 		for _, one := range result.Repetitions {
 			out += fmt.Sprintf("faithful %v, interrupted %v\n", one.Faithful(), one.Info.Interrupted) + describeLoggedCalls(t, one.Dir)
 		}
+
 		s.received = map[string]string{}
 		for name, server := range servers {
 			s.received[name] = describeReceivedRequests(server)
@@ -279,6 +293,7 @@ func describeLoggedCalls(t *testing.T, dir string) string {
 		if err := json.Unmarshal(text, &c); err != nil {
 			t.Fatal(err)
 		}
+
 		fmt.Fprintf(&b, "  %s at %s due %v sent %v ended %v %s", c.Request, strings.TrimPrefix(c.Target, "http://"), c.Due, c.Send, c.Last, c.Status)
 		if c.Reason != "" {
 			fmt.Fprintf(&b, " (%s)", c.Reason)
@@ -289,6 +304,7 @@ func describeLoggedCalls(t *testing.T, dir string) string {
 		fmt.Fprintf(&b, " %s\n", c.Chunks)
 		all = append(all, b.String())
 	})
+
 	forEachLine(t, filepath.Join(dir, rundir.ToolsFile), func(text []byte) {
 		var c struct {
 			Node string  `json:"node_id"`
@@ -300,6 +316,7 @@ func describeLoggedCalls(t *testing.T, dir string) string {
 		}
 		all = append(all, fmt.Sprintf("  %s was run, due %v, exit %d\n", c.Node, c.Due, c.Exit))
 	})
+
 	slices.Sort(all) // simultaneous events are written in any order
 	return strings.Join(all, "")
 }
@@ -325,6 +342,7 @@ func describeReceivedRequests(s *livetest.Server) string {
 			Salt string `json:"cache_salt"`
 		}
 		_ = json.Unmarshal(r.Body, &body) // invalid JSON has no salt
+
 		fmt.Fprintf(&b, "%s %s salt %q", r.Path, r.ID, body.Salt)
 		for _, name := range []string{"X-Data-Parallel-Rank", "X-Session"} {
 			if value := r.Header.Get(name); value != "" {

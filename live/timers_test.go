@@ -14,6 +14,7 @@ func TestTimersFireInOrder(t *testing.T) {
 		atMs  float64
 		order int
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		var a timerQueue
 		var did, all []done
@@ -25,14 +26,18 @@ func TestTimersFireInOrder(t *testing.T) {
 				a.add(d.atMs, func() { did = append(did, d) })
 				continue
 			}
+
 			now += rapid.Float64Range(0, 5).Draw(t, "later")
 			before := len(did)
 			a.fireDue(now)
+
 			want := slices.DeleteFunc(slices.Clone(all), func(d done) bool { return d.atMs > now })
 			if len(did) != len(want) || a.nextMs() <= now {
 				t.Fatalf("at %v: %d done, want %d; next at %v", now, len(did), len(want), a.nextMs())
 			}
-			inOrder := func(x, y done) int { return cmp.Or(cmp.Compare(x.atMs, y.atMs), cmp.Compare(x.order, y.order)) }
+			inOrder := func(x, y done) int {
+				return cmp.Or(cmp.Compare(x.atMs, y.atMs), cmp.Compare(x.order, y.order))
+			}
 			if !slices.IsSortedFunc(did[before:], inOrder) {
 				t.Fatalf("at %v: done in the order %v", now, did[before:])
 			}
@@ -48,6 +53,7 @@ func FuzzParseMetrics(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		for name, family := range families {
 			for _, v := range valuesOf(family) {
 				if len(v.name) < len(name) {
@@ -63,6 +69,7 @@ func TestHistogramsAreWrittenAsCountAndSum(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := []metricValue{{"h_count", `m="a"`, 3}, {"h_sum", `m="a"`, 1.5}}
 	if got := valuesOf(families["h"]); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -75,6 +82,7 @@ func TestPacesRoundTrip(t *testing.T) {
 			t.Errorf("%s: %v, %v", text, p, err)
 		}
 	}
+
 	for _, text := range []string{"", "fast", "scaled", "fixed:", "none:3", "scaled:x"} {
 		if p, err := ParsePace(text); err == nil {
 			t.Errorf("%q: %v, want an error", text, p)

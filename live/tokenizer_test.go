@@ -28,8 +28,18 @@ func textTrace(prompt, messages string) memoryTrace {
 	for i := range prompt {
 		ids[i] = uint32(prompt[i])
 	}
-	n := trace.Node{ID: "a/0", Line: 2, Extends: -1, Kind: trace.LLM, Input: token.IDs(ids), InputTokens: int32(len(ids)), Output: token.IDs([]uint32{7}), OutputTokens: 1,
-		Details: &trace.Details{Messages: json.RawMessage(messages)}}
+
+	n := trace.Node{
+		ID:           "a/0",
+		Line:         2,
+		Extends:      -1,
+		Kind:         trace.LLM,
+		Input:        token.IDs(ids),
+		InputTokens:  int32(len(ids)),
+		Output:       token.IDs([]uint32{7}),
+		OutputTokens: 1,
+		Details:      &trace.Details{Messages: json.RawMessage(messages)},
+	}
 	return memoryTrace{{ID: "a", Nodes: []trace.Node{n}}}
 }
 
@@ -41,6 +51,7 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 	const differs = "the trace was recorded with another tokenizer: the prompt ids of invocation a/0 (line 2) decode to different text on http://server"
 	const refusal = "the trace was recorded with another tokenizer.\n" +
 		"  The prompt ids of invocation a/0 (line 2) decode to different text on http://server.\n  Use --tokens length"
+
 	same := func(ids []uint32) string {
 		text := make([]byte, len(ids))
 		for i, id := range ids {
@@ -49,6 +60,7 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 		return string(text)
 	}
 	other := func(ids []uint32) string { return strings.ToUpper(same(ids)) }
+
 	for _, c := range []struct {
 		what     string
 		messages string
@@ -67,6 +79,7 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 			p := live.Defaults()
 			p.Tokens = tokens
 			replay, err := replayForPrepareNotes(t, livetest.Options{Plugin: true, Detokenize: c.server}, p, textTrace(prompt, c.messages))
+
 			refused := err != nil && strings.HasPrefix(err.Error(), refusal)
 			switch {
 			case tokens == live.TokensExact && refused != c.differs, err != nil && !refused:
@@ -90,6 +103,7 @@ func fakeGatewayWithoutTokenize(option string, shift byte) http.HandlerFunc {
 			server.ServeHTTP(w, req)
 			return
 		}
+
 		text, ids := "", []int(nil)
 		if q.Get(option).Bool() {
 			for _, id := range q.Get("prompt").Array() {
@@ -99,6 +113,7 @@ func fakeGatewayWithoutTokenize(option string, shift byte) http.HandlerFunc {
 				ids = append(ids, int(b+shift))
 			}
 		}
+
 		json.NewEncoder(w).Encode(map[string]any{"choices": []any{map[string]any{"text": text + strings.Repeat("-", 64), "prompt_token_ids": ids}}})
 	}
 }
@@ -112,6 +127,7 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 				p.Targets, p.Run = []string{"http://server"}, "r"
 				tr := textTrace("<|user|>You fix bugs.", `[{"content":"You fix bugs."}]`)
 				tr[0].Nodes[0].Details.Model = "another"
+
 				r, err := live.Prepare(t.Context(), p, tr, live.Options{Dial: network.Dial})
 				if err != nil {
 					t.Fatal(err)
@@ -120,6 +136,7 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				blind, notes := option == "neither", fmt.Sprint(result.Repetitions[0].Notes)
 				if result.Faithful() != (blind || shift == 0) || strings.Contains(notes, "tokenizer was not checked") != blind {
 					t.Errorf("%s, shift %d: faithful %t, notes %s", option, shift, result.Faithful(), notes)
@@ -135,11 +152,13 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 	tr := openTestTrace(t, "lengths.jsonl")
 	p := live.Defaults()
 	p.Vocabulary, p.Tools.Kind = 1024, live.PaceNone
+
 	notes, err := replayForPrepareNotes(t, livetest.Options{}, p, tr)
 	want := "3 of 3 calls have prompts without token ids in the trace: the ids are made up, preserving shared prefixes"
 	if err != nil || !slices.Contains(notes, want) {
 		t.Errorf("%v, notes %q", err, notes)
 	}
+
 	dir := filepath.Join(t.TempDir(), "run")
 	received := map[string][]uint32{}
 	var mu sync.Mutex // guards received
@@ -154,9 +173,11 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 		received[r.ID] = body.Prompt
 		return livetest.Faults{}
 	}
+
 	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
+
 	first, second, other := received["r-1-c_0-1"], received["r-1-c_1-1"], received["r-1-d_0-1"]
 	if len(first) != 40 || len(second) != 60 || !slices.Equal(second[:40], first) {
 		t.Errorf("prompts %v and %v: want 40 ids, and 60 that extend them", first, second)
@@ -180,10 +201,13 @@ func TestPrefixesHiddenBySaltsAreReported(t *testing.T) {
 		task.ID = string(rune('a' + i))
 		task.Nodes[0].ID, task.Nodes[0].Details = task.ID, nil
 	}
+
 	for _, salt := range []string{live.SaltTask, live.SaltRun} {
 		p := live.Defaults()
 		p.CacheSalt = salt
+
 		notes, err := replayForPrepareNotes(t, livetest.Options{Plugin: true}, p, talk)
+
 		said := slices.ContainsFunc(notes, func(n string) bool { return strings.HasPrefix(n, "1 of 3 tasks begin like an earlier one") })
 		if err != nil || said != (salt == live.SaltTask) {
 			t.Errorf("salt %s: %v, notes %q", salt, err, notes)

@@ -21,8 +21,10 @@ func TestAFewHitsAreAWarmCacheIfTheyAreMostOfANewPrompt(t *testing.T) {
 	} {
 		var sent sentPrefixes
 		sent.add(prefixesOf(&force.Call{Prompt: []uint32{1, 2, 3, 4, 5, 6}}))
+
 		prefixes := prefixesOf(&force.Call{Prompt: c.prompt})
 		sent.add(prefixes)
+
 		expect.Same(t, name, sent.unexplainedTokens(prefixes, len(c.prompt), c.cached), c.want)
 	}
 }

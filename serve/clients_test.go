@@ -52,6 +52,7 @@ func writeTokenizerHub(t *testing.T, venv string) string {
 	if err := os.WriteFile(filepath.Join(model, "refs", "main"), []byte("0"), 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	mustRunCommand(t, filepath.Join(venv, "bin", "python"), "clients/tokenizer.py", filepath.Join(model, "snapshots", "0"))
 	return home
 }
@@ -61,11 +62,18 @@ func startListeningServer(t *testing.T) (url string, end func()) {
 	t.Helper()
 	v := mustPrepareServing(t, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"))
 	backend := serve.NewBackend(1, v.Stepper)
-	server := serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: v.ContextTokens(), OutputTokens: 64, BlockSize: 4, Caching: true})
+	server := serve.NewServer(backend, serve.Options{
+		Model:         "m",
+		ContextTokens: v.ContextTokens(),
+		OutputTokens:  64,
+		BlockSize:     4,
+		Caching:       true,
+	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	closing, cancel := context.WithCancel(t.Context())
 	over := make(chan error)
 	go func() {
@@ -75,6 +83,7 @@ func startListeningServer(t *testing.T) (url string, end func()) {
 		}
 		over <- err
 	}()
+
 	return "http://" + l.Addr().String(), func() {
 		cancel()
 		if err := <-over; err != nil {
@@ -91,6 +100,7 @@ func runLoadTool(t *testing.T, home, want, name string, args ...string) {
 	run := exec.CommandContext(ctx, name, args...)
 	run.Dir, run.WaitDelay = t.TempDir(), 10*time.Second // orphaned children keep the output pipe open
 	run.Env = append(os.Environ(), "HF_HOME="+home, "HF_HUB_OFFLINE=1", "VLLM_NO_USAGE_STATS=1", "DO_NOT_TRACK=1")
+
 	text, err := run.CombinedOutput()
 	if err != nil || !regexp.MustCompile(want).Match(text) {
 		t.Errorf("%v; want %s\n%s", err, want, text)
@@ -100,6 +110,7 @@ func runLoadTool(t *testing.T, home, want, name string, args ...string) {
 func TestAIPerfRunsUnchanged(t *testing.T) {
 	venv := installVirtualenv(t, "aiperf", "aiperf==0.13.0")
 	home := writeTokenizerHub(t, venv)
+
 	for _, kind := range []string{"chat", "completions"} {
 		t.Run(kind, func(t *testing.T) {
 			url, end := startListeningServer(t)
@@ -127,6 +138,7 @@ func TestVLLMBenchRunsUnchanged(t *testing.T) {
 	if exec.Command(python, "-c", "import importlib.util as u, sys; sys.exit(u.find_spec('vllm') is None)").Run() != nil {
 		t.Skip("there is no vLLM: make e2e installs one")
 	}
+
 	home := writeTokenizerHub(t, venv)
 	for backend, path := range map[string]string{"openai": "/v1/completions", "openai-chat": "/v1/chat/completions"} {
 		t.Run(backend, func(t *testing.T) {
@@ -144,6 +156,7 @@ func TestAgentsClientsRunUnchanged(t *testing.T) {
 	venv := installVirtualenv(t, "agents-sdk", agentClients...)
 	url, end := startListeningServer(t)
 	defer end()
+
 	mustRunCommand(t, filepath.Join(venv, "bin", "python"), "clients/official.py", url, "m")
 }
 
@@ -152,6 +165,7 @@ func withToolCall(t *testing.T) *neturl.URL {
 	address, end := startListeningServer(t)
 	t.Cleanup(end)
 	behind, _ := neturl.Parse(address)
+
 	var called atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path != "/v1/responses" || called.Swap(true) {
@@ -163,6 +177,7 @@ func withToolCall(t *testing.T) *neturl.URL {
 		io.WriteString(w, `{"id":"r","status":"completed","usage":{"input_tokens":9,"output_tokens":3,"total_tokens":12},
 			"output":[{"type":"function_call","call_id":"c","name":"ls","arguments":"{\"folder\":\"x\"}"}]}`)
 	}))
+
 	t.Cleanup(server.Close)
 	front, _ := neturl.Parse(server.URL)
 	return front
@@ -185,6 +200,7 @@ func TestRecordedClientsRunUnchanged(t *testing.T) {
 		}
 		return string(text)
 	}
+
 	want := run(withToolCall(t).String())
 	same := func(h http.Handler) {
 		server := httptest.NewServer(h)
@@ -193,6 +209,7 @@ func TestRecordedClientsRunUnchanged(t *testing.T) {
 			t.Errorf("%T:\n%swant\n%s", h, got, want)
 		}
 	}
+
 	path := filepath.Join(t.TempDir(), "t.jsonl")
 	recorder, err := record.New(record.Options{Upstream: withToolCall(t), Journal: path + ".journal"})
 	check(err)
@@ -202,9 +219,11 @@ func TestRecordedClientsRunUnchanged(t *testing.T) {
 	if check(err); r.Tasks != 3 || r.Calls != 7 || r.Tools != 1 {
 		t.Errorf("%+v", r)
 	}
+
 	player, err := record.NewPlayer(path)
 	check(err)
 	same(player)
+
 	check(os.Remove(path + record.CallsSuffix))
 	player, err = record.NewPlayer(path)
 	check(err)

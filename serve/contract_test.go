@@ -31,10 +31,13 @@ func TestResponseShapesMatchVLLM(t *testing.T) {
 	if err := json.Unmarshal(text, &contract); err != nil || len(contract.Calls) == 0 {
 		t.Fatal(err, len(contract.Calls))
 	}
+
 	r := startServer(t, 0, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"), serve.Options{Model: "tiny", OutputTokens: 6, BlockSize: 4, Caching: true})
 	defer r.stop(t)
+
 	for _, c := range contract.Calls {
 		w := r.sendRequest(t.Context(), http.MethodPost, c.Path, string(c.Request), nil)
+
 		var wrong string
 		if c.Events == nil {
 			var got any
@@ -83,6 +86,7 @@ func eventMismatch(want, got []streamEvent) string {
 			return wrong
 		}
 	}
+
 	if len(got) > len(want) {
 		return got[len(want)].Event + " is unexpected"
 	}
@@ -103,7 +107,7 @@ func jsonShapeMismatch(want, got any, place string) string {
 		}
 	case []any:
 		list, ok := got.([]any)
-		if !ok || len(want) > 0 && len(list) == 0 {
+		if !ok || (len(want) > 0 && len(list) == 0) {
 			return place
 		}
 		if len(want) > 0 {
@@ -111,6 +115,7 @@ func jsonShapeMismatch(want, got any, place string) string {
 		}
 		return ""
 	}
+
 	if fmt.Sprintf("%T", want) != fmt.Sprintf("%T", got) {
 		return place
 	}

@@ -23,19 +23,26 @@ func TestThePageShowsWhatTheServerAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := string(text)
+
 	synctest.Test(t, func(t *testing.T) {
 		c, err := config.Load(config.Sources{File: "../examples/serve.yaml", Served: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := startServer(t, 1, c, serve.Options{Model: "simulated", Seed: uint64(c.Seed), OutputTokens: 256})
+		r := startServer(t, 1, c, serve.Options{
+			Model:        "simulated",
+			Seed:         uint64(c.Seed),
+			OutputTokens: 256,
+		})
 		defer r.stop(t)
+
 		seen := 0
 		for _, part := range strings.Split(page, "\n```http\n")[1:] {
 			request, rest, _ := strings.Cut(part, "\n```\n")
 			line, body, _ := strings.Cut(request, "\n")
 			method, path, _ := strings.Cut(line, " ")
 			w := r.sendRequest(t.Context(), method, path, body, nil)
+
 			shown, _, _ := strings.Cut(strings.TrimPrefix(rest, "\n```json\n"), "\n```\n")
 			seen++
 			if got := strings.TrimSpace(w.Body.String()); got != shown {
@@ -49,6 +56,7 @@ func TestThePageShowsWhatTheServerAnswers(t *testing.T) {
 			t.Error("the page shows no request")
 		}
 	})
+
 	if *update && page != string(text) {
 		if err := os.WriteFile(file, []byte(page), 0o666); err != nil {
 			t.Fatal(err)

@@ -39,12 +39,16 @@ func TestEveryEngineIsServed(t *testing.T) {
 		keys           string
 		chunks, engine int
 	}{
-		{"engine.backend=sglang", 9, 0}, {"engine.backend=trtllm", 9, 0}, {"engine.dp_size=2", 9, 0}, {eagle, 3, 0},
+		{"engine.backend=sglang", 9, 0},
+		{"engine.backend=trtllm", 9, 0},
+		{"engine.dp_size=2", 9, 0},
+		{eagle, 3, 0},
 		{"cluster.prefill.num_instances=1 cluster.decode.num_instances=1", 9, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := startServer(t, 1, engineWith(t, c.keys), serve.Options{Model: "m"})
 			defer r.stop(t)
+
 			if got := r.sendRequest(t.Context(), "POST", "/v1/completions", nine, nil).Body.String(); strings.Count(got, `"text":`) != c.chunks {
 				t.Errorf("%s: want %d chunks:\n%s", c.keys, c.chunks, got)
 			}
@@ -67,10 +71,12 @@ func TestMetricsShowRequestsThatStillRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := startSmallServer(t, 1)
 		defer r.stop(t)
+
 		for _, prompt := range []string{"aaaa", "bbbb"} { // together they outgrow the pool after 28 tokens
 			go r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":"`+prompt+`","max_tokens":44}`, nil)
 		}
 		time.Sleep(90 * time.Millisecond)
+
 		wantMetrics(t, r, `time_to_first_token_seconds_count{engine="0",model_name="m"} 2`, `num_preemptions_total{engine="0",model_name="m"} 1`)
 		if n := r.backend.Open(); n != 2 {
 			t.Errorf("%d requests are open", n)
@@ -82,7 +88,9 @@ func TestEachRankPublishesItsBlocksWithTheirTokens(t *testing.T) {
 	for _, keys := range []string{eagle, "engine.backend=sglang", "engine.backend=trtllm"} {
 		var events *serve.KVEvents
 		v, err := config.PrepareServing(engineWith(t, keys+" engine.dp_size=2"), config.Options{
-			Blocks: func(_ *cluster.Instance, e *engine.BlockEvent, atMs float64) { events.Tell(0, e, atMs) },
+			Blocks: func(_ *cluster.Instance, e *engine.BlockEvent, atMs float64) {
+				events.Tell(0, e, atMs)
+			},
 		})
 		if err == nil {
 			events, err = serve.NewRankKVEvents(t.Context(), "tcp://127.0.0.1:0", "kv@{instance}@m", v.Ranks(), 4)
@@ -90,15 +98,19 @@ func TestEachRankPublishesItsBlocksWithTheirTokens(t *testing.T) {
 		if err != nil || events.Replay(t.Context(), "tcp://127.0.0.1:0") != nil {
 			t.Fatal(keys, err)
 		}
+
 		backend := serve.NewBackend(0, v.Stepper)
 		r := &runningServer{Server: serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: 64, Events: events})}
 		go backend.Run(t.Context())
+
 		r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":["0123456789","0123456789"],"max_tokens":2}`, nil)
+
 		for rank := range 2 {
 			asker := zmq4.NewDealer(t.Context())
 			if err := errors.Join(asker.Dial("tcp://"+events.ReplayAddresses()[rank].String()), asker.Send(zmq4.NewMsgFrom(nil, make([]byte, 8)))); err != nil {
 				t.Fatal(err)
 			}
+
 			m, _ := asker.Recv()
 			_, told := decodeEventBatch(t, zmq4.NewMsgFrom(m.Frames[1:]...))
 			var parts []any

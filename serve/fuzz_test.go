@@ -14,6 +14,7 @@ import (
 func FuzzRequests(f *testing.F) {
 	r := startSmallServer(f, 0)
 	f.Cleanup(func() { r.stop(f) })
+
 	paths := []string{"/v1/completions", "/v1/chat/completions", "/inference/v1/generate", "/tokenize", "/detokenize", "/v1/messages", "/v1/responses", "/v1/messages/count_tokens"}
 	for i, body := range []string{
 		`{"prompt":[1,2],"max_tokens":3,"stream":true,"stop":["a"],"vllm_xargs":{"reprise_tokens":[1,2,3]}}`,
@@ -29,10 +30,13 @@ func FuzzRequests(f *testing.F) {
 	} {
 		f.Add(uint8(i), []byte(body))
 	}
+
 	f.Fuzz(func(t *testing.T, path uint8, body []byte) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		w := r.sendRequest(ctx, http.MethodPost, paths[int(path)%len(paths)], string(body), nil)
+
 		text := w.Body.String()
 		if ctx.Err() != nil {
 			t.Fatalf("%q: no answer", body)
@@ -46,6 +50,7 @@ func FuzzRequests(f *testing.F) {
 			}
 			return
 		}
+
 		if !json.Valid([]byte(text)) || w.Code >= 500 || (w.Code == 200) == (strings.HasPrefix(text, `{"error":`) || strings.HasPrefix(text, `{"type":"error",`)) {
 			t.Fatalf("%q: %d %s", body, w.Code, text)
 		}

@@ -60,6 +60,7 @@ func (s *loopbackRig) freePort() string {
 		s.Fatal(err)
 	}
 	defer l.Close()
+
 	port := fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 	if _, taken := givenPorts.LoadOrStore(port, true); taken {
 		return s.freePort()
@@ -85,6 +86,7 @@ func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (ur
 	if err := server.Start(); err != nil {
 		s.Fatal(err)
 	}
+
 	ended := make(chan struct{})
 	go func() {
 		server.Wait()
@@ -94,7 +96,10 @@ func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (ur
 		syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
 		<-ended
 	})
-	defer time.AfterFunc(10*time.Minute, func() { syscall.Kill(-server.Process.Pid, syscall.SIGKILL) }).Stop()
+
+	defer time.AfterFunc(10*time.Minute, func() {
+		syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
+	}).Stop()
 	for url = "http://127.0.0.1:" + port; ; {
 		if answer, err := http.Get(url + page); err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK {
 			return url
@@ -121,6 +126,7 @@ func (s *loopbackRig) startGateway(kind string, workers []string, more ...string
 	if kind == "smg" { // its readiness waits for SGLang's tokenizer
 		ready, more = "/v1/models", append(more, "--disable-tokenizer-autoload")
 	}
+
 	return s.startProcess(ready, filepath.Join(venv, "bin", "python"), slices.Concat([]string{"-m", kind + ".launch_router", "--host", "127.0.0.1", "--port", "PORT",
 		"--prometheus-host", "127.0.0.1", "--prometheus-port", s.freePort()}, more, []string{"--worker-urls"}, workers)...)
 }
@@ -131,6 +137,7 @@ func (s *loopbackRig) expectReplayOutput(target, flags string, patterns ...strin
 	run := exec.Command(s.buildReprise(), append([]string{"replay", "../examples/agents.jsonl", "--tools", "none", "--think", "none", "--target", target}, strings.Fields(flags)...)...)
 	run.Env = append(os.Environ(), "REPRISE_API_KEY="+s.key)
 	text, err := run.CombinedOutput()
+
 	for _, pattern := range append(patterns, "10 (faithful|matched in length)") {
 		pattern, absent := strings.CutPrefix(pattern, "!")
 		if err != nil || regexp.MustCompile(pattern).Match(text) == absent {
@@ -149,6 +156,7 @@ func (s *loopbackRig) recordChat(server, model string, stream bool) *record.Resu
 		s.Fatal(err)
 	}
 	proxy := httptest.NewServer(recorder)
+
 	request, _ := http.NewRequest(http.MethodPost, proxy.URL+"/v1/chat/completions",
 		strings.NewReader(fmt.Sprintf(`{"model":%q,"stream":%v,"max_tokens":5,"messages":[{"role":"user","content":"hello"}]}`, model, stream)))
 	request.Header = http.Header{"Content-Type": {"application/json"}, "Authorization": {"Bearer " + s.key}}
@@ -158,6 +166,7 @@ func (s *loopbackRig) recordChat(server, model string, stream bool) *record.Resu
 	}
 	io.Copy(io.Discard, answer.Body)
 	answer.Body.Close()
+
 	proxy.Close()
 	recorder.Close(s.Context())
 	result, err := record.Finish(path+".journal", path, "")
@@ -183,6 +192,7 @@ func TestReplayThroughVLLMsGateway(t *testing.T) {
 		flags = append(flags, "--kv-event-source", url+"="+events, "--kv-event-replay-source", url+"="+missed)
 	}
 	router := s.startGateway("vllm_router", workers, flags...)
+
 	s.expectReplayOutput(router, "", allVerified, "salt_changes_routing", "metrics_partial", "!forcing_changes_routing")
 	s.expectReplayOutput(router, "--cache-salt none "+strings.Join(named, " "), allVerified, "!changes_routing", "!metrics_partial")
 	s.expectReplayOutput(router, "--cache-salt none --force plugin", allVerified, "forcing_changes_routing")
@@ -201,6 +211,7 @@ func (s *loopbackRig) findOrStartSGLang() string {
 	if url := os.Getenv("REPRISE_SGLANG_URL"); url != "" {
 		return url
 	}
+
 	cache, _ := os.UserCacheDir()
 	folder := cmp.Or(os.Getenv("REPRISE_E2E_DIR"), filepath.Join(cache, "reprise", "e2e"))
 	if _, err := os.Stat(filepath.Join(folder, "sglang")); err != nil {
@@ -213,9 +224,15 @@ func TestGatewaysInFrontOfSGLang(t *testing.T) {
 	s := newStage(t)
 	worker := s.findOrStartSGLang()
 	smg := s.startGateway("smg", []string{worker})
+
 	s.expectReplayOutput(smg, "--worker "+worker, allVerified, "!length_disclosed")
 	s.expectReplayOutput(s.startGateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
-	for _, r := range []*record.Result{s.recordChat(smg, "tiny", false), s.recordChat(smg, "tiny", true), s.recordChat(s.liteLLM(worker), "openai", false)} {
+
+	for _, r := range []*record.Result{
+		s.recordChat(smg, "tiny", false),
+		s.recordChat(smg, "tiny", true),
+		s.recordChat(s.liteLLM(worker), "openai", false),
+	} {
 		if r.WithIDs != 1 || r.Experts != 1 {
 			t.Errorf("%+v", r)
 		}
@@ -232,6 +249,7 @@ func (s *loopbackRig) liteLLM(worker string) string {
 	if err := os.WriteFile(path, []byte(config), 0o666); err != nil {
 		s.Fatal(err)
 	}
+
 	return s.startProcess("/health/liveliness", filepath.Join(installVirtualenv(s.T, "litellm", "litellm[proxy]==1.108.22"), "bin", "litellm"),
 		"--config", path, "--host", "127.0.0.1", "--port", "PORT", "--telemetry", "False")
 }
@@ -239,8 +257,10 @@ func (s *loopbackRig) liteLLM(worker string) string {
 func TestLiteLLMAsAGateway(t *testing.T) {
 	s := newStage(t)
 	proxy := s.liteLLM(s.startWorker())
+
 	s.expectReplayOutput(proxy, "--model openai", "10 matched in length")
 	s.expectReplayOutput(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
+
 	for model, stream := range map[string]bool{"hosted_vllm": false, "openai": true} {
 		if r := s.recordChat(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {
 			t.Errorf("%+v", r)
@@ -290,6 +310,7 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 	trace := filepath.Join(whole.dir, "turns.jsonl")
 	mustRunCommand(t, program, append(strings.Fields(`trace generate --tasks 12 --turns 3 --rate 6 --input 256 --output 30 --set think.distribution=fixed
 		--set think.value=100 --set turn_input.distribution=fixed --set turn_input.value=16 --out`), trace)...)
+
 	for name, flags := range map[string]string{"one pool": "", "two pools": "--set cluster.prefill={} --set cluster.decode.router.mode=round_robin"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -300,6 +321,7 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 			if instances < 2 {
 				t.Fatalf("the fleet needs no router: %s", answer.Get("best"))
 			}
+
 			var ports []string
 			for range instances {
 				ports = append(ports, s.freePort())
@@ -308,14 +330,17 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 			script := exec.Command(filepath.Join(s.dir, "launch.sh"))
 			script.Env = append(os.Environ(), path, "REPRISE="+program, "TIMES="+times, "API_KEY="+s.key,
 				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+s.freePort())
+
 			replay := []string{"replay", trace, "--target", s.startAndAwaitPage(script, port, "/readiness"), "--cache-salt", "none"}
 			real := s.runForSummary(program, replay...).Get("repetitions.0.summary")
 			simulated := s.runForSummary(program, "simulate", s.dir)
+
 			const completed, reuse = "completed_requests", "prefix_cache_reused_ratio"
 			t.Logf("%d instances reuse %v, and %v when simulated", instances, real.Get(reuse), simulated.Get(reuse))
 			if real.Get(completed).Int() != 36 || flags == "" && math.Abs(real.Get(reuse).Float()-simulated.Get(reuse).Float()) > 0.02 {
 				t.Errorf("%s of 36 calls completed; findings: %s", real.Get(completed), real.Get("findings"))
 			}
+
 			for _, port := range ports {
 				if page := s.getBody("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
 					t.Errorf("the instance on port %s got no request", port)
@@ -339,13 +364,18 @@ func TestTheRoutersParseTheirLinesInLaunchScripts(t *testing.T) {
 	s := newStage(t)
 	const parse = `exec python -c 'import sys, %s.launch_router as r; r.parse_router_args(sys.argv[1:])._validate_router_args()' "$@"`
 	path := s.standIns(map[string]string{
-		"vllm": "exec sleep 600", "sglang": "exec sleep 600", "vllm-router": fmt.Sprintf(parse, "vllm_router"), "python3": "shift 2\n" + fmt.Sprintf(parse, "sglang_router"),
+		"vllm":        "exec sleep 600",
+		"sglang":      "exec sleep 600",
+		"vllm-router": fmt.Sprintf(parse, "vllm_router"),
+		"python3":     "shift 2\n" + fmt.Sprintf(parse, "sglang_router"),
 	})
+
 	for name, nodes := range map[string]string{"vllm": "a b", "vllm-pools": "a b c d", "sglang": "a,b", "sglang-pools": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			script := exec.Command("sh", "../internal/questions/recommend/testdata/"+name+".sh")
 			script.Env = append(os.Environ(), path, "NODES="+nodes, "API_KEY=k", "MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY=k")
+
 			if text, err := script.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, text)
 			}

@@ -25,17 +25,24 @@ func TestAnImageTakesItsTokensInEachAPI(t *testing.T) {
 		template  = int64(len("<|user|>\n\n<|assistant|>\n"))
 		details   = "usage.prompt_tokens_details."
 	)
+
+	// Each image has 12 pixels, and the server counts a token for each pixel.
 	post := func(r *runningServer, path, fields string, width int) gjson.Result {
 		var file bytes.Buffer
 		expect.NoError(t, png.Encode(&file, image.NewGray(image.Rect(0, 0, width, 12/width))))
 		q := httptest.NewRequest("POST", path, strings.NewReader(fmt.Sprintf(" {"+fields+"}", base64.StdEncoding.EncodeToString(file.Bytes()))))
 		q.Header.Set("Content-Type", "application/json")
+
 		w := httptest.NewRecorder()
 		r.ServeHTTP(w, q)
 		return gjson.Parse(w.Body.String())
 	}
+
 	synctest.Test(t, func(t *testing.T) {
-		r := startServer(t, 1, smallWith(t), serve.Options{OutputTokens: 2, ImageTokens: func(width, height int) int { return width * height }})
+		r := startServer(t, 1, smallWith(t), serve.Options{
+			OutputTokens: 2,
+			ImageTokens:  func(width, height int) int { return width * height },
+		})
 		for _, c := range []struct {
 			path, fields, figure string
 			width                int
@@ -47,12 +54,19 @@ func TestAnImageTakesItsTokensInEachAPI(t *testing.T) {
 			{path: "/tokenize", fields: chat, width: 3, figure: "count", want: template + 12},
 			{path: "/v1/responses", fields: responses, width: 3, figure: "usage.input_tokens", want: template + 12},
 			{path: "/v1/messages/count_tokens", fields: messages, width: 3, figure: "input_tokens", want: template + 12},
-			{path: "/v1/chat/completions", fields: strings.Replace(chat, "data:image/png;base64,", "pictures/", 1), width: 3, figure: "error.code", want: 400},
+			{
+				path:   "/v1/chat/completions",
+				fields: strings.Replace(chat, "data:image/png;base64,", "pictures/", 1),
+				width:  3,
+				figure: "error.code",
+				want:   400,
+			},
 		} {
 			if got := post(r, c.path, c.fields, c.width); got.Get(c.figure).Int() != c.want {
 				t.Errorf("%+v: %s", c, got.Raw)
 			}
 		}
+
 		if !r.stop(t).Findings.Has("images") {
 			t.Error("the simulation got no images")
 		}

@@ -29,8 +29,11 @@ func startKVPublisher(t *testing.T, set ...string) (*runningServer, zmq4.Socket)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	v, err := config.PrepareServing(smallWith(t, set...), config.Options{
-		Blocks: func(_ *cluster.Instance, e *engine.BlockEvent, atMs float64) { events.Tell(0, e, atMs) },
+		Blocks: func(_ *cluster.Instance, e *engine.BlockEvent, atMs float64) {
+			events.Tell(0, e, atMs)
+		},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -42,6 +45,7 @@ func startKVPublisher(t *testing.T, set ...string) (*runningServer, zmq4.Socket)
 		end, _ := r.backend.Run(ctx)
 		r.ended <- end
 	}()
+
 	sub := zmq4.NewSub(ctx)
 	if err := sub.Dial("tcp://" + events.Addresses()[0].String()); err != nil {
 		t.Fatal(err)
@@ -68,6 +72,7 @@ func decodeEventBatch(t *testing.T, m zmq4.Msg) (number uint64, events []decoded
 	if len(m.Frames) != 3 || string(m.Frames[0]) != "kv@0@m" {
 		t.Fatalf("%d frames, want topic, number and payload; the first one is %q", len(m.Frames), m.Frames[0])
 	}
+
 	var parts []msgpack.RawMessage
 	if err := msgpack.Unmarshal(m.Frames[2], &parts); err != nil || len(parts) != 3 {
 		t.Fatalf("%d parts, %v", len(parts), err)
@@ -92,11 +97,13 @@ func TestSubscribersReceiveStoresAndEvictions(t *testing.T) {
 			received <- m
 		}
 	}()
+
 	holds, last := map[uint64]bool{}, uint64(0)
 	removed := 0
 	for n := 1; removed < 5; n++ {
 		prompt := []uint32{uint32(n), 2, 3, 4, 5, 6, 7, 8, 9}
 		r.sendRequest(t.Context(), "POST", "/v1/completions", fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":4,"cache_salt":"s%d"}`, n, n%2), nil)
+
 		for waiting := true; waiting; {
 			select {
 			case m := <-received:
@@ -157,9 +164,11 @@ func TestHashesOfEventsAreKeys(t *testing.T) {
 		_, events := decodeEventBatch(t, m)
 		got <- events[0].Hashes
 	}()
+
 	for n := uint32(1); ; n++ { // until the subscription has reached the publisher
 		body := fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":1}`, n)
 		r.sendRequest(t.Context(), "POST", "/v1/completions", body, nil)
+
 		select {
 		case hashes := <-got:
 			for m := n; m > 0; m-- {
@@ -188,6 +197,7 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 	for word := range uint64(9) {
 		events.Tell(0, &engine.BlockEvent{Kind: engine.Stored, Words: []uint64{word}, To: 1}, 0)
 	}
+
 	client := zmq4.NewDealer(ctx)
 	defer client.Close()
 	if err := client.Dial("tcp://" + events.ReplayAddresses()[0].String()); err != nil {
@@ -196,6 +206,7 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 	if err := client.Send(zmq4.NewMsgFrom(nil, []byte("what?"))); err != nil { // malformed, so ignored
 		t.Fatal(err)
 	}
+
 	for _, from := range []uint64{3, 0, 9} {
 		if err := client.Send(zmq4.NewMsgFrom(nil, binary.BigEndian.AppendUint64(nil, from))); err != nil {
 			t.Fatal(err)
@@ -212,6 +223,7 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 				}
 				break
 			}
+
 			number, told := decodeEventBatch(t, m)
 			if number != want || len(told) != 1 || told[0].Hashes[0] != want {
 				t.Fatalf("from %d: number %d, %+v, want %d", from, number, told, want)

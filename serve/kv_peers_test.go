@@ -16,6 +16,7 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := k.publishers[0]
+
 	var healthy *zmq4.Conn // the second; the first never reads
 	for range 2 {
 		c, err := net.Dial("tcp", s.addr.String())
@@ -28,6 +29,7 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 		}
 		healthy.SendMsg(zmq4.NewMsgString("\x01k"))
 	}
+
 	state := func() (subscribed, queued int64) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -39,6 +41,7 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 	for n := int64(0); n < 2; n, _ = state() {
 		runtime.Gosched()
 	}
+
 	payload := make([]byte, 1<<20)
 	for i := range uint64(64) {
 		s.publish(kvMessage{i, payload})
@@ -46,6 +49,7 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 			t.Fatalf("message %d: %v", i, err)
 		}
 	}
+
 	if _, queued := state(); queued > maxQueuedBytes {
 		t.Errorf("%d bytes are queued", queued)
 	}

@@ -19,5 +19,6 @@ func TestATakenReplayPortNamesTheInstanceOfItsRank(t *testing.T) {
 	// The second rank of the first instance gets the listener's port.
 	firstPort := listener.Addr().(*net.TCPAddr).Port - 1
 	err = events.Replay(t.Context(), fmt.Sprintf("tcp://127.0.0.1:%d", firstPort))
+
 	expect.Says(t, "the error", err, "instance 0: ")
 }

@@ -49,12 +49,14 @@ func TestReplayedAgentsGetTheSameCacheHits(t *testing.T) {
 		if err := errors.Join(os.CopyFS(dir, os.DirFS("../tokenize/testdata")), os.WriteFile(filepath.Join(dir, "chat_template.jinja"), []byte(template), 0o600)); err != nil {
 			t.Fatal(err)
 		}
+
 		m, err := tokenize.Open(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return m
 	}
+
 	const template = `{% for m in messages %}%s{{ m.role }}: {{ m.content }}{{ m.tool_calls }}</s>{% endfor %}{% if add_generation_prompt %}assistant: {% endif %}`
 	for name, tokenizer := range map[string]serve.Tokenizer{
 		"bytes":        serve.Bytes{},
@@ -70,12 +72,19 @@ func TestReplayedAgentsGetTheSameCacheHits(t *testing.T) {
 func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body func(turn int, say string) string) {
 	roomy := func() *runningServer {
 		c := smallWith(t, "engine.max_model_len=2048", "engine.num_gpu_blocks=1024")
-		return startServer(t, 0, c, serve.Options{Model: "m", Tokenizer: tokenizer, OutputTokens: 20, BlockSize: 4, Caching: true})
+		return startServer(t, 0, c, serve.Options{
+			Model:        "m",
+			Tokenizer:    tokenizer,
+			OutputTokens: 20,
+			BlockSize:    4,
+			Caching:      true,
+		})
 	}
 	first := roomy()
 	defer first.stop(t)
 	server := httptest.NewServer(first)
 	defer server.Close()
+
 	root, _ := url.Parse(server.URL)
 	journal := filepath.Join(t.TempDir(), "journal")
 	recorder, err := record.New(record.Options{Upstream: root, Journal: journal})
@@ -84,6 +93,7 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 	}
 	proxy := httptest.NewServer(recorder)
 	defer proxy.Close()
+
 	say := ""
 	for turn := range 2 {
 		answer, err := http.Post(proxy.URL+path, "application/json", strings.NewReader(body(turn, say)))
@@ -98,6 +108,7 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 		_, say, _ = strings.Cut(string(text), `"text":`)
 		say = say[:strings.Index(say[1:], `"`)+2]
 	}
+
 	if err := recorder.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -122,11 +133,16 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 	if err != nil || len(task.Nodes) != 2 {
 		t.Fatalf("%v, %v: want a task of 2 calls", task, err)
 	}
+
 	cached := recordedCache(t, file)
 	for i, n := range task.Nodes {
 		output := n.Output.Leaf().Tokens
-		request, _ := json.Marshal(map[string]any{"token_ids": flattenIDs(n.Input), "sampling_params": map[string]any{"max_tokens": len(output), "trace_decode_token_ids": output}})
+		request, _ := json.Marshal(map[string]any{
+			"token_ids":       flattenIDs(n.Input),
+			"sampling_params": map[string]any{"max_tokens": len(output), "trace_decode_token_ids": output},
+		})
 		w := second.sendRequest(t.Context(), http.MethodPost, "/inference/v1/generate", string(request), nil)
+
 		var got struct {
 			Usage struct {
 				Details struct {
@@ -155,6 +171,7 @@ func recordedCache(t *testing.T, file string) (cached []int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for line := range strings.Lines(string(text)) {
 		var c struct {
 			Seq    int

@@ -11,6 +11,7 @@ import (
 func TestErrorsMatchVLLM(t *testing.T) {
 	r := startSmallServer(t, 0)
 	defer r.stop(t)
+
 	const (
 		completions, chat, generate = "/v1/completions", "/v1/chat/completions", "/inference/v1/generate"
 		messages, responses         = "/v1/messages", "/v1/responses"
@@ -67,6 +68,7 @@ func TestErrorsMatchVLLM(t *testing.T) {
 		{responses, `{"input":"x","tools":[{"type":"custom","name":"p","format":{"type":"grammar"}}]}`, content, "tools"},
 	} {
 		w := r.sendRequest(t.Context(), http.MethodPost, c.path, c.body, nil)
+
 		var got struct {
 			Error struct{ Type, Param string }
 		}
@@ -74,6 +76,7 @@ func TestErrorsMatchVLLM(t *testing.T) {
 			t.Errorf("%s: %d %s, want %s of %q", c.body, w.Code, w.Body, c.kind, c.param)
 		}
 	}
+
 	asForm := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
 	if w := r.sendRequest(t.Context(), http.MethodPost, completions, `{"prompt":"x"}`, asForm); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "Unsupported Media Type") {
 		t.Errorf("a form: %d %s", w.Code, w.Body)
@@ -84,6 +87,7 @@ func TestErrorsMatchVLLM(t *testing.T) {
 func TestLenientParsingMatchesVLLM(t *testing.T) {
 	r := startSmallServer(t, 0)
 	defer r.stop(t)
+
 	for _, body := range []string{
 		`{"prompt":"x","max_tokens":"5","n":2.0,"stream":"false","stop_token_ids":[],"top_k":-1}`,
 		`{"prompt":"x","max_tokens":null,"stop":null,"stream_options":null,"cache_salt":null,"temperature":null,"n":1}`,

@@ -52,7 +52,10 @@ func mustPrepareServing(t testing.TB, c *config.Config) *config.Serving {
 // smallWith returns the configuration of a small cluster.
 func smallWith(t testing.TB, set ...string) *config.Config {
 	t.Helper()
-	c, err := config.Load(config.Sources{Set: append(append([]string{}, small...), set...), Served: true})
+	c, err := config.Load(config.Sources{
+		Set:    append(append([]string{}, small...), set...),
+		Served: true,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,6 +78,7 @@ func startServer(t testing.TB, speed float64, c *config.Config, o serve.Options)
 	r.backend = serve.NewBackend(speed, v.Stepper)
 	o.ContextTokens = v.ContextTokens()
 	r.Server = serve.NewServer(r.backend, o)
+
 	ctx, halt := context.WithCancel(context.Background())
 	r.halt = halt
 	go func() {
@@ -105,6 +109,7 @@ func (r *runningServer) sendRequest(ctx context.Context, method, path, body stri
 	for name, values := range header {
 		q.Header[name] = values
 	}
+
 	w := httptest.NewRecorder()
 	r.ServeHTTP(w, q)
 	return w
@@ -121,7 +126,15 @@ func (r *runningServer) sendRequest(ctx context.Context, method, path, body stri
 func TestResponsesMatchScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
-			o := serve.Options{Model: "m", OutputTokens: 6, Seed: 42, Version: "reprise test", BlockSize: 4, Blocks: 17, Caching: true}
+			o := serve.Options{
+				Model:        "m",
+				OutputTokens: 6,
+				Seed:         42,
+				Version:      "reprise test",
+				BlockSize:    4,
+				Blocks:       17,
+				Caching:      true,
+			}
 			if filepath.Base(path) == "words.txt" {
 				m, err := tokenize.Open("../tokenize/testdata")
 				if err != nil {
@@ -131,6 +144,7 @@ func TestResponsesMatchScenarios(t *testing.T) {
 			}
 			r := startServer(t, 1, smallWith(t), o)
 			defer r.stop(t)
+
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				header := http.Header{}
 				for key, name := range map[string]string{"id": "X-Request-Id", "session": "X-Session-Id"} {
@@ -139,6 +153,7 @@ func TestResponsesMatchScenarios(t *testing.T) {
 						header.Set(name, value)
 					}
 				}
+
 				synctest.Wait() // let the metrics of the previous request settle
 				began := time.Now()
 				w := r.sendRequest(t.Context(), strings.ToUpper(d.Cmd), d.CmdArgs[0].Key, d.Input, header)
@@ -168,12 +183,14 @@ func TestAHangUpCancelsTheRequest(t *testing.T) {
 			ctx, hangUp := context.WithCancel(context.Background())
 			go r.sendRequest(ctx, "POST", "/v1/completions", body, nil)
 			time.Sleep(15 * time.Millisecond)
+
 			began := time.Now()
 			go func() {
 				time.Sleep(2 * time.Millisecond)
 				hangUp()
 			}()
 			w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[6,7],"max_tokens":1}`, nil)
+
 			// The hang-up at 2 ms, at most the rest of a decode, and a prefill.
 			if took := time.Since(began); w.Code != 200 || took > 14*time.Millisecond {
 				t.Errorf("%d after %v: %s", w.Code, took, w.Body)
@@ -195,16 +212,20 @@ func TestShutdownFailsOpenRequests(t *testing.T) {
 			go func() { answers <- r.sendRequest(context.Background(), "POST", "/v1/completions", body, nil) }()
 		}
 		time.Sleep(20 * time.Millisecond)
+
 		s := r.stop(t).Accounting
+
 		for range 2 {
 			w := <-answers
-			if !strings.Contains(w.Body.String(), "has stopped") || w.Code != 503 && w.Code != 200 {
+			if !strings.Contains(w.Body.String(), "has stopped") || (w.Code != 503 && w.Code != 200) {
 				t.Errorf("%d: %s", w.Code, w.Body)
 			}
 		}
+		// Each of the two requests has two outputs.
 		if s.Unfinished != 4 {
 			t.Errorf("%d unfinished", s.Unfinished)
 		}
+
 		if w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1]}`, nil); w.Code != 503 {
 			t.Errorf("%d: %s", w.Code, w.Body)
 		}
@@ -222,7 +243,9 @@ func TestSlowClientsGetLargerChunks(t *testing.T) {
 		q := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":20,"stream":true,"return_token_ids":true}`))
 		q.Header.Set("Content-Type", "application/json")
 		w := &slowWriter{ResponseRecorder: httptest.NewRecorder()}
+
 		r.ServeHTTP(w, q)
+
 		chunks, ids := bytes.Count(w.Body.Bytes(), []byte(`"token_ids":`)), 0
 		for _, part := range strings.Split(w.Body.String(), `"token_ids":[`)[1:] {
 			list, _, _ := strings.Cut(part, "]")
@@ -242,9 +265,13 @@ func TestAStreamBeginsBeforeItsFirstToken(t *testing.T) {
 		q := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":2,"stream":true}`))
 		q.Header.Set("Content-Type", "application/json")
 		w := &flushTimeRecorder{ResponseRecorder: httptest.NewRecorder()}
+
 		began := time.Now()
 		r.ServeHTTP(w, q)
-		if len(w.flushes) < 2 || w.flushes[0].Sub(began) != 0 || w.flushes[1].Sub(began) != 10*time.Millisecond {
+
+		if len(w.flushes) < 2 ||
+			w.flushes[0].Sub(began) != 0 ||
+			w.flushes[1].Sub(began) != 10*time.Millisecond {
 			t.Errorf("flushed at %v, began at %v", w.flushes, began)
 		}
 	})
@@ -268,11 +295,19 @@ func (s *slowWriter) Write(p []byte) (int, error) {
 
 // Speed changes wall time but not simulated time.
 func TestSpeedScalesTime(t *testing.T) {
-	for speed, want := range map[float64]time.Duration{1: 28 * time.Millisecond, 0.5: 56 * time.Millisecond, 10: 2800 * time.Microsecond, 0: 0} {
+	// Ten tokens take a prefill of 10 ms and nine decodes of 2 ms.
+	for speed, want := range map[float64]time.Duration{
+		1:   28 * time.Millisecond,
+		0.5: 56 * time.Millisecond,
+		10:  2800 * time.Microsecond,
+		0:   0,
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := startSmallServer(t, speed)
+
 			began := time.Now()
 			w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1,2,3],"max_tokens":10}`, nil)
+
 			if took := time.Since(began); w.Code != 200 || took.Round(time.Microsecond) != want {
 				t.Errorf("speed %v: %d after %v, want %v", speed, w.Code, took, want)
 			}
@@ -293,6 +328,7 @@ func TestAServerClosesInTwoSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		closing, first := context.WithCancel(t.Context())
 		now, second := context.WithCancel(t.Context())
 		over := make(chan error)
@@ -300,14 +336,17 @@ func TestAServerClosesInTwoSteps(t *testing.T) {
 			_, err := serve.Listen(l, server, backend, closing, now)
 			over <- err
 		}()
+
 		answer, err := http.Post("http://"+l.Addr().String()+"/v1/completions", "application/json", strings.NewReader(`{"prompt":[1],"max_tokens":10,"stream":true}`))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		first()
 		if hurry {
 			second()
 		}
+
 		text, err := io.ReadAll(answer.Body)
 		if whole := strings.Contains(string(text), `"finish_reason":"length"`); err != nil || whole == hurry {
 			t.Errorf("hurry %v: %v: %s", hurry, err, text)
@@ -318,6 +357,7 @@ func TestAServerClosesInTwoSteps(t *testing.T) {
 		if l.Close() == nil {
 			t.Error("the listener is still open")
 		}
+
 		second()
 		result, err := v.Finish(simulate.End{})
 		if err != nil || (result.Summary.Accounting.Unfinished == 1) != hurry {
@@ -333,6 +373,7 @@ func TestTheContextIsThatOfTheModelUnlessItIsSet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		if got := mustPrepareServing(t, c).ContextTokens(); got != want {
 			t.Errorf("max_model_len %s: %d tokens, want %d", length, got, want)
 		}

@@ -23,8 +23,14 @@ func (plain llamaServer) noticesLearning(t *testing.T, folder string) {
 		leastShare float64
 	}{{learner, "in the recording", 0.8}, {plain, "in the first repetition", 0.6}} {
 		story := []jsonObject{{"role": "user", "content": fmt.Sprint("Write story number ", seed)}}
-		path := c.recordedOn.recordTrace(t, chatPath, jsonObject{"messages": story, "max_tokens": 120, "temperature": 1, "seed": seed})
+		path := c.recordedOn.recordTrace(t, chatPath, jsonObject{
+			"messages":    story,
+			"max_tokens":  120,
+			"temperature": 1,
+			"seed":        seed,
+		})
 		dir := filepath.Dir(path)
+
 		said := runScript(t, dir, fmt.Sprintf("reprise replay %s --target %s --against %s --tokens exact -n 5 --max-lag 1h --out runs", path, plain, learner))
 		said = strings.Join(strings.Fields(said), " ")
 		expect.Says(t, "screen", said, "the new server has learnt the replayed outputs")

@@ -37,7 +37,9 @@ func (s llamaServer) recordTrace(t *testing.T, path string, request jsonObject) 
 	for !recorder.isHealthy() && s.isHealthy() {
 		time.Sleep(20 * time.Millisecond)
 	}
+
 	recorder.post(t, path, request)
+
 	expect.NoError(t, cmd.Process.Signal(os.Interrupt))
 	expect.NoError(t, cmd.Wait())
 	return out
@@ -56,10 +58,12 @@ func (s llamaServer) recordsIDs(t *testing.T) {
 	messages := []jsonObject{{"role": "system", "content": "Hi"}, {"role": "user", "content": "2+2?"}}
 	text := s.post(t, "/apply-template", jsonObject{"messages": messages}).Get("prompt").Str
 	wantPrompt := idsOf(s.post(t, "/tokenize", jsonObject{"content": text, "add_special": true}).Get("tokens"))
+
 	for name, ending := range map[string]jsonObject{"limit": {}, "end token": {"grammar": `root ::= "4."`, "logit_bias": [][]any{{"4", 50}, {".", 50}, {s.tokenize(t, "<|im_end|>")[0], 100}}}} {
 		request := jsonObject{"prompt": wantPrompt, "temperature": 0, "max_tokens": 5, "cache_prompt": false, "return_tokens": true}
 		maps.Copy(request, ending)
 		want := idsOf(s.post(t, "/completion", request).Get("tokens"))
+
 		delete(request, "prompt")
 		request["messages"] = messages
 		for _, request["stream"] = range []bool{false, true} {
@@ -80,6 +84,7 @@ func (s llamaServer) recordsToolCalls(t *testing.T) {
 		}
 		return r.URL.Path == chatPath
 	})
+
 	_, output := scripted.recordTokenIDs(t, chatPath, jsonObject{"messages": []jsonObject{{"role": "user", "content": "a"}}})
 	if got := s.post(t, "/detokenize", jsonObject{"tokens": append([]uint32{}, output...)}).Get("content").Str; got != want {
 		t.Errorf("%q, want %q", got, want)
@@ -97,7 +102,9 @@ func (s llamaServer) walksTheGuide(t *testing.T) {
 		}
 	}
 	script += "reprise replay agents.jsonl.zst --target http://localhost:8000\n! reprise fit --target http://localhost:8000"
+
 	said := runScript(t, t.TempDir(), strings.NewReplacer("http://localhost:8000", string(s), ":8080", ":"+freePort(t)).Replace(script))
+
 	said = strings.Join(strings.Fields(said), " ")
 	for text, want := range map[string]int{"(12 with token ids)": 1, "1200 forced and 1200 verified": 1, "--tokens exact": 1,
 		"llama.cpp, which is not simulated": 1, "--return-token-ids": 0, "metrics_partial": 0} {
@@ -109,6 +116,7 @@ func (s llamaServer) walksTheGuide(t *testing.T) {
 
 func (s llamaServer) repeatsTheExperiment(t *testing.T) {
 	said := runScript(t, "../..", "python3 examples/repeatability/run.py -n 2 "+string(s))
+
 	computed := map[string]int64{}
 	for _, row := range regexp.MustCompile(`(?m)^\| ([a-z ]+) \|.* % \| (\d+) \|$`).FindAllStringSubmatch(said, -1) {
 		computed[row[1]] = gjson.Parse(row[2]).Int()

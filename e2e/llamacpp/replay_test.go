@@ -24,7 +24,13 @@ type callTokens struct{ prompt, output []uint32 }
 func writeTrace(t *testing.T, calls []callTokens, asTurns bool) (dir string) {
 	text := `{"schema":"reprise.trace","version":1,"ids":"global"}` + "\n"
 	for i, c := range calls {
-		node := jsonObject{"id": fmt.Sprint(i), "task": fmt.Sprint(i), "kind": "llm", "input": jsonObject{"tokens": c.prompt}, "output": jsonObject{"tokens": c.output}}
+		node := jsonObject{
+			"id":     fmt.Sprint(i),
+			"task":   fmt.Sprint(i),
+			"kind":   "llm",
+			"input":  jsonObject{"tokens": c.prompt},
+			"output": jsonObject{"tokens": c.output},
+		}
 		if asTurns && i > 0 {
 			node["task"] = "0"
 			node["after"] = []jsonObject{{"id": fmt.Sprint(i - 1)}}
@@ -34,6 +40,7 @@ func writeTrace(t *testing.T, calls []callTokens, asTurns bool) (dir string) {
 		line, _ := json.Marshal(node)
 		text += string(line) + "\n"
 	}
+
 	dir = t.TempDir()
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "trace.jsonl"), []byte(text), 0o666))
 	return dir
@@ -48,14 +55,19 @@ func (s llamaServer) replaysTurns(t *testing.T) {
 	var calls []callTokens
 	var context []uint32
 	for i, text := range []string{"a 🦙", "🎉", "a<|im_start|>", "好 b", ""} {
-		c := callTokens{slices.Concat(context, s.tokenize(t, "Go on")), append(s.tokenize(t, text), ends[i%2])}
+		c := callTokens{
+			slices.Concat(context, s.tokenize(t, "Go on")),
+			append(s.tokenize(t, text), ends[i%2]),
+		}
 		calls = append(calls, c)
 		context = slices.Concat(c.prompt, c.output)
 	}
+
 	for _, flag := range []string{"", "--no-stream"} {
 		dir := writeTrace(t, calls, true)
 		runScript(t, dir, fmt.Sprintf("reprise replay trace.jsonl --target %s --tokens exact -n 2 --out run %s", s, flag))
-		agrees := func(got, want uint32) bool { return got == want || flag == "" && int32(got) == -1 }
+
+		agrees := func(got, want uint32) bool { return got == want || (flag == "" && int32(got) == -1) }
 		for _, repetition := range []string{"repetition-1", "repetition-2"} {
 			lines := linesOf(t, filepath.Join(dir, "run", repetition, "calls.jsonl"))
 			wantCached := 0
@@ -77,12 +89,14 @@ func (s llamaServer) oddCalls(t *testing.T, n int) (calls []callTokens) {
 	words := strings.Split("你,好,안,ส,न,П,🦙,✅,→,─,──,│,é,ß, ,\n,\",\\,a, a,]>,\x00,\x7f,\ufffd,\u200d,\U0010ffff,<|im_start|>,<|im_end|>", ",")
 	word := func() string { return words[draw.IntN(len(words))] }
 	ends, prompt := s.endTokens(t), s.tokenize(t, "a")
+
 	for range n {
 		text := word()
 		for draw.IntN(3) == 0 {
 			text += word()
 		}
 		output := s.tokenize(t, text)
+
 		switch at := draw.IntN(len(output)); draw.IntN(8) {
 		case 0:
 			output = output[:at+1]
@@ -107,7 +121,9 @@ func (s llamaServer) survivesOddOutputs(t *testing.T) {
 	dir := writeTrace(t, calls, false)
 	replay := fmt.Sprintf("reprise replay trace.jsonl --target %s --tokens exact --no-stream --concurrency 4 --out run", s)
 	expect.Says(t, "refusal", runScript(t, dir, replay+" || echo status $?"), "status 2")
+
 	runScript(t, dir, replay+" --on-refused reject || [ $? = 1 ]")
+
 	exact, refused := 0, 0
 	for _, line := range linesOf(t, filepath.Join(dir, "run", "calls.jsonl")) {
 		switch want := calls[line.Get("request_id").Int()].output; {
@@ -119,6 +135,7 @@ func (s llamaServer) survivesOddOutputs(t *testing.T) {
 			t.Errorf("%s\nwant %v", line, want)
 		}
 	}
+
 	t.Logf("%d exact, %d refused", exact, refused)
 	if exact+refused != len(calls) || exact < 100 || refused < 20 || !s.isHealthy() {
 		t.Errorf("want most exact, some refused, and a server that lives")

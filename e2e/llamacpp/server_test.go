@@ -39,6 +39,7 @@ func TestLlamaCpp(t *testing.T) {
 	runScript(t, ".", "go build -o "+bin+" ../../cmd/reprise")
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
+
 	for _, model := range []string{"tiny", "smol"} {
 		t.Run(model, func(t *testing.T) {
 			s := startServer(t, folder, model)
@@ -65,6 +66,7 @@ func installServer(t *testing.T) (folder string) {
 	cache, err := os.UserCacheDir()
 	expect.NoError(t, err)
 	folder = cmp.Or(os.Getenv("REPRISE_LLAMACPP_DIR"), filepath.Join(cache, "reprise", "llamacpp"))
+
 	out, err := exec.Command("bash", "install.sh", folder).CombinedOutput()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 3 {
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
@@ -86,7 +88,8 @@ func freePort(t *testing.T) string {
 
 func startServer(t *testing.T, folder, model string, flags ...string) llamaServer {
 	port := freePort(t)
-	cmd := exec.CommandContext(t.Context(), filepath.Join(folder, "env/bin/llama-server"), "-m", filepath.Join(folder, model+".gguf"),
+	cmd := exec.CommandContext(t.Context(), filepath.Join(folder, "env/bin/llama-server"),
+		"-m", filepath.Join(folder, model+".gguf"),
 		"--alias", model, "--host", "127.0.0.1", "--port", port, "-t", "1", "-c", "4096", "--cache-ram", "0", "--offline", "--no-webui", "--metrics")
 	cmd.Args = append(cmd.Args, flags...)
 	var log bytes.Buffer
@@ -94,6 +97,7 @@ func startServer(t *testing.T, folder, model string, flags ...string) llamaServe
 	cmd.Env = append(os.Environ(), "OMP_NUM_THREADS=1", "MKL_NUM_THREADS=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	expect.NoError(t, cmd.Start())
+
 	ended := make(chan struct{})
 	go func() {
 		_ = cmd.Wait() // it is killed
@@ -106,6 +110,7 @@ func startServer(t *testing.T, folder, model string, flags ...string) llamaServe
 			t.Log(log.String()[max(0, log.Len()-1500):])
 		}
 	})
+
 	s := llamaServer("http://127.0.0.1:" + port)
 	for !s.isHealthy() {
 		select {
@@ -128,6 +133,7 @@ func (s llamaServer) post(t *testing.T, path string, request jsonObject) gjson.R
 	r, err := http.Post(string(s)+path, "application/json", bytes.NewReader(body))
 	expect.NoError(t, err)
 	defer r.Body.Close()
+
 	text, err := io.ReadAll(r.Body)
 	if err != nil || r.StatusCode != http.StatusOK {
 		t.Fatalf("%s: %v: %s", path, err, text)
@@ -151,6 +157,7 @@ func (s llamaServer) startProxy(t *testing.T, intercept func(http.ResponseWriter
 	to, _ := url.Parse(string(s))
 	next := httputil.NewSingleHostReverseProxy(to)
 	next.Transport = &http.Transport{DisableKeepAlives: true}
+
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !intercept(w, r) {
 			next.ServeHTTP(w, r)

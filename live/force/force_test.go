@@ -70,6 +70,7 @@ func parseStory(t *testing.T, td *datadriven.TestData) *callScenario {
 	if s.mode, err = force.Find(name); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	s.node.Input, s.node.InputTokens = parseSequenceArg(t, td, "prompt")
 	s.node.Output, s.node.OutputTokens = parseSequenceArg(t, td, "output")
 	td.MaybeScanArgs(t, "context", &s.limits.MaxModelLen)
@@ -87,6 +88,7 @@ func parseSequenceArg(t *testing.T, td *datadriven.TestData, key string) (*token
 	if !ok {
 		return nil, 0
 	}
+
 	if text, unknown := strings.CutPrefix(arg.Vals[0], "×"); unknown {
 		n, err := strconv.Atoi(text)
 		if err != nil {
@@ -94,6 +96,7 @@ func parseSequenceArg(t *testing.T, td *datadriven.TestData, key string) (*token
 		}
 		return nil, int32(n)
 	}
+
 	ids := parseTokenIDs(t, td, arg.Vals)
 	return token.IDs(ids), int32(len(ids))
 }
@@ -117,7 +120,13 @@ func (s *callScenario) buildCall(t *testing.T, td *datadriven.TestData) *force.C
 	if err != nil {
 		td.Fatalf(t, "%v", err)
 	}
-	c := &force.Call{Model: "m", N: int(s.node.OutputTokens), Sampling: sampling, Stream: td.HasArg("stream")}
+
+	c := &force.Call{
+		Model:    "m",
+		N:        int(s.node.OutputTokens),
+		Sampling: sampling,
+		Stream:   td.HasArg("stream"),
+	}
 	c.Prompt = force.NewFiller(s.limits.Vocabulary).Append(nil, &s.node)
 	if s.node.Output != nil {
 		c.Output = s.node.Output.Leaf().Tokens
@@ -160,6 +169,7 @@ func (s *callScenario) checkAnswer(t *testing.T, td *datadriven.TestData) string
 		n := parseTokenIDs(t, td, arg.Vals)
 		a.Usage = &wire.Usage{PromptTokens: int32(n[0]), CompletionTokens: int32(n[1])}
 	}
+
 	c := s.buildCall(t, td)
 	var b strings.Builder
 	for _, d := range s.mode.Differences(c, a) {
@@ -179,23 +189,32 @@ func TestModesAreSortedStrongestFirst(t *testing.T) {
 func TestSyntheticIDsPreserveSharedPrefixes(t *testing.T) {
 	f := force.NewFiller(1000)
 	ids := func(s *token.Seq) []uint32 {
-		return f.Append(nil, &trace.Node{ID: "n", Input: s, InputTokens: int32(s.Len())})
+		return f.Append(nil, &trace.Node{
+			ID:          "n",
+			Input:       s,
+			InputTokens: int32(s.Len()),
+		})
 	}
+
 	a := ids(token.Blocks([]uint64{1, 2, 3}, 4, 10, 0))
 	b := ids(token.Blocks([]uint64{1, 2, 9}, 4, 12, 0))
 	if !slices.Equal(a[:8], b[:8]) || slices.Equal(a[8:10], b[8:10]) {
 		t.Errorf("ids\n %v and\n %v, want the first 8 equal and the next not", a, b)
 	}
+
 	if c := ids(token.Blocks([]uint64{1}, 4, 4, 77)); slices.Equal(a[:4], c) {
 		t.Errorf("block 1 of another scope got the same ids: %v", c)
 	}
+
 	extended := token.Blocks([]uint64{1, 2, 3}, 4, 10, 0).Extend(6, token.IDs([]uint32{5, 6}))
 	if got, want := ids(extended), append(slices.Clone(a[:6]), 5, 6); !slices.Equal(got, want) {
 		t.Errorf("ids %v, want %v", got, want)
 	}
+
 	if other := f.Append(nil, &trace.Node{ID: "m", InputTokens: 4}); slices.Equal(other, f.Append(nil, &trace.Node{ID: "n", InputTokens: 4})) {
 		t.Errorf("two length-only prompts are equal: %v", other)
 	}
+
 	for _, id := range append(a, b...) {
 		if id < 250 || id >= 900 {
 			t.Errorf("id %d, want one from the middle of the vocabulary", id)
@@ -205,10 +224,18 @@ func TestSyntheticIDsPreserveSharedPrefixes(t *testing.T) {
 
 func TestLargestIgnoresInheritedTokens(t *testing.T) {
 	first := token.IDs([]uint32{900, 2, 3})
-	n := trace.Node{Input: first.Extend(2, token.IDs([]uint32{7, 8})), InputTokens: 4, Extends: 0, Keep: 2, Output: token.IDs([]uint32{5}), OutputTokens: 1}
+	n := trace.Node{
+		Input:        first.Extend(2, token.IDs([]uint32{7, 8})),
+		InputTokens:  4,
+		Extends:      0,
+		Keep:         2,
+		Output:       token.IDs([]uint32{5}),
+		OutputTokens: 1,
+	}
 	if got := force.Largest(&n); got != 8 {
 		t.Errorf("largest own id %d, want 8", got)
 	}
+
 	n.Extends, n.Keep = -1, 0
 	if got := force.Largest(&n); got != 900 {
 		t.Errorf("largest id %d, want 900", got)
@@ -226,11 +253,13 @@ func TestDecodedPromptsAreTheRecordedText(t *testing.T) {
 	style.Text = force.Decoded(model)
 	c := &force.Call{N: 1, Sampling: &force.Sampling{}}
 	c.Prompt, _ = model.Encode(text, false)
+
 	for _, c.MadeUp = range []bool{false, true} {
 		var body struct{ Prompt string }
 		if err := json.Unmarshal(force.In(m, style).Append(nil, c), &body); err != nil {
 			t.Fatal(err)
 		}
+
 		if again, _ := model.Encode(body.Prompt, false); len(again) != len(c.Prompt) || (body.Prompt == text) == c.MadeUp {
 			t.Errorf("made up %v: %q has %d tokens, want %d", c.MadeUp, body.Prompt, len(again), len(c.Prompt))
 		}
@@ -238,7 +267,9 @@ func TestDecodedPromptsAreTheRecordedText(t *testing.T) {
 }
 
 func TestBlocksWithOneIDDoNotRepeatTheirTokens(t *testing.T) {
-	idsOf := func(s *token.Seq) []uint32 { return force.NewFiller(0).Append(nil, &trace.Node{Input: s}) }
+	idsOf := func(s *token.Seq) []uint32 {
+		return force.NewFiller(0).Append(nil, &trace.Node{Input: s})
+	}
 
 	blocks := idsOf(token.Blocks([]uint64{7, 7, 7}, 4, 12, 0))
 	continued := idsOf(token.Blocks([]uint64{7, 7}, 4, 5, 0).Extend(5, trace.BlockOutput(7, 7, 0)))

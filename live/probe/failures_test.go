@@ -27,6 +27,7 @@ func TestEachNetworkFailureHasItsRemedy(t *testing.T) {
 		"(EOF).\n  Check that the server": io.EOF,
 	} {
 		err := p.fetchError(&url.Error{Op: "Get", URL: p.URL, Err: cause}, 0)
+
 		if !strings.Contains(err.Error(), want) || !errors.Is(err, cause) {
 			t.Errorf("%v, want %q and the cause %v", err, want, cause)
 		}
@@ -34,7 +35,11 @@ func TestEachNetworkFailureHasItsRemedy(t *testing.T) {
 }
 
 func TestEachStatusHasItsRemedy(t *testing.T) {
-	p := &Prober{Client: wire.NewClient(wire.Options{}), URL: "http://server", Header: http.Header{"Authorization": {"Bearer k"}}}
+	p := &Prober{
+		Client: wire.NewClient(wire.Options{}),
+		URL:    "http://server",
+		Header: http.Header{"Authorization": {"Bearer k"}},
+	}
 	defer p.Client.Close()
 
 	for status, want := range map[int]string{
@@ -43,6 +48,7 @@ func TestEachStatusHasItsRemedy(t *testing.T) {
 		http.StatusServiceUnavailable: "once the server is ready",
 	} {
 		message := p.statusError("/v1/models", status, []byte("<html><body>no</body></html>")).Error()
+
 		if !strings.Contains(message, want) || !strings.Contains(message, "(an HTML page)") {
 			t.Errorf("status %d: %s, want %q and no markup", status, message, want)
 		}
@@ -57,6 +63,7 @@ func TestTheNearestOfManyModelsIsOffered(t *testing.T) {
 
 	p := &Prober{URL: "http://server", Model: "my-model"}
 	err := p.modelError(append(served, "my model"))
+
 	if want := "the 21 that http://server/v1/models lists, as in --model 'my model'"; !strings.HasSuffix(err.Error(), want) {
 		t.Errorf("%v, want %q", err, want)
 	}

@@ -30,6 +30,7 @@ func TestCapabilitiesAreDetected(t *testing.T) {
 		if td.Cmd == "ask" {
 			o = parseServerOptions(t, td)
 		}
+
 		synctest.Test(t, func(t *testing.T) {
 			network := livetest.NewNetwork()
 			defer network.Serve("server", livetest.New(o))()
@@ -41,7 +42,9 @@ func TestCapabilitiesAreDetected(t *testing.T) {
 			if td.HasArg("nobody") {
 				p.URL = "http://nobody"
 			}
+
 			c, err := p.Ask(context.Background())
+
 			switch {
 			case err != nil:
 				out = err.Error()
@@ -70,6 +73,7 @@ func parseServerOptions(t *testing.T, td *datadriven.TestData) livetest.Options 
 			o.Experts.RoutesDir = t.TempDir()
 		}
 	}
+
 	td.MaybeScanArgs(t, "model", &o.Model)
 	if td.HasArg("refuses") {
 		var text string
@@ -86,10 +90,12 @@ func TestCountersCoverOnlyTheRun(t *testing.T) {
 		client := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer client.Close()
 		p := &probe.Prober{Client: client, URL: "http://server"}
+
 		before := p.Counters(context.Background())
 		if _, err := p.Ask(context.Background()); err != nil || before == nil {
 			t.Fatal(before, err)
 		}
+
 		if got, want := p.Counters(context.Background()).Since(*before), (probe.Counters{CallsForced: 1, TokensForced: 3, TokensVerified: 3}); got != want {
 			t.Errorf("counted %+v, want %+v", got, want)
 		}
@@ -104,9 +110,15 @@ func TestAMissingKeyIsNamedAndAWrongOneHidden(t *testing.T) {
 			w.WriteHeader(http.StatusUnauthorized)
 			fmt.Fprintf(w, `{"error":{"message":"wrong key: %s"}}`, key)
 		}))()
-		client := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }, Secrets: []string{key}})
+		client := wire.NewClient(wire.Options{
+			Dial:    network.Dial,
+			Now:     func() float64 { return 0 },
+			Secrets: []string{key},
+		})
 		defer client.Close()
+
 		_, err := (&probe.Prober{Client: client, URL: "http://server"}).Ask(context.Background())
+
 		want := "the server at http://server needs a valid API key: it answers /v1/models with status 401 (wrong key: *************).\n" +
 			"  Put the key into the environment: export REPRISE_API_KEY=KEY"
 		if err == nil || err.Error() != want {

@@ -23,7 +23,12 @@ func TestACallThatTheServerAbortsHasFailed(t *testing.T) {
 	for _, format := range responses {
 		for reason, want := range failureByReason {
 			response := fmt.Sprintf(format, reason)
-			r := responseReader{answer: &Answer{Status: 200}, request: &Request{}, now: func() float64 { return 0 }}
+			r := responseReader{
+				answer:  &Answer{Status: 200},
+				request: &Request{},
+				now:     func() float64 { return 0 },
+			}
+
 			err := r.readStream(strings.NewReader("data: " + response + "\n\ndata: [DONE]\n\n"))
 
 			var got metrics.Reason

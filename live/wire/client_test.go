@@ -25,19 +25,27 @@ func sendForcedCall(t *testing.T, o livetest.Options, stream bool, change func(*
 		o.Plugin = true
 		network := livetest.NewNetwork()
 		defer network.Serve("server", livetest.New(o))()
+
 		began := time.Now()
-		options := wire.Options{Dial: network.Dial, Now: func() float64 { return float64(time.Since(began)) / 1e6 }}
+		options := wire.Options{
+			Dial: network.Dial,
+			Now:  func() float64 { return float64(time.Since(began)) / 1e6 },
+		}
 		if change != nil {
 			change(&options)
 		}
 		client := wire.NewClient(options)
 		defer client.Close()
+
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		if during != nil {
 			go during(cancel)
 		}
-		a = client.Do(ctx, &wire.Request{URL: "http://server/v1/completions", Body: fmt.Appendf(nil, forced, stream)})
+		a = client.Do(ctx, &wire.Request{
+			URL:  "http://server/v1/completions",
+			Body: fmt.Appendf(nil, forced, stream),
+		})
 	})
 	return a
 }
@@ -57,6 +65,7 @@ func formatChunks(a *wire.Answer) string {
 	return strings.TrimSpace(b.String())
 }
 
+// The prompt of ten tokens takes 20 ms, so the six output tokens come at 30 to 80 ms.
 func TestEveryChunkIsTimed(t *testing.T) {
 	for _, c := range []struct {
 		what   string
@@ -72,9 +81,11 @@ func TestEveryChunkIsTimed(t *testing.T) {
 		{"no EOF after [DONE]", livetest.Faults{Lingers: true}, true, "30:1 40:1 50:1 60:1 70:1 80:1"},
 	} {
 		a := sendForcedCall(t, pacedServerOptions(c.faults), c.stream, nil, nil)
+
 		if a.Failure != nil || formatChunks(a) != c.want || fmt.Sprint(a.IDs) != "[11 12 13 14 15 16]" || a.Finish != "length" {
 			t.Errorf("%s: %s, ids %v, finish %q, failure %v; want %s", c.what, formatChunks(a), a.IDs, a.Finish, a.Failure, c.want)
 		}
+
 		cached, known := a.Usage.Cached()
 		if a.Usage.PromptTokens != 10 || a.Usage.CompletionTokens != 6 || cached != 0 || !known {
 			t.Errorf("%s: usage %+v", c.what, a.Usage)
@@ -82,7 +93,7 @@ func TestEveryChunkIsTimed(t *testing.T) {
 		if a.Times == nil || *a.Times.PrefillMs != 20 || *a.Times.DecodeMs != 60 {
 			t.Errorf("%s: server times %+v, want 20 and 60 ms", c.what, a.Times)
 		}
-		if a.SendMs != 0 || a.WrittenMs != 0 || a.LastByteMs != 80 || c.stream && a.FirstByteMs != 20 {
+		if a.SendMs != 0 || a.WrittenMs != 0 || a.LastByteMs != 80 || (c.stream && a.FirstByteMs != 20) {
 			t.Errorf("%s: sent at %v, written %v, first byte %v, last byte %v", c.what, a.SendMs, a.WrittenMs, a.FirstByteMs, a.LastByteMs)
 		}
 	}
@@ -107,6 +118,7 @@ func TestFailuresAreClassified(t *testing.T) {
 		{"stalls", livetest.Faults{StallAfter: 4}, metrics.Stalled, "nothing came for 1s", 4, 1060},
 	} {
 		a := sendForcedCall(t, pacedServerOptions(c.faults), true, func(o *wire.Options) { o.Stall = time.Second }, nil)
+
 		if a.Failure == nil || a.Failure.Kind != c.kind || !strings.Contains(a.Failure.Detail, c.detail) {
 			t.Errorf("%s: failure %v, want %s: %s", c.what, a.Failure, c.kind, c.detail)
 			continue
@@ -122,6 +134,7 @@ func TestFailuresAreClassified(t *testing.T) {
 
 func TestRetryAfterIsReturned(t *testing.T) {
 	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{Unavailable: 1, RetryAfter: "3"}), true, nil, nil)
+
 	if a.Failure == nil || a.Failure.RetryAfter != 3*time.Second || a.Failure.Status != 503 {
 		t.Errorf("failure %+v, want 503 and 3 s", a.Failure)
 	}
@@ -129,6 +142,7 @@ func TestRetryAfterIsReturned(t *testing.T) {
 
 func TestACallTimesOut(t *testing.T) {
 	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{}), true, func(o *wire.Options) { o.Timeout = 45 * time.Millisecond }, nil)
+
 	if a.Failure == nil || a.Failure.Kind != metrics.TimedOut || len(a.IDs) != 2 || a.LastByteMs != 45 {
 		t.Errorf("failure %v, %d ids, end at %v; want timed_out after 2 ids at 45 ms", a.Failure, len(a.IDs), a.LastByteMs)
 	}
@@ -139,6 +153,7 @@ func TestAnInterruptedCallKeepsItsTokens(t *testing.T) {
 		time.Sleep(55 * time.Millisecond)
 		cancel()
 	})
+
 	if a.Failure == nil || a.Failure.Kind != metrics.Interrupted || len(a.IDs) != 3 {
 		t.Errorf("failure %v, %d ids; want interrupted after 3", a.Failure, len(a.IDs))
 	}
@@ -148,7 +163,9 @@ func TestEchoedKeysAreMasked(t *testing.T) {
 	const key = "sk-0123456789"
 	for _, f := range []livetest.Faults{{Refuse: "no such key: Bearer " + key}, {InStream: "no such key: " + key}} {
 		a := sendForcedCall(t, pacedServerOptions(f), true, func(o *wire.Options) { o.Secrets = []string{key, "no"} }, nil)
-		if a.Failure == nil || !strings.HasPrefix(a.Failure.Detail, "no such key: ") || strings.Contains(a.Failure.Detail, key) {
+
+		if a.Failure == nil || !strings.HasPrefix(a.Failure.Detail, "no such key: ") ||
+			strings.Contains(a.Failure.Detail, key) {
 			t.Errorf("%+v: failure %v, want the text without the key", f, a.Failure)
 		}
 	}
@@ -162,9 +179,12 @@ func TestHeadersAreSentAsTheyAreGiven(t *testing.T) {
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
 		header := http.Header{"Host": {"model.example"}, "X-A": {"1", "2"}}
+
 		for what, ask := range map[string]func(){
-			"a call": func() { c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Header: header}) },
-			"a GET":  func() { _, _, _ = c.Get(context.Background(), "http://server/v1/models", header) },
+			"a call": func() {
+				c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Header: header})
+			},
+			"a GET": func() { _, _, _ = c.Get(context.Background(), "http://server/v1/models", header) },
 		} {
 			if ask(); got.Host != "model.example" || fmt.Sprint(got.Header["X-A"]) != "[1 2]" {
 				t.Errorf("%s came to %s with %v", what, got.Host, got.Header)
@@ -180,10 +200,12 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 		defer network.Serve("other", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a redirection was followed") }))()
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
+
 		a := c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Body: []byte("{}")})
 		if a.Failure == nil || a.Failure.Error() != "server_refused: 307: moved to http://other/" {
 			t.Errorf("failure %v", a.Failure)
 		}
+
 		if _, _, err := c.Get(context.Background(), "http://server/v1/models", nil); err == nil || err.Error() != "the page has moved to http://other/ (status 307)" {
 			t.Errorf("error %v", err)
 		}
@@ -193,12 +215,16 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 func TestGetTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
-		defer network.Serve("server", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))()
+		defer network.Serve("server", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			<-r.Context().Done()
+		}))()
+
 		for want, o := range map[string]wire.Options{
 			"nothing came for 1s": {Stall: time.Second}, "the call took more than 1s": {Timeout: time.Second},
 		} {
 			o.Dial, o.Now = network.Dial, func() float64 { return 0 }
 			c := wire.NewClient(o)
+
 			began := time.Now()
 			if _, _, err := c.Get(context.Background(), "http://server/v1/models", nil); err == nil || err.Error() != want || time.Since(began) != time.Second {
 				t.Errorf("error %v after %v, want %s after 1 s", err, time.Since(began), want)
@@ -216,7 +242,9 @@ func TestAMalformedResponseIsReported(t *testing.T) {
 		}))()
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
+
 		a := c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Body: []byte("{}")})
+
 		if a.Failure == nil || a.Failure.Kind != metrics.BrokenStream || !strings.Contains(a.Failure.Detail, "1.5") {
 			t.Errorf("failure %v, want it to name the invalid id", a.Failure)
 		}
@@ -224,9 +252,14 @@ func TestAMalformedResponseIsReported(t *testing.T) {
 }
 
 func TestAMissingServerIsUnreachable(t *testing.T) {
-	c := wire.NewClient(wire.Options{Dial: livetest.NewNetwork().Dial, Now: func() float64 { return 7 }})
+	c := wire.NewClient(wire.Options{
+		Dial: livetest.NewNetwork().Dial,
+		Now:  func() float64 { return 7 },
+	})
 	defer c.Close()
+
 	a := c.Do(context.Background(), &wire.Request{URL: "http://nobody/v1/completions", Body: []byte("{}")})
+
 	if a.Failure == nil || a.Failure.Kind != metrics.Unreachable || !math.IsNaN(a.FirstByteMs) || !math.IsNaN(a.WrittenMs) {
 		t.Errorf("failure %v, first byte %v", a.Failure, a.FirstByteMs)
 	}
@@ -238,11 +271,16 @@ func TestConnectionsAreReused(t *testing.T) {
 		defer network.Serve("server", livetest.New(livetest.Options{Plugin: true}))()
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
+
 		for i := range 3 {
 			tokens := int32(0)
-			a := c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Body: fmt.Appendf(nil, forced, true),
-				Tokens: func(n int32, _ float64) { tokens = n }})
+			a := c.Do(context.Background(), &wire.Request{
+				URL:    "http://server/v1/completions",
+				Body:   fmt.Appendf(nil, forced, true),
+				Tokens: func(n int32, _ float64) { tokens = n },
+			})
 			synctest.Wait() // until the connection is back in the pool
+
 			if a.Failure != nil || a.Reused != (i > 0) || tokens != 6 {
 				t.Errorf("call %d: failure %v, reused %v, callback saw %d tokens", i, a.Failure, a.Reused, tokens)
 			}
@@ -260,8 +298,13 @@ func sendCalls(t *testing.T, h http.Handler, o wire.Options, n int, each func(i 
 		o.Dial, o.Now = network.Dial, func() float64 { return float64(time.Since(began)) / 1e6 }
 		c := wire.NewClient(o)
 		defer c.Close()
+
 		for i := range n {
-			a := c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Body: fmt.Appendf(nil, forced, true), Most: 6})
+			a := c.Do(context.Background(), &wire.Request{
+				URL:  "http://server/v1/completions",
+				Body: fmt.Appendf(nil, forced, true),
+				Most: 6,
+			})
 			each(i, a, o.Now())
 			synctest.Wait() // until the connection is back in the pool
 		}
@@ -271,6 +314,7 @@ func sendCalls(t *testing.T, h http.Handler, o wire.Options, n int, each func(i 
 func TestACallEndsAtDoneWithoutEOF(t *testing.T) {
 	server := livetest.New(livetest.Options{Plugin: true, PerOutput: 10 * time.Millisecond,
 		Faults: func(*livetest.Received) livetest.Faults { return livetest.Faults{Lingers: true} }})
+
 	sendCalls(t, server, wire.Options{}, 2, func(i int, a *wire.Answer, atMs float64) {
 		if want := 60 * float64(i+1); a.Failure != nil || atMs != want {
 			t.Errorf("call %d: failure %v, at %v ms, want %v", i, a.Failure, atMs, want)
@@ -288,6 +332,7 @@ func TestAnyByteResetsTheStallTimer(t *testing.T) {
 		}
 		fmt.Fprint(w, `data: {"choices":[{"token_ids":[1],"finish_reason":"length"}]}`+"\n\ndata: [DONE]\n\n")
 	})
+
 	sendCalls(t, comments, wire.Options{Stall: time.Second}, 1, func(_ int, a *wire.Answer, atMs float64) {
 		if a.Failure != nil || atMs != 4500 {
 			t.Errorf("failure %v at %v ms, want an answer at 4500", a.Failure, atMs)
@@ -304,6 +349,7 @@ func TestAnEndlessResponseIsAborted(t *testing.T) {
 			}
 		}
 	})
+
 	sendCalls(t, endless, wire.Options{}, 1, func(_ int, a *wire.Answer, _ float64) {
 		if a.Failure == nil || a.Failure.Error() != "broken_stream: 200: the output goes on after 1016 tokens, 6 were asked for" {
 			t.Errorf("failure %v", a.Failure)
@@ -313,6 +359,8 @@ func TestAnEndlessResponseIsAborted(t *testing.T) {
 
 func TestServerMessagesAreSanitized(t *testing.T) {
 	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{Refuse: "no:\x1b[2J \n  see\u0085" + strings.Repeat("x", 1000)}), true, nil, nil)
+
+	// The message is cut after 500 characters, of which 12 precede the first x.
 	if want := "no: [2J see " + strings.Repeat("x", 488) + "…"; a.Failure == nil || a.Failure.Detail != want {
 		t.Errorf("failure %q, want %q", a.Failure, want)
 	}

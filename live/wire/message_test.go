@@ -13,17 +13,19 @@ func FuzzMessage(f *testing.F) {
 	f.Add([]byte(`{"error":"no","detail":[{"loc":["body"]}]}`))
 	f.Add([]byte(`{"output_ids":[1, 2],"meta_info":{"completion_tokens":2,"finish_reason":{"type":"length"},"queue_time":0.1}}`))
 	f.Add([]byte(`{"choices":[],"sglext":{"routed_experts":"AQAAAA=="},"timings":{"cache_n":1,"prompt_n":2,"predicted_n":3}}`))
+
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var m message
 		if m.parse(text) != nil {
 			return
 		}
+
 		a := &Answer{Status: 200}
 		before := len(a.IDs)
 		if failure := a.addMessage(&m, 1); failure != nil && failure.Kind == "" {
 			t.Fatal("failure without a kind")
 		}
-		if a.Tokens() < 0 && a.Usage == nil || len(a.IDs) < before {
+		if (a.Tokens() < 0 && a.Usage == nil) || len(a.IDs) < before {
 			t.Fatalf("%d tokens", a.Tokens())
 		}
 	})
@@ -41,11 +43,13 @@ func TestImpossibleServerValuesAreDropped(t *testing.T) {
 		if err := m.parse([]byte(text)); err != nil {
 			t.Fatal(err)
 		}
+
 		a := &Answer{Status: 200}
 		if f := a.addMessage(&m, 1); f != nil {
 			t.Fatal(f)
 		}
 		a.Times = a.Times.dropImplausible(100)
+
 		cached, known := a.Usage.Cached()
 		got := fmt.Sprintf("%d %v, %d tokens, no times", cached, known, a.Tokens())
 		if a.Times != nil {
@@ -80,6 +84,7 @@ func TestDeepNestingFailsOneAnswerOnly(t *testing.T) {
 func TestNullTokenIDsMeanNone(t *testing.T) {
 	var m message
 	err := m.parse([]byte(`{"choices":[{"text":"a","token_ids":null}]}`))
+
 	if err != nil || len(m.Choices[0].TokenIDs) != 0 || !m.Choices[0].HasText {
 		t.Errorf("choices %+v, %v; want text without ids", m.Choices, err)
 	}
@@ -91,11 +96,16 @@ func TestStreamsWithoutChoicesAreRead(t *testing.T) {
 		return fmt.Sprintf(`{"output_ids":[%s],"meta_info":{"prompt_tokens":9,"cached_tokens":4,"completion_tokens":%d,"finish_reason":%s}}`, ids, n, finish)
 	}
 	const done = `{"type":"length"}`
+
 	for want, events := range map[string][]string{
-		"[5 6 7] [{0 1} {1 2}] length 9+3 repeats": {event("5", 1, "null"), event("5, 6, 7", 3, "null"), event("5,6,7", 3, done)},
-		"[5 6 7] [{0 1} {1 2}] length 9+3":         {event("5", 1, "null"), event("6,7", 3, done)},
-		"[] [{0 0}] length 9+3":                    {event("", 3, done)},
-		"server_error: 503: out of memory":         {event("5", 1, `{"type":"abort","message":"out of memory","status_code":503}`)},
+		"[5 6 7] [{0 1} {1 2}] length 9+3 repeats": {
+			event("5", 1, "null"),
+			event("5, 6, 7", 3, "null"),
+			event("5,6,7", 3, done),
+		},
+		"[5 6 7] [{0 1} {1 2}] length 9+3": {event("5", 1, "null"), event("6,7", 3, done)},
+		"[] [{0 0}] length 9+3":            {event("", 3, done)},
+		"server_error: 503: out of memory": {event("5", 1, `{"type":"abort","message":"out of memory","status_code":503}`)},
 		`broken_stream: 200: the response makes no sense: output_ids must hold whole numbers below 2^31, but holds "1.5"`: {event("1.5", 1, done)},
 	} {
 		a, got := &Answer{Status: 200}, ""
@@ -109,8 +119,10 @@ func TestStreamsWithoutChoicesAreRead(t *testing.T) {
 			}
 		}
 		a.completeUsage()
+
 		if got == "" {
-			got = fmt.Sprintf("%v %v %s %d+%d", a.IDs, a.Chunks, a.Finish, a.Usage.PromptTokens, a.Usage.CompletionTokens)
+			got = fmt.Sprintf("%v %v %s %d+%d",
+				a.IDs, a.Chunks, a.Finish, a.Usage.PromptTokens, a.Usage.CompletionTokens)
 		}
 		if a.Repeats {
 			got += " repeats"

@@ -21,12 +21,14 @@ var vocabularyPieces = []string{0: "<end>", 1: "a", 2: "b", 3: " c", 4: "\xe2", 
 // longestFirst tokenizes a text.
 func longestFirst(text string) (tokens []any) {
 	for text != "" {
+		// Piece 10 is empty, so any match is longer.
 		best := 10
 		for id, piece := range vocabularyPieces {
 			if strings.HasPrefix(text, piece) && len(piece) > len(vocabularyPieces[best]) {
 				best = id
 			}
 		}
+
 		var bytes []int
 		for _, b := range []byte(vocabularyPieces[best]) {
 			bytes = append(bytes, int(b))
@@ -80,7 +82,9 @@ func TestAnOutputGetsItsMembers(t *testing.T) {
 		if c.noBudget {
 			f = newForcer(t, 2, 3, 1)
 		}
+
 		err := f.Prepare(t.Context(), c.output)
+
 		if got := gjson.Get("{"+string(f.Members(c.output))+"}", c.member).String(); got != c.want || err != nil {
 			t.Errorf("%s: %s, %v, want %s", name, got, err, c.want)
 		}
@@ -89,12 +93,19 @@ func TestAnOutputGetsItsMembers(t *testing.T) {
 
 func TestAnImpossibleOutputGetsNoGrammar(t *testing.T) {
 	for want, output := range map[string][]uint32{
-		"after the end token 0": {1, 0, 1}, "10, which is empty": {10}, "11, which is empty or has a NUL": {1, 11},
-		"cut UTF-8": {1, 4, 0}, "invalid": {5, 1}, "13, which is an unknown": {13}, "outside the vocabulary": {15},
-		"7 could take the place of 4": {4, 5, 6, 7, 8},
+		"after the end token 0":           {1, 0, 1},
+		"10, which is empty":              {10},
+		"11, which is empty or has a NUL": {1, 11},
+		"cut UTF-8":                       {1, 4, 0},
+		"invalid":                         {5, 1},
+		"13, which is an unknown":         {13},
+		"outside the vocabulary":          {15},
+		"7 could take the place of 4":     {4, 5, 6, 7, 8},
 	} {
 		f := newForcer(t, 1, 2, 3)
+
 		why, _ := errors.AsType[Refusal](f.Prepare(t.Context(), output))
+
 		if !strings.Contains(string(why), want) || f.Members(output) != nil {
 			t.Errorf("%v: %q and %s, want %q", output, why, f.Members(output), want)
 		}
@@ -112,6 +123,7 @@ func FuzzOnlyWholeTextIsForced(f *testing.F) {
 			text += vocabularyPieces[id]
 		}
 		impossible := !utf8.ValidString(text) || slices.Contains(output[:max(0, len(output)-1)], 0)
+
 		if newForcer(t, 1, 2, 3).Prepare(t.Context(), output) == nil && impossible {
 			t.Errorf("%v is forced", output)
 		}

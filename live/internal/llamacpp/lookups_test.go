@@ -13,6 +13,7 @@ import (
 
 func TestEveryFailedLookupIsReported(t *testing.T) {
 	server := newForcer(t, 1, 2, 3).vocabulary.post
+
 	// The trial takes three lookups, the output's text two, the id that it hides one, and the tags two.
 	const lookups = 8
 	for failing := range lookups + 1 {
@@ -28,6 +29,7 @@ func TestEveryFailedLookupIsReported(t *testing.T) {
 			delete(f.vocabulary.pieceByID, 1)
 			err = f.Prepare(t.Context(), []uint32{1, 2, 0})
 		}
+
 		expect.Equal(t, failing, errors.Is(err, io.ErrClosedPipe), failing < lookups)
 	}
 }
@@ -38,7 +40,9 @@ func TestAStartTagHasAtMostEightTokens(t *testing.T) {
 		f := newForcer(t, 1, 2, 3)
 		tokens, err := f.vocabulary.lookUpTokens(t.Context(), append(slices.Repeat([]uint32{1}, length), 2))
 		expect.NoError(t, err)
+
 		_, sampled, err := f.findBudget(t.Context(), tokens)
+
 		expect.NoError(t, err)
 		expect.Equal(t, length, sampled, want)
 	}
@@ -46,10 +50,13 @@ func TestAStartTagHasAtMostEightTokens(t *testing.T) {
 
 func TestARunEndsBeforeATokenThatIsSafeToName(t *testing.T) {
 	for text, want := range map[string][]tokenRun{
-		"a b":                            nil,
-		"\xe2 \x94 \x80 a \xe2\x94 \x82": {{from: 0, to: 3, text: "─"}, {from: 4, to: 6, text: "│"}},
-		"a\xe2 \x94\x80":                 nil,
-		"\xe2\x94 \x80a a b":             {{from: 0, to: 3, text: "─aa"}},
+		"a b": nil,
+		"\xe2 \x94 \x80 a \xe2\x94 \x82": {
+			{from: 0, to: 3, text: "─"},
+			{from: 4, to: 6, text: "│"},
+		},
+		"a\xe2 \x94\x80":     nil,
+		"\xe2\x94 \x80a a b": {{from: 0, to: 3, text: "─aa"}},
 	} {
 		var tokens []token
 		for piece := range strings.SplitSeq(text, " ") {
@@ -60,12 +67,22 @@ func TestARunEndsBeforeATokenThatIsSafeToName(t *testing.T) {
 }
 
 func TestARivalMattersOnlyWhereTokensAreSampled(t *testing.T) {
-	tokens := []token{{id: 1, piece: "\xe2\x94"}, {id: 2, piece: "\x80"}, {id: 1, piece: "\xe2\x94"}, {id: 3, piece: "\x80"}}
+	tokens := []token{
+		{id: 1, piece: "\xe2\x94"},
+		{id: 2, piece: "\x80"},
+		{id: 1, piece: "\xe2\x94"},
+		{id: 3, piece: "\x80"},
+	}
 	for sampled, want := range map[int]string{1: "", 2: "3 could take the place of 2"} {
 		_, err := logitBiases(tokens, splitRuns(tokens), sampled)
 		expect.Says(t, sampled, err, want)
 	}
-	tokens = []token{{id: 1, piece: "\xe2\x94"}, {id: 2, piece: "\x80"}, {id: 3, piece: "\x80", isEnd: true}}
+
+	tokens = []token{
+		{id: 1, piece: "\xe2\x94"},
+		{id: 2, piece: "\x80"},
+		{id: 3, piece: "\x80", isEnd: true},
+	}
 	_, err := logitBiases(tokens, splitRuns(tokens[:2]), 3)
 	expect.Says(t, "an end token is no rival", err, "")
 }
