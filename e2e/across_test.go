@@ -19,14 +19,15 @@ import (
 // servers run the same model, so only such a recording shows that the other one was forced.
 func recordCrowd(t *testing.T, s *Server, carrier string, calls []routedCall, flags ...string) (path string, said map[string][]int) {
 	t.Helper()
-	r := startRecorder(t, s, flags...)
+	recorder := startRecorder(t, s, flags...)
 	said = map[string][]int{}
 	for i, c := range calls {
 		said[fmt.Sprint(i)] = c.output
 	}
 
 	runConcurrently(t, len(calls), len(calls), func(i int) error {
-		c, name := calls[i], fmt.Sprint("across", i)
+		c := calls[i]
+		name := fmt.Sprint("across", i)
 		if err := writeRouteTable(s, name, c.randomRoutes()); err != nil {
 			return err
 		}
@@ -35,7 +36,7 @@ func recordCrowd(t *testing.T, s *Server, carrier string, calls []routedCall, fl
 		if s == SGLang {
 			limit = crowdLimit
 		}
-		_, err := r.postChecked(fmt.Sprintf("/s/s%d%s", i, completionsPath), jsonObject{
+		_, err := recorder.postChecked(fmt.Sprintf("/s/s%d%s", i, completionsPath), jsonObject{
 			"prompt":     c.prompt,
 			"max_tokens": limit,
 			"stream":     i%2 == 0,
@@ -44,8 +45,8 @@ func recordCrowd(t *testing.T, s *Server, carrier string, calls []routedCall, fl
 		return err
 	})
 
-	r.signalAndWait(t, syscall.SIGINT)
-	return r.out, said
+	recorder.signalAndWait(t, syscall.SIGINT)
+	return recorder.out, said
 }
 
 // replayCrowd replays a crowd with its experts, and checks that the server had to recompute some of it.
@@ -57,7 +58,8 @@ func replayCrowd(t *testing.T, path string, said map[string][]int, s *Server, ev
 
 	checkSaid(t, run, said)
 	f := run.Fidelity
-	if want := expertsOf(t, path, run); run.Force != "plugin" || f.VerifiedTokens != f.PlannedTokens || f.ForcedExperts != want {
+	want := expertsOf(t, path, run)
+	if run.Force != "plugin" || f.VerifiedTokens != f.PlannedTokens || f.ForcedExperts != want {
 		t.Errorf("force %s, %+v, want %d experts", run.Force, f, want)
 	}
 	if s.sumMetric(t, evictions) == before {
@@ -114,8 +116,8 @@ func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
 	prompt := newSampler(41).tokenIDs(40)
 	free := vllm.mustPost(t, completionsPath, jsonObject{"prompt": prompt, "max_tokens": 6, "temperature": 0, "cache_salt": "early-trial"})
 
-	r := startRecorder(t, vllm, "--routes-dir", vllm.Routes)
-	first := r.mustPost(t, "/s/a"+completionsPath, jsonObject{"prompt": prompt, "max_tokens": 30, "temperature": 0, "cache_salt": "early",
+	recorder := startRecorder(t, vllm, "--routes-dir", vllm.Routes)
+	first := recorder.mustPost(t, "/s/a"+completionsPath, jsonObject{"prompt": prompt, "max_tokens": 30, "temperature": 0, "cache_salt": "early",
 		"stop_token_ids": free.ids[len(free.ids)-1:]})
 
 	next := routedCall{
@@ -123,21 +125,23 @@ func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
 		newSampler(43).outputIDs(4),
 	}
 	expect.NoError(t, writeRouteTable(vllm, "early", next.randomRoutes()))
-	r.mustPost(t, "/s/a"+completionsPath, jsonObject{
+	recorder.mustPost(t, "/s/a"+completionsPath, jsonObject{
 		"prompt":     next.prompt,
 		"max_tokens": len(next.output),
 		"cache_salt": "early",
 		"vllm_xargs": jsonObject{"reprise_tokens": next.output, "reprise_routes": "early"},
 	})
-	r.signalAndWait(t, syscall.SIGINT)
+	recorder.signalAndWait(t, syscall.SIGINT)
 
 	s := startServer(t, SGLang)
-	run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
+	run := replayOf(t, recorder.out, s, "--experts", "exact", "--routes-dir", s.Routes)
 
 	expect.Equal(t, "cached tokens", run.calls["a/1"].Cached, len(prompt)+len(first.ids))
-	f, want := run.Fidelity, (next.numPositions()-1)*moeLayers
-	expect.Equal(t, "planned, forced, verified, and counted by the plug-in",
-		[]int{f.PlannedExperts, f.ForcedExperts, f.VerifiedExperts, run.Servers[0].Counters["experts_forced"]}, []int{want, want, want, want})
+	want := (next.numPositions() - 1) * moeLayers
+	expect.Equal(t, "planned experts", run.Fidelity.PlannedExperts, want)
+	expect.Equal(t, "forced experts", run.Fidelity.ForcedExperts, want)
+	expect.Equal(t, "verified experts", run.Fidelity.VerifiedExperts, want)
+	expect.Equal(t, "experts that the plug-in counted", run.Servers[0].Counters["experts_forced"], want)
 }
 
 func TestRecordedOnSGLangForcedOnVLLM(t *testing.T) {
@@ -172,12 +176,12 @@ func TestRecordedOnSGLangForcedOnVLLM(t *testing.T) {
 
 func TestVLLMAgainstSGLangIsTheSameWork(t *testing.T) {
 	sglang, vllm := startServer(t, SGLang), startServer(t, MoEV1)
-	r := startRecorder(t, sglang)
-	said := agentTurns(t, r, 2, true)
-	r.signalAndWait(t, syscall.SIGINT)
+	recorder := startRecorder(t, sglang)
+	said := agentTurns(t, recorder, 2, true)
+	recorder.signalAndWait(t, syscall.SIGINT)
 
 	out := filepath.Join(t.TempDir(), "ab")
-	o := mustRunReprise(t, "replay", r.out, "--target", vllm.URL, "--against", sglang.URL,
+	o := mustRunReprise(t, "replay", recorder.out, "--target", vllm.URL, "--against", sglang.URL,
 		"-n", "2", "--out", out)
 
 	if !strings.Contains(o.stdout, "same work") {

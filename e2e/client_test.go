@@ -26,7 +26,7 @@ const (
 	generatePath    = "/inference/v1/generate"
 )
 
-// jsonObject are members of a JSON object.
+// jsonObject holds the members of a JSON object.
 type jsonObject map[string]any
 
 // callResult is the outcome of one request.
@@ -124,43 +124,43 @@ func (r *callResult) readStream(body io.Reader) error {
 
 // mergeChunk merges a body or chunk into the result. A chunk may hold any number of ids.
 func (r *callResult) mergeChunk(raw []byte) error {
-	var a responseBody
-	if err := json.Unmarshal(raw, &a); err != nil {
+	var chunk responseBody
+	if err := json.Unmarshal(raw, &chunk); err != nil {
 		return fmt.Errorf("answer %.200q: %w", raw, err)
 	}
-	if f := cmp.Or(a.Error, &a.apiError); *f != (apiError{}) {
-		r.code, r.message = f.Code, f.Message
+	if failure := cmp.Or(chunk.Error, &chunk.apiError); *failure != (apiError{}) {
+		r.code, r.message = failure.Code, failure.Message
 		return nil
 	}
 
-	if a.SGLang.Routes != "" {
+	if chunk.SGLang.Routes != "" {
 		var err error
-		if r.routes, err = decodeFlat(a.SGLang.Routes); err != nil {
+		if r.routes, err = decodeFlat(chunk.SGLang.Routes); err != nil {
 			return err
 		}
 	}
 
-	r.prompt = append(r.prompt, a.PromptIDs...)
-	if len(a.Usage) > 0 && string(a.Usage) != "null" {
-		if err := json.Unmarshal(a.Usage, &r.usage); err != nil {
+	r.prompt = append(r.prompt, chunk.PromptIDs...)
+	if len(chunk.Usage) > 0 && string(chunk.Usage) != "null" {
+		if err := json.Unmarshal(chunk.Usage, &r.usage); err != nil {
 			return err
 		}
 	}
 
-	for _, c := range a.Choices {
-		r.prompt = append(r.prompt, c.PromptIDs...)
-		r.ids = append(r.ids, c.IDs...)
-		if c.Finish != nil {
-			r.finish = *c.Finish
+	for _, choice := range chunk.Choices {
+		r.prompt = append(r.prompt, choice.PromptIDs...)
+		r.ids = append(r.ids, choice.IDs...)
+		if choice.Finish != nil {
+			r.finish = *choice.Finish
 		}
-		if c.Logprobs != nil {
-			r.logprobs = append(r.logprobs, c.Logprobs.Token...)
-			for _, l := range c.Logprobs.Content {
+		if choice.Logprobs != nil {
+			r.logprobs = append(r.logprobs, choice.Logprobs.Token...)
+			for _, l := range choice.Logprobs.Content {
 				r.logprobs = append(r.logprobs, l.Logprob)
 			}
 		}
-		if c.Routes != nil {
-			raw, err := base64.StdEncoding.DecodeString(*c.Routes)
+		if choice.Routes != nil {
+			raw, err := base64.StdEncoding.DecodeString(*choice.Routes)
 			if err != nil {
 				return err
 			}
@@ -181,7 +181,7 @@ func (s *Server) postChecked(path string, body jsonObject) (*callResult, error) 
 	return r, err
 }
 
-// mustPost is must that fails the test. Use it only on the test's goroutine.
+// mustPost is postChecked that fails the test. Use it only on the test's goroutine.
 func (s *Server) mustPost(t *testing.T, path string, body jsonObject) *callResult {
 	t.Helper()
 	r, err := s.postChecked(path, body)
@@ -224,12 +224,14 @@ func (s *Server) sumMetric(t *testing.T, name string) float64 {
 
 	var sum float64
 	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
-		if !strings.HasPrefix(lines.Text(), name+"{") {
+		line := lines.Text()
+		if !strings.HasPrefix(line, name+"{") {
 			continue
 		}
 
 		var v float64
-		if _, err := fmt.Sscan(lines.Text()[strings.LastIndexByte(lines.Text(), ' ')+1:], &v); err != nil {
+		lastField := line[strings.LastIndexByte(line, ' ')+1:]
+		if _, err := fmt.Sscan(lastField, &v); err != nil {
 			t.Fatal(err)
 		}
 		sum += v

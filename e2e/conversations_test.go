@@ -32,7 +32,8 @@ func TestALogHasItsSimulatedCacheHitsOnVLLMWithoutForcing(t *testing.T) {
 	cached := replayConversations(t, startServer(t, DenseV1).URL)
 
 	expect.Equal(t, "cached tokens", cached, readCachedTokens(t, filepath.Join(dir, "per_request.csv")))
-	expect.Equal(t, "sorted hits", slices.Sorted(maps.Values(cached)), []int{0, 0, 64, 96, 128})
+	sortedHits := slices.Sorted(maps.Values(cached))
+	expect.Equal(t, "sorted hits", sortedHits, []int{0, 0, 64, 96, 128})
 }
 
 func TestALogReusesItsAnswersOnSGLang(t *testing.T) {

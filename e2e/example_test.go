@@ -15,10 +15,10 @@ import (
 
 func TestTheExampleReplaysInThreeWays(t *testing.T) {
 	s := startServer(t, MoEV1)
-	at, err := buildReprise()
+	program, err := buildReprise()
 	expect.NoError(t, err)
 	cmd := exec.Command("python3.11", "-B", "../examples/repeatability/experts.py", s.URL, s.Routes, "-n", "1", "--conversations", "2")
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(at)+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(program)+":"+os.Getenv("PATH"))
 
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

@@ -71,17 +71,23 @@ func byServer(s *Server, c routedCall, routes, label string) (*callResult, *expe
 		xargs["reprise_routes"] = routes
 	}
 
-	r, err := s.postChecked(generatePath, jsonObject{"token_ids": c.prompt, "cache_salt": label, "sampling_params": jsonObject{
-		"max_tokens": len(c.output), "temperature": 0.8, "logprobs": 0, "trace_decode_token_ids": c.output, "extra_args": xargs}})
+	params := jsonObject{
+		"max_tokens":             len(c.output),
+		"temperature":            0.8,
+		"logprobs":               0,
+		"trace_decode_token_ids": c.output,
+		"extra_args":             xargs,
+	}
+	r, err := s.postChecked(generatePath, jsonObject{"token_ids": c.prompt, "cache_salt": label, "sampling_params": params})
 	if err != nil {
 		return nil, nil, err
 	}
 
-	own, err := awaitRouteTable(s, label)
-	if err == nil && (r.routes == nil || !tablesEqual(own, r.routes)) {
+	recorded, err := awaitRouteTable(s, label)
+	if err == nil && (r.routes == nil || !tablesEqual(recorded, r.routes)) {
 		err = fmt.Errorf("%s: the routes returned are not those recorded", label)
 	}
-	return r, own, err
+	return r, recorded, err
 }
 
 func TestExpertsOnV1(t *testing.T) { testExperts(t, MoEV1, byPlugin) }
@@ -93,14 +99,17 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 	startServer(t, s)
 	calls := routedCalls(6)
 
-	native := make([]*experts.Table, len(calls))
-	plain := make([]*callResult, len(calls))
+	nativeRoutes := make([]*experts.Table, len(calls))
+	nativeResults := make([]*callResult, len(calls))
 	runConcurrently(t, len(calls), 1, func(i int) (err error) {
-		if plain[i], native[i], err = ask(s, calls[i], "", fmt.Sprintf("native%d", i)); err != nil {
+		label := fmt.Sprintf("native%d", i)
+		nativeResults[i], nativeRoutes[i], err = ask(s, calls[i], "", label)
+		if err != nil {
 			return err
 		}
-		if want := [3]int{calls[i].numPositions(), moeLayers, moeTopK}; tableShape(native[i]) != want {
-			return fmt.Errorf("call %d: routes of shape %v, want %v", i, tableShape(native[i]), want)
+		want := [3]int{calls[i].numPositions(), moeLayers, moeTopK}
+		if tableShape(nativeRoutes[i]) != want {
+			return fmt.Errorf("call %d: routes of shape %v, want %v", i, tableShape(nativeRoutes[i]), want)
 		}
 		return nil
 	})
@@ -114,7 +123,7 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 		want := 0
 		for i := range calls {
 			// Every other call leaves some choices to the router, which must repeat them.
-			forced[i] = newSampler(uint64(i)).punchHoles(native[i], 0.3*float64(i%2))
+			forced[i] = newSampler(uint64(i)).punchHoles(nativeRoutes[i], 0.3*float64(i%2))
 			want += countFilledCells(forced[i])
 		}
 
@@ -128,11 +137,11 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 			if err != nil {
 				return err
 			}
-			if !tablesEqual(used, native[i]) || !slices.Equal(r.ids, calls[i].output) {
+			if !tablesEqual(used, nativeRoutes[i]) || !slices.Equal(r.ids, calls[i].output) {
 				return fmt.Errorf("call %d: routes or ids differ from those recorded", i)
 			}
-			if !slices.Equal(r.logprobs, plain[i].logprobs) {
-				return fmt.Errorf("call %d: logprobs moved from %v to %v", i, plain[i].logprobs, r.logprobs)
+			if !slices.Equal(r.logprobs, nativeResults[i].logprobs) {
+				return fmt.Errorf("call %d: logprobs moved from %v to %v", i, nativeResults[i].logprobs, r.logprobs)
 			}
 			return nil
 		})
@@ -146,7 +155,7 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 		runConcurrently(t, len(calls), 4, func(i int) error {
 			r, err := forceRandom(s, ask, calls[i], fmt.Sprintf("random%d", i))
 			near := func(a, b float64) bool { return math.Abs(a-b) < 1e-4 }
-			if err == nil && slices.EqualFunc(r.logprobs, plain[i].logprobs, near) {
+			if err == nil && slices.EqualFunc(r.logprobs, nativeResults[i].logprobs, near) {
 				err = fmt.Errorf("call %d: other experts, yet the same logprobs", i)
 			}
 			return err
@@ -157,7 +166,8 @@ func testExperts(t *testing.T, s *Server, ask routedCallSender) {
 // forceRandom forces random experts and checks that they are used. One choice in five is left to
 // the model.
 func forceRandom(s *Server, ask routedCallSender, c routedCall, name string) (*callResult, error) {
-	forced := newSampler(uint64(len(c.prompt))).routeTable(c.numPositions(), moeLayers, moeTopK, moeCount, 0.2)
+	sampler := newSampler(uint64(len(c.prompt)))
+	forced := sampler.routeTable(c.numPositions(), moeLayers, moeTopK, moeCount, 0.2)
 	if err := writeRouteTable(s, name, forced); err != nil {
 		return nil, err
 	}
@@ -181,7 +191,8 @@ func compareForced(name string, forced, used *experts.Table) error {
 	for p := range forced.Rows {
 		for l := range forced.Layers {
 			want, got := expertsAt(forced, p, l), expertsAt(used, p, l)
-			if want[0] != experts.Hole && !slices.Equal(got, want) || slices.Contains(got, experts.Hole) {
+			isForced := want[0] != experts.Hole
+			if (isForced && !slices.Equal(got, want)) || slices.Contains(got, experts.Hole) {
 				return fmt.Errorf("%s, position %d, layer %d: experts %v, want %v", name, p, l, got, want)
 			}
 		}
@@ -196,7 +207,8 @@ func TestExpertsOfPreemptedCalls(t *testing.T) {
 
 	runConcurrently(t, 8, 8, func(i int) error {
 		d := newSampler(uint64(700 + i))
-		_, err := forceRandom(s, byPlugin, routedCall{d.tokenIDs(60 + i), d.outputIDs(100)}, fmt.Sprintf("preempted%d", i))
+		call := routedCall{d.tokenIDs(60 + i), d.outputIDs(100)}
+		_, err := forceRandom(s, byPlugin, call, fmt.Sprintf("preempted%d", i))
 		return err
 	})
 
@@ -208,11 +220,12 @@ func TestExpertsOfPreemptedCalls(t *testing.T) {
 // A cached prefix leaves holes in the plug-in's recording, but forcing still works.
 func TestCachedPositionsAreHolesInARecording(t *testing.T) {
 	s := startServer(t, MoEV1)
-	d := newSampler(77)
-	prefix := d.tokenIDs(128)
+	sampler := newSampler(77)
+	prefix := sampler.tokenIDs(128)
 
 	ask := func(c routedCall, label string, xargs jsonObject) (*callResult, *experts.Table) {
-		xargs["reprise_tokens"], xargs["reprise_record"] = c.output, label
+		xargs["reprise_tokens"] = c.output
+		xargs["reprise_record"] = label
 		r := s.mustPost(t, completionsPath, jsonObject{
 			"prompt":     c.prompt,
 			"max_tokens": len(c.output),
@@ -226,15 +239,16 @@ func TestCachedPositionsAreHolesInARecording(t *testing.T) {
 		return r, used
 	}
 
-	ask(routedCall{prefix, d.outputIDs(2)}, "holes-first", jsonObject{})
-	next := routedCall{slices.Concat(prefix, d.tokenIDs(30)), d.outputIDs(6)}
+	ask(routedCall{prefix, sampler.outputIDs(2)}, "holes-first", jsonObject{})
+	next := routedCall{slices.Concat(prefix, sampler.tokenIDs(30)), sampler.outputIDs(6)}
 	r, holed := ask(next, "holes-second", jsonObject{})
 
 	if r.usage.Details.Cached == 0 {
 		t.Fatal("nothing was cached: the call does not test holes")
 	}
 	for p := range holed.Rows {
-		if hole := slices.Contains(holed.Row(p), experts.Hole); hole != (p < r.usage.Details.Cached) {
+		isCached := p < r.usage.Details.Cached
+		if hole := slices.Contains(holed.Row(p), experts.Hole); hole != isCached {
 			t.Fatalf("position %d of %d cached: experts %v", p, r.usage.Details.Cached, holed.Row(p))
 		}
 	}

@@ -30,8 +30,8 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 
 	s := &Server{Routes: t.TempDir()}
 	cmd := exec.Command(filepath.Join(installDir, "venv/bin/python"), "testdata/families.py", filepath.Join(installDir, "models/tiny-dense"))
-	for _, f := range families {
-		cmd.Args = append(cmd.Args, f.name)
+	for _, family := range families {
+		cmd.Args = append(cmd.Args, family.name)
 	}
 	cmd.Env = append(os.Environ(), "REPRISE_ROUTES_DIR="+s.Routes, "REPRISE_RECORD_ROUTES=1", "VLLM_PLUGINS=reprise",
 		"HF_HUB_OFFLINE=1", "VLLM_NO_USAGE_STATS=1", "DO_NOT_TRACK=1", "VLLM_HOST_IP=127.0.0.1", "GLOO_SOCKET_IFNAME=lo",
@@ -42,18 +42,18 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 	}
 	t.Log("CPU time:", cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())
 
-	for _, f := range families {
-		t.Run(f.name, func(t *testing.T) {
-			reason, err := os.ReadFile(filepath.Join(s.Routes, f.name+".refused"))
-			if f.refusal != "" {
-				expect.Says(t, "refusal", string(reason), f.refusal)
+	for _, family := range families {
+		t.Run(family.name, func(t *testing.T) {
+			reason, err := os.ReadFile(filepath.Join(s.Routes, family.name+".refused"))
+			if family.refusal != "" {
+				expect.Says(t, "refusal", string(reason), family.refusal)
 				return
 			} else if err == nil {
 				t.Fatalf("refused: %s", reason)
 			}
 
 			table := func(kind string) *experts.Table {
-				table, err := awaitRouteTable(s, f.name+"-"+kind)
+				table, err := awaitRouteTable(s, family.name+"-"+kind)
 				expect.NoError(t, err)
 				return table
 			}
@@ -62,11 +62,13 @@ func TestEachFamilyIsForcedOrRefused(t *testing.T) {
 				t.Error("the forced experts were not used")
 			}
 			for layer := range own.Layers {
-				expect.Equal(t, "a layer is dense", slices.Max(expertsAt(own, 0, layer)) == 0, layer < f.dense)
+				expect.Equal(t, "a layer is dense", slices.Max(expertsAt(own, 0, layer)) == 0, layer < family.dense)
 			}
 
 			own.DropImpossible()
-			expect.Equal(t, "known positions, layers and top-k", [3]int{own.Known(), own.Layers, own.TopK}, [3]int{22, 4, f.topK})
+			expect.Equal(t, "known positions", own.Known(), 22)
+			expect.Equal(t, "layers", own.Layers, 4)
+			expect.Equal(t, "top-k", own.TopK, family.topK)
 		})
 	}
 }

@@ -47,10 +47,19 @@ var models = []string{"qwen3-8b", "qwen3-30b-a3b", "qwen3.6-35b-a3b", "deepseek-
 // drawQuestion returns the arguments of a search for one shape that the default search and its levers can reach.
 func drawQuestion(r *rand.Rand, engine string, folders map[string]string) []string {
 	model := models[r.IntN(len(models))]
-	layouts := [][4]int{{2, 1, 1, 1}, {8, 1, 1, 1}, {8, 1, 2, 1}, {16, 1, 1, 1}} // TP, DP, PP and DCP
+	type layout [4]int // TP, DP, PP and DCP
+	layouts := []layout{
+		{2, 1, 1, 1},
+		{8, 1, 1, 1},
+		{8, 1, 2, 1},
+		{16, 1, 1, 1},
+	}
 	levers := []string{"latency.kv_cache_dtype=fp8", "cluster.cache.l1_ratio=2", "cluster.cache.l1_ratio=2 cluster.cache.storage.gib_per_gpu=140"}
 	if model != "qwen3-8b" {
-		layouts = append(layouts, [4]int{1, 8, 1, 1}, [4]int{1, 16, 1, 1}, [4]int{8, 1, 1, 8})
+		layouts = append(layouts,
+			layout{1, 8, 1, 1},
+			layout{1, 16, 1, 1},
+			layout{8, 1, 1, 8})
 	}
 	if strings.HasPrefix(model, "qwen") {
 		levers = append(levers, "latency.weights=fp8")
@@ -60,12 +69,13 @@ func drawQuestion(r *rand.Rand, engine string, folders map[string]string) []stri
 	}
 
 	var set []string
-	for _, pool := range [][]string{{""}, {"cluster.prefill.", "cluster.decode."}}[r.IntN(2)] {
-		l := layouts[r.IntN(len(layouts))]
+	poolPrefixes := [][]string{{""}, {"cluster.prefill.", "cluster.decode."}}
+	for _, pool := range poolPrefixes[r.IntN(2)] {
+		sizes := layouts[r.IntN(len(layouts))]
 		for i, key := range []string{"engine.tensor_parallel_size", "engine.dp_size", "latency.pipeline_parallel_size", "engine.decode_context_parallel_size"} {
-			set = append(set, fmt.Sprint(pool, key, "=", l[i]))
+			set = append(set, fmt.Sprint(pool, key, "=", sizes[i]))
 		}
-		set = append(set, fmt.Sprint(pool, "latency.enable_expert_parallel=", l[1] > 1))
+		set = append(set, fmt.Sprint(pool, "latency.enable_expert_parallel=", sizes[1] > 1))
 	}
 
 	for _, lever := range levers {
@@ -103,7 +113,8 @@ func linesOf(t *testing.T, script, origin string) (lines []launchLine) {
 	}
 
 	all := serverLine.FindAllStringSubmatch(fleet, -1)
-	for _, m := range slices.CompactFunc([][]string{all[0], all[len(all)-1]}, slices.Equal) {
+	firstAndLast := [][]string{all[0], all[len(all)-1]}
+	for _, m := range slices.CompactFunc(firstAndLast, slices.Equal) {
 		l := launchLine{Environment: map[string]string{}, Arguments: shellWords(t, m[2]), origin: origin}
 		for _, assignment := range shellWords(t, strings.TrimSuffix(m[1], "exec")) {
 			name, value, _ := strings.Cut(assignment, "=")
@@ -122,7 +133,8 @@ func recommendedLines(t *testing.T, engine string, fleets int, trace string, fol
 	for refusals := 0; fleets > 0; {
 		out := t.TempDir()
 		question := drawQuestion(r, engine, folders)
-		if o := runReprise(t, append([]string{"recommend", trace, "--out", out, "--overwrite"}, question...)...); o.code != 0 {
+		args := append([]string{"recommend", trace, "--out", out, "--overwrite"}, question...)
+		if o := runReprise(t, args...); o.code != 0 {
 			refusals++
 			if refusals > 100 {
 				t.Fatalf("Reprise refuses nearly all shapes: %s", o.stderr)
@@ -140,8 +152,8 @@ func recommendedLines(t *testing.T, engine string, fleets int, trace string, fol
 	return lines
 }
 
-// refusedLines holds, by engine, servers that it refuses, and the function that does. MODEL begins each.
-var refusedLines = map[string][][2]string{
+// refusedLines holds, by engine, servers that it refuses, and the function that does. A server begins with its model.
+var refusedLines = map[string][]struct{ server, refusal string }{
 	"vllm": {
 		{`qwen3-8b -pp 2 --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}'`, "NixlBaseConnector.__init__"},
 		{`deepseek-v4.1-flash -tp 8 --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`, "SpeculativeConfig.__post_init__"},
@@ -163,7 +175,7 @@ var refusedLines = map[string][][2]string{
 // checkRefusedLines returns [refusedLines], after it has checked that Reprise refuses each in the name of that function.
 func checkRefusedLines(t *testing.T, engine, trace string, folders map[string]string) (lines []launchLine) {
 	for _, c := range refusedLines[engine] {
-		model, flags, _ := strings.Cut(c[0], " ")
+		model, flags, _ := strings.Cut(c.server, " ")
 		text := folders[model] + " " + flags
 		if engine == "sglang" {
 			text = "--model-path " + text
@@ -173,17 +185,25 @@ func checkRefusedLines(t *testing.T, engine, trace string, folders map[string]st
 			command += " --port 1 &\n" + strings.Replace(command, "kv_consumer", "kv_producer", 1) + " --port 2"
 		}
 
-		if o := runReprise(t, "simulate", trace, "--gpu", "h200-sxm", "--json", "--server-command", command); !strings.Contains(o.stdout, c[1]) {
-			t.Errorf("%s: Reprise does not name %s: %s", command, c[1], o.stderr)
+		o := runReprise(t, "simulate", trace, "--gpu", "h200-sxm", "--json", "--server-command", command)
+		if !strings.Contains(o.stdout, c.refusal) {
+			t.Errorf("%s: Reprise does not name %s: %s", command, c.refusal, o.stderr)
 		}
-		lines = append(lines, launchLine{Environment: map[string]string{}, Arguments: shellWords(t, text), origin: c[0], refusal: c[1]})
+
+		lines = append(lines, launchLine{
+			Environment: map[string]string{},
+			Arguments:   shellWords(t, text),
+			origin:      c.server,
+			refusal:     c.refusal,
+		})
 	}
 	return lines
 }
 
 // validateWithEngine returns the errors of an engine for some lines. It starts one process for all.
 func validateWithEngine(t *testing.T, engine string, lines []launchLine) (answers []string) {
-	python, path := filepath.Join(installDir, "sglang/bin/python"), "../conformance/reference"
+	python := filepath.Join(installDir, "sglang/bin/python")
+	path := "../conformance/reference"
 	if engine == "vllm" {
 		python = filepath.Join(installDir, "venv/bin/python")
 		packages, err := newestPackage()

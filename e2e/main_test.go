@@ -75,24 +75,24 @@ func missingPrerequisite() string {
 
 // installServer brings server and models up to date and returns their folder.
 func installServer() (string, error) {
-	at := os.Getenv(envFolder)
-	if at == "" {
+	dir := os.Getenv(envFolder)
+	if dir == "" {
 		cache, err := os.UserCacheDir()
 		if err != nil {
 			return "", fmt.Errorf("no cache folder, set %s: %w", envFolder, err)
 		}
-		at = filepath.Join(cache, "reprise", "e2e")
+		dir = filepath.Join(cache, "reprise", "e2e")
 	}
 
-	out, err := exec.Command("bash", filepath.Join("env", "install.sh"), at).CombinedOutput()
+	out, err := exec.Command("bash", filepath.Join("env", "install.sh"), dir).CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 3 {
 		return "", errNoPackages
 	}
 	if err != nil {
-		return "", fmt.Errorf("install into %s: %w\n%s", at, err, lastLines(string(out), 20))
+		return "", fmt.Errorf("install into %s: %w\n%s", dir, err, lastLines(string(out), 20))
 	}
-	return at, nil
+	return dir, nil
 }
 
 func lastLines(text string, n int) string {

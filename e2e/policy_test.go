@@ -48,7 +48,9 @@ func TestVLLMServesInTheOrderOfAPolicy(t *testing.T) {
 	policy := fmt.Sprintf("PYTHONPATH='%s' '%s/venv/bin/python' -B '%s'", python, installDir, writeTempFile(t, "by_name.py", byName))
 	out := filepath.Join(t.TempDir(), "run")
 
-	mustRunReprise(t, "replay", writeTempFile(t, "trace.jsonl", text), "--target", startServer(t, DenseV1).URL, "--policy", policy, "--priority", "--out", out, "-q")
+	tracePath := writeTempFile(t, "trace.jsonl", text)
+	s := startServer(t, DenseV1)
+	mustRunReprise(t, "replay", tracePath, "--target", s.URL, "--policy", policy, "--priority", "--out", out, "-q")
 
 	f, err := os.Open(filepath.Join(out, rundir.RequestsFile))
 	if err != nil {
@@ -64,8 +66,9 @@ func TestVLLMServesInTheOrderOfAPolicy(t *testing.T) {
 		ms, _ := strconv.ParseFloat(row[slices.Index(rows[0], "first_token_ms")], 64)
 		return ms
 	}
+	byFirstToken := func(a, b []string) int { return cmp.Compare(firstTokenMs(a), firstTokenMs(b)) }
 	var served []string
-	for _, row := range slices.SortedFunc(slices.Values(rows[1:]), func(a, b []string) int { return cmp.Compare(firstTokenMs(a), firstTokenMs(b)) }) {
+	for _, row := range slices.SortedFunc(slices.Values(rows[1:]), byFirstToken) {
 		served = append(served, row[0])
 	}
 	if got := strings.Join(served, " "); got != "0 1 2 3 4 5 6" {

@@ -15,11 +15,11 @@ import (
 
 // buildReprise builds reprise on first use.
 var buildReprise = sync.OnceValues(func() (string, error) {
-	at := filepath.Join(scratchDir, "bin", "reprise")
-	if out, err := exec.Command("go", "build", "-o", at, "../cmd/reprise").CombinedOutput(); err != nil {
+	program := filepath.Join(scratchDir, "bin", "reprise")
+	if out, err := exec.Command("go", "build", "-o", program, "../cmd/reprise").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w\n%s", err, out)
 	}
-	return at, nil
+	return program, nil
 })
 
 // commandResult is the output and exit status of a command.
@@ -31,13 +31,13 @@ type commandResult struct {
 // runReprise runs the program.
 func runReprise(t *testing.T, args ...string) commandResult {
 	t.Helper()
-	at, err := buildReprise()
+	program, err := buildReprise()
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	var stdout, stderr bytes.Buffer
-	cmd := exec.Command(at, args...)
+	cmd := exec.Command(program, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err = cmd.Run()
 	var exit *exec.ExitError
@@ -60,9 +60,9 @@ func mustRunReprise(t *testing.T, args ...string) commandResult {
 // writeTempFile writes a text and returns its path.
 func writeTempFile(t *testing.T, name, text string) string {
 	t.Helper()
-	at := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(at, []byte(text), 0o644); err != nil {
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	return at
+	return path
 }

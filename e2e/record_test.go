@@ -28,7 +28,7 @@ type recorderProcess struct {
 
 func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderProcess {
 	t.Helper()
-	at, err := buildReprise()
+	program, err := buildReprise()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,12 +40,16 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderPro
 	r := &recorderProcess{out: filepath.Join(t.TempDir(), "t.jsonl.zst")}
 	listen := "127.0.0.1:" + strconv.Itoa(port)
 	r.URL = "http://" + listen
-	r.cmd = exec.Command(at, append([]string{"record", "--upstream", upstream.URL, "--listen", listen, "--out", r.out}, flags...)...)
+	args := []string{"record", "--upstream", upstream.URL, "--listen", listen, "--out", r.out}
+	r.cmd = exec.Command(program, append(args, flags...)...)
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = r.cmd.Process.Kill(); _ = r.cmd.Wait() }) // it may have ended
+	t.Cleanup(func() {
+		_ = r.cmd.Process.Kill() // it may have ended
+		_ = r.cmd.Wait()
+	})
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -58,7 +62,8 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorderPro
 // awaitInFlight waits until exactly n calls are in flight.
 func (r *recorderProcess) awaitInFlight(t *testing.T, n int) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	deadline := time.Now().Add(time.Minute)
+	for ; time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		resp, err := http.Get(r.URL + "/reprise/v1/status")
 		if err != nil {
 			t.Fatal(err)
@@ -93,11 +98,11 @@ func agentTurns(t *testing.T, r *recorderProcess, turns int, stream bool) map[st
 	said := make([]map[string][]int, 2)
 	runConcurrently(t, len(said), len(said), func(k int) error {
 		said[k] = map[string][]int{}
-		d := newSampler(uint64(9000 + k))
-		prompt := d.tokenIDs(40)
+		sampler := newSampler(uint64(9000 + k))
+		prompt := sampler.tokenIDs(40)
 		for turn := range turns {
 			path := fmt.Sprintf("/s/s%d%s", k, completionsPath)
-			a, err := r.postChecked(path, jsonObject{
+			answer, err := r.postChecked(path, jsonObject{
 				"prompt":      prompt,
 				"max_tokens":  10,
 				"temperature": 0.9,
@@ -108,8 +113,8 @@ func agentTurns(t *testing.T, r *recorderProcess, turns int, stream bool) map[st
 			if err != nil {
 				return err
 			}
-			said[k][fmt.Sprintf("s%d/%d", k, turn)] = a.ids
-			prompt = slices.Concat(prompt, a.ids, d.tokenIDs(12))
+			said[k][fmt.Sprintf("s%d/%d", k, turn)] = answer.ids
+			prompt = slices.Concat(prompt, answer.ids, sampler.tokenIDs(12))
 		}
 		return nil
 	})
@@ -123,47 +128,49 @@ func agentTurns(t *testing.T, r *recorderProcess, turns int, stream bool) map[st
 
 func TestAKilledRecorderLosesNoCallThatHadEnded(t *testing.T) {
 	s := startServer(t, DenseV1)
-	r := startRecorder(t, s)
-	said := agentTurns(t, r, 3, true)
-	r.awaitInFlight(t, 0)
+	recorder := startRecorder(t, s)
+	said := agentTurns(t, recorder, 3, true)
+	recorder.awaitInFlight(t, 0)
 
-	open := make(chan error, 1)
+	openCallErr := make(chan error, 1)
 	go func() {
-		_, err := r.post("/s/s9"+completionsPath, jsonObject{
+		_, err := recorder.post("/s/s9"+completionsPath, jsonObject{
 			"prompt":     newSampler(1).tokenIDs(20),
 			"max_tokens": 400,
 			"ignore_eos": true,
 			"stream":     true,
 		})
-		open <- err
+		openCallErr <- err
 	}()
-	r.awaitInFlight(t, 1)
+	recorder.awaitInFlight(t, 1)
 
-	r.signalAndWait(t, syscall.SIGKILL)
-	if err := <-open; err == nil {
+	recorder.signalAndWait(t, syscall.SIGKILL)
+	if err := <-openCallErr; err == nil {
 		t.Fatal("the last call had ended: nothing was interrupted")
 	}
 
 	// Two sessions of three turns had ended.
-	made := mustRunReprise(t, "record", "finish", r.out+".journal", "--out", r.out)
+	made := mustRunReprise(t, "record", "finish", recorder.out+".journal", "--out", recorder.out)
 	if !strings.Contains(made.stderr, "6 calls (6 with token ids)") || !strings.Contains(made.stderr, "incomplete") {
 		t.Errorf("the trace is made of\n%s", made.stderr)
 	}
-	checkSaid(t, replayOf(t, r.out, s), said)
+	checkSaid(t, replayOf(t, recorder.out, s), said)
 }
 
 // replayOf replays a recording and checks that the replay is exact.
 func replayOf(t *testing.T, path string, s *Server, flags ...string) replayResult {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "run")
-	mustRunReprise(t, append([]string{"replay", path, "--target", s.URL, "--tokens", "exact", "--out", out, "-q"}, flags...)...)
+	args := []string{"replay", path, "--target", s.URL, "--tokens", "exact", "--out", out, "-q"}
+	mustRunReprise(t, append(args, flags...)...)
 	return readRun(t, out)
 }
 
 // checkSaid compares the replayed outputs with those that the recorder's clients received.
 func checkSaid(t *testing.T, r replayResult, said map[string][]int) {
 	t.Helper()
-	got, want := sortedOutputIDs(r), make([]string, 0, len(said))
+	got := sortedOutputIDs(r)
+	want := make([]string, 0, len(said))
 	for _, ids := range said {
 		want = append(want, fmt.Sprint(ids))
 	}
@@ -192,17 +199,17 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 		stream   bool // streamed completions carry no experts
 		verified bool // the server says which experts it used
 	}{
-		{"returned by V2", MoEV2, false, true},
-		{"kept by V2", MoEV2, true, true},
-		{"kept by V1", MoEV1, true, false},
+		{name: "returned by V2", server: MoEV2, stream: false, verified: true},
+		{name: "kept by V2", server: MoEV2, stream: true, verified: true},
+		{name: "kept by V1", server: MoEV1, stream: true, verified: false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := startServer(t, c.server)
-			r := startRecorder(t, s, "--routes-dir", s.Routes)
-			said := agentTurns(t, r, 2, c.stream)
-			r.signalAndWait(t, syscall.SIGINT)
+			recorder := startRecorder(t, s, "--routes-dir", s.Routes)
+			said := agentTurns(t, recorder, 2, c.stream)
+			recorder.signalAndWait(t, syscall.SIGINT)
 
-			run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
+			run := replayOf(t, recorder.out, s, "--experts", "exact", "--routes-dir", s.Routes)
 			checkSaid(t, run, said)
 
 			f := run.Fidelity
@@ -210,11 +217,12 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 			if c.verified {
 				verified = f.ForcedExperts
 			}
-			if want := expertsOf(t, r.out, run); f.PlannedExperts != want || f.ForcedExperts != want || f.VerifiedExperts != verified {
+			want := expertsOf(t, recorder.out, run)
+			if f.PlannedExperts != want || f.ForcedExperts != want || f.VerifiedExperts != verified {
 				t.Errorf("experts: %+v, want %d of them", f, want)
 			}
 			expect.Equal(t, "the plug-in's own count", run.Servers[0].Counters["experts_forced"], f.ForcedExperts)
-			checkSimulatedByIDs(t, r.out)
+			checkSimulatedByIDs(t, recorder.out)
 		})
 	}
 }
@@ -223,7 +231,9 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 func checkSimulatedByIDs(t *testing.T, path string) {
 	t.Helper()
 	expect.Says(t, "trace experts", mustRunReprise(t, "trace", "experts", path).stdout, "positions with ids, 0 without")
-	o := mustRunReprise(t, "simulate", path, "--gpu", "l4", "--model", filepath.Join(installDir, "models", "tiny-moe"), "--set", "latency.experts.ids=true", "-v")
+
+	model := filepath.Join(installDir, "models", "tiny-moe")
+	o := mustRunReprise(t, "simulate", path, "--gpu", "l4", "--model", model, "--set", "latency.experts.ids=true", "-v")
 	expect.Says(t, "simulate", o.stdout+o.stderr, "recorded*ids")
 }
 
@@ -235,7 +245,8 @@ func expertsOf(t *testing.T, path string, run replayResult) int {
 		Input  int `json:"input_tokens"`
 		Output int `json:"output_tokens"`
 	}
-	if err := json.Unmarshal([]byte(mustRunReprise(t, "trace", "info", path, "--json").stdout), &about); err != nil {
+	info := mustRunReprise(t, "trace", "info", path, "--json")
+	if err := json.Unmarshal([]byte(info.stdout), &about); err != nil {
 		t.Fatal(err)
 	}
 

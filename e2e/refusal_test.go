@@ -75,7 +75,8 @@ func checkRefused(t *testing.T, s *Server, c refusalCase) {
 		}
 
 		// Inside a stream of completions the status line has already gone out as 200.
-		if r.code != 400 || r.status != 400 && !stream || !strings.Contains(r.message, c.reason) || len(r.ids) > 0 {
+		isRefused := r.code == 400 && (r.status == 400 || stream)
+		if !isRefused || !strings.Contains(r.message, c.reason) || len(r.ids) > 0 {
 			t.Errorf("stream %v: status %d, code %d, %d ids: %q; want 400 for %q",
 				stream, r.status, r.code, len(r.ids), r.message, c.reason)
 		}
@@ -84,8 +85,8 @@ func checkRefused(t *testing.T, s *Server, c refusalCase) {
 
 func TestRoutesThatDoNotFitAreRefused(t *testing.T) {
 	s := startServer(t, MoEV2)
-	c := routedCalls(1)[0]
-	n := c.numPositions()
+	call := routedCalls(1)[0]
+	n := call.numPositions()
 	for name, table := range map[string]*experts.Table{
 		"short":  newSampler(1).routeTable(n-1, moeLayers, moeTopK, moeCount, 0),
 		"layers": newSampler(1).routeTable(n, moeLayers+1, moeTopK, moeCount, 0),
@@ -98,12 +99,12 @@ func TestRoutesThatDoNotFitAreRefused(t *testing.T) {
 	}
 
 	for _, c := range []refusalCase{
-		{"positions", generatePath, nativeTraceBody(c, "unfit-short"), "this call computes"},
-		{"layers", generatePath, nativeTraceBody(c, "unfit-layers"), "5 layers of top 4, but the model has 4 of top 4"},
-		{"top-k", generatePath, nativeTraceBody(c, "unfit-top-k"), "of top 3"},
-		{"expert", generatePath, nativeTraceBody(c, "unfit-past"), "outside -1..15"},
-		{"no file", generatePath, nativeTraceBody(c, "unfit-missing"), "no route table"},
-		{"path", generatePath, nativeTraceBody(c, "../log"), "not a name"},
+		{"positions", generatePath, nativeTraceBody(call, "unfit-short"), "this call computes"},
+		{"layers", generatePath, nativeTraceBody(call, "unfit-layers"), "5 layers of top 4, but the model has 4 of top 4"},
+		{"top-k", generatePath, nativeTraceBody(call, "unfit-top-k"), "of top 3"},
+		{"expert", generatePath, nativeTraceBody(call, "unfit-past"), "outside -1..15"},
+		{"no file", generatePath, nativeTraceBody(call, "unfit-missing"), "no route table"},
+		{"path", generatePath, nativeTraceBody(call, "../log"), "not a name"},
 	} {
 		t.Run(c.name, func(t *testing.T) { checkRefused(t, s, c) })
 	}
@@ -141,11 +142,17 @@ func TestNativeTracesAreReplayedOrRefused(t *testing.T) {
 // Beam search issues internal requests that drop the forcing parameters.
 func TestBeamSearchIsRefused(t *testing.T) {
 	s := startServer(t, DenseV1)
-	checkRefused(t, s, refusalCase{"", completionsPath, forcedTokensBody([]int{8, 9, 10}, jsonObject{"use_beam_search": true}), "beam search"})
+	body := forcedTokensBody([]int{8, 9, 10}, jsonObject{"use_beam_search": true})
+
+	checkRefused(t, s, refusalCase{path: completionsPath, body: body, reason: "beam search"})
 }
 
 func TestNativeTracesNeedTheFlag(t *testing.T) {
 	s := startServer(t, DenseV1)
-	checkRefused(t, s, refusalCase{"", generatePath, jsonObject{"token_ids": []int{5}, "sampling_params": jsonObject{"max_tokens": 1,
-		"trace_decode_token_ids": []int{6}}}, "--enable-trace-replay"})
+	body := jsonObject{
+		"token_ids":       []int{5},
+		"sampling_params": jsonObject{"max_tokens": 1, "trace_decode_token_ids": []int{6}},
+	}
+
+	checkRefused(t, s, refusalCase{path: generatePath, body: body, reason: "--enable-trace-replay"})
 }

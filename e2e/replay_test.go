@@ -50,8 +50,8 @@ func readRun(t *testing.T, dir string) replayResult {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var r replayResult
-	if err := json.Unmarshal(raw, &r); err != nil {
+	var result replayResult
+	if err := json.Unmarshal(raw, &result); err != nil {
 		t.Fatal(err)
 	}
 
@@ -61,7 +61,7 @@ func readRun(t *testing.T, dir string) replayResult {
 	}
 	defer f.Close()
 
-	r.calls = map[string]replayedCall{}
+	result.calls = map[string]replayedCall{}
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 1<<24)
 	for lines.Scan() {
@@ -78,12 +78,12 @@ func readRun(t *testing.T, dir string) replayResult {
 		if err := json.Unmarshal(lines.Bytes(), &call); err != nil {
 			t.Fatal(err)
 		}
-		r.calls[call.Request] = replayedCall{call.IDs, call.Finish, call.Usage.Details.Cached}
+		result.calls[call.Request] = replayedCall{call.IDs, call.Finish, call.Usage.Details.Cached}
 	}
 	if err := lines.Err(); err != nil {
 		t.Fatal(err)
 	}
-	return r
+	return result
 }
 
 func TestReplayForcesEveryToken(t *testing.T) {
@@ -92,20 +92,23 @@ func TestReplayForcesEveryToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Triton's interpreter lacks top-p, which would crash MoEV2.
-	plain := writeTempFile(t, "plain.jsonl", strings.ReplaceAll(string(text), `"top_p":0.95,`, ""))
+	withoutTopP := writeTempFile(t, "plain.jsonl", strings.ReplaceAll(string(text), `"top_p":0.95,`, ""))
 
 	for _, c := range []struct {
 		server *Server
 		mode   string
 		trace  string
-	}{{DenseV1, "plugin", agents}, {MoEV2, "native", plain}} {
+	}{{DenseV1, "plugin", agents}, {MoEV2, "native", withoutTopP}} {
 		t.Run(c.mode, func(t *testing.T) {
 			out := filepath.Join(t.TempDir(), "run")
-			mustRunReprise(t, "replay", c.trace, "--target", startServer(t, c.server).URL, "--tokens", "exact", "--tools", "scaled:0.1", "--out", out, "-q")
+			s := startServer(t, c.server)
+
+			mustRunReprise(t, "replay", c.trace, "--target", s.URL, "--tokens", "exact", "--tools", "scaled:0.1", "--out", out, "-q")
 
 			r := readRun(t, out)
 			f := r.Fidelity
-			if !r.Faithful || r.Force != c.mode || f.PlannedTokens == 0 || f.ForcedTokens != f.PlannedTokens || f.VerifiedTokens != f.PlannedTokens {
+			allForced := f.ForcedTokens == f.PlannedTokens && f.VerifiedTokens == f.PlannedTokens
+			if !r.Faithful || r.Force != c.mode || f.PlannedTokens == 0 || !allForced {
 				t.Errorf("force %s, faithful %v, %+v", r.Force, r.Faithful, f)
 			}
 			if len(r.calls) != f.PlannedCalls {
@@ -113,7 +116,8 @@ func TestReplayForcesEveryToken(t *testing.T) {
 			}
 
 			got := r.Servers[0].Counters
-			if c.mode == "plugin" && (got["calls_forced"] != f.PlannedCalls || got["tokens_verified"] != f.PlannedTokens || got["tokens_wrong"] != 0) {
+			allCounted := got["calls_forced"] == f.PlannedCalls && got["tokens_verified"] == f.PlannedTokens
+			if c.mode == "plugin" && (!allCounted || got["tokens_wrong"] != 0) {
 				t.Errorf("the plug-in counted %v, want %d calls and %d tokens", got, f.PlannedCalls, f.PlannedTokens)
 			}
 		})
@@ -157,7 +161,8 @@ func TestUnforcedRepetitionsAreNot(t *testing.T) {
 		"--tokens", "length", "--force", "length", "--cache-salt", "task",
 		"--tools", "none", "-n", "2", "--out", out, "-q")
 
-	one, two := readRun(t, filepath.Join(out, "repetition-1")), readRun(t, filepath.Join(out, "repetition-2"))
+	one := readRun(t, filepath.Join(out, "repetition-1"))
+	two := readRun(t, filepath.Join(out, "repetition-2"))
 	if one.Fidelity.ForcedTokens != 0 || reflect.DeepEqual(one.calls, two.calls) {
 		t.Errorf("%d tokens forced, both repetitions %v", one.Fidelity.ForcedTokens, one.calls)
 	}
@@ -193,7 +198,8 @@ func TestSilentCutsAreCaughtBeforeSending(t *testing.T) {
 
 			o := runReprise(t, "replay", path, "--target", s.URL, "-q")
 
-			if o.code != 2 || !strings.Contains(o.stderr, "invocation cut") || !strings.Contains(o.stderr, c.reason) {
+			saysWhy := strings.Contains(o.stderr, "invocation cut") && strings.Contains(o.stderr, c.reason)
+			if o.code != 2 || !saysWhy {
 				t.Errorf("exit code %d, want 2 for %s:\n%s", o.code, c.reason, o.stderr)
 			}
 		})

@@ -25,7 +25,7 @@ const readyWithin = 10 * time.Minute
 // modelName is the name under which all servers serve their model.
 const modelName = "tiny"
 
-// limits of all servers (env/serve.sh), small enough that prompts are chunked and requests preempted.
+// The limits of all servers (env/serve.sh) are so small that prompts are chunked and requests preempted.
 const (
 	maxModelLen = 512
 	maxBatched  = 128
@@ -69,7 +69,9 @@ func startServer(t *testing.T, s *Server) *Server {
 
 func (s *Server) launch() error {
 	state := filepath.Join(scratchDir, s.kind)
-	s.Routes, s.Passes, s.log = filepath.Join(state, "routes"), filepath.Join(state, "passes.jsonl"), filepath.Join(state, "log")
+	s.Routes = filepath.Join(state, "routes")
+	s.Passes = filepath.Join(state, "passes.jsonl")
+	s.log = filepath.Join(state, "log")
 	if err := os.MkdirAll(s.Routes, 0o755); err != nil {
 		return err
 	}
@@ -94,7 +96,8 @@ func (s *Server) spawnProcess(port int) error {
 	}
 	defer log.Close()
 
-	s.cmd = exec.Command("bash", filepath.Join("env", "serve.sh"), installDir, s.kind, strconv.Itoa(port))
+	script := filepath.Join("env", "serve.sh")
+	s.cmd = exec.Command("bash", script, installDir, s.kind, strconv.Itoa(port))
 	s.cmd.Env = append(os.Environ(), "REPRISE_ROUTES_DIR="+s.Routes, "REPRISE_PASS_LOG="+s.Passes)
 	if s != SGLang {
 		s.cmd.Env = append(s.cmd.Env, "REPRISE_RECORD_ROUTES=all")
@@ -151,7 +154,8 @@ func (s *Server) warmUp(ctx context.Context) error {
 		completionsPath: {"prompt": []int{5, 6, 7}},
 		chatPath:        {"messages": []jsonObject{{"role": "user", "content": "ready?"}}},
 	} {
-		body["max_tokens"], body["cache_salt"] = 2, "warm-up"
+		body["max_tokens"] = 2
+		body["cache_salt"] = "warm-up"
 		r, err := s.post(path, body)
 		if err != nil {
 			return err

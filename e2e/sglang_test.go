@@ -25,7 +25,7 @@ const retractionsMetric = "sglang:num_retracted_requests_total"
 // crowdLimit is the max_tokens of a crowd's calls, which all end before it.
 const crowdLimit = 90
 
-// callsOverflowingKV is calls that start together in a KV pool of 1,024 tokens and outgrow it. Half of them have
+// callsOverflowingKV returns calls that start together in a KV pool of 1,024 tokens and outgrow it. Half of them have
 // prompts longer than a chunk.
 func callsOverflowingKV(seed uint64) []routedCall {
 	var calls []routedCall
@@ -99,11 +99,14 @@ func TestSGLangForcesACrowdAndLeavesItsNeighbours(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	calls, tokens := callsOverflowingKV(100), 0
+	calls := callsOverflowingKV(100)
+	tokens := 0
 	for _, c := range calls {
 		tokens += len(c.output)
 	}
-	before, retracted, seen := s.fetchStatus(t), s.sumMetric(t, retractionsMetric), len(readPassLog(t, s))
+	before := s.fetchStatus(t)
+	retracted := s.sumMetric(t, retractionsMetric)
+	earlierPasses := len(readPassLog(t, s))
 
 	runConcurrently(t, len(calls)+2, len(calls)+2, func(i int) error {
 		if i >= len(calls) {
@@ -116,7 +119,8 @@ func TestSGLangForcesACrowdAndLeavesItsNeighbours(t *testing.T) {
 
 		with := jsonObject{"stream": i%2 == 0}
 		maps.Copy(with, samplingVariants[i%(len(samplingVariants)-1)]) // the last one asks for logprobs
-		_, err := forceOnSGLang(s, calls[i], calls[i].randomRoutes(), fmt.Sprint("crowd", i), with)
+		call := calls[i]
+		_, err := forceOnSGLang(s, call, call.randomRoutes(), fmt.Sprint("crowd", i), with)
 		return err
 	})
 
@@ -124,7 +128,7 @@ func TestSGLangForcesACrowdAndLeavesItsNeighbours(t *testing.T) {
 	checkGrowth(t, before, after, map[string]int{"calls_forced": len(calls), "calls_routed": len(calls),
 		"tokens_verified": tokens, "tokens_wrong": 0, "experts_unrouted": 0, "calls_lost": 0})
 
-	mixed := slices.ContainsFunc(readPassLog(t, s)[seen:], func(p passLogLine) bool {
+	mixed := slices.ContainsFunc(readPassLog(t, s)[earlierPasses:], func(p passLogLine) bool {
 		return p.Decodes > 0 && len(p.Prefill) > 0
 	})
 	if n := s.sumMetric(t, retractionsMetric) - retracted; n == 0 || !mixed || !after.Overlap {
@@ -144,28 +148,33 @@ func TestSGLangComputesWithWhatIsForced(t *testing.T) {
 	}
 	own := force(nil, "own")
 
-	next, err := onSGLang(s, slices.Concat(c.prompt, c.output, []int{5}), 1, "own", nil)
+	nextPrompt := slices.Concat(c.prompt, c.output, []int{5})
+	next, err := onSGLang(s, nextPrompt, 1, "own", nil)
 	if err != nil || next.usage.Details.Cached < c.numPositions() {
 		t.Fatalf("the next turn: %+v, %v; want %d cached tokens", next, err, c.numPositions())
 	}
 
-	prefilled, err := onSGLang(s, slices.Concat(c.prompt, c.output)[:c.numPositions()], 1, "prefilled", nil)
+	computedTokens := slices.Concat(c.prompt, c.output)[:c.numPositions()]
+	prefilled, err := onSGLang(s, computedTokens, 1, "prefilled", nil)
 	if err != nil || !tablesEqual(own, prefilled.routes) {
 		t.Errorf("the experts differ from those of the same tokens as a prompt: %v", err)
 	}
 
 	// Only layer 1 is forced: to its own experts, and then to others.
 	for shift := range uint16(2) {
-		first := experts.NewTable(own.Rows, moeLayers, moeTopK)
+		shifted := experts.NewTable(own.Rows, moeLayers, moeTopK)
 		for p := range own.Rows {
 			for k, expert := range expertsAt(own, p, 1) {
-				expertsAt(first, p, 1)[k] = (expert + shift) % moeCount
+				expertsAt(shifted, p, 1)[k] = (expert + shift) % moeCount
 			}
 		}
 
-		used, changed := force(first, fmt.Sprint("shift", shift)), 0
+		used := force(shifted, fmt.Sprint("shift", shift))
+
+		const startOfLayer2 = 2 * moeTopK
+		changed := 0
 		for p := range own.Rows {
-			if !slices.Equal(used.Row(p)[2*moeTopK:], own.Row(p)[2*moeTopK:]) {
+			if !slices.Equal(used.Row(p)[startOfLayer2:], own.Row(p)[startOfLayer2:]) {
 				changed++
 			}
 		}

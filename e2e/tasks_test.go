@@ -18,10 +18,16 @@ import (
 )
 
 func TestARetokenizedTaskReplaysWithEveryTokenForced(t *testing.T) {
-	small, out := filepath.Join(t.TempDir(), "small.jsonl"), filepath.Join(t.TempDir(), "run")
-	report := mustRunReprise(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(installDir, "models", "tiny-dense"), "--out", small, "--json")
-	mustRunReprise(t, "replay", small, "--target", startServer(t, DenseV1).URL, "--tokens", "exact", "--concurrency", "2", "--out", out, "-q")
-	r, want := readRun(t, out), int(gjson.Get(report.stdout, "total.target_output_tokens").Int())
+	small := filepath.Join(t.TempDir(), "small.jsonl")
+	out := filepath.Join(t.TempDir(), "run")
+	model := filepath.Join(installDir, "models", "tiny-dense")
+	report := mustRunReprise(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", model, "--out", small, "--json")
+	s := startServer(t, DenseV1)
+
+	mustRunReprise(t, "replay", small, "--target", s.URL, "--tokens", "exact", "--concurrency", "2", "--out", out, "-q")
+
+	r := readRun(t, out)
+	want := int(gjson.Get(report.stdout, "total.target_output_tokens").Int())
 	if f := r.Fidelity; !r.Faithful || want == 0 || f.ForcedTokens != want || f.VerifiedTokens != want {
 		t.Errorf("faithful %v, %+v, want %d tokens", r.Faithful, f, want)
 	}
@@ -30,23 +36,26 @@ func TestARetokenizedTaskReplaysWithEveryTokenForced(t *testing.T) {
 // interleavedTrace is a trace of conversations with one system prompt that take turns at random.
 // Each call waits for the one before, so the speed of the server cannot change their order.
 func interleavedTrace(t *testing.T, sessions, calls int) string {
-	draw, random := newSampler(3), rand.New(rand.NewPCG(3, 4))
-	system, contexts := draw.tokenIDs(70), make([][]int, sessions)
+	draw := newSampler(3)
+	random := rand.New(rand.NewPCG(3, 4))
+	system := draw.tokenIDs(70)
+	contexts := make([][]int, sessions)
 
 	var text strings.Builder
 	text.WriteString(`{"schema":"reprise.trace","version":1}` + "\n")
 	for i := range calls {
-		s := random.IntN(sessions)
-		if contexts[s] == nil || len(contexts[s]) > maxModelLen-100 {
-			contexts[s] = append([]int{}, system...)
+		session := random.IntN(sessions)
+		if contexts[session] == nil || len(contexts[session]) > maxModelLen-100 {
+			contexts[session] = append([]int{}, system...)
 		}
-		prompt, output := append(contexts[s], draw.tokenIDs(20+random.IntN(60))...), draw.tokenIDs(1+random.IntN(8))
-		contexts[s] = append(prompt, output...)
+		prompt := append(contexts[session], draw.tokenIDs(20+random.IntN(60))...)
+		output := draw.tokenIDs(1 + random.IntN(8))
+		contexts[session] = append(prompt, output...)
 
 		node := map[string]any{
 			"id":            fmt.Sprint(i),
 			"task":          "all",
-			"session":       fmt.Sprint(s),
+			"session":       fmt.Sprint(session),
 			"kind":          "llm",
 			"not_before_ms": 0,
 			"input":         map[string]any{"tokens": prompt},
@@ -90,19 +99,23 @@ func TestSimulatedPrefixReuseIsThatOfTheServer(t *testing.T) {
 
 // One replay through the recorder saves the experts that the new model chose, and the next one forces them.
 func TestARetokenizedTaskGetsTheExpertsOfItsNewModel(t *testing.T) {
-	s, dir := startServer(t, MoEV1), t.TempDir()
-	small, routed := filepath.Join(dir, "small.jsonl"), filepath.Join(dir, "routed.jsonl")
+	s := startServer(t, MoEV1)
+	dir := t.TempDir()
+	small := filepath.Join(dir, "small.jsonl")
+	routed := filepath.Join(dir, "routed.jsonl")
 	mustRunReprise(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(installDir, "models", "tiny-moe"), "--out", small)
 
-	r := startRecorder(t, s, "--routes-dir", s.Routes)
-	first := replayOf(t, small, &r.Server, "--concurrency", "2", "--cache-salt", "task") // so that each task computes its whole prompt
-	r.signalAndWait(t, syscall.SIGINT)
-	mustRunReprise(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
+	recorder := startRecorder(t, s, "--routes-dir", s.Routes)
+	first := replayOf(t, small, &recorder.Server, "--concurrency", "2", "--cache-salt", "task") // so that each task computes its whole prompt
+	recorder.signalAndWait(t, syscall.SIGINT)
+	mustRunReprise(t, "trace", "convert", small, "--experts-from", recorder.out, "--out", routed)
 
 	second := replayOf(t, routed, s, "--concurrency", "2", "--experts", "exact", "--routes-dir", s.Routes)
 
-	f, want := second.Fidelity, expertsOf(t, small, second)
-	if !second.Faithful || want == 0 || f.ForcedExperts != want || !slices.Equal(sortedOutputIDs(first), sortedOutputIDs(second)) {
+	f := second.Fidelity
+	want := expertsOf(t, small, second)
+	sameOutputs := slices.Equal(sortedOutputIDs(first), sortedOutputIDs(second))
+	if !second.Faithful || want == 0 || f.ForcedExperts != want || !sameOutputs {
 		t.Errorf("faithful %v, %+v, want %d choices of experts", second.Faithful, f, want)
 	}
 }

@@ -30,7 +30,8 @@ var samplingVariants = []jsonObject{
 func mixedLoadCall(i int) (body jsonObject, want []int) {
 	base := newSampler(uint64(1000 + i%4)).tokenIDs(160)
 	d := newSampler(uint64(i))
-	prompt := slices.Concat(base[:40+d.IntN(120)], d.tokenIDs(1+d.IntN(60)))
+	prefix := base[:40+d.IntN(120)]
+	prompt := slices.Concat(prefix, d.tokenIDs(1+d.IntN(60)))
 	want = d.outputIDs(1 + d.IntN(90))
 	body = jsonObject{"prompt": prompt, "max_tokens": len(want), "stream": i%4 != 3}
 	if i%7 == 6 {
@@ -55,7 +56,8 @@ func TestForcedTokensAreExactUnderLoad(t *testing.T) {
 	tokens, forced := 0, 0
 	for i := range calls {
 		if _, want := mixedLoadCall(i); want != nil {
-			tokens, forced = tokens+len(want), forced+1
+			tokens += len(want)
+			forced++
 		}
 	}
 
@@ -119,10 +121,14 @@ func TestEveryEndpointForces(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := s.fetchStatus(t)
-			if r := s.mustPost(t, c.path, c.body); !c.silent && !slices.Equal(r.ids, want) {
+
+			r := s.mustPost(t, c.path, c.body)
+
+			if !c.silent && !slices.Equal(r.ids, want) {
 				t.Errorf("got %v, want %v", r.ids, want)
 			}
-			checkGrowth(t, before, s.fetchStatus(t), map[string]int{"calls_forced": 1, "tokens_verified": len(want), "tokens_wrong": 0})
+			wantGrowth := map[string]int{"calls_forced": 1, "tokens_verified": len(want), "tokens_wrong": 0}
+			checkGrowth(t, before, s.fetchStatus(t), wantGrowth)
 		})
 	}
 }
@@ -168,7 +174,8 @@ func TestThePassLogAccountsForEveryToken(t *testing.T) {
 // checkPassLog follows one call through the pass log. The server reads forced ids from the field carrier.
 func checkPassLog(t *testing.T, s *Server, carrier string) {
 	seen := len(readPassLog(t, s))
-	prompt, want := newSampler(21).tokenIDs(300), newSampler(22).outputIDs(30)
+	prompt := newSampler(21).tokenIDs(300)
+	want := newSampler(22).outputIDs(30)
 	s.mustPost(t, completionsPath, jsonObject{"prompt": prompt, "max_tokens": len(want), "cache_salt": "alone",
 		carrier: jsonObject{"reprise_tokens": want}})
 
@@ -176,24 +183,26 @@ func checkPassLog(t *testing.T, s *Server, carrier string) {
 	computed := len(prompt) + len(want) - 1
 	log := awaitTokens(t, s, seen, computed)
 	// SGLang overlaps its passes, so it may log the last decode of an earlier call after answering that call.
-	if earlier := slices.IndexFunc(log, func(p passLogLine) bool { return len(p.Prefill) > 0 }); earlier > 0 {
+	hasPrefill := func(p passLogLine) bool { return len(p.Prefill) > 0 }
+	if earlier := slices.IndexFunc(log, hasPrefill); earlier > 0 {
 		log = awaitTokens(t, s, seen+earlier, computed)
 	}
 
 	var sum, prefill, context int
-	for i, p := range log {
-		if p.Step != log[0].Step+i || p.Start < p.Sched || p.End <= p.Start {
-			t.Errorf("pass %d is out of order: %+v", i, p)
+	for i, pass := range log {
+		if pass.Step != log[0].Step+i || pass.Start < pass.Sched || pass.End <= pass.Start {
+			t.Errorf("pass %d is out of order: %+v", i, pass)
 		}
-		n := p.Decodes
-		for _, chunk := range p.Prefill {
+		n := pass.Decodes
+		for _, chunk := range pass.Prefill {
 			n += chunk[0]
 			prefill += chunk[0]
 		}
-		if n != p.Tokens || p.Tokens > maxBatched {
-			t.Errorf("pass %d of %d tokens accounts for %d", i, p.Tokens, n)
+		if n != pass.Tokens || pass.Tokens > maxBatched {
+			t.Errorf("pass %d of %d tokens accounts for %d", i, pass.Tokens, n)
 		}
-		sum, context = sum+n, context+p.Context
+		sum += n
+		context += pass.Context
 	}
 
 	if sum != computed || prefill != len(prompt) {

@@ -21,31 +21,32 @@ import (
 func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
 	dir, said := runLivePageCommands(t, startServer(t, DenseV1))
 
-	seen := readCalls(t, filepath.Join(dir, "agents.jsonl.zst.calls.jsonl"))
-	if len(seen) != 12 {
-		t.Fatalf("%d calls were recorded, want 12", len(seen))
+	recordedHits := readCalls(t, filepath.Join(dir, "agents.jsonl.zst.calls.jsonl"))
+	if len(recordedHits) != 12 {
+		t.Fatalf("%d calls were recorded, want 12", len(recordedHits))
 	}
 
 	first := readRun(t, filepath.Join(dir, "forced", "repetition-1"))
 	for i := 1; i <= 5; i++ {
 		r := readRun(t, filepath.Join(dir, "forced", "repetition-"+strconv.Itoa(i)))
-		if !r.Faithful || r.Fidelity.VerifiedTokens != r.Fidelity.PlannedTokens || !reflect.DeepEqual(r.calls, first.calls) {
+		allVerified := r.Fidelity.VerifiedTokens == r.Fidelity.PlannedTokens
+		if !r.Faithful || !allVerified || !reflect.DeepEqual(r.calls, first.calls) {
 			t.Errorf("repetition %d: faithful %v, %+v", i, r.Faithful, r.Fidelity)
 		}
-		if got := cachedOf(r); !reflect.DeepEqual(got, seen) {
-			t.Errorf("repetition %d: cached tokens %v, recorded were %v", i, got, seen)
+		if got := cachedOf(r); !reflect.DeepEqual(got, recordedHits) {
+			t.Errorf("repetition %d: cached tokens %v, recorded were %v", i, got, recordedHits)
 		}
 	}
 
 	if reflect.DeepEqual(readRun(t, filepath.Join(dir, "lengths")).calls, first.calls) {
 		t.Error("by lengths the server wrote what was recorded: the test sees nothing")
 	}
-	if got := readCachedTokens(t, filepath.Join(dir, "simulated", "per_request.csv")); !reflect.DeepEqual(got, seen) {
-		t.Errorf("simulated cached tokens %v, recorded were %v", got, seen)
+	if got := readCachedTokens(t, filepath.Join(dir, "simulated", "per_request.csv")); !reflect.DeepEqual(got, recordedHits) {
+		t.Errorf("simulated cached tokens %v, recorded were %v", got, recordedHits)
 	}
 
 	// The last command compares three runs. Only the two live ones have token ids.
-	for name, cached := range seen {
+	for name, cached := range recordedHits {
 		row := regexp.MustCompile(`(?m)^` + name + ` +\d+ +(\d+) +\d+ +\d+ +\d+ +\d+ +– +(\d+) +\d+$`).FindStringSubmatch(said)
 		if want := strconv.Itoa(cached); row == nil || row[1] != want || row[2] != want {
 			t.Errorf("call %s with %d cached tokens: %q in\n%s", name, cached, row, said)
@@ -57,7 +58,7 @@ func TestTheWalkFromAnAgentToASimulation(t *testing.T) {
 // their output.
 func runLivePageCommands(t *testing.T, s *Server) (dir, said string) {
 	t.Helper()
-	at, err := buildReprise()
+	program, err := buildReprise()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,12 +80,13 @@ func runLivePageCommands(t *testing.T, s *Server) (dir, said string) {
 		t.Fatal(err)
 	}
 
-	script := strings.NewReplacer("http://localhost:8000", s.URL,
-		"localhost:8080", "127.0.0.1:"+strconv.Itoa(port), "127.0.0.1:8080", "127.0.0.1:"+strconv.Itoa(port)).
-		Replace("set -euo pipefail\nreprise init\n" + commandsOf(string(page)))
+	listen := "127.0.0.1:" + strconv.Itoa(port)
+	addresses := strings.NewReplacer("http://localhost:8000", s.URL, "localhost:8080", listen, "127.0.0.1:8080", listen)
+	script := addresses.Replace("set -euo pipefail\nreprise init\n" + commandsOf(string(page)))
 	cmd := exec.Command("bash", "-c", script)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(at)+":"+os.Getenv("PATH"), "PYTHONDONTWRITEBYTECODE=1")
+	pathVariable := "PATH=" + filepath.Dir(program) + ":" + os.Getenv("PATH")
+	cmd.Env = append(os.Environ(), pathVariable, "PYTHONDONTWRITEBYTECODE=1")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s\n%s", err, script, out)

@@ -40,12 +40,15 @@ type loggedCall struct {
 // faults.
 func TestRowsAndSummaryFollowFromTheCalls(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		m := drawGraphs(rt)
-		p := live.Defaults()
-		p.ScrapeMs, p.Retries, p.RetryDelayMs, p.Tokens = 0, 1, 30, live.TokensExact
+		graphs := drawGraphs(rt)
+		params := live.Defaults()
+		params.ScrapeMs = 0
+		params.Retries = 1
+		params.RetryDelayMs = 30
+		params.Tokens = live.TokensExact
 		if rapid.Bool().Draw(rt, "limited") {
 			limit := float64(rapid.IntRange(1, 300).Draw(rt, "limit"))
-			p.Limits.MaxSimTimeMs = &limit
+			params.Limits.MaxSimTimeMs = &limit
 		}
 
 		perChunk := rapid.IntRange(1, 3).Draw(rt, "ids per chunk")
@@ -57,15 +60,15 @@ func TestRowsAndSummaryFollowFromTheCalls(t *testing.T) {
 			{Refuse: "no"},
 			{CutTo: 1},
 		})).Draw(rt, "faults")
-		o := livetest.Options{Plugin: true, CachedCount: true, PerOutput: perToken * time.Millisecond, PerInput: time.Millisecond}
-		o.Faults = func(r *livetest.Received) livetest.Faults {
+		server := livetest.Options{Plugin: true, CachedCount: true, PerOutput: perToken * time.Millisecond, PerInput: time.Millisecond}
+		server.Faults = func(r *livetest.Received) livetest.Faults {
 			f := faults[r.ID]
 			f.IDsPerChunk = perChunk
 			return f
 		}
 		dir := filepath.Join(t.TempDir(), "run")
 
-		result, err := replayOnFakeServer(t, o, p, m, live.Options{Out: dir})
+		result, err := replayOnFakeServer(t, server, params, graphs, live.Options{Out: dir})
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -92,7 +95,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 	}
 	defer in.Close()
 
-	n := 0
+	numRows := 0
 	for {
 		var row rundir.Record
 		if err := in.Next(&row); err == io.EOF {
@@ -100,7 +103,7 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		n++
+		numRows++
 		c := calls[row.Request]
 
 		nan := math.NaN()
@@ -142,13 +145,15 @@ func compareRows(t *rapid.T, dir string, calls map[string]loggedCall) {
 		if row.Status.String() != c.Status || row.Reason != c.Reason {
 			t.Fatalf("%s ended as %s (%s), calls.jsonl has %s (%s)", row.Request, row.Status, row.Reason, c.Status, c.Reason)
 		}
-		if c.Status == "completed" && (int64(row.InputTokens) != c.Usage.Input || int64(row.CachedTokens) != c.Usage.Details.Cached) {
-			t.Fatalf("%s has %d prompt tokens, %d cached, calls.jsonl has %+v", row.Request, row.InputTokens, row.CachedTokens, c.Usage)
+		if c.Status == "completed" {
+			if int64(row.InputTokens) != c.Usage.Input || int64(row.CachedTokens) != c.Usage.Details.Cached {
+				t.Fatalf("%s has %d prompt tokens, %d cached, calls.jsonl has %+v", row.Request, row.InputTokens, row.CachedTokens, c.Usage)
+			}
 		}
 	}
 
-	if n != len(calls) {
-		t.Fatalf("%d rows and %d calls", n, len(calls))
+	if numRows != len(calls) {
+		t.Fatalf("%d rows and %d calls", numRows, len(calls))
 	}
 }
 
@@ -169,19 +174,25 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall)
 		}
 
 		k := len(c.Chunks) - 1
-		ttft, e2e = append(ttft, c.Chunks[0][0]-c.DueMs), append(e2e, c.Chunks[k][0]-c.DueMs)
+		firstMs, lastMs := c.Chunks[0][0], c.Chunks[k][0]
+		ttft = append(ttft, firstMs-c.DueMs)
+		e2e = append(e2e, lastMs-c.DueMs)
 		if k > 0 {
-			tpot = append(tpot, (c.Chunks[k][0]-c.Chunks[0][0])/float64(len(c.IDs)-1))
+			tpot = append(tpot, (lastMs-firstMs)/float64(len(c.IDs)-1))
 		}
 		for i := range k {
 			itl = append(itl, c.Chunks[i+1][0]-c.Chunks[i][0])
 		}
 		duration = max(duration, c.LastMs)
-		input, output, cached = input+c.Usage.Input, output+int64(len(c.IDs)), cached+c.Usage.Details.Cached
+		input += c.Usage.Input
+		output += int64(len(c.IDs))
+		cached += c.Usage.Details.Cached
 	}
 
 	a := &s.Accounting
-	if a.Completed != ends["completed"] || a.Failed != ends["failed"] || a.Unfinished != ends["unfinished"] || a.Offered != int64(len(calls)) || s.InputTokens != input || s.OutputTokens != output {
+	sameEnds := a.Completed == ends["completed"] && a.Failed == ends["failed"] && a.Unfinished == ends["unfinished"]
+	sameTokens := s.InputTokens == input && s.OutputTokens == output
+	if !sameEnds || a.Offered != int64(len(calls)) || !sameTokens {
 		t.Fatalf("%+v with %d + %d tokens, calls.jsonl has %v with %d + %d", a, s.InputTokens, s.OutputTokens, ends, input, output)
 	}
 	for _, end := range []string{"failed", "unfinished"} {
@@ -223,15 +234,20 @@ func compareSummary(t *rapid.T, s *metrics.Summary, calls map[string]loggedCall)
 		}
 	}
 
-	if len(ttft) > 0 && (!nearlyEqual(s.DurationMs, duration) || !nearlyEqual(s.OutputRate, float64(output)/duration*1000) || !nearlyEqual(s.ReuseRatio, float64(cached)/float64(input))) {
-		t.Fatalf("duration %v, %v tokens/s, reuse %v, calls.jsonl has %v, %v, %v", s.DurationMs, s.OutputRate, s.ReuseRatio, duration, float64(output)/duration*1000, float64(cached)/float64(input))
+	outputRate := float64(output) / duration * 1000
+	reuse := float64(cached) / float64(input)
+	sameRatios := nearlyEqual(s.OutputRate, outputRate) && nearlyEqual(s.ReuseRatio, reuse)
+	if len(ttft) > 0 && (!nearlyEqual(s.DurationMs, duration) || !sameRatios) {
+		t.Fatalf("duration %v, %v tokens/s, reuse %v, calls.jsonl has %v, %v, %v",
+			s.DurationMs, s.OutputRate, s.ReuseRatio, duration, outputRate, reuse)
 	}
 }
 
 // compareTasks compares tasks.csv with the calls.
 func compareTasks(t *rapid.T, tasks []*live.Task, calls map[string]loggedCall) {
 	for _, task := range tasks {
-		cached, known, received := int64(0), true, int64(0)
+		var cached, received int64
+		known := true
 		for _, c := range calls {
 			if c.Task != task.ID {
 				continue
@@ -253,5 +269,7 @@ func compareTasks(t *rapid.T, tasks []*live.Task, calls map[string]loggedCall) {
 
 // nearlyEqual reports whether a and b are equal up to rounding. NaN equals NaN.
 func nearlyEqual(a, b float64) bool {
-	return a == b || math.IsNaN(a) && math.IsNaN(b) || math.Abs(a-b) <= 1e-9*max(math.Abs(a), math.Abs(b))+1e-9
+	bothNaN := math.IsNaN(a) && math.IsNaN(b)
+	tolerance := 1e-9*max(math.Abs(a), math.Abs(b)) + 1e-9
+	return a == b || bothNaN || math.Abs(a-b) <= tolerance
 }

@@ -21,37 +21,42 @@ func replayCached(t *testing.T, wrong int, oldAndNew ...string) *live.Repetition
 	text, err := os.ReadFile("testdata/experts.jsonl")
 	expect.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "t.jsonl")
-	expect.NoError(t, os.WriteFile(path, []byte(strings.NewReplacer(oldAndNew...).Replace(string(text))), 0o600))
+	edited := strings.NewReplacer(oldAndNew...).Replace(string(text))
+	expect.NoError(t, os.WriteFile(path, []byte(edited), 0o600))
 	tr, err := formats.Open([]string{path}, formats.Options{})
 	expect.NoError(t, err)
 
-	p := live.Defaults()
-	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
-	o := livetest.Options{
+	params := live.Defaults()
+	params.Experts = live.ExpertsExact
+	params.RoutesDir = t.TempDir()
+	server := livetest.Options{
 		Plugin:      true,
 		CachedCount: true,
-		Experts:     &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir},
+		Experts:     &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: params.RoutesDir},
 	}
-	o.Faults = func(r *livetest.Received) (f livetest.Faults) {
+	server.Faults = func(r *livetest.Received) (f livetest.Faults) {
 		if strings.Contains(r.ID, "a_1") {
 			f.WrongExpert = wrong
 		}
 		return f
 	}
 
-	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{ids}})
+	result, err := replayOnFakeServer(t, server, params, tr, live.Options{Experts: []string{ids}})
 	expect.NoError(t, err)
 	return result.Repetitions[0]
 }
 
 func TestCachedPositionsAreNeitherCountedNorJudged(t *testing.T) {
 	// The three calls have 23, 39 and 7 positions, of which 16 are cached, and the model has two layers.
-	const planned, holes = 2 * (23 + 39 - 16 + 7), 2
+	const planned = 2 * (23 + 39 - 16 + 7)
+	const holes = 2
 	for position, wrong := range map[int]int64{16: 0, 17: 1} {
 		f := replayCached(t, position).Fidelity
 
-		expect.Equal(t, "planned, forced, verified, unfaithful", []int64{f.PlannedExperts, f.ForcedExperts, f.VerifiedExperts, int64(f.Unfaithful)},
-			[]int64{planned, planned - holes, planned - holes - wrong, wrong})
+		expect.Equal(t, "planned experts", f.PlannedExperts, planned)
+		expect.Equal(t, "forced experts", f.ForcedExperts, planned-holes)
+		expect.Equal(t, "verified experts", f.VerifiedExperts, planned-holes-wrong)
+		expect.Equal(t, "unfaithful calls", int64(f.Unfaithful), wrong)
 	}
 }
 
@@ -70,7 +75,7 @@ func TestReuseIsComparedOverTheSameCalls(t *testing.T) {
 	var table strings.Builder
 	expect.NoError(t, metrics.WriteTable(&table, replayCached(t, 0, `"end_ms":1000`, `"end_ms":1000,"cached_tokens":17`).Summary))
 
-	// 16 of 59 tokens in all; 17 and 16 of 34 in a/1.
+	// In all, 16 of 59 tokens are cached. Of the 34 in a/1, 17 were cached in the recording, and 16 here.
 	expect.Says(t, "one call", table.String(), "27.1 % of input tokens; 50*in the recording and*47.1 % here")
 
 	if s := replayCached(t, 0, `"end_ms"`, `"cached_tokens":1,"end_ms"`).Summary; s.RecordedReuse == nil || s.ReplayedReuse != nil {

@@ -71,7 +71,8 @@ func TestErrorsWithoutAListOfModelsNameTheirCause(t *testing.T) {
 	} {
 		server := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(c.status) })
 
-		_, err := scriptedReplay{edit: func(s *live.Settings) { s.Model = c.model }}.tryRun(t, server)
+		setModel := func(s *live.Settings) { s.Model = c.model }
+		_, err := scriptedReplay{edit: setModel}.tryRun(t, server)
 
 		expect.Says(t, c.status, err, c.want)
 	}

@@ -14,17 +14,19 @@ func TestABusyClientIsReported(t *testing.T) {
 		cpuMs, wallMs float64 // CPU time of each core
 		want          string
 	}{
-		{950, 1000, "The client used 95 %"},
-		{810, 1000, "The client used 81 %"},
-		{790, 1000, ""},
-		{400, 400, ""}, // too short to tell
-		{0, 1000, ""},  // the system does not report CPU time
+		{cpuMs: 950, wallMs: 1000, want: "The client used 95 %"},
+		{cpuMs: 810, wallMs: 1000, want: "The client used 81 %"},
+		{cpuMs: 790, wallMs: 1000, want: ""},
+		{cpuMs: 400, wallMs: 400, want: ""}, // too short to tell
+		{cpuMs: 0, wallMs: 1000, want: ""},  // the system does not report CPU time
 	} {
-		r := Repetition{Summary: &metrics.Summary{}, Client: clientOf(msToDuration(c.cpuMs)*time.Duration(runtime.GOMAXPROCS(0)), c.wallMs)}
+		cpuTime := msToDuration(c.cpuMs) * time.Duration(runtime.GOMAXPROCS(0))
+		r := Repetition{Summary: &metrics.Summary{}, Client: clientOf(cpuTime, c.wallMs)}
 
 		r.addFindings()
 
-		if got, _, _ := strings.Cut(strings.Join(r.warnings(), "\n"), " of its "); got != c.want {
+		warnings := strings.Join(r.warnings(), "\n")
+		if got, _, _ := strings.Cut(warnings, " of its "); got != c.want {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

@@ -107,8 +107,9 @@ func TestAnAnswerFollowsItsConversationToAnotherTarget(t *testing.T) {
 func TestAGatewayIsAskedForIDsOnlyIfItKeepsItsRouting(t *testing.T) {
 	for blindingField, wantMode := range map[string]string{"cache_salt": force.Length, "return_token_ids": force.Text} {
 		workers := []http.Handler{&scriptedServer{returnsIDs: true}, &scriptedServer{returnsIDs: true}}
+		router := &fakeRouter{workers: workers, listed: true, blinding: []string{blindingField}}
 
-		run := scriptedReplay{}.mustRun(t, &fakeRouter{workers: workers, listed: true, blinding: []string{blindingField}})
+		run := scriptedReplay{}.mustRun(t, router)
 
 		expect.Equal(t, "mode", run.Info.Live.Force, wantMode)
 		expect.Near(t, "hit rate", run.Summary.ReuseRatio, (96+176)/360.0)

@@ -43,7 +43,7 @@ func fakeServersByHost() map[string]http.Handler {
 		"strict": &fakeEngine{kind: "strict", known: strings.Fields("model prompt max_tokens min_tokens ignore_eos stream stream_options temperature add_special_tokens")},
 	}
 
-	two := []http.Handler{all["vllm"], all["vllm2"]}
+	twoVLLMs := []http.Handler{all["vllm"], all["vllm2"]}
 	all["smg"] = &fakeRouter{workers: []http.Handler{all["sglang"]}, listed: true, textOnly: true}
 	all["sglang-router"] = &fakeRouter{
 		workers:  []http.Handler{all["sglang"]},
@@ -52,8 +52,8 @@ func fakeServersByHost() map[string]http.Handler {
 		drops:    "custom_params",
 	}
 	all["text-only"] = &fakeRouter{workers: []http.Handler{all["plain"]}, textOnly: true}
-	all["vllm-router"] = &fakeRouter{workers: two, listed: true, blinding: []string{"cache_salt", "return_token_ids"}}
-	all["balancer"] = &fakeRouter{workers: two}
+	all["vllm-router"] = &fakeRouter{workers: twoVLLMs, listed: true, blinding: []string{"cache_salt", "return_token_ids"}}
+	all["balancer"] = &fakeRouter{workers: twoVLLMs}
 	return all
 }
 
@@ -85,11 +85,16 @@ func sidesOf(td *datadriven.TestData, dir string, network *livetest.Network) (se
 
 	for _, side := range []string{"target", "against"} {
 		s := live.Defaults()
-		s.Targets, s.Workers, s.Run = urls(side), urls("workers"), side[:1]
-		s.Tokens, s.Force, s.CacheSalt = cmp.Or(value("tokens"), s.Tokens), cmp.Or(value("force"), s.Force), cmp.Or(value("salt"), s.CacheSalt)
+		s.Targets = urls(side)
+		s.Workers = urls("workers")
+		s.Run = side[:1]
+		s.Tokens = cmp.Or(value("tokens"), s.Tokens)
+		s.Force = cmp.Or(value("force"), s.Force)
+		s.CacheSalt = cmp.Or(value("salt"), s.CacheSalt)
 		fmt.Sscan(value("n"), &s.Repetitions)
 		if s.Targets != nil {
-			settings, options = append(settings, s), append(options, live.Options{Dial: network.Dial, Out: filepath.Join(dir, side)})
+			settings = append(settings, s)
+			options = append(options, live.Options{Dial: network.Dial, Out: filepath.Join(dir, side)})
 		}
 	}
 	return settings, options
@@ -102,7 +107,8 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 		defer network.Serve(host, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			if id := r.Header.Get("X-Request-Id"); strings.Contains(id, "-b-") {
-				sent.Store(id[:1], r.URL.Path+" "+regexp.MustCompile(`\[[0-9,]{20,}\]|" [a-z ]{40,}"`).ReplaceAllString(string(body), "…"))
+				longValue := regexp.MustCompile(`\[[0-9,]{20,}\]|" [a-z ]{40,}"`)
+				sent.Store(id[:1], r.URL.Path+" "+longValue.ReplaceAllString(string(body), "…"))
 			}
 			r.Body = io.NopCloser(bytes.NewReader(body))
 			h.ServeHTTP(w, r)
@@ -121,17 +127,18 @@ func replayOn(t *testing.T, td *datadriven.TestData, dir string) string {
 	if len(sides) > 1 {
 		lines = append(lines, sides.Agreement())
 	}
-	for i, r := range sides {
+	for i, side := range sides {
 		if td.HasArg("probe") {
-			lines = append(lines, r.Servers()...)
+			lines = append(lines, side.Servers()...)
 		}
-		result, err := r.Run(t.Context())
+		result, err := side.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		request, _ := sent.Load(settings[i].Run)
-		lines = slices.Concat(lines, r.Plan(), []string{fmt.Sprint(request)}, describeRepetition(t, result.Repetitions[len(result.Repetitions)-1]))
+		last := result.Repetitions[len(result.Repetitions)-1]
+		lines = slices.Concat(lines, side.Plan(), []string{fmt.Sprint(request)}, describeRepetition(t, last))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -166,9 +173,13 @@ func TestExpertsWithoutAShapeAreVerified(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("sglang", fakeServersByHost()["sglang"])()
 		s := live.Defaults()
-		s.Targets, s.Run, s.Experts, s.RoutesDir = []string{"http://sglang"}, "r", live.ExpertsExact, dir
+		s.Targets = []string{"http://sglang"}
+		s.Run = "r"
+		s.Experts = live.ExpertsExact
+		s.RoutesDir = dir
+		options := live.Options{Dial: network.Dial, Experts: []string{path}}
 
-		r, err := live.Prepare(t.Context(), s, tr, live.Options{Dial: network.Dial, Experts: []string{path}})
+		r, err := live.Prepare(t.Context(), s, tr, options)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -177,10 +188,10 @@ func TestExpertsWithoutAShapeAreVerified(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		v := result.Repetitions[0].Fidelity
-		if v.Unfaithful == 0 || v.VerifiedTokens != v.PlannedTokens ||
-			v.First[0].Differences[0].Got != "[1 3]" {
-			t.Errorf("%+v", v)
+		fidelity := result.Repetitions[0].Fidelity
+		if fidelity.Unfaithful == 0 || fidelity.VerifiedTokens != fidelity.PlannedTokens ||
+			fidelity.First[0].Differences[0].Got != "[1 3]" {
+			t.Errorf("%+v", fidelity)
 		}
 	})
 }

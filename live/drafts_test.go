@@ -46,8 +46,13 @@ func (d *fakeDraftingServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	r.Body = io.NopCloser(bytes.NewReader(body))
 
 	d.mu.Lock()
-	prompt, tokens := gjson.GetBytes(body, "prompt").Raw, gjson.GetBytes(body, "max_tokens").Num
-	d.accepted += tokens * map[bool]float64{false: d.onNew, true: d.onSeen}[d.seen[prompt]]
+	prompt := gjson.GetBytes(body, "prompt").Raw
+	tokens := gjson.GetBytes(body, "max_tokens").Num
+	acceptance := d.onNew
+	if d.seen[prompt] {
+		acceptance = d.onSeen
+	}
+	d.accepted += tokens * acceptance
 	d.outputs += tokens
 	d.seen[prompt] = true
 	page := fmt.Sprintf("vllm:generation_tokens_total %.0f\nvllm:spec_decode_num_accepted_tokens_total %.0f\n", d.outputs, d.accepted)
@@ -98,21 +103,40 @@ func TestAServerThatHasLearntTheOutputsIsNoticed(t *testing.T) {
 		warmUp int
 		want   string
 	}{
-		"in the first repetition":           {newDrafter(0, 0.9), agents, 0, "[false true]"},
-		"in the warm-up":                    {newDrafter(0, 0.9), agents, agents.Report().Tasks, "[true true]"},
-		"in the recording":                  {newDrafter(0.9, 0.9), recordedOn("server"), 0, "[true true]"},
-		"a draft model":                     {newDrafter(0.6, 0.6), agents, 1, "[false false]"},
-		"one that the recording was not on": {newDrafter(0.6, 0.6), recordedOn("other"), 0, "[false false]"},
+		"in the first repetition": {server: newDrafter(0, 0.9), trace: agents, warmUp: 0, want: "[false true]"},
+		"in the warm-up": {
+			server: newDrafter(0, 0.9),
+			trace:  agents,
+			warmUp: agents.Report().Tasks,
+			want:   "[true true]",
+		},
+		"in the recording": {
+			server: newDrafter(0.9, 0.9),
+			trace:  recordedOn("server"),
+			warmUp: 0,
+			want:   "[true true]",
+		},
+		"a draft model": {server: newDrafter(0.6, 0.6), trace: agents, warmUp: 1, want: "[false false]"},
+		"one that the recording was not on": {
+			server: newDrafter(0.6, 0.6),
+			trace:  recordedOn("other"),
+			warmUp: 0,
+			want:   "[false false]",
+		},
 	} {
 		s := live.Defaults()
-		s.Repetitions, s.WarmupTasks = 2, c.warmUp
+		s.Repetitions = 2
+		s.WarmupTasks = c.warmUp
 
-		expect.Same(t, name, replayDrafts(t, c.server, s, c.trace, live.Options{}), c.want)
+		warm := replayDrafts(t, c.server, s, c.trace, live.Options{})
+
+		expect.Same(t, name, warm, c.want)
 	}
 }
 
 func TestAResumedReplayKnowsTheDraftsOfItsFirstRepetition(t *testing.T) {
-	server, s := newDrafter(0, 1), live.Defaults()
+	server := newDrafter(0, 1)
+	s := live.Defaults()
 	o := live.Options{Out: filepath.Join(t.TempDir(), "run"), Resume: true}
 	s.Repetitions = 2
 	agents := openTestTrace(t, "agents.jsonl")

@@ -33,35 +33,36 @@ func TestBodiesAreEncodedBeforeTheyAreDue(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("server", livetest.New(livetest.Options{Plugin: true}))()
 		s := Defaults()
-		s.Targets, s.Run = []string{"http://server"}, "r"
-		r, err := Prepare(context.Background(), s, tr, Options{Dial: network.Dial})
+		s.Targets = []string{"http://server"}
+		s.Run = "r"
+		replay, err := Prepare(context.Background(), s, tr, Options{Dial: network.Dial})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer r.close()
-		l, err := r.newLoop(r.trace, 1, nil)
+		defer replay.close()
+		runLoop, err := replay.newLoop(replay.trace, 1, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer l.close()
+		defer runLoop.close()
 
-		l.encodeFirst()
-		if got := l.encoder.encodedCallIDs(); got != "abc" {
+		runLoop.encodeFirst()
+		if got := runLoop.encoder.encodedCallIDs(); got != "abc" {
 			t.Errorf("encoded before the run: %s, want the calls of the first second", got)
 		}
 
-		r.clock.restart()
+		replay.clock.restart()
 		ctx, stop := context.WithTimeout(context.Background(), 8500*time.Millisecond)
 		defer stop()
 		go func() {
 			<-ctx.Done()
-			l.events <- func() {
-				if got := l.encoder.encodedCallIDs(); got != "de" {
+			runLoop.events <- func() {
+				if got := runLoop.encoder.encodedCallIDs(); got != "de" {
 					t.Errorf("encoded 500 ms before d and e are due: %q, want both", got)
 				}
 			}
 		}()
-		if err := l.run(context.Background()); err != nil {
+		if err := runLoop.run(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 	})

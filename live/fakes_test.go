@@ -81,8 +81,8 @@ func tokenizeWords(text string) []int {
 }
 
 // rejectReason returns why a request is refused, or "".
-func (e *fakeEngine) rejectReason(q, params gjson.Result) string {
-	for name := range q.Map() {
+func (e *fakeEngine) rejectReason(request, params gjson.Result) string {
+	for name := range request.Map() {
 		if e.known != nil && !slices.Contains(e.known, name) {
 			return "extra inputs are not permitted"
 		}
@@ -98,15 +98,19 @@ func (e *fakeEngine) rejectReason(q, params gjson.Result) string {
 	return ""
 }
 
-func (e *fakeEngine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
-	prompt, params, limit := intsFromJSON(q.Get("prompt")), q, "max_tokens"
-	if own {
-		prompt, params, limit = intsFromJSON(q.Get("input_ids")), q.Get("sampling_params"), "max_new_tokens"
-	} else if text := q.Get("prompt"); text.Type == gjson.String {
+func (e *fakeEngine) generate(w http.ResponseWriter, isGenerateAPI bool, request gjson.Result) {
+	prompt := intsFromJSON(request.Get("prompt"))
+	params := request
+	limit := "max_tokens"
+	if isGenerateAPI {
+		prompt = intsFromJSON(request.Get("input_ids"))
+		params = request.Get("sampling_params")
+		limit = "max_new_tokens"
+	} else if text := request.Get("prompt"); text.Type == gjson.String {
 		prompt = tokenizeWords(text.Str)
 	}
 
-	if why := e.rejectReason(q, params); why != "" {
+	if why := e.rejectReason(request, params); why != "" {
 		http.Error(w, fmt.Sprintf(`{"error":{"message":%q}}`, why), http.StatusBadRequest)
 		return
 	}
@@ -119,26 +123,29 @@ func (e *fakeEngine) generate(w http.ResponseWriter, own bool, q gjson.Result) {
 		output = intsFromJSON(forced)
 	}
 
-	salt := q.Get("cache_salt").Str
+	salt := request.Get("cache_salt").Str
 	if e.kind == "llamacpp" {
 		salt = ""
 	}
-	key, cached := fmt.Sprint(salt, prompt), 0
-	if e.cached[key] && q.Get("cache_prompt").Type != gjson.False {
+	key := fmt.Sprint(salt, prompt)
+	cached := 0
+	if e.cached[key] && request.Get("cache_prompt").Type != gjson.False {
 		cached = len(prompt) - 1
 	}
 	if e.cached == nil {
 		e.cached = map[string]bool{}
 	}
-	e.cached[key], e.outputs = true, e.outputs+len(output)
+	e.cached[key] = true
+
+	e.outputs += len(output)
 	if len(output) > 3 { // longer than a probe
 		e.retractions++
 	}
 
-	e.streamResponse(w, own, q, len(prompt), cached, output)
+	e.streamResponse(w, isGenerateAPI, request, len(prompt), cached, output)
 }
 
-func (e *fakeEngine) streamResponse(w http.ResponseWriter, own bool, q gjson.Result, prompt, cached int, output []int) {
+func (e *fakeEngine) streamResponse(w http.ResponseWriter, isGenerateAPI bool, request gjson.Result, prompt, cached int, output []int) {
 	type object = map[string]any
 	w.Header().Set("Content-Type", "text/event-stream")
 	send := func(event object) {
@@ -147,20 +154,24 @@ func (e *fakeEngine) streamResponse(w http.ResponseWriter, own bool, q gjson.Res
 	}
 
 	var routed any
-	if q.Get("return_routed_experts").Bool() && e.plugin {
-		ids, _ := binary.Append(nil, binary.LittleEndian, slices.Repeat([]int32{1, 3, 1, 3}, prompt+len(output)-1))
+	if request.Get("return_routed_experts").Bool() && e.plugin {
+		positions := prompt + len(output) - 1
+		ids, _ := binary.Append(nil, binary.LittleEndian, slices.Repeat([]int32{1, 3, 1, 3}, positions))
 		routed = base64.StdEncoding.EncodeToString(ids)
 	}
 
 	for i := range output {
-		choice, meta := object{"text": "a"}, object{"prompt_tokens": prompt, "completion_tokens": i + 1, "cached_tokens": cached, "finish_reason": nil}
+		choice := object{"text": "a"}
+		meta := object{"prompt_tokens": prompt, "completion_tokens": i + 1, "cached_tokens": cached, "finish_reason": nil}
 		if i == len(output)-1 {
-			choice["finish_reason"], meta["finish_reason"], meta["routed_experts"] = "length", object{"type": "length"}, routed
+			choice["finish_reason"] = "length"
+			meta["finish_reason"] = object{"type": "length"}
+			meta["routed_experts"] = routed
 		}
-		if q.Get("return_token_ids").Bool() && e.kind == "sglang" {
+		if request.Get("return_token_ids").Bool() && e.kind == "sglang" {
 			choice["token_ids"] = output[i : i+1]
 		}
-		if own {
+		if isGenerateAPI {
 			send(object{"text": "a", "output_ids": output[:i+1], "meta_info": meta})
 		} else {
 			send(object{"choices": []any{choice}})
@@ -169,7 +180,7 @@ func (e *fakeEngine) streamResponse(w http.ResponseWriter, own bool, q gjson.Res
 
 	usage := object{"prompt_tokens": prompt, "completion_tokens": len(output)}
 	switch {
-	case own:
+	case isGenerateAPI:
 	case e.kind == "llamacpp":
 		send(object{
 			"choices": []any{},
@@ -206,7 +217,7 @@ func (g *fakeRouter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 
-	q := gjson.ParseBytes(body)
+	request := gjson.ParseBytes(body)
 	switch {
 	case r.URL.Path == "/workers" && g.listed:
 		fmt.Fprintf(w, `{"workers":[{}%s]}`, strings.Repeat(",{}", len(g.workers)-1))
@@ -214,39 +225,41 @@ func (g *fakeRouter) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, `{"data":[{"id":"tiny","owned_by":"local"}]}`)
 	case g.textOnly && r.Method == http.MethodGet:
 		http.NotFound(w, r)
-	case g.textOnly && q.Get("prompt").IsArray():
+	case g.textOnly && request.Get("prompt").IsArray():
 		http.Error(w, "prompt: data did not match any variant", http.StatusUnprocessableEntity)
 	case r.Method == http.MethodGet:
 		g.workers[0].ServeHTTP(w, r)
 	default:
-		at := g.pickWorker(q)
-		defer g.addLoad(at, -1)
+		worker := g.pickWorker(request)
+		defer g.addLoad(worker, -1)
 		time.Sleep(time.Millisecond)
-		g.workers[at].ServeHTTP(w, r)
+		g.workers[worker].ServeHTTP(w, r)
 	}
 }
 
-func (g *fakeRouter) pickWorker(q gjson.Result) int {
+func (g *fakeRouter) pickWorker(request gjson.Result) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
-	prompt := intsFromJSON(q.Get("prompt"))
+	prompt := intsFromJSON(request.Get("prompt"))
 	start := fmt.Sprint(prompt[:min(len(prompt), 16)])
-	at, held := g.holders[start]
-	if !held || slices.ContainsFunc(g.blinding, func(field string) bool { return q.Get(field).Exists() }) {
-		at = slices.Index(g.load[:], slices.Min(g.load[:len(g.workers)]))
+	worker, held := g.holders[start]
+	hasField := func(field string) bool { return request.Get(field).Exists() }
+	if !held || slices.ContainsFunc(g.blinding, hasField) {
+		minLoad := slices.Min(g.load[:len(g.workers)])
+		worker = slices.Index(g.load[:], minLoad)
 	}
 
 	if g.holders == nil {
 		g.holders = map[string]int{}
 	}
-	g.holders[start] = at
-	g.load[at]++
-	return at
+	g.holders[start] = worker
+	g.load[worker]++
+	return worker
 }
 
-func (g *fakeRouter) addLoad(at, change int) {
+func (g *fakeRouter) addLoad(worker, change int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.load[at] += change
+	g.load[worker] += change
 }

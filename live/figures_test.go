@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 )
@@ -22,13 +23,13 @@ func faultyServerOptions(f livetest.Faults) livetest.Options {
 }
 
 // replayOneCall replays one call with 40 tokens in and out.
-func replayOneCall(t *testing.T, o livetest.Options, p live.Settings) *live.Repetition {
+func replayOneCall(t *testing.T, o livetest.Options, settings live.Settings) *live.Repetition {
 	t.Helper()
 	tr := textTrace(strings.Repeat("word ", 8), `[{"content":"word word"}]`)
 	n := &tr[0].Nodes[0]
 	n.Output, n.OutputTokens = n.Input, n.InputTokens
 
-	r, err := replayOnFakeServer(t, o, p, tr, live.Options{})
+	r, err := replayOnFakeServer(t, o, settings, tr, live.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,31 +37,42 @@ func replayOneCall(t *testing.T, o livetest.Options, p live.Settings) *live.Repe
 }
 
 func TestAUsersRateCountsTokensAndNotChunks(t *testing.T) {
-	for size, want := range map[int]string{1: "100 10 1", 4: "100 NaN 1", 40: "NaN NaN 0"} {
-		l := replayOneCall(t, faultyServerOptions(livetest.Faults{IDsPerChunk: size}), live.Defaults()).Summary.Latencies
-		if got := fmt.Sprint(l.Rate.Mean, l.TTST.Mean, l.TPOT.N); got != want {
-			t.Errorf("chunks of %d: rate, TTST and TPOT samples %s, want %s", size, got, want)
-		}
+	// A token takes 10 ms. The numbers are texts, because NaN does not equal itself.
+	for size, want := range map[int]struct{ rate, ttstMs, tpotSamples string }{
+		1:  {rate: "100", ttstMs: "10", tpotSamples: "1"},
+		4:  {rate: "100", ttstMs: "NaN", tpotSamples: "1"},
+		40: {rate: "NaN", ttstMs: "NaN", tpotSamples: "0"},
+	} {
+		server := faultyServerOptions(livetest.Faults{IDsPerChunk: size})
+
+		latencies := replayOneCall(t, server, live.Defaults()).Summary.Latencies
+
+		what := fmt.Sprint("chunks of ", size)
+		expect.Same(t, what+": rate", latencies.Rate.Mean, want.rate)
+		expect.Same(t, what+": TTST", latencies.TTST.Mean, want.ttstMs)
+		expect.Same(t, what+": TPOT samples", latencies.TPOT.N, want.tpotSamples)
 	}
 }
 
 func TestRetryAfterIsWaitedForOrEndsTheCall(t *testing.T) {
-	p := live.Defaults()
-	p.Retries = 1
+	settings := live.Defaults()
+	settings.Retries = 1
 
-	r := replayOneCall(t, faultyServerOptions(livetest.Faults{Unavailable: 1, RetryAfter: "Sat, 01 Jan 2000 00:01:00 GMT"}), p) // the clock starts at midnight
+	r := replayOneCall(t, faultyServerOptions(livetest.Faults{Unavailable: 1, RetryAfter: "Sat, 01 Jan 2000 00:01:00 GMT"}), settings) // the clock starts at midnight
 	if ms := r.Summary.Latencies.TTFT.Mean; !(ms > 58_000 && ms < 61_000) {
 		t.Errorf("first token after %v ms", ms)
 	}
 
-	r = replayOneCall(t, faultyServerOptions(livetest.Faults{Unavailable: 1, RetryAfter: "3600"}), p)
+	r = replayOneCall(t, faultyServerOptions(livetest.Faults{Unavailable: 1, RetryAfter: "3600"}), settings)
 	if r.Failures.Retried > 0 || !strings.Contains(fmt.Sprint(r.Failures), "retry after 3600 s") {
 		t.Errorf("%+v", r.Failures)
 	}
 }
 
 func TestUnexplainedHitsAreAWarmCache(t *testing.T) {
-	if r := replayOneCall(t, faultyServerOptions(livetest.Faults{ExtraCached: 32}), live.Defaults()); r.Warm != (live.WarmCache{Calls: 1, Tokens: 25}) {
+	warmServer := faultyServerOptions(livetest.Faults{ExtraCached: 32})
+	want := live.WarmCache{Calls: 1, Tokens: 25}
+	if r := replayOneCall(t, warmServer, live.Defaults()); r.Warm != want {
 		t.Errorf("%+v", r.Warm)
 	}
 
@@ -72,14 +84,16 @@ func TestUnexplainedHitsAreAWarmCache(t *testing.T) {
 }
 
 func TestAnotherTokenizerIsFaithfulOnlyByLengths(t *testing.T) {
-	o, p := timedServerOptions, live.Defaults()
-	o.Detokenize = func([]uint32) string { return "other text" }
-	if r := replayOneCall(t, o, p); r.Faithful() || r.Fidelity.Faithful > 0 {
+	settings := live.Defaults()
+	server := timedServerOptions
+	server.Detokenize = func([]uint32) string { return "other text" }
+	if r := replayOneCall(t, server, settings); r.Faithful() || r.Fidelity.Faithful > 0 {
 		t.Errorf("%+v", r.Fidelity)
 	}
 
-	o.Vocabulary, p.Tokens = 100, live.TokensLength // "w" is 119
-	if r := replayOneCall(t, o, p); !r.Faithful() {
+	server.Vocabulary = 100 // "w" is 119
+	settings.Tokens = live.TokensLength
+	if r := replayOneCall(t, server, settings); !r.Faithful() {
 		t.Errorf("%+v", r.Failures)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
@@ -23,19 +24,21 @@ import (
 
 // onServers replays the agents' trace on servers named s0, s1, … and leaves a run
 // folder.
-func onServers(t *testing.T, p live.Settings, servers ...livetest.Options) (result *live.Result, dir string) {
+func onServers(t *testing.T, settings live.Settings, servers ...livetest.Options) (result *live.Result, dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "run")
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
-		p.Run, p.Targets = "r", nil
+		settings.Run = "r"
+		settings.Targets = nil
 		for i, o := range servers {
 			name := fmt.Sprintf("s%d", i)
 			defer network.Serve(name, livetest.New(o))()
-			p.Targets = append(p.Targets, "http://"+name)
+			settings.Targets = append(settings.Targets, "http://"+name)
 		}
 
-		r, err := live.Prepare(context.Background(), p, openTestTrace(t, "agents.jsonl"), live.Options{Dial: network.Dial, Out: dir})
+		options := live.Options{Dial: network.Dial, Out: dir}
+		r, err := live.Prepare(context.Background(), settings, openTestTrace(t, "agents.jsonl"), options)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,12 +72,17 @@ type tokenLine struct {
 
 // tokens.jsonl has each token's chunk time, forced id and received id.
 func TestTokensHaveTheirChunkTimes(t *testing.T) {
-	fast, plain := live.Defaults(), live.Defaults()
-	fast.Tools.Kind, plain.Tools.Kind = live.PaceNone, live.PaceNone
-	plain.Stream, plain.Tokens = false, live.TokensLength
+	fast := live.Defaults()
+	fast.Tools.Kind = live.PaceNone
+
+	plain := live.Defaults()
+	plain.Tools.Kind = live.PaceNone
+	plain.Stream = false
+	plain.Tokens = live.TokensLength
+
 	cut := fast
-	after := 32.
-	cut.Limits.MaxSimTimeMs = &after
+	cut.Limits.MaxSimTimeMs = new(32.0)
+
 	wrong := func(r *livetest.Received) livetest.Faults {
 		if r.ID == "" { // the probe
 			return livetest.Faults{}
@@ -83,19 +91,39 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		what string
-		p    live.Settings
-		o    livetest.Options
-		want []tokenLine
+		what     string
+		settings live.Settings
+		server   livetest.Options
+		want     []tokenLine
 	}{
 		{"forced", fast, livetest.Options{Plugin: true, PerOutput: 10 * time.Millisecond, Faults: wrong}, []tokenLine{
-			{"a/0", []float64{20, 20, 40, 40}, []int32{40, 41, 2, 43}, []int32{40, 42, 2, 43}},
-			{"b/0", []float64{20, 20, 30}, []int32{70, 71, 72}, []int32{70, 72, 72}},
-			{"a/1", []float64{70, 70, 90, 90, 110, 110}, []int32{60, 61, 62, 63, 64, 65}, []int32{60, 62, 62, 63, 64, 65}},
+			{
+				Request: "a/0", AtMs: []float64{20, 20, 40, 40},
+				Forced:   []int32{40, 41, 2, 43},
+				Received: []int32{40, 42, 2, 43},
+			},
+			{
+				Request: "b/0", AtMs: []float64{20, 20, 30},
+				Forced:   []int32{70, 71, 72},
+				Received: []int32{70, 72, 72},
+			},
+			{
+				Request: "a/1", AtMs: []float64{70, 70, 90, 90, 110, 110},
+				Forced:   []int32{60, 61, 62, 63, 64, 65},
+				Received: []int32{60, 62, 62, 63, 64, 65},
+			},
 		}},
 		{"cut", cut, livetest.Options{Plugin: true, PerOutput: 10 * time.Millisecond, PerInput: time.Millisecond}, []tokenLine{
-			{"a/0", []float64{30}, []int32{40, 41, 2, 43}, []int32{40}},
-			{"b/0", []float64{15, 25}, []int32{70, 71, 72}, []int32{70, 71}},
+			{
+				Request: "a/0", AtMs: []float64{30},
+				Forced:   []int32{40, 41, 2, 43},
+				Received: []int32{40},
+			},
+			{
+				Request: "b/0", AtMs: []float64{15, 25},
+				Forced:   []int32{70, 71, 72},
+				Received: []int32{70, 71},
+			},
 		}},
 		{"not streamed, not forced, no ids", plain, livetest.Options{NoTokenIDs: true}, []tokenLine{
 			{"a/0", []float64{}, []int32{}, []int32{}},
@@ -103,7 +131,7 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 			{"a/1", []float64{}, []int32{}, []int32{}},
 		}},
 	} {
-		_, dir := onServers(t, c.p, c.o)
+		_, dir := onServers(t, c.settings, c.server)
 
 		got := readJSONLines[tokenLine](t, filepath.Join(dir, rundir.TokensFile))
 		if len(got) != len(c.want) {
@@ -111,7 +139,8 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 		}
 		for i, want := range c.want {
 			g := got[i]
-			if g.Request != want.Request || !slices.Equal(g.AtMs, want.AtMs) || !slices.Equal(g.Forced, want.Forced) || !slices.Equal(g.Received, want.Received) {
+			sameIDs := slices.Equal(g.Forced, want.Forced) && slices.Equal(g.Received, want.Received)
+			if g.Request != want.Request || !slices.Equal(g.AtMs, want.AtMs) || !sameIDs {
 				t.Errorf("%s: %+v, want %+v", c.what, g, want)
 			}
 		}
@@ -120,20 +149,26 @@ func TestTokensHaveTheirChunkTimes(t *testing.T) {
 
 // Server-side values are either reported or null, never a default 0.
 func TestUnreportedServerValuesAreNull(t *testing.T) {
-	calm, busy := livetest.Options{Plugin: true}, livetest.Options{Plugin: true, Preempts: 2}
+	calm := livetest.Options{Plugin: true}
+	busy := livetest.Options{Plugin: true, Preempts: 2}
 	for _, c := range []struct {
-		scrapeMs float64
-		want     string // total preemptions, then per server
-	}{{1000, "2: 0 2"}, {0, "-1: -1 -1"}} {
-		p := live.Defaults()
-		p.Tools.Kind, p.ScrapeMs = live.PaceNone, c.scrapeMs
+		scrapeMs              float64
+		total, onCalm, onBusy int // preemptions, or -1 if unknown
+	}{
+		{scrapeMs: 1000, total: 2, onCalm: 0, onBusy: 2},
+		{scrapeMs: 0, total: -1, onCalm: -1, onBusy: -1},
+	} {
+		settings := live.Defaults()
+		settings.Tools.Kind = live.PaceNone
+		settings.ScrapeMs = c.scrapeMs
 
-		result, dir := onServers(t, p, calm, busy)
+		result, dir := onServers(t, settings, calm, busy)
 
 		s := result.Repetitions[0].Summary
-		if got := fmt.Sprintf("%d: %d %d", s.Preemptions, s.PerInstance[0].Preemptions, s.PerInstance[1].Preemptions); got != c.want {
-			t.Errorf("every %v ms: %s preemptions, want %s", c.scrapeMs, got, c.want)
-		}
+		what := fmt.Sprintf("every %v ms: preemptions", c.scrapeMs)
+		expect.Equal(t, what, int(s.Preemptions), c.total)
+		expect.Equal(t, what+" of the calm server", int(s.PerInstance[0].Preemptions), c.onCalm)
+		expect.Equal(t, what+" of the busy server", int(s.PerInstance[1].Preemptions), c.onBusy)
 
 		text, err := os.ReadFile(filepath.Join(dir, rundir.SummaryFile))
 		for _, key := range []string{"gpu_hours", "decode_gpus_per_worker", "passes", "busy_ms", "utilisation", "load_wait_ms"} {
@@ -161,34 +196,42 @@ func TestUnreportedServerValuesAreNull(t *testing.T) {
 // Each routing decision is logged with the client's view, and null for server-side state. A run
 // with one server has no log.
 func TestDecisionsAmongServersAreLogged(t *testing.T) {
-	p := live.Defaults()
-	p.Tools.Kind, p.Router.Mode = live.PaceNone, "least_loaded"
+	settings := live.Defaults()
+	settings.Tools.Kind = live.PaceNone
+	settings.Router.Mode = "least_loaded"
 	slow := livetest.Options{Plugin: true, PerOutput: 10 * time.Millisecond}
 
-	_, dir := onServers(t, p, slow, slow)
+	_, dir := onServers(t, settings, slow, slow)
 
 	text, err := os.ReadFile(filepath.Join(dir, rundir.RoutingFile))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	decision := func(ms int, request, session string, length, chosen int32, running [2]int, load [2]string) string {
+	type instance struct {
+		running int
+		load    string
+	}
+	decision := func(ms int, request, session string, length, chosen int32, first, second instance) string {
 		return fmt.Sprintf(`{"time_ms":%d,"request_id":%q,"session_id":%q,"input_length":%d,"global_mode":"","local_mode":"least_loaded","chosen_bucket":0,"chosen_bucket_name":"default","chosen_instance":%d,`+
 			`"bucket_candidates":[{"bucket_id":0,"name":"default","input_length_min":0,"input_length_max":null,"num_instances":2,"queue_len_sum":null,"queue_len_max":null,"kv_blocks_used_sum":null,"kv_blocks_total_sum":null,`+
 			`"active_requests":%d,"predicted_prefix_blocks":null,"estimated_drain_ms":null,"length_penalty":0,"load":null,"miss":null,"score":null}],`+
 			`"instance_candidates":[{"id":0,"queue_len":null,"running":%d,"kv_blocks_used":null,"load":%s,"prefix_blocks":null,"score":null,"probed":null},`+
 			`{"id":1,"queue_len":null,"running":%d,"kv_blocks_used":null,"load":%s,"prefix_blocks":null,"score":null,"probed":null}],`+
 			`"global_reason":"","local_reason":"fewest_requests","length_bucket_match":null,"probe_ms":0,"best_available_prefix_blocks":null,"regret_blocks":null}`+"\n",
-			ms, request, session, length, chosen, running[0]+running[1], running[0], load[0], running[1], load[1])
+			ms, request, session, length, chosen, first.running+second.running,
+			first.running, first.load, second.running, second.load)
 	}
-	want := decision(0, "a/0", "a", 20, 0, [2]int{0, 0}, [2]string{"0", "0"}) +
-		decision(0, "b/0", "b", 5, 1, [2]int{1, 0}, [2]string{"0.1", "0"}) +
-		decision(50, "a/1", "a", 34, 0, [2]int{0, 0}, [2]string{"0", "0"})
+	idle := instance{running: 0, load: "0"}
+	busy := instance{running: 1, load: "0.1"}
+	want := decision(0, "a/0", "a", 20, 0, idle, idle) +
+		decision(0, "b/0", "b", 5, 1, busy, idle) +
+		decision(50, "a/1", "a", 34, 0, idle, idle)
 	if string(text) != want {
 		t.Errorf("got\n%swant\n%s", text, want)
 	}
 
-	if _, dir := onServers(t, p, slow); fileExists(filepath.Join(dir, rundir.RoutingFile)) {
+	if _, dir := onServers(t, settings, slow); fileExists(filepath.Join(dir, rundir.RoutingFile)) {
 		t.Error("a run on one server has a log of decisions")
 	}
 }
@@ -200,11 +243,11 @@ func fileExists(path string) bool {
 
 // Each server's queue and KV blocks are sampled every second. Unreported values stay empty.
 func TestInstancesAreSampledFromTheServers(t *testing.T) {
-	p := live.Defaults()
-	p.Tools.Kind = live.PaceNone
+	settings := live.Defaults()
+	settings.Tools.Kind = live.PaceNone
 	slow := livetest.Options{Plugin: true, PerOutput: 700 * time.Millisecond}
 
-	_, dir := onServers(t, p, slow, slow) // a/0 until 2800, a/1 from 2810 to 7010; b/0 until 2100
+	_, dir := onServers(t, settings, slow, slow) // a/0 until 2800, a/1 from 2810 to 7010; b/0 until 2100
 
 	samples := map[string]bool{}
 	forEachLine(t, filepath.Join(dir, rundir.SamplesFile), func(text []byte) {
@@ -219,13 +262,13 @@ func TestInstancesAreSampledFromTheServers(t *testing.T) {
 	})
 
 	want := []string{"time_ms,bucket,instance,queue_len,running,kv_blocks_used,kv_blocks_total,l1_blocks_used,busy_fraction,pool,state"}
-	for s := 1; s <= 7; s++ {
+	for second := 1; second <= 7; second++ {
 		for i, until := range []float64{7.01, 2.1} {
 			running := 0
-			if float64(s) < until {
+			if float64(second) < until {
 				running = 1
 			}
-			want = append(want, fmt.Sprintf("%d000,default,%d,3,%d,25,100,,,aggregated,", s, i, running))
+			want = append(want, fmt.Sprintf("%d000,default,%d,3,%d,25,100,,,aggregated,", second, i, running))
 		}
 	}
 
@@ -262,9 +305,12 @@ func TestARunStopsOnAWriteError(t *testing.T) {
 		network := livetest.NewNetwork()
 		server := livetest.New(livetest.Options{Plugin: true, PerOutput: time.Millisecond})
 		defer network.Serve("server", server)()
-		p := live.Defaults()
-		p.Targets, p.Run, p.ScrapeMs = []string{"http://server"}, "r", 0
-		r, err := live.Prepare(context.Background(), p, memoryTrace{task}, live.Options{Dial: network.Dial, Out: filepath.Join(t.TempDir(), "run")})
+		settings := live.Defaults()
+		settings.Targets = []string{"http://server"}
+		settings.Run = "r"
+		settings.ScrapeMs = 0
+		options := live.Options{Dial: network.Dial, Out: filepath.Join(t.TempDir(), "run")}
+		r, err := live.Prepare(context.Background(), settings, memoryTrace{task}, options)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -94,7 +94,8 @@ func (g *distortingGateway) replayFourCalls(
 		defer network.Serve("gateway", g)()
 		options.Dial = network.Dial
 
-		replay, err := live.Prepare(t.Context(), settings, trace.Of(trace.Header{}, calls...), options)
+		fourCalls := trace.Of(trace.Header{}, calls...)
+		replay, err := live.Prepare(t.Context(), settings, fourCalls, options)
 		expect.NoError(t, err)
 		result, err := replay.Run(t.Context())
 		expect.NoError(t, err)
@@ -149,7 +150,8 @@ func TestShortAnswersMissHoweverFastTheyCame(t *testing.T) {
 			expect.Equal(t, "attainment", summary.Attainment(), c.attainment)
 			expect.Equal(t, "meets", *summary.Meets, c.attainment == 1)
 			expect.Equal(t, "finding", summary.Findings.Has("short_answers"), c.hasFinding)
-			expect.Equal(t, summary.Headline(), strings.Contains(summary.Headline(), "--force none"), c.attainment < 1)
+			headline := summary.Headline()
+			expect.Equal(t, headline, strings.Contains(headline, "--force none"), c.attainment < 1)
 		})
 	}
 }

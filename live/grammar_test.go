@@ -31,7 +31,7 @@ type fakeLlamaCpp struct {
 
 func (l *fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	q := gjson.ParseBytes(body)
+	request := gjson.ParseBytes(body)
 	if r.Method == http.MethodPost && l.unloaded {
 		l.unloaded = false
 	}
@@ -44,17 +44,19 @@ func (l *fakeLlamaCpp) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case path == "/tokenize":
 		fmt.Fprint(w, `{"tokens":[{"id":97,"piece":"a"}]}`)
 	case path == "/detokenize":
-		fmt.Fprintf(w, `{"content":"\u%04x"}`, q.Get("tokens.0").Int())
-	case q.Get("grammar").Exists():
-		l.grammars = append(l.grammars, q)
+		fmt.Fprintf(w, `{"content":"\u%04x"}`, request.Get("tokens.0").Int())
+	case request.Get("grammar").Exists():
+		l.grammars = append(l.grammars, request)
 		w.Header().Set("Content-Type", "text/event-stream")
-		ids := append(regexp.MustCompile(`\d+`).FindAllString(strings.ReplaceAll(q.Get("grammar").Str, "120", "121"), -1), "2")[:q.Get("n_predict").Int()]
+		grammar := strings.ReplaceAll(request.Get("grammar").Str, "120", "121")
+		ids := append(regexp.MustCompile(`\d+`).FindAllString(grammar, -1), "2")
+		ids = ids[:request.Get("n_predict").Int()]
 		for i, id := range ids {
 			if id != strconv.Itoa('_') {
 				fmt.Fprintf(w, `data: {"tokens":[%s],"tokens_predicted":%d}`+"\n\n", id, i+1)
 			}
 		}
-		fmt.Fprintf(w, `data: {"tokens":[],"tokens_predicted":%d,"stop_type":"eos","timings":{"cache_n":0,"prompt_n":%s,"predicted_n":%[1]d}}`+"\n\n", len(ids), q.Get("prompt.#"))
+		fmt.Fprintf(w, `data: {"tokens":[],"tokens_predicted":%d,"stop_type":"eos","timings":{"cache_n":0,"prompt_n":%s,"predicted_n":%[1]d}}`+"\n\n", len(ids), request.Get("prompt.#"))
 	case path == "/completion":
 		fmt.Fprint(w, `{"generation_settings":{"logit_bias":[{"token":2}]}}`)
 	default:
@@ -75,19 +77,23 @@ func (l *fakeLlamaCpp) replayTwoTurns(t *testing.T, tokens string, output ...uin
 		Details:      &trace.Details{Sampling: []byte(`{"repeat_penalty":1.1,"logit_bias":{"97":-100}}`), Recorded: &trace.Recorded{CachedTokens: 3}},
 	}
 	second := first
-	second.ID, second.After = "b", []trace.Edge{{From: 0}}
+	second.ID = "b"
+	second.After = []trace.Edge{{From: 0}}
 	return l.replayCalls(t, tokens, live.Auto, first, second)
 }
 
 func (l *fakeLlamaCpp) replayCalls(t *testing.T, tokens, mode string, nodes ...trace.Node) (said string) {
 	l.kind = "llamacpp"
-	calls := trace.Of(trace.Header{Depth: trace.Tokens}, &trace.Task{ID: "t", Nodes: nodes})
+	task := &trace.Task{ID: "t", Nodes: nodes}
+	calls := trace.Of(trace.Header{Depth: trace.Tokens}, task)
 
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("llama", l)()
 		s := live.Defaults()
-		s.Targets, s.Run, s.Tokens = []string{"http://llama"}, "r", tokens
+		s.Targets = []string{"http://llama"}
+		s.Run = "r"
+		s.Tokens = tokens
 		s.Force = mode
 
 		r, err := live.Prepare(t.Context(), s, calls, live.Options{Dial: network.Dial})
@@ -125,7 +131,9 @@ func TestLlamaCppGetsAGrammarOnlyOnDemand(t *testing.T) {
 	} {
 		server := &fakeLlamaCpp{vocabularyType: c.vocabularyType}
 
-		if said := server.replayTwoTurns(t, c.tokens, c.output...); !strings.Contains(said, c.want) || len(server.grammars) != c.grammars {
+		said := server.replayTwoTurns(t, c.tokens, c.output...)
+
+		if !strings.Contains(said, c.want) || len(server.grammars) != c.grammars {
 			t.Errorf("%+v: %d grammars\n%s", c, len(server.grammars), said)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/token"
@@ -23,7 +24,8 @@ func TestACallWhosePixelsWereNotSentIsUnfaithful(t *testing.T) {
 		}
 		return &trace.Task{ID: id, Nodes: []trace.Node{n}}
 	}
-	calls := trace.Of(trace.Header{Depth: trace.Tokens}, call("text", nil), call("image", &trace.Details{Images: 1, ImageTokens: 2}))
+	oneImage := &trace.Details{Images: 1, ImageTokens: 2}
+	calls := trace.Of(trace.Header{Depth: trace.Tokens}, call("text", nil), call("image", oneImage))
 
 	notes, err := replayForPrepareNotes(t, livetest.Options{}, live.Defaults(), calls)
 	if err != nil || !strings.Contains(strings.Join(notes, "\n"), "1 of 2 calls have images") {
@@ -34,7 +36,9 @@ func TestACallWhosePixelsWereNotSentIsUnfaithful(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := result.Repetitions[0]; r.Faithful() || r.Fidelity.Faithful != 1 || r.Fidelity.Unfaithful != 1 || !r.Summary.Findings.Has("unfaithful") {
-		t.Errorf("%+v, findings %v", r.Fidelity, r.Summary.Findings)
-	}
+	r := result.Repetitions[0]
+	expect.Equal(t, "the run is faithful", r.Faithful(), false)
+	expect.Equal(t, "faithful calls", r.Fidelity.Faithful, 1)
+	expect.Equal(t, "unfaithful calls", r.Fidelity.Unfaithful, 1)
+	expect.Equal(t, "the finding", r.Summary.Findings.Has("unfaithful"), true)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/metrics"
@@ -39,6 +40,12 @@ var timedServerOptions = livetest.Options{
 	PerOutput:   10 * time.Millisecond,
 }
 
+// replayAgents replays the agents' trace on a server with timedServerOptions.
+func replayAgents(t *testing.T, settings live.Settings, options live.Options) (*live.Result, error) {
+	t.Helper()
+	return replayOnFakeServer(t, timedServerOptions, settings, openTestTrace(t, "agents.jsonl"), options)
+}
+
 func mustReadFile(t *testing.T, path ...string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(path...))
@@ -51,9 +58,11 @@ func mustReadFile(t *testing.T, path ...string) []byte {
 // An intact journal reproduces the run's files. A truncated or damaged one still yields every call
 // whose line is intact.
 func TestResultsAreRecoveredFromAJournal(t *testing.T) {
-	w, p := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}, live.Defaults()
-	p.ScrapeMs = 0
-	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}}); err != nil {
+	keeper := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}
+	settings := live.Defaults()
+	settings.ScrapeMs = 0
+	options := live.Options{Out: keeper.dir, Observers: []live.Observer{keeper}}
+	if _, err := replayAgents(t, settings, options); err != nil {
 		t.Fatal(err)
 	}
 
@@ -67,16 +76,20 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 		return r.Repetitions[0]
 	}
 
-	whole := mustReadFile(t, w.link)
+	whole := mustReadFile(t, keeper.link)
 	again := finish(whole)
-	for _, name := range []string{rundir.SummaryFile, rundir.RequestsFile, rundir.TasksFile, rundir.CallsFile, rundir.TokensFile} {
-		if got, want := mustReadFile(t, again.Dir, name), mustReadFile(t, w.dir, name); !bytes.Equal(got, want) {
+	files := []string{rundir.SummaryFile, rundir.RequestsFile, rundir.TasksFile, rundir.CallsFile, rundir.TokensFile}
+	for _, name := range files {
+		got := mustReadFile(t, again.Dir, name)
+		want := mustReadFile(t, keeper.dir, name)
+		if !bytes.Equal(got, want) {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}
 	}
 
 	// Cut the journal somewhere after the start of its first release, and flip one bit.
-	random, start := rand.New(rand.NewPCG(1, 2)), bytes.Index(whole, []byte(`{"release"`))
+	random := rand.New(rand.NewPCG(1, 2))
+	start := bytes.Index(whole, []byte(`{"release"`))
 	for range 50 {
 		text := bytes.Clone(whole[:start+random.IntN(len(whole)-start)])
 		text[random.IntN(len(text))] ^= 1
@@ -94,25 +107,31 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 }
 
 func TestAKilledReplaySaysWhichLoadRan(t *testing.T) {
-	w, p := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}, live.Defaults()
-	p.Arrival.Mode = workload.ModeConcurrency
-	p.Arrival.Concurrency = new(2)
-	whole, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}})
+	keeper := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}
+	settings := live.Defaults()
+	settings.Arrival.Mode = workload.ModeConcurrency
+	settings.Arrival.Concurrency = new(2)
+	options := live.Options{Out: keeper.dir, Observers: []live.Observer{keeper}}
+	whole, err := replayAgents(t, settings, options)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	dir := t.TempDir()
-	cut, _, _ := bytes.Cut(mustReadFile(t, w.link), []byte(`{"load"`))
+	cut, _, _ := bytes.Cut(mustReadFile(t, keeper.link), []byte(`{"load"`))
 	os.WriteFile(filepath.Join(dir, rundir.JournalFile), cut, 0o600)
 	r, err := live.Finish(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	s, want := r.Repetitions[0].Summary, whole.Repetitions[0].Summary.Load
-	if l := s.Load; l.Tasks != want.Tasks || math.Abs(l.SpanS-want.SpanS) > 1e-6 || l.Reached || !s.Findings.Has("load_not_reached") {
-		t.Errorf("%+v with the findings %v, want the tasks of %+v", l, s.Findings, want)
+	summary := r.Repetitions[0].Summary
+	want := whole.Repetitions[0].Summary.Load
+	expect.Equal(t, "tasks", summary.Load.Tasks, want.Tasks)
+	expect.Equal(t, "the load was reached", summary.Load.Reached, false)
+	expect.Equal(t, "the finding", summary.Findings.Has("load_not_reached"), true)
+	if math.Abs(summary.Load.SpanS-want.SpanS) > 1e-6 {
+		t.Errorf("a span of %v s, want %v s", summary.Load.SpanS, want.SpanS)
 	}
 
 	var text strings.Builder
@@ -127,7 +146,8 @@ func FuzzFinish(f *testing.F) {
 	f.Fuzz(func(t *testing.T, event string) {
 		const plan = `{"plan":{"Version":1,"Info":{"live":{},"config":{"targets":["a"]}}}}`
 		dir := t.TempDir()
-		os.WriteFile(filepath.Join(dir, rundir.JournalFile), append(linelog.Seal([]byte(plan)), linelog.Seal([]byte(event))...), 0o600)
+		journal := append(linelog.Seal([]byte(plan)), linelog.Seal([]byte(event))...)
+		os.WriteFile(filepath.Join(dir, rundir.JournalFile), journal, 0o600)
 
 		if _, err := live.Finish(dir); err == nil {
 			if _, err := rundir.Open(dir); err != nil {
@@ -138,56 +158,62 @@ func FuzzFinish(f *testing.F) {
 }
 
 func TestResumeRunsOnlyWhatIsMissing(t *testing.T) {
-	dir, p, tr := t.TempDir(), live.Defaults(), openTestTrace(t, "agents.jsonl")
-	p.Repetitions = 3
-	first, err := replayOnFakeServer(t, timedServerOptions, p, tr, live.Options{Out: dir})
+	dir := t.TempDir()
+	tr := openTestTrace(t, "agents.jsonl")
+	settings := live.Defaults()
+	settings.Repetitions = 3
+	first, err := replayOnFakeServer(t, timedServerOptions, settings, tr, live.Options{Out: dir})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	os.Remove(filepath.Join(dir, "repetition-2", rundir.InfoFile))
-	o := timedServerOptions
-	o.Faults = func(r *livetest.Received) livetest.Faults {
+	server := timedServerOptions
+	server.Faults = func(r *livetest.Received) livetest.Faults {
 		if r.ID != "" && !strings.HasPrefix(r.ID, "r-2-") {
 			t.Error("sent again: ", r.ID)
 		}
 		return livetest.Faults{}
 	}
 
-	second, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir, Resume: true})
+	second, err := replayOnFakeServer(t, server, settings, tr, live.Options{Out: dir, Resume: true})
 	if err != nil || *second.Variation() != *first.Variation() {
 		t.Fatal(err, second.Variation())
 	}
 	mustReadFile(t, dir, "repetition-2", rundir.InfoFile)
 
-	p.Seed = 7
-	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "had seed = 42, but this one has 7") {
+	settings.Seed = 7
+	_, err = replayOnFakeServer(t, server, settings, tr, live.Options{Out: dir, Resume: true})
+	if !strings.Contains(fmt.Sprint(err), "had seed = 42, but this one has 7") {
 		t.Error(err)
 	}
 }
 
 // killedOverwrite leaves two complete repetitions in a folder, and the journal of a run with seed 7
 // that was to overwrite them in into, a path relative to the folder. edit may change its plan.
-func killedOverwrite(t *testing.T, into string, edit func(line []byte) []byte) (dir string, p live.Settings) {
-	dir, p = filepath.Join(t.TempDir(), "run"), live.Defaults()
-	p.Repetitions = 2
-	w := journalKeeper{filepath.Join(t.TempDir(), "repetition-1"), filepath.Join(t.TempDir(), "kept")}
-	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
+func killedOverwrite(t *testing.T, into string, edit func(line []byte) []byte) (dir string, settings live.Settings) {
+	dir = filepath.Join(t.TempDir(), "run")
+	settings = live.Defaults()
+	settings.Repetitions = 2
+	keeper := journalKeeper{filepath.Join(t.TempDir(), "repetition-1"), filepath.Join(t.TempDir(), "kept")}
+	if _, err := replayAgents(t, settings, live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
 
-	p.Seed = 7
-	if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: filepath.Dir(w.dir), Observers: []live.Observer{w}}); err != nil {
+	settings.Seed = 7
+	options := live.Options{Out: filepath.Dir(keeper.dir), Observers: []live.Observer{keeper}}
+	if _, err := replayAgents(t, settings, options); err != nil {
 		t.Fatal(err)
 	}
 
 	var journal []byte
-	for line := range bytes.Lines(mustReadFile(t, w.link)) {
-		journal = append(journal, linelog.Seal(edit(append(bytes.Clone(line[:len(line)-linelog.Overhead-1]), '}')))...)
+	for line := range bytes.Lines(mustReadFile(t, keeper.link)) {
+		unsealed := append(bytes.Clone(line[:len(line)-linelog.Overhead-1]), '}')
+		journal = append(journal, linelog.Seal(edit(unsealed))...)
 	}
 	os.MkdirAll(filepath.Join(dir, into), 0o777)
 	os.WriteFile(filepath.Join(dir, into, rundir.JournalFile), journal, 0o600)
-	return dir, p
+	return dir, settings
 }
 
 func TestAKilledOverwriteIsFinishedBesideTheOldRun(t *testing.T) {
@@ -195,24 +221,32 @@ func TestAKilledOverwriteIsFinishedBesideTheOldRun(t *testing.T) {
 		return bytes.Replace(line, []byte(`{"plan":{`), []byte(`{"plan":{"Replaces":true,`), 1)
 	}
 
-	for into, edit := range map[string]func([]byte) []byte{"repetition-1": asBefore, "../run.unfinished/repetition-1": bytes.Clone} {
-		dir, p := killedOverwrite(t, into, edit)
+	for into, edit := range map[string]func([]byte) []byte{
+		"repetition-1":                   asBefore,
+		"../run.unfinished/repetition-1": bytes.Clone,
+	} {
+		dir, settings := killedOverwrite(t, into, edit)
 
-		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 1 || r.Repetitions[0].Info.Seed != 7 || r.Beside != dir+".unfinished" {
+		r, err := live.Finish(dir)
+		if err != nil || len(r.Repetitions) != 1 ||
+			r.Repetitions[0].Info.Seed != 7 || r.Beside != dir+".unfinished" {
 			t.Fatalf("%s: %+v, %v", into, r, err)
 		}
 
-		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 2 || r.Repetitions[0].Info.Seed == 7 {
+		r, err = live.Finish(dir)
+		if err != nil || len(r.Repetitions) != 2 || r.Repetitions[0].Info.Seed == 7 {
 			t.Errorf("%s: the old run: %+v, %v", into, r, err)
 		}
 
-		if _, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "run.unfinished holds a later run") {
+		_, err = replayAgents(t, settings, live.Options{Out: dir, Resume: true})
+		if !strings.Contains(fmt.Sprint(err), "run.unfinished holds a later run") {
 			t.Errorf("%s: resume: %v", into, err)
 		}
 	}
 
-	dir, p := killedOverwrite(t, "repetition-1", asBefore)
-	if r, err := replayOnFakeServer(t, timedServerOptions, p, openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
+	dir, settings := killedOverwrite(t, "repetition-1", asBefore)
+	r, err := replayAgents(t, settings, live.Options{Out: dir, Resume: true})
+	if err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
 		t.Errorf("resume: %+v, %v", r, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/rundir"
@@ -22,16 +23,19 @@ import (
 )
 
 // replayOnFakeServer replays a trace on one server, using synctest's fake clock.
-func replayOnFakeServer(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace, options live.Options) (result *live.Result, err error) {
+func replayOnFakeServer(
+	t *testing.T, server livetest.Options, settings live.Settings, tr trace.Trace, options live.Options,
+) (result *live.Result, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
-		defer network.Serve("server", livetest.New(o))()
+		defer network.Serve("server", livetest.New(server))()
 		options.Dial = network.Dial
-		p.Targets, p.Run = []string{"http://server"}, "r"
+		settings.Targets = []string{"http://server"}
+		settings.Run = "r"
 
 		var r *live.Replay
-		if r, err = live.Prepare(context.Background(), p, tr, options); err != nil {
+		if r, err = live.Prepare(context.Background(), settings, tr, options); err != nil {
 			return
 		}
 		result, err = r.Run(context.Background())
@@ -40,21 +44,25 @@ func replayOnFakeServer(t *testing.T, o livetest.Options, p live.Settings, tr tr
 }
 
 // replayForPrepareNotes runs a replay and returns the notes and error from Prepare.
-func replayForPrepareNotes(t *testing.T, o livetest.Options, p live.Settings, tr trace.Trace) (notes []string, err error) {
+func replayForPrepareNotes(
+	t *testing.T, server livetest.Options, settings live.Settings, tr trace.Trace,
+) (notes []string, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
-		defer network.Serve("server", livetest.New(o))()
-		p.Targets, p.Run = []string{"http://server"}, "r"
+		defer network.Serve("server", livetest.New(server))()
+		settings.Targets = []string{"http://server"}
+		settings.Run = "r"
 
-		r, wrong := live.Prepare(context.Background(), p, tr, live.Options{Dial: network.Dial})
-		if err = wrong; err != nil {
+		var r *live.Replay
+		r, err = live.Prepare(context.Background(), settings, tr, live.Options{Dial: network.Dial})
+		if err != nil {
 			return
 		}
 		notes = r.Notes()
 
-		if _, wrong := r.Run(context.Background()); wrong != nil {
-			t.Error(wrong)
+		if _, runErr := r.Run(context.Background()); runErr != nil {
+			t.Error(runErr)
 		}
 	})
 	return notes, err
@@ -87,37 +95,42 @@ func traceWithExpertIDs(t *testing.T) (tr trace.Trace, path string) {
 }
 
 func TestRecordedExpertsAreForcedAndVerified(t *testing.T) {
+	// The calls have 23 + 39 + 7 positions of 2 layers. Position 23 of a/1 is a hole.
+	const planned = 2 * (23 + 39 + 7)
+	const forced = 2 * (23 + 38 + 7)
 	tr, path := traceWithExpertIDs(t)
+
 	for _, c := range []struct {
-		what                      string
-		returns                   bool
-		wrong                     int
-		forced, verified, planned int64
-		faithful                  bool
+		what     string
+		returns  bool
+		wrong    int
+		verified int64
+		faithful bool
 	}{
-		// 23 + 39 + 7 positions of 2 layers; position 23 of a/1 is a hole.
-		{"returned", true, 0, 2 * (23 + 38 + 7), 2 * (23 + 38 + 7), 2 * (23 + 39 + 7), true},
-		{"not returned", false, 0, 2 * (23 + 38 + 7), 0, 2 * (23 + 39 + 7), true},
-		{"one differs in each call", true, 3, 2 * (23 + 38 + 7), 2*(23+38+7) - 3, 2 * (23 + 39 + 7), false},
+		{what: "returned", returns: true, verified: forced, faithful: true},
+		{what: "not returned", verified: 0, faithful: true},
+		{what: "one differs in each call", returns: true, wrong: 3, verified: forced - 3},
 	} {
 		dir := t.TempDir()
-		o := livetest.Options{
+		server := livetest.Options{
 			Plugin:  true,
 			Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: c.returns, RoutesDir: dir},
 		}
-		o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{WrongExpert: c.wrong} }
-		p := live.Defaults()
-		p.Experts, p.RoutesDir = live.ExpertsExact, dir
+		server.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{WrongExpert: c.wrong} }
+		settings := live.Defaults()
+		settings.Experts = live.ExpertsExact
+		settings.RoutesDir = dir
 
-		result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}})
+		result, err := replayOnFakeServer(t, server, settings, tr, live.Options{Experts: []string{path}})
 		if err != nil {
 			t.Fatalf("%s: %v", c.what, err)
 		}
 
 		f := result.Repetitions[0].Fidelity
-		if f.ForcedExperts != c.forced || f.VerifiedExperts != c.verified || f.PlannedExperts != c.planned || result.Faithful() != c.faithful {
-			t.Errorf("%s: faithful %v, %+v", c.what, result.Faithful(), f)
-		}
+		expect.Equal(t, c.what+": forced", f.ForcedExperts, forced)
+		expect.Equal(t, c.what+": verified", f.VerifiedExperts, c.verified)
+		expect.Equal(t, c.what+": planned", f.PlannedExperts, planned)
+		expect.Equal(t, c.what+": faithful", result.Faithful(), c.faithful)
 		if left, err := os.ReadDir(dir); len(left) > 0 || err != nil {
 			t.Errorf("%s: tables left behind: %v, %v", c.what, left, err)
 		}
@@ -135,7 +148,8 @@ func TestTwoRecordingsAreOneTrace(t *testing.T) {
 	for _, digest := range []string{"sha256:1", "sha256:2"} {
 		trace := filepath.Join(t.TempDir(), "agents.jsonl")
 		head := fmt.Sprintf(`"source":{"format":"record","digest":%q},"ids"`, digest)
-		if err := os.WriteFile(trace, bytes.Replace(text, []byte(`"ids"`), []byte(head), 1), 0o600); err != nil {
+		withSource := bytes.Replace(text, []byte(`"ids"`), []byte(head), 1)
+		if err := os.WriteFile(trace, withSource, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		traces = append(traces, trace)
@@ -145,41 +159,45 @@ func TestTwoRecordingsAreOneTrace(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := live.Defaults()
-	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
-	o := livetest.Options{
+	settings := live.Defaults()
+	settings.Experts = live.ExpertsExact
+	settings.RoutesDir = t.TempDir()
+	server := livetest.Options{
 		Plugin:  true,
-		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: p.RoutesDir},
+		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, Return: true, RoutesDir: settings.RoutesDir},
 	}
 
-	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path, path}})
+	result, err := replayOnFakeServer(t, server, settings, tr, live.Options{Experts: []string{path, path}})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	// Each recording has three calls, with 23, 38 and 7 known positions of 2 layers.
-	if f := result.Repetitions[0].Fidelity; !result.Faithful() || f.Faithful != 6 || f.VerifiedExperts != 2*2*(23+38+7) {
-		t.Errorf("faithful %v, %+v", result.Faithful(), f)
-	}
+	fidelity := result.Repetitions[0].Fidelity
+	expect.Equal(t, "faithful", result.Faithful(), true)
+	expect.Equal(t, "faithful calls", fidelity.Faithful, 6)
+	expect.Equal(t, "verified experts", fidelity.VerifiedExperts, 2*2*(23+38+7))
 }
 
 // The plug-in's counters reveal forcing failures even if the server returns no experts.
 func TestUnforcedExpertsAreReported(t *testing.T) {
 	tr, path := traceWithExpertIDs(t)
-	p := live.Defaults()
-	p.Experts, p.RoutesDir = live.ExpertsExact, t.TempDir()
-	o := livetest.Options{
+	settings := live.Defaults()
+	settings.Experts = live.ExpertsExact
+	settings.RoutesDir = t.TempDir()
+	server := livetest.Options{
 		Plugin:  true,
-		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: p.RoutesDir},
+		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: settings.RoutesDir},
 	}
-	o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{LostTable: true} }
+	server.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{LostTable: true} }
 
-	result, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}})
+	result, err := replayOnFakeServer(t, server, settings, tr, live.Options{Experts: []string{path}})
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if said := result.Repetitions[0].Astray; result.Faithful() || len(said) != 1 || !strings.HasSuffix(said[0], "3 calls ran without their experts, whose tables were gone") {
+	said := result.Repetitions[0].Astray
+	if result.Faithful() || len(said) != 1 || !strings.HasSuffix(said[0], "3 calls ran without their experts, whose tables were gone") {
 		t.Errorf("faithful %v, said %q", result.Faithful(), said)
 	}
 }
@@ -188,16 +206,18 @@ func TestUnforcedExpertsAreReported(t *testing.T) {
 func TestTablesOfUnsentCallsAreRemoved(t *testing.T) {
 	tr, path := traceWithExpertIDs(t)
 	dir := t.TempDir()
-	p := live.Defaults()
-	p.Experts, p.RoutesDir = live.ExpertsExact, dir
+	settings := live.Defaults()
+	settings.Experts = live.ExpertsExact
+	settings.RoutesDir = dir
 	during := 100.0 // during the tool after a/0
-	p.Limits.MaxSimTimeMs = &during
-	o := livetest.Options{
+	settings.Limits.MaxSimTimeMs = &during
+	server := livetest.Options{
 		Plugin:  true,
 		Experts: &livetest.Experts{Layers: 2, TopK: 2, Count: 8, RoutesDir: dir},
 	}
 
-	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Experts: []string{path}}); err != nil {
+	options := live.Options{Experts: []string{path}}
+	if _, err := replayOnFakeServer(t, server, settings, tr, options); err != nil {
 		t.Fatal(err)
 	}
 
@@ -229,10 +249,14 @@ func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
 		{"another model", path, live.Auto, "the recording has 2 experts per token in each of 2 layers, but the model at http://server has 2 in 3.\n  Use a recording of this model, or remove --experts.", armed(3)},
 		{"no recording", "nowhere", live.Auto, "--experts exact needs the trace's recorded experts, but nowhere does not exist.\n  Put that file of the recording beside the trace, or remove --experts.", armed(2)},
 	} {
-		p := live.Defaults()
-		p.Experts, p.RoutesDir, p.Tokens = live.ExpertsExact, t.TempDir(), c.tokens
+		settings := live.Defaults()
+		settings.Experts = live.ExpertsExact
+		settings.RoutesDir = t.TempDir()
+		settings.Tokens = c.tokens
 
-		if _, err := replayOnFakeServer(t, c.server, p, tr, live.Options{Experts: []string{c.path}}); err == nil || err.Error() != c.want {
+		_, err := replayOnFakeServer(t, c.server, settings, tr, live.Options{Experts: []string{c.path}})
+
+		if err == nil || err.Error() != c.want {
 			t.Errorf("%s: %v, want %s", c.what, err, c.want)
 		}
 	}
@@ -241,8 +265,11 @@ func TestExpertsThatCannotBeForcedAreRefused(t *testing.T) {
 // A live run writes the same folder format as a simulation.
 func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
-	o := livetest.Options{Plugin: true, CachedCount: true, Times: true, PerInput: 1e6, PerOutput: 1e7}
-	if _, err := replayOnFakeServer(t, o, live.Defaults(), openTestTrace(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
+	server := livetest.Options{Plugin: true, CachedCount: true, Times: true, PerInput: 1e6, PerOutput: 1e7}
+	agents := openTestTrace(t, "agents.jsonl")
+
+	_, err := replayOnFakeServer(t, server, live.Defaults(), agents, live.Options{Out: dir})
+	if err != nil {
 		t.Fatal(err)
 	}
 
@@ -250,9 +277,10 @@ func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Info.Kind != rundir.KindLive || r.Info.Live.Force != "plugin" || r.Info.Live.Level != 3 || r.Summary.Accounting.Completed != 3 {
-		t.Errorf("%+v, %+v", r.Info.Live, r.Summary.Accounting)
-	}
+	expect.Equal(t, "kind", r.Info.Kind, rundir.KindLive)
+	expect.Equal(t, "mode", r.Info.Live.Force, "plugin")
+	expect.Equal(t, "level", r.Info.Live.Level, 3)
+	expect.Equal(t, "completed calls", r.Summary.Accounting.Completed, 3)
 
 	in, err := r.Requests()
 	if err != nil {
@@ -264,34 +292,43 @@ func TestALiveRunIsReadLikeASimulation(t *testing.T) {
 	// outputs 4, 3 and 6. The call a/1 is due 10 ms after the tool of 800 ms that follows a/0.
 	var row rundir.Record
 	for _, want := range []struct {
-		id              string
-		arrival, first  float64
-		cached          int32
-		server, modelMs float64
-	}{{"a/0", 0, 30, 0, 20, 60}, {"b/0", 0, 15, 0, 5, 35}, {"a/1", 870, 898, 16, 18, 78}} {
+		id                 string
+		arrivalMs, firstMs float64
+		cached             int32
+		prefillMs, modelMs float64
+	}{
+		{id: "a/0", arrivalMs: 0, firstMs: 30, prefillMs: 20, modelMs: 60},
+		{id: "b/0", arrivalMs: 0, firstMs: 15, prefillMs: 5, modelMs: 35},
+		{id: "a/1", arrivalMs: 870, firstMs: 898, cached: 16, prefillMs: 18, modelMs: 78},
+	} {
 		if err := in.Next(&row); err != nil {
 			t.Fatal(err)
 		}
 
-		l := row.Live
-		if row.Request != want.id || row.ArrivalMs != want.arrival || row.FirstMs != want.first || row.CachedTokens != want.cached ||
-			l.ServerPrefillMs != want.server || l.ModelMs != want.modelMs || l.LagMs != 0 || l.Faithful != rundir.Faithful || row.TTFTMs != want.first-want.arrival {
-			t.Errorf("%+v, %+v; want %+v", row.Row, l, want)
-		}
+		expect.Equal(t, "request", row.Request, want.id)
+		expect.Equal(t, want.id+": arrival", row.ArrivalMs, want.arrivalMs)
+		expect.Equal(t, want.id+": first token", row.FirstMs, want.firstMs)
+		expect.Equal(t, want.id+": cached tokens", row.CachedTokens, want.cached)
+		expect.Equal(t, want.id+": prefill", row.Live.ServerPrefillMs, want.prefillMs)
+		expect.Equal(t, want.id+": model time", row.Live.ModelMs, want.modelMs)
+		expect.Equal(t, want.id+": lag", row.Live.LagMs, 0)
+		expect.Equal(t, want.id+": fidelity", row.Live.Faithful, rundir.Faithful)
+		expect.Equal(t, want.id+": TTFT", row.TTFTMs, want.firstMs-want.arrivalMs)
 	}
 }
 
 func TestKeysNeverReachTheFiles(t *testing.T) {
 	const key, gate = "sk-0123456789", "gate-0123456789"
 	dir := filepath.Join(t.TempDir(), "run")
-	o := livetest.Options{Plugin: true, Faults: func(r *livetest.Received) livetest.Faults {
+	server := livetest.Options{Plugin: true, Faults: func(r *livetest.Received) livetest.Faults {
 		if r.ID == "" { // a probe
 			return livetest.Faults{}
 		}
 		return livetest.Faults{Refuse: r.Header.Get("Authorization") + " and " + r.Header.Get("X-Gate") + " are unknown"}
 	}}
 
-	result, err := replayOnFakeServer(t, o, live.Defaults(), openTestTrace(t, "agents.jsonl"), live.Options{Out: dir, Key: key, Header: http.Header{"X-Gate": {gate}}})
+	options := live.Options{Out: dir, Key: key, Header: http.Header{"X-Gate": {gate}}}
+	result, err := replayOnFakeServer(t, server, live.Defaults(), openTestTrace(t, "agents.jsonl"), options)
 	if err != nil || result.Repetitions[0].Failures.Calls == 0 {
 		t.Fatalf("%+v, %v: want calls that failed", result, err)
 	}
@@ -300,7 +337,7 @@ func TestKeysNeverReachTheFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := false
+	hasMessage := false
 	for _, f := range files {
 		text, err := os.ReadFile(filepath.Join(dir, f.Name()))
 		if err != nil {
@@ -311,9 +348,9 @@ func TestKeysNeverReachTheFiles(t *testing.T) {
 				t.Errorf("%s holds %s", f.Name(), secret)
 			}
 		}
-		told = told || strings.Contains(string(text), "are unknown")
+		hasMessage = hasMessage || strings.Contains(string(text), "are unknown")
 	}
-	if !told {
+	if !hasMessage {
 		t.Error("no file contains the server's message")
 	}
 }
@@ -325,7 +362,8 @@ func TestATraceOfBlocksIsReplayedByLengths(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	result, err := replayOnFakeServer(t, livetest.Options{CachedCount: true}, live.Defaults(), tr, live.Options{})
+	server := livetest.Options{CachedCount: true}
+	result, err := replayOnFakeServer(t, server, live.Defaults(), tr, live.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,27 +389,34 @@ func TestAnUnreportedVocabularySizeIsProbed(t *testing.T) {
 func TestARunEndsThoughItsServerHangs(t *testing.T) {
 	var took time.Duration
 	synctest.Test(t, func(t *testing.T) {
-		good, pages := livetest.New(livetest.Options{Plugin: true}), 0
+		good := livetest.New(livetest.Options{Plugin: true})
+		pages := 0
 		network := livetest.NewNetwork()
 		defer network.Serve("server", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/metrics" {
-				if pages++; pages > 1 {
+				pages++
+				if pages > 1 {
 					<-r.Context().Done()
 				}
 			}
 			good.ServeHTTP(w, r)
 		}))()
 
-		p := live.Defaults()
-		p.Targets, p.Run, p.Tools.Kind = []string{"http://server"}, "r", live.PaceNone
-		r, err := live.Prepare(context.Background(), p, openTestTrace(t, "agents.jsonl"), live.Options{Dial: network.Dial})
+		settings := live.Defaults()
+		settings.Targets = []string{"http://server"}
+		settings.Run = "r"
+		settings.Tools.Kind = live.PaceNone
+		agents := openTestTrace(t, "agents.jsonl")
+		r, err := live.Prepare(context.Background(), settings, agents, live.Options{Dial: network.Dial})
 		if err != nil {
 			t.Fatal(err)
 		}
 
 		began := time.Now()
 		result, err := r.Run(context.Background())
-		if took = time.Since(began); err != nil || !result.Faithful() || result.Repetitions[0].Summary.Preemptions != -1 {
+		took = time.Since(began)
+
+		if err != nil || !result.Faithful() || result.Repetitions[0].Summary.Preemptions != -1 {
 			t.Errorf("%+v, %v", result, err)
 		}
 	})
@@ -383,15 +428,23 @@ func TestARunEndsThoughItsServerHangs(t *testing.T) {
 
 // Progress reaches 100 % in the warm-up and in each repetition, even with a request limit.
 func TestProgressReachesItsTotal(t *testing.T) {
-	p := live.Defaults()
-	p.WarmupTasks, p.Repetitions, p.ScrapeMs = 1, 2, 0
-	two := 2
-	for want, limit := range map[string]*int{"0: 2 of 2, 1: 3 of 3, 2: 3 of 3": nil, "0: 2 of 2, 1: 2 of 2, 2: 2 of 2": &two} {
-		p.Limits.Requests = limit
-		last := map[int]string{}
+	settings := live.Defaults()
+	settings.WarmupTasks = 1
+	settings.Repetitions = 2
+	settings.ScrapeMs = 0
+	server := livetest.Options{Plugin: true, PerOutput: 300 * time.Millisecond}
 
-		_, err := replayOnFakeServer(t, livetest.Options{Plugin: true, PerOutput: 300 * time.Millisecond}, p, openTestTrace(t, "agents.jsonl"), live.Options{
-			Progress: func(now live.Progress) { last[now.Repetition] = fmt.Sprintf("%d of %d", now.Ended, now.Calls) }})
+	for want, limit := range map[string]*int{
+		"0: 2 of 2, 1: 3 of 3, 2: 3 of 3": nil,
+		"0: 2 of 2, 1: 2 of 2, 2: 2 of 2": new(2),
+	} {
+		settings.Limits.Requests = limit
+		last := map[int]string{}
+		keepLast := func(now live.Progress) {
+			last[now.Repetition] = fmt.Sprintf("%d of %d", now.Ended, now.Calls)
+		}
+
+		_, err := replayOnFakeServer(t, server, settings, openTestTrace(t, "agents.jsonl"), live.Options{Progress: keepLast})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -63,7 +63,8 @@ sglang:token_usage{dp_rank="1",tp_rank="0"} 0.1
 		if !math.IsNaN(got.BusyFraction) {
 			t.Errorf("%s: busy %v, want unknown", c.what, got.BusyFraction)
 		}
-		got.BusyFraction, c.want.L1Used = 0, -1
+		got.BusyFraction = 0
+		c.want.L1Used = -1
 		if got != c.want || ok != c.ok {
 			t.Errorf("%s: %+v, %v; want %+v", c.what, got, ok, c.want)
 		}

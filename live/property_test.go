@@ -39,12 +39,14 @@ const perToken = 10
 // output edges.
 func drawGraphs(t *rapid.T) memoryTrace {
 	ms := rapid.SampledFrom([]float64{0, 0, 1, 7, 25, 100})
+	kinds := []trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}
+	triggers := []trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}
 
-	var m memoryTrace
-	at := 0.0
+	var graphs memoryTrace
+	releaseMs := 0.0
 	for i := range rapid.IntRange(1, 5).Draw(t, "tasks") {
-		at += ms.Draw(t, "gap")
-		task := &trace.Task{ID: fmt.Sprintf("t%d", i), ReleaseMs: at}
+		releaseMs += ms.Draw(t, "gap")
+		task := &trace.Task{ID: fmt.Sprintf("t%d", i), ReleaseMs: releaseMs}
 		for k := range rapid.IntRange(1, 6).Draw(t, "nodes") {
 			n := trace.Node{
 				ID:          fmt.Sprintf("t%d.%d", i, k),
@@ -52,14 +54,17 @@ func drawGraphs(t *rapid.T) memoryTrace {
 				Line:        int32(10*i + k + 1),
 				NotBeforeMs: ms.Draw(t, "not before"),
 				DurationMs:  ms.Draw(t, "duration"),
-				Kind:        rapid.SampledFrom([]trace.Kind{trace.LLM, trace.LLM, trace.LLM, trace.Tool, trace.Think}).Draw(t, "kind")}
+				Kind:        rapid.SampledFrom(kinds).Draw(t, "kind"),
+			}
 			if n.Kind == trace.LLM {
 				ids := make([]uint32, rapid.IntRange(1, 5).Draw(t, "output"))
 				for j := range ids {
 					ids[j] = uint32(100 + 10*k + j)
 				}
-				n.Input, n.InputTokens = token.IDs([]uint32{uint32(i), uint32(k), 5}), 3
-				n.Output, n.OutputTokens = token.IDs(ids), int32(len(ids))
+				n.Input = token.IDs([]uint32{uint32(i), uint32(k), 5})
+				n.InputTokens = 3
+				n.Output = token.IDs(ids)
+				n.OutputTokens = int32(len(ids))
 			}
 
 			for from := range k {
@@ -68,19 +73,20 @@ func drawGraphs(t *rapid.T) memoryTrace {
 						From:     int32(from),
 						DelayMs:  ms.Draw(t, "delay"),
 						AtOutput: rapid.Int32Range(1, 6).Draw(t, "position"),
-						Trigger:  rapid.SampledFrom([]trace.Trigger{trace.Completion, trace.Dispatch, trace.Output}).Draw(t, "trigger")})
+						Trigger:  rapid.SampledFrom(triggers).Draw(t, "trigger"),
+					})
 				}
 			}
 			task.Nodes = append(task.Nodes, n)
 		}
-		m = append(m, task)
+		graphs = append(graphs, task)
 	}
-	return m
+	return graphs
 }
 
 // virtualStartTimes returns each call's start time when the driver runs alone on a virtual clock.
-func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[string]float64 {
-	d, err := workload.New(m, s, workload.Limits{})
+func virtualStartTimes(t *rapid.T, graphs memoryTrace, s workload.Settings) map[string]float64 {
+	driver, err := workload.New(graphs, s, workload.Limits{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,28 +97,28 @@ func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[strin
 		begun float64
 	}
 	busy := map[int32]open{}
-	for !d.Drained() {
+	for !driver.Drained() {
 		// The next event is a release, the end of a call, or a token that another node waits for.
-		now := d.Next()
-		for _, o := range busy {
-			n := &o.Task.Nodes[o.Node]
-			now = min(now, o.begun+float64(n.OutputTokens)*perToken)
-			if at := d.WantsProgress(o.Row); at > 0 && at <= n.OutputTokens {
-				now = min(now, o.begun+float64(at)*perToken)
+		now := driver.Next()
+		for _, call := range busy {
+			n := &call.Task.Nodes[call.Node]
+			now = min(now, call.begun+float64(n.OutputTokens)*perToken)
+			if at := driver.WantsProgress(call.Row); at > 0 && at <= n.OutputTokens {
+				now = min(now, call.begun+float64(at)*perToken)
 			}
 		}
 
-		for row, o := range busy {
-			n := &o.Task.Nodes[o.Node]
-			if done := (now - o.begun) / perToken; done >= float64(n.OutputTokens) {
-				d.Done(row, workload.Outcome{Status: metrics.Completed, OutputTokens: n.OutputTokens}, now)
+		for row, call := range busy {
+			n := &call.Task.Nodes[call.Node]
+			if done := (now - call.begun) / perToken; done >= float64(n.OutputTokens) {
+				driver.Done(row, workload.Outcome{Status: metrics.Completed, OutputTokens: n.OutputTokens}, now)
 				delete(busy, row)
 			} else if done >= 1 {
-				d.Progress(row, int32(done), now)
+				driver.Progress(row, int32(done), now)
 			}
 		}
 
-		for _, c := range d.Release(now, nil) {
+		for _, c := range driver.Release(now, nil) {
 			starts[c.Task.Nodes[c.Node].ID] = now
 			busy[c.Row] = open{c, now}
 		}
@@ -124,18 +130,18 @@ func virtualStartTimes(t *rapid.T, m memoryTrace, s workload.Settings) map[strin
 // a virtual clock. No call or token is lost.
 func TestLiveAndVirtualSchedulesMatch(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		m := drawGraphs(rt)
-		p := live.Defaults()
-		p.ScrapeMs = 0
+		graphs := drawGraphs(rt)
+		settings := live.Defaults()
+		settings.ScrapeMs = 0
 		if rapid.Bool().Draw(rt, "slots") {
 			n := rapid.IntRange(1, 3).Draw(rt, "concurrency")
-			p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, &n
+			settings.Arrival.Mode, settings.Arrival.Concurrency = workload.ModeConcurrency, &n
 		}
-		want := virtualStartTimes(rt, m, p.Arrival)
+		want := virtualStartTimes(rt, graphs, settings.Arrival)
 
 		dir := filepath.Join(t.TempDir(), "run")
-		o := livetest.Options{Plugin: true, PerOutput: perToken * time.Millisecond}
-		result, err := replayOnFakeServer(t, o, p, m, live.Options{Out: dir})
+		server := livetest.Options{Plugin: true, PerOutput: perToken * time.Millisecond}
+		result, err := replayOnFakeServer(t, server, settings, graphs, live.Options{Out: dir})
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -148,7 +154,8 @@ func TestLiveAndVirtualSchedulesMatch(t *testing.T) {
 			rt.Fatalf("calls %v, want %v", got, want)
 		}
 		for id, at := range want {
-			if sent := got[id]; math.Abs(sent[0]-at) > 1e-6 || math.Abs(sent[1]-at) > 1e-6 {
+			sent := got[id]
+			if math.Abs(sent[0]-at) > 1e-6 || math.Abs(sent[1]-at) > 1e-6 {
 				rt.Fatalf("call %s was due and sent at %v, want %v (all: %v, want %v)", id, sent, at, got, want)
 			}
 		}
@@ -184,12 +191,12 @@ func readDueAndSendTimes(t *rapid.T, dir string) map[string][2]float64 {
 // Surplus tokens do not count as forced, so the totals stay consistent whatever the server does.
 func TestNoMoreTokensAreForcedThanPlanned(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		m := drawGraphs(rt)
-		p := live.Defaults()
-		p.ScrapeMs = 0
+		graphs := drawGraphs(rt)
+		settings := live.Defaults()
+		settings.ScrapeMs = 0
 		extra := rapid.SliceOfN(rapid.IntRange(-2, 3), 31, 31).Draw(rt, "extra")
-		o := livetest.Options{Plugin: true, CachedCount: true, PerOutput: perToken * time.Millisecond}
-		o.Faults = func(r *livetest.Received) livetest.Faults {
+		server := livetest.Options{Plugin: true, CachedCount: true, PerOutput: perToken * time.Millisecond}
+		server.Faults = func(r *livetest.Received) livetest.Faults {
 			if !strings.HasPrefix(r.ID, "r-") {
 				return livetest.Faults{} // a probe
 			}
@@ -197,18 +204,18 @@ func TestNoMoreTokensAreForcedThanPlanned(t *testing.T) {
 			return livetest.Faults{ExtraTokens: max(n, 0), CutTo: max(-n, 0), ExtraCached: 100 * n}
 		}
 
-		result, err := replayOnFakeServer(t, o, p, m, live.Options{})
+		result, err := replayOnFakeServer(t, server, settings, graphs, live.Options{})
 		if err != nil {
 			rt.Fatal(err)
 		}
 
 		one := result.Repetitions[0]
-		f, s := one.Fidelity, one.Summary
+		f := one.Fidelity
 		if f.VerifiedTokens > f.ForcedTokens || f.ForcedTokens > f.PlannedTokens {
 			rt.Fatalf("%d verified of %d forced of %d planned", f.VerifiedTokens, f.ForcedTokens, f.PlannedTokens)
 		}
-		if s.ReuseRatio < 0 || s.ReuseRatio > 1 {
-			rt.Fatalf("reuse %v", s.ReuseRatio)
+		if reuse := one.Summary.ReuseRatio; reuse < 0 || reuse > 1 {
+			rt.Fatalf("reuse %v", reuse)
 		}
 	})
 }

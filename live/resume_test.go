@@ -18,7 +18,8 @@ func TestResumeReadsResavedTasks(t *testing.T) {
 		header + "a;true;2;0;late;7;0;9;4;\r\n":             `tasks.csv:2: end_ms must be a finite number or empty, but is "late".`,
 		"task_id,calls\na,2\n":                              "tasks.csv:1: the column complete is missing.",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, rundir.TasksFile), []byte(text), 0o666); err != nil {
+		path := filepath.Join(dir, rundir.TasksFile)
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
 
@@ -26,7 +27,8 @@ func TestResumeReadsResavedTasks(t *testing.T) {
 
 		got := fmt.Sprint(err)
 		if err == nil {
-			got = fmt.Sprintln(len(tasks), tasks[0].ID, tasks[0].Complete, tasks[0].EndMs, tasks[0].CachedTokens)
+			task := tasks[0]
+			got = fmt.Sprintln(len(tasks), task.ID, task.Complete, task.EndMs, task.CachedTokens)
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", text, got, want)

@@ -30,7 +30,10 @@ func TestMadeUpPromptsStartColdOnAServerThatIgnoresSalts(t *testing.T) {
 func TestRecordedIDsAndUnsaltedPromptsAreTheSameInEachRepetition(t *testing.T) {
 	for trace, scope := range map[string]string{"sampled.jsonl": live.Auto, "conversation.csv": live.SaltNone} {
 		server := &scriptedServer{returnsIDs: true}
-		twice := func(s *live.Settings) { s.Repetitions, s.CacheSalt = 2, scope }
+		twice := func(s *live.Settings) {
+			s.Repetitions = 2
+			s.CacheSalt = scope
+		}
 
 		scriptedReplay{trace: trace, edit: twice}.mustRun(t, server)
 

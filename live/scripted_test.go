@@ -180,7 +180,8 @@ func (r scriptedReplay) tryRun(t *testing.T, servers ...http.Handler) (last *liv
 
 		var sides live.Sides
 		options := slices.Repeat([]live.Options{r.options}, len(servers))
-		sides, _, err = live.PrepareSides(t.Context(), settings, openTestTrace(t, cmp.Or(r.trace, "conversation.csv")), options)
+		tr := openTestTrace(t, cmp.Or(r.trace, "conversation.csv"))
+		sides, _, err = live.PrepareSides(t.Context(), settings, tr, options)
 		for _, side := range sides {
 			result, err := side.Run(t.Context())
 			expect.NoError(t, err)

@@ -21,7 +21,8 @@ func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
 			"\n  Remove them from the URL, and put the API key into the environment variable REPRISE_API_KEY.",
 	} {
 		s := Defaults()
-		s.Run, s.Targets = "r", []string{target}
+		s.Run = "r"
+		s.Targets = []string{target}
 
 		got := ""
 		if err := s.Validate(); err != nil {
@@ -44,7 +45,9 @@ func TestPacesAreRejectedWithRecordedTurns(t *testing.T) {
 		{PaceExecute, PaceNone, workload.TurnsAfterPrevious, ""},
 	} {
 		s := Defaults()
-		s.Run, s.Targets, s.Arrival.Turns = "r", []string{"http://localhost:8000"}, c.turns
+		s.Run = "r"
+		s.Targets = []string{"http://localhost:8000"}
+		s.Arrival.Turns = c.turns
 		s.Tools.Kind, s.Think.Kind = c.tools, c.think
 		if c.tools == PaceExecute {
 			s.ToolCommands = map[string]string{anyTool: "cat"}

@@ -14,11 +14,11 @@ func TestAStallCountsForTheCallsThatWereOpen(t *testing.T) {
 	}
 
 	for _, c := range []struct{ fromMs, toMs, want float64 }{
-		{0, 50, 0},
-		{0, 1070, 1000},
-		{560, 1070, 500},
-		{1060, 1100, 0},
-		{1070, 1400, 300}, // the call ends before the late beat comes
+		{fromMs: 0, toMs: 50, want: 0},
+		{fromMs: 0, toMs: 1070, want: 1000},
+		{fromMs: 560, toMs: 1070, want: 500},
+		{fromMs: 1060, toMs: 1100, want: 0},
+		{fromMs: 1070, toMs: 1400, want: 300}, // the call ends before the late beat comes
 	} {
 		if got := w.longestStallMs(c.fromMs, c.toMs); got != c.want {
 			t.Errorf("%+v: %v", c, got)
@@ -31,10 +31,10 @@ func TestAStallIsNotChargedToTheServer(t *testing.T) {
 		stallMs, limitMs   float64
 		cautioned, invalid bool
 	}{
-		{50, 0, false, false},
-		{4000, 0, true, false},
-		{4000, 100, true, true},
-		{4000, 5000, false, false},
+		{stallMs: 50, limitMs: 0, cautioned: false, invalid: false},
+		{stallMs: 4000, limitMs: 0, cautioned: true, invalid: false},
+		{stallMs: 4000, limitMs: 100, cautioned: true, invalid: true},
+		{stallMs: 4000, limitMs: 5000, cautioned: false, invalid: false},
 	} {
 		r := &Repetition{
 			Summary: &metrics.Summary{},

@@ -70,14 +70,14 @@ type callFaults struct {
 }
 
 func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string {
-	o := livetest.Options{
+	options := livetest.Options{
 		Plugin:      td.HasArg("plugin"),
 		CachedCount: td.HasArg("cached"),
 		Times:       td.HasArg("times"),
 	}
-	o.ScaleOut, o.TraceReplay = td.HasArg("native"), td.HasArg("native")
-	td.MaybeScanArgs(t, "context", &o.MaxModelLen)
-	for key, d := range map[string]*time.Duration{"per_input": &o.PerInput, "per_output": &o.PerOutput} {
+	options.ScaleOut, options.TraceReplay = td.HasArg("native"), td.HasArg("native")
+	td.MaybeScanArgs(t, "context", &options.MaxModelLen)
+	for key, d := range map[string]*time.Duration{"per_input": &options.PerInput, "per_output": &options.PerOutput} {
 		if arg, ok := td.Arg(key); ok {
 			var err error
 			if *d, err = time.ParseDuration(arg.Vals[0]); err != nil {
@@ -91,7 +91,7 @@ func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string
 		if err := json.Unmarshal([]byte(td.Input), &f); err != nil {
 			td.Fatalf(t, "%v", err)
 		}
-		o.Faults = func(r *livetest.Received) livetest.Faults {
+		options.Faults = func(r *livetest.Received) livetest.Faults {
 			if r.ID == "" || !strings.Contains(r.ID, f.Calls) { // the probe has no id
 				return livetest.Faults{}
 			}
@@ -103,16 +103,17 @@ func (s *replayScenario) addServer(t *testing.T, td *datadriven.TestData) string
 	if _, known := s.options[name]; !known {
 		s.names = append(s.names, name)
 	}
-	s.options[name] = o
+	s.options[name] = options
 	return ""
 }
 
 // parseSettings returns the settings and trace for a replay on all servers.
 func (s *replayScenario) parseSettings(t *testing.T, td *datadriven.TestData) (live.Settings, string) {
-	p := live.Defaults()
-	p.Run, p.ScrapeMs = "r", 0
+	settings := live.Defaults()
+	settings.Run = "r"
+	settings.ScrapeMs = 0
 	for _, name := range s.names {
-		p.Targets = append(p.Targets, "http://"+name)
+		settings.Targets = append(settings.Targets, "http://"+name)
 	}
 
 	path := "agents.jsonl"
@@ -124,44 +125,44 @@ func (s *replayScenario) parseSettings(t *testing.T, td *datadriven.TestData) (l
 		case "trace":
 			path = value
 		case "tokens":
-			p.Tokens = value
+			settings.Tokens = value
 		case "force":
-			p.Force = value
+			settings.Force = value
 		case "tools":
-			p.Tools, err = live.ParsePace(value)
+			settings.Tools, err = live.ParsePace(value)
 		case "concurrency":
 			n := int(number)
-			p.Arrival.Mode, p.Arrival.Concurrency = "concurrency", &n
+			settings.Arrival.Mode, settings.Arrival.Concurrency = "concurrency", &n
 		case "ramp":
-			p.RampMs = number
+			settings.RampMs = number
 		case "speedup":
-			p.Arrival.Speedup = number
+			settings.Arrival.Speedup = number
 		case "n":
-			p.Repetitions = int(number)
+			settings.Repetitions = int(number)
 		case "warmup":
-			p.WarmupTasks = int(number)
+			settings.WarmupTasks = int(number)
 		case "on_failure":
-			p.OnFailure = value
+			settings.OnFailure = value
 		case "on_refused":
-			p.OnRefused = value
+			settings.OnRefused = value
 		case "retries":
-			p.Retries = int(number)
+			settings.Retries = int(number)
 		case "stall":
-			p.StallMs = number
+			settings.StallMs = number
 		case "no_stream":
-			p.Stream = false
+			settings.Stream = false
 		case "salt":
-			p.CacheSalt = value
+			settings.CacheSalt = value
 		case "router":
-			p.Router.Mode = value
+			settings.Router.Mode = value
 		case "dp_ranks":
-			p.DPRanks = int(number)
+			settings.DPRanks = int(number)
 		case "session_header":
-			p.SessionHeader = value
+			settings.SessionHeader = value
 		case "command":
-			p.ToolCommands = map[string]string{"*": value}
+			settings.ToolCommands = map[string]string{"*": value}
 		case "max_time":
-			p.Limits.MaxSimTimeMs = &number
+			settings.Limits.MaxSimTimeMs = &number
 		case "interrupt":
 		default:
 			td.Fatalf(t, "unknown setting %s", arg.Key)
@@ -170,11 +171,11 @@ func (s *replayScenario) parseSettings(t *testing.T, td *datadriven.TestData) (l
 			td.Fatalf(t, "%v", err)
 		}
 	}
-	return p, path
+	return settings, path
 }
 
 func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out string) {
-	p, path := s.parseSettings(t, td)
+	settings, path := s.parseSettings(t, td)
 	dir := filepath.Join(t.TempDir(), "run")
 	interrupt := time.Duration(0)
 	if arg, ok := td.Arg("interrupt"); ok {
@@ -195,7 +196,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		r, err := live.Prepare(ctx, p, tr, live.Options{Dial: network.Dial, Out: dir})
+		replay, err := live.Prepare(ctx, settings, tr, live.Options{Dial: network.Dial, Out: dir})
 		if err != nil {
 			var unable *live.Unable
 			if errors.As(err, &unable) {
@@ -205,7 +206,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 			return
 		}
 
-		for _, note := range r.Notes() {
+		for _, note := range replay.Notes() {
 			out += note + "\n"
 		}
 		for _, server := range servers {
@@ -215,7 +216,7 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 			time.AfterFunc(interrupt, cancel)
 		}
 
-		result, err := r.Run(ctx)
+		result, err := replay.Run(ctx)
 		if err != nil {
 			out = err.Error()
 			return
@@ -236,8 +237,8 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 			out += line + "\n"
 		}
 		out += strings.TrimSpace(rest) + "\n"
-		for _, one := range result.Repetitions {
-			out += fmt.Sprintf("faithful %v, interrupted %v\n", one.Faithful(), one.Info.Interrupted) + describeLoggedCalls(t, one.Dir)
+		for _, repetition := range result.Repetitions {
+			out += fmt.Sprintf("faithful %v, interrupted %v\n", repetition.Faithful(), repetition.Info.Interrupted) + describeLoggedCalls(t, repetition.Dir)
 		}
 
 		s.received = map[string]string{}
@@ -251,7 +252,8 @@ func (s *replayScenario) replay(t *testing.T, td *datadriven.TestData) (out stri
 // checkOutcomeCounts checks that the printed outcome counts add up to the total.
 func checkOutcomeCounts(t *testing.T, text string) {
 	t.Helper()
-	for _, line := range regexp.MustCompile(`calls (\d+ .*?) of (\d+)`).FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
+	unwrapped := strings.Join(strings.Fields(text), " ")
+	for _, line := range regexp.MustCompile(`calls (\d+ .*?) of (\d+)`).FindAllStringSubmatch(unwrapped, -1) {
 		sum := 0
 		for _, end := range strings.Split(line[1], ", ") {
 			n, _ := strconv.Atoi(strings.Fields(end)[0])
@@ -294,7 +296,8 @@ func describeLoggedCalls(t *testing.T, dir string) string {
 			t.Fatal(err)
 		}
 
-		fmt.Fprintf(&b, "  %s at %s due %v sent %v ended %v %s", c.Request, strings.TrimPrefix(c.Target, "http://"), c.Due, c.Send, c.Last, c.Status)
+		host := strings.TrimPrefix(c.Target, "http://")
+		fmt.Fprintf(&b, "  %s at %s due %v sent %v ended %v %s", c.Request, host, c.Due, c.Send, c.Last, c.Status)
 		if c.Reason != "" {
 			fmt.Fprintf(&b, " (%s)", c.Reason)
 		}

@@ -16,30 +16,30 @@ func TestTimersFireInOrder(t *testing.T) {
 	}
 
 	rapid.Check(t, func(t *rapid.T) {
-		var a timerQueue
-		var did, all []done
+		var queue timerQueue
+		var fired, added []done
 		now := 0.0
 		for range rapid.IntRange(1, 50).Draw(t, "steps") {
 			if rapid.Bool().Draw(t, "note") {
-				d := done{now + rapid.Float64Range(0, 10).Draw(t, "in"), len(all)}
-				all = append(all, d)
-				a.add(d.atMs, func() { did = append(did, d) })
+				d := done{now + rapid.Float64Range(0, 10).Draw(t, "in"), len(added)}
+				added = append(added, d)
+				queue.add(d.atMs, func() { fired = append(fired, d) })
 				continue
 			}
 
 			now += rapid.Float64Range(0, 5).Draw(t, "later")
-			before := len(did)
-			a.fireDue(now)
+			before := len(fired)
+			queue.fireDue(now)
 
-			want := slices.DeleteFunc(slices.Clone(all), func(d done) bool { return d.atMs > now })
-			if len(did) != len(want) || a.nextMs() <= now {
-				t.Fatalf("at %v: %d done, want %d; next at %v", now, len(did), len(want), a.nextMs())
+			want := slices.DeleteFunc(slices.Clone(added), func(d done) bool { return d.atMs > now })
+			if len(fired) != len(want) || queue.nextMs() <= now {
+				t.Fatalf("at %v: %d done, want %d; next at %v", now, len(fired), len(want), queue.nextMs())
 			}
 			inOrder := func(x, y done) int {
 				return cmp.Or(cmp.Compare(x.atMs, y.atMs), cmp.Compare(x.order, y.order))
 			}
-			if !slices.IsSortedFunc(did[before:], inOrder) {
-				t.Fatalf("at %v: done in the order %v", now, did[before:])
+			if !slices.IsSortedFunc(fired[before:], inOrder) {
+				t.Fatalf("at %v: done in the order %v", now, fired[before:])
 			}
 		}
 	})

@@ -76,16 +76,18 @@ func TestIDsOfAnotherTokenizerAreFoundBeforeSending(t *testing.T) {
 		{"unknown message format", `"You fix bugs."`, other, false},
 	} {
 		for _, tokens := range []string{live.TokensExact, live.Auto} {
-			p := live.Defaults()
-			p.Tokens = tokens
-			replay, err := replayForPrepareNotes(t, livetest.Options{Plugin: true, Detokenize: c.server}, p, textTrace(prompt, c.messages))
+			settings := live.Defaults()
+			settings.Tokens = tokens
+			server := livetest.Options{Plugin: true, Detokenize: c.server}
+
+			notes, err := replayForPrepareNotes(t, server, settings, textTrace(prompt, c.messages))
 
 			refused := err != nil && strings.HasPrefix(err.Error(), refusal)
 			switch {
 			case tokens == live.TokensExact && refused != c.differs, err != nil && !refused:
 				t.Errorf("%s: tokens %s: %v", c.what, tokens, err)
-			case err == nil && slices.Contains(replay, differs) != c.differs:
-				t.Errorf("%s: tokens %s: notes %q", c.what, tokens, replay)
+			case err == nil && slices.Contains(notes, differs) != c.differs:
+				t.Errorf("%s: tokens %s: notes %q", c.what, tokens, notes)
 			}
 		}
 	}
@@ -97,24 +99,26 @@ func fakeGatewayWithoutTokenize(option string, shift byte) http.HandlerFunc {
 	server := livetest.New(livetest.Options{Plugin: true})
 	return func(w http.ResponseWriter, req *http.Request) {
 		body, _ := io.ReadAll(req.Body)
-		q := gjson.ParseBytes(body)
-		if !q.Get("echo").Bool() && q.Get("prompt").Str == "" {
+		request := gjson.ParseBytes(body)
+		if !request.Get("echo").Bool() && request.Get("prompt").Str == "" {
 			req.Body = io.NopCloser(bytes.NewReader(body))
 			server.ServeHTTP(w, req)
 			return
 		}
 
-		text, ids := "", []int(nil)
-		if q.Get(option).Bool() {
-			for _, id := range q.Get("prompt").Array() {
+		var text string
+		var ids []int
+		if request.Get(option).Bool() {
+			for _, id := range request.Get("prompt").Array() {
 				text += string(rune(byte(id.Int()) - shift))
 			}
-			for _, b := range []byte(q.Get("prompt").Str) {
+			for _, b := range []byte(request.Get("prompt").Str) {
 				ids = append(ids, int(b+shift))
 			}
 		}
 
-		json.NewEncoder(w).Encode(map[string]any{"choices": []any{map[string]any{"text": text + strings.Repeat("-", 64), "prompt_token_ids": ids}}})
+		choice := map[string]any{"text": text + strings.Repeat("-", 64), "prompt_token_ids": ids}
+		json.NewEncoder(w).Encode(map[string]any{"choices": []any{choice}})
 	}
 }
 
@@ -122,13 +126,15 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 	for _, option := range []string{"echo", "return_token_ids", "neither"} {
 		for _, shift := range []byte{0, 128} {
 			synctest.Test(t, func(t *testing.T) {
-				network, p := livetest.NewNetwork(), live.Defaults()
+				network := livetest.NewNetwork()
 				defer network.Serve("server", fakeGatewayWithoutTokenize(option, shift))()
-				p.Targets, p.Run = []string{"http://server"}, "r"
+				settings := live.Defaults()
+				settings.Targets = []string{"http://server"}
+				settings.Run = "r"
 				tr := textTrace("<|user|>You fix bugs.", `[{"content":"You fix bugs."}]`)
 				tr[0].Nodes[0].Details.Model = "another"
 
-				r, err := live.Prepare(t.Context(), p, tr, live.Options{Dial: network.Dial})
+				r, err := live.Prepare(t.Context(), settings, tr, live.Options{Dial: network.Dial})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -137,7 +143,8 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 					t.Fatal(err)
 				}
 
-				blind, notes := option == "neither", fmt.Sprint(result.Repetitions[0].Notes)
+				blind := option == "neither"
+				notes := fmt.Sprint(result.Repetitions[0].Notes)
 				if result.Faithful() != (blind || shift == 0) || strings.Contains(notes, "tokenizer was not checked") != blind {
 					t.Errorf("%s, shift %d: faithful %t, notes %s", option, shift, result.Faithful(), notes)
 				}
@@ -150,10 +157,11 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 // says that the ids are synthetic.
 func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 	tr := openTestTrace(t, "lengths.jsonl")
-	p := live.Defaults()
-	p.Vocabulary, p.Tools.Kind = 1024, live.PaceNone
+	settings := live.Defaults()
+	settings.Vocabulary = 1024
+	settings.Tools.Kind = live.PaceNone
 
-	notes, err := replayForPrepareNotes(t, livetest.Options{}, p, tr)
+	notes, err := replayForPrepareNotes(t, livetest.Options{}, settings, tr)
 	want := "3 of 3 calls have prompts without token ids in the trace: the ids are made up, preserving shared prefixes"
 	if err != nil || !slices.Contains(notes, want) {
 		t.Errorf("%v, notes %q", err, notes)
@@ -162,8 +170,8 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "run")
 	received := map[string][]uint32{}
 	var mu sync.Mutex // guards received
-	o := livetest.Options{CachedCount: true}
-	o.Faults = func(r *livetest.Received) livetest.Faults {
+	server := livetest.Options{CachedCount: true}
+	server.Faults = func(r *livetest.Received) livetest.Faults {
 		var body struct{ Prompt []uint32 }
 		if err := json.Unmarshal(r.Body, &body); err != nil {
 			t.Error(err)
@@ -174,11 +182,12 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 		return livetest.Faults{}
 	}
 
-	if _, err := replayOnFakeServer(t, o, p, tr, live.Options{Out: dir}); err != nil {
+	if _, err := replayOnFakeServer(t, server, settings, tr, live.Options{Out: dir}); err != nil {
 		t.Fatal(err)
 	}
 
-	first, second, other := received["r-1-c_0-1"], received["r-1-c_1-1"], received["r-1-d_0-1"]
+	first, second := received["r-1-c_0-1"], received["r-1-c_1-1"]
+	other := received["r-1-d_0-1"]
 	if len(first) != 40 || len(second) != 60 || !slices.Equal(second[:40], first) {
 		t.Errorf("prompts %v and %v: want 40 ids, and 60 that extend them", first, second)
 	}
@@ -196,17 +205,21 @@ func TestSyntheticPromptsExtendEachOther(t *testing.T) {
 // when they compare with a recording or a simulation.
 func TestPrefixesHiddenBySaltsAreReported(t *testing.T) {
 	const system = "You are an agent that fixes bugs. "
-	talk := slices.Concat(textTrace(system+"One.", ""), textTrace(system+"Two.", ""), textTrace("Something else altogether", ""))
-	for i, task := range talk {
+	tasks := slices.Concat(
+		textTrace(system+"One.", ""),
+		textTrace(system+"Two.", ""),
+		textTrace("Something else altogether", ""))
+	for i, task := range tasks {
 		task.ID = string(rune('a' + i))
-		task.Nodes[0].ID, task.Nodes[0].Details = task.ID, nil
+		task.Nodes[0].ID = task.ID
+		task.Nodes[0].Details = nil
 	}
 
 	for _, salt := range []string{live.SaltTask, live.SaltRun} {
-		p := live.Defaults()
-		p.CacheSalt = salt
+		settings := live.Defaults()
+		settings.CacheSalt = salt
 
-		notes, err := replayForPrepareNotes(t, livetest.Options{Plugin: true}, p, talk)
+		notes, err := replayForPrepareNotes(t, livetest.Options{Plugin: true}, settings, tasks)
 
 		said := slices.ContainsFunc(notes, func(n string) bool { return strings.HasPrefix(n, "1 of 3 tasks begin like an earlier one") })
 		if err != nil || said != (salt == live.SaltTask) {

@@ -20,7 +20,8 @@ func TestAFewHitsAreAWarmCacheIfTheyAreMostOfANewPrompt(t *testing.T) {
 		"a long prompt":      {prompt: make([]uint32, 40), cached: 7},
 	} {
 		var sent sentPrefixes
-		sent.add(prefixesOf(&force.Call{Prompt: []uint32{1, 2, 3, 4, 5, 6}}))
+		earlier := &force.Call{Prompt: []uint32{1, 2, 3, 4, 5, 6}}
+		sent.add(prefixesOf(earlier))
 
 		prefixes := prefixesOf(&force.Call{Prompt: c.prompt})
 		sent.add(prefixes)
@@ -33,7 +34,8 @@ func TestAPrefixIsRepeatedIfTwoCallsHaveSentIt(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var sent sentPrefixes
 		callsByHash := map[uint64]int{}
-		for _, prompt := range rapid.SliceOf(rapid.SliceOf(rapid.Uint32Range(0, 1))).Draw(t, "prompts") {
+		prompts := rapid.SliceOf(rapid.SliceOf(rapid.Uint32Range(0, 1))).Draw(t, "prompts")
+		for _, prompt := range prompts {
 			prefixes := prefixesOf(&force.Call{Prompt: prompt})
 			sent.add(prefixes)
 			for _, p := range prefixes {

@@ -68,9 +68,9 @@ func TestTasksSharePrefixesWithinATenantUnlessTheirFolderBeganOtherwise(t *testi
 		legacy   bool
 		wantHits []bool
 	}{
-		{live.Auto, false, []bool{false, false, true}},
-		{live.SaltTask, true, []bool{false, false, false}},
-		{live.SaltRun, true, []bool{false, true, true}},
+		{salt: live.Auto, legacy: false, wantHits: []bool{false, false, true}},
+		{salt: live.SaltTask, legacy: true, wantHits: []bool{false, false, false}},
+		{salt: live.SaltRun, legacy: true, wantHits: []bool{false, true, true}},
 	} {
 		settings := live.Defaults()
 		settings.CacheSalt = c.salt

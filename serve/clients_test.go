@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/externaldata"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/serve"
@@ -49,7 +50,8 @@ func writeTokenizerHub(t *testing.T, venv string) string {
 	if err := os.MkdirAll(filepath.Join(model, "refs"), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(model, "refs", "main"), []byte("0"), 0o666); err != nil {
+	mainRef := filepath.Join(model, "refs", "main")
+	if err := os.WriteFile(mainRef, []byte("0"), 0o666); err != nil {
 		t.Fatal(err)
 	}
 
@@ -60,16 +62,16 @@ func writeTokenizerHub(t *testing.T, venv string) string {
 // startListeningServer starts a server on a free port. end stops it.
 func startListeningServer(t *testing.T) (url string, end func()) {
 	t.Helper()
-	v := mustPrepareServing(t, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"))
-	backend := serve.NewBackend(1, v.Stepper)
+	serving := mustPrepareServing(t, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"))
+	backend := serve.NewBackend(1, serving.Stepper)
 	server := serve.NewServer(backend, serve.Options{
 		Model:         "m",
-		ContextTokens: v.ContextTokens(),
+		ContextTokens: serving.ContextTokens(),
 		OutputTokens:  64,
 		BlockSize:     4,
 		Caching:       true,
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,14 +79,14 @@ func startListeningServer(t *testing.T) (url string, end func()) {
 	closing, cancel := context.WithCancel(t.Context())
 	over := make(chan error)
 	go func() {
-		ended, err := serve.Listen(l, server, backend, closing, t.Context())
+		ended, err := serve.Listen(listener, server, backend, closing, t.Context())
 		if err == nil {
-			_, err = v.Finish(ended)
+			_, err = serving.Finish(ended)
 		}
 		over <- err
 	}()
 
-	return "http://" + l.Addr().String(), func() {
+	return "http://" + listener.Addr().String(), func() {
 		cancel()
 		if err := <-over; err != nil {
 			t.Error(err)
@@ -98,7 +100,8 @@ func runLoadTool(t *testing.T, home, want, name string, args ...string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	run := exec.CommandContext(ctx, name, args...)
-	run.Dir, run.WaitDelay = t.TempDir(), 10*time.Second // orphaned children keep the output pipe open
+	run.Dir = t.TempDir()
+	run.WaitDelay = 10 * time.Second // orphaned children keep the output pipe open
 	run.Env = append(os.Environ(), "HF_HOME="+home, "HF_HUB_OFFLINE=1", "VLLM_NO_USAGE_STATS=1", "DO_NOT_TRACK=1")
 
 	text, err := run.CombinedOutput()
@@ -134,7 +137,8 @@ func TestVLLMBenchRunsUnchanged(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	python := filepath.Join(cmp.Or(os.Getenv("REPRISE_E2E_DIR"), filepath.Join(cache, "reprise", "e2e")), "venv", "bin", "python")
+	installDir := cmp.Or(os.Getenv("REPRISE_E2E_DIR"), filepath.Join(cache, "reprise", "e2e"))
+	python := filepath.Join(installDir, "venv", "bin", "python")
 	if exec.Command(python, "-c", "import importlib.util as u, sys; sys.exit(u.find_spec('vllm') is None)").Run() != nil {
 		t.Skip("there is no vLLM: make e2e installs one")
 	}
@@ -202,7 +206,7 @@ func TestRecordedClientsRunUnchanged(t *testing.T) {
 	}
 
 	want := run(withToolCall(t).String())
-	same := func(h http.Handler) {
+	expectSameOutput := func(h http.Handler) {
 		server := httptest.NewServer(h)
 		defer server.Close()
 		if got := run(server.URL); got != want {
@@ -213,16 +217,17 @@ func TestRecordedClientsRunUnchanged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "t.jsonl")
 	recorder, err := record.New(record.Options{Upstream: withToolCall(t), Journal: path + ".journal"})
 	check(err)
-	same(recorder)
+	expectSameOutput(recorder)
 	check(recorder.Close(t.Context()))
 	r, err := record.Finish(path+".journal", path, "")
-	if check(err); r.Tasks != 3 || r.Calls != 7 || r.Tools != 1 {
-		t.Errorf("%+v", r)
-	}
+	check(err)
+	expect.Equal(t, "tasks", r.Tasks, 3)
+	expect.Equal(t, "calls", r.Calls, 7)
+	expect.Equal(t, "tools", r.Tools, 1)
 
 	player, err := record.NewPlayer(path)
 	check(err)
-	same(player)
+	expectSameOutput(player)
 
 	check(os.Remove(path + record.CallsSuffix))
 	player, err = record.NewPlayer(path)

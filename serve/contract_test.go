@@ -32,11 +32,12 @@ func TestResponseShapesMatchVLLM(t *testing.T) {
 		t.Fatal(err, len(contract.Calls))
 	}
 
-	r := startServer(t, 0, smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096"), serve.Options{Model: "tiny", OutputTokens: 6, BlockSize: 4, Caching: true})
-	defer r.stop(t)
+	roomy := smallWith(t, "engine.max_model_len=4096", "engine.num_gpu_blocks=4096")
+	server := startServer(t, 0, roomy, serve.Options{Model: "tiny", OutputTokens: 6, BlockSize: 4, Caching: true})
+	defer server.stop(t)
 
 	for _, c := range contract.Calls {
-		w := r.sendRequest(t.Context(), http.MethodPost, c.Path, string(c.Request), nil)
+		w := server.sendRequest(t.Context(), http.MethodPost, c.Path, string(c.Request), nil)
 
 		var wrong string
 		if c.Events == nil {

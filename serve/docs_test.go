@@ -29,19 +29,19 @@ func TestThePageShowsWhatTheServerAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := startServer(t, 1, c, serve.Options{
+		server := startServer(t, 1, c, serve.Options{
 			Model:        "simulated",
 			Seed:         uint64(c.Seed),
 			OutputTokens: 256,
 		})
-		defer r.stop(t)
+		defer server.stop(t)
 
 		seen := 0
 		for _, part := range strings.Split(page, "\n```http\n")[1:] {
 			request, rest, _ := strings.Cut(part, "\n```\n")
 			line, body, _ := strings.Cut(request, "\n")
 			method, path, _ := strings.Cut(line, " ")
-			w := r.sendRequest(t.Context(), method, path, body, nil)
+			w := server.sendRequest(t.Context(), method, path, body, nil)
 
 			shown, _, _ := strings.Cut(strings.TrimPrefix(rest, "\n```json\n"), "\n```\n")
 			seen++

@@ -12,8 +12,8 @@ import (
 // Every request gets a JSON response, a stream of JSON events or a client error, and the server
 // keeps running.
 func FuzzRequests(f *testing.F) {
-	r := startSmallServer(f, 0)
-	f.Cleanup(func() { r.stop(f) })
+	server := startSmallServer(f, 0)
+	f.Cleanup(func() { server.stop(f) })
 
 	paths := []string{"/v1/completions", "/v1/chat/completions", "/inference/v1/generate", "/tokenize", "/detokenize", "/v1/messages", "/v1/responses", "/v1/messages/count_tokens"}
 	for i, body := range []string{
@@ -31,11 +31,12 @@ func FuzzRequests(f *testing.F) {
 		f.Add(uint8(i), []byte(body))
 	}
 
-	f.Fuzz(func(t *testing.T, path uint8, body []byte) {
+	f.Fuzz(func(t *testing.T, pathIndex uint8, body []byte) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 
-		w := r.sendRequest(ctx, http.MethodPost, paths[int(path)%len(paths)], string(body), nil)
+		path := paths[int(pathIndex)%len(paths)]
+		w := server.sendRequest(ctx, http.MethodPost, path, string(body), nil)
 
 		text := w.Body.String()
 		if ctx.Err() != nil {
@@ -51,7 +52,8 @@ func FuzzRequests(f *testing.F) {
 			return
 		}
 
-		if !json.Valid([]byte(text)) || w.Code >= 500 || (w.Code == 200) == (strings.HasPrefix(text, `{"error":`) || strings.HasPrefix(text, `{"type":"error",`)) {
+		isError := strings.HasPrefix(text, `{"error":`) || strings.HasPrefix(text, `{"type":"error",`)
+		if !json.Valid([]byte(text)) || w.Code >= 500 || (w.Code == 200) == isError {
 			t.Fatalf("%q: %d %s", body, w.Code, text)
 		}
 	})

@@ -81,7 +81,8 @@ func (s *loopbackRig) startProcess(page, name string, args ...string) (url strin
 // startAndAwaitPage runs a server until a page is there on its port.
 func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (url string) {
 	var log bytes.Buffer
-	server.Stdout, server.Stderr, server.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
+	server.Stdout, server.Stderr = &log, &log
+	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	server.Env = append(server.Environ(), "HF_HUB_OFFLINE=1", "DO_NOT_TRACK=1", "LITELLM_LOCAL_MODEL_COST_MAP=True", "LITELLM_MASTER_KEY="+s.key)
 	if err := server.Start(); err != nil {
 		s.Fatal(err)
@@ -101,7 +102,8 @@ func (s *loopbackRig) startAndAwaitPage(server *exec.Cmd, port, page string) (ur
 		syscall.Kill(-server.Process.Pid, syscall.SIGKILL)
 	}).Stop()
 	for url = "http://127.0.0.1:" + port; ; {
-		if answer, err := http.Get(url + page); err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK {
+		answer, err := http.Get(url + page)
+		if err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK {
 			return url
 		}
 		select {
@@ -124,17 +126,23 @@ func (s *loopbackRig) startGateway(kind string, workers []string, more ...string
 	venv := installVirtualenv(s.T, "gateways", "sglang-router==0.3.2", "vllm-router==0.1.17", "smg==1.13.0")
 	ready := "/readiness"
 	if kind == "smg" { // its readiness waits for SGLang's tokenizer
-		ready, more = "/v1/models", append(more, "--disable-tokenizer-autoload")
+		ready = "/v1/models"
+		more = append(more, "--disable-tokenizer-autoload")
 	}
 
-	return s.startProcess(ready, filepath.Join(venv, "bin", "python"), slices.Concat([]string{"-m", kind + ".launch_router", "--host", "127.0.0.1", "--port", "PORT",
-		"--prometheus-host", "127.0.0.1", "--prometheus-port", s.freePort()}, more, []string{"--worker-urls"}, workers)...)
+	launch := []string{
+		"-m", kind + ".launch_router", "--host", "127.0.0.1", "--port", "PORT",
+		"--prometheus-host", "127.0.0.1", "--prometheus-port", s.freePort(),
+	}
+	args := slices.Concat(launch, more, []string{"--worker-urls"}, workers)
+	return s.startProcess(ready, filepath.Join(venv, "bin", "python"), args...)
 }
 
 // expectReplayOutput replays the example on a target. Its output must match each pattern, or not match one after a "!".
 func (s *loopbackRig) expectReplayOutput(target, flags string, patterns ...string) {
 	s.Helper()
-	run := exec.Command(s.buildReprise(), append([]string{"replay", "../examples/agents.jsonl", "--tools", "none", "--think", "none", "--target", target}, strings.Fields(flags)...)...)
+	args := []string{"replay", "../examples/agents.jsonl", "--tools", "none", "--think", "none", "--target", target}
+	run := exec.Command(s.buildReprise(), append(args, strings.Fields(flags)...)...)
 	run.Env = append(os.Environ(), "REPRISE_API_KEY="+s.key)
 	text, err := run.CombinedOutput()
 
@@ -182,27 +190,28 @@ const (
 )
 
 func TestReplayThroughVLLMsGateway(t *testing.T) {
-	s := newStage(t)
-	var workers, named []string
+	rig := newStage(t)
+	var workers, workerFlags []string
 	flags := strings.Fields("--policy kv_aware --kv-event-model tiny")
 	for range 2 {
-		events, missed := "tcp://127.0.0.1:"+s.freePort(), "tcp://127.0.0.1:"+s.freePort()
-		url := s.startWorker("--kv-events", events, "--kv-events-replay", missed)
-		workers, named = append(workers, url), append(named, "--worker", url)
+		events, missed := "tcp://127.0.0.1:"+rig.freePort(), "tcp://127.0.0.1:"+rig.freePort()
+		url := rig.startWorker("--kv-events", events, "--kv-events-replay", missed)
+		workers = append(workers, url)
+		workerFlags = append(workerFlags, "--worker", url)
 		flags = append(flags, "--kv-event-source", url+"="+events, "--kv-event-replay-source", url+"="+missed)
 	}
-	router := s.startGateway("vllm_router", workers, flags...)
+	router := rig.startGateway("vllm_router", workers, flags...)
 
-	s.expectReplayOutput(router, "", allVerified, "salt_changes_routing", "metrics_partial", "!forcing_changes_routing")
-	s.expectReplayOutput(router, "--cache-salt none "+strings.Join(named, " "), allVerified, "!changes_routing", "!metrics_partial")
-	s.expectReplayOutput(router, "--cache-salt none --force plugin", allVerified, "forcing_changes_routing")
-	s.expectReplayOutput(router, "--cache-salt none --force length", "!changes_routing")
+	rig.expectReplayOutput(router, "", allVerified, "salt_changes_routing", "metrics_partial", "!forcing_changes_routing")
+	rig.expectReplayOutput(router, "--cache-salt none "+strings.Join(workerFlags, " "), allVerified, "!changes_routing", "!metrics_partial")
+	rig.expectReplayOutput(router, "--cache-salt none --force plugin", allVerified, "forcing_changes_routing")
+	rig.expectReplayOutput(router, "--cache-salt none --force length", "!changes_routing")
 }
 
 func TestSGLangsGatewaysPassTextToVLLM(t *testing.T) {
-	s := newStage(t)
+	rig := newStage(t)
 	for _, kind := range []string{"sglang_router", "smg"} {
-		s.expectReplayOutput(s.startGateway(kind, []string{s.startWorker()}), "--tokens length", sameText)
+		rig.expectReplayOutput(rig.startGateway(kind, []string{rig.startWorker()}), "--tokens length", sameText)
 	}
 }
 
@@ -221,17 +230,17 @@ func (s *loopbackRig) findOrStartSGLang() string {
 }
 
 func TestGatewaysInFrontOfSGLang(t *testing.T) {
-	s := newStage(t)
-	worker := s.findOrStartSGLang()
-	smg := s.startGateway("smg", []string{worker})
+	rig := newStage(t)
+	worker := rig.findOrStartSGLang()
+	smg := rig.startGateway("smg", []string{worker})
 
-	s.expectReplayOutput(smg, "--worker "+worker, allVerified, "!length_disclosed")
-	s.expectReplayOutput(s.startGateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
+	rig.expectReplayOutput(smg, "--worker "+worker, allVerified, "!length_disclosed")
+	rig.expectReplayOutput(rig.startGateway("sglang_router", []string{worker}), "", "10 matched in length", "salt_unsupported", "length_disclosed")
 
 	for _, r := range []*record.Result{
-		s.recordChat(smg, "tiny", false),
-		s.recordChat(smg, "tiny", true),
-		s.recordChat(s.liteLLM(worker), "openai", false),
+		rig.recordChat(smg, "tiny", false),
+		rig.recordChat(smg, "tiny", true),
+		rig.recordChat(rig.liteLLM(worker), "openai", false),
 	} {
 		if r.WithIDs != 1 || r.Experts != 1 {
 			t.Errorf("%+v", r)
@@ -255,14 +264,14 @@ func (s *loopbackRig) liteLLM(worker string) string {
 }
 
 func TestLiteLLMAsAGateway(t *testing.T) {
-	s := newStage(t)
-	proxy := s.liteLLM(s.startWorker())
+	rig := newStage(t)
+	proxy := rig.liteLLM(rig.startWorker())
 
-	s.expectReplayOutput(proxy, "--model openai", "10 matched in length")
-	s.expectReplayOutput(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
+	rig.expectReplayOutput(proxy, "--model openai", "10 matched in length")
+	rig.expectReplayOutput(proxy, "--model hosted_vllm", sameText, "not for hosted_vllm/ ones")
 
 	for model, stream := range map[string]bool{"hosted_vllm": false, "openai": true} {
-		if r := s.recordChat(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {
+		if r := rig.recordChat(proxy, model, stream); r.WithIDs != 1 || (r.Incomplete != nil) != stream {
 			t.Errorf("%+v", r)
 		}
 	}
@@ -273,7 +282,8 @@ func (s *loopbackRig) standIns(scripts map[string]string) string {
 	venv := installVirtualenv(s.T, "routers", "sglang-router==0.3.2", "vllm-router==0.1.17")
 	dir := s.TempDir()
 	for name, text := range scripts {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o777); err != nil {
+		script := []byte("#!/bin/sh\n" + text + "\n")
+		if err := os.WriteFile(filepath.Join(dir, name), script, 0o777); err != nil {
 			s.Fatal(err)
 		}
 	}
@@ -304,19 +314,20 @@ done
 exec "$REPRISE" serve --listen "127.0.0.1:$port" --vocabulary 50000 --server-command "$command" $TIMES`
 
 func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
-	whole := newStage(t)
-	program, path := whole.buildReprise(), whole.standIns(map[string]string{"vllm": simulatedVLLM})
+	sharedRig := newStage(t)
+	program := sharedRig.buildReprise()
+	path := sharedRig.standIns(map[string]string{"vllm": simulatedVLLM})
 	const times = "--set latency.model=fixed --set latency.prefill_ms=20 --set latency.decode_ms=10"
-	trace := filepath.Join(whole.dir, "turns.jsonl")
+	trace := filepath.Join(sharedRig.dir, "turns.jsonl")
 	mustRunCommand(t, program, append(strings.Fields(`trace generate --tasks 12 --turns 3 --rate 6 --input 256 --output 30 --set think.distribution=fixed
 		--set think.value=100 --set turn_input.distribution=fixed --set turn_input.value=16 --out`), trace)...)
 
 	for name, flags := range map[string]string{"one pool": "", "two pools": "--set cluster.prefill={} --set cluster.decode.router.mode=round_robin"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage(t)
-			answer := s.runForSummary(program, append(strings.Fields("recommend --router cache_aware --slo ttft<=150ms --attain 90% --vary seed=1 --max-gpus 8 "+times+" "+flags),
-				trace, "--out", s.dir, "--server-command", "vllm serve tiny --api-key PLANTED --max-num-seqs 4 --block-size 16 --max-model-len 4096")...)
+			rig := newStage(t)
+			answer := rig.runForSummary(program, append(strings.Fields("recommend --router cache_aware --slo ttft<=150ms --attain 90% --vary seed=1 --max-gpus 8 "+times+" "+flags),
+				trace, "--out", rig.dir, "--server-command", "vllm serve tiny --api-key PLANTED --max-num-seqs 4 --block-size 16 --max-model-len 4096")...)
 			instances := int(answer.Get("best.instances").Int())
 			if instances < 2 {
 				t.Fatalf("the fleet needs no router: %s", answer.Get("best"))
@@ -324,25 +335,27 @@ func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
 
 			var ports []string
 			for range instances {
-				ports = append(ports, s.freePort())
+				ports = append(ports, rig.freePort())
 			}
-			port := s.freePort()
-			script := exec.Command(filepath.Join(s.dir, "launch.sh"))
-			script.Env = append(os.Environ(), path, "REPRISE="+program, "TIMES="+times, "API_KEY="+s.key,
-				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+s.freePort())
+			port := rig.freePort()
+			script := exec.Command(filepath.Join(rig.dir, "launch.sh"))
+			script.Env = append(os.Environ(), path, "REPRISE="+program, "TIMES="+times, "API_KEY="+rig.key,
+				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+rig.freePort())
 
-			replay := []string{"replay", trace, "--target", s.startAndAwaitPage(script, port, "/readiness"), "--cache-salt", "none"}
-			real := s.runForSummary(program, replay...).Get("repetitions.0.summary")
-			simulated := s.runForSummary(program, "simulate", s.dir)
+			replay := []string{"replay", trace, "--target", rig.startAndAwaitPage(script, port, "/readiness"), "--cache-salt", "none"}
+			real := rig.runForSummary(program, replay...).Get("repetitions.0.summary")
+			simulated := rig.runForSummary(program, "simulate", rig.dir)
 
 			const completed, reuse = "completed_requests", "prefix_cache_reused_ratio"
 			t.Logf("%d instances reuse %v, and %v when simulated", instances, real.Get(reuse), simulated.Get(reuse))
-			if real.Get(completed).Int() != 36 || flags == "" && math.Abs(real.Get(reuse).Float()-simulated.Get(reuse).Float()) > 0.02 {
+			reuseGap := math.Abs(real.Get(reuse).Float() - simulated.Get(reuse).Float())
+			const wantCalls = 36 // 12 tasks of 3 turns
+			if real.Get(completed).Int() != wantCalls || (flags == "" && reuseGap > 0.02) {
 				t.Errorf("%s of 36 calls completed; findings: %s", real.Get(completed), real.Get("findings"))
 			}
 
 			for _, port := range ports {
-				if page := s.getBody("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
+				if page := rig.getBody("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
 					t.Errorf("the instance on port %s got no request", port)
 				}
 			}
@@ -361,9 +374,9 @@ func (s *loopbackRig) getBody(url string) string {
 }
 
 func TestTheRoutersParseTheirLinesInLaunchScripts(t *testing.T) {
-	s := newStage(t)
+	rig := newStage(t)
 	const parse = `exec python -c 'import sys, %s.launch_router as r; r.parse_router_args(sys.argv[1:])._validate_router_args()' "$@"`
-	path := s.standIns(map[string]string{
+	path := rig.standIns(map[string]string{
 		"vllm":        "exec sleep 600",
 		"sglang":      "exec sleep 600",
 		"vllm-router": fmt.Sprintf(parse, "vllm_router"),

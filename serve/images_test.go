@@ -27,19 +27,21 @@ func TestAnImageTakesItsTokensInEachAPI(t *testing.T) {
 	)
 
 	// Each image has 12 pixels, and the server counts a token for each pixel.
-	post := func(r *runningServer, path, fields string, width int) gjson.Result {
+	post := func(server *runningServer, path, fields string, width int) gjson.Result {
 		var file bytes.Buffer
-		expect.NoError(t, png.Encode(&file, image.NewGray(image.Rect(0, 0, width, 12/width))))
-		q := httptest.NewRequest("POST", path, strings.NewReader(fmt.Sprintf(" {"+fields+"}", base64.StdEncoding.EncodeToString(file.Bytes()))))
+		picture := image.NewGray(image.Rect(0, 0, width, 12/width))
+		expect.NoError(t, png.Encode(&file, picture))
+		body := fmt.Sprintf(" {"+fields+"}", base64.StdEncoding.EncodeToString(file.Bytes()))
+		q := httptest.NewRequest("POST", path, strings.NewReader(body))
 		q.Header.Set("Content-Type", "application/json")
 
 		w := httptest.NewRecorder()
-		r.ServeHTTP(w, q)
+		server.ServeHTTP(w, q)
 		return gjson.Parse(w.Body.String())
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		r := startServer(t, 1, smallWith(t), serve.Options{
+		server := startServer(t, 1, smallWith(t), serve.Options{
 			OutputTokens: 2,
 			ImageTokens:  func(width, height int) int { return width * height },
 		})
@@ -62,12 +64,14 @@ func TestAnImageTakesItsTokensInEachAPI(t *testing.T) {
 				want:   400,
 			},
 		} {
-			if got := post(r, c.path, c.fields, c.width); got.Get(c.figure).Int() != c.want {
+			got := post(server, c.path, c.fields, c.width)
+
+			if got.Get(c.figure).Int() != c.want {
 				t.Errorf("%+v: %s", c, got.Raw)
 			}
 		}
 
-		if !r.stop(t).Findings.Has("images") {
+		if !server.stop(t).Findings.Has("images") {
 			t.Error("the simulation got no images")
 		}
 	})

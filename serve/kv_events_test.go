@@ -30,7 +30,7 @@ func startKVPublisher(t *testing.T, set ...string) (*runningServer, zmq4.Socket)
 		t.Fatal(err)
 	}
 
-	v, err := config.PrepareServing(smallWith(t, set...), config.Options{
+	serving, err := config.PrepareServing(smallWith(t, set...), config.Options{
 		Blocks: func(_ *cluster.Instance, e *engine.BlockEvent, atMs float64) {
 			events.Tell(0, e, atMs)
 		},
@@ -38,9 +38,10 @@ func startKVPublisher(t *testing.T, set ...string) (*runningServer, zmq4.Socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &runningServer{serving: v, ended: make(chan simulate.End, 1), halt: cancel}
-	r.backend = serve.NewBackend(0, v.Stepper)
-	r.Server = serve.NewServer(r.backend, serve.Options{Model: "m", ContextTokens: v.ContextTokens(), Events: events})
+	r := &runningServer{serving: serving, ended: make(chan simulate.End, 1), halt: cancel}
+	r.backend = serve.NewBackend(0, serving.Stepper)
+	options := serve.Options{Model: "m", ContextTokens: serving.ContextTokens(), Events: events}
+	r.Server = serve.NewServer(r.backend, options)
 	go func() {
 		end, _ := r.backend.Run(ctx)
 		r.ended <- end
@@ -85,8 +86,8 @@ func decodeEventBatch(t *testing.T, m zmq4.Msg) (number uint64, events []decoded
 
 // Subscribers receive stored blocks with their tokens, and evictions, with consecutive sequence numbers.
 func TestSubscribersReceiveStoresAndEvictions(t *testing.T) {
-	r, sub := startKVPublisher(t)
-	defer r.stop(t)
+	server, sub := startKVPublisher(t)
+	defer server.stop(t)
 	received := make(chan zmq4.Msg, 1)
 	go func() {
 		for {
@@ -98,11 +99,12 @@ func TestSubscribersReceiveStoresAndEvictions(t *testing.T) {
 		}
 	}()
 
-	holds, last := map[uint64]bool{}, uint64(0)
+	holds := map[uint64]bool{}
+	var last uint64
 	removed := 0
 	for n := 1; removed < 5; n++ {
 		prompt := []uint32{uint32(n), 2, 3, 4, 5, 6, 7, 8, 9}
-		r.sendRequest(t.Context(), "POST", "/v1/completions", fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":4,"cache_salt":"s%d"}`, n, n%2), nil)
+		server.sendRequest(t.Context(), "POST", "/v1/completions", fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":4,"cache_salt":"s%d"}`, n, n%2), nil)
 
 		for waiting := true; waiting; {
 			select {
@@ -153,8 +155,8 @@ func applyKVEvent(t *testing.T, e decodedKVEvent, prompt []uint32, holds map[uin
 
 // For unsalted prompts, event hashes equal the block keys that routers use.
 func TestHashesOfEventsAreKeys(t *testing.T) {
-	r, sub := startKVPublisher(t)
-	defer r.stop(t)
+	server, sub := startKVPublisher(t)
+	defer server.stop(t)
 	got := make(chan []uint64, 1)
 	go func() {
 		m, err := sub.Recv()
@@ -167,12 +169,13 @@ func TestHashesOfEventsAreKeys(t *testing.T) {
 
 	for n := uint32(1); ; n++ { // until the subscription has reached the publisher
 		body := fmt.Sprintf(`{"prompt":[%d,2,3,4,5,6,7,8,9],"max_tokens":1}`, n)
-		r.sendRequest(t.Context(), "POST", "/v1/completions", body, nil)
+		server.sendRequest(t.Context(), "POST", "/v1/completions", body, nil)
 
 		select {
 		case hashes := <-got:
 			for m := n; m > 0; m-- {
-				keys := token.IDs([]uint32{m, 2, 3, 4, 5, 6, 7, 8, 9}).Keys(nil, 4)
+				prompt := token.IDs([]uint32{m, 2, 3, 4, 5, 6, 7, 8, 9})
+				keys := prompt.Keys(nil, 4)
 				if slices.Contains(keys, token.Key(hashes[0])) { // blocks may be published one by one
 					return
 				}
@@ -195,7 +198,8 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for word := range uint64(9) {
-		events.Tell(0, &engine.BlockEvent{Kind: engine.Stored, Words: []uint64{word}, To: 1}, 0)
+		stored := &engine.BlockEvent{Kind: engine.Stored, Words: []uint64{word}, To: 1}
+		events.Tell(0, stored, 0)
 	}
 
 	client := zmq4.NewDealer(ctx)
@@ -224,9 +228,9 @@ func TestMissedEventsCanBeReplayed(t *testing.T) {
 				break
 			}
 
-			number, told := decodeEventBatch(t, m)
-			if number != want || len(told) != 1 || told[0].Hashes[0] != want {
-				t.Fatalf("from %d: number %d, %+v, want %d", from, number, told, want)
+			number, batch := decodeEventBatch(t, m)
+			if number != want || len(batch) != 1 || batch[0].Hashes[0] != want {
+				t.Fatalf("from %d: number %d, %+v, want %d", from, number, batch, want)
 			}
 		}
 	}

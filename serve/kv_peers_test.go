@@ -11,30 +11,32 @@ import (
 )
 
 func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
-	k, err := NewKVEvents(t.Context(), "tcp://127.0.0.1:0", "kv", 1, 16)
+	events, err := NewKVEvents(t.Context(), "tcp://127.0.0.1:0", "kv", 1, 16)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := k.publishers[0]
+	publisher := events.publishers[0]
 
 	var healthy *zmq4.Conn // the second; the first never reads
 	for range 2 {
-		c, err := net.Dial("tcp", s.addr.String())
+		c, err := net.Dial("tcp", publisher.addr.String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if healthy, err = zmq4.Open(c, null.Security(), zmq4.Sub, nil, false, nil); err != nil {
+		healthy, err = zmq4.Open(c, null.Security(), zmq4.Sub, nil, false, nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 		healthy.SendMsg(zmq4.NewMsgString("\x01k"))
 	}
 
 	state := func() (subscribed, queued int64) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for to := range s.subscribers {
-			subscribed, queued = subscribed+to.numSubscriptions.Load(), queued+to.queuedBytes.Load()
+		publisher.mu.Lock()
+		defer publisher.mu.Unlock()
+		for to := range publisher.subscribers {
+			subscribed += to.numSubscriptions.Load()
+			queued += to.queuedBytes.Load()
 		}
 		return subscribed, queued
 	}
@@ -44,8 +46,9 @@ func TestAStalledSubscriberLosesOnlyItsOwnMessages(t *testing.T) {
 
 	payload := make([]byte, 1<<20)
 	for i := range uint64(64) {
-		s.publish(kvMessage{i, payload})
-		if m, err := healthy.RecvMsg(); err != nil || binary.BigEndian.Uint64(m.Frames[1]) != i {
+		publisher.publish(kvMessage{i, payload})
+		m, err := healthy.RecvMsg()
+		if err != nil || binary.BigEndian.Uint64(m.Frames[1]) != i {
 			t.Fatalf("message %d: %v", i, err)
 		}
 	}

@@ -2,7 +2,6 @@ package serve_test
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/serve"
 	"github.com/reprise-sim/reprise/token"
@@ -23,21 +23,21 @@ import (
 // turns builds the request for an agent's turn in each API. say is the previous reply.
 var turns = map[string]func(turn int, say string) string{
 	"/v1/messages": func(turn int, say string) string {
-		talk := `{"role":"user","content":[{"type":"text","text":"what is in the folder?"}]}`
+		history := `{"role":"user","content":[{"type":"text","text":"what is in the folder?"}]}`
 		if turn > 0 {
-			talk += fmt.Sprintf(`,{"role":"assistant","content":[{"type":"text","text":%s},{"type":"tool_use","id":"t","name":"ls","input":{"dir":"/"}}]},`, say) +
+			history += fmt.Sprintf(`,{"role":"assistant","content":[{"type":"text","text":%s},{"type":"tool_use","id":"t","name":"ls","input":{"dir":"/"}}]},`, say) +
 				`{"role":"system","content":"there is little time"},` +
 				`{"role":"user","content":[{"type":"tool_result","tool_use_id":"t","content":"a file"}]}`
 		}
-		return fmt.Sprintf(`{"model":"m","system":"be brief","max_tokens":30,"stream":%v,"messages":[%s],"tools":[{"name":"ls","input_schema":{"type":"object"}}]}`, turn > 0, talk)
+		return fmt.Sprintf(`{"model":"m","system":"be brief","max_tokens":30,"stream":%v,"messages":[%s],"tools":[{"name":"ls","input_schema":{"type":"object"}}]}`, turn > 0, history)
 	},
 	"/v1/responses": func(turn int, say string) string {
-		talk := `{"role":"user","content":"who wrote the file?"}`
+		history := `{"role":"user","content":"who wrote the file?"}`
 		if turn > 0 {
-			talk += fmt.Sprintf(`,{"role":"assistant","content":%s},{"type":"function_call","call_id":"c","name":"ls","arguments":"{}"},`, say) +
+			history += fmt.Sprintf(`,{"role":"assistant","content":%s},{"type":"function_call","call_id":"c","name":"ls","arguments":"{}"},`, say) +
 				`{"type":"function_call_output","call_id":"c","output":"nobody"}`
 		}
-		return fmt.Sprintf(`{"model":"m","instructions":"be brief","stream":%v,"input":[%s],"tools":[{"type":"function","name":"ls","parameters":{"type":"object"}}]}`, turn > 0, talk)
+		return fmt.Sprintf(`{"model":"m","instructions":"be brief","stream":%v,"input":[%s],"tools":[{"type":"function","name":"ls","parameters":{"type":"object"}}]}`, turn > 0, history)
 	},
 }
 
@@ -46,9 +46,9 @@ var turns = map[string]func(turn int, say string) string{
 func TestReplayedAgentsGetTheSameCacheHits(t *testing.T) {
 	words := func(template string) serve.Tokenizer {
 		dir := t.TempDir()
-		if err := errors.Join(os.CopyFS(dir, os.DirFS("../tokenize/testdata")), os.WriteFile(filepath.Join(dir, "chat_template.jinja"), []byte(template), 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		expect.NoError(t, os.CopyFS(dir, os.DirFS("../tokenize/testdata")))
+		templatePath := filepath.Join(dir, "chat_template.jinja")
+		expect.NoError(t, os.WriteFile(templatePath, []byte(template), 0o600))
 
 		m, err := tokenize.Open(dir)
 		if err != nil {
@@ -150,7 +150,9 @@ func recordAndReplay(t *testing.T, tokenizer serve.Tokenizer, path string, body 
 				} `json:"prompt_tokens_details"`
 			}
 		}
-		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != http.StatusOK || got.Usage.Details.Cached != cached[i] || i > 0 && cached[i] == 0 {
+		err := json.Unmarshal(w.Body.Bytes(), &got)
+		laterTurnIsCold := i > 0 && cached[i] == 0
+		if err != nil || w.Code != http.StatusOK || got.Usage.Details.Cached != cached[i] || laterTurnIsCold {
 			t.Errorf("call %d found %d tokens in the cache: %s", i, cached[i], w.Body)
 		}
 	}

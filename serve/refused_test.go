@@ -9,13 +9,19 @@ import (
 
 // Errors match vLLM 0.32 in status, type and param. The context length is 48 tokens.
 func TestErrorsMatchVLLM(t *testing.T) {
-	r := startSmallServer(t, 0)
-	defer r.stop(t)
+	server := startSmallServer(t, 0)
+	defer server.stop(t)
 
 	const (
-		completions, chat, generate = "/v1/completions", "/v1/chat/completions", "/inference/v1/generate"
-		messages, responses         = "/v1/messages", "/v1/responses"
-		form, content               = "Bad Request", "BadRequestError"
+		completions = "/v1/completions"
+		chat        = "/v1/chat/completions"
+		generate    = "/inference/v1/generate"
+		messages    = "/v1/messages"
+		responses   = "/v1/responses"
+
+		// These are the types of errors in a request's form and in its content.
+		form    = "Bad Request"
+		content = "BadRequestError"
 	)
 	for _, c := range []struct{ path, body, kind, param string }{
 		{completions, `null`, form, ""},
@@ -67,33 +73,38 @@ func TestErrorsMatchVLLM(t *testing.T) {
 		{responses, `{"input":"x","tool_choice":"required"}`, content, "tool_choice"},
 		{responses, `{"input":"x","tools":[{"type":"custom","name":"p","format":{"type":"grammar"}}]}`, content, "tools"},
 	} {
-		w := r.sendRequest(t.Context(), http.MethodPost, c.path, c.body, nil)
+		w := server.sendRequest(t.Context(), http.MethodPost, c.path, c.body, nil)
 
 		var got struct {
 			Error struct{ Type, Param string }
 		}
-		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != http.StatusBadRequest || got.Error.Type != c.kind || got.Error.Param != c.param {
+		err := json.Unmarshal(w.Body.Bytes(), &got)
+		isExpectedError := got.Error.Type == c.kind && got.Error.Param == c.param
+		if err != nil || w.Code != http.StatusBadRequest || !isExpectedError {
 			t.Errorf("%s: %d %s, want %s of %q", c.body, w.Code, w.Body, c.kind, c.param)
 		}
 	}
 
 	asForm := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
-	if w := r.sendRequest(t.Context(), http.MethodPost, completions, `{"prompt":"x"}`, asForm); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "Unsupported Media Type") {
+	w := server.sendRequest(t.Context(), http.MethodPost, completions, `{"prompt":"x"}`, asForm)
+	if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "Unsupported Media Type") {
 		t.Errorf("a form: %d %s", w.Code, w.Body)
 	}
 }
 
 // vLLM 0.32 accepts all of these.
 func TestLenientParsingMatchesVLLM(t *testing.T) {
-	r := startSmallServer(t, 0)
-	defer r.stop(t)
+	server := startSmallServer(t, 0)
+	defer server.stop(t)
 
 	for _, body := range []string{
 		`{"prompt":"x","max_tokens":"5","n":2.0,"stream":"false","stop_token_ids":[],"top_k":-1}`,
 		`{"prompt":"x","max_tokens":null,"stop":null,"stream_options":null,"cache_salt":null,"temperature":null,"n":1}`,
 		`{"prompt":"x","priority":7,"best_of":3,"unknown":{}}`,
 	} {
-		if w := r.sendRequest(t.Context(), http.MethodPost, "/v1/completions", body, nil); w.Code != http.StatusOK {
+		w := server.sendRequest(t.Context(), http.MethodPost, "/v1/completions", body, nil)
+
+		if w.Code != http.StatusOK {
 			t.Errorf("%s: %d %s", body, w.Code, w.Body)
 		}
 	}

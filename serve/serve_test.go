@@ -142,8 +142,8 @@ func TestResponsesMatchScenarios(t *testing.T) {
 				}
 				o.Tokenizer = m
 			}
-			r := startServer(t, 1, smallWith(t), o)
-			defer r.stop(t)
+			server := startServer(t, 1, smallWith(t), o)
+			defer server.stop(t)
 
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				header := http.Header{}
@@ -156,9 +156,12 @@ func TestResponsesMatchScenarios(t *testing.T) {
 
 				synctest.Wait() // let the metrics of the previous request settle
 				began := time.Now()
-				w := r.sendRequest(t.Context(), strings.ToUpper(d.Cmd), d.CmdArgs[0].Key, d.Input, header)
+				method := strings.ToUpper(d.Cmd)
+				w := server.sendRequest(t.Context(), method, d.CmdArgs[0].Key, d.Input, header)
 				took := time.Since(began).Microseconds() / 1000
-				return strings.TrimSpace(fmt.Sprintf("%d %s after %v ms\n%s", w.Code, w.Header().Get("Content-Type"), took, condensedBody(w))) + "\n"
+
+				head := fmt.Sprintf("%d %s after %v ms\n", w.Code, w.Header().Get("Content-Type"), took)
+				return strings.TrimSpace(head+condensedBody(w)) + "\n"
 			})
 		})
 	})
@@ -179,9 +182,9 @@ func TestAHangUpCancelsTheRequest(t *testing.T) {
 		`{"prompt":[[1,2,3,4,5],[6]],"n":2,"max_tokens":40,"stream":false}`: 4,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := startSmallServer(t, 1, "engine.max_num_seqs=1")
+			server := startSmallServer(t, 1, "engine.max_num_seqs=1")
 			ctx, hangUp := context.WithCancel(context.Background())
-			go r.sendRequest(ctx, "POST", "/v1/completions", body, nil)
+			go server.sendRequest(ctx, "POST", "/v1/completions", body, nil)
 			time.Sleep(15 * time.Millisecond)
 
 			began := time.Now()
@@ -189,13 +192,13 @@ func TestAHangUpCancelsTheRequest(t *testing.T) {
 				time.Sleep(2 * time.Millisecond)
 				hangUp()
 			}()
-			w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[6,7],"max_tokens":1}`, nil)
+			w := server.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[6,7],"max_tokens":1}`, nil)
 
-			// The hang-up at 2 ms, at most the rest of a decode, and a prefill.
+			// The call waits 2 ms for the hang-up, at most 2 ms for the rest of a decode, and 10 ms for its prefill.
 			if took := time.Since(began); w.Code != 200 || took > 14*time.Millisecond {
 				t.Errorf("%d after %v: %s", w.Code, took, w.Body)
 			}
-			if s := r.stop(t).Accounting; s.Cancelled != calls || s.Completed != 1 {
+			if s := server.stop(t).Accounting; s.Cancelled != calls || s.Completed != 1 {
 				t.Errorf("%d cancelled, %d completed", s.Cancelled, s.Completed)
 			}
 		})
@@ -205,15 +208,15 @@ func TestAHangUpCancelsTheRequest(t *testing.T) {
 // Stopping the server sends an error to open calls and counts them as unfinished.
 func TestShutdownFailsOpenRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := startSmallServer(t, 1)
+		server := startSmallServer(t, 1)
 		answers := make(chan *httptest.ResponseRecorder)
 		for _, stream := range []bool{false, true} {
 			body := fmt.Sprintf(`{"prompt":[1,2,3],"max_tokens":40,"n":2,"stream":%v}`, stream)
-			go func() { answers <- r.sendRequest(context.Background(), "POST", "/v1/completions", body, nil) }()
+			go func() { answers <- server.sendRequest(context.Background(), "POST", "/v1/completions", body, nil) }()
 		}
 		time.Sleep(20 * time.Millisecond)
 
-		s := r.stop(t).Accounting
+		accounting := server.stop(t).Accounting
 
 		for range 2 {
 			w := <-answers
@@ -222,14 +225,14 @@ func TestShutdownFailsOpenRequests(t *testing.T) {
 			}
 		}
 		// Each of the two requests has two outputs.
-		if s.Unfinished != 4 {
-			t.Errorf("%d unfinished", s.Unfinished)
+		if accounting.Unfinished != 4 {
+			t.Errorf("%d unfinished", accounting.Unfinished)
 		}
 
-		if w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1]}`, nil); w.Code != 503 {
+		if w := server.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1]}`, nil); w.Code != 503 {
 			t.Errorf("%d: %s", w.Code, w.Body)
 		}
-		if w := r.sendRequest(t.Context(), "GET", "/health", "", nil); w.Code != 503 {
+		if w := server.sendRequest(t.Context(), "GET", "/health", "", nil); w.Code != 503 {
 			t.Errorf("health: %d", w.Code)
 		}
 	})
@@ -238,15 +241,16 @@ func TestShutdownFailsOpenRequests(t *testing.T) {
 // A slow client gets several tokens per chunk and loses none.
 func TestSlowClientsGetLargerChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := startSmallServer(t, 1)
-		defer r.stop(t)
-		q := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":20,"stream":true,"return_token_ids":true}`))
-		q.Header.Set("Content-Type", "application/json")
+		server := startSmallServer(t, 1)
+		defer server.stop(t)
+		request := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":20,"stream":true,"return_token_ids":true}`))
+		request.Header.Set("Content-Type", "application/json")
 		w := &slowWriter{ResponseRecorder: httptest.NewRecorder()}
 
-		r.ServeHTTP(w, q)
+		server.ServeHTTP(w, request)
 
-		chunks, ids := bytes.Count(w.Body.Bytes(), []byte(`"token_ids":`)), 0
+		chunks := bytes.Count(w.Body.Bytes(), []byte(`"token_ids":`))
+		ids := 0
 		for _, part := range strings.Split(w.Body.String(), `"token_ids":[`)[1:] {
 			list, _, _ := strings.Cut(part, "]")
 			ids += strings.Count(list, ",") + 1
@@ -260,14 +264,14 @@ func TestSlowClientsGetLargerChunks(t *testing.T) {
 // Headers are flushed immediately, one prefill before the first token.
 func TestAStreamBeginsBeforeItsFirstToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := startSmallServer(t, 1)
-		defer r.stop(t)
-		q := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":2,"stream":true}`))
-		q.Header.Set("Content-Type", "application/json")
+		server := startSmallServer(t, 1)
+		defer server.stop(t)
+		request := httptest.NewRequest("POST", "/v1/completions", strings.NewReader(`{"prompt":[1,2,3],"max_tokens":2,"stream":true}`))
+		request.Header.Set("Content-Type", "application/json")
 		w := &flushTimeRecorder{ResponseRecorder: httptest.NewRecorder()}
 
 		began := time.Now()
-		r.ServeHTTP(w, q)
+		server.ServeHTTP(w, request)
 
 		if len(w.flushes) < 2 ||
 			w.flushes[0].Sub(began) != 0 ||
@@ -303,15 +307,15 @@ func TestSpeedScalesTime(t *testing.T) {
 		0:   0,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := startSmallServer(t, speed)
+			server := startSmallServer(t, speed)
 
 			began := time.Now()
-			w := r.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1,2,3],"max_tokens":10}`, nil)
+			w := server.sendRequest(t.Context(), "POST", "/v1/completions", `{"prompt":[1,2,3],"max_tokens":10}`, nil)
 
 			if took := time.Since(began); w.Code != 200 || took.Round(time.Microsecond) != want {
 				t.Errorf("speed %v: %d after %v, want %v", speed, w.Code, took, want)
 			}
-			if s := r.stop(t); s.DurationMs != 28 {
+			if s := server.stop(t); s.DurationMs != 28 {
 				t.Errorf("speed %v: %v ms of simulated time", speed, s.DurationMs)
 			}
 		})
@@ -321,30 +325,31 @@ func TestSpeedScalesTime(t *testing.T) {
 // The first Ctrl-C drains open requests, and the second aborts them.
 func TestAServerClosesInTwoSteps(t *testing.T) {
 	for hurry, decodeMs := range map[bool]string{false: "5", true: "3600000"} { // the aborted request must not finish first
-		v := mustPrepareServing(t, smallWith(t, "latency.decode_ms="+decodeMs))
-		backend := serve.NewBackend(1, v.Stepper)
+		serving := mustPrepareServing(t, smallWith(t, "latency.decode_ms="+decodeMs))
+		backend := serve.NewBackend(1, serving.Stepper)
 		server := serve.NewServer(backend, serve.Options{Model: "m", ContextTokens: 48})
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		closing, first := context.WithCancel(t.Context())
-		now, second := context.WithCancel(t.Context())
+		closing, drain := context.WithCancel(t.Context())
+		aborting, abort := context.WithCancel(t.Context())
 		over := make(chan error)
 		go func() {
-			_, err := serve.Listen(l, server, backend, closing, now)
+			_, err := serve.Listen(listener, server, backend, closing, aborting)
 			over <- err
 		}()
 
-		answer, err := http.Post("http://"+l.Addr().String()+"/v1/completions", "application/json", strings.NewReader(`{"prompt":[1],"max_tokens":10,"stream":true}`))
+		url := "http://" + listener.Addr().String() + "/v1/completions"
+		answer, err := http.Post(url, "application/json", strings.NewReader(`{"prompt":[1],"max_tokens":10,"stream":true}`))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		first()
+		drain()
 		if hurry {
-			second()
+			abort()
 		}
 
 		text, err := io.ReadAll(answer.Body)
@@ -354,12 +359,12 @@ func TestAServerClosesInTwoSteps(t *testing.T) {
 		if err := <-over; err != nil {
 			t.Error(err)
 		}
-		if l.Close() == nil {
+		if listener.Close() == nil {
 			t.Error("the listener is still open")
 		}
 
-		second()
-		result, err := v.Finish(simulate.End{})
+		abort()
+		result, err := serving.Finish(simulate.End{})
 		if err != nil || (result.Summary.Accounting.Unfinished == 1) != hurry {
 			t.Errorf("hurry %v: %+v, %v", hurry, result.Summary.Accounting, err)
 		}

@@ -21,7 +21,10 @@ func (plain llamaServer) noticesLearning(t *testing.T, folder string) {
 		recordedOn llamaServer
 		against    string
 		leastShare float64
-	}{{learner, "in the recording", 0.8}, {plain, "in the first repetition", 0.6}} {
+	}{
+		{recordedOn: learner, against: "in the recording", leastShare: 0.8},
+		{recordedOn: plain, against: "in the first repetition", leastShare: 0.6},
+	} {
 		story := []jsonObject{{"role": "user", "content": fmt.Sprint("Write story number ", seed)}}
 		path := c.recordedOn.recordTrace(t, chatPath, jsonObject{
 			"messages":    story,

@@ -30,8 +30,10 @@ func (s llamaServer) recordTokenIDs(t *testing.T, path string, request jsonObjec
 
 // recordTrace sends one request through a recorder, and returns the path of the trace.
 func (s llamaServer) recordTrace(t *testing.T, path string, request jsonObject) string {
-	address, out := "127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "trace.jsonl")
-	cmd := exec.CommandContext(t.Context(), "reprise", "record", "--upstream", string(s), "--listen", address, "--out", out)
+	address := "127.0.0.1:" + freePort(t)
+	out := filepath.Join(t.TempDir(), "trace.jsonl")
+	cmd := exec.CommandContext(t.Context(), "reprise", "record",
+		"--upstream", string(s), "--listen", address, "--out", out)
 	expect.NoError(t, cmd.Start())
 	recorder := llamaServer("http://" + address)
 	for !recorder.isHealthy() && s.isHealthy() {
@@ -59,7 +61,12 @@ func (s llamaServer) recordsIDs(t *testing.T) {
 	text := s.post(t, "/apply-template", jsonObject{"messages": messages}).Get("prompt").Str
 	wantPrompt := idsOf(s.post(t, "/tokenize", jsonObject{"content": text, "add_special": true}).Get("tokens"))
 
-	for name, ending := range map[string]jsonObject{"limit": {}, "end token": {"grammar": `root ::= "4."`, "logit_bias": [][]any{{"4", 50}, {".", 50}, {s.tokenize(t, "<|im_end|>")[0], 100}}}} {
+	endToken := s.tokenize(t, "<|im_end|>")[0]
+	bias := [][]any{{"4", 50}, {".", 50}, {endToken, 100}}
+	for name, ending := range map[string]jsonObject{
+		"limit":     {},
+		"end token": {"grammar": `root ::= "4."`, "logit_bias": bias},
+	} {
 		request := jsonObject{"prompt": wantPrompt, "temperature": 0, "max_tokens": 5, "cache_prompt": false, "return_tokens": true}
 		maps.Copy(request, ending)
 		want := idsOf(s.post(t, "/completion", request).Get("tokens"))
@@ -67,7 +74,8 @@ func (s llamaServer) recordsIDs(t *testing.T) {
 		delete(request, "prompt")
 		request["messages"] = messages
 		for _, request["stream"] = range []bool{false, true} {
-			if prompt, output := s.recordTokenIDs(t, chatPath, request); !slices.Equal(prompt, wantPrompt) || !slices.Equal(output, want) {
+			prompt, output := s.recordTokenIDs(t, chatPath, request)
+			if !slices.Equal(prompt, wantPrompt) || !slices.Equal(output, want) {
 				t.Errorf("%s, stream %v: %v and %v, want %v and %v", name, request["stream"], prompt, output, wantPrompt, want)
 			}
 		}
@@ -85,8 +93,11 @@ func (s llamaServer) recordsToolCalls(t *testing.T) {
 		return r.URL.Path == chatPath
 	})
 
-	_, output := scripted.recordTokenIDs(t, chatPath, jsonObject{"messages": []jsonObject{{"role": "user", "content": "a"}}})
-	if got := s.post(t, "/detokenize", jsonObject{"tokens": append([]uint32{}, output...)}).Get("content").Str; got != want {
+	messages := []jsonObject{{"role": "user", "content": "a"}}
+	_, output := scripted.recordTokenIDs(t, chatPath, jsonObject{"messages": messages})
+
+	detokenized := s.post(t, "/detokenize", jsonObject{"tokens": append([]uint32{}, output...)})
+	if got := detokenized.Get("content").Str; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -103,7 +114,8 @@ func (s llamaServer) walksTheGuide(t *testing.T) {
 	}
 	script += "reprise replay agents.jsonl.zst --target http://localhost:8000\n! reprise fit --target http://localhost:8000"
 
-	said := runScript(t, t.TempDir(), strings.NewReplacer("http://localhost:8000", string(s), ":8080", ":"+freePort(t)).Replace(script))
+	addresses := strings.NewReplacer("http://localhost:8000", string(s), ":8080", ":"+freePort(t))
+	said := runScript(t, t.TempDir(), addresses.Replace(script))
 
 	said = strings.Join(strings.Fields(said), " ")
 	for text, want := range map[string]int{"(12 with token ids)": 1, "1200 forced and 1200 verified": 1, "--tokens exact": 1,

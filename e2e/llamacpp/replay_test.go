@@ -47,7 +47,8 @@ func writeTrace(t *testing.T, calls []callTokens, asTurns bool) (dir string) {
 }
 
 func (s llamaServer) endTokens(t *testing.T) []uint32 {
-	return idsOf(s.post(t, "/completion", jsonObject{"prompt": "a", "n_predict": 1, "ignore_eos": true, "temperature": 0}).Get("generation_settings.logit_bias.#.token"))
+	response := s.post(t, "/completion", jsonObject{"prompt": "a", "n_predict": 1, "ignore_eos": true, "temperature": 0})
+	return idsOf(response.Get("generation_settings.logit_bias.#.token"))
 }
 
 func (s llamaServer) replaysTurns(t *testing.T) {
@@ -85,10 +86,12 @@ func (s llamaServer) replaysTurns(t *testing.T) {
 // oddCalls draws outputs of split characters, special tokens and single bytes, and damages some.
 // REPRISE_LLAMACPP_SEED draws others.
 func (s llamaServer) oddCalls(t *testing.T, n int) (calls []callTokens) {
-	draw := rand.New(rand.NewPCG(gjson.Parse(cmp.Or(os.Getenv("REPRISE_LLAMACPP_SEED"), "1")).Uint(), 0))
+	seed := gjson.Parse(cmp.Or(os.Getenv("REPRISE_LLAMACPP_SEED"), "1")).Uint()
+	draw := rand.New(rand.NewPCG(seed, 0))
 	words := strings.Split("你,好,안,ส,न,П,🦙,✅,→,─,──,│,é,ß, ,\n,\",\\,a, a,]>,\x00,\x7f,\ufffd,\u200d,\U0010ffff,<|im_start|>,<|im_end|>", ",")
 	word := func() string { return words[draw.IntN(len(words))] }
-	ends, prompt := s.endTokens(t), s.tokenize(t, "a")
+	ends := s.endTokens(t)
+	prompt := s.tokenize(t, "a")
 
 	for range n {
 		text := word()

@@ -171,7 +171,8 @@ func (s llamaServer) startProxy(t *testing.T, intercept func(http.ResponseWriter
 func (s llamaServer) withoutBudget(t *testing.T) llamaServer {
 	return s.startProxy(t, func(_ http.ResponseWriter, r *http.Request) bool {
 		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte("reasoning_"), []byte("something_"))))
+		renamed := bytes.ReplaceAll(body, []byte("reasoning_"), []byte("something_"))
+		r.Body = io.NopCloser(bytes.NewReader(renamed))
 		return false
 	})
 }

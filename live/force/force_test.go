@@ -63,7 +63,8 @@ type callScenario struct {
 
 func parseStory(t *testing.T, td *datadriven.TestData) *callScenario {
 	t.Helper()
-	s := &callScenario{node: trace.Node{ID: "s1/0", Line: 7, Extends: -1, Details: &trace.Details{}}}
+	node := trace.Node{ID: "s1/0", Line: 7, Extends: -1, Details: &trace.Details{}}
+	s := &callScenario{node: node}
 	var name string
 	td.ScanArgs(t, "mode", &name)
 	var err error
@@ -158,38 +159,39 @@ func (s *callScenario) rejectReason() string {
 }
 
 func (s *callScenario) checkAnswer(t *testing.T, td *datadriven.TestData) string {
-	a := &wire.Answer{Finish: "length"}
-	td.MaybeScanArgs(t, "finish", &a.Finish)
+	answer := &wire.Answer{Finish: "length"}
+	td.MaybeScanArgs(t, "finish", &answer.Finish)
 	if arg, ok := td.Arg("ids"); ok {
 		for _, id := range parseTokenIDs(t, td, arg.Vals) {
-			a.IDs = append(a.IDs, int32(id))
+			answer.IDs = append(answer.IDs, int32(id))
 		}
 	}
 	if arg, ok := td.Arg("usage"); ok {
 		n := parseTokenIDs(t, td, arg.Vals)
-		a.Usage = &wire.Usage{PromptTokens: int32(n[0]), CompletionTokens: int32(n[1])}
+		answer.Usage = &wire.Usage{PromptTokens: int32(n[0]), CompletionTokens: int32(n[1])}
 	}
 
-	c := s.buildCall(t, td)
+	call := s.buildCall(t, td)
 	var b strings.Builder
-	for _, d := range s.mode.Differences(c, a) {
+	for _, d := range s.mode.Differences(call, answer) {
 		fmt.Fprintln(&b, d)
 	}
-	fmt.Fprintf(&b, "%d of %d tokens verified\n", force.Verified(c, a), c.N)
+	fmt.Fprintf(&b, "%d of %d tokens verified\n", force.Verified(call, answer), call.N)
 	return b.String()
 }
 
 func TestModesAreSortedStrongestFirst(t *testing.T) {
-	if got, want := force.Names(), []string{"native", "plugin", "length", "text", "none"}; !slices.Equal(got, want) {
+	want := []string{"native", "plugin", "length", "text", "none"}
+	if got := force.Names(); !slices.Equal(got, want) {
 		t.Errorf("modes %v, want %v", got, want)
 	}
 }
 
 // Synthetic ids are equal exactly where the trace's tokens are.
 func TestSyntheticIDsPreserveSharedPrefixes(t *testing.T) {
-	f := force.NewFiller(1000)
+	filler := force.NewFiller(1000)
 	ids := func(s *token.Seq) []uint32 {
-		return f.Append(nil, &trace.Node{
+		return filler.Append(nil, &trace.Node{
 			ID:          "n",
 			Input:       s,
 			InputTokens: int32(s.Len()),
@@ -198,20 +200,26 @@ func TestSyntheticIDsPreserveSharedPrefixes(t *testing.T) {
 
 	a := ids(token.Blocks([]uint64{1, 2, 3}, 4, 10, 0))
 	b := ids(token.Blocks([]uint64{1, 2, 9}, 4, 12, 0))
-	if !slices.Equal(a[:8], b[:8]) || slices.Equal(a[8:10], b[8:10]) {
+	sameStart := slices.Equal(a[:8], b[:8])
+	if !sameStart || slices.Equal(a[8:10], b[8:10]) {
 		t.Errorf("ids\n %v and\n %v, want the first 8 equal and the next not", a, b)
 	}
 
-	if c := ids(token.Blocks([]uint64{1}, 4, 4, 77)); slices.Equal(a[:4], c) {
-		t.Errorf("block 1 of another scope got the same ids: %v", c)
+	otherScope := ids(token.Blocks([]uint64{1}, 4, 4, 77))
+	if slices.Equal(a[:4], otherScope) {
+		t.Errorf("block 1 of another scope got the same ids: %v", otherScope)
 	}
 
-	extended := token.Blocks([]uint64{1, 2, 3}, 4, 10, 0).Extend(6, token.IDs([]uint32{5, 6}))
-	if got, want := ids(extended), append(slices.Clone(a[:6]), 5, 6); !slices.Equal(got, want) {
+	base := token.Blocks([]uint64{1, 2, 3}, 4, 10, 0)
+	extended := base.Extend(6, token.IDs([]uint32{5, 6}))
+	want := append(slices.Clone(a[:6]), 5, 6)
+	if got := ids(extended); !slices.Equal(got, want) {
 		t.Errorf("ids %v, want %v", got, want)
 	}
 
-	if other := f.Append(nil, &trace.Node{ID: "m", InputTokens: 4}); slices.Equal(other, f.Append(nil, &trace.Node{ID: "n", InputTokens: 4})) {
+	one := filler.Append(nil, &trace.Node{ID: "m", InputTokens: 4})
+	other := filler.Append(nil, &trace.Node{ID: "n", InputTokens: 4})
+	if slices.Equal(one, other) {
 		t.Errorf("two length-only prompts are equal: %v", other)
 	}
 
@@ -248,20 +256,23 @@ func TestDecodedPromptsAreTheRecordedText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, _ := force.Find(force.Text)
-	style := force.StyleOf(m)
+	mode, _ := force.Find(force.Text)
+	style := force.StyleOf(mode)
 	style.Text = force.Decoded(model)
-	c := &force.Call{N: 1, Sampling: &force.Sampling{}}
-	c.Prompt, _ = model.Encode(text, false)
+	call := &force.Call{N: 1, Sampling: &force.Sampling{}}
+	call.Prompt, _ = model.Encode(text, false)
 
-	for _, c.MadeUp = range []bool{false, true} {
+	for _, call.MadeUp = range []bool{false, true} {
 		var body struct{ Prompt string }
-		if err := json.Unmarshal(force.In(m, style).Append(nil, c), &body); err != nil {
+		request := force.In(mode, style).Append(nil, call)
+		if err := json.Unmarshal(request, &body); err != nil {
 			t.Fatal(err)
 		}
 
-		if again, _ := model.Encode(body.Prompt, false); len(again) != len(c.Prompt) || (body.Prompt == text) == c.MadeUp {
-			t.Errorf("made up %v: %q has %d tokens, want %d", c.MadeUp, body.Prompt, len(again), len(c.Prompt))
+		again, _ := model.Encode(body.Prompt, false)
+		isRecordedText := body.Prompt == text
+		if len(again) != len(call.Prompt) || isRecordedText == call.MadeUp {
+			t.Errorf("made up %v: %q has %d tokens, want %d", call.MadeUp, body.Prompt, len(again), len(call.Prompt))
 		}
 	}
 }
@@ -272,7 +283,8 @@ func TestBlocksWithOneIDDoNotRepeatTheirTokens(t *testing.T) {
 	}
 
 	blocks := idsOf(token.Blocks([]uint64{7, 7, 7}, 4, 12, 0))
-	continued := idsOf(token.Blocks([]uint64{7, 7}, 4, 5, 0).Extend(5, trace.BlockOutput(7, 7, 0)))
+	start := token.Blocks([]uint64{7, 7}, 4, 5, 0)
+	continued := idsOf(start.Extend(5, trace.BlockOutput(7, 7, 0)))
 
 	expect.Equal(t, "distinct ids", len(slices.Compact(slices.Sorted(slices.Values(blocks)))), 12)
 	expect.Equal(t, "the same run in two leaves", continued, blocks)
@@ -285,8 +297,9 @@ func TestAChatRequestKeepsOneWordAndItsLogprobs(t *testing.T) {
 	mode = force.In(mode, force.Style{Endpoint: endpoint, Text: force.Spellings[0]})
 	sampling, err := force.ParseSampling([]byte(`{"logprobs":3}`))
 	expect.NoError(t, err)
+	call := &force.Call{Prompt: []uint32{1, 2, 3}, N: 5, Sampling: sampling}
 
-	body := gjson.ParseBytes(mode.Append(nil, &force.Call{Prompt: []uint32{1, 2, 3}, N: 5, Sampling: sampling}))
+	body := gjson.ParseBytes(mode.Append(nil, call))
 
 	expect.Equal(t, "words", len(strings.Fields(body.Get("messages.0.content").Str)), 1)
 	expect.Equal(t, "fields", body.Get("[logprobs,top_logprobs,max_completion_tokens]").Raw, "[true,3,5]")

@@ -25,25 +25,25 @@ import (
 //	----
 //	whether the last server has that token id, or else its vocabulary size
 func TestCapabilitiesAreDetected(t *testing.T) {
-	var o livetest.Options
+	var options livetest.Options
 	datadriven.RunTest(t, "testdata/servers.txt", func(t *testing.T, td *datadriven.TestData) (out string) {
 		if td.Cmd == "ask" {
-			o = parseServerOptions(t, td)
+			options = parseServerOptions(t, td)
 		}
 
 		synctest.Test(t, func(t *testing.T) {
 			network := livetest.NewNetwork()
-			defer network.Serve("server", livetest.New(o))()
+			defer network.Serve("server", livetest.New(options))()
 			client := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 			defer client.Close()
-			p := &probe.Prober{Client: client, URL: "http://server"}
-			td.MaybeScanArgs(t, "want", &p.Model)
-			td.MaybeScanArgs(t, "recorded", &p.Recorded)
+			prober := &probe.Prober{Client: client, URL: "http://server"}
+			td.MaybeScanArgs(t, "want", &prober.Model)
+			td.MaybeScanArgs(t, "recorded", &prober.Recorded)
 			if td.HasArg("nobody") {
-				p.URL = "http://nobody"
+				prober.URL = "http://nobody"
 			}
 
-			c, err := p.Ask(context.Background())
+			capabilities, err := prober.Ask(context.Background())
 
 			switch {
 			case err != nil:
@@ -51,11 +51,12 @@ func TestCapabilitiesAreDetected(t *testing.T) {
 			case td.Cmd == "knows":
 				var id uint32
 				td.ScanArgs(t, "id", &id)
-				if out = "yes"; !p.Knows(context.Background(), c, id) {
-					out = fmt.Sprintf("no, it has %d", p.Vocabulary(context.Background(), c, id))
+				out = "yes"
+				if !prober.Knows(context.Background(), capabilities, id) {
+					out = fmt.Sprintf("no, it has %d", prober.Vocabulary(context.Background(), capabilities, id))
 				}
 			default:
-				out = strings.Join(c.Lines(), "\n")
+				out = strings.Join(capabilities.Lines(), "\n")
 			}
 		})
 		return out
@@ -63,24 +64,24 @@ func TestCapabilitiesAreDetected(t *testing.T) {
 }
 
 func parseServerOptions(t *testing.T, td *datadriven.TestData) livetest.Options {
-	o := livetest.Options{
+	options := livetest.Options{
 		TraceReplay: td.HasArg("trace_replay"), ScaleOut: td.HasArg("scale_out"), Plugin: td.HasArg("plugin"),
 		CachedCount: td.HasArg("cached"), Times: td.HasArg("times"), NoTokenIDs: td.HasArg("no_ids"),
 	}
 	if td.HasArg("experts") {
-		o.Experts = &livetest.Experts{Layers: 4, TopK: 2, Count: 16, Return: td.HasArg("return_experts")}
+		options.Experts = &livetest.Experts{Layers: 4, TopK: 2, Count: 16, Return: td.HasArg("return_experts")}
 		if td.HasArg("routes_dir") {
-			o.Experts.RoutesDir = t.TempDir()
+			options.Experts.RoutesDir = t.TempDir()
 		}
 	}
 
-	td.MaybeScanArgs(t, "model", &o.Model)
+	td.MaybeScanArgs(t, "model", &options.Model)
 	if td.HasArg("refuses") {
 		var text string
 		td.ScanArgs(t, "refuses", &text)
-		o.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{Refuse: text} }
+		options.Faults = func(*livetest.Received) livetest.Faults { return livetest.Faults{Refuse: text} }
 	}
-	return o
+	return options
 }
 
 func TestCountersCoverOnlyTheRun(t *testing.T) {
@@ -89,14 +90,16 @@ func TestCountersCoverOnlyTheRun(t *testing.T) {
 		defer network.Serve("server", livetest.New(livetest.Options{Plugin: true}))()
 		client := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer client.Close()
-		p := &probe.Prober{Client: client, URL: "http://server"}
+		prober := &probe.Prober{Client: client, URL: "http://server"}
 
-		before := p.Counters(context.Background())
-		if _, err := p.Ask(context.Background()); err != nil || before == nil {
+		before := prober.Counters(context.Background())
+		if _, err := prober.Ask(context.Background()); err != nil || before == nil {
 			t.Fatal(before, err)
 		}
 
-		if got, want := p.Counters(context.Background()).Since(*before), (probe.Counters{CallsForced: 1, TokensForced: 3, TokensVerified: 3}); got != want {
+		got := prober.Counters(context.Background()).Since(*before)
+		want := probe.Counters{CallsForced: 1, TokensForced: 3, TokensVerified: 3}
+		if got != want {
 			t.Errorf("counted %+v, want %+v", got, want)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/live/livetest"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/metrics"
@@ -19,7 +20,9 @@ const forced = `{"prompt":[1,2,3,4,5,6,7,8,9,10],"max_tokens":6,"stream":%v,"str
 	`"return_token_ids":true,"vllm_xargs":{"reprise_tokens":[11,12,13,14,15,16]}}`
 
 // sendForcedCall sends one forced call of six tokens, using synctest's fake clock.
-func sendForcedCall(t *testing.T, o livetest.Options, stream bool, change func(*wire.Options), during func(cancel func())) (a *wire.Answer) {
+func sendForcedCall(
+	t *testing.T, o livetest.Options, stream bool, change func(*wire.Options), during func(cancel func()),
+) (a *wire.Answer) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		o.Plugin = true
@@ -65,6 +68,10 @@ func formatChunks(a *wire.Answer) string {
 	return strings.TrimSpace(b.String())
 }
 
+func failedWith(a *wire.Answer, kind metrics.Reason) bool {
+	return a.Failure != nil && a.Failure.Kind == kind
+}
+
 // The prompt of ten tokens takes 20 ms, so the six output tokens come at 30 to 80 ms.
 func TestEveryChunkIsTimed(t *testing.T) {
 	for _, c := range []struct {
@@ -82,9 +89,10 @@ func TestEveryChunkIsTimed(t *testing.T) {
 	} {
 		a := sendForcedCall(t, pacedServerOptions(c.faults), c.stream, nil, nil)
 
-		if a.Failure != nil || formatChunks(a) != c.want || fmt.Sprint(a.IDs) != "[11 12 13 14 15 16]" || a.Finish != "length" {
-			t.Errorf("%s: %s, ids %v, finish %q, failure %v; want %s", c.what, formatChunks(a), a.IDs, a.Finish, a.Failure, c.want)
-		}
+		expect.Equal(t, c.what+": failure", a.Failure, nil)
+		expect.Equal(t, c.what+": chunks", formatChunks(a), c.want)
+		expect.Equal(t, c.what+": ids", a.IDs, []int32{11, 12, 13, 14, 15, 16})
+		expect.Equal(t, c.what+": finish reason", a.Finish, "length")
 
 		cached, known := a.Usage.Cached()
 		if a.Usage.PromptTokens != 10 || a.Usage.CompletionTokens != 6 || cached != 0 || !known {
@@ -108,25 +116,83 @@ func TestFailuresAreClassified(t *testing.T) {
 		ids    int
 		endMs  float64
 	}{
-		{"refused", livetest.Faults{Refuse: "token ids [1024] are outside the vocabulary"}, metrics.ServerRefused, "outside the vocabulary", 0, 0},
-		{"refused inside the stream", livetest.Faults{InStream: "max_tokens must equal"}, metrics.ServerRefused, "max_tokens must equal", 0, 20},
-		{"overloaded", livetest.Faults{Unavailable: 1, RetryAfter: "3"}, metrics.ServerError, "overloaded", 0, 0},
-		{"dies in mid-stream", livetest.Faults{ErrorAfter: 2}, metrics.ServerError, "the engine died", 2, 40},
-		{"the connection ends", livetest.Faults{BreakAfter: 3}, metrics.BrokenStream, "EOF", 3, 50},
-		{"garbage", livetest.Faults{Garbage: 1}, metrics.BrokenStream, `the response makes no sense: unexpected end of JSON input in "{\"choices\":["`, 1, 30},
-		{"no finish reason", livetest.Faults{NoFinish: true}, metrics.BrokenStream, "the output ended after 6 tokens without a finish_reason", 6, 80},
-		{"stalls", livetest.Faults{StallAfter: 4}, metrics.Stalled, "nothing came for 1s", 4, 1060},
+		{
+			what:   "refused",
+			faults: livetest.Faults{Refuse: "token ids [1024] are outside the vocabulary"},
+			kind:   metrics.ServerRefused,
+			detail: "outside the vocabulary",
+			ids:    0,
+			endMs:  0,
+		},
+		{
+			what:   "refused inside the stream",
+			faults: livetest.Faults{InStream: "max_tokens must equal"},
+			kind:   metrics.ServerRefused,
+			detail: "max_tokens must equal",
+			ids:    0,
+			endMs:  20,
+		},
+		{
+			what:   "overloaded",
+			faults: livetest.Faults{Unavailable: 1, RetryAfter: "3"},
+			kind:   metrics.ServerError,
+			detail: "overloaded",
+			ids:    0,
+			endMs:  0,
+		},
+		{
+			what:   "dies in mid-stream",
+			faults: livetest.Faults{ErrorAfter: 2},
+			kind:   metrics.ServerError,
+			detail: "the engine died",
+			ids:    2,
+			endMs:  40,
+		},
+		{
+			what:   "the connection ends",
+			faults: livetest.Faults{BreakAfter: 3},
+			kind:   metrics.BrokenStream,
+			detail: "EOF",
+			ids:    3,
+			endMs:  50,
+		},
+		{
+			what:   "garbage",
+			faults: livetest.Faults{Garbage: 1},
+			kind:   metrics.BrokenStream,
+			detail: `the response makes no sense: unexpected end of JSON input in "{\"choices\":["`,
+			ids:    1,
+			endMs:  30,
+		},
+		{
+			what:   "no finish reason",
+			faults: livetest.Faults{NoFinish: true},
+			kind:   metrics.BrokenStream,
+			detail: "the output ended after 6 tokens without a finish_reason",
+			ids:    6,
+			endMs:  80,
+		},
+		{
+			what:   "stalls",
+			faults: livetest.Faults{StallAfter: 4},
+			kind:   metrics.Stalled,
+			detail: "nothing came for 1s",
+			ids:    4,
+			endMs:  1060,
+		},
 	} {
-		a := sendForcedCall(t, pacedServerOptions(c.faults), true, func(o *wire.Options) { o.Stall = time.Second }, nil)
+		setStall := func(o *wire.Options) { o.Stall = time.Second }
+		a := sendForcedCall(t, pacedServerOptions(c.faults), true, setStall, nil)
 
-		if a.Failure == nil || a.Failure.Kind != c.kind || !strings.Contains(a.Failure.Detail, c.detail) {
+		if !failedWith(a, c.kind) || !strings.Contains(a.Failure.Detail, c.detail) {
 			t.Errorf("%s: failure %v, want %s: %s", c.what, a.Failure, c.kind, c.detail)
 			continue
 		}
 		if len(a.IDs) != c.ids || a.LastByteMs != c.endMs {
 			t.Errorf("%s: %d ids, end at %v ms; want %d at %v", c.what, len(a.IDs), a.LastByteMs, c.ids, c.endMs)
 		}
-		if want := map[metrics.Reason]int{metrics.ServerRefused: 400, metrics.BrokenStream: 200}[c.kind]; want > 0 && a.Failure.Status != want {
+		statusByKind := map[metrics.Reason]int{metrics.ServerRefused: 400, metrics.BrokenStream: 200}
+		if want := statusByKind[c.kind]; want > 0 && a.Failure.Status != want {
 			t.Errorf("%s: status %d, want %d", c.what, a.Failure.Status, want)
 		}
 	}
@@ -141,9 +207,11 @@ func TestRetryAfterIsReturned(t *testing.T) {
 }
 
 func TestACallTimesOut(t *testing.T) {
-	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{}), true, func(o *wire.Options) { o.Timeout = 45 * time.Millisecond }, nil)
+	setTimeout := func(o *wire.Options) { o.Timeout = 45 * time.Millisecond }
 
-	if a.Failure == nil || a.Failure.Kind != metrics.TimedOut || len(a.IDs) != 2 || a.LastByteMs != 45 {
+	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{}), true, setTimeout, nil)
+
+	if !failedWith(a, metrics.TimedOut) || len(a.IDs) != 2 || a.LastByteMs != 45 {
 		t.Errorf("failure %v, %d ids, end at %v; want timed_out after 2 ids at 45 ms", a.Failure, len(a.IDs), a.LastByteMs)
 	}
 }
@@ -154,7 +222,7 @@ func TestAnInterruptedCallKeepsItsTokens(t *testing.T) {
 		cancel()
 	})
 
-	if a.Failure == nil || a.Failure.Kind != metrics.Interrupted || len(a.IDs) != 3 {
+	if !failedWith(a, metrics.Interrupted) || len(a.IDs) != 3 {
 		t.Errorf("failure %v, %d ids; want interrupted after 3", a.Failure, len(a.IDs))
 	}
 }
@@ -162,7 +230,8 @@ func TestAnInterruptedCallKeepsItsTokens(t *testing.T) {
 func TestEchoedKeysAreMasked(t *testing.T) {
 	const key = "sk-0123456789"
 	for _, f := range []livetest.Faults{{Refuse: "no such key: Bearer " + key}, {InStream: "no such key: " + key}} {
-		a := sendForcedCall(t, pacedServerOptions(f), true, func(o *wire.Options) { o.Secrets = []string{key, "no"} }, nil)
+		setSecrets := func(o *wire.Options) { o.Secrets = []string{key, "no"} }
+		a := sendForcedCall(t, pacedServerOptions(f), true, setSecrets, nil)
 
 		if a.Failure == nil || !strings.HasPrefix(a.Failure.Detail, "no such key: ") ||
 			strings.Contains(a.Failure.Detail, key) {
@@ -175,7 +244,8 @@ func TestHeadersAreSentAsTheyAreGiven(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got *http.Request
 		network := livetest.NewNetwork()
-		defer network.Serve("server", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r }))()
+		keepRequest := func(_ http.ResponseWriter, r *http.Request) { got = r }
+		defer network.Serve("server", http.HandlerFunc(keepRequest))()
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
 		header := http.Header{"Host": {"model.example"}, "X-A": {"1", "2"}}
@@ -186,7 +256,9 @@ func TestHeadersAreSentAsTheyAreGiven(t *testing.T) {
 			},
 			"a GET": func() { _, _, _ = c.Get(context.Background(), "http://server/v1/models", header) },
 		} {
-			if ask(); got.Host != "model.example" || fmt.Sprint(got.Header["X-A"]) != "[1 2]" {
+			ask()
+
+			if got.Host != "model.example" || fmt.Sprint(got.Header["X-A"]) != "[1 2]" {
 				t.Errorf("%s came to %s with %v", what, got.Host, got.Header)
 			}
 		}
@@ -197,16 +269,19 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("server", http.RedirectHandler("http://other/", http.StatusTemporaryRedirect))()
-		defer network.Serve("other", http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a redirection was followed") }))()
+		fail := func(http.ResponseWriter, *http.Request) { t.Error("a redirection was followed") }
+		defer network.Serve("other", http.HandlerFunc(fail))()
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
 
-		a := c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Body: []byte("{}")})
+		request := &wire.Request{URL: "http://server/v1/completions", Body: []byte("{}")}
+		a := c.Do(context.Background(), request)
 		if a.Failure == nil || a.Failure.Error() != "server_refused: 307: moved to http://other/" {
 			t.Errorf("failure %v", a.Failure)
 		}
 
-		if _, _, err := c.Get(context.Background(), "http://server/v1/models", nil); err == nil || err.Error() != "the page has moved to http://other/ (status 307)" {
+		_, _, err := c.Get(context.Background(), "http://server/v1/models", nil)
+		if err == nil || err.Error() != "the page has moved to http://other/ (status 307)" {
 			t.Errorf("error %v", err)
 		}
 	})
@@ -222,11 +297,14 @@ func TestGetTimesOut(t *testing.T) {
 		for want, o := range map[string]wire.Options{
 			"nothing came for 1s": {Stall: time.Second}, "the call took more than 1s": {Timeout: time.Second},
 		} {
-			o.Dial, o.Now = network.Dial, func() float64 { return 0 }
+			o.Dial = network.Dial
+			o.Now = func() float64 { return 0 }
 			c := wire.NewClient(o)
 
 			began := time.Now()
-			if _, _, err := c.Get(context.Background(), "http://server/v1/models", nil); err == nil || err.Error() != want || time.Since(began) != time.Second {
+			_, _, err := c.Get(context.Background(), "http://server/v1/models", nil)
+
+			if err == nil || err.Error() != want || time.Since(began) != time.Second {
 				t.Errorf("error %v after %v, want %s after 1 s", err, time.Since(began), want)
 			}
 			c.Close()
@@ -243,9 +321,10 @@ func TestAMalformedResponseIsReported(t *testing.T) {
 		c := wire.NewClient(wire.Options{Dial: network.Dial, Now: func() float64 { return 0 }})
 		defer c.Close()
 
-		a := c.Do(context.Background(), &wire.Request{URL: "http://server/v1/completions", Body: []byte("{}")})
+		request := &wire.Request{URL: "http://server/v1/completions", Body: []byte("{}")}
+		a := c.Do(context.Background(), request)
 
-		if a.Failure == nil || a.Failure.Kind != metrics.BrokenStream || !strings.Contains(a.Failure.Detail, "1.5") {
+		if !failedWith(a, metrics.BrokenStream) || !strings.Contains(a.Failure.Detail, "1.5") {
 			t.Errorf("failure %v, want it to name the invalid id", a.Failure)
 		}
 	})
@@ -258,9 +337,10 @@ func TestAMissingServerIsUnreachable(t *testing.T) {
 	})
 	defer c.Close()
 
-	a := c.Do(context.Background(), &wire.Request{URL: "http://nobody/v1/completions", Body: []byte("{}")})
+	request := &wire.Request{URL: "http://nobody/v1/completions", Body: []byte("{}")}
+	a := c.Do(context.Background(), request)
 
-	if a.Failure == nil || a.Failure.Kind != metrics.Unreachable || !math.IsNaN(a.FirstByteMs) || !math.IsNaN(a.WrittenMs) {
+	if !failedWith(a, metrics.Unreachable) || !math.IsNaN(a.FirstByteMs) || !math.IsNaN(a.WrittenMs) {
 		t.Errorf("failure %v, first byte %v", a.Failure, a.FirstByteMs)
 	}
 }
@@ -289,13 +369,17 @@ func TestConnectionsAreReused(t *testing.T) {
 }
 
 // sendCalls sends n calls on synctest's fake clock, and passes each response and its return time to each.
-func sendCalls(t *testing.T, h http.Handler, o wire.Options, n int, each func(i int, a *wire.Answer, atMs float64)) {
+func sendCalls(
+	t *testing.T, h http.Handler, o wire.Options, n int,
+	each func(i int, a *wire.Answer, atMs float64),
+) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		network := livetest.NewNetwork()
 		defer network.Serve("server", h)()
 		began := time.Now()
-		o.Dial, o.Now = network.Dial, func() float64 { return float64(time.Since(began)) / 1e6 }
+		o.Dial = network.Dial
+		o.Now = func() float64 { return float64(time.Since(began)) / 1e6 }
 		c := wire.NewClient(o)
 		defer c.Close()
 
@@ -333,7 +417,8 @@ func TestAnyByteResetsTheStallTimer(t *testing.T) {
 		fmt.Fprint(w, `data: {"choices":[{"token_ids":[1],"finish_reason":"length"}]}`+"\n\ndata: [DONE]\n\n")
 	})
 
-	sendCalls(t, comments, wire.Options{Stall: time.Second}, 1, func(_ int, a *wire.Answer, atMs float64) {
+	options := wire.Options{Stall: time.Second}
+	sendCalls(t, comments, options, 1, func(_ int, a *wire.Answer, atMs float64) {
 		if a.Failure != nil || atMs != 4500 {
 			t.Errorf("failure %v at %v ms, want an answer at 4500", a.Failure, atMs)
 		}
@@ -358,7 +443,9 @@ func TestAnEndlessResponseIsAborted(t *testing.T) {
 }
 
 func TestServerMessagesAreSanitized(t *testing.T) {
-	a := sendForcedCall(t, pacedServerOptions(livetest.Faults{Refuse: "no:\x1b[2J \n  see\u0085" + strings.Repeat("x", 1000)}), true, nil, nil)
+	faults := livetest.Faults{Refuse: "no:\x1b[2J \n  see\u0085" + strings.Repeat("x", 1000)}
+
+	a := sendForcedCall(t, pacedServerOptions(faults), true, nil, nil)
 
 	// The message is cut after 500 characters, of which 12 precede the first x.
 	if want := "no: [2J see " + strings.Repeat("x", 488) + "…"; a.Failure == nil || a.Failure.Detail != want {

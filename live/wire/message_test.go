@@ -75,7 +75,9 @@ func TestErrorsNameJSONTypes(t *testing.T) {
 }
 
 func TestDeepNestingFailsOneAnswerOnly(t *testing.T) {
-	if err := new(message).parse([]byte(`{"a":` + strings.Repeat("[", 16<<20))); err == nil {
+	nested := `{"a":` + strings.Repeat("[", 16<<20)
+
+	if err := new(message).parse([]byte(nested)); err == nil {
 		t.Error("no error")
 	}
 }
@@ -108,7 +110,8 @@ func TestStreamsWithoutChoicesAreRead(t *testing.T) {
 		"server_error: 503: out of memory": {event("5", 1, `{"type":"abort","message":"out of memory","status_code":503}`)},
 		`broken_stream: 200: the response makes no sense: output_ids must hold whole numbers below 2^31, but holds "1.5"`: {event("1.5", 1, done)},
 	} {
-		a, got := &Answer{Status: 200}, ""
+		a := &Answer{Status: 200}
+		got := ""
 		for i, text := range events {
 			var m message
 			if err := m.parse([]byte(text)); err != nil {

@@ -44,7 +44,8 @@ func TestAnswersAreFoundByContent(t *testing.T) {
 	completeCall(store, seqOfIDs(1, 2), seqOfIDs(3, 4), 13, 14)
 	completeCall(store, seqOfIDs(1, 2), seqOfIDs(3, 5), 23, 25)
 	completeCall(store, seqOfIDs(1, 2, 3, 4, 6), seqOfIDs(7), 17)
-	completeCall(store, token.Blocks([]uint64{8, 8}, 2, 3, 0), trace.BlockOutput(8, 4, 0), 81, 82, 83, 84)
+	logPrompt := token.Blocks([]uint64{8, 8}, 2, 3, 0)
+	completeCall(store, logPrompt, trace.BlockOutput(8, 4, 0), 81, 82, 83, 84)
 	completeCall(store, token.Stream(5, 1), token.Stream(6, 2), 61, 62)
 
 	for _, c := range []struct {
@@ -73,7 +74,8 @@ func TestTheFirstOfEqualCallsGivesTheAnswer(t *testing.T) {
 	first := beginCall(store, seqOfIDs(1), seqOfIDs(2))
 	second := beginCall(store, seqOfIDs(1), seqOfIDs(2))
 
-	expect.Equal(t, "stored answers", []bool{first != nil, second != nil}, []bool{true, false})
+	expect.Equal(t, "the first answer is stored", first != nil, true)
+	expect.Equal(t, "the second answer is stored", second != nil, false)
 }
 
 func TestLaterTurnsRepeatWhatAnEarlyTurnSent(t *testing.T) {
@@ -107,7 +109,8 @@ func TestTheTraceDecidesTheLengthOfAQuote(t *testing.T) {
 
 		completeCall(store, seqOfIDs(1), seqOfIDs(2, 3, 4), c.written...)
 
-		expect.Equal(t, c.name, releasePromptJSON(store, "", seqOfIDs(1, 2, 3, 4, 5)), c.want)
+		nextTurn := seqOfIDs(1, 2, 3, 4, 5)
+		expect.Equal(t, c.name, releasePromptJSON(store, "", nextTurn), c.want)
 		expect.Equal(t, c.name+": answers without ids", store.NumWithoutIDs, c.wantWithoutIDs)
 	}
 }
@@ -148,7 +151,8 @@ func TestTheLeastRecentlyUsedAnswerIsDroppedAndMissedOnce(t *testing.T) {
 
 func TestASharedPrefixMissesNoDroppedAnswer(t *testing.T) {
 	store := NewStore(false, 0)
-	completeCall(store, token.Blocks([]uint64{1, 2}, 2, 4, 0), trace.BlockOutput(2, 2, 0), 11, 12)
+	prompt := token.Blocks([]uint64{1, 2}, 2, 4, 0)
+	completeCall(store, prompt, trace.BlockOutput(2, 2, 0), 11, 12)
 
 	releasePromptJSON(store, "", token.Blocks([]uint64{1, 3, 3}, 2, 6, 0))
 	releasePromptJSON(store, "", token.Blocks([]uint64{1, 2, 4}, 2, 6, 0))

@@ -15,8 +15,11 @@ import (
 )
 
 // vocabularyPieces is a vocabulary in which "─" is E2 94 80, "│" is E2 94 82 and "→" is E2 86 92.
-var vocabularyPieces = []string{0: "<end>", 1: "a", 2: "b", 3: " c", 4: "\xe2", 5: "\x94", 6: "\x80", 7: "\xe2\x94", 8: "\x82",
-	9: "─│x", 10: "", 11: "\x00", 12: "\x86\x92", 13: "\xff", 14: "ab"}
+var vocabularyPieces = []string{
+	0: "<end>", 1: "a", 2: "b", 3: " c",
+	4: "\xe2", 5: "\x94", 6: "\x80", 7: "\xe2\x94", 8: "\x82",
+	9: "─│x", 10: "", 11: "\x00", 12: "\x86\x92", 13: "\xff", 14: "ab",
+}
 
 // longestFirst tokenizes a text.
 func longestFirst(text string) (tokens []any) {
@@ -41,7 +44,7 @@ func longestFirst(text string) (tokens []any) {
 
 // newForcer returns the forcer of a server that answers the trial of the budget with trial.
 func newForcer(t testing.TB, trial ...int) *Forcer {
-	f, err := New(t.Context(), func(_ context.Context, path string, request map[string]any, answer any) error {
+	post := func(_ context.Context, path string, request map[string]any, answer any) error {
 		reply := map[string]any{"tokens": trial, "generation_settings": json.RawMessage(`{"logit_bias":[{"token":1},{"token":0}]}`)}
 		switch path {
 		case "/tokenize":
@@ -55,9 +58,14 @@ func newForcer(t testing.TB, trial ...int) *Forcer {
 		}
 		text, _ := json.Marshal(reply)
 		return json.Unmarshal(text, answer)
-	}, len(vocabularyPieces))
+	}
+
+	f, err := New(t.Context(), post, len(vocabularyPieces))
 	expect.NoError(t, err)
-	f.vocabulary.pieceByID[4], f.vocabulary.pieceByID[5] = vocabularyPieces[4], vocabularyPieces[5] // as if from earlier outputs
+
+	// These pieces are known as if from earlier outputs.
+	f.vocabulary.pieceByID[4] = vocabularyPieces[4]
+	f.vocabulary.pieceByID[5] = vocabularyPieces[5]
 	return f
 }
 
@@ -85,7 +93,8 @@ func TestAnOutputGetsItsMembers(t *testing.T) {
 
 		err := f.Prepare(t.Context(), c.output)
 
-		if got := gjson.Get("{"+string(f.Members(c.output))+"}", c.member).String(); got != c.want || err != nil {
+		request := "{" + string(f.Members(c.output)) + "}"
+		if got := gjson.Get(request, c.member).String(); got != c.want || err != nil {
 			t.Errorf("%s: %s, %v, want %s", name, got, err, c.want)
 		}
 	}
@@ -122,7 +131,8 @@ func FuzzOnlyWholeTextIsForced(f *testing.F) {
 			output = append(output, uint32(id))
 			text += vocabularyPieces[id]
 		}
-		impossible := !utf8.ValidString(text) || slices.Contains(output[:max(0, len(output)-1)], 0)
+		endsEarly := slices.Contains(output[:max(0, len(output)-1)], 0)
+		impossible := !utf8.ValidString(text) || endsEarly
 
 		if newForcer(t, 1, 2, 3).Prepare(t.Context(), output) == nil && impossible {
 			t.Errorf("%v is forced", output)

@@ -18,13 +18,15 @@ func TestEveryFailedLookupIsReported(t *testing.T) {
 	const lookups = 8
 	for failing := range lookups + 1 {
 		sent := 0
-		f, err := New(t.Context(), func(ctx context.Context, path string, request map[string]any, answer any) error {
+		post := func(ctx context.Context, path string, request map[string]any, answer any) error {
 			sent++
 			if sent == failing+1 {
 				return io.ErrClosedPipe
 			}
 			return server(ctx, path, request, answer)
-		}, len(vocabularyPieces))
+		}
+
+		f, err := New(t.Context(), post, len(vocabularyPieces))
 		if err == nil {
 			delete(f.vocabulary.pieceByID, 1)
 			err = f.Prepare(t.Context(), []uint32{1, 2, 0})
@@ -38,7 +40,8 @@ func TestAStartTagHasAtMostEightTokens(t *testing.T) {
 	// The server makes one token of "ab", so the tags must part between a and b.
 	for length, want := range map[int]int{2: 2, 8: 8, 9: 10} {
 		f := newForcer(t, 1, 2, 3)
-		tokens, err := f.vocabulary.lookUpTokens(t.Context(), append(slices.Repeat([]uint32{1}, length), 2))
+		output := append(slices.Repeat([]uint32{1}, length), 2)
+		tokens, err := f.vocabulary.lookUpTokens(t.Context(), output)
 		expect.NoError(t, err)
 
 		_, sampled, err := f.findBudget(t.Context(), tokens)
