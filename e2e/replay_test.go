@@ -190,7 +190,7 @@ func TestSilentCutsAreCaughtBeforeSending(t *testing.T) {
 			"vocabulary"},
 		"grammar": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"structured_outputs":{"regex":"a+"}},"input"`, 1),
 			"structured_outputs"},
-		"choices": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"n":2},"input"`, 1), "n"},
+		"choices": {strings.Replace(node(10, 3), `"input"`, `"sampling":{"n":2},"input"`, 1), "sampling.n"},
 		"nothing": {node(10, 0), "empty_output"},
 	} {
 		t.Run(name, func(t *testing.T) {

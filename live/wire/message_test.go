@@ -20,13 +20,16 @@ func FuzzMessage(f *testing.F) {
 			return
 		}
 
+		// The message comes twice, so that it also meets an answer that has ids.
 		a := &Answer{Status: 200}
-		before := len(a.IDs)
-		if failure := a.addMessage(&m, 1); failure != nil && failure.Kind == "" {
-			t.Fatal("failure without a kind")
-		}
-		if (a.Tokens() < 0 && a.Usage == nil) || len(a.IDs) < before {
-			t.Fatalf("%d tokens", a.Tokens())
+		for range 2 {
+			before := len(a.IDs)
+			if failure := a.addMessage(&m, 1); failure != nil && failure.Kind == "" {
+				t.Fatal("failure without a kind")
+			}
+			if (a.Tokens() < 0 && a.Usage == nil) || len(a.IDs) < before {
+				t.Fatalf("%d tokens", a.Tokens())
+			}
 		}
 	})
 }
