@@ -74,6 +74,7 @@ func (w *workerCase) engineSettings(t *testing.T) engine.Settings {
 	s.NumGPUBlocks, s.BlockSize, s.MaxModelLen = r.NumGPUBlocks, r.BlockSize, r.MaxModelLen
 	s.MaxNumSeqs, s.MaxNumBatchedTokens = cmp.Or(r.MaxNumSeqs, math.MaxInt32), cmp.Or(r.MaxBatched, math.MaxInt32)
 	s.EnablePrefixCaching, s.EnableChunkedPrefill = r.PrefixCaching, r.Chunked
+
 	// The reference accepts settings that have no effect; Reprise refuses them.
 	if s.DPSize > 1 {
 		s.PrefillScheduleInterval = max(1, r.Cadence)
@@ -87,12 +88,14 @@ func (w *workerCase) engineSettings(t *testing.T) engine.Settings {
 			s.SGLang.SchedulePolicy = "fifo"
 		}
 	}
+
 	if r.Drafts > 0 {
 		s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: r.Drafts, Seed: r.Seed}
 		var rates []float64
 		expectNoError(t, json.Unmarshal([]byte("["+cmp.Or(r.Rates, "0.85, 0.3")+"]"), &rates)) // with AISimulate's default
 		s.Speculative.Acceptance.Rates = rates[:min(len(rates), r.Drafts)]
 	}
+
 	expectNoError(t, engine.Resolve(&s))
 	return s
 }
@@ -101,7 +104,11 @@ func (w *workerCase) buildPool(t *testing.T, role metrics.Pool, size int, router
 	r, p := &w.Rank, run.FixedPool(size, w.engineSettings(t), nil)
 	p.Role, p.Router = role, router
 	p.Latency = latency.Settings{
-		Model: r.Timing.Type, Speedup: r.Speedup, DecodeSpeedup: r.DecodeSpeedup, PrefillMs: r.Timing.PrefillMs, DecodeMs: r.Timing.DecodeMs,
+		Model:         r.Timing.Type,
+		Speedup:       r.Speedup,
+		DecodeSpeedup: r.DecodeSpeedup,
+		PrefillMs:     r.Timing.PrefillMs,
+		DecodeMs:      r.Timing.DecodeMs,
 	}
 	if r.TokenBytes > 0 {
 		p.Engine.KVCacheBytesPerToken = &r.TokenBytes
@@ -117,7 +124,9 @@ func (c *replayCase) buildPlan(t *testing.T) *run.Plan {
 	if !c.isDisaggregated() {
 		return run.SingleBucketPlan(e.buildPool(t, metrics.Aggregated, c.Topology.Workers, router))
 	}
+
 	p := run.SingleBucketPlan(e.Prefill.buildPool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.buildPool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
+
 	source := &e.Prefill.Rank
 	if source.Bandwidth > 0 && source.TokenBytes > 0 {
 		p.Transfer.GBps = &source.Bandwidth
@@ -150,14 +159,19 @@ type replayPlacement struct {
 func (w *replayPlacement) matchesRow(g *metrics.Row) bool {
 	seated := func(p metrics.Pool, worker *int32, rank int32) bool {
 		i, r := g.Seat(p)
-		return worker == nil && *i < 0 || worker != nil && *i == *worker && *r == rank
+		return (worker == nil && *i < 0) || (worker != nil && *i == *worker && *r == rank)
 	}
+
 	h := g.Handoff
 	if h == nil {
 		return g.CachedMax == w.Reused && seated(metrics.Aggregated, w.Worker, w.Rank)
 	}
 	return h.PrefillCachedMax == w.Reused && h.DecodeCachedMax == w.DecodeReused &&
-		seated(metrics.PrefillPool, w.PrefillWorker, w.PrefillRank) && seated(metrics.DecodePool, w.DecodeWorker, w.DecodeRank) &&
-		sameMs(h.HeldMs, w.HeldMs) && sameMs(h.ReservedMs, w.ReservedMs) && sameMs(h.ActivatedMs, w.ActivatedMs) &&
-		sameMs(h.DecodeAdmitMs, w.DecodeAdmitMs) && sameMs(h.ReleasedMs, w.ReleasedMs)
+		seated(metrics.PrefillPool, w.PrefillWorker, w.PrefillRank) &&
+		seated(metrics.DecodePool, w.DecodeWorker, w.DecodeRank) &&
+		sameMs(h.HeldMs, w.HeldMs) &&
+		sameMs(h.ReservedMs, w.ReservedMs) &&
+		sameMs(h.ActivatedMs, w.ActivatedMs) &&
+		sameMs(h.DecodeAdmitMs, w.DecodeAdmitMs) &&
+		sameMs(h.ReleasedMs, w.ReleasedMs)
 }

@@ -97,6 +97,7 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
 		}
+
 		if missing := c.unsupportedFeature(); missing != "" {
 			t.Skip("needs " + missing)
 		}
@@ -106,11 +107,13 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 			}
 			return
 		}
+
 		for _, stepwise := range []bool{false, true} {
 			got := c.run(t, dir, stepwise)
 			if c.isDisaggregated() && got.referenceWouldStall() {
 				t.Skip("a decode worker of the reference stalls")
 			}
+
 			got.compareRows(t, readLines[replayRow](t, dir, c.Expected))
 			got.compareSummary(t, &c, readFile(t, dir, c.Summary))
 			if stepwise && c.Routing != "" {
@@ -136,16 +139,24 @@ func (c *replayCase) run(t *testing.T, dir string, stepwise bool) *replayResult 
 	plan := c.buildPlan(t)
 	plan.Arrival, plan.Limits.MaxSimTimeMs, plan.Seed, plan.Tasks = arrival, c.CapMs, 42, setting.On
 	if c.SLA != nil {
-		plan.SLA = &metrics.SLA{TTFTMs: c.SLA.TTFT, ITLMs: c.SLA.ITL, E2EMs: c.SLA.E2E}
+		plan.SLA = &metrics.SLA{
+			TTFTMs: c.SLA.TTFT,
+			ITLMs:  c.SLA.ITL,
+			E2EMs:  c.SLA.E2E,
+		}
 	}
+
 	got := &replayResult{rows: map[int]metrics.Row{}, plays: tr.Report().Tasks}
 	o := run.Options{
-		Stepwise: stepwise, TokenMs: true, Row: func(row *metrics.Row) { got.rows[int(row.Line)-1] = *row },
-		Engine: func(e engine.Rank) { got.ranks = append(got.ranks, engine.Ranks(e)...) },
+		Stepwise: stepwise,
+		TokenMs:  true,
+		Row:      func(row *metrics.Row) { got.rows[int(row.Line)-1] = *row },
+		Engine:   func(e engine.Rank) { got.ranks = append(got.ranks, engine.Ranks(e)...) },
 	}
 	if stepwise && c.Routing != "" {
 		o.Decision = got.decisions.add
 	}
+
 	s, err := run.New(plan, tr, o)
 	expectNoError(t, err)
 	result, err := s.Run(t.Context())
@@ -181,6 +192,7 @@ func (r *replayResult) compareRows(t *testing.T, want []replayRow) {
 	if ended != len(want) {
 		t.Errorf("%d requests have ended, want %d", ended, len(want))
 	}
+
 	for i := range want {
 		w := &want[i]
 		g, ok := r.rows[w.Row]
@@ -188,6 +200,7 @@ func (r *replayResult) compareRows(t *testing.T, want []replayRow) {
 			t.Errorf("row %d was not offered", w.Row)
 			continue
 		}
+
 		same := g.Status.String() == w.Status && sameMs(g.ArrivalMs, &w.ArrivalMs) && sameMs(g.AdmitMs, w.AdmitMs) &&
 			sameMs(g.FirstMs, w.FirstMs) && sameMs(g.LastMs, w.LastMs) && sameMs(g.EndMs, &w.EndMs) &&
 			g.InputTokens == w.Input && g.OutputTokens == w.Output && w.matchesRow(&g) && g.Preemptions == w.Preemptions &&
@@ -211,14 +224,17 @@ func (r *replayResult) compareSummary(t *testing.T, c *replayCase, reference []b
 		t.Fatal(err)
 	}
 	addTrajectories(got, r.plays)
+
 	if n := r.summary.Preemptions; n != c.Preemptions {
 		t.Errorf("%d preemptions, want %d", n, c.Preemptions)
 	}
+
 	for key, w := range want {
 		w, isNumber := w.(float64)
 		if !isNumber || slices.Contains(referenceOnlyKeys, key) {
 			continue
 		}
+
 		g, ok := got[key]
 		if !ok {
 			t.Errorf("summary lacks %s, want %v", key, w)
@@ -227,6 +243,7 @@ func (r *replayResult) compareSummary(t *testing.T, c *replayCase, reference []b
 		if g == nil && w == 0 { // undefined; the reference prints 0
 			continue
 		}
+
 		if v, isNumber := g.(float64); !isNumber || math.Abs(v-w) > relativeTolerance(key)*max(1, math.Abs(w)) {
 			t.Errorf("%s is %v, want %v", key, g, w)
 		}

@@ -49,6 +49,7 @@ func TestBucketsEqualTheSecondImplementation(t *testing.T) {
 		if strings.Contains(c.Name, "kv-router") {
 			t.Skip("needs the router kv_router")
 		}
+
 		c.runAndCompare(t, dir)
 	}, func(set string) bool { return set == "buckets" })
 }
@@ -60,6 +61,7 @@ func TestBucketsAreRefusedAsSpecified(t *testing.T) {
 		if filepath.Base(dir) != "buckets" {
 			continue
 		}
+
 		var cases []struct {
 			Name, Input     string
 			Config          json.RawMessage
@@ -68,6 +70,7 @@ func TestBucketsAreRefusedAsSpecified(t *testing.T) {
 		if err := json.Unmarshal(readFile(t, dir, "errors.json"), &cases); err != nil {
 			t.Fatal(err)
 		}
+
 		for _, c := range cases {
 			t.Run(c.Name, func(t *testing.T) {
 				if c.Input == "" {
@@ -75,6 +78,7 @@ func TestBucketsAreRefusedAsSpecified(t *testing.T) {
 				}
 				out := filepath.Join(t.TempDir(), "run")
 				_, err := prepareSimulation(t, c.Config, filepath.Join(dir, c.Input), out, config.Options{})
+
 				if err == nil {
 					t.Fatal("the configuration was accepted")
 				}
@@ -98,6 +102,7 @@ func loadJSONConfig(t *testing.T, text json.RawMessage, input, out string) (*con
 	if err := os.WriteFile(file, text, 0o666); err != nil {
 		t.Fatal(err)
 	}
+
 	set := []string{"arrival.turns=recorded"}
 	if strings.Contains(string(text), `"bucket_score"`) {
 		set = append(set, "cluster.global_router.distance=width")
@@ -105,7 +110,12 @@ func loadJSONConfig(t *testing.T, text json.RawMessage, input, out string) (*con
 	if strings.Contains(string(text), `"global_router"`) {
 		set = append(set, "cluster.global_router.load_basis=slots")
 	}
-	return config.Load(config.Sources{File: file, Trace: []string{input}, Out: out, Set: set})
+	return config.Load(config.Sources{
+		File:  file,
+		Trace: []string{input},
+		Out:   out,
+		Set:   set,
+	})
 }
 
 // prepareSimulation prepares a run of such a configuration.
@@ -127,6 +137,7 @@ func (c *bucketCase) runAndCompare(t *testing.T, dir string) {
 			t.Errorf("%s differs in a stepwise run", file)
 		}
 	}
+
 	want := readLines[map[string]any](t, dir, c.Expected)
 	got := readRequests(t, out)
 	if len(got) != len(want) {
@@ -138,6 +149,7 @@ func (c *bucketCase) runAndCompare(t *testing.T, dir string) {
 		}
 		compareRequest(t, got[i], want[i])
 	}
+
 	c.compareRouting(t, dir, out)
 	c.compareTransfers(t, dir, transfers, got)
 	c.compareSummary(t, out)
@@ -152,6 +164,7 @@ func (c *bucketCase) simulate(t *testing.T, dir string, stepwise bool) (out stri
 			t.Fatal(err)
 		}
 	}
+
 	out = filepath.Join(t.TempDir(), "run")
 	input := filepath.Join(dir, c.Input)
 	settings, err := loadJSONConfig(t, c.Config, input, "")
@@ -159,10 +172,12 @@ func (c *bucketCase) simulate(t *testing.T, dir string, stepwise bool) (out stri
 	prepared, err := config.Prepare(context.Background(), settings, config.Options{})
 	must(err)
 	must(prepared.Abort())
+
 	plan := settings.Plan()
 	plan.SeparateLoads = true
 	plan.Info.Config, err = json.Marshal(settings)
 	must(err)
+
 	draft, err := rundir.Create(out, false)
 	must(err)
 	s, err := run.New(plan, prepared.Trace(), run.Options{
@@ -170,6 +185,7 @@ func (c *bucketCase) simulate(t *testing.T, dir string, stepwise bool) (out stri
 		Transfers: func(tr *cluster.Transfer) { transfers = append(transfers, *tr) },
 	})
 	must(err)
+
 	result, err := s.Run(context.Background())
 	must(err)
 	must(result.Save())
@@ -181,6 +197,7 @@ func readRequests(t *testing.T, out string) []map[string]string {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(string(readFile(t, out, "per_request.csv"))), "\n")
 	names := strings.Split(lines[0], ",")
+
 	var rows []map[string]string
 	for _, line := range lines[1:] {
 		row := map[string]string{}
@@ -225,10 +242,12 @@ func (c *bucketCase) compareRouting(t *testing.T, dir, out string) {
 	if c.Routing == "" {
 		return
 	}
+
 	want, got := readLines[any](t, dir, c.Routing), readLines[any](t, out, "routing_log.jsonl")
 	if len(got) != len(want) {
 		t.Fatalf("%d decisions, want %d", len(got), len(want))
 	}
+
 	for i := range want {
 		if d, ok := got[i].(map[string]any); ok && d["request_id"] == fmt.Sprintf("request_%d", i+1) {
 			d["request_id"] = fmt.Sprintf("request_%d:0", i+1)
@@ -253,9 +272,10 @@ func jsonDifference(path string, got, want any) string {
 			}
 		}
 		return ""
+
 	case []any:
 		g, ok := got.([]any)
-		if !ok && got != nil || len(g) != len(w) {
+		if (!ok && got != nil) || len(g) != len(w) {
 			return fmt.Sprintf("%s: %v, want %v", path, got, want)
 		}
 		for i := range w {
@@ -264,6 +284,7 @@ func jsonDifference(path string, got, want any) string {
 			}
 		}
 		return ""
+
 	case float64:
 		tolerance := scoreTolerance
 		if strings.HasSuffix(path, "_ms") {
@@ -272,6 +293,7 @@ func jsonDifference(path string, got, want any) string {
 		if g, ok := got.(float64); ok && math.Abs(g-w) <= tolerance {
 			return ""
 		}
+
 	default:
 		if reflect.DeepEqual(got, want) {
 			return ""
@@ -286,6 +308,7 @@ func (c *bucketCase) compareTransfers(t *testing.T, dir string, got []cluster.Tr
 	if c.Transfers == "" {
 		return
 	}
+
 	want := readLines[struct {
 		Request    string  `json:"request_id"`
 		Instance   int32   `json:"instance"`
@@ -301,12 +324,18 @@ func (c *bucketCase) compareTransfers(t *testing.T, dir string, got []cluster.Tr
 	if len(got) != len(want) {
 		t.Fatalf("%d transfers, want %d", len(got), len(want))
 	}
+
 	for i, w := range want {
 		g := &got[i]
-		ok := requests[g.Row]["request_id"] == w.Request && g.Instance == w.Instance && g.Source.Host == (w.Tier == "l1") &&
+		ok := requests[g.Row]["request_id"] == w.Request && g.Instance == w.Instance &&
+			g.Source.Host == (w.Tier == "l1") &&
 			(w.Owner == nil || g.Source.Host || g.Source.Owner == *w.Owner) &&
 			g.Source.From == w.FirstBlock && g.Source.Blocks == w.Blocks && g.Moved == w.Moved
-		for _, ms := range [][2]float64{{g.AskedMs, w.AskedMs}, {g.StartMs, w.StartMs}, {g.EndMs, w.EndMs}} {
+		for _, ms := range [][2]float64{
+			{g.AskedMs, w.AskedMs},
+			{g.StartMs, w.StartMs},
+			{g.EndMs, w.EndMs},
+		} {
 			ok = ok && math.Abs(ms[0]-ms[1]) <= timeTolerance
 		}
 		if !ok {
@@ -343,18 +372,22 @@ func (c *bucketCase) compareSummary(t *testing.T, out string) {
 		PerBucket  []bucketSummary `json:"per_bucket"`
 	}
 	for _, err := range []error{
-		json.Unmarshal(readFile(t, out, "summary.json"), &got), json.Unmarshal(c.Summary, &want), json.Unmarshal(c.Summary, &want.Accounting),
+		json.Unmarshal(readFile(t, out, "summary.json"), &got),
+		json.Unmarshal(c.Summary, &want),
+		json.Unmarshal(c.Summary, &want.Accounting),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if got.Accounting != want.Accounting || got.NoBucket != want.NoBucket {
 		t.Errorf("requests %+v, %d without a bucket; want %+v, %d", got.Accounting, got.NoBucket, want.Accounting, want.NoBucket)
 	}
 	if math.Abs(got.DurationMs-want.DurationMs) > timeTolerance {
 		t.Errorf("duration %v ms, want %v", got.DurationMs, want.DurationMs)
 	}
+
 	if len(got.PerBucket) != len(want.PerBucket) {
 		t.Fatalf("%d buckets, want %d", len(got.PerBucket), len(want.PerBucket))
 	}

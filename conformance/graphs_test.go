@@ -23,6 +23,7 @@ func (c *replayCase) openWorkload(t *testing.T, dir string) (trace.Trace, worklo
 	}
 	tr, err := formats.Open([]string{plainOrGzipPath(filepath.Join(dir, c.Input))}, o)
 	expectNoError(t, err)
+
 	switch {
 	case c.Load.Lanes != nil:
 		arrival.Mode, arrival.Concurrency = workload.ModeConcurrency, c.Load.Lanes
@@ -31,6 +32,7 @@ func (c *replayCase) openWorkload(t *testing.T, dir string) (trace.Trace, worklo
 	default:
 		arrival.Speedup = c.Load.Speedup
 	}
+
 	if c.Format != "" {
 		originMs := math.Inf(1) // the reference takes it from all nodes, not only from roots
 		for _, row := range readLines[map[string]any](t, dir, c.Input)[1:] {
@@ -48,21 +50,25 @@ func (c *replayCase) openWorkload(t *testing.T, dir string) (trace.Trace, worklo
 // asGraph numbers rows without the header line, as the reference does, and divides pauses
 // by a speed-up, which the reference allows together with lanes.
 func asGraph(tr trace.Trace, originMs, speedup float64) trace.Trace {
-	return &tasks.Derived{Head: tr.Header(), Counts: *tr.Report(), Open: func() (trace.Source, error) {
-		source, err := tr.Tasks()
-		return tasks.Map(source, func(task *trace.Task) bool {
-			task.ReleaseMs -= originMs
-			for i := range task.Nodes {
-				n := &task.Nodes[i]
-				n.Line--
-				n.NotBeforeMs /= speedup
-				for k := range n.After {
-					n.After[k].DelayMs /= speedup
+	return &tasks.Derived{
+		Head:   tr.Header(),
+		Counts: *tr.Report(),
+		Open: func() (trace.Source, error) {
+			source, err := tr.Tasks()
+			return tasks.Map(source, func(task *trace.Task) bool {
+				task.ReleaseMs -= originMs
+				for i := range task.Nodes {
+					n := &task.Nodes[i]
+					n.Line--
+					n.NotBeforeMs /= speedup
+					for k := range n.After {
+						n.After[k].DelayMs /= speedup
+					}
 				}
-			}
-			return true
-		}), err
-	}}
+				return true
+			}), err
+		},
+	}
 }
 
 // addTrajectories copies a summary's task metrics to the reference's key names. The reference
@@ -74,6 +80,7 @@ func addTrajectories(summary map[string]any, inTrace int) {
 			summary[statistic+"_trajectory_e2e_latency_ms"] = v
 		}
 	}
+
 	summary["p50_trajectory_e2e_latency_ms"] = figures["median_makespan_ms"]
 	summary["total_trajectories"], summary["completed_trajectories"] = float64(inTrace), figures["completed"]
 	summary["incomplete_trajectories"] = float64(inTrace) - figures["completed"].(float64)

@@ -27,6 +27,7 @@ func (c *routerCase) routerSettings(t *testing.T) routing.Settings {
 			t.Fatal(err)
 		}
 	}
+
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +66,7 @@ func (r *replayResult) compareDecisions(t *testing.T, want []recordedDecision, r
 	if len(r.decisions) != len(want) {
 		t.Fatalf("%d routing decisions, want %d", len(r.decisions), len(want))
 	}
+
 	byRow := map[int]*routing.Decision{}
 	for i, w := range want {
 		d := &r.decisions[i]
@@ -75,6 +77,7 @@ func (r *replayResult) compareDecisions(t *testing.T, want []recordedDecision, r
 			byRow[w.Row] = d
 		}
 	}
+
 	for _, w := range routes {
 		if d := byRow[w.Row]; d != nil && !w.matchesDecision(d) {
 			t.Errorf("row %d:\n got %s\nwant %+v", w.Row, d.AppendJSON(nil), w)
@@ -100,5 +103,7 @@ func (w *recordedRoute) matchesDecision(d *routing.Decision) bool {
 	if d.Queue == nil {
 		return len(queue) == 0
 	}
-	return len(queue) == 2 && sameMs(d.Queue.EnteredMs, &queue[0]) && sameMs(d.Queue.ReleasedMs, &queue[1])
+	return len(queue) == 2 &&
+		sameMs(d.Queue.EnteredMs, &queue[0]) &&
+		sameMs(d.Queue.ReleasedMs, &queue[1])
 }

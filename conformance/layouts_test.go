@@ -38,16 +38,19 @@ func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 	if len(layouts) == 0 {
 		t.Skip("needs a layouts.jsonl in the folder of", externaldata.OracleVariable)
 	}
+
 	for _, want := range layouts {
 		l := latency.Defaults()
 		l.GPU, l.ModelName, l.KVCache = "h200-sxm", want.Model, "bf16"
 		s := engine.Defaults()
 		d := latency.Deployment{Backend: "vllm", Rules: "vllm-0.35", TensorParallel: want.TP, DataParallel: 1}
+
 		b, err := predict.Memory(l, d, capacity.Settings{BlockSize: s.BlockSize}) // the weights need not fit
 		if b.Layout == nil {
 			t.Errorf("%s: no layout: %v", want.Model, err)
 			continue
 		}
+
 		s.Layout, s.NumGPUBlocks = b.Layout, want.Blocks
 		longest := min(paged.Longest(&s), want.Positions)
 		if !slices.Equal(b.Layout.Groups, groupsOf(want.Groups)) || b.BlockBytes != want.BlockBytes || longest != want.Longest {
@@ -59,7 +62,11 @@ func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 func groupsOf(recorded []stepGroup) (groups []capacity.Group) {
 	kinds := map[string]capacity.Kind{"full": capacity.Full, "window": capacity.Window, "state": capacity.State}
 	for _, g := range recorded {
-		groups = append(groups, capacity.Group{Kind: kinds[g.Kind], BlockSize: g.BlockSize, Window: g.Window})
+		groups = append(groups, capacity.Group{
+			Kind:      kinds[g.Kind],
+			BlockSize: g.BlockSize,
+			Window:    g.Window,
+		})
 	}
 	return groups
 }

@@ -26,6 +26,7 @@ func oracleIndexFiles(t testing.TB) []string {
 	if dir := externaldata.Folder(externaldata.OracleVariable); dir != "" {
 		roots = append(roots, dir)
 	}
+
 	var found []string
 	for _, root := range roots {
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -50,12 +51,14 @@ func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessa
 			t.Skip("needs the cases on public traces: set", externaldata.OracleVariable, "to their folder")
 		})
 	}
+
 	seen := map[string]bool{}
 	for _, index := range oracleIndexFiles(t) {
 		data, err := os.ReadFile(index)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var set struct {
 			Engine string            `json:"engine"`
 			Cases  []json.RawMessage `json:"cases"`
@@ -69,6 +72,7 @@ func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessa
 		if !accepts(set.Engine) {
 			continue
 		}
+
 		for _, raw := range set.Cases {
 			var c struct{ Name string }
 			if err := json.Unmarshal(raw, &c); err != nil {
@@ -81,6 +85,7 @@ func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessa
 			}
 		}
 	}
+
 	if len(seen) == 0 {
 		t.Fatal("no case found")
 	}
@@ -100,6 +105,7 @@ func readFile(t testing.TB, dir, name string) []byte {
 	if !bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
 		return data
 	}
+
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
@@ -117,6 +123,7 @@ func readLines[T any](t testing.TB, dir, name string) []T {
 	var out []T
 	lines := bufio.NewScanner(bytes.NewReader(readFile(t, dir, name)))
 	lines.Buffer(nil, 1<<26)
+
 	for n := 1; lines.Scan(); n++ {
 		if strings.TrimSpace(lines.Text()) == "" {
 			continue

@@ -45,7 +45,10 @@ func (linearPass) Needs() latency.Detail { return 0 }
 func (linearPass) Decodes(*latency.Pass, []float64) error { panic("the Planner prices single passes") }
 
 func (c linearPass) Cost(p *latency.Pass) (latency.Duration, error) {
-	ms := c[0] + float64(c[1]*float64(p.PrefillNew)) + float64(c[2]*float64(p.DecodeSeqs)) + float64(c[3]*float64(p.DecodeContext))
+	ms := c[0] +
+		float64(c[1]*float64(p.PrefillNew)) +
+		float64(c[2]*float64(p.DecodeSeqs)) +
+		float64(c[3]*float64(p.DecodeContext))
 	return latency.Duration{PrefillMs: ms}, nil
 }
 
@@ -59,10 +62,19 @@ type plannerPool struct {
 func (p plannerPool) instances() (all []fleet.Instance) {
 	for _, r := range p.Ready {
 		all = append(all, fleet.Instance{
-			Pass:    latency.Pass{PrefillSeqs: r[0], PrefillNew: r[1], DecodeSeqs: r[2], DecodeContext: r[3]},
-			Waiting: int(r[4] + r[6]), WaitingTokens: r[5], Reserved: int(r[6]), ReservedTokens: r[7],
+			Pass: latency.Pass{
+				PrefillSeqs:   r[0],
+				PrefillNew:    r[1],
+				DecodeSeqs:    r[2],
+				DecodeContext: r[3],
+			},
+			Waiting:        int(r[4] + r[6]),
+			WaitingTokens:  r[5],
+			Reserved:       int(r[6]),
+			ReservedTokens: r[7],
 		})
 	}
+
 	all = append(all, slices.Repeat([]fleet.Instance{{State: fleet.Starting}}, p.Starting)...)
 	return append(all, slices.Repeat([]fleet.Instance{{State: fleet.Draining}}, p.Draining)...)
 }
@@ -81,14 +93,19 @@ func (r plannerTraffic) trafficWindow(t *testing.T) fleet.Traffic {
 	if r.Requests == 0 {
 		return w
 	}
+
+	// 320 is the least common multiple of 10 and 64.
 	const n = 320
-	share := func(mean float64, i int) int32 { return int32((int(math.Round(mean*n)) + i) / n) }
+	share := func(mean float64, i int) int32 {
+		return int32((int(math.Round(mean*n)) + i) / n)
+	}
 	for i := range n {
 		c := fleet.Completion{InputTokens: share(r.ISL, i), OutputTokens: share(r.OSL, i)}
 		c.CachedTokens = c.InputTokens * share(r.HitRate, i)
 		c.DecodeTokens, c.DecodePasses = int32(math.Round(1000*cmp.Or(r.AcceptLength, 1))), 1000
 		w.Completed = append(w.Completed, c)
 	}
+
 	expect.Equal(t, "ISL", w.Mean(func(c *fleet.Completion) float64 { return float64(c.InputTokens) }), r.ISL)
 	expect.Equal(t, "hit rate", w.Mean(fleet.HitRate), r.HitRate)
 	return w
@@ -100,6 +117,7 @@ func TestPlanner(t *testing.T) {
 	if len(cases) == 0 {
 		t.Fatal("no case found")
 	}
+
 	for _, c := range cases {
 		t.Run(c.Name, c.runAndCompare)
 	}
@@ -112,20 +130,36 @@ func (c plannerCase) runAndCompare(t *testing.T) {
 	if len(c.Engines) == 1 {
 		names, jobs = names[1:], []fleet.Job{fleet.Aggregated}
 	}
+
 	var s fleet.Snapshot
 	for i, name := range names {
 		e := c.Engines[name]
-		info := fleet.PoolInfo{Job: jobs[i], GPUs: e.GPUs, MaxSeqs: e.MaxSeqs, ContextTokens: e.Context}
-		profile := &fleet.Profile{Model: e.PassMs, Ranks: 1, Stages: 1, BatchTokens: e.BatchTokens, KVTokens: e.KVTokens, Drafts: e.Drafts}
+		info := fleet.PoolInfo{
+			Job:           jobs[i],
+			GPUs:          e.GPUs,
+			MaxSeqs:       e.MaxSeqs,
+			ContextTokens: e.Context,
+		}
+		profile := &fleet.Profile{
+			Model:       e.PassMs,
+			Ranks:       1,
+			Stages:      1,
+			BatchTokens: e.BatchTokens,
+			KVTokens:    e.KVTokens,
+			Drafts:      e.Drafts,
+		}
 		setup.All = append(setup.All, info)
 		s.Pools = append(s.Pools, fleet.Pool{PoolInfo: info, Profile: profile})
 	}
+
 	policy, err := fleet.New("planner", setup)
 	expect.NoError(t, err)
+
 	nextMs := policy.FirstMs()
 	for _, tick := range c.Ticks {
 		expect.Equal(t, "time of the tick", nextMs, 1000*tick.AtS)
 		s.AtMs, s.Traffic = nextMs, tick.Traffic.trafficWindow(t)
+
 		var got, want []int
 		for i, name := range names {
 			pool := map[string]plannerPool{"prefill": tick.Prefill, "decode": tick.Decode}[name]
@@ -136,6 +170,7 @@ func (c plannerCase) runAndCompare(t *testing.T) {
 				want[i] = n
 			}
 		}
+
 		nextMs = policy.Tick(&s, got)
 		if !slices.Equal(got, want) {
 			t.Fatalf("at %v s: %v instances, want %v: %s", tick.AtS, got, want, tick.Why)

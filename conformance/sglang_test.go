@@ -84,6 +84,7 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 			t.Fatal(err)
 		}
 		requests, log := readLines[sglangRequest](t, dir, c.Input), readLines[sglangPass](t, dir, c.Expected)
+
 		for _, rules := range append(c.AlsoUnder, rules) {
 			for _, stretches := range []bool{false, true} {
 				newSGLangRun(t, c.engineSettings(t, rules), requests).followLog(log, stretches)
@@ -103,17 +104,24 @@ func (c *sglangCase) engineSettings(t *testing.T, rules string) *engine.Settings
 	s.BlockSize, s.NumGPUBlocks, s.MaxNumSeqs, s.MaxModelLen = k.Page, k.Tokens/k.Page, k.MaxRunning, k.Context
 	s.EnablePrefixCaching, s.SGLang.DisableOverlap = !k.NoCache, !k.Overlap
 	s.MaxLoRAs = k.MaxLoRAs
+
 	// SGLang silently drops these settings; a configuration that has them is refused.
 	if k.NoCache && k.SchedulePolicy != "lof" {
 		s.SGLang.SchedulePolicy = "fcfs"
 	}
 	s.SGLang.MixedChunk = k.MixedChunk && k.ChunkedPrefillSize > 0
+
 	switch {
 	case k.Window > 0:
 		s.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.Window, Window: k.Window + 1}}}
 	case k.MaxStates != nil:
-		s.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.State}}, States: *k.MaxStates, StateChunk: cmp.Or(k.StateChunk, 64)}
+		s.Layout = &capacity.Layout{
+			Layers:     []capacity.Layers{{Kind: capacity.State}},
+			States:     *k.MaxStates,
+			StateChunk: cmp.Or(k.StateChunk, 64),
+		}
 	}
+
 	if err := engine.Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
@@ -136,17 +144,26 @@ type sglangRun struct {
 }
 
 func newSGLangRun(t *testing.T, s *engine.Settings, requests []sglangRequest) *sglangRun {
-	return &sglangRun{T: t, settings: s, rank: radix.New(s), requests: requests, tokens: map[[2]int]uint32{}, cancelled: map[string]bool{}}
+	return &sglangRun{
+		T:         t,
+		settings:  s,
+		rank:      radix.New(s),
+		requests:  requests,
+		tokens:    map[[2]int]uint32{},
+		cancelled: map[string]bool{},
+	}
 }
 
 func (r *sglangRun) followLog(log []sglangPass, stretches bool) {
 	for i := 0; i < len(log); i++ {
 		r.applyArrivalsAndAborts(&log[i])
+
 		early := r.settings.SGLang.SyncAfterPrefill && r.done < len(r.turns) && log[i-1].Batch != nil
 		if early {
 			r.expectSame(&log[i], "decision before the prefill's result", r.rank.Schedule(new(engine.Pass), &r.fx), engine.Idle)
 			r.completeAndCompare(&log[i])
 		}
+
 		if stretches && !early {
 			if n := r.skipStretch(log[i:]); n > 0 {
 				i += n - 1
@@ -154,6 +171,7 @@ func (r *sglangRun) followLog(log []sglangPass, stretches bool) {
 				continue
 			}
 		}
+
 		if r.scheduleAndCompare(&log[i]); log[i].Mode == "" {
 			return
 		}
@@ -161,6 +179,7 @@ func (r *sglangRun) followLog(log []sglangPass, stretches bool) {
 			r.completeAndCompare(&log[i])
 		}
 	}
+
 	if r.done == len(r.turns) {
 		r.compareLives(log)
 	}
@@ -180,6 +199,7 @@ func (r *sglangRun) applyArrivalsAndAborts(w *sglangPass) {
 	for _, id := range w.Arrived {
 		r.submitRequest(slices.IndexFunc(r.requests, func(q sglangRequest) bool { return q.ID == id }))
 	}
+
 	for _, prefix := range w.Abort {
 		for row, q := range r.requests {
 			if strings.HasPrefix(q.ID, prefix) && r.rank.Cancel(int32(row), &r.fx) {
@@ -201,6 +221,7 @@ func (r *sglangRun) submitRequest(row int) {
 	if q.Length < q.MaxNew && !q.IgnoreEOS {
 		e.MaxTokens, output[q.Length-1] = q.Length, stopToken
 	}
+
 	switch g := &r.settings.SGLang; { // a request without a priority ranks last
 	case q.Priority != nil:
 		e.Priority = *q.Priority
@@ -209,6 +230,7 @@ func (r *sglangRun) submitRequest(row int) {
 	case g.Priorities:
 		e.Priority = math.MinInt32
 	}
+
 	r.rank.Submit(&e)
 }
 
@@ -232,16 +254,19 @@ func (r *sglangRun) skipStretch(log []sglangPass) int {
 	for limit < len(log) && len(log[limit].Arrived)+len(log[limit].Abort) == 0 {
 		limit++
 	}
+
 	var s engine.Stretch
 	if !r.rank.Stretch(limit, &s) {
 		return 0
 	}
+
 	r.rank.Skip(s.Passes)
 	for _, w := range log[:s.Passes] {
 		r.turns = append(r.turns, w.T)
 		r.continued += s.Continued
 		r.compareAdapters(&w, &s.First)
 	}
+
 	r.completePasses(s.Passes - 1)
 	r.compareState(&log[s.Passes-1])
 	return s.Passes
@@ -266,6 +291,7 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 			r.completePasses(1)
 		}
 	}
+
 	var batch [][]any
 	if p.Cost.PrefillSeqs > 0 {
 		for _, s := range r.rank.Shares(nil) {
@@ -275,6 +301,7 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 	r.expectSame(w, "batch", batch, w.Batch)
 	r.compareAdapters(w, &p.Cost)
 	r.expectSame(w, "decodes", p.Cost.DecodeSeqs > 0, w.Mode == "decode" || w.Mode == "mixed")
+
 	var victims []string
 	for _, e := range r.fx.Events[from:] {
 		if e.Kind == engine.Preempted {
@@ -292,12 +319,21 @@ func (r *sglangRun) compareAdapters(w *sglangPass, cost *latency.Pass) {
 
 func (r *sglangRun) compareState(w *sglangPass) {
 	want := radix.State{
-		Running: w.Running, Waiting: w.Waiting, Chunked: w.Chunked, Full: w.Full, Ratio: w.Ratio,
-		Free: w.Pool[0], Evictable: w.Pool[1], Locked: w.Pool[2], SideFree: w.Pool[3], SideEvictable: w.Pool[4],
+		Running:       w.Running,
+		Waiting:       w.Waiting,
+		Chunked:       w.Chunked,
+		Full:          w.Full,
+		Ratio:         w.Ratio,
+		Free:          w.Pool[0],
+		Evictable:     w.Pool[1],
+		Locked:        w.Pool[2],
+		SideFree:      w.Pool[3],
+		SideEvictable: w.Pool[4],
 	}
 	if w.Idle != nil {
 		want.Ratio = *w.Idle
 	}
+
 	got := r.rank.State()
 	if w.Batch == nil { // only prefill passes log it
 		got.Chunked = ""
@@ -335,6 +371,7 @@ func (r *sglangRun) compareLives(log []sglangPass) {
 		}
 	}
 	r.expectSame(last, "continued tokens that are in no run", r.continued, 0)
+
 	want := sglangLives(log)
 	for row, q := range r.requests {
 		if !r.cancelled[q.ID] {

@@ -98,13 +98,22 @@ var taskVectors = []struct {
 	{"sessions on two pools keep their starts and delays", twoSessions, []string{twoPools}, "0 64/0+2, 5 128/0+2, 22 192/0+2"},
 	{"a session on two pools holds its slot", twoSessions, []string{twoPools, "arrival={mode: concurrency, concurrency: 1}"}, "0 64/0+2, 22 192/0+2, 34 128/0+2"},
 	{"children start on dispatch and on completion",
-		graphHeader + graphRow("a0", 256, 20, "1,2,3,4", "", "") + graphRow("a1", 8, 1, "5", "a0", "dispatch") + graphRow("a2", 9, 1, "6", "a0", "completion"),
+		graphHeader +
+			graphRow("a0", 256, 20, "1,2,3,4", "", "") +
+			graphRow("a1", 8, 1, "5", "a0", "dispatch") +
+			graphRow("a2", 9, 1, "6", "a0", "completion"),
 		[]string{oneLane, twoPools}, "0 256/0+20, 0 8/0+1, 30 9/0+1"},
 	{"a rejected root ends its play",
-		graphHeader + graphRow("a0", 100, 1, "1,2", "", "") + graphRow("a1", 4, 1, "3", "a0", "completion") + graphRow("b0", 5, 1, "4", "", ""),
+		graphHeader +
+			graphRow("a0", 100, 1, "1,2", "", "") +
+			graphRow("a1", 4, 1, "3", "a0", "completion") +
+			graphRow("b0", 5, 1, "4", "", ""),
 		[]string{oneLane, "engine.num_gpu_blocks=8"}, "0 100/+0, 0 5/0+1"},
 	{"a lane waits for a child that outlives its root",
-		graphHeader + graphRow("a0", 4, 1, "1", "", "") + graphRow("a1", 5, 100, "2", "a0", "dispatch") + graphRow("b0", 6, 1, "3", "", ""),
+		graphHeader +
+			graphRow("a0", 4, 1, "1", "", "") +
+			graphRow("a1", 5, 100, "2", "a0", "dispatch") +
+			graphRow("b0", 6, 1, "3", "", ""),
 		[]string{oneLane, twoPools}, "0 4/0+1, 0 5/0+100, 110 6/0+1"},
 }
 
@@ -112,6 +121,7 @@ func TestTaskVectors(t *testing.T) {
 	for _, v := range taskVectors {
 		t.Run(v.name, func(t *testing.T) {
 			got, err := playVector(t, v.rows, v.set)
+
 			if err != nil && !strings.Contains(err.Error(), v.want) || err == nil && got != v.want {
 				t.Errorf("got %s, %v\nwant %s", got, err, v.want)
 			}
@@ -125,12 +135,14 @@ func playVector(t *testing.T, rows string, set []string) (string, error) {
 	c, err := config.Load(config.Sources{Trace: []string{path}, Out: out, Set: append([]string{
 		"engine={rules: aisimulate, block_size: 2}", "latency={model: fixed, prefill_ms: 10, decode_ms: 1}"}, set...)})
 	expectNoError(t, err)
+
 	run, err := config.Prepare(t.Context(), c, config.Options{})
 	if err != nil {
 		return "", err
 	}
 	_, err = run.Run(t.Context())
 	expectNoError(t, err)
+
 	lines, err := csv.NewReader(bytes.NewReader(readFile(t, out, "per_request.csv"))).ReadAll()
 	expectNoError(t, err)
 	var calls []string
@@ -144,6 +156,7 @@ func playVector(t *testing.T, rows string, set []string) (string, error) {
 func openRows(t *testing.T, rows string, o formats.Options) trace.Trace {
 	path := filepath.Join(t.TempDir(), "trace.jsonl")
 	expectNoError(t, os.WriteFile(path, []byte(rows), 0o666))
+
 	tr, err := formats.Open([]string{path}, o)
 	expectNoError(t, err)
 	return tr
@@ -153,8 +166,10 @@ func TestDeeperPrefixes(t *testing.T) {
 	src, err := transform.Deepen(openRows(t, `{"input_length":6,"output_length":1,"hash_ids":[7,8]}`, formats.Options{BlockSize: 3}), 3)
 	expectNoError(t, err)
 	defer src.Close()
+
 	task, err := src.Next()
 	expectNoError(t, err)
+
 	if n := task.Nodes[0]; n.InputTokens != 18 || !slices.Equal(n.Input.Leaf().BlockIDs, []uint64{21, 22, 23, 24, 25, 26}) {
 		t.Errorf("%d tokens, %+v", n.InputTokens, n.Input.Leaf())
 	}
@@ -166,6 +181,7 @@ func TestRequestNames(t *testing.T) {
 {"session_id":"s","delay":1,"input_length":4,"output_length":1}
 `+requestsAt(5), formats.Options{}))
 	expectNoError(t, err)
+
 	if got := []string{all[0].Nodes[0].ID, all[0].Nodes[1].ID, all[1].Nodes[0].ID}; !slices.Equal(got, []string{"own", "s:1", "request_3"}) {
 		t.Error(got)
 	}
@@ -177,8 +193,10 @@ func TestOnlyEmittedTokensAreAppended(t *testing.T) {
 {"session_id":"a","delay":0,"input_length":1,"output_length":1,"hash_ids":[12]}`, formats.Options{Format: "mooncake-delta", BlockSize: 1}), workload.Defaults(), workload.Limits{})
 	expectNoError(t, err)
 	defer d.Close()
+
 	d.Done(d.Release(0, nil)[0].Row, workload.Outcome{Status: metrics.Completed, OutputTokens: 2}, 1)
 	next := d.Release(1, nil)[0]
+
 	want := token.Blocks([]uint64{10}, 1, 1, 0).Extend(1, token.IDs([]uint32{20, 21})).Extend(3, token.Blocks([]uint64{12}, 1, 1, 0))
 	if got := next.Task.Nodes[next.Node].Input; !slices.Equal(got.Keys(nil, 1), want.Keys(nil, 1)) {
 		t.Errorf("%+v", tasks.Pieces(nil, got, 0))

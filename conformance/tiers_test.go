@@ -59,6 +59,7 @@ func TestTiersHitAsThoseOfTheRealSchedulers(t *testing.T) {
 					t.Fatal(err)
 				}
 				requests := readLines[waveRequest](t, dir, c.Input)
+
 				c.compareHits(t, backend, requests, c.simulateHits(t, backend, requests), readLines[tierHits](t, dir, c.Expected))
 			}, func(engine string) bool { return strings.HasPrefix(engine, "cache tiers of "+name) })
 		})
@@ -84,15 +85,27 @@ func (c *tierCase) simulateHits(t *testing.T, backend string, requests []waveReq
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	const waveMs = 100_000
 	tasks, index := make([]*trace.Task, len(requests)), map[string]int{}
 	for i, q := range requests {
-		call := trace.Node{ID: q.ID, Kind: trace.LLM, Extends: -1, Input: joinSegments(q.Prompt), Output: joinSegments(q.Output)}
+		call := trace.Node{
+			ID:      q.ID,
+			Kind:    trace.LLM,
+			Extends: -1,
+			Input:   joinSegments(q.Prompt),
+			Output:  joinSegments(q.Output),
+		}
 		call.InputTokens = int32(call.Input.Len())
 		call.OutputTokens = int32(call.Output.Len())
-		tasks[i] = &trace.Task{ID: q.ID, ReleaseMs: float64(q.Wave * waveMs), Nodes: []trace.Node{call}}
+		tasks[i] = &trace.Task{
+			ID:        q.ID,
+			ReleaseMs: float64(q.Wave * waveMs),
+			Nodes:     []trace.Node{call},
+		}
 		index[q.ID] = i
 	}
+
 	hits, size := make([]tierHits, len(requests)), c.Config.BlockSize
 	_, err = run.Rows(t.Context(), loaded.Plan(), trace.Of(trace.Header{Extended: true}, tasks...), run.Options{Row: func(r *metrics.Row) {
 		hits[index[r.Task]] = tierHits{GPU: int(r.Tiers.L0) * size, Host: int(r.Tiers.L1) * size, Store: int(r.Tiers.Storage) * size}
@@ -132,20 +145,27 @@ func (c *tierCase) compareHits(t *testing.T, backend string, requests []waveRequ
 		} else if got[i] != want[i] {
 			differing++
 		}
+
 		// vLLM's GPU cache does not depend on the tiers, and its store has every prompt.
 		exact := got[i].GPU == want[i].GPU && (!c.Config.Store || got[i].sum() == want[i].sum())
 		if backend == "vllm" && !exact && q.Wave < requests[len(requests)-1].Wave {
 			t.Errorf("%s: cached tokens %+v, want %+v", q.ID, got[i], want[i])
 		}
 	}
+
 	if gotBurst != wantBurst {
 		t.Errorf("the burst's cached tokens are %+v, want %+v", gotBurst, wantBurst)
 	}
-	if wantAll.Host == 0 || c.Config.Store && wantAll.Store == 0 {
+	if wantAll.Host == 0 || (c.Config.Store && wantAll.Store == 0) {
 		t.Errorf("the real scheduler's cached tokens are %+v: want some from each tier", wantAll)
 	}
-	off := func(got, want int) bool { return math.Abs(float64(got-want)) > mostOff*float64(wantAll.sum()) }
-	tiersOff := off(gotAll.GPU, wantAll.GPU) || off(gotAll.Host, wantAll.Host) || off(gotAll.Store, wantAll.Store)
+
+	off := func(got, want int) bool {
+		return math.Abs(float64(got-want)) > mostOff*float64(wantAll.sum())
+	}
+	tiersOff := off(gotAll.GPU, wantAll.GPU) ||
+		off(gotAll.Host, wantAll.Host) ||
+		off(gotAll.Store, wantAll.Store)
 	t.Logf("%+v: %d of %d requests differ; cached tokens %+v, want %+v", c.Config, differing, len(requests), gotAll, wantAll)
 	if tiersOff || float64(differing) > mostDiffering*float64(len(requests)) {
 		t.Fail()

@@ -25,12 +25,17 @@ import (
 func TestTracesHaveTheirKnownFigures(t *testing.T) {
 	slow.Skip(t)
 	own := filepath.Join(moduleRoot, "trace/formats/testdata/public")
-	t.Run("own", func(t *testing.T) { checkFigures(t, own, readFile(t, own, "expected.json")) })
+
+	t.Run("own", func(t *testing.T) {
+		checkFigures(t, own, readFile(t, own, "expected.json"))
+	})
 	t.Run("published", func(t *testing.T) {
 		checkFigures(t, externaldata.Data(t, "trace/formats/testdata/public"), readFile(t, own, "published.json"))
 	})
 	if dir := externaldata.Folder(externaldata.TracesVariable); dir != "" {
-		t.Run("whole", func(t *testing.T) { checkFigures(t, dir, readFile(t, dir, "expected.json")) })
+		t.Run("whole", func(t *testing.T) {
+			checkFigures(t, dir, readFile(t, dir, "expected.json"))
+		})
 	}
 }
 
@@ -38,6 +43,7 @@ func TestTracesHaveTheirKnownFigures(t *testing.T) {
 func checkFigures(t *testing.T, dir string, figures []byte) {
 	var expected map[string]any
 	expectNoError(t, json.Unmarshal(figures, &expected))
+
 	for name, entry := range expected {
 		t.Run(name, func(t *testing.T) {
 			input := config.Defaults().Trace
@@ -46,6 +52,7 @@ func checkFigures(t *testing.T, dir string, figures []byte) {
 			if want["format"] == "mooncake" { // its files do not state their block size
 				input.BlockSize = new(int(want["sharing"].(map[string]any)["block_size"].(float64)))
 			}
+
 			tr, err := input.Open()
 			if !isTrace || want["format"] == "servegen" { // package servegen checks its statistics
 				if err == nil || strings.Contains(err.Error(), "no known format") {
@@ -54,6 +61,7 @@ func checkFigures(t *testing.T, dir string, figures []byte) {
 				return
 			}
 			expectNoError(t, err)
+
 			got := traceFigures(t, tr, runToTheEnd(t, input, tr))
 			for key := range want {
 				if !sameFigure(t, key, got[key], want[key]) {
@@ -70,6 +78,7 @@ func sameFigure(t *testing.T, key string, got, want any) bool {
 	expectNoError(t, err)
 	var plain any
 	expectNoError(t, json.Unmarshal(text, &plain))
+
 	if x, ok := plain.(float64); ok && strings.HasSuffix(key, "_ms") {
 		return math.Abs(x-want.(float64)) < 0.005
 	}
@@ -84,21 +93,45 @@ func traceFigures(t *testing.T, tr trace.Trace, cached int64) map[string]any {
 	for _, l := range r.LeftOut {
 		leftOut[l.Reason] = l.Rows
 	}
+
 	var n nodeFigures
 	expectNoError(t, trace.Each(tr, n.addTask))
 	subAgents := cmp.Or(s.Agents, &stats.Agents{}).SubAgents
+
 	return map[string]any{
-		"format": h.Format, "ids": h.IDs, "ids_cover": h.IDsCover, "unit": cmp.Or(h.Reading.Unit, "none"), "origin": h.Reading.Origin,
-		"prompt": strings.Replace(h.Reading.Prompts, trace.PromptsKept, "kept prefix", 1),
-		"rows":   r.Rows, "left_out": leftOut, "first_ms": r.FirstMs, "last_ms": r.LastMs,
-		"tasks": s.Tasks, "untimed_tasks": s.Untimed, "calls": s.Calls, "tools": s.Tools, "waits": s.Waits, "edges": s.Edges,
-		"input_tokens": s.InputTokens, "output_tokens": s.OutputTokens, "kept_tokens": s.KeptTokens, "characters": s.Characters,
-		"longest_prompt": cmp.Or(s.Input, &stats.Distribution{}).Max, "sharing": sharingFigures(s.Sharing),
-		"tool_ms": n.ms[trace.Tool], "wait_ms": n.ms[trace.Think], "tools_by_name": n.tools, "messages_in_prompts": n.messages,
-		"sub_agents": subAgents, "joins": n.joins, "not_waited_for": subAgents - n.joins,
+		"format":                    h.Format,
+		"ids":                       h.IDs,
+		"ids_cover":                 h.IDsCover,
+		"unit":                      cmp.Or(h.Reading.Unit, "none"),
+		"origin":                    h.Reading.Origin,
+		"prompt":                    strings.Replace(h.Reading.Prompts, trace.PromptsKept, "kept prefix", 1),
+		"rows":                      r.Rows,
+		"left_out":                  leftOut,
+		"first_ms":                  r.FirstMs,
+		"last_ms":                   r.LastMs,
+		"tasks":                     s.Tasks,
+		"untimed_tasks":             s.Untimed,
+		"calls":                     s.Calls,
+		"tools":                     s.Tools,
+		"waits":                     s.Waits,
+		"edges":                     s.Edges,
+		"input_tokens":              s.InputTokens,
+		"output_tokens":             s.OutputTokens,
+		"kept_tokens":               s.KeptTokens,
+		"characters":                s.Characters,
+		"longest_prompt":            cmp.Or(s.Input, &stats.Distribution{}).Max,
+		"sharing":                   sharingFigures(s.Sharing),
+		"tool_ms":                   n.ms[trace.Tool],
+		"wait_ms":                   n.ms[trace.Think],
+		"tools_by_name":             n.tools,
+		"messages_in_prompts":       n.messages,
+		"sub_agents":                subAgents,
+		"joins":                     n.joins,
+		"not_waited_for":            subAgents - n.joins,
 		"cached_tokens_of_a_server": cached + n.uncomputed,
 		"recorded_ttft_ms_mean":     math.Round(n.ttftMs/float64(s.Calls)*10) / 10,
-		"tools_without_time":        countInNote(r, "tools without"), "parents_missing": countInNote(r, "parent"),
+		"tools_without_time":        countInNote(r, "tools without"),
+		"parents_missing":           countInNote(r, "parent"),
 	}
 }
 
@@ -106,6 +139,7 @@ func sharingFigures(s *stats.Sharing) map[string]any {
 	if s == nil {
 		return nil
 	}
+
 	sizes, hits := []int{50, 200}, map[int]int{}
 	if s.Blocks > 2000 {
 		sizes = []int{1000, 10_000}
@@ -113,7 +147,14 @@ func sharingFigures(s *stats.Sharing) map[string]any {
 	for _, size := range sizes {
 		hits[size] = s.Curve.At(size).Hits
 	}
-	return map[string]any{"block_size": s.BlockSize, "blocks": s.Blocks, "distinct": s.Distinct, "hits": s.Curve.At(s.Blocks).Hits, "lru_hits": hits}
+
+	return map[string]any{
+		"block_size": s.BlockSize,
+		"blocks":     s.Blocks,
+		"distinct":   s.Distinct,
+		"hits":       s.Curve.At(s.Blocks).Hits,
+		"lru_hits":   hits,
+	}
 }
 
 // countInNote returns the number that ends the report note containing words, or 0.
@@ -142,6 +183,7 @@ func (f *nodeFigures) addTask(t *trace.Task) error {
 	if f.tools == nil {
 		f.tools = map[string]int{}
 	}
+
 	for _, n := range t.Nodes {
 		if f.ms[n.Kind] += n.DurationMs; n.Kind == trace.Tool {
 			f.tools[n.Name]++
@@ -149,6 +191,7 @@ func (f *nodeFigures) addTask(t *trace.Task) error {
 		if n.Keep > 0 && n.Keep%16 == 0 && n.Keep == t.Nodes[n.Extends].InputTokens+t.Nodes[n.Extends].OutputTokens {
 			f.uncomputed += 16
 		}
+
 		if n.Kind != trace.LLM || n.Details == nil {
 			continue
 		}
@@ -172,16 +215,18 @@ func runToTheEnd(t *testing.T, files config.Trace, tr trace.Trace) (cached int64
 	c, err := config.Load(config.Sources{Trace: files.Path, Set: set})
 	expectNoError(t, err)
 	c.Trace = files
+
 	run, err := config.Prepare(t.Context(), c, config.Options{})
 	expectNoError(t, err)
 	result, err := run.Run(t.Context())
 	expectNoError(t, err)
+
 	got, want, input := result.Summary.Tasks, tr.Report(), int64(0)
 	for _, turn := range got.Reuse {
 		input, cached = input+turn.InputTokens, cached+turn.CachedTokens
 	}
 	if got.Completed != int64(want.Tasks) || got.Calls != int64(want.Calls) ||
-		!tr.Header().TextOnly && (input != want.InputTokens || got.OutputTokens != want.OutputTokens) {
+		(!tr.Header().TextOnly && (input != want.InputTokens || got.OutputTokens != want.OutputTokens)) {
 		t.Errorf("simulated %d tasks, %d calls, %d + %d tokens of %+v", got.Completed, got.Calls, input, got.OutputTokens, want)
 	}
 	return cached

@@ -106,12 +106,21 @@ type idHit struct {
 	Hit, Lookup int32
 }
 
-func (x *idTokens) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &[]any{&x.ID, &x.N}) }
-func (x idTokens) MarshalJSON() ([]byte, error)  { return json.Marshal([]any{x.ID, x.N}) }
+func (x *idTokens) UnmarshalJSON(b []byte) error {
+	return json.Unmarshal(b, &[]any{&x.ID, &x.N})
+}
+
+func (x idTokens) MarshalJSON() ([]byte, error) {
+	return json.Marshal([]any{x.ID, x.N})
+}
+
 func (x *idHit) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, &[]any{&x.ID, &x.Hit, &x.Lookup})
 }
-func (x idHit) MarshalJSON() ([]byte, error) { return json.Marshal([]any{x.ID, x.Hit, x.Lookup}) }
+
+func (x idHit) MarshalJSON() ([]byte, error) {
+	return json.Marshal([]any{x.ID, x.Hit, x.Lookup})
+}
 
 // The vllm rules match the real scheduler at every step: request order, token counts, preemptions,
 // cache hits and queue sizes.
@@ -124,7 +133,9 @@ func TestDecisionsEqualTheRealVLLMScheduler(t *testing.T) {
 			t.Fatal(err)
 		}
 		want := readLines[stepEvent](t, dir, c.Expected)
+
 		got := runSteps(&c, readLines[stepRequest](t, dir, c.Input))
+
 		for i := range min(len(got), len(want)) {
 			for len(want[i].Idle) > 1 { // a rank reports the sum
 				want[i].Idle[1] += want[i].Idle[0]
@@ -159,14 +170,21 @@ func TestArrivalsDoNotDependOnLineOrder(t *testing.T) {
 	c.Config.MaxNumSeqs, c.Config.MaxBatched, c.Config.MaxModelLen, c.Config.BlockSize, c.Config.NumGPUBlocks = 4, 64, 64, 4, 64
 	var requests []stepRequest
 	for i, step := range []int{9, 1, 9, 0} {
-		requests = append(requests, stepRequest{ID: string(rune('a' + i)), ArrivalStep: step, Prompt: [][2]int{{i, 4}}, OutputLen: 2})
+		requests = append(requests, stepRequest{
+			ID:          string(rune('a' + i)),
+			ArrivalStep: step,
+			Prompt:      [][2]int{{i, 4}},
+			OutputLen:   2,
+		})
 	}
+
 	added := map[int][]string{}
 	for _, e := range runSteps(&c, requests) {
 		if e.Added != nil {
 			added[*e.Step] = e.Added
 		}
 	}
+
 	if got, want := asJSON(added), `{"0":["d"],"1":["b"],"9":["a","c"]}`; got != want {
 		t.Errorf("added %s, want %s", got, want)
 	}
@@ -188,11 +206,19 @@ func (c *stepCase) engineSettings() engine.Settings {
 	s.EnablePrefixCaching, s.EnableChunkedPrefill = c.Config.PrefixCaching, c.Config.Chunked
 	s.PrefillScheduleInterval = c.Config.Interval
 	s.MaxLoRAs = c.Config.MaxLoRAs
+
 	s.VLLM = engine.VLLM{
-		AsyncScheduling: c.Config.Async, Policy: c.Config.Policy, Watermark: c.Config.Watermark, ReserveFullISL: c.Config.ReserveISL,
-		LongPrefillTokenThreshold: c.Config.LongThreshold, LongPrefillAdaptive: c.Config.LongAdaptive,
-		MaxNumActiveSeqs: c.Config.MaxActive, MaxNumScheduledTokens: c.Config.MaxScheduled,
-		AsyncDepth: c.Config.Depth, CacheAwareWindow: c.Config.Window, CacheAwareThreshold: c.Config.WindowUsage,
+		AsyncScheduling:           c.Config.Async,
+		Policy:                    c.Config.Policy,
+		Watermark:                 c.Config.Watermark,
+		ReserveFullISL:            c.Config.ReserveISL,
+		LongPrefillTokenThreshold: c.Config.LongThreshold,
+		LongPrefillAdaptive:       c.Config.LongAdaptive,
+		MaxNumActiveSeqs:          c.Config.MaxActive,
+		MaxNumScheduledTokens:     c.Config.MaxScheduled,
+		AsyncDepth:                c.Config.Depth,
+		CacheAwareWindow:          c.Config.Window,
+		CacheAwareThreshold:       c.Config.WindowUsage,
 	}
 	if c.Config.Groups != nil {
 		s.Layout, s.VLLM.RetentionInterval = &capacity.Layout{Groups: groupsOf(c.Config.Groups)}, *cmp.Or(c.Config.Retention, new(-1))
@@ -231,9 +257,17 @@ func runSteps(c *stepCase, requests []stepRequest) []stepEvent {
 		requests[line].ArrivalTime = cmp.Or(requests[line].ArrivalTime, new(float64(line)))
 	}
 	slices.SortStableFunc(requests, func(a, b stepRequest) int { return cmp.Compare(a.ArrivalStep, b.ArrivalStep) })
+
 	settings := c.engineSettings()
-	s := &rankStepper{c: c, rank: paged.New(&settings), requests: requests, open: map[string]bool{}, outputs: map[string]int32{}}
+	s := &rankStepper{
+		c:        c,
+		rank:     paged.New(&settings),
+		requests: requests,
+		open:     map[string]bool{},
+		outputs:  map[string]int32{},
+	}
 	s.rank.Speculate(s)
+
 	for t := 0; ; t++ {
 		if !s.hasWork() && len(s.queue) == 0 {
 			if s.arrived == len(requests) {
@@ -244,6 +278,7 @@ func runSteps(c *stepCase, requests []stepRequest) []stepEvent {
 		if c.MaxSteps > 0 && t >= c.MaxSteps {
 			break
 		}
+
 		s.submitArrivals(t)
 		if s.c.Config.Async {
 			s.asyncStep(t)
@@ -290,6 +325,7 @@ func (s *rankStepper) asyncStep(t int) {
 			return
 		}
 	}
+
 	s.abortDuring(t)
 	s.completeOldestStep()
 }
@@ -305,14 +341,23 @@ func (s *rankStepper) submitArrivals(t int) {
 			output = output.Extend(output.Len(), token.Stream(uint64(seg[0]), seg[1]))
 		}
 		prompt = tasks.PromptForAdapter(prompt, q.Adapter)
+
 		s.rank.Submit(&engine.Request{
-			Row: int32(s.arrived), ID: q.ID, Prompt: prompt, Output: output, InputTokens: int32(prompt.Len()),
-			MaxTokens: q.OutputLen, Priority: q.Priority, Arrival: *q.ArrivalTime, Adapter: q.Adapter,
+			Row:         int32(s.arrived),
+			ID:          q.ID,
+			Prompt:      prompt,
+			Output:      output,
+			InputTokens: int32(prompt.Len()),
+			MaxTokens:   q.OutputLen,
+			Priority:    q.Priority,
+			Arrival:     *q.ArrivalTime,
+			Adapter:     q.Adapter,
 		})
 		s.open[q.ID] = true
 		s.added = append(s.added, q.ID)
 		s.arrived++
 	}
+
 	for i := range s.arrived {
 		if q := &s.requests[i]; q.AbortStep != nil && *q.AbortStep <= t {
 			s.abortRequest(i)
@@ -333,10 +378,12 @@ func (s *rankStepper) abortRequest(row int) {
 	if !s.open[id] {
 		return
 	}
+
 	s.fx.Events = s.fx.Events[:0]
 	if !s.rank.Cancel(int32(row), &s.fx) {
 		panic("open request is unknown to the rank: " + id)
 	}
+
 	delete(s.open, id)
 	s.aborted = append(s.aborted, id)
 	s.news = true
@@ -351,6 +398,7 @@ func (s *rankStepper) scheduleStep(t int) {
 	throttled := s.c.Config.Interval > 1 && counter%s.c.Config.Interval != 0
 	e := stepEvent{Ev: "schedule", Step: &t, Added: s.added, Aborted: s.aborted, Throttled: throttled}
 	s.added, s.aborted, s.news = nil, nil, false
+
 	p := engine.Pass{Throttled: throttled && grouped}
 	s.fx.Events = s.fx.Events[:0]
 	decision := s.rank.Schedule(&p, &s.fx)
@@ -374,6 +422,7 @@ func (s *rankStepper) scheduleStep(t int) {
 			}
 		}
 	}
+
 	for _, ev := range s.fx.Events {
 		id := s.requests[ev.Row].ID
 		switch ev.Kind {
@@ -392,6 +441,7 @@ func (s *rankStepper) scheduleStep(t int) {
 			e.Preempted = append(e.Preempted, id)
 		}
 	}
+
 	s.recordLoad(&e)
 	s.queue = append(s.queue, q)
 }
@@ -401,10 +451,12 @@ func (s *rankStepper) completeOldestStep() {
 	s.queue = s.queue[1:]
 	e := stepEvent{Ev: "update", Of: &q.step, Aborted: s.aborted}
 	s.aborted = nil
+
 	s.fx.Events = s.fx.Events[:0]
 	if q.decided {
 		s.rank.Complete(1, &s.fx)
 	}
+
 	bursts := map[string]int32{}
 	for _, ev := range s.fx.Events {
 		if ev.Kind == engine.Burst {
@@ -417,6 +469,7 @@ func (s *rankStepper) completeOldestStep() {
 			s.outputs[id] += n
 		}
 	}
+
 	for _, ev := range s.fx.Events {
 		if ev.Kind == engine.Finished {
 			id := s.requests[ev.Row].ID
@@ -425,6 +478,7 @@ func (s *rankStepper) completeOldestStep() {
 			s.news = true
 		}
 	}
+
 	s.recordLoad(&e)
 	s.events = append(s.events, e)
 }

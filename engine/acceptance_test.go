@@ -22,6 +22,7 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 			}
 		}
 	})
+
 	for _, c := range []struct {
 		id     string
 		stream int
@@ -40,16 +41,20 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 			for range c.want {
 				got += fmt.Sprint(a.Tokens(nil, 0, int32(len(c.rates))))
 			}
+
 			if got != c.want {
 				t.Errorf("%s, want %s", got, c.want)
 			}
 		})
 	}
+
 	t.Run("mean", func(t *testing.T) {
 		a, sum := acceptanceWithRates(0, 0.7, 0.5, 0.2), int32(0)
 		for range 200_000 {
 			sum += a.Tokens(nil, 0, 3)
 		}
+
+		// The expected value of a draw is 1 + 0.7 + 0.7 × 0.5 + 0.7 × 0.5 × 0.2 = 2.12.
 		if mean := fmt.Sprintf("%.5f", float64(sum)/200_000); mean != "2.12249" {
 			t.Errorf("mean %s, want 2.12249", mean)
 		}
@@ -59,16 +64,25 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 func TestRecordedAcceptanceIsIndexedByOutputPosition(t *testing.T) {
 	s := engine.Speculative{NumTokens: 3, Acceptance: engine.AcceptanceRates{Recorded: true}, Fallback: []float64{1}}
 	a := s.NewAcceptance(0)
+
 	for _, record := range [][]int32{{1, 4, 2, 3}, {4, 2, 3}} { // with and without the first token
 		r := &engine.Request{MaxTokens: 10, Accepted: record}
 		for _, c := range []struct{ outputs, drafts, want int32 }{
-			{0, 3, 1}, {1, 3, 4}, {1, 1, 2}, {3, 3, 2}, {5, 3, 2}, {7, 3, 3}, {10, 3, 1}, {1, 3, 4},
+			{0, 3, 1},
+			{1, 3, 4},
+			{1, 1, 2},
+			{3, 3, 2},
+			{5, 3, 2},
+			{7, 3, 3},
+			{10, 3, 1},
+			{1, 3, 4},
 		} {
 			if got := a.Tokens(r, c.outputs, c.drafts); got != c.want {
 				t.Errorf("%v, %+v: got %d", record, c, got)
 			}
 		}
 	}
+
 	if got := a.Tokens(&engine.Request{MaxTokens: 10}, 1, 3); got != 2 {
 		t.Errorf("%d tokens without a record, want 2 by the fallback rates", got)
 	}

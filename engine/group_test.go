@@ -32,6 +32,7 @@ func TestGroupStories(t *testing.T) {
 			group = mustBuildRank(t, s)
 			return ""
 		}
+
 		for row, line := range strings.Split(td.Input, "\n") {
 			r := engine.Request{Row: int32(row)}
 			if _, err := fmt.Sscan(line, &r.Rank, &r.InputTokens, &r.MaxTokens); err != nil {
@@ -39,6 +40,7 @@ func TestGroupStories(t *testing.T) {
 			}
 			group.Submit(&r)
 		}
+
 		steps, _ := runUntilIdle(group)
 		return steps
 	})
@@ -63,10 +65,15 @@ func TestAGroupOfOneEqualsARank(t *testing.T) {
 	var got [2]string
 	for i, r := range []engine.Rank{mustBuildRank(t, s), engine.NewGroup([]engine.Rank{mustBuildRank(t, s)}, 1, false)} {
 		for row := range int32(40) {
-			r.Submit(&engine.Request{Row: row, InputTokens: 1 + row*7%50, MaxTokens: 1 + row*11%40})
+			r.Submit(&engine.Request{
+				Row:         row,
+				InputTokens: 1 + row*7%50,
+				MaxTokens:   1 + row*11%40,
+			})
 		}
 		got[i] = fmt.Sprint(runUntilIdle(r))
 	}
+
 	if got[0] != got[1] {
 		t.Errorf("a rank:\n%s\na group:\n%s", got[0], got[1])
 	}
@@ -84,10 +91,12 @@ func (s fakeRank) Schedule(*engine.Pass, *engine.Effects) engine.Decision { retu
 func TestVectors(t *testing.T) {
 	t.Run("a group asks for another try if one rank does", func(t *testing.T) {
 		g := engine.NewGroup([]engine.Rank{fakeRank{}, fakeRank{decision: engine.Changed}, fakeRank{}}, 1, false)
+
 		if got := g.Schedule(new(engine.Pass), new(engine.Effects)); got != engine.Changed {
 			t.Errorf("decision %d, want Changed", got)
 		}
 	})
+
 	t.Run("whole outputs limit the batch", func(t *testing.T) {
 		s := engine.Defaults()
 		s.Backend, s.BlockSize, s.NumGPUBlocks, s.EnablePrefixCaching = "trtllm", 32, 7319, false
@@ -95,10 +104,13 @@ func TestVectors(t *testing.T) {
 		for row := range int32(64) {
 			r.Submit(&engine.Request{Row: row, InputTokens: 1096, MaxTokens: 7000})
 		}
+
 		for range 100 {
 			r.Schedule(new(engine.Pass), new(engine.Effects))
 			r.Complete(1, new(engine.Effects))
 		}
+
+		// A request needs (1096 + 7000) / 32 = 253 blocks, so 28 of the 64 fit into 7319.
 		if l := r.Load(); l.Running != 28 || l.Waiting != 36 {
 			t.Errorf("%+v, want 28 running and 36 waiting", l)
 		}

@@ -7,6 +7,7 @@ import (
 // auditPool recomputes a pool's counters and reports any inconsistency.
 func auditPool(p *Pool) error {
 	p.evictDeferred()
+
 	active, evictable := map[int32]int32{}, int32(0)
 	for n := range p.nodes {
 		nd := &p.nodes[n]
@@ -25,6 +26,7 @@ func auditPool(p *Pool) error {
 			}
 		}
 	}
+
 	kids := map[int32]int32{}
 	for _, s := range p.childIndex.slots {
 		if s.node != 0 {
@@ -36,6 +38,7 @@ func auditPool(p *Pool) error {
 			return fmt.Errorf("node %d counts %d children, has %d", n, p.nodes[n].numChildren, kids[int32(n)])
 		}
 	}
+
 	seen := map[int32]bool{}
 	for c := p.evictionQueue.oldest; c != noIndex; c = p.entries[c].newer {
 		if seen[c] || p.entries[c].data.refs != 0 {
@@ -48,6 +51,7 @@ func auditPool(p *Pool) error {
 			evictable += p.nodes[n].len()
 		}
 	}
+
 	if evictable != p.evictable {
 		return fmt.Errorf("%d idle blocks counted, %d listed", p.evictable, evictable)
 	}

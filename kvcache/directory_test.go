@@ -58,6 +58,7 @@ func (d *plainDirectory) keepInHost(instance int32, hashes []uint64, from, to in
 			*list = append(slices.Delete(*list, at, at+1), h)
 			continue
 		}
+
 		if len(*list) == d.size {
 			at := slices.IndexFunc(*list, func(h *plainHolding) bool { return h.pins == 0 })
 			if at < 0 {
@@ -70,6 +71,7 @@ func (d *plainDirectory) keepInHost(instance int32, hashes []uint64, from, to in
 				gone.gone = min(gone.gone, t+d.rules.WithdrawMs)
 			}
 		}
+
 		h.host = true
 		*list = append(*list, h)
 	}
@@ -81,6 +83,7 @@ func (d *plainDirectory) use(instance int32, hashes []uint64, hits, found int32,
 			h.published, h.gone = t, math.Inf(1)
 		}
 	}
+
 	for i := found - 1; i >= 0; i-- {
 		if h := d.holdingOf(instance, hashes, i); h != nil && h.host {
 			list := &d.recent[instance]
@@ -118,7 +121,11 @@ func (d *plainDirectory) prefix(instances int, hashes []uint64, limit int32, t f
 }
 
 func (d *plainDirectory) find(f *Finder, hashes []uint64, from, limit int32, t float64) (out []Source) {
-	own := func(i int32) bool { h := d.holdingOf(f.Instance, hashes, i); return f.Host && h != nil && h.host }
+	own := func(i int32) bool {
+		h := d.holdingOf(f.Instance, hashes, i)
+		return f.Host && h != nil && h.host
+	}
+
 	for b := from; b < limit; {
 		s := Source{From: b, Host: own(b)}
 		if s.Host {
@@ -132,15 +139,17 @@ func (d *plainDirectory) find(f *Finder, hashes []uint64, from, limit int32, t f
 					continue
 				}
 				n := int32(0)
-				for b+n < limit && !own(b+n) && d.visible(d.holdingOf(o, hashes, b+n), t) {
+				for b+n < limit && !own(b+n) &&
+					d.visible(d.holdingOf(o, hashes, b+n), t) {
 					n++
 				}
-				if n > best || n > 0 && n == best && f.Backlog(o) < backlog {
+				if n > best || (n > 0 && n == best && f.Backlog(o) < backlog) {
 					best, s.Owner, backlog = n, o, f.Backlog(o)
 				}
 			}
 			b += best
 		}
+
 		if s.Blocks = b - s.From; s.Blocks == 0 {
 			break
 		}
@@ -162,7 +171,13 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 		d.nodesAfterSweep = -500 // sweep often
 		late := NewDirectory(instances, 0, v)
 		d.Watch(late.Apply)
-		p := &plainDirectory{blocks: map[string][]*plainHolding{}, recent: make([][]*plainHolding, instances), size: size, rules: v}
+		p := &plainDirectory{
+			blocks: map[string][]*plainHolding{},
+			recent: make([][]*plainHolding, instances),
+			size:   size,
+			rules:  v,
+		}
+
 		now := 0.0
 		type load struct {
 			instance int32
@@ -170,6 +185,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 			from, to int32
 		}
 		var loads []load
+
 		hashes := func(t *rapid.T) []uint64 {
 			return rapid.SliceOfN(rapid.Uint64Range(0, 1), 1, 7).Draw(t, "hashes")
 		}
@@ -178,12 +194,14 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 			return int32(rapid.IntRange(0, int(hi)-1).Draw(t, "from")), hi
 		}
 		who := rapid.Int32Range(0, instances-1)
+
 		t.Repeat(map[string]func(*rapid.T){
 			"compute": func(t *rapid.T) {
 				i, w := who.Draw(t, "instance"), hashes(t)
 				lo, hi := part(t, w)
 				d.Store(i, w, lo, hi, now)
 				p.store(i, w, lo, hi, now)
+
 				k := int32(rapid.IntRange(int(lo), int(hi)).Draw(t, "prompt"))
 				d.Keep(i, w, lo, k, now)
 				p.keepInHost(i, w, lo, k, now)
@@ -200,6 +218,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				for hi > lo && p.holdingOf(i, w, hi-1) == nil { // only stored blocks can be evicted
 					hi--
 				}
+
 				d.Evict(i, w, lo, hi, now)
 				p.evict(i, w, lo, hi, now)
 			},
@@ -210,6 +229,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				if n == 0 {
 					return
 				}
+
 				d.Pin(i, w, lo, lo+n)
 				for b := lo; b < lo+n; b++ {
 					p.holdingOf(i, w, b).pins++
@@ -222,12 +242,15 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 				}
 				l := loads[0]
 				loads = loads[1:]
+
 				d.Unpin(l.instance, l.words, l.from, l.to)
 				for b := l.from; b < l.to; b++ {
 					p.holdingOf(l.instance, l.words, b).pins--
 				}
 			},
-			"time": func(t *rapid.T) { now += float64(rapid.IntRange(1, 15).Draw(t, "ms")) },
+			"time": func(t *rapid.T) {
+				now += float64(rapid.IntRange(1, 15).Draw(t, "ms"))
+			},
 			"look": func(t *rapid.T) {
 				w := hashes(t)
 				lo, hi := part(t, w)
@@ -238,13 +261,18 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 						t.Fatalf("by %s: prefixes %v, any %d; want %v, %d", name, got, any, each, all)
 					}
 				}
+
 				f := &Finder{
-					Instance: who.Draw(t, "instance"), Host: true, Remote: true,
-					Usable: func(o int32) bool { return o != 2 || size%2 == 0 }, Backlog: func(o int32) float64 { return float64((o + int32(size)) % 2) },
+					Instance: who.Draw(t, "instance"),
+					Host:     true,
+					Remote:   true,
+					Usable:   func(o int32) bool { return o != 2 || size%2 == 0 },
+					Backlog:  func(o int32) float64 { return float64((o + int32(size)) % 2) },
 				}
 				if got, want := d.Find(nil, f, w, lo, hi, now), p.find(f, w, lo, hi, now); !slices.Equal(got, want) {
 					t.Fatalf("sources %+v, want %+v", got, want)
 				}
+
 				n := int32(0)
 				for lo+n < hi {
 					if h := p.holdingOf(f.Instance, w, lo+n); h == nil || !h.device && !h.host {
@@ -269,11 +297,13 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 
 func TestDeadEntriesAreSweptOut(t *testing.T) {
 	d := NewDirectory(1, 0, Visibility{TTLMs: 10, WithdrawMs: math.Inf(1)})
+
 	for i := range 100_000 {
 		w := []uint64{uint64(i), 1, 2}
 		d.Store(0, w, 0, 3, float64(i))
 		d.Evict(0, w, 0, 3, float64(i))
 	}
+
 	if n := len(d.nodes); n > 5000 {
 		t.Errorf("%d nodes for 10 visible entries", n)
 	}
@@ -295,9 +325,12 @@ func TestLoadsEndAtResumePoints(t *testing.T) {
 			t.Errorf("%v up to %d: %v with %d blocks used, want %v with %d", hashes, limit, got, d.HostUsed(0), want, used)
 		}
 	}
+
+	// Six blocks and a state of two use eight.
 	store(first, 4)
 	check(first, 6, []Source{{Host: true, Blocks: 4}}, 8)
 	check(first, 3, nil, 8)
+
 	store(second, 3)
 	check(second, 3, []Source{{Host: true, Blocks: 3}}, 8)
 	check(first, 6, nil, 8)
@@ -307,6 +340,7 @@ func TestLoadsEndAtResumePoints(t *testing.T) {
 func TestASessionLeavesFewNodes(t *testing.T) {
 	const turns = 500
 	p, d := NewPool(turns, true), NewDirectory(1, turns, Visibility{TTLMs: math.Inf(1)})
+
 	var hashes []uint64
 	for n := range int32(turns) {
 		hashes = append(hashes, uint64(n))
@@ -315,6 +349,7 @@ func TestASessionLeavesFewNodes(t *testing.T) {
 		d.Store(0, hashes, n, n+1, float64(n))
 		d.Keep(0, hashes, n, n+1, float64(n))
 	}
+
 	if len(p.nodes) > 5 || len(d.nodes) > 5 {
 		t.Errorf("%d nodes in the pool and %d in the directory", len(p.nodes), len(d.nodes))
 	}
@@ -324,16 +359,19 @@ func TestASessionLeavesFewNodes(t *testing.T) {
 func TestTheNextBlockOfAnOutputIsStoredWithoutAWalk(t *testing.T) {
 	d := NewDirectory(2, 0, Visibility{TTLMs: 100})
 	hashes, other := []uint64{1, 2, 3, 4, 5}, []uint64{9, 2, 3, 4, 5}
+
 	for n := range int32(4) {
 		d.Store(0, hashes, n, n+1, float64(n))
 		if at := d.walkStart(hashes, n+1); d.nodes[at].hi != n+1 {
 			t.Errorf("block %d is sought from block %d", n+1, d.nodes[at].hi)
 		}
 	}
+
 	d.Store(1, other, 4, 5, 4) // the same block before it, but of another prefix
 	if mine, foreign := d.Holds(1, other, 4, 5), d.Holds(1, hashes, 4, 5); mine != 1 || foreign != 0 {
 		t.Errorf("%d blocks under their own prefix and %d under another", mine, foreign)
 	}
+
 	d.Store(0, hashes, 4, 5, 5)
 	d.Evict(0, hashes, 0, 5, 6)
 	if at := d.walkStart(hashes, 5); at != rootNode {

@@ -13,8 +13,16 @@ import (
 
 // Both models have blocks of 4 tokens, one group of full attention, and two others.
 var (
-	withWindows = []Group{{BlockSize: 4}, {BlockSize: 4, Window: 8}, {BlockSize: 4, Window: 8}}
-	withStates  = []Group{{BlockSize: 4}, {BlockSize: 4, State: true}, {BlockSize: 4, State: true}}
+	withWindows = []Group{
+		{BlockSize: 4},
+		{BlockSize: 4, Window: 8},
+		{BlockSize: 4, Window: 8},
+	}
+	withStates = []Group{
+		{BlockSize: 4},
+		{BlockSize: 4, State: true},
+		{BlockSize: 4, State: true},
+	}
 )
 
 func groupsOf(blocks int, r GroupRules) *Groups {
@@ -68,24 +76,31 @@ func forceEvictions(g *Groups, n int32) {
 	g.pool.Shrink(n)
 }
 
+// A count such as 5+2*4 is 5 blocks of full attention and 4 of each other group.
 func TestARequestHoldsAllOfFullAttentionButOnlyTheEndOfOtherGroups(t *testing.T) {
 	windows := groupsOf(99, GroupRules{Groups: withWindows, InFlight: 6})
 	expect.Same(t, "7 tokens of reach and 6 in flight, at any offset", windows.Most(20), 5+2*5)
 	expect.Same(t, "a short request", windows.Most(6), 2+2*3)
+
 	rules := GroupRules{Groups: withStates, WordSize: 4, Drafts: 1}
 	expect.Same(t, "three states and a draft", groupsOf(99, rules).Most(20), 5+2*4)
 	expect.Same(t, "without caching", NewGroups(NewPool(99, false), rules).Most(20), 5+2*2)
 
-	mixed := groupsOf(99, GroupRules{Groups: []Group{{BlockSize: 6}, {BlockSize: 4, Window: 8}}, WordSize: 2})
+	mixed := groupsOf(99, GroupRules{
+		Groups:   []Group{{BlockSize: 6}, {BlockSize: 4, Window: 8}},
+		WordSize: 2,
+	})
 	expect.Same(t, "unit", mixed.Unit(), 12)
 	expect.Same(t, "steady", fmt.Sprint(mixed.Steady()), "4 2")
 	expect.Same(t, "retains hashes", fmt.Sprint(mixed.Retains(), windows.Retains()), "false true")
 
 	table, _ := admitRequest(windows, branchHashes(1, 0), 30)
 	expect.Same(t, "admission", windows.WholeDemand(table, Chunk{0, 30, 30}), 8+2*5)
+
 	computeChunks(windows, table, 0, 20, 20)
 	expect.Same(t, "what is left", windows.WholeDemand(table, Chunk{20, 30, 30}), 3)
 	expect.Same(t, "held and spare", fmt.Sprint(windows.Held(table), windows.Spare(table, 0), windows.Spare(table, 1)), "15 6 4")
+
 	windows.Trim(table, 20)
 	expect.Same(t, "after the window has moved", windows.Held(table), 5+2*2)
 
@@ -99,6 +114,7 @@ func TestARequestHoldsAllOfFullAttentionButOnlyTheEndOfOtherGroups(t *testing.T)
 func TestStatesTakeACheckpointAndTheirDraftBlocks(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: withStates, Drafts: 2})
 	table, _ := admitRequest(g, branchHashes(1, 0), 22)
+
 	for _, step := range []struct {
 		chunk        Chunk
 		demand, held int
@@ -110,9 +126,11 @@ func TestStatesTakeACheckpointAndTheirDraftBlocks(t *testing.T) {
 	} {
 		g.Trim(table, step.chunk.Start)
 		expect.Same(t, step, fmt.Sprint(g.Demand(table, step.chunk), g.WholeDemand(table, step.chunk)), fmt.Sprint(step.demand, step.demand))
+
 		g.Grow(table, step.chunk)
 		expect.Same(t, step, fmt.Sprint(g.Held(table), g.pool.Active()), fmt.Sprint(step.held, step.held))
 	}
+
 	expect.Same(t, "spare", g.Spare(table, 0), 2*3)
 }
 
@@ -134,17 +152,27 @@ func TestAChunkEndsWhereAStateCanBeCached(t *testing.T) {
 	} {
 		expect.Same(t, c, g.Cut(&Table{junction: c.junction}, c.chunk, c.known, c.widest), c.want)
 	}
+
 	expect.Same(t, "windows", groupsOf(99, GroupRules{Groups: withWindows}).Cut(&Table{}, Chunk{0, 10, 20}, 20, 10), 10)
 }
 
 func TestADecodeIsUnchangedUntilTheNextBorderOfABlock(t *testing.T) {
 	full, window, state := Group{BlockSize: 16}, Group{BlockSize: 16, Window: 20}, Group{BlockSize: 16, State: true}
+
 	for _, c := range []struct {
 		group               Group
 		computed, lag, want int
 	}{
-		{full, 40, 3, 8}, {full, 33, 5, 3}, {window, 34, 0, 1}, {window, 36, 0, 11}, {window, 36, 2, 1}, {window, 17, 0, 2}, {window, 1, 0, 2},
-		{state, 34, 2, 0}, {state, 35, 2, 0}, {state, 36, 2, 12},
+		{full, 40, 3, 8},
+		{full, 33, 5, 3},
+		{window, 34, 0, 1},
+		{window, 36, 0, 11},
+		{window, 36, 2, 1},
+		{window, 17, 0, 2},
+		{window, 1, 0, 2},
+		{state, 34, 2, 0},
+		{state, 35, 2, 0},
+		{state, 36, 2, 12},
 	} {
 		expect.Same(t, c, groupsOf(9, GroupRules{Groups: []Group{c.group}}).Unchanged(c.computed, c.lag), c.want)
 	}
@@ -156,14 +184,25 @@ func TestAHitEndsAtAResumePoint(t *testing.T) {
 		retention, shared int // tokens
 		want              int
 	}{
-		{withWindows, 0, 24, 24}, {withWindows, 0, 20, 20}, {withWindows, 0, 16, 0}, {withWindows, -1, 12, 12}, {withWindows, 16, 16, 16}, {withWindows, 16, 12, 0},
-		{withStates, 0, 24, 24}, {withStates, 0, 20, 20}, {withStates, 0, 16, 0}, {withStates, -1, 12, 12}, {withStates, 8, 12, 8},
+		{withWindows, 0, 24, 24},
+		{withWindows, 0, 20, 20},
+		{withWindows, 0, 16, 0},
+		{withWindows, -1, 12, 12},
+		{withWindows, 16, 16, 16},
+		{withWindows, 16, 12, 0},
+		{withStates, 0, 24, 24},
+		{withStates, 0, 20, 20},
+		{withStates, 0, 16, 0},
+		{withStates, -1, 12, 12},
+		{withStates, 8, 12, 8},
 	} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, Retention: c.retention})
 		serveRequest(g, branchHashes(1, c.shared/4), 24, 0, 4)
+
 		expect.Same(t, c, serveRequest(g, branchHashes(2, c.shared/4), 40, 0, 40), c.want)
 		expect.Same(t, "a third request resumes at the junction", serveRequest(g, branchHashes(3, c.shared/4), 40, 0, 40), c.shared)
 	}
+
 	g := groupsOf(99, GroupRules{Groups: withStates})
 	serveRequest(g, branchHashes(1, 0), 6, 12, 99)
 	expect.Same(t, "after the prompt and after decoding", []int{g.Resident(branchHashes(1, 0), 15), g.Resident(branchHashes(1, 0), 40)}, []int{4, 16})
@@ -172,9 +211,11 @@ func TestAHitEndsAtAResumePoint(t *testing.T) {
 	g.Branch(table, 11)
 	computeChunks(g, table, 0, 22, 99)
 	expect.Same(t, "a junction in a lower tier", g.Resident(branchHashes(2, 0), 19), 8)
+
 	probe := new(Table)
 	g.Open(probe, branchHashes(2, 0), 0, 40, false)
 	expect.Same(t, "in the same pass", g.Find(probe, 39), GroupHit{Tokens: 20, Blocks: 7, Fresh: true})
+
 	g.Begin()
 	expect.Same(t, "in the next", g.Find(probe, 39).Fresh, false)
 }
@@ -185,9 +226,11 @@ func TestWindowsAreEvictedInTheOrderOfTheirRelease(t *testing.T) {
 		g := groupsOf(15, GroupRules{Groups: withWindows})
 		serveRequest(g, branchHashes(1, 0), 20, 0, 20)
 		expect.Same(t, "idle", g.pool.Idle(), 5+2*3)
+
 		forceEvictions(g, int32(evicted))
 		expect.Same(t, evicted, fmt.Sprint(g.Resident(branchHashes(1, 0), 19), g.Resident(branchHashes(1, 0), 20)), want)
 	}
+
 	g := groupsOf(15, GroupRules{Groups: withWindows})
 	serveRequest(g, branchHashes(1, 0), 20, 0, 20)
 	_, hit := admitRequest(g, branchHashes(1, 0), 20)
@@ -201,7 +244,9 @@ func TestASupersededStateIsEvictedFirst(t *testing.T) {
 		for turn := range turns {
 			serveRequest(g, branchHashes(1, 0), 5+4*turn, 0, 99)
 		}
+
 		forceEvictions(g, 2)
+
 		expect.Same(t, turns, fmt.Sprint(g.Resident(branchHashes(2, 0), 4), g.Resident(branchHashes(1, 0), 4)), want)
 	}
 }
@@ -210,14 +255,20 @@ func TestAReceiverTakesOnlyWhatItNeedsToGoOn(t *testing.T) {
 	for _, c := range []struct {
 		groups     []Group
 		at20, at12 int
-	}{{withWindows, 6 + 2*3, 6 + 2*5}, {withStates, 6 + 2*3, 6 + 2*5}} {
+	}{
+		{withWindows, 6 + 2*3, 6 + 2*5},
+		{withStates, 6 + 2*3, 6 + 2*5},
+	} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, Drafts: 1})
 		serveRequest(g, branchHashes(1, 2), 9, 0, 99)
+
 		table := new(Table)
 		g.Open(table, branchHashes(2, 2), 0, 21, false)
 		expect.Same(t, "the hit of full attention", g.FindFull(table, 20), GroupHit{Tokens: 8, Blocks: 2, Idle: 2})
+
 		g.Receive(table, 20, 21)
 		expect.Same(t, c, []int{g.Receiving(20, 21), g.Held(table), int(g.pool.Active())}, []int{c.at20, c.at20, c.at20})
+
 		g.Receive(table, 12, 21)
 		expect.Same(t, c, []int{g.Held(table), int(g.pool.Active())}, []int{c.at12, c.at12})
 	}
@@ -242,11 +293,13 @@ func TestAWatcherLearnsOfPublicBlocksAndResumePoints(t *testing.T) {
 			expect.Same(t, "hashes", of, hashes[:c.public])
 			evicted = append(evicted, fmt.Sprint(lo, "-", hi))
 		})
+
 		table := new(Table)
 		g.Open(table, hashes, c.public, 12, false)
 		g.Take(table, g.Find(table, 11).Tokens)
 		computeChunks(g, table, 0, 12, 12)
 		expect.Same(t, c, g.News(), c.news)
+
 		g.Release(table, 12, 12, true)
 		g.pool.Reset()
 		expect.Same(t, c, evicted, c.evicted)
@@ -265,6 +318,7 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 			blocks = 80
 		}
 		g := groupsOf(blocks, rules)
+
 		computed := map[string]bool{}
 		for range 12 {
 			hashes := branchHashes(rapid.Uint64Range(1, 4).Draw(t, "branch"), rapid.IntRange(0, 6).Draw(t, "shared"))
@@ -273,21 +327,25 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 			for want+4 < prompt && computed[fmt.Sprint(hashes[:want/4+1])] {
 				want += 4
 			}
+
 			resident := g.Resident(hashes, prompt-1)
 			table, hit := admitRequest(g, hashes, prompt)
 			if hit.Tokens != resident || hit.Tokens > want || roomy && hit.Tokens != want || hit.Blocks != hit.Idle || hit.Idle != g.pool.Active() {
 				t.Fatalf("%+v with %d active blocks, want %d tokens", hit, g.pool.Active(), want)
 			}
+
 			end := prompt + rapid.IntRange(0, 9).Draw(t, "output")
 			computeChunks(g, table, hit.Tokens, end, 4)
 			if held := g.Held(table); held != int(g.pool.Active()) || held > g.Most(end) {
 				t.Fatalf("it holds %d of %d active blocks, and may hold %d", held, g.pool.Active(), g.Most(end))
 			}
+
 			g.Release(table, end, unbounded, true)
 			for n := range end / 4 {
 				computed[fmt.Sprint(hashes[:n+1])] = true
 			}
 		}
+
 		g.pool.Reset()
 		if g.pool.Active() != 0 || g.pool.Idle() != 0 || slices.ContainsFunc(g.resumeCache.refs, func(n int32) bool { return n != 0 }) {
 			t.Fatalf("%d blocks stay active, and copies have the uses %v", g.pool.Active(), g.resumeCache.refs)
@@ -298,12 +356,14 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 func TestRepeatedHitsDoNotLengthenTheEvictionQueue(t *testing.T) {
 	g := groupsOf(99, GroupRules{Groups: withStates})
 	serveRequest(g, branchHashes(2, 0), 5, 0, 99)
+
 	for range 200 {
 		serveRequest(g, branchHashes(1, 0), 5, 0, 99)
 	}
 	if n := len(g.evictableQueues[releasedQueue].copies); n > 200 {
 		t.Errorf("%d places for 4 copies", n)
 	}
+
 	forceEvictions(g, 3)
 	expect.Same(t, "the older request goes first", fmt.Sprint(g.Resident(branchHashes(2, 0), 4), g.Resident(branchHashes(1, 0), 4), g.pool.Idle()), "0 4 3")
 }

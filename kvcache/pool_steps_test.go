@@ -18,9 +18,11 @@ func TestAnEvictionIsReportedWithTheStepThatCausedIt(t *testing.T) {
 		p.At(step)
 		p.Grow(1)
 	}
+
 	p.At(2)
 	p.Settle()
 	expect.Same(t, "up to the current step", evicted, []string{"block 2 in 1", "block 1 in 2"})
+
 	p.At(9)
 	p.Settle()
 	expect.Same(t, "later", evicted[len(evicted)-1], "block 0 in 3")
@@ -29,9 +31,11 @@ func TestAnEvictionIsReportedWithTheStepThatCausedIt(t *testing.T) {
 func TestARecycledPoolStartsEmpty(t *testing.T) {
 	old := NewPool(9, true)
 	releaseLease(old, leaseBlocks(t, old, 1, 2, 3))
+
 	p := NewPool(4, true)
 	p.Recycle(old)
 	expect.Same(t, "no hit", p.Match([]uint64{1, 2, 3}, 3).Blocks, 0)
+
 	releaseLease(p, leaseBlocks(t, p, 1, 2))
 	expect.Same(t, "its own blocks", fmt.Sprint(p.Match([]uint64{1, 2, 3}, 3).Blocks, p.Idle(), auditPool(p)), "2 2 <nil>")
 }
@@ -39,9 +43,11 @@ func TestARecycledPoolStartsEmpty(t *testing.T) {
 func TestAPoolFindsEachOfManyPromptsUntilItIsEvicted(t *testing.T) {
 	const size = 300
 	p := NewPool(size, true)
+
 	for name := range uint64(4 * size) {
 		releaseLease(p, leaseBlocks(t, p, name))
 	}
+
 	for name := range uint64(4 * size) {
 		expect.Same(t, name, p.Match([]uint64{name}, 1).Blocks == 1, name >= 3*size)
 	}

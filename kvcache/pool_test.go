@@ -67,6 +67,7 @@ func (p *plainPool) forgetBlock(b *plainBlock) {
 	if b.key == "" {
 		return
 	}
+
 	c := p.known[b.key]
 	p.known[b.key] = slices.Delete(c, slices.Index(c, b), slices.Index(c, b)+1)
 	if len(c) == 1 {
@@ -114,6 +115,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 		size := rapid.IntRange(4, 24).Draw(t, "size")
 		p := NewPool(size, true)
 		q := &plainPool{free: size, known: map[string][]*plainBlock{}}
+
 		type pair struct {
 			a    *Lease
 			b    *plainLease
@@ -126,6 +128,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				gone = append(gone, goneBlock{chainKey(hashes[:i]), step})
 			}
 		})
+
 		check := func() {
 			q.step++
 			p.At(q.step)
@@ -137,6 +140,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 		hashes := func() []uint64 {
 			return rapid.SliceOfN(rapid.Uint64Range(0, 1), 0, 9).Draw(t, "hashes")
 		}
+
 		t.Repeat(map[string]func(*rapid.T){
 			"look": func(t *rapid.T) {
 				w, limit := hashes(), rapid.IntRange(0, 9).Draw(t, "limit")
@@ -155,9 +159,15 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				if int(h.Idle)+newBlocks > int(p.Available()) {
 					return
 				}
-				n := &pair{a: &Lease{Words: w}, b: &plainLease{hashes: w}, held: len(hit) + newBlocks}
+
+				n := &pair{
+					a:    &Lease{Words: w},
+					b:    &plainLease{hashes: w},
+					held: len(hit) + newBlocks,
+				}
 				p.Take(n.a, h, int32(newBlocks))
 				q.take(n.b, hit, newBlocks)
+
 				upTo := rapid.IntRange(len(hit), min(n.held, len(w))).Draw(t, "register")
 				p.Register(n.a, int32(upTo))
 				q.register(n.b, upTo)
@@ -168,12 +178,14 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				if len(live) == 0 || p.Available() == 0 {
 					return
 				}
+
 				n := live[rapid.IntRange(0, len(live)-1).Draw(t, "lease")]
 				if n.held < len(n.a.Words) || rapid.Bool().Draw(t, "beyond") {
 					p.Grow(1)
 					n.b.blocks = append(n.b.blocks, q.allocateBlocks(1)...)
 					n.held++
 				}
+
 				upTo := rapid.IntRange(int(n.a.Registered()), max(int(n.a.Registered()), min(n.held, len(n.a.Words)))).Draw(t, "register")
 				p.Register(n.a, int32(upTo))
 				q.register(n.b, upTo)
@@ -183,6 +195,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				if len(live) == 0 {
 					return
 				}
+
 				i := rapid.IntRange(0, len(live)-1).Draw(t, "lease")
 				n := live[i]
 				full := rapid.IntRange(int(n.a.Registered()), n.held).Draw(t, "full")
@@ -217,12 +230,17 @@ func leaseBlocks(t *testing.T, p *Pool, hashes ...uint64) *Lease {
 }
 
 // releaseLease releases all registered blocks.
-func releaseLease(p *Pool, l *Lease) { n := l.Registered(); p.Release(l, n, n) }
+func releaseLease(p *Pool, l *Lease) {
+	n := l.Registered()
+	p.Release(l, n, n)
+}
 
 func TestVectorPOOL2HitsOnEvictableBlocksCostCapacity(t *testing.T) {
 	p := NewPool(1, true)
 	releaseLease(p, leaseBlocks(t, p, 9))
+
 	h := p.Match([]uint64{9, 10}, 2)
+
 	if h.Blocks != 1 || h.Idle != 1 {
 		t.Fatalf("hit %+v, want one idle block", h)
 	}
@@ -243,6 +261,7 @@ func TestVectorPOOL3CopiesAreEvictedOneByOne(t *testing.T) {
 	if p.Active() != 4 {
 		t.Fatalf("active %d, want 4", p.Active())
 	}
+
 	for _, l := range all {
 		releaseLease(p, l)
 	}
@@ -259,12 +278,14 @@ func TestVectorPOOL5HitsLeaveTheEvictionQueue(t *testing.T) {
 	for w := range uint64(3) {
 		releaseLease(p, leaseBlocks(t, p, w+1))
 	}
+
 	l := &Lease{Words: []uint64{2}}
 	p.Take(l, p.Match(l.Words, 1), 1)
 	has := func(w uint64) bool { return p.Match([]uint64{w}, 1).Blocks == 1 }
 	if has(1) || !has(2) || !has(3) {
 		t.Fatalf("want the oldest unreferenced block evicted")
 	}
+
 	p.Release(l, 2, 1)
 	p.Grow(2)
 	if has(3) || !has(2) {
@@ -281,29 +302,36 @@ func TestVectorPOOL6to9SharedPrefixOutlivesItsSuffixes(t *testing.T) {
 	if p.Active() != 4 {
 		t.Fatalf("active %d, want 4", p.Active())
 	}
+
 	p.Grow(1) // 17 tokens
 	p.Register(p1, 4)
 	if p.Active() != 5 {
 		t.Fatalf("active %d, want 5", p.Active())
 	}
+
 	p2 := &Lease{Words: []uint64{0, 1, 100}}
 	h := p.Match(p2.Words, 3)
 	if h.Blocks != 2 || h.Idle != 0 {
 		t.Fatalf("hit %+v", h)
 	}
+
 	p.Take(p2, h, 2)
 	p.Register(p2, 3)
 	if p.Active() != 7 {
 		t.Fatalf("active %d, want 7", p.Active())
 	}
+
 	p.Release(p1, 5, 4)
 	if p.Active() != 4 || p.Idle() != 2 {
 		t.Fatalf("active %d idle %d, want 4 and 2", p.Active(), p.Idle())
 	}
+
 	p.Release(p2, 4, 3)
 	if p.Active() != 0 || p.Idle() != 5 {
 		t.Fatalf("active %d idle %d, want 0 and 5", p.Active(), p.Idle())
 	}
+
+	// After the five free blocks are taken, each further one evicts a cached block.
 	p.Grow(5)
 	for i, left := range [][2]int32{{3, 3}, {2, 3}, {2, 2}, {1, 1}} { // cached blocks of p1 and p2
 		p.Grow(1)
@@ -326,6 +354,7 @@ func TestUnregisteredBlocksOccupyCapacity(t *testing.T) {
 	if p.Active() != 0 || p.Idle() != 3 {
 		t.Fatalf("active %d idle %d, want 0 and 3", p.Active(), p.Idle())
 	}
+
 	b := leaseBlocks(t, p, 1, 2, 3)
 	releaseLease(p, b)
 	p.Grow(3)
@@ -337,7 +366,9 @@ func TestUnregisteredBlocksOccupyCapacity(t *testing.T) {
 func TestWithoutCachingNothingIsFound(t *testing.T) {
 	p := NewPool(4, false)
 	l := leaseBlocks(t, p, 1, 2)
+
 	p.Release(l, 2, 2)
+
 	if p.Active() != 0 || p.Idle() != 0 || p.Match([]uint64{1, 2}, 2).Blocks != 0 {
 		t.Errorf("active %d idle %d", p.Active(), p.Idle())
 	}
@@ -348,12 +379,14 @@ func TestGrowingLeasesAreReported(t *testing.T) {
 	l := &Lease{Words: []uint64{1, 2, 3, 4}, Grows: true}
 	p.Take(l, Hit{}, 2)
 	p.Register(l, 2)
+
 	if h := p.Match([]uint64{1, 2, 3}, 3); h.Blocks != 2 || !h.Growing {
 		t.Errorf("hit %+v, want two blocks that may grow", h)
 	}
 	if h := p.Match([]uint64{1, 2}, 2); h.Growing {
 		t.Errorf("hit %+v: a full hit cannot grow", h)
 	}
+
 	p.Release(l, 2, 2)
 	if h := p.Match([]uint64{1, 2, 3}, 3); h.Growing {
 		t.Errorf("hit %+v: a released lease cannot grow", h)
@@ -363,6 +396,7 @@ func TestGrowingLeasesAreReported(t *testing.T) {
 func BenchmarkUnsharedRequest(b *testing.B) {
 	p := NewPool(16384, true)
 	hashes := make([]uint64, 8)
+
 	for i := range b.N {
 		w := slices.Clone(hashes)
 		w[0] = uint64(i)

@@ -14,6 +14,7 @@ func contentOf(name uint32, shared, n int) *Content {
 	for i := shared; i < n; i++ {
 		ids[i] = name
 	}
+
 	c := new(Content)
 	c.Set(token.IDs(ids), 0)
 	return c
@@ -47,6 +48,7 @@ func windowedRadix() *Radix {
 func TestAClaimLocksOnlyItsLastWindow(t *testing.T) {
 	r := windowedRadix()
 	s := r.Side()
+
 	c := insertContent(r, contentOf(1, 0, 24), 24)
 	expect.Same(t, "size, free, available, owned", fmt.Sprint(s.Size(), s.Free(), s.Available(), s.Owned(c)), "40 16 32 0")
 	expect.Same(t, "all windows", resumableEnds(r, c.Content, 24, 20, 4), []int{24, 20, 4})
@@ -61,15 +63,18 @@ func TestAClaimLocksOnlyItsLastWindow(t *testing.T) {
 	r.Release(other)
 	r.Release(c)
 	expect.Same(t, "unlocked", fmt.Sprint(r.ResumableLocked(c.Content, 24)), "24 0")
+
 	expect.Same(t, "a leaf loses its pages with its window", fmt.Sprint(r.MakeRoom(40), r.Peek(c.Content, 24), r.MakeRoom(41)), "true 16 false")
 }
 
 func TestRetiredWindowsNeverEnterTheTree(t *testing.T) {
 	r := windowedRadix()
 	c := claimOf(r, 1, 24)
+
 	r.Retire(c, 13)
 	r.Retire(c, 5)
 	expect.Same(t, "retired, owned, free", fmt.Sprint(c.Retired(), r.Side().Owned(c), r.Side().Free()), "12 12 28")
+
 	r.Insert(c, 24)
 	expect.Same(t, "a window needs 8 tokens after those", resumableEnds(r, c.Content, 24, 20, 16), []int{24, 20, 0})
 
@@ -80,16 +85,21 @@ func TestRetiredWindowsNeverEnterTheTree(t *testing.T) {
 }
 
 func TestAPathKeepsItsLastStatesAndThoseAtForks(t *testing.T) {
-	for fork, want := range map[bool][]int{false: {0, 0, 16, 24}, true: {0, 8, 16, 24}} {
+	for fork, want := range map[bool][]int{
+		false: {0, 0, 16, 24},
+		true:  {0, 8, 16, 24},
+	} {
 		r := NewRadix(99, 4, RadixRules{})
 		r.AddStates(5)
 		turns := contentOf(1, 8, 24)
+
 		r.Release(insertContent(r, turns, 8))
 		if fork {
 			r.Release(insertContent(r, contentOf(2, 8, 12), 12))
 		}
 		r.Release(insertContent(r, turns, 16))
 		r.Release(insertContent(r, turns, 24))
+
 		expect.Same(t, fork, resumableEnds(r, turns, 7, 15, 23, 24), want)
 		expect.Same(t, "all are unlocked", r.Side().Available(), 5)
 	}
@@ -102,10 +112,13 @@ func TestTheLeastRecentlyUsedStateGoesFirst(t *testing.T) {
 	r.Release(insertContent(r, a, 8))
 	r.Release(insertContent(r, b, 8))
 	expect.Same(t, "the first half has no state", r.Match(a, 4).Len(), 0)
+
 	r.Refresh(a, 8, &Bookmark{})
 	c := claimOf(r, 3, 0)
 	expect.Same(t, "one is free, and one evicted", fmt.Sprint(r.HoldStates(c, 2), r.Resumable(a, 8), r.Resumable(b, 8)), "true 8 0")
+
 	expect.Same(t, "more than there are", fmt.Sprint(r.HoldStates(c, 4), r.Side().Owned(c)), "false 2")
+
 	r.Shrink(c)
 	expect.Same(t, "free", r.Side().Free(), 3)
 }
@@ -114,11 +127,13 @@ func TestABookmarkFollowsTheTree(t *testing.T) {
 	r := NewRadix(99, 4, RadixRules{})
 	waiting := contentOf(1, 16, 16)
 	var b Bookmark
+
 	for _, shared := range []int{4, 4, 12} {
 		r.Release(insertContent(r, contentOf(2, shared, 16), 16))
 		r.Refresh(waiting, 16, &b)
 		expect.Same(t, "after an insert", b.node.Len(), shared)
 	}
+
 	r.MakeRoom(r.Size())
 	r.Refresh(waiting, 16, &b)
 	expect.Same(t, "after an eviction", b.node.Len(), 0)
@@ -126,7 +141,12 @@ func TestABookmarkFollowsTheTree(t *testing.T) {
 
 func TestEachOrderEvictsItsOwnVictim(t *testing.T) {
 	// The first content is the oldest and has 3 inserts, the second has 2 and a priority, and the third has 1.
-	for order, want := range map[Eviction][]int{LRU: {1, 2, 3}, LFU: {3, 2, 1}, SLRU: {3, 1, 2}, ByPriority: {1, 3, 2}} {
+	for order, want := range map[Eviction][]int{
+		LRU:        {1, 2, 3},
+		LFU:        {3, 2, 1},
+		SLRU:       {3, 1, 2},
+		ByPriority: {1, 3, 2},
+	} {
 		r := NewRadix(3, 4, RadixRules{Eviction: order})
 		names := map[*Content]int{}
 		for name := 1; name <= 3; name++ {
@@ -139,9 +159,11 @@ func TestEachOrderEvictsItsOwnVictim(t *testing.T) {
 				r.Release(c)
 			}
 		}
+
 		var victims []int
 		r.Watch(func(c *Content, _, _ int) { victims = append(victims, names[c]) })
 		r.MakeRoom(12)
+
 		expect.Same(t, order, victims, want)
 	}
 }
@@ -152,6 +174,7 @@ func TestAFavouredPrefixOutlivesItsRemainder(t *testing.T) {
 	r.Favor(first, 7)
 	r.Release(first)
 	r.Release(insertContent(r, contentOf(2, 0, 12), 12))
+
 	r.MakeRoom(24)
 	expect.Same(t, "left, in pages of 3", fmt.Sprint(r.Peek(first.Content, 12), r.Evictable(), r.Up(7)), "6 6 9")
 
@@ -163,11 +186,17 @@ func TestAFavouredPrefixOutlivesItsRemainder(t *testing.T) {
 
 func TestClaimsAreOrderedAndChargedByTheirSharedPaths(t *testing.T) {
 	r := NewRadix(99, 4, RadixRules{})
-	claims := []*Claim{insertContent(r, contentOf(1, 0, 4), 4), insertContent(r, contentOf(2, 8, 12), 12), insertContent(r, contentOf(3, 8, 8), 8), insertContent(r, contentOf(4, 8, 16), 16)}
+	claims := []*Claim{
+		insertContent(r, contentOf(1, 0, 4), 4),
+		insertContent(r, contentOf(2, 8, 12), 12),
+		insertContent(r, contentOf(3, 8, 8), 8),
+		insertContent(r, contentOf(4, 8, 16), 16),
+	}
 	var tips []*Prefix
 	for _, c := range claims {
 		tips = append(tips, c.tip)
 	}
+
 	expect.Same(t, "the shared subtree first, and its own tip last", r.HeaviestFirst(tips), []int{1, 3, 2, 0})
 	expect.Same(t, "the last holder has the shared tokens", r.LastUse(claims), []int{4, 4, 0, 16})
 	expect.Same(t, "alone", fmt.Sprint(claims[0].Alone(), claims[2].Alone()), "true false")

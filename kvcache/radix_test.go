@@ -84,6 +84,7 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 		order := rapid.SampledFrom([]Eviction{LFU, ByPriority}).Draw(t, "order")
 		r, plain := NewRadix(10_000, 1, RadixRules{Eviction: order}), map[string]*plainUsage{}
 		texts, earlier, open := map[*Content]string{}, []string{""}, []*Claim{}
+
 		walk := func(text string, visit func(*plainUsage)) {
 			for i := range text {
 				plain[text[:i+1]] = cmp.Or(plain[text[:i+1]], new(plainUsage))
@@ -95,6 +96,7 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 				delete(plain, texts[c][:from+1])
 			}
 		})
+
 		insert := func(t *rapid.T) {
 			text := earlier[max(0, len(earlier)-rapid.IntRange(1, 4).Draw(t, "back"))]
 			text = text[:max(0, len(text)-rapid.IntRange(0, 3).Draw(t, "cut"))] + rapid.StringMatching("[ab]{1,4}").Draw(t, "new")
@@ -105,6 +107,7 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 					hit++
 				}
 			}
+
 			c := &Claim{Content: new(Content), Priority: rapid.IntRange(0, 3).Draw(t, "priority")}
 			c.Content.Set(token.IDs(ids), 0)
 			texts[c.Content], earlier, open = text, append(earlier, text), append(open, c)
@@ -112,10 +115,12 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 			if c.Shared() != hit {
 				t.Fatalf("%s hits %d tokens, want %d", text, c.Shared(), hit)
 			}
+
 			r.Grow(c, len(text))
 			r.Insert(c, len(text))
 			walk(text, func(u *plainUsage) { *u = plainUsage{u.hits + 1, max(u.priority, c.Priority), u.locks + 1} })
 		}
+
 		release := func(t *rapid.T) {
 			if len(open) > 0 {
 				i := rapid.IntRange(0, len(open)-1).Draw(t, "claim")
@@ -124,6 +129,7 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 				open = slices.Delete(open, i, i+1)
 			}
 		}
+
 		t.Repeat(map[string]func(*rapid.T){
 			"insert": insert, "insert 2": insert, "release": release, "release 2": release,
 			"evict": func(*rapid.T) { r.MakeRoom(r.Free() + 1) },
@@ -135,6 +141,7 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 				if r.Locked() != locked || r.Evictable() != len(plain)-locked {
 					t.Fatalf("%d tokens are locked and %d evictable, want %d of %d locked", r.Locked(), r.Evictable(), locked, len(plain))
 				}
+
 				for _, v := range r.leaves.victimHeap {
 					if u := plain[texts[v.node.content][:v.node.to]]; order.sortKey(v.node) != []int{LFU: u.hits, ByPriority: u.priority}[order] {
 						t.Fatalf("a leaf has %+v, want %+v", v.node.accessStats, u)

@@ -22,6 +22,7 @@ func TestAStoreIsAnLRUOfBlocks(t *testing.T) {
 			recent = append(slices.DeleteFunc(recent, func(other string) bool { return other == name }), name)
 			recent = recent[max(0, len(recent)-size):]
 		}
+
 		for range 40 {
 			hashes := rapid.SliceOfN(rapid.Uint64Range(1, 2), 1, 8).Draw(t, "hashes")
 			from := rapid.IntRange(0, len(hashes)-1).Draw(t, "from")
@@ -29,10 +30,12 @@ func TestAStoreIsAnLRUOfBlocks(t *testing.T) {
 			for held < len(hashes) && slices.Contains(recent, fmt.Sprint(hashes[:held+1])) {
 				held++
 			}
+
 			found := s.Find(0, hashes, int32(from), int32(len(hashes)))
 			if used, _ := s.Blocks(0); int(found.Blocks) != held-from || int(used) != len(recent) {
 				t.Fatalf("%d of %d blocks found; want %d of %d", found.Blocks, used, held-from, len(recent))
 			}
+
 			if rapid.Bool().Draw(t, "write") {
 				s.Write(0, hashes, int32(from), int32(len(hashes)))
 				held = len(hashes)
@@ -43,6 +46,7 @@ func TestAStoreIsAnLRUOfBlocks(t *testing.T) {
 				use(fmt.Sprint(hashes[:end]))
 			}
 		}
+
 		for _, n := range s.dir.nodes {
 			if len(n.hashes) != int(n.len()) {
 				t.Fatalf("a node of %d blocks has %d words", n.len(), len(n.hashes))
@@ -56,8 +60,10 @@ func TestWindowsAndStatesAreWrittenOnce(t *testing.T) {
 	s.Enlarge(0, 10)
 	hashes := []uint64{1, 2}
 	s.Write(0, hashes, 0, 2)
+
 	first := s.Resume(0, hashes, 2, 3)
 	again := s.Resume(0, hashes, 2, 3)
+
 	if used, _ := s.Blocks(0); first != 3 || again != 0 || used != 5 {
 		t.Errorf("added %d and %d blocks; %d in use", first, again, used)
 	}
@@ -70,8 +76,10 @@ func TestAFillAddsOnlyTheGapsAndRenewsNothing(t *testing.T) {
 	s.Write(0, sixBlocks, 1, 2)
 	s.Write(0, sixBlocks, 3, 4)
 	s.Write(0, other, 0, 2)
+
 	expect.Same(t, "added", s.Fill(0, sixBlocks, 5), 3)
 	expect.Same(t, "again", s.Fill(0, sixBlocks, 5), 0)
+
 	s.Write(0, []uint64{9, 10}, 0, 2)
 	expect.Same(t, "the oldest have left", hostPlaces(s.dir, sixBlocks)+" "+hostPlaces(s.dir, other), "h.h.h. hh")
 }
@@ -81,10 +89,12 @@ func TestAStoreKnowsTheBlocksThatItHadEvicted(t *testing.T) {
 	s.Enlarge(1, 4)
 	s.Enlarge(1, 2)
 	expect.Same(t, "it never shrinks", fmt.Sprint(len(s.dir.hosts), " ", fmt.Sprint(s.Blocks(1))), "2 0 4")
+
 	s.Write(1, sixBlocks, 0, 3)
 	s.Write(1, []uint64{7, 8, 9, 10}, 0, 4)
 	expect.Same(t, "added and again", fmt.Sprint(s.Write(1, sixBlocks, 0, 4)), "4 3")
 	expect.Same(t, "listed and held", fmt.Sprint(s.listedBlocks, s.storedBlocks), "8 4")
+
 	s.Resume(1, sixBlocks, 2, 1)
 	expect.Same(t, "a state displaces a block", s.storedBlocks, 4)
 	for blocks, want := range map[int32]int32{1: 0, 3: 2} {
@@ -101,10 +111,12 @@ func TestAStoreForgetsEvictedBlocksBeyondALimit(t *testing.T) {
 		_, again = s.Write(0, token.Stream(name, blocks).Pack(nil, nil, 1), 0, int32(blocks))
 		return again
 	}
+
 	for name := range uint64(1 + most/size) {
 		write(name, size)
 	}
 	expect.Same(t, "at the limit", write(0, 1), 1)
+
 	write(99, 1)
 	expect.Same(t, "beyond it", fmt.Sprint(write(1, 1), write(99, 1), s.Find(0, token.Stream(0, 1).Pack(nil, nil, 1), 0, 1).Blocks), "0 0 1")
 }

@@ -108,6 +108,7 @@ func (s *poolStory) createPool(t *testing.T, td *datadriven.TestData) string {
 	td.ScanArgs(t, "blocks", &blocks)
 	caching := "on"
 	td.MaybeScanArgs(t, "caching", &caching)
+
 	*s = poolStory{pool: NewPool(blocks, caching == "on"), leases: map[string]*countedLease{}}
 	return s.formatCounts()
 }
@@ -124,6 +125,7 @@ func (s *poolStory) take(t *testing.T, td *datadriven.TestData) string {
 	}
 	limit := int32(len(l.Words))
 	td.MaybeScanArgs(t, "limit", &limit)
+
 	h := s.pool.Match(l.Words, limit)
 	newBlocks := int32(len(l.Words)) - h.Blocks
 	td.MaybeScanArgs(t, "fresh", &newBlocks)
@@ -131,6 +133,7 @@ func (s *poolStory) take(t *testing.T, td *datadriven.TestData) string {
 	if h.Idle+newBlocks > s.pool.Available() {
 		return fmt.Sprintf("%s: %d blocks are needed and %d are there", answer, h.Idle+newBlocks, s.pool.Available())
 	}
+
 	s.pool.Take(&l.Lease, h, newBlocks)
 	l.blocks = h.Blocks + newBlocks
 	s.leases[td.CmdArgs[0].Key] = l
@@ -160,6 +163,7 @@ func (s *poolStory) namedLease(t *testing.T, td *datadriven.TestData) *countedLe
 func (s *poolStory) grow(t *testing.T, td *datadriven.TestData) string {
 	l, n := s.namedLease(t, td), int32(1)
 	td.MaybeScanArgs(t, "n", &n)
+
 	s.pool.Grow(n)
 	l.blocks += n
 	return s.formatCounts()
@@ -172,6 +176,7 @@ func (s *poolStory) register(t *testing.T, td *datadriven.TestData) string {
 	if more, ok := td.Arg("words"); ok {
 		l.Words = append(l.Words, hashesOf(more.SingleVal(t))...)
 	}
+
 	s.pool.Register(&l.Lease, to)
 	return s.formatCounts()
 }
@@ -180,6 +185,7 @@ func (s *poolStory) release(t *testing.T, td *datadriven.TestData) string {
 	l := s.namedLease(t, td)
 	full := l.Registered()
 	td.MaybeScanArgs(t, "full", &full)
+
 	s.pool.Release(&l.Lease, l.blocks, full)
 	delete(s.leases, td.CmdArgs[0].Key)
 	return s.formatCounts()
@@ -198,6 +204,7 @@ func (s *poolStory) reset(*testing.T, *datadriven.TestData) string {
 func (s *poolStory) formatEvictionOrder(*testing.T, *datadriven.TestData) string {
 	p := s.pool
 	p.evictDeferred()
+
 	var blocks []string
 	for c := p.evictionQueue.oldest; c != noIndex; c = p.entries[c].newer {
 		if p.entries[c].node == noIndex {
@@ -209,6 +216,7 @@ func (s *poolStory) formatEvictionOrder(*testing.T, *datadriven.TestData) string
 			blocks = append(blocks, textOf(n.hashes[:end]))
 		}
 	}
+
 	if blocks == nil {
 		return "nothing"
 	}
@@ -233,6 +241,7 @@ func (s *poolStory) writeSubtree(b *strings.Builder, parent int32, indent string
 		if k == 0 {
 			continue
 		}
+
 		n := &p.nodes[k]
 		var refs []string
 		for c := n.firstEntry; c != noIndex; c = p.entries[c].next {

@@ -25,6 +25,7 @@ func hybridSettings(t *rapid.T) engine.Settings {
 	s.VLLM.Policy = rapid.SampledFrom([]string{"fcfs", "fcfs", "priority"}).Draw(t, "policy")
 	s.VLLM.ReserveFullISL = rapid.IntRange(0, 3).Draw(t, "reserve") > 0
 	s.VLLM.RetentionInterval = rapid.SampledFrom([]int{0, 0, 0, -1, 4 * s.BlockSize}).Draw(t, "retention")
+
 	other := capacity.Group{Kind: capacity.State, BlockSize: s.BlockSize}
 	full := capacity.Group{Kind: capacity.Full, BlockSize: s.BlockSize}
 	if rapid.Bool().Draw(t, "windows") {
@@ -39,6 +40,7 @@ func hybridSettings(t *rapid.T) engine.Settings {
 		slices.Repeat([]capacity.Group{other}, rapid.IntRange(1, 3).Draw(t, "other groups")),
 		slices.Repeat([]capacity.Group{full}, rapid.SampledFrom([]int{1, 1, 1, 2, 0}).Draw(t, "full groups")),
 	)}
+
 	if err := Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
@@ -58,6 +60,7 @@ func (l *everyThird) Find(row int32, _ []uint64, from, limit int32) int32 {
 	l.found = limit
 	return limit - from
 }
+
 func (l *everyThird) Begin(row int32)  { l.loading[row] = l.found }
 func (l *everyThird) Forget(row int32) { delete(l.loading, row) }
 
@@ -88,9 +91,15 @@ func (w *twinRanks) submitRandomRequest(t *rapid.T) {
 	}
 	prompt = slices.Concat(prompt, randomTokenIDs(t, rapid.IntRange(1, 20).Draw(t, "own"), "prompt"))
 	output := randomTokenIDs(t, rapid.IntRange(1, 50).Draw(t, "outputs"), "output")
+
 	e := engine.Request{
-		Row: w.rows, ID: fmt.Sprint(w.rows), Arrival: float64(w.rows), Priority: rapid.Int32Range(0, 1).Draw(t, "priority"),
-		Prompt: token.IDs(prompt), InputTokens: int32(len(prompt)), MaxTokens: int32(len(output)),
+		Row:         w.rows,
+		ID:          fmt.Sprint(w.rows),
+		Arrival:     float64(w.rows),
+		Priority:    rapid.Int32Range(0, 1).Draw(t, "priority"),
+		Prompt:      token.IDs(prompt),
+		InputTokens: int32(len(prompt)),
+		MaxTokens:   int32(len(output)),
 	}
 	if rapid.Bool().Draw(t, "named output") {
 		e.Output = token.IDs(output)
@@ -98,6 +107,7 @@ func (w *twinRanks) submitRandomRequest(t *rapid.T) {
 	if w.ranks[0].Refuse(&e) != "" {
 		return
 	}
+
 	w.rows++
 	w.earlier, w.open[e.Row] = append(w.earlier, slices.Concat(prompt, output)), true
 	if rapid.IntRange(0, 7).Draw(t, "transferred") == 7 {
@@ -121,6 +131,7 @@ func (w *twinRanks) finishTransfers(t *rapid.T) {
 		w.forEachRank(func(r *Rank, fx *engine.Effects) { r.Activate(row, fx) })
 	}
 	w.arriving = nil
+
 	if w.tiers[0] == nil {
 		return
 	}
@@ -142,12 +153,15 @@ func (w *twinRanks) advanceBoth(t *rapid.T) {
 	var s engine.Stretch
 	var p [2]engine.Pass
 	bulk, single := w.ranks[0], w.ranks[1]
+
 	switch {
 	case w.flight == bulk.Depth():
 		w.completePasses(1)
+
 	case bulk.Stretch(rapid.IntRange(1, 60).Draw(t, "limit"), &s):
 		bulk.Skip(s.Passes)
 		bulk.Complete(max(0, w.flight+s.Passes-bulk.Depth()), &w.fx[0])
+
 		for i := range s.Passes {
 			if w.flight == single.Depth() {
 				single.Complete(1, &w.fx[1])
@@ -159,6 +173,7 @@ func (w *twinRanks) advanceBoth(t *rapid.T) {
 			s.First.Advance(1)
 			w.flight++
 		}
+
 	default:
 		d := bulk.Schedule(&p[0], &w.fx[0])
 		if other := single.Schedule(&p[1], &w.fx[1]); d != other || !reflect.DeepEqual(p[0], p[1]) {
@@ -178,6 +193,7 @@ func (w *twinRanks) expectSameState(t *rapid.T) {
 	if !slices.Equal(w.fx[0].Events, w.fx[1].Events) || a.Load() != b.Load() {
 		t.Fatalf("%+v %+v, but pass by pass %+v %+v", w.fx[0].Events, a.Load(), w.fx[1].Events, b.Load())
 	}
+
 	for _, e := range w.fx[0].Events {
 		switch e.Kind {
 		case engine.Finished:
@@ -211,10 +227,20 @@ func TestHybridStretchesEqualSinglePasses(t *testing.T) {
 				w.ranks[i].Attach(w.tiers[i])
 			}
 		}
+
 		t.Repeat(map[string]func(*rapid.T){
-			"submit": w.submitRandomRequest, "submit 2": w.submitRandomRequest, "step": w.advanceBoth, "step 2": w.advanceBoth, "step 3": w.advanceBoth, "step 4": w.advanceBoth,
-			"cancel": w.cancelRandomRequest, "deliver": w.finishTransfers, "probe": w.compareResident, "": w.expectSameState,
+			"submit":   w.submitRandomRequest,
+			"submit 2": w.submitRandomRequest,
+			"step":     w.advanceBoth,
+			"step 2":   w.advanceBoth,
+			"step 3":   w.advanceBoth,
+			"step 4":   w.advanceBoth,
+			"cancel":   w.cancelRandomRequest,
+			"deliver":  w.finishTransfers,
+			"probe":    w.compareResident,
+			"":         w.expectSameState,
 		})
+
 		for i := 0; len(w.open)+w.flight > 0; i++ {
 			if i == 20_000 {
 				t.Fatalf("%d requests are left", len(w.open))
@@ -223,6 +249,7 @@ func TestHybridStretchesEqualSinglePasses(t *testing.T) {
 			w.advanceBoth(t)
 			w.expectSameState(t)
 		}
+
 		w.compareResident(t)
 		if n := w.ranks[0].Load().BlocksUsed; n != 0 {
 			t.Fatalf("%d blocks leaked", n)
@@ -236,6 +263,7 @@ func TestVLLM036RetainsNoPeriodicStates(t *testing.T) {
 		s.Rules = rules
 		s.VLLM.RetentionInterval = s.BlockSize
 		s.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.State}}}
+
 		if err := Resolve(&s); (err != nil) != refused {
 			t.Errorf("%s: %v", rules, err)
 		}

@@ -45,11 +45,13 @@ func tightSettings(t *rapid.T) engine.Settings {
 			s.MaxNumBatchedTokens = max(s.MaxNumBatchedTokens, n)
 		}
 	}
+
 	if rapid.IntRange(0, 2).Draw(t, "rules") == 0 {
 		s.Rules = "aisimulate-0.13"
 		s.AISimulate.PreemptionMode = rapid.SampledFrom([]string{"lifo", "fifo"}).Draw(t, "mode")
 		return s
 	}
+
 	s.Rules = "vllm-0.32"
 	s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
 	s.VLLM.Policy = rapid.SampledFrom([]string{"fcfs", "fcfs", "priority"}).Draw(t, "policy")
@@ -71,9 +73,15 @@ func tightSettings(t *rapid.T) engine.Settings {
 func newWorld(t *rapid.T) *rankComparison {
 	s := tightSettings(t)
 	w := &rankComparison{
-		t: t, settings: s, rank: New(&s), plain: newPlain(s), open: map[int]bool{},
-		runs: map[int32][]int{}, truth: map[int32][]int{}, interval: 1,
-		ties: rapid.IntRange(1, 2).Draw(t, "ties"),
+		t:        t,
+		settings: s,
+		rank:     New(&s),
+		plain:    newPlain(s),
+		open:     map[int]bool{},
+		runs:     map[int32][]int{},
+		truth:    map[int32][]int{},
+		interval: 1,
+		ties:     rapid.IntRange(1, 2).Draw(t, "ties"),
 	}
 	if rapid.IntRange(0, 5).Draw(t, "cadence") == 0 {
 		w.interval = 3
@@ -94,9 +102,14 @@ func (w *rankComparison) submitRandomRequest(t *rapid.T) {
 	prompt := rapid.IntRange(1, 40).Draw(t, "prompt")
 	out := rapid.IntRange(0, 30).Draw(t, "output")
 	e := engine.Request{
-		Row: int32(row), ID: fmt.Sprint("r", row), InputTokens: int32(prompt), MaxTokens: int32(out),
-		Priority: int32(rapid.IntRange(0, 2).Draw(t, "priority")), Arrival: float64(row / w.ties),
+		Row:         int32(row),
+		ID:          fmt.Sprint("r", row),
+		InputTokens: int32(prompt),
+		MaxTokens:   int32(out),
+		Priority:    int32(rapid.IntRange(0, 2).Draw(t, "priority")),
+		Arrival:     float64(row / w.ties),
 	}
+
 	known := rapid.IntRange(0, 3).Draw(t, "known") > 0
 	var tokens []uint32
 	if known {
@@ -112,6 +125,7 @@ func (w *rankComparison) submitRandomRequest(t *rapid.T) {
 	} else {
 		tokens = append(tokens, uniqueTokens(row+1<<12, out)...)
 	}
+
 	if w.rank.Refuse(&e) != "" {
 		return
 	}
@@ -119,8 +133,17 @@ func (w *rankComparison) submitRandomRequest(t *rapid.T) {
 	if m := w.settings.MaxModelLen; m != nil {
 		limit = max(0, min(out, *m-prompt))
 	}
+
 	w.rank.Submit(&e)
-	w.plain.submit(&referenceRequest{row: row, prompt: prompt, max: limit, priority: int(e.Priority), arrival: e.Arrival, id: e.ID, tokens: tokens})
+	w.plain.submit(&referenceRequest{
+		row:      row,
+		prompt:   prompt,
+		max:      limit,
+		priority: int(e.Priority),
+		arrival:  e.Arrival,
+		id:       e.ID,
+		tokens:   tokens,
+	})
 	w.open[row] = true
 }
 
@@ -141,6 +164,7 @@ func (w *rankComparison) advanceBoth(t *rapid.T) {
 		w.completePasses(1)
 		return
 	}
+
 	var s engine.Stretch
 	if w.rank.Stretch(rapid.IntRange(1, 40).Draw(t, "limit"), &s) && rapid.Bool().Draw(t, "skip") {
 		w.skipStretch(t, &s)
@@ -153,8 +177,10 @@ func (w *rankComparison) schedulePass() {
 	p := engine.Pass{Throttled: w.isThrottled()}
 	w.step++
 	var fx engine.Effects
+
 	d := w.rank.Schedule(&p, &fx)
 	decided, events := w.plain.schedule(p.Throttled)
+
 	w.compareEvents(&fx, events)
 	if decided != (d == engine.Decided) {
 		w.t.Fatalf("decided %v, want %v", d, decided)
@@ -166,6 +192,7 @@ func (w *rankComparison) schedulePass() {
 		w.compareLoad()
 		return
 	}
+
 	last := w.plain.flight[len(w.plain.flight)-1]
 	w.flight++
 	if got, want := w.rank.Shares(nil), last.shares; !slices.Equal(got, want) {
@@ -193,6 +220,7 @@ func (w *rankComparison) skipStretch(t *rapid.T, s *engine.Stretch) {
 	first := w.rank.nextPass
 	w.rank.Skip(n)
 	done := max(0, w.flight+n-w.rank.Depth())
+
 	var want []engine.Event
 	for i := range n {
 		if len(w.plain.flight) == w.rank.Depth() {
@@ -203,6 +231,7 @@ func (w *rankComparison) skipStretch(t *rapid.T, s *engine.Stretch) {
 		if !decided || len(events) > 0 {
 			w.t.Fatalf("pass %d of a stretch of %d: decided %v, events %v", i, s.Passes, decided, events)
 		}
+
 		cost := s.First
 		cost.Advance(int64(i))
 		last := w.plain.flight[len(w.plain.flight)-1]
@@ -211,10 +240,12 @@ func (w *rankComparison) skipStretch(t *rapid.T, s *engine.Stretch) {
 		}
 		w.recordYields(first+i, last.shares)
 	}
+
 	var fx engine.Effects
 	w.rank.Complete(done, &fx)
 	w.flight += n - done
 	w.removeEnded(&fx)
+
 	w.compareEvents(&fx, want)
 	w.compareLoad()
 }
@@ -260,6 +291,7 @@ func (w *rankComparison) compareEvents(fx *engine.Effects, want []engine.Event) 
 			got = append(got, e)
 		}
 	}
+
 	if !slices.Equal(got, want) {
 		w.t.Fatalf("events %+v, want %+v", got, want)
 	}
@@ -270,6 +302,8 @@ func (w *rankComparison) compareLoad() {
 	if l.Waiting != len(p.waiting) || l.Running != len(p.running) || l.BlocksUsed != p.usedBlocks() || l.BlocksCached != len(p.idle) {
 		w.t.Fatalf("load %+v, want waiting %d running %d used %d cached %d", l, len(p.waiting), len(p.running), p.usedBlocks(), len(p.idle))
 	}
+
+	// Prompt tokens count until the pass that computes them is complete.
 	tokens := 0
 	for _, q := range p.waiting {
 		tokens += q.prompt
@@ -298,10 +332,12 @@ func (w *rankComparison) cancelRandomRequest(t *rapid.T) {
 	}
 	slices.SortFunc(rows, cmp.Compare[int])
 	row := rows[rapid.IntRange(0, len(rows)-1).Draw(t, "row")]
+
 	var fx engine.Effects
 	if got, want := w.rank.Cancel(int32(row), &fx), w.plain.cancel(row); got != want {
 		w.t.Fatalf("cancel %d: %v, want %v", row, got, want)
 	}
+
 	delete(w.open, row)
 	w.compareLoad()
 }
@@ -311,6 +347,7 @@ func (w *rankComparison) compareResident(t *rapid.T) {
 	tokens := randomTokenIDs(t, rapid.IntRange(1, 40).Draw(t, "probe"), "probe tokens")
 	q := &referenceRequest{tokens: tokens}
 	hit, _ := w.plain.lookUp(q, (len(tokens)-1)/w.plain.bs)
+
 	if got, want := w.rank.Resident(token.IDs(tokens)), len(hit)*w.plain.bs; got != want {
 		w.t.Fatalf("%d tokens resident, want %d", got, want)
 	}
@@ -329,6 +366,7 @@ func TestRankMatchesPerRequestReference(t *testing.T) {
 			"cancel":   w.cancelRandomRequest,
 			"resident": w.compareResident,
 		})
+
 		for range 5000 { // drain
 			if len(w.open) == 0 && w.flight == 0 {
 				break
@@ -341,6 +379,7 @@ func TestRankMatchesPerRequestReference(t *testing.T) {
 				}
 			}
 		}
+
 		if w.ties > 1 && w.settings.VLLM.Policy == "priority" {
 			return // requests that tie may preempt each other forever
 		}

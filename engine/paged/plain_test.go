@@ -118,6 +118,7 @@ func (p *referenceRank) lookUp(q *referenceRequest, limit int) (hit []*reference
 	if !p.s.EnablePrefixCaching {
 		return nil, 0
 	}
+
 	for i := range limit {
 		c := p.known[p.blockKey(q, i)]
 		if len(c) == 0 {
@@ -160,6 +161,7 @@ func (p *referenceRank) registerFullBlocks(q *referenceRequest, n int) {
 	if !p.s.EnablePrefixCaching {
 		return
 	}
+
 	for i := range n / p.bs {
 		if b := q.blocks[i]; b.key == "" {
 			b.key = p.blockKey(q, i)
@@ -199,6 +201,7 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		}
 		return n
 	}
+
 	deferring := throttled && !p.backlogged && slices.ContainsFunc(p.running, func(q *referenceRequest) bool { return !q.prefilling })
 	pass := plainPass{}
 	preempted := false
@@ -206,6 +209,7 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		q.served, q.chunk = false, 0
 	}
 
+	// Serve the running requests first.
 	for i := 0; i < len(p.running) && left > 0; {
 		q := p.running[i]
 		want := min(capped(q.totalTokens()-q.computed), left)
@@ -219,6 +223,8 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 			i++
 			continue
 		}
+
+		// Preempt until the new tokens have their blocks.
 		self := false
 		for p.blocksForTokens(q.computed+want)-len(q.blocks) > p.size-p.usedBlocks() {
 			v := p.preemptionVictim()
@@ -233,6 +239,7 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 			if at < i && !p.aisimulate { // AISimulate does not adjust the index
 				i--
 			}
+
 			p.releaseBlocksOf(v)
 			v.computed, v.preempted, v.served = 0, true, false
 			// In-flight tokens are still delivered.
@@ -252,21 +259,25 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 			}
 			continue
 		}
+
 		p.scheduleTokens(q, want, &pass)
 		left -= want
 		i++
 	}
 
-	for !preempted && len(p.waiting) > 0 && len(p.running) < p.cap && (left > 0 || p.aisimulate) {
+	// Admit waiting requests until one does not fit.
+	for !preempted && len(p.waiting) > 0 && len(p.running) < p.cap &&
+		(left > 0 || p.aisimulate) {
 		q := p.waiting[0]
 		if p.aisimulate {
 			tooLong := p.s.MaxModelLen != nil && q.prompt >= *p.s.MaxModelLen
-			if tooLong || !q.preempted && p.blocksForTokens(q.totalTokens()) > p.size {
+			if tooLong || (!q.preempted && p.blocksForTokens(q.totalTokens()) > p.size) {
 				p.waiting = p.waiting[1:]
 				pass.refused = append(pass.refused, q)
 				continue
 			}
 		}
+
 		limit := q.totalTokens() / p.bs
 		if q.received < q.max {
 			limit = (q.totalTokens() - 1) / p.bs
@@ -277,6 +288,7 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		if deferring && rest > 1 {
 			break
 		}
+
 		want := capped(rest)
 		if !p.s.EnableChunkedPrefill {
 			must := want
@@ -291,6 +303,7 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		if want == 0 && rest > 0 {
 			break
 		}
+
 		newBlocks := p.blocksForTokens(cached+want) - len(hit)
 		watermark, whole := 0, true
 		if !p.aisimulate {
@@ -302,23 +315,31 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		if newBlocks+idle+watermark > p.size-p.usedBlocks() || whole && p.blocksForTokens(q.totalTokens())-len(hit)+idle+watermark > p.size-p.usedBlocks() {
 			break
 		}
+
 		p.waiting = p.waiting[1:]
 		p.retainBlocks(hit)
 		q.blocks = slices.Clone(hit)
 		q.computed = cached
 		p.running = append(p.running, q)
-		events = append(events, engine.Event{Kind: engine.Admitted, Row: int32(q.row), N: int32(cached), Again: q.preempted})
+		events = append(events, engine.Event{
+			Kind:  engine.Admitted,
+			Row:   int32(q.row),
+			N:     int32(cached),
+			Again: q.preempted,
+		})
 		p.scheduleTokens(q, want, &pass)
 		if left -= want; want == 0 && left == 0 {
 			break
 		}
 	}
+
 	if !deferring && !preempted {
 		p.backlogged = len(p.waiting) > 0
 	}
 	if len(pass.jobs)+len(pass.refused) == 0 {
 		return false, events
 	}
+
 	p.fillPassCost(&pass)
 	for i, q := range pass.jobs {
 		if pass.shares[i].Yields {
@@ -335,7 +356,13 @@ func (p *referenceRank) scheduleTokens(q *referenceRequest, n int, pass *plainPa
 	known := q.prompt + q.received // excludes in-flight tokens
 	pass.jobs = append(pass.jobs, q)
 	yields := q.computed+n == q.totalTokens() && q.received+q.placeholders < q.max
-	pass.shares = append(pass.shares, engine.Share{Row: int32(q.row), New: int32(n), Before: int32(q.computed), Yields: yields})
+	pass.shares = append(pass.shares, engine.Share{
+		Row:    int32(q.row),
+		New:    int32(n),
+		Before: int32(q.computed),
+		Yields: yields,
+	})
+
 	q.computed += n
 	q.served, q.chunk = true, n
 	q.prefilling = q.computed < q.totalTokens()
@@ -350,7 +377,7 @@ func (p *referenceRank) preemptionVictim() *referenceRequest {
 	case p.byPriority():
 		worst := p.running[0]
 		for _, q := range p.running[1:] {
-			if q.priority > worst.priority || q.priority == worst.priority && q.arrival > worst.arrival {
+			if q.priority > worst.priority || (q.priority == worst.priority && q.arrival > worst.arrival) {
 				worst = q
 			}
 		}
@@ -364,12 +391,14 @@ func (p *referenceRank) preemptionVictim() *referenceRequest {
 func (p *referenceRank) fillPassCost(pass *plainPass) {
 	c := &pass.cost
 	c.PoolTokens, c.Window = int64(p.s.NumGPUBlocks*p.bs), p.s.PricedWindow
+
 	for i, q := range pass.jobs {
 		sh := pass.shares[i]
 		n, before := int(sh.New), int(sh.Before)
 		if sh.Yields {
 			c.Sampled++
 		}
+
 		if !p.aisimulate {
 			if before < q.prompt || n > 1 {
 				c.AddPrefill(int64(n), int64(before))
@@ -378,6 +407,7 @@ func (p *referenceRank) fillPassCost(pass *plainPass) {
 			}
 			continue
 		}
+
 		own := min(before+n, q.prompt) - min(before, q.prompt)
 		if own > 0 {
 			c.AddPrefill(int64(own), int64(min(before, q.prompt)))
@@ -392,13 +422,15 @@ func (p *referenceRank) fillPassCost(pass *plainPass) {
 func (p *referenceRank) complete() (events []engine.Event) {
 	pass := p.flight[0]
 	p.flight = p.flight[1:]
+
 	for i, q := range pass.jobs {
-		if q.gone || !pass.shares[i].Yields && q.max > 0 {
+		if q.gone || (!pass.shares[i].Yields && q.max > 0) {
 			continue
 		}
 		if !pass.shares[i].Yields && q.computed < q.totalTokens() {
 			continue
 		}
+
 		if pass.shares[i].Yields && q.placeholders > 0 {
 			q.placeholders--
 			q.received++
@@ -407,6 +439,7 @@ func (p *referenceRank) complete() (events []engine.Event) {
 		if running >= 0 && p.async {
 			p.registerFullBlocks(q, min(q.computed-q.placeholders, q.prompt+q.received))
 		}
+
 		if q.received == q.max && q.placeholders == 0 {
 			if running >= 0 {
 				p.running = slices.Delete(p.running, running, running+1)
@@ -419,6 +452,7 @@ func (p *referenceRank) complete() (events []engine.Event) {
 			events = append(events, engine.Event{Kind: engine.Finished, Row: int32(q.row)})
 		}
 	}
+
 	for _, q := range pass.refused {
 		if !q.gone {
 			q.gone = true
@@ -436,6 +470,7 @@ func (p *referenceRank) cancel(row int) bool {
 			return true
 		}
 	}
+
 	for i, q := range p.running {
 		if q.row == row {
 			p.running = slices.Delete(p.running, i, i+1)
@@ -444,6 +479,7 @@ func (p *referenceRank) cancel(row int) bool {
 			return true
 		}
 	}
+
 	for i, q := range p.waiting {
 		if q.row == row {
 			p.waiting = slices.Delete(p.waiting, i, i+1)

@@ -27,6 +27,7 @@ func runUntilIdle(r *Rank, mostRounds int) (passes []seenPass, lagged bool) {
 		}
 		passes = append(passes, seen)
 	}
+
 	for {
 		var p engine.Pass
 		if r.nextPass-r.passesDone < r.Depth() && r.Schedule(&p, &fx) == engine.Decided {
@@ -36,12 +37,14 @@ func runUntilIdle(r *Rank, mostRounds int) (passes []seenPass, lagged bool) {
 		if r.nextPass == r.passesDone {
 			return passes, lagged
 		}
+
 		work := make([]latency.Pass, 1)
 		rounds := min(mostRounds, r.SteadyRounds(work))
 		if rounds == 0 {
 			r.Complete(1, &fx)
 			continue
 		}
+
 		for range rounds {
 			r.Round(work, &fx)
 			see(work[0])
@@ -62,20 +65,28 @@ func TestMicroBatchesThatLagGiveThePassesOfTheScheduler(t *testing.T) {
 		s.MaxNumSeqs = 8
 		s.MaxNumBatchedTokens = 64
 		s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
+
 		single, steady := New(&s), New(&s)
 		for row := range rapid.Int32Range(1, 8).Draw(t, "requests") {
-			e := engine.Request{Row: row, InputTokens: rapid.Int32Range(1, 40).Draw(t, "prompt"), MaxTokens: rapid.Int32Range(20, 90).Draw(t, "output")}
+			e := engine.Request{
+				Row:         row,
+				InputTokens: rapid.Int32Range(1, 40).Draw(t, "prompt"),
+				MaxTokens:   rapid.Int32Range(20, 90).Draw(t, "output"),
+			}
 			e.Prompt = token.Stream(uint64(row+1), int(e.InputTokens))
 			single.Submit(&e)
 			steady.Submit(&e)
 		}
+
 		want, _ := runUntilIdle(single, 0)
 		got, lagged := runUntilIdle(steady, rapid.IntRange(5, 60).Draw(t, "rounds"))
 		anyLagged = anyLagged || lagged
+
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("got %v\nwant %v", got, want)
 		}
 	})
+
 	if !anyLagged {
 		t.Error("no request lagged")
 	}

@@ -48,6 +48,7 @@ func (s *rankStory) formatEffects() string {
 		}
 		fmt.Fprintf(&b, "  %s %s", s.names[e.Row], s.formatEvent(&e))
 	}
+
 	if b.Len() > 0 {
 		b.WriteByte('\n')
 	}

@@ -14,6 +14,7 @@ func (s *rankStory) reserveRequest(t *testing.T, td *datadriven.TestData) string
 	if reason := s.rank.Hopeless(&l.request); reason != "" {
 		return "hopeless: " + reason
 	}
+
 	l.request.Row, s.names = int32(len(s.names)), append(s.names, l.request.ID)
 	s.fx.Reset()
 	s.rank.Reserve(&l.request, &s.fx)

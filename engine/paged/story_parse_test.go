@@ -14,24 +14,26 @@ import (
 
 // settingNames are the short names of settings in stories.
 var settingNames = map[string]func(*rankStory, *testing.T, datadriven.CmdArg){
-	"rules":            stringSetter(func(s *rankStory) *string { return &s.settings.Rules }),
-	"backend":          stringSetter(func(s *rankStory) *string { return &s.settings.Backend }),
-	"capacity":         stringSetter(func(s *rankStory) *string { return &s.settings.TRTLLM.CapacityPolicy }),
-	"mtp":              enableMTP,
-	"blocks":           intSetter(func(s *rankStory) *int { return &s.settings.NumGPUBlocks }),
-	"block_size":       intSetter(func(s *rankStory) *int { return &s.settings.BlockSize }),
-	"budget":           intSetter(func(s *rankStory) *int { return &s.settings.MaxNumBatchedTokens }),
-	"seqs":             intSetter(func(s *rankStory) *int { return &s.settings.MaxNumSeqs }),
-	"max_model_len":    intSetter(func(s *rankStory) *int { return allocateOptional(&s.settings.MaxModelLen) }),
-	"caching":          onOffSetter(func(s *rankStory) *bool { return &s.settings.EnablePrefixCaching }),
-	"chunking":         onOffSetter(func(s *rankStory) *bool { return &s.settings.EnableChunkedPrefill }),
-	"dp_size":          intSetter(func(s *rankStory) *int { return &s.settings.DPSize }),
-	"interval":         intSetter(func(s *rankStory) *int { return &s.settings.PrefillScheduleInterval }),
-	"cadence":          intSetter(func(s *rankStory) *int { return &s.cadence }),
-	"preemption":       stringSetter(func(s *rankStory) *string { return &s.settings.AISimulate.PreemptionMode }),
-	"async":            onOffSetter(func(s *rankStory) *bool { return &s.async }),
-	"policy":           stringSetter(func(s *rankStory) *string { return &s.settings.VLLM.Policy }),
-	"watermark":        func(s *rankStory, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, &s.settings.VLLM.Watermark) },
+	"rules":         stringSetter(func(s *rankStory) *string { return &s.settings.Rules }),
+	"backend":       stringSetter(func(s *rankStory) *string { return &s.settings.Backend }),
+	"capacity":      stringSetter(func(s *rankStory) *string { return &s.settings.TRTLLM.CapacityPolicy }),
+	"mtp":           enableMTP,
+	"blocks":        intSetter(func(s *rankStory) *int { return &s.settings.NumGPUBlocks }),
+	"block_size":    intSetter(func(s *rankStory) *int { return &s.settings.BlockSize }),
+	"budget":        intSetter(func(s *rankStory) *int { return &s.settings.MaxNumBatchedTokens }),
+	"seqs":          intSetter(func(s *rankStory) *int { return &s.settings.MaxNumSeqs }),
+	"max_model_len": intSetter(func(s *rankStory) *int { return allocateOptional(&s.settings.MaxModelLen) }),
+	"caching":       onOffSetter(func(s *rankStory) *bool { return &s.settings.EnablePrefixCaching }),
+	"chunking":      onOffSetter(func(s *rankStory) *bool { return &s.settings.EnableChunkedPrefill }),
+	"dp_size":       intSetter(func(s *rankStory) *int { return &s.settings.DPSize }),
+	"interval":      intSetter(func(s *rankStory) *int { return &s.settings.PrefillScheduleInterval }),
+	"cadence":       intSetter(func(s *rankStory) *int { return &s.cadence }),
+	"preemption":    stringSetter(func(s *rankStory) *string { return &s.settings.AISimulate.PreemptionMode }),
+	"async":         onOffSetter(func(s *rankStory) *bool { return &s.async }),
+	"policy":        stringSetter(func(s *rankStory) *string { return &s.settings.VLLM.Policy }),
+	"watermark": func(s *rankStory, t *testing.T, a datadriven.CmdArg) {
+		a.Scan(t, 0, &s.settings.VLLM.Watermark)
+	},
 	"reserve":          onOffSetter(func(s *rankStory) *bool { return &s.settings.VLLM.ReserveFullISL }),
 	"threshold":        intSetter(func(s *rankStory) *int { return &s.settings.VLLM.LongPrefillTokenThreshold }),
 	"adaptive":         onOffSetter(func(s *rankStory) *bool { return &s.settings.VLLM.LongPrefillAdaptive }),
@@ -45,15 +47,23 @@ func enableMTP(s *rankStory, t *testing.T, a datadriven.CmdArg) {
 	for i := range rates {
 		a.Scan(t, i, &rates[i])
 	}
-	s.settings.Speculative = &engine.Speculative{Method: "mtp", NumTokens: len(rates), Acceptance: engine.AcceptanceRates{Rates: rates}}
+	s.settings.Speculative = &engine.Speculative{
+		Method:     "mtp",
+		NumTokens:  len(rates),
+		Acceptance: engine.AcceptanceRates{Rates: rates},
+	}
 }
 
 func intSetter(of func(*rankStory) *int) func(*rankStory, *testing.T, datadriven.CmdArg) {
-	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, of(s)) }
+	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) {
+		a.Scan(t, 0, of(s))
+	}
 }
 
 func stringSetter(of func(*rankStory) *string) func(*rankStory, *testing.T, datadriven.CmdArg) {
-	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) { a.Scan(t, 0, of(s)) }
+	return func(s *rankStory, t *testing.T, a datadriven.CmdArg) {
+		a.Scan(t, 0, of(s))
+	}
 }
 
 // onOffSetter parses on or off.
@@ -85,6 +95,7 @@ func parseLine(text string) (l requestLine, err error) {
 	if len(words) < 2 {
 		return l, fmt.Errorf("%q: want a name, a prompt and how much to generate", text)
 	}
+
 	r := &l.request
 	r.ID = words[0]
 	prompt, n, err := parseTokens(words[1])
@@ -92,6 +103,7 @@ func parseLine(text string) (l requestLine, err error) {
 		return l, err
 	}
 	r.Prompt, r.InputTokens = prompt, int32(n)
+
 	for _, word := range words[2:] {
 		if err := l.parseOption(word); err != nil {
 			return l, fmt.Errorf("%q: %w", text, err)
@@ -103,6 +115,7 @@ func parseLine(text string) (l requestLine, err error) {
 func (l *requestLine) parseOption(word string) (err error) {
 	key, value, _ := strings.Cut(word, "=")
 	r := &l.request
+
 	switch key {
 	case "out":
 		r.MaxTokens, err = int32Of(value)
@@ -134,6 +147,7 @@ func parseTokens(text string) (seq *token.Seq, n int, err error) {
 		n, err = strconv.Atoi(own)
 		return nil, n, err
 	}
+
 	var ids []uint32
 	for piece := range strings.FieldsFuncSeq(text, func(c rune) bool { return c == '+' || c == ',' }) {
 		var from, to, times uint32
@@ -143,6 +157,7 @@ func parseTokens(text string) (seq *token.Seq, n int, err error) {
 			}
 			continue
 		}
+
 		if _, err := fmt.Sscanf(piece, "%dx%d", &from, &times); err != nil {
 			times = 1
 			if _, err := fmt.Sscanf(piece, "%d", &from); err != nil {

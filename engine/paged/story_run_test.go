@@ -39,8 +39,10 @@ func (s *rankStory) runOnClock(t *testing.T, td *datadriven.TestData) string {
 	if s.flight > 0 {
 		td.Fatalf(t, "%d passes are in flight with unknown end times", s.flight)
 	}
+
 	p := &storyPlayer{rankStory: s, limit: 1000, endMs: s.clockMs, first: -1}
 	td.MaybeScanArgs(t, "passes", &p.limit)
+
 	settings := latency.Defaults()
 	var kind string
 	td.ScanArgs(t, "model", &kind)
@@ -56,6 +58,7 @@ func (s *rankStory) runOnClock(t *testing.T, td *datadriven.TestData) string {
 	if p.model, err = latency.New(settings); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	if err := p.runPasses(); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
@@ -69,6 +72,7 @@ func (p *storyPlayer) runPasses() error {
 			p.rank.Submit(&p.inbox[0].request)
 			p.inbox = p.inbox[1:]
 		}
+
 		for !p.sealed && p.flight < p.rank.Depth() && len(p.rows) < p.limit {
 			if again, err := p.trySchedulePass(); err != nil {
 				return err
@@ -76,6 +80,7 @@ func (p *storyPlayer) runPasses() error {
 				break
 			}
 		}
+
 		switch {
 		case p.flight > 0:
 			p.completeOldestPass()
@@ -101,6 +106,7 @@ func (p *storyPlayer) trySchedulePass() (bool, error) {
 		p.sealed = p.flight > 0
 		return d == engine.Changed, nil
 	}
+
 	if p.first < 0 {
 		p.first = pass.Index
 	}
@@ -116,6 +122,7 @@ func (p *storyPlayer) trySchedulePass() (bool, error) {
 			r.tokens = append(r.tokens, p.names[sh.Row])
 		}
 	}
+
 	p.rows, p.endMs, p.since = append(p.rows, r), r.endMs, nil
 	p.flight++
 	return true, nil
@@ -128,6 +135,7 @@ func (p *storyPlayer) completeOldestPass() {
 	p.fx.Events = p.fx.Events[:0]
 	p.rank.Complete(1, &p.fx)
 	p.flight--
+
 	for _, e := range p.fx.Events {
 		switch e.Kind {
 		case engine.Finished:
@@ -151,10 +159,13 @@ func (p *storyPlayer) formatPassTable() string {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "pass\tstart\tend\ttokens\tdecided\tblocks\tprefill\tdecode")
 	for i, r := range p.rows {
-		fmt.Fprintf(w, "%d\t%v\t%v\t%s\t%s\t%d/%d\t%s\t%s\n", p.first+i, r.startMs, r.endMs, strings.Join(r.tokens, " "), p.formatEvents(r.decided),
+		fmt.Fprintf(w, "%d\t%v\t%v\t%s\t%s\t%d/%d\t%s\t%s\n",
+			p.first+i, r.startMs, r.endMs,
+			strings.Join(r.tokens, " "), p.formatEvents(r.decided),
 			r.load.BlocksUsed, r.load.BlocksCached, formatPrefill(&r.cost), formatDecode(&r.cost))
 	}
 	w.Flush()
+
 	if len(p.since) > 0 {
 		fmt.Fprintf(&b, "then %s\n", p.formatEvents(p.since))
 	}
@@ -182,6 +193,7 @@ func (p *storyPlayer) formatEvents(events []engine.Event) string {
 		case engine.Rejected:
 			verb, what = "rejects", fmt.Sprintf("%s (%s)", what, e.Reason)
 		}
+
 		if verb == last {
 			groups[len(groups)-1] += " " + what
 			continue

@@ -160,7 +160,9 @@ var language = scenario.Language[*rankStory]{
 
 	// The steps of a hand-off. reserve takes one line as submit does, the others a name.
 	// A request submitted with the word hold waits for release.
-	"reserve": (*rankStory).reserveRequest, "activate": (*rankStory).activateRequest, "release": (*rankStory).releaseRequest,
+	"reserve":  (*rankStory).reserveRequest,
+	"activate": (*rankStory).activateRequest,
+	"release":  (*rankStory).releaseRequest,
 }
 
 func (s *rankStory) setUpRank(t *testing.T, td *datadriven.TestData) string {
@@ -174,6 +176,7 @@ func (s *rankStory) rebuildAndResubmit(t *testing.T, td *datadriven.TestData) st
 	if td.HasArg("rules") { // each rule set refuses the settings of the other
 		s.settings.VLLM, s.settings.AISimulate = engine.Defaults().VLLM, engine.Defaults().AISimulate
 	}
+
 	answers := []string{s.buildRank(t, td)}
 	for _, l := range told {
 		answers = append(answers, s.submitOrDefer(l))
@@ -190,6 +193,7 @@ func (s *rankStory) buildRank(t *testing.T, td *datadriven.TestData) string {
 		}
 		set(s, t, arg)
 	}
+
 	r := s.settings
 	r.VLLM.AsyncScheduling = s.async || r.Rules == "aisimulate" || r.Backend != "vllm" // other rule sets require the default
 	if err := paged.Resolve(&r); err != nil {
@@ -200,6 +204,7 @@ func (s *rankStory) buildRank(t *testing.T, td *datadriven.TestData) string {
 		r.PrefillScheduleInterval = s.cadence
 	}
 	s.rank = paged.New(&r)
+
 	answer := fmt.Sprintf("%s: %d blocks, block size %d; a pass has %d tokens of %d requests",
 		r.Rules, s.rank.Load().BlocksTotal, r.BlockSize, r.MaxNumBatchedTokens, r.MaxNumSeqs)
 	if d := s.rank.Depth(); d > 1 {
@@ -234,6 +239,7 @@ func (s *rankStory) submitOrDefer(l requestLine) string {
 	s.submitted = append(s.submitted, l)
 	l.request.Row, l.request.Arrival = int32(len(s.names)), float64(len(s.names))
 	s.names = append(s.names, l.request.ID)
+
 	if reason := s.rank.Refuse(&l.request); reason != "" {
 		return fmt.Sprintf("%s is refused: %s", l.request.ID, reason)
 	}
@@ -249,11 +255,12 @@ func (s *rankStory) stepPasses(t *testing.T, td *datadriven.TestData) string {
 	n, step := 1, 0
 	td.MaybeScanArgs(t, "n", &n)
 	td.MaybeScanArgs(t, "step", &step)
+
 	var b strings.Builder
 	for range n {
 		decided, what := s.scheduleAndFormat(step)
 		b.WriteString(what)
-		if s.flight == s.rank.Depth() || !decided && s.flight > 0 {
+		if s.flight == s.rank.Depth() || (!decided && s.flight > 0) {
 			s.fx.Events = s.fx.Events[:0]
 			s.rank.Complete(1, &s.fx)
 			s.flight--
@@ -279,6 +286,7 @@ func (s *rankStory) scheduleAndFormat(step int) (decided bool, what string) {
 	if s.idle = d != engine.Decided; s.idle {
 		return false, "nothing to compute\n" + s.formatEffects()
 	}
+
 	s.flight++
 	var shares []string
 	for _, sh := range s.rank.Shares(nil) {
@@ -287,7 +295,8 @@ func (s *rankStory) scheduleAndFormat(step int) (decided bool, what string) {
 	if shares == nil {
 		shares = []string{"nobody"}
 	}
-	return true, fmt.Sprintf("pass %d: %s\n%s  %s\n", p.Index, strings.Join(shares, ", "), s.formatEffects(), formatPassCost(&p.Cost))
+	return true, fmt.Sprintf("pass %d: %s\n%s  %s\n",
+		p.Index, strings.Join(shares, ", "), s.formatEffects(), formatPassCost(&p.Cost))
 }
 
 func (s *rankStory) completePasses(t *testing.T, td *datadriven.TestData) string {
@@ -296,6 +305,7 @@ func (s *rankStory) completePasses(t *testing.T, td *datadriven.TestData) string
 	if n > s.flight {
 		td.Fatalf(t, "%d passes are in flight", s.flight)
 	}
+
 	s.fx.Events = s.fx.Events[:0]
 	s.rank.Complete(n, &s.fx)
 	s.flight -= n
@@ -309,6 +319,7 @@ func (s *rankStory) formatStretch(t *testing.T, td *datadriven.TestData) string 
 	if !s.rank.Stretch(limit, &st) {
 		return "the next pass has to be decided by itself"
 	}
+
 	c := &st.First
 	answer := fmt.Sprintf("%s: decode %s, +%d a pass", formatPassCount(st.Passes), formatDecode(c), c.DecodeNew)
 	if st.Ends {

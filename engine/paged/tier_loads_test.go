@@ -24,11 +24,13 @@ func TestLoadedRequestOverBudgetIsStuck(t *testing.T) {
 	if err := Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
+
 	r, tiers := New(&s), &oneBlock{}
 	r.Attach(tiers)
 	for row := range int32(2) {
 		r.Submit(&engine.Request{Row: row, InputTokens: 2, MaxTokens: 8})
 	}
+
 	var p engine.Pass
 	var fx engine.Effects
 	for len(tiers.loading) == 0 {
@@ -43,6 +45,7 @@ func TestLoadedRequestOverBudgetIsStuck(t *testing.T) {
 	if _, _, stuck := r.Stuck(); stuck {
 		t.Error("Stuck reports a request that is still loading")
 	}
+
 	r.Loaded(tiers.loading[0], 1)
 	if d := r.Schedule(&p, &fx); d != engine.Idle {
 		t.Fatalf("decided %v", d)
@@ -62,9 +65,12 @@ func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
 	r := New(&s)
 	r.Attach(&oneBlock{})
 	prompt := token.Stream(1, 7)
+
+	// The second request finds the three full blocks of the first one's seven tokens.
 	for row, want := range []int32{0, 3} {
 		var fx engine.Effects
 		r.Reserve(&engine.Request{Row: int32(row), InputTokens: 7, MaxTokens: 2, Prompt: prompt}, &fx)
+
 		used := int32(0)
 		for _, e := range fx.Blocks {
 			if e.Kind == engine.Used {
@@ -74,6 +80,7 @@ func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
 		if used != want {
 			t.Errorf("request %d used %d blocks, want %d", row, used, want)
 		}
+
 		r.Activate(int32(row), &fx)
 		r.Cancel(int32(row), &fx)
 	}

@@ -35,8 +35,10 @@ func TestAGroupStretchesUntilAHandoffIsComplete(t *testing.T) {
 	receiver := engine.Ranks(group)[1].(engine.Destination)
 	group.Submit(&engine.Request{InputTokens: 40, MaxTokens: 50})
 	runSteps(group, 3)
+
 	receiver.Reserve(&engine.Request{Row: 1, InputTokens: 40, MaxTokens: 5}, new(engine.Effects))
 	expect.Same(t, "reserved", group.Stretch(10, new(engine.Stretch)), true)
+
 	receiver.Activate(1, new(engine.Effects))
 	expect.Same(t, "activated", group.Stretch(10, new(engine.Stretch)), false)
 }
@@ -49,10 +51,13 @@ func TestARankOfAGroupHandsOffAsALoneOneDoes(t *testing.T) {
 		r.Submit(&engine.Request{InputTokens: 40, MaxTokens: 1, Hold: true})
 		first.(engine.Destination).Reserve(&engine.Request{Row: 1, InputTokens: 40, MaxTokens: 3}, &fx)
 		text := runSteps(r, 4)
+
 		first.(engine.Destination).Activate(1, &fx)
 		text += runSteps(r, 6)
+
 		first.(engine.Source).Release(0, &fx)
 		return text + runSteps(r, 2)
 	}
+
 	expect.Same(t, "steps", story(newInstance(t, 2)), story(newInstance(t, 1)))
 }

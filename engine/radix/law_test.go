@@ -26,11 +26,15 @@ func TestLaws(t *testing.T) {
 	for seed := range *worlds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			single, fast := newWorld(t, seed), newWorld(t, seed)
+
 			single.run(false)
 			fast.run(true)
 			skipped += fast.skipped
+
 			for _, same := range []bool{
-				slices.Equal(single.events, fast.events), slices.Equal(single.costs, fast.costs), slices.Equal(single.sortedEvictions(), fast.sortedEvictions()),
+				slices.Equal(single.events, fast.events),
+				slices.Equal(single.costs, fast.costs),
+				slices.Equal(single.sortedEvictions(), fast.sortedEvictions()),
 				reflect.DeepEqual(single.rankOf(0).State(), fast.rankOf(0).State()),
 			} {
 				if !same {
@@ -39,18 +43,23 @@ func TestLaws(t *testing.T) {
 			}
 		})
 	}
+
 	if skipped == 0 {
 		t.Error("no stretch was taken")
 	}
 }
 
-func pickRandom[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+func pickRandom[T any](r *rand.Rand, values ...T) T {
+	return values[r.IntN(len(values))]
+}
 
 func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 	rules := "sglang"
 	if !hybrid {
 		rules = pickRandom(r, "sglang", "sglang-0.5", "aisimulate")
 	}
+
+	// Draw until the settings are valid together.
 	for {
 		s := engine.Defaults()
 		s.Backend, s.Rules, s.BlockSize, s.DPSize = "sglang", rules, pickRandom(r, 1, 3, 4), pickRandom(r, 1, 1, 2)
@@ -58,6 +67,7 @@ func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 		s.MaxModelLen = pickRandom(r, nil, nil, new(70))
 		s.Speculative = pickRandom(r, nil, nil, nil, &engine.Speculative{Method: "eagle", NumTokens: 2})
 		s.PricedWindow = int64(7 * s.BlockSize)
+
 		g := &s.SGLang
 		g.SchedulePolicy = pickRandom(r, "fcfs", "fcfs", "lpm", "dfs-weight", "lof", "hrrn", "shortest-prefill-first")
 		g.ChunkedPrefillSize, g.Conservativeness, g.PrefillDecodeInterval = pickRandom(r, -1, 12, 48, 480), pickRandom(r, 0.02, 1), pickRandom(r, 0, 0, 5)
@@ -67,14 +77,19 @@ func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 			g.MaxQueuedRequests, g.MinFreeSlotsDelay, g.MaxNewTokens = pickRandom(r, nil, nil, new(3)), pickRandom(r, nil, nil, new(2)), pickRandom(r, nil, new(40))
 			g.EvictionPolicy = pickRandom(r, "lru", "lru", "lfu", "priority")
 		}
+
 		if hybrid {
 			s.NumGPUBlocks *= 5
 			g.WindowRatio, g.TrackInterval = pickRandom(r, 0.2, 0.4, 1), 24
 			s.Layout = &capacity.Layout{
-				Layers: []capacity.Layers{{Kind: pickRandom(r, capacity.Window, capacity.Window, capacity.State), Window: pickRandom(r, 2, 16, 50)}},
+				Layers: []capacity.Layers{{
+					Kind:   pickRandom(r, capacity.Window, capacity.Window, capacity.State),
+					Window: pickRandom(r, 2, 16, 50),
+				}},
 				States: pickRandom(r, 5, 16, 60), StateChunk: pickRandom(r, 12, 48),
 			}
 		}
+
 		if Resolve(&s) == nil {
 			return s
 		}
@@ -117,14 +132,22 @@ func newWorld(t *testing.T, seed uint64) *engineDriver {
 	if hybrid { // long enough to leave windows and to save states
 		scale = 6
 	}
-	w := &engineDriver{T: t, settings: randomSettings(r, hybrid), tokens: map[int32]int32{}, ends: map[int32]int32{}, cached: map[rankPage]bool{}}
+	w := &engineDriver{
+		T:        t,
+		settings: randomSettings(r, hybrid),
+		tokens:   map[int32]int32{},
+		ends:     map[int32]int32{},
+		cached:   map[rankPage]bool{},
+	}
 	w.engine = engine.New(&w.settings)
+
 	job, spread := pickRandom(r, "whole", "whole", "prefill", "decode"), scale*pickRandom(r, 1, 60, 400)
 	if lower := pickRandom[engine.Lower](r, nil, w); r.IntN(2) == 0 {
 		for _, rank := range engine.Ranks(w.engine) {
 			rank.(*Rank).Attach(lower)
 		}
 	}
+
 	for row := range int32(20) {
 		prompt := token.Stream(100+r.Uint64N(3), r.IntN(45*scale))
 		if row > 0 && r.IntN(3) == 0 {
@@ -132,15 +155,23 @@ func newWorld(t *testing.T, seed uint64) *engineDriver {
 			prompt = turn.Prompt.Extend(turn.Prompt.Len(), turn.Output)
 		}
 		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), pickRandom(r, 0, r.IntN(20*scale))))
+
 		e := engine.Request{
-			Row: row, ID: fmt.Sprint(row), Prompt: prompt, InputTokens: int32(prompt.Len()), MaxTokens: r.Int32N(50 * int32(scale)),
-			Priority: 20 * r.Int32N(3), Rank: r.Int32N(int32(w.settings.DPSize)), Hold: job == "prefill",
+			Row:         row,
+			ID:          fmt.Sprint(row),
+			Prompt:      prompt,
+			InputTokens: int32(prompt.Len()),
+			MaxTokens:   r.Int32N(50 * int32(scale)),
+			Priority:    20 * r.Int32N(3),
+			Rank:        r.Int32N(int32(w.settings.DPSize)),
+			Hold:        job == "prefill",
 		}
 		if e.Hold {
 			e.MaxTokens = 1
 		}
 		e.Output = pickRandom(r, nil, token.Stream(300, int(e.MaxTokens)))
 		w.requests = append(w.requests, e)
+
 		at := r.IntN(spread)
 		w.scheduleAfter(at, row, func() { w.submitRequest(&e, job) })
 		if r.IntN(8) == 0 {
@@ -188,7 +219,11 @@ func (w *engineDriver) Begin(row int32) {
 		r := w.rankOf(row)
 		r.Loaded(row, blocks)
 		r.Look(&w.fx)
-		w.fx.Blocks = append(w.fx.Blocks, engine.BlockEvent{Kind: engine.Stored, Words: r.cache.blockHashes(r.requests.find(row)), To: blocks})
+		w.fx.Blocks = append(w.fx.Blocks, engine.BlockEvent{
+			Kind:  engine.Stored,
+			Words: r.cache.blockHashes(r.requests.find(row)),
+			To:    blocks,
+		})
 	})
 }
 
@@ -204,6 +239,7 @@ func (w *engineDriver) run(stretches bool) {
 				w.observeEffects()
 			}
 		}
+
 		d := w.decidePass(stretches)
 		row, _, stuck := w.engine.Stuck()
 		switch {
@@ -211,7 +247,7 @@ func (w *engineDriver) run(stretches bool) {
 			w.Fatalf("no termination: decision %d in %+v", d, w.rankOf(0).State())
 		case d == engine.Died && w.settings.Rules == "sglang-0.5":
 			return
-		case w.flying == w.engine.Depth() || w.flying > 0 && d != engine.Decided:
+		case w.flying == w.engine.Depth() || (w.flying > 0 && d != engine.Decided):
 			w.completePasses(1)
 		case d != engine.Idle:
 		case stuck:
@@ -231,6 +267,7 @@ func (w *engineDriver) decidePass(stretches bool) engine.Decision {
 	if len(w.agenda) > 0 {
 		limit = w.agenda[0].at - w.now
 	}
+
 	var s engine.Stretch
 	if stretches && w.engine.Stretch(limit, &s) {
 		w.engine.Skip(s.Passes)
@@ -240,12 +277,14 @@ func (w *engineDriver) decidePass(stretches bool) engine.Decision {
 				w.costs = append(w.costs, c)
 			}
 		}
+
 		w.flying, w.skipped, w.continued = w.flying+s.Passes, w.skipped+s.Passes, w.continued+s.Passes*s.Continued
 		if n := w.flying - w.engine.Depth(); n > 0 {
 			w.completePasses(n)
 		}
 		return engine.Decided
 	}
+
 	var p engine.Pass
 	d := w.engine.Schedule(&p, &w.fx)
 	if d == engine.Decided {
@@ -262,11 +301,13 @@ func (w *engineDriver) decidePass(stretches bool) engine.Decision {
 func (w *engineDriver) completePasses(n int) {
 	next, announced := w.engine.NextEffect(true)
 	w.engine.Complete(n, &w.fx)
+
 	for _, e := range w.fx.Events {
 		if e.Kind != engine.Tokens && e.Kind != engine.Burst && (!announced || next >= w.rankOf(0).passes.numDone) {
 			w.Fatalf("NextEffect did not announce %+v", e)
 		}
 	}
+
 	w.now, w.flying = w.now+n, w.flying-n
 	w.observeEffects()
 }
@@ -276,6 +317,7 @@ func (w *engineDriver) observeEffects() {
 		r, from := rank.(*Rank), len(w.fx.Blocks)
 		r.Look(&w.fx)
 		w.fx.MarkRank(from, i)
+
 		lost := r.pool.Size() - r.pool.Available() - r.pool.Locked()
 		for _, q := range r.requests.live {
 			lost -= q.claim.Held() - q.claim.Shared()
@@ -283,10 +325,12 @@ func (w *engineDriver) observeEffects() {
 		if lost != 0 {
 			w.Fatalf("%d tokens leaked from the pool", lost)
 		}
+
 		if side := r.pool.Side(); side != nil && (side.Free() < 0 || len(r.requests.live) == 0 && side.Available() != side.Size()) {
 			w.Fatalf("of %d window tokens or states, %d are free and %d available", side.Size(), side.Free(), side.Available())
 		}
 	}
+
 	for _, e := range w.fx.Blocks {
 		for _, p := range pagesOf(e.Rank, e.Words)[e.From:e.To] {
 			if e.Kind != engine.Used {
@@ -297,6 +341,7 @@ func (w *engineDriver) observeEffects() {
 			}
 		}
 	}
+
 	for _, e := range w.fx.Events {
 		w.handleEvent(e)
 	}
@@ -325,14 +370,22 @@ func (w *engineDriver) handleEvent(e engine.Event) {
 	case engine.Burst:
 		w.tokens[e.Row] += e.N
 	case engine.Reserved:
-		w.scheduleAfter(int(1+e.Row%7), e.Row, func() { r.Activate(e.Row, &w.fx) })
+		w.scheduleAfter(int(1+e.Row%7), e.Row, func() {
+			r.Activate(e.Row, &w.fx)
+		})
 	case engine.Held:
-		w.scheduleAfter(int(1+e.Row%7), e.Row, func() { r.Release(e.Row, &w.fx); w.ends[e.Row]++ })
+		w.scheduleAfter(int(1+e.Row%7), e.Row, func() {
+			r.Release(e.Row, &w.fx)
+			w.ends[e.Row]++
+		})
 	case engine.Rejected:
 		w.ends[e.Row]++
 	case engine.Finished:
 		w.ends[e.Row]++
-		q := request{Request: w.requests[e.Row], promptLen: int(w.requests[e.Row].InputTokens)}
+		q := request{
+			Request:   w.requests[e.Row],
+			promptLen: int(w.requests[e.Row].InputTokens),
+		}
 		if r.planner.setLengths(&q); int(w.tokens[e.Row]) != q.outputLen {
 			w.Fatalf("request %d got %d tokens, want %d", e.Row, w.tokens[e.Row], q.outputLen)
 		}
@@ -343,16 +396,19 @@ func (w *engineDriver) checkFinalState() {
 	if l := w.engine.Load(); l.Waiting != 0 || l.Running != 0 || l.BlocksUsed != 0 || l.PrefillTokens != 0 || w.continued != 0 {
 		w.Errorf("left at the end: %+v and %d continued tokens", l, w.continued)
 	}
+
 	for _, e := range w.requests {
 		if w.ends[e.Row] != 1 {
 			w.Errorf("request %d ended %d times", e.Row, w.ends[e.Row])
 		}
+
 		r, seq := w.rankOf(e.Row), e.Prompt.Extend(e.Prompt.Len(), e.Output)
 		usable := r.Resident(seq.Extend(seq.Len(), token.Stream(999, 1)))
 		resident := r.pool.Peek(&r.cache.probe, seq.Len())
-		if usable > resident || usable < resident && r.pool.Side() == nil {
+		if usable > resident || (usable < resident && r.pool.Side() == nil) {
 			w.Fatalf("request %d can resume after %d of its %d cached tokens", e.Row, usable, resident)
 		}
+
 		for i, p := range pagesOf(e.Rank, seq.Words(nil, r.pageSize)) {
 			if r.cache.reportsEvents && w.cached[p] != (i*r.pageSize < resident) {
 				w.Fatalf("request %d has %d tokens cached, but events say %v of page %d", e.Row, resident, w.cached[p], i)

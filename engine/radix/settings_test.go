@@ -11,5 +11,6 @@ func TestAnUnsupportedSettingIsNamedByItsKey(t *testing.T) {
 	s := engine.Defaults()
 	s.Backend, s.Rules = "sglang", "aisimulate"
 	s.SGLang.MaxTotalTokens = new(4096)
+
 	expect.Says(t, "the error", engine.Resolve(&s), "max_total_tokens does not exist")
 }

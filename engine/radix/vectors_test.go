@@ -22,6 +22,7 @@ func TestVectors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, block := range strings.Split(strings.TrimSpace(string(text)), "\n\n")[1:] {
 		lines := strings.Split(block, "\n")
 		t.Run(strings.Fields(lines[0])[0], func(t *testing.T) {
@@ -29,6 +30,7 @@ func TestVectors(t *testing.T) {
 			for _, text := range lines[1:] {
 				l := vectorLine(strings.Fields(text))
 				v.runCommand(&l)
+
 				for _, word := range l {
 					if key, want, ok := strings.Cut(word, "="); ok && v.formatFact(key) != want {
 						t.Fatalf("%s: got %s=%s", text, key, v.formatFact(key))
@@ -67,6 +69,7 @@ func newVector(t *testing.T, l vectorLine) *vectorRunner {
 	s := engine.Defaults()
 	s.Backend, s.Rules, s.EnablePrefixCaching = "sglang", "aisimulate", l.takeArg("cache", 1) == 1
 	s.NumGPUBlocks, s.BlockSize, s.MaxNumSeqs, s.DPSize = int(l.takeArg("pages", 16)), int(l.takeArg("page", 4)), int(l.takeArg("seqs", 4)), int(l.takeArg("dp", 1))
+
 	g := &s.SGLang
 	g.ChunkedPrefillSize, g.MaxPrefillTokens = int(l.takeArg("chunk", 16)), int(l.takeArg("prefill", 16384))
 	g.Conservativeness, g.PrefillDecodeInterval = l.takeArg("conservativeness", 1), int(l.takeArg("interval", 0))
@@ -74,9 +77,18 @@ func newVector(t *testing.T, l vectorLine) *vectorRunner {
 		g.SchedulePolicy = "lpm"
 	}
 	if n := int(l.takeArg("drafts", 0)); n > 0 {
-		s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: n, Acceptance: engine.AcceptanceRates{Rates: slices.Repeat([]float64{1}, n)}}
+		s.Speculative = &engine.Speculative{
+			Method:     "mtp",
+			NumTokens:  n,
+			Acceptance: engine.AcceptanceRates{Rates: slices.Repeat([]float64{1}, n)},
+		}
 	}
-	timing := latency.Settings{Model: "polynomial", Speedup: l.takeArg("speedup", 1), DecodeSpeedup: l.takeArg("decode_speedup", 1)}
+
+	timing := latency.Settings{
+		Model:         "polynomial",
+		Speedup:       l.takeArg("speedup", 1),
+		DecodeSpeedup: l.takeArg("decode_speedup", 1),
+	}
 	if l.takeArg("fixed", 0) == 1 {
 		timing.Model, timing.PrefillMs, timing.DecodeMs = "fixed", new(10.0), new(1.0)
 	}
@@ -84,6 +96,7 @@ func newVector(t *testing.T, l vectorLine) *vectorRunner {
 	if wrong := Resolve(&s); err != nil || wrong != nil || len(l) > 1 {
 		t.Fatal(err, wrong, l)
 	}
+
 	v := &vectorRunner{Rank: New(&s), model: model, noted: map[string]any{}}
 	v.Attach(nil)
 	return v
@@ -104,7 +117,14 @@ func (v *vectorRunner) parseRequest(l *vectorLine) *engine.Request {
 	name, prompt := (*l)[1], tokenRanges((*l)[2])
 	n, _ := strconv.Atoi((*l)[3])
 	v.names = append(v.names, name)
-	e := &engine.Request{Row: int32(len(v.names) - 1), ID: name, Prompt: prompt, InputTokens: int32(prompt.Len()), MaxTokens: int32(n)}
+
+	e := &engine.Request{
+		Row:         int32(len(v.names) - 1),
+		ID:          name,
+		Prompt:      prompt,
+		InputTokens: int32(prompt.Len()),
+		MaxTokens:   int32(n),
+	}
 	if l.takeArg("named", 0) == 1 { // output ids continue the prompt's sequence
 		next := int(prompt.Leaf().Tokens[prompt.Len()-1]) + 1
 		e.Output = tokenRanges(fmt.Sprintf("%d..%d", next, next+n))
@@ -115,6 +135,7 @@ func (v *vectorRunner) parseRequest(l *vectorLine) *engine.Request {
 func (v *vectorRunner) runCommand(l *vectorLine) {
 	v.fx.Reset()
 	v.gapMs = l.takeArg("gap", v.gapMs)
+
 	switch (*l)[0] {
 	case "submit":
 		for range int(l.takeArg("times", 1)) {
@@ -150,6 +171,7 @@ func (v *vectorRunner) runCommand(l *vectorLine) {
 	default:
 		panic(*l)
 	}
+
 	v.Look(&v.fx)
 }
 
@@ -163,10 +185,12 @@ func (v *vectorRunner) runPass() bool {
 	if v.noted["retries"] = retries; d != engine.Decided {
 		return false
 	}
+
 	cost, _ := v.model.Cost(&v.last.Cost)
 	v.clockMs = v.clockMs + v.gapMs + cost.PrefillMs + cost.DecodeMs
 	rows := v.passes.batches[0].entries
 	v.Complete(1, &v.fx)
+
 	var out []string
 	for _, w := range rows {
 		text := w.ID + strings.TrimPrefix(fmt.Sprint(w.numOutputs), "0")
@@ -190,13 +214,23 @@ func (v *vectorRunner) formatFact(key string) string {
 	if row, _, ok := v.Stuck(); ok {
 		v.noted["stuck"] = v.names[row]
 	}
+
 	c, s, l := &v.last.Cost, v.State(), v.Load()
 	fact, ok := map[string]any{
-		"P": fmt.Sprint(c.PrefillSeqs, "/", c.PrefillNew, "/", c.PrefillBefore), "D": fmt.Sprint(c.DecodeSeqs, "/", c.DecodeContext),
-		"tokens": v.last.Tokens, "end": v.clockMs, "ratio": fmt.Sprintf("%.9g", s.Ratio),
-		"free": s.Free, "used": l.BlocksUsed, "open": l.Waiting + l.Running, "stored": blocks[engine.Stored], "evicted": blocks[engine.Evicted],
-		"running": strings.Join(s.Running, ","), "waiting": strings.Join(s.Waiting, ","),
-		"admitted": strings.Join(events[engine.Admitted], ","), "reserved": strings.Join(events[engine.Reserved], ","),
+		"P":         fmt.Sprint(c.PrefillSeqs, "/", c.PrefillNew, "/", c.PrefillBefore),
+		"D":         fmt.Sprint(c.DecodeSeqs, "/", c.DecodeContext),
+		"tokens":    v.last.Tokens,
+		"end":       v.clockMs,
+		"ratio":     fmt.Sprintf("%.9g", s.Ratio),
+		"free":      s.Free,
+		"used":      l.BlocksUsed,
+		"open":      l.Waiting + l.Running,
+		"stored":    blocks[engine.Stored],
+		"evicted":   blocks[engine.Evicted],
+		"running":   strings.Join(s.Running, ","),
+		"waiting":   strings.Join(s.Waiting, ","),
+		"admitted":  strings.Join(events[engine.Admitted], ","),
+		"reserved":  strings.Join(events[engine.Reserved], ","),
 		"retracted": strings.ReplaceAll(strings.Join(events[engine.Preempted], ","), ":0", ""),
 	}[key]
 	if !ok {
@@ -207,11 +241,14 @@ func (v *vectorRunner) formatFact(key string) string {
 
 func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
 	v := newVector(t, vectorLine{"rank", "page=4"})
+
+	// The second request finds the two full pages of the first one's nine tokens.
 	for _, c := range []struct {
 		name string
 		want int32
 	}{{"a", 0}, {"b", 2}} {
 		v.runCommand(&vectorLine{"reserve", c.name, "0..9", "2"})
+
 		used := int32(0)
 		for _, e := range v.fx.Blocks {
 			if e.Kind == engine.Used {
@@ -221,6 +258,7 @@ func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
 		if used != c.want {
 			t.Errorf("%s used %d pages, want %d", c.name, used, c.want)
 		}
+
 		v.runCommand(&vectorLine{"activate", c.name})
 	}
 }
