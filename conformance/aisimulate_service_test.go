@@ -68,12 +68,17 @@ func expectNoError(t *testing.T, err error) {
 }
 
 func (w *workerCase) engineSettings(t *testing.T) engine.Settings {
-	r, s := &w.Rank, engine.Defaults()
-	s.Backend, s.Rules, s.DPSize = r.Backend, "aisimulate", max(1, w.DPSize)
+	r := &w.Rank
+	s := engine.Defaults()
+	s.Backend, s.Rules = r.Backend, "aisimulate"
+	s.DPSize = max(1, w.DPSize)
 	s.TensorParallelSize = max(1, w.TPSize)
-	s.NumGPUBlocks, s.BlockSize, s.MaxModelLen = r.NumGPUBlocks, r.BlockSize, r.MaxModelLen
-	s.MaxNumSeqs, s.MaxNumBatchedTokens = cmp.Or(r.MaxNumSeqs, math.MaxInt32), cmp.Or(r.MaxBatched, math.MaxInt32)
-	s.EnablePrefixCaching, s.EnableChunkedPrefill = r.PrefixCaching, r.Chunked
+	s.NumGPUBlocks, s.BlockSize = r.NumGPUBlocks, r.BlockSize
+	s.MaxModelLen = r.MaxModelLen
+	s.MaxNumSeqs = cmp.Or(r.MaxNumSeqs, math.MaxInt32)
+	s.MaxNumBatchedTokens = cmp.Or(r.MaxBatched, math.MaxInt32)
+	s.EnablePrefixCaching = r.PrefixCaching
+	s.EnableChunkedPrefill = r.Chunked
 
 	// The reference accepts settings that have no effect; Reprise refuses them.
 	if s.DPSize > 1 {
@@ -84,15 +89,17 @@ func (w *workerCase) engineSettings(t *testing.T) engine.Settings {
 		s.AISimulate.PreemptionMode = r.Preemption
 	case "sglang":
 		expectNoError(t, json.Unmarshal(r.SGLang, &s.SGLang))
-		if s.SGLang.PrefillDecodeInterval = r.DecodeInterval; !r.PrefixCaching {
+		s.SGLang.PrefillDecodeInterval = r.DecodeInterval
+		if !r.PrefixCaching {
 			s.SGLang.SchedulePolicy = "fifo"
 		}
 	}
 
 	if r.Drafts > 0 {
 		s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: r.Drafts, Seed: r.Seed}
+		rateList := cmp.Or(r.Rates, "0.85, 0.3") // with AISimulate's default
 		var rates []float64
-		expectNoError(t, json.Unmarshal([]byte("["+cmp.Or(r.Rates, "0.85, 0.3")+"]"), &rates)) // with AISimulate's default
+		expectNoError(t, json.Unmarshal([]byte("["+rateList+"]"), &rates))
 		s.Speculative.Acceptance.Rates = rates[:min(len(rates), r.Drafts)]
 	}
 
@@ -101,7 +108,8 @@ func (w *workerCase) engineSettings(t *testing.T) engine.Settings {
 }
 
 func (w *workerCase) buildPool(t *testing.T, role metrics.Pool, size int, router routing.Settings) run.Pool {
-	r, p := &w.Rank, run.FixedPool(size, w.engineSettings(t), nil)
+	r := &w.Rank
+	p := run.FixedPool(size, w.engineSettings(t), nil)
 	p.Role, p.Router = role, router
 	p.Latency = latency.Settings{
 		Model:         r.Timing.Type,
@@ -120,12 +128,15 @@ func (c *replayCase) isDisaggregated() bool { return c.Topology.Kind != "aggrega
 
 // buildPlan returns the service of a case: one pool, or a pair.
 func (c *replayCase) buildPlan(t *testing.T) *run.Plan {
-	e, router := &c.Engine, c.Router.routerSettings(t)
+	e := &c.Engine
+	router := c.Router.routerSettings(t)
 	if !c.isDisaggregated() {
 		return run.SingleBucketPlan(e.buildPool(t, metrics.Aggregated, c.Topology.Workers, router))
 	}
 
-	p := run.SingleBucketPlan(e.Prefill.buildPool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.buildPool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
+	prefill := e.Prefill.buildPool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router)
+	decode := e.Decode.buildPool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router)
+	p := run.SingleBucketPlan(prefill, decode)
 
 	source := &e.Prefill.Rank
 	if source.Bandwidth > 0 && source.TokenBytes > 0 {

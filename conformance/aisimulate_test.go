@@ -91,9 +91,13 @@ func isSet(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "nu
 func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 	slow.Skip(t)
 	eachCase(t, func(t *testing.T, dir string, raw json.RawMessage) {
+		// A case that stalls the reference does not state its defaults.
 		var c replayCase
-		r := &c.Engine.Rank // a case that stalls the reference does not state its defaults
-		c.Engine.Eviction, r.PrefixCaching, r.Chunked, r.Speedup, r.DecodeSpeedup, r.Preemption = "lru", true, true, 1, 1, "lifo"
+		c.Engine.Eviction = "lru"
+		rank := &c.Engine.Rank
+		rank.PrefixCaching, rank.Chunked = true, true
+		rank.Speedup, rank.DecodeSpeedup = 1, 1
+		rank.Preemption = "lifo"
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
 		}
@@ -102,7 +106,8 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 			t.Skip("needs " + missing)
 		}
 		if c.ExpectedError != "" {
-			if a := c.run(t, dir, false).summary.Accounting; a.Rejected+a.Failed == 0 || a.Unfinished > 0 {
+			a := c.run(t, dir, false).summary.Accounting
+			if a.Rejected+a.Failed == 0 || a.Unfinished > 0 {
 				t.Errorf("%+v: want the request that stalls the reference refused, and the others done", a)
 			}
 			return
@@ -117,7 +122,9 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 			got.compareRows(t, readLines[replayRow](t, dir, c.Expected))
 			got.compareSummary(t, &c, readFile(t, dir, c.Summary))
 			if stepwise && c.Routing != "" {
-				got.compareDecisions(t, readLines[recordedDecision](t, dir, c.Routing), readLines[recordedRoute](t, dir, c.Expected))
+				decisions := readLines[recordedDecision](t, dir, c.Routing)
+				routes := readLines[recordedRoute](t, dir, c.Expected)
+				got.compareDecisions(t, decisions, routes)
 			}
 		}
 	}, func(engine string) bool { return engine == "aisimulate" })
@@ -137,7 +144,10 @@ func (c *replayCase) run(t *testing.T, dir string, stepwise bool) *replayResult 
 	t.Helper()
 	tr, arrival := c.openWorkload(t, dir)
 	plan := c.buildPlan(t)
-	plan.Arrival, plan.Limits.MaxSimTimeMs, plan.Seed, plan.Tasks = arrival, c.CapMs, 42, setting.On
+	plan.Arrival = arrival
+	plan.Limits.MaxSimTimeMs = c.CapMs
+	plan.Seed = 42
+	plan.Tasks = setting.On
 	if c.SLA != nil {
 		plan.SLA = &metrics.SLA{
 			TTFTMs: c.SLA.TTFT,
@@ -201,10 +211,14 @@ func (r *replayResult) compareRows(t *testing.T, want []replayRow) {
 			continue
 		}
 
-		same := g.Status.String() == w.Status && sameMs(g.ArrivalMs, &w.ArrivalMs) && sameMs(g.AdmitMs, w.AdmitMs) &&
-			sameMs(g.FirstMs, w.FirstMs) && sameMs(g.LastMs, w.LastMs) && sameMs(g.EndMs, &w.EndMs) &&
-			g.InputTokens == w.Input && g.OutputTokens == w.Output && w.matchesRow(&g) && g.Preemptions == w.Preemptions &&
-			(w.TokenMs == nil || slices.EqualFunc(g.TokenMs, w.TokenMs, func(a, b float64) bool { return sameMs(a, &b) }))
+		sameTokenMs := func(a, b float64) bool { return sameMs(a, &b) }
+		same := g.Status.String() == w.Status &&
+			sameMs(g.ArrivalMs, &w.ArrivalMs) && sameMs(g.AdmitMs, w.AdmitMs) &&
+			sameMs(g.FirstMs, w.FirstMs) && sameMs(g.LastMs, w.LastMs) &&
+			sameMs(g.EndMs, &w.EndMs) &&
+			g.InputTokens == w.Input && g.OutputTokens == w.Output &&
+			w.matchesRow(&g) && g.Preemptions == w.Preemptions &&
+			(w.TokenMs == nil || slices.EqualFunc(g.TokenMs, w.TokenMs, sameTokenMs))
 		if !same {
 			t.Errorf("row %d:\n got %+v %+v\nwant %s", w.Row, g, g.Handoff, asJSON(w))
 		}
@@ -244,14 +258,15 @@ func (r *replayResult) compareSummary(t *testing.T, c *replayCase, reference []b
 			continue
 		}
 
-		if v, isNumber := g.(float64); !isNumber || math.Abs(v-w) > relativeTolerance(key)*max(1, math.Abs(w)) {
+		tolerance := relativeTolerance(key) * max(1, math.Abs(w))
+		if v, isNumber := g.(float64); !isNumber || math.Abs(v-w) > tolerance {
 			t.Errorf("%s is %v, want %v", key, g, w)
 		}
 	}
 }
 
-// relativeTolerance is relative. The reference's percentiles of gaps and rates come from a
-// sketch with 0.1 % error.
+// relativeTolerance returns the error allowed in a key of the summary. The reference's percentiles
+// of gaps and rates come from a sketch with 0.1 % error.
 func relativeTolerance(key string) float64 {
 	sketched := strings.HasSuffix(key, "_itl_ms") || strings.HasSuffix(key, "_output_token_throughput_per_user")
 	for _, p := range []string{"median_", "p75_", "p90_", "p95_", "p99_"} {

@@ -77,7 +77,9 @@ func TestBucketsAreRefusedAsSpecified(t *testing.T) {
 					c.Input = "inputs/b11-remote.jsonl"
 				}
 				out := filepath.Join(t.TempDir(), "run")
-				_, err := prepareSimulation(t, c.Config, filepath.Join(dir, c.Input), out, config.Options{})
+				input := filepath.Join(dir, c.Input)
+
+				_, err := prepareSimulation(t, c.Config, input, out, config.Options{})
 
 				if err == nil {
 					t.Fatal("the configuration was accepted")
@@ -243,13 +245,15 @@ func (c *bucketCase) compareRouting(t *testing.T, dir, out string) {
 		return
 	}
 
-	want, got := readLines[any](t, dir, c.Routing), readLines[any](t, out, "routing_log.jsonl")
+	want := readLines[any](t, dir, c.Routing)
+	got := readLines[any](t, out, "routing_log.jsonl")
 	if len(got) != len(want) {
 		t.Fatalf("%d decisions, want %d", len(got), len(want))
 	}
 
 	for i := range want {
-		if d, ok := got[i].(map[string]any); ok && d["request_id"] == fmt.Sprintf("request_%d", i+1) {
+		d, ok := got[i].(map[string]any)
+		if ok && d["request_id"] == fmt.Sprintf("request_%d", i+1) {
 			d["request_id"] = fmt.Sprintf("request_%d:0", i+1)
 		}
 		if where := jsonDifference("", got[i], want[i]); where != "" {
@@ -279,7 +283,8 @@ func jsonDifference(path string, got, want any) string {
 			return fmt.Sprintf("%s: %v, want %v", path, got, want)
 		}
 		for i := range w {
-			if where := jsonDifference(fmt.Sprintf("%s[%d]", path, i), g[i], w[i]); where != "" {
+			itemPath := fmt.Sprintf("%s[%d]", path, i)
+			if where := jsonDifference(itemPath, g[i], w[i]); where != "" {
 				return where
 			}
 		}

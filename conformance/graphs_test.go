@@ -14,12 +14,14 @@ import (
 
 // openWorkload returns a case's trace and arrival settings.
 func (c *replayCase) openWorkload(t *testing.T, dir string) (trace.Trace, workload.Settings) {
-	o, arrival := formats.Options{Format: "mooncake", BlockSize: c.BlockSize}, workload.Defaults()
+	o := formats.Options{Format: "mooncake", BlockSize: c.BlockSize}
+	arrival := workload.Defaults()
 	if c.Delta {
 		o.Format = "mooncake-delta"
 	}
 	if c.Format != "" {
-		o.Format, arrival.GraphRules = strings.ReplaceAll(c.Format, "_", "-"), workload.GraphAISimulate
+		o.Format = strings.ReplaceAll(c.Format, "_", "-")
+		arrival.GraphRules = workload.GraphAISimulate
 	}
 	tr, err := formats.Open([]string{plainOrGzipPath(filepath.Join(dir, c.Input))}, o)
 	expectNoError(t, err)
@@ -82,6 +84,7 @@ func addTrajectories(summary map[string]any, inTrace int) {
 	}
 
 	summary["p50_trajectory_e2e_latency_ms"] = figures["median_makespan_ms"]
-	summary["total_trajectories"], summary["completed_trajectories"] = float64(inTrace), figures["completed"]
+	summary["total_trajectories"] = float64(inTrace)
+	summary["completed_trajectories"] = figures["completed"]
 	summary["incomplete_trajectories"] = float64(inTrace) - figures["completed"].(float64)
 }

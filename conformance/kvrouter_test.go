@@ -23,7 +23,8 @@ func (c *routerCase) routerSettings(t *testing.T) routing.Settings {
 	s := routing.Defaults()
 	s.Mode, s.KVEventLagMs = c.Policy, c.LagMs
 	if isSet(c.Config) {
-		if err := json.Unmarshal(bytes.ReplaceAll(c.Config, []byte(`"router_`), []byte(`"`)), &s); err != nil {
+		translated := bytes.ReplaceAll(c.Config, []byte(`"router_`), []byte(`"`))
+		if err := json.Unmarshal(translated, &s); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -87,19 +88,29 @@ func (r *replayResult) compareDecisions(t *testing.T, want []recordedDecision, r
 
 func (w *recordedDecision) matchesDecision(d *routing.Decision) bool {
 	ranks := int32(max(d.Ranks, 1))
+	near := func(a, b float64) bool { return math.Abs(a-b) <= 1e-9 }
+	sameCandidate := func(c routing.InstanceCandidate, want [7]float64) bool {
+		got := []float64{
+			float64(c.ID / ranks), float64(c.ID % ranks), *c.Score,
+			float64(c.Terms.Overlap), float64(c.Terms.PrefillTokens),
+			c.Terms.PrefillBlocks, float64(c.Terms.DecodeBlocks),
+		}
+		return slices.EqualFunc(got, want[:], near)
+	}
+
 	return *d.ChosenInstance == w.Chosen[0]*ranks+w.Chosen[1] &&
-		slices.EqualFunc(d.Instances, w.Candidates, func(c routing.InstanceCandidate, want [7]float64) bool {
-			got := []float64{float64(c.ID / ranks), float64(c.ID % ranks), *c.Score,
-				float64(c.Terms.Overlap), float64(c.Terms.PrefillTokens), c.Terms.PrefillBlocks, float64(c.Terms.DecodeBlocks)}
-			return slices.EqualFunc(got, want[:], func(a, b float64) bool { return math.Abs(a-b) <= 1e-9 })
-		})
+		slices.EqualFunc(d.Instances, w.Candidates, sameCandidate)
 }
 
 func (w *recordedRoute) matchesDecision(d *routing.Decision) bool {
-	overlap, queue := slices.Concat(w.Overlap, w.PrefillOverlap), slices.Concat(w.Queue, w.PrefillQueue)
-	if len(overlap) > 0 && !slices.Equal(overlap, []int32{d.BestAvailable - *d.Regret, d.BestAvailable}) {
-		return false
+	if overlap := slices.Concat(w.Overlap, w.PrefillOverlap); len(overlap) > 0 {
+		chosenOverlap := d.BestAvailable - *d.Regret
+		if !slices.Equal(overlap, []int32{chosenOverlap, d.BestAvailable}) {
+			return false
+		}
 	}
+
+	queue := slices.Concat(w.Queue, w.PrefillQueue)
 	if d.Queue == nil {
 		return len(queue) == 0
 	}

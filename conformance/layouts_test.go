@@ -41,7 +41,9 @@ func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 
 	for _, want := range layouts {
 		l := latency.Defaults()
-		l.GPU, l.ModelName, l.KVCache = "h200-sxm", want.Model, "bf16"
+		l.GPU = "h200-sxm"
+		l.ModelName = want.Model
+		l.KVCache = "bf16"
 		s := engine.Defaults()
 		d := latency.Deployment{Backend: "vllm", Rules: "vllm-0.35", TensorParallel: want.TP, DataParallel: 1}
 
@@ -53,7 +55,8 @@ func TestLayoutsEqualThoseOfVLLM(t *testing.T) {
 
 		s.Layout, s.NumGPUBlocks = b.Layout, want.Blocks
 		longest := min(paged.Longest(&s), want.Positions)
-		if !slices.Equal(b.Layout.Groups, groupsOf(want.Groups)) || b.BlockBytes != want.BlockBytes || longest != want.Longest {
+		sameGroups := slices.Equal(b.Layout.Groups, groupsOf(want.Groups))
+		if !sameGroups || b.BlockBytes != want.BlockBytes || longest != want.Longest {
 			t.Errorf("%v, %.0f bytes and %d tokens, want %+v", b.Layout.Groups, b.BlockBytes, longest, want)
 		}
 	}

@@ -75,8 +75,9 @@ func (p plannerPool) instances() (all []fleet.Instance) {
 		})
 	}
 
-	all = append(all, slices.Repeat([]fleet.Instance{{State: fleet.Starting}}, p.Starting)...)
-	return append(all, slices.Repeat([]fleet.Instance{{State: fleet.Draining}}, p.Draining)...)
+	starting := slices.Repeat([]fleet.Instance{{State: fleet.Starting}}, p.Starting)
+	draining := slices.Repeat([]fleet.Instance{{State: fleet.Draining}}, p.Draining)
+	return slices.Concat(all, starting, draining)
 }
 
 type plannerTraffic struct {
@@ -106,7 +107,8 @@ func (r plannerTraffic) trafficWindow(t *testing.T) fleet.Traffic {
 		w.Completed = append(w.Completed, c)
 	}
 
-	expect.Equal(t, "ISL", w.Mean(func(c *fleet.Completion) float64 { return float64(c.InputTokens) }), r.ISL)
+	inputTokens := func(c *fleet.Completion) float64 { return float64(c.InputTokens) }
+	expect.Equal(t, "ISL", w.Mean(inputTokens), r.ISL)
 	expect.Equal(t, "hit rate", w.Mean(fleet.HitRate), r.HitRate)
 	return w
 }
@@ -131,7 +133,7 @@ func (c plannerCase) runAndCompare(t *testing.T) {
 		names, jobs = names[1:], []fleet.Job{fleet.Aggregated}
 	}
 
-	var s fleet.Snapshot
+	var snapshot fleet.Snapshot
 	for i, name := range names {
 		e := c.Engines[name]
 		info := fleet.PoolInfo{
@@ -149,7 +151,7 @@ func (c plannerCase) runAndCompare(t *testing.T) {
 			Drafts:      e.Drafts,
 		}
 		setup.All = append(setup.All, info)
-		s.Pools = append(s.Pools, fleet.Pool{PoolInfo: info, Profile: profile})
+		snapshot.Pools = append(snapshot.Pools, fleet.Pool{PoolInfo: info, Profile: profile})
 	}
 
 	policy, err := fleet.New("planner", setup)
@@ -158,12 +160,12 @@ func (c plannerCase) runAndCompare(t *testing.T) {
 	nextMs := policy.FirstMs()
 	for _, tick := range c.Ticks {
 		expect.Equal(t, "time of the tick", nextMs, 1000*tick.AtS)
-		s.AtMs, s.Traffic = nextMs, tick.Traffic.trafficWindow(t)
+		snapshot.AtMs, snapshot.Traffic = nextMs, tick.Traffic.trafficWindow(t)
 
 		var got, want []int
 		for i, name := range names {
 			pool := map[string]plannerPool{"prefill": tick.Prefill, "decode": tick.Decode}[name]
-			s.Pools[i].Instances = pool.instances()
+			snapshot.Pools[i].Instances = pool.instances()
 			got = append(got, len(pool.Ready)+pool.Starting)
 			want = append(want, got[i])
 			if n, named := tick.ScaleTo[name]; named {
@@ -171,7 +173,7 @@ func (c plannerCase) runAndCompare(t *testing.T) {
 			}
 		}
 
-		nextMs = policy.Tick(&s, got)
+		nextMs = policy.Tick(&snapshot, got)
 		if !slices.Equal(got, want) {
 			t.Fatalf("at %v s: %v instances, want %v: %s", tick.AtS, got, want, tick.Why)
 		}

@@ -79,11 +79,13 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 	var rules string
 	eachCase(t, func(t *testing.T, dir string, raw json.RawMessage) {
 		var c sglangCase
-		c.Config.SGLang, c.Config.MaxRunning = engine.Defaults().SGLang, 4096
+		c.Config.SGLang = engine.Defaults().SGLang
+		c.Config.MaxRunning = 4096
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
 		}
-		requests, log := readLines[sglangRequest](t, dir, c.Input), readLines[sglangPass](t, dir, c.Expected)
+		requests := readLines[sglangRequest](t, dir, c.Input)
+		log := readLines[sglangPass](t, dir, c.Expected)
 
 		for _, rules := range append(c.AlsoUnder, rules) {
 			for _, stretches := range []bool{false, true} {
@@ -91,7 +93,8 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 			}
 		}
 	}, func(engine string) bool {
-		if rules = "sglang"; strings.HasPrefix(engine, "SGLang 0.5") {
+		rules = "sglang"
+		if strings.HasPrefix(engine, "SGLang 0.5") {
 			rules = "sglang-0.5"
 		}
 		return strings.HasPrefix(engine, "SGLang")
@@ -99,26 +102,33 @@ func TestDecisionsEqualSGLang(t *testing.T) {
 }
 
 func (c *sglangCase) engineSettings(t *testing.T, rules string) *engine.Settings {
-	k, s := &c.Config, engine.Defaults()
-	s.Backend, s.Rules, s.SGLang = "sglang", rules, k.SGLang
-	s.BlockSize, s.NumGPUBlocks, s.MaxNumSeqs, s.MaxModelLen = k.Page, k.Tokens/k.Page, k.MaxRunning, k.Context
-	s.EnablePrefixCaching, s.SGLang.DisableOverlap = !k.NoCache, !k.Overlap
-	s.MaxLoRAs = k.MaxLoRAs
+	recorded := &c.Config
+	s := engine.Defaults()
+	s.Backend, s.Rules = "sglang", rules
+	s.SGLang = recorded.SGLang
+	s.BlockSize = recorded.Page
+	s.NumGPUBlocks = recorded.Tokens / recorded.Page
+	s.MaxNumSeqs = recorded.MaxRunning
+	s.MaxModelLen = recorded.Context
+	s.EnablePrefixCaching = !recorded.NoCache
+	s.SGLang.DisableOverlap = !recorded.Overlap
+	s.MaxLoRAs = recorded.MaxLoRAs
 
 	// SGLang silently drops these settings; a configuration that has them is refused.
-	if k.NoCache && k.SchedulePolicy != "lof" {
+	if recorded.NoCache && recorded.SchedulePolicy != "lof" {
 		s.SGLang.SchedulePolicy = "fcfs"
 	}
-	s.SGLang.MixedChunk = k.MixedChunk && k.ChunkedPrefillSize > 0
+	s.SGLang.MixedChunk = recorded.MixedChunk && recorded.ChunkedPrefillSize > 0
 
 	switch {
-	case k.Window > 0:
-		s.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.Window, Window: k.Window + 1}}}
-	case k.MaxStates != nil:
+	case recorded.Window > 0:
+		layers := capacity.Layers{Kind: capacity.Window, Window: recorded.Window + 1}
+		s.Layout = &capacity.Layout{Layers: []capacity.Layers{layers}}
+	case recorded.MaxStates != nil:
 		s.Layout = &capacity.Layout{
 			Layers:     []capacity.Layers{{Kind: capacity.State}},
-			States:     *k.MaxStates,
-			StateChunk: cmp.Or(k.StateChunk, 64),
+			States:     *recorded.MaxStates,
+			StateChunk: cmp.Or(recorded.StateChunk, 64),
 		}
 	}
 
@@ -158,9 +168,11 @@ func (r *sglangRun) followLog(log []sglangPass, stretches bool) {
 	for i := 0; i < len(log); i++ {
 		r.applyArrivalsAndAborts(&log[i])
 
-		early := r.settings.SGLang.SyncAfterPrefill && r.done < len(r.turns) && log[i-1].Batch != nil
+		inFlight := r.done < len(r.turns)
+		early := r.settings.SGLang.SyncAfterPrefill && inFlight && log[i-1].Batch != nil
 		if early {
-			r.expectSame(&log[i], "decision before the prefill's result", r.rank.Schedule(new(engine.Pass), &r.fx), engine.Idle)
+			decision := r.rank.Schedule(new(engine.Pass), &r.fx)
+			r.expectSame(&log[i], "decision before the prefill's result", decision, engine.Idle)
 			r.completeAndCompare(&log[i])
 		}
 
@@ -172,7 +184,8 @@ func (r *sglangRun) followLog(log []sglangPass, stretches bool) {
 			}
 		}
 
-		if r.scheduleAndCompare(&log[i]); log[i].Mode == "" {
+		r.scheduleAndCompare(&log[i])
+		if log[i].Mode == "" {
 			return
 		}
 		if !early {
@@ -219,7 +232,8 @@ func (r *sglangRun) submitRequest(row int) {
 		InputTokens: int32(len(prompt)), MaxTokens: q.MaxNew, ClientLimit: q.MaxNew, IgnoreEOS: q.IgnoreEOS,
 	}
 	if q.Length < q.MaxNew && !q.IgnoreEOS {
-		e.MaxTokens, output[q.Length-1] = q.Length, stopToken
+		e.MaxTokens = q.Length
+		output[q.Length-1] = stopToken
 	}
 
 	switch g := &r.settings.SGLang; { // a request without a priority ranks last
@@ -281,7 +295,8 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 	var p engine.Pass
 	from := len(r.fx.Events)
 	d := r.rank.Schedule(&p, &r.fx)
-	if r.expectSame(w, "crash", d == engine.Died, w.Mode == ""); d == engine.Died {
+	r.expectSame(w, "crash", d == engine.Died, w.Mode == "")
+	if d == engine.Died {
 		return
 	}
 	if d == engine.Decided {
@@ -295,7 +310,8 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 	var batch [][]any
 	if p.Cost.PrefillSeqs > 0 {
 		for _, s := range r.rank.Shares(nil) {
-			batch = append(batch, []any{r.requests[s.Row].ID, float64(s.Before), float64(s.New)})
+			id := r.requests[s.Row].ID
+			batch = append(batch, []any{id, float64(s.Before), float64(s.New)})
 		}
 	}
 	r.expectSame(w, "batch", batch, w.Batch)
@@ -308,7 +324,9 @@ func (r *sglangRun) scheduleAndCompare(w *sglangPass) {
 			victims = append(victims, r.requests[e.Row].ID)
 		}
 	}
-	r.expectSame(w, "victims", victims, slices.DeleteFunc(slices.Concat(w.Preempted, w.Retracted), func(id string) bool { return r.cancelled[id] }))
+	isCancelled := func(id string) bool { return r.cancelled[id] }
+	wantVictims := slices.DeleteFunc(slices.Concat(w.Preempted, w.Retracted), isCancelled)
+	r.expectSame(w, "victims", victims, wantVictims)
 	r.compareState(w)
 }
 
@@ -345,7 +363,8 @@ func (r *sglangRun) completeAndCompare(w *sglangPass) {
 	for _, result := range w.Result {
 		r.completePasses(1)
 		s := r.rank.State()
-		r.expectSame(w, "pool after the result", sglangPool{s.Free, s.Evictable, s.Locked, s.SideFree, s.SideEvictable}, result.Pool)
+		pool := sglangPool{s.Free, s.Evictable, s.Locked, s.SideFree, s.SideEvictable}
+		r.expectSame(w, "pool after the result", pool, result.Pool)
 	}
 }
 
@@ -358,11 +377,14 @@ type sglangLife struct {
 // compareLives checks the tokens and outcome of every request that was not cancelled.
 func (r *sglangRun) compareLives(log []sglangPass) {
 	r.rank.Abandon(&r.fx)
-	got, last := make([]sglangLife, len(r.requests)), &log[len(log)-1]
+	last := &log[len(log)-1]
+
+	got := make([]sglangLife, len(r.requests))
 	for _, e := range r.fx.Events {
 		switch life := &got[e.Row]; e.Kind {
 		case engine.Tokens:
-			life.tokens = append(life.tokens, r.turns[e.Pass:e.Pass+int(e.N)]...)
+			turns := r.turns[e.Pass : e.Pass+int(e.N)]
+			life.tokens = append(life.tokens, turns...)
 			r.continued -= int(e.N) - 1
 		case engine.Discarded:
 			r.continued--
@@ -389,7 +411,8 @@ func sglangLives(log []sglangPass) map[string]sglangLife {
 			}
 			for _, f := range result.Finished {
 				id := f[0].(string)
-				if lives[id] = (sglangLife{lives[id].tokens, engine.Finished}); f[1] == "abort" {
+				lives[id] = sglangLife{tokens: lives[id].tokens, end: engine.Finished}
+				if f[1] == "abort" {
 					lives[id] = sglangLife{end: engine.Rejected}
 				}
 			}

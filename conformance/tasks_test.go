@@ -69,7 +69,9 @@ var taskVectors = []struct {
 	{"a delay follows the completion", `{"session_id":"a","timestamp":0,"input_length":4,"output_length":1}
 {"session_id":"a","delay":25,"input_length":5,"output_length":1}`, nil, "0 4/0+1, 35 5/0+1"},
 	{"block ids keep all 64 bits",
-		graphHeader + graphRow("a0", 130, 1, "18446744073709551615,1,4294967297", "", "") + graphRow("a1", 130, 1, "18446744073709551615,4294967297,1", "a0", "completion"),
+		graphHeader +
+			graphRow("a0", 130, 1, "18446744073709551615,1,4294967297", "", "") +
+			graphRow("a1", 130, 1, "18446744073709551615,4294967297,1", "a0", "completion"),
 		nil, "0 130/0+1, 10 130/64+1"},
 	{"a wrong number of block ids is refused", graphHeader + graphRow("a0", 130, 1, "1,2", "", ""), nil, "hash_ids"},
 	{"starts and delays stretch alike", `{"session_id":"a","timestamp":0,"input_length":4,"output_length":1,"hash_ids":[1]}
@@ -122,7 +124,11 @@ func TestTaskVectors(t *testing.T) {
 		t.Run(v.name, func(t *testing.T) {
 			got, err := playVector(t, v.rows, v.set)
 
-			if err != nil && !strings.Contains(err.Error(), v.want) || err == nil && got != v.want {
+			matches := got == v.want
+			if err != nil {
+				matches = strings.Contains(err.Error(), v.want)
+			}
+			if !matches {
 				t.Errorf("got %s, %v\nwant %s", got, err, v.want)
 			}
 		})
@@ -130,10 +136,12 @@ func TestTaskVectors(t *testing.T) {
 }
 
 func playVector(t *testing.T, rows string, set []string) (string, error) {
-	path, out := filepath.Join(t.TempDir(), "trace.jsonl"), filepath.Join(t.TempDir(), "run")
+	path := filepath.Join(t.TempDir(), "trace.jsonl")
+	out := filepath.Join(t.TempDir(), "run")
 	expectNoError(t, os.WriteFile(path, []byte(rows), 0o666))
-	c, err := config.Load(config.Sources{Trace: []string{path}, Out: out, Set: append([]string{
-		"engine={rules: aisimulate, block_size: 2}", "latency={model: fixed, prefill_ms: 10, decode_ms: 1}"}, set...)})
+	common := []string{"engine={rules: aisimulate, block_size: 2}", "latency={model: fixed, prefill_ms: 10, decode_ms: 1}"}
+	sources := config.Sources{Trace: []string{path}, Out: out, Set: append(common, set...)}
+	c, err := config.Load(sources)
 	expectNoError(t, err)
 
 	run, err := config.Prepare(t.Context(), c, config.Options{})
@@ -148,7 +156,8 @@ func playVector(t *testing.T, rows string, set []string) (string, error) {
 	var calls []string
 	for _, line := range lines[1:] {
 		cell := func(column string) string { return line[slices.Index(lines[0], column)] }
-		calls = append(calls, cell("arrival_ms")+" "+cell("input_tokens")+"/"+cell("cached_tokens")+"+"+cell("output_tokens"))
+		tokens := cell("input_tokens") + "/" + cell("cached_tokens") + "+" + cell("output_tokens")
+		calls = append(calls, cell("arrival_ms")+" "+tokens)
 	}
 	return strings.Join(calls, ", "), nil
 }
@@ -170,7 +179,10 @@ func TestDeeperPrefixes(t *testing.T) {
 	task, err := src.Next()
 	expectNoError(t, err)
 
-	if n := task.Nodes[0]; n.InputTokens != 18 || !slices.Equal(n.Input.Leaf().BlockIDs, []uint64{21, 22, 23, 24, 25, 26}) {
+	// At three times the depth, block n becomes the blocks 3n to 3n+2.
+	wantIDs := []uint64{21, 22, 23, 24, 25, 26}
+	n := task.Nodes[0]
+	if n.InputTokens != 18 || !slices.Equal(n.Input.Leaf().BlockIDs, wantIDs) {
 		t.Errorf("%d tokens, %+v", n.InputTokens, n.Input.Leaf())
 	}
 }
@@ -182,23 +194,32 @@ func TestRequestNames(t *testing.T) {
 `+requestsAt(5), formats.Options{}))
 	expectNoError(t, err)
 
-	if got := []string{all[0].Nodes[0].ID, all[0].Nodes[1].ID, all[1].Nodes[0].ID}; !slices.Equal(got, []string{"own", "s:1", "request_3"}) {
+	session, single := all[0].Nodes, all[1].Nodes
+	got := []string{session[0].ID, session[1].ID, single[0].ID}
+	if !slices.Equal(got, []string{"own", "s:1", "request_3"}) {
 		t.Error(got)
 	}
 }
 
 // A simulated engine cannot contradict the plan. A real server that does makes a replay unfaithful.
 func TestOnlyEmittedTokensAreAppended(t *testing.T) {
-	d, err := workload.New(openRows(t, `{"session_id":"a","timestamp":0,"input_length":1,"output_length":3,"hash_ids":[10],"output_token_ids":[20,21,22]}
-{"session_id":"a","delay":0,"input_length":1,"output_length":1,"hash_ids":[12]}`, formats.Options{Format: "mooncake-delta", BlockSize: 1}), workload.Defaults(), workload.Limits{})
+	const rows = `{"session_id":"a","timestamp":0,"input_length":1,"output_length":3,"hash_ids":[10],"output_token_ids":[20,21,22]}
+{"session_id":"a","delay":0,"input_length":1,"output_length":1,"hash_ids":[12]}`
+	tr := openRows(t, rows, formats.Options{Format: "mooncake-delta", BlockSize: 1})
+	d, err := workload.New(tr, workload.Defaults(), workload.Limits{})
 	expectNoError(t, err)
 	defer d.Close()
 
-	d.Done(d.Release(0, nil)[0].Row, workload.Outcome{Status: metrics.Completed, OutputTokens: 2}, 1)
+	first := d.Release(0, nil)[0]
+	d.Done(first.Row, workload.Outcome{Status: metrics.Completed, OutputTokens: 2}, 1)
 	next := d.Release(1, nil)[0]
 
-	want := token.Blocks([]uint64{10}, 1, 1, 0).Extend(1, token.IDs([]uint32{20, 21})).Extend(3, token.Blocks([]uint64{12}, 1, 1, 0))
-	if got := next.Task.Nodes[next.Node].Input; !slices.Equal(got.Keys(nil, 1), want.Keys(nil, 1)) {
+	firstPrompt := token.Blocks([]uint64{10}, 1, 1, 0)
+	emitted := token.IDs([]uint32{20, 21})
+	delta := token.Blocks([]uint64{12}, 1, 1, 0)
+	want := firstPrompt.Extend(1, emitted).Extend(3, delta)
+	got := next.Task.Nodes[next.Node].Input
+	if !slices.Equal(got.Keys(nil, 1), want.Keys(nil, 1)) {
 		t.Errorf("%+v", tasks.Pieces(nil, got, 0))
 	}
 }

@@ -60,13 +60,16 @@ func TestTiersHitAsThoseOfTheRealSchedulers(t *testing.T) {
 				}
 				requests := readLines[waveRequest](t, dir, c.Input)
 
-				c.compareHits(t, backend, requests, c.simulateHits(t, backend, requests), readLines[tierHits](t, dir, c.Expected))
+				got := c.simulateHits(t, backend, requests)
+
+				want := readLines[tierHits](t, dir, c.Expected)
+				c.compareHits(t, backend, requests, got, want)
 			}, func(engine string) bool { return strings.HasPrefix(engine, "cache tiers of "+name) })
 		})
 	}
 }
 
-// simulateHits simulates the requests.
+// simulateHits returns the cached tokens that Reprise finds for each request.
 func (c *tierCase) simulateHits(t *testing.T, backend string, requests []waveRequest) []tierHits {
 	set := []string{
 		"engine.backend=" + backend, fmt.Sprint("engine.block_size=", c.Config.BlockSize), fmt.Sprint("engine.num_gpu_blocks=", c.Config.Blocks),
@@ -87,7 +90,8 @@ func (c *tierCase) simulateHits(t *testing.T, backend string, requests []waveReq
 	}
 
 	const waveMs = 100_000
-	tasks, index := make([]*trace.Task, len(requests)), map[string]int{}
+	tasks := make([]*trace.Task, len(requests))
+	index := map[string]int{}
 	for i, q := range requests {
 		call := trace.Node{
 			ID:      q.ID,
@@ -106,10 +110,17 @@ func (c *tierCase) simulateHits(t *testing.T, backend string, requests []waveReq
 		index[q.ID] = i
 	}
 
-	hits, size := make([]tierHits, len(requests)), c.Config.BlockSize
-	_, err = run.Rows(t.Context(), loaded.Plan(), trace.Of(trace.Header{Extended: true}, tasks...), run.Options{Row: func(r *metrics.Row) {
-		hits[index[r.Task]] = tierHits{GPU: int(r.Tiers.L0) * size, Host: int(r.Tiers.L1) * size, Store: int(r.Tiers.Storage) * size}
-	}})
+	hits := make([]tierHits, len(requests))
+	blockSize := c.Config.BlockSize
+	recordHits := func(r *metrics.Row) {
+		hits[index[r.Task]] = tierHits{
+			GPU:   int(r.Tiers.L0) * blockSize,
+			Host:  int(r.Tiers.L1) * blockSize,
+			Store: int(r.Tiers.Storage) * blockSize,
+		}
+	}
+	tr := trace.Of(trace.Header{Extended: true}, tasks...)
+	_, err = run.Rows(t.Context(), loaded.Plan(), tr, run.Options{Row: recordHits})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +158,8 @@ func (c *tierCase) compareHits(t *testing.T, backend string, requests []waveRequ
 		}
 
 		// vLLM's GPU cache does not depend on the tiers, and its store has every prompt.
-		exact := got[i].GPU == want[i].GPU && (!c.Config.Store || got[i].sum() == want[i].sum())
+		sameSum := got[i].sum() == want[i].sum()
+		exact := got[i].GPU == want[i].GPU && (!c.Config.Store || sameSum)
 		if backend == "vllm" && !exact && q.Wave < requests[len(requests)-1].Wave {
 			t.Errorf("%s: cached tokens %+v, want %+v", q.ID, got[i], want[i])
 		}

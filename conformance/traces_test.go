@@ -89,26 +89,27 @@ func sameFigure(t *testing.T, key string, got, want any) bool {
 func traceFigures(t *testing.T, tr trace.Trace, cached int64) map[string]any {
 	s, err := stats.Of(tr, stats.Options{})
 	expectNoError(t, err)
-	h, r, leftOut := tr.Header(), tr.Report(), map[string]int{}
-	for _, l := range r.LeftOut {
+	header, report := tr.Header(), tr.Report()
+	leftOut := map[string]int{}
+	for _, l := range report.LeftOut {
 		leftOut[l.Reason] = l.Rows
 	}
 
-	var n nodeFigures
-	expectNoError(t, trace.Each(tr, n.addTask))
+	var nodes nodeFigures
+	expectNoError(t, trace.Each(tr, nodes.addTask))
 	subAgents := cmp.Or(s.Agents, &stats.Agents{}).SubAgents
 
 	return map[string]any{
-		"format":                    h.Format,
-		"ids":                       h.IDs,
-		"ids_cover":                 h.IDsCover,
-		"unit":                      cmp.Or(h.Reading.Unit, "none"),
-		"origin":                    h.Reading.Origin,
-		"prompt":                    strings.Replace(h.Reading.Prompts, trace.PromptsKept, "kept prefix", 1),
-		"rows":                      r.Rows,
+		"format":                    header.Format,
+		"ids":                       header.IDs,
+		"ids_cover":                 header.IDsCover,
+		"unit":                      cmp.Or(header.Reading.Unit, "none"),
+		"origin":                    header.Reading.Origin,
+		"prompt":                    strings.Replace(header.Reading.Prompts, trace.PromptsKept, "kept prefix", 1),
+		"rows":                      report.Rows,
 		"left_out":                  leftOut,
-		"first_ms":                  r.FirstMs,
-		"last_ms":                   r.LastMs,
+		"first_ms":                  report.FirstMs,
+		"last_ms":                   report.LastMs,
 		"tasks":                     s.Tasks,
 		"untimed_tasks":             s.Untimed,
 		"calls":                     s.Calls,
@@ -121,17 +122,17 @@ func traceFigures(t *testing.T, tr trace.Trace, cached int64) map[string]any {
 		"characters":                s.Characters,
 		"longest_prompt":            cmp.Or(s.Input, &stats.Distribution{}).Max,
 		"sharing":                   sharingFigures(s.Sharing),
-		"tool_ms":                   n.ms[trace.Tool],
-		"wait_ms":                   n.ms[trace.Think],
-		"tools_by_name":             n.tools,
-		"messages_in_prompts":       n.messages,
+		"tool_ms":                   nodes.ms[trace.Tool],
+		"wait_ms":                   nodes.ms[trace.Think],
+		"tools_by_name":             nodes.tools,
+		"messages_in_prompts":       nodes.messages,
 		"sub_agents":                subAgents,
-		"joins":                     n.joins,
-		"not_waited_for":            subAgents - n.joins,
-		"cached_tokens_of_a_server": cached + n.uncomputed,
-		"recorded_ttft_ms_mean":     math.Round(n.ttftMs/float64(s.Calls)*10) / 10,
-		"tools_without_time":        countInNote(r, "tools without"),
-		"parents_missing":           countInNote(r, "parent"),
+		"joins":                     nodes.joins,
+		"not_waited_for":            subAgents - nodes.joins,
+		"cached_tokens_of_a_server": cached + nodes.uncomputed,
+		"recorded_ttft_ms_mean":     math.Round(nodes.ttftMs/float64(s.Calls)*10) / 10,
+		"tools_without_time":        countInNote(report, "tools without"),
+		"parents_missing":           countInNote(report, "parent"),
 	}
 }
 
@@ -140,7 +141,8 @@ func sharingFigures(s *stats.Sharing) map[string]any {
 		return nil
 	}
 
-	sizes, hits := []int{50, 200}, map[int]int{}
+	hits := map[int]int{}
+	sizes := []int{50, 200}
 	if s.Blocks > 2000 {
 		sizes = []int{1000, 10_000}
 	}
@@ -185,22 +187,29 @@ func (f *nodeFigures) addTask(t *trace.Task) error {
 	}
 
 	for _, n := range t.Nodes {
-		if f.ms[n.Kind] += n.DurationMs; n.Kind == trace.Tool {
+		f.ms[n.Kind] += n.DurationMs
+		if n.Kind == trace.Tool {
 			f.tools[n.Name]++
 		}
-		if n.Keep > 0 && n.Keep%16 == 0 && n.Keep == t.Nodes[n.Extends].InputTokens+t.Nodes[n.Extends].OutputTokens {
-			f.uncomputed += 16
+		if n.Keep > 0 && n.Keep%16 == 0 {
+			extended := &t.Nodes[n.Extends]
+			if n.Keep == extended.InputTokens+extended.OutputTokens {
+				f.uncomputed += 16
+			}
 		}
 
 		if n.Kind != trace.LLM || n.Details == nil {
 			continue
 		}
-		f.messages = append(f.messages, gjson.GetBytes(n.Details.Messages, "keep").Int()+gjson.GetBytes(n.Details.Messages, "messages.#").Int())
+		keptMessages := gjson.GetBytes(n.Details.Messages, "keep").Int()
+		newMessages := gjson.GetBytes(n.Details.Messages, "messages.#").Int()
+		f.messages = append(f.messages, keptMessages+newMessages)
 		if r := tasks.Recorded(&n); r != nil {
 			f.ttftMs += r.FirstTokenMs - r.StartMs
 		}
 		if n.Turn > 0 {
-			f.joins += len(slices.DeleteFunc(slices.Clone(n.After), func(e trace.Edge) bool { return t.Nodes[e.From].Session == n.Session }))
+			withinSession := func(e trace.Edge) bool { return t.Nodes[e.From].Session == n.Session }
+			f.joins += len(slices.DeleteFunc(slices.Clone(n.After), withinSession))
 		}
 	}
 	return nil
@@ -221,9 +230,11 @@ func runToTheEnd(t *testing.T, files config.Trace, tr trace.Trace) (cached int64
 	result, err := run.Run(t.Context())
 	expectNoError(t, err)
 
-	got, want, input := result.Summary.Tasks, tr.Report(), int64(0)
+	got, want := result.Summary.Tasks, tr.Report()
+	var input int64
 	for _, turn := range got.Reuse {
-		input, cached = input+turn.InputTokens, cached+turn.CachedTokens
+		input += turn.InputTokens
+		cached += turn.CachedTokens
 	}
 	if got.Completed != int64(want.Tasks) || got.Calls != int64(want.Calls) ||
 		(!tr.Header().TextOnly && (input != want.InputTokens || got.OutputTokens != want.OutputTokens)) {

@@ -126,9 +126,9 @@ func (x idHit) MarshalJSON() ([]byte, error) {
 // cache hits and queue sizes.
 func TestDecisionsEqualTheRealVLLMScheduler(t *testing.T) {
 	slow.Skip(t)
-	var made string // the vLLM version that recorded the case
+	var version string // the vLLM version that recorded the case
 	eachCase(t, func(t *testing.T, dir string, raw json.RawMessage) {
-		c := stepCase{rules: vllmRules(made)}
+		c := stepCase{rules: vllmRules(version)}
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
 		}
@@ -149,16 +149,16 @@ func TestDecisionsEqualTheRealVLLMScheduler(t *testing.T) {
 			t.Fatalf("%d events, want %d", len(got), len(want))
 		}
 	}, func(engine string) bool {
-		made = engine
+		version = engine
 		return strings.HasPrefix(engine, "vLLM")
 	})
 }
 
 // vllmRules returns the rule set for a version such as "vLLM 0.32.0", or else the newest.
-func vllmRules(made string) string {
+func vllmRules(version string) string {
 	b, _ := (&engine.Settings{Backend: "vllm"}).Builder()
 	for _, name := range b.Rules {
-		if strings.HasPrefix(made, strings.Replace(name, "vllm-", "vLLM ", 1)+".") {
+		if strings.HasPrefix(version, strings.Replace(name, "vllm-", "vLLM ", 1)+".") {
 			return name
 		}
 	}
@@ -167,7 +167,11 @@ func vllmRules(made string) string {
 
 func TestArrivalsDoNotDependOnLineOrder(t *testing.T) {
 	c := stepCase{rules: "vllm-0.35"}
-	c.Config.MaxNumSeqs, c.Config.MaxBatched, c.Config.MaxModelLen, c.Config.BlockSize, c.Config.NumGPUBlocks = 4, 64, 64, 4, 64
+	c.Config.MaxNumSeqs = 4
+	c.Config.MaxBatched = 64
+	c.Config.MaxModelLen = 64
+	c.Config.BlockSize = 4
+	c.Config.NumGPUBlocks = 64
 	var requests []stepRequest
 	for i, step := range []int{9, 1, 9, 0} {
 		requests = append(requests, stepRequest{
@@ -200,8 +204,10 @@ func asJSON(v any) string {
 
 func (c *stepCase) engineSettings() engine.Settings {
 	s := engine.Defaults()
-	s.Rules, s.Speculative = c.rules, c.Config.Speculative
-	s.BlockSize, s.NumGPUBlocks, s.MaxModelLen = c.Config.BlockSize, c.Config.NumGPUBlocks, &c.Config.MaxModelLen
+	s.Rules = c.rules
+	s.Speculative = c.Config.Speculative
+	s.BlockSize, s.NumGPUBlocks = c.Config.BlockSize, c.Config.NumGPUBlocks
+	s.MaxModelLen = &c.Config.MaxModelLen
 	s.MaxNumSeqs, s.MaxNumBatchedTokens = c.Config.MaxNumSeqs, c.Config.MaxBatched
 	s.EnablePrefixCaching, s.EnableChunkedPrefill = c.Config.PrefixCaching, c.Config.Chunked
 	s.PrefillScheduleInterval = c.Config.Interval
@@ -221,7 +227,8 @@ func (c *stepCase) engineSettings() engine.Settings {
 		CacheAwareThreshold:       c.Config.WindowUsage,
 	}
 	if c.Config.Groups != nil {
-		s.Layout, s.VLLM.RetentionInterval = &capacity.Layout{Groups: groupsOf(c.Config.Groups)}, *cmp.Or(c.Config.Retention, new(-1))
+		s.Layout = &capacity.Layout{Groups: groupsOf(c.Config.Groups)}
+		s.VLLM.RetentionInterval = *cmp.Or(c.Config.Retention, new(-1))
 	}
 	return s
 }
@@ -391,13 +398,15 @@ func (s *rankStepper) abortRequest(row int) {
 
 func (s *rankStepper) scheduleStep(t int) {
 	// Cases of 0.32 count steps as a data-parallel group does. Later ranks count their own.
-	counter, grouped := s.passes, s.c.rules == "vllm-0.32"
+	grouped := s.c.rules == "vllm-0.32"
+	counter := s.passes
 	if grouped {
 		counter = t
 	}
 	throttled := s.c.Config.Interval > 1 && counter%s.c.Config.Interval != 0
-	e := stepEvent{Ev: "schedule", Step: &t, Added: s.added, Aborted: s.aborted, Throttled: throttled}
-	s.added, s.aborted, s.news = nil, nil, false
+	logged := stepEvent{Ev: "schedule", Step: &t, Added: s.added, Aborted: s.aborted, Throttled: throttled}
+	s.added, s.aborted = nil, nil
+	s.news = false
 
 	p := engine.Pass{Throttled: throttled && grouped}
 	s.fx.Events = s.fx.Events[:0]
@@ -407,18 +416,18 @@ func (s *rankStepper) scheduleStep(t int) {
 	}
 
 	decided := decision == engine.Decided
-	e.Adapters = p.Cost.Adapters
-	q := queuedStep{step: t, decided: decided}
+	logged.Adapters = p.Cost.Adapters
+	queued := queuedStep{step: t, decided: decided}
 	if decided {
 		s.passes++
 		for _, share := range s.rank.Shares(nil) {
 			id := s.requests[share.Row].ID
-			e.Scheduled = append(e.Scheduled, idTokens{id, share.New})
+			logged.Scheduled = append(logged.Scheduled, idTokens{id, share.New})
 			if share.Drafts > 0 {
-				e.Drafts = append(e.Drafts, idTokens{id, share.Drafts})
+				logged.Drafts = append(logged.Drafts, idTokens{id, share.Drafts})
 			}
 			if share.Yields {
-				q.yields = append(q.yields, id)
+				queued.yields = append(queued.yields, id)
 			}
 		}
 	}
@@ -433,27 +442,27 @@ func (s *rankStepper) scheduleStep(t int) {
 			}
 			hit := idHit{id, ev.N, lookup + s.outputs[id]}
 			if ev.Again {
-				e.Resumed = append(e.Resumed, hit)
+				logged.Resumed = append(logged.Resumed, hit)
 			} else {
-				e.New = append(e.New, hit)
+				logged.New = append(logged.New, hit)
 			}
 		case engine.Preempted:
-			e.Preempted = append(e.Preempted, id)
+			logged.Preempted = append(logged.Preempted, id)
 		}
 	}
 
-	s.recordLoad(&e)
-	s.queue = append(s.queue, q)
+	s.recordLoad(&logged)
+	s.queue = append(s.queue, queued)
 }
 
 func (s *rankStepper) completeOldestStep() {
-	q := s.queue[0]
+	queued := s.queue[0]
 	s.queue = s.queue[1:]
-	e := stepEvent{Ev: "update", Of: &q.step, Aborted: s.aborted}
+	logged := stepEvent{Ev: "update", Of: &queued.step, Aborted: s.aborted}
 	s.aborted = nil
 
 	s.fx.Events = s.fx.Events[:0]
-	if q.decided {
+	if queued.decided {
 		s.rank.Complete(1, &s.fx)
 	}
 
@@ -463,9 +472,9 @@ func (s *rankStepper) completeOldestStep() {
 			bursts[s.requests[ev.Row].ID] = ev.N
 		}
 	}
-	for _, id := range q.yields {
+	for _, id := range queued.yields {
 		if n := max(1, bursts[id]); s.open[id] {
-			e.Out = append(e.Out, idTokens{id, n})
+			logged.Out = append(logged.Out, idTokens{id, n})
 			s.outputs[id] += n
 		}
 	}
@@ -473,19 +482,20 @@ func (s *rankStepper) completeOldestStep() {
 	for _, ev := range s.fx.Events {
 		if ev.Kind == engine.Finished {
 			id := s.requests[ev.Row].ID
-			e.Finished = append(e.Finished, []string{id, "length"})
+			logged.Finished = append(logged.Finished, []string{id, "length"})
 			delete(s.open, id)
 			s.news = true
 		}
 	}
 
-	s.recordLoad(&e)
-	s.events = append(s.events, e)
+	s.recordLoad(&logged)
+	s.events = append(s.events, logged)
 }
 
 func (s *rankStepper) recordLoad(e *stepEvent) {
 	l := s.rank.Load()
-	e.Running, e.Waiting, e.Free = l.Running, l.Waiting, l.BlocksTotal-l.BlocksUsed
+	e.Running, e.Waiting = l.Running, l.Waiting
+	e.Free = l.BlocksTotal - l.BlocksUsed
 	if s.c.Config.Groups != nil {
 		e.Idle = []int{l.BlocksCached}
 	}

@@ -37,7 +37,9 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 		{"trailing zeros", 0, []float64{0.85, 0.3, 0, 0, 0}, "222232232232221113312321"},
 	} {
 		t.Run(c.id, func(t *testing.T) {
-			a, got := acceptanceWithRates(c.stream, c.rates...), ""
+			a := acceptanceWithRates(c.stream, c.rates...)
+
+			got := ""
 			for range c.want {
 				got += fmt.Sprint(a.Tokens(nil, 0, int32(len(c.rates))))
 			}
@@ -49,7 +51,9 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 	}
 
 	t.Run("mean", func(t *testing.T) {
-		a, sum := acceptanceWithRates(0, 0.7, 0.5, 0.2), int32(0)
+		a := acceptanceWithRates(0, 0.7, 0.5, 0.2)
+
+		var sum int32
 		for range 200_000 {
 			sum += a.Tokens(nil, 0, 3)
 		}
@@ -68,14 +72,14 @@ func TestRecordedAcceptanceIsIndexedByOutputPosition(t *testing.T) {
 	for _, record := range [][]int32{{1, 4, 2, 3}, {4, 2, 3}} { // with and without the first token
 		r := &engine.Request{MaxTokens: 10, Accepted: record}
 		for _, c := range []struct{ outputs, drafts, want int32 }{
-			{0, 3, 1},
-			{1, 3, 4},
-			{1, 1, 2},
-			{3, 3, 2},
-			{5, 3, 2},
-			{7, 3, 3},
-			{10, 3, 1},
-			{1, 3, 4},
+			{outputs: 0, drafts: 3, want: 1},
+			{outputs: 1, drafts: 3, want: 4},
+			{outputs: 1, drafts: 1, want: 2},
+			{outputs: 3, drafts: 3, want: 2},
+			{outputs: 5, drafts: 3, want: 2},
+			{outputs: 7, drafts: 3, want: 3},
+			{outputs: 10, drafts: 3, want: 1},
+			{outputs: 1, drafts: 3, want: 4},
 		} {
 			if got := a.Tokens(r, c.outputs, c.drafts); got != c.want {
 				t.Errorf("%v, %+v: got %d", record, c, got)

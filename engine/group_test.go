@@ -35,7 +35,8 @@ func TestGroupStories(t *testing.T) {
 
 		for row, line := range strings.Split(td.Input, "\n") {
 			r := engine.Request{Row: int32(row)}
-			if _, err := fmt.Sscan(line, &r.Rank, &r.InputTokens, &r.MaxTokens); err != nil {
+			_, err := fmt.Sscan(line, &r.Rank, &r.InputTokens, &r.MaxTokens)
+			if err != nil {
 				td.Fatalf(t, "%v", err)
 			}
 			group.Submit(&r)
@@ -49,21 +50,29 @@ func TestGroupStories(t *testing.T) {
 func runUntilIdle(r engine.Rank) (string, engine.Effects) {
 	var b strings.Builder
 	var fx engine.Effects
-	for p := (engine.Pass{}); r.Schedule(&p, &fx) != engine.Idle; r.Complete(1, &fx) {
+	var p engine.Pass
+	for r.Schedule(&p, &fx) != engine.Idle {
 		var tokens, padded []int64
 		for _, c := range append([]latency.Pass{p.Cost}, p.Peers...) {
-			tokens, padded = append(tokens, c.PrefillNew+c.DecodeNew), append(padded, c.Padded)
+			tokens = append(tokens, c.PrefillNew+c.DecodeNew)
+			padded = append(padded, c.Padded)
 		}
 		fmt.Fprintf(&b, "step %d: tokens %v, padded %v, throttled %v\n", p.Index, tokens, padded, p.Throttled)
+
+		r.Complete(1, &fx)
 	}
 	return b.String(), fx
 }
 
 func TestAGroupOfOneEqualsARank(t *testing.T) {
 	s := engine.Defaults()
-	s.BlockSize, s.NumGPUBlocks, s.MaxNumBatchedTokens = 4, 30, 32
+	s.BlockSize, s.NumGPUBlocks = 4, 30
+	s.MaxNumBatchedTokens = 32
+	rank := mustBuildRank(t, s)
+	group := engine.NewGroup([]engine.Rank{mustBuildRank(t, s)}, 1, false)
+
 	var got [2]string
-	for i, r := range []engine.Rank{mustBuildRank(t, s), engine.NewGroup([]engine.Rank{mustBuildRank(t, s)}, 1, false)} {
+	for i, r := range []engine.Rank{rank, group} {
 		for row := range int32(40) {
 			r.Submit(&engine.Request{
 				Row:         row,
@@ -90,7 +99,8 @@ func (s fakeRank) Schedule(*engine.Pass, *engine.Effects) engine.Decision { retu
 
 func TestVectors(t *testing.T) {
 	t.Run("a group asks for another try if one rank does", func(t *testing.T) {
-		g := engine.NewGroup([]engine.Rank{fakeRank{}, fakeRank{decision: engine.Changed}, fakeRank{}}, 1, false)
+		ranks := []engine.Rank{fakeRank{}, fakeRank{decision: engine.Changed}, fakeRank{}}
+		g := engine.NewGroup(ranks, 1, false)
 
 		if got := g.Schedule(new(engine.Pass), new(engine.Effects)); got != engine.Changed {
 			t.Errorf("decision %d, want Changed", got)
@@ -99,7 +109,9 @@ func TestVectors(t *testing.T) {
 
 	t.Run("whole outputs limit the batch", func(t *testing.T) {
 		s := engine.Defaults()
-		s.Backend, s.BlockSize, s.NumGPUBlocks, s.EnablePrefixCaching = "trtllm", 32, 7319, false
+		s.Backend = "trtllm"
+		s.BlockSize, s.NumGPUBlocks = 32, 7319
+		s.EnablePrefixCaching = false
 		r := mustBuildRank(t, s)
 		for row := range int32(64) {
 			r.Submit(&engine.Request{Row: row, InputTokens: 1096, MaxTokens: 7000})

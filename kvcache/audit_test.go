@@ -8,7 +8,7 @@ import (
 func auditPool(p *Pool) error {
 	p.evictDeferred()
 
-	active, evictable := map[int32]int32{}, int32(0)
+	active := map[int32]int32{}
 	for n := range p.nodes {
 		nd := &p.nodes[n]
 		if n == int(rootNode) || nd.firstEntry == noIndex {
@@ -27,18 +27,19 @@ func auditPool(p *Pool) error {
 		}
 	}
 
-	kids := map[int32]int32{}
+	children := map[int32]int32{}
 	for _, s := range p.childIndex.slots {
 		if s.node != 0 {
-			kids[p.nodes[s.node].parent]++
+			children[p.nodes[s.node].parent]++
 		}
 	}
 	for n := range p.nodes {
-		if p.nodes[n].numChildren != kids[int32(n)] {
-			return fmt.Errorf("node %d counts %d children, has %d", n, p.nodes[n].numChildren, kids[int32(n)])
+		if p.nodes[n].numChildren != children[int32(n)] {
+			return fmt.Errorf("node %d counts %d children, has %d", n, p.nodes[n].numChildren, children[int32(n)])
 		}
 	}
 
+	evictable := int32(0)
 	seen := map[int32]bool{}
 	for c := p.evictionQueue.oldest; c != noIndex; c = p.entries[c].newer {
 		if seen[c] || p.entries[c].data.refs != 0 {

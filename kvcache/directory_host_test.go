@@ -47,13 +47,13 @@ func TestAHostMemoryExtendsAPrefixFromItsFirstBlockThatLeftTheDevice(t *testing.
 		places       string
 		prefix, want int32
 	}{
-		{"ddhh.h", 2, 4},
-		{"hhhhhh", 0, 6},
-		{"hhhh..", 1, 4},
-		{"dd.hhh", 2, 2},
-		{"ddhbh.", 2, 5},
-		{"ddhdh.", 2, 3},
-		{"ddbhh.", 2, 2}, // the prefix is out of date
+		{places: "ddhh.h", prefix: 2, want: 4},
+		{places: "hhhhhh", prefix: 0, want: 6},
+		{places: "hhhh..", prefix: 1, want: 4},
+		{places: "dd.hhh", prefix: 2, want: 2},
+		{places: "ddhbh.", prefix: 2, want: 5},
+		{places: "ddhdh.", prefix: 2, want: 3},
+		{places: "ddbhh.", prefix: 2, want: 2}, // the prefix is out of date
 	} {
 		d := directoryOf(2, 9)
 		placeBlocks(d, 1, c.places)
@@ -78,17 +78,19 @@ func TestBlocksHaveArrivedIfTheDeviceGotThemSinceALoadBegan(t *testing.T) {
 		resumable              bool
 		want                   int32
 	}{
-		{0, 0, 6, 5, false, 5},
-		{0, 0, 6, 6, false, 0},
-		{0, 1, 5, 10, false, 4},
-		{0, 1, 5, 11, false, 0},
-		{0, 2, 2, 0, false, 2},
-		{1, 0, 6, 0, false, 0},
-		{0, 1, 5, 0, true, 2},
-		{0, 1, 1, 0, true, 0},
-		{0, 3, 2, 0, true, 0},
+		{instance: 0, from: 0, blocks: 6, sinceMs: 5, resumable: false, want: 5},
+		{instance: 0, from: 0, blocks: 6, sinceMs: 6, resumable: false, want: 0},
+		{instance: 0, from: 1, blocks: 5, sinceMs: 10, resumable: false, want: 4},
+		{instance: 0, from: 1, blocks: 5, sinceMs: 11, resumable: false, want: 0},
+		{instance: 0, from: 2, blocks: 2, sinceMs: 0, resumable: false, want: 2},
+		{instance: 1, from: 0, blocks: 6, sinceMs: 0, resumable: false, want: 0},
+		{instance: 0, from: 1, blocks: 5, sinceMs: 0, resumable: true, want: 2},
+		{instance: 0, from: 1, blocks: 1, sinceMs: 0, resumable: true, want: 0},
+		{instance: 0, from: 3, blocks: 2, sinceMs: 0, resumable: true, want: 0},
 	} {
-		expect.Same(t, c, d.Arrived(c.instance, sixBlocks, Source{From: c.from, Blocks: c.blocks}, c.sinceMs, c.resumable), c.want)
+		source := Source{From: c.from, Blocks: c.blocks}
+		got := d.Arrived(c.instance, sixBlocks, source, c.sinceMs, c.resumable)
+		expect.Same(t, c, got, c.want)
 	}
 }
 
@@ -124,15 +126,23 @@ func TestAPutPublishesOnlyTheBlocksThatFitAndAreNotOnTheDevice(t *testing.T) {
 	follower := NewDirectory(1, 0, Visibility{TTLMs: 100})
 	d.Watch(follower.Apply)
 
-	expect.Same(t, "added and again", fmt.Sprint(d.Put(0, sixBlocks, 0, 6, 50)), "4 0")
-	expect.Same(t, "listed", fmt.Sprint(listedPrefixLengths(d, 149), listedPrefixLengths(follower, 149), listedPrefixLengths(d, 150)), "[4] [4] [0]")
+	added, readded := d.Put(0, sixBlocks, 0, 6, 50)
+
+	expect.Equal(t, "added", added, 4)
+	expect.Equal(t, "added again", readded, 0)
+	// The blocks are listed for 100 ms from the put at 50 ms.
+	expect.Equal(t, "listed", listedPrefixLengths(d, 149), []int32{4})
+	expect.Equal(t, "listed by the follower", listedPrefixLengths(follower, 149), []int32{4})
+	expect.Equal(t, "expired", listedPrefixLengths(d, 150), []int32{0})
 	expect.Same(t, "entries", len(d.entries)-len(d.freeEntries), 1)
 
 	d = NewDirectory(1, 4, Visibility{TTLMs: 100})
 	d.Store(0, sixBlocks, 0, 6, 0)
 	d.Put(0, sixBlocks, 0, 6, 50)
 
-	expect.Same(t, "on the device", fmt.Sprint(listedPrefixLengths(d, 99), listedPrefixLengths(d, 100), d.Holds(0, sixBlocks, 0, 6)), "[6] [0] 6")
+	expect.Equal(t, "on the device: listed", listedPrefixLengths(d, 99), []int32{6})
+	expect.Equal(t, "on the device: not renewed", listedPrefixLengths(d, 100), []int32{0})
+	expect.Equal(t, "on the device: held", d.Holds(0, sixBlocks, 0, 6), 6)
 }
 
 func TestACrashedInstanceStaysListedUntilItIsWithdrawn(t *testing.T) {
@@ -148,7 +158,9 @@ func TestACrashedInstanceStaysListedUntilItIsWithdrawn(t *testing.T) {
 		held = append(held, d.Holds(instance, sixBlocks, 0, 6))
 		used = append(used, d.HostUsed(instance))
 	}
-	expect.Same(t, "held, in the host, listed", fmt.Sprint(held, used, listedPrefixLengths(d, 10)), "[3 0 0 3] [2 0 0 2] [3 3 3 3]")
+	expect.Equal(t, "held", held, []int32{3, 0, 0, 3})
+	expect.Equal(t, "in the host", used, []int32{2, 0, 0, 2})
+	expect.Equal(t, "listed", listedPrefixLengths(d, 10), []int32{3, 3, 3, 3})
 
 	d.visibility.WithdrawMs = 50
 	d.Withdraw(1, 3, 10)
@@ -169,7 +181,12 @@ func TestAStateNeedsRoomInTheHostButNotOnAnotherDevice(t *testing.T) {
 
 		d.Resume(0, sixBlocks, 3, size, 0)
 
-		expect.Same(t, size, fmt.Sprintf("%d %t", d.HostUsed(0), resumable(d, own) != "[]"), map[bool]string{true: "6 true", false: "4 false"}[fits])
+		wantUsed := int32(4)
+		if fits {
+			wantUsed = 6
+		}
+		expect.Equal(t, fmt.Sprint(size, ": used"), d.HostUsed(0), wantUsed)
+		expect.Equal(t, fmt.Sprint(size, ": resumable"), resumable(d, own) != "[]", fits)
 		expect.Same(t, "the device's", resumable(d, remote), []Source{{From: 1, Blocks: 2}})
 	}
 
@@ -185,7 +202,8 @@ func TestAStateNeedsRoomInTheHostButNotOnAnotherDevice(t *testing.T) {
 	expect.Same(t, "and only once", hostPlaces(d, other), "h..")
 
 	d.Put(0, []uint64{10, 11, 12, 13, 14}, 0, 5, 0)
-	expect.Same(t, "it leaves with its block", fmt.Sprint(hostPlaces(d, sixBlocks), " ", d.HostUsed(0)), "hhh... 8")
+	expect.Equal(t, "its block leaves", hostPlaces(d, sixBlocks), "hhh...")
+	expect.Equal(t, "it leaves with its block", d.HostUsed(0), 8)
 }
 
 func TestASourceNamesItsTierAndHolder(t *testing.T) {
@@ -209,12 +227,14 @@ func TestPackedHashesMatchBlockByBlock(t *testing.T) {
 	d.Put(0, packed(stored), 0, 6, 0)
 	extended := make([]int32, 1)
 	d.ExtendInHost([]int32{0}, extended, branch)
-	expect.Same(t, "directory", fmt.Sprint(d.Holds(0, branch, 0, 8), extended), "3 [3]")
+	expect.Equal(t, "held in the directory", d.Holds(0, branch, 0, 8), 3)
+	expect.Equal(t, "extended in the host", extended, []int32{3})
 
 	s := NewStores()
 	s.Pack()
 	s.Enlarge(0, 99)
 	s.Write(0, packed(stored), 0, 6)
 	s.Write(0, branch, 0, 2)
-	expect.Same(t, "store", []int32{s.Find(0, branch, 0, 8).Blocks, s.Find(0, packed(stored), 0, 6).Blocks}, []int32{3, 6})
+	expect.Equal(t, "the branch in the store", s.Find(0, branch, 0, 8).Blocks, 3)
+	expect.Equal(t, "the original in the store", s.Find(0, packed(stored), 0, 6).Blocks, 6)
 }

@@ -45,7 +45,8 @@ func (d *plainDirectory) store(instance int32, hashes []uint64, from, to int32, 
 			k := chainKey(hashes[:i+1])
 			d.blocks[k] = append(d.blocks[k], h)
 		}
-		h.device, h.published, h.gone = true, t, math.Inf(1)
+		h.device = true
+		h.published, h.gone = t, math.Inf(1)
 	}
 }
 
@@ -96,7 +97,8 @@ func (d *plainDirectory) use(instance int32, hashes []uint64, hits, found int32,
 func (d *plainDirectory) evict(instance int32, hashes []uint64, lo, hi int32, t float64) {
 	for i := lo; i < hi; i++ {
 		if h := d.holdingOf(instance, hashes, i); h != nil {
-			if h.device = false; !h.host {
+			h.device = false
+			if !h.host {
 				h.gone = min(h.gone, t+d.rules.WithdrawMs)
 			}
 		}
@@ -144,13 +146,15 @@ func (d *plainDirectory) find(f *Finder, hashes []uint64, from, limit int32, t f
 					n++
 				}
 				if n > best || (n > 0 && n == best && f.Backlog(o) < backlog) {
-					best, s.Owner, backlog = n, o, f.Backlog(o)
+					s.Owner = o
+					best, backlog = n, f.Backlog(o)
 				}
 			}
 			b += best
 		}
 
-		if s.Blocks = b - s.From; s.Blocks == 0 {
+		s.Blocks = b - s.From
+		if s.Blocks == 0 {
 			break
 		}
 		out = append(out, s)
@@ -162,20 +166,20 @@ func (d *plainDirectory) find(f *Finder, hashes []uint64, from, limit int32, t f
 func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const instances = 3
-		v := Visibility{
+		visibility := Visibility{
 			TTLMs:      rapid.SampledFrom([]float64{20, 200, math.Inf(1)}).Draw(t, "ttl"),
 			WithdrawMs: rapid.SampledFrom([]float64{0, 15, math.Inf(1)}).Draw(t, "withdraw"),
 		}
 		size := rapid.IntRange(0, 9).Draw(t, "host")
-		d := NewDirectory(instances, size, v)
+		d := NewDirectory(instances, size, visibility)
 		d.nodesAfterSweep = -500 // sweep often
-		late := NewDirectory(instances, 0, v)
-		d.Watch(late.Apply)
-		p := &plainDirectory{
+		follower := NewDirectory(instances, 0, visibility)
+		d.Watch(follower.Apply)
+		reference := &plainDirectory{
 			blocks: map[string][]*plainHolding{},
 			recent: make([][]*plainHolding, instances),
 			size:   size,
-			rules:  v,
+			rules:  visibility,
 		}
 
 		now := 0.0
@@ -186,10 +190,10 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 		}
 		var loads []load
 
-		hashes := func(t *rapid.T) []uint64 {
+		drawHashes := func(t *rapid.T) []uint64 {
 			return rapid.SliceOfN(rapid.Uint64Range(0, 1), 1, 7).Draw(t, "hashes")
 		}
-		part := func(t *rapid.T, w []uint64) (lo, hi int32) {
+		drawRange := func(t *rapid.T, w []uint64) (lo, hi int32) {
 			hi = int32(rapid.IntRange(1, len(w)).Draw(t, "to"))
 			return int32(rapid.IntRange(0, int(hi)-1).Draw(t, "from")), hi
 		}
@@ -197,34 +201,34 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 
 		t.Repeat(map[string]func(*rapid.T){
 			"compute": func(t *rapid.T) {
-				i, w := who.Draw(t, "instance"), hashes(t)
-				lo, hi := part(t, w)
+				i, w := who.Draw(t, "instance"), drawHashes(t)
+				lo, hi := drawRange(t, w)
 				d.Store(i, w, lo, hi, now)
-				p.store(i, w, lo, hi, now)
+				reference.store(i, w, lo, hi, now)
 
 				k := int32(rapid.IntRange(int(lo), int(hi)).Draw(t, "prompt"))
 				d.Keep(i, w, lo, k, now)
-				p.keepInHost(i, w, lo, k, now)
+				reference.keepInHost(i, w, lo, k, now)
 			},
 			"use": func(t *rapid.T) {
-				i, w := who.Draw(t, "instance"), hashes(t)
-				hits, found := part(t, w)
+				i, w := who.Draw(t, "instance"), drawHashes(t)
+				hits, found := drawRange(t, w)
 				d.Use(i, w, hits, found, now)
-				p.use(i, w, hits, found, now)
+				reference.use(i, w, hits, found, now)
 			},
 			"evict": func(t *rapid.T) {
-				i, w := who.Draw(t, "instance"), hashes(t)
-				lo, hi := part(t, w)
-				for hi > lo && p.holdingOf(i, w, hi-1) == nil { // only stored blocks can be evicted
+				i, w := who.Draw(t, "instance"), drawHashes(t)
+				lo, hi := drawRange(t, w)
+				for hi > lo && reference.holdingOf(i, w, hi-1) == nil { // only stored blocks can be evicted
 					hi--
 				}
 
 				d.Evict(i, w, lo, hi, now)
-				p.evict(i, w, lo, hi, now)
+				reference.evict(i, w, lo, hi, now)
 			},
 			"load": func(t *rapid.T) {
-				i, w := who.Draw(t, "instance"), hashes(t)
-				lo, hi := part(t, w)
+				i, w := who.Draw(t, "instance"), drawHashes(t)
+				lo, hi := drawRange(t, w)
 				n := d.InHost(i, w, lo, hi)
 				if n == 0 {
 					return
@@ -232,7 +236,7 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 
 				d.Pin(i, w, lo, lo+n)
 				for b := lo; b < lo+n; b++ {
-					p.holdingOf(i, w, b).pins++
+					reference.holdingOf(i, w, b).pins++
 				}
 				loads = append(loads, load{i, w, lo, lo + n})
 			},
@@ -245,17 +249,17 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 
 				d.Unpin(l.instance, l.words, l.from, l.to)
 				for b := l.from; b < l.to; b++ {
-					p.holdingOf(l.instance, l.words, b).pins--
+					reference.holdingOf(l.instance, l.words, b).pins--
 				}
 			},
 			"time": func(t *rapid.T) {
 				now += float64(rapid.IntRange(1, 15).Draw(t, "ms"))
 			},
 			"look": func(t *rapid.T) {
-				w := hashes(t)
-				lo, hi := part(t, w)
-				each, all := p.prefix(instances, w, hi, now)
-				for name, d := range map[string]*Directory{"itself": d, "its changes": late} {
+				w := drawHashes(t)
+				lo, hi := drawRange(t, w)
+				each, all := reference.prefix(instances, w, hi, now)
+				for name, d := range map[string]*Directory{"itself": d, "its changes": follower} {
 					got := make([]int32, instances)
 					if any := d.Prefix(got, w, hi, now); any != all || !slices.Equal(got, each) {
 						t.Fatalf("by %s: prefixes %v, any %d; want %v, %d", name, got, any, each, all)
@@ -269,13 +273,16 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 					Usable:   func(o int32) bool { return o != 2 || size%2 == 0 },
 					Backlog:  func(o int32) float64 { return float64((o + int32(size)) % 2) },
 				}
-				if got, want := d.Find(nil, f, w, lo, hi, now), p.find(f, w, lo, hi, now); !slices.Equal(got, want) {
+				got := d.Find(nil, f, w, lo, hi, now)
+				want := reference.find(f, w, lo, hi, now)
+				if !slices.Equal(got, want) {
 					t.Fatalf("sources %+v, want %+v", got, want)
 				}
 
 				n := int32(0)
 				for lo+n < hi {
-					if h := p.holdingOf(f.Instance, w, lo+n); h == nil || !h.device && !h.host {
+					h := reference.holdingOf(f.Instance, w, lo+n)
+					if h == nil || (!h.device && !h.host) {
 						break
 					}
 					n++
@@ -286,8 +293,8 @@ func TestDirectoryMatchesPerBlockReference(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				for i := range int32(instances) {
-					if got := d.HostUsed(i); int(got) != len(p.recent[i]) {
-						t.Fatalf("host of %d has %d blocks, want %d", i, got, len(p.recent[i]))
+					if got := d.HostUsed(i); int(got) != len(reference.recent[i]) {
+						t.Fatalf("host of %d has %d blocks, want %d", i, got, len(reference.recent[i]))
 					}
 				}
 			},
@@ -312,8 +319,10 @@ func TestDeadEntriesAreSweptOut(t *testing.T) {
 // Windows and states take room in host memory, a load ends where they are, and they leave with the block
 // before them.
 func TestLoadsEndAtResumePoints(t *testing.T) {
-	d, f := NewDirectory(1, 10, Visibility{TTLMs: math.Inf(1)}), &Finder{Host: true}
-	first, second := []uint64{1, 2, 3, 4, 5, 6}, []uint64{7, 8, 9}
+	d := NewDirectory(1, 10, Visibility{TTLMs: math.Inf(1)})
+	finder := &Finder{Host: true}
+	first := []uint64{1, 2, 3, 4, 5, 6}
+	second := []uint64{7, 8, 9}
 	store := func(hashes []uint64, resume int32) {
 		d.Store(0, hashes, 0, int32(len(hashes)), 0)
 		d.Keep(0, hashes, 0, int32(len(hashes)), 0)
@@ -321,7 +330,9 @@ func TestLoadsEndAtResumePoints(t *testing.T) {
 	}
 	check := func(hashes []uint64, limit int32, want []Source, used int32) {
 		t.Helper()
-		if got := d.Resumable(d.Find(nil, f, hashes, 0, limit, 0), 0, hashes); !slices.Equal(got, want) || d.HostUsed(0) != used {
+		sources := d.Find(nil, finder, hashes, 0, limit, 0)
+		got := d.Resumable(sources, 0, hashes)
+		if !slices.Equal(got, want) || d.HostUsed(0) != used {
 			t.Errorf("%v up to %d: %v with %d blocks used, want %v with %d", hashes, limit, got, d.HostUsed(0), want, used)
 		}
 	}
@@ -339,7 +350,8 @@ func TestLoadsEndAtResumePoints(t *testing.T) {
 // A turn visits the nodes of its prefix, so their number must not follow the turns before it.
 func TestASessionLeavesFewNodes(t *testing.T) {
 	const turns = 500
-	p, d := NewPool(turns, true), NewDirectory(1, turns, Visibility{TTLMs: math.Inf(1)})
+	p := NewPool(turns, true)
+	d := NewDirectory(1, turns, Visibility{TTLMs: math.Inf(1)})
 
 	var hashes []uint64
 	for n := range int32(turns) {
@@ -358,7 +370,8 @@ func TestASessionLeavesFewNodes(t *testing.T) {
 // Each generated block has its own time, and so its own node.
 func TestTheNextBlockOfAnOutputIsStoredWithoutAWalk(t *testing.T) {
 	d := NewDirectory(2, 0, Visibility{TTLMs: 100})
-	hashes, other := []uint64{1, 2, 3, 4, 5}, []uint64{9, 2, 3, 4, 5}
+	hashes := []uint64{1, 2, 3, 4, 5}
+	other := []uint64{9, 2, 3, 4, 5}
 
 	for n := range int32(4) {
 		d.Store(0, hashes, n, n+1, float64(n))
@@ -368,7 +381,9 @@ func TestTheNextBlockOfAnOutputIsStoredWithoutAWalk(t *testing.T) {
 	}
 
 	d.Store(1, other, 4, 5, 4) // the same block before it, but of another prefix
-	if mine, foreign := d.Holds(1, other, 4, 5), d.Holds(1, hashes, 4, 5); mine != 1 || foreign != 0 {
+	mine := d.Holds(1, other, 4, 5)
+	foreign := d.Holds(1, hashes, 4, 5)
+	if mine != 1 || foreign != 0 {
 		t.Errorf("%d blocks under their own prefix and %d under another", mine, foreign)
 	}
 

@@ -16,11 +16,13 @@ func TestADetachedCheckpointIsEvictableOnceItsPassIsScheduled(t *testing.T) {
 	table, _ := admitRequest(g, branchHashes(1, 0), 10)
 
 	computeChunks(g, table, 0, 10, 99)
-	expect.Same(t, "news", g.News(), []News{{0, 2, false}, {1, 2, true}})
+	wantNews := []News{{Lo: 0, Hi: 2}, {Lo: 1, Hi: 2, Resumes: true}}
+	expect.Same(t, "news", g.News(), wantNews)
 	expect.Same(t, "three blocks, a running state and a checkpoint", g.pool.Active(), 3+2+2)
 
 	g.End()
-	expect.Same(t, "held and idle", []int{g.Held(table), int(g.pool.Idle())}, []int{3 + 2, 2})
+	expect.Equal(t, "held", g.Held(table), 3+2)
+	expect.Equal(t, "idle", g.pool.Idle(), 2)
 	expect.Same(t, "hit", g.Resident(branchHashes(1, 0), 9), 8)
 }
 
@@ -32,17 +34,25 @@ func TestAPreemptedChunkLeavesNoDetachedCheckpoint(t *testing.T) {
 	g.Release(table, 0, unbounded, false)
 	g.End()
 
-	expect.Same(t, "active blocks and hit", []int{int(g.pool.Active()), g.Resident(branchHashes(1, 0), 9)}, []int{0, 0})
+	expect.Equal(t, "active blocks", g.pool.Active(), 0)
+	expect.Equal(t, "hit", g.Resident(branchHashes(1, 0), 9), 0)
 }
 
 func TestAResumedRequestSavesTheStateOfItsPrompt(t *testing.T) {
 	g := detachedCheckpointGroups()
 
-	for chunk, want := range map[Chunk]int{{0, 22, 21}: 8, {0, 12, 21}: 8, {0, 8, 21}: 0, {8, 22, 21}: 0} {
-		expect.Same(t, chunk, g.checkpointPosition(&g.specs[1], &Table{promptTokens: 10}, chunk), want)
+	for chunk, want := range map[Chunk]int{
+		{Start: 0, End: 22, Last: 21}: 8,
+		{Start: 0, End: 12, Last: 21}: 8,
+		{Start: 0, End: 8, Last: 21}:  0,
+		{Start: 8, End: 22, Last: 21}: 0,
+	} {
+		got := g.checkpointPosition(&g.specs[1], &Table{promptTokens: 10}, chunk)
+		expect.Same(t, chunk, got, want)
 	}
 
-	expect.Same(t, "its last chunk is not cut", g.Cut(&Table{}, Chunk{16, 21, 20}, 21, 99), 21)
+	last := Chunk{Start: 16, End: 21, Last: 20}
+	expect.Same(t, "its last chunk is not cut", g.Cut(&Table{}, last, 21, 99), 21)
 }
 
 func TestADecodeStateStaysUntilALaterOneExists(t *testing.T) {
@@ -51,9 +61,9 @@ func TestADecodeStateStaysUntilALaterOneExists(t *testing.T) {
 
 	var held []int
 	for _, c := range []Chunk{
-		{0, 8, 18},
-		{8, 19, 18},
-		{19, 20, 19},
+		{Start: 0, End: 8, Last: 18},
+		{Start: 8, End: 19, Last: 18},
+		{Start: 19, End: 20, Last: 19},
 	} {
 		g.Grow(table, c)
 		g.Trim(table, c.End)

@@ -13,16 +13,17 @@ func TestAPrefillSavesAStateInsideAChunkThatBeginsAtABlock(t *testing.T) {
 		chunk     Chunk
 		want      int
 	}{
-		{0, Chunk{0, 10, 10}, 8},
-		{0, Chunk{0, 12, 12}, 8},
-		{0, Chunk{0, 10, 20}, 0},
-		{8, Chunk{0, 10, 20}, 8},
-		{0, Chunk{8, 12, 12}, 0},
-		{0, Chunk{8, 13, 13}, 12},
-		{0, Chunk{2, 10, 10}, 0},
+		{retention: 0, chunk: Chunk{0, 10, 10}, want: 8},
+		{retention: 0, chunk: Chunk{0, 12, 12}, want: 8},
+		{retention: 0, chunk: Chunk{0, 10, 20}, want: 0},
+		{retention: 8, chunk: Chunk{0, 10, 20}, want: 8},
+		{retention: 0, chunk: Chunk{8, 12, 12}, want: 0},
+		{retention: 0, chunk: Chunk{8, 13, 13}, want: 12},
+		{retention: 0, chunk: Chunk{2, 10, 10}, want: 0},
 	} {
 		g := groupsOf(9, GroupRules{Groups: withStates, Retention: c.retention})
-		expect.Same(t, c, g.checkpointPosition(&g.specs[1], &Table{}, c.chunk), c.want)
+		got := g.checkpointPosition(&g.specs[1], &Table{}, c.chunk)
+		expect.Same(t, c, got, c.want)
 	}
 }
 
@@ -32,17 +33,19 @@ func TestAChunkStopsBeforeTheLastBlockUnlessACheckpointSavesIt(t *testing.T) {
 		chunk       Chunk
 		known, want int
 	}{
-		{Chunk{0, 6, 20}, 20, 4},
-		{Chunk{16, 21, 21}, 21, 21},
-		{Chunk{16, 20, 20}, 20, 20},
-		{Chunk{0, 20, 21}, 20, 16},  // the prefill does not end in this chunk
-		{Chunk{18, 27, 27}, 27, 20}, // nor does the chunk begin at a block
-		{Chunk{16, 20, 20}, 21, 20},
+		{chunk: Chunk{0, 6, 20}, known: 20, want: 4},
+		{chunk: Chunk{16, 21, 21}, known: 21, want: 21},
+		{chunk: Chunk{16, 20, 20}, known: 20, want: 20},
+		{chunk: Chunk{0, 20, 21}, known: 20, want: 16},  // the prefill does not end in this chunk
+		{chunk: Chunk{18, 27, 27}, known: 27, want: 20}, // nor does the chunk begin at a block
+		{chunk: Chunk{16, 20, 20}, known: 21, want: 20},
 	} {
-		expect.Same(t, c, g.Cut(&Table{}, c.chunk, c.known, 99), c.want)
+		end := g.Cut(&Table{}, c.chunk, c.known, 99)
+		expect.Same(t, c, end, c.want)
 	}
 
-	expect.Same(t, "a budget below a block still stops at its end", g.Cut(&Table{}, Chunk{3, 6, 20}, 20, 3), 4)
+	end := g.Cut(&Table{}, Chunk{3, 6, 20}, 20, 3)
+	expect.Same(t, "a budget below a block still stops at its end", end, 4)
 }
 
 func TestPeriodicResumePointsRetainTheWindowBeforeThem(t *testing.T) {
@@ -51,7 +54,11 @@ func TestPeriodicResumePointsRetainTheWindowBeforeThem(t *testing.T) {
 
 		got := ""
 		for block := range 8 {
-			got += map[bool]string{true: "r", false: "."}[g.periodicPointNeeds(&g.specs[1], block)]
+			if g.periodicPointNeeds(&g.specs[1], block) {
+				got += "r"
+			} else {
+				got += "."
+			}
 		}
 
 		expect.Same(t, retention, got, want)
@@ -66,10 +73,10 @@ func TestAWatcherLearnsOfPeriodicResumePoints(t *testing.T) {
 	computeChunks(g, table, 0, 30, 30)
 
 	expect.Same(t, "every 3 blocks, and the prompt's last", g.News(), []News{
-		{0, 7, false},
-		{2, 3, true},
-		{5, 6, true},
-		{6, 7, true},
+		{Lo: 0, Hi: 7, Resumes: false},
+		{Lo: 2, Hi: 3, Resumes: true},
+		{Lo: 5, Hi: 6, Resumes: true},
+		{Lo: 6, Hi: 7, Resumes: true},
 	})
 }
 
@@ -83,11 +90,14 @@ func TestBlocksOfSeveralHashesAreFoundAndReportedWhole(t *testing.T) {
 
 	serveRequest(g, branchHashes(1, 5), 32, 0, 99)
 	expect.Same(t, "idle", g.pool.Idle(), 4+8)
-	expect.Same(t, "hits", []int{g.Resident(branchHashes(1, 5), 40), g.Resident(branchHashes(1, 5), 31), g.Resident(branchHashes(2, 5), 40)}, []int{32, 24, 16})
+	expect.Equal(t, "the whole prompt", g.Resident(branchHashes(1, 5), 40), 32)
+	expect.Equal(t, "a limit inside a block", g.Resident(branchHashes(1, 5), 31), 24)
+	expect.Equal(t, "a branch after 20 tokens", g.Resident(branchHashes(2, 5), 40), 16)
 	expect.Same(t, "a short list of hashes", g.Resident(branchHashes(1, 5)[:3], 40), 8)
 
 	forceEvictions(g, 1)
-	expect.Same(t, "the last block of the first group", fmt.Sprint(evicted, g.Resident(branchHashes(1, 5), 40)), "[6-8] 24")
+	expect.Equal(t, "the last block of the first group", evicted, []string{"6-8"})
+	expect.Equal(t, "the hit without it", g.Resident(branchHashes(1, 5), 40), 24)
 }
 
 func TestADecodeMayLengthenAHitWhileItsOutputIsKnown(t *testing.T) {
@@ -95,11 +105,11 @@ func TestADecodeMayLengthenAHitWhileItsOutputIsKnown(t *testing.T) {
 		retention, shared int
 		grows, want       bool
 	}{
-		{0, 10, true, true},
-		{0, 10, false, false},
-		{0, 1, true, false},
-		{8, 1, true, true},
-		{8, 1, false, false},
+		{retention: 0, shared: 10, grows: true, want: true},
+		{retention: 0, shared: 10, grows: false, want: false},
+		{retention: 0, shared: 1, grows: true, want: false},
+		{retention: 8, shared: 1, grows: true, want: true},
+		{retention: 8, shared: 1, grows: false, want: false},
 	} {
 		g := groupsOf(99, GroupRules{Groups: withWindows, Retention: c.retention})
 		decoding, probe := new(Table), new(Table)
@@ -136,9 +146,12 @@ func TestADecodeStateIsCachedBesideALaterPeriodicOne(t *testing.T) {
 
 	g.Release(table, 15, unbounded, false)
 
-	expect.Same(t, "both are cached", []int{g.Resident(branchHashes(1, 0), 15), g.Resident(branchHashes(1, 0), 16)}, []int{12, 16})
+	expect.Equal(t, "the decode state", g.Resident(branchHashes(1, 0), 15), 12)
+	expect.Equal(t, "the periodic state", g.Resident(branchHashes(1, 0), 16), 16)
 	row := &table.rows[1]
-	expect.Same(t, "nothing is held", fmt.Sprint(row.cachedEntries, row.numBlocks(), g.pool.Active()), "[] 0 0")
+	expect.Equal(t, "cached entries of the row", len(row.cachedEntries), 0)
+	expect.Equal(t, "blocks of the row", row.numBlocks(), 0)
+	expect.Equal(t, "active blocks", g.pool.Active(), 0)
 }
 
 func TestAStateInUseIsNotSuperseded(t *testing.T) {
@@ -175,7 +188,8 @@ func TestCopiesOfTwoComputationsTogetherMakeABlockComplete(t *testing.T) {
 
 	evict(older)
 	evict(newer + 1)
-	expect.Same(t, "one of each group", fmt.Sprint(r.inAllGroups(key, 2), r.appendOldest(nil, key, 2)), fmt.Sprint(true, []int32{newer, older + 1}))
+	expect.Equal(t, "one of each group", r.inAllGroups(key, 2), true)
+	expect.Equal(t, "the oldest copies", r.appendOldest(nil, key, 2), []int32{newer, older + 1})
 
 	r.refs[newer+1] = 1
 	r.refs[newer] = 0
@@ -193,9 +207,13 @@ func TestARowListsItsEntriesAsSpans(t *testing.T) {
 		r.addRange(s.lo, s.hi)
 	}
 	expect.Same(t, "added", r.heldRanges, []entryRange{{1, 4}, {6, 9}})
-	expect.Same(t, "ends", []bool{r.hasBlock(0), r.hasBlock(1), r.hasBlock(3), r.hasBlock(4)}, []bool{false, true, true, false})
+	expect.Equal(t, "before the span", r.hasBlock(0), false)
+	expect.Equal(t, "its first block", r.hasBlock(1), true)
+	expect.Equal(t, "its last block", r.hasBlock(3), true)
+	expect.Equal(t, "after the span", r.hasBlock(4), false)
 
-	expect.Same(t, "below 4", fmt.Sprint(r.dropBelow(4), r.heldRanges), "3 [{6 9}]")
+	expect.Equal(t, "dropped below 4", r.dropBelow(4), 3)
+	expect.Equal(t, "below 4", r.heldRanges, []entryRange{{6, 9}})
 
 	r.dropFrom(7)
 	expect.Same(t, "from 7", r.heldRanges, []entryRange{{6, 7}})
@@ -205,7 +223,9 @@ func TestARowListsItsEntriesAsSpans(t *testing.T) {
 }
 
 func TestPositionsBeyond32BitsAreDividedExactly(t *testing.T) {
-	expect.Same(t, "quotients", []int{fastDiv(1<<32-1, 3), fastDiv(1<<32, 4), ceilDiv(1<<32+1, 4)}, []int{1431655765, 1 << 30, 1<<30 + 1})
+	expect.Equal(t, "the last position of 32 bits", fastDiv(1<<32-1, 3), 1431655765)
+	expect.Equal(t, "the first beyond", fastDiv(1<<32, 4), 1<<30)
+	expect.Equal(t, "rounded up", ceilDiv(1<<32+1, 4), 1<<30+1)
 }
 
 func TestWithoutFullAttentionTheFirstWindowGivesTheJunction(t *testing.T) {
@@ -217,5 +237,6 @@ func TestWithoutFullAttentionTheFirstWindowGivesTheJunction(t *testing.T) {
 
 	table, hit := admitRequest(g, branchHashes(2, 2), 30)
 
-	expect.Same(t, "hit and junction", []int{hit.Tokens, table.junction}, []int{0, 8})
+	expect.Equal(t, "hit", hit.Tokens, 0)
+	expect.Equal(t, "junction", table.junction, 8)
 }

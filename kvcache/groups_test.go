@@ -33,7 +33,11 @@ func groupsOf(blocks int, r GroupRules) *Groups {
 // branchHashes returns ten hashes, of which the first ones are the same in all branches.
 func branchHashes(name uint64, shared int) (hashes []uint64) {
 	for i := range uint64(10) {
-		hashes = append(hashes, 1+i+100*name*uint64(min(1, max(0, int(i)+1-shared))))
+		hash := 1 + i
+		if int(i) >= shared {
+			hash += 100 * name
+		}
+		hashes = append(hashes, hash)
 	}
 	return hashes
 }
@@ -84,22 +88,28 @@ func TestARequestHoldsAllOfFullAttentionButOnlyTheEndOfOtherGroups(t *testing.T)
 
 	rules := GroupRules{Groups: withStates, WordSize: 4, Drafts: 1}
 	expect.Same(t, "three states and a draft", groupsOf(99, rules).Most(20), 5+2*4)
-	expect.Same(t, "without caching", NewGroups(NewPool(99, false), rules).Most(20), 5+2*2)
+	uncached := NewGroups(NewPool(99, false), rules)
+	expect.Same(t, "without caching", uncached.Most(20), 5+2*2)
 
 	mixed := groupsOf(99, GroupRules{
 		Groups:   []Group{{BlockSize: 6}, {BlockSize: 4, Window: 8}},
 		WordSize: 2,
 	})
 	expect.Same(t, "unit", mixed.Unit(), 12)
-	expect.Same(t, "steady", fmt.Sprint(mixed.Steady()), "4 2")
-	expect.Same(t, "retains hashes", fmt.Sprint(mixed.Retains(), windows.Retains()), "false true")
+	steadyTokens, groups := mixed.Steady()
+	expect.Equal(t, "steady tokens", steadyTokens, 4)
+	expect.Equal(t, "groups", groups, 2)
+	expect.Equal(t, "retains with several hashes per block", mixed.Retains(), false)
+	expect.Equal(t, "retains with one hash per block", windows.Retains(), true)
 
 	table, _ := admitRequest(windows, branchHashes(1, 0), 30)
 	expect.Same(t, "admission", windows.WholeDemand(table, Chunk{0, 30, 30}), 8+2*5)
 
 	computeChunks(windows, table, 0, 20, 20)
 	expect.Same(t, "what is left", windows.WholeDemand(table, Chunk{20, 30, 30}), 3)
-	expect.Same(t, "held and spare", fmt.Sprint(windows.Held(table), windows.Spare(table, 0), windows.Spare(table, 1)), "15 6 4")
+	expect.Equal(t, "held", windows.Held(table), 15)
+	expect.Equal(t, "spare", windows.Spare(table, 0), 6)
+	expect.Equal(t, "spare with a token in flight", windows.Spare(table, 1), 4)
 
 	windows.Trim(table, 20)
 	expect.Same(t, "after the window has moved", windows.Held(table), 5+2*2)
@@ -119,16 +129,19 @@ func TestStatesTakeACheckpointAndTheirDraftBlocks(t *testing.T) {
 		chunk        Chunk
 		demand, held int
 	}{
-		{Chunk{0, 8, 22}, 2 + 2*3, 2 + 2*3},
-		{Chunk{8, 22, 22}, 4 + 2*2, 6 + 2*5}, // the state at 8, a checkpoint at 20 and the running one
-		{Chunk{22, 23, 22}, 0, 6 + 2*3},
-		{Chunk{23, 25, 22}, 1 + 2*1, 7 + 2*4},
+		{chunk: Chunk{0, 8, 22}, demand: 2 + 2*3, held: 2 + 2*3},
+		{chunk: Chunk{8, 22, 22}, demand: 4 + 2*2, held: 6 + 2*5}, // the state at 8, a checkpoint at 20 and the running one
+		{chunk: Chunk{22, 23, 22}, demand: 0, held: 6 + 2*3},
+		{chunk: Chunk{23, 25, 22}, demand: 1 + 2*1, held: 7 + 2*4},
 	} {
 		g.Trim(table, step.chunk.Start)
-		expect.Same(t, step, fmt.Sprint(g.Demand(table, step.chunk), g.WholeDemand(table, step.chunk)), fmt.Sprint(step.demand, step.demand))
+		chunk := fmt.Sprint(step.chunk)
+		expect.Equal(t, chunk+": demand", g.Demand(table, step.chunk), step.demand)
+		expect.Equal(t, chunk+": whole demand", g.WholeDemand(table, step.chunk), step.demand)
 
 		g.Grow(table, step.chunk)
-		expect.Same(t, step, fmt.Sprint(g.Held(table), g.pool.Active()), fmt.Sprint(step.held, step.held))
+		expect.Equal(t, chunk+": held", g.Held(table), step.held)
+		expect.Equal(t, chunk+": active", int(g.pool.Active()), step.held)
 	}
 
 	expect.Same(t, "spare", g.Spare(table, 0), 2*3)
@@ -140,41 +153,47 @@ func TestAChunkEndsWhereAStateCanBeCached(t *testing.T) {
 		chunk                         Chunk
 		known, widest, junction, want int
 	}{
-		{Chunk{0, 10, 20}, 20, 10, 0, 8},
-		{Chunk{0, 22, 22}, 22, 99, 0, 22}, // a checkpoint saves the last state
-		{Chunk{2, 22, 22}, 22, 99, 0, 4},
-		{Chunk{0, 22, 22}, 22, 99, 8, 8},
-		{Chunk{8, 22, 22}, 22, 99, 8, 22},
-		{Chunk{0, 3, 20}, 20, 3, 0, 3},
-		{Chunk{0, 3, 20}, 20, 4, 0, 0},
-		{Chunk{0, 28, 30}, 24, 99, 0, 20},
-		{Chunk{21, 26, 21}, 22, 99, 0, 26},
+		{chunk: Chunk{0, 10, 20}, known: 20, widest: 10, junction: 0, want: 8},
+		{chunk: Chunk{0, 22, 22}, known: 22, widest: 99, junction: 0, want: 22}, // a checkpoint saves the last state
+		{chunk: Chunk{2, 22, 22}, known: 22, widest: 99, junction: 0, want: 4},
+		{chunk: Chunk{0, 22, 22}, known: 22, widest: 99, junction: 8, want: 8},
+		{chunk: Chunk{8, 22, 22}, known: 22, widest: 99, junction: 8, want: 22},
+		{chunk: Chunk{0, 3, 20}, known: 20, widest: 3, junction: 0, want: 3},
+		{chunk: Chunk{0, 3, 20}, known: 20, widest: 4, junction: 0, want: 0},
+		{chunk: Chunk{0, 28, 30}, known: 24, widest: 99, junction: 0, want: 20},
+		{chunk: Chunk{21, 26, 21}, known: 22, widest: 99, junction: 0, want: 26},
 	} {
-		expect.Same(t, c, g.Cut(&Table{junction: c.junction}, c.chunk, c.known, c.widest), c.want)
+		end := g.Cut(&Table{junction: c.junction}, c.chunk, c.known, c.widest)
+		expect.Same(t, c, end, c.want)
 	}
 
-	expect.Same(t, "windows", groupsOf(99, GroupRules{Groups: withWindows}).Cut(&Table{}, Chunk{0, 10, 20}, 20, 10), 10)
+	windows := groupsOf(99, GroupRules{Groups: withWindows})
+	end := windows.Cut(&Table{}, Chunk{0, 10, 20}, 20, 10)
+	expect.Same(t, "windows", end, 10)
 }
 
 func TestADecodeIsUnchangedUntilTheNextBorderOfABlock(t *testing.T) {
-	full, window, state := Group{BlockSize: 16}, Group{BlockSize: 16, Window: 20}, Group{BlockSize: 16, State: true}
+	full := Group{BlockSize: 16}
+	window := Group{BlockSize: 16, Window: 20}
+	state := Group{BlockSize: 16, State: true}
 
 	for _, c := range []struct {
 		group               Group
 		computed, lag, want int
 	}{
-		{full, 40, 3, 8},
-		{full, 33, 5, 3},
-		{window, 34, 0, 1},
-		{window, 36, 0, 11},
-		{window, 36, 2, 1},
-		{window, 17, 0, 2},
-		{window, 1, 0, 2},
-		{state, 34, 2, 0},
-		{state, 35, 2, 0},
-		{state, 36, 2, 12},
+		{group: full, computed: 40, lag: 3, want: 8},
+		{group: full, computed: 33, lag: 5, want: 3},
+		{group: window, computed: 34, lag: 0, want: 1},
+		{group: window, computed: 36, lag: 0, want: 11},
+		{group: window, computed: 36, lag: 2, want: 1},
+		{group: window, computed: 17, lag: 0, want: 2},
+		{group: window, computed: 1, lag: 0, want: 2},
+		{group: state, computed: 34, lag: 2, want: 0},
+		{group: state, computed: 35, lag: 2, want: 0},
+		{group: state, computed: 36, lag: 2, want: 12},
 	} {
-		expect.Same(t, c, groupsOf(9, GroupRules{Groups: []Group{c.group}}).Unchanged(c.computed, c.lag), c.want)
+		g := groupsOf(9, GroupRules{Groups: []Group{c.group}})
+		expect.Same(t, c, g.Unchanged(c.computed, c.lag), c.want)
 	}
 }
 
@@ -184,28 +203,32 @@ func TestAHitEndsAtAResumePoint(t *testing.T) {
 		retention, shared int // tokens
 		want              int
 	}{
-		{withWindows, 0, 24, 24},
-		{withWindows, 0, 20, 20},
-		{withWindows, 0, 16, 0},
-		{withWindows, -1, 12, 12},
-		{withWindows, 16, 16, 16},
-		{withWindows, 16, 12, 0},
-		{withStates, 0, 24, 24},
-		{withStates, 0, 20, 20},
-		{withStates, 0, 16, 0},
-		{withStates, -1, 12, 12},
-		{withStates, 8, 12, 8},
+		{groups: withWindows, retention: 0, shared: 24, want: 24},
+		{groups: withWindows, retention: 0, shared: 20, want: 20},
+		{groups: withWindows, retention: 0, shared: 16, want: 0},
+		{groups: withWindows, retention: -1, shared: 12, want: 12},
+		{groups: withWindows, retention: 16, shared: 16, want: 16},
+		{groups: withWindows, retention: 16, shared: 12, want: 0},
+		{groups: withStates, retention: 0, shared: 24, want: 24},
+		{groups: withStates, retention: 0, shared: 20, want: 20},
+		{groups: withStates, retention: 0, shared: 16, want: 0},
+		{groups: withStates, retention: -1, shared: 12, want: 12},
+		{groups: withStates, retention: 8, shared: 12, want: 8},
 	} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, Retention: c.retention})
 		serveRequest(g, branchHashes(1, c.shared/4), 24, 0, 4)
 
-		expect.Same(t, c, serveRequest(g, branchHashes(2, c.shared/4), 40, 0, 40), c.want)
-		expect.Same(t, "a third request resumes at the junction", serveRequest(g, branchHashes(3, c.shared/4), 40, 0, 40), c.shared)
+		secondHit := serveRequest(g, branchHashes(2, c.shared/4), 40, 0, 40)
+		thirdHit := serveRequest(g, branchHashes(3, c.shared/4), 40, 0, 40)
+
+		expect.Same(t, c, secondHit, c.want)
+		expect.Same(t, "a third request resumes at the junction", thirdHit, c.shared)
 	}
 
 	g := groupsOf(99, GroupRules{Groups: withStates})
 	serveRequest(g, branchHashes(1, 0), 6, 12, 99)
-	expect.Same(t, "after the prompt and after decoding", []int{g.Resident(branchHashes(1, 0), 15), g.Resident(branchHashes(1, 0), 40)}, []int{4, 16})
+	expect.Equal(t, "after the prompt", g.Resident(branchHashes(1, 0), 15), 4)
+	expect.Equal(t, "after decoding", g.Resident(branchHashes(1, 0), 40), 16)
 
 	table, _ := admitRequest(g, branchHashes(2, 0), 22)
 	g.Branch(table, 11)
@@ -222,13 +245,18 @@ func TestAHitEndsAtAResumePoint(t *testing.T) {
 
 func TestWindowsAreEvictedInTheOrderOfTheirRelease(t *testing.T) {
 	// Window block 2 is released first, as the window moves. Then come the full blocks, last first.
-	for evicted, want := range []string{"16 20", "0 20", "0 20", "0 0"} {
+	for evicted, want := range []struct{ within19, within20 int }{
+		{16, 20}, {0, 20}, {0, 20}, {0, 0},
+	} {
 		g := groupsOf(15, GroupRules{Groups: withWindows})
 		serveRequest(g, branchHashes(1, 0), 20, 0, 20)
 		expect.Same(t, "idle", g.pool.Idle(), 5+2*3)
 
 		forceEvictions(g, int32(evicted))
-		expect.Same(t, evicted, fmt.Sprint(g.Resident(branchHashes(1, 0), 19), g.Resident(branchHashes(1, 0), 20)), want)
+		hashes := branchHashes(1, 0)
+		what := fmt.Sprint(evicted, " evicted")
+		expect.Equal(t, what+", hit within 19 tokens", g.Resident(hashes, 19), want.within19)
+		expect.Equal(t, what+", hit within 20 tokens", g.Resident(hashes, 20), want.within20)
 	}
 
 	g := groupsOf(15, GroupRules{Groups: withWindows})
@@ -238,7 +266,10 @@ func TestWindowsAreEvictedInTheOrderOfTheirRelease(t *testing.T) {
 }
 
 func TestASupersededStateIsEvictedFirst(t *testing.T) {
-	for turns, want := range map[int]string{2: "0 4", 3: "4 0"} {
+	for turns, want := range map[int]struct{ older, firstTurn int }{
+		2: {older: 0, firstTurn: 4},
+		3: {older: 4, firstTurn: 0},
+	} {
 		g := groupsOf(99, GroupRules{Groups: withStates})
 		serveRequest(g, branchHashes(2, 0), 5, 0, 99)
 		for turn := range turns {
@@ -247,7 +278,9 @@ func TestASupersededStateIsEvictedFirst(t *testing.T) {
 
 		forceEvictions(g, 2)
 
-		expect.Same(t, turns, fmt.Sprint(g.Resident(branchHashes(2, 0), 4), g.Resident(branchHashes(1, 0), 4)), want)
+		what := fmt.Sprint(turns, " turns")
+		expect.Equal(t, what+": the older request", g.Resident(branchHashes(2, 0), 4), want.older)
+		expect.Equal(t, what+": the first turn", g.Resident(branchHashes(1, 0), 4), want.firstTurn)
 	}
 }
 
@@ -256,8 +289,8 @@ func TestAReceiverTakesOnlyWhatItNeedsToGoOn(t *testing.T) {
 		groups     []Group
 		at20, at12 int
 	}{
-		{withWindows, 6 + 2*3, 6 + 2*5},
-		{withStates, 6 + 2*3, 6 + 2*5},
+		{groups: withWindows, at20: 6 + 2*3, at12: 6 + 2*5},
+		{groups: withStates, at20: 6 + 2*3, at12: 6 + 2*5},
 	} {
 		g := groupsOf(99, GroupRules{Groups: c.groups, Drafts: 1})
 		serveRequest(g, branchHashes(1, 2), 9, 0, 99)
@@ -267,10 +300,14 @@ func TestAReceiverTakesOnlyWhatItNeedsToGoOn(t *testing.T) {
 		expect.Same(t, "the hit of full attention", g.FindFull(table, 20), GroupHit{Tokens: 8, Blocks: 2, Idle: 2})
 
 		g.Receive(table, 20, 21)
-		expect.Same(t, c, []int{g.Receiving(20, 21), g.Held(table), int(g.pool.Active())}, []int{c.at20, c.at20, c.at20})
+		what := fmt.Sprint(c.groups)
+		expect.Equal(t, what+": needed at 20", g.Receiving(20, 21), c.at20)
+		expect.Equal(t, what+": held at 20", g.Held(table), c.at20)
+		expect.Equal(t, what+": active at 20", int(g.pool.Active()), c.at20)
 
 		g.Receive(table, 12, 21)
-		expect.Same(t, c, []int{g.Held(table), int(g.pool.Active())}, []int{c.at12, c.at12})
+		expect.Equal(t, what+": held at 12", g.Held(table), c.at12)
+		expect.Equal(t, what+": active at 12", int(g.pool.Active()), c.at12)
 	}
 }
 
@@ -309,7 +346,8 @@ func TestAWatcherLearnsOfPublicBlocksAndResumePoints(t *testing.T) {
 // With a resume point at each block and enough room, a hit is the longest prefix that was computed before.
 func TestGroupsCountEachBlockOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		rules := GroupRules{Groups: rapid.SampledFrom([][]Group{withWindows, withStates, withWindows[1:], slices.Concat(withWindows, withStates)}).Draw(t, "groups"), InFlight: 4}
+		models := [][]Group{withWindows, withStates, withWindows[1:], slices.Concat(withWindows, withStates)}
+		rules := GroupRules{Groups: rapid.SampledFrom(models).Draw(t, "groups"), InFlight: 4}
 		roomy := rapid.Bool().Draw(t, "roomy")
 		blocks := 9999
 		rules.Retention = -1
@@ -321,7 +359,8 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 
 		computed := map[string]bool{}
 		for range 12 {
-			hashes := branchHashes(rapid.Uint64Range(1, 4).Draw(t, "branch"), rapid.IntRange(0, 6).Draw(t, "shared"))
+			branch := rapid.Uint64Range(1, 4).Draw(t, "branch")
+			hashes := branchHashes(branch, rapid.IntRange(0, 6).Draw(t, "shared"))
 			prompt := rapid.IntRange(1, 30).Draw(t, "prompt")
 			want := 0
 			for want+4 < prompt && computed[fmt.Sprint(hashes[:want/4+1])] {
@@ -330,13 +369,15 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 
 			resident := g.Resident(hashes, prompt-1)
 			table, hit := admitRequest(g, hashes, prompt)
-			if hit.Tokens != resident || hit.Tokens > want || roomy && hit.Tokens != want || hit.Blocks != hit.Idle || hit.Idle != g.pool.Active() {
+			wrongTokens := hit.Tokens != resident || hit.Tokens > want || (roomy && hit.Tokens != want)
+			if wrongTokens || hit.Blocks != hit.Idle || hit.Idle != g.pool.Active() {
 				t.Fatalf("%+v with %d active blocks, want %d tokens", hit, g.pool.Active(), want)
 			}
 
 			end := prompt + rapid.IntRange(0, 9).Draw(t, "output")
 			computeChunks(g, table, hit.Tokens, end, 4)
-			if held := g.Held(table); held != int(g.pool.Active()) || held > g.Most(end) {
+			held := g.Held(table)
+			if held != int(g.pool.Active()) || held > g.Most(end) {
 				t.Fatalf("it holds %d of %d active blocks, and may hold %d", held, g.pool.Active(), g.Most(end))
 			}
 
@@ -347,7 +388,8 @@ func TestGroupsCountEachBlockOnce(t *testing.T) {
 		}
 
 		g.pool.Reset()
-		if g.pool.Active() != 0 || g.pool.Idle() != 0 || slices.ContainsFunc(g.resumeCache.refs, func(n int32) bool { return n != 0 }) {
+		copyInUse := slices.ContainsFunc(g.resumeCache.refs, func(n int32) bool { return n != 0 })
+		if g.pool.Active() != 0 || g.pool.Idle() != 0 || copyInUse {
 			t.Fatalf("%d blocks stay active, and copies have the uses %v", g.pool.Active(), g.resumeCache.refs)
 		}
 	})
@@ -365,5 +407,7 @@ func TestRepeatedHitsDoNotLengthenTheEvictionQueue(t *testing.T) {
 	}
 
 	forceEvictions(g, 3)
-	expect.Same(t, "the older request goes first", fmt.Sprint(g.Resident(branchHashes(2, 0), 4), g.Resident(branchHashes(1, 0), 4), g.pool.Idle()), "0 4 3")
+	expect.Equal(t, "the older request goes first", g.Resident(branchHashes(2, 0), 4), 0)
+	expect.Equal(t, "the repeated one stays", g.Resident(branchHashes(1, 0), 4), 4)
+	expect.Equal(t, "idle", g.pool.Idle(), 3)
 }

@@ -37,7 +37,10 @@ func TestARecycledPoolStartsEmpty(t *testing.T) {
 	expect.Same(t, "no hit", p.Match([]uint64{1, 2, 3}, 3).Blocks, 0)
 
 	releaseLease(p, leaseBlocks(t, p, 1, 2))
-	expect.Same(t, "its own blocks", fmt.Sprint(p.Match([]uint64{1, 2, 3}, 3).Blocks, p.Idle(), auditPool(p)), "2 2 <nil>")
+	hit := p.Match([]uint64{1, 2, 3}, 3)
+	expect.Equal(t, "its own blocks", hit.Blocks, 2)
+	expect.Equal(t, "idle", p.Idle(), 2)
+	expect.NoError(t, auditPool(p))
 }
 
 func TestAPoolFindsEachOfManyPromptsUntilItIsEvicted(t *testing.T) {
@@ -49,7 +52,8 @@ func TestAPoolFindsEachOfManyPromptsUntilItIsEvicted(t *testing.T) {
 	}
 
 	for name := range uint64(4 * size) {
-		expect.Same(t, name, p.Match([]uint64{name}, 1).Blocks == 1, name >= 3*size)
+		found := p.Match([]uint64{name}, 1).Blocks == 1
+		expect.Same(t, name, found, name >= 3*size)
 	}
 	expect.Same(t, "entries of the table", p.childIndex.usedSlots, size)
 }

@@ -69,7 +69,8 @@ func (p *plainPool) forgetBlock(b *plainBlock) {
 	}
 
 	c := p.known[b.key]
-	p.known[b.key] = slices.Delete(c, slices.Index(c, b), slices.Index(c, b)+1)
+	i := slices.Index(c, b)
+	p.known[b.key] = slices.Delete(c, i, i+1)
 	if len(c) == 1 {
 		p.gone = append(p.gone, goneBlock{b.key, p.step})
 	}
@@ -98,7 +99,8 @@ func (p *plainPool) register(l *plainLease, upTo int) {
 func (p *plainPool) release(l *plainLease, full int) {
 	for i := len(l.blocks) - 1; i >= 0; i-- {
 		b := l.blocks[i]
-		if b.refs--; b.refs > 0 {
+		b.refs--
+		if b.refs > 0 {
 			continue
 		}
 		if i < full || b.key != "" {
@@ -114,7 +116,7 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.IntRange(4, 24).Draw(t, "size")
 		p := NewPool(size, true)
-		q := &plainPool{free: size, known: map[string][]*plainBlock{}}
+		reference := &plainPool{free: size, known: map[string][]*plainBlock{}}
 
 		type pair struct {
 			a    *Lease
@@ -130,11 +132,11 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 		})
 
 		check := func() {
-			q.step++
-			p.At(q.step)
-			active := size - q.free - len(q.evictable)
-			if int(p.Active()) != active || int(p.Idle()) != len(q.evictable) {
-				t.Fatalf("active %d idle %d, want %d and %d", p.Active(), p.Idle(), active, len(q.evictable))
+			reference.step++
+			p.At(reference.step)
+			active := size - reference.free - len(reference.evictable)
+			if int(p.Active()) != active || int(p.Idle()) != len(reference.evictable) {
+				t.Fatalf("active %d idle %d, want %d and %d", p.Active(), p.Idle(), active, len(reference.evictable))
 			}
 		}
 		hashes := func() []uint64 {
@@ -143,9 +145,10 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 
 		t.Repeat(map[string]func(*rapid.T){
 			"look": func(t *rapid.T) {
-				w, limit := hashes(), rapid.IntRange(0, 9).Draw(t, "limit")
+				w := hashes()
+				limit := rapid.IntRange(0, 9).Draw(t, "limit")
 				h := p.Match(w, int32(limit))
-				hit, evictable := q.match(w, limit)
+				hit, evictable := reference.match(w, limit)
 				if int(h.Blocks) != len(hit) || int(h.Idle) != evictable {
 					t.Fatalf("hit %d (%d idle), want %d (%d idle)", h.Blocks, h.Idle, len(hit), evictable)
 				}
@@ -154,24 +157,24 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				w := hashes()
 				limit := rapid.IntRange(0, len(w)).Draw(t, "limit")
 				h := p.Match(w, int32(limit))
-				hit, _ := q.match(w, limit)
+				hit, _ := reference.match(w, limit)
 				newBlocks := rapid.IntRange(0, len(w)-len(hit)+1).Draw(t, "fresh")
 				if int(h.Idle)+newBlocks > int(p.Available()) {
 					return
 				}
 
-				n := &pair{
+				lease := &pair{
 					a:    &Lease{Words: w},
 					b:    &plainLease{hashes: w},
 					held: len(hit) + newBlocks,
 				}
-				p.Take(n.a, h, int32(newBlocks))
-				q.take(n.b, hit, newBlocks)
+				p.Take(lease.a, h, int32(newBlocks))
+				reference.take(lease.b, hit, newBlocks)
 
-				upTo := rapid.IntRange(len(hit), min(n.held, len(w))).Draw(t, "register")
-				p.Register(n.a, int32(upTo))
-				q.register(n.b, upTo)
-				live = append(live, n)
+				upTo := rapid.IntRange(len(hit), min(lease.held, len(w))).Draw(t, "register")
+				p.Register(lease.a, int32(upTo))
+				reference.register(lease.b, upTo)
+				live = append(live, lease)
 				check()
 			},
 			"grow": func(t *rapid.T) {
@@ -179,16 +182,18 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 					return
 				}
 
-				n := live[rapid.IntRange(0, len(live)-1).Draw(t, "lease")]
-				if n.held < len(n.a.Words) || rapid.Bool().Draw(t, "beyond") {
+				lease := live[rapid.IntRange(0, len(live)-1).Draw(t, "lease")]
+				if lease.held < len(lease.a.Words) || rapid.Bool().Draw(t, "beyond") {
 					p.Grow(1)
-					n.b.blocks = append(n.b.blocks, q.allocateBlocks(1)...)
-					n.held++
+					lease.b.blocks = append(lease.b.blocks, reference.allocateBlocks(1)...)
+					lease.held++
 				}
 
-				upTo := rapid.IntRange(int(n.a.Registered()), max(int(n.a.Registered()), min(n.held, len(n.a.Words)))).Draw(t, "register")
-				p.Register(n.a, int32(upTo))
-				q.register(n.b, upTo)
+				registered := int(lease.a.Registered())
+				known := min(lease.held, len(lease.a.Words))
+				upTo := rapid.IntRange(registered, max(registered, known)).Draw(t, "register")
+				p.Register(lease.a, int32(upTo))
+				reference.register(lease.b, upTo)
 				check()
 			},
 			"release": func(t *rapid.T) {
@@ -197,10 +202,10 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				}
 
 				i := rapid.IntRange(0, len(live)-1).Draw(t, "lease")
-				n := live[i]
-				full := rapid.IntRange(int(n.a.Registered()), n.held).Draw(t, "full")
-				p.Release(n.a, int32(n.held), int32(full))
-				q.release(n.b, full)
+				lease := live[i]
+				full := rapid.IntRange(int(lease.a.Registered()), lease.held).Draw(t, "full")
+				p.Release(lease.a, int32(lease.held), int32(full))
+				reference.release(lease.b, full)
 				live = slices.Delete(live, i, i+1)
 				check()
 			},
@@ -211,8 +216,8 @@ func TestPoolMatchesPerBlockReference(t *testing.T) {
 				if err := auditPool(p); err != nil {
 					t.Fatal(err)
 				}
-				if !slices.Equal(gone, q.gone) {
-					t.Fatalf("evicted %v, want %v", gone, q.gone)
+				if !slices.Equal(gone, reference.gone) {
+					t.Fatalf("evicted %v, want %v", gone, reference.gone)
 				}
 			},
 		})
@@ -369,7 +374,8 @@ func TestWithoutCachingNothingIsFound(t *testing.T) {
 
 	p.Release(l, 2, 2)
 
-	if p.Active() != 0 || p.Idle() != 0 || p.Match([]uint64{1, 2}, 2).Blocks != 0 {
+	hit := p.Match([]uint64{1, 2}, 2)
+	if p.Active() != 0 || p.Idle() != 0 || hit.Blocks != 0 {
 		t.Errorf("active %d idle %d", p.Active(), p.Idle())
 	}
 }
@@ -380,8 +386,9 @@ func TestGrowingLeasesAreReported(t *testing.T) {
 	p.Take(l, Hit{}, 2)
 	p.Register(l, 2)
 
-	if h := p.Match([]uint64{1, 2, 3}, 3); h.Blocks != 2 || !h.Growing {
-		t.Errorf("hit %+v, want two blocks that may grow", h)
+	hit := p.Match([]uint64{1, 2, 3}, 3)
+	if hit.Blocks != 2 || !hit.Growing {
+		t.Errorf("hit %+v, want two blocks that may grow", hit)
 	}
 	if h := p.Match([]uint64{1, 2}, 2); h.Growing {
 		t.Errorf("hit %+v: a full hit cannot grow", h)

@@ -1,7 +1,6 @@
 package kvcache
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -50,21 +49,32 @@ func TestAClaimLocksOnlyItsLastWindow(t *testing.T) {
 	s := r.Side()
 
 	c := insertContent(r, contentOf(1, 0, 24), 24)
-	expect.Same(t, "size, free, available, owned", fmt.Sprint(s.Size(), s.Free(), s.Available(), s.Owned(c)), "40 16 32 0")
+	expect.Equal(t, "size in whole pages", s.Size(), 40)
+	expect.Equal(t, "free", s.Free(), 40-24)
+	expect.Equal(t, "available: all but one window", s.Available(), 40-8)
+	expect.Equal(t, "owned", s.Owned(c), 0)
 	expect.Same(t, "all windows", resumableEnds(r, c.Content, 24, 20, 4), []int{24, 20, 4})
-	expect.Same(t, "locked", fmt.Sprint(r.ResumableLocked(c.Content, 20)), "20 20")
+	resumable, locked := r.ResumableLocked(c.Content, 20)
+	expect.Equal(t, "resumable", resumable, 20)
+	expect.Equal(t, "locked", locked, 20)
 
 	other := claimOf(r, 2, 0)
 	expect.Same(t, "more than is available", r.Allocate(other, 33), false)
 	expect.Same(t, "all that is", r.Allocate(other, 32), true)
 	expect.Same(t, "the last window stays", resumableEnds(r, c.Content, 24, 20, 4), []int{24, 0, 0})
-	expect.Same(t, "and so do the pages", fmt.Sprint(r.Peek(c.Content, 20), r.Free(), s.Free()), "20 44 0")
+	expect.Equal(t, "and so do the pages", r.Peek(c.Content, 20), 20)
+	expect.Equal(t, "free tokens", r.Free(), 100-24-32)
+	expect.Equal(t, "free window tokens", s.Free(), 0)
 
 	r.Release(other)
 	r.Release(c)
-	expect.Same(t, "unlocked", fmt.Sprint(r.ResumableLocked(c.Content, 24)), "24 0")
+	resumable, locked = r.ResumableLocked(c.Content, 24)
+	expect.Equal(t, "resumable after the release", resumable, 24)
+	expect.Equal(t, "locked after the release", locked, 0)
 
-	expect.Same(t, "a leaf loses its pages with its window", fmt.Sprint(r.MakeRoom(40), r.Peek(c.Content, 24), r.MakeRoom(41)), "true 16 false")
+	expect.Equal(t, "room for all window tokens", r.MakeRoom(40), true)
+	expect.Equal(t, "a leaf loses its pages with its window", r.Peek(c.Content, 24), 16)
+	expect.Equal(t, "room for one more", r.MakeRoom(41), false)
 }
 
 func TestRetiredWindowsNeverEnterTheTree(t *testing.T) {
@@ -73,7 +83,9 @@ func TestRetiredWindowsNeverEnterTheTree(t *testing.T) {
 
 	r.Retire(c, 13)
 	r.Retire(c, 5)
-	expect.Same(t, "retired, owned, free", fmt.Sprint(c.Retired(), r.Side().Owned(c), r.Side().Free()), "12 12 28")
+	expect.Equal(t, "retired in whole pages", c.Retired(), 12)
+	expect.Equal(t, "owned", r.Side().Owned(c), 12)
+	expect.Equal(t, "free", r.Side().Free(), 28)
 
 	r.Insert(c, 24)
 	expect.Same(t, "a window needs 8 tokens after those", resumableEnds(r, c.Content, 24, 20, 16), []int{24, 20, 0})
@@ -81,7 +93,9 @@ func TestRetiredWindowsNeverEnterTheTree(t *testing.T) {
 	receiver := claimOf(r, 2, 0)
 	r.Retire(receiver, 40)
 	r.Grow(receiver, 47)
-	expect.Same(t, "pages without windows", fmt.Sprint(receiver.Held(), r.Side().Owned(receiver), r.Side().Free()), "48 8 20")
+	expect.Equal(t, "the receiver's tokens", receiver.Held(), 48)
+	expect.Equal(t, "its window tokens", r.Side().Owned(receiver), 8)
+	expect.Equal(t, "free window tokens", r.Side().Free(), 20)
 }
 
 func TestAPathKeepsItsLastStatesAndThoseAtForks(t *testing.T) {
@@ -115,9 +129,12 @@ func TestTheLeastRecentlyUsedStateGoesFirst(t *testing.T) {
 
 	r.Refresh(a, 8, &Bookmark{})
 	c := claimOf(r, 3, 0)
-	expect.Same(t, "one is free, and one evicted", fmt.Sprint(r.HoldStates(c, 2), r.Resumable(a, 8), r.Resumable(b, 8)), "true 8 0")
+	expect.Equal(t, "one is free, and one evicted", r.HoldStates(c, 2), true)
+	expect.Equal(t, "the refreshed state", r.Resumable(a, 8), 8)
+	expect.Equal(t, "the other state", r.Resumable(b, 8), 0)
 
-	expect.Same(t, "more than there are", fmt.Sprint(r.HoldStates(c, 4), r.Side().Owned(c)), "false 2")
+	expect.Equal(t, "more than there are", r.HoldStates(c, 4), false)
+	expect.Equal(t, "owned", r.Side().Owned(c), 2)
 
 	r.Shrink(c)
 	expect.Same(t, "free", r.Side().Free(), 3)
@@ -176,7 +193,9 @@ func TestAFavouredPrefixOutlivesItsRemainder(t *testing.T) {
 	r.Release(insertContent(r, contentOf(2, 0, 12), 12))
 
 	r.MakeRoom(24)
-	expect.Same(t, "left, in pages of 3", fmt.Sprint(r.Peek(first.Content, 12), r.Evictable(), r.Up(7)), "6 6 9")
+	expect.Equal(t, "left, in pages of 3", r.Peek(first.Content, 12), 6)
+	expect.Equal(t, "evictable", r.Evictable(), 6)
+	expect.Equal(t, "7 tokens in whole pages", r.Up(7), 9)
 
 	trimming := NewRadix(3, 4, RadixRules{Trims: true})
 	content := cachedStream(trimming, 1, 12)
@@ -199,5 +218,6 @@ func TestClaimsAreOrderedAndChargedByTheirSharedPaths(t *testing.T) {
 
 	expect.Same(t, "the shared subtree first, and its own tip last", r.HeaviestFirst(tips), []int{1, 3, 2, 0})
 	expect.Same(t, "the last holder has the shared tokens", r.LastUse(claims), []int{4, 4, 0, 16})
-	expect.Same(t, "alone", fmt.Sprint(claims[0].Alone(), claims[2].Alone()), "true false")
+	expect.Equal(t, "an unshared claim is alone", claims[0].Alone(), true)
+	expect.Equal(t, "a shared claim is alone", claims[2].Alone(), false)
 }

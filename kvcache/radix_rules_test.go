@@ -32,7 +32,8 @@ func TestVictimsLeaveInTheOrderOfTheirKeys(t *testing.T) {
 			}
 		}
 
-		for _, want := range slices.SortedFunc(maps.Values(present), func(a, b victim) int { return cmp.Or(a.major-b.major, a.minor-b.minor) }) {
+		byKey := func(a, b victim) int { return cmp.Or(a.major-b.major, a.minor-b.minor) }
+		for _, want := range slices.SortedFunc(maps.Values(present), byKey) {
 			if h[0] != want {
 				t.Fatalf("%+v is next, want %+v", h[0], want)
 			}
@@ -49,16 +50,27 @@ func TestAnAllocationEvictsOnlyIfThatFreesEnough(t *testing.T) {
 	cached := cachedStream(r, 1, 8)
 	c := claimOf(r, 2, 0)
 
-	expect.Same(t, "too much", fmt.Sprint(r.Allocate(c, 13), r.Peek(cached, 8)), "false 8")
-	expect.Same(t, "the free page", fmt.Sprint(r.Allocate(c, 4), r.Peek(cached, 8)), "true 8")
-	expect.Same(t, "all", fmt.Sprint(r.Allocate(c, 12), r.Peek(cached, 8), r.Free(), r.Missing(c, 5)), "true 0 0 0")
+	expect.Equal(t, "too much", r.Allocate(c, 13), false)
+	expect.Equal(t, "cached after too much", r.Peek(cached, 8), 8)
+
+	expect.Equal(t, "the free page", r.Allocate(c, 4), true)
+	expect.Equal(t, "cached after the free page", r.Peek(cached, 8), 8)
+
+	expect.Equal(t, "all", r.Allocate(c, 12), true)
+	expect.Equal(t, "cached after all", r.Peek(cached, 8), 0)
+	expect.Equal(t, "free", r.Free(), 0)
+	expect.Equal(t, "missing", r.Missing(c, 5), 0)
 }
 
 func TestAnInsertLengthensOnlyALeafOfItsOwn(t *testing.T) {
 	for _, c := range []struct {
 		extends, shared bool
 		nodes           int
-	}{{true, false, 1}, {true, true, 2}, {false, false, 2}} {
+	}{
+		{extends: true, shared: false, nodes: 1},
+		{extends: true, shared: true, nodes: 2},
+		{extends: false, shared: false, nodes: 2},
+	} {
 		r := NewRadix(9, 4, RadixRules{Extends: c.extends})
 		content := contentOf(1, 0, 12)
 		claim := insertContent(r, content, 4)
@@ -67,11 +79,19 @@ func TestAnInsertLengthensOnlyALeafOfItsOwn(t *testing.T) {
 		}
 		r.Grow(claim, 12)
 
-		expect.Same(t, c, fmt.Sprint(r.Insert(claim, 12), len(r.children), r.Locked(), r.Evictable()), fmt.Sprint(4, c.nodes, 12, 0))
+		from := r.Insert(claim, 12)
+
+		what := fmt.Sprintf("%+v", c)
+		expect.Equal(t, what+": inserted from", from, 4)
+		expect.Equal(t, what+": nodes", len(r.children), c.nodes)
+		expect.Equal(t, what+": locked", r.Locked(), 12)
+		expect.Equal(t, what+": evictable", r.Evictable(), 0)
 	}
 
 	off := NewRadix(9, 4, RadixRules{Disabled: true})
-	expect.Same(t, "a disabled tree", fmt.Sprint(off.Peek(cachedStream(off, 1, 8), 8), off.Free()), "0 36")
+	content := cachedStream(off, 1, 8)
+	expect.Equal(t, "cached in a disabled tree", off.Peek(content, 8), 0)
+	expect.Equal(t, "free in a disabled tree", off.Free(), 9*4)
 }
 
 func TestASplitRenewsItsNodeUnlessItIsQuiet(t *testing.T) {
@@ -80,7 +100,9 @@ func TestASplitRenewsItsNodeUnlessItIsQuiet(t *testing.T) {
 		false: {2, 1, 3, 1},
 	} {
 		r := NewRadix(9, 4, RadixRules{QuietSplit: quiet})
-		old, young, branch := contentOf(1, 4, 8), contentOf(2, 0, 4), contentOf(3, 4, 8)
+		old := contentOf(1, 4, 8)
+		young := contentOf(2, 0, 4)
+		branch := contentOf(3, 4, 8)
 		r.Release(insertContent(r, old, 8))
 		r.Release(insertContent(r, young, 4))
 
@@ -137,10 +159,14 @@ func TestAMatchRenewsItsWindowAndOnePageMore(t *testing.T) {
 
 	r.Match(old, 16)
 	r.makeSideRoom(4)
-	expect.Same(t, "the first page goes first", fmt.Sprint(resumableEnds(r, old, 8, 12, 16), r.Resumable(young, 8)), "[0 12 16] 8")
+	ends := resumableEnds(r, old, 8, 12, 16)
+	expect.Equal(t, "the first page goes first", ends, []int{0, 12, 16})
+	expect.Equal(t, "the other content stays", r.Resumable(young, 8), 8)
 
 	r.makeSideRoom(12)
-	expect.Same(t, "then the other content", fmt.Sprint(resumableEnds(r, old, 8, 12, 16), r.Resumable(young, 8)), "[0 12 16] 0")
+	ends = resumableEnds(r, old, 8, 12, 16)
+	expect.Equal(t, "the renewed pages stay", ends, []int{0, 12, 16})
+	expect.Equal(t, "the other content goes next", r.Resumable(young, 8), 0)
 }
 
 func TestAnInsertGivesBackTheWindowsThatTheTreeHadLost(t *testing.T) {
@@ -158,10 +184,14 @@ func TestAnInsertGivesBackTheWindowsThatTheTreeHadLost(t *testing.T) {
 
 	// The pool of windows has 96 tokens in whole pages.
 	insert(16)
-	expect.Same(t, "the last window", fmt.Sprint(resumableEnds(r, content, 24, 20), r.Side().Free()), "[24 0] 88")
+	expect.Equal(t, "the last window", resumableEnds(r, content, 24, 20), []int{24, 0})
+	expect.Equal(t, "free beside it", r.Side().Free(), 96-8)
 
 	insert(8)
-	expect.Same(t, "from the third page on", fmt.Sprint(resumableEnds(r, content, 20, 16, 12), r.Side().Free(), r.Side().Available()), "[20 16 0] 80 96")
+	ends := resumableEnds(r, content, 20, 16, 12)
+	expect.Equal(t, "from the third page on", ends, []int{20, 16, 0})
+	expect.Equal(t, "free beside them", r.Side().Free(), 96-16)
+	expect.Equal(t, "available", r.Side().Available(), 96)
 }
 
 func TestALockedStateIsNotSuperseded(t *testing.T) {

@@ -50,7 +50,9 @@ func TestRadixVectors(t *testing.T) {
 			old := claimOf(r, 1, 4)
 			r.Insert(old, 4)
 			r.MakeRoom(12)
-			locked, young := r.Peek(old.Content, 4), cachedStream(r, 2, 8)
+			locked := r.Peek(old.Content, 4)
+
+			young := cachedStream(r, 2, 8)
 			r.Release(old)
 			r.MakeRoom(4)
 			return []int{locked, r.Peek(old.Content, 4), r.Peek(young, 8)}
@@ -63,11 +65,14 @@ func TestRadixVectors(t *testing.T) {
 		}, []int{4, 0, 4}},
 		{"duplicates return to the pool", func(r *Radix) []int {
 			cachedStream(r, 1, 4)
-			return []int{r.Insert(claimOf(r, 1, 8), 8), r.Free(), r.Locked()}
+			from := r.Insert(claimOf(r, 1, 8), 8)
+			return []int{from, r.Free(), r.Locked()}
 		}, []int{4, 4, 8}},
 	} {
 		t.Run(v.name, func(t *testing.T) {
-			if got := v.run(NewRadix(3, 4, RadixRules{Trims: true, Extends: true, QuietSplit: true})); !slices.Equal(got, v.want) {
+			r := NewRadix(3, 4, RadixRules{Trims: true, Extends: true, QuietSplit: true})
+
+			if got := v.run(r); !slices.Equal(got, v.want) {
 				t.Errorf("got %v, want %v", got, v.want)
 			}
 		})
@@ -82,13 +87,17 @@ type plainUsage struct{ hits, priority, locks int }
 func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		order := rapid.SampledFrom([]Eviction{LFU, ByPriority}).Draw(t, "order")
-		r, plain := NewRadix(10_000, 1, RadixRules{Eviction: order}), map[string]*plainUsage{}
-		texts, earlier, open := map[*Content]string{}, []string{""}, []*Claim{}
+		r := NewRadix(10_000, 1, RadixRules{Eviction: order})
+		plain := map[string]*plainUsage{}
+		texts := map[*Content]string{}
+		earlier := []string{""}
+		var open []*Claim
 
 		walk := func(text string, visit func(*plainUsage)) {
 			for i := range text {
-				plain[text[:i+1]] = cmp.Or(plain[text[:i+1]], new(plainUsage))
-				visit(plain[text[:i+1]])
+				prefix := text[:i+1]
+				plain[prefix] = cmp.Or(plain[prefix], new(plainUsage))
+				visit(plain[prefix])
 			}
 		}
 		r.Watch(func(c *Content, from, to int) {
@@ -99,8 +108,11 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 
 		insert := func(t *rapid.T) {
 			text := earlier[max(0, len(earlier)-rapid.IntRange(1, 4).Draw(t, "back"))]
-			text = text[:max(0, len(text)-rapid.IntRange(0, 3).Draw(t, "cut"))] + rapid.StringMatching("[ab]{1,4}").Draw(t, "new")
-			ids, hit := make([]uint32, len(text)), 0
+			cut := rapid.IntRange(0, 3).Draw(t, "cut")
+			text = text[:max(0, len(text)-cut)]
+			text += rapid.StringMatching("[ab]{1,4}").Draw(t, "new")
+			ids := make([]uint32, len(text))
+			hit := 0
 			for i := range ids {
 				ids[i] = uint32(text[i])
 				if plain[text[:i+1]] != nil {
@@ -110,7 +122,9 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 
 			c := &Claim{Content: new(Content), Priority: rapid.IntRange(0, 3).Draw(t, "priority")}
 			c.Content.Set(token.IDs(ids), 0)
-			texts[c.Content], earlier, open = text, append(earlier, text), append(open, c)
+			texts[c.Content] = text
+			earlier = append(earlier, text)
+			open = append(open, c)
 			r.Lock(c, r.Match(c.Content, len(text)))
 			if c.Shared() != hit {
 				t.Fatalf("%s hits %d tokens, want %d", text, c.Shared(), hit)
@@ -118,7 +132,11 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 
 			r.Grow(c, len(text))
 			r.Insert(c, len(text))
-			walk(text, func(u *plainUsage) { *u = plainUsage{u.hits + 1, max(u.priority, c.Priority), u.locks + 1} })
+			walk(text, func(u *plainUsage) {
+				u.hits++
+				u.priority = max(u.priority, c.Priority)
+				u.locks++
+			})
 		}
 
 		release := func(t *rapid.T) {
@@ -143,7 +161,9 @@ func TestRadixEqualsWalkingWholePaths(t *testing.T) {
 				}
 
 				for _, v := range r.leaves.victimHeap {
-					if u := plain[texts[v.node.content][:v.node.to]]; order.sortKey(v.node) != []int{LFU: u.hits, ByPriority: u.priority}[order] {
+					u := plain[texts[v.node.content][:v.node.to]]
+					wantKey := []int{LFU: u.hits, ByPriority: u.priority}[order]
+					if order.sortKey(v.node) != wantKey {
 						t.Fatalf("a leaf has %+v, want %+v", v.node.accessStats, u)
 					}
 				}

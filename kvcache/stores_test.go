@@ -32,7 +32,8 @@ func TestAStoreIsAnLRUOfBlocks(t *testing.T) {
 			}
 
 			found := s.Find(0, hashes, int32(from), int32(len(hashes)))
-			if used, _ := s.Blocks(0); int(found.Blocks) != held-from || int(used) != len(recent) {
+			used, _ := s.Blocks(0)
+			if int(found.Blocks) != held-from || int(used) != len(recent) {
 				t.Fatalf("%d of %d blocks found; want %d of %d", found.Blocks, used, held-from, len(recent))
 			}
 
@@ -64,9 +65,10 @@ func TestWindowsAndStatesAreWrittenOnce(t *testing.T) {
 	first := s.Resume(0, hashes, 2, 3)
 	again := s.Resume(0, hashes, 2, 3)
 
-	if used, _ := s.Blocks(0); first != 3 || again != 0 || used != 5 {
-		t.Errorf("added %d and %d blocks; %d in use", first, again, used)
-	}
+	used, _ := s.Blocks(0)
+	expect.Equal(t, "added", first, 3)
+	expect.Equal(t, "added again", again, 0)
+	expect.Equal(t, "in use", used, 2+3)
 }
 
 func TestAFillAddsOnlyTheGapsAndRenewsNothing(t *testing.T) {
@@ -81,24 +83,32 @@ func TestAFillAddsOnlyTheGapsAndRenewsNothing(t *testing.T) {
 	expect.Same(t, "again", s.Fill(0, sixBlocks, 5), 0)
 
 	s.Write(0, []uint64{9, 10}, 0, 2)
-	expect.Same(t, "the oldest have left", hostPlaces(s.dir, sixBlocks)+" "+hostPlaces(s.dir, other), "h.h.h. hh")
+	expect.Equal(t, "the oldest have left", hostPlaces(s.dir, sixBlocks), "h.h.h.")
+	expect.Equal(t, "the others stay", hostPlaces(s.dir, other), "hh")
 }
 
 func TestAStoreKnowsTheBlocksThatItHadEvicted(t *testing.T) {
 	s := NewStores()
 	s.Enlarge(1, 4)
 	s.Enlarge(1, 2)
-	expect.Same(t, "it never shrinks", fmt.Sprint(len(s.dir.hosts), " ", fmt.Sprint(s.Blocks(1))), "2 0 4")
+	used, size := s.Blocks(1)
+	expect.Equal(t, "stores", len(s.dir.hosts), 2)
+	expect.Equal(t, "in use", used, 0)
+	expect.Equal(t, "it never shrinks", size, 4)
 
 	s.Write(1, sixBlocks, 0, 3)
 	s.Write(1, []uint64{7, 8, 9, 10}, 0, 4)
-	expect.Same(t, "added and again", fmt.Sprint(s.Write(1, sixBlocks, 0, 4)), "4 3")
-	expect.Same(t, "listed and held", fmt.Sprint(s.listedBlocks, s.storedBlocks), "8 4")
+	added, readded := s.Write(1, sixBlocks, 0, 4)
+	expect.Equal(t, "added", added, 4)
+	expect.Equal(t, "added again", readded, 3)
+	expect.Equal(t, "listed", s.listedBlocks, 8)
+	expect.Equal(t, "held", s.storedBlocks, 4)
 
 	s.Resume(1, sixBlocks, 2, 1)
 	expect.Same(t, "a state displaces a block", s.storedBlocks, 4)
 	for blocks, want := range map[int32]int32{1: 0, 3: 2} {
-		expect.Same(t, blocks, s.Resumable(1, sixBlocks, s.Find(1, sixBlocks, 0, blocks)), want)
+		source := s.Find(1, sixBlocks, 0, blocks)
+		expect.Same(t, blocks, s.Resumable(1, sixBlocks, source), want)
 	}
 }
 
@@ -108,7 +118,8 @@ func TestAStoreForgetsEvictedBlocksBeyondALimit(t *testing.T) {
 	s.Pack()
 	s.Enlarge(0, size)
 	write := func(name uint64, blocks int) (again int32) {
-		_, again = s.Write(0, token.Stream(name, blocks).Pack(nil, nil, 1), 0, int32(blocks))
+		hashes := token.Stream(name, blocks).Pack(nil, nil, 1)
+		_, again = s.Write(0, hashes, 0, int32(blocks))
 		return again
 	}
 
@@ -118,5 +129,8 @@ func TestAStoreForgetsEvictedBlocksBeyondALimit(t *testing.T) {
 	expect.Same(t, "at the limit", write(0, 1), 1)
 
 	write(99, 1)
-	expect.Same(t, "beyond it", fmt.Sprint(write(1, 1), write(99, 1), s.Find(0, token.Stream(0, 1).Pack(nil, nil, 1), 0, 1).Blocks), "0 0 1")
+	expect.Equal(t, "beyond it, an evicted block counts as new", write(1, 1), 0)
+	expect.Equal(t, "a held block is not added again", write(99, 1), 0)
+	held := token.Stream(0, 1).Pack(nil, nil, 1)
+	expect.Equal(t, "a held block is still found", s.Find(0, held, 0, 1).Blocks, 1)
 }

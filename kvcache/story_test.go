@@ -115,13 +115,15 @@ func (s *poolStory) createPool(t *testing.T, td *datadriven.TestData) string {
 
 func (s *poolStory) formatCounts() string {
 	p := s.pool
-	return fmt.Sprintf("%d active, %d idle, %d free", p.Active(), p.Idle(), p.Size()-p.Active()-p.Idle())
+	free := p.Size() - p.Active() - p.Idle()
+	return fmt.Sprintf("%d active, %d idle, %d free", p.Active(), p.Idle(), free)
 }
 
 func (s *poolStory) take(t *testing.T, td *datadriven.TestData) string {
 	l := &countedLease{Lease: Lease{Grows: td.HasArg("grows")}}
-	if len(td.CmdArgs) > 1 && td.CmdArgs[1].Vals == nil && td.CmdArgs[1].Key != "grows" {
-		l.Words = hashesOf(td.CmdArgs[1].Key)
+	args := td.CmdArgs
+	if len(args) > 1 && args[1].Vals == nil && args[1].Key != "grows" {
+		l.Words = hashesOf(args[1].Key)
 	}
 	limit := int32(len(l.Words))
 	td.MaybeScanArgs(t, "limit", &limit)
@@ -161,7 +163,8 @@ func (s *poolStory) namedLease(t *testing.T, td *datadriven.TestData) *countedLe
 }
 
 func (s *poolStory) grow(t *testing.T, td *datadriven.TestData) string {
-	l, n := s.namedLease(t, td), int32(1)
+	l := s.namedLease(t, td)
+	n := int32(1)
 	td.MaybeScanArgs(t, "n", &n)
 
 	s.pool.Grow(n)
@@ -208,7 +211,9 @@ func (s *poolStory) formatEvictionOrder(*testing.T, *datadriven.TestData) string
 	var blocks []string
 	for c := p.evictionQueue.oldest; c != noIndex; c = p.entries[c].newer {
 		if p.entries[c].node == noIndex {
-			blocks = append(blocks, strings.Fields(strings.Repeat("? ", int(p.entries[c].data.numBlocks)))...)
+			for range p.entries[c].data.numBlocks {
+				blocks = append(blocks, "?")
+			}
 			continue
 		}
 		n := &p.nodes[p.entries[c].node]
@@ -247,7 +252,8 @@ func (s *poolStory) writeSubtree(b *strings.Builder, parent int32, indent string
 		for c := n.firstEntry; c != noIndex; c = p.entries[c].next {
 			refs = append(refs, strconv.Itoa(int(p.entries[c].data.refs)))
 		}
-		fmt.Fprintf(b, "%s%s refs %s\n", indent, textOf(n.hashes[n.lo:n.hi]), strings.Join(refs, ", "))
+		blocks := textOf(n.hashes[n.lo:n.hi])
+		fmt.Fprintf(b, "%s%s refs %s\n", indent, blocks, strings.Join(refs, ", "))
 		s.writeSubtree(b, k, indent+"  ")
 	}
 }
@@ -262,9 +268,9 @@ func hashesOf(text string) []uint64 {
 }
 
 func textOf(hashes []uint64) string {
-	var ofGroup []string
+	var letters []string
 	for _, w := range hashes {
-		ofGroup = append(ofGroup, string(rune(w)))
+		letters = append(letters, string(rune(w)))
 	}
-	return strings.Join(ofGroup, ".")
+	return strings.Join(letters, ".")
 }

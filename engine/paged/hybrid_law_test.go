@@ -19,12 +19,14 @@ func hybridSettings(t *rapid.T) engine.Settings {
 	s := engine.Defaults()
 	s.BlockSize = rapid.IntRange(2, 6).Draw(t, "block size")
 	s.NumGPUBlocks = rapid.IntRange(20, 150).Draw(t, "blocks")
-	s.MaxNumSeqs, s.MaxNumBatchedTokens = 1000, rapid.IntRange(4, 40).Draw(t, "budget")
+	s.MaxNumSeqs = 1000
+	s.MaxNumBatchedTokens = rapid.IntRange(4, 40).Draw(t, "budget")
 	s.EnablePrefixCaching = rapid.IntRange(0, 4).Draw(t, "caching") > 0
 	s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
 	s.VLLM.Policy = rapid.SampledFrom([]string{"fcfs", "fcfs", "priority"}).Draw(t, "policy")
 	s.VLLM.ReserveFullISL = rapid.IntRange(0, 3).Draw(t, "reserve") > 0
-	s.VLLM.RetentionInterval = rapid.SampledFrom([]int{0, 0, 0, -1, 4 * s.BlockSize}).Draw(t, "retention")
+	retentions := []int{0, 0, 0, -1, 4 * s.BlockSize}
+	s.VLLM.RetentionInterval = rapid.SampledFrom(retentions).Draw(t, "retention")
 
 	other := capacity.Group{Kind: capacity.State, BlockSize: s.BlockSize}
 	full := capacity.Group{Kind: capacity.Full, BlockSize: s.BlockSize}
@@ -36,9 +38,11 @@ func hybridSettings(t *rapid.T) engine.Settings {
 	if s.VLLM.RetentionInterval > 0 || rapid.Bool().Draw(t, "older rules") {
 		s.Rules = "vllm-0.35"
 	}
+	otherGroups := rapid.IntRange(1, 3).Draw(t, "other groups")
+	fullGroups := rapid.SampledFrom([]int{1, 1, 1, 2, 0}).Draw(t, "full groups")
 	s.Layout = &capacity.Layout{Groups: slices.Concat(
-		slices.Repeat([]capacity.Group{other}, rapid.IntRange(1, 3).Draw(t, "other groups")),
-		slices.Repeat([]capacity.Group{full}, rapid.SampledFrom([]int{1, 1, 1, 2, 0}).Draw(t, "full groups")),
+		slices.Repeat([]capacity.Group{other}, otherGroups),
+		slices.Repeat([]capacity.Group{full}, fullGroups),
 	)}
 
 	if err := Resolve(&s); err != nil {
@@ -89,7 +93,8 @@ func (w *twinRanks) submitRandomRequest(t *rapid.T) {
 		prompt = rapid.SampledFrom(w.earlier).Draw(t, "earlier")
 		prompt = prompt[:min(len(prompt), rapid.IntRange(1, 100).Draw(t, "shared"))]
 	}
-	prompt = slices.Concat(prompt, randomTokenIDs(t, rapid.IntRange(1, 20).Draw(t, "own"), "prompt"))
+	ownTokens := rapid.IntRange(1, 20).Draw(t, "own")
+	prompt = slices.Concat(prompt, randomTokenIDs(t, ownTokens, "prompt"))
 	output := randomTokenIDs(t, rapid.IntRange(1, 50).Draw(t, "outputs"), "output")
 
 	e := engine.Request{
@@ -109,7 +114,8 @@ func (w *twinRanks) submitRandomRequest(t *rapid.T) {
 	}
 
 	w.rows++
-	w.earlier, w.open[e.Row] = append(w.earlier, slices.Concat(prompt, output)), true
+	w.earlier = append(w.earlier, slices.Concat(prompt, output))
+	w.open[e.Row] = true
 	if rapid.IntRange(0, 7).Draw(t, "transferred") == 7 {
 		w.forEachRank(func(r *Rank, fx *engine.Effects) { r.Reserve(&e, fx) })
 	} else {
@@ -150,7 +156,7 @@ func (w *twinRanks) completePasses(n int) {
 }
 
 func (w *twinRanks) advanceBoth(t *rapid.T) {
-	var s engine.Stretch
+	var stretch engine.Stretch
 	var p [2]engine.Pass
 	bulk, single := w.ranks[0], w.ranks[1]
 
@@ -158,25 +164,28 @@ func (w *twinRanks) advanceBoth(t *rapid.T) {
 	case w.flight == bulk.Depth():
 		w.completePasses(1)
 
-	case bulk.Stretch(rapid.IntRange(1, 60).Draw(t, "limit"), &s):
-		bulk.Skip(s.Passes)
-		bulk.Complete(max(0, w.flight+s.Passes-bulk.Depth()), &w.fx[0])
+	case bulk.Stretch(rapid.IntRange(1, 60).Draw(t, "limit"), &stretch):
+		bulk.Skip(stretch.Passes)
+		beyondDepth := max(0, w.flight+stretch.Passes-bulk.Depth())
+		bulk.Complete(beyondDepth, &w.fx[0])
 
-		for i := range s.Passes {
+		for i := range stretch.Passes {
 			if w.flight == single.Depth() {
 				single.Complete(1, &w.fx[1])
 				w.flight--
 			}
-			if d := single.Schedule(&p[1], &w.fx[1]); d != engine.Decided || p[1].Cost != s.First {
-				t.Fatalf("pass %d of %d: %v, %+v, want %+v", i, s.Passes, d, p[1].Cost, s.First)
+			d := single.Schedule(&p[1], &w.fx[1])
+			if d != engine.Decided || p[1].Cost != stretch.First {
+				t.Fatalf("pass %d of %d: %v, %+v, want %+v", i, stretch.Passes, d, p[1].Cost, stretch.First)
 			}
-			s.First.Advance(1)
+			stretch.First.Advance(1)
 			w.flight++
 		}
 
 	default:
 		d := bulk.Schedule(&p[0], &w.fx[0])
-		if other := single.Schedule(&p[1], &w.fx[1]); d != other || !reflect.DeepEqual(p[0], p[1]) {
+		other := single.Schedule(&p[1], &w.fx[1])
+		if d != other || !reflect.DeepEqual(p[0], p[1]) {
 			t.Fatalf("%v %+v, but pass by pass %v %+v", d, p[0], other, p[1])
 		}
 		if d == engine.Decided {
@@ -189,9 +198,10 @@ func (w *twinRanks) advanceBoth(t *rapid.T) {
 
 // expectSameState checks that both ranks have reported the same and hold the same.
 func (w *twinRanks) expectSameState(t *rapid.T) {
-	a, b := w.ranks[0], w.ranks[1]
-	if !slices.Equal(w.fx[0].Events, w.fx[1].Events) || a.Load() != b.Load() {
-		t.Fatalf("%+v %+v, but pass by pass %+v %+v", w.fx[0].Events, a.Load(), w.fx[1].Events, b.Load())
+	bulk, single := w.ranks[0], w.ranks[1]
+	bulkEvents, singleEvents := w.fx[0].Events, w.fx[1].Events
+	if !slices.Equal(bulkEvents, singleEvents) || bulk.Load() != single.Load() {
+		t.Fatalf("%+v %+v, but pass by pass %+v %+v", bulkEvents, bulk.Load(), singleEvents, single.Load())
 	}
 
 	for _, e := range w.fx[0].Events {
@@ -207,8 +217,10 @@ func (w *twinRanks) expectSameState(t *rapid.T) {
 
 func (w *twinRanks) compareResident(t *rapid.T) {
 	for _, tokens := range w.earlier {
-		if a, b := w.ranks[0].Resident(token.IDs(tokens)), w.ranks[1].Resident(token.IDs(tokens)); a != b {
-			t.Fatalf("%d tokens are resident, but pass by pass %d", a, b)
+		bulk := w.ranks[0].Resident(token.IDs(tokens))
+		single := w.ranks[1].Resident(token.IDs(tokens))
+		if bulk != single {
+			t.Fatalf("%d tokens are resident, but pass by pass %d", bulk, single)
 		}
 	}
 }
@@ -217,41 +229,42 @@ func (w *twinRanks) compareResident(t *rapid.T) {
 // max_num_seqs that never binds changes nothing, and every request ends and returns its blocks.
 func TestHybridStretchesEqualSinglePasses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, w := hybridSettings(t), &twinRanks{open: map[int32]bool{}}
+		s := hybridSettings(t)
+		twins := &twinRanks{open: map[int32]bool{}}
 		tiered := rapid.IntRange(0, 3).Draw(t, "tiers") == 3
-		for i := range w.ranks {
+		for i := range twins.ranks {
 			s.MaxNumSeqs *= 2
-			w.ranks[i] = New(&s)
+			twins.ranks[i] = New(&s)
 			if tiered {
-				w.tiers[i] = &everyThird{loading: map[int32]int32{}}
-				w.ranks[i].Attach(w.tiers[i])
+				twins.tiers[i] = &everyThird{loading: map[int32]int32{}}
+				twins.ranks[i].Attach(twins.tiers[i])
 			}
 		}
 
 		t.Repeat(map[string]func(*rapid.T){
-			"submit":   w.submitRandomRequest,
-			"submit 2": w.submitRandomRequest,
-			"step":     w.advanceBoth,
-			"step 2":   w.advanceBoth,
-			"step 3":   w.advanceBoth,
-			"step 4":   w.advanceBoth,
-			"cancel":   w.cancelRandomRequest,
-			"deliver":  w.finishTransfers,
-			"probe":    w.compareResident,
-			"":         w.expectSameState,
+			"submit":   twins.submitRandomRequest,
+			"submit 2": twins.submitRandomRequest,
+			"step":     twins.advanceBoth,
+			"step 2":   twins.advanceBoth,
+			"step 3":   twins.advanceBoth,
+			"step 4":   twins.advanceBoth,
+			"cancel":   twins.cancelRandomRequest,
+			"deliver":  twins.finishTransfers,
+			"probe":    twins.compareResident,
+			"":         twins.expectSameState,
 		})
 
-		for i := 0; len(w.open)+w.flight > 0; i++ {
+		for i := 0; len(twins.open)+twins.flight > 0; i++ {
 			if i == 20_000 {
-				t.Fatalf("%d requests are left", len(w.open))
+				t.Fatalf("%d requests are left", len(twins.open))
 			}
-			w.finishTransfers(t)
-			w.advanceBoth(t)
-			w.expectSameState(t)
+			twins.finishTransfers(t)
+			twins.advanceBoth(t)
+			twins.expectSameState(t)
 		}
 
-		w.compareResident(t)
-		if n := w.ranks[0].Load().BlocksUsed; n != 0 {
+		twins.compareResident(t)
+		if n := twins.ranks[0].Load().BlocksUsed; n != 0 {
 			t.Fatalf("%d blocks leaked", n)
 		}
 	})

@@ -100,12 +100,12 @@ func (w *rankComparison) submitRandomRequest(t *rapid.T) {
 	row := w.rows
 	w.rows++
 	prompt := rapid.IntRange(1, 40).Draw(t, "prompt")
-	out := rapid.IntRange(0, 30).Draw(t, "output")
+	outputs := rapid.IntRange(0, 30).Draw(t, "output")
 	e := engine.Request{
 		Row:         int32(row),
 		ID:          fmt.Sprint("r", row),
 		InputTokens: int32(prompt),
-		MaxTokens:   int32(out),
+		MaxTokens:   int32(outputs),
 		Priority:    int32(rapid.IntRange(0, 2).Draw(t, "priority")),
 		Arrival:     float64(row / w.ties),
 	}
@@ -119,19 +119,19 @@ func (w *rankComparison) submitRandomRequest(t *rapid.T) {
 		tokens = uniqueTokens(row, prompt)
 	}
 	if known && rapid.Bool().Draw(t, "named output") {
-		o := randomTokenIDs(t, out, "output tokens")
+		o := randomTokenIDs(t, outputs, "output tokens")
 		e.Output = token.IDs(slices.Clone(o))
 		tokens = append(tokens, o...)
 	} else {
-		tokens = append(tokens, uniqueTokens(row+1<<12, out)...)
+		tokens = append(tokens, uniqueTokens(row+1<<12, outputs)...)
 	}
 
 	if w.rank.Refuse(&e) != "" {
 		return
 	}
-	limit := out
+	limit := outputs
 	if m := w.settings.MaxModelLen; m != nil {
-		limit = max(0, min(out, *m-prompt))
+		limit = max(0, min(outputs, *m-prompt))
 	}
 
 	w.rank.Submit(&e)
@@ -166,7 +166,8 @@ func (w *rankComparison) advanceBoth(t *rapid.T) {
 	}
 
 	var s engine.Stretch
-	if w.rank.Stretch(rapid.IntRange(1, 40).Draw(t, "limit"), &s) && rapid.Bool().Draw(t, "skip") {
+	limit := rapid.IntRange(1, 40).Draw(t, "limit")
+	if w.rank.Stretch(limit, &s) && rapid.Bool().Draw(t, "skip") {
 		w.skipStretch(t, &s)
 		return
 	}
@@ -298,26 +299,30 @@ func (w *rankComparison) compareEvents(fx *engine.Effects, want []engine.Event) 
 }
 
 func (w *rankComparison) compareLoad() {
-	l, p := w.rank.Load(), w.plain
-	if l.Waiting != len(p.waiting) || l.Running != len(p.running) || l.BlocksUsed != p.usedBlocks() || l.BlocksCached != len(p.idle) {
-		w.t.Fatalf("load %+v, want waiting %d running %d used %d cached %d", l, len(p.waiting), len(p.running), p.usedBlocks(), len(p.idle))
+	load, reference := w.rank.Load(), w.plain
+	waiting, running := len(reference.waiting), len(reference.running)
+	used, cached := reference.usedBlocks(), len(reference.idle)
+	if load.Waiting != waiting || load.Running != running || load.BlocksUsed != used || load.BlocksCached != cached {
+		w.t.Fatalf("load %+v, want waiting %d running %d used %d cached %d", load, waiting, running, used, cached)
 	}
 
 	// Prompt tokens count until the pass that computes them is complete.
 	tokens := 0
-	for _, q := range p.waiting {
+	for _, q := range reference.waiting {
 		tokens += q.prompt
 	}
-	for _, q := range p.running {
+	for _, q := range reference.running {
 		tokens += max(0, q.prompt-q.computed)
-		for _, f := range p.flight {
-			if i := slices.Index(f.jobs, q); i >= 0 && f.shares[i].Before < int32(q.prompt) {
-				tokens += min(q.prompt, int(f.shares[i].Before+f.shares[i].New)) - int(f.shares[i].Before)
+		for _, f := range reference.flight {
+			i := slices.Index(f.jobs, q)
+			if i >= 0 && f.shares[i].Before < int32(q.prompt) {
+				share := f.shares[i]
+				tokens += min(q.prompt, int(share.Before+share.New)) - int(share.Before)
 			}
 		}
 	}
-	if l.PrefillTokens != tokens {
-		w.t.Fatalf("%d prefill tokens to compute, want %d", l.PrefillTokens, tokens)
+	if load.PrefillTokens != tokens {
+		w.t.Fatalf("%d prefill tokens to compute, want %d", load.PrefillTokens, tokens)
 	}
 }
 
@@ -334,7 +339,8 @@ func (w *rankComparison) cancelRandomRequest(t *rapid.T) {
 	row := rows[rapid.IntRange(0, len(rows)-1).Draw(t, "row")]
 
 	var fx engine.Effects
-	if got, want := w.rank.Cancel(int32(row), &fx), w.plain.cancel(row); got != want {
+	got := w.rank.Cancel(int32(row), &fx)
+	if want := w.plain.cancel(row); got != want {
 		w.t.Fatalf("cancel %d: %v, want %v", row, got, want)
 	}
 
@@ -348,7 +354,8 @@ func (w *rankComparison) compareResident(t *rapid.T) {
 	q := &referenceRequest{tokens: tokens}
 	hit, _ := w.plain.lookUp(q, (len(tokens)-1)/w.plain.bs)
 
-	if got, want := w.rank.Resident(token.IDs(tokens)), len(hit)*w.plain.bs; got != want {
+	got := w.rank.Resident(token.IDs(tokens))
+	if want := len(hit) * w.plain.bs; got != want {
 		w.t.Fatalf("%d tokens resident, want %d", got, want)
 	}
 }

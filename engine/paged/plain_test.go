@@ -1,6 +1,7 @@
 package paged
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 
@@ -109,7 +110,7 @@ func (p *referenceRank) sortWaiting() {
 func (p *referenceRank) blockKey(q *referenceRequest, i int) string {
 	var b []byte
 	for _, t := range q.tokens[:(i+1)*p.bs] {
-		b = append(b, byte(t), byte(t>>8), byte(t>>16), byte(t>>24))
+		b = binary.LittleEndian.AppendUint32(b, t)
 	}
 	return string(b)
 }
@@ -134,7 +135,8 @@ func (p *referenceRank) lookUp(q *referenceRequest, limit int) (hit []*reference
 
 func (p *referenceRank) retainBlocks(hit []*referenceBlock) {
 	for _, b := range hit {
-		if b.refs++; b.refs == 1 {
+		b.refs++
+		if b.refs == 1 {
 			i := slices.Index(p.idle, b)
 			p.idle = slices.Delete(p.idle, i, i+1)
 		}
@@ -172,7 +174,8 @@ func (p *referenceRank) registerFullBlocks(q *referenceRequest, n int) {
 
 func (p *referenceRank) releaseBlocksOf(q *referenceRequest) {
 	for _, b := range slices.Backward(q.blocks) {
-		if b.refs--; b.refs > 0 {
+		b.refs--
+		if b.refs > 0 {
 			continue
 		}
 		if b.key != "" {
@@ -189,7 +192,8 @@ func (p *referenceRank) releaseBlocksOf(q *referenceRequest) {
 func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.Event) {
 	left := p.budget
 	threshold := 0
-	if n := len(p.running) + len(p.waiting); !p.aisimulate && p.s.VLLM.LongPrefillTokenThreshold > 0 && n > 1 {
+	n := len(p.running) + len(p.waiting)
+	if !p.aisimulate && p.s.VLLM.LongPrefillTokenThreshold > 0 && n > 1 {
 		threshold = p.s.VLLM.LongPrefillTokenThreshold
 		if p.s.VLLM.LongPrefillAdaptive {
 			threshold = max(threshold, p.s.MaxNumBatchedTokens/n)
@@ -202,7 +206,8 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		return n
 	}
 
-	deferring := throttled && !p.backlogged && slices.ContainsFunc(p.running, func(q *referenceRequest) bool { return !q.prefilling })
+	isDecoding := func(q *referenceRequest) bool { return !q.prefilling }
+	deferring := throttled && !p.backlogged && slices.ContainsFunc(p.running, isDecoding)
 	pass := plainPass{}
 	preempted := false
 	for _, q := range p.running {
@@ -225,14 +230,14 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		}
 
 		// Preempt until the new tokens have their blocks.
-		self := false
+		preemptedItself := false
 		for p.blocksForTokens(q.computed+want)-len(q.blocks) > p.size-p.usedBlocks() {
-			v := p.preemptionVictim()
-			at := slices.Index(p.running, v)
+			victim := p.preemptionVictim()
+			at := slices.Index(p.running, victim)
 			p.running = slices.Delete(p.running, at, at+1)
-			if v.served {
-				left += v.chunk
-				j := slices.Index(pass.jobs, v)
+			if victim.served {
+				left += victim.chunk
+				j := slices.Index(pass.jobs, victim)
 				pass.jobs = slices.Delete(pass.jobs, j, j+1)
 				pass.shares = slices.Delete(pass.shares, j, j+1)
 			}
@@ -240,20 +245,21 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 				i--
 			}
 
-			p.releaseBlocksOf(v)
-			v.computed, v.preempted, v.served = 0, true, false
+			p.releaseBlocksOf(victim)
+			victim.computed = 0
+			victim.preempted, victim.served = true, false
 			// In-flight tokens are still delivered.
-			v.received, v.placeholders = v.received+v.placeholders, 0
-			p.waiting = append([]*referenceRequest{v}, p.waiting...)
+			victim.received, victim.placeholders = victim.received+victim.placeholders, 0
+			p.waiting = append([]*referenceRequest{victim}, p.waiting...)
 			p.sortWaiting()
-			events = append(events, engine.Event{Kind: engine.Preempted, Row: int32(v.row)})
+			events = append(events, engine.Event{Kind: engine.Preempted, Row: int32(victim.row)})
 			preempted = true
-			if v == q {
-				self = true
+			if victim == q {
+				preemptedItself = true
 				break
 			}
 		}
-		if self {
+		if preemptedItself {
 			if !p.aisimulate {
 				break
 			}
@@ -305,14 +311,17 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 		}
 
 		newBlocks := p.blocksForTokens(cached+want) - len(hit)
-		watermark, whole := 0, true
+		watermark := 0
+		reserveAll := true
 		if !p.aisimulate {
-			whole = p.s.VLLM.ReserveFullISL
+			reserveAll = p.s.VLLM.ReserveFullISL
 			if len(p.running) > 0 {
 				watermark = int(math.Floor(p.s.VLLM.Watermark * float64(p.s.NumGPUBlocks)))
 			}
 		}
-		if newBlocks+idle+watermark > p.size-p.usedBlocks() || whole && p.blocksForTokens(q.totalTokens())-len(hit)+idle+watermark > p.size-p.usedBlocks() {
+		available := p.size - p.usedBlocks() - idle - watermark
+		allNewBlocks := p.blocksForTokens(q.totalTokens()) - len(hit)
+		if newBlocks > available || (reserveAll && allNewBlocks > available) {
 			break
 		}
 
@@ -328,7 +337,8 @@ func (p *referenceRank) schedule(throttled bool) (decided bool, events []engine.
 			Again: q.preempted,
 		})
 		p.scheduleTokens(q, want, &pass)
-		if left -= want; want == 0 && left == 0 {
+		left -= want
+		if want == 0 && left == 0 {
 			break
 		}
 	}
@@ -390,7 +400,8 @@ func (p *referenceRank) preemptionVictim() *referenceRequest {
 
 func (p *referenceRank) fillPassCost(pass *plainPass) {
 	c := &pass.cost
-	c.PoolTokens, c.Window = int64(p.s.NumGPUBlocks*p.bs), p.s.PricedWindow
+	c.PoolTokens = int64(p.s.NumGPUBlocks * p.bs)
+	c.Window = p.s.PricedWindow
 
 	for i, q := range pass.jobs {
 		sh := pass.shares[i]
@@ -408,11 +419,11 @@ func (p *referenceRank) fillPassCost(pass *plainPass) {
 			continue
 		}
 
-		own := min(before+n, q.prompt) - min(before, q.prompt)
-		if own > 0 {
-			c.AddPrefill(int64(own), int64(min(before, q.prompt)))
+		promptTokens := min(before+n, q.prompt) - min(before, q.prompt)
+		if promptTokens > 0 {
+			c.AddPrefill(int64(promptTokens), int64(min(before, q.prompt)))
 		}
-		if sh.Yields && (own == 0 || q.received > 0) {
+		if sh.Yields && (promptTokens == 0 || q.received > 0) {
 			c.AddDecode(int64(q.prompt + q.received))
 		}
 	}
@@ -463,9 +474,10 @@ func (p *referenceRank) complete() (events []engine.Event) {
 }
 
 func (p *referenceRank) cancel(row int) bool {
+	hasRow := func(q *referenceRequest) bool { return q.row == row }
 	for i := range p.flight {
 		pass := &p.flight[i]
-		if k := slices.IndexFunc(pass.refused, func(q *referenceRequest) bool { return q.row == row }); k >= 0 {
+		if k := slices.IndexFunc(pass.refused, hasRow); k >= 0 {
 			pass.refused = slices.Delete(pass.refused, k, k+1)
 			return true
 		}

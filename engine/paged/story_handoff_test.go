@@ -15,7 +15,8 @@ func (s *rankStory) reserveRequest(t *testing.T, td *datadriven.TestData) string
 		return "hopeless: " + reason
 	}
 
-	l.request.Row, s.names = int32(len(s.names)), append(s.names, l.request.ID)
+	l.request.Row = int32(len(s.names))
+	s.names = append(s.names, l.request.ID)
 	s.fx.Reset()
 	s.rank.Reserve(&l.request, &s.fx)
 	return s.formatEffects() + s.formatLoad()

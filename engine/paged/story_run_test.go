@@ -47,7 +47,8 @@ func (s *rankStory) runOnClock(t *testing.T, td *datadriven.TestData) string {
 	var kind string
 	td.ScanArgs(t, "model", &kind)
 	if prices, fixed := strings.CutPrefix(kind, "fixed:"); fixed {
-		settings.Model, settings.PrefillMs, settings.DecodeMs = "fixed", new(float64), new(float64)
+		settings.Model = "fixed"
+		settings.PrefillMs, settings.DecodeMs = new(float64), new(float64)
 		if _, err := fmt.Sscanf(prices, "%g,%g", settings.PrefillMs, settings.DecodeMs); err != nil {
 			td.Fatalf(t, "%q: want fixed:PREFILL,DECODE", kind)
 		}
@@ -55,7 +56,8 @@ func (s *rankStory) runOnClock(t *testing.T, td *datadriven.TestData) string {
 	td.MaybeScanArgs(t, "speedup", &settings.Speedup)
 	td.MaybeScanArgs(t, "decode_speedup", &settings.DecodeSpeedup)
 	var err error
-	if p.model, err = latency.New(settings); err != nil {
+	p.model, err = latency.New(settings)
+	if err != nil {
 		td.Fatalf(t, "%v", err)
 	}
 
@@ -123,7 +125,9 @@ func (p *storyPlayer) trySchedulePass() (bool, error) {
 		}
 	}
 
-	p.rows, p.endMs, p.since = append(p.rows, r), r.endMs, nil
+	p.rows = append(p.rows, r)
+	p.endMs = r.endMs
+	p.since = nil
 	p.flight++
 	return true, nil
 }
@@ -198,7 +202,8 @@ func (p *storyPlayer) formatEvents(events []engine.Event) string {
 			groups[len(groups)-1] += " " + what
 			continue
 		}
-		groups, last = append(groups, verb+" "+what), verb
+		groups = append(groups, verb+" "+what)
+		last = verb
 	}
 	return strings.Join(groups, ", ")
 }

@@ -171,14 +171,14 @@ func (s *rankStory) setUpRank(t *testing.T, td *datadriven.TestData) string {
 }
 
 func (s *rankStory) rebuildAndResubmit(t *testing.T, td *datadriven.TestData) string {
-	told := s.submitted
+	submitted := s.submitted
 	*s = rankStory{settings: s.settings, async: s.async, cadence: s.cadence}
 	if td.HasArg("rules") { // each rule set refuses the settings of the other
 		s.settings.VLLM, s.settings.AISimulate = engine.Defaults().VLLM, engine.Defaults().AISimulate
 	}
 
 	answers := []string{s.buildRank(t, td)}
-	for _, l := range told {
+	for _, l := range submitted {
 		answers = append(answers, s.submitOrDefer(l))
 	}
 	return strings.Join(answers, "\n")
@@ -194,19 +194,19 @@ func (s *rankStory) buildRank(t *testing.T, td *datadriven.TestData) string {
 		set(s, t, arg)
 	}
 
-	r := s.settings
-	r.VLLM.AsyncScheduling = s.async || r.Rules == "aisimulate" || r.Backend != "vllm" // other rule sets require the default
-	if err := paged.Resolve(&r); err != nil {
+	settings := s.settings
+	settings.VLLM.AsyncScheduling = s.async || settings.Rules == "aisimulate" || settings.Backend != "vllm" // other rule sets require the default
+	if err := paged.Resolve(&settings); err != nil {
 		return "refused: " + strings.ReplaceAll(err.Error(), "\n", "\nrefused: ")
 	}
 	if s.cadence > 0 { // the story counts the steps, as a group would
-		r.DPSize = 2
-		r.PrefillScheduleInterval = s.cadence
+		settings.DPSize = 2
+		settings.PrefillScheduleInterval = s.cadence
 	}
-	s.rank = paged.New(&r)
+	s.rank = paged.New(&settings)
 
 	answer := fmt.Sprintf("%s: %d blocks, block size %d; a pass has %d tokens of %d requests",
-		r.Rules, s.rank.Load().BlocksTotal, r.BlockSize, r.MaxNumBatchedTokens, r.MaxNumSeqs)
+		settings.Rules, s.rank.Load().BlocksTotal, settings.BlockSize, settings.MaxNumBatchedTokens, settings.MaxNumSeqs)
 	if d := s.rank.Depth(); d > 1 {
 		answer += fmt.Sprintf("; %d are decided before the first is complete", d)
 	}
@@ -214,12 +214,12 @@ func (s *rankStory) buildRank(t *testing.T, td *datadriven.TestData) string {
 }
 
 func (s *rankStory) formatDefaults(t *testing.T, td *datadriven.TestData) string {
-	r := engine.Defaults()
-	td.ScanArgs(t, "rules", &r.Rules)
-	if err := engine.Resolve(&r); err != nil {
+	settings := engine.Defaults()
+	td.ScanArgs(t, "rules", &settings.Rules)
+	if err := engine.Resolve(&settings); err != nil {
 		return err.Error()
 	}
-	return formatSettings(&r)
+	return formatSettings(&settings)
 }
 
 func (s *rankStory) submitRequests(t *testing.T, td *datadriven.TestData) string {
@@ -237,7 +237,8 @@ func (s *rankStory) submitRequests(t *testing.T, td *datadriven.TestData) string
 // submitOrDefer submits a request now, or defers it until run reaches its arrival time.
 func (s *rankStory) submitOrDefer(l requestLine) string {
 	s.submitted = append(s.submitted, l)
-	l.request.Row, l.request.Arrival = int32(len(s.names)), float64(len(s.names))
+	row := len(s.names)
+	l.request.Row, l.request.Arrival = int32(row), float64(row)
 	s.names = append(s.names, l.request.ID)
 
 	if reason := s.rank.Refuse(&l.request); reason != "" {
@@ -283,7 +284,8 @@ func (s *rankStory) scheduleAndFormat(step int) (decided bool, what string) {
 	p := engine.Pass{Throttled: s.cadence > 0 && step%s.cadence != 0}
 	s.fx.Events = s.fx.Events[:0]
 	d := s.rank.Schedule(&p, &s.fx)
-	if s.idle = d != engine.Decided; s.idle {
+	s.idle = d != engine.Decided
+	if s.idle {
 		return false, "nothing to compute\n" + s.formatEffects()
 	}
 

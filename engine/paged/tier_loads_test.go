@@ -19,13 +19,18 @@ func (b *oneBlock) Forget(int32)                             {}
 // budget allows. Stuck must report that request, not the ones behind it.
 func TestLoadedRequestOverBudgetIsStuck(t *testing.T) {
 	s := engine.Defaults()
-	s.BlockSize, s.NumGPUBlocks, s.MaxNumSeqs, s.MaxNumBatchedTokens = 2, 8, 2, 3
-	s.EnableChunkedPrefill, s.EnablePrefixCaching, s.VLLM.AsyncScheduling = false, false, false
+	s.BlockSize, s.NumGPUBlocks = 2, 8
+	s.MaxNumSeqs = 2
+	s.MaxNumBatchedTokens = 3
+	s.EnableChunkedPrefill = false
+	s.EnablePrefixCaching = false
+	s.VLLM.AsyncScheduling = false
 	if err := Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
 
-	r, tiers := New(&s), &oneBlock{}
+	r := New(&s)
+	tiers := &oneBlock{}
 	r.Attach(tiers)
 	for row := range int32(2) {
 		r.Submit(&engine.Request{Row: row, InputTokens: 2, MaxTokens: 8})
@@ -69,7 +74,8 @@ func TestADecodeInstanceReportsItsHitsAsUsed(t *testing.T) {
 	// The second request finds the three full blocks of the first one's seven tokens.
 	for row, want := range []int32{0, 3} {
 		var fx engine.Effects
-		r.Reserve(&engine.Request{Row: int32(row), InputTokens: 7, MaxTokens: 2, Prompt: prompt}, &fx)
+		request := engine.Request{Row: int32(row), InputTokens: 7, MaxTokens: 2, Prompt: prompt}
+		r.Reserve(&request, &fx)
 
 		used := int32(0)
 		for _, e := range fx.Blocks {

@@ -49,7 +49,8 @@ func TestARankOfAGroupHandsOffAsALoneOneDoes(t *testing.T) {
 		var fx engine.Effects
 		first := engine.Ranks(r)[0]
 		r.Submit(&engine.Request{InputTokens: 40, MaxTokens: 1, Hold: true})
-		first.(engine.Destination).Reserve(&engine.Request{Row: 1, InputTokens: 40, MaxTokens: 3}, &fx)
+		received := &engine.Request{Row: 1, InputTokens: 40, MaxTokens: 3}
+		first.(engine.Destination).Reserve(received, &fx)
 		text := runSteps(r, 4)
 
 		first.(engine.Destination).Activate(1, &fx)

@@ -62,25 +62,39 @@ func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 	// Draw until the settings are valid together.
 	for {
 		s := engine.Defaults()
-		s.Backend, s.Rules, s.BlockSize, s.DPSize = "sglang", rules, pickRandom(r, 1, 3, 4), pickRandom(r, 1, 1, 2)
-		s.NumGPUBlocks, s.MaxNumSeqs, s.EnablePrefixCaching = pickRandom(r, 100, 160, 600)/s.BlockSize, pickRandom(r, 1, 3, 16), r.IntN(8) > 0
+		s.Backend, s.Rules = "sglang", rules
+		s.BlockSize = pickRandom(r, 1, 3, 4)
+		s.DPSize = pickRandom(r, 1, 1, 2)
+		s.NumGPUBlocks = pickRandom(r, 100, 160, 600) / s.BlockSize
+		s.MaxNumSeqs = pickRandom(r, 1, 3, 16)
+		s.EnablePrefixCaching = r.IntN(8) > 0
 		s.MaxModelLen = pickRandom(r, nil, nil, new(70))
 		s.Speculative = pickRandom(r, nil, nil, nil, &engine.Speculative{Method: "eagle", NumTokens: 2})
 		s.PricedWindow = int64(7 * s.BlockSize)
 
-		g := &s.SGLang
-		g.SchedulePolicy = pickRandom(r, "fcfs", "fcfs", "lpm", "dfs-weight", "lof", "hrrn", "shortest-prefill-first")
-		g.ChunkedPrefillSize, g.Conservativeness, g.PrefillDecodeInterval = pickRandom(r, -1, 12, 48, 480), pickRandom(r, 0.02, 1), pickRandom(r, 0, 0, 5)
+		sglang := &s.SGLang
+		sglang.SchedulePolicy = pickRandom(r, "fcfs", "fcfs", "lpm", "dfs-weight", "lof", "hrrn", "shortest-prefill-first")
+		sglang.ChunkedPrefillSize = pickRandom(r, -1, 12, 48, 480)
+		sglang.Conservativeness = pickRandom(r, 0.02, 1)
+		sglang.PrefillDecodeInterval = pickRandom(r, 0, 0, 5)
 		if rules != "aisimulate" {
-			g.DisableOverlap, g.MixedChunk, g.Priorities, g.IgnoreEOS = r.IntN(3) == 0, r.IntN(3) == 0, r.IntN(3) == 0, r.IntN(4) == 0
-			g.SyncAfterPrefill, g.IntervalMinBatch, g.ReservedDecode = r.IntN(5) == 0, r.IntN(3), pickRandom(r, 0, 8, 512)
-			g.MaxQueuedRequests, g.MinFreeSlotsDelay, g.MaxNewTokens = pickRandom(r, nil, nil, new(3)), pickRandom(r, nil, nil, new(2)), pickRandom(r, nil, new(40))
-			g.EvictionPolicy = pickRandom(r, "lru", "lru", "lfu", "priority")
+			sglang.DisableOverlap = r.IntN(3) == 0
+			sglang.MixedChunk = r.IntN(3) == 0
+			sglang.Priorities = r.IntN(3) == 0
+			sglang.IgnoreEOS = r.IntN(4) == 0
+			sglang.SyncAfterPrefill = r.IntN(5) == 0
+			sglang.IntervalMinBatch = r.IntN(3)
+			sglang.ReservedDecode = pickRandom(r, 0, 8, 512)
+			sglang.MaxQueuedRequests = pickRandom(r, nil, nil, new(3))
+			sglang.MinFreeSlotsDelay = pickRandom(r, nil, nil, new(2))
+			sglang.MaxNewTokens = pickRandom(r, nil, new(40))
+			sglang.EvictionPolicy = pickRandom(r, "lru", "lru", "lfu", "priority")
 		}
 
 		if hybrid {
 			s.NumGPUBlocks *= 5
-			g.WindowRatio, g.TrackInterval = pickRandom(r, 0.2, 0.4, 1), 24
+			sglang.WindowRatio = pickRandom(r, 0.2, 0.4, 1)
+			sglang.TrackInterval = 24
 			s.Layout = &capacity.Layout{
 				Layers: []capacity.Layers{{
 					Kind:   pickRandom(r, capacity.Window, capacity.Window, capacity.State),
@@ -128,7 +142,8 @@ type rankPage struct {
 
 func newWorld(t *testing.T, seed uint64) *engineDriver {
 	r := rand.New(rand.NewPCG(seed, 12))
-	hybrid, scale := seed%2 == 1, 1
+	hybrid := seed%2 == 1
+	scale := 1
 	if hybrid { // long enough to leave windows and to save states
 		scale = 6
 	}
@@ -141,7 +156,8 @@ func newWorld(t *testing.T, seed uint64) *engineDriver {
 	}
 	w.engine = engine.New(&w.settings)
 
-	job, spread := pickRandom(r, "whole", "whole", "prefill", "decode"), scale*pickRandom(r, 1, 60, 400)
+	job := pickRandom(r, "whole", "whole", "prefill", "decode")
+	spread := scale * pickRandom(r, 1, 60, 400)
 	if lower := pickRandom[engine.Lower](r, nil, w); r.IntN(2) == 0 {
 		for _, rank := range engine.Ranks(w.engine) {
 			rank.(*Rank).Attach(lower)
@@ -154,7 +170,8 @@ func newWorld(t *testing.T, seed uint64) *engineDriver {
 			turn := pickRandom(r, w.requests...)
 			prompt = turn.Prompt.Extend(turn.Prompt.Len(), turn.Output)
 		}
-		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), pickRandom(r, 0, r.IntN(20*scale))))
+		ownTokens := pickRandom(r, 0, r.IntN(20*scale))
+		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), ownTokens))
 
 		e := engine.Request{
 			Row:         row,
@@ -202,7 +219,8 @@ func (w *engineDriver) submitRequest(e *engine.Request, job string) {
 }
 
 func (w *engineDriver) cancelRequest(row int32) {
-	if w.ends[row]++; !w.engine.Cancel(row, &w.fx) {
+	w.ends[row]++
+	if !w.engine.Cancel(row, &w.fx) {
 		w.Fatalf("open request %d is unknown", row)
 	}
 }
@@ -233,7 +251,8 @@ func (w *engineDriver) run(stretches bool) {
 	for turns := 0; ; turns++ {
 		for len(w.agenda) > 0 && w.agenda[0].at <= w.now {
 			e := w.agenda[0]
-			if w.agenda = w.agenda[1:]; w.ends[e.row] == 0 {
+			w.agenda = w.agenda[1:]
+			if w.ends[e.row] == 0 {
 				e.do()
 				w.fx.MarkRank(0, int(w.requests[e.row].Rank))
 				w.observeEffects()
@@ -278,7 +297,9 @@ func (w *engineDriver) decidePass(stretches bool) engine.Decision {
 			}
 		}
 
-		w.flying, w.skipped, w.continued = w.flying+s.Passes, w.skipped+s.Passes, w.continued+s.Passes*s.Continued
+		w.flying += s.Passes
+		w.skipped += s.Passes
+		w.continued += s.Passes * s.Continued
 		if n := w.flying - w.engine.Depth(); n > 0 {
 			w.completePasses(n)
 		}
@@ -289,7 +310,8 @@ func (w *engineDriver) decidePass(stretches bool) engine.Decision {
 	d := w.engine.Schedule(&p, &w.fx)
 	if d == engine.Decided {
 		w.costs = append(append(w.costs, p.Cost), p.Peers...)
-		w.flying, w.continued = w.flying+1, w.continued+p.Continued
+		w.flying++
+		w.continued += p.Continued
 		if c := &p.Cost; c.Sampled > c.PrefillSeqs+c.DecodeSeqs { // a draft model runs once for each
 			w.Fatalf("a pass samples more sequences than it has: %+v", c)
 		}
@@ -303,18 +325,21 @@ func (w *engineDriver) completePasses(n int) {
 	w.engine.Complete(n, &w.fx)
 
 	for _, e := range w.fx.Events {
-		if e.Kind != engine.Tokens && e.Kind != engine.Burst && (!announced || next >= w.rankOf(0).passes.numDone) {
+		isEffect := e.Kind != engine.Tokens && e.Kind != engine.Burst
+		if isEffect && (!announced || next >= w.rankOf(0).passes.numDone) {
 			w.Fatalf("NextEffect did not announce %+v", e)
 		}
 	}
 
-	w.now, w.flying = w.now+n, w.flying-n
+	w.now += n
+	w.flying -= n
 	w.observeEffects()
 }
 
 func (w *engineDriver) observeEffects() {
 	for i, rank := range engine.Ranks(w.engine) {
-		r, from := rank.(*Rank), len(w.fx.Blocks)
+		r := rank.(*Rank)
+		from := len(w.fx.Blocks)
 		r.Look(&w.fx)
 		w.fx.MarkRank(from, i)
 
@@ -326,7 +351,9 @@ func (w *engineDriver) observeEffects() {
 			w.Fatalf("%d tokens leaked from the pool", lost)
 		}
 
-		if side := r.pool.Side(); side != nil && (side.Free() < 0 || len(r.requests.live) == 0 && side.Available() != side.Size()) {
+		side := r.pool.Side()
+		idle := len(r.requests.live) == 0
+		if side != nil && (side.Free() < 0 || (idle && side.Available() != side.Size())) {
 			w.Fatalf("of %d window tokens or states, %d are free and %d available", side.Size(), side.Free(), side.Available())
 		}
 	}
@@ -386,14 +413,17 @@ func (w *engineDriver) handleEvent(e engine.Event) {
 			Request:   w.requests[e.Row],
 			promptLen: int(w.requests[e.Row].InputTokens),
 		}
-		if r.planner.setLengths(&q); int(w.tokens[e.Row]) != q.outputLen {
+		r.planner.setLengths(&q)
+		if int(w.tokens[e.Row]) != q.outputLen {
 			w.Fatalf("request %d got %d tokens, want %d", e.Row, w.tokens[e.Row], q.outputLen)
 		}
 	}
 }
 
 func (w *engineDriver) checkFinalState() {
-	if l := w.engine.Load(); l.Waiting != 0 || l.Running != 0 || l.BlocksUsed != 0 || l.PrefillTokens != 0 || w.continued != 0 {
+	l := w.engine.Load()
+	isEmpty := l.Waiting == 0 && l.Running == 0 && l.BlocksUsed == 0 && l.PrefillTokens == 0
+	if !isEmpty || w.continued != 0 {
 		w.Errorf("left at the end: %+v and %d continued tokens", l, w.continued)
 	}
 
@@ -402,7 +432,8 @@ func (w *engineDriver) checkFinalState() {
 			w.Errorf("request %d ended %d times", e.Row, w.ends[e.Row])
 		}
 
-		r, seq := w.rankOf(e.Row), e.Prompt.Extend(e.Prompt.Len(), e.Output)
+		r := w.rankOf(e.Row)
+		seq := e.Prompt.Extend(e.Prompt.Len(), e.Output)
 		usable := r.Resident(seq.Extend(seq.Len(), token.Stream(999, 1)))
 		resident := r.pool.Peek(&r.cache.probe, seq.Len())
 		if usable > resident || (usable < resident && r.pool.Side() == nil) {

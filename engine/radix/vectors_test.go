@@ -67,14 +67,20 @@ type vectorRunner struct {
 
 func newVector(t *testing.T, l vectorLine) *vectorRunner {
 	s := engine.Defaults()
-	s.Backend, s.Rules, s.EnablePrefixCaching = "sglang", "aisimulate", l.takeArg("cache", 1) == 1
-	s.NumGPUBlocks, s.BlockSize, s.MaxNumSeqs, s.DPSize = int(l.takeArg("pages", 16)), int(l.takeArg("page", 4)), int(l.takeArg("seqs", 4)), int(l.takeArg("dp", 1))
+	s.Backend, s.Rules = "sglang", "aisimulate"
+	s.EnablePrefixCaching = l.takeArg("cache", 1) == 1
+	s.NumGPUBlocks = int(l.takeArg("pages", 16))
+	s.BlockSize = int(l.takeArg("page", 4))
+	s.MaxNumSeqs = int(l.takeArg("seqs", 4))
+	s.DPSize = int(l.takeArg("dp", 1))
 
-	g := &s.SGLang
-	g.ChunkedPrefillSize, g.MaxPrefillTokens = int(l.takeArg("chunk", 16)), int(l.takeArg("prefill", 16384))
-	g.Conservativeness, g.PrefillDecodeInterval = l.takeArg("conservativeness", 1), int(l.takeArg("interval", 0))
+	sglang := &s.SGLang
+	sglang.ChunkedPrefillSize = int(l.takeArg("chunk", 16))
+	sglang.MaxPrefillTokens = int(l.takeArg("prefill", 16384))
+	sglang.Conservativeness = l.takeArg("conservativeness", 1)
+	sglang.PrefillDecodeInterval = int(l.takeArg("interval", 0))
 	if l.takeArg("lpm", 0) == 1 {
-		g.SchedulePolicy = "lpm"
+		sglang.SchedulePolicy = "lpm"
 	}
 	if n := int(l.takeArg("drafts", 0)); n > 0 {
 		s.Speculative = &engine.Speculative{
@@ -90,7 +96,8 @@ func newVector(t *testing.T, l vectorLine) *vectorRunner {
 		DecodeSpeedup: l.takeArg("decode_speedup", 1),
 	}
 	if l.takeArg("fixed", 0) == 1 {
-		timing.Model, timing.PrefillMs, timing.DecodeMs = "fixed", new(10.0), new(1.0)
+		timing.Model = "fixed"
+		timing.PrefillMs, timing.DecodeMs = new(10.0), new(1.0)
 	}
 	model, err := latency.New(timing)
 	if wrong := Resolve(&s); err != nil || wrong != nil || len(l) > 1 {
@@ -166,7 +173,8 @@ func (v *vectorRunner) runCommand(l *vectorLine) {
 		for v.runPass() {
 		}
 	case "until": // the first fact holds
-		for key, want, _ := strings.Cut((*l)[1], "="); v.runPass() && v.formatFact(key) != want; {
+		key, want, _ := strings.Cut((*l)[1], "=")
+		for v.runPass() && v.formatFact(key) != want {
 		}
 	default:
 		panic(*l)
@@ -178,11 +186,13 @@ func (v *vectorRunner) runCommand(l *vectorLine) {
 // runPass runs one pass, if there is one.
 func (v *vectorRunner) runPass() bool {
 	v.last = engine.Pass{}
-	d, retries := v.Schedule(&v.last, &v.fx), 0
+	d := v.Schedule(&v.last, &v.fx)
+	retries := 0
 	for ; d == engine.Changed; retries++ {
 		d = v.Schedule(&v.last, &v.fx)
 	}
-	if v.noted["retries"] = retries; d != engine.Decided {
+	v.noted["retries"] = retries
+	if d != engine.Decided {
 		return false
 	}
 
@@ -199,15 +209,18 @@ func (v *vectorRunner) runPass() bool {
 		}
 		out = append(out, text)
 	}
-	v.noted["out"], v.noted["took"] = strings.Join(out, ","), cost.PrefillMs+cost.DecodeMs
+	v.noted["out"] = strings.Join(out, ",")
+	v.noted["took"] = cost.PrefillMs + cost.DecodeMs
 	return true
 }
 
 func (v *vectorRunner) formatFact(key string) string {
-	events, blocks := map[engine.Kind][]string{}, map[engine.BlockKind]int32{}
+	events := map[engine.Kind][]string{}
 	for _, e := range v.fx.Events {
-		events[e.Kind] = append(events[e.Kind], fmt.Sprint(v.names[e.Row], ":", e.N))
+		text := fmt.Sprint(v.names[e.Row], ":", e.N)
+		events[e.Kind] = append(events[e.Kind], text)
 	}
+	blocks := map[engine.BlockKind]int32{}
 	for _, e := range v.fx.Blocks {
 		blocks[e.Kind] += e.To - e.From
 	}
@@ -215,20 +228,21 @@ func (v *vectorRunner) formatFact(key string) string {
 		v.noted["stuck"] = v.names[row]
 	}
 
-	c, s, l := &v.last.Cost, v.State(), v.Load()
+	cost := &v.last.Cost
+	state, load := v.State(), v.Load()
 	fact, ok := map[string]any{
-		"P":         fmt.Sprint(c.PrefillSeqs, "/", c.PrefillNew, "/", c.PrefillBefore),
-		"D":         fmt.Sprint(c.DecodeSeqs, "/", c.DecodeContext),
+		"P":         fmt.Sprint(cost.PrefillSeqs, "/", cost.PrefillNew, "/", cost.PrefillBefore),
+		"D":         fmt.Sprint(cost.DecodeSeqs, "/", cost.DecodeContext),
 		"tokens":    v.last.Tokens,
 		"end":       v.clockMs,
-		"ratio":     fmt.Sprintf("%.9g", s.Ratio),
-		"free":      s.Free,
-		"used":      l.BlocksUsed,
-		"open":      l.Waiting + l.Running,
+		"ratio":     fmt.Sprintf("%.9g", state.Ratio),
+		"free":      state.Free,
+		"used":      load.BlocksUsed,
+		"open":      load.Waiting + load.Running,
 		"stored":    blocks[engine.Stored],
 		"evicted":   blocks[engine.Evicted],
-		"running":   strings.Join(s.Running, ","),
-		"waiting":   strings.Join(s.Waiting, ","),
+		"running":   strings.Join(state.Running, ","),
+		"waiting":   strings.Join(state.Waiting, ","),
 		"admitted":  strings.Join(events[engine.Admitted], ","),
 		"reserved":  strings.Join(events[engine.Reserved], ","),
 		"retracted": strings.ReplaceAll(strings.Join(events[engine.Preempted], ","), ":0", ""),
