@@ -8,7 +8,7 @@ import (
 func auditPool(p *Pool) error {
 	p.evictDeferred()
 
-	active := map[int32]int32{}
+	held := int32(0)
 	for n := range p.nodes {
 		nd := &p.nodes[n]
 		if n == int(rootNode) || nd.firstEntry == noIndex {
@@ -22,9 +22,13 @@ func auditPool(p *Pool) error {
 		}
 		for c := nd.firstEntry; c != noIndex; c = p.entries[c].next {
 			if p.entries[c].data.refs > 0 {
-				active[c] = nd.len()
+				held += nd.len()
 			}
 		}
+	}
+	// Unregistered blocks are active too, but are not in the tree.
+	if held > p.active {
+		return fmt.Errorf("%d active blocks counted, %d held in the tree", p.active, held)
 	}
 
 	children := map[int32]int32{}
