@@ -90,7 +90,7 @@ func takesLoRAPath(server *probe.Capabilities) bool { return server.Dialect == d
 func (r *Replay) chooseAdapters(sides Sides) error {
 	planned := r.options.Origin.Adapters
 	asksToDraw := planned.Enabled || planned.Count != nil
-	mayHaveChoice := asksToDraw || r.source.Report().HasAdapters || len(r.servers[0].Listed) > 1
+	mayHaveChoice := asksToDraw || planned.IsLeftOut || r.source.Report().HasAdapters || len(r.servers[0].Listed) > 1
 	if !mayHaveChoice {
 		return nil
 	}
@@ -122,6 +122,8 @@ func (r *Replay) chooseAdapters(sides Sides) error {
 		return r.sendNamedAdapters(known, cmp.Or(obstacle, whyUnlisted(missing)))
 	case asksToDraw:
 		return r.sendDrawnAdapters(lists.Filter(known.Listed, sides.allList), obstacle)
+	case planned.IsLeftOut && r.commonAdapter() == "":
+		return r.sendNoAdapters(cmp.Or(obstacle, "the simulated setup leaves them out: give their number with --adapters"))
 	case obstacle == "" && len(known.Listed) > 0:
 		r.addNotes("no call goes to the server's LoRA adapters; --adapters N spreads the tasks over N of them")
 	}

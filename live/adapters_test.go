@@ -54,6 +54,7 @@ type adapterCase struct {
 	calls           []trace.Details
 	model           string
 	numToDraw       *int
+	isLeftOut       bool
 	want, warning   string
 }
 
@@ -84,6 +85,7 @@ func (c adapterCase) checkReplay(t *testing.T) {
 		settings[i].Model = c.model
 		options = append(options, live.Options{Dial: network.Dial})
 		options[i].Origin.Adapters.Count = c.numToDraw
+		options[i].Origin.Adapters.IsLeftOut = c.isLeftOut
 	}
 
 	sides, _, err := live.PrepareSides(t.Context(), settings, c.callsAsTrace(), options)
@@ -131,6 +133,10 @@ func TestCallsGoToTheirAdaptersIfAllAreListed(t *testing.T) {
 		},
 		{name: "--model", listed: both, calls: byAdapter, model: "a", want: "a a a", warning: "were not sent"},
 		{name: "nothing asked", listed: both, calls: unnamed[:2], want: "tiny tiny"},
+		{
+			name: "not simulated", listed: both, calls: unnamed[:1], isLeftOut: true,
+			want: "tiny", warning: "leaves them out",
+		},
 		{name: "drawn", listed: both, calls: unnamed, numToDraw: new(2), want: "a b"},
 		{name: "the base model on request", listed: both, calls: byAdapter, numToDraw: new(0), want: "tiny"},
 		{
