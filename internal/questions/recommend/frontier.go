@@ -92,6 +92,9 @@ func newFrontier(
 			(axis == tunable.Router && scope.Base.Deployment() != nil)
 	})
 	f.space, err = scope.List(ctx, heldValues)
+	if err == nil { // a frontier ignores TTFT, so few slots would win by making requests wait
+		f.space.KeepMostSlots()
+	}
 	return f, err
 }
 

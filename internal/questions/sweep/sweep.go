@@ -232,6 +232,7 @@ func Summarize(axes []string, rows []study.Row, target study.Target) *study.Swee
 				sweep.Load = l
 			} else if l != nil {
 				sweep.Assumed = l.Assumed
+				sweep.DrawnAdapters = l.DrawnAdapters
 			}
 		}
 	}

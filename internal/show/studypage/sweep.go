@@ -43,7 +43,11 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		}
 		answer.Title += " Ranked by cost and then by " + tieBreak + ", none of those beats " + recordName(s.Axes, best) + "."
 	}
-	answer.Title = human.Join(" ", answer.Title, describeLackOfSlots(s))
+	if isSearched(s) { // its title introduces the table
+		answer.Note = human.Join(" ", answer.Note, describeLackOfSlots(s))
+	} else {
+		answer.Title = human.Join(" ", answer.Title, describeLackOfSlots(s))
+	}
 	if missesByShortAnswers(s) {
 		answer.Title = "Short answers count as misses, unless you add --force none. " + answer.Title
 	}
@@ -140,13 +144,14 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 
 // loadOfSweep describes the load of the first trial, or what the loads of all trials assume.
 func loadOfSweep(s *study.Sweep) string {
+	adapters := metrics.Load{Scale: 1, Speedup: 1, DrawnAdapters: s.DrawnAdapters}
 	switch {
 	case s.Load != nil:
 		return s.Load.String()
 	case s.Assumed != nil:
-		return s.Assumed.String()
+		return human.Join("; ", s.Assumed.String(), adapters.String())
 	}
-	return describeLogParts(s.Rows.Rows)
+	return human.Join("; ", describeLogParts(s.Rows.Rows), adapters.String())
 }
 
 // describeLogParts names the part of a log that the trials sent, or returns "" if all sent the whole log.

@@ -353,7 +353,9 @@ func (t *Traffic) Describe(requested *workload.Settings, summary *metrics.Summar
 	}
 
 	summary.Findings.Join(t.Finding(requested, summary.FirstReuse))
-	if t.Spread == DefaultSpread && missesSLOInTail(summary) && !summary.Findings.Of(metrics.Caution).Has("images") {
+	hasOtherCause := summary.Findings.Of(metrics.Caution).Has("images") ||
+		summary.AdapterWait.ExplainsFailure(summary.Overloaded())
+	if t.Spread == DefaultSpread && missesSLOInTail(summary) && !hasOtherCause {
 		summary.Findings.Add("long_prompts",
 			"The assumed prompts have up to %s tokens, and the longest may cause these misses. %s",
 			human.Count(float64(t.promptRange[1])), SpreadAdvice)

@@ -1,6 +1,7 @@
 package space
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/config"
@@ -39,6 +40,21 @@ func (s *Scope) slotGrid(base *config.Base, plan *run.Plan) sweep.Grid {
 
 	axis := axisOf(tunable.MaxLoRAs, moreSlots...)
 	return sweep.Grid{withTodaysValue(axis, strconv.Itoa(pool.Engine.MaxLoRAs))}
+}
+
+// KeepMostSlots removes each shape that can also run with more LoRA slots, unless the user varies those.
+func (sp *Space) KeepMostSlots() {
+	if !sp.Varies(tunable.MaxLoRAs) || sp.scope.IsOwnAxis(tunable.MaxLoRAs) {
+		return
+	}
+
+	groups := GroupBy(sp.shapes, func(shape *Shape) string {
+		return fmt.Sprint(shape.labels.withLabel(tunable.MaxLoRAs, ""))
+	})
+	sp.shapes = nil
+	for _, group := range groups {
+		sp.shapes = append(sp.shapes, group[len(group)-1]) // the axis ascends
+	}
 }
 
 // NumAdapters returns the number of LoRA adapters that the traffic uses on the servers of a plan.

@@ -52,3 +52,19 @@ func TestSlotsDoubleUntilNoRequestLacksOne(t *testing.T) {
 		expect.Equal(t, c.name, fmt.Sprint(slots), c.want)
 	}
 }
+
+func TestAFrontierKeepsTheMostSlotsOfEachShape(t *testing.T) {
+	sp := questionArgs{
+		trace:   writeAdapterLog(t),
+		command: "vllm serve llama-3.1-8b --enable-lora --max-loras 8",
+		set:     []string{"latency.gpu=h100", "engine.tensor_parallel_size=1"},
+	}.buildSpace(t)
+	numShapes := len(sp.Shapes())
+
+	sp.KeepMostSlots()
+
+	expect.Equal(t, "shapes", len(sp.Shapes()), numShapes/2)
+	for _, shape := range sp.Shapes() {
+		expect.Equal(t, "slots", shape.pools[0].Engine.MaxLoRAs, 12)
+	}
+}
