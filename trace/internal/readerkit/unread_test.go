@@ -19,7 +19,7 @@ func TestCountingAKnownModelTakesNoMemory(t *testing.T) {
 	}
 
 	// AllocsPerRun warms up with one more call, which makes 10.
-	want := []trace.Note{{Text: SeveralModels + "big (10), small (1); pick"}}
+	want := []trace.Note{{Text: SeveralModels + "big (10), small (1); pick", Code: "several_models"}}
 	if got := u.Notes("", "pick"); !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
