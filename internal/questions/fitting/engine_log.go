@@ -246,7 +246,7 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 	}
 
 	const checkAdvice = "Check the GPU and the model"
-	factor := l.Speed.Factor
+	factor := l.Speed.modelFactor
 	outcome := &Outcome{Card: l.servers.cardWith(onlyFactor(factor))}
 	if isImplausibleFactor(factor) {
 		outcome.Refusal = l.servers.implausibleFactorError(factor, FormatFactor(factor),
@@ -265,7 +265,7 @@ func (l *LoggedServer) Fit() (*Outcome, error) {
 	logged := fit.Medians{TPOTMs: l.Speed.TPOTMs}
 	outcome.Card.Requests.Points = []fit.PointCard{{
 		Data: l.log.Name, Requests: l.log.Requests(), CachedMeasured: -1, CachedPredicted: -1,
-		Measured: logged, Predicted: logged, Before: fit.Medians{TPOTMs: logged.TPOTMs / factor},
+		Measured: logged, Predicted: logged, Before: fit.Medians{TPOTMs: logged.TPOTMs / l.Speed.Factor},
 	}}
 	outcome.Card.Data = l.log.Name
 

@@ -20,6 +20,7 @@ type LogSpeed struct {
 	// DecodeOnly reports that TPOTMs is the median of passes without prompts, and not the mean of all.
 	DecodeOnly bool `json:"steady"`
 
+	modelFactor       float64                         // see [passTimer.modelFactor]
 	meanContextTokens float64                         // of a running request
 	byEngine          map[*enginelog.Source]*LogSpeed // the engines whose own lines show a speed; nil for a single engine
 }
@@ -69,11 +70,12 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 		byEngine[b.Source] = append(byEngine[b.Source], b)
 	}
 
-	timer := &passTimer{model: pool.Model}
+	timer := &passTimer{model: pool.Model, adapters: newLoggedAdapters(f.plan)}
 	speed := timer.speedOf(batches, log.Engine)
 	if speed == nil {
 		return nil, cmp.Or(timer.err, errFewLines)
 	}
+	speed.modelFactor = timer.modelFactor(batches, log.Engine, speed.Factor)
 
 	// An engine's speed can be compared with the overall one only if both were measured in the same way.
 	if len(byEngine) > 1 {
@@ -142,8 +144,10 @@ func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
 
 // passTimer predicts the times of forward passes, and keeps the first error.
 type passTimer struct {
-	model latency.Model
-	err   error
+	model    latency.Model
+	factor   float64 // on the times of model; 0 means 1
+	adapters loggedAdapters
+	err      error
 }
 
 const minContextTokens = 16
@@ -162,7 +166,7 @@ func (p *passTimer) predictMs(running, contextTokens, chunkTokens, prefixTokens 
 
 	cost, err := p.model.Cost(&pass)
 	p.err = cmp.Or(p.err, err)
-	return cost.Ms()
+	return float64(cmp.Or(p.factor, 1)*cost.Ms()) + p.adapters.passMs(pass)
 }
 
 const minSteadySamples = 2
