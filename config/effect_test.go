@@ -71,6 +71,8 @@ var probeHints = map[string]string{
 	"engine.decode_context_parallel_size": "2|" + burst + " latency.gpu=h200-sxm latency.model_name=deepseek-v3 engine.tensor_parallel_size=8",
 	"latency.checkpoint_bytes":            "70000000000|" + burst + " latency.gpu=h100-sxm latency.model_name=qwen3-32b",
 	"arrival.turns":                       "recorded|" + paused,
+	"engine.max_loras":                    "1|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
+	"engine.max_lora_rank":                "64|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b engine.max_loras=2",
 	"engine.kv_cache_memory_bytes":        "20000000000|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
 	"engine.sglang.retraction_policy":     "|engine.sglang.enable_priority_scheduling=true",
 	"cluster.scaling.interval_ms":         "500|" + slo,

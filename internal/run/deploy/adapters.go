@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // DefaultLoRARank is vLLM's default for --max-lora-rank. SGLang takes the largest rank in its adapters' files.
@@ -94,6 +95,23 @@ func (r *resolver) noteAdapterSlots() {
 	size := fmt.Sprintf("%.2f GB for %s of rank %d", r.slotBytes(slots*rank)/1e9, human.Plural(slots, "LoRA slot"), rank)
 	r.notes.Lines = append(r.notes.Lines, "the weights include "+size)
 	r.memoryNote = "The weights include " + size + ", so fewer slots or a lower rank free memory"
+}
+
+// HostAdapterFindings warns if the server keeps fewer adapters in host memory than the traffic has.
+func (d *Deployment) HostAdapterFindings(numAdapters int) (findings metrics.Findings) {
+	limit := max(d.Facts.Adapters.HostLimit, d.Engine.MaxLoRAs)
+	if d.Facts.Adapters.HostLimit == 0 || d.Engine.MaxLoRAs == 0 || numAdapters <= limit {
+		return nil
+	}
+
+	flag := "--max-cpu-loras"
+	if d.Engine.Backend == "sglang" {
+		flag = "--max-loaded-loras"
+	}
+	findings.Add("unmodelled_flag",
+		"Your server's command keeps only %d of the %d LoRA adapters in CPU memory, and this run counts no time for loading the others from disk: start the server with %s %[2]d.",
+		limit, numAdapters, flag)
+	return findings
 }
 
 // checkAdapterRank follows vLLM's MaxLoRARanks.

@@ -16,6 +16,8 @@ func everyRow(s *engineSyntax) string {
 		case f.configKey == "" || slices.Contains([]string{"latency.model_name", "latency.weights", "latency.kv_cache_dtype"}, f.configKey):
 		case f.kind == kindToggle:
 			settings[f.configKey] = !f.inverted
+		case f.name() == loRARankFlag: // vLLM takes only some ranks
+			settings[f.configKey] = 8
 		case f.kind == kindNumber:
 			settings[f.configKey] = 0.5
 		case f.choices != "":

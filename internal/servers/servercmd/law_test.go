@@ -23,9 +23,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// unmodelled lists the rows that set nothing. Every other row must give the same servers through every input.
+// unmodelled lists the rows that set nothing, or that no report has. Every other row must give the same servers through every input.
 var unmodelled = strings.Fields(`dtype runner model-impl prefill-context-parallel-size cpu-offload-gb stream-interval optimization-level
-	performance-mode enable-lora enable-eplb dbo-decode-token-threshold dbo-prefill-token-threshold disable-custom-all-reduce compilation-config
+	performance-mode lora-dtype lora-modules enable-eplb dbo-decode-token-threshold dbo-prefill-token-threshold disable-custom-all-reduce compilation-config
 	attention-config diffusion-config swa-bounded-replay device attn-cp-size load-balance-method disaggregation-mode backend max-beam-width cp-size`)
 
 const (
@@ -33,6 +33,7 @@ const (
 	deepEP     = " tp-size=2 moe-a2a-backend=deepep"
 	hiCache    = " enable-hierarchical-cache=true"
 	priorities = " enable-priority-scheduling=true"
+	lora       = " enable-lora=true"
 	eagle      = " speculative-algorithm=EAGLE3 speculative-draft-model-path=me/draft"
 )
 
@@ -55,6 +56,10 @@ var samples = map[string]string{
 	"moe-a2a-backend": "deepep tp-size=2", "deepep-mode": "normal" + deepEP, "enable-two-batch-overlap": "true" + deepEP, "ep-num-redundant-experts": "2" + deepEP,
 	"hicache-ratio": "3" + hiCache, "hicache-size": "200" + hiCache, "hicache-write-policy": "write_back" + hiCache,
 	"hicache-storage-backend": "file" + hiCache, "hicache-storage-prefetch-policy": "best_effort hicache-storage-backend=file" + hiCache,
+	"max-loras": "2" + lora, "max-loras-per-batch": "2" + lora, "max-lora-rank": "32" + lora,
+	"max-cpu-loras": "9" + lora, "max-loaded-loras": "9" + lora, "lora-target-modules": "q_proj" + lora,
+	"enable-lora-overlap-loading": "true" + lora, "lora-drain-wait-threshold": "2" + lora,
+	"device-lora-eviction-policy": "fifo" + lora, "lora-paths": "a=b",
 	"mamba-ssm-cache-dtype": "bfloat16", "mamba-ssm-dtype": "bfloat16",
 	"mamba-radix-cache-strategy": "no_buffer", "mamba-track-interval": "512", "chunked-prefill-size": "2048", "max-prefill-tokens": "32768",
 	"retraction-policy": "priority" + priorities, "schedule-low-priority-values-first": "true" + priorities, "default-priority-value": "2" + priorities,
@@ -86,6 +91,9 @@ const checkpoint = "Qwen/Qwen3-30B-A3B"
 func checkpointFor(flags string) string {
 	if strings.Contains(flags, "mamba-ssm") {
 		return "Qwen/Qwen3.5-9B"
+	}
+	if strings.Contains(flags, "lora") {
+		return "Qwen/Qwen3-8B"
 	}
 	return checkpoint
 }

@@ -107,7 +107,7 @@ func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 			}
 		case len(c.unknownNames) > 0:
 			t.Errorf("%q: unknown, want %s", read.Arguments, f.name())
-		case f.harmless, f.kind == kindWord:
+		case f.harmless, f.kind == kindWord, f.kind == kindList:
 			if _, ok := c.flagValues[f.name()]; !ok {
 				t.Errorf("%q: read as %v, want %s", read.Arguments, c.flagValues, f.name())
 			}

@@ -512,7 +512,7 @@ var unmodelledCases = []translationCase{
 	{
 		name:    "flags are named without their values",
 		command: serveDense + "-dcp 2 --enable-lora --lora-modules a=SECRET b=SECRET --new-flag=SECRET -O3 -cc.mode=3",
-		want:    "decode_context_parallel_size=2 !--enable-lora !--lora-modules !--new-flag",
+		want:    "decode_context_parallel_size=2 max_lora_rank=16 max_loras=1 !--new-flag",
 	},
 	{
 		name:    "variables of kernels and logging are not named",
@@ -522,7 +522,7 @@ var unmodelledCases = []translationCase{
 	{
 		name:    "the command overrides its file",
 		command: "vllm serve --config v.yaml -tp 2",
-		want:    "enable_prefix_caching=false max_model_len=4000 method=mtp num_speculative_tokens=2 tensor_parallel_size=2 !--enable-lora",
+		want:    "enable_prefix_caching=false max_lora_rank=16 max_loras=1 max_model_len=4000 method=mtp num_speculative_tokens=2 tensor_parallel_size=2",
 	},
 }
 
