@@ -19,6 +19,7 @@ const (
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
 	BenchmarksVariable   = "REPRISE_BENCHMARKS"   // the requests of published benchmark runs
 	TimedRunsVariable    = "REPRISE_TIMED_RUNS"   // published runs with their requests, on which TTFT is scored
+	AdapterRunsVariable  = "REPRISE_LORA"         // published runs with LoRA adapters
 	HeldOutVariable      = "REPRISE_HELD_OUT"     // published starts and pairs of runs that were not used for tuning
 )
 
