@@ -127,3 +127,12 @@ func (c *Config) adapterSlotFindings(pools []*pool) (findings metrics.Findings) 
 	}
 	return findings
 }
+
+// noteAssumedRank says if SGLang would take the rank of its slots from the adapters' files, which are not read.
+func (r *fleetReader) noteAssumedRank(command *servercmd.Command) {
+	if command.Engine() == "sglang" && command.Value("lora-paths") != "" && command.Value("max-lora-rank") == "" {
+		r.addNote(tunable.MaxLoRARank,
+			"SGLang sizes its LoRA slots for the largest rank of its adapters, and the run assumes %d: add --max-lora-rank to the server's command.",
+			deploy.DefaultLoRARank)
+	}
+}

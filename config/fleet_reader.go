@@ -203,6 +203,7 @@ func (r *fleetReader) readPool(poolIndex int) error {
 	}
 	r.checkDtype(command, model)
 	r.checkQuantization(command, model)
+	r.noteAssumedRank(command)
 
 	// A flag counts as unmodelled if the configuration has no use for its key.
 	for _, s := range translation.Settings {

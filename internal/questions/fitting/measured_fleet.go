@@ -259,6 +259,7 @@ func (f *measuredFleet) simulateLoad(
 	ctx context.Context, plan run.Plan, load *measurement.Load,
 ) (result simulatedLoad, err error) {
 	plan.Pools = withAcceptance(plan.Pools, load.Drafts)
+	plan.NumAdapters = numAdaptersOf(&plan, load)
 
 	// A load that names its instances has a part for each, so simulate a single server.
 	if load.Instances > 0 {

@@ -122,6 +122,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 				load.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
 		correction.Findings.Join(load.Findings...)
+		correction.Findings.Join(assumedAdapterFindings(servers.plan, load)...)
 	}
 	return correction, measurement.CheckStatedImages(correction.loads, &correction.Findings)
 }

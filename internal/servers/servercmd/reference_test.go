@@ -81,7 +81,8 @@ func compareFlag(t *testing.T, s *engineSyntax, real realFlag, pinned bool) {
 		}
 
 		isDefaultNeutral := slices.Contains(strings.Fields(f.neutralValues), formatScalar(real.Default))
-		if f.neutralValues != "" && real.Default != nil && !isDefaultNeutral {
+		hasDefault := real.Default != nil && real.Default != "==SUPPRESS==" // as a deprecated alias has none
+		if f.neutralValues != "" && hasDefault && !isDefaultNeutral {
 			t.Errorf("%s: the default %v is not among the neutral values", f.name(), real.Default)
 		}
 	}

@@ -1,0 +1,21 @@
+package fitting
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func TestAReplayOfTheBaseModelIsFittedWithoutAdapters(t *testing.T) {
+	plan := &run.Plan{ListedAdapters: []string{"a", "b"}}
+	replayed := &measurement.Load{Replay: &measurement.Replay{Live: &rundir.Live{}}}
+
+	if count := numAdaptersOf(plan, replayed); count == nil || *count != 0 {
+		t.Error("the replay draws adapters")
+	}
+	if numAdaptersOf(plan, &measurement.Load{}) != nil {
+		t.Error("a log does not draw from the command's list")
+	}
+}
