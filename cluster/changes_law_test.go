@@ -19,7 +19,10 @@ import (
 type byTokens struct{ latency.Fixed }
 
 func (byTokens) Cost(p *latency.Pass) (latency.Duration, error) {
-	return latency.Duration{PrefillMs: float64(p.PrefillNew), DecodeMs: float64(4*p.DecodeNew) + float64(p.DecodeContext)/64}, nil
+	return latency.Duration{
+		PrefillMs: float64(p.PrefillNew),
+		DecodeMs:  float64(4*p.DecodeNew) + float64(p.DecodeContext)/64,
+	}, nil
 }
 
 func (m byTokens) Decodes(first *latency.Pass, dst []float64) error {
@@ -35,11 +38,14 @@ func (m byTokens) Decodes(first *latency.Pass, dst []float64) error {
 func TestAPassIsChargedToThePromptsAndDecodesInIt(t *testing.T) {
 	r := newRig(1)
 	r.model = byTokens{}
+
 	// After the first prompt, one pass has its decode (4 + 64/64 ms) and prompts of 20 and 30 tokens.
 	p := r.playCalls(t, "0:63/2 1:20/1 2:30/1")
 	for i, want := range []string{"63 50 5 0", "25 30 0 0", "35 20 0 0"} {
 		expect.Same(t, i, fmt.Sprint(p.rows[i].Parts.Ms()), want)
 	}
+
+	// Storing adds 0.5 ms a token, so the longer prompt takes 40 + 20 ms.
 	r.equip = func(e *cluster.Equipment) { e.StoreMs = 0.5 }
 	r.engine.DPSize = 2
 	p = r.playCalls(t, "0:40/1 0:10/1")
@@ -54,13 +60,16 @@ func TestShortcutsChangeNoTimeInAChangingFleet(t *testing.T) {
 		r, calls := drawRig(t)
 		r.withoutTokens = true
 		quick := r.playCalls(t, calls)
+
 		r.withoutTokens = false
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
 		plain := r.playCalls(t, calls)
+
 		if got, want := quick.formatTimings(), plain.formatTimings(); got != want {
 			t.Fatalf("%s\n%s\nwant\n%s", calls, got, want)
 		}
+
 		for _, row := range plain.rows {
 			isWhole := len(row.TokenMs) == int(row.RequestedTokens) && slices.IsSorted(append([]float64{row.ArrivalMs, row.SubmitMs, row.AdmitMs}, row.TokenMs...))
 			if row.Status == metrics.Completed && !isWhole || row.Status != metrics.Completed && row.Reason != metrics.NoInstance {
@@ -80,9 +89,11 @@ func TestRanksThatAwaitAHandoffChangeNoStretch(t *testing.T) {
 		r.engine.DPSize = oneOf(t, "decode ranks", 2, 4)
 		r.engine.NumGPUBlocks = oneOf(t, "pages", 100, 12)
 		r.engine.SGLang.DisableOverlap = rapid.Bool().Draw(t, "serial")
+
 		quick := r.playCalls(t, calls)
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
+
 		if got, want := quick.formatTimings(), r.playCalls(t, calls).formatTimings(); got != want {
 			t.Fatalf("%s\n%s\nwant\n%s", calls, got, want)
 		}
@@ -91,8 +102,10 @@ func TestRanksThatAwaitAHandoffChangeNoStretch(t *testing.T) {
 
 func (p *rigRun) formatTimings() (text string) {
 	for _, r := range p.rows {
-		text += fmt.Sprintln(r.Instance, r.Status, r.OutputTokens, r.AdmitMs, r.FirstMs, r.LastMs, r.CachedTokens, r.Tiers, r.Preemptions, fmt.Sprint(r.Parts.Ms()))
+		text += fmt.Sprintln(r.Instance, r.Status, r.OutputTokens, r.AdmitMs, r.FirstMs, r.LastMs,
+			r.CachedTokens, r.Tiers, r.Preemptions, fmt.Sprint(r.Parts.Ms()))
 	}
+
 	for _, u := range p.uses {
 		text += fmt.Sprintln(u.Passes, u.BusyMs, u.RankWaitMs)
 	}
@@ -107,6 +120,7 @@ func drawRig(t *rapid.T) (r bucketRig, calls string) {
 	r = newRig(oneOf(t, "instances", 2, 1))
 	r.model = byTokens{}
 	r.router = oneOf(t, "router", "round_robin", "least_loaded", "precise")
+
 	e := &r.engine
 	e.Backend = oneOf(t, "backend", "vllm", "sglang")
 	e.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
@@ -118,16 +132,19 @@ func drawRig(t *rapid.T) (r bucketRig, calls string) {
 	case "stages":
 		e.Stages = 2
 	}
+
 	pools := []string{""}
 	if rapid.Bool().Draw(t, "pair") {
 		r.pair = pairRig(1, cluster.Link{GBps: 0.25}).pair
 		pools = []string{"prefill", "decode"}
 	}
+
 	r.tiers = oneOf(t, "tiers", tiersOf(0, nil), tiersOf(6, nil), storeRig(1, 0).tiers, storeRig(1, 6).tiers)
 	for range oneOf(t, "faults", 0, 1, 3) {
 		kind := oneOf(t, "kind", fleet.Crash, fleet.Hang, fleet.Slow, fleet.Restart)
 		r.faults = append(r.faults, instanceFault(kind, oneOf(t, "instance", 0, 1), float64(rapid.IntRange(0, 400).Draw(t, "at")), 40, inPool(oneOf(t, "pool", pools...))))
 	}
+
 	atMs := 0
 	for range rapid.IntRange(2, 8).Draw(t, "calls") {
 		calls += fmt.Sprintf("%d:%d/%d@%d ", atMs, oneOf(t, "input", 70, 5, 33), oneOf(t, "output", 30, 1, 4), oneOf(t, "text", 1, 2, 3))

@@ -42,6 +42,7 @@ func TestAPlacementMustChooseAReadyTargetForItsRequest(t *testing.T) {
 		r.schedule = []fleet.Step{{AtMs: 1, Target: 3}}
 		r.setUp = func(s *cluster.Setup) { s.Placement = fixedChoicePlacement{s.Placement, c.choice} }
 		m := r.withManualClock(t)
+
 		m.doAt(10, func() {
 			m.ledger.Open(metrics.Label{}, 10, 8, 1)
 			expect.Says(t, c, m.service.Place(&routing.Request{InputTokens: 8, Rank: c.rank}, &engine.Request{InputTokens: 8, MaxTokens: 1}, 10), c.want)
@@ -81,7 +82,10 @@ func TestASchedulersOrderBreaksTheTiesOfAnEngine(t *testing.T) {
 	r.engine.MaxNumSeqs = 1
 	r.engine.VLLM.Policy = "priority"
 	r.setUp = func(s *cluster.Setup) { s.Placement = &lastFirst{Placement: s.Placement} }
+
 	p := r.playCalls(t, "0:8/1 10:8/1 20:8/1")
+
+	// All three are released at 50 ms, and each prefill takes 100.
 	expect.Same(t, "tokens", p.formatTokenTimes(), "0 [350]; 0 [250]; 0 [150]")
 	expect.Near(t, "the wait at the router", p.rows[1].RouterQueueMs, 40)
 }
@@ -90,13 +94,17 @@ func TestARequestKeepsItsRankOnTheInstanceThatASchedulerChooses(t *testing.T) {
 	for rank, want := range map[int32]string{-1: "1 1", 0: "1 0", 2: "1 2"} {
 		r := newRig(2)
 		r.engine.DPSize = 3
-		r.setUp = func(s *cluster.Setup) { s.Placement = &lastFirst{Placement: s.Placement, target: 3 + 1} }
+		r.setUp = func(s *cluster.Setup) {
+			s.Placement = &lastFirst{Placement: s.Placement, target: 3 + 1}
+		}
 		m := r.withManualClock(t)
+
 		m.doAt(0, func() {
 			m.ledger.Open(metrics.Label{}, 0, 8, 1)
 			expect.NoError(t, m.service.Place(&routing.Request{InputTokens: 8, Rank: rank}, &engine.Request{InputTokens: 8, MaxTokens: 1}, 0))
 		})
 		row := m.runToEnd().rows[0]
+
 		expect.Same(t, rank, fmt.Sprint(row.Instance, row.Rank), want)
 	}
 }
@@ -106,6 +114,7 @@ func TestCallsArePlacedAheadOnlyWhereNothingReadsOrChangesTheFleet(t *testing.T)
 	loaded.router = "least_loaded"
 	faulty.faults = []fleet.Fault{}
 	tiered.tiers = tiersOf(1, nil)
+
 	for name, c := range map[string]struct {
 		rig  bucketRig
 		want string // whether it is blind, and whether calls may be placed ahead
@@ -118,6 +127,7 @@ func TestCallsArePlacedAheadOnlyWhereNothingReadsOrChangesTheFleet(t *testing.T)
 		"a fleet with front ends": {withFront(faulty, 1), "false false"},
 	} {
 		s := c.rig.buildService(t).service
+
 		expect.Same(t, name, fmt.Sprint(s.Blind(), cluster.PlaceAhead(s) != nil), c.want)
 	}
 }
@@ -137,11 +147,14 @@ func TestAPolicyTicksUntilItAsksForNoLaterTime(t *testing.T) {
 		{tickOnlyPolicy{3, math.Inf(1)}, "next tick must be a finite time, but is +Inf"}, {tickOnlyPolicy{3, math.NaN()}, "next tick must be a finite time, but is NaN"},
 	} {
 		f, err := cluster.NewFleet(newRig(1).buildService(t).service, cluster.FleetSetup{
-			Pools: make([]cluster.FleetPool, 1), Scalers: []cluster.Scaler{{Policy: c.policy, Pools: []int{0}}},
+			Pools:   make([]cluster.FleetPool, 1),
+			Scalers: []cluster.Scaler{{Policy: c.policy, Pools: []int{0}}},
 		})
 		expect.NoError(t, err)
+
 		firstMs := f.TickMs()
 		err = f.Tick(max(c.policy.firstMs, 0))
+
 		expect.Says(t, c.policy, fmt.Sprint(firstMs, err, f.TickMs()), c.want)
 	}
 }
@@ -156,6 +169,7 @@ func TestAFaultOfAStartingInstanceMovesItsStart(t *testing.T) {
 		r.startupMs = 100
 		r.schedule = []fleet.Step{{AtMs: 10, Target: 2}}
 		r.faults = []fleet.Fault{f}
+
 		expect.Same(t, f.Kind, r.playCalls(t, "0:8/1 500:8/1").orders, want)
 	}
 }

@@ -43,14 +43,17 @@ func placeWith(t *testing.T, p viewReadingRouter, logs bool) error {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	setup, service := Setup{Placement: routing.Immediate(p, p.needs), BlockSize: settings.BlockSize, Ledger: ledger}, ServiceSetup{Router: p, Ledger: ledger}
 	if logs {
 		setup.Tiers, service.Log = &TierSettings{BlockSize: settings.BlockSize}, func(*routing.Decision) error { return nil }
 	}
+
 	c, err := NewBucket([]*Instance{NewInstance(0, 0, Equipment{Rank: engine.NewInstance(&settings, 0), Model: model, Ledger: ledger})}, setup)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	row := ledger.Open(metrics.Label{}, 0, 8, 1)
 	return NewBuckets([]routing.Bucket{{Max: routing.Unlimited}}, []*Cluster{c}, service).
 		Place(&routing.Request{Row: row, InputTokens: 8, Rank: -1}, &engine.Request{Row: row, InputTokens: 8, MaxTokens: 1}, 0)
@@ -75,6 +78,7 @@ func TestUndeclaredReadsFailWithAndWithoutALog(t *testing.T) {
 			if err := placeWith(t, p, logs); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s, log %v: %v; want an error that %s", c.read, logs, err, want)
 			}
+
 			p.needs |= c.enough
 			if err := placeWith(t, p, logs); err != nil {
 				t.Errorf("%s, declared, log %v: %v", c.read, logs, err)

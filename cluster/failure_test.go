@@ -29,8 +29,10 @@ func (prefillOnly) Decodes(*latency.Pass, []float64) error { return errNoPrice }
 // it.
 func TestAPassWithoutAPriceIsAnErrorWithPlaceAndTime(t *testing.T) {
 	looks := map[string]func(in *Instance) error{
-		"look":   func(in *Instance) error { return in.AdvanceTo(100) },
-		"start":  func(in *Instance) error { return errors.Join(in.AdvanceTo(15), in.Start(15)) },
+		"look": func(in *Instance) error { return in.AdvanceTo(100) },
+		"start": func(in *Instance) error {
+			return errors.Join(in.AdvanceTo(15), in.Start(15))
+		},
 		"finish": func(in *Instance) error { return in.Finish(100) },
 		"sample": func(in *Instance) error { _, err := in.Sample(100); return err },
 		"plan": func(in *Instance) error {
@@ -39,6 +41,7 @@ func TestAPassWithoutAPriceIsAnErrorWithPlaceAndTime(t *testing.T) {
 			return errors.Join(err, in.AdvanceTo(20))
 		},
 	}
+
 	for name, look := range looks {
 		t.Run(name, func(t *testing.T) {
 			s := engine.Defaults()
@@ -46,11 +49,18 @@ func TestAPassWithoutAPriceIsAnErrorWithPlaceAndTime(t *testing.T) {
 			if err := paged.Resolve(&s); err != nil {
 				t.Fatal(err)
 			}
+
 			ledger := &metrics.Ledger{}
 			ledger.Open(metrics.Label{}, 5, 8, 3)
-			in := NewInstance(3, 7, Equipment{Rank: paged.New(&s), Model: prefillOnly{latency.Fixed{PrefillMs: 10}}, Ledger: ledger})
+			in := NewInstance(3, 7, Equipment{
+				Rank:   paged.New(&s),
+				Model:  prefillOnly{latency.Fixed{PrefillMs: 10}},
+				Ledger: ledger,
+			})
 			in.Submit(&engine.Request{InputTokens: 8, MaxTokens: 3}, 5)
+
 			err := look(in)
+
 			if !errors.Is(err, errNoPrice) || !strings.Contains(err.Error(), "bucket 3, instance 7 at ") {
 				t.Fatalf("error is %v", err)
 			}

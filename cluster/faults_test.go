@@ -18,15 +18,20 @@ func instanceFault(kind fleet.OrderKind, instance int, atMs, forMs float64, chan
 	if kind == fleet.Slow {
 		f.Factor = new(3.0)
 	}
+
 	for _, change := range changes {
 		change(&f)
 	}
 	return f
 }
 
-func detectedAfter(ms float64) func(*fleet.Fault) { return func(f *fleet.Fault) { f.DetectMs = &ms } }
-func inPool(name string) func(*fleet.Fault)       { return func(f *fleet.Fault) { f.Pool = name } }
-func failOnCrash(f *fleet.Fault)                  { f.OnCrash = "fail" }
+func detectedAfter(ms float64) func(*fleet.Fault) {
+	return func(f *fleet.Fault) { f.DetectMs = &ms }
+}
+func inPool(name string) func(*fleet.Fault) {
+	return func(f *fleet.Fault) { f.Pool = name }
+}
+func failOnCrash(f *fleet.Fault) { f.OnCrash = "fail" }
 
 // Undisturbed, the first call has its tokens at 100, 110, 120 and 130 on instance 0.
 func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
@@ -54,6 +59,7 @@ func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
 	} {
 		r := newRig(c.instances)
 		r.faults = []fleet.Fault{c.fault}
+
 		for _, r.stepwise = range []bool{false, true} {
 			p := r.playCalls(t, c.calls)
 			expect.Same(t, name, p.formatTokenTimes(), c.tokens)
@@ -64,8 +70,15 @@ func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
 
 func TestAnInstanceHasOneFaultAtATime(t *testing.T) {
 	r := newRig(1)
-	r.faults = []fleet.Fault{instanceFault(fleet.Slow, 0, 10, 20), instanceFault(fleet.Hang, 0, 20, 5), instanceFault(fleet.Hang, 0, 30, 5), instanceFault(fleet.Crash, 0, 9999, -1)}
+	r.faults = []fleet.Fault{
+		instanceFault(fleet.Slow, 0, 10, 20),
+		instanceFault(fleet.Hang, 0, 20, 5),
+		instanceFault(fleet.Hang, 0, 30, 5),
+		instanceFault(fleet.Crash, 0, 9999, -1),
+	}
+
 	p := r.playCalls(t, "0:32/1")
+
 	expect.Same(t, "orders", p.orders, "[10 slow 0 20 missed 0 30 recover 0 30 hang 0 35 recover 0]")
 	expect.Same(t, "late faults", cluster.FleetOf(p.service).LateFaults(), 1)
 }
@@ -73,9 +86,16 @@ func TestAnInstanceHasOneFaultAtATime(t *testing.T) {
 func TestARollingRestartTakesOneInstanceAfterTheOther(t *testing.T) {
 	r := newRig(2)
 	r.startupMs = 7
-	r.faults = []fleet.Fault{{Kind: fleet.Restart, AtMs: new(200.0), EveryMs: new(30.0)}}
+	r.faults = []fleet.Fault{{
+		Kind:    fleet.Restart,
+		AtMs:    new(200.0),
+		EveryMs: new(30.0),
+	}}
+
 	p := r.playCalls(t, "0:32/1 500:32/1")
+
 	expect.Same(t, "orders", p.orders, "[200 restart 0 200 drain 0 200 gone 0 200 start 2 207 ready 2 230 restart 1 230 drain 1 230 gone 1 230 start 3 237 ready 3]")
+
 	var lives []string
 	for _, u := range p.uses {
 		lives = append(lives, fmt.Sprint(u.FromMs, u.GoneMs, u.Gone))
@@ -88,10 +108,13 @@ func TestACrashLosesTheCacheButNotTheCounts(t *testing.T) {
 	r := newRig(1)
 	r.tiers = tiersOf(10, nil)
 	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 500, 10)}
+
 	p := r.playCalls(t, "0:33/2@1 200:33/1@1 600:33/1@1")
+
 	expect.Same(t, "hits", []int32{p.rows[1].CachedTokens, p.rows[2].CachedTokens}, []int32{32, 0})
 	expect.Same(t, "passes and busy time", fmt.Sprint(p.uses[0].Passes, p.uses[0].BusyMs), "4 310")
 
+	// The crash loses 32 + 2 tokens. They are back after 200 ms without an instance and a prefill of 100.
 	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 115, 200)}
 	row := r.playCalls(t, "0:32/4").rows[0]
 	expect.Same(t, "loss and wait", fmt.Sprint(row.Loss.Tokens, row.Loss.Ms, row.RouterQueueMs), "34 300 200")
@@ -101,14 +124,24 @@ func TestACrashLosesTheCacheButNotTheCounts(t *testing.T) {
 func TestAPoolShrinksFromItsNewestInstance(t *testing.T) {
 	r := newRig(2)
 	r.startupMs = 50
-	r.schedule = []fleet.Step{{AtMs: 10, Target: 4}, {AtMs: 20, Target: 3}, {AtMs: 70, Target: 1}}
+	r.schedule = []fleet.Step{
+		{AtMs: 10, Target: 4},
+		{AtMs: 20, Target: 3},
+		{AtMs: 70, Target: 1},
+	}
+
 	p := r.playCalls(t, "0:32/1 0:32/4 200:32/1")
 	expect.Same(t, "orders", p.orders, "[10 start 2 10 start 3 20 gone 3 60 ready 2 70 drain 2 70 drain 1 70 gone 2 130 gone 1]")
 	expect.Same(t, "tokens", p.formatTokenTimes(), "0 [100]; 1 [100 110 120 130]; 0 [300]")
 
 	r = newRig(1)
 	r.faults = []fleet.Fault{instanceFault(fleet.Restart, 0, 10, 5)}
-	r.schedule = []fleet.Step{{AtMs: 20, Target: 1}, {AtMs: 30, Target: 0}, {AtMs: 300, Target: 1}}
+	r.schedule = []fleet.Step{
+		{AtMs: 20, Target: 1},
+		{AtMs: 30, Target: 0},
+		{AtMs: 300, Target: 1},
+	}
+
 	p = r.playCalls(t, "0:32/1 200:32/1")
 	expect.Same(t, "a planned replacement counts, and goes first", p.orders, "[10 restart 0 10 drain 0 100 gone 0 300 start 1 300 ready 1]")
 	expect.Same(t, "a request waits for an instance", fmt.Sprint(p.formatTokenTimes(), " ", p.rows[1].RouterQueueMs, p.snapshots[2].Pools[0].Queued), "0 [100]; 1 [400] 100 1")
@@ -119,13 +152,16 @@ func TestAPolicySeesTheLoadAndTheDelaysOfItsWindow(t *testing.T) {
 	r.engine.MaxNumSeqs = 2
 	r.engine.NumGPUBlocks = 11
 	r.schedule = []fleet.Step{{AtMs: 150, Target: 1}, {AtMs: 550, Target: 1}}
+
 	// The second prompt joins the first one's decode from 100 to 210, and the third has its turn at 230.
 	p := r.playCalls(t, "0:20/3 50:20/3 60:20/1 70:999/1 600:20/1")
+
 	first, second := p.snapshots[0], p.snapshots[1]
 	in := first.Pools[0].Instances[0]
 	expect.Same(t, "load", fmt.Sprint(first.Traffic.Offered, in.Running, in.Waiting, in.KVUsage, in.Busy), "4 2 1 0.4 1")
 	expect.Same(t, "refused", fmt.Sprint(first.Traffic.Refused+second.Traffic.Refused, first.Traffic.RefusedTokens+second.Traffic.RefusedTokens), "1 999")
 	expect.Same(t, "window", fmt.Sprint(second.WindowMs, second.Traffic.Offered, second.Pools[0].Instances[0].Busy), "400 0 0.45")
+
 	var delays []string
 	for _, c := range second.Traffic.Completed {
 		delays = append(delays, fmt.Sprint(c.DecodeTokens, c.PrefillDelayMs, c.DecodeDelayMs))

@@ -46,13 +46,18 @@ func drawWorld(t *rapid.T) *instanceScenario {
 		w.model = latency.Fixed{PrefillMs: price.Draw(t, "prefill ms"), DecodeMs: price.Draw(t, "decode ms")}
 	}
 	w.hostMs = rapid.SampledFrom([]float64{0, 0, 0, 0.25, 0.1}).Draw(t, "host ms")
+
 	gap := rapid.SampledFrom([]float64{0, 0, 0.5, 1, 2, 7, 30.3})
 	at := 0.0
 	for row := range rapid.IntRange(1, 16).Draw(t, "calls") {
 		at += gap.Draw(t, "gap")
 		r := engine.Request{
-			Row: int32(row), ID: fmt.Sprint(row), Arrival: float64(row), Priority: int32(rapid.IntRange(0, 2).Draw(t, "priority")),
-			InputTokens: int32(rapid.IntRange(0, 30).Draw(t, "prompt")), MaxTokens: int32(rapid.IntRange(0, 30).Draw(t, "output")),
+			Row:         int32(row),
+			ID:          fmt.Sprint(row),
+			Arrival:     float64(row),
+			Priority:    int32(rapid.IntRange(0, 2).Draw(t, "priority")),
+			InputTokens: int32(rapid.IntRange(0, 30).Draw(t, "prompt")),
+			MaxTokens:   int32(rapid.IntRange(0, 30).Draw(t, "output")),
 		}
 		if rapid.IntRange(0, 2).Draw(t, "known") > 0 {
 			r.Prompt = token.IDs(drawIDs(t, r.InputTokens))
@@ -72,7 +77,10 @@ func (w *instanceScenario) drawCancels(t *rapid.T) {
 			w.cancels = append(w.cancels, clientDisconnect{c.request.Row, c.atMs + maxIdleTicks.Draw(t, "patience")})
 		}
 	}
-	slices.SortStableFunc(w.cancels, func(a, b clientDisconnect) int { return cmp.Compare(a.atMs, b.atMs) })
+
+	slices.SortStableFunc(w.cancels, func(a, b clientDisconnect) int {
+		return cmp.Compare(a.atMs, b.atMs)
+	})
 }
 
 // drawIDs draws tokens from a tiny alphabet, so that prefixes are often shared.
@@ -88,6 +96,7 @@ func drawSettings(t *rapid.T) engine.Settings {
 	s.MaxNumBatchedTokens = rapid.IntRange(max(s.MaxNumSeqs, 4), 30).Draw(t, "budget")
 	s.EnablePrefixCaching = rapid.IntRange(0, 3).Draw(t, "caching") > 0
 	s.EnableChunkedPrefill = rapid.IntRange(0, 3).Draw(t, "chunking") > 0
+
 	s.Rules = rapid.SampledFrom([]string{"vllm", "vllm", "aisimulate"}).Draw(t, "rules")
 	if s.Rules == "vllm" {
 		s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
@@ -98,6 +107,7 @@ func drawSettings(t *rapid.T) engine.Settings {
 	} else {
 		s.AISimulate.PreemptionMode = rapid.SampledFrom([]string{"lifo", "fifo"}).Draw(t, "preemption")
 	}
+
 	if err := paged.Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
@@ -118,12 +128,23 @@ func (w *instanceScenario) newRun(t *rapid.T) *instanceRun {
 	for _, c := range w.calls {
 		ledger.Open(metrics.Label{Request: c.request.ID}, c.atMs, c.request.InputTokens, c.request.MaxTokens)
 	}
-	return &instanceRun{t: t, in: w.idleInstance(0, ledger), ledger: ledger, left: w.calls, leave: w.cancels}
+	return &instanceRun{
+		t:      t,
+		in:     w.idleInstance(0, ledger),
+		ledger: ledger,
+		left:   w.calls,
+		leave:  w.cancels,
+	}
 }
 
 // idleInstance returns an idle instance.
 func (w *instanceScenario) idleInstance(id int32, ledger *metrics.Ledger) *Instance {
-	return NewInstance(0, id, Equipment{Rank: paged.New(&w.settings), Model: w.model, HostMs: w.hostMs, Ledger: ledger})
+	return NewInstance(0, id, Equipment{
+		Rank:   paged.New(&w.settings),
+		Model:  w.model,
+		HostMs: w.hostMs,
+		Ledger: ledger,
+	})
 }
 
 func (l *instanceRun) expectNoError(err error) {
@@ -168,6 +189,7 @@ func (l *instanceRun) runAtEvents() {
 		if math.IsInf(t, 1) {
 			return
 		}
+
 		l.expectNoError(l.in.AdvanceTo(t))
 		l.submitUntil(t)
 		l.cancelUntil(t)
@@ -185,9 +207,11 @@ func (l *instanceRun) runAtRandomTimes() {
 		l.expectNoError(l.in.AdvanceTo(now))
 		l.submitUntil(now)
 		l.cancelUntil(now)
+
 		if n := rapid.IntRange(-6, 2).Draw(l.t, "ahead"); n > 0 && len(l.left) > 0 {
 			l.submitUntil(l.left[min(n, len(l.left))-1].atMs)
 		}
+
 		switch rapid.IntRange(0, 4).Draw(l.t, "look") {
 		case 0:
 			l.expectNoError(l.in.Start(now))
@@ -207,7 +231,9 @@ func (l *instanceRun) runAtRandomTimes() {
 			}
 		}
 	}
+
 	l.runAtEvents()
+
 	end := max(now, l.in.NowMs()) + 1
 	s, err := l.in.Sample(end)
 	l.expectNoError(err)
@@ -225,8 +251,10 @@ func (l *instanceRun) formatFinalState() (rows, passes []string) {
 			times = append(times, math.Float64bits(ms))
 		}
 		rows = append(rows, fmt.Sprintf("%s %v %s: %d tokens, %d/%d cached, %d admissions, %d preemptions, %x",
-			r.Request, r.Status, r.Reason, r.OutputTokens, r.CachedTokens, r.CachedMax, r.Admissions, r.Preemptions, times))
+			r.Request, r.Status, r.Reason, r.OutputTokens,
+			r.CachedTokens, r.CachedMax, r.Admissions, r.Preemptions, times))
 	}
+
 	for i := range l.in.timeline.passLog.Len() {
 		passes = append(passes, fmt.Sprintf("%x", math.Float64bits(l.in.timeline.passLog.End(i))))
 	}
@@ -237,6 +265,7 @@ func (l *instanceRun) formatFinalState() (rows, passes []string) {
 func compareTrials(t *rapid.T, what string, a, b *instanceRun) {
 	rowsA, passesA := a.formatFinalState()
 	rowsB, passesB := b.formatFinalState()
+
 	for i := range rowsA {
 		if rowsA[i] != rowsB[i] {
 			t.Fatalf("%s:\n%s\n%s", what, rowsA[i], rowsB[i])
@@ -245,6 +274,7 @@ func compareTrials(t *rapid.T, what string, a, b *instanceRun) {
 	if !slices.Equal(passesA, passesB) {
 		t.Fatalf("%s: passes end at\n%v\n%v", what, passesA, passesB)
 	}
+
 	if x, y := a.in.Fold(true).Moments(), b.in.Fold(true).Moments(); x != y {
 		t.Fatalf("%s: gaps %+v, %+v", what, x, y)
 	}
@@ -257,8 +287,10 @@ func TestAdvancingMoreOftenChangesNothing(t *testing.T) {
 		w := drawWorld(t)
 		w.drawCancels(t)
 		a, b := w.newRun(t), w.newRun(t)
+
 		a.runAtEvents()
 		b.runAtRandomTimes()
+
 		compareTrials(t, "looked at when due, and all the time", a, b)
 		if x, y := a.in.Use().BusyMs, b.in.Use().BusyMs; x != y {
 			t.Fatalf("busy %v, %v", x, y)
@@ -272,8 +304,10 @@ func TestPlansAreTheSameAsPassesOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
 		a, p := w.newRun(t), w.newReference(t)
+
 		a.runAtEvents()
 		p.run()
+
 		for n := range p.rows {
 			r, want := a.ledger.Row(int32(n)), &p.rows[n]
 			same := r.Status == want.status && sameBits(r.AdmitMs, want.admitMs) && sameBits(r.EndMs, want.endMs) &&
@@ -282,6 +316,7 @@ func TestPlansAreTheSameAsPassesOneByOne(t *testing.T) {
 				t.Fatalf("request %d:\n got %+v\nwant %+v", n, *r, *want)
 			}
 		}
+
 		if a.in.timeline.passLog.Len() != len(p.ends) {
 			t.Fatalf("%d passes, want %d", a.in.timeline.passLog.Len(), len(p.ends))
 		}

@@ -40,7 +40,9 @@ func (m *manualRig) runInstant(nowMs float64, do func()) {
 	if m.fleet != nil {
 		expectNoError(m.t, m.fleet.Act(nowMs))
 	}
+
 	do()
+
 	expectNoError(m.t, m.service.Start(nowMs))
 	if m.fleet != nil && m.service.NextMs() > nowMs {
 		expectNoError(m.t, m.fleet.Reap(nowMs))
@@ -72,24 +74,29 @@ func (m *manualRig) sendCalls(nowMs float64, calls string, changes ...func(*engi
 			for _, change := range changes {
 				change(&e)
 			}
+
 			expectNoError(m.t, m.service.Place(&routing.Request{Row: e.Row, InputTokens: e.InputTokens, Prompt: e.Prompt, Rank: -1}, &e, nowMs))
 		}
 	})
 }
 
 func (m *manualRig) cancelRequest(nowMs float64, row int32) {
-	m.doAt(nowMs, func() { expectNoError(m.t, m.service.Cancel(row, metrics.Cancelled, "left", nowMs)) })
+	m.doAt(nowMs, func() {
+		expectNoError(m.t, m.service.Cancel(row, metrics.Cancelled, "left", nowMs))
+	})
 }
 
 // runToEnd plays all that is left, and wants no instance to keep a request or a block.
 func (m *manualRig) runToEnd() *rigRun {
 	const lateMs = 1e6
 	m.advanceTo(lateMs)
+
 	for _, in := range m.service.Instances() {
 		l := in.Load(lateMs)
 		expect.Same(m.t, "waiting, running, prompt tokens, blocks", fmt.Sprint(l.Waiting, l.Running, l.PrefillTokens, l.BlocksUsed), "0 0 0 0")
 	}
 	expect.Same(m.t, "kept", m.service.Kept(), 0)
+
 	for n := range int32(m.ledger.Len()) {
 		m.Row(n, m.ledger.Row(n))
 	}
@@ -106,6 +113,7 @@ func TestACancelledRequestEndsWhereverItIs(t *testing.T) {
 	single.engine.MaxNumSeqs = 1
 	down := newRig(1)
 	down.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 0, 50)}
+
 	for name, c := range map[string]struct {
 		rig  bucketRig
 		row  int32
@@ -120,6 +128,7 @@ func TestACancelledRequestEndsWhereverItIs(t *testing.T) {
 		m := c.rig.withManualClock(t)
 		m.sendCalls(0, "32/3 32/3")
 		m.cancelRequest(c.atMs, c.row)
+
 		expect.Same(t, name, m.runToEnd().formatTokenTimes(), c.want)
 	}
 
@@ -137,10 +146,12 @@ func TestACancelledHandOffFreesBothPools(t *testing.T) {
 			r := pairRig(1)
 			r.engine.Backend = backend
 			m := r.withManualClock(t)
+
 			m.sendCalls(0, "32/9")
 			m.cancelRequest(atMs, 0)
 			m.sendCalls(1000, "32/2")
 			p := m.runToEnd()
+
 			expect.Same(t, backend, fmt.Sprint(p.rows[0].Status, p.rows[0].EndMs), fmt.Sprint(metrics.Cancelled, atMs))
 			expect.Same(t, "the next request", fmt.Sprint(p.rows[1].Status, p.rows[1].Handoff.ActivatedMs), "completed 1125")
 		}
@@ -151,8 +162,10 @@ func TestAListenerGetsTheTokensOfCompletedPasses(t *testing.T) {
 	m := newRig(1).withManualClock(t)
 	in := m.service.Instances()[0]
 	in.Listen()
+
 	m.sendCalls(0, "32/9")
 	m.advanceTo(135)
+
 	runs := map[int32]cluster.Run{}
 	in.OpenRuns(runs)
 	expect.Same(t, "passes", in.Complete(), 4)
@@ -167,15 +180,19 @@ func TestAListenerGetsTheTokensFromBeforeACrash(t *testing.T) {
 	m := r.withManualClock(t)
 	crash := instanceFault(fleet.Crash, 0, 0, 85)
 	expect.Says(t, "without listening", m.fleet.Fail(crash, 0), "Fleet.Listen")
+
 	m.fleet.Listen()
 	in := m.service.Instances()[0]
 	in.Listen()
 	m.sendCalls(0, "32/9")
+
 	m.doAt(115, func() {
 		expect.NoError(t, m.fleet.Fail(crash, 115))
 		expect.Says(t, "a second fault", m.fleet.Fail(crash, 115), "its crash fault is not over")
 		expect.Says(t, "an unknown pool", m.fleet.Fail(instanceFault(fleet.Crash, 0, 0, 1, inPool("x")), 115), "pool")
 	})
+
+	// The instance is back at 115 + 85 ms, and repeats the prefill until 300.
 	m.advanceTo(315)
 	runs := map[int32]cluster.Run{}
 	in.OpenRuns(runs)
@@ -189,24 +206,32 @@ func TestAPoolIsScaledByCallWithinItsLimits(t *testing.T) {
 	r.faults = []fleet.Fault{}
 	r.startupMs = 5
 	m := r.withManualClock(t)
+
 	m.doAt(10, func() {
 		expect.Says(t, "below 0", m.fleet.Scale("", "", -1, 10), "instances, but is -1")
 		expect.Says(t, "too many", m.fleet.Scale("", "", fleet.MaxTarget+1, 10), "must be from 0 to 10,000 instances")
 		expect.Says(t, "no such bucket", m.fleet.Scale("x", "", 1, 10), "bucket")
 		expect.NoError(t, m.fleet.Scale("", "", 2, 10))
 	})
-	m.doAt(20, func() { expect.NoError(t, m.fleet.Scale("", "", 0, 20)) })
+	m.doAt(20, func() {
+		expect.NoError(t, m.fleet.Scale("", "", 0, 20))
+	})
+
 	expect.Same(t, "orders", m.runToEnd().orders, "[10 start 1 15 ready 1 20 drain 1 20 drain 0 20 gone 1 20 gone 0]")
 }
 
 func TestAPromptWaitsForTheTokenizingOfLongerOnesOfItsInstant(t *testing.T) {
 	r := newRig(1)
-	r.setUp = func(s *cluster.Setup) { s.Front = &latency.Front{Ms: 1, TokenMs: 0.5} }
+	r.setUp = func(s *cluster.Setup) {
+		s.Front = &latency.Front{Ms: 1, TokenMs: 0.5}
+	}
+
 	for _, r.stepwise = range []bool{false, true} {
 		var submitted []float64
 		for _, row := range r.playCalls(t, "0:10/1 0:40/1 0:20/1 2:4/1").rows {
 			submitted = append(submitted, row.SubmitMs)
 		}
+
 		expect.Same(t, r.stepwise, submitted, []float64{1 + 5, 1 + 20, 1 + 20, 2 + 1 + 2})
 	}
 }
@@ -214,13 +239,24 @@ func TestAPromptWaitsForTheTokenizingOfLongerOnesOfItsInstant(t *testing.T) {
 func TestRequestsInAFrontEndCountAsQueuedInSamples(t *testing.T) {
 	r := withFront(newRig(1), 20)
 	r.sampleMs = 10
+
 	for _, r.stepwise = range []bool{false, true} {
 		// They are in transit from 0 to 20, from 10 to 30 and from 50 to 70, and then wait for the pass until 120.
 		queues := map[float64]int32{}
 		for _, s := range r.playCalls(t, "0:32/1 10:32/1 50:32/1").samples {
 			queues[s.TimeMs] = s.Queue
 		}
-		for atMs, want := range map[float64]int32{10: 2, 20: 1, 30: 1, 40: 1, 50: 2, 70: 2, 110: 2, 120: 0} {
+
+		for atMs, want := range map[float64]int32{
+			10:  2,
+			20:  1,
+			30:  1,
+			40:  1,
+			50:  2,
+			70:  2,
+			110: 2,
+			120: 0,
+		} {
 			expect.Same(t, fmt.Sprint(r.stepwise, atMs), queues[atMs], want)
 		}
 	}
@@ -233,10 +269,12 @@ func TestImagesQueueForTheirHostTimeAndLengthenThePrefill(t *testing.T) {
 	r.setUp = func(s *cluster.Setup) { s.Images = images }
 	r.equip = func(e *cluster.Equipment) { e.Images = images }
 	m := r.withManualClock(t)
+
 	m.sendCalls(10, "32/1", func(e *engine.Request) { e.Images = 2 })
 	m.sendCalls(12, "32/1", func(e *engine.Request) { e.ImageTokens = 10 })
 	m.sendCalls(21, "32/1")
 	p := m.runToEnd()
+
 	expect.Same(t, "first", *p.rows[0].Images, metrics.Images{Count: 2, Tokens: 20, QueueMs: 10, HostMs: 10})
 	expect.Same(t, "second", *p.rows[1].Images, metrics.Images{Count: 1, Tokens: 10, QueueMs: 8 + 5, HostMs: 5})
 	expect.Same(t, "text passes by", fmt.Sprint(p.rows[2].Images, p.rows[2].SubmitMs), "<nil> 21")
@@ -258,6 +296,7 @@ func TestAnObserverSeesTheBusiestRankOfEachPass(t *testing.T) {
 	r := newRig(1)
 	r.engine.DPSize = 2
 	r.equip = func(e *cluster.Equipment) { e.Passes, e.Singly = &passes, true }
+
 	r.playCalls(t, "0:10/2 0:30/2")
 	expect.Same(t, "the lower rank wins a tie", passes, passList{"0..100 rank 1: 30+0, 0 preempted", "100..110 rank 0: 0+1, 0 preempted"})
 
@@ -279,9 +318,11 @@ func TestARequestThatNoDecodeInstanceCanHoldFails(t *testing.T) {
 			e.Rank = engine.NewInstance(&small, 0)
 		}
 	}
+
 	m := r.withManualClock(t)
 	m.sendCalls(0, "64/2")
 	row := m.runToEnd().rows[0]
+
 	expect.Says(t, "reason", row.Reason, "in the decode pool")
 	expect.Same(t, "after its prefill", fmt.Sprint(row.Status, row.EndMs, math.IsNaN(row.FirstMs)), "failed 100 true")
 }

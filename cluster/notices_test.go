@@ -26,6 +26,7 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 			t.Fatal(err)
 		}
 	}
+
 	for range 1 << 16 {
 		now := c.NextMs()
 		if len(left) > 0 {
@@ -34,6 +35,7 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 		if math.IsInf(now, 1) {
 			return ledger
 		}
+
 		must(c.Settle(now, func(Ended) {}))
 		for len(left) > 0 && left[0].atMs <= now {
 			r := &left[0].request
@@ -43,6 +45,7 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 		}
 		must(c.Start(now))
 	}
+
 	t.Fatal("it does not come to an end")
 	return nil
 }
@@ -52,16 +55,24 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 func TestNoticesArriveOnTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, p := drawWorld(t), &recordingPlacement{}
+
 		ledger := w.serveOnCluster(t, rapid.IntRange(1, 3).Draw(t, "instances"), p)
+
 		count := map[engine.Kind][]int32{}
 		for _, kind := range []engine.Kind{engine.Admitted, engine.First, engine.Finished} {
 			count[kind] = make([]int32, ledger.Len())
 		}
+
 		before := 0.0
 		for _, n := range p.heard {
 			row := ledger.Row(n.Row)
-			happened := map[engine.Kind]float64{engine.Admitted: row.AdmitMs, engine.First: row.FirstMs, engine.Finished: row.EndMs}[n.Kind]
+			happened := map[engine.Kind]float64{
+				engine.Admitted: row.AdmitMs,
+				engine.First:    row.FirstMs,
+				engine.Finished: row.EndMs,
+			}[n.Kind]
 			count[n.Kind][n.Row]++
+
 			switch {
 			case n.atMs < before:
 				t.Fatalf("told at %v after %v", n.atMs, before)
@@ -74,12 +85,15 @@ func TestNoticesArriveOnTime(t *testing.T) {
 			}
 			before = n.atMs
 		}
+
 		for n := range count[engine.Admitted] {
 			row, firsts := ledger.Row(int32(n)), int32(0)
 			if row.OutputTokens > 0 {
 				firsts = 1
 			}
-			if count[engine.Admitted][n] != row.Admissions || count[engine.First][n] != firsts || count[engine.Finished][n] != 1 {
+			if count[engine.Admitted][n] != row.Admissions ||
+				count[engine.First][n] != firsts ||
+				count[engine.Finished][n] != 1 {
 				t.Fatalf("row %d with %d admissions and %d tokens: told %v", n, row.Admissions, row.OutputTokens, count)
 			}
 		}
@@ -92,7 +106,9 @@ func TestKeptRequestsAreServedInTheEnd(t *testing.T) {
 		w := drawWorld(t)
 		w.keepServable()
 		instances := rapid.IntRange(1, 3).Draw(t, "instances")
+
 		ledger := w.serveOnCluster(t, instances, fakePlacements["one_each"]())
+
 		busyUntil := make([]float64, instances)
 		for n := range int32(ledger.Len()) {
 			r := ledger.Row(n)
@@ -110,7 +126,10 @@ func TestKeptRequestsAreServedInTheEnd(t *testing.T) {
 // keepServable leaves out calls that the front end refuses.
 func (w *instanceScenario) keepServable() {
 	rank := paged.New(&w.settings)
-	w.calls = slices.DeleteFunc(w.calls, func(c timedRequest) bool { return rank.Refuse(&c.request) != "" })
+	w.calls = slices.DeleteFunc(w.calls, func(c timedRequest) bool {
+		return rank.Refuse(&c.request) != ""
+	})
+
 	for i := range w.calls {
 		w.calls[i].request.Row = int32(i)
 	}

@@ -40,11 +40,17 @@ func TestTransfersQueueOnTheSlowerOfTheirLinks(t *testing.T) {
 	} {
 		expect.Same(t, name, activationTimesMs(c.rig.playCalls(t, two)), c.want)
 	}
-	for perRank, want := range map[bool][]float64{true: {125, 125}, false: {125, 145}} {
+
+	for perRank, want := range map[bool][]float64{
+		true:  {125, 125},
+		false: {125, 145},
+	} {
 		r := pairRig(1, cluster.Link{GBps: 0.1, PerRank: perRank})
 		r.engine.DPSize = 2
 		expect.Same(t, perRank, activationTimesMs(r.playCalls(t, two)), want)
 	}
+
+	// The first prompt moves its 3 blocks in 5 + 30 ms, and the second moves one in 5 + 10.
 	r := pairRig(1)
 	r.pair.Transfer.Mode = "missing"
 	expect.Same(t, "only the last block is missing", activationTimesMs(r.playCalls(t, "0:33/1@1 1000:33/1@1")), []float64{135, 1115})
@@ -68,13 +74,19 @@ func TestAFaultInAPairRepeatsOnlyWhatWasLost(t *testing.T) {
 	} {
 		r := pairRig(2, cluster.Link{GBps: 0.1})
 		r.faults = []fleet.Fault{c.fault}
+
 		row := r.playCalls(t, "0:32/3").rows[0]
+
 		expect.Same(t, name, fmt.Sprint(row.Handoff.PrefillInstance, row.Handoff.ActivatedMs, cmp.Or(row.Loss, &metrics.Loss{}).Retries), c.want)
 		expect.Same(t, name, fmt.Sprint(row.Status, row.OutputTokens), "completed 3")
 	}
+
+	// This link needs 2,000 ms for a prompt.
 	r := pairRig(1, cluster.Link{GBps: 0.001})
 	r.faults = []fleet.Fault{instanceFault(fleet.Hang, 0, 110, 30, prefill)}
 	expect.Same(t, "a hang delays the link's queue", activationTimesMs(r.playCalls(t, "0:32/1 500:32/1")), []float64{2135, 4135})
+
+	// The instance is back at 140 ms, and repeats the prefill and the transfer.
 	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 110, 30, prefill)}
 	expect.Same(t, "a crash empties it", activationTimesMs(r.playCalls(t, "0:32/1")), []float64{2245})
 }
@@ -82,7 +94,9 @@ func TestAFaultInAPairRepeatsOnlyWhatWasLost(t *testing.T) {
 func TestAPolicySeesThePromptsOnTheirWayToADecodePool(t *testing.T) {
 	r := pairRig(1)
 	r.schedule = []fleet.Step{{AtMs: 110, Target: 1}, {AtMs: 500, Target: 1}}
+
 	p := r.playCalls(t, "0:32/3 600:32/1")
+
 	source, receiver := p.snapshots[0].Pools[0].Instances[0], p.snapshots[1].Pools[0].Instances[0]
 	expect.Same(t, "incoming and reserved", fmt.Sprint(source.Incoming, receiver.Incoming, receiver.Reserved), "0 1 1")
 	c := p.snapshots[3].Traffic.Completed[0]

@@ -56,6 +56,7 @@ func (p *oneEach) Place(r *routing.Request, _ routing.View, _ float64) (routing.
 			return routing.Choice{Row: r.Row, Target: t}, false, nil
 		}
 	}
+
 	p.queue = append(p.queue, r.Row)
 	return routing.Choice{}, true, nil
 }
@@ -65,6 +66,7 @@ func (p *oneEach) Tell(n routing.Notice, _ float64, released []routing.Choice) [
 		p.busy[n.Target] = false
 		return released
 	}
+
 	row := p.queue[0]
 	p.queue = p.queue[1:]
 	return append(released, routing.Choice{Row: row, Target: n.Target})

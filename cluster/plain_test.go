@@ -37,7 +37,13 @@ type plainRow struct {
 }
 
 func (w *instanceScenario) newReference(t *rapid.T) *referenceInstance {
-	p := &referenceInstance{t: t, world: w, rank: paged.New(&w.settings), rows: make([]plainRow, len(w.calls)), left: w.calls}
+	p := &referenceInstance{
+		t:     t,
+		world: w,
+		rank:  paged.New(&w.settings),
+		rows:  make([]plainRow, len(w.calls)),
+		left:  w.calls,
+	}
 	for i := range p.rows {
 		p.rows[i].admitMs = math.NaN()
 	}
@@ -50,6 +56,7 @@ func (p *referenceInstance) run() {
 		p.submitArrivals()
 		for !p.emptyStepQueued && len(p.ends)-p.done < p.rank.Depth() && p.schedulePass() {
 		}
+
 		switch {
 		case p.done < len(p.ends):
 			p.completeOldestPass()
@@ -95,10 +102,12 @@ func (p *referenceInstance) schedulePass() bool {
 			r.preemptions++
 		}
 	}
+
 	if d != engine.Decided {
 		p.emptyStepQueued = p.done < len(p.ends)
 		return d == engine.Changed
 	}
+
 	cost, err := p.world.model.Cost(&pass.Cost)
 	if err != nil {
 		p.t.Fatal(err)
@@ -111,6 +120,7 @@ func (p *referenceInstance) schedulePass() bool {
 	end += cost.DecodeMs
 	end += p.world.hostMs
 	p.ends = append(p.ends, end)
+
 	for _, sh := range p.rank.Shares(nil) {
 		if sh.Yields {
 			p.rows[sh.Row].tokenMs = append(p.rows[sh.Row].tokenMs, end)
@@ -123,6 +133,7 @@ func (p *referenceInstance) schedulePass() bool {
 func (p *referenceInstance) completeOldestPass() {
 	p.nowMs, p.emptyStepQueued = p.ends[p.done], false
 	p.done++
+
 	p.fx.Events = p.fx.Events[:0]
 	p.rank.Complete(1, &p.fx)
 	for _, e := range p.fx.Events {
@@ -141,6 +152,7 @@ func (p *referenceInstance) failStuckRequest() bool {
 	if !ok {
 		return false
 	}
+
 	p.fx.Events = p.fx.Events[:0]
 	p.rank.Cancel(row, &p.fx)
 	p.markRowEnded(row, metrics.Failed, p.nowMs)

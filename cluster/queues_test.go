@@ -18,6 +18,7 @@ func TestAnInboxCountsTheRequestsOfSomeRanksThatHaveArrived(t *testing.T) {
 	for row, rank := range []int32{0, 1, 2, 1} {
 		b.push(&engine.Request{Row: int32(row), Rank: rank, InputTokens: 1 << row}, float64(10*row))
 	}
+
 	for _, c := range []struct {
 		from, to int32
 		nowMs    float64
@@ -25,6 +26,7 @@ func TestAnInboxCountsTheRequestsOfSomeRanksThatHaveArrived(t *testing.T) {
 	}{{0, 3, 9, "1 1"}, {0, 3, 10, "2 3"}, {1, 2, 29, "1 2"}, {1, 2, 30, "2 10"}, {0, 9, 30, "4 15"}} {
 		expect.Same(t, c, fmt.Sprint(b.countArrived(c.from, c.to, c.nowMs)), c.want)
 	}
+
 	b.pop()
 	expect.Same(t, "removed", fmt.Sprint(b.remove(0), b.remove(2)), "false true")
 	expect.Same(t, "the rest", fmt.Sprint(b.countArrived(0, 3, 30)), "2 10")
@@ -33,13 +35,20 @@ func TestAnInboxCountsTheRequestsOfSomeRanksThatHaveArrived(t *testing.T) {
 func TestARequestToADeadInstanceWaitsThereFromItsArrival(t *testing.T) {
 	b := inboundRequests{inTransit: make([]engine.Load, 1)}
 	b.sentWhileDown.push(&engine.Request{InputTokens: 7}, 10)
+
 	expect.Same(t, "before", b.addToLoad(engine.Load{}, 0, 1, 9), engine.Load{})
 	expect.Same(t, "at its arrival", b.addToLoad(engine.Load{}, 0, 1, 10), engine.Load{Waiting: 1, PrefillTokens: 7})
 }
 
 func TestEachImageQueueServesInOrderOfArrival(t *testing.T) {
 	var q imageQueues
-	waits := []float64{q.enqueue(1, 10, 100), q.enqueue(1, 5, 104), q.enqueue(0, 5, 104), q.enqueue(1, 1, 114), q.enqueue(1, 2, 200)}
+	waits := []float64{
+		q.enqueue(1, 10, 100),
+		q.enqueue(1, 5, 104),
+		q.enqueue(0, 5, 104),
+		q.enqueue(1, 1, 114),
+		q.enqueue(1, 2, 200),
+	}
 	expect.Same(t, "times", waits, []float64{10, 6 + 5, 5, 1 + 1, 2})
 }
 
@@ -47,16 +56,19 @@ func TestARequestIsInTransitUntilItsArrival(t *testing.T) {
 	var times transitTimes
 	times.add(10, 50, 0)
 	times.add(20, 30, 0)
+
 	var counts []int
 	for _, nowMs := range []float64{9, 10, 20, 29, 30, 49, 50} {
 		counts = append(counts, times.countAt(nowMs))
 	}
+
 	expect.Same(t, "counts", counts, []int{0, 1, 2, 2, 1, 1, 0})
 }
 
 func TestTheLightestTargetsComeByLoadAndThenByNumber(t *testing.T) {
 	c := &Cluster{dpSize: 1}
 	c.loadTotals.weights = []float64{3, math.Inf(1), 1, 3, 2, 1, 2}
+
 	for n, want := range map[int]string{1: "[2]", 3: "[2 5 4]", 5: "[2 5 4 6 0]", 9: "[2 5 4 6 0 3]"} {
 		expect.Same(t, n, loggedView{&poolView{pool: c}}.Lightest(n), want)
 	}
@@ -80,12 +92,22 @@ func TestOnlyEvictionsThatAdjoinInOnePromptAreMerged(t *testing.T) {
 }
 
 func TestAPoolThatPricesItsOwnPhaseIgnoresTheOther(t *testing.T) {
-	for role, want := range map[metrics.Pool]float64{metrics.Aggregated: 110, metrics.PrefillPool: 100, metrics.DecodePool: 10} {
-		p := newPassPredictor(&Equipment{Model: latency.Fixed{PrefillMs: 100, DecodeMs: 10}, Pool: role, PricesOwnPhase: true}, 1)
+	for role, want := range map[metrics.Pool]float64{
+		metrics.Aggregated:  110,
+		metrics.PrefillPool: 100,
+		metrics.DecodePool:  10,
+	} {
+		p := newPassPredictor(&Equipment{
+			Model:          latency.Fixed{PrefillMs: 100, DecodeMs: 10},
+			Pool:           role,
+			PricesOwnPhase: true,
+		}, 1)
 		var pass engine.Pass
 		pass.Cost.AddPrefill(8, 0)
 		pass.Cost.AddDecode(8)
+
 		cost, err := p.predictPass(&pass)
+
 		expect.NoError(t, err)
 		expect.Near(t, role, cost.Ms(), want)
 	}
@@ -105,14 +127,19 @@ func TestTheBusiestRankComputesTheMostTokensOfBothPhases(t *testing.T) {
 func TestASlowdownStretchesAPassWithItsOverhead(t *testing.T) {
 	line := timeline{slowdown: 3, passOverheadMs: 1}
 	expect.Near(t, "one pass", line.passEndMs(100, latency.Duration{PrefillMs: 20, DecodeMs: 4}), 100+3*25)
+
 	passes := []float64{4, 9}
 	line.toEndTimes(100, passes)
 	expect.Same(t, "a stretch", passes, []float64{100 + 3*5, 115 + 3*10})
 }
 
 func TestSamplesCountOnlyTheHostsOwnBlocks(t *testing.T) {
-	lower := cacheTiers{TierSettings: TierSettings{DeviceBlocks: 2, Split: 4}, metaStore: kvcache.NewDirectory(2, 20, kvcache.Visibility{TTLMs: 1})}
+	lower := cacheTiers{
+		TierSettings: TierSettings{DeviceBlocks: 2, Split: 4},
+		metaStore:    kvcache.NewDirectory(2, 20, kvcache.Visibility{TTLMs: 1}),
+	}
 	lower.metaStore.Put(0, make([]uint64, 10), 0, 10, 0)
+
 	expect.Same(t, "blocks", []int32{lower.hostUsed(0), lower.hostUsed(1)}, []int32{(10 - 2) / 4, 0})
 }
 
@@ -125,9 +152,11 @@ func TestEachRankOfEachInstanceMayHaveALink(t *testing.T) {
 		return ends
 	}
 	expect.Same(t, "1 MB each", carryAll(), []float64{1, 1, 1, 1, 1, 1})
+
 	l.reschedule(1, func(wasMs float64) float64 { return wasMs + 10 })
 	expect.Same(t, "the second instance hangs", carryAll(), []float64{2, 2, 12, 12, 2, 2})
 	expect.Near(t, "no bytes wait for nothing", l.enqueue(1, 0, 0, 3), 3)
+
 	l.enqueue(0, 1, 5e6, 50)
 	expect.Near(t, "the busiest link", (&Pair{links: [2]linkSet{1: l}}).LinkBusyMs(1), 2+5)
 }
@@ -141,6 +170,7 @@ func TestSteadyRoundsEndNoEarlierThanAtTheLeastTimeOfEachPass(t *testing.T) {
 	// Passes that end at 100 and 120 are in flight.
 	line := timeline{numScheduled: 3, numCompleted: 1, endMs: 120, passOverheadMs: 1}
 	line.passLog.Extend([]float64{80, 100, 120}, 0)
+
 	for _, c := range []struct {
 		stages *pipeline
 		rounds int
@@ -155,11 +185,17 @@ func TestSteadyRoundsEndNoEarlierThanAtTheLeastTimeOfEachPass(t *testing.T) {
 }
 
 func TestABucketCountsTheRequestsThatWaitBeforeItsPools(t *testing.T) {
-	pool := &Cluster{dpSize: 2, readyTargets: []int32{0, 1, 2, 3}, queuedByRow: map[int32]queuedRequest{7: {}}, parkedRequests: make([]queuedRequest, 2)}
+	pool := &Cluster{
+		dpSize:         2,
+		readyTargets:   []int32{0, 1, 2, 3},
+		queuedByRow:    map[int32]queuedRequest{7: {}},
+		parkedRequests: make([]queuedRequest, 2),
+	}
 	pool.view.pool = pool
 	pool.loadTotals.sum = engine.Load{Waiting: 10, Running: 20}
 	pool.loadTotals.waitingByTarget = []int32{4, 6}
 	v := bucketView{bucket: &bucket{Cluster: pool, pools: []*Cluster{pool}}}
 	pool.pair = &Pair{arrivals: make([]*pendingHandoff, 100)}
+
 	expect.Same(t, "counts", v.Counts(), routing.Counts{Instances: 2, QueueSum: 113, QueueMax: 6, Active: 133})
 }

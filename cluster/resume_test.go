@@ -11,7 +11,10 @@ import (
 
 // withStates gives a rig's model a recurrent state, which takes the room of 2 blocks in the lower tiers.
 func withStates(r bucketRig) bucketRig {
-	r.engine.Layout = &capacity.Layout{Groups: []capacity.Group{{Kind: capacity.Full, BlockSize: 16}, {Kind: capacity.State, BlockSize: 16}}}
+	r.engine.Layout = &capacity.Layout{Groups: []capacity.Group{
+		{Kind: capacity.Full, BlockSize: 16},
+		{Kind: capacity.State, BlockSize: 16},
+	}}
 	r.equip = func(e *cluster.Equipment) { e.FreesInStretch = true }
 	r.tiers.Wires.ResumeBlocks = 2
 	return r
@@ -22,6 +25,7 @@ func TestALoadEndsAtAStateAndCarriesIt(t *testing.T) {
 	remote.tiers = tiersOf(0, nil)
 	remote.tiers.Remote = true
 	remote.tiers.Wires.RemoteGBps = 0.1
+
 	for name, c := range map[string]struct {
 		rig    bucketRig
 		waitMs float64 // for 4 blocks and the state
@@ -32,7 +36,11 @@ func TestALoadEndsAtAStateAndCarriesIt(t *testing.T) {
 	} {
 		// The first call leaves its only state after the fourth block.
 		r := withStates(c.rig)
-		for second, want := range map[int]string{65: fmt.Sprint(64, c.waitMs), 99: fmt.Sprint(64, c.waitMs), 64: "0 0"} {
+		for second, want := range map[int]string{
+			65: fmt.Sprint(64, c.waitMs),
+			99: fmt.Sprint(64, c.waitMs),
+			64: "0 0",
+		} {
 			row := r.playCalls(t, fmt.Sprintf("0:65/1@1 1000:%d/1@1", second)).rows[1]
 			expect.Same(t, fmt.Sprint(name, ", tokens and wait of a prompt of ", second), fmt.Sprint(row.CachedTokens, row.Tiers.LoadWaitMs), want)
 		}

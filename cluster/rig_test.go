@@ -42,7 +42,12 @@ type bucketRig struct {
 }
 
 func newRig(instances int) bucketRig {
-	r := bucketRig{engine: engine.Defaults(), model: latency.Fixed{PrefillMs: 100, DecodeMs: 10}, instances: instances, router: "round_robin"}
+	r := bucketRig{
+		engine:    engine.Defaults(),
+		model:     latency.Fixed{PrefillMs: 100, DecodeMs: 10},
+		instances: instances,
+		router:    "round_robin",
+	}
 	r.engine.BlockSize = 16
 	r.engine.NumGPUBlocks = 100
 	r.engine.VLLM.AsyncScheduling = false
@@ -101,6 +106,7 @@ func (s snapshotRecorder) Tick(snapshot *fleet.Snapshot, targets []int) float64 
 	kept.Pools = slices.Clone(kept.Pools)
 	kept.Pools[0].Instances = slices.Clone(kept.Pools[0].Instances)
 	s.by.snapshots = append(s.by.snapshots, kept)
+
 	return s.Policy.Tick(snapshot, targets)
 }
 
@@ -126,6 +132,7 @@ func callsOf(text string) trace.Trace {
 		if _, adapter, found := strings.Cut(word, "+"); found {
 			n.Details = &trace.Details{Adapter: adapter}
 		}
+
 		task.Nodes = []trace.Node{n}
 		tasks = append(tasks, task)
 	}
@@ -136,12 +143,14 @@ func callsOf(text string) trace.Trace {
 func (r bucketRig) buildService(t fataler) *rigRun {
 	r.engine.VLLM.AsyncScheduling = r.engine.VLLM.AsyncScheduling || r.engine.Backend == "sglang" // its default
 	expectNoError(t, engine.Resolve(&r.engine))
+
 	ledger := &metrics.Ledger{KeepTokens: !r.withoutTokens}
 	p := &rigRun{ledger: ledger}
 	setup := cluster.FleetSetup{Faults: r.faults, Orders: func(o *fleet.Order) error {
 		p.orders = append(p.orders, fmt.Sprint(o.AtMs, " ", o.Kind, " ", o.Instance))
 		return nil
 	}}
+
 	var first *cluster.Cluster
 	if r.pair == nil {
 		first = r.buildPool(t, metrics.Aggregated, ledger, &setup, p)
@@ -153,6 +162,7 @@ func (r bucketRig) buildService(t fataler) *rigRun {
 		_, err := cluster.NewPair(first, r.buildPool(t, metrics.DecodePool, ledger, &setup, p), pair)
 		expectNoError(t, err)
 	}
+
 	all := []routing.Bucket{{Max: routing.Unlimited, BlockSize: 16}}
 	p.service = cluster.NewBuckets(all, []*cluster.Cluster{first}, cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger})
 	if r.faults != nil || r.schedule != nil {
@@ -167,42 +177,80 @@ func (r bucketRig) playCalls(t fataler, calls string) *rigRun {
 	driver, err := workload.New(callsOf(calls), workload.Defaults(), workload.Limits{})
 	expectNoError(t, err)
 	defer driver.Close()
-	loop := &simulate.Loop{Driver: driver, Service: p.service, Ledger: p.ledger, Observer: p, CapMs: math.Inf(1), SampleMs: r.sampleMs, Workers: 1, Stepwise: r.stepwise}
+
+	loop := &simulate.Loop{
+		Driver:   driver,
+		Service:  p.service,
+		Ledger:   p.ledger,
+		Observer: p,
+		CapMs:    math.Inf(1),
+		SampleMs: r.sampleMs,
+		Workers:  1,
+		Stepwise: r.stepwise,
+	}
 	_, err = loop.Run(context.Background())
 	expectNoError(t, err)
+
 	p.uses = cluster.Uses(p.service)
 	return p
 }
 
 func (r bucketRig) buildPool(t fataler, role metrics.Pool, ledger *metrics.Ledger, setup *cluster.FleetSetup, p *rigRun) *cluster.Cluster {
 	newInstance := func(id int32) *cluster.Instance {
-		e := cluster.Equipment{Rank: engine.NewInstance(&r.engine, int(id)), BlockSize: 16, Model: r.model, Ledger: ledger, Pool: role, Stages: r.engine.Stages}
+		e := cluster.Equipment{
+			Rank:      engine.NewInstance(&r.engine, int(id)),
+			BlockSize: 16,
+			Model:     r.model,
+			Ledger:    ledger,
+			Pool:      role,
+			Stages:    r.engine.Stages,
+		}
 		if r.equip != nil {
 			r.equip(&e)
 		}
+
 		in := cluster.NewInstance(0, id, e)
 		in.MeasureParts()
 		return in
 	}
+
 	if r.schedule != nil {
 		policy := snapshotRecorder{new(fleet.Schedule(slices.Clone(r.schedule))), p}
-		setup.Scalers = append(setup.Scalers, cluster.Scaler{Name: "schedule", Policy: policy, Pools: []int{len(setup.Pools)}})
+		setup.Scalers = append(setup.Scalers, cluster.Scaler{
+			Name:   "schedule",
+			Policy: policy,
+			Pools:  []int{len(setup.Pools)},
+		})
 	}
-	info := fleet.PoolInfo{Job: fleet.Job(role.String()), Initial: r.instances, MaxSeqs: r.engine.MaxNumSeqs, GPUs: 1}
+	info := fleet.PoolInfo{
+		Job:     fleet.Job(role.String()),
+		Initial: r.instances,
+		MaxSeqs: r.engine.MaxNumSeqs,
+		GPUs:    1,
+	}
 	setup.Pools = append(setup.Pools, cluster.FleetPool{PoolInfo: info, StartupMs: r.startupMs, New: newInstance})
+
 	var instances []*cluster.Instance
 	for id := range int32(r.instances) {
 		instances = append(instances, newInstance(id))
 	}
+
 	router := routing.Defaults()
 	router.Mode = r.router
-	pool := cluster.Setup{Placement: routing.New(router, 1), Router: &router, BlockSize: 16, Ledger: ledger, Environment: cluster.Environment(&r.engine, r.model, 1)}
+	pool := cluster.Setup{
+		Placement:   routing.New(router, 1),
+		Router:      &router,
+		BlockSize:   16,
+		Ledger:      ledger,
+		Environment: cluster.Environment(&r.engine, r.model, 1),
+	}
 	if role != metrics.DecodePool {
 		pool.Tiers = r.tiers
 	}
 	if r.setUp != nil {
 		r.setUp(&pool)
 	}
+
 	c, err := cluster.NewBucket(instances, pool)
 	expectNoError(t, err)
 	return c
@@ -211,6 +259,10 @@ func (r bucketRig) buildPool(t fataler, role metrics.Pool, ledger *metrics.Ledge
 // tiersOf returns a host memory of so many blocks at 1 GB/s, and a store.
 func tiersOf(hostBlocks int, store *cluster.StoreSetup) *cluster.TierSettings {
 	return &cluster.TierSettings{
-		BlockSize: 16, HostBlocks: hostBlocks, Store: store, Visibility: kvcache.Visibility{TTLMs: math.Inf(1)}, Wires: cluster.Wires{BlockBytes: 1e6, HostGBps: 1},
+		BlockSize:  16,
+		HostBlocks: hostBlocks,
+		Store:      store,
+		Visibility: kvcache.Visibility{TTLMs: math.Inf(1)},
+		Wires:      cluster.Wires{BlockBytes: 1e6, HostGBps: 1},
 	}
 }

@@ -21,10 +21,12 @@ func TestALinkCarriesOneTransferAtATimeInGBPerSecond(t *testing.T) {
 	expect.Near(t, "another rank", l.enqueue(1, 1, 1e9, 200), 700)
 	expect.Near(t, "another instance", l.enqueue(2, 0, 1e9, 200), 700)
 	expect.Near(t, "nothing", l.enqueue(1, 0, 0, 200), 200)
+
 	l.reschedule(1, func(ms float64) float64 { return ms + 1 })
 	expect.Same(t, "free and busy", l.states, []linkState{{}, {}, {1101, 1000}, {701, 500}, {700, 500}})
 	expect.Near(t, "the busiest", (&Pair{links: [2]linkSet{{}, l}}).LinkBusyMs(1), 1000)
 
+	// After the latency, the prompt's 100 MB take 50 ms, and its missing 10 MB take 5.
 	s := TransferSettings{GBps: new(2.0), LatencyMs: 7}
 	expect.Near(t, "a prompt", s.Ms(100, 10, 1e6), 57)
 	s.Mode = "missing"
@@ -33,9 +35,12 @@ func TestALinkCarriesOneTransferAtATimeInGBPerSecond(t *testing.T) {
 
 func TestTiersAreConvertedToMillisecondsAndBlocks(t *testing.T) {
 	s := CacheSettings{L1Blocks: 9, L1GBps: 3, RemoteGBps: 4, RemoteLatencyUs: 2500, LoadPolicy: "cheaper"}
+
 	tiers := Tiers(&s, &MetaStoreSettings{TTLSeconds: new(2.0)}, 16, 100)
+
 	expect.Same(t, "wires", tiers.Wires, Wires{BlockBytes: 1600, HostGBps: 3, RemoteGBps: 4, RemoteLatMs: 2.5})
 	expect.Same(t, "tiers", fmt.Sprint(tiers.HostBlocks, tiers.Remote, tiers.Cheaper, tiers.Visibility.TTLMs, tiers.Visibility.WithdrawMs), "9 true true 2000 +Inf")
+
 	for want, list := range map[string][]CacheSettings{
 		"false false": {{L1GBps: 1}, {L1Blocks: 1}, {Store: &StoreSettings{GiB: new(0.0)}}},
 		"true true":   {{L1GBps: 1, L1Blocks: 1}, {L1GBps: 1, L1GiB: 1}, {L1GBps: 1, L1Ratio: 1}},
@@ -57,6 +62,7 @@ func TestEachSettingIsValidUpToItsBounds(t *testing.T) {
 	}
 	store := func(s StoreSettings) error { return cache(func(c *CacheSettings) { c.Store = &s }) }
 	one := new(1.0)
+
 	for _, c := range []struct {
 		key       string
 		set       func(v float64) error
@@ -90,6 +96,7 @@ func TestEachSettingIsValidUpToItsBounds(t *testing.T) {
 			expect.Says(t, v, c.set(v), c.key)
 		}
 	}
+
 	expect.Says(t, "names", cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "back", "cheaper" }), "")
 	expect.Says(t, "names", cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "x", "x" }), "l1_write*load_policy")
 	expect.Says(t, "mode", (&TransferSettings{Mode: "x"}).Validate(), "mode")
@@ -101,6 +108,7 @@ func TestBucketsHaveTheirOwnNamesAndRanges(t *testing.T) {
 		return BucketSettings{Name: name, InputLengthMin: low, InputLengthMax: &high, NumInstances: 1}
 	}
 	rest := BucketSettings{Name: "rest", InputLengthMin: 10, Decode: &PoolSettings{}}
+
 	for want, buckets := range map[string][]BucketSettings{
 		"":                                 {rest, bucket("a", 0, 0), bucket("b", 1, 9)},
 		"an empty list":                    nil,
@@ -114,6 +122,7 @@ func TestBucketsHaveTheirOwnNamesAndRanges(t *testing.T) {
 	} {
 		expect.Says(t, "buckets", CheckBuckets(buckets), want)
 	}
+
 	_, ranges := ByLength([]BucketSettings{rest, bucket("a", 0, 9)})
 	expect.Same(t, "sorted", fmt.Sprintln(ranges[1].ID, ranges[1].Name, Range(ranges[0].Min, ranges[0].Max), Range(ranges[1].Min, ranges[1].Max)), "1 rest 0..9 10..\n")
 }
@@ -130,6 +139,7 @@ func TestLoadsOverlapWithTheirPass(t *testing.T) {
 	var loads passLoads
 	expect.Same(t, "earlier loads of each rank", []float64{loads.add(1, 30), loads.add(0, 5), loads.add(1, 20)}, []float64{0, 0, 30})
 	expect.Same(t, "longer than the pass", loads.stall(latency.Duration{PrefillMs: 10, DecodeMs: 15}), latency.Duration{PrefillMs: 35, DecodeMs: 15})
+
 	loads.add(0, 5)
 	expect.Same(t, "shorter", loads.stall(latency.Duration{PrefillMs: 10}), latency.Duration{PrefillMs: 10})
 }
@@ -151,13 +161,20 @@ func TestAPromptIsPricedInPassesOfTheBudget(t *testing.T) {
 
 func TestARetryContinuesAfterTheDeliveredTokens(t *testing.T) {
 	c := routedRequest{request: engine.Request{
-		Prompt: token.IDs([]uint32{1, 2}), Output: token.IDs([]uint32{3, 4, 5, 6, 7, 8}), InputTokens: 2, MaxTokens: 6, ClientLimit: 9, Accepted: []int32{1, 2, 3},
+		Prompt:      token.IDs([]uint32{1, 2}),
+		Output:      token.IDs([]uint32{3, 4, 5, 6, 7, 8}),
+		InputTokens: 2,
+		MaxTokens:   6,
+		ClientLimit: 9,
+		Accepted:    []int32{1, 2, 3},
 	}}
+
 	for _, step := range []struct {
 		n    int32
 		want string
 	}{{0, "2 2 6 6 9 [1 2 3]"}, {3, "5 5 3 3 6 [3]"}, {1, "6 6 2 2 5 [2]"}} {
 		c.moveOutputToPrompt(step.n)
+
 		e := &c.request
 		expect.Same(t, step.n, fmt.Sprint(e.InputTokens, e.Prompt.Len(), e.MaxTokens, e.Output.Len(), e.ClientLimit, e.Accepted), step.want)
 	}
@@ -168,7 +185,9 @@ func TestOnlyBlocksThatARequestHasPrefetchedCountAsTheStores(t *testing.T) {
 	for read, want := range map[[2]int32]int32{{2, 5}: 5, {3, 2}: 2, {0, 3}: 1, {5, 9}: 2, {8, 1}: 0} {
 		all := &cacheTiers{stores: &sharedStores{prefetchedByRow: map[int32]kvcache.Source{7: {From: read[0], Blocks: read[1]}}}}
 		counts := metrics.Tiers{L0: 2, L1: 5}
+
 		all.creditStore(7, &counts)
+
 		expect.Same(t, read, fmt.Sprint(counts.Storage, counts.L1), fmt.Sprint(want, 5-want))
 	}
 }

@@ -26,6 +26,7 @@ func TestRequestsThatEndInOnePassWereNotAlone(t *testing.T) {
 	r.model = byTokens{}
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
 	const calls = "0:63/2 0:63/2 2000:1/1"
+
 	for _, r.engine.Backend = range []string{"vllm", "sglang"} {
 		expect.Same(t, r.engine.Backend, r.playCalls(t, calls).firstWindowDelays(), "[63+5 63+5]")
 	}
@@ -42,6 +43,7 @@ func TestARequestThatWasAloneHasNoDelayWhateverItsPrice(t *testing.T) {
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
 	r.faults = []fleet.Fault{instanceFault(fleet.Slow, 0, 0, 900)} // three times the price
 	r.engine.MaxNumSeqs = 1
+
 	// The second request is admitted just as the first one leaves, at 1 + 300 + 30.
 	expect.Same(t, "only the queue counts", r.playCalls(t, "1:32/2 1:32/2 2000:1/1").firstWindowDelays(), "[0+0 330+0]")
 }
@@ -51,9 +53,11 @@ func TestARequestThatSharedPassesWithACancelledOneWasNotAlone(t *testing.T) {
 	r.model = byTokens{}
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
 	m := r.withManualClock(t)
+
 	m.sendCalls(0, "63/2 63/2")
 	m.cancelRequest(127, 1)
 	m.advanceTo(1000)
+
 	expect.Same(t, "delays", m.firstWindowDelays(), "[63+5]")
 }
 
@@ -61,7 +65,9 @@ func TestAPolicyCountsThePassesAndTokensOfSpeculation(t *testing.T) {
 	r := newRig(1)
 	r.schedule = []fleet.Step{{AtMs: 1000, Target: 1}}
 	r.engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 2}
+
 	p := r.playCalls(t, "0:32/13 2000:1/1")
+
 	c, b := p.snapshots[0].Traffic.Completed[0], p.rows[0].Bursts
 	expect.Same(t, "a pass yields one token and the accepted drafts", c.DecodeTokens-c.DecodePasses, b.Accepted)
 	expect.Same(t, "passes of 10 ms", c.DecodePasses*10, p.rows[0].LastMs-100)
@@ -70,8 +76,13 @@ func TestAPolicyCountsThePassesAndTokensOfSpeculation(t *testing.T) {
 func TestAPolicySeesTheLastPassAndTheWholePromptsThatWait(t *testing.T) {
 	r := newRig(1)
 	r.engine.MaxNumSeqs = 1
-	r.schedule = []fleet.Step{{AtMs: 50, Target: 1}, {AtMs: 155, Target: 1}, {AtMs: 5000, Target: 1}}
+	r.schedule = []fleet.Step{
+		{AtMs: 50, Target: 1},
+		{AtMs: 155, Target: 1},
+		{AtMs: 5000, Target: 1},
+	}
 	r.withoutTokens = true
+
 	for _, singly := range []bool{false, true} {
 		r.equip = func(e *cluster.Equipment) { e.Singly = singly }
 		var got []string
@@ -79,6 +90,7 @@ func TestAPolicySeesTheLastPassAndTheWholePromptsThatWait(t *testing.T) {
 			in := s.Pools[0].Instances[0]
 			got = append(got, fmt.Sprint(in.Pass.PrefillNew, "/", in.Pass.DecodeContext, "/", in.WaitingTokens))
 		}
+
 		// The sixth decode runs from 150 to 160 ms. The second prompt is mostly cached by then, and the third has
 		// not reached the engine.
 		expect.Same(t, singly, got, "[32/0/48 0/38/55 0/0/0]")
@@ -90,12 +102,14 @@ func TestADecodeInstanceShowsWhichPromptsHaveTheirBlocks(t *testing.T) {
 	r.engine.Backend = "sglang" // it reserves before the prefill
 	r.pair = pairRig(1).pair
 	r.schedule = []fleet.Step{{AtMs: 50, Target: 1}, {AtMs: 5000, Target: 1}}
+
 	var got []string
 	for _, s := range r.playCalls(t, "0:900/2 0:800/2 9000:1/1").snapshots {
 		if p := s.Pools[0]; p.Job == fleet.Decode {
 			got = append(got, fmt.Sprint(p.Instances[0].ReservedTokens, "/", p.Instances[0].WaitingTokens))
 		}
 	}
+
 	expect.Same(t, "only one fits into 1,600 tokens", got, "[900/800 0/0]")
 }
 
@@ -112,10 +126,12 @@ func TestWaitingTokensFollowTheWaitingRequests(t *testing.T) {
 		for ms := 33.0; ms < 3000; ms += 70 {
 			r.schedule = append(r.schedule, fleet.Step{AtMs: ms, Target: 2})
 		}
+
 		calls := ""
 		for i := range 12 {
 			calls += fmt.Sprintf("%d:40/%d ", 20*i, rapid.IntRange(1, 70).Draw(t, "output"))
 		}
+
 		for _, s := range r.playCalls(t, calls).snapshots {
 			for _, in := range s.Pools[0].Instances {
 				least, resumes := 40*int64(in.Waiting-in.Reserved), r.faults != nil // a resumed prompt is longer

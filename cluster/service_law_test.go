@@ -37,7 +37,10 @@ type drawnFleet struct {
 
 // drawFleet draws tight limits, shared prefixes and many simultaneous events.
 func drawFleet(t *rapid.T) *drawnFleet {
-	f := &drawnFleet{Settings: refsim.Settings{Engine: drawScarcity(t), Seed: uint64(rapid.IntRange(0, 3).Draw(t, "seed"))}}
+	f := &drawnFleet{Settings: refsim.Settings{
+		Engine: drawScarcity(t),
+		Seed:   uint64(rapid.IntRange(0, 3).Draw(t, "seed")),
+	}}
 	price := rapid.SampledFrom([]float64{0, 1, 2, 4, 0.1, 1.7})
 	if rapid.IntRange(0, 3).Draw(t, "model") == 0 {
 		f.Model = latency.Polynomial{}
@@ -45,6 +48,7 @@ func drawFleet(t *rapid.T) *drawnFleet {
 		f.Model = latency.Fixed{PrefillMs: price.Draw(t, "prefill ms"), DecodeMs: price.Draw(t, "decode ms")}
 	}
 	f.HostMs = rapid.SampledFrom([]float64{0, 0, 0.25}).Draw(t, "host ms")
+
 	f.drawTiers(t)
 	f.drawRouters(t)
 	f.drawBuckets(t)
@@ -66,6 +70,7 @@ func drawScarcity(t *rapid.T) engine.Settings {
 		s.MaxModelLen = &n
 		s.EnableChunkedPrefill = s.EnableChunkedPrefill || s.MaxNumBatchedTokens < n
 	}
+
 	s.VLLM.AsyncScheduling = rapid.IntRange(0, 3).Draw(t, "async") == 0
 	s.VLLM.Watermark = rapid.SampledFrom([]float64{0, 0, 0.1, 0.3}).Draw(t, "watermark")
 	s.VLLM.ReserveFullISL = rapid.IntRange(0, 2).Draw(t, "reserve") > 0
@@ -78,6 +83,7 @@ func drawScarcity(t *rapid.T) engine.Settings {
 		seqs, tokens := rapid.IntRange(1, s.MaxNumSeqs).Draw(t, "active"), rapid.IntRange(1, s.MaxNumBatchedTokens).Draw(t, "scheduled tokens")
 		s.VLLM.MaxNumActiveSeqs, s.VLLM.MaxNumScheduledTokens = &seqs, &tokens
 	}
+
 	if err := paged.Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
@@ -99,6 +105,7 @@ func (f *drawnFleet) drawTiers(t *rapid.T) {
 	if f.HostBlocks == 0 && f.RemoteGBps == 0 {
 		f.Engine.EnablePrefixCaching = rapid.Bool().Draw(t, "caching")
 	}
+
 	f.Cheaper = rapid.IntRange(0, 3).Draw(t, "cheaper") == 0
 	f.TTLMs = rapid.SampledFrom([]float64{math.Inf(1), math.Inf(1), 3, 10, 40}).Draw(t, "ttl ms")
 	f.WithdrawMs = rapid.SampledFrom([]float64{math.Inf(1), 0, 0, 5}).Draw(t, "withdraw ms")
@@ -108,6 +115,7 @@ func (f *drawnFleet) drawRouters(t *rapid.T) {
 	local, global := routing.Policies(), routing.GlobalPolicies()
 	local = slices.DeleteFunc(local, func(p routing.LocalPolicy) bool { return p.Mode == "llm_d" || p.Mode == routing.VLLMDP }) // the literal model has no gauges
 	f.Local, f.Global = routing.Defaults(), routing.GlobalDefaults()
+
 	f.Local.Mode = local[rapid.IntRange(0, len(local)-1).Draw(t, "local")].Mode
 	f.Local.PrefixK = rapid.IntRange(1, 3).Draw(t, "prefix k")
 	f.Local.PreciseProbeTopK = rapid.IntRange(1, 3).Draw(t, "probes")
@@ -115,6 +123,7 @@ func (f *drawnFleet) drawRouters(t *rapid.T) {
 	weight := rapid.SampledFrom([]float64{0, 0.1, 0.5, 1})
 	f.Local.AffinityFanOut = rapid.IntRange(0, 3).Draw(t, "fan-out")
 	f.Local.LoadAlpha, f.Local.ScoreAlpha, f.Local.ScoreBeta = weight.Draw(t, "load alpha"), weight.Draw(t, "alpha"), weight.Draw(t, "beta")
+
 	f.Global.LengthPenaltyWeight, f.Global.LoadWeight, f.Global.CacheWeight = weight.Draw(t, "length weight"), weight.Draw(t, "load weight"), weight.Draw(t, "cache weight")
 	f.Global.Mode = global[rapid.IntRange(0, len(global)-1).Draw(t, "global")].Mode
 	f.Global.SpillLoad = rapid.SampledFrom([]float64{0, 0.5, 1}).Draw(t, "spill load")
@@ -126,13 +135,18 @@ func (f *drawnFleet) drawBuckets(t *rapid.T) {
 	for id := range rapid.IntRange(1, 3).Draw(t, "buckets") {
 		low += int32(rapid.IntRange(0, 2).Draw(t, "gap"))
 		b := routing.Bucket{
-			ID: int32(id), Name: fmt.Sprint("b", id), Min: low, Max: low + int32(rapid.IntRange(3, 20).Draw(t, "width")),
-			MaxSeqs: int32(f.Engine.MaxNumSeqs), BlockSize: int32(f.Engine.BlockSize),
+			ID:        int32(id),
+			Name:      fmt.Sprint("b", id),
+			Min:       low,
+			Max:       low + int32(rapid.IntRange(3, 20).Draw(t, "width")),
+			MaxSeqs:   int32(f.Engine.MaxNumSeqs),
+			BlockSize: int32(f.Engine.BlockSize),
 		}
 		low = b.Max + 1
 		f.Buckets = append(f.Buckets, b)
 		f.Sizes = append(f.Sizes, rapid.IntRange(1, 4).Draw(t, "instances"))
 	}
+
 	if rapid.Bool().Draw(t, "unlimited") {
 		f.Buckets[len(f.Buckets)-1].Max = routing.Unlimited
 	}
@@ -163,6 +177,7 @@ func (f *drawnFleet) drawCalls(t *rapid.T) {
 			known:    rapid.SampledFrom([]int{1, 1, 2, 0}).Draw(t, "known"),
 		}
 	})
+
 	at := 0.0
 	ties := rapid.IntRange(1, 2).Draw(t, "ties")
 	for row, d := range rapid.SliceOfN(call, 1, 24).Draw(t, "calls") {
@@ -175,7 +190,16 @@ func (f *drawnFleet) drawCalls(t *rapid.T) {
 // addCall adds a call that has been drawn.
 func (f *drawnFleet) addCall(row int, d randomCall, each int, atMs float64) {
 	n := max(0, len(d.prompt)*each-d.cut)
-	c := refsim.Call{Row: row, ID: fmt.Sprint("r", row), AtMs: atMs, Session: fmt.Sprint("s", d.session), Priority: d.priority, Prompt: n, Output: len(d.output)}
+	c := refsim.Call{
+		Row:      row,
+		ID:       fmt.Sprint("r", row),
+		AtMs:     atMs,
+		Session:  fmt.Sprint("s", d.session),
+		Priority: d.priority,
+		Prompt:   n,
+		Output:   len(d.output),
+	}
+
 	var output *token.Seq
 	if d.known > 0 {
 		c.Content = token.Blocks(d.prompt, each, n, 0)
@@ -185,6 +209,7 @@ func (f *drawnFleet) addCall(row int, d randomCall, each int, atMs float64) {
 		output = token.Blocks(d.output, 1, c.Output, 0)
 		c.Tokens = append(c.Tokens, d.output...)
 	}
+
 	f.calls, f.outputs = append(f.calls, c), append(f.outputs, output)
 }
 
@@ -200,17 +225,24 @@ func expandToTokens(ids []uint64, each, n int) []uint64 {
 func (f *drawnFleet) String() string {
 	var b strings.Builder
 	e := &f.Engine
-	fmt.Fprintf(&b, "bs %d blocks %d seqs %d budget %d chunked %v len %v async %v wm %v reserve %v; %s host %v\n", e.BlockSize, e.NumGPUBlocks, e.MaxNumSeqs, e.MaxNumBatchedTokens,
-		e.EnableChunkedPrefill, e.MaxModelLen != nil, e.VLLM.AsyncScheduling, e.VLLM.Watermark, e.VLLM.ReserveFullISL, f.Model.Name(), f.HostMs)
-	fmt.Fprintf(&b, "L1 %d at %v, remote %v after %v us, cheaper %v, ttl %v withdraw %v; %s %s delay %v seed %d\n", f.HostBlocks, f.HostGBps, f.RemoteGBps, f.RemoteLatencyUs,
-		f.Cheaper, f.TTLMs, f.WithdrawMs, f.Global.Mode, f.Local.Mode, f.Global.ViewDelayMs, f.Seed)
+	fmt.Fprintf(&b, "bs %d blocks %d seqs %d budget %d chunked %v len %v async %v wm %v reserve %v; %s host %v\n",
+		e.BlockSize, e.NumGPUBlocks, e.MaxNumSeqs, e.MaxNumBatchedTokens,
+		e.EnableChunkedPrefill, e.MaxModelLen != nil, e.VLLM.AsyncScheduling,
+		e.VLLM.Watermark, e.VLLM.ReserveFullISL, f.Model.Name(), f.HostMs)
+	fmt.Fprintf(&b, "L1 %d at %v, remote %v after %v us, cheaper %v, ttl %v withdraw %v; %s %s delay %v seed %d\n",
+		f.HostBlocks, f.HostGBps, f.RemoteGBps, f.RemoteLatencyUs,
+		f.Cheaper, f.TTLMs, f.WithdrawMs,
+		f.Global.Mode, f.Local.Mode, f.Global.ViewDelayMs, f.Seed)
+
 	for i := range f.Buckets {
 		fmt.Fprintf(&b, "%d..%d x%d  ", f.Buckets[i].Min, f.Buckets[i].Max, f.Sizes[i])
 	}
 	fmt.Fprintf(&b, "; %+v", e.VLLM)
+
 	for i := range f.calls {
 		c := &f.calls[i]
-		fmt.Fprintf(&b, "\n%s at %v: %d/%d priority %d, %v", c.ID, c.AtMs, c.Prompt, c.Output, c.Priority, c.Tokens)
+		fmt.Fprintf(&b, "\n%s at %v: %d/%d priority %d, %v",
+			c.ID, c.AtMs, c.Prompt, c.Output, c.Priority, c.Tokens)
 	}
 	return b.String()
 }
@@ -222,27 +254,47 @@ func (f *drawnFleet) buildService(t *rapid.T, ledger *metrics.Ledger, log func(*
 	for id, n := range f.Sizes {
 		tiers := &TierSettings{
 			BlockSize: f.Engine.BlockSize, HostBlocks: f.HostBlocks, Remote: f.RemoteGBps > 0, Cheaper: f.Cheaper,
-			Wires:      Wires{BlockBytes: f.BlockBytes, HostGBps: f.HostGBps, RemoteGBps: f.RemoteGBps, RemoteLatMs: f.RemoteLatencyUs / 1000},
+			Wires: Wires{
+				BlockBytes:  f.BlockBytes,
+				HostGBps:    f.HostGBps,
+				RemoteGBps:  f.RemoteGBps,
+				RemoteLatMs: f.RemoteLatencyUs / 1000,
+			},
 			Visibility: kvcache.Visibility{TTLMs: f.TTLMs, WithdrawMs: f.WithdrawMs},
 		}
+
 		var instances []*Instance
 		for i := range n {
 			instances = append(instances, NewInstance(int32(id), int32(i), Equipment{
-				Rank: paged.New(&f.Engine), BlockSize: f.Engine.BlockSize, Model: f.Model, HostMs: f.HostMs, Ledger: ledger,
+				Rank:      paged.New(&f.Engine),
+				BlockSize: f.Engine.BlockSize,
+				Model:     f.Model,
+				HostMs:    f.HostMs,
+				Ledger:    ledger,
 			}))
 		}
+
 		pool, err := NewBucket(instances, Setup{
-			Placement: routing.New(f.Local, f.Seed), BlockSize: f.Engine.BlockSize, Tiers: tiers, Ledger: ledger,
-			Price: Price(f.Model, budget), Transfers: func(x *Transfer) { transfers(id, x) },
+			Placement: routing.New(f.Local, f.Seed),
+			BlockSize: f.Engine.BlockSize,
+			Tiers:     tiers,
+			Ledger:    ledger,
+			Price:     Price(f.Model, budget),
+			Transfers: func(x *Transfer) { transfers(id, x) },
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		pools = append(pools, pool)
 	}
+
 	return NewBuckets(f.Buckets, pools, ServiceSetup{
-		Router: routing.NewGlobal(f.Global), Ledger: ledger, ViewDelayMs: f.Global.ViewDelayMs,
-		Log: log, Modes: [2]string{f.Global.Mode, f.Local.Mode}, LoadAlpha: f.Local.LoadAlpha,
+		Router:      routing.NewGlobal(f.Global),
+		Ledger:      ledger,
+		ViewDelayMs: f.Global.ViewDelayMs,
+		Log:         log,
+		Modes:       [2]string{f.Global.Mode, f.Local.Mode},
+		LoadAlpha:   f.Local.LoadAlpha,
 	})
 }
 
@@ -263,13 +315,16 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 			a.decisions = append(a.decisions, string(d.AppendJSON(nil)))
 			return nil
 		},
-		func(bucket int, x *Transfer) { a.transfers[bucket] = append(a.transfers[bucket], tellTransfer(x)) })
+		func(bucket int, x *Transfer) {
+			a.transfers[bucket] = append(a.transfers[bucket], tellTransfer(x))
+		})
 	s.Relax(relaxed)
 	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	left, now := f.calls, 0.0
 	for rounds := 0; ; rounds++ {
 		next := s.NextMs()
@@ -287,6 +342,7 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 		if rounds > 1<<15 {
 			t.Fatal("it does not come to an end")
 		}
+
 		now = max(now, next)
 		must(s.Settle(now, func(Ended) {}))
 		for len(left) > 0 && left[0].AtMs <= now {
@@ -294,12 +350,29 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 			left = left[1:]
 			row := ledger.Open(metrics.Label{Request: c.ID}, now, int32(c.Prompt), int32(c.Output))
 			must(s.Place(
-				&routing.Request{Row: row, ID: c.ID, InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1},
-				&engine.Request{Row: row, ID: c.ID, Prompt: c.Content, Output: f.outputs[row], InputTokens: int32(c.Prompt), MaxTokens: int32(c.Output), Priority: int32(c.Priority), Arrival: c.Arrival},
+				&routing.Request{
+					Row:         row,
+					ID:          c.ID,
+					InputTokens: int32(c.Prompt),
+					Session:     c.Session,
+					Prompt:      c.Content,
+					Rank:        -1,
+				},
+				&engine.Request{
+					Row:         row,
+					ID:          c.ID,
+					Prompt:      c.Content,
+					Output:      f.outputs[row],
+					InputTokens: int32(c.Prompt),
+					MaxTokens:   int32(c.Output),
+					Priority:    int32(c.Priority),
+					Arrival:     c.Arrival,
+				},
 				now))
 		}
 		must(s.Start(now))
 	}
+
 	for n := range ledger.Len() {
 		a.rows = append(a.rows, tellRow(ledger.Row(int32(n))))
 	}
@@ -314,7 +387,9 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 
 func tellTransfer(x *Transfer) string {
 	return fmt.Sprintf("row %d instance %d host %v owner %d: %d blocks from %d, %d moved; %v %v %v",
-		x.Row, x.Instance, x.Source.Host, x.Source.Owner, x.Source.Blocks, x.Source.From, x.Moved, x.AskedMs, x.StartMs, x.EndMs)
+		x.Row, x.Instance, x.Source.Host, x.Source.Owner,
+		x.Source.Blocks, x.Source.From, x.Moved,
+		x.AskedMs, x.StartMs, x.EndMs)
 }
 
 func tellPasses(in *Instance) string {
@@ -330,10 +405,14 @@ func tellRow(r *metrics.Row) string {
 	if r.Status == metrics.Failed || reason == metrics.ContextClipped {
 		reason = ""
 	}
+
 	t := &r.Tiers
 	return fmt.Sprintf("%v %s at %d/%d: submit %v admit %v end %v, %d/%d cached, %d preemptions, predicted %d, blocks %d %d %d %d, %d stale, waited %v, tokens %v",
-		r.Status, reason, r.Bucket, r.Instance, r.SubmitMs, r.AdmitMs, r.EndMs, r.CachedTokens, r.CachedMax, r.Preemptions,
-		t.PredictedPrefix, t.L0, t.L1, t.Remote, t.Miss, t.RemoteStale, t.LoadWaitMs, r.TokenMs)
+		r.Status, reason, r.Bucket, r.Instance,
+		r.SubmitMs, r.AdmitMs, r.EndMs,
+		r.CachedTokens, r.CachedMax, r.Preemptions,
+		t.PredictedPrefix, t.L0, t.L1, t.Remote, t.Miss,
+		t.RemoteStale, t.LoadWaitMs, r.TokenMs)
 }
 
 // playPlainly runs the calls on the reference implementation.
@@ -342,6 +421,7 @@ func (f *drawnFleet) playPlainly(t *rapid.T) *serviceResults {
 	if err := v.Run(f.calls); err != nil {
 		t.Fatal(err)
 	}
+
 	a := &serviceResults{decisions: v.Decisions}
 	for i := range v.Rows {
 		r := &v.Rows[i]
@@ -349,16 +429,23 @@ func (f *drawnFleet) playPlainly(t *rapid.T) *serviceResults {
 			t.Fatalf("%s has no end", f.calls[i].ID)
 		}
 		a.rows = append(a.rows, fmt.Sprintf("%v %s at %d/%d: submit %v admit %v end %v, %d/%d cached, %d preemptions, predicted %d, blocks %d %d %d %d, %d stale, waited %v, tokens %v",
-			r.Status, r.Reason, r.Bucket, r.Instance, r.SubmitMs, r.AdmitMs, r.EndMs, r.Cached, r.CachedMax, r.Preemptions,
-			r.Predicted, r.L0, r.L1, r.Remote, r.Miss, r.RemoteStale, r.LoadWaitMs, r.TokenMs))
+			r.Status, r.Reason, r.Bucket, r.Instance,
+			r.SubmitMs, r.AdmitMs, r.EndMs,
+			r.Cached, r.CachedMax, r.Preemptions,
+			r.Predicted, r.L0, r.L1, r.Remote, r.Miss,
+			r.RemoteStale, r.LoadWaitMs, r.TokenMs))
 	}
+
 	for _, b := range v.Accounts() {
 		var transfers []string
 		for _, x := range b.Transfers {
 			transfers = append(transfers, fmt.Sprintf("row %d instance %d host %v owner %d: %d blocks from %d, %d moved; %v %v %v",
-				x.Row, x.Instance, x.Host, x.Owner, x.Blocks, x.From, x.Moved, x.AskedMs, x.StartMs, x.EndMs))
+				x.Row, x.Instance, x.Host, x.Owner,
+				x.Blocks, x.From, x.Moved,
+				x.AskedMs, x.StartMs, x.EndMs))
 		}
 		a.transfers = append(a.transfers, transfers)
+
 		for _, ends := range b.Passes {
 			var text strings.Builder
 			for _, ms := range ends {
@@ -384,6 +471,7 @@ func (a *serviceResults) expectEqual(t *rapid.T, want *serviceResults) {
 			}
 		}
 	}
+
 	for b := range want.transfers {
 		same(fmt.Sprintf("bucket %d, transfer", b), a.transfers[b], want.transfers[b])
 	}
@@ -397,6 +485,7 @@ func TestTheServiceMatchesTheReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawFleet(t)
 		want := f.playPlainly(t)
+
 		f.runRealService(t, false).expectEqual(t, want)
 		f.runRealService(t, true).expectEqual(t, want)
 	})
@@ -416,6 +505,7 @@ func TestLazyAdvancingChangesNothing(t *testing.T) {
 		for i := range f.Buckets {
 			f.Buckets[i].BlockSize = int32(e.BlockSize)
 		}
+
 		f.runRealService(t, true).expectEqual(t, f.runRealService(t, false))
 	})
 }

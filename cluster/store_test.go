@@ -24,10 +24,12 @@ const sharedBlocks = "0:65/1@1 1000:65/1@1"
 func TestAReadFromTheStoreTakesTheSlowerOfItsRates(t *testing.T) {
 	r := storeRig(2, 0)
 	p := r.playCalls(t, sharedBlocks)
+
 	row := p.rows[1]
 	expect.Same(t, "blocks, wait, first token", fmt.Sprint(row.Tiers.Storage, row.Tiers.LoadWaitMs, row.FirstMs), "4 11 1111")
 	expect.Same(t, "use", p.service.StoreUses(0), []cluster.StoreUse{{Size: 100, Used: 4, Written: 4e6, Read: 4e6, LinkBusyMs: 4, ReaderBusyMs: 8}})
 
+	// Two readers share the store's link, which needs 16 ms for the blocks of each.
 	r = storeRig(3, 0)
 	r.tiers.Store.TotalGBps = 0.25
 	p = r.playCalls(t, sharedBlocks+" 1000:65/1@1")
@@ -47,9 +49,12 @@ func TestWithAHostMemoryARequestWaitsForItsPrefetch(t *testing.T) {
 	} {
 		r := storeRig(2, 10)
 		c.change(r.tiers)
+
 		row := r.playCalls(t, sharedBlocks).rows[1]
+
 		expect.Same(t, name, fmt.Sprint(row.Tiers.Storage, row.Tiers.L1, row.Tiers.PrefetchMs, row.FirstMs), c.want)
 	}
+
 	// SGLang's timeout for 64 tokens is 1,015.625 ms, and the blocks take 8.
 	for latencyMs, slow := range map[float64]int{1007.625: 0, 1007.75: 1} {
 		r := storeRig(2, 10)
@@ -62,8 +67,14 @@ func TestAStoreGrowsWithItsInstancesAndOutlivesThem(t *testing.T) {
 	r := storeRig(3, 0)
 	r.tiers.Store.SharedBy = 2
 	r.tiers.Store.BlocksPerInstance = 10
-	r.faults = []fleet.Fault{instanceFault(fleet.Restart, 0, 500, 5), instanceFault(fleet.Restart, 1, 500, 5), instanceFault(fleet.Restart, 2, 600, 5)}
+	r.faults = []fleet.Fault{
+		instanceFault(fleet.Restart, 0, 500, 5),
+		instanceFault(fleet.Restart, 1, 500, 5),
+		instanceFault(fleet.Restart, 2, 600, 5),
+	}
+
 	p := r.playCalls(t, sharedBlocks)
+
 	uses := p.service.StoreUses(0)
 	expect.Same(t, "stores and sizes", fmt.Sprint(len(uses), uses[0].Size, uses[1].Size), "2 120 110")
 	expect.Same(t, "a successor reads", fmt.Sprint(p.rows[1].Instance >= 3, p.rows[1].Tiers.Storage), "true 4")
@@ -82,7 +93,9 @@ func TestAFaultDelaysOrEndsAFetchFromItsInstance(t *testing.T) {
 		r.tiers.Remote = true
 		r.tiers.Wires.RemoteGBps = 0.1
 		r.faults = faults
+
 		row := r.playCalls(t, sharedBlocks).rows[1]
+
 		expect.Same(t, "remote blocks and first token", fmt.Sprint(row.Tiers.Remote, row.FirstMs), want)
 	}
 }
@@ -105,6 +118,7 @@ func TestACheaperLoadMustBeatComputing(t *testing.T) {
 			r.setUp = func(s *cluster.Setup) {
 				s.Price = func(tokens int64) (float64, bool) { return priceMs * float64(tokens) / 64, true }
 			}
+
 			expect.Same(t, fmt.Sprint(name, " ", priceMs), r.playCalls(t, sharedBlocks).rows[1].Tiers.Storage, want)
 		}
 	}
@@ -114,8 +128,10 @@ func TestAStoreCountsTheBlocksThatItGetsAgain(t *testing.T) {
 	r := storeRig(1, 0)
 	r.tiers.Store.Blocks = 4
 	r.engine.NumGPUBlocks = 1 + 5
+
 	// The second prompt displaces the first one from the GPU and from the store.
 	use := r.playCalls(t, "0:65/1@1 1000:65/1@2 2000:65/1@1").service.StoreUses(0)[0]
+
 	expect.Same(t, "written, again and read", fmt.Sprint(use.Written, use.Rewritten, use.Read), fmt.Sprint(12e6, 4, 0))
 }
 
@@ -123,6 +139,7 @@ func TestAnOutputReachesTheLowerTiersAsPartOfAPromptOrIfTheyKeepOutputs(t *testi
 	// The first call has 2 blocks of prompt and computes 2 of output, which the second call's prompt repeats.
 	output := token.Stream(2, 33)
 	nextTurn := token.Stream(1, 32).Extend(32, output)
+
 	for name, c := range map[string]struct {
 		hostBlocks          int
 		keepsOutputs, hits  bool
@@ -138,9 +155,11 @@ func TestAnOutputReachesTheLowerTiersAsPartOfAPromptOrIfTheyKeepOutputs(t *testi
 		r.tiers.KeepsOutputs = c.keepsOutputs
 		r.tiers.KeepsHits = c.hits
 		m := r.withManualClock(t)
+
 		m.sendCalls(0, "32/33@1", func(e *engine.Request) { e.Output = output })
 		m.advanceTo(900)
 		expect.Same(t, name, m.service.StoreUses(0)[0].Used, c.afterOne)
+
 		m.sendCalls(1000, "65/1", func(e *engine.Request) { e.Prompt = nextTurn })
 		expect.Same(t, name, m.runToEnd().service.StoreUses(0)[0].Used, c.afterBoth)
 	}

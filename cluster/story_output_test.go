@@ -17,10 +17,13 @@ func (s *clusterStory) formatInstance(ms float64, err error) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
+
 	in := s.instances[0]
 	l := in.Load(ms)
 	return fmt.Sprintf("at %v: %d running, %d waiting; passes: %d decided, %d complete\n%s%s",
-		ms, l.Running, l.Waiting, in.timeline.numScheduled, in.timeline.numCompleted, s.formatEndedRequests(), s.formatNextEvent())
+		ms, l.Running, l.Waiting,
+		in.timeline.numScheduled, in.timeline.numCompleted,
+		s.formatEndedRequests(), s.formatNextEvent())
 }
 
 // formatEndedRequests formats the ended requests.
@@ -46,6 +49,7 @@ func (s *clusterStory) formatNextEvent() string {
 	if s.cluster != nil {
 		what, next = "to be settled", s.cluster.NextMs()
 	}
+
 	if math.IsInf(next, 1) {
 		return what + " next: never"
 	}
@@ -65,6 +69,7 @@ func (s *clusterStory) formatRows(*testing.T, *datadriven.TestData) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "request\tstatus\tinstance\tsubmit\tadmit\tfirst\tsecond\tlast\tend\ttokens\treason")
+
 	for i, name := range s.names {
 		r := s.ledger.Row(int32(i))
 		fmt.Fprintf(w, "%s\t%s\t%s", name, r.Status, orDash(float64(r.Instance)))
@@ -77,6 +82,7 @@ func (s *clusterStory) formatRows(*testing.T, *datadriven.TestData) string {
 		}
 		fmt.Fprintf(w, "\t%d of %d\t%s\n", r.OutputTokens, r.RequestedTokens, reason)
 	}
+
 	w.Flush()
 	return b.String()
 }

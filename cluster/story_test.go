@@ -150,9 +150,11 @@ func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) strin
 	n, name := 1, "round_robin"
 	td.MaybeScanArgs(t, "instances", &n)
 	td.MaybeScanArgs(t, "placement", &name)
+
 	for i := range n {
 		s.instances = append(s.instances, NewInstance(0, int32(i), s.parseEquipment(t, td)))
 	}
+
 	if name == "round_robin" {
 		s.placement = routing.New(routing.Defaults(), 42)
 	} else if double, known := fakePlacements[name]; known {
@@ -160,6 +162,7 @@ func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) strin
 	} else {
 		td.Fatalf(t, "unknown placement %q", name)
 	}
+
 	s.cluster = New(s.instances, s.placement)
 	return s.formatNextEvent()
 }
@@ -167,6 +170,7 @@ func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) strin
 func (s *clusterStory) parseEquipment(t *testing.T, td *datadriven.TestData) Equipment {
 	settings := engine.Defaults()
 	settings.Rules, settings.NumGPUBlocks, settings.BlockSize, settings.MaxNumSeqs, settings.MaxNumBatchedTokens = "aisimulate", 64, 4, 4, 64
+
 	td.MaybeScanArgs(t, "rules", &settings.Rules)
 	td.MaybeScanArgs(t, "blocks", &settings.NumGPUBlocks)
 	td.MaybeScanArgs(t, "budget", &settings.MaxNumBatchedTokens)
@@ -177,6 +181,7 @@ func (s *clusterStory) parseEquipment(t *testing.T, td *datadriven.TestData) Equ
 	if err := paged.Resolve(&settings); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	model := latency.Fixed{PrefillMs: 10, DecodeMs: 2}
 	td.MaybeScanArgs(t, "prefill", &model.PrefillMs)
 	td.MaybeScanArgs(t, "decode", &model.DecodeMs)
@@ -202,10 +207,12 @@ func (s *clusterStory) openArrivalRows(t *testing.T, td *datadriven.TestData) []
 	for _, text := range strings.Split(td.Input, "\n") {
 		var a arrivalLine
 		r := &a.request
-		n, _ := fmt.Sscanf(text, "%s %d/%d at=%g priority=%d", &r.ID, &r.InputTokens, &r.MaxTokens, &a.atMs, &r.Priority)
+		n, _ := fmt.Sscanf(text, "%s %d/%d at=%g priority=%d",
+			&r.ID, &r.InputTokens, &r.MaxTokens, &a.atMs, &r.Priority)
 		if n < 4 {
 			td.Fatalf(t, "%q: want a name, IN/OUT, at=MS, and perhaps priority=N", text)
 		}
+
 		r.Row = s.ledger.Open(metrics.Label{Request: r.ID}, a.atMs, r.InputTokens, r.MaxTokens)
 		r.Arrival = float64(r.Row)
 		s.names = append(s.names, r.ID)
@@ -253,6 +260,7 @@ func (s *clusterStory) cancelRequest(t *testing.T, td *datadriven.TestData) stri
 	if err := s.instances[0].AdvanceTo(ms); err != nil {
 		return "error: " + err.Error()
 	}
+
 	if !s.instances[0].Cancel(int32(row), metrics.Cancelled, metrics.ClientCancelled, ms) {
 		return "the instance does not have it"
 	}
@@ -279,6 +287,7 @@ func (s *clusterStory) placeRequests(t *testing.T, td *datadriven.TestData) stri
 	for _, a := range s.openArrivalRows(t, td) {
 		r := routing.Request{Row: a.request.Row, InputTokens: a.request.InputTokens, Rank: -1}
 		err := s.cluster.Place(&r, &a.request, a.atMs)
+
 		row := s.ledger.Row(a.request.Row)
 		switch {
 		case err != nil:
@@ -327,6 +336,7 @@ func (s *clusterStory) runToEnd(t *testing.T, td *datadriven.TestData) string {
 		if math.IsInf(next, 1) {
 			return fmt.Sprintf("%sat %v nothing is left to do", ended.String(), now)
 		}
+
 		now = next
 		if s.cluster == nil {
 			if err := s.instances[0].Finish(now); err != nil {
@@ -335,6 +345,7 @@ func (s *clusterStory) runToEnd(t *testing.T, td *datadriven.TestData) string {
 			ended.WriteString(s.formatEndedRequests())
 			continue
 		}
+
 		more, err := s.settleAt(now)
 		if err != nil {
 			return "error: " + err.Error()

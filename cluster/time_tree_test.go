@@ -12,10 +12,12 @@ func TestATimeTreeFindsTheInstancesThatAreDue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var a timeTree
 		plain := slices.Repeat([]float64{math.Inf(1)}, 200)
+
 		for range 30 {
 			i, ms := rapid.IntRange(0, 199).Draw(t, "instance"), rapid.SampledFrom([]float64{1, 2, 3, math.Inf(1), math.Inf(-1)}).Draw(t, "ms")
 			a.set(i, ms)
 			plain[i] = ms
+
 			var due idSet
 			a.collectDue(2, &due)
 			next := -1
@@ -44,7 +46,9 @@ func TestRequestsInTransitArriveInOrder(t *testing.T) {
 			q.push(u)
 			plain = append(plain, u)
 		}
+
 		q.remove(2)
+
 		slices.SortFunc(plain, func(a, b delayedRequest) int { return a.compare(&b) })
 		for _, want := range plain {
 			if want.request.Row != 2 && q.pop().request.Row != want.request.Row {

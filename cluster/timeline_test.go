@@ -19,7 +19,9 @@ func TestPassesThatCannotOverlapEndAsAStretchDoes(t *testing.T) {
 	durations := []float64{6.698815, 6.698861, 6.698907, 6.698953, 6.698999, 6.699045, 6.699091}
 	planned := slices.Clone(durations)
 	line.nowMs = 53.50020244
+
 	line.toEndTimes(line.nowMs, planned)
+
 	for i, ms := range durations {
 		line.addPass(latency.Duration{DecodeMs: ms}, 1)
 		if line.endMs != planned[i] {

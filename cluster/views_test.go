@@ -41,6 +41,7 @@ func (r bucketRig) observeOverlaps(t fataler, lagMs float64, calls string) (onGP
 			withHost = append(withHost, fmt.Sprint(v.(routing.Offloading).OverlapWithHost()))
 		}}, lagMs}
 	}
+
 	r.playCalls(t, calls)
 	return onGPU, withHost
 }
@@ -48,6 +49,7 @@ func (r bucketRig) observeOverlaps(t fataler, lagMs float64, calls string) (onGP
 func TestKVEventsArriveALagAfterTheEndOfTheirPass(t *testing.T) {
 	r := newRig(2)
 	r.engine.NumGPUBlocks = 1 + 4
+
 	for name, c := range map[string]struct {
 		lagMs       float64
 		calls, want string
@@ -71,6 +73,7 @@ func TestKVEventsArriveALagAfterTheEndOfTheirPass(t *testing.T) {
 		expect.Same(t, name, onGPU[len(onGPU)-1], c.want)
 		expect.Same(t, "no host memory", withHost[len(withHost)-1], "[]")
 	}
+
 	r.tiers = tiersOf(10, nil)
 	onGPU, withHost := r.observeOverlaps(t, 0, "0:64/1@1 0:1/1 200:32/1 400:64/1@1")
 	expect.Same(t, "the host keeps what the GPU evicts", onGPU[3]+withHost[3], "[2 0][4 0]")
@@ -79,10 +82,18 @@ func TestKVEventsArriveALagAfterTheEndOfTheirPass(t *testing.T) {
 func TestTheIndexHasEachChunkOfAPromptOnceItsEventArrives(t *testing.T) {
 	r := newRig(1)
 	r.engine.MaxNumBatchedTokens = 32 // two blocks in each pass of 100 ms
-	for atMs, want := range map[int]string{129: "[0]", 130: "[2]", 329: "[4]", 330: "[6]", 900: "[8]"} {
+
+	for atMs, want := range map[int]string{
+		129: "[0]",
+		130: "[2]",
+		329: "[4]",
+		330: "[6]",
+		900: "[8]",
+	} {
 		onGPU, _ := r.observeOverlaps(t, 30, fmt.Sprintf("0:128/1@1 %d:128/1@1", atMs))
 		expect.Same(t, atMs, onGPU[1], want)
 	}
+
 	// The third call stores blocks 2 and 3 of its text, right after blocks 0 and 1 of another.
 	onGPU, _ := r.observeOverlaps(t, 0, "0:32/1@1 200:32/1@2 200:64/1@1 900:64/1@1 900:64/1@2")
 	expect.Same(t, "two prompts", onGPU[3:], []string{"[4]", "[2]"})
@@ -92,10 +103,12 @@ func TestShortcutsChangeNoKVEvent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r, calls := drawRig(t)
 		lagMs := oneOf(t, "lag", 0.0, 7, 90)
+
 		quick, _ := r.observeOverlaps(t, lagMs, calls)
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
 		plain, _ := r.observeOverlaps(t, lagMs, calls)
+
 		if fmt.Sprint(quick) != fmt.Sprint(plain) {
 			t.Fatalf("%s\n%v\nwant\n%v", calls, quick, plain)
 		}
@@ -116,7 +129,9 @@ func TestARouterCountsTheRequestsInTransitButAServersGaugeDoesNot(t *testing.T) 
 			}
 		}}
 	}
+
 	// The ranks take turns. At 60 the first call runs, the next two wait for its pass, and the fourth is in transit.
 	r.playCalls(t, "0:1/1 10:2/1 20:4/1 50:8/1 60:16/1")
+
 	expect.Same(t, "ranks", seen, []string{"1+1 of 5 tokens, gauge 0", "0+2 of 10 tokens, gauge 0"})
 }

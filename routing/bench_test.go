@@ -17,6 +17,7 @@ func BenchmarkDecision(b *testing.B) {
 				s.Mode = p.Mode
 				router := routing.New(s, 42)
 				announceTopology(router, v)
+
 				for b.Loop() {
 					v.Asked = v.Asked[:0]
 					if _, _, err := router.Place(&r, v, 0); err != nil {
@@ -35,6 +36,7 @@ func BenchmarkLine(b *testing.B) {
 	var d routing.Decision
 	var text []byte
 	r.Decision = &d
+
 	for b.Loop() {
 		d.Reset()
 		d.SeeInstances(v, 0.1)

@@ -18,10 +18,12 @@ func TestBestDoesNotDependOnOfferOrder(t *testing.T) {
 			ids = append(ids, i)
 			scores[i] = float64(rapid.IntRange(0, 2).Draw(t, "score"))
 		}
+
 		best := routing.NewBest(v, 0.1)
 		for _, i := range rapid.Permutation(ids).Draw(t, "order") {
 			best.Offer(i, scores[i])
 		}
+
 		want := 0
 		for i := range v.Loads {
 			load, least := routing.Load(v.Loads[i], 0.1), routing.Load(v.Loads[want], 0.1)

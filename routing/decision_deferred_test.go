@@ -36,9 +36,18 @@ func TestALogOfManyCandidatesNeedNotReadThemAll(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := routing.Defaults()
 		s.Mode = rapid.SampledFrom(routing.Policies()).Draw(t, "router").Mode
-		v := &routingtest.View{Away: []int{3}, Price: func(n int64) float64 { return float64(n) }}
+		v := &routingtest.View{
+			Away:  []int{3},
+			Price: func(n int64) float64 { return float64(n) },
+		}
 		for _, n := range rapid.SliceOfN(rapid.IntRange(0, 63), 64, 80).Draw(t, "states") {
-			v.Loads = append(v.Loads, engine.Load{Waiting: n % 2, Running: n / 2 % 4, BlocksUsed: n / 8, BlocksTotal: 9, PrefillTokens: n % 5})
+			v.Loads = append(v.Loads, engine.Load{
+				Waiting:       n % 2,
+				Running:       n / 2 % 4,
+				BlocksUsed:    n / 8,
+				BlocksTotal:   9,
+				PrefillTokens: n % 5,
+			})
 			v.Prefixes = append(v.Prefixes, int32(n%3))
 		}
 		prompt := token.Stream(2, rapid.SampledFrom([]int{9, 300}).Draw(t, "prompt"))
@@ -55,7 +64,12 @@ func TestALogOfManyCandidatesNeedNotReadThemAll(t *testing.T) {
 			} else {
 				d.SeeInstances(v, s.LoadAlpha)
 			}
-			c, queued, err := p.Place(&routing.Request{Rank: -1, InputTokens: int32(prompt.Len()), Prompt: prompt, Decision: d}, v, 0)
+			c, queued, err := p.Place(&routing.Request{
+				Rank:        -1,
+				InputTokens: int32(prompt.Len()),
+				Prompt:      prompt,
+				Decision:    d,
+			}, v, 0)
 			if err != nil {
 				t.Skip(err)
 			}

@@ -43,7 +43,9 @@ func (p *OneEach) Settled(_ float64, released []routing.Choice) []routing.Choice
 }
 
 func (p *OneEach) Topology(c routing.Change, _ float64, released []routing.Choice) []routing.Choice {
-	p.ready = slices.DeleteFunc(p.ready, func(w routing.Change) bool { return w.Worker == c.Worker })
+	p.ready = slices.DeleteFunc(p.ready, func(w routing.Change) bool {
+		return w.Worker == c.Worker
+	})
 	if c.State == routing.Ready {
 		p.ready = append(p.ready, c)
 	}
@@ -61,10 +63,12 @@ func (p *OneEach) Pending() int { return len(p.queue) }
 func ExamplePlacement() {
 	var p routing.Placement = &OneEach{busy: map[int32]bool{}}
 	p.Topology(routing.Change{State: routing.Ready, Targets: []int32{0}}, 0, nil)
+
 	for row := range int32(2) {
 		_, queued, _ := p.Place(&routing.Request{Row: row, Rank: -1}, nil, 0)
 		fmt.Println("request", row, "queued:", queued)
 	}
+
 	fmt.Println("released:", p.Tell(routing.Notice{Kind: engine.Finished}, 5, nil)[0].Row)
 	// Output:
 	// request 0 queued: false

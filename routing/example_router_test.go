@@ -47,6 +47,7 @@ func Example_router() {
 	}
 	request := &routing.Request{InputTokens: 1000, Rank: -1}
 	router := mostFree.New(routing.Defaults(), nil)
+
 	choice, _, err := router.Place(request, view, 0)
 	fmt.Println(choice.Target, choice.Reason, err)
 	// Output: 1 most_free_blocks <nil>

@@ -35,6 +35,7 @@ func printChoice(router routing.LocalRouter) {
 		fmt.Println(err)
 		return
 	}
+
 	fmt.Printf("to %d: %s", c.Target, c.Reason)
 	if c.DelayMs > 0 {
 		fmt.Printf(", %v ms later", c.DelayMs)
@@ -130,6 +131,7 @@ func printBucketChoice(router routing.GlobalRouter) {
 			Prefix: 20,
 		},
 	}
+
 	c, err := router.RouteBucket(&routing.Request{InputTokens: 2000}, buckets)
 	if err != nil {
 		fmt.Println(err)

@@ -22,6 +22,7 @@ func drawView(t *rapid.T) (*routingtest.View, routing.Request) {
 		Block: rapid.SampledFrom([]int{1, 4, 64}).Draw(t, "block"),
 		Price: func(tokens int64) float64 { return float64(tokens) / 10 },
 	}
+
 	r := routing.Request{Rank: -1, InputTokens: rapid.Int32Range(0, 300).Draw(t, "tokens")}
 	r.Session = rapid.SampledFrom([]string{"", "a", "b", "ä"}).Draw(t, "session")
 	if rapid.Bool().Draw(t, "known") {
@@ -31,6 +32,7 @@ func drawView(t *rapid.T) (*routingtest.View, routing.Request) {
 	if rapid.Bool().Draw(t, "remote") {
 		v.Fetch = func(blocks int32) float64 { return 0.5 + float64(blocks) }
 	}
+
 	few := rapid.IntRange(0, 3) // so that ties are common
 	for i := range n {
 		total := 10
@@ -54,6 +56,7 @@ func drawSettings(t *rapid.T) routing.Settings {
 	for _, p := range routing.Policies() {
 		modes = append(modes, p.Mode)
 	}
+
 	s.Mode = rapid.SampledFrom(modes).Draw(t, "mode")
 	s.PrefixK = rapid.IntRange(1, 3).Draw(t, "prefix_k")
 	s.AffinityFanOut = rapid.IntRange(0, 5).Draw(t, "fan_out")
@@ -78,6 +81,7 @@ func TestDrainingTargetsAreNeverChosenOrProbed(t *testing.T) {
 		v, r := drawView(t)
 		p := routing.New(drawSettings(t), rapid.Uint64().Draw(t, "seed"))
 		announceTopology(p, v)
+
 		for range 3 {
 			c, queued, err := p.Place(&r, v, 0)
 			switch {
@@ -92,6 +96,7 @@ func TestDrainingTargetsAreNeverChosenOrProbed(t *testing.T) {
 			case v.Draining(int(c.Target)):
 				t.Fatalf("chose draining target %d", c.Target)
 			}
+
 			for _, i := range v.Asked {
 				if v.Draining(i) {
 					t.Fatalf("probed draining target %d", i)
@@ -109,20 +114,24 @@ func TestLoggingDoesNotChangeTheChoice(t *testing.T) {
 		quiet, noted := routing.New(s, seed), routing.New(s, seed)
 		announceTopology(quiet, v)
 		announceTopology(noted, v)
+
 		want, _, errQuiet := quiet.Place(&r, v, 0)
 		var d routing.Decision
 		d.SeeInstances(v, s.LoadAlpha)
 		r.Decision = &d
 		got, _, err := noted.Place(&r, v, 0)
+
 		if (err != nil) != (errQuiet != nil) || got != want {
 			t.Fatalf("%v (%v) with a record, %v (%v) without", got, err, want, errQuiet)
 		}
 		if err != nil {
 			return
 		}
+
 		if len(d.Considered) > 0 && !slices.Contains(d.Considered, got.Target) {
 			t.Fatalf("to %d, considered %v", got.Target, d.Considered)
 		}
+
 		lowest, scored := math.Inf(1), false
 		for _, i := range d.Instances {
 			if i.Score != nil {
@@ -143,14 +152,23 @@ func randomBuckets(t *rapid.T) []routingtest.Bucket {
 	for i := range rapid.IntRange(1, 5).Draw(t, "buckets") {
 		from += rapid.Int32Range(0, 5).Draw(t, "gap")
 		b := routingtest.Bucket{
-			Is:     routing.Bucket{Name: fmt.Sprint("b", i), Min: from, MaxSeqs: rapid.Int32Range(0, 8).Draw(t, "seqs"), BlockSize: 4},
-			Has:    routing.Counts{Active: rapid.Int32Range(0, 9).Draw(t, "active"), Instances: rapid.Int32Range(1, 3).Draw(t, "instances")},
+			Is: routing.Bucket{
+				Name:      fmt.Sprint("b", i),
+				Min:       from,
+				MaxSeqs:   rapid.Int32Range(0, 8).Draw(t, "seqs"),
+				BlockSize: 4,
+			},
+			Has: routing.Counts{
+				Active:    rapid.Int32Range(0, 9).Draw(t, "active"),
+				Instances: rapid.Int32Range(1, 3).Draw(t, "instances"),
+			},
 			Prefix: rapid.Int32Range(0, 9).Draw(t, "prefix"),
 		}
 		b.Is.Max = from + rapid.Int32Range(0, 40).Draw(t, "width")
 		from = b.Is.Max + 1
 		list = append(list, b)
 	}
+
 	if rapid.Bool().Draw(t, "unlimited") {
 		list[len(list)-1].Is.Max = routing.Unlimited
 	}
@@ -160,7 +178,10 @@ func randomBuckets(t *rapid.T) []routingtest.Bucket {
 // sortedBucketViews sorts buckets by Min, assigns their ids and returns their views.
 func sortedBucketViews(list []routingtest.Bucket) []routing.BucketView {
 	list = slices.Clone(list)
-	slices.SortFunc(list, func(a, b routingtest.Bucket) int { return int(a.Is.Min - b.Is.Min) })
+	slices.SortFunc(list, func(a, b routingtest.Bucket) int {
+		return int(a.Is.Min - b.Is.Min)
+	})
+
 	var views []routing.BucketView
 	for i := range list {
 		list[i].Is.ID = int32(i)
@@ -173,6 +194,7 @@ func sortedBucketViews(list []routingtest.Bucket) []routing.BucketView {
 func routeToBucket(t *rapid.T, g routing.GlobalRouter, tokens int32, views []routing.BucketView) (routing.BucketChoice, string) {
 	var d routing.Decision
 	r := routing.Request{InputTokens: tokens, Decision: &d}
+
 	d.SeeBuckets(&r, views)
 	c, err := g.RouteBucket(&r, views)
 	if err != nil {
@@ -187,6 +209,7 @@ func TestBucketOrderDoesNotChangeTheChoice(t *testing.T) {
 		list := randomBuckets(t)
 		shuffled := rapid.Permutation(list).Draw(t, "order")
 		tokens := rapid.Int32Range(0, 250).Draw(t, "tokens")
+
 		for _, p := range routing.GlobalPolicies() {
 			s := routing.GlobalDefaults()
 			s.Mode = p.Mode
@@ -213,9 +236,11 @@ func TestPenaltyAloneIsStrict(t *testing.T) {
 		list[len(list)-1].Is.Max = routing.Unlimited
 		tokens := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, routing.Unlimited)).Draw(t, "tokens")
 		views := sortedBucketViews(list)
+
 		strict, _ := routeToBucket(t, routing.StrictInputLength{}, tokens, views)
 		score, _ := routeToBucket(t, routing.BucketScore{Length: 1}, tokens, views)
 		spill, _ := routeToBucket(t, routing.Spill{Load: math.Inf(1)}, tokens, views)
+
 		if strict.Bucket < 0 || score.Bucket != strict.Bucket || spill.Bucket != strict.Bucket {
 			t.Fatalf("%d tokens: strict %v, score %v, spill %v", tokens, strict, score, spill)
 		}
@@ -228,6 +253,7 @@ func TestTermsAreFractions(t *testing.T) {
 		tokens := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, math.MaxInt32)).Draw(t, "tokens")
 		for _, v := range sortedBucketViews(randomBuckets(t)) {
 			penalty, load, miss := routing.LengthPenalty(tokens, v.Bucket()), routing.BucketLoad(v), routing.BucketMiss(tokens, v)
+
 			if penalty < 0 || load < 0 || miss < 0 || miss > 1 || math.IsInf(penalty+load, 0) {
 				t.Fatalf("%d tokens, %+v: penalty %v, load %v, miss %v", tokens, v, penalty, load, miss)
 			}

@@ -28,6 +28,7 @@ func TestSaturationFollowsItsKeysAndNeedsGauges(t *testing.T) {
 		s.Profile = routing.OptimizedBaseline
 		s.QueueDepthThreshold = c.queue
 		s.KVCacheUtilThreshold = c.usage
+
 		gauged := newGaugedView(2)
 		gauged.gauges[0] = engine.Load{Waiting: 7, BlocksUsed: 90, BlocksTotal: 100}
 		gauged.Loads = gauged.gauges
@@ -37,6 +38,7 @@ func TestSaturationFollowsItsKeysAndNeedsGauges(t *testing.T) {
 		}
 		router := routing.NewBreakingTies(s, func(tied []int32) int32 { return tied[0] })
 		got, _, err := router.Place(&routing.Request{Rank: -1, InputTokens: 64, Prompt: token.Stream(1, 64)}, view, 0)
+
 		if err != nil || got.Target != c.want {
 			t.Errorf("%s: target %d, %v: want %d", c.name, got.Target, err, c.want)
 		}

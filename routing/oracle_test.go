@@ -60,11 +60,13 @@ func oracleCases(t *testing.T) (cases []*oracleCase) {
 	if dir := externaldata.Folder(externaldata.OracleVariable); dir != "" {
 		roots = append(roots, dir)
 	}
+
 	for _, root := range roots {
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.Name() != "index.json" || filepath.Base(filepath.Dir(path)) != "buckets" {
 				return err
 			}
+
 			var list []*oracleCase
 			if err := json.Unmarshal(readFile(t, path), &list); err != nil {
 				return err
@@ -96,6 +98,7 @@ func readFile(t *testing.T, path string) []byte {
 	if !bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
 		return data
 	}
+
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
@@ -131,6 +134,7 @@ func TestRoutersAgreeWithTheOracle(t *testing.T) {
 	if len(cases) < 30 {
 		t.Fatalf("%d cases", len(cases))
 	}
+
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) { c.replayDecisions(t) })
 	}
@@ -142,12 +146,20 @@ func (c *oracleCase) replayDecisions(t *testing.T) {
 	outstanding := c.outstandingTokens(t)
 	global := routing.NewGlobal(c.Config.Cluster.GlobalRouter)
 	locals := map[int32]routing.Placement{}
+
 	for n, line := range readJSONLines[json.RawMessage](t, filepath.Join(c.dir, c.Routing)) {
 		var want routing.Decision
 		if err := json.Unmarshal(line, &want); err != nil {
 			t.Fatal(err)
 		}
-		r := routing.Request{Row: int32(n), InputTokens: want.InputLength, Session: want.SessionID, Prompt: prompts[want.RequestID], Rank: -1}
+		r := routing.Request{
+			Row:         int32(n),
+			InputTokens: want.InputLength,
+			Session:     want.SessionID,
+			Prompt:      prompts[want.RequestID],
+			Rank:        -1,
+		}
+
 		got := c.beginDecision(&r, &want)
 		if bucket := c.routeBucket(t, &r, global, &want); bucket >= 0 {
 			if locals[bucket] == nil {
@@ -155,6 +167,7 @@ func (c *oracleCase) replayDecisions(t *testing.T) {
 			}
 			c.routeInstance(t, &r, locals[bucket], &want, outstanding)
 		}
+
 		if diff := jsonDifference("", mustDecodeJSON(t, got.AppendJSON(nil)), mustDecodeJSON(t, line)); diff != "" {
 			t.Fatalf("request %s: %s\n%s\nwant\n%s", want.RequestID, diff, got.AppendJSON(nil), line)
 		}
@@ -175,8 +188,22 @@ func (c *oracleCase) routeBucket(t *testing.T, r *routing.Request, global routin
 	var views []routing.BucketView
 	for _, b := range want.Buckets {
 		v := &routingtest.Bucket{
-			Is:     routing.Bucket{ID: b.ID, Name: b.Name, Min: b.Min, Max: routing.Unlimited, MaxSeqs: c.Config.Engine.MaxSeqs, BlockSize: int32(c.Config.Engine.BlockSize)},
-			Has:    routing.Counts{Instances: b.Instances, QueueSum: b.QueueSum, QueueMax: b.QueueMax, Active: b.Active, BlocksUsed: b.BlocksUsed, BlocksTotal: b.BlocksTotal},
+			Is: routing.Bucket{
+				ID:        b.ID,
+				Name:      b.Name,
+				Min:       b.Min,
+				Max:       routing.Unlimited,
+				MaxSeqs:   c.Config.Engine.MaxSeqs,
+				BlockSize: int32(c.Config.Engine.BlockSize),
+			},
+			Has: routing.Counts{
+				Instances:   b.Instances,
+				QueueSum:    b.QueueSum,
+				QueueMax:    b.QueueMax,
+				Active:      b.Active,
+				BlocksUsed:  b.BlocksUsed,
+				BlocksTotal: b.BlocksTotal,
+			},
 			Prefix: b.PredictedPrefix, Drain: b.DrainMs, Age: c.Config.Cluster.GlobalRouter.ViewDelayMs,
 		}
 		if b.Max != nil {
@@ -184,6 +211,7 @@ func (c *oracleCase) routeBucket(t *testing.T, r *routing.Request, global routin
 		}
 		views = append(views, v)
 	}
+
 	r.Decision.SeeBuckets(r, views)
 	choice, err := global.RouteBucket(r, views)
 	if err != nil {
@@ -202,11 +230,15 @@ func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routi
 	if want.ChosenBucket == nil {
 		t.Fatalf("request %s goes to a bucket, want %s", want.RequestID, want.GlobalReason)
 	}
+
 	chosen := want.Buckets[*want.ChosenBucket]
 	v := c.emptyBucketView(r, &chosen)
 	for _, i := range want.Instances {
 		v.Loads = append(v.Loads, engine.Load{
-			Waiting: int(i.Queue), Running: int(i.Running), BlocksUsed: int(i.BlocksUsed), BlocksTotal: int(chosen.BlocksTotal) / len(want.Instances),
+			Waiting:       int(i.Queue),
+			Running:       int(i.Running),
+			BlocksUsed:    int(i.BlocksUsed),
+			BlocksTotal:   int(chosen.BlocksTotal) / len(want.Instances),
 			PrefillTokens: outstanding(r, want.TimeMs, i.ID),
 		})
 		v.Prefixes = append(v.Prefixes, i.Prefix)
@@ -216,6 +248,7 @@ func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routi
 		}
 		v.Held = append(v.Held, held)
 	}
+
 	announceTopology(local, v)
 	r.Decision.SeeInstances(v, c.Config.Cluster.Router.LoadAlpha)
 	choice, _, err := local.Place(r, v, want.TimeMs)
@@ -234,6 +267,7 @@ func (c *oracleCase) emptyBucketView(r *routing.Request, b *routing.BucketCandid
 			return float64((tokens+e.Budget-1)/e.Budget) * c.Config.Latency.PrefillMs
 		},
 	}
+
 	if gbps, ok := cache.RemoteGbps.(float64); ok && gbps > 0 {
 		blockBytes := float64(e.BlockSize) * e.TokenBytes
 		v.Fetch = func(blocks int32) float64 {
@@ -251,6 +285,7 @@ func (c *oracleCase) promptsByRequestID(t *testing.T) map[string]*token.Seq {
 		Request string   `json:"request_id"`
 		Session string   `json:"session_id"`
 	}
+
 	prompts := map[string]*token.Seq{}
 	for n, r := range readJSONLines[row](t, filepath.Join(c.dir, c.Input)) {
 		name := cmp.Or(r.Request, fmt.Sprintf("request_%d:0", n+1))
@@ -266,6 +301,7 @@ func (c *oracleCase) outstandingTokens(t *testing.T) func(r *routing.Request, at
 	if mode := c.Config.Cluster.Router.Mode; mode != "least_tokens" && mode != "estimated_ttft" {
 		return func(*routing.Request, float64, int32) int { return 0 }
 	}
+
 	type life struct {
 		Instance int32
 		AdmitMs  float64 `json:"first_admit_ms"`
@@ -274,6 +310,7 @@ func (c *oracleCase) outstandingTokens(t *testing.T) func(r *routing.Request, at
 		Cached   int     `json:"cached_tokens"`
 	}
 	lives := readJSONLines[life](t, filepath.Join(c.dir, c.Expected))
+
 	return func(r *routing.Request, atMs float64, instance int32) (tokens int) {
 		for _, l := range lives[:r.Row] {
 			switch {
@@ -311,6 +348,7 @@ func jsonDifference(at string, got, want any) string {
 			}
 		}
 		return ""
+
 	case []any:
 		got, ok := got.([]any)
 		if !ok || len(got) != len(want) {
@@ -322,10 +360,12 @@ func jsonDifference(at string, got, want any) string {
 			}
 		}
 		return ""
+
 	case float64:
 		if got, ok := got.(float64); ok && math.Abs(got-want) <= 1e-12 {
 			return ""
 		}
+
 	default:
 		if got == want {
 			return ""

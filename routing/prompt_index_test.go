@@ -16,16 +16,19 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 		target int32
 		prefix string
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		const targets = 3
 		unit, together := rapid.IntRange(1, 3).Draw(t, "unit"), rapid.Bool().Draw(t, "together")
 		x, lists := newPromptIndex(unit, together), make([][]entry, targets)
+
 		for range 40 {
 			ids, most := rapid.SliceOfN(rapid.Uint32Range(0, 1), 0, 9).Draw(t, "prompt"), rapid.IntRange(5, 12).Draw(t, "most")
 			var blocks []string
 			for end := unit; end < len(ids)+unit && end <= most; end += unit {
 				blocks = append(blocks, fmt.Sprint(ids[:min(end, len(ids))]))
 			}
+
 			x.match(token.IDs(ids), most, targets)
 			all := slices.Concat(lists...)
 			for i := range int32(targets) {
@@ -37,6 +40,8 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 					t.Fatalf("target %d holds %d tokens of %v, want %d", i, x.matchByTarget[i].tokens, ids, held*unit)
 				}
 			}
+
+			// One target gets the prompt, whose first block counts as the last one used.
 			target := rapid.Int32Range(0, targets-1).Draw(t, "target")
 			list := &lists[target]
 			if together {
@@ -46,6 +51,7 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 			for _, b := range slices.Backward(blocks) {
 				*list = append(slices.DeleteFunc(*list, func(e entry) bool { return e == entry{target, b} }), entry{target, b})
 			}
+
 			if keep := rapid.IntRange(0, 30).Draw(t, "keep"); keep > 0 {
 				x.trim(x.lruListFor(target), keep*unit)
 				*list = (*list)[max(0, len(*list)-keep):]
@@ -54,6 +60,7 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 				*list = slices.DeleteFunc(*list, func(e entry) bool { return e.target == target })
 			}
 		}
+
 		x.dropRemovedWorker(Change{State: Removed, Targets: []int32{0, 1, 2}})
 		if len(x.children) > 0 {
 			t.Fatalf("%d segments without a holder", len(x.children))

@@ -19,6 +19,7 @@ func TestKeysAndWeightsOfAffinity(t *testing.T) {
 	if got := prefixKey(keys[:1]); got != 8845110893420131436 {
 		t.Errorf("key of the first block: %d", got)
 	}
+
 	prefix := prefixKey(keys[:8])
 	if prefix != 17934405194926424894 {
 		t.Errorf("key of the first 8 blocks: %d", prefix)
@@ -28,9 +29,11 @@ func TestKeysAndWeightsOfAffinity(t *testing.T) {
 			t.Errorf("weight of instance %d: %d, want %d", i, got, want)
 		}
 	}
+
 	if got := sessionKey("request_1"); got != 3737892425282972779 {
 		t.Errorf("key of the session: %d", got)
 	}
+
 	var order rendezvousRanking
 	four := newIdleView(4)
 	if got := order.rankTargets(four, prefix); !slices.Equal(got, []int32{1, 2, 3, 0}) {
@@ -68,6 +71,7 @@ func TestSeedDeterminesDraws(t *testing.T) {
 	if want := []int32{1, 3, 5, 2, 0, 2, 6, 1}; !slices.Equal(got, want) {
 		t.Errorf("random: %v, want %v", got, want)
 	}
+
 	pairs := ""
 	two := &PowerOfTwo{0.1, arrival.NewRand(42, "local_router")}
 	for range 4 {
@@ -87,6 +91,7 @@ func TestBucketsHaveIdenticalRandomStreams(t *testing.T) {
 	s := Defaults()
 	s.Mode = "random"
 	one, two := New(s, 7), New(s, 7)
+
 	for row := range int32(50) {
 		a, _, _ := one.Place(&Request{Row: row}, newIdleView(8), 0)
 		b, _, _ := two.Place(&Request{Row: row}, newIdleView(8), 0)

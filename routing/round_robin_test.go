@@ -36,6 +36,7 @@ func TestVectorsOfRoundRobin(t *testing.T) {
 		markWorkerReady(rr, i, 10+i)
 	}
 	expectTargets(t, "in turn", routeRequests(t, rr, 4), []int32{10, 11, 12, 10})
+
 	rr.Worker(Change{State: Draining, Worker: 2})
 	expectTargets(t, "after a drain", routeRequests(t, rr, 1), []int32{11})
 
@@ -44,11 +45,14 @@ func TestVectorsOfRoundRobin(t *testing.T) {
 		markWorkerReady(rr, i+1, 10*(i+1), 10*(i+1)+1)
 	}
 	expectTargets(t, "ranks", routeRequests(t, rr, 4), []int32{10, 20, 30, 11})
+
 	rr.Worker(Change{State: Draining, Worker: 3})
 	expectTargets(t, "drained", routeRequests(t, rr, 1), []int32{21})
+
 	rr.Worker(Change{State: Removed, Worker: 3})
 	markWorkerReady(rr, 3, 30, 31)
 	expectTargets(t, "back", routeRequests(t, rr, 2), []int32{30, 10})
+
 	markWorkerReady(rr, 4, 40, 41)
 	expectTargets(t, "grown", routeRequests(t, rr, 3), []int32{20, 31, 40})
 
@@ -83,6 +87,7 @@ func ExampleRoundRobin() {
 	rr := NewRoundRobin()
 	rr.Worker(Change{State: Ready, Worker: 0, Targets: []int32{0}})
 	rr.Worker(Change{State: Ready, Worker: 1, Targets: []int32{1}})
+
 	for row := range int32(3) {
 		c, _ := rr.RouteInstance(&Request{Row: row, Rank: -1}, nil, 0)
 		fmt.Printf("request %d goes to target %d (%s)\n", row, c.Target, c.Reason)

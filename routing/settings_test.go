@@ -46,6 +46,7 @@ func TestWrongSettingsOfLocalRoutersAreNamed(t *testing.T) {
 	} {
 		s := routing.Defaults()
 		c.change(&s)
+
 		if _, got := errorFields(s.Validate()); got != c.want {
 			t.Errorf("%+v:\n%s\nwant\n%s", s, got, c.want)
 		}
@@ -77,6 +78,7 @@ func TestWrongSettingsOfGlobalRoutersAreNamed(t *testing.T) {
 	} {
 		s := routing.GlobalDefaults()
 		c.change(&s)
+
 		if _, got := errorFields(s.Validate()); got != c.want {
 			t.Errorf("%+v:\n%s\nwant\n%s", s, got, c.want)
 		}
@@ -90,6 +92,7 @@ func TestModesWithUnmetNeedsAreRejected(t *testing.T) {
 	for _, p := range routing.Policies() {
 		s := routing.Defaults()
 		s.Mode = p.Mode
+
 		_, got := errorFields(s.Without(routing.Content))
 		want := ""
 		if !strings.Contains(remedy, " "+p.Mode) {
@@ -98,11 +101,13 @@ func TestModesWithUnmetNeedsAreRejected(t *testing.T) {
 		if got != want {
 			t.Errorf("%s on lengths: %q, want %q", p.Mode, got, want)
 		}
+
 		fields, _ := errorFields(s.Without(routing.Prices))
 		if refused := len(fields) > 0; refused != (p.Mode == "estimated_ttft") {
 			t.Errorf("%s without prices: refused %v", p.Mode, refused)
 		}
 	}
+
 	g := routing.GlobalDefaults()
 	g.Mode = "bucket_score"
 	_, got := errorFields(g.Without(routing.Content))
@@ -110,6 +115,7 @@ func TestModesWithUnmetNeedsAreRejected(t *testing.T) {
 		"  Use least_loaded, round_robin, spill or strict_input_length.\n  To keep this router, add cache_weight=0."; got != want {
 		t.Errorf("bucket_score on lengths: %q, want %q", got, want)
 	}
+
 	g.CacheWeight = 0
 	if err := g.Without(routing.Content); err != nil {
 		t.Errorf("bucket_score without cache weight on lengths: %v", err)
@@ -129,6 +135,7 @@ func TestBlindPoliciesNeedNothing(t *testing.T) {
 	if want := []string{"random", "round_robin", "session_affinity"}; !slices.Equal(blind, want) {
 		t.Errorf("local: %v, want %v", blind, want)
 	}
+
 	blind = nil
 	for _, p := range routing.GlobalPolicies() {
 		if p.New(routing.GlobalDefaults()).Needs() == 0 {
@@ -147,6 +154,7 @@ func TestSettingsMatchRegisteredPolicies(t *testing.T) {
 		modes, keys = append(modes, p.Mode), append(keys, p.Keys...)
 	}
 	expectTagsMatchModes(t, reflect.TypeFor[routing.Settings](), modes, keys)
+
 	modes, keys = nil, nil
 	for _, p := range routing.GlobalPolicies() {
 		modes, keys = append(modes, p.Mode), append(keys, p.Keys...)
@@ -161,6 +169,7 @@ func expectTagsMatchModes(t *testing.T, settings reflect.Type, modes, used []str
 		if field.Anonymous || !field.IsExported() || field.Tag.Get("yaml") == "-" {
 			continue
 		}
+
 		tag := field.Tag
 		if key := tag.Get("yaml"); key != "mode" {
 			known = append(known, key)
@@ -171,6 +180,7 @@ func expectTagsMatchModes(t *testing.T, settings reflect.Type, modes, used []str
 			t.Errorf("%s: tags %s", field.Name, tag)
 		}
 	}
+
 	slices.Sort(known)
 	slices.Sort(used)
 	if used = slices.Compact(used); !slices.Equal(known, used) {

@@ -88,20 +88,26 @@ func applyModeArgs(t *testing.T, td *datadriven.TestData, set func(key, value st
 
 func (s *routerScenario) newLocal(t *testing.T, td *datadriven.TestData) string {
 	s.settings = routing.Defaults()
-	s.settings.Mode = applyModeArgs(t, td, func(key, value string) (err error) { return setKey(&s.settings, key, value) })
+	s.settings.Mode = applyModeArgs(t, td, func(key, value string) (err error) {
+		return setKey(&s.settings, key, value)
+	})
 	if err := s.settings.Validate(); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	s.local = routing.New(s.settings, 42)
 	return ""
 }
 
 func (s *routerScenario) newGlobal(t *testing.T, td *datadriven.TestData) string {
 	settings := routing.GlobalDefaults()
-	settings.Mode = applyModeArgs(t, td, func(key, value string) (err error) { return setKey(&settings, key, value) })
+	settings.Mode = applyModeArgs(t, td, func(key, value string) (err error) {
+		return setKey(&settings, key, value)
+	})
 	if err := settings.Validate(); err != nil {
 		td.Fatalf(t, "%v", err)
 	}
+
 	s.global = routing.NewGlobal(settings)
 	return ""
 }
@@ -131,9 +137,11 @@ func (s *routerScenario) setView(t *testing.T, td *datadriven.TestData) string {
 			s.view.Fetch = func(blocks int32) float64 { return n * float64(blocks) }
 		}
 	}
+
 	for line := range strings.Lines(td.Input) {
 		s.addTarget(t, line)
 	}
+
 	for i := range s.view.Loads {
 		change := routing.Change{Worker: int32(i), Targets: []int32{int32(i)}}
 		if s.view.Draining(i) {
@@ -151,6 +159,7 @@ func (s *routerScenario) addTarget(t *testing.T, line string) {
 	if _, err := fmt.Sscanf(strings.Join(words[:3], " "), "%d %d %d/%d", &l.Waiting, &l.Running, &l.BlocksUsed, &l.BlocksTotal); err != nil {
 		t.Fatalf("%q: %v", line, err)
 	}
+
 	var prefix, held int
 	for _, word := range words[3:] {
 		key, value, _ := strings.Cut(word, "=")
@@ -168,6 +177,7 @@ func (s *routerScenario) addTarget(t *testing.T, line string) {
 			t.Fatalf("%q: unknown word", word)
 		}
 	}
+
 	s.view.Loads = append(s.view.Loads, l)
 	s.view.Prefixes = append(s.view.Prefixes, int32(prefix))
 	s.view.Held = append(s.view.Held, held)
@@ -178,15 +188,18 @@ func (s *routerScenario) routeRequest(t *testing.T, td *datadriven.TestData) str
 	r := routing.Request{Row: s.row, Rank: -1, Decision: &d}
 	s.row++
 	s.view.BlockKeys = nil
+
 	var tokens int
 	td.ScanArgs(t, "tokens", &tokens)
 	r.InputTokens = int32(tokens)
 	td.MaybeScanArgs(t, "session", &r.Session)
+
 	var document string
 	if td.MaybeScanArgs(t, "of", &document); document != "" {
 		r.Prompt = token.Stream(token.Identity(document), tokens)
 		s.view.BlockKeys = r.Prompt.Keys(nil, s.view.Block)
 	}
+
 	d.SeeInstances(&s.view, s.settings.LoadAlpha)
 	c, _, err := s.local.Place(&r, &s.view, 0)
 	if err != nil {
@@ -204,6 +217,7 @@ func formatChoice(c routing.Choice, d *routing.Decision) string {
 		fmt.Fprintf(&b, ", after %v ms", c.DelayMs)
 	}
 	b.WriteString("\n")
+
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, i := range d.Instances {
 		fmt.Fprintf(table, "%d\tload %v\tprefix %d", i.ID, i.Load, i.Prefix)
@@ -216,6 +230,7 @@ func formatChoice(c routing.Choice, d *routing.Decision) string {
 		fmt.Fprintln(table)
 	}
 	table.Flush()
+
 	if len(d.Considered) > 0 {
 		fmt.Fprintf(&b, "among %v\n", d.Considered)
 	}
@@ -227,15 +242,25 @@ func (s *routerScenario) seeBuckets(t *testing.T, td *datadriven.TestData) strin
 	seqs, block := 10, 4
 	td.MaybeScanArgs(t, "seqs", &seqs)
 	td.MaybeScanArgs(t, "block", &block)
+
 	for line := range strings.Lines(td.Input) {
-		b := &routingtest.Bucket{Is: routing.Bucket{ID: int32(len(s.buckets)), Max: routing.Unlimited, MaxSeqs: int32(seqs), BlockSize: int32(block)}}
+		b := &routingtest.Bucket{Is: routing.Bucket{
+			ID:        int32(len(s.buckets)),
+			Max:       routing.Unlimited,
+			MaxSeqs:   int32(seqs),
+			BlockSize: int32(block),
+		}}
 		words := strings.Fields(line)
 		from, to, _ := strings.Cut(words[1], "..")
 		b.Is.Name, b.Is.Min = words[0], mustParseInt32(t, from)
 		if to != "" {
 			b.Is.Max = mustParseInt32(t, to)
 		}
-		b.Has = routing.Counts{Active: mustParseInt32(t, words[2]), Instances: mustParseInt32(t, words[4])}
+
+		b.Has = routing.Counts{
+			Active:    mustParseInt32(t, words[2]),
+			Instances: mustParseInt32(t, words[4]),
+		}
 		if len(words) > 5 {
 			b.Prefix = mustParseInt32(t, strings.TrimPrefix(words[5], "predicted="))
 		}
@@ -258,6 +283,7 @@ func (s *routerScenario) routeBucket(t *testing.T, td *datadriven.TestData) stri
 	var tokens int
 	td.ScanArgs(t, "tokens", &tokens)
 	r := routing.Request{InputTokens: int32(tokens), Rank: -1, Decision: &d}
+
 	d.SeeBuckets(&r, s.buckets)
 	c, err := s.global.RouteBucket(&r, s.buckets)
 	if err != nil {
@@ -284,6 +310,7 @@ func formatBucketChoice(d *routing.Decision) string {
 		}
 		b.WriteString("\n")
 	}
+
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, c := range d.Buckets {
 		fmt.Fprintf(table, "%s\tpenalty %v\tload %v\tmiss %v", c.Name, c.LengthPenalty, c.Load, c.Miss)

@@ -22,12 +22,14 @@ func TestRoutersDecideAsTheRealOnes(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatal("no recordings")
 	}
+
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			text, err := os.ReadFile(file)
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			r := upstreamReplay{reasons: map[string]int{}, view: newGaugedView(4)}
 			for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 				if err := r.applyLine(line); err != nil {
@@ -46,7 +48,10 @@ type gaugedView struct {
 }
 
 func newGaugedView(targets int) gaugedView {
-	return gaugedView{routingtest.View{Block: 16, Loads: make([]engine.Load, targets)}, make([]engine.Load, targets)}
+	return gaugedView{
+		routingtest.View{Block: 16, Loads: make([]engine.Load, targets)},
+		make([]engine.Load, targets),
+	}
 }
 
 func (v *gaugedView) Gauges(target int) engine.Load { return v.gauges[target] }
@@ -65,6 +70,7 @@ func (r *upstreamReplay) applyLine(line string) error {
 	verb, rest, _ := strings.Cut(line, " ")
 	var n [5]int
 	_, _ = fmt.Sscan(rest, &n[0], &n[1], &n[2], &n[3], &n[4]) // verbs have up to five numbers
+
 	switch verb {
 	case "settings":
 		s := routing.Defaults()
@@ -72,7 +78,12 @@ func (r *upstreamReplay) applyLine(line string) error {
 		r.router = routing.NewBreakingTies(s, r.breakTieAsUpstream)
 		return err
 	case "gauges":
-		r.view.gauges[n[0]] = engine.Load{Waiting: n[1], BlocksUsed: n[2], BlocksTotal: n[3], Running: n[4]}
+		r.view.gauges[n[0]] = engine.Load{
+			Waiting:     n[1],
+			BlocksUsed:  n[2],
+			BlocksTotal: n[3],
+			Running:     n[4],
+		}
 		r.view.Loads[n[0]].BlocksTotal = n[3]
 	case "send":
 		return r.placeRequest(n[0], n[1], n[2], int32(n[3]))
@@ -94,10 +105,12 @@ func (r *upstreamReplay) placeRequest(earlier, shared, fresh int, want int32) er
 		prompt = r.prompts[earlier].Extend(shared, prompt)
 	}
 	r.prompts, r.targets = append(r.prompts, prompt), append(r.targets, want)
+
 	c, _, err := r.router.Place(&routing.Request{Row: int32(row), Rank: -1, InputTokens: int32(prompt.Len()), Prompt: prompt}, &r.view, 0)
 	if err == nil && c.Target != want {
 		err = fmt.Errorf("chose %d by %s, with loads %v", c.Target, c.Reason, r.view.Loads)
 	}
+
 	r.view.Loads[want].Running++
 	r.reasons[c.Reason]++
 	return err

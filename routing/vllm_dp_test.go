@@ -18,6 +18,7 @@ func newVLLMBalancer(t *testing.T, perServer int, v *routingtest.View) (routing.
 	for i := range int32(len(v.Loads)) {
 		p.Topology(routing.Change{Worker: i, Targets: []int32{i}}, 0, nil)
 	}
+
 	return p, func(row int32, nowMs float64) int32 {
 		c, _, err := p.Place(&routing.Request{Row: row, Rank: -1}, v, nowMs)
 		if err != nil {
@@ -30,6 +31,7 @@ func newVLLMBalancer(t *testing.T, perServer int, v *routingtest.View) (routing.
 func TestVLLMWeighsQueuesByKVUsage(t *testing.T) {
 	for used, want := range map[int]int32{50: 0, 70: 0, 80: 1} { // 4 + 2 × 6 × (usage − 0.5) against 7
 		_, place := newVLLMBalancer(t, 0, &routingtest.View{Loads: []engine.Load{{Waiting: 2, Running: 2, BlocksUsed: used, BlocksTotal: 100}, {Running: 7}}})
+
 		if got := place(0, 0); got != want {
 			t.Errorf("at %d %%: rank %d, want %d", used, got, want)
 		}
@@ -38,9 +40,16 @@ func TestVLLMWeighsQueuesByKVUsage(t *testing.T) {
 
 func TestVLLMRotatesTiesAndCountsItsOwnRequests(t *testing.T) {
 	p, place := newVLLMBalancer(t, 0, &routingtest.View{Loads: make([]engine.Load, 3)})
-	got := []int32{place(0, 0), place(1, 1), place(2, 2), place(3, 3)}
+
+	got := []int32{
+		place(0, 0),
+		place(1, 1),
+		place(2, 2),
+		place(3, 3),
+	}
 	p.Tell(routing.Notice{Kind: engine.Finished, Row: 2, Target: 2}, 50, nil)
 	got = append(got, place(4, 100)) // the report shows no load, but only rank 2 has no open request
+
 	if want := []int32{0, 1, 2, 0, 2}; !slices.Equal(got, want) {
 		t.Errorf("ranks %v, want %v", got, want)
 	}
@@ -48,10 +57,12 @@ func TestVLLMRotatesTiesAndCountsItsOwnRequests(t *testing.T) {
 
 func TestVLLMBalancesOnlyWithinAServer(t *testing.T) {
 	_, place := newVLLMBalancer(t, 2, &routingtest.View{Loads: []engine.Load{{Running: 900}, {Running: 500}, {}, {Running: 400}}})
+
 	var counts [4]int
 	for row := range int32(100) {
 		counts[place(row, 0)]++
 	}
+
 	if counts[0]+counts[3] > 0 || min(counts[1], counts[2]) < 35 {
 		t.Errorf("requests by rank: %v, want about half on each of 1 and 2", counts)
 	}
@@ -71,7 +82,9 @@ func TestVLLMRemembersOpenRequestsWhenAServerGrows(t *testing.T) {
 		expect.NoError(t, err)
 		return choice.Target
 	}
-	finish := func(row int32) { p.Tell(routing.Notice{Kind: engine.Finished, Row: row}, nowMs, nil) }
+	finish := func(row int32) {
+		p.Tell(routing.Notice{Kind: engine.Finished, Row: row}, nowMs, nil)
+	}
 	usesNewRank := func() bool {
 		var targets []int32
 		for range 30 { // enough to reach both API servers

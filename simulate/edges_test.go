@@ -16,7 +16,9 @@ func withTimeCap(s simulationScene, ms float64) simulationScene {
 
 func twoWays(t *testing.T, s simulationScene, check func(t *testing.T, o *runOutcome)) {
 	for _, w := range []executionMode{{stepwise: true}, {workers: 1}} {
-		t.Run(w.String(), func(t *testing.T) { check(t, s.mustSimulate(t, w)) })
+		t.Run(w.String(), func(t *testing.T) {
+			check(t, s.mustSimulate(t, w))
+		})
 	}
 }
 
@@ -29,6 +31,7 @@ func TestRunningAheadReportsStuckRequests(t *testing.T) {
 			t.Error("no error")
 		}
 	}()
+
 	if _, err := s.trySimulate(context.Background(), t, executionMode{workers: 1}, nil); err == nil {
 		t.Error("no error")
 	}
@@ -46,6 +49,7 @@ func TestClockUnderACap(t *testing.T) {
 // Decisions exactly at the cap do not depend on the execution mode.
 func TestDecisionsAtTheCap(t *testing.T) {
 	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/50")), 44), func(t *testing.T, o *runOutcome) {
+		// The prefill and 17 decodes end by 10 + 17*2 ms, and one more pass begins at the cap.
 		if o.uses[0].Passes != 19 {
 			t.Errorf("%d passes", o.uses[0].Passes)
 		}
@@ -56,6 +60,7 @@ func TestDecisionsAtTheCap(t *testing.T) {
 func TestBusyBeyondTheCap(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/1 B@0:8/1"))
 	s.engine.MaxNumSeqs, s.model = 1, latency.Fixed{PrefillMs: 1000}
+
 	twoWays(t, withTimeCap(s, 1100), func(t *testing.T, o *runOutcome) {
 		if in := o.summary.PerInstance[0]; in.BusyMs > 1100 {
 			t.Errorf("busy %v ms of 1100", in.BusyMs)
@@ -76,9 +81,11 @@ func TestReasonAtTheCap(t *testing.T) {
 func TestBusyTimeIgnoresSampling(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0.7:8/3 B@50.3:8/3"))
 	s.model = latency.Fixed{PrefillMs: 1, DecodeMs: 1.7}
+
 	without := s.mustSimulate(t, executionMode{stepwise: true})
 	s.sampleMs = 0.5
 	with := s.mustSimulate(t, executionMode{stepwise: true})
+
 	if a, b := without.uses[0].BusyMs, with.uses[0].BusyMs; a != b {
 		t.Errorf("busy %v, with samples %v", a, b)
 	}
@@ -94,10 +101,12 @@ func TestBusyTimeIgnoresSampling(t *testing.T) {
 func TestInterruptedBeforeArrival(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	stop()
+
 	o, err := setUpF(parseRequests(t, "A@0:8/1 B@5000:8/1")).trySimulate(ctx, t, executionMode{workers: 1}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, r := range o.rows {
 		if r.EndMs < r.ArrivalMs {
 			t.Errorf("%s arrives at %v and ends at %v; not released: %v", r.Request, r.ArrivalMs, r.EndMs, o.left[workload.Interrupted])
@@ -110,12 +119,15 @@ func TestRowsBeforeAnError(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/2 B@100:8/2"))
 	n := 0
 	s.placement = func() routing.Placement { return &badSecondPlacement{n: &n} }
+
 	o, err := s.trySimulate(context.Background(), t, executionMode{stepwise: true}, nil)
+
 	if err == nil || len(o.rows) != 1 {
 		t.Errorf("%d rows, error %v", len(o.rows), err)
 	}
 }
 
+// badSecondPlacement sends the first request to target 0, and the second to one that does not exist.
 type badSecondPlacement struct {
 	fixedPlacement
 	n *int
@@ -133,6 +145,7 @@ func TestARunningPassAdmitsNoRequest(t *testing.T) {
 	inFlight, most := 2, 100
 	s.arrival = workload.Defaults()
 	s.arrival.Mode, s.arrival.Concurrency, s.engine.MaxModelLen, s.instances = workload.ModeConcurrency, &inFlight, &most, 3
+
 	twoWays(t, s, func(t *testing.T, o *runOutcome) {
 		if d := o.rows[3]; d.ArrivalMs != 12 || d.Instance != 0 || d.AdmitMs != 14 {
 			t.Errorf("D arrives at %v ms and is admitted by instance %d at %v; want 12, 0, 14", d.ArrivalMs, d.Instance, d.AdmitMs)

@@ -30,19 +30,23 @@ func anyOf[T any](t *rapid.T, label string, values ...T) T {
 // that many things happen at one instant.
 func drawFleet(t *rapid.T) fleetScene {
 	s := fleetScene{simulationScene: setUpF(drawSharedPrompts(t)), router: routing.Defaults()}
+
 	b := engine.Builders()[rapid.IntRange(0, len(engine.Builders())-1).Draw(t, "backend")]
 	s.engine.Backend, s.engine.Rules, s.engine.DPSize = b.Backend, anyOf(t, "rules", b.Rules...), anyOf(t, "ranks", 1, 1, 2)
 	s.engine.NumGPUBlocks, s.engine.MaxNumBatchedTokens = anyOf(t, "blocks", 64, 18), anyOf(t, "budget", 64, 12)
 	if anyOf(t, "speculation", false, false, true) {
 		s.engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 2}
 	}
+
 	s.model, s.sampleMs = latency.Fixed{PrefillMs: 3, DecodeMs: 2}, anyOf(t, "samples", 0., 7)
 	s.instances, s.pairs = rapid.IntRange(1, 3).Draw(t, "instances"), rapid.SliceOfN(rapid.Bool(), 1, 2).Draw(t, "pairs")
 	s.frontMs, s.transferMs, s.startupMs = anyOf(t, "front", 0., 0, 2), anyOf(t, "transfer", 0., 4), anyOf(t, "start-up", 0., 9)
+
 	s.router.Mode = anyOf(t, "router", "round_robin", "random", "kv_router", "kv_router", "least_loaded", "precise", "cache_affinity")
 	if anyOf(t, "queue", false, true) {
 		s.router.QueueThreshold, s.router.KVEventLagMs = new(0.1), 3
 	}
+
 	if anyOf(t, "tiers", false, false, true) {
 		s.tiers = &cluster.TierSettings{
 			BlockSize: 4, HostBlocks: 6, Remote: true, Visibility: kvcache.Visibility{TTLMs: 1e6},
@@ -61,8 +65,12 @@ func drawSharedPrompts(t *rapid.T) (all memoryTrace) {
 		atMs += float64(r.Gap)
 		id := fmt.Sprint("r", i)
 		all = append(all, &trace.Task{ID: id, ReleaseMs: atMs, Nodes: []trace.Node{{
-			ID: id, Extends: -1, InputTokens: int32(r.In), OutputTokens: int32(r.Out),
-			Input: token.Stream(uint64(r.Group), r.In), Output: token.Stream(token.Identity(id), r.Out),
+			ID:           id,
+			Extends:      -1,
+			InputTokens:  int32(r.In),
+			OutputTokens: int32(r.Out),
+			Input:        token.Stream(uint64(r.Group), r.In),
+			Output:       token.Stream(token.Identity(id), r.Out),
 		}}})
 	}
 	return all
@@ -71,9 +79,14 @@ func drawSharedPrompts(t *rapid.T) (all memoryTrace) {
 func drawFault(t *rapid.T, pools []fleet.PoolInfo) fleet.Fault {
 	p := anyOf(t, "pool", pools...)
 	f := fleet.Fault{
-		AtMs: new(float64(rapid.IntRange(0, 50).Draw(t, "at"))), Kind: anyOf(t, "kind", fleet.Crash, fleet.Crash, fleet.Hang, fleet.Slow, fleet.Restart),
-		Bucket: p.Bucket, Pool: string(p.Job), Instance: new(rapid.IntRange(0, 3).Draw(t, "instance")), ForMs: anyOf(t, "for", new(5.), new(1.), new(20.), nil),
+		AtMs:     new(float64(rapid.IntRange(0, 50).Draw(t, "at"))),
+		Kind:     anyOf(t, "kind", fleet.Crash, fleet.Crash, fleet.Hang, fleet.Slow, fleet.Restart),
+		Bucket:   p.Bucket,
+		Pool:     string(p.Job),
+		Instance: new(rapid.IntRange(0, 3).Draw(t, "instance")),
+		ForMs:    anyOf(t, "for", new(5.), new(1.), new(20.), nil),
 	}
+
 	switch {
 	case f.Kind == fleet.Slow:
 		f.Factor = new(1.5)
@@ -90,6 +103,7 @@ func drawChanges(t *rapid.T, s fleetScene) fleetScene {
 	s.faults = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) fleet.Fault { return drawFault(t, s.poolInfos()) }), 0, 6).Draw(t, "faults")
 	text, _ := json.Marshal(s.faults)
 	t.Logf("%s", text)
+
 	switch name := anyOf(t, "policy", "none", "schedule", "schedule", "queue", "utilization"); name {
 	case "none":
 	case "schedule":
@@ -117,6 +131,7 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 			s.arrival = workload.Defaults()
 			s.arrival.Mode, s.arrival.Concurrency = workload.ModeConcurrency, new(3)
 		}
+
 		r, gaps := s.mustSimulate(t, executionMode{}), int64(0) // the summary checks that each request ends once
 		for i := range r.rows {
 			r.checkRow(t, &r.rows[i], s)
@@ -125,11 +140,13 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 		if n := r.summary.Latencies.ITL.N; r.summary.Accounting.Completed == int64(len(r.rows)) && n != gaps {
 			t.Errorf("%d gaps between tokens, want %d", n, gaps)
 		}
+
 		for _, in := range r.service.Instances() {
 			if l := in.Load(math.Inf(1)); r.end.Reason == "" && l.BlocksUsed+l.Running > 0 {
 				t.Errorf("%v instance %d is left with %+v", in.Pool(), in.ID(), l)
 			}
 		}
+
 		bill := fleet.NewBill(s.poolInfos())
 		for _, o := range r.orders {
 			bill.Order(&o)
@@ -147,6 +164,7 @@ func (r *fleetRun) checkRow(t *rapid.T, row *metrics.Row, s fleetScene) {
 		}
 		return
 	}
+
 	times := slices.Concat([]float64{row.ArrivalMs, row.SubmitMs, row.AdmitMs}, row.TokenMs, []float64{row.EndMs})
 	if h := row.Handoff; h != nil {
 		times = slices.Insert(times, 3, h.HeldMs, h.ActivatedMs, h.DecodeAdmitMs)
@@ -154,9 +172,11 @@ func (r *fleetRun) checkRow(t *rapid.T, row *metrics.Row, s fleetScene) {
 	if len(row.TokenMs) != int(row.RequestedTokens) || row.OutputTokens != row.RequestedTokens || !slices.IsSorted(times) {
 		t.Errorf("%s: %d of %d tokens, times %v", row.Request, row.OutputTokens, row.RequestedTokens, times)
 	}
+
 	if a, b, c, d := row.Parts.Ms(); a+b+c+d > row.EndMs-row.AdmitMs+1e-6 {
 		t.Errorf("%s: parts %v, %v, %v, %v exceed its time", row.Request, a, b, c, d)
 	}
+
 	for _, o := range r.orders {
 		p := s.poolInfos()[o.Pool]
 		mine := p.Bucket == fmt.Sprint("b", row.Bucket) && p.Job != fleet.Prefill && o.Instance == row.Instance
@@ -174,6 +194,7 @@ func TestAChangingFleetDoesNotDependOnHowItIsRun(t *testing.T) {
 		}
 		s = drawChanges(t, s)
 		s.limits.MaxSimTimeMs = anyOf(t, "cap", nil, nil, new(21.))
+
 		a, b := s.mustSimulate(t, executionMode{stepwise: true}), s.mustSimulate(t, executionMode{workers: 2, batch: anyOf(t, "batch", 0, 2)})
 		if diff := firstDifference(&a.runOutcome, &b.runOutcome, true); diff != "" || !slices.Equal(a.orders, b.orders) {
 			t.Fatalf("%s\n%v\n%v", diff, a.orders, b.orders)
@@ -187,12 +208,14 @@ func TestConstantTargetsAndEmptyFaultsChangeNothing(t *testing.T) {
 		s.limits.MaxSimTimeMs = anyOf(t, "cap", nil, new(21.))
 		fixed := s
 		fixed.fixed = true
+
 		var steps []fleet.Step
 		for i := range 60 {
 			steps = append(steps, fleet.Step{AtMs: 1.5 * float64(i), Target: s.instances})
 		}
 		s.policy, s.faults = schedulePerPool(steps...), []fleet.Fault{drawFault(t, s.poolInfos())}
 		s.faults[0].ForMs = new(0.)
+
 		if diff := firstDifference(&s.mustSimulate(t, executionMode{}).runOutcome, &fixed.mustSimulate(t, executionMode{}).runOutcome, true); diff != "" {
 			t.Fatal(diff)
 		}
@@ -204,6 +227,7 @@ func TestFaultsStayInTheirBucket(t *testing.T) {
 		s := drawFleet(t)
 		s.pairs = append(s.pairs, s.pairs[0])[:2]
 		s = drawChanges(t, s)
+
 		a := s.mustSimulate(t, executionMode{})
 		s.faults = slices.DeleteFunc(s.faults, func(f fleet.Fault) bool { return f.Bucket == "b1" })
 		for i, want := range s.mustSimulate(t, executionMode{}).rows {
@@ -219,14 +243,23 @@ func TestAStepperFollowsAChangingFleet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawChanges(t, drawFleet(t))
 		cancelMs := rapid.SliceOfN(rapid.IntRange(0, 50), 0, anyOf(t, "cancels", 0, 8)).Draw(t, "cancel at")
+
 		r, heard := s.buildRun(t), map[int32][]float64{}
 		defer r.tally.Close()
-		stepper := simulate.NewStepper(r.service, r.ledger, r, 0, func(n simulate.News) { heard[n.Row] = append(heard[n.Row], n.TokenMs...) })
+		stepper := simulate.NewStepper(r.service, r.ledger, r, 0, func(n simulate.News) {
+			heard[n.Row] = append(heard[n.Row], n.TokenMs...)
+		})
+
 		for ms := range 130 {
 			noError(t, stepper.Advance(float64(ms)))
 			for row, task := range s.trace.(memoryTrace) {
 				if n := &task.Nodes[0]; task.ReleaseMs == float64(ms) {
-					_, err := stepper.Submit(&simulate.Offer{Label: metrics.Label{Request: n.ID}, Prompt: n.Input, Output: n.Output, MaxTokens: n.OutputTokens})
+					_, err := stepper.Submit(&simulate.Offer{
+						Label:     metrics.Label{Request: n.ID},
+						Prompt:    n.Input,
+						Output:    n.Output,
+						MaxTokens: n.OutputTokens,
+					})
 					noError(t, err)
 				}
 				if row < len(cancelMs) && cancelMs[row] == ms {
@@ -235,12 +268,15 @@ func TestAStepperFollowsAChangingFleet(t *testing.T) {
 			}
 			noError(t, stepper.Decide())
 		}
+
 		noError(t, stepper.Advance(1500))
 		if stepper.Open() > 0 && !cluster.FleetOf(r.service).Stranded() {
 			t.Fatalf("%d requests are stuck", stepper.Open())
 		}
 		_, err := stepper.Close(simulate.NoInstance)
 		noError(t, err)
+
+		// Without cancellations, a loop gives the expected rows. Otherwise the stepper's own rows do.
 		if len(cancelMs) == 0 {
 			r = s.mustSimulate(t, executionMode{})
 		}

@@ -54,7 +54,13 @@ func (s fleetScene) poolInfos() (pools []fleet.PoolInfo) {
 			jobs = []fleet.Job{fleet.Prefill, fleet.Decode}
 		}
 		for _, job := range jobs {
-			pools = append(pools, fleet.PoolInfo{Bucket: fmt.Sprint("b", i), Job: job, Initial: s.instances, MaxSeqs: s.engine.MaxNumSeqs, GPUs: 1})
+			pools = append(pools, fleet.PoolInfo{
+				Bucket:  fmt.Sprint("b", i),
+				Job:     job,
+				Initial: s.instances,
+				MaxSeqs: s.engine.MaxNumSeqs,
+				GPUs:    1,
+			})
 		}
 	}
 	return pools
@@ -64,17 +70,31 @@ func (s fleetScene) buildRun(t fatalReporter) *fleetRun {
 	noError(t, engine.Resolve(&s.engine))
 	r := &fleetRun{ledger: &metrics.Ledger{KeepTokens: true}}
 	r.setup = cluster.FleetSetup{Faults: s.faults, Orders: func(o *fleet.Order) error {
-		r.orders = append(r.orders, fleet.Order{Kind: o.Kind, Pool: o.Pool, Instance: o.Instance, AtMs: o.AtMs, Sizes: o.Sizes, Cause: o.Cause})
+		r.orders = append(r.orders, fleet.Order{
+			Kind:     o.Kind,
+			Pool:     o.Pool,
+			Instance: o.Instance,
+			AtMs:     o.AtMs,
+			Sizes:    o.Sizes,
+			Cause:    o.Cause,
+		})
 		return nil
 	}}
+
 	var ranges []routing.Bucket
 	var pools []*cluster.Cluster
 	for i := range int32(len(s.pairs)) {
-		ranges = append(ranges, routing.Bucket{ID: i, Min: 16 * i, Max: 16*i + 15, BlockSize: int32(s.engine.BlockSize)})
+		ranges = append(ranges, routing.Bucket{
+			ID:        i,
+			Min:       16 * i,
+			Max:       16*i + 15,
+			BlockSize: int32(s.engine.BlockSize),
+		})
 		if !s.pairs[i] {
 			pools = append(pools, s.addPool(t, r, i, metrics.Aggregated, s.router))
 			continue
 		}
+
 		pools = append(pools, s.addPool(t, r, i, metrics.PrefillPool, s.router.ForPrefill()))
 		_, err := cluster.NewPair(pools[i], s.addPool(t, r, i, metrics.DecodePool, s.router.ForDecode()), cluster.PairSetup{
 			Transfer: cluster.TransferSettings{LatencyMs: s.transferMs}, DestinationFirst: s.engine.Backend == "sglang",
@@ -82,33 +102,52 @@ func (s fleetScene) buildRun(t fatalReporter) *fleetRun {
 		noError(t, err)
 	}
 	ranges[len(ranges)-1].Max = routing.Unlimited
+
 	r.service = cluster.NewBuckets(ranges, pools, cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: r.ledger})
 	if !s.fixed {
 		_, err := cluster.NewFleet(r.service, r.setup)
 		noError(t, err)
 	}
+
 	r.tally = metrics.NewTally(metrics.Setup{Buckets: []string{"b0", "b1"}[:len(ranges)]})
 	return r
 }
 
 func (s fleetScene) addPool(t fatalReporter, r *fleetRun, bucket int32, job metrics.Pool, router routing.Settings) *cluster.Cluster {
 	index := len(r.setup.Pools)
-	p := cluster.FleetPool{PoolInfo: s.poolInfos()[index], StartupMs: s.startupMs, New: func(id int32) *cluster.Instance {
-		in := cluster.NewInstance(bucket, id, cluster.Equipment{
-			Rank: engine.NewInstance(&s.engine, int(id)), BlockSize: s.engine.BlockSize, Model: s.model, Ledger: r.ledger, Pool: job,
-		})
-		in.MeasureParts()
-		return in
-	}}
-	if r.setup.Pools = append(r.setup.Pools, p); s.policy != nil {
-		r.setup.Scalers = append(r.setup.Scalers, cluster.Scaler{Name: "test", Policy: s.policy(index), Pools: []int{index}})
+	p := cluster.FleetPool{
+		PoolInfo:  s.poolInfos()[index],
+		StartupMs: s.startupMs,
+		New: func(id int32) *cluster.Instance {
+			in := cluster.NewInstance(bucket, id, cluster.Equipment{
+				Rank:      engine.NewInstance(&s.engine, int(id)),
+				BlockSize: s.engine.BlockSize,
+				Model:     s.model,
+				Ledger:    r.ledger,
+				Pool:      job,
+			})
+			in.MeasureParts()
+			return in
+		},
 	}
+	if r.setup.Pools = append(r.setup.Pools, p); s.policy != nil {
+		r.setup.Scalers = append(r.setup.Scalers, cluster.Scaler{
+			Name:   "test",
+			Policy: s.policy(index),
+			Pools:  []int{index},
+		})
+	}
+
 	var instances []*cluster.Instance
 	for id := range int32(s.instances) {
 		instances = append(instances, p.New(id))
 	}
+
 	setup := cluster.Setup{
-		Placement: routing.New(router, 42), BlockSize: s.engine.BlockSize, Ledger: r.ledger, Environment: cluster.Environment(&s.engine, s.model, 42),
+		Placement:   routing.New(router, 42),
+		BlockSize:   s.engine.BlockSize,
+		Ledger:      r.ledger,
+		Environment: cluster.Environment(&s.engine, s.model, 42),
 	}
 	if job != metrics.DecodePool {
 		setup.Tiers, setup.FrontMs = s.tiers, s.frontMs
@@ -116,6 +155,7 @@ func (s fleetScene) addPool(t fatalReporter, r *fleetRun, bucket int32, job metr
 	if s.placement != nil {
 		setup.Placement = s.placement()
 	}
+
 	c, err := cluster.NewBucket(instances, setup)
 	noError(t, err)
 	return c
@@ -133,6 +173,7 @@ func (s fleetScene) trySimulate(t fatalReporter, w executionMode) (*fleetRun, er
 	driver, err := workload.New(s.trace, s.arrival, s.limits)
 	noError(t, err)
 	defer driver.Close()
+
 	loop := &simulate.Loop{
 		Driver: driver, Service: r.service, Ledger: r.ledger, Observer: r,
 		CapMs: math.Inf(1), SampleMs: s.sampleMs, Workers: w.workers, Stepwise: w.stepwise,
@@ -140,11 +181,17 @@ func (s fleetScene) trySimulate(t fatalReporter, w executionMode) (*fleetRun, er
 	if loop.SetBatch(w.batch); s.limits.MaxSimTimeMs != nil {
 		loop.CapMs = *s.limits.MaxSimTimeMs
 	}
+
 	if r.end, err = loop.Run(context.Background()); err != nil {
 		return nil, err
 	}
+
 	r.uses = cluster.Uses(r.service)
-	r.summary, err = r.tally.Summary(metrics.Run{InTrace: int64(s.trace.Report().Calls), NotReleased: driver.NotReleased(), Uses: r.uses})
+	r.summary, err = r.tally.Summary(metrics.Run{
+		InTrace:     int64(s.trace.Report().Calls),
+		NotReleased: driver.NotReleased(),
+		Uses:        r.uses,
+	})
 	return r, err
 }
 

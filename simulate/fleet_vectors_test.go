@@ -31,6 +31,7 @@ func scheduledScalingScene(t *testing.T, requests string, pair bool, schedule ..
 	for i := 0; i < len(schedule); i += 2 {
 		steps = append(steps, fleet.Step{AtMs: schedule[i], Target: int(schedule[i+1])})
 	}
+
 	s, seen = fleetScene{simulationScene: setUpF(parseRequests(t, requests)), pairs: []bool{pair}, router: routing.Defaults()}, new([]string)
 	s.policy = func(pool int) fleet.Policy {
 		return watchedPolicy{schedulePerPool(steps...)(pool), func(s *fleet.Snapshot, _ *float64) {
@@ -84,45 +85,61 @@ func TestScalingVectors(t *testing.T) {
 	t.Run("growth is withdrawn during start-up", func(t *testing.T) {
 		s, seen := scheduledScalingScene(t, "A@0:4/2", false, 100, 2, 200, 2, 300, 1, 400, 1)
 		s.model, s.startupMs = latency.Fixed{PrefillMs: 1000, DecodeMs: 1000}, 200
+
 		r := s.mustSimulate(t, executionMode{})
+
 		expectPrinted(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 0 out 0 queued: 0 ready with 1; 1 starting with 0; "+
 			"0 in 0 out 0 queued: 0 ready with 1; 1 ready with 0; 0 in 0 out 0 queued: 0 ready with 1;] 2000 2200", *seen, r.summary.DurationMs, r.lifeMs())
 	})
+
 	t.Run("the topology settles after growth, a drain and a removal", func(t *testing.T) {
 		s, _ := scheduledScalingScene(t, "A@0:4/2 B@0:4/2 C@0:4/2 D@0:4/2", false, 0, 2, 1, 1)
 		s.placement = gatedPlacementFactory(2, 1, 1)
+
 		rows := s.mustSimulate(t, executionMode{}).rows
+
 		expectPrinted(t, "0 0 1 1", rows[0].SubmitMs, rows[1].SubmitMs, rows[2].SubmitMs, rows[3].RouterQueueMs)
 	})
+
 	t.Run("the next tick must be finite", func(t *testing.T) {
 		for _, ms := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 			s, _ := scheduledScalingScene(t, "A@0:4/2", false, 5, 1)
 			policy := watchedPolicy{s.policy(0), func(_ *fleet.Snapshot, nextMs *float64) { *nextMs = ms }}
 			s.policy = func(int) fleet.Policy { return policy }
+
 			_, err := s.trySimulate(t, executionMode{})
+
 			expectPrinted(t, fmt.Sprintf("at 5 ms: scaling policy test: the next tick must be a finite time, but is %v.", ms), err)
 		}
 	})
+
 	t.Run("a window has the output that the context allowed", func(t *testing.T) {
 		s, _ := scheduledScalingScene(t, "A@0:7/4 B@99:4/1", true, 50, 1)
 		inner, outputs := s.policy, []int32{}
 		s.engine.MaxModelLen, s.policy = new(8), func(pool int) fleet.Policy {
 			return watchedPolicy{inner(pool), func(s *fleet.Snapshot, _ *float64) { outputs = append(outputs, s.Traffic.Completed[0].OutputTokens) }}
 		}
+
 		s.mustSimulate(t, executionMode{})
+
 		expectPrinted(t, "[1 1]", outputs)
 	})
+
 	t.Run("each window has its own traffic", func(t *testing.T) {
 		s, seen := scheduledScalingScene(t, "A@0:4/2 B@3000:4/2", true, 2000, 1)
 		s.mustSimulate(t, executionMode{})
 		expectPrinted(t, "[1 in 1 out 0 queued: 0 ready with 0; 1 in 1 out 0 queued: 0 ready with 0;]", *seen)
 	})
+
 	t.Run("the sample comes before the tick of its instant", func(t *testing.T) {
 		s, seen := scheduledScalingScene(t, "A@0:4/2", true, 0.1, 2, 20, 3)
 		s.placement, s.sampleMs = gatedPlacementFactory(1), 0.1
+
 		r := s.mustSimulate(t, executionMode{})
+
 		expectPrinted(t, "[1 in 0 out 1 queued: 0 ready with 0; 1 in 0 out 0 queued: 0 ready with 0;] 0.1 0.2", (*seen)[:2], r.samples[3].TimeMs, r.samples[4].TimeMs)
 	})
+
 	t.Run("arrivals and ends count in their own windows", func(t *testing.T) {
 		s, seen := scheduledScalingScene(t, "A@0:4/2 B@99:4/2", false, 5, 1, 20, 1)
 		s.mustSimulate(t, executionMode{})
@@ -137,27 +154,37 @@ func TestVectorsOfScalingByCall(t *testing.T) {
 		s.transferMs = 50
 		r := s.buildRun(t)
 		stepper := simulate.NewStepper(r.service, r.ledger, r, 0, func(simulate.News) {})
-		_, err := stepper.Submit(&simulate.Offer{Label: metrics.Label{Request: "A"}, Prompt: token.Stream(1, 8), MaxTokens: 2})
+
+		_, err := stepper.Submit(&simulate.Offer{
+			Label:     metrics.Label{Request: "A"},
+			Prompt:    token.Stream(1, 8),
+			MaxTokens: 2,
+		})
 		noError(t, err)
 		noError(t, stepper.Decide())
+
 		return r, stepper, func(ms float64, pool string, n int) {
 			noError(t, stepper.Advance(ms))
 			noError(t, stepper.Scale("", pool, n))
 			noError(t, stepper.Decide())
 		}
 	}
+
 	t.Run("drained pools end with their last request", func(t *testing.T) {
 		r, stepper, scale := begin(t)
 		scale(20, "prefill", 0)
 		scale(20, "decode", 0)
 		noError(t, stepper.Advance(30))
+
 		expectPrinted(t, "2 <nil> <nil>", len(stepper.Instances()), stepper.Cancel(0), stepper.Decide())
 		expectPrinted(t, "cancelled NaN 0 +Inf", r.rows[0].Status, r.rows[0].Handoff.ActivatedMs, len(stepper.Instances()), stepper.NextMs())
 	})
+
 	t.Run("a hand-off waits for a new decode instance", func(t *testing.T) {
 		r, stepper, scale := begin(t)
 		scale(5, "decode", 0)
 		expectPrinted(t, "<nil> 1", stepper.Advance(100), r.service.Kept())
+
 		scale(110, "decode", 1)
 		noError(t, stepper.Advance(999))
 		expectPrinted(t, "completed 1 110", r.rows[0].Status, r.rows[0].Instance, r.rows[0].Handoff.ReservedMs)

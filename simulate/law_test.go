@@ -24,13 +24,19 @@ import (
 // drawScene draws a scene of flat requests in recorded time, on instances that are
 // too small for them.
 func drawScene(t *rapid.T) simulationScene {
-	s := simulationScene{arrival: workload.Defaults(), engine: engine.Defaults(), instances: rapid.IntRange(1, 4).Draw(t, "instances")}
+	s := simulationScene{
+		arrival:   workload.Defaults(),
+		engine:    engine.Defaults(),
+		instances: rapid.IntRange(1, 4).Draw(t, "instances"),
+	}
 	drawEngine(t, &s.engine)
+
 	s.model = latency.Polynomial{}
 	if rapid.IntRange(0, 2).Draw(t, "model") > 0 {
 		price := rapid.SampledFrom([]float64{0, 1, 2.5, 0.1})
 		s.model = latency.Fixed{PrefillMs: price.Draw(t, "prefill ms"), DecodeMs: price.Draw(t, "decode ms")}
 	}
+
 	s.sampleMs = rapid.SampledFrom([]float64{0, 1, 2.5, 7.3}).Draw(t, "sample ms")
 	s.trace = drawTasks(t, s.engine.BlockSize)
 	return s
@@ -42,6 +48,7 @@ func drawEngine(t *rapid.T, s *engine.Settings) {
 	s.MaxNumSeqs = rapid.IntRange(1, 5).Draw(t, "seqs")
 	s.MaxNumBatchedTokens = rapid.IntRange(max(s.MaxNumSeqs, 4), 30).Draw(t, "budget")
 	s.EnablePrefixCaching = rapid.Bool().Draw(t, "caching")
+
 	s.Rules = rapid.SampledFrom([]string{"vllm", "aisimulate"}).Draw(t, "rules")
 	if s.Rules == "vllm" {
 		s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
@@ -56,14 +63,21 @@ func drawEngine(t *rapid.T, s *engine.Settings) {
 func drawTasks(t *rapid.T, blockSize int) memoryTrace {
 	gap := rapid.SampledFrom([]float64{0, 0, 0.5, 1, 3, 10.7, 200})
 	at, n := rapid.SampledFrom([]float64{0, 5}).Draw(t, "first"), rapid.IntRange(1, 25).Draw(t, "requests")
+
 	var out memoryTrace
 	for i := range n {
 		in, wants := rapid.IntRange(1, 30).Draw(t, "in"), rapid.IntRange(0, 25).Draw(t, "out")
 		ids := rapid.SliceOfN(rapid.Uint64Range(0, 2), (in+blockSize-1)/blockSize, (in+blockSize-1)/blockSize).Draw(t, "ids")
+
 		name := fmt.Sprint("r", i)
 		out = append(out, &trace.Task{ID: name, ReleaseMs: at, Nodes: []trace.Node{{
-			ID: name, Line: int32(i + 1), Extends: -1, Input: token.Blocks(ids, blockSize, in, 0),
-			InputTokens: int32(in), OutputTokens: int32(wants), Priority: int32(rapid.IntRange(0, 1).Draw(t, "priority")),
+			ID:           name,
+			Line:         int32(i + 1),
+			Extends:      -1,
+			Input:        token.Blocks(ids, blockSize, in, 0),
+			InputTokens:  int32(in),
+			OutputTokens: int32(wants),
+			Priority:     int32(rapid.IntRange(0, 1).Draw(t, "priority")),
 		}}})
 		at += gap.Draw(t, "gap")
 	}
@@ -89,8 +103,13 @@ func TestRunningAheadChangesNothing(t *testing.T) {
 		s := drawScene(t)
 		s.drawLimits(t)
 		s.front = rapid.SampledFrom([]*latency.Front{nil, {Ms: 2.5}, {TokenMs: 0.5}, {Ms: 1, Spread: []float64{-1, 0, 30}}}).Draw(t, "front end")
+
 		plain := s.mustSimulate(t, executionMode{stepwise: true})
-		for _, w := range []executionMode{{workers: 1}, {workers: 2, batch: 1}, {workers: 8, batch: 3}} {
+		for _, w := range []executionMode{
+			{workers: 1},
+			{workers: 2, batch: 1},
+			{workers: 8, batch: 3},
+		} {
 			if diff := firstDifference(plain, s.mustSimulate(t, w), true); diff != "" {
 				t.Fatalf("%+v:\n%s", w, diff)
 			}
@@ -104,12 +123,23 @@ func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 		t.Run(rules, func(t *testing.T) {
 			var m memoryTrace
 			for i := range 9_000 {
-				n := trace.Node{ID: fmt.Sprint(i), Extends: -1, InputTokens: int32(1 + i*7%40), OutputTokens: int32(1 + i*i%9)}
-				m = append(m, &trace.Task{ID: n.ID, ReleaseMs: float64(i/3) * 7.25, Nodes: []trace.Node{n}})
+				n := trace.Node{
+					ID:           fmt.Sprint(i),
+					Extends:      -1,
+					InputTokens:  int32(1 + i*7%40),
+					OutputTokens: int32(1 + i*i%9),
+				}
+				m = append(m, &trace.Task{
+					ID:        n.ID,
+					ReleaseMs: float64(i/3) * 7.25,
+					Nodes:     []trace.Node{n},
+				})
 			}
+
 			s := setUpF(m)
 			s.model = latency.Fixed{PrefillMs: 9.7, DecodeMs: 1.3}
 			s.engine.Rules, s.instances, s.sampleMs = rules, 5, 1000
+
 			plain := s.mustSimulate(t, executionMode{stepwise: true})
 			for _, workers := range []int{1, 8} {
 				if diff := firstDifference(plain, s.mustSimulate(t, executionMode{workers: workers}), true); diff != "" {
@@ -122,13 +152,18 @@ func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 
 // drawWay draws an execution mode.
 func drawWay(t *rapid.T) executionMode {
-	return executionMode{stepwise: rapid.Bool().Draw(t, "stepwise"), workers: rapid.IntRange(1, 3).Draw(t, "workers"), batch: rapid.IntRange(0, 4).Draw(t, "batch")}
+	return executionMode{
+		stepwise: rapid.Bool().Draw(t, "stepwise"),
+		workers:  rapid.IntRange(1, 3).Draw(t, "workers"),
+		batch:    rapid.IntRange(0, 4).Draw(t, "batch"),
+	}
 }
 
 // An unclipped request of n tokens completes with n token times and n − 1 gaps.
 func TestTokensAreConserved(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := drawScene(t).mustSimulate(t, drawWay(t))
+
 		gaps, out := int64(0), int64(0)
 		for i := range o.rows {
 			r := &o.rows[i]
@@ -144,6 +179,7 @@ func TestTokensAreConserved(t *testing.T) {
 				out += int64(r.OutputTokens)
 			}
 		}
+
 		if gaps != o.gaps || out != o.summary.OutputTokens {
 			t.Fatalf("%d gaps and %d tokens by rows, %d and %d by the summary", gaps, out, o.gaps, o.summary.OutputTokens)
 		}
@@ -155,7 +191,9 @@ func TestTimesAreInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		s.drawLimits(t)
+
 		o := s.mustSimulate(t, drawWay(t))
+
 		arrival, end := 0.0, 0.0
 		for i := range o.rows {
 			r := &o.rows[i]
@@ -165,14 +203,17 @@ func TestTimesAreInOrder(t *testing.T) {
 			if n := len(r.TokenMs); n > 1 && (r.FirstMs != r.TokenMs[0] || r.SecondMs != r.TokenMs[1] || r.LastMs != r.TokenMs[n-1]) {
 				t.Fatalf("its tokens came at other times: %+v", *r)
 			}
+
 			arrival = r.ArrivalMs
 			if r.Status != metrics.Unfinished { // unfinished requests end at the cap, after the last event
 				end = max(end, r.EndMs)
 			}
 		}
+
 		if o.end.ClockMs < end {
 			t.Fatalf("the run ends at %v, a request at %v", o.end.ClockMs, end)
 		}
+
 		var sampled []float64
 		for i := range o.samples {
 			sampled = append(sampled, o.samples[i].TimeMs)
@@ -199,6 +240,7 @@ func TestAccountingAddsUp(t *testing.T) {
 		if rapid.Bool().Draw(t, "interrupted") {
 			stop()
 		}
+
 		o, err := s.trySimulate(ctx, t, drawWay(t), func() {
 			if rapid.IntRange(0, 5).Draw(t, "interrupt") == 0 {
 				stop()
@@ -207,6 +249,7 @@ func TestAccountingAddsUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		o.addsUp(t, s.trace.Report().Calls)
 	})
 }
@@ -221,6 +264,7 @@ func (o *runOutcome) addsUp(t fatalReporter, inTrace int) {
 			t.Fatal(fmt.Sprintf("no reason: %+v", o.rows[i]))
 		}
 	}
+
 	same := a.Offered == int64(len(o.rows)) && a.InTrace == int64(inTrace) && a.InTrace == a.Offered+a.NotReleased &&
 		a.Offered == a.Completed+a.Rejected+a.Failed+a.Cancelled+a.Unfinished &&
 		a.Completed == byStatus[metrics.Completed] && a.Rejected == byStatus[metrics.Rejected] &&
@@ -241,15 +285,18 @@ func TestAnInterruptedRunSaysSo(t *testing.T) {
 		fmt.Fprintf(&text, "r%d@%d:8/20 ", i, i)
 	}
 	s := setUpF(parseRequests(t, text.String()))
+
 	o, err := s.trySimulate(ctx, t, executionMode{stepwise: true}, stop)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	o.addsUp(t, 2000)
 	a := o.summary.Accounting
 	if o.end.Reason != workload.Interrupted || a.Completed == 0 || a.Unfinished == 0 || o.left[workload.Interrupted] == 0 {
 		t.Errorf("end %+v, accounting %+v, not released %v", o.end, a, o.left)
 	}
+
 	for i := range o.rows {
 		if r := &o.rows[i]; r.Status == metrics.Unfinished && (r.Reason != metrics.Interrupted || r.EndMs != o.end.ClockMs) {
 			t.Fatalf("it ended at %v: %+v", o.end.ClockMs, *r)
@@ -265,6 +312,7 @@ func TestOrderOfRowsChangesNothing(t *testing.T) {
 		if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o666); err != nil {
 			t.Fatal(err)
 		}
+
 		inputs, err := trace.OpenInputs(path)
 		if err != nil {
 			t.Fatal(err)
@@ -275,6 +323,7 @@ func TestOrderOfRowsChangesNothing(t *testing.T) {
 		}
 		return tr
 	}
+
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		var lines []string
@@ -286,6 +335,7 @@ func TestOrderOfRowsChangesNothing(t *testing.T) {
 				at, in, rapid.IntRange(1, 20).Draw(t, "out"), strings.ReplaceAll(fmt.Sprint(ids), " ", ",")))
 			at += rapid.IntRange(1, 9).Draw(t, "gap")
 		}
+
 		s.trace = open(t, "in-order.jsonl", lines)
 		ordered := s.mustSimulate(t, drawWay(t))
 		s.trace = open(t, "mixed.jsonl", rapid.Permutation(lines).Draw(t, "order"))
@@ -301,7 +351,9 @@ func TestClosedLoopKeepsItsNumberInFlight(t *testing.T) {
 		s := drawScene(t)
 		n := rapid.IntRange(1, 6).Draw(t, "in flight")
 		s.arrival.Mode, s.arrival.Concurrency = workload.ModeConcurrency, &n
+
 		o := s.mustSimulate(t, drawWay(t))
+
 		o.addsUp(t, s.trace.Report().Calls)
 		for i := range o.rows {
 			r, before := &o.rows[i], 0
@@ -312,7 +364,7 @@ func TestClosedLoopKeepsItsNumberInFlight(t *testing.T) {
 				}
 				ends = ends || o.rows[k].EndMs == r.ArrivalMs
 			}
-			if before >= n || i < n && r.ArrivalMs > 0 || !ends {
+			if before >= n || (i < n && r.ArrivalMs > 0) || !ends {
 				t.Fatalf("request %d arrives at %v beside %d others", i, r.ArrivalMs, before)
 			}
 		}

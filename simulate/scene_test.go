@@ -111,6 +111,7 @@ func (s simulationScene) trySimulate(ctx context.Context, t fatalReporter, w exe
 			t.Fatal(err)
 		}
 	}
+
 	check(paged.Resolve(&s.engine))
 	ledger := &metrics.Ledger{KeepTokens: true}
 	var instances []*cluster.Instance
@@ -118,9 +119,11 @@ func (s simulationScene) trySimulate(ctx context.Context, t fatalReporter, w exe
 		e := cluster.Equipment{Rank: paged.New(&s.engine), Model: s.model, Ledger: ledger}
 		instances = append(instances, cluster.NewInstance(0, int32(i), e))
 	}
+
 	driver, err := workload.New(s.trace, s.arrival, s.limits)
 	check(err)
 	defer driver.Close()
+
 	placement := routing.New(routing.Defaults(), 42)
 	if s.placement != nil {
 		placement = s.placement()
@@ -130,6 +133,7 @@ func (s simulationScene) trySimulate(ctx context.Context, t fatalReporter, w exe
 	defer o.tally.Close()
 	service, err := cluster.NewBucket(instances, cluster.Setup{Placement: placement, Front: s.front})
 	check(err)
+
 	loop := &simulate.Loop{
 		Driver: driver, Service: service, Ledger: ledger, Observer: o,
 		CapMs: math.Inf(1), SampleMs: s.sampleMs, Workers: w.workers, Stepwise: w.stepwise,
@@ -138,12 +142,18 @@ func (s simulationScene) trySimulate(ctx context.Context, t fatalReporter, w exe
 	if s.limits.MaxSimTimeMs != nil {
 		loop.CapMs = *s.limits.MaxSimTimeMs
 	}
+
 	o.end, err = loop.Run(ctx)
 	if err != nil {
 		return o, err
 	}
+
 	o.counts, o.left = driver.Counts(), driver.NotReleased()
-	run := metrics.Run{LatencyModel: s.model.Name(), InTrace: int64(s.trace.Report().Calls), NotReleased: o.left}
+	run := metrics.Run{
+		LatencyModel: s.model.Name(),
+		InTrace:      int64(s.trace.Report().Calls),
+		NotReleased:  o.left,
+	}
 	for _, in := range instances {
 		use := in.Use()
 		o.gaps += use.Gaps.Moments().N
@@ -165,10 +175,12 @@ func (o *runOutcome) renderLines(labels bool) []string {
 		}
 		times := []float64{r.ArrivalMs, r.SubmitMs, r.AdmitMs, r.FirstMs, r.SecondMs, r.LastMs, r.EndMs}
 		lines = append(lines,
-			fmt.Sprintf("%v %s on %d: %d in, %d of %d out", r.Status, r.Reason, r.Instance, r.InputTokens, r.OutputTokens, r.RequestedTokens),
+			fmt.Sprintf("%v %s on %d: %d in, %d of %d out",
+				r.Status, r.Reason, r.Instance, r.InputTokens, r.OutputTokens, r.RequestedTokens),
 			fmt.Sprintf("%d/%d cached, %d admissions, %d preemptions", r.CachedTokens, r.CachedMax, r.Admissions, r.Preemptions),
 			fmt.Sprintf("times %x", floatBits(append(times, r.TokenMs...))))
 	}
+
 	for _, s := range o.samples {
 		lines = append(lines, fmt.Sprintf("%+v", s))
 	}
@@ -215,7 +227,9 @@ func (m memoryTrace) Report() *trace.Report        { return m.asTrace().Report()
 func (m memoryTrace) Tasks() (trace.Source, error) { return m.asTrace().Tasks() }
 
 func (m memoryTrace) asTrace() trace.Trace {
-	sorted := slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	sorted := slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int {
+		return cmp.Compare(a.ReleaseMs, b.ReleaseMs)
+	})
 	return trace.Of(trace.Header{Format: "memory"}, sorted...)
 }
 
@@ -230,6 +244,7 @@ func parseRequests(t testing.TB, text string) memoryTrace {
 		if _, err := fmt.Sscanf(rest, "%g:%d/%d", &task.ReleaseMs, &n.InputTokens, &n.OutputTokens); err != nil {
 			t.Fatalf("%q: want NAME@MS:IN/OUT", word)
 		}
+
 		out = append(out, task)
 	}
 	return out

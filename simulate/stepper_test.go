@@ -31,6 +31,7 @@ func (s simulationScene) newSteppedRun(t fatalReporter) *steppedRun {
 	if err := paged.Resolve(&s.engine); err != nil {
 		t.Fatal(err)
 	}
+
 	ledger := &metrics.Ledger{KeepTokens: true}
 	var instances []*cluster.Instance
 	for i := range s.instances {
@@ -40,11 +41,13 @@ func (s simulationScene) newSteppedRun(t fatalReporter) *steppedRun {
 	if s.placement != nil {
 		placement = s.placement()
 	}
+
 	o := &steppedRun{heard: map[int32][]float64{}, ends: map[int32]metrics.Status{}}
 	o.ended.tally = metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})
 	ranges := []routing.Bucket{{Name: "default", Max: routing.Unlimited}}
 	service := cluster.NewBuckets(ranges, []*cluster.Cluster{cluster.New(instances, placement)},
 		cluster.ServiceSetup{Router: routing.NewGlobal(routing.GlobalDefaults()), Ledger: ledger})
+
 	o.Stepper = simulate.NewStepper(service, ledger, &o.ended, s.sampleMs, func(n simulate.News) {
 		o.heard[n.Row] = append(o.heard[n.Row], n.TokenMs...)
 		for _, ms := range n.TokenMs {
@@ -68,17 +71,25 @@ func (o *steppedRun) offerCalls(t fatalReporter, calls memoryTrace, look func() 
 			t.Fatal(err)
 		}
 	}
+
 	for len(calls) > 0 {
 		at := calls[0].ReleaseMs
 		for ms := look(); o.NowMs()+ms < at; ms = look() {
 			check(o.Advance(o.NowMs() + ms))
 			check(o.Decide())
 		}
+
 		check(o.Advance(at))
 		for len(calls) > 0 && calls[0].ReleaseMs == at {
 			n := &calls[0].Nodes[0]
 			_, err := o.Submit(&simulate.Offer{
-				Label:  metrics.Label{Request: n.ID, Task: calls[0].ID, Session: n.Session, Turn: n.Turn, Line: n.Line},
+				Label: metrics.Label{
+					Request: n.ID,
+					Task:    calls[0].ID,
+					Session: n.Session,
+					Turn:    n.Turn,
+					Line:    n.Line,
+				},
 				Prompt: n.Input, Output: n.Output, MaxTokens: n.OutputTokens, Priority: n.Priority,
 			})
 			check(err)
@@ -96,6 +107,7 @@ func (o *steppedRun) drain(t fatalReporter) {
 			t.Fatal(err)
 		}
 	}
+
 	if _, err := o.Close(workload.Interrupted); err != nil {
 		t.Fatal(err)
 	}
@@ -108,10 +120,14 @@ func TestAStepperMatchesALoop(t *testing.T) {
 		s := drawScene(t)
 		s.arrival.Origin = workload.OriginRecorded
 		inside := s.mustSimulate(t, executionMode{stepwise: true})
+
 		o := s.newSteppedRun(t)
 		looks := rapid.SampledFrom([]float64{1e9, 0.3, 2, 11, 0})
-		o.offerCalls(t, s.trace.(memoryTrace), func() float64 { return looks.Draw(t, "look after") + 0.1 })
+		o.offerCalls(t, s.trace.(memoryTrace), func() float64 {
+			return looks.Draw(t, "look after") + 0.1
+		})
 		o.drain(t)
+
 		if len(o.ended.rows) != len(inside.rows) || o.late != "" {
 			t.Fatalf("%d rows, %d rows; %s", len(o.ended.rows), len(inside.rows), o.late)
 		}
@@ -128,7 +144,8 @@ func TestAStepperMatchesALoop(t *testing.T) {
 }
 
 func formatRow(r *metrics.Row) string {
-	return fmt.Sprint(r.Request, r.Status, r.Reason, r.Instance, r.ArrivalMs, r.AdmitMs, r.EndMs, r.CachedTokens, r.Preemptions, r.TokenMs)
+	return fmt.Sprint(r.Request, r.Status, r.Reason, r.Instance,
+		r.ArrivalMs, r.AdmitMs, r.EndMs, r.CachedTokens, r.Preemptions, r.TokenMs)
 }
 
 // A cancelled request gets no more news and frees its blocks. The other requests complete.
@@ -138,6 +155,7 @@ func TestACancelledOfferIsForgotten(t *testing.T) {
 		o := s.newSteppedRun(t)
 		calls := s.trace.(memoryTrace)
 		o.offerCalls(t, calls, func() float64 { return 1e9 })
+
 		gone := map[int32]float64{} // cancellation times
 		for range rapid.IntRange(0, 5).Draw(t, "cancelled") {
 			if err := o.Advance(o.NowMs() + rapid.SampledFrom([]float64{0, 1, 7.5}).Draw(t, "wait")); err != nil {
@@ -152,6 +170,7 @@ func TestACancelledOfferIsForgotten(t *testing.T) {
 			}
 		}
 		o.drain(t)
+
 		for i := range o.ended.rows {
 			r := &o.ended.rows[i]
 			_, told := o.ends[int32(i)]
@@ -164,6 +183,7 @@ func TestACancelledOfferIsForgotten(t *testing.T) {
 				t.Fatalf("%s has %d tokens, told %d", r.Request, r.OutputTokens, len(o.heard[int32(i)]))
 			}
 		}
+
 		for _, in := range o.Instances() {
 			if l := in.Load(o.NowMs()); l.Waiting+l.Running+l.BlocksUsed > 0 {
 				t.Fatalf("something is left: %+v", l)

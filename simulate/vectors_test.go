@@ -13,7 +13,12 @@ import (
 )
 
 // ways lists the execution modes.
-var ways = []executionMode{{stepwise: true}, {workers: 1}, {workers: 2}, {workers: 8}}
+var ways = []executionMode{
+	{stepwise: true},
+	{workers: 1},
+	{workers: 2},
+	{workers: 8},
+}
 
 func (w executionMode) String() string {
 	if w.stepwise {
@@ -25,7 +30,9 @@ func (w executionMode) String() string {
 // simulateInEachMode runs a scene in every execution mode.
 func (s simulationScene) simulateInEachMode(t *testing.T, check func(t *testing.T, o *runOutcome)) {
 	for _, w := range ways {
-		t.Run(w.String(), func(t *testing.T) { check(t, s.mustSimulate(t, w)) })
+		t.Run(w.String(), func(t *testing.T) {
+			check(t, s.mustSimulate(t, w))
+		})
 	}
 }
 
@@ -45,6 +52,7 @@ func TestCapStopsTheRun(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/2 B@1000:8/2 C@2000:8/2 D@3000:8/2 E@4000:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
 	*s.limits.MaxSimTimeMs = 2500
+
 	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		a := o.summary.Accounting
 		if a.Offered != 3 || a.Completed != 3 || a.NotReleased != 2 || o.left[workload.TimeCap] != 2 {
@@ -62,9 +70,15 @@ func TestCapIsInclusive(t *testing.T) {
 		capMs     float64
 		completed int64
 		tokens    int32
-	}{{12, 1, 2}, {11.9, 0, 1}, {10, 0, 1}, {9, 0, 0}} {
+	}{
+		{12, 1, 2},
+		{11.9, 0, 1},
+		{10, 0, 1},
+		{9, 0, 0},
+	} {
 		s := setUpF(parseRequests(t, "A@0:8/2 B@12.5:8/2"))
 		s.limits.MaxSimTimeMs = &c.capMs
+
 		s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 			r := &o.rows[0]
 			if o.summary.Accounting.Completed != c.completed || r.OutputTokens != c.tokens {
@@ -82,6 +96,7 @@ func TestCapIsInclusive(t *testing.T) {
 func TestNothingWithinTheCap(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
+
 	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		if o.end.ClockMs != 0 || o.end.Reason != workload.TimeCap || !math.IsNaN(o.summary.DurationMs) {
 			t.Errorf("end %+v, duration %v", o.end, o.summary.DurationMs)
@@ -99,6 +114,7 @@ func TestNothingBeforeTheCap(t *testing.T) {
 	s.limits.MaxSimTimeMs = new(float64)
 	*s.limits.MaxSimTimeMs = 5
 	quiet := s.mustSimulate(t, executionMode{stepwise: true})
+
 	s.sampleMs = 1
 	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		if o.end.ClockMs != 0 || len(o.rows) != 0 || o.left[workload.TimeCap] != 1 {
@@ -117,6 +133,7 @@ func TestIdleSystemAdmitsAtArrival(t *testing.T) {
 			s := setUpF(parseRequests(t, "A@0:8/1 B@10:8/1 C@20:8/1"))
 			s.engine.Rules, _, s.engine.VLLM.AsyncScheduling = strings.Cut(rules, " ")
 			s.engine.VLLM.AsyncScheduling = s.engine.VLLM.AsyncScheduling || rules == "aisimulate"
+
 			s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 				for i := range o.rows {
 					if r := &o.rows[i]; r.AdmitMs != r.ArrivalMs {
@@ -158,13 +175,16 @@ func TestVectorsOfBrokenPlacements(t *testing.T) {
 	}{
 		{"unknown target", fixedPlacement{choice: routing.Choice{Target: 4242}}, []string{"at 5 ms", "A", "target 4242 of 1"}},
 		{"wrong row", fixedPlacement{choice: routing.Choice{Row: 7}}, []string{"at 5 ms", "A", "answered for row 7"}},
-		{"never released", fixedPlacement{needs: routing.Ends, keeps: true}, []string{"dead end", "the router holds 2 requests", "A", "B", "arrived at 5 ms"}},
+		{"never released", fixedPlacement{needs: routing.Ends, keeps: true},
+			[]string{"dead end", "the router holds 2 requests", "A", "B", "arrived at 5 ms"}},
 	} {
 		for _, w := range ways {
 			t.Run(c.id+" "+w.String(), func(t *testing.T) {
 				s := setUpF(parseRequests(t, "A@5:8/2 B@5:8/2"))
 				s.placement = func() routing.Placement { return c.breaks }
+
 				o, err := s.trySimulate(context.Background(), t, w, nil)
+
 				if err == nil {
 					t.Fatal("no error")
 				}

@@ -32,8 +32,13 @@ func newRig(workers, ranks int32, change func(*routing.Settings)) *routerRig {
 	if change != nil {
 		change(&s)
 	}
+
 	g := &routerRig{router: routing.New(s, 42).(*router), ranks: ranks}
-	g.Prepare(routing.Environment{BlockSize: 64, BatchTokens: 64, PrefillMs: func(_, _ int64) (float64, bool) { return 10_000, true }})
+	g.Prepare(routing.Environment{
+		BlockSize:   64,
+		BatchTokens: 64,
+		PrefillMs:   func(_, _ int64) (float64, bool) { return 10_000, true },
+	})
 	for w := range workers {
 		g.addWorker(w)
 	}
@@ -58,6 +63,7 @@ func (g *routerRig) addWorker(worker int32) {
 func (g *routerRig) placeRequest(r routing.Request, overlap ...int32) int32 {
 	g.log = &routing.Decision{}
 	r.Rank, r.Decision = -1, g.log
+
 	c, kept, err := g.Place(&r, &routingtest.View{Prefixes: overlap}, g.nowMs)
 	if err != nil {
 		panic(err)
@@ -101,31 +107,40 @@ func TestCostVectors(t *testing.T) {
 		g.placeRow(1, 64)
 		at := g.readyRanks[0].prefillTokensAt
 		expectElements(t, []int64{at(0), at(5000), at(10_000)}, 64, 32, 0)
+
 		g.placeRow(2, 128)
 		expectElements(t, []int64{at(15_000)}, 96)
+
 		g.nowMs = 15_000
 		g.sendNotice(engine.First, 1)
 		expectElements(t, []int64{at(15_000), at(20_000), at(1e18)}, 128, 64, 0)
 	})
+
 	t.Run("overlap picks the rank", func(t *testing.T) {
 		g := newRig(1, 2, nil)
 		expectElements(t, []int32{g.placeRow(1, 64, 0, 1)}, 1)
 		expectElements(t, []int32{g.log.BestAvailable, *g.log.Regret}, 1, 0)
 	})
+
 	t.Run("a new worker has no load", func(t *testing.T) {
 		g := newRig(1, 2, nil)
 		expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64)}, 0, 1)
+
 		g.addWorker(2)
 		expectElements(t, []int32{g.placeRow(3, 64)}, 4)
 	})
+
 	t.Run("the example of the router guide", func(t *testing.T) {
+		// The first target has 8 + 10 - 6 * credit blocks to prefill and 30 + 6 to decode, and the second 10 and 20 + 10.
 		for _, c := range []struct{ scale, credit, first, second float64 }{{1, 1, 48, 40}, {0, 1, 36, 30}, {1, 0, 54, 40}} {
 			g := newRig(2, 1, nil)
 			long := token.Stream(1, 30*64)
 			g.placeRequest(routing.Request{Row: 1, InputTokens: 30 * 64, Prompt: long}, 22, 0)
 			g.placeRow(2, 20*64, 0, 20)
 			g.PrefillLoadScale, g.OverlapScoreCredit = c.scale, c.credit
+
 			to := g.placeRequest(routing.Request{Row: 3, InputTokens: 640, Prompt: long.Extend(4*64, token.Stream(2, 6*64))}, 6, 0)
+
 			expectElements(t, []float64{*g.log.Instances[0].Score, *g.log.Instances[1].Score}, c.first, c.second)
 			expectElements(t, []int64{int64(to), int64(*g.log.Regret), g.readyRanks[1].prefillTokens, g.readyRanks[1].activeBlocks}, 1, 6, 640, 30)
 		}
@@ -137,6 +152,7 @@ func TestQueueVectors(t *testing.T) {
 		one, two := newRig(1, 1, withQueue("fcfs")), newRig(1, 2, withQueue("fcfs"))
 		expectElements(t, []int32{one.placeRow(1, 64), one.placeRow(2, 64), two.placeRow(1, 64), two.placeRow(2, 64)}, 0, queued, 0, 1)
 	})
+
 	for _, c := range []struct {
 		id, policy    string
 		second, third routing.Request
@@ -152,17 +168,21 @@ func TestQueueVectors(t *testing.T) {
 		t.Run(c.id, func(t *testing.T) {
 			g := newRig(1, 1, withQueue(c.policy))
 			c.second.Row, c.second.InputTokens, c.third.Row, c.third.InputTokens = 2, 64, 3, 1
+
 			g.placeRow(1, 64)
 			g.placeRequest(c.second)
 			g.nowMs = 100
 			g.placeRequest(c.third)
+
 			expectElements(t, g.drainInReleaseOrder(1), c.first, 5-c.first)
 		})
 	}
+
 	t.Run("wspt counts uncached tokens", func(t *testing.T) {
 		g := newRig(1, 1, withQueue("wspt"))
 		g.env.BlockSize = 16
 		g.placeRow(0, 64)
+
 		for overlap, score := range map[int32]float64{60: 1. / 64, 1: 1. / 1008, 64: 1} {
 			g.placeRow(overlap, 1024, overlap)
 			expectElements(t, []float64{g.requestsByRow[overlap].score}, score)
@@ -175,8 +195,13 @@ func TestClassesShareByTheirQuanta(t *testing.T) {
 		g := newRig(1, 1, withQueue("fcfs", routing.Class{Name: "gold", Quantum: new(3 * unit)}, routing.Class{Name: "default", Quantum: new(unit)}))
 		g.placeRow(1000, 64)
 		for row := range int32(200) {
-			g.placeRequest(routing.Request{Row: row, InputTokens: 64, Class: []string{"gold", "other"}[row%2]})
+			g.placeRequest(routing.Request{
+				Row:         row,
+				InputTokens: 64,
+				Class:       []string{"gold", "other"}[row%2],
+			})
 		}
+
 		gold := len(slices.DeleteFunc(g.drainInReleaseOrder(1000)[:100], func(row int32) bool { return row%2 == 1 }))
 		if gold < 74 || gold > 76 || g.Pending() != 0 {
 			t.Errorf("quanta %d and %d: gold has %d of the first 100, %d are left", 3*unit, unit, gold, g.Pending())
@@ -189,14 +214,20 @@ func TestAClassHasItsOwnThreshold(t *testing.T) {
 	gold := func(row int32) int32 {
 		return g.placeRequest(routing.Request{Row: row, InputTokens: 64, Class: "gold"})
 	}
+
 	expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64), gold(3), gold(4)}, 0, queued, 0, queued)
 	expectElements(t, g.sendNotice(engine.First, 1), 4)
 }
 
 func TestLimitsRejectUntilThereIsRoom(t *testing.T) {
-	for _, c := range []routing.Class{{RequestLimit: new(1)}, {TokenLimit: new(100)}, {CachedTokenLimit: new(64)}} {
+	for _, c := range []routing.Class{
+		{RequestLimit: new(1)},
+		{TokenLimit: new(100)},
+		{CachedTokenLimit: new(64)},
+	} {
 		c.Name = routing.DefaultClass
 		g := newRig(2, 1, withQueue("fcfs", c))
+
 		expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64), g.placeRow(3, 128, 1), g.placeRow(4, 128, 1), g.placeRow(5, 128, 1)}, 0, 1, queued, queued, rejected)
 		expectElements(t, []bool{g.Cancel(3), g.Cancel(3), g.Cancel(1), g.placeRow(6, 128) == queued}, true, false, false, true)
 		expectElements(t, g.drainInReleaseOrder(1), 4, 6)
@@ -205,10 +236,12 @@ func TestLimitsRejectUntilThereIsRoom(t *testing.T) {
 
 func TestTemperatureSamplesASoftmax(t *testing.T) {
 	g := newRig(2, 1, func(s *routing.Settings) { s.Temperature = 0.5 })
+
 	costlier := 0.0
 	for range 4000 {
 		costlier += float64(g.placeRow(1, 640, 5, 0)) / 4000
 	}
+
 	if p := 1 / (1 + math.Exp(2)); math.Abs(costlier-p) > 0.02 {
 		t.Errorf("the costlier target gets %.3f of the requests, want %.3f", costlier, p)
 	}
@@ -218,11 +251,13 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := newRig(3, 1, nil)
 		active := [3]map[int32]*token.Seq{{}, {}, {}}
+
 		for _, row := range rapid.SliceOfN(rapid.Int32Range(0, 9), 1, 40).Draw(t, "rows") {
 			g.sendNotice(engine.Finished, row)
 			ids := rapid.SliceOfN(rapid.Uint64Range(1, 2), 1, 6).Draw(t, "prompt")
 			prompt := token.Blocks(ids, 64, 64*len(ids), 0)
 			to := g.placeRequest(routing.Request{Row: row, InputTokens: int32(prompt.Len()), Prompt: prompt})
+
 			for i, prompts := range active {
 				delete(prompts, row)
 				keys := prompt.Keys(nil, 64)
@@ -236,6 +271,7 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 			}
 			active[to][row] = prompt
 		}
+
 		for row := range int32(10) {
 			g.sendNotice(engine.Finished, row)
 		}

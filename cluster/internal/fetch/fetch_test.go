@@ -12,10 +12,20 @@ import (
 
 // threeTargetNetwork has three targets. A block takes 1 ms from the host, and 10 after a latency of 5 from another target.
 func threeTargetNetwork() *Network {
-	n := &Network{BlockBytes: 1e6, HangEndMs: func(int32) float64 { return 0 }, Arrived: func(*Load, kvcache.Source, float64, bool) int32 { return 0 }}
+	n := &Network{
+		BlockBytes: 1e6,
+		HangEndMs:  func(int32) float64 { return 0 },
+		Arrived:    func(*Load, kvcache.Source, float64, bool) int32 { return 0 },
+	}
+
 	n.Routes[tier.Host] = Route{GBps: 1, Holds: Pinned}
 	n.Routes[tier.Remote] = Route{GBps: 0.1, LatencyMs: 5, Holds: Pinned}
-	n.Routes[tier.Store] = Route{GBps: 0.1, LatencyMs: 5, Holds: Pinned, Link: func(_ int32, bytes, atMs float64) float64 { return atMs + bytes/1e6 }}
+	n.Routes[tier.Store] = Route{
+		GBps:      0.1,
+		LatencyMs: 5,
+		Holds:     Pinned,
+		Link:      func(_ int32, bytes, atMs float64) float64 { return atMs + bytes/1e6 },
+	}
 	n.Grow(3)
 	return n
 }
@@ -44,7 +54,9 @@ func startLoads(n *Network, loads ...*Load) {
 // finishLoads runs the network until it is idle, and lists each load's row and end.
 func finishLoads(n *Network) (list []string) {
 	for nowMs := n.NextMs(); !math.IsInf(nowMs, 1); nowMs = n.NextMs() {
-		n.Finish(nowMs, func(l *Load) { list = append(list, fmt.Sprint(l.Row, "@", nowMs)) })
+		n.Finish(nowMs, func(l *Load) {
+			list = append(list, fmt.Sprint(l.Row, "@", nowMs))
+		})
 		n.Start(nowMs)
 	}
 	return list
@@ -56,23 +68,44 @@ func TestAMoveOccupiesItsLaneAtBothEnds(t *testing.T) {
 		loads []*Load
 		want  string
 	}{
-		"one host":                        {[]*Load{newLoad(0, 0, fromHost(0, 4)), newLoad(1, 0, fromHost(0, 2))}, "[0@104 1@106]"},
-		"two hosts":                       {[]*Load{newLoad(0, 1, fromHost(0, 4)), newLoad(1, 0, fromHost(0, 4))}, "[1@104 0@104]"},
-		"two tiers at once":               {[]*Load{newLoad(0, 0, fromHost(0, 4), fromTarget(1, 4, 2))}, "[0@125]"},
-		"one sender, oldest first":        {[]*Load{newLoad(0, 2, fromTarget(1, 0, 2)), newLoad(1, 0, fromTarget(1, 0, 1))}, "[0@125 1@140]"},
-		"one receiver":                    {[]*Load{newLoad(0, 0, fromTarget(1, 0, 2)), newLoad(1, 0, fromTarget(2, 0, 1))}, "[0@125 1@140]"},
-		"a store sends to all":            {[]*Load{newLoad(0, 0, stored), newLoad(1, 1, stored)}, "[0@125 1@125]"},
-		"its latency passes in the queue": {[]*Load{newLoad(0, 0, fromTarget(1, 0, 2)), newLoad(1, 0, stored)}, "[0@125 1@145]"},
+		"one host": {[]*Load{
+			newLoad(0, 0, fromHost(0, 4)),
+			newLoad(1, 0, fromHost(0, 2)),
+		}, "[0@104 1@106]"},
+		"two hosts": {[]*Load{
+			newLoad(0, 1, fromHost(0, 4)),
+			newLoad(1, 0, fromHost(0, 4)),
+		}, "[1@104 0@104]"},
+		"two tiers at once": {[]*Load{newLoad(0, 0, fromHost(0, 4), fromTarget(1, 4, 2))}, "[0@125]"},
+		"one sender, oldest first": {[]*Load{
+			newLoad(0, 2, fromTarget(1, 0, 2)),
+			newLoad(1, 0, fromTarget(1, 0, 1)),
+		}, "[0@125 1@140]"},
+		"one receiver": {[]*Load{
+			newLoad(0, 0, fromTarget(1, 0, 2)),
+			newLoad(1, 0, fromTarget(2, 0, 1)),
+		}, "[0@125 1@140]"},
+		"a store sends to all": {[]*Load{newLoad(0, 0, stored), newLoad(1, 1, stored)}, "[0@125 1@125]"},
+		"its latency passes in the queue": {[]*Load{
+			newLoad(0, 0, fromTarget(1, 0, 2)),
+			newLoad(1, 0, stored),
+		}, "[0@125 1@145]"},
 	} {
 		n := threeTargetNetwork()
 		startLoads(n, c.loads...)
 		expect.Same(t, name, finishLoads(n), c.want)
 	}
+
+	// The latency is 5 ms, and 2 + 3 blocks take 10 ms each.
 	n := threeTargetNetwork()
 	n.Extra = 3
 	expect.Near(t, "with states", n.Ms(tier.Remote, 2), 55)
+
 	n = threeTargetNetwork()
-	startLoads(n, newLoad(0, 2, fromTarget(1, 0, 2)), newLoad(1, 0, fromTarget(1, 0, 1)), newLoad(2, 0, fromTarget(2, 0, 9)))
+	startLoads(n,
+		newLoad(0, 2, fromTarget(1, 0, 2)),
+		newLoad(1, 0, fromTarget(1, 0, 1)),
+		newLoad(2, 0, fromTarget(2, 0, 9)))
 	expect.Near(t, "backlog", n.Backlog(tier.Remote, 1, 110), 15+15)
 }
 
@@ -80,7 +113,9 @@ func TestALoadEndsBeforeTheFirstBlockThatItsHolderHasLost(t *testing.T) {
 	n := threeTargetNetwork()
 	n.Routes[tier.Remote].Holds = func(int32, []uint64, int32, int32, float64) int32 { return 1 }
 	l := newLoad(0, 0, fromTarget(1, 2, 4), fromTarget(2, 6, 3))
+
 	startLoads(n, l)
+
 	expect.Same(t, "end", finishLoads(n), "[0@115]")
 	expect.Same(t, "last block and stale ones", fmt.Sprint(l.ToBlock, l.Stale), "3 3")
 	expect.Same(t, "got", fmt.Sprint(l.Got(0))+", "+fmt.Sprint(l.Got(1)), "1 0, 0 0")
@@ -95,7 +130,9 @@ func TestBlocksThatHaveArrivedAreNotMovedAgain(t *testing.T) {
 		return min(s.Blocks, 4)
 	}
 	same, longer := newLoad(1, 0, fromHost(0, 4)), newLoad(2, 0, fromHost(0, 7))
+
 	startLoads(n, newLoad(0, 0, fromHost(0, 4)), same, longer)
+
 	expect.Same(t, "ends", finishLoads(n), "[0@104 1@104 2@107]")
 	expect.Same(t, "moved and skipped", fmt.Sprint(same.Got(0))+", "+fmt.Sprint(longer.Got(0)), "0 4, 3 4")
 }
@@ -103,6 +140,7 @@ func TestBlocksThatHaveArrivedAreNotMovedAgain(t *testing.T) {
 func TestAFaultOfEitherEndDelaysOrAbortsAMove(t *testing.T) {
 	for faulty, want := range [][2]string{{"[0@132]", "[0@110]"}, {"[0@132]", "[0@110]"}, {"[0@125]", "[0@125]"}} {
 		among := func(target int32) bool { return int(target) == faulty }
+
 		n := threeTargetNetwork()
 		startLoads(n, newLoad(0, 0, fromTarget(1, 0, 2)))
 		expect.Same(t, "used", n.Uses(among), faulty < 2)

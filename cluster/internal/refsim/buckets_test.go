@@ -29,6 +29,7 @@ func readOracleJSON[T any](t *testing.T, set, name string) (all []T) {
 	if len(paths) != 1 {
 		t.Fatalf("%s: files %v, want one", name, paths)
 	}
+
 	data, err := os.ReadFile(paths[0])
 	expect.NoError(t, err)
 	var text io.Reader = bytes.NewReader(data)
@@ -36,6 +37,7 @@ func readOracleJSON[T any](t *testing.T, set, name string) (all []T) {
 		text, err = gzip.NewReader(text)
 		expect.NoError(t, err)
 	}
+
 	for d := json.NewDecoder(text); d.More(); {
 		var v T
 		expect.NoError(t, d.Decode(&v))
@@ -92,6 +94,7 @@ func (c *bucketCase) parseConfig(t *testing.T) *bucketConfig {
 	k.Cluster.Router = routing.Defaults()
 	k.Cluster.Global = routing.GlobalDefaults()
 	k.Cluster.Global.Distance = "width"
+
 	expect.NoError(t, json.Unmarshal(bytes.ReplaceAll(c.Config, []byte(`".inf"`), []byte("1e308")), k))
 	return k
 }
@@ -99,24 +102,39 @@ func (c *bucketCase) parseConfig(t *testing.T) *bucketConfig {
 func (k *bucketConfig) toSettings() *Settings {
 	c := &k.Cluster
 	s := &Settings{
-		Engine: k.Engine, Model: latency.Fixed{PrefillMs: k.Latency.PrefillMs, DecodeMs: k.Latency.DecodeMs},
-		HostBlocks: c.Cache.HostBlocks, HostGBps: c.Cache.HostGBps, BlockBytes: float64(k.Engine.BlockSize) * *k.Engine.KVCacheBytesPerToken,
-		RemoteGBps: c.Cache.RemoteGBps, RemoteLatencyUs: c.Cache.LatencyUs, Cheaper: c.Cache.Policy == "cheaper",
-		TTLMs: 1000 * *cmp.Or(c.MetaStore.TTLSeconds, &inf), WithdrawMs: *cmp.Or(c.MetaStore.WithdrawMs, &inf),
-		Local: c.Router, Global: c.Global, Seed: k.Seed,
+		Engine:          k.Engine,
+		Model:           latency.Fixed{PrefillMs: k.Latency.PrefillMs, DecodeMs: k.Latency.DecodeMs},
+		HostBlocks:      c.Cache.HostBlocks,
+		HostGBps:        c.Cache.HostGBps,
+		BlockBytes:      float64(k.Engine.BlockSize) * *k.Engine.KVCacheBytesPerToken,
+		RemoteGBps:      c.Cache.RemoteGBps,
+		RemoteLatencyUs: c.Cache.LatencyUs,
+		Cheaper:         c.Cache.Policy == "cheaper",
+		TTLMs:           1000 * *cmp.Or(c.MetaStore.TTLSeconds, &inf),
+		WithdrawMs:      *cmp.Or(c.MetaStore.WithdrawMs, &inf),
+		Local:           c.Router,
+		Global:          c.Global,
+		Seed:            k.Seed,
 	}
 	if k.Latency.Model == "polynomial" {
 		s.Model = latency.Polynomial{}
 	}
+
 	if c.Buckets == nil {
 		c.Buckets = []bucketRange{{Name: "default", Instances: c.Instances}}
 	}
-	slices.SortFunc(c.Buckets, func(a, b bucketRange) int { return cmp.Compare(a.Min, b.Min) })
+	slices.SortFunc(c.Buckets, func(a, b bucketRange) int {
+		return cmp.Compare(a.Min, b.Min)
+	})
 	for id, b := range c.Buckets {
 		s.Sizes = append(s.Sizes, b.Instances)
 		s.Buckets = append(s.Buckets, routing.Bucket{
-			ID: int32(id), Name: b.Name, Min: b.Min, Max: *cmp.Or(b.Max, new(int32(routing.Unlimited))),
-			MaxSeqs: int32(k.Engine.MaxNumSeqs), BlockSize: int32(k.Engine.BlockSize),
+			ID:        int32(id),
+			Name:      b.Name,
+			Min:       b.Min,
+			Max:       *cmp.Or(b.Max, new(int32(routing.Unlimited))),
+			MaxSeqs:   int32(k.Engine.MaxNumSeqs),
+			BlockSize: int32(k.Engine.BlockSize),
 		})
 	}
 	return s
@@ -134,9 +152,15 @@ type mooncakeRow struct {
 func (r *mooncakeRow) toCall(row, idTokens int) Call {
 	name := fmt.Sprint("request_", row+1)
 	c := Call{
-		Row: row, ID: cmp.Or(r.Request, name+":0"), Session: cmp.Or(r.Session, name), AtMs: r.Timestamp,
-		Prompt: r.Input, Output: r.Output, Content: token.Blocks(r.IDs, idTokens, r.Input, 0),
+		Row:     row,
+		ID:      cmp.Or(r.Request, name+":0"),
+		Session: cmp.Or(r.Session, name),
+		AtMs:    r.Timestamp,
+		Prompt:  r.Input,
+		Output:  r.Output,
+		Content: token.Blocks(r.IDs, idTokens, r.Input, 0),
 	}
+
 	for i := range r.Input {
 		c.Tokens = append(c.Tokens, r.IDs[i/idTokens])
 	}
@@ -194,8 +218,15 @@ func rowsOf(v *Service) (rows []any) {
 func transfersOf(v *Service) (transfers []any) {
 	for _, x := range v.Accounts()[0].Transfers {
 		transfers = append(transfers, jsonObject{
-			"instance": x.Instance, "tier": map[bool]string{true: "l1", false: "remote"}[x.Host], "owner": x.Owner, "first_block": x.From,
-			"blocks": x.Blocks, "moved": x.Moved, "asked_ms": x.AskedMs, "start_ms": x.StartMs, "end_ms": x.EndMs,
+			"instance":    x.Instance,
+			"tier":        map[bool]string{true: "l1", false: "remote"}[x.Host],
+			"owner":       x.Owner,
+			"first_block": x.From,
+			"blocks":      x.Blocks,
+			"moved":       x.Moved,
+			"asked_ms":    x.AskedMs,
+			"start_ms":    x.StartMs,
+			"end_ms":      x.EndMs,
 		})
 	}
 	return transfers
@@ -215,14 +246,17 @@ func TestTheReferenceEqualsThePythonImplementation(t *testing.T) {
 		if beyondTheReference[c.Name] != "" {
 			continue
 		}
+
 		t.Run(c.Name, func(t *testing.T) {
 			k := c.parseConfig(t)
 			var calls []Call
 			for i, r := range readOracleJSON[mooncakeRow](t, "buckets", c.Input) {
 				calls = append(calls, r.toCall(i, k.Trace.BlockSize))
 			}
+
 			v := New(k.toSettings())
 			expect.NoError(t, v.Run(calls))
+
 			if c.Transfers != "" {
 				expectMatchesJSON(t, "transfers", transfersOf(v), readOracleJSON[any](t, "buckets", c.Transfers))
 			}

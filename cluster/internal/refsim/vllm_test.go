@@ -61,14 +61,21 @@ func expectLoggedSteps(t *testing.T, e engine.Settings, requests []vllmRequest, 
 	s.Engine = e
 	s.Model = latency.Fixed{}
 	in := New(s).buckets[0].instances[0]
+
 	byID := map[string]*request{}
 	for row, r := range requests {
 		prompt := tokensOf(r.Prompt)
 		byID[r.ID] = s.newRequest(&Call{
-			Row: row, ID: r.ID, Priority: r.Priority, Arrival: *cmp.Or(r.ArrivalTime, new(float64(row))),
-			Prompt: len(prompt), Output: r.OutputLength, Tokens: append(prompt, tokensOf(r.Output)...),
+			Row:      row,
+			ID:       r.ID,
+			Priority: r.Priority,
+			Arrival:  *cmp.Or(r.ArrivalTime, new(float64(row))),
+			Prompt:   len(prompt),
+			Output:   r.OutputLength,
+			Tokens:   append(prompt, tokensOf(r.Output)...),
 		}, &Row{})
 	}
+
 	var queued []bool // whether each step that awaits its update has tokens
 	for line, want := range log {
 		if want.Ev == "schedule" {
@@ -76,6 +83,7 @@ func expectLoggedSteps(t *testing.T, e engine.Settings, requests []vllmRequest, 
 				in.submit(byID[id], 0)
 			}
 			p, _ := in.schedule()
+
 			var scheduled [][]any
 			for _, c := range p.chunks {
 				scheduled = append(scheduled, []any{c.request.call.ID, c.newTokens})
@@ -84,6 +92,7 @@ func expectLoggedSteps(t *testing.T, e engine.Settings, requests []vllmRequest, 
 			for _, hit := range want.New {
 				expect.Same(t, line, byID[hit[0].(string)].row.Cached, hit[1])
 			}
+
 			if len(scheduled) > 0 {
 				in.startPass(p)
 			}
@@ -94,6 +103,7 @@ func expectLoggedSteps(t *testing.T, e engine.Settings, requests []vllmRequest, 
 			}
 			queued = queued[1:]
 		}
+
 		expect.Same(t, line, formatLoad(in), fmt.Sprint(want.Running, want.Waiting, want.Free))
 		if t.Failed() {
 			return
@@ -108,10 +118,14 @@ func TestTheReferenceSchedulesAsTheRealVLLMDid(t *testing.T) {
 		expect.NoError(t, json.Unmarshal(c.Config, &e))
 		expect.NoError(t, json.Unmarshal(c.Config, &e.VLLM))
 		requests := readOracleJSON[vllmRequest](t, set, c.Input)
+
 		unsupported := e.Speculative != nil || e.PrefillScheduleInterval > 1 || slices.ContainsFunc(requests, vllmRequest.hasAbort)
 		if unsupported || c.Summary.Status != "complete" { // vLLM lets a request that never fits wait forever
 			continue
 		}
-		t.Run(c.Name, func(t *testing.T) { expectLoggedSteps(t, e, requests, readOracleJSON[vllmEvent](t, set, c.Expected)) })
+
+		t.Run(c.Name, func(t *testing.T) {
+			expectLoggedSteps(t, e, requests, readOracleJSON[vllmEvent](t, set, c.Expected))
+		})
 	}
 }
