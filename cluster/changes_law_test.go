@@ -64,15 +64,17 @@ func TestShortcutsChangeNoTimeInAChangingFleet(t *testing.T) {
 		r.withoutTokens = false
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
-		plain := r.playCalls(t, calls)
+		stepwise := r.playCalls(t, calls)
 
-		if got, want := quick.formatTimings(), plain.formatTimings(); got != want {
+		if got, want := quick.formatTimings(), stepwise.formatTimings(); got != want {
 			t.Fatalf("%s\n%s\nwant\n%s", calls, got, want)
 		}
 
-		for _, row := range plain.rows {
-			isWhole := len(row.TokenMs) == int(row.RequestedTokens) && slices.IsSorted(append([]float64{row.ArrivalMs, row.SubmitMs, row.AdmitMs}, row.TokenMs...))
-			if row.Status == metrics.Completed && !isWhole || row.Status != metrics.Completed && row.Reason != metrics.NoInstance {
+		for _, row := range stepwise.rows {
+			timesMs := append([]float64{row.ArrivalMs, row.SubmitMs, row.AdmitMs}, row.TokenMs...)
+			isWhole := len(row.TokenMs) == int(row.RequestedTokens) && slices.IsSorted(timesMs)
+			completed := row.Status == metrics.Completed
+			if (completed && !isWhole) || (!completed && row.Reason != metrics.NoInstance) {
 				t.Fatalf("%+v", row)
 			}
 		}
@@ -139,15 +141,24 @@ func drawRig(t *rapid.T) (r bucketRig, calls string) {
 		pools = []string{"prefill", "decode"}
 	}
 
-	r.tiers = oneOf(t, "tiers", tiersOf(0, nil), tiersOf(6, nil), storeRig(1, 0).tiers, storeRig(1, 6).tiers)
+	storeOnly := storeRig(1, 0).tiers
+	hostAndStore := storeRig(1, 6).tiers
+	r.tiers = oneOf(t, "tiers", tiersOf(0, nil), tiersOf(6, nil), storeOnly, hostAndStore)
+
 	for range oneOf(t, "faults", 0, 1, 3) {
 		kind := oneOf(t, "kind", fleet.Crash, fleet.Hang, fleet.Slow, fleet.Restart)
-		r.faults = append(r.faults, instanceFault(kind, oneOf(t, "instance", 0, 1), float64(rapid.IntRange(0, 400).Draw(t, "at")), 40, inPool(oneOf(t, "pool", pools...))))
+		instance := oneOf(t, "instance", 0, 1)
+		atMs := float64(rapid.IntRange(0, 400).Draw(t, "at"))
+		pool := oneOf(t, "pool", pools...)
+		r.faults = append(r.faults, instanceFault(kind, instance, atMs, 40, inPool(pool)))
 	}
 
 	atMs := 0
 	for range rapid.IntRange(2, 8).Draw(t, "calls") {
-		calls += fmt.Sprintf("%d:%d/%d@%d ", atMs, oneOf(t, "input", 70, 5, 33), oneOf(t, "output", 30, 1, 4), oneOf(t, "text", 1, 2, 3))
+		input := oneOf(t, "input", 70, 5, 33)
+		output := oneOf(t, "output", 30, 1, 4)
+		text := oneOf(t, "text", 1, 2, 3)
+		calls += fmt.Sprintf("%d:%d/%d@%d ", atMs, input, output, text)
 		atMs += oneOf(t, "gap", 0, 7, 90)
 	}
 	return r, calls

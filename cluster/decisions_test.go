@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/cluster"
@@ -45,7 +46,9 @@ func TestAPlacementMustChooseAReadyTargetForItsRequest(t *testing.T) {
 
 		m.doAt(10, func() {
 			m.ledger.Open(metrics.Label{}, 10, 8, 1)
-			expect.Says(t, c, m.service.Place(&routing.Request{InputTokens: 8, Rank: c.rank}, &engine.Request{InputTokens: 8, MaxTokens: 1}, 10), c.want)
+			request := &routing.Request{InputTokens: 8, Rank: c.rank}
+			err := m.service.Place(request, &engine.Request{InputTokens: 8, MaxTokens: 1}, 10)
+			expect.Says(t, c, err, c.want)
 		})
 	}
 }
@@ -58,7 +61,8 @@ type lastFirst struct {
 }
 
 func (s *lastFirst) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
-	s.kept = append([]routing.Choice{{Row: r.Row, Target: s.target}}, s.kept...)
+	choice := routing.Choice{Row: r.Row, Target: s.target}
+	s.kept = slices.Insert(s.kept, 0, choice)
 	return routing.Choice{}, true, nil
 }
 
@@ -101,7 +105,9 @@ func TestARequestKeepsItsRankOnTheInstanceThatASchedulerChooses(t *testing.T) {
 
 		m.doAt(0, func() {
 			m.ledger.Open(metrics.Label{}, 0, 8, 1)
-			expect.NoError(t, m.service.Place(&routing.Request{InputTokens: 8, Rank: rank}, &engine.Request{InputTokens: 8, MaxTokens: 1}, 0))
+			request := &routing.Request{InputTokens: 8, Rank: rank}
+			err := m.service.Place(request, &engine.Request{InputTokens: 8, MaxTokens: 1}, 0)
+			expect.NoError(t, err)
 		})
 		row := m.runToEnd().rows[0]
 
@@ -110,25 +116,28 @@ func TestARequestKeepsItsRankOnTheInstanceThatASchedulerChooses(t *testing.T) {
 }
 
 func TestCallsArePlacedAheadOnlyWhereNothingReadsOrChangesTheFleet(t *testing.T) {
-	loaded, faulty, tiered := newRig(2), newRig(1), newRig(1)
+	loaded := newRig(2)
 	loaded.router = "least_loaded"
+	faulty := newRig(1)
 	faulty.faults = []fleet.Fault{}
+	tiered := newRig(1)
 	tiered.tiers = tiersOf(1, nil)
 
 	for name, c := range map[string]struct {
-		rig  bucketRig
-		want string // whether it is blind, and whether calls may be placed ahead
+		rig                bucketRig
+		blind, placesAhead bool
 	}{
-		"round robin":             {newRig(2), "true true"},
-		"behind a front end":      {withFront(newRig(2), 1), "false true"},
-		"a router that reads":     {loaded, "false false"},
-		"lower tiers":             {tiered, "false false"},
-		"a pair":                  {pairRig(1), "false false"},
-		"a fleet with front ends": {withFront(faulty, 1), "false false"},
+		"round robin":             {rig: newRig(2), blind: true, placesAhead: true},
+		"behind a front end":      {rig: withFront(newRig(2), 1), placesAhead: true},
+		"a router that reads":     {rig: loaded},
+		"lower tiers":             {rig: tiered},
+		"a pair":                  {rig: pairRig(1)},
+		"a fleet with front ends": {rig: withFront(faulty, 1)},
 	} {
 		s := c.rig.buildService(t).service
 
-		expect.Same(t, name, fmt.Sprint(s.Blind(), cluster.PlaceAhead(s) != nil), c.want)
+		expect.Equal(t, name+": blind", s.Blind(), c.blind)
+		expect.Equal(t, name+": places ahead", cluster.PlaceAhead(s) != nil, c.placesAhead)
 	}
 }
 
@@ -143,8 +152,11 @@ func TestAPolicyTicksUntilItAsksForNoLaterTime(t *testing.T) {
 		policy tickOnlyPolicy
 		want   string // the first tick, the error at it, and the next
 	}{
-		{tickOnlyPolicy{0, 5}, "0 <nil> 5"}, {tickOnlyPolicy{3, 0}, "3 <nil> +Inf"}, {tickOnlyPolicy{-1, 5}, "+Inf <nil> +Inf"},
-		{tickOnlyPolicy{3, math.Inf(1)}, "next tick must be a finite time, but is +Inf"}, {tickOnlyPolicy{3, math.NaN()}, "next tick must be a finite time, but is NaN"},
+		{tickOnlyPolicy{firstMs: 0, everyMs: 5}, "0 <nil> 5"},
+		{tickOnlyPolicy{firstMs: 3, everyMs: 0}, "3 <nil> +Inf"},
+		{tickOnlyPolicy{firstMs: -1, everyMs: 5}, "+Inf <nil> +Inf"},
+		{tickOnlyPolicy{firstMs: 3, everyMs: math.Inf(1)}, "next tick must be a finite time, but is +Inf"},
+		{tickOnlyPolicy{firstMs: 3, everyMs: math.NaN()}, "next tick must be a finite time, but is NaN"},
 	} {
 		f, err := cluster.NewFleet(newRig(1).buildService(t).service, cluster.FleetSetup{
 			Pools:   make([]cluster.FleetPool, 1),

@@ -35,7 +35,7 @@ func (p viewReadingRouter) RouteBucket(_ *routing.Request, buckets []routing.Buc
 
 // placeWith routes one request through a service of one instance. A log also turns on the meta store.
 func placeWith(t *testing.T, p viewReadingRouter, logs bool) error {
-	settings, ledger := engine.Defaults(), &metrics.Ledger{}
+	settings := engine.Defaults()
 	if err := engine.Resolve(&settings); err != nil {
 		t.Fatal(err)
 	}
@@ -44,19 +44,24 @@ func placeWith(t *testing.T, p viewReadingRouter, logs bool) error {
 		t.Fatal(err)
 	}
 
-	setup, service := Setup{Placement: routing.Immediate(p, p.needs), BlockSize: settings.BlockSize, Ledger: ledger}, ServiceSetup{Router: p, Ledger: ledger}
+	ledger := &metrics.Ledger{}
+	setup := Setup{Placement: routing.Immediate(p, p.needs), BlockSize: settings.BlockSize, Ledger: ledger}
+	serviceSetup := ServiceSetup{Router: p, Ledger: ledger}
 	if logs {
-		setup.Tiers, service.Log = &TierSettings{BlockSize: settings.BlockSize}, func(*routing.Decision) error { return nil }
+		setup.Tiers = &TierSettings{BlockSize: settings.BlockSize}
+		serviceSetup.Log = func(*routing.Decision) error { return nil }
 	}
 
-	c, err := NewBucket([]*Instance{NewInstance(0, 0, Equipment{Rank: engine.NewInstance(&settings, 0), Model: model, Ledger: ledger})}, setup)
+	equipment := Equipment{Rank: engine.NewInstance(&settings, 0), Model: model, Ledger: ledger}
+	pool, err := NewBucket([]*Instance{NewInstance(0, 0, equipment)}, setup)
 	if err != nil {
 		t.Fatal(err)
 	}
+	service := NewBuckets([]routing.Bucket{{Max: routing.Unlimited}}, []*Cluster{pool}, serviceSetup)
 
 	row := ledger.Open(metrics.Label{}, 0, 8, 1)
-	return NewBuckets([]routing.Bucket{{Max: routing.Unlimited}}, []*Cluster{c}, service).
-		Place(&routing.Request{Row: row, InputTokens: 8, Rank: -1}, &engine.Request{Row: row, InputTokens: 8, MaxTokens: 1}, 0)
+	request := &routing.Request{Row: row, InputTokens: 8, Rank: -1}
+	return service.Place(request, &engine.Request{Row: row, InputTokens: 8, MaxTokens: 1}, 0)
 }
 
 func TestUndeclaredReadsFailWithAndWithoutALog(t *testing.T) {
@@ -74,7 +79,8 @@ func TestUndeclaredReadsFailWithAndWithoutALog(t *testing.T) {
 		{"BucketView.DrainMs", "Prices", viewReadingRouter{global: func(v routing.BucketView) { v.DrainMs() }}, routing.Prices},
 	} {
 		for _, logs := range []bool{false, true} {
-			p, want := c.router, "calls "+c.read+" but does not declare routing."+c.need
+			p := c.router
+			want := "calls " + c.read + " but does not declare routing." + c.need
 			if err := placeWith(t, p, logs); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s, log %v: %v; want an error that %s", c.read, logs, err, want)
 			}

@@ -28,9 +28,11 @@ func instanceFault(kind fleet.OrderKind, instance int, atMs, forMs float64, chan
 func detectedAfter(ms float64) func(*fleet.Fault) {
 	return func(f *fleet.Fault) { f.DetectMs = &ms }
 }
+
 func inPool(name string) func(*fleet.Fault) {
 	return func(f *fleet.Fault) { f.Pool = name }
 }
+
 func failOnCrash(f *fleet.Fault) { f.OnCrash = "fail" }
 
 // Undisturbed, the first call has its tokens at 100, 110, 120 and 130 on instance 0.
@@ -42,20 +44,62 @@ func TestAFaultDelaysOrLosesWhatItsInstanceDoes(t *testing.T) {
 		calls          string
 		tokens, orders string
 	}{
-		"a crash moves the request":            {2, instanceFault(fleet.Crash, 0, 115, -1), one, "1 [100 110 215 225]", "[115 crash 0 115 gone 0]"},
-		"once it is detected":                  {2, instanceFault(fleet.Crash, 0, 115, -1, detectedAfter(50)), one, "1 [100 110 265 275]", "[115 crash 0 115 gone 0 165 detect 0]"},
-		"or fails it":                          {2, instanceFault(fleet.Crash, 0, 115, -1, failOnCrash), one, "0 [100 110] instance_lost at 115", "[115 crash 0 115 gone 0]"},
-		"a call to the dead waits":             {1, instanceFault(fleet.Crash, 0, 5, 200, detectedAfter(500)), "0:32/1 50:32/1", "0 [305]; 0 [305]", "[5 crash 0 205 detect 0 205 recover 0 205 ready 0]"},
-		"the instance returns":                 {1, instanceFault(fleet.Crash, 0, 115, 200), one, "0 [100 110 415 425]", "[115 crash 0 315 recover 0 315 ready 0]"},
-		"or never does":                        {1, instanceFault(fleet.Crash, 0, 115, -1), one, "-1 [100 110] no_instance at 115", "[115 crash 0 115 gone 0]"},
-		"a hang delays the pass":               {1, instanceFault(fleet.Hang, 0, 115, 200), one, "0 [100 110 320 330]", "[115 hang 0 315 recover 0]"},
-		"and an idle instance":                 {1, instanceFault(fleet.Hang, 0, 150, 200), "0:32/1 200:32/1", "0 [100]; 0 [450]", "[150 hang 0 350 recover 0]"},
-		"a noticed hang gets no calls":         {2, instanceFault(fleet.Hang, 0, 50, 500, detectedAfter(20)), "0:32/1 80:32/1 200:32/1", "0 [600]; 1 [180]; 1 [300]", "[50 hang 0 70 detect 0 550 recover 0]"},
-		"an endless hang is a crash":           {2, instanceFault(fleet.Hang, 0, 115, -1, detectedAfter(50)), one, "1 [100 110 265 275]", "[115 hang 0 165 detect 0 165 gone 0]"},
-		"a slowdown spares the pass in flight": {1, instanceFault(fleet.Slow, 0, 105, 20), one, "0 [100 110 140 150]", "[105 slow 0 125 recover 0]"},
-		"a restart drains first":               {1, instanceFault(fleet.Restart, 0, 105, 50), "0:32/4 120:32/1", "0 [100 110 120 130]; 1 [280]", "[105 restart 0 105 drain 0 130 gone 0 130 start 1 180 ready 1]"},
-		"there is no such instance":            {1, instanceFault(fleet.Crash, 1, 105, -1), one, "0 [100 110 120 130]", "[105 missed 1]"},
-		"a fault without length":               {1, instanceFault(fleet.Crash, 0, 105, 0), one, "0 [100 110 120 130]", "[]"},
+		"a crash moves the request": {
+			instances: 2, fault: instanceFault(fleet.Crash, 0, 115, -1), calls: one,
+			tokens: "1 [100 110 215 225]", orders: "[115 crash 0 115 gone 0]",
+		},
+		"once it is detected": {
+			instances: 2, fault: instanceFault(fleet.Crash, 0, 115, -1, detectedAfter(50)), calls: one,
+			tokens: "1 [100 110 265 275]", orders: "[115 crash 0 115 gone 0 165 detect 0]",
+		},
+		"or fails it": {
+			instances: 2, fault: instanceFault(fleet.Crash, 0, 115, -1, failOnCrash), calls: one,
+			tokens: "0 [100 110] instance_lost at 115", orders: "[115 crash 0 115 gone 0]",
+		},
+		"a call to the dead waits": {
+			instances: 1, fault: instanceFault(fleet.Crash, 0, 5, 200, detectedAfter(500)), calls: "0:32/1 50:32/1",
+			tokens: "0 [305]; 0 [305]", orders: "[5 crash 0 205 detect 0 205 recover 0 205 ready 0]",
+		},
+		"the instance returns": {
+			instances: 1, fault: instanceFault(fleet.Crash, 0, 115, 200), calls: one,
+			tokens: "0 [100 110 415 425]", orders: "[115 crash 0 315 recover 0 315 ready 0]",
+		},
+		"or never does": {
+			instances: 1, fault: instanceFault(fleet.Crash, 0, 115, -1), calls: one,
+			tokens: "-1 [100 110] no_instance at 115", orders: "[115 crash 0 115 gone 0]",
+		},
+		"a hang delays the pass": {
+			instances: 1, fault: instanceFault(fleet.Hang, 0, 115, 200), calls: one,
+			tokens: "0 [100 110 320 330]", orders: "[115 hang 0 315 recover 0]",
+		},
+		"and an idle instance": {
+			instances: 1, fault: instanceFault(fleet.Hang, 0, 150, 200), calls: "0:32/1 200:32/1",
+			tokens: "0 [100]; 0 [450]", orders: "[150 hang 0 350 recover 0]",
+		},
+		"a noticed hang gets no calls": {
+			instances: 2, fault: instanceFault(fleet.Hang, 0, 50, 500, detectedAfter(20)), calls: "0:32/1 80:32/1 200:32/1",
+			tokens: "0 [600]; 1 [180]; 1 [300]", orders: "[50 hang 0 70 detect 0 550 recover 0]",
+		},
+		"an endless hang is a crash": {
+			instances: 2, fault: instanceFault(fleet.Hang, 0, 115, -1, detectedAfter(50)), calls: one,
+			tokens: "1 [100 110 265 275]", orders: "[115 hang 0 165 detect 0 165 gone 0]",
+		},
+		"a slowdown spares the pass in flight": {
+			instances: 1, fault: instanceFault(fleet.Slow, 0, 105, 20), calls: one,
+			tokens: "0 [100 110 140 150]", orders: "[105 slow 0 125 recover 0]",
+		},
+		"a restart drains first": {
+			instances: 1, fault: instanceFault(fleet.Restart, 0, 105, 50), calls: "0:32/4 120:32/1",
+			tokens: "0 [100 110 120 130]; 1 [280]", orders: "[105 restart 0 105 drain 0 130 gone 0 130 start 1 180 ready 1]",
+		},
+		"there is no such instance": {
+			instances: 1, fault: instanceFault(fleet.Crash, 1, 105, -1), calls: one,
+			tokens: "0 [100 110 120 130]", orders: "[105 missed 1]",
+		},
+		"a fault without length": {
+			instances: 1, fault: instanceFault(fleet.Crash, 0, 105, 0), calls: one,
+			tokens: "0 [100 110 120 130]", orders: "[]",
+		},
 	} {
 		r := newRig(c.instances)
 		r.faults = []fleet.Fault{c.fault}
@@ -111,13 +155,17 @@ func TestACrashLosesTheCacheButNotTheCounts(t *testing.T) {
 
 	p := r.playCalls(t, "0:33/2@1 200:33/1@1 600:33/1@1")
 
-	expect.Same(t, "hits", []int32{p.rows[1].CachedTokens, p.rows[2].CachedTokens}, []int32{32, 0})
-	expect.Same(t, "passes and busy time", fmt.Sprint(p.uses[0].Passes, p.uses[0].BusyMs), "4 310")
+	expect.Equal(t, "hits before the crash", p.rows[1].CachedTokens, 32)
+	expect.Equal(t, "hits after the crash", p.rows[2].CachedTokens, 0)
+	expect.Equal(t, "passes", p.uses[0].Passes, 4)
+	expect.Equal(t, "busy time", p.uses[0].BusyMs, 3*100+10)
 
 	// The crash loses 32 + 2 tokens. They are back after 200 ms without an instance and a prefill of 100.
 	r.faults = []fleet.Fault{instanceFault(fleet.Crash, 0, 115, 200)}
 	row := r.playCalls(t, "0:32/4").rows[0]
-	expect.Same(t, "loss and wait", fmt.Sprint(row.Loss.Tokens, row.Loss.Ms, row.RouterQueueMs), "34 300 200")
+	expect.Equal(t, "lost tokens", row.Loss.Tokens, 34)
+	expect.Equal(t, "lost time", row.Loss.Ms, 300)
+	expect.Equal(t, "the wait at the router", row.RouterQueueMs, 200)
 	expect.Same(t, "own, others, decode, recompute", fmt.Sprint(row.Parts.Ms()), "100 0 25 300")
 }
 
@@ -144,7 +192,9 @@ func TestAPoolShrinksFromItsNewestInstance(t *testing.T) {
 
 	p = r.playCalls(t, "0:32/1 200:32/1")
 	expect.Same(t, "a planned replacement counts, and goes first", p.orders, "[10 restart 0 10 drain 0 100 gone 0 300 start 1 300 ready 1]")
-	expect.Same(t, "a request waits for an instance", fmt.Sprint(p.formatTokenTimes(), " ", p.rows[1].RouterQueueMs, p.snapshots[2].Pools[0].Queued), "0 [100]; 1 [400] 100 1")
+	expect.Equal(t, "a request waits for an instance", p.formatTokenTimes(), "0 [100]; 1 [400]")
+	expect.Equal(t, "its wait at the router", p.rows[1].RouterQueueMs, 100)
+	expect.Equal(t, "queued at the last tick", p.snapshots[2].Pools[0].Queued, 1)
 }
 
 func TestAPolicySeesTheLoadAndTheDelaysOfItsWindow(t *testing.T) {
@@ -158,9 +208,18 @@ func TestAPolicySeesTheLoadAndTheDelaysOfItsWindow(t *testing.T) {
 
 	first, second := p.snapshots[0], p.snapshots[1]
 	in := first.Pools[0].Instances[0]
-	expect.Same(t, "load", fmt.Sprint(first.Traffic.Offered, in.Running, in.Waiting, in.KVUsage, in.Busy), "4 2 1 0.4 1")
-	expect.Same(t, "refused", fmt.Sprint(first.Traffic.Refused+second.Traffic.Refused, first.Traffic.RefusedTokens+second.Traffic.RefusedTokens), "1 999")
-	expect.Same(t, "window", fmt.Sprint(second.WindowMs, second.Traffic.Offered, second.Pools[0].Instances[0].Busy), "400 0 0.45")
+	expect.Equal(t, "offered in the first window", first.Traffic.Offered, 4)
+	expect.Equal(t, "running", in.Running, 2)
+	expect.Equal(t, "waiting", in.Waiting, 1)
+	expect.Equal(t, "KV usage", in.KVUsage, 0.4) // two requests of 2 blocks, in 10 usable ones
+	expect.Equal(t, "busy in the first window", in.Busy, 1)
+
+	expect.Equal(t, "refused", first.Traffic.Refused+second.Traffic.Refused, 1)
+	expect.Equal(t, "refused tokens", first.Traffic.RefusedTokens+second.Traffic.RefusedTokens, 999)
+
+	expect.Equal(t, "the second window", second.WindowMs, 400)
+	expect.Equal(t, "offered in the second window", second.Traffic.Offered, 0)
+	expect.Equal(t, "busy in the second window", second.Pools[0].Instances[0].Busy, 0.45) // from 150 to 330 ms
 
 	var delays []string
 	for _, c := range second.Traffic.Completed {

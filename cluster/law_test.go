@@ -30,7 +30,7 @@ type timedRequest struct {
 	atMs    float64
 }
 
-// clientDisconnect is a client disconnect.
+// clientDisconnect cancels a row's request at a time.
 type clientDisconnect struct {
 	row  int32
 	atMs float64
@@ -71,10 +71,11 @@ func drawWorld(t *rapid.T) *instanceScenario {
 }
 
 func (w *instanceScenario) drawCancels(t *rapid.T) {
-	maxIdleTicks := rapid.SampledFrom([]float64{0, 1, 2, 5, 10.5, 40})
+	patienceMs := rapid.SampledFrom([]float64{0, 1, 2, 5, 10.5, 40})
 	for _, c := range w.calls {
 		if rapid.IntRange(0, 3).Draw(t, "impatient") == 0 {
-			w.cancels = append(w.cancels, clientDisconnect{c.request.Row, c.atMs + maxIdleTicks.Draw(t, "patience")})
+			atMs := c.atMs + patienceMs.Draw(t, "patience")
+			w.cancels = append(w.cancels, clientDisconnect{c.request.Row, atMs})
 		}
 	}
 
@@ -85,7 +86,8 @@ func (w *instanceScenario) drawCancels(t *rapid.T) {
 
 // drawIDs draws tokens from a tiny alphabet, so that prefixes are often shared.
 func drawIDs(t *rapid.T, n int32) []uint32 {
-	return rapid.SliceOfN(rapid.Uint32Range(0, 1), int(n), int(n)).Draw(t, "tokens")
+	alphabet := rapid.Uint32Range(0, 1)
+	return rapid.SliceOfN(alphabet, int(n), int(n)).Draw(t, "tokens")
 }
 
 func drawSettings(t *rapid.T) engine.Settings {
@@ -114,7 +116,7 @@ func drawSettings(t *rapid.T) engine.Settings {
 	return s
 }
 
-// instanceRun is one run of an instance in a world, with its rows.
+// instanceRun is one run of an instance in a scenario, with its rows.
 type instanceRun struct {
 	t      *rapid.T
 	in     *Instance
@@ -126,7 +128,8 @@ type instanceRun struct {
 func (w *instanceScenario) newRun(t *rapid.T) *instanceRun {
 	ledger := &metrics.Ledger{KeepTokens: true}
 	for _, c := range w.calls {
-		ledger.Open(metrics.Label{Request: c.request.ID}, c.atMs, c.request.InputTokens, c.request.MaxTokens)
+		r := c.request
+		ledger.Open(metrics.Label{Request: r.ID}, c.atMs, r.InputTokens, r.MaxTokens)
 	}
 	return &instanceRun{
 		t:      t,
@@ -201,15 +204,20 @@ func (l *instanceRun) runAtEvents() {
 // runAtRandomTimes advances the instance at random times, and submits some calls ahead of their arrival.
 func (l *instanceRun) runAtRandomTimes() {
 	step := rapid.SampledFrom([]float64{0, 0.1, 0.5, 1, 2, 3.3, 10, 50})
-	now, sampled, busy := 0.0, 0.0, 0.0
-	for i := 0; i < 400 && !math.IsInf(min(l.nextMs(), l.in.NextMs()), 1); i++ {
+	var now, sampled, busy float64
+	for range 400 {
+		if math.IsInf(min(l.nextMs(), l.in.NextMs()), 1) {
+			break
+		}
+
 		now = min(now+step.Draw(l.t, "step"), l.nextMs())
 		l.expectNoError(l.in.AdvanceTo(now))
 		l.submitUntil(now)
 		l.cancelUntil(now)
 
-		if n := rapid.IntRange(-6, 2).Draw(l.t, "ahead"); n > 0 && len(l.left) > 0 {
-			l.submitUntil(l.left[min(n, len(l.left))-1].atMs)
+		ahead := rapid.IntRange(-6, 2).Draw(l.t, "ahead")
+		if ahead > 0 && len(l.left) > 0 {
+			l.submitUntil(l.left[min(ahead, len(l.left))-1].atMs)
 		}
 
 		switch rapid.IntRange(0, 4).Draw(l.t, "look") {
@@ -237,7 +245,8 @@ func (l *instanceRun) runAtRandomTimes() {
 	end := max(now, l.in.NowMs()) + 1
 	s, err := l.in.Sample(end)
 	l.expectNoError(err)
-	if busy += s.BusyFraction * (end - sampled); math.Abs(busy-l.in.Use().BusyMs) > 1e-6 {
+	busy += s.BusyFraction * (end - sampled)
+	if math.Abs(busy-l.in.Use().BusyMs) > 1e-6 {
 		l.t.Fatalf("samples say that %v ms were busy, the instance %v", busy, l.in.Use().BusyMs)
 	}
 }
@@ -246,8 +255,9 @@ func (l *instanceRun) runAtRandomTimes() {
 func (l *instanceRun) formatFinalState() (rows, passes []string) {
 	for n := range l.ledger.Len() {
 		r := l.ledger.Row(int32(n))
+		eventsMs := []float64{r.SubmitMs, r.AdmitMs, r.FirstMs, r.SecondMs, r.LastMs, r.EndMs}
 		var times []uint64
-		for _, ms := range append([]float64{r.SubmitMs, r.AdmitMs, r.FirstMs, r.SecondMs, r.LastMs, r.EndMs}, r.TokenMs...) {
+		for _, ms := range append(eventsMs, r.TokenMs...) {
 			times = append(times, math.Float64bits(ms))
 		}
 		rows = append(rows, fmt.Sprintf("%s %v %s: %d tokens, %d/%d cached, %d admissions, %d preemptions, %x",
@@ -256,12 +266,13 @@ func (l *instanceRun) formatFinalState() (rows, passes []string) {
 	}
 
 	for i := range l.in.timeline.passLog.Len() {
-		passes = append(passes, fmt.Sprintf("%x", math.Float64bits(l.in.timeline.passLog.End(i))))
+		endMs := l.in.timeline.passLog.End(i)
+		passes = append(passes, fmt.Sprintf("%x", math.Float64bits(endMs)))
 	}
 	return rows, passes
 }
 
-// compareTrials compares two runs of one world.
+// compareTrials compares two runs of one scenario.
 func compareTrials(t *rapid.T, what string, a, b *instanceRun) {
 	rowsA, passesA := a.formatFinalState()
 	rowsB, passesB := b.formatFinalState()
@@ -275,8 +286,10 @@ func compareTrials(t *rapid.T, what string, a, b *instanceRun) {
 		t.Fatalf("%s: passes end at\n%v\n%v", what, passesA, passesB)
 	}
 
-	if x, y := a.in.Fold(true).Moments(), b.in.Fold(true).Moments(); x != y {
-		t.Fatalf("%s: gaps %+v, %+v", what, x, y)
+	gapsA := a.in.Fold(true).Moments()
+	gapsB := b.in.Fold(true).Moments()
+	if gapsA != gapsB {
+		t.Fatalf("%s: gaps %+v, %+v", what, gapsA, gapsB)
 	}
 }
 
@@ -303,26 +316,28 @@ func TestAdvancingMoreOftenChangesNothing(t *testing.T) {
 func TestPlansAreTheSameAsPassesOneByOne(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t)
-		a, p := w.newRun(t), w.newReference(t)
+		planned := w.newRun(t)
+		reference := w.newReference(t)
 
-		a.runAtEvents()
-		p.run()
+		planned.runAtEvents()
+		reference.run()
 
-		for n := range p.rows {
-			r, want := a.ledger.Row(int32(n)), &p.rows[n]
-			same := r.Status == want.status && sameBits(r.AdmitMs, want.admitMs) && sameBits(r.EndMs, want.endMs) &&
-				slices.EqualFunc(r.TokenMs, want.tokenMs, sameBits) && r.Preemptions == want.preemptions && r.CachedTokens == want.cached
-			if !same {
+		for n := range reference.rows {
+			r, want := planned.ledger.Row(int32(n)), &reference.rows[n]
+			sameTimes := sameBits(r.AdmitMs, want.admitMs) && sameBits(r.EndMs, want.endMs) &&
+				slices.EqualFunc(r.TokenMs, want.tokenMs, sameBits)
+			sameCounts := r.Preemptions == want.preemptions && r.CachedTokens == want.cached
+			if r.Status != want.status || !sameTimes || !sameCounts {
 				t.Fatalf("request %d:\n got %+v\nwant %+v", n, *r, *want)
 			}
 		}
 
-		if a.in.timeline.passLog.Len() != len(p.ends) {
-			t.Fatalf("%d passes, want %d", a.in.timeline.passLog.Len(), len(p.ends))
+		if planned.in.timeline.passLog.Len() != len(reference.ends) {
+			t.Fatalf("%d passes, want %d", planned.in.timeline.passLog.Len(), len(reference.ends))
 		}
-		for i, end := range p.ends {
-			if !sameBits(a.in.timeline.passLog.End(i), end) {
-				t.Fatalf("pass %d ends at %v, want %v", i, a.in.timeline.passLog.End(i), end)
+		for i, end := range reference.ends {
+			if !sameBits(planned.in.timeline.passLog.End(i), end) {
+				t.Fatalf("pass %d ends at %v, want %v", i, planned.in.timeline.passLog.End(i), end)
 			}
 		}
 	})

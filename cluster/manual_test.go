@@ -75,7 +75,8 @@ func (m *manualRig) sendCalls(nowMs float64, calls string, changes ...func(*engi
 				change(&e)
 			}
 
-			expectNoError(m.t, m.service.Place(&routing.Request{Row: e.Row, InputTokens: e.InputTokens, Prompt: e.Prompt, Rank: -1}, &e, nowMs))
+			request := &routing.Request{Row: e.Row, InputTokens: e.InputTokens, Prompt: e.Prompt, Rank: -1}
+			expectNoError(m.t, m.service.Place(request, &e, nowMs))
 		}
 	})
 }
@@ -92,8 +93,11 @@ func (m *manualRig) runToEnd() *rigRun {
 	m.advanceTo(lateMs)
 
 	for _, in := range m.service.Instances() {
-		l := in.Load(lateMs)
-		expect.Same(m.t, "waiting, running, prompt tokens, blocks", fmt.Sprint(l.Waiting, l.Running, l.PrefillTokens, l.BlocksUsed), "0 0 0 0")
+		load := in.Load(lateMs)
+		expect.Equal(m.t, "waiting", load.Waiting, 0)
+		expect.Equal(m.t, "running", load.Running, 0)
+		expect.Equal(m.t, "prompt tokens", load.PrefillTokens, 0)
+		expect.Equal(m.t, "blocks", load.BlocksUsed, 0)
 	}
 	expect.Same(m.t, "kept", m.service.Kept(), 0)
 
@@ -120,10 +124,10 @@ func TestACancelledRequestEndsWhereverItIs(t *testing.T) {
 		atMs float64
 		want string
 	}{
-		"in the front end":    {withFront(single, 20), 0, 10, "0 [] left at 10; 0 [120 130 140]"},
-		"in the queue":        {single, 1, 10, "0 [100 110 120]; 0 [] left at 10"},
-		"while it decodes":    {single, 0, 105, "0 [100] left at 105; 0 [210 220 230]"},
-		"without an instance": {down, 0, 10, "-1 [] left at 10; 0 [150 160 170]"},
+		"in the front end":    {rig: withFront(single, 20), row: 0, atMs: 10, want: "0 [] left at 10; 0 [120 130 140]"},
+		"in the queue":        {rig: single, row: 1, atMs: 10, want: "0 [100 110 120]; 0 [] left at 10"},
+		"while it decodes":    {rig: single, row: 0, atMs: 105, want: "0 [100] left at 105; 0 [210 220 230]"},
+		"without an instance": {rig: down, row: 0, atMs: 10, want: "-1 [] left at 10; 0 [150 160 170]"},
 	} {
 		m := c.rig.withManualClock(t)
 		m.sendCalls(0, "32/3 32/3")
@@ -152,8 +156,11 @@ func TestACancelledHandOffFreesBothPools(t *testing.T) {
 			m.sendCalls(1000, "32/2")
 			p := m.runToEnd()
 
-			expect.Same(t, backend, fmt.Sprint(p.rows[0].Status, p.rows[0].EndMs), fmt.Sprint(metrics.Cancelled, atMs))
-			expect.Same(t, "the next request", fmt.Sprint(p.rows[1].Status, p.rows[1].Handoff.ActivatedMs), "completed 1125")
+			cancelled, next := p.rows[0], p.rows[1]
+			expect.Equal(t, backend+": status", cancelled.Status, metrics.Cancelled)
+			expect.Equal(t, backend+": end", cancelled.EndMs, atMs)
+			expect.Equal(t, "the next request", next.Status, metrics.Completed)
+			expect.Equal(t, "its activation", next.Handoff.ActivatedMs, 1125)
 		}
 	}
 }
@@ -189,7 +196,8 @@ func TestAListenerGetsTheTokensFromBeforeACrash(t *testing.T) {
 	m.doAt(115, func() {
 		expect.NoError(t, m.fleet.Fail(crash, 115))
 		expect.Says(t, "a second fault", m.fleet.Fail(crash, 115), "its crash fault is not over")
-		expect.Says(t, "an unknown pool", m.fleet.Fail(instanceFault(fleet.Crash, 0, 0, 1, inPool("x")), 115), "pool")
+		elsewhere := instanceFault(fleet.Crash, 0, 0, 1, inPool("x"))
+		expect.Says(t, "an unknown pool", m.fleet.Fail(elsewhere, 115), "pool")
 	})
 
 	// The instance is back at 115 + 85 ms, and repeats the prefill until 300.
@@ -232,7 +240,8 @@ func TestAPromptWaitsForTheTokenizingOfLongerOnesOfItsInstant(t *testing.T) {
 			submitted = append(submitted, row.SubmitMs)
 		}
 
-		expect.Same(t, r.stepwise, submitted, []float64{1 + 5, 1 + 20, 1 + 20, 2 + 1 + 2})
+		wantMs := []float64{1 + 5, 1 + 20, 1 + 20, 2 + 1 + 2}
+		expect.Same(t, r.stepwise, submitted, wantMs)
 	}
 }
 
@@ -275,10 +284,14 @@ func TestImagesQueueForTheirHostTimeAndLengthenThePrefill(t *testing.T) {
 	m.sendCalls(21, "32/1")
 	p := m.runToEnd()
 
-	expect.Same(t, "first", *p.rows[0].Images, metrics.Images{Count: 2, Tokens: 20, QueueMs: 10, HostMs: 10})
-	expect.Same(t, "second", *p.rows[1].Images, metrics.Images{Count: 1, Tokens: 10, QueueMs: 8 + 5, HostMs: 5})
-	expect.Same(t, "text passes by", fmt.Sprint(p.rows[2].Images, p.rows[2].SubmitMs), "<nil> 21")
-	expect.Same(t, "first tokens", []float64{p.rows[0].FirstMs, p.rows[1].FirstMs}, []float64{20 + 100 + 40, 160 + 100 + 20})
+	first, second := p.rows[0], p.rows[1]
+	expect.Same(t, "first", *first.Images, metrics.Images{Count: 2, Tokens: 20, QueueMs: 10, HostMs: 10})
+	expect.Same(t, "second", *second.Images, metrics.Images{Count: 1, Tokens: 10, QueueMs: 8 + 5, HostMs: 5})
+	expect.Equal(t, "the first one's token", first.FirstMs, 20+100+40)
+	expect.Equal(t, "the second one's token", second.FirstMs, 160+100+20)
+
+	expect.Equal(t, "the text's images", p.rows[2].Images, nil)
+	expect.Equal(t, "text passes by", p.rows[2].SubmitMs, 21)
 	// The last pass would take 100 ms with the text alone, and all of its 120 with the image alone.
 	expect.Same(t, "the text's own and others' time", fmt.Sprint(p.rows[2].Parts.Ms()), "100 20 0 0")
 }
@@ -288,14 +301,19 @@ type passList []string
 
 func (l *passList) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
 	d := in.Decision()
-	*l = append(*l, fmt.Sprintf("%v..%v rank %d: %d+%d, %d preempted", startMs, ends[len(ends)-1], d.Rank, first.PrefillNew, first.DecodeNew, d.Preempted))
+	endMs := ends[len(ends)-1]
+	text := fmt.Sprintf("%v..%v rank %d: %d+%d, %d preempted", startMs, endMs, d.Rank, first.PrefillNew, first.DecodeNew, d.Preempted)
+	*l = append(*l, text)
 }
 
 func TestAnObserverSeesTheBusiestRankOfEachPass(t *testing.T) {
 	var passes passList
 	r := newRig(1)
 	r.engine.DPSize = 2
-	r.equip = func(e *cluster.Equipment) { e.Passes, e.Singly = &passes, true }
+	r.equip = func(e *cluster.Equipment) {
+		e.Passes = &passes
+		e.Singly = true
+	}
 
 	r.playCalls(t, "0:10/2 0:30/2")
 	expect.Same(t, "the lower rank wins a tie", passes, passList{"0..100 rank 1: 30+0, 0 preempted", "100..110 rank 0: 0+1, 0 preempted"})
@@ -324,5 +342,7 @@ func TestARequestThatNoDecodeInstanceCanHoldFails(t *testing.T) {
 	row := m.runToEnd().rows[0]
 
 	expect.Says(t, "reason", row.Reason, "in the decode pool")
-	expect.Same(t, "after its prefill", fmt.Sprint(row.Status, row.EndMs, math.IsNaN(row.FirstMs)), "failed 100 true")
+	expect.Equal(t, "status", row.Status, metrics.Failed)
+	expect.Equal(t, "after its prefill", row.EndMs, 100)
+	expect.Equal(t, "without a first token", math.IsNaN(row.FirstMs), true)
 }

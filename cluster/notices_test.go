@@ -13,14 +13,15 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// serveOnCluster lets a cluster serve the calls of a world.
+// serveOnCluster lets a cluster serve the calls of a scenario.
 func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement) *metrics.Ledger {
 	ledger := &metrics.Ledger{}
 	var instances []*Instance
 	for i := range n {
 		instances = append(instances, w.idleInstance(int32(i), ledger))
 	}
-	c, left := New(instances, p), w.calls
+	c := New(instances, p)
+	left := w.calls
 	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
@@ -40,7 +41,8 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 		for len(left) > 0 && left[0].atMs <= now {
 			r := &left[0].request
 			ledger.Open(metrics.Label{Request: r.ID}, now, r.InputTokens, r.MaxTokens)
-			must(c.Place(&routing.Request{Row: r.Row, InputTokens: r.InputTokens, Rank: -1}, r, now))
+			request := &routing.Request{Row: r.Row, InputTokens: r.InputTokens, Rank: -1}
+			must(c.Place(request, r, now))
 			left = left[1:]
 		}
 		must(c.Start(now))
@@ -54,7 +56,8 @@ func (w *instanceScenario) serveOnCluster(t *rapid.T, n int, p routing.Placement
 // other.
 func TestNoticesArriveOnTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w, p := drawWorld(t), &recordingPlacement{}
+		w := drawWorld(t)
+		p := &recordingPlacement{}
 
 		ledger := w.serveOnCluster(t, rapid.IntRange(1, 3).Draw(t, "instances"), p)
 
@@ -63,31 +66,32 @@ func TestNoticesArriveOnTime(t *testing.T) {
 			count[kind] = make([]int32, ledger.Len())
 		}
 
-		before := 0.0
-		for _, n := range p.heard {
-			row := ledger.Row(n.Row)
-			happened := map[engine.Kind]float64{
+		previousMs := 0.0
+		for _, notice := range p.heard {
+			row := ledger.Row(notice.Row)
+			happenedMs := map[engine.Kind]float64{
 				engine.Admitted: row.AdmitMs,
 				engine.First:    row.FirstMs,
 				engine.Finished: row.EndMs,
-			}[n.Kind]
-			count[n.Kind][n.Row]++
+			}[notice.Kind]
+			count[notice.Kind][notice.Row]++
 
 			switch {
-			case n.atMs < before:
-				t.Fatalf("told at %v after %v", n.atMs, before)
-			case n.Target != row.Instance:
-				t.Fatalf("row %d is on instance %d, not on %d", n.Row, row.Instance, n.Target)
-			case n.Kind != engine.Admitted && n.atMs != happened:
-				t.Fatalf("row %d: kind %d happened at %v and is told at %v", n.Row, n.Kind, happened, n.atMs)
-			case n.atMs < happened:
-				t.Fatalf("row %d: admitted at %v, told at %v", n.Row, happened, n.atMs)
+			case notice.atMs < previousMs:
+				t.Fatalf("told at %v after %v", notice.atMs, previousMs)
+			case notice.Target != row.Instance:
+				t.Fatalf("row %d is on instance %d, not on %d", notice.Row, row.Instance, notice.Target)
+			case notice.Kind != engine.Admitted && notice.atMs != happenedMs:
+				t.Fatalf("row %d: kind %d happened at %v and is told at %v", notice.Row, notice.Kind, happenedMs, notice.atMs)
+			case notice.atMs < happenedMs:
+				t.Fatalf("row %d: admitted at %v, told at %v", notice.Row, happenedMs, notice.atMs)
 			}
-			before = n.atMs
+			previousMs = notice.atMs
 		}
 
 		for n := range count[engine.Admitted] {
-			row, firsts := ledger.Row(int32(n)), int32(0)
+			row := ledger.Row(int32(n))
+			firsts := int32(0)
 			if row.OutputTokens > 0 {
 				firsts = 1
 			}

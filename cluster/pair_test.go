@@ -77,8 +77,10 @@ func TestAFaultInAPairRepeatsOnlyWhatWasLost(t *testing.T) {
 
 		row := r.playCalls(t, "0:32/3").rows[0]
 
-		expect.Same(t, name, fmt.Sprint(row.Handoff.PrefillInstance, row.Handoff.ActivatedMs, cmp.Or(row.Loss, &metrics.Loss{}).Retries), c.want)
-		expect.Same(t, name, fmt.Sprint(row.Status, row.OutputTokens), "completed 3")
+		retries := cmp.Or(row.Loss, &metrics.Loss{}).Retries
+		expect.Same(t, name, fmt.Sprint(row.Handoff.PrefillInstance, row.Handoff.ActivatedMs, retries), c.want)
+		expect.Equal(t, name+": status", row.Status, metrics.Completed)
+		expect.Equal(t, name+": output tokens", row.OutputTokens, 3)
 	}
 
 	// This link needs 2,000 ms for a prompt.
@@ -97,10 +99,17 @@ func TestAPolicySeesThePromptsOnTheirWayToADecodePool(t *testing.T) {
 
 	p := r.playCalls(t, "0:32/3 600:32/1")
 
-	source, receiver := p.snapshots[0].Pools[0].Instances[0], p.snapshots[1].Pools[0].Instances[0]
-	expect.Same(t, "incoming and reserved", fmt.Sprint(source.Incoming, receiver.Incoming, receiver.Reserved), "0 1 1")
+	source := p.snapshots[0].Pools[0].Instances[0]
+	receiver := p.snapshots[1].Pools[0].Instances[0]
+	expect.Equal(t, "incoming at the source", source.Incoming, 0)
+	expect.Equal(t, "incoming at the receiver", receiver.Incoming, 1)
+	expect.Equal(t, "reserved at the receiver", receiver.Reserved, 1)
+
+	// The request was alone.
 	c := p.snapshots[3].Traffic.Completed[0]
-	expect.Same(t, "a request that was alone", fmt.Sprint(c.PrefillDelayMs, c.HandoffDelayMs, c.DecodeDelayMs), "0 0 0")
+	expect.Equal(t, "prefill delay", c.PrefillDelayMs, 0)
+	expect.Equal(t, "handoff delay", c.HandoffDelayMs, 0)
+	expect.Equal(t, "decode delay", c.DecodeDelayMs, 0)
 
 	// With one sequence at a time, the second prompt waits 100 ms, and after its transfer for the first one's end.
 	r.engine.MaxNumSeqs = 1

@@ -26,9 +26,11 @@ func (noopPlacement) Needs() routing.Needs { return 0 }
 func (noopPlacement) Tell(_ routing.Notice, _ float64, released []routing.Choice) []routing.Choice {
 	return released
 }
+
 func (noopPlacement) Topology(_ routing.Change, _ float64, released []routing.Choice) []routing.Choice {
 	return released
 }
+
 func (noopPlacement) Settled(_ float64, released []routing.Choice) []routing.Choice { return released }
 func (noopPlacement) Cancel(int32) bool                                             { return false }
 func (noopPlacement) Pending() int                                                  { return 0 }
@@ -115,7 +117,8 @@ func (fewestRequestsRouter) RouteInstance(r *routing.Request, v routing.View, _ 
 	best, fewest := 0, math.MaxInt
 	for i := range v.Len() {
 		if l := v.Load(i); l.Waiting+l.Running < fewest {
-			best, fewest = i, l.Waiting+l.Running
+			best = i
+			fewest = l.Waiting + l.Running
 		}
 	}
 	return routing.Choice{Row: r.Row, Target: int32(best)}, nil

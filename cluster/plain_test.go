@@ -54,7 +54,10 @@ func (w *instanceScenario) newReference(t *rapid.T) *referenceInstance {
 func (p *referenceInstance) run() {
 	for range 1 << 16 {
 		p.submitArrivals()
-		for !p.emptyStepQueued && len(p.ends)-p.done < p.rank.Depth() && p.schedulePass() {
+		for !p.emptyStepQueued && len(p.ends)-p.done < p.rank.Depth() {
+			if !p.schedulePass() {
+				break
+			}
 		}
 
 		switch {
@@ -83,29 +86,31 @@ func (p *referenceInstance) submitArrivals() {
 }
 
 func (p *referenceInstance) markRowEnded(row int32, s metrics.Status, atMs float64) {
-	p.rows[row].status, p.rows[row].endMs = s, atMs
+	p.rows[row].status = s
+	p.rows[row].endMs = atMs
 }
 
 // schedulePass schedules one pass and reports whether there was work.
 func (p *referenceInstance) schedulePass() bool {
 	var pass engine.Pass
 	p.fx.Events = p.fx.Events[:0]
-	d := p.rank.Schedule(&pass, &p.fx)
+	decision := p.rank.Schedule(&pass, &p.fx)
 	for _, e := range p.fx.Events {
 		r := &p.rows[e.Row]
 		switch e.Kind {
 		case engine.Admitted:
 			if !e.Again {
-				r.admitMs, r.cached = p.nowMs, e.N
+				r.admitMs = p.nowMs
+				r.cached = e.N
 			}
 		case engine.Preempted:
 			r.preemptions++
 		}
 	}
 
-	if d != engine.Decided {
+	if decision != engine.Decided {
 		p.emptyStepQueued = p.done < len(p.ends)
-		return d == engine.Changed
+		return decision == engine.Changed
 	}
 
 	cost, err := p.world.model.Cost(&pass.Cost)
@@ -131,7 +136,8 @@ func (p *referenceInstance) schedulePass() bool {
 
 // completeOldestPass waits for the end of the oldest pass.
 func (p *referenceInstance) completeOldestPass() {
-	p.nowMs, p.emptyStepQueued = p.ends[p.done], false
+	p.nowMs = p.ends[p.done]
+	p.emptyStepQueued = false
 	p.done++
 
 	p.fx.Events = p.fx.Events[:0]

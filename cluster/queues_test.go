@@ -14,30 +14,42 @@ import (
 )
 
 func TestAnInboxCountsTheRequestsOfSomeRanksThatHaveArrived(t *testing.T) {
-	var b submissionQueue
+	var queue submissionQueue
 	for row, rank := range []int32{0, 1, 2, 1} {
-		b.push(&engine.Request{Row: int32(row), Rank: rank, InputTokens: 1 << row}, float64(10*row))
+		request := &engine.Request{Row: int32(row), Rank: rank, InputTokens: 1 << row}
+		queue.push(request, float64(10*row))
 	}
 
 	for _, c := range []struct {
 		from, to int32
 		nowMs    float64
-		want     string
-	}{{0, 3, 9, "1 1"}, {0, 3, 10, "2 3"}, {1, 2, 29, "1 2"}, {1, 2, 30, "2 10"}, {0, 9, 30, "4 15"}} {
-		expect.Same(t, c, fmt.Sprint(b.countArrived(c.from, c.to, c.nowMs)), c.want)
+		want     string // the requests and their tokens
+	}{
+		{from: 0, to: 3, nowMs: 9, want: "1 1"},
+		{from: 0, to: 3, nowMs: 10, want: "2 3"},
+		{from: 1, to: 2, nowMs: 29, want: "1 2"},
+		{from: 1, to: 2, nowMs: 30, want: "2 10"},
+		{from: 0, to: 9, nowMs: 30, want: "4 15"},
+	} {
+		got := fmt.Sprint(queue.countArrived(c.from, c.to, c.nowMs))
+		expect.Same(t, c, got, c.want)
 	}
 
-	b.pop()
-	expect.Same(t, "removed", fmt.Sprint(b.remove(0), b.remove(2)), "false true")
-	expect.Same(t, "the rest", fmt.Sprint(b.countArrived(0, 3, 30)), "2 10")
+	queue.pop()
+	expect.Equal(t, "removing the popped row", queue.remove(0), false)
+	expect.Equal(t, "removing a queued row", queue.remove(2), true)
+	expect.Same(t, "the rest", fmt.Sprint(queue.countArrived(0, 3, 30)), "2 10")
 }
 
 func TestARequestToADeadInstanceWaitsThereFromItsArrival(t *testing.T) {
 	b := inboundRequests{inTransit: make([]engine.Load, 1)}
 	b.sentWhileDown.push(&engine.Request{InputTokens: 7}, 10)
 
-	expect.Same(t, "before", b.addToLoad(engine.Load{}, 0, 1, 9), engine.Load{})
-	expect.Same(t, "at its arrival", b.addToLoad(engine.Load{}, 0, 1, 10), engine.Load{Waiting: 1, PrefillTokens: 7})
+	before := b.addToLoad(engine.Load{}, 0, 1, 9)
+	atArrival := b.addToLoad(engine.Load{}, 0, 1, 10)
+
+	expect.Same(t, "before", before, engine.Load{})
+	expect.Same(t, "at its arrival", atArrival, engine.Load{Waiting: 1, PrefillTokens: 7})
 }
 
 func TestEachImageQueueServesInOrderOfArrival(t *testing.T) {
@@ -115,18 +127,28 @@ func TestAPoolThatPricesItsOwnPhaseIgnoresTheOther(t *testing.T) {
 
 func TestRanksEncodeTheirImagesSideBySide(t *testing.T) {
 	p := passPredictor{images: &latency.Images{UnpackMs: 2}}
-	cost := p.addExtraCosts(latency.Duration{PrefillMs: 100}, &latency.Pass{ImageUnpacked: 3}, []latency.Pass{{ImageUnpacked: 5}, {ImageUnpacked: 1}})
+	firstRank := &latency.Pass{ImageUnpacked: 3}
+	otherRanks := []latency.Pass{{ImageUnpacked: 5}, {ImageUnpacked: 1}}
+
+	cost := p.addExtraCosts(latency.Duration{PrefillMs: 100}, firstRank, otherRanks)
+
 	expect.Near(t, "the slowest counts", cost.PrefillMs, 100+2*5)
 }
 
 func TestTheBusiestRankComputesTheMostTokensOfBothPhases(t *testing.T) {
-	rank, _ := busiestRank(&latency.Pass{PrefillNew: 4, DecodeNew: 2}, []latency.Pass{{PrefillNew: 5}, {PrefillNew: 3, DecodeNew: 4}, {PrefillNew: 7}})
+	firstRank := &latency.Pass{PrefillNew: 4, DecodeNew: 2}
+	otherRanks := []latency.Pass{{PrefillNew: 5}, {PrefillNew: 3, DecodeNew: 4}, {PrefillNew: 7}}
+
+	rank, _ := busiestRank(firstRank, otherRanks)
+
 	expect.Same(t, "rank", rank, 2)
 }
 
 func TestASlowdownStretchesAPassWithItsOverhead(t *testing.T) {
 	line := timeline{slowdown: 3, passOverheadMs: 1}
-	expect.Near(t, "one pass", line.passEndMs(100, latency.Duration{PrefillMs: 20, DecodeMs: 4}), 100+3*25)
+
+	endMs := line.passEndMs(100, latency.Duration{PrefillMs: 20, DecodeMs: 4})
+	expect.Near(t, "one pass", endMs, 100+3*25)
 
 	passes := []float64{4, 9}
 	line.toEndTimes(100, passes)
@@ -140,7 +162,8 @@ func TestSamplesCountOnlyTheHostsOwnBlocks(t *testing.T) {
 	}
 	lower.metaStore.Put(0, make([]uint64, 10), 0, 10, 0)
 
-	expect.Same(t, "blocks", []int32{lower.hostUsed(0), lower.hostUsed(1)}, []int32{(10 - 2) / 4, 0})
+	expect.Equal(t, "blocks of the first host", lower.hostUsed(0), (10-2)/4)
+	expect.Equal(t, "blocks of the second host", lower.hostUsed(1), 0)
 }
 
 func TestEachRankOfEachInstanceMayHaveALink(t *testing.T) {
@@ -158,7 +181,8 @@ func TestEachRankOfEachInstanceMayHaveALink(t *testing.T) {
 	expect.Near(t, "no bytes wait for nothing", l.enqueue(1, 0, 0, 3), 3)
 
 	l.enqueue(0, 1, 5e6, 50)
-	expect.Near(t, "the busiest link", (&Pair{links: [2]linkSet{1: l}}).LinkBusyMs(1), 2+5)
+	pair := &Pair{links: [2]linkSet{1: l}}
+	expect.Near(t, "the busiest link", pair.LinkBusyMs(1), 2+5)
 }
 
 // atLeast9Ms is a pricer that knows only the least time of a pass.
@@ -175,7 +199,13 @@ func TestSteadyRoundsEndNoEarlierThanAtTheLeastTimeOfEachPass(t *testing.T) {
 		stages *pipeline
 		rounds int
 		wantMs float64
-	}{{nil, 1, 120}, {nil, 2, 130}, {nil, 7, 180}, {nil, 1 << 20, 120 + 4096*10}, {&pipeline{}, 7, 100 + 3*10}} {
+	}{
+		{rounds: 1, wantMs: 120},
+		{rounds: 2, wantMs: 130},
+		{rounds: 7, wantMs: 180},
+		{rounds: 1 << 20, wantMs: 120 + 4096*10},
+		{stages: &pipeline{}, rounds: 7, wantMs: 100 + 3*10},
+	} {
 		line.pipeline = c.stages
 		gotMs := new(steadyRunner).earliestEndMs(&line, atLeast9Ms{}, c.rounds)
 		if gotMs > c.wantMs || gotMs < c.wantMs*(1-2e-9) {
@@ -197,5 +227,7 @@ func TestABucketCountsTheRequestsThatWaitBeforeItsPools(t *testing.T) {
 	v := bucketView{bucket: &bucket{Cluster: pool, pools: []*Cluster{pool}}}
 	pool.pair = &Pair{arrivals: make([]*pendingHandoff, 100)}
 
-	expect.Same(t, "counts", v.Counts(), routing.Counts{Instances: 2, QueueSum: 113, QueueMax: 6, Active: 133})
+	// 10 requests wait in the engines, 1 at the router and 100 for the pair, and 2 are parked. Another 20 run.
+	want := routing.Counts{Instances: 2, QueueSum: 113, QueueMax: 6, Active: 133}
+	expect.Same(t, "counts", v.Counts(), want)
 }

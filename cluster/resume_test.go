@@ -42,7 +42,8 @@ func TestALoadEndsAtAStateAndCarriesIt(t *testing.T) {
 			64: "0 0",
 		} {
 			row := r.playCalls(t, fmt.Sprintf("0:65/1@1 1000:%d/1@1", second)).rows[1]
-			expect.Same(t, fmt.Sprint(name, ", tokens and wait of a prompt of ", second), fmt.Sprint(row.CachedTokens, row.Tiers.LoadWaitMs), want)
+			got := fmt.Sprint(row.CachedTokens, row.Tiers.LoadWaitMs)
+			expect.Same(t, fmt.Sprint(name, ", tokens and wait of a prompt of ", second), got, want)
 		}
 	}
 }

@@ -147,7 +147,8 @@ func (r bucketRig) buildService(t fataler) *rigRun {
 	ledger := &metrics.Ledger{KeepTokens: !r.withoutTokens}
 	p := &rigRun{ledger: ledger}
 	setup := cluster.FleetSetup{Faults: r.faults, Orders: func(o *fleet.Order) error {
-		p.orders = append(p.orders, fmt.Sprint(o.AtMs, " ", o.Kind, " ", o.Instance))
+		order := fmt.Sprint(o.AtMs, " ", o.Kind, " ", o.Instance)
+		p.orders = append(p.orders, order)
 		return nil
 	}}
 
@@ -164,7 +165,8 @@ func (r bucketRig) buildService(t fataler) *rigRun {
 	}
 
 	all := []routing.Bucket{{Max: routing.Unlimited, BlockSize: 16}}
-	p.service = cluster.NewBuckets(all, []*cluster.Cluster{first}, cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger})
+	serviceSetup := cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger}
+	p.service = cluster.NewBuckets(all, []*cluster.Cluster{first}, serviceSetup)
 	if r.faults != nil || r.schedule != nil {
 		_, err := cluster.NewFleet(p.service, setup)
 		expectNoError(t, err)

@@ -23,8 +23,10 @@ func TestALinkCarriesOneTransferAtATimeInGBPerSecond(t *testing.T) {
 	expect.Near(t, "nothing", l.enqueue(1, 0, 0, 200), 200)
 
 	l.reschedule(1, func(ms float64) float64 { return ms + 1 })
-	expect.Same(t, "free and busy", l.states, []linkState{{}, {}, {1101, 1000}, {701, 500}, {700, 500}})
-	expect.Near(t, "the busiest", (&Pair{links: [2]linkSet{{}, l}}).LinkBusyMs(1), 1000)
+	wantStates := []linkState{{}, {}, {1101, 1000}, {701, 500}, {700, 500}}
+	expect.Same(t, "free and busy", l.states, wantStates)
+	pair := &Pair{links: [2]linkSet{{}, l}}
+	expect.Near(t, "the busiest", pair.LinkBusyMs(1), 1000)
 
 	// After the latency, the prompt's 100 MB take 50 ms, and its missing 10 MB take 5.
 	s := TransferSettings{GBps: new(2.0), LatencyMs: 7}
@@ -38,16 +40,34 @@ func TestTiersAreConvertedToMillisecondsAndBlocks(t *testing.T) {
 
 	tiers := Tiers(&s, &MetaStoreSettings{TTLSeconds: new(2.0)}, 16, 100)
 
-	expect.Same(t, "wires", tiers.Wires, Wires{BlockBytes: 1600, HostGBps: 3, RemoteGBps: 4, RemoteLatMs: 2.5})
-	expect.Same(t, "tiers", fmt.Sprint(tiers.HostBlocks, tiers.Remote, tiers.Cheaper, tiers.Visibility.TTLMs, tiers.Visibility.WithdrawMs), "9 true true 2000 +Inf")
+	wantWires := Wires{BlockBytes: 1600, HostGBps: 3, RemoteGBps: 4, RemoteLatMs: 2.5}
+	expect.Same(t, "wires", tiers.Wires, wantWires)
+	expect.Equal(t, "host blocks", tiers.HostBlocks, 9)
+	expect.Equal(t, "remote", tiers.Remote, true)
+	expect.Equal(t, "cheaper", tiers.Cheaper, true)
+	expect.Equal(t, "time to live", tiers.Visibility.TTLMs, 2000)
+	expect.Equal(t, "withdrawal", tiers.Visibility.WithdrawMs, math.Inf(1))
 
-	for want, list := range map[string][]CacheSettings{
-		"false false": {{L1GBps: 1}, {L1Blocks: 1}, {Store: &StoreSettings{GiB: new(0.0)}}},
-		"true true":   {{L1GBps: 1, L1Blocks: 1}, {L1GBps: 1, L1GiB: 1}, {L1GBps: 1, L1Ratio: 1}},
-		"false true":  {{RemoteGBps: 1}, {Store: &StoreSettings{GiB: new(1.0)}}, {Store: &StoreSettings{GiBPerGPU: new(1.0)}}},
+	for want, list := range map[struct{ host, tiered bool }][]CacheSettings{
+		{host: false, tiered: false}: {
+			{L1GBps: 1},
+			{L1Blocks: 1},
+			{Store: &StoreSettings{GiB: new(0.0)}},
+		},
+		{host: true, tiered: true}: {
+			{L1GBps: 1, L1Blocks: 1},
+			{L1GBps: 1, L1GiB: 1},
+			{L1GBps: 1, L1Ratio: 1},
+		},
+		{host: false, tiered: true}: {
+			{RemoteGBps: 1},
+			{Store: &StoreSettings{GiB: new(1.0)}},
+			{Store: &StoreSettings{GiBPerGPU: new(1.0)}},
+		},
 	} {
-		for i := range list {
-			expect.Same(t, i, fmt.Sprint(list[i].Host(), list[i].Tiered()), want)
+		for _, settings := range list {
+			expect.Equal(t, fmt.Sprintf("%+v: host", settings), settings.Host(), want.host)
+			expect.Equal(t, fmt.Sprintf("%+v: tiered", settings), settings.Tiered(), want.tiered)
 		}
 	}
 }
@@ -68,26 +88,86 @@ func TestEachSettingIsValidUpToItsBounds(t *testing.T) {
 		set       func(v float64) error
 		good, bad []float64
 	}{
-		{"l1_blocks", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks = int(v) }) }, []float64{0, math.MaxInt32}, []float64{-1, 1 << 31}},
-		{"l1_gib", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB = v }) }, []float64{0, huge}, []float64{-1, inf}},
-		{"l1_ratio", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Ratio = v }) }, []float64{0, huge}, []float64{-1, inf}},
-		{"both set the size", func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks, s.L1GiB = 1, v }) }, []float64{0}, []float64{1}},
-		{"both set the size", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB, s.L1Ratio = 1, v }) }, []float64{0}, []float64{1}},
-		{"l1_gbps", func(v float64) error { return cache(func(s *CacheSettings) { s.L1GBps = setting.Rate(v) }) }, []float64{0, inf}, []float64{-1}},
-		{"l1_store_gbps", func(v float64) error { return cache(func(s *CacheSettings) { s.L1StoreGBps = setting.Rate(v) }) }, []float64{0, tiny}, []float64{tiny / 2}},
-		{"remote_gbps", func(v float64) error { return cache(func(s *CacheSettings) { s.RemoteGBps = setting.Rate(v) }) }, []float64{0}, []float64{-1}},
-		{"remote_latency_us", func(v float64) error { return cache(func(s *CacheSettings) { s.RemoteLatencyUs = v }) }, []float64{0, huge}, []float64{-1, inf}},
-		{"storage.gib", func(v float64) error { return store(StoreSettings{GiB: &v}) }, []float64{0, 1e12}, []float64{-1, 2e12}},
-		{"gib_per_gpu", func(v float64) error { return store(StoreSettings{GiBPerGPU: &v}) }, []float64{0, 1e12}, []float64{-1, 2e12}},
-		{"both set the size", func(v float64) error { return store(StoreSettings{GiB: one, GiBPerGPU: &v}) }, []float64{0}, []float64{1}},
-		{"shared_by", func(v float64) error { return store(StoreSettings{GiB: one, SharedBy: new(int(v))}) }, []float64{1, 1e6}, []float64{0, 1e6 + 1}},
-		{"gbps", func(v float64) error { return store(StoreSettings{GiB: one, GBps: new(setting.Rate(v))}) }, []float64{tiny}, []float64{0}},
-		{"total_gbps", func(v float64) error { return store(StoreSettings{GiB: one, TotalGBps: new(setting.Rate(v))}) }, []float64{tiny}, []float64{0}},
-		{"latency_ms", func(v float64) error { return store(StoreSettings{GiB: one, LatencyMs: &v}) }, []float64{0, 1e12}, []float64{-1, 2e12}},
-		{"gbps", func(v float64) error { return (&TransferSettings{GBps: &v}).Validate() }, []float64{tiny, huge}, []float64{0, inf}},
-		{"latency_ms", func(v float64) error { return (&TransferSettings{LatencyMs: v, Mode: "missing"}).Validate() }, []float64{0, huge}, []float64{-1, inf}},
-		{"ttl_seconds", func(v float64) error { return (&MetaStoreSettings{TTLSeconds: &v}).Validate() }, []float64{tiny, huge / 1000}, []float64{0, huge}},
-		{"withdraw_delay_ms", func(v float64) error { return (&MetaStoreSettings{WithdrawDelayMs: &v}).Validate() }, []float64{0, huge}, []float64{-1, inf}},
+		{
+			key: "l1_blocks", good: []float64{0, math.MaxInt32}, bad: []float64{-1, 1 << 31},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks = int(v) }) },
+		},
+		{
+			key: "l1_gib", good: []float64{0, huge}, bad: []float64{-1, inf},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB = v }) },
+		},
+		{
+			key: "l1_ratio", good: []float64{0, huge}, bad: []float64{-1, inf},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1Ratio = v }) },
+		},
+		{
+			key: "both set the size", good: []float64{0}, bad: []float64{1},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1Blocks, s.L1GiB = 1, v }) },
+		},
+		{
+			key: "both set the size", good: []float64{0}, bad: []float64{1},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1GiB, s.L1Ratio = 1, v }) },
+		},
+		{
+			key: "l1_gbps", good: []float64{0, inf}, bad: []float64{-1},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1GBps = setting.Rate(v) }) },
+		},
+		{
+			key: "l1_store_gbps", good: []float64{0, tiny}, bad: []float64{tiny / 2},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.L1StoreGBps = setting.Rate(v) }) },
+		},
+		{
+			key: "remote_gbps", good: []float64{0}, bad: []float64{-1},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.RemoteGBps = setting.Rate(v) }) },
+		},
+		{
+			key: "remote_latency_us", good: []float64{0, huge}, bad: []float64{-1, inf},
+			set: func(v float64) error { return cache(func(s *CacheSettings) { s.RemoteLatencyUs = v }) },
+		},
+		{
+			key: "storage.gib", good: []float64{0, 1e12}, bad: []float64{-1, 2e12},
+			set: func(v float64) error { return store(StoreSettings{GiB: &v}) },
+		},
+		{
+			key: "gib_per_gpu", good: []float64{0, 1e12}, bad: []float64{-1, 2e12},
+			set: func(v float64) error { return store(StoreSettings{GiBPerGPU: &v}) },
+		},
+		{
+			key: "both set the size", good: []float64{0}, bad: []float64{1},
+			set: func(v float64) error { return store(StoreSettings{GiB: one, GiBPerGPU: &v}) },
+		},
+		{
+			key: "shared_by", good: []float64{1, 1e6}, bad: []float64{0, 1e6 + 1},
+			set: func(v float64) error { return store(StoreSettings{GiB: one, SharedBy: new(int(v))}) },
+		},
+		{
+			key: "gbps", good: []float64{tiny}, bad: []float64{0},
+			set: func(v float64) error { return store(StoreSettings{GiB: one, GBps: new(setting.Rate(v))}) },
+		},
+		{
+			key: "total_gbps", good: []float64{tiny}, bad: []float64{0},
+			set: func(v float64) error { return store(StoreSettings{GiB: one, TotalGBps: new(setting.Rate(v))}) },
+		},
+		{
+			key: "latency_ms", good: []float64{0, 1e12}, bad: []float64{-1, 2e12},
+			set: func(v float64) error { return store(StoreSettings{GiB: one, LatencyMs: &v}) },
+		},
+		{
+			key: "gbps", good: []float64{tiny, huge}, bad: []float64{0, inf},
+			set: func(v float64) error { return (&TransferSettings{GBps: &v}).Validate() },
+		},
+		{
+			key: "latency_ms", good: []float64{0, huge}, bad: []float64{-1, inf},
+			set: func(v float64) error { return (&TransferSettings{LatencyMs: v, Mode: "missing"}).Validate() },
+		},
+		{
+			key: "ttl_seconds", good: []float64{tiny, huge / 1000}, bad: []float64{0, huge},
+			set: func(v float64) error { return (&MetaStoreSettings{TTLSeconds: &v}).Validate() },
+		},
+		{
+			key: "withdraw_delay_ms", good: []float64{0, huge}, bad: []float64{-1, inf},
+			set: func(v float64) error { return (&MetaStoreSettings{WithdrawDelayMs: &v}).Validate() },
+		},
 	} {
 		for _, v := range c.good {
 			expect.Says(t, fmt.Sprint(c.key, " ", v), c.set(v), "")
@@ -97,8 +177,11 @@ func TestEachSettingIsValidUpToItsBounds(t *testing.T) {
 		}
 	}
 
-	expect.Says(t, "names", cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "back", "cheaper" }), "")
-	expect.Says(t, "names", cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "x", "x" }), "l1_write*load_policy")
+	err := cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "back", "cheaper" })
+	expect.Says(t, "names", err, "")
+	err = cache(func(s *CacheSettings) { s.L1Write, s.LoadPolicy = "x", "x" })
+	expect.Says(t, "names", err, "l1_write*load_policy")
+
 	expect.Says(t, "mode", (&TransferSettings{Mode: "x"}).Validate(), "mode")
 	expect.Says(t, "no size", store(StoreSettings{}), "needs a size")
 }
@@ -124,7 +207,11 @@ func TestBucketsHaveTheirOwnNamesAndRanges(t *testing.T) {
 	}
 
 	_, ranges := ByLength([]BucketSettings{rest, bucket("a", 0, 9)})
-	expect.Same(t, "sorted", fmt.Sprintln(ranges[1].ID, ranges[1].Name, Range(ranges[0].Min, ranges[0].Max), Range(ranges[1].Min, ranges[1].Max)), "1 rest 0..9 10..\n")
+	first, last := ranges[0], ranges[1]
+	expect.Equal(t, "the first range", Range(first.Min, first.Max), "0..9")
+	expect.Equal(t, "the last range", Range(last.Min, last.Max), "10..")
+	expect.Equal(t, "its id", last.ID, 1)
+	expect.Equal(t, "its name", last.Name, "rest")
 }
 
 func TestAStageWorksOnOnePassAtATime(t *testing.T) {
@@ -137,11 +224,17 @@ func TestAStageWorksOnOnePassAtATime(t *testing.T) {
 
 func TestLoadsOverlapWithTheirPass(t *testing.T) {
 	var loads passLoads
-	expect.Same(t, "earlier loads of each rank", []float64{loads.add(1, 30), loads.add(0, 5), loads.add(1, 20)}, []float64{0, 0, 30})
-	expect.Same(t, "longer than the pass", loads.stall(latency.Duration{PrefillMs: 10, DecodeMs: 15}), latency.Duration{PrefillMs: 35, DecodeMs: 15})
+	expect.Equal(t, "earlier loads of rank 1", loads.add(1, 30), 0)
+	expect.Equal(t, "earlier loads of rank 0", loads.add(0, 5), 0)
+	expect.Equal(t, "earlier loads of rank 1 again", loads.add(1, 20), 30)
+
+	// Rank 1 loads for 30 + 20 ms, so the pass grows to 35 + 15.
+	cost := loads.stall(latency.Duration{PrefillMs: 10, DecodeMs: 15})
+	expect.Same(t, "longer than the pass", cost, latency.Duration{PrefillMs: 35, DecodeMs: 15})
 
 	loads.add(0, 5)
-	expect.Same(t, "shorter", loads.stall(latency.Duration{PrefillMs: 10}), latency.Duration{PrefillMs: 10})
+	cost = loads.stall(latency.Duration{PrefillMs: 10})
+	expect.Same(t, "shorter", cost, latency.Duration{PrefillMs: 10})
 }
 
 // byPairs takes 100 ms for a prefill, and 1 for each token and each of its own or earlier ones.
@@ -155,7 +248,11 @@ func TestAPromptIsPricedInPassesOfTheBudget(t *testing.T) {
 	price := Price(byPairs{}, 4)
 	for _, tokens := range []int64{9, 0, 3, 4, 17, 8} {
 		ms, ok := price(tokens)
-		expect.Same(t, tokens, fmt.Sprint(ms, ok), fmt.Sprint(100*((tokens+3)/4)+tokens*(tokens+1)/2, true))
+
+		passes := (tokens + 3) / 4
+		pairs := tokens * (tokens + 1) / 2
+		expect.Equal(t, fmt.Sprint(tokens, " tokens have a price"), ok, true)
+		expect.Equal(t, tokens, ms, float64(100*passes+pairs))
 	}
 }
 
@@ -170,24 +267,40 @@ func TestARetryContinuesAfterTheDeliveredTokens(t *testing.T) {
 	}}
 
 	for _, step := range []struct {
-		n    int32
-		want string
-	}{{0, "2 2 6 6 9 [1 2 3]"}, {3, "5 5 3 3 6 [3]"}, {1, "6 6 2 2 5 [2]"}} {
-		c.moveOutputToPrompt(step.n)
+		delivered, input, output, limit int32
+		accepted                        []int32
+	}{
+		{delivered: 0, input: 2, output: 6, limit: 9, accepted: []int32{1, 2, 3}},
+		{delivered: 3, input: 5, output: 3, limit: 6, accepted: []int32{3}},
+		{delivered: 1, input: 6, output: 2, limit: 5, accepted: []int32{2}},
+	} {
+		c.moveOutputToPrompt(step.delivered)
 
 		e := &c.request
-		expect.Same(t, step.n, fmt.Sprint(e.InputTokens, e.Prompt.Len(), e.MaxTokens, e.Output.Len(), e.ClientLimit, e.Accepted), step.want)
+		expect.Equal(t, "input tokens", e.InputTokens, step.input)
+		expect.Equal(t, "the prompt's length", e.Prompt.Len(), int(step.input))
+		expect.Equal(t, "output tokens", e.MaxTokens, step.output)
+		expect.Equal(t, "the output's length", e.Output.Len(), int(step.output))
+		expect.Equal(t, "the client's limit", e.ClientLimit, step.limit)
+		expect.Equal(t, "accepted", e.Accepted, step.accepted)
 	}
 }
 
 func TestOnlyBlocksThatARequestHasPrefetchedCountAsTheStores(t *testing.T) {
 	// The request found blocks 0 and 1 on its GPU, and 2 to 6 in the host memory.
-	for read, want := range map[[2]int32]int32{{2, 5}: 5, {3, 2}: 2, {0, 3}: 1, {5, 9}: 2, {8, 1}: 0} {
-		all := &cacheTiers{stores: &sharedStores{prefetchedByRow: map[int32]kvcache.Source{7: {From: read[0], Blocks: read[1]}}}}
+	for read, want := range map[kvcache.Source]int32{
+		{From: 2, Blocks: 5}: 5,
+		{From: 3, Blocks: 2}: 2,
+		{From: 0, Blocks: 3}: 1,
+		{From: 5, Blocks: 9}: 2,
+		{From: 8, Blocks: 1}: 0,
+	} {
+		all := &cacheTiers{stores: &sharedStores{prefetchedByRow: map[int32]kvcache.Source{7: read}}}
 		counts := metrics.Tiers{L0: 2, L1: 5}
 
 		all.creditStore(7, &counts)
 
-		expect.Same(t, read, fmt.Sprint(counts.Storage, counts.L1), fmt.Sprint(want, 5-want))
+		expect.Equal(t, fmt.Sprint(read, ": from the store"), counts.Storage, want)
+		expect.Equal(t, fmt.Sprint(read, ": from the host"), counts.L1, 5-want)
 	}
 }

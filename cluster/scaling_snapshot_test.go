@@ -68,9 +68,10 @@ func TestAPolicyCountsThePassesAndTokensOfSpeculation(t *testing.T) {
 
 	p := r.playCalls(t, "0:32/13 2000:1/1")
 
-	c, b := p.snapshots[0].Traffic.Completed[0], p.rows[0].Bursts
-	expect.Same(t, "a pass yields one token and the accepted drafts", c.DecodeTokens-c.DecodePasses, b.Accepted)
-	expect.Same(t, "passes of 10 ms", c.DecodePasses*10, p.rows[0].LastMs-100)
+	completed := p.snapshots[0].Traffic.Completed[0]
+	row := p.rows[0]
+	expect.Same(t, "a pass yields one token and the accepted drafts", completed.DecodeTokens-completed.DecodePasses, row.Bursts.Accepted)
+	expect.Same(t, "passes of 10 ms", completed.DecodePasses*10, row.LastMs-100)
 }
 
 func TestAPolicySeesTheLastPassAndTheWholePromptsThatWait(t *testing.T) {
@@ -88,7 +89,8 @@ func TestAPolicySeesTheLastPassAndTheWholePromptsThatWait(t *testing.T) {
 		var got []string
 		for _, s := range r.playCalls(t, "0:32/20@1 0:48/2@1 152:7/2 9000:1/1").snapshots {
 			in := s.Pools[0].Instances[0]
-			got = append(got, fmt.Sprint(in.Pass.PrefillNew, "/", in.Pass.DecodeContext, "/", in.WaitingTokens))
+			pass := in.Pass
+			got = append(got, fmt.Sprint(pass.PrefillNew, "/", pass.DecodeContext, "/", in.WaitingTokens))
 		}
 
 		// The sixth decode runs from 150 to 160 ms. The second prompt is mostly cached by then, and the third has
@@ -106,7 +108,8 @@ func TestADecodeInstanceShowsWhichPromptsHaveTheirBlocks(t *testing.T) {
 	var got []string
 	for _, s := range r.playCalls(t, "0:900/2 0:800/2 9000:1/1").snapshots {
 		if p := s.Pools[0]; p.Job == fleet.Decode {
-			got = append(got, fmt.Sprint(p.Instances[0].ReservedTokens, "/", p.Instances[0].WaitingTokens))
+			in := p.Instances[0]
+			got = append(got, fmt.Sprint(in.ReservedTokens, "/", in.WaitingTokens))
 		}
 	}
 
@@ -134,8 +137,10 @@ func TestWaitingTokensFollowTheWaitingRequests(t *testing.T) {
 
 		for _, s := range r.playCalls(t, calls).snapshots {
 			for _, in := range s.Pools[0].Instances {
-				least, resumes := 40*int64(in.Waiting-in.Reserved), r.faults != nil // a resumed prompt is longer
-				if in.ReservedTokens != 40*int64(in.Reserved) || in.WaitingTokens < least || in.WaitingTokens > least && (!resumes || least == 0) {
+				minTokens := 40 * int64(in.Waiting-in.Reserved)
+				resumes := r.faults != nil // a resumed prompt is longer
+				tooMany := in.WaitingTokens > minTokens && (!resumes || minTokens == 0)
+				if in.ReservedTokens != 40*int64(in.Reserved) || in.WaitingTokens < minTokens || tooMany {
 					t.Fatalf("%s pool at %v ms: %+v", s.Pools[0].Job, s.AtMs, in)
 				}
 			}

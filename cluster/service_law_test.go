@@ -59,7 +59,7 @@ func drawFleet(t *rapid.T) *drawnFleet {
 
 func drawScarcity(t *rapid.T) engine.Settings {
 	s := engine.Defaults()
-	s.Rules = "vllm-0.32" // the rules that the literal model knows
+	s.Rules = "vllm-0.32" // the rules that the reference knows
 	s.BlockSize = rapid.IntRange(1, 6).Draw(t, "block size")
 	s.NumGPUBlocks = rapid.IntRange(4, 20).Draw(t, "blocks")
 	s.MaxNumSeqs = rapid.IntRange(1, 4).Draw(t, "seqs")
@@ -80,8 +80,8 @@ func drawScarcity(t *rapid.T) engine.Settings {
 		s.VLLM.LongPrefillAdaptive = rapid.Bool().Draw(t, "adaptive")
 	}
 	if rapid.IntRange(0, 3).Draw(t, "lower caps") == 0 {
-		seqs, tokens := rapid.IntRange(1, s.MaxNumSeqs).Draw(t, "active"), rapid.IntRange(1, s.MaxNumBatchedTokens).Draw(t, "scheduled tokens")
-		s.VLLM.MaxNumActiveSeqs, s.VLLM.MaxNumScheduledTokens = &seqs, &tokens
+		s.VLLM.MaxNumActiveSeqs = new(rapid.IntRange(1, s.MaxNumSeqs).Draw(t, "active"))
+		s.VLLM.MaxNumScheduledTokens = new(rapid.IntRange(1, s.MaxNumBatchedTokens).Draw(t, "scheduled tokens"))
 	}
 
 	if err := paged.Resolve(&s); err != nil {
@@ -93,10 +93,12 @@ func drawScarcity(t *rapid.T) engine.Settings {
 // drawTiers draws host memory, a network, both or neither; a block is 1 MB, so that
 // 1 GB/s is a block a ms.
 func (f *drawnFleet) drawTiers(t *rapid.T) {
-	rate := rapid.SampledFrom([]float64{math.Inf(1), 0.1, 0.5, 1, 2})
+	inf := math.Inf(1)
+	rate := rapid.SampledFrom([]float64{inf, 0.1, 0.5, 1, 2})
 	f.BlockBytes = 1e6
 	if rapid.IntRange(0, 3).Draw(t, "host") > 0 {
-		f.HostBlocks, f.HostGBps = rapid.IntRange(1, 24).Draw(t, "host blocks"), rate.Draw(t, "host GB/s")
+		f.HostBlocks = rapid.IntRange(1, 24).Draw(t, "host blocks")
+		f.HostGBps = rate.Draw(t, "host GB/s")
 	}
 	if rapid.IntRange(0, 3).Draw(t, "remote") > 0 {
 		f.RemoteGBps = rate.Draw(t, "remote GB/s")
@@ -107,25 +109,35 @@ func (f *drawnFleet) drawTiers(t *rapid.T) {
 	}
 
 	f.Cheaper = rapid.IntRange(0, 3).Draw(t, "cheaper") == 0
-	f.TTLMs = rapid.SampledFrom([]float64{math.Inf(1), math.Inf(1), 3, 10, 40}).Draw(t, "ttl ms")
-	f.WithdrawMs = rapid.SampledFrom([]float64{math.Inf(1), 0, 0, 5}).Draw(t, "withdraw ms")
+	f.TTLMs = rapid.SampledFrom([]float64{inf, inf, 3, 10, 40}).Draw(t, "ttl ms")
+	f.WithdrawMs = rapid.SampledFrom([]float64{inf, 0, 0, 5}).Draw(t, "withdraw ms")
 }
 
 func (f *drawnFleet) drawRouters(t *rapid.T) {
-	local, global := routing.Policies(), routing.GlobalPolicies()
-	local = slices.DeleteFunc(local, func(p routing.LocalPolicy) bool { return p.Mode == "llm_d" || p.Mode == routing.VLLMDP }) // the literal model has no gauges
-	f.Local, f.Global = routing.Defaults(), routing.GlobalDefaults()
+	// The reference has no gauges.
+	local := slices.DeleteFunc(routing.Policies(), func(p routing.LocalPolicy) bool {
+		return p.Mode == "llm_d" || p.Mode == routing.VLLMDP
+	})
+	global := routing.GlobalPolicies()
 
-	f.Local.Mode = local[rapid.IntRange(0, len(local)-1).Draw(t, "local")].Mode
+	f.Local = routing.Defaults()
+	localIndex := rapid.IntRange(0, len(local)-1).Draw(t, "local")
+	f.Local.Mode = local[localIndex].Mode
 	f.Local.PrefixK = rapid.IntRange(1, 3).Draw(t, "prefix k")
 	f.Local.PreciseProbeTopK = rapid.IntRange(1, 3).Draw(t, "probes")
 	f.Local.PreciseProbeLatencyUs = rapid.SampledFrom([]float64{0, 10, 500}).Draw(t, "probe µs")
 	weight := rapid.SampledFrom([]float64{0, 0.1, 0.5, 1})
 	f.Local.AffinityFanOut = rapid.IntRange(0, 3).Draw(t, "fan-out")
-	f.Local.LoadAlpha, f.Local.ScoreAlpha, f.Local.ScoreBeta = weight.Draw(t, "load alpha"), weight.Draw(t, "alpha"), weight.Draw(t, "beta")
+	f.Local.LoadAlpha = weight.Draw(t, "load alpha")
+	f.Local.ScoreAlpha = weight.Draw(t, "alpha")
+	f.Local.ScoreBeta = weight.Draw(t, "beta")
 
-	f.Global.LengthPenaltyWeight, f.Global.LoadWeight, f.Global.CacheWeight = weight.Draw(t, "length weight"), weight.Draw(t, "load weight"), weight.Draw(t, "cache weight")
-	f.Global.Mode = global[rapid.IntRange(0, len(global)-1).Draw(t, "global")].Mode
+	f.Global = routing.GlobalDefaults()
+	f.Global.LengthPenaltyWeight = weight.Draw(t, "length weight")
+	f.Global.LoadWeight = weight.Draw(t, "load weight")
+	f.Global.CacheWeight = weight.Draw(t, "cache weight")
+	globalIndex := rapid.IntRange(0, len(global)-1).Draw(t, "global")
+	f.Global.Mode = global[globalIndex].Mode
 	f.Global.SpillLoad = rapid.SampledFrom([]float64{0, 0.5, 1}).Draw(t, "spill load")
 	f.Global.ViewDelayMs = rapid.SampledFrom([]float64{0, 0, 1, 7.5}).Draw(t, "view delay")
 }
@@ -152,7 +164,7 @@ func (f *drawnFleet) drawBuckets(t *rapid.T) {
 	}
 }
 
-// randomCall is a random call.
+// randomCall holds the draws from which addCall makes a call.
 type randomCall struct {
 	gapMs          float64
 	session        int
@@ -164,15 +176,15 @@ type randomCall struct {
 
 // drawCalls draws calls from a few ids, so that their prompts share prefixes.
 func (f *drawnFleet) drawCalls(t *rapid.T) {
-	each := rapid.IntRange(1, 7).Draw(t, "tokens of an id")
+	tokensPerID := rapid.IntRange(1, 7).Draw(t, "tokens of an id")
 	hash := rapid.SampledFrom([]uint64{1, 1, 1, 1, 1, 1, 2})
 	call := rapid.Custom(func(t *rapid.T) randomCall {
 		return randomCall{
 			gapMs:    rapid.SampledFrom([]float64{0, 0, 0.5, 1, 2, 4, 7, 30.3}).Draw(t, "gap ms"),
 			session:  rapid.IntRange(0, 3).Draw(t, "session"),
-			prompt:   rapid.SliceOfN(hash, 0, 40/each).Draw(t, "prompt"),
+			prompt:   rapid.SliceOfN(hash, 0, 40/tokensPerID).Draw(t, "prompt"),
 			output:   rapid.SliceOfN(hash, 0, 12).Draw(t, "output"),
-			cut:      rapid.IntRange(0, each-1).Draw(t, "cut"),
+			cut:      rapid.IntRange(0, tokensPerID-1).Draw(t, "cut"),
 			priority: rapid.IntRange(0, 2).Draw(t, "priority"),
 			known:    rapid.SampledFrom([]int{1, 1, 2, 0}).Draw(t, "known"),
 		}
@@ -182,14 +194,14 @@ func (f *drawnFleet) drawCalls(t *rapid.T) {
 	ties := rapid.IntRange(1, 2).Draw(t, "ties")
 	for row, d := range rapid.SliceOfN(call, 1, 24).Draw(t, "calls") {
 		at += d.gapMs
-		f.addCall(row, d, each, at)
+		f.addCall(row, d, tokensPerID, at)
 		f.calls[row].Arrival = float64(row / ties)
 	}
 }
 
 // addCall adds a call that has been drawn.
-func (f *drawnFleet) addCall(row int, d randomCall, each int, atMs float64) {
-	n := max(0, len(d.prompt)*each-d.cut)
+func (f *drawnFleet) addCall(row int, d randomCall, tokensPerID int, atMs float64) {
+	n := max(0, len(d.prompt)*tokensPerID-d.cut)
 	c := refsim.Call{
 		Row:      row,
 		ID:       fmt.Sprint("r", row),
@@ -202,22 +214,23 @@ func (f *drawnFleet) addCall(row int, d randomCall, each int, atMs float64) {
 
 	var output *token.Seq
 	if d.known > 0 {
-		c.Content = token.Blocks(d.prompt, each, n, 0)
-		c.Tokens = expandToTokens(d.prompt, each, n)
+		c.Content = token.Blocks(d.prompt, tokensPerID, n, 0)
+		c.Tokens = expandToTokens(d.prompt, tokensPerID, n)
 	}
 	if d.known > 1 {
 		output = token.Blocks(d.output, 1, c.Output, 0)
 		c.Tokens = append(c.Tokens, d.output...)
 	}
 
-	f.calls, f.outputs = append(f.calls, c), append(f.outputs, output)
+	f.calls = append(f.calls, c)
+	f.outputs = append(f.outputs, output)
 }
 
 // expandToTokens expands ids into tokens.
-func expandToTokens(ids []uint64, each, n int) []uint64 {
+func expandToTokens(ids []uint64, tokensPerID, n int) []uint64 {
 	tokens := make([]uint64, n)
 	for i := range tokens {
-		tokens[i] = ids[i/each]
+		tokens[i] = ids[i/tokensPerID]
 	}
 	return tokens
 }
@@ -234,8 +247,8 @@ func (f *drawnFleet) String() string {
 		f.Cheaper, f.TTLMs, f.WithdrawMs,
 		f.Global.Mode, f.Local.Mode, f.Global.ViewDelayMs, f.Seed)
 
-	for i := range f.Buckets {
-		fmt.Fprintf(&b, "%d..%d x%d  ", f.Buckets[i].Min, f.Buckets[i].Max, f.Sizes[i])
+	for i, bucket := range f.Buckets {
+		fmt.Fprintf(&b, "%d..%d x%d  ", bucket.Min, bucket.Max, f.Sizes[i])
 	}
 	fmt.Fprintf(&b, "; %+v", e.VLLM)
 
@@ -308,26 +321,27 @@ type serviceResults struct {
 
 // runRealService plays the calls on the real service.
 func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
-	a := &serviceResults{transfers: make([][]string, len(f.Sizes))}
+	results := &serviceResults{transfers: make([][]string, len(f.Sizes))}
 	ledger := &metrics.Ledger{KeepTokens: true}
-	s := f.buildService(t, ledger,
+	service := f.buildService(t, ledger,
 		func(d *routing.Decision) error {
-			a.decisions = append(a.decisions, string(d.AppendJSON(nil)))
+			results.decisions = append(results.decisions, string(d.AppendJSON(nil)))
 			return nil
 		},
 		func(bucket int, x *Transfer) {
-			a.transfers[bucket] = append(a.transfers[bucket], tellTransfer(x))
+			results.transfers[bucket] = append(results.transfers[bucket], tellTransfer(x))
 		})
-	s.Relax(relaxed)
+	service.Relax(relaxed)
 	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	left, now := f.calls, 0.0
+	left := f.calls
+	now := 0.0
 	for rounds := 0; ; rounds++ {
-		next := s.NextMs()
+		next := service.NextMs()
 		if len(left) > 0 {
 			next = min(next, left[0].AtMs)
 		}
@@ -336,7 +350,7 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 				break
 			}
 			relaxed = false // lagging instances catch up
-			s.Relax(false)
+			service.Relax(false)
 			continue
 		}
 		if rounds > 1<<15 {
@@ -344,12 +358,13 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 		}
 
 		now = max(now, next)
-		must(s.Settle(now, func(Ended) {}))
+		must(service.Settle(now, func(Ended) {}))
 		for len(left) > 0 && left[0].AtMs <= now {
 			c := left[0]
 			left = left[1:]
-			row := ledger.Open(metrics.Label{Request: c.ID}, now, int32(c.Prompt), int32(c.Output))
-			must(s.Place(
+			label := metrics.Label{Request: c.ID}
+			row := ledger.Open(label, now, int32(c.Prompt), int32(c.Output))
+			must(service.Place(
 				&routing.Request{
 					Row:         row,
 					ID:          c.ID,
@@ -370,19 +385,19 @@ func (f *drawnFleet) runRealService(t *rapid.T, relaxed bool) *serviceResults {
 				},
 				now))
 		}
-		must(s.Start(now))
+		must(service.Start(now))
 	}
 
 	for n := range ledger.Len() {
-		a.rows = append(a.rows, tellRow(ledger.Row(int32(n))))
+		results.rows = append(results.rows, tellRow(ledger.Row(int32(n))))
 	}
-	for _, in := range s.Instances() {
-		a.passes = append(a.passes, tellPasses(in))
+	for _, in := range service.Instances() {
+		results.passes = append(results.passes, tellPasses(in))
 		if l := in.engine.Load(); l.BlocksUsed > 0 || l.Waiting+l.Running > 0 {
 			t.Fatalf("all has ended, and instance %d of bucket %d has %+v", in.id, in.bucketID, l)
 		}
 	}
-	return a
+	return results
 }
 
 func tellTransfer(x *Transfer) string {
@@ -417,18 +432,18 @@ func tellRow(r *metrics.Row) string {
 
 // playPlainly runs the calls on the reference implementation.
 func (f *drawnFleet) playPlainly(t *rapid.T) *serviceResults {
-	v := refsim.New(&f.Settings)
-	if err := v.Run(f.calls); err != nil {
+	reference := refsim.New(&f.Settings)
+	if err := reference.Run(f.calls); err != nil {
 		t.Fatal(err)
 	}
 
-	a := &serviceResults{decisions: v.Decisions}
-	for i := range v.Rows {
-		r := &v.Rows[i]
+	results := &serviceResults{decisions: reference.Decisions}
+	for i := range reference.Rows {
+		r := &reference.Rows[i]
 		if r.Status == "" {
 			t.Fatalf("%s has no end", f.calls[i].ID)
 		}
-		a.rows = append(a.rows, fmt.Sprintf("%v %s at %d/%d: submit %v admit %v end %v, %d/%d cached, %d preemptions, predicted %d, blocks %d %d %d %d, %d stale, waited %v, tokens %v",
+		results.rows = append(results.rows, fmt.Sprintf("%v %s at %d/%d: submit %v admit %v end %v, %d/%d cached, %d preemptions, predicted %d, blocks %d %d %d %d, %d stale, waited %v, tokens %v",
 			r.Status, r.Reason, r.Bucket, r.Instance,
 			r.SubmitMs, r.AdmitMs, r.EndMs,
 			r.Cached, r.CachedMax, r.Preemptions,
@@ -436,7 +451,7 @@ func (f *drawnFleet) playPlainly(t *rapid.T) *serviceResults {
 			r.RemoteStale, r.LoadWaitMs, r.TokenMs))
 	}
 
-	for _, b := range v.Accounts() {
+	for _, b := range reference.Accounts() {
 		var transfers []string
 		for _, x := range b.Transfers {
 			transfers = append(transfers, fmt.Sprintf("row %d instance %d host %v owner %d: %d blocks from %d, %d moved; %v %v %v",
@@ -444,17 +459,17 @@ func (f *drawnFleet) playPlainly(t *rapid.T) *serviceResults {
 				x.Blocks, x.From, x.Moved,
 				x.AskedMs, x.StartMs, x.EndMs))
 		}
-		a.transfers = append(a.transfers, transfers)
+		results.transfers = append(results.transfers, transfers)
 
 		for _, ends := range b.Passes {
 			var text strings.Builder
 			for _, ms := range ends {
 				fmt.Fprintf(&text, "%v ", ms)
 			}
-			a.passes = append(a.passes, text.String())
+			results.passes = append(results.passes, text.String())
 		}
 	}
-	return a
+	return results
 }
 
 // expectEqual reports the first difference.
@@ -497,7 +512,9 @@ func TestLazyAdvancingChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := drawFleet(t)
 		e := &f.Engine
-		e.Rules, e.VLLM, e.BlockSize = "aisimulate", engine.Defaults().VLLM, max(e.BlockSize, 2)
+		e.Rules = "aisimulate"
+		e.VLLM = engine.Defaults().VLLM
+		e.BlockSize = max(e.BlockSize, 2)
 		e.AISimulate.PreemptionMode = rapid.SampledFrom([]string{"lifo", "fifo"}).Draw(t, "victim")
 		if err := paged.Resolve(e); err != nil {
 			t.Fatal(err)

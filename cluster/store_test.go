@@ -26,14 +26,18 @@ func TestAReadFromTheStoreTakesTheSlowerOfItsRates(t *testing.T) {
 	p := r.playCalls(t, sharedBlocks)
 
 	row := p.rows[1]
-	expect.Same(t, "blocks, wait, first token", fmt.Sprint(row.Tiers.Storage, row.Tiers.LoadWaitMs, row.FirstMs), "4 11 1111")
-	expect.Same(t, "use", p.service.StoreUses(0), []cluster.StoreUse{{Size: 100, Used: 4, Written: 4e6, Read: 4e6, LinkBusyMs: 4, ReaderBusyMs: 8}})
+	expect.Equal(t, "blocks", row.Tiers.Storage, 4)
+	expect.Equal(t, "wait", row.Tiers.LoadWaitMs, 3+4*2)
+	expect.Equal(t, "first token", row.FirstMs, 1111)
+	wantUse := cluster.StoreUse{Size: 100, Used: 4, Written: 4e6, Read: 4e6, LinkBusyMs: 4, ReaderBusyMs: 8}
+	expect.Same(t, "use", p.service.StoreUses(0), []cluster.StoreUse{wantUse})
 
 	// Two readers share the store's link, which needs 16 ms for the blocks of each.
 	r = storeRig(3, 0)
 	r.tiers.Store.TotalGBps = 0.25
 	p = r.playCalls(t, sharedBlocks+" 1000:65/1@1")
-	expect.Same(t, "two readers share the link", []float64{p.rows[1].Tiers.LoadWaitMs, p.rows[2].Tiers.LoadWaitMs}, []float64{19, 35})
+	expect.Equal(t, "the first reader's wait", p.rows[1].Tiers.LoadWaitMs, 3+16)
+	expect.Equal(t, "the second reader's wait", p.rows[2].Tiers.LoadWaitMs, 3+2*16)
 }
 
 func TestWithAHostMemoryARequestWaitsForItsPrefetch(t *testing.T) {
@@ -52,14 +56,16 @@ func TestWithAHostMemoryARequestWaitsForItsPrefetch(t *testing.T) {
 
 		row := r.playCalls(t, sharedBlocks).rows[1]
 
-		expect.Same(t, name, fmt.Sprint(row.Tiers.Storage, row.Tiers.L1, row.Tiers.PrefetchMs, row.FirstMs), c.want)
+		got := fmt.Sprint(row.Tiers.Storage, row.Tiers.L1, row.Tiers.PrefetchMs, row.FirstMs)
+		expect.Same(t, name, got, c.want)
 	}
 
 	// SGLang's timeout for 64 tokens is 1,015.625 ms, and the blocks take 8.
 	for latencyMs, slow := range map[float64]int{1007.625: 0, 1007.75: 1} {
 		r := storeRig(2, 10)
 		r.tiers.Store.LatencyMs = latencyMs
-		expect.Same(t, latencyMs, r.playCalls(t, sharedBlocks).service.StoreUses(0)[0].SlowPrefetches, slow)
+		use := r.playCalls(t, sharedBlocks).service.StoreUses(0)[0]
+		expect.Same(t, latencyMs, use.SlowPrefetches, slow)
 	}
 }
 
@@ -76,8 +82,11 @@ func TestAStoreGrowsWithItsInstancesAndOutlivesThem(t *testing.T) {
 	p := r.playCalls(t, sharedBlocks)
 
 	uses := p.service.StoreUses(0)
-	expect.Same(t, "stores and sizes", fmt.Sprint(len(uses), uses[0].Size, uses[1].Size), "2 120 110")
-	expect.Same(t, "a successor reads", fmt.Sprint(p.rows[1].Instance >= 3, p.rows[1].Tiers.Storage), "true 4")
+	expect.Equal(t, "stores", len(uses), 2)
+	expect.Equal(t, "the store of two instances", uses[0].Size, 100+2*10)
+	expect.Equal(t, "the store of one instance", uses[1].Size, 100+10)
+	expect.Equal(t, "a successor reads", p.rows[1].Instance >= 3, true)
+	expect.Equal(t, "its blocks from the store", p.rows[1].Tiers.Storage, 4)
 }
 
 func TestAFaultDelaysOrEndsAFetchFromItsInstance(t *testing.T) {
@@ -101,15 +110,15 @@ func TestAFaultDelaysOrEndsAFetchFromItsInstance(t *testing.T) {
 }
 
 func TestACheaperLoadMustBeatComputing(t *testing.T) {
-	// Computing the four blocks is priced at so many ms.
+	// Computing the four blocks is priced at the time of their load, and just above it.
 	for name, c := range map[string]struct {
 		hostBlocks int
 		totalGBps  float64
 		loadMs     float64
 	}{
-		"the rank's rate":  {0, 1, 3 + 8},
-		"the store's rate": {0, 0.25, 3 + 16},
-		"through the host": {10, 1, 3 + 8 + 4},
+		"the rank's rate":  {hostBlocks: 0, totalGBps: 1, loadMs: 3 + 8},
+		"the store's rate": {hostBlocks: 0, totalGBps: 0.25, loadMs: 3 + 16},
+		"through the host": {hostBlocks: 10, totalGBps: 1, loadMs: 3 + 8 + 4},
 	} {
 		for priceMs, want := range map[float64]int32{c.loadMs: 0, c.loadMs + 0.5: 4} {
 			r := storeRig(2, c.hostBlocks)
@@ -119,7 +128,9 @@ func TestACheaperLoadMustBeatComputing(t *testing.T) {
 				s.Price = func(tokens int64) (float64, bool) { return priceMs * float64(tokens) / 64, true }
 			}
 
-			expect.Same(t, fmt.Sprint(name, " ", priceMs), r.playCalls(t, sharedBlocks).rows[1].Tiers.Storage, want)
+			row := r.playCalls(t, sharedBlocks).rows[1]
+
+			expect.Same(t, fmt.Sprint(name, " ", priceMs), row.Tiers.Storage, want)
 		}
 	}
 }
@@ -132,7 +143,9 @@ func TestAStoreCountsTheBlocksThatItGetsAgain(t *testing.T) {
 	// The second prompt displaces the first one from the GPU and from the store.
 	use := r.playCalls(t, "0:65/1@1 1000:65/1@2 2000:65/1@1").service.StoreUses(0)[0]
 
-	expect.Same(t, "written, again and read", fmt.Sprint(use.Written, use.Rewritten, use.Read), fmt.Sprint(12e6, 4, 0))
+	expect.Equal(t, "bytes written", use.Written, 12e6) // three prompts of 4 blocks
+	expect.Equal(t, "blocks written again", use.Rewritten, 4)
+	expect.Equal(t, "bytes read", use.Read, 0)
 }
 
 func TestAnOutputReachesTheLowerTiersAsPartOfAPromptOrIfTheyKeepOutputs(t *testing.T) {
@@ -145,11 +158,11 @@ func TestAnOutputReachesTheLowerTiersAsPartOfAPromptOrIfTheyKeepOutputs(t *testi
 		keepsOutputs, hits  bool
 		afterOne, afterBoth int64
 	}{
-		"a store alone":            {0, false, false, 2, 4},
-		"which keeps outputs":      {0, true, false, 4, 4},
-		"a host that keeps hits":   {10, false, true, 2, 4},
-		"a host that keeps none":   {10, false, false, 2, 2},
-		"a host that keeps it all": {10, true, false, 4, 4},
+		"a store alone":            {hostBlocks: 0, keepsOutputs: false, hits: false, afterOne: 2, afterBoth: 4},
+		"which keeps outputs":      {hostBlocks: 0, keepsOutputs: true, hits: false, afterOne: 4, afterBoth: 4},
+		"a host that keeps hits":   {hostBlocks: 10, keepsOutputs: false, hits: true, afterOne: 2, afterBoth: 4},
+		"a host that keeps none":   {hostBlocks: 10, keepsOutputs: false, hits: false, afterOne: 2, afterBoth: 2},
+		"a host that keeps it all": {hostBlocks: 10, keepsOutputs: true, hits: false, afterOne: 4, afterBoth: 4},
 	} {
 		r := storeRig(1, c.hostBlocks)
 		r.tiers.KeepsOutputs = c.keepsOutputs

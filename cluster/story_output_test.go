@@ -45,9 +45,11 @@ func (s *clusterStory) formatEnd(e Ended) string {
 
 // formatNextEvent formats the time of the next event.
 func (s *clusterStory) formatNextEvent() string {
-	what, next := "looked at", s.instances[0].NextMs()
+	what := "looked at"
+	next := s.instances[0].NextMs()
 	if s.cluster != nil {
-		what, next = "to be settled", s.cluster.NextMs()
+		what = "to be settled"
+		next = s.cluster.NextMs()
 	}
 
 	if math.IsInf(next, 1) {
@@ -60,7 +62,8 @@ func (s *clusterStory) formatNotices(*testing.T, *datadriven.TestData) string {
 	kinds := map[engine.Kind]string{engine.Admitted: "admitted", engine.First: "first token", engine.Finished: "end"}
 	var heard []string
 	for _, n := range s.placement.(*recordingPlacement).heard {
-		heard = append(heard, fmt.Sprintf("at %v: %s %s", n.atMs, s.names[n.Row], kinds[n.Kind]))
+		line := fmt.Sprintf("at %v: %s %s", n.atMs, s.names[n.Row], kinds[n.Kind])
+		heard = append(heard, line)
 	}
 	return strings.Join(heard, "\n")
 }
@@ -73,7 +76,8 @@ func (s *clusterStory) formatRows(*testing.T, *datadriven.TestData) string {
 	for i, name := range s.names {
 		r := s.ledger.Row(int32(i))
 		fmt.Fprintf(w, "%s\t%s\t%s", name, r.Status, orDash(float64(r.Instance)))
-		for _, ms := range []float64{r.SubmitMs, r.AdmitMs, r.FirstMs, r.SecondMs, r.LastMs, r.EndMs} {
+		timesMs := []float64{r.SubmitMs, r.AdmitMs, r.FirstMs, r.SecondMs, r.LastMs, r.EndMs}
+		for _, ms := range timesMs {
 			fmt.Fprintf(w, "\t%s", orDash(ms))
 		}
 		reason := "-"

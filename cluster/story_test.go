@@ -147,7 +147,8 @@ func (s *clusterStory) setUpInstance(t *testing.T, td *datadriven.TestData) stri
 
 func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) string {
 	*s = clusterStory{}
-	n, name := 1, "round_robin"
+	n := 1
+	name := "round_robin"
 	td.MaybeScanArgs(t, "instances", &n)
 	td.MaybeScanArgs(t, "placement", &name)
 
@@ -169,13 +170,18 @@ func (s *clusterStory) setUpCluster(t *testing.T, td *datadriven.TestData) strin
 
 func (s *clusterStory) parseEquipment(t *testing.T, td *datadriven.TestData) Equipment {
 	settings := engine.Defaults()
-	settings.Rules, settings.NumGPUBlocks, settings.BlockSize, settings.MaxNumSeqs, settings.MaxNumBatchedTokens = "aisimulate", 64, 4, 4, 64
+	settings.Rules = "aisimulate"
+	settings.NumGPUBlocks = 64
+	settings.BlockSize = 4
+	settings.MaxNumSeqs = 4
+	settings.MaxNumBatchedTokens = 64
 
 	td.MaybeScanArgs(t, "rules", &settings.Rules)
 	td.MaybeScanArgs(t, "blocks", &settings.NumGPUBlocks)
 	td.MaybeScanArgs(t, "budget", &settings.MaxNumBatchedTokens)
 	td.MaybeScanArgs(t, "seqs", &settings.MaxNumSeqs)
-	settings.EnableChunkedPrefill, settings.EnablePrefixCaching = !argEquals(td, "chunking", "off"), !argEquals(td, "caching", "off")
+	settings.EnableChunkedPrefill = !argEquals(td, "chunking", "off")
+	settings.EnablePrefixCaching = !argEquals(td, "caching", "off")
 	settings.VLLM.AsyncScheduling = settings.Rules == "aisimulate" || argEquals(td, "async", "on")
 	td.MaybeScanArgs(t, "policy", &settings.VLLM.Policy)
 	if err := paged.Resolve(&settings); err != nil {
@@ -213,7 +219,8 @@ func (s *clusterStory) openArrivalRows(t *testing.T, td *datadriven.TestData) []
 			td.Fatalf(t, "%q: want a name, IN/OUT, at=MS, and perhaps priority=N", text)
 		}
 
-		r.Row = s.ledger.Open(metrics.Label{Request: r.ID}, a.atMs, r.InputTokens, r.MaxTokens)
+		label := metrics.Label{Request: r.ID}
+		r.Row = s.ledger.Open(label, a.atMs, r.InputTokens, r.MaxTokens)
 		r.Arrival = float64(r.Row)
 		s.names = append(s.names, r.ID)
 		list = append(list, a)
@@ -256,7 +263,8 @@ func (s *clusterStory) sampleInstance(t *testing.T, td *datadriven.TestData) str
 }
 
 func (s *clusterStory) cancelRequest(t *testing.T, td *datadriven.TestData) string {
-	ms, row := timeArgMs(t, td), slices.Index(s.names, td.CmdArgs[0].Key)
+	ms := timeArgMs(t, td)
+	row := slices.Index(s.names, td.CmdArgs[0].Key)
 	if err := s.instances[0].AdvanceTo(ms); err != nil {
 		return "error: " + err.Error()
 	}
@@ -312,8 +320,10 @@ func (s *clusterStory) runInstant(t *testing.T, td *datadriven.TestData) string 
 // settleAt repeats an instant of the cluster until nothing changes.
 func (s *clusterStory) settleAt(ms float64) (string, error) {
 	var ended strings.Builder
+	onEnd := func(e Ended) { ended.WriteString(s.formatEnd(e)) }
+
 	for {
-		if err := s.cluster.Settle(ms, func(e Ended) { ended.WriteString(s.formatEnd(e)) }); err != nil {
+		if err := s.cluster.Settle(ms, onEnd); err != nil {
 			return "", err
 		}
 		if err := s.cluster.Start(ms); err != nil {

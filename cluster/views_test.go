@@ -35,11 +35,12 @@ func (s laggingSubscriber) KVEvents() (float64, bool) { return s.lagMs, true }
 
 // observeOverlaps returns what a subscriber sees of the GPUs and host memories at each call.
 func (r bucketRig) observeOverlaps(t fataler, lagMs float64, calls string) (onGPU, withHost []string) {
+	look := func(v routing.View) {
+		onGPU = append(onGPU, fmt.Sprint(v.(routing.Overlapping).Overlap()))
+		withHost = append(withHost, fmt.Sprint(v.(routing.Offloading).OverlapWithHost()))
+	}
 	r.setUp = func(s *cluster.Setup) {
-		s.Placement = laggingSubscriber{spyPlacement{s.Placement, routing.Overlap, func(v routing.View) {
-			onGPU = append(onGPU, fmt.Sprint(v.(routing.Overlapping).Overlap()))
-			withHost = append(withHost, fmt.Sprint(v.(routing.Offloading).OverlapWithHost()))
-		}}, lagMs}
+		s.Placement = laggingSubscriber{spyPlacement{s.Placement, routing.Overlap, look}, lagMs}
 	}
 
 	r.playCalls(t, calls)
@@ -76,7 +77,8 @@ func TestKVEventsArriveALagAfterTheEndOfTheirPass(t *testing.T) {
 
 	r.tiers = tiersOf(10, nil)
 	onGPU, withHost := r.observeOverlaps(t, 0, "0:64/1@1 0:1/1 200:32/1 400:64/1@1")
-	expect.Same(t, "the host keeps what the GPU evicts", onGPU[3]+withHost[3], "[2 0][4 0]")
+	expect.Equal(t, "the GPU evicts two blocks", onGPU[3], "[2 0]")
+	expect.Equal(t, "the host keeps what the GPU evicts", withHost[3], "[4 0]")
 }
 
 func TestTheIndexHasEachChunkOfAPromptOnceItsEventArrives(t *testing.T) {
@@ -107,10 +109,10 @@ func TestShortcutsChangeNoKVEvent(t *testing.T) {
 		quick, _ := r.observeOverlaps(t, lagMs, calls)
 		r.stepwise = true
 		r.equip = func(e *cluster.Equipment) { e.Singly = true }
-		plain, _ := r.observeOverlaps(t, lagMs, calls)
+		stepwise, _ := r.observeOverlaps(t, lagMs, calls)
 
-		if fmt.Sprint(quick) != fmt.Sprint(plain) {
-			t.Fatalf("%s\n%v\nwant\n%v", calls, quick, plain)
+		if fmt.Sprint(quick) != fmt.Sprint(stepwise) {
+			t.Fatalf("%s\n%v\nwant\n%v", calls, quick, stepwise)
 		}
 	})
 }
@@ -125,7 +127,8 @@ func TestARouterCountsTheRequestsInTransitButAServersGaugeDoesNot(t *testing.T) 
 			seen = nil
 			for target := range v.Len() {
 				l := v.Load(target)
-				seen = append(seen, fmt.Sprintf("%d+%d of %d tokens, gauge %d", l.Running, l.Waiting, l.PrefillTokens, v.(routing.Gauged).Gauges(target).Waiting))
+				gauge := v.(routing.Gauged).Gauges(target).Waiting
+				seen = append(seen, fmt.Sprintf("%d+%d of %d tokens, gauge %d", l.Running, l.Waiting, l.PrefillTokens, gauge))
 			}
 		}}
 	}

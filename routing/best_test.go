@@ -26,8 +26,9 @@ func TestBestDoesNotDependOnOfferOrder(t *testing.T) {
 
 		want := 0
 		for i := range v.Loads {
-			load, least := routing.Load(v.Loads[i], 0.1), routing.Load(v.Loads[want], 0.1)
-			if scores[i] < scores[want] || scores[i] == scores[want] && load < least {
+			load := routing.Load(v.Loads[i], 0.1)
+			bestLoad := routing.Load(v.Loads[want], 0.1)
+			if scores[i] < scores[want] || (scores[i] == scores[want] && load < bestLoad) {
 				want = i
 			}
 		}

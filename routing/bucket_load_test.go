@@ -57,6 +57,7 @@ func TestABucketIsFullAtTheFirstOfItsLimits(t *testing.T) {
 			expect.Same(t, name+": logged load of "+mode, r.Decision.Buckets[0].Load, c.load)
 		}
 
-		expect.Same(t, name+": BucketLoad", routing.BucketLoad(views[0]), float64(c.counts.Active)/float64(2*c.seqs))
+		slotLoad := float64(c.counts.Active) / float64(2*c.seqs)
+		expect.Same(t, name+": BucketLoad", routing.BucketLoad(views[0]), slotLoad)
 	}
 }

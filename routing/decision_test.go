@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/routingtest"
 	"github.com/reprise-sim/reprise/token"
@@ -16,8 +17,10 @@ import (
 
 // drawDecision draws a decision whose lists are not nil.
 func drawDecision(t *rapid.T) routing.Decision {
-	text := rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"request_1", "<&>", `"\`, "\u2028", "\xff"}))
-	number := rapid.OneOf(rapid.Float64(), rapid.SampledFrom([]float64{0, 1e-7, 1e-6, 1e21, 1e20, -0.25}))
+	awkwardText := rapid.SampledFrom([]string{"request_1", "<&>", `"\`, "\u2028", "\xff"})
+	awkwardNumber := rapid.SampledFrom([]float64{0, 1e-7, 1e-6, 1e21, 1e20, -0.25})
+	text := rapid.OneOf(rapid.String(), awkwardText)
+	number := rapid.OneOf(rapid.Float64(), awkwardNumber)
 	integer := rapid.Int32()
 
 	return routing.Decision{
@@ -139,10 +142,19 @@ func TestLongListsOfCandidatesAreCut(t *testing.T) {
 		chosen int32
 		ids    []int32 // kept; nil: all
 	}{
-		{"cache_score", 64, 63, nil},
-		{"cache_score", 65, 64, []int32{49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 63, 64}},
-		{"ttl_aware", 100, 3, []int32{3, 84, 85, 86, 87, 88, 89, 90, 91, 92, 93, 94, 95, 96, 97, 98, 99}},
-		{"cache_affinity", 100, 56, []int32{52, 56, 86, 87, 88, 89, 90, 91, 92, 93, 94, 95, 96, 97, 98, 99}},
+		{mode: "cache_score", n: 64, chosen: 63},
+		{
+			mode: "cache_score", n: 65, chosen: 64,
+			ids: []int32{49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 63, 64},
+		},
+		{
+			mode: "ttl_aware", n: 100, chosen: 3,
+			ids: []int32{3, 84, 85, 86, 87, 88, 89, 90, 91, 92, 93, 94, 95, 96, 97, 98, 99},
+		},
+		{
+			mode: "cache_affinity", n: 100, chosen: 56,
+			ids: []int32{52, 56, 86, 87, 88, 89, 90, 91, 92, 93, 94, 95, 96, 97, 98, 99},
+		},
 	} {
 		v, r := viewWithFallingLoads(c.n)
 		v.Prefixes[3] = 1
@@ -223,9 +235,14 @@ func TestLongRankingsAndManyBucketsAreCut(t *testing.T) {
 	}
 	d.ChooseBucket(choice, 30)
 
-	if len(d.Buckets) != 17 || d.BucketsTotal != 70 || d.Buckets[0].ID != 0 || d.Buckets[1].ID != 23 || d.Buckets[16].ID != 38 || *d.LengthBucketMatch {
-		t.Errorf("%d of %d buckets: %s", len(d.Buckets), d.BucketsTotal, d.AppendJSON(nil))
+	// The log keeps the chosen bucket 0, and 16 around bucket 30, which holds the request's length.
+	if len(d.Buckets) != 17 || d.BucketsTotal != 70 {
+		t.Fatalf("%d of %d buckets: %s", len(d.Buckets), d.BucketsTotal, d.AppendJSON(nil))
 	}
+	expect.Equal(t, "the chosen bucket", d.Buckets[0].ID, 0)
+	expect.Equal(t, "the first of the others", d.Buckets[1].ID, 23)
+	expect.Equal(t, "the last of the others", d.Buckets[16].ID, 38)
+	expect.Equal(t, "the length matches", *d.LengthBucketMatch, false)
 }
 
 // Reset clears every field, and a nil Decision ignores all calls.
@@ -235,7 +252,9 @@ func TestResetClearsADecision(t *testing.T) {
 
 		d.Reset()
 
-		if text, want := string(d.AppendJSON(nil)), string((&routing.Decision{}).AppendJSON(nil)); text != want {
+		text := string(d.AppendJSON(nil))
+		want := string((&routing.Decision{}).AppendJSON(nil))
+		if text != want {
 			t.Fatalf("%s, want %s", text, want)
 		}
 	})
@@ -282,7 +301,7 @@ func TestUnloggedDecisionsDoNotAllocate(t *testing.T) {
 }
 
 func TestOnlyScoringPoliciesLogScores(t *testing.T) {
-	var with []string
+	var scoringModes []string
 	for _, p := range routing.Policies() {
 		v, r := viewWithFallingLoads(4)
 		s := routing.Defaults()
@@ -298,11 +317,11 @@ func TestOnlyScoringPoliciesLogScores(t *testing.T) {
 		}
 
 		if slices.ContainsFunc(d.Instances, func(i routing.InstanceCandidate) bool { return i.Score != nil }) {
-			with = append(with, p.Mode)
+			scoringModes = append(scoringModes, p.Mode)
 		}
 	}
 
-	if want := []string{"cache_affinity", "cache_score", "estimated_ttft", "kv_router", "vllm_dp"}; !reflect.DeepEqual(with, want) {
-		t.Errorf("%v, want %v", with, want)
+	if want := []string{"cache_affinity", "cache_score", "estimated_ttft", "kv_router", "vllm_dp"}; !reflect.DeepEqual(scoringModes, want) {
+		t.Errorf("%v, want %v", scoringModes, want)
 	}
 }

@@ -35,7 +35,8 @@ func (p *OneEach) Settled(_ float64, released []routing.Choice) []routing.Choice
 		for _, target := range worker.Targets {
 			if len(p.queue) > 0 && !p.busy[target] {
 				released = append(released, routing.Choice{Row: p.queue[0], Target: target, Reason: "idle"})
-				p.queue, p.busy[target] = p.queue[1:], true
+				p.queue = p.queue[1:]
+				p.busy[target] = true
 			}
 		}
 	}
@@ -69,7 +70,8 @@ func ExamplePlacement() {
 		fmt.Println("request", row, "queued:", queued)
 	}
 
-	fmt.Println("released:", p.Tell(routing.Notice{Kind: engine.Finished}, 5, nil)[0].Row)
+	released := p.Tell(routing.Notice{Kind: engine.Finished}, 5, nil)
+	fmt.Println("released:", released[0].Row)
 	// Output:
 	// request 0 queued: false
 	// request 1 queued: true

@@ -145,7 +145,7 @@ func ExampleStrictInputLength() {
 	// Output: to short: length_in_range
 }
 
-// short: 0 + 1.25 + 1; long: 0.51 + 0.25 + 0.36.
+// A score is the length penalty plus the load plus the miss: 0 + 1.25 + 1 for short, and 0.51 + 0.25 + 0.36 for long.
 func ExampleBucketScore() {
 	printBucketChoice(routing.BucketScore{Length: 1, Load: 1, Cache: 1})
 	printBucketChoice(routing.BucketScore{Length: 1})

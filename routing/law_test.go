@@ -35,12 +35,16 @@ func drawView(t *rapid.T) (*routingtest.View, routing.Request) {
 
 	few := rapid.IntRange(0, 3) // so that ties are common
 	for i := range n {
-		total := 10
+		crowd := rapid.SampledFrom([]int{1, 10})
 		v.Loads = append(v.Loads, engine.Load{
-			Waiting: few.Draw(t, "waiting") * rapid.SampledFrom([]int{1, 10}).Draw(t, "crowd"), Running: few.Draw(t, "running"),
-			BlocksUsed: few.Draw(t, "used"), BlocksTotal: total, PrefillTokens: 100 * few.Draw(t, "prefill"),
+			Waiting:       few.Draw(t, "waiting") * crowd.Draw(t, "crowd"),
+			Running:       few.Draw(t, "running"),
+			BlocksUsed:    few.Draw(t, "used"),
+			BlocksTotal:   10,
+			PrefillTokens: 100 * few.Draw(t, "prefill"),
 		})
-		v.Prefixes = append(v.Prefixes, min(int32(few.Draw(t, "prefix")), routing.MaxPrefix(r.InputTokens, v.Block)))
+		prefix := int32(few.Draw(t, "prefix"))
+		v.Prefixes = append(v.Prefixes, min(prefix, routing.MaxPrefix(r.InputTokens, v.Block)))
 		v.Held = append(v.Held, few.Draw(t, "held")*v.Block)
 		if rapid.IntRange(0, 3).Draw(t, "away") == 0 {
 			v.Away = append(v.Away, i)
@@ -110,16 +114,17 @@ func TestDrainingTargetsAreNeverChosenOrProbed(t *testing.T) {
 func TestLoggingDoesNotChangeTheChoice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v, r := drawView(t)
-		s, seed := drawSettings(t), rapid.Uint64().Draw(t, "seed")
-		quiet, noted := routing.New(s, seed), routing.New(s, seed)
+		s := drawSettings(t)
+		seed := rapid.Uint64().Draw(t, "seed")
+		quiet, logged := routing.New(s, seed), routing.New(s, seed)
 		announceTopology(quiet, v)
-		announceTopology(noted, v)
+		announceTopology(logged, v)
 
 		want, _, errQuiet := quiet.Place(&r, v, 0)
 		var d routing.Decision
 		d.SeeInstances(v, s.LoadAlpha)
 		r.Decision = &d
-		got, _, err := noted.Place(&r, v, 0)
+		got, _, err := logged.Place(&r, v, 0)
 
 		if (err != nil) != (errQuiet != nil) || got != want {
 			t.Fatalf("%v (%v) with a record, %v (%v) without", got, err, want, errQuiet)
@@ -132,14 +137,17 @@ func TestLoggingDoesNotChangeTheChoice(t *testing.T) {
 			t.Fatalf("to %d, considered %v", got.Target, d.Considered)
 		}
 
-		lowest, scored := math.Inf(1), false
+		lowest := math.Inf(1)
+		scored := false
 		for _, i := range d.Instances {
 			if i.Score != nil {
-				lowest, scored = min(lowest, *i.Score), true
+				lowest = min(lowest, *i.Score)
+				scored = true
 			}
 		}
 		d.ChooseInstance(got, 0)
-		if at := slices.IndexFunc(d.Instances, func(i routing.InstanceCandidate) bool { return i.ID == got.Target }); scored && *d.Instances[at].Score != lowest {
+		at := slices.IndexFunc(d.Instances, func(i routing.InstanceCandidate) bool { return i.ID == got.Target })
+		if scored && *d.Instances[at].Score != lowest {
 			t.Fatalf("to %d with score %v, the lowest is %v", got.Target, *d.Instances[at].Score, lowest)
 		}
 	})
@@ -234,7 +242,8 @@ func TestPenaltyAloneIsStrict(t *testing.T) {
 			}
 		}
 		list[len(list)-1].Is.Max = routing.Unlimited
-		tokens := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, routing.Unlimited)).Draw(t, "tokens")
+		lengths := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, routing.Unlimited))
+		tokens := lengths.Draw(t, "tokens")
 		views := sortedBucketViews(list)
 
 		strict, _ := routeToBucket(t, routing.StrictInputLength{}, tokens, views)
@@ -250,9 +259,13 @@ func TestPenaltyAloneIsStrict(t *testing.T) {
 // A bucket's load, penalty and miss are finite and non-negative, and miss is at most 1.
 func TestTermsAreFractions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tokens := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, math.MaxInt32)).Draw(t, "tokens")
+		lengths := rapid.OneOf(rapid.Int32Range(0, 250), rapid.Int32Range(0, math.MaxInt32))
+		tokens := lengths.Draw(t, "tokens")
+
 		for _, v := range sortedBucketViews(randomBuckets(t)) {
-			penalty, load, miss := routing.LengthPenalty(tokens, v.Bucket()), routing.BucketLoad(v), routing.BucketMiss(tokens, v)
+			penalty := routing.LengthPenalty(tokens, v.Bucket())
+			load := routing.BucketLoad(v)
+			miss := routing.BucketMiss(tokens, v)
 
 			if penalty < 0 || load < 0 || miss < 0 || miss > 1 || math.IsInf(penalty+load, 0) {
 				t.Fatalf("%d tokens, %+v: penalty %v, load %v, miss %v", tokens, v, penalty, load, miss)

@@ -37,7 +37,9 @@ func TestSaturationFollowsItsKeysAndNeedsGauges(t *testing.T) {
 			view = &gauged.View
 		}
 		router := routing.NewBreakingTies(s, func(tied []int32) int32 { return tied[0] })
-		got, _, err := router.Place(&routing.Request{Rank: -1, InputTokens: 64, Prompt: token.Stream(1, 64)}, view, 0)
+		request := &routing.Request{Rank: -1, InputTokens: 64, Prompt: token.Stream(1, 64)}
+
+		got, _, err := router.Place(request, view, 0)
 
 		if err != nil || got.Target != c.want {
 			t.Errorf("%s: target %d, %v: want %d", c.name, got.Target, err, c.want)

@@ -72,7 +72,8 @@ func oracleCases(t *testing.T) (cases []*oracleCase) {
 				return err
 			}
 			for _, c := range list {
-				if c.dir = filepath.Dir(path); c.Routing != "" {
+				c.dir = filepath.Dir(path)
+				if c.Routing != "" {
 					cases = append(cases, c)
 				}
 			}
@@ -103,7 +104,8 @@ func readFile(t *testing.T, path string) []byte {
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}
-	if data, err = io.ReadAll(z); err != nil {
+	data, err = io.ReadAll(z)
+	if err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}
 	return data
@@ -168,8 +170,9 @@ func (c *oracleCase) replayDecisions(t *testing.T) {
 			c.routeInstance(t, &r, locals[bucket], &want, outstanding)
 		}
 
-		if diff := jsonDifference("", mustDecodeJSON(t, got.AppendJSON(nil)), mustDecodeJSON(t, line)); diff != "" {
-			t.Fatalf("request %s: %s\n%s\nwant\n%s", want.RequestID, diff, got.AppendJSON(nil), line)
+		gotLine := got.AppendJSON(nil)
+		if diff := jsonDifference("", mustDecodeJSON(t, gotLine), mustDecodeJSON(t, line)); diff != "" {
+			t.Fatalf("request %s: %s\n%s\nwant\n%s", want.RequestID, diff, gotLine, line)
 		}
 	}
 }
@@ -226,7 +229,10 @@ func (c *oracleCase) routeBucket(t *testing.T, r *routing.Request, global routin
 }
 
 // routeInstance runs the local router on the logged instance states and outstanding tokens.
-func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routing.Placement, want *routing.Decision, outstanding func(r *routing.Request, atMs float64, instance int32) int) {
+func (c *oracleCase) routeInstance(
+	t *testing.T, r *routing.Request, local routing.Placement, want *routing.Decision,
+	outstanding func(r *routing.Request, atMs float64, instance int32) int,
+) {
 	if want.ChosenBucket == nil {
 		t.Fatalf("request %s goes to a bucket, want %s", want.RequestID, want.GlobalReason)
 	}
@@ -260,7 +266,8 @@ func (c *oracleCase) routeInstance(t *testing.T, r *routing.Request, local routi
 
 // emptyBucketView returns a bucket without instances.
 func (c *oracleCase) emptyBucketView(r *routing.Request, b *routing.BucketCandidate) *routingtest.View {
-	e, cache := &c.Config.Engine, &c.Config.Cluster.Cache
+	e := &c.Config.Engine
+	cache := &c.Config.Cluster.Cache
 	v := &routingtest.View{
 		Block: e.BlockSize, BlockKeys: r.Prompt.Keys(nil, e.BlockSize), Known: b.PredictedPrefix,
 		Price: func(tokens int64) float64 { // fixed latency model
@@ -289,8 +296,9 @@ func (c *oracleCase) promptsByRequestID(t *testing.T) map[string]*token.Seq {
 	prompts := map[string]*token.Seq{}
 	for n, r := range readJSONLines[row](t, filepath.Join(c.dir, c.Input)) {
 		name := cmp.Or(r.Request, fmt.Sprintf("request_%d:0", n+1))
-		started := (r.Length + c.Config.Trace.BlockSize - 1) / c.Config.Trace.BlockSize
-		prompts[name] = token.Blocks(r.IDs[:started], c.Config.Trace.BlockSize, r.Length, 0)
+		blockSize := c.Config.Trace.BlockSize
+		blocks := (r.Length + blockSize - 1) / blockSize
+		prompts[name] = token.Blocks(r.IDs[:blocks], blockSize, r.Length, 0)
 	}
 	return prompts
 }
@@ -355,7 +363,8 @@ func jsonDifference(at string, got, want any) string {
 			return fmt.Sprintf("%s: %v, want %v", at, got, want)
 		}
 		for i := range want {
-			if diff := jsonDifference(fmt.Sprintf("%s[%d]", at, i), got[i], want[i]); diff != "" {
+			path := fmt.Sprintf("%s[%d]", at, i)
+			if diff := jsonDifference(path, got[i], want[i]); diff != "" {
 				return diff
 			}
 		}

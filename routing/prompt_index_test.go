@@ -19,25 +19,28 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 
 	rapid.Check(t, func(t *rapid.T) {
 		const targets = 3
-		unit, together := rapid.IntRange(1, 3).Draw(t, "unit"), rapid.Bool().Draw(t, "together")
-		x, lists := newPromptIndex(unit, together), make([][]entry, targets)
+		unit := rapid.IntRange(1, 3).Draw(t, "unit")
+		together := rapid.Bool().Draw(t, "together")
+		index := newPromptIndex(unit, together)
+		lists := make([][]entry, targets)
 
 		for range 40 {
-			ids, most := rapid.SliceOfN(rapid.Uint32Range(0, 1), 0, 9).Draw(t, "prompt"), rapid.IntRange(5, 12).Draw(t, "most")
+			ids := rapid.SliceOfN(rapid.Uint32Range(0, 1), 0, 9).Draw(t, "prompt")
+			maxTokens := rapid.IntRange(5, 12).Draw(t, "most")
 			var blocks []string
-			for end := unit; end < len(ids)+unit && end <= most; end += unit {
+			for end := unit; end < len(ids)+unit && end <= maxTokens; end += unit {
 				blocks = append(blocks, fmt.Sprint(ids[:min(end, len(ids))]))
 			}
 
-			x.match(token.IDs(ids), most, targets)
+			index.match(token.IDs(ids), maxTokens, targets)
 			all := slices.Concat(lists...)
 			for i := range int32(targets) {
 				held := 0
 				for held < len(blocks) && slices.Contains(all, entry{i, blocks[held]}) {
 					held++
 				}
-				if x.matchByTarget[i].tokens != held*unit {
-					t.Fatalf("target %d holds %d tokens of %v, want %d", i, x.matchByTarget[i].tokens, ids, held*unit)
+				if index.matchByTarget[i].tokens != held*unit {
+					t.Fatalf("target %d holds %d tokens of %v, want %d", i, index.matchByTarget[i].tokens, ids, held*unit)
 				}
 			}
 
@@ -47,23 +50,25 @@ func TestTheIndexIsAnLRUOfBlocks(t *testing.T) {
 			if together {
 				list = &lists[0]
 			}
-			x.add(target)
+			index.add(target)
 			for _, b := range slices.Backward(blocks) {
-				*list = append(slices.DeleteFunc(*list, func(e entry) bool { return e == entry{target, b} }), entry{target, b})
+				used := entry{target, b}
+				*list = slices.DeleteFunc(*list, func(e entry) bool { return e == used })
+				*list = append(*list, used)
 			}
 
 			if keep := rapid.IntRange(0, 30).Draw(t, "keep"); keep > 0 {
-				x.trim(x.lruListFor(target), keep*unit)
+				index.trim(index.lruListFor(target), keep*unit)
 				*list = (*list)[max(0, len(*list)-keep):]
 			} else {
-				x.dropRemovedWorker(Change{State: Removed, Targets: []int32{target}})
+				index.dropRemovedWorker(Change{State: Removed, Targets: []int32{target}})
 				*list = slices.DeleteFunc(*list, func(e entry) bool { return e.target == target })
 			}
 		}
 
-		x.dropRemovedWorker(Change{State: Removed, Targets: []int32{0, 1, 2}})
-		if len(x.children) > 0 {
-			t.Fatalf("%d segments without a holder", len(x.children))
+		index.dropRemovedWorker(Change{State: Removed, Targets: []int32{0, 1, 2}})
+		if len(index.children) > 0 {
+			t.Fatalf("%d segments without a holder", len(index.children))
 		}
 	})
 }

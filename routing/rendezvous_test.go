@@ -2,17 +2,18 @@ package routing
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/token"
 )
 
 // Known hashes and rankings.
 func TestKeysAndWeightsOfAffinity(t *testing.T) {
-	keys := token.Blocks([]uint64{0, 1, 2, 3}, 512, 2048, 0).Keys(nil, 64)
+	prompt := token.Blocks([]uint64{0, 1, 2, 3}, 512, 2048, 0)
+	keys := prompt.Keys(nil, 64)
 	if keys[0] != 3127024960330812425 || keys[8] != 17685026471085887635 {
 		t.Errorf("keys of blocks 0 and 8: %d, %d", keys[0], keys[8])
 	}
@@ -36,12 +37,10 @@ func TestKeysAndWeightsOfAffinity(t *testing.T) {
 
 	var order rendezvousRanking
 	four := newIdleView(4)
-	if got := order.rankTargets(four, prefix); !slices.Equal(got, []int32{1, 2, 3, 0}) {
-		t.Errorf("ranking for the prefix: %v", got)
-	}
-	if got := order.rankTargets(four, sessionKey("request_1")); !slices.Equal(got, []int32{1, 0, 2, 3}) {
-		t.Errorf("ranking for the session: %v", got)
-	}
+	ranking := order.rankTargets(four, prefix)
+	expect.Equal(t, "ranking for the prefix", ranking, []int32{1, 2, 3, 0})
+	ranking = order.rankTargets(four, sessionKey("request_1"))
+	expect.Equal(t, "ranking for the session", ranking, []int32{1, 0, 2, 3})
 }
 
 // Prefix keys are distinct whether or not the prefix fits the stack buffer.
@@ -68,9 +67,7 @@ func TestSeedDeterminesDraws(t *testing.T) {
 		}
 		got = append(got, c.Target)
 	}
-	if want := []int32{1, 3, 5, 2, 0, 2, 6, 1}; !slices.Equal(got, want) {
-		t.Errorf("random: %v, want %v", got, want)
-	}
+	expect.Equal(t, "random", got, []int32{1, 3, 5, 2, 0, 2, 6, 1})
 
 	pairs := ""
 	two := &PowerOfTwo{0.1, arrival.NewRand(42, "local_router")}

@@ -68,7 +68,8 @@ func TestVectorsOfRoundRobin(t *testing.T) {
 	markWorkerReady(rr, 1, 10, 11)
 	markWorkerReady(rr, 2, 20, 21)
 	for i, want := range []int32{11, 21} {
-		if c, err := rr.RouteInstance(&Request{Rank: 1}, nil, 0); err != nil || c.Target != want {
+		c, err := rr.RouteInstance(&Request{Rank: 1}, nil, 0)
+		if err != nil || c.Target != want {
 			t.Errorf("choice %d is %v (%v), want %d", i, c.Target, err, want)
 		}
 	}
@@ -78,7 +79,9 @@ func TestVectorsOfRoundRobin(t *testing.T) {
 }
 
 func TestNoInstanceIsAnError(t *testing.T) {
-	if _, err := NewRoundRobin().RouteInstance(&Request{Row: 7, Rank: -1}, nil, 0); err == nil {
+	_, err := NewRoundRobin().RouteInstance(&Request{Row: 7, Rank: -1}, nil, 0)
+
+	if err == nil {
 		t.Error("want an error without instances")
 	}
 }

@@ -29,7 +29,10 @@ func TestWrongSettingsOfLocalRoutersAreNamed(t *testing.T) {
 	}{
 		{func(*routing.Settings) {}, ""},
 		{func(s *routing.Settings) {
-			s.LoadAlpha, s.ScoreAlpha, s.ScoreBeta, s.PreciseProbeLatencyUs = 0, 0, 0, 0
+			s.LoadAlpha = 0
+			s.ScoreAlpha = 0
+			s.ScoreBeta = 0
+			s.PreciseProbeLatencyUs = 0
 		}, ""},
 		{func(s *routing.Settings) { s.Mode = "cache_afinity" },
 			"mode: unknown router \"cache_afinity\". Did you mean cache_affinity?\n" +
@@ -59,7 +62,11 @@ func TestWrongSettingsOfGlobalRoutersAreNamed(t *testing.T) {
 		want   string
 	}{
 		{func(*routing.GlobalSettings) {}, ""},
-		{func(s *routing.GlobalSettings) { s.LengthPenaltyWeight, s.LoadWeight, s.CacheWeight = 0, 0, 0 }, ""},
+		{func(s *routing.GlobalSettings) {
+			s.LengthPenaltyWeight = 0
+			s.LoadWeight = 0
+			s.CacheWeight = 0
+		}, ""},
 		{func(s *routing.GlobalSettings) { s.Mode = "strict" },
 			"mode: unknown router \"strict\". Did you mean strict_input_length?\n" +
 				"  Use bucket_score, least_loaded, round_robin, spill or strict_input_length.\n" +
@@ -69,7 +76,10 @@ func TestWrongSettingsOfGlobalRoutersAreNamed(t *testing.T) {
 		{func(s *routing.GlobalSettings) { s.LengthPenaltyWeight = math.NaN() },
 			"length_penalty_weight must be a finite number of at least 0, but is NaN."},
 		{func(s *routing.GlobalSettings) {
-			s.Mode, s.LengthPenaltyWeight, s.LoadWeight, s.CacheWeight = "bucket_score", 0, 0, 0
+			s.Mode = "bucket_score"
+			s.LengthPenaltyWeight = 0
+			s.LoadWeight = 0
+			s.CacheWeight = 0
 		},
 			"the router bucket_score needs a weight above 0, but all three are 0.\n" +
 				"  Raise length_penalty_weight, load_weight or cache_weight."},
@@ -111,8 +121,9 @@ func TestModesWithUnmetNeedsAreRejected(t *testing.T) {
 	g := routing.GlobalDefaults()
 	g.Mode = "bucket_score"
 	_, got := errorFields(g.Without(routing.Content))
-	if want := "mode bucket_score" + withoutContent +
-		"  Use least_loaded, round_robin, spill or strict_input_length.\n  To keep this router, add cache_weight=0."; got != want {
+	want := "mode bucket_score" + withoutContent +
+		"  Use least_loaded, round_robin, spill or strict_input_length.\n  To keep this router, add cache_weight=0."
+	if got != want {
 		t.Errorf("bucket_score on lengths: %q, want %q", got, want)
 	}
 
@@ -151,13 +162,15 @@ func TestBlindPoliciesNeedNothing(t *testing.T) {
 func TestSettingsMatchRegisteredPolicies(t *testing.T) {
 	var modes, keys []string
 	for _, p := range routing.Policies() {
-		modes, keys = append(modes, p.Mode), append(keys, p.Keys...)
+		modes = append(modes, p.Mode)
+		keys = append(keys, p.Keys...)
 	}
 	expectTagsMatchModes(t, reflect.TypeFor[routing.Settings](), modes, keys)
 
 	modes, keys = nil, nil
 	for _, p := range routing.GlobalPolicies() {
-		modes, keys = append(modes, p.Mode), append(keys, p.Keys...)
+		modes = append(modes, p.Mode)
+		keys = append(keys, p.Keys...)
 	}
 	expectTagsMatchModes(t, reflect.TypeFor[routing.GlobalSettings](), modes, append(keys, "view_delay_ms"))
 }
@@ -171,9 +184,10 @@ func expectTagsMatchModes(t *testing.T, settings reflect.Type, modes, used []str
 		}
 
 		tag := field.Tag
+		enum := strings.Split(tag.Get("enum"), ",")
 		if key := tag.Get("yaml"); key != "mode" {
 			known = append(known, key)
-		} else if enum := strings.Split(tag.Get("enum"), ","); !slices.Equal(enum, append(modes, routing.Program)) {
+		} else if !slices.Equal(enum, append(modes, routing.Program)) {
 			t.Errorf("enum %v, policies %v", enum, modes)
 		}
 		if tag.Get("yaml") != tag.Get("json") || tag.Get("doc") == "" {
@@ -183,7 +197,8 @@ func expectTagsMatchModes(t *testing.T, settings reflect.Type, modes, used []str
 
 	slices.Sort(known)
 	slices.Sort(used)
-	if used = slices.Compact(used); !slices.Equal(known, used) {
+	used = slices.Compact(used)
+	if !slices.Equal(known, used) {
 		t.Errorf("settings %v, policies use %v", known, used)
 	}
 }

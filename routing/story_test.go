@@ -156,7 +156,9 @@ func (s *routerScenario) setView(t *testing.T, td *datadriven.TestData) string {
 func (s *routerScenario) addTarget(t *testing.T, line string) {
 	var l engine.Load
 	words := strings.Fields(line)
-	if _, err := fmt.Sscanf(strings.Join(words[:3], " "), "%d %d %d/%d", &l.Waiting, &l.Running, &l.BlocksUsed, &l.BlocksTotal); err != nil {
+	counts := strings.Join(words[:3], " ")
+	_, err := fmt.Sscanf(counts, "%d %d %d/%d", &l.Waiting, &l.Running, &l.BlocksUsed, &l.BlocksTotal)
+	if err != nil {
 		t.Fatalf("%q: %v", line, err)
 	}
 
@@ -195,7 +197,8 @@ func (s *routerScenario) routeRequest(t *testing.T, td *datadriven.TestData) str
 	td.MaybeScanArgs(t, "session", &r.Session)
 
 	var document string
-	if td.MaybeScanArgs(t, "of", &document); document != "" {
+	td.MaybeScanArgs(t, "of", &document)
+	if document != "" {
 		r.Prompt = token.Stream(token.Identity(document), tokens)
 		s.view.BlockKeys = r.Prompt.Keys(nil, s.view.Block)
 	}
@@ -239,7 +242,8 @@ func formatChoice(c routing.Choice, d *routing.Decision) string {
 
 func (s *routerScenario) seeBuckets(t *testing.T, td *datadriven.TestData) string {
 	s.buckets = nil
-	seqs, block := 10, 4
+	seqs := 10
+	block := 4
 	td.MaybeScanArgs(t, "seqs", &seqs)
 	td.MaybeScanArgs(t, "block", &block)
 
@@ -252,7 +256,8 @@ func (s *routerScenario) seeBuckets(t *testing.T, td *datadriven.TestData) strin
 		}}
 		words := strings.Fields(line)
 		from, to, _ := strings.Cut(words[1], "..")
-		b.Is.Name, b.Is.Min = words[0], mustParseInt32(t, from)
+		b.Is.Name = words[0]
+		b.Is.Min = mustParseInt32(t, from)
 		if to != "" {
 			b.Is.Max = mustParseInt32(t, to)
 		}

@@ -49,8 +49,8 @@ type gaugedView struct {
 
 func newGaugedView(targets int) gaugedView {
 	return gaugedView{
-		routingtest.View{Block: 16, Loads: make([]engine.Load, targets)},
-		make([]engine.Load, targets),
+		View:   routingtest.View{Block: 16, Loads: make([]engine.Load, targets)},
+		gauges: make([]engine.Load, targets),
 	}
 }
 
@@ -88,10 +88,12 @@ func (r *upstreamReplay) applyLine(line string) error {
 	case "send":
 		return r.placeRequest(n[0], n[1], n[2], int32(n[3]))
 	case "first":
-		r.router.Tell(routing.Notice{Kind: engine.First, Row: int32(n[0]), Target: r.targets[n[0]]}, 0, nil)
+		row := int32(n[0])
+		r.router.Tell(routing.Notice{Kind: engine.First, Row: row, Target: r.targets[row]}, 0, nil)
 	case "end":
-		r.view.Loads[r.targets[n[0]]].Running--
-		r.router.Tell(routing.Notice{Kind: engine.Finished, Row: int32(n[0]), Target: r.targets[n[0]]}, 0, nil)
+		row := int32(n[0])
+		r.view.Loads[r.targets[row]].Running--
+		r.router.Tell(routing.Notice{Kind: engine.Finished, Row: row, Target: r.targets[row]}, 0, nil)
 	default:
 		return fmt.Errorf("unknown verb %s", verb)
 	}
@@ -104,9 +106,11 @@ func (r *upstreamReplay) placeRequest(earlier, shared, fresh int, want int32) er
 	if shared > 0 {
 		prompt = r.prompts[earlier].Extend(shared, prompt)
 	}
-	r.prompts, r.targets = append(r.prompts, prompt), append(r.targets, want)
+	r.prompts = append(r.prompts, prompt)
+	r.targets = append(r.targets, want)
 
-	c, _, err := r.router.Place(&routing.Request{Row: int32(row), Rank: -1, InputTokens: int32(prompt.Len()), Prompt: prompt}, &r.view, 0)
+	request := &routing.Request{Row: int32(row), Rank: -1, InputTokens: int32(prompt.Len()), Prompt: prompt}
+	c, _, err := r.router.Place(request, &r.view, 0)
 	if err == nil && c.Target != want {
 		err = fmt.Errorf("chose %d by %s, with loads %v", c.Target, c.Reason, r.view.Loads)
 	}

@@ -13,7 +13,9 @@ import (
 // newVLLMBalancer returns vllm_dp with one API server before instances of one rank, and a function that places a request.
 func newVLLMBalancer(t *testing.T, perServer int, v *routingtest.View) (routing.Placement, func(row int32, nowMs float64) int32) {
 	s := routing.Defaults()
-	s.Mode, s.InstancesPerServer, s.APIServerCount = routing.VLLMDP, perServer, 1
+	s.Mode = routing.VLLMDP
+	s.InstancesPerServer = perServer
+	s.APIServerCount = 1
 	p := routing.New(s, 1)
 	for i := range int32(len(v.Loads)) {
 		p.Topology(routing.Change{Worker: i, Targets: []int32{i}}, 0, nil)
@@ -30,7 +32,8 @@ func newVLLMBalancer(t *testing.T, perServer int, v *routingtest.View) (routing.
 
 func TestVLLMWeighsQueuesByKVUsage(t *testing.T) {
 	for used, want := range map[int]int32{50: 0, 70: 0, 80: 1} { // 4 + 2 × 6 × (usage − 0.5) against 7
-		_, place := newVLLMBalancer(t, 0, &routingtest.View{Loads: []engine.Load{{Waiting: 2, Running: 2, BlocksUsed: used, BlocksTotal: 100}, {Running: 7}}})
+		loads := []engine.Load{{Waiting: 2, Running: 2, BlocksUsed: used, BlocksTotal: 100}, {Running: 7}}
+		_, place := newVLLMBalancer(t, 0, &routingtest.View{Loads: loads})
 
 		if got := place(0, 0); got != want {
 			t.Errorf("at %d %%: rank %d, want %d", used, got, want)
@@ -56,7 +59,8 @@ func TestVLLMRotatesTiesAndCountsItsOwnRequests(t *testing.T) {
 }
 
 func TestVLLMBalancesOnlyWithinAServer(t *testing.T) {
-	_, place := newVLLMBalancer(t, 2, &routingtest.View{Loads: []engine.Load{{Running: 900}, {Running: 500}, {}, {Running: 400}}})
+	loads := []engine.Load{{Running: 900}, {Running: 500}, {}, {Running: 400}}
+	_, place := newVLLMBalancer(t, 2, &routingtest.View{Loads: loads})
 
 	var counts [4]int
 	for row := range int32(100) {

@@ -32,14 +32,18 @@ func TestRunningAheadReportsStuckRequests(t *testing.T) {
 		}
 	}()
 
-	if _, err := s.trySimulate(context.Background(), t, executionMode{workers: 1}, nil); err == nil {
+	_, err := s.trySimulate(context.Background(), t, executionMode{workers: 1}, nil)
+
+	if err == nil {
 		t.Error("no error")
 	}
 }
 
 // A capped run has the same clock and worker-seconds in every execution mode.
 func TestClockUnderACap(t *testing.T) {
-	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/50")), 44), func(t *testing.T, o *runOutcome) {
+	s := setUpF(parseRequests(t, "A@0:8/50"))
+
+	twoWays(t, withTimeCap(s, 44), func(t *testing.T, o *runOutcome) {
 		if o.end.ClockMs != 44 {
 			t.Errorf("clock %v, the last pass by the cap ends at 44", o.end.ClockMs)
 		}
@@ -48,7 +52,9 @@ func TestClockUnderACap(t *testing.T) {
 
 // Decisions exactly at the cap do not depend on the execution mode.
 func TestDecisionsAtTheCap(t *testing.T) {
-	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/50")), 44), func(t *testing.T, o *runOutcome) {
+	s := setUpF(parseRequests(t, "A@0:8/50"))
+
+	twoWays(t, withTimeCap(s, 44), func(t *testing.T, o *runOutcome) {
 		// The prefill and 17 decodes end by 10 + 17*2 ms, and one more pass begins at the cap.
 		if o.uses[0].Passes != 19 {
 			t.Errorf("%d passes", o.uses[0].Passes)
@@ -59,7 +65,8 @@ func TestDecisionsAtTheCap(t *testing.T) {
 // Busy time stops at the cap, even in the middle of a pass.
 func TestBusyBeyondTheCap(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/1 B@0:8/1"))
-	s.engine.MaxNumSeqs, s.model = 1, latency.Fixed{PrefillMs: 1000}
+	s.engine.MaxNumSeqs = 1
+	s.model = latency.Fixed{PrefillMs: 1000}
 
 	twoWays(t, withTimeCap(s, 1100), func(t *testing.T, o *runOutcome) {
 		if in := o.summary.PerInstance[0]; in.BusyMs > 1100 {
@@ -70,7 +77,9 @@ func TestBusyBeyondTheCap(t *testing.T) {
 
 // A run whose last request ends exactly at the cap is complete, not capped.
 func TestReasonAtTheCap(t *testing.T) {
-	twoWays(t, withTimeCap(setUpF(parseRequests(t, "A@0:8/2")), 12), func(t *testing.T, o *runOutcome) {
+	s := setUpF(parseRequests(t, "A@0:8/2"))
+
+	twoWays(t, withTimeCap(s, 12), func(t *testing.T, o *runOutcome) {
 		if o.end.Reason != "" {
 			t.Errorf("reason %q", o.end.Reason)
 		}
@@ -97,7 +106,7 @@ func TestBusyTimeIgnoresSampling(t *testing.T) {
 	}
 }
 
-// Covers calls that were placed ahead but had not arrived when the run was interrupted.
+// A call that was placed ahead, but had not arrived when the run was interrupted, does not end before its arrival.
 func TestInterruptedBeforeArrival(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
 	stop()
@@ -135,16 +144,19 @@ type badSecondPlacement struct {
 
 func (p *badSecondPlacement) Place(r *routing.Request, _ routing.View, _ float64) (routing.Choice, bool, error) {
 	*p.n++
-	return routing.Choice{Row: r.Row, Target: int32(99 * (*p.n - 1))}, false, nil
+	target := int32(99 * (*p.n - 1))
+	return routing.Choice{Row: r.Row, Target: target}, false, nil
 }
 
 // C is rejected at 12 ms, just after A's next pass has begun. D replaces C and waits for that pass
 // to end.
 func TestARunningPassAdmitsNoRequest(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/50 B@0:8/2 C@0:120/2 D@0:8/2"))
-	inFlight, most := 2, 100
 	s.arrival = workload.Defaults()
-	s.arrival.Mode, s.arrival.Concurrency, s.engine.MaxModelLen, s.instances = workload.ModeConcurrency, &inFlight, &most, 3
+	s.arrival.Mode = workload.ModeConcurrency
+	s.arrival.Concurrency = new(2)
+	s.engine.MaxModelLen = new(100)
+	s.instances = 3
 
 	twoWays(t, s, func(t *testing.T, o *runOutcome) {
 		if d := o.rows[3]; d.ArrivalMs != 12 || d.Instance != 0 || d.AdmitMs != 14 {

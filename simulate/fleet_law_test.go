@@ -31,20 +31,29 @@ func anyOf[T any](t *rapid.T, label string, values ...T) T {
 func drawFleet(t *rapid.T) fleetScene {
 	s := fleetScene{simulationScene: setUpF(drawSharedPrompts(t)), router: routing.Defaults()}
 
-	b := engine.Builders()[rapid.IntRange(0, len(engine.Builders())-1).Draw(t, "backend")]
-	s.engine.Backend, s.engine.Rules, s.engine.DPSize = b.Backend, anyOf(t, "rules", b.Rules...), anyOf(t, "ranks", 1, 1, 2)
-	s.engine.NumGPUBlocks, s.engine.MaxNumBatchedTokens = anyOf(t, "blocks", 64, 18), anyOf(t, "budget", 64, 12)
+	builders := engine.Builders()
+	builder := builders[rapid.IntRange(0, len(builders)-1).Draw(t, "backend")]
+	s.engine.Backend = builder.Backend
+	s.engine.Rules = anyOf(t, "rules", builder.Rules...)
+	s.engine.DPSize = anyOf(t, "ranks", 1, 1, 2)
+	s.engine.NumGPUBlocks = anyOf(t, "blocks", 64, 18)
+	s.engine.MaxNumBatchedTokens = anyOf(t, "budget", 64, 12)
 	if anyOf(t, "speculation", false, false, true) {
 		s.engine.Speculative = &engine.Speculative{Method: "mtp", NumTokens: 2}
 	}
 
-	s.model, s.sampleMs = latency.Fixed{PrefillMs: 3, DecodeMs: 2}, anyOf(t, "samples", 0., 7)
-	s.instances, s.pairs = rapid.IntRange(1, 3).Draw(t, "instances"), rapid.SliceOfN(rapid.Bool(), 1, 2).Draw(t, "pairs")
-	s.frontMs, s.transferMs, s.startupMs = anyOf(t, "front", 0., 0, 2), anyOf(t, "transfer", 0., 4), anyOf(t, "start-up", 0., 9)
+	s.model = latency.Fixed{PrefillMs: 3, DecodeMs: 2}
+	s.sampleMs = anyOf(t, "samples", 0., 7)
+	s.instances = rapid.IntRange(1, 3).Draw(t, "instances")
+	s.pairs = rapid.SliceOfN(rapid.Bool(), 1, 2).Draw(t, "pairs")
+	s.frontMs = anyOf(t, "front", 0., 0, 2)
+	s.transferMs = anyOf(t, "transfer", 0., 4)
+	s.startupMs = anyOf(t, "start-up", 0., 9)
 
 	s.router.Mode = anyOf(t, "router", "round_robin", "random", "kv_router", "kv_router", "least_loaded", "precise", "cache_affinity")
 	if anyOf(t, "queue", false, true) {
-		s.router.QueueThreshold, s.router.KVEventLagMs = new(0.1), 3
+		s.router.QueueThreshold = new(0.1)
+		s.router.KVEventLagMs = 3
 	}
 
 	if anyOf(t, "tiers", false, false, true) {
@@ -58,10 +67,17 @@ func drawFleet(t *rapid.T) fleetScene {
 
 func drawSharedPrompts(t *rapid.T) (all memoryTrace) {
 	type request struct{ Gap, In, Out, Group int }
+	anyRequest := rapid.Custom(func(t *rapid.T) request {
+		return request{
+			Gap:   anyOf(t, "gap", 0, 1, 3, 8),
+			In:    anyOf(t, "in", 8, 3, 13, 20, 30),
+			Out:   anyOf(t, "out", 6, 1, 2, 15),
+			Group: anyOf(t, "group", 1, 2),
+		}
+	})
+
 	atMs := 0.0
-	for i, r := range rapid.SliceOfN(rapid.Custom(func(t *rapid.T) request {
-		return request{anyOf(t, "gap", 0, 1, 3, 8), anyOf(t, "in", 8, 3, 13, 20, 30), anyOf(t, "out", 6, 1, 2, 15), anyOf(t, "group", 1, 2)}
-	}), 1, 16).Draw(t, "requests") {
+	for i, r := range rapid.SliceOfN(anyRequest, 1, 16).Draw(t, "requests") {
 		atMs += float64(r.Gap)
 		id := fmt.Sprint("r", i)
 		all = append(all, &trace.Task{ID: id, ReleaseMs: atMs, Nodes: []trace.Node{{
@@ -91,30 +107,38 @@ func drawFault(t *rapid.T, pools []fleet.PoolInfo) fleet.Fault {
 	case f.Kind == fleet.Slow:
 		f.Factor = new(1.5)
 	case f.Kind != fleet.Restart:
-		f.DetectMs, f.OnCrash = anyOf(t, "detect", nil, new(3.), new(12.)), anyOf(t, "on crash", "", "resume", "fail")
+		f.DetectMs = anyOf(t, "detect", nil, new(3.), new(12.))
+		f.OnCrash = anyOf(t, "on crash", "", "resume", "fail")
 	case *f.Instance > 1:
-		f.Instance, f.EveryMs = nil, new(4.)
+		f.Instance = nil
+		f.EveryMs = new(4.)
 	}
 	return f
 }
 
 // drawChanges adds faults, and a schedule or a policy.
 func drawChanges(t *rapid.T, s fleetScene) fleetScene {
-	s.faults = rapid.SliceOfN(rapid.Custom(func(t *rapid.T) fleet.Fault { return drawFault(t, s.poolInfos()) }), 0, 6).Draw(t, "faults")
+	anyFault := rapid.Custom(func(t *rapid.T) fleet.Fault { return drawFault(t, s.poolInfos()) })
+	s.faults = rapid.SliceOfN(anyFault, 0, 6).Draw(t, "faults")
 	text, _ := json.Marshal(s.faults)
 	t.Logf("%s", text)
 
 	switch name := anyOf(t, "policy", "none", "schedule", "schedule", "queue", "utilization"); name {
 	case "none":
 	case "schedule":
+		targets := rapid.SliceOfN(rapid.IntRange(0, 3), 1, 6).Draw(t, "targets")
 		var steps []fleet.Step
-		for i, n := range rapid.SliceOfN(rapid.IntRange(0, 3), 1, 6).Draw(t, "targets") {
+		for i, n := range targets {
 			steps = append(steps, fleet.Step{AtMs: float64(7 * i), Target: n})
 		}
 		s.policy = schedulePerPool(steps...)
 	default:
 		setup := fleet.Setup{Settings: fleet.Defaults()}
-		setup.Min, setup.Max, setup.IntervalMs, setup.CooldownMs, setup.WaitingPerInstance = 0, new(4), 5, 0, 1
+		setup.Min = 0
+		setup.Max = new(4)
+		setup.IntervalMs = 5
+		setup.CooldownMs = 0
+		setup.WaitingPerInstance = 1
 		s.policy = func(int) fleet.Policy {
 			p, err := fleet.New(name, setup)
 			noError(t, err)
@@ -129,20 +153,25 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 		s := drawChanges(t, drawFleet(t))
 		if anyOf(t, "closed loop", false, false, true) {
 			s.arrival = workload.Defaults()
-			s.arrival.Mode, s.arrival.Concurrency = workload.ModeConcurrency, new(3)
+			s.arrival.Mode = workload.ModeConcurrency
+			s.arrival.Concurrency = new(3)
 		}
 
-		r, gaps := s.mustSimulate(t, executionMode{}), int64(0) // the summary checks that each request ends once
+		r := s.mustSimulate(t, executionMode{}) // the summary checks that each request ends once
+
+		var gaps int64
 		for i := range r.rows {
 			r.checkRow(t, &r.rows[i], s)
 			gaps += int64(r.rows[i].OutputTokens - 1)
 		}
-		if n := r.summary.Latencies.ITL.N; r.summary.Accounting.Completed == int64(len(r.rows)) && n != gaps {
+		allCompleted := r.summary.Accounting.Completed == int64(len(r.rows))
+		if n := r.summary.Latencies.ITL.N; allCompleted && n != gaps {
 			t.Errorf("%d gaps between tokens, want %d", n, gaps)
 		}
 
 		for _, in := range r.service.Instances() {
-			if l := in.Load(math.Inf(1)); r.end.Reason == "" && l.BlocksUsed+l.Running > 0 {
+			l := in.Load(math.Inf(1))
+			if r.end.Reason == "" && l.BlocksUsed+l.Running > 0 {
 				t.Errorf("%v instance %d is left with %+v", in.Pool(), in.ID(), l)
 			}
 		}
@@ -151,7 +180,8 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 		for _, o := range r.orders {
 			bill.Order(&o)
 		}
-		if ms := 3.6e6 * bill.Close(r.summary, 0, make([]float64, 4), r.end.ClockMs).GPUHours; math.Abs(ms-r.lifeMs()) > 1e-6 {
+		gpuHours := bill.Close(r.summary, 0, make([]float64, 4), r.end.ClockMs).GPUHours
+		if ms := 3.6e6 * gpuHours; math.Abs(ms-r.lifeMs()) > 1e-6 {
 			t.Errorf("%v GPU-ms, but the lives add up to %v", ms, r.lifeMs())
 		}
 	})
@@ -159,28 +189,35 @@ func TestAChangingFleetAddsUp(t *testing.T) {
 
 func (r *fleetRun) checkRow(t *rapid.T, row *metrics.Row, s fleetScene) {
 	if row.Status != metrics.Completed {
-		if code, _ := metrics.Code(row.Reason); !slices.Contains([]string{metrics.InstanceLost, metrics.NoInstance, metrics.NeedsBudget}, code) {
+		allowed := []string{metrics.InstanceLost, metrics.NoInstance, metrics.NeedsBudget}
+		if code, _ := metrics.Code(row.Reason); !slices.Contains(allowed, code) {
 			t.Errorf("%s: %v, %s", row.Request, row.Status, row.Reason)
 		}
 		return
 	}
 
-	times := slices.Concat([]float64{row.ArrivalMs, row.SubmitMs, row.AdmitMs}, row.TokenMs, []float64{row.EndMs})
+	times := []float64{row.ArrivalMs, row.SubmitMs, row.AdmitMs}
 	if h := row.Handoff; h != nil {
-		times = slices.Insert(times, 3, h.HeldMs, h.ActivatedMs, h.DecodeAdmitMs)
+		times = append(times, h.HeldMs, h.ActivatedMs, h.DecodeAdmitMs)
 	}
-	if len(row.TokenMs) != int(row.RequestedTokens) || row.OutputTokens != row.RequestedTokens || !slices.IsSorted(times) {
+	times = append(times, row.TokenMs...)
+	times = append(times, row.EndMs)
+	hasAllTokens := len(row.TokenMs) == int(row.RequestedTokens) && row.OutputTokens == row.RequestedTokens
+	if !hasAllTokens || !slices.IsSorted(times) {
 		t.Errorf("%s: %d of %d tokens, times %v", row.Request, row.OutputTokens, row.RequestedTokens, times)
 	}
 
-	if a, b, c, d := row.Parts.Ms(); a+b+c+d > row.EndMs-row.AdmitMs+1e-6 {
-		t.Errorf("%s: parts %v, %v, %v, %v exceed its time", row.Request, a, b, c, d)
+	own, others, decode, recompute := row.Parts.Ms()
+	if own+others+decode+recompute > row.EndMs-row.AdmitMs+1e-6 {
+		t.Errorf("%s: parts %v, %v, %v, %v exceed its time", row.Request, own, others, decode, recompute)
 	}
 
 	for _, o := range r.orders {
 		p := s.poolInfos()[o.Pool]
-		mine := p.Bucket == fmt.Sprint("b", row.Bucket) && p.Job != fleet.Prefill && o.Instance == row.Instance
-		if mine && (o.Kind == fleet.Drain && o.AtMs < row.ArrivalMs+row.RouterQueueMs && row.Handoff == nil || o.Kind == fleet.Leave && o.AtMs < row.LastMs) {
+		itsPool := p.Bucket == fmt.Sprint("b", row.Bucket) && p.Job != fleet.Prefill
+		placedAfterDrain := o.Kind == fleet.Drain && o.AtMs < row.ArrivalMs+row.RouterQueueMs && row.Handoff == nil
+		ranAfterLeave := o.Kind == fleet.Leave && o.AtMs < row.LastMs
+		if itsPool && o.Instance == row.Instance && (placedAfterDrain || ranAfterLeave) {
 			t.Errorf("%s ran on its instance after %+v", row.Request, o)
 		}
 	}
@@ -190,14 +227,20 @@ func TestAChangingFleetDoesNotDependOnHowItIsRun(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawFleet(t)
 		if anyOf(t, "placed ahead", true, false) {
-			s.router.Mode, s.tiers, s.frontMs, s.pairs = "round_robin", nil, 0, make([]bool, len(s.pairs))
+			s.router.Mode = "round_robin"
+			s.tiers = nil
+			s.frontMs = 0
+			s.pairs = make([]bool, len(s.pairs))
 		}
 		s = drawChanges(t, s)
 		s.limits.MaxSimTimeMs = anyOf(t, "cap", nil, nil, new(21.))
 
-		a, b := s.mustSimulate(t, executionMode{stepwise: true}), s.mustSimulate(t, executionMode{workers: 2, batch: anyOf(t, "batch", 0, 2)})
-		if diff := firstDifference(&a.runOutcome, &b.runOutcome, true); diff != "" || !slices.Equal(a.orders, b.orders) {
-			t.Fatalf("%s\n%v\n%v", diff, a.orders, b.orders)
+		stepwise := s.mustSimulate(t, executionMode{stepwise: true})
+		ahead := s.mustSimulate(t, executionMode{workers: 2, batch: anyOf(t, "batch", 0, 2)})
+
+		diff := firstDifference(&stepwise.runOutcome, &ahead.runOutcome, true)
+		if diff != "" || !slices.Equal(stepwise.orders, ahead.orders) {
+			t.Fatalf("%s\n%v\n%v", diff, stepwise.orders, ahead.orders)
 		}
 	})
 }
@@ -213,10 +256,14 @@ func TestConstantTargetsAndEmptyFaultsChangeNothing(t *testing.T) {
 		for i := range 60 {
 			steps = append(steps, fleet.Step{AtMs: 1.5 * float64(i), Target: s.instances})
 		}
-		s.policy, s.faults = schedulePerPool(steps...), []fleet.Fault{drawFault(t, s.poolInfos())}
+		s.policy = schedulePerPool(steps...)
+		s.faults = []fleet.Fault{drawFault(t, s.poolInfos())}
 		s.faults[0].ForMs = new(0.)
 
-		if diff := firstDifference(&s.mustSimulate(t, executionMode{}).runOutcome, &fixed.mustSimulate(t, executionMode{}).runOutcome, true); diff != "" {
+		withFleet := s.mustSimulate(t, executionMode{})
+		withoutFleet := fixed.mustSimulate(t, executionMode{})
+
+		if diff := firstDifference(&withFleet.runOutcome, &withoutFleet.runOutcome, true); diff != "" {
 			t.Fatal(diff)
 		}
 	})
@@ -228,10 +275,13 @@ func TestFaultsStayInTheirBucket(t *testing.T) {
 		s.pairs = append(s.pairs, s.pairs[0])[:2]
 		s = drawChanges(t, s)
 
-		a := s.mustSimulate(t, executionMode{})
+		withAllFaults := s.mustSimulate(t, executionMode{})
 		s.faults = slices.DeleteFunc(s.faults, func(f fleet.Fault) bool { return f.Bucket == "b1" })
-		for i, want := range s.mustSimulate(t, executionMode{}).rows {
-			if got := a.rows[i]; got.Bucket == 0 && (got.Status != want.Status || !slices.Equal(got.TokenMs, want.TokenMs)) {
+		withOwnFaults := s.mustSimulate(t, executionMode{})
+
+		for i, want := range withOwnFaults.rows {
+			got := withAllFaults.rows[i]
+			if got.Bucket == 0 && (got.Status != want.Status || !slices.Equal(got.TokenMs, want.TokenMs)) {
 				t.Fatalf("%s: %v, tokens at %v; without the other's faults %v, %v", got.Request, got.Status, got.TokenMs, want.Status, want.TokenMs)
 			}
 		}
@@ -242,10 +292,12 @@ func TestFaultsStayInTheirBucket(t *testing.T) {
 func TestAStepperFollowsAChangingFleet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawChanges(t, drawFleet(t))
-		cancelMs := rapid.SliceOfN(rapid.IntRange(0, 50), 0, anyOf(t, "cancels", 0, 8)).Draw(t, "cancel at")
+		maxCancels := anyOf(t, "cancels", 0, 8)
+		cancelMs := rapid.SliceOfN(rapid.IntRange(0, 50), 0, maxCancels).Draw(t, "cancel at")
 
-		r, heard := s.buildRun(t), map[int32][]float64{}
+		r := s.buildRun(t)
 		defer r.tally.Close()
+		heard := map[int32][]float64{}
 		stepper := simulate.NewStepper(r.service, r.ledger, r, 0, func(n simulate.News) {
 			heard[n.Row] = append(heard[n.Row], n.TokenMs...)
 		})

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// fleetScene is a scene whose instances change. Every pool begins with scene.instances.
+// fleetScene is a scene whose instances change. Every pool begins with the scene's number of instances.
 type fleetScene struct {
 	simulationScene
 	pairs      []bool // of each bucket; bucket i takes prompts from 16 × i tokens on
@@ -96,20 +96,23 @@ func (s fleetScene) buildRun(t fatalReporter) *fleetRun {
 		}
 
 		pools = append(pools, s.addPool(t, r, i, metrics.PrefillPool, s.router.ForPrefill()))
-		_, err := cluster.NewPair(pools[i], s.addPool(t, r, i, metrics.DecodePool, s.router.ForDecode()), cluster.PairSetup{
+		decodePool := s.addPool(t, r, i, metrics.DecodePool, s.router.ForDecode())
+		_, err := cluster.NewPair(pools[i], decodePool, cluster.PairSetup{
 			Transfer: cluster.TransferSettings{LatencyMs: s.transferMs}, DestinationFirst: s.engine.Backend == "sglang",
 		})
 		noError(t, err)
 	}
 	ranges[len(ranges)-1].Max = routing.Unlimited
 
-	r.service = cluster.NewBuckets(ranges, pools, cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: r.ledger})
+	serviceSetup := cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: r.ledger}
+	r.service = cluster.NewBuckets(ranges, pools, serviceSetup)
 	if !s.fixed {
 		_, err := cluster.NewFleet(r.service, r.setup)
 		noError(t, err)
 	}
 
-	r.tally = metrics.NewTally(metrics.Setup{Buckets: []string{"b0", "b1"}[:len(ranges)]})
+	names := []string{"b0", "b1"}[:len(ranges)]
+	r.tally = metrics.NewTally(metrics.Setup{Buckets: names})
 	return r
 }
 
@@ -130,7 +133,8 @@ func (s fleetScene) addPool(t fatalReporter, r *fleetRun, bucket int32, job metr
 			return in
 		},
 	}
-	if r.setup.Pools = append(r.setup.Pools, p); s.policy != nil {
+	r.setup.Pools = append(r.setup.Pools, p)
+	if s.policy != nil {
 		r.setup.Scalers = append(r.setup.Scalers, cluster.Scaler{
 			Name:   "test",
 			Policy: s.policy(index),
@@ -150,7 +154,8 @@ func (s fleetScene) addPool(t fatalReporter, r *fleetRun, bucket int32, job metr
 		Environment: cluster.Environment(&s.engine, s.model, 42),
 	}
 	if job != metrics.DecodePool {
-		setup.Tiers, setup.FrontMs = s.tiers, s.frontMs
+		setup.Tiers = s.tiers
+		setup.FrontMs = s.frontMs
 	}
 	if s.placement != nil {
 		setup.Placement = s.placement()
@@ -178,11 +183,13 @@ func (s fleetScene) trySimulate(t fatalReporter, w executionMode) (*fleetRun, er
 		Driver: driver, Service: r.service, Ledger: r.ledger, Observer: r,
 		CapMs: math.Inf(1), SampleMs: s.sampleMs, Workers: w.workers, Stepwise: w.stepwise,
 	}
-	if loop.SetBatch(w.batch); s.limits.MaxSimTimeMs != nil {
+	loop.SetBatch(w.batch)
+	if s.limits.MaxSimTimeMs != nil {
 		loop.CapMs = *s.limits.MaxSimTimeMs
 	}
 
-	if r.end, err = loop.Run(context.Background()); err != nil {
+	r.end, err = loop.Run(context.Background())
+	if err != nil {
 		return nil, err
 	}
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -25,18 +26,21 @@ func (w watchedPolicy) Tick(s *fleet.Snapshot, targets []int) float64 {
 	return nextMs
 }
 
-// scheduledScalingScene is set-up F with a schedule of times and targets. seen collects the snapshots as text.
+// scheduledScalingScene is the scene of setUpF with a schedule of times and targets. seen collects the snapshots as text.
 func scheduledScalingScene(t *testing.T, requests string, pair bool, schedule ...float64) (s fleetScene, seen *[]string) {
 	var steps []fleet.Step
 	for i := 0; i < len(schedule); i += 2 {
 		steps = append(steps, fleet.Step{AtMs: schedule[i], Target: int(schedule[i+1])})
 	}
 
-	s, seen = fleetScene{simulationScene: setUpF(parseRequests(t, requests)), pairs: []bool{pair}, router: routing.Defaults()}, new([]string)
+	scene := setUpF(parseRequests(t, requests))
+	s = fleetScene{simulationScene: scene, pairs: []bool{pair}, router: routing.Defaults()}
+	seen = new([]string)
 	s.policy = func(pool int) fleet.Policy {
 		return watchedPolicy{schedulePerPool(steps...)(pool), func(s *fleet.Snapshot, _ *float64) {
-			line := fmt.Sprintf("%d in %d out %d queued:", s.Traffic.Offered, len(s.Traffic.Completed), s.Pools[0].Queued)
-			for _, in := range s.Pools[0].Instances {
+			state := s.Pools[0]
+			line := fmt.Sprintf("%d in %d out %d queued:", s.Traffic.Offered, len(s.Traffic.Completed), state.Queued)
+			for _, in := range state.Instances {
 				line += fmt.Sprintf(" %d %v with %d;", in.ID, in.State, in.Running+in.Waiting)
 			}
 			*seen = append(*seen, line)
@@ -75,7 +79,8 @@ func (g *gatedPlacement) Settled(_ float64, released []routing.Choice) []routing
 		for _, row := range g.rows[:g.batches[0]] {
 			released = append(released, routing.Choice{Row: row})
 		}
-		g.rows, g.batches = g.rows[g.batches[0]:], g.batches[1:]
+		g.rows = g.rows[g.batches[0]:]
+		g.batches = g.batches[1:]
 	}
 	return released
 }
@@ -84,12 +89,19 @@ func (g *gatedPlacement) Settled(_ float64, released []routing.Choice) []routing
 func TestScalingVectors(t *testing.T) {
 	t.Run("growth is withdrawn during start-up", func(t *testing.T) {
 		s, seen := scheduledScalingScene(t, "A@0:4/2", false, 100, 2, 200, 2, 300, 1, 400, 1)
-		s.model, s.startupMs = latency.Fixed{PrefillMs: 1000, DecodeMs: 1000}, 200
+		s.model = latency.Fixed{PrefillMs: 1000, DecodeMs: 1000}
+		s.startupMs = 200
 
 		r := s.mustSimulate(t, executionMode{})
 
-		expectPrinted(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 0 out 0 queued: 0 ready with 1; 1 starting with 0; "+
-			"0 in 0 out 0 queued: 0 ready with 1; 1 ready with 0; 0 in 0 out 0 queued: 0 ready with 1;] 2000 2200", *seen, r.summary.DurationMs, r.lifeMs())
+		expect.Equal(t, "snapshots", *seen, []string{
+			"1 in 0 out 0 queued: 0 ready with 1;",
+			"0 in 0 out 0 queued: 0 ready with 1; 1 starting with 0;",
+			"0 in 0 out 0 queued: 0 ready with 1; 1 ready with 0;",
+			"0 in 0 out 0 queued: 0 ready with 1;",
+		})
+		expect.Equal(t, "duration", r.summary.DurationMs, 2000)
+		expect.Equal(t, "lifetimes", r.lifeMs(), 2200) // the second instance lives from 100 to 300 ms
 	})
 
 	t.Run("the topology settles after growth, a drain and a removal", func(t *testing.T) {
@@ -98,7 +110,10 @@ func TestScalingVectors(t *testing.T) {
 
 		rows := s.mustSimulate(t, executionMode{}).rows
 
-		expectPrinted(t, "0 0 1 1", rows[0].SubmitMs, rows[1].SubmitMs, rows[2].SubmitMs, rows[3].RouterQueueMs)
+		expect.Equal(t, "A's submission", rows[0].SubmitMs, 0)
+		expect.Equal(t, "B's submission", rows[1].SubmitMs, 0)
+		expect.Equal(t, "C's submission", rows[2].SubmitMs, 1)
+		expect.Equal(t, "D's wait at the router", rows[3].RouterQueueMs, 1)
 	})
 
 	t.Run("the next tick must be finite", func(t *testing.T) {
@@ -115,9 +130,14 @@ func TestScalingVectors(t *testing.T) {
 
 	t.Run("a window has the output that the context allowed", func(t *testing.T) {
 		s, _ := scheduledScalingScene(t, "A@0:7/4 B@99:4/1", true, 50, 1)
-		inner, outputs := s.policy, []int32{}
-		s.engine.MaxModelLen, s.policy = new(8), func(pool int) fleet.Policy {
-			return watchedPolicy{inner(pool), func(s *fleet.Snapshot, _ *float64) { outputs = append(outputs, s.Traffic.Completed[0].OutputTokens) }}
+		s.engine.MaxModelLen = new(8)
+		var outputs []int32
+		recordOutput := func(s *fleet.Snapshot, _ *float64) {
+			outputs = append(outputs, s.Traffic.Completed[0].OutputTokens)
+		}
+		inner := s.policy
+		s.policy = func(pool int) fleet.Policy {
+			return watchedPolicy{inner(pool), recordOutput}
 		}
 
 		s.mustSimulate(t, executionMode{})
@@ -133,11 +153,14 @@ func TestScalingVectors(t *testing.T) {
 
 	t.Run("the sample comes before the tick of its instant", func(t *testing.T) {
 		s, seen := scheduledScalingScene(t, "A@0:4/2", true, 0.1, 2, 20, 3)
-		s.placement, s.sampleMs = gatedPlacementFactory(1), 0.1
+		s.placement = gatedPlacementFactory(1)
+		s.sampleMs = 0.1
 
 		r := s.mustSimulate(t, executionMode{})
 
-		expectPrinted(t, "[1 in 0 out 1 queued: 0 ready with 0; 1 in 0 out 0 queued: 0 ready with 0;] 0.1 0.2", (*seen)[:2], r.samples[3].TimeMs, r.samples[4].TimeMs)
+		expectPrinted(t, "[1 in 0 out 1 queued: 0 ready with 0; 1 in 0 out 0 queued: 0 ready with 0;]", (*seen)[:2])
+		expect.Equal(t, "the fourth sample", r.samples[3].TimeMs, 0.1)
+		expect.Equal(t, "the fifth sample", r.samples[4].TimeMs, 0.2)
 	})
 
 	t.Run("arrivals and ends count in their own windows", func(t *testing.T) {
@@ -176,17 +199,30 @@ func TestVectorsOfScalingByCall(t *testing.T) {
 		scale(20, "decode", 0)
 		noError(t, stepper.Advance(30))
 
-		expectPrinted(t, "2 <nil> <nil>", len(stepper.Instances()), stepper.Cancel(0), stepper.Decide())
-		expectPrinted(t, "cancelled NaN 0 +Inf", r.rows[0].Status, r.rows[0].Handoff.ActivatedMs, len(stepper.Instances()), stepper.NextMs())
+		expect.Equal(t, "instances with the request", len(stepper.Instances()), 2)
+
+		noError(t, stepper.Cancel(0))
+		noError(t, stepper.Decide())
+
+		row := r.rows[0]
+		expect.Equal(t, "status", row.Status, metrics.Cancelled)
+		expect.Equal(t, "never activated", math.IsNaN(row.Handoff.ActivatedMs), true)
+		expect.Equal(t, "instances without the request", len(stepper.Instances()), 0)
+		expect.Equal(t, "the next event", stepper.NextMs(), math.Inf(1))
 	})
 
 	t.Run("a hand-off waits for a new decode instance", func(t *testing.T) {
 		r, stepper, scale := begin(t)
 		scale(5, "decode", 0)
-		expectPrinted(t, "<nil> 1", stepper.Advance(100), r.service.Kept())
+		noError(t, stepper.Advance(100))
+		expect.Equal(t, "kept", r.service.Kept(), 1)
 
 		scale(110, "decode", 1)
 		noError(t, stepper.Advance(999))
-		expectPrinted(t, "completed 1 110", r.rows[0].Status, r.rows[0].Instance, r.rows[0].Handoff.ReservedMs)
+
+		row := r.rows[0]
+		expect.Equal(t, "status", row.Status, metrics.Completed)
+		expect.Equal(t, "instance", row.Instance, 1)
+		expect.Equal(t, "reservation", row.Handoff.ReservedMs, 110)
 	})
 }

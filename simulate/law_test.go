@@ -62,15 +62,18 @@ func drawEngine(t *rapid.T, s *engine.Settings) {
 
 func drawTasks(t *rapid.T, blockSize int) memoryTrace {
 	gap := rapid.SampledFrom([]float64{0, 0, 0.5, 1, 3, 10.7, 200})
-	at, n := rapid.SampledFrom([]float64{0, 5}).Draw(t, "first"), rapid.IntRange(1, 25).Draw(t, "requests")
+	at := rapid.SampledFrom([]float64{0, 5}).Draw(t, "first")
+	n := rapid.IntRange(1, 25).Draw(t, "requests")
 
-	var out memoryTrace
+	var tasks memoryTrace
 	for i := range n {
-		in, wants := rapid.IntRange(1, 30).Draw(t, "in"), rapid.IntRange(0, 25).Draw(t, "out")
-		ids := rapid.SliceOfN(rapid.Uint64Range(0, 2), (in+blockSize-1)/blockSize, (in+blockSize-1)/blockSize).Draw(t, "ids")
+		in := rapid.IntRange(1, 30).Draw(t, "in")
+		wants := rapid.IntRange(0, 25).Draw(t, "out")
+		blocks := (in + blockSize - 1) / blockSize
+		ids := rapid.SliceOfN(rapid.Uint64Range(0, 2), blocks, blocks).Draw(t, "ids")
 
 		name := fmt.Sprint("r", i)
-		out = append(out, &trace.Task{ID: name, ReleaseMs: at, Nodes: []trace.Node{{
+		tasks = append(tasks, &trace.Task{ID: name, ReleaseMs: at, Nodes: []trace.Node{{
 			ID:           name,
 			Line:         int32(i + 1),
 			Extends:      -1,
@@ -81,7 +84,7 @@ func drawTasks(t *rapid.T, blockSize int) memoryTrace {
 		}}})
 		at += gap.Draw(t, "gap")
 	}
-	return out
+	return tasks
 }
 
 // drawLimits may end a run early.
@@ -102,26 +105,31 @@ func TestRunningAheadChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		s.drawLimits(t)
-		s.front = rapid.SampledFrom([]*latency.Front{nil, {Ms: 2.5}, {TokenMs: 0.5}, {Ms: 1, Spread: []float64{-1, 0, 30}}}).Draw(t, "front end")
+		s.front = rapid.SampledFrom([]*latency.Front{
+			nil,
+			{Ms: 2.5},
+			{TokenMs: 0.5},
+			{Ms: 1, Spread: []float64{-1, 0, 30}},
+		}).Draw(t, "front end")
 
-		plain := s.mustSimulate(t, executionMode{stepwise: true})
+		stepwise := s.mustSimulate(t, executionMode{stepwise: true})
 		for _, w := range []executionMode{
 			{workers: 1},
 			{workers: 2, batch: 1},
 			{workers: 8, batch: 3},
 		} {
-			if diff := firstDifference(plain, s.mustSimulate(t, w), true); diff != "" {
+			if diff := firstDifference(stepwise, s.mustSimulate(t, w), true); diff != "" {
 				t.Fatalf("%+v:\n%s", w, diff)
 			}
 		}
 	})
 }
 
-// More calls than are placed ahead at once, and passes in more than one window.
+// These runs have more calls than are placed ahead at once, and passes in more than one window.
 func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 	for _, rules := range []string{"vllm", "aisimulate"} {
 		t.Run(rules, func(t *testing.T) {
-			var m memoryTrace
+			var tasks memoryTrace
 			for i := range 9_000 {
 				n := trace.Node{
 					ID:           fmt.Sprint(i),
@@ -129,20 +137,22 @@ func TestLongRunsAreTheSameInAllWays(t *testing.T) {
 					InputTokens:  int32(1 + i*7%40),
 					OutputTokens: int32(1 + i*i%9),
 				}
-				m = append(m, &trace.Task{
+				tasks = append(tasks, &trace.Task{
 					ID:        n.ID,
 					ReleaseMs: float64(i/3) * 7.25,
 					Nodes:     []trace.Node{n},
 				})
 			}
 
-			s := setUpF(m)
+			s := setUpF(tasks)
 			s.model = latency.Fixed{PrefillMs: 9.7, DecodeMs: 1.3}
-			s.engine.Rules, s.instances, s.sampleMs = rules, 5, 1000
+			s.engine.Rules = rules
+			s.instances = 5
+			s.sampleMs = 1000
 
-			plain := s.mustSimulate(t, executionMode{stepwise: true})
+			stepwise := s.mustSimulate(t, executionMode{stepwise: true})
 			for _, workers := range []int{1, 8} {
-				if diff := firstDifference(plain, s.mustSimulate(t, executionMode{workers: workers}), true); diff != "" {
+				if diff := firstDifference(stepwise, s.mustSimulate(t, executionMode{workers: workers}), true); diff != "" {
 					t.Fatalf("%d workers:\n%s", workers, diff)
 				}
 			}
@@ -164,7 +174,7 @@ func TestTokensAreConserved(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := drawScene(t).mustSimulate(t, drawWay(t))
 
-		gaps, out := int64(0), int64(0)
+		var gaps, tokens int64
 		for i := range o.rows {
 			r := &o.rows[i]
 			clipped := r.Reason == metrics.ContextClipped
@@ -176,12 +186,12 @@ func TestTokensAreConserved(t *testing.T) {
 			}
 			if r.Status == metrics.Completed {
 				gaps += max(0, int64(r.OutputTokens)-1)
-				out += int64(r.OutputTokens)
+				tokens += int64(r.OutputTokens)
 			}
 		}
 
-		if gaps != o.gaps || out != o.summary.OutputTokens {
-			t.Fatalf("%d gaps and %d tokens by rows, %d and %d by the summary", gaps, out, o.gaps, o.summary.OutputTokens)
+		if gaps != o.gaps || tokens != o.summary.OutputTokens {
+			t.Fatalf("%d gaps and %d tokens by rows, %d and %d by the summary", gaps, tokens, o.gaps, o.summary.OutputTokens)
 		}
 	})
 }
@@ -200,8 +210,10 @@ func TestTimesAreInOrder(t *testing.T) {
 			moments := append([]float64{arrival, r.ArrivalMs, r.SubmitMs, r.AdmitMs}, r.TokenMs...)
 			inOrder(t, append(moments, r.EndMs))
 			inOrder(t, []float64{r.AdmitMs, r.FirstMs, r.SecondMs, r.LastMs, r.EndMs})
-			if n := len(r.TokenMs); n > 1 && (r.FirstMs != r.TokenMs[0] || r.SecondMs != r.TokenMs[1] || r.LastMs != r.TokenMs[n-1]) {
-				t.Fatalf("its tokens came at other times: %+v", *r)
+			if n := len(r.TokenMs); n > 1 {
+				if r.FirstMs != r.TokenMs[0] || r.SecondMs != r.TokenMs[1] || r.LastMs != r.TokenMs[n-1] {
+					t.Fatalf("its tokens came at other times: %+v", *r)
+				}
 			}
 
 			arrival = r.ArrivalMs
@@ -265,11 +277,12 @@ func (o *runOutcome) addsUp(t fatalReporter, inTrace int) {
 		}
 	}
 
-	same := a.Offered == int64(len(o.rows)) && a.InTrace == int64(inTrace) && a.InTrace == a.Offered+a.NotReleased &&
-		a.Offered == a.Completed+a.Rejected+a.Failed+a.Cancelled+a.Unfinished &&
+	coversTrace := a.InTrace == int64(inTrace) && a.InTrace == a.Offered+a.NotReleased
+	coversOffers := a.Offered == a.Completed+a.Rejected+a.Failed+a.Cancelled+a.Unfinished
+	matchesRows := a.Offered == int64(len(o.rows)) &&
 		a.Completed == byStatus[metrics.Completed] && a.Rejected == byStatus[metrics.Rejected] &&
 		a.Failed == byStatus[metrics.Failed] && a.Unfinished == byStatus[metrics.Unfinished]
-	if !same {
+	if !coversTrace || !coversOffers || !matchesRows {
 		t.Fatal(fmt.Sprintf("%d in the trace, rows %v, accounting %+v", inTrace, byStatus, a))
 	}
 	if o.end.Reason == "" && a.Unfinished > 0 {
@@ -293,12 +306,14 @@ func TestAnInterruptedRunSaysSo(t *testing.T) {
 
 	o.addsUp(t, 2000)
 	a := o.summary.Accounting
-	if o.end.Reason != workload.Interrupted || a.Completed == 0 || a.Unfinished == 0 || o.left[workload.Interrupted] == 0 {
+	stoppedMidway := a.Completed != 0 && a.Unfinished != 0 && o.left[workload.Interrupted] != 0
+	if o.end.Reason != workload.Interrupted || !stoppedMidway {
 		t.Errorf("end %+v, accounting %+v, not released %v", o.end, a, o.left)
 	}
 
 	for i := range o.rows {
-		if r := &o.rows[i]; r.Status == metrics.Unfinished && (r.Reason != metrics.Interrupted || r.EndMs != o.end.ClockMs) {
+		r := &o.rows[i]
+		if r.Status == metrics.Unfinished && (r.Reason != metrics.Interrupted || r.EndMs != o.end.ClockMs) {
 			t.Fatalf("it ended at %v: %+v", o.end.ClockMs, *r)
 		}
 	}
@@ -309,7 +324,8 @@ func TestOrderOfRowsChangesNothing(t *testing.T) {
 	dir := t.TempDir()
 	open := func(t fatalReporter, name string, lines []string) trace.Trace {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o666); err != nil {
+		text := strings.Join(lines, "\n") + "\n"
+		if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}
 
@@ -330,16 +346,20 @@ func TestOrderOfRowsChangesNothing(t *testing.T) {
 		at := 0
 		for range rapid.IntRange(1, 12).Draw(t, "rows") {
 			in := rapid.IntRange(1, 30).Draw(t, "in")
-			ids := rapid.SliceOfN(rapid.Uint64Range(0, 2), (in+3)/4, (in+3)/4).Draw(t, "ids")
+			blocks := (in + 3) / 4
+			ids := rapid.SliceOfN(rapid.Uint64Range(0, 2), blocks, blocks).Draw(t, "ids")
+			out := rapid.IntRange(1, 20).Draw(t, "out")
 			lines = append(lines, fmt.Sprintf(`{"timestamp": %d, "input_length": %d, "output_length": %d, "hash_ids": %s}`,
-				at, in, rapid.IntRange(1, 20).Draw(t, "out"), strings.ReplaceAll(fmt.Sprint(ids), " ", ",")))
+				at, in, out, strings.ReplaceAll(fmt.Sprint(ids), " ", ",")))
 			at += rapid.IntRange(1, 9).Draw(t, "gap")
 		}
 
 		s.trace = open(t, "in-order.jsonl", lines)
 		ordered := s.mustSimulate(t, drawWay(t))
 		s.trace = open(t, "mixed.jsonl", rapid.Permutation(lines).Draw(t, "order"))
-		if diff := firstDifference(ordered, s.mustSimulate(t, drawWay(t)), false); diff != "" {
+		mixed := s.mustSimulate(t, drawWay(t))
+
+		if diff := firstDifference(ordered, mixed, false); diff != "" {
 			t.Fatal(diff)
 		}
 	})
@@ -350,22 +370,24 @@ func TestClosedLoopKeepsItsNumberInFlight(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		n := rapid.IntRange(1, 6).Draw(t, "in flight")
-		s.arrival.Mode, s.arrival.Concurrency = workload.ModeConcurrency, &n
+		s.arrival.Mode = workload.ModeConcurrency
+		s.arrival.Concurrency = &n
 
 		o := s.mustSimulate(t, drawWay(t))
 
 		o.addsUp(t, s.trace.Report().Calls)
 		for i := range o.rows {
-			r, before := &o.rows[i], 0
-			ends := r.ArrivalMs == 0
+			r := &o.rows[i]
+			numOpen := 0
+			atStartOrAnEnd := r.ArrivalMs == 0
 			for k := range i { // earlier requests that are still open
 				if o.rows[k].EndMs > r.ArrivalMs {
-					before++
+					numOpen++
 				}
-				ends = ends || o.rows[k].EndMs == r.ArrivalMs
+				atStartOrAnEnd = atStartOrAnEnd || o.rows[k].EndMs == r.ArrivalMs
 			}
-			if before >= n || (i < n && r.ArrivalMs > 0) || !ends {
-				t.Fatalf("request %d arrives at %v beside %d others", i, r.ArrivalMs, before)
+			if numOpen >= n || (i < n && r.ArrivalMs > 0) || !atStartOrAnEnd {
+				t.Fatalf("request %d arrives at %v beside %d others", i, r.ArrivalMs, numOpen)
 			}
 		}
 	})

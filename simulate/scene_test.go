@@ -41,11 +41,14 @@ func setUpF(tr trace.Trace) simulationScene {
 	s.model = latency.Fixed{PrefillMs: 10, DecodeMs: 2}
 	s.arrival.Origin = workload.OriginRecorded
 	s.engine.Rules = "aisimulate"
-	s.engine.BlockSize, s.engine.NumGPUBlocks, s.engine.MaxNumSeqs, s.engine.MaxNumBatchedTokens = 4, 64, 4, 64
+	s.engine.BlockSize = 4
+	s.engine.NumGPUBlocks = 64
+	s.engine.MaxNumSeqs = 4
+	s.engine.MaxNumBatchedTokens = 64
 	return s
 }
 
-// executionMode is an execution mode. It must not affect results.
+// executionMode says how a loop runs. It must not affect results.
 type executionMode struct {
 	stepwise bool
 	workers  int
@@ -148,7 +151,8 @@ func (s simulationScene) trySimulate(ctx context.Context, t fatalReporter, w exe
 		return o, err
 	}
 
-	o.counts, o.left = driver.Counts(), driver.NotReleased()
+	o.counts = driver.Counts()
+	o.left = driver.NotReleased()
 	run := metrics.Run{
 		LatencyModel: s.model.Name(),
 		InTrace:      int64(s.trace.Report().Calls),
@@ -239,12 +243,14 @@ func parseRequests(t testing.TB, text string) memoryTrace {
 	var out memoryTrace
 	for word := range strings.FieldsSeq(text) {
 		name, rest, _ := strings.Cut(word, "@")
-		task := &trace.Task{ID: name, Nodes: []trace.Node{{ID: name, Line: int32(len(out) + 1), Extends: -1}}}
-		n := &task.Nodes[0]
-		if _, err := fmt.Sscanf(rest, "%g:%d/%d", &task.ReleaseMs, &n.InputTokens, &n.OutputTokens); err != nil {
+		n := trace.Node{ID: name, Line: int32(len(out) + 1), Extends: -1}
+		task := &trace.Task{ID: name}
+		_, err := fmt.Sscanf(rest, "%g:%d/%d", &task.ReleaseMs, &n.InputTokens, &n.OutputTokens)
+		if err != nil {
 			t.Fatalf("%q: want NAME@MS:IN/OUT", word)
 		}
 
+		task.Nodes = []trace.Node{n}
 		out = append(out, task)
 	}
 	return out

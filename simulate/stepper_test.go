@@ -35,7 +35,8 @@ func (s simulationScene) newSteppedRun(t fatalReporter) *steppedRun {
 	ledger := &metrics.Ledger{KeepTokens: true}
 	var instances []*cluster.Instance
 	for i := range s.instances {
-		instances = append(instances, cluster.NewInstance(0, int32(i), cluster.Equipment{Rank: paged.New(&s.engine), Model: s.model, Ledger: ledger}))
+		e := cluster.Equipment{Rank: paged.New(&s.engine), Model: s.model, Ledger: ledger}
+		instances = append(instances, cluster.NewInstance(0, int32(i), e))
 	}
 	placement := routing.New(routing.Defaults(), 42)
 	if s.placement != nil {
@@ -119,7 +120,7 @@ func TestAStepperMatchesALoop(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := drawScene(t)
 		s.arrival.Origin = workload.OriginRecorded
-		inside := s.mustSimulate(t, executionMode{stepwise: true})
+		looped := s.mustSimulate(t, executionMode{stepwise: true})
 
 		o := s.newSteppedRun(t)
 		looks := rapid.SampledFrom([]float64{1e9, 0.3, 2, 11, 0})
@@ -128,16 +129,19 @@ func TestAStepperMatchesALoop(t *testing.T) {
 		})
 		o.drain(t)
 
-		if len(o.ended.rows) != len(inside.rows) || o.late != "" {
-			t.Fatalf("%d rows, %d rows; %s", len(o.ended.rows), len(inside.rows), o.late)
+		if len(o.ended.rows) != len(looped.rows) || o.late != "" {
+			t.Fatalf("%d rows, %d rows; %s", len(o.ended.rows), len(looped.rows), o.late)
 		}
-		for i := range inside.rows {
-			a, b := &inside.rows[i], &o.ended.rows[i]
-			if formatRow(a) != formatRow(b) {
-				t.Fatalf("inside  %s\noutside %s", formatRow(a), formatRow(b))
+		for i := range looped.rows {
+			want, got := &looped.rows[i], &o.ended.rows[i]
+			if formatRow(want) != formatRow(got) {
+				t.Fatalf("inside  %s\noutside %s", formatRow(want), formatRow(got))
 			}
-			if !slices.Equal(a.TokenMs, o.heard[int32(i)]) || o.ends[int32(i)] != a.Status {
-				t.Fatalf("row %d: told %v %v\nwant %v %v", i, o.heard[int32(i)], o.ends[int32(i)], a.TokenMs, a.Status)
+
+			heardMs := o.heard[int32(i)]
+			heardStatus := o.ends[int32(i)]
+			if !slices.Equal(want.TokenMs, heardMs) || heardStatus != want.Status {
+				t.Fatalf("row %d: told %v %v\nwant %v %v", i, heardMs, heardStatus, want.TokenMs, want.Status)
 			}
 		}
 	})
@@ -158,7 +162,8 @@ func TestACancelledOfferIsForgotten(t *testing.T) {
 
 		gone := map[int32]float64{} // cancellation times
 		for range rapid.IntRange(0, 5).Draw(t, "cancelled") {
-			if err := o.Advance(o.NowMs() + rapid.SampledFrom([]float64{0, 1, 7.5}).Draw(t, "wait")); err != nil {
+			waitMs := rapid.SampledFrom([]float64{0, 1, 7.5}).Draw(t, "wait")
+			if err := o.Advance(o.NowMs() + waitMs); err != nil {
 				t.Fatal(err)
 			}
 			row := int32(rapid.IntRange(0, len(calls)-1).Draw(t, "row"))
@@ -175,8 +180,9 @@ func TestACancelledOfferIsForgotten(t *testing.T) {
 			r := &o.ended.rows[i]
 			_, told := o.ends[int32(i)]
 			goneMs, cancelled := gone[int32(i)]
-			if told == cancelled || r.Status == metrics.Cancelled && !cancelled ||
-				cancelled && r.EndMs > goneMs && r.Status != metrics.Rejected { // a pass in flight may have refused it
+			wronglyCancelled := r.Status == metrics.Cancelled && !cancelled
+			endsLate := cancelled && r.EndMs > goneMs && r.Status != metrics.Rejected // a pass in flight may have refused it
+			if told == cancelled || wronglyCancelled || endsLate {
 				t.Fatalf("%s is %v at %v; cancelled: %v at %v, told its end: %v", r.Request, r.Status, r.EndMs, cancelled, goneMs, told)
 			}
 			if r.Status == metrics.Completed && len(o.heard[int32(i)]) != int(r.OutputTokens) {

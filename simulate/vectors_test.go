@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/workload"
@@ -40,9 +41,11 @@ func (s simulationScene) simulateInEachMode(t *testing.T, check func(t *testing.
 func TestOneRequest(t *testing.T) {
 	setUpF(parseRequests(t, "A@0:8/2")).simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		r := &o.rows[0]
-		if fmt.Sprint(r.TokenMs) != "[10 12]" || r.CachedTokens != 0 || r.TTFTMs() != 10 || r.E2EMs() != 12 || r.TPOTMs() != 2 {
-			t.Errorf("got %+v", *r)
-		}
+		expect.Equal(t, "token times", r.TokenMs, []float64{10, 12})
+		expect.Equal(t, "cached tokens", r.CachedTokens, 0)
+		expect.Equal(t, "TTFT", r.TTFTMs(), 10)
+		expect.Equal(t, "end to end", r.E2EMs(), 12)
+		expect.Equal(t, "TPOT", r.TPOTMs(), 2)
 	})
 }
 
@@ -50,14 +53,14 @@ func TestOneRequest(t *testing.T) {
 // the first later event.
 func TestCapStopsTheRun(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@0:8/2 B@1000:8/2 C@2000:8/2 D@3000:8/2 E@4000:8/2"))
-	s.limits.MaxSimTimeMs = new(float64)
-	*s.limits.MaxSimTimeMs = 2500
+	s.limits.MaxSimTimeMs = new(2500.0)
 
 	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 		a := o.summary.Accounting
-		if a.Offered != 3 || a.Completed != 3 || a.NotReleased != 2 || o.left[workload.TimeCap] != 2 {
-			t.Errorf("accounting %+v, not released %v", a, o.left)
-		}
+		expect.Equal(t, "offered", a.Offered, 3)
+		expect.Equal(t, "completed", a.Completed, 3)
+		expect.Equal(t, "not released", a.NotReleased, 2)
+		expect.Equal(t, "not released because of the cap", o.left[workload.TimeCap], 2)
 		if d := o.summary.DurationMs; d > 2500 || o.end.Reason != workload.TimeCap {
 			t.Errorf("duration %v, ended by %q", d, o.end.Reason)
 		}
@@ -71,10 +74,10 @@ func TestCapIsInclusive(t *testing.T) {
 		completed int64
 		tokens    int32
 	}{
-		{12, 1, 2},
-		{11.9, 0, 1},
-		{10, 0, 1},
-		{9, 0, 0},
+		{capMs: 12, completed: 1, tokens: 2},
+		{capMs: 11.9, completed: 0, tokens: 1},
+		{capMs: 10, completed: 0, tokens: 1},
+		{capMs: 9, completed: 0, tokens: 0},
 	} {
 		s := setUpF(parseRequests(t, "A@0:8/2 B@12.5:8/2"))
 		s.limits.MaxSimTimeMs = &c.capMs
@@ -98,9 +101,9 @@ func TestNothingWithinTheCap(t *testing.T) {
 	s.limits.MaxSimTimeMs = new(float64)
 
 	s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
-		if o.end.ClockMs != 0 || o.end.Reason != workload.TimeCap || !math.IsNaN(o.summary.DurationMs) {
-			t.Errorf("end %+v, duration %v", o.end, o.summary.DurationMs)
-		}
+		expect.Equal(t, "clock", o.end.ClockMs, 0)
+		expect.Equal(t, "reason", o.end.Reason, workload.TimeCap)
+		expect.Equal(t, "no duration", math.IsNaN(o.summary.DurationMs), true)
 		if a := o.summary.Accounting; a.Offered != 1 || a.Unfinished != 1 {
 			t.Errorf("accounting %+v", a)
 		}
@@ -111,8 +114,7 @@ func TestNothingWithinTheCap(t *testing.T) {
 // nothing.
 func TestNothingBeforeTheCap(t *testing.T) {
 	s := setUpF(parseRequests(t, "A@10:8/2"))
-	s.limits.MaxSimTimeMs = new(float64)
-	*s.limits.MaxSimTimeMs = 5
+	s.limits.MaxSimTimeMs = new(5.0)
 	quiet := s.mustSimulate(t, executionMode{stepwise: true})
 
 	s.sampleMs = 1
@@ -131,8 +133,9 @@ func TestIdleSystemAdmitsAtArrival(t *testing.T) {
 	for _, rules := range []string{"aisimulate", "vllm", "vllm asynchronous"} {
 		t.Run(rules, func(t *testing.T) {
 			s := setUpF(parseRequests(t, "A@0:8/1 B@10:8/1 C@20:8/1"))
-			s.engine.Rules, _, s.engine.VLLM.AsyncScheduling = strings.Cut(rules, " ")
-			s.engine.VLLM.AsyncScheduling = s.engine.VLLM.AsyncScheduling || rules == "aisimulate"
+			name, _, asynchronous := strings.Cut(rules, " ")
+			s.engine.Rules = name
+			s.engine.VLLM.AsyncScheduling = asynchronous || rules == "aisimulate"
 
 			s.simulateInEachMode(t, func(t *testing.T, o *runOutcome) {
 				for i := range o.rows {
@@ -156,12 +159,15 @@ func (p fixedPlacement) Needs() routing.Needs { return p.needs }
 func (p fixedPlacement) Place(*routing.Request, routing.View, float64) (routing.Choice, bool, error) {
 	return p.choice, p.keeps, nil
 }
+
 func (fixedPlacement) Tell(_ routing.Notice, _ float64, released []routing.Choice) []routing.Choice {
 	return released
 }
+
 func (fixedPlacement) Topology(_ routing.Change, _ float64, released []routing.Choice) []routing.Choice {
 	return released
 }
+
 func (fixedPlacement) Settled(_ float64, released []routing.Choice) []routing.Choice { return released }
 func (fixedPlacement) Cancel(int32) bool                                             { return false }
 func (fixedPlacement) Pending() int                                                  { return 0 }

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/routingtest"
 	"github.com/reprise-sim/reprise/token"
@@ -28,7 +29,8 @@ const (
 
 func newRig(workers, ranks int32, change func(*routing.Settings)) *routerRig {
 	s := routing.Defaults()
-	s.Mode, s.Ties = Mode, "lowest_id"
+	s.Mode = Mode
+	s.Ties = "lowest_id"
 	if change != nil {
 		change(&s)
 	}
@@ -47,7 +49,9 @@ func newRig(workers, ranks int32, change func(*routing.Settings)) *routerRig {
 
 func withQueue(policy string, classes ...routing.Class) func(*routing.Settings) {
 	return func(s *routing.Settings) {
-		s.QueueThreshold, s.QueuePolicy, s.PolicyClasses = new(0.5), policy, &classes
+		s.QueueThreshold = new(0.5)
+		s.QueuePolicy = policy
+		s.PolicyClasses = &classes
 	}
 }
 
@@ -62,7 +66,8 @@ func (g *routerRig) addWorker(worker int32) {
 // placeRequest returns the target, rejected or queued.
 func (g *routerRig) placeRequest(r routing.Request, overlap ...int32) int32 {
 	g.log = &routing.Decision{}
-	r.Rank, r.Decision = -1, g.log
+	r.Rank = -1
+	r.Decision = g.log
 
 	c, kept, err := g.Place(&r, &routingtest.View{Prefixes: overlap}, g.nowMs)
 	if err != nil {
@@ -118,56 +123,80 @@ func TestCostVectors(t *testing.T) {
 
 	t.Run("overlap picks the rank", func(t *testing.T) {
 		g := newRig(1, 2, nil)
-		expectElements(t, []int32{g.placeRow(1, 64, 0, 1)}, 1)
-		expectElements(t, []int32{g.log.BestAvailable, *g.log.Regret}, 1, 0)
+		expect.Equal(t, "target", g.placeRow(1, 64, 0, 1), 1)
+		expect.Equal(t, "best available", g.log.BestAvailable, 1)
+		expect.Equal(t, "regret", *g.log.Regret, 0)
 	})
 
 	t.Run("a new worker has no load", func(t *testing.T) {
 		g := newRig(1, 2, nil)
-		expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64)}, 0, 1)
+		expect.Equal(t, "row 1", g.placeRow(1, 64), 0)
+		expect.Equal(t, "row 2", g.placeRow(2, 64), 1)
 
 		g.addWorker(2)
-		expectElements(t, []int32{g.placeRow(3, 64)}, 4)
+		expect.Equal(t, "row 3", g.placeRow(3, 64), 4) // the first rank of worker 2
 	})
 
 	t.Run("the example of the router guide", func(t *testing.T) {
 		// The first target has 8 + 10 - 6 * credit blocks to prefill and 30 + 6 to decode, and the second 10 and 20 + 10.
-		for _, c := range []struct{ scale, credit, first, second float64 }{{1, 1, 48, 40}, {0, 1, 36, 30}, {1, 0, 54, 40}} {
+		for _, c := range []struct{ scale, credit, first, second float64 }{
+			{scale: 1, credit: 1, first: 48, second: 40},
+			{scale: 0, credit: 1, first: 36, second: 30},
+			{scale: 1, credit: 0, first: 54, second: 40},
+		} {
 			g := newRig(2, 1, nil)
 			long := token.Stream(1, 30*64)
 			g.placeRequest(routing.Request{Row: 1, InputTokens: 30 * 64, Prompt: long}, 22, 0)
 			g.placeRow(2, 20*64, 0, 20)
-			g.PrefillLoadScale, g.OverlapScoreCredit = c.scale, c.credit
+			g.PrefillLoadScale = c.scale
+			g.OverlapScoreCredit = c.credit
+			prompt := long.Extend(4*64, token.Stream(2, 6*64))
 
-			to := g.placeRequest(routing.Request{Row: 3, InputTokens: 640, Prompt: long.Extend(4*64, token.Stream(2, 6*64))}, 6, 0)
+			target := g.placeRequest(routing.Request{Row: 3, InputTokens: 640, Prompt: prompt}, 6, 0)
 
-			expectElements(t, []float64{*g.log.Instances[0].Score, *g.log.Instances[1].Score}, c.first, c.second)
-			expectElements(t, []int64{int64(to), int64(*g.log.Regret), g.readyRanks[1].prefillTokens, g.readyRanks[1].activeBlocks}, 1, 6, 640, 30)
+			expect.Equal(t, "the first score", *g.log.Instances[0].Score, c.first)
+			expect.Equal(t, "the second score", *g.log.Instances[1].Score, c.second)
+			expect.Equal(t, "target", target, 1)
+			expect.Equal(t, "regret", *g.log.Regret, 6)
+			expect.Equal(t, "prefill tokens", g.readyRanks[1].prefillTokens, 640)
+			expect.Equal(t, "active blocks", g.readyRanks[1].activeBlocks, 30)
 		}
 	})
 }
 
 func TestQueueVectors(t *testing.T) {
 	t.Run("a busy rank queues", func(t *testing.T) {
-		one, two := newRig(1, 1, withQueue("fcfs")), newRig(1, 2, withQueue("fcfs"))
-		expectElements(t, []int32{one.placeRow(1, 64), one.placeRow(2, 64), two.placeRow(1, 64), two.placeRow(2, 64)}, 0, queued, 0, 1)
+		oneRank := newRig(1, 1, withQueue("fcfs"))
+		expect.Equal(t, "one rank, row 1", oneRank.placeRow(1, 64), 0)
+		expect.Equal(t, "one rank, row 2", oneRank.placeRow(2, 64), queued)
+
+		twoRanks := newRig(1, 2, withQueue("fcfs"))
+		expect.Equal(t, "two ranks, row 1", twoRanks.placeRow(1, 64), 0)
+		expect.Equal(t, "two ranks, row 2", twoRanks.placeRow(2, 64), 1)
 	})
 
 	for _, c := range []struct {
 		id, policy    string
 		second, third routing.Request
-		first         int32
+		first         int32 // which of rows 2 and 3 is released first
 	}{
 		{id: "fcfs", policy: "fcfs", first: 2},
 		{id: "lcfs", policy: "lcfs", first: 3},
 		{id: "wspt", policy: "wspt", first: 3},
-		{"strict priority", "fcfs", routing.Request{Priority: 1_000_000}, routing.Request{StrictPriority: 1}, 3},
-		{"priority", "fcfs", routing.Request{}, routing.Request{Priority: 1000}, 3},
-		{"negative priority", "fcfs", routing.Request{Priority: -5}, routing.Request{}, 2},
+		{
+			id: "strict priority", policy: "fcfs", first: 3,
+			second: routing.Request{Priority: 1_000_000},
+			third:  routing.Request{StrictPriority: 1},
+		},
+		{id: "priority", policy: "fcfs", first: 3, third: routing.Request{Priority: 1000}},
+		{id: "negative priority", policy: "fcfs", first: 2, second: routing.Request{Priority: -5}},
 	} {
 		t.Run(c.id, func(t *testing.T) {
 			g := newRig(1, 1, withQueue(c.policy))
-			c.second.Row, c.second.InputTokens, c.third.Row, c.third.InputTokens = 2, 64, 3, 1
+			c.second.Row = 2
+			c.second.InputTokens = 64
+			c.third.Row = 3
+			c.third.InputTokens = 1
 
 			g.placeRow(1, 64)
 			g.placeRequest(c.second)
@@ -192,7 +221,9 @@ func TestQueueVectors(t *testing.T) {
 
 func TestClassesShareByTheirQuanta(t *testing.T) {
 	for _, unit := range []int{1, 64} { // far below a request's cost, and equal to it
-		g := newRig(1, 1, withQueue("fcfs", routing.Class{Name: "gold", Quantum: new(3 * unit)}, routing.Class{Name: "default", Quantum: new(unit)}))
+		goldClass := routing.Class{Name: "gold", Quantum: new(3 * unit)}
+		defaultClass := routing.Class{Name: "default", Quantum: new(unit)}
+		g := newRig(1, 1, withQueue("fcfs", goldClass, defaultClass))
 		g.placeRow(1000, 64)
 		for row := range int32(200) {
 			g.placeRequest(routing.Request{
@@ -202,7 +233,10 @@ func TestClassesShareByTheirQuanta(t *testing.T) {
 			})
 		}
 
-		gold := len(slices.DeleteFunc(g.drainInReleaseOrder(1000)[:100], func(row int32) bool { return row%2 == 1 }))
+		released := g.drainInReleaseOrder(1000)[:100]
+
+		// The even rows are gold, and should get three of every four turns.
+		gold := len(slices.DeleteFunc(released, func(row int32) bool { return row%2 == 1 }))
 		if gold < 74 || gold > 76 || g.Pending() != 0 {
 			t.Errorf("quanta %d and %d: gold has %d of the first 100, %d are left", 3*unit, unit, gold, g.Pending())
 		}
@@ -215,7 +249,10 @@ func TestAClassHasItsOwnThreshold(t *testing.T) {
 		return g.placeRequest(routing.Request{Row: row, InputTokens: 64, Class: "gold"})
 	}
 
-	expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64), gold(3), gold(4)}, 0, queued, 0, queued)
+	expect.Equal(t, "row 1", g.placeRow(1, 64), 0)
+	expect.Equal(t, "row 2", g.placeRow(2, 64), queued)
+	expect.Equal(t, "gold row 3", gold(3), 0)
+	expect.Equal(t, "gold row 4", gold(4), queued)
 	expectElements(t, g.sendNotice(engine.First, 1), 4)
 }
 
@@ -228,8 +265,17 @@ func TestLimitsRejectUntilThereIsRoom(t *testing.T) {
 		c.Name = routing.DefaultClass
 		g := newRig(2, 1, withQueue("fcfs", c))
 
-		expectElements(t, []int32{g.placeRow(1, 64), g.placeRow(2, 64), g.placeRow(3, 128, 1), g.placeRow(4, 128, 1), g.placeRow(5, 128, 1)}, 0, 1, queued, queued, rejected)
-		expectElements(t, []bool{g.Cancel(3), g.Cancel(3), g.Cancel(1), g.placeRow(6, 128) == queued}, true, false, false, true)
+		expect.Equal(t, "row 1", g.placeRow(1, 64), 0)
+		expect.Equal(t, "row 2", g.placeRow(2, 64), 1)
+		expect.Equal(t, "row 3", g.placeRow(3, 128, 1), queued)
+		expect.Equal(t, "row 4", g.placeRow(4, 128, 1), queued)
+		expect.Equal(t, "row 5", g.placeRow(5, 128, 1), rejected)
+
+		expect.Equal(t, "cancelling a queued row", g.Cancel(3), true)
+		expect.Equal(t, "cancelling it again", g.Cancel(3), false)
+		expect.Equal(t, "cancelling a placed row", g.Cancel(1), false)
+
+		expect.Equal(t, "row 6", g.placeRow(6, 128), queued)
 		expectElements(t, g.drainInReleaseOrder(1), 4, 6)
 	}
 }
@@ -252,7 +298,8 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 		g := newRig(3, 1, nil)
 		active := [3]map[int32]*token.Seq{{}, {}, {}}
 
-		for _, row := range rapid.SliceOfN(rapid.Int32Range(0, 9), 1, 40).Draw(t, "rows") {
+		rows := rapid.SliceOfN(rapid.Int32Range(0, 9), 1, 40).Draw(t, "rows")
+		for _, row := range rows {
 			g.sendNotice(engine.Finished, row)
 			ids := rapid.SliceOfN(rapid.Uint64Range(1, 2), 1, 6).Draw(t, "prompt")
 			prompt := token.Blocks(ids, 64, 64*len(ids), 0)
@@ -265,7 +312,8 @@ func TestDecodeBlocksAreTheDistinctBlocksOfActivePrompts(t *testing.T) {
 					keys = append(keys, p.Keys(nil, 64)...)
 				}
 				slices.Sort(keys)
-				if got, want := g.log.Instances[i].Terms.DecodeBlocks, len(slices.Compact(keys)); got != int64(want) {
+				want := len(slices.Compact(keys))
+				if got := g.log.Instances[i].Terms.DecodeBlocks; got != int64(want) {
 					t.Fatalf("target %d: %d blocks, want %d", i, got, want)
 				}
 			}

@@ -117,8 +117,10 @@ func TestALoadEndsBeforeTheFirstBlockThatItsHolderHasLost(t *testing.T) {
 	startLoads(n, l)
 
 	expect.Same(t, "end", finishLoads(n), "[0@115]")
-	expect.Same(t, "last block and stale ones", fmt.Sprint(l.ToBlock, l.Stale), "3 3")
-	expect.Same(t, "got", fmt.Sprint(l.Got(0))+", "+fmt.Sprint(l.Got(1)), "1 0, 0 0")
+	expect.Equal(t, "the last block", l.ToBlock, 3)
+	expect.Equal(t, "stale blocks", l.Stale, 3)
+	expect.Equal(t, "moved and skipped of the first source", fmt.Sprint(l.Got(0)), "1 0")
+	expect.Equal(t, "moved and skipped of the second source", fmt.Sprint(l.Got(1)), "0 0")
 }
 
 func TestBlocksThatHaveArrivedAreNotMovedAgain(t *testing.T) {
@@ -129,30 +131,36 @@ func TestBlocksThatHaveArrivedAreNotMovedAgain(t *testing.T) {
 		}
 		return min(s.Blocks, 4)
 	}
-	same, longer := newLoad(1, 0, fromHost(0, 4)), newLoad(2, 0, fromHost(0, 7))
+	same := newLoad(1, 0, fromHost(0, 4))
+	longer := newLoad(2, 0, fromHost(0, 7))
 
 	startLoads(n, newLoad(0, 0, fromHost(0, 4)), same, longer)
 
 	expect.Same(t, "ends", finishLoads(n), "[0@104 1@104 2@107]")
-	expect.Same(t, "moved and skipped", fmt.Sprint(same.Got(0))+", "+fmt.Sprint(longer.Got(0)), "0 4, 3 4")
+	expect.Equal(t, "moved and skipped of the same load", fmt.Sprint(same.Got(0)), "0 4")
+	expect.Equal(t, "moved and skipped of the longer load", fmt.Sprint(longer.Got(0)), "3 4")
 }
 
 func TestAFaultOfEitherEndDelaysOrAbortsAMove(t *testing.T) {
-	for faulty, want := range [][2]string{{"[0@132]", "[0@110]"}, {"[0@132]", "[0@110]"}, {"[0@125]", "[0@125]"}} {
+	for faulty, want := range []struct{ delayed, aborted string }{
+		{delayed: "[0@132]", aborted: "[0@110]"}, // the receiver
+		{delayed: "[0@132]", aborted: "[0@110]"}, // the sender
+		{delayed: "[0@125]", aborted: "[0@125]"}, // neither
+	} {
 		among := func(target int32) bool { return int(target) == faulty }
 
 		n := threeTargetNetwork()
 		startLoads(n, newLoad(0, 0, fromTarget(1, 0, 2)))
 		expect.Same(t, "used", n.Uses(among), faulty < 2)
 		n.Delay(among, 7)
-		expect.Same(t, "delayed", finishLoads(n), want[0])
+		expect.Same(t, "delayed", finishLoads(n), want.delayed)
 
 		startLoads(n, newLoad(0, 0, fromTarget(1, 0, 2)))
 		n.Abort(among, 110)
-		expect.Same(t, "aborted", finishLoads(n), want[1])
+		expect.Same(t, "aborted", finishLoads(n), want.aborted)
 
 		n.HangEndMs = func(target int32) float64 { return map[bool]float64{true: 107}[among(target)] }
 		startLoads(n, newLoad(0, 0, fromTarget(1, 0, 2)))
-		expect.Same(t, "after a hang", finishLoads(n), want[0])
+		expect.Same(t, "after a hang", finishLoads(n), want.delayed)
 	}
 }

@@ -90,13 +90,14 @@ type bucketRange struct {
 }
 
 func (c *bucketCase) parseConfig(t *testing.T) *bucketConfig {
-	k := &bucketConfig{Engine: engine.Defaults()}
-	k.Cluster.Router = routing.Defaults()
-	k.Cluster.Global = routing.GlobalDefaults()
-	k.Cluster.Global.Distance = "width"
+	config := &bucketConfig{Engine: engine.Defaults()}
+	config.Cluster.Router = routing.Defaults()
+	config.Cluster.Global = routing.GlobalDefaults()
+	config.Cluster.Global.Distance = "width"
 
-	expect.NoError(t, json.Unmarshal(bytes.ReplaceAll(c.Config, []byte(`".inf"`), []byte("1e308")), k))
-	return k
+	finite := bytes.ReplaceAll(c.Config, []byte(`".inf"`), []byte("1e308"))
+	expect.NoError(t, json.Unmarshal(finite, config))
+	return config
 }
 
 func (k *bucketConfig) toSettings() *Settings {
@@ -248,22 +249,22 @@ func TestTheReferenceEqualsThePythonImplementation(t *testing.T) {
 		}
 
 		t.Run(c.Name, func(t *testing.T) {
-			k := c.parseConfig(t)
+			config := c.parseConfig(t)
 			var calls []Call
 			for i, r := range readOracleJSON[mooncakeRow](t, "buckets", c.Input) {
-				calls = append(calls, r.toCall(i, k.Trace.BlockSize))
+				calls = append(calls, r.toCall(i, config.Trace.BlockSize))
 			}
 
-			v := New(k.toSettings())
-			expect.NoError(t, v.Run(calls))
+			service := New(config.toSettings())
+			expect.NoError(t, service.Run(calls))
 
 			if c.Transfers != "" {
-				expectMatchesJSON(t, "transfers", transfersOf(v), readOracleJSON[any](t, "buckets", c.Transfers))
+				expectMatchesJSON(t, "transfers", transfersOf(service), readOracleJSON[any](t, "buckets", c.Transfers))
 			}
-			expectMatchesJSON(t, "rows", rowsOf(v), readOracleJSON[any](t, "buckets", c.Expected))
+			expectMatchesJSON(t, "rows", rowsOf(service), readOracleJSON[any](t, "buckets", c.Expected))
 			for i, want := range readOracleJSON[any](t, "buckets", c.Routing) {
 				var got any
-				expect.NoError(t, json.Unmarshal([]byte(v.Decisions[i]), &got))
+				expect.NoError(t, json.Unmarshal([]byte(service.Decisions[i]), &got))
 				expectMatchesJSON(t, fmt.Sprint("decision ", i), got, want)
 			}
 		})

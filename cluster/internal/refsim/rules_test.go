@@ -74,7 +74,9 @@ func TestAPreemptedRequestThatOutgrewTheBudgetFails(t *testing.T) {
 	// Both decode from 100 on. The second is preempted with 5 tokens, and the first ends after 4 decodes.
 	v := playCalls(t, s, "0:2/5 0:2/5")
 
-	expect.Same(t, "ends", fmt.Sprintln(v.Rows[0].Status, v.Rows[1].Status, v.Rows[1].EndMs), "completed failed 140\n")
+	expect.Equal(t, "the first request", v.Rows[0].Status, "completed")
+	expect.Equal(t, "the second request", v.Rows[1].Status, "failed")
+	expect.Equal(t, "its end", v.Rows[1].EndMs, 140)
 }
 
 func TestAsynchronousSchedulingDecidesOnePassAhead(t *testing.T) {
@@ -83,11 +85,13 @@ func TestAsynchronousSchedulingDecidesOnePassAhead(t *testing.T) {
 	const calls = "0:4/3 50:4/1"
 
 	v := playCalls(t, s, calls)
-	expect.Same(t, "synchronous", fmt.Sprint(v.Rows[0].TokenMs, v.Rows[1].TokenMs), "[101 212 223] [212]")
+	expect.Same(t, "synchronous, the first request", v.Rows[0].TokenMs, "[101 212 223]")
+	expect.Same(t, "synchronous, the second request", v.Rows[1].TokenMs, "[212]")
 
 	s.Engine.VLLM.AsyncScheduling = true
 	v = playCalls(t, s, calls)
-	expect.Same(t, "asynchronous", fmt.Sprint(v.Rows[0].TokenMs, v.Rows[1].TokenMs), "[101 112 223] [223]")
+	expect.Same(t, "asynchronous, the first request", v.Rows[0].TokenMs, "[101 112 223]")
+	expect.Same(t, "asynchronous, the second request", v.Rows[1].TokenMs, "[223]")
 
 	v = playCalls(t, s, "0:4/1 50:4/1")
 	expect.Same(t, "an empty step is waited for", v.Rows[1].AdmitMs, 101)
@@ -108,8 +112,12 @@ func TestAPromptIsComputedAndPricedInChunks(t *testing.T) {
 	s.Model = byTokens{}
 	s.Engine.MaxNumBatchedTokens = 4
 
+	row := playCalls(t, s, "0:9/3").Rows[0]
+
+	// The chunks have 4, 4 and 1 tokens, after contexts of 0, 4 and 8.
 	const promptMs = 400 + 404 + 108
-	expect.Same(t, "the last token of a prompt is no decode", playCalls(t, s, "0:9/3").Rows[0].TokenMs, []float64{promptMs, promptMs + 10, promptMs + 10 + 11})
+	wantMs := []float64{promptMs, promptMs + 10, promptMs + 10 + 11}
+	expect.Same(t, "the last token of a prompt is no decode", row.TokenMs, wantMs)
 	expect.Near(t, "price", s.predictPrefillMs(9), promptMs)
 }
 
@@ -122,7 +130,8 @@ func TestBlocksThatHaveArrivedMeanwhileAreNotFetchedAgain(t *testing.T) {
 
 	for row, want := range map[int]string{1: "0 4 4", 3: "4 0 4", 5: "4 2 6"} {
 		r := v.Rows[row]
-		expect.Same(t, fmt.Sprint("local and remote blocks and wait of ", row), fmt.Sprint(r.L0, r.Remote, r.LoadWaitMs), want)
+		got := fmt.Sprint(r.L0, r.Remote, r.LoadWaitMs)
+		expect.Same(t, fmt.Sprint("local and remote blocks and wait of ", row), got, want)
 	}
 
 	expect.Same(t, "transfers", v.Accounts()[0].Transfers, []Transfer{
@@ -147,7 +156,8 @@ func TestAHostMemoryEvictsItsOldestBlockThatIsNotPinned(t *testing.T) {
 	h.put("d")
 	h.put("a")
 
-	expect.Same(t, "kept and lost", fmt.Sprint(h.blocks, lost), "[c a] [b]")
+	expect.Same(t, "kept", h.blocks, "[c a]")
+	expect.Same(t, "lost", lost, "[b]")
 }
 
 func TestATierNeedsBothASizeAndARate(t *testing.T) {
