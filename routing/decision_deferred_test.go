@@ -13,72 +13,90 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// sortingView finds its lightest targets by sorting them all.
+// sortingView is a [routing.Weighed] that finds its least loaded targets by sorting them all.
 type sortingView struct{ *routingtest.View }
 
 func (v sortingView) Ready() (ready []int32, ok bool) {
-	for i := range routing.Candidates(v.View) {
-		ready = append(ready, int32(i))
+	for target := range routing.Candidates(v.View) {
+		ready = append(ready, int32(target))
 	}
 	return ready, true
 }
 
 func (v sortingView) Lightest(n int) []int32 {
-	ready, _ := v.Ready()
 	alpha := routing.Defaults().LoadAlpha
+	loadOf := func(target int32) float64 { return routing.Load(v.Loads[target], alpha) }
+
+	ready, _ := v.Ready()
 	slices.SortStableFunc(ready, func(a, b int32) int {
-		return cmp.Compare(routing.Load(v.Loads[a], alpha), routing.Load(v.Loads[b], alpha))
+		return cmp.Compare(loadOf(a), loadOf(b))
 	})
 	return ready[:n]
 }
 
+// drawLargePool draws 64 to 80 targets, of which one drains. SeeLater defers its reading only above 64 ready targets,
+// so the pools lie on both sides of that limit.
+func drawLargePool(t *rapid.T) sortingView {
+	view := &routingtest.View{
+		Away:  []int{3},
+		Price: func(tokens int64) float64 { return float64(tokens) },
+	}
+
+	// One small number gives all values of a target, so that ties are common.
+	states := rapid.SliceOfN(rapid.IntRange(0, 63), 64, 80).Draw(t, "states")
+	for _, state := range states {
+		view.Loads = append(view.Loads, engine.Load{
+			Waiting:       state % 2,
+			Running:       state / 2 % 4,
+			BlocksUsed:    state / 8,
+			BlocksTotal:   9,
+			PrefillTokens: state % 5,
+		})
+		view.Prefixes = append(view.Prefixes, int32(state%3))
+	}
+	return sortingView{view}
+}
+
+// placeAndLog lets a new router place a prompt in the pool, completes the decision, and returns its line of the log.
+func placeAndLog(t *rapid.T, settings routing.Settings, pool sortingView, prompt *token.Seq, decision *routing.Decision) string {
+	router := routing.New(settings, 1)
+	ready, _ := pool.Ready()
+	for _, target := range ready {
+		router.Topology(routing.Change{Worker: target, Targets: []int32{target}}, 0, nil)
+	}
+
+	request := &routing.Request{Rank: -1, InputTokens: int32(prompt.Len()), Prompt: prompt, Decision: decision}
+	choice, queued, err := router.Place(request, pool.View, 0)
+	if err != nil {
+		t.Skip(err)
+	}
+
+	const longestPrefix = 2 // that drawLargePool gives a target
+	decision.Seen(choice, queued)
+	decision.ChooseInstance(choice, longestPrefix)
+	return string(decision.AppendJSON(nil))
+}
+
+// SeeInstances reads all candidates before the router answers. SeeLater reads only some of them, afterwards.
 func TestALogOfManyCandidatesNeedNotReadThemAll(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := routing.Defaults()
-		s.Mode = rapid.SampledFrom(routing.Policies()).Draw(t, "router").Mode
-		v := &routingtest.View{
-			Away:  []int{3},
-			Price: func(n int64) float64 { return float64(n) },
-		}
-		for _, n := range rapid.SliceOfN(rapid.IntRange(0, 63), 64, 80).Draw(t, "states") {
-			v.Loads = append(v.Loads, engine.Load{
-				Waiting:       n % 2,
-				Running:       n / 2 % 4,
-				BlocksUsed:    n / 8,
-				BlocksTotal:   9,
-				PrefillTokens: n % 5,
-			})
-			v.Prefixes = append(v.Prefixes, int32(n%3))
-		}
-		prompt := token.Stream(2, rapid.SampledFrom([]int{9, 300}).Draw(t, "prompt"))
-		v.BlockKeys = prompt.FirstKeys(nil, 64, 4)
-		var lines [2]string
-		for later := range lines {
-			d, p := new(routing.Decision), routing.New(s, 1)
-			ready, _ := sortingView{v}.Ready()
-			for _, i := range ready {
-				p.Topology(routing.Change{Worker: i, Targets: []int32{i}}, 0, nil)
-			}
-			if later == 1 {
-				d.SeeLater(sortingView{v}, s.LoadAlpha)
-			} else {
-				d.SeeInstances(v, s.LoadAlpha)
-			}
-			c, queued, err := p.Place(&routing.Request{
-				Rank:        -1,
-				InputTokens: int32(prompt.Len()),
-				Prompt:      prompt,
-				Decision:    d,
-			}, v, 0)
-			if err != nil {
-				t.Skip(err)
-			}
-			d.Seen(c, queued)
-			d.ChooseInstance(c, 2)
-			lines[later] = string(d.AppendJSON(nil))
-		}
-		if lines[0] != lines[1] {
-			t.Fatalf("read at once:\n%s\nread later:\n%s", lines[0], lines[1])
+		settings := routing.Defaults()
+		settings.Mode = rapid.SampledFrom(routing.Policies()).Draw(t, "router").Mode
+		pool := drawLargePool(t)
+		promptTokens := rapid.SampledFrom([]int{9, 300}).Draw(t, "prompt") // no whole block of 64 tokens, or four
+		prompt := token.Stream(2, promptTokens)
+		pool.BlockKeys = prompt.FirstKeys(nil, 64, 4)
+
+		var eager routing.Decision
+		eager.SeeInstances(pool.View, settings.LoadAlpha)
+		eagerLine := placeAndLog(t, settings, pool, prompt, &eager)
+
+		var deferred routing.Decision
+		deferred.SeeLater(pool, settings.LoadAlpha)
+		deferredLine := placeAndLog(t, settings, pool, prompt, &deferred)
+
+		if eagerLine != deferredLine {
+			t.Fatalf("read at once:\n%s\nread later:\n%s", eagerLine, deferredLine)
 		}
 	})
 }
@@ -90,7 +108,9 @@ func TestANilDecisionIgnoresALargePool(t *testing.T) {
 		}
 	}()
 
-	var d *routing.Decision
-	d.SeeLater(sortingView{&routingtest.View{Loads: make([]engine.Load, 65)}}, 1)
-	d.Seen(routing.Choice{}, false)
+	var decision *routing.Decision
+	pool := sortingView{&routingtest.View{Loads: make([]engine.Load, 65)}}
+
+	decision.SeeLater(pool, 1)
+	decision.Seen(routing.Choice{}, false)
 }
