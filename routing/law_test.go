@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/routing"
 	_ "github.com/reprise-sim/reprise/routing/kvrouter"
@@ -198,6 +199,24 @@ func sortedBucketViews(list []routingtest.Bucket) []routing.BucketView {
 	return views
 }
 
+// configuredBucketViews returns the views of buckets in the order, and with the ids, that a run gives them.
+func configuredBucketViews(list []routingtest.Bucket) (views []routing.BucketView) {
+	var settings []cluster.BucketSettings
+	byName := map[string]routingtest.Bucket{}
+	for _, b := range list {
+		settings = append(settings, cluster.BucketSettings{Name: b.Is.Name, InputLengthMin: int(b.Is.Min)})
+		byName[b.Is.Name] = b
+	}
+
+	_, ranges := cluster.ByLength(settings)
+	for _, r := range ranges {
+		b := byName[r.Name]
+		b.Is.ID = r.ID
+		views = append(views, &b)
+	}
+	return views
+}
+
 // routeToBucket routes a request and returns the choice and its log line.
 func routeToBucket(t *rapid.T, g routing.GlobalRouter, tokens int32, views []routing.BucketView) (routing.BucketChoice, string) {
 	var d routing.Decision
@@ -222,7 +241,7 @@ func TestBucketOrderDoesNotChangeTheChoice(t *testing.T) {
 			s := routing.GlobalDefaults()
 			s.Mode = p.Mode
 			c, one := routeToBucket(t, routing.NewGlobal(s), tokens, sortedBucketViews(list))
-			_, two := routeToBucket(t, routing.NewGlobal(s), tokens, sortedBucketViews(shuffled))
+			_, two := routeToBucket(t, routing.NewGlobal(s), tokens, configuredBucketViews(shuffled))
 			if one != two {
 				t.Fatalf("%s: %v\n%s\n%s", p.Mode, c, one, two)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/workload"
@@ -109,13 +110,15 @@ func TestBusyTimeIgnoresSampling(t *testing.T) {
 // A call that was placed ahead, but had not arrived when the run was interrupted, does not end before its arrival.
 func TestInterruptedBeforeArrival(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
-	stop()
+	defer stop()
+	s := setUpF(parseRequests(t, "A@0:8/1 B@5000:8/1"))
 
-	o, err := setUpF(parseRequests(t, "A@0:8/1 B@5000:8/1")).trySimulate(ctx, t, executionMode{workers: 1}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	// Both calls are placed in one batch, and A's row interrupts the run.
+	o, err := s.trySimulate(ctx, t, executionMode{workers: 1}, stop)
 
+	expect.NoError(t, err)
+	expect.Equal(t, "rows", len(o.rows), 2)
+	expect.Equal(t, "unfinished", o.summary.Accounting.Unfinished, 1)
 	for _, r := range o.rows {
 		if r.EndMs < r.ArrivalMs {
 			t.Errorf("%s arrives at %v and ends at %v; not released: %v", r.Request, r.ArrivalMs, r.EndMs, o.left[workload.Interrupted])
