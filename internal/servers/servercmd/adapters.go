@@ -59,6 +59,40 @@ func (c *Command) enablesAdapters() bool {
 	return flags.listEnables && c.flagValues[flags.listFlag] != ""
 }
 
+// withoutAdapters returns a copy of the command that has no values for LoRA.
+func (c *Command) withoutAdapters() *Command {
+	plain := *c
+	plain.flagValues = maps.Clone(c.flagValues)
+	maps.DeleteFunc(plain.flagValues, func(name, _ string) bool { return IsAdapterFlag(name) })
+	return &plain
+}
+
+// hasUnequalSlots reports whether the pool's servers differ in the number or the rank of their LoRA slots.
+func (p Pool) hasUnequalSlots() bool {
+	type slotShape struct{ count, rank int }
+	shapes := map[slotShape]bool{}
+	for _, c := range p.Commands {
+		if c.Follows() {
+			continue
+		}
+
+		var shape slotShape
+		if c.enablesAdapters() {
+			shape.count, shape.rank = c.AdapterSlots()
+		}
+		shapes[shape] = true
+	}
+	return len(shapes) > 1
+}
+
+// leaveAdaptersOut removes the settings for LoRA, and lists it as unmodelled.
+func (t *Translation) leaveAdaptersOut() {
+	t.Settings = slices.DeleteFunc(t.Settings, func(s Setting) bool {
+		return s.Key == tunable.MaxLoRAs || s.Key == tunable.MaxLoRARank
+	})
+	t.Unmodelled = append(t.Unmodelled, "--"+enableLoRAFlag, "the unequal LoRA slots")
+}
+
 // listedAdapter is an item of --lora-modules or --lora-paths.
 type listedAdapter struct {
 	name     string // "" if it cannot be read

@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
@@ -42,6 +44,30 @@ func TestACommandThatEnablesLoRASetsBothKeys(t *testing.T) {
 
 		expect.NoError(t, err)
 		expect.Equal(t, command, got, want)
+	}
+}
+
+func TestServersWithUnequalSlotsFormOnePoolWithoutAdapters(t *testing.T) {
+	for _, c := range []struct {
+		first, second string
+		isModelled    bool
+	}{
+		{first: vllmWithLoRA, second: vllmWithLoRA + "--max-loras 1", isModelled: true},
+		{first: vllmWithLoRA, second: vllmWithLoRA + "--max-loras 4"},
+		{first: vllmWithLoRA, second: vllmWithLoRA + "--max-lora-rank 64"},
+		{first: "vllm serve M", second: vllmWithLoRA},
+	} {
+		text := c.first + " --port 1 &\n" + c.second + " --port 2 &"
+
+		pools, err := ParsePools(text, noFile, func(script.Call) bool { return false })
+		expect.NoError(t, err)
+		translation, err := pools[0].Translate(nil)
+		expect.NoError(t, err)
+
+		setsSlots := func(s Setting) bool { return s.Key == tunable.MaxLoRAs }
+		expect.Equal(t, text, pools[0].Servers, 2)
+		expect.Equal(t, text, slices.ContainsFunc(translation.Settings, setsSlots), c.isModelled)
+		expect.Equal(t, text, slices.Contains(translation.Unmodelled, "--enable-lora"), !c.isModelled)
 	}
 }
 

@@ -352,8 +352,9 @@ func (c *Command) Gaps() (gaps []Gap) {
 }
 
 // Signature is equal for commands that set the same keys to the same values,
-// even if they mount different copies of one model.
+// even if they mount different copies of one model, or differ in their flags for LoRA.
 func (c *Command) Signature() string {
+	c = c.withoutAdapters()
 	unmounted := *c
 	unmounted.modelSource = ""
 	t, err := unmounted.Translate(nil)

@@ -50,6 +50,10 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 		}
 	}
 
+	if p.hasUnequalSlots() { // the instances of a simulated pool are all alike
+		t.leaveAdaptersOut()
+	}
+
 	t.Tuning = slices.DeleteFunc(sortedUnique(t.Tuning), func(name string) bool {
 		return slices.Contains(roleFlags, name)
 	})
