@@ -40,7 +40,7 @@ class Explanation(Result):
 
     @property
     def parts(self) -> Table:
-        """The mean parts of each latency whose SLO was missed, or of all if there is no SLO, in ms."""
+        """The mean parts of each latency whose SLO was missed, in ms. Without an SLO, they are those of the slowest requests."""
         latencies = [name for name in ("makespan", "ttft", "tpot", "e2e") if name in self._diagnosis]
         return [{"latency": name, "part": part, "ms": ms} for name in latencies for part, ms in self._diagnosis[name]["parts"].items()]
 

@@ -37,6 +37,8 @@ type Options struct {
 	// MostCalls, if not 0, is the number of calls above which no change is tried. The trials cost about a dozen
 	// simulations of the run, which a report should not wait for.
 	MostCalls int64
+	// ExaminesTail makes a run without an SLO get a cause and changes too, for its slowest requests.
+	ExaminesTail bool
 	// Progress, if set, is called before each round of trials, and after each trial.
 	Progress func(done, all int)
 
@@ -53,6 +55,8 @@ type Diagnosis struct {
 	USDPerHour *float64     `json:"usd_per_hour"`
 
 	Objectives metrics.ObjectiveResults `json:"objectives,omitempty"`
+
+	TimeSpent *TimeSpent `json:"time_spent,omitempty"` // set only if the tail was examined
 
 	Changes []*Change `json:"changes"` // the best first
 	Pairs   []*Change `json:"pairs"`   // two changes at once; tried only if none meets the target by itself
@@ -120,6 +124,10 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	}
 	if err := examine(ctx); err != nil {
 		return nil, err
+	}
+
+	if opts.ExaminesTail && !storedRun.HasSLO() {
+		return d.examineTail(ctx)
 	}
 
 	// Trials need a cause and the trace, and none starts after an interrupt.
