@@ -61,6 +61,7 @@ type failedAttempt struct {
 func (l *eventLoop) startAttempt(call *activeCall) {
 	call.attempts++
 	mode := call.payload.modes[call.targetIndex]
+	mergesTokens := !l.Stream || l.targets.list[call.targetIndex].mergesTokens
 	request := &wire.Request{
 		URL: l.targets.list[call.targetIndex].url + mode.Path(), Header: l.headerOf(call),
 		Tokens: func(n int32, atMs float64) {
@@ -99,6 +100,9 @@ func (l *eventLoop) startAttempt(call *activeCall) {
 		// Remember the prefixes, to tell later whether this run explains a cache hit (warm_cache.go).
 		l.sentPrefixes.add(call.payload.prefixes)
 		answer := l.client.Do(l.sendCtx, request)
+		if mergesTokens {
+			answer.AssumeLimit(request.Most)
+		}
 		l.events <- func() { l.attemptEnded(call, answer) }
 	}()
 }

@@ -30,6 +30,7 @@ type callLine struct {
 	IDs         []int32            `json:"ids"`
 	Finish      string             `json:"finish_reason"`
 	Usage       *wire.Usage        `json:"usage"`
+	Assumed     int32              `json:"assumed_tokens,omitempty"` // see [wire.Answer.AssumeLimit]
 	Server      *wire.ServerTimes  `json:"metrics"`
 	Accepted    *int32             `json:"accepted_drafts,omitempty"`
 	Differences []force.Difference `json:"differences,omitempty"`
@@ -93,6 +94,7 @@ func callLineOf(call *activeCall, answer *wire.Answer, status metrics.Status, re
 		IDs:         answer.IDs,
 		Finish:      answer.Finish,
 		Usage:       answer.Usage,
+		Assumed:     answer.AssumedTokens,
 		Server:      answer.Times,
 		Accepted:    answer.AcceptedDrafts,
 	}

@@ -76,7 +76,7 @@ func (o *callOutcome) answer() *wire.Answer {
 	return &wire.Answer{
 		SendMs: float64(l.SendMs), WrittenMs: float64(l.WrittenMs),
 		FirstByteMs: float64(l.FirstByteMs), LastByteMs: float64(l.LastByteMs),
-		Chunks: l.Chunks, IDs: l.IDs, Usage: l.Usage, Times: l.Server,
+		Chunks: l.Chunks, IDs: l.IDs, Usage: l.Usage, AssumedTokens: l.Assumed, Times: l.Server,
 	}
 }
 

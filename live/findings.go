@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -83,8 +84,8 @@ func (r *Repetition) addFindings() {
 	}
 	if n := r.Fidelity.Unfaithful - r.Fidelity.WithImages; n > 0 {
 		findings.Add("unfaithful",
-			"The outputs of %d of %s differ from the recording, so the server did different work; check that it can force the recorded output.",
-			n, formatCalls(int(r.Summary.Accounting.Completed)))
+			"The outputs of %d of %s differ from the recording, so the server did different work; %s.",
+			n, formatCalls(int(r.Summary.Accounting.Completed)), r.unfaithfulAdvice())
 	} else if len(r.Astray) > 0 { // forcing failed in a way that belongs to no single call
 		findings.Add("unfaithful", "The run is not faithful: %s.", r.Astray[0])
 	} else if n := r.Fidelity.WithImages; n > 0 {
@@ -103,6 +104,15 @@ func (r *Repetition) addFindings() {
 			r.Notes = append(r.Notes, finding.Text)
 		}
 	}
+}
+
+// unfaithfulAdvice says what to check if outputs differ from the recording.
+func (r *Repetition) unfaithfulAdvice() string {
+	forcesOnlyLengths := repetitionGroup{r}.forcingLevel() < force.Tokens
+	if forcesOnlyLengths && slices.ContainsFunc(r.Fidelity.First, Unfaithful.stoppedByItself) {
+		return "answers stopped before their limit, so check whether the server or a gateway drops ignore_eos"
+	}
+	return "check that it can force the recorded output"
 }
 
 // findingsFromLegacyNotes converts the notes that were stored by a version of Reprise without findings.

@@ -27,6 +27,9 @@ type distortingGateway struct {
 	outputTokens     []int // of the replay's calls in turn; nil for as many as were requested
 	bufferTokens     int
 	perToken         time.Duration // 20 ms by default
+	mergesTokens     bool          // a burst is one chunk
+	omitsUsage       bool
+	shortFinish      string // the finish reason of a shortened answer; "length" by default
 }
 
 func (g *distortingGateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -47,9 +50,11 @@ func (g *distortingGateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (g *distortingGateway) stream(w http.ResponseWriter, call gjson.Result, requestID string) {
 	tokens := int(call.Get("max_tokens").Int())
+	finish := "length"
 	var callIndex int
 	if _, err := fmt.Sscanf(requestID, "r-1-%d-", &callIndex); err == nil && g.outputTokens != nil {
 		tokens = g.outputTokens[callIndex]
+		finish = cmp.Or(g.shortFinish, finish)
 	}
 
 	w.Header().Set("Content-Type", "text/event-stream")
@@ -57,13 +62,21 @@ func (g *distortingGateway) stream(w http.ResponseWriter, call gjson.Result, req
 	for left := tokens; left > 0; {
 		burst := min(left, max(1, g.bufferTokens))
 		time.Sleep(time.Duration(burst) * cmp.Or(g.perToken, 20*time.Millisecond))
-		io.WriteString(w, strings.Repeat(`data: {"choices": [{"text": "a"}]}`+"\n\n", burst))
+		numChunks := burst
+		if g.mergesTokens {
+			numChunks = 1
+		}
+		io.WriteString(w, strings.Repeat(`data: {"choices": [{"text": "a"}]}`+"\n\n", numChunks))
 		w.(http.Flusher).Flush()
 		left -= burst
 	}
 
-	const lastEvent = `data: {"choices": [{"finish_reason": "length"}], "usage": {"prompt_tokens": %d, "completion_tokens": %d}}`
-	fmt.Fprintf(w, lastEvent+"\n\ndata: [DONE]\n\n", call.Get("prompt.#").Int(), tokens)
+	usage := fmt.Sprintf(`{"prompt_tokens": %d, "completion_tokens": %d}`, call.Get("prompt.#").Int(), tokens)
+	if g.omitsUsage {
+		usage = "null"
+	}
+	const lastEvent = `data: {"choices": [{"finish_reason": %q}], "usage": %s}`
+	fmt.Fprintf(w, lastEvent+"\n\ndata: [DONE]\n\n", finish, usage)
 }
 
 // replayFourCalls sends four calls 20 s apart, under an SLO that any latency meets.

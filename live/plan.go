@@ -124,6 +124,7 @@ func (p repetitionPlan) summarize(
 	summary.Outside(preemptions) // marks the metrics that a client cannot observe as undefined
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(findingsFromLegacyNotes(p.Notes), p.Findings...)...)
+	collector.countCheck.addFindings(&summary.Findings)
 	collector.lengthCheck.addFindings(&summary.Findings)
 	collector.bufferCheck.addFindings(&summary.Findings)
 	collector.compareReuse(summary)

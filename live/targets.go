@@ -20,9 +20,10 @@ import (
 // targetState is a server, as its client sees it.
 type targetState struct {
 	url           string
-	numOpen       int // open calls
-	numInPrefill  int // open calls that have no first token yet
-	prefillTokens int // prompt tokens of calls without a first token
+	mergesTokens  bool // see [probe.Capabilities]
+	numOpen       int  // open calls
+	numInPrefill  int  // open calls that have no first token yet
+	prefillTokens int  // prompt tokens of calls without a first token
 }
 
 // targetPool holds the servers and their router, and is that router's [routing.View]. The load of a server is what this
@@ -49,7 +50,7 @@ func newTargetPool(servers []*probe.Capabilities, s routing.Settings, p routing.
 	t := &targetPool{placement: p, mode: s.Mode, loadAlpha: s.LoadAlpha}
 	t.scheduler, _ = p.(routing.Scheduler)
 	for i, server := range servers {
-		t.list = append(t.list, &targetState{url: server.URL})
+		t.list = append(t.list, &targetState{url: server.URL, mergesTokens: server.MergesTokens})
 		t.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
 	}
 	t.placement.Settled(0, nil)

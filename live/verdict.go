@@ -73,6 +73,13 @@ type Unfaithful struct {
 	Differences []force.Difference `json:"differences"`
 }
 
+// stoppedByItself reports whether the model ended an answer that should have run to its limit.
+func (u Unfaithful) stoppedByItself() bool {
+	return slices.ContainsFunc(u.Differences, func(d force.Difference) bool {
+		return d.What == "finish_reason" && d.Got == "stop"
+	})
+}
+
 // imagesDiffer names the difference of a call whose images were sent as text.
 const imagesDiffer = "images"
 

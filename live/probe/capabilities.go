@@ -37,6 +37,8 @@ type Capabilities struct {
 	TakesText bool
 	// RoutesAsText is set for a simulated server that chooses experts as for text, whatever its prompts are.
 	RoutesAsText bool
+	// MergesTokens is set if the server has sent several tokens in a chunk, without ids or usage that count them.
+	MergesTokens bool
 
 	Listed         []ListedModel // all that the server lists
 	ModelIsAdapter bool          // Model is a LoRA adapter

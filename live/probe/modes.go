@@ -211,6 +211,10 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 	way.Experts = answer.Experts != "" || answer.FlatExperts != ""
 	way.Repeats = answer.Repeats
 
+	// A trial is too short to reach a limit of the server's own.
+	answer.AssumeLimit(force.Most(m, call))
+	c.MergesTokens = c.MergesTokens || answer.AssumedTokens > 0
+
 	// The first difference, if there is one, is the reason why the mode fails.
 	for _, d := range m.Differences(call, answer) {
 		way.Why = d.String()
