@@ -144,7 +144,7 @@ func withOtherUnknownFlags(message *usererr.Error, cmd *cobra.Command, args []st
 			}
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
 		} else if closest := closestFlag(cmd, name); closest != nil {
-			message = message.Remedy("%s is unknown too%s. %s",
+			message = message.Remedy("%s is unknown too. %s%s",
 				typedFlag, usererr.DidYouMean("--"+closest.Name), helpLineOf(closest))
 		} else if remedy := relatedFlagsRemedy(cmd, name); remedy != "" {
 			message = message.Remedy("%s is unknown too. %s", typedFlag, remedy)
