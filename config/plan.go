@@ -32,7 +32,7 @@ func (c *Config) Plan() *run.Plan {
 		Window:           c.Metrics,
 		Seed:             c.Seed,
 		NumAdapters:      c.Trace.Adapters,
-		ListedAdapters:   c.serverSync().adapters().Names,
+		ListedAdapters:   c.listedAdapters(pools),
 		Tasks:            c.Output.Tasks,
 		Output: output.Settings{
 			Settings: c.Output.Settings,

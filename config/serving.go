@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/traces/adapters"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/simulate"
 )
@@ -38,6 +39,10 @@ func PrepareServing(c *Config, o Options) (*Serving, error) {
 // dropWorkload removes the keys that only a client can apply, so that one file describes both a server and its replay.
 // The limits on requests stay, because the server's summary and its policies use them.
 func (c *Config) dropWorkload() {
+	if count := c.Trace.Adapters; count != nil {
+		c.numServedAdapters = min(*count, adapters.MaxCount)
+	}
+
 	for _, section := range []string{"trace", "arrival", "limits", "metrics"} {
 		c.unsetKey(section)
 	}
@@ -50,6 +55,16 @@ func (c *Config) dropWorkload() {
 	if c.SLA != nil && c.SLA.String() == "" {
 		c.unsetKey("sla")
 	}
+}
+
+// listedAdapters returns the LoRA adapters that the server command names. A service with adapters also has those from
+// which its file's workload draws, so that a replay of that file finds them.
+func (c *Config) listedAdapters(pools []*pool) []string {
+	names := c.serverSync().adapters().Names
+	if c.numServedAdapters <= len(names) || !c.serverSync().hasAdapters(pools) {
+		return names
+	}
+	return adapters.Settings{Listed: names, Count: &c.numServedAdapters}.NamesToDraw()
 }
 
 // Stepper returns the service as a stepper at time 0. notify receives each call's progress.

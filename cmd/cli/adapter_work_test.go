@@ -75,3 +75,19 @@ func TestAPredictionHasTheAdaptersThatWereSent(t *testing.T) {
 		expect.Equal(t, run, gjson.Get(summary, "load.drawn_adapters").Int(), want)
 	}
 }
+
+func TestAServedFileHasTheAdaptersThatItsWorkloadDraws(t *testing.T) {
+	slow.Skip(t)
+	dir := t.TempDir()
+	path := filepath.Join(dir, "config.yaml")
+	const setup = "trace: {input: 100, output: 4, adapters: 3}\nengine: {max_loras: 2}\n"
+	expect.NoError(t, os.WriteFile(path, []byte(setup), 0o666))
+	target := startServeWith(t, path)
+	inDir(t, dir, "simulate config.yaml --concurrency 1 --limit 6 --out simulated")
+
+	inDir(t, dir, "replay simulated --out live --target "+target)
+
+	summary := textIn(t, filepath.Join(dir, "live", "summary.json"))
+	expect.Equal(t, "sent adapters", gjson.Get(summary, "load.drawn_adapters").Int(), 3)
+	inDir(t, dir, "compare --strict simulated live")
+}

@@ -99,7 +99,7 @@ func (c *columnSet) candidates(wanted columnMeaning) []int {
 	if wanted == colSpanKind {
 		return c.exporterColumns("kind")
 	}
-	if wanted == colAdapter {
+	if wanted == colAdapter && !c.isUserNamed(settingKey) {
 		return c.rankedColumns(func(i int) int { return readerkit.AdapterRank(c.Names[i]) })
 	}
 

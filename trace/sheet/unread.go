@@ -46,6 +46,7 @@ func (c *columnSet) watchIfSuspect(column int) {
 	switch {
 	// The other counts in a per_request.csv are results of its run, and need no warning.
 	case kind == readerkit.LikeNothing || c.options.Plain || c.resultIDColumn >= 0:
+	case kind == readerkit.LikeAdapter && c.isUserNamed(meaningSettingKeys[colAdapter]):
 	case kind.ChangesWork():
 		c.suspectColumns = append(c.suspectColumns, suspectColumn{column, kind})
 	case kind == readerkit.LikeParts && (c.hasMeaning(colCacheRead) || c.options.Sharing != ""):

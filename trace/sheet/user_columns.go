@@ -35,6 +35,7 @@ type Columns struct {
 	Latency    string `yaml:"latency,omitempty" json:"latency,omitempty" doc:"measured time to the end of the output"`
 	Instance   string `yaml:"instance,omitempty" json:"instance,omitempty" doc:"server that answered"`
 	Priority   string `yaml:"priority,omitempty" json:"priority,omitempty" doc:"priority of the request, as the server was given it"`
+	Adapter    string `yaml:"adapter,omitempty" json:"adapter,omitempty" doc:"name of the LoRA adapter"`
 }
 
 // NoColumn, as a name in [Columns], says that a log lacks the property, even if a column has a known name for it.
@@ -63,6 +64,7 @@ func (c Columns) settings() []columnSetting {
 		{"latency", c.Latency},
 		{"instance", c.Instance},
 		{"priority", c.Priority},
+		{"adapter", c.Adapter},
 	}
 }
 
@@ -101,6 +103,7 @@ var (
 		colWarmUp:        "warmup",
 		colRequestCount:  "requests",
 		colPriority:      "priority",
+		colAdapter:       "adapter",
 	}
 	measureSettingKeys = [numMeasures]string{
 		measureTTFT:     "ttft",

@@ -89,6 +89,10 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 		servers:  servers,
 		Findings: slices.Concat(servers.plan.Findings, LogFindings(log)),
 	}
+	if adapters := newLoggedAdapters(servers.plan); adapters.times != nil && servers.plan.NumAdapters == nil {
+		warnOfAssumedAdapters(log.Name, adapters.numAdapters, &logged.Findings)
+	}
+
 	differences, err := servers.resolvedConfig.Differences(serverinfo.OfLog(log))
 	WarnOfDifferences(log.Name, differences, &logged.Findings)
 	if limit := logged.Pool().Stated().MaxNumSeqs; log.MostRunning > float64(limit) &&

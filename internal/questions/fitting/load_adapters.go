@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
 )
 
 // numAdaptersOf returns trace.adapters for a load. Unless the user has set it, a replay that sent everything to one
@@ -25,17 +26,40 @@ func numAdaptersOf(plan *run.Plan, load *measurement.Load) *int {
 	return new(0)
 }
 
-// assumedAdapterFindings says how many LoRA adapters a load is taken to have used, if nothing states that.
-func assumedAdapterFindings(plan *run.Plan, load *measurement.Load) (findings metrics.Findings) {
-	if plan.Pools[0].Engine.MaxLoRAs == 0 || numAdaptersOf(plan, load) != nil || len(load.Parts) == 0 {
-		return nil
+// findingsWithAdapters returns the findings of a load, given the plan's LoRA adapters. They say how many adapters the
+// load is taken to have used if nothing states that, and do not take listed adapters for several models.
+func findingsWithAdapters(plan *run.Plan, load *measurement.Load) metrics.Findings {
+	findings := slices.Clone(load.Findings)
+	if plan.Pools[0].Engine.MaxLoRAs == 0 || len(load.Parts) == 0 {
+		return findings
 	}
 
-	assignment, err := plan.AdaptersOf(load.Parts[0].Trace) // the simulation reports an error
-	if err == nil && assignment.IsDrawn {
-		findings.Add("trace_reading", "%s names no LoRA adapter, so its requests are assumed to have used %s: %s.",
-			load.Name, human.Plural(len(assignment.Names), "adapter"),
-			advice.On("trace.adapters", "set trace.adapters to their number, or to 0 for the base model"))
+	source := load.Source
+	if source == nil {
+		source = load.Parts[0].Trace
 	}
-	return findings
+	assignment, err := plan.AdaptersOf(source)
+	if err != nil { // the simulation reports it
+		return findings
+	}
+
+	switch {
+	case !assignment.IsDrawn || numAdaptersOf(plan, load) != nil:
+	case assignment.MayOverlookModels(source.Report()):
+		findings.Join(assignment.Findings(source.Report())...)
+	default:
+		warnOfAssumedAdapters(load.Name, len(assignment.Names), &findings)
+	}
+
+	ofReader := rundir.TraceFindings(source, true)
+	stillValid := rundir.TraceFindings(assignment.WithoutModelNote(source), true)
+	return slices.DeleteFunc(findings, func(finding metrics.Finding) bool {
+		return slices.Contains(ofReader, finding) && !slices.Contains(stillValid, finding)
+	})
+}
+
+func warnOfAssumedAdapters(fileName string, numAdapters int, findings *metrics.Findings) {
+	findings.Add("trace_reading", "%s names no LoRA adapter, so its requests are assumed to have used %s: %s.",
+		fileName, human.Plural(numAdapters, "adapter"),
+		advice.On("trace.adapters", "set trace.adapters to their number, or to 0 for the base model"))
 }

@@ -121,8 +121,7 @@ func prepareLoads(base *config.Base, paths []string, pace measurement.Pace, reru
 			correction.Findings.Join(metrics.NoEffect("--images",
 				load.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
-		correction.Findings.Join(load.Findings...)
-		correction.Findings.Join(assumedAdapterFindings(servers.plan, load)...)
+		correction.Findings.Join(findingsWithAdapters(servers.plan, load)...)
 	}
 	return correction, measurement.CheckStatedImages(correction.loads, &correction.Findings)
 }

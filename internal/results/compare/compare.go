@@ -15,7 +15,7 @@ import (
 )
 
 // Columns are the columns of per_request.csv that a comparison reads.
-var Columns = runs.Columns{Texts: []string{"bucket", "class", "reason"}, Numbers: slices.Concat(
+var Columns = runs.Columns{Texts: []string{"adapter", "bucket", "class", "reason"}, Numbers: slices.Concat(
 	[]string{
 		"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms",
 	},

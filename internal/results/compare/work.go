@@ -108,6 +108,7 @@ func (c *comparison) collectWorkFacts(r *comparedRun) ([]runFact, error) {
 	if c.Base.Live && c.New.Live && r.Setting("arrival.users").Exists() {
 		facts = append(facts, runFact{"spread of think times", human.Percent(r.Setting("arrival.think_spread").Num)})
 	}
+	facts = append(facts, c.adapterFacts(r)...)
 
 	// In a timed closed loop, the counts below depend on the system's speed, so they do not describe the workload.
 	if c.IsTimedLoop {

@@ -28,6 +28,8 @@ type Load struct {
 	Server       serverinfo.Report // what its file says of the server
 	Drafts       Drafts
 
+	// Source is the trace that was read. It is nil for a summary.
+	Source trace.Trace
 	// Parts are simulated one by one. Each starts on idle servers.
 	Parts []Part
 	// Instances counts the servers that a log names, each of which is a part; 0 if it names fewer than two.
@@ -297,6 +299,7 @@ func loadFromTrace(path string, t trace.Trace, result benchmarkResult, opts Opti
 	}
 	load.Drafts = result.drafts
 	load.RandomTokens = result.usesRandomTokens
+	load.Source = t
 	load.applyTraceReport(t, opts)
 	if opts.Pace != (Pace{}) {
 		load.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))

@@ -149,8 +149,8 @@ func (s Settings) NumToDraw() int {
 	return max(1, len(s.Listed))
 }
 
-// namesToDraw returns the first listed names, and makes up further ones if those are too few.
-func (s Settings) namesToDraw() []string {
+// NamesToDraw returns the first listed names, and makes up further ones if those are too few.
+func (s Settings) NamesToDraw() []string {
 	count := s.NumToDraw()
 	names := slices.Clone(s.Listed[:min(count, len(s.Listed))])
 	for number := len(names) + 1; len(names) < count; number++ {

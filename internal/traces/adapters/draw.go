@@ -12,7 +12,7 @@ import (
 // draw gives each conversation one of the adapters, all with the same probability. The choice is a hash of the
 // conversation's name. So every fleet and every excerpt gets the same one, and each copy draws anew, as a new user would.
 func (s Settings) draw(t trace.Trace, seed int64) (*Assignment, error) {
-	names := s.namesToDraw()
+	names := s.NamesToDraw()
 	var links conversationLinks
 	if len(names) > 1 {
 		var err error

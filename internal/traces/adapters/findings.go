@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -39,6 +40,12 @@ func (a *Assignment) Findings(report *trace.Report) (findings metrics.Findings) 
 			advice.On("engine.max_loras", enableLoRA))
 	case isNamed && s.Count != nil:
 		findings.Join(metrics.NoEffect("--adapters", "the trace names the adapters of its calls"))
+	case a.MayOverlookModels(report):
+		findings.Add("trace_reading",
+			"The requests are assumed to use %s, because the server command lists none of the trace's models as an adapter, and real servers may be far slower: %s.",
+			human.Plural(len(a.Names), "LoRA adapter"),
+			advice.On("trace.column.adapter",
+				"if all those models are adapters, name their column, as in --column adapter=model, and otherwise list the adapters in the command's --lora-modules or --lora-paths"))
 	case a.IsDrawn && s.Count == nil && len(s.Listed) == 0:
 		findings.Add("trace_reading",
 			"All requests are assumed to use one LoRA adapter, because neither the traffic nor the server command names any, and more adapters may be far slower: %s.",
@@ -53,6 +60,13 @@ func (a *Assignment) Findings(report *trace.Report) (findings metrics.Findings) 
 			"The log's sessions are inferred without regard to its adapters, which share no prefix, so the run may have fewer cache hits than the log: add a column with the session.")
 	}
 	return findings
+}
+
+// MayOverlookModels reports whether the adapters are a guess although the trace names several models. Those may be
+// adapters that the servers load at run time.
+func (a *Assignment) MayOverlookModels(report *trace.Report) bool {
+	isOnModels := func(note trace.Note) bool { return note.Code == tasks.SeveralModels }
+	return a.IsDrawn && a.settings.Count == nil && slices.ContainsFunc(report.AllNotes(), isOnModels)
 }
 
 // ExplainsModels reports whether the models that the calls name have turned out to be one model and its adapters.
