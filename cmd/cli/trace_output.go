@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
@@ -108,7 +109,7 @@ func (f *traceOutputFlags) save(ctx context.Context, cmd *cobra.Command, t trace
 		}
 		lossy, _ = dst.(lossySink)
 		if lossy != nil && f.strict {
-			dst = strictSink{lossy, f.format}
+			dst = strictSink{lossySink: lossy, format: f.format, mergesModels: tasks.HasNote(t, tasks.SeveralModels)}
 		}
 		dst, err = f.withExperts(cmd, dst, path, t.Report().Files)
 		if err != nil {
@@ -162,16 +163,26 @@ var errStrict = errors.New("--strict")
 type strictSink struct {
 	lossySink
 	format string
+	// mergesModels is set if the reader has said that it takes a log's models as one workload. Their names may be lost.
+	mergesModels bool
 }
 
 func (s strictSink) Write(t *trace.Task) error {
-	err := s.lossySink.Write(t)
-	if lost := s.LeftOut(); err == nil && len(lost) > 0 {
-		return usererr.New("%w allows no loss, but %s cannot hold a part of the node %q (%s)",
-			errStrict, s.format, s.FirstLoss(), lost[0].Reason).
+	if err := s.lossySink.Write(t); err != nil {
+		return err
+	}
+
+	kind, id := "node", s.FirstLoss()
+	for _, lost := range s.LeftOut() {
+		if s.mergesModels && lost.Reason == "model" {
+			kind, id = "task", t.ID // only the first loss has a known node
+			continue
+		}
+		return usererr.New("%w allows no loss, but %s cannot hold a part of the %s %q (%s)",
+			errStrict, s.format, kind, id, lost.Reason).
 			Remedy("Choose another --to, or remove --strict to leave that out.")
 	}
-	return err
+	return nil
 }
 
 // transformFlags are the flags of a command that reads a trace and writes another.
