@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
 // withMargin asks for the fleet of [steadyQuestion], whose calls keep 2.5 instances busy at the predicted speed.
@@ -47,6 +48,8 @@ func TestAMarginSizesForSlowerServersAndDescribesThePredictedOnes(t *testing.T) 
 }
 
 func TestAMarginEqualsASearchOnSlowerServers(t *testing.T) {
+	slow.Skip(t)
+
 	for seed := range uint64(3) {
 		question := randomQuestion(t, seed)
 		slowed := question

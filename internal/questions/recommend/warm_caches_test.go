@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
 func TestEmptyCachesAreTestedOnlyIfTheStartDecides(t *testing.T) {
+	slow.Skip(t)
+
 	// Prompts of 4,096 tokens arrive every 100 ms. Only a document's first prompt is slow.
 	documents := func(documentOf func(i int) int) string {
 		var lines string
