@@ -30,7 +30,7 @@ func numAdaptersOf(plan *run.Plan, load *measurement.Load) *int {
 // load is taken to have used if nothing states that, and do not take listed adapters for several models.
 func findingsWithAdapters(plan *run.Plan, load *measurement.Load) metrics.Findings {
 	findings := slices.Clone(load.Findings)
-	if plan.Pools[0].Engine.MaxLoRAs == 0 || len(load.Parts) == 0 {
+	if len(load.Parts) == 0 {
 		return findings
 	}
 
@@ -38,12 +38,19 @@ func findingsWithAdapters(plan *run.Plan, load *measurement.Load) metrics.Findin
 	if source == nil {
 		source = load.Parts[0].Trace
 	}
+	hasSlots := plan.Pools[0].Engine.MaxLoRAs > 0
+	if source == nil || (!hasSlots && !source.Report().HasAdapters) {
+		return findings
+	}
+
 	assignment, err := plan.AdaptersOf(source)
 	if err != nil { // the simulation reports it
 		return findings
 	}
 
 	switch {
+	case !hasSlots: // the prediction leaves out the load's adapters
+		findings.Join(assignment.Findings(source.Report())...)
 	case !assignment.IsDrawn || numAdaptersOf(plan, load) != nil:
 	case assignment.MayOverlookModels(source.Report()):
 		findings.Join(assignment.Findings(source.Report())...)
