@@ -5,6 +5,7 @@
 //	go run ./bench/release COMMIT [FOLDER...]       COMMIT may also be the path of a program
 //	go run ./bench/release -only ^docs/ COMMIT      only the scripts, pages and files whose names match
 //	go run ./bench/release -judge -figures 100      report on the kept outputs again, in more detail
+//	go run ./bench/release -drawn 200 COMMIT        drawn commands instead; -seed draws others
 //
 // The commands come from the scripts in cmd/cli/testdata/script and from the manual's sh blocks. Both are read from the
 // earlier commit, or from this checkout if a program is given. In each FOLDER, the data files are passed to the
@@ -22,9 +23,12 @@
 // number of commands that were left out for each reason. It does not compare text, the cells of CSV files, the lines of
 // a JSON Lines file after the 20th, or the numbers of stored trials and of commands that use a server. A person must
 // judge each difference. The exit status is 3 if a status changed or a field is gone, and 1 if the comparison failed.
+//
+// bench/README.md describes -drawn.
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -41,17 +45,23 @@ var (
 	prebuiltProgram = flag.String("built", "", "a program that was built from COMMIT, which spares building it")
 	after           = flag.String("after", "", "the commit or program to check; default: this checkout")
 	only            = flag.String("only", "",
-		"regular expression for the names of scripts, pages and files; default: all")
+		"regular expression for the names of scripts, pages and files, or for drawn commands; default: all")
 	limit = flag.Duration("limit", time.Minute,
 		"time limit of a command; today's build gets three times as long")
 	out = flag.String("out", filepath.Join("bench", "out"),
 		"folder for the programs, and for their outputs in release.jsonl")
 	reportOnly     = flag.Bool("judge", false, "run nothing, and report on the outputs in release.jsonl")
 	maxShownValues = flag.Int("figures", 4, "moved figures to show for each command")
+	numDrawn       = flag.Int("drawn", 0, "number of drawn cases to run instead of the scripts, pages and files")
+	seed           = flag.Uint64("seed", 1, "seed of the drawn cases")
 )
 
 func main() {
 	flag.Parse()
+	if *numDrawn > 0 {
+		os.Exit(runDrawn(flag.Args()))
+	}
+
 	recordsPath := filepath.Join(*out, "release.jsonl")
 	if !*reportOnly {
 		exitOnError(runAll(recordsPath, flag.Args()))
@@ -79,36 +89,54 @@ func exitOnError(err error) {
 	}
 }
 
-// runAll runs every command with both builds, and writes a record of each to recordsPath.
-func runAll(recordsPath string, args []string) error {
-	if len(args) == 0 {
-		return errors.New("want the earlier commit or program, and then any folders of inputs")
-	}
-
+// newRunner builds both programs. The caller must remove the runner's scratch folder.
+func newRunner(earlier string) *runner {
 	chosen, err := regexp.Compile(*only)
 	exitOnError(err)
 	scratch, err := os.MkdirTemp("", "reprise-release-")
 	exitOnError(err)
-	defer os.RemoveAll(scratch)
 	r := &runner{scratchDir: scratch, only: chosen, timeLimit: *limit}
 
+	r.oldProgram, err = builds.Program(cmp.Or(*prebuiltProgram, earlier), *out)
+	exitOnError(err)
+	r.newProgram, err = builds.Program(*after, *out)
+	exitOnError(err)
+	return r
+}
+
+// runDrawn compares the builds on drawn cases, and returns the exit status.
+func runDrawn(args []string) int {
+	if len(args) != 1 {
+		exitOnError(errors.New("-drawn takes the earlier commit or program, and no folders"))
+	}
+	r := newRunner(args[0])
+	defer os.RemoveAll(r.scratchDir)
+
+	hasChanges, err := r.compareDrawn(os.Stdout, *numDrawn, *seed)
+	exitOnError(err)
+	if hasChanges {
+		return 3
+	}
+	return 0
+}
+
+// runAll runs every command with both builds, and writes a record of each to recordsPath.
+func runAll(recordsPath string, args []string) (err error) {
+	if len(args) == 0 {
+		return errors.New("want the earlier commit or program, and then any folders of inputs")
+	}
 	earlier := args[0]
+	r := newRunner(earlier)
+	defer os.RemoveAll(r.scratchDir)
+
 	r.sourceDir, err = os.Getwd()
 	exitOnError(err)
 	if !builds.IsFile(earlier) {
-		r.sourceDir = filepath.Join(scratch, "source")
+		r.sourceDir = filepath.Join(r.scratchDir, "source")
 		exitOnError(os.Mkdir(r.sourceDir, 0o755))
 		_, err = builds.Extract(earlier, r.sourceDir)
 		exitOnError(err)
 	}
-
-	if *prebuiltProgram != "" {
-		earlier = *prebuiltProgram
-	}
-	r.oldProgram, err = builds.Program(earlier, *out)
-	exitOnError(err)
-	r.newProgram, err = builds.Program(*after, *out)
-	exitOnError(err)
 
 	// Fail on an unreadable folder before any command runs.
 	for _, folder := range args[1:] {

@@ -53,8 +53,7 @@ func readReport(records io.Reader, maxShown int) (*diffReport, error) {
 func (r *diffReport) add(record commandRecord, maxShown int) string {
 	title := record.Where + ": reprise " + strings.Join(record.Args, " ")
 	if record.Before.Status != record.After.Status {
-		change := strings.Replace(fmt.Sprintf("%d → %d", record.Before.Status, record.After.Status),
-			fmt.Sprint(statusKilled), "killed, as at the time limit", 1)
+		change := statusChange(record.Before.Status, record.After.Status)
 		lines := append([]string{title}, lastMessage(record.After.Stderr)...)
 		r.statusChanges[change] = append(r.statusChanges[change], strings.Join(lines, "\n      "))
 	}
@@ -83,6 +82,10 @@ func (r *diffReport) add(record commandRecord, maxShown int) string {
 		r.movesByGroup[group] = append(r.movesByGroup[group], strings.Join(lines, "\n      "))
 	}
 	return "by status, fields and figures"
+}
+
+func statusChange(before, after int) string {
+	return strings.Replace(fmt.Sprintf("%d → %d", before, after), fmt.Sprint(statusKilled), "killed, as at the time limit", 1)
 }
 
 // lastMessage returns the last line without indentation, and the indented remedies or bad rows below it.

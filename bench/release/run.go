@@ -63,23 +63,29 @@ type session struct {
 	stopFuncs        []func()
 }
 
+func (r *runner) session(dir string) *session {
+	// input.Confine keeps the program from following a URL that a file names.
+	env := []string{
+		"WORK=" + dir,
+		"HOME=/no-home",
+		"TMPDIR=" + r.scratchDir,
+		"HF_HUB_OFFLINE=1",
+		input.Confine(r.scratchDir),
+	}
+	return &session{runner: r, dir: dir, env: env}
+}
+
 // withSession calls play with a new session, unless -only leaves it out.
 func (r *runner) withSession(kind, name string, play func(*session)) {
-	s := &session{runner: r, kind: kind, name: name, dir: filepath.Join(r.scratchDir, "work")}
+	s := r.session(filepath.Join(r.scratchDir, "work"))
+	s.kind = kind
+	s.name = name
 	if !r.only.MatchString(name) {
 		s.recordSkip(nil, "whole scripts, pages or files that -only leaves out")
 		return
 	}
 
 	fmt.Fprintln(os.Stderr, name)
-	// input.Confine keeps the program from following a URL that a file names.
-	s.env = []string{
-		"WORK=" + s.dir,
-		"HOME=/no-home",
-		"TMPDIR=" + r.scratchDir,
-		"HF_HUB_OFFLINE=1",
-		input.Confine(r.scratchDir),
-	}
 	exitOnError(os.Mkdir(s.dir, 0o755))
 
 	play(s)
@@ -161,18 +167,24 @@ func (s *session) runBoth(args []string, startDir, resultDir string) commandReco
 	return record
 }
 
-// runProgram runs a program in the session's folder and environment, and kills it at the time limit.
+// command returns a command in the session's folder and environment.
+func (s *session) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = s.dir
+	cmd.Env = s.env
+	cmd.WaitDelay = time.Second
+	return cmd
+}
+
+// runProgram runs a program in the session, and kills it at the time limit.
 func (s *session) runProgram(limit time.Duration, program string, args ...string) buildResult {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir = s.dir
-	cmd.Env = s.env
+	cmd := s.command(ctx, program, args...)
 	cmd.Stdin = bytes.NewReader(s.stdin)
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
-	cmd.WaitDelay = time.Second
 
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		exitOnError(fmt.Errorf("%s: %w", s.name, err))
