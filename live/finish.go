@@ -193,6 +193,7 @@ func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
 	defer collector.close()
 	collector.fidelity = plan.Planned
 	collector.tasks.Judge(h.settings.SLA, plan.Alone.Of)
+	collector.tasks.DropWarmUpAtLimit(plan.WarmUpLimit)
 
 	// Release all calls first, and then apply the logged ends of calls and tools.
 	openCalls := h.registerCalls(collector)

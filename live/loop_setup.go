@@ -67,6 +67,7 @@ func (r *Replay) newLoopWith(
 
 	loop.collector = newCollector(s, r.guaranteedLevel(), files, r.classes)
 	loop.collector.tasks.DerivedWindow = r.derivesWindow
+	loop.collector.tasks.DropWarmUpAtLimit(r.work.WarmUpLimit())
 	loop.encoder = newEncoder(r.modes, func(ref nodeRef, payload *payload) error {
 		return r.buildCall(loop, ref, payload)
 	})

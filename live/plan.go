@@ -35,6 +35,8 @@ type repetitionPlan struct {
 	EarlierDrafts []draftreuse.EarlierPass `json:",omitempty"`
 	// MayDropHits is set if a server is no known engine, so that a missing count of cached tokens need not mean 0.
 	MayDropHits bool `json:",omitempty"`
+	// WarmUpLimit is the limit on calls at which the run drops its default warm-up, or 0.
+	WarmUpLimit int `json:",omitempty"`
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }
@@ -60,6 +62,7 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 		Classes:       r.classes,
 		Alone:         r.aloneMakespans,
 		EarlierDrafts: r.earlierDrafts,
+		WarmUpLimit:   r.work.WarmUpLimit(),
 		Planned: Fidelity{
 			PlannedCalls:  int64(report.Calls) + numPrimingCalls,
 			PlannedTokens: report.OutputTokens + numPrimingCalls,

@@ -68,6 +68,12 @@ type measureWindow struct {
 	awaitedTasks int
 	taskEndsMs   []float64
 	maxStartMs   float64
+
+	// While callsToLimit is set, a limit on calls may still end the run in its warm-up, which would then be dropped.
+	// It counts the calls that the limit has left.
+	callsToLimit *int
+	beganMs      float64 // the start of the warm-up
+	keepsEnd     bool    // without its warm-up, the window becomes longer
 }
 
 func newMeasureWindow(w Window) measureWindow {
@@ -98,6 +104,10 @@ func (w *measureWindow) addTaskEnd(atMs float64) {
 // resolveStart sets startMs once the tasks that ended before nowMs determine it. It returns false while more tasks are
 // awaited. nowMs is +Inf at the end of the run; if too few tasks have ended by then, the window never starts.
 func (w *measureWindow) resolveStart(nowMs float64) bool {
+	if w.callsToLimit != nil && !w.settleWarmUp(nowMs) {
+		return false
+	}
+
 	w.primingEnded = w.primingEnded || math.IsInf(nowMs, 1)
 	switch {
 	case w.awaitedTasks == 0:
@@ -110,9 +120,29 @@ func (w *measureWindow) resolveStart(nowMs float64) bool {
 	return w.awaitedTasks == 0
 }
 
+// settleWarmUp decides whether a warm-up that a limit may end is kept, and returns false while that is open. It is kept
+// once a call arrives after it. arrivalMs is +Inf at the end of the run.
+func (w *measureWindow) settleWarmUp(arrivalMs float64) bool {
+	hasEnded := math.IsInf(arrivalMs, 1)
+	isPriming := w.hasPriming && !w.primingEnded
+	if !hasEnded && (isPriming || arrivalMs <= w.startMs) {
+		return false
+	}
+
+	if hasEnded && *w.callsToLimit <= 0 {
+		if w.keepsEnd {
+			w.lengthMs += w.startMs - w.beganMs
+		}
+		w.startMs = w.beganMs
+		w.excludesStart = w.primingEnded
+	}
+	w.callsToLimit = nil
+	return true
+}
+
 // isStartFinal reports whether the start has become known and will not move any more.
 func (w *measureWindow) isStartFinal() bool {
-	return w.awaitedTasks == 0 && (w.primingEnded || !w.hasPriming)
+	return w.awaitedTasks == 0 && w.callsToLimit == nil && (w.primingEnded || !w.hasPriming)
 }
 
 func (w *measureWindow) endMs() float64 { return w.startMs + w.lengthMs }

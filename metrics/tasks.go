@@ -79,11 +79,22 @@ func NewTasks(w Window, write func(*Task) error) *Tasks {
 	return t
 }
 
+// DropWarmUpAtLimit makes a warm-up in seconds depend on the run. If the run sends its limit of maxCalls, and none of
+// them after the warm-up, it is measured from its start. 0 means no limit. Call it before the first Send, and after
+// setting DerivedWindow.
+func (t *Tasks) DropWarmUpAtLimit(maxCalls int) {
+	if maxCalls > 0 {
+		t.window.callsToLimit = &maxCalls
+		t.window.keepsEnd = t.DerivedWindow
+	}
+}
+
 // Close frees the samples.
 func (t *Tasks) Close() error { return t.spill.Close() }
 
 // Begin moves time 0 of the window to atMs. It is called before the first Release.
 func (t *Tasks) Begin(atMs float64) {
+	t.window.beganMs = atMs
 	t.window.startMs += atMs
 	t.window.primingEnded, t.window.excludesStart = true, t.window.excludesStart || t.window.isLimited
 	t.summary.Windowed = true
@@ -106,6 +117,10 @@ func (t *Tasks) Release(id string, calls int, atMs float64) *OpenTask {
 // recording, NaN if unknown. A call without a task is not counted.
 func (t *Tasks) Send(task *OpenTask, movedMs float64) {
 	t.sentCalls = append(t.sentCalls, sentCall{task, movedMs})
+	if calls := t.window.callsToLimit; calls != nil {
+		*calls--
+	}
+
 	if task != nil {
 		task.pendingCalls++
 	} else {

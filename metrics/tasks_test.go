@@ -111,6 +111,48 @@ func TestAWarmUpOfTasksEndsWithTheLastOfThemInTime(t *testing.T) {
 	expect.Equal(t, "the start", tasks.window.startMs, 2300)
 }
 
+// Each call takes 100 ms. The warm-up lasts 2 s, and the window 1 s more.
+func TestAWarmUpIsDroppedOnlyIfTheLimitsLastCallIsSentInIt(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		primedMs     float64
+		arrivalsMs   []float64
+		maxCalls     int
+		isDerived    bool
+		wantStartMs  float64
+		wantMeasured int64
+	}{
+		{name: "the limit ends it", arrivalsMs: []float64{0, 500, 1500}, maxCalls: 3, isDerived: true, wantMeasured: 3},
+		{name: "a given window keeps its length", arrivalsMs: []float64{0, 500, 1500}, maxCalls: 3, wantMeasured: 2},
+		{name: "a call follows it", arrivalsMs: []float64{0, 500, 2001}, maxCalls: 3, wantStartMs: 2000, wantMeasured: 1},
+		{name: "something else ends it", arrivalsMs: []float64{0, 500, 1950}, maxCalls: 4, wantStartMs: 2000, wantMeasured: 1},
+		{name: "there is no limit", arrivalsMs: []float64{0, 500, 1950}, wantStartMs: 2000, wantMeasured: 1},
+		{name: "it begins after priming", primedMs: 3000, arrivalsMs: []float64{3000, 4900}, maxCalls: 3, isDerived: true, wantStartMs: 3000, wantMeasured: 2},
+	} {
+		tasks := NewTasks(Window{WarmUp: &WarmUp{Seconds: new(2.0)}, Seconds: new(1.0)}, nil)
+		defer tasks.Close()
+		tasks.DerivedWindow = c.isDerived
+		tasks.DropWarmUpAtLimit(c.maxCalls)
+		if c.primedMs > 0 {
+			tasks.Send(nil, 0)
+			expect.NoError(t, tasks.Add(completedRow(0, c.primedMs), 0))
+			tasks.Begin(c.primedMs)
+		}
+
+		for _, arrivalMs := range c.arrivalsMs {
+			task := tasks.Release("a", 1, arrivalMs)
+			tasks.Send(task, 0)
+			expect.NoError(t, tasks.Add(completedRow(arrivalMs, arrivalMs+100), 100))
+			tasks.End(task, arrivalMs+100)
+		}
+		summary, err := tasks.Summary(1)
+
+		expect.NoError(t, err)
+		expect.Equal(t, c.name+": start", summary.StartMs, c.wantStartMs)
+		expect.Same(t, c.name+": measured calls", summary.Calls, c.wantMeasured)
+	}
+}
+
 func TestAWindowNeedsOneWarmUpAndALength(t *testing.T) {
 	for i, c := range []struct {
 		window Window

@@ -21,6 +21,10 @@ func (p *Prepared) ColdPartFindings() (findings metrics.Findings, err error) {
 	}
 
 	warmUp := p.Window.WarmUp
+	if p.mayEndInWarmUp() {
+		warmUp = &metrics.WarmUp{}
+	}
+
 	part := measuredPart{
 		fromMs:      fromMs,
 		toMs:        p.spec.partEndMs(),

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -21,6 +22,8 @@ type ResumeState struct {
 	// Legacy marks a folder of version 0.10.0 or earlier. Its runs ignore recorded cache salts, and store no
 	// workload, which is how such a folder is recognized.
 	Legacy bool
+	// LacksWarmUp is set if the runs have a warm-up of 0 s. Version 0.13.0 chose that in advance under some limits.
+	LacksWarmUp bool
 }
 
 // FindResumeState reads the first replay in the given run folders, even a killed one. It returns nil if they hold none.
@@ -33,9 +36,10 @@ func FindResumeState(dirs ...string) *ResumeState {
 		}
 
 		state := &ResumeState{
-			CacheSalt:  info.Get("config.cache_salt").Str,
-			PromptSalt: info.Get("live.prompt_salt").Str,
-			Legacy:     !info.Get("live.workload").Exists(),
+			CacheSalt:   info.Get("config.cache_salt").Str,
+			PromptSalt:  info.Get("live.prompt_salt").Str,
+			Legacy:      !info.Get("live.workload").Exists(),
+			LacksWarmUp: info.Get("config.metrics.warm_up.seconds").Raw == "0",
 		}
 		if spread := info.Get("config.arrival.think_spread"); spread.Exists() {
 			state.ThinkSpread = &spread.Num
@@ -83,5 +87,8 @@ func (r *ResumeState) ThinkSpreadFor(requested *float64) *float64 {
 // Restore returns spec under the rules of the version that began the folder. r is nil for a new folder.
 func (r *ResumeState) Restore(spec Spec) Spec {
 	spec.fixedOrder = r.IsLegacy() && spec.Arrival.Users != nil
+	if r != nil && r.LacksWarmUp && spec.Limits.Requests != nil && spec.Arrival.Rate == nil {
+		spec.Window.WarmUp = cmp.Or(spec.Window.WarmUp, &metrics.WarmUp{Seconds: new(0.0)})
+	}
 	return spec
 }

@@ -1,75 +1,31 @@
 package work
 
-import (
-	"math"
+import "github.com/reprise-sim/reprise/metrics"
 
-	"github.com/reprise-sim/reprise/internal/base/minheap"
-	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/workload"
-)
-
-// warmUpWithinLimits returns a shorter warm-up if the limits would end the run before its default warm-up does, and
-// otherwise nil. A limit on time keeps a quarter for the warm-up, as a duration does. A limit on requests keeps none,
-// because the servers decide when it is reached.
-func (p *Prepared) warmUpWithinLimits() *metrics.WarmUp {
-	warmUp, limits := p.Window.WarmUp, p.spec.Limits
-	if warmUp == nil || warmUp.Seconds == nil || *warmUp.Seconds == 0 {
+// warmUpWithinTimeLimit returns a shorter warm-up if the limit on time would end the run in its default warm-up, and
+// otherwise nil. That limit keeps a quarter for the warm-up, as a duration does.
+func (p *Prepared) warmUpWithinTimeLimit() *metrics.WarmUp {
+	limitMs := p.spec.Limits.MaxSimTimeMs
+	if limitMs == nil || *limitMs > warmUpMs(p.Window) {
 		return nil
 	}
-
-	var shorter *metrics.WarmUp
-	warmUpS := *warmUp.Seconds
-	if maxMs := limits.MaxSimTimeMs; maxMs != nil && *maxMs <= 1000*warmUpS {
-		warmUpS = *maxMs / 1000 / 4
-		shorter = &metrics.WarmUp{Seconds: &warmUpS}
-	}
-	if limits.Requests != nil && p.reachesLimitWithin(1000*warmUpS) {
-		return &metrics.WarmUp{Seconds: new(0.0)}
-	}
-	return shorter
+	return &metrics.WarmUp{Seconds: new(*limitMs / 1000 / 4)}
 }
 
-// fastTokenMs is the TPOT of a fast server.
-const fastTokenMs = 10
+// WarmUpLimit returns the limit on requests if it may end the run in a default warm-up, and otherwise 0. Only the
+// servers decide whether it does, so the run itself then drops the warm-up; see [metrics.Tasks.DropWarmUpAtLimit].
+func (p *Prepared) WarmUpLimit() int {
+	isDefault := p.spec.Window.WarmUp == nil && warmUpMs(p.Window) > 0
 
-// imaginedCall is a call on a server that needs fastTokenMs for each output token.
-type imaginedCall struct {
-	row, outputTokens int32
-	endMs             float64
+	// A pilot run sizes a warm-up only if the limit leaves room for the window too.
+	isFromPilot := p.Generated != nil && p.Generated.HasSlowTurns()
+	if !isDefault || isFromPilot || p.spec.Limits.Requests == nil {
+		return 0
+	}
+	return *p.spec.Limits.Requests
 }
 
-func (c imaginedCall) Before(other imaginedCall) bool { return c.endMs < other.endMs }
-
-// reachesLimitWithin reports whether a fast server would get the last request that the limit allows before a time.
-// After an error it returns false, and the run itself reports that error.
-func (p *Prepared) reachesLimitWithin(ms float64) bool {
-	driver, err := workload.New(p.Played, p.DriverArrival, p.spec.Limits, p.DriverOptions...)
-	if err != nil {
-		return false
-	}
-	defer driver.Close()
-
-	var running minheap.Of[imaginedCall]
-	var released []workload.Call
-	for driver.Counts().Offered < *p.spec.Limits.Requests {
-		nextEndMs := math.Inf(1)
-		if len(running) > 0 {
-			nextEndMs = running[0].endMs
-		}
-		nowMs := min(nextEndMs, driver.Next())
-		if nowMs >= ms {
-			return false
-		}
-
-		if nowMs == nextEndMs {
-			call := running.Pop()
-			driver.Done(call.row, workload.Outcome{Status: metrics.Completed, OutputTokens: call.outputTokens}, nowMs)
-		}
-		released = driver.Release(nowMs, released[:0])
-		for _, call := range released {
-			tokens := call.Task.Nodes[call.Node].OutputTokens
-			running.Push(imaginedCall{call.Row, tokens, nowMs + float64(fastTokenMs*float64(tokens))})
-		}
-	}
-	return true
+// mayEndInWarmUp reports whether a fast server would drop the warm-up. It is for what must be decided before the run.
+func (p *Prepared) mayEndInWarmUp() bool {
+	return p.WarmUpLimit() > 0 && p.reachesLimitWithin(warmUpMs(p.Window))
 }

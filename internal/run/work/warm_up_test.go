@@ -1,25 +1,26 @@
 package work
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
+	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Two users of conversationTrace send four calls in 5 s, so their default warm-up of 300 s has about 240 calls.
-func TestADefaultWarmUpShrinksOnlyIfTheLimitsEndTheRunInIt(t *testing.T) {
+func TestOnlyADefaultWarmUpYieldsToTheLimits(t *testing.T) {
 	for _, c := range []struct {
 		limits, window string
 		warmUpS        float64
+		warmUpLimit    int
 	}{
 		{limits: `{}`, window: `{}`, warmUpS: 300},
-		{limits: `{"requests": 1000}`, window: `{}`, warmUpS: 300},
-		{limits: `{"requests": 100}`, window: `{}`, warmUpS: 0},
+		{limits: `{"requests": 100}`, window: `{}`, warmUpS: 300, warmUpLimit: 100},
 		{limits: `{"max_sim_time_ms": 301000}`, window: `{}`, warmUpS: 300},
 		{limits: `{"max_sim_time_ms": 300000}`, window: `{}`, warmUpS: 75},
-		{limits: `{"max_sim_time_ms": 200000, "requests": 100}`, window: `{}`, warmUpS: 50},
-		{limits: `{"max_sim_time_ms": 200000, "requests": 10}`, window: `{}`, warmUpS: 0},
+		{limits: `{"max_sim_time_ms": 200000, "requests": 10}`, window: `{}`, warmUpS: 50, warmUpLimit: 10},
 		{limits: `{"requests": 10}`, window: `{"warm_up": {"seconds": 60}}`, warmUpS: 60},
 	} {
 		spec := specWith(t, `{"arrival": {"users": 2}, "limits": `+c.limits+`, "window": `+c.window+`}`)
@@ -28,7 +29,42 @@ func TestADefaultWarmUpShrinksOnlyIfTheLimitsEndTheRunInIt(t *testing.T) {
 
 		expect.NoError(t, err)
 		expect.Equal(t, c.limits, *prepared.Window.WarmUp.Seconds, c.warmUpS)
+		expect.Equal(t, c.limits+": the limit that drops it", prepared.WarmUpLimit(), c.warmUpLimit)
 		expect.Equal(t, "the warm-up that is stored", prepared.Repeatable().Window.WarmUp, spec.Window.WarmUp)
+	}
+}
+
+func TestGeneratedTrafficStoresItsWarmUpUnlessALimitMayDropIt(t *testing.T) {
+	for _, c := range []struct {
+		limits   string
+		turnS    float64
+		isStored bool
+	}{
+		{limits: `{}`, isStored: true},
+		{limits: `{"requests": 2000}`, turnS: 20},
+		{limits: `{"requests": 2000}`, turnS: 200, isStored: true}, // three turns take over 300 s
+	} {
+		spec := specWith(t, `{"arrival": {"users": 2}, "limits": `+c.limits+`}`)
+		spec.Generated = &frommeans.Traffic{Input: 100, Output: 5, TurnS: c.turnS}
+
+		prepared, err := Prepare(spec)
+
+		expect.NoError(t, err)
+		expect.Equal(t, c, prepared.Repeatable().Window.WarmUp != nil, c.isStored)
+	}
+}
+
+func TestAFolderThatBeganWithoutAWarmUpResumesWithoutOne(t *testing.T) {
+	spec := specWith(t, `{"arrival": {"users": 2}, "limits": {"requests": 10}}`)
+	for config, wantS := range map[string]float64{`{"warm_up": {"seconds": 0}}`: 0, `{"warm_up": {"seconds": 300}}`: 300} {
+		dir := t.TempDir()
+		info := `{"live": {"workload": {}}, "config": {"metrics": ` + config + `}}`
+		expect.NoError(t, os.WriteFile(filepath.Join(dir, rundir.InfoFile), []byte(info), 0o644))
+
+		prepared, err := Prepare(FindResumeState(dir).Restore(spec))
+
+		expect.NoError(t, err)
+		expect.Equal(t, config, *prepared.Window.WarmUp.Seconds, wantS)
 	}
 }
 

@@ -63,6 +63,9 @@ func MinClosedLoopCalls(slots float64) int { return int(max(minTurns*slots, minS
 // usersWarmUpS is the default warm-up of a population of users, which equals the default cap on idle time.
 const usersWarmUpS = 300
 
+// HasSlowTurns reports whether the simulated turns are too slow for the default warm-up of users.
+func (t *Traffic) HasSlowTurns() bool { return warmUpConversations*t.TurnS > usersWarmUpS }
+
 // maxCalls limits a run, whose calls are all drawn before it starts.
 const maxCalls = 5_000_000
 
@@ -147,7 +150,7 @@ func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window,
 	profile := *cmp.Or(arrivals.Profile, &workload.Profile{})
 	switch {
 	case profile.DurationS != nil:
-	case arrivals.Users != nil && warmUpConversations*t.TurnS > usersWarmUpS: // users begin inside their conversations
+	case arrivals.Users != nil && t.HasSlowTurns(): // users begin inside their conversations
 		fillWindow(window, t.TurnS, windowS)
 	case arrivals.Users != nil: // a population chooses its own warm-up
 		window.Seconds = cmp.Or(window.Seconds, &windowS)
