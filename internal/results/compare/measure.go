@@ -12,13 +12,14 @@ import (
 
 // Measure names and defines a figure.
 type Measure struct {
-	Key        string `json:"key"`
-	Label      string `json:"label"`
-	Unit       string `json:"unit"`
-	Definition string `json:"definition"`
-	Summary    string `json:"summary_key"` // path in summary.json; "" if it has none
-	Common     bool   `json:"-"`           // printed without --all
-	InSLO      bool   `json:"-"`           // an objective of some run limits it
+	Key        string  `json:"key"`
+	Label      string  `json:"label"`
+	Unit       string  `json:"unit"`
+	Definition string  `json:"definition"`
+	Summary    string  `json:"summary_key"` // path in summary.json; "" if it has none
+	Common     bool    `json:"-"`           // printed without --all
+	InSLO      bool    `json:"-"`           // an objective of some run limits it
+	LimitMs    float64 `json:"-"`           // of that objective
 
 	subject  string   // the label without its statistic; "" if it has none
 	latency  *Latency // nil for a rate or a fraction

@@ -2,6 +2,7 @@ package compare
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -78,13 +79,16 @@ func (c *comparison) defaultPrimary() []string {
 }
 
 // withObjectives makes the statistics that the runs' objectives limit the primary figures of their latencies. A latency
-// keeps its tail only if a plain limit bounds it too.
+// keeps its tail if a plain limit bounds it too, or if its objectives cannot be tested.
 func (c *comparison) withObjectives(defaults []string) []string {
-	objectiveKeys := lists.Filter(c.objectiveKeys(), c.allSummariesHave)
+	objectiveKeys := lists.Filter(slices.Sorted(maps.Keys(c.objectiveLimits())), c.allSummariesHave)
+	hasOneSimulation := !c.Base.Live && c.Pairing == nil
 	isReplaced := func(key string) bool {
 		_, latency, _ := strings.Cut(key, "_")
-		hasObjective := slices.ContainsFunc(objectiveKeys, func(k string) bool { return strings.HasSuffix(k, "_"+latency) })
-		return hasObjective && !c.hasPlainLimit(latency)
+		replaces := func(objective string) bool {
+			return strings.HasSuffix(objective, "_"+latency) && !(hasOneSimulation && needsSeveralRuns(objective))
+		}
+		return slices.ContainsFunc(objectiveKeys, replaces) && !c.hasPlainLimit(latency)
 	}
 	keys := append(slices.DeleteFunc(slices.Clone(defaults), isReplaced), objectiveKeys...)
 
@@ -103,25 +107,26 @@ func (c *comparison) hasPlainLimit(latency string) bool {
 	})
 }
 
-// objectiveKeys lists the figures that an objective of some run limits. Rare statistics are no figures.
-func (c *comparison) objectiveKeys() (keys []string) {
+// objectiveLimits returns the tightest limit of each figure that an objective of some run limits. Rare statistics are no
+// figures.
+func (c *comparison) objectiveLimits() (limitsMs map[string]float64) {
+	limitsMs = map[string]float64{}
 	for _, r := range c.allRuns {
 		for _, o := range r.Targets().ObjectivesFor("") {
 			if key, err := FigureKey(o.Statistic + "_" + o.Metric); err == nil {
-				keys = lists.AppendMissing(keys, key)
+				limitsMs[key] = min(o.LimitMs, cmp.Or(limitsMs[key], math.Inf(1)))
 			}
 		}
 	}
-	return keys
+	return limitsMs
 }
 
 // markObjectives makes the figures that an objective limits appear by default.
 func (c *comparison) markObjectives() {
-	keys := c.objectiveKeys()
+	limitsMs := c.objectiveLimits()
 	for i := range c.Figures {
-		if f := &c.Figures[i]; slices.Contains(keys, f.Key) {
-			f.InSLO = true
-			f.Common = true
-		}
+		f := &c.Figures[i]
+		f.LimitMs, f.InSLO = limitsMs[f.Key]
+		f.Common = f.Common || f.InSLO
 	}
 }

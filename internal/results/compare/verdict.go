@@ -186,7 +186,7 @@ func (c *comparison) testChange(
 		return change, "per_request.csv has too few values"
 	}
 
-	if f.Key == "mean_ttft" {
+	if needsSeveralRuns(f.Key) {
 		change.P = math.NaN()
 		if f.Primary {
 			return change, "with one run a side, its 95 % interval holds in only 79 to 91 % of cases" + needsSeeds +
@@ -195,6 +195,9 @@ func (c *comparison) testChange(
 	}
 	return change, ""
 }
+
+// needsSeveralRuns reports whether a figure's interval from the parts of one run is too narrow for a verdict.
+func needsSeveralRuns(key string) bool { return key == "mean_ttft" }
 
 // extremeChange handles a figure that is 0 in some run, or a percentile that falls among the lost
 // requests. Only the sign of the change is meaningful.

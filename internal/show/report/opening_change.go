@@ -308,11 +308,26 @@ func allWithinModelError(c *compare.Result) bool {
 	return len(primary) > 0 && page.All(primary, isHidden)
 }
 
-// awaitsObjective reports whether the statistic of an objective could not be tested, and no other objective decides.
-// Figures that the SLO does not limit must then name no winner, since a change can help a mean and hurt the tail.
+// awaitsObjective reports whether the statistic of an objective could not be tested, and the other figures cannot stand
+// in for it: none of them decides, or the objective overrules one that does.
 func awaitsObjective(c *compare.Result) bool {
-	objectives := lists.Filter(c.Figures, func(f compare.Figure) bool { return f.Primary && f.InSLO })
-	isUntested := func(f compare.Figure) bool { return f.Verdict == "" }
-	decides := func(f compare.Figure) bool { return f.Verdict.Better() || f.Verdict.Worse() }
-	return slices.ContainsFunc(objectives, isUntested) && !slices.ContainsFunc(objectives, decides)
+	untested := lists.Filter(c.Figures, func(f compare.Figure) bool { return f.Primary && f.InSLO && f.Verdict == "" })
+	deciding := lists.Filter(c.Figures, func(f compare.Figure) bool {
+		return f.Primary && (f.Verdict.Better() || f.Verdict.Worse())
+	})
+	if slices.ContainsFunc(deciding, func(f compare.Figure) bool { return f.InSLO }) {
+		return false
+	}
+
+	return slices.ContainsFunc(untested, func(objective compare.Figure) bool {
+		return len(deciding) == 0 || slices.ContainsFunc(deciding, func(f compare.Figure) bool { return overrules(objective, f) })
+	})
+}
+
+// overrules reports whether an untested objective favours the other side than a figure, where that matters: a side
+// misses the objective, or the figure is the tail of the same latency, which a change can hurt while it helps the mean.
+func overrules(objective, f compare.Figure) bool {
+	favoursOtherSide := (objective.New < objective.Base) != f.Verdict.Better()
+	isMissed := float64(max(objective.Base, objective.New)) > objective.LimitMs
+	return favoursOtherSide && (isMissed || objective.Subject() == f.Subject())
 }
