@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +57,9 @@ func (p linePart) wordsWithoutSecrets(secrets *servercmd.Variables) []string {
 	return words
 }
 
+// commandSigns matches a flag, or a variable with words after it, as only a command line has them.
+var commandSigns = regexp.MustCompile(`\s-|(^|\s)\w+=\S*\s`)
+
 // hideSecrets returns the value of a flag with placeholders for its secrets.
 func hideSecrets(secrets *servercmd.Variables, flag, value string) string {
 	name, headerValue, hasName := strings.Cut(value, ":")
@@ -64,7 +68,7 @@ func hideSecrets(secrets *servercmd.Variables, flag, value string) string {
 		return name + ": " + secrets.HideAll(name, strings.TrimSpace(headerValue))
 	case flag == "header", flag == "salt", flag == "cache-salt" && !slices.Contains(cacheSaltScopes, value):
 		return secrets.HideAll(flag, value)
-	case strings.Contains(value, " -"):
+	case commandSigns.MatchString(value):
 		return secrets.HideInCommand(flag, value)
 	}
 

@@ -428,16 +428,32 @@ func TestACheckHasNoSideEffect(t *testing.T) {
 
 func TestAPrintedCommandHasVariablesInPlaceOfSecrets(t *testing.T) {
 	for typed, want := range map[string]string{
-		"replay --header 'X-Tenant: s3cret' --header=Key:s3cret2":   `replay --header 'X-Tenant: '"$X_TENANT" '--header=Key: '"$KEY"`,
-		"replay --target 'http://a:1/v1?k=s3cret'":                  `replay --target "$TARGET"`,
-		"replay --target me:s3cret@localhost:1":                     `replay --target "$TARGET"`,
-		"trace redact a --salt 1234":                                `trace redact a --salt "$SALT"`,
-		"simulate --server-command 'vllm serve m --api-key s3cret'": `simulate --server-command 'vllm serve m --api-key '"$API_KEY"`,
-		"record -- env HF_TOKEN=s3cret agent --password s3cret2":    `record -- env HF_TOKEN="$VALUE_HF_TOKEN" agent --password "$PASSWORD"`,
-		"record --experts-per-token 8 -o a":                         `record --experts-per-token 8 -o a`,
+		"replay --header 'X-Tenant: s3cret' --header=Key:s3cret2":      `replay --header 'X-Tenant: '"$X_TENANT" '--header=Key: '"$KEY"`,
+		"replay --target 'http://a:1/v1?k=s3cret'":                     `replay --target "$TARGET"`,
+		"replay --target me:s3cret@localhost:1":                        `replay --target "$TARGET"`,
+		"trace redact a --salt 1234":                                   `trace redact a --salt "$SALT"`,
+		"simulate --server-command 'vllm serve m --api-key s3cret'":    `simulate --server-command 'vllm serve m --api-key '"$API_KEY"`,
+		"record -- env HF_TOKEN=s3cret agent --password s3cret2":       `record -- env HF_TOKEN="$VALUE_HF_TOKEN" agent --password "$PASSWORD"`,
+		"simulate --server-command 'VLLM_API_KEY=s3cret vllm serve m'": `simulate --server-command VLLM_API_KEY="$VLLM_API_KEY"' vllm serve m'`,
+		"record -- sh -c 'HF_TOKEN=s3cret python agent.py'":            `record -- sh -c HF_TOKEN="$HF_TOKEN"' python agent.py'`,
+		"record --experts-per-token 8 -o a":                            `record --experts-per-token 8 -o a`,
 	} {
 		text, _ := parseCommandLine(newRoot(), wordsOf(t, typed)).text()
 
 		expect.Equal(t, typed, text, "reprise "+want)
+	}
+}
+
+func TestTheValueOfAnUnknownFlagIsNotQuotedIfItMayBeAPassword(t *testing.T) {
+	const replay = "replay --target http://127.0.0.1:1 --input 100 --output 10 --rate 1 "
+	for _, flag := range []string{"-u team:s3cret", "--user team:s3cret", "--user=team:s3cret", "--usr team:s3cret", "--user s3cret9"} {
+		for _, format := range []string{"", " --json"} {
+			var output strings.Builder
+
+			status := run(strings.Fields(replay+flag+format), nil, &output, &output)
+
+			expect.Equal(t, flag+": status", status, exitBadInput)
+			expect.Equal(t, output.String(), strings.Contains(output.String(), "s3cret"), false)
+		}
 	}
 }

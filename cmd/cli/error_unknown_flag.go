@@ -82,10 +82,19 @@ func (u *unknownFlag) meaning() (m meaning, found bool) {
 	case u.numFailed < len(u.meanings):
 		return u.meanings[u.numFailed], true
 	case u.meanings != nil && (!u.isGuess || u.meanings[0].spelling != ""):
-		return u.meanings[0], true
+		// Trying the value again would get it quoted in a refusal.
+		m = u.meanings[0]
+		m.isCorrection = m.isCorrection && !mayBePassword(u.part.value)
+		return m, true
 	}
 	return meaning{}, false
 }
+
+// passwordForm matches USER:PASSWORD, as curl takes it, and a word in which a digit follows letters.
+var passwordForm = regexp.MustCompile(`[:=]|^\S*\pL{2}\S*\d\S*$`)
+
+// mayBePassword is for a value that no meaning of its flag takes.
+func mayBePassword(value string) bool { return passwordForm.MatchString(value) }
 
 func (u *unknownFlag) tryNextMeaning() { u.numFailed++ }
 
