@@ -116,6 +116,7 @@ func readSources(sources Sources) (*Config, error) {
 	}
 	cfg.assignRoles()
 	cfg.applyArguments(&sources)
+	cfg.fitSearchWindowToDuration()
 	cfg.flagSync().applyDependentInputs()
 	if sources.LikeServer != nil && cfg.keyTracker.Err() == nil {
 		if err := cfg.applyRecordedServer(sources.LikeServer); err != nil {
@@ -154,6 +155,22 @@ func (c *Config) applyArguments(s *Sources) {
 		if origin, _ := c.keyTracker.Written(key); origin.Kind != keys.Server {
 			c.serverSync().yieldToKey(key, c.userServers.sourceKind == keys.File && key != numInstancesKey)
 		}
+	}
+}
+
+// fitSearchWindowToDuration drops the window in a search's answer if an argument gives a duration that cannot hold it.
+// The window is then that of a longer run, and would leave no time for the default warm-up.
+func (c *Config) fitSearchWindowToDuration() {
+	const windowKey, durationKey = "metrics.window_s", "arrival.profile.duration_s"
+	if !c.isFromSearch || c.Metrics.Seconds == nil || c.Arrival.Profile == nil || c.Arrival.Profile.DurationS == nil {
+		return
+	}
+
+	window, _ := c.keyTracker.Written(windowKey)
+	duration, _ := c.keyTracker.Written(durationKey)
+	if window.Kind == keys.File && duration.Kind != keys.File && *c.Metrics.Seconds >= *c.Arrival.Profile.DurationS {
+		c.keyTracker.Forget(windowKey)
+		c.Metrics.Seconds = nil
 	}
 }
 

@@ -71,5 +71,5 @@ func isAnswerOfSearch(file string) bool {
 	case rundir.InfoFile:
 		return storedFindings(dir).Of(metrics.Note).Has("log_differs")
 	}
-	return name == study.BestTrialFile
+	return name == study.BestTrialFile || name == study.LongerRunFile
 }

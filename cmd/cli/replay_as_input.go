@@ -4,10 +4,14 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/shell"
@@ -18,7 +22,6 @@ import (
 // checkReplayInputs rejects the folder of several replays as an input, and that of a sweep unless its best trial is to be
 // repeated. For a single replay with a prediction, it remarks that only the workload is used, and not the fleet.
 func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
-	repeating := map[string]string{"replay": "replaying", "simulate": "simulating"}[cmd.Name()]
 	for _, dir := range args {
 		if filepath.Base(dir) == rundir.InfoFile {
 			dir = filepath.Dir(dir)
@@ -26,12 +29,9 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 		if first := firstOfSeveralReplays(dir); first != "" {
 			return usererr.New("%s holds several replays", dir).Remedy("Give one of them, such as %s.", first)
 		}
-		switch bestTrial := filepath.Join(dir, study.BestTrialFile); {
-		case !isSweepFolder(dir):
-		case repeating == "" || !input.Exists(bestTrial):
+		isRepeated := repeatingVerbs[cmd.Name()] != "" && input.Exists(filepath.Join(dir, study.BestTrialFile))
+		if isSweepFolder(dir) && !isRepeated {
 			return sweepFolderError(dir)
-		case !quiet:
-			printRemark(cmd.ErrOrStderr(), repeating+" the sweep's best trial, "+bestTrial)
 		}
 
 		if prediction := runs.PredictionOf(dir); isRun(dir) && prediction != "" && !quiet {
@@ -40,6 +40,38 @@ func checkReplayInputs(cmd *cobra.Command, args []string, quiet bool) error {
 		}
 	}
 	return nil
+}
+
+// repeatingVerbs holds the commands that repeat the best trial of a sweep's folder.
+var repeatingVerbs = map[string]string{"replay": "replaying", "simulate": "simulating"}
+
+// chooseFileOfSweep says which file stands for a sweep's folder among the arguments. A simulation takes the longer run
+// that has the sweep's figures, unless the command gives the run a length of its own.
+func chooseFileOfSweep(cmd *cobra.Command, args []string, sources *config.Sources, quiet bool) {
+	i := slices.IndexFunc(args, isSweepFolder)
+	if i < 0 {
+		return
+	}
+
+	longerRun := sweep.LongerRunIn(args[i])
+	if cmd.Name() == "simulate" && longerRun != "" && !setsRunLength(sources) {
+		sources.File = longerRun
+	}
+	if !quiet {
+		printRemark(cmd.ErrOrStderr(), repeatingVerbs[cmd.Name()]+" the sweep's best trial, "+sources.File)
+	}
+}
+
+func setsRunLength(sources *config.Sources) bool {
+	assignments := slices.Clone(sources.Set)
+	for _, short := range sources.Short {
+		assignments = append(assignments, short.Set)
+	}
+
+	return slices.ContainsFunc(assignments, func(assignment string) bool {
+		key, _, _ := strings.Cut(assignment, "=")
+		return keys.Within(key, "arrival.profile") || keys.Within(key, "limits") || keys.Within(key, "metrics")
+	})
 }
 
 func sweepFolderError(dir string) *usererr.Error {

@@ -99,6 +99,10 @@ func (f *runFlags) configSources(cmd *cobra.Command, args []string) (sources con
 	if f.likeServer {
 		sources.LikeServer = func(string) {} // discard the remarks, which --verbose shows anyway
 	}
-	err = f.keyFlags.applyToSources(cmd.Flags(), &sources)
-	return sources, err
+	if err := f.keyFlags.applyToSources(cmd.Flags(), &sources); err != nil {
+		return sources, err
+	}
+
+	chooseFileOfSweep(cmd, args, &sources, f.quiet)
+	return sources, nil
 }

@@ -269,7 +269,7 @@ func writeResults(dir string, s *study.Sweep) error {
 	if err != nil {
 		return err
 	}
-	return results.WriteSweep(s, nil)
+	return results.WriteSweep(s, sweep.TrialFiles{})
 }
 
 // replaceOld moves a finished sweep into the folder that it overwrites. It removes all old loads before it moves the

@@ -15,8 +15,16 @@ import (
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
-// ConfigOf returns the configuration file of a row's trial, with paths relative to dir.
-func (tb *TrialBuilder) ConfigOf(base *config.Base, row *study.Row, dir string) ([]byte, error) {
+// TrialFiles holds the configuration files of a sweep's best trial.
+type TrialFiles struct {
+	// BestTrial has the length and the seed that the user asked for.
+	BestTrial []byte
+	// LongerRun repeats the longer run that confirmed its load. It is nil unless keys can describe such a run.
+	LongerRun []byte
+}
+
+// FilesOf returns the configuration files of a row's trial, with paths relative to dir.
+func (tb *TrialBuilder) FilesOf(base *config.Base, row *study.Row, dir string) (files TrialFiles, err error) {
 	var assignments []keys.Assignment
 	if base.Written().SLA != nil {
 		assignments = append(assignments, newAssignment(Attain, tb.Target.Attain))
@@ -24,26 +32,36 @@ func (tb *TrialBuilder) ConfigOf(base *config.Base, row *study.Row, dir string) 
 	for _, setting := range row.Settings {
 		assignments = append(assignments, newAssignment(setting.Key, string(setting.Value)).As(keys.Varied))
 	}
-
 	varied, err := base.With(assignments...)
 	if err != nil {
-		return nil, err
+		return files, err
+	}
+
+	fileOf := func(repetition Repetition, comment string) ([]byte, error) {
+		point, err := repetition.Point(tb, varied)
+		if err != nil {
+			return nil, err
+		}
+		return append([]byte(comment), point.ConfigFile(point.Base, dir)...), nil
 	}
 
 	// Keys can lengthen an endless load, but cannot repeat a log.
 	stored, _ := tb.repetitionsByDigest.Load(row.Digest)
 	repetition, _ := stored.(Repetition)
 	comment := ""
-	if row.Longer && !repetition.endless {
+	switch {
+	case row.Longer && repetition.endless:
+		comment = launch.Comment("The sweep's figures for this load come from a longer run with the next seed, which " +
+			study.LongerRunFile + " repeats. Those of this file differ a little.")
+		files.LongerRun, err = fileOf(repetition, "")
+	case row.Longer:
 		comment = launch.Comment("The sweep ran this load on copies of the trace, end to end. This file has the trace once, so its figures differ a little.")
-		repetition = Repetition{}
 	}
 
-	point, err := repetition.Point(tb, varied)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		files.BestTrial, err = fileOf(Repetition{}, comment)
 	}
-	return append([]byte(comment), point.ConfigFile(point.Base, dir)...), nil
+	return files, err
 }
 
 // ConfigFile returns a configuration of the point as a file for a study's folder. The file has no server command, so it

@@ -48,7 +48,7 @@ func (f *Folder) checkUnedited() error {
 
 // isEdited reports whether one of the command's editable files exists, and is not as it was written.
 func (f *Folder) isEdited(name string) bool {
-	if name == study.BestTrialFile && f.hasFile(name) {
+	if (name == study.BestTrialFile || name == study.LongerRunFile) && f.hasFile(name) {
 		text, _ := f.readFile(name)
 		_, config, _ := bytes.Cut(text, []byte("\n"))
 		return !bytes.Equal(text, withChecksum(config))
@@ -60,6 +60,16 @@ func (f *Folder) isEdited(name string) bool {
 	checksums, _ := os.ReadFile(f.path(checksumFile)) // without checksums, every file counts as edited
 	text, err := f.readFile(name)
 	return err != nil || !strings.Contains(string(checksums), ChecksumLine(name, text))
+}
+
+// LongerRunIn returns the file of the longer run in a sweep's folder. It returns "" if there is none, or if the best
+// trial has been edited, so that the file no longer stands for it.
+func LongerRunIn(dir string) string {
+	f := &Folder{Dir: dir}
+	if !f.hasFile(study.LongerRunFile) || !f.hasFile(study.BestTrialFile) || f.isEdited(study.BestTrialFile) {
+		return ""
+	}
+	return f.path(study.LongerRunFile)
 }
 
 // withChecksum puts a comment before the configuration of a sweep's best trial, which shows whether it was edited.

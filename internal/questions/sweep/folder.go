@@ -27,7 +27,7 @@ type Folder struct {
 
 // The files of each command.
 var (
-	SweepFiles     = []string{study.ResultsFile, study.BestTrialFile, study.SweepFile}
+	SweepFiles     = []string{study.ResultsFile, study.BestTrialFile, study.LongerRunFile, study.SweepFile}
 	RecommendFiles = []string{study.ResultsFile, study.ConfigFile, study.LaunchFile, study.RecommendationFile}
 )
 
@@ -111,15 +111,17 @@ func (f *Folder) Write(content map[string][]byte) error {
 	return f.writeEditable(content, func() error { return f.writeFiles(writers) })
 }
 
-// WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory. bestTrial is a
-// configuration, or nil.
-func (f *Folder) WriteSweep(s *study.Sweep, bestTrial []byte) error {
+// WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.
+func (f *Folder) WriteSweep(s *study.Sweep, best TrialFiles) error {
 	writers := map[string]func(io.Writer) error{
 		study.ResultsFile: s.Rows.WriteCSV,
 		study.SweepFile:   s.WriteJSON,
 	}
-	if bestTrial != nil {
-		writers[study.BestTrialFile] = atomicfile.Bytes(withChecksum(bestTrial))
+	if best.BestTrial != nil {
+		writers[study.BestTrialFile] = atomicfile.Bytes(withChecksum(best.BestTrial))
+	}
+	if best.LongerRun != nil {
+		writers[study.LongerRunFile] = atomicfile.Bytes(withChecksum(best.LongerRun))
 	}
 	return f.writeFiles(writers)
 }

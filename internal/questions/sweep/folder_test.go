@@ -105,7 +105,7 @@ func TestAnEditedFileIsReplacedOnlyOnRequest(t *testing.T) {
 	expect.Same(t, "overwritten", textIn(dir, study.ConfigFile), "fourth")
 
 	sweeping := createFolder(t, dir, SweepFiles, true)
-	expect.NoError(t, sweeping.WriteSweep(Summarize(nil, nil, study.Target{}), nil))
+	expect.NoError(t, sweeping.WriteSweep(Summarize(nil, nil, study.Target{}), TrialFiles{}))
 	expect.Same(t, "the other command's summary", textIn(dir, study.RecommendationFile), "missing")
 }
 

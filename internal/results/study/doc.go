@@ -11,6 +11,7 @@ const (
 	SweepFile          = "sweep.json"
 	RecommendationFile = "recommendation.json"
 	BestTrialFile      = "best-trial.yaml"
+	LongerRunFile      = "longer-run.yaml"
 	ConfigFile         = "config.yaml"
 	LaunchFile         = "launch.sh"
 )

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
@@ -33,17 +34,64 @@ func BestRow(s *study.Sweep) (row *study.Row, name string) {
 	if best == nil {
 		return nil, ""
 	}
+	return rowOf(s, records, best), cmp.Or(recordName(withoutSeed(s.Axes), best), recordName(s.Axes, best))
+}
 
-	index := slices.IndexFunc(records, func(r study.Record) bool { return maps.Equal(r, best) })
-	return &s.Rows.Rows[index], cmp.Or(recordName(withoutSeed(s.Axes), best), recordName(s.Axes, best))
+func rowOf(s *study.Sweep, records []study.Record, record study.Record) *study.Row {
+	return &s.Rows.Rows[slices.IndexFunc(records, func(r study.Record) bool { return maps.Equal(r, record) })]
+}
+
+// RowToRepeat is [BestRow] for the configuration in a sweep's folder. If the seed varies, that has the first seed, and
+// it exists as long as any trial passes.
+func RowToRepeat(s *study.Sweep) (row *study.Row, name string) {
+	records := SweepRecords(s)
+	passing := withoutSuperseded(s, lists.Filter(records, meetsSLO))
+	if !variesSeed(records) || len(passing) == 0 {
+		return BestRow(s)
+	}
+
+	best, _ := bestTrial(s, records)
+	if best == nil {
+		best, _ = cheapestTrial(s, passing, loadAxisOf(s))
+	}
+	name = cmp.Or(recordName(withoutSeed(s.Axes), best), recordName(s.Axes, records[0]))
+	return withFirstSeed(s, rowOf(s, records, best)), name
+}
+
+// withFirstSeed returns the row that differs from another only in having the sweep's first seed. A search for the
+// highest load may not have run it, and the result then has only the settings.
+func withFirstSeed(s *study.Sweep, row *study.Row) *study.Row {
+	isSeed := func(setting study.Member) bool { return setting.Key == seedAxis }
+	firstSettings := s.Rows.Rows[0].Settings
+	settings := slices.Clone(row.Settings)
+	seedIndex, firstSeedIndex := slices.IndexFunc(settings, isSeed), slices.IndexFunc(firstSettings, isSeed)
+	if seedIndex < 0 || firstSeedIndex < 0 { // the axis names variants
+		return row
+	}
+	settings[seedIndex] = firstSettings[firstSeedIndex]
+
+	// The last such row is the longer run, if there is one.
+	for i, other := range slices.Backward(s.Rows.Rows) {
+		if reflect.DeepEqual(other.Settings, settings) {
+			return &s.Rows.Rows[i]
+		}
+	}
+	return &study.Row{Settings: settings, Trial: &study.Trial{}}
+}
+
+func loadAxisOf(s *study.Sweep) string {
+	if i := slices.IndexFunc(s.Axes, func(axis string) bool { return loadAxes[axis] != "" }); i >= 0 {
+		return s.Axes[i]
+	}
+	return ""
 }
 
 // bestTrial picks the cheapest trial that passes, at the highest load if the load varies. It returns nil if there is
 // none. The second result describes that choice.
 func bestTrial(s *study.Sweep, records []study.Record) (best study.Record, how string) {
-	loadAxis := ""
-	if i := slices.IndexFunc(s.Axes, func(axis string) bool { return loadAxes[axis] != "" }); i >= 0 {
-		loadAxis, how = s.Axes[i], " at the highest sustainable load"
+	loadAxis := loadAxisOf(s)
+	if loadAxis != "" {
+		how = " at the highest sustainable load"
 	}
 
 	passing := withoutSuperseded(s, lists.Filter(records, meetsSLO))

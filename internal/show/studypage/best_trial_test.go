@@ -1,6 +1,8 @@
 package studypage
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -103,4 +105,50 @@ func TestNoSentenceRanksSeeds(t *testing.T) {
 
 		expect.Equal(t, axes, sweepTables(sweep, records, false)[0].Title, "SLO met in 8 of 8 trials.")
 	}
+}
+
+func TestTheRowToRepeatHasTheFirstSeed(t *testing.T) {
+	for _, c := range []struct {
+		name            string
+		passingByFleets map[int][]int // the seeds that pass, by the number of instances
+		want            string
+	}{
+		{name: "a fleet passes with every seed", passingByFleets: map[int][]int{1: {7}, 2: {7, 8}}, want: `{"instances":2,"seed":7}`},
+		{name: "the seeds disagree", passingByFleets: map[int][]int{2: {8}}, want: `{"instances":2,"seed":7}`},
+		{name: "nothing passes"},
+	} {
+		sweep := sweepOfSeeds(c.passingByFleets)
+
+		row, _ := RowToRepeat(sweep)
+
+		got := ""
+		if row != nil {
+			settings, _ := row.Settings.MarshalJSON()
+			got = string(settings)
+		}
+		expect.Equal(t, c.name, got, c.want)
+	}
+}
+
+// sweepOfSeeds returns the trials of one and two instances, each with the seeds 7 and 8.
+func sweepOfSeeds(passingByFleets map[int][]int) *study.Sweep {
+	sweep := &study.Sweep{Axes: []string{"instances", "seed"}}
+	sweep.Target = study.Target{SLA: &metrics.SLA{TTFTMs: new(1000.0)}, Attain: 0.99}
+	sweep.Rows = study.Results{Axes: sweep.Axes, Target: &sweep.Target}
+
+	for _, instances := range []int{1, 2} {
+		for _, seed := range []int{7, 8} {
+			trial := &study.Trial{Status: study.OK, GPUs: new(float64(instances))}
+			trial.Attainment = new(0.5)
+			if slices.Contains(passingByFleets[instances], seed) {
+				trial.Attainment = new(1.0)
+			}
+
+			row := study.Row{Labels: []string{strconv.Itoa(instances), strconv.Itoa(seed)}, Trial: trial}
+			row.Settings.Add("instances", instances)
+			row.Settings.Add("seed", seed)
+			sweep.Rows.Rows = append(sweep.Rows.Rows, row)
+		}
+	}
+	return sweep
 }
