@@ -37,15 +37,16 @@ type call struct {
 	requestParsed     chan struct{} // closed once request is set
 	finishOnce        sync.Once
 	panicked          atomic.Bool // the call's data may be wrong
+	clientWatch       clientWatch
 
 	// Response state, owned by the goroutine that reads the response.
 	reply              *wire.Reply
 	status             int
 	isStream           bool
-	gatewayDropsChunks bool             // a gateway (LiteLLM) drops the stream's chunks that have no text
-	hidesIDEvent       bool             // the stream ends in SGLang's event with ids, which the client did not ask for
-	usageFilter        wire.UsageFilter // only used with addedUsage
-	encoding           string           // Content-Encoding
+	gatewayDropsChunks bool // a gateway (LiteLLM) drops the stream's chunks that have no text
+	hidesIDEvent       bool // the stream ends in SGLang's event with ids, which the client did not ask for
+	eventForTape       eventEditor
+	encoding           string // Content-Encoding
 	eventParser        *sse.Parser
 	bufferedBody       [][]byte     // a buffered non-streaming or compressed response
 	tapeDropped        bool         // because the tape or one chunk was too large

@@ -42,8 +42,9 @@ func (c *call) wrapResponse(resp *http.Response) io.ReadCloser {
 	// SGLang returns ids in an extra event. If only the recorder asked for them, the client must not see that event.
 	canFilter := c.encoding == "" && resp.ContentLength < 0
 	c.hidesIDEvent = c.isStream && canFilter && c.addedFields.causesIDEvent()
+	c.eventForTape = c.newEventEditor()
 	if c.hidesIDEvent || (canFilter && c.addedUsage != nil) {
-		return readCloser{&eventFilter{in: bufio.NewReaderSize(body, bufferSize), forClient: c.eventForClient}, body}
+		return readCloser{&eventFilter{in: bufio.NewReaderSize(body, bufferSize), forClient: c.newEventEditor()}, body}
 	}
 	return body
 }
@@ -58,6 +59,7 @@ type tappedBody struct {
 	call           *call
 	ctx            context.Context
 	remainingBytes int64 // remaining Content-Length; negative if unknown
+	hasEnded       bool
 }
 
 // Read forwards the next chunk and parses the previous one, which the client already has, so parsing delays no chunk.
@@ -65,9 +67,14 @@ type tappedBody struct {
 func (b *tappedBody) Read(p []byte) (int, error) {
 	c := b.call
 	c.parsePending()
+	c.clientWatch.setMayBeFinished(c.isFinished())
+
 	n, err := b.body.Read(p)
 	if n > 0 {
-		c.pendingChunkMs = c.recorder.nowMs()
+		c.clientWatch.setMayBeFinished(true)
+		if !c.outlivesClient() {
+			c.pendingChunkMs = c.recorder.nowMs()
+		}
 		c.pendingChunk = append(c.pendingChunk[:0], p[:n]...)
 	}
 
@@ -84,14 +91,25 @@ func (b *tappedBody) Read(p []byte) (int, error) {
 	switch {
 	case errors.Is(err, io.EOF):
 		c.reachedEOF = true
-	case b.ctx.Err() == nil:
+	case b.ctx.Err() == nil && !c.outlivesClient():
 		c.abortReason = "broken_off"
 	}
+	b.hasEnded = true
 	c.finish()
 	return n, err
 }
 
-func (b *tappedBody) Close() error { return b.body.Close() }
+// Close first reads the rest of a finished response. The proxy closes a body before its end only if it can no longer
+// write to the client.
+func (b *tappedBody) Close() error {
+	c := b.call
+	c.parsePending()
+	if !b.hasEnded && c.isFinished() {
+		c.clientWatch.noteDeparture()
+		_, _ = io.Copy(io.Discard, b) // Read ends the call after an error too
+	}
+	return b.body.Close()
+}
 
 // releaseBuffers frees the response buffers once the call has ended.
 func (c *call) releaseBuffers() {
@@ -142,8 +160,12 @@ func (c *call) consumeChunk(chunk []byte) {
 
 // handleEvent parses a stream event, and adds to the tape what the client sees of it.
 func (c *call) handleEvent(name, data []byte) {
+	if c.outlivesClient() && isErrorObject(data) {
+		return
+	}
+
 	c.reply.Event(data, c.lastByteMs)
-	data, isVisible := c.eventForClient(data)
+	data, isVisible := c.eventForTape(data)
 	if !isVisible {
 		return
 	}

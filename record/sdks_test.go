@@ -83,22 +83,35 @@ type sdkAgent struct {
 	dir     string
 }
 
-func newSDKAgent(t *testing.T, c sdkCase) sdkAgent {
-	scripts, err := filepath.Abs("testdata/sdks")
+func testScript(t *testing.T, name string) string {
+	path, err := filepath.Abs(filepath.Join("testdata", name))
 	expect.NoError(t, err)
+	return path
+}
+
+func pythonWithSDKs(t *testing.T) string {
+	return filepath.Join(externaldata.Virtualenv(t, "agent-clients", pythonSDKs...), "bin", "python")
+}
+
+func newSDKAgent(t *testing.T, c sdkCase) sdkAgent {
 	if !c.isVercel {
-		python := filepath.Join(externaldata.Virtualenv(t, "agent-clients", pythonSDKs...), "bin", "python")
-		return sdkAgent{t: t, command: []string{python, scripts + ".py", c.client}}
+		return sdkAgent{t: t, command: []string{pythonWithSDKs(t), testScript(t, "sdks.py"), c.client}}
 	}
 
 	dir := installFromNPM(t, vercelSDKs...)
 	node, err := exec.LookPath("node")
 	expect.NoError(t, err)
-	return sdkAgent{t: t, command: []string{node, scripts + ".mjs", c.client}, dir: dir}
+	return sdkAgent{t: t, command: []string{node, testScript(t, "sdks.mjs"), c.client}, dir: dir}
 }
 
 // run runs the agent after the words of a wrapper, and checks that it prints both answers.
 func (a sdkAgent) run(variables string, wrapper ...string) {
+	a.t.Helper()
+	expect.Equal(a.t, wrapper, a.output(variables, wrapper...), "Blue.\nBlue.\n")
+}
+
+// output runs the agent after the words of a wrapper, and returns what it prints.
+func (a sdkAgent) output(variables string, wrapper ...string) string {
 	a.t.Helper()
 	ctx, cancel := context.WithTimeout(a.t.Context(), 5*time.Minute)
 	defer cancel()
@@ -112,21 +125,29 @@ func (a sdkAgent) run(variables string, wrapper ...string) {
 		"HOME=" + a.t.TempDir(), "DO_NOT_TRACK=1", "LANGSMITH_TRACING=false", "OPENAI_API_VERSION=2024-10-21",
 	})
 
-	if output, err := cmd.Output(); err != nil || string(output) != "Blue.\nBlue.\n" {
+	output, err := cmd.Output()
+	if err != nil {
 		a.t.Fatalf("%q: %v\n%s%s", wrapper, err, output, &stderr)
 	}
+	return string(output)
 }
 
-// A real client is recorded and played through "--", and its server gets the requests that it gets without the recorder.
-func TestSDKsRunUnchanged(t *testing.T) {
+// buildRepriseForClients returns the path of the program, or skips the test if real clients cannot be installed.
+func buildRepriseForClients(t *testing.T) string {
 	if externaldata.Folder(externaldata.ClientsVariable) == "" {
 		t.Skipf("set %s to a folder for the SDKs, or run make clients", externaldata.ClientsVariable)
 	}
+
 	reprise := filepath.Join(t.TempDir(), "reprise")
 	if text, err := exec.Command("go", "build", "-o", reprise, "../cmd/reprise").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
+	return reprise
+}
 
+// A real client is recorded and played through "--", and its server gets the requests that it gets without the recorder.
+func TestSDKsRunUnchanged(t *testing.T) {
+	reprise := buildRepriseForClients(t)
 	for name, c := range sdkCases {
 		t.Run(name, func(t *testing.T) { testSDK(t, reprise, c) })
 	}

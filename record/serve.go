@@ -61,9 +61,11 @@ func (r *Recorder) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		c.setBodyWithIDFields(req, body)
 	}
 
-	// The call is cancelled when the client disconnects, or when EndCalls stops waiting.
-	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), callKey{}, c))
+	// The call is cancelled by its clientWatch, or when EndCalls stops waiting.
+	ctx, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(req.Context()), callKey{}, c))
 	defer cancel()
+	c.clientWatch.cancel = cancel
+	defer context.AfterFunc(req.Context(), c.clientWatch.noteDeparture)()
 	defer context.AfterFunc(r.trafficCtx, cancel)()
 	r.proxy.ServeHTTP(w, req.WithContext(ctx))
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
@@ -14,6 +15,7 @@ type serverSurvey struct {
 	recorder      *Recorder
 	fetches       sync.WaitGroup
 	serverWasDown atomic.Bool // the server was not up at the start
+	foundVLLM     atomic.Bool
 }
 
 func newServerSurvey(r *Recorder) *serverSurvey {
@@ -42,6 +44,7 @@ func (s *serverSurvey) fetch() bool {
 		}
 
 		info.Read(page, text)
+		s.foundVLLM.Store(info.Server().Engine == dialect.VLLM.Owner)
 		if page == "/metrics" {
 			s.recorder.draftCounts.setBaseline(text)
 		}

@@ -109,6 +109,9 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 		return ""
 	case entry.Batched:
 		return "it has several prompts, which a trace cannot hold; send one in each request"
+	case ids.lacksLength(entry.Input, entry.Output) && c.outlivesClient() && !c.reachedEOF:
+		return "its token counts had not come " + maxUsageWait.String() +
+			" after the client left at the finish reason; let the client read the stream to its end, or name a --tokenizer"
 	case ids.lacksLength(entry.Input, entry.Output):
 		return noTokenCountsReason
 	}

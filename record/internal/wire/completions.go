@@ -49,14 +49,15 @@ func parseCompletionChunk(body jsonObject, reply *Reply) {
 }
 
 // parseFirstChoice returns choice 0, the only one that a trace keeps, or an empty object. It also parses
-// the usage, which some providers put in the choice.
+// the usage, which some providers put in the choice, and notes the finish reasons of all choices.
 func (r *Reply) parseFirstChoice(body jsonObject) jsonObject {
 	r.choiceMembers = r.choiceMembers[:0]
 	body.get("choices").ForEach(func(_, c gjson.Result) bool {
-		if c.Get("index").Int() == 0 {
+		if len(r.choiceMembers) == 0 && c.Get("index").Int() == 0 {
 			r.choiceMembers = r.choiceMembers.read(c)
 		}
-		return len(r.choiceMembers) == 0
+		r.finishedChoices.add(c)
+		return true
 	})
 
 	if forwarded := r.choiceMembers.get(servers.PassedOn); forwarded.IsObject() { // LiteLLM moves unknown members there

@@ -50,6 +50,7 @@ type Reply struct {
 	chunkMembers      jsonObject // the current chunk
 	extensions        servers.Reply
 	choiceMembers     jsonObject
+	finishedChoices   finishedChoices
 	parser            *apiParser
 	usageReport       usage.Report
 	extraBytes        int // bytes of tool calls and expert ids

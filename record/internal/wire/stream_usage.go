@@ -3,7 +3,6 @@ package wire
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/tidwall/gjson"
 )
@@ -14,10 +13,7 @@ const (
 	IncludeUsage  = "include_usage"
 )
 
-const (
-	jsonSpaces = " \t\r\n"
-	usageKey   = `"usage"`
-)
+const jsonSpaces = " \t\r\n"
 
 // WithUsageOption returns a request that asks for the usage of its stream, with all other bytes unchanged. It returns
 // nil if the request does not stream, asks already, or has options that it does not understand.
@@ -59,74 +55,4 @@ func withFirstMember(text []byte, braceIndex int, member string) []byte {
 // withValue replaces a value that was found in text.
 func withValue(text []byte, old gjson.Result, value string) []byte {
 	return slices.Concat(text[:old.Index], []byte(value), text[old.Index+len(old.Raw):])
-}
-
-// UsageFilter undoes in one stream what asking for usage has done to it. It may see each event more than once.
-type UsageFilter struct{ hasUsageInChunks bool }
-
-// ForClient is [WithoutUsage], but keeps the events of a vLLM that sends usage unasked. With
-// --enable-force-include-usage, vLLM also puts it into every chunk (should_include_usage in vLLM 0.32 and 0.36). That
-// alone proves nothing, because some versions of TensorRT-LLM do so if they are asked, so the last event must also
-// have vLLM's fingerprint.
-func (f *UsageFilter) ForClient(event []byte) (edited []byte, isVisible bool) {
-	edited, isVisible = WithoutUsage(event)
-	switch {
-	case isVisible:
-		f.hasUsageInChunks = f.hasUsageInChunks ||
-			(bytes.Contains(edited, []byte(usageKey)) && gjson.GetBytes(edited, "usage").IsObject())
-	case f.hasUsageInChunks && strings.HasPrefix(gjson.GetBytes(event, "system_fingerprint").Str, "vllm-"):
-		return event, true
-	}
-	return edited, isVisible
-}
-
-// WithoutUsage undoes in an event's data, or in its line, what asking for usage does to a stream. By OpenAI's API
-// reference, that adds an event with the usage, for which isVisible is false, and a null usage to all other events.
-//
-// Usage beside a choice that says something is kept, because servers such as OpenRouter send it unasked.
-func WithoutUsage(event []byte) (edited []byte, isVisible bool) {
-	if !bytes.Contains(event, []byte(usageKey)) {
-		return event, true
-	}
-
-	usage := gjson.GetBytes(event, "usage")
-	switch {
-	case usage.IsObject() && hasOnlyUsage(event):
-		return nil, false
-	case usage.Raw != "null" || usage.Index == 0:
-		return event, true
-	}
-
-	keyIndex := bytes.LastIndex(event[:usage.Index], []byte(usageKey))
-	if keyIndex < 0 { // the key is spelt with escapes
-		return event, true
-	}
-
-	// The member goes with the comma before it, or with the one after it if it is the first.
-	before := bytes.TrimRight(event[:keyIndex], jsonSpaces)
-	after := event[usage.Index+len(usage.Raw):]
-	if before, hasComma := bytes.CutSuffix(before, []byte(",")); hasComma {
-		return slices.Concat(before, after), true
-	}
-	after = bytes.TrimPrefix(bytes.TrimLeft(after, jsonSpaces), []byte(","))
-	return slices.Concat(before, bytes.TrimLeft(after, " ")), true
-}
-
-// hasOnlyUsage reports whether a complete event has no error, and no choice that says anything. LiteLLM's event with
-// usage has a choice with an empty delta.
-func hasOnlyUsage(event []byte) bool {
-	object := event[max(0, bytes.IndexByte(event, '{')):]
-	members, ok := jsonObject(nil).parse(object)
-	if !ok || isPresent(members.get("error")) {
-		return false
-	}
-
-	for _, choice := range members.get("choices").Array() {
-		for name, value := range choice.ForEach {
-			if name.Str != "index" && !slices.Contains([]string{"null", "{}", `""`}, value.Raw) {
-				return false
-			}
-		}
-	}
-	return true
 }
