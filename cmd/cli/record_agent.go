@@ -21,13 +21,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/servers/agentenv"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
-// pointAgentRemedy is the advice for an agent that has made no call.
+// pointAgentRemedy is the advice for an agent that reads none of the usual variables.
 const pointAgentRemedy = "If the agent has a base URL in its code or configuration, make it read " +
 	agentenv.URLVariable + " instead, or write " + agentenv.URLPlaceholder + " in its arguments. " +
 	"OpenAI's clients need /v1 after either."
+
+// noCallRemedy returns the advice for an agent that has made no call with these variables.
+func noCallRemedy(overrides agentenv.Overrides) string {
+	return human.Join(" ", overrides.AzureConflict(), pointAgentRemedy)
+}
 
 // splitAgentCommand divides the arguments of record or record play into its own and the agent's command after "--".
 func splitAgentCommand(cmd *cobra.Command, args []string) (ownArgs, agentCommand []string) {

@@ -139,7 +139,7 @@ func (s playSession) playToAgent(command []string, playerLog *heldOutput) error 
 	server, serveErr := agent.serveUntilExit(s.listener, s.player)
 	playerLog.release()
 	if _, played, missed := s.player.Counts(); played+missed == 0 {
-		printRemark(s.stderr, "no call to a model reached the player. "+pointAgentRemedy)
+		printRemark(s.stderr, "no call to a model reached the player. "+noCallRemedy(overrides))
 	}
 	return appendError(agent.failure(), s.finish(server, serveErr))
 }

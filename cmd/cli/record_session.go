@@ -88,7 +88,7 @@ func (s *recordSession) recordAgent(command []string, recorderLog *heldOutput) e
 	defer agent.abortOnSignal(&s.abort)()
 	recorderLog.release()
 
-	return appendError(agent.failure(), s.finishWithCalls(server, serveErr))
+	return appendError(agent.failure(), s.finishWithCalls(server, serveErr, overrides))
 }
 
 func (s *recordSession) startRecorder() (err error) {
@@ -118,10 +118,10 @@ func (s *recordSession) remark(lines ...string) {
 
 // finishWithCalls is like finish, but a recording without calls is a failure. If none arrived, it leaves no file that
 // would be in the way of the next attempt.
-func (s *recordSession) finishWithCalls(server *http.Server, serveErr error) error {
+func (s *recordSession) finishWithCalls(server *http.Server, serveErr error, overrides agentenv.Overrides) error {
 	if counts := s.recorder.Counts(); counts.Calls+counts.InFlight+counts.TooLarge == 0 {
 		noCalls := usererr.New("no call to a model reached the recorder, so no file was written").
-			Remedy(pointAgentRemedy).
+			Remedy("%s", noCallRemedy(overrides)).
 			Remedy("For Anthropic's clients, set ANTHROPIC_BASE_URL to the server, so that the recorder redirects it.")
 		return appendError(asRunFailure(noCalls), errors.Join(serveErr, server.Close(), s.discardJournal()))
 	}

@@ -5,6 +5,7 @@
 package agentenv
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ const (
 	// placeholderKey lets a client start that refuses to do so without an API key.
 	placeholderKey = "reprise-placeholder-key"
 
+	openAIBaseURL = "OPENAI_BASE_URL"
 	openAIAPIBase = "OPENAI_API_BASE"
 )
 
@@ -39,7 +41,7 @@ type provider struct {
 // LangChain reads ANTHROPIC_API_URL, and LiteLLM reads ANTHROPIC_API_BASE.
 var (
 	openAI = provider{
-		urlVariables: []string{"OPENAI_BASE_URL", openAIAPIBase},
+		urlVariables: []string{openAIBaseURL, openAIAPIBase},
 		keyVariables: []string{"OPENAI_API_KEY"},
 		hostedRoot:   "https://api.openai.com",
 		basePath:     "/v1",
@@ -115,8 +117,8 @@ func (env Environment) ForRecorder(recorder, upstream *url.URL, command []string
 	switch {
 	case len(takenNames) == 0 && (len(overrides) == 0 || (isChosen && mayServeOpenAIToo(overrides, upstream))):
 		overrides.addMissingURLs(openAI, recorder)
-		if overrides.redirects(azure) && env.usesOnlyAzure(upstream) {
-			delete(overrides, openAIAPIBase)
+		if overrides.redirects(azure) {
+			env.withholdFromAzureAgent(overrides, upstream)
 		}
 	case len(overrides) > 0:
 	case !hasPlaceholder:
@@ -181,17 +183,44 @@ func (env Environment) ForPlayer(player *url.URL, recordedServer string) Overrid
 		}
 	}
 
-	if env(openAIAPIBase) == "" && env.usesOnlyAzure(parseBaseURL(recordedServer)) {
-		delete(overrides, openAIAPIBase)
-	}
-
+	env.withholdFromAzureAgent(overrides, parseBaseURL(recordedServer))
 	env.addOwnAddress(overrides, player)
 	return overrides
 }
 
-// usesOnlyAzure reports whether the agent reaches a server through Azure's variables alone, and so must not get
-// OPENAI_API_BASE. LangChain's AzureChatOpenAI takes that variable for its endpoint, and refuses to start
-// (langchain-openai 1.8), whereas LlamaIndex calls OpenAI's hosted API without it.
+// withholdFromAzureAgent takes back the variables of OpenAI that the user has not set, if the agent uses only Azure.
+// Azure's clients take them for their base URL, and refuse an endpoint beside it: LangChain's AzureChatOpenAI does so
+// with OPENAI_API_BASE (langchain-openai 1.8), and AzureOpenAI for Node with OPENAI_BASE_URL (openai 6.49, azure.ts).
+func (env Environment) withholdFromAzureAgent(overrides Overrides, server *url.URL) {
+	if !env.usesOnlyAzure(server) {
+		return
+	}
+	if env(openAIAPIBase) == "" {
+		delete(overrides, openAIAPIBase)
+	}
+
+	// Without a base URL, OpenAI's clients call the hosted API if they have any key. So the user's key keeps the base
+	// URL in place, and a placeholder goes with it.
+	openAIVariables := slices.Concat(openAI.urlVariables, openAI.keyVariables)
+	if len(env.setVariables(openAIVariables)) == 0 {
+		for _, name := range openAIVariables {
+			delete(overrides, name)
+		}
+	}
+}
+
+// AzureConflict explains which variables of an agent keep Azure's clients from starting, or returns "".
+func (o Overrides) AzureConflict() string {
+	names := lists.Filter(openAI.urlVariables, func(name string) bool { return o[name] != "" })
+	if len(names) == 0 || !o.redirects(azure) {
+		return ""
+	}
+	return fmt.Sprintf("Some clients of Azure refuse to start with %s beside their endpoint. "+
+		"If the agent does not call OpenAI, start its command with: env -u %s",
+		strings.Join(names, " or "), strings.Join(names, " -u "))
+}
+
+// usesOnlyAzure reports whether the agent reaches a server through Azure's variables alone.
 //
 // For a playback, Azure's variable may hold a stand-in for the address of the real resource.
 func (env Environment) usesOnlyAzure(server *url.URL) bool {

@@ -87,10 +87,10 @@ func TestOnlyTheUpstreamIsRedirected(t *testing.T) {
 			given:    "HOSTED_VLLM_API_BASE=http://gpu:8000/v1 OPENAI_BASE_URL=https://api.openai.com/v1",
 			want:     "HOSTED_VLLM_API_BASE=~/v1",
 		},
-		"a gateway for Azure's and OpenAI's clients": {
+		"a gateway, without a key for OpenAI's clients": {
 			upstream: "http://gateway:4000",
 			given:    "AZURE_OPENAI_ENDPOINT=http://gateway:4000",
-			want:     "AZURE_OPENAI_ENDPOINT=~ OPENAI_BASE_URL=~/v1",
+			want:     "AZURE_OPENAI_ENDPOINT=~",
 		},
 		"a gateway, with a key for LlamaIndex": {
 			upstream: "http://gateway:4000",
@@ -182,6 +182,28 @@ func TestAPlayerOfAzureAddsNoVariableThatLangChainRefuses(t *testing.T) {
 
 		expect.Equal(t, name, overrides["OPENAI_API_BASE"] != "", c.isSet)
 	}
+}
+
+func TestAPlayerOfAzureLeadsNoCallToOpenAI(t *testing.T) {
+	const resource = "https://team.openai.azure.com"
+	const azureVariables = "AZURE_OPENAI_ENDPOINT=~ AZURE_OPENAI_API_KEY=" + placeholderKey
+	for given, c := range map[string]struct{ want, conflict string }{
+		"":                    {},
+		"OPENAI_API_KEY=mine": {want: " OPENAI_BASE_URL=~/v1", conflict: "*with: env -u OPENAI_BASE_URL"},
+		"OPENAI_API_BASE=http://a": {
+			want:     openAIVariables + " OPENAI_API_KEY=" + placeholderKey,
+			conflict: "env -u OPENAI_BASE_URL -u OPENAI_API_BASE",
+		},
+	} {
+		env := environmentOf(given + " ANTHROPIC_API_KEY=mine AZURE_OPENAI_ENDPOINT=" + resource)
+
+		overrides := env.ForPlayer(recorderURL, resource)
+
+		expect.Equal(t, given, overrides, parseAssignments(azureVariables+c.want+anthropicVariables+ownVariables))
+		expect.Says(t, given, overrides.AzureConflict(), c.conflict)
+	}
+
+	expect.Equal(t, "without Azure", environmentOf("").ForPlayer(recorderURL, "").AzureConflict(), "")
 }
 
 func TestBothSpellingsOfNoProxyExemptTheRecorder(t *testing.T) {
