@@ -14,7 +14,9 @@ type jobShape struct {
 	steps, jobs, workers int
 	link                 stepLink
 	systemNamesJob       bool          // every system prompt holds the job's number
+	systemQuotesJob      bool          // every system prompt holds a passage of the job, without a number
 	pause                time.Duration // a worker's mean idle time between two jobs
+	jobsPerPause         int           // if set, all workers pause together, and only after so many jobs, as under a rate limit
 	reaction             time.Duration // the mean time from an answer to the job's next call
 }
 
@@ -42,9 +44,16 @@ func (s jobShape) String() string {
 	system := "fixed"
 	if s.systemNamesJob {
 		system = "per-job"
+	} else if s.systemQuotesJob {
+		system = "passage"
 	}
-	return fmt.Sprintf("%s steps=%d link=%s system=%s jobs=%d workers=%d pause=%v",
-		s.kind, s.steps, s.link, system, s.jobs, s.workers, s.pause)
+
+	pause := s.pause.String()
+	if s.jobsPerPause > 0 {
+		pause += fmt.Sprintf(" every=%d", s.jobsPerPause)
+	}
+	return fmt.Sprintf("%s steps=%d link=%s system=%s jobs=%d workers=%d pause=%s",
+		s.kind, s.steps, s.link, system, s.jobs, s.workers, pause)
 }
 
 // plannedCall is a call whose job is known. Its count of output tokens is its number, which counts from 1.
@@ -66,29 +75,43 @@ func (c *plannedCall) answerMessage() jsonObject {
 // jobPlanner plans the calls of a shape.
 type jobPlanner struct {
 	jobShape
-	random *rand.Rand
-	calls  []*plannedCall
-	job    int // the one that is being planned
+	random  *rand.Rand
+	calls   []*plannedCall
+	job     int    // the one that is being planned
+	passage string // of that job
 }
 
 // planCalls gives each job to the worker that is free first.
 func planCalls(shape jobShape, seed uint64) []*plannedCall {
 	p := &jobPlanner{jobShape: shape, random: rand.New(rand.NewPCG(seed, 0))}
 
-	var freeTimes []time.Duration
-	for worker := range shape.workers {
-		freeTimes = append(freeTimes, time.Duration(worker)*3*time.Millisecond)
-	}
-
+	freeTimes := workerStarts(shape.workers, 0)
 	for ; p.job < shape.jobs; p.job++ {
 		worker := slices.Index(freeTimes, slices.Min(freeTimes))
-		freeTimes[worker] = p.planJob(freeTimes[worker]) + p.around(shape.pause, 0.3)
+		freeTimes[worker] = p.planJob(freeTimes[worker])
+
+		if shape.jobsPerPause == 0 {
+			freeTimes[worker] += p.around(shape.pause, 0.3)
+		} else if (p.job+1)%shape.jobsPerPause == 0 {
+			freeTimes = workerStarts(shape.workers, slices.Max(freeTimes)+shape.pause)
+		}
 	}
 	return p.calls
 }
 
+func workerStarts(workers int, first time.Duration) (starts []time.Duration) {
+	for worker := range workers {
+		starts = append(starts, first+time.Duration(worker)*3*time.Millisecond)
+	}
+	return starts
+}
+
 // planJob returns the time at which the job's worker could go on.
 func (p *jobPlanner) planJob(start time.Duration) time.Duration {
+	if p.systemQuotesJob {
+		p.passage = p.sentence()
+	}
+
 	var previous []*plannedCall // the last call of each agent of the previous step
 	for step := range p.steps {
 		numAgents := 1
@@ -195,6 +218,8 @@ func (p *jobPlanner) around(mean time.Duration, fraction float64) time.Duration 
 func (p *jobPlanner) systemMessage(role string) jsonObject {
 	if p.systemNamesJob {
 		role += fmt.Sprintf(" The case is %d.", 4100+p.job)
+	} else if p.systemQuotesJob {
+		role += " Use this passage: " + p.passage
 	}
 	return jsonObject{"role": "system", "content": role}
 }

@@ -47,6 +47,9 @@ func tableOfShapes() (shapes []jobShape) {
 			for _, link := range row.links {
 				job := jobShape{kind: row.kind, steps: steps, link: link, reaction: 6 * time.Millisecond}
 				shapes = append(shapes, underEachClient(job)...)
+				if steps == 1 || link != noLink { // otherwise nothing shows where a job ends
+					shapes = append(shapes, underRateLimits(job)...)
+				}
 			}
 		}
 	}
@@ -62,6 +65,21 @@ func underEachClient(shape jobShape) (shapes []jobShape) {
 				}
 			}
 		}
+	}
+	return shapes
+}
+
+// underRateLimits returns a job under clients that pause after every few jobs, with each kind of system prompt.
+func underRateLimits(shape jobShape) (shapes []jobShape) {
+	shape.jobs = 12
+	shape.pause = 3 * time.Second
+	for _, shape.workers = range []int{1, 3} {
+		shape.jobsPerPause = 3 + shape.workers
+
+		numbered, quoting := shape, shape
+		numbered.systemNamesJob = true
+		quoting.systemQuotesJob = true
+		shapes = append(shapes, shape, numbered, quoting)
 	}
 	return shapes
 }
@@ -88,7 +106,8 @@ func TestEachJobBecomesOneTaskOrTheRecorderWarns(t *testing.T) {
 			t.Parallel()
 			for _, shape := range tableOfShapes() {
 				isSmall := shape.jobs == 3
-				if testing.Short() && route == "proxy" && !isSmall {
+				isSlow := shape.jobsPerPause > 0 || (route == "proxy" && !isSmall)
+				if testing.Short() && isSlow {
 					continue
 				}
 

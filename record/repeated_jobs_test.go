@@ -205,12 +205,15 @@ func TestAStepThatFansOutToManyAgentsIsNoBatch(t *testing.T) {
 	}})
 }
 
-// jobsAfterGaps plans single calls with a system prompt each. Each but the first follows the last after its gap.
+// jobsAfterGaps plans single calls whose system prompts have nothing in common. Each but the first follows the last after its gap.
 func jobsAfterGaps(gaps ...[]time.Duration) []*plannedCall {
 	allGaps := slices.Concat(gaps...)
-	shape := jobShape{kind: singleCalls, steps: 1, jobs: len(allGaps) + 1, workers: 1, systemNamesJob: true}
+	shape := jobShape{kind: singleCalls, steps: 1, jobs: len(allGaps) + 1, workers: 1}
 
 	calls := planCalls(shape, 1)
+	for i, call := range calls {
+		call.messages[0]["content"] = strings.Repeat(string(rune('a'+i)), 3)
+	}
 	for i, gap := range allGaps {
 		calls[i+1].start = calls[i].end() + gap
 	}

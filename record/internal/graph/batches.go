@@ -17,8 +17,10 @@ const (
 )
 
 // withoutBatchContacts drops the contacts between consecutive jobs of a batch whose system prompts hold each job's own
-// text. They send the same requests at the same times as the steps of one job would, so only their number tells.
-func (t callTimeline) withoutBatchContacts(contacts []timingContact, firstCalls []*pendingNode) []timingContact {
+// text. They have the same times as the steps of one job, so only their number or their text tells.
+func (t callTimeline) withoutBatchContacts(
+	contacts []timingContact, firstCalls []*pendingNode, reader *journalReader,
+) []timingContact {
 	tasksByPreamble := countByPreamble(firstCalls)
 	isUnique := func(first *pendingNode) bool { return tasksByPreamble[preambleOf(first)] == 1 }
 	candidates := t.outsideWaits(lists.Filter(firstCalls, isUnique))
@@ -36,6 +38,15 @@ func (t callTimeline) withoutBatchContacts(contacts []timingContact, firstCalls 
 	for _, first := range jobsOfBatches(candidates, periodByTask) {
 		isJob[first.tree] = true
 	}
+
+	// A batch that pauses after every few jobs has periods as short as those of a workflow.
+	inShortPeriods := lists.Filter(candidates, func(first *pendingNode) bool { return !isJob[first.tree] })
+	if reader.readOpenings(inShortPeriods, periodByTask).fillOneTemplate(contacts) {
+		for _, first := range inShortPeriods {
+			isJob[first.tree] = true
+		}
+	}
+
 	return slices.DeleteFunc(contacts, func(c timingContact) bool {
 		return isJob[c.firstCall.tree] && isJob[c.otherCall.tree]
 	})

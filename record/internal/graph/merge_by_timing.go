@@ -30,7 +30,7 @@ func (b *builder) mergeTasksByTiming() {
 		contacts = append(contacts, calls.contactsOf(first)...)
 	}
 	contacts = usualContacts(calls.withBranches(contacts), firstCalls)
-	contacts = calls.withoutBatchContacts(contacts, firstCalls)
+	contacts = calls.withoutBatchContacts(contacts, firstCalls, b.journalReader)
 
 	// Find these before any merge, because a step that only timing connects has no inputs either.
 	entryCallsByTree := map[*sessionTree][]*pendingNode{}

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"strings"
+
 	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
 )
@@ -25,6 +27,18 @@ func (m *Message) Heard() (texts []InputText) {
 		}
 	}
 	return appendTexts(nil, v, callID)
+}
+
+// PlainText joins the texts in the JSON of a message, or of a list of messages.
+func PlainText(messages string) string {
+	var lines []string
+	for _, value := range gjson.Parse(messages).Array() {
+		message := Message{Raw: value.Raw}
+		for _, input := range message.Heard() {
+			lines = append(lines, input.Text)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 func appendTexts(texts []InputText, content gjson.Result, callID string) []InputText {
