@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/record"
 )
 
 func newTraceDiff() *cobra.Command {
@@ -18,7 +19,8 @@ func newTraceDiff() *cobra.Command {
 		Use:   "diff A B",
 		Short: "Show how two traces differ",
 		Long: `Show how two traces of any formats differ: their headers, the tasks that only one has, and
-the first node and field that differ in each other task. The exit status is 0 either way.`,
+the first node and field that differ in each other task. The expert ids and the call logs
+beside the traces are compared too. The exit status is 0 either way.`,
 		Example: `  reprise trace slice examples/mooncake.jsonl.gz --offset 2 --out rest.jsonl
   reprise trace diff examples/mooncake.jsonl.gz rest.jsonl`,
 		Args: cobra.ExactArgs(2),
@@ -31,6 +33,9 @@ the first node and field that differ in each other task. The exit status is 0 ei
 				return err
 			}
 			d, err := transform.Diff(traces[0], traces[1])
+			if err == nil {
+				err = d.AddCallLogs(traces[0], traces[1], record.CallsSuffix)
+			}
 			if err != nil {
 				return asRunFailure(err)
 			}
@@ -57,8 +62,11 @@ func printDifference(w io.Writer, d *transform.Difference, a, b string) {
 	printFirstItems(w, d.Changed, func(c transform.Change) string {
 		return fmt.Sprintf("task %s, node %s: %s: %s -> %s", c.Task, c.Node, c.Field, c.A, c.B)
 	})
+	printFirstItems(w, d.Companions, func(c transform.Change) string {
+		return fmt.Sprintf("%s: %s -> %s", c.Field, c.A, c.B)
+	})
 
-	if len(d.Header)+len(d.OnlyA)+len(d.OnlyB)+len(d.Changed) == 0 {
+	if len(d.Header)+len(d.OnlyA)+len(d.OnlyB)+len(d.Changed)+len(d.Companions) == 0 {
 		fmt.Fprintf(w, "no difference in %s\n", human.Plural(d.Same, "task"))
 		return
 	}

@@ -22,7 +22,12 @@ type Difference struct {
 	OnlyB   []string `json:"only_in_b"`
 	Changed []Change `json:"changed"` // the first change in each task
 	Same    int      `json:"same_tasks"`
+	// Companions holds the changes in the files beside the traces that belong to no task.
+	Companions []Change `json:"companion_files"`
 }
+
+// absent stands for a value that only the other trace has.
+const absent = "nothing"
 
 // Change is a native-format field that differs between the traces.
 type Change struct {
@@ -34,46 +39,114 @@ type Change struct {
 }
 
 // Diff compares tasks with equal ids by their native encoding, so the traces may be in different
-// formats. It holds the first trace in memory.
+// formats, and by the expert ids beside them. It holds the first trace in memory.
 func Diff(a, b trace.Trace) (*Difference, error) {
-	tasksOfA, err := tasks.All(a)
-	if err != nil {
-		return nil, err
+	hasLocalIDs := func(t trace.Trace) bool {
+		return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal
+	}
+	c := comparer{
+		printerA: newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b)),
+		printerB: newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b)),
+		diff: &Difference{
+			Header:  headerChanges(a.Header(), b.Header()),
+			OnlyA:   []string{},
+			OnlyB:   []string{},
+			Changed: []Change{},
+		},
 	}
 
-	diff := &Difference{
-		Header:  headerChanges(a.Header(), b.Header()),
-		OnlyA:   []string{},
-		OnlyB:   []string{},
-		Changed: []Change{},
+	var err error
+	if c.expertsA, err = openExpertTables(a); err != nil {
+		return nil, err
+	}
+	defer c.expertsA.close()
+	if c.expertsB, err = openExpertTables(b); err != nil {
+		return nil, err
+	}
+	defer c.expertsB.close()
+
+	if err := c.compareTasks(a, b); err != nil {
+		return nil, err
+	}
+	unused, err := unusedTableChanges(c.expertsA, c.expertsB)
+	c.diff.Companions = append([]Change{}, unused...)
+	return c.diff, err
+}
+
+// comparer collects the differences between the tasks of two traces.
+type comparer struct {
+	printerA, printerB *taskPrinter
+	expertsA, expertsB *expertTables
+	diff               *Difference
+}
+
+func (c *comparer) compareTasks(a, b trace.Trace) error {
+	tasksOfA, err := tasks.All(a)
+	if err != nil {
+		return err
 	}
 	unmatched := make(map[string]*trace.Task, len(tasksOfA))
 	for _, t := range tasksOfA {
 		unmatched[t.ID] = t
+		c.expertsA.markUsed(t)
 	}
 
-	hasLocalIDs := func(t trace.Trace) bool {
-		return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal
-	}
-	printerA := newPrinter(a.Header(), hasLocalIDs(a) || hasLocalIDs(b))
-	printerB := newPrinter(b.Header(), hasLocalIDs(a) || hasLocalIDs(b))
+	var sameInOrderOfB []string
 	err = trace.Each(b, func(t *trace.Task) error {
+		c.expertsB.markUsed(t)
 		other := unmatched[t.ID]
 		if other == nil {
-			diff.OnlyB = append(diff.OnlyB, t.ID)
+			c.diff.OnlyB = append(c.diff.OnlyB, t.ID)
 			return nil
 		}
 		delete(unmatched, t.ID)
-		diff.compareTask(t.ID, printerA.lines(other), printerB.lines(t))
-		return errors.Join(printerA.err, printerB.err)
+
+		change, err := c.firstChange(other, t)
+		if change != nil {
+			c.diff.Changed = append(c.diff.Changed, *change)
+		} else {
+			sameInOrderOfB = append(sameInOrderOfB, t.ID)
+		}
+		return err
 	})
 
 	for _, t := range tasksOfA {
 		if unmatched[t.ID] != nil {
-			diff.OnlyA = append(diff.OnlyA, t.ID)
+			c.diff.OnlyA = append(c.diff.OnlyA, t.ID)
 		}
 	}
-	return diff, err
+	c.diff.Same = len(sameInOrderOfB)
+	c.compareOrder(tasksOfA, sameInOrderOfB)
+	return err
+}
+
+// compareOrder finds the first place at which equal tasks come in another order. Tasks with equal times, or with none,
+// start in the order of their rows.
+func (c *comparer) compareOrder(tasksOfA []*trace.Task, sameInOrderOfB []string) {
+	isSame := make(map[string]bool, len(sameInOrderOfB))
+	for _, id := range sameInOrderOfB {
+		isSame[id] = true
+	}
+
+	for i, t := range lists.Filter(tasksOfA, func(t *trace.Task) bool { return isSame[t.ID] }) {
+		if i < len(sameInOrderOfB) && t.ID != sameInOrderOfB[i] {
+			c.diff.Header = append(c.diff.Header, Change{Field: "order of tasks", A: t.ID, B: sameInOrderOfB[i]})
+			return
+		}
+	}
+}
+
+// firstChange returns nil if the two versions of a task are equal.
+func (c *comparer) firstChange(a, b *trace.Task) (*Change, error) {
+	// More blocks in one version of an earlier task must not shift the numbers in this one.
+	nextNumber := max(c.printerA.nextNumber, c.printerB.nextNumber)
+	c.printerA.nextNumber, c.printerB.nextNumber = nextNumber, nextNumber
+
+	change := firstNodeChange(a.ID, c.printerA.lines(a), c.printerB.lines(b))
+	if err := errors.Join(c.printerA.err, c.printerB.err); change != nil || err != nil {
+		return change, err
+	}
+	return firstExpertChange(b, c.expertsA, c.expertsB)
 }
 
 // headerChanges compares two headers, ignoring Source.
@@ -84,7 +157,7 @@ func headerChanges(a, b trace.Header) []Change {
 	return append([]Change{}, diffJSON("", before, after)...)
 }
 
-func (d *Difference) compareTask(task string, a, b []string) {
+func firstNodeChange(task string, a, b []string) *Change {
 	for i := range min(len(a), len(b)) { // the last line of each is empty
 		x, y := gjson.Parse(a[i]), gjson.Parse(b[i])
 		node := cmp.Or(x.Get("id").Str, y.Get("id").Str)
@@ -94,11 +167,10 @@ func (d *Difference) compareTask(task string, a, b []string) {
 		}
 		if len(changes) > 0 {
 			changes[0].Task, changes[0].Node = task, node
-			d.Changed = append(d.Changed, changes[0])
-			return
+			return &changes[0]
 		}
 	}
-	d.Same++
+	return nil
 }
 
 // diffJSON lists the fields in which two JSON values differ.
@@ -126,15 +198,20 @@ func diffJSON(path string, a, b gjson.Result) (changes []Change) {
 		return changes
 	}
 
-	x, y := []rune(a.Raw), []rune(b.Raw)
+	return []Change{textChange(path, a.Raw, b.Raw)}
+}
+
+// textChange shows two texts around their first difference.
+func textChange(field, a, b string) Change {
+	x, y := []rune(a), []rune(b)
 	from := max(0, lists.CommonPrefixLen(x, y)-excerptLength/2)
-	return []Change{{Field: path, A: excerpt(x, from), B: excerpt(y, from)}}
+	return Change{Field: field, A: excerpt(x, from), B: excerpt(y, from)}
 }
 
 const excerptLength = 48
 
 func excerpt(text []rune, from int) string {
-	shown := cmp.Or(string(text[from:min(len(text), from+excerptLength)]), "nothing")
+	shown := cmp.Or(string(text[from:min(len(text), from+excerptLength)]), absent)
 	if from > 0 {
 		shown = "…" + shown
 	}
@@ -145,16 +222,21 @@ func excerpt(text []rune, from int) string {
 }
 
 // taskPrinter writes tasks in the native format. Local block ids mean nothing outside their
-// file, so with renumber they count from 0 in each task.
+// file, so with renumber they are numbered in the order of their first use.
 type taskPrinter struct {
 	text     strings.Builder
 	writer   *trace.Writer
 	renumber bool
 	err      error
+
+	numberByBlock map[scopedBlockID]uint64
+	nextNumber    uint64
 }
 
+type scopedBlockID struct{ scope, id uint64 }
+
 func newPrinter(h trace.Header, renumber bool) *taskPrinter {
-	p := &taskPrinter{renumber: renumber}
+	p := &taskPrinter{renumber: renumber, numberByBlock: map[scopedBlockID]uint64{}}
 	if renumber {
 		h.IDs = trace.IDsGlobal
 	}
@@ -170,14 +252,10 @@ func (p *taskPrinter) lines(t *trace.Task) []string {
 		return nil
 	}
 
-	if numbers := map[uint64]uint64{}; p.renumber {
+	if p.renumber {
 		rewriteTask(t, sameName, nil, func(_, _ int, l token.Leaf) token.Leaf {
-			l.Scope, l.BlockIDs = 0, mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
-				if _, ok := numbers[id]; !ok {
-					numbers[id] = uint64(len(numbers))
-				}
-				return numbers[id]
-			})
+			l.BlockIDs = mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 { return p.numberOf(scopedBlockID{l.Scope, id}) })
+			l.Scope = 0
 			return l
 		})
 	}
@@ -185,4 +263,12 @@ func (p *taskPrinter) lines(t *trace.Task) []string {
 	p.text.Reset()
 	p.err = errors.Join(p.writer.Write(t), p.writer.Close())
 	return strings.Split(p.text.String(), "\n")
+}
+
+func (p *taskPrinter) numberOf(block scopedBlockID) uint64 {
+	if _, isKnown := p.numberByBlock[block]; !isKnown {
+		p.numberByBlock[block] = p.nextNumber
+		p.nextNumber++
+	}
+	return p.numberByBlock[block]
 }

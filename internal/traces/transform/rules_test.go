@@ -225,7 +225,7 @@ func TestADiffNamesTheFirstChangeOfEachTask(t *testing.T) {
 
 	diff, err := Diff(traceOf(a...), trace.Of(headerOfB, b...))
 	expect.NoError(t, err)
-	expect.Says(t, "diff", fmt.Sprint(*diff), `{[{  model nothing "m"}] [r4] [new] [{r1 r1 * 2 3} {r2 more nodes 1 2}] 2}`)
+	expect.Says(t, "diff", fmt.Sprint(*diff), `{[{  model nothing "m"}] [r4] [new] [{r1 r1 * 2 3} {r2 more nodes 1 2}] 2 []}`)
 
 	long := strings.Repeat("x", 30)
 	for _, c := range []struct{ before, after, want string }{
