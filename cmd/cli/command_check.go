@@ -231,7 +231,8 @@ func (l commandLine) readsOnlyPlainFiles() bool {
 		switch {
 		case part.isCalled("--policy"):
 			return false
-		case part.flag == nil || !slices.Contains(unreadFlags, mainName(part.flag)):
+		case part.flag == nil || !slices.Contains(unreadFlags, mainName(part.flag)),
+			commandName(l.cmd) == "trace experts": // its --against is a file
 			inputs = append(inputs, part.value)
 		}
 	}

@@ -60,6 +60,7 @@ var baseCommands = []baseCommand{
 	{"trace generate", "trace generate --tasks 20 --turns 2", ""},
 	{"trace retokenize", "trace retokenize examples/conversations.jsonl --tokenizer examples/tokenizer", ""},
 	{"trace experts", "trace experts examples/moe/text.jsonl", ""},
+	{"trace experts two", "trace experts examples/moe/text.jsonl --against examples/moe/text.jsonl", "--against, --experts, --ranks, --profile, --json"},
 	{"latency show", "latency show --gpu h100-sxm --model qwen3-30b-a3b --tp 2 --decodes 32@2048 --json", ""},
 	{"catalog add", "catalog add examples/config.json --name mine", ""},
 	{"catalog gpus", "catalog gpus", ""},
@@ -108,7 +109,7 @@ var flagValues = map[string]string{
 	"--gpu-memory-utilization": "0.5", "--max-num-batched-tokens": "1024", "--max-num-seqs": "1", "--no-padding": "", "--pp": "2", "--prefill": "512@0",
 	"--rank": "prefill=512@0", "--routing": "uniform", "--family": "mixtral", "--name": "other", "catalog add --to": "o/own.csv", "latency show --tp": "4",
 
-	"--thorough": "", "--experts-from": "examples/moe/text.jsonl", "--two-batch-overlap": "",
+	"--thorough": "", "--experts-from": "examples/moe/text.jsonl", "--against": "examples/moe/random.jsonl", "--two-batch-overlap": "",
 	"recommend --users": "1", "recommend --max-gpus": "2", "simulate blocks --format": "csv", "fit summary --concurrency": "8",
 	"fleet --instances": "2..3", "report --format": "md", "report log --format": "md", "report two --format": "md", "trace scale --by": "rate",
 	"trace mix --ids": "file", "trace generate --set": "tasks=9", "trace info --set": "cluster.num_instances=9",
