@@ -253,3 +253,20 @@ func TestOtherFailuresAreSentOnceAndReachTheClient(t *testing.T) {
 		expect.Equal(t, name+": requests", int(server.numCalls.Load()), c.numEarlierCalls+1)
 	}
 }
+
+func TestAServerThatCallsItselfVLLMKeepsUsageInItsChunks(t *testing.T) {
+	habit := serverHabit{hasUsageInChunks: true}
+	surveyed := make(chan struct{})
+	pages := http.NewServeMux()
+	pages.Handle(chatPath, &habitServer{serverHabit: habit})
+	pages.HandleFunc("/v1/models", func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"data":[{"owned_by":"vllm"}]}`)
+	})
+	pages.HandleFunc("/get_server_info", func(http.ResponseWriter, *http.Request) { close(surveyed) })
+	s := startRecorder(t, pages, func(o *record.Options) { o.DescribeServer = true })
+	<-surveyed
+
+	seen := s.post(chatPath, streamedChat("m", ""))
+
+	expect.Equal(t, "chunks with usage", strings.Count(seen, `"usage"`), len(habit.chunks(true)))
+}

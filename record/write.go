@@ -92,7 +92,7 @@ func (c *call) writeToJournal() {
 }
 
 // noTokenCountsReason is why a call without usage and without token ids is not in the trace.
-const noTokenCountsReason = "its response has no token counts; turn off the client's streaming or let it send stream_options.include_usage (stream_usage=True in LangChain, includeUsage in Vercel's AI SDK), or name a --tokenizer"
+const noTokenCountsReason = "its response has no token counts; turn off the client's streaming or let it send stream_options.include_usage (stream_usage=True in LangChain, includeUsage in Vercel's AI SDK) and read each stream to its end, or name a --tokenizer"
 
 // lossReason says why the trace cannot have an answered call that gets no lookup, or returns "".
 func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
@@ -109,9 +109,6 @@ func (c *call) lossReason(entry *journal.Call, ids tokenIDs) string {
 		return ""
 	case entry.Batched:
 		return "it has several prompts, which a trace cannot hold; send one in each request"
-	case ids.lacksLength(entry.Input, entry.Output) && c.outlivesClient() && !c.reachedEOF:
-		return "its token counts had not come " + maxUsageWait.String() +
-			" after the client left at the finish reason; let the client read the stream to its end, or name a --tokenizer"
 	case ids.lacksLength(entry.Input, entry.Output):
 		return noTokenCountsReason
 	}

@@ -216,7 +216,7 @@ func (o Overrides) AzureConflict() string {
 		return ""
 	}
 	return fmt.Sprintf("Some clients of Azure refuse to start with %s beside their endpoint. "+
-		"If the agent does not call OpenAI, start its command with: env -u %s",
+		"If the agent does not call OpenAI, put \"env -u %s\" before its command.",
 		strings.Join(names, " or "), strings.Join(names, " -u "))
 }
 

@@ -189,7 +189,7 @@ func TestAPlayerOfAzureLeadsNoCallToOpenAI(t *testing.T) {
 	const azureVariables = "AZURE_OPENAI_ENDPOINT=~ AZURE_OPENAI_API_KEY=" + placeholderKey
 	for given, c := range map[string]struct{ want, conflict string }{
 		"":                    {},
-		"OPENAI_API_KEY=mine": {want: " OPENAI_BASE_URL=~/v1", conflict: "*with: env -u OPENAI_BASE_URL"},
+		"OPENAI_API_KEY=mine": {want: " OPENAI_BASE_URL=~/v1", conflict: `"env -u OPENAI_BASE_URL"`},
 		"OPENAI_API_BASE=http://a": {
 			want:     openAIVariables + " OPENAI_API_KEY=" + placeholderKey,
 			conflict: "env -u OPENAI_BASE_URL -u OPENAI_API_BASE",
