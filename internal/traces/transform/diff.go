@@ -56,11 +56,14 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 	}
 
 	var err error
-	if c.expertsA, err = openExpertTables(a); err != nil {
+	c.expertsA, err = openExpertTables(a)
+	if err != nil {
 		return nil, err
 	}
 	defer c.expertsA.close()
-	if c.expertsB, err = openExpertTables(b); err != nil {
+
+	c.expertsB, err = openExpertTables(b)
+	if err != nil {
 		return nil, err
 	}
 	defer c.expertsB.close()
