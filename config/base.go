@@ -82,6 +82,7 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	}
 
 	cfg.flagSync().applyDependentInputs()
+	cfg.settleAcceptance()
 	return next, cfg.keyTracker.Err()
 }
 

@@ -231,17 +231,18 @@ func (c *Config) explicitDrafts() (method string, tokens int) {
 }
 
 // adaptAcceptance adapts the acceptance rates in the applicable part of a description to the explicit draft settings.
-// The rates are dropped for another method, and additional draft tokens get the last rate.
+// The rates and the length are dropped for another method, and additional draft tokens get the last rate.
 func (c *Config) adaptAcceptance(applicable, description *serverDescription) {
 	method, tokens := c.explicitDrafts()
 	for key, value := range applicable.valuesByKey {
 		var rates []float64
-		section, isRates := strings.CutSuffix(key, ".acceptance")
+		section, isAcceptance := strings.CutSuffix(strings.TrimSuffix(key, "_length"), ".acceptance")
+		hasRates := json.Unmarshal(value, &rates) == nil && len(rates) > 0
 		switch {
-		case !isRates || json.Unmarshal(value, &rates) != nil || len(rates) == 0:
+		case !isAcceptance || (!hasRates && !strings.HasSuffix(key, "_length")):
 		case method != "" && method != gjson.ParseBytes(description.valuesByKey[section+".method"]).Str:
 			delete(applicable.valuesByKey, key)
-		case tokens > 0 &&
+		case hasRates && tokens > 0 &&
 			int64(tokens) != gjson.ParseBytes(description.valuesByKey[section+".num_speculative_tokens"]).Int():
 			applicable.valuesByKey[key] = ratesFor(tokens, rates)
 		}

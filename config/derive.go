@@ -65,18 +65,12 @@ func (p *pool) resolveEngine(derived *derivedEngine, stored *engine.Settings, re
 		engineCfg.Rules = stored.Rules
 	}
 
-	// Zero draft tokens turn speculative decoding off, so that a sweep over their number can include its baseline.
-	if engineCfg.Speculative != nil && engineCfg.Speculative.NumTokens == 0 &&
-		p.isSet("engine.speculative.num_speculative_tokens") {
-		engineCfg.Speculative = nil
-	}
-	if engineCfg.Speculative != nil && engineCfg.Speculative.Seed == nil {
-		engineCfg.Speculative = clone(engineCfg.Speculative)
-		engineCfg.Speculative.Seed = new(p.Seed)
-	}
-
 	p.chooseLatencyModel()
 	adopted := p.adoptLegacyCorrection()
+	if err := p.resolveDrafts(); err != nil {
+		return err
+	}
+
 	isSet := func(key string) bool {
 		if key == tunable.PrefixCaching && p.isSGLangDecode() {
 			return p.statesDecodeCaching() || p.storedRun.keepsEarlierDecodeCaching(repeated)

@@ -218,7 +218,7 @@ func (f engineFlag) counterpart(backend string) string {
 
 	switch {
 	case keys.Within(key, tunable.Drafts):
-		return "--set engine.speculative.method=METHOD --set engine.speculative.num_speculative_tokens=N"
+		return "--draft-method METHOD --drafts N"
 	case key == tunable.DataParallel:
 		return "--instances for copies of the server, or --set engine.dp_size=N for the attention ranks of an MoE model,"
 	case f.Kind == tunable.Switch:

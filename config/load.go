@@ -123,6 +123,7 @@ func readSources(sources Sources) (*Config, error) {
 			return nil, fmt.Errorf("--like-server: %w", err)
 		}
 	}
+	cfg.settleAcceptance()
 	return &cfg, nil
 }
 

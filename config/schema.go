@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/quantity"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -80,6 +81,8 @@ func keySchema(key *keys.Key) *jsonSchema {
 	case valueType == reflect.TypeFor[setting.Start]():
 		schema.Type = []string{"number", "string", "null"}
 		schema.Pattern = "^" + string(setting.Peak) + "$|" + numberWithUnitPattern
+	case key.Path == tunable.AcceptanceLength:
+		schema.Type = []string{"number", "string", "null"}
 	case key.Like != "":
 		schema.Ref = schemaRef(key.Like)
 	case setting.UnitOf(key.Path) != nil:

@@ -64,11 +64,17 @@ func (r *Reading) bind(src valueSource, n ast.Node, v reflect.Value, path string
 	// YAML reads a GPU name such as 4090 as an integer.
 	case v.Kind() == reflect.String && strings.HasSuffix(path, ".gpu") && !isNull && n.Type() == ast.IntegerType:
 		v.SetString(n.GetToken().Value)
+	case v.Kind() == reflect.String && strings.HasSuffix(path, ".acceptance_length") && isNumber(n):
+		v.SetString(n.GetToken().Value)
 	default:
 		if !setScalar(withoutUnit(n, v, path), v) {
 			r.addProblem(origin, path, scalarMismatch(n, v.Type()))
 		}
 	}
+}
+
+func isNumber(n ast.Node) bool {
+	return n != nil && (n.Type() == ast.IntegerType || n.Type() == ast.FloatType)
 }
 
 // typeMismatch returns the error for a value of the wrong type, given a description of the valid values.

@@ -1,21 +1,32 @@
 package run
 
 import (
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// assumedAcceptanceFindings warns of each pool that uses speculative decoding with default acceptance rates. The
-// finding is only a note if the defaults come from measurements and the model is not suspected of lacking MTP layers.
+// assumedAcceptanceFindings warns of each pool that has far more draft tokens than its acceptance length was measured
+// with, or that has default acceptance rates. The latter finding is only a note if the defaults come from measurements
+// and the model is not suspected of lacking MTP layers.
 func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 	const code = "assumed_acceptance"
-	remedy := advice.On("engine.speculative.acceptance", "set engine.speculative.acceptance to your server's rates.")
+	remedy := advice.On(tunable.AcceptanceLength, "give your server's mean acceptance length with --acceptance-length.")
 
 	for i := range p.Pools {
 		pool := &p.Pools[i]
+		if length, isGiven := GivenLength(pool.Engine.Speculative); isGiven && pool.NumDrafts() > length.MaxReliableDrafts() {
+			findings.Add(code,
+				"The acceptance length of %.1f with %d draft tokens is estimated from your %v with %d, and is probably too high, because later drafts are accepted less often: measure it with at least %d.",
+				length.TokensWith(pool.NumDrafts()), pool.NumDrafts(), length.Tokens, length.Drafts,
+				pool.NumDrafts()-(length.MaxReliableDrafts()-length.Drafts))
+		}
+
 		rates, measured := pool.AssumedAcceptance()
 		if rates == nil {
 			continue
@@ -37,10 +48,10 @@ func assumedAcceptanceFindings(p *Plan, findings *metrics.Findings) {
 }
 
 // AssumedAcceptance returns the default acceptance rates of the pool's draft tokens, and whether those defaults come
-// from measurements. It returns nil if the pool does not speculate, or if its rates are configured or recorded.
+// from measurements. It returns nil if the pool does not speculate, or if its acceptance is configured or recorded.
 func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 	s := p.Engine.Speculative
-	if s == nil || s.NumTokens < 1 || s.Acceptance.Rates != nil || s.Acceptance.Recorded {
+	if s == nil || s.NumTokens < 1 || s.Acceptance.Rates != nil || s.Acceptance.Recorded || s.AcceptanceLength != nil {
 		return nil, false
 	}
 	return calibration.Acceptance(s.Method, s.NumTokens)
@@ -49,5 +60,23 @@ func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 // MayLackDrafts reports whether the pool drafts with MTP layers that its model is not known to have. The pool must use
 // speculative decoding.
 func (p *Pool) MayLackDrafts() bool {
-	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil && !checkpoint.HasMTPLayers(p.Checkpoint())
+	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil &&
+		!checkpoint.DraftsWithMTP(p.Checkpoint(), p.Engine.Backend)
+}
+
+// NumDrafts returns the pool's draft tokens, or 0 if it does not speculate.
+func (p *Pool) NumDrafts() int {
+	if !p.speculates() {
+		return 0
+	}
+	return p.Engine.Speculative.NumTokens
+}
+
+// GivenLength returns the acceptance length of a configuration's section, which may be nil. It reports false unless
+// the section has a length with its number of draft tokens.
+func GivenLength(s *engine.Speculative) (length drafting.Length, isGiven bool) {
+	if s != nil && s.AcceptanceLength != nil {
+		length, _ = drafting.ParseLength(*s.AcceptanceLength) // the configuration has checked it
+	}
+	return length, length.Drafts > 0
 }

@@ -184,6 +184,7 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 				strings.Join(names, ", "))
 		}
 
+		findings.Join(draftGraphFindings(pool, s.verificationCounters)...)
 		s.separatePoolFindings(pool, summary)
 		findings.Join(plan.hostEvictionFindings(pool)...)
 		if pool.Router.Mode == "session_affinity" && calls.numCalls > 0 && !calls.hasSessions {

@@ -134,9 +134,7 @@ func (f *fleetRun) attachController(s *service) (err error) {
 		if p.Engine.Backend == "sglang" { // its budget is for all ranks
 			pool.BatchTokens /= p.Engine.DPSize
 		}
-		if p.speculates() {
-			pool.Drafts = p.Engine.Speculative.NumTokens
-		}
+		pool.Drafts = p.NumDrafts()
 		setup.Pools = append(setup.Pools, pool)
 	}
 

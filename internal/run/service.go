@@ -79,16 +79,17 @@ type service struct {
 	// expertIDsByPool holds the recorded routing, for the pools that predict pass times from expert ids.
 	expertIDsByPool map[*Pool]*moe.Recording
 
-	program        *policy.Process // nil if the plan has none
-	hasScheduler   bool            // some placement is a [routing.Scheduler]
-	ledger         *metrics.Ledger
-	buckets        *cluster.Buckets
-	fleet          *fleetRun
-	observer       *observer
-	sourceCounters []*sourceCounter
-	pairs          map[*Pool]*cluster.Pair // by prefill pool
-	findings       metrics.Findings        // known before the run
-	closers        []func() error
+	program              *policy.Process // nil if the plan has none
+	hasScheduler         bool            // some placement is a [routing.Scheduler]
+	ledger               *metrics.Ledger
+	buckets              *cluster.Buckets
+	fleet                *fleetRun
+	observer             *observer
+	sourceCounters       []*sourceCounter
+	verificationCounters []*verificationCounter
+	pairs                map[*Pool]*cluster.Pair // by prefill pool
+	findings             metrics.Findings        // known before the run
+	closers              []func() error
 }
 
 // newService copies a plan, and builds its latency models and scaling policies. [service.start] creates the instances.
@@ -292,6 +293,11 @@ func (s *service) newPassObserver(p *Pool) cluster.PassObserver {
 	if sourced, ok := latency.AsSourced(p.Model); ok && !skipSources {
 		counter := &sourceCounter{modelName: p.Model.Name(), model: sourced}
 		s.sourceCounters, observers = append(s.sourceCounters, counter), append(observers, counter)
+	}
+
+	if counter := newVerificationCounter(p); counter != nil && !s.options.rowsOnly {
+		s.verificationCounters = append(s.verificationCounters, counter)
+		observers = append(observers, counter)
 	}
 
 	if s.options.Passes != nil {

@@ -35,6 +35,10 @@ const (
 	Weights              = "latency.weights"
 	KVCache              = "latency.kv_cache_dtype"
 	Drafts               = "engine.speculative"
+	DraftMethod          = Drafts + ".method"
+	DraftTokens          = Drafts + ".num_speculative_tokens"
+	AcceptanceRates      = Drafts + ".acceptance"
+	AcceptanceLength     = Drafts + ".acceptance_length"
 	HostRatio            = "cluster.cache.l1_ratio"
 	HostGiB              = "cluster.cache.l1_gib"
 	Store                = "cluster.cache.storage"
@@ -59,6 +63,8 @@ var settings = []Setting{
 	{TensorParallel, "TP", "tensor parallelism", "TP*"},
 	{DataParallel, "", "data parallelism", "DP*"},
 	{MaxLoRAs, "", "LoRA slots", "* LoRA slots"},
+	{DraftTokens, "drafts", "draft tokens", "* draft tokens"},
+	{AcceptanceLength, "acceptance length", "the acceptance length", "an acceptance length of *"},
 	{KVCache, "", "the KV cache's format", "* KV cache"},
 	{HostRatio, "", "CPU offload", "CPU offload of * × the KV cache"},
 	{HostGiB, "", "CPU offload", "* GiB of CPU offload"},

@@ -23,3 +23,20 @@ func HasMTPLayers(m *arch.Model) bool {
 	borrowsType := strings.Contains(strings.ToLower(m.Name), "kimi")
 	return slices.Contains(mtpModelTypes, strings.TrimSuffix(m.Type, "_text")) && !borrowsType
 }
+
+// gemmaSizeByHidden names the sizes of Gemma 4 by their hidden size, which an assistant must share with its model.
+var gemmaSizeByHidden = map[int]string{1536: "E2B", 2560: "E4B", 3840: "12B", 2816: "26B-A4B", 5376: "31B"}
+
+// AssistantOf returns the separate checkpoint that holds the MTP layers of a Gemma 4 model, or else "". m may be nil.
+func AssistantOf(m *arch.Model) string {
+	if m == nil || !strings.HasPrefix(m.Type, "gemma4") || gemmaSizeByHidden[m.Hidden] == "" {
+		return ""
+	}
+	return "google/gemma-4-" + gemmaSizeByHidden[m.Hidden] + "-it-assistant"
+}
+
+// DraftsWithMTP reports whether an engine is known to run the method mtp for a model. vLLM runs Gemma 4's assistants
+// that way (hf_config_override in vllm/config/speculative.py).
+func DraftsWithMTP(m *arch.Model, backend string) bool {
+	return HasMTPLayers(m) || (backend == "vllm" && AssistantOf(m) != "")
+}

@@ -237,6 +237,9 @@ func (c *Check) Likeness(ctx context.Context) (*Likeness, error) {
 	}
 	if drafts := f.speculativeConfig(); drafts != nil &&
 		acceptanceLength(drafts, load.Drafts) > 0 && len(f.plan.Pools) == 1 {
+		if drafts.AcceptanceLength != nil {
+			assign(tunable.AcceptanceLength, nil)
+		}
 		assign("engine.speculative.acceptance",
 			withAcceptance(f.plan.Pools, load.Drafts)[0].Engine.Speculative.Acceptance.Rates)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
@@ -57,11 +58,11 @@ func (f *measuredFleet) warnOfDrafts(l *measurement.Load, findings *metrics.Find
 		findings.Add("description_in_doubt",
 			"The tokens of %s came %.1f at a time. If its server used speculative decoding, the fit mistakes that for speed: %s.",
 			l.Name, l.Drafts.ChunkTokens, describeDraftsAdvice)
-	case configured != nil && acceptanceLength(configured, l.Drafts) == 0 && configured.Acceptance.Rates == nil:
+	case configured != nil && acceptanceLength(configured, l.Drafts) == 0 && !measurement.StatesAcceptance(configured):
 		findings.Add("description_in_doubt",
 			"%s does not say how many draft tokens were accepted, so a wrong guess distorts the fitted speed: set engine.speculative.acceptance.",
 			l.Name)
-	case configured != nil && configured.Acceptance.Rates == nil:
+	case configured != nil && !measurement.StatesAcceptance(configured):
 		findings.AddAtMost(metrics.Note, "assumed_acceptance",
 			"%s got %.2f tokens from each forward pass. Later runs take the mean of the measured loads: set engine.speculative.acceptance for other prompts.",
 			l.Name, acceptanceLength(configured, l.Drafts))
@@ -91,12 +92,12 @@ func (f *fitter) saveAcceptance() error {
 // configured an acceptance. A fitted factor is valid only together with that rate.
 func (f *measuredFleet) storeAcceptance(length float64) (err error) {
 	configured := f.speculativeConfig()
-	if configured == nil || length == 0 || configured.Acceptance.Rates != nil || configured.Acceptance.Recorded {
+	if configured == nil || length == 0 || measurement.StatesAcceptance(configured) || configured.Acceptance.Recorded {
 		return nil
 	}
 
 	// Each pool may have its own number of draft tokens, so set the acceptance beside every such key.
-	rate := fmt.Sprintf("%.3f", measurement.AcceptanceRate(length, configured.NumTokens))
+	rate := fmt.Sprintf("%.3f", drafting.Length{Tokens: length, Drafts: configured.NumTokens}.Rate())
 	var assignments []keys.Assignment
 	for _, leaf := range f.baseConfig.Leaves() {
 		if section, ok := strings.CutSuffix(leaf.Path, ".num_speculative_tokens"); ok {
@@ -113,7 +114,7 @@ func (f *measuredFleet) storeAcceptance(length float64) (err error) {
 // acceptance. A length that the measurement states overrides the configuration. If neither states an acceptance, the
 // number of tokens per streamed chunk serves as an estimate, provided that it is high enough to indicate drafts.
 func acceptanceLength(configured *engine.Speculative, d measurement.Drafts) float64 {
-	if configured.Acceptance.Rates != nil || d.ChunkTokens <= measurement.SpeculativeChunkTokens {
+	if measurement.StatesAcceptance(configured) || d.ChunkTokens <= measurement.SpeculativeChunkTokens {
 		return d.AcceptanceLength
 	}
 	return cmp.Or(d.AcceptanceLength, d.ChunkTokens)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -22,6 +23,8 @@ const cacheSection = "cluster.cache."
 // the role of the user's server whose command receives the settings.
 func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
+
+	stateDrafts(p, settings)
 
 	// With speculative decoding, SGLang's default batch limit falls to 48.
 	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {
@@ -44,6 +47,27 @@ func AdaptToEngineFlags(plan *run.Plan, p *run.Pool, userRole string, settings m
 	}
 	if deploy.IsSGLangDecode(&p.Engine, p.Role) {
 		stateDecodeCaching(p, settings)
+	}
+}
+
+// stateDrafts gives a pool's settings the method and the draft model that it runs with, or turns its speculative
+// decoding off. The acceptance length describes the traffic, so it has no flag.
+func stateDrafts(p *run.Pool, settings map[string]json.RawMessage) {
+	delete(settings, tunable.AcceptanceLength)
+	s := p.Engine.Speculative
+	if s == nil {
+		if settings[tunable.DraftTokens] != nil {
+			settings[tunable.Drafts] = json.RawMessage("null")
+		}
+		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool {
+			return strings.HasPrefix(key, tunable.Drafts+".")
+		})
+		return
+	}
+
+	settings[tunable.DraftMethod] = json.RawMessage(strconv.Quote(s.Method))
+	if assistant := checkpoint.AssistantOf(p.Checkpoint()); assistant != "" && s.Method == "mtp" && p.Engine.Backend == "vllm" {
+		settings[servercmd.DraftModelKey] = json.RawMessage(strconv.Quote(assistant))
 	}
 }
 

@@ -126,6 +126,7 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 		answer.bestTrial = best.Trial
 		answer.bestPoint = best.Point
 		answer.MaxLoad = maxLoad
+		answer.Findings.Join(s.draftFindings(sp, best)...)
 		answer.Search.NotSearched = append(answer.Search.NotSearched, cacheLimitingKeys(sp.Scope(), best)...)
 	}
 	answer.Maximized = s.Maximize

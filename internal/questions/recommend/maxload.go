@@ -18,11 +18,42 @@ type loadAttempt struct {
 	selection      *search.Selection
 	guessedGPUs    int             // 0 without an estimate
 	confirmedFleet *search.Outcome // nil if the load does not fit
+	fits           bool            // whole runs of that fleet have reached the load
 }
 
-// maximizeLoad answers the question at the highest load that fits, to within 5 %. A load fits if the search finds and
-// confirms a fleet for it within --max-gpus.
+// maximizeLoad answers the question at the highest load that fits. If another number of draft tokens is better at that
+// load, the search goes on from there with that number.
 func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
+	final, findings, err := s.findMaxLoad(ctx, s.firstLoad())
+	if err != nil {
+		return nil, err
+	}
+
+	hasOtherDrafts, err := s.chooseDrafts(ctx, final.selection.Space())
+	if err == nil && hasOtherDrafts {
+		final, findings, err = s.findMaxLoad(ctx, final.load)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	var maxLoad *float64
+	if final.fits {
+		maxLoad = &final.load
+	}
+
+	s.selection = final.selection
+	answer, err := s.buildAnswer(ctx, final.selection, final.guessedGPUs, maxLoad)
+	if err != nil {
+		return nil, err
+	}
+	answer.Findings.Join(findings...)
+	return answer, nil
+}
+
+// findMaxLoad returns the attempt at the highest load that fits, to within 5 %, or else that at firstLoad. A load fits
+// if the search finds and confirms a fleet for it within --max-gpus.
+func (s *Study) findMaxLoad(ctx context.Context, firstLoad float64) (*loadAttempt, metrics.Findings, error) {
 	var highestFit, first *loadAttempt
 	var latestFit *loadAttempt // it guides the next attempt, and may rest on short runs
 	var findings metrics.Findings
@@ -46,9 +77,9 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 		return judge(attempt), nil
 	}
 
-	err := bracket.NarrowByEstimates(s.firstLoad(), estimate, func(load float64) (sweep.Verdict, error) {
+	err := bracket.NarrowByEstimates(firstLoad, estimate, func(load float64) (sweep.Verdict, error) {
 		sp, err := s.spaceAt(ctx, load)
-		if err != nil && ctx.Err() == nil && load != s.firstLoad() {
+		if err != nil && ctx.Err() == nil && load != firstLoad {
 			opening := fmt.Sprintf("A load of %v could not be tried", load)
 			findings.Join(sweep.RefusedTrial(err).FindingOfReason("load_not_reached", opening).AtMost(metrics.Caution))
 			return sweep.Unknown, nil
@@ -78,30 +109,13 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 			s.Attempted(load, search.FleetOf(sp.Scope(), attempt.confirmedFleet))
 		}
 		if holds {
+			attempt.fits = true
 			highestFit = attempt
 			s.selection = attempt.selection
 		}
 		return judge(attempt), nil
 	})
-	if err != nil {
-		return nil, err
-	}
-
-	// If no load fits, the answer describes the first one that was tried.
-	final := first
-	var maxLoad *float64
-	if highestFit != nil {
-		final = highestFit
-		maxLoad = &highestFit.load
-	}
-
-	s.selection = final.selection
-	answer, err := s.buildAnswer(ctx, final.selection, final.guessedGPUs, maxLoad)
-	if err != nil {
-		return nil, err
-	}
-	answer.Findings.Join(findings...)
-	return answer, nil
+	return cmp.Or(highestFit, first), findings, err
 }
 
 // firstLoad returns the first load to try: one user or slot per GPU, or 1 for a rate or a scale.

@@ -52,8 +52,9 @@ type Question struct {
 type Study struct {
 	Question
 	trialBuilder *sweep.TrialBuilder
-	space        *space.Space    // nil without a target
-	frontier     *frontierSearch // nil unless it was asked for
+	space        *space.Space       // nil without a target
+	frontier     *frontierSearch    // nil unless it was asked for
+	draftChoice  search.DraftChoice // zero unless the search has chosen the number of draft tokens
 	// These are for [Study.SoFar].
 	selection     *search.Selection
 	lastAnnounced *search.Outcome
@@ -131,6 +132,10 @@ func (s *Study) sizeFleet(ctx context.Context) (*Answer, error) {
 		return s.maximizeLoad(ctx)
 	}
 
+	if _, err := s.chooseDrafts(ctx, s.space); err != nil {
+		return nil, err
+	}
+
 	answer, err := s.selectFleet(ctx)
 	if errors.Is(err, errNeedsSlowServers) {
 		s.BothSpeeds = true
@@ -148,7 +153,7 @@ func (s *Study) selectFleet(ctx context.Context) (*Answer, error) {
 	if s.Better != nil {
 		s.selection.Announce(s.Better)
 	}
-	return s.buildAnswer(ctx, s.selection, 0, nil)
+	return s.buildAnswer(ctx, s.selection, s.draftChoice.GuessedGPUs, nil)
 }
 
 // SoFar returns the best fleet of a search that has been interrupted, or nil, and whether it is confirmed.

@@ -30,6 +30,9 @@ func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of 
 
 // Prepare checks a grid and reads its traces. It rejects a grid of which no point is possible.
 func (tb *TrialBuilder) Prepare(base *config.Base, g Grid) error {
+	if err := g.CheckDrafts(base); err != nil {
+		return err
+	}
 	if g.Searches() {
 		return tb.prepareSearch(base, g)
 	}

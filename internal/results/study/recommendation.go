@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -127,6 +128,15 @@ type Fleet struct {
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 	Features    []string             `json:"features,omitempty"`    // what the user's configuration turns on, for people
 	Repairs     []Repair             `json:"repairs,omitempty"`
+
+	Drafts *Drafts `json:"drafts,omitempty"` // nil unless it speculates with the user's acceptance length
+}
+
+// Drafts says what the draft tokens of a fleet yield.
+type Drafts struct {
+	NumTokens        int             `json:"num_speculative_tokens"`
+	AcceptanceLength float64         `json:"acceptance_length"` // estimated from Measured
+	Measured         drafting.Length `json:"measured"`
 }
 
 // Job says when a fleet ends a fixed amount of work, and what that costs in all.

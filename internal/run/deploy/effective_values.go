@@ -30,7 +30,7 @@ func (d *Deployment) InEffect(key string) any {
 		values[tunable.AllExpertParallel] = sharded.Layout.ExpertEP > 1
 		values["latency.all2all_backend"] = sharded.Exchange
 		if key == "latency.max_cudagraph_capture_size" && d.Latency.GraphTokens == nil {
-			return d.defaultGraphTokens()
+			return d.GraphTokens()
 		}
 	}
 	return values[key]
@@ -47,9 +47,13 @@ func (d *Deployment) StateFormat() string {
 	return "float32"
 }
 
-// defaultGraphTokens returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest
-// batch (VllmConfig._set_cudagraph_sizes).
-func (d *Deployment) defaultGraphTokens() int {
+// GraphTokens returns the size of the largest CUDA graph on a named GPU. By default, vLLM captures up to twice its
+// largest batch (VllmConfig._set_cudagraph_sizes).
+func (d *Deployment) GraphTokens() int {
+	if d.Latency.GraphTokens != nil {
+		return *d.Latency.GraphTokens
+	}
+
 	setup, _ := d.Roofline() // building the model reports an error
 	tokens := setup.Engine.GraphTokens
 	if d.GPU.Generation == "blackwell" {

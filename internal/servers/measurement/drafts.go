@@ -3,11 +3,11 @@ package measurement
 import (
 	"cmp"
 	"math"
-	"slices"
 
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -113,26 +113,14 @@ func WithAcceptance(configured *engine.Speculative, length float64) *engine.Spec
 	}
 
 	changed := *configured
-	rate := AcceptanceRate(length, changed.NumTokens)
-	changed.Acceptance = engine.AcceptanceRates{Rates: slices.Repeat([]float64{rate}, changed.NumTokens)}
+	measured := drafting.Length{Tokens: length, Drafts: changed.NumTokens}
+	changed.Acceptance = engine.AcceptanceRates{Rates: measured.Rates(changed.NumTokens)}
+	changed.AcceptanceLength = nil
 	changed.Fallback = nil
 	return &changed
 }
 
-// AcceptanceRate returns the rate p for which 1 + p + … + p^drafts equals length, by bisection.
-func AcceptanceRate(length float64, drafts int) float64 {
-	const rounds = 20
-	low, high := 0.0, 1.0
-	for range rounds {
-		p, sum := (low+high)/2, 1.0
-		for range drafts {
-			sum = 1 + float64(p*sum)
-		}
-		if sum < length {
-			low = p
-		} else {
-			high = p
-		}
-	}
-	return low
+// StatesAcceptance reports whether settings have acceptance rates, or a length in their place.
+func StatesAcceptance(configured *engine.Speculative) bool {
+	return configured.Acceptance.Rates != nil || configured.AcceptanceLength != nil
 }

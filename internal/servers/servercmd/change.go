@@ -176,12 +176,15 @@ func (c *Command) Changes(model *arch.Model, settings map[string]json.RawMessage
 			return rev, err
 		}
 		current["engine.rules"] = want["engine.rules"]
-		if gpu, named := want[gpuKey]; named { // no flag sets the GPU, but the choice of flags depends on it
-			current[gpuKey] = gpu
+		for _, key := range []string{gpuKey, DraftModelKey} { // no command reads as these keys, but its flags depend on them
+			if value, named := want[key]; named {
+				current[key] = value
+			}
 		}
 
 		currentFlags, _ := c.flagsFor(current, replicas)
 		changes := append(c.diffFlags(currentFlags, wantedFlags), impliedChanges...)
+		c.keepDraftFields(changes, current, want)
 		changes, connectorErr := c.preserveConnectors(changes)
 		if len(changes) == 0 {
 			changes = c.fixLayoutFlags(originalRules)

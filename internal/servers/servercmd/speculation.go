@@ -5,9 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 )
 
 // blockDrafts holds the usual number of draft tokens for the methods that draft a block at once. The engines read the
@@ -48,6 +52,10 @@ func translateDraftsVLLM(t *translator) {
 		t.remaining["spec-model"],
 		t.remaining[specConfigPrefix+"model"],
 	))
+	if t.draftsWithAssistant() {
+		methodOrModel = "mtp"
+	}
+
 	methods := []string{"ngram", "dspark", "dflash", "eagle", "mtp"}
 	i := slices.IndexFunc(methods, func(method string) bool { return strings.Contains(methodOrModel, method) })
 	if i < 0 {
@@ -71,6 +79,17 @@ func translateDraftsVLLM(t *translator) {
 	if t.take(specConfigPrefix+"rejection_sample_method") == "synthetic" {
 		translateAcceptanceVLLM(t, drafts)
 	}
+}
+
+var gemma4Name = regexp.MustCompile(`gemma[-_]?4`)
+
+// draftsWithAssistant reports whether the draft model is an assistant of Gemma 4. vLLM runs that as mtp, even under the
+// method draft_model (SpeculativeConfig.__post_init__).
+func (t *translator) draftsWithAssistant() bool {
+	method := cmp.Or(t.remaining["spec-method"], t.remaining[specConfigPrefix+"method"], "draft_model")
+	draftModel := strings.ToLower(cmp.Or(t.remaining["spec-model"], t.remaining[specConfigPrefix+"model"]))
+	isForGemma := gemma4Name.MatchString(draftModel) || checkpoint.AssistantOf(t.model) != ""
+	return method == "draft_model" && isForGemma && strings.Contains(draftModel, "assistant")
 }
 
 // translateAcceptanceVLLM translates synthetic acceptance, whose rates are not conditional on the earlier drafts.
@@ -147,16 +166,41 @@ func translateAcceptanceSGLang(t *translator, drafts int) {
 
 const draftModelPlaceholder = "DRAFT_MODEL"
 
-// takeSpeculation takes the keys of speculative decoding. model is [draftModelPlaceholder] if the method needs a
-// separate draft checkpoint, and otherwise "".
+// DraftModelKey may stand among the settings of a command that is to be written. It names the draft model's checkpoint.
+const DraftModelKey = speculationSection + ".model"
+
+// takeSpeculation takes the keys of speculative decoding. model is "" unless the method needs a separate draft
+// checkpoint, and [draftModelPlaceholder] if that is unknown.
 func (b *commandBuilder) takeSpeculation() (method, model string, tokens int) {
 	tokens = b.peekCount("engine.speculative.num_speculative_tokens")
 	b.take("engine.speculative.num_speculative_tokens")
 	method = b.take("engine.speculative.method")
+	model = b.take(DraftModelKey)
 	if method == "eagle" || method == "dflash" || method == "dspark" {
-		model = draftModelPlaceholder
+		model = cmp.Or(model, draftModelPlaceholder)
 	}
 	return method, model, tokens
+}
+
+var draftTokensField = regexp.MustCompile(`("num_speculative_tokens"\s*:\s*)\d+`)
+
+// keepDraftFields narrows a change of vLLM's --speculative-config to the number of draft tokens if the method stays,
+// so that the command keeps its draft model and its other fields. Synthetic acceptance suits only one number.
+func (c *Command) keepDraftFields(changes []Change, current, want map[string]json.RawMessage) {
+	index := slices.IndexFunc(changes, func(change Change) bool { return change.Name == "speculative-config" })
+	keepsMethod := strings.Trim(string(current[tunable.DraftMethod]), `"`) == strings.Trim(string(want[tunable.DraftMethod]), `"`)
+	if index < 0 || !keepsMethod || current[tunable.AcceptanceRates] != nil {
+		return
+	}
+
+	tokens := string(want[tunable.DraftTokens])
+	arguments, inPlace := c.Affected(changes[index])
+	switch {
+	case c.flagValues["spec-tokens"] != "":
+		changes[index] = Change{"spec-tokens", "--spec-tokens", tokens}
+	case inPlace && len(arguments) == 1 && draftTokensField.MatchString(arguments[0].Value.Text()):
+		changes[index].Value = draftTokensField.ReplaceAllString(arguments[0].Value.Text(), "${1}"+tokens)
+	}
 }
 
 // composeDraftsVLLM is the inverse of [translateDraftsVLLM].

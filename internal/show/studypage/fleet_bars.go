@@ -75,7 +75,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		}
 		bars = append(bars, fleetBar{
 			"With " + page.ListOf(titles),
-			"only if " + conditionsOf(s.Levers),
+			"only if " + ConditionsOf(&s),
 			s.Fleet,
 			conditionalColour,
 		})

@@ -132,6 +132,7 @@ func addSetup(t *page.Table, f *study.Fleet) {
 		t.AddText("settings", describeSettings(f))
 	}
 	t.AddText("needs", describeLevers(f))
+	t.AddText("drafts", describeDrafts(f))
 }
 
 func addMemory(t *page.Table, f *study.Fleet) {
@@ -299,7 +300,7 @@ func addSavings(t *page.Table, r *study.Recommendation, medium outputMedium) {
 		if len(s.Levers) > 1 {
 			label = "optimized"
 		}
-		t.AddText(label, text+", if "+conditionsOf(s.Levers)+medium.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
+		t.AddText(label, text+", if "+ConditionsOf(&s)+medium.hint(" (--also "+strings.Join(s.Levers, ",")+")"))
 	}
 }
 
@@ -332,7 +333,7 @@ func remainingSettings(f *study.Fleet) string {
 		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
 		switch {
 		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool { return strings.HasSuffix(m.Key, r.Key) }):
-		case slices.Contains(leverKeys, m.Key):
+		case slices.Contains(leverKeys, m.Key), turnsDraftsOff(m):
 		case name == "input_length_max":
 			parts = append(parts, "border at "+value+" tokens")
 		case !slices.Contains(shownElsewhere, name):

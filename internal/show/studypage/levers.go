@@ -2,18 +2,26 @@ package studypage
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-func conditionsOf(names []string) string {
+// ConditionsOf says what must hold for a saving to be real.
+func ConditionsOf(saving *study.Saving) string {
 	var list []string
-	for _, name := range names {
-		list = page.AppendNew(list, tunable.LeverNamed(name).Condition)
+	for _, name := range saving.Levers {
+		condition := tunable.LeverNamed(name).Condition
+		if d := saving.Fleet.Drafts; d != nil && name == tunable.MTP.Name {
+			condition = fmt.Sprintf("a pass with %s yields %.3g tokens", human.Plural(d.NumTokens, "draft token"), d.AcceptanceLength)
+		}
+		list = page.AppendNew(list, condition)
 	}
 	return page.ListOf(list)
 }
@@ -29,7 +37,7 @@ type usedLever struct {
 func usedLevers(f *study.Fleet) (levers []usedLever) {
 	const (
 		weights, cache = tunable.Weights, tunable.KVCache
-		method, drafts = tunable.Drafts + ".method", tunable.Drafts + ".num_speculative_tokens"
+		method, drafts = tunable.DraftMethod, tunable.DraftTokens
 		gib, ratio     = tunable.HostGiB, tunable.HostRatio
 		store          = tunable.Store + ".gib_per_gpu"
 	)
@@ -42,6 +50,7 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 		}
 	}
 
+	numDrafts, _ := strconv.Atoi(values[drafts]) // 0 if it is not set
 	add := func(has bool, lever tunable.Lever, text string, keys ...string) {
 		if has {
 			levers = append(levers, usedLever{lever.Name, text, keys})
@@ -53,8 +62,8 @@ func usedLevers(f *study.Fleet) (levers []usedLever) {
 		tunable.FP4, strings.ToUpper(values[weights])+" weights", weights)
 	add(values[cache] == "fp8",
 		tunable.FP8Cache, "an FP8 KV cache", cache)
-	add(values[method] == tunable.MTP.Name && values[drafts] == "2",
-		tunable.MTP, "MTP with 2 draft tokens", method, drafts)
+	add(values[method] == tunable.MTP.Name && numDrafts > 0,
+		tunable.MTP, "MTP with "+human.Plural(numDrafts, "draft token"), method, drafts)
 	add(values[gib] != "" && values[ratio] == "",
 		tunable.HostCache, "CPU offload of "+values[gib]+" GiB for each instance", gib, ratio)
 	add(values[ratio] != "" && values[gib] == "",

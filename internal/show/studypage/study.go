@@ -176,6 +176,13 @@ func newSweepStudy(sweep *study.Sweep, records []study.Record, expected rangesBy
 		}
 	}
 
+	if series := draftSeriesOf(sweep, records); len(series) > 0 {
+		s.frontierPlots = slices.Insert(s.frontierPlots, 0, draftsPlot(series))
+		s.opening = sweepOpening(sweep, records, expected)
+		s.opening.First = s.frontierSection("Speed against the number of draft tokens", draftsAdvice(series))
+		replaceHeadline(s.opening, draftsHeadline(sweep, series), sweep.Target.SLA != nil)
+	}
+
 	if isSearched(sweep) && kneeHeadline(sweep) != "" {
 		replaceHeadline(s.opening, kneeHeadline(sweep), true)
 		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons,

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -30,6 +31,8 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 	columns := trialColumns(s, records)
 	if isSearched(s) {
 		answer = searchedKneeTable(s, records)
+	} else if series := draftSeriesOf(s, records); len(series) > 0 {
+		answer.Title = human.Join(" ", draftsHeadline(s, series)+".", draftsAdvice(series), answer.Title)
 	} else if agentX := newAgentXSweep(s.Axes, records); agentX != nil {
 		answer.Title = agentX.headline() + ". " + answer.Title
 		columns = agentX.columns(s, inFull)
@@ -269,6 +272,9 @@ func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
 
 	if target.SLA == nil && !s.Job { // no percentile decides, and the order of a queue mostly moves the mean
 		columns = slices.Insert(columns, 3, trialColumn{summarykey.MeanTTFTMs, "mean TTFT", human.Duration})
+	}
+	if slices.Contains(s.Axes, tunable.DraftTokens) {
+		columns = slices.Insert(columns, len(columns)-1, trialColumn{summarykey.MeanTPOTMs, "mean TPOT", human.Duration})
 	}
 	if differInReuse(records) || slices.ContainsFunc(s.Axes, isCacheAxis) {
 		columns = append(columns, trialColumn{study.ReuseColumn, "cache hits", human.Percent})

@@ -369,6 +369,19 @@ var (
 		binaryK:   true,
 		help:      "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN",
 	}
+	draftsField = formField{
+		name:      "drafts",
+		label:     "Draft tokens",
+		configKey: tunable.DraftTokens,
+		help:      "Speculative decoding, with the method of your launch line, or else with the model’s MTP layers; 0 turns it off",
+	}
+	acceptanceField = formField{
+		name:      "acceptance",
+		label:     "Acceptance length",
+		pattern:   regexp.MustCompile(`^\d{1,3}(\.\d{1,17})?(@\d{1,3})?$`),
+		configKey: tunable.AcceptanceLength,
+		help:      "The mean acceptance length in the engine’s log, and the draft tokens that it ran with, such as 3.39@3",
+	}
 	routerField = formField{
 		name:      "router",
 		label:     "Router",
@@ -388,7 +401,9 @@ var (
 		tpField, instancesField, priceField, engineField, versionField,
 		memoryField, weightsField, cacheDtypeField, contextField,
 	}
-	moreFields = []formField{dpField, epField, ppField, seqsField, tokenBudgetField, cacheSizeField, ropeField}
+	moreFields = []formField{
+		dpField, epField, ppField, seqsField, tokenBudgetField, cacheSizeField, ropeField, draftsField, acceptanceField,
+	}
 	// layoutFields are the fields for which [setupResult.autoLayout] supplies values.
 	layoutFields = []formField{tpField, ppField, epField}
 	setupFields  = slices.Concat([]formField{gpuField}, mainFields, moreFields, []formField{routerField, workloadField})

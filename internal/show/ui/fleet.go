@@ -349,12 +349,11 @@ func (s *Server) renderSavings(outcome *searchOutcome, answerCost float64) (node
 				continue
 			}
 
-			var titles, conditions []string
+			var titles []string
 			for _, name := range saving.Levers {
 				titles = append(titles, tunable.LeverNamed(name).Title)
-				conditions = page.AppendNew(conditions, tunable.LeverNamed(name).Condition)
 			}
-			text := "With " + page.ListOf(titles) + ": " + fleetSizeText(f) + ", if " + page.ListOf(conditions) + ". "
+			text := "With " + page.ListOf(titles) + ": " + fleetSizeText(f) + ", if " + studypage.ConditionsOf(&saving) + ". "
 			nodes = append(nodes, h.P(h.Class("saving"), g.Text(text),
 				outcome.useFleetButton("Try it", s.cardValues(search, f))))
 		}

@@ -23,7 +23,7 @@ var (
 	// fixedSearchFields are the fields of a setup that the search for a fleet keeps. It chooses the others.
 	fixedSearchFields = []formField{
 		engineField, versionField, weightsField, cacheDtypeField, contextField,
-		ropeField, seqsField, memoryField, workloadField,
+		ropeField, seqsField, memoryField, workloadField, draftsField, acceptanceField,
 	}
 	// fixedCacheFields are kept too if the user gives a KV cache size, which is valid for only one layout and GPU type.
 	fixedCacheFields = []formField{tpField, dpField, epField, ppField, cacheSizeField}

@@ -50,3 +50,12 @@ func describeAcceptance(s *engine.Speculative) string {
 	}
 	return ""
 }
+
+// draftsOf returns what a pool's draft tokens yield, or nil unless it speculates with the user's acceptance length.
+func draftsOf(pool *run.Pool) *study.Drafts {
+	length, isGiven := run.GivenLength(pool.Engine.Speculative)
+	if !isGiven {
+		return nil
+	}
+	return &study.Drafts{NumTokens: pool.NumDrafts(), AcceptanceLength: length.TokensWith(pool.NumDrafts()), Measured: length}
+}

@@ -130,6 +130,9 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 	if !outcome.Passed {
 		fleet.Reason = outcome.Verdict(&scope.Lab.Target).Reason()
 	}
+	if outcome.Shape != nil && outcome.exceedsGraphs(scope) {
+		fleet.Reason = cmp.Or(fleet.Reason, "its draft tokens exceed the CUDA graphs")
+	}
 
 	isScreened := 0 < outcome.scaleFraction && outcome.scaleFraction < 1
 	fleet.Estimated = isScreened || outcome.onExcerpt
@@ -158,6 +161,7 @@ func FleetOf(scope *space.Scope, outcome *Outcome) *study.Fleet {
 		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !scope.UserAxes().Sets(scope.Fixed, m.Key)
 	})
 	fleet.Features = describeFeatures(plan, fleet.Settings)
+	fleet.Drafts = draftsOf(&plan.Pools[len(plan.Pools)-1])
 	for _, p := range plan.Pools {
 		fleet.Instances += p.Instances
 	}

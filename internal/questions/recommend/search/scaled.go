@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -17,6 +18,14 @@ func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*s
 		return s.runScaled(ctx, sweep.Rate, b, factor)
 	}
 	return s.runScaled(ctx, sweep.Scale, b, factor)
+}
+
+// scaledLoad returns the assignments that multiply the load of a configuration, by the same key as [Search.Scaled].
+func scaledLoad(b *config.Base, factor float64) []keys.Assignment {
+	if rate := b.Written().Arrival.Rate; rate != nil {
+		return []keys.Assignment{space.AssignProduct(sweep.Rate, *rate, factor)}
+	}
+	return space.Scaling(b, factor)
 }
 
 // runScaled is [Search.Scaled] for a given load axis. Unless the axis is the rate, a limit on calls is scaled too, so
@@ -40,7 +49,7 @@ func (s *Search) runScaled(ctx context.Context, axis string, b *config.Base, fac
 }
 
 func (s *Search) runScaledRate(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
-	b, err := b.With(space.AssignProduct(sweep.Rate, *b.Written().Arrival.Rate, factor))
+	b, err := b.With(scaledLoad(b, factor)...)
 	if err != nil {
 		return nil, err
 	}

@@ -92,6 +92,12 @@ func (b *spaceBuilder) addLevers(base *config.Base, outer gridPoint, levers []*l
 		applied.labels[l.Key] = l.Name
 	}
 
+	// If the search chooses the number of draft tokens, the shapes without the lever have none, and not today's.
+	if b.scope.ChoosesDrafts() && applied.labels[tunable.Drafts] == DefaultValue {
+		off, _ := b.scope.WithDrafts(0).applyLever(leversNamed([]string{tunable.MTP.Name})[0], base)
+		applied.assignments = append(applied.assignments, off...)
+	}
+
 	for _, axis := range slices.Sorted(maps.Keys(applied.labels)) {
 		b.recordAxis(keys.Axis{
 			Name:   axis,

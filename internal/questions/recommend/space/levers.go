@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/base/tunable"
-	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -35,6 +34,7 @@ type leverInput struct {
 	setsSequences bool
 	// isAdmitted reports that the user has asked for the lever.
 	isAdmitted bool
+	numDrafts  int // see [Scope.NumDrafts]
 }
 
 const (
@@ -43,8 +43,6 @@ const (
 	// storeGiB is the host memory that each GPU adds to a store.
 	// Eight GPUs take a little over half of a usual node's 2 TB.
 	storeGiB = 140
-	// draftingSequences replaces SGLang's default limit of 48 running requests under speculative decoding.
-	draftingSequences = 256
 )
 
 var levers = []*leverRule{
@@ -101,29 +99,6 @@ func (in *leverInput) quantizeKVCache() ([]keys.Assignment, string) {
 	return []keys.Assignment{Assign(tunable.KVCache, "fp8")}, ""
 }
 
-// enableMTP turns on multi-token prediction with two draft tokens, for a model that has MTP layers.
-func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
-	m := in.model.Model
-	switch {
-	case in.config.Engine.Speculative != nil:
-		return nil, "the engine already uses speculative decoding"
-	case !checkpoint.HasMTPLayers(m):
-		return nil, m.Name + " is not known to have MTP layers"
-	}
-
-	assignments := []keys.Assignment{
-		Assign(tunable.Drafts+".method", tunable.MTP.Name),
-		Assign(tunable.Drafts+".num_speculative_tokens", 2),
-	}
-
-	// A model with linear attention keeps the default limit, because the states of more sequences may not fit.
-	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	if in.config.Engine.Backend == "sglang" && !in.setsSequences && !hasStates {
-		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
-	}
-	return assignments, ""
-}
-
 // whyNoOffload returns why no tier below the GPUs would be used, or "".
 func (in *leverInput) whyNoOffload() (whyNot string) {
 	switch {
@@ -162,8 +137,12 @@ func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, w
 	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool {
 		return strings.Contains(leaf.Path, "."+l.Key)
 	})
-	if b.Fixes(l.Key) || inPool {
-		return nil, l.Key + " is set"
+	key := l.Key
+	if key == tunable.Drafts && b.Mentions(tunable.AcceptanceLength) { // a length leaves the number open
+		key = tunable.DraftTokens
+	}
+	if b.Fixes(key) || inPool {
+		return nil, key + " is set"
 	}
 
 	gpu, gpuErr := b.Loader().GPU(c.Latency.GPU)
@@ -178,6 +157,7 @@ func (s *Scope) applyLever(l *leverRule, b *config.Base) (_ []keys.Assignment, w
 		s.Traffic,
 		setsAnywhere(b, tunable.MaxNumSeqs),
 		slices.Contains(s.admittedLevers, l),
+		s.NumDrafts(),
 	})
 }
 

@@ -39,6 +39,7 @@ type Scope struct {
 	admittedLevers   []*leverRule             // the levers that may win
 	bucketAxisValues []keys.Value             // the values that the borders add to the axis of pools
 	bordersByLabel   map[string]*study.Border // by the labels of those values
+	chosenDrafts     *int                     // see [Scope.NumDrafts]
 	startUpCache     *sync.Map                // see [Scope.cachedStartUp]
 }
 
@@ -64,7 +65,10 @@ func NewScope(trialBuilder *sweep.TrialBuilder, c Constraints) (s *Scope, err er
 	if s.bucketAxisValues != nil {
 		userAxes = append(userAxes, keys.Axis{Name: PoolsAxis, At: "--borders", Values: s.bucketAxisValues})
 	}
-	return s, userAxes.Check(s.Fixed)
+	if err := userAxes.Check(s.Fixed); err != nil {
+		return s, err
+	}
+	return s, slices.Concat(c.Axes, c.Also).CheckDrafts(s.Fixed)
 }
 
 // WithBase returns the scope of a configuration that differs only in its load or in its limits on calls.
@@ -107,6 +111,9 @@ func (s *Scope) UserAxes() (g sweep.Grid) {
 		if s.Axes == nil &&
 			slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel, tunable.MaxLoRAs), axis.Name) {
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
+		}
+		if sweep.IsDraftsAxis(axis) {
+			axis = s.withTodaysDrafts(axis)
 		}
 		g = append(g, axis)
 	}

@@ -1,0 +1,104 @@
+package space
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/drafting"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/latency/arch"
+)
+
+const (
+	// usualDrafts is the number of draft tokens of the lever mtp if the user gives no acceptance length.
+	usualDrafts = 2
+	// draftingSequences replaces SGLang's default limit of 48 running requests under speculative decoding.
+	draftingSequences = 256
+)
+
+// enableMTP turns on multi-token prediction for a model that has MTP layers. With an acceptance length, it may also
+// replace the number of draft tokens of a server's command.
+func (in *leverInput) enableMTP() ([]keys.Assignment, string) {
+	m, s := in.model.Model, in.config.Engine.Speculative
+	hasLength := s != nil && s.AcceptanceLength != nil
+	_, lengthHasDrafts := run.GivenLength(s)
+	switch {
+	case s != nil && (!hasLength || (s.NumTokens > 0 && !in.isAdmitted)):
+		return nil, "the engine already uses speculative decoding"
+	case hasLength && s.Method != "" && s.Method != tunable.MTP.Name:
+		return nil, "the engine drafts with " + s.Method + ", whose numbers --also drafts=A,B tries"
+	case hasLength && !lengthHasDrafts && !in.isAdmitted:
+		return nil, "the acceptance length lacks its number of draft tokens"
+	case (s == nil || s.Method == "") && !checkpoint.DraftsWithMTP(m, in.config.Engine.Backend):
+		return nil, m.Name + " is not known to have MTP layers"
+	case in.numDrafts == 0:
+		return []keys.Assignment{Assign(tunable.DraftTokens, 0)}, ""
+	}
+
+	assignments := []keys.Assignment{
+		Assign(tunable.DraftMethod, tunable.MTP.Name),
+		Assign(tunable.DraftTokens, in.numDrafts),
+	}
+
+	// A model with linear attention keeps the default limit, because the states of more sequences may not fit.
+	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
+	if in.config.Engine.Backend == "sglang" && !in.setsSequences && !hasStates {
+		assignments = append(assignments, Assign(tunable.MaxNumSeqs, draftingSequences))
+	}
+	return assignments, ""
+}
+
+// AcceptanceLength returns the user's acceptance length, and whether there is one.
+func (s *Scope) AcceptanceLength() (drafting.Length, bool) {
+	return run.GivenLength(s.Fixed.Written().Engine.Speculative)
+}
+
+// ChoosesDrafts reports whether the search chooses the number of draft tokens of the lever mtp.
+func (s *Scope) ChoosesDrafts() bool {
+	_, hasLength := s.AcceptanceLength()
+	return hasLength && slices.Contains(s.Levers, tunable.MTP.Name) && !s.Fixed.Fixes(tunable.DraftTokens)
+}
+
+// NumDrafts returns the number of draft tokens of the lever mtp.
+func (s *Scope) NumDrafts() int {
+	length, _ := s.AcceptanceLength()
+	return *cmp.Or(s.chosenDrafts, new(cmp.Or(length.Drafts, usualDrafts)))
+}
+
+// WithDrafts returns the scope in which the lever mtp has another number of draft tokens. 0 turns speculation off.
+func (s *Scope) WithDrafts(numDrafts int) *Scope {
+	other := *s
+	other.chosenDrafts = &numDrafts
+	return &other
+}
+
+// UsesMTP reports whether the shape has the lever mtp.
+func (s *Shape) UsesMTP() bool { return slices.Contains(s.levers, tunable.MTP.Name) }
+
+// WithDrafts lists a shape of the lever mtp anew with another number of draft tokens, since each number takes other
+// memory. It returns a small space and the shape in it, which is nil if its servers do not start.
+func (sp *Space) WithDrafts(ctx context.Context, shape *Shape, numDrafts int) (*Space, *Shape, error) {
+	other, err := sp.scope.WithDrafts(numDrafts).newSpace(ctx, [][]*leverRule{leversNamed(shape.levers)}, shape.labels)
+	if err != nil {
+		return nil, nil, err
+	}
+	return other, other.Counterpart(shape), nil
+}
+
+// withTodaysDrafts adds the configuration's own number to the values of --also drafts.
+func (s *Scope) withTodaysDrafts(axis keys.Axis) keys.Axis {
+	label := "0"
+	if spec := s.Fixed.Written().Engine.Speculative; spec != nil && spec.NumTokens > 0 {
+		label = strconv.Itoa(spec.NumTokens)
+	} else if setsAnywhere(s.Fixed, tunable.DraftTokens) {
+		label = DefaultValue
+	}
+
+	axis.Values = slices.Clone(axis.Values)
+	return withTodaysValue(axis, label)
+}

@@ -1,0 +1,160 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/drafting"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// draftSeries holds the trials of a sweep that differ only in their number of draft tokens, in rising order of it.
+type draftSeries struct {
+	name   string // such as "concurrency 16"; "" if nothing else varies
+	trials []study.Record
+}
+
+func draftsOf(r study.Record) float64 { return r.Number(tunable.DraftTokens) }
+
+func meanTPOTMs(r study.Record) float64 { return r.Number(summarykey.MeanTPOTMs) }
+
+// draftSeriesOf returns the series of a sweep that have several numbers of draft tokens. A search has none, because each
+// number runs at other loads.
+func draftSeriesOf(s *study.Sweep, records []study.Record) (series []draftSeries) {
+	if !slices.Contains(s.Axes, tunable.DraftTokens) || isSearched(s) || variesSeed(records) {
+		return nil
+	}
+
+	otherAxes := lists.Filter(s.Axes, func(axis string) bool { return axis != tunable.DraftTokens })
+	indexByName := map[string]int{}
+	for _, r := range records {
+		if r["status"] != string(study.OK) || !(meanTPOTMs(r) > 0) || math.IsNaN(draftsOf(r)) {
+			continue
+		}
+
+		name := recordName(otherAxes, r)
+		if _, isKnown := indexByName[name]; !isKnown {
+			indexByName[name] = len(series)
+			series = append(series, draftSeries{name: name})
+		}
+		series[indexByName[name]].trials = append(series[indexByName[name]].trials, r)
+	}
+
+	for _, one := range series {
+		slices.SortStableFunc(one.trials, func(a, b study.Record) int { return cmp.Compare(draftsOf(a), draftsOf(b)) })
+	}
+	return lists.Filter(series, func(one draftSeries) bool { return len(one.trials) > 1 })
+}
+
+// fastest returns the trial with the lowest mean TPOT, and its speedup over no drafts, which is NaN if that has not run.
+func (s *draftSeries) fastest() (trial study.Record, speedup float64) {
+	trial = slices.MinFunc(s.trials, func(a, b study.Record) int { return cmp.Compare(meanTPOTMs(a), meanTPOTMs(b)) })
+	if draftsOf(s.trials[0]) != 0 {
+		return trial, math.NaN()
+	}
+	return trial, meanTPOTMs(s.trials[0]) / meanTPOTMs(trial)
+}
+
+// draftsHeadline names the fastest number of each series with its gain, without a full stop.
+func draftsHeadline(s *study.Sweep, series []draftSeries) string {
+	const maxNamedSeries = 12
+	var parts []string
+	explainsGain := true
+	for _, one := range series[:min(len(series), maxNamedSeries)] {
+		trial, speedup := one.fastest()
+		text, gain := "no drafts", ""
+		if draftsOf(trial) > 0 {
+			text = human.Plural(int(draftsOf(trial)), "draft")
+		}
+		if draftsOf(trial) > 0 && !math.IsNaN(speedup) {
+			gain = fmt.Sprintf("%.2f ×", speedup)
+			if explainsGain {
+				gain += " as fast as none"
+			}
+			explainsGain = false
+		}
+		if trial["meets"] == "false" {
+			gain = human.Join(", but it ", gain, wordsForTarget(s).misses)
+		}
+
+		text = human.Join(" at ", text, one.name)
+		if gain != "" {
+			text += " (" + gain + ")"
+		}
+		parts = append(parts, text)
+	}
+
+	if more := len(series) - maxNamedSeries; more > 0 {
+		parts = append(parts, fmt.Sprintf("the table has %d more series", more))
+	}
+	return "Best by mean TPOT: " + strings.Join(parts, "; ")
+}
+
+// draftsAdvice says what a sweep's numbers of draft tokens leave open, or returns "".
+func draftsAdvice(series []draftSeries) (text string) {
+	for _, one := range series {
+		if _, speedup := one.fastest(); speedup < drafting.MinSureSpeedup {
+			return fmt.Sprintf("Where drafts gain less than %.0f %%, measure a server with and without them.",
+				100*(drafting.MinSureSpeedup-1))
+		} else if math.IsNaN(speedup) {
+			text = "Only a trial with 0 drafts shows their gain."
+		}
+	}
+	return text
+}
+
+// draftsPlot shows the speed of each series against the number of draft tokens, with a larger mark at the fastest.
+func draftsPlot(series []draftSeries) page.Plot {
+	plot := page.Plot{
+		Key:   "drafts",
+		Title: "output tokens per second for each user",
+		X:     page.Axis{Label: "draft tokens", Unit: "count"},
+		Y:     page.Axis{Unit: "number"},
+		Help:  "The speed is the inverse of the mean TPOT.",
+	}
+	for i, one := range series {
+		fastest, speedup := one.fastest()
+		line := page.Series{Name: cmp.Or(one.name, "the fleet"), Colour: i + 1}
+		for _, trial := range one.trials {
+			mark := page.Mark{At: [2]float64{draftsOf(trial), 1000 / meanTPOTMs(trial)}, Small: true}
+			if draftsOf(trial) == draftsOf(fastest) {
+				mark = page.Mark{At: mark.At, Name: "best"}
+			}
+			if !mark.Small && speedup > 1 {
+				mark.Name += fmt.Sprintf(", %.2f ×", speedup)
+			}
+			line.Line = append(line.Line, mark.At)
+			line.Marks = append(line.Marks, mark)
+		}
+		plot.Series = append(plot.Series, line)
+	}
+	return plot
+}
+
+// describeDrafts says how many tokens a pass of a fleet yields and where that figure comes from, or "none" if the search
+// has turned speculative decoding off. Otherwise it returns "".
+func describeDrafts(f *study.Fleet) string {
+	switch d := f.Drafts; {
+	case slices.ContainsFunc(f.Settings, turnsDraftsOff):
+		return "none"
+	case d == nil:
+		return ""
+	case d.NumTokens == d.Measured.Drafts:
+		return fmt.Sprintf("%v tokens a pass, as you measured with %s", d.Measured.Tokens, human.Plural(d.NumTokens, "draft"))
+	default:
+		return fmt.Sprintf("%.1f tokens a pass, estimated from your %v with %s",
+			d.AcceptanceLength, d.Measured.Tokens, human.Plural(d.Measured.Drafts, "draft"))
+	}
+}
+
+func turnsDraftsOff(setting study.Member) bool {
+	return setting.Key == tunable.DraftTokens && string(setting.Value) == "0"
+}
