@@ -202,6 +202,24 @@ func defaultSearches() (list []workload) {
 	return list
 }
 
+// draftSearches are searches with --also mtp, each without and with an acceptance length. The length may double the time.
+func draftSearches() (list []workload) {
+	for _, q := range []struct{ name, length, flags string }{
+		{"tight", "3.39@3", "--output 500 --rate 12 --slo p90_ttft<=2s,p90_tpot<=12ms"},
+		{"loose", "2.2@3", "--output 100 --rate 8 --slo p90_ttft<=2s,p90_tpot<=40ms"},
+	} {
+		ask := "recommend --jobs 2 --model qwen3.6-27b --gpu h200 --input 1000 --also mtp " + q.flags
+		twoDrafts := workload{name: "ask-mtp-" + q.name, command: commandArgs(ask), printsScreen: true, comparesOnce: true}
+
+		withLength := twoDrafts
+		withLength.name += "-length"
+		withLength.command = commandArgs(ask + " --acceptance-length " + q.length)
+		withLength.relativeTo, withLength.maxRatio = twoDrafts.name, 2
+		list = append(list, twoDrafts, withLength)
+	}
+	return list
+}
+
 // shortTaskSizing is a default search for 200 users whose tasks take seconds. Its trace is a recording of
 // examples/live/agent.py on `reprise serve --model tiny`.
 func shortTaskSizing() []workload {

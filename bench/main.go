@@ -13,6 +13,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -71,7 +72,19 @@ func (o *options) bench() error {
 		return err
 	}
 	printResults(results)
-	return o.writeJSON("bench.json", results)
+	return errors.Join(o.writeJSON("bench.json", results), checkRatios(jobs, results))
+}
+
+// checkRatios fails if a workload exceeds its maxRatio.
+func checkRatios(jobs []job, results []result) (err error) {
+	for _, r := range results {
+		i := slices.IndexFunc(jobs, func(j job) bool { return j.name == r.Workload })
+		if limit := jobs[i].maxRatio; limit > 0 && r.Ratio > limit {
+			err = errors.Join(err,
+				fmt.Errorf("%s takes %.2f times the CPU time of %s, more than %v", r.Workload, r.Ratio, r.Against, limit))
+		}
+	}
+	return err
 }
 
 func (o *options) writeJSON(name string, results any) error {

@@ -30,6 +30,8 @@ type workload struct {
 	command []string
 	// tolerance, if set, is the relative error that want allows. NVIDIA's KV router gives other results in each run.
 	tolerance float64
+	// maxRatio, if set, is the highest ratio of its CPU time to that of relativeTo.
+	maxRatio float64
 	// comparesOnce marks a long workload, which gets one round against an earlier build unless it seems slower.
 	comparesOnce bool
 	// mayFindNone accepts a search in which no fleet meets the SLO.
@@ -114,6 +116,7 @@ func allWorkloads() []workload {
 		routedFleets(),
 		searchWorkloads(chat),
 		defaultSearches(),
+		draftSearches(),
 		agentSizing(),
 		shortTaskSizing(),
 		hybridWorkloads(chat),

@@ -95,6 +95,7 @@ var probeHints = map[string]string{
 	"engine.sglang.allow_auto_truncate":                              "|engine.max_model_len=20",
 	"engine.vllm.pp_microbatch_min_tokens":                           "100|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b latency.pipeline_parallel_size=2",
 	"engine.speculative.acceptance":                                  "[0.1]|",
+	"engine.speculative.acceptance_length":                           "1.1@2|engine.speculative.acceptance=null",
 	"engine.gpu_memory_utilization":                                  "0.3|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
 	"engine.vllm.prefix_cache_retention_interval":                    "-1|" + burst + " latency.gpu=h100-sxm latency.model_name=gpt-oss-20b",
 	"engine.vllm.scheduler_reserve_full_isl":                         "|" + burst + " engine.num_gpu_blocks=1000",

@@ -106,6 +106,7 @@ var flagValues = map[string]string{
 
 	"--context": "40", "--date": "2020-01-02", "--on-refused": "reject", "--template": "plain.jinja", "--experts": "256", "--ranks": "4", "--profile": "o/profile.json",
 	"--all2all-backend": "deepep_low_latency", "--calibration": "off", "--dcp": "2", "--decodes": "8@100", "--draft-method": "ngram", "--drafts": "2",
+	"--acceptance-length":      "2.5@2",
 	"--gpu-memory-utilization": "0.5", "--max-num-batched-tokens": "1024", "--max-num-seqs": "1", "--no-padding": "", "--pp": "2", "--prefill": "512@0",
 	"--rank": "prefill=512@0", "--routing": "uniform", "--family": "mixtral", "--name": "other", "catalog add --to": "o/own.csv", "latency show --tp": "4",
 

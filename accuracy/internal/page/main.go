@@ -6,8 +6,9 @@
 //	go run ./accuracy/internal/page -check docs     fails if they are not up to date
 //
 // The check simulates a sample of the runs. Runs that are neither bundled nor under REPRISE_MEASUREMENTS are reported,
-// and keep their stored errors. Two recorded runs come from REPRISE_DATA. REPRISE_HELD_OUT, REPRISE_TIMED_RUNS and
-// REPRISE_LORA hold further sets. If any of these variables is unset, the check skips the pages and writing fails.
+// and keep their stored errors. Two recorded runs come from REPRISE_DATA. REPRISE_HELD_OUT, REPRISE_TIMED_RUNS,
+// REPRISE_LORA and REPRISE_DRAFTS hold further sets. If any of these variables is unset, the check skips the pages and
+// writing fails.
 package main
 
 import (
@@ -59,6 +60,7 @@ func run(dir string, check bool) error {
 	variables := []string{
 		externaldata.DataVariable, externaldata.MeasurementsVariable,
 		externaldata.HeldOutVariable, externaldata.TimedRunsVariable, externaldata.AdapterRunsVariable,
+		externaldata.DraftSweepsVariable,
 	}
 	if unset := slices.DeleteFunc(variables, func(name string) bool { return externaldata.Folder(name) != "" }); len(unset) > 0 {
 		why := "the page needs the folders of published runs: set " + strings.Join(unset, ", ")
@@ -196,7 +198,7 @@ func generateFiles(docs string, rows []results.Row) ([]generatedFile, error) {
 	for metric := range capacityTargets {
 		addCapacity(parts, published, rows, metric)
 	}
-	if err := errors.Join(addFitted(parts), addChanges(parts), addMemory(parts), addAdapters(parts)); err != nil {
+	if err := errors.Join(addFitted(parts), addChanges(parts), addMemory(parts), addAdapters(parts), addDrafts(parts)); err != nil {
 		return nil, err
 	}
 

@@ -87,6 +87,7 @@ func (tb *TrialBuilder) Sweep(ctx context.Context, base *config.Base, g Grid, sh
 		return nil, err
 	}
 	s := Summarize(g.Names(), rows, tb.Target)
+	s.VariesDrafts = slices.ContainsFunc(g, IsDraftsAxis)
 
 	if tb.SlowerFactor > 0 {
 		slower, err := tb.runRows(ctx, base, g, shard, true)

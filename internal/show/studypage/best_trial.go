@@ -140,12 +140,14 @@ func compareResults(s *study.Sweep, a, b study.Record) int {
 	return cmp.Or(cmp.Compare(recordScore(b), recordScore(a)), cmp.Compare(time(a), time(b)))
 }
 
-// tieBreakColumn names the time that decides between trials of equal cost and attainment: the end of a job, or else the
-// TTFT that the table of trials shows.
+// tieBreakColumn names the time that decides between trials of equal cost and attainment: the end of a job, the mean
+// TPOT under --drafts, or else the TTFT that the table of trials shows.
 func tieBreakColumn(s *study.Sweep) string {
 	switch {
 	case s.Job:
 		return summarykey.DurationMs
+	case s.VariesDrafts:
+		return summarykey.MeanTPOTMs
 	case s.Target.SLA == nil:
 		return summarykey.MeanTTFTMs
 	}

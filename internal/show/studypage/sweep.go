@@ -31,8 +31,6 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 	columns := trialColumns(s, records)
 	if isSearched(s) {
 		answer = searchedKneeTable(s, records)
-	} else if series := draftSeriesOf(s, records); len(series) > 0 {
-		answer.Title = human.Join(" ", draftsHeadline(s, series)+".", draftsAdvice(series), answer.Title)
 	} else if agentX := newAgentXSweep(s.Axes, records); agentX != nil {
 		answer.Title = agentX.headline() + ". " + answer.Title
 		columns = agentX.columns(s, inFull)
@@ -43,6 +41,9 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 		})
 	} else {
 		answer.Title = human.Join(" ", answer.Title, describeRanking(s, records))
+	}
+	if series := draftSeriesOf(s, records); len(series) > 0 {
+		answer.Title = human.Join(" ", draftsHeadline(s, series)+".", draftsAdvice(series), answer.Title)
 	}
 	if isSearched(s) { // its title introduces the table
 		answer.Note = human.Join(" ", answer.Note, describeLackOfSlots(s))

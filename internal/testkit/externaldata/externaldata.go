@@ -20,6 +20,7 @@ const (
 	BenchmarksVariable   = "REPRISE_BENCHMARKS"   // the requests of published benchmark runs
 	TimedRunsVariable    = "REPRISE_TIMED_RUNS"   // published runs with their requests, on which TTFT is scored
 	AdapterRunsVariable  = "REPRISE_LORA"         // published runs with LoRA adapters
+	DraftSweepsVariable  = "REPRISE_DRAFTS"       // published sweeps over the number of draft tokens
 	HeldOutVariable      = "REPRISE_HELD_OUT"     // published starts and pairs of runs that were not used for tuning
 )
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -21,8 +22,8 @@ type DraftChoice struct {
 }
 
 const (
-	// numDraftLayouts is the number of layouts that are tried with every number of draft tokens.
-	numDraftLayouts = 3
+	// numDraftShapes is the number of shapes that are tried with every number of draft tokens.
+	numDraftShapes = 3
 	// A capacity is a power of loadStep times the given load, from about a half to about twice that load.
 	loadStep     = 1.025
 	maxLoadSteps = 28
@@ -35,7 +36,7 @@ type draftChooser struct {
 	length drafting.Length
 }
 
-// draftVariant is a layout with one number of draft tokens.
+// draftVariant is a shape with one number of draft tokens.
 type draftVariant struct {
 	numDrafts int
 	search    *Search
@@ -43,26 +44,26 @@ type draftVariant struct {
 	sized     *Outcome // nil if it costs clearly more than another variant
 }
 
-// ChooseDrafts chooses the number of draft tokens of the lever mtp. It finds the best few layouts, sizes them with each
+// ChooseDrafts chooses the number of draft tokens of the lever mtp. It finds the best few shapes, sizes them with each
 // number, and compares the capacities of the numbers on the cheapest fleet.
 func ChooseDrafts(ctx context.Context, sp *space.Space, effort Effort) (DraftChoice, error) {
 	length, _ := sp.Scope().AcceptanceLength()
 	chooser := &draftChooser{sp, effort, length}
 	choice := DraftChoice{NumDrafts: length.Drafts}
-	cheapest, layouts, err := chooser.findLayouts(ctx)
+	cheapest, bestShapes, err := chooser.findShapes(ctx)
 	if err != nil || cheapest == nil {
 		return choice, err
 	}
 
-	// Another layout replaces the first only if it is cheaper. On one layout, a number may cost a little more.
+	// Another shape replaces the first only if it is cheaper. With one shape, a number may cost a little more.
 	var variants []*draftVariant
-	for i, layout := range layouts {
+	for i, shape := range bestShapes {
 		limit := UpTo(sp.Scope().MaxGPUs).Below(cheapest)
 		if i == 0 {
 			limit.maxCost = cheapest.Cost() / drafting.NearBest
 		}
 
-		sized, best, err := chooser.sizeVariants(ctx, layout, cheapest, limit)
+		sized, best, err := chooser.sizeVariants(ctx, shape, cheapest, limit)
 		if err != nil {
 			return choice, err
 		}
@@ -91,10 +92,10 @@ func (c *draftChooser) searchOf(sp *space.Space) *Search {
 	return cmp.Or(sel.onExcerpt(), sel).baseSearch
 }
 
-// findLayouts returns the cheapest fleet with the measured or with the highest number of drafts, or nil. layouts holds
-// its shape, and then those of the other layouts that came nearest to passing. Splits and buckets are searched only if
-// no single pool passes.
-func (c *draftChooser) findLayouts(ctx context.Context) (cheapest *Outcome, layouts []*space.Shape, err error) {
+// findShapes returns the cheapest fleet with the measured or with the highest number of drafts, or nil. It also returns
+// that fleet's shape, followed by those that came nearest to passing at a lower cost. It keeps the usual router, and
+// searches splits and buckets only if no single pool passes.
+func (c *draftChooser) findShapes(ctx context.Context) (cheapest *Outcome, bestShapes []*space.Shape, err error) {
 	scope := c.space.Scope()
 	withMostDrafts, err := scope.WithDrafts(c.length.MaxReliableDrafts()).List(ctx, nil)
 	if err != nil {
@@ -102,10 +103,12 @@ func (c *draftChooser) findLayouts(ctx context.Context) (cheapest *Outcome, layo
 	}
 
 	searches := []*Search{c.searchOf(c.space), c.searchOf(withMostDrafts)}
+	usualRouter := scope.UsualValues()[tunable.Router]
 	for _, hasOnePool := range []bool{true, false} {
 		for _, s := range searches {
-			shapes := lists.Filter(s.space.InitialShapes(), func(shape *space.Shape) bool {
-				return shape.UsesMTP() && (shape.Kind == space.OnePool) == hasOnePool
+			shapes := lists.Filter(s.space.Shapes(), func(shape *space.Shape) bool {
+				hasUsualRouter := shape.Has(tunable.Router, usualRouter) || !scope.SearchesDefaults()
+				return shape.UsesMTP() && (shape.Kind == space.OnePool) == hasOnePool && (hasUsualRouter || shape.IsInitial())
 			})
 			o, err := s.findAcrossCells(ctx, shapes, UpTo(scope.MaxGPUs).Below(cheapest), cheapest)
 			if err != nil {
@@ -115,34 +118,39 @@ func (c *draftChooser) findLayouts(ctx context.Context) (cheapest *Outcome, layo
 		}
 
 		if cheapest != nil {
-			return cheapest, nearestLayouts(cmp.Or(searches[0].screeningSearch, searches[0]), cheapest), nil
+			return cheapest, withNearestShapes(cheapest, searches), nil
 		}
 	}
 	return nil, nil, nil
 }
 
-// nearestLayouts returns the shape of a fleet, and one shape for each of the other layouts whose trials got furthest.
-func nearestLayouts(s *Search, fleet *Outcome) []*space.Shape {
-	layouts := []*space.Shape{fleet.Shape}
-	tried := slices.Concat(s.outcomes.inGridOrder(), s.onTraffic(s.traffic).outcomes.inGridOrder())
-	for _, o := range slices.SortedStableFunc(slices.Values(tried), nearestFirst) {
-		isKnown := slices.ContainsFunc(layouts, func(shape *space.Shape) bool {
-			return shape.Cell == o.Cell && shape.Pools()[0].Layout() == o.Pools()[0].Layout()
-		})
-		if !isKnown && len(layouts) < numDraftLayouts && space.Smallest(o.Shape).Cost() < fleet.Cost() {
-			layouts = append(layouts, o.Shape)
+// withNearestShapes returns the shape of a fleet, and the other shapes whose cheaper trials got furthest.
+func withNearestShapes(fleet *Outcome, searches []*Search) []*space.Shape {
+	var tried []*Outcome
+	for _, s := range searches {
+		for ; s != nil; s = s.screeningSearch {
+			tried = append(tried, s.outcomes.inGridOrder()...)
 		}
 	}
-	return layouts
+	slices.SortStableFunc(tried, nearestFirst)
+
+	shapes := []*space.Shape{fleet.Shape}
+	for _, o := range tried {
+		isKnown := slices.ContainsFunc(shapes, func(shape *space.Shape) bool { return shape.Differences(o.Shape) == 0 })
+		if !isKnown && len(shapes) < numDraftShapes && o.Cost() < fleet.Cost() {
+			shapes = append(shapes, o.Shape)
+		}
+	}
+	return shapes
 }
 
-// sizeVariants sizes a layout with each number of drafts, starting from the GPUs of a similar fleet. It also returns the
+// sizeVariants sizes a shape with each number of drafts, starting from the GPUs of a similar fleet. It also returns the
 // cheapest of these fleets, or nil if none is within the limit.
 func (c *draftChooser) sizeVariants(
-	ctx context.Context, layout *space.Shape, similar *Outcome, limit Limit,
+	ctx context.Context, original *space.Shape, similar *Outcome, limit Limit,
 ) (variants []*draftVariant, cheapest *Outcome, err error) {
 	for numDrafts := c.length.MaxReliableDrafts(); numDrafts >= 0; numDrafts-- {
-		sp, shape, err := c.space.WithDrafts(ctx, layout, numDrafts)
+		sp, shape, err := c.space.WithDrafts(ctx, original, numDrafts)
 		if err != nil {
 			return nil, nil, err
 		}
