@@ -29,6 +29,8 @@ func axisPhrase(axis, values string) string {
 		if values != "1" {
 			phrase += "s"
 		}
+	case rest == tunable.DraftTokens && pool == "" && values == "1":
+		return "1 draft token"
 	case phrase == "" && values == "default":
 		return "the default " + study.ShortAxis(axis)
 	case phrase == "":

@@ -121,15 +121,12 @@ func draftsPlot(series []draftSeries) page.Plot {
 		Help:  "The speed is the inverse of the mean TPOT.",
 	}
 	for i, one := range series {
-		fastest, speedup := one.fastest()
+		fastest, _ := one.fastest()
 		line := page.Series{Name: cmp.Or(one.name, "the fleet"), Colour: i + 1}
 		for _, trial := range one.trials {
 			mark := page.Mark{At: [2]float64{draftsOf(trial), 1000 / meanTPOTMs(trial)}, Small: true}
 			if draftsOf(trial) == draftsOf(fastest) {
 				mark = page.Mark{At: mark.At, Name: "best"}
-			}
-			if !mark.Small && speedup > 1 {
-				mark.Name += fmt.Sprintf(", %.2f ×", speedup)
 			}
 			line.Line = append(line.Line, mark.At)
 			line.Marks = append(line.Marks, mark)
