@@ -120,7 +120,7 @@ var foreignFlags = []struct {
 	{bucketFlags, instead("server-command",
 		"To find pools for short and long prompts, use reprise recommend --borders auto. "+bucketExample)},
 	{"draft-model speculative-model", instead("server-command",
-		"Describe it with --draft-method, --drafts and --acceptance-length. No method runs a separate draft model; eagle is the nearest.")},
+		"Describe it with --draft-method, --drafts and --acceptance-length, which set engine.speculative. No method runs a separate draft model; eagle is the nearest.")},
 	{"autoscale autoscaling", instead("server-command", autoscalerRemedy, "--set", "cluster.scaling.policy=hpa")},
 	{"prefill-engine-args", instead("server-command", "Use --set cluster.prefill.engine.KEY=VALUE.")},
 	{"decode-engine-args", instead("server-command", "Use --set cluster.decode.engine.KEY=VALUE.")},

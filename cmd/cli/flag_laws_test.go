@@ -50,7 +50,7 @@ var samplesByFlag = map[string]flagSample{
 	"max-num-seqs":           {value: "2", other: "3"},
 	"max-num-batched-tokens": {value: "1024", other: "2048"},
 	"gpu-memory-utilization": {value: "0.7", other: "0.8"},
-	"drafts":                 {value: "2", other: "3", beside: "--draft-method eagle"},
+	"drafts":                 {value: "2", other: "3", beside: "--model qwen3.6-27b"},
 	"draft-method":           {value: "ngram", other: "mtp", beside: "--drafts 2 --model qwen3.6-27b"},
 	"acceptance-length":      {value: "1.2@2", other: "2.9", beside: "--draft-method eagle --drafts 2"},
 	"prefill-instances":      {value: "2", other: "3", beside: lawPools},
