@@ -76,7 +76,7 @@ func (o *options) bench() error {
 }
 
 // checkRatios fails if a workload exceeds its maxRatio.
-func checkRatios(jobs []job, results []result) (err error) {
+func checkRatios(jobs []job, results []runResult) (err error) {
 	for _, r := range results {
 		i := slices.IndexFunc(jobs, func(j job) bool { return j.name == r.Workload })
 		if limit := jobs[i].maxRatio; limit > 0 && r.Ratio > limit {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/models/drafting"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
@@ -97,7 +96,7 @@ func (f *measuredFleet) storeAcceptance(length float64) (err error) {
 	}
 
 	// Each pool may have its own number of draft tokens, so set the acceptance beside every such key.
-	rate := fmt.Sprintf("%.3f", drafting.Length{Tokens: length, Drafts: configured.NumTokens}.Rate())
+	rate := fmt.Sprintf("%.3f", measurement.WithAcceptance(configured, length).Acceptance.Rates[0])
 	var assignments []keys.Assignment
 	for _, leaf := range f.baseConfig.Leaves() {
 		if section, ok := strings.CutSuffix(leaf.Path, ".num_speculative_tokens"); ok {
