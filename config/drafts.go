@@ -117,6 +117,12 @@ func (p *pool) resolveDrafts() error {
 		return nil
 	}
 
+	if s.NumTokens == 0 && s.Method != "" {
+		const drafts = usererr.Key(tunable.DraftTokens)
+		needsNumber := usererr.Needs(usererr.This, "a number of draft tokens").Remedy("Add one, such as %s.", drafts.To(3))
+		return invalid.Setting(tunable.DraftMethod, s.Method, needsNumber)
+	}
+
 	s.Seed = cmp.Or(s.Seed, new(p.Seed))
 	model, err := p.loader.Model(p.Latency.ModelName)
 	isUnknownModel := err != nil && p.Latency.ModelName != "" // that has its own error

@@ -199,6 +199,8 @@ var samplesByFlag = map[string]flagSample{
 	"max-num-seqs":           {withSimulation, []string{"8"}},
 	"max-num-batched-tokens": {withSimulation, []string{"2048"}},
 	"gpu-memory-utilization": {withSimulation, []string{"0.95"}},
+	"drafts":                 {withSimulation, []string{"2 --draft-method ngram"}},
+	"acceptance-length":      {withSimulation, []string{"2.5@3 --drafts 3 --draft-method eagle"}},
 	"price":                  {withSimulation, []string{"2.5"}},
 	"seed":                   {"", []string{"7"}},
 	"on-unroutable":          {withSimulation, []string{"reject"}},
