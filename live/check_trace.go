@@ -159,10 +159,11 @@ type traceScan struct {
 	models                map[string]bool // models named by calls
 	tools                 map[string]bool // by name
 	maxTokenID            int64
-	numSyntheticPrompts   int             // calls with synthetic prompt ids
-	numCalls              int             // calls to send
-	numLengthOnly         int             // calls forced by length only, because they lack ids
-	sampling              force.Sampling  // one example value of each sampling parameter, to try on the servers
+	numSyntheticPrompts   int            // calls with synthetic prompt ids
+	numCalls              int            // calls to send
+	numLengthOnly         int            // calls forced by length only, because they lack ids
+	sampling              force.Sampling // one example value of each sampling parameter, to try on the servers
+	outputParams          force.OutputParams
 	numWithoutLimit       int             // calls without a recorded limit on their output
 	samples               []*promptSample // prompts with which to check the tokenizer
 	tokenizerErr          error           // a mismatch of the tokenizers, if any
@@ -260,6 +261,7 @@ func (s *traceScan) checkCall(
 			s.unknownParams[name] = true
 		}
 		s.sampling.Merge(sampling)
+		s.outputParams.Add(modes.Of(node), sampling)
 		if !sampling.Limited() {
 			s.numWithoutLimit++
 		}

@@ -3,6 +3,7 @@ package live
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/metrics"
@@ -68,9 +69,7 @@ type callOutcome struct {
 	// CachedPositions counts the cached prompt tokens. The server chose no experts for them in this call, so the counts
 	// of experts leave them out.
 	CachedPositions int `json:",omitempty"`
-	// HiddenTokens counts the reasoning that was not streamed. GuessesHidden is set if the server did not count it.
-	HiddenTokens  int32 `json:",omitempty"`
-	GuessesHidden bool  `json:",omitempty"`
+	streams.Timing      // of a completed stream
 }
 
 // answer rebuilds the response from the fields that the line stores.
@@ -126,7 +125,10 @@ func (l *eventLoop) outcomeOf(call *activeCall, answer *wire.Answer) *callOutcom
 	}
 
 	if l.Stream {
-		outcome.HiddenTokens, outcome.GuessesHidden = l.targets.list[call.targetIndex].hiddenTokensOf(answer)
+		stream := answer.Stream()
+		stream.PromptHasIDs = !outcome.AsText
+		stream.ServerReasons = l.targets.list[call.targetIndex].reasons
+		outcome.Timing = stream.Timing()
 	}
 	if cached, known := answer.Usage.Cached(); known {
 		if call.quotes == nil { // the prefixes lack the servers' answers, and a first turn shows a warm cache as well

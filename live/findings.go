@@ -23,11 +23,14 @@ const fromJournalNote = "made from the journal: server metrics and routing decis
 // addFinding records a finding of the preparation, unless one with the same code exists. The finding appears in the
 // results of every repetition, and in [Replay.Notes].
 func (r *Replay) addFinding(code, format string, args ...any) {
-	f := metrics.Finding{Code: code, Text: fmt.Sprintf(format, args...)}
 	if !r.findings.Has(code) {
-		r.findings.Join(f)
-		r.notes = append(r.notes, preparationNote{kind: findingNote, text: f.Text})
+		r.joinFinding(metrics.Finding{Code: code, Text: fmt.Sprintf(format, args...)})
 	}
+}
+
+func (r *Replay) joinFinding(f metrics.Finding) {
+	r.findings.Join(f)
+	r.notes = append(r.notes, preparationNote{kind: findingNote, text: f.Text})
 }
 
 // addFindings adds the findings about the servers and the client to the summary. A finding is a warning with a stable
@@ -77,12 +80,7 @@ func (r *Repetition) addFindings() {
 		r.drafts.Examine(findings, "The server")
 	}
 
-	// A server with only chat completions has such a finding already, to which exact counts would add nothing.
-	if t := r.Fidelity.Text; t != nil && !(t.hasExactCounts() && findings.Has("text_prompts")) {
-		findings.Add("text_prompts",
-			"The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.",
-			formatCalls(t.Calls), t)
-	}
+	r.warnOfTextPrompts()
 	if n := r.Fidelity.Unfaithful - r.Fidelity.WithImages; n > 0 {
 		findings.Add("unfaithful",
 			"The outputs of %d of %s differ from the recording, so the server did different work; %s.",
@@ -104,6 +102,25 @@ func (r *Repetition) addFindings() {
 			!slices.Contains(r.Notes, finding.Text) {
 			r.Notes = append(r.Notes, finding.Text)
 		}
+	}
+}
+
+// warnOfTextPrompts continues the finding on a server with only chat completions, if there is one. Exact counts would
+// add nothing to that.
+func (r *Repetition) warnOfTextPrompts() {
+	const code = "text_prompts"
+	prompts, findings := r.Fidelity.Text, &r.Summary.Findings
+	if prompts == nil {
+		return
+	}
+
+	text := fmt.Sprintf("The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.",
+		formatCalls(prompts.Calls), prompts)
+	switch i := slices.IndexFunc(*findings, func(f metrics.Finding) bool { return f.Code == code }); {
+	case i < 0:
+		findings.Add(code, "%s", text)
+	case !prompts.hasExactCounts():
+		(*findings)[i].Text += " " + text
 	}
 }
 

@@ -131,9 +131,8 @@ func (p repetitionPlan) summarize(
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(findingsFromLegacyNotes(p.Notes), p.Findings...)...)
 	collector.countCheck.addFindings(&summary.Findings)
-	collector.lengthCheck.addFindings(&summary.Findings)
-	collector.visibilityCheck.addFindings(&summary.Findings, s.SLA != nil)
-	collector.bufferCheck.addFindings(&summary.Findings)
+	collector.lengthCheck.addFindings(&summary.Findings, collector.streamCheck.HidesReasoning())
+	collector.streamCheck.AddFindings(summary)
 	collector.compareReuse(summary)
 	collector.hitReports.describe(summary, p.MayDropHits)
 	summary.RetriedRequests = collector.numRetriedCalls

@@ -45,16 +45,24 @@ func (c *lengthCheck) mark(r *metrics.Row) {
 	}
 }
 
-// addFindings names much missing work that does not count as misses. The summary itself reports the answers that do.
-func (c *lengthCheck) addFindings(findings *metrics.Findings) {
+// addFindings names much extra work, and much missing work that does not count as misses. The summary itself reports
+// the answers that do.
+func (c *lengthCheck) addFindings(findings *metrics.Findings, hidesReasoning bool) {
 	count := &c.count
+	if !c.lengthsForced && 2*count.OutputTokens > 3*count.RequestedTokens {
+		findings.Add("unfaithful",
+			"The outputs have %s times the tokens that were asked for, so the server did more work than the load says: its model chose the lengths, or its output limit leaves the reasoning out.",
+			human.Short(float64(count.OutputTokens)/float64(count.RequestedTokens)))
+	}
+
 	lacksQuarter := count.NumShort > 0 && 4*count.OutputTokens < 3*count.RequestedTokens
 	if !lacksQuarter || findings.Has("short_answers") {
 		return
 	}
 
+	// A limit must leave ample room for hidden reasoning, or the answers are empty.
 	weight := metrics.Caution
-	if c.acceptsAnyLength && !count.Misses(false) {
+	if c.acceptsAnyLength && (hidesReasoning || !count.Misses(false)) {
 		weight = metrics.Note
 	}
 	findings.AddAtMost(weight, "short_answers",

@@ -19,12 +19,12 @@ import (
 
 // targetState is a server, as its client sees it.
 type targetState struct {
-	url            string
-	mergesTokens   bool // see [probe.Capabilities]
-	hidesReasoning bool // by a trial, or by an answer so far
-	numOpen        int  // open calls
-	numInPrefill   int  // open calls that have no first token yet
-	prefillTokens  int  // prompt tokens of calls without a first token
+	url           string
+	mergesTokens  bool // see [probe.Capabilities]
+	reasons       bool // likewise
+	numOpen       int  // open calls
+	numInPrefill  int  // open calls that have no first token yet
+	prefillTokens int  // prompt tokens of calls without a first token
 }
 
 // targetPool holds the servers and their router, and is that router's [routing.View]. The load of a server is what this
@@ -52,9 +52,9 @@ func newTargetPool(servers []*probe.Capabilities, s routing.Settings, p routing.
 	t.scheduler, _ = p.(routing.Scheduler)
 	for i, server := range servers {
 		t.list = append(t.list, &targetState{
-			url:            server.URL,
-			mergesTokens:   server.MergesTokens,
-			hidesReasoning: server.HidesReasoning,
+			url:          server.URL,
+			mergesTokens: server.MergesTokens,
+			reasons:      server.Reasons,
 		})
 		t.placement.Topology(routing.Change{State: routing.Ready, Worker: int32(i), Targets: []int32{int32(i)}}, 0, nil)
 	}

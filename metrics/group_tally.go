@@ -13,6 +13,7 @@ const (
 	ttstMetric
 	tpotMetric
 	e2eMetric
+	tpotAtMostMetric // only under [Setup].Streams
 	numRequestMetrics
 )
 
@@ -24,6 +25,8 @@ func samplesOf(r *Row) [numRequestMetrics]float64 {
 		ttstMetric: max(0, r.TTSTMs()),
 		tpotMetric: max(0, r.TPOTMs()),
 		e2eMetric:  max(0, r.E2EMs()),
+
+		tpotAtMostMetric: math.NaN(),
 	}
 }
 

@@ -122,6 +122,8 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	atPeak := s.peakClause()
 	mayHaveWrittenLog := !s.Findings.Of(Note).Has("log_differs") // only a fleet that a search has chosen gets that note
 	switch {
+	case s.Meets == nil && lowest.attainment < minAttainment && s.describeUnproven() != "":
+		sentence = objective.Verdict(nil, atPeak, human.Join("; ", s.describeUnproven(), objectives))
 	case s.Meets == nil && objectives != "":
 		sentence = objective.Verdict(nil, atPeak, attained)
 	case s.Meets == nil, s.Findings.Has("would_not_start"), *s.Meets && s.Findings.Of(Void) != nil:
@@ -222,7 +224,7 @@ func (s *Summary) answerWithoutSLO() string {
 		return "The fleet served " + requests + ", but some waited long in a queue."
 	case s.Saturation.State != nil && hasHeadroom:
 		return "The fleet keeps up: it served " + requests + " without a growing queue."
-	case s.Latencies.TPOT.Median > 0:
+	case s.Latencies.TPOT.Median > 0 && !s.showsCeilings():
 		return fmt.Sprintf("The fleet served %s, at a median of %s output tok/s each.",
 			requests, human.Short(1000/s.Latencies.TPOT.Median))
 	}

@@ -21,6 +21,8 @@ type Measurement struct {
 	Lost    int64
 	Clipped int64 // completed, but cut short; see [Row.CutShort]
 	Good    int64 // served in full and within the SLA; −1 without one
+	// Unproven counts the calls that are not Good only because of their ceilings; see [SLA.MissesOnlyByCeiling].
+	Unproven int64
 }
 
 // MarshalJSON implements [json.Marshaler].
@@ -31,7 +33,8 @@ func (m *Measurement) UnmarshalJSON(b []byte) error { return unmarshalFields(b, 
 
 func (m *Measurement) fields() []jsonField {
 	return []jsonField{{"windowed", &m.Windowed}, {"start_ms", &m.StartMs}, {"end_ms", &m.EndMs},
-		{"calls", &m.Calls}, {"lost", &m.Lost}, {"clipped", &m.Clipped}, {"good", &m.Good}}
+		{"calls", &m.Calls}, {"lost", &m.Lost}, {"clipped", &m.Clipped}, {"good", &m.Good},
+		{"unproven", omitIfZero{&m.Unproven}}}
 }
 
 // Contains reports whether an event at atMs is measured.
@@ -223,10 +226,13 @@ func (t *Tally) sampleRow(r *Row) error {
 	}
 
 	if inWindow.contains(r.EndMs) {
-		goodBefore := inWindow.Good
-		inWindow.countCompleted(r, t.setup.SLA)
-		t.commonStart.countCall(r, inWindow.Good > goodBefore)
-		t.quarters.add(r.ArrivalMs, inWindow.Good > goodBefore)
+		isGood, isUnproven := inWindow.countCompleted(r, t.setup.SLA)
+		t.commonStart.countCall(r, isGood || isUnproven)
+		t.quarters.add(r.ArrivalMs, isGood)
+		if t.setup.Streams {
+			samples[tpotAtMostMetric] = max(0, r.TPOTAtMostMs())
+			t.ceilings.add(r, isUnproven, t.setup.SLA)
+		}
 		t.countInPeriods(r)
 		if class != nil {
 			class.countCompleted(r, t.setup.SLA)
@@ -271,7 +277,7 @@ func (t *windowTally) isCutOff(r *Row) bool {
 }
 
 // countCompleted counts a call that completed inside the window.
-func (t *windowTally) countCompleted(r *Row, sla *SLA) {
+func (t *windowTally) countCompleted(r *Row, sla *SLA) (isGood, isUnproven bool) {
 	t.Calls++
 	t.inputTokens += int64(r.InputTokens)
 	t.outputTokens += int64(r.OutputTokens)
@@ -284,7 +290,7 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) {
 		t.Clipped++
 	}
 	if sla == nil {
-		return
+		return false, false
 	}
 
 	// A first token that came during the warm-up is not measured, so the TTFT bound does not apply.
@@ -295,10 +301,18 @@ func (t *windowTally) countCompleted(r *Row, sla *SLA) {
 	if bounds == (SLA{}) || bounds.Good(r) {
 		t.goodputCalls++
 		t.goodputTokens += int64(r.OutputTokens)
-		if !clipped {
-			t.Good++
-		}
+		isGood = !clipped
+	} else {
+		isUnproven = !clipped && bounds.MissesOnlyByCeiling(r)
 	}
+
+	if isGood {
+		t.Good++
+	}
+	if isUnproven {
+		t.Unproven++
+	}
+	return isGood, isUnproven
 }
 
 // windowEndMs returns when the measurement ends: at the end of the window, or earlier if the load ended first. lastMs

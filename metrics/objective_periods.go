@@ -56,7 +56,7 @@ func (t *Tally) countInPeriods(r *Row) {
 
 func addRowCosts(tally *objective.Tally, r *Row) {
 	if r.Status == Completed {
-		tally.AddTimes(r.Class, r.TTFTMs(), r.TPOTMs(), r.E2EMs(), r.OutputTokens)
+		tally.AddWithCeiling(r.Class, r.TTFTMs(), r.TPOTMs(), r.TPOTCeilingMs, r.E2EMs(), r.OutputTokens)
 	} else {
 		tally.AddLost(r.Class, 1)
 	}

@@ -14,6 +14,7 @@ import (
 func (t *Tally) fillObjectives(s *Summary) (err error) {
 	sla := t.setup.SLA
 	add := func(o Objective, samples measuredSamples) {
+		samples.hasCeilings = t.ceilings.Calls > 0
 		result, scanErr := samples.check(o)
 		s.Objectives = append(s.Objectives, result)
 		err = cmp.Or(err, scanErr)
@@ -48,9 +49,27 @@ type measuredSamples struct {
 	counts    *windowTally
 	groups    []*groupTally
 	latencies *Latencies
+
+	hasCeilings bool
 }
 
-func (m measuredSamples) check(o Objective) (result ObjectiveResult, err error) {
+func (m measuredSamples) check(o Objective) (ObjectiveResult, error) {
+	metric := requestMetricsByName[o.Metric]
+	result, err := m.checkMetric(o, metric, m.latencies.of(o))
+	if err != nil || o.Metric != "tpot" || !m.hasCeilings {
+		return result, err
+	}
+
+	atMost, err := distributionAtMost(m.groups)
+	if err != nil {
+		return result, err
+	}
+	byCeiling, err := m.checkMetric(o, tpotAtMostMetric, &atMost)
+	return objective.Between(result, byCeiling), err
+}
+
+// checkMetric judges an objective by the samples of a request metric, or by the gaps. d is their distribution.
+func (m measuredSamples) checkMetric(o Objective, metric int, d *Distribution) (result ObjectiveResult, err error) {
 	costs := objective.Costs{Objective: o}
 	if numCompleted := m.counts.Calls - m.counts.Lost; numCompleted > 0 && m.counts.outputTokens <= numCompleted {
 		costs.MaxOutputTokens = 1
@@ -65,7 +84,7 @@ func (m measuredSamples) check(o Objective) (result ObjectiveResult, err error) 
 	for _, g := range m.groups {
 		samples := g.gaps
 		if !o.LimitsGaps() {
-			samples = g.columns[requestMetricsByName[o.Metric]]
+			samples = g.columns[metric]
 		}
 		columns = append(columns, samples)
 		if err := samples.Values(costs.AddSamples); err != nil {
@@ -73,7 +92,7 @@ func (m measuredSamples) check(o Objective) (result ObjectiveResult, err error) 
 		}
 	}
 
-	valueMs, err := exactValueMs(&costs, m.latencies.of(o), columns)
+	valueMs, err := exactValueMs(&costs, d, columns)
 	return costs.Result(m.class, valueMs), err
 }
 
@@ -127,7 +146,8 @@ func (d *Distribution) valuesByRank() map[int64]float64 {
 // give different verdicts.
 func (l *Latencies) Check(o Objective, numLost int64) ObjectiveResult {
 	d := l.of(o)
-	costs := objective.Costs{Objective: o, NumTimed: d.N, NumLost: numLost}
+	costs := objective.Costs{Objective: o, NumLost: numLost}
+	costs.NumTimed = d.N
 	if o.LimitsGaps() {
 		costs.NumLost = 0
 		costs.NumTimed = cmp.Or(max(0, l.Rate.N), d.N) // only gaps above 0 have a rate

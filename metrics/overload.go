@@ -116,7 +116,7 @@ func (r *Row) waitMs() (ms float64, isLong bool) {
 	case math.IsNaN(r.AdmitMs) && r.Status == Completed && math.IsNaN(r.FirstMs): // not streamed
 		return 0, false
 	case math.IsNaN(r.AdmitMs):
-		ms = orEnd(r.FirstMs) - r.ArrivalMs
+		ms = orEnd(r.FirstMs) - r.ArrivalMs - r.unstreamedMs()
 		return ms, ms > longTTFTMs
 	case h != nil && !math.IsNaN(h.HeldMs):
 		ms = orEnd(h.DecodeAdmitMs) - h.HeldMs

@@ -91,6 +91,9 @@ type Row struct {
 	// HiddenTokens is the part of OutputTokens that a real server generated before FirstMs, as reasoning that it did
 	// not stream.
 	HiddenTokens int32 `json:",omitempty"`
+	// TPOTCeilingMs is the highest TPOT that a call on a real server may have had, if its stream did not show its tokens
+	// as they were generated. It is 0 for any other call.
+	TPOTCeilingMs float64 `json:",omitempty"`
 }
 
 // Images describes the images of a request.
@@ -239,7 +242,7 @@ func (r *Row) TPOTMs() float64 {
 }
 
 func (r *Row) lacksTPOT() bool {
-	return objective.LacksTPOT(r.TPOTMs(), r.FirstMs, r.SecondMs, r.OutputTokens)
+	return objective.LacksTPOT(r.TPOTAtMostMs(), r.FirstMs, r.SecondMs, r.OutputTokens)
 }
 
 // laterTokens counts the output tokens after FirstMs.

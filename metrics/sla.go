@@ -147,7 +147,9 @@ func (s *SLA) Good(r *Row) bool {
 	switch {
 	case s.TTFTMs != nil && !(ttft <= *s.TTFTMs):
 		return false
-	case s.ITLMs != nil && r.OutputTokens > 1 &&
+	case s.ITLMs != nil && r.TPOTCeilingMs > *s.ITLMs:
+		return false
+	case s.ITLMs != nil && r.OutputTokens > 1 && r.TPOTCeilingMs == 0 &&
 		(r.lacksTPOT() || !((e2e-ttft)/float64(r.laterTokens()) <= *s.ITLMs)):
 		return false
 	case s.E2EMs != nil && !(e2e <= *s.E2EMs):

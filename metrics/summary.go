@@ -66,8 +66,9 @@ type Summary struct {
 	Faults           *Faults
 	PerClass         []ClassSummary // by name
 	Objectives       ObjectiveResults
-	WorstQuarter     *Quarter  // set if the run has an SLO and its arrivals span more than a quarter of an hour
-	Expected         *Expected // set in a simulation whose latency model has known errors
+	TPOTCeilings     *TPOTCeilings // set under [Setup].Streams
+	WorstQuarter     *Quarter      // set if the run has an SLO and its arrivals span more than a quarter of an hour
+	Expected         *Expected     // set in a simulation whose latency model has known errors
 
 	// Meets reports whether the run reaches the required attainment and holds its objectives, without a growing or
 	// standing queue. It is set only for a whole run with an SLA.

@@ -154,6 +154,7 @@ func (s *Summary) detailFields() []jsonField {
 	return []jsonField{
 		{"preemptions", &s.Preemptions},
 		{"retried_requests", omitIfZero{&s.RetriedRequests}},
+		{"tpot_ceilings", omitIfZero{&s.TPOTCeilings}},
 		{"saturated", &s.Saturation},
 		{"saturation_rule", new(SaturationRule)},
 		{"standing_queue", omitIfZero{&s.Queue}},

@@ -13,6 +13,7 @@ type Setup struct {
 	SLA        *SLA
 	ClosedLoop bool   // arrivals wait for completions, so saturation is undefined
 	Adapters   bool   // instances have slots for LoRA adapters
+	Streams    bool   // the rows are of streams from real servers, and may have ceilings
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
 	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and ratios.
 	Tasks *Tasks
@@ -38,6 +39,7 @@ type Tally struct {
 	periods      *objectivePeriods
 	waits        waitSums
 	adapterWaits adapterWaitSums
+	ceilings     TPOTCeilings
 	classes      map[string]*classTally // nil without classes
 
 	numPlaced   int64 // rows with an instance

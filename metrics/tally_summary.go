@@ -74,7 +74,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	}
 
 	t.addFindings(s, run.Uses)
-	err := cmp.Or(t.fillClasses(s), t.fillLatencies(s, run.Uses))
+	err := cmp.Or(t.fillClasses(s), t.fillLatencies(s, run.Uses), t.fillCeilings(s))
 	if err == nil {
 		err = t.fillObjectives(s)
 		t.warnOfObjectivePeak(s)
@@ -160,7 +160,7 @@ func (t *Tally) fillLatencies(s *Summary, uses []Use) (err error) {
 func (t *Tally) latenciesOf(
 	groups []*groupTally, sums [numRequestMetrics]float64, gaps gapMoments,
 ) (latencies Latencies, err error) {
-	distributions := [numRequestMetrics]*Distribution{
+	distributions := [...]*Distribution{
 		ttftMetric: &latencies.TTFT,
 		ttstMetric: &latencies.TTST,
 		tpotMetric: &latencies.TPOT,

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/reprise-sim/reprise/internal/files/checksum"
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/record/internal/cassette"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -62,6 +63,8 @@ type CallRow struct {
 	ChunkMs  []float64       `json:"chunk_ms,omitempty"`
 	ChunkIDs []int32         `json:"chunk_ids,omitempty"`
 	Metrics  json.RawMessage `json:"metrics,omitempty"`
+	// Shape describes a stream beyond the times of its chunks.
+	Shape *streams.Shape `json:"shape,omitempty"`
 	// Exchange holds the request and response for a [Player]; absent if redacted.
 	Exchange json.RawMessage `json:"exchange,omitempty"`
 }
@@ -151,5 +154,6 @@ func rowOf(c *graph.Call) *CallRow {
 		ChunkMs:  c.ChunkMs,
 		ChunkIDs: c.ChunkIDs,
 		Metrics:  c.Metrics,
+		Shape:    c.Shape,
 	}
 }

@@ -154,6 +154,10 @@ func (c *call) journalEntry() *journal.Call {
 		entry.FirstMs = &ms
 	}
 
+	if c.isStream {
+		entry.Shape = reply.Shape()
+	}
+
 	entry.Outcome, entry.Reason = c.outcome()
 	if request := c.request; request != nil {
 		c.addRequest(entry, request)

@@ -12,6 +12,9 @@ import (
 // optionalInt is an integer for which -1 means undefined.
 type optionalInt int32
 
+// optionalMs is a time for which 0 means none.
+type optionalMs float64
+
 // csvBuilder builds CSV lines. Floats use the shortest text that round-trips; undefined values are empty.
 type csvBuilder struct {
 	text               []byte
@@ -24,6 +27,10 @@ func (c *csvBuilder) appendCell(field any) {
 	switch v := field.(type) {
 	case *float64:
 		c.appendFloat(*v)
+	case *optionalMs:
+		if *v > 0 {
+			c.appendFloat(float64(*v))
+		}
 	case *int32:
 		c.text = appendInt(c.text, int64(*v))
 	case *optionalInt:

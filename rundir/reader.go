@@ -71,7 +71,7 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 		}
 	}
 	for _, c := range slices.Concat(handoffColumns, speculationColumns, fleetColumns, faultColumns,
-		tierColumns, storeColumns, imageColumns, adapterColumns, classColumns) {
+		tierColumns, storeColumns, imageColumns, adapterColumns, streamColumns, classColumns) {
 		if index := csv.Column(c.name); index >= 0 {
 			reader.columns[index] = &c
 		}
@@ -139,6 +139,10 @@ func parseCell(header *table.Header, cell string, field any) (want string) {
 	switch v := field.(type) {
 	case *float64:
 		return parseFloat(header, cell, v)
+	case *optionalMs:
+		if cell != "" {
+			return parseFloat(header, cell, (*float64)(v))
+		}
 	case *int32:
 		return parseInt(header, cell, v)
 	case *optionalInt:

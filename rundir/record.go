@@ -87,6 +87,13 @@ var adapterColumns = []column{
 	{"adapter_wait_ms", func(r *Record) any { return &r.AdapterWaitMs }},
 }
 
+// ceilingColumn is written for the streams of real servers.
+var ceilingColumn = column{"tpot_ceiling_ms", func(r *Record) any { return (*optionalMs)(&r.TPOTCeilingMs) }}
+
+// streamColumns are written for a recording. Unlike a replay, it may mix streamed and unstreamed answers, so its hidden
+// tokens do not follow from the other columns.
+var streamColumns = []column{ceilingColumn, {"hidden_tokens", func(r *Record) any { return &r.HiddenTokens }}}
+
 // classColumns come last in a run with classes.
 var classColumns = []column{{"class", func(r *Record) any { return &r.Class }}}
 
@@ -117,7 +124,7 @@ func (r *Record) fillDerived() {
 // restoreHiddenTokens derives HiddenTokens, which has no column, from the TPOT of a live call.
 func (r *Record) restoreHiddenTokens() {
 	if r.Live != nil && r.OutputTokens == 2 && r.SecondMs == r.FirstMs && math.IsNaN(r.TPOTMs) {
-		r.HiddenTokens = 1 // only the second token was streamed
+		r.HiddenTokens = 1 // versions up to 0.13.0 marked so that only the second token was streamed
 		return
 	}
 

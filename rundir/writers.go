@@ -18,6 +18,7 @@ type Routing struct {
 	Store                     bool     // write the columns of a shared store
 	Images                    bool     // write the columns of images
 	Adapters                  bool     // write the LoRA adapter and the wait for its slot
+	Streams                   bool     // write the ceiling and the hidden tokens of a recorded stream
 	Classes                   bool     // write the class
 }
 
@@ -56,6 +57,9 @@ func (d *Draft) Requests(routing Routing) (*Requests, error) {
 	}
 	if routing.Adapters {
 		columns = append(columns, adapterColumns...)
+	}
+	if routing.Streams {
+		columns = append(columns, streamColumns...)
 	}
 	return d.startRequests(routing, columns)
 }

@@ -76,7 +76,7 @@ func (f *replayFlags) hasFalseAcceptance(repetition *live.Repetition) bool {
 }
 
 func measuredReplay(r *live.Repetition) *measurement.Replay {
-	return measurement.ReplayIn(r.Dir, r.Info.Live, r.Summary.Findings)
+	return measurement.ReplayIn(r.Dir, r.Info.Live, r.Summary)
 }
 
 // fitAdvice says how to correct the prediction with the measurement in dir. dir is "" if the run was not saved.

@@ -12,12 +12,24 @@ import (
 // Costs holds the samples of one objective.
 type Costs struct {
 	Objective
-	NumTimed, NumOver    int64                // the samples that have a time, and those of them above the limit
-	sumNs                float64              // only for a mean; whole numbers add up alike in any order
-	NumRequests, NumLost int64                // both are 0 for gaps
-	NumUntimed           int64                // completed requests whose latency could not be measured
-	MaxOutputTokens      int32                // only whether it is 1 matters
-	binsByKey            map[uint64]sampleBin // nil unless the percentile's value is needed
+	samples
+	NumRequests, NumLost int64 // both are 0 for gaps
+	NumUntimed           int64 // completed requests whose latency could not be measured
+	MaxOutputTokens      int32 // only whether it is 1 matters
+
+	byCeiling *Costs // nil unless a TPOT has a ceiling; only its samples count
+}
+
+type samples struct {
+	NumTimed, NumOver int64                // the samples that have a time, and those of them above the limit
+	sumNs             float64              // only for a mean; whole numbers add up alike in any order
+	binsByKey         map[uint64]sampleBin // nil unless the percentile's value is needed
+}
+
+func (s *samples) merge(other *samples) {
+	s.NumTimed += other.NumTimed
+	s.NumOver += other.NumOver
+	s.sumNs += other.sumNs
 }
 
 // sampleBin counts samples that differ by under 0.1 %, and lie on one side of the limit.
@@ -118,7 +130,7 @@ func LacksTPOT(tpotMs, firstMs, secondMs float64, outputTokens int32) bool {
 	return math.IsNaN(tpotMs) && outputTokens != 1 && !isOneWord
 }
 
-// Add takes a completed request.
+// Add takes a completed request. One with a ceiling does not lack its TPOT.
 func (u *Untimed) Add(ttftMs float64, lacksTPOT bool) {
 	if math.IsNaN(ttftMs) {
 		u.numTTFT++

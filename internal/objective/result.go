@@ -19,6 +19,10 @@ type Result struct {
 	// BudgetUsed is the samples' cost ÷ [Budget], so the objective holds up to 1. It is nil if the latency
 	// was not measured.
 	BudgetUsed *float64 `json:"budget_used"`
+
+	// Range is set if ceilings raise the statistic of TPOT. IsUnproven says that only they miss the objective.
+	Range      *Range `json:"range,omitempty"`
+	IsUnproven bool   `json:"unproven,omitempty"`
 }
 
 // rounding is the error by which a mean may exceed its limit.
@@ -43,6 +47,8 @@ func (r Result) Label() string {
 // FormatValue formats the statistic, or says what is known of it. A miss never looks like the limit.
 func FormatValue(r Result) string {
 	switch {
+	case r.Range != nil:
+		return r.Range.String()
 	case r.BudgetUsed == nil:
 		return "not measured"
 	case r.ValueMs == nil && r.Missed():

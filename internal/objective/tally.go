@@ -1,8 +1,8 @@
 package objective
 
 import (
+	"cmp"
 	"maps"
-	"math"
 	"slices"
 )
 
@@ -79,6 +79,11 @@ func (t *Tally) costsOfGaps() []Costs {
 
 // AddTimes counts a completed request. A latency that is NaN is no sample.
 func (t *Tally) AddTimes(class string, ttftMs, tpotMs, e2eMs float64, outputTokens int32) {
+	t.AddWithCeiling(class, ttftMs, tpotMs, 0, e2eMs, outputTokens)
+}
+
+// AddWithCeiling is [Tally.AddTimes] for a request whose TPOT may be as high as ceilingMs, if that is not 0.
+func (t *Tally) AddWithCeiling(class string, ttftMs, tpotMs, ceilingMs, e2eMs float64, outputTokens int32) {
 	t.maxOutputTokens = max(t.maxOutputTokens, outputTokens)
 
 	list := t.costsOfClass(class)
@@ -87,15 +92,13 @@ func (t *Tally) AddTimes(class string, ttftMs, tpotMs, e2eMs float64, outputToke
 		costs.NumRequests++
 		costs.MaxOutputTokens = max(costs.MaxOutputTokens, outputTokens)
 
-		ms := e2eMs
 		switch costs.Metric {
 		case "ttft":
-			ms = ttftMs
+			costs.addSample(ttftMs)
 		case "tpot":
-			ms = tpotMs
-		}
-		if !math.IsNaN(ms) {
-			costs.AddSamples([]float64{max(0, ms)}, 1)
+			costs.addTPOT(tpotMs, ceilingMs)
+		default:
+			costs.addSample(e2eMs)
 		}
 	}
 }
@@ -143,9 +146,14 @@ func (t *Tally) Merge(other *Tally) {
 func mergeCosts(sums, parts []Costs) {
 	for i := range parts {
 		sum, part := &sums[i], &parts[i]
-		sum.NumTimed += part.NumTimed
-		sum.NumOver += part.NumOver
-		sum.sumNs += part.sumNs
+		if part.byCeiling != nil {
+			sum.separateCeilings()
+		}
+		if sum.byCeiling != nil {
+			sum.byCeiling.merge(&cmp.Or(part.byCeiling, part).samples)
+		}
+
+		sum.merge(&part.samples)
 		sum.NumRequests += part.NumRequests
 		sum.NumLost += part.NumLost
 		sum.NumUntimed += part.NumUntimed
@@ -157,7 +165,7 @@ func mergeCosts(sums, parts []Costs) {
 func (t *Tally) Results() (results Results) {
 	for _, class := range slices.Sorted(maps.Keys(t.requestCostsByClass)) {
 		for _, costs := range t.requestCostsByClass[class] {
-			results = append(results, costs.Result(class, costs.valueMs()))
+			results = append(results, costs.finalResult(class))
 		}
 	}
 	for _, costs := range t.costsOfGaps() {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
@@ -50,6 +51,7 @@ type scoredCall struct {
 	promptTokens     int32
 	misses           missSet
 	isSlow           bool // it has missed, or exceeds the limit of an objective
+	isUnproven       bool // it has missed only by its ceiling
 }
 
 // Scorer turns the requests and the summary of a run into a trial.
@@ -72,6 +74,7 @@ func NewScorer(sla *metrics.SLA, target *study.Target) *Scorer {
 func (s *Scorer) Add(r *metrics.Row) {
 	call := scoredCall{arrivalMs: r.ArrivalMs, endMs: r.EndMs, promptTokens: r.InputTokens, misses: missesOf(s.sla, r)}
 	call.isSlow = call.misses != 0
+	call.isUnproven = call.misses == missedTPOT && s.sla.MissesOnlyByCeiling(r)
 	if s.objectives != nil {
 		s.objectives.add(r)
 		limits := s.sla.Limits(r.Class)
@@ -170,6 +173,8 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 		}
 	}
 
+	trial.LowestAtBest = s.lowestAtBest(summary, calls)
+
 	// Score the 5 % of the calls with the longest prompts separately.
 	slices.SortStableFunc(calls, func(a, b scoredCall) int { return cmp.Compare(b.promptTokens, a.promptTokens) })
 	var longPrompts attainmentCounts
@@ -186,6 +191,27 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (trial *study.Tr
 		s.objectives.score(trial, summary, minLongPrompt)
 	}
 	return trial, nil
+}
+
+// lowestAtBest returns [study.Score].LowestAtBest, which covers the windows of the target.
+func (s *Scorer) lowestAtBest(summary *metrics.Summary, calls []scoredCall) float64 {
+	lowest := slo.AttainmentAtBest(summary)
+	if lowest == 0 || s.target.WindowMs == nil {
+		return lowest
+	}
+
+	calls = slices.Clone(calls)
+	for i := range calls {
+		if calls[i].isUnproven {
+			calls[i].misses = 0
+		}
+	}
+	for _, arrivals := range [][]scoredCall{calls, s.tasks} {
+		if worst := worstWindow(arrivals, 0, *s.target.WindowMs, math.Inf(1), MinWindowCalls); worst != nil {
+			lowest = min(lowest, worst.Attainment)
+		}
+	}
+	return lowest
 }
 
 // missesMostlyAtStart computes [study.Trial].MostlyAtStart from calls in the order of their arrival.

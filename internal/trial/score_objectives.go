@@ -24,6 +24,7 @@ type timedCall struct {
 	class                      string
 	arrivalMs, endMs           float64
 	ttftMs, tpotMs, e2eMs      float64
+	ceilingMs                  float64
 	promptTokens, outputTokens int32
 	isLost                     bool
 }
@@ -32,7 +33,7 @@ func (c *timedCall) addTo(tally *objective.Tally) {
 	if c.isLost {
 		tally.AddLost(c.class, 1)
 	} else {
-		tally.AddTimes(c.class, c.ttftMs, c.tpotMs, c.e2eMs, c.outputTokens)
+		tally.AddWithCeiling(c.class, c.ttftMs, c.tpotMs, c.ceilingMs, c.e2eMs, c.outputTokens)
 	}
 }
 
@@ -54,6 +55,7 @@ func (s *objectiveScorer) add(r *metrics.Row) {
 		endMs:        r.EndMs,
 		ttftMs:       r.TTFTMs(),
 		tpotMs:       r.TPOTMs(),
+		ceilingMs:    r.TPOTCeilingMs,
 		e2eMs:        r.E2EMs(),
 		promptTokens: r.InputTokens,
 		outputTokens: r.OutputTokens,

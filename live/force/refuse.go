@@ -3,6 +3,8 @@ package force
 import (
 	"fmt"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -87,6 +89,9 @@ func SamplingOf(n *trace.Node, l Limits) (*Sampling, error) {
 		return ParseSampling(nil)
 	}
 	s, err := ParseSampling(n.Details.Sampling)
+	if err == nil && s.values["reasoning"] != nil && gjson.GetBytes(n.Details.Messages, "api").Str == "responses" {
+		s = s.withChatReasoning()
+	}
 	if err == nil && l.IgnoreGrammar {
 		s = s.WithoutGrammar()
 	}

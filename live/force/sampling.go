@@ -12,7 +12,7 @@ import (
 )
 
 // paramKind classifies a recorded parameter, which determines the modes that send it.
-type paramKind uint8
+type paramKind uint16
 
 const (
 	distributionParam paramKind = 1 << iota // shapes the distribution; always sent, to keep the work the same
@@ -20,6 +20,8 @@ const (
 	stopParam                               // stop conditions; sent unless the length is forced
 	grammarParam                            // output constraints, which conflict with forcing
 	extraOutputParam                        // extra choices or prompt echo; refused unless disabled
+	reasoningParam                          // sent if the model chooses the length, or if a chat template may read it
+	unsendableParam                         // changes the output, but needs what a replay lacks, such as the tools
 	unusedParam                             // API options and server state, which token ids make redundant
 )
 
@@ -39,9 +41,10 @@ var paramKinds = map[string]paramKind{
 	"n": extraOutputParam, "best_of": extraOutputParam, "use_beam_search": extraOutputParam,
 	"echo": extraOutputParam, "suffix": extraOutputParam, "prompt_logprobs": extraOutputParam,
 	"max_tokens": unusedParam, "max_completion_tokens": unusedParam, "max_output_tokens": unusedParam,
-	"stop_sequences": unusedParam, "top_logprobs": unusedParam,
-	"length_penalty": unusedParam, "parallel_tool_calls": unusedParam,
-	"reasoning_effort": unusedParam, "reasoning": unusedParam, "thinking": unusedParam,
+	"top_logprobs": unusedParam, "length_penalty": unusedParam,
+	"stop_sequences": unsendableParam, "parallel_tool_calls": unsendableParam,
+	"reasoning_effort": reasoningParam, "reasoning": reasoningParam, "thinking": reasoningParam,
+	"thinking_budget_tokens": reasoningParam, "reasoning_budget_tokens": reasoningParam,
 	"stream": unusedParam, "stream_options": unusedParam, "skip_special_tokens": unusedParam,
 	"spaces_between_special_tokens": unusedParam,
 	"truncate_prompt_tokens":        unusedParam, "truncation": unusedParam,
@@ -66,6 +69,10 @@ func ParseSampling(recorded json.RawMessage) (*Sampling, error) {
 	if penalty := s.values["repeat_penalty"]; penalty != nil { // llama.cpp's name
 		s.values["repetition_penalty"] = penalty
 		delete(s.values, "repeat_penalty")
+	}
+	if stops := s.values["stop_sequences"]; stops != nil && !isRedacted(stops) && s.values["stop"] == nil { // Anthropic's
+		s.values["stop"] = stops
+		delete(s.values, "stop_sequences")
 	}
 	s.names = slices.Sorted(maps.Keys(s.values))
 	return s, nil
@@ -97,6 +104,7 @@ func (s *Sampling) eachParam(kinds paramKind, visit func(name, value string)) {
 	for _, name := range s.names {
 		switch value := s.values[name]; {
 		case paramKinds[name]&kinds == 0, isNeutral(name, value):
+		case paramKinds[name] == reasoningParam && isRedacted(value):
 		case name == "logprobs" && string(value) == "true":
 			visit(name, strconv.Itoa(s.topLogprobs()))
 		default:
@@ -186,6 +194,7 @@ var neutralValues = map[string][]string{
 	"n": {"1"}, "best_of": {"1"}, "use_beam_search": {"false"}, "echo": {"false"}, "suffix": {`""`},
 	"response_format": {`{"type":"text"}`}, "text": {`{"format":{"type":"text"}}`, `{}`, `{"verbosity":"medium"}`},
 	"tool_choice": {`"auto"`, `"none"`}, "bad_words": {"[]"}, "logprobs": {"false"}, "grammar": {`""`},
+	"parallel_tool_calls": {"true"},
 }
 
 // notNeutralReason is the reason to refuse a parameter that a replay supports only with a value that has no effect.

@@ -215,12 +215,12 @@ func (w *requestWriter) writeParameters(o *jsonObject) {
 		}
 		w.writePluginArgs(o, call.Output)
 	case Length, Text:
-		writeSampling(distributionParam | seedParam)
+		writeSampling(distributionParam | seedParam | w.unforcedKinds())
 		o.addInt(limitField, call.N)
 		w.writeOptional(o, "min_tokens", strconv.Itoa(call.N))
 		o.addBool("ignore_eos", true)
 	case None:
-		writeSampling(distributionParam | seedParam | stopParam | grammarParam)
+		writeSampling(distributionParam | seedParam | w.unforcedKinds())
 		o.addInt(limitField, Most(w.styledMode, call))
 	}
 }

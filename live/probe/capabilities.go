@@ -41,6 +41,8 @@ type Capabilities struct {
 	MergesTokens bool
 	// HidesReasoning is set if the server has counted tokens of reasoning that it did not stream.
 	HidesReasoning bool
+	// Reasons is set if the answer to a text had any sign of reasoning, whether or not that was streamed.
+	Reasons bool
 
 	Listed         []ListedModel // all that the server lists
 	ModelIsAdapter bool          // Model is a LoRA adapter
@@ -49,6 +51,7 @@ type Capabilities struct {
 	missingList         *pageError   // why /v1/models was not read; nil if it was
 	unlistedErr         error        // set if the list lacks Model; trials decide whether it is returned
 	busyAnswer          *wire.Answer // see [Capabilities.Busy]
+	deniedCall          string       // the answer to a trial with status 401; "" if there is none
 	refusesWith503      bool         // see [Prober.contrast]
 	hasByteTokens       bool         // the vocabulary has tokens for single bytes, which forcing by grammar needs
 }

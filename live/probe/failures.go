@@ -83,16 +83,8 @@ func (p *Prober) statusError(path string, status int, body []byte) error {
 	}
 	answer := fmt.Sprintf("status %d (%s)", status, reason)
 
-	deniesAccess := status == http.StatusUnauthorized || status == http.StatusForbidden
-	sentKey := p.Header.Get("Authorization") != ""
-
-	switch {
-	case deniesAccess && sentKey:
-		return usererr.New("the server at %s refuses the API key: it answers %s with %s", p.URL, path, answer).
-			Remedy("Set REPRISE_API_KEY to a key that the server accepts, or correct the Authorization header if you gave one.")
-	case deniesAccess:
-		return usererr.New("the server at %s needs a valid API key: it answers %s with %s", p.URL, path, answer).
-			Remedy("Put the key into the environment: export REPRISE_API_KEY=KEY")
+	if status == http.StatusUnauthorized || status == http.StatusForbidden {
+		return p.accessError(path, answer)
 	}
 
 	failure := usererr.New("the server at %s answers %s with %s", p.URL, path, answer)
@@ -100,6 +92,25 @@ func (p *Prober) statusError(path string, status int, body []byte) error {
 		return failure.Remedy("Try again once the server is ready, or look for the cause in its log.")
 	}
 	return failure.Remedy(useAPIServer)
+}
+
+// accessError explains why a server denies a request, such as that for a path.
+func (p *Prober) accessError(request, answer string) error {
+	// Azure OpenAI's reference keeps the bearer token for Entra ID.
+	const azureRemedy = "Azure OpenAI takes its key in another header: --header 'api-key: KEY'"
+
+	switch {
+	case p.Header.Get("Api-Key") != "":
+		return usererr.New("the server at %s refuses the API key: it answers %s with %s", p.URL, request, answer).
+			Remedy("Put a key that the server accepts into the header api-key.")
+	case p.Header.Get("Authorization") != "":
+		return usererr.New("the server at %s refuses the API key: it answers %s with %s", p.URL, request, answer).
+			Remedy("Set REPRISE_API_KEY to a key that the server accepts, or correct the Authorization header if you gave one.").
+			Remedy(azureRemedy)
+	}
+	return usererr.New("the server at %s needs a valid API key: it answers %s with %s", p.URL, request, answer).
+		Remedy("Put the key into the environment: export REPRISE_API_KEY=KEY").
+		Remedy(azureRemedy)
 }
 
 // modelError explains why none of the served models can be chosen. served must not be empty.

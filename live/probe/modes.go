@@ -200,6 +200,9 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 	if answer.Failure != nil {
 		way.status = answer.Failure.Status
 		way.Why = shortenMessage(answer.Failure.Detail)
+		if way.status == http.StatusUnauthorized {
+			c.deniedCall = fmt.Sprintf("status %d (%s)", way.status, way.Why)
+		}
 		if answer.Failure.Status > 0 {
 			way.Why = fmt.Sprintf("%d: %s", answer.Failure.Status, way.Why)
 		}
@@ -211,11 +214,7 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 	way.Experts = answer.Experts != "" || answer.FlatExperts != ""
 	way.Repeats = answer.Repeats
 
-	// A chat that is counted but shows nothing went to reasoning, even if its usage does not say so. But a single
-	// token is the end token, with which a model may answer a prompt that has no meaning.
-	hiddenTokens, isKnown := answer.HiddenTokens()
-	isBlankChat := len(answer.Chunks) == 0 && answer.Tokens() > 1 && force.StyleOf(m).Endpoint.IsChat()
-	c.HidesReasoning = c.HidesReasoning || (hiddenTokens > 0 && (isKnown || isBlankChat))
+	c.noteReasoning(m, answer)
 
 	// A trial is too short to reach a limit of the server's own.
 	answer.AssumeLimit(force.Most(m, call))
@@ -228,6 +227,20 @@ func (p *Prober) tryMode(ctx context.Context, c *Capabilities, m force.Mode) (Wa
 	}
 	way.Works = true
 	return way, answer
+}
+
+// noteReasoning keeps the signs of reasoning in the answer to a trial.
+func (c *Capabilities) noteReasoning(m force.Mode, answer *wire.Answer) {
+	style, stream := force.StyleOf(m), answer.Stream()
+
+	// An answer that is counted but shows nothing went to reasoning, even if its usage does not say so. But a single
+	// token is the end token, with which a model may answer a prompt that has no meaning.
+	isBlank := len(stream.Chunks) == 0 && stream.Tokens > 1
+	c.Reasons = c.Reasons || (style.Text != nil && (isBlank || stream.ShowsReasoning()))
+
+	hiddenTokens, isKnown := stream.HiddenTokens()
+	isBlankChat := isBlank && style.Endpoint.IsChat()
+	c.HidesReasoning = c.HidesReasoning || (hiddenTokens > 0 && (isKnown || isBlankChat))
 }
 
 // shortenMessage shortens a server's message, which may go on to list all known fields or to repeat the request.
@@ -285,7 +298,10 @@ func mayRefuseField(status int) bool {
 func (p *Prober) Accepting(ctx context.Context, c *Capabilities, m force.Mode, s *force.Sampling) force.Mode {
 	call := p.newModeTrial(c, m)
 	call.Sampling = s
-	m, _ = p.negotiateFields(ctx, c, m, call)
+	m, answer := p.negotiateFields(ctx, c, m, call)
+	if answer.Failure == nil { // the parameters may turn the model's reasoning on
+		c.noteReasoning(m, answer)
+	}
 	return m
 }
 

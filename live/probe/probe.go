@@ -69,6 +69,10 @@ func (p *Prober) Ask(ctx context.Context) (*Capabilities, error) {
 		return nil, list
 	}
 
+	if c.weakestMode() == nil && c.deniedCall != "" {
+		return nil, p.accessError("a test call", c.deniedCall)
+	}
+
 	p.probeCache(ctx, c)
 	return c, cmp.Or(ctx.Err(), c.Busy())
 }

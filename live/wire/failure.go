@@ -17,6 +17,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/keepalive"
 	"github.com/reprise-sim/reprise/metrics"
@@ -61,8 +62,23 @@ func responseFailure(ctx context.Context, r *http.Response) *Failure {
 	if to := redirectTarget(r); to != "" {
 		f.Detail = "moved to " + to
 	}
-	f.RetryAfter = keepalive.RetryAfter(r.Header, time.Now())
+	f.RetryAfter = requestedWait(r.Header, text)
 	return f
+}
+
+// requestedWait returns the delay that a refusal asks for, or 0. Gemini has it only in its body, as a
+// google.rpc.RetryInfo, and its OpenAI-compatible endpoint puts that body into a list.
+func requestedWait(header http.Header, body []byte) time.Duration {
+	if wait := keepalive.RetryAfter(header, time.Now()); wait > 0 || !jsondepth.OK(body) {
+		return wait
+	}
+
+	for _, path := range []string{"error.details.#.retryDelay", "0.error.details.#.retryDelay"} {
+		if wait, err := time.ParseDuration(gjson.GetBytes(body, path+"|0").Str); err == nil {
+			return max(0, wait)
+		}
+	}
+	return 0
 }
 
 // errorMessageIn returns the message in an error body, or the whole body if its format is unknown.

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"github.com/reprise-sim/reprise/internal/servers/patience"
-	"github.com/reprise-sim/reprise/keepalive"
 )
 
 // maxPageBytes limits the response size of Get and Post. API descriptions can be large.
@@ -73,12 +71,15 @@ func (c *Client) fetchOnce(
 		return nil, err
 	}
 	defer response.Body.Close()
-	outcome.Status, outcome.RetryAfter = response.StatusCode, keepalive.RetryAfter(response.Header, time.Now())
+	outcome.Status = response.StatusCode
 	if to := redirectTarget(response); to != "" {
 		return nil, fmt.Errorf("the page has moved to %s (status %d)", to, response.StatusCode)
 	}
 
 	text, err = io.ReadAll(io.LimitReader(watchedBody{response.Body, watch}, maxPageBytes))
+	if response.StatusCode != http.StatusOK {
+		outcome.RetryAfter = requestedWait(response.Header, text)
+	}
 	if queryParameters(c.options.Queries) != nil { // a gateway's metrics may have the URLs of its requests as labels
 		text = []byte(c.pageMasker.Replace(string(text)))
 	}

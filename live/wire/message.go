@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 )
 
 // message is a whole JSON response or one stream chunk, in any of the APIs.
@@ -32,8 +33,7 @@ type message struct {
 type choice struct {
 	Index         int64
 	TokenIDs      []int32
-	HasText       bool   // has text, possibly without ids
-	HasReasoning  bool   // some of that text is reasoning
+	Delta         streams.Delta
 	Text          string // of a completion
 	FinishReason  string
 	RoutedExperts string
@@ -148,12 +148,13 @@ func (c *choice) parseMember(name string, v gjson.Result) (err error) {
 	case "token_ids":
 		return c.parseIDs(v)
 	case "text":
-		c.HasText = c.HasText || v.Str != ""
+		c.Delta.HasAnswer = c.Delta.HasAnswer || v.Str != ""
+		c.Delta.Bytes += len(v.Str)
 		c.Text = v.Str
 	case "delta", "message": // chat API
-		hasAnswer, hasReasoning := chatOutput(v)
-		c.HasText = c.HasText || hasAnswer || hasReasoning
-		c.HasReasoning = hasReasoning
+		if !c.Delta.HasText() { // some servers repeat the output in a second member
+			c.Delta = streams.ChatDelta(v)
+		}
 	case "finish_reason":
 		c.FinishReason = v.Str
 	case "routed_experts":

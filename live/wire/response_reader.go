@@ -85,7 +85,8 @@ func (r *responseReader) handleMessage(text []byte) error {
 		return nil
 	}
 	n := max(int32(len(r.answer.IDs)), int32(len(r.answer.Chunks))) // without ids, a chunk counts as one token
-	if asked := r.request.Most; asked > 0 && int(n) > 2*asked+runawaySlack {
+	limitedTokens := int(n) - min(r.answer.shape.Reasoning.Chunks, maxUnlimitedReasoning)
+	if asked := r.request.Most; asked > 0 && limitedTokens > 2*asked+runawaySlack {
 		return &Failure{
 			Kind:   metrics.BrokenStream,
 			Status: r.answer.Status,
@@ -105,6 +106,10 @@ func (r *responseReader) handleMessage(text []byte) error {
 // A response is aborted once it exceeds twice the requested tokens plus runawaySlack, because it
 // might never end.
 const runawaySlack = 1000
+
+// maxUnlimitedReasoning is the number of chunks of reasoning that do not count towards that length. xAI's reference
+// applies the limit to visible tokens only.
+const maxUnlimitedReasoning = 1 << 18
 
 // finalFailure returns the response's failure, if any. err is the error that stopped reading.
 func (r *responseReader) finalFailure(ctx context.Context, err error) *Failure {

@@ -158,6 +158,7 @@ func (d *diagnoser) setVerdict() {
 
 	facts := slo.FactsOf(&d.run.Summary)
 	facts.Lowest = d.result().Deciding()
+	facts.AtBest = d.run.AttainmentAtBest()
 	verdict := facts.Judge(d.Attain)
 	if isPartial := (d.run.NumUnchecked() > 0 && !d.Objectives.Missed()) || d.run.Info.Interrupted; !isPartial {
 		d.Meets = verdict.Meets()
@@ -175,6 +176,9 @@ func (d *diagnoser) setVerdict() {
 	}
 
 	opening := verdict.Reason()
+	if facts.RestsOnCeilings(d.Attain) {
+		opening = "the run does not show whether the SLO is met"
+	}
 	if opening == "" && d.Meets != nil && d.Missed > 0 {
 		verb := "misses"
 		if *d.Meets {

@@ -17,7 +17,7 @@ import (
 var Columns = runs.Columns{Texts: []string{"adapter", "bucket", "class", "reason"}, Numbers: slices.Concat(
 	[]string{
 		"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms",
-		"second_token_ms",
+		"second_token_ms", ceilingColumn,
 	},
 	partColumns)}
 

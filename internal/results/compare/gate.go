@@ -144,7 +144,9 @@ func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 	switch exceeded := g.exceededBy(f); {
 	case f.Verdict == NotMeasured:
 		leaveUnchecked(f.Reason)
-	case !exact && exceeded && f.flattersBase():
+	case c.whyCeilingsDecide(g, f) != "":
+		leaveUnchecked(c.whyCeilingsDecide(g, f))
+	case !exact && exceeded && f.flattersBase() && c.cannotWin(&c.Base):
 		leaveUnchecked("the base side " + c.Base.LessWork)
 	case exceeded && c.isExactCount(f), evidence.allExceed:
 		fail(f, "")

@@ -47,7 +47,7 @@ var PartNames = [partCount]PartName{
 	{"decode", "decode", "forward passes in decode, without the time of prompts"},
 	{"recompute", "recomputation",
 		"from a preemption or the loss of an instance until the lost tokens are computed again"},
-	{"rest", "rest", "forward passes without the request and gaps between them; live: network and client"},
+	{"rest", "rest", "forward passes without the request and gaps between them; live: network, client, and reasoning that was not streamed"},
 }
 
 // PartNamesOf returns [PartNames] with a label for the routing part that fits these runs: tokenization, dispatch with
@@ -69,6 +69,10 @@ func PartNamesOf(runList ...*runs.Run) [partCount]PartName {
 		names[partRouting].Label = "dispatch"
 	} else if slices.ContainsFunc(runList, hasRouter) {
 		names[partRouting].Label = "routing and tokenization"
+	}
+
+	if label := unstreamedLabel(runList); label != "" && DetailOf(runList...) == detailClient {
+		names[partRest].Label = label
 	}
 	return names
 }
@@ -230,6 +234,7 @@ func SplitLatency(r *runs.Run, detail Detail, rows []int32) (means PartMeans) {
 	case detail != detailNone && hasAllValues(r, "ttft_ms"):
 		partsNs[partOwnPrefill] = sum("ttft_ms") - partsNs[partRouting] -
 			partsNs[partQueue] - partsNs[partKVLoads] - partsNs[partKVTransfer]
+		partsNs[partOwnPrefill] -= min(unstreamedNs(r, rows), max(0, partsNs[partOwnPrefill]))
 		partsNs[partDecode] = sum("e2e_ms") - sum("ttft_ms")
 	}
 
@@ -319,6 +324,9 @@ func (c *comparison) breakdown() *Breakdown {
 	if slices.ContainsFunc(runList, hasRetries) {
 		b.Note = strings.TrimSpace(
 			"Retries are the attempts that a server refused or that failed, and Reprise's waits after them. " + b.Note)
+	}
+	if unstreamedLabel(runList) == beforeFirstChunk && detail == detailClient {
+		b.Note += " The time before the first chunk may hold a buffer, or reasoning that was not streamed."
 	}
 	for k, name := range PartNamesOf(runList...) {
 		b.Parts = append(b.Parts, Part{

@@ -66,7 +66,7 @@ func (c *comparison) warnOfWarmCache() {
 	var ttft, tpot [2]float64 // means over the logs of a side
 	for _, r := range c.allRuns {
 		numLogs := float64(len(c.runsBySide[r.side]))
-		ttft[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TTFT.Column)), quickest) / numLogs
+		ttft[r.side] += stats.Quantile(stats.Sorted(r.shownTTFTsMs()), quickest) / numLogs
 		tpot[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TPOT.Column)), quickest) / numLogs
 	}
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
@@ -182,7 +183,7 @@ func (r *comparedRun) withinLimitsByRow(limitsOf func(class string) metrics.SLA)
 	ttft := r.latencies(TTFT, math.NaN())
 	ttftOfAnyTime := r.Requests.Numbers(TTFT.Column)
 	secondMs := r.Requests.Numbers("second_token_ms")
-	tpot := r.Requests.Numbers(TPOT.Column)
+	tpot, ceilingMs := r.Requests.Numbers(TPOT.Column), r.Requests.Numbers(ceilingColumn)
 	e2e := r.Requests.Numbers(E2E.Column)
 	output, requested := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
 	classes := r.Requests.Texts("class")
@@ -191,11 +192,12 @@ func (r *comparedRun) withinLimitsByRow(limitsOf func(class string) metrics.SLA)
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
 		limits := limitsOf(classes.At(i))
+		atMostMs := optional.IfNaN(ceilingMs[i], tpot[i])
 		isLate := above(ttft[i], limits.TTFTMs) ||
-			above(tpot[i], limits.ITLMs) ||
+			above(atMostMs, limits.ITLMs) ||
 			above(e2e[i], limits.E2EMs)
 		isCutShort := r.Clipped > 0 && output[i] < requested[i]
-		lacksTPOT := limits.ITLMs != nil && objective.LacksTPOT(tpot[i], ttftOfAnyTime[i], secondMs[i], int32(output[i]))
+		lacksTPOT := limits.ITLMs != nil && objective.LacksTPOT(atMostMs, ttftOfAnyTime[i], secondMs[i], int32(output[i]))
 		lacksTTFT := limits.TTFTMs != nil && math.IsNaN(ttftOfAnyTime[i])
 		isUntimed := r.Info.Live != nil && (lacksTPOT || lacksTTFT)
 		good[i] = r.servedByRow[i] && !isLate && !isCutShort && !isUntimed

@@ -253,6 +253,7 @@ func (c *comparison) assignVerdicts(figures []*Figure) {
 			f.Verdict, f.Reason = f.verdict(), cmp.Or(f.Reason, f.disagreement(numTested))
 			c.withholdForLessWork(&f.Estimate)
 			c.withholdForModelError(f)
+			c.withholdForCeilings(f)
 		}
 
 		// If a figure has an interval but shows no difference, estimate how much more data would detect one.

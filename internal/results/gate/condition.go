@@ -189,6 +189,13 @@ func (c Condition) whyHolds(r *runSummary) string {
 	limitsWorsening := c.operator[0] == c.worseDirection
 	countsLost := limitsWorsening && c.pathWithLost != ""
 	v := c.valueIn(r, countsLost && r.numLost > 0)
+	if atMostMs := c.ceilingIn(r); limitsWorsening && !c.holdsFor(v) && !math.IsNaN(atMostMs) {
+		if c.holdsFor(atMostMs) {
+			return fmt.Sprintf("%s may be as high as %.7g ms, because the streams did not show it", c.name, atMostMs)
+		}
+		v = atMostMs
+	}
+
 	switch {
 	case math.IsNaN(v):
 		return "the run has no " + c.name
@@ -211,6 +218,19 @@ func (c Condition) whyHolds(r *runSummary) string {
 			c.name, uncounted, r.numCalls)
 	}
 	return ""
+}
+
+// ceilingIn returns the highest value that a statistic of TPOT may have in a run with ceilings, or else NaN. A
+// percentile that counts lost calls is only known to be within the maximum.
+func (c Condition) ceilingIn(r *runSummary) float64 {
+	ceilings := r.Get(summarykey.TPOTCeilings)
+	if r.Get(summarykey.CallsWithCeiling).Num == 0 || !ceilings.Get(c.path).Exists() {
+		return math.NaN()
+	}
+	if c.pathWithLost != "" && r.numLost > 0 {
+		return ceilings.Get("max_tpot_ms").Num
+	}
+	return ceilings.Get(c.path).Num
 }
 
 func (c Condition) holdsFor(v float64) bool {

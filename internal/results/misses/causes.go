@@ -229,6 +229,14 @@ func (t *causeTester) assignCauses(d *callDelay) {
 		return
 	}
 
+	if liveDelayOf(d).isOfStream() {
+		d.causes = []Cause{Load}
+		if liveDelayOf(d) != delayCeiling && t.missesAlone(d) {
+			d.causes = []Cause{Alone}
+		}
+		return
+	}
+
 	miss, untilMs := d.Miss, d.endMs
 	if d.beforeFirstToken {
 		untilMs = miss.prefillEndMs

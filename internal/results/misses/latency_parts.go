@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tier"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/rundir"
@@ -37,6 +38,7 @@ const (
 	partFirstStep
 	partRouterHold // held by a policy program, before the routing
 	partHiddenReasoning
+	partUnstreamed // before the first chunk of a stream that has a ceiling, and no count of hidden reasoning
 	partUnreported // at a server that says nothing of its queue
 	partRest
 
@@ -59,6 +61,8 @@ var partNames = [partCount]struct{ key, plural, singular string }{
 		"Its first attempt failed, and Reprise waited to retry."},
 	partHiddenReasoning: {"rest", "The model reasoned without streaming (estimated from the TPOT).",
 		"The model reasoned without streaming (estimated from the TPOT)."},
+	partUnstreamed: {"rest", "They waited for a first chunk, perhaps behind hidden reasoning or a buffer.",
+		"It waited for its first chunk, perhaps behind hidden reasoning or a buffer."},
 	partImageQueue: {"image_queue", "They waited while the CPU preprocessed other images.",
 		"It waited while the CPU preprocessed other images."},
 	partAdapterSlot: {"adapter_slots", "They waited for a LoRA adapter slot.", "It waited for a LoRA adapter slot."},
@@ -125,6 +129,7 @@ func splitLatency(row *rundir.Record) (times partTimes) {
 		beforeFirstToken.assign(partRouterHold, row.RouterQueueMs)
 		beforeFirstToken.assignLiveParts(row)
 	} else {
+		beforeFirstToken.assignUnstreamed(row)
 		beforeFirstToken.assignSimulatedParts(row)
 	}
 	if row.Live == nil && row.LocalPolicy == "program" {
@@ -145,10 +150,18 @@ func (s *timeSplitter) assignLiveParts(row *rundir.Record) {
 
 	s.assign(partQueue, c.ServerQueueMs)
 	s.assign(partOwnPrefill, c.ServerPrefillMs)
-	s.assign(partHiddenReasoning, float64(row.HiddenTokens)*row.Row.TPOTMs())
+	s.assignUnstreamed(row)
 	if math.IsNaN(c.ServerQueueMs + c.ServerPrefillMs) {
 		s.assign(partUnreported, s.leftMs)
 	}
+}
+
+func (s *timeSplitter) assignUnstreamed(row *rundir.Record) {
+	part := partUnstreamed
+	if row.HiddenTokens > 0 && row.Row.TPOTMs() > 0 {
+		part = partHiddenReasoning
+	}
+	s.assign(part, objective.UnstreamedMs(row.Row.TTFTMs(), row.Row.TPOTMs(), row.TPOTCeilingMs, float64(row.HiddenTokens)))
 }
 
 func (s *timeSplitter) assignSimulatedParts(row *rundir.Record) {
@@ -273,7 +286,7 @@ func (parts Parts) MarshalJSON() ([]byte, error) {
 }
 
 // meanParts turns times that were summed over n calls or tasks into means, the longest first.
-// Parts with the same key are merged, except for retries and hidden reasoning, which keep their own sentences.
+// Parts with the same key are merged, except for retries and unstreamed time, which keep their own sentences.
 func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
 	const minMs = 1e-6 // times are whole nanoseconds
 	var separate Parts
@@ -282,7 +295,7 @@ func (t *partTimes) meanParts(n int64) (parts Parts, totalMs float64) {
 		totalMs += ms
 
 		list := &parts
-		if latencyPart(p) == partRetries || latencyPart(p) == partHiddenReasoning {
+		if slices.Contains([]latencyPart{partRetries, partHiddenReasoning, partUnstreamed}, latencyPart(p)) {
 			list = &separate
 		}
 		if i := slices.IndexFunc(*list, func(o Part) bool { return o.Key == name.key }); i >= 0 {

@@ -10,31 +10,43 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// liveDelay is what a replay itself shows of a delay, even if its servers report no times.
+// liveDelay is what a replay or a recording itself shows of a delay, even if its servers report no times.
 type liveDelay uint8
 
 const (
 	delayUnknown liveDelay = iota
 	delayRetries
 	delayHiddenReasoning
+	delayUnstreamed
+	delayCeiling // only its ceiling misses the limit on TPOT
 	delayUntimed
 )
 
 func liveDelayOf(d *callDelay) liveDelay {
 	tookHalfOfTTFT := func(p latencyPart) bool { return d.beforeFirstToken && d.partsMs[p] > d.ttftMs()/2 }
 	switch {
+	case d.bound == boundTPOT && d.ceilingMs > 0 && !(d.tpotMs() > d.limitMs(boundTPOT)):
+		return delayCeiling
 	case d.isUntimed[d.bound]:
 		return delayUntimed
 	case tookHalfOfTTFT(partRetries):
 		return delayRetries
 	case tookHalfOfTTFT(partHiddenReasoning):
 		return delayHiddenReasoning
+	case tookHalfOfTTFT(partUnstreamed):
+		return delayUnstreamed
 	}
 	return delayUnknown
+}
+
+// isOfStream reports whether the way in which the server streams explains the miss, whatever else it was doing.
+func (d liveDelay) isOfStream() bool {
+	return d == delayHiddenReasoning || d == delayUnstreamed || d == delayCeiling
 }
 
 // LacksCause reports whether the run itself does not show what delayed most of its misses.
@@ -56,6 +68,15 @@ func (diag *diagnosis) liveDelayText(kind liveDelay, delays delayList) string {
 	case delayHiddenReasoning:
 		return "the model reasoned for about " + meanOf(partHiddenReasoning) +
 			" before their first token, and the server did not stream that reasoning"
+	case delayUnstreamed:
+		return "their first chunk came late, and their streams do not show whether hidden reasoning, a buffer or the load delayed it"
+	case delayCeiling:
+		meanMs := func(timeOf func(*callDelay) float64) float64 { return delays.weightedSum(timeOf) / delays.weight() }
+		bounds := objective.Range{
+			AtLeastMs: meanMs((*callDelay).tpotMs),
+			AtMostMs:  meanMs(func(d *callDelay) float64 { return d.ceilingMs }),
+		}
+		return "their streams did not show their tokens as they were generated, so their TPOT is " + bounds.String()
 	}
 	return "too few chunks were streamed to measure their latency, and an unknown latency meets no limit"
 }

@@ -21,7 +21,7 @@ func addToObjectives(tally *objective.Tally, row *metrics.Row, window *metrics.M
 	}
 
 	if window.Contains(row.EndMs) {
-		tally.AddTimes(row.Class, ttftMs, row.TPOTMs(), row.E2EMs(), row.OutputTokens)
+		tally.AddWithCeiling(row.Class, ttftMs, row.TPOTMs(), row.TPOTCeilingMs, row.E2EMs(), row.OutputTokens)
 	} else if !math.IsNaN(ttftMs) {
 		tally.AddTimes(row.Class, ttftMs, math.NaN(), math.NaN(), 0)
 	}
@@ -52,10 +52,10 @@ func (r *Run) restateObjectives(tally *objective.Tally) {
 // objective that holds is examined only if no call missed otherwise.
 func (r *Run) markSlowSamples() {
 	o := r.Summary.Objectives.Tightest()
-	if o == nil || o.BudgetUsed == nil {
+	if o == nil || (o.BudgetUsed == nil && !o.IsUnproven) {
 		return
 	}
-	if !o.Missed() && (o.LimitsGaps() || r.AnyMissed() || r.Target.BoundsTasks()) {
+	if !o.Missed() && !o.IsUnproven && (o.LimitsGaps() || r.AnyMissed() || r.Target.BoundsTasks()) {
 		return
 	}
 
@@ -98,6 +98,8 @@ func (c *Call) sampleMs(b latencyBound, window *metrics.Measurement) float64 {
 	switch {
 	case b == boundTTFT && c.hasFirstToken && window.Contains(c.firstTokenMs):
 		return c.ttftMs()
+	case b == boundTPOT && c.ceilingMs > 0:
+		return c.ceilingMs
 	case b == boundTPOT && c.hasFirstToken && c.hasLastToken && c.Output > 1:
 		return c.tpotMs()
 	case b == boundE2E && c.hasLastToken:
@@ -110,16 +112,23 @@ func (r *Run) examinesGaps() bool { return r.examined != nil && r.examined.Limit
 
 // missPredicate says what the misses have in common, to follow "12 of 600 requests".
 func (r *Run) missPredicate() string {
-	if r.examined == nil {
+	n := r.countCalls()
+	switch {
+	case r.examined == nil && n.numUnproven > 0:
+		return "are not known to have met the SLO"
+	case r.examined == nil:
 		return "missed the SLO"
 	}
 
 	o := r.examined
 	text := "exceeded " + human.Bound(o.LimitMs) + " of " + boundNames[boundOf(o.Objective)] + human.InClass(o.Class)
+	if o.Range != nil {
+		text = "may have " + text
+	}
 	if o.LimitsGaps() {
 		text = "had the longest gaps on average"
 	}
-	if n := r.countCalls(); n.numMissed > n.numOnlySlow {
+	if n.numMissed > n.numOnlySlow {
 		text += " or missed the SLO in another way"
 	}
 	return text

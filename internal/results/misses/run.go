@@ -11,8 +11,8 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/objective"
@@ -65,6 +65,9 @@ type Call struct {
 	partsMs                        partTimes
 	hasFirstToken, hasLastToken    bool            // whether their times are known
 	isUntimed                      [numBounds]bool // a replay could not measure that latency
+
+	ceilingMs  float64 // see [metrics.Row].TPOTCeilingMs
+	isUnproven bool    // it misses only by that ceiling
 
 	isMeasured, lostInstance bool
 	slo                      *metrics.SLA
@@ -190,8 +193,8 @@ func (r *Run) readCalls(queues *metrics.Queues, objectives *objective.Tally) err
 			queues.Add(0, &row.Row, r.Target)
 		}
 		addToObjectives(objectives, &row.Row, &window)
-		if !r.Logged() && window.Contains(row.EndMs) { // a log's latencies cover the requests that have them
-			lacksTPOT := objective.LacksTPOT(row.TPOTMs, row.FirstMs, row.SecondMs, row.OutputTokens)
+		if r.showsStream(&row) && window.Contains(row.EndMs) { // a log's latencies cover the requests that have them
+			lacksTPOT := objective.LacksTPOT(row.TPOTAtMostMs(), row.FirstMs, row.SecondMs, row.OutputTokens)
 			objectives.AddUntimed(row.Class, row.TTFTMs, lacksTPOT)
 		}
 
@@ -199,7 +202,7 @@ func (r *Run) readCalls(queues *metrics.Queues, objectives *objective.Tally) err
 		c.slo = sloByClass[row.Class]
 		hasBothTimes := c.hasFirstToken && c.hasLastToken
 		isUnstreamed := row.OutputTokens > 1 && row.FirstMs == row.LastMs
-		if r.Logged() && (!hasBothTimes || isUnstreamed) {
+		if !r.showsStream(&row) && (!hasBothTimes || isUnstreamed) {
 			c.slo = r.checkableBounds(*c.slo, &row)
 		}
 		c.checkSLO(&row, &window)
@@ -210,6 +213,11 @@ func (r *Run) readCalls(queues *metrics.Queues, objectives *objective.Tally) err
 		}
 		r.calls = append(r.calls, c)
 	}
+}
+
+// showsStream reports whether the times that a row lacks are missing from the answer itself, and not just from a log.
+func (r *Run) showsStream(row *rundir.Record) bool {
+	return !r.Logged() || row.TPOTCeilingMs > 0 || row.HiddenTokens > 0
 }
 
 // checkableBounds drops the bounds that a log's row cannot be checked against, because it lacks the time of its first
@@ -244,6 +252,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		Output:       row.OutputTokens,
 		cachedTokens: row.CachedTokens,
 		hiddenTokens: row.HiddenTokens,
+		ceilingMs:    row.TPOTCeilingMs,
 		arrivalMs:    row.ArrivalMs,
 		firstTokenMs: optional.IfNaN(row.FirstMs, row.EndMs),
 		endMs:        optional.IfNaN(row.LastMs, row.EndMs),
@@ -257,7 +266,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		hasLastToken:  !math.IsNaN(row.LastMs),
 	}
 
-	if row.Live != nil {
+	if r.Live() && r.showsStream(row) {
 		call.isUntimed[boundTTFT] = !call.hasFirstToken
 		call.isUntimed[boundTPOT] = math.IsNaN(row.Row.TPOTMs())
 	}
@@ -286,7 +295,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 	}
 	call.hostBlocks = max(0, row.Tiers.L1) + max(0, row.Tiers.Storage)
 
-	call.prefillEndMs = call.firstTokenMs
+	call.prefillEndMs = call.firstTokenMs - call.partsMs[partHiddenReasoning] - call.partsMs[partUnstreamed]
 	call.decodeAdmitMs = call.admitMs
 	call.decodeRank = r.fleet.ensureRank(poolKey{call.Bucket, row.Pool()}, row.Instance, row.Rank)
 	call.prefillRank = call.decodeRank
@@ -312,6 +321,7 @@ func (c *Call) checkSLO(row *rundir.Record, window *metrics.Measurement) {
 		return
 	}
 
+	c.isUnproven = slo.MissesOnlyByCeiling(&row.Row)
 	misses := func(singleBound metrics.SLA) bool {
 		return singleBound != metrics.SLA{} && !singleBound.Good(&row.Row)
 	}
@@ -339,8 +349,8 @@ func (c *Call) limitMs(b latencyBound) float64 {
 }
 
 // missCounts counts the measured calls or tasks, and those that missed. numMissed includes numLost, and the
-// numOnlySlow calls that exceed only the limit of an objective.
-type missCounts struct{ total, numMissed, numLost, numOnlySlow int64 }
+// numOnlySlow calls that exceed only the limit of an objective, and the numUnproven that miss only by their ceilings.
+type missCounts struct{ total, numMissed, numLost, numOnlySlow, numUnproven int64 }
 
 func (c missCounts) attainment() float64 {
 	return float64(c.total-c.numMissed+c.numOnlySlow) / float64(c.total)
@@ -362,6 +372,9 @@ func countMisses(calls []*Call, m metrics.Measurement) missCounts {
 		if c.isOnlySlowSample {
 			n.numOnlySlow++
 		}
+		if c.isUnproven {
+			n.numUnproven++
+		}
 	}
 	return n
 }
@@ -373,12 +386,38 @@ func (r *Run) lowestClass() (name string, lowest missCounts) {
 		return "", missCounts{}
 	}
 	for _, class := range r.Summary.PerClass {
-		classCalls := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool { return c.class != class.Name })
-		if n := countMisses(classCalls, class.Measured); lowest.total == 0 || n.attainment() < lowest.attainment() {
+		if n := r.countClass(&class); lowest.total == 0 || n.attainment() < lowest.attainment() {
 			name, lowest = class.Name, n
 		}
 	}
 	return name, lowest
+}
+
+// AttainmentAtBest returns the lowest attainment if no call missed by its ceiling alone, or 0 if none does.
+func (r *Run) AttainmentAtBest() float64 {
+	atBest := func(n missCounts) float64 {
+		n.numMissed -= n.numUnproven
+		return optional.IfNaN(n.attainment(), 1)
+	}
+
+	all := r.countCalls()
+	if all.numUnproven == 0 {
+		return 0
+	}
+	lowest := atBest(all)
+	if r.tasks != nil {
+		lowest = min(lowest, atBest(r.tasks.missCounts))
+	}
+	if r.Target.OwnTargets() != nil {
+		for _, class := range r.Summary.PerClass {
+			lowest = min(lowest, atBest(r.countClass(&class)))
+		}
+	}
+	return lowest
+}
+
+func (r *Run) countClass(class *metrics.ClassSummary) missCounts {
+	return countMisses(lists.Filter(r.calls, func(c *Call) bool { return c.class == class.Name }), class.Measured)
 }
 
 // AnyMissed reports whether a call missed the target.

@@ -41,7 +41,9 @@ func Worst(results, ofPart metrics.ObjectiveResults) metrics.ObjectiveResults {
 	results = slices.Clone(results)
 	for _, r := range ofPart {
 		switch known := objective.Find(results, r); {
-		case r.BudgetUsed == nil:
+		case r.IsUnproven && known != nil && !known.Missed():
+			*known = r
+		case r.BudgetUsed == nil, known != nil && known.IsUnproven && !r.Missed():
 		case known == nil:
 			results = append(results, r)
 		default:

@@ -53,7 +53,7 @@ func (w *Windows) Results(index int) metrics.ObjectiveResults {
 // AddRow counts a request that has ended, as lost unless it completed.
 func AddRow(tally *objective.Tally, r *metrics.Row) {
 	if r.Status == metrics.Completed {
-		tally.AddTimes(r.Class, r.TTFTMs(), r.TPOTMs(), r.E2EMs(), r.OutputTokens)
+		tally.AddWithCeiling(r.Class, r.TTFTMs(), r.TPOTMs(), r.TPOTCeilingMs, r.E2EMs(), r.OutputTokens)
 	} else {
 		tally.AddLost(r.Class, 1)
 	}

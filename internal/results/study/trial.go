@@ -118,6 +118,9 @@ func (t *Trial) FindingOfReason(code, opening string) metrics.Finding {
 // Score is the result of a run, with the details that explain it. [Trial.ResultUnder] adds the cause of a miss.
 type Score struct {
 	slo.Result
+	// LowestAtBest is [slo.Facts].AtBest.
+	LowestAtBest float64 `json:"lowest_attainment_at_best,omitempty"`
+
 	WorstWindow *Window       `json:"worst_window"`
 	LongPrompts *float64      `json:"long_prompt_attainment"` // attainment of the longest 5 % of the prompts
 	Misses      Misses        `json:"misses"`
@@ -159,6 +162,7 @@ func (t *Trial) Facts(target *Target) slo.Facts {
 	f := slo.FactsOfFindings(t.Findings()...)
 	f.Overloaded = t.isOverloaded()
 	f.Tightest = t.Objectives.Tightest()
+	f.AtBest = t.LowestAtBest
 	f.Lowest = math.NaN()
 	switch lowest := t.Deciding(); {
 	case t.Status == OK && !math.IsNaN(lowest):

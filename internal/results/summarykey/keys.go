@@ -18,6 +18,9 @@ const (
 	MeasuredCalls         = "measured.calls"
 	MeasuredClipped       = "measured.clipped"
 	MeasuredLost          = "measured.lost"
+	MeasuredUnproven      = "measured.unproven"
+	TPOTCeilings          = "tpot_ceilings"
+	CallsWithCeiling      = "tpot_ceilings.calls"
 	NumRequests           = "num_requests"
 	Preemptions           = "preemptions"
 )

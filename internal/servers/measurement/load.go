@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -230,7 +231,7 @@ func readRun(dir string, opts Options) ([]*Load, error) {
 	}
 
 	if r.Info.Live != nil {
-		load.Replay = ReplayIn(dir, r.Info.Live, r.Summary.Findings)
+		load.Replay = ReplayIn(dir, r.Info.Live, &r.Summary)
 		load.RandomTokens = RoutesAtRandom(r.Info.Live)
 	}
 
@@ -424,7 +425,12 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 	}
 	countByIdentity := map[identity]int{}
 
-	next := 0
+	logged, err := readStreams(t)
+	if err != nil {
+		return nil, err
+	}
+
+	next, numHiding := 0, 0
 	err = eachCall(t, func(call timedCall) error {
 		if next == len(roles) {
 			return usererr.New("the file changed while it was being read").Remedy("Give a copy that nothing writes to.")
@@ -442,6 +448,10 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: call.startMs, Nodes: []trace.Node{n}}).Clone())
 
 		times, skipReason := timesOf(&n)
+		if role == roleCompared && skipReason == "" && (logged[n.ID].hidesTokenTimes() || hiddenTokensOf(&n) > 0) {
+			times.TTFTMs, times.TPOTMs = math.NaN(), math.NaN()
+			numHiding++
+		}
 		if role == roleCompared && set.add(times, skipReason, n.OutputTokens) {
 			l.timesByID[n.ID] = times
 			if r := n.Details.Recorded; math.IsNaN(times.TTFTMs) && r.FirstTokenMs > r.StartMs {
@@ -454,6 +464,11 @@ func (l *Load) collectCalls(t trace.Trace, roles []callRole) (calls []*trace.Tas
 		return nil
 	})
 	l.setTimes(&set)
+	if numHiding > 0 {
+		l.Findings.AddAtMost(metrics.WeightOfShare(numHiding, len(set.times)), streams.BufferedCode,
+			"The answers of %d of %s did not show their tokens as they were generated, because of hidden reasoning or a buffer, so only their E2E is compared.",
+			numHiding, human.Plural(len(set.times), "call"))
+	}
 
 	for _, n := range countByIdentity {
 		if n == 2 { // More than two are taken for a burst of equal requests.

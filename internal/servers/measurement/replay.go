@@ -6,6 +6,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -16,12 +17,12 @@ type Replay struct {
 	*rundir.Live
 	Findings metrics.Findings
 
-	acceptedDrafts bool
+	acceptedDrafts, isBuffered bool
 }
 
 // ReplayIn describes a replay. dir is "" if it wrote no files.
-func ReplayIn(dir string, info *rundir.Live, findings metrics.Findings) *Replay {
-	replay := &Replay{Live: info, Findings: findings}
+func ReplayIn(dir string, info *rundir.Live, summary *metrics.Summary) *Replay {
+	replay := &Replay{Live: info, Findings: summary.Findings, isBuffered: streams.AreBuffered(summary)}
 	if dir != "" {
 		text, _ := textfile.ReadFile(filepath.Join(dir, rundir.LiveFile)) // without it, no drafts are known
 		replay.acceptedDrafts = gjson.GetBytes(text, "drafts.accepted_tokens").Int() > 0
@@ -38,12 +39,12 @@ func (r *Replay) HasFalseAcceptance(speculates bool) bool {
 // Distortion says why the times of the replay called name are not those of its servers' forward passes, or returns nil.
 func (r *Replay) Distortion(name string, speculates bool) *usererr.Error {
 	switch {
-	case r.Findings.Has("buffered_stream"):
-		return usererr.New("the streams of %s were buffered, which would be mistaken for faster forward passes", name).
-			Remedy("Turn off the proxy's buffer, or give --target the server itself, and measure again.")
-	case r.Findings.Has("hidden_reasoning"):
+	case r.Findings.Has(streams.HiddenCode):
 		return usererr.New("the server did not stream the reasoning in %s, whose time would be mistaken for prefill", name).
 			Remedy("Let the server stream its reasoning, or turn reasoning off, and measure again.")
+	case r.isBuffered:
+		return usererr.New("the streams of %s were buffered, which would be mistaken for faster forward passes", name).
+			Remedy("Turn off the proxy's buffer and any reasoning that is not streamed, or give --target the server itself, and measure again.")
 	case r.HasFalseAcceptance(speculates):
 		return usererr.New("%s does not show the speed of a server that uses speculative decoding", name).
 			Because("its prompts were made up, and random tokens give a false acceptance rate").

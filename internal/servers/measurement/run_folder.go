@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
@@ -140,6 +141,9 @@ type logRows struct {
 	originMs float64
 	write    func(*metrics.Row) error
 
+	loggedStreams loggedStreams
+	streamCheck   streams.Check
+
 	timeSample                      timeSet
 	numCalls, numUntimed, numCutOff int64
 	reportsCached                   bool // some server reported its cached tokens
@@ -152,12 +156,19 @@ func (l *logRows) add(c timedCall) error {
 		l.numCutOff++
 		return nil
 	}
-	if l.numCalls < sampleSize {
+	if l.numCalls < sampleSize && !l.loggedStreams[c.ID].hidesTokenTimes() {
 		l.timeSample.add(times, skipReason, c.OutputTokens)
 	}
 	l.numCalls++
 
 	row := rowOf(c, c.startMs-l.originMs, times, skipReason)
+	stream, isLogged := l.loggedStreams[c.ID]
+	if isLogged && row.Status == metrics.Completed {
+		stream.setTimes(&row)
+	}
+	if (isLogged || row.HiddenTokens > 0) && row.Status == metrics.Completed {
+		l.streamCheck.Add(&row, stream.Timing)
+	}
 	if !times.hasTTFTOrE2E() && row.Status == metrics.Completed {
 		l.numUntimed++
 	}
@@ -220,14 +231,19 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 		}
 	}
 
-	file, err := draft.Requests(rundir.Routing{Buckets: buckets, Classes: classes != nil})
+	logged, err := readStreams(t)
 	if err != nil {
 		return nil, err
 	}
-	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes})
+	file, err := draft.Requests(rundir.Routing{Buckets: buckets, Classes: classes != nil, Streams: true})
+	if err != nil {
+		return nil, err
+	}
+	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes, Streams: logged != nil})
 	defer tally.Close()
 
 	rows := logRows{
+		loggedStreams:  logged,
 		instanceByName: map[string]int32{},
 		write:          func(r *metrics.Row) error { return cmp.Or(tally.Add(r), file.Add(r)) },
 	}
@@ -264,6 +280,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	summary.NotRead = report.NotRead
 	summary.Findings.Join(rundir.TraceFindings(withoutFailures(t), false)...)
 	summary.Findings.Join(rows.findings()...)
+	rows.streamCheck.AddFindings(summary)
 	if warning := tasks.DoubtWarning(t); warning != "" { // every figure per task rests on the guess
 		summary.Findings.Add("tasks_in_doubt", "%s", warning)
 	}
@@ -335,6 +352,10 @@ func rowOf(c timedCall, arrivalMs float64, t Times, skipReason string) metrics.R
 		RequestedTokens: c.OutputTokens,
 		Status:          metrics.Completed,
 		Tiers:           metrics.Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
+	}
+
+	if t.TTFTMs > 0 {
+		row.HiddenTokens = hiddenTokensOf(c.Node)
 	}
 
 	// The request ends at its latest known time. Unlike max, the comparison skips NaN.

@@ -68,7 +68,14 @@ func timesOf(n *trace.Node) (t Times, skipReason string) {
 
 	// Round, because Unix times are not exact below a microsecond.
 	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 }
-	return deriveTimes(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
+	t, skipReason = deriveTimes(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
+
+	// Hidden reasoning precedes the first token.
+	if hidden := hiddenTokensOf(n); hidden > 0 && t.TPOTMs > 0 {
+		row := metrics.Row{OutputTokens: n.OutputTokens, HiddenTokens: hidden, FirstMs: t.TTFTMs, LastMs: t.E2EMs}
+		t.TPOTMs = row.TPOTMs()
+	}
+	return t, skipReason
 }
 
 // deriveTimes returns the times of a request from its TTFT, its total latency and its output tokens. If the last token

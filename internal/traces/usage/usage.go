@@ -119,12 +119,13 @@ func (r *Report) Reasoning() int32 {
 	return int32(r.counts[reasoningCount])
 }
 
-// ReasoningInTotal returns the output tokens that only the total shows, or 0.
-func (r *Report) ReasoningInTotal() int32 {
-	if r.reportedBy[reasoningCount] != nil {
-		return 0
+// CountedReasoning is like [Report.Reasoning], but also counts the output tokens that only the total shows.
+func (r *Report) CountedReasoning() int32 {
+	inTotal := r.Tokens().Output - int32(r.counts[outputCount])
+	if r.reportedBy[reasoningCount] == nil && inTotal > 0 {
+		return inTotal
 	}
-	return max(0, r.Tokens().Output-int32(r.counts[outputCount]))
+	return r.Reasoning()
 }
 
 // excludedFromInput reports whether the provider excludes a cache count from the input count.

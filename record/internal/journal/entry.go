@@ -3,6 +3,7 @@ package journal
 import (
 	"encoding/json"
 
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -126,6 +127,8 @@ type Call struct {
 	SamplingVersion int `json:"sampling_version,omitempty"`
 	// Hidden counts the output tokens of reasoning that the response withheld or only summarized.
 	Hidden int32 `json:"hidden,omitempty"`
+	// Shape describes a stream beyond the times of its chunks.
+	Shape *streams.Shape `json:"shape,omitempty"`
 	// Images counts the images of the whole prompt, and ImageTokens their tokens as the server reported them.
 	Images      int32 `json:"images,omitempty"`
 	ImageTokens int32 `json:"image_tokens,omitempty"`

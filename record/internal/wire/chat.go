@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 )
 
 // chatParser parses OpenAI's chat completions API with vLLM's fields.
@@ -109,6 +111,11 @@ func parseChatChunk(body jsonObject, member string, reply *Reply) {
 			firstPresent(c, "function.arguments", "custom.input"),
 		)
 		toolIndex++
+	}
+
+	if member == "delta" && content.Exists() { // a replay reads the event alike
+		reply.delta = streams.ChatDelta(content)
+		reply.chunkHasContent = reply.delta.HasText() || (reply.chunkHasContent && !reply.delta.HasDigest)
 	}
 
 	setString(&reply.Finish, choice.get("finish_reason"))

@@ -42,6 +42,7 @@ func (r *Request) parsePromptList(prompt gjson.Result) {
 func parseCompletionChunk(body jsonObject, reply *Reply) {
 	reply.parseCommonFields(body)
 	choice := reply.parseFirstChoice(body)
+	reply.delta.IsPreamble = len(choice) == 0
 	reply.addText(choice.get("text"))
 	setString(&reply.Finish, choice.get("finish_reason"))
 	reply.parseChoiceIDs(choice)

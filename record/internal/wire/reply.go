@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	servers "github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/streams"
 	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -46,6 +47,8 @@ type Reply struct {
 	toolByStreamIndex map[int64]int // stream index → position in Tools
 	nowMs             float64
 	chunkHasContent   bool
+	delta             streams.Delta // of the current chunk
+	shape             streams.Shape
 	chunkHasAllIDs    bool       // the current chunk's ids are those of the whole response
 	chunkMembers      jsonObject // the current chunk
 	extensions        servers.Reply
@@ -149,6 +152,7 @@ func (r *Reply) parseChunk(ms float64, parse func()) {
 	r.nowMs = ms
 	r.chunkHasContent = false
 	r.chunkHasAllIDs = false
+	r.delta = streams.Delta{IsPreamble: true} // only an event with a choice stands for a token without text
 	parse()
 	if abort := servers.AbortMessage(r.Finish); abort != "" {
 		r.Fail("error_in_answer", abort)
@@ -156,10 +160,27 @@ func (r *Reply) parseChunk(ms float64, parse func()) {
 
 	numNewIDs := len(r.OutputIDs) - numIDsBefore
 	idsTellTime := !r.Ended && (!r.chunkHasAllIDs || r.ChunkMs == nil)
-	if r.chunkHasContent || (numNewIDs > 0 && idsTellTime) {
+	isChunk := r.chunkHasContent || (numNewIDs > 0 && idsTellTime)
+	if isChunk {
 		r.ChunkMs = append(r.ChunkMs, ms)
 		r.ChunkIDs = append(r.ChunkIDs, int32(numNewIDs))
 	}
+
+	r.shape.Add(ms, &r.delta, isChunk)
+	if r.Finish != "" {
+		r.shape.Finish(ms)
+	}
+}
+
+// Shape returns what a stream shows beyond the times of its chunks.
+func (r *Reply) Shape() *streams.Shape {
+	shape := r.shape
+	shape.ReasoningTokens = r.usageReport.CountedReasoning()
+	if shape.ReasoningTokens < 0 && r.hasReasoningBlock {
+		shape.ReasoningTokens = r.Hidden()
+		shape.HasDigest = true
+	}
+	return &shape
 }
 
 // parseError records an error object and reports whether there was one. Servers such as vLLM also send
@@ -191,6 +212,7 @@ func (r *Reply) Fail(reason, message string) {
 func (r *Reply) addText(v gjson.Result) {
 	if v.Type == gjson.String && v.Str != "" {
 		r.text.WriteString(v.Str)
+		r.delta.Bytes += len(v.Str)
 		r.chunkHasContent = true
 	}
 }
@@ -198,6 +220,8 @@ func (r *Reply) addText(v gjson.Result) {
 func (r *Reply) addReasoning(v gjson.Result) {
 	if v.Type == gjson.String && v.Str != "" {
 		r.reasoning.WriteString(v.Str)
+		r.delta.Bytes += len(v.Str)
+		r.delta.HasReasoning = true
 		r.chunkHasContent = true
 	}
 }
@@ -269,6 +293,7 @@ func (r *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 
 	tool.Ms, tool.Output = r.nowMs, int32(len(r.OutputIDs))
 	r.chunkHasContent = true
+	r.delta.Bytes += len(name.Str) + len(args.Str)
 	r.extraBytes += len(id.Raw) + len(name.Raw) + len(args.Raw)
 	return tool
 }
@@ -278,7 +303,7 @@ func (r *Reply) addToolFragment(index int64, id, name, args gjson.Result) *ToolC
 // estimated as the output tokens minus the tokens of the visible text and tool calls.
 func (r *Reply) Hidden() int32 {
 	const usualBytesPerToken, minBytesPerToken = 4, 2
-	tokens := int(r.usageReport.Reasoning())
+	tokens := int(r.usageReport.CountedReasoning())
 	if tokens < 0 && r.hasReasoningBlock {
 		visibleBytes := r.text.Len()
 		for i := range r.Tools {

@@ -86,6 +86,8 @@ func parseResponsesEvent(data jsonObject, reply *Reply) {
 		reply.chunkHasContent = len(reply.ChunkMs) == 0 // the item counts as a chunk only if no deltas came before
 	case strings.HasSuffix(kind, ".delta"):
 		reply.chunkHasContent = true
+		reply.delta.Bytes = len(data.get("delta").Str)
+		reply.delta.HasReasoning = strings.HasPrefix(kind, "response.reasoning")
 	case kind == "response.created":
 		setString(&reply.ID, data.get("response").Get("id"))
 	}

@@ -318,7 +318,7 @@ func (p *Probe) replay(ctx context.Context, status *statusClient, load Load, dir
 	}
 
 	summary := repetition.Summary
-	replay := measurement.ReplayIn(repetition.Dir, repetition.Info.Live, summary.Findings)
+	replay := measurement.ReplayIn(repetition.Dir, repetition.Info.Live, summary)
 	if err := replay.Distortion("the load "+load.Name, false); err != nil {
 		return savedRun{}, err
 	}
