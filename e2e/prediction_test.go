@@ -13,6 +13,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/gateway"
 )
 
 // denseConfig describes the server DenseV1.
@@ -58,11 +59,12 @@ func TestAFittedSimulationReplaysWithItsCacheHits(t *testing.T) {
 }
 
 func TestSGLangServesGeneratedTraffic(t *testing.T) {
-	replay := mustRunReprise(t, "replay", "--input", "100", "--output", "5", "--concurrency", "2", "--limit", "6",
+	replay := mustRunReprise(t, "replay", "--input", "100", "--output", "40", "--concurrency", "2", "--limit", "6",
 		"--target", startServer(t, SGLang).URL, "--json")
 
 	run := gjson.Get(replay.stdout, "repetitions.0")
 	counts := run.Get("[fidelity.calls_faithful,summary.total_input_tokens,summary.total_output_tokens]")
-	expect.Equal(t, "matching calls, input and output tokens", counts.Raw, "[6,600,30]")
+	expect.Equal(t, "matching calls, input and output tokens", counts.Raw, "[6,600,240]")
+	gateway.ExpectMeasuredTPOTs(t, run.Get("summary"))
 	t.Log("measured:", run.Get("summary.{mean_ttft_ms,mean_tpot_ms}"))
 }

@@ -52,7 +52,7 @@ func TestAServerWithoutCompletionsGetsChatMessages(t *testing.T) {
 
 func TestFailingCompletionsAreNotReplacedByChat(t *testing.T) {
 	for status, statement := range map[int]string{
-		http.StatusUnauthorized:       "fails even a trial call",
+		http.StatusUnauthorized:       "needs a valid API key",
 		http.StatusTooManyRequests:    "too busy for a test call",
 		http.StatusServiceUnavailable: "too busy for a test call",
 	} {

@@ -169,24 +169,30 @@ func TestShortAnswersMissHoweverFastTheyCame(t *testing.T) {
 	}
 }
 
-func TestOnlyALargeFirstBurstThatWasHeldBackShowsABuffer(t *testing.T) {
+func TestAStreamThatHidesItsTokensMeetsALimitOnlyByItsCeiling(t *testing.T) {
+	// The first token exists after 120 ms, and each later one after 20 ms more.
 	for _, c := range []struct {
-		name         string
-		gateway      distortingGateway
-		outputTokens int32
-		isBuffered   bool
+		name       string
+		gateway    distortingGateway
+		limitMs    float64
+		meets      *bool
+		isBuffered bool
 	}{
-		{name: "a buffer", gateway: distortingGateway{bufferTokens: 17}, outputTokens: 150, isBuffered: true},
-		{name: "the whole answer", gateway: distortingGateway{bufferTokens: 999}, outputTokens: 150, isBuffered: true},
-		{name: "accepted drafts", gateway: distortingGateway{bufferTokens: 16}, outputTokens: 50},
-		{name: "a short answer", gateway: distortingGateway{bufferTokens: 999}, outputTokens: 16},
-		{name: "a tenth of the answer", gateway: distortingGateway{bufferTokens: 20}, outputTokens: 200},
-		{name: "a fast server", gateway: distortingGateway{perToken: 900 * time.Microsecond}, outputTokens: 50},
-		{name: "a very fast server", gateway: distortingGateway{perToken: time.Microsecond}, outputTokens: 150},
+		{name: "single tokens", limitMs: 20, meets: new(true)},
+		{name: "a tenth of the answer", gateway: distortingGateway{bufferTokens: 10}, limitMs: 19, meets: new(true)},
+		{name: "a buffer", gateway: distortingGateway{bufferTokens: 50}, limitMs: 15, isBuffered: true},
+		{name: "the whole answer", gateway: distortingGateway{bufferTokens: 999}, limitMs: 21, isBuffered: true},
+		{name: "a loose limit", gateway: distortingGateway{bufferTokens: 999}, limitMs: 22, meets: new(true), isBuffered: true},
+		{name: "a sure miss", gateway: distortingGateway{bufferTokens: 50}, limitMs: 10, meets: new(false), isBuffered: true},
+		{name: "a very fast server", gateway: distortingGateway{perToken: time.Nanosecond}, limitMs: 2, meets: new(true), isBuffered: true},
 	} {
-		summary := c.gateway.replayFourCalls(t, c.outputTokens, live.Defaults(), live.Options{}).Summary
+		settings := live.Defaults()
+		settings.SLA = &metrics.SLA{ITLMs: &c.limitMs}
 
-		expect.Equal(t, c.name, summary.Findings.Has("buffered_stream"), c.isBuffered)
+		summary := c.gateway.replayFourCalls(t, 100, settings, live.Options{}).Summary
+
+		expect.Equal(t, c.name+": verdict", summary.Meets, c.meets)
+		expect.Equal(t, c.name+": finding", summary.Findings.Has("buffered_stream"), c.isBuffered)
 	}
 }
 

@@ -50,8 +50,12 @@ func (c *lengthCheck) mark(r *metrics.Row) {
 func (c *lengthCheck) addFindings(findings *metrics.Findings, hidesReasoning bool) {
 	count := &c.count
 	if !c.lengthsForced && 2*count.OutputTokens > 3*count.RequestedTokens {
-		findings.Add("unfaithful",
-			"The outputs have %s times the tokens that were asked for, so the server did more work than the load says: its model chose the lengths, or its output limit leaves the reasoning out.",
+		weight := metrics.Caution
+		if c.acceptsAnyLength {
+			weight = metrics.Note
+		}
+		findings.AddAtMost(weight, "unfaithful",
+			"The outputs have %s times the tokens of the trace, so the server did more work than the load says: its model chose the lengths, or its output limit leaves the reasoning out.",
 			human.Short(float64(count.OutputTokens)/float64(count.RequestedTokens)))
 	}
 

@@ -26,6 +26,7 @@ func (s *Summary) SetLoad(l *Load) {
 	s.Load = l
 	s.describeScenario()
 	s.settleQueue()
+	s.settleCapacity()
 	s.updateOverloadFindings()
 }
 

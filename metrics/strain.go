@@ -77,7 +77,7 @@ func (s *Summary) updateOverloadFindings() {
 	if s.failsByQueue() {
 		findings.Add("overload", "%s", s.describeQueue())
 	}
-	if s.toleratesPeaks() {
+	if s.toleratesPeaks() || s.queuesByChance() {
 		for i, f := range findings {
 			findings[i] = f.AtMost(Note)
 		}
@@ -125,6 +125,10 @@ func (s *Summary) bucketOverloadFindings() (findings Findings) {
 			findings.Add("overload",
 				"%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
 				p.Requests, where, human.Duration(p.LongestWaitMs))
+		case p != nil && s.queuesByChance():
+			findings.Add("overload",
+				"The servers sustain this rate, but its random arrivals%s queued %s, when %d requests waited up to %s: set an SLO on ttft to limit that.",
+				where, p.format(), p.Requests, human.Duration(p.LongestWaitMs))
 		case p != nil:
 			findings.Add("overload",
 				"The load%s exceeded the capacity %s, when %d requests arrived and waited up to %s: %s.",

@@ -67,6 +67,7 @@ type Summary struct {
 	PerClass         []ClassSummary // by name
 	Objectives       ObjectiveResults
 	TPOTCeilings     *TPOTCeilings // set under [Setup].Streams
+	Capacity         *Capacity     // set for a rate on real servers that stream, without a limit on the concurrency
 	WorstQuarter     *Quarter      // set if the run has an SLO and its arrivals span more than a quarter of an hour
 	Expected         *Expected     // set in a simulation whose latency model has known errors
 
@@ -78,7 +79,8 @@ type Summary struct {
 	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary read from JSON.
 	KnowsPrefixes bool
 
-	unboundedWaitMs float64 // mean wait in the servers that the SLO does not limit; [Summary.SetLoad] resets it
+	unboundedWaitMs float64  // mean wait in the servers that the SLO does not limit; [Summary.SetLoad] resets it
+	stays           stayList // likewise kept only until the load is known
 
 	queuesForSlots  bool     // Queue includes the wait for a concurrency slot
 	isQueueRestated bool     // [Queues.Restate] has recomputed Queue under another SLO

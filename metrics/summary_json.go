@@ -157,6 +157,7 @@ func (s *Summary) detailFields() []jsonField {
 		{"tpot_ceilings", omitIfZero{&s.TPOTCeilings}},
 		{"saturated", &s.Saturation},
 		{"saturation_rule", new(SaturationRule)},
+		{"capacity", omitIfZero{&s.Capacity}},
 		{"standing_queue", omitIfZero{&s.Queue}},
 		{"engine", omitIfZero{&s.Engine}},
 		{"acceptance_length", omitIfZero{&s.AcceptanceLength}},

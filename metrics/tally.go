@@ -40,6 +40,7 @@ type Tally struct {
 	waits        waitSums
 	adapterWaits adapterWaitSums
 	ceilings     TPOTCeilings
+	stays        stayList               // only under [Setup].Streams, in an open loop
 	classes      map[string]*classTally // nil without classes
 
 	numPlaced   int64 // rows with an instance
@@ -89,6 +90,9 @@ func (t *Tally) add(r *Row) error {
 	}
 
 	t.countOutcome(r)
+	if t.setup.Streams && !t.setup.ClosedLoop {
+		t.stays.add(r)
+	}
 	if c := t.classOf(r); c != nil {
 		c.countRow(r)
 	}

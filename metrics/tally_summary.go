@@ -60,6 +60,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		Queue:           t.waits.standingQueue(),
 		AdapterWait:     t.adapterWaits.result(),
 		unboundedWaitMs: t.waits.waitMs / max(1, float64(t.inWindow.Calls)),
+		stays:           t.stays,
 		PerBucket:       []BucketSummary{},
 		PerInstance:     []InstanceSummary{},
 	}

@@ -123,7 +123,8 @@ func TestAMissingKeyIsNamedAndAWrongOneHidden(t *testing.T) {
 		_, err := (&probe.Prober{Client: client, URL: "http://server"}).Ask(context.Background())
 
 		want := "the server at http://server needs a valid API key: it answers /v1/models with status 401 (wrong key: *************).\n" +
-			"  Put the key into the environment: export REPRISE_API_KEY=KEY"
+			"  Put the key into the environment: export REPRISE_API_KEY=KEY\n" +
+			"  Azure OpenAI takes its key in another header: --header 'api-key: KEY'"
 		if err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}

@@ -90,7 +90,7 @@ func TestNullTokenIDsMeanNone(t *testing.T) {
 	var m message
 	err := m.parse([]byte(`{"choices":[{"text":"a","token_ids":null}]}`))
 
-	if err != nil || len(m.Choices[0].TokenIDs) != 0 || !m.Choices[0].HasText {
+	if err != nil || len(m.Choices[0].TokenIDs) != 0 || !m.Choices[0].Delta.HasText() {
 		t.Errorf("choices %+v, %v; want text without ids", m.Choices, err)
 	}
 }

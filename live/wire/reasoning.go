@@ -17,6 +17,7 @@ func (a *Answer) Stream() *streams.Stream {
 	for i, c := range a.Chunks {
 		s.Chunks[i] = streams.Chunk(c)
 	}
+	s.IsUncounted = len(a.IDs) == 0 && a.Usage == nil
 	s.ReasoningTokens = a.usageReport.CountedReasoning()
 	return s
 }

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -34,6 +34,8 @@ type hostedRun struct {
 	summary *metrics.Summary
 	trial   *study.Trial
 	target  study.Target
+	dir     string
+	rows    []metrics.Row // as stored
 }
 
 func replayOnHosted(t *testing.T, server *gateway.Hosted, sla metrics.SLA) (hostedRun, error) {
@@ -43,19 +45,31 @@ func replayOnHosted(t *testing.T, server *gateway.Hosted, sla metrics.SLA) (host
 func replayOutputsOn(
 	t *testing.T, server http.Handler, target string, outputTokens int32, sla metrics.SLA,
 ) (run hostedRun, err error) {
+	return replayTraceOn(t, server, target, evenCalls(outputTokens), sla)
+}
+
+// evenCalls returns [hostedCalls] calls that arrive 5 s apart.
+func evenCalls(outputTokens int32) trace.Trace {
 	var tasks []*trace.Task
 	for i := range hostedCalls {
 		call := trace.Node{ID: fmt.Sprint(i), InputTokens: hostedInput, OutputTokens: outputTokens, Extends: -1}
 		tasks = append(tasks, &trace.Task{ID: call.ID, ReleaseMs: float64(5000 * i), Nodes: []trace.Node{call}})
 	}
-	calls := trace.Of(trace.Header{}, tasks...)
+	return trace.Of(trace.Header{}, tasks...)
+}
 
+func replayTraceOn(
+	t *testing.T, server http.Handler, target string, calls trace.Trace, sla metrics.SLA, changes ...func(*live.Settings),
+) (run hostedRun, err error) {
 	settings := live.Defaults()
 	settings.Targets = []string{target}
 	settings.Model = gateway.Model
 	settings.Run = "r"
 	settings.SLA = &sla
 	settings.ScrapeMs = 0
+	for _, change := range changes {
+		change(&settings)
+	}
 	dir := t.TempDir()
 
 	synctest.Test(t, func(t *testing.T) {
@@ -82,11 +96,8 @@ func replayOutputsOn(
 	run.trial, err = work.Score("1", &stored.Summary, CallsOf(stored), &run.target)
 	expect.NoError(t, err)
 
-	expect.NoError(t, CallsOf(stored)(func(r *metrics.Row) {
-		if ms := r.TPOTMs(); !math.IsNaN(ms) {
-			expect.Near(t, "TPOT of a stored call", ms, gateway.TokenMs)
-		}
-	}))
+	run.dir = dir
+	expect.NoError(t, CallsOf(stored)(func(r *metrics.Row) { run.rows = append(run.rows, *r) }))
 	return run, nil
 }
 
@@ -106,20 +117,6 @@ func (r hostedRun) expectTrueFigures(t *testing.T, habits gateway.Habits) {
 	expect.Equal(t, "output tokens", s.OutputTokens, hostedCalls*hostedOutput)
 	expect.Equal(t, "calls with an E2E", s.Latencies.E2E.N, hostedCalls)
 	expect.Near(t, "E2E", s.Latencies.E2E.Mean, hostedE2EMs)
-	expect.Equal(t, "buffered_stream", s.Findings.Has("buffered_stream"), false)
-
-	expect.Equal(t, "hidden_reasoning", s.Findings.Has("hidden_reasoning"), habits.HidesReasoning())
-	if !habits.HidesReasoning() {
-		expect.Near(t, "TTFT", s.Latencies.TTFT.Mean, gateway.TokenMs)
-	}
-
-	expect.Equal(t, "some calls lack a TPOT", s.Latencies.TPOT.N < hostedCalls, lacksSomeTPOT(habits))
-	expect.Equal(t, "untimed_requests", s.Findings.Has("untimed_requests"), lacksSomeTPOT(habits))
-	if s.Latencies.TPOT.N > 0 {
-		expect.Near(t, "lowest TPOT", s.Latencies.TPOT.Min, gateway.TokenMs)
-		expect.Near(t, "highest TPOT", s.Latencies.TPOT.Max, gateway.TokenMs)
-		expect.Near(t, "tokens/s of a user", s.Latencies.Rate.Mean, 1000/gateway.TokenMs)
-	}
 
 	text, err := json.Marshal(s)
 	expect.NoError(t, err)
@@ -127,11 +124,52 @@ func (r hostedRun) expectTrueFigures(t *testing.T, habits gateway.Habits) {
 	if !habits.OmitsDetails {
 		expect.Near(t, "hit rate", s.FirstReuse, gateway.CachedFraction)
 	}
+
+	for _, row := range r.rows {
+		if ms := row.TPOTAtMostMs(); ms < 0.9*gateway.TokenMs {
+			t.Errorf("call %s is judged by a TPOT of %v ms", row.Request, ms)
+		}
+	}
+	if showsTrueTPOT(habits) {
+		r.expectTrueTokenTimes(t, habits)
+	}
+}
+
+// showsTrueTPOT reports whether each token has its own chunk, unless it is counted as reasoning.
+func showsTrueTPOT(habits gateway.Habits) bool {
+	return !habits.DistortsStreams() && !(habits.HidesReasoning() && habits.OmitsDetails)
+}
+
+func (r hostedRun) expectTrueTokenTimes(t *testing.T, habits gateway.Habits) {
+	t.Helper()
+	s := r.summary
+	if !habits.HidesReasoning() {
+		expect.Equal(t, "calls with a ceiling", s.TPOTCeilings.Calls, 0)
+		expect.Equal(t, "buffered_stream", s.Findings.Has("buffered_stream"), false)
+	}
+
+	expect.Equal(t, "hidden_reasoning", s.Findings.Has("hidden_reasoning"), habits.HidesReasoning())
+	if !habits.HidesReasoning() {
+		expect.Near(t, "TTFT", s.Latencies.TTFT.Mean, gateway.TokenMs)
+	}
+
+	expect.Equal(t, "some calls lack a TPOT", s.Latencies.TPOT.N < hostedCalls, lacksSomeTPOT(habits))
+	expect.Equal(t, "untimed_requests", s.Findings.Has("untimed_requests"), hasEmptyAnswers(habits))
+	if s.Latencies.TPOT.N > 0 {
+		expect.Near(t, "lowest TPOT", s.Latencies.TPOT.Min, gateway.TokenMs)
+		expect.Near(t, "highest TPOT", s.Latencies.TPOT.Max, gateway.TokenMs)
+		expect.Near(t, "tokens/s of a user", s.Latencies.Rate.Mean, 1000/gateway.TokenMs)
+	}
 }
 
 // lacksSomeTPOT reports whether an answer shows fewer than the two tokens that a TPOT needs.
 func lacksSomeTPOT(habits gateway.Habits) bool {
 	return habits.HidesReasoning() && slices.Max(habits.ReasoningTokens) >= hostedOutput-1
+}
+
+func hasEmptyAnswers(habits gateway.Habits) bool {
+	isSilent := habits.HidesReasoning() && habits.Reasoning != gateway.SummedUp
+	return isSilent && slices.Max(habits.ReasoningTokens) >= hostedOutput
 }
 
 func objectiveSLO(statistic, metric string, limitMs float64) metrics.SLA {
@@ -143,7 +181,7 @@ func TestAHostedAPIGetsItsTrueFiguresOrAFinding(t *testing.T) {
 	for i, habits := range gateway.DrawHabits(56) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Logf("%+v", habits)
-			hasTPOTs := !lacksSomeTPOT(habits)
+			hasTPOTs := !hasEmptyAnswers(habits)
 			cases := []struct {
 				slo   metrics.SLA
 				meets bool
@@ -162,7 +200,11 @@ func TestAHostedAPIGetsItsTrueFiguresOrAFinding(t *testing.T) {
 
 			expect.NoError(t, err)
 			run.expectTrueFigures(t, habits)
-			run.expectVerdict(t, c.meets)
+
+			// Chunks of several tokens may make a TPOT too high.
+			if limitsTPOT := c.slo.Limits("").ITLMs != nil; !limitsTPOT || showsTrueTPOT(habits) {
+				run.expectVerdict(t, c.meets)
+			}
 		})
 	}
 }
@@ -262,6 +304,7 @@ func TestOneWordWithItsEndTokenMeetsALimitOnTPOT(t *testing.T) {
 				http.NotFound(w, r)
 				return
 			}
+			time.Sleep(time.Second)
 			w.Header().Set("Content-Type", "text/event-stream")
 			fmt.Fprint(w, `data: {"choices":[{"index":0,"delta":{"content":"Yes"},"finish_reason":"stop"}]}`+"\n\n")
 			fmt.Fprintf(w, `data: {"choices":[],"usage":{"prompt_tokens":%d,"completion_tokens":%d,`+
@@ -274,7 +317,7 @@ func TestOneWordWithItsEndTokenMeetsALimitOnTPOT(t *testing.T) {
 
 			expect.NoError(t, err)
 			run.expectVerdict(t, c.meets)
-			expect.Equal(t, "untimed_requests", run.summary.Findings.Has("untimed_requests"), !c.meets)
+			expect.Equal(t, "buffered_stream", run.summary.Findings.Has("buffered_stream"), !c.meets)
 		})
 	}
 }

@@ -2,9 +2,12 @@ package loadtest
 
 import (
 	"io"
+	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -44,5 +47,23 @@ func (w *Work) Score(load string, summary *metrics.Summary, calls Calls, target 
 	if err != nil {
 		return nil, err
 	}
+	if target.SLA == nil {
+		summary = judgeSteadyRate(*summary)
+	}
 	return scorer.Trial(digest, summary)
+}
+
+// judgeSteadyRate returns a summary by which a rate counts as sustainable only if its run shows that.
+func judgeSteadyRate(s metrics.Summary) *metrics.Summary {
+	s.Findings = slices.Clone(s.Findings)
+	switch {
+	case s.Load == nil || s.Load.Rate == nil || s.Overloaded():
+	case s.Capacity != nil && s.Capacity.TooShort:
+		s.Findings.AddAtMost(metrics.Caution, "not_steady",
+			"The step of %s in %s is too short to tell whether the servers sustain this rate: raise --duration or --limit.",
+			human.Counted(s.Accounting.Offered, "request"), human.Duration(1000*s.Load.SpanS))
+	case s.Capacity == nil && s.Strain() == metrics.Peaked: // under a limit on the concurrency, or from an older version
+		s.SetSaturated("requests queued for a long time at a steady rate", math.NaN())
+	}
+	return &s
 }

@@ -97,6 +97,9 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 		case row.Reason == study.WouldNotStart:
 			return study.Knee{WouldNotStart: true}
 		case knee.Meets == nil && lacksSlots(axes, row, target) && slices.ContainsFunc(series[i:], passes):
+		case row.IsUnproven(target):
+			knee.Unproven = new(row.AtLoad)
+			return knee
 		case (row.Unreached || hasIdleSlots(axes, row)) && !row.MissesAnyway(target):
 			knee.Unreached = new(row.AtLoad)
 			return knee
@@ -114,7 +117,7 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 
 // isTooHigh reports whether a row shows that its load is too high.
 func isTooHigh(r *study.Row, target *study.Target) bool {
-	if r.Status != study.OK || r.Undecided() || r.Meets(target) {
+	if r.Status != study.OK || r.Undecided() || r.Meets(target) || r.IsUnproven(target) {
 		return false
 	}
 	return !r.Unreached || r.MissesAnyway(target)

@@ -234,7 +234,7 @@ func searchFindings(s *study.Sweep) metrics.Findings {
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
 		isLoad := func(v *float64) bool { return v != nil && *v == r.AtLoad }
 		return r.Purpose != study.Given && !slices.ContainsFunc(s.Knees, func(k study.Knee) bool {
-			boundsKnee := isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached)
+			boundsKnee := isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached) || isLoad(k.Unproven)
 			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && boundsKnee
 		})
 	})
@@ -273,7 +273,7 @@ func searchMaxLoad(
 		if err != nil || row.Status != study.OK || row.Undecided() || row.Reason == study.WouldNotStart {
 			return Unknown, err
 		}
-		if row.Meets(target) && (isLoadUnreached(axes, row.Trial) || hasIdleSlots(axes, &row)) {
+		if row.IsUnproven(target) || (row.Meets(target) && (isLoadUnreached(axes, row.Trial) || hasIdleSlots(axes, &row))) {
 			return Unknown, nil
 		}
 

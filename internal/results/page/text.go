@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
@@ -23,8 +24,10 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	for _, t := range tables {
 		lines := t.lines(width, colour)
 		if t.HoldsCautions {
-			lines = append(lines, findings.Of(metrics.Caution).Wrap(width)...)
-			closingFindings = findings.Of(metrics.Note)
+			lines = append(lines, withEffects(findings).Wrap(width)...)
+			closingFindings = lists.Filter(findings.Of(metrics.Note), func(f metrics.Finding) bool {
+				return !findings.Of(metrics.Caution).Has(f.SameCauseAs)
+			})
 		}
 		if lines != nil {
 			blocks = append(blocks, strings.Join(lines, "\n")+"\n")
@@ -36,6 +39,14 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	}
 	_, err := io.WriteString(w, strings.Join(append(findings.Opening(width), strings.Join(blocks, "\n")), "\n"))
 	return err
+}
+
+// withEffects returns the cautions, and the notes whose cause one of them words.
+func withEffects(findings metrics.Findings) metrics.Findings {
+	cautions := findings.Of(metrics.Caution)
+	return append(cautions, lists.Filter(findings.Of(metrics.Note), func(f metrics.Finding) bool {
+		return cautions.Has(f.SameCauseAs)
+	})...)
 }
 
 // Abbreviations shortens the names of the latencies.

@@ -103,7 +103,9 @@ type Knee struct {
 	Meets    *float64 `json:"meets"` // the last load that passes before Fails; nil if there is none
 	// Unreached is the load that ended the series because its trial did not reach it. Fails is then nil.
 	Unreached *float64 `json:"not_reached,omitempty"`
-	Searched  bool     `json:"searched,omitempty"` // the loads come from a search for the highest one
+	// Unproven is the load that ended the series because of [Trial.IsUnproven]. Fails is then nil.
+	Unproven *float64 `json:"unproven,omitempty"`
+	Searched bool     `json:"searched,omitempty"` // the loads come from a search for the highest one
 	// WouldNotStart says that the servers of the series would not start, so that it has no loads.
 	WouldNotStart bool `json:"would_not_start,omitempty"`
 	// LacksAdapterSlots says that the trial at Fails misses [slo.ByAdapterSlots].

@@ -214,6 +214,11 @@ func (t *Trial) Verdict(target *Target) slo.Verdict {
 // load, for which a longer run decides.
 func (t *Trial) Meets(target *Target) bool { return t.Verdict(target) >= slo.Unreached }
 
+// IsUnproven reports whether a trial neither meets nor misses a target, because its streams did not show their TPOT.
+func (t *Trial) IsUnproven(target *Target) bool {
+	return t.Facts(target).RestsOnCeilings(target.Attain)
+}
+
 // Reached reports whether a trial that ran had the load that was asked for.
 func (t *Trial) Reached() bool { return t.Load == nil || t.Load.Reached }
 
@@ -374,9 +379,10 @@ func (t *Trial) Findings() (findings metrics.Findings) {
 }
 
 // FindingsUnder adapts the run's findings to a study's target, which the run did not know. It drops the finding about a
-// temporary overload, which the attainment already reflects, and the explanations of misses that the target allows.
+// temporary overload if an attainment reflects it, and the explanations of misses that the target allows.
 func (t *Trial) FindingsUnder(target *Target) metrics.Findings {
-	overruled := map[string]bool{"overload": !t.isOverloaded(), commonStartCode: true, "long_prompts": t.Meets(target)}
+	showsOverload := t.isOverloaded() || (target.SLA == nil && t.Strain() == metrics.Peaked)
+	overruled := map[string]bool{"overload": !showsOverload, commonStartCode: true, "long_prompts": t.Meets(target)}
 	findings := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return overruled[f.Code] })
 	if t.Queue != nil && !findings.Has("overload") { // the run counted as a batch job, but the study tests it as a load
 		findings.Add("overload", "%v", t.Queue)

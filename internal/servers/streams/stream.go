@@ -34,8 +34,10 @@ type Stream struct {
 	SendMs float64
 	Chunks []Chunk
 	Shape
-	Tokens  int32 // all output tokens, as counted
-	Stopped bool  // see [IsStop]; the end token has no text
+	Tokens int32 // all output tokens, as counted
+	// IsUncounted is set if Tokens is a guess, for lack of ids and usage.
+	IsUncounted bool
+	Stopped     bool // see [IsStop]; the end token has no text
 
 	PromptHasIDs  bool // such a prompt passes no chat template, and so no parser of reasoning
 	ServerReasons bool // a test call showed a sign of reasoning
@@ -152,7 +154,7 @@ func (s *Stream) timedTokens(tokensPerChunk float64) (timed float64) {
 // tokensPerChunk returns what a later chunk without ids counts for.
 func (s *Stream) tokensPerChunk() float64 {
 	first, last := s.Chunks[0], s.Chunks[len(s.Chunks)-1]
-	hasChunkPerToken := len(s.Chunks) >= int(s.Tokens)
+	hasChunkPerToken := !s.IsUncounted && len(s.Chunks) >= int(s.Tokens)
 	if first.N > 0 || last.AtMs <= first.AtMs || hasChunkPerToken || s.mayHideReasoning() {
 		return 1
 	}
@@ -173,8 +175,15 @@ func (s *Stream) mayHideReasoning() bool {
 // far apart, or too short for the count of the reasoning.
 func (s *Stream) reasonsLive() bool {
 	reasoning, answer := &s.Reasoning, &s.Answer
-	if reasoning.Chunks <= maxSummaryChunks || answer.Chunks < 2 {
-		return reasoning.Chunks > maxSummaryChunks
+	hasMany := reasoning.Chunks > maxSummaryChunks
+	if answer.Chunks < 2 {
+		return hasMany
+	}
+
+	// A stream interval sends the first token alone, and the rest of a short reasoning about one interval later.
+	fitsInterval := reasoning.Chunks == 2 && 2*reasoning.meanGapMs() >= answer.meanGapMs()
+	if !hasMany && !fitsInterval {
+		return false
 	}
 
 	counted := max(0, s.ReasoningTokens)

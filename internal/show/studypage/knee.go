@@ -37,6 +37,11 @@ func describeKnee(k *study.Knee, axis string, hasSLO bool) string {
 	switch {
 	case k.WouldNotStart:
 		return "none: the servers " + study.WouldNotStart
+	case k.Unproven != nil && k.Meets != nil:
+		return fmt.Sprintf("none: %s at %s, but the streams of the next load do not show their TPOT",
+			v.meets, namedLoad(axis, *k.Meets))
+	case k.Unproven != nil:
+		return "none: the streams do not show their TPOT at the lowest load, " + namedLoad(axis, *k.Unproven)
 	case k.Unreached != nil && k.Meets != nil:
 		return fmt.Sprintf("none: %s at %s, but the run did not reach the next load",
 			v.meets, namedLoad(axis, *k.Meets))

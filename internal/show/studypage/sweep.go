@@ -125,6 +125,9 @@ func describeMetCount(s *study.Sweep, records []study.Record) string {
 	text := "SLO met in " + count
 	if !hasSLO(s) {
 		text = "No SLO was set; " + count + " served every request without overload"
+		if slices.ContainsFunc(s.Rows.Rows, func(r study.Row) bool { return r.Trial != nil && r.Strain() == metrics.Peaked }) {
+			text = "No SLO was set; " + count + " served every request without a lasting overload"
+		}
 	}
 	if undecided := lists.Filter(records, func(r study.Record) bool {
 		return r["meets"] == "" || r["status"] != string(study.OK)

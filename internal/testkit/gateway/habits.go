@@ -31,13 +31,17 @@ func DrawHabits(n int) (drawn []Habits) {
 	}
 	for range n {
 		h := pick(random, addresses...)
-		h.Reasoning = pick(random, "", Streamed, InContent, InDetails, Summarized, Hidden, OnlyInTotal)
+		h.Reasoning = pick(random, "", Streamed, InContent, InDetails, Summarized, Hidden, OnlyInTotal, SummedUp)
 		h.ReasoningTokens = pick(random, []int{45}, []int{5}, []int{9999}, []int{10, 9999}, []int{59, 0, 30})
 		h.RefusesExtensions = pick(random, false, false, true)
 		h.OmitsDetails = pick(random, false, true)
 		if !h.RefusesExtensions {
 			h.NaturalTokens = pick(random, 0, 40)
 		}
+
+		h.ChunkTokens = pick(random, 0, 0, 0, 0, 4, 20)
+		h.BufferTokens = pick(random, 0, 0, 0, 0, 8, 30, 9999)
+		h.CountsZero = pick(random, false, false, false, true)
 
 		h.BusyAt = pick(random, 0, 1+random.IntN(40))
 		h.BusyStatus = pick(random, http.StatusTooManyRequests, http.StatusServiceUnavailable)

@@ -40,6 +40,8 @@ const (
 	Hidden Reasoning = "hidden"
 	// OnlyInTotal is counted only in total_tokens, as by Gemini.
 	OnlyInTotal Reasoning = "only in the total"
+	// SummedUp is one chunk of reasoning_content when the reasoning ends, as LiteLLM passes on OpenAI's summaries.
+	SummedUp Reasoning = "summed up"
 )
 
 // Habits say in which ways a [Hosted] API is awkward. The zero value is a plain chat server under /v1.
@@ -57,6 +59,11 @@ type Habits struct {
 	RefusesExtensions bool
 	NaturalTokens     int  // the length of an answer without ignore_eos; 0: the limit
 	OmitsDetails      bool // every second answer of a replay has no details in its usage
+
+	ChunkTokens   int  // of the answer in each chunk; 0 means 1
+	BufferTokens  int  // the events are held back, and released after so many tokens, as by Azure's content filter
+	CountsZero    bool // the usage counts no token as reasoning, as from LiteLLM 1.88
+	RefusesEffort bool // refuses reasoning_effort; otherwise its value "none" turns the reasoning off
 
 	// The request with the number BusyAt, from 1, gets BusyStatus. Calls of a replay are not counted.
 	BusyAt, BusyStatus int
@@ -88,7 +95,12 @@ func (h *Habits) Target(origin string) string {
 
 // HidesReasoning reports whether some output tokens are in no chunk.
 func (h *Habits) HidesReasoning() bool {
-	return slices.Contains([]Reasoning{Summarized, Hidden, OnlyInTotal}, h.Reasoning)
+	return slices.Contains([]Reasoning{Summarized, Hidden, OnlyInTotal, SummedUp}, h.Reasoning)
+}
+
+// DistortsStreams reports whether a TPOT may differ from the truth, even if every answer has its details.
+func (h *Habits) DistortsStreams() bool {
+	return h.ChunkTokens > 1 || h.BufferTokens > 1 || h.CountsZero || h.Reasoning == SummedUp
 }
 
 // ServeHTTP implements [http.Handler].
@@ -170,6 +182,9 @@ func (h *Hosted) listModels(w http.ResponseWriter) {
 }
 
 func (h *Hosted) refusedField(call gjson.Result) string {
+	if h.RefusesEffort && call.Get("reasoning_effort").Exists() {
+		return "reasoning_effort"
+	}
 	for _, field := range []string{"ignore_eos", "min_tokens", "cache_salt", "max_tokens"} {
 		if h.RefusesExtensions && call.Get(field).Exists() {
 			return field
@@ -185,7 +200,7 @@ func (h *Hosted) stream(ctx context.Context, w http.ResponseWriter, call gjson.R
 		tokens, finish = h.NaturalTokens, "stop"
 	}
 	reasoningTokens := 0
-	if h.Reasoning != "" {
+	if h.Reasoning != "" && call.Get("reasoning_effort").Str != "none" {
 		reasoningTokens = min(tokens, h.ReasoningTokens[callIndex%len(h.ReasoningTokens)])
 	}
 
@@ -195,6 +210,8 @@ func (h *Hosted) stream(ctx context.Context, w http.ResponseWriter, call gjson.R
 	sendEvent(w, object{"choices": []object{}, "prompt_filter_results": []object{{"prompt_index": 0}}})
 	sendDelta(w, object{"role": "assistant", "content": "", "refusal": nil})
 
+	var heldDeltas []object
+	text := ""
 	for i := range tokens {
 		select {
 		case <-time.After(TokenMs * time.Millisecond):
@@ -202,10 +219,22 @@ func (h *Hosted) stream(ctx context.Context, w http.ResponseWriter, call gjson.R
 			return
 		}
 
+		completes := func(size int) bool { return (i+1)%max(1, size) == 0 || i+1 == tokens }
 		if i >= reasoningTokens {
-			sendDelta(w, object{"content": " a"})
+			text += " a"
 		} else if delta := h.reasoningDelta(i, reasoningTokens); delta != nil {
-			sendDelta(w, delta)
+			heldDeltas = append(heldDeltas, delta)
+		}
+		if text != "" && completes(h.ChunkTokens) {
+			heldDeltas = append(heldDeltas, object{"content": text})
+			text = ""
+		}
+
+		if completes(h.BufferTokens) {
+			for _, delta := range heldDeltas {
+				sendDelta(w, delta)
+			}
+			heldDeltas = nil
 		}
 	}
 	sendEvent(w, object{"choices": []object{{"index": 0, "delta": object{}, "finish_reason": finish}}})
@@ -227,6 +256,8 @@ func (h *Hosted) reasoningDelta(index, reasoningTokens int) object {
 		return object{"content": " r"}
 	case h.Reasoning == InDetails:
 		return object{"content": "", "reasoning_details": []object{{"type": "reasoning.text", "text": " r"}}}
+	case h.Reasoning == SummedUp && index == reasoningTokens-1:
+		return object{"reasoning_content": "I planned the answer."}
 	case h.Reasoning == Summarized && index == reasoningTokens-1:
 		return object{"content": "", "reasoning_details": []object{{"type": "reasoning.encrypted", "data": "AAAA"}}}
 	case h.Reasoning == Summarized && index == reasoningTokens/2:
@@ -245,9 +276,12 @@ func (h *Hosted) usage(promptTokens, outputTokens, reasoningTokens int, hasDetai
 		usage["prompt_tokens_details"] = object{"cached_tokens": int(CachedFraction * float64(promptTokens))}
 	}
 
-	if h.Reasoning == OnlyInTotal {
+	switch {
+	case h.Reasoning == OnlyInTotal:
 		usage["completion_tokens"] = outputTokens - reasoningTokens
-	} else if hasDetails {
+	case h.CountsZero:
+		usage["completion_tokens_details"] = object{"reasoning_tokens": 0}
+	case hasDetails:
 		usage["completion_tokens_details"] = object{"reasoning_tokens": reasoningTokens}
 	}
 	return usage
