@@ -227,3 +227,26 @@ func TestTheAdviceOnEmptyAnswersBringsNoNewCaution(t *testing.T) {
 		expect.Equal(t, code+" was there before", before.Of(metrics.Caution).Has(code), true)
 	}
 }
+
+func TestOnlyCeilingsLeaveAReplayASweepAndAGateOpen(t *testing.T) {
+	plain := gateway.Habits{Models: []string{gateway.Model}}
+	buffered := plain
+	buffered.BufferTokens = 30 // the TPOT seems to be 10 ms, and is at most 20.3 ms
+
+	for _, sla := range []metrics.SLA{{ITLMs: new(15.0)}, objectiveSLO("mean", "tpot", 15)} {
+		run, err := replayOnHosted(t, &gateway.Hosted{Habits: buffered}, sla)
+
+		expect.NoError(t, err)
+		expect.Says(t, "headline", run.summary.Headline(), "does not show whether*between 10.2 and 20.3 ms (limit 15 ms)")
+		expect.Equal(t, "the sweep is open", run.trial.IsUnproven(&run.target), true)
+	}
+
+	var logs logruns.Set
+	defer logs.Close()
+	paths := [][]string{{recordOnHosted(t, plain, "")}, {recordOnHosted(t, buffered, "")}}
+	sides, err := logs.Open(paths, compare.Columns)
+	expect.NoError(t, err)
+	result, err := compare.Runs(sides[0], sides[1], compare.Options{Gates: []compare.Gate{{Key: "p90_tpot", Limit: 0.01}}})
+	expect.NoError(t, err)
+	expect.Says(t, "gate", fmt.Sprint(result.Unchecked), "its TPOT is at most 20.3 ms")
+}

@@ -146,7 +146,7 @@ func (c *comparison) checkGate(g Gate, evidence crossLoadEvidence) {
 		leaveUnchecked(f.Reason)
 	case c.whyCeilingsDecide(g, f) != "":
 		leaveUnchecked(c.whyCeilingsDecide(g, f))
-	case !exact && exceeded && f.flattersBase() && c.cannotWin(&c.Base):
+	case !exact && exceeded && f.flattersBase():
 		leaveUnchecked("the base side " + c.Base.LessWork)
 	case exceeded && c.isExactCount(f), evidence.allExceed:
 		fail(f, "")

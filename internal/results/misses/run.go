@@ -266,7 +266,7 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		hasLastToken:  !math.IsNaN(row.LastMs),
 	}
 
-	if r.Live() && r.showsStream(row) {
+	if row.Live != nil || (r.Logged() && r.showsStream(row)) {
 		call.isUntimed[boundTTFT] = !call.hasFirstToken
 		call.isUntimed[boundTPOT] = math.IsNaN(row.Row.TPOTMs())
 	}

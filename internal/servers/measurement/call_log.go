@@ -43,8 +43,8 @@ type callLogRow struct {
 	Shape         *streams.Shape `json:"shape"` // nil in the logs of version 0.13.0 and earlier
 }
 
-// loggedCall is what a trace adds to a row of its call log.
-type loggedCall struct {
+// tracedCall is what a trace adds to a row of its call log.
+type tracedCall struct {
 	tokens, hiddenTokens int32
 	durationMs           float64
 	finish               string
@@ -52,7 +52,7 @@ type loggedCall struct {
 
 // readStreams reads the call logs beside the files of a recording. It returns nil if there is none.
 func readStreams(t trace.Trace) (logged loggedStreams, err error) {
-	var callsByID map[string]loggedCall
+	var callsByID map[string]tracedCall
 	for _, file := range t.Report().Files {
 		callLog, openErr := os.Open(file.Path + ".calls.jsonl")
 		if openErr != nil {
@@ -62,7 +62,8 @@ func readStreams(t trace.Trace) (logged loggedStreams, err error) {
 
 		if logged == nil {
 			logged = loggedStreams{}
-			if callsByID, err = loggedCalls(t); err != nil {
+			callsByID, err = tracedCalls(t)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -73,18 +74,18 @@ func readStreams(t trace.Trace) (logged loggedStreams, err error) {
 	return logged, nil
 }
 
-func loggedCalls(t trace.Trace) (map[string]loggedCall, error) {
-	callsByID := map[string]loggedCall{}
+func tracedCalls(t trace.Trace) (map[string]tracedCall, error) {
+	callsByID := map[string]tracedCall{}
 	return callsByID, eachCall(t, func(c timedCall) error {
 		if r := tasks.Recorded(c.Node); r != nil {
-			callsByID[c.ID] = loggedCall{c.OutputTokens, hiddenTokensOf(c.Node), r.EndMs - r.StartMs, c.Details.Finish}
+			callsByID[c.ID] = tracedCall{c.OutputTokens, hiddenTokensOf(c.Node), r.EndMs - r.StartMs, c.Details.Finish}
 		}
 		return nil
 	})
 }
 
 // addFile skips the lines that are damaged, and those of another recording, whose calls took other times.
-func (l loggedStreams) addFile(callLog *os.File, idPrefix string, callsByID map[string]loggedCall) error {
+func (l loggedStreams) addFile(callLog *os.File, idPrefix string, callsByID map[string]tracedCall) error {
 	const roundingMs = 0.01
 	lines := bufio.NewScanner(callLog)
 	lines.Buffer(nil, math.MaxInt)
@@ -102,7 +103,7 @@ func (l loggedStreams) addFile(callLog *os.File, idPrefix string, callsByID map[
 	return lines.Err()
 }
 
-func (r *callLogRow) judge(call loggedCall) loggedStream {
+func (r *callLogRow) judge(call tracedCall) loggedStream {
 	stream := streams.Stream{SendMs: r.StartMs, Tokens: call.tokens, Stopped: streams.IsStop(call.finish)}
 	stream.Shape = streams.Shape{FinishMs: r.EndMs, ReasoningTokens: call.hiddenTokens}
 	if r.Shape != nil {
