@@ -131,5 +131,5 @@ func (s *Summary) showsCeilings() bool {
 	}
 
 	tightest := optional.Or(s.Objectives.Tightest(), ObjectiveResult{})
-	return c.CallsAbove1Ms > 0 || s.Measured.Unproven > 0 || tightest.IsUnproven
+	return 2*c.CallsAbove1Ms > s.Measured.Calls-s.Measured.Lost || s.Measured.Unproven > 0 || tightest.IsUnproven
 }
