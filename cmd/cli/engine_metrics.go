@@ -5,15 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/tracefolder"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/health"
+	"github.com/reprise-sim/reprise/internal/questions/loadtest"
+	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/servers/metricspeed"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -28,6 +33,20 @@ type scrapedMetrics struct {
 	decoding *frommetrics.Decoding
 	base     *config.Base // describes the servers; nil if no flag does
 	findings metrics.Findings
+}
+
+// holdsMetrics reports whether an argument is servers' metrics, or a folder with such a file. The folder of a run or of
+// a benchmark stays what it is, even if metrics were saved into it.
+func holdsMetrics(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return traffic.IsMetrics(path)
+	}
+	if !logruns.IsLog(path) || measurement.ResultsIn(path) != nil || loadtest.RunsIn(path) != nil {
+		return false
+	}
+
+	files, _, _ := tracefolder.Expand([]string{path}) // another reader reports the error
+	return slices.ContainsFunc(files, traffic.IsMetrics)
 }
 
 func isWatched(args []string) bool { return len(args) == 1 && traffic.IsPage(args[0]) }

@@ -21,7 +21,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/fitting/livefit"
-	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/example"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -129,7 +128,7 @@ func (f *fitFlags) run(cmd *cobra.Command, args []string) error {
 			return errUncheckable
 		}
 		return f.refitSavedRuns(cmd, args[0])
-	case slices.ContainsFunc(args, traffic.IsMetrics):
+	case slices.ContainsFunc(args, holdsMetrics):
 		return f.runMetrics(cmd, args)
 	case slices.ContainsFunc(args, isEngineLog):
 		return f.runEngineLog(cmd, args)

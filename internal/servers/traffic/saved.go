@@ -28,7 +28,7 @@ import (
 
 var (
 	answerStart = regexp.MustCompile(`^\{[^\[]*"(resultType"|errorType"|result"\s*:\s*\[\s*\{\s*"(metric|values)")|^\{\s*"status"\s*:\s*"success"\s*,\s*"(warnings|infos)"`)
-	pageLine    = regexp.MustCompile(`(?m)^\w*(vllm|sglang)[:_]\w+(\{.*\})? +[-+.\deE]+( \d+)?\r?$`)
+	pageLine    = regexp.MustCompile(`(?m)^\w*(vllm|sglang)[:_]\w+(\{.*\})? +[-+.\deE]+( \d+)?[ \t\r]*$`)
 
 	errNoMatrix = usererr.New("the answer has no samples over time").
 			Remedy(`Query a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/files/tracefolder"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
@@ -58,7 +59,11 @@ func ReadDecoding(paths []string, selection Selection) (*frommetrics.Decoding, e
 }
 
 func readSavedDecoding(paths []string, selection Selection) (*frommetrics.Decoding, error) {
-	inputs, err := trace.OpenInputs(paths...)
+	files, _, err := tracefolder.Expand(paths)
+	if err != nil {
+		return nil, err
+	}
+	inputs, err := trace.OpenInputs(files...)
 	if err != nil {
 		return nil, err
 	}
