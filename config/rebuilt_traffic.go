@@ -115,13 +115,13 @@ func (c *Config) speedWarning(rebuilt *frommetrics.Traffic) string {
 		return ""
 	}
 
-	factor, err := metricspeed.Factor(context.Background(), plan, &rebuilt.Decoding)
-	if err != nil || !metricspeed.Differs(factor) || measurement.IsImplausibleFactor(factor) {
+	speed, err := metricspeed.Analyze(context.Background(), plan, &rebuilt.Decoding)
+	if err != nil || !metricspeed.Differs(speed.Factor) || measurement.IsImplausibleFactor(speed.Factor) {
 		return ""
 	}
 	return fmt.Sprintf(
 		"Your servers took %.2f times as long per token as predicted, if they run as TP%d on %s: run reprise fit on these metrics, and add --fitted.",
-		factor, pool.Engine.TensorParallelSize, pool.GPUName())
+		speed.Factor, pool.Engine.TensorParallelSize, pool.GPUName())
 }
 
 // checkSharing decides where the cache hits of rebuilt traffic come from, and sets its verdict.

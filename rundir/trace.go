@@ -168,6 +168,8 @@ func TraceFindings(t trace.Trace, timed bool) (findings metrics.Findings) {
 			findings.Add("not_confirmed", "%s", note.Text)
 		} else if note.Code == tasks.SpeedDiffers {
 			findings.Add("speed_differs", "%s", note.Text)
+		} else if note.Code == tasks.SeveralServices {
+			findings.Add("several_services", "%s", note.Text)
 		} else if !note.Minor && (timed || !note.OnArrivals) {
 			weight := metrics.Caution
 			if note.Rows != nil {

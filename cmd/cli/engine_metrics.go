@@ -67,11 +67,7 @@ func (f *fitFlags) readMetrics(
 	if f.passLogs != nil {
 		return nil, usererr.Conflict("--pass-log", "a server's metrics").Remedy("Remove one of them.")
 	}
-	base, _, err := f.loadServerConfig(cmd, args)
-	if err != nil {
-		return nil, err
-	}
-	selection, err := traffic.ParseSelection(base.Written().Trace.Match, base.Written().Trace.Period)
+	base, selection, err := f.loadSelection(cmd, args)
 	if err != nil {
 		return nil, err
 	}
@@ -93,6 +89,16 @@ func (f *fitFlags) readMetrics(
 	}
 	scraped.decoding, err = traffic.ReadDecoding(args, selection)
 	return scraped, err
+}
+
+// loadSelection returns the configuration of the servers, and which of their samples to read.
+func (f *fitFlags) loadSelection(cmd *cobra.Command, args []string) (*config.Base, traffic.Selection, error) {
+	base, _, err := f.loadServerConfig(cmd, args)
+	if err != nil {
+		return nil, traffic.Selection{}, err
+	}
+	selection, err := traffic.ParseSelection(base.Written().Trace.Match, base.Written().Trace.Period)
+	return base, selection, err
 }
 
 // withoutTraffic returns a configuration without its load, except for the number of LoRA adapters in use.
@@ -138,32 +144,6 @@ func (s *scrapedMetrics) watch(ctx context.Context, cmd *cobra.Command, address 
 	return nil
 }
 
-func (f *explainFlags) explainMetrics(cmd *cobra.Command, args []string) error {
-	if err := checkNoRequestFlags(cmd, "a server's metrics", "the metrics have no times of single requests"); err != nil {
-		return err
-	}
-
-	// --match and --period choose the samples, and do not describe the servers.
-	isDescribed := slices.ContainsFunc(f.serverFlagNames, func(name string) bool {
-		return cmd.Flags().Changed(name) && name != "match" && name != "period"
-	})
-
-	watchCtx, stop := untilWatchEnds(cmd, args)
-	defer stop()
-	scraped, err := f.fitFlags.readMetrics(watchCtx, cmd, args, isDescribed)
-	if err != nil {
-		return err
-	}
-
-	verdict, err := health.OfMetrics(cmd.Context(), scraped.base, scraped.name, scraped.decoding)
-	if err != nil {
-		return err
-	}
-
-	verdict.Findings.Join(scraped.findings...)
-	return f.printExplanation(cmd, verdict)
-}
-
 func (f *fitFlags) runMetrics(cmd *cobra.Command, args []string) error {
 	watchCtx, stop := untilWatchEnds(cmd, args)
 	defer stop()
@@ -172,8 +152,7 @@ func (f *fitFlags) runMetrics(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
-	decoding := scraped.decoding
-	servers, err := fitting.CompareMetrics(cmd.Context(), scraped.base, scraped.name, decoding)
+	servers, err := fitting.CompareMetrics(cmd.Context(), scraped.base, scraped.name, scraped.decoding)
 	if err != nil {
 		return err
 	}
@@ -183,6 +162,7 @@ func (f *fitFlags) runMetrics(cmd *cobra.Command, args []string) error {
 		return err
 	}
 
+	decoding := servers.Used
 	source := fmt.Sprintf("of %s on %s", human.Counted(decoding.Requests, "request"), human.Plural(decoding.Servers, "server"))
 	table := page.Table{Head: page.Cells(source, "measured", "uncorrected")}
 	table.Add(page.Cells(health.TokenTimeName,

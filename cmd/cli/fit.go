@@ -63,6 +63,7 @@ An engine's metrics: the URL of a Prometheus that scrapes vLLM or SGLang, or its
 servers with --match and the time with --period. A URL that ends in /metrics is a server's own page, which
 is read every second for --period (default: 3m) or until Ctrl-C. No inference request is sent. Give --gpu,
 and --deployment or --server-command. The fit finds one factor, which holds best near the measured load.
+It leaves out slow pods, and the time before the speed last changed.
 
 Request latencies: a result of vllm bench serve, SGLang, guidellm, AIPerf, evalscope or inference-perf,
 a request log with TTFT or total latency, or, with --requests, the folder of a replay or a load test.

@@ -19,6 +19,7 @@ import (
 // fitWarningCodes are the codes of a fit's findings that concern every run that uses its correction.
 var fitWarningCodes = []string{
 	"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out",
+	"several_services",
 }
 
 // CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/passtime"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/example"
@@ -88,8 +89,8 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*LoggedServer, error) {
 		servers:  servers,
 		Findings: slices.Concat(servers.plan.Findings, LogFindings(log)),
 	}
-	if adapters := newLoggedAdapters(servers.plan); adapters.times != nil && servers.plan.NumAdapters == nil {
-		warnOfAssumedAdapters(log.Name, adapters.numAdapters, &logged.Findings)
+	if adapters := passtime.AdaptersOf(servers.plan); adapters.Times != nil && servers.plan.NumAdapters == nil {
+		warnOfAssumedAdapters(log.Name, adapters.NumAdapters, &logged.Findings)
 	}
 
 	differences, err := servers.resolvedConfig.Differences(serverinfo.OfLog(log))

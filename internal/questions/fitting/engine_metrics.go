@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/metricspeed"
+	"github.com/reprise-sim/reprise/internal/servers/passtime"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -23,11 +24,11 @@ import (
 
 // ScrapedServers are the servers whose metrics were read, with the speed that the metrics show.
 type ScrapedServers struct {
-	Factor   float64 // the measured time per token, divided by the predicted one
+	*metricspeed.Analysis
 	Findings metrics.Findings
 
 	name     string
-	decoding *frommetrics.Decoding
+	decoding *frommetrics.Decoding // of all pods and periods
 	servers  *measuredFleet
 }
 
@@ -66,7 +67,7 @@ func CompareMetrics(
 	}
 	err = servers.checkForMetrics(decoding.Speculates)
 	if err == nil {
-		scraped.Factor, err = metricspeed.Factor(ctx, servers.plan, decoding)
+		scraped.Analysis, err = metricspeed.Analyze(ctx, servers.plan, decoding)
 	}
 	if err != nil {
 		return nil, usererr.Of(err).At(name)
@@ -75,14 +76,27 @@ func CompareMetrics(
 	differences, err := servers.resolvedConfig.Differences(report)
 	WarnOfDifferences(name, differences, &scraped.Findings)
 	scraped.warnOfDescription()
+	scraped.warnOfSlowdowns()
+	scraped.Findings.Join(MetricsFindings(decoding)...)
 	return scraped, err
+}
+
+// MetricsFindings returns the caveats of metrics that hold for any description of their servers.
+func MetricsFindings(decoding *frommetrics.Decoding) (findings metrics.Findings) {
+	if decoding.ScopeWarning != "" {
+		findings.Add("several_services", "%s", decoding.ScopeWarning)
+	}
+	if decoding.GuessesHits() {
+		findings.Add("thin_evidence", "%s: choose a --period with less queueing.", decoding.GuessedHitsClause())
+	}
+	return findings
 }
 
 // warnOfDescription adds a finding for each setting that the metrics contradict or leave open.
 func (s *ScrapedServers) warnOfDescription() {
 	plan, engine := s.servers.plan, &s.Pool().Engine
-	if adapters := newLoggedAdapters(plan); adapters.times != nil && plan.NumAdapters == nil {
-		warnOfAssumedAdapters(s.name, adapters.numAdapters, &s.Findings)
+	if adapters := passtime.AdaptersOf(plan); adapters.Times != nil && plan.NumAdapters == nil {
+		warnOfAssumedAdapters(s.name, adapters.NumAdapters, &s.Findings)
 	}
 
 	// Rounding keeps a batch that is always full from seeming larger than its limit.
@@ -109,15 +123,15 @@ func (s *ScrapedServers) Pool() *run.Pool { return &s.servers.plan.Pools[0] }
 
 // Running returns the number of running requests that an average token met on its instance.
 func (s *ScrapedServers) Running() float64 {
-	return max(1, metricspeed.RunningPerInstance(s.servers.plan, s.decoding))
+	return max(1, metricspeed.RunningPerInstance(s.servers.plan, s.Used))
 }
 
 func (s *ScrapedServers) speed() engineSpeed {
 	return engineSpeed{
 		name:          s.name,
-		tpotMs:        s.decoding.TokenMs,
+		tpotMs:        s.Used.TokenMs,
 		factor:        s.Factor,
-		contextTokens: max(s.decoding.ContextTokens, s.decoding.PromptTokens),
+		contextTokens: max(s.Used.ContextTokens, s.Used.PromptTokens),
 		isQueued:      s.decoding.HasQueue(),
 	}
 }
@@ -145,7 +159,7 @@ func (s *ScrapedServers) Check(ctx context.Context) (*Check, error) {
 
 func (s *ScrapedServers) betterFittingConfigs(ctx context.Context) []similarConfig {
 	return s.servers.betterFittingConfigs(nil, s.Factor, func(other *measuredFleet) (float64, bool) {
-		factor, err := metricspeed.Factor(ctx, other.plan, s.decoding)
+		factor, err := metricspeed.Factor(ctx, other.plan, s.Typical)
 		return factor, err == nil
 	})
 }
@@ -164,14 +178,14 @@ func (s *ScrapedServers) Fit(ctx context.Context) (*Outcome, error) {
 
 	// The metrics have no request's times, so the card states none as measured, and narrows no range.
 	outcome.Card.Requests.Points = []fit.PointCard{{
-		Data: s.name, Requests: s.decoding.Requests, CachedMeasured: -1, CachedPredicted: -1,
-		Predicted: fit.Medians{TPOTMs: s.decoding.TokenMs},
-		Before:    fit.Medians{TPOTMs: s.decoding.TokenMs / s.Factor},
+		Data: s.name, Requests: s.Used.Requests, CachedMeasured: -1, CachedPredicted: -1,
+		Predicted: fit.Medians{TPOTMs: s.Used.TokenMs},
+		Before:    fit.Medians{TPOTMs: s.Used.TokenMs / s.Factor},
 	}}
 	outcome.Card.Data = s.name
-	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, *s.decoding)))
+	outcome.Card.Digest = fmt.Sprintf("sha256:%x", sha256.Sum256(fmt.Append(nil, s.Used.Span, s.Used.Requests, s.Used.TokenMs, s.Factor)))
 
-	if err := cmp.Or(ctx.Err(), s.servers.storeAcceptance(s.decoding.AcceptanceLength)); err != nil {
+	if err := cmp.Or(ctx.Err(), s.servers.storeAcceptance(s.Used.AcceptanceLength)); err != nil {
 		return nil, err
 	}
 	return outcome, s.servers.completeCard(outcome)
@@ -192,7 +206,7 @@ func (s *ScrapedServers) modelFactor(ctx context.Context) (float64, error) {
 		if err != nil {
 			return 0, err
 		}
-		remaining, err := metricspeed.Factor(ctx, plan, s.decoding)
+		remaining, err := metricspeed.Factor(ctx, plan, s.Typical)
 		if err != nil {
 			return 0, err
 		}

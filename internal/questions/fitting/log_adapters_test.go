@@ -5,16 +5,17 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/passtime"
 	"github.com/reprise-sim/reprise/latency"
 )
 
 func TestAFitToALogCorrectsWhatRemainsBesideTheAdapters(t *testing.T) {
-	timer := passTimer{model: plainPasses{}}
-	modelMs := timer.predictMs(2, 100, 0, 0)
+	timer := passTimer{passtime.Timer{Model: plainPasses{}}}
+	modelMs := timer.DecodeMs(2, 100)
 
 	// Two requests have 1.5 of two adapters on average, which add 1 + 1.5 × 2 ms.
 	times := &latency.Adapters{LaunchMs: 1, AdapterMs: 2}
-	timer.adapters = loggedAdapters{times: times, numAdapters: 2, numSlots: 2}
+	timer.Adapters = passtime.Adapters{Times: times, NumAdapters: 2, NumSlots: 2}
 	loggedMs := float64(1.5*modelMs) + 4
 	sample := &enginelog.Sample{}
 	sample.DecodeOnly = true

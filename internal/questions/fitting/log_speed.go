@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
+	"github.com/reprise-sim/reprise/internal/servers/passtime"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -70,10 +70,10 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 		byEngine[b.Source] = append(byEngine[b.Source], b)
 	}
 
-	timer := &passTimer{model: pool.Model, adapters: newLoggedAdapters(f.plan)}
+	timer := &passTimer{*passtime.New(f.plan)}
 	speed := timer.speedOf(batches, log.Engine)
 	if speed == nil {
-		return nil, cmp.Or(timer.err, errFewLines)
+		return nil, cmp.Or(timer.Err, errFewLines)
 	}
 	speed.modelFactor = timer.modelFactor(batches, log.Engine, speed.Factor)
 
@@ -87,8 +87,8 @@ func (f *measuredFleet) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 			}
 		}
 	}
-	if timer.err != nil {
-		return nil, timer.err
+	if timer.Err != nil {
+		return nil, timer.Err
 	}
 	return speed, nil
 }
@@ -141,32 +141,8 @@ func (f *measuredFleet) featureHidingSpeed(log *enginelog.Log) string {
 	return ""
 }
 
-// passTimer predicts the times of forward passes, and keeps the first error.
-type passTimer struct {
-	model    latency.Model
-	factor   float64 // on the times of model; 0 means 1
-	adapters loggedAdapters
-	err      error
-}
-
-const minContextTokens = 16
-
-// predictMs returns the time of a pass that decodes the running requests, whose contexts add up to contextTokens. If
-// chunkTokens is not 0, the pass also computes that many prompt tokens after a prefix of prefixTokens.
-func (p *passTimer) predictMs(running, contextTokens, chunkTokens, prefixTokens float64) float64 {
-	pass := latency.Pass{Window: latency.Window(p.model), Sampled: int64(running)}
-	for range int(running) {
-		pass.AddDecode(int64(max(minContextTokens, contextTokens/running)))
-	}
-	if chunkTokens > 0 {
-		pass.AddPrefill(int64(chunkTokens), int64(prefixTokens))
-		pass.Sampled++
-	}
-
-	cost, err := p.model.Cost(&pass)
-	p.err = cmp.Or(p.err, err)
-	return float64(cmp.Or(p.factor, 1)*cost.Ms()) + p.adapters.passMs(pass)
-}
+// passTimer compares the samples of a log with their predicted passes.
+type passTimer struct{ passtime.Timer }
 
 const minSteadySamples = 2
 
@@ -178,7 +154,7 @@ func (p *passTimer) steadySpeed(batches []*sampledBatch) *LogSpeed {
 	var timesMs, factors, contexts []float64
 	for _, b := range lists.Filter(batches, func(b *sampledBatch) bool { return b.DecodeOnly }) {
 		timesMs = append(timesMs, steadyPassMs(b.Sample))
-		factors = append(factors, steadyPassMs(b.Sample)/p.predictMs(b.Running, b.contextTokens, 0, 0))
+		factors = append(factors, steadyPassMs(b.Sample)/p.DecodeMs(b.Running, b.contextTokens))
 		contexts = append(contexts, b.contextTokens/b.Running)
 	}
 
@@ -214,7 +190,7 @@ func SteadyTPOT(log *enginelog.Log) float64 {
 //	expected = running ÷ (decode pass + running × prompt tokens per output token × time that a prompt token adds)
 //	factor   = Σ expected ÷ Σ logged output
 func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
-	const minSamples, maxError, usualChunk = 12, 0.1, 2048
+	const minSamples, maxError = 12, 0.1
 	busy := lists.Filter(batches, func(b *sampledBatch) bool { return b.Running > 0 })
 	if len(busy) < minSamples {
 		return nil
@@ -232,14 +208,12 @@ func (p *passTimer) meanSpeed(batches []*sampledBatch) *LogSpeed {
 			return b.prefillRate * b.Seconds
 		}) / requests
 	}
-	chunk := math.Round(min(max(prefillPerRequest, minContextTokens), usualChunk))
-	tokenMs := (p.predictMs(1, 0, chunk, max(0, meanContext-float64(prefillPerRequest/2))) -
-		p.predictMs(1, 0, 0, 0)) / chunk
+	tokenMs := p.PromptTokenMs(prefillPerRequest, meanContext-float64(prefillPerRequest/2))
 
 	expectedRates := map[*sampledBatch]float64{}
 	for _, b := range busy {
-		expectedRates[b] = 1000 * b.Running / (p.predictMs(b.Running, b.contextTokens, 0, 0) +
-			float64(b.Running*b.prefillPerOutputToken*tokenMs))
+		expectedRates[b] = 1000 * b.Running / (p.DecodeMs(b.Running, b.contextTokens) +
+			passtime.PrefillMs(b.Running, b.prefillPerOutputToken, tokenMs))
 	}
 	expected := sumOf(busy, func(b *sampledBatch) float64 { return expectedRates[b] })
 	output := sumOf(batches, func(b *sampledBatch) float64 { return b.Output })

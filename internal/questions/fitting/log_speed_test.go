@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/passtime"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency"
 )
@@ -45,7 +46,7 @@ func TestTheFactorOfALogCountsPromptsAndSharedPrefixes(t *testing.T) {
 			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
 
-		timer := &passTimer{model: plainPasses{}}
+		timer := &passTimer{passtime.Timer{Model: plainPasses{}}}
 		expect.Near(t, c.name, timer.meanSpeed(all).Factor, 25/c.wantMs)
 	}
 }
@@ -58,7 +59,7 @@ func TestSteadyLinesGiveTheirMedian(t *testing.T) {
 			contextTokens: 6000,
 		})
 	}
-	p := &passTimer{model: plainPasses{}}
+	p := &passTimer{passtime.Timer{Model: plainPasses{}}}
 
 	// At the median of 500 tokens a second, ten requests take 20 ms a token. The model predicts 10 + 6.
 	expect.Near(t, "factor", p.steadySpeed(all).Factor, 20.0/16)

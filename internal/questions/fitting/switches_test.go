@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/passtime"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 )
 
@@ -32,7 +33,7 @@ func TestAnEnginesLogHasAMeanSpeedFrom12BusySamples(t *testing.T) {
 			all = append(all, &sampledBatch{Sample: s, contextTokens: 5000, prefillRate: 800})
 		}
 
-		timer := &passTimer{model: plainPasses{}}
+		timer := &passTimer{passtime.Timer{Model: plainPasses{}}}
 		expect.Equal(t, samples, timer.meanSpeed(all) != nil, want)
 	}
 }

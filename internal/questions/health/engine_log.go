@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/metricspeed"
+	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -21,12 +23,16 @@ type Health struct {
 	Text   string `json:"text"`
 	Normal *bool  `json:"normal"` // nil if the log shows neither a fault nor the speed
 	*fitting.Check
-	Log      LogFacts      `json:"log,omitzero"`
-	Metrics  *MetricsFacts `json:"metrics,omitempty"` // in place of Log
-	WouldFit []Remedy      `json:"would_fit,omitempty"`
+	Log      LogFacts        `json:"log,omitzero"`
+	Metrics  *MetricsFacts   `json:"metrics,omitempty"` // in place of Log
+	Totals   *traffic.Totals `json:"totals,omitempty"`  // of a saved page, in place of both
+	WouldFit []Remedy        `json:"would_fit,omitempty"`
 	// Limits has the changes that help in a simulation of an overloaded server.
 	Limits *diagnose.Limits `json:"limits,omitempty"`
+	// Speed is set for the metrics of servers that the user has described.
+	Speed *metricspeed.Analysis `json:"-"`
 
+	podTable    page.Table
 	sourceTable page.Table
 	speedName   string // of the time in Loads
 }
@@ -206,9 +212,9 @@ var speedAdvice = map[fitting.Position]string{
 	fitting.Below: "Check the GPU that you stated. If it is right, reprise fit corrects the prediction.",
 }
 
-// WriteText prints the answer.
-func (h *Health) WriteText(w io.Writer) error {
-	tables := []page.Table{h.sourceTable}
+// Tables returns the tables that follow the text of the answer.
+func (h *Health) Tables() []page.Table {
+	tables := []page.Table{h.podTable, h.sourceTable}
 	if h.WouldFit != nil {
 		tables = append(tables, remediesTable(h.WouldFit))
 	}
@@ -221,11 +227,15 @@ func (h *Health) WriteText(w io.Writer) error {
 		t.Note += cmp.Or(unmodelledAdvice(h.Findings, s.TPOT.Position == fitting.Above), speedAdvice[s.TPOT.Position])
 		tables = append(tables, t)
 	}
+	return tables
+}
 
+// WriteText prints the answer.
+func (h *Health) WriteText(w io.Writer) error {
 	err := writeParagraph(w, h.Text)
 	if h.Limits != nil {
 		err = cmp.Or(err, h.Limits.WriteChanges(w))
 		fmt.Fprintln(w)
 	}
-	return cmp.Or(err, page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
+	return cmp.Or(err, page.WriteText(w, append(h.Tables(), page.Table{Findings: h.Findings}), false))
 }

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
@@ -16,7 +17,8 @@ import (
 // TokenTimeName is what tables call the speed that metrics show.
 const TokenTimeName = "mean time per token"
 
-// MetricsFacts are the statistics of servers' metrics. The tokens are means of a request.
+// MetricsFacts are the statistics of servers' metrics. The tokens are means of a request. With a factor, all but Pods
+// and Periods describe the stretches that it covers.
 type MetricsFacts struct {
 	Engine           string  `json:"engine"`
 	Servers          int     `json:"servers"`
@@ -31,6 +33,17 @@ type MetricsFacts struct {
 	AcceptanceLength float64 `json:"acceptance_length,omitempty"`
 	TPOTMs           float64 `json:"tpot_ms"`
 	Factor           float64 `json:"factor,omitempty"`
+
+	// These two need a description of the servers.
+	Periods []PeriodFacts     `json:"periods,omitempty"`
+	Pods    []metricspeed.Pod `json:"pods,omitempty"`
+}
+
+// PeriodFacts describes a time of one speed.
+type PeriodFacts struct {
+	From   time.Time `json:"from"`
+	To     time.Time `json:"to"`
+	Factor float64   `json:"factor"`
 }
 
 // OfMetrics checks the health of the servers whose metrics were read. base describes them, or is nil.
@@ -47,8 +60,9 @@ func OfMetrics(ctx context.Context, base *config.Base, name string, decoding *fr
 		if err := metricspeed.CheckSamples(decoding); err != nil {
 			return nil, usererr.Of(err).At(name)
 		}
-		h.Text = fmt.Sprintf("A token took %s on average. To learn whether that is normal, add --gpu, and --deployment or --server-command.",
+		h.Text = fmt.Sprintf("A token took %s on average. To learn whether that is normal, and whether a pod is slow, add --gpu, and --deployment or --server-command.",
 			human.Duration(decoding.TokenMs))
+		h.Findings = fitting.MetricsFindings(decoding)
 	} else {
 		servers, err = fitting.CompareMetrics(ctx, base, name, decoding)
 		if err == nil {
@@ -91,14 +105,64 @@ func metricsFacts(decoding *frommetrics.Decoding) *MetricsFacts {
 
 func (h *Health) reportMetricsSpeed(servers *fitting.ScrapedServers) {
 	position := h.Loads[0].TPOT.Position
-	h.Normal = new(position == fitting.Within)
+	h.Normal = new(position == fitting.Within && servers.RunningSlowPods() == nil && !servers.HasSlowedDown())
+	h.Speed = servers.Analysis
+	h.podTable = podTable(servers.Analysis)
+
+	h.Metrics = metricsFacts(servers.Used)
 	h.Metrics.Factor = servers.Factor
 	h.Metrics.Running = servers.Running()
+	h.Metrics.Pods = servers.Pods
+	for _, p := range servers.Periods {
+		from, to := time.Unix(p.FromMs/1000, 0).UTC(), time.Unix(p.ToMs/1000, 0).UTC()
+		h.Metrics.Periods = append(h.Metrics.Periods, PeriodFacts{From: from, To: to, Factor: p.Factor})
+	}
 
-	h.Text = "The forward passes " + factorText(servers.Factor, position)
+	h.Text = human.Join(" ", servers.SlowPodsSentence(), servers.ChangeSentence(), steadinessText(servers),
+		overallSpeedText(servers, position))
 	if metricspeed.Differs(servers.Factor) {
 		h.Text += " To correct the prediction, give the same arguments to reprise fit."
 	}
+}
+
+// steadinessText says which faults the metrics rule out, if they show no slow pod that runs and no change.
+func steadinessText(servers *fitting.ScrapedServers) string {
+	if servers.RunningSlowPods() != nil || servers.LastChange() != nil {
+		return ""
+	}
+
+	var ofPods, ofTime string
+	switch numNormal := countPods(servers.Pods, metricspeed.Normal); {
+	case servers.SlowPods() != nil:
+		ofPods = "only pods that have ended were slow"
+	case numNormal > 0 && numNormal == len(servers.Pods):
+		ofPods = "no pod is slower than its peers"
+	case numNormal > 0:
+		ofPods = "no pod that could be compared is slower than its peers"
+	case len(servers.Pods) > 1:
+		ofPods = "the pods could not be compared closely"
+	}
+	if servers.CanShowChange {
+		ofTime = "the speed has not changed"
+	}
+	return human.Sentence(human.Join(", and ", ofPods, ofTime))
+}
+
+// overallSpeedText compares the factor with the range of real servers.
+func overallSpeedText(servers *fitting.ScrapedServers, position fitting.Position) string {
+	numOthers := len(servers.Pods) - len(servers.SlowPods())
+	isAsExpected := position == fitting.Within && !metricspeed.Differs(servers.Factor)
+	switch {
+	case servers.IsOfSlowPods:
+		return "The forward passes of the slow pods " + factorText(servers.Factor, position)
+	case servers.SlowPods() == nil:
+		return "The forward passes " + factorText(servers.Factor, position)
+	case !isAsExpected || countPods(servers.Pods, metricspeed.Normal) < numOthers:
+		return "On the other pods, the forward passes " + factorText(servers.Factor, position)
+	case numOthers == 1:
+		return "The other pod is as fast as expected."
+	}
+	return fmt.Sprintf("The other %d pods are as fast as expected.", numOthers)
 }
 
 // MetricsTable shows how metrics were interpreted: the servers, their requests, and what the samples cover.
@@ -109,15 +173,12 @@ func MetricsTable(decoding *frommetrics.Decoding, servers *fitting.ScrapedServer
 	if servers != nil {
 		deployment = servers.Pool().Describe()
 		running = servers.Running()
+		decoding = servers.Used
 	}
 	table.AddText("server", human.Join("; ", deployment, engineTerms[decoding.Engine].name))
 
-	coverage := fmt.Sprintf("%s, %s on %s", human.Duration(float64(decoding.Span.Ms())),
-		human.Counted(decoding.Requests, "request"), human.Plural(decoding.Servers, "server"))
-	if decoding.Servers > 1 {
-		coverage += "; their mean may hide a slow one, so check each with --match"
-	}
-	table.AddText("metrics", coverage)
+	table.AddText("metrics", fmt.Sprintf("%s, %s on %s", human.Duration(float64(decoding.Span.Ms())),
+		human.Counted(decoding.Requests, "request"), human.Plural(decoding.Servers, "server")))
 
 	requests := fmt.Sprintf("%s tokens in (%s cached) and %s out, %s running at a time",
 		human.Count(decoding.PromptTokens), human.Percent(decoding.CachedTokens/max(1, decoding.PromptTokens)),
@@ -126,5 +187,8 @@ func MetricsTable(decoding *frommetrics.Decoding, servers *fitting.ScrapedServer
 		requests += fmt.Sprintf(", %.2f tokens from each forward pass", decoding.AcceptanceLength)
 	}
 	table.AddText("requests", requests)
+	if servers != nil {
+		table.Note = servers.LeftOutSentence()
+	}
 	return table
 }

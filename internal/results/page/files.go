@@ -34,7 +34,7 @@ func (f *Files) Add(path string, render func(io.Writer) error) error {
 	case !info.Mode().IsRegular():
 		return usererr.New("%s is a folder or a device, but this output is a file", path).
 			Remedy("Give the name of a file.")
-	case !f.Overwrite && info.Size() > 0 && !isGenerated(path):
+	case !f.Overwrite && info.Size() > 0 && !IsGenerated(path):
 		return usererr.New("the file %s already exists", path).Remedy("Choose another name, or add --overwrite.")
 	}
 
@@ -46,8 +46,8 @@ func (f *Files) Add(path string, render func(io.Writer) error) error {
 	return nil
 }
 
-// isGenerated reports whether a file is a page or a plot of an earlier report.
-func isGenerated(path string) bool {
+// IsGenerated reports whether a file is a page or a plot of an earlier report.
+func IsGenerated(path string) bool {
 	file, err := os.Open(path)
 	if err != nil {
 		return false

@@ -47,6 +47,7 @@ const (
 	Tail      = "tail" // −log10(1 − quantile), which gives p99.9 as much room as p90
 	USD       = "usd"
 	ClockTime = "time" // ms since the start of the run
+	UTCTime   = "utc"  // Unix ms
 )
 
 // Series is a line with optional named points.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -34,7 +35,7 @@ func (p *Plot) scaleOf(axis int, pixels float64) axisScale {
 		scale.ticks = multiples(scale.tickStep(scale.Max-scale.From, pixels), scale.From, scale.Max)
 	case scale.Unit == Tail:
 		scale.high, scale.ticks = scale.To, append([]float64{math.Log10(2)}, multiples(1, 1, scale.To)...)
-	case scale.Unit == ClockTime:
+	case scale.Unit == ClockTime, scale.Unit == UTCTime:
 		scale.low = scale.From
 		scale.high = scale.To
 		scale.ticks = multiples(TimeStep((scale.To-scale.From)/10), scale.From, scale.To)
@@ -132,6 +133,8 @@ func (s *axisScale) tickLabel(v float64) string {
 		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)
 	case s.Unit == ClockTime:
 		return Clock(v)
+	case s.Unit == UTCTime:
+		return utcLabel(time.UnixMilli(int64(v)).UTC())
 	case s.Unit == USD:
 		return "$" + human.Short(v)
 	case s.Unit == "share":
@@ -142,6 +145,17 @@ func (s *axisScale) tickLabel(v float64) string {
 		return human.Short(v) + " ms"
 	}
 	return human.Short(v)
+}
+
+// utcLabel names midnight by its date.
+func utcLabel(at time.Time) string {
+	switch {
+	case at.Second() != 0:
+		return at.Format(time.TimeOnly)
+	case at.Hour() == 0 && at.Minute() == 0:
+		return at.Format("Jan 2")
+	}
+	return at.Format("15:04")
 }
 
 // Clock formats a time of the run: 1:02:03, 2:03 or 2:03.25.

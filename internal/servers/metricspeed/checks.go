@@ -8,12 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// The least evidence for a factor.
-const (
-	minRequests    = 20
-	minBusyScrapes = 10
-)
-
 // CheckPlan refuses servers whose metrics cannot give a factor. speculates says that the metrics count drafts.
 func CheckPlan(plan *run.Plan, speculates bool) error {
 	switch pool := &plan.Pools[0]; {
@@ -39,11 +33,11 @@ func CheckSamples(decoding *frommetrics.Decoding) error {
 		return usererr.New("the metrics show no speed, because they lack %s", human.Names(decoding.MissingMetrics)).
 			Remedy("Scrape and query all of the engine's metrics.").
 			Advise("", "In --match, use only labels that all of them have.")
-	case decoding.Requests < minRequests || decoding.BusyScrapes < minBusyScrapes:
+	case decoding.Requests < frommetrics.MinRequests || decoding.BusyScrapes < frommetrics.MinBusyScrapes:
 		return usererr.New(
 			"the metrics show %s and %s with running requests, but a speed needs %d requests and %d such scrapes, at most 2 min apart",
 			human.Plural(decoding.Requests, "request"), human.Plural(decoding.BusyScrapes, "scrape"),
-			minRequests, minBusyScrapes).
+			frommetrics.MinRequests, frommetrics.MinBusyScrapes).
 			Advise("trace.period", "Choose a longer --period with traffic, or measure an idle server with reprise fit --target URL.")
 	case decoding.Engine == "":
 		return usererr.New("the metrics are of both vLLM and SGLang, so one factor cannot correct them").

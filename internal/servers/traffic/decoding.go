@@ -13,66 +13,37 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// decodeStep is what a server has decoded between two scrapes.
-type decodeStep struct {
-	frommetrics.Span
-	decodeCounts
-	running, waiting, usedCacheTokens float64 // at the end of the step
-}
-
-// decodeCounts holds the growth of counters, in terms that mean the same for both engines.
-type decodeCounts struct {
-	requests, promptTokens, outputTokens float64
-	queried, gpuHits, externalHits       float64 // tokens of the prefix cache
-
-	decodeSeconds, laterTokens  float64 // of the tokens after each request's first
-	verifications, tokensOfThem float64 // the passes of a request that could accept drafts, and the tokens that they gave
-}
-
-func (c *decodeCounts) add(more decodeCounts) {
-	c.requests += more.requests
-	c.promptTokens += more.promptTokens
-	c.outputTokens += more.outputTokens
-	c.queried += more.queried
-	c.gpuHits += more.gpuHits
-	c.externalHits += more.externalHits
-	c.decodeSeconds += more.decodeSeconds
-	c.laterTokens += more.laterTokens
-	c.verifications += more.verifications
-	c.tokensOfThem += more.tokensOfThem
-}
-
 // vllmDecodeCounts reads the counters that grow with each forward pass. vLLM observes one inter-token latency for each
 // pass of a request, however many drafts it accepts (v1/metrics/stats.py).
-func vllmDecodeCounts(increases roleCounts) decodeCounts {
+func vllmDecodeCounts(increases roleCounts) frommetrics.DecodeCounts {
 	laterTokens := increases[roleAllOutputs] - increases[roleBegun]
-	return decodeCounts{
-		requests:      increases[roleBegun],
-		promptTokens:  increases[roleAllPrompts],
-		outputTokens:  increases[roleAllOutputs],
-		queried:       increases[roleQueried],
-		gpuHits:       increases[roleHits],
-		externalHits:  increases[roleExternalHits],
-		decodeSeconds: cmp.Or(increases[roleLatencySum], increases[roleOldLatencySum]),
-		laterTokens:   laterTokens,
-		verifications: cmp.Or(increases[roleLatencyCount], increases[roleOldLatencyCount]),
-		tokensOfThem:  laterTokens,
+	return frommetrics.DecodeCounts{
+		Requests:       increases[roleBegun],
+		PromptTokens:   increases[roleAllPrompts],
+		OutputTokens:   increases[roleAllOutputs],
+		Queried:        increases[roleQueried],
+		GPUHits:        increases[roleHits],
+		ExternalHits:   increases[roleExternalHits],
+		DecodeSeconds:  cmp.Or(increases[roleLatencySum], increases[roleOldLatencySum]),
+		LaterTokens:    laterTokens,
+		Verifications:  cmp.Or(increases[roleLatencyCount], increases[roleOldLatencyCount]),
+		VerifiedTokens: laterTokens,
 	}
 }
 
 // sglangDecodeCounts takes the lengths and the drafts from the finished requests. SGLang observes one inter-token
 // latency for each token, even if several come together (observe_inter_token_latency).
-func sglangDecodeCounts(increases roleCounts) decodeCounts {
-	return decodeCounts{
-		requests:      increases[roleFinished],
-		promptTokens:  increases[rolePromptSum],
-		outputTokens:  increases[roleOutputSum],
-		queried:       increases[rolePromptSum],
-		gpuHits:       increases[roleHits],
-		decodeSeconds: increases[roleLatencySum],
-		laterTokens:   increases[roleLatencyCount],
-		verifications: increases[roleVerifications],
-		tokensOfThem:  increases[roleOutputSum] - increases[roleFinished],
+func sglangDecodeCounts(increases roleCounts) frommetrics.DecodeCounts {
+	return frommetrics.DecodeCounts{
+		Requests:       increases[roleFinished],
+		PromptTokens:   increases[rolePromptSum],
+		OutputTokens:   increases[roleOutputSum],
+		Queried:        increases[rolePromptSum],
+		GPUHits:        increases[roleHits],
+		DecodeSeconds:  increases[roleLatencySum],
+		LaterTokens:    increases[roleLatencyCount],
+		Verifications:  increases[roleVerifications],
+		VerifiedTokens: increases[roleOutputSum] - increases[roleFinished],
 	}
 }
 
@@ -124,21 +95,17 @@ func (s *scrapedServer) addDecodeStep(scrape []sample, span frommetrics.Span, in
 		return
 	}
 
-	step := decodeStep{
-		Span:            span,
-		decodeCounts:    vllmDecodeCounts(increases),
-		running:         now[roleRunning],
-		waiting:         now[roleWaiting],
-		usedCacheTokens: now[roleUsedCacheTokens],
-	}
+	counts := vllmDecodeCounts(increases)
+	gauges := frommetrics.Gauges{Running: now[roleRunning], Waiting: now[roleWaiting]}
 	if s.isSGLang {
-		step.decodeCounts = sglangDecodeCounts(increases)
+		counts = sglangDecodeCounts(increases)
+		gauges.UsedCacheTokens = now[roleUsedCacheTokens]
 	} else {
-		step.usedCacheTokens = cmp.Or(now[roleCacheUsage], now[roleOldCacheUsage]) * s.cacheTokensPerRank(scrape)
+		gauges.UsedCacheTokens = cmp.Or(now[roleCacheUsage], now[roleOldCacheUsage]) * s.cacheTokensPerRank(scrape)
 	}
 
-	if step.decodeCounts != (decodeCounts{}) {
-		s.decodeSteps = append(s.decodeSteps, step)
+	if counts != (frommetrics.DecodeCounts{}) {
+		s.decodeSteps = append(s.decodeSteps, frommetrics.NewStretch(span, counts, gauges))
 	}
 }
 
@@ -156,37 +123,36 @@ func (s *scrapedServer) cacheTokensPerRank(scrape []sample) float64 {
 	return 0
 }
 
-// decodingOf adds up the decode steps of all servers. docs/design/logs.md gives the reasons for its means.
+// decodingOf adds up the decode steps of all servers, and cuts those of each into stretches.
 func decodingOf(servers []*scrapedServer) *frommetrics.Decoding {
-	decoding := &frommetrics.Decoding{}
-	var total decodeCounts
-	var gauges gaugeMeans
-	var timedServers []frommetrics.Server
-	var engines, ranks []string
-
+	decoding := &frommetrics.Decoding{MissingMetrics: missingMetrics(servers)}
 	for _, s := range servers {
 		decoding.Speculates = decoding.Speculates || s.hasRole[roleDrafts]
 		decoding.IsDisaggregated = decoding.IsDisaggregated || s.isDisaggregated || onlyPrefills(s.Server)
-		if len(s.decodeSteps) == 0 || s.missingMetrics() != nil {
-			continue
-		}
+	}
 
-		var ofServer decodeCounts
-		for _, step := range s.decodeSteps {
-			ofServer.add(step.decodeCounts)
-			gauges.add(step)
-		}
-		total.add(ofServer)
+	timed := lists.Filter(servers, func(s *scrapedServer) bool { return len(s.decodeSteps) > 0 && s.missingMetrics() == nil })
+	pods := podsOf(timed)
+	var total frommetrics.Stretch
+	var timedServers []frommetrics.Server
+	var engines, ranks []string
+	var guessedPromptTokens float64
+	for i, s := range timed {
+		ofServer := pods[i].Total
+		total.Add(ofServer)
 
-		isHandedOver := enginelog.IsHandOver(ofServer.queried-ofServer.requests, ofServer.gpuHits, ofServer.externalHits)
+		isHandedOver := enginelog.IsHandOver(ofServer.Queried-ofServer.Requests, ofServer.GPUHits, ofServer.ExternalHits)
 		decoding.IsDisaggregated = decoding.IsDisaggregated || isHandedOver
-		decoding.Speculates = decoding.Speculates || (s.isSGLang && ofServer.verifications > 0)
+		decoding.Speculates = decoding.Speculates || (s.isSGLang && ofServer.Verifications > 0)
 		timedServers = append(timedServers, s.Server)
 		engines = lists.AppendMissing(engines, s.engineName())
 		ranks = lists.AppendMissing(ranks, s.ranks...)
+		guessedPromptTokens += s.lookups.guessedPromptTokens
 	}
 
-	decoding.MissingMetrics = missingMetrics(servers)
+	decoding = decoding.WithMeansOf(total)
+	decoding.Pods = pods
+	decoding.GuessedHitsFraction = min(1, frommetrics.Ratio(guessedPromptTokens, total.PromptTokens))
 
 	numServers, numRanks := frommetrics.PeakFleetSize(timedServers)
 	decoding.Servers = numServers
@@ -196,18 +162,6 @@ func decodingOf(servers []*scrapedServer) *frommetrics.Decoding {
 	if len(engines) == 1 {
 		decoding.Engine = engines[0]
 	}
-
-	decoding.Requests = requestCount(total.requests)
-	decoding.PromptTokens = ratio(total.promptTokens, total.requests)
-	decoding.OutputTokens = ratio(total.outputTokens, total.requests)
-	decoding.CachedTokens = decoding.PromptTokens * min(1, ratio(total.gpuHits+total.externalHits, total.queried))
-	decoding.TokenMs = 1000 * ratio(total.decodeSeconds, total.laterTokens)
-	decoding.AcceptanceLength = ratio(total.tokensOfThem, total.verifications)
-
-	decoding.Running = ratio(gauges.runningByTokenRate, gauges.tokenRate)
-	decoding.ContextTokens = ratio(gauges.usedCacheTokens, gauges.runningWithCache)
-	decoding.BusyScrapes = gauges.numBusy
-	decoding.QueuedScrapes = gauges.numQueued
 	return decoding
 }
 
@@ -246,45 +200,9 @@ func (s *scrapedServer) missingMetrics() (names []string) {
 	return names
 }
 
-// gaugeMeans holds the sums over the scrapes at which requests were running.
-type gaugeMeans struct {
-	numBusy, numQueued                int
-	tokenRate, runningByTokenRate     float64
-	usedCacheTokens, runningWithCache float64 // of the scrapes that show the KV cache
-}
-
-// add weighs a scrape by the rate at which its running requests got tokens. It skips a step without tokens, after which
-// SGLang's gauges may be out of date.
-func (m *gaugeMeans) add(step decodeStep) {
-	if step.running == 0 || step.laterTokens < 1 || step.decodeSeconds == 0 {
-		return
-	}
-
-	m.numBusy++
-	if step.waiting > 0 {
-		m.numQueued++
-	}
-
-	tokenRate := step.running * step.laterTokens / step.decodeSeconds
-	m.tokenRate += tokenRate
-	m.runningByTokenRate += float64(step.running * tokenRate)
-	if step.usedCacheTokens > 0 {
-		m.usedCacheTokens += step.usedCacheTokens
-		m.runningWithCache += step.running
-	}
-}
-
 func (s *scrapedServer) engineName() string {
 	if s.isSGLang {
 		return enginelog.SGLang
 	}
 	return enginelog.VLLM
-}
-
-// ratio returns 0 unless both numbers are positive.
-func ratio(numerator, denominator float64) float64 {
-	if numerator <= 0 || denominator <= 0 {
-		return 0
-	}
-	return numerator / denominator
 }

@@ -16,7 +16,7 @@ func decodingOfSeries(t *testing.T, match, series string) *frommetrics.Decoding 
 	t.Helper()
 	selection, err := ParseSelection(match, "")
 	expect.NoError(t, err)
-	observed, err := observationOfAnswers(matrixOf(15, series), selection)
+	observed, err := observationOfAnswers(matrixOf(15, series), forSpeed, selection)
 	expect.NoError(t, err)
 	return &observed.decoding
 }

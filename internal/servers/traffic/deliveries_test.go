@@ -137,7 +137,7 @@ func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, w
 func originalMetrics(t *testing.T, s loggers.Scenario) (model.Matrix, *frommetrics.Traffic) {
 	t.Helper()
 	answer := contentOf(t, s.Metrics)
-	all, err := readAnswers(strings.NewReader(answer))
+	all, err := readAnswers(strings.NewReader(answer), forTraffic)
 	expect.NoError(t, err)
 
 	traffic, err := readTexts(t, "", "", answer)

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/prometheus/common/model"
 )
@@ -22,6 +23,9 @@ const (
 	roleHits
 	roleExternalHits // hits among the tokens that the GPU's cache has missed
 	roleQueried
+	roleOldHits // these two are earlier names, which some versions export as well
+	roleOldQueried
+	roleCached     // the prompt tokens from any cache, counted once with each request's first token
 	roleBegun      // requests that have had their first token
 	roleAllPrompts // the tokens of those requests
 	roleAllOutputs
@@ -32,7 +36,12 @@ const (
 	roleOldLatencyCount
 	roleDrafts
 	roleVerifications // forward passes of a request that verified drafts
-	roleCacheUsage    // the used fraction of a rank's KV cache
+	roleTTFTSum
+	roleTTFTCount // of SGLang; vLLM's is roleBegun
+	roleEnded     // requests by the reason of their end
+	roleAborted
+	roleRetracted  // SGLang's preemptions
+	roleCacheUsage // the used fraction of a rank's KV cache
 	roleOldCacheUsage
 	roleUsedCacheTokens
 	roleCacheConfig // its labels have the size of the KV cache
@@ -46,6 +55,36 @@ func (r metricRole) isGauge() bool { return r >= roleCacheUsage }
 
 // isOnlyForSpeed reports whether a metric tells nothing of the traffic.
 func (r metricRole) isOnlyForSpeed() bool { return roleLatencySum <= r && r <= roleCacheConfig }
+
+// purpose says what metrics are read for.
+type purpose int
+
+const (
+	forTraffic purpose = iota // and for the speed too
+	forSpeed
+	forTotals // of one page
+)
+
+func (p purpose) needs(role metricRole) bool {
+	switch role {
+	case roleUnknown:
+		return false
+	case rolePromptBucket, roleOutputBucket, roleGatewayQueue:
+		return p == forTraffic
+	case rolePreempted, roleTTFTSum, roleTTFTCount:
+		return p != forSpeed
+	case roleEnded, roleAborted, roleRetracted:
+		return p == forTotals
+	}
+	return true
+}
+
+// needsName is [purpose.needs] for the name of a series, which may be a native histogram.
+func (p purpose) needsName(name string) bool {
+	return p.needs(roleOfName(name)) || slices.ContainsFunc(histogramSuffixes, func(suffix string) bool {
+		return p.needs(roleOfName(name + suffix))
+	})
+}
 
 // requiredRoles lists the counters without which no requests can be rebuilt.
 var requiredRoles = []metricRole{roleFinished, rolePromptSum, roleOutputSum}
@@ -64,10 +103,9 @@ var roleByName = map[string]metricRole{
 	"vllm:prefix_cache_hits_total":          roleHits,
 	"vllm:prefix_cache_queries_total":       roleQueried,
 	"vllm:external_prefix_cache_hits_total": roleExternalHits,
-
-	// These two are the earlier names. A version with both pairs doubles hits and queries alike, so their ratio holds.
-	"vllm:gpu_prefix_cache_hits_total":    roleHits,
-	"vllm:gpu_prefix_cache_queries_total": roleQueried,
+	"vllm:gpu_prefix_cache_hits_total":      roleOldHits,
+	"vllm:gpu_prefix_cache_queries_total":   roleOldQueried,
+	"vllm:prompt_tokens_cached_total":       roleCached,
 
 	"vllm:time_to_first_token_seconds_count": roleBegun,
 	"vllm:prompt_tokens_total":               roleAllPrompts,
@@ -103,6 +141,13 @@ var roleByName = map[string]metricRole{
 	"sglang:spec_verify_calls_total":           roleVerifications,
 	"sglang:num_used_tokens":                   roleUsedCacheTokens,
 
+	"vllm:time_to_first_token_seconds_sum":     roleTTFTSum,
+	"vllm:request_success_total":               roleEnded,
+	"sglang:time_to_first_token_seconds_sum":   roleTTFTSum,
+	"sglang:time_to_first_token_seconds_count": roleTTFTCount,
+	"sglang:num_aborted_requests_total":        roleAborted,
+	"sglang:num_retracted_requests_total":      roleRetracted,
+
 	pickerQueue: roleGatewayQueue,
 }
 
@@ -114,6 +159,20 @@ var nameParts = regexp.MustCompile(`^(.*(vllm|sglang)[:_])(\w+)$`)
 
 // splitName returns a metric's key in [roleByName] if it has one, and the prefix that all names of its server share.
 func splitName(name string) (key, prefix string) {
+	cached, isCached := splitNames.Load(name)
+	if !isCached {
+		key, prefix = parseName(name)
+		cached = [2]string{key, prefix}
+		splitNames.Store(name, cached)
+	}
+	parts := cached.([2]string)
+	return parts[0], parts[1]
+}
+
+// splitNames caches the results of [parseName], since every series of a metric repeats its name.
+var splitNames sync.Map
+
+func parseName(name string) (key, prefix string) {
 	if strings.HasSuffix(name, "_flow_control_queue_size") {
 		return pickerQueue, ""
 	}
@@ -135,6 +194,11 @@ func nameOf(labels model.Metric) string {
 }
 
 func roleOf(labels model.Metric) metricRole { return roleByName[nameOf(labels)] }
+
+func roleOfName(name string) metricRole {
+	key, _ := splitName(name)
+	return roleByName[key]
+}
 
 func isSGLang(labels model.Metric) bool { return strings.HasPrefix(nameOf(labels), "sglang") }
 
@@ -160,11 +224,22 @@ var (
 	}
 )
 
-// addressOf returns where a series was scraped. A Prometheus that scrapes a collector renames that collector's labels.
+// addressOf returns where a series was scraped.
 func addressOf(labels model.Metric) string {
-	instance := cmp.Or(labels["exported_instance"], labels["instance"])
-	pod := cmp.Or(labels["exported_pod"], labels["pod"], labels["pod_name"], labels["kubernetes_pod_name"])
-	return keyOf(labels, []model.LabelName{"cluster", "namespace"}) + string(instance+"\n"+pod+"\n")
+	return placeOf(labels) + instanceOf(labels) + "\n" + podOf(labels) + "\n"
+}
+
+func placeOf(labels model.Metric) string {
+	return keyOf(labels, []model.LabelName{"cluster", "namespace"})
+}
+
+// instanceOf allows for a Prometheus that scrapes a collector, and so renames that collector's labels.
+func instanceOf(labels model.Metric) string {
+	return string(cmp.Or(labels["exported_instance"], labels["instance"]))
+}
+
+func podOf(labels model.Metric) string {
+	return string(cmp.Or(labels["exported_pod"], labels["pod"], labels["pod_name"], labels["kubernetes_pod_name"]))
 }
 
 func keyOf(labels model.Metric, names []model.LabelName) (key string) {

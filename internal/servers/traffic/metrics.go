@@ -52,6 +52,7 @@ func (v labelValues) format(minValues int) string {
 
 // fleetCollector collects the raw samples of a service's servers.
 type fleetCollector struct {
+	purpose                        purpose
 	selection                      Selection
 	period                         frommetrics.Span
 	servers                        map[string]*scrapedServer
@@ -64,8 +65,9 @@ type fleetCollector struct {
 	namePrefixes                   map[string]bool // see [splitName]
 }
 
-func newFleetCollector(selection Selection, period frommetrics.Span) *fleetCollector {
+func newFleetCollector(p purpose, selection Selection, period frommetrics.Span) *fleetCollector {
 	return &fleetCollector{
+		purpose:         p,
 		selection:       selection,
 		period:          period,
 		servers:         map[string]*scrapedServer{},
@@ -80,12 +82,12 @@ func newFleetCollector(selection Selection, period frommetrics.Span) *fleetColle
 	}
 }
 
-// acceptSeries returns true if a series has a role and is selected. It records the labels of the servers' series, to
+// acceptSeries returns true if a series is needed and selected. It records the labels of the servers' series, to
 // identify servers and for error messages.
 func (f *fleetCollector) acceptSeries(labels model.Metric) bool {
 	key, prefix := splitName(string(labels[model.MetricNameLabel]))
 	switch role := roleByName[key]; {
-	case role == roleUnknown:
+	case !f.purpose.needs(role):
 		return false
 	case role == roleGatewayQueue, role.isOnlyForSpeed():
 		return f.selection.forRole(role).matches(labels)
@@ -173,7 +175,7 @@ func (f *fleetCollector) add(matrix model.Matrix) error {
 		}
 		requestsByAddress[s.address] = max(requestsByAddress[s.address], s.numRequests)
 	}
-	if lists.Sum(slices.Collect(maps.Values(requestsByAddress))) > frommetrics.MaxRequests {
+	if f.purpose == forTraffic && lists.Sum(slices.Collect(maps.Values(requestsByAddress))) > frommetrics.MaxRequests {
 		return frommetrics.ErrTooMany
 	}
 	return nil
@@ -190,13 +192,6 @@ func (f *fleetCollector) sortedServers() (servers []*scrapedServer) {
 // askForOneMatch adds the remedy to an error that lists labels.
 func askForOneMatch(err *usererr.Error) error {
 	return err.Advise("trace.match", "Choose one of them with --match LABEL=VALUE.")
-}
-
-func (f *fleetCollector) checkOneService() error {
-	if several := f.matchedLabels.format(2); several != "" {
-		return askForOneMatch(usererr.New("the metrics are of several models or scrape jobs (%s)", several))
-	}
-	return nil
 }
 
 // identify returns the labels that identify the server of a series, and its key in f.servers. These are all labels but
@@ -296,6 +291,11 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 		observed.servers[i] = s.Server
 	}
 	observed.decoding = *decodingOf(servers)
+	observed.decoding.ScopeWarning = scopeWarning(servers, f.selection)
+	if f.purpose == forSpeed {
+		return observed, nil
+	}
+	observed.ttftMs = meanTTFTMs(servers)
 
 	observed.gatewaySteps, err = f.gatewaySteps(stepMs)
 	if err != nil {
@@ -305,6 +305,13 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	if copyLabels != "" {
 		observed.notes = append(observed.notes,
 			"series with the same counts are read as one server, such as those with "+copyLabels)
+	}
+	if labels := possibleCopies(servers); labels != "" {
+		observed.notes = append(observed.notes, "the series with "+labels+
+			" have similar counts, and are read as two servers; if two jobs scrape one server there, select only one of them")
+	}
+	if observed.decoding.GuessesHits() {
+		observed.notes = append(observed.notes, observed.decoding.GuessedHitsClause())
 	}
 	if observed.gatewaySteps != nil {
 		observed.notes = append(observed.notes,
@@ -341,6 +348,17 @@ func (s *scrapedServer) validate() error {
 		}
 	}
 	return nil
+}
+
+func meanTTFTMs(servers []*scrapedServer) float64 {
+	var seconds, numFirstTokens float64
+	for _, s := range servers {
+		if !s.isCopy {
+			seconds += s.ttftSeconds
+			numFirstTokens += s.numFirstTokens
+		}
+	}
+	return 1000 * frommetrics.Ratio(seconds, numFirstTokens)
 }
 
 // coveredMs returns the time during which any server was scraped.

@@ -379,7 +379,7 @@ func TestASilentPrometheusTimesOut(t *testing.T) {
 	hang := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 	address, selection := fakePrometheus{requestsPerMinute: 2, override: hang}.start(t)
 
-	_, err := fetch(address, selection, 20*time.Millisecond)
+	_, err := fetch(address, forTraffic, selection, 20*time.Millisecond)
 
 	expect.Says(t, "error", err, "timed out")
 }

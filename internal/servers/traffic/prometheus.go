@@ -13,14 +13,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -29,13 +27,10 @@ import (
 )
 
 const (
-	tokenVariable = "REPRISE_PROMETHEUS_TOKEN"
-	hourMs        = 3600_000
-	queryTimeout  = time.Minute
+	hourMs       = 3600_000
+	dayMs        = 24 * hourMs
+	queryTimeout = time.Minute
 )
-
-// Progress, if set, is told how many hours of a period have been read. It is global because a process has one terminal.
-var Progress atomic.Pointer[func(done, hours int)]
 
 // IsURL reports whether the path of a trace names a Prometheus.
 func IsURL(path string) bool {
@@ -66,16 +61,12 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// RoundTrip sends the token, if there is one, and follows no redirect. It keeps the server's reason for a failure.
+// RoundTrip sends the user's headers, and follows no redirect. It keeps the server's reason for a failure.
 func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
-	if strings.ContainsAny(p.token, "\r\n") {
-		return nil, usererr.New("%s has a line break", tokenVariable).Remedy("Set it to the token alone, on one line.")
-	}
+	r = r.Clone(r.Context())
+	maps.Copy(r.Header, p.header)
+	r.Host = cmp.Or(p.header.Get("Host"), r.Host)
 
-	if p.token != "" {
-		r = r.Clone(r.Context())
-		r.Header.Set("Authorization", "Bearer "+p.token)
-	}
 	response, err := api.DefaultRoundTripper.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -91,10 +82,19 @@ func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 
 	defer response.Body.Close()
 	reason := p.reasonOf(response.Body, r)
-	return nil, statusError(status, reason, isPagePath(r.URL))
+	return nil, statusError(status, reason, isPagePath(r.URL)).
+		Wrap(&httpStatus{code: status, retryAfter: response.Header.Get("Retry-After")})
 }
 
-func statusError(status int, reason string, isPage bool) error {
+// httpStatus is the cause of a [statusError].
+type httpStatus struct {
+	code       int
+	retryAfter string
+}
+
+func (s *httpStatus) Error() string { return http.StatusText(s.code) }
+
+func statusError(status int, reason string, isPage bool) *usererr.Error {
 	newError := func(reason string) *usererr.Error {
 		return usererr.New("the server answered with status %d (%.250s)",
 			status, cmp.Or(reason, http.StatusText(status)))
@@ -103,9 +103,12 @@ func statusError(status int, reason string, isPage bool) error {
 	switch {
 	case strings.Contains(reason, "no org id"): // Mimir and Cortex
 		return newError(reason).
-			Remedy("Give the address of a proxy that names your tenant in the header X-Scope-OrgID.")
+			Remedy("Name your tenant in the environment: export %s='X-Scope-OrgID: TENANT'", headersVariable)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return newError(reason).Remedy("Put a valid bearer token into the environment variable %s.", tokenVariable)
+		return newError(reason).
+			Remedy("Put a valid bearer token into the environment variable %s, or other headers into %s.",
+				tokenVariable, headersVariable).
+			Remedy("For basic authentication, put USER:PASSWORD and an @ before the host in the URL.")
 	case status == http.StatusNotFound && isPage:
 		return newError(reason).Remedy("Give the address of the engine itself, and start SGLang with --enable-metrics.")
 	case status == http.StatusNotFound:
@@ -137,22 +140,38 @@ func (p *prometheusClient) reasonOf(body io.Reader, r *http.Request) string {
 type prometheusClient struct {
 	api     v1.API
 	period  frommetrics.Span
-	token   string
+	header  http.Header
 	secrets []string
 
-	// privateValues holds the URL's user and the values of its query. They may be too short to hide in every text, so
-	// they are hidden only in the server's reason for a failure.
+	// privateValues holds the URL's user and the values of its query and of the headers. They may be too short to hide
+	// in every text, so they are hidden only in the server's reason for a failure.
 	privateValues []string
+
+	maxBatchMs int64 // the longest time that a query may cover; it shrinks if the store refuses a query
 }
 
-func newPrometheusClient(address *url.URL) *prometheusClient {
-	token := strings.TrimSpace(os.Getenv(tokenVariable))
-	password, _ := address.User.Password()
-	return &prometheusClient{
-		token:         token,
-		secrets:       []string{token, password, address.RawQuery},
-		privateValues: append(slices.Concat(slices.Collect(maps.Values(address.Query()))...), address.User.Username()),
+func newPrometheusClient(address *url.URL) (*prometheusClient, error) {
+	header, err := headerOfEnvironment()
+	if err != nil {
+		return nil, err
 	}
+
+	password, _ := address.User.Password()
+	p := &prometheusClient{
+		header:        header,
+		secrets:       []string{strings.TrimSpace(os.Getenv(tokenVariable)), password, address.RawQuery},
+		privateValues: append(slices.Concat(slices.Collect(maps.Values(address.Query()))...), address.User.Username()),
+		maxBatchMs:    dayMs,
+	}
+
+	// A server may quote only a part of a value, such as the key after its scheme, or one of several tenants.
+	const minSecretBytes = 6
+	for _, value := range slices.Concat(slices.Collect(maps.Values(header))...) {
+		parts := strings.FieldsFunc(strings.TrimPrefix(value, "Bearer "), func(r rune) bool { return r == ' ' || r == '|' })
+		p.privateValues = append(p.privateValues, parts...)
+		p.secrets = append(p.secrets, lists.Filter(parts, func(part string) bool { return len(part) >= minSecretBytes })...)
+	}
+	return p, nil
 }
 
 // isPagePath reports whether a URL names a server's own metrics, and not a Prometheus.
@@ -160,15 +179,18 @@ func isPagePath(address *url.URL) bool { return strings.HasSuffix(address.Path, 
 
 // fetch reads a period in two passes. The first reads only the counts of requests, which are a small part of the
 // samples and reveal most errors.
-func fetch(address string, selection Selection, timeout time.Duration) (*observation, error) {
+func fetch(address string, p purpose, selection Selection, timeout time.Duration) (*observation, error) {
 	parsedURL, err := parseURL(address)
 	if err != nil {
 		return nil, err
 	}
 
+	prometheus, err := newPrometheusClient(parsedURL)
+	if err != nil {
+		return nil, err
+	}
 	nowMs := time.Now().UnixMilli()
-	prometheus := newPrometheusClient(parsedURL)
-	prometheus.period = selection.span(frommetrics.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs})
+	prometheus.period = selection.span(frommetrics.Span{FromMs: nowMs - dayMs, ToMs: nowMs})
 	httpClient := &http.Client{Transport: prometheus, Timeout: timeout}
 
 	// A server's own page gives no traffic. It is read only for the means that the error suggests.
@@ -184,108 +206,67 @@ func fetch(address string, selection Selection, timeout time.Duration) (*observa
 	client, _ := api.NewClient(api.Config{Address: address, Client: httpClient}) // the address is valid
 	prometheus.api = v1.NewAPI(client)
 
-	names := prometheus.metricNames()
+	names := prometheus.metricNames(p)
 	counters := lists.Filter(names, func(name string) bool {
-		key, _ := splitName(name)
-		return roleByName[key] == roleFinished
+		return roleOfName(name) == roleFinished || roleOfName(name+"_count") == roleFinished
 	})
-	firstPass := newFleetCollector(selection, prometheus.period)
-	if err := prometheus.read(selection, counters, firstPass, false); err != nil {
+	firstPass := newFleetCollector(p, selection, prometheus.period)
+	counts := &readingPass{client: prometheus, selection: selection, names: counters, collector: firstPass}
+	if err := counts.run(); err != nil {
 		return nil, err
 	}
 	if len(firstPass.servers) == 0 {
-		_ = prometheus.read(Selection{}, counters, firstPass, false) // only for the message
+		counts.selection = Selection{}
+		_ = counts.run() // only for the message
 		return nil, firstPass.noSeriesError()
 	}
 
 	// Read all metrics, but only under the prefixes that the selected servers use.
-	names = lists.Filter(names, func(name string) bool {
-		key, prefix := splitName(name)
-		return roleByName[key] == roleGatewayQueue || firstPass.namePrefixes[prefix]
-	})
-	secondPass := newFleetCollector(selection, prometheus.period)
-	if err := prometheus.read(selection, names, secondPass, true); err != nil {
+	all := &readingPass{
+		client:    prometheus,
+		selection: selection,
+		names: lists.Filter(names, func(name string) bool {
+			_, prefix := splitName(name)
+			return roleOfName(name) == roleGatewayQueue || firstPass.namePrefixes[prefix]
+		}),
+		collector:        newFleetCollector(p, selection, prometheus.period),
+		peakSamplesPerMs: counts.peakSamplesPerMs,
+		isLast:           true,
+	}
+	if p == forTraffic {
+		const usualBuckets = 16 // of vLLM's histograms of lengths
+		all.peakSamplesPerMs *= usualBuckets
+	}
+	if err := all.run(); err != nil {
 		return nil, err
 	}
-	return secondPass.buildObservation()
+	return all.collector.buildObservation()
 }
 
-// metricNames returns the names under which this Prometheus has the metrics with a role. If it lists none, as behind a
-// proxy that allows only queries, or if its list comes with a warning, the usual variants of all names are added.
-func (p *prometheusClient) metricNames() (names []string) {
-	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
-		time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
+// metricNames returns the names under which this Prometheus has the needed metrics. If it lists none, as behind a proxy
+// that allows only queries, or if its list comes with a warning, the usual variants of all names are added.
+func (p *prometheusClient) metricNames(purpose purpose) (names []string) {
+	var listed model.LabelValues
+	var warnings v1.Warnings
+	_ = repeatWhileBusy(context.Background(), func() (err error) {
+		listed, warnings, _, err = p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
+			time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
+		return err
+	})
 	for _, name := range listed {
-		if key, _ := splitName(string(name)); roleByName[key] != roleUnknown {
-			names = append(names, string(name))
-		}
+		names = append(names, string(name))
 	}
 
-	if names == nil || len(warnings) > 0 {
+	if !slices.ContainsFunc(names, purpose.needsName) || len(warnings) > 0 {
 		for _, name := range namesOf() {
-			plain := strings.Replace(name, ":", "_", 1)
-			names = append(names, name, plain, strings.TrimSuffix(name, "_total"), strings.TrimSuffix(plain, "_total"))
+			for _, suffix := range append([]string{"_total"}, histogramSuffixes...) {
+				short := strings.TrimSuffix(name, suffix)
+				names = append(names, name, short, strings.Replace(name, ":", "_", 1), strings.Replace(short, ":", "_", 1))
+			}
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
-}
-
-// read queries hour by hour, to stay below the limits on a query's samples. Only the last pass advances [Progress].
-func (p *prometheusClient) read(selection Selection, names []string, collector *fleetCollector, isLastPass bool) error {
-	hours := int((p.period.Ms() + hourMs - 1) / hourMs)
-	hoursDone := 0
-	for hoursLeft := hours - 1; hoursLeft >= 0; hoursLeft-- {
-		endMs := p.period.ToMs - int64(hoursLeft)*hourMs
-		matrix, err := p.queryEach(selection, names, endMs)
-		if err != nil {
-			return usererr.New("the hour up to %s cannot be read: %w", formatTime(endMs), p.withoutSecrets(err))
-		}
-		if err := collector.add(matrix); err != nil {
-			return err
-		}
-
-		if isLastPass {
-			hoursDone++
-		}
-		if report := Progress.Load(); report != nil {
-			(*report)(hoursDone, hours)
-		}
-	}
-	return nil
-}
-
-// queryEach asks for a few metrics at a time.
-func (p *prometheusClient) queryEach(selection Selection, names []string, endMs int64) (model.Matrix, error) {
-	const maxParallel = 4
-	parts := make([]model.Matrix, len(names))
-	group, ctx := errgroup.WithContext(context.Background())
-	group.SetLimit(maxParallel)
-	for i, name := range names {
-		group.Go(func() (err error) {
-			parts[i], err = p.query(ctx, selection.selector(name), endMs)
-			return err
-		})
-	}
-	err := group.Wait()
-	return slices.Concat(parts...), err
-}
-
-// query returns the samples of an hour. A range selector gives them as they were scraped, which query_range does not.
-func (p *prometheusClient) query(ctx context.Context, selector string, endMs int64) (model.Matrix, error) {
-	value, warnings, _, err := p.api.Query(ctx, selector+"[1h]", time.UnixMilli(endMs))
-	matrix, isMatrix := value.(model.Matrix)
-	switch {
-	case os.IsTimeout(err):
-		return nil, usererr.New("the query timed out").Remedy("Try again, or select fewer series with --match.")
-	case err != nil:
-		return nil, err
-	case len(warnings) > 0:
-		return nil, partialAnswerError(warnings[0])
-	case !isMatrix || slices.Contains(matrix, nil):
-		return nil, errNoMatrix
-	}
-	return matrix, nil
+	return lists.Filter(slices.Compact(names), purpose.needsName)
 }
 
 // withoutSecrets removes the URL and the secrets from an error.

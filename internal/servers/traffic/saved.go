@@ -6,20 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/jsonfield"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
@@ -27,8 +23,8 @@ import (
 )
 
 var (
-	answerStart = regexp.MustCompile(`^\{[^\[]*"(resultType"|errorType"|result"\s*:\s*\[\s*\{\s*"(metric|values)")|^\{\s*"status"\s*:\s*"success"\s*,\s*"(warnings|infos)"`)
-	pageLine    = regexp.MustCompile(`(?m)^\w*(vllm|sglang)[:_]\w+(\{.*\})? +[-+.\deE]+( \d+)?[ \t\r]*$`)
+	answerStart = regexp.MustCompile(`^\{[^\[]*"(resultType"|errorType"|result"\s*:\s*\[\s*\{\s*"(metric|values|histograms)")|^\{\s*"status"\s*:\s*"success"\s*,\s*"(warnings|infos)"`)
+	pageLine    = regexp.MustCompile(`(?m)^[ \t]*\w*(vllm|sglang)[:_]\w+(\{.*\})?[ \t]+[-+.\deE]+( \d+)?[ \t\r]*$`)
 
 	errNoMatrix = usererr.New("the answer has no samples over time").
 			Remedy(`Query a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)
@@ -36,8 +32,8 @@ var (
 
 // readSaved streams the answers in a file. If that fails, it reads the file into memory and repairs its JSON, since an
 // edited file may have comments.
-func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
-	matrix, err := readAnswers(text)
+func readSaved(in *trace.Input, text io.Reader, p purpose) (model.Matrix, error) {
+	matrix, err := readAnswers(text, p)
 	if err == nil {
 		return matrix, nil
 	}
@@ -50,13 +46,13 @@ func readSaved(in *trace.Input, text io.Reader) (model.Matrix, error) {
 	if readErr != nil {
 		return nil, err
 	}
-	return readAnswers(bytes.NewReader(textfile.RepairJSON(content)))
+	return readAnswers(bytes.NewReader(textfile.RepairJSON(content)), p)
 }
 
 // readAnswers reads the saved answers of /api/v1/query in a text.
-func readAnswers(r io.Reader) (matrix model.Matrix, err error) {
+func readAnswers(r io.Reader, p purpose) (matrix model.Matrix, err error) {
 	for d := json.NewDecoder(r); ; {
-		var answer savedAnswer
+		answer := savedAnswer{purpose: p}
 		start, err := d.Token()
 		if err == io.EOF {
 			return matrix, nil
@@ -85,8 +81,9 @@ func readAnswers(r io.Reader) (matrix model.Matrix, err error) {
 	}
 }
 
-// savedAnswer is one response of /api/v1/query. Most of its series have no role, so they are decoded one at a time.
+// savedAnswer is one response of /api/v1/query. Most of its series are not needed, so they are decoded one at a time.
 type savedAnswer struct {
+	purpose                purpose
 	queryError, resultType string
 	warnings               []string
 	series                 model.Matrix
@@ -128,7 +125,7 @@ func (a *savedAnswer) readSeries(d *json.Decoder) error {
 	if err := d.Decode(&text); err != nil {
 		return err
 	}
-	if key, _ := splitName(gjson.GetBytes(text, "metric.__name__").Str); roleByName[key] == roleUnknown {
+	if !a.purpose.needsName(gjson.GetBytes(text, "metric.__name__").Str) {
 		return nil
 	}
 	if !utf8.Valid(text) {
@@ -156,7 +153,8 @@ func readUntilEnd(d *json.Decoder, read func() error) error {
 }
 
 // observationOfAnswers reads samples in any order. A period without an end counts back from the last sample.
-func observationOfAnswers(matrix model.Matrix, selection Selection) (*observation, error) {
+func observationOfAnswers(matrix model.Matrix, p purpose, selection Selection) (*observation, error) {
+	matrix = withClassicHistograms(matrix, p)
 	fullSpan := frommetrics.Span{FromMs: math.MaxInt64, ToMs: math.MinInt64}
 	for _, stream := range matrix {
 		for _, v := range stream.Values {
@@ -165,66 +163,9 @@ func observationOfAnswers(matrix model.Matrix, selection Selection) (*observatio
 		}
 	}
 
-	f := newFleetCollector(selection, selection.span(fullSpan))
+	f := newFleetCollector(p, selection, selection.span(fullSpan))
 	if err := f.add(matrix); err != nil {
 		return nil, err
 	}
 	return f.buildObservation()
-}
-
-// samplesOfPage returns the samples of a page of /metrics that have a role, in the order of their names.
-func samplesOfPage(text []byte) (samples model.Vector) {
-	var lines []byte // without TYPE comments, so that each line is parsed as a metric under its own name
-	for line := range bytes.Lines(text) {
-		name := line[:max(0, bytes.IndexAny(line, "{ "))]
-		if key, _ := splitName(string(name)); roleByName[key] != roleUnknown && pageLine.Match(line) {
-			lines = fmt.Appendf(lines, "%s\n", bytes.TrimSpace(line))
-		}
-	}
-
-	families := serverinfo.ParseMetrics(lines)
-	for _, name := range slices.Sorted(maps.Keys(families)) {
-		ofFamily, _ := expfmt.ExtractSamples(&expfmt.DecodeOptions{}, families[name]) // fails only for unknown types
-		samples = append(samples, ofFamily...)
-	}
-	return samples
-}
-
-// singlePageError returns the error for one page of /metrics, with the means since its server started.
-func singlePageError(r io.Reader, selection Selection) error {
-	const givePrometheus = "Give the address of a Prometheus that scrapes it"
-	pageErr := usererr.New("one page of /metrics has no rate of requests, only totals")
-
-	text, err := textfile.ReadAll(r)
-	if err != nil {
-		return err
-	}
-
-	fleet := newFleetCollector(selection, frommetrics.Span{})
-	var sums roleCounts
-	for _, sample := range samplesOfPage(text) {
-		r := roleOf(sample.Metric)
-		if r.isGauge() || !fleet.acceptSeries(sample.Metric) {
-			continue
-		}
-		sums[r] += float64(sample.Value)
-		// SGLang has no counter of cache queries, so all prompt tokens count as queried.
-		if r == rolePromptSum && isSGLang(sample.Metric) {
-			sums[roleQueried] += float64(sample.Value)
-		}
-	}
-
-	if err := fleet.checkOneService(); err != nil || min(sums[roleFinished], sums[rolePromptSum], sums[roleOutputSum]) < 1 {
-		return errors.Join(pageErr.Advise("trace.input", "%s.", givePrometheus), err)
-	}
-
-	total := frommetrics.Step{
-		Finished: int(sums[roleFinished]),
-		Hits:     sums.reusedTokens(),
-		Queried:  sums[roleQueried],
-	}
-	total.Prompts.Sum = sums[rolePromptSum]
-	total.Outputs.Sum = sums[roleOutputSum]
-	return pageErr.Advise("trace.input", "%s, or your peak --rate with the page's means: %s",
-		givePrometheus, meanFlags(total))
 }

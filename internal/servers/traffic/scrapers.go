@@ -6,6 +6,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
+
+	"github.com/prometheus/common/model"
 )
 
 // tokenTotals is the tokens of all requests that a server had finished at a scrape.
@@ -46,12 +48,14 @@ func agreement(totals, other []tokenTotals) float64 {
 	return agreed / max(1, compared)
 }
 
+// The values of [agreement] from which two servers at one address are one, and above which they may be.
+const copyThreshold, ambiguousThreshold = 0.9, 0.5
+
 // isCopyOf reports whether both are the same server, as seen by two scrapers. Servers that start together under an even
 // load have similar counts too. So servers at different addresses are copies only if their totals are identical and
 // their prompts vary in length.
 func (s *scrapedServer) isCopyOf(other *scrapedServer) (bool, error) {
-	const copyThreshold, ambiguousThreshold = 0.9, 0.5
-	if s.address != other.address {
+	if !s.hasAddressOf(other) {
 		isUneven := func(step frommetrics.Step) bool {
 			return step.Finished > 0 && int(step.Prompts.Sum)%step.Finished != 0
 		}
@@ -64,6 +68,39 @@ func (s *scrapedServer) isCopyOf(other *scrapedServer) (bool, error) {
 			Because("%s have the same address and mostly the same counts", differingLabels(s, other)))
 	}
 	return fraction >= copyThreshold, nil
+}
+
+// hasAddressOf reports whether both servers were scraped in one place. Two jobs may label a target differently, as when
+// only one of them names the pod, so their pods or their instances need to agree.
+func (s *scrapedServer) hasAddressOf(other *scrapedServer) bool {
+	a, b := model.Metric(s.labels), model.Metric(other.labels)
+	if a["job"] == b["job"] {
+		return s.address == other.address
+	}
+
+	contradicts := func(label model.LabelName) bool { return a[label] != "" && b[label] != "" && a[label] != b[label] }
+	if slices.ContainsFunc(scopeLabels, contradicts) {
+		return false
+	}
+	if podOf(a) != "" && podOf(b) != "" {
+		return podOf(a) == podOf(b)
+	}
+	return instanceOf(a) == instanceOf(b)
+}
+
+// possibleCopies returns the labels of two servers that [dropCopies] has kept, although they may be one server that two
+// jobs scrape at different addresses. It returns "" if there are none.
+func possibleCopies(servers []*scrapedServer) string {
+	for i, s := range servers {
+		for _, other := range servers[:i] {
+			areTwoPods := podOf(model.Metric(s.labels)) != "" && podOf(model.Metric(other.labels)) != ""
+			mayBeOne := s.labels["job"] != other.labels["job"] && !areTwoPods && !s.isCopy && !other.isCopy
+			if mayBeOne && agreement(s.totals, other.totals) >= copyThreshold {
+				return differingLabels(s, other)
+			}
+		}
+	}
+	return ""
 }
 
 // differingLabels names the labels that tell two servers apart.
@@ -90,7 +127,9 @@ func dropCopies(servers []*scrapedServer) (example string, err error) {
 			}
 			if isCopy {
 				example = differingLabels(s, original)
+				s.isCopy = true
 				s.dropUntil(original.lastMs)
+				original.takeDecodeSteps(s)
 			}
 		}
 	}
@@ -99,9 +138,22 @@ func dropCopies(servers []*scrapedServer) (example string, err error) {
 
 func (s *scrapedServer) dropUntil(endMs int64) {
 	s.Steps = slices.DeleteFunc(s.Steps, func(step frommetrics.Step) bool { return step.FromMs < endMs })
-	s.decodeSteps = slices.DeleteFunc(s.decodeSteps, func(step decodeStep) bool { return step.FromMs < endMs })
+	s.dropDecodeStepsUntil(endMs)
 	s.Seen = slices.DeleteFunc(s.Seen, func(span frommetrics.Span) bool { return span.ToMs <= endMs })
 	if len(s.Seen) > 0 {
 		s.Seen[0].FromMs = max(s.Seen[0].FromMs, endMs)
 	}
+}
+
+// takeDecodeSteps moves the later decode steps of a copy to its original, so that they are of one pod.
+func (s *scrapedServer) takeDecodeSteps(copy *scrapedServer) {
+	if len(s.decodeSteps) > 0 {
+		copy.dropDecodeStepsUntil(s.lastSeenMs())
+		s.decodeSteps = append(s.decodeSteps, copy.decodeSteps...)
+		copy.decodeSteps = nil
+	}
+}
+
+func (s *scrapedServer) dropDecodeStepsUntil(endMs int64) {
+	s.decodeSteps = slices.DeleteFunc(s.decodeSteps, func(step frommetrics.Stretch) bool { return step.FromMs < endMs })
 }

@@ -3,6 +3,7 @@ package traffic
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/quantity"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -120,13 +122,23 @@ func (s Selection) forRole(role metricRole) Selection {
 
 // selector returns the PromQL for the selected series of a metric. Google's managed Prometheus takes no pattern as a name.
 func (s Selection) selector(name string) string {
-	key, _ := splitName(name)
-	s = s.forRole(roleByName[key])
-	parts := []string{"__name__=" + strconv.Quote(name)}
+	return "{" + human.Join(",", "__name__="+strconv.Quote(name), s.forRole(roleOfName(name)).matchText()) + "}"
+}
+
+// matchText returns the matchers as a value of --match.
+func (s Selection) matchText() string {
+	var parts []string
 	for _, m := range s.matchers {
 		parts = append(parts, m.label+m.operator+strconv.Quote(m.value))
 	}
-	return "{" + strings.Join(parts, ",") + "}"
+	return strings.Join(parts, ",")
+}
+
+// namesValuesOf reports whether the user has said which values of a label to read, and not just which to leave out.
+func (s Selection) namesValuesOf(label model.LabelName) bool {
+	return slices.ContainsFunc(s.matchers, func(m labelMatcher) bool {
+		return m.label == string(label) && m.operator[0] == '='
+	})
 }
 
 // span returns the selected period. An end or a length that the selection lacks comes from byDefault.

@@ -27,6 +27,7 @@ type scrapedServer struct {
 	isSGLang bool
 
 	isDisaggregated bool // SGLang's labels say that it does only prefill or only decode
+	isCopy          bool // another scraper has seen it first
 
 	pendingScrapes map[int64][]sample // by the time of their scrape
 	scrapedMs      int64              // the time of the latest scrape
@@ -40,8 +41,11 @@ type scrapedServer struct {
 	maxStepRequests int              // the most requests that have finished in a step
 	numDecreases    int              // of its counters
 
-	decodeSteps []decodeStep
+	lookups     lookupCorrector
+	decodeSteps []frommetrics.Stretch
 	hasLatency  bool // the latest scrape had the inter-token latency
+
+	ttftSeconds, numFirstTokens float64
 }
 
 // timeSeries holds the latest value of one of a server's series.
@@ -138,6 +142,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 		}))
 
 	var increases roleCounts
+	var isCounted [numRoles]bool
 	var histograms [numRoles]histogram
 	for _, point := range scrape {
 		isLate := !point.hasValue && !startsAtZero
@@ -153,6 +158,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 		point.lastMs = atMs
 		point.hasValue = true
 		increases[point.role] += growth
+		isCounted[point.role] = isCounted[point.role] || !isLate
 		if point.role == rolePromptBucket || point.role == roleOutputBucket {
 			histograms[point.role] = append(histograms[point.role], frommetrics.Bucket{
 				UpTo:  point.bucketBound,
@@ -162,6 +168,14 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 	}
 
 	now, isComplete := s.currentCounts(atMs)
+	s.lookups.correct(&increases, &now, &isCounted)
+	if s.totals == nil {
+		s.lookups.guessedPromptTokens = 0 // they are from before the period
+	} else if isCounted[roleTTFTSum] {
+		s.ttftSeconds += increases[roleTTFTSum]
+		s.numFirstTokens += increases[roleBegun] + increases[roleTTFTCount]
+	}
+
 	s.totals = append(s.totals, tokenTotals{atMs: atMs, prompts: now[rolePromptSum], outputs: now[roleOutputSum]})
 	step := frommetrics.Step{
 		Span:     frommetrics.Span{FromMs: s.lastMs, ToMs: atMs},

@@ -17,24 +17,32 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// pageStart tells a saved page from a text that only quotes some metrics.
-var pageStart = regexp.MustCompile(`^(# (HELP|TYPE) |[\w:]+(\{.*\})? +[-+.\d])`)
+// pageStart tells a saved page from a text that only quotes some metrics. A pasted page may begin with a code fence, and
+// with the command that printed it.
+var pageStart = regexp.MustCompile("^(```\\w*\\s+)?(.*curl .*\\s+)?" + `(# (HELP|TYPE) |[\w:]+(\{.*\})?[ \t]+[-+.\d])`)
 
 // IsMetrics reports whether a path is a URL, or a file that holds servers' metrics or traffic that was rebuilt.
 func IsMetrics(path string) bool {
-	if IsURL(path) {
-		return true
-	}
+	return IsURL(path) || slices.Contains([]fileKind{answerFile, rebuiltFile, pageFile}, kindOfPath(path))
+}
 
+// IsSavedPage reports whether a path is a file that holds one page of /metrics.
+func IsSavedPage(path string) bool { return !IsURL(path) && kindOfPath(path) == pageFile }
+
+// kindOfPath leaves a pipe unread.
+func kindOfPath(path string) fileKind {
 	text, err := textfile.NewReader(bytes.NewReader(input.Peek(path)))
 	if err != nil {
-		return false
+		return otherFile
 	}
 	head, _ := io.ReadAll(io.LimitReader(text, 1<<20)) // a compressed head is cut off
 	head = bytes.TrimSpace(head)
 
 	kind := kindOfHead(head)
-	return kind == answerFile || kind == rebuiltFile || (kind == pageFile && pageStart.Match(head))
+	if kind == pageFile && !pageStart.Match(head) {
+		return otherFile
+	}
+	return kind
 }
 
 // ReadDecoding returns the speed that a Prometheus has seen, or that its saved answers show.
@@ -51,7 +59,7 @@ func ReadDecoding(paths []string, selection Selection) (*frommetrics.Decoding, e
 	if err := input.CheckAllowed(name); err != nil {
 		return nil, err
 	}
-	observed, err := fetch(paths[0], selection, queryTimeout)
+	observed, err := fetch(paths[0], forSpeed, selection, queryTimeout)
 	if err != nil {
 		return nil, withInputName(name, err)
 	}
@@ -73,7 +81,7 @@ func readSavedDecoding(paths []string, selection Selection) (*frommetrics.Decodi
 		if err := checkIsAnswer(in); err != nil {
 			return err
 		}
-		more, err := readSaved(in, text)
+		more, err := readSaved(in, text, forSpeed)
 		samples = append(samples, more...)
 		return err
 	})
@@ -81,7 +89,7 @@ func readSavedDecoding(paths []string, selection Selection) (*frommetrics.Decodi
 		return nil, err
 	}
 
-	observed, err := observationOfAnswers(samples, selection)
+	observed, err := observationOfAnswers(samples, forSpeed, selection)
 	if err != nil {
 		return nil, withInputName(inputs[0].Name(), err)
 	}

@@ -1,13 +1,15 @@
 // Package traffic reads what running servers have counted: from a Prometheus, its saved answers, or vLLM's logs.
 //
 // [Fetch] and [Read] turn the samples into the steps of each server, and hand those to package frommetrics.
-// [ReadDecoding] and a [Watch] of one server's page give the speed that the metrics show. Only numbers leave the
-// package: no error has a line of a log, a token, or the user or query of a URL.
+// [ReadDecoding] and a [Watch] of one server's page give the speed that the metrics show, and [ReadTotals] the means of a
+// saved page. Only numbers and labels leave the package: no error has a line of a log, a token, a header, or the user or
+// query of a URL.
 package traffic
 
 import (
 	"cmp"
 	"io"
+	"math"
 	"reflect"
 	"slices"
 
@@ -27,7 +29,7 @@ func Fetch(address string, selection Selection, context int) (*frommetrics.Traff
 	if err := input.CheckAllowed(RedactURL(address)); err != nil {
 		return nil, err
 	}
-	o, err := fetch(address, selection, queryTimeout)
+	o, err := fetch(address, forTraffic, selection, queryTimeout)
 	if err != nil {
 		return nil, withInputName(RedactURL(address), err)
 	}
@@ -91,7 +93,7 @@ func Read(inputs []*trace.Input, selection Selection, context int) (rebuilt *fro
 			rebuilt, err = frommetrics.Read(text)
 			return err
 		case answerFile:
-			more, err := readSaved(in, text)
+			more, err := readSaved(in, text, forTraffic)
 			samples = append(samples, more...)
 			return err
 		case logFile:
@@ -104,7 +106,7 @@ func Read(inputs []*trace.Input, selection Selection, context int) (rebuilt *fro
 	case err != nil:
 		return nil, err
 	case kind == answerFile:
-		observed, err = observationOfAnswers(samples, selection)
+		observed, err = observationOfAnswers(samples, forTraffic, selection)
 	case kind == logFile:
 		err = cmp.Or(observed.selectLogPeriod(selection), observed.checkDistinct())
 	case selection.matchers != nil || selection.length > 0:
@@ -146,6 +148,7 @@ type observation struct {
 	servers      []frommetrics.Server
 	gatewaySteps []frommetrics.Step   // of the queues in front of the servers
 	decoding     frommetrics.Decoding // empty for a log
+	ttftMs       float64              // the mean, or 0 if it is unknown
 	notes        []string
 	maxContext   int // the largest max_model_len that a server has logged, or 0
 
@@ -186,6 +189,8 @@ func (o *observation) rebuild(context int) (*frommetrics.Traffic, error) {
 	}
 	t.Source = o.source
 	t.Decoding = o.decoding
+	t.ScopeWarning = o.decoding.ScopeWarning
+	t.TTFTMs = math.Round(10*o.ttftMs) / 10
 	t.Servers = max(t.Servers, o.minServers)
 	t.Notes = slices.Compact(o.notes)
 	return t, nil

@@ -62,13 +62,16 @@ func NewWatch(address string, selection Selection) (*Watch, error) {
 			Advise("trace.period", "Give a duration, such as --period 5m, or the address of a Prometheus.")
 	}
 
-	client := newPrometheusClient(parsedURL)
+	client, err := newPrometheusClient(parsedURL)
+	if err != nil {
+		return nil, err
+	}
 	return &Watch{
 		Period:    cmp.Or(selection.length, defaultWatchPeriod),
 		address:   address,
 		client:    client,
 		transport: client,
-		collector: newFleetCollector(selection, frommetrics.Span{ToMs: math.MaxInt64}),
+		collector: newFleetCollector(forSpeed, selection, frommetrics.Span{ToMs: math.MaxInt64}),
 		counters:  map[model.Fingerprint]model.SampleValue{},
 	}, nil
 }
@@ -166,7 +169,7 @@ func (w *Watch) readPage(ctx context.Context) ([]byte, error) {
 func (w *Watch) addPage(text []byte, elapsed time.Duration) error {
 	var matrix model.Matrix
 	for _, s := range samplesOfPage(text) {
-		if !roleOf(s.Metric).isGauge() && w.collector.selection.matches(s.Metric) {
+		if role := roleOf(s.Metric); forSpeed.needs(role) && !role.isGauge() && w.collector.selection.matches(s.Metric) {
 			id := s.Metric.Fingerprint()
 			if last, isKnown := w.counters[id]; isKnown && s.Value < last {
 				return usererr.New("the counter %s fell after %s, so the server has restarted, or the address is a load balancer",

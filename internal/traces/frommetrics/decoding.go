@@ -1,5 +1,11 @@
 package frommetrics
 
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
 // Decoding is what servers' metrics show of their time per output token, and of the load under which they took that
 // time. It covers only the intervals between scrapes in which the servers reported their inter-token latency.
 type Decoding struct {
@@ -33,7 +39,52 @@ type Decoding struct {
 	// MissingMetrics names the metrics without which the busy servers show no speed.
 	MissingMetrics  []string
 	IsDisaggregated bool // some server does only prefill or only decode
+
+	// GuessedHitsFraction is the fraction of the prompt tokens whose cache hits the counters do not show.
+	GuessedHitsFraction float64
+	// ScopeWarning is a sentence if the servers may be of several services.
+	ScopeWarning string
+
+	Pods []Pod
+}
+
+// Pod is one of the servers of a [Decoding].
+type Pod struct {
+	Name     string // as in the labels, so it may hold control characters
+	Ranks    int
+	HasEnded bool // its scrapes stop well before those of another pod
+
+	Total     Stretch
+	Stretches []Stretch // the parts of Total in the order of time, or none if Total is too small for one
+}
+
+// WithMeansOf returns the Decoding of a part of what the servers have decoded.
+func (d Decoding) WithMeansOf(s Stretch) *Decoding {
+	d.Requests = int(math.Round(s.Requests))
+	d.PromptTokens = Ratio(s.PromptTokens, s.Requests)
+	d.OutputTokens = Ratio(s.OutputTokens, s.Requests)
+	d.CachedTokens = d.PromptTokens * min(1, Ratio(s.GPUHits+s.ExternalHits, s.Queried))
+	d.TokenMs = 1000 * Ratio(s.DecodeSeconds, s.LaterTokens)
+	d.AcceptanceLength = Ratio(s.VerifiedTokens, s.Verifications)
+
+	d.Running = Ratio(s.runningByTokenRate, s.tokenRate)
+	d.ContextTokens = Ratio(s.usedCacheTokens, s.runningWithCache)
+	d.BusyScrapes = s.busyScrapes
+	d.QueuedScrapes = s.queuedScrapes
+
+	d.Span = s.Span
+	d.Pods = nil
+	return &d
 }
 
 // HasQueue reports whether requests waited in at least a quarter of the busy scrapes.
 func (d *Decoding) HasQueue() bool { return d.QueuedScrapes > 0 && 4*d.QueuedScrapes >= d.BusyScrapes }
+
+// GuessesHits reports whether the cached share is a guess for over a quarter of the prompt tokens.
+func (d *Decoding) GuessesHits() bool { return d.GuessedHitsFraction > 0.25 }
+
+// GuessedHitsClause says why the cached share is a guess.
+func (d *Decoding) GuessedHitsClause() string {
+	return "vLLM counted more cache lookups than there were prompts, as older versions do while requests wait, " +
+		"so the cache hits of " + human.Percent(d.GuessedHitsFraction) + " of the prompt tokens are a guess"
+}

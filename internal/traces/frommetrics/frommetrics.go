@@ -67,6 +67,8 @@ type Traffic struct {
 	Queried bool      `json:"queried"`  // the servers report a prefix cache
 	Notes   []string  `json:"notes,omitempty"`
 
+	TTFTMs float64 `json:"ttft_ms,omitempty"` // the mean that the servers have measured, or 0 if their metrics lack it
+
 	// Prefixes is the number of shared prefixes that the hits come from. If it is 0, they come from conversations.
 	Prefixes int     `json:"prefixes"`
 	Verdict  Verdict `json:"verdict,omitempty"`
@@ -80,6 +82,8 @@ type Traffic struct {
 	// that comparison found a difference. Both depend on the source or on the servers, so a file keeps neither.
 	Decoding     Decoding `json:"-"`
 	SpeedWarning string   `json:"-"`
+	// ScopeWarning is that of Decoding. It quotes labels, so a file does not keep it either.
+	ScopeWarning string `json:"-"`
 
 	requests []request
 }

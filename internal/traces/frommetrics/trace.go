@@ -208,6 +208,9 @@ func (t *Trace) describe() {
 	if t.SpeedWarning != "" {
 		report.AddNote(trace.Note{Code: tasks.SpeedDiffers, Text: t.SpeedWarning})
 	}
+	if t.ScopeWarning != "" {
+		report.AddNote(trace.Note{Code: tasks.SeveralServices, Text: t.ScopeWarning})
+	}
 	t.describeVerdict()
 }
 

@@ -11,6 +11,8 @@ const (
 	OfMetrics = "of_metrics"
 	// SpeedDiffers is the code of the note that the servers behind such traffic were not as fast as predicted.
 	SpeedDiffers = "speed_differs"
+	// SeveralServices is the code of the note that those servers are in several namespaces or clusters.
+	SeveralServices = "several_services"
 )
 
 // UnknownFormatError reports files that are not traces.

@@ -1,0 +1,99 @@
+package health
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/servers/metricspeed"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/latency/fit"
+)
+
+// maxPodRows is the number of pods that get a row of their own.
+const maxPodRows = 5
+
+func countPods(pods []metricspeed.Pod, verdict metricspeed.Verdict) int {
+	return len(podsWith(pods, verdict))
+}
+
+func podsWith(pods []metricspeed.Pod, verdict metricspeed.Verdict) []metricspeed.Pod {
+	return lists.Filter(pods, func(p metricspeed.Pod) bool { return p.Verdict == verdict })
+}
+
+// podTable lists the slow pods, and then those that were not compared. Any further pods of a verdict share a row with
+// their medians, as do the normal pods of a larger service. A single pod gets no table.
+func podTable(analysis *metricspeed.Analysis) (table page.Table) {
+	pods := analysis.Pods
+	if len(pods) < 2 {
+		return table
+	}
+	table.Head = append(page.Cells("pod", "running", "time per token", "factor"), page.Cell{Style: page.Words})
+
+	numRowsLeft := maxPodRows
+	for _, group := range [][]metricspeed.Pod{
+		analysis.SlowPods(), podsWith(pods, metricspeed.NotCompared), podsWith(pods, metricspeed.Normal),
+	} {
+		for len(group) > 0 && numRowsLeft > 0 && (group[0].Verdict != metricspeed.Normal || len(pods) <= maxPodRows) {
+			table.Add(podRow(human.Printable(group[0].Name), group[:1], verdictText(group[0]))...)
+			group = group[1:]
+			numRowsLeft--
+		}
+
+		if len(group) == len(pods) {
+			table.Add(podRow(human.Plural(len(group), "pod"), group, "")...)
+		} else if len(group) > 0 {
+			table.Add(podRow(human.Plural(len(group), "other"), group, verdictNames[group[0].Verdict])...)
+		}
+	}
+	return table
+}
+
+var verdictNames = map[metricspeed.Verdict]string{metricspeed.Slow: "slow", metricspeed.NotCompared: "not compared"}
+
+func podRow(name string, pods []metricspeed.Pod, verdict string) []page.Cell {
+	var running, tokenMs, factors []float64
+	for _, pod := range pods {
+		running = append(running, pod.Running)
+		tokenMs = append(tokenMs, pod.TokenMs)
+		if pod.Factor != nil {
+			factors = append(factors, *pod.Factor)
+		}
+	}
+
+	factor := human.Missing
+	if factors != nil {
+		factor = fitting.FormatFactor(fit.Median(factors))
+	}
+	style := page.Words
+	if pods[0].Verdict == metricspeed.Slow {
+		style = page.Bad
+	}
+	cells := page.Cells(name, human.Count(fit.Median(running)), human.Duration(fit.Median(tokenMs)), factor)
+	return append(cells, page.Cell{Text: verdict, Style: style})
+}
+
+// verdictText gives the reason for a pod that was not compared.
+func verdictText(pod metricspeed.Pod) string {
+	text := verdictNames[pod.Verdict]
+	if pod.HasEnded {
+		text = human.Join(", ", "ended", text)
+	}
+
+	switch {
+	case pod.Verdict != metricspeed.NotCompared:
+		return text
+	case pod.LacksLoad:
+		return text + ": too few requests"
+	case pod.Limit == nil:
+		return text + ": its peers had too few requests"
+	}
+
+	cause := "no peer had a like load"
+	if pod.HasQueue {
+		cause = "requests queued"
+	}
+	return fmt.Sprintf("%s: %s, so only a slowdown above %.1f would show", text, cause, math.Ceil(10**pod.Limit)/10)
+}
