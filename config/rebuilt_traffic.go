@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -122,6 +123,28 @@ func (c *Config) speedWarning(rebuilt *frommetrics.Traffic) string {
 	return fmt.Sprintf(
 		"Your servers took %.2f times as long per token as predicted, if they run as TP%d on %s: run reprise fit on these metrics, and add --fitted.",
 		speed.Factor, pool.Engine.TensorParallelSize, pool.GPUName())
+}
+
+// MeasuredTTFTMs returns the mean TTFT in the servers' metrics, if the simulation runs their whole traffic, unchanged, on
+// the fleet that served it. Otherwise it returns 0.
+func (s *Simulation) MeasuredTTFTMs() float64 {
+	rebuilt, isRebuilt := s.trace.(*frommetrics.Trace)
+	if !isRebuilt || rebuilt.TTFTMs == 0 || !measurement.KeepsArrivals(s.config.Arrival) {
+		return 0
+	}
+	today, _, err := s.config.observedFleet(&rebuilt.Traffic)
+	if err != nil {
+		return 0
+	}
+
+	plan := s.config.Plan()
+	pool, todaysPool := &plan.Pools[0], &today.Pools[0]
+	isToday := len(plan.Pools) == 1 && pool.Instances == todaysPool.Instances && pool.Scaling.Policy == fleet.None &&
+		pool.GPUName() == todaysPool.GPUName() && reflect.DeepEqual(pool.Stated(), todaysPool.Stated())
+	if !isToday || len(plan.Faults) > 0 || !reflect.DeepEqual(plan.Limits, today.Limits) {
+		return 0
+	}
+	return rebuilt.TTFTMs
 }
 
 // checkSharing decides where the cache hits of rebuilt traffic come from, and sets its verdict.

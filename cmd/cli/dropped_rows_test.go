@@ -132,6 +132,7 @@ var keyValues = []string{
 var untriedChanges = []changeException{
 	{"record, record *, replay, replay *, serve, ui", "*", "It needs a server or a client."},
 	{"sweep", "--target, --resume", "It makes the sweep a replay, which needs a server."},
+	{"explain*", "--html, --fail-on", "They are for the metrics of servers, and have tests of their own."},
 	{"fit*", "--target, --while-busy", "It measures a server, and has a script of its own."},
 	{"recommend", answerFlags, "That base finds no fleet, which is quick. The next one changes these."},
 	{"latency validate", "*", "It simulates hundreds of measured runs. The script latency-validate tests it."},

@@ -38,6 +38,7 @@ var mainFlags = map[string][]helpSection{
 	"explain": {
 		{"For a run", "slo attain"},
 		{"For a log or a benchmark's result", "model gpu tp max-num-seqs server-command"},
+		{"For metrics", "fail-on html"},
 	},
 	"serve": {
 		{"Fleet", "model gpu tp instances server-command"},
@@ -95,6 +96,8 @@ var briefHelp = map[string]string{
 	"also":              "allow an optimization by `NAME`, such as fp8",
 	"frontier":          "show cost against speed; needs no SLO",
 
+	"explain fail-on":       "exit with 3 on `CODES` such as slow_pod",
+	"explain html":          "draw each pod's speed into `FILE`",
 	"recommend gpu":         "such as h100,h200; several need --price",
 	"recommend out":         "save the fleet and its launch script",
 	"sweep out":             "save the trials, and resume from them",

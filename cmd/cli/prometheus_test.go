@@ -32,9 +32,10 @@ func needPrometheus(t *testing.T) {
 }
 
 // startPrometheus starts a real one on loopback, with the samples in dir/data.
-func startPrometheus(t *testing.T, dir, configuration string) (host string, stop func()) {
+func startPrometheus(t *testing.T, dir, configuration string, flags ...string) (host string, stop func()) {
 	expect.NoError(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(configuration), 0o600))
 	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--storage.tsdb.retention.time=100y", "--web.listen-address=127.0.0.1:0")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Dir = dir
 	pipe, err := cmd.StderrPipe()
 	expect.NoError(t, err)

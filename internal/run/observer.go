@@ -70,7 +70,13 @@ func (o *observer) Gaps(in *cluster.Instance, g *metrics.Gaps) error {
 }
 
 // Sample implements [simulate.Observer].
-func (o *observer) Sample(s metrics.Sample) error { return o.files.Sample(s) }
+func (o *observer) Sample(s metrics.Sample) error {
+	if o.options.Sample != nil {
+		o.options.Sample(s)
+		return nil
+	}
+	return o.files.Sample(s)
+}
 
 // passObservers forwards an instance's passes to several observers.
 type passObservers []cluster.PassObserver

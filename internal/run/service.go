@@ -57,6 +57,10 @@ type Options struct {
 	// NoPartialSummary leaves an interrupted run without a summary, unless its fleet may have changed.
 	NoPartialSummary bool
 
+	// Sample, if set, sees each instance every SampleMs. It is for runs that write no samples.
+	Sample   func(metrics.Sample)
+	SampleMs float64
+
 	// Task, if set, sees each task that is checked against the bounds for tasks.
 	Task func(startMs float64, good bool)
 	// Gaps sees all gaps between tokens, and MeasuredGaps those that end inside the measured window. Either

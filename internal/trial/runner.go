@@ -148,6 +148,9 @@ type Spec struct {
 	CapacityCheck run.CapacityCheck // as in [run.Options]
 	NoGaps        bool              // as in [run.Options]
 
+	// SamplesGauges asks for [study.Trial].PerInstance. The plan must have a rate.
+	SamplesGauges bool
+
 	Variation run.Variation // how the traffic is changed
 	// Digest is equal for trials with equal outcomes.
 	Digest string
@@ -260,6 +263,11 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 		}
 	}
 
+	var gauges *gaugeSampler
+	if spec.SamplesGauges {
+		gauges = sampleGauges(spec.Plan, &options)
+	}
+
 	if spec.Today {
 		scorer.loggedSample, err = measurement.NewSample(spec.Trace, spec.Plan.SLA)
 		if err != nil {
@@ -302,6 +310,9 @@ func (r *Runner) simulate(ctx context.Context, spec *Spec) (*study.Trial, error)
 		}
 	default:
 		trial, err = scorer.Trial(spec.Digest, result.Summary)
+		if err == nil && gauges != nil {
+			trial.PerInstance = gauges.means(&result.Summary.Measured)
+		}
 	}
 
 	if err == nil {

@@ -54,6 +54,11 @@ func findKnees(results *study.Results) (knees []study.Knee) {
 		knee.Settings = slices.DeleteFunc(slices.Clone(rows[0].Settings), func(m study.Member) bool {
 			return m.Key == results.Axes[last] || m.Key == "arrival.mode"
 		})
+		for _, row := range rows[:n] { // a longer run comes last
+			if knee.Meets != nil && row.AtLoad == *knee.Meets && row.PerInstance != nil {
+				knee.PerInstance = row.PerInstance
+			}
+		}
 		knees, rows = append(knees, knee), rows[n:]
 	}
 	return knees

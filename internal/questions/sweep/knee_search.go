@@ -41,6 +41,7 @@ func (s *kneeSearch) runLoad(
 ) (study.Row, error) {
 	opts := rowOptions{purpose: purpose, repetition: r, slower: s.predictedKnee != nil}
 	opts.rangeCheck = purpose == study.Given && !opts.slower && r.Copies == 0
+	opts.samplesGauges = s.axis() == Rate && !opts.slower
 	return s.builder.runRow(ctx, s.base, s.grid.At(load), s.grid.Choice(s.pointIndex), opts)
 }
 

@@ -124,6 +124,8 @@ type rowOptions struct {
 	repetition Repetition
 	slower     bool // by [TrialBuilder].SlowerFactor
 	rangeCheck bool // as in [Point]
+
+	samplesGauges bool // as in [Point]
 }
 
 // runRow runs one point of a grid. Pass the result to [TrialBuilder.finishRow].
@@ -155,6 +157,7 @@ func (tb *TrialBuilder) runRow(
 	}
 
 	p.RangeCheck = opts.rangeCheck
+	p.SamplesGauges = opts.samplesGauges && p.Plan.Arrival.Rate != nil
 	if opts.purpose != study.Given {
 		p.markInner()
 	}

@@ -67,6 +67,8 @@ type Point struct {
 	Inner bool `json:",omitzero"`
 	// NoGaps is set if its summary needs no inter-token latencies.
 	NoGaps bool `json:",omitzero"`
+	// SamplesGauges is set if its trial needs the mean load of an instance.
+	SamplesGauges bool `json:",omitzero"`
 
 	resolved    config.Point
 	trace       trace.Trace
@@ -165,6 +167,7 @@ func (tb *TrialBuilder) runWith(
 		NoGaps:     p.NoGaps,
 		Refusal:    func(err error) *study.Trial { return RefusedTrial(p.resolved.Explain(err)) },
 	}
+	spec.SamplesGauges = p.SamplesGauges
 	if p.Inner {
 		spec.CapacityCheck = run.Never
 	} else if p.Longer {

@@ -110,6 +110,8 @@ type Knee struct {
 	WouldNotStart bool `json:"would_not_start,omitempty"`
 	// LacksAdapterSlots says that the trial at Fails misses [slo.ByAdapterSlots].
 	LacksAdapterSlots bool `json:"lacks_adapter_slots,omitempty"`
+	// PerInstance is the load at Meets, after a simulated search for the highest rate.
+	PerInstance []InstanceLoad `json:"per_instance,omitempty"`
 
 	At     *Point `json:"at,omitempty"`     // the trial at Meets
 	Slower *Knee  `json:"slower,omitempty"` // the knee of the slower points

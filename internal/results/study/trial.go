@@ -83,6 +83,14 @@ const (
 	Skipped Status = "skipped" // it was not started
 )
 
+// InstanceLoad holds the means of the gauges that an autoscaler reads, for an instance of one pool.
+type InstanceLoad struct {
+	Pool    string  `json:"pool,omitempty"` // prefill or decode; "" if it does both
+	Running float64 `json:"running"`
+	Waiting float64 `json:"waiting"`
+	KVUsage float64 `json:"kv_usage"`
+}
+
 // Trial is the outcome of one run. Only one that ran to its end has a score and a summary.
 type Trial struct {
 	Digest     string   `json:"digest"`
@@ -103,6 +111,8 @@ type Trial struct {
 	// arrival; it was idle for a quarter of an hour between two arrivals; or the load in the fleet fell to half after
 	// the busiest period.
 	Drained bool `json:"drained,omitempty"`
+	// PerInstance is set in the trials of a search for the highest rate.
+	PerInstance []InstanceLoad `json:"per_instance,omitempty"`
 	Score
 	Summary json.RawMessage `json:"summary,omitempty"` // summary.json without the instances
 

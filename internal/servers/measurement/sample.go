@@ -38,11 +38,16 @@ type loggedRequest struct {
 // Comparable reports whether a simulation can be compared with the measured times of its trace. The trace must
 // have such times, and the arrival settings must start each request when the log says that it started.
 func Comparable(t trace.Trace, a workload.Settings) bool {
+	r := t.Report()
+	return r.Measured > 0 && KeepsArrivals(a) && (r.Independent || a.Turns == workload.TurnsRecorded)
+}
+
+// KeepsArrivals reports whether a trace's tasks arrive as they were recorded.
+func KeepsArrivals(a workload.Settings) bool {
 	recorded := workload.Defaults()
 	recorded.Origin = a.Origin
 	recorded.Turns = a.Turns
-	r := t.Report()
-	return r.Measured > 0 && reflect.DeepEqual(a, recorded) && (r.Independent || a.Turns == workload.TurnsRecorded)
+	return reflect.DeepEqual(a, recorded)
 }
 
 // NewSample reads the measured times of a trace. sla may be nil.

@@ -26,8 +26,8 @@ const (
 	manyClients = 16
 )
 
-// Factor returns how many times as long as predicted the servers took per token, if their load was steady and even. plan
-// has its latency models built. An error says why the metrics and the plan give no factor.
+// Factor returns how many times as long as predicted the servers took per token, if their load was steady and even.
+// An error says why the metrics and the plan give no factor.
 func Factor(ctx context.Context, plan *run.Plan, decoding *frommetrics.Decoding) (float64, error) {
 	if err := cmp.Or(CheckPlan(plan, decoding.Speculates), CheckSamples(decoding)); err != nil {
 		return 0, err

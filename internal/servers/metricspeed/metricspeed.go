@@ -47,9 +47,9 @@ type Point struct {
 	Factor, Running float64
 }
 
-// Analyze compares the metrics with a plan, whose latency models are built. An error says why they give no factor.
+// Analyze compares the metrics with a plan, and builds its latency models if it lacks them. An error says why they give no factor.
 func Analyze(ctx context.Context, plan *run.Plan, decoding *frommetrics.Decoding) (*Analysis, error) {
-	if err := cmp.Or(CheckPlan(plan, decoding.Speculates), CheckSamples(decoding)); err != nil {
+	if err := cmp.Or(CheckPlan(plan, decoding.Speculates), CheckSamples(decoding), plan.BuildModels()); err != nil {
 		return nil, err
 	}
 	service := newService(plan, decoding)

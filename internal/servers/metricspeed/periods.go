@@ -119,12 +119,16 @@ func describePeriods(periods [][]*stretch, decoding *frommetrics.Decoding, scale
 	return described
 }
 
-// startOf returns when a later period began. A cut is no more exact than a stretch is long, so the first pod that started
-// so near to it gives the time and its name.
+// startOf returns when a later period began. A cut is no more exact than a stretch is long, so a pod that started so near
+// to it gives the time and its name: the pod of the first stretch, or else the earliest.
 func startOf(period []*stretch, decoding *frommetrics.Decoding) (atMs int64, newPod string) {
 	first := period[0]
-	atMs = first.FromMs
 	earliestMs := max(first.FromMs, decoding.Span.FromMs+first.Ms()) - first.Ms()/2
+	if startMs := first.pod.Total.FromMs; startMs >= earliestMs {
+		return startMs, first.pod.Name
+	}
+
+	atMs = first.FromMs
 	latestMs := first.middleMs()
 	for _, pod := range decoding.Pods {
 		if startMs := pod.Total.FromMs; earliestMs <= startMs && startMs < latestMs {

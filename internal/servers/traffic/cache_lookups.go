@@ -12,7 +12,7 @@ import (
 // for the KV cache. A few such requests can outweigh all others.
 type lookupCorrector struct {
 	queried, gpuHits, externalHits float64 // of the steps whose lookups are possible
-	guessedPromptTokens            float64 // of the other steps
+	guessedPromptTokens            float64 // of the other steps, unless they have no hits
 }
 
 // correct makes the lookups and hits in increases those of each prompt counted once. now holds the totals and the gauges,
@@ -35,8 +35,8 @@ func (c *lookupCorrector) correct(increases *roleCounts, now *roleCounts, isCoun
 	}
 
 	// A prompt is looked up when its prefill begins, and counted when that ends. So the lookups may be ahead by the
-	// running requests, and by some that were cancelled or preempted.
-	const tolerance = 1.25
+	// running requests. Clients that give up before their first token add lookups too.
+	const tolerance = 2
 	meanPromptTokens := frommetrics.Ratio(now[roleAllPrompts], max(now[roleBegun], now[roleFinished]))
 	possibleTokens := float64(tolerance*promptTokens) + float64((now[roleRunning]+1)*meanPromptTokens)
 	if increases[roleQueried] <= possibleTokens || meanPromptTokens == 0 {
@@ -46,14 +46,16 @@ func (c *lookupCorrector) correct(increases *roleCounts, now *roleCounts, isCoun
 		return
 	}
 
-	// Assume the hit rate of the earlier steps, if there are any.
+	// Assume the hit rate of the earlier steps, if there are any. No repeated lookup can have lowered the hits.
 	usual := *c
 	if usual.queried == 0 {
 		usual.queried = increases[roleQueried]
 		usual.gpuHits, usual.externalHits = increases[roleHits], increases[roleExternalHits]
 	}
+	if increases[roleHits]+increases[roleExternalHits] > 0 {
+		c.guessedPromptTokens += promptTokens
+	}
 	increases[roleQueried] = promptTokens
-	increases[roleHits] = promptTokens * usual.gpuHits / usual.queried
-	increases[roleExternalHits] = promptTokens * usual.externalHits / usual.queried
-	c.guessedPromptTokens += promptTokens
+	increases[roleHits] = min(increases[roleHits], promptTokens*usual.gpuHits/usual.queried)
+	increases[roleExternalHits] = min(increases[roleExternalHits], promptTokens*usual.externalHits/usual.queried)
 }

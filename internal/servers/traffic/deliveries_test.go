@@ -128,6 +128,9 @@ func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, w
 	}
 
 	got.Notes = want.Notes
+	for i := range min(len(got.Decoding.Pods), len(want.Decoding.Pods)) {
+		got.Decoding.Pods[i].Name = want.Decoding.Pods[i].Name // which the labels of a delivery may change
+	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: other requests, with %+v for %+v", name, totalsOf(got), totalsOf(want))
 	}

@@ -275,10 +275,11 @@ func threeHours(perMinute int) model.Matrix {
 	return matrixOf(60, vllmSeries("job=a", counts...))
 }
 
-// fakeQueryHandler answers like a Prometheus that takes only exact names. It gives both ends of each hour, as version 2 does.
+// fakeQueryHandler answers like a Prometheus that takes only exact names. It gives both ends of each range, as version 2 does.
 func fakeQueryHandler(all model.Matrix) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		endS, _ := strconv.ParseInt(r.FormValue("time"), 10, 64)
+		rangeS := rangeSecondsOf(r)
 		var names []string
 		var found model.Matrix
 		for _, s := range all {
@@ -286,9 +287,9 @@ func fakeQueryHandler(all model.Matrix) http.HandlerFunc {
 			names = append(names, name)
 			if strings.HasPrefix(r.FormValue("query"), "{__name__="+name) {
 				values := lists.Filter(s.Values, func(v model.SamplePair) bool {
-					return v.Timestamp.Unix() >= endS-3600 && v.Timestamp.Unix() <= endS
+					return v.Timestamp.Unix() >= endS-rangeS && v.Timestamp.Unix() <= endS
 				})
-				found = append(found, &model.SampleStream{Metric: s.Metric, Values: values})
+				found = append(found, &model.SampleStream{Metric: s.Metric, Values: values, Histograms: s.Histograms})
 			}
 		}
 
@@ -298,6 +299,12 @@ func fakeQueryHandler(all model.Matrix) http.HandlerFunc {
 			fmt.Fprint(w, answerOf(found))
 		}
 	}
+}
+
+func rangeSecondsOf(r *http.Request) int64 {
+	_, text, _ := strings.Cut(r.FormValue("query"), "}[")
+	seconds, _ := strconv.ParseInt(strings.TrimSuffix(text, "s]"), 10, 64)
+	return seconds
 }
 
 // fakePrometheus answers queries on [threeHours], but lists no names.
@@ -348,10 +355,10 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 		status     int
 		body, want string
 	}{
-		{status: 401, want: tokenVariable},
+		{status: 401, want: tokenVariable + "*basic authentication"},
 		{status: 403, want: tokenVariable},
 		{status: 307, want: "redirects are not followed"},
-		{status: 401, body: "no org id\n", want: "(no org id)*X-Scope-OrgID"},
+		{status: 401, body: "no org id\n", want: "(no org id)*X-Scope-OrgID*" + headersVariable},
 		{status: 429, body: "too many outstanding requests of SECRET-user with SECRET", want: "429 (too many outstanding requests"},
 		{status: 503, body: `{"status":"error","errorType":"timeout","error":"query timed out in queue"}`, want: "503 (query timed out in queue)"},
 		{status: 502, body: "<html>SECRET", want: "502 (Bad Gateway)"},
@@ -361,6 +368,7 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 	} {
 		fail := func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "/elsewhere")
+			w.Header().Set("Retry-After", "0")
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
 		}
@@ -368,7 +376,7 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 
 		_, err := Fetch(address, selection, 0)
 
-		expect.Says(t, c.status, err, "the hour up to 1970-01-01T02:00:00Z*"+c.want)
+		expect.Says(t, c.status, err, "the samples up to 1970-01-01T0*"+c.want)
 		if strings.Contains(fmt.Sprint(err), "SECRET") {
 			t.Error(err)
 		}
@@ -396,6 +404,7 @@ func FuzzRead(f *testing.F) {
 	f.Add(prometheusJSON(vllmSeries("pod=a", 7, 9, 2)+"vllm:request_prompt_tokens_bucket,pod=a,le=+Inf 7 9 2"), "pod=a")
 	f.Add(prometheusJSON(seriesWithCancellations+pickerQueue+" 0 9 2"), "")
 	f.Add("vllm:request_prompt_tokens_count 1\n", "")
+	f.Add(answerOf(asNative(matrixOf(15, vllmTraffic+promptBuckets), false)), "")
 	f.Add(burstLog("0.17.0", true), "")
 
 	f.Fuzz(func(t *testing.T, text, match string) {

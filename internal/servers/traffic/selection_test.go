@@ -81,13 +81,13 @@ func TestProgressCountsTheHoursOfTheSecondReading(t *testing.T) {
 	}))
 	defer Progress.Store(nil)
 
-	// Fetch reads both hours twice: first the counts of requests, which report 0 hours done, and then all metrics.
+	// Fetch first reads the counts of requests, in two batches that report 0 hours done, and then all metrics at once.
 	address, selection := fakePrometheus{requestsPerMinute: 2}.start(t)
 	selection.length = 61 * time.Minute
 	_, err := Fetch(address, selection, 0)
 	expect.NoError(t, err)
 	expect.Equal(t, "61 minutes", reports,
-		[]progressReport{{0, 2}, {0, 2}, {1, 2}, {2, 2}})
+		[]progressReport{{0, 2}, {0, 2}, {2, 2}})
 
 	// The default period is the last day. It has no samples, so Fetch stops after the counts.
 	_, err = Fetch(address, Selection{}, 0)

@@ -170,7 +170,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 	now, isComplete := s.currentCounts(atMs)
 	s.lookups.correct(&increases, &now, &isCounted)
 	if s.totals == nil {
-		s.lookups.guessedPromptTokens = 0 // they are from before the period
+		s.lookups = lookupCorrector{} // it has seen only the time before the period
 	} else if isCounted[roleTTFTSum] {
 		s.ttftSeconds += increases[roleTTFTSum]
 		s.numFirstTokens += increases[roleBegun] + increases[roleTTFTCount]

@@ -18,7 +18,7 @@ func lengthsWithSum(tokens float64) frommetrics.Lengths { return frommetrics.Len
 
 func mustObserve(t *testing.T, stepS int, text string) *observation {
 	t.Helper()
-	o, err := observationOfAnswers(matrixOf(stepS, text), Selection{})
+	o, err := observationOfAnswers(matrixOf(stepS, text), forTraffic, Selection{})
 	expect.NoError(t, err)
 	return o
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -56,4 +57,17 @@ func describeKnee(k *study.Knee, axis string, hasSLO bool) string {
 		return v.misses + " at the lowest load, " + namedLoad(axis, *k.Fails)
 	}
 	return "no trial ran"
+}
+
+// addInstanceLoads shows the gauges of an instance at each knee, from which an autoscaler's threshold can be chosen.
+func addInstanceLoads(t *page.Table, s *study.Sweep) {
+	label := "per instance"
+	for _, k := range s.Knees {
+		for _, load := range k.PerInstance {
+			means := fmt.Sprintf("%.1f running and %.1f waiting requests, KV usage %s",
+				load.Running, load.Waiting, human.Percent(load.KVUsage))
+			t.AddText(label, human.Join(": ", load.Pool, means)+withLabels(s, k.Labels))
+			label = ""
+		}
+	}
 }

@@ -142,6 +142,7 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 	if onlyAnswer {
 		addGivenLoads(&t, s)
 	}
+	addInstanceLoads(&t, s)
 	addSlowerKnees(&t, s)
 	addSensitivityRows(&t, loadSensitivityRows(s.DependsOn, s.Axes, s.Knees))
 	addRange(&t, s)

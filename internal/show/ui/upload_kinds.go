@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -164,7 +165,7 @@ func (s *Server) identifyByProgram(ctx context.Context, file *upload, text []byt
 	case err != nil && asCommandError(err).needsMatch():
 		file.kind = logFile
 		file.isPrometheus = true
-	case err == nil || s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
+	case err == nil, !traffic.IsSavedPage(file.path) && s.executor.runJSON(ctx, cmd.withArgs("explain", file.path), &struct{}{}, nil) == nil:
 		file.kind = benchmarkFile
 	case isLaunchScript(text):
 		file.kind = scriptFile
