@@ -71,6 +71,7 @@ func measure(program string, numPods, days int, html string) error {
 	for _, assignment := range services.Dense {
 		cmd.Args = append(cmd.Args, "--set", assignment)
 	}
+	cmd.Env = append(os.Environ(), "GOGC=") // the default, which a developer may have raised
 	cmd.Stderr = os.Stderr
 	answer, err := cmd.Output()
 	if err != nil {

@@ -34,7 +34,7 @@ func saveService(t *testing.T, service services.Service) (dir string) {
 	return dir
 }
 
-func exitCodeOf(dir, line string) int {
+func exitCodeIn(dir, line string) int {
 	cmd := exec.Command("reprise", strings.Fields(line)...)
 	cmd.Dir = dir
 	_ = cmd.Run() // only the code matters
@@ -68,8 +68,8 @@ func TestASlowPodIsNamedAndLeftOutOfTheFit(t *testing.T) {
 	expect.Same(t, "findings of the fit", gjson.Get(card, "findings.#.code"), `["slow_pod"]`)
 
 	// The page of an earlier command is replaced.
-	expect.Equal(t, "slow_pod", exitCodeOf(dir, "explain metrics.json --html speed.html --fail-on slow_pod"+denseServer), 3)
-	expect.Equal(t, "speed_changed", exitCodeOf(dir, "explain metrics.json --fail-on speed_changed"+denseServer), 0)
+	expect.Equal(t, "slow_pod", exitCodeIn(dir, "explain metrics.json --html speed.html --fail-on slow_pod"+denseServer), 3)
+	expect.Equal(t, "speed_changed", exitCodeIn(dir, "explain metrics.json --fail-on speed_changed"+denseServer), 0)
 }
 
 func TestARolloutGivesItsTimeAndTheNewSpeed(t *testing.T) {
@@ -86,7 +86,7 @@ func TestARolloutGivesItsTimeAndTheNewSpeed(t *testing.T) {
 	expectFactor(t, "before", gjson.Get(answer, "metrics.periods.0.factor"), services.Factor)
 	expectFactor(t, "the fit", gjson.Get(card, "weights.0"), 1.3*services.Factor)
 	expect.Says(t, "the warning of a run", gjson.Get(run, `findings.#(code=="speed_differs").text`).Str, "took 1.5")
-	expect.Equal(t, "exit", exitCodeOf(dir, "explain metrics.json --fail-on slow_pod,speed_changed"+denseServer), 3)
+	expect.Equal(t, "exit", exitCodeIn(dir, "explain metrics.json --fail-on slow_pod,speed_changed"+denseServer), 3)
 }
 
 func TestASlowPodThatHasEndedRaisesNoAlarm(t *testing.T) {

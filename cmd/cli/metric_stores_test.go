@@ -83,8 +83,8 @@ func TestVictoriaMetricsGivesADayWhateverItsLimit(t *testing.T) {
 	dir := t.TempDir()
 	samples, period := dayOfPods(t, dir)
 
-	for _, maxSamples := range []string{"30000000", "500"} {
-		host := startVictoriaMetrics(t, "-search.maxSamplesPerSeries="+maxSamples)
+	for _, limit := range []string{"-search.maxSamplesPerSeries=30000000", "-search.maxSamplesPerSeries=500"} {
+		host := startVictoriaMetrics(t, limit)
 		response, err := http.Post("http://"+host+"/api/v1/import/prometheus", "text/plain", bytes.NewReader(samples))
 		expect.NoError(t, err)
 		response.Body.Close()

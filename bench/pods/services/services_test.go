@@ -75,7 +75,8 @@ func TestAnUnevenLoadRaisesNoAlarm(t *testing.T) {
 		t.Logf("%s: %.3f, and %.3f from the means", name, analysis.Factor, factorOfMeans)
 		expectNoAlarm(t, name, analysis)
 		hasOneFactor := !slices.Equal(service.Groups[0].Set, drift)
-		if hasOneFactor && math.Abs(analysis.Factor/Factor-1) > 0.08 {
+		maxError := max(0.04, math.Abs(factorOfMeans/Factor-1)) // a closed loop has no bursts, whichever means it gets
+		if hasOneFactor && math.Abs(analysis.Factor/Factor-1) > maxError {
 			t.Errorf("%s: a factor of %.3f, want %v", name, analysis.Factor, Factor)
 		}
 	}

@@ -2,6 +2,7 @@ package fitting
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/stats"
@@ -243,6 +245,72 @@ func TestMetricsOfRealServersPredictTheirOtherLoads(t *testing.T) {
 			t.Fail()
 		}
 	}
+}
+
+// Each two loads of a real server stand in for two healthy pods.
+func TestNoLoadOfARealServerIsSlowBesideAnother(t *testing.T) {
+	slow.Skip(t)
+	text, err := textfile.ReadFile(filepath.Join(externaldata.ServerMetrics(t), "counters.csv"))
+	expect.NoError(t, err)
+	rows, err := table.Read("counters.csv", bytes.NewReader(text))
+	expect.NoError(t, err)
+
+	type realServer struct{ name, gpu, command string }
+	podsByServer := map[realServer][]frommetrics.Pod{}
+	for row := range rows.Rows() {
+		number := func(column string) float64 { return optional.IfNaN(row.Number(column), 0) }
+		counts := frommetrics.DecodeCounts{
+			Requests:      number("requests"),
+			PromptTokens:  number("prompt_tokens"),
+			OutputTokens:  number("output_tokens"),
+			Queried:       number("prompt_tokens"),
+			GPUHits:       number("cached_tokens"),
+			DecodeSeconds: number("decode_seconds"),
+			LaterTokens:   number("output_tokens") - number("requests"),
+		}
+		counts.VerifiedTokens = counts.LaterTokens
+		counts.Verifications = counts.LaterTokens / number("tokens_per_pass")
+
+		// A load has a queue if one request waited on average. Its span leaves the running requests uncorrected.
+		seconds := number("server_seconds")
+		running := cmp.Or(number("crowd"), max(1, (counts.DecodeSeconds+number("prefill_seconds"))/seconds))
+		gauges := frommetrics.Gauges{
+			Running:         running,
+			Waiting:         math.Floor(number("queue_seconds") / seconds),
+			UsedCacheTokens: running * number("context"),
+		}
+		step := frommetrics.NewStretch(frommetrics.Span{ToMs: int64(1000 * counts.DecodeSeconds / running)}, counts, gauges)
+
+		pod := frommetrics.Pod{Name: row.Text("load"), Ranks: 1}
+		for range frommetrics.MinBusyScrapes {
+			pod.Total.Add(step)
+		}
+		pod.Stretches = slices.Repeat([]frommetrics.Stretch{pod.Total}, 3)
+		if server := (realServer{row.Text("server"), row.Text("gpu"), row.Text("command")}); !strings.Contains(row.Text("model_flags"), "--pp") {
+			podsByServer[server] = append(podsByServer[server], pod)
+		}
+	}
+
+	numPairs := 0
+	for server, pods := range podsByServer {
+		base, err := config.LoadBase(config.Sources{Traceless: true, ServerCommand: server.command, Set: []string{"latency.gpu=" + server.gpu}})
+		expect.NoError(t, err)
+		for i, pod := range pods {
+			for _, other := range pods[:i] {
+				decoding := steadyDecoding().WithMeansOf(pod.Total)
+				decoding.Pods = []frommetrics.Pod{pod, other}
+
+				servers, err := CompareMetrics(t.Context(), base, server.name, decoding)
+
+				expect.NoError(t, err)
+				numPairs++
+				if servers.SlowPods() != nil || servers.LastChange() != nil {
+					t.Errorf("%s, %s beside %s: %s %s", server.name, pod.Name, other.Name, servers.SlowPodsSentence(), servers.ChangeSentence())
+				}
+			}
+		}
+	}
+	expect.Equal(t, "pairs", numPairs, 42)
 }
 
 func simulateAtFactor(t *testing.T, server config.Sources, requests string, factor float64) *metrics.Summary {

@@ -15,17 +15,19 @@ func (s *ScrapedServers) RunningSlowPods() []metricspeed.Pod {
 	return lists.Filter(s.SlowPods(), func(p metricspeed.Pod) bool { return !p.HasEnded })
 }
 
-// HasSlowedDown reports whether the last change of speed was a slowdown.
-func (s *ScrapedServers) HasSlowedDown() bool {
+// ShowsSlowdown reports whether a slow pod still runs, or the last change of speed was a slowdown.
+func (s *ScrapedServers) ShowsSlowdown() bool { return s.RunningSlowPods() != nil || s.hasSlowedDown() }
+
+func (s *ScrapedServers) hasSlowedDown() bool {
 	return s.LastChange() != nil && s.LastChange().Change > 1
 }
 
 func (s *ScrapedServers) warnOfSlowdowns() {
 	if slow := s.RunningSlowPods(); slow != nil {
 		s.Findings.Add("slow_pod", "%s %s slower than the other pods, by a factor of %s: check the GPUs, the node and the settings, or restart %s.",
-			PodNames(slow), isOrAre(slow), slowdownRange(slow), itOrThem(slow))
+			podNames(slow), isOrAre(slow), slowdownRange(slow), itOrThem(slow))
 	}
-	if s.HasSlowedDown() {
+	if s.hasSlowedDown() {
 		s.Findings.Add("speed_changed", "The servers have been slower by a factor of %s since %s: check what changed then, such as the image, the settings or the nodes.",
 			FormatFactor(s.LastChange().Change), s.changeTime())
 	}
@@ -42,7 +44,7 @@ func (s *ScrapedServers) SlowPodsSentence() string {
 		owner = "their"
 	}
 	return fmt.Sprintf("%s %s slow: allowing for load, %s forward passes take %s times as long as %[3]s peers'.",
-		PodNames(slow), isOrAre(slow), owner, slowdownRange(slow))
+		podNames(slow), isOrAre(slow), owner, slowdownRange(slow))
 }
 
 // ChangeSentence describes the last change of speed, or returns "".
@@ -69,7 +71,7 @@ func (s *ScrapedServers) LeftOutSentence() string {
 		return "Most pods are slow, so the factor is that of their latest requests."
 	}
 	if slow := s.SlowPods(); slow != nil {
-		parts = append(parts, PodNames(slow)+", which "+isOrAre(slow)+" slow")
+		parts = append(parts, podNames(slow)+", which "+isOrAre(slow)+" slow")
 	}
 
 	if parts == nil {
@@ -87,8 +89,8 @@ func (s *ScrapedServers) changeTime() string {
 	return at.Format("15:04 UTC")
 }
 
-// PodNames joins the names of some pods as in a sentence.
-func PodNames(pods []metricspeed.Pod) string {
+// podNames joins the names of some pods as in a sentence.
+func podNames(pods []metricspeed.Pod) string {
 	var names []string
 	for _, pod := range pods {
 		names = append(names, human.Printable(pod.Name))

@@ -76,8 +76,15 @@ func OfMetrics(ctx context.Context, base *config.Base, name string, decoding *fr
 
 	if decoding.HasQueue() {
 		h.Normal = new(false)
-		h.Text = fmt.Sprintf("Requests queue: some waited in %s of the scrapes with running requests. %s",
-			human.Percent(float64(decoding.QueuedScrapes)/float64(decoding.BusyScrapes)), h.Text)
+		queueText := fmt.Sprintf("Requests queue: some waited in %s of the scrapes with running requests.",
+			human.Percent(float64(decoding.QueuedScrapes)/float64(decoding.BusyScrapes)))
+
+		// A slowdown may be the cause of the queue, so it comes first.
+		if servers != nil && servers.ShowsSlowdown() {
+			h.Text += " " + queueText
+		} else {
+			h.Text = queueText + " " + h.Text
+		}
 	}
 	h.sourceTable = MetricsTable(decoding, servers)
 	return h, nil
@@ -105,7 +112,7 @@ func metricsFacts(decoding *frommetrics.Decoding) *MetricsFacts {
 
 func (h *Health) reportMetricsSpeed(servers *fitting.ScrapedServers) {
 	position := h.Loads[0].TPOT.Position
-	h.Normal = new(position == fitting.Within && servers.RunningSlowPods() == nil && !servers.HasSlowedDown())
+	h.Normal = new(position == fitting.Within && !servers.ShowsSlowdown())
 	h.Speed = servers.Analysis
 	h.podTable = podTable(servers.Analysis)
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
 	"golang.org/x/sync/errgroup"
 
@@ -77,8 +78,8 @@ func (r *readingPass) nextBatch(fromMs int64) frommetrics.Span {
 }
 
 // shrinksAfter shortens all later batches if a store may have failed for the size of this one, and reports whether it
-// did. Stores share no wording for their limits: Prometheus and VictoriaMetrics answer with 422, and Mimir, Thanos and
-// proxies also with other statuses.
+// did. Stores share no wording for their limits. Prometheus answers with 422, and others also with further statuses.
+// VictoriaMetrics 1.79 may already have sent status 200, and then appends its error to the samples so far.
 func (p *prometheusClient) shrinksAfter(err error, batch frommetrics.Span) bool {
 	sizeStatuses := []int{
 		http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity, http.StatusInternalServerError,
@@ -88,12 +89,15 @@ func (p *prometheusClient) shrinksAfter(err error, batch frommetrics.Span) bool 
 		code = status.code
 	}
 
+	apiErr, isOfAPI := errors.AsType[*v1.Error](err)
+	mayBeTooLarge := slices.Contains(sizeStatuses, code) || (isOfAPI && apiErr.Type == v1.ErrBadResponse)
+
 	// Each further attempt after a timeout would take as long again.
 	tookTooLong := errors.Is(err, errTimeout) || code == http.StatusBadGateway || code == http.StatusGatewayTimeout
 	switch {
 	case tookTooLong && batch.Ms() > hourMs:
 		p.maxBatchMs = hourMs
-	case slices.Contains(sizeStatuses, code) && batch.Ms() > minBatchMs:
+	case mayBeTooLarge && batch.Ms() > minBatchMs:
 		p.maxBatchMs = max(1, batch.Ms()/2/minBatchMs) * minBatchMs
 	default:
 		return false

@@ -33,6 +33,7 @@ func TestQueriesShrinkUntilTheStoreTakesThem(t *testing.T) {
 	}{
 		{status: 422, maxRange: 600},
 		{status: 400, maxRange: 60},
+		{status: 200, maxRange: 600},
 		{status: 504, maxRange: 3600},
 	} {
 		got, err := fetchThrough(t, func(w http.ResponseWriter, r *http.Request) bool {

@@ -46,6 +46,9 @@ func Write(w io.Writer, answer *health.Health) error {
 	running := plotOf(speed, "running", func(p metricspeed.Point) float64 { return p.Running })
 	running.Title = "Running requests"
 	running.Y.Unit = "count"
+	for i := range running.Events {
+		running.Events[i].Name = "" // which is about the factor
+	}
 
 	tables := slices.DeleteFunc(answer.Tables(), page.Table.IsEmpty)
 	body := h.Body(
