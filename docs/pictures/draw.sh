@@ -50,7 +50,7 @@ photograph tasks 730 agent.jsonl.zst
 
 go -C "$here/../.." run ./bench/pods -pods 8 -example "$PWD/metrics.json"
 reprise explain metrics.json --gpu h100-sxm --model qwen3-14b --html page.html >/dev/null
-screenshot speed 1180,1000 "file://$PWD/page.html"
+screenshot speed 1180,940 "file://$PWD/page.html"
 
 follow "$here/../recommend.md"
 photograph report 505 best

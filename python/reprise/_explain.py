@@ -6,6 +6,7 @@ import json
 from typing import TYPE_CHECKING, Any
 
 from reprise._arguments import PathLike, flags, path_argument
+from reprise._commands import _checked
 from reprise._options import ExplainOptions
 from reprise._program import call
 from reprise._results import Result, Table
@@ -55,7 +56,5 @@ class Explanation(Result):
 
 def explain(run: PathLike, **options: Unpack[ExplainOptions]) -> Explanation:
     """Says why a run missed its SLO and which single changes help most, as `reprise explain RUN` does."""
-    printed, _ = call(["explain", path_argument(run), *flags({**options, "json": True, "quiet": True}, ExplainOptions)])
-    explanation = Explanation(json.loads(printed))
-    explanation._warn()
-    return explanation
+    printed, failed = call(["explain", path_argument(run), *flags({**options, "json": True, "quiet": True}, ExplainOptions)])
+    return _checked(Explanation(json.loads(printed)), failed)

@@ -158,7 +158,6 @@ func decodingOf(servers []*scrapedServer) *frommetrics.Decoding {
 	decoding.Servers = numServers
 	decoding.RanksPerServer = float64(numRanks) / float64(numServers)
 	decoding.DistinctRanks = max(1, len(ranks))
-	decoding.Span = frommetrics.Total(timedServers).Span
 	if len(engines) == 1 {
 		decoding.Engine = engines[0]
 	}

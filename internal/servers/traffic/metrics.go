@@ -214,6 +214,7 @@ func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
 			address:        addressOf(labels),
 			pendingScrapes: map[int64][]sample{},
 			isSGLang:       isSGLang(labels),
+			sumsSteps:      f.purpose == forSpeed,
 		}
 	}
 	return f.servers[key]
@@ -280,7 +281,9 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	}
 
 	stepMs := frommetrics.UsualStepMs(observed.servers)
-	countNewServers(servers, f.period, stepMs)
+	if f.purpose == forTraffic {
+		countNewServers(servers, f.period, stepMs)
+	}
 	copyLabels, err := dropCopies(servers)
 	if err != nil {
 		return nil, err

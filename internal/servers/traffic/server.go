@@ -28,6 +28,7 @@ type scrapedServer struct {
 
 	isDisaggregated bool // SGLang's labels say that it does only prefill or only decode
 	isCopy          bool // another scraper has seen it first
+	sumsSteps       bool // Steps has only their sum, since no request is rebuilt from them
 
 	pendingScrapes map[int64][]sample // by the time of their scrape
 	scrapedMs      int64              // the time of the latest scrape
@@ -121,7 +122,11 @@ func (s *scrapedServer) addStep(step frommetrics.Step) {
 	if step.Ms() <= maxStepMs {
 		s.maxStepRequests = max(s.maxStepRequests, step.Finished)
 	}
-	if !isIdle(step) {
+	switch {
+	case isIdle(step):
+	case s.sumsSteps && s.Steps != nil:
+		s.Steps[0] = frommetrics.Total([]frommetrics.Server{{Steps: []frommetrics.Step{s.Steps[0], step}}})
+	default:
 		s.Steps = append(s.Steps, step)
 	}
 }
