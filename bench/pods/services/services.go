@@ -18,6 +18,7 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -164,8 +165,13 @@ func (g Group) serve(ctx context.Context, server []string, requests []request) (
 		return nil, err
 	}
 
+	workload, err := cfg.Trace.Open()
+	if err != nil {
+		return nil, err
+	}
+
 	byPod := make([][]request, cmp.Or(g.Pods, 1))
-	simulation, err := config.Prepare(ctx, cfg, config.Options{Workers: 1, Row: func(r *metrics.Row) {
+	_, err = run.Rows(ctx, cfg.Plan(), workload, run.Options{Workers: 1, Row: func(r *metrics.Row) {
 		byPod[r.Instance] = append(byPod[r.Instance], request{
 			prompt:  float64(r.InputTokens),
 			output:  float64(r.OutputTokens),
@@ -177,9 +183,6 @@ func (g Group) serve(ctx context.Context, server []string, requests []request) (
 			endS:    originS + r.EndMs/1000,
 		})
 	}})
-	if err == nil {
-		_, err = simulation.Run(ctx)
-	}
 	return byPod, err
 }
 

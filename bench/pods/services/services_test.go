@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
@@ -16,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
-// analyze reads a service's metrics as explain does. It also returns the factor of one closed loop at the means of all
+// analyze reads a service's metrics as explain does. factorOfMeans runs one closed loop at the means of all
 // pods and the whole time. REPRISE_PODS_SEED generates other requests.
-func analyze(t *testing.T, s Service) (analysis *metricspeed.Analysis, factorOfMeans float64) {
+func analyze(t *testing.T, s Service) (analysis *metricspeed.Analysis, factorOfMeans func() float64) {
 	t.Helper()
 	seed, _ := strconv.ParseUint(os.Getenv("REPRISE_PODS_SEED"), 10, 64)
 	matrix, err := s.Series(t.Context(), seed)
@@ -34,9 +35,12 @@ func analyze(t *testing.T, s Service) (analysis *metricspeed.Analysis, factorOfM
 	expect.NoError(t, err)
 	analysis, err = metricspeed.Analyze(t.Context(), cfg.Plan(), decoding)
 	expect.NoError(t, err)
-	factorOfMeans, err = metricspeed.Factor(t.Context(), cfg.Plan(), decoding)
-	expect.NoError(t, err)
-	return analysis, factorOfMeans
+
+	return analysis, sync.OnceValue(func() float64 {
+		factor, err := metricspeed.Factor(t.Context(), cfg.Plan(), decoding)
+		expect.NoError(t, err)
+		return factor
+	})
 }
 
 func slowNames(analysis *metricspeed.Analysis) (names []string) {
@@ -59,10 +63,10 @@ func TestASteadyServiceKeepsTheFactorOfItsMeans(t *testing.T) {
 	for name, service := range Steady() {
 		analysis, factorOfMeans := analyze(t, service)
 
-		t.Logf("%s: %.3f, and %.3f from the means", name, analysis.Factor, factorOfMeans)
+		t.Logf("%s: %.3f, and %.3f from the means", name, analysis.Factor, factorOfMeans())
 		expectNoAlarm(t, name, analysis)
-		if math.Abs(analysis.Factor/factorOfMeans-1) > 0.03 {
-			t.Errorf("%s: a factor of %.3f, want %.3f", name, analysis.Factor, factorOfMeans)
+		if math.Abs(analysis.Factor/factorOfMeans()-1) > 0.03 {
+			t.Errorf("%s: a factor of %.3f, want %.3f", name, analysis.Factor, factorOfMeans())
 		}
 	}
 }
@@ -72,10 +76,10 @@ func TestAnUnevenLoadRaisesNoAlarm(t *testing.T) {
 	for name, service := range Uneven() {
 		analysis, factorOfMeans := analyze(t, service)
 
-		t.Logf("%s: %.3f, and %.3f from the means", name, analysis.Factor, factorOfMeans)
+		t.Logf("%s: %.3f, and %.3f from the means", name, analysis.Factor, factorOfMeans())
 		expectNoAlarm(t, name, analysis)
 		hasOneFactor := !slices.Equal(service.Groups[0].Set, drift)
-		maxError := max(0.04, math.Abs(factorOfMeans/Factor-1)) // a closed loop has no bursts, whichever means it gets
+		maxError := max(0.04, math.Abs(factorOfMeans()/Factor-1)) // a closed loop has no bursts, whichever means it gets
 		if hasOneFactor && math.Abs(analysis.Factor/Factor-1) > maxError {
 			t.Errorf("%s: a factor of %.3f, want %v", name, analysis.Factor, Factor)
 		}
