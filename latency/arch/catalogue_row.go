@@ -61,6 +61,8 @@ func (r *catalogueRow) columns() []columnBinding {
 		{"vision_layers", &r.vision.Layers}, {"vision_hidden", &r.vision.Hidden},
 		{"vision_mlp", &r.vision.MLP}, {"vision_family", &r.vision.Family},
 		{"checkpoint_bytes", &r.checkpointBytes},
+		{"per_layer_input", &r.perLayerInput},
+		{"ngram_params", &r.ngramParams}, {"ngram_bytes", &r.ngramBytes},
 	}
 }
 
@@ -156,6 +158,8 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 		}}
 		r.looped, r.tiedExperts = l.Looped, l.TiedExperts
 		r.checkpointBytes = int(m.CheckpointBytes)
+		r.perLayerInput = m.PerLayerInput
+		r.ngramParams, r.ngramBytes = int(m.NgramParams), int(m.NgramBytes)
 		r.setAttention(l.Attention)
 		r.setFFN(l.FFN)
 

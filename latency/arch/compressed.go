@@ -80,7 +80,7 @@ func readDeepSeekV4(cfg *hfConfig, s *modelShape) {
 func readDeepSeekV41(cfg *hfConfig, s *modelShape) {
 	readDeepSeekV4Experts(cfg, s)
 	readCompressedAttention(cfg, s)
-	cfg.ignoreEngram()
+	readDeepSeekEngramTables(cfg, s)
 	cfg.ignore("candidate_source_layer_id")
 
 	cacheWriters := cfg.sourceLayers(s, "kv_source_layer_ids")

@@ -35,6 +35,11 @@ type Model struct {
 	Vision  Vision `json:",omitzero"`
 	// CheckpointBytes is the size of all weight files, with encoders and MTP layers, or 0 if unknown.
 	CheckpointBytes int64 `json:",omitempty"`
+	// PerLayerInput is the width of the embedding that each layer gets beside the residual stream (Gemma 4), or 0.
+	PerLayerInput int `json:",omitempty"`
+	// NgramParams counts the values of the n-gram tables, which a server may keep outside the GPUs. No other count
+	// includes them. NgramBytes is their size, or 0 if their format follows from that of the weights.
+	NgramParams, NgramBytes int64 `json:",omitempty"`
 }
 
 // Layer is a group of identical layers.

@@ -111,6 +111,7 @@ func (q *quantConfig) applyTo(m *Model) {
 	q.applyInclusions(&selector, mainFormat)
 	q.applyExclusions(&selector, mainFormat)
 	m.Weights, m.Bits = selector.componentFormats(defaults)
+	q.sizeNgramTables(m)
 
 	// A component that the model lacks takes the format of its counterpart.
 	if m.Params()[LatentDown] == 0 {

@@ -172,9 +172,23 @@ func findWithSuffixes(name string) *Model {
 	return m
 }
 
-// formatForSuffix returns the format for a suffix. FP8 checkpoints since Qwen3 use block scales.
+// hasBlockScalesInFP8 reports whether the makers of a family publish FP8 checkpoints with block scales, as vLLM's recipes
+// state. Ling does so from version 3, the first whose linear attention has a convolution.
+func (m *Model) hasBlockScalesInFP8() bool {
+	switch m.Type {
+	case "dots3_note", "laguna", "qwen4_exp":
+		return true
+	case "bailing_hybrid":
+		return slices.ContainsFunc(m.Layers, func(l Layer) bool {
+			return l.Attention.Linear != nil && l.Attention.Linear.Conv > 0
+		})
+	}
+	return strings.HasPrefix(m.Type, "qwen3") || m.Weights[Experts] == precision.FP8Block
+}
+
+// formatForSuffix returns the format for a suffix.
 func (m *Model) formatForSuffix(suffix string) precision.Format {
-	if suffix == "fp8" && (strings.HasPrefix(m.Type, "qwen3") || m.Weights[Experts] == precision.FP8Block) {
+	if suffix == "fp8" && m.hasBlockScalesInFP8() {
 		return precision.FP8Block
 	}
 

@@ -30,6 +30,8 @@ type modelShape struct {
 	weights                          Weights
 	otherParams                      int64
 	checkpointBytes                  int
+	perLayerInput                    int
+	ngramParams, ngramBytes          int
 	maxPositions                     int
 	vision                           Vision
 	bits                             [Components]float64
@@ -90,6 +92,9 @@ func (s *modelShape) buildModel() (*Model, error) {
 		Vision:          s.vision.withFamily(s.family),
 		Bits:            s.bits,
 		CheckpointBytes: int64(s.checkpointBytes),
+		PerLayerInput:   s.perLayerInput,
+		NgramParams:     int64(s.ngramParams),
+		NgramBytes:      int64(s.ngramBytes),
 	}
 
 	for i := range s.numLayers {

@@ -1,9 +1,6 @@
 package arch
 
-import (
-	"fmt"
-	"strings"
-)
+import "fmt"
 
 // This file reads families with latent or sparse attention.
 
@@ -122,8 +119,7 @@ func readMiniMaxM3(cfg *hfConfig, s *modelShape) {
 	})
 }
 
-// readQwenSparse reads a Qwen hybrid whose attention layers have an indexer. vLLM keeps its
-// n-gram embeddings in host memory by default, so they are left out.
+// readQwenSparse reads a Qwen hybrid that has n-gram tables, and an indexer in its attention layers.
 func readQwenSparse(cfg *hfConfig, s *modelShape) {
 	readQwenHybrid(cfg, s)
 	if budget := cfg.intOr(0, "indexer_budget"); budget > 0 {
@@ -135,13 +131,7 @@ func readQwenSparse(cfg *hfConfig, s *modelShape) {
 		}
 		cfg.expectInt("indexer_kv_heads", 1, "one key for all heads")
 	}
-	cfg.ignore(
-		"heads_per_ngram",
-		"ngram_vocab_size_base",
-		"make_ngram_vocab_size_divisible_by",
-		"ple_embed_dim",
-		"ple_layer_ids",
-	)
+	readPLETables(cfg, s)
 }
 
 // readMistralLarge4 reads sparse latent attention in which some layers share an earlier KV cache.
@@ -162,17 +152,7 @@ func readHy4Flash(cfg *hfConfig, s *modelShape) {
 	s.latent = cfg.readLatent("")
 	s.setWindowLatent(cfg.intOr(s.numHeads, "swa_num_attention_heads"), cfg.latentOverrides("swa_", *s.latent))
 	cfg.ignore("qk_head_dim", "window_size", "compressed_indexer_num_attention_heads", "compressed_indexer_head_dim")
-	cfg.ignoreEngram()
-}
-
-// ignoreEngram accepts the fields of Engram n-gram tables. vLLM keeps the tables in host memory by
-// default (EngramConfig.cpu_offload).
-func (c *hfConfig) ignoreEngram() {
-	for name := range c.values {
-		if strings.HasPrefix(name, "engram_") {
-			c.ignore(name)
-		}
-	}
+	readHy4EngramTables(cfg, s)
 }
 
 // readStep5 reads Step 5, whose global layers attend to the blocks that an indexer selects.

@@ -32,8 +32,9 @@ func readGemma4(cfg *hfConfig, s *modelShape) {
 	}
 
 	// Per-layer embeddings add a lookup table, which only uses memory, and three matrices per layer,
-	// which are modelled as extra MLP width.
+	// whose bytes and FLOPs are modelled as extra MLP width.
 	embedding := cfg.intOr(0, "hidden_size_per_layer_input")
+	s.perLayerInput = embedding
 	s.otherParams += int64(s.numLayers) * int64(embedding) * int64(cfg.intOr(s.vocabSize, "vocab_size_per_layer_input"))
 
 	firstSharedLayer := s.numLayers - cfg.intOr(0, "num_kv_shared_layers")

@@ -55,6 +55,9 @@ type Settings struct {
 	WholeEncoder bool
 	// AdapterRanks is the sum of the ranks of all LoRA slots. The slots count as weights, as in vLLM's log.
 	AdapterRanks int
+	// NgramsOnGPUs is set if the model's n-gram tables take the GPUs' memory, where they count as weights. The
+	// tensor-parallel GPUs divide them, or with NgramsAcrossDP those of all data-parallel ranks.
+	NgramsOnGPUs, NgramsAcrossDP bool
 }
 
 func (s *Settings) isVLLM() bool { return s.Rule == OfAll || s.Rule == Measured }
@@ -74,6 +77,8 @@ type Breakdown struct {
 	TokenBytes float64 `json:"token_bytes"`
 	BlockBytes float64 `json:"block_bytes"`
 	Blocks     int     `json:"blocks"`
+
+	NgramTables float64 `json:"-"` // the part of Weights that n-gram tables take
 
 	// Layout is nil for full attention, and under the scheme Reserved.
 	Layout *Layout `json:"-"`
@@ -153,6 +158,8 @@ func divideMemory(
 		TokenBytes: tokenBytes(d, reservesWindow),
 	}
 	memory.Weights += s.extraEncoderBytes(d)
+	memory.NgramTables = s.ngramTableBytes(d)
+	memory.Weights += memory.NgramTables
 	memory.Weights += lora.AdapterBytes(d, s.AdapterRanks) / float64(d.Layout.PP)
 	if memory.TokenBytes > 0 {
 		memory.TokenBytes += s.draftTokenBytes()
@@ -339,6 +346,19 @@ func layerWeightBytes(d *work.Deployment, padding float64) float64 {
 		layers += float64(bytes(arch.Experts, l.ExpertTP*l.ExpertEP) * d.Placement.Resident() * padding)
 	}
 	return layers
+}
+
+// ngramTableBytes returns the bytes of n-gram tables on one GPU. Their layers come early, so one stage holds them all.
+func (s *Settings) ngramTableBytes(d *work.Deployment) float64 {
+	if !s.NgramsOnGPUs {
+		return 0
+	}
+
+	shards := d.Layout.TP
+	if s.NgramsAcrossDP {
+		shards = d.Layout.StageGPUs()
+	}
+	return checkpoint.NgramTableBytes(d.Model, &d.Weights) / float64(shards)
 }
 
 // draftWeightBytes returns the draft model's weight bytes on one GPU: its layers, any head of its own, and the bf16

@@ -106,7 +106,8 @@ const (
 )
 
 // Kinds lists the layers that have a cache of their own, by kind, with full attention last as in
-// most models' order. Llama 4's chunked attention counts as full, as it does in vLLM by default.
+// most models' order. Llama 4's chunked attention counts as a window, because both engines free its earlier chunks
+// (vLLM's ChunkedLocalAttentionManager, and SGLang's get_hybrid_layer_ids).
 func Kinds(d *work.Deployment) (kinds []Layers) {
 	for _, l := range d.Model.Caches() {
 		a := &l.Attention
@@ -114,7 +115,7 @@ func Kinds(d *work.Deployment) (kinds []Layers) {
 		switch {
 		case a.Linear != nil:
 			k.Kind, k.Bytes = State, float64(a.Linear.StateBytes())/float64(d.Layout.TP)
-		case a.Window > 0 && d.Model.Type != "llama4":
+		case a.Window > 0:
 			k.Kind, k.Window = Window, a.Window
 		}
 

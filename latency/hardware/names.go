@@ -148,6 +148,7 @@ var unsupportedHardware = []struct{ pattern, what string }{
 	{`strix|ryzen|\b80[56]0s\b|gfx1151`, "Strix Halo and other APUs"},
 	{`\b(mi ?[56]0|gfx906|a7[57]0)\b`, "the MI50 and Intel's Arc A cards"},
 	{`apple|\bmac|\bm[1-5]\b`, "Apple's chips"},
+	{`xeon|epyc|threadripper|graviton|\bcpus?\b`, "CPUs"},
 }
 
 // unknownGPUError says what to give in place of an unknown name.

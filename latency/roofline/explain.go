@@ -63,6 +63,7 @@ func (m *Model) explain(p *latency.Pass, st *stepState) []Line {
 	if isMeasured {
 		lines = append(lines, attention)
 	}
+	lines = m.appendLayerEmbeddingsLine(lines)
 
 	for g, ms := range m.hostTime.parts(p, m.preparesLayers(st)) {
 		if ms > 0 {
@@ -212,6 +213,7 @@ func (m *Model) Parts(p *latency.Pass) Parts {
 	for _, o := range m.rankOps(p, &st) {
 		m.addOp(&o, &parts)
 	}
+	m.addLayerEmbeddings(&parts)
 	for g, ms := range m.hostTime.parts(p, m.preparesLayers(&st)) {
 		parts[g] += ms
 	}

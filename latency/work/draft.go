@@ -28,6 +28,7 @@ func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 		model.Vocab = min(model.Vocab, eagleVocab)
 	}
 	model.CheckpointBytes = 0
+	model.PerLayerInput = 0
 
 	// Except under MTP, the drafter has a checkpoint of its own, which is not quantized with the target.
 	if draft.Method != "mtp" {

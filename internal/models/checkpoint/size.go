@@ -20,8 +20,22 @@ func ComponentBytes(m *arch.Model, formats *arch.Weights, c arch.Component, para
 	return float64(float64(params) * bytesPerParam)
 }
 
+// NgramTableBytes returns the size of a model's n-gram tables beside weights in the given formats. Unless the model
+// states that size, the tables are in FP8 in a checkpoint of FP8 or NVFP4, as most of Qwen's are, and else in BF16.
+func NgramTableBytes(m *arch.Model, formats *arch.Weights) float64 {
+	if m.NgramBytes > 0 {
+		return float64(m.NgramBytes)
+	}
+
+	switch formats[arch.Experts] {
+	case precision.FP8, precision.FP8Block, precision.NVFP4:
+		return float64(m.NgramParams)
+	}
+	return float64(2 * m.NgramParams)
+}
+
 // estimateBytes estimates the size of a checkpoint in the given formats. layers includes one MTP layer if the model has
-// any. rest covers the embedding, the head and the encoders.
+// any. rest covers the embedding, the head and the encoders, but no n-gram tables.
 func estimateBytes(m *arch.Model, formats arch.Weights) (layers, rest float64) {
 	rest = float64(2 * m.Others)
 	for i, params := range m.Params() {
@@ -62,8 +76,14 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 
 	// Some files hold a copy of a tied head, which engines skip (Qwen3ForCausalLM.load_weights in vLLM).
 	copiesHead := m.TiedHead && isNear(layers+rest+float64(2*m.Vocab*m.Hidden))
-	if isNear(layers+rest) || copiesHead {
+	tables := NgramTableBytes(m, &m.Weights)
+	if isNear(layers+rest) || isNear(layers+rest+tables) || copiesHead {
 		return 1
+	}
+
+	// A size that is nearer to the estimate without the n-gram tables lacks them.
+	if size > layers+rest+float64(tables/2) {
+		rest += tables
 	}
 	return (size - rest) / layers
 }
@@ -71,5 +91,5 @@ func LayerScale(m *arch.Model, formats arch.Weights) float64 {
 // SizeRange returns the bounds of a plausible size of m's files, which allow 1 to 40 bits per weight of its layers.
 func SizeRange(m *arch.Model) (minBytes, maxBytes int64) {
 	layers, rest := estimateBytes(m, arch.Uniform(precision.BF16))
-	return int64(rest) + int64(layers)/16, int64(rest+layers) * 40 / 16
+	return int64(rest) + int64(layers)/16, int64(rest+layers)*40/16 + 2*m.NgramParams
 }

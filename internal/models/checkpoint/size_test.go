@@ -102,3 +102,18 @@ func FuzzIndex(f *testing.F) {
 		}
 	})
 }
+
+func TestTheNgramTablesOfACheckpointDoNotEnlargeItsLayers(t *testing.T) {
+	m := smallModel(precision.BF16)
+	layers, rest := estimateBytes(m, m.Weights)
+	m.NgramParams = int64(layers) // in BF16, the tables are twice as large as the layers
+
+	for _, c := range []struct{ bytes, wantScale float64 }{
+		{bytes: rest + 3*layers, wantScale: 1},
+		{bytes: rest + 4*layers, wantScale: 2},
+		{bytes: rest + layers, wantScale: 1}, // the size leaves the tables out
+	} {
+		m.CheckpointBytes = int64(c.bytes)
+		expect.Near(t, c.bytes, LayerScale(m, m.Weights), c.wantScale)
+	}
+}

@@ -44,11 +44,13 @@ type Deployment struct {
 	prefillPeer        *Deployment // the partner of a decode pool, or nil
 }
 
-// Behaviour holds the options of a server's command line that change how it treats requests.
+// Behaviour holds the options of a server's command line that change how it treats requests, or what its GPUs hold.
 type Behaviour struct {
 	MaxImages       *int32 `json:",omitempty"` // in a prompt; nil: no limit
 	DefaultPriority *int32 `json:",omitempty"` // of a request without one; nil: the engine's rule
 	Unpadded        bool   `json:",omitempty"` // see [latency.Deployment]
+
+	NgramTables NgramPlacement `json:",omitempty"`
 }
 
 // Facts holds what is known about a real server, but has no configuration key.
@@ -191,6 +193,7 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 		Pools: separatePools(&e), Workspace: d.aiterWorkspaceFraction(), Connector: d.poolRole != metrics.Aggregated,
 		AdapterRanks: e.MaxLoRAs * slotRank(&e),
 	}
+	d.placeNgramTables(&settings)
 	if e.MaxNumSeqs == d.Engine.MaxNumSeqs {
 		settings.SampledSeqs = d.ServerSequences()
 	}

@@ -89,6 +89,7 @@ func (r *resolver) chooseDefaults(server latency.Deployment, explicit capacity.S
 	explicit.Connector = r.poolRole != metrics.Aggregated
 	explicit.OnlyPrefills = r.poolRole == metrics.PrefillPool
 	explicit.OnlyDecodes = r.poolRole == metrics.DecodePool
+	r.placeNgramTables(&explicit)
 	server.Version = r.Facts.Version
 
 	chosen, err := r.loader.Choose(l, server, explicit)

@@ -42,11 +42,12 @@ func (d *Deployment) addMemoryWarnings(findings *metrics.Findings) {
 		logHint = `the memory "for max tokens in paged KV cache"`
 	}
 
+	layerBytes := memory.Weights - memory.NgramTables
 	switch cacheBytes := memory.Bytes(memory.Blocks); {
-	case d.repacksExperts() && memory.Weights >= cacheBytes:
+	case d.repacksExperts() && layerBytes >= cacheBytes:
 		findings.Add("tight_memory",
 			"Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
-			cacheBytes/1e9, memory.Weights/1e9,
+			cacheBytes/1e9, layerBytes/1e9,
 			advice.On("engine.kv_cache_memory_bytes",
 				"set engine.kv_cache_memory_bytes to %s in its start-up log", logHint))
 	case cacheBytes <= tightCacheBytes:

@@ -179,6 +179,7 @@ func (r *resolver) fitMemory() error {
 	}
 	r.noteCheckpoint()
 	r.noteAdapterSlots()
+	r.noteNgramTables()
 	if r.inFloat32() {
 		r.memoryNote = "vLLM runs this model in float32 on GPUs without bfloat16"
 	}

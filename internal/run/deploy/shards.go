@@ -87,6 +87,8 @@ func (d *Deployment) expertGroupSize() int {
 func (d *Deployment) denseGroupSize(f *arch.FFN) int {
 	sharded := d.Sharded
 	switch format := sharded.Weights[arch.MLP]; {
+	case format == precision.FP8Block && d.Engine.Backend == "vllm" && sharded.Model.Type == "dots3_note":
+		return 0 // _padded_mlp_size pads each shard to whole blocks
 	case format == precision.FP8Block:
 		return usualGroupSize
 	case format != precision.INT4 || sharded.Model.MoE():
