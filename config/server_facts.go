@@ -46,6 +46,7 @@ func (s serverKeySync) behaviour(role metrics.Pool) (b deploy.Behaviour) {
 	}
 
 	b.MaxImages = command.MaxImages()
+	b.NgramTables = command.NgramTables()
 	if s.config.Engine.SGLang.Priorities {
 		b.DefaultPriority = command.DefaultPriority()
 	}

@@ -30,6 +30,9 @@ type Check struct {
 	Alternatives []Alternative    `json:"alternatives"`
 	Findings     metrics.Findings `json:"findings"`
 
+	// LinkAssumption names the PCIe bandwidth on which the prediction rests and says how to state it, or is "".
+	LinkAssumption string `json:"-"`
+
 	servers *measuredFleet
 }
 
@@ -49,6 +52,7 @@ func (f *measuredFleet) checkLoads(
 ) (*Check, error) {
 	check := &Check{Normal: true, Alternatives: []Alternative{}, Findings: findings, servers: f}
 	check.Server = f.plan.Pools[0].DescribeServer()
+	check.LinkAssumption = linkAssumption(f.plan)
 	for _, l := range loads {
 		speed, err := f.speedAt(ctx, l)
 		if err != nil {
@@ -69,6 +73,16 @@ func (f *measuredFleet) checkLoads(
 		check.findAlternatives(ctx, f.alternativeConfigs(loads))
 	}
 	return check, ctx.Err()
+}
+
+// linkAssumption returns [Check.LinkAssumption] for the first pool that has one.
+func linkAssumption(plan *run.Plan) string {
+	for i := range plan.Pools {
+		if link, remedy := plan.Pools[i].AssumedLink(); link != "" {
+			return link + " " + remedy.Text
+		}
+	}
+	return ""
 }
 
 // addLoadFindings adds the caveats to the verdict on a load.

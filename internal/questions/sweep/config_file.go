@@ -71,7 +71,7 @@ func (p *Point) ConfigFile(file *config.Base, dir string) []byte {
 
 	comments := ""
 	if !p.behavesAsKeysOf(file) {
-		comments += launch.Comment("No key holds the server's limit on images, its default priority, its padding of batches, or that its adapters add no time: to simulate them, give --server-command or the earlier run again.")
+		comments += launch.Comment("No key holds the server's limit on images, its default priority, its padding of batches, where it keeps n-gram tables, or that its adapters add no time: to simulate them, give --server-command or the earlier run again.")
 	}
 	if set, key := cacheSettings(file, p); set != nil {
 		comments += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +

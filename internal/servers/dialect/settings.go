@@ -13,7 +13,7 @@ import (
 // reports its API key.
 var Settings = strings.Fields(`model model_path dtype quantization cache_dtype kv_cache_dtype max_model_len context_length
 	hf_overrides rope_scaling json_model_override_args language_model_only limit_mm_per_prompt limit_per_prompt limit_mm_data_per_request
-	mm_encoder_tp_mode mm_enable_dp_encoder mm_feature_transport
+	mm_encoder_tp_mode mm_enable_dp_encoder mm_feature_transport engram_config ple_offload_embedding ple_offload_backend
 	enforce_eager max_cudagraph_capture_size disable_cuda_graph disable_decode_cuda_graph disable_prefill_cuda_graph
 	disable_piecewise_cuda_graph cuda_graph_backend_prefill cuda_graph_max_bs cuda_graph_max_bs_prefill cuda_graph_max_bs_decode
 	moe_backend moe_runner_backend flashinfer_mxfp4_moe_precision attention_backend
@@ -46,7 +46,8 @@ var Settings = strings.Fields(`model model_path dtype quantization cache_dtype k
 var allowedMembers = strings.Fields(`method model num_speculative_tokens rejection_sample_method synthetic_acceptance_length synthetic_acceptance_rates
 	text_config max_position_embeddings rope_theta rope_scaling rope_parameters rope_type type factor original_max_position_embeddings
 	image video count kv_connector kv_role kv_connector_extra_config connectors cpu_bytes_to_use cpu_bytes_to_use_per_rank lazy_offload
-	enable_lookup spec_name secondary_tiers lora_name lora_path pinned protected_threshold threshold next_prompt_estimate`)
+	enable_lookup spec_name secondary_tiers lora_name lora_path pinned protected_threshold threshold next_prompt_estimate
+	cpu_offload disk_offload embedding_across_dp placement`)
 
 // secretURL matches a URL with a user or a query.
 var secretURL = regexp.MustCompile(`://.*[@?]`)

@@ -80,9 +80,9 @@ func (c *Command) parse(args []script.Word) error {
 
 	// Collect the environment variables that may change a result.
 	for _, name := range slices.Sorted(maps.Keys(c.env)) {
-		neutral := name == "VLLM_USE_V1" && script.Join(c.env[name]...).Text() == "1" // the only engine since 0.11
-		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
 		value := script.Join(c.env[name]...).Text()
+		neutral := value == "1" && slices.Contains(variablesOnByDefault, name)
+		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
 		slowsPasses := (name == "CUDA_LAUNCH_BLOCKING" && value == "1") ||
 			(name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100")
 		configuresEngine := c.syntax.variablePattern.MatchString(name) &&

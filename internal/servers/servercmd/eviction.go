@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/text/quantity"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
 
 // SGLang passes the fields of evictionConfigFlag to the order of evictionFlag, and fails on a field that the order
@@ -27,6 +31,14 @@ var evictionParameters = []evictionParameter{
 	{order: "tlru", field: "threshold"},
 	{order: "tlru", field: "next_prompt_estimate"},
 }
+
+var unmodelledEvictionParameters = []evictionParameter{
+	{order: "state_cost", field: "d"},
+	{order: "state_cost", field: "e"},
+}
+
+// evictionOrders is RADIX_EVICTION_POLICY_CHOICES of SGLang 1.0.
+var evictionOrders = strings.Fields("lru lfu slru priority tlru joint_lru state_cost")
 
 func (p evictionParameter) key() string { return "engine.sglang." + p.order + "_" + p.field }
 
@@ -69,6 +81,31 @@ func readEvictionConfig(order, config string) (settings []Setting, isRead bool) 
 		settings = append(settings, Setting{"--" + evictionConfigFlag, p.key(), quantity.Format(value)})
 	}
 	return settings, len(settings) == len(valueByField)
+}
+
+// evictionRefusal says why SGLang rejects the command's eviction order or its parameters, or returns "".
+func (c *Command) evictionRefusal() string {
+	order := c.knownValue(evictionFlag)
+	if order != "" && !slices.Contains(evictionOrders, order) {
+		return fmt.Sprintf("--%s must be %s, but is %s", evictionFlag, usererr.Or(evictionOrders), quoteValue(order))
+	}
+
+	// Without a radix cache, SGLang builds no order from the parameters.
+	hidesOrder := order == "" && (c.flagValues[evictionFlag] != "" || c.mayLackFlags())
+	if hidesOrder || c.flagValues["disable-radix-cache"] == "true" {
+		return ""
+	}
+
+	order = cmp.Or(order, "lru")
+	known := slices.Concat(evictionParameters, unmodelledEvictionParameters)
+	fields := gjson.Parse(c.knownValue(evictionConfigFlag)).Map() // unlike encoding/json, it takes Python's Infinity
+	for _, field := range slices.Sorted(maps.Keys(fields)) {
+		if !slices.Contains(known, evictionParameter{order, field}) {
+			return fmt.Sprintf("--%s has the field %s, which the eviction order %s does not take",
+				evictionConfigFlag, quoteValue(field), order)
+		}
+	}
+	return ""
 }
 
 // mayLackFlags reports whether the server may have flags that the command does not show.

@@ -104,3 +104,24 @@ func TestALaunchCommandHasOnlyTheParametersOfItsOrder(t *testing.T) {
 		expect.Says(t, text, strings.Join(append(line.Notes, line.Missing...), " "), "")
 	}
 }
+
+func TestSGLangRefusesAnOrderOrAParameterThatItLacks(t *testing.T) {
+	for _, c := range []struct{ flags, want string }{
+		{flags: "TLRU", want: "--radix-eviction-policy TLRU must be written as tlru"},
+		{flags: "lru --schedule-policy FCFS", want: "--schedule-policy FCFS must be written as fcfs"},
+		{flags: "fifo", want: `must be lru, lfu*but is "fifo"`},
+		{flags: "lru" + withConfig + `'{"threshold": 4096}'`, want: `"threshold", which the eviction order lru`},
+		{flags: "slru" + withConfig + `'{"threshold": 4096}'`, want: "the eviction order slru"},
+
+		{flags: "tlru" + withConfig + `'{"threshold": Infinity}'`},
+		{flags: "state_cost" + withConfig + `'{"d": 1, "e": 2}'`},
+		{flags: "joint_lru" + withConfig + "null"},
+		{flags: "$ORDER" + withConfig + `'{"threshold": 4096}'`},
+		{flags: "lru --disable-radix-cache" + withConfig + `'{"threshold": 4096}'`},
+	} {
+		command, err := parseOne(serveWithOrder+c.flags, readFile)
+		expect.NoError(t, err)
+
+		expect.Says(t, c.flags, command.Refusal(), c.want)
+	}
+}

@@ -98,6 +98,10 @@ var harmlessVariable = regexp.MustCompile(
 	`LOG|_KEY$|_TOKEN$|TIMEOUT|_PORT$|_HOST$|_IP$|_(ROOT|DIR|PATH)$|USAGE|TRACK|MODELSCOPE|` +
 		`MULTIPROC_METHOD|DEV_MODE|ALLOW_LONG_MAX_MODEL_LEN|ALLOW_OVERWRITE_LONGER_CONTEXT_LEN`)
 
+// variablesOnByDefault lists vLLM's variables whose value 1 asks for what the current version does anyway.
+var variablesOnByDefault = strings.Fields(`VLLM_USE_V1 VLLM_PLE_CPU_OFFLOAD VLLM_MEMORY_PROFILER_ESTIMATE_CUDAGRAPHS
+	VLLM_ALLOW_CHUNKED_LOCAL_ATTN_WITH_HYBRID_KV_CACHE`)
+
 type flagSpelling struct {
 	*flagSpec
 	isNegated bool

@@ -1,6 +1,8 @@
 package servercmd
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,5 +59,20 @@ func (c *Command) Refusal() string {
 			return strings.TrimSpace("--"+name+" "+c.Argument(name).Value.Text()) + " needs " + rule.requirement
 		}
 	}
-	return c.adapterRefusal()
+	if c.isReported { // that server has started
+		return c.adapterRefusal()
+	}
+	return cmp.Or(c.adapterRefusal(), c.capitalsRefusal(), c.evictionRefusal())
+}
+
+// capitalsRefusal rejects a flag's choice in other letter case, because argparse compares choices exactly.
+func (c *Command) capitalsRefusal() string {
+	for _, f := range c.syntax.flags {
+		value := c.flagValues[f.name()]
+		lower := strings.ToLower(value)
+		if value != lower && slices.Contains(strings.Fields(f.choices), lower) {
+			return fmt.Sprintf("--%s %s must be written as %s", f.name(), value, lower)
+		}
+	}
+	return ""
 }

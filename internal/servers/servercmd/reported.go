@@ -62,7 +62,7 @@ func FromReport(s *trace.Server) (c *Command, reportedKeys []string, err error) 
 			words = append(words, "--"+name, value)
 		case value == "true":
 			words = append(words, "--"+name)
-		case c.syntax.negatesToggles:
+		case c.syntax.negatesToggles, slices.Contains(names, "no-"+name):
 			words = append(words, "--no-"+name)
 		}
 	}

@@ -80,6 +80,9 @@ var sglang = &engineSyntax{
 		{names: "language-model-only", kind: kindToggle, configKey: textOnlyKey, neutralValues: "false"},
 		{names: dpEncoderFlag + " no-" + dpEncoderFlag, kind: kindToggle, neutralValues: "false"},
 		{names: "mm-feature-transport", configKey: "latency.mm_feature_transport", choices: "cpu cuda_ipc cuda_vmm"},
+		{names: engramFlag, kind: kindObject, neutralValues: "null"},
+		{names: pleOffloadFlag + " no-" + pleOffloadFlag, kind: kindToggle},
+		{names: pleBackendFlag, neutralValues: "pinned"},
 
 		{names: "tp-size tensor-parallel-size", kind: kindInteger},
 		{names: "dp-size data-parallel-size", kind: kindInteger},
@@ -213,7 +216,7 @@ var sglang = &engineSyntax{
 			chat-template hf-chat-template-name completion-template default-chat-template-kwargs reasoning-parser tool-call-parser
 			tool-server grammar-backend constrained-json-whitespace-pattern sampling-defaults preferred-sampling-params random-seed
 			tokenizer-path tokenizer-mode tokenizer-backend tokenizer-worker-num detokenizer-worker-num revision
-			load-format model-loader-extra-config download-dir mm-process-config
+			load-format model-loader-extra-config download-dir ple-offload-dir mm-process-config
 			hicache-storage-backend-extra-config disaggregation-bootstrap-port disaggregation-ib-device`),
 		// These add or save one small collective in a layer of decode context parallelism.
 		harmlessFlags(kindWord, `dcp-comm-backend`),

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
@@ -51,7 +52,7 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 		return script.Run(plainWords(list...), script.Environment{})
 	}
 
-	parsed, err := script.Read(text)
+	parsed, err := script.Read(replacePlaceholders(text))
 	for _, call := range parsed {
 		first := call.Words[0].Text()
 		switch last := len(calls) - 1; {
@@ -87,9 +88,14 @@ func findServerStart(words []script.Word) (*engineSyntax, int) {
 		}
 	}
 
-	isImage := func(w script.Word) bool { return vllmImage.MatchString(w.Text()) }
-	if i := slices.IndexFunc(words, isImage); i >= 0 && !slices.ContainsFunc(words[:i], fetchesImage) {
-		return vllm, i + 1
+	for i, w := range words {
+		switch {
+		case fetchesImage(w):
+			return nil, 0
+		case vllmImage.MatchString(w.Text()),
+			tpuImage.MatchString(w.Text()) && i+1 < len(words) && isServerArgument(words[i+1]):
+			return vllm, i + 1
+		}
 	}
 	return nil, 0
 }
@@ -98,6 +104,14 @@ func fetchesImage(w script.Word) bool { return w.Text() == "pull" }
 
 // vllmImage matches the container images whose entry point is vllm serve.
 var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
+
+// tpuImage matches vLLM's image for TPUs. Some recipes give it a server's arguments, and others a program such as bash.
+var tpuImage = regexp.MustCompile(`(^|/)vllm/vllm-tpu([:@]|$)`)
+
+// isServerArgument reports whether a word is a long flag or a model's id, and so no program.
+func isServerArgument(w script.Word) bool {
+	return strings.HasPrefix(w.Text(), "--") || hub.IsID(w.Text())
+}
 
 // Mention matches text that may hold the command or the image of a server or a router.
 var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)

@@ -89,6 +89,7 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	t.translateFormats()
 	t.translateLimits(c)
 	t.translateEviction(c)
+	t.takeNgramFlags(c)
 	if err := cmp.Or(t.translateAdapters(c), c.syntax.combine(t)); err != nil {
 		return nil, err
 	}

@@ -18,12 +18,14 @@ const (
 		*-memory-profiler-* *-simulat* *-online-compress *-swa-* *-radix-* *-unified-cache-*
 		*-req-waiting-timeout *-req-running-timeout *-dp-chunk-size *-max-dispatch-tokens-* *-max-tokens-per-rank`
 
-	// inertNames change no result. They concern a server's start, health checks, reports and wire formats.
+	// inertNames change no result. They concern a server's start, health checks, reports and wire formats, or
+	// videos, which no simulated request has.
 	inertNames = `*-timeout *-timeout-* *-heartbeat-* *-health-* *-warmup* *-prewarm* *-precompile pre-warm-* *-check
 		*-port *-ib-device *-cmd *-args *-pid *-python *-version *-thinking *-reasoning-effort *-bootstrap-room
 		weight-loader-* *-weight-load-mode enable-ep-weight-filter shuffle-safetensors-files model-checksum delete-ckpt-* modelexpress-*
 		speculative-draft-load-format speculative-draft-model-revision *-metrics *-metrics-* *-nvtx-* profiler-config jit-monitor-*
-		*-request-id-* *-buckets *-debug-sample-rate dyn-*-parser dyn-*-thinking-mode no-disable-hybrid-kv-cache-manager`
+		*-request-id-* *-buckets *-debug-sample-rate dyn-*-parser dyn-*-thinking-mode no-disable-hybrid-kv-cache-manager
+		video-pruning-*`
 
 	// kernelNames choose or tune kernels, CUDA graphs, collectives, transports and host code.
 	kernelNames = `*-backend *-backend-* *-attention-mode attention-config compilation-config kernel-config optimization-level ir-op-priority
@@ -34,7 +36,9 @@ const (
 		*-quant-8bit* *-stream-token-threshold *-plan-stream *-layout *-dummy-inputs *-max-logits-mb *-per-expert-fp4-moe
 		*-threads *-custom-mem-pool *-staging-* *-message-queue-* *-v2-model-runner *-spec-v2 *-rust-frontend *-cumem-allocator
 		numa-* gc-* stream-interval scheduler-recv-interval *tokenizer* renderer-num-workers enable-dp-attention-local-control-broadcast
-		speculative-config.attention-backend speculative-config.*-backend speculative-config.draft-sample-method`
+		speculative-config.attention-backend speculative-config.*-backend speculative-config.draft-sample-method
+		*-stochastic-rounding *-philox-rounds *-oink-ops
+		engram-config.lookup engram-config.replication engram-config.dp-shared-memory engram-config.use-thp`
 )
 
 func matchesAny(patterns, name string) bool {

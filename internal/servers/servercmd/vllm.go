@@ -69,6 +69,7 @@ var vllm = &engineSyntax{
 		{names: "language-model-only", kind: kindToggle, configKey: textOnlyKey, neutralValues: "false"},
 		{names: mediaLimitsFlag},
 		{names: "mm-encoder-tp-mode", configKey: encoderModeKey, choices: "data", neutralValues: "weights"},
+		{names: engramFlag, kind: kindObject},
 		{names: "enforce-eager", kind: kindToggle, neutralValues: "false"},
 		{names: "max-cudagraph-capture-size", kind: kindInteger, configKey: graphKey, neutralValues: "None"},
 		{names: "moe-backend", neutralValues: "auto"},

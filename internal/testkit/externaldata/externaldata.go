@@ -14,6 +14,7 @@ const (
 	DataVariable    = "REPRISE_DATA"    // samples of public traces, measurements and model configurations
 	OracleVariable  = "REPRISE_ORACLE"  // cases with the results of other simulators and schedulers
 	TracesVariable  = "REPRISE_TRACES"  // whole public traces, with their statistics in expected.json
+	RecipesVariable = "REPRISE_RECIPES" // server commands from the engines' official recipes
 	PlannerVariable = "REPRISE_PLANNER" // recorded decisions of NVIDIA Dynamo's Planner
 
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
