@@ -40,6 +40,7 @@ type LostCall struct {
 
 var whyUnreleased = map[metrics.Reason]string{
 	metrics.PredecessorFailed: "its task had lost a call",
+	metrics.MaxModelLen:       "its agent had outgrown the context",
 	metrics.BeforeSnapshot:    "the snapshot resumed its task at a later point",
 	metrics.Limit:             "the run had reached its request limit",
 	metrics.TimeCap:           "the run had reached its time limit",
@@ -121,7 +122,7 @@ func (u *Unreleased) narrowReasons(records []*rundir.Record, downstream map[stri
 		switch reason {
 		case metrics.BeforeSnapshot:
 			return !primed
-		case metrics.PredecessorFailed:
+		case metrics.PredecessorFailed, metrics.MaxModelLen:
 			return u.Lost == nil
 		}
 		return false

@@ -103,7 +103,7 @@ func (a *Accounting) addFindings(timed, hasSLO, isMeasured bool, findings *Findi
 		for why, n := range a.Reasons[outcome] {
 			if why == Interrupted {
 				findings.Join(InterruptedRun)
-			} else if why != Limit && why != BeforeSnapshot && !(timed && why == TimeCap) && n > 0 {
+			} else if !slices.Contains(leftOutOnPurpose, why) && !(timed && why == TimeCap) && n > 0 {
 				lost, reasons[why] = lost+n, reasons[why]+n
 			}
 		}

@@ -93,7 +93,8 @@ type diagnoser struct {
 
 	priorities map[int32]bool // up to two of the calls' priority levels
 
-	needsOnlyPrompts bool // see [diagnoser.onlyDividePrompts]
+	needsOnlyPrompts bool       // see [diagnoser.onlyDividePrompts]
+	promptDivider    *diagnoser // the one that has restored the run for that method, or nil
 }
 
 // Run diagnoses the run in a folder. If ctx ends, the result has the cause and the trials so far.
@@ -140,6 +141,10 @@ func Run(ctx context.Context, dir string, opts Options) (*Diagnosis, error) {
 	default:
 		err = d.tryChanges(ctx)
 		d.preferSameGPUs()
+	}
+
+	if err == nil {
+		err = d.trySmallerBlocks(ctx)
 	}
 
 	d.setVerdict()

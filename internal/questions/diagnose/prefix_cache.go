@@ -61,6 +61,7 @@ func (d *diagnoser) onlyDividePrompts(ctx context.Context) error {
 
 	err = divider.findRepeats(&played)
 	d.PrefixCache = divider.PrefixCache
+	d.promptDivider = divider
 	return err
 }
 
@@ -93,9 +94,14 @@ func (d *diagnoser) findRepeats(played *run.PlayedWorkload) (err error) {
 
 	var matchedFraction float64
 	if d.canDividePrompts(played) {
-		d.PrefixCache, matchedFraction, err = d.run.DividePrompts(played.Trace, d.prefixBlockSize())
+		units := misses.Granularity{BlockSize: d.prefixBlockSize(), FineSize: d.finestBlockSize()}
+		d.PrefixCache, matchedFraction, err = d.run.DividePrompts(played.Trace, units)
 	} else {
 		matchedFraction, err = d.run.FindRepeats(played.Trace, d.prefixBlockSize())
+	}
+
+	if d.PrefixCache != nil {
+		d.PrefixCache.BlockCause = d.blockCause()
 	}
 
 	if matchedFraction < 0.9 && d.run.ReportsCacheHits() {
@@ -117,12 +123,13 @@ func (d *diagnoser) prefixBlockSize() int {
 		return blockSize
 	}
 
-	blockSize := 1
+	return max(d.finestBlockSize(), hitBlockSize(d.poolWithLargestBlock()))
+}
+
+// finestBlockSize returns the smallest unit in which the run's prompts can be compared.
+func (d *diagnoser) finestBlockSize() int {
 	if d.run.Summary.InputTokens > 1e6 {
-		blockSize = 16 // finer blocks would cost too much memory
+		return 16 // finer blocks would cost too much memory
 	}
-	for i := range d.plannedPools {
-		blockSize = max(blockSize, d.plannedPools[i].Engine.BlockSize)
-	}
-	return blockSize
+	return 1
 }

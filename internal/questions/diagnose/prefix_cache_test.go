@@ -103,3 +103,37 @@ func TestEveryRoleOfAProgramGetsAStandIn(t *testing.T) {
 		"cluster.buckets.1.prefill.scaling.policy=none",
 	})
 }
+
+func TestAPrefixShorterThanABlockGetsItsCauseAndATrial(t *testing.T) {
+	const (
+		traffic = "trace.output=2 trace.spread=0 arrival.rate=1 limits.requests=20 " +
+			"latency.gpu=h100-sxm engine.max_num_seqs=16 "
+		hybrid    = "latency.model_name=qwen3.5-4b trace.input=400 trace.shared_prefix=192 "
+		hybridFix = "With --engine sglang, the simulated hit rate rises from 0"
+	)
+
+	for _, c := range []struct{ settings, wantCause, wantNote string }{
+		{settings: hybrid, wantCause: "Mamba state", wantNote: hybridFix},
+		{settings: hybrid + "sla.ttft_ms=9000", wantCause: "Mamba state", wantNote: hybridFix},
+		{settings: hybrid + "engine.block_size=16", wantCause: "Mamba state", wantNote: hybridFix},
+		{
+			settings:  "latency.model_name=qwen3-4b trace.input=100 trace.shared_prefix=48",
+			wantCause: "whose size is engine.block_size",
+			wantNote:  "16, the simulated hit rate rises from 0",
+		},
+	} {
+		dir := filepath.Join(t.TempDir(), "run")
+		mustSimulate(t, config.Sources{Out: dir, Set: strings.Fields(traffic + c.settings)})
+
+		d, err := Run(t.Context(), dir, Options{})
+		mustSucceed(t, err)
+
+		division := d.PrefixCache
+		if division.PartialBlock < 0.4 || division.PartialBlock > 0.48 { // a first request finds nothing
+			t.Errorf("%s: %v of the tokens filled no block", c.settings, division.PartialBlock)
+		}
+		expect.Near(t, c.settings+": the sum", division.PartialBlock+division.New, 1)
+		expect.Says(t, c.settings, division.Remarks()[0], c.wantCause)
+		expect.Says(t, c.settings, strings.Join(d.Notes, " "), c.wantNote)
+	}
+}

@@ -171,7 +171,8 @@ func (diag *diagnosis) whyLost() string {
 	for _, status := range slices.Sorted(maps.Keys(outcomes)) {
 		for _, why := range slices.Sorted(maps.Keys(outcomes[status])) {
 			isRootCause := why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed
-			if n := outcomes[status][why]; n > maxCount && isRootCause {
+			followsOverflow := why == metrics.MaxModelLen && outcomeTexts[status] == ""
+			if n := outcomes[status][why]; n > maxCount && isRootCause && !followsOverflow {
 				maxCount = n
 				text = fmt.Sprintf("requests %s (%s)", cmp.Or(outcomeTexts[status], "were never sent"), why)
 			}

@@ -8,7 +8,9 @@ type PrefixCache struct {
 	Cached    float64 `json:"cached"`
 	Evicted   float64 `json:"evicted"`
 	Elsewhere float64 `json:"elsewhere"`
-	New       float64 `json:"new"`
+	// PartialBlock holds the tokens that had been computed, but lie after the last whole block of the repeated prefix.
+	PartialBlock float64 `json:"partial_block"`
+	New          float64 `json:"new"`
 
 	// BestEviction is the hit rate of Belady's rule for the same calls at the same times on the same ranks. It is nil
 	// unless each pool that prefilled a call has [Limits].CacheTokens.
@@ -16,6 +18,10 @@ type PrefixCache struct {
 	// ByTTL has the hit rates of one unlimited cache that drops a block some time after its last use.
 	ByTTL [len(ttlSeconds)]TTLHitRate `json:"by_ttl"`
 
+	// BlockCause is a sentence on why a block has its size, or "".
+	BlockCause string `json:"-"`
+
+	blockSize                     int
 	isCachingOff, isReplay, isLog bool
 }
 
@@ -28,26 +34,28 @@ type TTLHitRate struct {
 var ttlSeconds = [...]float64{60, 300, 3600}
 
 // promptDivision counts a call's prompt tokens that were not new when its rank admitted it.
-type promptDivision struct{ cached, evicted, elsewhere int32 }
+type promptDivision struct{ cached, evicted, elsewhere, partialBlock int32 }
 
-func (d promptDivision) computedHere() int32 { return d.cached + d.evicted }
-func (d promptDivision) notNew() int32       { return d.computedHere() + d.elsewhere }
+func (d promptDivision) computedHere() int32  { return d.cached + d.evicted }
+func (d promptDivision) inWholeBlocks() int32 { return d.computedHere() + d.elsewhere }
 
 // DividePrompts does what [Run.FindRepeats] does, and divides the prompt tokens of the calls that the trace has. The
 // division is nil if none of these was measured. Call [Run.SetLimits] first.
-func (r *Run) DividePrompts(played trace.Trace, blockSize int) (_ *PrefixCache, matched float64, err error) {
-	calls, err := r.findRepeats(played, blockSize)
+func (r *Run) DividePrompts(played trace.Trace, units Granularity) (_ *PrefixCache, matched float64, err error) {
+	blockSize := units.BlockSize
+	calls, err := r.findRepeats(played, units)
 	if err != nil {
 		return nil, 0, err
 	}
 	matched = r.fractionOfCalls(len(calls))
 
 	// A rank looks a prompt up when it admits the call. What was computed while the call waited is not new then.
-	var total, cached, evicted, elsewhere int64
+	var total, cached, evicted, elsewhere, partialBlock int64
 	isCachingOff := true
 	for _, c := range calls {
 		division := &promptDivision{cached: c.hitTokens()}
 		division.evicted, division.elsewhere = c.repeatsAt(c.admitMs, blockSize)
+		division.partialBlock = max(0, c.fineRepeatsAt(c.admitMs, units.FineSize)-division.inWholeBlocks())
 		c.division = division
 
 		isCachingOff = isCachingOff && c.prefillRank.pool.NoPrefixCache
@@ -56,6 +64,7 @@ func (r *Run) DividePrompts(played trace.Trace, blockSize int) (_ *PrefixCache, 
 			cached += int64(division.cached)
 			evicted += int64(division.evicted)
 			elsewhere += int64(division.elsewhere)
+			partialBlock += int64(division.partialBlock)
 		}
 	}
 	if total == 0 {
@@ -67,7 +76,9 @@ func (r *Run) DividePrompts(played trace.Trace, blockSize int) (_ *PrefixCache, 
 		Cached:       fractionOf(cached),
 		Evicted:      fractionOf(evicted),
 		Elsewhere:    fractionOf(elsewhere),
-		New:          fractionOf(max(0, total-cached-evicted-elsewhere)),
+		PartialBlock: fractionOf(partialBlock),
+		New:          fractionOf(max(0, total-cached-evicted-elsewhere-partialBlock)),
+		blockSize:    blockSize,
 		isCachingOff: isCachingOff,
 		isReplay:     r.Live() && !r.Logged(),
 		isLog:        r.Logged(),
@@ -100,7 +111,7 @@ func ttlHitTokens(calls []placedCall, blockSize int) (hits [len(ttlSeconds)]int6
 			for node.parent != nil && c.arrivalMs-node.lastUseEndMs > float64(1000*ttlSeconds[i]) {
 				node = node.parent
 			}
-			hits[i] += tokensOfHit(node.endBlock, blockSize, c.division.notNew())
+			hits[i] += tokensOfHit(node.endBlock, blockSize, c.division.inWholeBlocks())
 		}
 
 		for node := c.outputEnd; node.parent != nil && node.lastUseEndMs < c.endMs; node = node.parent {

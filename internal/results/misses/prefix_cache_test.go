@@ -53,7 +53,7 @@ func runOfBlockCalls(calls []blockCall, cacheBlocks int) (*Run, trace.Trace) {
 
 func mustDivide(t *testing.T, r *Run, played trace.Trace) *PrefixCache {
 	t.Helper()
-	division, matched, err := r.DividePrompts(played, testBlockSize)
+	division, matched, err := r.DividePrompts(played, Granularity{BlockSize: testBlockSize, FineSize: 1})
 	expect.NoError(t, err)
 	expect.Near(t, "matched", matched, 1)
 	return division
@@ -282,7 +282,7 @@ func TestTheWordsClaimOnlyWhatTheRunShows(t *testing.T) {
 		division := mustDivide(t, r, played)
 
 		expect.Says(t, want, fmt.Sprint(division.Shares(), division.Remarks()), want)
-		expect.Equal(t, "rows without those of zero", len(division.Shares()), 2)
+		expect.Equal(t, "rows without those of zero", len(division.Shares()), 3) // the last block lacks its last token
 	}
 }
 
@@ -290,4 +290,25 @@ func TestTheSectionIsShownFromOnePercentOfRepeats(t *testing.T) {
 	expect.Equal(t, "1 %", (&PrefixCache{Evicted: 0.005, Elsewhere: 0.005}).MissedMuch(), true)
 	expect.Equal(t, "less", (&PrefixCache{Evicted: 0.005, Elsewhere: 0.004}).MissedMuch(), false)
 	expect.Equal(t, "unknown", (*PrefixCache)(nil).MissedMuch(), false)
+}
+
+func TestARepeatThatFillsNoBlockIsNotNew(t *testing.T) {
+	// The cache's block has 12 tokens, or three ids.
+	r, played := runOfBlockCalls([]blockCall{
+		{prompt: []uint64{1, 2, 3, 4, 5}, isWarmUp: true},
+		{prompt: []uint64{1, 2, 6, 7, 8}, arrivalMs: 10},
+		{prompt: []uint64{1, 2, 3, 4, 9}, arrivalMs: 20, cachedTokens: 12},
+	}, 0)
+
+	division, _, err := r.DividePrompts(played, Granularity{BlockSize: 12, FineSize: 1})
+
+	// Of the ten measured ids, the second call repeats two. The third hits three, and repeats one more.
+	expect.NoError(t, err)
+	expect.Equal(t, "shares", division.Shares(), []PromptShare{
+		{"cached", 0.3, "They came from the cache."},
+		{"partial_block", 0.3, "They had been computed before, but filled no block of 12 tokens."},
+		{"new", 0.4, "They were new."},
+	})
+	expect.Equal(t, "shown", division.MissedMuch(), true)
+	expect.Says(t, "the second call", r.RepeatSentence("1"), "8 had been computed before but filled no block")
 }

@@ -14,8 +14,15 @@ type PromptShare struct {
 	Words    string
 }
 
-// MissedMuch reports whether at least 1 % of the prompt tokens were computed again. p may be nil.
-func (p *PrefixCache) MissedMuch() bool { return p != nil && p.Evicted+p.Elsewhere >= 0.01 }
+// MissedMuch reports whether at least 1 % of the prompt tokens were computed again although they filled blocks, or
+// [PrefixCache.LosesMuchToBlocks]. p may be nil.
+func (p *PrefixCache) MissedMuch() bool {
+	return p != nil && (p.Evicted+p.Elsewhere >= 0.01 || p.LosesMuchToBlocks())
+}
+
+// LosesMuchToBlocks reports whether at least 5 % of the prompt tokens were repeats that filled no block. A smaller share
+// is usual, because few prefixes end with a block. p may be nil.
+func (p *PrefixCache) LosesMuchToBlocks() bool { return p != nil && p.PartialBlock >= 0.05 }
 
 // Shares returns the rows of the division, without those that would print as zero.
 func (p *PrefixCache) Shares() []PromptShare {
@@ -30,6 +37,8 @@ func (p *PrefixCache) Shares() []PromptShare {
 		{"cached", p.Cached, "They came from the cache."},
 		{"evicted", p.Evicted, evictedWords},
 		{"elsewhere", p.Elsewhere, "Only other instances had computed them."},
+		{"partial_block", p.PartialBlock, fmt.Sprintf(
+			"They had been computed before, but filled no block of %s.", human.Counted(p.blockSize, "token"))},
 		{"new", p.New, "They were new."},
 	}
 	return slices.DeleteFunc(shares, func(s PromptShare) bool { return s.Fraction < 0.0005 })
@@ -44,6 +53,9 @@ func tenthsOfPercent(fraction float64) string { return human.Fixed(100*fraction,
 func (p *PrefixCache) Remarks() (sentences []string) {
 	if p.isReplay && p.Evicted > 0 {
 		sentences = append(sentences, "Each URL counts as one instance, so what a gateway's routing loses counts as evicted.")
+	}
+	if p.LosesMuchToBlocks() && p.BlockCause != "" {
+		sentences = append(sentences, p.BlockCause)
 	}
 	if p.BestEviction != nil {
 		sentences = append(sentences, fmt.Sprintf(
@@ -61,14 +73,24 @@ func (r *Run) RepeatSentence(id string) string {
 	}
 
 	division := r.calls[i].division
-	if division.evicted+division.elsewhere == 0 {
+	partialBlock := human.Count(float64(division.partialBlock))
+	if division.evicted+division.elsewhere+division.partialBlock == 0 {
 		return "The prompt tokens that missed the cache were new."
 	}
+	if division.evicted+division.elsewhere == 0 {
+		return fmt.Sprintf(
+			"Of the prompt tokens that missed the cache, %s had been computed before but filled no block.", partialBlock)
+	}
+
 	whyMissed := "evicted from its instance"
 	if r.calls[i].prefillRank.pool.NoPrefixCache {
 		whyMissed = "computed on its instance, whose prefix caching is off"
 	}
-	return fmt.Sprintf(
+	sentence := fmt.Sprintf(
 		"Of the prompt tokens that missed the cache, %s had been %s, and %s had been computed only on other instances.",
 		human.Count(float64(division.evicted)), whyMissed, human.Count(float64(division.elsewhere)))
+	if division.partialBlock > 0 {
+		sentence += fmt.Sprintf(" Another %s had been computed before but filled no block.", partialBlock)
+	}
+	return sentence
 }

@@ -19,10 +19,11 @@ import (
 
 // colourByPromptShare maps the key of a [misses.PromptShare] to its colour.
 var colourByPromptShare = map[string]string{
-	"cached":    "loads",
-	"evicted":   "recompute",
-	"elsewhere": "queue",
-	"new":       "rest",
+	"cached":        "loads",
+	"evicted":       "recompute",
+	"elsewhere":     "queue",
+	"partial_block": "routing",
+	"new":           "rest",
 }
 
 // promptTokenSection divides the prompt tokens of each run whose trace is at hand and tells what prompts share.
@@ -75,7 +76,7 @@ func (rep *Report) promptTokenBar(r *run, division *misses.PrefixCache) g.Node {
 
 	var legend g.Group
 	for _, share := range division.Shares() {
-		colour, label := colourByPromptShare[share.Key], share.Percent()+" "+share.Key
+		colour, label := colourByPromptShare[share.Key], share.Percent()+" "+strings.ReplaceAll(share.Key, "_", " ")
 		b.Segments = append(b.Segments, barSegment{colour, label, fmt.Sprintf("%.2f", 100*share.Fraction)})
 		legend = append(legend, page.LegendKey(colour, page.WithTooltip(label, share.Words)))
 	}
