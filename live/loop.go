@@ -242,7 +242,8 @@ func (l *eventLoop) startCall(released workload.Call) {
 			outcome.Line.Recorded = node.Details.Attempt
 		}
 		l.collector.endCall(released.Task, outcome)
-		l.driver.Done(released.Row, workload.Outcome{Status: metrics.Rejected}, now)
+		isTooLong := refusal.Reason == metrics.MaxModelLen
+		l.driver.Done(released.Row, workload.Outcome{Status: metrics.Rejected, OverflowsContext: isTooLong}, now)
 		l.encoder.take(nodeRef{released.Task, released.Node})
 		return
 	}
@@ -278,7 +279,8 @@ func (l *eventLoop) endCall(call *activeCall, answer *wire.Answer) {
 	if l.routeTables != nil {
 		l.collector.setErr(l.routeTables.remove(l.routeTables.tableName(l.repetition, call.node)))
 	}
-	l.driver.Done(call.Row, workload.Outcome{Status: status, OutputTokens: answer.Tokens()}, answer.LastByteMs)
+	outcome := workload.Outcome{Status: status, OutputTokens: answer.Tokens(), OverflowsContext: overflowsContext(answer)}
+	l.driver.Done(call.Row, outcome, answer.LastByteMs)
 	if status != metrics.Completed && l.OnFailure == Stop {
 		l.encoder.dropTask(call.Task)
 	}

@@ -69,11 +69,18 @@ func (a *Accounting) WholeRun(good int64, durationMs float64, timed bool) Measur
 
 func (a *Accounting) numShortAnswers() int64 { return a.Reasons[Completed.String()][ShortAnswer] }
 
+// leftOutOnPurpose lists the reasons of unreleased calls that were never due. MaxModelLen is that of the later calls of
+// an agent which a scenario ends at its first overflow.
+var leftOutOnPurpose = []Reason{Limit, BeforeSnapshot, MaxModelLen}
+
 // neverSent counts the unreleased calls that the user did not leave out on purpose. endedAsPlanned is set if
 // the measurement ended as planned, so that later calls were not due.
 func (a *Accounting) neverSent(endedAsPlanned bool) int64 {
 	reasons := a.Reasons[notReleased]
-	n := a.NotReleased - reasons[Limit] - reasons[BeforeSnapshot]
+	n := a.NotReleased
+	for _, reason := range leftOutOnPurpose {
+		n -= reasons[reason]
+	}
 	if endedAsPlanned {
 		n -= reasons[TimeCap]
 	}

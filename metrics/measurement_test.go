@@ -81,7 +81,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 		"tasks":           {Window{&WarmUp{Tasks: new(2)}, new(2.0)}, nil, inside},
 		"too few tasks":   {Window{WarmUp: &WarmUp{Tasks: new(99)}}, nil, `measured.calls=0 attainment=null p99_ttft_ms=null mean_itl_ms=null findings.#(code=="empty_window").code="empty_window"`},
 		"whole run":       {Window{}, nil, `measured.windowed=false measured.calls=8 measured.lost=3 measured.clipped=1 attainment=0.25 goodput_completed_requests=3`},
-		"left out":        {Window{}, map[Reason]int64{Limit: 5, BeforeSnapshot: 5}, `attainment=0.25`},
+		"left out":        {Window{}, map[Reason]int64{Limit: 5, BeforeSnapshot: 5, MaxModelLen: 5}, `attainment=0.25`},
 		"never released":  {Window{}, map[Reason]int64{PredecessorFailed: 4, TimeCap: 2, Interrupted: 2}, `measured.lost=11 attainment=0.125`},
 		"cut in a window": {Window{Seconds: new(9.0)}, map[Reason]int64{TimeCap: 8}, `attainment=0.125`},
 	} {

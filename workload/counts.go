@@ -24,7 +24,7 @@ type Counts struct {
 	Offered  int // released
 	InFlight int // released and not ended
 	Tasks    int // started, not counting tasks of priming calls
-	Skipped  int // will not be released because a call of their task failed
+	Skipped  int // will not be released because a call of their task failed, or ended their agent
 }
 
 // Counts returns the current counts.
@@ -34,8 +34,12 @@ func (d *Driver) Counts() Counts { return d.counts }
 // calls add up to InTrace.
 func (d *Driver) NotReleased() map[Reason]int64 {
 	byReason := map[Reason]int64{}
-	if d.counts.Skipped > 0 {
-		byReason[PredecessorFailed] = int64(d.counts.Skipped)
+	afterOverflow := d.overflows.numDroppedCalls
+	if afterOverflow > 0 {
+		byReason[metrics.MaxModelLen] = int64(afterOverflow)
+	}
+	if d.counts.Skipped > afterOverflow {
+		byReason[PredecessorFailed] = int64(d.counts.Skipped - afterOverflow)
 	}
 	if d.callsBeforeResume > 0 {
 		byReason[metrics.BeforeSnapshot] = int64(d.callsBeforeResume)

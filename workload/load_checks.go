@@ -53,6 +53,7 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	meter.describeWindow(load, &summary.Measured)
 	if load.Scenario != nil {
 		d.describeScenarioEnd(load)
+		d.overflows.describe(load.Scenario, &summary.Findings)
 	}
 	if c, ok := d.startPolicy.(*cappedArrivals); ok {
 		load.HeldTasks = &c.delayedTasks

@@ -77,6 +77,7 @@ func (c *virtualClock) step() bool {
 			continue
 		}
 		outcome := workload.Outcome{Status: b.status, OutputTokens: nodeOf(b.call).OutputTokens}
+		outcome.OverflowsContext = b.status == metrics.Rejected // the only reason of this server
 		c.driver.Done(b.call.Row, outcome, now)
 	}
 	c.busy = left

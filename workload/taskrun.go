@@ -50,6 +50,7 @@ type nodeState struct {
 	pendingEdges int     // incoming edges that have not fired
 	firstOutEdge int     // index in taskRun.edges, or none
 	isQueued     bool
+	isDropped    bool // its agent has ended, see [taskRun.endAgent]
 }
 
 // outEdge is an edge, seen from its source. The edges of one source form a linked list through next.
@@ -244,7 +245,7 @@ func (r *taskRun) fireEdges(i int, progress nodeProgress, atMs float64) {
 		to := &r.nodes[e.to]
 		to.readyMs = max(to.readyMs, atMs+e.DelayMs/r.speedup)
 		to.pendingEdges--
-		if to.pendingEdges == 0 {
+		if to.pendingEdges == 0 && !to.isDropped {
 			r.scheduleNode(e.to)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
@@ -24,7 +25,7 @@ type agentXSweep struct {
 // agentXKeys are the columns of results.csv that an [agentXSweep] reads.
 var agentXKeys = []string{
 	summarykey.AgentXTotal, summarykey.AgentXTotalPerGPU, summarykey.AgentXOutputPerGPU,
-	summarykey.AgentXE2EInteractivity, summarykey.AgentXInteractivity,
+	summarykey.AgentXE2EInteractivity, summarykey.AgentXInteractivity, summarykey.MeanTTFTMs,
 }
 
 // newAgentXSweep returns nil if no trial has the benchmark's figures.
@@ -73,10 +74,12 @@ func (a *agentXSweep) columns(s *study.Sweep, inFull bool) []trialColumn {
 	if inFull || hasSLO(s) {
 		columns = append(columns, sloColumns(&s.Target, a.records)...)
 	}
-	if inFull || differInReuse(a.records) {
-		columns = append(columns, trialColumn{study.ReuseColumn, "cache hits", human.Percent})
+
+	// Where the KV cache overflows, the hit rate falls and the TTFT rises.
+	if !slices.ContainsFunc(columns, func(c trialColumn) bool { return strings.Contains(c.key, "ttft") }) {
+		columns = append(columns, trialColumn{summarykey.MeanTTFTMs, "mean TTFT", human.Duration})
 	}
-	return columns
+	return append(columns, trialColumn{study.ReuseColumn, "cache hits", human.Percent})
 }
 
 // plots returns the throughput against the two kinds of interactivity, as InferenceX's dashboard draws them.
