@@ -46,7 +46,7 @@ func OfSpeed(
 		return nil, err
 	}
 
-	speed := &Speed{Text: speedVerdict(check), Check: check}
+	speed := &Speed{Text: human.Join(" ", speedVerdict(check), linkCaveat(check)), Check: check}
 
 	// Find a simulation that behaves like the measurement, and diagnose that in its place.
 	speed.likeness, err = check.Likeness(ctx)
@@ -94,6 +94,14 @@ func speedVerdict(check *fitting.Check) string {
 	}
 	return fmt.Sprintf("%s The server is %s: %s",
 		overloadText(check.Loads[i].Overload, where), verdictAfterOverload[verdict], text)
+}
+
+// linkCaveat returns the assumed link if it may be why a measurement is not as expected, and otherwise "".
+func linkCaveat(check *fitting.Check) string {
+	if check.Normal || check.Focus().Stalled {
+		return ""
+	}
+	return check.LinkAssumption
 }
 
 // verdictAfterOverload words each verdict for the sentence that follows a report of overload.
@@ -185,7 +193,7 @@ func (s *Speed) WriteText(w io.Writer) error {
 	if !s.Normal && !s.Focus().Stalled {
 		_, primary := s.Focus().Primary()
 		isSlow := s.Focus().Queued || primary.Position == fitting.Above
-		tables = append(tables, alternativesTable(s.Alternatives, unmodelledAdvice(s.Findings, isSlow)))
+		tables = append(tables, alternativesTable(s.Check, unmodelledAdvice(s.Findings, isSlow)))
 	}
 
 	err := cmp.Or(writeParagraph(w, s.Text),
@@ -273,9 +281,18 @@ func unmodelledAdvice(findings metrics.Findings, isSlow bool) string {
 }
 
 // alternativesTable lists the configurations that match a measurement. knownCause, unless it is "", replaces the advice
-// to look for a cause.
-func alternativesTable(alternatives []fitting.Alternative, knownCause string) page.Table {
-	const opening = "The server may not run as you stated. "
+// to look for a cause. An assumed link is named before both.
+func alternativesTable(check *fitting.Check, knownCause string) page.Table {
+	alternatives := check.Alternatives
+	opening := "The server may not run as you stated. "
+	if check.LinkAssumption != "" {
+		const linkCause = "The assumed PCIe bandwidth may explain the difference. "
+		opening = linkCause + "Otherwise the server may not run as you stated. "
+		if knownCause != "" {
+			knownCause = linkCause + knownCause
+		}
+	}
+
 	if len(alternatives) == 0 {
 		const checks = "No similar configuration matches the measurement, so check the GPU, the model and the load that you stated, and then the server's log, its GPU clocks and its CPU."
 		return page.Table{Note: cmp.Or(knownCause, opening+checks)}

@@ -127,6 +127,8 @@ func TestAnAnswerEndsWithWhatCouldBeTried(t *testing.T) {
 	const table = "100 requests, 64 tokens in and 11 out measured expected real servers median TTFT "
 	fits := checkOf(abnormalSpeed(markQueued))
 	fits.Alternatives = []fitting.Alternative{{Name: "TP1", Speed: normalSpeed("a")}}
+	overPCIe := *fits
+	overPCIe.LinkAssumption = "PCIe is assumed."
 	unmodelled := checkOf(abnormalSpeed(markQueued))
 	unmodelled.Findings.Add("unmodelled_flag", "This run does not model --enable-lora.")
 
@@ -145,6 +147,7 @@ func TestAnAnswerEndsWithWhatCouldBeTried(t *testing.T) {
 			lacks: "The rest is about",
 		},
 		{speed: Speed{Check: unmodelled}, has: "what the warning below names*--enable-lora", lacks: "GPU clocks"},
+		{speed: Speed{Check: &overPCIe}, has: "The assumed PCIe bandwidth may*These settings match*TP1", lacks: "The server may"},
 		{speed: Speed{Check: fits}, has: "These settings match the measurement:*TP1 1.00 s 10.0 ms 500", lacks: "No similar"},
 		{
 			speed: Speed{
@@ -180,6 +183,14 @@ func writeTempFile(t *testing.T, name, text string) string {
 
 // A token of this model takes about 6.5 ms.
 const benchmarkSummary = `{"completed": 4, "max_concurrency": 1, "total_input_tokens": 256, "total_output_tokens": 40, "median_ttft_ms": 20, "median_tpot_ms": 6.5}`
+
+func TestAnAssumedLinkIsNamedOnlyIfTheSpeedIsNotAsExpected(t *testing.T) {
+	normal, abnormal := checkOf(normalSpeed("a")), checkOf(abnormalSpeed(markQueued))
+	normal.LinkAssumption, abnormal.LinkAssumption = "PCIe", "PCIe"
+
+	expect.Equal(t, "normal", linkCaveat(normal), "")
+	expect.Equal(t, "abnormal", linkCaveat(abnormal), "PCIe")
+}
 
 func TestAnSLOGivesADiagnosisInPlaceOfTheLimits(t *testing.T) {
 	slow.Skip(t)

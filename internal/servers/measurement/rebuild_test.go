@@ -165,3 +165,18 @@ func TestALoadWithoutASignTakesTheSpreadOfItsSweep(t *testing.T) {
 		expect.Same(t, name, varies, c.varies)
 	}
 }
+
+func TestTotalsThatTheRequestsDivideMeanEqualOutputs(t *testing.T) {
+	// The median time of decoding is 0.9 of the mean.
+	const times = `"mean_ttft_ms": 100, "median_ttft_ms": 100, "mean_e2e_latency_ms": 1100, "median_e2e_latency_ms": 1000, `
+
+	for totals, wantMedian := range map[string]float64{
+		`"completed": 512, "total_input_tokens": 262144, "total_output_tokens": 131072`: 0,
+		`"completed": 512, "total_input_tokens": 262100, "total_output_tokens": 131072`: 0,
+		`"completed": 10, "total_input_tokens": 5120, "total_output_tokens": 2000`:      0,
+		`"completed": 10, "total_input_tokens": 5121, "total_output_tokens": 2000`:      0.9 * 200,
+		`"completed": 200, "total_input_tokens": 2000, "total_output_tokens": 20100`:    0.9 * 100.5,
+	} {
+		expect.Near(t, totals, resultOf(times+totals).outputLen.median, wantMedian)
+	}
+}

@@ -231,7 +231,11 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 		medianMs := r.medians.E2EMs - positiveNumber(v, "median_ttft_ms")
 		meanMs := durationOrNaN(v, "mean_e2el_ms", "mean_e2e_latency_ms") -
 			positiveNumber(v, "mean_ttft_ms", "median_ttft_ms")
-		if medianMs > 0 && meanMs > 0 {
+
+		// Equal outputs skew the times a little too, because some requests meet more prefills than others.
+		const maxSkewOfEqual = 0.2
+		isFromTiming := r.totalsShowEqualOutputs() && math.Abs(medianMs/meanMs-1) < maxSkewOfEqual
+		if medianMs > 0 && meanMs > 0 && !isFromTiming {
 			r.outputLen.median = r.outputLen.mean * medianMs / meanMs
 		}
 	}
@@ -239,6 +243,14 @@ func parseServingBenchmark(v gjson.Result) benchmarkResult {
 	r.readRequests(v)
 	r.usesRandomTokens = r.hasRandomTokens(dataSetOf(v))
 	return r
+}
+
+// totalsShowEqualOutputs reports whether the requests divide the total of the output tokens exactly, and that is hardly
+// chance. Unequal lengths do so in one of n runs of n requests, so a short run needs the same of its prompts.
+func (r *benchmarkResult) totalsShowEqualOutputs() bool {
+	const manyRequests = 100
+	isWhole := func(l lengthStats) bool { return l.mean == math.Round(l.mean) }
+	return isWhole(r.outputLen) && (r.numCompleted >= manyRequests || isWhole(r.inputLen))
 }
 
 // dataSetOf names the data set of a serving benchmark. vllm bench sweep keeps the user's spelling of an argument.
