@@ -190,7 +190,7 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 
 	settings := capacity.Settings{
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
-		Pools: separatePools(&e), Workspace: d.aiterWorkspaceFraction(), Connector: d.poolRole != metrics.Aggregated,
+		Pools: d.separatePools(&e), Workspace: d.aiterWorkspaceFraction(), Connector: d.poolRole != metrics.Aggregated,
 		AdapterRanks: e.MaxLoRAs * slotRank(&e),
 	}
 	d.placeNgramTables(&settings)
