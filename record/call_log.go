@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/checksum"
 	"github.com/reprise-sim/reprise/internal/servers/streams"
@@ -34,6 +35,8 @@ type callLogHeader struct {
 	// TasksLeftOut counts the tasks whose calls are all left out. It is written even if it is 0, because its absence
 	// identifies the logs of older recorders, which dropped the time of a task's first and last attempts.
 	TasksLeftOut int `json:"tasks_left_out"`
+	// OnlyAzurePaths tells a playback that the agent needs no variable of OpenAI's clients.
+	OnlyAzurePaths bool `json:"only_azure_paths,omitempty"`
 }
 
 // CallRow is one line of the call log, which also lists calls left out of the trace. Times are ms
@@ -83,19 +86,21 @@ func writeCallLog(path string, j *journal.Journal, recording *graph.Recording, r
 	checksummer := checksum.Writer{Rows: len(recording.Calls)} // lets a reader detect that the log was cut or altered
 	loader := j.NewLoader()
 
+	hasOtherPath := func(c graph.Call) bool { return !c.AzurePath }
 	err = encoder.Encode(callLogHeader{
-		Schema:       "reprise.calls",
-		Version:      1,
-		Upstream:     start.Upstream,
-		Started:      start.Started,
-		Redacted:     start.Redacted,
-		Complete:     len(result.Incomplete) == 0,
-		Incomplete:   result.Incomplete,
-		LeftOut:      result.LeftOut,
-		Unrecorded:   recording.Unrecorded,
-		Notes:        result.Notes,
-		Rows:         checksummer.Rows,
-		TasksLeftOut: recording.TasksLeftOut,
+		Schema:         "reprise.calls",
+		Version:        1,
+		Upstream:       start.Upstream,
+		Started:        start.Started,
+		Redacted:       start.Redacted,
+		Complete:       len(result.Incomplete) == 0,
+		Incomplete:     result.Incomplete,
+		LeftOut:        result.LeftOut,
+		Unrecorded:     recording.Unrecorded,
+		Notes:          result.Notes,
+		Rows:           checksummer.Rows,
+		TasksLeftOut:   recording.TasksLeftOut,
+		OnlyAzurePaths: len(recording.Calls) > 0 && !slices.ContainsFunc(recording.Calls, hasOtherPath),
 	})
 	if err == nil {
 		_, err = out.Write(checksummer.Line(text.Bytes()))

@@ -5,6 +5,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
@@ -126,6 +127,7 @@ func (c *call) journalEntry() *journal.Call {
 	entry := &journal.Call{
 		Seq:       c.seq,
 		API:       string(c.api),
+		AzurePath: strings.HasPrefix(c.path, "/openai/"),
 		Who:       c.identity,
 		Retry:     c.attempt,
 		Model:     reply.Model,

@@ -109,22 +109,21 @@ func (s playSession) playUntilInterrupted(ctx context.Context) error {
 	return s.finish(serveUntil(ctx, s.listener, s.player))
 }
 
-// recordedServer returns the URL in the first line of a trace's call log, or "" if there is none.
-func recordedServer(tracePath string) string {
+// recordingOf reads the first line of a trace's call log, if there is one.
+func recordingOf(tracePath string) (recording agentenv.Recording) {
 	callLog, err := os.Open(tracePath + record.CallsSuffix)
 	if err != nil {
-		return ""
+		return recording
 	}
 	defer callLog.Close()
 
-	var header struct{ Upstream string }
-	_ = json.NewDecoder(callLog).Decode(&header) // the player has refused an invalid log
-	return header.Upstream
+	_ = json.NewDecoder(callLog).Decode(&recording) // the player has refused an invalid log
+	return recording
 }
 
 // playToAgent runs a command, and answers until it exits.
 func (s playSession) playToAgent(command []string, playerLog *heldOutput) error {
-	overrides := agentenv.Environment(os.Getenv).ForPlayer(localURL(s.listener), recordedServer(s.path))
+	overrides := agentenv.Environment(os.Getenv).ForPlayer(localURL(s.listener), recordingOf(s.path))
 	agent, err := newAgentProcess(command, overrides)
 	if err != nil {
 		return err

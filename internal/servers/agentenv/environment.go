@@ -118,7 +118,7 @@ func (env Environment) ForRecorder(recorder, upstream *url.URL, command []string
 	case len(takenNames) == 0 && (len(overrides) == 0 || (isChosen && mayServeOpenAIToo(overrides, upstream))):
 		overrides.addMissingURLs(openAI, recorder)
 		if overrides.redirects(azure) {
-			env.withholdFromAzureAgent(overrides, upstream)
+			env.withholdFromAzureAgent(overrides, upstream, false)
 		}
 	case len(overrides) > 0:
 	case !hasPlaceholder:
@@ -164,9 +164,14 @@ func (env Environment) redirectProvider(overrides Overrides, p provider, recorde
 	}
 }
 
-// ForPlayer returns the variables that send all calls of an agent to the player. recordedServer is the URL of the
-// server that was recorded, or "" if it is unknown.
-func (env Environment) ForPlayer(player *url.URL, recordedServer string) Overrides {
+// Recording is what the first line of a call log says of the agent's clients.
+type Recording struct {
+	Upstream       string `json:"upstream"`         // "" if it is unknown
+	OnlyAzurePaths bool   `json:"only_azure_paths"` // false in the logs of version 0.13.0 and earlier
+}
+
+// ForPlayer returns the variables that send all calls of an agent to the player.
+func (env Environment) ForPlayer(player *url.URL, recording Recording) Overrides {
 	overrides := Overrides{}
 	for _, p := range providers {
 		// Without a hosted API, an unset variable leads nowhere. Setting it could make the agent choose that provider.
@@ -183,7 +188,7 @@ func (env Environment) ForPlayer(player *url.URL, recordedServer string) Overrid
 		}
 	}
 
-	env.withholdFromAzureAgent(overrides, parseBaseURL(recordedServer))
+	env.withholdFromAzureAgent(overrides, parseBaseURL(recording.Upstream), !recording.OnlyAzurePaths)
 	env.addOwnAddress(overrides, player)
 	return overrides
 }
@@ -191,7 +196,8 @@ func (env Environment) ForPlayer(player *url.URL, recordedServer string) Overrid
 // withholdFromAzureAgent takes back the variables of OpenAI that the user has not set, if the agent uses only Azure.
 // Azure's clients take them for their base URL, and refuse an endpoint beside it: LangChain's AzureChatOpenAI does so
 // with OPENAI_API_BASE (langchain-openai 1.8), and AzureOpenAI for Node with OPENAI_BASE_URL (openai 6.49, azure.ts).
-func (env Environment) withholdFromAzureAgent(overrides Overrides, server *url.URL) {
+// needsPlaceholder is set if a client of OpenAI may have to start without a key, as in a playback.
+func (env Environment) withholdFromAzureAgent(overrides Overrides, server *url.URL, needsPlaceholder bool) {
 	if !env.usesOnlyAzure(server) {
 		return
 	}
@@ -202,7 +208,7 @@ func (env Environment) withholdFromAzureAgent(overrides Overrides, server *url.U
 	// Without a base URL, OpenAI's clients call the hosted API if they have any key. So the user's key keeps the base
 	// URL in place, and a placeholder goes with it.
 	openAIVariables := slices.Concat(openAI.urlVariables, openAI.keyVariables)
-	if len(env.setVariables(openAIVariables)) == 0 {
+	if len(env.setVariables(openAIVariables)) == 0 && !needsPlaceholder {
 		for _, name := range openAIVariables {
 			delete(overrides, name)
 		}

@@ -148,7 +148,7 @@ func TestTheVariablesNameTheUpstream(t *testing.T) {
 func TestAPlayerTakesEveryProvidersPlace(t *testing.T) {
 	env := environmentOf("OPENAI_BASE_URL=https://gateway/team/s/job/v1 ANTHROPIC_AUTH_TOKEN=mine")
 
-	overrides := env.ForPlayer(recorderURL, "")
+	overrides := env.ForPlayer(recorderURL, Recording{})
 
 	want := "OPENAI_BASE_URL=~/s/job/v1 OPENAI_API_BASE=~/v1 OPENAI_API_KEY=" + placeholderKey
 	expect.Equal(t, "overrides", overrides, parseAssignments(want+anthropicVariables+ownVariables))
@@ -158,7 +158,7 @@ func TestAPlayerRedirectsFurtherVariablesOnlyIfTheyAreSet(t *testing.T) {
 	env := environmentOf("AZURE_OPENAI_ENDPOINT=https://team.openai.azure.com HOSTED_VLLM_API_BASE=http://gpu/v1 " +
 		"OPENAI_API_KEY=mine ANTHROPIC_API_KEY=mine")
 
-	overrides := env.ForPlayer(recorderURL, "http://gpu")
+	overrides := env.ForPlayer(recorderURL, Recording{Upstream: "http://gpu"})
 
 	want := "AZURE_OPENAI_ENDPOINT=~ HOSTED_VLLM_API_BASE=~/v1 AZURE_OPENAI_API_KEY=" + placeholderKey
 	expect.Equal(t, "overrides", overrides, parseAssignments(want+openAIVariables+anthropicVariables+ownVariables))
@@ -178,10 +178,19 @@ func TestAPlayerOfAzureAddsNoVariableThatLangChainRefuses(t *testing.T) {
 		"a gateway, OpenAI's key": {recorded: "http://a", given: "AZURE_API_BASE=http://a OPENAI_API_KEY=key", isSet: true},
 		"a deployment, that key":  {recorded: "http://a/openai/deployments/m", given: "AZURE_API_BASE=http://a OPENAI_API_KEY=key"},
 	} {
-		overrides := environmentOf(c.given).ForPlayer(recorderURL, c.recorded)
+		overrides := environmentOf(c.given).ForPlayer(recorderURL, Recording{Upstream: c.recorded})
 
 		expect.Equal(t, name, overrides["OPENAI_API_BASE"] != "", c.isSet)
 	}
+}
+
+func TestAPlayerNeedsNoKeyForARecordingThatMayHaveCallsOfOpenAIsClient(t *testing.T) {
+	env := environmentOf("AZURE_OPENAI_ENDPOINT=https://gateway")
+
+	overrides := env.ForPlayer(recorderURL, Recording{Upstream: "https://gateway"})
+
+	expect.Equal(t, "the key", overrides["OPENAI_API_KEY"], placeholderKey)
+	expect.Equal(t, "the base URL", overrides["OPENAI_BASE_URL"], recorderURL.String()+"/v1")
 }
 
 func TestAPlayerOfAzureLeadsNoCallToOpenAI(t *testing.T) {
@@ -197,13 +206,13 @@ func TestAPlayerOfAzureLeadsNoCallToOpenAI(t *testing.T) {
 	} {
 		env := environmentOf(given + " ANTHROPIC_API_KEY=mine AZURE_OPENAI_ENDPOINT=" + resource)
 
-		overrides := env.ForPlayer(recorderURL, resource)
+		overrides := env.ForPlayer(recorderURL, Recording{Upstream: resource, OnlyAzurePaths: true})
 
 		expect.Equal(t, given, overrides, parseAssignments(azureVariables+c.want+anthropicVariables+ownVariables))
 		expect.Says(t, given, overrides.AzureConflict(), c.conflict)
 	}
 
-	expect.Equal(t, "without Azure", environmentOf("").ForPlayer(recorderURL, "").AzureConflict(), "")
+	expect.Equal(t, "without Azure", environmentOf("").ForPlayer(recorderURL, Recording{}).AzureConflict(), "")
 }
 
 func TestBothSpellingsOfNoProxyExemptTheRecorder(t *testing.T) {
@@ -212,7 +221,7 @@ func TestBothSpellingsOfNoProxyExemptTheRecorder(t *testing.T) {
 		"no_proxy=127.0.0.1":         "127.0.0.1",
 		"NO_PROXY=* no_proxy=a":      "*",
 	} {
-		overrides := environmentOf(given).ForPlayer(recorderURL, "")
+		overrides := environmentOf(given).ForPlayer(recorderURL, Recording{})
 
 		expect.Equal(t, given, overrides["NO_PROXY"], want)
 		expect.Equal(t, given, overrides["no_proxy"], want)

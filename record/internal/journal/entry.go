@@ -95,34 +95,35 @@ type PendingLookup struct {
 
 // Call is a finished call. Times are ms from the start of the recording; unreported counts are -1.
 type Call struct {
-	Seq      int64           `json:"seq"`
-	API      string          `json:"api"`
-	Who      Identity        `json:"who"`
-	Model    string          `json:"model,omitempty"`
-	Stream   bool            `json:"stream,omitempty"`
-	StartMs  float64         `json:"start_ms"`           // the request was forwarded
-	FirstMs  *float64        `json:"first_ms,omitempty"` // the first content arrived
-	EndMs    float64         `json:"end_ms"`             // the last byte arrived
-	Status   int             `json:"status,omitempty"`   // HTTP status
-	Outcome  string          `json:"outcome"`
-	Reason   string          `json:"reason,omitempty"` // failure code
-	Error    string          `json:"error,omitempty"`  // server's message; omitted if redacted
-	Response string          `json:"response,omitempty"`
-	Choices  int             `json:"choices,omitempty"` // the request's n, if not 1
-	Batched  bool            `json:"batched,omitempty"` // several prompts in one request
-	Body     uint64          `json:"body,omitempty"`    // request digest, to detect retries
-	Retry    int32           `json:"retry,omitempty"`   // client's attempt number, from 0
-	Finish   string          `json:"finish,omitempty"`
-	Input    int32           `json:"input"`  // prompt tokens
-	Output   int32           `json:"output"` // output tokens
-	Cached   int32           `json:"cached"` // cached prompt tokens
-	IDs      *IDs            `json:"ids,omitempty"`
-	Talk     *ChatHistory    `json:"talk,omitempty"`
-	ChunkMs  []float64       `json:"chunk_ms,omitempty"`  // arrival time of each chunk with content
-	ChunkIDs []int32         `json:"chunk_ids,omitempty"` // id count of each chunk, if known
-	Sampling json.RawMessage `json:"sampling,omitempty"`
-	Metrics  json.RawMessage `json:"metrics,omitempty"` // as reported by the server
-	Experts  *Experts        `json:"experts,omitempty"`
+	Seq       int64           `json:"seq"`
+	API       string          `json:"api"`
+	Who       Identity        `json:"who"`
+	Model     string          `json:"model,omitempty"`
+	Stream    bool            `json:"stream,omitempty"`
+	StartMs   float64         `json:"start_ms"`           // the request was forwarded
+	FirstMs   *float64        `json:"first_ms,omitempty"` // the first content arrived
+	EndMs     float64         `json:"end_ms"`             // the last byte arrived
+	Status    int             `json:"status,omitempty"`   // HTTP status
+	Outcome   string          `json:"outcome"`
+	Reason    string          `json:"reason,omitempty"` // failure code
+	Error     string          `json:"error,omitempty"`  // server's message; omitted if redacted
+	Response  string          `json:"response,omitempty"`
+	Choices   int             `json:"choices,omitempty"`    // the request's n, if not 1
+	Batched   bool            `json:"batched,omitempty"`    // several prompts in one request
+	AzurePath bool            `json:"azure_path,omitempty"` // it begins with /openai/, as in the calls of Azure's clients
+	Body      uint64          `json:"body,omitempty"`       // request digest, to detect retries
+	Retry     int32           `json:"retry,omitempty"`      // client's attempt number, from 0
+	Finish    string          `json:"finish,omitempty"`
+	Input     int32           `json:"input"`  // prompt tokens
+	Output    int32           `json:"output"` // output tokens
+	Cached    int32           `json:"cached"` // cached prompt tokens
+	IDs       *IDs            `json:"ids,omitempty"`
+	Talk      *ChatHistory    `json:"talk,omitempty"`
+	ChunkMs   []float64       `json:"chunk_ms,omitempty"`  // arrival time of each chunk with content
+	ChunkIDs  []int32         `json:"chunk_ids,omitempty"` // id count of each chunk, if known
+	Sampling  json.RawMessage `json:"sampling,omitempty"`
+	Metrics   json.RawMessage `json:"metrics,omitempty"` // as reported by the server
+	Experts   *Experts        `json:"experts,omitempty"`
 	// SamplingVersion says which sampling parameters the recorder kept: see wire.SamplingVersion.
 	SamplingVersion int `json:"sampling_version,omitempty"`
 	// Hidden counts the output tokens of reasoning that the response withheld or only summarized.
