@@ -56,10 +56,13 @@ var (
 
 	// keyVariable leaves out short values, such as the placeholder in API_KEY=KEY.
 	keyVariable = regexp.MustCompile(`\b[A-Z_]*(?:TOKEN|API_KEY|PASSWORD|SECRET)=[^\s"'$]{7}` + restPattern)
+	// headersVariable matches a variable whose value is a header, such as "Authorization: Bearer KEY".
+	headersVariable = regexp.MustCompile(`\b[A-Z_]*_HEADERS=[\w-]+: ?(?:(?:Bearer|Basic) )?` + restPattern)
 )
 
 // HideKeys applies [URL] to each URL in a message, and hides the values of variables such as HF_TOKEN.
 func HideKeys(message string) string {
 	message = urlInText.ReplaceAllStringFunc(message, URL)
+	message = headersVariable.ReplaceAllStringFunc(message, Header)
 	return keyVariable.ReplaceAllStringFunc(message, Header)
 }

@@ -26,11 +26,12 @@ func TestNoURLShowsAKey(t *testing.T) {
 
 func TestMistypedURLsAndVariablesShowNoKey(t *testing.T) {
 	for message, want := range map[string]string{
-		"only u:KEY@127.0.0.1:80 was given":      "only ***@127.0.0.1:80 was given",
-		`"u:K@EY@example.com/v1?k=KEY".`:         `"***@example.com/v1?***".`,
-		"'localhost/v1?api-key=KEY' OTHER":       "'localhost/v1?***' OTHER",
-		"only http://u:a KEY@h was given":        "only http://***@h was given",
-		"HF_TOKEN=hf_0123456789 does not exist.": "HF_TOKEN=*** does not exist.",
+		"only u:KEY@127.0.0.1:80 was given":           "only ***@127.0.0.1:80 was given",
+		`"u:K@EY@example.com/v1?k=KEY".`:              `"***@example.com/v1?***".`,
+		"'localhost/v1?api-key=KEY' OTHER":            "'localhost/v1?***' OTHER",
+		"only http://u:a KEY@h was given":             "only http://***@h was given",
+		"HF_TOKEN=hf_0123456789 does not exist.":      "HF_TOKEN=*** does not exist.",
+		"A_HEADERS=Authorization: Bearer KEY is gone": "A_HEADERS=*** is gone",
 	} {
 		if got := HideKeys(message); got != want || HideKeys(got) != got {
 			t.Errorf("%s: %s, then %s; want %s", message, got, HideKeys(got), want)
