@@ -87,7 +87,7 @@ func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string
 	if in.lifecycle.hasScaler() {
 		in.scalingMeter.recordEnd(in.lifecycle.pool, row, in.runsOtherRequests(rowID))
 	}
-	in.endedRequests = append(in.endedRequests, Ended{rowID, status, row.OutputTokens, atMs})
+	in.endedRequests = append(in.endedRequests, endedReport(rowID, row, status, atMs))
 }
 
 // queueNotice queues a notice for the placement, provided that the placement has declared the given need.

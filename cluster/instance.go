@@ -68,6 +68,18 @@ type Ended struct {
 	Status       metrics.Status
 	OutputTokens int32
 	AtMs         float64
+	// OverflowsContext is set if the request was rejected as longer than the context.
+	OverflowsContext bool
+}
+
+// endedReport reports the end of a row. The ledger may hand the row out before the client hears of that.
+func endedReport(rowID int32, row *metrics.Row, status metrics.Status, atMs float64) Ended {
+	ended := Ended{Row: rowID, Status: status, OutputTokens: row.OutputTokens, AtMs: atMs}
+	if status == metrics.Rejected {
+		reason, _ := metrics.Code(row.Reason)
+		ended.OverflowsContext = reason == metrics.MaxModelLen
+	}
+	return ended
 }
 
 // Equipment holds the components and settings of an instance.

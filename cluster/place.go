@@ -92,7 +92,7 @@ func (c *Cluster) dispatch(choice routing.Choice, r *routing.Request, e *engine.
 func (c *Cluster) endRequest(rowID int32, status metrics.Status, reason string, nowMs float64) {
 	row := c.ledger.Row(rowID)
 	row.End(status, reason, nowMs, nil, nil, false)
-	c.endedRequests = append(c.endedRequests, Ended{rowID, status, row.OutputTokens, nowMs})
+	c.endedRequests = append(c.endedRequests, endedReport(rowID, row, status, nowMs))
 }
 
 // deliverNotices passes the notices of instance i to the placement, and dispatches the requests that the placement
