@@ -51,12 +51,19 @@ func (c *comparison) chooseMethod(obstacle string) {
 	}
 
 	c.noteKernelChanges()
-	if c.changesSection("metrics.") {
+	if c.changesSection("metrics.") || c.someRunsLackWarmUp() {
 		c.NoVerdict = "the sides have different warm-ups or windows"
 	}
 	if c.Method == Stretches && c.NoVerdict == "" {
 		c.bootstrap = stats.NewBootstrap(resampleSeed)
 	}
+}
+
+// someRunsLackWarmUp reports whether only some runs have a warm-up, as when a limit has ended the faster ones in it.
+func (c *comparison) someRunsLackWarmUp() bool {
+	hasNone := func(r *comparedRun) bool { return r.Figure(summarykey.LoadWarmUpS) == 0 }
+	hasOne := func(r *comparedRun) bool { return r.Figure(summarykey.LoadWarmUpS) > 0 }
+	return slices.ContainsFunc(c.allRuns, hasNone) && slices.ContainsFunc(c.allRuns, hasOne)
 }
 
 // mixesCorrectionTerms reports whether pools have the same fitted correction, but only some of them have its

@@ -30,6 +30,7 @@ const (
 	Load                 = "load"
 	LoadAssumed          = "load.assumed"
 	LoadScenario         = "load.scenario"
+	LoadWarmUpS          = "load.warm_up_s"
 	LoadTaskS            = "load.task_s"
 	Saturated            = "saturated.state"
 	Tasks                = "tasks"

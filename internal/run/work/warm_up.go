@@ -6,7 +6,7 @@ import "github.com/reprise-sim/reprise/metrics"
 // otherwise nil. That limit keeps a quarter for the warm-up, as a duration does.
 func (p *Prepared) warmUpWithinTimeLimit() *metrics.WarmUp {
 	limitMs := p.spec.Limits.MaxSimTimeMs
-	if limitMs == nil || *limitMs > warmUpMs(p.Window) {
+	if limitMs == nil || warmUpMs(p.Window) == 0 || *limitMs > warmUpMs(p.Window) {
 		return nil
 	}
 	return &metrics.WarmUp{Seconds: new(*limitMs / 1000 / 4)}
