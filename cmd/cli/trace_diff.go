@@ -19,8 +19,8 @@ func newTraceDiff() *cobra.Command {
 		Use:   "diff A B",
 		Short: "Show how two traces differ",
 		Long: `Show how two traces of any formats differ: their headers, the tasks that only one has, and
-the first node and field that differ in each other task. The expert ids and the call logs
-beside the traces are compared too. The exit status is 0 either way.`,
+the first node and field that differ in each other task, with times last. The expert ids and
+the call logs beside the traces are compared too. The exit status is 0 either way.`,
 		Example: `  reprise trace slice examples/mooncake.jsonl.gz --offset 2 --out rest.jsonl
   reprise trace diff examples/mooncake.jsonl.gz rest.jsonl`,
 		Args: cobra.ExactArgs(2),

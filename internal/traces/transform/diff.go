@@ -145,11 +145,14 @@ func (c *comparer) firstChange(a, b *trace.Task) (*Change, error) {
 	nextNumber := max(c.printerA.nextNumber, c.printerB.nextNumber)
 	c.printerA.nextNumber, c.printerB.nextNumber = nextNumber, nextNumber
 
-	change := firstNodeChange(a.ID, c.printerA.lines(a), c.printerB.lines(b))
-	if err := errors.Join(c.printerA.err, c.printerB.err); change != nil || err != nil {
-		return change, err
+	ofWork, ofTime := firstNodeChanges(a.ID, c.printerA.lines(a), c.printerB.lines(b))
+	if err := errors.Join(c.printerA.err, c.printerB.err); ofWork != nil || err != nil {
+		return ofWork, err
 	}
-	return firstExpertChange(b, c.expertsA, c.expertsB)
+
+	// The times of two recordings always differ, and would hide any other change.
+	ofExperts, err := firstExpertChange(b, c.expertsA, c.expertsB)
+	return cmp.Or(ofExperts, ofTime), err
 }
 
 // headerChanges compares two headers, ignoring Source.
@@ -160,7 +163,8 @@ func headerChanges(a, b trace.Header) []Change {
 	return append([]Change{}, diffJSON("", before, after)...)
 }
 
-func firstNodeChange(task string, a, b []string) *Change {
+// firstNodeChanges returns the first change of a task's work, and the first of a time before that. Either may be nil.
+func firstNodeChanges(task string, a, b []string) (ofWork, ofTime *Change) {
 	for i := range min(len(a), len(b)) { // the last line of each is empty
 		x, y := gjson.Parse(a[i]), gjson.Parse(b[i])
 		node := cmp.Or(x.Get("id").Str, y.Get("id").Str)
@@ -168,12 +172,16 @@ func firstNodeChange(task string, a, b []string) *Change {
 		if x.Exists() != y.Exists() {
 			changes = []Change{{Field: "nodes", A: strconv.Itoa(len(a) - 1), B: strconv.Itoa(len(b) - 1)}}
 		}
-		if len(changes) > 0 {
-			changes[0].Task, changes[0].Node = task, node
-			return &changes[0]
+
+		for _, change := range changes {
+			change.Task, change.Node = task, node
+			if !strings.HasSuffix(change.Field, "_ms") {
+				return &change, ofTime
+			}
+			ofTime = cmp.Or(ofTime, &change)
 		}
 	}
-	return nil
+	return nil, ofTime
 }
 
 // diffJSON lists the fields in which two JSON values differ.

@@ -136,7 +136,10 @@ func TestADiffSaysWhereCompanionsAndOrdersDiffer(t *testing.T) {
 	for want, change := range map[string]func(s *storedTrace){
 		"a expert ids at position 2, layer 1: [7 8] -> [7 9]":     func(s *storedTrace) { s.expertsByKey["a"][7] = 9 },
 		"a expert ids: 2 positions of 2 layers, top 2 -> nothing": func(s *storedTrace) { s.expertsByKey = nil },
-		"unused table spare: expert ids: 1 position of":           func(s *storedTrace) { delete(s.expertsByKey, "spare") },
+		`b result: "r1" -> "r2"`: func(s *storedTrace) { // an earlier time differs too
+			s.rows = strings.NewReplacer(`"first_token_ms":3`, `"first_token_ms":4`, `"result":"r1"`, `"result":"r2"`).Replace(s.rows)
+		},
+		"unused table spare: expert ids: 1 position of": func(s *storedTrace) { delete(s.expertsByKey, "spare") },
 
 		"call log: *trace.jsonl.calls.jsonl -> nothing": func(s *storedTrace) { s.callLog = "" },
 		`call log, line 3: nothing -> {"seq":2}`:        func(s *storedTrace) { s.callLog += `{"seq":2}` },
