@@ -52,8 +52,11 @@ func (f *explainFlags) metricsFlag() string {
 }
 
 // checkNoMetricsFlags is for an input that is not the metrics of servers.
-func (f *explainFlags) checkNoMetricsFlags() error {
+func (f *explainFlags) checkNoMetricsFlags(input string) error {
 	if flag := f.metricsFlag(); flag != "" {
+		if _, err := os.Stat(input); err != nil { // it may be meant as metrics
+			return err
+		}
 		return usererr.New("in explain, %s applies only to the metrics of servers", flag).
 			Remedy("Remove it. For a run, give --fail-on to simulate or replay, and --html to report.")
 	}

@@ -29,7 +29,7 @@ func OfSavedPage(name string, totals *traffic.Totals) (*Health, error) {
 
 	format := func(value *float64, format func(float64) string) string {
 		if value == nil {
-			return "not on the page"
+			return "unknown"
 		}
 		return format(*value)
 	}
@@ -41,7 +41,9 @@ func OfSavedPage(name string, totals *traffic.Totals) (*Health, error) {
 
 	table := &h.sourceTable
 	table.AddText("server", engineTerms[totals.Engine].name)
-	table.AddText("finished", human.Counted(totals.Requests, "request"))
+	if totals.Requests > 0 {
+		table.AddText("finished", human.Counted(totals.Requests, "request"))
+	}
 	table.AddText("mean input", format(totals.InputTokens, tokens))
 	table.AddText("mean output", format(totals.OutputTokens, tokens))
 	table.AddText("mean TTFT", format(totals.TTFTMs, human.Duration))

@@ -38,7 +38,7 @@ const (
 	roleVerifications // forward passes of a request that verified drafts
 	roleTTFTSum
 	roleTTFTCount // of SGLang; vLLM's is roleBegun
-	roleEnded     // requests by the reason of their end
+	roleEnded     // requests that have ended; vLLM gives the reason
 	roleAborted
 	roleRetracted  // SGLang's preemptions
 	roleCacheUsage // the used fraction of a rank's KV cache
@@ -143,6 +143,7 @@ var roleByName = map[string]metricRole{
 
 	"vllm:time_to_first_token_seconds_sum":     roleTTFTSum,
 	"vllm:request_success_total":               roleEnded,
+	"sglang:e2e_request_latency_seconds_count": roleEnded,
 	"sglang:time_to_first_token_seconds_sum":   roleTTFTSum,
 	"sglang:time_to_first_token_seconds_count": roleTTFTCount,
 	"sglang:num_aborted_requests_total":        roleAborted,

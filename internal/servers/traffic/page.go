@@ -155,11 +155,13 @@ func totalsOfPage(r io.Reader, selection Selection) (*Totals, error) {
 	per := func(numerator, denominator metricRole) float64 {
 		return frommetrics.Ratio(sums[numerator], sums[denominator])
 	}
+	numFinished := page.numFinished()
+	perFinished := func(role metricRole) float64 { return frommetrics.Ratio(sums[role], numFinished) }
 	totals := &Totals{
 		Engine:       enginelog.VLLM,
-		Requests:     int(cmp.Or(sums[roleFinished], sums[roleEnded])),
-		InputTokens:  meanOrNil(1, per(rolePromptSum, roleFinished), per(roleAllPrompts, roleBegun)),
-		OutputTokens: meanOrNil(1, per(roleOutputSum, roleFinished), per(roleAllOutputs, roleBegun)),
+		Requests:     int(numFinished),
+		InputTokens:  meanOrNil(1, perFinished(rolePromptSum), per(roleAllPrompts, roleBegun)),
+		OutputTokens: meanOrNil(1, perFinished(roleOutputSum), per(roleAllOutputs, roleBegun)),
 		TTFTMs:       meanOrNil(1000, per(roleTTFTSum, roleBegun), per(roleTTFTSum, roleTTFTCount)),
 		Preemptions:  cmp.Or(page.sumOrNil(rolePreempted), page.sumOrNil(roleRetracted)),
 		Aborted:      page.numAborted(),
@@ -175,7 +177,11 @@ func totalsOfPage(r io.Reader, selection Selection) (*Totals, error) {
 		totals.Engine = enginelog.SGLang
 		counts = sglangDecodeCounts(corrected)
 	} else if !page.has[roleAllOutputs] || !page.has[roleBegun] {
-		counts.LaterTokens = counts.Verifications
+		// A verification of drafts yields several tokens. The finished requests lack the tokens of the open ones.
+		counts.LaterTokens = max(counts.Verifications, sums[roleOutputSum]-numFinished)
+		if !page.has[roleOutputSum] && sums[roleDrafts] > 0 {
+			counts.LaterTokens = 0
+		}
 	}
 	totals.TPOTMs = meanOrNil(1000, frommetrics.Ratio(counts.DecodeSeconds, counts.LaterTokens))
 
@@ -196,9 +202,10 @@ func (p *pageSums) numAborted() *float64 {
 
 	// A preempted request counts as waiting, although it has had its first token.
 	numOpen := p.sums[roleRunning] + min(p.sums[roleWaiting], p.sums[rolePreempted])
-	numFinished := cmp.Or(p.sums[roleFinished], p.sums[roleEnded])
-	return new(p.sums[roleAborted] + max(0, p.sums[roleBegun]-numFinished-numOpen))
+	return new(p.sums[roleAborted] + max(0, p.sums[roleBegun]-p.numFinished()-numOpen))
 }
+
+func (p *pageSums) numFinished() float64 { return cmp.Or(p.sums[roleFinished], p.sums[roleEnded]) }
 
 // singlePageError returns the error for one page of /metrics in place of traffic, with the means since its server
 // started.

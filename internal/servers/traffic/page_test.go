@@ -54,6 +54,16 @@ sglang:num_queue_reqs 2`
 		"spaces at the end": {page: strings.ReplaceAll(vllmPage, "\n", " \r\n"), want: vllmTotals},
 		"indented":          {page: "    " + strings.ReplaceAll(vllmPage, "\n", "\n    "), want: vllmTotals},
 		"in a code fence":   {page: "```text\n$ curl -s localhost:8000/metrics\n" + vllmPage + "```\n", want: vllmTotals},
+		"an older SGLang": {
+			page: strings.Replace(sglangPage, "num_requests_total", "e2e_request_latency_seconds_count", 1),
+			want: strings.Replace(vllmTotals, "vllm", "sglang", 1),
+		},
+		// 3.8 s in 50 verifications gave the 190 later tokens of the finished requests.
+		"drafts, and no counter of all tokens": {
+			page: strings.NewReplacer(`generation_tokens_total{model_name="chat"} 264`, `inter_token_latency_seconds_count{model_name="chat"} 50`,
+				`latency_seconds_sum{model_name="chat"} 5.0`, `latency_seconds_sum{model_name="chat"} 3.8`).Replace(vllmPage),
+			want: vllmTotals,
+		},
 		"repeated lookups":  {page: repeated, want: strings.Replace(vllmTotals, "0.25", "null", 1)},
 		"the exact counter": {page: repeated + "vllm:prompt_tokens_cached_total 700", want: strings.Replace(vllmTotals, "0.25", "0.5", 1)},
 	} {
