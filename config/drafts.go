@@ -146,9 +146,13 @@ func (c *Config) draftFindings(pools []*pool) (findings metrics.Findings) {
 		return p.Engine.Speculative == nil && p.isSet(tunable.AcceptanceLength) && !p.isSet(tunable.DraftTokens)
 	}
 	if !slices.ContainsFunc(pools, func(p *pool) bool { return !isUnused(p) }) {
+		choice := "--also mtp"
+		if method := writtenValueOf[string](c, pools[0], tunable.DraftMethod); method != "" && method != tunable.MTP.Name {
+			choice = "--also drafts=1..5"
+		}
 		findings.Add("no_effect", "%s has no effect, because speculative decoding is off: %s.",
 			c.nameOf(tunable.AcceptanceLength),
-			advice.On(tunable.DraftTokens, "add --drafts N, or let recommend choose the number with --also mtp"))
+			advice.On(tunable.DraftTokens, "add --drafts N, or let recommend choose the number with %s", choice))
 	}
 
 	for _, p := range pools {

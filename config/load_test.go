@@ -122,6 +122,7 @@ func TestResolvedConfigurationsReadBack(t *testing.T) {
 // requirements maps a key prefix to the settings that its keys require.
 var requirements = map[string]string{
 	"engine.aisimulate.":              "engine.rules=aisimulate",
+	"engine.speculative.method":       "engine.speculative.num_speculative_tokens=1",
 	"engine.trtllm.":                  "engine.backend=trtllm",
 	"engine.sglang.":                  "engine.backend=sglang",
 	"engine.sglang.retraction_policy": "engine.sglang.enable_priority_scheduling=true",

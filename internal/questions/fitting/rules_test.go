@@ -356,7 +356,7 @@ func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
 		{vllm(`"data_parallel_size": 7`), "--instances 7, but the configuration has 3"},
 		{reported(`{"prefill": [{}], "decode": [{}]}`), "prefill and decode workers"},
 		{vllm(`"model": "qwen3-32b"`), "--model qwen3-32b"},
-		{measurement.Load{Drafts: measurement.Drafts{Tokens: 3}}, "num_speculative_tokens 3"},
+		{measurement.Load{Drafts: measurement.Drafts{Tokens: 3}}, "--drafts 3"},
 	} {
 		var findings metrics.Findings
 		s.compareServer(&c.load, &findings)
