@@ -42,7 +42,7 @@ var settingsWithUnprobedKeys = []string{
 		" cluster.scaling.hpa.behavior.scale_down.policies=[{type:Percent,value:50,period_seconds:5}]",
 	"trace.path=testdata/accepted.jsonl engine.speculative.method=mtp engine.speculative.num_speculative_tokens=1 engine.speculative.acceptance=recorded" +
 		" engine.speculative.fallback_acceptance=[0.3]",
-	"engine.speculative.method=eagle engine.speculative.num_speculative_tokens=2 engine.speculative.acceptance_length=1.7",
+	agents + " engine.speculative.method=eagle engine.speculative.num_speculative_tokens=2 engine.speculative.acceptance_length=1.7",
 	agents + " latency.model=table latency.path=../examples/recorded/profile latency.outside=clamp" +
 		" latency.gpu=rtx-4090 latency.model_name=llama-3.1-8b engine.max_model_len=9000",
 	agents + " latency.gpu=b200-sxm latency.model_name=qwen3-30b-a3b latency.moe_backend=triton",

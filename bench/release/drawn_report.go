@@ -58,7 +58,7 @@ func printLostFields(w io.Writer, cases []triedCase) (numFields int) {
 func printCoverage(w io.Writer, cases []triedCase, numKinds int) error {
 	countsByGroup := map[string]int{}
 	unseenFlags := maps.Clone(samplesByFlag)
-	numCompared, numChanged, numRedrawn := 0, 0, 0
+	var numCompared, numChanged, numRedrawn int
 	for _, c := range cases {
 		numRedrawn += c.numRedrawn
 		if !c.isCompared {

@@ -232,7 +232,7 @@ var samplesByFlag = map[string]flagSample{
 
 	// Verdicts and output.
 	"attain":          {withSLO, []string{"90%"}},
-	"fail-on":         {withSLO, []string{"slo", "slo", "'slo,rejected>0,failed>0'", "overload"}},
+	"fail-on":         {withSLO, []string{"slo", "slo", "'slo,rejected>0,failed>0'", "slo,overload"}},
 	"timeline-window": {"", []string{"10s..20s"}},
 	"json":            {"", noValue},
 	"quiet":           {withSimulation, noValue},
