@@ -60,6 +60,7 @@ var samples = map[string]string{
 	"max-cpu-loras": "9" + lora, "max-loaded-loras": "9" + lora, "lora-target-modules": "q_proj" + lora,
 	"enable-lora-overlap-loading": "true" + lora, "lora-drain-wait-threshold": "2" + lora,
 	"device-lora-eviction-policy": "fifo" + lora, "lora-paths": "a=b",
+	"vllm engram-config": `{"cpu_offload":false} tensor-parallel-size=4`, "sglang engram-config": `{"placement":"cpu"}`,
 	"mamba-ssm-cache-dtype": "bfloat16", "mamba-ssm-dtype": "bfloat16",
 	"mamba-radix-cache-strategy": "no_buffer", "mamba-track-interval": "512", "chunked-prefill-size": "2048", "max-prefill-tokens": "32768",
 	"retraction-policy": "priority" + priorities, "schedule-low-priority-values-first": "true" + priorities, "default-priority-value": "2" + priorities,
@@ -93,6 +94,9 @@ const checkpoint = "Qwen/Qwen3-30B-A3B"
 func checkpointFor(flags string) string {
 	if strings.Contains(flags, "mamba-ssm") {
 		return "Qwen/Qwen3.5-9B"
+	}
+	if strings.Contains(flags, `"cpu_offload"`) {
+		return "Qwen/Qwen3.8-Flash-Next-FP8"
 	}
 	if strings.Contains(flags, "lora") {
 		return "Qwen/Qwen3-8B"
