@@ -49,7 +49,7 @@ func (s *service) loadOf(pod *frommetrics.Pod, part *frommetrics.Stretch) *fromm
 	load := s.decoding.WithMeansOf(*part)
 	load.Servers = 1
 	load.RanksPerServer = float64(pod.Ranks)
-	load.Running = 1 + (load.Running-1)*frommetrics.Ratio(part.DecodingFraction(), s.decodingFraction)
+	load.Running = 1 + float64((load.Running-1)*frommetrics.Ratio(part.DecodingFraction(), s.decodingFraction))
 	return load
 }
 
@@ -89,7 +89,7 @@ func (s *service) predict(timer *passtime.Timer, pod *frommetrics.Pod, part *fro
 	}
 
 	computed := max(1, load.PromptTokens-load.CachedTokens)
-	prefix := load.CachedTokens + max(0, computed-passtime.UsualChunkTokens)/2
+	prefix := load.CachedTokens + float64(max(0, computed-passtime.UsualChunkTokens)/2)
 	prefillMs := passtime.PrefillMs(running-1, computed/max(2, load.OutputTokens), timer.PromptTokenMs(computed, prefix))
 
 	predictedMs := decodeMs + prefillMs

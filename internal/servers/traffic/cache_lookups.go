@@ -29,7 +29,7 @@ func (c *lookupCorrector) correct(increases *roleCounts, now *roleCounts, isCoun
 	if isCounted[roleCached] && hasCache {
 		externalFraction := frommetrics.Ratio(now[roleExternalHits], now[roleHits]+now[roleExternalHits])
 		increases[roleQueried] = promptTokens
-		increases[roleExternalHits] = increases[roleCached] * externalFraction
+		increases[roleExternalHits] = float64(increases[roleCached] * externalFraction)
 		increases[roleHits] = increases[roleCached] - increases[roleExternalHits]
 		return
 	}
