@@ -19,31 +19,42 @@ const (
 
 // NgramTables returns where the command puts the n-gram tables of its model.
 func (c *Command) NgramTables() deploy.NgramPlacement {
-	field := func(name string) string { return c.flagValues[engramFlag+"."+name] }
 	switch c.syntax {
 	case vllm:
-		staysOnGPUs := isOff(field("cpu_offload"))
-		switch {
-		case isOn(field("disk_offload")):
-			return deploy.NgramsInFile
-		case staysOnGPUs && isOn(field("embedding_across_dp")):
-			return deploy.NgramsAcrossDP
-		case staysOnGPUs:
-			return deploy.NgramsOnGPUs
-		}
+		return c.ngramTablesVLLM()
 	case sglang:
-		switch {
-		case field("placement") == "gpu", c.flagValues[pleOffloadFlag] == "false":
-			return deploy.NgramsOnGPUs
-		case c.flagValues[pleBackendFlag] == "file":
-			return deploy.NgramsInFile
-		case field("placement") == "cpu", c.flagValues[pleOffloadFlag] == "true",
-			isOn(c.Variables()[engramHostVariable].Text()):
-			return deploy.NgramsOnHost
-		}
+		return c.ngramTablesSGLang()
 	}
 	return ""
 }
+
+func (c *Command) ngramTablesVLLM() deploy.NgramPlacement {
+	staysOnGPUs := isOff(c.engramField("cpu_offload"))
+	switch {
+	case isOn(c.engramField("disk_offload")):
+		return deploy.NgramsInFile
+	case staysOnGPUs && isOn(c.engramField("embedding_across_dp")):
+		return deploy.NgramsAcrossDP
+	case staysOnGPUs:
+		return deploy.NgramsOnGPUs
+	}
+	return ""
+}
+
+func (c *Command) ngramTablesSGLang() deploy.NgramPlacement {
+	switch {
+	case c.engramField("placement") == "gpu", c.flagValues[pleOffloadFlag] == "false":
+		return deploy.NgramsOnGPUs
+	case c.flagValues[pleBackendFlag] == "file":
+		return deploy.NgramsInFile
+	case c.engramField("placement") == "cpu", c.flagValues[pleOffloadFlag] == "true",
+		isOn(c.Variables()[engramHostVariable].Text()):
+		return deploy.NgramsOnHost
+	}
+	return ""
+}
+
+func (c *Command) engramField(name string) string { return c.flagValues[engramFlag+"."+name] }
 
 func isOn(value string) bool  { return value == "1" || strings.EqualFold(value, "true") }
 func isOff(value string) bool { return value == "0" || strings.EqualFold(value, "false") }
