@@ -23,7 +23,9 @@ CODE_OR_ITEM = re.compile(CODE_BLOCK + r"|(?m:^(?P<item>\d\. .*\n(?:\n*   .*\n)+
 HEADING_OR_ROW = re.compile(r"(?m)^## (?P<heading>.*)|^\| \[(?P<title>[^]]+)\]\((?P<target>[^)]+)\)")
 FINDING = re.compile(r"(?m)^- (?P<codes>`.*?`) \((?P<weight>\w+)\): (?P<meaning>.*)")
 TERM = re.compile(r"(?m)^\| (?P<term>.*?) \| (?P<meaning>.*) \|$")
-TERMS_HEADER = "| word | meaning |\n|---|---|\n"
+KEY_SECTION = re.compile(r"(?ms)^## `(?P<name>.*?)`$.*?(?=^## |\Z)")
+KEY = re.compile(r"(?m)^\| `(?P<key>.*?) \|(?: (?P<default>.*?) \|)? (?P<meaning>.*) \|$")
+TABLE_HEADER = re.compile(r"(?m)^\|.*\n\|---.*\n")
 NOT_SEARCHED = "---\nsearch:\n  exclude: true\n---\n"
 
 
@@ -48,12 +50,24 @@ def from_github_markdown(text: str) -> str:
     return re.sub(r"(?m)^\|.*", unescape_bars, text)
 
 
+def with_key_headings(section: re.Match[str]) -> str:
+    """Names each key in full, since a short name could take the anchor of a later section."""
+
+    def entry(row: re.Match[str]) -> str:
+        default = f"\n\nDefault: {row['default']}" if row["default"] else ""
+        return f"#### `{section['name']}.{row['key']}\n\n{row['meaning']}{default}\n"
+
+    return KEY.sub(entry, TABLE_HEADER.sub("", section[0]))
+
+
 def with_entry_headings(text: str, source: Path) -> str:
-    """Gives each finding and each term a heading. The search finds whole sections, and prefers a match in a heading."""
+    """Gives each finding, term and key a heading. The search finds whole sections, and prefers a match in a heading."""
     if source == INDEX.with_name("findings.md"):
         return FINDING.sub(r"#### \g<codes>\n\n(\g<weight>) \g<meaning>\n", text)
     if source == INDEX.with_name("concepts.md"):
-        return TERM.sub(r"#### \g<term>\n\n\g<meaning>\n", text.replace(TERMS_HEADER, ""))
+        return TERM.sub(r"#### \g<term>\n\n\g<meaning>\n", TABLE_HEADER.sub("", text))
+    if source == INDEX.with_name("configuration.md"):
+        return KEY_SECTION.sub(with_key_headings, text)
     return text
 
 
