@@ -206,13 +206,14 @@ func OfSetup(file string) Result {
 	return Result{Dir: file}
 }
 
-// RemedyForOneRun tells the user how to get a single run out of a finished study.
+// RemedyForOneRun tells the user how to get a single run out of a finished study. It names a recommendation's folder
+// and not its setup, because only the folder stands for [LongerRunFile].
 func (r Result) RemedyForOneRun() string {
 	switch {
 	case r.Has(ReplaysFile):
 		return "For the run of one load, name its subfolder of " + shell.Quote(r.Dir) + "."
 	case r.Kind == Recommendation && r.Setup() != "":
-		return "Make a run of its best fleet: reprise simulate " + shell.Quote(r.Setup()) + " --out NEW"
+		return "Make a run of its best fleet: reprise simulate " + shell.Quote(r.Dir) + " --out NEW"
 	}
 	return "To get a run of one trial, use reprise simulate with that trial's settings and --out NEW."
 }

@@ -9,7 +9,7 @@ import (
 
 func TestAStudyInPlaceOfARunIsRefusedWithTheWayToOne(t *testing.T) {
 	for files, want := range map[string]string{
-		"recommendation.json config.yaml":    "reprise simulate " + filepath.Join("DIR", "config.yaml") + " --out NEW",
+		"recommendation.json config.yaml":    "reprise simulate DIR --out NEW",
 		"recommendation.json":                "reprise simulate with that trial's settings",
 		"sweep.json results.csv config.yaml": "reprise simulate with that trial's settings",
 	} {
