@@ -1,4 +1,4 @@
-package fleet_test
+package config_test
 
 import (
 	"context"
@@ -31,7 +31,7 @@ func (o runLatencies) attainment() float64 {
 	return float64(o.Summary.Goodput.Completed) / float64(o.Summary.Accounting.Offered)
 }
 
-func mustSimulate(t *testing.T, trace string, set ...string) (o runLatencies) {
+func simulateLatencies(t *testing.T, trace string, set ...string) (o runLatencies) {
 	t.Helper()
 	c, err := config.Load(config.Sources{
 		Trace: []string{trace},
@@ -95,8 +95,8 @@ func (l *constantLoad) settingsWithSizes(sizes ...int) (set string) {
 	return l.system + set
 }
 
-// drawLoad draws a load for about 1 to 8 instances, with targets that an idle instance meets.
-func drawLoad(t *testing.T, seed int) *constantLoad {
+// drawConstantLoad draws a load for about 1 to 8 instances, with targets that an idle instance meets.
+func drawConstantLoad(t *testing.T, seed int) *constantLoad {
 	r := rand.New(rand.NewPCG(uint64(seed), 0))
 	l := &constantLoad{Rand: r, pools: []string{"cluster.num_instances"}, system: oneOf(r,
 		"latency.gpu=l40s latency.model_name=llama-3.1-8b",
@@ -114,14 +114,14 @@ func drawLoad(t *testing.T, seed int) *constantLoad {
 	}
 	shape := oneOf(r, shapes...)
 	l.input, l.output = shape[0], shape[1]
-	alone := mustSimulate(t, l.writeTrace(t, 1), l.settingsWithSizes(1, 1))
+	alone := simulateLatencies(t, l.writeTrace(t, 1), l.settingsWithSizes(1, 1))
 	ttftMs := max(1000, alone.ttfts[0]*oneOf(r, 4., 10))
 	l.system += fmt.Sprintf(" sla.ttft_ms=%.0f", ttftMs)
 
 	// A burst shows the rate that the smallest fleet can serve. The load is a multiple of that rate.
 	l.random = r.IntN(3) > 0
 	const burst = 400
-	saturated := mustSimulate(t, l.writeTrace(t, burst), l.settingsWithSizes(1, 1))
+	saturated := simulateLatencies(t, l.writeTrace(t, burst), l.settingsWithSizes(1, 1))
 	l.gapMs = saturated.Summary.DurationMs / burst / oneOf(r, 0.6, 1.5, 2.5, 4, 7)
 
 	if r.IntN(2) == 0 {
@@ -143,7 +143,7 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 	const runMs = 1_200_000
 	for seed := range *loads {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			load := drawLoad(t, seed)
+			load := drawConstantLoad(t, seed)
 			n := int(runMs / load.gapMs)
 			trace := load.writeTrace(t, n)
 			drawSize := func() int { return oneOf(load.Rand, 1, 2, 4, 16) }
@@ -154,7 +154,7 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 			suffices := map[string]bool{}
 			for _, policy := range []string{"utilization", "queue", "slo"} {
 				tpot := map[string]string{"slo": load.tpot}[policy]
-				run := mustSimulate(t, trace, start, tpot, "cluster.scaling.policy="+policy)
+				run := simulateLatencies(t, trace, start, tpot, "cluster.scaling.policy="+policy)
 
 				before := meanOf(run.ttfts[n*6/10 : n*8/10])
 				last := meanOf(run.ttfts[n*8/10:])
@@ -172,7 +172,7 @@ func TestPoliciesSettleOnAConstantLoad(t *testing.T) {
 					sizes[i] = int(math.Ceil((size-1)/1.5-1e-9)) - 1 // the largest size that must not suffice
 					fixed := load.settingsWithSizes(sizes...) + tpot
 					if _, tried := suffices[fixed]; !tried && sizes[i] > 0 {
-						suffices[fixed] = mustSimulate(t, trace, fixed, fmt.Sprint("limits.requests=", n/2)).attainment() >= 0.99
+						suffices[fixed] = simulateLatencies(t, trace, fixed, fmt.Sprint("limits.requests=", n/2)).attainment() >= 0.99
 					}
 					if suffices[fixed] {
 						t.Errorf("%s: the %s pool settles at %.1f instances, but %d suffice", policy, pool.Pool, size, sizes[i])
@@ -191,10 +191,10 @@ func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
 		h100, h100 + " latency.pipeline_parallel_size=2",
 		"latency.gpu=h100-sxm latency.model_name=qwen3-30b-a3b engine.dp_size=2 cluster.prefill.num_instances=1 cluster.decode.num_instances=1",
 	} {
-		alone := mustSimulate(t, trace, set, "limits.requests=1")
+		alone := simulateLatencies(t, trace, set, "limits.requests=1")
 		for share, reached := range map[float64]bool{1.01: true, 0.97: false} {
 			targets := fmt.Sprint("sla.ttft_ms=", share*alone.ttfts[0], " sla.tpot_ms=", share*alone.tpots[0])
-			run := mustSimulate(t, trace, set, "cluster.scaling.policy=slo", targets)
+			run := simulateLatencies(t, trace, set, "cluster.scaling.policy=slo", targets)
 
 			if n := run.Summary.Scaling.Started; n > 0 || run.Findings.Has("target_out_of_reach") == reached {
 				t.Errorf("%s, targets of %v times the idle latencies: %d instances started, and %v", set, share, n, run.Findings)
@@ -207,7 +207,7 @@ func TestSLOGrowsOnlyForLatencyThatInstancesCanRemove(t *testing.T) {
 func TestTheFullPoolGrows(t *testing.T) {
 	trace := (&constantLoad{input: 4000, output: 500, gapMs: 250}).writeTrace(t, 1200)
 	for _, set := range []string{"engine.backend=vllm cluster.scaling.policy=queue", "engine.backend=vllm cluster.scaling.policy=slo", "engine.backend=sglang cluster.scaling.policy=slo"} {
-		run := mustSimulate(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
+		run := simulateLatencies(t, trace, set, "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 sla.ttft_ms=3000",
 			"cluster.prefill.num_instances=3 cluster.decode.num_instances=1 cluster.scaling.startup_ms=60000")
 
 		prefill, decode := run.Summary.Scaling.Pools[0], run.Summary.Scaling.Pools[1]
@@ -239,13 +239,13 @@ func TestSLOCostsAboutAsLittleAsTheBestFixedFleetOnAzure(t *testing.T) {
 		{system: "latency.gpu=l4 latency.model_name=llama-3.1-8b sla.ttft_ms=5000", least: 5, startupMs: 180_000},
 	} {
 		n := c.least
-		fixed := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
+		fixed := simulateLatencies(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
 		for fixed.attainment() < 0.99 {
 			n++
-			fixed = mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
+			fixed = simulateLatencies(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n))
 		}
 
-		scaled := mustSimulate(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
+		scaled := simulateLatencies(t, trace, c.system, fmt.Sprint("cluster.num_instances=", n, " cluster.scaling.policy=slo cluster.scaling.startup_ms=", c.startupMs))
 
 		scaledHours, fixedHours := scaled.Summary.Scaling.GPUHours, fixed.Summary.Scaling.GPUHours
 		if scaledHours > 1.01*fixedHours || scaled.attainment() < fixed.attainment()-0.03 {
