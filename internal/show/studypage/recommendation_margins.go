@@ -22,22 +22,29 @@ func describeIfSlower(r *study.Recommendation) string {
 	switch {
 	case s.Slower == nil:
 		return "every fleet that was tried fails if servers are " + roundedPercent(s.Factor-1) + " slower"
-	case len(s.SlowerChanges) > 0:
-		return "use " + slowerSize(s) + condition
-	case s.Slower.GPUs == r.Best.GPUs:
+	case holdsIfSlower(r):
 		return "still " + formatGPUs(s.Slower) + condition
+	case len(s.SlowerChanges) > 0 || len(s.Slower.Deployments) > 1:
+		return "use " + slowerSize(s) + condition
 	}
 	return formatGPUs(s.Slower) + " in this layout" + condition
+}
+
+// holdsIfSlower reports whether slower servers need the best fleet as it is, with the same size of each pool.
+func holdsIfSlower(r *study.Recommendation) bool {
+	s := &r.Sensitivity
+	if s.Slower == nil || len(s.SlowerChanges) > 0 {
+		return false
+	}
+	return s.Slower.GPUs == r.Best.GPUs && poolsOf(s.Slower) == poolsOf(r.Best)
 }
 
 // marginAdvice recommends a margin for a fleet that fails on slower servers, if its speed is only predicted and its
 // question allows a margin. Otherwise it returns "".
 func marginAdvice(r *study.Recommendation, medium outputMedium) string {
-	s := &r.Sensitivity
-	holds := s.Slower != nil && len(s.SlowerChanges) == 0 && s.Slower.GPUs == r.Best.GPUs
 	isOnlyPredicted := r.Best.Expected != nil && !isCorrected(r.Best)
 	allowsMargin := r.MaxLoad == nil && r.Frontier == nil
-	if describeIfSlower(r) == "" || holds || !isOnlyPredicted || !allowsMargin {
+	if describeIfSlower(r) == "" || holdsIfSlower(r) || !isOnlyPredicted || !allowsMargin {
 		return ""
 	}
 	return "about half of the measured servers are slower than predicted" + medium.hint(", so plan with --margin 15%")
@@ -78,6 +85,10 @@ func slowerSize(s *study.Sensitivity) string {
 		text = fmt.Sprintf("%s × %s (%s/h)", human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
 		delete(changes, tunable.GPU)
 	}
+
+	if len(s.Slower.Deployments) > 1 { // the same GPUs can fail in other pools
+		text += " (" + namedPools(s.Slower) + ")"
+	}
 	return text + withChanges(changes)
 }
 
@@ -95,7 +106,7 @@ func onSlowerServers(r *study.Recommendation) string {
 		return ""
 	case s.Slower == nil:
 		return condition + "no fleet that was tried meets the SLO" + end
-	case len(s.SlowerChanges) == 0 && s.Slower.GPUs == r.Best.GPUs:
+	case holdsIfSlower(r):
 		return condition + "the fleet needs no more GPUs" + end
 	}
 	return condition + "the SLO takes " + slowerSize(s) + end

@@ -23,3 +23,27 @@ func TestASlowerFleetOnAnotherGPUTypeNamesItAndItsPrice(t *testing.T) {
 		}
 	}
 }
+
+func TestASlowerFleetWithPoolsHasTheSizeOfEach(t *testing.T) {
+	withSizes := func(prefill, decode int) *study.Fleet {
+		fleet := fleetOf(t, `{}`, "prefill", "decode")
+		fleet.Deployments[0].Instances = prefill
+		fleet.Deployments[1].Instances = decode
+		fleet.GPUs = float64(2 * (prefill + decode))
+		return fleet
+	}
+
+	for _, c := range []struct {
+		slower        *study.Fleet
+		row, sentence string
+	}{
+		{withSizes(6, 2), "still 16 GPUs if", "needs no more GPUs"},
+		{withSizes(8, 2), "use 20 GPUs (prefill 8 × TP2, decode 2 × TP2) if", "takes 20 GPUs (prefill 8 × TP2, decode 2 × TP2)"},
+		{withSizes(7, 1), "use 16 GPUs (prefill 7 × TP2, decode 1 × TP2) if", "takes 16 GPUs (prefill 7 × TP2, decode 1 × TP2)"},
+	} {
+		r := &study.Recommendation{Best: withSizes(6, 2), Sensitivity: study.Sensitivity{Factor: 1.25, Slower: c.slower}}
+
+		wantAll(t, describeIfSlower(r), c.row)
+		wantAll(t, onSlowerServers(r), c.sentence)
+	}
+}

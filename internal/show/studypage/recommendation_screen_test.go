@@ -147,7 +147,7 @@ func TestOnlyAnUncorrectedFleetThatFailsOnSlowerServersIsToldOfTheMargin(t *test
 		r.Best.Deployments[0].Correction = c.correction
 		r.Sensitivity = study.Sensitivity{
 			Factor: 1.25,
-			Slower: &study.Fleet{GPUs: r.Best.GPUs + c.extraGPUs},
+			Slower: &study.Fleet{GPUs: r.Best.GPUs + c.extraGPUs, Deployments: r.Best.Deployments},
 		}
 
 		expect.Says(t, c.name, marginAdvice(r, onScreen), c.want)
