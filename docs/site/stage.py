@@ -54,7 +54,8 @@ def with_key_headings(section: re.Match[str]) -> str:
     """Names each key in full, since a short name could take the anchor of a later section."""
 
     def entry(row: re.Match[str]) -> str:
-        default = f"\n\nDefault: {row['default']}" if row["default"] else ""
+        label = "Values, with the default in bold" if "**" in (row["default"] or "") else "Default"
+        default = f"\n\n{label}: {row['default']}" if row["default"] else ""
         return f"#### `{section['name']}.{row['key']}\n\n{row['meaning']}{default}\n"
 
     return KEY.sub(entry, TABLE_HEADER.sub("", section[0]))
