@@ -73,6 +73,8 @@ type Script struct {
 	Server string
 	// Router names the program and the policy of each router that the script starts.
 	Router string
+	// SessionHeader is the header by which a router of the script keeps a session on a server, or "".
+	SessionHeader string
 	// Missing holds a sentence for each way in which the script falls short of the simulated fleet.
 	Missing []string
 	// Starts reports whether the script has a command for each pool. Otherwise it starts nothing.
@@ -287,6 +289,7 @@ func (w *scriptWriter) buildRouters() {
 		line := fleetcmd.NewRouterLine(&w.variables, routes, w.Fleet.Router)
 		w.routerCommands = append(w.routerCommands, line.Command)
 		w.keepsUserRouter = w.keepsUserRouter || line.KeepsOwn
+		w.Script.SessionHeader = cmp.Or(w.Script.SessionHeader, line.SessionHeader)
 		w.addMissing(line.Missing...)
 		if line.Summary != "" && !slices.Contains(summaries, line.Summary) {
 			summaries = append(summaries, line.Summary)

@@ -115,6 +115,7 @@ func writeScript(scope *space.Scope, best *search.Outcome, answer *Answer) (find
 
 	answer.launchScript = script.Text
 	answer.Router = script.Router
+	answer.SessionHeader = script.SessionHeader
 	answer.Command = script.Single
 	answer.ServerCommand = script.Server
 	answer.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool {

@@ -37,6 +37,8 @@ type Recommendation struct {
 	Coverage *Coverage `json:"coverage,omitempty"` // nil unless a correction with terms applies
 
 	Router string `json:"router,omitempty"` // the real router that launch.sh starts in front of Best
+	// SessionHeader is the header in which that router expects a call's session, or "".
+	SessionHeader string `json:"-"`
 	// Command holds the shell commands with which launch.sh starts one instance of each pool.
 	// It is "" if an instance spans nodes.
 	Command string `json:"command,omitempty"`

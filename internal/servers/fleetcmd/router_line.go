@@ -88,6 +88,8 @@ type Route struct {
 type RouterLine struct {
 	Command string // without the listen addresses; "" if no router fits the pools
 	Summary string // its program and policies, and what clients must send
+	// SessionHeader is the header in which clients must name their session, or "" if no policy reads one.
+	SessionHeader string
 
 	// Missing holds sentences on how the command falls short of the simulated router.
 	Missing []string
@@ -131,7 +133,8 @@ func NewRouterLine(variables *servercmd.Variables, routes []Route, userRouter *R
 	policies := line.policyArgs(program, routes)
 	line.Summary = program.name + " " + strings.Join(policies, " ")
 	if slices.ContainsFunc(routes, func(route Route) bool { return route.Settings.Mode == sessionAffinity }) {
-		line.Summary += "; clients must name their session in the header " + gateways[gateway].sessionHeader
+		line.SessionHeader = gateways[gateway].sessionHeader
+		line.Summary += "; clients must name their session in the header " + line.SessionHeader
 	}
 
 	rankArgs := line.rankArgs(program, routes)

@@ -161,7 +161,7 @@ func (s AnswerScreen) nextSteps(r *study.Recommendation) []page.Table {
 	}
 
 	if needsFit && r.Best.Deployments[0].Router != routing.Program {
-		steps.Command = "After the launch, check the fleet: reprise replay " + shell.Quote(s.Dir) + " --target URL"
+		steps.Command = "After the launch, check the fleet: " + fleetCheck(r, s.Dir)
 	}
 	return []page.Table{steps}
 }

@@ -20,6 +20,15 @@ func ReplayCommand(dir string, load *metrics.Load) string {
 	return command
 }
 
+// fleetCheck returns the command that tests the best fleet behind the router of its launch script.
+func fleetCheck(r *study.Recommendation, dir string) string {
+	command := ReplayCommand(dir, r.Best.Load)
+	if r.SessionHeader != "" {
+		command += " --session-header " + r.SessionHeader
+	}
+	return command
+}
+
 func isLongLog(load *metrics.Load) bool {
 	const maxWholeLogS = 20 * 60
 	if load == nil {
@@ -37,6 +46,6 @@ func peakCheck(r *study.Recommendation, dir string) []page.Table {
 	}
 	return []page.Table{{
 		Title:   "After the launch, check the fleet at the log's peak:",
-		Command: ReplayCommand(dir, r.Best.Load),
+		Command: fleetCheck(r, dir),
 	}}
 }
