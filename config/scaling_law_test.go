@@ -1,7 +1,6 @@
 package config_test
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"math"
@@ -33,25 +32,16 @@ func (o runLatencies) attainment() float64 {
 
 func simulateLatencies(t *testing.T, trace string, set ...string) (o runLatencies) {
 	t.Helper()
-	c, err := config.Load(config.Sources{
+	sources := config.Sources{
 		Trace: []string{trace},
 		Set:   strings.Fields(strings.Join(set, " ")),
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 
 	addLatencies := func(r *metrics.Row) {
 		o.ttfts = append(o.ttfts, r.TTFTMs())
 		o.tpots = append(o.tpots, r.TPOTMs())
 	}
-	s, err := config.Prepare(context.Background(), c, config.Options{Workers: 1, Row: addLatencies})
-	if err == nil {
-		o.Result, err = s.Run(context.Background())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	o.Result = mustSimulate(t, sources, config.Options{Workers: 1, Row: addLatencies})
 	return o
 }
 
