@@ -37,6 +37,7 @@ type outputIndex struct {
 	typesByField map[fieldPath][]string // the Go types of each field's values, other than null
 	isObject     map[string]bool        // the parents that have been objects
 	valuesByPath map[string]any         // numbers, booleans, nulls, list lengths, and a marker for each object
+	fieldsByPath map[string]fieldPath   // the field of each value other than null
 }
 
 func indexOutput(documents map[string]json.RawMessage) outputIndex {
@@ -44,6 +45,7 @@ func indexOutput(documents map[string]json.RawMessage) outputIndex {
 		map[fieldPath][]string{},
 		map[string]bool{"": true},
 		map[string]any{},
+		map[string]fieldPath{},
 	}
 	for name, doc := range documents {
 		var value any
@@ -59,6 +61,9 @@ func (o outputIndex) add(exactPath string, field fieldPath, value any) {
 		types = append(types, name)
 	}
 	o.typesByField[field] = types
+	if value != nil {
+		o.fieldsByPath[exactPath] = field
+	}
 
 	switch v := value.(type) {
 	case string:
@@ -107,7 +112,7 @@ func labelOf(entry any) string {
 }
 
 // lostFields lists the outermost fields that are gone or have another type. A list that has become empty or a field
-// that has become null does not count; [movedValues] reports those.
+// that has become null does not count; [movedValues] and [nulledFields] report those.
 func lostFields(before, after outputIndex) (lost []fieldPath) {
 	for f, types := range before.typesByField {
 		newTypes, exists := after.typesByField[f]
@@ -120,6 +125,18 @@ func lostFields(before, after outputIndex) (lost []fieldPath) {
 		}
 	}
 	return lost
+}
+
+// nulledFields describes the fields in which some value has become null, which breaks a script that computes with it.
+func nulledFields(before, after outputIndex) (nulled []string) {
+	for path, field := range before.fieldsByPath {
+		if value, exists := after.valuesByPath[path]; exists && value == nil {
+			nulled = append(nulled, field.String()+" has become null")
+		}
+	}
+
+	slices.Sort(nulled)
+	return slices.Compact(nulled)
 }
 
 // movedValues describes the values that differ by more than the tolerance, the least nested first.

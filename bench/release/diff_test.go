@@ -39,6 +39,28 @@ func TestOnlyAMissingOrRetypedFieldIsLost(t *testing.T) {
 	}
 }
 
+func TestAValueThatHasBecomeNullIsReported(t *testing.T) {
+	for _, c := range []struct{ name, before, after, want string }{
+		{name: "a text", before: `{"a":"x"}`, after: `{"a":null}`, want: "stdout.a has become null"},
+		{name: "a value that was null before", before: `{"a":null}`, after: `{"a":null}`},
+		{name: "a missing field, which counts as lost", before: `{"a":1}`, after: `{}`},
+		{
+			name:   "some entries of a list",
+			before: `[{"fleet":{"gpus":1}},{"fleet":{"gpus":4}},{"fleet":{"gpus":8}}]`,
+			after:  `[{"fleet":{"gpus":1}},{"fleet":null},{"fleet":null}]`,
+			want:   "stdout[].fleet has become null",
+		},
+	} {
+		before := outcome{buildResult: buildResult{Documents: outputsWithStdout(c.before)}}
+		after := outcome{buildResult: buildResult{Documents: outputsWithStdout(c.after)}}
+
+		nulled := nulledFields(indexOutput(before.Documents), indexOutput(after.Documents))
+
+		expect.Equal(t, c.name, strings.Join(nulled, "; "), c.want)
+		expect.Equal(t, c.name+" in a drawn case", slices.Contains(lostFieldNames(before, after), c.want), c.want != "")
+	}
+}
+
 func TestFilesAndColumnsCanBeLostButNotDigests(t *testing.T) {
 	before := map[string]json.RawMessage{
 		"run/launch.sh":                nil,

@@ -54,6 +54,8 @@ var caseKinds = []caseKind{
 	{"sweep", 2, completeGrid, afterSweep},
 	{"sweep", 2, completeLoadSearch, afterSweep},
 	{"recommend", 1, completeFleetSearch, afterSearch},
+	{"recommend", 2, onUserLog(completeFleetSearch), onTheNextDay("first/config.yaml")},
+	{"sweep", 1, onUserLog(completeLoadSearch), onTheNextDay("first/best-trial.yaml")},
 	{"replay", 3, completeReplay, afterReplay},
 	{"sweep", 1, completeLiveSweep, afterLiveSweep},
 }
@@ -76,8 +78,7 @@ func completeLoadSearch(c *drawnCase, rng *rand.Rand) {
 }
 
 func completeFleetSearch(c *drawnCase, rng *rand.Rand) {
-	const smallSpace = "--max-gpus 2 --vary router=least_loaded"
-	c.required = append(slices.Insert(c.required, 1, c.server), pick(rng, slos), smallSpace)
+	c.required = append(slices.Insert(c.required, 1, c.server), pick(rng, slos), pick(rng, smallSpaces))
 }
 
 func completeReplay(c *drawnCase, rng *rand.Rand) {

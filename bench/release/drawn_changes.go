@@ -65,16 +65,18 @@ func changesBetween(before, after outcome) (changes []change) {
 		setChanges("finding", warningCodes(oldAnswer), warningCodes(newAnswer)))
 }
 
-// lostFieldNames lists the fields that only the earlier build wrote. They are kept apart from the changes, because an
-// optional field that goes with some correction would hide what else has changed in each such case.
+// lostFieldNames lists the fields that only the earlier build wrote, or gave a value. They are kept apart from the
+// changes, because an optional field that goes with some correction would hide what else has changed in each such case.
 func lostFieldNames(before, after outcome) (names []string) {
 	if before.Status == statusAnnounced || after.Status == statusAnnounced || !after.hasResult() {
 		return nil
 	}
-	for _, field := range lostFields(indexOutput(before.Documents), indexOutput(after.Documents)) {
+
+	oldIndex, newIndex := indexOutput(before.Documents), indexOutput(after.Documents)
+	for _, field := range lostFields(oldIndex, newIndex) {
 		names = append(names, field.String())
 	}
-	return names
+	return append(names, nulledFields(oldIndex, newIndex)...)
 }
 
 func announcementChanges(before, after announcement) (changes []change) {

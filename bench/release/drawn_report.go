@@ -26,6 +26,9 @@ func (k *changeKind) print(w io.Writer) {
 	if k.step != firstStep && strings.HasSuffix(k.followUp, " other") {
 		fmt.Fprintf(w, "    the same with %s --out other\n", k.otherSide)
 	}
+	if k.step != firstStep && k.hasNextDay() {
+		fmt.Fprintf(w, "    %s is refreshed with longer prompts\n", userLog)
+	}
 	if k.step != firstStep {
 		where := map[step]string{storedStep: ", on the earlier build's folder"}[k.step]
 		fmt.Fprintf(w, "    reprise %s%s\n", k.followUp, where)
@@ -47,7 +50,7 @@ func printLostFields(w io.Writer, cases []triedCase) (numFields int) {
 		isNew := func(field string) bool { return !slices.Contains(printed, field) }
 		fields := slices.Compact(slices.Sorted(slices.Values(lists.Filter(c.lostFields, isNew))))
 		if len(fields) > 0 {
-			fmt.Fprintf(w, "case %d lacks fields\n    reprise %s\n      %s\n", c.number, c.line(), strings.Join(fields, "\n      "))
+			fmt.Fprintf(w, "case %d lacks fields or their values\n    reprise %s\n      %s\n", c.number, c.line(), strings.Join(fields, "\n      "))
 			printed = append(printed, fields...)
 		}
 	}
@@ -101,6 +104,8 @@ func (c triedCase) groups() []string {
 
 	if c.isAnnouncedOnly {
 		groups = append(groups, "compared: only the announcement of a long run")
+	} else if c.step != firstStep && c.hasNextDay() {
+		groups = append(groups, "compared: the written configuration on the next day")
 	} else if c.step != firstStep {
 		groups = append(groups, "compared: also a command on the folder")
 	}

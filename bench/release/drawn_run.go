@@ -94,7 +94,10 @@ func (d *drawnRunner) newBuild(program string, cpuLimitS int) build {
 	for _, name := range []string{"examples", "requests.csv"} {
 		exitOnError(os.Symlink(filepath.Join(d.starterDir, name), filepath.Join(dir, name)))
 	}
-	return build{d.session(dir), program, cpuLimitS}
+
+	b := build{d.session(dir), program, cpuLimitS}
+	b.writeFirstDay()
+	return b
 }
 
 // run runs a command line of a case, which writes to the folder outDir if it writes at all.
@@ -207,7 +210,15 @@ func (d *drawnRunner) tryCase(c drawnCase, lastStep step) trial {
 	if !result.isCompared {
 		return result
 	}
-	result.compare(firstStep, oldFirst, today.run(c, line, "first"))
+	newFirst := today.run(c, line, "first")
+	result.compare(firstStep, oldFirst, newFirst)
+
+	// A search's corrected figures must not hide what its configuration does on the next day.
+	if c.hasNextDay() && newFirst.Status == oldFirst.Status {
+		result.changes = nil
+		earlier.writeNextDay()
+		today.writeNextDay()
+	}
 	if result.changes != nil || lastStep == firstStep || result.isAnnouncedOnly {
 		return result
 	}

@@ -4,8 +4,10 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -147,6 +149,25 @@ func TestTheChangesOfADrawnCommandComeGravestFirst(t *testing.T) {
 
 		expect.Equal(t, c.name, subjects, c.want)
 	}
+}
+
+func TestAConfigurationThatIgnoresTheRefreshedLogIsFound(t *testing.T) {
+	// The search of each program copies the log. Its gate fails if the log that it reads differs from that copy.
+	writeProgram := func(logOfGate string, numGPUs int) string {
+		const script = `#!/bin/sh
+			if [ "$1" = recommend ]; then cp sample.csv copy.csv; echo '{"best": {"gpus": %d}}'; exit; fi
+			cmp -s copy.csv %s || exit 3`
+		program := filepath.Join(t.TempDir(), "reprise")
+		expect.NoError(t, os.WriteFile(program, fmt.Appendf(nil, script, numGPUs, logOfGate), 0o755))
+		return program
+	}
+	programs := &runner{scratchDir: t.TempDir(), oldProgram: writeProgram(userLog, 1), newProgram: writeProgram("copy.csv", 2)}
+	search := drawnCase{required: []string{"recommend", userLog}, followUp: onTheNextDay("first/config.yaml")[0]}
+
+	result := (&drawnRunner{runner: programs}).tryCase(search, storedStep)
+
+	expect.Equal(t, "the step, although the searches differ too", result.step, followUpStep)
+	expect.Same(t, "the changes", result.changes, "[status 3 → 0]")
 }
 
 func TestACaseJoinsAKindOnlyWithItsChangeAndAllItsFlags(t *testing.T) {

@@ -73,6 +73,7 @@ var (
 	}
 	gridAxes      = []string{"--vary instances=1,2", "--vary max_num_seqs=8,128", "--vary seed=1,2,3"}
 	searchedLoads = []string{"--rate max", "--users max"}
+	smallSpaces   = []string{"--max-gpus 2 --vary router=least_loaded", "--max-gpus 4 --router least_loaded"}
 
 	// The verdict of a live SLO must not depend on how busy the machine is.
 	liveSLOs    = []string{"--slo 'ttft<=1m'", "--slo 'p90_e2e<=0.01ms'"}

@@ -70,6 +70,9 @@ func (r *diffReport) add(record commandRecord, maxShown int) string {
 	for _, f := range lostFields(before, after) {
 		r.lostFields[f.String()] = append(r.lostFields[f.String()], title)
 	}
+	for _, nulled := range nulledFields(before, after) {
+		r.lostFields[nulled] = append(r.lostFields[nulled], title)
+	}
 
 	// Numbers that were measured on a server vary from run to run, so they are not compared.
 	if record.Live || !before.hasNumbers() {
@@ -132,7 +135,7 @@ func (r *diffReport) print(w io.Writer) {
 	}
 
 	r.printSection(w, "Exit statuses that changed", r.statusChanges)
-	r.printSection(w, "Files, JSON fields and CSV columns that are gone", lost)
+	r.printSection(w, "Files, JSON fields and CSV columns that are gone or null", lost)
 	r.printSection(w, fmt.Sprintf("Figures and lengths of lists that moved by over %.0f %%", 100*tolerance),
 		r.movesByGroup)
 
