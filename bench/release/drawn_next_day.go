@@ -20,7 +20,7 @@ const (
 
 var (
 	// The sample is too short for the higher of these loads, so a search has to repeat it.
-	userLogLoads    = []string{"", "--rate 0.5", "--rate 3", "--rate 8", "--scale 3"}
+	userLogLoads    = []string{"", "--rate 0.5", "--rate 8", "--rate 12", "--speedup 10"}
 	userLogReadings = []string{"", "--shared-prefix 1500", "--column input=prompt_tokens"}
 )
 
