@@ -163,6 +163,12 @@ var foreignFlags = []struct {
 	{"no-server-metrics", besideFlag("scrape"), instead("Use --scrape 0.", "--scrape", "0")},
 	{"dry-run", besideFlag("set"), instead("Remove it only if the command may run. Bad input is refused before anything is sent or written.")},
 
+	// Stores of metrics.
+	{"header headers H org-id", besideFlag("match"), instead(
+		"For a Prometheus or a page of metrics, put headers into the environment: export REPRISE_PROMETHEUS_HEADERS='X-Scope-OrgID: TENANT'")},
+	{"bearer-token", besideFlag("match"), instead(
+		"For a Prometheus or a page of metrics, put the token into the environment variable REPRISE_PROMETHEUS_TOKEN.")},
+
 	// Simulated servers.
 	{"timeout", besideFlag("max-time"), instead(
 		"Simulated requests have no timeout. To count slower ones as missed, use --slo 'e2e<=30s'. --max-time stops the whole run.")},

@@ -26,6 +26,7 @@ import (
 var (
 	serverProgram = regexp.MustCompile(`^(vllm|sglang|trtllm-serve|python3?|docker)$`)
 	serverAddress = regexp.MustCompile(`^(https?://|[\w.-]+:\d+(/|$))`)
+	engineName    = regexp.MustCompile(`^(vllm|sglang|trtllm)$`)
 	portNumber    = regexp.MustCompile(`^\d{4,5}$`)
 	onlyDigits    = regexp.MustCompile(`^[\d.]+$`)
 	fileName      = regexp.MustCompile(`/|\.[a-zA-Z]+$`)
@@ -77,6 +78,13 @@ func explainStrayArgument(cmd *cobra.Command, commandLine []string, err error) e
 	if missing, ok := errors.AsType[*fs.PathError](err); ok && os.IsNotExist(missing) &&
 		slices.Contains(args, missing.Path) {
 		return explainMissingArgument(cmd, commandLine, missing.Path, err)
+	}
+
+	// A command may refuse to have a trace before it has tried to open it.
+	if soleProblem(err).Key == "trace.path" && len(args) > 0 && !pathExists(args[0]) {
+		if remedy := guessRestOfValue(cmd, commandLine, args[0]); remedy.text != "" {
+			return remedy.on(usererr.New("%s is not a file", args[0]))
+		}
 	}
 
 	// A command may miss its model or GPU before it has tried to open that name as a file.
@@ -278,7 +286,7 @@ func guessRestOfValue(cmd *cobra.Command, commandLine []string, arg string) (rem
 		remedy.text = "To save what --json prints, redirect it: --json > " + shell.Quote(arg)
 	case isSecondPair:
 		return withFlag("Repeat the flag before each value: --%s %s", flag.Name, arg)
-	case isSecondLimit, flag.Name == "vary" && !fileName.MatchString(arg):
+	case isSecondLimit, flag.Name == "vary" && !fileName.MatchString(arg), cmd.Name() == "sweep" && isSecondValue(flag.Name, value, arg):
 		remedy.text = fmt.Sprintf("Join all the values with commas and no spaces, as in --%s %s", flag.Name, shell.Quote(list))
 		remedy.Correction = withValue(list)
 	case isSecondValue(flag.Name, value, arg) && cmd.Flags().Lookup("vary") != nil:
@@ -298,7 +306,10 @@ func isSecondValue(flag, value, arg string) bool {
 		return namesGPU(arg)
 	case "model":
 		return namesModel(arg)
-	case "instances", "tp", "rate", "users", "input", "output":
+	case "engine":
+		return engineName.MatchString(arg)
+	case "instances", "tp", "rate", "users", "concurrency", "scale", "input", "output", "isl", "osl",
+		"max-num-seqs", "max-num-batched-tokens":
 		return onlyDigits.MatchString(value + arg)
 	}
 	return false
