@@ -138,7 +138,7 @@ func (s *scrapedMetrics) watch(ctx context.Context, cmd *cobra.Command, address 
 
 	s.findings.Add("thin_evidence", "The answer uses only the samples so far: %s.",
 		usererr.Of(watch.Cutoff).Statement())
-	if err := metricspeed.CheckSamples(s.decoding); err != nil {
+	if err := metricspeed.CheckSamples(s.decoding); err != nil && s.decoding.CurrentHangs() == nil {
 		return errors.Join(usererr.Of(watch.Cutoff).At(s.name), err)
 	}
 	return nil

@@ -100,6 +100,45 @@ func TestASlowPodThatHasEndedRaisesNoAlarm(t *testing.T) {
 	expect.Same(t, "verdicts", gjson.Get(answer, "[normal,metrics.pods.0.verdict,metrics.pods.0.ended]"), `[true,"slow",true]`)
 }
 
+func TestAHungPodIsNamedFirstAndRaisesTheAlarm(t *testing.T) {
+	dir := saveService(t, services.HungPods()["the only pod"])
+
+	// The pod hangs after 500 of 900 s, so the last 6 minutes have no token.
+	for _, flags := range []string{denseServer, denseServer + " --period 6m"} {
+		exitCode := exitCodeIn(dir, "explain metrics.json --html speed.html --fail-on slow_pod"+flags)
+
+		page, err := os.ReadFile(filepath.Join(dir, "speed.html"))
+		expect.NoError(t, err)
+		expect.Equal(t, flags, exitCode, 3)
+		expect.Says(t, "page", string(page), "A pod has hung*&lt;b&gt;")
+		expect.Equal(t, "holds raw text", strings.Contains(string(page), "<b>\x1b"), false)
+	}
+
+	answer, _ := outputsOf(t, dir, "reprise explain metrics.json --json")
+	card, _ := outputsOf(t, dir, "reprise fit metrics.json --json"+denseServer)
+
+	opening, _, _ := strings.Cut(gjson.Get(answer, "text").Str, ": ")
+	expect.Equal(t, "opening", opening, `"<b>\x1b" has hung since 00:08 UTC`)
+	expect.Same(t, "verdict", gjson.Get(answer, "[normal,metrics.hangs.#.ended]"), `[false,[false]]`)
+	expect.Same(t, "findings of the fit", gjson.Get(card, "findings.#.code"), `["slow_pod"]`)
+}
+
+func TestOldSamplesAreNotCalledNormal(t *testing.T) {
+	dir := saveService(t, services.Service{Groups: []services.Group{
+		{Traffic: []services.Traffic{{Rate: 1, EndS: 330}}, Slower: 1 / services.Factor},
+	}})
+	const flags = " --json --period 2026-09-22T00:00:00Z..2026-09-22T06:00:00Z" + denseServer
+
+	answer, _ := outputsOf(t, dir, "reprise explain metrics.json --html speed.html"+flags)
+	card, remarks := outputsOf(t, dir, "reprise fit metrics.json"+flags)
+
+	opening, _, _ := strings.Cut(gjson.Get(answer, "text").Str, ",")
+	expect.Equal(t, "opening", opening, "The samples end at 00:05 UTC")
+	expect.Same(t, "verdict", gjson.Get(answer, "[normal,findings.#.code]"), `[null,["stale_metrics"]]`)
+	expect.Same(t, "findings of the fit", gjson.Get(card, "findings.#.code"), `["stale_metrics"]`)
+	expect.Says(t, "opening of the fit", remarks, opening)
+}
+
 func TestOnlyTodaysFleetAndTrafficShowTheMeasuredTTFT(t *testing.T) {
 	dir := saveService(t, services.Service{Groups: []services.Group{{Pods: 2, Traffic: []services.Traffic{{Rate: 2, EndS: 300}}}}})
 	const simulate = "reprise simulate metrics.json" + denseServer

@@ -113,7 +113,7 @@ func (f *fitFlags) usageNote(outcome *fitting.Outcome) page.Table {
 // saveAndPrint saves a correction unless it was rejected, and prints the outcome. The text opens with the worst metric
 // if that is still far off, and with what was fitted.
 func (f *fitFlags) saveAndPrint(cmd *cobra.Command, outcome *fitting.Outcome, tables ...page.Table) (err error) {
-	opening := outcome.Misfit()
+	opening := human.Join(" ", outcome.Outage, outcome.Misfit())
 	if opening != "" && f.json {
 		printRemark(cmd.ErrOrStderr(), opening)
 	}

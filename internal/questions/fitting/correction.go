@@ -22,6 +22,8 @@ type Outcome struct {
 	HeldOut  []fit.PointCard // the loads that only check the fit
 	// RandomRouting is set if a load was simulated with the experts that random token ids choose.
 	RandomRouting bool
+	// Outage is the [OutageText] of fitted metrics.
+	Outage string
 	// Refusal says why the correction must not be used, or is nil.
 	Refusal error
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -60,7 +59,7 @@ func CompareMetrics(
 	}
 
 	scraped := &ScrapedServers{
-		Findings: slices.Clone(servers.plan.Findings),
+		Findings: slices.Concat(outageFindings(decoding), servers.plan.Findings),
 		name:     name,
 		decoding: decoding,
 		servers:  servers,
@@ -70,7 +69,7 @@ func CompareMetrics(
 		scraped.Analysis, err = metricspeed.Analyze(ctx, servers.plan, decoding)
 	}
 	if err != nil {
-		return nil, usererr.Of(err).At(name)
+		return nil, NoSpeedError(err, name, decoding)
 	}
 
 	differences, err := servers.resolvedConfig.Differences(report)
@@ -82,7 +81,11 @@ func CompareMetrics(
 }
 
 // MetricsFindings returns the caveats of metrics that hold for any description of their servers.
-func MetricsFindings(decoding *frommetrics.Decoding) (findings metrics.Findings) {
+func MetricsFindings(decoding *frommetrics.Decoding) metrics.Findings {
+	findings := outageFindings(decoding)
+	if decoding.LateSeriesClause != "" {
+		findings.Add("thin_evidence", "The speed rests on only a part of the period: %s.", decoding.LateSeriesClause)
+	}
 	if decoding.ScopeWarning != "" {
 		findings.Add("several_services", "%s", decoding.ScopeWarning)
 	}
@@ -175,6 +178,7 @@ func (s *ScrapedServers) Fit(ctx context.Context) (*Outcome, error) {
 		return s.betterFittingConfigs(ctx)
 	})
 	outcome.Findings.Join(s.Findings...)
+	outcome.Outage = OutageText(s.decoding)
 
 	// The metrics have no request's times, so the card states none as measured, and narrows no range.
 	outcome.Card.Requests.Points = []fit.PointCard{{

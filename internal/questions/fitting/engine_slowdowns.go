@@ -2,7 +2,6 @@ package fitting
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/results/page"
@@ -80,14 +79,7 @@ func (s *ScrapedServers) LeftOutSentence() string {
 	return "The factor leaves out " + human.Join(", and ", parts...) + "."
 }
 
-// changeTime formats the start of the last period, with its date if the metrics reach beyond that day.
-func (s *ScrapedServers) changeTime() string {
-	at := time.UnixMilli(s.LastChange().FromMs).UTC()
-	if end := time.UnixMilli(s.LastChange().ToMs).UTC(); end.Format(time.DateOnly) != at.Format(time.DateOnly) {
-		return at.Format("2006-01-02 15:04 UTC")
-	}
-	return at.Format("15:04 UTC")
-}
+func (s *ScrapedServers) changeTime() string { return formatStart(s.LastChange().Span) }
 
 // podNames joins the names of some pods as in a sentence.
 func podNames(pods []metricspeed.Pod) string {

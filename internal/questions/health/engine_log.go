@@ -21,7 +21,7 @@ import (
 // [fitting.Check], so the two share their main JSON keys.
 type Health struct {
 	Text   string `json:"text"`
-	Normal *bool  `json:"normal"` // nil if the log shows neither a fault nor the speed
+	Normal *bool  `json:"normal"` // nil if neither a fault nor the present speed shows
 	*fitting.Check
 	Log      LogFacts        `json:"log,omitzero"`
 	Metrics  *MetricsFacts   `json:"metrics,omitempty"` // in place of Log

@@ -17,8 +17,8 @@ import (
 // TokenTimeName is what tables call the speed that metrics show.
 const TokenTimeName = "mean time per token"
 
-// MetricsFacts are the statistics of servers' metrics. The tokens are means of a request. With a factor, all but Pods
-// and Periods describe the stretches that it covers.
+// MetricsFacts are the statistics of servers' metrics. The tokens are means of a request. With a factor, the numbers
+// describe the stretches that it covers.
 type MetricsFacts struct {
 	Engine           string  `json:"engine"`
 	Servers          int     `json:"servers"`
@@ -34,6 +34,10 @@ type MetricsFacts struct {
 	TPOTMs           float64 `json:"tpot_ms"`
 	Factor           float64 `json:"factor,omitempty"`
 
+	Hangs []HangFacts `json:"hangs,omitempty"`
+	// StaleSince is the time of the last sample, if the period ends long after it.
+	StaleSince time.Time `json:"stale_since,omitzero"`
+
 	// These two need a description of the servers.
 	Periods []PeriodFacts     `json:"periods,omitempty"`
 	Pods    []metricspeed.Pod `json:"pods,omitempty"`
@@ -46,6 +50,16 @@ type PeriodFacts struct {
 	Factor float64   `json:"factor"`
 }
 
+// HangFacts describes a time in which a pod had requests, but produced no token.
+type HangFacts struct {
+	Pod      string    `json:"pod"`
+	From     time.Time `json:"from"`
+	To       time.Time `json:"to"`
+	Running  int       `json:"running"`
+	Waiting  int       `json:"waiting"`
+	HasEnded bool      `json:"ended"`
+}
+
 // OfMetrics checks the health of the servers whose metrics were read. base describes them, or is nil.
 func OfMetrics(ctx context.Context, base *config.Base, name string, decoding *frommetrics.Decoding) (*Health, error) {
 	h := &Health{
@@ -54,11 +68,20 @@ func OfMetrics(ctx context.Context, base *config.Base, name string, decoding *fr
 		speedName: TokenTimeName,
 	}
 
+	// A hang is an answer even if it has left too few tokens for a speed.
+	noSpeed := metricspeed.CheckSamples(decoding)
+	if noSpeed != nil && decoding.CurrentHangs() != nil {
+		h.Text = "The speed is unknown: " + usererr.Of(noSpeed).Statement() + "."
+		h.Findings = fitting.MetricsFindings(decoding)
+		h.reportOutages(decoding)
+		return h, nil
+	}
+
 	var servers *fitting.ScrapedServers
 	var err error
 	if base == nil {
-		if err := metricspeed.CheckSamples(decoding); err != nil {
-			return nil, usererr.Of(err).At(name)
+		if noSpeed != nil {
+			return nil, fitting.NoSpeedError(noSpeed, name, decoding)
 		}
 		h.Text = fmt.Sprintf("A token took %s on average. To learn whether that is normal, and whether a pod is slow, add --gpu, and --deployment or --server-command.",
 			human.Duration(decoding.TokenMs))
@@ -87,8 +110,37 @@ func OfMetrics(ctx context.Context, base *config.Base, name string, decoding *fr
 		}
 	}
 	h.sourceTable = MetricsTable(decoding, servers)
+	h.reportOutages(decoding)
 	return h, nil
 }
+
+// reportOutages opens the text with samples that end early and with pods that hang. Both overrule a normal speed.
+func (h *Health) reportOutages(decoding *frommetrics.Decoding) {
+	h.Text = human.Join(" ", fitting.OutageText(decoding), h.Text, fitting.PastText(decoding))
+
+	if decoding.IsStale() {
+		h.Metrics.StaleSince = utcSecond(decoding.Unsampled.FromMs)
+		if h.Normal != nil && *h.Normal {
+			h.Normal = nil
+		}
+	}
+	if decoding.CurrentHangs() != nil {
+		h.Normal = new(false)
+	}
+
+	for _, hang := range decoding.Hangs {
+		h.Metrics.Hangs = append(h.Metrics.Hangs, HangFacts{
+			Pod:      hang.Pod,
+			From:     utcSecond(hang.FromMs),
+			To:       utcSecond(hang.ToMs),
+			Running:  hang.Running,
+			Waiting:  hang.Waiting,
+			HasEnded: hang.HasEnded,
+		})
+	}
+}
+
+func utcSecond(unixMs int64) time.Time { return time.Unix(unixMs/1000, 0).UTC() }
 
 func metricsFacts(decoding *frommetrics.Decoding) *MetricsFacts {
 	facts := &MetricsFacts{
@@ -121,7 +173,7 @@ func (h *Health) reportMetricsSpeed(servers *fitting.ScrapedServers) {
 	h.Metrics.Running = servers.Running()
 	h.Metrics.Pods = servers.Pods
 	for _, p := range servers.Periods {
-		from, to := time.Unix(p.FromMs/1000, 0).UTC(), time.Unix(p.ToMs/1000, 0).UTC()
+		from, to := utcSecond(p.FromMs), utcSecond(p.ToMs)
 		h.Metrics.Periods = append(h.Metrics.Periods, PeriodFacts{From: from, To: to, Factor: p.Factor})
 	}
 
@@ -132,9 +184,9 @@ func (h *Health) reportMetricsSpeed(servers *fitting.ScrapedServers) {
 	}
 }
 
-// steadinessText says which faults the metrics rule out, if they show no slow pod that runs and no change.
+// steadinessText says which faults the metrics rule out, if they show no hang, no slow pod that runs and no change.
 func steadinessText(servers *fitting.ScrapedServers) string {
-	if servers.RunningSlowPods() != nil || servers.LastChange() != nil {
+	if servers.RunningSlowPods() != nil || servers.LastChange() != nil || countPods(servers.Pods, metricspeed.Hung) > 0 {
 		return ""
 	}
 
@@ -157,12 +209,15 @@ func steadinessText(servers *fitting.ScrapedServers) string {
 
 // overallSpeedText compares the factor with the range of real servers.
 func overallSpeedText(servers *fitting.ScrapedServers, position fitting.Position) string {
-	numOthers := len(servers.Pods) - len(servers.SlowPods())
+	numHung := countPods(servers.Pods, metricspeed.Hung)
+	numOthers := len(servers.Pods) - len(servers.SlowPods()) - numHung
 	isAsExpected := position == fitting.Within && !metricspeed.Differs(servers.Factor)
 	switch {
 	case servers.IsOfSlowPods:
 		return "The forward passes of the slow pods " + factorText(servers.Factor, position)
-	case servers.SlowPods() == nil:
+	case numHung > 0 && numOthers == 0:
+		return "In the earlier samples, the forward passes " + factorText(servers.Factor, position)
+	case numOthers == len(servers.Pods):
 		return "The forward passes " + factorText(servers.Factor, position)
 	case !isAsExpected || countPods(servers.Pods, metricspeed.Normal) < numOthers:
 		return "On the other pods, the forward passes " + factorText(servers.Factor, position)

@@ -23,8 +23,8 @@ func podsWith(pods []metricspeed.Pod, verdict metricspeed.Verdict) []metricspeed
 	return lists.Filter(pods, func(p metricspeed.Pod) bool { return p.Verdict == verdict })
 }
 
-// podTable lists the slow pods, and then those that were not compared. Any further pods of a verdict share a row with
-// their medians, as do the normal pods of a larger service. A single pod gets no table.
+// podTable lists the hung and the slow pods, and then those that were not compared. Any further pods of a verdict share
+// a row with their medians, as do the normal pods of a larger service. A single pod gets no table.
 func podTable(analysis *metricspeed.Analysis) (table page.Table) {
 	pods := analysis.Pods
 	if len(pods) < 2 {
@@ -34,7 +34,8 @@ func podTable(analysis *metricspeed.Analysis) (table page.Table) {
 
 	numRowsLeft := maxPodRows
 	for _, group := range [][]metricspeed.Pod{
-		analysis.SlowPods(), podsWith(pods, metricspeed.NotCompared), podsWith(pods, metricspeed.Normal),
+		podsWith(pods, metricspeed.Hung), analysis.SlowPods(),
+		podsWith(pods, metricspeed.NotCompared), podsWith(pods, metricspeed.Normal),
 	} {
 		for len(group) > 0 && numRowsLeft > 0 && (group[0].Verdict != metricspeed.Normal || len(pods) <= maxPodRows) {
 			table.Add(podRow(human.Printable(group[0].Name), group[:1], verdictText(group[0]))...)
@@ -51,7 +52,11 @@ func podTable(analysis *metricspeed.Analysis) (table page.Table) {
 	return table
 }
 
-var verdictNames = map[metricspeed.Verdict]string{metricspeed.Slow: "slow", metricspeed.NotCompared: "not compared"}
+var verdictNames = map[metricspeed.Verdict]string{
+	metricspeed.Hung:        "hung",
+	metricspeed.Slow:        "slow",
+	metricspeed.NotCompared: "not compared",
+}
 
 func podRow(name string, pods []metricspeed.Pod, verdict string) []page.Cell {
 	var running, tokenMs, factors []float64
@@ -68,10 +73,15 @@ func podRow(name string, pods []metricspeed.Pod, verdict string) []page.Cell {
 		factor = fitting.FormatFactor(fit.Median(factors))
 	}
 	style := page.Words
-	if pods[0].Verdict == metricspeed.Slow {
+	tokenTime := human.Duration(fit.Median(tokenMs))
+	switch pods[0].Verdict {
+	case metricspeed.Slow:
 		style = page.Bad
+	case metricspeed.Hung:
+		style = page.Bad
+		tokenTime = human.Missing
 	}
-	cells := page.Cells(name, human.Count(fit.Median(running)), human.Duration(fit.Median(tokenMs)), factor)
+	cells := page.Cells(name, human.Count(fit.Median(running)), tokenTime, factor)
 	return append(cells, page.Cell{Text: verdict, Style: style})
 }
 

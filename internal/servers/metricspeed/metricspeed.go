@@ -37,7 +37,7 @@ type Analysis struct {
 // Line is the history of one pod.
 type Line struct {
 	Pod    string
-	IsSlow bool
+	IsSlow bool // or it hangs
 	Points []Point
 }
 
@@ -117,9 +117,11 @@ func (a *Analysis) LastChange() *Period {
 
 func (s *service) lines(stretches []*stretch, pods comparedPods, scale float64) (lines []Line) {
 	byPod := groupByPod(stretches)
+	hangs := s.decoding.CurrentHangs()
 	for i := range s.decoding.Pods {
 		pod := &s.decoding.Pods[i]
-		line := Line{Pod: pod.Name, IsSlow: pods.isSlow(pod)}
+		isHung := slices.ContainsFunc(hangs, func(h frommetrics.Hang) bool { return h.Pod == pod.Name })
+		line := Line{Pod: pod.Name, IsSlow: isHung || pods.isSlow(pod)}
 		for _, stretch := range byPod[pod] {
 			line.Points = append(line.Points, Point{stretch.middleMs(), scale * stretch.ratio, stretch.running})
 		}

@@ -15,6 +15,7 @@ type Verdict string
 const (
 	Normal      Verdict = "normal"
 	Slow        Verdict = "slow"
+	Hung        Verdict = "hung"
 	NotCompared Verdict = "not_compared"
 )
 
@@ -27,9 +28,9 @@ const (
 // Pod is the speed in a pod's latest stretches.
 type Pod struct {
 	Name     string   `json:"name"`
-	Factor   *float64 `json:"factor"` // nil without a stretch
+	Factor   *float64 `json:"factor"` // nil without a stretch, and for a pod that hangs
 	Running  float64  `json:"running"`
-	TokenMs  float64  `json:"tpot_ms"`
+	TokenMs  float64  `json:"tpot_ms"` // 0 for a pod that hangs
 	HasEnded bool     `json:"ended"`
 	// Limit is the smallest slowdown that would show. It is nil if the pod or its peers have too few stretches.
 	Limit   *float64 `json:"limit"`
@@ -99,7 +100,8 @@ func usedStretches(period []*stretch, pods comparedPods) (used []*stretch, isOfS
 	}), true
 }
 
-// describePods lists the compared pods by name, together with those that have no stretch but decoded after fromMs.
+// describePods lists the compared pods by name, together with those that have no stretch but decoded after fromMs,
+// and those that hang.
 func (s *service) describePods(compared comparedPods, fromMs int64, scale float64) []Pod {
 	pods := []Pod{}
 	for i := range s.decoding.Pods {
@@ -128,6 +130,12 @@ func (s *service) describePods(compared comparedPods, fromMs int64, scale float6
 		pod.TokenMs = load.TokenMs
 		pod.HasQueue = load.HasQueue()
 		pods = append(pods, pod)
+	}
+
+	// The earlier speed of a pod that hangs says nothing of its present.
+	for _, hang := range s.decoding.CurrentHangs() {
+		pods = slices.DeleteFunc(pods, func(p Pod) bool { return p.Name == hang.Pod })
+		pods = append(pods, Pod{Name: hang.Pod, Running: float64(hang.Running), Verdict: Hung})
 	}
 
 	slices.SortStableFunc(pods, func(a, b Pod) int { return cmp.Compare(a.Name, b.Name) })

@@ -95,6 +95,11 @@ func (s *scrapedServer) addDecodeStep(scrape []sample, span frommetrics.Span, in
 		return
 	}
 
+	// The first tokens after a hang carry all of its time.
+	if s.hangs.isHung() || span.ToMs <= s.speedFromMs {
+		return
+	}
+
 	counts := vllmDecodeCounts(increases)
 	gauges := frommetrics.Gauges{Running: now[roleRunning], Waiting: now[roleWaiting]}
 	if s.isSGLang {
@@ -125,14 +130,18 @@ func (s *scrapedServer) cacheTokensPerRank(scrape []sample) float64 {
 
 // decodingOf adds up the decode steps of all servers, and cuts those of each into stretches.
 func decodingOf(servers []*scrapedServer) *frommetrics.Decoding {
-	decoding := &frommetrics.Decoding{MissingMetrics: missingMetrics(servers)}
+	decoding := &frommetrics.Decoding{MissingMetrics: missingMetrics(servers), LateSeriesClause: lateSeriesClause(servers)}
 	for _, s := range servers {
 		decoding.Speculates = decoding.Speculates || s.hasRole[roleDrafts]
 		decoding.IsDisaggregated = decoding.IsDisaggregated || s.isDisaggregated || onlyPrefills(s.Server)
 	}
 
-	timed := lists.Filter(servers, func(s *scrapedServer) bool { return len(s.decodeSteps) > 0 && s.missingMetrics() == nil })
-	pods := podsOf(timed)
+	lastMs := lastScrapeMs(servers)
+	names := podNames(lists.Filter(servers, func(s *scrapedServer) bool { return s.isTimed() || s.hangs.latest != nil }))
+	decoding.Hangs = hangsOf(servers, names, lastMs)
+
+	timed := lists.Filter(servers, (*scrapedServer).isTimed)
+	pods := podsOf(timed, names, lastMs)
 	var total frommetrics.Stretch
 	var timedServers []frommetrics.Server
 	var engines, ranks []string
@@ -152,6 +161,9 @@ func decodingOf(servers []*scrapedServer) *frommetrics.Decoding {
 
 	decoding = decoding.WithMeansOf(total)
 	decoding.Pods = pods
+	if pods != nil {
+		decoding.Untimed = spanIfLong(total.ToMs, lastMs)
+	}
 	decoding.GuessedHitsFraction = min(1, frommetrics.Ratio(guessedPromptTokens, total.PromptTokens))
 
 	numServers, numRanks := frommetrics.PeakFleetSize(timedServers)
@@ -162,6 +174,18 @@ func decodingOf(servers []*scrapedServer) *frommetrics.Decoding {
 		decoding.Engine = engines[0]
 	}
 	return decoding
+}
+
+func (s *scrapedServer) isTimed() bool { return len(s.decodeSteps) > 0 && s.missingMetrics() == nil }
+
+// spanIfLong returns an empty span for up to 5 minutes, which is how long Prometheus takes a sample to be current
+// (--query.lookback-delta).
+func spanIfLong(fromMs, toMs int64) frommetrics.Span {
+	const lookbackMs = 5 * 60_000
+	if toMs-fromMs <= lookbackMs {
+		return frommetrics.Span{}
+	}
+	return frommetrics.Span{FromMs: fromMs, ToMs: toMs}
 }
 
 // missingMetrics names what the first busy server lacks for a speed, unless another busy server has all that it needs.

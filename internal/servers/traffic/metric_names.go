@@ -71,7 +71,7 @@ func (p purpose) needs(role metricRole) bool {
 		return false
 	case rolePromptBucket, roleOutputBucket, roleGatewayQueue:
 		return p == forTraffic
-	case rolePreempted, roleTTFTSum, roleTTFTCount:
+	case rolePreempted, roleTTFTSum:
 		return p != forSpeed
 	case roleEnded, roleAborted, roleRetracted:
 		return p == forTotals

@@ -214,6 +214,8 @@ func (f *fleetCollector) serverOf(labels model.Metric) *scrapedServer {
 			address:        addressOf(labels),
 			pendingScrapes: map[int64][]sample{},
 			isSGLang:       isSGLang(labels),
+			speedFromMs:    math.MinInt64,
+			trafficFromMs:  math.MinInt64,
 			sumsSteps:      f.purpose == forSpeed,
 		}
 	}
@@ -232,6 +234,7 @@ func (f *fleetCollector) seriesOf(labels model.Metric) *timeSeries {
 	server := f.serverOf(labels)
 	rank := keyOf(labels, rankLabels)
 	s := &timeSeries{server: server, role: roleByName[name], gauge: gaugeID{name: name, rank: rank}}
+	s.isUnstreamed = isUnstreamed(labels)
 	server.series = append(server.series, s)
 	server.hasRole[s.role] = true
 	if bound, _ := strconv.ParseFloat(string(labels[model.BucketLabel]), 64); bound > 0 {
@@ -296,6 +299,7 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	observed.decoding = *decodingOf(servers)
 	observed.decoding.ScopeWarning = scopeWarning(servers, f.selection)
 	if f.purpose == forSpeed {
+		observed.decoding.Unsampled = spanIfLong(lastScrapeMs(servers), f.period.ToMs)
 		return observed, nil
 	}
 	observed.ttftMs = meanTTFTMs(servers)
@@ -315,6 +319,9 @@ func (f *fleetCollector) buildObservation() (*observation, error) {
 	}
 	if observed.decoding.GuessesHits() {
 		observed.notes = append(observed.notes, observed.decoding.GuessedHitsClause())
+	}
+	if clause := observed.decoding.LateSeriesClause; clause != "" {
+		observed.notes = append(observed.notes, clause)
 	}
 	if observed.gatewaySteps != nil {
 		observed.notes = append(observed.notes,
@@ -423,6 +430,11 @@ func meanFlags(total frommetrics.Step) string {
 }
 
 func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format(time.RFC3339) }
+
+// errMarkedPartial is for the mark that a cluster of VictoriaMetrics sets in place of a warning
+// (https://docs.victoriametrics.com/cluster-victoriametrics/).
+var errMarkedPartial = usererr.New(`the answer may lack samples, because it has "isPartial": true`).
+	Remedy("Repeat the query when all storage nodes of VictoriaMetrics are available.")
 
 // partialAnswerError is the error for an answer with a warning.
 // Thanos and remote reads use warnings to mark partial answers.

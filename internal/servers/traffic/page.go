@@ -101,8 +101,12 @@ func sumPage(text []byte, selection Selection) (*pageSums, error) {
 		}
 		isSeen[sample.Metric.Fingerprint()] = true
 
-		// SGLang may repeat a gauge for each tensor-parallel rank.
 		role, value := roleOf(sample.Metric), float64(sample.Value)
+		if (role == roleTTFTSum || role == roleTTFTCount) && isUnstreamed(sample.Metric) {
+			continue
+		}
+
+		// SGLang may repeat a gauge for each tensor-parallel rank.
 		if role.isGauge() {
 			id := gaugeID{name: nameOf(sample.Metric), rank: keyOf(sample.Metric, rankLabels)}
 			value = max(0, value-highest[id])

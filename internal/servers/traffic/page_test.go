@@ -1,7 +1,9 @@
 package traffic
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,6 +56,8 @@ sglang:num_queue_reqs 2`
 		"spaces at the end": {page: strings.ReplaceAll(vllmPage, "\n", " \r\n"), want: vllmTotals},
 		"indented":          {page: "    " + strings.ReplaceAll(vllmPage, "\n", "\n    "), want: vllmTotals},
 		"in a code fence":   {page: "```text\n$ curl -s localhost:8000/metrics\n" + vllmPage + "```\n", want: vllmTotals},
+		"after a sentence":  {page: "Hi, here is our page\n\n" + vllmPage, want: vllmTotals},
+		"after headers":     {page: "HTTP/1.1 200 OK\r\nserver: uvicorn\r\n\r\n" + vllmPage, want: vllmTotals},
 		"an older SGLang": {
 			page: strings.Replace(sglangPage, "num_requests_total", "e2e_request_latency_seconds_count", 1),
 			want: strings.Replace(vllmTotals, "vllm", "sglang", 1),
@@ -76,6 +80,44 @@ sglang:num_queue_reqs 2`
 		got, _ := json.Marshal(totals)
 		expect.Equal(t, name, string(got), c.want)
 		expect.Equal(t, name+" is a page", IsSavedPage(path), true)
+	}
+}
+
+func TestAMeasurementThatQuotesAPageIsNoPage(t *testing.T) {
+	for name, text := range map[string]string{
+		"a benchmark": "== Serving Benchmark Result ==\nSuccessful requests: 10\n" + vllmPage,
+		"a table":     "timestamp,input_tokens,prompt\n0,9,\"Explain:\nvllm:num_requests_running 3\n\"\n",
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+
+		expect.Equal(t, name, IsMetrics(path), false)
+	}
+}
+
+func TestUnstreamedRequestsOfSGLangHaveNoTTFT(t *testing.T) {
+	// Each series has 10 requests.
+	for name, c := range map[string]struct {
+		secondsByLabel map[string]int
+		wantMs         float64
+	}{
+		"no label":        {secondsByLabel: map[string]int{"": 2}, wantMs: 200},
+		"both kinds":      {secondsByLabel: map[string]int{"true": 2, "false": 9}, wantMs: 200},
+		"only unstreamed": {secondsByLabel: map[string]int{"false": 9}},
+	} {
+		page, series := "", sglangPod("", "0 20", "0 0")
+		for label, seconds := range c.secondsByLabel {
+			for suffix, value := range map[string]int{"sum": seconds, "count": 10} {
+				page += fmt.Sprintf("sglang:time_to_first_token_seconds_%s{is_streaming=%q} %d\n", suffix, label, value)
+				series += fmt.Sprintf("sglang:time_to_first_token_seconds_%s,pod=a,is_streaming=%s 0 %d\n", suffix, label, value)
+			}
+		}
+
+		totals, err := totalsOfPage(strings.NewReader(page), Selection{})
+
+		expect.NoError(t, err)
+		expect.Near(t, name+", on a page", *cmp.Or(totals.TTFTMs, new(0.0)), c.wantMs)
+		expect.Near(t, name+", over time", mustObserve(t, 15, series).ttftMs, c.wantMs)
 	}
 }
 

@@ -12,19 +12,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 )
 
-// podsOf returns a pod for each of some servers that have decode steps.
-func podsOf(servers []*scrapedServer) (pods []frommetrics.Pod) {
-	var lastMs int64
-	for _, s := range servers {
-		lastMs = max(lastMs, s.lastSeenMs())
-	}
-
-	names := podNames(servers)
+// podsOf returns a pod for each of some servers that have decode steps. lastMs is the last scrape of any server.
+func podsOf(servers []*scrapedServer, names map[*scrapedServer]string, lastMs int64) (pods []frommetrics.Pod) {
 	for _, s := range servers {
 		pod := frommetrics.Pod{
 			Name:      names[s],
 			Ranks:     s.Ranks,
-			HasEnded:  lastMs-s.lastSeenMs() > maxStepMs,
+			HasEnded:  s.hasEndedBefore(lastMs),
 			Stretches: frommetrics.CutStretches(s.decodeSteps),
 		}
 		for _, step := range s.decodeSteps {
@@ -35,17 +29,24 @@ func podsOf(servers []*scrapedServer) (pods []frommetrics.Pod) {
 	return pods
 }
 
-// lastSeenMs includes the decode steps that the server has taken over from a second scraper.
-func (s *scrapedServer) lastSeenMs() int64 {
-	return max(s.lastMs, s.decodeSteps[len(s.decodeSteps)-1].ToMs)
+func lastScrapeMs(servers []*scrapedServer) (lastMs int64) {
+	for _, s := range servers {
+		lastMs = max(lastMs, s.lastMs)
+	}
+	return lastMs
 }
+
+// lastSeenMs includes the scrapes that the server has taken over from a second scraper.
+func (s *scrapedServer) lastSeenMs() int64 { return max(s.lastMs, s.copiedUntilMs) }
+
+func (s *scrapedServer) hasEndedBefore(atMs int64) bool { return atMs-s.lastSeenMs() > maxStepMs }
 
 // podNames names each server by its pod or its instance, and by the labels that tell equal names apart.
 func podNames(servers []*scrapedServer) map[*scrapedServer]string {
 	byName := map[string][]*scrapedServer{}
 	for _, s := range servers {
 		labels := model.Metric(s.labels)
-		name := cmp.Or(podOf(labels), instanceOf(labels), "the server")
+		name := cmp.Or(podOf(labels), instanceOf(labels), frommetrics.UnnamedPod)
 		byName[name] = append(byName[name], s)
 	}
 

@@ -81,15 +81,31 @@ func (p *prometheusClient) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	defer response.Body.Close()
-	reason := p.reasonOf(response.Body, r)
-	return nil, statusError(status, reason, isPagePath(r.URL)).
-		Wrap(&httpStatus{code: status, retryAfter: response.Header.Get("Retry-After")})
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 1<<16)) // a part is better than nothing
+	return nil, statusError(status, p.reasonOf(body, r), isPagePath(r.URL)).Wrap(&httpStatus{
+		code:        status,
+		retryAfter:  response.Header.Get("Retry-After"),
+		isTimeLimit: gjson.GetBytes(body, "errorType").Str == string(v1.ErrTimeout),
+	})
+}
+
+// wholeAnswerClient refuses an answer that is marked as partial. The API's own client does not know that mark.
+type wholeAnswerClient struct{ api.Client }
+
+func (c wholeAnswerClient) Do(ctx context.Context, r *http.Request) (*http.Response, []byte, error) {
+	response, body, err := c.Client.Do(ctx, r)
+	if err == nil && gjson.GetBytes(body, "isPartial").Bool() {
+		err = errMarkedPartial
+	}
+	return response, body, err
 }
 
 // httpStatus is the cause of a [statusError].
 type httpStatus struct {
 	code       int
 	retryAfter string
+	// isTimeLimit tells a query beyond --query.timeout from a busy store. Prometheus gives both status 503.
+	isTimeLimit bool
 }
 
 func (s *httpStatus) Error() string { return http.StatusText(s.code) }
@@ -121,8 +137,7 @@ func statusError(status int, reason string, isPage bool) *usererr.Error {
 }
 
 // reasonOf returns the text of a failure without the request's credentials, or "" for a web page.
-func (p *prometheusClient) reasonOf(body io.Reader, r *http.Request) string {
-	text, _ := io.ReadAll(io.LimitReader(body, 1<<16)) // a part is better than nothing
+func (p *prometheusClient) reasonOf(text []byte, r *http.Request) string {
 	reason := strings.TrimSpace(cmp.Or(
 		gjson.GetBytes(text, "error").Str,
 		gjson.GetBytes(text, "error.message").Str,
@@ -204,7 +219,7 @@ func fetch(address string, p purpose, selection Selection, timeout time.Duration
 	}
 
 	client, _ := api.NewClient(api.Config{Address: address, Client: httpClient}) // the address is valid
-	prometheus.api = v1.NewAPI(client)
+	prometheus.api = v1.NewAPI(wholeAnswerClient{client})
 
 	names := prometheus.metricNames(p)
 	counters := lists.Filter(names, func(name string) bool {
@@ -248,7 +263,7 @@ func fetch(address string, p purpose, selection Selection, timeout time.Duration
 func (p *prometheusClient) metricNames(purpose purpose) (names []string) {
 	var listed model.LabelValues
 	var warnings v1.Warnings
-	_ = repeatWhileBusy(context.Background(), func() (err error) {
+	_ = repeatWhileBusy(context.Background(), 0, func() (err error) {
 		listed, warnings, _, err = p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
 			time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
 		return err

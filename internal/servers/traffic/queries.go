@@ -84,16 +84,13 @@ func (p *prometheusClient) shrinksAfter(err error, batch frommetrics.Span) bool 
 	sizeStatuses := []int{
 		http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity, http.StatusInternalServerError,
 	}
-	var code int
-	if status, ok := errors.AsType[*httpStatus](err); ok {
-		code = status.code
-	}
-
+	status := statusOf(err)
 	apiErr, isOfAPI := errors.AsType[*v1.Error](err)
-	mayBeTooLarge := slices.Contains(sizeStatuses, code) || (isOfAPI && apiErr.Type == v1.ErrBadResponse)
+	isBroken := isOfAPI && apiErr.Type == v1.ErrBadResponse
+	mayBeTooLarge := slices.Contains(sizeStatuses, status.code) || isBroken || status.isTimeLimit
 
-	// Each further attempt after a timeout would take as long again.
-	tookTooLong := errors.Is(err, errTimeout) || code == http.StatusBadGateway || code == http.StatusGatewayTimeout
+	// Each further attempt after a timeout would take as long again. A status 503 that outlasts the repeats may be one too.
+	tookTooLong := errors.Is(err, errTimeout) || status.isOfProxy() || status.code == http.StatusServiceUnavailable
 	switch {
 	case tookTooLong && batch.Ms() > hourMs:
 		p.maxBatchMs = hourMs
@@ -127,7 +124,7 @@ func (r *readingPass) queryEach(batch frommetrics.Span) (model.Matrix, error) {
 	group.SetLimit(maxParallel)
 	for i, name := range r.names {
 		group.Go(func() error {
-			return repeatWhileBusy(ctx, func() (err error) {
+			return repeatWhileBusy(ctx, batch.Ms(), func() (err error) {
 				parts[i], err = r.client.query(ctx, r.selection.selector(name), batch)
 				return err
 			})
@@ -165,14 +162,38 @@ func (p *prometheusClient) query(ctx context.Context, selector string, batch fro
 	return matrix, nil
 }
 
-// repeatWhileBusy repeats a request after status 429 or 503. The pauses double, unless the server names one.
-func repeatWhileBusy(ctx context.Context, request func() error) error {
-	const maxRepeats, firstPause, maxPause = 6, 500 * time.Millisecond, time.Minute
+// statusOf returns the code 0 for an error without a status.
+func statusOf(err error) *httpStatus {
+	if status, ok := errors.AsType[*httpStatus](err); ok {
+		return status
+	}
+	return &httpStatus{}
+}
+
+func (s *httpStatus) isOfProxy() bool {
+	return s.code == http.StatusBadGateway || s.code == http.StatusGatewayTimeout
+}
+
+// maxRepeats returns how often a request for batchMs of samples is repeated. It is 0 if a shorter one is more promising.
+func (s *httpStatus) maxRepeats(batchMs int64) int {
+	switch {
+	case s.isTimeLimit && batchMs > minBatchMs, s.isOfProxy() && batchMs > hourMs:
+		return 0
+	case s.isTimeLimit, s.isOfProxy():
+		return 2
+	case s.code == http.StatusTooManyRequests, s.code == http.StatusServiceUnavailable:
+		return 6
+	}
+	return 0
+}
+
+// repeatWhileBusy repeats a request after a failure that may pass. The pauses double, unless the server names one.
+func repeatWhileBusy(ctx context.Context, batchMs int64, request func() error) error {
+	const firstPause, maxPause = 500 * time.Millisecond, time.Minute
 	for numRepeats := 0; ; numRepeats++ {
 		err := request()
-		status, hasStatus := errors.AsType[*httpStatus](err)
-		isBusy := hasStatus && (status.code == http.StatusTooManyRequests || status.code == http.StatusServiceUnavailable)
-		if !isBusy || numRepeats == maxRepeats {
+		status := statusOf(err)
+		if numRepeats >= status.maxRepeats(batchMs) {
 			return err
 		}
 

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -27,19 +28,25 @@ func fetchThrough(t *testing.T, refuses func(http.ResponseWriter, *http.Request)
 }
 
 func TestQueriesShrinkUntilTheStoreTakesThem(t *testing.T) {
+	const timeLimit = `{"status":"error","errorType":"timeout","error":"query timed out in expression evaluation"}`
 	for _, c := range []struct {
 		status   int
 		maxRange int64
+		body     string
 	}{
 		{status: 422, maxRange: 600},
 		{status: 400, maxRange: 60},
 		{status: 200, maxRange: 600},
 		{status: 504, maxRange: 3600},
+		{status: 503, maxRange: 3600, body: timeLimit},
+		{status: 503, maxRange: 600, body: timeLimit},
+		{status: 503, maxRange: 3600},
 	} {
 		got, err := fetchThrough(t, func(w http.ResponseWriter, r *http.Request) bool {
 			isTooLong := rangeSecondsOf(r) > c.maxRange
 			if isTooLong {
-				http.Error(w, "too many samples", c.status)
+				w.Header().Set("Retry-After", "0")
+				http.Error(w, cmp.Or(c.body, "too many samples"), c.status)
 			}
 			return isTooLong
 		})
@@ -66,6 +73,47 @@ func TestEveryThrottledRequestIsRepeated(t *testing.T) {
 	}
 }
 
+func TestOneFailureOfAProxyEndsNothing(t *testing.T) {
+	for _, status := range []int{502, 504} {
+		var hasFailed atomic.Bool
+		got, err := fetchThrough(t, func(w http.ResponseWriter, r *http.Request) bool {
+			isFirstQuery := r.FormValue("query") != "" && !hasFailed.Swap(true)
+			if isFirstQuery {
+				w.Header().Set("Retry-After", "0")
+				w.WriteHeader(status)
+			}
+			return isFirstQuery
+		})
+
+		expect.NoError(t, err)
+		expect.Equal(t, status, totalsOf(got).requests, 360)
+	}
+}
+
+func TestALongQueryThatTookTooLongIsNotRepeated(t *testing.T) {
+	for _, status := range []httpStatus{{code: 502}, {code: 504}, {code: 503, isTimeLimit: true}} {
+		expect.Equal(t, status, status.maxRepeats(2*hourMs), 0)
+	}
+}
+
+func TestAnAnswerThatIsMarkedAsPartialIsRefused(t *testing.T) {
+	for mark, want := range map[string]string{"true": "may lack samples*isPartial", "false": ""} {
+		answer := strings.Replace(answerOf(threeHours(2)), `"data"`, `"isPartial":`+mark+`,"data"`, 1)
+
+		_, savedErr := readTexts(t, "", "", answer)
+		_, fetchedErr := fetchThrough(t, func(w http.ResponseWriter, r *http.Request) bool {
+			isMarked := strings.Contains(r.FormValue("query"), "tokens_count")
+			if isMarked {
+				fmt.Fprint(w, answer)
+			}
+			return isMarked
+		})
+
+		expect.Says(t, "saved", savedErr, want)
+		expect.Says(t, "fetched", fetchedErr, want)
+	}
+}
+
 func TestPausesDoubleUnlessTheServerNamesOne(t *testing.T) {
 	for retryAfter, want := range map[string]time.Duration{
 		"":     31500 * time.Millisecond, // 0.5 + 1 + 2 + 4 + 8 + 16
@@ -75,7 +123,7 @@ func TestPausesDoubleUnlessTheServerNamesOne(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 
-			err := repeatWhileBusy(t.Context(), func() error { return &httpStatus{code: 429, retryAfter: retryAfter} })
+			err := repeatWhileBusy(t.Context(), hourMs, func() error { return &httpStatus{code: 429, retryAfter: retryAfter} })
 
 			expect.Says(t, "error", err, "Too Many Requests")
 			expect.Equal(t, retryAfter, time.Since(start), want)

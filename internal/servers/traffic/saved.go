@@ -71,6 +71,8 @@ func readAnswers(r io.Reader, p purpose) (matrix model.Matrix, err error) {
 				Remedy("Correct the query, and save its answer again.")
 		case len(answer.warnings) > 0:
 			return nil, partialAnswerError(fmt.Sprintf("%.200s", answer.warnings[0]))
+		case answer.isPartial:
+			return nil, errMarkedPartial
 		case answer.resultType == "streams":
 			return nil, usererr.New("this answer of Loki does not begin with the log of vLLM or SGLang").
 				Remedy("Query only the containers of the engines.")
@@ -87,7 +89,7 @@ type savedAnswer struct {
 	queryError, resultType string
 	warnings               []string
 	series                 model.Matrix
-	hasData                bool
+	hasData, isPartial     bool
 }
 
 // readMembers reads the rest of the answer's object, or of its data.
@@ -101,6 +103,8 @@ func (a *savedAnswer) readMembers(d *json.Decoder) error {
 			return d.Decode(&a.queryError)
 		case "warnings":
 			return d.Decode(&a.warnings)
+		case "isPartial":
+			return d.Decode(&a.isPartial)
 		case "resultType":
 			return d.Decode(&a.resultType)
 		case "data", "result":

@@ -129,7 +129,7 @@ func dropCopies(servers []*scrapedServer) (example string, err error) {
 				example = differingLabels(s, original)
 				s.isCopy = true
 				s.dropUntil(original.lastMs)
-				original.takeDecodeSteps(s)
+				original.takeDecoding(s)
 			}
 		}
 	}
@@ -145,13 +145,21 @@ func (s *scrapedServer) dropUntil(endMs int64) {
 	}
 }
 
-// takeDecodeSteps moves the later decode steps of a copy to its original, so that they are of one pod.
-func (s *scrapedServer) takeDecodeSteps(copy *scrapedServer) {
-	if len(s.decodeSteps) > 0 {
-		copy.dropDecodeStepsUntil(s.lastSeenMs())
-		s.decodeSteps = append(s.decodeSteps, copy.decodeSteps...)
-		copy.decodeSteps = nil
+// takeDecoding moves the later decode steps and hangs of a copy to its original, so that they are of one pod.
+func (s *scrapedServer) takeDecoding(copy *scrapedServer) {
+	if len(s.decodeSteps) == 0 {
+		return
 	}
+	copy.dropDecodeStepsUntil(s.lastSeenMs())
+	s.decodeSteps = append(s.decodeSteps, copy.decodeSteps...)
+	copy.decodeSteps = nil
+
+	if copy.lastMs > s.lastSeenMs() {
+		s.copiedUntilMs = copy.lastMs
+		s.hangs.reset()
+		s.hangs.latest = cmp.Or(copy.hangs.latest, s.hangs.latest)
+	}
+	copy.hangs.latest = nil
 }
 
 func (s *scrapedServer) dropDecodeStepsUntil(endMs int64) {

@@ -42,24 +42,37 @@ type scrapedServer struct {
 	maxStepRequests int              // the most requests that have finished in a step
 	numDecreases    int              // of its counters
 
-	lookups     lookupCorrector
-	decodeSteps []frommetrics.Stretch
-	hasLatency  bool // the latest scrape had the inter-token latency
+	lookups       lookupCorrector
+	decodeSteps   []frommetrics.Stretch
+	hasLatency    bool // the latest scrape had the inter-token latency
+	hangs         hangTracker
+	copiedUntilMs int64 // the latest scrape of any other scraper
+
+	// The steps that end by these times lack a series that begins late.
+	speedFromMs, trafficFromMs int64
+	hasLateSeries              bool // they cover minutes of work
 
 	ttftSeconds, numFirstTokens float64
 }
 
 // timeSeries holds the latest value of one of a server's series.
 type timeSeries struct {
-	server      *scrapedServer
-	role        metricRole
-	gauge       gaugeID
-	bucketBound float64 // the upper bound, if the series is a histogram's bucket
-	cacheSize   kvCacheSize
-	hasValue    bool
-	lastValue   float64 // for a counter, the highest since the server's start
-	lastMs      int64
+	server       *scrapedServer
+	role         metricRole
+	gauge        gaugeID
+	bucketBound  float64 // the upper bound, if the series is a histogram's bucket
+	cacheSize    kvCacheSize
+	isUnstreamed bool
+	hasValue     bool
+	lastValue    float64 // for a counter, the highest since the server's start
+	lastMs       int64
 }
+
+func (t *timeSeries) isLiveAt(atMs int64) bool { return t.hasValue && atMs-t.lastMs <= maxStepMs }
+
+// isUnstreamed reports whether a series of SGLang counts requests that are not streamed. Their TTFT is the time of their
+// 50th token (SGLANG_FORCE_STREAM_INTERVAL in output_streamer.py).
+func isUnstreamed(labels model.Metric) bool { return labels["is_streaming"] == "false" }
 
 // gaugeID names the batch or a queue of a data-parallel rank.
 type gaugeID struct{ name, rank string }
@@ -91,15 +104,18 @@ func (s *scrapedServer) flush() error {
 			continue
 		case serverRestart:
 			s.cancellations = cancelTracker{hasBaseline: true}
+			s.hangs.reset()
+			s.hangs.idleUnfinished = 0
 			for _, series := range s.series {
 				series.lastValue = 0
 			}
 		}
 
-		step := s.applyScrape(s.pendingScrapes[atMs], atMs)
+		startsAtZero := s.admitLateSeries(s.pendingScrapes[atMs], atMs, cause == serverRestart)
+		step := s.applyScrape(s.pendingScrapes[atMs], atMs, startsAtZero)
 		if isFirst {
 			s.firstStep = step
-		} else {
+		} else if atMs > s.trafficFromMs {
 			s.addStep(step)
 			s.numRequests += step.Finished
 		}
@@ -137,16 +153,10 @@ func isIdle(s frommetrics.Step) bool {
 		s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
 }
 
-// applyScrape stores a scrape's values, and returns the step since the previous scrape.
-func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Step {
-	// The first value of a series that appears late is only a baseline. But a running SGLang creates a counter at its
-	// first increase, so that counter starts at zero.
-	startsAtZero := s.totals == nil ||
-		(s.isSGLang && slices.ContainsFunc(scrape, func(point sample) bool {
-			return point.hasValue && !point.role.isOnlyForSpeed()
-		}))
-
-	var increases roleCounts
+// applyScrape stores a scrape's values, and returns the step since the previous scrape. The first value of a series
+// is only a baseline, unless startsAtZero is set.
+func (s *scrapedServer) applyScrape(scrape []sample, atMs int64, startsAtZero bool) frommetrics.Step {
+	var increases, streamedIncreases roleCounts
 	var isCounted [numRoles]bool
 	var histograms [numRoles]histogram
 	for _, point := range scrape {
@@ -163,6 +173,9 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 		point.lastMs = atMs
 		point.hasValue = true
 		increases[point.role] += growth
+		if !point.isUnstreamed {
+			streamedIncreases[point.role] += growth
+		}
 		isCounted[point.role] = isCounted[point.role] || !isLate
 		if point.role == rolePromptBucket || point.role == roleOutputBucket {
 			histograms[point.role] = append(histograms[point.role], frommetrics.Bucket{
@@ -176,9 +189,9 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 	s.lookups.correct(&increases, &now, &isCounted)
 	if s.totals == nil {
 		s.lookups = lookupCorrector{} // it has seen only the time before the period
-	} else if isCounted[roleTTFTSum] {
-		s.ttftSeconds += increases[roleTTFTSum]
-		s.numFirstTokens += increases[roleBegun] + increases[roleTTFTCount]
+	} else if isCounted[roleTTFTSum] && (isCounted[roleBegun] || isCounted[roleTTFTCount]) {
+		s.ttftSeconds += streamedIncreases[roleTTFTSum]
+		s.numFirstTokens += streamedIncreases[roleBegun] + streamedIncreases[roleTTFTCount]
 	}
 
 	s.totals = append(s.totals, tokenTotals{atMs: atMs, prompts: now[rolePromptSum], outputs: now[roleOutputSum]})
@@ -199,6 +212,7 @@ func (s *scrapedServer) applyScrape(scrape []sample, atMs int64) frommetrics.Ste
 	}
 
 	s.addDecodeStep(scrape, step.Span, increases, now)
+	s.trackHang(atMs, &increases, &now)
 
 	step.Growth = step.Running + step.Waiting - s.numOpen
 	s.numOpen += step.Growth
@@ -222,7 +236,7 @@ func (s *scrapedServer) currentCounts(atMs int64) (now roleCounts, isComplete bo
 	isComplete = true
 	highest := map[gaugeID]float64{}
 	for _, series := range s.series {
-		isLive := series.hasValue && atMs-series.lastMs <= maxStepMs
+		isLive := series.isLiveAt(atMs)
 		countsRequests := series.role == roleBegun || series.role == roleFinished || series.role == roleRunning
 		if isLive && countsRequests && series.lastMs != atMs {
 			isComplete = false

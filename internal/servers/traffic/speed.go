@@ -5,6 +5,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/prometheus/common/model"
 
@@ -17,9 +18,12 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// pageStart tells a saved page from a text that only quotes some metrics. A pasted page may begin with a code fence, and
-// with the command that printed it.
-var pageStart = regexp.MustCompile("^(```\\w*\\s+)?(.*curl .*\\s+)?" + `(# (HELP|TYPE) |[\w:]+(\{.*\})?[ \t]+[-+.\d])`)
+// Any text may precede a saved page, such as a sentence or the headers of curl -i. But a file that does not begin like a
+// page only quotes metrics if it is a table, or if it holds the result that a benchmark has printed.
+var (
+	pageStart        = regexp.MustCompile("^(```\\w*\\s+)?(.*curl .*\\s+)?" + `(# (HELP|TYPE) |[\w:]+(\{.*\})?[ \t]+[-+.\d])`)
+	otherMeasurement = regexp.MustCompile(`^[\w ."()/-]*([,;\t]"?[A-Za-z_][\w ."()/-]*)+\r?\n|Successful\s+requests[*_\x60]*:`)
+)
 
 // IsMetrics reports whether a path is a URL, or a file that holds servers' metrics or traffic that was rebuilt.
 func IsMetrics(path string) bool {
@@ -39,7 +43,7 @@ func kindOfPath(path string) fileKind {
 	head = bytes.TrimSpace(head)
 
 	kind := kindOfHead(head)
-	if kind == pageFile && !pageStart.Match(head) {
+	if kind == pageFile && !pageStart.Match(head) && otherMeasurement.Match(head) {
 		return otherFile
 	}
 	return kind
@@ -63,6 +67,10 @@ func ReadDecoding(paths []string, selection Selection) (*frommetrics.Decoding, e
 	if err != nil {
 		return nil, withInputName(name, err)
 	}
+
+	// A range of times may reach into the future, of which no sample is missing.
+	unsampled := &observed.decoding.Unsampled
+	*unsampled = spanIfLong(unsampled.FromMs, min(unsampled.ToMs, time.Now().UnixMilli()))
 	return &observed.decoding, nil
 }
 

@@ -34,6 +34,7 @@ type Watch struct {
 	Cutoff error
 
 	address   string
+	startMs   int64 // Unix time
 	client    *prometheusClient
 	transport http.RoundTripper
 	collector *fleetCollector
@@ -94,6 +95,7 @@ func (w *Watch) run(ctx context.Context, onPage func(WatchState) error) (*fromme
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()
 	start := time.Now()
+	w.startMs = start.UnixMilli()
 	var lastAnswer time.Time
 
 	for ctx.Err() == nil {
@@ -131,7 +133,12 @@ func (w *Watch) run(ctx context.Context, onPage func(WatchState) error) (*fromme
 			return nil, err
 		}
 	}
-	return decodingOf(servers), nil
+
+	decoding := decodingOf(servers)
+	if end := start.Add(w.Period); w.Cutoff != nil && end.Sub(lastAnswer) >= maxSilence {
+		decoding.Unsampled = frommetrics.Span{FromMs: lastAnswer.UnixMilli(), ToMs: end.UnixMilli()}
+	}
+	return decoding, nil
 }
 
 // readPage returns the text of the page, if it is an engine's.
@@ -181,7 +188,7 @@ func (w *Watch) addPage(text []byte, elapsed time.Duration) error {
 
 		matrix = append(matrix, &model.SampleStream{
 			Metric: s.Metric,
-			Values: []model.SamplePair{{Timestamp: model.Time(elapsed.Milliseconds()), Value: s.Value}},
+			Values: []model.SamplePair{{Timestamp: model.Time(w.startMs + elapsed.Milliseconds()), Value: s.Value}},
 		})
 	}
 

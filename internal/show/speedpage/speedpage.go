@@ -28,22 +28,41 @@ const maxPoints = 250
 // slowColours are the warm colours of the page, which the slow pods take in turn.
 var slowColours = []int{7, 2, 4, 5}
 
-// Write renders the answer about metrics, which must have a speed.
+// Write renders the answer about metrics. Without a speed, as after a long hang, the page has only its opening.
 func Write(w io.Writer, answer *health.Health) error {
-	speed := answer.Speed
-	from, to := speed.Periods[0].FromMs, speed.Periods[len(speed.Periods)-1].ToMs
 	opening := page.Opening{
 		Origin:   page.OriginOf(true),
 		Title:    "Speed by pod",
-		Lead:     fmt.Sprintf("%s, from %s to %s UTC", answer.Server, formatTime(from), formatTime(to)),
 		Answer:   headlineOf(answer),
 		Findings: answer.Findings,
 	}
 
-	factor := plotOf(speed, "factor", func(p metricspeed.Point) float64 { return p.Factor })
+	var sections g.Group
+	if answer.Speed != nil {
+		from, to := timeRangeOf(answer)
+		opening.Lead = fmt.Sprintf("%s, from %s to %s UTC", answer.Server, formatTime(from), formatTime(to))
+		sections = sectionsOf(answer)
+	}
+
+	body := h.Body(opening.Render(), sections, h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
+	return h.Doctype(h.HTML(h.Lang("en"), page.Head(opening.Title), body)).Render(w)
+}
+
+// timeRangeOf covers all periods and hangs.
+func timeRangeOf(answer *health.Health) (fromMs, toMs int64) {
+	periods := answer.Speed.Periods
+	fromMs, toMs = periods[0].FromMs, periods[len(periods)-1].ToMs
+	for _, hang := range answer.Metrics.Hangs {
+		fromMs, toMs = min(fromMs, hang.From.UnixMilli()), max(toMs, hang.To.UnixMilli())
+	}
+	return fromMs, toMs
+}
+
+func sectionsOf(answer *health.Health) g.Group {
+	factor := plotOf(answer, "factor", func(p metricspeed.Point) float64 { return p.Factor })
 	factor.Title = "Measured time per token, divided by the prediction for the same load"
 	factor.Y.From = 0.9 * lowestOf(factor)
-	running := plotOf(speed, "running", func(p metricspeed.Point) float64 { return p.Running })
+	running := plotOf(answer, "running", func(p metricspeed.Point) float64 { return p.Running })
 	running.Title = "Running requests"
 	running.Y.Unit = "count"
 	for i := range running.Events {
@@ -51,15 +70,17 @@ func Write(w io.Writer, answer *health.Health) error {
 	}
 
 	tables := slices.DeleteFunc(answer.Tables(), page.Table.IsEmpty)
-	body := h.Body(
-		opening.Render(),
+	tablesTitle := "Now"
+	if !answer.Metrics.StaleSince.IsZero() {
+		tablesTitle = "When the samples end"
+	}
+	return g.Group{
 		page.Section("over-time", "Over time, in UTC",
 			legendOf(factor.Series),
 			page.HTMLPlot(factor, plotWidth, factorHeight),
 			page.HTMLPlot(running, plotWidth, runningHeight)),
-		page.Section("now", "Now", g.Map(tables, page.HTMLTable)),
-		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
-	return h.Doctype(h.HTML(h.Lang("en"), page.Head(opening.Title), body)).Render(w)
+		page.Section("now", tablesTitle, g.Map(tables, page.HTMLTable)),
+	}
 }
 
 func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Format("2006-01-02 15:04") }
@@ -67,6 +88,10 @@ func formatTime(unixMs int64) string { return time.UnixMilli(unixMs).UTC().Forma
 func headlineOf(answer *health.Health) page.Answer {
 	headline := page.Answer{Style: page.Bad, Reasons: []string{answer.Text}}
 	switch {
+	case !answer.Metrics.StaleSince.IsZero():
+		headline.Headline = "The samples end early"
+	case slices.ContainsFunc(answer.Metrics.Hangs, func(hang health.HangFacts) bool { return !hang.HasEnded }):
+		headline.Headline = "A pod has hung"
 	case answer.Findings.Has("slow_pod"):
 		headline.Headline = "Not all pods are equally fast"
 	case answer.Findings.Has("speed_changed"):
@@ -79,9 +104,10 @@ func headlineOf(answer *health.Health) page.Answer {
 	return headline
 }
 
-// plotOf draws a line for each pod, with the slow ones on top, and marks each change of speed.
-func plotOf(speed *metricspeed.Analysis, key string, valueOf func(metricspeed.Point) float64) page.Plot {
-	from, to := speed.Periods[0].FromMs, speed.Periods[len(speed.Periods)-1].ToMs
+// plotOf draws a line for each pod, with the slow ones on top, and marks each change of speed and each hang.
+func plotOf(answer *health.Health, key string, valueOf func(metricspeed.Point) float64) page.Plot {
+	speed := answer.Speed
+	from, to := timeRangeOf(answer)
 	plot := page.Plot{
 		Key:   key,
 		X:     page.Axis{Unit: page.UTCTime, From: float64(from), To: float64(to)},
@@ -107,6 +133,15 @@ func plotOf(speed *metricspeed.Analysis, key string, valueOf func(metricspeed.Po
 			Detail: fmt.Sprintf("From %s UTC, the forward passes take %s times as long.", formatTime(period.FromMs), change),
 		})
 	}
+	for _, hang := range answer.Metrics.Hangs {
+		plot.Events = append(plot.Events, page.Event{
+			AtMs: float64(hang.From.UnixMilli()),
+			Name: "hang",
+			Detail: fmt.Sprintf("From %s to %s UTC, %s produced no token.",
+				formatTime(hang.From.UnixMilli()), formatTime(hang.To.UnixMilli()), human.Printable(hang.Pod)),
+		})
+	}
+	slices.SortStableFunc(plot.Events, func(a, b page.Event) int { return cmp.Compare(a.AtMs, b.AtMs) })
 	return plot
 }
 

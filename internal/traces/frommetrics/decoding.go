@@ -3,6 +3,7 @@ package frommetrics
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -44,9 +45,36 @@ type Decoding struct {
 	GuessedHitsFraction float64
 	// ScopeWarning is a sentence if the servers may be of several services.
 	ScopeWarning string
+	// LateSeriesClause is set if the store lacks the past of some series.
+	LateSeriesClause string
 
-	Pods []Pod
+	// Unsampled lasts from the last scrape to the end of the period, and Untimed from the end of Span to the last scrape.
+	// Each is empty unless it is long.
+	Unsampled, Untimed Span
+
+	Pods  []Pod  // that have decoded
+	Hangs []Hang // the latest of each server, the earliest first
 }
+
+// UnnamedPod is the name of a server whose labels give none.
+const UnnamedPod = "the server"
+
+// Hang is a long time in which a server had requests, but produced no token.
+type Hang struct {
+	Span
+	Pod              string
+	Running, Waiting int  // at its last scrape
+	MayBeOlder       bool // it begins with the first scrape
+	HasEnded         bool // the server has recovered, restarted or gone
+}
+
+// CurrentHangs returns the hangs that last until the samples end.
+func (d *Decoding) CurrentHangs() []Hang {
+	return lists.Filter(d.Hangs, func(h Hang) bool { return !h.HasEnded })
+}
+
+// IsStale reports whether all samples end long before the period does.
+func (d *Decoding) IsStale() bool { return d.Unsampled.Ms() > 0 }
 
 // Pod is one of the servers of a [Decoding].
 type Pod struct {

@@ -179,6 +179,45 @@ func Rollouts(factor float64) map[string]Service {
 	}
 }
 
+// Stopping returns 15 minutes of a service whose first pods stop.
+func Stopping(numPods, numStopping int, stop Stop) Service {
+	group := pods(numPods, Traffic{Rate: 0.6 * float64(numPods), Output: 900, EndS: 900})
+	group.StopByPod = map[int]Stop{}
+	for pod := range numStopping {
+		group.StopByPod[pod] = stop
+	}
+	return of(group)
+}
+
+// Interrupted returns services in which pods produce no token for minutes, but none hangs at the end.
+func Interrupted() map[string]Service {
+	return map[string]Service{
+		"an idle pod":             Stopping(2, 1, Stop{Kind: Idle, AtS: 400}),
+		"all idle":                Stopping(1, 1, Stop{Kind: Idle, AtS: 400}),
+		"a stale gauge":           Stopping(2, 1, Stop{Kind: StaleGauge, AtS: 400}).on(SGLang),
+		"a long prefill":          Stopping(1, 1, Stop{Kind: LongPrefill, AtS: 400}),
+		"a long prefill, SGLang":  Stopping(1, 1, Stop{Kind: LongPrefill, AtS: 400}).on(SGLang),
+		"scaled down":             Stopping(2, 1, Stop{Kind: Crash, AtS: 400}),
+		"a restart":               Stopping(2, 1, Stop{Kind: Crash, AtS: 400, RestartS: 800}),
+		"a restart, SGLang, 60 s": Stopping(2, 1, Stop{Kind: Crash, AtS: 400, RestartS: 500}).on(SGLang).scrapedEachMinute(),
+		"a restart after a hang":  Stopping(2, 1, Stop{Kind: Hang, AtS: 300, RestartS: 800}),
+	}
+}
+
+// HungPods returns services in which the pods that stop hang until the end.
+func HungPods() map[string]Service {
+	hang := Stop{Kind: Hang, AtS: 500}
+	return map[string]Service{
+		"one of three":      Stopping(3, 1, hang),
+		"the only pod":      Stopping(1, 1, hang),
+		"all pods":          Stopping(2, 2, hang),
+		"60 s":              Stopping(2, 1, hang).scrapedEachMinute(),
+		"SGLang":            Stopping(2, 1, hang).on(SGLang),
+		"all requests wait": Stopping(2, 1, Stop{Kind: HangWaiting, AtS: 700}),
+		"at the start":      Stopping(2, 1, Stop{Kind: Hang, AtS: 20}),
+	}
+}
+
 // Example returns three hours of a service. A rollout slows it down, and one of the new pods later slows down further.
 func Example(count int) Service {
 	rate := 2.5 * float64(count)

@@ -23,6 +23,7 @@ type scrapedPod struct {
 	requests   []request
 	timesS     []float64
 	acceptance float64
+	stop       Stop
 }
 
 type quantity func(request) float64
@@ -83,6 +84,7 @@ func (p *scrapedPod) values(isSGLang bool) map[string][]float64 {
 	heldTokens := combine(combine(p.sumBy(admitted, computed), 1, allTokens), -1, freedTokens)
 	running := combine(p.sumBy(admitted, one), -1, p.sumBy(ended, one))
 	waiting := combine(p.sumBy(submitted, one), -1, p.sumBy(admitted, one))
+	p.applyStop(running, waiting, heldTokens)
 
 	a := p.acceptance
 	values := map[string][]float64{
@@ -129,7 +131,7 @@ func (p *scrapedPod) series(isSGLang bool) (matrix model.Matrix) {
 		prefix = "sglang:"
 	}
 
-	values := p.values(isSGLang)
+	values := p.onEngineClock().values(isSGLang)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		labels := model.Metric{
 			model.MetricNameLabel: model.LabelValue(prefix + name),

@@ -40,11 +40,12 @@ type Service struct {
 
 // Group is the pods behind one router.
 type Group struct {
-	Pods    int // 1
-	Traffic []Traffic
-	Set     []string // how the pods differ from the description
-	Slower  float64  // than [Factor]; 1
-	Faults  []Fault
+	Pods      int // 1
+	Traffic   []Traffic
+	Set       []string // how the pods differ from the description
+	Slower    float64  // than [Factor]; 1
+	Faults    []Fault
+	StopByPod map[int]Stop
 	// Acceptance is the chance of each of three drafts, if the server has [Drafts].
 	Acceptance float64
 }
@@ -105,7 +106,9 @@ func (s Service) Series(ctx context.Context, seed uint64) (matrix model.Matrix, 
 			for atS := startS - int(random.Below(uint64(stepS))); atS <= endS; atS += stepS {
 				scraped.timesS = append(scraped.timesS, float64(atS))
 			}
-			matrix = append(matrix, scraped.series(slices.Equal(s.Server, SGLang))...)
+			for _, start := range scraped.startsAround(group.StopByPod[pod]) {
+				matrix = append(matrix, start.series(slices.Equal(s.Server, SGLang))...)
+			}
 		}
 	}
 	return matrix, nil

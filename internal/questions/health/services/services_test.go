@@ -56,6 +56,9 @@ func expectNoAlarm(t *testing.T, name string, analysis *metricspeed.Analysis) {
 	if slowNames(analysis) != nil || analysis.LastChange() != nil {
 		t.Errorf("%s: the slow pods %v, and the periods %+v", name, slowNames(analysis), analysis.Periods)
 	}
+	expect.Equal(t, name+": hangs", analysis.Used.CurrentHangs(), nil)
+	expect.Equal(t, name+": late series", analysis.Used.LateSeriesClause, "")
+	expect.Equal(t, name+": stale", analysis.Used.IsStale(), false)
 }
 
 func TestASteadyServiceKeepsTheFactorOfItsMeans(t *testing.T) {
@@ -118,6 +121,33 @@ func TestNineOfTenSlowdownsAreFound(t *testing.T) {
 		t.Logf("%s: %d of %d were missed: %q", kind, len(missed), len(c.services), missed)
 		if 10*len(missed) > len(c.services) {
 			t.Fail()
+		}
+	}
+}
+
+func TestAPodThatDoesNotHangMayProduceNoToken(t *testing.T) {
+	slow.Skip(t)
+	for name, service := range Interrupted() {
+		analysis, _ := analyze(t, service)
+
+		expectNoAlarm(t, name, analysis)
+	}
+}
+
+func TestEveryHangIsFoundWithinAScrapeOfItsStart(t *testing.T) {
+	slow.Skip(t)
+	for name, service := range HungPods() {
+		stopByPod := service.Groups[0].StopByPod
+
+		analysis, _ := analyze(t, service)
+
+		for i, pod := range analysis.Pods {
+			expect.Equal(t, name+": "+pod.Name+" hangs", pod.Verdict == metricspeed.Hung, stopByPod[i].Kind.IsHang())
+		}
+		for _, hang := range analysis.Used.Hangs {
+			if delayS := int(hang.FromMs/1000-OriginS) - int(stopByPod[0].AtS); delayS < 0 || delayS > max(15, service.StepS) {
+				t.Errorf("%s: the start is off by %d s", name, delayS)
+			}
 		}
 	}
 }
