@@ -1,231 +1,171 @@
 package metrics
 
 import (
-	"cmp"
 	"fmt"
-	"math"
-	"slices"
 
-	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// A simulation measures a fleet's maximum throughput with a second run. On real servers, the run itself must show it.
-// While a request waits, the servers are full, so by Little's law their capacity is the number of requests that they
-// then serve, divided by the mean time of service. Unlike the growth of the queue, that ratio hardly depends on
-// how the few arrivals of a short run happened to fall. docs/design/loads.md has the rule and its errors.
-const (
-	// A request has queued if it waited for this fraction of the mean time of service.
-	minQueuedFraction = 0.05
-	// The servers were full if this fraction of the requests queued, and at least minQueuedRequests.
-	minFullFraction   = 0.2
-	minQueuedRequests = 5
-	// In a queue, each request waits about as long as the one before. Delays that vary by chance, as those of a hosted
-	// API do, correlate less.
-	minWaitCorrelation = 0.6
+// A simulation knows its queues, and measures a fleet's maximum throughput with a second run. On real servers, the run
+// itself must show both. This file judges such a run by its [delayCause] and its [capacityEstimate].
 
-	// A rate is too high from maxUtilization of the capacity, and from maxPeakedUtilization if it also caused a period
-	// of overload.
-	maxUtilization       = 0.98
-	maxPeakedUtilization = 0.92
-
-	// Below this utilization, even a standing queue comes from the bursts among random arrivals. On a server that runs
-	// one request at a time, those make the mean wait exceed the service from two thirds of the capacity on.
-	maxChanceUtilization = 0.8
-
-	// In a run that lasts under minServiceTimes times the mean time of service, most requests meet servers that are
-	// still filling or already emptying, so only the slower requests show the time of service. Such a run sustains its
-	// rate if that needs under maxPeakFraction of the most requests that were in service.
-	minServiceTimes = 6
-	maxPeakFraction = 0.9
-)
-
-// Capacity says how a steady rate compares with what real servers can do: `capacity` in summary.json.
+// Capacity says how a load compares with what real servers can do: `capacity` in summary.json.
 type Capacity struct {
-	// Utilization is the rate ÷ the throughput of the servers while requests queued, or 0 if too few did.
+	// Utilization is a steady rate ÷ the throughput of the servers while requests queued, or 0 if too few did.
 	Utilization float64 `json:"utilization,omitempty"`
-	// TooShort is set if the run shows neither that the servers sustain the rate, nor that they do not.
+	// TooShort is set if the run shows neither that the servers sustain the load, nor that they do not.
 	TooShort bool `json:"too_short,omitempty"`
+	// LowerBound is set if requests were delayed, but the run does not show that all servers were full. Their capacity
+	// may then be higher than it seems, and their utilization lower.
+	LowerBound bool `json:"lower_bound,omitempty"`
 }
 
-// stay is the time that a request spent at a server.
-type stay struct {
-	arrivalMs, endMs float64
-	waitMs           float64 // until its service began
-	tpotMs           float64
-	promptTokens     float64 // uncached ones; 0 if the server reported its wait
-	isComplete       bool
-}
-
-// stayList holds the stays of a run in the order of their arrival.
-type stayList []stay
-
-func (stays *stayList) add(r *Row) {
-	isOpenAtEnd := r.Status == Unfinished
-	if r.Status != Completed && !isOpenAtEnd {
-		return
-	}
-
-	s := stay{arrivalMs: r.ArrivalMs, endMs: r.EndMs, tpotMs: r.TPOTMs(), isComplete: !isOpenAtEnd}
-	s.waitMs, _ = r.waitMs()
-	if math.IsNaN(r.AdmitMs) && !math.IsNaN(r.FirstMs) {
-		s.promptTokens = float64(max(1, r.uncachedTokens()))
-	}
-	*stays = append(*stays, s)
-}
-
-// deductPrefills takes a prefill at the run's best speed out of each wait that is a TTFT.
-func (stays stayList) deductPrefills() {
-	minMs, minMsPerToken := math.Inf(1), math.Inf(1)
-	for _, s := range stays {
-		if s.promptTokens > 0 && s.waitMs > 0 {
-			minMs = min(minMs, s.waitMs)
-			minMsPerToken = min(minMsPerToken, s.waitMs/s.promptTokens)
-		}
-	}
-
-	for i := range stays {
-		if s := &stays[i]; s.promptTokens > 0 {
-			s.waitMs = max(0, s.waitMs-max(minMs, float64(minMsPerToken*s.promptTokens)))
-		}
-	}
-}
-
-// meanServiceMs is NaN if no request completed.
-func (stays stayList) meanServiceMs() float64 {
-	var sumMs, numComplete float64
-	for _, s := range stays {
-		if s.isComplete {
-			sumMs += s.endMs - s.arrivalMs - s.waitMs
-			numComplete++
-		}
-	}
-	return ratio(sumMs, numComplete)
-}
-
-// occupancy counts the requests in service.
-type occupancy struct {
-	peak       float64
-	whenQueued float64 // the mean over the time in which a request queued
-	numQueued  int
-}
-
-func (stays stayList) occupancy(minWaitMs float64) (o occupancy) {
-	type change struct{ atMs, inService, queued float64 }
-	var changes []change
-	for _, s := range stays {
-		beganMs := s.arrivalMs + s.waitMs
-		changes = append(changes, change{atMs: beganMs, inService: 1}, change{atMs: s.endMs, inService: -1})
-		if s.waitMs > minWaitMs {
-			o.numQueued++
-			changes = append(changes, change{atMs: s.arrivalMs, queued: 1}, change{atMs: beganMs, queued: -1})
-		}
-	}
-	slices.SortFunc(changes, func(a, b change) int {
-		return cmp.Or(cmp.Compare(a.atMs, b.atMs), cmp.Compare(a.inService, b.inService))
-	})
-
-	var now change
-	var fullMs, servedMs float64
-	for _, c := range changes {
-		if now.queued > 0 {
-			fullMs += c.atMs - now.atMs
-			servedMs += float64(now.inService * (c.atMs - now.atMs))
-		}
-		now = change{atMs: c.atMs, inService: now.inService + c.inService, queued: now.queued + c.queued}
-		o.peak = max(o.peak, now.inService)
-	}
-	o.whenQueued = ratio(servedMs, fullMs)
-	return o
-}
-
-// waitCorrelation returns the correlation of each wait with the next.
-func (stays stayList) waitCorrelation() float64 {
-	var meanMs, products, squares float64
-	for _, s := range stays {
-		meanMs += s.waitMs / float64(len(stays))
-	}
-	for i, s := range stays {
-		squares += float64((s.waitMs - meanMs) * (s.waitMs - meanMs))
-		if i > 0 {
-			products += float64((s.waitMs - meanMs) * (stays[i-1].waitMs - meanMs))
-		}
-	}
-	return ratio(products, squares)
-}
-
-// slowdown returns the ninth decile of the TPOTs ÷ their mean, or 1 if there are none.
-func (stays stayList) slowdown() float64 {
-	var tpotsMs []float64
-	for _, s := range stays {
-		if s.tpotMs > 0 {
-			tpotsMs = append(tpotsMs, s.tpotMs)
-		}
-	}
-	if tpotsMs == nil {
-		return 1
-	}
-
-	slices.Sort(tpotsMs)
-	tenth := len(tpotsMs) / 10
-	return tpotsMs[len(tpotsMs)-1-tenth] / (lists.Sum(tpotsMs) / float64(len(tpotsMs)))
-}
-
-// settleCapacity sets s.Capacity for a steady rate on real servers, and marks a rate that is too high as saturated.
+// settleCapacity decides whether real servers are overloaded, and sets s.Capacity. Generated traffic takes this step
+// twice, and has its rate only the second time.
 func (s *Summary) settleCapacity() {
 	stays, load := s.stays, s.Load
-	if load == nil || load.Rate == nil || load.Concurrency != nil {
-		return
-	}
-	s.stays = nil
-
-	stays.deductPrefills()
-	serviceMs := stays.meanServiceMs()
-	if len(stays) < 2 || !(serviceMs > 0) {
+	if load == nil {
 		return
 	}
 
-	// The calls of conversations have no stated rate.
-	spanMs := stays[len(stays)-1].arrivalMs - stays[0].arrivalMs
-	callsPerMs := ratio(float64(len(stays)-1), spanMs)
-	if load.SingleCalls {
-		callsPerMs = *load.Rate / 1000
+	showsThroughput := s.isStreamed && load.hasUncappedRate()
+	if load.Rate != nil || load.Concurrency != nil {
+		s.stays = nil
+		s.isStreamed = false
 	}
-	neededInService := float64(callsPerMs * serviceMs)
-	isBrief := spanMs < minServiceTimes*serviceMs
-	if isBrief {
-		neededInService *= max(1, stays.slowdown())
+	if len(stays) < 2 || !(stays.meanServiceMs() > 0) || load.arrivesAtOnce() {
+		return
 	}
 
-	o := stays.occupancy(minQueuedFraction * serviceMs)
-	s.Capacity = &Capacity{}
-	wasFull := float64(o.numQueued) >= max(minQueuedRequests, minFullFraction*float64(len(stays)))
-	if wasFull && o.whenQueued > 0 {
-		s.Capacity.Utilization = optional.IfNaN(neededInService/o.whenQueued, 0)
+	cause := s.causeOfDelays(stays)
+	mostlyWaits := stays.meanWaitMs() > stays.meanServiceMs() // another SLO may make that a standing queue
+	if s.Strain() != KeptUp || mostlyWaits {
+		s.withdrawUnprovenOverload(cause)
+	}
+	if showsThroughput {
+		s.judgeRate(stays, cause)
+	}
+	if s.Capacity.isUndecided() {
+		s.warnOfUnprovenOverload()
+	}
+}
+
+func (l *Load) hasUncappedRate() bool { return l != nil && l.Rate != nil && l.Concurrency == nil }
+
+// waitsForAnswers reports whether the load is a closed loop, or its limit on the concurrency held a fifth of its tasks.
+func (l *Load) waitsForAnswers() bool {
+	if l.HeldTasks != nil {
+		numHeld := *l.HeldTasks
+		return 5*numHeld > l.Tasks
+	}
+	return l.Concurrency != nil || l.Users != nil
+}
+
+func (s *Summary) causeOfDelays(stays stayList) delayCause {
+	// If a twentieth of the requests were lost, as by timeouts, the others understate the delays.
+	losesRequests := 20*s.Measured.Lost > s.Measured.Calls
+	switch {
+	case losesRequests && s.Saturation.isSaturated():
+		return allServersFull
+	case s.Load.waitsForAnswers():
+		return stays.closedLoopCause()
+	}
+	return stays.openLoopCause()
+}
+
+// withdrawUnprovenOverload corrects the tally, which has taken every delay for a queue. [Summary.settleQueue] then drops
+// a standing queue. A queue that keeps growing is an overload even if only some servers have it.
+func (s *Summary) withdrawUnprovenOverload(cause delayCause) {
+	grows := s.Saturation.isSaturated()
+	if cause == allServersFull || (grows && cause.isQueue()) {
+		return
 	}
 
-	utilization, hasPeak := s.Capacity.Utilization, s.Strain() == Peaked
-	isQueue := stays.waitCorrelation() > minWaitCorrelation
+	decidesVerdict := grows || s.Queue != nil || (s.Load.Rate != nil && s.Strain() == Peaked)
+	isUndecided := s.Capacity.isUndecided() || (decidesVerdict && cause == unknownCause)
+	s.Capacity = &Capacity{LowerBound: true, TooShort: isUndecided}
+
+	if grows {
+		s.Saturation = unknownSaturation("the delays grew, but are not shown to depend on the load")
+	}
+	for i := range s.PerBucket {
+		b := &s.PerBucket[i]
+		if b.Saturation.isSaturated() {
+			b.Saturation = s.Saturation
+		}
+		if cause == unrelatedToLoad || isUndecided {
+			b.WorstPeriod = nil
+		}
+	}
+}
+
+// judgeRate completes s.Capacity for a steady rate, and marks a rate that is too high for full servers as saturated.
+func (s *Summary) judgeRate(stays stayList, cause delayCause) {
+	estimate := stays.estimateCapacity(s.Load)
+	c := optional.Or(s.Capacity, Capacity{})
+	s.Capacity = &c
+	if estimate.utilization > 0 && cause != allServersFull && !s.Saturation.isSaturated() {
+		c.LowerBound = true
+	}
+	if cause == unrelatedToLoad {
+		estimate.utilization = 0
+	}
+	c.Utilization = estimate.utilization
+
+	hasPeak := s.Strain() == Peaked
+	lacksSlots := cause.isQueue() && estimate.exceedsPeak()
+	mayBeQueue := lacksSlots || hasPeak || stays.delaysPersist()
+	seemsTooHigh := mayBeQueue && estimate.isExceeded(hasPeak)
 	switch {
 	case s.Saturation.isSaturated():
-	case utilization >= maxUtilization && isQueue, utilization >= maxPeakedUtilization && hasPeak:
-		s.SetSaturated(
-			fmt.Sprintf("the load is about %.0f %% of the throughput that the servers reached while requests queued", 100*utilization),
-			max(0, 1-1/utilization))
-	case isBrief:
-		s.Capacity.TooShort = hasPeak || wasFull || neededInService >= maxPeakFraction*o.peak
-	case len(stays) < saturationMinRequests:
-		s.Capacity.TooShort = hasPeak || utilization >= maxPeakedUtilization || neededInService > o.peak
+	case seemsTooHigh && (cause == allServersFull || lacksSlots):
+		c.LowerBound = false
+		s.SetSaturated(c.describeUtilization(), max(0, 1-1/c.Utilization))
+	case seemsTooHigh, estimate.needsLongerRun(hasPeak):
+		c.TooShort = true
 	}
 }
 
 // queuesByChance reports whether real servers are known to sustain a steady rate, so that only the bursts among its
 // random arrivals can have queued.
 func (s *Summary) queuesByChance() bool {
-	return s.Capacity != nil && !s.Capacity.TooShort && !s.Overloaded()
+	return s.Capacity != nil && s.Load.hasUncappedRate() && !s.Capacity.TooShort && !s.Overloaded()
 }
 
 // isAmple reports whether the run has measured a capacity far above its rate. c may be nil.
 func (c *Capacity) isAmple() bool {
+	// Below this utilization, even a standing queue comes from the bursts among random arrivals. On a server that runs
+	// one request at a time, those make the mean wait exceed the service from two thirds of the capacity on.
+	const maxChanceUtilization = 0.8
 	return c != nil && !c.TooShort && 0 < c.Utilization && c.Utilization < maxChanceUtilization
+}
+
+func (c *Capacity) isLowerBound() bool { return c != nil && c.LowerBound }
+
+// isUndecided reports whether the run has delays that may or may not be an overload.
+func (c *Capacity) isUndecided() bool { return c.isLowerBound() && c.TooShort }
+
+func (c *Capacity) describeUtilization() string {
+	return fmt.Sprintf("the load is about %.0f %% of the throughput that the servers reached while requests queued",
+		100*c.Utilization)
+}
+
+// describeCapacityBound returns the text of the row "capacity", or "" unless the capacity is a lower bound.
+func (s *Summary) describeCapacityBound() string {
+	if !s.Capacity.isLowerBound() || !(s.RequestRate > 0) {
+		return ""
+	}
+	return fmt.Sprintf("at least %s requests/s; only a lower bound, because the delays do not show that all servers were full",
+		human.Short(s.RequestRate))
+}
+
+func (s *Summary) warnOfUnprovenOverload() {
+	remedy := "raise --duration or --limit"
+	if s.Load.waitsForAnswers() {
+		remedy = "send a --rate without a limit on the clients"
+	}
+	s.Findings.Add("short_trace",
+		"This run cannot tell whether its delays come from an overload, which would make them keep growing in a longer run: %s.",
+		remedy)
 }

@@ -12,7 +12,7 @@ import (
 // requests a second, of which the rate is the given fraction.
 func summaryOfSlots(random *rand.Rand, numSlots int, fraction float64) *Summary {
 	rate := fraction * float64(numSlots)
-	s := &Summary{Load: &Load{Rate: &rate, SingleCalls: true, SpanS: 100 / rate}}
+	s := &Summary{Load: &Load{Rate: &rate, SingleCalls: true, SpanS: 100 / rate}, isStreamed: true}
 	freeAtMs := make([]float64, numSlots)
 	sums := waitSums{}
 
@@ -23,7 +23,10 @@ func summaryOfSlots(random *rand.Rand, numSlots int, fraction float64) *Summary 
 		waitMs := max(0, freeAtMs[0]-atMs)
 		freeAtMs[0] = atMs + waitMs + 1000
 
-		s.stays = append(s.stays, stay{arrivalMs: atMs, waitMs: waitMs, endMs: freeAtMs[0], tpotMs: 10, isComplete: true})
+		s.stays = append(s.stays, stay{
+			arrivalMs: atMs, waitMs: waitMs, delayMs: waitMs, endMs: freeAtMs[0], tpotMs: 10,
+			isAnswered: true, isComplete: true,
+		})
 		sums.calls++
 		sums.waitMs += waitMs
 		sums.e2eMs += waitMs + 1000
@@ -71,7 +74,7 @@ func TestARateAboveTheCapacityNeverPasses(t *testing.T) {
 func TestABriefStepIsJudgedByItsSlowerRequests(t *testing.T) {
 	// Requests of a second arrive every 10 ms, so at most 100 are in service, and the stated rate needs 70 of them.
 	for slowTPOTMs, isTooShort := range map[float64]bool{10: false, 20: true} {
-		s := &Summary{Load: &Load{Rate: new(70.0), SingleCalls: true}}
+		s := &Summary{Load: &Load{Rate: new(70.0), SingleCalls: true, SpanS: 1}, isStreamed: true}
 		for i := range 100 {
 			atMs := float64(10 * i)
 			s.stays = append(s.stays, stay{arrivalMs: atMs, endMs: atMs + 1000, tpotMs: 10, isComplete: true})

@@ -25,8 +25,8 @@ func (q *Queue) String() string {
 func (s *Summary) SetLoad(l *Load) {
 	s.Load = l
 	s.describeScenario()
-	s.settleQueue()
 	s.settleCapacity()
+	s.settleQueue()
 	s.updateOverloadFindings()
 }
 
@@ -39,13 +39,19 @@ func (s *Summary) settleQueue() {
 		return
 	}
 
-	if allAtOnce := s.Load.Concurrency == nil && s.Load.SpanS == 0; allAtOnce {
+	if s.Load.arrivesAtOnce() {
 		s.Queue = nil
+	}
+	if s.Capacity.isLowerBound() { // the delays do not come from full servers
+		s.Queue = nil
+		serverWaitMs = 0
 	}
 	if s.Queue == nil && s.Load.SlotWaitMs > 0 {
 		s.countSlotWait(serverWaitMs)
 	}
 }
+
+func (l *Load) arrivesAtOnce() bool { return l.Concurrency == nil && l.SpanS == 0 }
 
 // countSlotWait checks again for a standing [Queue], now including the wait for a concurrency slot,
 // which no SLO limits.

@@ -67,7 +67,7 @@ type Summary struct {
 	PerClass         []ClassSummary // by name
 	Objectives       ObjectiveResults
 	TPOTCeilings     *TPOTCeilings // set under [Setup].Streams
-	Capacity         *Capacity     // set for a rate on real servers that stream, without a limit on the concurrency
+	Capacity         *Capacity     // set for a rate on real servers that stream, and for other loads whose delays show no full servers
 	WorstQuarter     *Quarter      // set if the run has an SLO and its arrivals span more than a quarter of an hour
 	Expected         *Expected     // set in a simulation whose latency model has known errors
 
@@ -80,7 +80,8 @@ type Summary struct {
 	KnowsPrefixes bool
 
 	unboundedWaitMs float64  // mean wait in the servers that the SLO does not limit; [Summary.SetLoad] resets it
-	stays           stayList // kept until a load with a rate is set
+	stays           stayList // kept until a load with a rate or a concurrency is set
+	isStreamed      bool     // the stays are those of streams; reset with them
 
 	queuesForSlots  bool     // Queue includes the wait for a concurrency slot
 	isQueueRestated bool     // [Queues.Restate] has recomputed Queue under another SLO

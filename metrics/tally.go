@@ -13,6 +13,7 @@ type Setup struct {
 	SLA        *SLA
 	ClosedLoop bool   // arrivals wait for completions, so saturation is undefined
 	Adapters   bool   // instances have slots for LoRA adapters
+	Live       bool   // the rows are of real servers, whose delays need not come from a queue
 	Streams    bool   // the rows are of streams from real servers, and may have ceilings
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
 	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and ratios.
@@ -40,7 +41,7 @@ type Tally struct {
 	waits        waitSums
 	adapterWaits adapterWaitSums
 	ceilings     TPOTCeilings
-	stays        stayList               // only under [Setup].Streams, in an open loop
+	stays        stayList               // only of real servers
 	classes      map[string]*classTally // nil without classes
 
 	numPlaced   int64 // rows with an instance
@@ -90,7 +91,7 @@ func (t *Tally) add(r *Row) error {
 	}
 
 	t.countOutcome(r)
-	if t.setup.Streams && !t.setup.ClosedLoop {
+	if t.setup.Live || t.setup.Streams {
 		t.stays.add(r)
 	}
 	if c := t.classOf(r); c != nil {

@@ -51,6 +51,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		return nil, t.err
 	}
 
+	t.stays.deductPrefills()
 	s := &Summary{
 		LatencyModel:    run.LatencyModel,
 		Engine:          run.Engine,
@@ -61,6 +62,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		AdapterWait:     t.adapterWaits.result(),
 		unboundedWaitMs: t.waits.waitMs / max(1, float64(t.inWindow.Calls)),
 		stays:           t.stays,
+		isStreamed:      t.setup.Streams,
 		PerBucket:       []BucketSummary{},
 		PerInstance:     []InstanceSummary{},
 	}

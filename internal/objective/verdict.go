@@ -31,3 +31,7 @@ const (
 	RaiseAdapterSlots  = "raise engine.max_loras before you add instances"
 	AdapterSlotsAdvice = LackedAdapterSlots + ": " + RaiseAdapterSlots
 )
+
+// MaxUtilization is the fraction of a fleet's maximum throughput that a steady rate may use, in a simulation and on real
+// servers. A higher rate is not sustainable, and misses any SLO.
+const MaxUtilization = 0.98

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
@@ -16,8 +17,6 @@ import (
 // looks like noise, and takes hours to reach a loose TTFT limit. A second run that fills the fleet measures its maximum
 // throughput, which shows such an overload at once.
 const (
-	// maxUtilization is the fraction of the maximum throughput that a steady rate may use.
-	maxUtilization = 0.98
 	// fillFactor is the multiple of the rate that fills the fleet. One burst of all calls would do so too, but
 	// routers and prefix caches would then work as under no steady load.
 	fillFactor = 1.1
@@ -84,12 +83,12 @@ func (s *Simulation) checkCapacity(ctx context.Context, result *Result) error {
 	}
 
 	capacity, calls, err := s.measureCapacity(ctx, summary)
-	if err != nil || maxUtilization*capacity >= 1 {
+	if err != nil || objective.MaxUtilization*capacity >= 1 {
 		return err
 	}
 
 	reason := fmt.Sprintf("the load is %.1f %% of the fleet's maximum throughput, and at most %.0f %% is sustainable",
-		100/capacity, 100*maxUtilization)
+		100/capacity, 100*objective.MaxUtilization)
 	summary.SetSaturated(reason, max(0, 1-capacity))
 	result.FullPool = fullPool(calls)
 	return nil

@@ -57,12 +57,20 @@ func (w *Work) Score(load string, summary *metrics.Summary, calls Calls, target 
 func judgeSteadyRate(s metrics.Summary) *metrics.Summary {
 	s.Findings = slices.Clone(s.Findings)
 	switch {
-	case s.Load == nil || s.Load.Rate == nil || s.Overloaded():
+	case s.Load == nil || s.Overloaded():
+	case s.Capacity != nil && s.Capacity.TooShort && s.Capacity.LowerBound:
+		// No SLO can decide, so the run's caution becomes one that withholds the verdict.
+		for i, f := range s.Findings {
+			if f.Code == "short_trace" {
+				s.Findings[i].Code = "not_steady"
+			}
+		}
+	case s.Load.Rate == nil:
 	case s.Capacity != nil && s.Capacity.TooShort:
 		s.Findings.AddAtMost(metrics.Caution, "not_steady",
 			"The step of %s in %s is too short to tell whether the servers sustain this rate: raise --duration or --limit.",
 			human.Counted(s.Accounting.Offered, "request"), human.Duration(1000*s.Load.SpanS))
-	case s.Capacity == nil && s.Strain() == metrics.Peaked: // under a limit on the concurrency, or from an older version
+	case (s.Capacity == nil || s.Load.Concurrency != nil) && s.Strain() == metrics.Peaked: // the capacity is not estimated
 		s.SetSaturated("requests queued for a long time at a steady rate", math.NaN())
 	case s.Capacity != nil: // the servers sustain the rate, so a standing queue is due to chance
 		s.Queue = nil

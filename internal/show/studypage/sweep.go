@@ -418,6 +418,9 @@ func kneeTable(s *study.Sweep) (t page.Table) {
 			continue
 		}
 		text := describeKnee(&k, s.Axes[len(k.Labels)], hasSLO(s))
+		if s.Live && k.Meets != nil && k.Fails == nil {
+			text += "; that is only a lower bound on the capacity"
+		}
 		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
 		t.AddText(label, human.Join(": ", name, text))
 		label = ""
