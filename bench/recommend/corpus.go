@@ -142,7 +142,7 @@ func (b *searchBench) search(without search.Shortcut) searchResult {
 	builder := b.resetRunner()
 	var recommendation study.Recommendation
 	var firstCost float64
-	sel := search.NewSelection(b.space, search.Effort{Large: true, Without: without})
+	sel := search.NewSelection(b.space, search.Effort{OnlyScreen: true, Large: true, Without: without})
 	sel.OnConfirmed = func(o *search.Outcome, _ *study.Confirmation) {
 		firstCost = cmp.Or(firstCost, o.Cost())
 	}

@@ -33,10 +33,6 @@ type Question struct {
 	NamesShare bool
 	ModelError float64 // the fraction by which pass times may be off; a margin replaces it
 
-	// OnlyScreen says that only the first screen of the answer will be shown. A brief answer then skips the runs that
-	// cannot change that screen.
-	OnlyScreen bool
-
 	// Better, if set, is called with each fleet that is cheaper than the earlier ones, before the fleet is confirmed.
 	// It is not called with Maximize.
 	Better func(*study.Fleet)

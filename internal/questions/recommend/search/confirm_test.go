@@ -2,6 +2,7 @@ package search
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -57,6 +58,7 @@ func TestAFleetThatReplacesARefutedWinnerIsNotExemptFromTheCopies(t *testing.T) 
 // Three large instances with six GPUs hold. Two small ones pass on the given traffic, but the copies need 20.
 func TestARivalGrowsBeyondTwiceTheWinnersCostOnlyIfItsSizeIsShown(t *testing.T) {
 	sel, small, large := burstSelection(t, 9)
+	sel.effort = Effort{OnlyScreen: true}
 	copies := sel.baseSearch.onTraffic(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
 	sel.stages = []*Search{addOutcomesPassingFrom(copies, small, 20)}
 	addOutcomesPassingFrom(sel.baseSearch, small, 2)
@@ -74,4 +76,22 @@ func TestARivalGrowsBeyondTwiceTheWinnersCostOnlyIfItsSizeIsShown(t *testing.T) 
 
 	expect.NoError(t, sel.settleFinalists(t.Context(), confirmationGoal{isSmall, 1, sel.limitOfAxis("layout")}))
 	expect.Equal(t, "on the user's axis", fleetIn(sel.cheapestWith(isSmall)), "small[20]")
+}
+
+// The winner has six GPUs.
+func TestOnlyAPlainScreenLimitsTheCostOfRivals(t *testing.T) {
+	for name, c := range map[string]struct {
+		effort      Effort
+		wantMaxCost float64
+	}{
+		"a plain screen":    {effort: Effort{OnlyScreen: true}, wantMaxCost: 12},
+		"a thorough screen": {effort: Effort{OnlyScreen: true, Thorough: true}, wantMaxCost: math.Inf(1)},
+		"JSON or a folder":  {wantMaxCost: math.Inf(1)},
+	} {
+		sel, _, large := burstSelection(t, 9)
+		sel.effort = c.effort
+		sel.addFinalist(outcomeAttaining(large.WithCounts(3), 1), len(sel.stages))
+
+		expect.Equal(t, name, sel.limitOfAxis(tunable.Router).maxCost, c.wantMaxCost)
+	}
 }

@@ -48,11 +48,15 @@ func inCell(cell space.Cell) func(*Outcome) bool {
 
 func isMeasured(o *Outcome) bool { return o.IsMeasured() && canWin(o) }
 
-// rivalLimit returns the limit for fleets whose size nobody has asked for: twice the cost of the cheapest fleet that is
-// known to hold.
+// rivalLimit returns the limit for the fleets that lose. If nobody will see their sizes, it is twice the cost of the
+// cheapest fleet that is known to hold.
 func (sel *Selection) rivalLimit() Limit {
 	const maxCostFactor = 2
 	limit := UpTo(sel.scope.MaxGPUs)
+	if sel.effort.Thorough || !sel.effort.OnlyScreen {
+		return limit
+	}
+
 	for _, f := range sel.finalists {
 		if f.Outcome != nil && canWin(f.Outcome) && f.numStagesPassed >= len(sel.stages) {
 			limit.maxCost = min(limit.maxCost, maxCostFactor*f.Cost())
@@ -61,7 +65,7 @@ func (sel *Selection) rivalLimit() Limit {
 	return limit
 }
 
-// limitOfAxis returns the limit for the fleets with another value of an axis. The answer shows the size of an expensive
+// limitOfAxis returns the limit for the fleets with another value of an axis. The screen shows the size of an expensive
 // one only on the user's axes, and for the kinds of pools.
 func (sel *Selection) limitOfAxis(axis string) Limit {
 	if sel.scope.IsOwnAxis(axis) || axis == space.PoolsAxis {

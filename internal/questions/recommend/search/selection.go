@@ -16,6 +16,10 @@ type Effort struct {
 	Thorough, Prove bool
 	MaxTrials       int // the most candidates that the proof may add
 
+	// OnlyScreen says that only the first screen of the answer will be shown. Runs that cannot change that screen may
+	// then be skipped.
+	OnlyScreen bool
+
 	// Margin is the fraction by which the servers of every trial are slower than predicted. With BothSpeeds, a fleet
 	// must pass at the predicted speed too.
 	Margin     float64
