@@ -111,6 +111,7 @@ var probeHints = map[string]string{
 	"engine.sglang.max_mamba_cache_size":                             "10|" + hybrid + "qwen3.5-9b",
 	"engine.sglang.mamba_track_interval":                             "64|" + hybrid + "qwen3.5-9b trace.path=testdata/two-turns.jsonl",
 	"latency.mamba_ssm_cache_dtype":                                  "bfloat16|" + hybrid + "qwen3.5-9b",
+	"arrival.repeat":                                                 "true|trace.path=testdata/two-turns.jsonl arrival.rate=5 sla.ttft_ms=1000",
 	"arrival.from_s":                                                 "1|trace.path=../examples/gateway.csv limits.requests=20",
 	"latency.image_ms":                                               "1|" + images,
 	"latency.mm_encoder_tp_mode":                                     "data|" + images + " engine.tensor_parallel_size=2",

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -69,6 +70,10 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	input, err := c.openTrace()
 	if err != nil {
 		return nil, c.locateErrors(err)
+	}
+	input, err = repeats.AsInRun(&savedRun.Info, input)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	point.calls, err = callsAtArrivals(input, arrivals)
 	if err != nil {

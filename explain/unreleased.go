@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -68,6 +69,11 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	t, err := open()
 	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
 		return nil, u.missingTraceError(dir, run)
+	}
+
+	t, err = repeats.AsInRun(&run.Info, t)
+	if err != nil {
+		return nil, err
 	}
 
 	// A repeated task and its calls have a round suffix, which the ids in the trace lack.

@@ -44,7 +44,7 @@ var slowScripts = []string{
 	"normal", "num-prompts", "objectives", "old_image", "one-verdict", "one-workload", "other_names", "own-files",
 	"own-words", "peak", "policy", "policy-keep", "policy-queue", "policy-reject", "pools", "profile", "prompt-tokens",
 	"ranges", "rebuilt", "recipes", "refusals", "replay-against", "run-lengths", "same-work", "screen-length", "screen-rows", "seeds",
-	"server-defaults", "servers-own", "sglang-hybrid", "short-requests", "simulate-hardware", "sizes",
+	"server-defaults", "servers-own", "sglang-hybrid", "short-log", "short-requests", "simulate-hardware", "sizes",
 	"standing_queue", "stray-inputs", "sweep", "sweep_live", "tasks", "threads", "tiers", "trace-agents",
 	"true_remedies", "ui_confined", "understood-flags", "users", "value-forms", "verdicts", "verdicts-of-replays",
 	"vocabulary", "void", "which-mistake", "why",

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -42,7 +43,7 @@ var bestNouns = map[stored.Kind]string{
 }
 
 // chooseFileOfSearch says which file stands for the folder of a sweep or a recommendation among the arguments. A
-// simulation takes the longer run that has the search's figures, unless it replaces the length of a sweep's run.
+// simulation takes the longer run that has the search's figures, unless it asks for other traffic.
 func chooseFileOfSearch(cmd *cobra.Command, args []string, sources *config.Sources, quiet bool) {
 	i := slices.IndexFunc(args, func(path string) bool { return bestNouns[stored.At(path).Kind] != "" })
 	if i < 0 {
@@ -51,19 +52,44 @@ func chooseFileOfSearch(cmd *cobra.Command, args []string, sources *config.Sourc
 
 	result := stored.At(args[i])
 	longerRun := sweep.LongerRunIn(result)
-	hasOtherLength := result.Kind == stored.Sweep && setsRunLength(sources)
-	if cmd.Name() == "simulate" && longerRun != "" && !hasOtherLength {
+	trafficClause := ""
+	if cmd.Name() == "simulate" && longerRun != "" && !asksForOtherTraffic(result.Kind, sources) {
+		if result.Kind == stored.Recommendation {
+			trafficClause = ", on the search's stored traffic; " + sources.File + " reads your current trace"
+		}
 		sources.File = longerRun
 	}
 
 	verb := repeatingVerbs[cmd.Name()]
 	hasChoice := result.Kind == stored.Sweep || longerRun != ""
 	if !quiet && hasChoice && verb != "" {
-		printRemark(cmd.ErrOrStderr(), verb+" "+bestNouns[result.Kind]+", "+sources.File)
+		printRemark(cmd.ErrOrStderr(), verb+" "+bestNouns[result.Kind]+", "+sources.File+trafficClause)
 	}
 }
 
-func setsRunLength(sources *config.Sources) bool {
+// asksForOtherTraffic reports whether the arguments replace what the longer run of a search has fixed: the length of a
+// sweep's run, or the repeats of a recommendation's trace.
+func asksForOtherTraffic(kind stored.Kind, sources *config.Sources) bool {
+	if kind == stored.Sweep {
+		return setsKeyWithin(sources, "arrival.profile", "limits", "metrics")
+	}
+	if len(sources.Trace) > 0 {
+		return true
+	}
+	return setsKeyWithin(sources, "trace", "arrival", "limits") && canRepeatItsTrace(sources.File)
+}
+
+// canRepeatItsTrace reports whether a configuration has arrival.repeat, and its trace still exists.
+func canRepeatItsTrace(file string) bool {
+	base, err := config.LoadBase(config.Sources{File: file})
+	isGone := func(path string) bool {
+		_, err := os.Stat(path)
+		return err != nil
+	}
+	return err == nil && base.Written().Arrival.Repeat && !slices.ContainsFunc(base.Written().Trace.Path, isGone)
+}
+
+func setsKeyWithin(sources *config.Sources, sections ...string) bool {
 	assignments := slices.Clone(sources.Set)
 	for _, short := range sources.Short {
 		assignments = append(assignments, short.Set)
@@ -71,6 +97,6 @@ func setsRunLength(sources *config.Sources) bool {
 
 	return slices.ContainsFunc(assignments, func(assignment string) bool {
 		key, _, _ := strings.Cut(assignment, "=")
-		return keys.Within(key, "arrival.profile") || keys.Within(key, "limits") || keys.Within(key, "metrics")
+		return slices.ContainsFunc(sections, func(section string) bool { return keys.Within(key, section) })
 	})
 }

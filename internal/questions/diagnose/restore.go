@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/shell"
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
@@ -35,6 +36,9 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, 
 	if err := d.openTrace(); err != nil || !d.hasTrace {
 		return played, err
 	}
+	if err := d.keepRepeats(); err != nil {
+		return played, err
+	}
 
 	// Playing a trace that repeats takes a simulation, but the run's rows name its rounds too.
 	source := d.trialBuilder.Trace(d.runPoint.Base)
@@ -51,6 +55,24 @@ func (d *diagnoser) restoreRun(ctx context.Context) (played run.PlayedWorkload, 
 		return run.PlayedWorkload{}, nil
 	}
 	return played, err
+}
+
+// keepRepeats gives all trials the run's own repeats of a short trace, since another SLO would change their number.
+func (d *diagnoser) keepRepeats() error {
+	base := d.runPoint.Base
+	if !base.Written().Arrival.Repeat {
+		return nil
+	}
+
+	repeated, err := repeats.AsInRun(&d.run.Info, d.trialBuilder.Trace(base))
+	if err != nil {
+		return err
+	}
+	if err := d.trialBuilder.Use(base, repeated); err != nil {
+		return err
+	}
+	d.runPoint, err = d.trialBuilder.Point(base.Without(repeats.Key))
+	return err
 }
 
 // loadConfig resolves the run's configuration with d.Target in place of the run's SLO, and passes the limits of each

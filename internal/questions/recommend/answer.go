@@ -151,7 +151,11 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 
 	if testsAssumptions {
 		answer.Findings = sweep.DowngradeTested(answer.Findings, cases, answer.DependsOn)
+		if err := warnOfScatteredReuse(fleet, answer); err != nil {
+			return nil, err
+		}
 	}
+
 	answer.Findings.Join(slices.Concat(sp.Findings(), sp.Scope().RemovedChanges())...)
 	answer.Results = sel.Results()
 	answer.Results.Target = &answer.Target

@@ -28,7 +28,7 @@ import (
 // without a best fleet.
 func (a *Answer) Config(dir string) []byte { return a.fileOfBest((*sweep.Point).ConfigFile, dir) }
 
-// LongerRun returns longer-run.yaml for a folder, or nil if [Answer.Config] repeats the figures itself.
+// LongerRun returns longer-run.yaml for a folder, or nil unless the search has repeated its trace.
 func (a *Answer) LongerRun(dir string) []byte { return a.fileOfBest((*sweep.Point).LongerRunFile, dir) }
 
 func (a *Answer) fileOfBest(fileOf func(*sweep.Point, *config.Base, string) []byte, dir string) []byte {

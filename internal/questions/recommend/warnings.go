@@ -127,6 +127,21 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 	return findings
 }
 
+// warnOfScatteredReuse replaces the note on a repeated trace by a caution, if the repeats may lack cache hits that
+// would improve the answer. fleet is the best or the closest one.
+func warnOfScatteredReuse(fleet *search.Outcome, answer *Answer) error {
+	if isSmallest := gpusOf(answer.Best) == 1 && answer.Maximized == ""; isSmallest {
+		return nil
+	}
+
+	cautions, err := fleet.Point.ScatteredReuseFindings()
+	answer.Findings = slices.DeleteFunc(answer.Findings, func(f metrics.Finding) bool {
+		return f.Weight == metrics.Note && cautions.Has(f.Code)
+	})
+	answer.Findings.Join(cautions...)
+	return err
+}
+
 func routesByProgram(shape *space.Shape) bool {
 	return slices.ContainsFunc(shape.Pools(), func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 )
 
 // TrialFiles holds the configuration files of a sweep's best trial.
@@ -65,12 +67,30 @@ func (tb *TrialBuilder) FilesOf(base *config.Base, row *study.Row, dir string) (
 	return files, err
 }
 
-// ConfigFile returns a configuration of the point as a file for a study's folder. The file has no server command, so it
-// gets keys for what the point knows from that command or from its traffic, and a comment on what no key holds.
+// ConfigFile returns a configuration of the point as a file for a study's folder. It names the user's own trace, unless
+// the traffic was rebuilt from a server's metrics.
 func (p *Point) ConfigFile(file *config.Base, dir string) []byte {
+	file, comments := p.withServerKeys(file)
+	if p.mayRepeat {
+		file, _ = file.With(newAssignment(repeats.Key, true)) // a valid assignment
+	}
+	if p.Repeats > 0 {
+		comments += launch.Comment(fmt.Sprintf(
+			"Your trace was too short for this load, so the search played it %d times in a row. With %s, each run repeats the current trace as often as its load needs.",
+			p.Repeats, repeats.Key))
+	}
+
+	if p.trace != nil && p.trace.Header().Format == frommetrics.Format {
+		file = p.withStoredTrace(file, rebuiltTracePath(dir, p.trace))
+	}
+	return append([]byte(comments), file.YAML(dir)...)
+}
+
+// withServerKeys completes a configuration for a file, which has no server command. It adds keys for what the point
+// knows from that command or from its traffic, and returns comments on what no key holds.
+func (p *Point) withServerKeys(file *config.Base) (_ *config.Base, comments string) {
 	file = withScheduling(file, p)
 
-	comments := ""
 	if !p.behavesAsKeysOf(file) {
 		comments += launch.Comment("No key holds the server's limit on images, its default priority, its padding of batches, where it keeps n-gram tables, or that its adapters add no time: to simulate them, give --server-command or the earlier run again.")
 	}
@@ -79,18 +99,7 @@ func (p *Point) ConfigFile(file *config.Base, dir string) []byte {
 			" is set here to give that cache on this GPU and layout. Do not start servers with this value.")
 		file, _ = file.With(set...) // valid assignments
 	}
-
-	if p.repeatsPrompts {
-		comments += launch.Comment(fmt.Sprintf(
-			"The search played your trace %d times in a row, as %s does. This file plays it once, with your prompts.",
-			p.Repeats, study.LongerRunFile))
-	} else if p.Repeats > 0 {
-		comments += launch.Comment(fmt.Sprintf(
-			"Your trace is too short for this load, so trace.path names a file that has it %d times in a row.", p.Repeats))
-	}
-
-	file = p.withKeptTrace(p.withServedModels(file), dir)
-	return append([]byte(comments), file.YAML(dir)...)
+	return p.withServedModels(file), comments
 }
 
 // withServedModels sets the names of the point's base model and LoRA adapters, if it has any.

@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/atomicfile"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
-	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -33,19 +32,8 @@ func (f *Folder) Keep(builder *TrialBuilder) error {
 	return nil
 }
 
-// withKeptTrace returns b with the trace that a folder stores for the point: its repeats, or traffic that was rebuilt
-// from a server's metrics. Otherwise it returns b unchanged.
-func (p *Point) withKeptTrace(b *config.Base, dir string) *config.Base {
-	var path string
-	switch {
-	case p.Repeats > 0 && !p.repeatsPrompts:
-		path = p.repeatedTracePath(dir)
-	case p.trace != nil && p.trace.Header().Format == frommetrics.Format:
-		path = rebuiltTracePath(dir, p.trace)
-	default:
-		return b
-	}
-
+// withStoredTrace returns b with a trace that a folder stores for the point, in place of the user's.
+func (p *Point) withStoredTrace(b *config.Base, path string) *config.Base {
 	assignments := []keys.Assignment{newAssignment("trace.path", strconv.Quote(path))}
 	if count := p.Plan.NumAdapters; count != nil { // the kept trace names no adapters
 		assignments = append(assignments, newAssignment("trace.adapters", *count))

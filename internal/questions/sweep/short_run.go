@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -38,17 +39,17 @@ func (tb *TrialBuilder) ShortRun(b *config.Base) Excerpt {
 	if err != nil {
 		return Excerpt{}
 	}
-	pace, err := paceOf(repeated, arrival, seed)
-	if err != nil || pace.takesNoTime() {
+	pace, err := repeats.PaceOf(repeated, arrival, seed)
+	if err != nil || pace.TakesNoTime() {
 		return Excerpt{}
 	}
 
-	taskS := pace.slowestTaskS(cfg.SLA)
+	taskS := pace.SlowestTaskS(cfg.SLA)
 	users := float64(*arrival.Users) * *cmp.Or(arrival.Scale, new(1.0))
 	calls := max(minShortCalls, math.Round(minShortMisses/(1-tb.Target.Attain)))
 	short := Excerpt{
 		WarmUpS: math.Ceil(max(minShortWarmUpS, shortWarmUpTasks*taskS, settlingS)),
-		WindowS: math.Ceil(max(minShortWindowS, shortWindowTasks*taskS, calls*pace.callIntervalS/users)),
+		WindowS: math.Ceil(max(minShortWindowS, shortWindowTasks*taskS, calls*pace.CallIntervalS/users)),
 	}
 
 	short.TimeFraction = (short.WarmUpS + short.WindowS) / *arrival.Profile.DurationS

@@ -57,6 +57,8 @@ func TestATraceIsRepeatedForUpToTenTasks(t *testing.T) {
 		"a duration within the log":  {"arrival.rate=31 arrival.profile.duration_s=3", 0},
 		"a duration beyond it":       {"arrival.rate=31 arrival.profile.duration_s=20", 6},
 		"a limit on time":            {"arrival.rate=31 limits.max_sim_time_ms=20000", 6},
+		"declined":                   {"arrival.rate=31 arrival.repeat=false", 0},
+		"asked for":                  {"arrival.rate=31 arrival.repeat=true", 12},
 		"50,000 calls":               {"arrival.rate=5000", 500},
 		"which last under two tasks": {"arrival.rate=7000", 0},
 	} {
@@ -65,10 +67,10 @@ func TestATraceIsRepeatedForUpToTenTasks(t *testing.T) {
 }
 
 func TestATraceWithPromptsIsRepeatedButNeverCopiedIntoAFolder(t *testing.T) {
-	for input, hasPrompts := range map[string]bool{
-		`"input":{"length":2}`:             false,
-		`"input":{"tokens":[77777,77777]}`: true,
-		`"input":{"length":2},"messages":[{"role":"user","content":"77777"}]`: true,
+	for _, input := range []string{
+		`"input":{"length":2}`,
+		`"input":{"tokens":[77777,77777]}`,
+		`"input":{"length":2},"messages":[{"role":"user","content":"77777"}]`,
 	} {
 		text := fmt.Appendf(nil, `{"schema":"reprise.trace","version":1}`+"\n"+
 			`{"id":"a","kind":"llm",%s,"output":{"length":1}}`+"\n", input)
@@ -84,8 +86,8 @@ func TestATraceWithPromptsIsRepeatedButNeverCopiedIntoAFolder(t *testing.T) {
 
 		configText := string(point.ConfigFile(point.Base, folder.Dir))
 		longerRunText := string(point.LongerRunFile(point.Base, folder.Dir))
-		expect.Equal(t, input+": names the original", strings.Contains(configText, "call.jsonl"), hasPrompts)
-		expect.Equal(t, input+": has a longer run", strings.Contains(longerRunText, "repeated-40-"), hasPrompts)
+		expect.Equal(t, input+": names the original", strings.Contains(configText, "call.jsonl"), true)
+		expect.Equal(t, input+": has a longer run", strings.Contains(longerRunText, "repeated-40-"), true)
 	}
 }
 
@@ -149,25 +151,92 @@ func TestAFolderSimulatesTheRepeatsOfItsTrial(t *testing.T) {
 		expect.NoError(t, err)
 
 		expect.NoError(t, folder.KeepRepeats(point))
-		file := folder.path(study.ConfigFile)
-		text := point.LongerRunFile(point.Base, folder.Dir)
-		if text == nil {
-			text = point.ConfigFile(point.Base, folder.Dir)
-		}
-		expect.NoError(t, os.WriteFile(file, text, 0o666))
-		base, err := config.LoadBase(config.Sources{File: file})
-		expect.NoError(t, err)
-
-		plain := newLab()
-		expect.NoError(t, plain.Open(base, nil))
-		stored, err := plain.Point(base)
-		expect.NoError(t, err)
-		simulated, err := plain.Run(t.Context(), stored, false)
-		expect.NoError(t, err)
-
 		expect.Equal(t, load+": is repeated", searched.Calls > 3*40, true)
-		for _, key := range []string{summarykey.NumRequests, summarykey.MeanE2EMs, study.ReuseColumn} {
-			expect.Equal(t, load+": "+key, simulated.Figure(key), searched.Figure(key))
+
+		for name, text := range map[string][]byte{
+			study.ConfigFile:    point.ConfigFile(point.Base, folder.Dir),
+			study.LongerRunFile: point.LongerRunFile(point.Base, folder.Dir),
+		} {
+			simulated := simulateFile(t, folder.path(name), text)
+			for _, key := range []string{summarykey.NumRequests, summarykey.MeanE2EMs, study.ReuseColumn} {
+				expect.Equal(t, load+": "+name+": "+key, simulated.Figure(key), searched.Figure(key))
+			}
+		}
+	}
+}
+
+// simulateFile writes a configuration, and runs it outside any search.
+func simulateFile(t *testing.T, path string, text []byte) *study.Trial {
+	t.Helper()
+	expect.NoError(t, os.WriteFile(path, text, 0o666))
+	base, err := config.LoadBase(config.Sources{File: path})
+	expect.NoError(t, err)
+
+	builder := newLab()
+	expect.NoError(t, builder.Open(base, nil))
+	point, err := builder.Point(base)
+	expect.NoError(t, err)
+	trial, err := builder.Run(t.Context(), point, false)
+	expect.NoError(t, err)
+	return trial
+}
+
+// Ten tasks last 40 s, as above, in which 1,240 requests arrive.
+func TestAWrittenConfigurationRepeatsTheCurrentLogAsOftenAsItsLoadNeeds(t *testing.T) {
+	logOf := func(rows int) []byte { return []byte("in,output_tokens\n" + strings.Repeat("10,1\n", rows)) }
+	for name, c := range map[string]struct{ searchedRows, laterRows, wantRequests int }{
+		"unchanged":             {searchedRows: 100, laterRows: 100, wantRequests: 1200},
+		"longer":                {searchedRows: 100, laterRows: 500, wantRequests: 1000},
+		"long enough":           {searchedRows: 100, laterRows: 700, wantRequests: 700},
+		"no longer long enough": {searchedRows: 700, laterRows: 400, wantRequests: 1200},
+	} {
+		log, dir := fileWith(t, "log.csv", logOf(c.searchedRows)), t.TempDir()
+		set := "trace.path=" + log + " trace.column.input=in " + oneAtATime + "sla.ttft_ms=3975 arrival.rate=31"
+		point := repeatingPoint(t, newLab(), set)
+		text := point.ConfigFile(point.Base, dir)
+
+		expect.NoError(t, os.WriteFile(log, logOf(c.laterRows), 0o666))
+		simulated := simulateFile(t, filepath.Join(dir, study.ConfigFile), text)
+
+		expect.Equal(t, name, int(simulated.Figure(summarykey.NumRequests)), c.wantRequests)
+	}
+}
+
+// Each drawn sample has 100 prompts of a common block, a prefix of eight blocks, and a block of their own.
+func TestOnlyScatteredReusesPutTheHitRateOfRepeatsInDoubt(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	for name, c := range map[string]struct {
+		prefixOf    func(row int) int
+		isSession   bool
+		wantCaution bool
+	}{
+		"25 tenants":                 {prefixOf: func(int) int { return random.IntN(25) }, wantCaution: true},
+		"150 tenants":                {prefixOf: func(int) int { return random.IntN(150) }, wantCaution: true},
+		"4 tenants, who are kept":    {prefixOf: func(int) int { return random.IntN(4) }},
+		"25 sessions":                {prefixOf: func(int) int { return random.IntN(25) }, isSession: true},
+		"documents within 20 rows":   {prefixOf: func(row int) int { return (row + random.IntN(18)) / 3 }},
+		"documents for 34 rows each": {prefixOf: func(row int) int { return row / 34 }},
+	} {
+		for range 5 {
+			var text []byte
+			for row := range 100 {
+				prefix, session := 1+c.prefixOf(row), ""
+				if c.isSession {
+					session = fmt.Sprintf(`"session_id":"s%d",`, prefix)
+				}
+				ids := "0,"
+				for block := range 8 {
+					ids += fmt.Sprint(8*prefix+block, ",")
+				}
+				text = fmt.Appendf(text, `{%s"timestamp":%d,"input_length":5120,"output_length":1,"hash_ids":[%s%d]}`+"\n",
+					session, 1000*row, ids, 10_000+row)
+			}
+			set := "trace.path=" + fileWith(t, "sample.jsonl", text) + " sla.ttft_ms=1000 arrival.rate=40"
+
+			findings, err := repeatingPoint(t, newLab(), set).ScatteredReuseFindings()
+
+			expect.NoError(t, err)
+			expect.Equal(t, name, findings.Has("short_trace"), c.wantCaution)
 		}
 	}
 }

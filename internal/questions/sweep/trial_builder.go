@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -39,7 +40,7 @@ type TrialBuilder struct {
 
 	tracesBySettings map[string]openedTrace
 	rebuiltTraces    []*frommetrics.Trace // see [Folder.Keep]
-	repeatRule       repeatRule           // see [TrialBuilder.RepeatShortTrace]
+	repeatRule       *repeats.Rule        // nil without [TrialBuilder.RepeatShortTrace]
 	digests          sync.Map             // see [TrialBuilder.cachedDigest]
 	excerpts         sync.Map             // see [TrialBuilder.excerptOf]
 
@@ -53,8 +54,8 @@ type Point struct {
 	// Sections holds for each pool the section with its own keys, such as cluster.prefill.
 	Sections []string
 	// Repeats is how often the point plays a trace that is too short for its load, or 0. See [TrialBuilder.Repeats].
-	Repeats        int  `json:",omitzero"`
-	repeatsPrompts bool // see [Point.LongerRunFile]
+	Repeats   int  `json:",omitzero"`
+	mayRepeat bool // its study repeats the trace wherever that is too short
 	// Variation changes the traffic. Set it before the point runs.
 	Variation run.Variation `json:",omitzero"`
 	// Today is set if the trial compares its latencies with those recorded in the trace.
@@ -95,9 +96,12 @@ func (tb *TrialBuilder) Point(cfg *config.Base) (*Point, error) {
 		trace:    tb.Trace(cfg),
 	}
 	p.traceDigest = tb.tracesBySettings[traceKey(cfg)].digest
-	if repeats := tb.Repeats(cfg); repeats > 1 {
-		p.Repeats = repeats
-		p.repeatsPrompts = tb.repeatRule.hasPrompts
+	if tb.repeatRule != nil { // the study's rule also holds for trials with other limits
+		p.mayRepeat = true
+		p.Plan.Arrival.Repeat = false
+	}
+	if count := tb.Repeats(cfg); count > 1 {
+		p.Repeats = count
 	}
 
 	var prices []keys.Assignment

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/traces/repeats"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
@@ -28,6 +29,11 @@ func (r *Run) Played(t trace.Trace) (trace.Trace, error) {
 func (r *Run) PlayedTasks(t trace.Trace, taskIDs []string) (_ trace.Trace, err error) {
 	if s := r.Summary.Tasks; s != nil && s.Profile != nil {
 		return repeatedTasks(t, taskIDs, s.Profile.Users > 0)
+	}
+
+	t, err = repeats.AsInRun(&r.Info, t)
+	if err != nil {
+		return nil, err
 	}
 
 	var stored struct{ Arrival workload.Settings }

@@ -21,6 +21,14 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 // other as in [EndToEnd], but share only the prefixes that last. A document that several users ask about for a while is
 // new in each copy, whereas a system prompt stays.
 func Prolonged(t trace.Trace, copies int) (trace.Trace, error) {
+	pool, err := loadForProlonging(t)
+	if err != nil {
+		return nil, err
+	}
+	return trace.InMemory(pool.endToEnd(t, copies))
+}
+
+func loadForProlonging(t trace.Trace) (*Pool, error) {
 	pool, err := Load(t)
 	if err != nil {
 		return nil, err
@@ -28,7 +36,7 @@ func Prolonged(t trace.Trace, copies int) (trace.Trace, error) {
 
 	pool.groupConversations()
 	pool.shareOnlyLastingPrefixes()
-	return trace.InMemory(pool.endToEnd(t, copies))
+	return pool, nil
 }
 
 // shareOnlyLastingPrefixes limits what copies share to the prefixes whose uses span over half of the tasks.

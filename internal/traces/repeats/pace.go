@@ -1,4 +1,4 @@
-package sweep
+package repeats
 
 import (
 	"cmp"
@@ -9,31 +9,32 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// taskPace describes tasks that are served at the recorded speed. It is the zero value if they take no time.
-type taskPace struct {
+// Pace describes tasks that are served at the recorded speed. It is the zero value if they take no time.
+type Pace struct {
 	// taskS and callsPerTask describe the task in which a user is found on average, so long tasks count for more.
 	taskS, callsPerTask float64
 
-	callIntervalS float64 // from one call of a user to the next
+	CallIntervalS float64 // from one call of a user to the next
 }
 
-func (p taskPace) takesNoTime() bool { return p.taskS == 0 }
+// TakesNoTime reports whether all tasks end as they start.
+func (p Pace) TakesNoTime() bool { return p.taskS == 0 }
 
-// slowestTaskS returns the length of a task on a fleet that just meets an SLO, where each call may wait for as long as
+// SlowestTaskS returns the length of a task on a fleet that just meets an SLO, where each call may wait for as long as
 // the SLO allows.
-func (p taskPace) slowestTaskS(sla *metrics.SLA) float64 {
-	limits := sla.Limits("")
+func (p Pace) SlowestTaskS(sla *metrics.SLA) float64 {
+	limits := cmp.Or(sla, &metrics.SLA{}).Limits("")
 	allowedWaitS := *cmp.Or(limits.TTFTMs, limits.E2EMs, new(0.0)) / 1000
 	return p.taskS + float64(p.callsPerTask*allowedWaitS)
 }
 
-// paceOf returns the pace of the tasks of a trace, with the pauses that the arrival settings give them.
-func paceOf(t trace.Trace, arrival workload.Settings, seed uint64) (taskPace, error) {
+// PaceOf returns the pace of the tasks of a trace, with the pauses that the arrival settings give them.
+func PaceOf(t trace.Trace, arrival workload.Settings, seed uint64) (Pace, error) {
 	const assumedTPOTMs = 25 // of a call whose duration was not recorded
 
 	paced, err := workload.Paced(t, arrival, seed)
 	if err != nil {
-		return taskPace{}, err
+		return Pace{}, err
 	}
 
 	// The weighted sums count each task in proportion to its length.
@@ -52,12 +53,12 @@ func paceOf(t trace.Trace, arrival workload.Settings, seed uint64) (taskPace, er
 		return nil
 	})
 	if err != nil || totalS == 0 {
-		return taskPace{}, err
+		return Pace{}, err
 	}
 
-	return taskPace{
+	return Pace{
 		taskS:         weightedS / totalS,
 		callsPerTask:  weightedCalls / totalS,
-		callIntervalS: totalS / totalCalls,
+		CallIntervalS: totalS / totalCalls,
 	}, nil
 }
