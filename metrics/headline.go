@@ -137,8 +137,8 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	case mayHaveWrittenLog && *s.Meets && s.Logged.objectives().Missed():
 		sentence = fmt.Sprintf("The SLO is met in the simulation, but missed in your log: %s. In the log, %v.",
 			attained, s.Logged.objectives().Tightest())
-	case *s.Meets && s.tooFewSamples() != "":
-		sentence = objective.Verdict(s.Meets, " so far"+atPeak, attained) + " " + s.tooFewSamples()
+	case *s.Meets && s.TooFewSamples() != "":
+		sentence = objective.Verdict(s.Meets, " so far"+atPeak, attained) + " " + s.TooFewSamples()
 	case *s.Meets:
 		sentence = objective.Verdict(s.Meets, atPeak, attained) + required
 	case lowest.attainment < minAttainment && s.shortAnswersDecide():
@@ -161,41 +161,6 @@ func (s *Summary) shortAnswersDecide() bool {
 
 	missAlone := float64(m.Calls-m.Clipped) < s.Goodput.SLA.Share()*float64(m.Calls)
 	return missAlone || 2*m.Clipped >= m.Calls-m.Good
-}
-
-// tooFewSamples returns a sentence if a percentile or the required attainment has so few samples that not one of them
-// lies beyond it. It returns "" for a batch job, whose requests are all that there are.
-func (s *Summary) tooFewSamples() (sentence string) {
-	if s.Load.IsJob() {
-		return ""
-	}
-
-	check := func(subject string, share float64, samples int64, noun, class string) {
-		const rounding = 1e-9
-		needed := math.Ceil((1 - rounding) / (1 - share))
-		if sentence == "" && share < 1 && samples > 0 && float64(samples) < needed {
-			sentence = fmt.Sprintf("%s needs at least %s, and this run has %s%s.",
-				subject, human.Counted(int64(needed), noun), human.Count(float64(samples)), human.InClass(class))
-		}
-	}
-	for _, r := range s.Objectives.Sorted() {
-		check("A "+r.Statistic, r.Percent()/100, r.Samples, objective.SampleNoun(r.Objective), r.Class)
-	}
-
-	sla := &s.Goodput.SLA
-	attainment := fmt.Sprintf("An attainment of %.6g %%", 100*sla.Share())
-	if sla.formatCallBounds() != "" {
-		check(attainment, sla.Share(), s.Measured.Calls, "request", "")
-	}
-	for _, c := range s.PerClass {
-		if s.hasClassSLOs() && sla.For(c.Name) != (SLA{}) {
-			check(attainment, sla.Share(), c.Measured.Calls, "request", ClassName(c.Name))
-		}
-	}
-	if t := s.taskTargets(); t != nil {
-		check(attainment, sla.Share(), t.Tasks, "task", "")
-	}
-	return sentence
 }
 
 // answersWithJob reports whether the headline gives the completion time of a batch job.

@@ -20,7 +20,7 @@ type Load struct {
 	Scenario *Scenario `json:"scenario,omitempty"` // set if the run follows a benchmark's rules
 
 	SingleCalls bool     `json:"single_calls,omitempty"` // each task is one call
-	Part        *LogPart `json:"part,omitempty"`         // set if a duration or a start left out some of a log
+	Part        *LogPart `json:"part,omitempty"`         // set if a limit, a duration or a start left out some of a log
 	// DrawnAdapters is the number of LoRA adapters from which the tasks drew, because the traffic names none.
 	DrawnAdapters int `json:"drawn_adapters,omitempty"`
 

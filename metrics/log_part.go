@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// LogPart is the part of a log that a run sent. Its times are seconds of the log, after its first request.
+// LogPart is the part of a log that a run sent. Its times are seconds of the log, after its first request. They
+// are all 0 for the start of a trace without times.
 type LogPart struct {
 	FromS  float64 `json:"from_s"`
 	ToS    float64 `json:"to_s"`
@@ -21,6 +22,8 @@ func (p *LogPart) String() string {
 	switch {
 	case p.AtPeak:
 		return fmt.Sprintf("the busiest %s of %s, from %s", p.formatLength(), log, p.formatStart())
+	case p.ToS == 0:
+		return "only the start of the trace"
 	case p.FromS == 0:
 		return fmt.Sprintf("the first %s of %s", p.formatLength(), log)
 	}
@@ -59,6 +62,8 @@ func (s *Summary) withPartCaveat(headline string) string {
 	switch part := s.logPart(); {
 	case headline == "" || part == nil || part.AtPeak:
 		return headline
+	case part.ToS == 0:
+		return headline + " Only the start of the trace ran."
 	case part.FromS == 0:
 		return headline + " Only the log's first " + part.formatLength() + " ran."
 	default:

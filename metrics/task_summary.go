@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -132,7 +133,7 @@ func (s *TaskSummary) adjustForPopulation() {
 }
 
 // minSampleTasks is the number of completed tasks below which a window is too small a sample.
-const minSampleTasks = 20
+const minSampleTasks = objective.MinSampleTasks
 
 // finish derives rates and findings. wantedMs is the configured length of the window, and derived
 // is [Tasks].DerivedWindow.

@@ -5,10 +5,12 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/run/work"
 	"github.com/reprise-sim/reprise/internal/servers/measurement"
 	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // nextSteps suggests what to do after a replay, in a line for each step. It has none where the findings give advice.
@@ -18,7 +20,7 @@ func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []str
 	}
 
 	summary := r.Repetitions[0].Summary
-	if hint := peakHint(summary); hint != "" {
+	if hint := peakHint(summary, f.preparedWork.Source); hint != "" {
 		steps = append(steps, hint)
 	}
 
@@ -48,17 +50,33 @@ func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []str
 
 func sentPartOfLog(s *metrics.Summary) bool { return s.Load != nil && s.Load.Part != nil }
 
-// peakHint suggests the peak of a log of which only the start ran. Otherwise it returns "".
-func peakHint(s *metrics.Summary) string {
+// peakHint suggests the peak of a log of which only the start ran at its own times. After a limit on requests or time,
+// it does so only if the rest is far busier. Otherwise it returns "".
+func peakHint(s *metrics.Summary, log trace.Trace) string {
+	const farBusier = 2
 	if !sentPartOfLog(s) {
 		return ""
 	}
 
-	part := s.Load.Part
-	if part.FromS > 0 || part.AtPeak || !s.Load.SingleCalls || s.Accounting.NotReleased > 0 {
+	load, part := s.Load, s.Load.Part
+	atLoggedTimes := load.Rate == nil && load.Concurrency == nil && !load.IsJob() && part.LogS > 0
+	if part.FromS > 0 || part.AtPeak || !load.SingleCalls || !atLoggedTimes {
 		return ""
 	}
-	return "add --from peak to test the log's busiest part"
+
+	step := "add --from peak to test the log's busiest part"
+	endedByLimit := s.Accounting.NotReleased > 0
+	if endedByLimit {
+		step = "replace the limit by --from peak --duration 10m"
+	}
+
+	switch factor, err := work.LaterPeakFactor(log, part.ToS); {
+	case err == nil && factor >= farBusier:
+		return fmt.Sprintf("the rest of the log is up to %.0f times as busy: %s", factor, step)
+	case endedByLimit:
+		return ""
+	}
+	return step
 }
 
 // suitsFit reports whether a replay can correct its prediction.

@@ -257,7 +257,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return asRunFailure(err)
 	}
-	if err := printSummary(cmd.OutOrStdout(), result, nil, ""); err != nil {
+	if err := printSummary(cmd.OutOrStdout(), result, nil, nil, ""); err != nil {
 		return asRunFailure(err)
 	}
 	if result.Dir != "" && !f.quiet {

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -280,7 +281,9 @@ func (s *Study) robustnessSteps(
 			return findings, err
 		},
 		func(ctx context.Context) (metrics.Findings, error) {
-			return checkLaterTraffic(ctx, s.trialBuilder, best)
+			later := sweep.LaterTraffic{Point: best.Point, Trial: best.Trial, Axis: s.Maximize}
+			later.MaxLoad = optional.Or(answer.MaxLoad, 0)
+			return later.Check(ctx, s.trialBuilder)
 		},
 		func(ctx context.Context) (metrics.Findings, error) {
 			return checkClosedLoop(ctx, predicted.Uses().Hints, best)

@@ -124,23 +124,6 @@ func TestCalibrationDecidesOnlyBeyondTheModelsError(t *testing.T) {
 	}
 }
 
-func TestAFailureIsWordedByItsCause(t *testing.T) {
-	for want, trial := range map[string]study.Trial{
-		"it cannot run: no": {Reason: "no"},
-		"its attainment is 50.0 % and its queue keeps growing": {Status: study.OK, Score: study.Score{Result: slo.Result{Attainment: new(0.5)}, Saturated: true}},
-		"the attainment of its worst window or class is 25.0 %": {
-			Status: study.OK,
-			Score:  study.Score{Result: slo.Result{Attainment: new(0.5), Lowest: new(0.25)}},
-		},
-		"its attainment is 50.0 %": {
-			Status: study.OK,
-			Score:  study.Score{Result: slo.Result{Attainment: new(0.5), Lowest: new(0.5)}},
-		},
-	} {
-		expect.Same(t, "failure", describeMiss(&search.Outcome{Trial: &trial}), want)
-	}
-}
-
 func TestAFleetIsFragileIfOneMoreInstanceFails(t *testing.T) {
 	for instances, want := range map[int]string{2: "its attainment is 75.0 %", 3: ""} {
 		s, best := ranOn(t, serialQuestion(evenLog(t, 4, 1), "sla.ttft_ms=1500"), instances)

@@ -7,11 +7,10 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/objective"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -20,7 +19,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
-	"github.com/reprise-sim/reprise/workload"
 )
 
 // oversizeFactor is how many times larger than the winner, or than --max-gpus, a fleet in a side check may be.
@@ -87,7 +85,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 		findings.Join(sweep.Shortfall(best.Trial)...)
 	}
 
-	const minSpanMs, minCalls = 600e3, 20
+	const minSpanMs = 600e3
 	repeats := float64(max(1, best.Point.Repeats))
 	traceCalls, traceMs := best.Figure(summarykey.NumRequests)/repeats, best.SpanMs/repeats
 	settledMs := best.SettledMs()
@@ -103,7 +101,7 @@ func bestFleetFindings(sp *space.Space, best *search.Outcome, confirmation *stud
 				human.Duration(best.SpanMs),
 				advice.On("metrics.window_s", "set metrics.window_s to at least %.0f", math.Ceil(settledMs/1000)))
 		}
-	case traceMs < minSpanMs && ranLongEnough && traceCalls < minCalls:
+	case traceMs < minSpanMs && ranLongEnough && traceCalls < objective.MinSampleTasks:
 		findings.Add("short_trace",
 			"The trace has only %s, too few to show how your traffic varies: give a longer one, %s.",
 			human.Plural(int(traceCalls), "request"),
@@ -156,74 +154,9 @@ func checkFragility(
 	if err == nil && o.Status == study.OK && !o.Passed {
 		findings.Add("fragile",
 			"With one more instance in each pool the fleet misses the SLO: %s. So it meets it by a coincidence: try another router, or more traffic.",
-			describeMiss(o))
+			sweep.DescribeMiss(o.Trial))
 	}
 	return findings, err
-}
-
-// checkLaterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func checkLaterTraffic(
-	ctx context.Context, trialBuilder *sweep.TrialBuilder, best *search.Outcome,
-) (findings metrics.Findings, err error) {
-	const hourMs = 3600e3
-	plan := best.Point.Plan
-	cutShort := plan.Limits.Requests != nil && best.Figure(summarykey.NumRequests) >= float64(*plan.Limits.Requests)
-	spanMs := 1000 * best.Load.SpanS
-	if !cutShort ||
-		plan.Assumed != nil ||
-		plan.Arrival.Users != nil ||
-		plan.Arrival.Profile != nil ||
-		spanMs >= hourMs {
-		return nil, nil
-	}
-
-	point, err := trialBuilder.Point(best.Base.Without("limits"))
-	if err != nil {
-		return nil, err
-	}
-
-	// The run is cut to about an hour, either by time or by the number of tasks that fill an hour.
-	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
-		point.Variation.SpanMs = hourMs
-	} else {
-		point.Variation.Tasks = int(min(
-			math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure(summarykey.DurationMs)),
-			math.MaxInt32,
-		))
-	}
-
-	o := &search.Outcome{}
-	o.Trial, err = trialBuilder.Run(ctx, point, false)
-	if err != nil {
-		return nil, err
-	}
-
-	if o.Status == study.OK && !o.Meets(&trialBuilder.Target) {
-		findings.Add("later_traffic",
-			"Without --limit, on the %s requests of the first %s, this fleet misses the SLO: %s. Size it on the busiest part of the trace.",
-			human.Count(o.Figure(summarykey.NumRequests)), human.Duration(o.SpanMs), describeMiss(o))
-	}
-	return findings, nil
-}
-
-// describeMiss says how a run has missed the target, or why it could not run.
-func describeMiss(o *search.Outcome) string {
-	attainment := optional.Or(o.Attainment, math.NaN())
-	switch {
-	case o.Status != study.OK:
-		return "it cannot run: " + o.Reason
-	case o.Objectives.Missed():
-		return o.Objectives.Tightest().String()
-	case o.Saturated && o.Objectives != nil:
-		return "its queue keeps growing"
-	case o.Saturated:
-		return "its attainment is " + human.Attainment(attainment) + " and its queue keeps growing"
-	case o.Queue != nil:
-		return slo.ByOverload.Clause()
-	case o.Deciding() < attainment:
-		return "the attainment of its worst window or class is " + human.Attainment(o.Deciding())
-	}
-	return "its attainment is " + human.Attainment(attainment)
 }
 
 // longPromptFindings warns if the misses that the target allows fall mostly on the longest prompts, as they often do in

@@ -25,7 +25,8 @@ type kneeSearch struct {
 
 	rows             []study.Row // by rising load
 	slowerRows       []study.Row
-	repetitionByLoad map[float64]Repetition // for each load that has passed and needs a longer run
+	repetitionByLoad map[float64]Repetition   // for each load that has passed and needs a longer run
+	givenTrialByLoad map[float64]*study.Trial // on the given traffic, for each load that has passed
 	knee             study.Knee
 	dependsOn        []study.Dependence
 }
@@ -42,7 +43,15 @@ func (s *kneeSearch) runLoad(
 	opts := rowOptions{purpose: purpose, repetition: r, slower: s.predictedKnee != nil}
 	opts.rangeCheck = purpose == study.Given && !opts.slower && r.Copies == 0
 	opts.samplesGauges = s.axis() == Rate && !opts.slower
-	return s.builder.runRow(ctx, s.base, s.grid.At(load), s.grid.Choice(s.pointIndex), opts)
+	row, err := s.builder.runRow(ctx, s.base, s.grid.At(load), s.grid.Choice(s.pointIndex), opts)
+
+	// Copies of a part of a log are still only that part.
+	if given := s.givenTrialByLoad[load]; err == nil && given != nil && row.Load != nil && r.Copies > 0 && !r.endless {
+		row.Trial = new(*row.Trial)
+		row.Load = new(*row.Load)
+		row.Load.Part = given.Load.Part
+	}
+	return row, err
 }
 
 // holds reports whether a row has reached its load and meets the target.
@@ -77,6 +86,7 @@ func (s *kneeSearch) runAll(ctx context.Context) error {
 // and runs the sensitivity cases.
 func (s *kneeSearch) search(ctx context.Context) error {
 	s.repetitionByLoad = map[float64]Repetition{}
+	s.givenTrialByLoad = map[float64]*study.Trial{}
 	minMissedLoad := math.Inf(1)
 	for _, load := range s.explicitLoads {
 		row, err := s.tryLoad(ctx, load, study.Given)
@@ -163,6 +173,7 @@ func (s *kneeSearch) tryLoad(ctx context.Context, load float64, purpose study.Pu
 	if err != nil || !row.Meets(&s.builder.Target) {
 		return row, err
 	}
+	s.givenTrialByLoad[load] = row.Trial
 
 	p, _ := s.pointAt(load) // the point has just run, so it resolves
 	r, ok := RepetitionOf(p.Plan, row.Trial)
@@ -253,6 +264,10 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 		return nil
 	}
 
+	if err := s.checkLaterTraffic(ctx, maxLoad, s.givenTrialByLoad[passedRow.AtLoad]); err != nil {
+		return err
+	}
+
 	// The cases can skip the repetition if the given traffic has led to nearly the same answer.
 	p, _ := s.pointAt(cmp.Or(maxLoad, lowest.AtLoad)) // the point has run, so it resolves
 	givenSuffices := !passedRow.Longer && maxLoad*defaultPrecision >= passedRow.AtLoad && !p.HasFewRows()
@@ -260,6 +275,25 @@ func (s *kneeSearch) confirmMaxLoad(ctx context.Context, searchRows []study.Row,
 		repetition = Repetition{}
 	}
 	return s.runSensitivityCases(ctx, p, maxLoad, repetition)
+}
+
+// checkLaterTraffic adds the finding of [LaterTraffic] to the last row of maxLoad. passed is the trial on the given
+// traffic from which that load was confirmed.
+func (s *kneeSearch) checkLaterTraffic(ctx context.Context, maxLoad float64, passed *study.Trial) error {
+	for i, row := range slices.Backward(s.rows) {
+		if row.AtLoad != maxLoad || row.Status != study.OK {
+			continue
+		}
+
+		point, _ := s.pointAt(maxLoad) // the point has run, so it resolves
+		later := LaterTraffic{Point: point, Trial: passed, Axis: s.axis(), MaxLoad: maxLoad}
+		findings, err := later.Check(ctx, s.builder)
+		if findings != nil {
+			s.rows[i].Trial = row.WithFindings(append(row.Findings(), findings...))
+		}
+		return err
+	}
+	return nil
 }
 
 // runSensitivityCases tests whether maxLoad depends on the point's assumptions. If maxLoad is 0, the harder cases are

@@ -25,12 +25,16 @@ func hasOneFleet(s *study.Sweep) bool {
 }
 
 // searchEffort returns the line that is shown in place of a search's table of trials.
-func searchEffort(records []study.Record) string {
+func searchEffort(s *study.Sweep, records []study.Record) string {
 	text := fmt.Sprint(len(records), ", listed by -v")
-	if slices.ContainsFunc(records, func(r study.Record) bool { return isLongerRun(r) && r["meets"] == "true" }) {
-		text += "; confirmed by a longer run"
+	heldLonger := slices.ContainsFunc(records, func(r study.Record) bool { return isLongerRun(r) && meetsSLO(r) })
+	switch {
+	case !heldLonger || s.Findings.Has("later_traffic"):
+		return text
+	case describeLogParts(s) != "":
+		return text + "; the answer is for that part of the log"
 	}
-	return text
+	return text + "; confirmed by a longer run"
 }
 
 // isSamePool compares two pools, ignoring the fields that are derived from their settings and their traffic.

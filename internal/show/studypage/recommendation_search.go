@@ -90,7 +90,11 @@ func describeSkipped(names []string) string {
 func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page.Table {
 	t := page.Table{Title: "Interrupted: the best fleet so far is not confirmed, and others may cost less."}
 	if confirmed {
-		t.Title = "Interrupted: this fleet is confirmed, but its comparisons, its headroom and its warnings are missing."
+		claim := "is confirmed"
+		if f.Load != nil && f.Load.Part != nil {
+			claim = "holds on a part of the log"
+		}
+		t.Title = "Interrupted: this fleet " + claim + ", but its comparisons, its headroom and its warnings are missing."
 	}
 	t.AddText("best so far", BriefFleet(f))
 	t.AddText("settings", remainingSettings(f))

@@ -50,6 +50,7 @@ func sweepTables(s *study.Sweep, records []study.Record, inFull bool) []page.Tab
 	} else {
 		answer.Title = human.Join(" ", answer.Title, describeLackOfSlots(s))
 	}
+	answer.Note = human.Join(" ", answer.Note, describeLuck(s))
 	if missesByShortAnswers(s) {
 		answer.Title = "Short answers count as misses, unless you add --force none. " + answer.Title
 	}
@@ -153,12 +154,13 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 	}
 	t.AddText(fleetLabel, s.System)
 	t.AddText(loadLabel, loadOfSweep(s))
+	t.AddText("sample", describeFewTasksOfSweep(s))
 	if s.Live && newAgentXSweep(s.Axes, records) != nil {
 		t.AddText("submission", "only a run of agentx-harness is a valid submission")
 	}
 	t.AddText("SLO", targetOfSweep(s))
 	if onlyAnswer {
-		t.AddText("trials", searchEffort(records))
+		t.AddText("trials", searchEffort(s, records))
 	} else {
 		t.AddText("trace", s.Trace)
 	}
@@ -177,27 +179,42 @@ func loadOfSweep(s *study.Sweep) string {
 	case s.Assumed != nil:
 		return human.Join("; ", s.Assumed.String(), adapters.String())
 	}
-	return human.Join("; ", describeLogParts(s.Rows.Rows), adapters.String())
+	return human.Join("; ", describeLogParts(s), adapters.String())
 }
 
-// describeLogParts names the part of a log that the trials sent, or returns "" if all sent the whole log.
-func describeLogParts(rows []study.Row) string {
+// describeLogParts names the part of a log that the trials sent, or returns "" if all sent the whole log. If the
+// parts differ, that of the answer counts.
+func describeLogParts(s *study.Sweep) string {
 	var parts []metrics.LogPart
-	for _, row := range rows {
-		if row.Trial != nil && row.Load != nil && row.Load.Part != nil {
+	for _, row := range s.Rows.Rows {
+		if hasLogPart(row) {
 			parts = lists.AppendMissing(parts, *row.Load.Part)
 		}
 	}
 
+	answer := rowAtOnlyKnee(s)
 	switch {
 	case len(parts) == 0:
+		return ""
+	case isSearched(s) && answer != nil && !answer.Longer && answer.Load.Part == nil: // only lower loads ran out of time
 		return ""
 	case len(parts) == 1:
 		return parts[0].String()
 	case page.All(parts, func(part metrics.LogPart) bool { return part.AtPeak }):
 		return "the log's busiest part that fits the duration"
 	}
+
+	// A load that only ran on copies has no part of its own, so the next one stands for it.
+	for _, row := range s.Rows.Rows {
+		if answer != nil && row.AtLoad >= answer.AtLoad && hasLogPart(row) {
+			return row.Load.Part.String() + ", at " + namedLoad(s.Axes[len(s.Axes)-1], row.AtLoad)
+		}
+	}
 	return "only a part of the log"
+}
+
+func hasLogPart(row study.Row) bool {
+	return row.Trial != nil && row.Load != nil && row.Load.Part != nil
 }
 
 func targetOfSweep(s *study.Sweep) string {

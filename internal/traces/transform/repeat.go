@@ -25,7 +25,23 @@ func Prolonged(t trace.Trace, copies int) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	return trace.InMemory(pool.endToEnd(t, copies))
+
+	inMemory, err := trace.InMemory(pool.endToEnd(t, copies))
+	if err != nil {
+		return nil, err
+	}
+	return prolongedTrace{inMemory}, nil
+}
+
+type prolongedTrace struct{ trace.Trace }
+
+// IsProlonged reports whether a trace is a result of [Prolonged].
+func IsProlonged(t trace.Trace) bool {
+	if pooled, ok := t.(*pooledTrace); ok {
+		t = pooled.Trace
+	}
+	_, ok := t.(prolongedTrace)
+	return ok
 }
 
 func loadForProlonging(t trace.Trace) (*Pool, error) {

@@ -1,0 +1,139 @@
+package sweep
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// An answer for the start of a trace is checked on that start and the next hour, or the next 20,000 calls if that is
+// more. For example, the check adds 20,000 calls at 2 calls a second, and 36,000 at 10.
+const (
+	laterSpanS = 3600
+	laterCalls = 20_000
+)
+
+// LaterTraffic is the check of an answer on the part of its trace that a limit has left out.
+type LaterTraffic struct {
+	Point *Point       // of the answer, on the given traffic
+	Trial *study.Trial // of that point
+
+	// Axis and MaxLoad are set if the answer is a highest load. Such a load has no headroom, so it is checked at a tenth
+	// less.
+	Axis    string
+	MaxLoad float64
+}
+
+// Check warns if the answer misses the target on the later traffic. It runs nothing if the trial has left none out.
+func (c LaterTraffic) Check(ctx context.Context, tb *TrialBuilder) (findings metrics.Findings, err error) {
+	const loadTolerance = 1.1
+	if !c.exists() {
+		return nil, nil
+	}
+
+	base, atLoad := c.Point.Base, ""
+	if c.MaxLoad > 0 {
+		load := labelOf(cmp.Or(NewBracket(c.Axis).Times(c.MaxLoad, 1/loadTolerance), c.MaxLoad))
+		base, _ = base.With(newAssignment(c.Axis, load)) // a valid assignment
+		atLoad = fmt.Sprintf(" even with %s %s", study.ShortAxis(c.Axis), load)
+	}
+
+	point, err := c.longerPoint(tb, base)
+	if err != nil {
+		return nil, err
+	}
+	later, err := tb.Run(ctx, point, false)
+	if err != nil {
+		return nil, err
+	}
+
+	target := &tb.Target
+	if later.Status == study.OK && !later.Meets(target) && !later.Undecided() && !later.FailsByStart(target) {
+		findings.Add("later_traffic",
+			"This answer holds only for the part of the trace that ran. On %s requests of the trace, the fleet fails%s: %s. Leave out the limit on the run's length, or use the busiest part of the trace.",
+			human.Count(later.Figure(summarykey.NumRequests)), atLoad, DescribeMiss(later))
+	}
+	return findings, nil
+}
+
+// exists reports whether a length that the user has stated kept later tasks of the trace out of the trial. A part that
+// arrival.from_s selects is the user's own choice, and a scenario has its own rules.
+func (c LaterTraffic) exists() bool {
+	plan, load := c.Point.Plan, c.Trial.Load
+	isChosen := plan.Arrival.FromS != nil || plan.Arrival.Scenario != ""
+	if load == nil || load.Tasks == 0 || plan.Assumed != nil || isChosen {
+		return false
+	}
+
+	if load.Repeats != nil {
+		cfg := c.Point.Base.Written()
+		hasLength := cfg.Limits != workload.Limits{} || cfg.Arrival.Profile != nil || cfg.Metrics.Seconds != nil
+		return hasLength && load.Tasks < *load.Repeats
+	}
+
+	// Even if all tasks have started, a limit may cut off their calls, and a window may end before the last of them.
+	maxCalls := optional.Or(plan.Limits.Requests, math.MaxInt)
+	lacksCalls := c.Trial.Calls >= maxCalls && maxCalls < c.Point.trace.Report().Calls
+	windowEndS := optional.Or(load.WarmUpS, 0) + optional.Or(plan.Window.Seconds, math.Inf(1))
+	onePlayS := load.SpanS / float64(max(1, c.Point.Repeats))
+	return load.Part != nil || lacksCalls || windowEndS < onePlayS
+}
+
+// longerPoint resolves base with a length that includes the later traffic.
+func (c LaterTraffic) longerPoint(tb *TrialBuilder, base *config.Base) (*Point, error) {
+	numTasks, err := c.tasksToRun()
+	if err != nil {
+		return nil, err
+	}
+	base = base.Without("limits", "metrics.window_s")
+
+	// A loop that repeats its trace needs a duration, which follows from the trial's pace.
+	if load := c.Trial.Load; load.Repeats != nil {
+		durationS := math.Ceil(c.elapsedS() * min(numTasks, float64(*load.Repeats)) / float64(load.Tasks))
+		base, _ = base.With(newAssignment("arrival.profile.duration_s", int(durationS))) // a valid assignment
+		return tb.Point(base)
+	}
+
+	point, err := tb.Point(base.Without("arrival.profile"))
+	if err == nil {
+		point.Variation.Tasks = int(min(numTasks, math.MaxInt32))
+	}
+	return point, err
+}
+
+func (c LaterTraffic) elapsedS() float64 { return c.Trial.Figure(summarykey.DurationMs) / 1000 }
+
+// tasksToRun returns the number of the trial's tasks and of the later ones. The trace may have fewer.
+func (c LaterTraffic) tasksToRun() (_ float64, err error) {
+	load, arrival := c.Trial.Load, &c.Point.Plan.Arrival
+	started := float64(load.Tasks)
+
+	inNextHour := 0.0
+	switch {
+	case load.Rate != nil:
+		inNextHour = float64(*load.Rate * laterSpanS)
+	case arrival.Mode == workload.ModeTrace && arrival.DrawnArrivals() == nil:
+		firstMs := c.Point.trace.Report().FirstMs
+		err = trace.Each(c.Point.trace, func(task *trace.Task) error {
+			if laterS := (task.ReleaseMs-firstMs)/1000/load.Speedup - load.SpanS; laterS > 0 && laterS <= laterSpanS {
+				inNextHour += load.Scale
+			}
+			return nil
+		})
+	default:
+		inNextHour = started * laterSpanS / c.elapsedS()
+	}
+
+	forCalls := started * laterCalls / float64(max(1, c.Trial.Calls))
+	return math.Ceil(started + max(inNextHour, forCalls)), err
+}

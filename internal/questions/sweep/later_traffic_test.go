@@ -1,0 +1,66 @@
+package sweep
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// A request takes a second for each output token, and the fleet serves one at a time.
+const secondPerToken = oneAtATime + "latency.decode_ms=1000 sla.e2e_ms=5500 "
+
+// changingLog writes 40 requests with one output token and 160 with laterTokens, 200 s apart or without times.
+func changingLog(t *testing.T, laterTokens int, hasTimes bool) string {
+	timeColumn := map[bool]string{true: "timestamp_s", false: "number"}[hasTimes]
+	text := []byte(timeColumn + ",input_tokens,output_tokens\n")
+	for row := range 200 {
+		tokens := 1
+		if row >= 40 {
+			tokens = laterTokens
+		}
+		text = fmt.Appendf(text, "%d,32,%d\n", 200*row, tokens)
+	}
+	return "trace.path=" + fileWith(t, "log.csv", text) + " "
+}
+
+func TestAnAnswerIsCheckedOnTheTrafficThatALimitLeftOut(t *testing.T) {
+	const evenRate, clients = "arrival.rate=0.5 arrival.process=constant ", "arrival.concurrency=2 "
+	for name, c := range map[string]struct {
+		set                  string
+		isUntimed, isChecked bool
+	}{
+		"a limit of over an hour":   {set: "limits.requests=30", isChecked: true},
+		"a duration":                {set: "arrival.profile.duration_s=2000", isChecked: true},
+		"a scaled duration":         {set: "arrival.scale=2 arrival.profile.duration_s=2000", isChecked: true},
+		"a rate with a limit":       {set: evenRate + "limits.requests=30", isChecked: true},
+		"a rate with a duration":    {set: evenRate + "arrival.profile.duration_s=60", isChecked: true},
+		"a rate with a time limit":  {set: evenRate + "limits.max_sim_time_ms=60000", isChecked: true},
+		"a rate with a window":      {set: evenRate + "metrics.window_s=60", isChecked: true},
+		"clients with a limit":      {set: clients + "limits.requests=30", isChecked: true},
+		"clients on an untimed log": {set: clients + "limits.requests=30", isUntimed: true, isChecked: true},
+		"clients with a duration":   {set: clients + "arrival.profile.duration_s=30", isChecked: true},
+		"a chosen part":             {set: "arrival.from_s=200 arrival.profile.duration_s=2000"},
+		"a limit beyond the log":    {set: "limits.requests=200"},
+	} {
+		for laterTokens, misses := range map[int]bool{1: false, 9: true} {
+			builder := newLab()
+			point := resolvedBy(t, builder, changingLog(t, laterTokens, !c.isUntimed)+secondPerToken+c.set)
+			trial, err := builder.Run(t.Context(), point, false)
+			expect.NoError(t, err)
+
+			findings, err := LaterTraffic{Point: point, Trial: trial}.Check(t.Context(), builder)
+
+			expect.NoError(t, err)
+			expect.Equal(t, fmt.Sprint(name, ": ", laterTokens), findings.Has("later_traffic"), misses && c.isChecked)
+		}
+	}
+}
+
+// Five clients wait 5 s each on the log's start. With two output tokens, even four wait 8 s.
+func TestAHighestLoadIsCheckedAtATenthLess(t *testing.T) {
+	s := mustSweep(t, changingLog(t, 2, false)+secondPerToken+"limits.requests=40", AllPoints, Concurrency+"=max")
+
+	expect.Equal(t, "the answer stays", loadsOf(s.Knees[0]), "5 6 0")
+	expect.Says(t, "findings", textOf(s.Findings), "On 200 requests of the trace, the fleet fails even with concurrency 4")
+}
