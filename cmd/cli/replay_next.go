@@ -72,7 +72,7 @@ func peakHint(s *metrics.Summary, log trace.Trace) string {
 
 	switch factor, err := work.LaterPeakFactor(log, part.ToS); {
 	case err == nil && factor >= farBusier:
-		return fmt.Sprintf("the rest of the log is up to %.0f times as busy: %s", factor, step)
+		return fmt.Sprintf("%s; the rest of the log is up to %.0f times as busy", step, factor)
 	case endedByLimit:
 		return ""
 	}
