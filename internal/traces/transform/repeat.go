@@ -21,6 +21,30 @@ func EndToEnd(t trace.Trace, copies int) (trace.Trace, error) {
 // other as in [EndToEnd], but share only the prefixes that last. A document that several users ask about for a while is
 // new in each copy, whereas a system prompt stays.
 func Prolonged(t trace.Trace, copies int) (trace.Trace, error) {
+	pool, err := loadForProlonging(t)
+	if err != nil {
+		return nil, err
+	}
+
+	inMemory, err := trace.InMemory(pool.endToEnd(t, copies))
+	if err != nil {
+		return nil, err
+	}
+	return prolongedTrace{inMemory}, nil
+}
+
+type prolongedTrace struct{ trace.Trace }
+
+// IsProlonged reports whether a trace is a result of [Prolonged].
+func IsProlonged(t trace.Trace) bool {
+	if pooled, ok := t.(*pooledTrace); ok {
+		t = pooled.Trace
+	}
+	_, ok := t.(prolongedTrace)
+	return ok
+}
+
+func loadForProlonging(t trace.Trace) (*Pool, error) {
 	pool, err := Load(t)
 	if err != nil {
 		return nil, err
@@ -28,7 +52,7 @@ func Prolonged(t trace.Trace, copies int) (trace.Trace, error) {
 
 	pool.groupConversations()
 	pool.shareOnlyLastingPrefixes()
-	return trace.InMemory(pool.endToEnd(t, copies))
+	return pool, nil
 }
 
 // shareOnlyLastingPrefixes limits what copies share to the prefixes whose uses span over half of the tasks.
