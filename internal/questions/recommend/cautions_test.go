@@ -147,18 +147,6 @@ func TestSacrificedPromptsGetTheAdviceOfTheirTraffic(t *testing.T) {
 	}
 }
 
-// Four slots on two instances take 100 s for a call: two calls a turn, each of which waits for one other.
-func TestALimitedClosedLoopIsCheckedOnAnHourOfItsTasks(t *testing.T) {
-	question := serialQuestion(evenLog(t, 200, 1),
-		"latency.prefill_ms=100000", "sla.ttft_ms=150000", "arrival={mode: concurrency, concurrency: 4}", "limits.requests=2")
-	s, best := ranOn(t, question, 2)
-
-	found, err := checkLaterTraffic(t.Context(), s.Space().Scope().Lab, best)
-
-	// Two calls end every 100 s, which makes 72 in an hour.
-	expect.Says(t, err, wordsOf(found), "on the 72 requests")
-}
-
 // Three slots start together. On one instance two of them wait, but later a call takes a place that was just left.
 func TestACheaperFleetThatFailsOnlyAtTheStartIsNamed(t *testing.T) {
 	log := writeRequestLog(t, 3, func(int) (int, int, int) { return 0, 10, 1 })

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // A request takes a second for each output token, and the fleet serves one at a time.
@@ -63,4 +65,28 @@ func TestAHighestLoadIsCheckedAtATenthLess(t *testing.T) {
 
 	expect.Equal(t, "the answer stays", loadsOf(s.Knees[0]), "5 6 0")
 	expect.Says(t, "findings", textOf(s.Findings), "On 200 requests of the trace, the fleet fails even with concurrency 4")
+}
+
+// The trial has started 100 tasks in 10 s. The log has a request a second.
+func TestTheCheckAddsAnHourOr20000Calls(t *testing.T) {
+	log := evenLog(t, 3700, 1000)
+	for name, c := range map[string]struct {
+		set              string
+		rate             *float64
+		calls, wantAdded int
+	}{
+		"a low rate":          {rate: new(2.0), calls: 100, wantAdded: 20_000},
+		"tasks of two calls":  {rate: new(2.0), calls: 200, wantAdded: 10_000},
+		"a high rate":         {rate: new(9.0), calls: 100, wantAdded: 32_400},
+		"the pace of clients": {set: "arrival.concurrency=4", calls: 100, wantAdded: 36_000},
+		"the log's next hour": {calls: 1000, wantAdded: 3600},
+	} {
+		trial := &study.Trial{Calls: c.calls, Summary: []byte(`{"duration_ms": 10000}`)}
+		trial.Load = &metrics.Load{Scale: 1, Speedup: 1, Rate: c.rate, Tasks: 100, SpanS: 10}
+
+		numTasks, err := LaterTraffic{Point: resolvedBy(t, newLab(), log+c.set), Trial: trial}.tasksToRun()
+
+		expect.NoError(t, err)
+		expect.Equal(t, name, int(numTasks), 100+c.wantAdded)
+	}
 }
