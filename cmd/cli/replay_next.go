@@ -19,8 +19,13 @@ func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []str
 		return nil
 	}
 
+	var log trace.Trace
+	if f.preparedWork != nil { // a replay that was recovered from its journal has none
+		log = f.preparedWork.Source
+	}
+
 	summary := r.Repetitions[0].Summary
-	if hint := peakHint(summary, f.preparedWork.Source); hint != "" {
+	if hint := peakHint(summary, log); hint != "" {
 		steps = append(steps, hint)
 	}
 
@@ -51,7 +56,7 @@ func (f *replayFlags) nextSteps(r *live.Result, hasPrediction bool) (steps []str
 func sentPartOfLog(s *metrics.Summary) bool { return s.Load != nil && s.Load.Part != nil }
 
 // peakHint suggests the peak of a log of which only the start ran at its own times. After a limit on requests or time,
-// it does so only if the rest is far busier. Otherwise it returns "".
+// it does so only if the rest is far busier. Otherwise it returns "". log is nil if it is not at hand.
 func peakHint(s *metrics.Summary, log trace.Trace) string {
 	const farBusier = 2
 	if !sentPartOfLog(s) {
@@ -70,10 +75,13 @@ func peakHint(s *metrics.Summary, log trace.Trace) string {
 		step = "replace the limit by --from peak --duration 10m"
 	}
 
-	switch factor, err := work.LaterPeakFactor(log, part.ToS); {
-	case err == nil && factor >= farBusier:
-		return fmt.Sprintf("%s; the rest of the log is up to %.0f times as busy", step, factor)
-	case endedByLimit:
+	if log != nil {
+		factor, err := work.LaterPeakFactor(log, part.ToS)
+		if err == nil && factor >= farBusier {
+			return fmt.Sprintf("%s; the rest of the log is up to %.0f times as busy", step, factor)
+		}
+	}
+	if endedByLimit {
 		return ""
 	}
 	return step

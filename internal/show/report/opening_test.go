@@ -45,11 +45,11 @@ func TestTheFirstScreenAnswers(t *testing.T) {
 			dirs: []string{met},
 			want: []string{
 				"{Simulated llama-3.1-8b on 4 × H100-SXM at ",
-				"The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 100 requests, and this run has 40. good",
+				"The SLO is met so far: 100.0 % of 40 requests are within TTFT ≤ 100 s and TPOT ≤ 50 ms. An attainment of 99 % needs at least 299 requests, and this run has 40: test 1,000 or more. Only the log's first 11.2 s ran. good",
 				"$8.00 an hour", "SLO 100 s",
 			},
 		},
-		{dirs: []string{missed}, want: []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. bad"}},
+		{dirs: []string{missed}, want: []string{"The SLO is missed: 0.0 % of 40 requests", "99 %. Only the log's first 11.2 s ran. bad"}},
 		{
 			dirs: []string{simulateExample(t, "plain", "sessions.yaml")},
 			want: []string{"not a prediction for a GPU", "with 2 concurrent tasks", "The job of ", "run it with an SLO", "mean task time"},
