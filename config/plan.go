@@ -44,6 +44,7 @@ func (c *Config) Plan() *run.Plan {
 		Findings: c.findings(),
 		Program:  c.policyProgram,
 	}
+	plan.HasEarlierSchedule = c.storedRun.keepsEarlierSchedule(c.keyTracker)
 	plan.GlobalRouter.Parameters = c.Policy
 	if c.policyProgram != nil {
 		plan.ProgramKeys = parameter.Fill(c.policyProgram.DefaultKeys(), c.Policy)

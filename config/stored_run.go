@@ -40,6 +40,7 @@ type storedRun struct {
 	hasStaleDerived  bool // the run kept an older run's derived values although its engine had changed
 
 	lacksDecodeCaching bool // see [rundir.Info].DecodeCaching
+	hasRevisedSchedule bool // see [rundir.Info].RevisedSchedule
 }
 
 // storedFindings returns the findings in the summary of a run's folder, or nil if it cannot be read.
@@ -79,6 +80,7 @@ func (c *Config) readRun(sources *Sources, text []byte, doc *keys.Document) erro
 		lacksDerivedList:   info.Derived == nil,
 		hasStaleDerived:    info.KeptDerived,
 		lacksDecodeCaching: !info.DecodeCaching,
+		hasRevisedSchedule: info.RevisedSchedule,
 		engines:            map[string]engine.Settings{},
 	}
 
@@ -187,6 +189,14 @@ func (c *Config) keepEarlierRules() {
 		frommeans.DefaultsToFixedLengths(&c.Arrival, c.Metrics, c.Limits) {
 		c.Trace.Spread = new(frommeans.DefaultSpread)
 	}
+}
+
+// keepsEarlierSchedule reports whether a run of version 0.14.0 or earlier is repeated with its own load and lengths.
+func (s *storedRun) keepsEarlierSchedule(tracker *keys.Reading) bool {
+	changesSchedule := func(key string) bool {
+		return keys.Within(key, "arrival") || keys.Within(key, "limits") || keys.Within(key, "metrics")
+	}
+	return s != nil && !s.hasRevisedSchedule && !slices.ContainsFunc(tracker.Overrides(), changesSchedule)
 }
 
 func (s *storedRun) origin() keys.Origin {

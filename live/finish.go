@@ -194,6 +194,8 @@ func (h *journalHistory) rebuild(files *outputFiles) (*Repetition, error) {
 	collector.fidelity = plan.Planned
 	collector.tasks.Judge(h.settings.SLA, plan.Alone.Of)
 	collector.tasks.DropWarmUpAtLimit(plan.WarmUpLimit)
+	plan.Timing.EndedBy = "" // the run was killed
+	collector.tasks.SetTiming(plan.Timing)
 
 	// Release all calls first, and then apply the logged ends of calls and tools.
 	openCalls := h.registerCalls(collector)

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/draftreuse"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/workload"
@@ -37,6 +38,8 @@ type repetitionPlan struct {
 	MayDropHits bool `json:",omitempty"`
 	// WarmUpLimit is the limit on calls at which the run drops its default warm-up, or 0.
 	WarmUpLimit int `json:",omitempty"`
+	// Timing is zero in the journals of version 0.14.0 and earlier.
+	Timing schedule.Timing `json:",omitzero"`
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }
@@ -63,6 +66,7 @@ func (r *Replay) newPlan(l *eventLoop) (repetitionPlan, error) {
 		Alone:         r.aloneMakespans,
 		EarlierDrafts: r.earlierDrafts,
 		WarmUpLimit:   r.work.WarmUpLimit(),
+		Timing:        r.work.Timing(),
 		Planned: Fidelity{
 			PlannedCalls:  int64(report.Calls) + numPrimingCalls,
 			PlannedTokens: report.OutputTokens + numPrimingCalls,

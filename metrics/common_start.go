@@ -14,14 +14,17 @@ type Start struct {
 	UntilS float64 `json:"until_s"` // when the last of these calls ended
 	Calls  int64   `json:"calls"`
 	Missed int64   `json:"missed"`
+	// RampS is the short time within which the clients started, or 0 if they started at one instant.
+	RampS float64 `json:"ramp_s,omitempty"`
 	// Attainment is that of all other measured calls, or nil without any.
 	Attainment *float64 `json:"attainment_after"`
 }
 
 // startTracker collects the counts of a [Start]. Rows must come in order of arrival.
 type startTracker struct {
+	rampMs                      float64 // see [Start].RampS
 	firstArrivalMs, allServedMs float64
-	simultaneousCalls           int // calls that arrived at firstArrivalMs
+	simultaneousCalls           int // calls that arrived within rampMs of firstArrivalMs
 	calls, missedCalls          int64
 	endMs                       float64 // the latest end of a counted call
 }
@@ -32,7 +35,7 @@ func (t *startTracker) observe(r *Row) {
 	if t.simultaneousCalls == 0 {
 		t.firstArrivalMs = r.ArrivalMs
 	}
-	if r.ArrivalMs > t.firstArrivalMs+togetherMs {
+	if r.ArrivalMs > t.firstArrivalMs+t.rampMs+togetherMs {
 		return
 	}
 	t.simultaneousCalls++
@@ -62,6 +65,7 @@ func (t *Tally) DescribeStart(s *Summary) {
 	}
 
 	start := &Start{UntilS: tracker.endMs / 1000, Calls: tracker.calls, Missed: tracker.missedCalls}
+	start.RampS = tracker.rampMs / 1000
 	missed := m.Calls - m.Good
 	if laterCalls := m.Calls - tracker.calls; laterCalls > 0 {
 		start.Attainment = new(float64(laterCalls-(missed-tracker.missedCalls)) / float64(laterCalls))
@@ -94,9 +98,16 @@ func (s *Start) Finding() Finding {
 	}
 	var findings Findings
 	findings.Add("common_start",
-		"All clients started at once on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
-		s.Missed, human.Plural(s.Calls, "request"), later, s.remedy())
+		"All clients started %s on empty caches, and %d of the %s in that first burst missed the SLO, while %s: %s.",
+		s.when(), s.Missed, human.Plural(s.Calls, "request"), later, s.remedy())
 	return findings[0]
+}
+
+func (s *Start) when() string {
+	if s.RampS == 0 {
+		return "at once"
+	}
+	return "within " + human.Duration(1000*s.RampS)
 }
 
 func (s *Start) remedy() advice.Advice {

@@ -36,6 +36,9 @@ type Load struct {
 	Reached bool   `json:"reached"`
 	Start   *Start `json:"common_start,omitempty"` // the common start of a closed loop with an SLA
 
+	// EndedBy is the flag that ended a run whose load was not reached, such as --limit, if any did.
+	EndedBy string `json:"ended_by,omitempty"`
+
 	// Repeats is the number of tasks that a run of fixed duration repeats. IdleCapS is the limit to which the pauses in
 	// these tasks are shortened.
 	Repeats  *int     `json:"repeats,omitempty"`

@@ -130,6 +130,7 @@ func (t *Tally) measureRow(r *Row) error {
 	inWindow := &t.inWindow
 	if tasks := t.setup.Tasks; tasks != nil {
 		inWindow.profile = tasks.summary.Profile
+		t.commonStart.rampMs = tasks.window.timing.MeasuredRampMs
 	}
 
 	if inWindow.awaitsWindowStart() {

@@ -147,6 +147,6 @@ func (t *Tally) blameStartForObjectives(s *Summary, start *Start) {
 		outcome = "the rest of the run is within the limit"
 	}
 	s.Findings.Add("common_start",
-		"All clients started at once on empty caches, and with the %s of that first burst %v, while %s: %s.",
-		human.Plural(start.Calls, "request"), s.Objectives.Tightest(), outcome, start.remedy())
+		"All clients started %s on empty caches, and with the %s of that first burst %v, while %s: %s.",
+		start.when(), human.Plural(start.Calls, "request"), s.Objectives.Tightest(), outcome, start.remedy())
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 )
 
 // TaskSummary is the key `tasks` of summary.json; docs/outputs.md has the formulas. Released, Completed, Failed and
@@ -43,6 +44,9 @@ type TaskSummary struct {
 	// sloTaskCalls counts the calls of the tasks in Targets,
 	// and missedTaskCalls the calls of those tasks that missed the SLO.
 	sloTaskCalls, missedTaskCalls int
+
+	endedBy         schedule.Cause
+	numFallingCalls int64 // measured calls that ended after the last arrival
 }
 
 // TurnReuse is the cache reuse of the calls in a range of session turns.
@@ -172,18 +176,22 @@ func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings F
 	switch {
 	case s.Windowed && windowMs == 0:
 		findings.Add("empty_window",
-			"The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.",
-			human.Duration(s.EndMs))
+			"The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or %s.",
+			human.Duration(s.EndMs), s.longerRunRemedy())
 		return findings
 	case isShort && derived:
-		findings.Add("short_window",
+		remedy := s.endedBy.Remedy()
+		if s.endedBy != "" {
+			remedy = s.longerRunRemedy() + ", or leave it out"
+		}
+		findings.AddAtMost(s.weightOfFallingLoad(), "short_window",
 			"The run was cut short after %s of measurement, so the figures include the falling load at its end; %s.",
-			human.Duration(windowMs), advice.On("", "raise --limit, or leave it out"))
+			human.Duration(windowMs), advice.On("", "%s", remedy))
 	case isShort:
-		findings.Add("short_window",
+		findings.AddAtMost(s.weightOfFallingLoad(), "short_window",
 			"The run ended %s into a window of %s, so the figures include the falling load at its end; %s.",
 			human.Duration(windowMs), human.Duration(wantedMs),
-			advice.On("metrics.window_s", "shorten the window, raise a --limit or use a longer trace"))
+			advice.On("metrics.window_s", "shorten the window or %s", s.longerRunRemedy()))
 	}
 
 	if p := s.Profile; p != nil && p.Unsettled != nil && *p.Unsettled > 0 {
@@ -197,6 +205,23 @@ func (s *TaskSummary) windowFindings(wantedMs float64, derived bool) (findings F
 			human.Plural(s.Measured, "completed "+human.Task(s.Calls == s.Measured)), minSampleTasks)
 	}
 	return findings
+}
+
+func (s *TaskSummary) longerRunRemedy() string {
+	if s.endedBy == "" {
+		return "use a longer trace"
+	}
+	return "raise " + string(s.endedBy)
+}
+
+// weightOfFallingLoad returns Note if under 5 % of the measured calls ran while the load fell. For example, calls of 3 s
+// at 2 a second leave 6 running after the last arrival, which matters among 100 calls, but not among 1,000.
+func (s *TaskSummary) weightOfFallingLoad() Weight {
+	const minPercent = 5
+	if 100*s.numFallingCalls < minPercent*s.Calls {
+		return Note
+	}
+	return Caution
 }
 
 func (s *TaskSummary) distributions() [numSummaryMetrics]namedDistribution {

@@ -1,11 +1,13 @@
 package metrics
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -62,6 +64,8 @@ type measureWindow struct {
 	excludesStart            bool // an end at exactly startMs belongs to the warm-up
 	isLimited                bool // it is not the whole run
 	hasPriming, primingEnded bool // whether a snapshot's priming calls were sent, and have ended
+
+	timing schedule.Timing
 
 	// While awaitedTasks > 0, the start is unknown: it is the time at which that many tasks have ended. Ends arrive out
 	// of order, but once that many are known, their maximum is an upper bound.
@@ -145,7 +149,22 @@ func (w *measureWindow) isStartFinal() bool {
 	return w.awaitedTasks == 0 && w.callsToLimit == nil && (w.primingEnded || !w.hasPriming)
 }
 
-func (w *measureWindow) endMs() float64 { return w.startMs + w.lengthMs }
+// endMs returns +Inf for a window that lasts as long as the run.
+func (w *measureWindow) endMs() float64 {
+	if math.IsInf(w.lengthMs, 1) {
+		return w.lengthMs
+	}
+	return w.timing.EndMs(w.startMs + w.lengthMs)
+}
+
+// wantedMs returns the length that the window should have had. A time limit shortens only a default.
+func (w *measureWindow) wantedMs() float64 {
+	plannedMs := w.lengthMs
+	if w.endMs() < w.startMs+w.lengthMs {
+		plannedMs = w.endMs() - w.startMs
+	}
+	return cmp.Or(w.timing.StatedWindowMs, plannedMs)
+}
 
 func (w *measureWindow) inWarmUp(atMs float64) bool { return w.excludesStart && atMs <= w.startMs }
 

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/base/minheap"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -30,6 +32,10 @@ type Tasks struct {
 	sentCalls      []sentCall   // calls without a row yet, in order of release
 	pendingResults []callResult // calls that ended before the start of the window was known
 
+	// lateEnds holds the measured calls that ended after the latest arrival. After the last one, the load was falling.
+	lateEnds      minheap.Of[callEndMs]
+	lastArrivalMs float64
+
 	spill     *column.Spill
 	samples   [numSampledMetrics]*column.Column
 	sums      [numSampledMetrics]float64
@@ -37,6 +43,10 @@ type Tasks struct {
 	lastEndMs float64
 	err       error
 }
+
+type callEndMs float64
+
+func (e callEndMs) Before(other callEndMs) bool { return e < other }
 
 // sentCall is a released call. task is nil for a call that primes the cache.
 type sentCall struct {
@@ -89,13 +99,16 @@ func (t *Tasks) DropWarmUpAtLimit(maxCalls int) {
 	}
 }
 
+// SetTiming gives the window the schedule of its run. It is for this module's own packages.
+func (t *Tasks) SetTiming(timing schedule.Timing) { t.window.timing = timing }
+
 // Close frees the samples.
 func (t *Tasks) Close() error { return t.spill.Close() }
 
 // Begin moves time 0 of the window to atMs. It is called before the first Release.
 func (t *Tasks) Begin(atMs float64) {
 	t.window.beganMs = atMs
-	t.window.startMs += atMs
+	t.window.startMs = atMs + t.window.timing.WarmUpMsAfter(atMs, t.window.startMs)
 	t.window.primingEnded, t.window.excludesStart = true, t.window.excludesStart || t.window.isLimited
 	t.summary.Windowed = true
 	if t.OnBegin != nil {
@@ -169,6 +182,7 @@ func (t *Tasks) Add(r *Row, modelMs float64) error {
 	if r.Status == Completed {
 		t.pendingResults = append(t.pendingResults, newCallResult(r, c.movedMs))
 	}
+	t.lastArrivalMs = r.ArrivalMs
 	t.countEnded(r.ArrivalMs) // rows come in order of arrival, so all earlier ends are known
 	return t.err
 }
@@ -207,10 +221,14 @@ func (t *Tasks) countEnded(nowMs float64) {
 		}
 		if t.window.contains(c.endMs) {
 			t.summary.countCall(c)
+			t.lateEnds.Push(callEndMs(c.endMs))
 			t.addSamples(callTPOT, c.metrics[callTPOT:]...)
 		}
 	}
 	t.pendingResults = t.pendingResults[:0]
+	for len(t.lateEnds) > 0 && float64(t.lateEnds[0]) <= t.lastArrivalMs {
+		t.lateEnds.Pop()
+	}
 
 	// Tasks are counted in order of release, up to the first one that is still open.
 	for ; len(t.openTasks) > 0 && t.openTasks[0].Status != Open; t.openTasks = t.openTasks[1:] {
@@ -272,6 +290,8 @@ func (t *Tasks) Summary(gpus float64) (*TaskSummary, error) {
 	lastMs := s.Profile.loadEndMs(t.lastEndMs)
 	s.StartMs = min(t.window.startMs, lastMs)
 	s.EndMs = min(s.StartMs+t.window.lengthMs, lastMs)
-	s.finish(gpus, t.window.lengthMs, t.DerivedWindow)
+	s.endedBy = t.window.timing.EndedBy
+	s.numFallingCalls = int64(len(t.lateEnds))
+	s.finish(gpus, t.window.wantedMs(), t.DerivedWindow)
 	return &s, t.err
 }

@@ -46,6 +46,8 @@ type Info struct {
 	CacheGroups bool `json:"cache_groups,omitempty"`
 	// DecodeCaching says that Config states whether the decode pools of SGLang had a prefix cache.
 	DecodeCaching bool `json:"decode_caching,omitempty"`
+	// RevisedSchedule says that versions up to 0.14.0 may have derived another warm-up or end from Config.
+	RevisedSchedule bool `json:"revised_schedule,omitempty"`
 	// ServerCommand is set if settings came from a server's command line, a server's report or a correction.
 	ServerCommand *ServerCommand `json:"server_command,omitempty"`
 	// Policy is set if the run was given a policy program.

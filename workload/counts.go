@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -59,6 +60,11 @@ func (d *Driver) Stop(why Reason) {
 		return
 	}
 
+	d.reportEndBy(d.causeOfStop(why))
+	if why == TimeCap && d.profileStarted() && d.profile.population != nil && d.endsAsPlanned() {
+		d.profile.Reached = true // the users were kept busy to the end
+	}
+
 	// A profile that was waiting for its last tasks ([FinishTasks]) waits no longer.
 	if d.awaitsTasks() {
 		d.endOvertime()
@@ -68,6 +74,20 @@ func (d *Driver) Stop(why Reason) {
 	d.nextTask = nil
 	d.queue = nil
 	d.numWaiting = 0
+}
+
+// causeOfStop returns the flag behind a stop at the present time.
+func (d *Driver) causeOfStop(why Reason) schedule.Cause {
+	isBeforeCutOff := d.nowMs < d.cutOffMs()
+	switch {
+	case why == Limit:
+		return schedule.RequestLimit
+	case why != TimeCap:
+		return ""
+	case d.hasTimeLimit && (isBeforeCutOff || d.cutsOffAtTimeLimit()):
+		return schedule.MaxTime
+	}
+	return d.timing.EndedBy
 }
 
 func (d *Driver) enforceLimit() {

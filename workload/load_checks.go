@@ -1,11 +1,13 @@
 package workload
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -82,6 +84,9 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 	}
 
 	load.Reached = len(shortfalls) == 0
+	if !load.Reached {
+		load.EndedBy = string(d.timing.EndedBy)
+	}
 	summary.Findings.Join(d.recordedLoopFindings()...)
 
 	// A trace that plays as recorded gets no finding for a shortfall, which then shows only in load.Reached.
@@ -100,9 +105,9 @@ func (d *Driver) Describe(summary *metrics.Summary) {
 // reportEmptyWindow sets the level to 0 and returns a finding, for a run that ended during its warm-up.
 func (m *loadMeter) reportEmptyWindow(load *metrics.Load) (findings metrics.Findings) {
 	load.Level = 0
-	remedy := "shorten the warm-up, or let the run last longer"
-	if m.driver.stopReason == Limit {
-		remedy = "raise --limit, which ended the run"
+	remedy := m.driver.timing.EndedBy.Remedy()
+	if m.driver.stopReason != Limit {
+		remedy = "shorten the warm-up, or " + remedy
 	}
 	findings.Add("load_not_reached", "No request was measured under this load: %s.", remedy)
 	return findings
@@ -180,10 +185,8 @@ func (m *loadMeter) fillAdvice(slots int) string {
 	d := m.driver
 	report := d.trace.Report()
 	switch {
-	case d.stopReason == Limit:
-		return "raise --limit, which ended the run"
 	case d.profile != nil || d.stopReason != "":
-		return "let the run last longer"
+		return d.timing.EndedBy.Remedy()
 	case report.Independent && report.LastMs > report.FirstMs: // checkRepeatable rejects --users for such a log
 		return "the trace ran out, and --duration repeats it"
 	}
@@ -302,14 +305,13 @@ func (m *loadMeter) sustainAdvice(spanMs, buildUpMs float64) string {
 	needMs := 3 * buildUpMs
 	var remedy string
 	switch {
-	case m.driver.stopReason == Limit:
-		remedy = "raise --limit, which ended the run"
 	case m.driver.stopReason != "":
-		remedy = "let the run last longer"
+		remedy = m.driver.timing.EndedBy.Remedy()
 	case spanMs >= needMs:
 		return fmt.Sprintf("measure between %s and %s", human.Duration(buildUpMs), human.Duration(spanMs))
 	case m.driver.maxStartMs < needMs:
-		remedy = "raise --duration, which ended the arrivals, to at least " + human.DurationFlag(needMs)
+		remedy = fmt.Sprintf("raise %s, which ended the arrivals, to at least %s",
+			cmp.Or(m.driver.timing.EndedBy, schedule.Duration), human.DurationFlag(needMs))
 	case settings.Rate != nil && spanMs > 0 && !settings.Capped():
 		const enoughRequests = 500 // enough for random bursts to occur
 		report := m.driver.trace.Report()

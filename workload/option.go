@@ -1,6 +1,9 @@
 package workload
 
-import "github.com/reprise-sim/reprise/trace"
+import (
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
+	"github.com/reprise-sim/reprise/trace"
+)
 
 // Option configures a driver for the loop that owns it.
 type Option func(*Driver)
@@ -68,3 +71,6 @@ func RampSlots(overMs float64) Option {
 func Announce(announce func(t *trace.Task, node int32, dueMs float64)) Option {
 	return func(d *Driver) { d.announce = announce }
 }
+
+// Timed makes the driver and its task results follow a schedule. It is for this module's own packages.
+func Timed(timing schedule.Timing) Option { return func(d *Driver) { d.timing = timing } }

@@ -3,6 +3,7 @@ package workload
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -10,6 +11,14 @@ import (
 // ReportTasks makes the driver record its tasks, calls and tools in results. The event loop itself must add each call's
 // row to results.
 func ReportTasks(results *metrics.Tasks) Option { return func(d *Driver) { d.taskResults = results } }
+
+// reportEndBy records the flag that ends the run, which findings name.
+func (d *Driver) reportEndBy(cause schedule.Cause) {
+	d.timing.EndedBy = cause
+	if d.taskResults != nil {
+		d.taskResults.SetTiming(d.timing)
+	}
+}
 
 // reportSingleCall opens and closes the result of a task that has one call and no taskRun.
 func (d *Driver) reportSingleCall(t *trace.Task, startMs float64) {

@@ -235,7 +235,7 @@ func (d *Driver) finishPriming(slot int64) {
 
 	d.startPolicy.(*slotPool).firstOpenMs = d.nowMs
 	if d.profile != nil {
-		d.profile.startAt(d.nowMs)
+		d.profile.startAt(d.nowMs, &d.timing)
 	}
 	if d.taskResults != nil {
 		d.taskResults.Begin(d.nowMs)

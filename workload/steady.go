@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
@@ -25,9 +27,6 @@ const (
 	maxWindowS  = 7200
 	windowCalls = 5000
 )
-
-// maxWarmUpFraction is the largest part of an explicitly set duration that the default warm-up may take.
-const maxWarmUpFraction = 0.25
 
 func (s Settings) checkUsers(problems *setting.Problems) {
 	const reason = "both set the load"
@@ -125,48 +124,30 @@ func checkRepeatable(t trace.Trace, users int) error {
 
 // fillSchedule derives the warm-up, the measured window and the duration of s.Profile where they are not set.
 func (s *Settings) fillSchedule(timelines *cappedTimelines, window *metrics.Window) error {
-	durationS := s.Profile.DurationS
-	if window.WarmUp == nil {
-		window.WarmUp = &metrics.WarmUp{Seconds: new(s.defaultWarmUpS(timelines, window.Seconds))}
+	warmUp := optional.Or(window.WarmUp, metrics.WarmUp{})
+	stated := schedule.Stated{WarmUpS: warmUp.Seconds, WindowS: window.Seconds, DurationS: s.Profile.DurationS}
+	fitted, err := schedule.Fit(s.populationNeed(timelines), stated)
+	if err != nil {
+		return err
+	}
+	if warmUp.Tasks != nil { // it leaves nothing to derive
+		return stated.CheckTaskWarmUp(*warmUp.Tasks)
 	}
 
-	warmUpS := window.WarmUp.Seconds
-	switch {
-	case warmUpS == nil && durationS == nil:
-		duration := usererr.Key("arrival.profile.duration_s")
-		endless := usererr.New("%s counts the warm-up in tasks, so a run with %s needs %s to know when it ends",
-			usererr.This, usererr.Key("arrival.users"), duration).
-			Remedy("Add it, such as %s, or give the warm-up as a time.", duration.To(1800))
-		return invalid.Setting("metrics.warm_up.tasks", *window.WarmUp.Tasks, endless)
-	case warmUpS == nil: // a warm-up in tasks, within a set duration, leaves nothing to derive
-	case durationS == nil:
-		callsS := math.Ceil(windowCalls * timelines.callIntervalMs() / 1000 / float64(s.numSlots()))
-		window.Seconds = cmp.Or(window.Seconds, new(min(max(minWindowS, callsS), maxWindowS)))
-		s.Profile.DurationS = new(*warmUpS + *window.Seconds)
-	case *warmUpS >= *durationS:
-		tooShort := usererr.Invalid(usererr.This, usererr.Words("%v s", *durationS),
-			fmt.Sprintf("longer than the warm-up of %v s", *warmUpS)).
-			Remedy("Raise it, or shorten %s.", usererr.Key("metrics.warm_up.seconds"))
-		return invalid.Setting("arrival.profile.duration_s", *durationS, tooShort)
-	default:
-		window.Seconds = cmp.Or(window.Seconds, new(*durationS-*warmUpS))
-	}
+	window.WarmUp = &metrics.WarmUp{Seconds: &fitted.WarmUpS}
+	window.Seconds = &fitted.WindowS
+	s.Profile.DurationS = &fitted.EndS
 	return nil
 }
 
-// defaultWarmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause,
-// so that every user has sent a call by its end. If the cap is above its default, the warm-up is the longer of that
-// default and the trace's longest capped pause. If the run's duration is set,
-// the warm-up shrinks to leave room for the window.
-func (s *Settings) defaultWarmUpS(timelines *cappedTimelines, windowS *float64) float64 {
-	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(timelines.maxPauseMs/1000)))
-	switch durationS := s.Profile.DurationS; {
-	case durationS == nil:
-		return seconds
-	case windowS == nil:
-		return min(seconds, *durationS*maxWarmUpFraction)
-	default:
-		return min(seconds, max(0, *durationS-*windowS))
+// populationNeed returns the default lengths of a population. The warm-up lasts as long as the idle cap, the limit on a
+// pause, so that every user has sent a call by its end. If the cap is above its default, the warm-up is the longer of
+// that default and the trace's longest capped pause.
+func (s *Settings) populationNeed(timelines *cappedTimelines) schedule.Need {
+	callsS := math.Ceil(windowCalls * timelines.callIntervalMs() / 1000 / float64(s.numSlots()))
+	return schedule.Need{
+		WarmUpS: min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(timelines.maxPauseMs/1000))),
+		WindowS: min(max(minWindowS, callsS), maxWindowS),
 	}
 }
 
@@ -185,7 +166,7 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 		return 0, 0, err
 	}
 	warmUpS = roundedSeconds(timelines.settlingMs(s.idleCaps()))
-	return warmUpS, math.Ceil(warmUpS / maxWarmUpFraction), nil
+	return warmUpS, math.Ceil(warmUpS / schedule.MaxWarmUpFraction), nil
 }
 
 // checkPopulation sets the task time and the level of a population's load, and returns the findings that say why the
@@ -212,15 +193,15 @@ func (m *loadMeter) checkPopulation(load *metrics.Load, summary *metrics.Summary
 	neededMs := timelines.settlingMs(driver.idleCaps)
 	endedEarly := driver.nowMs < profile.CutOffMs-profile.OvertimeMs // stopped before the planned duration
 	switch {
-	case load.Level == 0, endedEarly && *load.WindowS*1000 < neededMs/maxWarmUpFraction:
+	case load.Level == 0, endedEarly && *load.WindowS*1000 < neededMs/schedule.MaxWarmUpFraction:
 		findings.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",
 			human.Plural(profile.Users, "user"), m.advise(m.fillAdvice(profile.Users)))
 	case *load.WarmUpS < roundedSeconds(neededMs):
 		findings.Add("not_steady",
 			"The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
 			human.Duration(*load.WarmUpS*1000), human.Duration(neededMs),
-			advice.On("metrics.warm_up.seconds", "allow that warm-up with --window-after %s --duration %s",
-				human.DurationFlag(neededMs), human.DurationFlag(neededMs/maxWarmUpFraction)))
+			advice.On("metrics.warm_up.seconds", "allow that warm-up with %s",
+				driver.timing.EndedBy.FlagsForWarmUp(neededMs)))
 	default:
 		return timelines.correctForMix(load, summary.Tasks)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
 	"github.com/reprise-sim/reprise/internal/traces/servegen"
 	"github.com/reprise-sim/reprise/latency/arch"
-	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/synth"
 	"github.com/reprise-sim/reprise/trace"
@@ -225,18 +224,18 @@ func (f *generateFlags) generateFromMeans(cmd *cobra.Command, spec synth.Spec) (
 
 	load := workload.Defaults()
 	load.Rate = spec.Arrival.Rate
-	var window metrics.Window
+	lengths := traffic.Need(&load)
 
 	// Make the window long enough for --tasks conversations, which have 1 ÷ (1 − cachedFraction) calls on average.
 	if flags.Changed("tasks") {
-		window.Seconds = new(1.5 * float64(spec.Tasks) / (1 - cachedFraction) / *load.Rate)
+		lengths.WindowS = 1.5 * float64(spec.Tasks) / (1 - cachedFraction) / *load.Rate
 	}
 
-	t, err := traffic.Load(&load, &window, spec.Seed, flags.Changed("tasks"))
+	t, err := traffic.AtRate(&load, lengths, spec.Seed, flags.Changed("tasks"))
 	if err == nil && !flags.Changed("tasks") {
 		printRemark(cmd.ErrOrStderr(), fmt.Sprintf(
 			"to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v",
-			*window.WarmUp.Seconds, *window.Seconds))
+			lengths.WarmUpS, lengths.WindowS))
 	}
 	return t, withFlagNames(flags, err)
 }

@@ -1,10 +1,12 @@
 package work
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/frommeans"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
@@ -72,7 +74,8 @@ func playedKinds(t trace.Trace, arrival workload.Settings) (hasKind map[trace.Ki
 
 // DurationFindings reports a duration that has no effect, because all tasks of an open loop start before its end.
 func (p *Prepared) DurationFindings() (findings metrics.Findings) {
-	if p.outlastsTasks() && SkippedMs(p.spec.Arrival) == 0 {
+	isSafeguard := p.spec.durationFlag() == schedule.MaxTime
+	if p.outlastsTasks() && !isSafeguard && SkippedMs(p.spec.Arrival) == 0 {
 		findings.Join(metrics.NoEffect("--duration",
 			"all tasks start before its end, and an open loop does not repeat them"))
 	}
@@ -98,7 +101,7 @@ func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary
 		dropShortWindow(s)
 	}
 
-	if p.spec.durationIsLimit {
+	if p.fitted.EndedBy == schedule.MaxTime || p.Timing().LatestEndMs > 0 {
 		dropPlannedCutOff(s)
 	}
 
@@ -109,9 +112,15 @@ func (p *Prepared) DescribeGenerated(driver *workload.Driver, s *metrics.Summary
 	if ranToEnd || s.Load.Reached { // otherwise the driver has already named the early end as the cause
 		p.Generated.CheckWarmUp(&p.spec.Arrival, s)
 	}
+
+	// These checks may have changed whether the load was reached.
+	s.Load.EndedBy = cmp.Or(s.Load.EndedBy, string(p.fitted.EndedBy))
+	if s.Load.Reached {
+		s.Load.EndedBy = ""
+	}
 }
 
-// dropPlannedCutOff removes the warning about unfinished calls if the end of the duration alone has stopped them, and
+// dropPlannedCutOff removes the warning about unfinished calls if the planned end alone has stopped them, and
 // none of them counts as lost.
 func dropPlannedCutOff(s *metrics.Summary) {
 	a := &s.Accounting
@@ -148,7 +157,7 @@ func (p *Prepared) unreachedLimitFindings(s *metrics.Summary) (findings metrics.
 	}
 
 	weight := metrics.Caution
-	if p.spec.Arrival.Profile != nil || p.spec.Window.Seconds != nil || p.spec.Limits.MaxSimTimeMs != nil {
+	if p.spec.StatedLengths().HasEnd() {
 		weight = metrics.Note
 	}
 	findings.AddAtMost(weight, "no_effect",

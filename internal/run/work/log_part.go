@@ -7,17 +7,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// A part that starts in the middle of a log finds empty caches and queues. So its first quarter is a warm-up, which
-// lasts at most maxColdStartS.
-const maxColdStartS = 300
-
-func coldStartS(partS float64) float64 { return min(maxColdStartS, partS/4) }
+// coldStartS returns the default warm-up of a part in the middle of a log, which finds empty caches and queues.
+func (s *Spec) coldStartS(partS float64) float64 {
+	stated := schedule.Stated{DurationS: &partS, MaxTimeS: s.StatedLengths().MaxTimeS}
+	if s.HasEarlierSchedule {
+		stated = withoutTimeLimit(schedule.ColdStart, stated)
+	}
+	fitted, _ := schedule.Fit(schedule.ColdStart, stated) // a default warm-up always fits
+	return fitted.WarmUpS
+}
 
 // SkippedMs returns how much of a log lies before arrival.from_s. It is 0 for a peak that has not been located.
 func SkippedMs(a workload.Settings) float64 {
@@ -76,7 +81,7 @@ func spanMs(report *trace.Report) float64 { return report.LastMs - report.FirstM
 // peakStart returns the start from which the measured time of the run covers the log's busiest part.
 func (s *Spec) peakStart() (setting.Start, error) {
 	durationS := *s.Arrival.Profile.DurationS
-	warmUpS := coldStartS(durationS)
+	warmUpS := s.coldStartS(durationS)
 	if warmUp := s.Window.WarmUp; warmUp != nil {
 		warmUpS = min(durationS, *cmp.Or(warmUp.Seconds, new(0.0)))
 	}
@@ -107,7 +112,7 @@ func (s *Spec) coldStart() *metrics.WarmUp {
 	}
 
 	partS := math.Round(s.partEndMs()-skippedMs) / 1000 / s.Arrival.Speedup
-	return &metrics.WarmUp{Seconds: new(coldStartS(partS))}
+	return &metrics.WarmUp{Seconds: new(s.coldStartS(partS))}
 }
 
 // leadInMs returns the time of the log from arrival.from_s to the first request that is sent.

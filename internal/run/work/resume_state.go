@@ -24,6 +24,8 @@ type ResumeState struct {
 	Legacy bool
 	// LacksWarmUp is set if the runs have a warm-up of 0 s. Version 0.13.0 chose that in advance under some limits.
 	LacksWarmUp bool
+	// HasEarlierSchedule is that of the runs' [Spec].
+	HasEarlierSchedule bool
 }
 
 // FindResumeState reads the first replay in the given run folders, even a killed one. It returns nil if they hold none.
@@ -40,6 +42,8 @@ func FindResumeState(dirs ...string) *ResumeState {
 			PromptSalt:  info.Get("live.prompt_salt").Str,
 			Legacy:      !info.Get("live.workload").Exists(),
 			LacksWarmUp: info.Get("config.metrics.warm_up.seconds").Raw == "0",
+
+			HasEarlierSchedule: !info.Get("revised_schedule").Bool(),
 		}
 		if spread := info.Get("config.arrival.think_spread"); spread.Exists() {
 			state.ThinkSpread = &spread.Num
@@ -87,6 +91,9 @@ func (r *ResumeState) ThinkSpreadFor(requested *float64) *float64 {
 // Restore returns spec under the rules of the version that began the folder. r is nil for a new folder.
 func (r *ResumeState) Restore(spec Spec) Spec {
 	spec.fixedOrder = r.IsLegacy() && spec.Arrival.Users != nil
+	if r != nil {
+		spec.HasEarlierSchedule = r.HasEarlierSchedule
+	}
 	if r != nil && r.LacksWarmUp && spec.Limits.Requests != nil && spec.Arrival.Rate == nil {
 		spec.Window.WarmUp = cmp.Or(spec.Window.WarmUp, &metrics.WarmUp{Seconds: new(0.0)})
 	}

@@ -142,7 +142,13 @@ func formatGrid(t *testing.T, cellOf func(Spec) string) string {
 func expectGrid(t *testing.T, got, path string) {
 	want, err := os.ReadFile(path)
 	expect.NoError(t, err)
-	expect.Equal(t, path, strings.Split(got, "\n"), strings.Split(string(want), "\n"))
+
+	gotRows := strings.Split(got, "\n")
+	wantRows := strings.Split(string(want), "\n")
+	expect.Equal(t, "rows", len(gotRows), len(wantRows))
+	for i := range min(len(gotRows), len(wantRows)) {
+		expect.Equal(t, path, strings.Fields(gotRows[i]), strings.Fields(wantRows[i]))
+	}
 }
 
 func TestNoScheduleChangesUnnoticed(t *testing.T) {
@@ -155,4 +161,31 @@ func TestNoScheduleChangesUnnoticed(t *testing.T) {
 		expect.NoError(t, os.WriteFile(path, []byte(grid), 0o644))
 	}
 	expectGrid(t, grid, path)
+}
+
+// Version 0.14.0 wrote that file, so it must never be rewritten.
+func TestStoredRunsKeepTheirSchedules(t *testing.T) {
+	slow.Skip(t)
+
+	grid := formatGrid(t, func(spec Spec) string {
+		spec.HasEarlierSchedule = true
+		return gridCell(spec)
+	})
+
+	expectGrid(t, grid, "testdata/schedules-0.14.0.txt")
+}
+
+// A replay stores these settings, and its prediction simulates them.
+func TestRepeatableSettingsGiveTheSameSchedule(t *testing.T) {
+	slow.Skip(t)
+
+	grid := formatGrid(t, func(spec Spec) string {
+		if prepared, err := Prepare(spec); err == nil {
+			spec = prepared.Repeatable()
+			spec.HasEarlierSchedule = !prepared.HasRevisedSchedule()
+		}
+		return gridCell(spec)
+	})
+
+	expectGrid(t, grid, "testdata/schedules.txt")
 }

@@ -2,14 +2,12 @@ package work
 
 import "github.com/reprise-sim/reprise/metrics"
 
-// warmUpWithinTimeLimit returns a shorter warm-up if the limit on time would end the run in its default warm-up, and
-// otherwise nil. That limit keeps a quarter for the warm-up, as a duration does.
-func (p *Prepared) warmUpWithinTimeLimit() *metrics.WarmUp {
-	limitMs := p.spec.Limits.MaxSimTimeMs
-	if limitMs == nil || warmUpMs(p.Window) == 0 || *limitMs > warmUpMs(p.Window) {
-		return nil
+// warmUpMs returns 0 unless the warm-up is a time.
+func warmUpMs(w metrics.Window) float64 {
+	if w.WarmUp == nil || w.WarmUp.Seconds == nil {
+		return 0
 	}
-	return &metrics.WarmUp{Seconds: new(*limitMs / 1000 / 4)}
+	return float64(1000 * *w.WarmUp.Seconds)
 }
 
 // WarmUpLimit returns the limit on requests if it may end the run in a default warm-up, and otherwise 0. Only the

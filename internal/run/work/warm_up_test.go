@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Users get a default warm-up of 300 s. A time limit that would end the run within it keeps a quarter for the warm-up.
+// Users get a default warm-up of 300 s. A time limit that ends the run keeps at most a quarter for the warm-up.
 func TestOnlyADefaultWarmUpYieldsToTheLimits(t *testing.T) {
 	for _, c := range []struct {
 		name           string
@@ -20,7 +20,7 @@ func TestOnlyADefaultWarmUpYieldsToTheLimits(t *testing.T) {
 	}{
 		{name: "no limit", limits: `{}`, window: `{}`, warmUpS: 300},
 		{name: "a limit on requests", limits: `{"requests": 100}`, window: `{}`, warmUpS: 300, warmUpLimit: 100},
-		{name: "a time limit after the warm-up", limits: `{"max_sim_time_ms": 301000}`, window: `{}`, warmUpS: 300},
+		{name: "a time limit after the warm-up", limits: `{"max_sim_time_ms": 304000}`, window: `{}`, warmUpS: 304 / 4},
 		{name: "a time limit at its end", limits: `{"max_sim_time_ms": 300000}`, window: `{}`, warmUpS: 300 / 4},
 		{
 			name:   "both limits within it",
@@ -99,7 +99,6 @@ func TestATimeLimitIsTheDurationOfGeneratedTrafficThatItWouldCut(t *testing.T) {
 	for _, settings := range []string{
 		`"limits": {"max_sim_time_ms": 360000}`,
 		`"limits": {"max_sim_time_ms": 3000, "requests": 5}`,
-		`"limits": {"max_sim_time_ms": 3000}, "window": {"window_s": 60}`,
 		`"limits": {"max_sim_time_ms": 3000}, "window": {"warm_up": {"seconds": 3}}`,
 	} {
 		prepared := prepareGenerated(`{"arrival": {"rate": 10}, ` + settings + `}`)

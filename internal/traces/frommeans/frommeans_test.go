@@ -7,7 +7,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -95,8 +94,8 @@ func TestTheWindowHasTheStatedRateOfCalls(t *testing.T) {
 		arrivals.Rate = &rate
 		arrivals.Scale = &scale
 
-		var window metrics.Window
-		generated, err := traffic.Load(&arrivals, &window, rapid.Uint64().Draw(rt, "seed"), false)
+		need := traffic.Need(&arrivals)
+		generated, err := traffic.AtRate(&arrivals, need, rapid.Uint64().Draw(rt, "seed"), false)
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -108,14 +107,14 @@ func TestTheWindowHasTheStatedRateOfCalls(t *testing.T) {
 				for _, e := range n.After {
 					atMs += e.DelayMs
 				}
-				if s := atMs/1000 - *window.WarmUp.Seconds; s >= 0 && s < *window.Seconds {
+				if s := atMs/1000 - need.WarmUpS; s >= 0 && s < need.WindowS {
 					calls++
 				}
 			}
 			return nil
 		})
 
-		if got := calls / *window.Seconds; math.Abs(got/(rate*scale)-1) > 0.06 {
+		if got := calls / need.WindowS; math.Abs(got/(rate*scale)-1) > 0.06 {
 			rt.Fatalf("%.3g calls a second, want %.3g", got, rate*scale)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -47,7 +48,7 @@ func (t *Traffic) SuitsBriefRun(arrivals *workload.Settings) bool {
 	if t == nil || arrivals.Rate == nil {
 		return false
 	}
-	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
+	rate := TotalRate(arrivals)
 	return t.ampleWindowS(arrivals, rate) < usualWindowS
 }
 
@@ -124,54 +125,70 @@ func (t *Traffic) sampleSize(calls float64) int {
 	return int(math.Ceil(max(calls, minCalls, minConversations*t.meanTurns())))
 }
 
-// Load returns the trace of a run with the given arrival settings, which must be valid. It rewrites arrivals and window
-// into the settings that replay and measure this trace, but keeps the fields of window that the user has set. With
-// keepAllTurns, no conversation is cut short at the end. If t.OpenSpread is set, it may lower t.Spread.
-func (t *Traffic) Load(arrivals *workload.Settings, window *metrics.Window,
-	seed uint64, keepAllTurns bool) (trace.Trace, error) {
-	scale := *cmp.Or(arrivals.Scale, new(1.0))
-	if arrivals.Rate != nil {
-		return t.loadAtRate(*arrivals.Rate*scale, arrivals, window, seed, keepAllTurns)
+// TotalRate returns the calls per second of a load with a rate.
+func TotalRate(arrivals *workload.Settings) float64 {
+	return float64(*arrivals.Rate * optional.Or(arrivals.Scale, 1))
+}
+
+// totalSlots returns the users or the clients of a closed loop.
+func totalSlots(arrivals *workload.Settings) float64 {
+	slots := *cmp.Or(arrivals.Users, arrivals.Concurrency, arrivals.MaxInFlight)
+	return float64(optional.Or(arrivals.Scale, 1) * float64(slots))
+}
+
+// Need returns the default lengths of a run with valid arrival settings. The warm-up is 0 for users whose population
+// chooses it.
+func (t *Traffic) Need(arrivals *workload.Settings) schedule.Need {
+	if arrivals.Rate == nil {
+		return t.closedLoopNeed(arrivals)
 	}
 
-	// Without a rate, the load is a closed loop. turnS is a rough estimate of a turn, whereas t.TurnS is simulated.
-	slots := float64(scale * float64(*cmp.Or(arrivals.Users, arrivals.Concurrency, arrivals.MaxInFlight)))
+	rate := TotalRate(arrivals)
+	return schedule.Need{
+		WarmUpS: math.Ceil(warmUpConversations * t.warmUpConversationS(arrivals, rate)),
+		WindowS: math.Ceil(max(t.minWindowS(arrivals, rate), minCalls/rate)),
+	}
+}
+
+func (t *Traffic) closedLoopNeed(arrivals *workload.Settings) schedule.Need {
+	// turnS is a rough estimate of a turn, whereas t.TurnS is simulated.
+	slots := totalSlots(arrivals)
 	turnS := t.callS()
 	if arrivals.Users != nil {
 		turnS += t.PauseS
 	}
 
 	minWindowS := t.minWindowS(arrivals, slots/cmp.Or(t.TurnS, turnS))
-	windowS := math.Ceil(max(minWindowS, minCalls*turnS/slots, t.TurnS*max(minTurns, minSlowCalls/slots)))
+	windowS := max(minWindowS, minCalls*turnS/slots, t.TurnS*max(minTurns, minSlowCalls/slots))
 	if slots == 1 && t.TurnS > 0 { // nothing queues, so more calls would only repeat the same times
-		windowS = math.Ceil(max(minWindowS, t.TurnS*minSlowCalls))
+		windowS = max(minWindowS, t.TurnS*minSlowCalls)
 	}
 
-	profile := *cmp.Or(arrivals.Profile, &workload.Profile{})
-	switch {
-	case profile.DurationS != nil:
-	case arrivals.Users != nil && t.HasSlowTurns(): // users begin inside their conversations
-		fillWindow(window, t.TurnS, windowS)
-	case arrivals.Users != nil: // a population chooses its own warm-up
-		window.Seconds = cmp.Or(window.Seconds, &windowS)
-	default:
+	conversationS := 0.0
+	if arrivals.Users == nil {
 		// The slots may saturate the fleet, so allow for calls that take longer than the estimate.
 		const slowdown = 4
 		const rampFactor = 2 // the slots open in the first half of the warm-up
-		profile.DurationS = new(fillWindow(window,
-			max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS), windowS))
+		conversationS = max(slowdown*t.meanTurns()*turnS, rampFactor*t.meanTurns()*t.TurnS)
+	} else if t.HasSlowTurns() { // users begin inside their conversations
+		conversationS = t.TurnS
 	}
-	arrivals.Profile = &profile
-	t.isStaggered = t.RampMs(arrivals, window) > 0
+	return schedule.Need{WarmUpS: math.Ceil(warmUpConversations * conversationS), WindowS: math.Ceil(windowS)}
+}
 
+// InClosedLoop returns the tasks that users or clients repeat. For clients, the arguments must hold the schedule of the
+// run. If t.OpenSpread is set, it may lower t.Spread.
+func (t *Traffic) InClosedLoop(arrivals *workload.Settings, window metrics.Window, seed uint64) (trace.Trace, error) {
 	const maxLoopCalls = 50_000 // a loop's calls stay in memory
-	loopTrace, err := t.closedLoopTrace(
-		t.sampleSize(min(2*slots*t.meanTurns(), maxLoopCalls)), seed, arrivals.Users != nil)
+	t.isStaggered = t.RampMs(arrivals, &window) > 0
+
+	numCalls := t.sampleSize(min(2*totalSlots(arrivals)*t.meanTurns(), maxLoopCalls))
+	loopTrace, err := t.closedLoopTrace(numCalls, seed, arrivals.Users != nil)
 	return loopTrace, invalid.InSection("trace", err)
 }
 
 // RampMs returns the time over which the slots of a timed closed loop open, or 0 for any other load. Slots that open
-// together stay in step if their answers are equally long. The arguments must be as [Traffic.Load] has left them. A
+// together stay in step if their answers are equally long. The arguments must hold the schedule of the run. A
 // warm-up that counts tasks could end before the last slot has opened, so it gets no ramp.
 func (t *Traffic) RampMs(arrivals *workload.Settings, w *metrics.Window) float64 {
 	warmUp := cmp.Or(w.WarmUp, &metrics.WarmUp{})
@@ -184,20 +201,15 @@ func (t *Traffic) RampMs(arrivals *workload.Settings, w *metrics.Window) float64
 	return 1000 * min(t.callS(), *arrivals.Profile.DurationS/10)
 }
 
-// fillWindow sets the warm-up and the length of w if they are unset, and returns when the window ends.
-func fillWindow(w *metrics.Window, conversationS, windowS float64) (endS float64) {
-	warmUpS := math.Ceil(warmUpConversations * conversationS)
-	w.WarmUp = cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: &warmUpS})
-	w.Seconds = cmp.Or(w.Seconds, &windowS)
-	return *cmp.Or(w.WarmUp.Seconds, &warmUpS) + *w.Seconds
-}
-
-// loadAtRate is [Traffic.Load] for a rate in calls per second.
-func (t *Traffic) loadAtRate(
-	rate float64, arrivals *workload.Settings, window *metrics.Window, seed uint64, keepAllTurns bool,
+// AtRate returns the calls that arrive during a warm-up and a window. It rewrites arrivals, which must be valid, into the
+// settings that replay this trace. With keepAllTurns, no conversation is cut short at the end. If t.OpenSpread is set, it
+// may lower t.Spread.
+func (t *Traffic) AtRate(
+	arrivals *workload.Settings, lengths schedule.Need, seed uint64, keepAllTurns bool,
 ) (trace.Trace, error) {
 	timing := callTiming{hasPauses: !WithoutPauses(arrivals), untilMs: math.Inf(1)}
-	endS := t.fillWindowAtRate(window, arrivals, rate)
+	rate := TotalRate(arrivals)
+	endS := lengths.WarmUpS + lengths.WindowS
 	if message := checkRunSize(rate, endS); message != nil {
 		return nil, invalid.Setting("arrival.rate", *arrivals.Rate, message)
 	}
@@ -212,7 +224,7 @@ func (t *Traffic) loadAtRate(
 	process := arrivals.DrawnArrivals()
 	process.Rate = new(float64(sample.numConversations) / endS)
 	arrivals.Scale = new(1.0)
-	timing.startsMs, err = sample.drawStartTimes(process, endS-*window.Seconds, endS, seed)
+	timing.startsMs, err = sample.drawStartTimes(process, endS-lengths.WindowS, endS, seed)
 	if err != nil {
 		return nil, invalid.InSection("arrival", err)
 	}
@@ -233,12 +245,6 @@ func (t *Traffic) loadAtRate(
 	return sample.toTrace(timing), nil
 }
 
-// fillWindowAtRate is [fillWindow] for a rate in calls per second.
-func (t *Traffic) fillWindowAtRate(w *metrics.Window, arrivals *workload.Settings, rate float64) (endS float64) {
-	return fillWindow(w, t.warmUpConversationS(arrivals, rate),
-		math.Ceil(max(t.minWindowS(arrivals, rate), minCalls/rate)))
-}
-
 // warmUpConversationS returns the duration of a conversation that sizes the warm-up at a rate. It is raised so that the
 // warm-up takes at least a fifth of the shortest window, which lets the batches of short calls fill.
 func (t *Traffic) warmUpConversationS(arrivals *workload.Settings, rate float64) float64 {
@@ -255,20 +261,15 @@ func (t *Traffic) conversationS(arrivals *workload.Settings) float64 {
 	return t.meanTurns() * turnS
 }
 
-// WarmUpWithin returns a warm-up of 0 s if the default warm-up at a rate would use over a quarter of limits.Requests,
-// since mostly the end of the run would then be measured.
-// Otherwise, and if the run never reaches the limit, it returns nil.
-func (t *Traffic) WarmUpWithin(arrivals *workload.Settings, w metrics.Window, limits workload.Limits) *metrics.WarmUp {
-	if arrivals.Rate == nil || limits.Requests == nil {
-		return nil
-	}
+// SkipsWarmUp reports whether a run at a rate reaches a limit on calls, of which its default warm-up would use over a
+// quarter. Mostly the end of the run would then be measured. statedWindowS may be nil.
+func (t *Traffic) SkipsWarmUp(arrivals *workload.Settings, statedWindowS *float64, limit int) bool {
+	rate := TotalRate(arrivals)
+	need := t.Need(arrivals)
 
-	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
-	endsWithinLimit := rate*t.fillWindowAtRate(&w, arrivals, rate) <= float64(*limits.Requests)
-	if endsWithinLimit || rate*warmUpConversations*t.warmUpConversationS(arrivals, rate) <= float64(*limits.Requests)/4 {
-		return nil
-	}
-	return &metrics.WarmUp{Seconds: new(0.0)}
+	runCalls := rate * (need.WarmUpS + optional.Or(statedWindowS, need.WindowS))
+	warmUpCalls := rate * warmUpConversations * t.warmUpConversationS(arrivals, rate)
+	return runCalls > float64(limit) && warmUpCalls > schedule.MaxWarmUpFraction*float64(limit)
 }
 
 func (s *callSample) truncate(numCalls int) {

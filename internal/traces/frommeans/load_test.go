@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/copylaw"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
@@ -32,7 +33,7 @@ func TestAClosedLoopDrawsTwoConversationsForEachSlot(t *testing.T) {
 		}
 		arrivals.Scale = new(2.0)
 
-		generated, err := chatTraffic().Load(arrivals, &metrics.Window{}, 1, true)
+		generated, err := chatTraffic().InClosedLoop(arrivals, metrics.Window{}, 1)
 		expect.NoError(t, err)
 		all, err := tasks.All(generated)
 		expect.NoError(t, err)
@@ -60,20 +61,18 @@ func TestARateIsRefusedBeyondFiveMillionCallsOrTheLongestTrace(t *testing.T) {
 	for rate, want := range map[float64]string{20_000: "7,200,000 requests (20000 a second for 360 s)", 1e-9: "the run would last"} {
 		arrivals := loadOf(func(a *workload.Settings) { a.Rate = &rate })
 
-		_, err := single.Load(arrivals, &metrics.Window{}, 1, true)
+		_, err := single.AtRate(arrivals, single.Need(arrivals), 1, true)
 
 		expect.Says(t, rate, err, want)
 	}
 }
 
 func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
-	window := func() *metrics.Window {
-		return &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(10.0)}, Seconds: new(40.0)}
-	}
+	lengths := schedule.Need{WarmUpS: 10, WindowS: 40}
 
 	calls := map[bool]int{}
 	for _, whole := range []bool{true, false} {
-		generated, err := chatTraffic().Load(loadOf(steadyRate), window(), 1, whole)
+		generated, err := chatTraffic().AtRate(loadOf(steadyRate), lengths, 1, whole)
 		expect.NoError(t, err)
 		calls[whole] = generated.Report().Calls
 		all, err := tasks.All(generated)
@@ -85,7 +84,7 @@ func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 
 	arrivals := loadOf(sevenSlots)
 	steadyRate(arrivals)
-	generated, err := chatTraffic().Load(arrivals, window(), 1, true)
+	generated, err := chatTraffic().AtRate(arrivals, lengths, 1, true)
 	expect.NoError(t, err)
 	expect.Near(t, "conversations a second", *arrivals.Rate, float64(generated.Report().Tasks)/50)
 	expect.Same(t, "untimed under a cap", generated.Report().Untimed, 0)
@@ -122,13 +121,8 @@ func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 		a.Scale = new(2.0)
 	})
 	for requests, want := range map[int]bool{4 * 180: false, 4*180 - 1: true} { // 2 a second for 3 × 30 s
-		warmUp := long.WarmUpWithin(arrivals, metrics.Window{}, workload.Limits{Requests: &requests})
-		expect.Same(t, requests, warmUp != nil, want)
+		expect.Same(t, requests, long.SkipsWarmUp(arrivals, nil, requests), want)
 	}
-
-	oneRequest := workload.Limits{Requests: new(1)}
-	expect.Equal(t, "no limit", long.WarmUpWithin(arrivals, metrics.Window{}, workload.Limits{}), nil)
-	expect.Equal(t, "no rate", long.WarmUpWithin(loadOf(sevenSlots), metrics.Window{}, oneRequest), nil)
 }
 
 func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {
@@ -223,11 +217,7 @@ func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
 			a.Concurrency = &slots
 		})
 
-		var w metrics.Window
-		_, err := traffic.Load(arrivals, &w, 1, true)
-
-		expect.NoError(t, err)
-		expect.Near(t, "window", *w.Seconds, want)
+		expect.Near(t, "window", traffic.Need(arrivals).WindowS, want)
 	}
 }
 
@@ -262,11 +252,9 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 		},
 		"a limit or a fault": {traffic: Traffic{Input: 1000, Output: 1}, rate: 1000, warmUpS: 60, windowS: 300},
 	} {
-		var w metrics.Window
-		c.traffic.fillWindowAtRate(&w, loadOf(steadyRate), c.rate)
+		need := c.traffic.Need(loadOf(func(a *workload.Settings) { a.Rate = &c.rate }))
 
-		expect.Equal(t, name+": warm-up", *w.WarmUp.Seconds, c.warmUpS)
-		expect.Equal(t, name+": window", *w.Seconds, c.windowS)
+		expect.Equal(t, name, need, schedule.Need{WarmUpS: c.warmUpS, WindowS: c.windowS})
 	}
 
 	expect.Equal(t, "users pause", classifier.minWindowS(loadOf(sevenUsers), 1000), 300)
@@ -274,10 +262,7 @@ func TestOnlyManyShortRequestsGetABriefRun(t *testing.T) {
 	classifier.TurnS = 0.5
 	clients := loadOf(sevenSlots)
 	clients.Concurrency = new(100)
-	var w metrics.Window
-	_, err := classifier.Load(clients, &w, 1, true)
-	expect.NoError(t, err)
-	expect.Equal(t, "12,000 calls of clients that send 200 a second", *w.Seconds, 60)
+	expect.Equal(t, "12,000 calls of clients that send 200 a second", classifier.Need(clients).WindowS, 60)
 }
 
 func TestCopiesKeepTheHitsOfTurnsAndOfASystemPrompt(t *testing.T) {

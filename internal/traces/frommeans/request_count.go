@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -18,15 +19,17 @@ func (t *Traffic) WindowToReach(arrivals *workload.Settings, w metrics.Window, n
 		return t.closedLoopWindowToReach(arrivals, numCalls)
 	}
 
-	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
+	rate := TotalRate(arrivals)
 	if !(rate > 0) {
 		return 0
 	}
 
 	// The end of a run cuts conversations short, by fewer calls than its warm-up has.
-	certainS := t.fillWindowAtRate(&w, arrivals, rate)
-	if t.repeatedFraction() > 0 {
-		certainS = *w.Seconds
+	need := t.Need(arrivals)
+	certainS := need.WindowS
+	if t.repeatedFraction() <= 0 {
+		statedWarmUp := optional.Or(w.WarmUp, metrics.WarmUp{})
+		certainS += optional.Or(statedWarmUp.Seconds, need.WarmUpS)
 	}
 	neededS := float64(numCalls) / rate
 	if neededS < certainS {

@@ -1,12 +1,12 @@
 package frommeans
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -74,26 +74,21 @@ func TestJobsAndBenchmarksHaveAFixedNumberOfRequests(t *testing.T) {
 
 func TestARunWarmsUpForThreeConversations(t *testing.T) {
 	for name, c := range map[string]struct {
-		load                                func(*workload.Settings)
-		warmUpS, windowS, durationS, rampMs float64
+		load                     func(*workload.Settings)
+		warmUpS, windowS, rampMs float64
 	}{
 		// Slots warm up as if four times as slow, 3 × 4 × 4.2 s. The window has 3,000 calls of 2.1 s in 7 slots.
-		"slots": {load: sevenSlots, warmUpS: 51, windowS: 900, durationS: 951, rampMs: 25500},
+		"slots": {load: sevenSlots, warmUpS: 51, windowS: 900, rampMs: 25500},
 		// Seven users make 3,000 calls, each of 32.1 s with its pause.
 		"users": {load: sevenUsers, windowS: 13758},
 		// The warm-up is 3 × 64.2 s, and the window has 3,000 calls at 2 a second.
 		"a rate": {load: steadyRate, warmUpS: 193, windowS: 1500},
 	} {
 		arrivals := loadOf(c.load)
-		var window metrics.Window
-		_, err := chatTraffic().Load(arrivals, &window, 1, true)
-		expect.NoError(t, err)
+		arrivals.Profile = &workload.Profile{}
+		window := metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &c.warmUpS}}
 
-		warmUp := cmp.Or(window.WarmUp, &metrics.WarmUp{Seconds: new(0.0)})
-		profile := cmp.Or(arrivals.Profile, &workload.Profile{})
-		expect.Equal(t, name+": warm-up", *warmUp.Seconds, c.warmUpS)
-		expect.Equal(t, name+": window", *window.Seconds, c.windowS)
-		expect.Equal(t, name+": duration", *cmp.Or(profile.DurationS, new(0.0)), c.durationS)
+		expect.Equal(t, name, chatTraffic().Need(arrivals), schedule.Need{WarmUpS: c.warmUpS, WindowS: c.windowS})
 		expect.Equal(t, name+": ramp", chatTraffic().RampMs(arrivals, &window), c.rampMs)
 	}
 
@@ -106,14 +101,9 @@ func TestARunWarmsUpForThreeConversations(t *testing.T) {
 
 	// The warm-up has 385.2 calls.
 	for requests, want := range map[int]bool{1540: true, 1541: false} {
-		limits := workload.Limits{Requests: &requests}
-		warmUp := chatTraffic().WarmUpWithin(loadOf(steadyRate), metrics.Window{}, limits)
-		expect.Same(t, requests, warmUp != nil, want)
+		expect.Same(t, requests, chatTraffic().SkipsWarmUp(loadOf(steadyRate), nil, requests), want)
 	}
-
-	short := metrics.Window{Seconds: new(1.0)}
-	warmUp := chatTraffic().WarmUpWithin(loadOf(steadyRate), short, workload.Limits{Requests: new(1540)})
-	expect.Equal(t, "a limit that is never reached", warmUp, nil)
+	expect.Equal(t, "a limit that is never reached", chatTraffic().SkipsWarmUp(loadOf(steadyRate), new(1.0), 1540), false)
 
 	timing := callTiming{startsMs: []float64{10}, hasPauses: true, untilMs: 15}
 	sent := timing.sentCalls(0, []sampledCall{{pauseMs: 5}, {pauseMs: 1}, {}})

@@ -29,11 +29,7 @@ func TestOneClientIsMeasuredOnlyFor1500OfItsOwnTurns(t *testing.T) {
 		arrivals := loadOf(sevenSlots)
 		arrivals.Concurrency = &c.clients
 
-		var w metrics.Window
-		_, err := traffic.Load(arrivals, &w, 1, true)
-
-		expect.NoError(t, err)
-		expect.Equal(t, c, *w.Seconds, c.windowS)
+		expect.Equal(t, c, traffic.Need(arrivals).WindowS, c.windowS)
 	}
 }
 

@@ -10,12 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// WarmUpS returns the warm-up that the traffic needs at a rate.
-func (t *Traffic) WarmUpS(arrivals *workload.Settings) float64 {
-	rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
-	return math.Ceil(warmUpConversations * t.warmUpConversationS(arrivals, rate))
-}
-
 // QuickWindowS returns the default measurement window of a benchmark on real servers: five minutes, or longer if slow
 // traffic needs more time to show a steady load.
 func (t *Traffic) QuickWindowS(arrivals *workload.Settings) float64 {
@@ -27,7 +21,7 @@ func (t *Traffic) QuickWindowS(arrivals *workload.Settings) float64 {
 
 	neededS := minConversationsPerSlot * max(t.callS(), t.TurnS)
 	if arrivals.Rate != nil {
-		rate := *arrivals.Rate * *cmp.Or(arrivals.Scale, new(1.0))
+		rate := TotalRate(arrivals)
 		neededS = minConversationsAtRate * t.meanTurns() / rate
 	} else if arrivals.Users == nil { // users start inside their conversations, so a few calls of each suffice
 		slots := float64(*cmp.Or(arrivals.Concurrency, arrivals.MaxInFlight)) * *cmp.Or(arrivals.Scale, new(1.0))
@@ -48,7 +42,7 @@ func (t *Traffic) CheckWarmUp(requested *workload.Settings, summary *metrics.Sum
 	}
 
 	warmUpS := *load.WarmUpS
-	neededS := t.WarmUpS(requested)
+	neededS := t.Need(requested).WarmUpS
 	if middleS := warmUpS + float64(*load.WindowS/2); middleS >= neededS {
 		return
 	}
