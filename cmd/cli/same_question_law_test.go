@@ -26,12 +26,12 @@ var maxLoadKinds = []struct {
 }{
 	{name: "means-rate", args: "MEANS --rate max"},
 	{name: "means-clients", args: "MEANS --concurrency max", isCheap: true},
-	{name: "chat-users", args: "MEANS --cached 50% --users max", isCheap: true},
+	{name: "chat-users", args: "MEANS --cached 50% --users max"},
 	{name: "chat-rate", args: "MEANS --cached 50% --rate max"},
 	{name: "log-rate", args: "log.csv --rate max"},
 	{name: "log-clients", args: "log.csv --concurrency max"},
 	{name: "sessions-rate", args: "examples/gateway.csv --rate max", isCheap: true},
-	{name: "sessions-users", args: "examples/gateway.csv --users max"},
+	{name: "sessions-users", args: "examples/gateway.csv --users max", isCheap: true},
 	{name: "sessions-clients", args: "examples/gateway.csv --concurrency max", isCheap: true},
 }
 
