@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -151,7 +152,11 @@ func (s *Study) buildAnswer(ctx context.Context, sel *search.Selection, gpus int
 
 	if testsAssumptions {
 		answer.Findings = sweep.DowngradeTested(answer.Findings, cases, answer.DependsOn)
+		if err := warnOfScatteredReuse(fleet, answer); err != nil {
+			return nil, err
+		}
 	}
+
 	answer.Findings.Join(slices.Concat(sp.Findings(), sp.Scope().RemovedChanges())...)
 	answer.Results = sel.Results()
 	answer.Results.Target = &answer.Target
@@ -276,7 +281,9 @@ func (s *Study) robustnessSteps(
 			return findings, err
 		},
 		func(ctx context.Context) (metrics.Findings, error) {
-			return checkLaterTraffic(ctx, s.trialBuilder, best)
+			later := sweep.LaterTraffic{Point: best.Point, Trial: best.Trial, Axis: s.Maximize}
+			later.MaxLoad = optional.Or(answer.MaxLoad, 0)
+			return later.Check(ctx, s.trialBuilder)
 		},
 		func(ctx context.Context) (metrics.Findings, error) {
 			return checkClosedLoop(ctx, predicted.Uses().Hints, best)
