@@ -145,7 +145,8 @@ func (l *Load) String() string {
 	if l.Part != nil {
 		parts = append(parts, l.Part.String())
 	}
-	if l.Part != nil && l.WarmUpS != nil && *l.WarmUpS > 0 {
+	hasClientsWarmUp := l.PeakTasks != nil && l.Assumed == nil && l.Scenario == nil
+	if (l.Part != nil || hasClientsWarmUp) && l.WarmUpS != nil && *l.WarmUpS > 0 {
 		parts = append(parts, "measured after "+formatSeconds(*l.WarmUpS)+" of warm-up")
 	}
 

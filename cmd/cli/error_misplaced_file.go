@@ -40,6 +40,10 @@ func explainMisplacedFile(cmd *cobra.Command, err error) error {
 	for _, flag := range inputFlags {
 		for _, path := range flagValuesOrArgs(cmd, flag) {
 			lacksTimes := errors.Is(err, measurement.ErrNoTimes) && namesPath(err, path)
+			if lacksTimes && command == "report" && inputs.Identify(path).Kind == inputs.EngineLog {
+				return withMessage(err, usererr.New("%s is a server's log, which has no times of single requests", path).
+					Remedy("To see how that server did, run: reprise explain %s", shell.Quote(path)))
+			}
 			if lacksTimes && flag == "" && readsRuns(cmd) {
 				return suggestSimulating(cmd, usererr.Of(err),
 					"Or simulate it first with the flags of your fleet, as in", shell.Quote(path)+exampleHardware)

@@ -41,7 +41,7 @@ var slowScripts = []string{
 	"eviction-study", "findings", "firm", "fit-experts", "fit-log", "fit-passes", "fit-requests", "fit-target",
 	"fit-terms", "flag_names", "frontier", "gateways", "given", "habits", "hidden-changes", "images", "lasting",
 	"launch", "like-server", "like-tasks", "loads", "logs", "manual-pages", "margin", "max-load", "metrics_speed", "mistakes", "moe",
-	"normal", "num-prompts", "objectives", "old_image", "one-verdict", "one-workload", "other_names", "own-files",
+	"normal", "num-prompts", "objectives", "old_image", "one-schedule", "one-verdict", "one-workload", "other_names", "own-files",
 	"own-words", "peak", "policy", "policy-keep", "policy-queue", "policy-reject", "pools", "profile", "prompt-tokens",
 	"ranges", "rebuilt", "recipes", "refusals", "replay-against", "run-lengths", "same-work", "screen-length", "screen-rows", "seeds",
 	"server-defaults", "servers-own", "sglang-hybrid", "short-log", "short-requests", "simulate-hardware", "sizes",

@@ -117,6 +117,7 @@ func (f *Folder) resume(loads []*loadDir) error {
 
 	f.resumedLoads = loads
 	f.record.Runs = earlier.Runs
+	f.record.SearchLengths = earlier.Work != nil && earlier.SearchLengths
 	return nil
 }
 

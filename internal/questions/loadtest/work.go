@@ -31,6 +31,8 @@ type Work struct {
 	Settings live.Settings `json:"settings"`
 	Reading  config.Trace  `json:"reading"` // with a digest in place of the tokenizer, and no paths
 	Files    []trace.File  `json:"files"`   // without their paths
+	// SearchLengths says that the loads get the warm-up and the end of a search. A resumed sweep goes on as it began.
+	SearchLengths bool `json:"search_lengths,omitempty"`
 
 	trace rundir.Trace
 }

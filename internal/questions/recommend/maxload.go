@@ -19,6 +19,19 @@ type loadAttempt struct {
 	guessedGPUs    int             // 0 without an estimate
 	confirmedFleet *search.Outcome // nil if the load does not fit
 	fits           bool            // whole runs of that fleet have reached the load
+	// nextEndedBy is the flag that ended the run of the next higher load before that was reached, if any did.
+	nextEndedBy string
+}
+
+// reachedLoad reports whether the confirmed fleet has had the load. As in a sweep, the longer run decides if a flag or a
+// warm-up has left too little of the first run.
+func (a *loadAttempt) reachedLoad() bool {
+	fleet := a.confirmedFleet
+	if fleet.Reached() {
+		return true
+	}
+	wasShortened := fleet.Load.EndedBy != "" || fleet.Point.Plan.Window.WarmUp != nil
+	return wasShortened && a.selection.ReachedInLongerRun(fleet)
 }
 
 // maximizeLoad answers the question at the highest load that fits. If another number of draft tokens is better at that
@@ -47,6 +60,7 @@ func (s *Study) maximizeLoad(ctx context.Context) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
+	answer.MaxLoadEndedBy = final.nextEndedBy
 	answer.Findings.Join(findings...)
 	return answer, nil
 }
@@ -96,8 +110,9 @@ func (s *Study) findMaxLoad(ctx context.Context, firstLoad float64) (*loadAttemp
 
 		// A fleet that passes without having reached the load does not show whether the load fits.
 		holds := attempt.confirmedFleet != nil
-		if holds && !attempt.confirmedFleet.Reached() {
+		if holds && !attempt.reachedLoad() {
 			if highestFit != nil { // otherwise the answer is at this load, and has these findings itself
+				highestFit.nextEndedBy = attempt.confirmedFleet.Load.EndedBy
 				for _, f := range sweep.Shortfall(attempt.confirmedFleet.Trial) {
 					findings.Join(f.AtMost(metrics.Caution))
 				}
@@ -156,6 +171,8 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 	if err != nil {
 		return nil, err
 	}
+
+	b = sweep.WithClientsWarmUp(b, s.trialBuilder.Trace(b))
 	return s.space.Scope().WithBase(b).List(ctx, nil)
 }
 

@@ -84,6 +84,12 @@ func Prepare(ctx context.Context, trialBuilder *sweep.TrialBuilder, q Question) 
 	if err := s.configureBatchJob(); err != nil {
 		return nil, err
 	}
+	if s.Maximize == "" {
+		s.Base = sweep.WithClientsWarmUp(s.Base, trialBuilder.Trace(s.Base))
+	} else { // each load gets its own warm-up
+		trialBuilder.DurationFlag = sweep.DurationFlagOf(s.Base)
+		s.Base = sweep.WithLimitAsDuration(s.Base)
+	}
 	if err := trialBuilder.RepeatShortTrace(s.Base); err != nil {
 		return nil, err
 	}

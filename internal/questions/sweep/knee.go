@@ -107,6 +107,7 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 			return knee
 		case (row.Unreached || hasIdleSlots(axes, row)) && !row.MissesAnyway(target):
 			knee.Unreached = new(row.AtLoad)
+			knee.EndedBy = row.Load.EndedBy
 			return knee
 		case !row.Meets(target):
 			knee.Fails = new(row.AtLoad)

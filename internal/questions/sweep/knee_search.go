@@ -183,7 +183,9 @@ func (s *kneeSearch) tryLoad(ctx context.Context, load float64, purpose study.Pu
 	s.repetitionByLoad[load] = r
 
 	choseLength := s.axis() == Rate || p.Plan.Assumed != nil // the user has not said how long the traffic lasts
-	if choseLength && !row.Reached() {
+	warmUp := p.Plan.Window.WarmUp
+	choseTasksToSkip := warmUp != nil && warmUp.Tasks != nil && s.base.Written().Metrics.WarmUp == nil
+	if (choseLength && !row.Reached()) || (choseTasksToSkip && row.Unreached) {
 		return s.runLoad(ctx, load, purpose, r)
 	}
 	return row, nil

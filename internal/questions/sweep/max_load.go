@@ -143,6 +143,12 @@ func (tb *TrialBuilder) prepareSearch(base *config.Base, g Grid) error {
 	if err := tb.Prepare(base, g.At(1)); err != nil {
 		return err
 	}
+
+	tb.searchedAxis = g[len(g)-1].Name
+	if first, err := g.At(1).Apply(base, g.At(1).Choice(0)); err == nil { // an axis may hold the time limit
+		tb.DurationFlag = DurationFlagOf(first)
+	}
+
 	arrival := base.Written().Arrival
 	arrival.ImplyMode()
 	return CheckSearch(g, arrival.Mode, &tb.Target)

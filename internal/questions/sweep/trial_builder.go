@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/internal/traces/frommetrics"
 	"github.com/reprise-sim/reprise/internal/traces/repeats"
+	"github.com/reprise-sim/reprise/internal/traces/schedule"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -37,6 +38,10 @@ type TrialBuilder struct {
 	Tell func(study.Event)
 	// SlowerFactor, if above 0, makes a sweep repeat its loads with the time of each forward pass multiplied by it.
 	SlowerFactor float64
+	// DurationFlag is the result of [DurationFlagOf] in a search for the highest load.
+	DurationFlag schedule.Cause
+
+	searchedAxis string // the load whose highest value a sweep searches for, or ""
 
 	tracesBySettings map[string]openedTrace
 	rebuiltTraces    []*frommetrics.Trace // see [Folder.Keep]
@@ -95,6 +100,8 @@ func (tb *TrialBuilder) Point(cfg *config.Base) (*Point, error) {
 		resolved: resolved,
 		trace:    tb.Trace(cfg),
 	}
+	p.Plan.DurationFlag = tb.DurationFlag
+	p.Plan.HasEarlierSchedule = false // a study asks anew, even if its settings come from a stored run
 	p.traceDigest = tb.tracesBySettings[traceKey(cfg)].digest
 	if tb.repeatRule != nil { // the study's rule also holds for trials with other limits
 		p.mayRepeat = true

@@ -139,6 +139,9 @@ func (diag *diagnosis) causeText(reason *Reason, delays delayList, mainPool *poo
 		return "they were delayed by something that the replay does not show, such as a slow server, its load or a stall"
 	}
 
+	if diag.Summary.Findings.Has("common_start") {
+		return "the first requests of all clients arrived in one burst"
+	}
 	if diag.followsPermanentFault(delays) {
 		return cmp.Or(reason.location(), "the fleet") + " is too small for the load after " + diag.faultText("")
 	}

@@ -57,7 +57,10 @@ type Recommendation struct {
 	Maximized    string        `json:"maximized,omitempty"` // the configuration key whose value MaxLoad is
 	// MaxLoad is the highest scale, rate, concurrency or number of users that --max-gpus serve. It is nil unless that was
 	// asked and some load fits.
-	MaxLoad  *float64        `json:"max_load"`
+	MaxLoad *float64 `json:"max_load"`
+	// MaxLoadEndedBy is the flag that made the run of the next load too short, so that MaxLoad is only a lower bound.
+	MaxLoadEndedBy string `json:"max_load_ended_by,omitempty"`
+
 	ToBuy    *Purchase       `json:"to_buy"`   // nil without Best or a named GPU
 	Frontier []FrontierPoint `json:"frontier"` // nil unless it was asked for
 

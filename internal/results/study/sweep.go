@@ -103,6 +103,8 @@ type Knee struct {
 	Meets    *float64 `json:"meets"` // the last load that passes before Fails; nil if there is none
 	// Unreached is the load that ended the series because its trial did not reach it. Fails is then nil.
 	Unreached *float64 `json:"not_reached,omitempty"`
+	// EndedBy is the flag that ended the trial at Unreached, such as --limit, if any did.
+	EndedBy string `json:"ended_by,omitempty"`
 	// Unproven is the load that ended the series because of [Trial.IsUnproven]. Fails is then nil.
 	Unproven *float64 `json:"unproven,omitempty"`
 	Searched bool     `json:"searched,omitempty"` // the loads come from a search for the highest one

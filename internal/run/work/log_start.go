@@ -28,7 +28,7 @@ func (p *Prepared) DescribeStartOfLog(s *metrics.Summary) {
 func (p *Prepared) leftOutLaterTasks(load *metrics.Load) bool {
 	spec := &p.spec
 	isInOrder := spec.Arrival.Users == nil && spec.Arrival.SnapshotSeed == nil
-	hasLimit := spec.Limits != workload.Limits{} || spec.hasDuration() || spec.Window.Seconds != nil
+	hasLimit := spec.Limits.Requests != nil || spec.StatedLengths().HasEnd()
 	if p.Generated != nil || !isInOrder || !hasLimit || transform.IsProlonged(p.Source) {
 		return false
 	}

@@ -58,6 +58,8 @@ func searchedKneeTable(s *study.Sweep, records []study.Record) page.Table {
 		t.Title = "The highest multiple of the traffic" + titleEnd
 	}
 
+	t.Title = human.Join(" ", describeShortTrial(s), t.Title)
+
 	var kneeRecords []study.Record
 	for _, k := range s.Knees {
 		kneeRecords = append(kneeRecords, recordAt(s.Axes, records, k.Labels, k.Meets))

@@ -154,6 +154,7 @@ func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t
 	}
 	t.AddText(fleetLabel, s.System)
 	t.AddText(loadLabel, loadOfSweep(s))
+	t.AddText("warm-up", describeClientsWarmUp(s))
 	t.AddText("sample", describeFewTasksOfSweep(s))
 	if s.Live && newAgentXSweep(s.Axes, records) != nil {
 		t.AddText("submission", "only a run of agentx-harness is a valid submission")

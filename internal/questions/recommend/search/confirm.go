@@ -164,6 +164,12 @@ func (sel *Selection) confirmationOf(o *Outcome) *study.Confirmation {
 	return c
 }
 
+// ReachedInLongerRun reports whether a fleet that holds has reached its load in the last stage.
+func (sel *Selection) ReachedInLongerRun(o *Outcome) bool {
+	confirmation := sel.confirmationOf(o)
+	return confirmation != nil && confirmation.LoadReached
+}
+
 // isRefuted reports whether a fleet has failed on some copies.
 func (sel *Selection) isRefuted(o *Outcome) bool {
 	return slices.ContainsFunc(sel.stages, func(stage *Search) bool {
