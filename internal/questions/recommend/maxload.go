@@ -31,7 +31,8 @@ func (a *loadAttempt) reachedLoad() bool {
 		return true
 	}
 	wasShortened := fleet.Load.EndedBy != "" || fleet.Point.Plan.Window.WarmUp != nil
-	return wasShortened && a.selection.ReachedInLongerRun(fleet)
+	wasMeasured := fleet.Load.Level > 0
+	return wasShortened && wasMeasured && a.selection.ReachedInLongerRun(fleet)
 }
 
 // maximizeLoad answers the question at the highest load that fits. If another number of draft tokens is better at that

@@ -43,7 +43,7 @@ func sweptSlower(t *testing.T, set, axis string) (*study.Sweep, map[string][]flo
 
 // With n slots, a request takes as long as n passes of 100 s.
 func TestSlowerPassesHaveTheirOwnKnee(t *testing.T) {
-	set := evenLog(t, 24, 1) + oneAtATime + "latency.prefill_ms=100000 sla.e2e_ms=850000"
+	set := evenLog(t, 48, 1) + oneAtATime + "latency.prefill_ms=100000 sla.e2e_ms=850000"
 
 	s, told := sweptSlower(t, set, Concurrency+"=3,6,9")
 	knee := s.Knees[0]

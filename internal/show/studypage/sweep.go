@@ -194,10 +194,14 @@ func describeLogParts(s *study.Sweep) string {
 	}
 
 	answer := rowAtOnlyKnee(s)
+	ranWholeLog := func(row study.Row) bool {
+		isUpToAnswer := row.AtLoad == answer.AtLoad || (row.AtLoad < answer.AtLoad && s.Axes[len(s.Axes)-1] != scaleAxis)
+		return isUpToAnswer && row.Trial != nil && row.Load != nil && !row.Longer && row.Load.Part == nil
+	}
 	switch {
 	case len(parts) == 0:
 		return ""
-	case isSearched(s) && answer != nil && !answer.Longer && answer.Load.Part == nil: // only lower loads ran out of time
+	case isSearched(s) && answer != nil && slices.ContainsFunc(s.Rows.Rows, ranWholeLog): // only lower loads ran out of time
 		return ""
 	case len(parts) == 1:
 		return parts[0].String()
