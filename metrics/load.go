@@ -36,6 +36,9 @@ type Load struct {
 	Reached bool   `json:"reached"`
 	Start   *Start `json:"common_start,omitempty"` // the common start of a closed loop with an SLA
 
+	// EndedBy is the flag that ended a run whose load was not reached, such as --limit, if any did.
+	EndedBy string `json:"ended_by,omitempty"`
+
 	// Repeats is the number of tasks that a run of fixed duration repeats. IdleCapS is the limit to which the pauses in
 	// these tasks are shortened.
 	Repeats  *int     `json:"repeats,omitempty"`
@@ -142,7 +145,8 @@ func (l *Load) String() string {
 	if l.Part != nil {
 		parts = append(parts, l.Part.String())
 	}
-	if l.Part != nil && l.WarmUpS != nil && *l.WarmUpS > 0 {
+	hasClientsWarmUp := l.PeakTasks != nil && l.Assumed == nil && l.Scenario == nil
+	if (l.Part != nil || hasClientsWarmUp) && l.WarmUpS != nil && *l.WarmUpS > 0 {
 		parts = append(parts, "measured after "+formatSeconds(*l.WarmUpS)+" of warm-up")
 	}
 
