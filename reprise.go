@@ -7,7 +7,7 @@
 //	workloads, hardware, metrics  trace arrival tokenize synth workload latency    objective models traces
 //	                              metrics rundir
 //	analysis of finished runs                                                      results
-//	SIMULATE                      kvcache engine routing fleet cluster simulate    run
+//	SIMULATE                      kvcache engine routing fleet cluster simulate    monitoring run
 //	real servers' formats                                                          servers
 //	REPLAY                        live record serve
 //	configure                     config explain reprise                           trial

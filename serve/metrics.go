@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/monitoring/servermetric"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -50,20 +51,6 @@ type engineMetrics struct {
 	hasExternalCache bool
 }
 
-// vLLM's histogram buckets for request latency, TTFT and TPOT (in s), tokens per pass, and
-// preemptions per request.
-var (
-	latencyBuckets = []float64{
-		.3, .5, .8, 1, 1.5, 2, 2.5, 5, 10, 15, 20, 30, 40, 50, 60, 120, 240, 480, 960, 1920, 7680,
-	}
-	ttftBuckets = []float64{
-		.001, .005, .01, .02, .04, .06, .08, .1, .25, .5, .75, 1, 2.5, 5, 7.5, 10, 20, 40, 80, 160, 640, 2560,
-	}
-	tpotBuckets       = []float64{.01, .025, .05, .075, .1, .15, .2, .3, .4, .5, .75, 1, 2.5, 5, 7.5, 10, 20, 40, 80}
-	passBuckets       = []float64{1, 8, 16, 32, 64, 128, 256, 512, 1024, 2048, 4096, 8192, 16384}
-	preemptionBuckets = []float64{1, 2, 3, 4, 5, 10, 20}
-)
-
 // countBuckets returns the token count buckets 1, 2, 5, 10, … up to the context length.
 func countBuckets(contextTokens int) (buckets []float64) {
 	for powerOfTen := 1; ; powerOfTen *= 10 {
@@ -83,15 +70,15 @@ func newMetricsExporter(b *Backend, o *Options) *metricsExporter {
 		registry: prometheus.NewRegistry(),
 		engines:  map[instanceKey]*engineMetrics{},
 	}
-	gauge := func(name, help string, labels ...string) *prometheus.Desc {
-		return prometheus.NewDesc("vllm:"+name, help, append([]string{"engine"}, labels...),
+	gauge := func(metric *servermetric.Metric, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(metric.Name, help, append([]string{"engine"}, labels...),
 			prometheus.Labels{"model_name": o.Model})
 	}
 
-	m.running = gauge("num_requests_running", "Number of requests in model execution batches.")
-	m.waiting = gauge("num_requests_waiting", "Number of requests waiting to be processed.")
-	m.waitingByReason = gauge("num_requests_waiting_by_reason", "Number of waiting requests by reason.", "reason")
-	m.kvUsage = gauge("kv_cache_usage_perc", "KV-cache usage. 1 means 100 percent usage.")
+	m.running = gauge(servermetric.VLLMRunning, "Number of requests in model execution batches.")
+	m.waiting = gauge(servermetric.VLLMWaiting, "Number of requests waiting to be processed.")
+	m.waitingByReason = gauge(servermetric.VLLMWaitingByReason, "Number of waiting requests by reason.", "reason")
+	m.kvUsage = gauge(servermetric.VLLMKVUsage, "KV-cache usage. 1 means 100 percent usage.")
 
 	m.registry.MustRegister(m)
 	for _, in := range b.stepper.Instances() {
@@ -117,47 +104,50 @@ func (m *metricsExporter) metricsFor(key instanceKey) *engineMetrics {
 }
 
 func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engineMetrics {
-	labelled := func(name, help, label, value string) prometheus.Counter {
+	labelled := func(metric *servermetric.Metric, help, label, value string) prometheus.Counter {
 		c := prometheus.NewCounter(prometheus.CounterOpts{
-			Name:        "vllm:" + name,
+			Name:        metric.Name,
 			Help:        help,
 			ConstLabels: prometheus.Labels{label: value},
 		})
 		registerer.MustRegister(c)
 		return c
 	}
-	counter := func(name, help string) prometheus.Counter {
-		c := prometheus.NewCounter(prometheus.CounterOpts{Name: "vllm:" + name, Help: help})
+	counter := func(metric *servermetric.Metric, help string) prometheus.Counter {
+		c := prometheus.NewCounter(prometheus.CounterOpts{Name: metric.Name, Help: help})
 		registerer.MustRegister(c)
 		return c
 	}
-	histogram := func(name, help string, buckets []float64) prometheus.Histogram {
-		h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "vllm:" + name, Help: help, Buckets: buckets})
+	histogram := func(metric *servermetric.Metric, help string) prometheus.Histogram {
+		h := prometheus.NewHistogram(prometheus.HistogramOpts{Name: metric.Name, Help: help, Buckets: metric.Buckets})
 		registerer.MustRegister(h)
 		return h
 	}
 
 	bySource := func(source string) prometheus.Counter {
-		return labelled("prompt_tokens_by_source_total", "Number of prompt tokens by source.", "source", source)
+		return labelled(servermetric.VLLMTokensBySource, "Number of prompt tokens by source.", "source", source)
 	}
 	byTier := func(source string) prometheus.Counter {
-		return labelled("prompt_tokens_cached_by_source_total",
+		return labelled(servermetric.VLLMCachedBySource,
 			"Number of cached prompt tokens by the tier that had them.", "source", source)
 	}
 
-	tokenBuckets := countBuckets(options.ContextTokens)
+	lengthHistogram := func(metric *servermetric.Metric, help string) prometheus.Histogram {
+		return histogram(&servermetric.Metric{Name: metric.Name, Buckets: countBuckets(options.ContextTokens)}, help)
+	}
+
 	engine := &engineMetrics{
-		promptTokens: counter("prompt_tokens_total", "Number of prefill tokens processed."),
-		outputTokens: counter("generation_tokens_total", "Number of generation tokens processed."),
-		preemptions:  counter("num_preemptions_total", "Cumulative number of preemptions."),
-		cacheQueries: counter("prefix_cache_queries_total",
+		promptTokens: counter(servermetric.VLLMPromptTokens, "Number of prefill tokens processed."),
+		outputTokens: counter(servermetric.VLLMOutputTokens, "Number of generation tokens processed."),
+		preemptions:  counter(servermetric.VLLMPreemptions, "Cumulative number of preemptions."),
+		cacheQueries: counter(servermetric.VLLMCacheQueries,
 			"Prefix cache queries, in terms of number of queried tokens."),
-		cacheHits: counter("prefix_cache_hits_total", "Prefix cache hits, in terms of number of cached tokens."),
-		externalQueries: counter("external_prefix_cache_queries_total",
+		cacheHits: counter(servermetric.VLLMCacheHits, "Prefix cache hits, in terms of number of cached tokens."),
+		externalQueries: counter(servermetric.VLLMExternalQueries,
 			"Queries of caches outside of the engine, in terms of number of queried tokens."),
-		externalHits: counter("external_prefix_cache_hits_total",
+		externalHits: counter(servermetric.VLLMExternalHits,
 			"Hits of caches outside of the engine, in terms of number of cached tokens."),
-		cachedTokens:    counter("prompt_tokens_cached_total", "Number of cached prompt tokens."),
+		cachedTokens:    counter(servermetric.VLLMCachedTokens, "Number of cached prompt tokens."),
 		computedTokens:  bySource("local_compute"),
 		localTokens:     bySource("local_cache_hit"),
 		externalTokens:  bySource("external_kv_transfer"),
@@ -166,44 +156,44 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 		peerTokens:      byTier("p2p"),
 		successByReason: map[string]prometheus.Counter{},
 
-		ttft: histogram("time_to_first_token_seconds",
-			"Histogram of time to first token in seconds.", ttftBuckets),
-		tpot: histogram("request_time_per_output_token_seconds",
-			"Histogram of time per output token per request in seconds.", tpotBuckets),
-		itl: histogram("inter_token_latency_seconds",
-			"Histogram of inter-token latency in seconds.", tpotBuckets),
-		e2e: histogram("e2e_request_latency_seconds",
-			"Histogram of e2e request latency in seconds.", latencyBuckets),
-		queue: histogram("request_queue_time_seconds",
-			"Histogram of time spent in WAITING phase for request.", latencyBuckets),
-		prefill: histogram("request_prefill_time_seconds",
-			"Histogram of time spent in PREFILL phase for request.", latencyBuckets),
-		decode: histogram("request_decode_time_seconds",
-			"Histogram of time spent in DECODE phase for request.", latencyBuckets),
-		inference: histogram("request_inference_time_seconds",
-			"Histogram of time spent in RUNNING phase for request.", latencyBuckets),
-		promptLength: histogram("request_prompt_tokens",
-			"Number of prefill tokens processed.", tokenBuckets),
-		outputLength: histogram("request_generation_tokens",
-			"Number of generation tokens processed.", tokenBuckets),
-		uncachedLength: histogram("request_prefill_kv_computed_tokens",
-			"Histogram of new KV tokens computed during prefill.", tokenBuckets),
-		timesPreempted: histogram("request_num_preemptions",
-			"Histogram of the number of times a request was preempted.", preemptionBuckets),
-		tokensPerPass: histogram("iteration_tokens_total",
-			"Histogram of number of tokens per engine_step.", passBuckets),
+		ttft: histogram(servermetric.VLLMTTFT,
+			"Histogram of time to first token in seconds."),
+		tpot: histogram(servermetric.VLLMTPOT,
+			"Histogram of time per output token per request in seconds."),
+		itl: histogram(servermetric.VLLMITL,
+			"Histogram of inter-token latency in seconds."),
+		e2e: histogram(servermetric.VLLME2E,
+			"Histogram of e2e request latency in seconds."),
+		queue: histogram(servermetric.VLLMQueueTime,
+			"Histogram of time spent in WAITING phase for request."),
+		prefill: histogram(servermetric.VLLMPrefillTime,
+			"Histogram of time spent in PREFILL phase for request."),
+		decode: histogram(servermetric.VLLMDecodeTime,
+			"Histogram of time spent in DECODE phase for request."),
+		inference: histogram(servermetric.VLLMInferenceTime,
+			"Histogram of time spent in RUNNING phase for request."),
+		promptLength: lengthHistogram(servermetric.VLLMPromptLength,
+			"Number of prefill tokens processed."),
+		outputLength: lengthHistogram(servermetric.VLLMOutputLength,
+			"Number of generation tokens processed."),
+		uncachedLength: lengthHistogram(servermetric.VLLMUncachedLength,
+			"Histogram of new KV tokens computed during prefill."),
+		timesPreempted: histogram(servermetric.VLLMTimesPreempted,
+			"Histogram of the number of times a request was preempted."),
+		tokensPerPass: histogram(servermetric.VLLMTokensPerPass,
+			"Histogram of number of tokens per engine_step."),
 		tokensByPassEnd:  map[float64]int{},
 		blockTokens:      float64(options.BlockSize),
 		hasExternalCache: options.Tiered,
 	}
 
 	if options.Speculates { // vLLM has these counters only with speculative decoding
-		engine.drafts = counter("spec_decode_num_drafts_total", "Number of spec decoding drafts.")
-		engine.draftTokens = counter("spec_decode_num_draft_tokens_total", "Number of draft tokens.")
-		engine.acceptedTokens = counter("spec_decode_num_accepted_tokens_total", "Number of accepted tokens.")
+		engine.drafts = counter(servermetric.VLLMDrafts, "Number of spec decoding drafts.")
+		engine.draftTokens = counter(servermetric.VLLMDraftTokens, "Number of draft tokens.")
+		engine.acceptedTokens = counter(servermetric.VLLMAcceptedTokens, "Number of accepted tokens.")
 	}
 	for _, reason := range []string{"stop", "length"} {
-		engine.successByReason[reason] = labelled("request_success_total", "Count of successfully processed requests.",
+		engine.successByReason[reason] = labelled(servermetric.VLLMFinished, "Count of successfully processed requests.",
 			"finished_reason", reason)
 	}
 	return engine
@@ -212,7 +202,7 @@ func newEngineMetrics(registerer prometheus.Registerer, options *Options) *engin
 // cacheInfo returns the vllm:cache_config_info gauge.
 func cacheInfo(o *Options) prometheus.Collector {
 	opts := prometheus.GaugeOpts{
-		Name: "vllm:cache_config_info", Help: "Information of the LLMEngine CacheConfig.",
+		Name: servermetric.VLLMCacheConfig.Name, Help: "Information of the LLMEngine CacheConfig.",
 		ConstLabels: prometheus.Labels{
 			"block_size": strconv.Itoa(o.BlockSize), "num_gpu_blocks": strconv.Itoa(o.Blocks),
 			"kv_cache_size_tokens":  strconv.Itoa(cmp.Or(o.CacheTokens, o.BlockSize*o.Blocks)),

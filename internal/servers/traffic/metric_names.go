@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/prometheus/common/model"
+
+	"github.com/reprise-sim/reprise/internal/monitoring/servermetric"
 )
 
 // metricRole is the meaning of a metric, whatever its name in an engine. The gauges come last.
@@ -91,68 +93,68 @@ var requiredRoles = []metricRole{roleFinished, rolePromptSum, roleOutputSum}
 
 type roleCounts [numRoles]float64
 
-// roleByName has the metrics of vLLM's v1/metrics/loggers.py and of SGLang's metrics collectors. Both engines count
+// roleByName says what the readers use each series of package servermetric for. Both engines count
 // lengths when a request ends, and include cache hits in the prompt tokens. SGLang also counts a request that is
 // cancelled while it runs.
 var roleByName = map[string]metricRole{
-	"vllm:request_prompt_tokens_count":      roleFinished,
-	"vllm:request_prompt_tokens_sum":        rolePromptSum,
-	"vllm:request_generation_tokens_sum":    roleOutputSum,
-	"vllm:request_prompt_tokens_bucket":     rolePromptBucket,
-	"vllm:request_generation_tokens_bucket": roleOutputBucket,
-	"vllm:prefix_cache_hits_total":          roleHits,
-	"vllm:prefix_cache_queries_total":       roleQueried,
-	"vllm:external_prefix_cache_hits_total": roleExternalHits,
-	"vllm:gpu_prefix_cache_hits_total":      roleOldHits,
-	"vllm:gpu_prefix_cache_queries_total":   roleOldQueried,
-	"vllm:prompt_tokens_cached_total":       roleCached,
+	servermetric.VLLMPromptLength.Count():  roleFinished,
+	servermetric.VLLMPromptLength.Sum():    rolePromptSum,
+	servermetric.VLLMOutputLength.Sum():    roleOutputSum,
+	servermetric.VLLMPromptLength.Bucket(): rolePromptBucket,
+	servermetric.VLLMOutputLength.Bucket(): roleOutputBucket,
+	servermetric.VLLMCacheHits.Name:        roleHits,
+	servermetric.VLLMCacheQueries.Name:     roleQueried,
+	servermetric.VLLMExternalHits.Name:     roleExternalHits,
+	servermetric.VLLMOldCacheHits.Name:     roleOldHits,
+	servermetric.VLLMOldCacheQueries.Name:  roleOldQueried,
+	servermetric.VLLMCachedTokens.Name:     roleCached,
 
-	"vllm:time_to_first_token_seconds_count": roleBegun,
-	"vllm:prompt_tokens_total":               roleAllPrompts,
-	"vllm:generation_tokens_total":           roleAllOutputs,
-	"vllm:num_preemptions_total":             rolePreempted,
-	"vllm:num_requests_running":              roleRunning,
-	"vllm:num_requests_waiting":              roleWaiting,
+	servermetric.VLLMTTFT.Count():      roleBegun,
+	servermetric.VLLMPromptTokens.Name: roleAllPrompts,
+	servermetric.VLLMOutputTokens.Name: roleAllOutputs,
+	servermetric.VLLMPreemptions.Name:  rolePreempted,
+	servermetric.VLLMRunning.Name:      roleRunning,
+	servermetric.VLLMWaiting.Name:      roleWaiting,
 
-	"sglang:num_requests_total":                 roleFinished,
-	"sglang:prompt_tokens_total":                rolePromptSum,
-	"sglang:generation_tokens_total":            roleOutputSum,
-	"sglang:prompt_tokens_histogram_bucket":     rolePromptBucket,
-	"sglang:generation_tokens_histogram_bucket": roleOutputBucket,
-	"sglang:cached_tokens_total":                roleHits,
-	"sglang:num_running_reqs":                   roleRunning,
-	"sglang:num_queue_reqs":                     roleWaiting,
-	"sglang:num_grammar_queue_reqs":             roleWaiting,
-	"sglang:num_prefill_bootstrap_queue_reqs":   roleWaiting,
-	"sglang:num_decode_prealloc_queue_reqs":     roleWaiting,
-	"sglang:num_decode_transfer_queue_reqs":     roleWaiting,
+	servermetric.SGLangFinished.Name:         roleFinished,
+	servermetric.SGLangPromptTokens.Name:     rolePromptSum,
+	servermetric.SGLangOutputTokens.Name:     roleOutputSum,
+	servermetric.SGLangPromptLength.Bucket(): rolePromptBucket,
+	servermetric.SGLangOutputLength.Bucket(): roleOutputBucket,
+	servermetric.SGLangCachedTokens.Name:     roleHits,
+	servermetric.SGLangRunning.Name:          roleRunning,
+	servermetric.SGLangWaiting.Name:          roleWaiting,
+	servermetric.SGLangGrammarQueue.Name:     roleWaiting,
+	servermetric.SGLangBootstrapQueue.Name:   roleWaiting,
+	servermetric.SGLangPreallocQueue.Name:    roleWaiting,
+	servermetric.SGLangTransferQueue.Name:    roleWaiting,
 
-	"vllm:inter_token_latency_seconds_sum":     roleLatencySum,
-	"vllm:inter_token_latency_seconds_count":   roleLatencyCount,
-	"vllm:time_per_output_token_seconds_sum":   roleOldLatencySum,
-	"vllm:time_per_output_token_seconds_count": roleOldLatencyCount,
-	"vllm:spec_decode_num_drafts_total":        roleDrafts,
-	"vllm:kv_cache_usage_perc":                 roleCacheUsage,
-	"vllm:gpu_cache_usage_perc":                roleOldCacheUsage,
-	"vllm:cache_config_info":                   roleCacheConfig,
+	servermetric.VLLMITL.Sum():        roleLatencySum,
+	servermetric.VLLMITL.Count():      roleLatencyCount,
+	servermetric.VLLMOldITL.Sum():     roleOldLatencySum,
+	servermetric.VLLMOldITL.Count():   roleOldLatencyCount,
+	servermetric.VLLMDrafts.Name:      roleDrafts,
+	servermetric.VLLMKVUsage.Name:     roleCacheUsage,
+	servermetric.VLLMOldKVUsage.Name:  roleOldCacheUsage,
+	servermetric.VLLMCacheConfig.Name: roleCacheConfig,
 
-	"sglang:inter_token_latency_seconds_sum":   roleLatencySum,
-	"sglang:inter_token_latency_seconds_count": roleLatencyCount,
-	"sglang:spec_verify_calls_total":           roleVerifications,
-	"sglang:num_used_tokens":                   roleUsedCacheTokens,
+	servermetric.SGLangITL.Sum():          roleLatencySum,
+	servermetric.SGLangITL.Count():        roleLatencyCount,
+	servermetric.SGLangVerifications.Name: roleVerifications,
+	servermetric.SGLangUsedTokens.Name:    roleUsedCacheTokens,
 
-	"vllm:time_to_first_token_seconds_sum":     roleTTFTSum,
-	"vllm:request_success_total":               roleEnded,
-	"sglang:e2e_request_latency_seconds_count": roleEnded,
-	"sglang:time_to_first_token_seconds_sum":   roleTTFTSum,
-	"sglang:time_to_first_token_seconds_count": roleTTFTCount,
-	"sglang:num_aborted_requests_total":        roleAborted,
-	"sglang:num_retracted_requests_total":      roleRetracted,
+	servermetric.VLLMTTFT.Sum():       roleTTFTSum,
+	servermetric.VLLMFinished.Name:    roleEnded,
+	servermetric.SGLangE2E.Count():    roleEnded,
+	servermetric.SGLangTTFT.Sum():     roleTTFTSum,
+	servermetric.SGLangTTFT.Count():   roleTTFTCount,
+	servermetric.SGLangAborted.Name:   roleAborted,
+	servermetric.SGLangRetracted.Name: roleRetracted,
 
 	pickerQueue: roleGatewayQueue,
 }
 
-const pickerQueue = "llm_d_epp_flow_control_queue_size"
+var pickerQueue = servermetric.PickerQueue.Name
 
 // nameParts splits a metric's name after the engine's name.
 // KServe and Ray add a prefix, and collectors replace the colon.
