@@ -41,6 +41,7 @@ type bucket struct {
 	currentView    bucketView
 	delayedView    *delayedView     // nil unless the global router's view is delayed
 	trafficWindows []*fleet.Traffic // the traffic since the last tick, for each scaling policy of the bucket
+	counters       bucketCounters   // for the queries of those policies
 }
 
 // ServiceSetup configures a bucketed service.
@@ -183,6 +184,7 @@ func (b *Buckets) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 func (b *Buckets) placeIn(bucket *bucket, home int32, r *routing.Request, e *engine.Request, nowMs float64) error {
 	row := b.ledger.Row(e.Row)
 	row.Bucket = bucket.ID
+	bucket.counters.numArrived++
 	for _, w := range bucket.trafficWindows {
 		w.Offered++
 		w.OfferedTokens += int64(r.InputTokens)

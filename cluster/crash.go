@@ -35,6 +35,7 @@ func (p *managedPool) kill(in *Instance, willRetry bool) {
 	p.loseRequests(in, willRetry)
 	in.timeline.passLog.Fold(in.wantedGaps(), true) // collect the inter-token gaps before the log of passes is dropped
 
+	p.bucket.counters.retire(in)
 	fresh := p.New(in.id)
 	fresh.takeOver(in, nowMs)
 	*in = *fresh // in place, because the pool and its timers point to the instance

@@ -30,6 +30,10 @@ func (in *Instance) applyEffects(nowMs float64) {
 			continue
 		}
 
+		if in.counters != nil {
+			in.counters.countEvent(&in.timeline, event, row)
+		}
+
 		switch event.Kind {
 		case engine.Deferred:
 			in.adapterWaits.begin(event.Row, row, nowMs)
@@ -68,6 +72,9 @@ func (in *Instance) applyEffects(nowMs float64) {
 func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string, atMs float64) {
 	in.tiers.creditStore(rowID, nil) // forget its prefetch from the shared store
 	in.waitingPrompts.remove(rowID)
+	if in.counters != nil {
+		in.counters.forgetRequest(rowID)
+	}
 	row := in.ledger.Row(rowID)
 
 	// The row is already closed if a pair withdraws a request that was cancelled or has ended in its other pool. Status
@@ -84,6 +91,9 @@ func (in *Instance) endRequest(rowID int32, status metrics.Status, reason string
 		row.Reason = metrics.ContextClipped
 	}
 
+	if in.counters != nil && status == metrics.Completed {
+		in.counters.countFinished(row, row.OutputTokens, atMs)
+	}
 	if in.lifecycle.hasScaler() {
 		in.scalingMeter.recordEnd(in.lifecycle.pool, row, in.runsOtherRequests(rowID))
 	}

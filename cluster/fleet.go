@@ -22,6 +22,7 @@ type Fleet struct {
 	pools     []*managedPool
 	poolInfos []fleet.PoolInfo
 	scalers   []*scalerState
+	scrapers  []*scraper
 	onOrder   func(*fleet.Order) error
 
 	nowMs             float64

@@ -46,11 +46,12 @@ type Instance struct {
 
 	// Measuring.
 	reporter       passReporter
-	partsMeter     *partsMeter    // splits latencies by cause; nil unless MeasureParts was called
-	scalingMeter   scalingMeter   // what scaling policies see
-	waitingPrompts waitingPrompts // also for scaling policies
-	sampleMeter    busyMeter      // busy time since the last sample
-	tokenGaps      metrics.Gaps   // inter-token latencies
+	partsMeter     *partsMeter       // splits latencies by cause; nil unless MeasureParts was called
+	scalingMeter   scalingMeter      // what scaling policies see
+	waitingPrompts waitingPrompts    // also for scaling policies
+	counters       *instanceCounters // nil unless the query of a trigger needs them
+	sampleMeter    busyMeter         // busy time since the last sample
+	tokenGaps      metrics.Gaps      // inter-token latencies
 	adapterWaits   adapterWaits
 
 	// What the engine has reported last, and what waits to be passed on.
@@ -305,6 +306,11 @@ func (in *Instance) ID() int32     { return in.id }
 func (in *Instance) Fold(all bool) *metrics.Gaps {
 	if len(in.blockFeed.outbox.events) > 0 { // pending KV events need the end times of their passes
 		in.tiers.eventIndex.deliverEvents(in, in.timeline.nowMs)
+	}
+
+	if pass, exists := in.firstUnscrapedPass(); exists && !all {
+		in.timeline.passLog.Pin(pass)
+		defer in.timeline.passLog.Unpin(pass)
 	}
 	in.timeline.passLog.Fold(in.wantedGaps(), all)
 	return &in.tokenGaps

@@ -110,6 +110,7 @@ func (c *Cluster) addInstance(in *Instance) {
 func (p *managedPool) connect(in *Instance) {
 	in.placementNeeds = p.placement.Needs()
 	in.stopsEachPass = p.fleet.stopsEachPass
+	in.startCounters(p.bucket.counters.scrapedMetrics)
 	if p.tiers != nil {
 		p.fleet.recordError(p.tiers.attach(in))
 	}
@@ -192,6 +193,7 @@ func (p *managedPool) removeInstance(in *Instance, order fleet.Order) {
 	}
 	p.deregister(in)
 	p.flushTraffic(in) // hands its last completions to the scaling policies
+	p.bucket.counters.retire(in)
 	p.endedRequests = append(p.endedRequests, in.endedRequests...)
 
 	p.instances[in.id] = nil

@@ -37,6 +37,8 @@ type bucketRig struct {
 	startupMs float64
 	schedule  []fleet.Step // for each pool
 
+	policyByRole map[metrics.Pool]fleet.Policy // in place of a schedule
+
 	stepwise, withoutTokens bool
 	sampleMs                float64
 }
@@ -167,7 +169,7 @@ func (r bucketRig) buildService(t fataler) *rigRun {
 	all := []routing.Bucket{{Max: routing.Unlimited, BlockSize: 16}}
 	serviceSetup := cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger}
 	p.service = cluster.NewBuckets(all, []*cluster.Cluster{first}, serviceSetup)
-	if r.faults != nil || r.schedule != nil {
+	if r.faults != nil || setup.Scalers != nil {
 		_, err := cluster.NewFleet(p.service, setup)
 		expectNoError(t, err)
 	}
@@ -224,6 +226,10 @@ func (r bucketRig) buildPool(t fataler, role metrics.Pool, ledger *metrics.Ledge
 			Pools:  []int{len(setup.Pools)},
 		})
 	}
+	if policy := r.policyByRole[role]; policy != nil {
+		setup.Scalers = append(setup.Scalers, cluster.Scaler{Policy: policy, Pools: []int{len(setup.Pools)}})
+	}
+
 	info := fleet.PoolInfo{
 		Job:     fleet.Job(role.String()),
 		Initial: r.instances,

@@ -42,6 +42,7 @@ func (f *Fleet) addScaler(scaler Scaler) {
 		bucket := s.pools[0].bucket
 		f.scalers = append(f.scalers, s)
 		bucket.trafficWindows = append(bucket.trafficWindows, &s.snapshot.Traffic)
+		f.addScraper(scaler.Policy, s.pools[0])
 	}
 }
 
@@ -51,11 +52,14 @@ func (s *scalerState) mayUnblockRequests() bool {
 	return ticksAgain && slices.ContainsFunc(s.pools, func(p *managedPool) bool { return p.Kept() > 0 })
 }
 
-// TickMs returns the time of the next policy tick, or +Inf.
+// TickMs returns the time of the next policy tick or scrape of metrics, or +Inf.
 func (f *Fleet) TickMs() float64 {
 	next := math.Inf(1)
 	for _, s := range f.scalers {
 		next = min(next, s.nextTickMs)
+	}
+	for _, s := range f.scrapers {
+		next = min(next, s.NextScrapeMs())
 	}
 	return next
 }
@@ -64,7 +68,12 @@ func (f *Fleet) TickMs() float64 {
 func (f *Fleet) Tick(nowMs float64) error {
 	f.nowMs = nowMs
 
-	// Take all snapshots before any policy changes a pool.
+	// Take all scrapes and snapshots before any policy changes a pool.
+	for _, s := range f.scrapers {
+		if s.NextScrapeMs() <= nowMs {
+			s.scrape()
+		}
+	}
 	for _, s := range f.scalers {
 		if s.nextTickMs <= nowMs {
 			f.takeSnapshot(s)

@@ -83,7 +83,7 @@ func (p *managedPool) snapshotInstance(in *Instance, incoming int) fleet.Instanc
 	load := in.Load(nowMs)
 	snapshot := fleet.Instance{
 		ID: in.id, State: in.lifecycle.state, Waiting: load.Waiting, Running: load.Running,
-		KVUsage: float64(load.BlocksUsed) / float64(max(load.BlocksTotal, 1)),
+		KVUsage: kvUsageOf(load),
 		Busy:    in.scalingMeter.busy.read(&in.timeline, nowMs),
 	}
 

@@ -68,6 +68,9 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 	r.yields = r.EndRounds(numRounds, r.yields[:0])
 	for _, y := range r.yields {
 		in.ledger.Row(y.Row).BurstsEvery(y.Pass, y.Stride, y.Passes, y.Tokens, y.Drafts, &in.timeline.passLog)
+		if in.counters != nil {
+			in.counters.tokens.countYield(&in.timeline, y)
+		}
 	}
 	return true
 }

@@ -2,10 +2,12 @@ package fleet
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/usererr"
 )
@@ -13,7 +15,7 @@ import (
 func init() {
 	Register(Builder{
 		Name: hpaName,
-		Doc:  "Kubernetes' Horizontal Pod Autoscaler under KEDA, on waiting or running requests, KV usage or saturation",
+		Doc:  "Kubernetes' Horizontal Pod Autoscaler under KEDA, on PromQL queries, requests, KV usage or saturation",
 		Keys: []string{"hpa", "min", "max", "startup_ms"},
 		New:  newHPA,
 	})
@@ -26,7 +28,11 @@ type hpaPolicy struct {
 	HPA
 	minReplicas, maxReplicas int
 	up, down                 directionRules
-	fullQueue, fullKV        float64 // the waiting requests and the KV usage at which an instance is saturated
+	job                      Job
+	parsedTriggers           []parsedTrigger
+	monitor                  kube.Monitor
+	decision                 kube.Decision // the last one
+	err                      error
 
 	nextSyncMs, nextPollMs float64  // when the controller and KEDA run next
 	lastActiveMs           float64  // when KEDA last saw a trigger active
@@ -50,7 +56,9 @@ type directionRules struct {
 
 // newHPA builds the policy for one pool. KEDA's polling is simulated only with min 0, where the pool can be empty.
 func newHPA(s Setup) (Policy, error) {
-	if s.Min == 0 && !slices.ContainsFunc(s.HPA.triggers(), func(t Trigger) bool { return t.Metric == "waiting" }) {
+	// A query that cannot wake the pool is simulated as it is written, and gets a caution.
+	mayWake := func(t Trigger) bool { return t.Metric == "waiting" || t.Query != "" }
+	if s.Min == 0 && !slices.ContainsFunc(s.HPA.triggers(), mayWake) {
 		neverWakes := usererr.New("%s is 0, but only a trigger on waiting requests can wake a pool without instances",
 			usererr.This).
 			Remedy("Raise it to 1, or add the metric waiting to %s.", usererr.Sibling("hpa.triggers"))
@@ -59,14 +67,15 @@ func newHPA(s Setup) (Policy, error) {
 
 	h := &hpaPolicy{
 		HPA:             s.HPA,
+		job:             s.Pool.Job,
 		minReplicas:     max(s.Min, 1),
 		maxReplicas:     s.MostUnder(hpaName, s.Pool.Initial),
 		nextSyncMs:      float64(1000 * s.HPA.SyncPeriodSeconds),
 		nextPollMs:      math.Inf(1),
 		recommendations: []sizeAt{{0, s.Pool.Initial}},
 	}
-	h.fullQueue = cmp.Or(s.SaturatedQueue, defaultSaturatedQueue)
-	h.fullKV = cmp.Or(s.SaturatedKVUsage, defaultSaturatedKVUsage)
+	h.monitor.FullQueue = cmp.Or(s.SaturatedQueue, defaultSaturatedQueue)
+	h.monitor.FullKVUsage = cmp.Or(s.SaturatedKVUsage, defaultSaturatedKVUsage)
 	if s.Min == 0 {
 		h.nextPollMs = float64(1000 * h.PollingInterval)
 	}
@@ -83,14 +92,29 @@ func newHPA(s Setup) (Policy, error) {
 	b := optional.Or(h.Behavior, Behavior{})
 	h.up = withDefaults(1, b.ScaleUp, 0, defaultUpLimits)
 	h.down = withDefaults(-1, b.ScaleDown, h.DownscaleStabilizationSeconds, defaultDownLimits)
-	return h, nil
+	return h, h.parseTriggers()
 }
+
+// Monitor is for [kube.MonitorOf].
+func (h *hpaPolicy) Monitor() *kube.Monitor { return &h.monitor }
+
+// Outcome implements [Fallible].
+func (h *hpaPolicy) Outcome() (reason string, err error) { return "", h.err }
+
+var errNotScraped = errors.New("its queries get no scrapes, because another policy wraps it")
+
+func (h *hpaPolicy) scalesToZero() bool { return !math.IsInf(h.nextPollMs, 1) }
 
 // FirstMs implements [Policy].
 func (h *hpaPolicy) FirstMs() float64 { return min(h.nextSyncMs, h.nextPollMs) }
 
 // Tick implements [Policy].
 func (h *hpaPolicy) Tick(s *Snapshot, targets []int) float64 {
+	if h.monitor.Store != nil && h.monitor.NextScrapeMs() < s.AtMs {
+		h.err = errNotScraped
+		return Never
+	}
+
 	p := &s.Pools[0]
 	if s.AtMs >= h.nextSyncMs {
 		targets[0] = h.sync(s.AtMs, p, targets[0])
@@ -104,12 +128,19 @@ func (h *hpaPolicy) Tick(s *Snapshot, targets []int) float64 {
 }
 
 // poll follows KEDA's RequestScale for a pool with min 0. An active trigger wakes an empty pool, and a cooldown period
-// without one empties the pool.
+// without one empties the pool. While a trigger fails, KEDA neither empties the pool nor notes its activity.
 func (h *hpaPolicy) poll(nowMs float64, p *Pool, size int) int {
+	var isActive, hasError bool
+	for i := range h.parsedTriggers {
+		t := &h.parsedTriggers[i]
+		value, result := h.valueOf(t, nowMs, p)
+		isActive = isActive || value > t.ActivationThreshold
+		hasError = hasError || result == kube.SeveralSeries
+	}
+
 	switch {
-	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool {
-		return h.metricValue(&t, p) > t.ActivationThreshold
-	}):
+	case hasError && size > 0:
+	case isActive:
 		h.lastActiveMs = nowMs
 		return max(size, 1)
 	case nowMs-h.lastActiveMs >= 1000*h.CooldownPeriod:
@@ -118,21 +149,35 @@ func (h *hpaPolicy) poll(nowMs float64, p *Pool, size int) int {
 	return size
 }
 
-// sync follows the controller's reconcileAutoscaler, and returns the new size. The trigger that asks for the most
-// instances wins.
+// sync runs one iteration of the controller, reports it, and returns the new size.
 func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
-	// With min 0, KEDA polls, and the controller leaves it to KEDA to wake an empty pool.
-	if size == 0 && !math.IsInf(h.nextPollMs, 1) {
-		return 0
+	decision := &h.decision
+	*decision = kube.Decision{AtMs: nowMs, Readings: decision.Readings[:0]}
+	for i := range h.parsedTriggers {
+		decision.Readings = append(decision.Readings, h.readTrigger(&h.parsedTriggers[i], nowMs, p, size))
 	}
 
-	next := min(max(size, h.minReplicas), h.maxReplicas)
-	if next == size { // otherwise the size was out of bounds, and is corrected without a look at the metrics
-		desired := 0
-		for _, t := range h.triggers() {
-			desired = max(desired, h.desiredReplicas(&t, p, size))
-		}
-		next = min(max(h.normalize(nowMs, desired, size), h.minReplicas), h.maxReplicas)
+	// With min 0, the controller leaves it to KEDA to wake an empty pool.
+	if size > 0 || !h.scalesToZero() {
+		decision.Wanted, decision.Target = h.reconcile(nowMs, decision.Readings, size)
+	}
+
+	if h.monitor.OnDecision != nil {
+		decision.Ready, decision.Starting = p.Count(Ready), p.Count(Starting)
+		h.err = h.monitor.OnDecision(decision)
+	}
+	return decision.Target
+}
+
+// reconcile follows the controller's reconcileAutoscaler. A size that is out of bounds is corrected without a look at
+// the triggers.
+func (h *hpaPolicy) reconcile(nowMs float64, readings []kube.Reading, size int) (wanted, next int) {
+	withinBounds := func(n int) int { return min(max(n, h.minReplicas), h.maxReplicas) }
+	next = withinBounds(size)
+	wanted = next
+	if desired, isValid := recommendedSize(readings, size); isValid && next == size {
+		wanted = withinBounds(desired)
+		next = withinBounds(h.normalize(nowMs, desired, size))
 	}
 
 	// The rate limits need the changes of the longest possible period.
@@ -140,64 +185,21 @@ func (h *hpaPolicy) sync(nowMs float64, p *Pool, size int) int {
 	if next != size {
 		h.changes = append(h.changes, sizeAt{nowMs, next - size})
 	}
-	return next
+	return wanted, next
 }
 
-// metricValue returns the result of the trigger's query: the sum over the ready instances, or their mean if metric_type
-// is Value. Saturation is a single value for the whole pool, whatever the metric_type.
-func (h *hpaPolicy) metricValue(t *Trigger, p *Pool) float64 {
-	l, ready := p.Load(), float64(max(p.Count(Ready), 1))
-	sum := float64(l.KVUsage * ready)
-	switch t.Metric {
-	case "saturation":
-		return h.saturation(p)
-	case "waiting":
-		sum = float64(l.Waiting)
-	case "running":
-		sum = float64(l.Running)
-	}
-
-	if t.usesReadyMean() {
-		return sum / ready
-	}
-	return sum
-}
-
-// saturation follows Detector.Saturation of llm-d-router 1.0: the mean over the ready instances of how full the queue
-// or the KV cache is, whichever is fuller.
-func (h *hpaPolicy) saturation(p *Pool) float64 {
-	ready := p.Count(Ready)
-	if ready == 0 {
-		return 1
-	}
-
-	sum := 0.0
-	for _, in := range p.Instances {
-		if in.State == Ready {
-			sum += max(float64(in.Waiting)/h.fullQueue, in.KVUsage/h.fullKV)
+// recommendedSize follows computeReplicasForMetrics. The trigger that asks for the most instances wins. While a trigger
+// fails, the others cannot shrink the pool.
+func recommendedSize(readings []kube.Reading, size int) (desired int, isValid bool) {
+	hasError := false
+	for _, reading := range readings {
+		if reading.Result == kube.SeveralSeries {
+			hasError = true
+		} else {
+			desired = max(desired, reading.Asked)
 		}
 	}
-	return sum / float64(ready)
-}
-
-// usesReadyMean reports whether the threshold applies to the mean of the ready instances. Otherwise the metric's sum is
-// divided among all instances, including those that are starting.
-func (t *Trigger) usesReadyMean() bool { return optional.Or(t.MetricType, "") == "Value" }
-
-// desiredReplicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or
-// GetExternalMetricReplicas if metric_type is Value. Both count in whole thousandths, and keep the size while the ratio
-// of the metric to its threshold differs from 1 by no more than the tolerance.
-func (h *hpaPolicy) desiredReplicas(t *Trigger, p *Pool, size int) int {
-	value, threshold := math.Floor(1000*h.metricValue(t, p)), math.Floor(1000*t.Threshold)
-	ratio, need := value/(threshold*float64(size)), value/threshold
-	if t.usesReadyMean() {
-		ratio, need = need, need*float64(p.Count(Ready))
-	}
-
-	if 1-h.down.tolerance <= ratio && ratio <= 1+h.up.tolerance {
-		return size
-	}
-	return int(math.Ceil(min(need, MaxTarget)))
+	return desired, !hasError || desired >= size
 }
 
 // normalize records a recommendation, and returns the size that the stabilization windows and the rate limits allow. If

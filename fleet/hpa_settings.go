@@ -5,8 +5,11 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
+	"github.com/reprise-sim/reprise/internal/monitoring/promql"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/usererr"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -14,21 +17,23 @@ import (
 // Kubernetes' autoscaling/v2 and of the flags of kube-controller-manager. Lists are pointers so that
 // [Settings] is comparable.
 type HPA struct {
-	Triggers                      *[]Trigger `yaml:"triggers" json:"triggers" doc:"a list of metrics with their targets; the one that asks for the most instances wins" null:"waiting, with a threshold of 5"`
+	Triggers                      *[]Trigger `yaml:"triggers" json:"triggers" doc:"a list of queries or metrics with their targets; the one that asks for the most instances wins" null:"waiting, with a threshold of 5"`
 	SyncPeriodSeconds             float64    `yaml:"sync_period_seconds" json:"sync_period_seconds" doc:"time between decisions"`
 	Tolerance                     float64    `yaml:"tolerance" json:"tolerance" doc:"relative deviation from a threshold that changes nothing"`
 	DownscaleStabilizationSeconds float64    `yaml:"downscale_stabilization_seconds" json:"downscale_stabilization_seconds" doc:"the pool keeps the largest size recommended in this time"`
 	Behavior                      *Behavior  `yaml:"behavior" json:"behavior" doc:"windows and rate limits for each direction" null:"a decision grows the pool to at most twice its size, or to 4"`
 	PollingInterval               float64    `yaml:"polling_interval" json:"polling_interval" doc:"with min 0: seconds between KEDA's checks for activity"`
 	CooldownPeriod                float64    `yaml:"cooldown_period" json:"cooldown_period" doc:"with min 0: seconds without activity before KEDA removes the last instance"`
+	ScrapeIntervalSeconds         *float64   `yaml:"scrape_interval_seconds" json:"scrape_interval_seconds,omitempty" doc:"time between Prometheus' scrapes of the metrics that a query reads" null:"30"`
 }
 
-// Trigger is an item of `hpa.triggers:`.
+// Trigger is an item of `hpa.triggers:`. It has either a Query or a Metric.
 type Trigger struct {
-	Metric              string  `yaml:"metric" json:"metric" doc:"waiting or running requests, the share of KV blocks in use, or llm-d's pool saturation" enum:"waiting,running,kv_usage,saturation"`
+	Metric              string  `yaml:"metric" json:"metric,omitempty" doc:"in place of a query: waiting or running requests, the share of KV blocks in use, or llm-d's pool saturation" enum:"waiting,running,kv_usage,saturation"`
 	Threshold           float64 `yaml:"threshold" json:"threshold" doc:"target for each instance"`
-	MetricType          *string `yaml:"metric_type" json:"metric_type" doc:"AverageValue divides the metric's sum among all instances, and Value takes the mean of the ready ones" null:"AverageValue" enum:"AverageValue,Value"`
-	ActivationThreshold float64 `yaml:"activation_threshold" json:"activation_threshold" doc:"with min 0: the pool is active while the metric is above this"`
+	MetricType          *string `yaml:"metric_type" json:"metric_type" doc:"AverageValue divides the query's result or the metric's sum among all instances, and Value takes the result as it is, or the metric's mean over the ready instances" null:"AverageValue" enum:"AverageValue,Value"`
+	ActivationThreshold float64 `yaml:"activation_threshold" json:"activation_threshold" doc:"with min 0: the pool is active while the query or the metric is above this"`
+	Query               string  `yaml:"query" json:"query,omitempty" doc:"PromQL on the scraped metrics of the engines and the router, such as sum(vllm:num_requests_waiting)"`
 }
 
 // Behavior is the section `hpa.behavior:`.
@@ -71,6 +76,9 @@ const (
 	// Kubernetes rejects longer periods and windows (apis/autoscaling/validation).
 	maxPeriodSeconds = 1800
 	maxWindowSeconds = 3600
+	// Four scrapes must fit into the longest range of a query, and a range must be quick to evaluate.
+	maxScrapeSeconds  = 900
+	maxScrapesInRange = 3600
 	// From the utilization detector of llm-d-router 1.0.
 	defaultSaturatedQueue   = 5
 	defaultSaturatedKVUsage = 0.8
@@ -78,17 +86,22 @@ const (
 
 func (h *HPA) triggers() []Trigger { return optional.Or(h.Triggers, defaultTriggers) }
 
+func (h *HPA) scrapeSeconds() float64 {
+	return optional.Or(h.ScrapeIntervalSeconds, kube.DefaultScrapeSeconds)
+}
+
 func (h *HPA) validate() error {
 	var p setting.Problems
 	p.Check(len(h.triggers()) > 0, "triggers", "[]", "a list of at least one trigger")
 	for i, t := range h.triggers() {
-		p.Under("triggers."+strconv.Itoa(i), t.validate())
+		p.Under("triggers."+strconv.Itoa(i), t.validate(h.scrapeSeconds()))
 	}
 
 	checkSeconds(&p, "sync_period_seconds", h.SyncPeriodSeconds, 0.001, maxMs/1000)
 	checkSeconds(&p, "downscale_stabilization_seconds", h.DownscaleStabilizationSeconds, 0, maxMs/1000)
 	checkSeconds(&p, "polling_interval", h.PollingInterval, 0.001, maxMs/1000)
 	checkSeconds(&p, "cooldown_period", h.CooldownPeriod, 0, maxMs/1000)
+	checkSeconds(&p, "scrape_interval_seconds", h.scrapeSeconds(), 0.001, maxScrapeSeconds)
 	checkTolerance(&p, h.Tolerance)
 	if b := h.Behavior; b != nil {
 		p.Under("behavior.scale_up", b.ScaleUp.validate())
@@ -97,10 +110,39 @@ func (h *HPA) validate() error {
 	return p.Err()
 }
 
-func (t *Trigger) validate() error {
+func (t *Trigger) validateQuery(scrapeSeconds float64) *usererr.Error {
+	if t.Metric != "" {
+		return usererr.Conflict(usererr.This, usererr.Sibling("metric")).Remedy("Remove one of them.")
+	}
+
+	query, err := promql.Parse(t.Query)
+	if err != nil {
+		return usererr.New("%s %s", usererr.This, err.Error()).
+			Remedy("To see what a query may use, run: reprise help manual scaling")
+	}
+	if scrapeSeconds > 0 && query.LongestRangeMs() > maxScrapesInRange*1000*scrapeSeconds {
+		return usererr.New("%s has a range of more than %d scrapes", usererr.This, maxScrapesInRange).
+			Remedy("Shorten the range, or scrape less often.")
+	}
+	return nil
+}
+
+func (t *Trigger) validate(scrapeSeconds float64) error {
 	var p setting.Problems
-	invalid.CheckName(&p, "metric", "metric", t.Metric, "waiting", "running", "kv_usage", "saturation")
+	switch {
+	case t.Query != "":
+		if err := t.validateQuery(scrapeSeconds); err != nil {
+			p.Add(invalid.Setting("query", t.Query, err))
+		}
+	case t.Metric == "":
+		p.Add(missingError("metric", "waiting, running, kv_usage or saturation, or give the trigger a query"))
+	default:
+		invalid.CheckName(&p, "metric", "metric", t.Metric, "waiting", "running", "kv_usage", "saturation")
+	}
+
 	switch t.Metric {
+	case "":
+		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "from 0.001 to 1e12")
 	case "kv_usage":
 		invalid.CheckFraction(&p, t.Threshold >= 0.001 && t.Threshold <= 1, "threshold", t.Threshold, "from 0.001 to 1")
 	case "saturation":

@@ -1,0 +1,103 @@
+package fleet
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/monitoring/kube"
+	"github.com/reprise-sim/reprise/internal/monitoring/promql"
+	"github.com/reprise-sim/reprise/internal/monitoring/servermetric"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Findings implements [Reporter]. It names the likely mistakes of the triggers' queries, each with the edit that mends
+// it. The run has simulated them as they are written.
+func (h *hpaPolicy) Findings() (findings metrics.Findings) {
+	autoscaler := "the autoscaler"
+	if h.job == Prefill || h.job == Decode {
+		autoscaler = "the " + string(h.job) + " pool's autoscaler"
+	}
+
+	if h.scalesToZero() && !slices.ContainsFunc(h.parsedTriggers, h.wakesEmptyPool) {
+		findings.Add("trigger_mistake",
+			"Once %s has removed the last server, none of its triggers can start one again: set minReplicaCount (min) to 1.",
+			autoscaler)
+	}
+	for i, t := range h.parsedTriggers {
+		for _, mistake := range h.mistakesOf(t) {
+			findings.Add("trigger_mistake", "Trigger %d of %s %s.", i+1, autoscaler, mistake)
+		}
+	}
+	return findings
+}
+
+func (h *hpaPolicy) mistakesOf(t parsedTrigger) (mistakes []string) {
+	if t.query == nil {
+		return nil
+	}
+	add := func(format string, args ...any) { mistakes = append(mistakes, fmt.Sprintf(format, args...)) }
+
+	if t.query.HasSeveralSeries(h.maxReplicas) {
+		add("can give several series, on which KEDA fails and does not scale: change its query to %s",
+			t.query.AsOneSeries(t.hasTypeValue()))
+	}
+	if t.query.IsMean() && !t.hasTypeValue() && h.maxReplicas > 1 {
+		add("gives a mean, maximum or quantile, which AverageValue divides by the number of pods a second time, so it asks for too few: set its metricType to Value")
+	}
+
+	comparesTotal := t.query.IsTotal() && t.hasTypeValue()
+	if t.query.IsFraction() && t.Threshold > 1 && !comparesTotal {
+		add("never reaches its threshold of %g, because the KV usage is a fraction from 0 to 1: set its threshold to %.3g",
+			t.Threshold, h.intendedFraction(t.Threshold))
+	}
+
+	// Four scrapes are the usual advice, as in Grafana's $__rate_interval.
+	for _, r := range t.query.Ranges {
+		if r.Ms < float64(r.MinScrapes)*h.monitor.ScrapeIntervalMs {
+			add("reads nothing whenever its range holds too few of the scrapes, which are %g s apart: change %s to [%gs]",
+				h.scrapeSeconds(), r.Written, math.Ceil(4*h.scrapeSeconds()))
+		}
+	}
+	return mistakes
+}
+
+// intendedFraction reads a threshold as a percentage: 70 gives 0.7. It returns 0.8 for 2, which is no likely
+// percentage, and for 95, which even a full cache would not exceed by the tolerance of 10 %.
+func (h *hpaPolicy) intendedFraction(threshold float64) float64 {
+	if threshold < 10 || threshold*(1+h.up.tolerance) >= 100 {
+		return defaultSaturatedKVUsage
+	}
+	return threshold / 100
+}
+
+// wakesEmptyPool reports whether a trigger becomes active while requests pile up before a pool without instances.
+func (h *hpaPolicy) wakesEmptyPool(t parsedTrigger) bool {
+	if t.query == nil {
+		return t.Metric == "waiting" || t.Metric == "saturation"
+	}
+
+	// Two scrapes within a millisecond lie in every range.
+	const requestsPerMs = 1e12
+	store := promql.NewStore(t.query)
+	for _, atMs := range []float64{0.5, 1} {
+		store.BeginScrape(atMs)
+		for _, metric := range store.Metrics() {
+			if metric.IsPerInstance() {
+				continue
+			}
+
+			values := make([]float64, len(metric.Buckets)+2)
+			switch metric.Meaning {
+			case servermetric.Waiting, servermetric.AwaitingFirstToken, servermetric.Arrived:
+				values[0] = requestsPerMs * atMs
+			case servermetric.Saturation:
+				values[0] = kube.PoolSaturation(0, 0)
+			}
+			store.Add(metric, promql.NoInstance, values...)
+		}
+	}
+
+	value, _ := kedaValue(t.query.Evaluate(store, 1))
+	return value > t.ActivationThreshold
+}
